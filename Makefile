@@ -96,7 +96,7 @@ systemd: build
 # installs and goes on Debian 12 and 13: mesh-tests/README.md. It needs root, and installs
 # with apt what is missing.
 package-test: build release
-	@set -e; released=$$(mesh-tests/released.sh); \
+	@set -e; released=$$(mesh-tests/released.sh 6d1e44e); \
 	command -v rpmlint >/dev/null || { apt-get update -q; DEBIAN_FRONTEND=noninteractive apt-get install -y -q --no-install-recommends rpm rpmlint; } >&2; \
 	export SUFFRAGE_PACKAGES=$(CURDIR)/bin/release SUFFRAGE_RELEASED=$$released SUFFRAGE_BIN=$(CURDIR)/$(BIN); \
 	go test -count=1 -timeout 20m -v -run '$(RUN)' ./mesh-tests/package; \
@@ -153,11 +153,14 @@ k3s-test: build
 	kubernetes=$$(mesh-tests/kube.sh); \
 	SUFFRAGE_KUBE_APISERVER=$$kubernetes/kube-apiserver SUFFRAGE_BIN=$(CURDIR)/$(BIN) go test -count=1 -timeout 20m -v -run '$(RUN)' ./mesh-tests/k3s/...
 
-# What was released keeps working: mesh-tests/README.md. The released commit is built
-# from git first, once.
+# What was released keeps working: mesh-tests/README.md. Each release is built from git
+# first, once. RELEASES=d22dfe0 compares with that one only.
+RELEASES ?= d22dfe0 6d1e44e
 upgrade-test: build
-	@set -e; folder=$$(mesh-tests/released.sh); \
-	SUFFRAGE_RELEASED=$$folder SUFFRAGE_BIN=$(CURDIR)/$(BIN) go test -count=1 -timeout 20m -v -run '$(RUN)' ./mesh-tests/upgrade
+	@set -e; for release in $(RELEASES); do \
+	  echo "== release $$release"; folder=$$(mesh-tests/released.sh $$release); \
+	  SUFFRAGE_RELEASE=$$release SUFFRAGE_RELEASED=$$folder SUFFRAGE_BIN=$(CURDIR)/$(BIN) go test -count=1 -timeout 20m -v -run '$(RUN)' ./mesh-tests/upgrade; \
+	done
 
 lint:
 	@out=$$(gofmt -l $$(git ls-files '*.go')); test -z "$$out" || { echo "not formatted: $$out"; exit 1; }

@@ -1,29 +1,36 @@
 #!/usr/bin/env bash
-# released.sh: builds the released commit and prints the folder with it, which is kept
+# released.sh RELEASE: builds a released commit and prints its folder, which is kept
 # below bin/:
 #
 #   tree             the source, from git archive
 #   suffrage         the program
 #   decisions.jsonl  what its Decide said: each situation of membership/testdata/decide,
 #                    and each new answer in simulated operations
-#   NAME.api         the exported names of a package, as apidiff reads them
+#   packages         the packages whose exported names must stay
+#   PACKAGE.api      the exported names of a package, as apidiff reads them
 #   apidiff          the program that compares them
 set -euo pipefail
 cd "$(dirname "$0")/.."
-commit=6d1e44e91c7a1d5adbeba08b0efb011a1e666ca8
+release=${1:-}
+packages= # empty means every package of the program outside internal
+case $release in
+  6d1e44e) commit=6d1e44e91c7a1d5adbeba08b0efb011a1e666ca8 packages='fitness membership probes lease snapshots' ;;
+  d22dfe0) commit=d22dfe0b787490dec4d7bf05506119fe7e1685fa ;;
+  *) echo "released.sh: '$release' is not a release. See RELEASES in the Makefile." >&2; exit 2 ;;
+esac
 keep=$PWD/mesh-tests/upgrade/testdata/keep.go
 
 if ! git cat-file -e "$commit^{commit}" 2>/dev/null; then
   echo "released.sh: the released commit $commit is not in this clone. Run: git fetch --unshallow" >&2
   exit 1
 fi
-out=$PWD/bin/released-$({ echo "$commit"; go env GOVERSION; cat mesh-tests/released.sh "$keep"; } | sha256sum | cut -c1-12)
+out=$PWD/bin/released-$release-$({ echo "$commit"; go env GOVERSION; cat mesh-tests/released.sh "$keep"; } | sha256sum | cut -c1-12)
 if [ -d "$out" ]; then
   echo "$out"
   exit
 fi
-echo "building the released commit ${commit:0:7} (once)" >&2
-rm -rf bin/released-*
+echo "building the released commit $release (once)" >&2
+rm -rf bin/released-"$release"-*
 work=$out.$$
 trap 'rm -rf "$work"' EXIT
 mkdir -p "$work/tree"
@@ -32,8 +39,11 @@ cd "$work/tree"
 # Without git's data the program calls itself another version than that of today.
 go build -buildvcs=false -o ../suffrage ./cmd/suffrage
 
-GOBIN=$work GOFLAGS= go install golang.org/x/exp/cmd/apidiff@v0.0.0-20261211212107-2c960c75c82f
-for package in fitness membership probes lease snapshots; do
+GOBIN=$work GOFLAGS=-trimpath go install golang.org/x/exp/cmd/apidiff@v0.0.0-20261211212107-2c960c75c82f
+packages=${packages:-$(go list -buildvcs=false -deps ./cmd/suffrage | sed -n 's|^suffrage/||p' | grep -vE '^cmd/|(^|/)internal(/|$)')}
+echo "$packages" >../packages
+for package in $packages; do
+  mkdir -p "../$(dirname "$package")"
   ../apidiff -w "../$package.api" "suffrage/$package"
 done
 
@@ -46,7 +56,7 @@ printf '{"Replace": {"%s": "%s", "%s": "%s", "%s": "%s"}}\n' \
   "$PWD/membership/memtest/controller.go" "$work/controller.go" >../overlay.json
 export SUFFRAGE_KEEP=$work/decisions.jsonl SUFFRAGE_SEEDS=200
 go test -vet=off -count=1 -overlay "$work/overlay.json" -run 'TestDecide$' ./membership >&2
-go test -vet=off -count=1 -overlay "$work/overlay.json" -run TestSimulation ./membership/memtest >&2
+go test -vet=off -count=1 -overlay "$work/overlay.json" -run 'TestSimulation$' ./membership/memtest >&2
 rm "$work"/*.go "$work/overlay.json" # or go takes them for a package of this project
 mv "$work" "$out"
 echo "$out"

@@ -58,8 +58,8 @@ func (f *fleet) records() []string {
 	return dirs
 }
 
-// compare finds all that the released program answers in the answers of this tree's. The released
-// report had the fleet's swap also among the plans that would have begun.
+// compare finds all that the released program answers in the answers of this tree's. The first
+// release's report had the fleet's swap also among the plans that would have begun.
 func (f *fleet) compare(old, now map[string]answer) {
 	f.t.Helper()
 	for _, command := range stored {
@@ -79,7 +79,7 @@ func (f *fleet) compare(old, now map[string]answer) {
 			keys(command+" ", old[command].values, was)
 			keys(command+" ", now[command].values, is)
 			maps.DeleteFunc(was, func(key string, _ bool) bool {
-				return is[key] || gone[key] != "" || strings.HasPrefix(key, "report RECORDS .plans.")
+				return is[key] || gone[key] != "" || release == first && strings.HasPrefix(key, "report RECORDS .plans.")
 			})
 			missing = append(missing, slices.Sorted(maps.Keys(was))...)
 			if old[command].failed != now[command].failed {
@@ -118,7 +118,7 @@ func (f *fleet) versions() map[string]program {
 }
 
 // triesDryRun has this version decide in dry-run for once. It writes that down in a key that the
-// released version does not know.
+// first release does not know.
 func (f *fleet) triesDryRun() {
 	f.t.Helper()
 	if v := f.versions(); !v["suffrage"].Untried || v["suffrage"].Since.IsZero() || v["linux"].Version == "" {

@@ -16,20 +16,23 @@ import (
 	"suffrage/membership"
 )
 
-// mended has the decisions of the released commit that were wrong. A failing test begins each
+// mended has the decisions of the releases that were wrong. A failing test begins each
 // of them with "SITUATION → ANSWER": the situation of the released tree, as FILE:LINE or as
 // "simulated: WHAT WAS DECIDED", and what is decided now. The pattern is looked for in that
 // text. An entry that no longer changes anything fails the test: delete it.
-var mended = [...]struct{ pattern, reason string }{
-	{`^simulated: .*new-voter-unfit`, "the old voter was removed though the newcomer had become unfit for a vote"},
-	{`dead\.txt:(72|114|143|153|163) →`, "the removal of a dead voter was refused for what only a swap needs"},
-	{`(request\.txt:88|target\.txt:109) →`, "many-unfit refused what the owner asked for; it is a warning there"},
-	{`voters\.txt:265 →`, "voters were counted on by a member list that was too old"},
-	{`/(blame|signals)\.txt:\d+ → `, "slow links and restarts of one cause are told apart from what is a host's own"},
-	{`→ refused snapshot-failed`, "a change was planned whose snapshot no voter could save"},
-	{`^simulated: refused even-target\(\) → step`, "a step towards the number that the owner asked for waited for another number"},
-	{`target\.txt:(57|166|207) →`, "between one voter and three the fleet rested at two, which stop when either is lost, and the owner could not ask for one"},
-	{`^simulated: refused removal-refused\(.*→ step wait|(dead\.txt:237|operation\.txt:249) →`, "a removal that was under way was called refused"},
+//
+// An entry holds for one release, because line numbers differ between them. If both releases
+// were wrong, add an entry for each.
+var mended = [...]struct{ release, pattern, reason string }{
+	{first, `^simulated: .*new-voter-unfit`, "the old voter was removed though the newcomer had become unfit for a vote"},
+	{first, `dead\.txt:(72|114|143|153|163) →`, "the removal of a dead voter was refused for what only a swap needs"},
+	{first, `(request\.txt:88|target\.txt:109) →`, "many-unfit refused what the owner asked for; it is a warning there"},
+	{first, `voters\.txt:265 →`, "voters were counted on by a member list that was too old"},
+	{first, `/(blame|signals)\.txt:\d+ → `, "slow links and restarts of one cause are told apart from what is a host's own"},
+	{first, `→ refused snapshot-failed`, "a change was planned whose snapshot no voter could save"},
+	{first, `^simulated: refused even-target\(\) → step`, "a step towards the number that the owner asked for waited for another number"},
+	{first, `target\.txt:(57|166|207) →`, "between one voter and three the fleet rested at two, which stop when either is lost, and the owner could not ask for one"},
+	{first, `^simulated: refused removal-refused\(.*→ step wait|(dead\.txt:237|operation\.txt:249) →`, "a removal that was under way was called refused"},
 }
 
 // texts may be worded better at any time. Figures and reasons only explain an answer.
@@ -59,13 +62,13 @@ func (c *comparison) add(name string, was any, now membership.Decision) {
 func (c *comparison) differs(title, how string) {
 	c.t.Helper()
 	for i, m := range mended {
-		if regexp.MustCompile(m.pattern).MatchString(title) {
+		if m.release == release && regexp.MustCompile(m.pattern).MatchString(title) {
 			c.used[i] = true
 			return
 		}
 	}
 	if c.failed++; c.failed <= most {
-		c.t.Errorf("%s\nIf the released answer was wrong, add this to the table mended. What differs:\n%s", title, how)
+		c.t.Errorf("%s\nIf the answer of %s was wrong, add this to the table mended. What differs:\n%s", title, release, how)
 	}
 }
 
@@ -112,8 +115,8 @@ func TestRecordedInputsAreDecidedAsBefore(t *testing.T) {
 		t.Error("these are too few")
 	}
 	for i, m := range mended {
-		if !c.used[i] {
-			t.Errorf("mended: %s is decided as before: delete the entry", m.pattern)
+		if m.release == release && !c.used[i] {
+			t.Errorf("mended: %s is decided as in %s: delete the entry", m.pattern, release)
 		}
 	}
 }

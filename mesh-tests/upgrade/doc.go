@@ -1,5 +1,5 @@
 // Package upgrade proves that what was released keeps working. mesh-tests/released.sh
-// builds the released commit, and the tests compare this tree with it:
+// builds each released commit, and the tests compare this tree with it:
 //
 //   - interface_test.go: commands, flags, exit codes, JSON, routes, codes, metrics and the
 //     exported names of the packages that other programs import.

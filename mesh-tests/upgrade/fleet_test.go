@@ -70,7 +70,9 @@ func TestFleetMovesToThisVersionAndBack(t *testing.T) {
 	f.move(f.old)
 	f.holds(kept)
 	f.compare(f.answers(f.old, stored), said)
-	if v := f.versions(); v["suffrage"].Version == "" || !v["suffrage"].Since.IsZero() || v["etcd"].Since.IsZero() || v["linux"].Version != "" {
+	// Agents of the first release report neither their start time nor the kernel.
+	v, sparse := f.versions(), release == first
+	if v["suffrage"].Version == "" || v["suffrage"].Since.IsZero() != sparse || v["etcd"].Since.IsZero() || (v["linux"].Version == "") != sparse {
 		f.t.Errorf("of hosts with the released version: %+v", v)
 	}
 	judge()

@@ -41,7 +41,13 @@ func keeps(t *testing.T, what string, old, now map[string]bool) {
 // Programs that import these packages still compile. Keyed literals are included.
 func TestGoNamesAreKept(t *testing.T) {
 	dir := released(t)
-	for _, name := range []string{"fitness", "membership", "probes", "lease", "snapshots"} {
+	packages, err := os.ReadFile(filepath.Join(dir, "packages"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	names := strings.Fields(string(packages))
+	t.Logf("packages: %v", names)
+	for _, name := range names {
 		cmd := exec.Command(filepath.Join(dir, "apidiff"), "-incompatible", filepath.Join(dir, name+".api"), "suffrage/"+name)
 		cmd.Dir = here
 		if out, err := cmd.CombinedOutput(); err != nil || len(out) > 0 {

@@ -12,12 +12,24 @@ import (
 // here is the root of this tree.
 const here = "../.."
 
+// The releases, as released.sh names them.
+const (
+	first  = "6d1e44e"
+	second = "d22dfe0"
+)
+
+// release is the one that this run compares with. make upgrade-test runs once for each.
+var release = os.Getenv("SUFFRAGE_RELEASE")
+
 // released is the folder that released.sh made.
 func released(t *testing.T) string {
 	t.Helper()
 	dir := os.Getenv("SUFFRAGE_RELEASED")
 	if dir == "" {
 		t.Skip("SKIPPED, nothing was proven: SUFFRAGE_RELEASED is not set: make upgrade-test")
+	}
+	if release != first && release != second {
+		t.Fatalf("SUFFRAGE_RELEASE=%q is not a release: run make upgrade-test", release)
 	}
 	return dir
 }
