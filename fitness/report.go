@@ -162,6 +162,8 @@ type ServerFacts struct {
 	Grade Grade `json:"grade,omitempty"`
 	// Stepped: Suffrage made the server etcd-only. If the owner did, it is absent.
 	Stepped bool `json:"stepped,omitempty"`
+	// Kubelet: the K3s server runs a kubelet, because disable-agent is not set.
+	Kubelet bool `json:"kubelet,omitempty"`
 }
 
 // Barred reports whether there is a fence, proven or not. Neither lets a voter start again. To

@@ -521,6 +521,8 @@ func (f *fleet) apply(line string) error {
 		f.host(arg(1)).Facts.K3s = strings.TrimPrefix(arg(2), "untold")
 	case "kubelet": // kubelet HOST VERSION [server]: as its Node has it
 		f.host(arg(1)).Node = &Node{Kubelet: arg(2), ControlPlane: arg(3) != ""}
+	case "runs-kubelet": // runs-kubelet HOST: as its agent reports it
+		f.host(arg(1)).Facts.Server.Kubelet = true
 	case "lacks": // lacks HOST THING...; without a thing it is prepared
 		f.host(arg(1)).Facts.Prepared = &fitness.Preparation{Ready: len(w) == 2, Lacks: w[2:]}
 	case "election":

@@ -50,3 +50,10 @@ func (h *Host) notReady() *Refusal {
 	}
 	return new(hold(HostNotReady, h.Name, fmt.Sprintf("its Node is not Ready: %s", h.Node.Ready), "kubectl describe node "+h.Name))
 }
+
+// runsKubelet reports whether the host's K3s server runs a kubelet. Such a server must not step
+// down: K3s can send the kubelet to the host's own stopped API server, and the pods are evicted.
+// Older agents do not report the kubelet, so the Node counts too.
+func (h *Host) runsKubelet() bool {
+	return h != nil && (h.Facts.Server != nil && h.Facts.Server.Kubelet || h.Node != nil && h.Node.Kubelet != "")
+}

@@ -54,6 +54,8 @@ func (m *motion) reasonToRegradeBack() string {
 	mine := m.op.By == ByController
 	r := find(m.fleet.own(host), func(r fitness.Reading) bool { return r.Signal == fitness.Memory })
 	switch p := in.Policy.Paused; {
+	case m.op.Change() == StepDown && in.View.host(host).runsKubelet():
+		return host + " runs a kubelet, which may not start again on an etcd-only server"
 	case !m.op.Called.IsZero():
 		if m.op.SoakedSince.IsZero() && m.since(m.op.began(regradeStep)) > stall && !m.settling() {
 			return fmt.Sprintf("%s did not come back as %s within %s", host, m.op.To, in.Policy.StallTime)
@@ -138,6 +140,9 @@ func (m *motion) regradedBack(step string) (*Act, []Refusal) {
 	}
 	if held := m.unsteady(); len(held) > 0 && m.since(m.op.began(step)) < 2*m.inputs.Policy.StallTime.Std() {
 		return nil, held
+	}
+	if m.op.Change() == StepUp && m.inputs.View.host(m.op.Regrade).runsKubelet() {
+		return m.finish(Undone, m.op.TurnedBack+"; if its Node does not become Ready, restart K3s there")
 	}
 	return m.finish(Undone, m.op.TurnedBack)
 }

@@ -107,12 +107,12 @@ type execStart struct {
 	Code, Status                  int32
 }
 
-// etcdOnly reports whether the command line of K3s says so.
-func (p properties) etcdOnly() bool {
+// hasSwitch reports whether the command line turns on a switch of K3s.
+func (p properties) hasSwitch(flag string) bool {
 	return slices.ContainsFunc(p.starts, func(e execStart) bool {
 		s := Settings{}
 		s.Add(e.Args)
-		on, err := s.On(disableAPI)
+		on, err := s.On(flag)
 		return err == nil && on
 	})
 }

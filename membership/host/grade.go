@@ -21,6 +21,8 @@ const (
 	// disableAPI is the setting that tells the grades apart; the two others are the
 	// leader-elected controllers, which do nothing without an API server.
 	disableAPI = "disable-apiserver"
+	// disableAgent makes a server run without a kubelet.
+	disableAgent = "disable-agent"
 )
 
 const k3sGrade = `# Written by Suffrage: an etcd-only server, which keeps its vote. To be whole again:
@@ -57,6 +59,7 @@ type graded struct {
 	set  fitness.Grade // by the settings, for the next start
 	own  fitness.Grade // by those that are not Suffrage's
 	runs fitness.Grade // of the process, empty for none
+	by   string        // the operation that last changed it
 }
 
 // grade reads K3s's settings as it does itself, and whether the process that runs
@@ -76,6 +79,7 @@ func (s *Server) grade(u UnitState) (g graded, err error) {
 	if _, err := s.files.read(gradeFile, &b); err != nil {
 		return g, err
 	}
+	g.by = b.Operation
 	switch {
 	case b.is(u):
 		g.runs = b.Ran
@@ -110,6 +114,13 @@ func (k *K3s) settings(ours bool) (fitness.Grade, error) {
 		return fitness.EtcdOnly, nil
 	}
 	return fitness.Full, nil
+}
+
+// runsKubelet reports whether the server runs a kubelet. Unreadable settings count as yes.
+func (k *K3s) runsKubelet(u UnitState) bool {
+	s, _ := ReadSettings(k.Config)
+	disabled, _ := s.On(disableAgent)
+	return !disabled && !u.NoKubelet
 }
 
 // setGrade writes or takes away the drop-in, and reads back what counts then.
@@ -168,11 +179,12 @@ func (s *Server) regrade(ctx context.Context, o Order) error {
 		return nil
 	case o.To == fitness.Full && g.own != fitness.Full:
 		return refusal(membership.GradeNotFull, "K3s's own settings on %s have %s, and Suffrage cannot override them", s.o.Host, disableAPI)
+	case o.To == fitness.EtcdOnly && g.set == fitness.Full && g.by != o.Operation && s.o.K3s.runsKubelet(u):
+		// Older controllers give this order. An operation may still undo its own step up.
+		return refusal(membership.NoGrades, "%s runs a kubelet, which may not start again on an etcd-only server", s.o.Host)
 	}
-	if u.Running {
-		if err := s.files.write(gradeFile, before{g.runs, u.Starts, u.Invocation, o.Operation, time.Now().UTC()}); err != nil {
-			return err
-		}
+	if err := s.files.write(gradeFile, before{g.runs, u.Starts, u.Invocation, o.Operation, time.Now().UTC()}); err != nil {
+		return err
 	}
 	if g.set != o.To {
 		if err := s.o.K3s.setGrade(s.files, o.To); err != nil {

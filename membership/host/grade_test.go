@@ -11,9 +11,10 @@ import (
 	"suffrage/membership"
 )
 
-// newVoter is a host of a K3s fleet that is a server.
+// newVoter is a host of a K3s fleet that is a server without a kubelet.
 func newVoter(t *testing.T) *machine {
 	m := newK3s(t)
+	m.config("05-kubelet.yaml", "disable-agent: true\n")
 	give(t, m.server(), m.as(order(membership.StartMember, 1, "op0", "")))
 	return m
 }
@@ -186,5 +187,27 @@ func TestRegradeCrashes(t *testing.T) {
 	}
 	if unknown == 0 {
 		t.Error("the grade was never unknown: the ends in between were not tested")
+	}
+}
+
+func TestServerWithKubeletOnlyStepsUp(t *testing.T) {
+	m := newVoter(t)
+	s := m.server()
+	if factsOf(t, s).Kubelet {
+		t.Error("a kubelet is reported despite disable-agent")
+	}
+	give(t, s, regrade(2, fitness.EtcdOnly))
+	m.config("05-kubelet.yaml", "")
+	for _, to := range []fitness.Grade{fitness.Full, fitness.EtcdOnly, fitness.Full} { // up, its undo, up
+		o := regrade(3, to)
+		o.Operation = "up"
+		give(t, s, o)
+	}
+	starts := m.starts
+	if r := s.Order(t.Context(), regrade(4, fitness.EtcdOnly)); r.Outcome != Refused || r.Code != membership.NoGrades {
+		t.Errorf("step down: %+v, want a refusal", r)
+	}
+	if f := factsOf(t, s); !f.Kubelet || f.Grade != fitness.Full || m.starts != starts {
+		t.Errorf("%+v after %d restarts, want an untouched full server", f, m.starts-starts)
 	}
 }

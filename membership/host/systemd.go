@@ -161,7 +161,7 @@ func (u Systemd) StartAgain(ctx context.Context) error {
 func (u Systemd) State(ctx context.Context) (s UnitState, err error) {
 	err = u.with(ctx, "state of", func(c *connection) error {
 		p, err := c.properties(ctx)
-		s = UnitState{Running: p.running(), Invocation: p.invocation, EtcdOnly: u.K3s && p.etcdOnly()}
+		s = UnitState{Running: p.running(), Invocation: p.invocation, EtcdOnly: u.K3s && p.hasSwitch(disableAPI), NoKubelet: u.K3s && p.hasSwitch(disableAgent)}
 		return err
 	})
 	return s, err

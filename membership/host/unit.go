@@ -31,4 +31,6 @@ type UnitState struct {
 	Invocation string
 	// EtcdOnly: the command line says so, of K3s's unit.
 	EtcdOnly bool
+	// NoKubelet: the command line of K3s's unit has --disable-agent.
+	NoKubelet bool
 }

@@ -1,6 +1,8 @@
 package systemd
 
 import (
+	"os"
+	"path/filepath"
 	"testing"
 
 	"suffrage/fitness"
@@ -27,6 +29,7 @@ func (h *k3sHost) started() string {
 // boot, and behind a fence nothing is stopped.
 func TestK3sRegrade(t *testing.T) {
 	h := newK3sHost(t)
+	h.must(os.WriteFile(filepath.Join(h.data, "config.yaml"), []byte("disable-agent: true\n"), 0o600))
 	h.run("systemctl", "start", "--no-block", "k3s.service")
 	eventually(t, "the server runs", func() bool { return h.runs() == "k3s.service" })
 	is := func(when string, want fitness.Grade) {
