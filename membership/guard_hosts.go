@@ -44,6 +44,15 @@ func guardAgents(in Inputs) []Refusal {
 	return out
 }
 
+// guardOtherAgents keeps a voter up while the agent of another voter is silent. That host may be
+// shutting down: its etcd still answers, but nobody can report that it is about to stop.
+func guardOtherAgents(a *assessment, c change) []Refusal {
+	if agentless := a.in.View.Trips != nil; agentless || c.leaves == nil {
+		return nil
+	}
+	return guardAgents(a.in)
+}
+
 // guardShutdown requires that no voter is about to stop. It may still answer for some seconds.
 func guardShutdown(in Inputs) []Refusal {
 	var out []Refusal

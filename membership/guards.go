@@ -62,6 +62,7 @@ var clusterGuards = []guard{
 	{[]Code{ForeignController}, "nobody else adds and removes members", seen(guardForeign), "p ps ps ps - ps ps - -"},
 	{[]Code{MemberUnmapped}, "every voter is on a host of its own", seen(guardHosts), "p ps ps ps - ps ps - p"},
 	{[]Code{VoterNotResponding, VoterDown, DownOnPurpose}, "the agent of every voter answers", seen(guardAgents), "p ps ps ps - ps ps - -"},
+	{[]Code{VoterNotResponding, VoterDown, DownOnPurpose}, "where agents run, the agent of every other voter answers", guardOtherAgents, "- - - - - - - - P"},
 	{[]Code{VoterNotResponding}, "no voter is shutting down", seen(guardShutdown), "- ps ps ps - ps ps - P"},
 	{[]Code{PairUnreachable}, "all voters reach each other", guardPairs, "p psR ps psR - ps ps - P"},
 }
