@@ -16,13 +16,16 @@ const (
 	ServiceEdge    = "edge"    // etcd serves, and losing one more voter stops all writes
 	ServiceLost    = "lost"    // too few voters answer: nothing can be written
 	ServiceUnknown = "unknown" // there is no etcd yet, or it could not be asked
+
+	ServiceReadOnly = "read-only" // a quorum answers, but etcd refuses writes
 )
 
 // Service says whether etcd serves, and how many more voters it can lose. It counts
 // the voters that answer. How fit they are is another question: a slow voter still
 // counts for the quorum.
 type Service struct {
-	// State is "safe", "edge" (works, but cannot lose another voter), "lost" or "unknown".
+	// State is "safe", "edge" (works, but cannot lose another voter), "read-only" (a quorum
+	// answers, but writes fail), "lost" or "unknown".
 	State string `json:"state"`
 	// Text is the reason, with names. Next is what to do now, if anything.
 	Text string `json:"text"`
@@ -48,7 +51,7 @@ type Silence struct {
 	OnPurpose bool `json:"on_purpose,omitempty"`
 }
 
-// ServiceOf looks only at who answers, not at any measurement.
+// ServiceOf looks only at what etcd answers, not at any measurement.
 func ServiceOf(in Inputs) Service {
 	v := in.View
 	voters, serving := v.Voters(), len(responding(v))
@@ -84,8 +87,44 @@ func ServiceOf(in Inputs) Service {
 		}
 	}
 	s.line = s.count()
+	if why, next := v.WriteFailure(); why != "" && !lost {
+		if len(s.Silent) > 0 {
+			next += "; also, " + in.bringBack(&s)
+		}
+		s.State, s.Next = ServiceReadOnly, next
+		s.line = why + "; " + s.count()
+	}
 	s.tell()
 	return s
+}
+
+// Two limits of etcd. It adds writeOverhead bytes to each write when it checks the quota
+// (server/storage/quota.go). A member refuses writes while it has more than maxUnapplied committed
+// entries to apply (exceedsRequestLimit in server/etcdserver).
+const (
+	writeOverhead = 256
+	maxUnapplied  = 5000
+)
+
+// WriteFailure says why etcd refuses writes even with a quorum, and what to do. Both are empty
+// if the members report no such cause. Reads still work, so they prove nothing.
+func (v View) WriteFailure() (why, next string) {
+	const makeRoom = "compact and defragment, or raise the quota; then: etcdctl alarm disarm (docs/refusals.md#alarm)"
+	if a := find(v.Alarms, func(a Alarm) bool { return a.Kind != "NOSPACE" }); a != nil {
+		return "etcd raised the alarm " + a.Kind, "change no members; compare hashes to find the damaged one (docs/refusals.md#alarm)"
+	}
+	if len(v.Alarms) > 0 {
+		return "the database reached its quota (alarm NOSPACE)", makeRoom
+	}
+	// One full member is enough: the next write raises the alarm for all.
+	if m := find(v.Members, func(m Member) bool { return m.Responding && m.Quota > 0 && m.DBSize >= m.Quota-writeOverhead }); m != nil {
+		return "the database of " + m.Label() + " reached its quota", makeRoom
+	}
+	overloaded := func(m Member) bool { return m.AppliedIndex > 0 && m.RaftIndex > m.AppliedIndex+maxUnapplied }
+	if voters := responding(v); len(voters) > 0 && count(voters, overloaded) == len(voters) {
+		return fmt.Sprintf("every voter has over %d entries left to apply", maxUnapplied), "reduce the load on etcd, and check the voters' disks"
+	}
+	return "", ""
 }
 
 // Line says in one line whether etcd serves and what it can lose, without names.
@@ -107,6 +146,8 @@ func (s *Service) count() string {
 		answer += "s"
 	}
 	switch {
+	case s.State == ServiceReadOnly:
+		return answer
 	case s.State == ServiceLost && n >= s.Needed:
 		return "nothing can be written: " + answer + ", and there is no leader"
 	case s.State == ServiceLost:

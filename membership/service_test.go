@@ -24,6 +24,19 @@ func TestService(t *testing.T) {
 		}
 		return v
 	}
+	alarm := func(v View, kind string) Inputs {
+		v.Alarms = []Alarm{{Member: "1", Kind: kind}}
+		return Inputs{View: v}
+	}
+	full := view("aaa", "")
+	full.Members[1].Quota, full.Members[1].DBSize = 8<<20, 8<<20
+	overloaded := func(n int) Inputs {
+		v := view("aaa", "")
+		for i := range n {
+			v.Members[i].RaftIndex, v.Members[i].AppliedIndex = 5002, 1
+		}
+		return Inputs{View: v}
+	}
 	yes, no := true, false
 	hosts := func(v View, has ...*bool) View {
 		v.Unanswered, v.Error = true, "nothing listens"
@@ -46,6 +59,12 @@ func TestService(t *testing.T) {
 		{"one is silent", Inputs{View: view("aas", ""), Previous: seen}, ServiceEdge, 0, "Not answering: h3 (since 2026-03-02T11:00:00Z)."},
 		{"one runs and is cut off", Inputs{View: view("aar", "")}, ServiceEdge, 0, "Not answering: h3."},
 		{"two are silent", Inputs{View: view("rss", "no quorum"), Previous: seen}, ServiceLost, 0, "Nothing can be written: 1 of 3 voters answers, and 2 must. Not answering: h2, h3 (since"},
+		{"no space", alarm(view("aaa", ""), "NOSPACE"), ServiceReadOnly, 1, "(alarm NOSPACE); 3 of 3 voters answer."},
+		{"corrupt, one silent", alarm(view("aas", ""), "CORRUPT"), ServiceReadOnly, 0, "CORRUPT; 2 of 3 voters answer. Not answering: h3."},
+		{"no space and no quorum", alarm(view("rss", "no quorum"), "NOSPACE"), ServiceLost, 0, "Nothing can be written"},
+		{"full before the alarm", Inputs{View: full}, ServiceReadOnly, 1, "The database of h2 reached its quota"},
+		{"all are overloaded", overloaded(3), ServiceReadOnly, 1, "over 5000 entries"},
+		{"one is overloaded", overloaded(1), ServiceSafe, 1, "can lose 1"},
 		{"no leader", Inputs{View: view("rrr", "no quorum")}, ServiceLost, 0, "3 of 3 voters answer, and there is no leader."},
 		{"only marks could not be read", Inputs{View: view("aaa", "the owner's marks could not be read")}, ServiceSafe, 1, "3 of 3 voters answer, can lose 1."},
 		{"nothing answers", Inputs{View: hosts(View{})}, ServiceLost, 0, "No etcd answers"},

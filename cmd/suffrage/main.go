@@ -31,6 +31,7 @@ const (
 	exitFenced = 3 // this host's member must not start
 	exitLost   = 4 // status --exit-code: the quorum is lost
 	exitEdge   = 5 // status --exit-code: etcd serves, and cannot lose another voter
+	exitWrites = 6 // status --exit-code: a quorum answers, but writes fail
 )
 
 // run is main without the process: tests call it.

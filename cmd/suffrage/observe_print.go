@@ -49,6 +49,8 @@ func health(r observe.Report) string {
 		return text + r.Error + "."
 	case r.Error != "":
 		return text + fmt.Sprintf("NO QUORUM. No voter answers a read that needs %d of %d voters, so etcd takes no writes. The tables show what one member has stored.", membership.Quorum(voters), voters)
+	case r.WritesFail != "":
+		text = fmt.Sprintf("WRITES FAIL: %s. %s%d of %s answer here", r.WritesFail, text, answer, count(voters, "voter"))
 	case answer < voters:
 		text += fmt.Sprintf("%d of %s answer here", answer, count(voters, "voter"))
 	case voters == 1:

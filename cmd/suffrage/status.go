@@ -81,11 +81,11 @@ host with a client certificate.
 Exit codes: 0 the status was shown; 1 it could not be read, or with --exit-code
 nobody knows whether etcd works; 2 wrong arguments or settings; 4 with
 --exit-code, the quorum is lost; 5 with --exit-code, etcd works but cannot lose
-another voter.`,
+another voter; 6 with --exit-code, a quorum answers but writes fail.`,
 		Example: "  suffrage status\n  suffrage status --exit-code >/dev/null || echo look at it\n  suffrage status -o json | jq .decision.kind",
 		Args:    cobra.NoArgs,
 	}
-	tell := c.Flags().Bool("exit-code", false, "end with 4 or 5 if the quorum is lost or at risk")
+	tell := c.Flags().Bool("exit-code", false, "exit with 4, 5 or 6 if etcd fails or is at risk")
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		return looking(c, func(f *fleet, l look) error {
 			s := f.status(l)
@@ -118,6 +118,8 @@ func (s Status) exitCode() int {
 		return exitEdge
 	case membership.ServiceLost:
 		return exitLost
+	case membership.ServiceReadOnly:
+		return exitWrites
 	}
 	return exitFailed
 }

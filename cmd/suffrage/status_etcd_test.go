@@ -8,8 +8,12 @@ import (
 	"syscall"
 	"testing"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
 	"suffrage/internal/member/membertest"
+	"suffrage/internal/page"
 	"suffrage/membership"
+	"suffrage/membership/etcd"
 )
 
 // Three voters, of which more and more are gone: what the command says first, and what
@@ -72,4 +76,47 @@ func TestStatusWithoutQuorum(t *testing.T) {
 	c.Members[2].Signal(syscall.SIGCONT)
 	c.Members[1].WaitServing()
 	is(membership.ServiceEdge, exitEdge, "h1 does not answer")
+}
+
+func TestWritesFailComesFirst(t *testing.T) {
+	if testing.Short() {
+		t.Skip("starts etcd")
+	}
+	c := membertest.New(t, membertest.Options{Size: 1, Quota: 2 << 20})
+	o, cfg := newOwner(t, c.Members...), etcd.DefaultConfig()
+	cfg.Endpoints = c.Endpoints()
+	cfg.Timeout *= 10
+	cl, err := cfg.Client()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer cl.Close()
+	check := func(alarm string) {
+		t.Helper()
+		for want, args := range map[int][]string{
+			exitWrites: {"status", "--config", o.settings, "--exit-code"},
+			exitOK:     {"observe", "--endpoints", cfg.Endpoints[0], "--for", "1s", "--timeout", "20s"},
+		} {
+			var out, notes strings.Builder
+			code := run(t.Context(), args, &out, &notes)
+			first, _, _ := strings.Cut(out.String(), "\n")
+			if code != want || !strings.HasPrefix(first, "WRITES FAIL: ") || !strings.Contains(first, alarm) {
+				t.Errorf("%s with %s: exit %d, want %d:\n%s%s", args[0], alarm, code, want, &out, &notes)
+			}
+		}
+		// The web UI shows the controller's view, which comes from a write check.
+		var l page.Look
+		etcd.NewObserver(cfg, etcd.Options{}).Observe(t.Context()).Fill(&l.Inputs.View)
+		if q := page.Of(l, "h1", nil, l.Inputs.View.At).Quorum; q.Title() != "Writes fail" || !strings.Contains(q.Text, alarm) {
+			t.Errorf("web UI with %s: %s: %s", alarm, q.Title(), q.Text)
+		}
+	}
+	membertest.Fill(t, cl)
+	check("NOSPACE")
+	membertest.Empty(t, cl)
+	raise := &pb.AlarmRequest{Action: pb.AlarmRequest_ACTIVATE, MemberID: 1, Alarm: pb.AlarmType_CORRUPT}
+	if _, err := pb.NewMaintenanceClient(cl.ActiveConnection()).Alarm(t.Context(), raise); err != nil {
+		t.Fatal(err)
+	}
+	check("CORRUPT")
 }

@@ -51,7 +51,8 @@ func (s Status) printWarnings(w io.Writer) {
 
 // printService says whether etcd serves, which voters do not answer, and what to do now.
 func (s Status) printService(w io.Writer, now time.Time) {
-	word := map[string]string{membership.ServiceSafe: "healthy: ", membership.ServiceEdge: "AT RISK: ", membership.ServiceLost: "QUORUM LOST: "}[s.Quorum.State]
+	word := map[string]string{membership.ServiceSafe: "healthy: ", membership.ServiceEdge: "AT RISK: ",
+		membership.ServiceReadOnly: "WRITES FAIL: ", membership.ServiceLost: "QUORUM LOST: "}[s.Quorum.State]
 	line := word + s.Quorum.Line()
 	if s.Leader != "" && s.Quorum.State != membership.ServiceLost {
 		line += "; " + s.Leader + " leads"

@@ -76,13 +76,13 @@ func TestEveryCommandShowsAnExample(t *testing.T) {
 // The page of exit codes has every one that the program ends with.
 func TestExitCodesAreDocumented(t *testing.T) {
 	page := contentOf(t, "../../docs/commands.md")
-	for _, code := range []int{exitOK, exitFailed, exitUsage, exitFenced, exitLost, exitEdge} {
+	for _, code := range []int{exitOK, exitFailed, exitUsage, exitFenced, exitLost, exitEdge, exitWrites} {
 		if !strings.Contains(page, fmt.Sprintf("\n| %d | ", code)) {
 			t.Errorf("docs/commands.md has no row for exit code %d", code)
 		}
 	}
 	constants := regexp.MustCompile(`(?m)^\texit\w+ += \d+`).FindAllString(contentOf(t, "main.go"), -1)
-	if len(constants) != 6 {
+	if len(constants) != 7 {
 		t.Errorf("main.go has the codes %q: name the new one here and in docs/commands.md", constants)
 	}
 }

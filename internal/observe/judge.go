@@ -39,6 +39,7 @@ func report(o Options, first, last etcd.Observation, by map[string]*measured, da
 	var view membership.View
 	last.Fill(&view)
 	view.Data = data
+	r.WritesFail, _ = view.WriteFailure()
 	leader, top := view.Leader(), uint64(0)
 	for _, m := range last.Members {
 		top = max(top, m.RaftIndex)

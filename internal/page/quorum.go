@@ -19,3 +19,18 @@ func quorumOf(l Look) Quorum {
 	d, s := l.Decision, membership.ServiceOf(l.Inputs)
 	return Quorum{Service: s, Voters: d.Voters, Target: l.Inputs.Policy.Target, Responding: len(s.Answering), Fit: d.FitVoters, Tolerance: d.Tolerance}
 }
+
+// Title is the state as the web UI's first line.
+func (q Quorum) Title() string {
+	switch q.State {
+	case membership.ServiceSafe:
+		return "Safe"
+	case membership.ServiceEdge:
+		return "At the edge"
+	case membership.ServiceReadOnly:
+		return "Writes fail"
+	case membership.ServiceLost:
+		return "Lost"
+	}
+	return "Not known"
+}

@@ -123,7 +123,7 @@ func glyph(word string) string {
 		return "✓"
 	case "marginal", "edge", "between", "undone":
 		return "▲"
-	case "unfit", "down", "lost", "over", "stopped":
+	case "unfit", "down", "lost", "read-only", "over", "stopped":
 		return "✕"
 	}
 	return "?"

@@ -64,10 +64,10 @@ func (o *Observer) look(ctx context.Context, t *tls.Config, m *pb.Member, d *doo
 		return l.failed(err)
 	}
 	err = o.check(ctx, c)
-	if errors.Is(err, rpctypes.ErrNoSpace) {
+	if alarm := alarmOf(err); alarm != pb.AlarmType_NONE {
 		// It answered: what is wrong is the cluster's, and has a name of its own.
 		// Reads tell whether a quorum stands behind it.
-		l.alarms = append(l.alarms, membership.Alarm{Member: l.member.ID, Kind: pb.AlarmType_NOSPACE.String()})
+		l.alarms = append(l.alarms, membership.Alarm{Member: l.member.ID, Kind: alarm.String()})
 		t := trouble(l.label(), c.Endpoint, err)
 		l.trouble = &t
 		err = readCheck(ctx, c)
@@ -77,6 +77,17 @@ func (o *Observer) look(ctx context.Context, t *tls.Config, m *pb.Member, d *doo
 	}
 	l.member.Responding = true
 	return l
+}
+
+// alarmOf returns the alarm that made etcd refuse a write.
+func alarmOf(err error) pb.AlarmType {
+	switch {
+	case errors.Is(err, rpctypes.ErrNoSpace):
+		return pb.AlarmType_NOSPACE
+	case errors.Is(err, rpctypes.ErrCorrupt):
+		return pb.AlarmType_CORRUPT
+	}
+	return pb.AlarmType_NONE
 }
 
 func (l look) label() string { return l.member.Label() }
