@@ -94,6 +94,10 @@ func ServiceOf(in Inputs) Service {
 		s.State, s.Next = ServiceReadOnly, next
 		s.line = why + "; " + s.count()
 	}
+	if len(v.Strays) > 0 {
+		s.line += "; a stray etcd runs on " + names(v.Strays)
+		s.Next = strings.TrimSuffix("find out which etcd has the right data, and stop the other (docs/refusals.md#many-clusters); then "+s.Next, "; then ")
+	}
 	s.tell()
 	return s
 }

@@ -100,3 +100,10 @@ func TestServiceWord(t *testing.T) {
 		}
 	}
 }
+
+func TestServiceNamesStrays(t *testing.T) {
+	s := ServiceOf(Inputs{View: View{Members: []Member{{ID: "1", Responding: true}}, Strays: []string{"h2", "h3"}}})
+	if !strings.HasSuffix(s.Line(), "a stray etcd runs on h2, h3") || !strings.HasPrefix(s.Next, "find out which etcd") {
+		t.Errorf("%s → %s", s.Line(), s.Next)
+	}
+}

@@ -27,6 +27,8 @@ type View struct {
 	// Clusters are those that answer, if there is more than one. Then there is an Error, and there
 	// are no Members.
 	Clusters []Cluster `json:"clusters,omitempty"`
+	// Strays are the hosts or endpoints whose etcd answers, but is no member and has no quorum.
+	Strays []string `json:"strays,omitempty"`
 	// Members are those of etcd's member list.
 	Members []Member `json:"members"`
 	Alarms  []Alarm  `json:"alarms,omitempty"`

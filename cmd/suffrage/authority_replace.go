@@ -54,6 +54,7 @@ func replaceAuthority(c *cobra.Command) error {
 		return err
 	}
 	defer f.close()
+	f.checkSplit(c)
 	agents := f.Flavour == ownEtcd // they restart etcd, until one cannot
 	tried := map[string]int{}
 	for last := ""; ; {

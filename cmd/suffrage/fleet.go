@@ -32,6 +32,8 @@ type fleet struct {
 
 	looks  sync.Mutex // the page looks more than once at a time
 	holder address.Looker
+
+	splitCheck sync.Once // a command warns of a split once
 }
 
 // openFleet reads the settings of this host and makes the clients. Nothing is
@@ -77,9 +79,26 @@ func (f *fleet) callTimeout() time.Duration {
 
 // asking bounds one read or write for a command; where it takes long it says so.
 func (f *fleet) asking(c *cobra.Command) (context.Context, context.CancelFunc) {
+	f.checkSplit(c)
 	ctx, cancel := context.WithTimeout(c.Context(), f.callTimeout())
 	stop := noteSlow(c, fmt.Sprintf("Waiting for etcd (timeout %v)", f.callTimeout()))
 	return ctx, func() { stop(); cancel() }
+}
+
+// checkSplit warns if several clusters answer, because the client then uses any one of them.
+// A silent endpoint delays the command by at most the default timeout.
+func (f *fleet) checkSplit(c *cobra.Command) {
+	f.splitCheck.Do(func() {
+		cfg := f.Etcd
+		cfg.Timeout = min(cfg.Timeout, etcd.DefaultConfig().Timeout)
+		if split := etcd.NewObserver(cfg, etcd.Options{HostOf: f.hostOf, ReadOnly: true}).Split(c.Context()); split != "" {
+			warnSplit(c, split)
+		}
+	})
+}
+
+func warnSplit(c *cobra.Command, split string) {
+	fmt.Fprintf(c.ErrOrStderr(), "%s\n  → this command may reach any of them: docs/refusals.md#many-clusters\n\n", wrap("warning: "+split, ""))
 }
 
 func (f *fleet) book(l *etcd.Leadership) book {
@@ -347,6 +366,13 @@ func saying(c *cobra.Command, hosts []string, use func(*fleet, said) error) erro
 
 // looked is one look for a command; where it takes long it says so.
 func (f *fleet) looked(c *cobra.Command) (look, error) {
-	defer noteSlow(c, f.askedOf())()
-	return f.look(c.Context())
+	stop := noteSlow(c, f.askedOf())
+	l, err := f.look(c.Context())
+	stop()
+	f.splitCheck.Do(func() {
+		if len(l.in.View.Clusters) > 1 && c.Name() != "status" { // status begins with it anyway
+			warnSplit(c, l.in.View.Error)
+		}
+	})
+	return l, err
 }

@@ -15,7 +15,11 @@ import (
 
 // printObserved prints a report in at most 80 columns.
 func printObserved(w io.Writer, r observe.Report) {
-	fmt.Fprintln(w, wrap(health(r), ""))
+	first := health(r)
+	if len(r.Strays) > 0 {
+		first = "A stray etcd answers at " + strings.Join(r.Strays, ", ") + ". " + first
+	}
+	fmt.Fprintln(w, wrap(first, ""))
 	fmt.Fprintln(w)
 	table(w, memberRows(r))
 	fmt.Fprintln(w)

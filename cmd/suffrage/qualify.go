@@ -47,6 +47,7 @@ checked; 2 wrong arguments or settings.`,
 			return err
 		}
 		defer f.close()
+		f.checkSplit(c)
 		if err := f.known(args); err != nil {
 			return err
 		}

@@ -54,6 +54,7 @@ or settings, or the host is not in the roster.`,
 				return err
 			}
 			defer f.close()
+			f.checkSplit(c)
 			if from == "" {
 				from = f.Host
 			}

@@ -56,6 +56,13 @@ func TestStatusOfTwoClusters(t *testing.T) {
 			t.Errorf("status begins with something else:\n%s", out)
 		}
 	}
+	for _, command := range []string{"plan", "explain h1", "mode", "pause", "host list", "operations list", "rollout status", "versions"} {
+		var out strings.Builder
+		run(t.Context(), append(strings.Fields(command), "--config", both), &out, &out)
+		if !strings.Contains(out.String(), "warning: "+want) {
+			t.Errorf("%s does not warn of the split:\n%s", command, &out)
+		}
+	}
 	out, _, _ := f.suffrage("h1", "status", "--config", both, "-o", "json")
 	var got Status
 	if err := json.Unmarshal([]byte(out), &got); err != nil || len(got.Decision.Refusals) != 1 || got.Decision.Refusals[0].Code != membership.ManyClusters {

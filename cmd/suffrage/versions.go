@@ -68,6 +68,7 @@ it shows what the controller on this host recorded last. It changes nothing.`,
 				return err
 			}
 			defer f.close()
+			f.checkSplit(c)
 			stop := noteSlow(c, f.askedOf())
 			v, err := f.versions(c.Context())
 			stop()

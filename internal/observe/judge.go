@@ -23,6 +23,7 @@ func report(o Options, first, last etcd.Observation, by map[string]*measured, da
 	r.Troubles = slices.DeleteFunc(r.Troubles, func(t etcd.Trouble) bool { // told of the member
 		return slices.ContainsFunc(last.Members, func(m membership.Member) bool { return slices.Contains(m.ClientURLs, t.Subject) })
 	})
+	r.Troubles, r.Strays = append(r.Troubles, last.Unmatched...), last.Strays
 	r.timing(o, by)
 	if before := term(first); before != 0 {
 		r.LeaderChanges = term(last) - min(before, term(last))

@@ -30,6 +30,8 @@ type Report struct {
 	// (etcd 3.5).
 	Downgrade *string            `json:"downgrade"`
 	Alarms    []membership.Alarm `json:"alarms"`
+	// Strays are the endpoints whose etcd answers, but is no member and has no quorum.
+	Strays []string `json:"strays,omitempty"`
 	// WritesFail is why etcd refuses writes even with a quorum.
 	WritesFail string `json:"writes_fail,omitempty"`
 	// LeaderChanges is by how much the Raft term grew meanwhile.

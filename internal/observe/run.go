@@ -45,7 +45,7 @@ func Run(ctx context.Context, o Options) (Report, error) {
 	observer := etcd.NewObserver(o.Etcd, etcd.Options{ReadOnly: true})
 	first := observer.Observe(ctx)
 	if others := elsewhere(first); len(others) > 0 {
-		o.Etcd.Endpoints = others
+		o.Etcd.Endpoints = slices.Compact(slices.Sorted(slices.Values(append(others, o.Etcd.Endpoints...))))
 		observer = etcd.NewObserver(o.Etcd, etcd.Options{ReadOnly: true})
 		first = observer.Observe(ctx)
 	}
@@ -71,6 +71,9 @@ func Run(ctx context.Context, o Options) (Report, error) {
 		return Report{}, err
 	}
 	last := observer.Observe(ctx)
+	if len(first.Clusters) > len(last.Clusters) {
+		last = first // a cluster that went silent still has its data, and may come back
+	}
 	if len(last.Members) == 0 { // it went away meanwhile: the last list known, with today's error
 		last.Members = first.Members
 		for i := range last.Members {

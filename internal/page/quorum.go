@@ -13,15 +13,21 @@ type Quorum struct {
 	Responding int `json:"responding"`
 	Fit        int `json:"fit"`
 	Tolerance  int `json:"tolerance"`
+
+	split bool // more than one cluster answers
 }
 
 func quorumOf(l Look) Quorum {
 	d, s := l.Decision, membership.ServiceOf(l.Inputs)
-	return Quorum{Service: s, Voters: d.Voters, Target: l.Inputs.Policy.Target, Responding: len(s.Answering), Fit: d.FitVoters, Tolerance: d.Tolerance}
+	return Quorum{Service: s, Voters: d.Voters, Target: l.Inputs.Policy.Target, Responding: len(s.Answering), Fit: d.FitVoters, Tolerance: d.Tolerance,
+		split: len(l.Inputs.View.Clusters) > 1}
 }
 
 // Title is the state as the web UI's first line.
 func (q Quorum) Title() string {
+	if q.split {
+		return "Split"
+	}
 	switch q.State {
 	case membership.ServiceSafe:
 		return "Safe"

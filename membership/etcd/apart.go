@@ -4,20 +4,27 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
+	"errors"
 	"fmt"
+	"maps"
 	"net/url"
 	"slices"
 	"strings"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
 	"suffrage/membership"
 )
 
-// reign is who leads in which term. All members of one cluster that have a quorum
-// behind them are under one reign. Only during an election there may be two.
-type reign struct{ cluster, leader, term uint64 }
+// reign is who leads which members in which term. All members of one cluster that have a
+// quorum report the same reign, except during an election or a change of members. Leader and
+// term alone are not enough: a copy of the leader's data can reach the same term.
+type reign struct {
+	cluster, leader, term uint64
+	members               string
+}
 
 // rival is one of several clusters that answer.
 type rival struct {
@@ -31,14 +38,13 @@ type rival struct {
 // Each answer comes from a read through a quorum. Where the reigns differ, all endpoints
 // are asked again. In one cluster a new reign ends the old one, because the quorums of
 // both have a member in common. So if two endpoints were under different reigns and both
-// still are, they belong to two clusters. This does not depend on which changes of
-// membership are under way. A member that is cut off or was removed has no quorum, and
-// does not count.
+// still are, they belong to two clusters. A member that is cut off or was removed has no
+// quorum, and does not count.
 func (o *Observer) apart(ctx context.Context, t *tls.Config, all []asked) []rival {
 	ctx, cancel := within(ctx, o.cfg.Timeout.Std())
 	defer cancel()
 	for {
-		all = slices.DeleteFunc(all, func(a asked) bool { return a.err != nil || a.reign.leader == 0 })
+		all = slices.DeleteFunc(slices.Clone(all), func(a asked) bool { return a.err != nil || a.reign.leader == 0 })
 		if !differ(all) {
 			return nil
 		}
@@ -110,4 +116,51 @@ func split(at time.Time, all []rival) Observation {
 	}
 	ob.Error = fmt.Sprintf("%d clusters answer, and each accepts writes: %s", len(all), strings.Join(parts, "; "))
 	return ob
+}
+
+// Split names the clusters if more than one answers, and otherwise returns "". It is cheaper
+// than Observe, because it asks only the endpoints.
+func (o *Observer) Split(ctx context.Context) string {
+	t, err := o.cfg.TLS()
+	if err != nil {
+		return "" // the caller's own request fails with this error
+	}
+	_, rest := o.list(ctx, t, &Observation{})
+	if many := o.apart(ctx, t, rest()); many != nil {
+		return split(time.Time{}, many).Error
+	}
+	return ""
+}
+
+// matchEndpoints records the endpoints that lead to none of the observed members.
+func (o *Observer) matchEndpoints(ob *Observation, answers []asked) {
+	if ob.Error != "" && len(ob.Clusters) == 0 {
+		return // without a quorum every endpoint is in Troubles
+	}
+	urls, ids := slices.Collect(maps.Values(ob.Reached)), map[string]bool{}
+	for _, m := range ob.Members {
+		urls, ids[m.ID] = append(urls, m.ClientURLs...), true
+	}
+	for _, a := range answers {
+		listed := ids[ID(a.id)] && (len(ob.Clusters) > 0 || ID(a.reign.cluster) == ob.ClusterID)
+		switch {
+		case listed:
+		case a.keepsRunning():
+			ob.Strays = append(ob.Strays, o.hostOfAnswer(a))
+			ob.Unmatched = append(ob.Unmatched, Trouble{Subject: a.endpoint,
+				What: fmt.Sprintf("member %s of cluster %s answers there, but the quorum does not list it", ID(a.id), ID(a.reign.cluster)),
+				Next: "find out which side has the right data, and stop the other (docs/refusals.md#many-clusters)"})
+		case a.err != nil && !slices.Contains(urls, a.endpoint):
+			ob.Unmatched = append(ob.Unmatched, trouble(a.endpoint, a.endpoint, a.err))
+		}
+	}
+	slices.Sort(ob.Strays)
+	ob.Strays = slices.Compact(ob.Strays)
+}
+
+// keepsRunning reports whether an etcd answered, with or without a quorum, and did not stop
+// meanwhile. A member that was just removed does stop.
+func (a asked) keepsRunning() bool {
+	noQuorum := []error{context.DeadlineExceeded, rpctypes.ErrTimeout, rpctypes.ErrNoLeader}
+	return a.own != nil && (a.err == nil || slices.ContainsFunc(noQuorum, func(e error) bool { return errors.Is(a.err, e) }))
 }

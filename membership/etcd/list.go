@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"slices"
+	"strings"
 	"syscall"
 	"time"
 
@@ -18,6 +19,7 @@ type asked struct {
 	place    int // in Config.Endpoints
 	endpoint string
 	reign    reign
+	id       uint64       // of the member that answered
 	member   *pb.Member   // that answered; nil where it is not in its own list
 	quorum   []*pb.Member // read through a quorum; nil when err is set
 	own      []*pb.Member // what the member has in its own store
@@ -41,7 +43,7 @@ func ask(ctx context.Context, endpoint string, t *tls.Config) (a asked) {
 		a.err = c.fail("member list", err)
 		return a
 	}
-	a.own, a.reign.cluster = own.Members, own.Header.GetClusterId()
+	a.own, a.reign.cluster, a.id = own.Members, own.Header.GetClusterId(), own.Header.GetMemberId()
 	if a.err = readCheck(ctx, c); a.err != nil {
 		return a
 	}
@@ -61,6 +63,7 @@ func ask(ctx context.Context, endpoint string, t *tls.Config) (a asked) {
 		return a
 	}
 	a.quorum, a.reign.leader, a.reign.term = list.Members, s.Leader, s.RaftTerm
+	a.reign.members = strings.Join(opinion(a.quorum), " ")
 	if i := slices.IndexFunc(a.quorum, func(m *pb.Member) bool { return m.ID == s.Header.GetMemberId() }); i >= 0 {
 		a.member = a.quorum[i]
 	}

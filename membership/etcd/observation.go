@@ -41,6 +41,10 @@ type Observation struct {
 	// Shared are the endpoints that lead to several members, as a load balancer does. Only
 	// those are known that were needed to reach a member.
 	Shared []string
+	// Unmatched are the endpoints that lead to no listed member. In a fleet these include the
+	// standbys. Strays are the hosts among them on which an etcd answers.
+	Unmatched []Trouble
+	Strays    []string
 	// Troubles are the calls that did not succeed, explained, sorted.
 	Troubles []Trouble
 }
@@ -58,7 +62,7 @@ func (t Trouble) String() string { return t.Subject + ": " + t.What }
 // Fill writes the cluster's part of a View: everything but the hosts and what
 // is recorded of the past.
 func (o Observation) Fill(v *membership.View) {
-	v.At, v.ClusterID, v.Error, v.Clusters = o.At, o.ClusterID, o.Error, o.Clusters
+	v.At, v.ClusterID, v.Error, v.Clusters, v.Strays = o.At, o.ClusterID, o.Error, o.Clusters, o.Strays
 	if len(o.Clusters) > 1 {
 		return // what follows belongs to several
 	}

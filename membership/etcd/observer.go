@@ -61,7 +61,8 @@ func (o *Observer) Observe(ctx context.Context) Observation {
 	}
 	listed, rest := o.list(ctx, t, &ob)
 	looks := o.lookAll(ctx, t, listed, &ob)
-	if many := o.apart(ctx, t, rest()); many != nil {
+	answers := rest()
+	if many := o.apart(ctx, t, answers); many != nil {
 		ob, looks = split(ob.At, many), nil
 		for _, r := range many {
 			looks = append(looks, o.lookAll(ctx, t, r.members, &Observation{ClusterID: r.ID})...)
@@ -70,6 +71,7 @@ func (o *Observer) Observe(ctx context.Context) Observation {
 	for _, l := range looks {
 		ob.add(l)
 	}
+	o.matchEndpoints(&ob, answers)
 	slices.SortFunc(ob.Members, func(a, b membership.Member) int { return cmp.Compare(a.ID, b.ID) })
 	ob.Alarms = sortAlarms(ob.Alarms)
 	slices.SortStableFunc(ob.Troubles, func(a, b Trouble) int { return cmp.Compare(a.Subject, b.Subject) })
