@@ -129,8 +129,8 @@ func guardRest(a *assessment, c change) []Refusal {
 }
 
 // CanGoDown says why the fleet cannot do without a host now; nothing means that it can. by is the person
-// who asks. A host without a vote needs only the place for the one that is down, and that no operation
-// is open.
+// who asks. A host without a vote needs only the maintenance lock, an accepted cluster, and that no
+// operation is open.
 func CanGoDown(in Inputs, host, by string) []Refusal {
 	if why := in.View.unusable(); why != "" {
 		return []Refusal{in.View.unread(why)}
@@ -141,7 +141,7 @@ func CanGoDown(in Inputs, host, by string) []Refusal {
 	votes := in.View.memberOn(host)
 	held := assess(in).against(change{kind: GoDown, leaves: votes}, planning)
 	if votes == nil {
-		held = only(held, func(r Refusal) bool { return r.Code == DownOnPurpose })
+		held = only(held, func(r Refusal) bool { return r.Code == DownOnPurpose || r.Code == ClusterReplaced })
 	}
 	if in.Open != nil {
 		held = append(held, hold(OperationOpen, "", fmt.Sprintf("operation %s is open: %s", in.Open.ID, in.Open.Title()),

@@ -30,7 +30,7 @@ func blind(in Inputs) []Refusal {
 
 func guardIdentity(in Inputs) []Refusal {
 	v := in.View
-	if v.RecordedClusterID == "" || v.RecordedClusterID == v.ClusterID {
+	if !v.replaced() {
 		return nil
 	}
 	return []Refusal{owner(ClusterReplaced, "", fmt.Sprintf("this is cluster %s, but the recorded one is %s; a restore or a reset made a new cluster", v.ClusterID, v.RecordedClusterID),

@@ -52,3 +52,6 @@ func guardOneMember(in Inputs) []Refusal {
 	}
 	return out
 }
+
+// replaced reports whether a restore or a reset made a cluster that the owner has not accepted.
+func (v View) replaced() bool { return v.RecordedClusterID != "" && v.RecordedClusterID != v.ClusterID }

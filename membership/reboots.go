@@ -33,6 +33,8 @@ func RebootsWanted(in Inputs) bool {
 // OnlyByHand says why nothing may happen by itself now, or "".
 func OnlyByHand(in Inputs) string {
 	switch p := in.Policy; {
+	case in.View.replaced():
+		return "no host reboots by itself after a restore: suffrage cluster accept " + in.View.ClusterID
 	case p.Mode == DryRun:
 		return "no host reboots by itself in dry-run"
 	case p.Paused != nil && p.Paused.Value:

@@ -57,8 +57,17 @@ const (
 	rolloutPatience = time.Hour
 )
 
+// StopRestored is the step for a rollout that came back with a snapshot. The hosts may have done
+// its work since, and that work may be the reason for the restore.
+func StopRestored() RolloutStep {
+	return RolloutStep{Do: MoveStop, Why: "the cluster was restored or reset, so hosts may have done this work already"}
+}
+
 // Next decides the next step. ran is what the host under way knows of the program, for run.
 func (r Rollout) Next(in Inputs, ran Ran) RolloutStep {
+	if in.View.replaced() {
+		return StopRestored()
+	}
 	h := r.Current()
 	if h == nil {
 		return r.begin(in)

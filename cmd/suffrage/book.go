@@ -22,6 +22,7 @@ type book struct {
 	leader  *etcd.Leadership // nil: read only
 	compare *etcd.Comparer   // of the voters' data, for a leader
 	timeout time.Duration    // of one call
+	observe func(context.Context) membership.View
 }
 
 // recent is how many ended operations a decision looks at.
@@ -85,7 +86,7 @@ func (b book) removals(ctx context.Context) ([]membership.Removal, error) {
 func (b book) Membership(ctx context.Context, v *membership.View) error {
 	ctx, cancel := context.WithTimeout(ctx, b.timeout)
 	defer cancel()
-	old, err := etcd.LoadRecord(ctx, b.kv)
+	old, err := etcd.LoadCheckedRecord(ctx, b.kv, b.leader, *v, b.observe)
 	if err != nil {
 		return err
 	}

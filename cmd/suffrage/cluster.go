@@ -6,7 +6,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"suffrage/membership"
 	"suffrage/membership/etcd"
 )
 
@@ -22,6 +21,9 @@ func newClusterCmd() *cobra.Command {
 Suffrage refuses every operation (cluster-replaced). The refusal shows the ID. The
 command changes nothing if another cluster is running.
 
+A snapshot can bring back old work. So the command stops a running rollout and
+cancels an open request.
+
 Exit codes: 0 accepted; 1 not accepted, with the reason; 2 wrong settings, or
 another cluster is running.`,
 		Example: "  suffrage cluster accept 8e9e05c52164694d",
@@ -32,9 +34,8 @@ another cluster is running.`,
 				return err
 			}
 			defer f.close()
-			var v membership.View
 			stop := noteSlow(c, "Waiting for etcd")
-			etcd.NewObserver(f.Etcd, etcd.Options{HostOf: f.hostOf, ReadOnly: true}).Observe(c.Context()).Fill(&v)
+			v := f.viewEtcd(c.Context())
 			stop()
 			if v.Error != "" {
 				return fmt.Errorf("membership-unknown: %s", v.Error)
@@ -48,6 +49,13 @@ another cluster is running.`,
 			}
 			ctx, cancel := f.asking(c)
 			defer cancel()
+			notes, err := etcd.CancelRestoredWork(ctx, f.client, time.Now().UTC())
+			if err != nil {
+				return f.unreachable(err)
+			}
+			for _, note := range notes {
+				fmt.Fprintln(c.ErrOrStderr(), wrap(note, ""))
+			}
 			if err := etcd.Accept(ctx, f.client, v.ClusterID, voters, time.Now().UTC()); err != nil {
 				return f.unreachable(err)
 			}

@@ -102,7 +102,13 @@ func warnSplit(c *cobra.Command, split string) {
 }
 
 func (f *fleet) book(l *etcd.Leadership) book {
-	return book{kv: f.client, nodes: f.nodes, k3s: f.Flavour == k3s, leader: l, compare: etcd.NewComparer(f.Etcd), timeout: f.callTimeout()}
+	return book{kv: f.client, nodes: f.nodes, k3s: f.Flavour == k3s, leader: l, compare: etcd.NewComparer(f.Etcd), timeout: f.callTimeout(), observe: f.viewEtcd}
+}
+
+// viewEtcd observes etcd once, and writes nothing.
+func (f *fleet) viewEtcd(ctx context.Context) (v membership.View) {
+	etcd.NewObserver(f.Etcd, etcd.Options{HostOf: f.hostOf, ReadOnly: true}).Observe(ctx).Fill(&v)
+	return v
 }
 
 // gatherer looks at the fleet; with l it may also write down what it sees.

@@ -94,6 +94,9 @@ func (s Settings) task(ctx context.Context, downtime string) (string, error) {
 		return "", err
 	}
 	defer client.Close()
+	if err := etcd.CheckAccepted(ctx, client); err != nil {
+		return "", err
+	}
 	d, err := etcd.LoadDowntime(ctx, client)
 	if err == nil && (d == nil || d.Host != s.Host || d.ID() != downtime) {
 		err = fmt.Errorf("etcd does not say that %s is down on purpose for %s", s.Host, downtime)

@@ -36,6 +36,10 @@ func TestMaintenanceWindow(t *testing.T) {
 		if (r != nil) != tt.due {
 			t.Errorf("%s: %+v", tt.why, r)
 		}
+		in.View.ClusterID, in.View.RecordedClusterID = "restored", "old"
+		if m.due(in, tt.last, draining{}) != nil {
+			t.Errorf("%s: a rollout begins in a cluster that is not accepted", tt.why)
+		}
 		if r != nil && (r.Validate() != nil || !r.Until.Equal(until) || !r.WhenRequired) {
 			t.Errorf("%s: %+v, %v", tt.why, r, r.Validate())
 		}

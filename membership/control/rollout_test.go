@@ -410,3 +410,14 @@ func TestRolloutsAreContinued(t *testing.T) {
 		})
 	}
 }
+
+func TestRestoredRolloutStops(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newRolled(t)
+		f.book.clusterID = "before the restore"
+		f.lead(t)
+		if f.stored.State != membership.RolloutStopped || f.stored.Why != membership.StopRestored().Why || f.saved > 0 || len(f.boots) > 0 {
+			t.Errorf("%+v after %d snapshots and the boots %v", f.stored, f.saved, f.boots)
+		}
+	})
+}

@@ -1,0 +1,133 @@
+package etcd
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strconv"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"suffrage/internal/strict"
+	"suffrage/membership"
+)
+
+// A restore does not always change the cluster ID. etcd derives the ID from the peer URLs and a
+// token, so K3s's second restore on a host repeats the ID of the first. But every restore starts
+// a new Raft log. So the controller records an index that the log has reached. A log that is
+// shorter than its own data say was restored.
+const (
+	raftIndexKey = "/suffrage/raft-index"
+	// minIndexGrowth and indexGrowthPart keep writes rare: the log must grow by 100 entries, and
+	// by an eighth.
+	minIndexGrowth, indexGrowthPart = 100, 8
+	// beforeRestore is appended to the recorded cluster ID. Every version of Suffrage then sees a
+	// replaced cluster, however long the new log grows.
+	beforeRestore = "-before-restore"
+)
+
+// loadRecordAndIndex reads the record and the recorded index at one revision.
+func loadRecordAndIndex(ctx context.Context, kv clientv3.KV) (r Record, index uint64, err error) {
+	err = compareAndSwap(ctx, kv, nil, []string{recordKey, raftIndexKey}, func(values [][]byte) ([]clientv3.Op, error) {
+		if values[0] == nil {
+			return nil, nil
+		}
+		if err := strict.JSON(values[0], maxMark, &r); err != nil {
+			return nil, fmt.Errorf("etcd: read %s: %w: %s", recordKey, err, unknownVersion)
+		}
+		index, _ = strconv.ParseUint(string(values[1]), 10, 64) // 0 if there is none
+		return nil, nil
+	})
+	return r, index, err
+}
+
+// LoadCheckedRecord is LoadRecord, but changes the cluster ID if a restore kept it. With a
+// leadership it stores the result. The recorded index may be newer than v, so observe takes a
+// second view before a log counts as too short.
+func LoadCheckedRecord(ctx context.Context, kv clientv3.KV, l *Leadership, v membership.View, observe func(context.Context) membership.View) (Record, error) {
+	r, reached, err := loadRecordAndIndex(ctx, kv)
+	index := leaderIndex(v)
+	if err != nil || r.ClusterID != v.ClusterID || index == 0 {
+		return r, err
+	}
+	if index < reached {
+		index = leaderIndex(observe(ctx))
+	}
+	switch {
+	case index == 0:
+		return r, errors.New("etcd: cannot check for a restore: the leader does not answer")
+	case index >= reached:
+		if l != nil && index-reached >= max(minIndexGrowth, reached/indexGrowthPart) {
+			_ = save(ctx, kv, *l, raftIndexKey, index) // with a full database, the next round tries again
+		}
+		return r, nil
+	}
+	r.ClusterID += beforeRestore
+	if l == nil {
+		return r, nil
+	}
+	return r, rightly(ctx, kv, l.Right(), raftIndexKey, func(value []byte) ([]clientv3.Op, error) {
+		if value == nil { // the owner has just accepted the cluster
+			return nil, nil
+		}
+		writes, err := put(recordKey, recordKey, r)
+		return append(writes, clientv3.OpDelete(raftIndexKey)), err
+	})
+}
+
+// leaderIndex returns the leader's Raft index, or 0. A follower's may lag.
+func leaderIndex(v membership.View) uint64 {
+	for _, m := range v.Members {
+		if m.Responding && m.Leader == m.ID {
+			return m.RaftIndex
+		}
+	}
+	return 0
+}
+
+// CheckAccepted returns an error if the cluster is not the recorded one.
+func CheckAccepted(ctx context.Context, kv clientv3.KV) error {
+	r, err := LoadRecord(ctx, kv)
+	if err != nil || r.ClusterID == "" {
+		return err
+	}
+	g, err := kv.Get(ctx, recordKey, clientv3.WithCountOnly(), clientv3.WithSerializable())
+	if err != nil {
+		return fmt.Errorf("etcd: read the cluster ID: %w", err)
+	}
+	if id := ID(g.Header.ClusterId); id != r.ClusterID {
+		return fmt.Errorf("the cluster was restored or reset; if it is the right one: suffrage cluster accept %s", id)
+	}
+	return nil
+}
+
+// CancelRestoredWork cancels the work that a snapshot brought back, and describes it. A host stays
+// in maintenance, because its Node may be cordoned, but it loses its task. Unreadable values stay:
+// nobody acts on them.
+func CancelRestoredWork(ctx context.Context, kv clientv3.KV, now time.Time) (notes []string, err error) {
+	err = compareAndSwap(ctx, kv, nil, []string{rolloutKey, requestKey, downtimeKey}, func(values [][]byte) (writes []clientv3.Op, err error) {
+		notes = nil
+		if r, err := readRollout(values[0]); err == nil && r.State == membership.RolloutRuns {
+			value, err := json.Marshal(r.Done(membership.StopRestored(), now, "", false))
+			if err != nil {
+				return nil, err
+			}
+			writes = append(writes, clientv3.OpPut(rolloutKey, string(value)))
+			notes = append(notes, fmt.Sprintf("stopped %s: suffrage rollout status", r))
+		}
+		if q, err := readRequest(values[1]); err == nil {
+			writes = append(writes, clientv3.OpDelete(requestKey))
+			notes = append(notes, "cancelled a request; to repeat it: suffrage "+q.Command())
+		}
+		if d, err := readDowntime(values[2]); err == nil {
+			d.Task = ""
+			notes = append(notes, fmt.Sprintf("%s is still in maintenance; to end that: %s", d.Host, d.BackUp()))
+			write, err := put(downtimeKey, downtimeKey, d)
+			return append(writes, write...), err
+		}
+		return writes, nil
+	})
+	return notes, err
+}
