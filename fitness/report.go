@@ -71,6 +71,9 @@ type Facts struct {
 	K3s string `json:"k3s,omitempty"`
 	// K3sStarted is when the K3s started that runs, as a server or as an agent; absent if none runs.
 	K3sStarted int64 `json:"k3s_started,omitempty"`
+	// K3sSettings are the cluster-wide settings that its server would start with. Each has a hash of
+	// its value, or "set" if the value may be secret. They are absent if they are unknown.
+	K3sSettings map[string]string `json:"k3s_settings,omitzero"`
 	// ScheduledSnapshot is the next one of the host's schedule.
 	ScheduledSnapshot *ScheduledSnapshot `json:"scheduled_snapshot,omitempty"`
 	// Endpoint is the state of the host's datastore endpoint.

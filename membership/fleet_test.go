@@ -523,6 +523,13 @@ func (f *fleet) apply(line string) error {
 		f.host(arg(1)).Node = &Node{Kubelet: arg(2), ControlPlane: arg(3) != ""}
 	case "runs-kubelet": // runs-kubelet HOST: as its agent reports it
 		f.host(arg(1)).Facts.Server.Kubelet = true
+	case "k3s-settings": // k3s-settings HOST KEY=HASH...
+		settings := map[string]string{}
+		for _, pair := range w[2:] {
+			key, hash, _ := strings.Cut(pair, "=")
+			settings[key] = hash
+		}
+		f.host(arg(1)).Facts.K3sSettings = settings
 	case "lacks": // lacks HOST THING...; without a thing it is prepared
 		f.host(arg(1)).Facts.Prepared = &fitness.Preparation{Ready: len(w) == 2, Lacks: w[2:]}
 	case "election":

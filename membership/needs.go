@@ -28,6 +28,7 @@ var needs = []need{
 	{[]Code{NoCandidate}, "its agent answers", "psr", needAgent},
 	{[]Code{NotQualified}, "its own disk, memory and link have been measured", "psr", needEvidence},
 	{[]Code{VersionSkew}, "it runs the Suffrage, and the K3s, of the voters that stay", "psr", needVersion},
+	{[]Code{NotQualified}, "it has the cluster-wide K3s settings of the servers", "psr", needSettings},
 	{[]Code{NotQualified}, "in active mode its agent can start and stop its etcd", "psr", needServer},
 	{[]Code{NotQualified}, "its etcd certificate has not expired", "psr", needCertificate},
 	{[]Code{DiskSpace}, "it has room for two copies of the database and for etcd's log; after it has joined, for one copy", "psr", needSpace},

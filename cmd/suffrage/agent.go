@@ -84,7 +84,7 @@ or a disk still hung at the end; 2 wrong settings, key or roster.`,
 				o.Lacks = s.lacks(roster)
 				if s.Flavour == k3s && host.SystemdUnit.MatchString(s.Agent.Unit) {
 					here := s.standby(roster)
-					o.K3s, o.K3sStarted = here.K3sVersion(), here.K3sStarted
+					o.K3s, o.K3sStarted, o.K3sSettings = here.K3sVersion(), here.K3sStarted, here.ClusterWide
 				}
 			}
 			if keeper != nil {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -51,7 +52,7 @@ Exit codes: 0 every check is ok; 1 one is not; 2 wrong arguments or settings.`,
 				return err
 			}
 			stop := noteSlow(c, "Checking this host and waiting for the agents of the others")
-			checks := h.Check(c.Context())
+			checks := append(h.Check(c.Context()), h.CompareWithServers(c.Context())...)
 			stop()
 			return printChecks(c, h.Entry.Name, checks)
 		},
@@ -155,8 +156,28 @@ func standbyOf(c *cobra.Command) (standby.Host, error) {
 			return agents.Pull(ctx, s.Host, 0)
 		}
 		h.Report = once(h.Report)
+		h.ServerSettings = func(ctx context.Context) []map[string]string { return s.serverSettings(ctx, key, roster) }
 	}
 	return h, nil
+}
+
+// serverSettings returns the cluster-wide K3s settings of the other servers whose agents answer.
+func (s Settings) serverSettings(ctx context.Context, key *identity.Key, roster *identity.Roster) []map[string]string {
+	ctx, cancel := context.WithTimeout(ctx, s.Controller.HostTimeout.Std())
+	defer cancel()
+	agents := agent.NewClient(key, func() *identity.Roster { return roster })
+	defer agents.Close()
+	settings := make([]map[string]string, roster.Len())
+	var all sync.WaitGroup
+	for i, h := range roster.Hosts() {
+		all.Go(func() {
+			if r, err := agents.Pull(ctx, h.Name, 0); err == nil && r.Facts.Server != nil && r.Facts.Server.Datastore {
+				settings[i] = r.Facts.K3sSettings
+			}
+		})
+	}
+	all.Wait()
+	return slices.DeleteFunc(settings, func(m map[string]string) bool { return m == nil })
 }
 
 // once asks one time.

@@ -193,7 +193,7 @@ func (a *Agent) ends(at time.Time) int64 {
 	return max(a.record.now()+min(time.Until(at).Microseconds(), maxExpiry), 1)
 }
 
-// readK3s asks for the version of K3s, and since when it runs. If that fails, the report has no
+// readK3s asks for the version of K3s, its settings, and since when it runs. If that fails, the report has no
 // version: K3s may have been replaced.
 func (a *Agent) readK3s(ctx context.Context, _ time.Duration) error {
 	version, err := a.o.K3s(ctx)
@@ -203,6 +203,13 @@ func (a *Agent) readK3s(ctx context.Context, _ time.Duration) error {
 		started = max(a.record.now()-max(0, time.Since(began).Microseconds()), 1)
 	}
 	a.record.tell(func(f *fitness.Facts) { f.K3s, f.K3sStarted = clip(version), started })
+	if a.o.K3sSettings != nil {
+		settings, unread := a.o.K3sSettings(ctx)
+		if unread == nil { // otherwise the last known ones count, and a standby is not prepared
+			a.record.tell(func(f *fitness.Facts) { f.K3sSettings = settings })
+		}
+		err = errors.Join(err, unread)
+	}
 	return errors.Join(err, unknown)
 }
 

@@ -22,6 +22,7 @@ func TestTellsK3s(t *testing.T) {
 	}
 	began := time.Now().Add(-time.Hour)
 	o.K3sStarted = func(context.Context) (time.Time, error) { return began, nil }
+	o.K3sSettings = func(context.Context) (map[string]string, error) { return map[string]string{}, nil }
 	f.start(o)
 	f.start(f.options("h1"))
 	c := f.client("h1")
@@ -36,6 +37,10 @@ func TestTellsK3s(t *testing.T) {
 	if r, err := c.Pull(t.Context(), "h2", 0); err != nil || r.Facts.Started <= r.Facts.K3sStarted || r.Facts.K3sStarted == 0 || r.Facts.Started > r.Now {
 		t.Errorf("K3s runs since %d, and after that the agent since %d, %v", r.Facts.K3sStarted, r.Facts.Started, err)
 	}
+	eventually(t, "empty settings differ from unknown ones", func() bool {
+		r, err := c.Pull(t.Context(), "h2", 0)
+		return err == nil && r.Facts.K3sSettings != nil
+	})
 	gone.Store(true)
 	eventually(t, "none once it cannot be read", func() bool { return told("h2") == "" })
 	if v := told("h1"); v != "" {

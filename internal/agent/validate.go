@@ -166,6 +166,14 @@ func factsReason(f *fitness.Facts, now int64) string {
 		}
 		texts = append(texts, s.Member)
 	}
+	if len(f.K3sSettings) > 1000 {
+		return fmt.Sprintf("%d settings of K3s", len(f.K3sSettings))
+	}
+	for key, hash := range f.K3sSettings {
+		if !printable(key+hash, maxText) {
+			return "a setting of K3s is not printable or too long"
+		}
+	}
 	if f.Renewal != nil {
 		texts = append(texts, f.Renewal.Failed)
 	}

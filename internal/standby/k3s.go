@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 
+	"suffrage/membership"
 	"suffrage/membership/host"
 )
 
@@ -61,6 +62,34 @@ func (h Host) k3sSettings(ctx context.Context) []Check {
 		return out
 	}
 	return []Check{ok(name, "it would join as "+h.Entry.Name+" with node-ip "+h.Entry.Address.String())}
+}
+
+// ClusterWide reads the cluster-wide settings that K3s's server would start with.
+func (h Host) ClusterWide(ctx context.Context) (map[string]string, error) {
+	u, err := h.k3sUnit(ctx, h.server())
+	if err != nil {
+		return nil, err
+	}
+	s, err := u.Settings(h.K3s.ConfigDir)
+	if err != nil {
+		return nil, err
+	}
+	return s.ClusterWide(), nil
+}
+
+// CompareWithServers names the cluster-wide K3s settings in which a standby differs from the
+// servers that answer. Check reports settings that cannot be read.
+func (h Host) CompareWithServers(ctx context.Context) []Check {
+	if h.K3s == nil || h.ServerSettings == nil || !h.systemd() || h.serves() {
+		return nil
+	}
+	own, err := h.ClusterWide(ctx)
+	servers := h.ServerSettings(ctx)
+	keys := membership.DifferingSettings(own, servers)
+	if err != nil || len(servers) == 0 || len(keys) == 0 {
+		return nil
+	}
+	return []Check{wrong("k3s", "its settings differ from the servers' in: "+strings.Join(keys, ", "), "set these keys in "+h.k3sFile()+" as on the servers")}
 }
 
 // k3sServer looks at the settings that make it the server which is expected here.

@@ -108,18 +108,21 @@ func envValue(text string) (value, rest string) {
 // variables are the flags that K3s also takes from its environment, of those that are
 // asked for here (pkg/cli/cmds of K3s 1.36).
 var variables = map[string]string{
-	"cluster-init":       "K3S_CLUSTER_INIT",
-	"data-dir":           "K3S_DATA_DIR",
-	"datastore-endpoint": "K3S_DATASTORE_ENDPOINT",
-	"node-name":          "K3S_NODE_NAME",
-	"resolv-conf":        "K3S_RESOLV_CONF",
-	"selinux":            "K3S_SELINUX",
-	"server":             "K3S_URL",
-	"supervisor-port":    "K3S_SUPERVISOR_PORT",
-	"token":              "K3S_TOKEN",
-	"token-file":         "K3S_TOKEN_FILE",
-	"vpn-auth":           "K3S_VPN_AUTH",
-	"vpn-auth-file":      "K3S_VPN_AUTH_FILE",
+	"agent-token":             "K3S_AGENT_TOKEN",
+	"agent-token-file":        "K3S_AGENT_TOKEN_FILE",
+	"cluster-init":            "K3S_CLUSTER_INIT",
+	"data-dir":                "K3S_DATA_DIR",
+	"datastore-endpoint":      "K3S_DATASTORE_ENDPOINT",
+	"node-name":               "K3S_NODE_NAME",
+	"resolv-conf":             "K3S_RESOLV_CONF",
+	"selinux":                 "K3S_SELINUX",
+	"server":                  "K3S_URL",
+	"supervisor-port":         "K3S_SUPERVISOR_PORT",
+	"system-default-registry": "K3S_SYSTEM_DEFAULT_REGISTRY",
+	"token":                   "K3S_TOKEN",
+	"token-file":              "K3S_TOKEN_FILE",
+	"vpn-auth":                "K3S_VPN_AUTH",
+	"vpn-auth-file":           "K3S_VPN_AUTH_FILE",
 }
 
 // configFile is the variable that goes before --config.

@@ -148,7 +148,7 @@ func (s Settings) Add(args []string) {
 		name, value, given := strings.Cut(name, "=")
 		switch {
 		case given:
-		case slices.Contains(switches, name) || i+1 == len(args) || strings.HasPrefix(args[i+1], "-"):
+		case slices.Contains(switches, name) || i+1 == len(args) || strings.HasPrefix(args[i+1], "-") && !strings.HasSuffix(name, "-arg"):
 			value = "true"
 		default:
 			i++
