@@ -78,7 +78,7 @@ type Facts struct {
 	ScheduledSnapshot *ScheduledSnapshot `json:"scheduled_snapshot,omitempty"`
 	// Endpoint is the state of the host's datastore endpoint.
 	Endpoint *EndpointFacts `json:"endpoint,omitempty"`
-	// ShuttingDown: the host is about to shut down or reboot.
+	// ShuttingDown: the host is about to shut down, reboot or sleep.
 	ShuttingDown bool `json:"shutting_down,omitempty"`
 }
 

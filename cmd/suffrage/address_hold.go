@@ -23,6 +23,7 @@ import (
 	"suffrage/internal/address/link"
 	"suffrage/internal/config"
 	"suffrage/internal/identity"
+	"suffrage/internal/power"
 	"suffrage/internal/ready"
 	"suffrage/lease"
 	"suffrage/membership/etcd"
@@ -115,15 +116,24 @@ func (s Settings) holdAddress(c *cobra.Command, client *clientv3.Client, key *id
 	for _, p := range on.Addresses {
 		ips = append(ips, p.Addr())
 	}
-	return hold.New(address.New(s.Host, rand.Text(), ips, address.TimingFor(s.Member.ElectionTimeout.Std())), hold.Options{
+	sleep := &power.Watcher{Event: power.Sleep, Why: "the virtual IP moves to another host", Log: log}
+	healthy := func() error {
+		if sleep.Pending() {
+			return errors.New("this host is about to sleep")
+		}
+		return checks.Err()
+	}
+	holder := hold.New(address.New(s.Host, rand.Text(), ips, address.TimingFor(s.Member.ElectionTimeout.Std())), hold.Options{
 		Store:   etcd.Address{KV: client, Host: s.Host},
 		Link:    on,
-		Healthy: checks.Err,
+		Healthy: healthy,
 		Clock:   func() time.Duration { return lease.SystemClock().Boot },
 		Metrics: metrics,
 		Target:  target,
 		Log:     log,
-	}).Run(ctx)
+	})
+	go sleep.Run(ctx, func() { holder.HandOver(ctx) })
+	return holder.Run(ctx)
 }
 
 // followFleet uses the voters of the list of hosts as it is now, and ends the service on a host that is

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"log/slog"
 	"path/filepath"
-	"sync/atomic"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
@@ -17,6 +16,7 @@ import (
 	"suffrage/internal/config"
 	"suffrage/internal/fleetlock"
 	"suffrage/internal/identity"
+	"suffrage/internal/power"
 	"suffrage/internal/version"
 	"suffrage/membership/etcd"
 	"suffrage/membership/host"
@@ -97,8 +97,10 @@ or a disk still hung at the end; 2 wrong settings, key or roster.`,
 			if leads != nil {
 				o.Endpoint = leads.Facts
 			}
-			var down atomic.Bool
-			o.ShuttingDown = down.Load
+			const why = "etcd's leader moves to another host"
+			shutdown := &power.Watcher{Event: power.Shutdown, Why: why, Log: log}
+			sleep := &power.Watcher{Event: power.Sleep, Why: why, Log: log}
+			o.ShuttingDown = func() bool { return shutdown.Pending() || sleep.Pending() }
 			a, err := agent.New(o)
 			if err != nil {
 				return err
@@ -115,9 +117,13 @@ or a disk still hung at the end; 2 wrong settings, key or roster.`,
 			if keeper != nil {
 				group.Go(func() error { return keeper.Run(ctx) })
 			}
-			if len(s.Etcd.Endpoints) > 0 {
-				group.Go(func() error { awayAtShutdown(ctx, log, &down, func() { leadAway(c, log) }); return nil })
+			handOver := func() {
+				if len(s.Etcd.Endpoints) > 0 {
+					leadAway(c, log)
+				}
 			}
+			group.Go(func() error { shutdown.Run(ctx, handOver); return nil })
+			group.Go(func() error { sleep.Run(ctx, handOver); return nil })
 			if leads != nil {
 				group.Go(func() error { return leads.Run(ctx) })
 			}

@@ -80,6 +80,8 @@ const (
 type Holder struct {
 	o     Options
 	state *address.State
+	// holding tells HandOver between two steps whether this process is the holder.
+	holding chan bool
 
 	until  time.Duration // until when the kernel may have the address; 0: it was removed
 	rounds int           // renewals since the address was added
@@ -96,7 +98,7 @@ type Holder struct {
 
 // New makes one that has seen nothing yet.
 func New(s *address.State, o Options) *Holder {
-	return &Holder{o: o, state: s, said: map[string]time.Duration{}}
+	return &Holder{o: o, state: s, holding: make(chan bool), said: map[string]time.Duration{}}
 }
 
 // Run holds the address whenever this host may, until ctx ends. Then it gives the address away.
@@ -110,7 +112,12 @@ func (h *Holder) Run(ctx context.Context) error {
 			h.removeLate()
 		}
 		unable := h.able()
-		pause(ctx, h.step(ctx, h.released(ctx, unable)))
+		wait := h.step(ctx, h.released(ctx, unable))
+		select {
+		case <-ctx.Done():
+		case <-time.After(wait):
+		case h.holding <- h.holds():
+		}
 		set(h.o.Metrics.able, unable == nil)
 		set(h.o.Metrics.held, h.until > h.o.Clock())
 	}
@@ -120,6 +127,20 @@ func (h *Holder) Run(ctx context.Context) error {
 		pause(end, h.step(end, errors.New("this service stops")))
 	}
 	return h.remove()
+}
+
+// HandOver makes Run act at once after Healthy has begun to fail. It returns when another host
+// may take the address, or after four seconds.
+func (h *Holder) HandOver(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, 4*round)
+	defer cancel()
+	for holds := true; holds; pause(ctx, soon) {
+		select {
+		case <-ctx.Done():
+			return
+		case holds = <-h.holding:
+		}
+	}
 }
 
 func pause(ctx context.Context, d time.Duration) {

@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -81,6 +82,47 @@ func TestLog(t *testing.T) {
 				t.Errorf("it does not say: %s", want)
 			}
 		}
+	})
+}
+
+// When HandOver returns, the host may sleep: the address is gone, and the others know it.
+func TestHandOver(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := &world{t: t, rng: rand.New(rand.NewPCG(1, 0)), calm: true}
+		m := &machine{w: w, name: "h1", fast: 1, refused: map[string]bool{}}
+		metrics, err := NewMetrics(prometheus.NewRegistry())
+		if err != nil {
+			t.Fatal(err)
+		}
+		var sleeps atomic.Bool
+		healthy := func() error {
+			if sleeps.Load() {
+				return errors.New("about to sleep")
+			}
+			return nil
+		}
+		h := New(address.New("h1", "1", nil, address.TimingFor(time.Second)),
+			Options{Store: m, Link: m, Healthy: healthy, Clock: m.clock, Metrics: metrics, Log: slog.New(slog.DiscardHandler)})
+		ctx, cancel := context.WithCancel(t.Context())
+		var all sync.WaitGroup
+		all.Go(func() { _ = h.Run(ctx) })
+		for _, sleep := range []bool{false, true, false} {
+			if sleeps.Store(sleep); sleep {
+				h.HandOver(ctx)
+			} else {
+				time.Sleep(rest)
+			}
+			m.mu.Lock()
+			has := m.to.After(time.Now())
+			m.mu.Unlock()
+			w.mu.Lock()
+			if has == sleep || w.seen.Record.Gone != sleep {
+				t.Errorf("sleep %t: has the address %t, record %+v", sleep, has, w.seen.Record)
+			}
+			w.mu.Unlock()
+		}
+		cancel()
+		all.Wait()
 	})
 }
 
