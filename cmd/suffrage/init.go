@@ -124,6 +124,9 @@ func (e *entering) begin(voters int) (*identity.List, error) {
 	if _, err := os.Stat(e.s.hostList().Roster); err == nil {
 		return e.adopt()
 	}
+	if err := e.checkNewFleet(); err != nil {
+		return nil, err
+	}
 	at, err := e.place()
 	if err != nil {
 		return nil, err
@@ -186,6 +189,9 @@ func (e *entering) place() (place, error) {
 
 // adopt makes the roster that a person wrote the first signed list. Keys, certificates and settings stay.
 func (e *entering) adopt() (*identity.List, error) {
+	if err := e.checkAdoption(); err != nil {
+		return nil, err
+	}
 	from := e.s.hostList()
 	key, err := identity.LoadKey(e.s.keyFile())
 	if err != nil {

@@ -126,7 +126,10 @@ func (s *Server) take(l *identity.List) {
 	s.known.Store(l.Roster())
 }
 
-func (s *Server) bookFile() string { return filepath.Join(s.dir, "invitations.json") }
+// InvitationsFile is in the authority's folder from its first invitation on.
+const InvitationsFile = "invitations.json"
+
+func (s *Server) bookFile() string { return filepath.Join(s.dir, InvitationsFile) }
 
 func (s *Server) readBook() error {
 	text, err := os.ReadFile(s.bookFile())

@@ -1,0 +1,104 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"suffrage/internal/admission"
+	"suffrage/internal/identity"
+)
+
+// authorityDirs are the paths at which the CA's folder can be. systemd moves it
+// below "private" at the first start, and leaves a symlink.
+func (s Settings) authorityDirs() []string {
+	dir := s.authorityDir()
+	return []string{dir, filepath.Join(filepath.Dir(dir), "private", filepath.Base(dir))}
+}
+
+// checkNewFleet refuses to found a fleet on a host that has files of an existing
+// one. That fleet's clients would trust the new, empty etcd and write to it.
+//
+// Files of an interrupted init pass. It writes the host's key, the CA, the CA's
+// host list and the host's certificates, in this order.
+func (e *entering) checkNewFleet() error {
+	if dir, _ := e.c.Flags().GetString("authority"); dir != "" {
+		return fmt.Errorf("nothing was changed: %s has no roster to adopt\n%s", e.s.Host, wrap(
+			"--authority adopts a fleet that was set up by hand, and needs "+e.s.hostList().Roster+
+				". To start a new fleet, leave the flag out. If you reinstalled this host, see "+reinstalledPage, "  "))
+	}
+	key, err := identity.LoadKey(e.s.keyFile())
+	if e.dry && errors.Is(err, fs.ErrPermission) {
+		return nil // only root can check this
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	resumes := false
+	for _, dir := range e.s.authorityDirs() {
+		list, err := admission.ListIn(dir).LoadList()
+		switch {
+		case errors.Is(err, fs.ErrPermission) && e.dry:
+		case errors.Is(err, fs.ErrNotExist):
+			if (key == nil || dir != e.s.authorityDir()) && (pathExists(dir, "ca.crt") || pathExists(dir, "ca.key")) {
+				return e.refuseExistingFleet(dir + " has a certificate authority that was not made on this host")
+			}
+		case err != nil:
+			return e.refuseExistingFleet(fmt.Sprintf("The host list in %s is unreadable (%v)", dir, err))
+		case key == nil || list.Number > 1 || len(list.Hosts) != 1 || list.Hosts[0].Fingerprint != key.Fingerprint(),
+			pathExists(dir, admission.InvitationsFile): // hosts may have joined after this copy was made
+			return e.refuseExistingFleet(describeList(dir, list))
+		default:
+			resumes = true
+		}
+	}
+	if !resumes && pathExists(e.s.Dir, "host.crt") {
+		return e.refuseExistingFleet(e.s.Dir + " has this host's certificate from that fleet")
+	}
+	return nil
+}
+
+// checkAdoption refuses to replace a host list that has changed since the roster was adopted.
+func (e *entering) checkAdoption() error {
+	for _, dir := range e.s.authorityDirs() {
+		if list, err := admission.ListIn(dir).LoadList(); err == nil && list.Number > 1 {
+			return e.refuseExistingFleet(describeList(dir, list))
+		}
+	}
+	return nil
+}
+
+const reinstalledPage = "docs/recovery.md#the-first-host-was-reinstalled"
+
+func (e *entering) refuseExistingFleet(evidence string) error {
+	var aside []string
+	for _, dir := range append(e.s.authorityDirs(), e.s.Dir) {
+		if pathExists(dir) {
+			aside = append(aside, dir)
+		}
+	}
+	return fmt.Errorf("nothing was changed: %s has files of an existing fleet\n%s\n%s\n%s", e.s.Host,
+		wrap(evidence+". init would start a second fleet beside it.", "  "),
+		wrap("→ If you reinstalled this host, see "+reinstalledPage, "  "),
+		wrap("→ If that fleet is gone for good, move these aside and run init again: "+strings.Join(aside, ", "), "  "))
+}
+
+func describeList(dir string, list *identity.List) string {
+	const most = 5
+	var names []string
+	for _, h := range list.Hosts[:min(most, len(list.Hosts))] {
+		names = append(names, h.Name)
+	}
+	if more := len(list.Hosts) - most; more > 0 {
+		names = append(names, fmt.Sprintf("and %d more", more))
+	}
+	return fmt.Sprintf("%s has that fleet's host list, with %s", dir, strings.Join(names, ", "))
+}
+
+func pathExists(elem ...string) bool {
+	_, err := os.Lstat(filepath.Join(elem...))
+	return err == nil
+}
