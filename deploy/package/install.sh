@@ -34,6 +34,7 @@ for unit in "$systemd"/suffrage-*; do
 	sed -i "s|/usr/local/bin/suffrage|$PREFIX/bin/suffrage|" "$units/${unit##*/}"
 done
 install -D -m 0644 "$here/suffrage.sysusers" "$DESTDIR$PREFIX/lib/sysusers.d/suffrage.conf"
+install -D -m 0644 "$here/needrestart.conf" "$DESTDIR/etc/needrestart/conf.d/suffrage.conf" # it reads only /etc
 install -d "$DESTDIR$rules"
 install -m 0644 "$systemd/suffrage.rules" "$DESTDIR$rules/50-suffrage.rules"
 

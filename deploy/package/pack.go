@@ -40,10 +40,12 @@ func (c commit) packages(arch, root, name string) error {
 		f := &files.Content{Source: p, Destination: strings.TrimPrefix(p, root),
 			FileInfo: &files.ContentFileInfo{Owner: "root", Group: "root", Mode: info.Mode().Perm(), MTime: c.at}}
 		if d.IsDir() {
-			if !strings.Contains(p+"/", pages) {
+			if !strings.Contains(p+"/", pages) && !strings.HasPrefix(f.Destination, "/etc/needrestart") {
 				return nil // another package has it
 			}
 			f.Source, f.Type = "", files.TypeDir // else rpm leaves it behind
+		} else if strings.HasPrefix(f.Destination, "/etc/") {
+			f.Type = files.TypeConfigNoReplace
 		}
 		contents = append(contents, f)
 		return nil
@@ -101,7 +103,7 @@ func (c commit) archive(program, name string) error {
 	for _, f := range units {
 		content = append(content, [2]string{f, "systemd/" + filepath.Base(f)})
 	}
-	for _, f := range []string{"after-install.sh", "install.sh", "suffrage.sysusers"} {
+	for _, f := range []string{"after-install.sh", "install.sh", "needrestart.conf", "suffrage.sysusers"} {
 		content = append(content, [2]string{filepath.Join(c.tree, "deploy/package", f), f})
 	}
 	for _, of := range []string{"README.md", "docs"} {

@@ -50,6 +50,13 @@ func (m *machine) left() []string {
 	})
 }
 
+// needrestartSkips prints the given units that needrestart's settings exempt. dbus stands for
+// the distribution's own entries, which must stay.
+const needrestartSkips = `our %nrconf = (override_rc => {qr(^dbus) => 0});
+defined(do "/etc/needrestart/conf.d/suffrage.conf") or die "$@ $!";
+my %rc = %{$nrconf{override_rc}};
+print join " ", grep { my $unit = $_; grep { $unit =~ $_ && !$rc{$_} } keys %rc } @ARGV`
+
 // TestPackage installs each kind of package on a host that has nothing of Suffrage, and takes
 // it away again.
 func TestPackage(t *testing.T) {
@@ -67,6 +74,9 @@ func TestPackage(t *testing.T) {
 			if active, enabled := h.show(unit, "ActiveState"), h.show(unit, "UnitFileState"); active != "inactive" || enabled != "disabled" {
 				t.Errorf("installed, %s is %s and %s", unit, active, enabled)
 			}
+		}
+		if got := h.run("perl", "-e", needrestartSkips, "dbus.service", agentUnit, memberUnit, "suffrage-run@upgrade.service"); got != "dbus.service "+memberUnit+" suffrage-run@upgrade.service" {
+			t.Errorf("needrestart would skip %q", got)
 		}
 		if said := h.run("runuser", "-u", "suffrage", "--", "suffrage", "version"); !strings.HasPrefix(said, "suffrage version ") {
 			t.Error(said)
