@@ -63,7 +63,7 @@ func (p Program) Run(ctx context.Context) error {
 	case ran.Lacks != "":
 		return errors.New(ran.Lacks)
 	case ran.Runs:
-		return fmt.Errorf("%s runs already", p.Name)
+		return fmt.Errorf("%s or a child of it still runs: see systemctl status %s", p.Name, p.unit().Name)
 	}
 	u := p.unit()
 	return u.with(ctx, "start", func(c *connection) error {
@@ -87,19 +87,52 @@ func (p Program) Ran(ctx context.Context) (r membership.Ran, err error) {
 			return err
 		}
 		r.Run, r.Runs = is.invocation, is.pid != 0
-		if is.active != "failed" {
+		if r.Runs || r.Run == "" && is.active != "failed" {
 			return nil
 		}
-		v, err := c.GetServicePropertyContext(ctx, c.name, "ExecMainStatus")
+		service, err := c.GetUnitTypePropertiesContext(ctx, c.name, "Service")
 		if err != nil {
 			return err
 		}
-		var status int32
-		r.Failed = "it could not start"
-		if err := godbus.Store([]any{v.Value.Value()}, &status); err == nil && status != 0 {
-			r.Failed = fmt.Sprintf("exit status %d", status)
+		var code, status int32
+		if err := godbus.Store([]any{service["ExecMainCode"], service["ExecMainStatus"]}, &code, &status); err != nil {
+			return fmt.Errorf("its exit status: %w", err)
 		}
-		return nil
+		if r.Failed = programFailure(is.active, code, status); r.Failed == "" {
+			return nil
+		}
+		// The children of a killed program may still change the host.
+		var children []struct {
+			Cgroup  string
+			PID     uint32
+			Command string
+		}
+		err = c.object().CallWithContext(ctx, "org.freedesktop.systemd1.Service.GetProcesses", 0).Store(&children)
+		r.Runs = len(children) > 0
+		return err
 	})
 	return r, err
+}
+
+// Values of ExecMainCode, which is si_code of waitid(2).
+const (
+	codeExited = 1
+	codeKilled = 2
+	codeDumped = 3
+)
+
+// programFailure says how a program failed, or "" if it exited with status 0 by itself. The
+// unit's state is not enough: systemd counts SIGHUP, SIGINT, SIGTERM and SIGPIPE as a success.
+func programFailure(activeState string, code, status int32) string {
+	switch {
+	case code == codeKilled || code == codeDumped:
+		return fmt.Sprintf("killed by signal %d (%v)", status, syscall.Signal(status))
+	case code != codeExited:
+		return "it could not start"
+	case status != 0:
+		return fmt.Sprintf("exit status %d", status)
+	case activeState != "active":
+		return "its unit was stopped"
+	}
+	return ""
 }

@@ -39,3 +39,24 @@ func TestProgramsThatCannotRun(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyExitStatusZeroIsASuccess(t *testing.T) {
+	for _, tt := range []struct {
+		state        string
+		code, status int32
+		want         string
+	}{
+		{"active", codeExited, 0, ""},
+		{"failed", codeExited, 3, "exit status 3"},
+		{"active", codeExited, 3, "exit status 3"}, // it ended after the state was read
+		{"deactivating", codeExited, 3, "exit status 3"},
+		{"deactivating", codeExited, 0, "its unit was stopped"},
+		{"active", codeKilled, 15, "killed by signal 15 (terminated)"},
+		{"failed", codeDumped, 11, "killed by signal 11 (segmentation fault)"},
+		{"failed", 0, 0, "it could not start"},
+	} {
+		if got := programFailure(tt.state, tt.code, tt.status); got != tt.want {
+			t.Errorf("%+v: got %q", tt, got)
+		}
+	}
+}
