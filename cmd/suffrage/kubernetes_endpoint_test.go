@@ -37,6 +37,10 @@ func TestKubernetesEndpoint(t *testing.T) {
 	if os.Getenv(kubetest.Variable) == "" {
 		t.Skip("SKIPPED: make kube-test runs it")
 	}
+	history.Retry(t, tryKubernetesEndpoint)
+}
+
+func tryKubernetesEndpoint(t *testing.T) (disturbed error) {
 	f := &ownersFleet{t: t, program: plainBinary(t), dir: filepath.Join(t.TempDir(), "fleet")}
 	f.start("--slow", "h3=0s", "--mode", "active", "--until", "stopped", "--stall-time", "15s")
 	addresses := f.endpoints()
@@ -86,13 +90,7 @@ func TestKubernetesEndpoint(t *testing.T) {
 			t.Errorf("%s led all through its swap, and its leadership was not moved before it was asked to go", r.Out)
 		}
 	}
-	if elections := f.term() - term - moves; elections > 0 && got.Failed > 0 {
-		t.Skipf("SKIPPED: the machine is too busy: %d elections that nobody asked for, %d failed writes", elections, got.Failed)
-	}
-	history.Judge(t, got.History, got.Writes, "")
-	for _, e := range maps.Errors() {
-		t.Error(e)
-	}
+	disturbed = history.JudgeAttempt(t, got.History, got.Writes, maps.Errors(), f.term()-term-moves)
 	for _, cached := range []bool{false, true} {
 		f.wait("every ConfigMap that was made is listed", func() bool {
 			missing, err := maps.Missing(t.Context(), cached)
@@ -103,8 +101,9 @@ func TestKubernetesEndpoint(t *testing.T) {
 		})
 	}
 	if len(done) < swaps {
-		t.Skipf("SKIPPED: the machine is too busy for more swaps than %d of %d", len(done), swaps)
+		return fmt.Errorf("only %d of %d swaps completed", len(done), swaps)
 	}
+	return disturbed
 }
 
 // endpoints gives every host a certificate and an endpoint, as an owner would, and

@@ -3,6 +3,7 @@ package main
 import (
 	"encoding/json"
 	"errors"
+	"fmt"
 	"net/netip"
 	"net/url"
 	"os"
@@ -21,6 +22,7 @@ import (
 	"suffrage/lease/kubernetes"
 	"suffrage/membership"
 	"suffrage/membership/kube"
+	"suffrage/mesh-tests/history"
 	"suffrage/mesh-tests/kubetest"
 )
 
@@ -32,6 +34,10 @@ func TestKubernetesSwap(t *testing.T) {
 	if os.Getenv(kubetest.Variable) == "" {
 		t.Skip("SKIPPED: make kube-test runs it")
 	}
+	history.Retry(t, tryKubernetesSwap)
+}
+
+func tryKubernetesSwap(t *testing.T) (disturbed error) {
 	f := &ownersFleet{t: t, program: plainBinary(t), dir: filepath.Join(t.TempDir(), "fleet")}
 	f.start("--slow", "h3=0s", "--mode", "active", "--until", "stopped")
 	s := f.settings("h1")
@@ -73,9 +79,14 @@ func TestKubernetesSwap(t *testing.T) {
 	}
 
 	judge := f.watchWrites()
-	r := f.swappedUnder(server)
+	r, refused := f.swappedUnder(server)
 	judge()
-	if r.Outcome != membership.Completed && r.Outcome != membership.Undone { // undone on a machine that is busy elsewhere
+	if refused != nil {
+		return refused
+	}
+	if r.Outcome == membership.Undone { // on a busy machine the newcomer may be slow
+		disturbed = fmt.Errorf("the swap was undone: %s", r.TurnedBack)
+	} else if r.Outcome != membership.Completed {
 		t.Errorf("%s → %s: %s, %s", r.Out, r.In, r.Outcome, r.TurnedBack)
 	}
 	if swapped := slices.Contains(r.MembersAfter, r.InMember); len(r.MembersAfter) != 3 || swapped != (r.Outcome == membership.Completed) {
@@ -105,6 +116,7 @@ func TestKubernetesSwap(t *testing.T) {
 			return r.Code == membership.MembershipUnknown && strings.Contains(r.Detail, "read Nodes at https://")
 		})
 	})
+	return disturbed
 }
 
 // settings are those of a host.
@@ -145,7 +157,7 @@ func (f *ownersFleet) leaseIn(kubeconfig string) {
 
 // swappedUnder swaps h2 for h5, and restarts the API server once the newcomer is
 // a member.
-func (f *ownersFleet) swappedUnder(server *kubetest.Server) (r OperationRecord) {
+func (f *ownersFleet) swappedUnder(server *kubetest.Server) (r OperationRecord, refused error) {
 	f.t.Helper()
 	answered := make(chan string, 1)
 	go func() {
@@ -163,7 +175,7 @@ func (f *ownersFleet) swappedUnder(server *kubetest.Server) (r OperationRecord) 
 	if len(answered) > 0 {
 		said := <-answered
 		if strings.Contains(said, "nothing was requested") {
-			f.t.Skip("SKIPPED: the machine is too busy for a fleet that is fit: ", said)
+			return r, fmt.Errorf("the swap was refused: %s", said)
 		}
 		answered <- said
 	}
@@ -175,7 +187,7 @@ func (f *ownersFleet) swappedUnder(server *kubetest.Server) (r OperationRecord) 
 	if len(ops) != 1 {
 		f.t.Fatalf("%d operations, and the swap said: %s", len(ops), said)
 	}
-	return ops[0]
+	return ops[0], nil
 }
 
 // onNodes waits until the Nodes say what became of the operation, each step of it.

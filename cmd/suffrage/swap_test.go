@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"fmt"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -21,6 +22,10 @@ import (
 // that carries it out is killed at one step after the other.
 func TestSwap(t *testing.T) {
 	inFull(t)
+	history.Retry(t, trySwap)
+}
+
+func trySwap(t *testing.T) (disturbed error) {
 	killed := map[string]bool{}
 	r, _ := swapInDemo(t, plainBinary(t), func(f *ownersFleet) {
 		said, code := f.run("h1", "status", "-o", "json")
@@ -38,13 +43,12 @@ func TestSwap(t *testing.T) {
 	if len(killed) < 2 {
 		t.Errorf("the controller was killed during %v only", killed)
 	}
-	// A machine that is busy elsewhere makes the newcomer slow too, and then turning
-	// back is right.
-	if r.Outcome == membership.Completed {
-		checkSwapped(t, r)
-	} else {
+	if r.Outcome != membership.Completed { // on a busy machine the newcomer may be slow
 		checkUndone(t, r)
+		return fmt.Errorf("the swap was undone: %s", r.TurnedBack)
 	}
+	checkSwapped(t, r)
+	return nil
 }
 
 // TestSwapAskedFor is the owner's swap in a fleet in which nothing is wrong.

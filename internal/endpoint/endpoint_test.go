@@ -15,12 +15,17 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/member/membertest"
+	"suffrage/mesh-tests/history"
 )
 
 // TestLeadershipMoves: no write fails while etcd's leadership goes round, and the
 // watch has no gap. A write that is sent to a follower then would be lost now and
 // then, and fail seconds later.
 func TestLeadershipMoves(t *testing.T) {
+	history.Retry(t, tryLeadershipMoves)
+}
+
+func tryLeadershipMoves(t *testing.T) (disturbed error) {
 	f := newFleet(t, nil)
 	f.leads("it leads", anywhere)
 	judge := f.write()
@@ -32,12 +37,16 @@ func TestLeadershipMoves(t *testing.T) {
 		want := f.id(next.Name)
 		f.leads("writes go to "+next.Name, func(x *fitness.EndpointFacts) bool { return x.Writes == want })
 	}
-	judge()
+	return judge()
 }
 
 // TestRemovalAskedFor: a voter whose removal is asked for is left before it goes,
 // and one that is removed and gone fails nothing.
 func TestRemovalAskedFor(t *testing.T) {
+	history.Retry(t, tryRemovalAskedFor)
+}
+
+func tryRemovalAskedFor(t *testing.T) (disturbed error) {
 	f := newFleet(t, func(o *Options, c *membertest.Cluster) { o.Address = c.Members[2].Address }) // its own voter
 	leader := f.leads("it leads", anywhere).Writes
 	own := f.id("h3")
@@ -68,7 +77,7 @@ func TestRemovalAskedFor(t *testing.T) {
 	}
 	_, _ = f.Members[2].Wait()
 	time.Sleep(time.Second)
-	judge()
+	return judge()
 }
 
 // TestVoterFrozen: a voter that still accepts and says nothing is left, and what
@@ -189,6 +198,10 @@ func TestAgentRestarted(t *testing.T) {
 // TestRestartedBehindASocket: where somebody else holds the socket, as systemd
 // does, nothing fails while the agent restarts.
 func TestRestartedBehindASocket(t *testing.T) {
+	history.Retry(t, tryRestartedBehindASocket)
+}
+
+func tryRestartedBehindASocket(t *testing.T) (disturbed error) {
 	var held *net.TCPListener
 	again := func(o *Options) {
 		file, err := held.File()
@@ -218,7 +231,7 @@ func TestRestartedBehindASocket(t *testing.T) {
 		f.start()
 		f.leads("it leads", anywhere)
 	}
-	judge()
+	return judge()
 }
 
 // TestAddressTaken: it says so, and listens once the address is free.

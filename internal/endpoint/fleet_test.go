@@ -59,14 +59,6 @@ func (f *fleet) term() (term uint64) {
 	return term
 }
 
-// excused ends a test in which calls failed and etcd had elections of its own.
-func (f *fleet) excused(failed int, since uint64) {
-	f.t.Helper()
-	if n := f.elections(since); failed > 0 && n > 0 {
-		f.t.Skipf("SKIPPED: the machine is too busy: %d elections that nobody asked for, %d failed writes", n, failed)
-	}
-}
-
 // alive are the members that were not swapped out.
 func (f *fleet) alive() []*membertest.Member { return f.Members[f.gone:] }
 
@@ -170,7 +162,7 @@ func (f *fleet) until(what string, so func() bool) {
 
 // write begins to write and to watch; the function that it gives ends both, and
 // judges: no call failed, none was lost, and the watch saw every write.
-func (f *fleet) write() (judge func()) {
+func (f *fleet) write() (judge func() (disturbed error)) {
 	f.t.Helper()
 	ctx, stop := context.WithCancel(f.t.Context())
 	since := f.term() - f.moved
@@ -178,23 +170,22 @@ func (f *fleet) write() (judge func()) {
 	go w.run(ctx)
 	watched := f.client.Watch(f.t.Context(), "w/", clientv3.WithPrefix(), clientv3.WithRev(1))
 	h := history.Clients{Client: f.client, Prefix: "h/"}
-	histories := make(chan func(), 1)
+	histories := make(chan func() error, 1)
 	go func() {
 		got, seen := h.Run(ctx)
-		histories <- func() { history.Judge(f.t, got, seen, "") }
+		histories <- func() error { return history.JudgeAttempt(f.t, got, seen, w.failed, f.elections(since)) }
 	}()
-	return func() {
+	return func() error {
 		f.t.Helper()
 		stop()
 		<-w.ended
-		judge := <-histories
-		f.excused(len(w.failed), since)
-		judge()
+		disturbed := (<-histories)()
 		f.t.Logf("%d writes, longest %v; repeated %v", w.done, w.slowest, testutil.ToFloat64(f.o.Metrics.repeated))
-		if len(w.failed) > 0 || w.done == 0 {
-			f.t.Errorf("%d writes, failed: %v", w.done, w.failed)
+		if w.done == 0 && disturbed == nil {
+			f.t.Error("no write was acknowledged")
 		}
 		w.watched(f.t, watched)
+		return disturbed
 	}
 }
 
@@ -203,7 +194,7 @@ type writes struct {
 	client  *clientv3.Client
 	ended   chan struct{}
 	done    int
-	failed  []error
+	failed  []string
 	slowest time.Duration
 }
 
@@ -216,7 +207,7 @@ func (w *writes) run(ctx context.Context) {
 		cancel()
 		w.slowest = max(w.slowest, time.Since(began))
 		if err != nil {
-			w.failed = append(w.failed, err)
+			w.failed = append(w.failed, err.Error())
 			if len(w.failed) > 10 {
 				return
 			}

@@ -19,17 +19,25 @@ import (
 // swap makes and with the annotation: no write fails, none is lost, and the watch
 // has no gap.
 func TestEveryVoter(t *testing.T) {
+	history.Retry(t, tryEveryVoter)
+}
+
+func tryEveryVoter(t *testing.T) (disturbed error) {
 	f := newFleet(t, func(o *Options, c *membertest.Cluster) { o.Address = c.Members[0].Address })
 	f.leads("it leads", anywhere)
 	judge := f.write()
 	f.swapEvery()
-	judge()
+	return judge()
 }
 
 // TestKubernetesEveryVoter is the same below a Kubernetes API server, whose
 // ConfigMaps are written, read and created all the time.
 func TestKubernetesEveryVoter(t *testing.T) {
 	kubetest.Need(t)
+	history.Retry(t, tryKubernetesEveryVoter)
+}
+
+func tryKubernetesEveryVoter(t *testing.T) (disturbed error) {
 	f := newFleet(t, func(o *Options, c *membertest.Cluster) { o.Address = c.Members[0].Address })
 	f.leads("it leads", anywhere)
 	server := kubetest.Over(t, f.Members[0].Address, kubetest.Below{Endpoints: []string{"http://" + f.o.Config.Listen}})
@@ -37,20 +45,14 @@ func TestKubernetesEveryVoter(t *testing.T) {
 	ctx, stop := context.WithCancel(context.Background())
 	defer stop()
 	since := f.term() - f.moved
-	judged := make(chan func(), 1)
+	judged := make(chan func() error, 1)
 	go func() {
 		h, seen := maps.Run(ctx)
-		judged <- func() {
-			f.excused(seen.Failed, since)
-			history.Judge(t, h, seen, "")
-		}
+		judged <- func() error { return history.JudgeAttempt(t, h, seen, maps.Errors(), f.elections(since)) }
 	}()
 	f.swapEvery()
 	stop()
-	(<-judged)()
-	for _, e := range maps.Errors() {
-		t.Error(e)
-	}
+	disturbed = (<-judged)()
 	for _, cached := range []bool{false, true} {
 		f.until("every ConfigMap that was made is listed", func() bool {
 			missing, err := maps.Missing(t.Context(), cached)
@@ -60,6 +62,7 @@ func TestKubernetesEveryVoter(t *testing.T) {
 			return len(missing) == 0
 		})
 	}
+	return disturbed
 }
 
 // swapEvery swaps each of the first voters for a new one, or with -short the first.
