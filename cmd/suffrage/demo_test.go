@@ -64,7 +64,7 @@ func demoDecision(t *testing.T, program string, args ...string) membership.Decis
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
 	var out, said bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &out, &said
-	if err := cmd.Run(); err != nil {
+	if err := ahead(cmd.Run); err != nil {
 		t.Fatalf("suffrage demo %s: %v\n%s", strings.Join(args, " "), err, said.String())
 	}
 	t.Logf("%s", said.String())

@@ -167,7 +167,7 @@ func (f *ownersFleet) restartAgent(host string) {
 	})
 }
 
-// ahead starts a process with the priority of the demo's own, where that is
+// ahead starts a process of a test fleet with a higher priority, where that is
 // allowed: a late sample weighs nothing. A priority is a thread's, and inherited.
 func ahead(start func() error) error {
 	runtime.LockOSThread()

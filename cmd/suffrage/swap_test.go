@@ -119,7 +119,7 @@ func swapInDemo(t *testing.T, program string, meanwhile func(*ownersFleet)) (Dem
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
 	var out, said bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &out, &said
-	if err := cmd.Start(); err != nil {
+	if err := ahead(cmd.Start); err != nil {
 		t.Fatal(err)
 	}
 	ended := make(chan error, 1)

@@ -150,10 +150,8 @@ func (f *ownersFleet) comesBack(host string) {
 		aside, _ := filepath.Glob(filepath.Join(data, "etcd.removed-*"))
 		return fenced == nil && errors.Is(there, fs.ErrNotExist) && len(aside) == 1 && !f.runs("member", host)
 	})
-	// With the priority of the demo's own, or it alone is slow on a busy machine and
-	// no candidate. Only root gets it.
-	agent := exec.Command("sh", "-c", `renice -n -10 -p $$ >/dev/null 2>&1; exec "$@"`, "sh", f.program, "agent", "--config", config)
-	if err := agent.Start(); err != nil {
+	agent := exec.Command(f.program, "agent", "--config", config)
+	if err := ahead(agent.Start); err != nil {
 		f.t.Fatal(err)
 	}
 	f.t.Cleanup(func() {

@@ -127,7 +127,7 @@ func (f *ownersFleet) start(args ...string) {
 	var said bytes.Buffer
 	cmd.Stderr = &said
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGTERM} // it ends even if the test is killed
-	if err := cmd.Start(); err != nil {
+	if err := ahead(cmd.Start); err != nil {
 		f.t.Fatal(err)
 	}
 	f.t.Cleanup(func() {

@@ -160,3 +160,21 @@ func running(pid int) bool {
 	rest := string(b[strings.LastIndexByte(string(b), ')')+1:])
 	return !strings.HasPrefix(rest, " Z")
 }
+
+func TestChildrenKeepTheNormalPriority(t *testing.T) {
+	s := NewSupervisor()
+	ended := make(chan error, 1)
+	go func() { ended <- s.Run(t.Context()) }()
+	t.Cleanup(func() { <-ended })
+	c, err := s.Start(t.Context(), Process{Name: "child", Log: os.DevNull, Args: as(t, "sleep")})
+	if err != nil {
+		t.Fatal(err)
+	}
+	got, err := syscall.Getpriority(syscall.PRIO_PROCESS, c.PID)
+	if err != nil || got != startPriority {
+		t.Errorf("priority %d (%v), want %d", got, err, startPriority)
+	}
+}
+
+// startPriority is read before any supervisor runs.
+var startPriority, _ = syscall.Getpriority(syscall.PRIO_PROCESS, 0)

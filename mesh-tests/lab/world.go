@@ -291,6 +291,7 @@ func enter() error {
 		return fmt.Errorf("lab: mount proc: %w", err)
 	}
 	ahead()
+	raisePriority()
 	// In memory, an fsync waits for nobody else who uses the machine's disk. Of
 	// the directory below, only the lock is needed.
 	if err := unix.Mount("suffrage-lab", os.TempDir(), "tmpfs", unix.MS_NOSUID|unix.MS_NODEV, "mode=0700"); err != nil {

@@ -34,7 +34,8 @@ func demo(t *testing.T, flags ...string) (base string, end func()) {
 		t.Fatal(err)
 	}
 	defer out.Close()
-	c := exec.Command(program, append([]string{"demo", "--until", "stopped"}, flags...)...)
+	// The browser must not slow the hosts down. Without root, nice only warns.
+	c := exec.Command("nice", append([]string{"-n", "-10", program, "demo", "--until", "stopped"}, flags...)...)
 	c.Stderr = out
 	c.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGTERM}
 	if err := c.Start(); err != nil {

@@ -1,4 +1,4 @@
-package demo
+package lab
 
 import (
 	"path/filepath"
@@ -10,12 +10,9 @@ import (
 // nice is a little ahead of what people run by hand.
 const nice = -10
 
-// raise asks for a better priority for the demo's relay and for all processes
-// that are started from this thread. Ten processes measure each other on a few
-// cores here, and every round trip has the wait for a core in it, which hosts
-// with machines of their own do not have. Only root may; without it the demo
-// shows what else runs on the machine, and is right to.
-func raise() {
+// raisePriority puts this process and its future children ahead of other programs.
+// The lab's hosts share a few cores, so their round trips include the wait for one.
+func raisePriority() {
 	// A priority is a thread's. Threads that are made later get their maker's.
 	threads, err := filepath.Glob("/proc/self/task/[0-9]*")
 	if err != nil {
