@@ -112,11 +112,12 @@ func (o Options) run(ctx context.Context, tell *narrator) (Result, error) {
 	limited := ctx
 	if o.For > 0 {
 		var cancel context.CancelFunc
-		limited, cancel = context.WithTimeoutCause(ctx, o.For, fmt.Errorf("nothing to end with within %v", o.For))
+		limited, cancel = context.WithTimeoutCause(ctx, o.For, fmt.Errorf("timed out after %v", o.For))
 		defer cancel()
 	}
 	d, err := s.play(limited)
 	if err == context.DeadlineExceeded {
+		s.explainUnfit()
 		err = fmt.Errorf("demo: %w; the last decision: %s", context.Cause(limited), s.last())
 	}
 	if o.Until == UntilStopped || err != nil {

@@ -15,6 +15,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"suffrage/fitness"
 	"suffrage/membership"
 	"suffrage/membership/host"
 )
@@ -51,6 +52,7 @@ type story struct {
 	restarted  int
 	memberEnds map[string]int // by host, so that one that cannot start is not told of for ever
 	decision   membership.Decision
+	unfit      map[string]fitness.Verdict // by host: see noteUnfit
 	ended      *membership.Operation
 	writes     Writes
 	writing    func() Writes // stops the writer
@@ -296,6 +298,7 @@ func (s *story) ends(d membership.Decision, slowed bool) bool {
 // show tells a decision that lasts. While windows fill, verdicts and decisions change every second.
 func (s *story) show(d membership.Decision) {
 	s.decision = d
+	s.noteUnfit(d)
 	s.tell.status(progress(d))
 	said, why := headline(d)
 	if said != s.next {
@@ -314,6 +317,7 @@ func (s *story) fitNow(d membership.Decision) {
 		s.tell.say("all hosts are fit")
 	} else {
 		s.tell.say("not every host has become fit; going on all the same")
+		s.explainUnfit()
 	}
 	if s.o.Hints != nil && s.o.Until == UntilStopped {
 		s.tell.block(s.o.Hints(s.fleet))
