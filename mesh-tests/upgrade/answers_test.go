@@ -71,26 +71,26 @@ func (f *fleet) compare(old, now map[string]answer) {
 			f.t.Errorf("suffrage %s: failed: %t, and %t with the released program", command, now[command].failed, old[command].failed)
 		}
 	}
-	f.wait("both programs answer with the same keys", func() error {
-		old, now := f.answers(f.old, live), f.answers(f.new, live)
-		var missing []string
-		for _, command := range live {
+	// Some keys come and go with the measurements, so each command is retried on its own.
+	for _, command := range live {
+		f.wait("both programs answer "+command+" with the same keys", func() error {
+			old, now := f.answers(f.old, []string{command}), f.answers(f.new, []string{command})
 			was, is := map[string]bool{}, map[string]bool{}
 			keys(command+" ", old[command].values, was)
 			keys(command+" ", now[command].values, is)
 			maps.DeleteFunc(was, func(key string, _ bool) bool {
 				return is[key] || gone[key] != "" || release == first && strings.HasPrefix(key, "report RECORDS .plans.")
 			})
-			missing = append(missing, slices.Sorted(maps.Keys(was))...)
+			missing := slices.Sorted(maps.Keys(was))
 			if old[command].failed != now[command].failed {
 				missing = append(missing, command+" fails with one of them")
 			}
-		}
-		if len(missing) > 0 {
-			return fmt.Errorf("%q", missing)
-		}
-		return nil
-	})
+			if len(missing) > 0 {
+				return fmt.Errorf("%q", missing)
+			}
+			return nil
+		})
+	}
 }
 
 // program is what runs on h1.
