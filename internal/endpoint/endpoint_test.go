@@ -33,9 +33,11 @@ func tryLeadershipMoves(t *testing.T) (disturbed error) {
 	defer c.Close()
 	for round := range 6 {
 		next := f.Members[round%3]
-		f.moveLeader(c, next)
 		want := f.id(next.Name)
-		f.leads("writes go to "+next.Name, func(x *fitness.EndpointFacts) bool { return x.Writes == want })
+		f.until("writes go to "+next.Name, func() bool {
+			f.moveLeader(c, next) // again, if an election has undone the move
+			return f.e.Facts().Writes == want
+		})
 	}
 	return judge()
 }

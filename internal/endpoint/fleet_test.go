@@ -273,30 +273,36 @@ func (f *fleet) direct() *clientv3.Client {
 	return c
 }
 
-// moveLeader has the leader hand over to a member, unless that one leads.
+// moveLeader has the leader hand over to a member, unless that one leads. It tries
+// again if an election interferes.
 func (f *fleet) moveLeader(c *clientv3.Client, to *membertest.Member) {
 	f.t.Helper()
-	s, err := c.Status(f.t.Context(), f.Endpoints()[f.gone])
+	id, err := strconv.ParseUint(f.id(to.Name), 16, 64)
 	if err != nil {
 		f.t.Fatal(err)
 	}
-	id := f.id(to.Name)
-	if etcd.ID(s.Leader) == id {
-		return
-	}
-	at, err := clientv3.New(clientv3.Config{Endpoints: []string{f.named(etcd.ID(s.Leader)).Config.AdvertiseClient}, Logger: zap.NewNop()})
-	if err != nil {
-		f.t.Fatal(err)
-	}
-	defer at.Close()
-	number, err := strconv.ParseUint(id, 16, 64)
-	if err != nil {
-		f.t.Fatal(err)
-	}
-	if _, err := at.MoveLeader(f.t.Context(), number); err != nil {
-		f.t.Fatal(err)
-	}
-	f.moved++
+	f.until(to.Name+" leads", func() bool {
+		ctx, cancel := context.WithTimeout(f.t.Context(), 10*time.Second)
+		defer cancel()
+		s, err := c.Status(ctx, f.Endpoints()[f.gone])
+		if err != nil || s.Leader == 0 {
+			return false
+		}
+		if s.Leader == id {
+			return true
+		}
+		at, err := clientv3.New(clientv3.Config{Endpoints: []string{f.named(etcd.ID(s.Leader)).Config.AdvertiseClient}, Logger: zap.NewNop()})
+		if err != nil {
+			f.t.Fatal(err)
+		}
+		defer at.Close()
+		if _, err := at.MoveLeader(ctx, id); err != nil {
+			f.t.Logf("move the leader to %s: %v", to.Name, err)
+			return false
+		}
+		f.moved++
+		return true
+	})
 }
 
 // named is the member with an ID.
