@@ -17,6 +17,9 @@
 //	         window" means this everywhere in Suffrage. 100 would not do: after
 //	         a burst of L bad samples, the p99 stays bad for L+97 evaluations.
 //	         With 200, a burst of 1 to 99 bad samples never counts.
+//	Summary  what remains of 100 samples: their mean and their figure
+//	Record   the summaries of two days, compared with the limit
+//	Absence  a time in which a host slept, hung or restarted
 //	Verdict  Fit, Marginal, Unfit or Unknown, with reasons. The zero value is
 //	         Unknown, and Unknown is never fit.
 //	Blame    which voter causes a slow pair

@@ -46,6 +46,8 @@ type Reading struct {
 	Newest time.Time `json:"newest"`
 	// Note is why the band is unknown, or why the newest ping was lost.
 	Note string `json:"note,omitempty"`
+	// Record is what the last two days say; absent if the agent has recorded nothing.
+	Record *Record `json:"record,omitempty"`
 }
 
 // Whole reports whether the band has held "for a whole window".

@@ -24,6 +24,8 @@ type Report struct {
 	Facts  Facts    `json:"facts"`
 	// Series holds the samples whose sequence number is above the requested one.
 	Series []Series `json:"series"`
+	// Absences are those that the agent has recorded, at most MaxAbsences.
+	Absences []Absence `json:"absences,omitempty"`
 	// Last is the highest sequence number so far.
 	Last uint64 `json:"last"`
 }

@@ -106,6 +106,9 @@ type Series struct {
 	Samples []Sample `json:"samples"`
 	// Bounds are in order, the oldest first. Only the disk signals of a voter have any.
 	Bounds []Bound `json:"bounds,omitempty"`
+	// Summaries are those of past windows, the oldest first, at most RecordSize. Older agents have
+	// none.
+	Summaries []Summary `json:"summaries,omitempty"`
 	// Error is the probe's last error, while it still fails.
 	Error string `json:"error,omitempty"`
 }

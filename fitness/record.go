@@ -1,0 +1,134 @@
+package fitness
+
+import (
+	"slices"
+	"time"
+)
+
+// A record counts time in windows, so that it shrinks with the period as everything else does.
+// The names hold for the default period of 3 s.
+const (
+	HourWindows = 12
+	DayWindows  = 24 * HourWindows
+	// RecordSize is the number of summaries that a series keeps. Two days show a daily habit twice.
+	RecordSize = 2 * DayWindows
+	// FewWindows is the fewest windows that prove something. One burst can touch two.
+	FewWindows = 3
+)
+
+// Record is what the last two days say about one signal.
+type Record struct {
+	// Windows is the number of recorded windows. Over is how many of them were over the voters'
+	// limit.
+	Windows int `json:"windows"`
+	Over    int `json:"over,omitempty"`
+	// Spells is how often the signal went over the limit. Longest is the longest spell, in windows.
+	Spells  int `json:"spells,omitempty"`
+	Longest int `json:"longest,omitempty"`
+	// Streak is the number of newest windows in a row that were over the limit. Calm is the number
+	// that were not. One of the two is 0.
+	Streak int `json:"streak,omitempty"`
+	Calm   int `json:"calm,omitempty"`
+	// Typical is the mean of the samples, without the few worst windows.
+	Typical Figure `json:"typical"`
+	// Tail is the p99, or the lowest memory, that a quarter of the windows reach, and at least three.
+	Tail Figure `json:"tail"`
+	// Recent is the better p99, or lowest memory, of the newest two windows.
+	Recent Figure `json:"recent"`
+}
+
+// Often reports whether the signal was over its limit in a quarter of the windows, and in at least
+// three. Measured Wi-Fi is over 100 ms in a third to a half of its windows, a sound cable in 1 %.
+func (r Record) Often() bool { return r.Over >= FewWindows && 4*r.Over >= r.Windows }
+
+// Repeated reports whether the signal is often over its limit, and again and again. One long spell
+// that has ended was a fault that somebody repaired.
+func (r Record) Repeated() bool { return r.Often() && r.Spells >= FewWindows }
+
+// Span is a stretch of time.
+type Span struct {
+	From time.Time `json:"from"`
+	To   time.Time `json:"to"`
+}
+
+// Overlaps reports whether two spans share a moment.
+func (s Span) Overlaps(o Span) bool { return !s.From.After(o.To) && !o.From.After(s.To) }
+
+// ReadRecord judges the summaries of a series, and returns nil if none counts. Summaries do not
+// count if they are too old, or overlap an excused span such as maintenance. Context.NotBefore
+// does not apply: the record outlasts swaps and restarts.
+func ReadRecord(s Series, c Context, excused []Span) *Record {
+	spec, window := s.Signal.Spec(), WindowSize*c.Period
+	oldest := c.Now.Add(-RecordSize * window).UnixMicro()
+	sign := Figure(1) // with it, more is worse
+	if spec.Judged == Lowest {
+		sign = -1
+	}
+	var r Record
+	means, figures := make([]Figure, 0, RecordSize), make([]Figure, 0, RecordSize)
+	for _, w := range s.Summaries[max(0, len(s.Summaries)-RecordSize):] {
+		end := time.UnixMicro(w.At)
+		if w.At < oldest || len(excused) > 0 && slices.ContainsFunc(excused, Span{end.Add(-window), end}.Overlaps) {
+			continue
+		}
+		r.count(spec.band(w.Figure, c.Limit) == Over)
+		means, figures = append(means, sign*w.Mean), append(figures, sign*w.Figure)
+	}
+	n := r.Windows
+	if n == 0 {
+		return nil
+	}
+	r.Recent = sign * slices.Min(figures[max(0, n-2):])
+	r.Tail = sign * partition(figures, max(0, n-max(FewWindows, (n+3)/4)))
+	// One outage would outweigh hours of good windows. So the worst two are left out, and one more
+	// for every four hours.
+	kept := max(1, n-2-n/(4*HourWindows))
+	partition(means, kept-1)
+	for _, m := range means[:kept] {
+		r.Typical += m
+	}
+	r.Typical = micro(float64(sign*r.Typical) / float64(kept))
+	return &r
+}
+
+// count adds the next window.
+func (r *Record) count(over bool) {
+	r.Windows++
+	if !over {
+		r.Streak, r.Calm = 0, r.Calm+1
+		return
+	}
+	if r.Streak == 0 {
+		r.Spells++
+	}
+	r.Over, r.Streak, r.Calm = r.Over+1, r.Streak+1, 0
+	r.Longest = max(r.Longest, r.Streak)
+}
+
+// partition returns the figure that sorting would put at place k, and moves the smaller ones before
+// it (Hoare's selection). A controller reads every record in every round, and sorting would cost
+// more than all the rest of a reading.
+func partition(f []Figure, k int) Figure {
+	for lo, hi := 0, len(f)-1; lo < hi; {
+		pivot, i, j := f[k], lo, hi
+		for i <= j {
+			for f[i] < pivot {
+				i++
+			}
+			for f[j] > pivot {
+				j--
+			}
+			if i <= j {
+				f[i], f[j] = f[j], f[i]
+				i, j = i+1, j-1
+			}
+		}
+		if j < k {
+			lo = i
+		}
+		if k < i {
+			hi = j
+		}
+	}
+	return f[k]
+}
