@@ -52,6 +52,13 @@ type Decision struct {
 	Tolerance int `json:"tolerance"`
 	// Leadership is about etcd's leader; absent if nobody knows how long writes take.
 	Leadership *Leadership `json:"leadership,omitempty"`
+	// Destination is the set of voters that the swaps lead to; absent if the present one stays.
+	Destination *Destination `json:"destination,omitempty"`
+	// WithBest is where the placement "best" would lead; absent if it is set, or would gain nothing more.
+	WithBest *Destination `json:"with_best,omitempty"`
+	// Shared are the signals whose limit the voters miss while no host does clearly better. A
+	// warning says so. Nothing is refused because of them.
+	Shared []fitness.Signal `json:"shared,omitempty"`
 }
 
 // LeaderKey is the same as Key, for what the decision says about the leader.

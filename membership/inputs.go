@@ -31,7 +31,8 @@ type Inputs struct {
 	Policy Policy    `json:"policy"`
 	View   View      `json:"view"`
 	// Readings are those of all hosts, in any order. There is one for each signal of a host,
-	// and one for each signal of a pair of hosts if at least one of them votes.
+	// and one for each signal of a pair of hosts if at least one of them votes. Standbys
+	// also have their round trips with each other.
 	Readings []fitness.Reading `json:"readings"`
 	// Operations are the newest ones that have ended, in any order.
 	Operations []Operation `json:"operations,omitempty"`
@@ -90,6 +91,8 @@ type Policy struct {
 	// Mode is what Suffrage may do: "dry-run" (nothing), "lead" (move the leader only) or
 	// "active".
 	Mode string `json:"mode"`
+	// Placement is how eagerly votes move: "limits" or "best". Absent means "limits".
+	Placement Placement `json:"placement,omitempty"`
 	// Flavour is who runs etcd: "k3s", "external" (somebody else), or absent for the members of
 	// Suffrage itself.
 	Flavour string `json:"flavour,omitempty"`

@@ -103,6 +103,7 @@ func (p Policy) problem() problem {
 	l := p.Limits
 	return cmp.Or(
 		word("policy/mode", p.Mode, Modes...),
+		word("policy/placement", p.Placement, PlaceByLimits, PlaceBest, ""),
 		word("policy/flavour", p.Flavour, K3s, External, ""),
 		number("policy/target", p.Target, 0, 99, "a number of voters"), // a refusal says which of these are possible
 		number("policy/maximum", p.Maximum, 0, most, "a number of members above the target"),

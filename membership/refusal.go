@@ -94,11 +94,6 @@ func (r Refusal) with(name string, value, limit int64, unit string) Refusal {
 }
 
 // voters is a number of voters in words.
-func voters(n int) string {
-	if n == 1 {
-		return "1 voter"
-	}
-	return fmt.Sprintf("%d voters", n)
-}
+func voters(n int) string { return plural(n, "voter") }
 
 func stamp(t time.Time) string { return t.UTC().Format(time.RFC3339) }

@@ -157,6 +157,8 @@ type Host struct {
 	Datastore *bool `json:"datastore,omitempty"`
 	// Node is what Kubernetes says about the host.
 	Node *Node `json:"node,omitempty"`
+	// Absences are those of the last two days, without maintenance and Suffrage's own restarts.
+	Absences []fitness.Absence `json:"absences,omitempty"`
 }
 
 // Grade is how much of a server the host runs. It is empty if its agent does not report that.

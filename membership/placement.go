@@ -1,0 +1,101 @@
+package membership
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"suffrage/fitness"
+)
+
+// Placement is how eagerly votes move. The zero value means PlaceByLimits.
+type Placement string
+
+const (
+	// PlaceByLimits replaces only an unfit voter, and only by a fit candidate.
+	PlaceByLimits Placement = "limits"
+	// PlaceBest also moves a vote for a clear and lasting gain within the limits.
+	PlaceBest Placement = "best"
+)
+
+// Destination is a better set of voters, and the way to it.
+type Destination struct {
+	// Voters are the hosts that should vote, sorted.
+	Voters []string `json:"voters"`
+	// Swaps are those that are left, the next one first.
+	Swaps []Exchange `json:"swaps"`
+	// Before is the time of a write with the present voters and leader, After with these voters and
+	// their best leader. Each is absent while it is unknown.
+	Before WriteCost `json:"before,omitzero"`
+	After  WriteCost `json:"after,omitzero"`
+	// Takes is about how long the swaps take, with the waits between them.
+	Takes fitness.Duration `json:"takes"`
+}
+
+// Exchange is one swap on the way: In takes the vote of Out.
+type Exchange struct {
+	Out string `json:"out"`
+	In  string `json:"in"`
+}
+
+func (e Exchange) String() string { return e.Out + " → " + e.In }
+
+// WriteCost is the typical time of a write by the hosts' records, in seconds.
+type WriteCost struct {
+	// Write is the time while all voters answer. Degraded is the time while as many voters are down
+	// as may fail, so that a write waits for the slowest one.
+	Write    fitness.Figure `json:"write"`
+	Degraded fitness.Figure `json:"degraded"`
+}
+
+// String is "best voters: h4 h5 h6; a write would take 2.10 ms instead of 313 ms; 3 swaps, about
+// 35 minutes; next: h3 → h4".
+func (d Destination) String() string { return strings.Join(d.Clauses(), "; ") }
+
+// Clauses are the parts of String, for views that break lines.
+func (d Destination) Clauses() []string {
+	out := []string{"best voters: " + strings.Join(d.Voters, " ")}
+	if gain := d.Gain(); gain != "" {
+		out = append(out, gain)
+	}
+	if len(d.Swaps) > 0 {
+		out = append(out, plural(len(d.Swaps), "swap")+", about "+roughly(d.Takes.Std()), "next: "+d.Swaps[0].String())
+	}
+	return out
+}
+
+// Gain says how much faster writes get. It is empty if they get no faster, or nobody knows.
+func (d Destination) Gain() string {
+	const format = "a write would take %s instead of %s"
+	switch before, after := d.Before, d.After; {
+	case after == WriteCost{}:
+	case slower(before.Write, after.Write):
+		return fmt.Sprintf(format, after.Write.Text("s"), before.Write.Text("s"))
+	case slower(before.Degraded, after.Degraded):
+		down := plural(Tolerance(len(d.Voters), len(d.Voters)), "voter")
+		return fmt.Sprintf("with %s down, "+format, down, after.Degraded.Text("s"), before.Degraded.Text("s"))
+	}
+	return ""
+}
+
+// slower reports whether a time is longer than another by more than noise: 5 % and 1 ms.
+func slower(x, than fitness.Figure) bool { return x > 1.05*than && x > than+0.001 }
+
+// roughly is a time in the unit in which people would say it.
+func roughly(d time.Duration) string {
+	switch {
+	case d < time.Minute:
+		return plural(max(1, int(d.Seconds())), "second")
+	case d < 2*time.Hour:
+		return plural(int(d.Round(time.Minute).Minutes()), "minute")
+	}
+	return plural(int(d.Round(time.Hour).Hours()), "hour")
+}
+
+// plural is "1 swap" or "3 swaps".
+func plural(n int, noun string) string {
+	if n != 1 {
+		noun += "s"
+	}
+	return fmt.Sprintf("%d %s", n, noun)
+}
