@@ -17,7 +17,7 @@ GOTEST             := $(if $(RACE),CGO_ENABLED=1 )go test $(RACE)
 RUN  ?= .
 only  = '$(if $(filter .,$(RUN)),$(1),$(RUN))'
 
-.PHONY: install release package-test demo test slow fleet sim mutants compat systemd prometheus page-test mesh tailscale-test kube-test k3s-test upgrade-test build lint bench bench-swap fuzz clean
+.PHONY: install release package-test demo test slow fleet sim traces mutants compat systemd prometheus page-test mesh tailscale-test kube-test k3s-test upgrade-test build lint bench bench-swap fuzz clean
 
 build:
 	@test -e $(BIN) || echo "Compiling. The first time takes about 2 minutes."
@@ -39,9 +39,9 @@ release:
 demo: build
 	$(BIN) demo
 
-# The race detector makes these packages ten times slower. The first three run in one
+# The race detector makes these packages ten times slower. The first four run in one
 # goroutine, so it finds nothing in them. make slow runs membership/control with it.
-UNRACED := ./fitness ./membership ./membership/memtest
+UNRACED := ./fitness ./membership ./membership/memtest ./mesh-tests/traces
 TESTED  := $$(go tool -n gotestsum) --format pkgname --format-hide-empty-pkg --hide-summary skipped --
 
 # make test leaves out the tests that take long. make slow runs them too. Most tests that run
@@ -70,6 +70,13 @@ sim:
 	SUFFRAGE_SEEDS=$(SEEDS) go test -count=1 -timeout 60m -v -run 'TestSimulation|TestEvery' ./membership/memtest
 	SUFFRAGE_SEEDS=$(SEEDS) go test -count=1 -timeout 60m -v -run 'TestLeader|TestSlowLeader' ./membership
 	go test -count=1 -timeout 60m -v -run TestModel ./internal/address/hold -model.seeds=$(SEEDS)
+
+# Series of real links and disks, replayed through the rules for simulated days:
+# mesh-tests/README.md. Without TRACES=DIR the series are generated.
+traces: SEEDS = 1
+traces:
+	@go run ./mesh-tests/traces -traces '$(TRACES)' -seeds $(SEEDS) -only '$(ONLY)' $(DAYS:%=-days %) \
+	  $(DRAW:%=-random %) $(ROUND:%=-round %) $(if $(V),-v) $(FLEETS)
 
 # The product broken by hand in one place each: the model has to find every one.
 mutants:

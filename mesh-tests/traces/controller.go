@@ -1,0 +1,154 @@
+package main
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"suffrage/membership"
+)
+
+// A real controller decides every few seconds, which would take most of the time of a run. These
+// are the seconds between two rounds of the model.
+const (
+	stepRound = 9          // while an operation waits, in its first window
+	busyRound = 30         // after the start, a change of a disk or an operation
+	calmRound = 5 * minute // on average, at all other times
+)
+
+// keptOperations is the length of the stored history.
+const keptOperations = 200
+
+// controller decides and acts on a cluster, and keeps what happened.
+type controller struct {
+	*cluster
+	calm      int
+	busyUntil int
+	verbose   bool
+	log       strings.Builder
+
+	previous    *membership.Previous
+	leaderKey   string
+	open        *membership.Operation
+	operations  []membership.Operation
+	leaderMoves []membership.LeaderMove
+	changes     int
+	history     []state
+}
+
+// state is who votes and leads from a time on.
+type state struct {
+	raft
+	from int
+}
+
+// run lets the whole time pass, and returns what the clients saw.
+func (c *controller) run() (score, error) {
+	var s score
+	next, onset := period, c.onset()
+	for t := range c.end {
+		if t == 0 || t == onset {
+			c.busyUntil, next = t+hour, min(next, t+busyRound)
+		}
+		if c.elect(&c.raft, t) {
+			c.logf(t, "etcd elects %s", c.hosts[c.raft.leader].name)
+			next = min(next, t+busyRound)
+		}
+		if t >= next && t%period == 0 {
+			wait, err := c.round(t)
+			if err != nil {
+				return s, err
+			}
+			next = t + min(wait, c.calm/2+c.random(forRound, 0, t, c.calm))
+		}
+		if n := len(c.history); n == 0 || c.history[n-1].leader != c.raft.leader || c.votersSince == t {
+			c.history = append(c.history, state{c.raft, t})
+		}
+		s.add(c.world, &c.raft, t)
+	}
+	return s, nil
+}
+
+// round decides and acts once. It returns the longest time until the next round.
+func (c *controller) round(t int) (wait int, err error) {
+	c.runAgents(t)
+	if c.flavour == membership.K3s {
+		for host := range c.nodes {
+			c.promote(host, t)
+		}
+	}
+	in := membership.Inputs{Version: 1, Now: clock(t), Policy: c.policy, View: c.view(t), Readings: c.readings(t),
+		Operations: newest(c.operations, keptOperations), Open: c.open, Term: leaseTerm, Previous: c.previous}
+	if i := slices.IndexFunc(c.leaderMoves, func(m membership.LeaderMove) bool { return m.At.After(clock(t - day)) }); i >= 0 {
+		in.LeaderMoves = c.leaderMoves[i:]
+	}
+	d := membership.Decide(in)
+	c.remember(d, t)
+	if n := len(c.operations); n > 0 {
+		c.operations[n-1], _ = membership.Measured(in, c.operations[n-1])
+	}
+	if d.Operation != nil {
+		c.open = d.Operation
+	}
+	switch {
+	case d.Leadership != nil && d.Leadership.Move != nil:
+		move := *d.Leadership.Move
+		move.At = in.Now
+		c.leaderMoves = append(c.leaderMoves, move)
+		return period, c.apply(membership.Act{Verb: membership.MoveLeader, Host: move.To}, "", t)
+	case d.Kind == membership.Planned:
+		c.open = new(membership.Begin(in, *d.Plan, leaseTerm, membership.ByController, peerURL(d.Plan.In)))
+		return period, nil
+	case d.Step != nil && d.Step.Verb == membership.Finish:
+		c.operations, c.open = append(c.operations, membership.End(in, *c.open, d.Step.Outcome)), nil
+		c.busyUntil = max(c.busyUntil, t+4*window)
+		return period, nil
+	case d.Step != nil && d.Step.Verb != membership.Wait:
+		return period, c.apply(*d.Step, c.open.ID, t)
+	case c.open != nil && c.open.Begun.After(clock(t-window)):
+		return stepRound, nil
+	case c.open != nil || t < c.busyUntil:
+		return busyRound, nil
+	}
+	return 2 * c.calm, nil
+}
+
+// remember counts and logs a decision if it differs from the previous one.
+func (c *controller) remember(d membership.Decision, t int) {
+	previous, leaderKey := d.Remember(), d.LeaderKey()
+	changed := c.previous == nil || c.previous.Key != previous.Key
+	if changed {
+		c.changes++
+	}
+	if changed || leaderKey != c.leaderKey {
+		c.logf(t, "%s", d)
+	}
+	c.previous, c.leaderKey = previous, leaderKey
+}
+
+func (c *controller) logf(t int, format string, args ...any) {
+	if c.verbose {
+		fmt.Fprintf(&c.log, "%s [%s] %s\n", seconds(t), c.describe(c.raft), strings.TrimSpace(fmt.Sprintf(format, args...)))
+	}
+}
+
+// describe lists the voters, with a star at the leader.
+func (f *fleet) describe(r raft) string {
+	var names []string
+	for _, v := range r.voters {
+		name := f.hosts[v].name
+		if v == r.leader {
+			name += "*"
+		}
+		names = append(names, name)
+	}
+	return strings.Join(names, " ")
+}
+
+// onset is when the last disk changes, or else the start.
+func (f *fleet) onset() (t int) {
+	for _, h := range f.hosts {
+		t = max(t, h.diskChanges)
+	}
+	return t
+}

@@ -1,0 +1,212 @@
+package main
+
+import (
+	"slices"
+	"time"
+
+	"suffrage/membership"
+	"suffrage/mesh-tests/traces/series"
+)
+
+// profile is the series of a link or a disk, in seconds.
+type profile struct {
+	values    []float64
+	mean, p99 float64
+}
+
+// library loads each series once.
+type library struct {
+	dir    string
+	loaded map[string]*profile
+}
+
+func newLibrary(dir string) *library { return &library{dir, map[string]*profile{}} }
+
+func (l *library) link(name string) (*profile, error) { return l.load("rtt-", name, series.RTT) }
+func (l *library) disk(name string) (*profile, error) { return l.load("fsync-", name, series.Fsync) }
+
+func (l *library) load(kind, name string, read func(dir, name string) ([]time.Duration, error)) (*profile, error) {
+	if l.loaded[kind+name] == nil {
+		times, err := read(l.dir, name)
+		if err != nil {
+			return nil, err
+		}
+		l.loaded[kind+name] = newProfile(times)
+	}
+	return l.loaded[kind+name], nil
+}
+
+// newProfile turns lost packets into delays, as TCP does. A retransmission takes 200 ms and two
+// round trips, and does not get through before an outage ends.
+func newProfile(times []time.Duration) *profile {
+	p := &profile{values: make([]float64, len(times))}
+	retry := 0.2
+	for i, d := range slices.Backward(times) {
+		if d < 0 {
+			p.values[i], retry = retry, retry+1
+		} else {
+			p.values[i], retry = d.Seconds(), 0.2+2*d.Seconds()
+		}
+		p.mean += min(p.values[i], 1) / float64(len(times))
+	}
+	p.p99 = slices.Sorted(slices.Values(p.values))[len(times)*99/100]
+	return p
+}
+
+// world is the ground truth of one run. All its answers are functions of the time, so every choice
+// of voters meets the same bursts and the same fsyncs.
+type world struct {
+	*fleet
+	timeout   int
+	placement membership.Placement
+	seed, end int
+	// Each host begins at another place of its link's series, and of its cycle of pauses.
+	linkOffset, pauseOffset [maxHosts]int
+}
+
+// The uses of random numbers.
+const (
+	forOffset = iota
+	forElection
+	forRound
+	forWrite
+	forWAL
+	forCommit
+	forCommitMeta
+)
+
+func newWorld(f *fleet, timeout int, placement membership.Placement, seed, length int) *world {
+	w := &world{fleet: f, timeout: timeout, placement: placement, seed: seed, end: length}
+	for i, h := range f.hosts {
+		w.linkOffset[i] = w.random(forOffset, i, 0, len(h.link.values))
+		// Neighbours pause in different halves of their cycles. So one looks fit when the other wakes up.
+		awake := h.pauseEvery - h.pause
+		w.pauseOffset[i] = h.pause + i%2*awake*3/5 + w.random(forOffset, i, 1, awake/10)
+	}
+	return w
+}
+
+// random returns a number below n. It mixes its arguments as SplitMix64 does.
+func (w *world) random(use, host, t, n int) int {
+	x := (uint64(w.seed)<<40 + uint64(t)<<8 + uint64(host<<4+use)) * 0x9e3779b97f4a7c15
+	x = (x ^ x>>30) * 0xbf58476d1ce4e5b9
+	x = (x ^ x>>27) * 0x94d049bb133111eb
+	return int(x >> 32 * uint64(n) >> 32)
+}
+
+// pauseLeft is for how many more seconds a host sleeps or stalls.
+func (w *world) pauseLeft(host, t int) int {
+	h := &w.hosts[host]
+	if h.pause == 0 {
+		return 0
+	}
+	return max(0, h.pause-(t+w.pauseOffset[host])%h.pauseEvery)
+}
+
+// linkDelay is the part of a round trip that a host's link causes.
+func (w *world) linkDelay(host, t int) float64 {
+	values := w.hosts[host].link.values
+	return values[uint32(t+w.linkOffset[host])%uint32(len(values))]
+}
+
+// delay is a host's whole part of a round trip.
+func (w *world) delay(host, t int) float64 {
+	return w.linkDelay(host, t) + float64(w.pauseLeft(host, t))
+}
+
+func (w *world) isAbsent(host, t int) bool { return w.delay(host, t) > float64(w.timeout) }
+
+func (w *world) diskAt(host, t int) *profile {
+	if h := &w.hosts[host]; h.laterDisk != nil && t >= h.diskChanges {
+		return h.laterDisk
+	}
+	return w.hosts[host].disk
+}
+
+func (w *world) fsync(use, host, t int) float64 {
+	values := w.diskAt(host, t).values
+	return values[w.random(use, host, t, len(values))]
+}
+
+func (w *world) commit(host, t int) float64 {
+	return w.fsync(forCommit, host, t) + w.fsync(forCommitMeta, host, t)
+}
+
+// Sizes in MiB.
+const (
+	databaseSize  = 100
+	etcdHostUses  = 598  // a host that runs only etcd
+	k3sServerUses = 1331 // more than an agent
+	etcdOnlySaves = 700
+)
+
+// available is a host's available memory in MiB.
+func (w *world) available(host int, serves, etcdOnly bool) int {
+	switch m, k3s := w.hosts[host].memory, w.flavour == membership.K3s; {
+	case !k3s && serves:
+		return m.total - etcdHostUses
+	case !k3s:
+		return m.total - etcdHostUses + databaseSize
+	case !serves:
+		return m.onServer + k3sServerUses
+	case etcdOnly:
+		return m.onServer + etcdOnlySaves
+	default:
+		return m.onServer
+	}
+}
+
+// raft is who votes and who leads.
+type raft struct {
+	voters  []int // sorted; replaced, never changed in place
+	leader  int
+	electAt int // when the followers give up on an absent leader; 0 while it is present
+}
+
+func (w *world) firstVoters() raft {
+	var r raft
+	for i := range w.voters {
+		r.voters = append(r.voters, i)
+	}
+	return r
+}
+
+// elect lets one second pass, and reports whether a new leader was elected. Any voter may win.
+func (w *world) elect(r *raft, t int) bool {
+	if r.electAt == 0 && w.isAbsent(r.leader, t) {
+		r.electAt = t + w.timeout
+	}
+	if r.electAt == 0 || t < r.electAt {
+		return false
+	}
+	r.electAt = 0
+	present := slices.DeleteFunc(slices.Clone(r.voters), func(v int) bool { return v == r.leader || w.isAbsent(v, t) })
+	if len(present) <= len(r.voters)/2 {
+		return false
+	}
+	r.leader = present[w.random(forElection, 0, t, len(present))]
+	return true
+}
+
+// write is the time of a write. The voters take turns as its client, unless they are away. It goes to
+// the leader, which waits for its own disk and for the round trips and disks of a quorum.
+func (w *world) write(r *raft, t int) float64 {
+	var acks [maxHosts]float64 // sorted
+	n, toLeader := 0, w.delay(r.leader, t)
+	for _, v := range r.voters {
+		if v == r.leader {
+			continue
+		}
+		ack, i := toLeader+w.delay(v, t)+w.fsync(forWrite, v, t), n
+		for ; i > 0 && acks[i-1] > ack; i-- {
+			acks[i] = acks[i-1]
+		}
+		acks[i] = ack
+		n++
+	}
+	took := max(w.fsync(forWrite, r.leader, t), acks[len(r.voters)/2-1])
+	if client := r.voters[uint32(t)%uint32(len(r.voters))]; client != r.leader && !w.isAbsent(client, t) && w.pauseLeft(client, t) == 0 {
+		took += toLeader + w.delay(client, t)
+	}
+	return took
+}
