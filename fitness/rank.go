@@ -5,7 +5,7 @@ import (
 	"fmt"
 )
 
-// Standing is what a fit candidate is ranked by.
+// Standing is what a fit candidate is ranked by. A figure of 0 is unknown.
 type Standing struct {
 	Host string
 	// Crowd is the largest number of voters that would share one zone. A host without a zone
@@ -70,8 +70,19 @@ func (s Standing) String() string {
 	if s.Relayed {
 		path = "relayed"
 	}
-	text := fmt.Sprintf("%s: %s, %s, rtt p99 %s, wal_fsync p99 %s, %s of memory to spare",
-		s.Host, s.Link, path, s.WorstRTT.Text("s"), s.WAL.Text("s"), s.Headroom.Text("B"))
+	p99 := func(f Figure) string {
+		if f == 0 {
+			return "unknown"
+		}
+		return "p99 " + f.Text("s")
+	}
+	memory := "memory unknown"
+	if s.Headroom > 0 {
+		memory = s.Headroom.Text("B") + " of memory to spare"
+	} else if s.Headroom < 0 {
+		memory = (-s.Headroom).Text("B") + " of memory too little"
+	}
+	text := fmt.Sprintf("%s: %s, %s, rtt %s, wal_fsync %s, %s", s.Host, s.Link, path, p99(s.WorstRTT), p99(s.WAL), memory)
 	if s.Warnings != "" {
 		text += ", but " + s.Warnings
 	}

@@ -26,6 +26,8 @@ type Reading struct {
 	// Over is how many samples are past the voters' limit. It is set only while the band is
 	// unknown.
 	Over int `json:"over,omitempty"`
+	// Least is the lowest memory so far. It is set only beside Over.
+	Least Figure `json:"least,omitempty"`
 	// Figure is what is compared with the limit: the p99, the lowest memory, the most restarts,
 	// or the median. It is 0 until the window is full. If etcd's histogram overrules the probe,
 	// it is the edge of the bucket that decided.
@@ -56,6 +58,10 @@ func (r Reading) Whole() bool { return r.Band != Unknown && r.Held >= Whole }
 // Doomed reports whether the window already has too many violations, before it is full. Its
 // band stays unknown until then, since etcd's histogram may still say otherwise.
 func (r Reading) Doomed() bool { return r.Over > r.Signal.Spec().outliers() }
+
+// ByRecord is the DecidedBy of a reading that counts as over its limit because of the record. Its
+// Note says why. Only a decision makes such readings.
+const ByRecord = "record"
 
 // ProbeFails begins the note of a reading whose probe is broken. Waiting does not fill that
 // window.

@@ -17,6 +17,8 @@ type Reason struct {
 	Held   int       `json:"held"`
 	Since  time.Time `json:"since"`
 	Note   string    `json:"note,omitempty"`
+	// Repeated: the record decided, not the present window. Note says how often the trouble came.
+	Repeated bool `json:"repeated,omitempty"`
 }
 
 // String shows a reason to people, in logs and in tests alike.
@@ -30,7 +32,14 @@ func (r Reason) String() string {
 	}
 	s := r.Signal.Spec()
 	reason := cmp.Or(s.Reason, " "+string(s.Judged)+" %s, limit %s")
-	return what + fmt.Sprintf(reason, r.Figure.Text(s.Unit), r.Limit.Text(s.Unit))
+	what += fmt.Sprintf(reason, r.Figure.Text(s.Unit), r.Limit.Text(s.Unit))
+	switch {
+	case !r.Repeated:
+		return what
+	case r.Signal == Stability:
+		return r.Note
+	}
+	return what + ", " + r.Note
 }
 
 // severity orders bands. Over comes first: a violation is a fact even if something else is
@@ -53,7 +62,7 @@ func reason(r Reading) Reason {
 		limit = r.Limit.Voter
 	}
 	return Reason{Signal: r.Signal, Peer: r.Peer, Band: r.Band, Figure: r.Figure, Limit: limit,
-		Count: r.Count, Held: r.Held, Since: r.Since, Note: r.Note}
+		Count: r.Count, Held: r.Held, Since: r.Since, Note: r.Note, Repeated: r.DecidedBy == ByRecord}
 }
 
 func compareReasons(a, b Reason) int {

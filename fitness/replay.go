@@ -204,6 +204,9 @@ func (p *replay) reading(s Series, c Context) Reading {
 	}
 	if p.band == Unknown && !p.old(p.last) {
 		r.Over = p.tally.count[severity(Over)]
+		if r.Over > 0 && p.signal.Judged == Lowest {
+			r.Least = w.Min()
+		}
 	}
 	if p.band != Unknown && p.old(p.last) {
 		p.band, p.since = Unknown, p.last

@@ -114,6 +114,9 @@ func anyReadings(r *rand.Rand, f *fleet) []fitness.Reading {
 			read.Band = []fitness.Band{fitness.Over, fitness.Between, fitness.Unknown, fitness.Under}[r.Intn(4)]
 			read.Held, read.LostNow, read.Figure = r.Intn(fitness.Whole+1), r.Intn(5), fitness.Figure(r.Float64())
 		}
+		if read.P50 = read.Figure; k.signal == fitness.Memory {
+			read.Figure = map[bool]fitness.Figure{true: 1 << 30, false: 6 << 30}[read.Band == fitness.Over]
+		}
 		if r.Intn(5*odd) != 0 {
 			out = append(out, read)
 		}

@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"cmp"
 	"slices"
 
 	"suffrage/fitness"
@@ -13,7 +14,7 @@ type assessment struct {
 	names  []string // of all hosts, sorted
 	hosts  map[string]*Host
 	voters []string          // hosts that vote, sorted; guardHosts refuses for members without a host
-	clear  []string          // the voters except the witnesses and those certainly to blame now
+	clear  []string          // the voters except the witnesses, the silent ones, and those certainly to blame now
 	rank   map[string]int    // voter host → place in voters
 	member map[string]string // voter host → member ID
 	listed map[string]bool   // hosts that have a member of any kind
@@ -24,10 +25,22 @@ type assessment struct {
 	database int64 // the largest one among the voters, in bytes
 	scratch  []fitness.Reading
 
-	read  map[string]*readings
-	blame fitness.Blame // for what has been slow for a whole window: changes rest on it
-	now   fitness.Blame // for what is slow at the moment
-	shaky fitness.Blame // for what was slow within the window: candidates are judged by it
+	history []Operation // those that have ended, oldest first
+
+	// aim sets these.
+	troubles map[string][]fitness.Reading // voter → the readings that make it unfit, the worst first
+	shared   []fitness.Signal             // see findShared
+	route    *route                       // nil if the voters should stay
+	// core is that of the destination, if several voters have to go. Its hosts and the standbys are
+	// judged against it.
+	core    []string
+	ranking []string // see promising
+
+	read     map[string]*readings
+	standbys map[[2]string]*fitness.Reading // round trips between two hosts without a vote
+	blame    fitness.Blame                  // for what has been slow for a whole window: changes rest on it
+	now      fitness.Blame                  // for what is slow at the moment
+	shaky    fitness.Blame                  // for what was slow within the window: candidates are judged by it
 }
 
 // readings are those of one host: its own, in the order of fitness.HostSignals, and its round
@@ -65,7 +78,7 @@ func (b both) worst() (f fitness.Figure) {
 func assess(in Inputs) *assessment {
 	n := len(in.View.Hosts)
 	a := &assessment{in: in, names: make([]string, 0, n), hosts: make(map[string]*Host, n), rank: map[string]int{},
-		member: map[string]string{}, listed: map[string]bool{}, read: make(map[string]*readings, n)}
+		member: map[string]string{}, listed: map[string]bool{}, standbys: map[[2]string]*fitness.Reading{}, read: make(map[string]*readings, n)}
 	all := make([]readings, n)
 	for i := range in.View.Hosts {
 		h := &in.View.Hosts[i]
@@ -93,23 +106,37 @@ func assess(in Inputs) *assessment {
 		a.listed[m.Host] = true
 	}
 	for i := range in.Readings {
-		a.place(&in.Readings[i])
+		a.place(withRecord(&in.Readings[i]))
 	}
+	for i := range in.View.Hosts {
+		if r := a.instability(&in.View.Hosts[i]); r != nil {
+			all[i].own[slices.Index(fitness.HostSignals[:], fitness.Stability)] = r
+		}
+	}
+	a.history = slices.SortedFunc(slices.Values(in.Operations), func(x, y Operation) int {
+		return cmp.Or(x.Ended.Compare(y.Ended), cmp.Compare(x.ID, y.ID))
+	})
 	a.excuses = a.findExcused()
 	a.blame, a.now = a.find(fitness.Whole), a.find(0)
 	a.shaky = fitness.Find(fitness.Fleet{Voters: without(a.voters, a.excuses), Slow: a.wavers, Fast: a.fast})
 	a.blame.Suspects = agree(a.blame.Suspects, a.now.Suspects)
-	a.clear = without(a.voters, slices.Concat(a.now.Certain, a.excuses))
+	a.clear = only(without(a.voters, slices.Concat(a.now.Certain, a.excuses)), func(v string) bool { return a.hosts[v].Reachable })
 	return a
 }
 
 func (a *assessment) place(r *fitness.Reading) {
 	if r.Signal == fitness.RTT {
-		if i, ok := a.rank[r.Peer]; ok {
+		i, toVoter := a.rank[r.Peer]
+		if toVoter {
 			put(&a.of(r.Host).pings[i].out, r)
 		}
 		if i, ok := a.rank[r.Host]; ok {
 			put(&a.of(r.Peer).pings[i].back, r)
+		} else if !toVoter {
+			pair := [2]string{r.Host, r.Peer}
+			kept := a.standbys[pair]
+			put(&kept, r)
+			a.standbys[pair] = kept
 		}
 	} else if i := slices.Index(fitness.HostSignals[:], r.Signal); i >= 0 {
 		put(&a.of(r.Host).own[i], r)
@@ -137,8 +164,20 @@ func (a *assessment) of(host string) *readings {
 	return &readings{}
 }
 
-// with gives the round trips between a host and a voter.
-func (a *assessment) with(host, voter string) both { return a.of(host).pings[a.rank[voter]] }
+// with gives the round trips between two hosts.
+func (a *assessment) with(host, peer string) both {
+	if i, votes := a.rank[peer]; votes {
+		return a.of(host).pings[i]
+	}
+	if i, votes := a.rank[host]; votes {
+		b := a.of(peer).pings[i]
+		return both{b.back, b.out}
+	}
+	return both{a.standbys[[2]string{host, peer}], a.standbys[[2]string{peer, host}]}
+}
+
+// measured reports whether a host has a reading of its round trip to another.
+func (a *assessment) measured(host, peer string) bool { return a.with(host, peer).out != nil }
 
 // find finds who is to blame for what has been over its limit for that many evaluations.
 func (a *assessment) find(held int) fitness.Blame {
@@ -210,7 +249,7 @@ func (a *assessment) verdict(host string) fitness.Verdict {
 }
 
 // judge is the verdict on a host during an operation. It leaves out the outgoing voter: a slow
-// pair with that one says nothing about another host.
+// pair with that one says nothing about another host. The new voter is judged by the operation's goal.
 func (a *assessment) judge(host string, op Operation) fitness.Verdict {
 	beside := a.beside(host)
 	if op.Change() == Grow && host == op.In {
@@ -219,14 +258,28 @@ func (a *assessment) judge(host string, op Operation) fitness.Verdict {
 	if host != op.Out {
 		beside = without(beside, []string{op.Out})
 	}
-	return fitness.Judge(host, a.forgiven(host, a.evidence(host, beside)))
+	g := op.goal()
+	if host != op.In || g.Voters == nil {
+		return fitness.Judge(host, a.forgiven(host, a.evidence(host, beside)))
+	}
+	beside = only(g.Beside, func(h string) bool { return slices.Contains(beside, h) })
+	return fitness.Judge(host, only(a.forgiven(host, a.evidence(host, beside)), func(r fitness.Reading) bool { return !a.tolerable(r, g.Tolerated) }))
+}
+
+// tolerable reports whether a reading may miss its limit. Memory must still be safe, and pings must arrive.
+func (a *assessment) tolerable(r fitness.Reading, tolerated []fitness.Signal) bool {
+	return slices.Contains(tolerated, r.Signal) && !a.endangers(&r) && !cutOff(&r)
 }
 
 // own gives the readings that concern the host alone.
 func (a *assessment) own(host string) []fitness.Reading { return a.evidence(host, nil) }
 
+// beside returns the hosts against which a host's round trips are judged.
 func (a *assessment) beside(host string) []string {
-	if slices.Contains(a.now.Certain, host) {
+	switch {
+	case a.core != nil && (!a.isVoter(host) || slices.Contains(a.core, host)):
+		return only(slices.Clone(a.core), func(h string) bool { return a.measured(host, h) && a.hosts[h].Reachable })
+	case slices.Contains(a.now.Certain, host):
 		return a.voters
 	}
 	return a.clear

@@ -24,6 +24,9 @@ func Begin(in Inputs, p Plan, term uint64, by, inPeer string) Operation {
 		By: by, Why: p.Why, Figures: p.Figures,
 		ClusterID: in.View.ClusterID, MembersBefore: in.View.memberIDs(), Begun: in.Now, Term: term,
 	}
+	if p.Goal != nil {
+		op.Figures = slices.Concat(p.Figures, p.Goal.figures())
+	}
 	if !p.Change().Gives() {
 		op.InPeer = ""
 	}

@@ -1,7 +1,6 @@
 package membership
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -26,20 +25,13 @@ const (
 	futileTime  = 24 * time.Hour
 )
 
-// history returns the ended operations, oldest first.
-func (a *assessment) history() []Operation {
-	return slices.SortedFunc(slices.Values(a.in.Operations), func(x, y Operation) int {
-		return cmp.Or(x.Ended.Compare(y.Ended), cmp.Compare(x.ID, y.ID))
-	})
-}
-
 // remembered returns the operations that ended after the owner last cleared the host, oldest first.
 func (a *assessment) remembered(host string) []Operation {
 	cleared := time.Time{}
 	if c := a.hosts[host].Mark.Cleared; c != nil {
 		cleared = c.At
 	}
-	return only(a.history(), func(op Operation) bool { return op.Ended.After(cleared) })
+	return only(slices.Clone(a.history), func(op Operation) bool { return op.Ended.After(cleared) })
 }
 
 // quarantined returns until when a host gets no vote, and why: its last swaps failed, or it
@@ -74,7 +66,7 @@ func resting(failures int) time.Duration {
 // delay, up to a day.
 func guardFruitless(a *assessment, _ change) []Refusal {
 	n, last := 0, Operation{}
-	for _, op := range a.history() {
+	for _, op := range a.history {
 		if n++; op.Outcome != Undone || !op.Called.IsZero() {
 			n = 0
 		}
@@ -93,12 +85,15 @@ func guardFruitless(a *assessment, _ change) []Refusal {
 }
 
 // guardFutile stops automatic swaps that do not help. It counts only automatic swaps that
-// should have lowered a round trip.
+// should have lowered the worst round trip. A swap after which slow voters remain cannot.
 func guardFutile(a *assessment, _ change) []Refusal {
 	step := a.in.Policy.Limits.For(fitness.RTT, 0).Candidate / 10 // less is noise, as in the ranking
 	n := count(a.in.Operations, func(op Operation) bool {
 		counts := op.Outcome == Completed && op.By == ByController && a.in.Now.Sub(op.Ended) < futileTime &&
 			slices.ContainsFunc(op.Figures, func(d Datum) bool { return d.Name == string(fitness.RTT) })
+		if g := op.goal(); g.Gain || g.Partial {
+			return false
+		}
 		return counts && op.WorstBefore != nil && op.WorstAfter != nil && *op.WorstAfter > *op.WorstBefore-step
 	})
 	if n < futileSwaps {

@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -21,23 +22,31 @@ type vacancy struct {
 	// beside are the voters that a candidate is judged beside: those that stay, without those that
 	// are certainly to blame. A slow pair with a slow voter says nothing about the candidate.
 	// Beside two slow voters of five, no candidate would be fast to all, and the fleet would keep
-	// both. (The swap must still leave fewer slow pairs.) A voter that was slow within the window
-	// is left out too.
+	// both. On the way to a destination, they are the destination's core.
 	beside []string
 	zones  map[string]int // the zones of all that stay
+	// tolerated are the signals whose limit the candidate may miss.
+	tolerated []fitness.Signal
+}
+
+func (v *vacancy) tolerate(s fitness.Signal) {
+	if !slices.Contains(v.tolerated, s) {
+		v.tolerated = append(v.tolerated, s)
+	}
 }
 
 func (a *assessment) vacancy(k ChangeKind, s fitness.Suspect) vacancy {
-	v := vacancy{kind: k, Suspect: s, beside: without(a.voters, slices.Concat([]string{s.Host}, a.blame.Certain, a.shaky.Certain, a.excuses)), zones: map[string]int{}}
+	staying := without(a.voters, []string{s.Host})
+	v := vacancy{kind: k, Suspect: s, beside: without(staying, a.knownSlow()), zones: a.zones(staying)}
 	if k == Grow || s.By == byRequest {
 		v.beside = without(v.beside, a.witnessed())
 	}
-	for _, h := range a.voters {
-		if zone := a.hosts[h].Facts.Zone; h != s.Host && zone != "" {
-			v.zones[zone]++
-		}
-	}
 	return v
+}
+
+// knownSlow returns the voters that are excused, or certainly were slow within the window.
+func (a *assessment) knownSlow() []string {
+	return slices.Concat(a.blame.Certain, a.shaky.Certain, a.excuses)
 }
 
 // witnessed returns the voters that other hosts find slow. If two voters are slow with each other,
@@ -64,40 +73,80 @@ func (v vacancy) crowd(zone string) int {
 // stand returns what a host is ranked by, or why it cannot take the suspect's vote.
 func (a *assessment) stand(host string, out vacancy) (fitness.Standing, *Refusal) {
 	r := a.lacks(host, out, planning)
-	// Growing is exempt: one voter that is slow with everybody would keep out every candidate.
-	left, before := a.left(host, out.Host, 0), len(a.now.Pairs)
-	forPairs := out.By != "own" && out.By != byRequest // then the swap must leave fewer slow pairs
-	if r == nil && out.kind != Grow && (left > before || left == before && forPairs) {
-		r = new(hold(NoCandidate, host, fmt.Sprintf("it is slow too: with it %d pairs of voters would be slow, and now %d are", left, before), fitWhole(host)).
-			with("violating_pairs", int64(left), int64(before), "1"))
+	if r == nil && out.kind != Grow {
+		r = a.worseThanOutgoing(host, out)
 	}
 	if r == nil {
 		return a.standing(host, out), nil
 	}
-	take := "take the vote of " + out.Host
-	if out.kind == Grow {
-		take = "get a vote"
-	}
-	r.Detail = fmt.Sprintf("cannot %s: %s", take, r.Detail)
-	return fitness.Standing{}, r
+	return fitness.Standing{}, new(out.refuses(*r))
 }
 
-// left counts the slow pairs that would remain if the host had the vote of out. A pair counts if it
-// has been slow for that many checks.
-func (a *assessment) left(host, out string, held int) int {
-	pairs := a.now.Pairs
-	if held > 0 {
-		pairs = a.blame.Pairs
+// refuses adds to a candidate's refusal which vote it cannot get.
+func (v vacancy) refuses(r Refusal) Refusal {
+	take := "take the vote of " + v.Host
+	if v.kind == Grow {
+		take = "get a vote"
 	}
-	return count(pairs, func(p fitness.Pair) bool { return p.A != out && p.B != out }) +
-		count(a.voters, func(v string) bool { return v != out && a.slow(host, v, held) })
+	r.Detail = "cannot " + take + ": " + r.Detail
+	return r
+}
+
+// worseThanOutgoing checks a candidate's round trips to the voters that it is not judged beside. They may
+// miss the limit, but not be slower than those of the voter that it replaces.
+func (a *assessment) worseThanOutgoing(host string, out vacancy) *Refusal {
+	for _, v := range a.voters {
+		if v == out.Host || slices.Contains(out.beside, v) || !a.slow(host, v, 0) {
+			continue
+		}
+		if is, was := expected(a.pair(host, v)), expected(a.pair(out.Host, v)); slower(is, was) {
+			return new(hold(NoCandidate, host, fmt.Sprintf("it is slow too: its round trip to %s takes %s, that of %s %s", v, is.Text("s"), out.Host, was.Text("s")), fitWhole(host)))
+		}
+	}
+	return nil
+}
+
+// promising returns all candidates for a shortlist: first those of the previous plan and of an unfinished
+// destination, then those that miss the fewest limits, then by rank.
+func (a *assessment) promising() []string {
+	if a.ranking != nil {
+		return a.ranking
+	}
+	type entry struct {
+		misses   int
+		paired   bool
+		standing fitness.Standing
+	}
+	place, chosen := a.vacancy(Swap, fitness.Suspect{}), []string{a.previousSwap().In}
+	if g := a.unfinished(); g != nil {
+		chosen = append(chosen, g.Voters...)
+	}
+	paired := map[string]bool{} // only these can be part of a destination with several new voters
+	for pair := range a.standbys {
+		paired[pair[0]] = len(a.blame.Hosts) > 1
+	}
+	entries := each(a.candidates(), func(host string) *entry {
+		e := &entry{-1, paired[host], a.standing(host, place)}
+		if !slices.Contains(chosen, host) {
+			e.misses = count(a.of(host).own[:], func(r *fitness.Reading) bool { return r == nil || likelyShortfall(r) > 0 }) +
+				count(place.beside, func(v string) bool { return likelyShortfall(a.pair(host, v)) > 0 })
+		}
+		return e
+	})
+	slices.SortFunc(entries, func(x, y *entry) int {
+		return cmp.Or(cmp.Compare(x.misses, y.misses), first(x.paired, y.paired), a.compare(x.standing, y.standing))
+	})
+	a.ranking = each(entries, func(e *entry) string { return e.standing.Host })
+	return a.ranking
 }
 
 func (a *assessment) standing(host string, out vacancy) fitness.Standing {
 	h := a.hosts[host]
-	memory := a.memory(host)
 	s := fitness.Standing{Host: host, Link: h.Facts.Link.Class, Crowd: out.crowd(h.Facts.Zone),
-		WAL: a.signal(host, fitness.WALFsync).Figure, Headroom: memory.Figure - memory.Limit.Candidate}
+		WAL: a.reading(host, fitness.WALFsync).Figure}
+	if memory := a.reading(host, fitness.Memory); memory.Band != fitness.Unknown {
+		s.Headroom = memory.Figure - memory.Limit.Candidate
+	}
 	s.Relayed = slices.ContainsFunc(h.Facts.Paths, func(p fitness.Path) bool { return p.Kind == "relayed" && slices.Contains(out.beside, p.Peer) })
 	for _, v := range out.beside {
 		s.WorstRTT = max(s.WorstRTT, a.with(host, v).worst())

@@ -12,9 +12,8 @@ import (
 // Decide says what should be done. The same inputs give the same decision, in whatever order
 // their slices come.
 //
-// Decide wants a swap if an unpinned voter is to blame for something that has been over its
-// limit for a whole window. It plans the swap if no guard refuses, the cooldown is over, and a
-// suitable host would leave fewer slow pairs. A suitable host is eligible, qualified, and has
+// Decide first chooses the destination, the hosts that should vote (destination.go). It plans the
+// next swap towards them if no guard refuses, the cooldown is over, and that swap's candidate has
 // been fit for a whole window. If memory is the only problem and K3s runs etcd, a regrade comes
 // first. If it plans nothing although something is wrong, it gives all the reasons, not only
 // the first.
@@ -22,14 +21,17 @@ import (
 // While the owner has an open request, only that is planned or refused. Exception: a step up
 // that the request waits for.
 func Decide(in Inputs) Decision {
-	a := assess(in)
-	d := Decision{At: in.Now, Mode: in.Policy.Mode, Voters: len(in.View.Voters()), Warnings: a.warnings(),
+	a, held := assess(in), blind(in)
+	if held == nil {
+		a.aim()
+	}
+	d := Decision{At: in.Now, Mode: in.Policy.Mode, Voters: len(in.View.Voters()), Warnings: a.warnings(), Shared: a.shared,
 		Verdicts: make([]fitness.Verdict, 0, len(a.names))} // never null in JSON
 	for _, name := range a.names {
 		d.Verdicts = append(d.Verdicts, a.verdict(name))
 	}
-	held := blind(in)
 	if held == nil {
+		d.Destination, d.WithBest = a.destinations()
 		d.FitVoters = a.fitVoters(d.Verdicts)
 		d.Tolerance = Tolerance(d.Voters, d.FitVoters)
 	}
@@ -61,6 +63,9 @@ func Decide(in Inputs) Decision {
 		if d.Plan != nil && len(held) == 0 {
 			d.Plan.Why += a.takesAway(d.Plan)
 		}
+	}
+	if p := d.Plan; p != nil && p.Goal == nil {
+		d.Destination, d.WithBest = nil, nil // another change comes first, and the fleet will differ after it
 	}
 	d.conclude(held, in)
 	if p := a.returned(); p != nil && !d.concerns(p.Out) {

@@ -98,17 +98,38 @@ func checkIn(t *rapid.T, in Inputs, d Decision) {
 	if own != len(fitness.HostSignals) {
 		t.Errorf("%d of %d signals of %s were read", own, len(fitness.HostSignals), h.Name)
 	}
-	voters := hostsOf(in.View)
-	after := append(without(voters, []string{d.Plan.Out}), h.Name)
-	before, left := violating(in, voters, fitness.Whole), violating(in, after, fitness.Whole)
-	if own := slices.ContainsFunc(d.Plan.Figures, func(f Datum) bool { return f.Name != "rtt" }); left > before || left == before && !own {
-		t.Errorf("%d violating pairs before, %d after", before, left)
-	}
-	// The new voter may be slow only with voters that are slow with others too.
-	for _, v := range without(after, []string{h.Name}) {
-		if pairSlow(in, h.Name, v, 0) && violatingOf(in, voters, v) < 2 {
-			t.Errorf("%s is slow with %s, which is slow with hardly anybody else", h.Name, v)
+	// Towards a voter that stays, the new one is slow only if that voter is slow with others too.
+	voters, to := hostsOf(in.View), d.Destination.Voters
+	for _, v := range without(to, []string{h.Name}) {
+		others := count(without(slices.Concat(voters, to), []string{v, h.Name}), func(o string) bool { return pairWavers(in, o, v) })
+		if pairSlow(in, h.Name, v, 0) && (!slices.Contains(voters, v) || others == 0) {
+			t.Errorf("%s is slow with %s, which is slow with nobody else", h.Name, v)
 		}
+	}
+	checkWay(t, in, d)
+}
+
+// checkWay follows the swaps. They respect the marks, keep the zones' tolerance, and reach the destination.
+func checkWay(t *rapid.T, in Inputs, d Decision) {
+	voters, swaps := hostsOf(in.View), d.Destination.Swaps
+	if swaps[0] != (Exchange{d.Plan.Out, d.Plan.In}) {
+		t.Errorf("the plan is not the first swap:\n%s", d)
+	}
+	survives := func(voters []string) bool {
+		return !slices.ContainsFunc([]string{"a", "b"}, func(zone string) bool {
+			return count(voters, func(v string) bool { return in.View.host(v).Facts.Zone != zone }) < Quorum(len(voters))
+		})
+	}
+	for _, s := range swaps {
+		next := append(without(voters, []string{s.Out}), s.In)
+		out := in.View.host(s.Out).Mark
+		if out.IsPinned() || !out.IsManaged() || !in.View.host(s.In).Mark.IsEligible() || len(swaps) > 1 && survives(voters) && !survives(next) {
+			t.Errorf("%s is not allowed:\n%s", s, d)
+		}
+		voters = next
+	}
+	if slices.Sort(voters); !slices.Equal(voters, d.Destination.Voters) {
+		t.Errorf("the swaps lead to %v:\n%s", voters, d)
 	}
 }
 
@@ -126,26 +147,10 @@ func pairSlow(in Inputs, a, b string, held int) bool {
 	})
 }
 
-func violating(in Inputs, hosts []string, held int) int {
-	n := 0
-	for i, a := range hosts {
-		for _, b := range hosts[i+1:] {
-			if pairSlow(in, a, b, held) {
-				n++
-			}
-		}
-	}
-	return n
-}
-
-func violatingOf(in Inputs, voters []string, host string) int {
-	n := 0
-	for _, v := range voters {
-		if v != host && pairSlow(in, host, v, fitness.Whole) {
-			n++
-		}
-	}
-	return n
+func pairWavers(in Inputs, a, b string) bool {
+	return slices.ContainsFunc(in.Readings, func(r fitness.Reading) bool {
+		return r.Signal == fitness.RTT && (r.Host == a && r.Peer == b || r.Host == b && r.Peer == a) && (r.Band != fitness.Under || !r.Whole())
+	})
 }
 
 // The order of the inputs makes no difference.

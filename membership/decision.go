@@ -99,6 +99,8 @@ func (d Decision) String() string {
 		b.WriteString(": " + d.Plan.String())
 	case d.Step != nil:
 		b.WriteString(": " + d.Step.String())
+	case d.Kind == Steady && d.FitVoters < d.Voters:
+		b.WriteString(": no vote moves")
 	case d.Kind == Steady:
 		b.WriteString(": nothing needs doing")
 	}
@@ -108,6 +110,12 @@ func (d Decision) String() string {
 		for _, s := range d.Plan.Steps {
 			fmt.Fprintf(&b, "  %d %s: %s\n", s.Number, s.Name, s.Text)
 		}
+	}
+	if d.Destination != nil {
+		fmt.Fprintf(&b, "  %s\n", d.Destination)
+	}
+	if d.WithBest != nil {
+		fmt.Fprintf(&b, "  with --placement best, %s\n", d.WithBest)
 	}
 	refusals := func(list []Refusal) {
 		for _, r := range list {

@@ -31,6 +31,22 @@ func (a *assessment) evidence(host string, voters []string) []fitness.Reading {
 	return out
 }
 
+// reading is a host's reading of itself. It is unknown if there is none.
+func (a *assessment) reading(host string, s fitness.Signal) *fitness.Reading {
+	if r := a.of(host).own[slices.Index(fitness.HostSignals[:], s)]; r != nil {
+		return r
+	}
+	return new(a.missing(s, host, ""))
+}
+
+// counterpart is another host's reading of the same signal, and towards the same peer.
+func (a *assessment) counterpart(r *fitness.Reading, host string) *fitness.Reading {
+	if r.Peer != "" {
+		return a.pair(host, r.Peer)
+	}
+	return a.reading(host, r.Signal)
+}
+
 // pair is the worse of the two readings of a host and a voter.
 //
 // If the host's own reading is unknown, so is the pair, because a dead probe is never fine.

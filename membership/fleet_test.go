@@ -14,9 +14,10 @@ import (
 // fleet is a made-up cluster for tests. Its readings are real: fitness.Read makes them from
 // series of samples.
 type fleet struct {
-	in     Inputs
-	series map[reading]string // what was sampled, as runs such as "297x20ms 3xlost"
-	errors map[reading]string // the error of a probe that fails
+	in      Inputs
+	series  map[reading]string // what was sampled, as runs such as "297x20ms 3xlost"
+	errors  map[reading]string // the error of a probe that fails
+	records map[reading]string // past windows as runs, each window with equal samples
 }
 
 type reading struct {
@@ -31,7 +32,7 @@ const testPeriod = 3 * time.Second
 // newFleet has the voters h1 to hN, and standbys after them. All are eligible, wired and
 // healthy.
 func newFleet(voters, standbys int) *fleet {
-	f := &fleet{series: map[reading]string{}, errors: map[reading]string{}}
+	f := &fleet{series: map[reading]string{}, errors: map[reading]string{}, records: map[reading]string{}}
 	f.in = Inputs{Version: InputsVersion, Now: testNow,
 		Policy: Policy{Mode: "dry-run", Target: voters, Maximum: voters + 2, Period: fitness.Duration(testPeriod),
 			StallTime: fitness.Duration(5 * time.Minute), Limits: fitness.DefaultLimits()},
@@ -49,9 +50,9 @@ func newFleet(voters, standbys int) *fleet {
 		f.series[reading{fitness.Memory, name, ""}] = "300x6GiB"
 		f.series[reading{fitness.Stability, name, ""}] = "300x0"
 	}
-	for _, v := range f.in.View.Hosts[:voters] {
-		for _, h := range f.in.View.Hosts {
-			if h.Name != v.Name {
+	for i, v := range f.in.View.Hosts[:voters+min(standbys, 16)] {
+		for j, h := range f.in.View.Hosts {
+			if i != j && (i < voters || j < voters+16) {
 				f.ping(v.Name, h.Name, "300x20ms")
 			}
 		}
@@ -114,7 +115,7 @@ func (f *fleet) inputs() Inputs {
 				fitness.Context{Now: in.Now, Period: testPeriod, Limit: in.Policy.Limits.For(k.signal, memory)})
 			read[same] = r
 		}
-		r.Host, r.Peer = k.host, k.peer
+		r.Host, r.Peer, r.Record = k.host, k.peer, f.record(k, r.Limit)
 		in.Readings = append(in.Readings, r)
 	}
 	slices.SortFunc(in.Readings, func(a, b fitness.Reading) int {
@@ -550,7 +551,7 @@ func (f *fleet) apply(line string) error {
 			v.Hosts = nil
 		}
 	default:
-		return fmt.Errorf("no such line: %s", line)
+		return f.applyPlacement(w)
 	}
 	return nil
 }

@@ -251,7 +251,7 @@ func (m *motion) newcomer() []Refusal {
 	}
 	// Samples from before its vote do not count, and the soak is shorter than a window.
 	for _, r := range m.fleet.own(m.op.In) {
-		if r.Doomed() {
+		if r.Doomed() && !m.fleet.tolerable(r, m.op.goal().Tolerated) {
 			held := hold(NewVoterUnfit, m.op.In, fmt.Sprintf("since it votes, %d of %d samples of %s have violated the limit of %s", r.Over, r.Count, r.Signal, r.Limit.Voter.Text(r.Signal.Unit())),
 				m.until(fmt.Sprintf("has %d samples that show it is fit", fitness.WindowSize)))
 			held.Figures = data([]fitness.Reading{r})
@@ -322,10 +322,12 @@ func (m *motion) hand(step, from string) (*Act, []Refusal) {
 	// K3s's loop beside the leader may do nothing without an API server.
 	bare := func(v string) bool { return m.inputs.View.host(v).Grade() == fitness.EtcdOnly }
 	witness := func(v string) bool { return m.inputs.View.host(v).Mark.IsWitness() }
+	stays := func(v string) bool { return slices.Contains(m.op.Destination(), v) }
 	to := slices.MinFunc(heirs, func(x, y string) int {
 		return cmp.Or(
 			first(!witness(x), !witness(y)),
 			first(!bare(x), !bare(y)),
+			first(stays(x), stays(y)),
 			cmp.Compare(rank[m.fleet.judge(x, *m.op).Status], rank[m.fleet.judge(y, *m.op).Status]),
 			first(x != m.op.In, y != m.op.In))
 	})

@@ -20,15 +20,7 @@ func other(g fitness.Grade) fitness.Grade {
 	return fitness.Full
 }
 
-// signal is a host's reading of itself. It is unknown if there is none.
-func (a *assessment) signal(host string, s fitness.Signal) fitness.Reading {
-	if r := a.of(host).own[slices.Index(fitness.HostSignals[:], s)]; r != nil {
-		return *r
-	}
-	return fitness.Reading{}
-}
-
-func (a *assessment) memory(host string) fitness.Reading { return a.signal(host, fitness.Memory) }
+func (a *assessment) memory(host string) fitness.Reading { return *a.reading(host, fitness.Memory) }
 
 // roomy is the available memory that a host needs before its server steps up.
 func (a *assessment) roomy(host string) fitness.Figure {
@@ -38,7 +30,7 @@ func (a *assessment) roomy(host string) fitness.Figure {
 // regraded returns the operation that gave a host its grade, or nil if none is known or somebody
 // did it by hand.
 func (a *assessment) regraded(host string) *Operation {
-	ops := only(a.history(), func(op Operation) bool { return op.Regrade == host && op.Outcome != Undone })
+	ops := only(slices.Clone(a.history), func(op Operation) bool { return op.Regrade == host && op.Outcome != Undone })
 	if n := len(ops); n > 0 && ops[n-1].Outcome != Stopped {
 		return &ops[n-1]
 	}
@@ -87,6 +79,9 @@ func (a *assessment) notFull(host string) Refusal {
 	held := hold(GradeNotFull, host, fmt.Sprintf("it is etcd-only since %s because memory was short; it becomes full again after %s, when %s have been available for %d checks; %s available now",
 		stamp(op.Ended), stamp(op.Ended.Add(regradeRest)), need.Text("B"), fitness.Whole, now), wait+up+a.orSwap(host))
 	held.Figures = []Datum{{Name: string(fitness.Memory), Value: r.Figure, Limit: &need, Unit: "B", Count: r.Count, Since: r.Since}}
+	if r.Whole() && r.Figure < need && a.in.Now.After(op.Ended.Add(regradeRest)) { // waiting has not helped
+		held.Kind, held.Next = Owner, "free some memory on "+host+", or: "+up+a.orSwap(host)
+	}
 	return held
 }
 

@@ -80,7 +80,7 @@ var fleetGuards = []guard{
 	//                                                                                      nothing swap grow shrink dead down up lead off
 	{[]Code{SamplesMissing, ProbeFailing}, "every voter has been measured for a window", guardSamples, "p P p P - P - - -"},
 	{[]Code{NotHeld}, "no voter has been unfit for less than a whole window", guardSamples, "p - - - - - - - -"},
-	{[]Code{ManyUnfit}, "no more voters are slow for one cause than may fail", guardMany, "p a a - - a a - -"},
+	{[]Code{ManyUnfit}, "no more voters are slow for one cause than may fail, or there is a better destination", guardMany, "p a a - - a a - -"},
 	{[]Code{SnapshotFailed}, "in active mode the agent of a voter that stays can save a snapshot", guardSaver, "- p p p p - - - -"},
 	{[]Code{Paused}, "the owner has not paused Suffrage", guardPaused, "- p p p p p p p -"},
 	{[]Code{DownOnPurpose}, "no host that votes is down on purpose", guardDowntime, "p ps ps ps - ps ps - p"},

@@ -30,6 +30,8 @@ func TestKeptInputsAreDecidedAsBefore(t *testing.T) {
 	rewrite := flag.Lookup("rewrite").Value.String() == "true" // datadriven defines this flag
 	for _, k := range kept {
 		f := newFleet(3, 2)
+		delete(f.series, reading{"rtt", "h4", "h5"}) // older controllers kept no round trips between standbys
+		delete(f.series, reading{"rtt", "h5", "h4"})
 		for line := range strings.Lines(k.script) {
 			if err := f.apply(line); err != nil {
 				t.Fatal(err)
@@ -103,7 +105,7 @@ func TestReadInputsRefuses(t *testing.T) {
 		{"version in words", edit(`"version": 1,`, `"version": "one",`), `line 2: version: found "one"; allowed: a whole number`},
 		{"half a version", edit(`"version": 1,`, `"version": 1.5,`), "line 2: version: found 1.5; allowed: a whole number"},
 		{"another after it", good + "{}", "invalid character '{' after top-level value"},
-		{"unknown key", edit(`"mode": "dry-run",`, `"mode": "dry-run",`+"\n"+`"mood": "good",`), `line 6: policy.mood: unknown key; known keys here: mode, flavour, target, `},
+		{"unknown key", edit(`"mode": "dry-run",`, `"mode": "dry-run",`+"\n"+`"mood": "good",`), `line 6: policy.mood: unknown key; known keys here: mode, placement, flavour, target, `},
 		{"key in capitals", edit(`"mode":`, `"MODE":`), `line 5: policy.MODE: unknown key; did you mean "mode"?`},
 		{"key written twice", edit(`"mode": "dry-run",`, `"mode": "dry-run",`+"\n"+`"mode": "active",`), "line 6: policy.mode: key written twice"},
 		{"unknown key deep inside", edit(`"responding": true,`, `"responding": true, "ready": true,`), "view.members[0].ready: unknown key"},

@@ -104,12 +104,11 @@ func (a *assessment) leadership() *Leadership {
 	if i < 0 {
 		return l
 	}
-	now, blamed := l.Writes[i], a.leaderBlamed()
+	now := l.Writes[i]
 	var better []WriteTime
 	for _, w := range l.Writes {
-		faster := a.faster(now, w)
-		relieved := blamed != "" && w.Most <= now.Most+leadGain || a.witness(a.leader) && !a.witness(w.Leader) && w.Most < fitness.Inf
-		if w.Leader != a.leader && (faster || relieved) {
+		ofWitness := a.witness(a.leader) && !a.witness(w.Leader) && w.Most < fitness.Inf
+		if w.Leader != a.leader && (a.faster(now, w) || ofWitness || a.otherReason(now, w) != "") {
 			better = append(better, w)
 		}
 	}
@@ -120,7 +119,7 @@ func (a *assessment) leadership() *Leadership {
 			held = append(held, *r)
 			continue
 		}
-		l.Move, held = a.leaderMove(now, w, blamed), a.againstLead()
+		l.Move, held = a.leaderMove(now, w, a.otherReason(now, w)), a.againstLead()
 		break
 	}
 	if len(held) > 0 {
@@ -197,29 +196,72 @@ func (a *assessment) leave(may func(voter string) bool) *LeaderMove {
 	return a.leaderMove(a.write(a.leader), *best, "")
 }
 
-func (a *assessment) leaderMove(now, next WriteTime, blamed string) *LeaderMove {
+func (a *assessment) leaderMove(now, next WriteTime, reason string) *LeaderMove {
 	m := &LeaderMove{From: now.Leader, To: next.Leader, Member: a.member[next.Leader], Before: now.Least, After: next.Most, By: ByController, At: a.in.Now}
 	m.Why = fmt.Sprintf("a write takes %s with %s as the leader, %s with %s", now.Least.Text("s"), m.From, next.Most.Text("s"), m.To)
 	if a.in.View.Trips != nil {
 		m.Why = "by " + ByTrips + ", " + m.Why
 	}
-	if blamed != "" {
-		m.Why += "; " + blamed
-	}
 	if a.witness(m.From) {
-		m.Why = m.From + " is a witness, and leads only if nobody else can; " + m.Why
+		reason = m.From + " is a witness, and leads only if nobody else can"
+	}
+	switch {
+	case reason == "":
+	case a.faster(now, next):
+		m.Why += "; " + reason
+	default: // the times of the last minute did not decide
+		m.Why = reason
 	}
 	return m
 }
 
-// leaderBlamed says why the leader is unfit, or returns "". The leader alone must be to blame,
-// for a whole window.
-func (a *assessment) leaderBlamed() string {
-	i := slices.IndexFunc(a.blame.Suspects, func(s fitness.Suspect) bool { return s.Host == a.leader && s.By != "order" })
-	if i < 0 {
+// otherReason says why another voter should lead although the last minute does not show it as clearly
+// faster, or returns "". Either the leader has been unfit for a whole window, and the other voter is
+// clearly better in that signal. Or the placement is "best", and the records show a lasting gain.
+func (a *assessment) otherReason(now, next WriteTime) string {
+	unfit, best := a.suspect(a.leader).By != "order", a.in.Policy.Placement == PlaceBest
+	if !unfit && !best || next.Most > now.Most+leadGain {
 		return ""
 	}
-	return fmt.Sprintf("%s is unfit: %s", a.leader, describe(a.violations(a.leader), 3))
+	was, is := a.writeLedBy(a.leader), a.writeLedBy(next.Leader)
+	for _, t := range a.troubles[a.leader] {
+		if unfit && t.Whole() && a.cures(&t, next.Leader, a.voters) && (!slower(is, was) || a.endangers(&t)) {
+			return fmt.Sprintf("%s is unfit: %s", a.leader, describe(a.violations(a.leader), 3))
+		}
+	}
+	if best && is > 0 && slower(was, lastingLeadFactor*is) && recordOf(a.pair(next.Leader, a.leader)).Windows >= fitness.DayWindows {
+		return fmt.Sprintf("over a day and more, a write took %s with %s as the leader, and would have taken %s with %s", was.Text("s"), a.leader, is.Text("s"), next.Leader)
+	}
+	return ""
+}
+
+// lastingLeadFactor is how much faster another leader must be by the records of a day. The daily means of
+// one measured Wi-Fi differ by less.
+const lastingLeadFactor = 1.1
+
+// mayLeadDespite reports whether a voter may lead although a reading of it is over the limit. Either the
+// present leader misses that limit about as badly, or the records show clearly faster writes all the same.
+func (a *assessment) mayLeadDespite(r fitness.Reading) bool {
+	if r.Band != fitness.Over || cutOff(&r) || a.hosts[a.leader] == nil {
+		return false
+	}
+	switch its := a.counterpart(&r, a.leader); {
+	case r.Record != nil && !a.endangers(&r) && a.writeLedBy(r.Host) > 0 && ClearlyFaster(a.writeLedBy(a.leader), a.writeLedBy(r.Host)):
+		return true
+	case likelyShortfall(its) < bothLimits:
+		return false
+	case r.Signal == fitness.Memory:
+		return its.Figure < clearFactor*r.Figure
+	case r.Signal == fitness.Stability:
+		return r.Figure < clearFactor*its.Figure
+	default:
+		return !clearlyBetter(expected(its), expected(&r))
+	}
+}
+
+// writeLedBy is how long a write takes with a leader by the records, or 0 if that is unknown.
+func (a *assessment) writeLedBy(leader string) fitness.Figure {
+	return a.cost(a.voters, []string{leader}).Write
 }
 
 // write is how long a write takes while a voter leads. An unknown part is 0 in Least and
@@ -244,7 +286,7 @@ func (a *assessment) write(leader string) WriteTime {
 			return out
 		}
 		return fitness.Write(a.voters, leader, 0, func(v string) fitness.Figure {
-			own := a.signal(v, fitness.WALFsync)
+			own := *a.reading(v, fitness.WALFsync)
 			if h := own.Histogram; h != nil { // 99 % of etcd's own fsyncs took no longer
 				own.Lately = [2]fitness.Figure{min(own.Lately[0], h.Hi), min(own.Lately[1], h.Hi)}
 			}
@@ -267,7 +309,8 @@ func (a *assessment) cannotLead(host string) *Refusal {
 		top = max(top, v.AppliedIndex)
 	}
 	// Its pair with the present leader does not count: the move takes that out of the way.
-	switch v := fitness.Judge(host, a.forgiven(host, a.evidence(host, without(a.beside(host), []string{a.leader})))); {
+	evidence := a.forgiven(host, a.evidence(host, without(a.beside(host), []string{a.leader})))
+	switch v := fitness.Judge(host, slices.DeleteFunc(evidence, a.mayLeadDespite)); {
 	case m == nil || !m.Responding:
 		return new(hold(VoterNotResponding, host, "its etcd does not answer, so it cannot lead", "wait until "+host+" answers"))
 	case top-m.AppliedIndex > maxLagVoting:

@@ -35,3 +35,16 @@ func each[T, R any](list []T, of func(T) R) []R {
 	}
 	return out
 }
+
+// subsets returns every choice of n items. Each keeps the order of the list.
+func subsets[T any](list []T, n int) (out [][]T) {
+	if n == 0 {
+		return [][]T{nil}
+	}
+	for i := n - 1; i < len(list); i++ {
+		for _, before := range subsets(list[:i], n-1) {
+			out = append(out, append(before, list[i]))
+		}
+	}
+	return out
+}

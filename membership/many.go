@@ -9,8 +9,8 @@ import (
 	"suffrage/fitness"
 )
 
-// guardMany refuses if more voters are slow for one cause than may fail, because moving one vote
-// would not help. Slow links may share a cause, and so may restarts within a minute. A disk or
+// guardMany refuses if more voters are slow for one cause than may fail, and there is no better
+// destination. Slow links may share a cause, and so may restarts within a minute. A disk or
 // memory problem belongs to one host, and each swap solves one. With fewer than three voters none
 // may fail, and guardCount refuses.
 func guardMany(a *assessment, _ change) []Refusal {
@@ -18,7 +18,7 @@ func guardMany(a *assessment, _ change) []Refusal {
 	if len(a.voters) < 3 {
 		return nil
 	}
-	if n := len(a.blame.Links); n > tolerance {
+	if n := len(a.blame.Links); n > tolerance && a.route == nil {
 		return []Refusal{a.many(a.blame.MaybeLinks, n, tolerance, fitness.RTT, Owner, lasting[ManyUnfit])}
 	}
 	if together := a.restartedTogether(); len(together) > tolerance {
@@ -41,7 +41,7 @@ func (a *assessment) many(hosts []string, n, tolerance int, s fitness.Signal, k 
 		number = "at least " + number
 	}
 	r := Refusal{Code: ManyUnfit, Kind: k, Subject: strings.Join(hosts, ","), Figures: data(all), Next: next,
-		Detail: fmt.Sprintf("%s of these voters are unfit, but only %d may fail, so moving one vote will not help: %s%s", number, tolerance, strings.Join(each, ", "), a.shared(hosts))}
+		Detail: fmt.Sprintf("%s of these voters are unfit, but only %d may fail, so moving one vote will not help: %s%s", number, tolerance, strings.Join(each, ", "), a.inCommon(hosts))}
 	return r.with("to_blame", int64(n), int64(tolerance), "1")
 }
 
@@ -50,10 +50,13 @@ const oneEvent = time.Minute
 
 // restartedTogether returns the largest group of voters that restarted within a minute, sorted.
 func (a *assessment) restartedTogether() (most []string) {
-	restarted := only(slices.Clone(a.voters), func(v string) bool { return a.signal(v, fitness.Stability).Band == fitness.Over })
+	restarted := only(slices.Clone(a.voters), func(v string) bool {
+		r := a.reading(v, fitness.Stability)
+		return r.Band == fitness.Over && r.DecidedBy != fitness.ByRecord
+	})
 	for _, first := range restarted {
 		together := only(slices.Clone(restarted), func(v string) bool {
-			after := a.signal(v, fitness.Stability).Since.Sub(a.signal(first, fitness.Stability).Since)
+			after := a.reading(v, fitness.Stability).Since.Sub(a.reading(first, fitness.Stability).Since)
 			return after >= 0 && after <= oneEvent
 		})
 		if len(together) > len(most) {
@@ -63,8 +66,8 @@ func (a *assessment) restartedTogether() (most []string) {
 	return most
 }
 
-// shared says what the hosts have in common, if that is known.
-func (a *assessment) shared(hosts []string) string {
+// inCommon says what the hosts have in common, if that is known.
+func (a *assessment) inCommon(hosts []string) string {
 	zone, link := a.hosts[hosts[0]].Facts.Zone, a.hosts[hosts[0]].Facts.Link.Class
 	all := func(has func(fitness.Facts) bool) bool {
 		return !slices.ContainsFunc(hosts, func(h string) bool { return !has(a.hosts[h].Facts) })

@@ -36,14 +36,24 @@ var needs = []need{
 	{[]Code{NotQualified}, "`suffrage standby check` finds nothing missing", "ps", needPrepared},         // by then its etcd uses what this checks
 	{[]Code{DatastorePresent}, "no old datastore lies where its etcd would take it up", "ps", needEmpty}, // by then it has its own datastore
 	{[]Code{Quarantine}, "it is not in quarantine after a swap", "p", needRest},
-	{[]Code{PairUnreachable}, "it reaches every voter that stays, and the leader", "p", needPaths}, // once it votes, guardPairs asks this of all voters
-	{[]Code{SamplesMissing, NoCandidate, NotHeld}, "it has been fit for a whole window, beside the voters that stay", "p", needFit},
+	{[]Code{PairUnreachable}, "it reaches every voter that stays, and the leader", "p", needPaths},                                           // once it votes, guardPairs asks this of all voters
+	{[]Code{SamplesMissing, NoCandidate, NotHeld}, "it has been fit for a whole window, beside the voters of the destination", "p", needFit}, // the last row: see disqualifies
 }
 
 // lacks returns the first need that a host does not meet at a moment, or nil.
 func (a *assessment) lacks(host string, place vacancy, at rune) *Refusal {
+	return a.firstUnmet(needs, host, place, at)
+}
+
+// disqualifies is lacks before planning, without the need to be fit. The choice of a destination judges
+// fitness itself.
+func (a *assessment) disqualifies(host string, place vacancy) *Refusal {
+	return a.firstUnmet(needs[:len(needs)-1], host, place, planning)
+}
+
+func (a *assessment) firstUnmet(table []need, host string, place vacancy, at rune) *Refusal {
 	h := a.hosts[host]
-	for _, n := range needs {
+	for _, n := range table {
 		if !strings.ContainsRune(n.when, at) {
 			continue
 		}
@@ -202,6 +212,9 @@ func fitWhole(host string) string {
 
 func needFit(a *assessment, h *Host, place vacancy) *Refusal {
 	evidence := a.evidence(h.Name, place.beside)
+	if place.tolerated != nil {
+		evidence = only(evidence, func(r fitness.Reading) bool { return unknown(r) || !a.tolerable(r, place.tolerated) })
+	}
 	if v := a.leader; v != "" && v != h.Name && !slices.Contains(place.beside, v) {
 		if r := a.pair(h.Name, v); r.Band == fitness.Unknown {
 			evidence = append(evidence, *r)
@@ -221,6 +234,12 @@ func needFit(a *assessment, h *Host, place vacancy) *Refusal {
 	case v.Status != fitness.Fit:
 		r := hold(NoCandidate, "", v.String(), fitWhole(h.Name))
 		r.Figures = data(only(evidence, notUnder))
+		if slices.ContainsFunc(v.Reasons, func(r fitness.Reason) bool { return r.Repeated }) {
+			r.Next = forgive(h.Name)
+		}
+		if fitness.Figure(h.Facts.MemoryTotal) <= a.memory(h.Name).Limit.Candidate { // waiting would not help
+			r.Kind, r.Next = Owner, "add memory to "+h.Name+", or lower controller.limits.storage_quota"
+		}
 		return &r
 	case !v.Whole:
 		return new(notHeld("", v, fitWhole(h.Name)))

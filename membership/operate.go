@@ -123,6 +123,8 @@ type outlook interface {
 	lacks(host string, place vacancy, at rune) *Refusal
 	// judge is the verdict on a host beside the voters that stay.
 	judge(host string, op Operation) fitness.Verdict
+	// tolerable reports whether a reading may miss its limit.
+	tolerable(r fitness.Reading, tolerated []fitness.Signal) bool
 	// own gives the readings that concern the host alone. The next call overwrites them.
 	own(host string) []fitness.Reading
 }

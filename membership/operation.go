@@ -50,7 +50,8 @@ type Operation struct {
 	InPeer string `json:"in_peer,omitempty"`
 	// By is "controller", or the person who asked.
 	By string `json:"by,omitempty"`
-	// Why is the reason. Figures are the figures behind it.
+	// Why is the reason. Figures are the figures behind it. Those whose name begins with "goal_"
+	// store the goal of its plan.
 	Why     string  `json:"why,omitempty"`
 	Figures []Datum `json:"figures,omitempty"`
 	// ClusterID is the ID of the cluster. MembersBefore and MembersAfter are the IDs of its

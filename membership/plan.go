@@ -31,6 +31,8 @@ type Plan struct {
 	// Ranked are at most 20 candidates, the best first. If the plan only removes a vote, they are
 	// the voters that may go, the first to go first.
 	Ranked []string `json:"ranked"`
+	// Goal is what a swap towards a destination is for.
+	Goal *Goal `json:"goal,omitempty"`
 }
 
 // maxRanked bounds what a report shows of a large fleet.

@@ -32,6 +32,7 @@ func Qualify(in Inputs) []Qualification {
 		in = best(in)
 	}
 	a := assess(in)
+	a.aim()
 	out := make([]Qualification, 0, len(a.names))
 	unread, voters := in.View.unusable(), guardVoters(in)
 	for _, name := range a.names {
@@ -44,7 +45,11 @@ func Qualify(in Inputs) []Qualification {
 		case a.isVoter(name):
 			q.Refusal = a.falls(v, voters)
 		default:
-			_, q.Refusal = a.stand(name, a.vacancy(Grow, fitness.Suspect{}))
+			place := a.vacancy(Grow, fitness.Suspect{})
+			if a.core != nil {
+				place.beside = a.beside(name)
+			}
+			_, q.Refusal = a.stand(name, place)
 		}
 		if founding {
 			q.Role = "standby" // nobody votes yet

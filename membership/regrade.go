@@ -11,22 +11,20 @@ import (
 
 // called returns the change that the measurements require. A server with enough memory steps up. A
 // server that lacks only memory steps down, because that keeps its vote and its data. Everything
-// else needs a swap. If a step down is refused, another voter may still be swapped.
+// else needs a swap. So does a server whose step down is refused.
 func (a *assessment) called() wish {
 	var held []Refusal
-	var not []string
 	for _, p := range a.dueRegrades() {
 		w := wish{kind: p.Change(), plan: p}
 		why := a.ask(gradeGuards, a.change(w), planning)
 		if len(why) == 0 {
 			return w
 		}
-		held = append(held, why...)
-		if p.Change() == StepDown {
-			not = append(not, p.Regrade)
+		if !a.onlyShared(p.Regrade) {
+			held = append(held, why...)
 		}
 	}
-	plan, why := a.swap(not)
+	plan, why := a.swap()
 	if plan == nil {
 		return wish{held: append(why, held...)}
 	}
@@ -143,7 +141,11 @@ func guardRestart(a *assessment, c change) []Refusal {
 	full := 0
 	for _, other := range without(a.voters, []string{host}) {
 		if v := a.verdict(other); v.Status == fitness.Unfit {
-			out = append(out, hold(NoTolerance, other, fmt.Sprintf("it must serve while %s restarts, but it is %s", host, v), "wait until "+other+" is fit"))
+			r := hold(NoTolerance, other, fmt.Sprintf("it must serve while %s restarts, but it is %s", host, v), "wait until "+other+" is fit")
+			if a.shortOfMemoryOnly(other) { // each would wait for the other
+				r.Kind, r.Next = Owner, "add memory to "+other+", or lower controller.limits.storage_quota"
+			}
+			out = append(out, r)
 		}
 		switch a.hosts[other].Grade() {
 		case fitness.Full:

@@ -150,6 +150,14 @@ func (a *assessment) asked(q Request) wish {
 		reject(r.Code, q.Out, r.Detail, r.Next)
 	}
 	var standing fitness.Standing
+	var goal *Goal
+	place := a.vacancy(Swap, a.suspected(q.Out))
+	// A swap towards the destination is judged against that, whoever asks for it.
+	if r := a.route; r != nil && !slices.Contains(r.voters, q.Out) {
+		if m := find(r.moves, func(m move) bool { return m.In == q.In }); m != nil {
+			place.beside, place.tolerated, goal = m.place.beside, m.place.tolerated, a.goal(r, *m)
+		}
+	}
 	switch h := a.hosts[q.In]; {
 	case h == nil:
 		reject(NoCandidate, q.In, "it is not in the roster", "to see the roster: suffrage host list")
@@ -158,7 +166,7 @@ func (a *assessment) asked(q Request) wish {
 	case !h.Mark.IsEligible():
 		reject(NoCandidate, q.In, "it is not marked eligible", "suffrage host eligible "+q.In)
 	default:
-		s, r := a.stand(q.In, a.vacancy(Swap, a.suspected(q.Out)))
+		s, r := a.stand(q.In, place)
 		if standing = s; r != nil {
 			r.Kind = Reject
 			w.held = append(w.held, *r)
@@ -168,9 +176,9 @@ func (a *assessment) asked(q Request) wish {
 	if bad := a.violations(q.Out); len(bad) > 0 {
 		why += fmt.Sprintf("; %s is unfit: %s", q.Out, describe(bad, 3))
 	}
-	why += "; " + q.In + " is fit: " + strings.TrimPrefix(standing.String(), q.In+": ")
+	why += "; " + a.introduce(standing, place)
 	w.plan = &Plan{Out: q.Out, In: q.In, OutMember: a.member[q.Out], Why: why, Figures: data(a.violations(q.Out)),
-		Steps: steps(Swap, q.Out, q.In), Ranked: []string{standing.String()}}
+		Steps: steps(Swap, q.Out, q.In), Ranked: []string{standing.String()}, Goal: goal}
 	return w
 }
 

@@ -39,23 +39,24 @@ func guardSamples(a *assessment, _ change) []Refusal {
 	many := guardMany(a, change{}) != nil
 	var out []Refusal
 	for _, v := range a.voters {
-		if r := a.unmeasured(a.verdict(v), many); r != nil && !a.away(v) {
+		if r := a.unmeasured(a.verdict(v), many || a.onlyShared(v)); r != nil && !a.away(v) {
 			out = append(out, *r)
 		}
 	}
 	return out
 }
 
-// unmeasured says what is not yet known about a voter, or returns nil.
-func (a *assessment) unmeasured(v fitness.Verdict, many bool) *Refusal {
-	missing := only(a.evidence(v.Host, a.voters), unknown)
+// unmeasured says what is not yet known about a voter, or returns nil. If its trouble is shared, nobody
+// waits to see whether it lasts.
+func (a *assessment) unmeasured(v fitness.Verdict, shared bool) *Refusal {
+	missing := only(a.evidence(v.Host, a.voters), func(r fitness.Reading) bool { return unknown(r) && (r.Peer == "" || a.hosts[r.Peer].Reachable) })
 	failing := only(slices.Clone(missing), func(r fitness.Reading) bool { return strings.HasPrefix(r.Note, fitness.ProbeFails) })
 	switch {
 	case len(failing) > 0:
 		return new(owner(ProbeFailing, v.Host, "", explain(v.Host)).about(failing, 3))
 	case len(missing) > 0:
 		return new(hold(SamplesMissing, v.Host, "", windowsFull).about(missing, 3))
-	case v.Status == fitness.Unfit && !v.Whole && !many:
+	case v.Status == fitness.Unfit && !v.Whole && !shared:
 		return new(notHeld(v.Host, v, fmt.Sprintf("wait until %s is fit again or has been unfit for %d checks", v.Host, fitness.Whole)))
 	}
 	return nil
@@ -98,6 +99,7 @@ func (a *assessment) warnings() []string {
 	if w := a.zoneWarning(a.voters); w != "" {
 		out = append(out, w)
 	}
+	out = append(out, a.sharedWarnings()...)
 	out = append(out, a.filling()...)
 	for _, h := range a.in.View.Hosts {
 		if at := h.Facts.OverlayExpires; at != 0 && at < a.in.Now.Add(keyMargin).UnixMicro() {

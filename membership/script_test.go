@@ -20,7 +20,7 @@ import (
 //	again after=30s                the previous fleet and decision, this much later,
 //	                               then changes
 //
-// The words steps, verdicts and figures print these too. The word qualify prints which hosts
+// The words steps, verdicts, figures and way (the destination) print these too. The word qualify prints which hosts
 // qualify instead. off=HOST prints whether that host may go down, up=HOST whether it is back, and
 // to=VERSION whether the fleet can go to that version.
 // RUNS are samples, three seconds apart. The last one is taken now: "297x20ms 3xlost".
@@ -92,6 +92,9 @@ func show(d Decision, c *datadriven.TestData) string {
 		plan.Steps = nil
 		shown.Plan = &plan
 	}
+	if !c.HasArg("way") {
+		shown.Destination, shown.WithBest = nil, nil
+	}
 	var b strings.Builder
 	b.WriteString(shown.String())
 	if c.HasArg("ranked") && d.Plan != nil {
@@ -148,6 +151,7 @@ func refusalsOr(held []Refusal, none string) string {
 // showStep prints the next act of an open operation, or what delays it.
 func showStep(d Decision) string {
 	if d.Step == nil {
+		d.Destination = nil
 		return d.String()
 	}
 	text := string(d.Kind) + " (" + d.Step.Step + "): " + d.Step.String() + "\n"

@@ -10,61 +10,107 @@ import (
 	"suffrage/fitness"
 )
 
-// swap returns the swap that is due, or says why there is none. No plan and no refusal means that
-// none is due. It leaves out the given hosts, which are regraded first.
-func (a *assessment) swap(not []string) (*Plan, []Refusal) {
+// aim finds the voters' troubles and the destination.
+func (a *assessment) aim() {
+	a.troubles = map[string][]fitness.Reading{}
+	for _, v := range a.voters {
+		bad := slices.Clone(only(a.forgiven(v, a.evidence(v, a.beside(v))), func(r fitness.Reading) bool { return over(&r, 0) }))
+		slices.SortStableFunc(bad, func(x, y fitness.Reading) int {
+			return cmp.Or(first(x.Whole(), y.Whole()), first(a.endangers(&x), a.endangers(&y)))
+		})
+		a.troubles[v] = bad
+	}
+	a.shared = a.findShared()
+	var g Goal
+	if op := a.in.Open; op != nil {
+		g = op.goal()
+		g.Beside = append(g.Beside, op.In)
+	} else if a.route = a.routeUnder(a.in.Policy.Placement); a.route != nil {
+		g = Goal{Voters: a.route.voters, Beside: a.route.core}
+	}
+	if g.Voters != nil && len(without(a.voters, g.Voters)) > 1 {
+		a.core = only(slices.Clone(g.Beside), func(h string) bool { return a.hosts[h] != nil })
+	}
+}
+
+// routeUnder returns the route that a placement chooses, or nil.
+func (a *assessment) routeUnder(p Placement) *route {
+	if a.in.Policy.Flavour == External {
+		return nil
+	}
+	return a.search(p).choose()
+}
+
+// swap returns the next swap towards the destination, or says why there is none. No plan and no refusal
+// means that none is due.
+func (a *assessment) swap() (*Plan, []Refusal) {
+	switch r := a.route; {
+	case r == nil:
+	case r.waits == nil:
+		return a.plan(r), nil // an unfit voter that cannot move does not delay another
+	case len(r.moves) > 1 || !r.moves[0].forLimits() || r.moves[0].place.tolerated != nil:
+		return nil, []Refusal{r.moves[0].place.refuses(*r.waits)}
+	}
 	var refusals []Refusal
-	var best *proposal
 	var stuck []fitness.Suspect
 	for _, s := range a.blame.Suspects {
-		if slices.Contains(not, s.Host) {
+		if len(a.troubles[s.Host]) == 0 || a.onlyShared(s.Host) {
 			continue
 		}
 		if r := a.forbidden(s.Host); r != nil {
 			refusals = append(refusals, a.blamed(*r))
-		} else if p := a.propose(s); p == nil {
+		} else {
 			stuck = append(stuck, s)
-		} else if best == nil || p.compare(best) < 0 {
-			best = p
 		}
 	}
-	switch {
-	case best != nil:
-		return a.plan(best), nil // a suspect that cannot move does not delay another
-	case len(stuck) > 0:
+	if len(stuck) > 0 {
 		refusals = append(refusals, a.noCandidate(a.vacancy(Swap, stuck[0]))...)
 	}
 	return nil, refusals
 }
 
-// proposal is a suspect with the best host to take its vote.
-type proposal struct {
-	suspect fitness.Suspect
-	in      fitness.Standing
-	ranked  []fitness.Standing
-	left    int            // slow pairs that would remain
-	weight  int            // how much is wrong with the suspect
-	stood   bool           // it is the plan of the previous decision
-	leads   bool           // the suspect is the etcd leader
-	worst   fitness.Figure // the worst p99 among the voters with the new one
+// suspect returns how sure it is that a voter is to blame.
+func (a *assessment) suspect(voter string) fitness.Suspect {
+	if s := find(a.blame.Suspects, func(s fitness.Suspect) bool { return s.Host == voter }); s != nil {
+		return *s
+	}
+	return fitness.Suspect{Host: voter, By: "order"}
 }
 
 // leading is the extra weight of the etcd leader, because every write waits for it. It equals a
 // voter that is 64 times as far over its limit.
 const leading = 3
 
-// compare orders proposals, the better first: a certain suspect, then fewer slow pairs, then the
-// worse suspect. The previous plan weighs one more, so that changing figures do not change the
-// decision.
-func (p *proposal) compare(o *proposal) int {
+// leavesFirst orders the voters that lose their vote: a certain suspect, then the one with more slow
+// pairs, then the worse one. That of the previous plan weighs one more, so that changing figures do not
+// change the decision.
+func (a *assessment) leavesFirst(x, y string) int {
+	certain := func(v string) bool { return a.suspect(v).By != "order" }
+	stood := a.previousSwap().Out
+	weight := func(v string) int {
+		w := a.weight(v)
+		if v == a.leader && certain(v) {
+			w += leading
+		}
+		if v == stood {
+			w++
+		}
+		return w
+	}
+	worstWithout := func(v string) (worst fitness.Figure) {
+		for _, pair := range subsets(without(a.clear, []string{v}), 2) {
+			worst = max(worst, a.with(pair[0], pair[1]).worst())
+		}
+		return worst
+	}
 	return cmp.Or(
-		first(p.suspect.By != "order", o.suspect.By != "order"),
-		cmp.Compare(p.left, o.left),
-		cmp.Compare(o.weight, p.weight),
-		first(p.stood, o.stood),
-		first(!p.leads, !o.leads),
-		cmp.Compare(p.worst, o.worst),
-		cmp.Compare(p.suspect.Host, o.suspect.Host),
+		first(certain(x), certain(y)),
+		cmp.Compare(a.suspect(y).Clears, a.suspect(x).Clears),
+		cmp.Compare(weight(y), weight(x)),
+		first(x == stood, y == stood),
+		first(x != a.leader, y != a.leader),
+		cmp.Compare(worstWithout(x), worstWithout(y)),
+		cmp.Compare(x, y),
 	)
 }
 
@@ -97,43 +143,18 @@ func first(a, b bool) int {
 	return 1
 }
 
-// propose finds the best candidate for the suspect's vote, or returns nil.
-func (a *assessment) propose(s fitness.Suspect) *proposal {
-	place := a.vacancy(Swap, s)
-	ranked, _ := a.ranked(place)
-	if len(ranked) == 0 {
-		return nil
-	}
-	p := &proposal{suspect: s, ranked: ranked, leads: s.Host == a.leader, weight: a.weight(s.Host)}
-	if p.leads && s.By != "order" {
-		p.weight += leading
-	}
-	if p.in, p.stood = a.best(s.Host, ranked); p.stood {
-		p.weight++
-	}
-	// Only pairs that have been slow for a whole window count.
-	p.left, p.worst = a.left(p.in.Host, s.Host, fitness.Whole), p.in.WorstRTT
-	for i, x := range place.beside {
-		for _, y := range place.beside[i+1:] {
-			p.worst = max(p.worst, a.with(x, y).worst())
+// previousSwap returns the hosts of the previous decision's plan, if it had one.
+func (a *assessment) previousSwap() (e Exchange) {
+	if p := a.in.Previous; p != nil {
+		if hosts, planned := strings.CutPrefix(p.Key, string(Planned)+" "); planned {
+			e.Out, e.In, _ = strings.Cut(hosts, ">")
 		}
 	}
-	return p
-}
-
-// best returns the best candidate for a voter's place. The candidate of the previous plan keeps it
-// while it is fit.
-func (a *assessment) best(out string, ranked []fitness.Standing) (best fitness.Standing, stood bool) {
-	if s := find(ranked, func(s fitness.Standing) bool { return a.planned(out, s.Host) }); s != nil {
-		return *s, true
-	}
-	return ranked[0], false
+	return e
 }
 
 // planned reports whether the previous decision was this plan.
-func (a *assessment) planned(out, in string) bool {
-	return a.in.Previous != nil && a.in.Previous.Key == planKey(out, in)
-}
+func (a *assessment) planned(out, in string) bool { return a.previousSwap() == Exchange{out, in} }
 
 // ranked returns the candidates that can take a place, best first, and what the others lack.
 func (a *assessment) ranked(place vacancy) (ranked []fitness.Standing, lacks []Refusal) {
@@ -158,25 +179,19 @@ func shown(ranked []fitness.Standing) []string {
 	return each(ranked[:min(len(ranked), maxRanked)], fitness.Standing.String)
 }
 
-func (a *assessment) plan(p *proposal) *Plan {
-	out, in := p.suspect.Host, p.in.Host
-	bad := a.violations(out)
-	why := fmt.Sprintf("%s is unfit: %s", out, describe(bad, 3))
-	switch p.suspect.By {
-	case "witnesses":
-		why += "; other hosts find it slow too"
-	case "order":
-		why += "; either end of the pair may be the slow one, so this one moves first, and the other is checked after the cooldown"
-	}
-	if n := len(a.blame.Pairs); p.left < n {
-		why += fmt.Sprintf("; with %s instead, %d of %d slow pairs remain", in, p.left, n)
-	}
-	return &Plan{Out: out, In: in, OutMember: a.member[out], Why: why + "; " + in + " is fit: " + strings.TrimPrefix(p.in.String(), in+": "), Figures: data(bad), Steps: steps(Swap, out, in), Ranked: shown(p.ranked)}
-}
-
 // noCandidate says what each eligible host lacks for the vote, or that no host is eligible.
 func (a *assessment) noCandidate(out vacancy) []Refusal {
-	_, lacks := a.ranked(out)
+	fit, lacks := a.ranked(out)
+	if len(fit) > 0 { // so the swap does not pay
+		s := a.search(a.in.Policy.Placement)
+		s.present = a.cost(a.voters, a.voters)
+		for _, in := range fit[:min(len(fit), maxRanked)] {
+			if _, r := s.weigh(s.outline([]string{out.Host}, []string{in.Host}), out.Host, in.Host); r != nil {
+				lacks = append(lacks, out.refuses(*r))
+			}
+		}
+		return lacks
+	}
 	switch mark := "mark a host: suffrage host eligible HOST"; {
 	case len(lacks) > 0:
 	case out.kind == Grow:

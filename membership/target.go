@@ -125,12 +125,13 @@ func (a *assessment) grow() (*Plan, []Refusal) {
 		}
 		return nil, append(lacks, only)
 	}
-	best, _ := a.best("", ranked)
+	// The candidate of the previous plan keeps its place while it is fit.
+	best := *cmp.Or(find(ranked, func(s fitness.Standing) bool { return a.planned("", s.Host) }), &ranked[0])
 	todo := steps(Grow, "", best.Host)
 	if n == 1 {
 		todo = hurried(todo, "")
 	}
-	return &Plan{In: best.Host, Why: best.Host + " is fit: " + strings.TrimPrefix(best.String(), best.Host+": "),
+	return &Plan{In: best.Host, Why: a.introduce(best, place),
 		Figures: data(nil), Steps: todo, Ranked: shown(ranked)}, nil
 }
 

@@ -56,7 +56,7 @@ func (m *motion) reasonToTurn() string {
 		return fmt.Sprintf("the agent of %s has failed to carry out orders for %s: %s", m.op.Out, in.Policy.StallTime, m.op.noted())
 	case m.gives() && m.whole(m.op.In, fitness.Unfit):
 		return fmt.Sprintf("%s has been unfit for %d checks", m.op.In, fitness.Whole)
-	case m.op.By == ByController && m.op.Change().Takes() && m.whole(m.op.Out, fitness.Fit):
+	case m.op.By == ByController && m.op.Change().Takes() && !m.op.goal().Gain && m.whole(m.op.Out, fitness.Fit):
 		return fmt.Sprintf("%s has been fit for %d checks", m.op.Out, fitness.Whole)
 	}
 	return ""

@@ -21,6 +21,30 @@ func (v *View) MergeZones() {
 	}
 }
 
+// zones counts the voters in each zone.
+func (a *assessment) zones(voters []string) map[string]int {
+	zones := map[string]int{}
+	for _, v := range voters {
+		if zone := a.hosts[v].Facts.Zone; zone != "" {
+			zones[zone]++
+		}
+	}
+	return zones
+}
+
+// zoneTolerance is how many zones these voters can lose, whichever they are, and keep a quorum. A voter
+// without a zone is a zone of its own.
+func (a *assessment) zoneTolerance(voters []string) (lost int) {
+	spare := Tolerance(len(voters), len(voters))
+	for _, size := range slices.Backward(slices.Sorted(maps.Values(a.zones(voters)))) {
+		if size > spare {
+			return lost
+		}
+		spare, lost = spare-size, lost+1
+	}
+	return lost + spare
+}
+
 // zoneWarning warns if losing one zone would lose the quorum of these voters. A voter without a
 // zone shares with nobody. There is no warning if the whole fleet is in one zone: its owner
 // knows that.

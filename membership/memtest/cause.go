@@ -70,6 +70,8 @@ func (k *checker) cause(r membership.Refusal, p *Controller) (lacks string) {
 		is = n >= 2
 	case membership.DiskSpace, membership.VersionSkew, membership.NotQualified:
 		is = h != nil && h.Spoilt != ""
+	case membership.NoTolerance:
+		is = h != nil && h.short()
 	case membership.ManyUnfit:
 		slow := 0
 		for _, m := range c.Voters() {

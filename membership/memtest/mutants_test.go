@@ -67,7 +67,7 @@ var mutants = []struct {
 	{"leader", "it moves for a hair", "leader.go", "now >= leadFactor*then && now-then >= leadGain", "now > then"},
 	{"leader", "each move is as easy as the first", "leader.go", "2 * a.in.Policy.Window() << (len(moves) - 1)", "2 * a.in.Policy.Window()"},
 	{"leader", "there is no budget", "leader.go", "if len(moves) >= leaderMoves {", "if false {"},
-	{"leader", "the guards are not asked", "leader.go", "l.Move, held = a.leaderMove(now, w, blamed), a.againstLead()", "l.Move, held = a.leaderMove(now, w, blamed), nil"},
+	{"leader", "the guards are not asked", "leader.go", "l.Move, held = a.leaderMove(now, w, a.otherReason(now, w)), a.againstLead()", "l.Move, held = a.leaderMove(now, w, a.otherReason(now, w)), nil"},
 	{"leader", "somebody who moves it back is ignored", "leader.go", "last.Error == \"\" && last.From == a.leader", "false && last.From == a.leader"},
 	{"leader", "a voter that is behind may lead", "leader.go", "case top-m.AppliedIndex > maxLagVoting:", "case false:"},
 	{"leader", "a host that shuts down may lead", "leader.go", "case h.Reachable && h.Facts.ShuttingDown:", "case false:"},

@@ -106,7 +106,6 @@ func (p *Controller) inputs() membership.Inputs {
 // again.
 func (p *Controller) readings(now time.Time) []fitness.Reading {
 	c := p.c
-	voters := c.Voters()
 	out := p.read[:0]
 	limit := c.Policy.Limits.For(fitness.RTT, 0)
 	full := c.Changed
@@ -128,7 +127,7 @@ func (p *Controller) readings(now time.Time) []fitness.Reading {
 				}
 			}
 			if r.Signal == fitness.RTT || r.Signal == fitness.WALFsync {
-				r.Lately = [2]fitness.Figure{r.Figure, r.Figure}
+				r.P50, r.Lately = r.Figure, [2]fitness.Figure{r.Figure, r.Figure}
 			}
 			r.Held = int(min(c.Now.Sub(since)/c.Policy.Period.Std(), fitness.Whole))
 			r.Since = since.Add(p.Offset)
@@ -158,17 +157,16 @@ func (p *Controller) readings(now time.Time) []fitness.Reading {
 			}
 			read(fitness.Reading{Signal: s, Host: h.Name, Limit: c.Policy.Limits.For(s, 8<<30)}, h, h.short(), since)
 		}
-		for _, v := range voters {
-			if v.Host == h.Name {
+		for _, o := range c.Hosts {
+			if o == h {
 				continue
 			}
-			o := c.Host(v.Host)
 			since := o.BadSince
 			if h.BadSince.After(since) {
 				since = h.BadSince
 			}
-			r := fitness.Reading{Signal: fitness.RTT, Host: h.Name, Peer: v.Host, Limit: limit}
-			if c.cut[h.Name+v.Host] || c.cut[v.Host+h.Name] {
+			r := fitness.Reading{Signal: fitness.RTT, Host: h.Name, Peer: o.Name, Limit: limit}
+			if c.cut[h.Name+o.Name] || c.cut[o.Name+h.Name] {
 				r.LostNow = 5
 			}
 			read(r, h, h.Bad || o.Bad, since)

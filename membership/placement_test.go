@@ -1,0 +1,110 @@
+package membership
+
+import (
+	"encoding/json"
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"suffrage/fitness"
+)
+
+// applyPlacement is apply for the lines about records and destinations.
+func (f *fleet) applyPlacement(w []string) error {
+	span := func(s string) time.Duration { return time.Duration(sampled(fitness.RTT, s) * float64(time.Second)) }
+	switch w[0] {
+	case "best":
+		f.in.Policy.Placement = PlaceBest
+	case "limits":
+		f.in.Policy.Placement = PlaceByLimits
+	case "delays": // delays OF-H1 OF-H2...: a round trip is the sum of two; hosts without one have 0.2ms
+		delays := append(w[1:], slices.Repeat([]string{"0.2ms"}, len(f.in.View.Hosts))...)
+		for i, x := range f.in.View.Hosts {
+			for j, y := range f.in.View.Hosts[:i] {
+				if f.series[reading{fitness.RTT, x.Name, y.Name}] != "" {
+					f.ping(x.Name, y.Name, "300x"+(span(delays[i])+span(delays[j])).String())
+				}
+			}
+		}
+	case "days": // every signal has been for two days as it was at first
+		for k, runs := range f.series {
+			if _, value, _ := strings.Cut(strings.Fields(runs)[0], "x"); k.signal.Spec().Recorded() {
+				f.records[k] = fmt.Sprint(fitness.RecordSize, "x", value)
+			}
+		}
+	case "record": // record SIGNAL HOST RUNS: of windows; for rtt with all peers
+		for k := range f.series {
+			if k.signal == fitness.Signal(w[1]) && (k.host == w[2] || k.peer == w[2]) {
+				f.records[k] = strings.Join(w[3:], " ")
+			}
+		}
+	case "absent": // absent HOST FOR AGO...
+		h := f.host(w[1])
+		for _, ago := range w[3:] {
+			to := f.in.Now.Add(-span(ago))
+			h.Absences = append(h.Absences, fitness.Absence{From: to.Add(-span(w[2])), To: to, Cause: fitness.Stalled})
+		}
+	case "ram": // ram TOTAL AVAILABLE HOST...
+		for _, host := range w[3:] {
+			f.host(host).Facts.MemoryTotal, f.series[reading{fitness.Memory, host, ""}] = size(w[1]), "300x"+w[2]
+		}
+	case "soaking": // the planned swap has reached its soak
+		in := f.inputs()
+		p, series := Decide(in).Plan, f.series
+		f.series = map[reading]string{} // open would make the outgoing voter slow
+		f.open(p.Out, p.In)
+		f.series, f.in.Open.Figures = series, Begin(in, *p, 1, ByController, "").Figures
+		f.joined(p.In, false, f.in.Now)
+	case "swapped": // swapped AGO: the planned swap was completed, and its new voter leads
+		in := f.inputs()
+		op := Begin(in, *Decide(in).Plan, uint64(len(in.Operations)+1), ByController, "")
+		f.addMember(op.In)
+		f.apply("removed " + op.Out)
+		f.apply("leader " + op.In)
+		op = End(f.in, op, Completed)
+		op.Ended, op.WorstAfter = f.in.Now.Add(-span(w[1])), op.WorstBefore
+		f.in.Operations, f.in.Previous = append(f.in.Operations, op), nil
+	default:
+		return fmt.Errorf("no such line: %s", strings.Join(w, " "))
+	}
+	return nil
+}
+
+// record is the record of a reading, or nil if the script gave it none.
+func (f *fleet) record(k reading, l fitness.Limit) *fitness.Record {
+	if f.records[k] == "" {
+		return nil
+	}
+	s := fitness.Series{Signal: k.signal, Summaries: each(samples(k.signal, f.records[k], f.in.Now), func(m fitness.Sample) fitness.Summary {
+		return fitness.Summary{At: m.At, Mean: fitness.Figure(m.Value), Figure: fitness.Figure(m.Value)}
+	})}
+	return fitness.ReadRecord(s, fitness.Context{Now: f.in.Now, Period: testPeriod, Limit: l}, nil)
+}
+
+func TestOperationStoresItsGoal(t *testing.T) {
+	want := Goal{Voters: []string{"h4", "h5", "h6"}, Beside: []string{"h5", "h6"}, Tolerated: []fitness.Signal{fitness.Memory}, Gain: true, Partial: true, Best: true}
+	reasons := []Datum{{Name: "rtt", Value: 0.2, Unit: "s", Peer: "h1"}}
+	stored, err := json.Marshal(Begin(newFleet(3, 3).inputs(), Plan{Out: "h3", In: "h4", Figures: reasons, Goal: &want}, 1, ByController, ""))
+	var op Operation
+	if err != nil || json.Unmarshal(stored, &op) != nil {
+		t.Fatal(err, string(stored))
+	}
+	if !reflect.DeepEqual(op.goal(), want) || !reflect.DeepEqual(op.Reasons(), reasons) {
+		t.Errorf("goal %+v, reasons %+v", op.goal(), op.Reasons())
+	}
+}
+
+func TestZoneTolerance(t *testing.T) {
+	for zones, want := range map[string]int{"---": 1, "abc": 1, "aab": 0, "aaa": 0, "-----": 2, "abcde": 2, "aabbc": 1, "aa---": 1, "aaabc": 0, "aabcdef": 2, "aabbcde": 1} {
+		f := newFleet(len(zones), 0)
+		for i, zone := range zones {
+			f.in.View.Hosts[i].Facts.Zone = strings.Trim(string(zone), "-")
+		}
+		if a := assess(f.in); a.zoneTolerance(a.voters) != want {
+			t.Errorf("voters in the zones %s can lose %d, want %d", zones, a.zoneTolerance(a.voters), want)
+		}
+	}
+}

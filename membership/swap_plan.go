@@ -1,0 +1,127 @@
+package membership
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"suffrage/fitness"
+)
+
+// plan returns the first swap of a route, with its reasons in words.
+func (a *assessment) plan(r *route) *Plan {
+	m := r.moves[0]
+	var why []string
+	var figures []Datum
+	if m.forLimits() {
+		bad := a.violations(m.Out)
+		why, figures = []string{m.Out + " is unfit: " + describe(bad, 3)}, data(bad)
+		switch {
+		case m.place.By == "witnesses":
+			why = append(why, "other hosts find it slow too")
+		case m.place.By == "order" && len(r.moves) == 1:
+			why = append(why, "either end of the pair may be the slow one, so this one moves first, and the other is checked after the cooldown")
+		}
+	} else {
+		why, figures = a.explainGain(m)
+	}
+	why = append(why, a.introduce(m.standing, m.place))
+	ranked, _ := a.ranked(m.place)
+	return &Plan{Out: m.Out, In: m.In, OutMember: a.member[m.Out], Why: strings.Join(why, "; "), Figures: figures,
+		Steps: steps(Swap, m.Out, m.In), Ranked: shown(ranked), Goal: a.goal(r, m)}
+}
+
+// goal is what an operation has to know about its swap on a route.
+func (a *assessment) goal(r *route, m move) *Goal {
+	return &Goal{Voters: r.voters, Beside: m.place.beside, Tolerated: m.place.tolerated, Gain: !m.forLimits(),
+		Partial: len(r.moves) > 1 || len(r.core) < len(r.voters), Best: a.in.Policy.Placement == PlaceBest}
+}
+
+// explainGain gives the figures for which a vote moves within the limits.
+func (a *assessment) explainGain(m move) (why []string, figures []Datum) {
+	a.anyReadings(m.gained, m.Out, m.In, m.place.beside, func(was, is *fitness.Reading) bool {
+		what := string(m.gained)
+		if was.Peer != "" {
+			what += " to " + was.Peer
+		}
+		recorded := time.Duration(min(recordOf(was).Windows, recordOf(is).Windows)) * a.in.Policy.Window()
+		why = []string{fmt.Sprintf("%s is clearly faster: over %s, its %s took %s, that of %s %s", m.In, roughly(recorded), what, typical(is).Text("s"), m.Out, typical(was).Text("s"))}
+		figures = []Datum{{Name: string(m.gained) + "_typical", Value: typical(was), Limit: new(clearFactor * typical(is)), Unit: "s", Peer: was.Peer}}
+		return gains(was, is, true)
+	})
+	if m.gained == fitness.RTT && a.hosts[m.Out].Facts.Zone == "" {
+		why = append(why, fmt.Sprintf("if %s is distant on purpose: suffrage host pin %[1]s, or suffrage host witness %[1]s", m.Out))
+	}
+	return why, figures
+}
+
+// introduce describes the host that gets a vote.
+func (a *assessment) introduce(s fitness.Standing, place vacancy) string {
+	text := s.Host + " is fit"
+	if place.tolerated != nil {
+		text += ", but as a voter it may miss the limit for " + strings.Join(each(place.tolerated, func(s fitness.Signal) string { return string(s) }), " and ")
+	} else if s.WAL == 0 { // between one voter and three, nobody waits for a window
+		text = s.Host + " has missed no limit so far"
+	}
+	text += strings.TrimPrefix(s.String(), s.Host)
+	for _, op := range slices.Backward(a.history) {
+		if ago := a.in.Now.Sub(op.Ended); op.Out == s.Host && op.Outcome == Completed && ago < quarantineMost {
+			return fmt.Sprintf("%s; it lost its vote %s ago: suffrage operations show %s", text, roughly(ago), op.ID)
+		}
+	}
+	return text
+}
+
+// destinations returns where the swaps lead, and where they would lead with the placement "best" if that
+// makes writes faster still. Each may be nil.
+func (a *assessment) destinations() (chosen, withBest *Destination) {
+	if op := a.in.Open; op != nil {
+		return a.underWay(*op), nil
+	}
+	if len(a.voters) < 3 || len(a.voters) != a.in.Policy.Target || slices.ContainsFunc(a.voters, a.away) {
+		return nil, nil // no vote moves by itself
+	}
+	describe := func(r *route) *Destination {
+		return a.destination(a.voters, r.voters, each(r.moves, func(m move) Exchange { return m.Exchange }))
+	}
+	if a.route != nil {
+		chosen = describe(a.route)
+	}
+	if a.in.Policy.Placement != PlaceBest {
+		if r := a.routeUnder(PlaceBest); r != nil && (chosen == nil || r.cost.clearlyBelow(chosen.After)) {
+			withBest = describe(r)
+		}
+	}
+	return chosen, withBest
+}
+
+// underWay returns the destination of an open swap, or nil.
+func (a *assessment) underWay(op Operation) *Destination {
+	to, from := op.Destination(), append(without(a.voters, op.About()), op.Out)
+	outs, ins := without(from, append(op.About(), to...)), without(to, append(op.About(), from...))
+	if to == nil || op.TurnedBack != "" || len(outs) != len(ins) {
+		return nil
+	}
+	swaps := []Exchange{{op.Out, op.In}}
+	for i := range outs {
+		swaps = append(swaps, Exchange{outs[i], ins[i]})
+	}
+	return a.destination(from, to, swaps)
+}
+
+func (a *assessment) destination(from, to []string, swaps []Exchange) *Destination {
+	leaders := from
+	if slices.Contains(from, a.leader) {
+		leaders = []string{a.leader}
+	}
+	// A swap takes about twice its soak. After it the windows fill again, and the next candidate has to
+	// be fit for a whole one.
+	p, n := a.in.Policy, time.Duration(len(swaps))
+	pause := max(p.Cooldown(), fitness.FewWindows*p.Window())
+	takes := n*2*p.Soak.Std() + (n-1)*pause
+	if changed := a.in.View.MembershipChanged; a.in.Open == nil && !changed.IsZero() {
+		takes += min(pause, max(0, changed.Add(pause).Sub(a.in.Now)))
+	}
+	return &Destination{Voters: to, Swaps: swaps, Before: a.cost(from, leaders), After: a.cost(to, to), Takes: fitness.Duration(max(takes, p.Window()/5).Round(time.Second))}
+}
