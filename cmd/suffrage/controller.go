@@ -175,7 +175,7 @@ func (f *fleet) lead(ctx context.Context, l etcd.Leadership, loop *control.Loop,
 	}
 	dryRun := f.noteDryRun(ctx, l, group)
 	loop.Publish = func(in membership.Inputs, d membership.Decision) {
-		history.Take(d)
+		history.Take(d, in.Policy.Window())
 		dryRun(in)
 		if nodes != nil {
 			nodes.Offer(in, d)

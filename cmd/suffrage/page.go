@@ -53,7 +53,7 @@ func (p *pageSource) look(ctx context.Context) (page.Look, error) {
 	if err != nil {
 		return page.Look{}, err
 	}
-	p.history.Take(l.d)
+	p.history.Take(l.d, l.in.Policy.Window())
 	own := p.own
 	p.last = page.Look{Inputs: l.in, Decision: l.d, Note: l.leaderNote,
 		Series: func(host string) []fitness.Series { return own.Series(host) }}

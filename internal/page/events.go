@@ -11,8 +11,8 @@ import (
 // Event is something that happened.
 type Event struct {
 	At time.Time `json:"at"`
-	// Kind is "decision", "verdict", "operation", "step", "mark", "pause", "membership" or
-	// "controller".
+	// Kind is "decision", "destination", "verdict", "operation", "step", "mark", "pause",
+	// "membership" or "controller".
 	Kind string `json:"kind"`
 	Host string `json:"host,omitempty"`
 	Text string `json:"text"`

@@ -7,19 +7,20 @@ import (
 	"time"
 
 	"suffrage/fitness"
+	"suffrage/internal/news"
 	"suffrage/membership"
 )
 
 // maxSeen is how many events History keeps.
 const maxSeen = 300
 
-// History keeps the changes of decision and of verdicts that this process saw; the
+// History keeps the lasting changes of decision and of verdicts that this process saw; the
 // other events have their times in etcd. Safe for concurrent use.
 type History struct {
 	mu     sync.Mutex
 	events []change // oldest first
 	key    string
-	status map[string]fitness.Status
+	news   news.Filter
 	newest time.Time
 }
 
@@ -30,25 +31,22 @@ type change struct {
 	times int
 }
 
-// Take sees one round.
-func (h *History) Take(d membership.Decision) {
+// Take sees one round. window is the time that a window of samples takes.
+func (h *History) Take(d membership.Decision, window time.Duration) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.status == nil {
-		h.status = map[string]fitness.Status{}
-	}
 	if !d.At.After(h.newest) {
 		return // a look that was overtaken
 	}
 	h.newest = d.At
-	for _, v := range d.Verdicts {
-		was, known := h.status[v.Host]
-		h.status[v.Host] = v.Status
-		if known && was != v.Status {
-			h.add(Event{d.At, "verdict", v.Host, fmt.Sprintf("was %s, is %s", was, short(v))})
-		}
+	c := h.news.Take(d, window)
+	for _, v := range c.Verdicts {
+		h.add(Event{d.At, "verdict", v.Host, fmt.Sprintf("was %s, is %s", v.Was, short(v.Verdict))})
 	}
-	if k := d.Key(); k != h.key {
+	if c.Destination && d.Destination != nil {
+		h.add(Event{d.At, "destination", "", d.Destination.String()})
+	}
+	if k := d.Key(); c.Decision && k != h.key {
 		h.key = k
 		h.add(Event{d.At, "decision", "", Headline(d)})
 	}

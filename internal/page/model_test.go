@@ -57,6 +57,20 @@ func TestLinks(t *testing.T) {
 	}
 }
 
+func TestHistoryLeavesOutShortChanges(t *testing.T) {
+	h, at := &page.History{}, time.Now()
+	for i := range 1000 {
+		d := membership.Decision{At: at.Add(time.Duration(i) * 86 * time.Second), Kind: membership.Steady, Verdicts: []fitness.Verdict{{Host: "h3", Status: fitness.Marginal}}}
+		if i%2 == 1 {
+			d.Kind, d.Refusals, d.Verdicts[0].Status = membership.Refused, []membership.Refusal{{Code: membership.NotHeld}}, fitness.Unfit
+		}
+		h.Take(d, 5*time.Minute)
+	}
+	if got := h.Seen(); len(got) != 1 {
+		t.Errorf("%v, want only the first decision", got)
+	}
+}
+
 // History keeps what changed, once, and is bounded.
 func TestHistory(t *testing.T) {
 	h := &page.History{}
@@ -64,10 +78,10 @@ func TestHistory(t *testing.T) {
 	take := func(status fitness.Status, kind membership.Kind) {
 		at = at.Add(time.Second)
 		d := membership.Decision{At: at, Kind: kind, Verdicts: []fitness.Verdict{{Host: "h3", Status: status}}}
-		h.Take(d)
+		h.Take(d, 0)
 		d.At = at.Add(-time.Minute)
 		d.Kind = "older"
-		h.Take(d) // a look that was overtaken
+		h.Take(d, 0) // a look that was overtaken
 	}
 	take(fitness.StatusUnknown, membership.Refused)
 	take(fitness.Fit, membership.Steady)

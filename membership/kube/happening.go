@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"suffrage/fitness"
+	"suffrage/internal/news"
 	"suffrage/membership"
 )
 
@@ -54,15 +55,18 @@ const newly = 10 * time.Minute
 
 // round is what happenings are found from: two of them, one after the other.
 type round struct {
-	in membership.Inputs
-	d  membership.Decision
+	in      membership.Inputs
+	d       membership.Decision
+	changes news.Changes
+	// reported is the key of the newest lasting decision.
+	reported string
 }
 
 // between is what happened from one round to the next. before is nil in a
 // controller's first; then what is written down tells what the one before knew.
 func between(before *round, now round) []happening {
 	var all []happening
-	all = append(all, verdicts(before, now)...)
+	all = append(all, verdicts(now)...)
 	all = append(all, decided(before, now)...)
 	told := map[string]bool{}
 	if before != nil {
@@ -78,37 +82,31 @@ func between(before *round, now round) []happening {
 	return all
 }
 
-func verdicts(before *round, now round) []happening {
-	if before == nil {
-		return nil
-	}
-	was := map[string]fitness.Status{}
-	for _, v := range before.d.Verdicts {
-		was[v.Host] = v.Status
-	}
+func verdicts(now round) []happening {
 	var all []happening
-	for _, v := range now.d.Verdicts {
-		if old, known := was[v.Host]; known && old != v.Status {
-			all = append(all, happening{
-				host: v.Host, reason: VerdictChanged, warning: v.Status == fitness.Unfit, at: now.in.Now,
-				note: fmt.Sprintf("%s; it was %s", v, old),
-				id:   fmt.Sprint(v.Host, now.in.Now), same: v.Host + " " + v.Status.String(),
-			})
-		}
+	for _, v := range now.changes.Verdicts {
+		all = append(all, happening{
+			host: v.Host, reason: VerdictChanged, warning: v.Status == fitness.Unfit, at: now.in.Now,
+			note: fmt.Sprintf("%s; it was %s", v.Verdict, v.Was),
+			id:   fmt.Sprint(v.Host, now.in.Now), same: v.Host + " " + v.Status.String(),
+		})
 	}
 	return all
 }
 
 func decided(before *round, now round) []happening {
-	key := keyOf(now.d)
+	key := now.reported
 	switch {
-	case before != nil && keyOf(before.d) == key,
+	case before != nil && before.reported == key,
 		before == nil && (now.in.Previous == nil || now.in.Previous.Key == now.d.Key()):
 		return nil
 	}
 	note := sentence(now.d)
 	if now.d.Plan != nil {
 		note += ": " + now.d.Plan.Why
+	}
+	if now.d.Destination != nil {
+		note += "; " + now.d.Destination.String()
 	}
 	owners := slices.ContainsFunc(now.d.Refusals, func(r membership.Refusal) bool { return r.Kind == membership.Owner })
 	var all []happening
@@ -165,7 +163,7 @@ func lasting(now round) []happening {
 	var all []happening
 	for _, r := range now.d.Refusals {
 		age := now.in.Now.Sub(r.Since)
-		if age <= now.in.Policy.Cooldown() {
+		if age <= now.in.Policy.Cooldown() || r.Code == membership.NotHeld && age < again { // bursts in a row prolong not-held
 			continue
 		}
 		about := map[string]bool{}

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"suffrage/fitness"
 	"suffrage/membership"
 )
 
@@ -89,6 +90,28 @@ func TestSayOf(t *testing.T) {
 		if got := s.text[Role] + "|" + s.text[Decision] + "|" + s.text[Operation]; got != c.want {
 			t.Errorf("%s: %s, want %s", c.why, got, c.want)
 		}
+	}
+}
+
+// A verdict flips 1,000 times in a day, and then stays.
+func TestEventsFollowLastingChanges(t *testing.T) {
+	w := NewWriter(nil, "h1", slog.New(slog.DiscardHandler))
+	in := membership.Inputs{Now: time.Now(), View: view(4, 3), Policy: membership.Policy{Period: fitness.Duration(3 * time.Second)}}
+	for i := range 1100 {
+		in.Now = in.Now.Add(86 * time.Second)
+		d := membership.Decision{Kind: membership.Steady, At: in.Now, Verdicts: []fitness.Verdict{{Host: "h3", Status: fitness.Marginal}}}
+		if i%2 == 1 || i >= 1000 {
+			d.Kind, d.Verdicts[0].Status = membership.Refused, fitness.Unfit
+			d.Refusals = []membership.Refusal{{Code: membership.NoCandidate, Since: in.Now}}
+		}
+		w.Offer(in, d)
+	}
+	var got []string
+	for _, h := range w.waiting {
+		got = append(got, h.host+" "+h.reason)
+	}
+	if want := []string{"h3 VerdictChanged", "h1 DecisionChanged", "h2 DecisionChanged", "h3 DecisionChanged"}; !slices.Equal(got, want) {
+		t.Errorf("Events %q, want %q", got, want)
 	}
 }
 

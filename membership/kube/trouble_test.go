@@ -18,6 +18,7 @@ import (
 	rbac "k8s.io/api/rbac/v1"
 	"k8s.io/client-go/rest"
 
+	"suffrage/membership"
 	"suffrage/membership/kube"
 	"suffrage/mesh-tests/kubetest"
 )
@@ -93,6 +94,7 @@ func TestWriterInTrouble(t *testing.T) {
 			d.Mode = trouble.why // so that the first of them says something new
 			if round%2 == 1 {
 				unfit(&d, "h4")
+				d.Kind, d.Plan = membership.Planned, &membership.Plan{Out: "h4", In: "h5"} // the reason for a plan is told at once
 			}
 			w.Offer(in, d)
 			if round == 0 {

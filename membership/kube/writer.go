@@ -12,6 +12,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	meta "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"suffrage/internal/news"
 	"suffrage/membership"
 )
 
@@ -49,6 +50,7 @@ type Writer struct {
 	Log   *slog.Logger
 
 	mu      sync.Mutex // guards what Offer hands to Run
+	filter  news.Filter
 	before  *round
 	says    map[string]said
 	waiting []happening
@@ -74,7 +76,10 @@ func NewWriter(nodes *Nodes, host string, log *slog.Logger) *Writer {
 func (w *Writer) Offer(in membership.Inputs, d membership.Decision) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	now := round{in, d}
+	now := round{in: in, d: d, changes: w.filter.Take(d, in.Policy.Window()), reported: keyOf(d)}
+	if w.before != nil && !now.changes.Decision {
+		now.reported = w.before.reported
+	}
 	says, happened := sayOf(in, d), between(w.before, now)
 	fresh := len(happened) > 0 || !maps.EqualFunc(says, w.says, func(a, b said) bool { return a.key == b.key })
 	w.before, w.says = &now, says

@@ -265,17 +265,17 @@ func TestWriter(t *testing.T) {
 		return nil
 	})
 
-	// What swings is one Event with a count, and never more than the bound.
+	// A plan that swings is one Event with a count, and never more than the bound.
 	for i := range 300 {
 		in, d = fleetOf(now.Add(time.Hour + time.Duration(i+1)*3*time.Second))
 		if i%2 == 0 {
-			unfit(&d, "h2")
+			d.Kind, d.Plan = membership.Planned, &membership.Plan{Out: "h2", In: "h4"}
 		}
 		w.Offer(in, d)
 	}
 	until(t, func() error {
 		got := told(t, s, "h2")
-		if !slices.ContainsFunc(got, func(e string) bool { return strings.HasPrefix(e, "VerdictChanged") && strings.Contains(e, " ×") }) {
+		if !slices.ContainsFunc(got, func(e string) bool { return strings.HasPrefix(e, "DecisionChanged") && strings.Contains(e, " ×") }) {
 			return fmt.Errorf("Events %q, want one that is counted", got)
 		}
 		return nil
