@@ -146,7 +146,7 @@ func (a *assessment) fitVoters(verdicts []fitness.Verdict) int {
 func (a *assessment) isVoter(host string) bool { return slices.Contains(a.voters, host) }
 
 // Key is the decision without its figures and times. Two decisions with the same key say the
-// same. Only a change of the key is logged, recorded and counted.
+// same. Only a change of the key is recorded and counted.
 func (d Decision) Key() string {
 	if d.Plan != nil {
 		switch k := d.Plan.Change(); {

@@ -45,8 +45,9 @@ func (f *fleet) rollouts(l etcd.Leadership, loop *control.Loop, log *slog.Logger
 		Workloads: func(r membership.Rollout) control.Workloads {
 			return f.workloads(draining{off: r.NoDrain, deleteEmptyDirData: r.DeleteEmptyDirData, timeout: max(drainTime, r.For.Std()/2)})
 		},
-		Store: etcd.Rollouts{KV: f.client, Leads: l},
-		Ran:   f.agents.Ran,
+		Store:   etcd.Rollouts{KV: f.client, Leads: l},
+		Ran:     f.agents.Ran,
+		Publish: loop.Rollout.Store,
 		Due: func(last *membership.Rollout) *membership.Rollout {
 			s := loop.Last()
 			if s == nil {

@@ -10,12 +10,13 @@ import (
 	"time"
 
 	"suffrage/fitness"
+	"suffrage/internal/news"
 	"suffrage/membership"
 )
 
-// Loop decides once a round while its controller leads. It reports a changed decision with one
-// log line, and keeps the inputs of that decision in a directory of limited size. It also has
-// metrics, and the newest decision for anybody who asks.
+// Loop decides once a round while its controller leads. It logs the lasting changes, and keeps
+// the inputs of every changed decision in a directory of limited size. It also has metrics, and
+// the newest decision for anybody who asks.
 type Loop struct {
 	Gatherer *Gatherer
 	// Round is the time between the starts of two rounds.
@@ -32,8 +33,11 @@ type Loop struct {
 
 	// Blocked is why this controller cannot take part in the election, or nil.
 	Blocked atomic.Pointer[Blocked]
+	// Rollout is the newest rollout, for the metrics, or nil.
+	Rollout atomic.Pointer[membership.Rollout]
 
-	key   string    // of the decision that was reported last
+	key   string // of the previous decision
+	news  news.Filter
 	away  time.Time // since when the API server has not answered; zero while it answers
 	leads atomic.Bool
 	last  atomic.Pointer[State]
@@ -66,7 +70,7 @@ func (l *Loop) Last() *State { return l.last.Load() }
 
 // Run decides until the context ends, or until another controller has to lead.
 func (l *Loop) Run(ctx context.Context) error {
-	l.key, l.away = "", time.Time{}
+	l.key, l.news, l.away = "", news.Filter{}, time.Time{}
 	if l.Timeline != nil {
 		l.Timeline.Begin() // another controller may have led meanwhile
 	}
@@ -158,22 +162,61 @@ func (l *Loop) look(ctx context.Context, open *membership.Operation, o *Operator
 	if k := d.Key() + d.LeaderKey(); k != l.key {
 		l.key = k
 		l.Metrics.changes.Inc()
-		l.changed(in, d)
+		if l.Recorder != nil {
+			l.inputs.put(func() error { return l.Recorder.Keep(in, d) })
+		}
 	}
+	l.report(in, d)
 	if l.Timeline != nil {
 		l.moments.put(func() error { return l.Timeline.Note(in, d) })
 	}
 	return in, d, l.giveWay(in)
 }
 
-// changed reports a decision that differs from the one before.
-func (l *Loop) changed(in membership.Inputs, d membership.Decision) {
-	attrs := []any{"kind", string(d.Kind), "mode", d.Mode, "voters", d.Voters, "fit_voters", d.FitVoters, "tolerance", d.Tolerance}
+// report logs the lasting changes of a round.
+func (l *Loop) report(in membership.Inputs, d membership.Decision) {
+	c := l.news.Take(d, in.Policy.Window())
+	for _, v := range c.Verdicts {
+		l.Log.Info("verdict changed", "subject", v.Host, "verdict", v.String(), "was", v.Was.String())
+	}
+	if c.Decision {
+		l.logDecision(in, d)
+		if d.Operation == nil { // the steps of three swaps would look like a decision that swings
+			l.Metrics.lastingChanges.Inc()
+		}
+	}
+	if c.Destination {
+		l.Log.Info("destination changed", "destination", destinationText(d.Destination), "mode", d.Mode)
+	}
+	if c.WithBest {
+		l.Log.Info("the gain of placement best changed", "with_best", destinationText(d.WithBest))
+	}
+	if c.Shared {
+		l.Log.Info("the limits that all hosts miss changed", "signals", d.Shared)
+	}
+}
+
+func destinationText(d *membership.Destination) string {
+	if d == nil {
+		return "none"
+	}
+	return d.String()
+}
+
+func (l *Loop) logDecision(in membership.Inputs, d membership.Decision) {
+	attrs := []any{"kind", string(d.Kind), "mode", d.Mode, "voters", d.Voters, "fit_voters", d.FitVoters, "tolerance", d.Tolerance,
+		"placement", string(placementOf(in))}
 	if d.Plan != nil {
 		attrs = append(attrs, "plan", d.Plan.String(), "out", d.Plan.Out, "in", d.Plan.In, "why", d.Plan.Why)
 	}
 	if m := d.Leadership; m != nil && m.Move != nil {
 		attrs = append(attrs, "leader_move", m.Move.String(), "leader_why", m.Move.Why)
+	}
+	if m := d.Leadership; m != nil && len(m.Writes) > 0 {
+		attrs = append(attrs, "writes", m.String())
+	}
+	if down := in.Downtime; down != nil {
+		attrs = append(attrs, "maintenance", down.Host)
 	}
 	if d.Operation != nil {
 		attrs = append(attrs, "op", d.Operation.ID)
@@ -185,7 +228,4 @@ func (l *Loop) changed(in membership.Inputs, d membership.Decision) {
 		attrs = append(attrs, slog.Group(string(r.Code), "subject", r.Subject, "detail", r.Detail))
 	}
 	l.Log.Info("decision changed", attrs...)
-	if l.Recorder != nil {
-		l.inputs.put(func() error { return l.Recorder.Keep(in, d) })
-	}
 }

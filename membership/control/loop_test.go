@@ -103,9 +103,9 @@ func TestLoopFillsWindowsThenSaysSteadyThenPlans(t *testing.T) {
 		if d = r.after(10 * period); !d.Since.Equal(since) {
 			t.Errorf("Since moved from %s to %s while the plan stayed", since, d.Since)
 		}
-		// One line per change, not one per round.
-		if n := strings.Count(r.logs.String(), "decision changed"); n != 4 {
-			t.Errorf("%d log lines for 4 changes:\n%s", n, r.logs)
+		// One line per lasting change: not-held is only counted and recorded.
+		if n := strings.Count(r.logs.String(), "decision changed"); n != 3 {
+			t.Errorf("%d log lines for 3 lasting changes:\n%s", n, r.logs)
 		}
 		if !strings.Contains(r.logs.String(), "rtt to h1 p99 150 ms, limit 100 ms") {
 			t.Errorf("the log line of the plan lacks its figures:\n%s", r.logs)

@@ -14,6 +14,7 @@ import (
 // round, and a host that left has no old figures.
 type Metrics struct {
 	changes, recordFailures prometheus.Counter
+	lastingChanges          prometheus.Counter
 	refused                 *prometheus.CounterVec
 	roundSeconds            prometheus.Histogram
 	loop                    *Loop
@@ -46,13 +47,14 @@ func desc(name, help string, labels ...string) *prometheus.Desc {
 func NewMetrics(r prometheus.Registerer, l *Loop) *Metrics {
 	m := &Metrics{
 		changes:        prometheus.NewCounter(prometheus.CounterOpts{Name: "suffrage_decision_changes_total", Help: "New decisions. If there are many in an hour, a figure is close to its limit: suffrage replay shows it."}),
+		lastingChanges: prometheus.NewCounter(prometheus.CounterOpts{Name: "suffrage_lasting_changes_total", Help: "New decisions, without short waits for measurements and without the steps of operations. If there are many in an hour, read the controller's log."}),
 		recordFailures: prometheus.NewCounter(prometheus.CounterOpts{Name: "suffrage_record_failures_total", Help: "Decisions and moments that could not be written. Check the disk under controller.records."}),
 		refused:        prometheus.NewCounterVec(prometheus.CounterOpts{Name: "suffrage_refusals_total", Help: "Refusals that began. docs/refusals.md says what lifts each."}, []string{"code"}),
 		roundSeconds: prometheus.NewHistogram(prometheus.HistogramOpts{Name: "suffrage_round_seconds", Help: "How long a round took. Near controller.host_timeout an agent does not answer.",
 			Buckets: prometheus.ExponentialBuckets(0.005, 2, 12)}),
 		loop: l,
 	}
-	r.MustRegister(m.changes, m.recordFailures, m.refused, m.roundSeconds, m)
+	r.MustRegister(m.changes, m.lastingChanges, m.recordFailures, m.refused, m.roundSeconds, m)
 	l.Metrics = m
 	return m
 }
@@ -61,7 +63,7 @@ func NewMetrics(r prometheus.Registerer, l *Loop) *Metrics {
 func (m *Metrics) Describe(ch chan<- *prometheus.Desc) {
 	all := append(describeOperation(), figureDesc, limitDesc, rttDesc, rttLimitDesc, coverageDesc, verdictDesc, agentDesc, decisionDesc,
 		refusalAgeDesc, votersDesc, fitDesc, toleranceDesc, downtimeDesc, lastRoundDesc, leadingDesc, blockedDesc)
-	for _, d := range all {
+	for _, d := range append(all, describePlacement()...) {
 		ch <- d
 	}
 }
@@ -118,6 +120,9 @@ func (m *Metrics) Collect(ch chan<- prometheus.Metric) {
 	gauge(rttLimitDesc, float64(in.Policy.Limits.For(fitness.RTT, 0).Voter))
 	collectMembers(gauge, in.View)
 	collectOperation(gauge, in, d)
+	collectPlacement(gauge, in, d)
+	collectLasting(gauge, in.View, d)
+	collectRollout(gauge, m.loop.Rollout.Load())
 	gauge(votersDesc, float64(d.Voters))
 	gauge(fitDesc, float64(d.FitVoters))
 	gauge(toleranceDesc, float64(d.Tolerance))

@@ -1,6 +1,7 @@
 package control
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -13,24 +14,26 @@ import (
 var moves = []string{"out", "in", "regrade", "to"}
 
 var (
-	roleDesc      = desc("host_role", "1 for the role of the host: leader (of etcd), voter, learner or standby; 0 for the others.", "host", "role")
-	voterUpDesc   = desc("voter_up", "1 if the voter answered a request that needs a quorum. 0: read its etcd's log, and check the path to it.", "host")
-	targetDesc    = desc("target", "The number of voters to keep. If it differs from suffrage_voters, run suffrage target.")
-	modeDesc      = desc("mode", "1 for the mode: dry-run, lead or active; 0 for the others.", "mode")
-	pausedDesc    = desc("paused", "1 while Suffrage is paused and starts nothing new. suffrage resume ends that.")
-	planDesc      = desc("plan_age_seconds", "How long the plan has been the same; absent without a plan. out loses its vote, in gets one, and regrade gets the grade to. If it is old in mode active, run suffrage status.", moves...)
-	openDesc      = desc("operation_open", "1 while an operation is open.")
-	openAgeDesc   = desc("operation_age_seconds", "Age of the open operation; absent without one. Above controller.stall_time, run suffrage operations show.", moves...)
-	stepDesc      = desc("operation_step", "1 for the step of the open operation, 0 for the others; turn-back while it is undone. If it is the same for long, run suffrage operations show.", "step")
-	recordedDesc  = desc("operations_recorded", "Ended operations in the history, by outcome: completed, undone or stopped. suffrage operations list has the reasons.", "outcome")
-	lastEndedDesc = desc("operation_last_ended_timestamp_seconds", "When the newest operation of an outcome ended, Unix time; absent without one.", append([]string{"outcome"}, moves...)...)
-	leaseDesc     = desc("lease_term", "The Term of the Lease while this controller holds it, else 0. If it is held for long, see suffrage_operation_step.")
+	roleDesc         = desc("host_role", "1 for the role of the host: leader (of etcd), voter, learner or standby; 0 for the others.", "host", "role")
+	voterUpDesc      = desc("voter_up", "1 if the voter answered a request that needs a quorum. 0: read its etcd's log, and check the path to it.", "host")
+	targetDesc       = desc("target", "The number of voters to keep. If it differs from suffrage_voters, run suffrage target.")
+	modeDesc         = desc("mode", "1 for the mode: dry-run, lead or active; 0 for the others.", "mode")
+	pausedDesc       = desc("paused", "1 while Suffrage is paused and starts nothing new. suffrage resume ends that.")
+	planDesc         = desc("plan_age_seconds", "How long the plan has been the same; absent without a plan. out loses its vote, in gets one, and regrade gets the grade to. If it is old in mode active, run suffrage status.", moves...)
+	openDesc         = desc("operation_open", "1 while an operation is open.")
+	openAgeDesc      = desc("operation_age_seconds", "Age of the open operation; absent without one. Above controller.stall_time, run suffrage operations show.", moves...)
+	stepDesc         = desc("operation_step", "1 for the step of the open operation, 0 for the others; turn-back while it is undone. If it is the same for long, run suffrage operations show.", "step")
+	recordedDesc     = desc("operations_recorded", "Ended operations in the history, by outcome: completed, undone or stopped. suffrage operations list has the reasons.", "outcome")
+	lastEndedDesc    = desc("operation_last_ended_timestamp_seconds", "When the newest operation of an outcome ended, Unix time; absent without one.", append([]string{"outcome"}, moves...)...)
+	rolloutDesc      = desc("rollout", "1 for the state of the newest rollout: running, stopped or done; 0 for the others. If it stopped, run suffrage rollout status.", "state")
+	rolloutHostsDesc = desc("rollout_hosts", "Hosts of the newest rollout by state: waiting, working, soaking, done, skipped or passed-over.", "state")
+	leaseDesc        = desc("lease_term", "The Term of the Lease while this controller holds it, else 0. If it is held for long, see suffrage_operation_step.")
 )
 
-// describeOperation are the descriptions of what collectOperation makes.
+// describeOperation are the descriptions of this file's gauges.
 func describeOperation() []*prometheus.Desc {
 	return []*prometheus.Desc{roleDesc, voterUpDesc, targetDesc, modeDesc, pausedDesc, planDesc, openDesc, openAgeDesc, stepDesc,
-		recordedDesc, lastEndedDesc, leaseDesc}
+		recordedDesc, lastEndedDesc, leaseDesc, rolloutDesc, rolloutHostsDesc}
 }
 
 type gauge func(d *prometheus.Desc, v float64, labels ...string)
@@ -119,6 +122,22 @@ func collectEnded(gauge gauge, ended []membership.Operation) {
 		if n > 0 {
 			gauge(lastEndedDesc, seconds(newest.Ended), string(outcome), newest.Out, newest.In, newest.Regrade, string(newest.To))
 		}
+	}
+}
+
+// collectRollout tells how far the newest rollout is. Without one, all its gauges are 0.
+func collectRollout(gauge gauge, r *membership.Rollout) {
+	r = cmp.Or(r, &membership.Rollout{})
+	for _, state := range []membership.RolloutState{membership.RolloutRuns, membership.RolloutStopped, membership.RolloutDone} {
+		gauge(rolloutDesc, oneIf(r.State == state), string(state))
+	}
+	hosts := map[membership.HostState]float64{membership.HostWaits: 0, membership.HostWorks: 0, membership.HostSoaks: 0,
+		membership.HostDone: 0, membership.HostSkipped: 0, membership.HostPassed: 0}
+	for _, h := range r.Hosts {
+		hosts[h.State]++
+	}
+	for state, n := range hosts {
+		gauge(rolloutHostsDesc, n, string(state))
 	}
 }
 

@@ -22,6 +22,8 @@ type Rollouts struct {
 	// Due gives a rollout that begins by itself, in a maintenance window, or nil.
 	// last is the stored one, or nil.
 	Due func(last *membership.Rollout) *membership.Rollout
+	// Publish gets the stored rollout in every round; it may be nil.
+	Publish func(*membership.Rollout)
 	// Round is the time between two steps, Idle the time between two looks while no rollout runs.
 	Round, Idle time.Duration
 	Log         *slog.Logger
@@ -65,6 +67,9 @@ func (c *Rollouts) round(ctx context.Context) (time.Duration, string, error) {
 	r, err := c.Store.Load(ctx)
 	if err != nil {
 		return c.Idle, "", err
+	}
+	if c.Publish != nil {
+		c.Publish(r)
 	}
 	if r == nil || r.State != membership.RolloutRuns {
 		return c.Idle, "", c.start(ctx, r)

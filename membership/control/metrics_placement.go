@@ -1,0 +1,97 @@
+package control
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"suffrage/fitness"
+	"suffrage/membership"
+)
+
+var (
+	placementDesc        = desc("placement", "1 for the placement: limits or best; 0 for the other.", "placement")
+	leaderWriteDesc      = desc("leader_write_seconds", "Predicted time of a write with this voter as the leader; bound is least or most. Absent while it is unknown.", "host", "bound")
+	leaderMoveDesc       = desc("leader_move_planned", "1 for the voter that should become the leader now, 0 for the others. In mode dry-run, suffrage mode lead allows the move.", "host")
+	destinationVoterDesc = desc("destination_voter", "1 for each of the best voters under this placement; absent if the present voters stay. While the placement is limits, best shows what it would gain.", "placement", "host")
+	destinationSwapsDesc = desc("destination_swaps", "Swaps left until the best voters vote; 0 if the present voters stay. suffrage plan shows the next one.", "placement")
+	destinationTimeDesc  = desc("destination_remaining_seconds", "About how long those swaps take, with the waits between them.", "placement")
+	destinationWriteDesc = desc("destination_write_seconds", "Predicted time of a write; when is before or after those swaps. quorum is full, or bare while as many voters are down as may fail.", "placement", "when", "quorum")
+	sharedDesc           = desc("limit_missed_by_all", "1 if the voters miss the limit of this signal and no host does clearly better. No move would help, and no alert fires.", "signal")
+	voterUnfitDesc       = desc("voter_unfit", "1 if the voter is unfit for a whole window or repeatedly, and not only by a limit that all hosts miss. Run suffrage explain HOST.", "host")
+	lastingToleranceDesc = desc("lasting_tolerance", "How many more voters can be lost, counted on those that answer and whose suffrage_voter_unfit is 0. 0: switch nothing off.")
+)
+
+func describePlacement() []*prometheus.Desc {
+	return []*prometheus.Desc{placementDesc, leaderWriteDesc, leaderMoveDesc, destinationVoterDesc, destinationSwapsDesc,
+		destinationTimeDesc, destinationWriteDesc, sharedDesc, voterUnfitDesc, lastingToleranceDesc}
+}
+
+func placementOf(in membership.Inputs) membership.Placement {
+	return cmp.Or(in.Policy.Placement, membership.PlaceByLimits)
+}
+
+// collectPlacement tells where the votes and the leader should go, in every mode.
+func collectPlacement(gauge gauge, in membership.Inputs, d membership.Decision) {
+	placement := placementOf(in)
+	for _, p := range []membership.Placement{membership.PlaceByLimits, membership.PlaceBest} {
+		gauge(placementDesc, oneIf(p == placement), string(p))
+	}
+	collectDestination(gauge, string(placement), d.Destination)
+	if placement != membership.PlaceBest {
+		collectDestination(gauge, string(membership.PlaceBest), cmp.Or(d.WithBest, d.Destination))
+	}
+	for _, s := range fitness.HostSignals {
+		gauge(sharedDesc, oneIf(slices.Contains(d.Shared, s)), string(s))
+	}
+	if l := d.Leadership; l != nil {
+		for _, w := range l.Writes {
+			gauge(leaderMoveDesc, oneIf(l.Move != nil && l.Move.To == w.Leader), w.Leader)
+			if w.Most < fitness.Inf {
+				gauge(leaderWriteDesc, float64(w.Least), w.Leader, "least")
+				gauge(leaderWriteDesc, float64(w.Most), w.Leader, "most")
+			}
+		}
+	}
+}
+
+func collectDestination(gauge gauge, placement string, d *membership.Destination) {
+	d = cmp.Or(d, &membership.Destination{})
+	gauge(destinationSwapsDesc, float64(len(d.Swaps)), placement)
+	gauge(destinationTimeDesc, d.Takes.Std().Seconds(), placement)
+	for _, host := range d.Voters {
+		gauge(destinationVoterDesc, 1, placement, host)
+	}
+	for when, cost := range map[string]membership.WriteCost{"before": d.Before, "after": d.After} {
+		if cost != (membership.WriteCost{}) {
+			gauge(destinationWriteDesc, float64(cost.Write), placement, when, "full")
+			gauge(destinationWriteDesc, float64(cost.Degraded), placement, when, "bare")
+		}
+	}
+}
+
+// collectLasting gives the figures that alerts use. They need no memory of earlier rounds, so
+// they stay the same when another controller leads.
+func collectLasting(gauge gauge, view membership.View, d membership.Decision) {
+	answers := map[string]bool{} // by host: two voters on one host fail together
+	for _, m := range view.Voters() {
+		answers[m.Label()] = answers[m.Label()] || m.Responding
+	}
+	sound := 0
+	for host, up := range answers {
+		unfit := slices.ContainsFunc(d.Verdicts, func(v fitness.Verdict) bool { return v.Host == host && needsAttention(v, d.Shared) })
+		gauge(voterUnfitDesc, oneIf(unfit), host)
+		if up && !unfit && view.Error == "" {
+			sound++
+		}
+	}
+	gauge(lastingToleranceDesc, float64(membership.Tolerance(d.Voters, sound)))
+}
+
+// needsAttention reports whether a host has lasting trouble that the other hosts do not share.
+func needsAttention(v fitness.Verdict, shared []fitness.Signal) bool {
+	return slices.ContainsFunc(v.Reasons, func(r fitness.Reason) bool {
+		return r.Band == fitness.Over && r.Held >= fitness.Whole && !slices.Contains(shared, r.Signal)
+	})
+}
