@@ -45,7 +45,7 @@ tests:
           - exp_labels: {severity: "critical"}
             exp_annotations:
               summary: "The fleet can lose no more voter: one more failure stops every write"
-              description: "Counted on voters that answer and are not unfit. Take nothing down."
+              description: "Counted on voters that answer and have no lasting trouble of their own. Take nothing down."
               runbook_url: file:///usr/local/share/doc/suffrage/runbooks/SuffrageNoTolerance.md
   - name: SuffrageVoterDown
     interval: 1m
@@ -239,7 +239,7 @@ tests:
           - exp_labels: {severity: "warning"}
             exp_annotations:
               summary: "The fleet's decision changed 60 times within an hour"
-              description: "Something swings around a limit. No burst moves a vote, and this hides what would."
+              description: "A fault or a plan comes and goes. The controller's log says which."
               runbook_url: file:///usr/local/share/doc/suffrage/runbooks/SuffrageDecisionSwings.md
   - name: SuffrageRecordsLost
     interval: 1m
@@ -519,7 +519,7 @@ tests:
           - exp_labels: {severity: "critical", fleet: "cellar"}
             exp_annotations:
               summary: "The fleet can lose no more voter: one more failure stops every write (fleet cellar)"
-              description: "Counted on voters that answer and are not unfit. Take nothing down."
+              description: "Counted on voters that answer and have no lasting trouble of their own. Take nothing down."
               runbook_url: file:///usr/local/share/doc/suffrage/runbooks/SuffrageNoTolerance.md
   # Nothing is scraped of any controller.
   - name: SuffrageNoLeader of nobody
@@ -601,3 +601,35 @@ tests:
               summary: "Another machine answers for the fleet's address"
               description: "Clients reach that machine, all the time or now and then. Suffrage does not take the address while it answers."
               runbook_url: file:///usr/local/share/doc/suffrage/runbooks/SuffrageAddressTaken.md
+  # Equal disks miss their limit for a day. Then h3 dies, and h2 gets trouble of its own.
+  - name: a limit that all hosts miss
+    interval: 5m
+    input_series:
+      - series: 'suffrage_voters'
+        values: '3x300'
+      - series: 'suffrage_tolerance'
+        values: '0x300'
+      - series: 'suffrage_lasting_tolerance'
+        values: '1x288 0x11'
+      - series: 'suffrage_verdict{host="h2",verdict="unfit"}'
+        values: '1x300'
+      - series: 'suffrage_host_role{host="h2",role="voter"}'
+        values: '1x300'
+      - series: 'suffrage_voter_unfit{host="h2"}'
+        values: '0x294 1x5'
+      - series: 'suffrage_voter_up{host="h3"}'
+        values: '1x288 0x11'
+      - series: 'suffrage_decision_changes_total'
+        values: '0+4x300'
+      - series: 'suffrage_lasting_changes_total'
+        values: '2x300'
+      - series: 'suffrage_leading'
+        values: '1x300'
+    promql_expr_test:
+      - {eval_time: 24h, expr: 'count_over_time(ALERTS[1d])'}
+      - eval_time: 25h
+        expr: count by (alertname) (ALERTS{alertstate="firing"})
+        exp_samples:
+          - {labels: '{alertname="SuffrageNoTolerance"}', value: 1}
+          - {labels: '{alertname="SuffrageVoterDown"}', value: 1}
+          - {labels: '{alertname="SuffrageVoterUnfit"}', value: 1}

@@ -9,6 +9,7 @@
 # of leader starts no wait anew. One Prometheus may have several fleets: give the
 # targets of each a label fleet, and every alert is about one of them.
 # Nothing is said of a host that is down on purpose until it should be back.
+# Older controllers have no suffrage_lasting_* metrics; the rules then use the one after "or".
 groups:
   - name: suffrage-fleet
     rules:
@@ -64,13 +65,13 @@ groups:
 
       - alert: SuffrageNoTolerance
         expr: >-
-          max by (fleet) (suffrage_tolerance) <= 0 and max by (fleet) (suffrage_voters) >= 3
+          max by (fleet) (suffrage_lasting_tolerance or suffrage_tolerance) <= 0 and max by (fleet) (suffrage_voters) >= 3
           unless on (fleet) max by (fleet) (suffrage_downtime_until_timestamp_seconds) > time()
         for: 5m
         labels: {severity: critical}
         annotations:
           summary: "The fleet can lose no more voter: one more failure stops every write{{ with $labels.fleet }} (fleet {{ . }}){{ end }}"
-          description: "Counted on voters that answer and are not unfit. Take nothing down."
+          description: "Counted on voters that answer and have no lasting trouble of their own. Take nothing down."
           runbook_url: file:///usr/local/share/doc/suffrage/runbooks/SuffrageNoTolerance.md
 
       - alert: SuffrageVoterDown
@@ -95,6 +96,7 @@ groups:
       - alert: SuffrageVoterUnfit
         expr: >-
           max by (fleet, host) (suffrage_verdict{verdict="unfit"}) == 1 and on (fleet, host) max by (fleet, host) (suffrage_host_role{role=~"leader|voter"}) == 1
+          unless on (fleet, host) max by (fleet, host) (suffrage_voter_unfit) == 0
           unless on (fleet, host) max by (fleet, host) (suffrage_downtime_until_timestamp_seconds) > time()
         for: 15m
         labels: {severity: warning}
@@ -173,11 +175,11 @@ groups:
           runbook_url: file:///usr/local/share/doc/suffrage/runbooks/SuffrageControllerHangs.md
 
       - alert: SuffrageDecisionSwings
-        expr: sum by (fleet) (increase(suffrage_decision_changes_total[1h])) > 30
+        expr: sum by (fleet) (increase(suffrage_lasting_changes_total[1h]) or increase(suffrage_decision_changes_total[1h])) > 30
         labels: {severity: warning}
         annotations:
           summary: "The fleet's decision changed {{ printf \"%.0f\" $value }} times within an hour{{ with $labels.fleet }} (fleet {{ . }}){{ end }}"
-          description: "Something swings around a limit. No burst moves a vote, and this hides what would."
+          description: "A fault or a plan comes and goes. The controller's log says which."
           runbook_url: file:///usr/local/share/doc/suffrage/runbooks/SuffrageDecisionSwings.md
 
       - alert: SuffrageRecordsLost
