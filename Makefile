@@ -39,9 +39,9 @@ release:
 demo: build
 	$(BIN) demo
 
-# The race detector makes these packages ten times slower. The first four run in one
+# The race detector makes these packages ten times slower. The first five run in one
 # goroutine, so it finds nothing in them. make slow runs membership/control with it.
-UNRACED := ./fitness ./membership ./membership/memtest ./mesh-tests/traces
+UNRACED := ./fitness ./membership ./membership/memtest ./mesh-tests/traces ./deploy/grafana
 TESTED  := $$(go tool -n gotestsum) --format pkgname --format-hide-empty-pkg --hide-summary skipped --
 
 # make test leaves out the tests that take long. make slow runs them too. Most tests that run

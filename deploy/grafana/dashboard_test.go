@@ -85,6 +85,44 @@ func TestPanels(t *testing.T) {
 	}
 }
 
+// Grafana draws a state timeline as one flat bar if it is coloured by a single threshold.
+func TestPanelOptions(t *testing.T) {
+	for name, page := range Pages() {
+		b, err := page.JSON()
+		if err != nil {
+			t.Fatal(err)
+		}
+		var got struct {
+			Panels []struct {
+				Title       string
+				Type        Kind
+				Options     json.RawMessage
+				FieldConfig struct {
+					Defaults struct {
+						Color      struct{ Mode string }
+						Mappings   []any
+						Thresholds struct{ Steps []any }
+					}
+				}
+			}
+		}
+		if err := json.Unmarshal(b, &got); err != nil {
+			t.Fatal(err)
+		}
+		for _, p := range got.Panels {
+			d := p.FieldConfig.Defaults
+			byWords := d.Color.Mode == "fixed" && len(d.Mappings) > 0
+			bySteps := d.Color.Mode == "thresholds" && len(d.Mappings) == 0 && len(d.Thresholds.Steps) > 1
+			if p.Type == Timeline && !byWords && !bySteps {
+				t.Errorf("%s, %q would be one flat bar: %+v", name, p.Title, d)
+			}
+			if bytes.Contains(p.Options, []byte(`""`)) {
+				t.Errorf("%s, %q has an empty option: %s", name, p.Title, p.Options)
+			}
+		}
+	}
+}
+
 // No panel lies over another.
 func TestPanelsDoNotOverlap(t *testing.T) {
 	for name, page := range Pages() {

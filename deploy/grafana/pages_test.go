@@ -10,7 +10,7 @@ import (
 
 // Pages are all dashboards, by the name of their file.
 func Pages() map[string]Dashboard {
-	return map[string]Dashboard{"fleet.json": fleet(), "host.json": host(), "swaps.json": swaps()}
+	return map[string]Dashboard{"fleet.json": fleet(), "host.json": host(), "placement.json": placement(), "swaps.json": swaps()}
 }
 
 const (
@@ -19,7 +19,7 @@ const (
 	orange = "orange"
 	red    = "red"
 	blue   = "blue"
-	grey   = "text"
+	grey   = "#808080"
 )
 
 var (
@@ -93,13 +93,6 @@ func cost(who, matcher, legend string) []Panel {
 		{Title: who + ": memory", Kind: Series, Unit: Bytes, Min: &zero, Description: "Resident memory.",
 			Queries: []Query{{"process_resident_memory_bytes{" + matcher + "}", legend}}},
 	}
-}
-
-func or(n, otherwise int) int {
-	if n == 0 {
-		return otherwise
-	}
-	return n
 }
 
 func sorted(m map[string]Word) []string { return slices.Sorted(maps.Keys(m)) }

@@ -1,14 +1,25 @@
 // Package grafana describes the dashboards, and writes the JSON that Grafana
-// imports: the files beside it, which are what people use.
+// imports: the files beside it, which are what people use. It uses Grafana's
+// Foundation SDK in test files only, so the SDK is not part of the program.
 //
 // A panel is its title, what it tells, its queries and how their values read.
 // No panel says anything by colour alone: what has a colour has a word too.
 package grafana
 
 import (
+	"cmp"
 	"encoding/json"
 	"regexp"
 	"strings"
+
+	"github.com/grafana/grafana-foundation-sdk/go/cog"
+	"github.com/grafana/grafana-foundation-sdk/go/common"
+	"github.com/grafana/grafana-foundation-sdk/go/dashboard"
+	"github.com/grafana/grafana-foundation-sdk/go/prometheus"
+	"github.com/grafana/grafana-foundation-sdk/go/stat"
+	"github.com/grafana/grafana-foundation-sdk/go/statetimeline"
+	"github.com/grafana/grafana-foundation-sdk/go/table"
+	"github.com/grafana/grafana-foundation-sdk/go/timeseries"
 )
 
 // Dashboard is one page, its panels in reading order.
@@ -25,13 +36,15 @@ type Panel struct {
 	Title, Description string
 	Kind               Kind
 	Unit               Unit
-	Width, Height      int
+	Width, Height      uint32
 	Queries            []Query
 	// Words are what numbers mean, and Steps from which number on it is what.
 	Words map[string]Word
 	Steps []Step
-	// Min and Max bound the axis where they are given.
-	Min, Max *float64
+	// Min is the lower end of the axis, if it is set.
+	Min *float64
+	// Empty replaces "No data" in a panel that is often empty.
+	Empty string
 }
 
 // Query is one PromQL expression, and what its series are called.
@@ -67,43 +80,45 @@ type Step struct {
 	Colour string
 }
 
-// object keeps JSON short; encoding/json sorts its keys, so that a page is always
-// written the same way.
-type object = map[string]any
-
-var source = object{"type": "prometheus", "uid": "${datasource}"}
+var source = common.DataSourceRef{Type: new("prometheus"), Uid: new("${datasource}")}
 
 // JSON is the page as Grafana imports it.
 func (d Dashboard) JSON() ([]byte, error) {
-	variables := []any{
-		object{"name": "datasource", "label": "Prometheus", "type": "datasource", "query": "prometheus"},
-		// Where no target has the label, the variable is empty, and that finds all of them.
-		object{"name": "fleet", "label": "Fleet", "type": "query", "datasource": source, "refresh": 2, "sort": 1,
-			"query": object{"query": "label_values(suffrage_leading, fleet)", "refId": "fleet"}},
-	}
+	tags := []string{"suffrage"}
+	//lint:ignore SA1019 Grafana 9 to 11 cannot import the newer schema.
+	page := dashboard.NewDashboardBuilder(d.Title)
+	page.Uid(d.UID).Description(d.Description).Tags(tags).Editable().
+		Timezone("browser").Refresh("30s").Time("now-6h", "now").Tooltip(dashboard.DashboardCursorSyncCrosshair).
+		Link(dashboard.NewDashboardLinkBuilder("Suffrage").Type(dashboard.DashboardLinkTypeDashboards).Tags(tags).KeepTime(true).IncludeVars(true)).
+		WithVariable(dashboard.NewDatasourceVariableBuilder("datasource").Label("Prometheus").Type("prometheus")).
+		// If no target has the label, the variable is empty, and that matches all targets.
+		WithVariable(variable("fleet", "Fleet", "suffrage_leading"))
 	if d.PerHost {
-		variables = append(variables, object{"name": "host", "label": "Host", "type": "query", "datasource": source, "refresh": 2, "sort": 1,
-			"query": object{"query": `label_values(suffrage_agent_up{fleet="$fleet"}, host)`, "refId": "host"}})
+		page.WithVariable(variable("host", "Host", `suffrage_agent_up{fleet="$fleet"}`))
 	}
-	var panels []any
-	x, y, row := 0, 0, 0
+	var x, y, row uint32 // the SDK's own layout lets a wide panel run over the edge
 	for i, p := range d.Panels {
-		w, h := or(p.Width, 12), or(p.Height, 8)
+		w, h := cmp.Or(p.Width, 12), cmp.Or(p.Height, 8)
 		if x+w > 24 {
 			x, y, row = 0, y+row, 0
 		}
-		panels = append(panels, p.object(i+1, object{"x": x, "y": y, "w": w, "h": h}))
+		page.WithPanel(placed{p, uint32(i + 1), dashboard.GridPos{X: x, Y: y, W: w, H: h}})
 		x, row = x+w, max(row, h)
 	}
-	page := object{
-		"uid": d.UID, "title": d.Title, "description": d.Description, "tags": []string{"suffrage"},
-		"schemaVersion": 37, "editable": true, "timezone": "browser", "refresh": "30s", "graphTooltip": 1,
-		"time":       object{"from": "now-6h", "to": "now"},
-		"links":      []any{object{"type": "dashboards", "tags": []string{"suffrage"}, "title": "Suffrage", "asDropdown": false, "keepTime": true}},
-		"templating": object{"list": variables}, "panels": panels,
+	built, err := page.Build()
+	if err != nil {
+		return nil, err
 	}
-	b, err := json.MarshalIndent(page, "", " ")
+	built.Links[0].Placement = nil // the SDK's default hides the links in a menu
+	b, err := json.MarshalIndent(built, "", " ")
 	return append(b, '\n'), err
+}
+
+// variable lets the reader choose among the values that a label has in a metric.
+func variable(label, title, metric string) *dashboard.QueryVariableBuilder {
+	return dashboard.NewQueryVariableBuilder(label).Label(title).Datasource(source).
+		Query(dashboard.StringOrMap{Map: map[string]any{"query": "label_values(" + metric + ", " + label + ")", "refId": label}}).
+		Refresh(dashboard.VariableRefreshOnTimeRangeChanged).Sort(dashboard.VariableSortAlphabeticalAsc)
 }
 
 var selector = regexp.MustCompile(`\b(?:suffrage|etcd|process)_[a-z0-9_]+\b(\{)?`)
@@ -118,71 +133,99 @@ func ofFleet(expr string) string {
 	})
 }
 
-func (p Panel) object(id int, at object) object {
-	var targets []any
-	for i, q := range p.Queries {
-		t := object{"refId": string(rune('A' + i)), "datasource": source, "expr": ofFleet(q.Expr), "legendFormat": q.Legend}
-		switch p.Kind {
-		case Stat:
-			t["instant"] = true
-		case Table:
-			t["instant"], t["format"] = true, "table"
-		}
-		targets = append(targets, t)
+// placed is a panel with its ID and position on the page.
+type placed struct {
+	Panel
+	id uint32
+	at dashboard.GridPos
+}
+
+// Build adds to the visualization what all kinds have in common.
+func (p placed) Build() (dashboard.Panel, error) {
+	v, err := p.visualization().Build()
+	if err != nil {
+		return v, err
 	}
-	defaults := object{"unit": p.Unit, "mappings": p.mappings(), "custom": p.custom(),
-		"thresholds": object{"mode": "absolute", "steps": p.steps()}}
-	if p.Words != nil || p.Steps != nil {
-		defaults["color"] = object{"mode": "thresholds"}
+	b := dashboard.NewPanelBuilder().Type(v.Type).Options(v.Options).Transformations(v.Transformations).
+		Id(p.id).Title(p.Title).Description(p.Description).Datasource(source).GridPos(p.at).
+		Unit(string(p.Unit)).Mappings(p.mappings()).Thresholds(p.thresholds()).ColorScheme(p.colours())
+	if v.FieldConfig != nil {
+		b.Custom(v.FieldConfig.Defaults.Custom)
 	}
 	if p.Min != nil {
-		defaults["min"] = *p.Min
+		b.Min(*p.Min)
 	}
-	if p.Max != nil {
-		defaults["max"] = *p.Max
+	if p.Empty != "" {
+		b.NoValue(p.Empty)
 	}
-	return object{"id": id, "type": p.Kind, "title": p.Title, "description": p.Description, "gridPos": at, "datasource": source,
-		"targets": targets, "fieldConfig": object{"defaults": defaults, "overrides": []any{}}, "options": p.options()}
+	for i, q := range p.Queries {
+		query := prometheus.NewDataqueryBuilder().RefId(string(rune('A' + i))).Datasource(source).Expr(ofFleet(q.Expr)).LegendFormat(q.Legend)
+		switch p.Kind {
+		case Stat:
+			query.Instant()
+		case Table:
+			query.Instant().Format(prometheus.PromQueryFormatTable)
+		default:
+			query.Range()
+		}
+		b.WithTarget(query)
+	}
+	return b.Build()
 }
 
-func (p Panel) mappings() []any {
-	if p.Words == nil {
-		return []any{}
-	}
-	options, index := object{}, 0
-	for _, value := range sorted(p.Words) {
-		options[value] = object{"text": p.Words[value].Text, "color": p.Words[value].Colour, "index": index}
-		index++
-	}
-	return []any{object{"type": "value", "options": options}}
-}
-
-func (p Panel) steps() []any {
-	steps := []any{object{"value": nil, "color": "text"}}
-	for _, s := range p.Steps {
-		steps = append(steps, object{"value": s.From, "color": s.Colour})
-	}
-	return steps
-}
-
-func (p Panel) custom() object {
-	switch p.Kind {
-	case Series:
-		return object{"lineWidth": 1, "fillOpacity": 0, "showPoints": "never", "spanNulls": false}
-	case Timeline:
-		return object{"lineWidth": 0, "fillOpacity": 70}
-	}
-	return object{}
-}
-
-func (p Panel) options() object {
+// visualization has the options of the panel's kind. It sets every choice, because the SDK writes ""
+// for those that are left out, and Grafana then does not use its default.
+func (p Panel) visualization() cog.Builder[dashboard.Panel] {
+	last := []string{"lastNotNull"}
+	legend := common.NewVizLegendOptionsBuilder().ShowLegend(true)
+	tooltip := common.NewVizTooltipOptionsBuilder()
 	switch p.Kind {
 	case Stat:
-		return object{"reduceOptions": object{"calcs": []string{"lastNotNull"}}, "textMode": "value_and_name", "colorMode": "value", "graphMode": "none"}
+		return stat.NewPanelBuilder().ReduceOptions(common.NewReduceDataOptionsBuilder().Calcs(last)).Orientation(common.VizOrientationAuto).
+			TextMode(common.BigValueTextModeValueAndName).ColorMode(common.BigValueColorModeValue).GraphMode(common.BigValueGraphModeNone)
 	case Series:
-		return object{"legend": object{"displayMode": "table", "placement": "right", "calcs": []string{"lastNotNull"}}, "tooltip": object{"mode": "multi", "sort": "desc"}}
+		return timeseries.NewPanelBuilder().LineWidth(1).FillOpacity(0).ShowPoints(common.VisibilityModeNever).
+			Legend(legend.DisplayMode(common.LegendDisplayModeTable).Placement(common.LegendPlacementRight).Calcs(last)).
+			Tooltip(tooltip.Mode(common.TooltipDisplayModeMulti).Sort(common.SortOrderDescending))
 	case Timeline:
-		return object{"showValue": "auto", "rowHeight": 0.9, "mergeValues": true, "legend": object{"displayMode": "list", "placement": "bottom"}}
+		return statetimeline.NewPanelBuilder().LineWidth(0).FillOpacity(70).ShowValue(common.VisibilityModeAuto).RowHeight(0.9).MergeValues(true).DisablePagination().
+			Legend(legend.DisplayMode(common.LegendDisplayModeList).Placement(common.LegendPlacementBottom)).
+			Tooltip(tooltip.Mode(common.TooltipDisplayModeSingle).Sort(common.SortOrderNone))
 	}
-	return object{"showHeader": true}
+	// Every row of an instant query has the same time.
+	return table.NewPanelBuilder().ShowHeader(true).Footer(common.NewTableFooterOptionsBuilder().Reducer([]string{})).
+		WithTransformation(dashboard.DataTransformerConfig{Id: "organize", Options: map[string]any{"excludeByName": map[string]bool{"Time": true}}})
+}
+
+// colours uses thresholds only if the panel has steps. In that mode a state timeline replaces each
+// value by its step before it maps values to words, so one step would give one flat bar.
+func (p Panel) colours() *dashboard.FieldColorBuilder {
+	b := dashboard.NewFieldColorBuilder()
+	switch {
+	case p.Steps != nil:
+		return b.Mode(dashboard.FieldColorModeIdThresholds)
+	case p.Kind == Series:
+		return b.Mode(dashboard.FieldColorModeIdPaletteClassic)
+	}
+	return b.Mode(dashboard.FieldColorModeIdFixed).FixedColor("text")
+}
+
+func (p Panel) mappings() []dashboard.ValueMapping {
+	if p.Words == nil {
+		return nil
+	}
+	words := map[string]dashboard.ValueMappingResult{}
+	for i, value := range sorted(p.Words) {
+		w := p.Words[value]
+		words[value] = dashboard.ValueMappingResult{Text: &w.Text, Color: &w.Colour, Index: new(int32(i))}
+	}
+	return []dashboard.ValueMapping{{ValueMap: &dashboard.ValueMap{Type: dashboard.MappingTypeValueToText, Options: words}}}
+}
+
+func (p Panel) thresholds() *dashboard.ThresholdsConfigBuilder {
+	steps := []dashboard.Threshold{{Color: "text"}}
+	for _, s := range p.Steps {
+		steps = append(steps, dashboard.Threshold{Value: &s.From, Color: s.Colour})
+	}
+	return dashboard.NewThresholdsConfigBuilder().Mode(dashboard.ThresholdsModeAbsolute).Steps(steps)
 }

@@ -41,8 +41,8 @@ func swaps() Dashboard {
 				{"max(max by (host, peer) (suffrage_rtt_p99_seconds) and on (host) (" + voters + `) and on (peer) label_replace(` + voters + `, "peer", "$1", "host", "(.*)"))`, "p99"},
 				{"max(suffrage_rtt_limit_seconds)", "limit"}}},
 		{Title: "Changes of the decision, within the hour", Kind: Series, Unit: Count, Min: &zero,
-			Description: "Decisions that said something else than the one before.",
-			Queries:     []Query{{"sum(increase(suffrage_decision_changes_total[1h]))", "changes"}}},
+			Description: "Decisions that said something else than the one before. Only the lasting ones are logged.",
+			Queries:     []Query{{"sum(increase(suffrage_decision_changes_total[1h]))", "all"}, {"sum(increase(suffrage_lasting_changes_total[1h]))", "lasting"}}},
 		{Title: "Rounds", Kind: Series, Unit: Seconds, Min: &zero,
 			Description: "How long the leading controller takes to gather and decide. Near controller.host_timeout: some host does not answer.",
 			Queries: []Query{

@@ -229,7 +229,7 @@ func (f *fleet) targets(t *testing.T) map[string][]target {
 			out["suffrage-controller"] = append(out["suffrage-controller"], target{s.Controller.Metrics, "", attic})
 		}
 	}
-	out["suffrage-address"] = []target{{madeUp(t, "suffrage_address_held 0\nsuffrage_address_others 1"), "h1", attic}}
+	out["suffrage-address"] = []target{{madeUp(t, "suffrage_address_held 0\nsuffrage_address_able 0\nsuffrage_address_others 1"), "h1", attic}}
 	well := healthy(t)
 	for job := range out {
 		out[job] = append(out[job], well)

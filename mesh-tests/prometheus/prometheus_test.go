@@ -67,6 +67,8 @@ func hostFaults(t *testing.T, f *fleet, s *server, clock string) {
 	t.Helper()
 	fires(t, s, "SuffrageVoterUnfit", "host", "h3")
 	fires(t, s, "SuffragePlanWaits", "out", "h3")
+	holds(t, s, "the metrics show the whole way", `suffrage_destination_swaps{placement="limits"} == 1`,
+		`count(suffrage_destination_voter{placement="limits", host!="h3"}) == 3`, `count(suffrage_destination_write_seconds{placement="limits"}) == 4`)
 	fires(t, s, "SuffrageAddressGone", "severity", "critical")
 	fires(t, s, "SuffrageAddressTaken", "severity", "warning")
 
