@@ -121,7 +121,7 @@ func (m *Metrics) Collect(ch chan<- prometheus.Metric) {
 	collectMembers(gauge, in.View)
 	collectOperation(gauge, in, d)
 	collectPlacement(gauge, in, d)
-	collectLasting(gauge, in.View, d)
+	collectLasting(gauge, in, d)
 	collectRollout(gauge, m.loop.Rollout.Load())
 	gauge(votersDesc, float64(d.Voters))
 	gauge(fitDesc, float64(d.FitVoters))

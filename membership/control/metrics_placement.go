@@ -73,16 +73,16 @@ func collectDestination(gauge gauge, placement string, d *membership.Destination
 
 // collectLasting gives the figures that alerts use. They need no memory of earlier rounds, so
 // they stay the same when another controller leads.
-func collectLasting(gauge gauge, view membership.View, d membership.Decision) {
+func collectLasting(gauge gauge, in membership.Inputs, d membership.Decision) {
 	answers := map[string]bool{} // by host: two voters on one host fail together
-	for _, m := range view.Voters() {
+	for _, m := range in.View.Voters() {
 		answers[m.Label()] = answers[m.Label()] || m.Responding
 	}
 	sound := 0
 	for host, up := range answers {
-		unfit := slices.ContainsFunc(d.Verdicts, func(v fitness.Verdict) bool { return v.Host == host && needsAttention(v, d.Shared) })
+		unfit := slices.ContainsFunc(d.Verdicts, func(v fitness.Verdict) bool { return v.Host == host && needsAttention(v, d.Shared, in.Readings) })
 		gauge(voterUnfitDesc, oneIf(unfit), host)
-		if up && !unfit && view.Error == "" {
+		if up && !unfit && in.View.Error == "" {
 			sound++
 		}
 	}
@@ -90,8 +90,21 @@ func collectLasting(gauge gauge, view membership.View, d membership.Decision) {
 }
 
 // needsAttention reports whether a host has lasting trouble that the other hosts do not share.
-func needsAttention(v fitness.Verdict, shared []fitness.Signal) bool {
+func needsAttention(v fitness.Verdict, shared []fitness.Signal, readings []fitness.Reading) bool {
 	return slices.ContainsFunc(v.Reasons, func(r fitness.Reason) bool {
-		return r.Band == fitness.Over && r.Held >= fitness.Whole && !slices.Contains(shared, r.Signal)
+		return r.Band == fitness.Over && r.Held >= fitness.Whole && !slices.Contains(shared, r.Signal) && !tooEarly(v.Host, r, readings)
+	})
+}
+
+// earlyWindows is two hours by default. With measured series of four equal disks, the records took
+// up to 10 windows to show that all of them miss the limit.
+const earlyWindows = 24
+
+// tooEarly reports whether a disk misses its limit narrowly, and its record is too short to tell
+// whether all disks do.
+func tooEarly(host string, why fitness.Reason, readings []fitness.Reading) bool {
+	isDisk := why.Signal == fitness.WALFsync || why.Signal == fitness.BackendCommit
+	return isDisk && why.Figure < 2*why.Limit && slices.ContainsFunc(readings, func(r fitness.Reading) bool {
+		return r.Host == host && r.Signal == why.Signal && r.Record != nil && r.Record.Windows < earlyWindows
 	})
 }

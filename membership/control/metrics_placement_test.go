@@ -84,3 +84,22 @@ func TestAlertMetricsIgnoreSharedAndShortTrouble(t *testing.T) {
 		})
 	}
 }
+
+func TestNarrowMissOfANewDiskRaisesNoAlert(t *testing.T) {
+	for _, c := range []struct {
+		p99    fitness.Figure
+		record *fitness.Record
+		want   bool
+	}{
+		{0.012, &fitness.Record{Windows: 5}, false},
+		{0.050, &fitness.Record{Windows: 5}, true},
+		{0.012, &fitness.Record{Windows: 24}, true},
+		{0.012, nil, true}, // an older agent
+	} {
+		readings := []fitness.Reading{{Host: "h1", Signal: fitness.WALFsync, Band: fitness.Over, Held: fitness.Whole,
+			Figure: c.p99, Limit: fitness.DefaultLimits().For(fitness.WALFsync, 0), Record: c.record}}
+		if got := needsAttention(fitness.Judge("h1", readings), nil, readings); got != c.want {
+			t.Errorf("p99 %v, record %+v: %v, want %v", c.p99, c.record, got, c.want)
+		}
+	}
+}
