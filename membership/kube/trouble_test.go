@@ -186,7 +186,7 @@ func TestWriterRules(t *testing.T) {
 	t.Cleanup(n.Close)
 	now := time.Now().UTC().Truncate(time.Second)
 
-	// try makes the Nodes anew and follows a fleet whose h3 swings; it says what
+	// try makes the Nodes anew and follows a fleet whose plan swings; it says what
 	// did not work, from the log.
 	rounds := 0
 	try := func() string {
@@ -203,6 +203,7 @@ func TestWriterRules(t *testing.T) {
 			in, d := fleetOf(now.Add(time.Duration(rounds) * time.Second))
 			if rounds%2 == 0 {
 				unfit(&d, "h3")
+				d.Kind, d.Plan = membership.Planned, &membership.Plan{Out: "h3", In: "h4"}
 			}
 			w.Offer(in, d)
 			counted := slices.ContainsFunc(told(t, s, "h3"), func(e string) bool { return strings.Contains(e, " ×") })
