@@ -2,8 +2,10 @@ package etcd_test
 
 import (
 	"context"
+	"net"
 	"slices"
 	"strconv"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -11,6 +13,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"suffrage/fitness"
 	"suffrage/internal/member/membertest"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
@@ -143,4 +146,25 @@ func TestOneClusterIsNeverTwo(t *testing.T) {
 	see(t, o, "two left", func(ob etcd.Observation) bool { return len(ob.Members) == 2 && respond(ob, "h1", "h2") })
 	stop()
 	t.Logf("looked %d times", <-done)
+}
+
+// A joining member accepts connections and stays silent. The observation ends without it.
+func TestJoiningMemberIsNotAwaited(t *testing.T) {
+	t.Parallel()
+	c := membertest.New(t, membertest.Options{Size: 1})
+	ctx, joining := patient(t), c.Another()
+	silent, err := net.Listen("tcp", joining.Address.String()+":2379")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer silent.Close()
+	if _, err := clientOf(t, c).MemberAddAsLearner(ctx, []string{joining.Config.AdvertisePeer}); err != nil {
+		t.Fatal(err)
+	}
+	cfg := configOf(c)
+	cfg.Endpoints, cfg.Timeout = append(cfg.Endpoints, joining.Config.AdvertiseClient), fitness.Duration(time.Hour)
+	ob := etcd.NewObserver(cfg, etcd.Options{}).Observe(ctx)
+	if ob.Error != "" || len(ob.Members) != 2 || len(ob.Unmatched) != 1 || !strings.Contains(strings.ToLower(ob.Unmatched[0].What), "cancel") || ctx.Err() != nil {
+		t.Errorf("the request to the joining member must be canceled: %+v, %v", ob, ctx.Err())
+	}
 }

@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"net/url"
 	"os"
 	"slices"
 	"strings"
@@ -99,6 +100,10 @@ func (o *Observer) list(ctx context.Context, t *tls.Config, ob *Observation) (me
 	}
 	rest = func() []asked {
 		defer cancel()
+		for left > 0 && !o.onlyJoiningLeft(all, members) {
+			next()
+		}
+		defer time.AfterFunc(joiningTimeout, cancel).Stop()
 		for left > 0 {
 			next()
 		}
@@ -123,6 +128,36 @@ func (o *Observer) list(ctx context.Context, t *tls.Config, ob *Observation) (me
 	ob.Error, ob.Unanswered = listError(o.cfg.Timeout.Std(), troubles), !slices.ContainsFunc(all, asked.answered)
 	ob.Troubles = append(ob.Troubles, troubles...)
 	return members, rest
+}
+
+// joiningTimeout is how much longer than the others a joining member's endpoint may take. Its
+// port accepts connections for seconds before it answers
+// (docs/etcd.md#late-answers-of-a-new-member), so the full timeout would delay each step of a
+// swap. If that host runs another cluster instead, it never catches up and etcd refuses its promotion.
+const joiningTimeout = 100 * time.Millisecond
+
+// onlyJoiningLeft reports whether every endpoint that has not answered yet is on the host of a
+// member that has not started. Read-only observers delay no swap, so they wait for all.
+func (o *Observer) onlyJoiningLeft(answers []asked, members []*pb.Member) bool {
+	var joining []string
+	for _, m := range members {
+		if len(m.ClientURLs) == 0 && len(m.PeerURLs) > 0 {
+			joining = append(joining, hostname(m.PeerURLs[0]))
+		}
+	}
+	for i, a := range answers {
+		if a.endpoint == "" && !slices.Contains(joining, hostname(o.cfg.Endpoints[i])) {
+			return false
+		}
+	}
+	return !o.readOnly
+}
+
+func hostname(rawURL string) string {
+	if u, err := url.Parse(rawURL); err == nil {
+		return u.Hostname()
+	}
+	return rawURL
 }
 
 // answered reports whether anything is there, be it only a refusal.
