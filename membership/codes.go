@@ -48,6 +48,7 @@ const (
 	AtCeiling           Code = "at-ceiling"
 	TooManyVoters       Code = "too-many-voters"
 	AlarmRaised         Code = "alarm"
+	DatabaseFull        Code = "database-full"
 	DataDiffers         Code = "data-differs"
 	DataUncompared      Code = "data-uncompared"
 	DowngradeOpen       Code = "downgrade-open"

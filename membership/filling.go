@@ -22,12 +22,8 @@ func (a *assessment) filling() []string {
 		if m.Quota <= 0 || float64(m.DBSize) < nearlyFull*float64(m.Quota) {
 			continue
 		}
-		next := "raise the quota, or delete keys and compact"
-		if m.DBInUse > 0 && m.DBInUse < m.DBSize*3/4 {
-			next = "defragment it: etcdctl defrag"
-		}
 		out = append(out, fmt.Sprintf("the database of %s has reached %d %% of its quota, and at 100 %% every write fails: %s (docs/refusals.md#alarm); it has %s of %s, and %s are in use%s",
-			m.Label(), 100*m.DBSize/m.Quota, next, size64(m.DBSize), size64(m.Quota), size64(m.DBInUse), a.in.growth(m)))
+			m.Label(), 100*m.DBSize/m.Quota, m.spaceAdvice(), size64(m.DBSize), size64(m.Quota), size64(m.DBInUse), a.in.growth(m)))
 	}
 	for _, v := range a.voters {
 		if h := a.hosts[v]; h.Reachable && h.Facts.Disk != "" && h.Facts.DiskFree < 2*logRoom {
@@ -36,6 +32,36 @@ func (a *assessment) filling() []string {
 				next += ", or take its vote: " + a.in.swapOut(v, "STANDBY")
 			}
 			out = append(out, fmt.Sprintf("the disk of %s has %s free, and its etcd stops if its next log file of 64 MiB does not fit: %s", v, size64(h.Facts.DiskFree), next))
+		}
+	}
+	return out
+}
+
+// spaceAdvice says how to make room in the member's database.
+func (m Member) spaceAdvice() string {
+	if m.DBInUse > 0 && m.DBInUse < m.DBSize*3/4 {
+		return "defragment it: etcdctl defrag"
+	}
+	return "raise the quota, or delete keys and compact"
+}
+
+// operationRoom is the space for an operation's own records. Each step and each renewal of the
+// Lease stores the journal again. This allows for 256 writes of 8 KiB.
+const operationRoom = 2 << 20
+
+// guardDatabaseRoom refuses an operation whose records could fill the database. That would stop
+// all writes, and leave the operation half done. The outgoing voter counts too, because one full
+// member raises the alarm for all. etcd compares the quota with the file's size, not with the part
+// in use. Before 3.6 it does not report its quota.
+func guardDatabaseRoom(in Inputs) []Refusal {
+	if len(in.View.Alarms) > 0 {
+		return nil // guardAlarms reports it
+	}
+	var out []Refusal
+	for _, m := range responding(in.View) {
+		if left := max(0, m.Quota-m.DBSize); m.Quota > 0 && left < operationRoom {
+			out = append(out, owner(DatabaseFull, m.Label(), fmt.Sprintf("its database has %d KiB left of %s, but an operation's records need %s", left>>10, size64(m.Quota), size64(operationRoom)),
+				m.spaceAdvice()+" (docs/refusals.md#database-full)").with("database_free", left, operationRoom, "B"))
 		}
 	}
 	return out

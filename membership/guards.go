@@ -42,6 +42,7 @@ var clusterGuards = []guard{
 	{[]Code{IdentityMismatch}, "each member belongs to one host", seen(guardOneMember), "p psgv psgv psv - psv psv p p"},
 	{[]Code{NoLeader}, "all voters that answer name one voter as leader", seen(guardLeader), "p psgv psgv psv psv psv psv p p"},
 	{[]Code{AlarmRaised}, "etcd raises no alarm", seen(guardAlarms), "p psgv psgv psv psv psv psv p p"},
+	{[]Code{DatabaseFull}, "every voter's database has room for the operation's records", seen(guardDatabaseRoom), "p p p p - p p - -"},
 	{[]Code{StaleRemoval}, "no removal is left over from another operation", seen(guardRemovals), "p psgV psgV psV psV psV psV - P"},
 	{[]Code{UnstartedMember}, "every voter has started once", seen(guardVoters), "p psgV psgV psV - psV psV p P"},
 	{[]Code{VoterNotResponding, VoterDown, DownOnPurpose}, "the etcd of every voter answers", seen(guardVoters), "p psgV psgV psV - psV psV p P"},
