@@ -25,7 +25,7 @@ func Decide(in Inputs) Decision {
 	if held == nil {
 		a.aim()
 	}
-	d := Decision{At: in.Now, Mode: in.Policy.Mode, Voters: len(in.View.Voters()), Warnings: a.warnings(), Shared: a.shared,
+	d := Decision{At: in.Now, Mode: in.knownMode(), Voters: len(in.View.Voters()), Warnings: a.warnings(), Shared: a.shared,
 		Verdicts: make([]fitness.Verdict, 0, len(a.names))} // never null in JSON
 	for _, name := range a.names {
 		d.Verdicts = append(d.Verdicts, a.verdict(name))

@@ -30,7 +30,7 @@ type Decision struct {
 	At time.Time `json:"at"`
 	// Since is when decisions began to say the same. Their figures may differ.
 	Since time.Time `json:"since"`
-	// Mode is that of the Policy.
+	// Mode is that of the Policy, or "unknown" while etcd cannot be read.
 	Mode string `json:"mode"`
 	// Plan is what would be done.
 	Plan *Plan `json:"plan,omitempty"`

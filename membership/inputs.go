@@ -77,6 +77,18 @@ const (
 // Modes are all modes, the one that may change least first.
 var Modes = []string{DryRun, LeadOnly, Active}
 
+// UnknownMode is the mode of a decision while etcd cannot be read. The owner's mode, target and
+// pause are stored there, so the Policy has only the values of the settings file.
+const UnknownMode = "unknown"
+
+// knownMode is the mode to report.
+func (in Inputs) knownMode() string {
+	if in.View.Error != "" {
+		return UnknownMode
+	}
+	return in.Policy.Mode
+}
+
 // K3s is the Flavour in which K3s runs etcd inside its servers. A server that starts adds
 // itself as a learner, and K3s promotes it once it has caught up. A server that was removed
 // joins again at its next start, unless it is fenced.

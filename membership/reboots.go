@@ -11,7 +11,7 @@ func (in Inputs) reboots() (out []string) {
 		if why := h.Facts.System.NeedsReboot; why != "" && !in.isDown(h.Name) {
 			text := fmt.Sprintf("%s needs a reboot for %s: suffrage host reboot %[1]s", h.Name, why)
 			switch {
-			case in.Policy.Maintenance != "" && in.Policy.Mode == DryRun:
+			case in.Policy.Maintenance != "" && in.knownMode() == DryRun:
 				text += "; in another mode the window " + in.Policy.Maintenance + " would reboot it"
 			case in.Policy.Maintenance != "":
 				text += "; or wait for the window " + in.Policy.Maintenance
@@ -35,6 +35,8 @@ func OnlyByHand(in Inputs) string {
 	switch p := in.Policy; {
 	case in.View.replaced():
 		return "no host reboots by itself after a restore: suffrage cluster accept " + in.View.ClusterID
+	case in.knownMode() == UnknownMode:
+		return "no host reboots by itself while etcd cannot be read"
 	case p.Mode == DryRun:
 		return "no host reboots by itself in dry-run"
 	case p.Paused != nil && p.Paused.Value:

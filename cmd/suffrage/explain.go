@@ -28,7 +28,8 @@ type Explanation struct {
 	// Downtime is why it is down on purpose.
 	Downtime *membership.Downtime `json:"downtime,omitempty"`
 
-	leads string // where its datastore endpoint leads
+	leads       string // where its datastore endpoint leads
+	markUnknown bool   // etcd could not be read
 }
 
 func newExplainCmd() *cobra.Command {
@@ -63,6 +64,7 @@ func explain(l look, host string) Explanation {
 	if d := l.in.Downtime; d != nil && d.Host == host {
 		e.Downtime = d
 	}
+	e.markUnknown = l.in.View.Error != ""
 	e.leads = leads(e.Host.Facts.Endpoint, l.in.View)
 	for _, v := range l.d.Verdicts {
 		if v.Host == host {
@@ -103,7 +105,11 @@ func leads(e *fitness.EndpointFacts, v membership.View) string {
 }
 
 func (e Explanation) print(w io.Writer) {
-	fmt.Fprintf(w, "%s (%s, %s): %s", e.Host.Name, besides(e.Role, e.Host.Grade()), e.Host.Mark.Word(), e.State)
+	mark := e.Host.Mark.Word()
+	if e.markUnknown {
+		mark = "mark unknown"
+	}
+	fmt.Fprintf(w, "%s (%s, %s): %s", e.Host.Name, besides(e.Role, e.Host.Grade()), mark, e.State)
 	if e.State == membership.Down {
 		fmt.Fprintf(w, ": its etcd does not answer; measured: %s", e.Verdict.Status)
 	} else if since := stood(e.Verdict, e.At); since != "" {

@@ -55,6 +55,9 @@ func TestStatusWithoutQuorum(t *testing.T) {
 		if err := json.Unmarshal([]byte(text), &s); err != nil || s.Quorum.State != state {
 			t.Errorf("want %s: %v\n%s", state, err, text)
 		}
+		if lost := state == membership.ServiceLost; lost && (s.Mode != membership.UnknownMode || !strings.Contains(out, "mode unknown;")) {
+			t.Errorf("without a quorum the mode is %q:\n%s", s.Mode, out)
+		}
 		for _, h := range s.Hosts {
 			silent := slices.ContainsFunc(s.Quorum.Silent, func(x membership.Silence) bool { return x.Voter == h.Host })
 			if silent != (h.State == membership.Down) || h.State == "fit" {

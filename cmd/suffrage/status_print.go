@@ -57,7 +57,7 @@ func (s Status) printService(w io.Writer, now time.Time) {
 	if s.Leader != "" && s.Quorum.State != membership.ServiceLost {
 		line += "; " + s.Leader + " leads"
 	}
-	if s.Voters > 0 && s.Voters != s.Target && !s.unjudged {
+	if s.Voters > 0 && s.Voters != s.Target && !s.unjudged && s.Mode != membership.UnknownMode {
 		line += fmt.Sprintf("; target: %d voters", s.Target)
 	}
 	fmt.Fprintln(w, wrapOn(w, line, ""))

@@ -160,6 +160,9 @@ func printRefused(c *cobra.Command, d membership.Decision) error {
 }
 
 func dryRun(d membership.Decision) error {
+	if d.Mode == membership.UnknownMode {
+		return errors.New("nothing was requested: etcd cannot be read; run: suffrage status")
+	}
 	return fmt.Errorf("nothing was requested: the mode is %s; first run: suffrage mode %s", d.Mode, membership.Active)
 }
 

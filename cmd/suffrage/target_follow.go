@@ -121,7 +121,7 @@ func (w *resized) wait(ctx context.Context) error {
 // waitsFor is what a number of voters that is not reached yet waits for.
 func waitsFor(d membership.Decision) string {
 	switch {
-	case d.Mode != membership.Active:
+	case d.Mode != membership.Active && d.Mode != membership.UnknownMode:
 		return fmt.Sprintf("waiting, because the mode is %s; run: suffrage mode %s", d.Mode, membership.Active)
 	case d.Plan != nil:
 		return "next: " + d.Plan.String() + "; a controller starts it in its next round"

@@ -59,7 +59,7 @@ func (f *fleet) showTarget(c *cobra.Command, l look) error {
 	switch {
 	case l.in.Open != nil:
 		fmt.Fprintf(w, "operation %s (%s) is open, %s: suffrage operations show %[1]s\n", l.in.Open.ID, l.in.Open.Title(), stands(*l.in.Open))
-	case s.Request != nil && l.d.Mode != membership.Active:
+	case s.Request != nil && l.d.Mode != membership.Active && l.d.Mode != membership.UnknownMode:
 		fmt.Fprintf(w, "the mode is %s; first run: suffrage mode %s\n", l.d.Mode, membership.Active)
 	case s.Request != nil:
 		headline(w, l.d, l.d.At)

@@ -29,6 +29,10 @@ func (s *screen) records(now time.Time) []OperationRecord {
 // list is what `suffrage operations list` shows.
 func (s *screen) list(w *sheet, now time.Time) {
 	all := s.records(now)
+	if s.look.in.View.Error != "" && len(all) == 0 {
+		fmt.Fprintln(w, "the operations are unknown, because etcd cannot be read")
+		return
+	}
 	if s.look.in.Open == nil && len(all) == 0 {
 		fmt.Fprintln(w, "no operation has ended yet")
 		return

@@ -47,7 +47,7 @@ func (l *Loop) wanted(in membership.Inputs, d membership.Decision) string {
 		return ""
 	case leaderMove(d) != nil:
 		return leaderMove(d).String()
-	case d.Mode != membership.Active:
+	case in.Policy.Mode != membership.Active:
 		return ""
 	case in.Open != nil:
 		return "operation " + in.Open.ID

@@ -17,7 +17,7 @@ var (
 	roleDesc         = desc("host_role", "1 for the role of the host: leader (of etcd), voter, learner or standby; 0 for the others.", "host", "role")
 	voterUpDesc      = desc("voter_up", "1 if the voter answered a request that needs a quorum. 0: read its etcd's log, and check the path to it.", "host")
 	targetDesc       = desc("target", "The number of voters to keep. If it differs from suffrage_voters, run suffrage target.")
-	modeDesc         = desc("mode", "1 for the mode: dry-run, lead or active; 0 for the others.", "mode")
+	modeDesc         = desc("mode", "1 for the mode: dry-run, lead or active; 0 for the others. Absent while etcd cannot be read, like suffrage_target and suffrage_paused.", "mode")
 	pausedDesc       = desc("paused", "1 while Suffrage is paused and starts nothing new. suffrage resume ends that.")
 	planDesc         = desc("plan_age_seconds", "How long the plan has been the same; absent without a plan. out loses its vote, in gets one, and regrade gets the grade to. If it is old in mode active, run suffrage status.", moves...)
 	openDesc         = desc("operation_open", "1 while an operation is open.")
@@ -79,11 +79,13 @@ func collectMembers(gauge gauge, v membership.View) {
 
 // collectOperation tells what the owner wants and which operation is open.
 func collectOperation(gauge gauge, in membership.Inputs, d membership.Decision) {
-	gauge(targetDesc, float64(in.Policy.Target))
-	for _, mode := range membership.Modes {
-		gauge(modeDesc, oneIf(d.Mode == mode), mode)
+	if d.Mode != membership.UnknownMode {
+		gauge(targetDesc, float64(in.Policy.Target))
+		for _, mode := range membership.Modes {
+			gauge(modeDesc, oneIf(d.Mode == mode), mode)
+		}
+		gauge(pausedDesc, oneIf(in.Policy.Paused != nil && in.Policy.Paused.Value))
 	}
-	gauge(pausedDesc, oneIf(in.Policy.Paused != nil && in.Policy.Paused.Value))
 	if d.Plan != nil {
 		p := d.Plan
 		gauge(planDesc, in.Now.Sub(d.Since).Seconds(), p.Out, p.In, p.Regrade, string(p.To))

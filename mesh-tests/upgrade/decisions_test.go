@@ -33,6 +33,8 @@ var mended = [...]struct{ release, pattern, reason string }{
 	{first, `^simulated: refused even-target\(\) → step`, "a step towards the number that the owner asked for waited for another number"},
 	{first, `target\.txt:(57|166|207) →`, "between one voter and three the fleet rested at two, which stop when either is lost, and the owner could not ask for one"},
 	{first, `^simulated: refused removal-refused\(.*→ step wait|(dead\.txt:237|operation\.txt:249) →`, "a removal that was under way was called refused"},
+	{first, `→ refused (membership-unknown|many-clusters)`, "the mode of the settings file was reported while the stored one could not be read"},
+	{second, `→ refused (membership-unknown|many-clusters)`, "the mode of the settings file was reported while the stored one could not be read"},
 }
 
 // texts may be worded better at any time. Figures and reasons only explain an answer.
