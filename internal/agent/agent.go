@@ -83,7 +83,7 @@ type Agent struct {
 	o        Options
 	log      *slog.Logger
 	instance string
-	record   *record
+	store    *store
 	schedule *schedule
 	roster   *identity.Followed
 	removed  context.CancelCauseFunc // ends Run with the reason
@@ -136,7 +136,7 @@ func New(o Options) (*Agent, error) {
 	}
 	a := &Agent{
 		o: o, log: o.Log, instance: rand.Text(),
-		record:   newRecord(bootClock()),
+		store:    newStore(bootClock()),
 		schedule: &schedule{slot: o.Config.Period.Std() / slots},
 		roster:   roster,
 		peers:    map[string]*peer{},
@@ -148,7 +148,7 @@ func New(o Options) (*Agent, error) {
 	}
 	a.equip()
 	a.orders = &orders{server: o.Server, reboot: o.Reboot, program: o.Run, instance: a.instance, log: o.Log, after: a.afterOrder}
-	newMetrics(o.Registry, a.record)
+	newMetrics(o.Registry, a.store)
 	if err := a.listen(); err != nil {
 		return nil, err
 	}
@@ -213,7 +213,7 @@ func (a *Agent) work(ctx context.Context) <-chan struct{} {
 	for _, w := range a.workers() {
 		wg.Go(func() {
 			w.loop(ctx, func(took time.Duration, err error) {
-				if a.record.ran(w.probe, took, err) {
+				if a.store.ran(w.probe, took, err) {
 					a.logProbe(w.probe.Name, err)
 				}
 			})
@@ -242,7 +242,7 @@ func (a *Agent) logProbe(name string, err error) {
 
 // tick is one slot of a round.
 func (a *Agent) tick(ctx context.Context, n int64, late time.Duration) {
-	a.record.tick(late)
+	a.store.tick(late)
 	switch n % slots {
 	case 0:
 		a.meet(ctx)
@@ -284,7 +284,7 @@ func (d *due) is(now time.Time, every time.Duration) bool {
 func (a *Agent) ask(late time.Duration, workers ...*worker) {
 	for _, w := range workers {
 		if hung, sofar := w.tick(late); hung {
-			if text := hangs(sofar); a.record.hangs(w.probe, sofar, text) {
+			if text := hangs(sofar); a.store.hangs(w.probe, sofar, text) {
 				a.logProbe(w.probe.Name, errors.New(text))
 			}
 		}
@@ -323,7 +323,7 @@ func (a *Agent) others() []identity.RosterHost {
 
 // Report is the agent's report, with the samples whose sequence number is above after.
 func (a *Agent) Report(after uint64) fitness.Report {
-	r := a.record.report(after)
+	r := a.store.report(after)
 	r.Host, r.Instance, r.Software, r.Period = a.o.Host, a.instance, a.o.Software, a.o.Config.Period
 	r.Facts.Zone = a.o.Config.Zone
 	if a.o.Snapshots != nil {

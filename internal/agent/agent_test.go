@@ -331,7 +331,7 @@ func TestHangingProbeDoesNotHoldTheAgent(t *testing.T) {
 		t.Fatal(err)
 	}
 	freed := make(chan bool)
-	a.disks[0] = a.disk("wal_fsync", a.record.ring(fitness.WALFsync, ""), func() (time.Duration, error) { <-freed; return 0, nil })
+	a.disks[0] = a.disk("wal_fsync", a.store.ring(fitness.WALFsync, ""), func() (time.Duration, error) { <-freed; return 0, nil })
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
 	go func() { ended <- a.Run(ctx) }()

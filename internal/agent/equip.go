@@ -14,7 +14,7 @@ import (
 // equip makes the probes, and says what becomes of their results. A new probe needs only a few
 // lines here.
 func (a *Agent) equip() {
-	c, r := a.o.Config, a.record
+	c, r := a.o.Config, a.store
 	a.wal, a.commit = probes.NewWAL(c.Dir), probes.NewCommit(c.Dir)
 
 	wal, commit := r.ring(fitness.WALFsync, ""), r.ring(fitness.BackendCommit, "")
@@ -23,7 +23,7 @@ func (a *Agent) equip() {
 	a.disks[0] = a.disk("wal_fsync", wal, a.wal.Run)
 	a.disks[1] = a.disk("backend_commit", commit, a.commit.Run)
 
-	a.member = &member{url: c.MemberMetrics, client: metricsClient(), record: r, window: fitness.WindowSize * c.Period.Std(), wal: wal, commit: commit}
+	a.member = &member{url: c.MemberMetrics, client: metricsClient(), store: r, window: fitness.WindowSize * c.Period.Std(), wal: wal, commit: commit}
 	a.scrape = newWorker(r.probe("member_metrics"), func(ctx context.Context, _ time.Duration) error { return a.member.read(ctx) })
 
 	pressure, cpu := r.ring(fitness.CPUPressure, ""), probes.NewCPUPressure(a.o.Root)
@@ -81,10 +81,10 @@ func (a *Agent) prepared() *worker {
 		for _, l := range all[:min(len(all), maxLacks)] {
 			lacks = append(lacks, clip(l))
 		}
-		a.record.tell(func(f *fitness.Facts) { f.Prepared = &fitness.Preparation{Ready: len(lacks) == 0, Lacks: lacks} })
+		a.store.tell(func(f *fitness.Facts) { f.Prepared = &fitness.Preparation{Ready: len(lacks) == 0, Lacks: lacks} })
 	}
 	say("its agent has not looked yet")
-	w := newWorker(a.record.probe("prepared"), func(ctx context.Context, _ time.Duration) error {
+	w := newWorker(a.store.probe("prepared"), func(ctx context.Context, _ time.Duration) error {
 		lacks := a.o.Lacks(ctx)
 		if ctx.Err() != nil {
 			lacks = append(lacks, "not looked at to the end: "+context.Cause(ctx).Error())
@@ -101,7 +101,7 @@ const maxLacks = 20
 
 // disk makes the worker of a disk probe, which nothing can interrupt.
 func (a *Agent) disk(name string, g *ring, run func() (time.Duration, error)) *worker {
-	w := newWorker(a.record.probe(name), func(_ context.Context, late time.Duration) error {
+	w := newWorker(a.store.probe(name), func(_ context.Context, late time.Duration) error {
 		took, err := run()
 		a.note(g, took.Seconds(), late, err)
 		return err
@@ -109,7 +109,7 @@ func (a *Agent) disk(name string, g *ring, run func() (time.Duration, error)) *w
 	w.patience = max(2*a.o.Config.Period.Std(), 500*time.Millisecond)
 	w.hung = func(sofar, late time.Duration) {
 		// The run takes at least as long as it has taken so far, so this sample is true.
-		a.record.sample(g, sofar.Seconds(), late, fitness.Measured, hangs(sofar))
+		a.store.sample(g, sofar.Seconds(), late, fitness.Measured, hangs(sofar))
 	}
 	return w
 }
@@ -118,10 +118,10 @@ func (a *Agent) disk(name string, g *ring, run func() (time.Duration, error)) *w
 func (a *Agent) note(g *ring, value float64, late time.Duration, err error) {
 	late = max(late, a.schedule.overdue())
 	if err != nil {
-		a.record.sample(g, 0, late, fitness.Failed, err.Error())
+		a.store.sample(g, 0, late, fitness.Failed, err.Error())
 		return
 	}
-	a.record.sample(g, value, late, fitness.Measured, "")
+	a.store.sample(g, value, late, fitness.Measured, "")
 }
 
 // readLink finds the network device that leads to the other hosts. Since is when this agent
@@ -135,8 +135,8 @@ func (a *Agent) readLink(context.Context, time.Duration) error {
 	if err != nil {
 		link.Note = clip(err.Error())
 	}
-	link.Since = a.record.now()
-	a.record.tell(func(f *fitness.Facts) {
+	link.Since = a.store.now()
+	a.store.tell(func(f *fitness.Facts) {
 		if f.Link.Since != 0 && f.Link.Class == link.Class && f.Link.Device == link.Device {
 			link.Since = f.Link.Since
 		}
@@ -160,7 +160,7 @@ func (a *Agent) renew(ctx context.Context) {
 		}
 	}
 	var before *fitness.Renewal
-	a.record.tell(func(f *fitness.Facts) { before, f.Renewal = f.Renewal, now })
+	a.store.tell(func(f *fitness.Facts) { before, f.Renewal = f.Renewal, now })
 	if now != nil && now.Failed != "" && (before == nil || before.Failed != now.Failed) {
 		a.log.Warn("the certificate of this host is not renewed; it tries again", "err", now.Failed)
 	}
@@ -183,14 +183,14 @@ func (a *Agent) readCertificates(ctx context.Context, _ time.Duration) error {
 			first = at
 		}
 	}
-	a.record.tell(func(f *fitness.Facts) { f.CertificateExpires = first })
+	a.store.tell(func(f *fitness.Facts) { f.CertificateExpires = first })
 	return nil
 }
 
 // ends turns a future time of the wall clock into a time of the reports' clock, which is never
 // set.
 func (a *Agent) ends(at time.Time) int64 {
-	return max(a.record.now()+min(time.Until(at).Microseconds(), maxExpiry), 1)
+	return max(a.store.now()+min(time.Until(at).Microseconds(), maxExpiry), 1)
 }
 
 // readK3s asks for the version of K3s, its settings, and since when it runs. If that fails, the report has no
@@ -200,13 +200,13 @@ func (a *Agent) readK3s(ctx context.Context, _ time.Duration) error {
 	began, unknown := a.o.K3sStarted(ctx)
 	started := int64(0)
 	if !began.IsZero() {
-		started = max(a.record.now()-max(0, time.Since(began).Microseconds()), 1)
+		started = max(a.store.now()-max(0, time.Since(began).Microseconds()), 1)
 	}
-	a.record.tell(func(f *fitness.Facts) { f.K3s, f.K3sStarted = clip(version), started })
+	a.store.tell(func(f *fitness.Facts) { f.K3s, f.K3sStarted = clip(version), started })
 	if a.o.K3sSettings != nil {
 		settings, unread := a.o.K3sSettings(ctx)
 		if unread == nil { // otherwise the last known ones count, and a standby is not prepared
-			a.record.tell(func(f *fitness.Facts) { f.K3sSettings = settings })
+			a.store.tell(func(f *fitness.Facts) { f.K3sSettings = settings })
 		}
 		err = errors.Join(err, unread)
 	}
@@ -223,13 +223,13 @@ func (a *Agent) systemReader() func(context.Context, time.Duration) error {
 		if system.Kernel == "" {
 			s, serr := probes.ReadSystem(ctx, a.o.Root)
 			if err = errors.Join(err, serr); serr == nil {
-				system = fitness.System{OS: clip(s.OS), Kernel: clip(s.Kernel), Guest: clip(s.Guest), BootID: clip(s.BootID), Booted: a.record.now() - time.Since(s.Booted).Microseconds()}
+				system = fitness.System{OS: clip(s.OS), Kernel: clip(s.Kernel), Guest: clip(s.Guest), BootID: clip(s.BootID), Booted: a.store.now() - time.Since(s.Booted).Microseconds()}
 			}
 		}
 		system.Steal = share
 		reboots := probes.ReadReboots(a.o.Root)
 		system.NeedsReboot, system.RebootsBy, system.NoReboot = clip(reboots.Needed), clip(reboots.By), a.o.Reboot == nil
-		a.record.tell(func(f *fitness.Facts) { f.System = system })
+		a.store.tell(func(f *fitness.Facts) { f.System = system })
 		return err
 	}
 }
@@ -239,6 +239,6 @@ func (a *Agent) readFilesystem(context.Context, time.Duration) error {
 	if err != nil {
 		return err
 	}
-	a.record.tell(func(f *fitness.Facts) { f.DiskFree, f.Disk = fs.Free, clip(fs.String()) })
+	a.store.tell(func(f *fitness.Facts) { f.DiskFree, f.Disk = fs.Free, clip(fs.String()) })
 	return nil
 }

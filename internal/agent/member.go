@@ -24,12 +24,12 @@ const (
 type member struct {
 	url     string
 	client  *http.Client
-	record  *record
+	store   *store
 	window  time.Duration // of fitness.WindowSize samples
 	wal     *ring
 	commit  *ring
 	starts  atomic.Uint64 // restarts seen, which Stability counts
-	started int64         // when the member started, in microseconds by the record's clock; 0: unknown
+	started int64         // when the member started, in microseconds by the store's clock; 0: unknown
 	heard   int64         // when the page was read last
 	pages   []page        // of the newest window, oldest first
 	first   int64         // when the first page of this process was read
@@ -43,13 +43,13 @@ type page struct {
 // read reads the page once. Where nothing listens, the host is a standby.
 func (m *member) read(ctx context.Context) error {
 	got, err := probes.FetchEtcdMetrics(ctx, m.client, m.url)
-	now := m.record.now()
+	now := m.store.now()
 	switch {
 	case errors.Is(err, probes.ErrNotListening):
 		m.absent(now)
 		return nil
 	case err != nil:
-		m.record.tell(func(f *fitness.Facts) {
+		m.store.tell(func(f *fitness.Facts) {
 			if f.Member != nil {
 				f.Member.Note = clip(err.Error())
 			}
@@ -66,14 +66,14 @@ func (m *member) read(ctx context.Context) error {
 // so that a member that comes back counts as restarted.
 func (m *member) absent(now int64) {
 	m.pages = nil
-	m.record.dropBounds(m.wal, m.commit)
+	m.store.dropBounds(m.wal, m.commit)
 	if now-m.heard > m.window.Microseconds() {
 		m.started = 0
 	}
-	m.record.tell(func(f *fitness.Facts) { f.Member = nil })
+	m.store.tell(func(f *fitness.Facts) { f.Member = nil })
 }
 
-// note records when the member started, by the record's clock. The page has that time by the
+// note records when the member started, by the store's clock. The page has that time by the
 // wall clock. So note uses the member's age, which stays right when somebody sets the clock.
 func (m *member) note(got probes.EtcdMetrics, now int64, wall time.Time) {
 	f := fitness.MemberFacts{ElectionTimeout: got.ElectionTimeout}
@@ -94,7 +94,7 @@ func (m *member) note(got probes.EtcdMetrics, now int64, wall time.Time) {
 	case f.ElectionTimeout == 0:
 		f.Note = "its metrics do not tell its election timeout"
 	}
-	m.record.tell(func(facts *fitness.Facts) { facts.Member = &f })
+	m.store.tell(func(facts *fitness.Facts) { facts.Member = &f })
 }
 
 // histograms compares the page with the oldest one of the newest window. Until there are pages
@@ -121,10 +121,10 @@ func (m *member) histograms(got probes.EtcdMetrics, now int64) {
 		return
 	}
 	if d, ok := p.wal.Since(old.wal); ok {
-		m.record.bound(m.wal, d.Bound(now))
+		m.store.bound(m.wal, d.Bound(now))
 	}
 	if d, ok := p.commit.Since(old.commit); ok {
-		m.record.bound(m.commit, d.Bound(now))
+		m.store.bound(m.commit, d.Bound(now))
 	}
 }
 

@@ -19,8 +19,8 @@ type watched struct {
 
 func newWatched() *watched {
 	w := &watched{now: 1_700_000_000_000_000}
-	r := newRecord(func() int64 { return w.now })
-	w.member = &member{record: r, window: 10 * time.Second, wal: r.ring(fitness.WALFsync, ""), commit: r.ring(fitness.BackendCommit, "")}
+	r := newStore(func() int64 { return w.now })
+	w.member = &member{store: r, window: 10 * time.Second, wal: r.ring(fitness.WALFsync, ""), commit: r.ring(fitness.BackendCommit, "")}
 	return w
 }
 
@@ -39,7 +39,7 @@ func (w *watched) page(after float64, wall, started float64, h probes.Histogram)
 }
 
 func (w *watched) bounds() []fitness.Bound {
-	for _, s := range w.record.report(0).Series {
+	for _, s := range w.store.report(0).Series {
 		if s.Signal == fitness.WALFsync {
 			return s.Bounds
 		}
@@ -78,7 +78,7 @@ func TestMemberRestartBeginsAnew(t *testing.T) {
 	if got, _ := w.restarts(); got != 1 {
 		t.Errorf("%d restarts, want 1", got)
 	}
-	f := w.record.report(0).Facts.Member
+	f := w.store.report(0).Facts.Member
 	if age := w.now - f.Started; age != 2e6 {
 		t.Errorf("began %d µs ago, want 2 s", age)
 	}
@@ -95,11 +95,11 @@ func TestMemberRestartBeginsAnew(t *testing.T) {
 func TestClockThatIsSetIsNoRestart(t *testing.T) {
 	w := newWatched()
 	w.page(0, 1000, 900, counts(1, 0))
-	began := w.record.report(0).Facts.Member.Started
+	began := w.store.report(0).Facts.Member.Started
 	w.page(5, 4605, 4500, counts(2, 0)) // the clock is set forward by an hour, and the boot time moves with it
 	w.page(5, 110, 0.5, counts(3, 0))   // and back again
 	w.page(5, 1015, 901, counts(4, 0))  // the boot time is in whole seconds
-	if got, _ := w.restarts(); got != 0 || w.record.report(0).Facts.Member.Started != began {
+	if got, _ := w.restarts(); got != 0 || w.store.report(0).Facts.Member.Started != began {
 		t.Errorf("%d restarts, want none", got)
 	}
 }
@@ -109,7 +109,7 @@ func TestStandbyAndReturn(t *testing.T) {
 	w.page(0, 1000, 900, counts(1, 0))
 	w.now += 3e6
 	w.absent(w.now)
-	if w.record.report(0).Facts.Member != nil {
+	if w.store.report(0).Facts.Member != nil {
 		t.Error("a member that is gone has no facts")
 	}
 	w.page(1, 1004, 1003, counts(1, 0))
@@ -127,7 +127,7 @@ func TestStandbyAndReturn(t *testing.T) {
 func TestMemberThatTellsLittle(t *testing.T) {
 	w := newWatched()
 	w.page(0, 1000, 0, counts(1, 0))
-	if f := w.record.report(0).Facts.Member; f.Started != 0 || f.Note == "" {
+	if f := w.store.report(0).Facts.Member; f.Started != 0 || f.Note == "" {
 		t.Errorf("%+v, want a note", f)
 	}
 }

@@ -31,11 +31,11 @@ var (
 	lateDesc     = desc("tick_late_max_seconds", "How late the agent ran at worst in the newest 100 periods. If it stays high, the host lacks processor time, and its samples do not count.")
 )
 
-// collector reads the record when somebody reads the metrics. So a new sample costs nothing
+// collector reads the store when somebody reads the metrics. So a new sample costs nothing
 // here.
-type collector struct{ r *record }
+type collector struct{ r *store }
 
-func newMetrics(reg prometheus.Registerer, r *record) { reg.MustRegister(collector{r}) }
+func newMetrics(reg prometheus.Registerer, r *store) { reg.MustRegister(collector{r}) }
 
 func (c collector) Describe(ch chan<- *prometheus.Desc) {
 	for _, d := range Described() {

@@ -221,7 +221,7 @@ func (a *Agent) readServer(ctx context.Context, _ time.Duration) error {
 	a.looking.Lock()
 	defer a.looking.Unlock()
 	f, err := a.o.Server.Facts(ctx)
-	a.record.tell(func(facts *fitness.Facts) {
+	a.store.tell(func(facts *fitness.Facts) {
 		facts.Server, facts.ServerError = &f, ""
 		if err != nil {
 			facts.Server, facts.ServerError = nil, clip(err.Error()) // never report a state that is unknown

@@ -23,10 +23,10 @@ func (a *Agent) readOverlay(ctx context.Context, _ time.Duration) error {
 	} else if len(o.Paths) == 0 {
 		note = "Tailscale reaches none of the roster's hosts"
 	}
-	now := a.record.now()
+	now := a.store.now()
 	changed := a.paths.take(o.Paths, now)
 	a.paths.forget(peers)
-	a.record.tell(func(f *fitness.Facts) {
+	a.store.tell(func(f *fitness.Facts) {
 		f.Paths, f.OverlayNote, f.OverlayExpires = o.Paths, note, 0
 		if !o.KeyExpires.IsZero() {
 			f.OverlayExpires = a.ends(o.KeyExpires)

@@ -22,7 +22,7 @@ const MaxPeers = 64
 // peer is another host that is pinged.
 type peer struct {
 	host    identity.RosterHost
-	record  *record
+	store   *store
 	overdue func() time.Duration
 	log     *slog.Logger
 	pinger  *probes.Pinger
@@ -39,8 +39,8 @@ const awayAfter = 3
 // follow starts to ping a host.
 func (a *Agent) follow(ctx context.Context, h identity.RosterHost) *peer {
 	p := &peer{
-		host: h, record: a.record, overdue: a.schedule.overdue, log: a.log.With("peer", h.Name),
-		rtt: a.record.ring(fitness.RTT, h.Name), clock: a.record.ring(fitness.Clock, h.Name),
+		host: h, store: a.store, overdue: a.schedule.overdue, log: a.log.With("peer", h.Name),
+		rtt: a.store.ring(fitness.RTT, h.Name), clock: a.store.ring(fitness.Clock, h.Name),
 		ended: make(chan struct{}),
 	}
 	dialer := pingDialer{key: a.o.Key, self: a.self(), host: h}
@@ -57,7 +57,7 @@ func (a *Agent) follow(ctx context.Context, h identity.RosterHost) *peer {
 func (p *peer) leave() {
 	p.stop()
 	<-p.ended
-	p.record.forget(p.host.Name)
+	p.store.forget(p.host.Name)
 }
 
 // take records the outcome of one ping. A lost ping has no clock offset, so it counts only as a
@@ -65,14 +65,14 @@ func (p *peer) leave() {
 func (p *peer) take(o probes.Outcome) {
 	late := max(o.Late, p.overdue())
 	if !o.Lost() {
-		p.record.sample(p.rtt, o.RTT.Seconds(), late, fitness.Measured, "")
-		p.record.sample(p.clock, o.Offset.Seconds(), late, fitness.Measured, "")
+		p.store.sample(p.rtt, o.RTT.Seconds(), late, fitness.Measured, "")
+		p.store.sample(p.clock, o.Offset.Seconds(), late, fitness.Measured, "")
 		if p.away.CompareAndSwap(true, false) {
 			p.log.Info("peer answers again")
 		}
 		return
 	}
-	if lost := p.record.sample(p.rtt, o.RTT.Seconds(), late, fitness.Lost, o.Err.Error()); lost >= awayAfter && p.away.CompareAndSwap(false, true) {
+	if lost := p.store.sample(p.rtt, o.RTT.Seconds(), late, fitness.Lost, o.Err.Error()); lost >= awayAfter && p.away.CompareAndSwap(false, true) {
 		p.log.Warn("peer does not answer pings", "err", o.Err)
 	}
 }

@@ -11,7 +11,7 @@ import (
 const maxBounds = fitness.SeriesSize / fitness.BoundEvery
 
 // ring holds the newest samples of one series, and the window for the metrics. The mutex of its
-// record guards it.
+// store guards it.
 type ring struct {
 	signal  fitness.Signal
 	peer    string

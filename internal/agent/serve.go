@@ -130,7 +130,7 @@ func (a *Agent) live() error {
 
 // ready gives an error until every probe has run once, well or not.
 func (a *Agent) ready() error {
-	if names := a.record.waiting(); len(names) > 0 {
+	if names := a.store.waiting(); len(names) > 0 {
 		return fmt.Errorf("have not run yet: %s", strings.Join(names, ", "))
 	}
 	return nil

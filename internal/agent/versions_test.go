@@ -36,7 +36,7 @@ func raw(t *testing.T, f *testFleet, from, host, query string) (r fitness.Report
 func TestControllersOfTheFirstReleaseReadThisAgent(t *testing.T) {
 	f := newTestFleet(t, "h1", "h2")
 	a := f.start(f.options("h2"))
-	a.record.ring("mood", "") // a signal of a later version
+	a.store.ring("mood", "") // a signal of a later version
 	f.start(f.options("h1"))
 	eventually(t, "h2 has measured", func() bool { return len(series(a.Report(0), fitness.RTT, "h1").Samples) > 2 })
 

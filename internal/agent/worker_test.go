@@ -13,7 +13,7 @@ import (
 // diskAgent has only the parts of an Agent that a disk probe needs.
 func diskAgent(period time.Duration) *Agent {
 	begin := time.Now()
-	a := &Agent{record: newRecord(func() int64 { return time.Now().UnixMicro() }), schedule: &schedule{slot: period / slots, begin: begin}}
+	a := &Agent{store: newStore(func() int64 { return time.Now().UnixMicro() }), schedule: &schedule{slot: period / slots, begin: begin}}
 	a.schedule.due.Store(int64(24 * time.Hour)) // never overdue
 	a.o.Config.Period = fitness.Duration(period)
 	return a
@@ -23,13 +23,13 @@ func TestHangingDiskIsSlowAndNotSilent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const period = 3 * time.Second
 		a := diskAgent(period)
-		g := a.record.ring(fitness.WALFsync, "")
+		g := a.store.ring(fitness.WALFsync, "")
 		took := 10 * time.Second
 		w := a.disk("wal_fsync", g, func() (time.Duration, error) { time.Sleep(took); return took, nil })
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan bool)
 		go func() {
-			w.loop(ctx, func(took time.Duration, err error) { a.record.ran(w.probe, took, err) })
+			w.loop(ctx, func(took time.Duration, err error) { a.store.ran(w.probe, took, err) })
 			close(done)
 		}()
 		// One run of 10 s: asked at 0, unfinished at 3, 6 and 9.
@@ -37,12 +37,12 @@ func TestHangingDiskIsSlowAndNotSilent(t *testing.T) {
 		for range 4 {
 			if h, sofar := w.tick(0); h {
 				hung = append(hung, sofar)
-				a.record.hangs(w.probe, sofar, hangs(sofar))
+				a.store.hangs(w.probe, sofar, hangs(sofar))
 			}
 			synctest.Wait()
 			time.Sleep(period)
 		}
-		s := a.record.report(0).Series[0]
+		s := a.store.report(0).Series[0]
 		want := []float64{6, 9, 10} // none at 3 s: a run may take two periods
 		if len(s.Samples) != len(want) || len(hung) != 2 {
 			t.Fatalf("samples %+v, want %v", s.Samples, want)
@@ -52,7 +52,7 @@ func TestHangingDiskIsSlowAndNotSilent(t *testing.T) {
 				t.Errorf("sample %d: %+v, want %v s", i, m, want[i])
 			}
 		}
-		if s.Error != "" || !a.record.report(0).Facts.Probes[0].OK {
+		if s.Error != "" || !a.store.report(0).Facts.Probes[0].OK {
 			t.Error("a slow run that ended well is not broken")
 		}
 		// A run that does not end during the test.
@@ -60,10 +60,10 @@ func TestHangingDiskIsSlowAndNotSilent(t *testing.T) {
 		w.tick(0)
 		synctest.Wait()
 		time.Sleep(7 * time.Second)
-		if h, sofar := w.tick(0); !h || !a.record.hangs(w.probe, sofar, hangs(sofar)) {
+		if h, sofar := w.tick(0); !h || !a.store.hangs(w.probe, sofar, hangs(sofar)) {
 			t.Error("a hang after a good run is news")
 		}
-		got := a.record.report(0)
+		got := a.store.report(0)
 		if p := got.Facts.Probes[0]; p.OK || p.Error == "" || p.Seconds != 7 || got.Series[0].Error == "" {
 			t.Errorf("%+v: a hanging probe shows as broken", p)
 		}
@@ -75,13 +75,13 @@ func TestHangingDiskIsSlowAndNotSilent(t *testing.T) {
 func TestBrokenDiskFails(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := diskAgent(time.Second)
-		g := a.record.ring(fitness.BackendCommit, "")
+		g := a.store.ring(fitness.BackendCommit, "")
 		w := a.disk("backend_commit", g, func() (time.Duration, error) { return 0, errors.New("no space: free some") })
 		ctx, cancel := context.WithCancel(t.Context())
-		go w.loop(ctx, func(took time.Duration, err error) { a.record.ran(w.probe, took, err) })
+		go w.loop(ctx, func(took time.Duration, err error) { a.store.ran(w.probe, took, err) })
 		w.tick(2 * time.Second)
 		synctest.Wait()
-		got := a.record.report(0)
+		got := a.store.report(0)
 		m := got.Series[0].Samples[0]
 		if m.State != fitness.Failed || m.Late != 2 || got.Series[0].Error != "no space: free some" || got.Facts.Probes[0].OK {
 			t.Errorf("%+v %+v", got.Series[0], got.Facts.Probes[0])
@@ -93,11 +93,11 @@ func TestBrokenDiskFails(t *testing.T) {
 func TestOverdueTickSpoilsTheSample(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := diskAgent(time.Second)
-		g := a.record.ring(fitness.WALFsync, "")
+		g := a.store.ring(fitness.WALFsync, "")
 		a.schedule.due.Store(0)
 		time.Sleep(300 * time.Millisecond) // the agent did not run: its tick is overdue
 		a.note(g, 0.3, 0, nil)
-		if m := a.record.report(0).Series[0].Samples[0]; m.Late != 0.3 {
+		if m := a.store.report(0).Series[0].Samples[0]; m.Late != 0.3 {
 			t.Errorf("late by %v s, want 0.3", m.Late)
 		}
 	})

@@ -13,8 +13,8 @@ import (
 // maxText is the most bytes that an error has in a report.
 const maxText = 400
 
-// record is everything that the agent knows. Readers get copies.
-type record struct {
+// store is everything that the agent knows. Readers get copies.
+type store struct {
 	now clock
 
 	mu     sync.Mutex
@@ -32,14 +32,14 @@ type probe struct {
 	runs uint64
 }
 
-func newRecord(now clock) *record {
-	r := &record{now: now}
+func newStore(now clock) *store {
+	r := &store{now: now}
 	r.facts.Link.Class, r.facts.Started = fitness.UnknownLink, now()
 	return r
 }
 
 // ring makes the ring of a series.
-func (r *record) ring(s fitness.Signal, peer string) *ring {
+func (r *store) ring(s fitness.Signal, peer string) *ring {
 	n := &ring{signal: s, peer: peer}
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -49,7 +49,7 @@ func (r *record) ring(s fitness.Signal, peer string) *ring {
 }
 
 // forget drops the rings of a peer. Samples that still arrive for them are lost.
-func (r *record) forget(peer string) {
+func (r *store) forget(peer string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.rings = slices.DeleteFunc(r.rings, func(g *ring) bool { return g.peer == peer })
@@ -57,11 +57,11 @@ func (r *record) forget(peer string) {
 
 // sample adds one sample to a ring. err is why the sample was lost or failed, or "". It returns
 // how many pings were lost in a row.
-func (r *record) sample(g *ring, value float64, late time.Duration, state fitness.State, err string) int {
+func (r *store) sample(g *ring, value float64, late time.Duration, state fitness.State, err string) int {
 	return r.sampleAt(g, r.now(), value, late, state, err)
 }
 
-func (r *record) sampleAt(g *ring, at int64, value float64, late time.Duration, state fitness.State, err string) int {
+func (r *store) sampleAt(g *ring, at int64, value float64, late time.Duration, state fitness.State, err string) int {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.seq++
@@ -71,13 +71,13 @@ func (r *record) sampleAt(g *ring, at int64, value float64, late time.Duration, 
 	return max(before, g.run)
 }
 
-func (r *record) bound(g *ring, b fitness.Bound) {
+func (r *store) bound(g *ring, b fitness.Bound) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	g.addBound(b)
 }
 
-func (r *record) dropBounds(rings ...*ring) {
+func (r *store) dropBounds(rings ...*ring) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, g := range rings {
@@ -86,7 +86,7 @@ func (r *record) dropBounds(rings ...*ring) {
 }
 
 // probe makes the state of a probe. The probe counts as broken until it has run.
-func (r *record) probe(name string) *probe {
+func (r *store) probe(name string) *probe {
 	p := &probe{ProbeStatus: fitness.ProbeStatus{Name: name, Error: "has not run yet"}}
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -95,7 +95,7 @@ func (r *record) probe(name string) *probe {
 }
 
 // ran records how a probe's run ended, and reports whether that is news.
-func (r *record) ran(p *probe, took time.Duration, err error) (news bool) {
+func (r *store) ran(p *probe, took time.Duration, err error) (news bool) {
 	text := ""
 	if err != nil {
 		text = clip(err.Error())
@@ -113,7 +113,7 @@ func (r *record) ran(p *probe, took time.Duration, err error) (news bool) {
 }
 
 // hangs records that a probe's run takes too long, and reports whether that is news.
-func (r *record) hangs(p *probe, took time.Duration, text string) (news bool) {
+func (r *store) hangs(p *probe, took time.Duration, text string) (news bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	news = p.OK || p.runs == 0
@@ -123,13 +123,13 @@ func (r *record) hangs(p *probe, took time.Duration, text string) (news bool) {
 }
 
 // tell changes the facts of the report.
-func (r *record) tell(change func(*fitness.Facts)) {
+func (r *store) tell(change func(*fitness.Facts)) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	change(&r.facts)
 }
 
-func (r *record) tick(late time.Duration) {
+func (r *store) tick(late time.Duration) {
 	at := r.now()
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -139,7 +139,7 @@ func (r *record) tick(late time.Duration) {
 
 // report fills in what is known: series with the samples above a sequence
 // number, facts, and the time.
-func (r *record) report(after uint64) fitness.Report {
+func (r *store) report(after uint64) fitness.Report {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	out := fitness.Report{Version: fitness.ReportVersion, Facts: r.facts, Last: r.seq, Series: make([]fitness.Series, 0, len(r.rings))}
@@ -166,7 +166,7 @@ func (r *record) report(after uint64) fitness.Report {
 }
 
 // waiting names the probes that have not run yet.
-func (r *record) waiting() []string {
+func (r *store) waiting() []string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	var names []string

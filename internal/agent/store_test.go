@@ -17,8 +17,8 @@ func ticking() clock {
 	return func() int64 { at += 1000; return at }
 }
 
-func TestRecordKeepsTheNewest(t *testing.T) {
-	r := newRecord(ticking())
+func TestStoreKeepsTheNewest(t *testing.T) {
+	r := newStore(ticking())
 	a, b := r.ring(fitness.RTT, "h2"), r.ring(fitness.Memory, "")
 	const added = fitness.SeriesSize + 50
 	for i := range added {
@@ -56,8 +56,8 @@ func TestRecordKeepsTheNewest(t *testing.T) {
 	}
 }
 
-func TestRecordTellsWhatFails(t *testing.T) {
-	r := newRecord(ticking())
+func TestStoreTellsWhatFails(t *testing.T) {
+	r := newStore(ticking())
 	p := r.probe("memory")
 	if s := r.report(0).Facts.Probes[0]; s.OK || s.Error == "" {
 		t.Errorf("%+v: a probe that has not run is not fine", s)
@@ -88,8 +88,8 @@ func TestRecordTellsWhatFails(t *testing.T) {
 	}
 }
 
-func TestRecordCountsLostInARow(t *testing.T) {
-	r := newRecord(ticking())
+func TestStoreCountsLostInARow(t *testing.T) {
+	r := newStore(ticking())
 	g := r.ring(fitness.RTT, "h2")
 	for i, tt := range []struct {
 		state fitness.State
@@ -105,7 +105,7 @@ func TestRecordCountsLostInARow(t *testing.T) {
 }
 
 func TestSamplesStayInOrderWhenReadOutOfOrder(t *testing.T) {
-	r := newRecord(ticking())
+	r := newStore(ticking())
 	g := r.ring(fitness.WALFsync, "")
 	r.sampleAt(g, 2000, 1, 0, fitness.Measured, "")
 	r.sampleAt(g, 1999, 1, 0, fitness.Measured, "")
@@ -115,7 +115,7 @@ func TestSamplesStayInOrderWhenReadOutOfOrder(t *testing.T) {
 }
 
 func TestLargestReportFits(t *testing.T) {
-	r := newRecord(func() int64 { return 1_799_999_999_999_999 })
+	r := newStore(func() int64 { return 1_799_999_999_999_999 })
 	full := func(g *ring) {
 		for range fitness.SeriesSize {
 			r.seq = 1 << 50
@@ -143,7 +143,7 @@ func TestLargestReportFits(t *testing.T) {
 // BenchmarkSample adds one sample to a full ring and its window, and reads the p99. The goal is
 // 200 ns without allocation.
 func BenchmarkSample(b *testing.B) {
-	r := newRecord(bootClock())
+	r := newStore(bootClock())
 	g := r.ring(fitness.RTT, "h2")
 	at := r.now()
 	v := func(i int) float64 { return float64(i*2654435761%1000) / 1000 }
@@ -163,7 +163,7 @@ func BenchmarkSample(b *testing.B) {
 
 // BenchmarkSampleNow does the same and also reads the clock.
 func BenchmarkSampleNow(b *testing.B) {
-	r := newRecord(bootClock())
+	r := newStore(bootClock())
 	g := r.ring(fitness.RTT, "h2")
 	b.ReportAllocs()
 	for b.Loop() {
