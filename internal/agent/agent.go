@@ -84,6 +84,7 @@ type Agent struct {
 	log      *slog.Logger
 	instance string
 	store    *store
+	file     *recordFile
 	schedule *schedule
 	roster   *identity.Followed
 	removed  context.CancelCauseFunc // ends Run with the reason
@@ -146,8 +147,10 @@ func New(o Options) (*Agent, error) {
 		// The disk may come back; until then its probes say what is wrong.
 		a.log.Error("cannot make the directory of the disk probes", "err", err)
 	}
+	a.file = newRecordFile(o, a.store)
+	a.file.load()
 	a.equip()
-	a.orders = &orders{server: o.Server, reboot: o.Reboot, program: o.Run, instance: a.instance, log: o.Log, after: a.afterOrder}
+	a.orders = &orders{server: o.Server, reboot: o.Reboot, program: o.Run, instance: a.instance, log: o.Log, excuse: a.excuseOrder, after: a.afterOrder}
 	newMetrics(o.Registry, a.store)
 	if err := a.listen(); err != nil {
 		return nil, err
@@ -171,7 +174,7 @@ func (a *Agent) listen() (err error) {
 }
 
 // Run measures and serves until the context ends or serving fails. Then it waits two seconds
-// for the probes. It leaves a disk run that still hangs behind.
+// for the probes, and five for the record. It leaves a disk run that still hangs behind.
 func (a *Agent) Run(ctx context.Context) error {
 	a.log.Info("agent started", "listen", a.api.Addr().String(), "metrics", a.pages.Addr().String(), "period", a.o.Config.Period.String(), "hosts", a.roster.Load().Len())
 	a.schedule.begin = time.Now()
@@ -180,6 +183,8 @@ func (a *Agent) Run(ctx context.Context) error {
 	fleet := ctx
 	group, ctx := errgroup.WithContext(ctx)
 	workers := a.work(ctx)
+	saved := make(chan struct{})
+	go func() { a.file.run(ctx); close(saved) }()
 	ordersEnd := a.orders.open(ctx)
 	group.Go(func() error { return a.serveAPI(ctx) })
 	group.Go(func() error { return a.servePages(ctx) })
@@ -197,11 +202,17 @@ func (a *Agent) Run(ctx context.Context) error {
 	}
 	ordersEnd()
 	a.member.client.CloseIdleConnections()
+	saveTimeout := time.After(saveTime)
 	select {
 	case <-workers:
 		err = errors.Join(err, a.wal.Close(), a.commit.Close())
 	case <-time.After(2 * time.Second):
 		err = errors.Join(err, errors.New("agent: a probe still hangs at the end: see the kernel's log for the disk or daemon that does not answer"))
+	}
+	select {
+	case <-saved:
+	case <-saveTimeout:
+		a.log.Warn("stopping before this host's record is saved; see the kernel's log for the disk", "file", a.file.path)
 	}
 	a.log.Info("agent stopped")
 	return err
@@ -242,7 +253,7 @@ func (a *Agent) logProbe(name string, err error) {
 
 // tick is one slot of a round.
 func (a *Agent) tick(ctx context.Context, n int64, late time.Duration) {
-	a.store.tick(late)
+	a.store.tick(late, a.o.Config.Period.Std())
 	switch n % slots {
 	case 0:
 		a.meet(ctx)

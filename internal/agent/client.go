@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"compress/gzip"
 	"context"
 	"crypto/tls"
 	"encoding/json"
@@ -18,9 +19,9 @@ import (
 	"suffrage/internal/identity"
 )
 
-// maxReport is the most bytes that a report may have. The largest correct one has 64 peers with
-// full series, and less than 6 MiB.
-const maxReport = 8 << 20
+// maxReport is the most bytes that a report may have, unpacked. The largest correct one has 64 peers
+// with full series and a full record, and less than 9 MiB.
+const maxReport = 12 << 20
 
 // Client gets reports from agents. It keeps one HTTP/2 connection to each host open. Several
 // goroutines may use it, and a call to one host waits for no other.
@@ -38,7 +39,7 @@ func NewClient(key *identity.Key, roster func() *identity.Roster) *Client {
 		DialTLSContext:         c.dial,
 		Protocols:              new(http.Protocols),
 		HTTP2:                  &http.HTTP2Config{SendPingTimeout: 5 * time.Second, PingTimeout: 5 * time.Second},
-		DisableCompression:     true, // or a small reply could become a large one
+		DisableCompression:     true, // pull unpacks reports itself, within maxReport
 		IdleConnTimeout:        5 * time.Minute,
 		MaxResponseHeaderBytes: maxHeader,
 	}
@@ -77,6 +78,7 @@ func (c *Client) pull(ctx context.Context, h identity.RosterHost, after uint64) 
 	if err != nil {
 		return r, err
 	}
+	req.Header.Set("Accept-Encoding", "gzip")
 	// http.Client would follow redirects and keep cookies.
 	resp, err := c.transport.RoundTrip(req)
 	if err != nil {
@@ -88,6 +90,11 @@ func (c *Client) pull(ctx context.Context, h identity.RosterHost, after uint64) 
 		return r, fmt.Errorf("it answers %d: %s", resp.StatusCode, clip(strings.TrimSpace(string(b))))
 	}
 	body := &io.LimitedReader{R: resp.Body, N: maxReport + 1}
+	if resp.Header.Get("Content-Encoding") == "gzip" {
+		if body.R, err = gzip.NewReader(io.LimitReader(resp.Body, maxReport)); err != nil {
+			return r, fmt.Errorf("unpack its answer: %w", err)
+		}
+	}
 	dec := json.NewDecoder(body)
 	if err := dec.Decode(&r); err != nil {
 		if body.N <= 0 {

@@ -2,6 +2,7 @@ package agent
 
 import (
 	"bytes"
+	"compress/gzip"
 	"context"
 	"crypto/tls"
 	"encoding/json"
@@ -173,7 +174,13 @@ func TestHostileReplies(t *testing.T) {
 					return
 				}
 			}
-		}, "longer than 8388608 bytes"},
+		}, "longer than 12582912 bytes"},
+		{"too long when unpacked", func(w http.ResponseWriter, _ *http.Request) {
+			w.Header().Set("Content-Encoding", "gzip")
+			packer, _ := gzip.NewWriterLevel(w, gzip.BestSpeed)
+			defer packer.Close()
+			fmt.Fprint(packer, `{"host":"`, strings.Repeat("x", maxReport))
+		}, "longer than 12582912 bytes"},
 		{"endless headers", func(w http.ResponseWriter, _ *http.Request) {
 			for i := range 100 {
 				w.Header().Set(fmt.Sprint("X-", i), strings.Repeat("x", 1000))
@@ -279,7 +286,7 @@ func TestOneConnectionPerHost(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if n.Load() != 1 || asked.Load() != "after=9&unknown=ignored" {
+	if n.Load() != 1 || asked.Load() != "after=9&record=1&unknown=ignored" {
 		t.Errorf("%d connections, query %q", n.Load(), asked.Load())
 	}
 }

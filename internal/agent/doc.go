@@ -5,8 +5,8 @@
 // These are its rules:
 //
 //   - It measures and reports, and judges nothing. Without an order it changes only its own
-//     files. In Config.Dir these are two probe files and the boot ID, below 3 MiB. It also
-//     keeps the signed list of hosts, and renews its certificates.
+//     files. In Config.Dir these are two probe files, the boot ID and the record, below
+//     3 MiB. It also keeps the signed list of hosts, and renews its certificates.
 //   - If it controls this host's etcd server, it takes orders: a closed list of verbs, each
 //     under a Term (package membership/host). An order has no path and no command in it.
 //     The agent carries out one order at a time. It finishes an order even if the sender
@@ -33,4 +33,5 @@
 //	        disturb each other
 //	Late    how long after its time a tick came
 //	Ring    the newest samples of one signal, and their window
+//	Record  two days of summaries and absences, which outlast a restart
 package agent

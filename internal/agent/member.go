@@ -33,6 +33,10 @@ type member struct {
 	heard   int64         // when the page was read last
 	pages   []page        // of the newest window, oldest first
 	first   int64         // when the first page of this process was read
+
+	// last is when the member started and when it last answered. Unlike started, it outlasts a long
+	// outage.
+	last struct{ started, seen int64 }
 }
 
 type page struct {
@@ -86,6 +90,10 @@ func (m *member) note(got probes.EtcdMetrics, now int64, wall time.Time) {
 			m.starts.Add(1)
 			m.pages = nil
 		}
+		if m.last.seen != 0 && m.started-m.last.started > restartSlack.Microseconds() {
+			m.store.addRestart(m.last.seen, now)
+		}
+		m.last.started, m.last.seen = m.started, now
 	}
 	f.Started = m.started
 	switch {

@@ -45,6 +45,8 @@ type orders struct {
 	program  func(ctx context.Context, downtime string) error
 	instance string
 	log      *slog.Logger
+	// excuse is called before an order, and the function that it returns with the result.
+	excuse func(membership.Verb) func(host.Result)
 	// after is called once an order has ended.
 	after func(context.Context)
 
@@ -129,7 +131,9 @@ func (s *orders) carryOut(ctx context.Context, j *job, by string) {
 	}
 	work, cancel := context.WithTimeout(ctx, limit)
 	began := time.Now()
+	done := s.excuse(j.order.Verb)
 	r := s.do(work, j.order)
+	done(r)
 	cancel()
 	r.Reason = clip(r.Reason)
 	level := slog.LevelInfo

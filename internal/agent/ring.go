@@ -23,6 +23,8 @@ type ring struct {
 	err     string
 	lost    uint64 // since the agent started
 	run     int    // of lost samples, newest included
+
+	summarizer *fitness.Summarizer // nil if the signal is not recorded
 }
 
 // add adds a sample. It allocates nothing.
@@ -56,11 +58,10 @@ func (r *ring) newest() *fitness.Sample {
 }
 
 func (r *ring) addBound(b fitness.Bound) {
-	if len(r.bounds) == maxBounds {
-		copy(r.bounds, r.bounds[1:])
-		r.bounds = r.bounds[:maxBounds-1]
+	r.bounds = appendBounded(r.bounds, b, maxBounds)
+	if r.summarizer != nil {
+		r.summarizer.AddBound(b)
 	}
-	r.bounds = append(r.bounds, b)
 }
 
 // series copies the samples above a sequence number, oldest first.

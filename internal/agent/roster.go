@@ -44,4 +44,5 @@ func (a *Agent) meet(ctx context.Context) {
 			a.peers[name] = a.follow(ctx, h)
 		}
 	}
+	a.store.keepPeers(a.peers)
 }

@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"compress/gzip"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -64,8 +65,8 @@ func (a *Agent) serveAPI(ctx context.Context) error {
 	return fmt.Errorf("agent: serve %s: %w", a.api.Addr(), err)
 }
 
-// serveReport answers GET /v1/report?after=N&unknown=ignored. The connection may be older than
-// the roster, so the peer is looked up again.
+// serveReport answers GET /v1/report?after=N&unknown=ignored&record=1. The connection may be older
+// than the roster, so the peer is looked up again.
 func (a *Agent) serveReport(w http.ResponseWriter, req *http.Request) {
 	if _, err := identity.PeerName(*req.TLS, a.roster.Load()); err != nil {
 		http.Error(w, err.Error(), http.StatusForbidden)
@@ -84,8 +85,26 @@ func (a *Agent) serveReport(w http.ResponseWriter, req *http.Request) {
 	if q.Get(unknownKey) != ignored {
 		forFirstRelease(&r)
 	}
+	if q.Get(recordKey) != withRecord {
+		dropRecord(&r)
+	}
+	if after == 0 && req.Header.Get("Accept-Encoding") == "gzip" {
+		// A full report has to cross a slow uplink within the controller's timeout.
+		w.Header().Set("Content-Encoding", "gzip")
+		packer, _ := gzip.NewWriterLevel(w, gzip.BestSpeed) // the level is valid
+		defer packer.Close()
+		w = gzipResponse{w, packer}
+	}
 	a.write(w, r)
 }
+
+// gzipResponse compresses the body of a response.
+type gzipResponse struct {
+	http.ResponseWriter
+	packer *gzip.Writer
+}
+
+func (g gzipResponse) Write(b []byte) (int, error) { return g.packer.Write(b) }
 
 // servePages serves metrics and health, without TLS.
 func (a *Agent) servePages(ctx context.Context) error {

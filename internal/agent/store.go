@@ -20,6 +20,7 @@ type store struct {
 	mu     sync.Mutex
 	seq    uint64
 	rings  []*ring // hosts' signals first, then pairs by peer
+	record record
 	probes []*probe
 	facts  fitness.Facts
 	ticks  fitness.Window // how late the newest ticks were
@@ -33,7 +34,7 @@ type probe struct {
 }
 
 func newStore(now clock) *store {
-	r := &store{now: now}
+	r := &store{now: now, record: record{summaries: map[seriesKey][]fitness.Summary{}, urgent: make(chan struct{}, 1)}}
 	r.facts.Link.Class, r.facts.Started = fitness.UnknownLink, now()
 	return r
 }
@@ -41,6 +42,9 @@ func newStore(now clock) *store {
 // ring makes the ring of a series.
 func (r *store) ring(s fitness.Signal, peer string) *ring {
 	n := &ring{signal: s, peer: peer}
+	if s.Spec().Recorded() {
+		n.summarizer = fitness.NewSummarizer(s)
+	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.rings = append(r.rings, n)
@@ -67,6 +71,7 @@ func (r *store) sampleAt(g *ring, at int64, value float64, late time.Duration, s
 	r.seq++
 	before := g.run
 	g.add(fitness.Sample{Seq: r.seq, At: at, Value: value, Late: late.Seconds(), State: state})
+	r.record.summarize(g)
 	g.err = clip(err)
 	return max(before, g.run)
 }
@@ -82,6 +87,7 @@ func (r *store) dropBounds(rings ...*ring) {
 	defer r.mu.Unlock()
 	for _, g := range rings {
 		g.bounds = nil
+		g.summarizer.AddBound(fitness.Bound{})
 	}
 }
 
@@ -129,23 +135,27 @@ func (r *store) tell(change func(*fitness.Facts)) {
 	change(&r.facts)
 }
 
-func (r *store) tick(late time.Duration) {
+func (r *store) tick(late, period time.Duration) {
 	at := r.now()
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.ticks.Add(late.Seconds())
+	r.record.tick(r.ticked, at, period)
 	r.ticked = at
 }
 
-// report fills in what is known: series with the samples above a sequence
-// number, facts, and the time.
+// report fills in what is known: series with the samples and summaries above a sequence
+// number, absences, facts, and the time.
 func (r *store) report(after uint64) fitness.Report {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	out := fitness.Report{Version: fitness.ReportVersion, Facts: r.facts, Last: r.seq, Series: make([]fitness.Series, 0, len(r.rings))}
 	for _, g := range r.rings {
-		out.Series = append(out.Series, g.series(after))
+		s := g.series(after)
+		s.Summaries = r.record.summariesAfter(seriesKey{g.signal, g.peer}, after)
+		out.Series = append(out.Series, s)
 	}
+	out.Absences = slices.Clone(r.record.absences)
 	out.Facts.Paths = slices.Clone(r.facts.Paths)
 	if m := r.facts.Member; m != nil {
 		c := *m

@@ -121,6 +121,9 @@ func TestLargestReportFits(t *testing.T) {
 			r.seq = 1 << 50
 			r.sample(g, 0.0123456789012345678, 12345678912*time.Nanosecond, fitness.Lost, "")
 		}
+		if g.summarizer != nil {
+			r.record.summaries[seriesKey{g.signal, g.peer}] = slices.Repeat([]fitness.Summary{{Seq: 1 << 50, At: r.now(), Mean: 0.123456, Figure: 12.123456}}, fitness.RecordSize)
+		}
 		for range 2 * maxBounds {
 			r.bound(g, fitness.Bound{At: 1_799_999_999_999_999, Lo: 0.001, Hi: fitness.Inf, N: 1 << 50})
 		}
@@ -137,6 +140,11 @@ func TestLargestReportFits(t *testing.T) {
 	b, err := json.Marshal(r.report(0))
 	if err != nil || len(b) > maxReport/2+maxReport/4 {
 		t.Errorf("%d bytes, %v, want well below %d", len(b), err, maxReport)
+	}
+	old := r.report(0)
+	dropRecord(&old)
+	if b, err := json.Marshal(old); err != nil || len(b) > 6<<20 {
+		t.Errorf("%d bytes, %v, want well below the 8 MiB of older controllers", len(b), err)
 	}
 }
 

@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -76,7 +77,7 @@ func validate(r *fitness.Report, host string, roster *identity.Roster, after uin
 		}
 		seen[name] = true
 	}
-	if reason := factsReason(&r.Facts, r.Now); reason != "" {
+	if reason := cmp.Or(factsReason(&r.Facts, r.Now), absencesReason(r.Absences, r.Now+slack)); reason != "" {
 		return bad("%s", reason)
 	}
 	return nil
@@ -109,6 +110,40 @@ func seriesReason(s *fitness.Series, r *fitness.Report, host string, after uint6
 			return fmt.Sprintf("its histogram says %v to %v at %d", b.Lo, b.Hi, b.At)
 		}
 		at = b.At
+	}
+	return summariesReason(s.Summaries, after, r.Last, r.Now+slack)
+}
+
+// summariesReason says what is wrong with the summaries of a series, or returns "". Their times may
+// be before 1970, because a host without a hardware clock can start in that year.
+func summariesReason(all []fitness.Summary, after, last uint64, now int64) string {
+	if len(all) > fitness.RecordSize {
+		return fmt.Sprintf("%d summaries, at most %d", len(all), fitness.RecordSize)
+	}
+	seq, at := after, now-maxExpiry
+	for _, s := range all {
+		switch {
+		case seq > 0 && s.Seq <= seq || s.Seq > last:
+			return fmt.Sprintf("summary %d is out of order after %d, with %d the last", s.Seq, seq, last)
+		case s.At < at || s.At > now:
+			return fmt.Sprintf("a summary's time %d is not between %d and %d", s.At, at, now)
+		case !(s.Mean >= 0 && s.Mean <= math.MaxInt64 && s.Figure >= 0):
+			return fmt.Sprintf("a summary has the mean %v and the figure %v", s.Mean, s.Figure)
+		}
+		seq, at = s.Seq, s.At
+	}
+	return ""
+}
+
+// absencesReason says what is wrong with a host's absences, or returns "".
+func absencesReason(all []fitness.Absence, now int64) string {
+	if len(all) > fitness.MaxAbsences {
+		return fmt.Sprintf("%d absences, at most %d", len(all), fitness.MaxAbsences)
+	}
+	for _, a := range all {
+		if a.From.UnixMicro() < now-maxExpiry || a.To.Before(a.From) || a.To.UnixMicro() > now || !printable(string(a.Cause), 64) {
+			return fmt.Sprintf("an absence (%.40q) from %v to %v is impossible", a.Cause, a.From, a.To)
+		}
 	}
 	return ""
 }

@@ -15,6 +15,18 @@ import (
 // controller gets only the signals of that release.
 const unknownKey, ignored = "unknown", "ignored"
 
+// A controller asks for the record. Older ones cannot use it, and in a large fleet it would take a
+// report over their limit of 8 MiB.
+const recordKey, withRecord = "record", "1"
+
+// dropRecord leaves out the summaries and the absences.
+func dropRecord(r *fitness.Report) {
+	r.Absences = nil
+	for i := range r.Series {
+		r.Series[i].Summaries = nil
+	}
+}
+
 // forFirstRelease leaves out what controllers of the first release reject.
 func forFirstRelease(r *fitness.Report) {
 	first := append([]fitness.Signal{fitness.RTT, fitness.Clock}, fitness.HostSignals[:]...)
@@ -32,6 +44,7 @@ func ignoreUnknown(r *fitness.Report) {
 			}
 		}
 	}
+	r.Absences = slices.DeleteFunc(r.Absences, func(a fitness.Absence) bool { return a.Cause != fitness.Stalled && a.Cause != fitness.Restarted })
 	f := &r.Facts
 	switch f.Link.Class {
 	case fitness.Wired, fitness.Wifi, fitness.Cellular, fitness.Virtual:
@@ -47,7 +60,7 @@ func ignoreUnknown(r *fitness.Report) {
 
 // query is the query of a request for a report.
 func query(after uint64) string {
-	q := url.Values{unknownKey: {ignored}}
+	q := url.Values{unknownKey: {ignored}, recordKey: {withRecord}}
 	if after > 0 {
 		q.Set("after", fmt.Sprint(after))
 	}
