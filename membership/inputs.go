@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"time"
 
 	"suffrage/fitness"
@@ -53,6 +54,16 @@ type Inputs struct {
 	Failed *Failure `json:"failed,omitempty"`
 	// Previous is the previous decision. The ages of this one follow from it.
 	Previous *Previous `json:"previous,omitempty"`
+}
+
+// VoterReadings returns the readings without the round trips between two standbys. Those only help to
+// choose new voters, and do not tell how the cluster runs. If no voter is known, it returns all.
+func (in Inputs) VoterReadings() []fitness.Reading {
+	votes := map[string]bool{}
+	for _, m := range in.View.Voters() {
+		votes[m.Host] = true
+	}
+	return only(slices.Clone(in.Readings), func(r fitness.Reading) bool { return r.Peer == "" || len(votes) == 0 || votes[r.Host] || votes[r.Peer] })
 }
 
 // Failure is a step that failed.

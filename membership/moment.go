@@ -112,7 +112,7 @@ func MomentOf(in Inputs, d Decision) Moment {
 		h.Reasons = each(v.Reasons, func(r fitness.Reason) string { return strings.TrimRight(string(r.Signal)+" "+r.Peer, " ") })
 		m.Hosts = append(m.Hosts, h)
 	}
-	for _, r := range in.Readings {
+	for _, r := range in.VoterReadings() {
 		if r.Band != fitness.Unknown && slices.Contains(timed, r.Signal) {
 			f := rounded(r.Figure)
 			m.Figures[FigureKey(r.Signal, r.Host, r.Peer)] = Reach{f, f}

@@ -117,7 +117,7 @@ func (s *screen) fleet(w *sheet, now time.Time) {
 // window is full. That a pair is slow is the fault of one end, mostly: the other
 // gets no "!".
 func (s *screen) figure(v fitness.Verdict, sig fitness.Signal) string {
-	worst := page.WorstReading(s.look.in.Readings, v.Host, sig)
+	worst := page.WorstReading(s.look.in, v.Host, sig)
 	blamed := slices.ContainsFunc(v.Reasons, func(r fitness.Reason) bool { return r.Signal == sig && r.Band == fitness.Over })
 	if worst == nil {
 		if blamed {

@@ -124,7 +124,7 @@ func hostsOf(l Look, service membership.Service) []Host {
 		}
 		for _, sig := range fitness.Signals() {
 			if sig.Gates {
-				s.Worst = append(s.Worst, worstOf(l.Inputs.Readings, s.Verdict, sig.Signal))
+				s.Worst = append(s.Worst, worstOf(l.Inputs, s.Verdict, sig.Signal))
 			}
 		}
 		out = append(out, s)
@@ -154,9 +154,9 @@ func verdictOf(d membership.Decision, host string) fitness.Verdict {
 	return fitness.Verdict{Host: host}
 }
 
-func worstOf(readings []fitness.Reading, v fitness.Verdict, sig fitness.Signal) Worst {
+func worstOf(in membership.Inputs, v fitness.Verdict, sig fitness.Signal) Worst {
 	w := Worst{Signal: sig, Unit: sig.Unit()}
-	if r := WorstReading(readings, v.Host, sig); r != nil {
+	if r := WorstReading(in, v.Host, sig); r != nil {
 		w.Known, w.Figure = true, r.Figure
 		if w.Peer = r.Peer; w.Peer == v.Host {
 			w.Peer = r.Host
@@ -166,14 +166,19 @@ func worstOf(readings []fitness.Reading, v fitness.Verdict, sig fitness.Signal) 
 	return w
 }
 
-// WorstReading is the one of a signal that has the worst figure among a host's own
-// and those of its peers' ways to it; nil where no window is full.
-func WorstReading(readings []fitness.Reading, host string, sig fitness.Signal) *fitness.Reading {
+// WorstReading returns the reading of a signal with the worst figure, among a host's own and those of
+// its peers towards it. Pairs of standbys do not count. It returns nil if no window is full.
+func WorstReading(in membership.Inputs, host string, sig fitness.Signal) *fitness.Reading {
+	about := membership.Inputs{View: in.View}
+	for _, r := range in.Readings {
+		if (r.Host == host || r.Peer == host) && r.Signal == sig && r.Count == fitness.WindowSize {
+			about.Readings = append(about.Readings, r)
+		}
+	}
 	var worst *fitness.Reading
-	for i := range readings {
-		r := &readings[i]
-		if (r.Host == host || r.Peer == host) && r.Signal == sig && r.Count == fitness.WindowSize && (worst == nil || r.Figure > worst.Figure) {
-			worst = r
+	for _, r := range about.VoterReadings() {
+		if worst == nil || r.Figure > worst.Figure {
+			worst = &r
 		}
 	}
 	return worst

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"sync"
 	"time"
 
@@ -24,6 +25,10 @@ type testFleet struct {
 	slow   map[string]time.Time     // host → its pairs are slow since
 	away   map[string]string        // host → "hang" or an error's text
 	book   testBook
+	// recorded: the agents report a summary for each window since start, and these absences.
+	recorded bool
+	absences map[string][]fitness.Absence // by the agent's clock
+	entries  Entries                      // what Read adds
 }
 
 type testBook struct {
@@ -96,13 +101,19 @@ func (f *testFleet) Pull(ctx context.Context, host string, after uint64) (fitnes
 		Now: time.Now().Add(f.skew[host]).UnixMicro(), Period: fitness.Duration(f.period),
 		Facts: fitness.Facts{Link: fitness.Link{Class: fitness.Wired}, MemoryTotal: 8 << 30, DiskFree: 100 << 30, Disk: "ext4 on /dev/vda"}}
 	n := uint64(time.Since(born) / f.period)
-	r.Last = n
+	r.Last, r.Absences = n, f.absences[host]
 	first := max(after, n-min(n, fitness.SeriesSize))
 	add := func(s fitness.Signal, peer string, value func(at time.Time) float64) {
 		series := fitness.Series{Signal: s, Peer: peer}
 		for i := first + 1; i <= n; i++ {
 			at := born.Add(time.Duration(i) * f.period)
 			series.Samples = append(series.Samples, fitness.Sample{Seq: i, At: at.Add(f.skew[host]).UnixMicro(), Value: value(at)})
+		}
+		window := fitness.WindowSize * f.period
+		for at := f.start.Add(window); f.recorded && s.Spec().Recorded() && !at.After(time.Now()); at = at.Add(window) {
+			if seq, v := uint64(max(0, at.Sub(born)/f.period)), fitness.Figure(value(at)); after == 0 || seq > after {
+				series.Summaries = append(series.Summaries, fitness.Summary{Seq: seq, At: at.Add(f.skew[host]).UnixMicro(), Mean: v, Figure: v})
+			}
 		}
 		r.Series = append(r.Series, series)
 	}
@@ -148,7 +159,12 @@ func (f *testFleet) Read(context.Context) (Entries, error) {
 	for _, h := range f.hosts {
 		marks[h] = membership.Mark{Eligible: &membership.Say{Value: true, By: "test"}}
 	}
-	return Entries{Marks: marks}, f.book.fail
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	e := f.entries
+	maps.Copy(marks, e.Marks)
+	e.Marks = marks
+	return e, f.book.fail
 }
 
 func (f *testFleet) Membership(_ context.Context, v *membership.View) error {

@@ -82,8 +82,10 @@ type Gatherer struct {
 	// mu guards told and the series in it. Series reads them while a round writes them.
 	mu       sync.Mutex
 	told     map[string]*told
-	voters   map[string]string // host → member ID, of the last view with a quorum
-	seen     map[string]since  // host name → since when its agent has (not) answered
+	voters   map[string]string          // host → member ID, of the last view with a quorum
+	marks    map[string]membership.Mark // of the last view without an error
+	paired   map[string]bool            // the standbys whose round trips with each other are kept
+	seen     map[string]since           // host name → since when its agent has (not) answered
 	previous *membership.Previous
 	// remembers: previous is this Gatherer's own decision. known: the ages in the book were
 	// read, so they may be replaced. unwritten: the newest ages still have to be written.
@@ -155,8 +157,12 @@ func (g *Gatherer) Gather(ctx context.Context) (membership.Inputs, error) {
 		} else if err := g.Book.Membership(ctx, &view); err != nil {
 			view.Error = "the recorded membership could not be read: " + err.Error()
 		}
-		g.forget(view)
+		g.forget(view, results)
 	}
+	if view.Error == "" {
+		g.marks = entries.Marks
+	}
+	g.paired = g.pairedStandbys(results, g.marks)
 	if (!g.remembers || !g.known) && view.Error == "" {
 		// A Gatherer that only looks, for instance for a page that stays open for weeks, reads
 		// this each time, because another controller goes on deciding. If the ages cannot be
@@ -199,6 +205,9 @@ func (g *Gatherer) Gather(ctx context.Context) (membership.Inputs, error) {
 		in.Request = entries.Request
 	}
 	in.Readings = g.readings(in, hosts)
+	for i, h := range in.View.Hosts {
+		in.View.Hosts[i].Absences = g.absences(in, h.Name)
+	}
 	return in, nil
 }
 

@@ -83,7 +83,7 @@ func (m *Metrics) Collect(ch chan<- prometheus.Metric) {
 		return
 	}
 	in, d := s.Inputs, s.Decision
-	for _, r := range in.Readings {
+	for _, r := range in.VoterReadings() {
 		full := r.Count == fitness.WindowSize
 		switch {
 		case r.Signal == fitness.RTT && full:

@@ -69,7 +69,11 @@ func (g *Gatherer) readings(in membership.Inputs, hosts []Roster) []fitness.Read
 			if !t.fresh {
 				c.Now = in.Now // its samples grow old while it does not answer
 			}
-			out = append(out, fitness.Read(*s, c))
+			r := fitness.Read(*s, c)
+			if len(s.Summaries) > 0 {
+				r.Record = fitness.ReadRecord(*s, c, nil)
+			}
+			out = append(out, r)
 		}
 	}
 	slices.SortFunc(out, func(a, b fitness.Reading) int {
@@ -82,4 +86,13 @@ func (g *Gatherer) readings(in membership.Inputs, hosts []Roster) []fitness.Read
 		return strings.Compare(a.Peer, b.Peer)
 	})
 	return out
+}
+
+// absences returns the absences of a host that count.
+func (g *Gatherer) absences(in membership.Inputs, host string) []fitness.Absence {
+	var all []fitness.Absence
+	if t := g.told[host]; t != nil {
+		all = slices.Clone(t.report.Absences)
+	}
+	return fitness.ReadAbsences(all, fitness.Context{Now: in.Now, Period: in.Policy.Period.Std()}, nil)
 }

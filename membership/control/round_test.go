@@ -57,7 +57,7 @@ suffrage_voter_up{host="h3"} 1
 		if problems, err := testutil.GatherAndLint(r.reg); err != nil || len(problems) > 0 {
 			t.Errorf("names or help that Prometheus advises against: %v %v", problems, err)
 		}
-		// Nobody asks for pairs of two standbys, so they are not kept.
+		// Pairs of two standbys are no metrics.
 		if n, err := testutil.GatherAndCount(r.reg, "suffrage_rtt_p99_seconds"); err != nil || n != 3*2+2*3*2 {
 			t.Errorf("%d ordered pairs (%v), want those with a voter at one end", n, err)
 		}
