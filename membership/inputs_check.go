@@ -77,7 +77,7 @@ func word[S ~string](key string, found S, allowed ...S) problem {
 	return p
 }
 
-func number[N int | int64 | float64 | fitness.Duration](key string, found, least, most N, allowed string) problem {
+func number[N int | int64 | float64 | fitness.Figure | fitness.Duration](key string, found, least, most N, allowed string) problem {
 	if found >= least && found <= most {
 		return problem{}
 	}
@@ -134,7 +134,35 @@ func readingProblem(r fitness.Reading) problem {
 		number("lost", r.Lost, 0, fitness.WindowSize, samples),
 		number("lost_now", r.LostNow, 0, fitness.SeriesSize, "0 to 400 samples"),
 		number("over", r.Over, 0, fitness.WindowSize, samples),
-		word("decided_by", r.DecidedBy, "probe", "histogram", ""))
+		word("decided_by", r.DecidedBy, "probe", "histogram", ""),
+		recordProblem(r.Record))
+}
+
+func recordProblem(r *fitness.Record) problem {
+	if r == nil {
+		return problem{}
+	}
+	const windows, figure = "0 up to the number of windows", "0 or more"
+	return cmp.Or(
+		number("record/windows", r.Windows, 1, fitness.RecordSize, "1 to 576 windows"),
+		number("record/over", r.Over, 0, r.Windows, windows),
+		number("record/spells", r.Spells, 0, r.Windows, windows),
+		number("record/longest", r.Longest, 0, r.Windows, windows),
+		number("record/streak", r.Streak, 0, r.Windows, windows),
+		number("record/calm", r.Calm, 0, r.Windows, windows),
+		number("record/typical", r.Typical, 0, fitness.Inf, figure),
+		number("record/tail", r.Tail, 0, fitness.Inf, figure),
+		number("record/recent", r.Recent, 0, fitness.Inf, figure))
+}
+
+func absenceProblem(key string, a fitness.Absence) problem {
+	switch {
+	case a.From.IsZero():
+		return problem{key + "/from", "", "a time such as 2026-01-31T12:00:00Z"}
+	case a.To.Before(a.From):
+		return problem{key + "/to", "found " + stamp(a.To), stamp(a.From) + " or later"}
+	}
+	return word(key+"/cause", a.Cause, fitness.Stalled, fitness.Restarted, fitness.NotReady)
 }
 
 func (o Operation) problem(outcomes ...Outcome) problem {
@@ -147,7 +175,11 @@ func (o Operation) problem(outcomes ...Outcome) problem {
 func (h Host) problem() problem {
 	p := cmp.Or(
 		needed("name", h.Name, "the host's name"),
+		number("absences", len(h.Absences), 0, fitness.MaxAbsences, "at most 100 absences"),
 		word("facts/link/class", h.Facts.Link.Class, fitness.Wired, fitness.Wifi, fitness.Cellular, fitness.Virtual, fitness.UnknownLink, ""))
+	for i, a := range h.Absences {
+		p = cmp.Or(p, absenceProblem(fmt.Sprint("absences/", i), a))
+	}
 	if s := h.Facts.Server; s != nil {
 		p = cmp.Or(p, word("facts/server/grade", s.Grade, fitness.Full, fitness.EtcdOnly, ""))
 	}
