@@ -27,6 +27,8 @@ type Explanation struct {
 	ByOthers []fitness.Reading `json:"by_others"`
 	// Downtime is why it is down on purpose.
 	Downtime *membership.Downtime `json:"downtime,omitempty"`
+	// Window is the length of one window of a record.
+	Window fitness.Duration `json:"window"`
 
 	leads       string // where its datastore endpoint leads
 	markUnknown bool   // etcd could not be read
@@ -38,7 +40,12 @@ func newExplainCmd() *cobra.Command {
 		Short: "Show all measurements of one host, with their limits",
 		Long: `Shows each measurement with its limit, how much room is left, and how long it has
 been so. It also shows whether the agent's probe or etcd's own metrics decided,
-and what ranks the host among the candidates. It changes nothing.`,
+and what ranks the host among the candidates.
+
+The host's record follows: how long each signal was over its limit in the last
+two days, and when the host was absent. Older agents keep no record.
+
+It changes nothing.`,
 		Example:           "  suffrage explain h3\n  suffrage explain h3 -o json",
 		Args:              exactly("HOST"),
 		ValidArgsFunction: completeHosts,
@@ -60,6 +67,7 @@ and what ranks the host among the candidates. It changes nothing.`,
 
 func explain(l look, host string) Explanation {
 	e := Explanation{At: l.in.Now, Role: l.in.View.Role(host), Readings: []fitness.Reading{}, ByOthers: []fitness.Reading{}}
+	e.Window = fitness.Duration(l.in.Policy.Window())
 	e.Host, _ = l.in.View.HostNamed(host)
 	if d := l.in.Downtime; d != nil && d.Host == host {
 		e.Downtime = d
@@ -136,6 +144,8 @@ func (e Explanation) print(w io.Writer) {
 			fmt.Fprintln(w, wrapOn(w, histogram(r), "  "))
 		}
 	}
+	e.printRecord(w)
+	e.printAbsences(w)
 	e.facts(w)
 }
 
