@@ -145,3 +145,23 @@ func (b book) Remember(ctx context.Context, p membership.Previous) error {
 	defer cancel()
 	return etcd.SavePrevious(ctx, b.kv, *b.leader, p)
 }
+
+var _ control.SpellBook = book{}
+
+func (b book) Spells(ctx context.Context) (saved, ended []control.Spell, err error) {
+	ctx, cancel := context.WithTimeout(ctx, b.timeout)
+	defer cancel()
+	if saved, err = etcd.LoadSpells(ctx, b.kv); err == nil && b.leader != nil {
+		ended, err = etcd.EndedMaintenance(ctx, b.kv)
+	}
+	return saved, ended, err
+}
+
+func (b book) SaveSpells(ctx context.Context, all []control.Spell) error {
+	if b.leader == nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, b.timeout)
+	defer cancel()
+	return etcd.SaveSpells(ctx, b.kv, *b.leader, all)
+}

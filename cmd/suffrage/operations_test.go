@@ -133,7 +133,7 @@ func TestOwnersCommands(t *testing.T) {
 
 	o.fails(exitUsage, `host "h9" is not in`, "clear-quarantine", "h9")
 	o.fails(exitUsage, "wrong number of arguments", "clear-quarantine")
-	o.says("h1 can be tried again, requested by anna", "clear-quarantine", "h1", "--by", "anna")
+	o.says("h1 can be tried again, requested by anna\nits record is forgiven", "clear-quarantine", "h1", "--by", "anna")
 	var mark HostMark
 	o.json(&mark, "clear-quarantine", "h1", "--reason", "opened the port")
 	if mark.Mark.Cleared == nil || !mark.Mark.Cleared.Value || mark.Mark.Cleared.Reason != "opened the port" {

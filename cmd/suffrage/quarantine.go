@@ -13,13 +13,17 @@ import (
 func newClearQuarantineCmd() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "clear-quarantine HOST",
-		Short: "Let a host be tried again after a failed swap or regrade",
+		Short: "Let a host be tried again and forgive its record",
 		Long: `After a failed swap a host gets no vote for 30 minutes. Each further failure in a
 row doubles that time, up to 7 days. After a failed regrade, automatic regrades of
 the host wait as long. A host that lost its vote gets none for an hour.
 
 This command ends the wait. First fix what failed: suffrage operations list shows
 it.
+
+It also forgives the host's record, even if the host is not in quarantine. Its
+absences and its time over the limits count only from now on. Use it after a
+repair. suffrage explain HOST shows the record.
 
 Exit codes: 0 done; 1 not done, with the reason; 2 wrong arguments or settings, or
 the host is not in the roster.`,
@@ -53,6 +57,7 @@ the host is not in the roster.`,
 					return printJSON(c.OutOrStdout(), HostMark{h.Name, h.Address.String(), mark, mark.Word()})
 				}
 				fmt.Fprintf(c.OutOrStdout(), "%s can be tried again, requested by %s\n", args[0], s.By)
+				fmt.Fprintln(c.OutOrStdout(), "its record is forgiven: earlier absences and time over the limits do not count")
 				if !mark.IsEligible() {
 					fmt.Fprintf(c.OutOrStdout(), "it is %s; to allow it a vote, run: suffrage host eligible %s\n", mark.Word(), args[0])
 				}

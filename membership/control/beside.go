@@ -4,8 +4,6 @@ import (
 	"context"
 	"fmt"
 	"time"
-
-	"suffrage/membership"
 )
 
 // waiting is how many records may wait for the disk. That is enough for some minutes.
@@ -53,38 +51,38 @@ func (b *beside) end() {
 	}
 }
 
-// keepAges writes the newest ages into the book, and tries again until it succeeds. While etcd
+// saveNewest writes the newest value into the book, and tries again until it succeeds. While etcd
 // has no leader nothing can be written, and the decision that says so may stay the same for
 // days.
-func (l *Loop) keepAges(ctx context.Context) {
+func saveNewest[T any](ctx context.Context, l *Loop, values <-chan T, save func(context.Context, T) error, warning string) {
 	for {
-		var p membership.Previous
+		var p T
 		select {
 		case <-ctx.Done():
 			return
-		case p = <-l.ages:
+		case p = <-values:
 		}
 		for {
-			err := l.Gatherer.Book.Remember(ctx, p)
+			err := save(ctx, p)
 			if err == nil || ctx.Err() != nil {
 				break
 			}
-			l.Log.Warn("ages of the decision not written down", "err", err)
+			l.Log.Warn(warning, "err", err)
 			select {
 			case <-ctx.Done():
 				return
-			case p = <-l.ages:
+			case p = <-values:
 			case <-time.After(l.Round):
 			}
 		}
 	}
 }
 
-// newest replaces the ages that wait to be written. Only the loop calls it.
-func (l *Loop) newest(p membership.Previous) {
+// replaceWaiting replaces the value that waits to be written. Only the loop calls it.
+func replaceWaiting[T any](values chan T, p T) {
 	select {
-	case <-l.ages:
+	case <-values:
 	default:
 	}
-	l.ages <- p
+	values <- p
 }

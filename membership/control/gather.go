@@ -86,6 +86,8 @@ type Gatherer struct {
 	marks    map[string]membership.Mark // of the last view without an error
 	paired   map[string]bool            // the standbys whose round trips with each other are kept
 	seen     map[string]since           // host name → since when its agent has (not) answered
+	spells   spells
+	open     *membership.Operation // the operation under way, set by the Loop
 	previous *membership.Previous
 	// remembers: previous is this Gatherer's own decision. known: the ages in the book were
 	// read, so they may be replaced. unwritten: the newest ages still have to be written.
@@ -141,6 +143,10 @@ func (g *Gatherer) Gather(ctx context.Context) (membership.Inputs, error) {
 		}
 	})
 	wg.Go(func() { entries, entriesErr = g.Book.Read(reading) })
+	// Only the leading controller changes the spells, so it reads them once.
+	if b, ok := g.Book.(SpellBook); ok && (!g.remembers || !g.spells.loaded) {
+		wg.Go(func() { g.spells.load(reading, b) })
+	}
 	wg.Wait()
 	if err := ctx.Err(); err != nil {
 		return membership.Inputs{}, err
@@ -204,9 +210,13 @@ func (g *Gatherer) Gather(ctx context.Context) (membership.Inputs, error) {
 	if in.Policy.Mode == membership.Active && view.Error == "" {
 		in.Request = entries.Request
 	}
-	in.Readings = g.readings(in, hosts)
+	if view.Error == "" {
+		g.spells.observe(in, g.open)
+	}
+	excused := g.excused(in)
+	in.Readings = g.readings(in, hosts, excused)
 	for i, h := range in.View.Hosts {
-		in.View.Hosts[i].Absences = g.absences(in, h.Name)
+		in.View.Hosts[i].Absences = g.absences(in, h.Name, excused[h.Name])
 	}
 	return in, nil
 }

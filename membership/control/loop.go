@@ -44,6 +44,7 @@ type Loop struct {
 
 	// The records that are written while the rounds go on.
 	ages            chan membership.Previous
+	spells          chan []Spell
 	inputs, moments *beside
 }
 
@@ -107,9 +108,12 @@ func (l *Loop) Run(ctx context.Context) error {
 // write starts to write the records of the rounds. The function that it returns stops that.
 func (l *Loop) write(ctx context.Context) (end func()) {
 	ctx, cancel := context.WithCancel(ctx)
-	l.ages = make(chan membership.Previous, 1)
-	var ages sync.WaitGroup
-	ages.Go(func() { l.keepAges(ctx) })
+	l.ages, l.spells = make(chan membership.Previous, 1), make(chan []Spell, 1)
+	var saving sync.WaitGroup
+	saving.Go(func() { saveNewest(ctx, l, l.ages, l.Gatherer.Book.Remember, "ages of the decision not written down") })
+	if b, ok := l.Gatherer.Book.(SpellBook); ok {
+		saving.Go(func() { saveNewest(ctx, l, l.spells, b.SaveSpells, "cannot save the hosts' spells in etcd; retrying") })
+	}
 	// A decision stands without its record. But the owner has to know that records are missing.
 	failed := func(what string) func(error) {
 		return func(err error) {
@@ -120,7 +124,7 @@ func (l *Loop) write(ctx context.Context) (end func()) {
 	l.inputs, l.moments = writeBeside(failed("inputs of the decision not kept")), writeBeside(failed("timeline not kept"))
 	return func() {
 		cancel()
-		ages.Wait()
+		saving.Wait()
 		l.inputs.end()
 		l.moments.end()
 	}
@@ -142,6 +146,7 @@ func (l *Loop) peek(ctx context.Context) (*membership.Operation, error) {
 // held, and nil otherwise. The error is ErrAway if another controller has to lead.
 func (l *Loop) look(ctx context.Context, open *membership.Operation, o *Operator) (membership.Inputs, membership.Decision, error) {
 	began := time.Now()
+	l.Gatherer.open = open
 	in, err := l.Gatherer.Gather(ctx)
 	if err != nil {
 		return in, membership.Decision{}, fmt.Errorf("control: round ended: %w", err)
@@ -151,7 +156,10 @@ func (l *Loop) look(ctx context.Context, open *membership.Operation, o *Operator
 	}
 	d := membership.Decide(in)
 	if p := l.Gatherer.Remember(d); p != nil {
-		l.newest(*p)
+		replaceWaiting(l.ages, *p)
+	}
+	if all, changed := l.Gatherer.spells.unsaved(); changed {
+		replaceWaiting(l.spells, all)
 	}
 	took := time.Since(began)
 	l.last.Store(&State{in, d, took, l.Gatherer.Series})

@@ -37,7 +37,7 @@ func settle(l fitness.Limits) time.Duration { return 5 * l.ElectionTimeout.Std()
 // would never grow old.
 const maxPeriod = time.Minute
 
-func (g *Gatherer) readings(in membership.Inputs, hosts []Roster) []fitness.Reading {
+func (g *Gatherer) readings(in membership.Inputs, hosts []Roster, excused map[string][]fitness.Span) []fitness.Reading {
 	from := map[string]time.Time{}
 	for _, h := range hosts {
 		from[h.Name] = in.View.MembershipSince
@@ -71,7 +71,7 @@ func (g *Gatherer) readings(in membership.Inputs, hosts []Roster) []fitness.Read
 			}
 			r := fitness.Read(*s, c)
 			if len(s.Summaries) > 0 {
-				r.Record = fitness.ReadRecord(*s, c, nil)
+				r.Record = fitness.ReadRecord(*s, c, slices.Concat(excused[h.Name], excused[s.Peer]))
 			}
 			out = append(out, r)
 		}
@@ -86,13 +86,4 @@ func (g *Gatherer) readings(in membership.Inputs, hosts []Roster) []fitness.Read
 		return strings.Compare(a.Peer, b.Peer)
 	})
 	return out
-}
-
-// absences returns the absences of a host that count.
-func (g *Gatherer) absences(in membership.Inputs, host string) []fitness.Absence {
-	var all []fitness.Absence
-	if t := g.told[host]; t != nil {
-		all = slices.Clone(t.report.Absences)
-	}
-	return fitness.ReadAbsences(all, fitness.Context{Now: in.Now, Period: in.Policy.Period.Std()}, nil)
 }

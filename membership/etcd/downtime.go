@@ -17,6 +17,9 @@ import (
 // that datastore endpoints read it with the removals. 6d1e44e passes over it.
 const downtimeKey = hostsPrefix + "downtime"
 
+// hostDown and hostUp begin the entries of a maintenance in the log of the owner's requests.
+const hostDown, hostUp = "host down ", "host up "
+
 // readDowntime takes keys that it does not know: a newer version must not stop an older one.
 func readDowntime(data []byte) (*membership.Downtime, error) {
 	d := &membership.Downtime{}
@@ -55,7 +58,7 @@ func TakeDown(ctx context.Context, kv clientv3.KV, right Right, d membership.Dow
 		return fmt.Errorf("etcd: downtime: %w", err)
 	}
 	err := rightly(ctx, kv, right, downtimeKey, func(value []byte) ([]clientv3.Op, error) {
-		words := []Word{{d.Since, d.By, "host down " + d.Host, d.Reason}}
+		words := []Word{{d.Since, d.By, hostDown + d.Host, d.Reason}}
 		if value != nil {
 			there, err := readDowntime(value)
 			switch {
@@ -78,7 +81,7 @@ func TakeDown(ctx context.Context, kv clientv3.KV, right Right, d membership.Dow
 
 // EndDowntime ends this very downtime. If it has ended, or another one has begun, it does nothing.
 func EndDowntime(ctx context.Context, kv clientv3.KV, d membership.Downtime, word Word) error {
-	word.What = "host up " + d.Host
+	word.What = hostUp + d.Host
 	err := rightly(ctx, kv, nil, downtimeKey, func(value []byte) ([]clientv3.Op, error) {
 		if value == nil {
 			return nil, nil

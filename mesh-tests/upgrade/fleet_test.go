@@ -332,9 +332,9 @@ func (f *fleet) handOver(from, to string) {
 	})
 }
 
-// changing begins the keys that change by themselves: who leads, the last decision, the Raft index, and the
-// hashes of the datastore.
-var changing = regexp.MustCompile(`^/suffrage/(controller|removal|lease|decision|data|raft-index)\b`)
+// changing begins the keys that change by themselves: who leads, the last decision, the Raft index, the
+// spells, and the hashes of the datastore.
+var changing = regexp.MustCompile(`^/suffrage/(controller|removal|lease|decision|data|raft-index|spells)\b`)
 
 // kept is what is stored in etcd, by key.
 func (f *fleet) kept() map[string]string {

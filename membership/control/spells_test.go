@@ -1,0 +1,120 @@
+package control
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"suffrage/fitness"
+	"suffrage/membership"
+)
+
+// spellBook adds spells to the book of a testFleet.
+type spellBook struct {
+	*testFleet
+	saved, ended      []Spell
+	writes            int
+	readErr, writeErr error
+}
+
+func (b *spellBook) Spells(context.Context) (saved, ended []Spell, err error) {
+	b.do(func() { saved, ended, err = b.saved, b.ended, b.readErr })
+	return saved, ended, err
+}
+
+func (b *spellBook) SaveSpells(_ context.Context, all []Spell) (err error) {
+	b.do(func() {
+		if err = b.writeErr; err == nil {
+			b.saved, b.writes = all, b.writes+1
+		}
+	})
+	return err
+}
+
+func TestWhatIsExcused(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := recordedFleet(2)
+		from, to := f.start.Add(21*time.Minute), f.start.Add(22*time.Minute) // in the fifth window
+		f.absences = map[string][]fitness.Absence{"h4": {{From: from, To: to, Cause: fitness.Restarted}}}
+		op := membership.Operation{Out: "h3", In: "h4", Begun: from, Ended: to}
+		for name, c := range map[string]struct {
+			entries           Entries
+			open              *membership.Operation
+			ended             []Spell
+			windows, absences int
+		}{
+			"nothing":            {windows: 10, absences: 1},
+			"maintenance":        {entries: Entries{Downtime: &membership.Downtime{Host: "h4", Since: from}}, windows: 4},
+			"unseen maintenance": {ended: []Spell{{"h4", InMaintenance, from, to}}, windows: 8},
+			"another host":       {ended: []Spell{{"h5", InMaintenance, from, to}}, windows: 10, absences: 1},
+			"open operation":     {open: &op, windows: 10},
+			"ended operation":    {entries: Entries{Operations: []membership.Operation{op}}, windows: 10},
+			"cleared":            {entries: Entries{Marks: map[string]membership.Mark{"h4": {Cleared: &membership.Say{At: to}}}}, windows: 5},
+		} {
+			t.Log(name)
+			g := f.gatherer()
+			f.entries, g.open, g.Book = c.entries, c.open, &spellBook{testFleet: f, ended: c.ended}
+			in := gather(t, g)
+			wantWindows(t, in, "h4", "", c.windows)
+			wantWindows(t, in, "h1", "h4", c.windows)
+			wantWindows(t, in, "h1", "h2", 10)
+			if got := in.View.Hosts[3].Absences; len(got) != c.absences {
+				t.Errorf("absences %v, want %d", got, c.absences)
+			}
+		}
+	})
+}
+
+func TestSpellsOutlastTheController(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newTestFleet(period, 3, 1)
+		down := errors.New("etcd does not answer")
+		b := &spellBook{testFleet: f, saved: []Spell{{Host: "h1", Kind: "novel", From: f.start}}, readErr: down}
+		ready := func(status string) {
+			f.entries.Nodes = map[string]membership.Node{"h4": {Ready: &membership.Condition{Status: status, Since: time.Now()}}}
+		}
+		r := prepare(t, f)
+		r.loop.Gatherer.Book = b
+		r.run(t)
+		for i, step := range []struct {
+			change func()
+			writes int
+		}{
+			{func() { ready("False") }, 0}, // unread spells must not be replaced
+			{func() { b.readErr = nil }, 1},
+			{func() { ready("Unknown") }, 1},
+			{func() { ready("True"); b.writeErr = down }, 1},
+			{func() { b.writeErr = nil }, 2},
+		} {
+			f.do(step.change)
+			r.after(10 * period)
+			if in := r.loop.Last().Inputs; b.writes != step.writes || !in.Now.Equal(time.Now()) || in.View.Error != "" {
+				t.Errorf("step %d: %d writes, want %d; last round at %v %s", i, b.writes, step.writes, in.Now, in.View.Error)
+			}
+		}
+		next := f.gatherer()
+		next.Book = b
+		got := gather(t, next).View.Hosts[3].Absences
+		if len(got) != 1 || got[0].Cause != fitness.NotReady || got[0].To.Sub(got[0].From) != 31*period {
+			t.Errorf("the next controller sees %v", got)
+		}
+		if s := b.saved[0]; s.Kind != "novel" || !s.To.IsZero() {
+			t.Errorf("the spell of a newer version became %v", s)
+		}
+	})
+}
+
+func TestSpellsAreBounded(t *testing.T) {
+	at := time.Unix(1000, 0)
+	excuse := Spell{"h1", InMaintenance, at, at}
+	s := spells{all: append([]Spell{excuse}, slices.Repeat([]Spell{{"h2", NodeNotReady, at, at}}, 2*MaxSpells)...)}
+	if s.trim(at); len(s.all) != MaxSpells || s.all[0] != excuse {
+		t.Errorf("%d spells, the first is %v", len(s.all), s.all[0])
+	}
+	if s.trim(at.Add(time.Second)); len(s.all) != 0 {
+		t.Errorf("%d old spells remain", len(s.all))
+	}
+}

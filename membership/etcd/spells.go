@@ -1,0 +1,82 @@
+package etcd
+
+import (
+	"context"
+	"encoding/json"
+	"slices"
+	"strings"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"suffrage/membership/control"
+)
+
+// spellsKey holds the part of the hosts' records that only the controller sees. Older controllers
+// ignore it.
+const spellsKey = "/suffrage/spells"
+
+// storedSpells are the spells, each also with all its fields, which a newer version may have added to.
+type storedSpells struct {
+	spells []control.Spell
+	fields []map[string]json.RawMessage
+}
+
+// loadSpells treats a damaged value as empty, so that it stops no round and the next save repairs it.
+func loadSpells(ctx context.Context, kv clientv3.KV) (storedSpells, error) {
+	return get(ctx, kv, spellsKey, "", func(data []byte) (s storedSpells, _ error) {
+		if json.Unmarshal(data, &s.spells) != nil || json.Unmarshal(data, &s.fields) != nil ||
+			slices.ContainsFunc(s.spells, func(s control.Spell) bool { return s.From.IsZero() }) {
+			return storedSpells{}, nil
+		}
+		return s, nil
+	})
+}
+
+// LoadSpells returns the saved spells.
+func LoadSpells(ctx context.Context, kv clientv3.KV) ([]control.Spell, error) {
+	s, err := loadSpells(ctx, kv)
+	return s.spells, err
+}
+
+// SaveSpells replaces the spells while l still leads. It keeps their unknown fields.
+func SaveSpells(ctx context.Context, kv clientv3.KV, l Leadership, all []control.Spell) error {
+	old, err := loadSpells(ctx, kv)
+	if err != nil {
+		return err
+	}
+	out := make([]any, len(all))
+	for i, s := range all {
+		out[i] = s
+		if j := slices.IndexFunc(old.spells, s.Same); j >= 0 {
+			fields := map[string]any{}
+			for name, value := range old.fields[j] {
+				fields[name] = value
+			}
+			if fields["to"] = s.To; s.To.IsZero() {
+				delete(fields, "to")
+			}
+			out[i] = fields
+		}
+	}
+	return save(ctx, kv, l, spellsKey, out)
+}
+
+// EndedMaintenance returns the maintenance that the log of the owner's requests shows as ended. A new
+// leader needs it, because the previous one may have gone down with its own host.
+func EndedMaintenance(ctx context.Context, kv clientv3.KV) ([]control.Spell, error) {
+	words, err := Words(ctx, kv, MaxWords)
+	if words == nil { // otherwise the error is about single damaged entries
+		return nil, err
+	}
+	var out []control.Spell
+	var down control.Spell
+	for _, w := range slices.Backward(words) {
+		if host, ok := strings.CutPrefix(w.What, hostDown); ok {
+			down = control.Spell{Host: host, Kind: control.InMaintenance, From: w.At}
+		} else if w.What == hostUp+down.Host {
+			down.To = w.At
+			out, down = append(out, down), control.Spell{}
+		}
+	}
+	return out, nil
+}

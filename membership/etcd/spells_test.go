@@ -1,0 +1,50 @@
+package etcd_test
+
+import (
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"suffrage/membership"
+	"suffrage/membership/control"
+	"suffrage/membership/etcd"
+)
+
+func testSpells(t *testing.T, cl *clientv3.Client, deposed, leads etcd.Leadership) {
+	const key = "/suffrage/spells"
+	ctx, at := patient(t), time.Date(2100, 3, 1, 0, 0, 0, 0, time.UTC) // after the other tests' requests
+	want := []control.Spell{{Host: "h7", Kind: control.InMaintenance, From: at, To: at.Add(time.Minute)}, {Host: "h2", Kind: control.NodeNotReady, From: at}}
+	if err := etcd.SaveSpells(ctx, cl, deposed, want); !errors.Is(err, etcd.ErrLost) {
+		t.Errorf("the deposed one wrote: %v", err)
+	}
+	for n, value := range []string{`[{"ho`, `[{"host":"h7","kind":"maintenance","from":"2100-03-01T00:00:00Z","novel":1}]`} {
+		if _, err := cl.Put(ctx, key, value); err != nil {
+			t.Fatal(err)
+		}
+		if got, err := etcd.LoadSpells(ctx, cl); err != nil || len(got) != n {
+			t.Errorf("%s: read %v, %v", value, got, err)
+		}
+		if err := etcd.SaveSpells(ctx, cl, leads, want); err != nil {
+			t.Fatal(err)
+		}
+		if got, err := etcd.LoadSpells(ctx, cl); err != nil || !slices.Equal(got, want) {
+			t.Errorf("read %v, %v; want %v", got, err, want)
+		}
+	}
+	if g, err := cl.Get(ctx, key); err != nil || !strings.Contains(string(g.Kvs[0].Value), `"novel":1`) {
+		t.Errorf("the unknown field is lost: %v, %v", g, err)
+	}
+
+	d := membership.Downtime{Host: "h7", By: "anna", Since: at, Until: at.Add(time.Hour)}
+	_, err := cl.Delete(ctx, "/suffrage/hosts/downtime")
+	if err := errors.Join(err, etcd.TakeDown(ctx, cl, nil, d), etcd.EndDowntime(ctx, cl, d, etcd.Word{At: want[0].To, By: "anna"})); err != nil {
+		t.Fatal(err)
+	}
+	if got, err := etcd.EndedMaintenance(ctx, cl); err != nil || !slices.Contains(got, want[0]) {
+		t.Errorf("ended maintenance %v, %v; want %v", got, err, want[0])
+	}
+}
