@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -12,11 +13,12 @@ import (
 	"github.com/prometheus/procfs"
 
 	"suffrage/fitness"
+	"suffrage/probes"
 )
 
 // TestAgentCost measures what one agent costs. Five real agents run as processes of their own
-// with the default period, and each is asked for its report once a period, as a controller
-// does. It takes some minutes and only checks the goals, so it has to be asked for:
+// with the default period and a full record. Each is asked for its report once a period, as a
+// controller does. It takes some minutes and only checks the goals, so it has to be asked for:
 //
 //	SUFFRAGE_AGENT_COST=2m go test -run TestAgentCost -v ./internal/agent
 //
@@ -47,6 +49,7 @@ func TestAgentCost(t *testing.T) {
 		if err := f.keys[n].Save(filepath.Join(dir, "host.key")); err != nil {
 			t.Fatal(err)
 		}
+		saveFullRecord(t, filepath.Join(dir, "data", "agent"), f.names...)
 		c := exec.Command(program, "agent", "--config", filepath.Join(dir, "suffrage.yaml"))
 		c.Stderr = f.log
 		if err := c.Start(); err != nil {
@@ -96,11 +99,57 @@ func TestAgentCost(t *testing.T) {
 	}
 	t.Logf("the worst of %d agents, over %.0f s at a period of %v: %.2f %% of a core, %.1f MiB; h1 has %d samples of rtt to h2",
 		len(pids), took, period, cpu, rss, len(series(r, fitness.RTT, "h2").Samples))
+	if n := len(series(r, fitness.RTT, "h2").Summaries); n < fitness.RecordSize-1 {
+		t.Errorf("h1 has %d summaries, want a full record", n)
+	}
 	if cpu >= 1 || rss >= 40 {
 		t.Error("over the goal of 1 % of a core and 40 MiB")
 	}
 	if strings.Contains(f.log.text.String(), "WARN") {
 		t.Logf("log:\n%s", f.log.text.String())
+	}
+}
+
+// TestRecordCost compares the bytes that the record and the disk probes write in a day.
+func TestRecordCost(t *testing.T) {
+	const day, runs = 24 * time.Hour, 20
+	wal, commit := probes.NewWAL(t.TempDir()), probes.NewCommit(t.TempDir())
+	defer wal.Close()
+	defer commit.Close()
+	self, err := procfs.Self()
+	if err != nil {
+		t.Fatal(err)
+	}
+	written := func() int64 {
+		for range runs {
+			_, walErr := wal.Run()
+			if _, err := commit.Run(); err != nil || walErr != nil {
+				t.Fatal(errors.Join(walErr, err))
+			}
+		}
+		io, err := self.IO()
+		if err != nil {
+			t.Fatal(err)
+		}
+		return int64(io.WChar)
+	}
+	before := written()
+	probed := (written() - before) / runs * int64(day/recordPeriod)
+	for _, n := range []int{5, MaxPeers} {
+		var peers []string
+		for i := range n {
+			peers = append(peers, fmt.Sprint("host-", i))
+		}
+		dir := t.TempDir()
+		size := saveFullRecord(t, dir, peers...)
+		if _, all, err := readRecord(filepath.Join(dir, recordName)); err != nil || len(all) != n+3 {
+			t.Errorf("%d peers: read %d series, %v", n, len(all), err)
+		}
+		daily := size * int64(day/saveEvery)
+		t.Logf("%d peers: %d bytes, %d a day, at most %d; the probes write %d", n, size, daily, size*int64(day/saveGap), probed)
+		if daily > probed/20 {
+			t.Errorf("%d peers: the record adds more than 5 %% to what the probes write", n)
+		}
 	}
 }
 
