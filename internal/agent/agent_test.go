@@ -91,6 +91,7 @@ func TestKilledPeerIsLostUntilItIsBack(t *testing.T) {
 		return s, run
 	}
 	eventually(t, "h2 answers", func() bool { s, run := rtt(); return len(s.Samples) > 10 && run == 0 })
+	early := f.log.count("peer does not answer pings") // h2 may have started some periods after h1
 	if err := b.stop(); err != nil {
 		t.Error(err)
 	}
@@ -101,10 +102,10 @@ func TestKilledPeerIsLostUntilItIsBack(t *testing.T) {
 	}
 	f.start(f.options("h2"))
 	eventually(t, "h2 answers again", func() bool { s, run := rtt(); return run == 0 && s.Error == "" })
-	if n := f.log.count("peer does not answer pings"); n != 1 {
+	if n := f.log.count("peer does not answer pings") - early; n != 1 {
 		t.Errorf("%d log lines of the loss, want one", n)
 	}
-	if f.log.count("peer answers again") != 1 {
+	if f.log.count("peer answers again")-early != 1 {
 		t.Error("no log line of the return")
 	}
 	var before int64
