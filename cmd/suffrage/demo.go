@@ -335,17 +335,20 @@ func markAll(ctx context.Context, f *demo.Fleet) error {
 		return err
 	}
 	defer client.Close()
-	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
-	defer cancel()
+	const timeout = 5 * time.Second // for each write: on a busy machine all together take longer
 	for _, h := range f.Hosts {
+		ctx, cancel := context.WithTimeout(ctx, timeout)
 		_, err := etcd.UpdateMark(ctx, client, h.Name, func(m membership.Mark) (membership.Mark, error) {
 			m.Eligible = &membership.Say{Value: true, By: "demo", At: time.Now().UTC(), Reason: "all hosts of the demo may vote"}
 			return m, nil
 		})
+		cancel()
 		if err != nil {
 			return err
 		}
 	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
 	// The Lease of a new cluster is free from the start.
 	if err := lease.Create(ctx, leaseetcd.New(client), s.Controller.Lease.Duration); err != nil && !errors.Is(err, lease.ErrConflict) {
 		return err
