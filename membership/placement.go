@@ -18,6 +18,9 @@ const (
 	PlaceBest Placement = "best"
 )
 
+// Placements are all placements.
+var Placements = []Placement{PlaceByLimits, PlaceBest}
+
 // Destination is a better set of voters, and the way to it.
 type Destination struct {
 	// Voters are the hosts that should vote, sorted.

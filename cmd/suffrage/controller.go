@@ -173,7 +173,7 @@ func (f *fleet) lead(ctx context.Context, l etcd.Leadership, loop *control.Loop,
 		nodes = kube.NewWriter(f.nodes, f.Host, log)
 		group.Go(func() error { return nodes.Run(ctx) })
 	}
-	dryRun := f.noteDryRun(ctx, l, group)
+	dryRun := f.noteDryRun(ctx, l, group, log)
 	loop.Publish = func(in membership.Inputs, d membership.Decision) {
 		history.Take(d, in.Policy.Window())
 		dryRun(in)

@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"fmt"
+	"io"
 	"slices"
 	"strings"
 	"time"
@@ -25,9 +26,12 @@ type ModeShown struct {
 	At     time.Time `json:"at,omitzero"`
 	Reason string    `json:"reason,omitempty"`
 	Paused bool      `json:"paused"`
+	// Placement is how eagerly votes move: "limits" or "best".
+	Placement membership.Placement `json:"placement"`
 }
 
 func newModeCmd() *cobra.Command {
+	var placement membership.Placement
 	c := &cobra.Command{
 		Use:   "mode [dry-run|lead|active]",
 		Short: "Show or set what Suffrage may change",
@@ -38,8 +42,12 @@ func newModeCmd() *cobra.Command {
 
 The mode applies to the whole fleet. It is stored in etcd and takes precedence
 over controller.mode in the settings files. You must confirm lead and active.
-Before you confirm active, the command lists what is missing, such as agents that
-refuse orders.
+Before you confirm active, the command shows what Suffrage is about to do, how
+long the present versions have run in dry-run, and which hosts are not ready.
+
+--placement sets how eagerly votes move. It stays until you set it again.
+  limits    replaces only an unfit voter, and only by a fit host. The default.
+  best      also moves a vote for a clear and lasting gain within the limits.
 
 dry-run stops an open operation at once, perhaps with an extra voter or a fenced
 host. The operation continues when the mode is active again. To let it end first,
@@ -50,10 +58,18 @@ settings, or not confirmed.`,
 		Example: `  suffrage mode
   suffrage mode lead --reason "the leader was on the slow host"
   suffrage mode active --reason "three weeks of dry-run were right"
+  suffrage mode dry-run --placement best
   suffrage mode dry-run`,
-		Args: func(_ *cobra.Command, args []string) error {
+		Args: func(c *cobra.Command, args []string) error {
 			if len(args) > 1 || len(args) == 1 && !slices.Contains(membership.Modes, args[0]) {
 				return usage(fmt.Errorf("mode is one of %s, or left out to show it; got %q", strings.Join(membership.Modes, ", "), args))
+			}
+			switch {
+			case !c.Flags().Changed("placement"):
+			case !slices.Contains(membership.Placements, placement):
+				return usage(fmt.Errorf("--placement %.40q: allowed are %s and %s", placement, membership.PlaceByLimits, membership.PlaceBest))
+			case len(args) == 0:
+				return usage(fmt.Errorf("--placement needs a mode, for example: suffrage mode dry-run --placement %s", placement))
 			}
 			return nil
 		},
@@ -64,14 +80,14 @@ settings, or not confirmed.`,
 				return err
 			}
 			defer f.close()
-			if len(args) == 1 && args[0] == membership.Active && f.Flavour == external {
+			if len(args) == 1 && (args[0] == membership.Active || placement == membership.PlaceBest) && f.Flavour == external {
 				return usage(fmt.Errorf("%s; for its leader: suffrage mode %s", noVotes, membership.LeadOnly))
 			}
 			if len(args) == 1 && args[0] == membership.Active {
-				if err := f.showUnready(c); err != nil {
+				if err := f.previewActive(c, placement); err != nil {
 					return err
 				}
-				if err := confirm(c, "Suffrage will move votes between hosts by itself. To see its next swap, run: suffrage plan"); err != nil {
+				if err := confirm(c, "Suffrage will move votes between hosts by itself."); err != nil {
 					return err
 				}
 			}
@@ -92,6 +108,9 @@ settings, or not confirmed.`,
 				}
 				p, err = etcd.UpdatePolicy(ctx, f.client, func(p etcd.Policy) (etcd.Policy, error) {
 					p.Mode = &etcd.Said[string]{Value: args[0], By: s.By, At: s.At, Reason: s.Reason}
+					if placement != "" {
+						p.Placement = &etcd.Said[membership.Placement]{Value: placement, By: s.By, At: s.At, Reason: s.Reason}
+					}
 					return p, nil
 				})
 			}
@@ -102,23 +121,52 @@ settings, or not confirmed.`,
 		},
 	}
 	c.Flags().Bool("yes", false, "do not ask for confirmation")
+	c.Flags().StringVar((*string)(&placement), "placement", "", "how eagerly votes move: limits or best (default: unchanged)")
+	_ = c.RegisterFlagCompletionFunc("placement", // fails only for a flag that does not exist
+		cobra.FixedCompletions([]string{string(membership.PlaceByLimits), string(membership.PlaceBest)}, cobra.ShellCompDirectiveNoFileComp))
 	sayFlags(c)
 	return c
 }
 
-// showUnready says what keeps mode active from doing anything, and the next step for each.
-func (f *fleet) showUnready(c *cobra.Command) error {
+// previewActive says what mode active is about to do, and how well this fleet has tried it. An
+// empty placement means the stored one.
+func (f *fleet) previewActive(c *cobra.Command, placement membership.Placement) error {
 	l, err := f.looked(c)
 	if err != nil || l.in.View.Error != "" {
 		return err // without etcd the mode cannot be set either, and that says why
 	}
-	if missing := membership.Unarmed(l.in); len(missing) > 0 {
-		fmt.Fprintln(c.ErrOrStderr(), "These hosts cannot be changed yet:")
-		printHolds(c.ErrOrStderr(), membership.Decision{Refusals: missing}, l.in.Now)
-		fmt.Fprintln(c.ErrOrStderr())
+	ctx, cancel := f.asking(c)
+	defer cancel()
+	// Other modes ignore a stored request. Mode active carries it out first.
+	if l.in.Request, err = etcd.LoadRequest(ctx, f.client); err != nil {
+		return f.unreachable(err)
 	}
+	w := c.ErrOrStderr()
+	printPreview(w, l.in, placement)
+	if watched, err := etcd.DryRunTimes(ctx, f.client); err != nil {
+		fmt.Fprintln(w, wrap("The time in dry-run is unknown: "+err.Error(), ""))
+	} else {
+		printDryRunTimes(w, l.in.View, watched)
+	}
+	fmt.Fprintln(w)
 	l.noteController(c)
 	return nil
+}
+
+// printPreview decides as mode active would, and lists the hosts that are not ready for it.
+func printPreview(w io.Writer, in membership.Inputs, placement membership.Placement) {
+	in.Policy.Mode, in.Policy.Placement = membership.Active, cmp.Or(placement, in.Policy.Placement, membership.PlaceByLimits)
+	d := membership.Decide(in)
+	fmt.Fprintf(w, "In mode active, with placement %s:\n", in.Policy.Placement)
+	headline(w, d, in.Now)
+	printLeadership(w, d, in.Now)
+	printWarnings(w, d)
+	fmt.Fprintln(w)
+	if missing := membership.Unarmed(in); len(missing) > 0 {
+		fmt.Fprintln(w, "These hosts cannot be changed yet:")
+		printHolds(w, membership.Decision{Refusals: missing}, in.Now)
+		fmt.Fprintln(w)
+	}
 }
 
 // noteController says where nobody would carry out what is asked for.
@@ -129,7 +177,10 @@ func (l look) noteController(c *cobra.Command) {
 }
 
 func (f *fleet) modeOf(p etcd.Policy) ModeShown {
-	m := ModeShown{Mode: f.Controller.Mode, From: "settings", Paused: p.Paused != nil && p.Paused.Value}
+	m := ModeShown{Mode: f.Controller.Mode, From: "settings", Paused: p.Paused != nil && p.Paused.Value, Placement: membership.PlaceByLimits}
+	if p.Placement != nil {
+		m.Placement = p.Placement.Value
+	}
 	if p.Mode != nil {
 		m.Mode, m.From, m.By, m.At, m.Reason = p.Mode.Value, "owner", p.Mode.By, p.Mode.At, p.Mode.Reason
 	}
@@ -148,6 +199,11 @@ func printMode(c *cobra.Command, m ModeShown) error {
 		}
 	}
 	fmt.Fprintf(c.OutOrStdout(), "%s (%s)\n", m.Mode, why)
+	meaning := "only an unfit voter is replaced"
+	if m.Placement == membership.PlaceBest {
+		meaning = "a vote also moves for a clear and lasting gain"
+	}
+	fmt.Fprintf(c.OutOrStdout(), "placement %s: %s\n", m.Placement, meaning)
 	if m.Paused {
 		fmt.Fprintln(c.OutOrStdout(), "paused: no new operation starts; to continue, run: suffrage resume")
 	}

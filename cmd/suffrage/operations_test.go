@@ -130,6 +130,7 @@ func TestOwnersCommands(t *testing.T) {
 		t.Errorf("resume: %+v", p)
 	}
 	o.says("dry-run (set by", "mode", "dry-run")
+	testPlacement(t, o, configured(t, c))
 
 	o.fails(exitUsage, `host "h9" is not in`, "clear-quarantine", "h9")
 	o.fails(exitUsage, "wrong number of arguments", "clear-quarantine")

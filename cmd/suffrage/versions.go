@@ -9,14 +9,11 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	"github.com/spf13/cobra"
 	clientv3 "go.etcd.io/etcd/client/v3"
-	"golang.org/x/sync/errgroup"
 
-	"suffrage/internal/version"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
 )
@@ -204,22 +201,5 @@ func (v Versions) print(w io.Writer) {
 	}
 	if v.unknown != nil {
 		fmt.Fprintln(w, "\n"+wrap("Which versions this fleet has run in dry-run is not known: "+v.unknown.Error(), ""))
-	}
-}
-
-// noteDryRun returns what the leading controller calls in each round. It records once that this
-// version decides in dry-run here. If that fails, the next round tries again.
-func (f *fleet) noteDryRun(ctx context.Context, l etcd.Leadership, group *errgroup.Group) func(membership.Inputs) {
-	var busy atomic.Bool
-	return func(in membership.Inputs) {
-		if in.Policy.Mode != membership.DryRun || in.View.Error != "" || busy.Swap(true) {
-			return
-		}
-		group.Go(func() error {
-			ctx, cancel := context.WithTimeout(ctx, f.callTimeout())
-			defer cancel()
-			busy.Store(etcd.AddDryRun(ctx, f.client, l, version.This().String()) == nil)
-			return nil
-		})
 	}
 }

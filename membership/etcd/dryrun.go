@@ -2,7 +2,10 @@ package etcd
 
 import (
 	"context"
+	"encoding/json"
+	"maps"
 	"slices"
+	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
@@ -31,4 +34,66 @@ func AddDryRun(ctx context.Context, kv clientv3.KV, l Leadership, version string
 	}
 	all := append(old, version)
 	return save(ctx, kv, l, dryRunKey, all[max(0, len(all)-maxDryRuns):])
+}
+
+// dryRunTimesKey holds a dryRunTime for each program and version, such as "etcd 3.6.10".
+const dryRunTimesKey = "/suffrage/dry-run"
+
+// maxDryRunTimes is how many of them are kept, for Suffrage, etcd and K3s together.
+const maxDryRunTimes = 3 * maxDryRuns
+
+type dryRunTime struct {
+	Seconds float64   `json:"seconds"`
+	Last    time.Time `json:"last"`
+}
+
+// readDryRunTime returns no time for an absent or unreadable entry.
+func readDryRunTime(data []byte) (t dryRunTime) {
+	if json.Unmarshal(data, &t) != nil {
+		return dryRunTime{}
+	}
+	return t
+}
+
+func loadDryRunTimes(ctx context.Context, kv clientv3.KV) (map[string]json.RawMessage, error) {
+	return get(ctx, kv, dryRunTimesKey, unknownVersion, func(data []byte) (all map[string]json.RawMessage, err error) {
+		err = json.Unmarshal(data, &all)
+		return all, err
+	})
+}
+
+// DryRunTimes returns how long controllers have watched each version in dry-run. A key is a
+// program and its version, such as "etcd 3.6.10".
+func DryRunTimes(ctx context.Context, kv clientv3.KV) (map[string]time.Duration, error) {
+	all, err := loadDryRunTimes(ctx, kv)
+	out := map[string]time.Duration{}
+	for name, entry := range all {
+		out[name] = time.Duration(readDryRunTime(entry).Seconds * float64(time.Second))
+	}
+	return out, err
+}
+
+// AddDryRunTimes adds to DryRunTimes while l still leads. If there are too many versions, it drops
+// those that have not run for the longest time.
+func AddDryRunTimes(ctx context.Context, kv clientv3.KV, l Leadership, watched map[string]time.Duration, now time.Time) error {
+	all, err := loadDryRunTimes(ctx, kv)
+	if err != nil {
+		return err
+	}
+	if all == nil {
+		all = map[string]json.RawMessage{}
+	}
+	for name, d := range watched {
+		seconds := readDryRunTime(all[name]).Seconds + d.Round(time.Second).Seconds()
+		if all[name], err = json.Marshal(setFields(all[name], map[string]any{"seconds": seconds, "last": now})); err != nil {
+			return err
+		}
+	}
+	oldestFirst := slices.SortedFunc(maps.Keys(all), func(a, b string) int {
+		return readDryRunTime(all[a]).Last.Compare(readDryRunTime(all[b]).Last)
+	})
+	for _, name := range oldestFirst[:max(0, len(all)-maxDryRunTimes)] {
+		delete(all, name)
+	}
+	return save(ctx, kv, l, dryRunTimesKey, all)
 }

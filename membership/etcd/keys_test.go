@@ -161,6 +161,7 @@ func testElection(t *testing.T, c *membertest.Cluster) {
 	}
 	testDryRuns(t, two, p1.l, p2.l)
 	testSpells(t, two, p1.l, p2.l)
+	testDryRunTimes(t, two, p1.l, p2.l)
 	// Ending with its context it gives up its place at once.
 	ctx3, stop := context.WithCancel(ctx)
 	end3 := make(chan error, 1)
@@ -288,5 +289,29 @@ func testDryRuns(t *testing.T, cl *clientv3.Client, deposed, leads etcd.Leadersh
 	}
 	if got, err := etcd.DryRuns(ctx, cl, clientv3.WithSerializable()); err != nil || len(got) != 20 || got[0] != "0.5.0" || got[19] != "0.24.0" {
 		t.Errorf("kept are %q, %v; want the newest 20", got, err)
+	}
+}
+
+// Times add up, the key stays bounded, and the fields of a newer version survive.
+func testDryRunTimes(t *testing.T, cl *clientv3.Client, deposed, leads etcd.Leadership) {
+	ctx := patient(t)
+	if err := etcd.AddDryRunTimes(ctx, cl, deposed, map[string]time.Duration{"etcd 3.6.10": time.Hour}, time.Now()); !errors.Is(err, etcd.ErrLost) {
+		t.Errorf("the deposed one wrote: %v", err)
+	}
+	if _, err := cl.Put(ctx, "/suffrage/dry-run", `{"etcd 3.6.10":{"seconds":60,"newer":[1]}}`); err != nil {
+		t.Fatal(err)
+	}
+	for i := range 65 {
+		watched := map[string]time.Duration{"etcd 3.6.10": time.Minute, fmt.Sprint("suffrage ", i): time.Minute}
+		if err := etcd.AddDryRunTimes(ctx, cl, leads, watched, time.Unix(int64(i), 0)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	got, err := etcd.DryRunTimes(ctx, cl)
+	if err != nil || len(got) != 60 || got["etcd 3.6.10"] != 66*time.Minute || got["suffrage 5"] != 0 || got["suffrage 6"] != time.Minute {
+		t.Errorf("the times are %v, %v", got, err)
+	}
+	if stored, err := cl.Get(ctx, "/suffrage/dry-run"); err != nil || !strings.Contains(string(stored.Kvs[0].Value), `"newer":[1]`) {
+		t.Errorf("the unknown field is lost: %v, %v", stored, err)
 	}
 }

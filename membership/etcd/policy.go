@@ -38,12 +38,17 @@ type Policy struct {
 	Stop *membership.Stop `json:"stop,omitempty"`
 	// Target is the number of voters to keep: membership.MayAsk.
 	Target *Said[int] `json:"target,omitempty"`
+	// Placement is how eagerly votes move. It has its own key.
+	Placement *Said[membership.Placement] `json:"-"`
 }
 
 // Validate says what cannot be.
 func (p Policy) Validate() error {
 	if m := p.Mode; m != nil && !slices.Contains(membership.Modes, m.Value) {
 		return fmt.Errorf("mode %.40q: allowed are %s", m.Value, strings.Join(membership.Modes, ", "))
+	}
+	if s := p.Placement; s != nil && !slices.Contains(membership.Placements, s.Value) {
+		return fmt.Errorf("placement %.40q: allowed are %q", s.Value, membership.Placements)
 	}
 	if t := p.Target; t != nil && !membership.MayAsk(t.Value) {
 		return fmt.Errorf("target %d: allowed is 1, or %s", t.Value, membership.Targets)
@@ -59,13 +64,16 @@ func (p Policy) Fill(to *membership.Policy) {
 	if p.Target != nil {
 		to.Target = p.Target.Value
 	}
+	if p.Placement != nil {
+		to.Placement = p.Placement.Value
+	}
 	to.Paused, to.Stop = p.Paused, p.Stop
 }
 
 // LoadPolicy gives the zero Policy where nothing was said. With an error nobody
 // knows what the owner wants: change nothing.
 func LoadPolicy(ctx context.Context, kv clientv3.KV) (Policy, error) {
-	read, err := kv.Txn(ctx).Then(clientv3.OpGet(policyKey), clientv3.OpGet(leadModeKey)).Commit()
+	read, err := kv.Txn(ctx).Then(clientv3.OpGet(policyKey), clientv3.OpGet(leadModeKey), clientv3.OpGet(placementKey)).Commit()
 	if err != nil {
 		return Policy{}, fmt.Errorf("etcd: read %s: %w", policyKey, err)
 	}
@@ -79,6 +87,9 @@ func LoadPolicy(ctx context.Context, kv clientv3.KV) (Policy, error) {
 	}
 	if len(lead) > 0 {
 		leadMode(lead[0].Value, &p)
+	}
+	if placement := read.Responses[2].GetResponseRange().Kvs; len(placement) > 0 {
+		p.Placement = readPlacement(placement[0].Value)
 	}
 	return p, nil
 }
@@ -98,12 +109,13 @@ func readPolicy(data []byte) (p Policy, err error) {
 // the write was sent leaves it unknown whether it was done.
 func UpdatePolicy(ctx context.Context, kv clientv3.KV, change func(Policy) (Policy, error)) (Policy, error) {
 	var next Policy
-	err := compareAndSwap(ctx, kv, nil, []string{policyKey, leadModeKey}, func(values [][]byte) ([]clientv3.Op, error) {
+	err := compareAndSwap(ctx, kv, nil, []string{policyKey, leadModeKey, placementKey}, func(values [][]byte) ([]clientv3.Op, error) {
 		old, err := readPolicy(values[0])
 		if err != nil { // this is how the owner repairs it
 			old = Policy{}
 		}
 		leadMode(values[1], &old)
+		old.Placement = readPlacement(values[2])
 		if next, err = change(old); err != nil {
 			return nil, err
 		}
@@ -113,6 +125,13 @@ func UpdatePolicy(ctx context.Context, kv clientv3.KV, change func(Policy) (Poli
 		writes, err := putPolicy(next)
 		if err != nil {
 			return nil, err
+		}
+		if p := next.Placement; p != nil && p != old.Placement {
+			placement, err := putPlacement(values[2], *p)
+			if err != nil {
+				return nil, err
+			}
+			writes = append(writes, placement...)
 		}
 		return keep(ctx, kv, writes, policyWords(old, next)...)
 	})

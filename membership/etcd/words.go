@@ -100,6 +100,9 @@ func policyWords(old, next Policy) (out []Word) {
 	if m := next.Mode; m != nil && m != old.Mode {
 		out = append(out, Word{m.At, m.By, "mode " + m.Value, m.Reason})
 	}
+	if p := next.Placement; p != nil && p != old.Placement {
+		out = append(out, Word{p.At, p.By, "placement " + string(p.Value), p.Reason})
+	}
 	if p := next.Paused; p != nil && p != old.Paused {
 		what := "resume"
 		if p.Value {
