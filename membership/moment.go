@@ -53,6 +53,8 @@ type Moment struct {
 	// Figures are two p99 for each signal and host ("rtt h1 h2", "wal_fsync h1"): the present
 	// one, and the worst since the previous moment, in seconds.
 	Figures map[string]Reach `json:"figures,omitempty"`
+	// Outlook is not part of the line.
+	Outlook Outlook `json:"-"`
 }
 
 // MomentRefusal is a refusal without its texts.
@@ -89,6 +91,7 @@ var timed = []fitness.Signal{fitness.RTT, fitness.WALFsync, fitness.BackendCommi
 func MomentOf(in Inputs, d Decision) Moment {
 	m := Moment{Version: MomentVersion, At: in.Now, Mode: d.Mode, Kind: d.Kind, FitVoters: d.FitVoters, Tolerance: d.Tolerance,
 		Voters: []string{}, Hosts: []MomentHost{}, Limits: in.Policy.Limits, Figures: map[string]Reach{}}
+	m.Outlook = Outlook{At: m.At, Destination: d.Destination, WithBest: d.WithBest, Shared: d.Shared}
 	if p := d.Plan; p != nil {
 		m.Out, m.In, m.Regrade, m.To = p.Out, p.In, p.Regrade, p.To
 	}
@@ -133,7 +136,7 @@ func rounded(f fitness.Figure) fitness.Figure {
 // Same reports whether the two moments differ only in figures and times.
 func (m Moment) Same(o Moment) bool {
 	return m.Mode == o.Mode && m.Kind == o.Kind && m.Out == o.Out && m.In == o.In && m.Operation == o.Operation &&
-		m.Regrade == o.Regrade && m.To == o.To &&
+		m.Regrade == o.Regrade && m.To == o.To && m.Outlook.same(o.Outlook) &&
 		m.Leader == o.Leader && m.FitVoters == o.FitVoters && m.Tolerance == o.Tolerance &&
 		slices.Equal(m.Refusals, o.Refusals) && slices.Equal(m.Voters, o.Voters) &&
 		slices.EqualFunc(m.Hosts, o.Hosts, func(a, b MomentHost) bool {

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -169,10 +170,27 @@ func touches(name string, from, to time.Time) bool {
 	return err != nil || !day.AddDate(0, 0, 2).Before(from) && !day.AddDate(0, 0, -1).After(to)
 }
 
+// outlooksOf reads the outlooks beside a file of a timeline. Many days have none.
+func outlooksOf(timeline string) (map[time.Time]membership.Outlook, error) {
+	f, err := os.Open(strings.TrimSuffix(timeline, control.TimelineSuffix) + control.OutlookSuffix)
+	if errors.Is(err, os.ErrNotExist) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	return report.ReadOutlooks(f.Name(), f)
+}
+
 // chain reads files one after the other, each opened when it is its turn.
 func chain(files []string) iter.Seq2[*membership.Moment, error] {
 	return func(yield func(*membership.Moment, error) bool) {
 		for _, name := range files {
+			outlooks, err := outlooksOf(name)
+			if err != nil && !yield(nil, err) {
+				return
+			}
 			f, err := os.Open(name)
 			if err != nil {
 				if !yield(nil, err) {
@@ -181,6 +199,9 @@ func chain(files []string) iter.Seq2[*membership.Moment, error] {
 				continue
 			}
 			for m, err := range report.Lines(name, f) {
+				if m != nil {
+					m.Outlook = outlooks[m.At.UTC()]
+				}
 				if !yield(m, err) {
 					f.Close()
 					return

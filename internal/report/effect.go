@@ -33,7 +33,7 @@ type effect struct {
 
 func (e *effect) hold(m *membership.Moment, from, to time.Time, after bool) {
 	var unfit, stoodBy, planned []string
-	candidate := false
+	candidate := m.Outlook.Destination != nil // its hosts are judged among themselves, not against the present voters
 	for i := range m.Hosts {
 		h := &m.Hosts[i]
 		switch votes := slices.Contains(m.Voters, h.Host); {

@@ -13,6 +13,7 @@ func (r Report) findings() []string {
 	if r.UnknownSeconds > 0 {
 		say("Nothing is known of %s of the period; all that follows is about the other %s.", r.share(r.UnknownSeconds), length(r.RecordedSeconds))
 	}
+	out = append(out, r.placementFindings()...)
 	if n, seconds := r.planned(); n == 0 {
 		say("It would have begun nothing.")
 	} else {
@@ -25,7 +26,8 @@ func (r Report) findings() []string {
 	}
 	switch {
 	case len(e.Voters) == 0:
-		say("No voter was unfit for a whole window: there was nothing to mend.")
+		say("No voter was unfit for a whole window.")
+	case e.StoodBySeconds == 0 && len(r.Destinations)+len(r.Shared) > 0: // the findings on placement say it
 	case e.StoodBySeconds == 0:
 		say("A voter was unfit for a whole window, and at no time did a fit candidate stand by: acting would have changed nothing.")
 	default:
@@ -70,7 +72,7 @@ func times(n int) string {
 // howItIsReckoned explains the figures in the report itself.
 var howItIsReckoned = []string{
 	"The controller that leads notes what it saw and said whenever that changed, to about ten seconds, and otherwise once a minute (more seldom in a large fleet); each note announces the next. What a note says counts up to the next one. Where the next one came later than announced, nobody looked or nobody kept it: that time is not known, and counts neither as good nor as bad.",
-	"“Unfit for a whole window” is the verdict at each of 200 evaluations in a row; only that moves a voter. A fit candidate is a host that you marked eligible, without a vote, fit for a whole window. A plan stands when, besides, every guard and every limit lets the swap pass.",
+	"“Unfit for a whole window” is the verdict at each of 200 evaluations in a row, or repeated trouble in the host’s record. With placement limits, only that moves a voter. A fit candidate is a host that you marked eligible, without a vote, fit for a whole window. A plan stands when, besides, every guard and every limit lets the swap pass.",
 	"What a write takes: it goes to the leader, which writes it to its own disk and sends it to the other voters. It is done once the leader and enough others for a majority have it on disk: a round trip and an fsync for each of them. Clients are taken to be at all voters alike, so the median of the voters' ways to the leader is added. A single slow follower of three therefore slows no write until it leads, or another voter is lost; so three figures are given: with the leader that there was, with the worst of all as the leader, and with the worst leader while the fastest other voter is lost.",
 	"Each part is the p99 of its own window of 100 samples, a round trip the worse of its two directions, so most writes are faster than the sum. No client measured it: the time in etcd itself and batches are not in it. Medians and shares of time are rounded up to 5 %.",
 	"As planned means: the same moment, the voter that goes replaced by the candidate; where the voter that goes led, the worst of the planned voters leads. The candidate's figures were measured while it held no vote: etcd's own writes were not on its disk.",

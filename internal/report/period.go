@@ -37,6 +37,9 @@ type Period struct {
 	hosts      hosts
 	series     series
 	effect     effect
+
+	destinations, withBest destinations
+	shared                 spans[fitness.Signal]
 }
 
 // New is an empty period. to is after from.
@@ -155,6 +158,9 @@ func (p *Period) count(m, next *membership.Moment, from, to time.Time) {
 	p.hosts.hold(p, m, from, to, after)
 	p.series.hold(p, m, next, from, to)
 	p.effect.hold(m, from, to, after)
+	p.destinations.hold(m.Outlook.Destination, from, to, after)
+	p.withBest.hold(m.Outlook.WithBest, from, to, after)
+	p.shared.hold(m.Outlook.Shared, from, to, after)
 }
 
 // moves is the plan that stood. In active mode a plan begins at once, and the operation

@@ -49,8 +49,14 @@ type Report struct {
 	Hosts  []Host   `json:"hosts"`
 	Series []Series `json:"series"`
 	Effect Effect   `json:"effect"`
+	// Destinations are the sets of voters that swaps led to, or would have led to. WithBest are
+	// those that only the placement "best" would have reached.
+	Destinations []DestinationSpan `json:"destinations"`
+	WithBest     []DestinationSpan `json:"with_best"`
+	Shared       []SharedSpan      `json:"shared"`
 
 	kinds []kindColumn
+	mode  string // at the end of the period
 }
 
 // Gap is a time of which nothing is known.
@@ -249,7 +255,14 @@ func (p *Period) Report() Report {
 		Moments: p.moments, Disordered: p.disordered, Changes: p.changes, Gaps: p.longestGaps(), GapCount: p.gapCount,
 		Left:  len(p.hosts.left) + len(p.series.left),
 		Kinds: []KindSpan{}, Modes: []ModeSpan{}, Tolerance: []ToleranceSpan{}, Plans: []MoveSpan{}, Operations: []OperatedSpan{},
-		Refusals: []RefusedSpan{}, Hosts: []Host{}, Series: []Series{}, Effect: p.effectReport(), kinds: p.kinds[:]}
+		Refusals: []RefusedSpan{}, Hosts: []Host{}, Series: []Series{}, Effect: p.effectReport(), kinds: p.kinds[:],
+		Destinations: p.destinations.report(), WithBest: p.withBest.report(), Shared: []SharedSpan{}}
+	if p.last != nil {
+		r.mode = p.last.Mode
+	}
+	for _, k := range p.shared.longestFirst(cmp.Compare[fitness.Signal]) {
+		r.Shared = append(r.Shared, SharedSpan{k, *p.shared.of[k]})
+	}
 	for _, k := range p.spoken.longestFirst(cmp.Compare[membership.Kind]) {
 		r.Kinds = append(r.Kinds, KindSpan{k, *p.spoken.of[k]})
 	}

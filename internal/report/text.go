@@ -72,7 +72,7 @@ func (r Report) longestGap() (most float64) {
 }
 
 // kindWords are what kinds of decisions are called.
-var kindWords = map[string]string{"steady": "nothing to do", "plan": "would have acted", "step": "an operation under way", "refused": "refused"}
+var kindWords = map[string]string{"steady": "no vote moves", "plan": "would have acted", "step": "an operation under way", "refused": "refused"}
 
 func (s Span) rest() []string { return []string{fmt.Sprint(s.Times), length(s.Longest)} }
 

@@ -17,6 +17,9 @@ import (
 // TimelineSuffix ends the names of a timeline's files. There is one file for each day (UTC).
 const TimelineSuffix = ".timeline.jsonl"
 
+// OutlookSuffix ends the name of the file with the outlooks of a day's moments.
+const OutlookSuffix = ".outlook.jsonl"
+
 // timelineDays is how many days the MaxBytes have to last, at least.
 const timelineDays = 32
 
@@ -59,9 +62,16 @@ func (t *Timeline) Note(in membership.Inputs, d membership.Decision) error {
 	}
 	t.tried = m.At
 	m.Changes = t.changes
-	line, err := t.line(&m, in.Policy.Window())
+	outlook, err := m.Outlook.Line()
+	if err != nil {
+		return err
+	}
+	line, err := t.line(&m, in.Policy.Window(), len(outlook))
+	if err == nil && outlook != nil { // first: readers ignore an outlook without its moment
+		err = t.write(t.file(m.At, OutlookSuffix), outlook)
+	}
 	if err == nil {
-		err = t.write(filepath.Join(t.Dir, m.At.UTC().Format("20060102")+TimelineSuffix), line)
+		err = t.write(t.file(m.At, TimelineSuffix), line)
 	}
 	if err != nil {
 		return err
@@ -91,24 +101,31 @@ func regular(window time.Duration) time.Duration {
 
 // line is the moment as a line. The line also says when the next one comes at the latest. That
 // is twice the usual time, because a round may be late.
-func (t *Timeline) line(m *membership.Moment, window time.Duration) ([]byte, error) {
+func (t *Timeline) line(m *membership.Moment, window time.Duration, outlookBytes int) ([]byte, error) {
 	m.Next = fitness.Duration(2 * max(regular(window), t.every))
 	line, err := m.Append(nil)
 	if err != nil {
 		return nil, err
 	}
-	affordable := time.Duration(float64(24*time.Hour) * float64(len(line)) / float64(t.MaxBytes/timelineDays/2))
+	affordable := time.Duration(float64(24*time.Hour) * float64(len(line)+outlookBytes) / float64(t.MaxBytes/timelineDays/2))
 	t.every = max(regular(window), affordable.Round(time.Second))
 	m.Next = fitness.Duration(2 * t.every)
 	return m.Append(line[:0])
 }
 
-// today is the size of the day's file so far.
-func (t *Timeline) today(at time.Time) int64 {
-	if info, err := os.Stat(filepath.Join(t.Dir, at.UTC().Format("20060102")+TimelineSuffix)); err == nil {
-		return info.Size()
+// file is the path of one of a day's files.
+func (t *Timeline) file(at time.Time, suffix string) string {
+	return filepath.Join(t.Dir, at.UTC().Format("20060102")+suffix)
+}
+
+// today is the size of the day's files so far.
+func (t *Timeline) today(at time.Time) (size int64) {
+	for _, suffix := range []string{TimelineSuffix, OutlookSuffix} {
+		if info, err := os.Stat(t.file(at, suffix)); err == nil {
+			size += info.Size()
+		}
 	}
-	return 0
+	return size
 }
 
 // write appends a line, completely or not at all.
@@ -165,13 +182,16 @@ func wholeLines(f *os.File) (int64, error) {
 	return end, err
 }
 
-// prune makes room for that many more bytes. Today's file stays.
-func (t *Timeline) prune(today string, more int64) error {
+// prune makes room for that many more bytes. The files of the same day as file stay.
+func (t *Timeline) prune(file string, more int64) error {
+	today, _, _ := strings.Cut(file, ".")
 	entries, err := os.ReadDir(t.Dir) // sorted by name, which is by day
 	if err != nil {
 		return err
 	}
-	entries = slices.DeleteFunc(entries, func(e os.DirEntry) bool { return !strings.HasSuffix(e.Name(), TimelineSuffix) })
+	entries = slices.DeleteFunc(entries, func(e os.DirEntry) bool {
+		return !strings.HasSuffix(e.Name(), TimelineSuffix) && !strings.HasSuffix(e.Name(), OutlookSuffix)
+	})
 	sizes := make([]int64, len(entries))
 	for i, e := range entries {
 		if info, err := e.Info(); err == nil {
@@ -180,7 +200,7 @@ func (t *Timeline) prune(today string, more int64) error {
 		more += sizes[i]
 	}
 	for i, e := range entries {
-		if more <= t.MaxBytes || e.Name() == today {
+		if more <= t.MaxBytes || strings.HasPrefix(e.Name(), today) {
 			break
 		}
 		if err := os.Remove(filepath.Join(t.Dir, e.Name())); err != nil {

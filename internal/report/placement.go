@@ -1,0 +1,97 @@
+package report
+
+import (
+	"bufio"
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"suffrage/fitness"
+	"suffrage/membership"
+)
+
+// ReadOutlooks reads a day's outlooks, by the time of their moments in UTC. It skips unreadable
+// lines, and the error names the first one. It ignores unknown fields.
+func ReadOutlooks(file string, r io.Reader) (map[time.Time]membership.Outlook, error) {
+	out, in := map[time.Time]membership.Outlook{}, bufio.NewReader(r)
+	var bad error
+	for n := 1; ; n++ {
+		var o membership.Outlook
+		line, err := next(in, nil)
+		switch {
+		case err == io.EOF:
+			return out, bad
+		case err == nil:
+			err = json.Unmarshal(line, &o)
+		case !errors.Is(err, ErrTooLong):
+			return out, &BadLine{file, n, err}
+		}
+		if err == nil {
+			out[o.At.UTC()] = o
+		} else if bad == nil {
+			bad = &BadLine{file, n, err}
+		}
+	}
+}
+
+// DestinationSpan is a better set of voters, and how long decisions named it.
+type DestinationSpan struct {
+	// Destination is the newest one with these voters and the most swaps, which is the whole way.
+	Destination membership.Destination `json:"destination"`
+	Span
+}
+
+// SharedSpan is a signal whose limit the voters missed while no host did clearly better.
+type SharedSpan struct {
+	Signal fitness.Signal `json:"signal"`
+	Span
+}
+
+// destinations sums up destinations by their voters.
+type destinations struct {
+	voters spans[string]
+	way    map[string]membership.Destination
+}
+
+func (s *destinations) hold(d *membership.Destination, from, to time.Time, after bool) {
+	if d == nil {
+		s.voters.hold(nil, from, to, after)
+		return
+	}
+	if s.way == nil {
+		s.way = map[string]membership.Destination{}
+	}
+	key := strings.Join(d.Voters, " ")
+	s.voters.hold([]string{key}, from, to, after)
+	if s.voters.of[key] != nil && len(d.Swaps) >= len(s.way[key].Swaps) {
+		s.way[key] = *d
+	}
+}
+
+func (s *destinations) report() []DestinationSpan {
+	out := []DestinationSpan{}
+	for _, key := range s.voters.longestFirst(cmp.Compare[string]) {
+		out = append(out, DestinationSpan{s.way[key], *s.voters.of[key]})
+	}
+	return out
+}
+
+// placementFindings name the destinations that lasted longest, and the limits that no move would meet.
+func (r Report) placementFindings() (out []string) {
+	if len(r.Destinations) > 0 {
+		d := r.Destinations[0]
+		out = append(out, fmt.Sprintf("For %s other hosts should have voted (%s).", length(d.Seconds), d.Destination))
+	}
+	if len(r.WithBest) > 0 {
+		d := r.WithBest[0]
+		out = append(out, fmt.Sprintf("For %s placement best would have gained more (%s). To set it, run: %s", length(d.Seconds), d.Destination, membership.BestCommand(r.mode)))
+	}
+	for _, s := range r.Shared {
+		out = append(out, fmt.Sprintf("For %s the voters missed the limit of %s. No host did clearly better, so no move would have helped.", length(s.Seconds), s.Signal))
+	}
+	return out
+}
