@@ -66,6 +66,7 @@ Exit codes: 0 --until was reached, or you stopped a demo without --until; 1
 --until was not reached, or a process failed; 2 wrong flags.`,
 		Example: `  suffrage demo
   suffrage demo --slow h2=300ms
+  suffrage demo --hosts 6 --slow h1=70ms --slow h2=80ms --slow h3=90ms
   suffrage demo --hosts 3 --slow h3=150ms          # no spare: the leader moves
   suffrage demo --slow-disk h2=600ms --until decision -o json
   suffrage demo --dir /tmp/fleet --slow h3=0s      # a fleet to try things on
@@ -77,7 +78,7 @@ Exit codes: 0 --until was reached, or you stopped a demo without --until; 1
 	f.StringArrayVar(&slowDisk, "slow-disk", nil, "HOST=DURATION to add to each fsync on a host (repeatable)")
 	f.DurationVar(&o.Period, "period", 50*time.Millisecond, "time between two samples; a window is 100 samples")
 	f.StringVar(&until, "until", "", "when to end: decision, steady, swap, led or stopped")
-	f.IntVar(&o.Hosts, "hosts", 5, "number of hosts, 3 to 5")
+	f.IntVar(&o.Hosts, "hosts", 5, "number of hosts, 3 to 6")
 	f.IntVar(&o.Voters, "voters", 3, "number of voters at the start")
 	f.DurationVar(&o.StallTime, "stall-time", demoStallTime, "controller.stall_time; the cooldown between two operations is this plus a window")
 	f.StringVar(&mode, "mode", "", "active or dry-run (default active; with --until decision or steady dry-run)")

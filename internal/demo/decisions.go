@@ -160,7 +160,7 @@ func headline(d membership.Decision) (said, why string) {
 func line(d membership.Decision) string {
 	switch d.Kind {
 	case membership.Steady:
-		return "steady: nothing needs doing"
+		return "steady: " + d.SteadyText()
 	case membership.Planned:
 		return fmt.Sprintf("would %s, because %s", d.Plan, d.Plan.Why)
 	case membership.StepNext:

@@ -66,7 +66,7 @@ func TestHeld(t *testing.T) {
 
 func TestAllFitNeedsTheStandbysToo(t *testing.T) {
 	d := membership.Decision{Kind: membership.Steady}
-	for _, h := range hosts(1, "") {
+	for _, h := range hosts(1, "")[:hostCount] {
 		d.Verdicts = append(d.Verdicts, fitness.Verdict{Host: h.Name, Status: fitness.Fit})
 	}
 	if !allFit(d, 5) {

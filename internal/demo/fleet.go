@@ -26,7 +26,8 @@ const (
 )
 
 const (
-	hostCount   = 5
+	hostCount   = 5 // by default
+	maxHosts    = 6
 	voterCount  = 3 // where nobody says otherwise
 	controllers = 2
 )
@@ -46,8 +47,8 @@ type Host struct {
 }
 
 // zones make the choice of a standby more than noise: h4 takes the place of h3,
-// and h5 that of h1, without two voters in one zone.
-var zones = [hostCount]string{"zone-a", "zone-b", "zone-c", "zone-c", "zone-a"}
+// h5 that of h1 and h6 that of h2, without two voters in one zone.
+var zones = [maxHosts]string{"zone-a", "zone-b", "zone-c", "zone-c", "zone-a", "zone-b"}
 
 // Path is a file in the host's directory.
 func (h Host) Path(name string) string { return filepath.Join(h.Dir, name) }
@@ -93,7 +94,7 @@ func NewFleet(dir string) (*Fleet, error) {
 func (f *Fleet) Close() error { return f.lock.Close() }
 
 func hosts(x int, dir string) []Host {
-	out := make([]Host, hostCount)
+	out := make([]Host, maxHosts)
 	for i := range out {
 		n := i + 1
 		name := fmt.Sprintf("h%d", n)

@@ -46,7 +46,7 @@ type Options struct {
 	// temporary one, removed at the end unless Keep is set or the demo fails.
 	Dir  string
 	Keep bool
-	// Hosts is how many there are, 3 to 5; 0 for 5.
+	// Hosts is how many there are, 3 to 6; 0 for 5.
 	Hosts int
 	// Voters is how many of the hosts have a vote from the start, 0 for 3.
 	Voters int
@@ -93,8 +93,8 @@ func (o Options) Validate() error {
 		errs = append(errs, fmt.Errorf("demo: period %v: allowed: %v to %v", o.Period, minPeriod, maxPeriod))
 	}
 	there := cmp.Or(o.Hosts, hostCount)
-	if there < voterCount || there > hostCount {
-		errs = append(errs, fmt.Errorf("demo: %d hosts: allowed: %d to %d", there, voterCount, hostCount))
+	if there < voterCount || there > maxHosts {
+		errs = append(errs, fmt.Errorf("demo: %d hosts: allowed: %d to %d", there, voterCount, maxHosts))
 		there = hostCount
 	}
 	if o.Voters < 0 || o.Voters > there {

@@ -51,7 +51,7 @@ func playHost(args []string) {
 			return
 		}
 		d := membership.Decision{Kind: membership.Steady, At: time.Now()}
-		for _, h := range hosts(1, "") {
+		for _, h := range hosts(1, "")[:hostCount] {
 			d.Verdicts = append(d.Verdicts, fitness.Verdict{Host: h.Name, Status: fitness.Fit})
 		}
 		if _, err := os.Stat(s.Slow); err == nil {

@@ -2,6 +2,7 @@ package demo
 
 import (
 	"bytes"
+	"context"
 	"fmt"
 	"strings"
 	"testing"
@@ -48,5 +49,28 @@ func TestOnlyWhatLastsIsTold(t *testing.T) {
 	}
 	if got := out.String(); strings.Count(got, "\n") != 1 || !strings.Contains(got, "swap h3 → h4") || strings.Contains(got, "h4 is fit") {
 		t.Errorf("of one operation it told:\n%s", got)
+	}
+}
+
+// The destination is told once, then each swap, and at the end what all of them cost.
+func TestTheWholeWayIsTold(t *testing.T) {
+	var out bytes.Buffer
+	var ended *membership.Operation
+	s := &story{o: Options{Active: true, Ended: func(context.Context, *Fleet) (*membership.Operation, error) { return ended, nil }},
+		tell: &narrator{start: time.Now(), w: &out, width: func() int { return 0 }},
+		led:  &membership.LeaderMove{}, writing: func() Writes { return Writes{} }}
+	swaps := []membership.Exchange{{Out: "h3", In: "h4"}, {Out: "h2", In: "h6"}, {Out: "h1", In: "h5"}}
+	for i, e := range swaps {
+		op := &membership.Operation{ID: e.In, Out: e.Out, In: e.In, Outcome: membership.Completed}
+		s.show(membership.Decision{Operation: op, Destination: &membership.Destination{Voters: []string{"h4", "h5", "h6"}, Swaps: swaps[i:]}})
+		for _, ended = range []*membership.Operation{ended, op, op} {
+			if err := s.watch(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	way, _, cost := strings.Cut(out.String(), "what it cost")
+	if !cost || strings.Count(way, "best voters: h4 h5 h6") != 1 || strings.Count(way, "completed") != 3 {
+		t.Errorf("it told:\n%s", &out)
 	}
 }

@@ -53,7 +53,10 @@ type story struct {
 	memberEnds map[string]int // by host, so that one that cannot start is not told of for ever
 	decision   membership.Decision
 	unfit      map[string]fitness.Verdict // by host: see noteUnfit
-	ended      *membership.Operation
+	ended      *membership.Operation      // the newest one
+	begun      string                     // the ID of the newest operation that a decision showed
+	swapsLeft  bool                       // more swaps follow that operation
+	toldVoters []string                   // of the destination that was told last
 	writes     Writes
 	writing    func() Writes // stops the writer
 	led        *membership.LeaderMove
@@ -299,6 +302,12 @@ func (s *story) ends(d membership.Decision, slowed bool) bool {
 func (s *story) show(d membership.Decision) {
 	s.decision = d
 	s.noteUnfit(d)
+	if d.Operation != nil {
+		s.begun = d.Operation.ID
+		if d.Destination != nil {
+			s.swapsLeft = len(d.Destination.Swaps) > 1
+		}
+	}
 	s.tell.status(progress(d))
 	said, why := headline(d)
 	if said != s.next {
@@ -307,6 +316,10 @@ func (s *story) show(d membership.Decision) {
 	lasts := d.Operation != nil || time.Since(s.since) > s.o.window()/2
 	if lasts && s.next != "" && s.next != s.told {
 		s.told = s.next
+		if to := d.Destination; to != nil && len(to.Swaps) > 1 && !slices.Equal(to.Voters, s.toldVoters) {
+			s.toldVoters = to.Voters
+			s.tell.say("%s", to)
+		}
 		s.tell.say("%s%s", said, why)
 	}
 }

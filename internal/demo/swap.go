@@ -41,19 +41,21 @@ func (s *story) stopWriting() {
 	s.tell.say("what it cost: %d of %d writes failed, and the slowest took %v", s.writes.Failed, s.writes.Writes, s.writes.Slowest.Round(time.Millisecond))
 }
 
-// watch looks whether an operation has ended, once.
+// watch tells the end of each operation. The client writes until the destination is reached.
 func (s *story) watch(ctx context.Context) error {
-	if !s.o.Active || s.ended != nil {
+	if !s.o.Active || s.ended != nil && s.ended.ID == s.begun {
 		return nil
 	}
 	s.watchLeader(ctx)
 	op, err := s.o.Ended(ctx, s.fleet)
-	if err != nil || op == nil {
+	if err != nil || op == nil || s.ended != nil && op.ID == s.ended.ID {
 		return nil // etcd is asked again in a moment
 	}
 	s.ended = op
 	s.tell.say("%s", ending(*op))
-	s.stopWriting()
+	if !s.swapsLeft || op.Outcome != membership.Completed {
+		s.stopWriting()
+	}
 	return nil
 }
 
