@@ -3,6 +3,7 @@ package membership
 import (
 	"encoding/json"
 	"slices"
+	"strings"
 	"time"
 
 	"suffrage/fitness"
@@ -54,3 +55,17 @@ func (d Decision) OnlyShared(v fitness.Verdict) bool {
 		return r.Band == fitness.Unknown || !slices.Contains(d.Shared, r.Signal)
 	})
 }
+
+// sharedPrefix starts the warning about a Shared signal.
+const sharedPrefix = "all hosts miss "
+
+// SharedNotes are the warnings about Shared signals. They explain why unfit voters stay, so views
+// show them beside the decision.
+func (d Decision) SharedNotes() []string { return only(slices.Clone(d.Warnings), isSharedNote) }
+
+// OtherWarnings are the warnings without the SharedNotes.
+func (d Decision) OtherWarnings() []string {
+	return slices.DeleteFunc(slices.Clone(d.Warnings), isSharedNote)
+}
+
+func isSharedNote(warning string) bool { return strings.HasPrefix(warning, sharedPrefix) }

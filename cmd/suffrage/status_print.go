@@ -107,6 +107,7 @@ func (s Status) printDecision(w io.Writer, now time.Time) {
 	}
 	if d.Kind == membership.Refused && len(d.Refusals) == 0 {
 		fmt.Fprintln(w, s.until())
+		printPlacement(w, d)
 		return
 	}
 	headline(w, d, now)
@@ -119,7 +120,7 @@ func (s Status) until() string {
 		return "no vote moves until all voters answer"
 	}
 	if slices.ContainsFunc(s.Hosts, func(h HostStatus) bool { return h.Host == d.Host && h.Role == "standby" }) {
-		return "nothing needs doing"
+		return s.Decision.SteadyText()
 	}
 	return "no vote moves until " + d.Host + " is back"
 }
@@ -281,12 +282,12 @@ func (s Status) printReasons(w io.Writer) {
 // explained: the decision says why a host is what it is, or there are no samples yet.
 func (s Status) explained(h HostStatus) bool {
 	why := h.Verdict.String()
-	return s.state(h) == "measuring" || s.Decision.Plan != nil && strings.Contains(s.Decision.Plan.Why, why) ||
+	return s.state(h) == "measuring" || s.Decision.OnlyShared(h.Verdict) || s.Decision.Plan != nil && strings.Contains(s.Decision.Plan.Why, why) ||
 		slices.ContainsFunc(s.Decision.Refusals, func(r membership.Refusal) bool { return strings.Contains(r.Detail, why) })
 }
 
 func printWarnings(w io.Writer, d membership.Decision) {
-	for _, t := range d.Warnings {
+	for _, t := range d.OtherWarnings() {
 		fmt.Fprintf(w, "\nwarning: %s\n", t)
 	}
 }
@@ -310,11 +311,7 @@ func stood(v fitness.Verdict, now time.Time) string {
 func headline(w io.Writer, d membership.Decision, now time.Time) {
 	switch d.Kind {
 	case membership.Steady:
-		what := "nothing needs doing"
-		if d.Leadership != nil && d.Leadership.Move != nil {
-			what = "no vote moves"
-		}
-		fmt.Fprintf(w, "steady%s: %s\n", lasting(" ", d.Since, now, ""), what)
+		fmt.Fprintf(w, "steady%s: %s\n", lasting(" ", d.Since, now, ""), d.SteadyText())
 	case membership.Planned:
 		fmt.Fprintf(w, "would %s%s, because\n%s\n", d.Plan, lasting(" (", d.Since, now, ")"), wrapOn(w, d.Plan.Why, "  "))
 	case membership.StepNext:
@@ -340,6 +337,29 @@ func headline(w io.Writer, d membership.Decision, now time.Time) {
 		fmt.Fprintf(w, "%s%s:\n", what, lasting(" (", d.Since, now, ")"))
 	}
 	printHolds(w, d, now)
+	printPlacement(w, d)
+}
+
+// printPlacement shows the limits that no move would meet, where the swaps lead, and what the
+// placement "best" would gain.
+func printPlacement(w io.Writer, d membership.Decision) {
+	show := func(prefix string, to *membership.Destination) {
+		clauses := to.Clauses()
+		fmt.Fprintln(w, wrapOn(w, prefix+clauses[0], ""))
+		for _, c := range clauses[1:] {
+			fmt.Fprintln(w, wrapOn(w, c, "  "))
+		}
+	}
+	for _, note := range d.SharedNotes() {
+		fmt.Fprintln(w, wrapOn(w, note, ""))
+	}
+	if d.Destination != nil {
+		show("", d.Destination)
+	}
+	if d.WithBest != nil {
+		show("with --placement best, ", d.WithBest)
+		fmt.Fprintln(w, wrapOn(w, "→ "+membership.BestCommand(d.Mode), "  "))
+	}
 }
 
 func printHolds(w io.Writer, d membership.Decision, now time.Time) {

@@ -11,7 +11,8 @@ import (
 func Headline(d membership.Decision) string {
 	switch d.Kind {
 	case membership.Steady:
-		return "Nothing needs doing"
+		text := d.SteadyText()
+		return strings.ToUpper(text[:1]) + text[1:]
 	case membership.Planned:
 		if d.Mode == membership.Active {
 			return "About to " + d.Plan.String()

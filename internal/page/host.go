@@ -25,6 +25,16 @@ type HostModel struct {
 	Windows []Window `json:"windows"`
 }
 
+// Recorded returns the readings that have a record.
+func (m HostModel) Recorded() (out []fitness.Reading) {
+	for _, w := range m.Windows {
+		if w.Reading.Record != nil {
+			out = append(out, w.Reading)
+		}
+	}
+	return out
+}
+
 // Window is the newest window of a signal.
 type Window struct {
 	// Reading is its judgement.

@@ -25,6 +25,10 @@ const Period = 3 * time.Second
 type Fleet struct {
 	// Slow is the host whose round trips take 150 ms more; empty: none.
 	Slow string
+	// Laptops is how many seconds longer the round trips of all voters take. SlowDisks: every
+	// host's fsync is over its limit. With either, the hosts have a record of a day.
+	Laptops   float64
+	SlowDisks bool
 	// Silent is the host whose agent does not answer; empty: none.
 	Silent string
 	// Down is the host whose member does not answer; empty: none.
@@ -78,8 +82,10 @@ func (f Fleet) Look(now time.Time) page.Look {
 	for _, h := range in.View.Hosts {
 		series[h.Name] = f.series(h.Name, now)
 		for _, s := range series[h.Name] {
-			in.Readings = append(in.Readings, fitness.Read(s, fitness.Context{Host: h.Name, Now: now, Period: Period, NotBefore: in.View.MembershipSince,
-				Limit: in.Policy.Limits.For(s.Signal, h.Facts.MemoryTotal)}))
+			c := fitness.Context{Host: h.Name, Now: now, Period: Period, NotBefore: in.View.MembershipSince, Limit: in.Policy.Limits.For(s.Signal, h.Facts.MemoryTotal)}
+			r := fitness.Read(s, c)
+			r.Record = fitness.ReadRecord(s, c, nil)
+			in.Readings = append(in.Readings, r)
 		}
 	}
 	if !f.Young {
@@ -106,7 +112,7 @@ func (f Fleet) view(now time.Time) membership.View {
 	for i := 1; i <= f.Hosts; i++ {
 		h := membership.Host{Name: f.name(i), Address: fmt.Sprintf("100.64.0.%d", i), Reachable: f.name(i) != f.Silent, Since: day, Software: "v1.0.0",
 			Mark: membership.Mark{Eligible: &membership.Say{Value: true, By: "anna@laptop", At: day, Reason: "wired, SSD"}},
-			Facts: fitness.Facts{Zone: "zone-" + string("abcca"[(i-1)%5]), Link: fitness.Link{Class: fitness.Wired, Device: "eth0"}, MemoryTotal: 8 << 30,
+			Facts: fitness.Facts{Zone: "zone-" + string("abccab"[(i-1)%6]), Link: fitness.Link{Class: fitness.Wired, Device: "eth0"}, MemoryTotal: 8 << 30,
 				DiskFree: 60 << 30, Disk: "ext4 on /dev/nvme0n1p2", Probes: []fitness.ProbeStatus{},
 				Server: &fitness.ServerFacts{Role: "standby", Running: i <= f.Voters}}}
 		if i == 1 && f.Zone != "" {
@@ -114,6 +120,10 @@ func (f Fleet) view(now time.Time) membership.View {
 		}
 		if i == 1 {
 			h.Mark.Pinned = &membership.Say{Value: true, By: "anna@laptop", At: day, Reason: f.Reason}
+		}
+		if f.Laptops > 0 && i <= f.Voters {
+			h.Mark.Pinned = nil
+			h.Absences = []fitness.Absence{{From: now.Add(-9 * time.Hour), To: now.Add(-8 * time.Hour), Cause: fitness.Stalled}}
 		}
 		if h.Name == f.Stepped {
 			h.Facts.Server.Grade, h.Facts.Server.Stepped = fitness.EtcdOnly, true
@@ -148,6 +158,12 @@ func (f Fleet) series(host string, now time.Time) []fitness.Series {
 			at := now.Add(-Period * time.Duration(fitness.SeriesSize-1-i))
 			s.Samples = append(s.Samples, fitness.Sample{Seq: uint64(i*100 + len(out) + 1), At: at.UnixMicro(), Value: base + spread*wave})
 		}
+		if (f.Laptops > 0 || f.SlowDisks) && sig.Spec().Recorded() {
+			for i := fitness.DayWindows - 1; i >= 0; i-- {
+				at := now.Add(-time.Duration(i) * fitness.WindowSize * Period)
+				s.Summaries = append(s.Summaries, fitness.Summary{At: at.UnixMicro(), Mean: fitness.Figure(base + spread/2), Figure: fitness.Figure(base + spread)})
+			}
+		}
 		out = append(out, s)
 	}
 	for i := 1; i <= f.Hosts; i++ {
@@ -159,10 +175,19 @@ func (f Fleet) series(host string, now time.Time) []fitness.Series {
 		if f.Slow == host || f.Slow == peer {
 			base += 0.15
 		}
+		for voter := 1; voter <= f.Voters; voter++ {
+			if f.name(voter) == host || voter == i {
+				base += f.Laptops
+			}
+		}
 		add(fitness.RTT, peer, base, base/2)
 		add(fitness.Clock, peer, 0.004, 0.002)
 	}
-	add(fitness.WALFsync, "", 0.0011, 0.003)
+	fsync := 0.0011
+	if f.SlowDisks {
+		fsync = 0.012
+	}
+	add(fitness.WALFsync, "", fsync, 0.003)
 	add(fitness.BackendCommit, "", 0.002, 0.009)
 	add(fitness.Memory, "", 5.1e9, 3e8)
 	add(fitness.Stability, "", 0, 0)
