@@ -77,6 +77,9 @@ func (r OperationRecord) print(w io.Writer) {
 	} else {
 		rows = append(rows, []string{"  members after", strings.Join(r.MembersAfter, " ")})
 	}
+	if to := r.Destination(); to != nil {
+		rows = append(rows, []string{"  destination", strings.Join(to, " ")})
+	}
 	rows = append(rows, []string{"  worst p99", r.worst()})
 	if s := r.Snapshot; s != nil {
 		rows = append(rows, []string{"  snapshot", fmt.Sprintf("%s on %s, revision %d, %s", s.File, s.Host, s.Revision, bytesText(s.Size))})
@@ -118,12 +121,12 @@ func (r OperationRecord) printSteps(w io.Writer) {
 }
 
 func (r OperationRecord) printFigures(w io.Writer) {
-	if len(r.Figures) == 0 {
+	if len(r.Reasons()) == 0 {
 		return
 	}
 	fmt.Fprintln(w)
 	rows := [][]string{{"FIGURE BEFORE", "PEER", "VALUE", "LIMIT"}}
-	for _, d := range r.Figures {
+	for _, d := range r.Reasons() {
 		limit, peer := "-", d.Peer
 		if d.Limit != nil {
 			limit = d.Limit.Text(d.Unit)

@@ -152,8 +152,11 @@ func TestOwnersCommands(t *testing.T) {
 	o.says("completed", "operations", "list", "--last", "1")
 	o.fails(exitUsage, "allowed are 1 to 200", "operations", "list", "--last", "0")
 	for _, want := range []string{"h3 → h4", "asked by        anna", "150 ms → 160 ms, NOT lowered", "did not improve: something else is slow", "a.db on h1, revision 7, 2KiB",
-		"join  40.0 s  learner behind", "members after   a b d", "took 3 min 20 s", "rtt            h1    150 ms  75.0 ms"} {
+		"join  40.0 s  learner behind", "members after   a b d", "destination     h4", "took 3 min 20 s", "rtt            h1    150 ms  75.0 ms"} {
 		o.says(want, "operations", "show", "20260302t000000-2")
+	}
+	if out, _, _ := o.run("operations", "show", "20260302t000000-2"); strings.Contains(out, "goal_") {
+		t.Errorf("the stored goal is shown as a figure:\n%s", out)
 	}
 	var r OperationRecord
 	o.json(&r, "operations", "show", "20260301t000000-1")
@@ -213,7 +216,7 @@ func recordSome(t *testing.T, c *membertest.Cluster) {
 	begun := time.Date(2026, 3, 1, 0, 0, 0, 0, time.UTC)
 	op := membership.Operation{ID: "20260301t000000-1", Out: "h3", In: "h4", By: "anna", Why: "h3 is slow", Begun: begun, Ended: begun.Add(200 * time.Second), Outcome: membership.Completed,
 		MembersBefore: []string{"a", "b", "c"}, MembersAfter: []string{"a", "b", "d"}, WorstBefore: &before, WorstAfter: &better,
-		Figures:  []membership.Datum{{Name: "rtt", Value: before, Limit: &limit, Unit: "s", Peer: "h1"}},
+		Figures:  []membership.Datum{{Name: "rtt", Value: before, Limit: &limit, Unit: "s", Peer: "h1"}, {Name: "goal_voter", Value: 1, Unit: "1", Peer: "h4"}},
 		Steps:    []membership.StepRecord{{Name: "join", Begun: begun, Ended: begun.Add(40 * time.Second), Note: "learner behind"}},
 		Snapshot: &membership.SnapshotRef{Host: "h1", File: "a.db", Revision: 7, Size: 2048, Hash: "x"}}
 	h := etcd.NewHistory(kv, nil)
