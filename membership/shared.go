@@ -48,6 +48,6 @@ func (a *assessment) onlyShared(voter string) bool {
 // sharedWarnings say once for each shared signal that moving a vote would not help.
 func (a *assessment) sharedWarnings() []string {
 	return each(a.shared, func(s fitness.Signal) string {
-		return fmt.Sprintf("all hosts miss the limit for %s (%s) as voters, so no move would help with that", s, a.reading(a.voters[0], s).Limit.Voter.Text(s.Unit()))
+		return fmt.Sprintf(sharedPrefix+"the limit for %s (%s) as voters, so no move would help with that", s, a.reading(a.voters[0], s).Limit.Voter.Text(s.Unit()))
 	})
 }

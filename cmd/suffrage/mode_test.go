@@ -98,3 +98,19 @@ func TestDryRunTimerCountsOnlyWatchedTime(t *testing.T) {
 		t.Errorf("it prints\n%s", &out)
 	}
 }
+
+func TestPreviewUsesThePlacementThatWillApply(t *testing.T) {
+	in := pagetest.Fleet{Hosts: 6, Laptops: 0.01}.Look(time.Now()).Inputs
+	for _, c := range []struct {
+		stored, flag membership.Placement
+		swaps        bool
+	}{{"", "", false}, {"", "best", true}, {"best", "", true}, {"best", "limits", false}} {
+		var out bytes.Buffer
+		in.Policy.Placement = c.stored
+		printPreview(&out, in, c.flag)
+		has := func(s string) bool { return strings.Contains(out.String(), s) }
+		if has("would swap") != c.swaps || has("suffrage mode active --placement best") == c.swaps || !has("best voters: h4 h5 h6") {
+			t.Errorf("%+v: it prints\n%s", c, &out)
+		}
+	}
+}

@@ -345,6 +345,9 @@ func headline(w io.Writer, d membership.Decision, now time.Time) {
 func printPlacement(w io.Writer, d membership.Decision) {
 	show := func(prefix string, to *membership.Destination) {
 		clauses := to.Clauses()
+		if n := len(clauses); len(to.Swaps) > 0 { // the number of swaps and the next one share a line
+			clauses = append(clauses[:n-2], strings.Join(clauses[n-2:], "; "))
+		}
 		fmt.Fprintln(w, wrapOn(w, prefix+clauses[0], ""))
 		for _, c := range clauses[1:] {
 			fmt.Fprintln(w, wrapOn(w, c, "  "))

@@ -23,6 +23,9 @@ func TestStatusScreens(t *testing.T) {
 	for name, c := range map[string]pagetest.Fleet{
 		"starting":        {Young: true},
 		"healthy":         {},
+		"laptops":         {Hosts: 6, Laptops: 0.08},
+		"best-would-gain": {Hosts: 6, Laptops: 0.01},
+		"slow-disks":      {SlowDisks: true},
 		"one-down":        {Down: "h3"},
 		"no-quorum":       {Error: "etcd: no voter answers a read through the quorum within 2s"},
 		"swap":            {Open: true, Slow: "h3"},

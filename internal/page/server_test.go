@@ -134,6 +134,30 @@ func TestSharedAddress(t *testing.T) {
 	}
 }
 
+func TestPlacement(t *testing.T) {
+	laptops, disks := pagetest.Fleet{Hosts: 6, Laptops: 0.08}, pagetest.Fleet{SlowDisks: true}
+	for _, c := range []struct {
+		fleet      pagetest.Fleet
+		path, text string
+		times      int
+	}{
+		{laptops, "/", `Best voters:</b> <a href="/hosts/h4">`, 1},
+		{laptops, "/", "3 swaps, about", 1},
+		{laptops, "/hosts/h1", ">288 of 288<", 5},
+		{laptops, "/hosts/h1", "Absences (1)", 1},
+		{pagetest.Fleet{}, "/hosts/h1", "has recorded no window", 1},
+		{pagetest.Fleet{Hosts: 6, Laptops: 0.01}, "/", "suffrage mode dry-run --placement best", 1},
+		{disks, "/", "no move would help", 1},
+		{disks, "/", "Nothing needs doing", 0},
+		{disks, "/", `class="reasons"`, 0},
+	} {
+		h, _ := handler(c.fleet)
+		if n := strings.Count(get(h, "GET", "localhost", c.path).Body.String(), c.text); n != c.times {
+			t.Errorf("%s has %q %d times, want %d", c.path, c.text, n, c.times)
+		}
+	}
+}
+
 func TestSteppedDown(t *testing.T) {
 	h, _ := handler(pagetest.Fleet{Stepped: "h3"})
 	for path, want := range map[string]string{"/": "<td data-label=\"Role\">voter, etcd-only", "/hosts/h3": "<p class=\"lead\">voter, etcd-only,", "/v1/fleet": `"grade":"etcd-only"`} {

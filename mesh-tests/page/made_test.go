@@ -65,6 +65,19 @@ func TestAnswersAtAGlance(t *testing.T) {
 	b.picture("host")
 }
 
+func TestShowsTheWholeWay(t *testing.T) {
+	s, server := made(t, pagetest.Fleet{SlowDisks: true})
+	b := open(t, server.URL, "/")
+	b.until("#decision", "No vote moves")
+	b.picture("shared")
+	s.Set(pagetest.Fleet{Hosts: 6, Laptops: 0.08})
+	b.until("#destination", "Best voters: h4 h5 h6; a write would take")
+	b.picture("destination")
+	b.do(chromedp.Click(chromedp.CSS(`tr[data-key="h-h3"] a`)))
+	b.until("#record", "288 of 288")
+	b.picture("record")
+}
+
 // What changes is put in place: nothing is loaded anew, and whoever reads is not
 // disturbed.
 func TestLive(t *testing.T) {
