@@ -46,7 +46,7 @@ func TestAnswersAtAGlance(t *testing.T) {
 		`tr[data-key="h-h3"]`:            "unfit",
 		`tr[data-key="h-h4"]`:            "standby",
 		`text[data-key="p-h1-h3"]`:       "",
-		"section[aria-labelledby=h-why]": "with h4 instead, 0 of 2 slow pairs remain",
+		"section[aria-labelledby=h-why]": "h4 is fit: wired, direct",
 	} {
 		b.until(selector, want)
 	}
