@@ -34,13 +34,20 @@ func measure(w *world, calm int, verbose bool) result {
 	if c.open != nil {
 		c.operations = append(c.operations, *c.open)
 	}
+	lostVote := map[string]int{}
 	for _, op := range c.operations {
 		if op.Change() != membership.Swap {
 			continue
 		}
 		r.swaps++
-		if w.isNeedless(w.index(op.In), w.index(op.Out), int(op.Begun.Unix()-epoch)) {
+		// If a vote goes back although no disk has changed, one of the two swaps was needless.
+		at := int(op.Begun.Unix() - epoch)
+		lost, returns := lostVote[op.In]
+		if returns && (lost < w.onset()) == (at < w.onset()) || w.isNeedless(w.index(op.In), w.index(op.Out), at) {
 			r.needless++
+		}
+		if op.Outcome == membership.Completed {
+			lostVote[op.Out] = at
 		}
 	}
 	for _, e := range w.expects {
