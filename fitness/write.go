@@ -13,7 +13,23 @@ import "slices"
 // fsync and trip say how long each part takes. For an unknown part the caller chooses: 0 makes
 // the result a lower bound, Inf an upper bound.
 func Write(voters []string, leader string, lost int, fsync func(voter string) Figure, trip func(a, b string) Figure) Figure {
-	others, ways := make([]Figure, 0, MaxVoters), append(make([]Figure, 0, MaxVoters), 0)
+	commit, ways := commitAndWays(voters, leader, lost, fsync, trip)
+	return commit + ways[(len(ways)-1)/2]
+}
+
+// MeanWrite is Write with the mean of the voters' round trips to the leader instead of their median. So
+// it also counts the clients of a single distant voter.
+func MeanWrite(voters []string, leader string, lost int, fsync func(voter string) Figure, trip func(a, b string) Figure) Figure {
+	took, ways := commitAndWays(voters, leader, lost, fsync, trip)
+	for _, way := range ways {
+		took += way / Figure(len(ways))
+	}
+	return took
+}
+
+// commitAndWays returns how long the leader waits for a quorum, and the voters' round trips to it, sorted.
+func commitAndWays(voters []string, leader string, lost int, fsync func(string) Figure, trip func(a, b string) Figure) (Figure, []Figure) {
+	others, ways := make([]Figure, 0, MaxVoters), make([]Figure, 1, len(voters)+1)
 	for _, v := range voters {
 		if v != leader {
 			way := trip(leader, v)
@@ -22,13 +38,12 @@ func Write(voters []string, leader string, lost int, fsync func(voter string) Fi
 	}
 	slices.Sort(others)
 	slices.Sort(ways)
-	needed := len(voters) / 2 // beside the leader
-	if needed+lost > len(others) {
-		return Inf
+	switch needed := len(voters) / 2; { // beside the leader
+	case needed+lost > len(others):
+		return Inf, ways
+	case needed == 0:
+		return fsync(leader), ways
+	default:
+		return max(fsync(leader), others[needed+lost-1]), ways
 	}
-	took := fsync(leader)
-	if needed > 0 {
-		took = max(took, others[needed+lost-1])
-	}
-	return took + ways[(len(ways)-1)/2]
 }

@@ -35,6 +35,10 @@ func (v *vacancy) tolerate(s fitness.Signal) {
 	}
 }
 
+func (v vacancy) toleratesSlowness() bool {
+	return slices.ContainsFunc(v.tolerated, func(s fitness.Signal) bool { return s.Spec().Slows() })
+}
+
 func (a *assessment) vacancy(k ChangeKind, s fitness.Suspect) vacancy {
 	staying := without(a.voters, []string{s.Host})
 	v := vacancy{kind: k, Suspect: s, beside: without(staying, a.knownSlow()), zones: a.zones(staying)}

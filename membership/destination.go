@@ -71,6 +71,9 @@ func (s *search) leaving(voter string) bool {
 	return s.begun != nil && !slices.Contains(s.begun, voter)
 }
 
+// endsDanger reports whether a swap replaces a voter whose etcd may stop.
+func (s *search) endsDanger(m move) bool { return m.cured != nil && s.endangers(m.cured) }
+
 // choose returns the best route, or nil if the present voters should stay.
 func (s *search) choose() *route {
 	if len(s.leavers) == 0 {
@@ -116,10 +119,12 @@ func (s *search) prefer(routes []*route) *route {
 	}
 	keep(func(r *route) bool { return r.waits == nil })
 	keep(func(r *route) bool { return slices.Equal(r.voters, s.begun) })
-	cures := func(r *route) int { return count(r.moves, func(m move) bool { return m.cured != nil }) }
-	most := slices.Max(each(routes, cures))
-	keep(func(r *route) bool { return cures(r) == most })
+	keepMost := func(counts func(move) bool) {
+		most := slices.Max(each(routes, func(r *route) int { return count(r.moves, counts) }))
+		keep(func(r *route) bool { return count(r.moves, counts) == most })
+	}
 	if s.best {
+		keepMost(s.endsDanger)
 		keep(func(r *route) bool { return s.zoneTolerance(r.voters) >= s.zoneTolerance(s.voters) })
 		for _, took := range []func(*route) fitness.Figure{
 			func(r *route) fitness.Figure { return r.cost.Write },
@@ -129,6 +134,7 @@ func (s *search) prefer(routes []*route) *route {
 			keep(func(r *route) bool { return !slower(took(r), least) })
 		}
 	}
+	keepMost(func(m move) bool { return m.cured != nil })
 	return slices.MinFunc(routes, func(x, y *route) int {
 		return cmp.Or(cmp.Compare(len(x.moves), len(y.moves)), slices.CompareFunc(x.moves, y.moves, s.movesFirst))
 	})
@@ -180,10 +186,12 @@ func (s *search) weigh(r *route, out, in string) (move, *Refusal) {
 		m.gained = s.gain(out, in, m.place.beside)
 	}
 	next := "repair " + out + ", or add a better host; to swap anyway: suffrage swap " + out + " " + in
-	switch {
+	switch record := s.reading(in, fitness.WALFsync).Record; {
 	case m.cured == nil && m.gained == "":
 		return m, new(hold(NoCandidate, in, "by their records it is not clearly better", next))
-	case r.cost.above(s.present) && (m.cured == nil || !s.endangers(m.cured)):
+	case s.endsDanger(m) || record == nil: // one window cannot tell what writes take
+	case r.cost.above(s.present, record.Windows), m.place.toleratesSlowness() && !r.cost.clearlyBelow(s.present):
+		// If one flaw could be traded for another without faster writes, the vote would circle.
 		return m, new(owner(NoCandidate, in, fmt.Sprintf("a write would take %s instead of %s, and after a failure %s instead of %s",
 			r.cost.Write.Text("s"), s.present.Write.Text("s"), r.cost.Degraded.Text("s"), s.present.Degraded.Text("s")), next))
 	}

@@ -20,6 +20,12 @@ const earlyFactor = 10
 
 func clearlyBetter(x, than fitness.Figure) bool { return clearFactor*x <= than && than-x >= clearGain }
 
+// noise is the difference of two times, in seconds, that means nothing.
+const noise = 0.001
+
+// slower reports whether a time is longer than another by more than noise, and by 5 %.
+func slower(x, than fitness.Figure) bool { return x > 1.05*than && x > than+noise }
+
 // gains reports whether a candidate's link or disk is clearly and lastingly faster than a voter's. If
 // the gain was proven before, it only has to hold.
 func gains(voter, candidate *fitness.Reading, proven bool) bool {
@@ -74,10 +80,16 @@ func (a *assessment) safeMemory(host string) fitness.Figure {
 	return min(a.memory(host).Limit.Voter, fitness.Figure(need))
 }
 
-// endangers reports whether a voter's trouble may stop its etcd. Ending such trouble is worth slower
+// endangers reports whether a voter's trouble may stop its etcd, or cause elections. Ending such trouble is worth slower
 // writes.
 func (a *assessment) endangers(trouble *fitness.Reading) bool {
-	return trouble.Signal == fitness.Stability || trouble.Signal == fitness.Memory && cmp.Or(trouble.Least, trouble.Figure) < a.safeMemory(trouble.Host)
+	switch trouble.Signal {
+	case fitness.Stability:
+		return true
+	case fitness.Memory:
+		return cmp.Or(trouble.Least, trouble.Figure) < a.safeMemory(trouble.Host)
+	}
+	return trouble.Signal == fitness.WALFsync && recordOf(trouble).Recent >= fitness.Figure(a.in.Policy.Limits.ElectionTimeout.Seconds())
 }
 
 // cures reports whether a host is clearly better than a voter in the signal of that voter's trouble.
@@ -115,8 +127,8 @@ func (a *assessment) cost(voters, leaders []string) (c WriteCost) {
 	c = WriteCost{fitness.Inf, fitness.Inf}
 	for _, leader := range leaders {
 		if len(leaders) == 1 || !a.witness(leader) {
-			c.Write = min(c.Write, fitness.Write(voters, leader, 0, fsync, trip))
-			c.Degraded = min(c.Degraded, fitness.Write(voters, leader, Tolerance(len(voters), len(voters)), fsync, trip))
+			c.Write = min(c.Write, fitness.MeanWrite(voters, leader, 0, fsync, trip))
+			c.Degraded = min(c.Degraded, fitness.MeanWrite(voters, leader, Tolerance(len(voters), len(voters)), fsync, trip))
 		}
 	}
 	if c.Degraded == fitness.Inf {
@@ -131,6 +143,8 @@ func (c WriteCost) clearlyBelow(o WriteCost) bool {
 }
 
 // above reports whether writes are slower than with other voters, or clearly slower after a failure.
-func (c WriteCost) above(o WriteCost) bool {
-	return o != WriteCost{} && (slower(c.Write, o.Write) || clearlyBetter(o.Degraded, c.Degraded))
+// Records of less than a day may show the other voters at their worst, so then every millisecond counts.
+func (c WriteCost) above(o WriteCost, windows int) bool {
+	early := windows < fitness.DayWindows && c.Write > o.Write+noise
+	return o != WriteCost{} && (early || slower(c.Write, o.Write) || clearlyBetter(o.Degraded, c.Degraded))
 }

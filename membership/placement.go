@@ -43,7 +43,7 @@ type Exchange struct {
 
 func (e Exchange) String() string { return e.Out + " → " + e.In }
 
-// WriteCost is the typical time of a write by the hosts' records, in seconds.
+// WriteCost is the mean time of a write by the hosts' records, in seconds. Clients are at all voters alike.
 type WriteCost struct {
 	// Write is the time while all voters answer. Degraded is the time while as many voters are down
 	// as may fail, so that a write waits for the slowest one.
@@ -80,9 +80,6 @@ func (d Destination) Gain() string {
 	}
 	return ""
 }
-
-// slower reports whether a time is longer than another by more than noise: 5 % and 1 ms.
-func slower(x, than fitness.Figure) bool { return x > 1.05*than && x > than+0.001 }
 
 // roughly is a time in the unit in which people would say it.
 func roughly(d time.Duration) string {

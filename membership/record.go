@@ -83,9 +83,10 @@ func typical(r *fitness.Reading) fitness.Figure {
 	}
 }
 
-// expected is how long a measurement will take: the typical time, or that of trouble that lasts.
+// expected is how long a measurement will take: the typical time, or that of new trouble that lasts.
+// Trouble that comes and goes is part of the typical time.
 func expected(r *fitness.Reading) fitness.Figure {
-	if over(r, fitness.Whole) && r.P50 < fitness.Inf {
+	if rec := recordOf(r); over(r, fitness.Whole) && 2*rec.Streak > rec.Over && r.P50 < fitness.Inf {
 		return max(typical(r), r.P50)
 	}
 	return typical(r)

@@ -54,7 +54,7 @@ func (a *assessment) swap() (*Plan, []Refusal) {
 	var refusals []Refusal
 	var stuck []fitness.Suspect
 	for _, s := range a.blame.Suspects {
-		if len(a.troubles[s.Host]) == 0 || a.onlyShared(s.Host) {
+		if !slices.ContainsFunc(a.troubles[s.Host], func(t fitness.Reading) bool { return t.Whole() && !slices.Contains(a.shared, t.Signal) }) {
 			continue
 		}
 		if r := a.forbidden(s.Host); r != nil {

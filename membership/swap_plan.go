@@ -60,7 +60,7 @@ func (a *assessment) explainGain(m move) (why []string, figures []Datum) {
 func (a *assessment) introduce(s fitness.Standing, place vacancy) string {
 	text := s.Host + " is fit"
 	if place.tolerated != nil {
-		text += ", but as a voter it may miss the limit for " + strings.Join(each(place.tolerated, func(s fitness.Signal) string { return string(s) }), " and ")
+		text = s.Host + " is the best choice, although as a voter it misses the limit for " + strings.Join(each(place.tolerated, func(s fitness.Signal) string { return string(s) }), " and ")
 	} else if s.WAL == 0 { // between one voter and three, nobody waits for a window
 		text = s.Host + " has missed no limit so far"
 	}
