@@ -132,8 +132,8 @@ func (a *assessment) promising() []string {
 	entries := each(a.candidates(), func(host string) *entry {
 		e := &entry{-1, paired[host], a.standing(host, place)}
 		if !slices.Contains(chosen, host) {
-			e.misses = count(a.of(host).own[:], func(r *fitness.Reading) bool { return r == nil || likelyShortfall(r) > 0 }) +
-				count(place.beside, func(v string) bool { return likelyShortfall(a.pair(host, v)) > 0 })
+			read, misses := a.of(host), func(r *fitness.Reading) bool { return r == nil || likelyShortfall(r) > 0 }
+			e.misses = count(read.own[:], misses) + count(place.beside, func(v string) bool { return misses(read.pings[a.rank[v]].out) })
 		}
 		return e
 	})

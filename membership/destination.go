@@ -117,14 +117,14 @@ func (s *search) prefer(routes []*route) *route {
 			routes = only(routes, wanted)
 		}
 	}
+	keepMost := func(score func(*route) int) {
+		most := slices.Max(each(routes, score))
+		keep(func(r *route) bool { return score(r) == most })
+	}
 	keep(func(r *route) bool { return r.waits == nil })
 	keep(func(r *route) bool { return slices.Equal(r.voters, s.begun) })
-	keepMost := func(counts func(move) bool) {
-		most := slices.Max(each(routes, func(r *route) int { return count(r.moves, counts) }))
-		keep(func(r *route) bool { return count(r.moves, counts) == most })
-	}
 	if s.best {
-		keepMost(s.endsDanger)
+		keepMost(func(r *route) int { return count(r.moves, s.endsDanger) })
 		keep(func(r *route) bool { return s.zoneTolerance(r.voters) >= s.zoneTolerance(s.voters) })
 		for _, took := range []func(*route) fitness.Figure{
 			func(r *route) fitness.Figure { return r.cost.Write },
@@ -134,7 +134,8 @@ func (s *search) prefer(routes []*route) *route {
 			keep(func(r *route) bool { return !slower(took(r), least) })
 		}
 	}
-	keepMost(func(m move) bool { return m.cured != nil })
+	keepMost(func(r *route) int { return count(r.moves, func(m move) bool { return m.cured != nil }) })
+	keepMost(func(r *route) int { return len(r.core) })
 	return slices.MinFunc(routes, func(x, y *route) int {
 		return cmp.Or(cmp.Compare(len(x.moves), len(y.moves)), slices.CompareFunc(x.moves, y.moves, s.movesFirst))
 	})

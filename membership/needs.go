@@ -93,7 +93,10 @@ func needEvidence(_ *assessment, h *Host, _ vacancy) *Refusal {
 // needVersion compares the candidate's versions with the voters'. K3s contains etcd, so a newer
 // K3s would begin an upgrade of etcd. It skips voters that do not report their version.
 func needVersion(a *assessment, h *Host, place vacancy) *Refusal {
-	for _, v := range without(a.voters, []string{place.Host, h.Name}) {
+	for _, v := range a.voters {
+		if v == place.Host || v == h.Name {
+			continue
+		}
 		if s := a.hosts[v].Software; s != "" && h.Software != s {
 			return new(owner(VersionSkew, "", fmt.Sprintf("it runs suffrage %s, voter %s runs %s", h.Software, v, s), fmt.Sprintf("install the same version on %s and %s", h.Name, v)))
 		}
