@@ -16,6 +16,7 @@
 //	          witness (it votes, but should not lead)
 //	View      one consistent observation of members, hosts and cluster facts
 //	Swap      one voter in, one voter out
+//	Destination  the hosts that should vote; swaps lead there (destination.go)
 //	Regrade   restart a K3s server without its API server (a step down, to
 //	          etcd-only) or with it again (a step up, to full); it keeps its vote
 //	Soak      the time for which all voters must be healthy before one goes
