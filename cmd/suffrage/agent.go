@@ -111,6 +111,7 @@ or a disk still hung at the end; 2 wrong settings, key or roster.`,
 			if err != nil {
 				return fmt.Errorf("agent: metrics: %w", err)
 			}
+			agent.ReleaseCode()
 			group, ctx := errgroup.WithContext(c.Context())
 			group.Go(func() error { return a.Run(ctx) })
 			group.Go(func() error { return s.followAddress(ctx, key, log, false) })
