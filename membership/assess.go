@@ -25,12 +25,14 @@ type assessment struct {
 	database int64 // the largest one among the voters, in bytes
 	scratch  []fitness.Reading
 
-	history []Operation // those that have ended, oldest first
+	history []Operation       // those that have ended, oldest first
+	outages []fitness.Absence // of the whole fleet
 
 	// aim sets these.
 	troubles map[string][]fitness.Reading // voter → the readings that make it unfit, the worst first
 	shared   []fitness.Signal             // see findShared
 	route    *route                       // nil if the voters should stay
+	crowded  []string                     // better voters that only the zones rule out
 	// core is that of the destination, if several voters have to go. Its hosts and the standbys are
 	// judged against it.
 	core    []string
@@ -108,6 +110,7 @@ func assess(in Inputs) *assessment {
 	for i := range in.Readings {
 		a.place(withRecord(&in.Readings[i]))
 	}
+	a.outages = a.findOutages()
 	for i := range in.View.Hosts {
 		if r := a.instability(&in.View.Hosts[i]); r != nil {
 			all[i].own[slices.Index(fitness.HostSignals[:], fitness.Stability)] = r

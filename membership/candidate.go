@@ -133,7 +133,7 @@ func (a *assessment) promising() []string {
 		e := &entry{-1, paired[host], a.standing(host, place)}
 		if !slices.Contains(chosen, host) {
 			read, misses := a.of(host), func(r *fitness.Reading) bool { return r == nil || likelyShortfall(r) > 0 }
-			e.misses = count(read.own[:], misses) + count(place.beside, func(v string) bool { return misses(read.pings[a.rank[v]].out) })
+			e.misses = a.longAbsences(host) + count(read.own[:], misses) + count(place.beside, func(v string) bool { return misses(read.pings[a.rank[v]].out) })
 		}
 		return e
 	})

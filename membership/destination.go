@@ -74,6 +74,10 @@ func (s *search) leaving(voter string) bool {
 // endsDanger reports whether a swap replaces a voter whose etcd may stop.
 func (s *search) endsDanger(m move) bool { return m.cured != nil && s.endangers(m.cured) }
 
+func (s *search) keepsZones(r *route) bool {
+	return s.zoneTolerance(r.voters) >= s.zoneTolerance(s.voters)
+}
+
 // choose returns the best route, or nil if the present voters should stay.
 func (s *search) choose() *route {
 	if len(s.leavers) == 0 {
@@ -97,9 +101,12 @@ func (s *search) choose() *route {
 		for _, ins := range subsets(pool, n) {
 			for _, outs := range subsets(s.leavers, n) {
 				r := s.outline(outs, ins)
-				if r.moves = s.order(r, s.voters, s.paying(r, outs, ins), map[string]bool{}); r.moves != nil {
+				moves := s.paying(r, outs, ins)
+				if r.moves = s.order(r, s.voters, moves, map[string]bool{}); r.moves != nil {
 					r.waits = s.lacks(r.moves[0].In, r.moves[0].place, planning)
 					routes = append(routes, r)
+				} else if moves != nil && !s.keepsZones(r) && s.crowded == nil {
+					s.crowded = r.voters
 				}
 			}
 		}
@@ -121,11 +128,12 @@ func (s *search) prefer(routes []*route) *route {
 		most := slices.Max(each(routes, score))
 		keep(func(r *route) bool { return score(r) == most })
 	}
+	keep(func(r *route) bool { return s.keepsZones(r) || s.endsDanger(r.moves[0]) })
 	keep(func(r *route) bool { return r.waits == nil })
 	keep(func(r *route) bool { return slices.Equal(r.voters, s.begun) })
 	if s.best {
 		keepMost(func(r *route) int { return count(r.moves, s.endsDanger) })
-		keep(func(r *route) bool { return s.zoneTolerance(r.voters) >= s.zoneTolerance(s.voters) })
+		keep(s.keepsZones)
 		for _, took := range []func(*route) fitness.Figure{
 			func(r *route) fitness.Figure { return r.cost.Write },
 			func(r *route) fitness.Figure { return r.cost.Degraded },
@@ -198,13 +206,16 @@ func (s *search) weigh(r *route, out, in string) (move, *Refusal) {
 	}
 	m.place.zones = s.zones(without(r.voters, []string{in}))
 	m.standing = s.standing(in, m.place)
+	if slices.Contains(m.place.tolerated, fitness.Memory) {
+		m.standing.Headroom = s.memoryAsVoter(in) - s.memory(in).Limit.Voter
+	}
 	return m, nil
 }
 
 // admit says why a candidate is not good enough for a place, or notes the limits that it may miss
 // there. It does not ask for whole windows: only the next swap needs them (needFit).
 func (s *search) admit(m *move) *Refusal {
-	if s.longAbsences(s.hosts[m.In]) > s.longAbsences(s.hosts[m.Out]) { // a power cut hits both
+	if s.longAbsences(m.In) > s.longAbsences(m.Out) && !s.mayFail(m.Out) {
 		return new(hold(NoCandidate, m.In, "its record has an absence of "+roughly(fitness.HourWindows*s.in.Policy.Window())+" or more", forgive(m.In)))
 	}
 	for _, r := range s.evidence(m.In, m.place.beside) {
@@ -213,6 +224,7 @@ func (s *search) admit(m *move) *Refusal {
 		case r.Signal.Spec().Recorded() && recordOf(&r).Windows == 0:
 			return new(hold(SamplesMissing, m.In, "its "+string(r.Signal)+" is not measured yet", windowsFull))
 		case short == 0:
+		case r.Peer != "" && calmAgain(&r) && calmAgain(s.counterpart(&r, m.Out)): // the peer was the cause
 		case s.best && r.Signal != fitness.Stability && short <= provenShortfall(s.counterpart(&r, m.Out)):
 			m.place.tolerate(r.Signal)
 		default:

@@ -158,7 +158,7 @@ func LeadAway(in Inputs, host, by string) *LeaderMove {
 	if in.View.unusable() != "" || a.leader != host {
 		return nil
 	}
-	m := a.leave(func(v string) bool { return a.cannotLead(v) == nil })
+	m := a.leave(func(v string) bool { return a.cannotLead(v, a.mayLeadNow) == nil })
 	if m == nil {
 		m = a.leave(in.View.answers)
 	}

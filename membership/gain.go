@@ -89,7 +89,20 @@ func (a *assessment) endangers(trouble *fitness.Reading) bool {
 	case fitness.Memory:
 		return cmp.Or(trouble.Least, trouble.Figure) < a.safeMemory(trouble.Host)
 	}
-	return trouble.Signal == fitness.WALFsync && recordOf(trouble).Recent >= fitness.Figure(a.in.Policy.Limits.ElectionTimeout.Seconds())
+	return trouble.Signal == fitness.WALFsync && (trouble.P50 >= heartbeat || recordOf(trouble).Recent >= a.electionTimeout())
+}
+
+// heartbeat is etcd's default interval, in seconds. A disk on which most fsyncs take longer is failing:
+// the slowest measured one that works needs 45 ms.
+const heartbeat = 0.1
+
+func (a *assessment) electionTimeout() fitness.Figure {
+	return fitness.Figure(a.in.Policy.Limits.ElectionTimeout.Seconds())
+}
+
+// mayFail reports whether a voter's disk or memory endangers it.
+func (a *assessment) mayFail(voter string) bool {
+	return slices.ContainsFunc(a.troubles[voter], func(t fitness.Reading) bool { return t.Signal != fitness.Stability && a.endangers(&t) })
 }
 
 // cures reports whether a host is clearly better than a voter in the signal of that voter's trouble.
@@ -98,7 +111,7 @@ func (a *assessment) cures(trouble *fitness.Reading, host string, towards []stri
 	switch trouble.Signal {
 	case fitness.Stability:
 		return a.reading(host, fitness.Stability).Band != fitness.Over &&
-			(trouble.DecidedBy != fitness.ByRecord || clearFactor*len(a.hosts[host].Absences) <= len(a.hosts[trouble.Host].Absences))
+			(trouble.DecidedBy != fitness.ByRecord || clearFactor*len(a.absences(host)) <= len(a.absences(trouble.Host)))
 	case fitness.Memory: // a quarter more is enough if that meets the limit
 		has := a.memoryAsVoter(host)
 		return has >= clearFactor*trouble.Figure || has >= max(1.25*trouble.Figure, a.memory(host).Limit.Voter)

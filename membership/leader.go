@@ -114,7 +114,7 @@ func (a *assessment) leadership() *Leadership {
 	}
 	var held []Refusal
 	for _, w := range better {
-		r := a.cannotLead(w.Leader)
+		r := a.cannotLead(w.Leader, a.mayLeadDespite)
 		if r != nil {
 			held = append(held, *r)
 			continue
@@ -158,7 +158,7 @@ func LeadTo(in Inputs, host, by string) (LeaderMove, []Refusal) {
 	m := a.leaderMove(a.write(a.leader), a.write(host), "")
 	m.By = by
 	held := a.againstMove()
-	if r := a.cannotLead(host); r != nil {
+	if r := a.cannotLead(host, a.mayLeadNow); r != nil {
 		held = append(held, *r)
 	}
 	if in.Open != nil {
@@ -175,7 +175,9 @@ func LeaveTo(in Inputs, host string) *LeaderMove {
 	if in.Policy.Mode == DryRun || in.View.unusable() != "" || a.leader != host {
 		return nil
 	}
-	return a.leave(func(v string) bool { return (in.Open == nil || in.Open.Out != v) && a.cannotLead(v) == nil })
+	return a.leave(func(v string) bool {
+		return (in.Open == nil || in.Open.Out != v) && a.cannotLead(v, a.mayLeadNow) == nil
+	})
 }
 
 // leave is the move from the present leader to the voter with which writes are fastest, of those that
@@ -246,6 +248,8 @@ func (a *assessment) mayLeadDespite(r fitness.Reading) bool {
 		return false
 	}
 	switch its := a.counterpart(&r, a.leader); {
+	case r.Signal.Spec().Slows() && r.Figure >= a.electionTimeout() && its.Figure < a.electionTimeout():
+		return false
 	case r.Record != nil && !a.endangers(&r) && a.writeLedBy(r.Host) > 0 && ClearlyFaster(a.writeLedBy(a.leader), a.writeLedBy(r.Host)):
 		return true
 	case likelyShortfall(its) < bothLimits:
@@ -257,6 +261,11 @@ func (a *assessment) mayLeadDespite(r fitness.Reading) bool {
 	default:
 		return !clearlyBetter(expected(its), expected(&r))
 	}
+}
+
+// mayLeadNow is mayLeadDespite for a leader that stops, or that the owner moves. Past trouble does not count then.
+func (a *assessment) mayLeadNow(r fitness.Reading) bool {
+	return r.DecidedBy == fitness.ByRecord && !cutOff(&r) || a.mayLeadDespite(r)
 }
 
 // writeLedBy is how long a write takes with a leader by the records, or 0 if that is unknown.
@@ -301,8 +310,9 @@ func (a *assessment) write(leader string) WriteTime {
 		took(fitness.Inf, func(a, b fitness.Figure) fitness.Figure { return max(a, b) })}
 }
 
-// cannotLead says why a voter must not become the leader, or returns nil.
-func (a *assessment) cannotLead(host string) *Refusal {
+// cannotLead says why a voter must not become the leader, or returns nil. It ignores the readings that
+// are acceptable.
+func (a *assessment) cannotLead(host string, acceptable func(fitness.Reading) bool) *Refusal {
 	h, m := a.hosts[host], a.in.View.memberOn(host)
 	top := uint64(0)
 	for _, v := range a.in.View.Voters() {
@@ -310,7 +320,7 @@ func (a *assessment) cannotLead(host string) *Refusal {
 	}
 	// Its pair with the present leader does not count: the move takes that out of the way.
 	evidence := a.forgiven(host, a.evidence(host, without(a.beside(host), []string{a.leader})))
-	switch v := fitness.Judge(host, slices.DeleteFunc(evidence, a.mayLeadDespite)); {
+	switch v := fitness.Judge(host, slices.DeleteFunc(evidence, acceptable)); {
 	case m == nil || !m.Responding:
 		return new(hold(VoterNotResponding, host, "its etcd does not answer, so it cannot lead", "wait until "+host+" answers"))
 	case top-m.AppliedIndex > maxLagVoting:

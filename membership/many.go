@@ -19,7 +19,12 @@ func guardMany(a *assessment, _ change) []Refusal {
 		return nil
 	}
 	if n := len(a.blame.Links); n > tolerance && a.route == nil {
-		return []Refusal{a.many(a.blame.MaybeLinks, n, tolerance, fitness.RTT, Owner, lasting[ManyUnfit])}
+		r := a.many(a.blame.MaybeLinks, n, tolerance, fitness.RTT, Owner, lasting[ManyUnfit])
+		if a.crowded != nil {
+			r.Detail += "; " + strings.Join(a.crowded, " ") + " would be faster, but would survive the loss of fewer zones"
+			r.Next = "add a host in another zone, or correct agent.zone; a host without one counts as a zone of its own"
+		}
+		return []Refusal{r}
 	}
 	if together := a.restartedTogether(); len(together) > tolerance {
 		return []Refusal{a.many(together, len(together), tolerance, fitness.Stability, Hold, "find out what restarted them, or wait until they have run for "+a.in.Policy.Window().String())}
@@ -41,7 +46,7 @@ func (a *assessment) many(hosts []string, n, tolerance int, s fitness.Signal, k 
 		number = "at least " + number
 	}
 	r := Refusal{Code: ManyUnfit, Kind: k, Subject: strings.Join(hosts, ","), Figures: data(all), Next: next,
-		Detail: fmt.Sprintf("%s of these voters are unfit, but only %d may fail, so moving one vote will not help: %s%s", number, tolerance, strings.Join(each, ", "), a.inCommon(hosts))}
+		Detail: fmt.Sprintf("%s of these voters are unfit, but only %d may fail, and no swap helps within the limits: %s%s", number, tolerance, strings.Join(each, ", "), a.inCommon(hosts))}
 	return r.with("to_blame", int64(n), int64(tolerance), "1")
 }
 

@@ -108,3 +108,13 @@ func TestZoneTolerance(t *testing.T) {
 		}
 	}
 }
+
+func TestLeaderThatStopsHandsOverDespiteRecords(t *testing.T) {
+	f := newFleet(3, 0)
+	for _, line := range []string{"mode lead", "absent h2 30s 3h 2h 1h", "absent h3 30s 3h 2h 1h"} {
+		f.apply(line)
+	}
+	if _, held := LeadTo(f.inputs(), "h2", "anna"); len(held) > 0 || LeaveTo(f.inputs(), "h1") == nil {
+		t.Errorf("the leader stays: %v", held)
+	}
+}

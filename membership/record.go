@@ -2,6 +2,7 @@ package membership
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"suffrage/fitness"
@@ -25,12 +26,44 @@ func withRecord(r *fitness.Reading) *fitness.Reading {
 	return &counted
 }
 
+// calmAgain reports whether a reading had repeated trouble, but has been fine for an hour.
+func calmAgain(r *fitness.Reading) bool {
+	return r.Band == fitness.Under && r.Record != nil && r.Record.Repeated()
+}
+
 // manyAbsences within a day make a host unfit. An update with a reboot and a restart causes two.
 const manyAbsences = 3
 
+// overlaps reports whether one of the absences shares a moment with x.
+func overlaps(absences []fitness.Absence, x fitness.Absence) bool {
+	return slices.ContainsFunc(absences, func(y fitness.Absence) bool { return !x.From.After(y.To) && !y.From.After(x.To) })
+}
+
+// findOutages returns the absences that all hosts share, such as power cuts. Silent hosts cannot tell.
+func (a *assessment) findOutages() (outages []fitness.Absence) {
+	seen := false
+	for _, name := range a.names {
+		switch h := a.hosts[name]; {
+		case !h.Reachable:
+		case !seen:
+			outages, seen = slices.Clone(h.Absences), true
+		case len(outages) == 0:
+			return nil
+		default:
+			outages = only(outages, func(x fitness.Absence) bool { return overlaps(h.Absences, x) })
+		}
+	}
+	return outages
+}
+
+// absences returns a host's own absences, without the outages of the whole fleet.
+func (a *assessment) absences(host string) []fitness.Absence {
+	return slices.DeleteFunc(slices.Clone(a.hosts[host].Absences), func(x fitness.Absence) bool { return overlaps(a.outages, x) })
+}
+
 // longAbsences counts a host's absences of an hour or more. Two are a habit, such as sleeping at night.
-func (a *assessment) longAbsences(h *Host) int {
-	return count(h.Absences, func(x fitness.Absence) bool { return x.To.Sub(x.From) >= fitness.HourWindows*a.in.Policy.Window() })
+func (a *assessment) longAbsences(host string) int {
+	return count(a.absences(host), func(x fitness.Absence) bool { return x.To.Sub(x.From) >= fitness.HourWindows*a.in.Policy.Window() })
 }
 
 // forgive is the next step for a host whose record speaks against it.
@@ -40,17 +73,21 @@ func forgive(host string) string {
 
 // instability returns the stability reading of a host that is absent again and again, or nil.
 func (a *assessment) instability(h *Host) *fitness.Reading {
-	today := count(h.Absences, func(x fitness.Absence) bool { return a.in.Now.Sub(x.To) < fitness.DayWindows*a.in.Policy.Window() })
-	if today < manyAbsences && a.longAbsences(h) < 2 {
+	if len(h.Absences) == 0 {
+		return nil
+	}
+	own := a.absences(h.Name)
+	today := count(own, func(x fitness.Absence) bool { return a.in.Now.Sub(x.To) < fitness.DayWindows*a.in.Policy.Window() })
+	if today < manyAbsences && a.longAbsences(h.Name) < 2 {
 		return nil
 	}
 	r := &fitness.Reading{Signal: fitness.Stability, Host: h.Name, Band: fitness.Over, Held: fitness.Whole, Count: fitness.WindowSize,
-		Figure: fitness.Figure(len(h.Absences)), DecidedBy: fitness.ByRecord, Since: a.in.Now}
+		Figure: fitness.Figure(len(own)), DecidedBy: fitness.ByRecord, Since: a.in.Now}
 	var total time.Duration
-	for _, x := range h.Absences {
+	for _, x := range own {
 		r.Since, total = earlier(r.Since, x.From), total+x.To.Sub(x.From)
 	}
-	r.Note = fmt.Sprintf("absent %d times since %s, for %s in all", len(h.Absences), stamp(r.Since), roughly(total))
+	r.Note = fmt.Sprintf("absent %d times since %s, for %s in all", len(own), stamp(r.Since), roughly(total))
 	return r
 }
 

@@ -29,8 +29,8 @@ func (a *assessment) sharesTrouble(host string, trouble *fitness.Reading) bool {
 	r := a.reading(host, trouble.Signal)
 	rec := recordOf(r)
 	switch {
-	case rec.Windows == 0: // a standby that is switched off proves nothing
-		return !a.isVoter(host) && !a.hosts[host].Reachable
+	case rec.Windows == 0: // nobody knows; that matters if it may vote
+		return !a.isVoter(host) && !a.hosts[host].Mark.IsEligible()
 	case a.cures(trouble, host, nil):
 		return false
 	case trouble.Signal == fitness.Memory:

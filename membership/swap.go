@@ -64,7 +64,7 @@ func (a *assessment) swap() (*Plan, []Refusal) {
 		}
 	}
 	if len(stuck) > 0 {
-		refusals = append(refusals, a.noCandidate(a.vacancy(Swap, stuck[0]))...)
+		refusals = append(refusals, a.noCandidate(a.vacancy(Swap, *cmp.Or(find(stuck, func(s fitness.Suspect) bool { return a.mayFail(s.Host) }), &stuck[0])))...)
 	}
 	return nil, refusals
 }
@@ -186,9 +186,9 @@ func (a *assessment) noCandidate(out vacancy) []Refusal {
 		s := a.search(a.in.Policy.Placement)
 		s.present = a.cost(a.voters, a.voters)
 		for _, in := range fit[:min(len(fit), maxRanked)] {
-			if _, r := s.weigh(s.outline([]string{out.Host}, []string{in.Host}), out.Host, in.Host); r != nil {
-				lacks = append(lacks, out.refuses(*r))
-			}
+			_, r := s.weigh(s.outline([]string{out.Host}, []string{in.Host}), out.Host, in.Host)
+			later := hold(NotHeld, in.Host, "it would end only trouble that has not lasted for a whole window", fmt.Sprintf("wait until that has lasted for %d checks", fitness.Whole))
+			lacks = append(lacks, out.refuses(*cmp.Or(r, &later)))
 		}
 		return lacks
 	}
