@@ -86,7 +86,7 @@ etcd:
   ca: ""
   cert: ""
   key: ""
-  # Timeout for all queries to one member in a round, 100ms to 1m.
+  # Timeout for one request to a member, 100ms to 1m.
   timeout: 2s
   # Only without agents: the members' metrics pages, such as
   # http://10.0.0.1:2381/metrics, if their client URLs serve none.

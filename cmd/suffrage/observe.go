@@ -55,7 +55,7 @@ reason for each; 2 wrong flags.`,
 	p.DurationVar(&f.o.For, "for", time.Minute, "how long to measure, 1s to 1h")
 	p.StringSliceVar(&f.o.Metrics, "metrics", nil, "URLs of metrics pages (default: each member's client URL, its port 2381, and 127.0.0.1:2381)")
 	p.DurationVar(&f.o.ElectionTimeout, "election-timeout", 0, "etcd's election timeout, if no member reports it (default: 5s with K3s, else 1s)")
-	p.DurationVar(&f.timeout, "timeout", 2*time.Second, "timeout for all queries to one member, 100ms to 1m")
+	p.DurationVar(&f.timeout, "timeout", 2*time.Second, "timeout for one request to a member, 100ms to 1m")
 	return c
 }
 

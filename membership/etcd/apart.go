@@ -41,7 +41,7 @@ type rival struct {
 // still are, they belong to two clusters. A member that is cut off or was removed has no
 // quorum, and does not count.
 func (o *Observer) apart(ctx context.Context, t *tls.Config, all []asked) []rival {
-	ctx, cancel := within(ctx, o.cfg.Timeout.Std())
+	ctx, cancel := within(ctx, o.memberTimeout())
 	defer cancel()
 	for {
 		all = slices.DeleteFunc(slices.Clone(all), func(a asked) bool { return a.err != nil || a.reign.leader == 0 })
@@ -52,7 +52,7 @@ func (o *Observer) apart(ctx context.Context, t *tls.Config, all []asked) []riva
 		for i, a := range all {
 			endpoints[i] = a.endpoint
 		}
-		answers, again := askAll(ctx, endpoints, t), make([]asked, len(all))
+		answers, again := o.askAll(ctx, endpoints, t), make([]asked, len(all))
 		var same []asked
 		for range all {
 			a := <-answers

@@ -36,10 +36,9 @@ type Config struct {
 	// They are read again for every observation, so a renewed one is used at once.
 	Cert string `yaml:"cert"`
 	Key  string `yaml:"key"`
-	// Timeout is for everything that is asked of one member in one observation,
-	// 100ms to 1m. Too low and a slow member looks dead; too high and a round
-	// with a dead member outlasts the sample period. A whole observation takes
-	// at most twice as long.
+	// Timeout is for one request to a member, 100ms to 1m. Too low and a slow
+	// member looks dead; too high and a round with a dead member outlasts the
+	// sample period.
 	Timeout fitness.Duration `yaml:"timeout"`
 	// Metrics are the members' metrics pages, such as http://10.0.0.1:2381/metrics, where
 	// their client URLs serve none. Only a fleet without agents uses them. Each page says

@@ -40,6 +40,8 @@ type Conn struct {
 	err  error // why the connection failed, with its type kept
 
 	member uint64 // the only one that may answer Ping; 0 for any
+	// timeout limits each request; 0 leaves that to the caller.
+	timeout time.Duration
 }
 
 // Dial prepares a connection; it is made by the first call. t is used for https.
@@ -60,11 +62,21 @@ func Dial(endpoint string, t *tls.Config) (*Conn, error) {
 	// TLS is spoken by the dialer, so that its errors keep their types.
 	c.grpc, err = grpc.NewClient("passthrough:///"+u.Host, grpc.WithContextDialer(dial),
 		grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithDisableServiceConfig(),
-		grpc.WithDisableRetry(), grpc.WithIdleTimeout(0))
+		grpc.WithDisableRetry(), grpc.WithIdleTimeout(0), grpc.WithUnaryInterceptor(c.invoke))
 	if err != nil {
 		return nil, fmt.Errorf("etcd: connect to %s: %w", endpoint, err)
 	}
 	return c, nil
+}
+
+// invoke sends one request within the connection's timeout.
+func (c *Conn) invoke(ctx context.Context, method string, req, reply any, cc *grpc.ClientConn, send grpc.UnaryInvoker, opts ...grpc.CallOption) error {
+	if c.timeout > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = within(ctx, c.timeout)
+		defer cancel()
+	}
+	return send(ctx, method, req, reply, cc, opts...)
 }
 
 func (c *Conn) dial(ctx context.Context, addr, name string, secure bool, t *tls.Config) (net.Conn, error) {

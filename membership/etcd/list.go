@@ -31,7 +31,7 @@ type asked struct {
 // store, then through a quorum. The second list is the member's own once more, after a
 // read through a quorum has brought it up to date: etcd 3.4 has no other. A learner
 // serves neither and is never used for lists.
-func ask(ctx context.Context, endpoint string, t *tls.Config) (a asked) {
+func (o *Observer) ask(ctx context.Context, endpoint string, t *tls.Config) (a asked) {
 	a.endpoint = endpoint
 	c, err := Dial(endpoint, t)
 	if err != nil {
@@ -39,6 +39,7 @@ func ask(ctx context.Context, endpoint string, t *tls.Config) (a asked) {
 		return a
 	}
 	defer c.Close()
+	c.timeout = o.cfg.Timeout.Std()
 	own, err := c.cluster().MemberList(ctx, &pb.MemberListRequest{})
 	if err != nil {
 		a.err = c.fail("member list", err)
@@ -72,11 +73,11 @@ func ask(ctx context.Context, endpoint string, t *tls.Config) (a asked) {
 }
 
 // askAll asks endpoints at once, and gives the answers as they come.
-func askAll(ctx context.Context, endpoints []string, t *tls.Config) <-chan asked {
+func (o *Observer) askAll(ctx context.Context, endpoints []string, t *tls.Config) <-chan asked {
 	answers := make(chan asked, len(endpoints))
 	for i, e := range endpoints {
 		go func() {
-			a := ask(ctx, e, t)
+			a := o.ask(ctx, e, t)
 			a.place = i
 			answers <- a
 		}()
@@ -89,9 +90,9 @@ func askAll(ctx context.Context, endpoints []string, t *tls.Config) <-chan asked
 // member has in its own store, and says why. rest waits for all the answers: whether
 // they are of one cluster is for apart to say.
 func (o *Observer) list(ctx context.Context, t *tls.Config, ob *Observation) (members []*pb.Member, rest func() []asked) {
-	ctx, cancel := context.WithTimeout(ctx, o.cfg.Timeout.Std())
+	ctx, cancel := context.WithTimeout(ctx, o.memberTimeout())
 	left := len(o.cfg.Endpoints)
-	answers, all := askAll(ctx, o.cfg.Endpoints, t), make([]asked, left)
+	answers, all := o.askAll(ctx, o.cfg.Endpoints, t), make([]asked, left)
 	next := func() asked {
 		a := <-answers
 		left--
@@ -170,6 +171,11 @@ func trouble(subject, endpoint string, err error) Trouble {
 	what, next := Explain(err, endpoint)
 	return Trouble{Subject: subject, What: what, Next: next}
 }
+
+// memberTimeout limits a series of requests to one member. With the handshakes it takes about ten
+// round trips, which is over 2 s between Wi-Fi and LTE. Each request has Config.Timeout, so only
+// a member that keeps answering gets the extra time.
+func (o *Observer) memberTimeout() time.Duration { return 2 * o.cfg.Timeout.Std() }
 
 // within bounds the time of one member; the parent's own end counts too.
 func within(ctx context.Context, d time.Duration) (context.Context, context.CancelFunc) {

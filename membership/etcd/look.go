@@ -28,7 +28,7 @@ var errUnreached = errors.New("etcd: it has no client URL")
 // checkKey is never written: see writeCheck.
 const checkKey = "/suffrage/check"
 
-// look asks one member for everything, within one timeout.
+// look asks one member for everything.
 func (o *Observer) look(ctx context.Context, t *tls.Config, m *pb.Member, d *doors, cluster string) look {
 	l := look{member: membership.Member{ID: ID(m.ID), Name: m.Name, Host: o.hostOfMember(m.PeerURLs),
 		PeerURLs: m.PeerURLs, ClientURLs: m.ClientURLs, Learner: m.IsLearner}}
@@ -40,7 +40,7 @@ func (o *Observer) look(ctx context.Context, t *tls.Config, m *pb.Member, d *doo
 		l.trouble = &Trouble{Subject: l.label(), What: l.member.Error, Next: "start it, or remove it again: etcdctl member remove " + l.member.ID}
 		return l
 	}
-	ctx, cancel := within(ctx, o.cfg.Timeout.Std())
+	ctx, cancel := within(ctx, o.memberTimeout())
 	defer cancel()
 	c, s, err := o.reach(ctx, t, m, d)
 	if err != nil {

@@ -47,7 +47,7 @@ func NewObserver(cfg Config, o Options) *Observer {
 	return &Observer{cfg: cfg, hostOf: o.HostOf, readOnly: o.ReadOnly, seen: map[string]responding{}}
 }
 
-// Observe looks once. It takes at most twice the configured timeout, and longer
+// Observe looks once. It takes at most four timeouts, and longer
 // where two clusters answer. Whatever goes wrong is in the Observation: the
 // caller must be able to show and judge a cluster that is half gone.
 func (o *Observer) Observe(ctx context.Context) Observation {
@@ -150,7 +150,7 @@ func (o *Observer) reach(ctx context.Context, t *tls.Config, m *pb.Member, d *do
 		reached
 		err error
 	}
-	ctx, cancel := context.WithCancel(ctx)
+	ctx, cancel := within(ctx, o.cfg.Timeout.Std())
 	defer cancel()
 	urls := m.ClientURLs[:min(len(m.ClientURLs), maxURLs)]
 	answers := make(chan answer, len(urls)+1)
@@ -195,5 +195,6 @@ func (o *Observer) reach(ctx context.Context, t *tls.Config, m *pb.Member, d *do
 	if won == nil {
 		return nil, nil, first.err
 	}
+	won.conn.timeout = o.cfg.Timeout.Std()
 	return won.conn, won.s, nil
 }

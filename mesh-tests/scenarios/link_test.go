@@ -46,6 +46,18 @@ func TestSlowLeader(t *testing.T) {
 	}
 }
 
+// Every round trip takes 300 ms, as between two hosts on LTE. The handshakes and requests to one
+// voter add up to more than etcd.timeout, but each is answered in time. So no voter counts as silent.
+func TestDistantVoters(t *testing.T) {
+	f := beginSoon(t, lab.Plan{Hosts: 3, Voters: 3, Controllers: []string{"h1"}})
+	distant := lab.Link{Delay: 150 * time.Millisecond}
+	f.do(f.Around("h1", distant))
+	f.fault("all round trips take 300 ms", f.Between("h2", "h3", distant))
+	f.until("all are slow, and all answer", func(s lab.Status) bool { return s.RefusesAny(membership.ManyUnfit) && s.Up(f.names()...) })
+	f.well("h1", "h2", "h3")
+	f.quiet()
+}
+
 // kept is how many entries etcd keeps for a member that is behind, and more: it
 // saves a snapshot every 10,000 and keeps 5,000 before it.
 const kept = 25_000
