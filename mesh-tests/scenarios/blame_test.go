@@ -9,10 +9,13 @@ import (
 )
 
 // Two voters of three behind one bad access point, through which they reach each
-// other too: moving one would not help. (Behind one slow uplink they would be fast
-// to each other, and the third one would be slow to both: membership's blame.txt.)
+// other too. Without candidates that is refused. With two, both votes move.
 func TestTwoSlowVoters(t *testing.T) {
 	f := beginFit(t, five)
+	standbys := []string{"h4", "h5"}
+	for _, host := range standbys {
+		f.eventually(f.seat, "host", "ineligible", host)
+	}
 	for _, near := range []string{"h2", "h3"} {
 		for _, other := range []string{"h1", "h4", "h5"} {
 			f.do(f.Between(near, other, slow))
@@ -22,9 +25,13 @@ func TestTwoSlowVoters(t *testing.T) {
 	f.until("more are to blame than may fail", func(s lab.Status) bool { return s.RefusesAny(membership.ManyUnfit) && s.Decision.Plan == nil })
 	f.came()
 	f.planless(2 * f.window) // each is unfit for a whole one by then
-	f.heal()
-	f.well("h1", "h2", "h3")
 	f.quiet()
+	for _, host := range standbys {
+		f.eventually(f.seat, "host", "eligible", host)
+	}
+	f.waitSwaps(2, []string{"h2", "h3"})
+	f.heal()
+	f.well("h1", "h4", "h5")
 }
 
 // All links of the host with the controller that leads are slow, and it does not

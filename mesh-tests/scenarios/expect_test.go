@@ -87,14 +87,15 @@ func (f *fleet) relieved(from string) string {
 // swapped waits until a voter was swapped out.
 func (f *fleet) swapped(out string) membership.Operation { return f.swappedOneOf(out) }
 
-// swappedOneOf waits until one of these voters was swapped out. Before that an
-// operation may have turned back, since on a busy machine the newcomer can be slow
-// too; then the members have to be those from before.
-func (f *fleet) swappedOneOf(outs ...string) membership.Operation {
+// swappedOneOf waits until one of these voters was swapped out.
+func (f *fleet) swappedOneOf(outs ...string) membership.Operation { return f.waitSwaps(1, outs)[0] }
+
+// waitSwaps waits until n of these voters were swapped out, and returns the operations. On a busy
+// machine a new voter can be slow too, so an operation may be undone first.
+func (f *fleet) waitSwaps(n int, outs []string) (done []membership.Operation) {
 	f.t.Helper()
 	seen := map[string]bool{}
-	var done membership.Operation
-	f.wait(strings.Join(outs, " or ")+" is swapped out", func() bool {
+	f.wait(fmt.Sprintf("swapped out: %d of %s", n, strings.Join(outs, " ")), func() bool {
 		ops, _ := f.Operations(f.t.Context()) // without an answer it is asked again
 		for _, op := range ops {
 			if seen[op.ID] {
@@ -109,12 +110,12 @@ func (f *fleet) swappedOneOf(outs ...string) membership.Operation {
 				f.fail("%s was swapped, not %s: %s", op.Out, strings.Join(outs, " or "), op.Why)
 			}
 			if op.Outcome == membership.Completed {
-				done = op
+				done = append(done, op)
 			} else {
 				f.unchanged(op)
 			}
 		}
-		return done.ID != ""
+		return len(done) >= n
 	})
 	f.came()
 	return done

@@ -81,8 +81,10 @@ func (f *fleet) roundTrips(host, peer string) (slow, all int) {
 func TestLeaderLosesPower(t *testing.T) {
 	f := beginSoon(t, four)
 	for range 3 {
-		f.fault("etcd is killed on the host that leads", f.Node(f.leader()).Crash("member"))
+		killed := f.leader()
+		f.fault("etcd is killed on the host that leads", f.Node(killed).Crash("member"))
 		f.up()
+		f.eventually(f.seat, "clear-quarantine", killed) // three restarts of one host would cost its vote
 	}
 	leader := f.leader()
 	f.seat = other(leader)
@@ -99,6 +101,23 @@ func TestLeaderLosesPower(t *testing.T) {
 	f.ended("it has its own address again", f.Node(leader).Readdress(f.Node(leader).Number))
 	f.back(leader)
 	f.same()
+}
+
+// A voter's etcd crashes three times, and runs well in between. Its record costs it the vote.
+func TestCrashingVoter(t *testing.T) {
+	f := beginFit(t, four)
+	for range 2 {
+		f.fault("etcd is killed on h3", f.Node("h3").Crash("member"))
+		f.planless(2 * f.window)
+		f.until("h3 is fit again", func(s lab.Status) bool { return s.Fit("h3") })
+	}
+	f.quiet()
+	f.fault("etcd is killed on h3", f.Node("h3").Crash("member"))
+	op := f.swapped("h3")
+	if !strings.Contains(op.Why, "absent 3 times") {
+		f.fail("the reason does not count the absences: %s", op.Why)
+	}
+	f.well(f.after(op)...)
 }
 
 // All hosts lose their power at once, and boot: the same voters, the same data.
