@@ -129,12 +129,12 @@ page-test: build
 # mesh-tests/README.md. It needs root. What came of each run is added to
 # bin/mesh-runs.jsonl. Hosts whose clocks are off need a program of their own, some
 # minutes once; CLOCK= leaves it and TestClocks out. Without a Kubernetes API server, its test
-# is skipped.
+# is skipped. TestLaptops replays the series in TRACES=DIR, or generated ones.
 mesh: build
 	test -z '$(CLOCK)' || mesh-tests/clock.sh
 	kubernetes=$$(mesh-tests/kube.sh) && export SUFFRAGE_KUBE_APISERVER=$$kubernetes/kube-apiserver; \
 	SUFFRAGE_BIN=$(CURDIR)/$(BIN) SUFFRAGE_CLOCK_BIN=$(CLOCK) \
-	  SUFFRAGE_MESH_RUNS=$(CURDIR)/bin/mesh-runs.jsonl \
+	  SUFFRAGE_MESH_RUNS=$(CURDIR)/bin/mesh-runs.jsonl SUFFRAGE_TRACES='$(abspath $(TRACES))' \
 	  go test -count=1 -timeout 60m -v -run '$(RUN)' ./mesh-tests/scenarios
 
 # What agents say of the paths of a real Tailscale: mesh-tests/README.md. It needs

@@ -31,6 +31,11 @@ type Plan struct {
 	Controllers []string
 	// Disks are the hosts whose data is on a Disk, Spaces those with it on a Space.
 	Disks, Spaces []string
+	// Uplinks are the round trips that hosts' links add, one a second, in a loop. A negative one is
+	// lost. With Uplinks the lab sets all links itself, from the start.
+	Uplinks map[string][]time.Duration
+	// Mode is controller.mode of the settings, "" for active.
+	Mode string
 	// Period is the time between two samples, 0 for 25 ms.
 	Period time.Duration
 	// StallTime is controller.stall_time of the settings, 0 for 15 s; Soak is
@@ -194,6 +199,9 @@ func (f *Fleet) makeNodes(d *demo.Fleet, p Plan) error {
 		f.Nodes = append(f.Nodes, n)
 		f.running.Go(func() error { return n.unit.Run(ctx, n.socket) })
 	}
+	if p.Uplinks != nil {
+		f.running.Go(func() error { return f.replay(ctx, p.Uplinks) })
+	}
 	return nil
 }
 
@@ -245,7 +253,7 @@ func (f *Fleet) start(ctx context.Context, d *demo.Fleet) (err error) {
 
 // mark makes every host eligible, and the Lease, which is free then.
 func (f *Fleet) mark(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
+	ctx, cancel := context.WithTimeout(ctx, commandLimit)
 	defer cancel()
 	for _, n := range f.Nodes {
 		_, err := etcd.UpdateMark(ctx, f.Client, n.Name, func(m membership.Mark) (membership.Mark, error) {

@@ -28,18 +28,22 @@ func (p Plan) settings(f *demo.Fleet, h demo.Host) (any, error) {
 	if p.Endpoints {
 		endpoint = endpointAddress
 	}
+	pingTimeout, lease := "500ms", section{"duration": "15s", "renew": "1s"}
+	if p.Uplinks != nil { // the lab's short timeouts are for fast links
+		pingTimeout, lease = "1s", section{"duration": "1m", "renew": "5s"}
+	}
 	s := section{
 		"host": h.Name,
 		"dir":  h.Dir,
 		"data": h.Path(demo.DataDir),
 		"agent": section{
-			"zone": h.Zone, "unit": h.Path(demo.UnitSocket), "period": cmp.Or(p.Period, Period).String(), "ping_timeout": "500ms",
+			"zone": h.Zone, "unit": h.Path(demo.UnitSocket), "period": cmp.Or(p.Period, Period).String(), "ping_timeout": pingTimeout,
 		},
 		"member": section{"initial_cluster": f.InitialCluster(), "quota": quota},
 		"etcd":   section{"endpoints": f.ClientURLs()},
 		"controller": section{
-			"mode": membership.Active, "round": "500ms", "soak": cmp.Or(p.Soak, soak), "stall_time": cmp.Or(p.StallTime, stallTime),
-			"lease":  section{"duration": "15s", "renew": "1s"},
+			"mode": cmp.Or(p.Mode, membership.Active), "round": "500ms", "soak": cmp.Or(p.Soak, soak), "stall_time": cmp.Or(p.StallTime, stallTime),
+			"lease":  lease,
 			"limits": section{"storage_quota": quota, "memory_used_max": 1},
 		},
 		"endpoint":  section{"listen": endpoint},
