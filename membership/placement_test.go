@@ -97,6 +97,22 @@ func TestOperationStoresItsGoal(t *testing.T) {
 	}
 }
 
+func TestDestinationOutlastsABadWindow(t *testing.T) {
+	f := newFleet(3, 3)
+	f.apply("delays 70ms 80ms 90ms")
+	f.apply("swapped 40m")
+	f.apply("delays 40ms 80ms 90ms")
+	f.ping("h5", "h6", "295x1ms 5x70ms")
+	if d := Decide(f.inputs()); d.Plan == nil || !slices.Equal(d.Destination.Voters, []string{"h1", "h4", "h5"}) {
+		t.Fatalf("want a plan that leaves out h6, got %s", d)
+	}
+	f.apply("swapped 20m")
+	f.apply("delays 40ms 80ms 90ms")
+	if d := Decide(f.inputs()); d.Plan == nil || d.Plan.Out != "h1" || d.Plan.In != "h6" {
+		t.Errorf("want swap h1 → h6, got %s", d)
+	}
+}
+
 func TestZoneTolerance(t *testing.T) {
 	for zones, want := range map[string]int{"---": 1, "abc": 1, "aab": 0, "aaa": 0, "-----": 2, "abcde": 2, "aabbc": 1, "aa---": 1, "aaabc": 0, "aabcdef": 2, "aabbcde": 1} {
 		f := newFleet(len(zones), 0)

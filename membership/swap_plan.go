@@ -33,9 +33,14 @@ func (a *assessment) plan(r *route) *Plan {
 		Steps: steps(Swap, m.Out, m.In), Ranked: shown(ranked), Goal: a.goal(r, m)}
 }
 
-// goal is what an operation has to know about its swap on a route.
+// goal is what an operation has to know about its swap on a route. A route that is a part of the begun
+// one keeps its destination. Otherwise one bad window of a later candidate would end the way.
 func (a *assessment) goal(r *route, m move) *Goal {
-	return &Goal{Voters: r.voters, Beside: m.place.beside, Tolerated: m.place.tolerated, Gain: !m.forLimits(),
+	voters, s := r.voters, a.search(a.in.Policy.Placement)
+	if !slices.ContainsFunc(r.moves, func(m move) bool { return !s.leaving(m.Out) || !slices.Contains(s.begun, m.In) }) {
+		voters = s.begun
+	}
+	return &Goal{Voters: voters, Beside: m.place.beside, Tolerated: m.place.tolerated, Gain: !m.forLimits(),
 		Partial: len(r.moves) > 1 || len(r.core) < len(r.voters), Best: a.in.Policy.Placement == PlaceBest}
 }
 
