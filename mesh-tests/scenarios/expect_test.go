@@ -95,7 +95,7 @@ func (f *fleet) swappedOneOf(outs ...string) membership.Operation { return f.wai
 func (f *fleet) waitSwaps(n int, outs []string) (done []membership.Operation) {
 	f.t.Helper()
 	seen := map[string]bool{}
-	f.wait(fmt.Sprintf("swapped out: %d of %s", n, strings.Join(outs, " ")), func() bool {
+	countDone := func() int {
 		ops, _ := f.Operations(f.t.Context()) // without an answer it is asked again
 		for _, op := range ops {
 			if seen[op.ID] {
@@ -115,8 +115,11 @@ func (f *fleet) waitSwaps(n int, outs []string) (done []membership.Operation) {
 				f.unchanged(op)
 			}
 		}
-		return len(done) >= n
-	})
+		return len(done)
+	}
+	for i := range n { // each swap gets its own timeout
+		f.wait(strings.Join(outs, " or ")+" is swapped out", func() bool { return countDone() > i })
+	}
 	f.came()
 	return done
 }

@@ -41,9 +41,7 @@ func TestLaptops(t *testing.T) {
 	f.eventually(f.seat, "mode", "active", "--yes")
 	f.fault("all voters are on Wi-Fi or LTE", nil)
 	began := time.Now()
-	for n := range laptops { // each swap gets its own timeout
-		f.waitSwaps(n+1, laptops)
-	}
+	f.waitSwaps(len(laptops), laptops)
 	t.Logf("the swaps: predicted %v, took %v", predicted.Takes, time.Since(began).Round(time.Second))
 	f.well(wired...)
 	f.logWrites("before", predicted.Before.Write, before)
