@@ -63,7 +63,9 @@ func (a *assessment) swap() (*Plan, []Refusal) {
 			stuck = append(stuck, s)
 		}
 	}
-	if len(stuck) > 0 {
+	if a.route != nil { // one swap waits for its candidate: say what each of them lacks
+		refusals = append(refusals, a.noCandidate(a.route.moves[0].place)...)
+	} else if len(stuck) > 0 {
 		refusals = append(refusals, a.noCandidate(a.vacancy(Swap, *cmp.Or(find(stuck, func(s fitness.Suspect) bool { return a.mayFail(s.Host) }), &stuck[0])))...)
 	}
 	return nil, refusals
@@ -182,7 +184,7 @@ func shown(ranked []fitness.Standing) []string {
 // noCandidate says what each eligible host lacks for the vote, or that no host is eligible.
 func (a *assessment) noCandidate(out vacancy) []Refusal {
 	fit, lacks := a.ranked(out)
-	if len(fit) > 0 { // so the swap does not pay
+	if len(fit) > 0 && a.route == nil { // so the swap does not pay
 		s := a.search(a.in.Policy.Placement)
 		s.present = a.cost(a.voters, a.voters)
 		for _, in := range fit[:min(len(fit), maxRanked)] {
