@@ -116,12 +116,16 @@ func seen(find func(Inputs) []Refusal) func(*assessment, change) []Refusal {
 
 // moments are the moments at which the guard is asked about a kind of change.
 func (g guard) moments(k ChangeKind) string {
-	return strings.Fields(g.when)[slices.Index(columns, k)]
+	word, rest := "", g.when
+	for range slices.Index(columns, k) + 1 {
+		word, rest, _ = strings.Cut(rest, " ")
+	}
+	return word
 }
 
 // against gives the guards' refusals of a change at a moment.
 func (a *assessment) against(c change, at rune) []Refusal {
-	return a.ask(slices.Concat(clusterGuards, gradeGuards, fleetGuards), c, at)
+	return slices.Concat(a.ask(clusterGuards, c, at), a.ask(gradeGuards, c, at), a.ask(fleetGuards, c, at))
 }
 
 func (a *assessment) ask(table []guard, c change, at rune) []Refusal {
