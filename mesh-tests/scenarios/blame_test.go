@@ -2,6 +2,7 @@ package scenarios
 
 import (
 	"testing"
+	"time"
 
 	"suffrage/fitness"
 	"suffrage/membership"
@@ -11,7 +12,9 @@ import (
 // Two voters of three behind one bad access point, through which they reach each
 // other too. Without candidates that is refused. With two, both votes move.
 func TestTwoSlowVoters(t *testing.T) {
-	f := beginFit(t, five)
+	p := five
+	p.StallTime = fitness.Duration(25 * time.Second) // joining takes 10 s beside a slow quorum
+	f := beginFit(t, p)
 	standbys := []string{"h4", "h5"}
 	for _, host := range standbys {
 		f.eventually(f.seat, "host", "ineligible", host)

@@ -11,32 +11,41 @@ import (
 )
 
 // A link is slow for half a window and then fast for two, again and again. It is never over the
-// limit for a whole window. The leader leaves at once and does not come back. Two spells move no
-// vote, but more are repeated trouble.
+// limit for a whole window. One spell moves no vote. The leader leaves and does not come back. The
+// vote moves once the record shows repeated trouble.
 func TestFlappingLink(t *testing.T) {
 	f := beginFit(t, four)
 	f.lead("h3")
-	next := ""
-	for range 2 {
+	flap := func(wait func(time.Duration)) {
 		f.fault("slow link around h3", f.Around("h3", slow))
-		seen := f.planless(f.window / 2)
+		wait(f.window / 2)
 		f.heal()
-		seen = append(seen, f.planless(2*f.window)...)
-		if !slices.ContainsFunc(seen, func(d membership.Decision) bool { return judged(d, "h3") == fitness.Unfit }) {
-			f.fail("h3 was never over a limit: nothing was proven")
-		}
-		now := f.leader()
-		if now == "h3" || next != "" && now != next {
-			f.fail("%s leads, before it %s", now, next)
-		}
-		next = now
+		wait(2 * f.window)
+	}
+	var seen []membership.Decision
+	watch := func(d time.Duration) { seen = append(seen, f.planless(d)...) }
+	flap(watch)
+	if !slices.ContainsFunc(seen, func(d membership.Decision) bool { return judged(d, "h3") == fitness.Unfit }) {
+		f.fail("h3 was never over a limit: nothing was proven")
+	}
+
+	// A spell can end before the controller has the Lease. The pin keeps a swap from moving the leader.
+	f.eventually(f.seat, "host", "pin", "h3")
+	next := ""
+	f.wait("the link flaps until the leader has moved", func() bool {
+		flap(watch)
+		next = f.leader()
+		return next != "h3"
+	})
+	flap(watch)
+	if now := f.leader(); now != next {
+		f.fail("%s leads, before it %s", now, next)
 	}
 	f.quiet()
+
+	f.eventually(f.seat, "host", "unpin", "h3")
 	f.wait("the link flaps until an operation has ended", func() bool {
-		f.fault("slow link around h3", f.Around("h3", slow))
-		time.Sleep(f.window / 2)
-		f.heal()
-		time.Sleep(2 * f.window)
+		flap(time.Sleep)
 		ops, _ := f.Operations(t.Context()) // without an answer it flaps once more
 		return len(ops) > 0
 	})
