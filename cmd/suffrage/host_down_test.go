@@ -115,9 +115,9 @@ func TestHostDownOnPlainEtcd(t *testing.T) {
 	is(exitOK, "", "host", "down", leads, "--for", "1h") // it needs more time
 
 	// Ctrl-C while waiting changes nothing.
-	ctx, stop := context.WithTimeout(t.Context(), 2*time.Second)
+	ctx, stop := context.WithTimeout(t.Context(), time.Minute)
 	defer stop()
-	var said strings.Builder
+	said := interrupter{after: "waiting: voter-", stop: stop}
 	if _, code := c.run(ctx, &said, "host", "up", leads); code != exitFailed || !strings.Contains(said.String(), "waiting: voter-") || !strings.Contains(said.String(), "stopped waiting") {
 		t.Errorf("exit %d: %s", code, said.String())
 	}
@@ -190,4 +190,27 @@ func (o *overheard) Write(p []byte) (int, error) {
 		o.now <- true
 	}
 	return n, err
+}
+
+// interrupter is the terminal of somebody who presses Ctrl-C after a text has appeared.
+type interrupter struct {
+	after string
+	stop  func()
+	mu    sync.Mutex
+	text  string
+}
+
+func (i *interrupter) Write(p []byte) (int, error) {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	if i.text += string(p); strings.Contains(i.text, i.after) {
+		i.stop()
+	}
+	return len(p), nil
+}
+
+func (i *interrupter) String() string {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	return i.text
 }

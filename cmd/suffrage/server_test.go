@@ -65,6 +65,7 @@ func newOrdered(t *testing.T, hosts, first []string) *ordered {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { f.fleet.Close() })
+	f.fleet.Hosts = f.fleet.Hosts[:5]
 	err = f.fleet.Write(func(fl *demo.Fleet, h demo.Host) (any, error) {
 		s, err := demoSettings(fl, h, demo.Options{Period: 50 * time.Millisecond})
 		// There is no relay: what is advertised is listened on.
