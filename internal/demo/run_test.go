@@ -141,7 +141,7 @@ func TestRunSaysWhatItEndedWithout(t *testing.T) {
 		o, _ := played(t, "")
 		o.For = last
 		_, err := Run(t.Context(), o)
-		if err == nil || !strings.Contains(err.Error(), "within "+last.String()) {
+		if err == nil || !strings.Contains(err.Error(), "timed out after "+last.String()) {
 			t.Fatalf("got %v; want the time", err)
 		}
 		if strings.Contains(err.Error(), "steady: nothing needs doing") {
