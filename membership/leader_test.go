@@ -176,7 +176,7 @@ func TestLeaderWithFluctuatingLinks(t *testing.T) {
 					lately++
 				}
 			}
-			if lately < 10 && !strings.Contains(m.Why, "for a whole window") {
+			if lately < 10 && !strings.Contains(m.Why, m.From+" is unfit") {
 				t.Errorf("seed %d: at %s: %s: %s", seed, m.At.Sub(testNow), m, m.Why)
 			}
 		}
