@@ -48,6 +48,7 @@ type Controller struct {
 	delay    func() time.Duration
 	failing  string // the host of its newest order, where that failed
 	stall    func() // the process may stand still with an order on its way
+	decide   func(in membership.Inputs, record bool) membership.Decision
 	operator control.Operator
 	Last     membership.Decision
 	rounds   int
@@ -67,6 +68,12 @@ func newController(c *Cluster, name string) *Controller {
 	p := &Controller{c: c, Name: name, cannot: map[string]bool{}, states: map[string]state{}, seenRev: -1,
 		fate: func(bool) fate { return fateDone }, delay: func() time.Duration { return 0 }, stall: func() {}}
 	p.operator = control.Operator{Journal: p, Members: p, Hosts: p, Removals: p, History: p, Leaders: leaders{p}, By: membership.ByController, Peer: Peer}
+	p.decide = func(in membership.Inputs, record bool) membership.Decision {
+		if record {
+			c.check.kept(in)
+		}
+		return membership.Decide(in)
+	}
 	return p
 }
 
@@ -125,10 +132,8 @@ func (p *Controller) Round(restart time.Duration) {
 	}
 	in := p.inputs()
 	in.Failed = p.operator.Failed
-	d := membership.Decide(in)
-	if p.rounds++; p.rounds%100 == 1 { // all of them would take too long
-		p.c.check.kept(in)
-	}
+	p.rounds++
+	d := p.decide(in, p.rounds%100 == 1) // recording all of them would take too long
 	seen := d.Remember()
 	if p.previous == nil || seen.Key != p.previous.Key {
 		p.c.Logf("%s: %s", p.id(), seen.Key)

@@ -30,6 +30,12 @@ type kind struct {
 
 func (k kind) String() string { return k.name }
 
+// cachedKind is a kind whose runs share a cache. The cache may be nil.
+type cachedKind struct {
+	kind
+	cache *cache
+}
+
 func pinned(s *Sim) {
 	h := s.Host(s.Lease.Open.Out)
 	s.Logf("%s is pinned", h.Name)
@@ -91,14 +97,14 @@ var asking = []kind{
 // run is a run in which nothing else goes wrong. With turn, what turns that kind
 // back happens as soon as the operation has that step. It gives the number of
 // points and of calls that were passed.
-func run(t *testing.T, k kind, turn string, faults ...fault) (points, calls int) {
+func run(t *testing.T, k cachedKind, turn string, faults ...fault) (points, calls int) {
 	t.Helper()
 	s := ran(t, k, turn, faults...)
 	return s.points, s.calls
 }
 
 // ran is the same, and gives the whole run.
-func ran(t *testing.T, k kind, turn string, faults ...fault) *Sim {
+func ran(t *testing.T, k cachedKind, turn string, faults ...fault) *Sim {
 	t.Helper()
 	swaps.one(0)
 	s := newSim(1, k.voters, 2)
@@ -131,6 +137,12 @@ func ran(t *testing.T, k kind, turn string, faults ...fault) *Sim {
 			s.mend(stays, 1)
 		}
 		op := s.Lease.Open
+		if op != nil && k.cache != nil {
+			k.cache.steps["asked"] = k.cache.steps["asked"] || !op.Asked.IsZero()
+			for _, r := range op.Steps {
+				k.cache.steps[r.Name] = true
+			}
+		}
 		if turn == "" || op == nil || turned {
 			return
 		}
@@ -164,6 +176,9 @@ func ran(t *testing.T, k kind, turn string, faults ...fault) *Sim {
 	}
 	fates := map[string]fate{"fails": fateFails, "unanswered": fateUnanswered, "late": fateLate}
 	for _, p := range s.Controllers {
+		if k.cache != nil {
+			k.cache.attach(p)
+		}
 		p.delay = func() time.Duration { return 18 * time.Second }
 		p.stall = func() {
 			if slices.Contains(faults, fault{"stalled", s.calls}) && !s.nested {
@@ -280,22 +295,22 @@ func TestEveryCrash(t *testing.T) { everyKind(t, allKinds(), everyCrash) }
 func allKinds() []kind { return slices.Concat([]kind{swapping}, asking, byThemselves()) }
 
 // everyKind runs each kind of operation once for each step at which it can turn back.
-func everyKind(t *testing.T, kinds []kind, every func(t *testing.T, k kind, turn string)) {
+func everyKind(t *testing.T, kinds []kind, every func(t *testing.T, k cachedKind, turn string)) {
 	for _, k := range kinds {
-		for _, turn := range append(turns, "asked") {
-			name := "turn=" + turn
-			if k.name != "swap" {
-				name = k.name + "/" + name
+		t.Run(k.name, func(t *testing.T) {
+			t.Parallel()
+			c := newCache()
+			for _, turn := range append(turns, "asked") {
+				// If no run without a turn reached the step, these runs would be the same again.
+				if len(c.steps) == 0 || c.steps[turn] {
+					t.Run("turn="+turn, func(t *testing.T) { every(t, cachedKind{k, c}, turn) })
+				}
 			}
-			t.Run(name, func(t *testing.T) {
-				t.Parallel()
-				every(t, k, turn)
-			})
-		}
+		})
 	}
 }
 
-func everyCrash(t *testing.T, k kind, turn string) {
+func everyCrash(t *testing.T, k cachedKind, turn string) {
 	began, runs := time.Now(), 1
 	n, _ := run(t, k, turn)
 	for i := 1; i <= n; i++ {
@@ -321,7 +336,7 @@ func TestEveryFault(t *testing.T) {
 	if !simulating() {
 		kinds = slices.DeleteFunc(kinds, func(k kind) bool { return !strings.HasSuffix(k.name, "swap") })
 	}
-	everyKind(t, kinds, func(t *testing.T, k kind, turn string) {
+	everyKind(t, kinds, func(t *testing.T, k cachedKind, turn string) {
 		points, calls := run(t, k, turn)
 		for i := 1; i <= points; i++ {
 			run(t, k, turn, fault{"freeze", i})
@@ -349,10 +364,10 @@ func TestEveryFault(t *testing.T) {
 // Whoever acts on a request may have sent the removal just before the request is
 // withdrawn: then it is done, and the newcomer must still be there.
 func TestRemovalLandsAfterItsWithdrawal(t *testing.T) {
-	landed := 0
+	landed, k := 0, cachedKind{swapping, newCache()}
 	for delay := range 20 {
 		for at := range 60 {
-			if s := ran(t, swapping, "asked", fault{"actor", delay}, fault{[]string{"crash", "freeze"}[at%2], at}); s.Removed["m-h3"] {
+			if s := ran(t, k, "asked", fault{"actor", delay}, fault{[]string{"crash", "freeze"}[at%2], at}); s.Removed["m-h3"] {
 				landed++
 			}
 		}
