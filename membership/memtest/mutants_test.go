@@ -1,14 +1,12 @@
 package memtest
 
 import (
-	"context"
 	"encoding/json"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 )
 
 // mutants are the product, or what it stands on, broken by hand in one place
@@ -115,30 +113,41 @@ func TestMutants(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
-			defer cancel()
-			began := time.Now()
-			tests, in := "TestSimulation$|TestEvery|TestRemoval|TestRegrade", "."
+			dir, searches := ".", []search{
+				{"TestRegrade|TestEveryStep|TestEveryCrash/^swap$", ""},
+				{"TestSimulation$", "20"},
+				{"TestEvery|TestRemoval", ""},
+				{"TestSimulation$", "1000"},
+				{"TestEvery", "1000"},
+			}
 			switch m.invariant {
 			case "leader":
-				tests, in = "TestLeader|TestSlowLeader|TestLeaveTo|TestDecide", ".."
+				dir, searches = "..", []search{{"TestLeaveTo|TestDecide", ""}, {"TestLeader|TestSlowLeader", "1000"}}
 			case "18":
-				tests = "TestSimulationOfReboots$|TestSimulationWithReboots$"
+				searches = []search{{"TestSimulation(Of|With)Reboots$", ""}, {"TestSimulation(Of|With)Reboots$", "1000"}}
 			}
-			run := exec.CommandContext(ctx, "go", "test", "-overlay", overlay, "-count=1", "-failfast", "-run", tests, in)
-			run.Env = append(os.Environ(), "SUFFRAGE_MUTANTS=", "SUFFRAGE_SEEDS=1000") // some need many
-			said, err := run.CombinedOutput()
-			switch out := string(said); {
-			case err == nil:
-				t.Error("nothing found it")
-			case !strings.Contains(out, "--- FAIL"):
-				t.Errorf("it does not build: %s", out)
-			default:
-				t.Logf("%s: %s", time.Since(began).Round(time.Second), firstFailure(out))
+			program := filepath.Join(t.TempDir(), "mutant.test")
+			build := exec.CommandContext(t.Context(), "go", "test", "-c", "-vet=off", "-gcflags=suffrage/membership/...=-N -l -dwarf=false", "-ldflags=-s -w", "-overlay", overlay, "-o", program, dir)
+			if out, err := build.CombinedOutput(); err != nil {
+				t.Fatalf("it does not build: %s", out)
 			}
+			for _, s := range searches {
+				run := exec.CommandContext(t.Context(), program, "-test.failfast", "-test.timeout=15m", "-test.run", s.tests)
+				run.Dir, run.Env = dir, append(os.Environ(), "SUFFRAGE_SEEDS="+s.seeds)
+				if out, err := run.CombinedOutput(); strings.Contains(string(out), "--- FAIL") {
+					t.Logf("%s: %s", s.tests, firstFailure(string(out)))
+					return
+				} else if err != nil {
+					t.Fatalf("%v: %s", err, out)
+				}
+			}
+			t.Error("nothing found it")
 		})
 	}
 }
+
+// search is one attempt to find a mutant. Cheap ones come first, and the first finding ends them.
+type search struct{ tests, seeds string }
 
 // firstFailure is the line that says what was found first.
 func firstFailure(out string) string {

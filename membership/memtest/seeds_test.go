@@ -1,6 +1,7 @@
 package memtest
 
 import (
+	"flag"
 	"maps"
 	"os"
 	"runtime"
@@ -193,13 +194,16 @@ func simulateAll(t *testing.T, simulate func(seed int64) (*Sim, string), kinds [
 		}()
 	}
 	for _, s := range seeds {
+		if t.Failed() && flag.Lookup("test.failfast").Value.String() == "true" {
+			break
+		}
 		next <- s
 	}
 	close(next)
 	wg.Wait()
 	t.Logf("%d seeds, %d failed; operations %v; left to the owner %v; %s", len(seeds), failed, ended, owner, time.Since(began).Round(time.Millisecond))
 	for _, what := range kinds {
-		if ended[what+" completed"] == 0 || ended[what+" undone"] == 0 {
+		if len(seeds) >= 100 && (ended[what+" completed"] == 0 || ended[what+" undone"] == 0) {
 			t.Errorf("%s: nothing completed or nothing undone: little was tested", what)
 		}
 	}
