@@ -181,7 +181,7 @@ func (m *motion) replace() (*Act, []Refusal) {
 	now := m.inputs.Now
 	// No healthy voter is removed while another voter that stays is unhealthy. The outgoing voter
 	// may be down.
-	others := m.well(m.op.OutMember)
+	others := m.checkVotersExcept(m.op.OutMember)
 	if held := slices.Concat(m.newcomer(), others, m.against(removing)); len(held) > 0 {
 		m.op.at("soak", now)
 		// The operation is undone if the soak keeps failing, or never begins, and the old voter can

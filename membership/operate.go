@@ -328,10 +328,10 @@ func (m *motion) against(at rune) []Refusal {
 	return m.fleet.against(change{kind: m.op.Change(), leaves: leaves}, at)
 }
 
-// well checks whether a vote may be taken away: every voter but this one must be healthy, even if
+// checkVotersExcept checks whether a vote may be taken away: every voter but this one must be healthy, even if
 // etcd would accept less.
-func (m *motion) well(but string) []Refusal {
-	return m.fleet.against(change{kind: m.op.Change(), leaves: m.inputs.View.member(but)}, voting)
+func (m *motion) checkVotersExcept(id string) []Refusal {
+	return m.fleet.against(change{kind: m.op.Change(), leaves: m.inputs.View.member(id)}, voting)
 }
 
 // requested returns the removal that this operation requested on a host, or nil.

@@ -77,7 +77,7 @@ func (m *motion) reasonToRegradeBack() string {
 func (m *motion) restart(step string, to fitness.Grade, s *fitness.ServerFacts) (*Act, []Refusal) {
 	x := m.inputs.View.member(m.op.Member)
 	if s.Running || x != nil && x.Responding {
-		if held := m.well(m.op.Member); len(held) > 0 {
+		if held := m.checkVotersExcept(m.op.Member); len(held) > 0 {
 			return nil, held
 		}
 		if m.leader == m.op.Regrade {

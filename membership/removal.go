@@ -106,7 +106,7 @@ func (m *motion) cleanUp() (*Act, []Refusal) {
 		return m.wait(step, m.op.Out+" cannot be cleaned up yet: "+m.untold(m.op.Out)), nil
 	}
 	m.op.at("record", m.inputs.Now)
-	if held := m.well(""); len(held) > 0 && m.since(m.op.began("record")) < m.inputs.Policy.StallTime.Std() {
+	if held := m.checkVotersExcept(""); len(held) > 0 && m.since(m.op.began("record")) < m.inputs.Policy.StallTime.Std() {
 		return nil, held
 	} else if len(held) > 0 {
 		return m.finish(Completed, "the voters are as planned; "+held[0].String())

@@ -179,7 +179,7 @@ func (m *motion) back() (*Act, []Refusal) {
 // leads.
 func (m *motion) giveUp() (*Act, []Refusal) {
 	if !m.incoming.Learner {
-		if held := m.well(m.op.InMember); len(held) > 0 {
+		if held := m.checkVotersExcept(m.op.InMember); len(held) > 0 {
 			// If it went down behind its fence, a second voter would be lost. If its removal still
 			// happens, its etcd finds out and sets the fence again.
 			if m.canUnfence(m.op.In) {

@@ -45,7 +45,7 @@ func SafeK3s(version string) string {
 }
 
 // semantic is a version as package semver reads it. It is empty if the text is no whole version.
-// Suffrage calls itself "0.2.0-dev 6d1e44e", K3s "v1.36.4+k3s1" and etcd "3.6.7".
+// Suffrage calls itself "0.2.0-dev COMMIT", K3s "v1.36.4+k3s1" and etcd "3.6.7".
 func semantic(version string) string {
 	version, _, _ = strings.Cut(version, " ")
 	version = "v" + strings.TrimPrefix(version, "v")

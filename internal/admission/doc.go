@@ -16,5 +16,5 @@
 //     time, their size and its tries are bounded.
 //   - Secrets of codes are kept as hashes.
 //
-// Code and Book are pure: time is an argument, and they read no file.
+// Code and Store are pure: time is an argument, and they read no file.
 package admission

@@ -34,8 +34,8 @@ func (s *Server) leave(req *http.Request) (*Answer, error) {
 		return nil, err
 	}
 	s.log.Info("a host has left", "host", name)
-	s.book.Cancel(name) // the code that it used would let it in again
-	return &Answer{}, s.keepBook()
+	s.store.Cancel(name) // the code that it used would let it in again
+	return &Answer{}, s.saveStore()
 }
 
 // Leave takes this host off the list of the fleet that signs it. founded: the fleet's first cluster was made.

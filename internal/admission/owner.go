@@ -83,39 +83,39 @@ func (s *Server) Owner() http.Handler {
 
 func (s *Server) invite(context.Context, Wish) (any, error) {
 	c := NewCode(s.authority.Key().Fingerprint())
-	i, err := s.book.Invite(c, time.Now())
+	i, err := s.store.Invite(c, time.Now())
 	if err != nil {
 		return nil, err
 	}
-	if err := s.keepBook(); err != nil {
+	if err := s.saveStore(); err != nil {
 		return nil, err
 	}
 	return Invited{ID: i.ID, Code: c.String(), Until: i.Until, Authority: s.list.Authority.String()}, nil
 }
 
 func (s *Server) pending(context.Context, Wish) (any, error) {
-	s.book.Forget(time.Now())
-	return Open{Fingerprint: s.authority.Key().Fingerprint(), Invitations: s.book.Invitations, Asking: s.book.Asking}, nil
+	s.store.Forget(time.Now())
+	return Open{Fingerprint: s.authority.Key().Fingerprint(), Invitations: s.store.Invitations, Asking: s.store.Asking}, nil
 }
 
 func (s *Server) admit(_ context.Context, w Wish) (any, error) {
-	h, err := s.book.Admit(w.Host, w.Fingerprint, time.Now())
+	h, err := s.store.Admit(w.Host, w.Fingerprint, time.Now())
 	if err != nil {
 		return nil, err
 	}
 	next := *s.list
 	if _, err := Add(&next, h); err != nil { // said now, and not to a stranger
-		s.book.Cancel(h.Name)
+		s.store.Cancel(h.Name)
 		return nil, err
 	}
-	return h, s.keepBook()
+	return h, s.saveStore()
 }
 
 func (s *Server) cancel(_ context.Context, w Wish) (any, error) {
-	if !s.book.Cancel(w.Host) {
+	if !s.store.Cancel(w.Host) {
 		return nil, fmt.Errorf("there is no invitation and no host %s: sudo suffrage host pending", w.Host)
 	}
-	return w, s.keepBook()
+	return w, s.saveStore()
 }
 
 func (s *Server) remove(ctx context.Context, w Wish) (any, error) {
@@ -123,8 +123,8 @@ func (s *Server) remove(ctx context.Context, w Wish) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	s.book.Cancel(w.Host) // the code that it used would let it in again
-	return w, s.keepBook()
+	s.store.Cancel(w.Host) // the code that it used would let it in again
+	return w, s.saveStore()
 }
 
 // ErrNoAuthority means that no authority runs on this host.

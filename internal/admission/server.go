@@ -51,9 +51,9 @@ type Server struct {
 	known          atomic.Pointer[identity.Roster] // of list, for the client of the agents
 	showing        atomic.Pointer[tls.Config]      // with the authority's key
 
-	mu   sync.Mutex // held while the list, the book or the authority changes
-	list *identity.List
-	book Book
+	mu    sync.Mutex // held while the list, the store or the authority changes
+	list  *identity.List
+	store Store
 }
 
 // Options are what a Server is made of.
@@ -92,7 +92,7 @@ func New(o Options) (*Server, error) {
 		return nil, err
 	}
 	s.take(l)
-	if err := s.readBook(); err != nil {
+	if err := s.loadStore(); err != nil {
 		return nil, err
 	}
 	s.agentsOf = func(key *identity.Key) Agents { return o.Agents(key, s.known.Load) }
@@ -129,26 +129,26 @@ func (s *Server) take(l *identity.List) {
 // InvitationsFile is in the authority's folder from its first invitation on.
 const InvitationsFile = "invitations.json"
 
-func (s *Server) bookFile() string { return filepath.Join(s.dir, InvitationsFile) }
+func (s *Server) storeFile() string { return filepath.Join(s.dir, InvitationsFile) }
 
-func (s *Server) readBook() error {
-	text, err := os.ReadFile(s.bookFile())
+func (s *Server) loadStore() error {
+	text, err := os.ReadFile(s.storeFile())
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 	if err == nil {
-		err = json.Unmarshal(text, &s.book)
+		err = json.Unmarshal(text, &s.store)
 	}
 	if err != nil {
-		return fmt.Errorf("admission: read the invitations: %s: %w: move the file away; then invite hosts again", s.bookFile(), err)
+		return fmt.Errorf("admission: read the invitations: %s: %w: move the file away; then invite hosts again", s.storeFile(), err)
 	}
 	return nil
 }
 
-func (s *Server) keepBook() error {
-	text, err := json.Marshal(s.book)
+func (s *Server) saveStore() error {
+	text, err := json.Marshal(s.store)
 	if err == nil {
-		err = identity.ReplaceFile(s.bookFile(), text, 0o600)
+		err = identity.ReplaceFile(s.storeFile(), text, 0o600)
 	}
 	if err != nil {
 		return fmt.Errorf("admission: keep the invitations: %w", err)
@@ -370,7 +370,7 @@ func read(req *http.Request) (r Request, h identity.RosterHost, err error) {
 // entitled says why a host may not enter: its code is wrong, or its owner has not confirmed it.
 func (s *Server) entitled(r Request, h identity.RosterHost, now time.Time) error {
 	if r.Secret == "" {
-		admitted, err := s.book.Ask(h, now)
+		admitted, err := s.store.Ask(h, now)
 		switch {
 		case err != nil:
 			return &Refused{Busy, err.Error()}
@@ -383,7 +383,7 @@ func (s *Server) entitled(r Request, h identity.RosterHost, now time.Time) error
 	if b, err := hex.DecodeString(r.Secret); err != nil || copy(secret[:], b) != len(secret) || len(b) != len(secret) {
 		return &Refused{WrongCode, ErrWrongCode.Error()}
 	}
-	err := s.book.Use(secret, h, now)
+	err := s.store.Use(secret, h, now)
 	switch {
 	case errors.Is(err, ErrWrongCode):
 		return &Refused{WrongCode, err.Error()}
@@ -392,5 +392,5 @@ func (s *Server) entitled(r Request, h identity.RosterHost, now time.Time) error
 	case errors.Is(err, ErrUsedCode):
 		return &Refused{UsedCode, err.Error()}
 	}
-	return errors.Join(err, s.keepBook())
+	return errors.Join(err, s.saveStore())
 }

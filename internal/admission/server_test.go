@@ -278,7 +278,7 @@ func TestClock(t *testing.T) {
 	}
 	for off, want := range map[time.Duration]string{-3 * time.Hour: "3h0m0s slow", 2 * time.Minute: "2m0s fast", time.Second: ""} {
 		c := NewCode(r.authority.Key().Fingerprint())
-		if _, err := r.book.Invite(c, time.Now()); err != nil {
+		if _, err := r.store.Invite(c, time.Now()); err != nil {
 			t.Fatal(err)
 		}
 		csr, err := identity.Request(n.Key, "h5", n.Host.Address)

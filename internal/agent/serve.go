@@ -58,7 +58,7 @@ func (a *Agent) serveAPI(ctx context.Context) error {
 	a.letForLists(srv.TLSConfig)
 	stop := context.AfterFunc(ctx, func() { _ = srv.Close() })
 	defer stop()
-	err := srv.ServeTLS(&places{Listener: a.api, roster: a.roster.Load, log: srv.ErrorLog, open: map[netip.Addr]int{}}, "", "")
+	err := srv.ServeTLS(&limitListener{Listener: a.api, roster: a.roster.Load, log: srv.ErrorLog, open: map[netip.Addr]int{}}, "", "")
 	if errors.Is(err, http.ErrServerClosed) && ctx.Err() != nil {
 		return nil
 	}

@@ -20,12 +20,12 @@ type cluster struct {
 
 // unite leaves the voters of one cluster, the biggest that can be what became of the one
 // that was led to last. Of two that are equally big neither is certain, and none is left.
-func (g *guide) unite(sights []sight) {
+func (g *router) unite(sights []sight) {
 	var best *sight
 	certain := true
 	for i := range sights {
 		switch s := &sights[i]; {
-		case !s.well() || !g.follows(s):
+		case !s.healthy() || !g.follows(s):
 		case best == nil || len(s.members) > len(best.members):
 			best, certain = s, true
 		case len(s.members) == len(best.members) && apart(s, best):
@@ -33,7 +33,7 @@ func (g *guide) unite(sights []sight) {
 		}
 	}
 	for i := range sights {
-		if s := &sights[i]; s.well() && s != best && (!certain || best == nil || apart(s, best)) {
+		if s := &sights[i]; s.healthy() && s != best && (!certain || best == nil || apart(s, best)) {
 			s.err = errApart
 		}
 	}
@@ -45,7 +45,7 @@ func (g *guide) unite(sights []sight) {
 // follows reports whether a voter's cluster can be what became of the last one. A restored
 // datastore has another cluster ID. Else one of its voters is known, or it has several: the
 // votes may have moved on while this host was asleep.
-func (g *guide) follows(s *sight) bool {
+func (g *router) follows(s *sight) bool {
 	votes := slices.DeleteFunc(slices.Clone(s.members), func(m *pb.Member) bool { return m.IsLearner })
 	return g.last.id != s.cluster || len(votes) > 1 ||
 		slices.ContainsFunc(votes, func(m *pb.Member) bool { return slices.Contains(g.last.voters, m.ID) })
@@ -56,7 +56,7 @@ func (g *guide) follows(s *sight) bool {
 func apart(a, b *sight) bool { return a.member(b.leader) == nil || b.member(a.leader) == nil }
 
 // settle keeps which cluster is led to.
-func (g *guide) settle(s *sight) {
+func (g *router) settle(s *sight) {
 	g.last = cluster{id: s.cluster}
 	for _, m := range s.members {
 		if !m.IsLearner {

@@ -34,12 +34,12 @@ func TestUnite(t *testing.T) {
 		{"two that are equally big", cluster{}, []sight{alone, of(7, 8, 8, 8)}, nil},
 		{"a leader that two of them see and one does not yet", cluster{}, []sight{of(7, 1, 3, 1, 2, 3), of(7, 2, 2, 1, 2, 3)}, []uint64{1, 2}},
 	} {
-		g := &guide{last: c.last}
+		g := &router{last: c.last}
 		sights := slices.Clone(c.sights)
 		g.unite(sights)
 		var left []uint64
 		for _, s := range sights {
-			if s.well() {
+			if s.healthy() {
 				left = append(left, s.voter.id)
 			}
 		}

@@ -101,7 +101,7 @@ func TestTheOldestGoes(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	d := &door{e: &Endpoint{o: Options{Metrics: metrics}}}
+	d := &connLimiter{e: &Endpoint{o: Options{Metrics: metrics}}}
 	var theirs []net.Conn
 	for range maxConnections + 1 {
 		their, our := net.Pipe()

@@ -10,7 +10,7 @@
 //     cut, and a cut fails the writes that are under way (etcd's client repeats no
 //     write that may have been done).
 //   - Reads and watches go to one voter: the one on this host, else the leader,
-//     and stay there while it is well. Writes go to the leader. One that is sent to
+//     and stay there while it is healthy. Writes go to the leader. One that is sent to
 //     a follower while leadership moves may be lost on its way to the leader, and
 //     fails after seconds; one that the leader itself will not take is answered at
 //     once and for certain, and is sent again from here.
@@ -23,7 +23,7 @@
 //     soon as that is seen: watches end with a code at which etcd's client takes
 //     them up again elsewhere without a gap, and all other requests end by
 //     themselves, up to Grace.
-//   - Where no voter is well, requests fail at once, with the reason.
+//   - Where no voter is healthy, requests fail at once, with the reason.
 //   - Clients show the certificate that `suffrage identity datastore` issued on
 //     this host, which is worth nothing anywhere else, or one of the fleet's
 //     authority. They may do what a datastore's client needs (method.go is the

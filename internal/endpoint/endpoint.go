@@ -22,7 +22,7 @@ import (
 
 const (
 	// Patience is how long a request may be sent again, and how long a voter that
-	// was well is still believed in while no other is: two of K3s's election timeouts.
+	// was healthy is still believed in while no other is: two of K3s's election timeouts.
 	Patience = 10 * time.Second
 	// Grace is how long requests that are under way may go on at a voter that is
 	// left. etcd itself gives one up after 5 s + 2·E.
@@ -92,7 +92,7 @@ func New(o Options) (*Endpoint, error) {
 func (e *Endpoint) Run(ctx context.Context) error {
 	var all sync.WaitGroup
 	looking, stop := context.WithCancel(context.WithoutCancel(ctx))
-	all.Go(func() { (&guide{Endpoint: e}).run(looking) })
+	all.Go(func() { (&router{Endpoint: e}).run(looking) })
 	defer func() {
 		stop()
 		all.Wait()
@@ -139,7 +139,7 @@ func (e *Endpoint) listens(err error) {
 // within Grace.
 func (e *Endpoint) serve(ctx context.Context, l net.Listener) error {
 	s := grpc.NewServer(
-		grpc.UnknownServiceHandler(e.lead), grpc.ForceServerCodecV2(frames{}), grpc.Creds(&door{TransportCredentials: e.o.TLS.inward(e.refused), e: e}),
+		grpc.UnknownServiceHandler(e.lead), grpc.ForceServerCodecV2(frames{}), grpc.Creds(&connLimiter{TransportCredentials: e.o.TLS.inward(e.refused), e: e}),
 		grpc.MaxRecvMsgSize(maxRequest), grpc.MaxSendMsgSize(maxAnswer),
 		grpc.MaxConcurrentStreams(maxStreams), grpc.MaxHeaderListSize(maxHeaders),
 		grpc.ConnectionTimeout(handshake), grpc.WaitForHandlers(true),

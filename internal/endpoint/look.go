@@ -28,8 +28,8 @@ type sight struct {
 	err     error           // why it is not to be led to
 }
 
-func (s sight) well() bool   { return s.err == nil }
-func (s sight) leaves() bool { return s.leaving[s.voter.id] }
+func (s sight) healthy() bool { return s.err == nil }
+func (s sight) leaves() bool  { return s.leaving[s.voter.id] }
 
 // member finds one in the list, nil when it is not listed.
 func (s sight) member(id uint64) *pb.Member {

@@ -9,7 +9,7 @@ import (
 )
 
 // voter is one way to a member, used until it is left. The same member gets a new
-// one when it is well again.
+// one when it is healthy again.
 type voter struct {
 	id    uint64 // the member's; 0 until a look found it
 	label string // how it is called in texts

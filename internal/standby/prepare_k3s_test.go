@@ -65,13 +65,13 @@ func TestControllerStartsWithTheServer(t *testing.T) {
 			r.must(r.save(m))
 			r.prepare()
 			if got := enabled(); got != "enabled" {
-				t.Errorf("prepared by 6d1e44e, which did not enable it, and now again, it is %s", got)
+				t.Errorf("prepared by an older release, which did not enable it, and now again, it is %s", got)
 			}
 		})
 	}
 }
 
-// A host that release 6d1e44e prepared lacks nothing, is brought up to date by prepare, and
+// A host that an older release prepared lacks nothing, is brought up to date by prepare, and
 // becomes what it was before that release.
 func TestPreparedByAnEarlierRelease(t *testing.T) {
 	if os.Geteuid() != 0 {

@@ -79,9 +79,9 @@ type Gatherer struct {
 	// HostTimeout is the timeout for the report of one host. A host that hangs delays no other.
 	HostTimeout time.Duration
 
-	// mu guards told and the series in it. Series reads them while a round writes them.
+	// mu guards reports and the series in it. Series reads them while a round writes them.
 	mu       sync.Mutex
-	told     map[string]*told
+	reports  map[string]*reportCache
 	voters   map[string]string          // host → member ID, of the last view with a quorum
 	marks    map[string]membership.Mark // of the last view without an error
 	paired   map[string]bool            // the standbys whose round trips with each other are kept
@@ -114,7 +114,7 @@ func (g *Gatherer) Gather(ctx context.Context) (membership.Inputs, error) {
 	if g.seen == nil {
 		g.seen = map[string]since{}
 		g.mu.Lock()
-		g.told = map[string]*told{}
+		g.reports = map[string]*reportCache{}
 		g.mu.Unlock()
 	}
 	hosts := g.Hosts()
@@ -125,7 +125,7 @@ func (g *Gatherer) Gather(ctx context.Context) (membership.Inputs, error) {
 	var wg sync.WaitGroup
 	for i, h := range hosts {
 		after := uint64(0)
-		if t := g.told[h.Name]; t != nil {
+		if t := g.reports[h.Name]; t != nil {
 			after = t.last
 		}
 		wg.Go(func() {
@@ -180,7 +180,7 @@ func (g *Gatherer) Gather(ctx context.Context) (membership.Inputs, error) {
 			}
 		}
 	}
-	for _, t := range g.told {
+	for _, t := range g.reports {
 		t.fresh = false
 	}
 	if g.Agents == nil {
@@ -254,7 +254,7 @@ func (g *Gatherer) host(p pulled, mark membership.Mark, now time.Time) membershi
 	if p.err != nil {
 		h.Error = p.err.Error()
 	}
-	if t := g.told[h.Name]; t != nil {
+	if t := g.reports[h.Name]; t != nil {
 		h.Software, h.Facts = t.report.Software, t.report.Facts
 	}
 	return h

@@ -45,7 +45,7 @@ type Loop struct {
 	// The records that are written while the rounds go on.
 	ages            chan membership.Previous
 	spells          chan []Spell
-	inputs, moments *beside
+	inputs, moments *writeQueue
 }
 
 // Blocked says why a controller cannot take part in the election.
@@ -121,7 +121,7 @@ func (l *Loop) write(ctx context.Context) (end func()) {
 			l.Log.Error(what, "err", err)
 		}
 	}
-	l.inputs, l.moments = writeBeside(failed("inputs of the decision not kept")), writeBeside(failed("timeline not kept"))
+	l.inputs, l.moments = newWriteQueue(failed("inputs of the decision not kept")), newWriteQueue(failed("timeline not kept"))
 	return func() {
 		cancel()
 		saving.Wait()

@@ -13,18 +13,18 @@ import (
 // shortest one counts, because it calls an election first.
 func (g *Gatherer) policy(v membership.View) membership.Policy {
 	p := g.Policy
-	told := fitness.Duration(0)
+	shortest := fitness.Duration(0)
 	for _, m := range v.Voters() {
-		t := g.told[m.Host]
+		t := g.reports[m.Host]
 		if t == nil || t.report.Facts.Member == nil {
 			continue
 		}
-		if e := t.report.Facts.Member.ElectionTimeout; e > 0 && (told == 0 || e < told) {
-			told = e
+		if e := t.report.Facts.Member.ElectionTimeout; e > 0 && (shortest == 0 || e < shortest) {
+			shortest = e
 		}
 	}
-	if told > 0 {
-		p.Limits.ElectionTimeout = told
+	if shortest > 0 {
+		p.Limits.ElectionTimeout = shortest
 	}
 	return p
 }
@@ -41,7 +41,7 @@ func (g *Gatherer) readings(in membership.Inputs, hosts []Roster, excused map[st
 	from := map[string]time.Time{}
 	for _, h := range hosts {
 		from[h.Name] = in.View.MembershipSince
-		if t := g.told[h.Name]; t != nil && t.report.Facts.Member != nil {
+		if t := g.reports[h.Name]; t != nil && t.report.Facts.Member != nil {
 			if s := time.UnixMicro(t.report.Facts.Member.Started).Add(settle(in.Policy.Limits)); s.After(from[h.Name]) {
 				from[h.Name] = s
 			}
@@ -49,7 +49,7 @@ func (g *Gatherer) readings(in membership.Inputs, hosts []Roster, excused map[st
 	}
 	var out []fitness.Reading
 	for _, h := range hosts {
-		t := g.told[h.Name]
+		t := g.reports[h.Name]
 		if t == nil {
 			continue
 		}

@@ -84,7 +84,7 @@ func BenchmarkRound(b *testing.B) {
 	b.ReportAllocs()
 	for b.Loop() {
 		f.do(func() { f.start = f.start.Add(-period) })
-		for _, t := range g.told {
+		for _, t := range g.reports {
 			t.instance = f.start.String() // the same agents, one period later
 		}
 		round()

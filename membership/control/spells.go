@@ -174,7 +174,7 @@ func (g *Gatherer) excused(in membership.Inputs) map[string][]fitness.Span {
 // absences returns the absences of a host that count.
 func (g *Gatherer) absences(in membership.Inputs, host string, excused []fitness.Span) []fitness.Absence {
 	var all []fitness.Absence
-	if t := g.told[host]; t != nil {
+	if t := g.reports[host]; t != nil {
 		all = slices.Clone(t.report.Absences)
 	}
 	excused = slices.Clone(excused)

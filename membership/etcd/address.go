@@ -10,7 +10,7 @@ import (
 	"suffrage/internal/address"
 )
 
-// addressKey has who holds the fleet's address. 6d1e44e passes over it.
+// addressKey stores which host holds the virtual IP. Older controllers ignore this key.
 const addressKey = "/suffrage/address"
 
 // Address is the shared record of who holds the fleet's address, for one host.

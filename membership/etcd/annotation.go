@@ -146,7 +146,7 @@ func (q *Requester) Request(ctx context.Context, term uint64, r membership.Remov
 		return fmt.Errorf("etcd: request removal of %q: incomplete: %+v: %w", r.Host, a, err)
 	}
 	key := hostsPrefix + r.Host + removeSuffix
-	err := rightly(ctx, q.kv, q.right, key, func(value []byte) ([]clientv3.Op, error) {
+	err := guardedUpdate(ctx, q.kv, q.right, key, func(value []byte) ([]clientv3.Op, error) {
 		put := []clientv3.Op{clientv3.OpPut(key, a.write())}
 		if value == nil {
 			return put, nil
@@ -199,7 +199,7 @@ func WithdrawStale(ctx context.Context, kv clientv3.KV, host, open string) error
 
 func withdraw(ctx context.Context, kv clientv3.KV, right Right, host string, may func(Annotation, error) error) error {
 	key := hostsPrefix + host + removeSuffix
-	err := rightly(ctx, kv, right, key, func(value []byte) ([]clientv3.Op, error) {
+	err := guardedUpdate(ctx, kv, right, key, func(value []byte) ([]clientv3.Op, error) {
 		if value == nil {
 			return nil, nil
 		}

@@ -225,7 +225,7 @@ func (c *Comparer) on(ctx context.Context, t *tls.Config, m membership.Member, c
 		return fmt.Errorf("etcd: member ID %q: %w", m.ID, err)
 	}
 	listed := &pb.Member{ID: id, ClientURLs: m.ClientURLs}
-	d := c.o.newDoors(ctx, t, []*pb.Member{listed})
+	d := c.o.newSharedEndpoints(ctx, t, []*pb.Member{listed})
 	defer d.close()
 	conn, s, err := c.o.reach(ctx, t, listed, d)
 	if err != nil {

@@ -13,8 +13,8 @@ import (
 	"suffrage/membership/control"
 )
 
-// downtimeKey is the one place for a host that is down on purpose. It lies among the hosts' keys, so
-// that datastore endpoints read it with the removals. 6d1e44e passes over it.
+// downtimeKey is the maintenance lock. It lies among the hosts' keys, so
+// that datastore endpoints read it with the removals. Older controllers ignore this key.
 const downtimeKey = hostsPrefix + "downtime"
 
 // hostDown and hostUp begin the entries of a maintenance in the log of the owner's requests.
@@ -57,7 +57,7 @@ func TakeDown(ctx context.Context, kv clientv3.KV, right Right, d membership.Dow
 	if err := d.Validate(); err != nil {
 		return fmt.Errorf("etcd: downtime: %w", err)
 	}
-	err := rightly(ctx, kv, right, downtimeKey, func(value []byte) ([]clientv3.Op, error) {
+	err := guardedUpdate(ctx, kv, right, downtimeKey, func(value []byte) ([]clientv3.Op, error) {
 		words := []Word{{d.Since, d.By, hostDown + d.Host, d.Reason}}
 		if value != nil {
 			there, err := readDowntime(value)
@@ -82,7 +82,7 @@ func TakeDown(ctx context.Context, kv clientv3.KV, right Right, d membership.Dow
 // EndDowntime ends this very downtime. If it has ended, or another one has begun, it does nothing.
 func EndDowntime(ctx context.Context, kv clientv3.KV, d membership.Downtime, word Word) error {
 	word.What = hostUp + d.Host
-	err := rightly(ctx, kv, nil, downtimeKey, func(value []byte) ([]clientv3.Op, error) {
+	err := guardedUpdate(ctx, kv, nil, downtimeKey, func(value []byte) ([]clientv3.Op, error) {
 		if value == nil {
 			return nil, nil
 		}

@@ -54,7 +54,7 @@ func (h *History) Record(ctx context.Context, _ uint64, op membership.Operation)
 		return fmt.Errorf("etcd: record operation %s: %d bytes; at most %d", op.ID, len(value), maxOperation)
 	}
 	key := operationsPrefix + op.ID
-	err = rightly(ctx, h.kv, h.right, key, func(old []byte) ([]clientv3.Op, error) {
+	err = guardedUpdate(ctx, h.kv, h.right, key, func(old []byte) ([]clientv3.Op, error) {
 		// How it ended was said once and for all; figures may still come.
 		if was, err := readOperation(old); string(old) == string(value) || old != nil && err == nil && was.Outcome != op.Outcome {
 			return nil, nil

@@ -10,13 +10,12 @@ import (
 	"suffrage/membership/control"
 )
 
-// Journal is the operation under way, as JSON in the record of a Lease that is
-// held, wherever that is kept.
+// Journal stores the open operation as JSON in the record of a held Lease.
 type Journal struct{ held *lease.Held }
 
 var _ control.Journal = Journal{}
 
-// NewJournal is that of a Lease as lead got it.
+// NewJournal returns the journal stored in the held Lease.
 func NewJournal(held *lease.Held) Journal { return Journal{held} }
 
 // Save writes the operation down, nil for none.
@@ -31,10 +30,10 @@ func (j Journal) Save(ctx context.Context, op *membership.Operation) error {
 	return j.held.Write(ctx, data)
 }
 
-// Load is what was last known to be written, nil for none.
+// Load returns the last operation that is known to be saved, or nil.
 func (j Journal) Load() (*membership.Operation, error) { return readJournal(j.held.Journal()) }
 
-// Check is asked right before each change.
+// Check confirms that the Lease is still held. Call it right before each change.
 func (j Journal) Check(ctx context.Context) error { return j.held.Check(ctx) }
 
 // Term goes with every change.

@@ -12,8 +12,7 @@ import (
 	"suffrage/membership/control"
 )
 
-// What 6d1e44e does not know has keys of its own, since it refuses a key that it knows with
-// a field that it does not.
+// These have their own keys, because older controllers reject unknown fields in a key that they know.
 const (
 	leaderMovesKey = "/suffrage/leader/moves"
 	leadModeKey    = "/suffrage/leader/mode"
@@ -47,7 +46,7 @@ func NewLeaderHistory(kv clientv3.KV, right Right) *LeaderHistory { return &Lead
 
 // Record keeps one move. Recording it again, once it is known how it went, replaces it.
 func (h *LeaderHistory) Record(ctx context.Context, m membership.LeaderMove) error {
-	return rightly(ctx, h.kv, h.right, leaderMovesKey, func(value []byte) ([]clientv3.Op, error) {
+	return guardedUpdate(ctx, h.kv, h.right, leaderMovesKey, func(value []byte) ([]clientv3.Op, error) {
 		moves, err := readLeaderMoves(value)
 		if err != nil {
 			moves = nil // nobody else needs it, and without the record no move would be made
@@ -74,9 +73,8 @@ func readWitness(data []byte) *membership.Say {
 	return &say
 }
 
-// leadMode is the policy's mode where the owner said "lead". 6d1e44e reads dry-run then, so
-// the policy has that, and this key the rest. It counts only for the mode that was said
-// together with it.
+// leadMode marks the mode as "lead". The policy itself stores dry-run, which older controllers
+// understand. The mark applies only to the mode that was written together with it.
 func leadMode(data []byte, p *Policy) {
 	var lead Said[string]
 	if data == nil || p.Mode == nil || p.Mode.Value != membership.DryRun || strict.JSON(data, maxMark, &lead) != nil {

@@ -29,7 +29,7 @@ var errUnreached = errors.New("etcd: it has no client URL")
 const checkKey = "/suffrage/check"
 
 // look asks one member for everything.
-func (o *Observer) look(ctx context.Context, t *tls.Config, m *pb.Member, d *doors, cluster string) look {
+func (o *Observer) look(ctx context.Context, t *tls.Config, m *pb.Member, d *sharedEndpoints, cluster string) look {
 	l := look{member: membership.Member{ID: ID(m.ID), Name: m.Name, Host: o.hostOfMember(m.PeerURLs),
 		PeerURLs: m.PeerURLs, ClientURLs: m.ClientURLs, Learner: m.IsLearner}}
 	if !slices.ContainsFunc(m.ClientURLs, func(u string) bool { return o.hostOfMember([]string{u}) == l.member.Host }) {

@@ -81,7 +81,7 @@ func (o *Observer) Observe(ctx context.Context) Observation {
 
 // lookAll looks at the members of one cluster at once.
 func (o *Observer) lookAll(ctx context.Context, t *tls.Config, members []*pb.Member, ob *Observation) []look {
-	d, looks := o.newDoors(ctx, t, members), make([]look, len(members))
+	d, looks := o.newSharedEndpoints(ctx, t, members), make([]look, len(members))
 	var wg sync.WaitGroup
 	for i, m := range members {
 		wg.Go(func() { looks[i] = o.look(ctx, t, m, d, ob.ClusterID) })
@@ -144,7 +144,7 @@ const maxURLs = 4
 // reach connects to a member at each of its URLs at once and keeps the first
 // connection that the right member answers on. Where none does, or not soon, it also
 // tries the endpoints that may lead there.
-func (o *Observer) reach(ctx context.Context, t *tls.Config, m *pb.Member, d *doors) (*Conn, *pb.StatusResponse, error) {
+func (o *Observer) reach(ctx context.Context, t *tls.Config, m *pb.Member, d *sharedEndpoints) (*Conn, *pb.StatusResponse, error) {
 	type answer struct {
 		place int
 		reached

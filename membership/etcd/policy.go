@@ -141,7 +141,7 @@ func UpdatePolicy(ctx context.Context, kv clientv3.KV, change func(Policy) (Poli
 	return next, nil
 }
 
-// putPolicy writes a policy in the form that 6d1e44e reads: see leadMode.
+// putPolicy writes a policy so that older controllers can read it: see leadMode.
 func putPolicy(p Policy) ([]clientv3.Op, error) {
 	var lead []clientv3.Op
 	if p.Mode != nil && p.Mode.Value == membership.LeadOnly {

@@ -44,7 +44,7 @@ func PutRequest(ctx context.Context, kv clientv3.KV, r membership.Request) error
 	if err := r.Validate(); err != nil {
 		return fmt.Errorf("etcd: request: %w", err)
 	}
-	return rightly(ctx, kv, nil, requestKey, func(value []byte) ([]clientv3.Op, error) {
+	return guardedUpdate(ctx, kv, nil, requestKey, func(value []byte) ([]clientv3.Op, error) {
 		if value != nil {
 			there, err := readRequest(value)
 			switch {
@@ -65,7 +65,7 @@ func PutRequest(ctx context.Context, kv clientv3.KV, r membership.Request) error
 // ClearRequest takes away this very request, once it was taken up or refused;
 // where it is gone, or another one is there, it does nothing.
 func ClearRequest(ctx context.Context, kv clientv3.KV, right Right, r membership.Request) error {
-	return rightly(ctx, kv, right, requestKey, func(value []byte) ([]clientv3.Op, error) {
+	return guardedUpdate(ctx, kv, right, requestKey, func(value []byte) ([]clientv3.Op, error) {
 		if value == nil {
 			return nil, nil
 		}

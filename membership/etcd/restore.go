@@ -68,7 +68,7 @@ func LoadCheckedRecord(ctx context.Context, kv clientv3.KV, l *Leadership, v mem
 	if l == nil {
 		return r, nil
 	}
-	return r, rightly(ctx, kv, l.Right(), raftIndexKey, func(value []byte) ([]clientv3.Op, error) {
+	return r, guardedUpdate(ctx, kv, l.Right(), raftIndexKey, func(value []byte) ([]clientv3.Op, error) {
 		if value == nil { // the owner has just accepted the cluster
 			return nil, nil
 		}

@@ -30,8 +30,8 @@ func lookWith(err error, command string) error {
 	return err
 }
 
-// rightly changes one key with compareAndSwap.
-func rightly(ctx context.Context, kv clientv3.KV, right Right, key string, next func(value []byte) ([]clientv3.Op, error)) error {
+// guardedUpdate changes one key with compareAndSwap.
+func guardedUpdate(ctx context.Context, kv clientv3.KV, right Right, key string, next func(value []byte) ([]clientv3.Op, error)) error {
 	return compareAndSwap(ctx, kv, right, []string{key}, func(values [][]byte) ([]clientv3.Op, error) { return next(values[0]) })
 }
 

@@ -40,7 +40,7 @@ var ErrNoChange = errors.New("etcd: nothing to change")
 // ChangeRollout changes what is stored: next gets it, or nil, and gives what takes its place. With a
 // right it writes only while that stands. word is what a person said, if one did.
 func ChangeRollout(ctx context.Context, kv clientv3.KV, right Right, next func(*membership.Rollout) (*membership.Rollout, error), words ...Word) error {
-	err := rightly(ctx, kv, right, rolloutKey, func(value []byte) ([]clientv3.Op, error) {
+	err := guardedUpdate(ctx, kv, right, rolloutKey, func(value []byte) ([]clientv3.Op, error) {
 		var there *membership.Rollout
 		if value != nil {
 			var err error

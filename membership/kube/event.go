@@ -107,7 +107,7 @@ func (n *Nodes) count(ctx context.Context, s series) error {
 }
 
 // annotate makes the Node say what is to stand on it.
-func (n *Nodes) annotate(ctx context.Context, node string, s said) error {
+func (n *Nodes) annotate(ctx context.Context, node string, s nodeAnnotations) error {
 	body, err := json.Marshal(s.patch())
 	if err != nil {
 		return err

@@ -52,13 +52,13 @@ type Writer struct {
 	mu      sync.Mutex // guards what Offer hands to Run
 	filter  news.Filter
 	before  *round
-	says    map[string]said
+	desired map[string]nodeAnnotations
 	waiting []happening
 	lost    int // Events, since the last pass
 	limits  map[string]*rate.Limiter
 	news    chan struct{}
 
-	written map[string]said // by Node, as it stands there; Run's
+	written map[string]nodeAnnotations // by Node, as it stands there; Run's
 	told    told
 	trouble map[string]string // what failed last, by kind, which is logged once
 }
@@ -68,7 +68,7 @@ func NewWriter(nodes *Nodes, host string, log *slog.Logger) *Writer {
 	return &Writer{
 		Nodes: nodes, Host: host, Pace: 5 * time.Second, Log: log,
 		limits: map[string]*rate.Limiter{}, news: make(chan struct{}, 1),
-		written: map[string]said{}, told: told{}, trouble: map[string]string{},
+		written: map[string]nodeAnnotations{}, told: told{}, trouble: map[string]string{},
 	}
 }
 
@@ -80,9 +80,9 @@ func (w *Writer) Offer(in membership.Inputs, d membership.Decision) {
 	if w.before != nil && !now.changes.Decision {
 		now.reported = w.before.reported
 	}
-	says, happened := sayOf(in, d), between(w.before, now)
-	fresh := len(happened) > 0 || !maps.EqualFunc(says, w.says, func(a, b said) bool { return a.key == b.key })
-	w.before, w.says = &now, says
+	desired, happened := annotationsOf(in, d), between(w.before, now)
+	fresh := len(happened) > 0 || !maps.EqualFunc(desired, w.desired, func(a, b nodeAnnotations) bool { return a.key == b.key })
+	w.before, w.desired = &now, says
 	for _, h := range happened {
 		l := w.limits[h.host]
 		if l == nil {
@@ -139,13 +139,13 @@ func (w *Writer) Run(ctx context.Context) error {
 // pass looks at the Nodes and writes what is to be written.
 func (w *Writer) pass(ctx context.Context) error {
 	w.mu.Lock()
-	says, lost := w.says, w.lost
+	desired, lost := w.desired, w.lost
 	w.lost = 0
 	w.mu.Unlock()
 	if lost > 0 {
 		w.Log.Warn("events left out: too many", "count", lost)
 	}
-	if says == nil {
+	if desired == nil {
 		return nil
 	}
 	read, cancel := context.WithTimeout(ctx, callTimeout)
@@ -155,7 +155,7 @@ func (w *Writer) pass(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	err = w.annotate(ctx, nodes, says)
+	err = w.annotate(ctx, nodes, desired)
 	w.note("annotations", err)
 	eventErr := w.tell(ctx, nodes)
 	w.note("events", eventErr)
@@ -164,12 +164,12 @@ func (w *Writer) pass(ctx context.Context) error {
 
 // annotate goes on with the next Node where one fails, but not where none can be
 // reached.
-func (w *Writer) annotate(ctx context.Context, nodes []meta.PartialObjectMetadata, says map[string]said) error {
+func (w *Writer) annotate(ctx context.Context, nodes []meta.PartialObjectMetadata, desired map[string]nodeAnnotations) error {
 	var failed error
 	there := map[string]bool{}
 	for _, node := range nodes {
 		there[node.Name] = true
-		want, old := says[node.Name], w.written[node.Name]
+		want, old := desired[node.Name], w.written[node.Name]
 		if old.stands(node) && old.key == want.key && want.at.Sub(old.at) < refresh {
 			continue
 		}
@@ -187,7 +187,7 @@ func (w *Writer) annotate(ctx context.Context, nodes []meta.PartialObjectMetadat
 			}
 		}
 	}
-	maps.DeleteFunc(w.written, func(node string, _ said) bool { return !there[node] })
+	maps.DeleteFunc(w.written, func(node string, _ nodeAnnotations) bool { return !there[node] })
 	return failed
 }
 

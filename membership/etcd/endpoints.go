@@ -24,10 +24,10 @@ type reached struct {
 	s    *pb.StatusResponse
 }
 
-// knock connects to an endpoint until all members that are wanted have answered. A load
+// dialMembers connects to an endpoint until all members that are wanted have answered. A load
 // balancer leads to another member with each connection. So it gives up after so many
 // connections that one more member would most probably have shown itself.
-func knock(ctx context.Context, t *tls.Config, endpoint string, wanted []uint64) map[uint64]reached {
+func dialMembers(ctx context.Context, t *tls.Config, endpoint string, wanted []uint64) map[uint64]reached {
 	found := map[uint64]reached{}
 	missing := func(id uint64) bool { return found[id].conn == nil }
 	for n, since := 1, 0; ; n = atOnce {
@@ -65,7 +65,7 @@ func DialMember(ctx context.Context, endpoint string, t *tls.Config, id string) 
 	if err != nil {
 		return nil, fmt.Errorf("etcd: member ID %q: %w", id, err)
 	}
-	found := knock(ctx, t, endpoint, []uint64{want})
+	found := dialMembers(ctx, t, endpoint, []uint64{want})
 	for other, r := range found {
 		if other != want {
 			r.conn.Close()
@@ -79,10 +79,10 @@ func DialMember(ctx context.Context, endpoint string, t *tls.Config, id string) 
 	return r.conn, nil
 }
 
-// doors are the endpoints that do not belong to one member of the list: a port-forward,
+// sharedEndpoints are the endpoints that do not belong to one member of the list: a port-forward,
 // 127.0.0.1, a load balancer. They are tried where a member's own client URLs fail, since
 // each attempt costs several connections.
-type doors struct {
+type sharedEndpoints struct {
 	endpoints []string
 	wanted    []uint64
 	t         *tls.Config
@@ -97,8 +97,8 @@ type doors struct {
 	several []string
 }
 
-func (o *Observer) newDoors(ctx context.Context, t *tls.Config, members []*pb.Member) *doors {
-	d := &doors{endpoints: unowned(o.cfg.Endpoints, members), t: t, done: make(chan struct{}), found: map[uint64]reached{}}
+func (o *Observer) newSharedEndpoints(ctx context.Context, t *tls.Config, members []*pb.Member) *sharedEndpoints {
+	d := &sharedEndpoints{endpoints: unowned(o.cfg.Endpoints, members), t: t, done: make(chan struct{}), found: map[uint64]reached{}}
 	for _, m := range members {
 		d.wanted = append(d.wanted, m.ID)
 	}
@@ -127,12 +127,12 @@ func unowned(endpoints []string, members []*pb.Member) []string {
 	return out
 }
 
-func (d *doors) open() {
+func (d *sharedEndpoints) open() {
 	defer close(d.done)
 	var wg sync.WaitGroup
 	for _, e := range d.endpoints {
 		wg.Go(func() {
-			found := knock(d.ctx, d.t, e, d.wanted)
+			found := dialMembers(d.ctx, d.t, e, d.wanted)
 			d.mu.Lock()
 			defer d.mu.Unlock()
 			if len(found) > 1 {
@@ -151,7 +151,7 @@ func (d *doors) open() {
 }
 
 // to gives the connection to a member, which is then the caller's.
-func (d *doors) to(ctx context.Context, id uint64) (reached, error) {
+func (d *sharedEndpoints) to(ctx context.Context, id uint64) (reached, error) {
 	if ctx.Err() != nil {
 		return reached{}, ctx.Err()
 	}
@@ -172,7 +172,7 @@ func (d *doors) to(ctx context.Context, id uint64) (reached, error) {
 }
 
 // close closes what nobody took.
-func (d *doors) close() {
+func (d *sharedEndpoints) close() {
 	d.cancel()
 	d.once.Do(func() { close(d.done) })
 	<-d.done

@@ -35,20 +35,20 @@ func Reported() []string {
 	return []string{Verdict, VerdictReason, Role, Grade, Decision, Operation, AsOf}
 }
 
-// said is what is to stand on one Node.
-type said struct {
+// nodeAnnotations is what is to stand on one Node.
+type nodeAnnotations struct {
 	text map[string]string // by annotation, without AsOf
 	// key changes when it is worth a write at once: it has no figures.
 	key string
 	at  time.Time
 }
 
-// sayOf is what a round says of each host in the roster.
-func sayOf(in membership.Inputs, d membership.Decision) map[string]said {
-	all := make(map[string]said, len(in.View.Hosts))
+// annotationsOf is what a round says of each host in the roster.
+func annotationsOf(in membership.Inputs, d membership.Decision) map[string]nodeAnnotations {
+	all := make(map[string]nodeAnnotations, len(in.View.Hosts))
 	roles, about := rolesOf(in.View), concerned(in, d)
 	for _, h := range in.View.Hosts {
-		s := said{text: map[string]string{Verdict: fitness.StatusUnknown.String()}, at: in.Now}
+		s := nodeAnnotations{text: map[string]string{Verdict: fitness.StatusUnknown.String()}, at: in.Now}
 		if g := h.Grade(); g != "" {
 			s.text[Grade] = string(g)
 		}
@@ -196,7 +196,7 @@ func rolesOf(v membership.View) map[string]string {
 }
 
 // patch is the merge patch that makes a Node say s; a zero s says nothing.
-func (s said) patch() map[string]any {
+func (s nodeAnnotations) patch() map[string]any {
 	annotations := map[string]any{}
 	for _, name := range Reported() {
 		if text, ok := s.text[name]; ok {
@@ -212,7 +212,7 @@ func (s said) patch() map[string]any {
 }
 
 // stands reports whether the Node has exactly the annotations that were written.
-func (s said) stands(node meta.PartialObjectMetadata) bool {
+func (s nodeAnnotations) stands(node meta.PartialObjectMetadata) bool {
 	for _, name := range Reported() {
 		got, has := node.Annotations[name]
 		want, wanted := s.text[name]

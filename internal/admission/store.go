@@ -42,8 +42,8 @@ type Asking struct {
 	Admitted bool `json:"admitted,omitempty"`
 }
 
-// Book has the open invitations, and the hosts that ask without one.
-type Book struct {
+// Store has the open invitations, and the hosts that ask without one.
+type Store struct {
 	Invitations []Invitation `json:"invitations"`
 	Asking      []Asking     `json:"asking"`
 }
@@ -62,13 +62,13 @@ func hash(secret [16]byte) string {
 }
 
 // Forget drops what is over.
-func (b *Book) Forget(now time.Time) {
+func (b *Store) Forget(now time.Time) {
 	b.Invitations = slices.DeleteFunc(b.Invitations, func(i Invitation) bool { return !now.Before(i.Until.Add(ContinueTime)) })
 	b.Asking = slices.DeleteFunc(b.Asking, func(a Asking) bool { return !now.Before(a.Until) })
 }
 
 // Invite adds an invitation for a code.
-func (b *Book) Invite(c Code, now time.Time) (Invitation, error) {
+func (b *Store) Invite(c Code, now time.Time) (Invitation, error) {
 	b.Forget(now)
 	open := func(i Invitation) bool { return i.Host == nil && now.Before(i.Until) }
 	if n := len(slices.DeleteFunc(slices.Clone(b.Invitations), func(i Invitation) bool { return !open(i) })); n >= maxInvitations {
@@ -82,7 +82,7 @@ func (b *Book) Invite(c Code, now time.Time) (Invitation, error) {
 
 // Use lets a host in by the secret of its code, or says why not. The first host that uses a code may use
 // it again for a day.
-func (b *Book) Use(secret [16]byte, h identity.RosterHost, now time.Time) error {
+func (b *Store) Use(secret [16]byte, h identity.RosterHost, now time.Time) error {
 	sum := []byte(hash(secret))
 	for n := range b.Invitations {
 		i := &b.Invitations[n]
@@ -102,7 +102,7 @@ func (b *Book) Use(secret [16]byte, h identity.RosterHost, now time.Time) error 
 }
 
 // Cancel takes an invitation back, or refuses a host that asks. It reports whether there was one.
-func (b *Book) Cancel(name string) bool {
+func (b *Store) Cancel(name string) bool {
 	before := len(b.Invitations) + len(b.Asking)
 	b.Invitations = slices.DeleteFunc(b.Invitations, func(i Invitation) bool { return i.ID == name || i.Host != nil && i.Host.Name == name })
 	b.Asking = slices.DeleteFunc(b.Asking, func(a Asking) bool { return a.Host.Name == name })
@@ -110,7 +110,7 @@ func (b *Book) Cancel(name string) bool {
 }
 
 // Ask notes a host without a code, and reports whether the owner has admitted it.
-func (b *Book) Ask(h identity.RosterHost, now time.Time) (admitted bool, err error) {
+func (b *Store) Ask(h identity.RosterHost, now time.Time) (admitted bool, err error) {
 	b.Forget(now)
 	for n := range b.Asking {
 		if a := &b.Asking[n]; a.Host == h {
@@ -126,7 +126,7 @@ func (b *Book) Ask(h identity.RosterHost, now time.Time) (admitted bool, err err
 }
 
 // Admit confirms a host that asks. Two hosts may ask by one name: then only a fingerprint tells which is meant.
-func (b *Book) Admit(name string, fingerprint identity.Fingerprint, now time.Time) (identity.RosterHost, error) {
+func (b *Store) Admit(name string, fingerprint identity.Fingerprint, now time.Time) (identity.RosterHost, error) {
 	b.Forget(now)
 	var found []*Asking
 	for n := range b.Asking {

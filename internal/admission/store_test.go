@@ -65,7 +65,7 @@ func TestInvitation(t *testing.T) {
 		{"after an interruption", []use{{time.Minute, 2, nil}, {23 * time.Hour, 2, nil}}},
 		{"after a day", []use{{time.Minute, 2, nil}, {25 * time.Hour, 2, ErrLateCode}}},
 	} {
-		var b Book
+		var b Store
 		c := NewCode(identity.Fingerprint{1})
 		if _, err := b.Invite(c, began); err != nil {
 			t.Fatal(err)
@@ -81,8 +81,8 @@ func TestInvitation(t *testing.T) {
 	}
 }
 
-func TestBookIsBounded(t *testing.T) {
-	var b Book
+func TestStoreIsBounded(t *testing.T) {
+	var b Store
 	now := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	for range maxInvitations {
 		if _, err := b.Invite(NewCode(identity.Fingerprint{1}), now); err != nil {
@@ -110,7 +110,7 @@ func TestBookIsBounded(t *testing.T) {
 }
 
 func TestAsking(t *testing.T) {
-	var b Book
+	var b Store
 	now := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	ask := func(h identity.RosterHost) bool {
 		t.Helper()

@@ -12,17 +12,17 @@ const waiting = 64
 // endTime is how long a loop that ends waits for its last records.
 const endTime = 5 * time.Second
 
-// beside writes records in their order while the rounds go on, so a slow disk delays no
+// writeQueue writes records in their order while the rounds go on, so a slow disk delays no
 // decision. failed is called for a record that could not be written, or that found no room to
 // wait.
-type beside struct {
+type writeQueue struct {
 	jobs   chan func() error
 	done   chan struct{}
 	failed func(error)
 }
 
-func writeBeside(failed func(error)) *beside {
-	b := &beside{make(chan func() error, waiting), make(chan struct{}), failed}
+func newWriteQueue(failed func(error)) *writeQueue {
+	b := &writeQueue{make(chan func() error, waiting), make(chan struct{}), failed}
 	go func() {
 		defer close(b.done)
 		for job := range b.jobs {
@@ -34,7 +34,7 @@ func writeBeside(failed func(error)) *beside {
 	return b
 }
 
-func (b *beside) put(job func() error) {
+func (b *writeQueue) put(job func() error) {
 	select {
 	case b.jobs <- job:
 	default:
@@ -42,7 +42,7 @@ func (b *beside) put(job func() error) {
 	}
 }
 
-func (b *beside) end() {
+func (b *writeQueue) end() {
 	close(b.jobs)
 	select {
 	case <-b.done:

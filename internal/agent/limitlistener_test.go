@@ -67,7 +67,7 @@ func TestPingsLeadToTheirSockets(t *testing.T) {
 	}
 	defer c.Close()
 	raw := c.(explainingConn).NetConn().(*tls.Conn).NetConn()
-	for end, conn := range map[string]net.Conn{"asks": raw, "answers": tls.Server(&placed{Conn: raw}, nil).NetConn().(*placed).NetConn()} {
+	for end, conn := range map[string]net.Conn{"asks": raw, "answers": tls.Server(&limitedConn{Conn: raw}, nil).NetConn().(*limitedConn).NetConn()} {
 		if _, ok := conn.(syscall.Conn); !ok {
 			t.Errorf("the end that %s has a %T", end, conn)
 		}

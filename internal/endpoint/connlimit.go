@@ -9,11 +9,11 @@ import (
 	"google.golang.org/grpc/credentials"
 )
 
-// door gives a connection one of the maxConnections once TLS has let its client in: any
+// connLimiter gives a connection one of the maxConnections once TLS has let its client in: any
 // process of this host can open connections, and must not take up what clients need. As
 // many may be outside, and then the oldest has to go: a client needs milliseconds. With
 // room for 256 there, a process that opens them without end kept out nearly every client.
-type door struct {
+type connLimiter struct {
 	credentials.TransportCredentials
 	e *Endpoint
 
@@ -22,7 +22,7 @@ type door struct {
 }
 
 // ServerHandshake gets its connections from visitors.
-func (d *door) ServerHandshake(c net.Conn) (net.Conn, credentials.AuthInfo, error) {
+func (d *connLimiter) ServerHandshake(c net.Conn) (net.Conn, credentials.AuthInfo, error) {
 	v := c.(*visitor)
 	d.comes(v)
 	in, info, err := d.TransportCredentials.ServerHandshake(v)
@@ -41,7 +41,7 @@ func (d *door) ServerHandshake(c net.Conn) (net.Conn, credentials.AuthInfo, erro
 	return in, info, nil
 }
 
-func (d *door) comes(v *visitor) {
+func (d *connLimiter) comes(v *visitor) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if len(d.outside) == maxConnections {

@@ -10,8 +10,8 @@ import (
 	"suffrage/membership"
 )
 
-// told is what one agent has reported so far. Its times are by the controller's clock.
-type told struct {
+// reportCache is what one agent has reported so far. Its times are by the controller's clock.
+type reportCache struct {
 	instance string
 	last     uint64         // the next pull asks for what came after it
 	report   fitness.Report // of the last pull, without series
@@ -35,21 +35,21 @@ func (g *Gatherer) forget(v membership.View, pulls []pulled) {
 		voters[m.Host] = m.ID
 	}
 	if g.voters != nil && !maps.Equal(voters, g.voters) {
-		answered := map[string]*told{}
+		answered := map[string]*reportCache{}
 		g.mu.Lock()
 		for _, p := range pulls {
-			if t := g.told[p.host.Name]; t != nil && p.err == nil {
+			if t := g.reports[p.host.Name]; t != nil && p.err == nil {
 				t.dropSamples()
 				answered[p.host.Name] = t
 			}
 		}
-		g.told = answered
+		g.reports = answered
 		g.mu.Unlock()
 	}
 	g.voters = voters
 }
 
-func (t *told) dropSamples() {
+func (t *reportCache) dropSamples() {
 	for k, s := range t.series {
 		t.series[k] = &fitness.Series{Signal: s.Signal, Peer: s.Peer, Summaries: s.Summaries}
 	}
@@ -67,7 +67,7 @@ func (g *Gatherer) pairedStandbys(pulls []pulled, marks map[string]membership.Ma
 	rank := map[string]int{} // higher is better
 	for _, p := range pulls {
 		name, link := p.host.Name, p.report.Facts.Link
-		if t := g.told[name]; t != nil && p.err != nil {
+		if t := g.reports[name]; t != nil && p.err != nil {
 			link = t.report.Facts.Link
 		}
 		if g.voters[name] == "" {
@@ -94,7 +94,7 @@ func (g *Gatherer) keeps(host string, k key) bool {
 }
 
 // add adds what is new of a series, and shifts its times.
-func (t *told) add(s fitness.Series, shift int64) {
+func (t *reportCache) add(s fitness.Series, shift int64) {
 	k := key{s.Signal, s.Peer}
 	kept := t.series[k]
 	if kept == nil {
@@ -130,11 +130,11 @@ func (g *Gatherer) takeIn(p pulled) {
 	defer g.mu.Unlock()
 	r := p.report
 	shift := p.received.UnixMicro() - r.Now
-	t := g.told[p.host.Name]
+	t := g.reports[p.host.Name]
 	switch {
 	case t == nil || t.last == 0: // the pull asked for everything
-		t = &told{instance: r.Instance, shift: shift, series: map[key]*fitness.Series{}}
-		g.told[p.host.Name] = t
+		t = &reportCache{instance: r.Instance, shift: shift, series: map[key]*fitness.Series{}}
+		g.reports[p.host.Name] = t
 	case t.instance != r.Instance:
 		// The agent has restarted. It was asked only for what came after the last sample before
 		// the restart. The next pull asks for everything, and the old summaries serve until then.
@@ -187,7 +187,7 @@ func (g *Gatherer) takeIn(p pulled) {
 func (g *Gatherer) Series(host string) []fitness.Series {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	t := g.told[host]
+	t := g.reports[host]
 	if t == nil {
 		return nil
 	}

@@ -19,11 +19,11 @@ const (
 	perOthers = 256
 )
 
-// places is a listener that limits the connections from each address. It has to do so before
+// limitListener is a listener that limits the connections from each address. It has to do so before
 // TLS tells who connects. With one limit for all, a stranger could keep every host out just by
 // connecting. It closes the connections above the limit. If they waited, they would hold up the
 // ones behind them.
-type places struct {
+type limitListener struct {
 	net.Listener
 	roster func() *identity.Roster
 	log    *log.Logger
@@ -32,21 +32,21 @@ type places struct {
 	open map[netip.Addr]int // by the host's address; the zero address has all others
 }
 
-func (p *places) Accept() (net.Conn, error) {
+func (p *limitListener) Accept() (net.Conn, error) {
 	for {
 		c, err := p.Listener.Accept()
 		if err != nil {
 			return nil, err
 		}
 		if from, ok := p.enter(c.RemoteAddr()); ok {
-			return &placed{c, sync.OnceFunc(func() { p.leave(from) })}, nil
+			return &limitedConn{c, sync.OnceFunc(func() { p.leave(from) })}, nil
 		}
 		p.log.Printf("connection from %s: closed, there are too many from there, or from addresses that are not in the roster", c.RemoteAddr())
 		c.Close()
 	}
 }
 
-func (p *places) enter(remote net.Addr) (from netip.Addr, ok bool) {
+func (p *limitListener) enter(remote net.Addr) (from netip.Addr, ok bool) {
 	most := perOthers
 	if at, err := netip.ParseAddrPort(remote.String()); err == nil {
 		if h, known := p.roster().ByAddress(at.Addr()); known {
@@ -62,7 +62,7 @@ func (p *places) enter(remote net.Addr) (from netip.Addr, ok bool) {
 	return from, true
 }
 
-func (p *places) leave(from netip.Addr) {
+func (p *limitListener) leave(from netip.Addr) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.open[from]--; p.open[from] == 0 {
@@ -70,16 +70,16 @@ func (p *places) leave(from netip.Addr) {
 	}
 }
 
-// placed is a connection that frees its place when it is closed.
-type placed struct {
+// limitedConn is a connection that stops counting when it is closed.
+type limitedConn struct {
 	net.Conn
 	leave func()
 }
 
 // NetConn is the connection itself, as that of *tls.Conn is.
-func (c *placed) NetConn() net.Conn { return c.Conn }
+func (c *limitedConn) NetConn() net.Conn { return c.Conn }
 
-func (c *placed) Close() error {
+func (c *limitedConn) Close() error {
 	defer c.leave()
 	return c.Conn.Close()
 }

@@ -58,7 +58,7 @@ func view(hosts, voters int) (v membership.View) {
 	return v
 }
 
-func TestSayOf(t *testing.T) {
+func TestAnnotationsOf(t *testing.T) {
 	now := time.Date(2026, 7, 1, 12, 0, 0, 0, time.UTC)
 	op := membership.Operation{ID: "op-1", Out: "h3", In: "h4", Steps: []membership.StepRecord{{Name: "soak", Begun: now}}}
 	quorumLost := view(4, 3)
@@ -86,7 +86,7 @@ func TestSayOf(t *testing.T) {
 			"h1", "leader|step wait(h4) no-leader|"},
 		{"a host that is not in the roster has nothing", view(4, 3), membership.Decision{}, "h9", "||"},
 	} {
-		s := sayOf(membership.Inputs{Now: now, View: c.view}, c.d)[c.node]
+		s := annotationsOf(membership.Inputs{Now: now, View: c.view}, c.d)[c.node]
 		if got := s.text[Role] + "|" + s.text[Decision] + "|" + s.text[Operation]; got != c.want {
 			t.Errorf("%s: %s, want %s", c.why, got, c.want)
 		}
@@ -130,7 +130,7 @@ func TestFloodIsBounded(t *testing.T) {
 	if len(w.waiting) > maxWaiting || len(w.limits) > hosts || w.lost == 0 {
 		t.Errorf("%d Events wait, %d limits are kept, %d were left out", len(w.waiting), len(w.limits), w.lost)
 	}
-	for host, s := range w.says {
+	for host, s := range w.desired {
 		for name, text := range s.text {
 			if len(text) > maxReason {
 				t.Errorf("%s: %s has %d bytes", host, name, len(text))

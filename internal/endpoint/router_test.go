@@ -36,15 +36,15 @@ func TestBest(t *testing.T) {
 		{"else any, always the same", "10.0.0.9", []sight{h3(nil), h1(nil), h2(silent)}, -1, 0, 1},
 		{"the one in use stays", "10.0.0.9", []sight{h3(nil), h1(nil), h2(nil)}, 0, 0, 3},
 		{"also beside its own that is new", "10.0.0.1", []sight{h3(nil), h1(nil)}, 0, 5, 3},
-		{"its own once it has been well for long", "10.0.0.1", []sight{h3(nil), h1(nil)}, 0, settled, 1},
+		{"its own once it has been healthy for long", "10.0.0.1", []sight{h3(nil), h1(nil)}, 0, settled, 1},
 		{"the one in use is silent", "10.0.0.9", []sight{h3(silent), h1(nil), h2(nil)}, 0, 0, 2},
 		{"its own is silent", "10.0.0.1", []sight{h1(silent), h2(nil), h3(nil)}, 0, 0, 2},
 		{"the one in use is about to be removed", "10.0.0.3", []sight{h3(leaves), h1(nil), h2(nil)}, 0, 0, 2},
 		{"its own newcomer takes over where the one in use leaves", "10.0.0.1", []sight{h3(leaves), h1(nil)}, 0, 5, 1},
-		{"nobody else is well", "10.0.0.3", []sight{h3(leaves), h1(silent), h2(silent)}, 0, 0, 3},
+		{"nobody else is healthy", "10.0.0.3", []sight{h3(leaves), h1(silent), h2(silent)}, 0, 0, 3},
 		{"nobody is", "10.0.0.3", []sight{h1(silent), h2(silent)}, 0, 0, 0},
 	} {
-		g := &guide{Endpoint: &Endpoint{o: Options{Address: netip.MustParseAddr(c.host)}}, local: c.local}
+		g := &router{Endpoint: &Endpoint{o: Options{Address: netip.MustParseAddr(c.host)}}, local: c.local}
 		var now *voter
 		if c.now >= 0 {
 			now = c.sights[c.now].voter

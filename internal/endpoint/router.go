@@ -29,18 +29,18 @@ func (r *route) to(k kind) *voter {
 	return r.reads
 }
 
-// guide keeps the route right. All of it belongs to the goroutine of run.
-type guide struct {
+// router keeps the route right. All of it belongs to the goroutine of run.
+type router struct {
 	*Endpoint
 	known []string  // client URLs of the voters as last listed
 	last  cluster   // of these voters
-	lost  time.Time // since when no look has found a voter that is well
-	local int       // how many looks in a row found this host's own one well
+	lost  time.Time // since when no look has found a voter that is healthy
+	local int       // how many looks in a row found this host's own one healthy
 	said  string    // the last thing logged
 }
 
 // run looks every second, and at once when a request could not be led.
-func (g *guide) run(ctx context.Context) {
+func (g *router) run(ctx context.Context) {
 	defer g.publish(nil, nil, errEnds)
 	for {
 		g.round(ctx)
@@ -66,14 +66,14 @@ func pause(ctx context.Context, d time.Duration) bool {
 }
 
 // round is one look, at the voter in use and, where that is not enough, at others.
-func (g *guide) round(ctx context.Context) {
+func (g *router) round(ctx context.Context) {
 	now := g.route.Load()
 	var sights []sight
 	if now.reads != nil {
 		sights = append(sights, g.look(ctx, now.reads))
 	}
 	switch {
-	case len(sights) == 0 || !sights[0].well() || sights[0].leaves():
+	case len(sights) == 0 || !sights[0].healthy() || sights[0].leaves():
 		sights = append(sights, g.lookAll(ctx, g.others(now.reads, sights))...)
 	default:
 		if u := g.own(sights[0]); u != "" && u != now.reads.url {
@@ -100,7 +100,7 @@ func (g *guide) round(ctx context.Context) {
 }
 
 // others are all other URLs where a voter may be.
-func (g *guide) others(but *voter, sights []sight) []string {
+func (g *router) others(but *voter, sights []sight) []string {
 	urls := append(slices.Clone(g.known), g.o.Etcd.Endpoints...)
 	if len(sights) > 0 && sights[0].members != nil {
 		urls = append(voters(sights[0].members), urls...)
@@ -124,7 +124,7 @@ func voters(members []*pb.Member) (urls []string) {
 }
 
 // own is the URL of this host's voter, "" where it has none.
-func (g *guide) own(s sight) string {
+func (g *router) own(s sight) string {
 	for _, u := range voters(s.members) {
 		if g.here(u) {
 			return u
@@ -134,7 +134,7 @@ func (g *guide) own(s sight) string {
 }
 
 // here reports whether a URL is of this host.
-func (g *guide) here(u string) bool {
+func (g *router) here(u string) bool {
 	at, err := url.Parse(u)
 	if err != nil {
 		return false
@@ -143,10 +143,10 @@ func (g *guide) here(u string) bool {
 	return err == nil && a == g.o.Address
 }
 
-// best is the voter that reads are led to, nil where none is well. The one in use
-// stays; only this host's own is better, once it has been well for a minute: a
+// best is the voter that reads are led to, nil where none is healthy. The one in use
+// stays; only this host's own is better, once it has been healthy for a minute: a
 // newcomer may be taken back until then.
-func (g *guide) best(sights []sight, now *voter) *sight {
+func (g *router) best(sights []sight, now *voter) *sight {
 	rank := func(s *sight) (n int) {
 		here := g.here(s.voter.url)
 		switch {
@@ -167,7 +167,7 @@ func (g *guide) best(sights []sight, now *voter) *sight {
 	seen := 0
 	for i := range sights {
 		s := &sights[i]
-		if !s.well() {
+		if !s.healthy() {
 			continue
 		}
 		if g.here(s.voter.url) {
@@ -183,12 +183,12 @@ func (g *guide) best(sights []sight, now *voter) *sight {
 
 // leader is the voter that writes are led to: where the leader cannot be reached
 // from here, the one for reads, which passes them on.
-func (g *guide) leader(ctx context.Context, best sight, sights []sight, now *route) *voter {
+func (g *router) leader(ctx context.Context, best sight, sights []sight, now *route) *voter {
 	if best.leader == best.voter.id {
 		return best.voter
 	}
 	for _, s := range sights {
-		if s.well() && s.voter.id == best.leader {
+		if s.healthy() && s.voter.id == best.leader {
 			return s.voter
 		}
 	}
@@ -205,7 +205,7 @@ func (g *guide) leader(ctx context.Context, best sight, sights []sight, now *rou
 		v = fresh
 		v.id, v.label = m.ID, label(m)
 	}
-	if s := g.look(ctx, v); !s.well() || v.id != m.ID {
+	if s := g.look(ctx, v); !s.healthy() || v.id != m.ID {
 		if v != now.writes {
 			v.retire(0)
 		}
@@ -214,9 +214,9 @@ func (g *guide) leader(ctx context.Context, best sight, sights []sight, now *rou
 	return v
 }
 
-// none is a round in which no voter was well. A while is waited before requests
+// none is a round in which no voter was healthy. A while is waited before requests
 // are refused, as during an election; not where there has never been one.
-func (g *guide) none(sights []sight, now *route) {
+func (g *router) none(sights []sight, now *route) {
 	why := g.reasons(sights)
 	g.say("no voter of etcd can be led to", why)
 	if g.lost.IsZero() {
@@ -227,7 +227,7 @@ func (g *guide) none(sights []sight, now *route) {
 	}
 }
 
-func (g *guide) reasons(sights []sight) error {
+func (g *router) reasons(sights []sight) error {
 	var texts []string
 	for _, s := range sights {
 		texts = append(texts, fmt.Sprintf("%s: %v", s.voter.label, s.err))
@@ -240,7 +240,7 @@ func (g *guide) reasons(sights []sight) error {
 }
 
 // publish replaces the route, and then leaves the voters that are not on it any more.
-func (g *guide) publish(reads, writes *voter, err error) {
+func (g *router) publish(reads, writes *voter, err error) {
 	was := g.route.Load()
 	if was.reads == reads && was.writes == writes && (reads != nil || was.err != nil) {
 		if err == nil || was.err != nil && was.err.Error() == err.Error() {
@@ -264,7 +264,7 @@ func (g *guide) publish(reads, writes *voter, err error) {
 }
 
 // drop ends the connections that were made for looking only.
-func (g *guide) drop(sights []sight, now *route) {
+func (g *router) drop(sights []sight, now *route) {
 	for _, s := range sights {
 		if s.voter != now.reads && s.voter != now.writes {
 			s.voter.retire(Grace)
@@ -273,7 +273,7 @@ func (g *guide) drop(sights []sight, now *route) {
 }
 
 // say logs what is new.
-func (g *guide) say(what string, err error) {
+func (g *router) say(what string, err error) {
 	text := what
 	if err != nil {
 		text += err.Error()
