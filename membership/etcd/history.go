@@ -110,13 +110,13 @@ func Operations(ctx context.Context, kv clientv3.KV, most int) ([]membership.Ope
 	return out, errors.Join(errs...)
 }
 
-// FindOperation reads one operation: that which is under way or an ended one.
+// FindOperation reads an open or ended operation. It finds an ended one even if the Lease cannot be read.
 func FindOperation(ctx context.Context, kv clientv3.KV, l Lease, id string) (membership.Operation, error) {
 	if !validID(id) {
 		return membership.Operation{}, fmt.Errorf("%w: %.60q is no ID", ErrNoOperation, id)
 	}
-	open, _, err := l.Open(ctx)
-	if err == nil && open != nil && open.ID == id {
+	open, _, leaseErr := l.Open(ctx)
+	if leaseErr == nil && open != nil && open.ID == id {
 		return *open, nil
 	}
 	g, err := kv.Get(ctx, operationsPrefix+id)
@@ -124,6 +124,9 @@ func FindOperation(ctx context.Context, kv clientv3.KV, l Lease, id string) (mem
 		return membership.Operation{}, fmt.Errorf("etcd: read operation %s: %w", id, err)
 	}
 	if len(g.Kvs) == 0 {
+		if leaseErr != nil { // it may be the open one
+			return membership.Operation{}, fmt.Errorf("etcd: read operation %s: %w", id, leaseErr)
+		}
 		return membership.Operation{}, fmt.Errorf("%w: %s", ErrNoOperation, id)
 	}
 	op, err := readOperation(g.Kvs[0].Value)

@@ -27,6 +27,13 @@ func TestKept(t *testing.T) {
 	t.Run("target", func(t *testing.T) { testTarget(t, r.ctx, kv) })
 }
 
+// timedOutStore is a Lease's store during a leader move.
+type timedOutStore struct{ lease.Store }
+
+func (timedOutStore) Get(context.Context) (lease.Seen, error) {
+	return lease.Seen{}, context.DeadlineExceeded
+}
+
 func testHistory(t *testing.T, ctx context.Context, kv *clientv3.Client) {
 	held, release := holding(t, ctx, kv)
 	j := NewJournal(held)
@@ -43,6 +50,10 @@ func testHistory(t *testing.T, ctx context.Context, kv *clientv3.Client) {
 	}
 	if got, err := FindOperation(ctx, kv, OwnLease(kv), op.ID); err != nil || !got.Open() {
 		t.Errorf("it is under way: %+v, %v", got, err)
+	}
+	unreadable := Lease{Store: timedOutStore{}}
+	if _, err := FindOperation(ctx, kv, unreadable, op.ID); !errors.Is(err, context.DeadlineExceeded) || errors.Is(err, ErrNoOperation) {
+		t.Errorf("open operation, unreadable Lease: %v, want the timeout", err)
 	}
 	h := NewHistory(kv, OwnLease(kv).Right(held.Term()))
 	if err := h.Record(ctx, 1, op); err == nil {
@@ -62,6 +73,9 @@ func testHistory(t *testing.T, ctx context.Context, kv *clientv3.Client) {
 	}
 	if got, err := FindOperation(ctx, kv, OwnLease(kv), op.ID); err != nil || got.Outcome != membership.Completed {
 		t.Errorf("the first record stays: %+v, %v", got, err)
+	}
+	if got, err := FindOperation(ctx, kv, unreadable, op.ID); err != nil || got.Outcome != membership.Completed {
+		t.Errorf("ended operation, unreadable Lease: %+v, %v", got, err)
 	}
 	for _, id := range []string{"", "a/b", "none", strings.Repeat("x", 200)} {
 		if _, err := FindOperation(ctx, kv, OwnLease(kv), id); !errors.Is(err, ErrNoOperation) {
