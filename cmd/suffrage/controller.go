@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/sync/errgroup"
 
+	"suffrage/internal/event"
 	"suffrage/internal/identity"
 	"suffrage/internal/page"
 	"suffrage/membership"
@@ -171,11 +172,12 @@ func (f *fleet) lead(ctx context.Context, l etcd.Leadership, loop *control.Loop,
 	var nodes *kube.Writer
 	if f.nodes != nil {
 		nodes = kube.NewWriter(f.nodes, f.Host, log)
+		nodes.Rollout = loop.Rollout.Load
 		group.Go(func() error { return nodes.Run(ctx) })
 	}
 	dryRun := f.noteDryRun(ctx, l, group, log)
 	loop.Publish = func(in membership.Inputs, d membership.Decision) {
-		history.Take(d, in.Policy.Window())
+		history.Take(event.Round{Inputs: in, Decision: d, Rollout: loop.Rollout.Load()})
 		dryRun(in)
 		if nodes != nil {
 			nodes.Offer(in, d)

@@ -39,7 +39,7 @@ func (p *pageSource) Look(ctx context.Context) (page.Look, error) {
 
 func (p *pageSource) look(ctx context.Context) (page.Look, error) {
 	if s, l := p.loop.Last(), p.leads.Load(); s != nil && l != nil {
-		return page.Look{Inputs: s.Inputs, Decision: s.Decision, Leads: true, Controller: l.Host, Since: l.Since, Series: s.Series}, nil
+		return page.Look{Inputs: s.Inputs, Decision: s.Decision, Rollout: p.loop.Rollout.Load(), Leads: true, Controller: l.Host, Since: l.Since, Series: s.Series}, nil
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -53,13 +53,13 @@ func (p *pageSource) look(ctx context.Context) (page.Look, error) {
 	if err != nil {
 		return page.Look{}, err
 	}
-	p.history.Take(l.d, l.in.Policy.Window())
 	own := p.own
-	p.last = page.Look{Inputs: l.in, Decision: l.d, Note: l.leaderNote,
+	p.last = page.Look{Inputs: l.in, Decision: l.d, Rollout: l.rollout, Note: l.leaderNote,
 		Series: func(host string) []fitness.Series { return own.Series(host) }}
 	if l.leader != nil {
 		p.last.Controller, p.last.Since = l.leader.Host, l.leader.Since
 	}
+	p.history.Take(p.last.Round())
 	p.at = time.Now()
 	return p.last, nil
 }

@@ -7,49 +7,52 @@ import (
 	"time"
 
 	"suffrage/fitness"
-	"suffrage/internal/news"
-	"suffrage/membership"
+	"suffrage/internal/event"
 )
 
 // maxSeen is how many events History keeps.
 const maxSeen = 300
 
-// History keeps the lasting changes of decision and of verdicts that this process saw; the
-// other events have their times in etcd. Safe for concurrent use.
+// History keeps the events that this process saw and etcd does not keep. It is safe for concurrent use.
 type History struct {
 	mu     sync.Mutex
 	events []change // oldest first
 	key    string
-	news   news.Filter
+	stream event.Stream
 	newest time.Time
 }
 
 // change is an event that can stand for several: see flapping.
 type change struct {
-	Event
+	event.Event
 	since time.Time
 	times int
 }
 
-// Take sees one round. window is the time that a window of samples takes.
-func (h *History) Take(d membership.Decision, window time.Duration) {
+// Take adds the events of a round.
+func (h *History) Take(r event.Round) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	d := r.Decision
 	if !d.At.After(h.newest) {
-		return // a look that was overtaken
+		return // a newer round came first
 	}
 	h.newest = d.At
-	c := h.news.Take(d, window)
-	for _, v := range c.Verdicts {
-		h.add(Event{d.At, "verdict", v.Host, fmt.Sprintf("was %s, is %s", v.Was, short(v.Verdict))})
+	for _, e := range h.stream.Take(r) {
+		switch kind := eventKinds[e.Kind]; {
+		case kind == "verdict":
+			e.Text = fmt.Sprintf("was %s, is %s", e.Verdict.Was, short(e.Verdict.Verdict))
+			h.merge(e)
+		case kind == "decision" && d.Key() != h.key:
+			h.key, e.Text = d.Key(), Headline(d)
+			h.merge(e)
+		case kind == "destination" && d.Destination != nil:
+			h.merge(e)
+		case kind == "maintenance", kind == "rollout": // etcd keeps only the newest
+			h.events = append(h.events, change{Event: e})
+		}
 	}
-	if c.Destination && d.Destination != nil {
-		h.add(Event{d.At, "destination", "", d.Destination.String()})
-	}
-	if k := d.Key(); c.Decision && k != h.key {
-		h.key = k
-		h.add(Event{d.At, "decision", "", Headline(d)})
-	}
+	h.events = slices.Delete(h.events, 0, max(0, len(h.events)-maxSeen))
 }
 
 // short is a verdict with its first reason.
@@ -66,7 +69,7 @@ func short(v fitness.Verdict) string {
 // so that it pushes nothing else out of the list.
 const flapping = 10 * time.Minute
 
-func (h *History) add(e Event) {
+func (h *History) merge(e event.Event) {
 	now, newest, n := change{e, e.At, 1}, -1, 0
 	for i, old := range h.events {
 		if old.Kind == e.Kind && old.Host == e.Host && e.At.Sub(old.At) < flapping {
@@ -78,17 +81,14 @@ func (h *History) add(e Event) {
 		now.Text += fmt.Sprintf(" (%d changes since %s)", now.times, now.since.Format("15:04:05"))
 		h.events = slices.Delete(h.events, newest, newest+1)
 	}
-	if len(h.events) == maxSeen {
-		h.events = slices.Delete(h.events, 0, 1)
-	}
 	h.events = append(h.events, now)
 }
 
 // Seen are the events so far, oldest first.
-func (h *History) Seen() []Event {
+func (h *History) Seen() []event.Event {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	out := make([]Event, len(h.events))
+	out := make([]event.Event, len(h.events))
 	for i, c := range h.events {
 		out[i] = c.Event
 	}

@@ -6,6 +6,7 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/address"
+	"suffrage/internal/event"
 	"suffrage/membership"
 )
 
@@ -23,8 +24,15 @@ type Look struct {
 	Note       string
 	// Address is who has the fleet's address; nil if it has none.
 	Address *address.Shown
+	// Rollout is the newest rollout, or nil.
+	Rollout *membership.Rollout
 	// Series gives copies of what the host's agent told; nil where there is nothing.
 	Series func(host string) []fitness.Series
+}
+
+// Round returns the part from which events are derived.
+func (l Look) Round() event.Round {
+	return event.Round{Inputs: l.Inputs, Decision: l.Decision, Rollout: l.Rollout}
 }
 
 // Source gives the newest look. It may take seconds where the fleet has to be

@@ -7,6 +7,7 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/address"
+	"suffrage/internal/event"
 	"suffrage/membership"
 )
 
@@ -42,6 +43,8 @@ type Model struct {
 	Request  *membership.Request `json:"request,omitempty"`
 	// Downtime is the host that is down on purpose.
 	Downtime *membership.Downtime `json:"downtime,omitempty"`
+	// Rollout is the rollout that runs, or that stopped by itself in the last day.
+	Rollout *membership.Rollout `json:"rollout,omitempty"`
 	// Address is who has the fleet's address, if it has one.
 	Address *address.Shown `json:"address,omitempty"`
 	// Operations are the open one, then the newest.
@@ -100,13 +103,16 @@ type Worst struct {
 }
 
 // Of makes the model of a look, as it is shown at now.
-func Of(l Look, host string, seen []Event, now time.Time) Model {
+func Of(l Look, host string, seen []event.Event, now time.Time) Model {
 	v, d := l.Inputs.View, l.Decision
 	m := Model{Version: ModelVersion, At: l.Inputs.Now, AgeSeconds: max(0, now.Sub(l.Inputs.Now).Seconds()), Host: host, Leads: l.Leads,
 		Controller: l.Controller, ControllerSince: l.Since, ControllerNote: l.Note, ClusterID: v.ClusterID, Mode: d.Mode,
 		Paused: l.Inputs.Policy.Paused, Quorum: quorumOf(l), Decision: d, Request: l.Inputs.Request, Downtime: l.Inputs.Downtime, Address: l.Address, now: now}
 	m.Hosts, m.Links, m.Operations = hostsOf(l, m.Quorum.Service), linksOf(l), operationsOf(l)
-	m.Events = eventsOf(l, m, seen)
+	m.Events = eventsOf(l, seen)
+	if l.Rollout != nil && l.Rollout.Unfinished(l.Inputs.Now) {
+		m.Rollout = l.Rollout
+	}
 	return m
 }
 
@@ -188,10 +194,7 @@ func WorstReading(in membership.Inputs, host string, sig fitness.Signal) *fitnes
 // journal has ended.
 func operationsOf(l Look) []membership.Operation {
 	out := []membership.Operation{}
-	open := l.Inputs.Open
-	if l.Decision.Operation != nil {
-		open = l.Decision.Operation // as it is to be written down
-	}
+	open := l.Round().Open()
 	for _, op := range l.Inputs.Operations {
 		if open != nil && op.ID == open.ID {
 			open = nil

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"suffrage/fitness"
+	"suffrage/internal/event"
 	"suffrage/internal/page"
 	"suffrage/internal/page/pagetest"
 	"suffrage/membership"
@@ -64,7 +65,7 @@ func TestHistoryLeavesOutShortChanges(t *testing.T) {
 		if i%2 == 1 {
 			d.Kind, d.Refusals, d.Verdicts[0].Status = membership.Refused, []membership.Refusal{{Code: membership.NotHeld}}, fitness.Unfit
 		}
-		h.Take(d, 5*time.Minute)
+		h.Take(event.Round{Decision: d, Inputs: membership.Inputs{Policy: membership.Policy{Period: fitness.Duration(3 * time.Second)}}})
 	}
 	if got := h.Seen(); len(got) != 1 {
 		t.Errorf("%v, want only the first decision", got)
@@ -78,10 +79,10 @@ func TestHistory(t *testing.T) {
 	take := func(status fitness.Status, kind membership.Kind) {
 		at = at.Add(time.Second)
 		d := membership.Decision{At: at, Kind: kind, Verdicts: []fitness.Verdict{{Host: "h3", Status: status}}}
-		h.Take(d, 0)
+		h.Take(event.Round{Decision: d})
 		d.At = at.Add(-time.Minute)
 		d.Kind = "older"
-		h.Take(d, 0) // a look that was overtaken
+		h.Take(event.Round{Decision: d}) // a look that was overtaken
 	}
 	take(fitness.StatusUnknown, membership.Refused)
 	take(fitness.Fit, membership.Steady)
@@ -89,9 +90,9 @@ func TestHistory(t *testing.T) {
 	take(fitness.Unfit, membership.Steady)
 	var got []string
 	for _, e := range h.Seen() {
-		got = append(got, e.Kind+" "+e.Host+" "+e.Text)
+		got = append(got, string(e.Kind)+" "+e.Host+" "+e.Text)
 	}
-	want := "decision  Nothing is done: |verdict h3 was unknown, is fit|decision  Nothing needs doing|verdict h3 was fit, is unfit"
+	want := "DecisionChanged  Nothing is done: |VerdictChanged h3 was unknown, is fit|DecisionChanged  Nothing needs doing|VerdictChanged h3 was fit, is unfit"
 	if strings.Join(got, "|") != want {
 		t.Errorf("%q", got)
 	}

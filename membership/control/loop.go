@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"suffrage/fitness"
-	"suffrage/internal/news"
+	"suffrage/internal/event"
 	"suffrage/membership"
 )
 
@@ -33,14 +33,14 @@ type Loop struct {
 
 	// Blocked is why this controller cannot take part in the election, or nil.
 	Blocked atomic.Pointer[Blocked]
-	// Rollout is the newest rollout, for the metrics, or nil.
+	// Rollout is the newest rollout, for metrics and events, or nil.
 	Rollout atomic.Pointer[membership.Rollout]
 
-	key   string // of the previous decision
-	news  news.Filter
-	away  time.Time // since when the API server has not answered; zero while it answers
-	leads atomic.Bool
-	last  atomic.Pointer[State]
+	key    string // of the previous decision
+	events event.Stream
+	away   time.Time // since when the API server has not answered; zero while it answers
+	leads  atomic.Bool
+	last   atomic.Pointer[State]
 
 	// The records that are written while the rounds go on.
 	ages            chan membership.Previous
@@ -71,7 +71,7 @@ func (l *Loop) Last() *State { return l.last.Load() }
 
 // Run decides until the context ends, or until another controller has to lead.
 func (l *Loop) Run(ctx context.Context) error {
-	l.key, l.news, l.away = "", news.Filter{}, time.Time{}
+	l.key, l.events, l.away = "", event.Stream{}, time.Time{}
 	if l.Timeline != nil {
 		l.Timeline.Begin() // another controller may have led meanwhile
 	}
@@ -181,34 +181,30 @@ func (l *Loop) look(ctx context.Context, open *membership.Operation, o *Operator
 	return in, d, l.giveWay(in)
 }
 
-// report logs the lasting changes of a round.
+// report logs the events of a round. It does so before the round acts, so that the log has the
+// reason even if the process dies.
 func (l *Loop) report(in membership.Inputs, d membership.Decision) {
-	c := l.news.Take(d, in.Policy.Window())
-	for _, v := range c.Verdicts {
-		l.Log.Info("verdict changed", "subject", v.Host, "verdict", v.String(), "was", v.Was.String())
-	}
-	if c.Decision {
-		l.logDecision(in, d)
-		if d.Operation == nil { // the steps of three swaps would look like a decision that swings
-			l.Metrics.lastingChanges.Inc()
+	for _, e := range l.events.Take(event.Round{Inputs: in, Decision: d, Rollout: l.Rollout.Load()}) {
+		switch e.Kind {
+		case event.VerdictChanged:
+			l.Log.Info("verdict changed", "subject", e.Host, "verdict", e.Verdict.String(), "was", e.Verdict.Was.String())
+		case event.DecisionChanged:
+			l.logDecision(in, d)
+			if d.Operation == nil { // the steps of three swaps would look like a decision that swings
+				l.Metrics.lastingChanges.Inc()
+			}
+		case event.DestinationChanged:
+			l.Log.Info("destination changed", "destination", e.Text, "mode", d.Mode)
+		case event.WithBestChanged:
+			l.Log.Info("the gain of placement best changed", "with_best", e.Text)
+		case event.SharedChanged:
+			l.Log.Info("the limits that all hosts miss changed", "signals", d.Shared)
+		case event.MaintenanceBegun, event.MaintenanceEnded:
+			l.Log.Info("maintenance changed", "subject", e.Host, "detail", e.Text)
+		case event.RolloutBegun, event.RolloutEnded:
+			l.Log.Info("rollout changed", "detail", e.Text)
 		}
 	}
-	if c.Destination {
-		l.Log.Info("destination changed", "destination", destinationText(d.Destination), "mode", d.Mode)
-	}
-	if c.WithBest {
-		l.Log.Info("the gain of placement best changed", "with_best", destinationText(d.WithBest))
-	}
-	if c.Shared {
-		l.Log.Info("the limits that all hosts miss changed", "signals", d.Shared)
-	}
-}
-
-func destinationText(d *membership.Destination) string {
-	if d == nil {
-		return "none"
-	}
-	return d.String()
 }
 
 func (l *Loop) logDecision(in membership.Inputs, d membership.Decision) {

@@ -8,6 +8,7 @@ import (
 	meta "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"suffrage/fitness"
+	"suffrage/internal/event"
 	"suffrage/membership"
 )
 
@@ -35,7 +36,7 @@ func Reported() []string {
 	return []string{Verdict, VerdictReason, Role, Grade, Decision, Operation, AsOf}
 }
 
-// nodeAnnotations is what is to stand on one Node.
+// nodeAnnotations are the annotations that one Node should have.
 type nodeAnnotations struct {
 	text map[string]string // by annotation, without AsOf
 	// key changes when it is worth a write at once: it has no figures.
@@ -46,7 +47,8 @@ type nodeAnnotations struct {
 // annotationsOf is what a round says of each host in the roster.
 func annotationsOf(in membership.Inputs, d membership.Decision) map[string]nodeAnnotations {
 	all := make(map[string]nodeAnnotations, len(in.View.Hosts))
-	roles, about := rolesOf(in.View), concerned(in, d)
+	round := event.Round{Inputs: in, Decision: d}
+	roles, about := rolesOf(in.View), round.Concerned()
 	for _, h := range in.View.Hosts {
 		s := nodeAnnotations{text: map[string]string{Verdict: fitness.StatusUnknown.String()}, at: in.Now}
 		if g := h.Grade(); g != "" {
@@ -69,11 +71,11 @@ func annotationsOf(in membership.Inputs, d membership.Decision) map[string]nodeA
 			key += "|" + role
 		}
 		key += "|" + s.text[Grade]
-		if about[host] {
-			s.text[Decision] = line(sentence(d))
-			key += "|" + keyOf(d) + d.Mode
+		if slices.Contains(about, host) {
+			s.text[Decision] = line(event.Summary(d))
+			key += "|" + event.SummaryKey(d) + d.Mode
 		}
-		if op := openOf(in, d); op != nil && slices.Contains(op.About(), host) {
+		if op := round.Open(); op != nil && slices.Contains(op.About(), host) {
 			s.text[Operation] = line(under(*op))
 			key += "|" + op.ID + stepOf(*op).Name + op.TurnedBack
 		}
@@ -82,38 +84,6 @@ func annotationsOf(in membership.Inputs, d membership.Decision) map[string]nodeA
 	}
 	return all
 }
-
-// keyOf tells decisions apart: the acts of an operation are one, since its steps
-// are told beside it.
-func keyOf(d membership.Decision) string {
-	if underWay(d) {
-		return string(d.Kind) + " " + d.Operation.ID
-	}
-	return d.Key()
-}
-
-func underWay(d membership.Decision) bool {
-	return d.Step != nil && d.Operation != nil && len(d.Refusals) == 0
-}
-
-// sentence is a decision on one line without figures: what changes it is worth
-// an Event.
-func sentence(d membership.Decision) string {
-	switch {
-	case d.Plan != nil && d.Mode != membership.Active:
-		return "would " + d.Plan.String() + " (" + d.Mode + ")"
-	case d.Plan != nil:
-		return d.Plan.String()
-	case underWay(d):
-		return d.Operation.Title() + " is under way"
-	case d.Kind == membership.Refused:
-		return "refused: " + codes(strings.TrimPrefix(d.Key(), string(membership.Refused)+" "))
-	}
-	return codes(d.Key())
-}
-
-// codes are those of refusals without the brackets of a subject that is empty.
-func codes(key string) string { return strings.ReplaceAll(key, "()", "") }
 
 // under is an operation under way on one line.
 func under(op membership.Operation) string {
@@ -135,43 +105,6 @@ func stepOf(op membership.Operation) membership.StepRecord {
 		}
 	}
 	return membership.StepRecord{}
-}
-
-// openOf is the operation under way: as it is to be written down, where the
-// decision says that.
-func openOf(in membership.Inputs, d membership.Decision) *membership.Operation {
-	if d.Operation != nil {
-		return d.Operation
-	}
-	return in.Open
-}
-
-// concerned are the voters (all hosts, where those are not known), and the hosts
-// that the decision names.
-func concerned(in membership.Inputs, d membership.Decision) map[string]bool {
-	about := map[string]bool{}
-	for _, m := range in.View.Voters() {
-		about[m.Host] = true
-	}
-	if len(about) == 0 {
-		for _, h := range in.View.Hosts {
-			about[h.Name] = true
-		}
-	}
-	if d.Plan != nil {
-		about[d.Plan.Out], about[d.Plan.In], about[d.Plan.Regrade] = true, true, true
-	}
-	if op := openOf(in, d); op != nil {
-		for _, host := range op.About() {
-			about[host] = true
-		}
-	}
-	for _, r := range d.Refusals {
-		for _, host := range strings.Split(r.Subject, ",") {
-			about[host] = true
-		}
-	}
-	return about
 }
 
 // rolesOf has no standbys while the members are not known.

@@ -108,7 +108,7 @@ func TestEventsFollowLastingChanges(t *testing.T) {
 	}
 	var got []string
 	for _, h := range w.waiting {
-		got = append(got, h.host+" "+h.reason)
+		got = append(got, h.node+" "+string(h.Kind))
 	}
 	if want := []string{"h3 VerdictChanged", "h1 DecisionChanged", "h2 DecisionChanged", "h3 DecisionChanged"}; !slices.Equal(got, want) {
 		t.Errorf("Events %q, want %q", got, want)

@@ -12,7 +12,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	meta "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"suffrage/internal/news"
+	"suffrage/internal/event"
 	"suffrage/membership"
 )
 
@@ -48,18 +48,20 @@ type Writer struct {
 	Host  string        // the controller's, which Events name
 	Pace  time.Duration // the least pause between two passes
 	Log   *slog.Logger
+	// Rollout returns the newest rollout, or nil. It may be nil, and must not block.
+	Rollout func() *membership.Rollout
 
 	mu      sync.Mutex // guards what Offer hands to Run
-	filter  news.Filter
-	before  *round
+	events  event.Stream
+	now     time.Time // of the newest round
 	desired map[string]nodeAnnotations
-	waiting []happening
+	waiting []nodeEvent
 	lost    int // Events, since the last pass
 	limits  map[string]*rate.Limiter
 	news    chan struct{}
 
 	written map[string]nodeAnnotations // by Node, as it stands there; Run's
-	told    told
+	series  seriesCache
 	trouble map[string]string // what failed last, by kind, which is logged once
 }
 
@@ -68,7 +70,7 @@ func NewWriter(nodes *Nodes, host string, log *slog.Logger) *Writer {
 	return &Writer{
 		Nodes: nodes, Host: host, Pace: 5 * time.Second, Log: log,
 		limits: map[string]*rate.Limiter{}, news: make(chan struct{}, 1),
-		written: map[string]nodeAnnotations{}, told: told{}, trouble: map[string]string{},
+		written: map[string]nodeAnnotations{}, series: seriesCache{}, trouble: map[string]string{},
 	}
 }
 
@@ -76,24 +78,28 @@ func NewWriter(nodes *Nodes, host string, log *slog.Logger) *Writer {
 func (w *Writer) Offer(in membership.Inputs, d membership.Decision) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	now := round{in: in, d: d, changes: w.filter.Take(d, in.Policy.Window()), reported: keyOf(d)}
-	if w.before != nil && !now.changes.Decision {
-		now.reported = w.before.reported
+	round := event.Round{Inputs: in, Decision: d}
+	if w.Rollout != nil {
+		round.Rollout = w.Rollout()
 	}
-	desired, happened := annotationsOf(in, d), between(w.before, now)
-	fresh := len(happened) > 0 || !maps.EqualFunc(desired, w.desired, func(a, b nodeAnnotations) bool { return a.key == b.key })
-	w.before, w.desired = &now, says
-	for _, h := range happened {
-		l := w.limits[h.host]
-		if l == nil {
-			l = rate.NewLimiter(rate.Every(perEvent), burst)
-			w.limits[h.host] = l
-		}
-		if !l.AllowN(in.Now, 1) {
-			w.lost++
+	desired := annotationsOf(in, d)
+	fresh := !maps.EqualFunc(desired, w.desired, func(a, b nodeAnnotations) bool { return a.key == b.key })
+	w.now, w.desired = in.Now, desired
+	for _, e := range w.events.Take(round) {
+		if e.Minor || actions[string(e.Kind)] == "" {
 			continue
 		}
-		w.waiting = append(w.waiting, h)
+		fresh = true
+		for _, host := range e.Hosts {
+			if w.limits[host] == nil {
+				w.limits[host] = rate.NewLimiter(rate.Every(perEvent), burst)
+			}
+			if w.limits[host].AllowN(in.Now, 1) {
+				w.waiting = append(w.waiting, nodeEvent{e, host})
+			} else {
+				w.lost++
+			}
+		}
 	}
 	if over := len(w.waiting) - maxWaiting; over > 0 {
 		w.waiting, w.lost = w.waiting[over:], w.lost+over
@@ -157,7 +163,7 @@ func (w *Writer) pass(ctx context.Context) error {
 	}
 	err = w.annotate(ctx, nodes, desired)
 	w.note("annotations", err)
-	eventErr := w.tell(ctx, nodes)
+	eventErr := w.emit(ctx, nodes)
 	w.note("events", eventErr)
 	return errors.Join(err, eventErr)
 }
@@ -191,8 +197,8 @@ func (w *Writer) annotate(ctx context.Context, nodes []meta.PartialObjectMetadat
 	return failed
 }
 
-// tell makes Events of what waits, in order, until one fails.
-func (w *Writer) tell(ctx context.Context, nodes []meta.PartialObjectMetadata) error {
+// emit creates the waiting Events, in order, until one fails.
+func (w *Writer) emit(ctx context.Context, nodes []meta.PartialObjectMetadata) error {
 	named := map[string]meta.PartialObjectMetadata{}
 	for _, node := range nodes {
 		named[node.Name] = node
@@ -203,27 +209,27 @@ func (w *Writer) tell(ctx context.Context, nodes []meta.PartialObjectMetadata) e
 			w.mu.Unlock()
 			return nil
 		}
-		h := w.waiting[0]
+		e := w.waiting[0]
 		w.waiting = w.waiting[1:]
-		late := w.before.in.Now.Sub(h.at) > maxWait
+		late := w.now.Sub(e.At) > maxWait
 		w.mu.Unlock()
-		node, ok := named[h.host]
+		node, ok := named[e.node]
 		if !ok || late {
 			continue
 		}
 		call, cancel := context.WithTimeout(ctx, callTimeout)
-		err := w.Nodes.tell(call, w.told, node, w.Host, h)
+		err := w.Nodes.emit(call, w.series, node, w.Host, e)
 		cancel()
 		if err == nil {
 			continue
 		}
 		err = w.Nodes.events.Failed("kube: make an Event on Node "+node.Name, err, "")
 		if apierrors.IsInvalid(err) || apierrors.IsBadRequest(err) {
-			w.Log.Error("event not told", "reason", h.reason, "err", err) // it never will be
+			w.Log.Error("event not told", "reason", string(e.Kind), "err", err) // it never will be
 			continue
 		}
 		w.mu.Lock()
-		w.waiting = append([]happening{h}, w.waiting...)
+		w.waiting = append([]nodeEvent{e}, w.waiting...)
 		w.mu.Unlock()
 		return err
 	}

@@ -284,3 +284,31 @@ func TestWriter(t *testing.T) {
 		t.Errorf("%d Events: %q", len(got), got)
 	}
 }
+
+func TestMaintenanceAndRolloutEvents(t *testing.T) {
+	t.Parallel()
+	s := kubetest.New(t)
+	s.Create(t, nodes, `{"apiVersion":"v1","kind":"Node","metadata":{"name":"h2"}}`)
+	n, err := kube.New(s.Config(kubetest.Admin))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(n.Close)
+	w, _, _ := teller(t, n, 20*time.Millisecond)
+	now := time.Now().UTC()
+	in, d := fleetOf(now)
+	rollout := membership.NewRollout(in, membership.Rollout{Work: membership.RebootHost, By: "anna"})
+	w.Rollout = func() *membership.Rollout { return new(rollout) }
+	in.Downtime = &membership.Downtime{Host: "h2", By: rollout.ID, Since: now.Add(time.Second), Until: now.Add(time.Hour)}
+	w.Offer(in, d)
+	rollout = rollout.Done(membership.RolloutStep{Do: membership.MoveBack, Host: "h2"}, now.Add(2*time.Second), "", true)
+	rollout = rollout.Done(membership.RolloutStep{Do: membership.MoveEnd}, now.Add(3*time.Second), "", true)
+	w.Offer(fleetOf(now.Add(4 * time.Second)))
+	want := []string{kube.RolloutBegun, kube.MaintenanceBegun, kube.RolloutProgressed, kube.RolloutEnded, kube.MaintenanceEnded}
+	until(t, func() error {
+		if got := told(t, s, "h2"); !slices.EqualFunc(got, want, strings.HasPrefix) {
+			return fmt.Errorf("Events %q, want %q", got, want)
+		}
+		return nil
+	})
+}

@@ -1,4 +1,4 @@
-package news
+package event
 
 import (
 	"fmt"
@@ -52,7 +52,7 @@ func TestWhatIsReportedWhen(t *testing.T) {
 		"a leader move":        {from{0: "not-held", 1: "not-held lead"}, "1 decision"},
 		"best would gain":      {from{0: "best"}, "10 best"},
 	} {
-		var f Filter
+		var f filter
 		var got []string
 		d := decision("")
 		for minute := -120; minute < 200; minute++ {
@@ -60,7 +60,7 @@ func TestWhatIsReportedWhen(t *testing.T) {
 				d = decision(words)
 			}
 			d.At = midnight.Add(time.Duration(minute) * time.Minute)
-			news := f.Take(d, window)
+			news := f.take(d, window)
 			for i, changed := range []bool{news.Decision && minute > -120, len(news.Verdicts) > 0, news.Destination, news.WithBest} {
 				if changed {
 					got = append(got, fmt.Sprint(minute, " ", []string{"decision", "verdict", "destination", "best"}[i]))
@@ -78,7 +78,7 @@ func TestDayOfFlips(t *testing.T) {
 	const round = 15 * time.Second
 	for seed := range uint64(5) {
 		random := rand.New(rand.NewPCG(seed, 0))
-		var f Filter
+		var f filter
 		var over [4]bool
 		flips, events := 0, 0
 		for at := time.Duration(0); at < 24*time.Hour; at += round {
@@ -94,7 +94,7 @@ func TestDayOfFlips(t *testing.T) {
 				}
 				d.Verdicts = append(d.Verdicts, v)
 			}
-			c := f.Take(d, window)
+			c := f.take(d, window)
 			if events += len(c.Verdicts); c.Decision {
 				events++
 			}

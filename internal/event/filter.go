@@ -1,7 +1,4 @@
-// Package news picks the lasting changes out of a controller's rounds. The log, the Events on
-// Nodes and the web UI report only these, because a figure near its limit changes a verdict
-// hundreds of times a day. No decision depends on this package.
-package news
+package event
 
 import (
 	"fmt"
@@ -12,8 +9,8 @@ import (
 	"suffrage/membership"
 )
 
-// Changes are what one round has to report.
-type Changes struct {
+// changes are what one round has to report.
+type changes struct {
 	Verdicts []Verdict
 	// Decision covers the plan, the step, the leader move and the refusals.
 	Decision bool
@@ -27,16 +24,17 @@ type Verdict struct {
 	Was fitness.Status
 }
 
-// Filter remembers what was reported. The zero value is ready to use, by one goroutine at a time.
-type Filter struct {
+// filter picks the lasting changes, because a figure near its limit changes a verdict hundreds of
+// times a day. take never writes to the old map, so a copy of a filter is independent.
+type filter struct {
 	verdicts                                map[string]topic[fitness.Status]
 	decision, destination, withBest, shared topic[string]
 	reported                                membership.Decision
 }
 
-// Take returns the lasting changes of a round. The first round reports its decision and no verdict.
-func (f *Filter) Take(d membership.Decision, window time.Duration) Changes {
-	var c Changes
+// take returns the lasting changes of a round. The first round reports its decision and no verdict.
+func (f *filter) take(d membership.Decision, window time.Duration) changes {
+	var c changes
 	if c.Decision = f.decision.update(key(d), d.At, window, f.isUrgent(d)); c.Decision {
 		f.reported = d
 	}
@@ -64,7 +62,7 @@ func (f *Filter) Take(d membership.Decision, window time.Duration) Changes {
 }
 
 // isUrgent reports whether a decision is news at once. Only unsteady refusals have to last first.
-func (f *Filter) isUrgent(d membership.Decision) bool {
+func (f *filter) isUrgent(d membership.Decision) bool {
 	now, before := withoutUnsteady(d), withoutUnsteady(f.reported)
 	switch {
 	case f.reported.Kind == "", key(now) == key(d):
