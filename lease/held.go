@@ -6,7 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"sync"
-	"time"
+
+	"suffrage/internal/poll"
 )
 
 // Held is a Lease that this process holds. Several goroutines may use it. Calls to the store
@@ -145,10 +146,7 @@ func (h *Held) settle(ctx context.Context) error {
 		if done {
 			return err
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(h.cfg.pause()):
-		}
+		poll.Sleep(ctx, h.cfg.pause())
 	}
 	return nil
 }

@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"time"
+
+	"suffrage/internal/poll"
 )
 
 // judge tells by the clocks of this host whether the Lease is still ours, and how long it stays
@@ -68,10 +70,8 @@ func (h *Held) watch() {
 		if err != nil {
 			return
 		}
-		select {
-		case <-h.ctx.Done():
+		if !poll.Sleep(h.ctx, min(left, maxLook)) {
 			return
-		case <-time.After(min(left, maxLook)):
 		}
 	}
 }
@@ -80,10 +80,8 @@ func (h *Held) watch() {
 func (h *Held) keep() {
 	wait := h.cfg.Renew.Std()
 	for {
-		select {
-		case <-h.ctx.Done():
+		if !poll.Sleep(h.ctx, wait) {
 			return
-		case <-time.After(wait):
 		}
 		wait = h.cfg.Renew.Std()
 		if err := h.change(h.ctx, Record.renewed); err != nil {

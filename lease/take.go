@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"suffrage/fitness"
+	"suffrage/internal/poll"
 )
 
 // contender waits for the Lease.
@@ -27,10 +28,8 @@ func (c *contender) take(ctx context.Context) (*Held, error) {
 		if h != nil || err != nil {
 			return h, err
 		}
-		select {
-		case <-ctx.Done():
+		if !poll.Sleep(ctx, wait) {
 			return nil, c.gaveUp(context.Cause(ctx))
-		case <-time.After(wait):
 		}
 	}
 }

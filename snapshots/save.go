@@ -14,6 +14,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc"
 
+	"suffrage/internal/poll"
 	"suffrage/membership/etcd"
 )
 
@@ -125,9 +126,7 @@ func freshSecond(ctx context.Context, dir, host string) (time.Time, error) {
 		if err != nil || len(taken) == 0 {
 			return at, err
 		}
-		select {
-		case <-time.After(at.Add(time.Second).Sub(now)):
-		case <-ctx.Done():
+		if !poll.Sleep(ctx, at.Add(time.Second).Sub(now)) {
 			return at, context.Cause(ctx)
 		}
 	}

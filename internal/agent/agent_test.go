@@ -16,6 +16,7 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/identity"
+	"suffrage/internal/poll/polltest"
 	"suffrage/probes"
 )
 
@@ -28,7 +29,7 @@ func TestAgentsMeasureEachOther(t *testing.T) {
 	}
 	c := f.client("h3")
 	var last fitness.Report
-	eventually(t, "every series of h1 has samples", func() bool {
+	polltest.Until(t, time.Minute, "every series of h1 has samples", func() bool {
 		r, err := c.Pull(t.Context(), "h1", 0)
 		if err != nil {
 			t.Fatal(err)
@@ -90,18 +91,18 @@ func TestKilledPeerIsLostUntilItIsBack(t *testing.T) {
 		}
 		return s, run
 	}
-	eventually(t, "h2 answers", func() bool { s, run := rtt(); return len(s.Samples) > 10 && run == 0 })
+	polltest.Until(t, time.Minute, "h2 answers", func() bool { s, run := rtt(); return len(s.Samples) > 10 && run == 0 })
 	early := f.log.count("peer does not answer pings") // h2 may have started some periods after h1
 	if err := b.stop(); err != nil {
 		t.Error(err)
 	}
-	eventually(t, "every ping is lost", func() bool { _, run := rtt(); return run > 10 })
+	polltest.Until(t, time.Minute, "every ping is lost", func() bool { _, run := rtt(); return run > 10 })
 	s, _ := rtt()
 	if !strings.Contains(s.Error, "host h2") || !strings.Contains(s.Error, "refused") {
 		t.Errorf("the series says %q, want the host and why", s.Error)
 	}
 	f.start(f.options("h2"))
-	eventually(t, "h2 answers again", func() bool { s, run := rtt(); return run == 0 && s.Error == "" })
+	polltest.Until(t, time.Minute, "h2 answers again", func() bool { s, run := rtt(); return run == 0 && s.Error == "" })
 	if n := f.log.count("peer does not answer pings") - early; n != 1 {
 		t.Errorf("%d log lines of the loss, want one", n)
 	}
@@ -130,7 +131,7 @@ func TestWrongKeyIsALostPing(t *testing.T) {
 	o := f.options("h1")
 	o.Roster.Roster = path
 	a := f.start(o)
-	eventually(t, "the ping is lost for its key", func() bool {
+	polltest.Until(t, time.Minute, "the ping is lost for its key", func() bool {
 		s := series(a.Report(0), fitness.RTT, "h2")
 		return len(s.Samples) > 3 && s.Samples[0].State == fitness.Lost && strings.Contains(s.Error, "showed the key")
 	})
@@ -155,7 +156,7 @@ func TestUnknownKeyIsRefused(t *testing.T) {
 	o := f.options("stranger")
 	o.Roster.Roster = whole
 	s := f.start(o)
-	eventually(t, "the stranger is told that its key is not known", func() bool {
+	polltest.Until(t, time.Minute, "the stranger is told that its key is not known", func() bool {
 		return strings.Contains(series(s.Report(0), fitness.RTT, "h1").Error, "refused this host's key")
 	})
 	f.roster = whole
@@ -164,7 +165,7 @@ func TestUnknownKeyIsRefused(t *testing.T) {
 	if r, ok := errors.AsType[*identity.RefusedError](err); !ok || r.Host.Name != "h1" {
 		t.Errorf("%v, want a RefusedError", err)
 	}
-	eventually(t, "h1 logs who was refused", func() bool { return f.log.count("none of the roster's 2 hosts has") > 0 })
+	polltest.Until(t, time.Minute, "h1 logs who was refused", func() bool { return f.log.count("none of the roster's 2 hosts has") > 0 })
 	if n := f.log.count("none of the roster's 2 hosts has"); n > 2 {
 		t.Errorf("%d lines of it, want one per address that it came from", n)
 	}
@@ -174,14 +175,14 @@ func TestRosterIsReadAgain(t *testing.T) {
 	f := newTestFleet(t, "h1", "h2", "h3")
 	f.write(f.roster, "h1", "h2")
 	a := f.start(f.options("h1"))
-	eventually(t, "h2 is pinged", func() bool { return len(series(a.Report(0), fitness.RTT, "h2").Samples) > 0 })
+	polltest.Until(t, time.Minute, "h2 is pinged", func() bool { return len(series(a.Report(0), fitness.RTT, "h2").Samples) > 0 })
 	f.write(f.roster, "h1", "h3")
-	eventually(t, "h3 is pinged and h2 forgotten", func() bool {
+	polltest.Until(t, time.Minute, "h3 is pinged and h2 forgotten", func() bool {
 		r := a.Report(0)
 		return len(series(r, fitness.RTT, "h3").Samples) > 0 && series(r, fitness.RTT, "h2").Signal == ""
 	})
 	f.replace(f.roster, "hosts:\n- nam: h1\n")
-	eventually(t, "the bad roster shows", func() bool {
+	polltest.Until(t, time.Minute, "the bad roster shows", func() bool {
 		p := probeOf(a.Report(0), "roster")
 		return !p.OK && strings.Contains(p.Error, `did you mean "name"`)
 	})
@@ -227,7 +228,7 @@ func TestBrokenDiskIsNeverFine(t *testing.T) {
 	o := f.options("h1")
 	o.Config.Dir = "/proc/suffrage" // where nobody can make a directory
 	a := f.start(o)
-	eventually(t, "both disk probes show as broken", func() bool {
+	polltest.Until(t, time.Minute, "both disk probes show as broken", func() bool {
 		r := a.Report(0)
 		for _, s := range []fitness.Signal{fitness.WALFsync, fitness.BackendCommit} {
 			x := series(r, s, "")
@@ -272,11 +273,11 @@ func TestPages(t *testing.T) {
 	a := f.start(o)
 	f.start(f.options("h2"))
 	defer http.DefaultClient.CloseIdleConnections()
-	eventually(t, "ready", func() bool { return strings.HasPrefix(get(t, a, "/readyz"), "200") })
+	polltest.Until(t, time.Minute, "ready", func() bool { return strings.HasPrefix(get(t, a, "/readyz"), "200") })
 	if !strings.HasPrefix(get(t, a, "/livez"), "200") {
 		t.Error("not live")
 	}
-	eventually(t, "a window is full, and the histogram was read for one", func() bool {
+	polltest.Until(t, time.Minute, "a window is full, and the histogram was read for one", func() bool {
 		r := a.Report(0)
 		return len(series(r, fitness.RTT, "h2").Samples) > fitness.WindowSize && len(series(r, fitness.WALFsync, "").Bounds) > 0 &&
 			len(series(r, fitness.WALFsync, "").Samples) > fitness.WindowSize &&
@@ -315,7 +316,7 @@ func TestMetricsPageThatIsNotEtcds(t *testing.T) {
 	o := f.options("h1")
 	o.Config.MemberMetrics = other.URL + "/metrics"
 	a := f.start(o)
-	eventually(t, "it shows as broken, with the URL", func() bool {
+	polltest.Until(t, time.Minute, "it shows as broken, with the URL", func() bool {
 		p := probeOf(a.Report(0), "member_metrics")
 		return !p.OK && strings.Contains(p.Error, o.Config.MemberMetrics) && strings.Contains(p.Error, probes.ErrNotEtcd.Error())
 	})
@@ -336,7 +337,7 @@ func TestHangingProbeDoesNotHoldTheAgent(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
 	go func() { ended <- a.Run(ctx) }()
-	eventually(t, "the hang is seen, and the others go on", func() bool {
+	polltest.Until(t, time.Minute, "the hang is seen, and the others go on", func() bool {
 		r := a.Report(0)
 		hung := r.Series[len(r.Series)-1]
 		return len(hung.Samples) > 2 && hung.Samples[0].Value >= 0.5 && len(series(r, fitness.BackendCommit, "").Samples) > 10

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"suffrage/internal/identity"
+	"suffrage/internal/poll/polltest"
 )
 
 // If an API server's own certificate expires first, it loses its datastore then, whatever
@@ -31,7 +32,7 @@ func TestFirstCertificateToEnd(t *testing.T) {
 	o.Certificates = append(o.Certificates, filepath.Join(dir, "none.crt"))
 	f.start(o)
 	c := f.client("h1")
-	eventually(t, "the first end", func() bool {
+	polltest.Until(t, time.Minute, "the first end", func() bool {
 		r, err := c.Pull(t.Context(), "h1", 0)
 		if err != nil {
 			t.Fatal(err)
@@ -56,7 +57,7 @@ func TestRenewal(t *testing.T) {
 	f.start(o)
 	c := f.client("h1")
 	for _, want := range []string{"nobody answers", ""} {
-		eventually(t, "it says "+want, func() bool {
+		polltest.Until(t, time.Minute, "it says "+want, func() bool {
 			r, err := c.Pull(t.Context(), "h1", 0)
 			if err != nil {
 				t.Fatal(err)

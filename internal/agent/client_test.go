@@ -21,6 +21,7 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/identity"
+	"suffrage/internal/poll/polltest"
 	"suffrage/probes"
 )
 
@@ -312,7 +313,7 @@ func TestAPIRefusals(t *testing.T) {
 	}
 	// A host that was removed from the roster is refused, even if its connection is still open.
 	f.write(f.roster, "h2")
-	eventually(t, "the roster is taken up", func() bool { return a.roster.Load().Len() == 1 })
+	polltest.Until(t, time.Minute, "the roster is taken up", func() bool { return a.roster.Load().Len() == 1 })
 	if _, err := c.Pull(t.Context(), "h2", 0); err == nil || !strings.Contains(err.Error(), "it answers 403") {
 		t.Errorf("%v, want 403", err)
 	}

@@ -136,16 +136,6 @@ func (f *testFleet) client(name string) *Client {
 	return c
 }
 
-// eventually waits for a condition, with plenty of time.
-func eventually(t *testing.T, what string, ok func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(30 * time.Second); !ok(); time.Sleep(10 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatalf("not within 30 s: %s", what)
-		}
-	}
-}
-
 func series(r fitness.Report, s fitness.Signal, peer string) fitness.Series {
 	for _, x := range r.Series {
 		if x.Signal == s && x.Peer == peer {

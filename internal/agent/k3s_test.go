@@ -6,6 +6,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"suffrage/internal/poll/polltest"
 )
 
 // The report has the version of K3s while it can be read. After that it has none, not the old
@@ -33,16 +35,16 @@ func TestTellsK3s(t *testing.T) {
 		}
 		return r.Facts.K3s
 	}
-	eventually(t, "its version", func() bool { return told("h2") == "v1.34.2+k3s1" })
+	polltest.Until(t, time.Minute, "its version", func() bool { return told("h2") == "v1.34.2+k3s1" })
 	if r, err := c.Pull(t.Context(), "h2", 0); err != nil || r.Facts.Started <= r.Facts.K3sStarted || r.Facts.K3sStarted == 0 || r.Facts.Started > r.Now {
 		t.Errorf("K3s runs since %d, and after that the agent since %d, %v", r.Facts.K3sStarted, r.Facts.Started, err)
 	}
-	eventually(t, "empty settings differ from unknown ones", func() bool {
+	polltest.Until(t, time.Minute, "empty settings differ from unknown ones", func() bool {
 		r, err := c.Pull(t.Context(), "h2", 0)
 		return err == nil && r.Facts.K3sSettings != nil
 	})
 	gone.Store(true)
-	eventually(t, "none once it cannot be read", func() bool { return told("h2") == "" })
+	polltest.Until(t, time.Minute, "none once it cannot be read", func() bool { return told("h2") == "" })
 	if v := told("h1"); v != "" {
 		t.Errorf("of a host without K3s: %q", v)
 	}

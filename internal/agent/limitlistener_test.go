@@ -8,6 +8,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"suffrage/internal/poll/polltest"
 )
 
 // Strangers who connect and say nothing keep no host out, and other strangers only for a while.
@@ -43,7 +45,7 @@ func TestIdleStrangersKeepNobodyOut(t *testing.T) {
 	for _, c := range idle {
 		c.Close()
 	}
-	eventually(t, "there is room again", func() bool {
+	polltest.Until(t, time.Minute, "there is room again", func() bool {
 		c, err := stranger.Dial("tcp", at)
 		if err != nil {
 			return false
@@ -53,7 +55,7 @@ func TestIdleStrangersKeepNobodyOut(t *testing.T) {
 		_, err = c.Read(make([]byte, 1))
 		return err != io.EOF
 	})
-	eventually(t, "it is logged, once for an address", func() bool { return f.log.count("too many from there") == 1 })
+	polltest.Until(t, time.Minute, "it is logged, once for an address", func() bool { return f.log.count("too many from there") == 1 })
 }
 
 // Package probes asks the kernel when a ping arrived. So both ends have to give access to their

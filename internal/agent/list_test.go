@@ -6,8 +6,10 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"suffrage/internal/identity"
+	"suffrage/internal/poll/polltest"
 )
 
 // The authority sends a list to one agent. An agent that was away gets it from there. A host
@@ -59,10 +61,10 @@ func TestListSpreads(t *testing.T) {
 	if _, err := c.Standing(t.Context(), "h1"); err == nil || !strings.Contains(err.Error(), "403") {
 		t.Errorf("the authority asks what h1 has: %v", err)
 	}
-	eventually(t, "h1 takes it up", func() bool { return h1.roster.Load().Len() == 2 })
+	polltest.Until(t, time.Minute, "h1 takes it up", func() bool { return h1.roster.Load().Len() == 2 })
 
 	h2 := f.start(options("h2"))
-	eventually(t, "h2, which was away, gets it from h1", func() bool { return h2.roster.Load().Len() == 2 })
+	polltest.Until(t, time.Minute, "h2, which was away, gets it from h1", func() bool { return h2.roster.Load().Len() == 2 })
 	out := f.client("h3")
 	if _, err := out.Pull(t.Context(), "h1", 0); err == nil || !strings.Contains(err.Error(), "refused this host's key") {
 		t.Errorf("h3 was never on the list: %v", err)
@@ -79,7 +81,7 @@ func TestListSpreads(t *testing.T) {
 	if err := c.SendList(t.Context(), "h1", last.Text()); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "h1 takes it up", func() bool { return h1.roster.Load().Len() == 1 })
+	polltest.Until(t, time.Minute, "h1 takes it up", func() bool { return h1.roster.Load().Len() == 1 })
 	if _, err := f.client("h2").Pull(t.Context(), "h1", 0); err == nil {
 		t.Error("h2 was taken out, and h1 tells it a report")
 	}

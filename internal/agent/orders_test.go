@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"suffrage/fitness"
+	"suffrage/internal/poll/polltest"
 	"suffrage/membership"
 	"suffrage/membership/host"
 )
@@ -114,7 +115,7 @@ func TestOrders(t *testing.T) {
 	u.mu.Lock()
 	u.err = errors.New("the bus is gone")
 	u.mu.Unlock()
-	eventually(t, "what is not known is not told, but why", func() bool {
+	polltest.Until(t, time.Minute, "what is not known is not told, but why", func() bool {
 		got := facts()
 		return got.Server == nil && strings.Contains(got.ServerError, "the bus is gone")
 	})
@@ -219,7 +220,7 @@ func TestLateOrder(t *testing.T) {
 	// A host that was removed from the roster can give no orders, even if its connection is
 	// still open.
 	f.write(f.roster, "h2")
-	eventually(t, "the roster is taken up", func() bool { return a.roster.Load().Len() == 1 })
+	polltest.Until(t, time.Minute, "the roster is taken up", func() bool { return a.roster.Load().Len() == 1 })
 	if err := c.Order(t.Context(), "h2", orderOf(membership.Unfence, 1)); err == nil || !strings.Contains(err.Error(), "it answers 403") || errors.Is(err, ErrUnknown) {
 		t.Errorf("%v", err)
 	}

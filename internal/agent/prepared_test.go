@@ -4,8 +4,10 @@ import (
 	"context"
 	"strings"
 	"testing"
+	"time"
 
 	"suffrage/fitness"
+	"suffrage/internal/poll/polltest"
 )
 
 // A host is not prepared until its agent has looked. The report of what it lacks is limited.
@@ -36,11 +38,11 @@ func TestPrepared(t *testing.T) {
 		t.Errorf("before it has looked: %+v", p)
 	}
 	close(look)
-	eventually(t, "what it lacks", func() bool {
+	polltest.Until(t, time.Minute, "what it lacks", func() bool {
 		p := prepared("h2")
 		return !p.Ready && len(p.Lacks) == 2 && strings.HasSuffix(p.Lacks[0], "is missing: not installed") && len(p.Lacks[1]) < 2*maxText
 	})
-	eventually(t, "it lacks nothing", func() bool { p := prepared("h3"); return p.Ready && len(p.Lacks) == 0 })
+	polltest.Until(t, time.Minute, "it lacks nothing", func() bool { p := prepared("h3"); return p.Ready && len(p.Lacks) == 0 })
 	f.start(f.options("h1"))
 	if p := prepared("h1"); p != nil {
 		t.Errorf("of one that does not look: %+v", p)

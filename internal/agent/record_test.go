@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"suffrage/fitness"
+	"suffrage/internal/poll/polltest"
 	"suffrage/membership"
 	"suffrage/membership/host"
 )
@@ -246,7 +247,7 @@ func TestRecordOutlastsTheAgent(t *testing.T) {
 		o := f.options("h2")
 		o.Config.Dir, o.Config.Period = dir, fitness.Duration(recordPeriod)
 		a := f.start(o)
-		eventually(t, "h2 has measured", func() bool { return a.Report(0).Last > 0 })
+		polltest.Until(t, time.Minute, "h2 has measured", func() bool { return a.Report(0).Last > 0 })
 		r, err := f.client("h1").Pull(t.Context(), "h2", 0)
 		if n := len(series(r, fitness.RTT, "h1").Summaries); err != nil || n != fitness.RecordSize || len(r.Absences) != fitness.MaxAbsences {
 			t.Fatalf("%d summaries, %d absences, %v; want all", n, len(r.Absences), err)

@@ -20,6 +20,7 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/identity"
+	"suffrage/internal/poll"
 )
 
 const (
@@ -214,9 +215,6 @@ func (f *recordFile) run(ctx context.Context) {
 		if failing = err != nil; last {
 			return
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(saveGap):
-		}
+		poll.Sleep(ctx, saveGap)
 	}
 }

@@ -7,8 +7,10 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"suffrage/fitness"
+	"suffrage/internal/poll/polltest"
 )
 
 // raw asks an agent for its report, with the query of some controller.
@@ -38,7 +40,7 @@ func TestControllersOfTheFirstReleaseReadThisAgent(t *testing.T) {
 	a := f.start(f.options("h2"))
 	a.store.ring("mood", "") // a signal of a later version
 	f.start(f.options("h1"))
-	eventually(t, "h2 has measured", func() bool { return len(series(a.Report(0), fitness.RTT, "h1").Samples) > 2 })
+	polltest.Until(t, time.Minute, "h2 has measured", func() bool { return len(series(a.Report(0), fitness.RTT, "h1").Samples) > 2 })
 
 	r := raw(t, f, "h1", "h2", "")
 	if err := firstValidate(&r, "h2", f.load(), 0); err != nil {

@@ -17,6 +17,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"suffrage/fitness"
+	"suffrage/internal/poll/polltest"
 	"suffrage/membership"
 )
 
@@ -109,7 +110,7 @@ func TestRunEndsWithThePlan(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan error, 1)
 	go func() { _, err := Run(ctx, o); done <- err }()
-	eventually(t, "the plan is told", func() bool { return strings.Contains(said.String(), "would swap h3 → h4, because h3 is slow") })
+	polltest.Until(t, time.Minute, "the plan is told", func() bool { return strings.Contains(said.String(), "would swap h3 → h4, because h3 is slow") })
 	cancel()
 	if err := <-done; err != nil {
 		t.Errorf("Ctrl-C of a demo that runs until then is no failure: %v", err)

@@ -16,13 +16,14 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"suffrage/fitness"
+	"suffrage/internal/poll"
 	"suffrage/membership"
 	"suffrage/membership/host"
 )
 
 const (
-	// poll is how often the controllers are asked.
-	poll = 200 * time.Millisecond
+	// pollEvery is how often the controllers are asked.
+	pollEvery = 200 * time.Millisecond
 	// startLimit bounds the time until etcd takes the owner's marks.
 	startLimit = 90 * time.Second
 	// restarts is how often a controller may end and be started again. One that
@@ -168,7 +169,7 @@ func (s *story) create(ctx context.Context, h Host) error {
 				return ctx.Err()
 			}
 			return fmt.Errorf("demo: host %s: %w: %w:\n%s", h.Name, context.Cause(ctx), err, said)
-		case <-time.After(poll):
+		case <-time.After(pollEvery):
 		}
 	}
 }
@@ -233,7 +234,7 @@ func (s *story) mark(ctx context.Context) error {
 			}
 			return fmt.Errorf("demo: %w: %w; the end of %s:\n%s", context.Cause(ctx), err,
 				s.fleet.Hosts[0].Path("member.log"), logTail(s.fleet.Hosts[0].Path("member.log")))
-		case <-time.After(poll):
+		case <-time.After(pollEvery):
 		}
 	}
 }
@@ -242,7 +243,7 @@ func (s *story) mark(ctx context.Context) error {
 func (s *story) follow(ctx context.Context) error {
 	ask := newDecisions(s.fleet)
 	defer ask.close()
-	tick := time.NewTicker(poll)
+	tick := time.NewTicker(pollEvery)
 	defer tick.Stop()
 	patience := time.Now().Add(30*time.Second + 6*s.o.window())
 	nothing := len(s.o.Slow)+len(s.o.SlowDisk) == 0
@@ -368,10 +369,8 @@ func (s *story) lost(ctx context.Context, c *Child) error {
 	if verb == "controller" && s.restarted < restarts {
 		s.restarted++
 		s.tell.say("the controller on %s ended and is started again (its log: %s)", name, c.Log)
-		select {
-		case <-ctx.Done():
+		if !poll.Sleep(ctx, time.Second) {
 			return ctx.Err()
-		case <-time.After(time.Second):
 		}
 		_, err := s.supervisor.Start(ctx, c.Process)
 		return err

@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"go.uber.org/goleak"
+
+	"suffrage/internal/poll/polltest"
 )
 
 // as gives the command that plays a role; the supervisor passes this process's
@@ -29,17 +31,6 @@ func as(t *testing.T, role string, args ...string) []string {
 }
 
 func alive(pid int) bool { return !errors.Is(syscall.Kill(pid, 0), syscall.ESRCH) }
-
-// eventually waits for a condition; the deadline is there only to end a test
-// that fails.
-func eventually(t *testing.T, what string, ok func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(20 * time.Second); !ok(); time.Sleep(10 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatalf("never happened: %s", what)
-		}
-	}
-}
 
 func TestSupervisorLeavesNothing(t *testing.T) {
 	defer goleak.VerifyNone(t)
@@ -59,7 +50,7 @@ func TestSupervisorLeavesNothing(t *testing.T) {
 				t.Fatal(err)
 			}
 			if tc.role == "stubborn" {
-				eventually(t, "it ignores SIGTERM", func() bool { b, _ := os.ReadFile(log); return len(b) > 0 })
+				polltest.Until(t, time.Minute, "it ignores SIGTERM", func() bool { b, _ := os.ReadFile(log); return len(b) > 0 })
 			}
 			cancel()
 			if err := <-done; err != nil {
@@ -145,7 +136,7 @@ func TestChildrenDieWithAKilledSupervisor(t *testing.T) {
 			}
 			cmd.Process.Kill()
 			cmd.Wait()
-			eventually(t, "the child is gone", func() bool { return !running(pid) })
+			polltest.Until(t, time.Minute, "the child is gone", func() bool { return !running(pid) })
 		})
 	}
 }

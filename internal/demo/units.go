@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"suffrage/internal/poll"
 	"suffrage/membership/host"
 )
 
@@ -98,9 +99,7 @@ func (u *Unit) keep(ctx context.Context, c *Child) {
 		case <-ctx.Done():
 			return
 		}
-		select {
-		case <-time.After(u.Restart):
-		case <-ctx.Done():
+		if !poll.Sleep(ctx, u.Restart) {
 			return
 		}
 		if u.supervisor.Told(c) {

@@ -13,6 +13,7 @@ import (
 
 	"go.uber.org/goleak"
 
+	"suffrage/internal/poll/polltest"
 	"suffrage/membership"
 	"suffrage/membership/host"
 )
@@ -54,7 +55,7 @@ func TestUnitRestartsUntilTheFence(t *testing.T) {
 	running.Go(func() { u.Run(ctx, l) })
 	client := host.Socket(h.Path(UnitSocket))
 	starts := func() int { s, _ := client.State(ctx); return s.Starts }
-	eventually(t, "the unit answers", func() bool { _, err := client.State(ctx); return err == nil })
+	polltest.Until(t, time.Minute, "the unit answers", func() bool { _, err := client.State(ctx); return err == nil })
 
 	for range 2 {
 		if err := client.Start(ctx); err != nil {
@@ -62,7 +63,7 @@ func TestUnitRestartsUntilTheFence(t *testing.T) {
 		}
 	}
 	kill()
-	eventually(t, "a killed one is started again", func() bool { return starts() == 2 })
+	polltest.Until(t, time.Minute, "a killed one is started again", func() bool { return starts() == 2 })
 	if err := client.Stop(ctx); err != nil {
 		t.Fatal(err)
 	}

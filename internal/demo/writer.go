@@ -7,6 +7,8 @@ import (
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"suffrage/internal/poll"
 )
 
 const (
@@ -82,10 +84,7 @@ func (w *writer) Run(ctx context.Context) Writes {
 				break
 			}
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(writePause):
-		}
+		poll.Sleep(ctx, writePause)
 	}
 	return w.seen
 }

@@ -16,6 +16,7 @@ import (
 	"google.golang.org/grpc/keepalive"
 
 	"suffrage/fitness"
+	"suffrage/internal/poll"
 	"suffrage/internal/text"
 	"suffrage/membership/etcd"
 )
@@ -112,7 +113,7 @@ func (e *Endpoint) Run(ctx context.Context) error {
 			return nil
 		}
 		e.listens(fmt.Errorf("endpoint: listen on %s: %w: does a member, or K3s's own etcd, listen there (endpoint.listen)?", e.o.Config.Listen, err))
-		if !pause(ctx, 5*time.Second) {
+		if !poll.Sleep(ctx, 5*time.Second) {
 			return nil
 		}
 	}

@@ -12,6 +12,7 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
+	"suffrage/internal/poll"
 	"suffrage/internal/text"
 )
 
@@ -44,7 +45,7 @@ func (g *router) run(ctx context.Context) {
 	defer g.publish(nil, nil, errEnds)
 	for {
 		g.round(ctx)
-		if !pause(ctx, leastPause) {
+		if !poll.Sleep(ctx, leastPause) {
 			return
 		}
 		select {
@@ -53,15 +54,6 @@ func (g *router) run(ctx context.Context) {
 		case <-g.kicked:
 		case <-time.After(lookEvery - leastPause):
 		}
-	}
-}
-
-func pause(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(d):
-		return true
 	}
 }
 

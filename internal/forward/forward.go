@@ -14,6 +14,7 @@ import (
 	"sync"
 	"time"
 
+	"suffrage/internal/poll"
 	"suffrage/internal/ready"
 )
 
@@ -64,10 +65,7 @@ func (f *Forward) Run(ctx context.Context, l net.Listener) error {
 func (f *Forward) watch(ctx context.Context) {
 	for ctx.Err() == nil {
 		f.choose(f.answering(ctx, f.Servers()))
-		select {
-		case <-ctx.Done():
-		case <-time.After(every):
-		}
+		poll.Sleep(ctx, every)
 	}
 }
 

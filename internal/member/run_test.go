@@ -11,7 +11,6 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -20,6 +19,7 @@ import (
 
 	"suffrage/internal/member"
 	"suffrage/internal/member/membertest"
+	"suffrage/internal/poll/polltest"
 )
 
 func TestMain(m *testing.M) {
@@ -61,7 +61,7 @@ func TestStopsBeforeItEverJoined(t *testing.T) {
 	m := c.Another()
 	m.Config.InitialCluster = map[string]string{m.Name: m.Config.AdvertisePeer, "away": "http://127.0.0.1:1"}
 	m.Start(true, false)
-	waitFor(t, "an open peer port", func() bool {
+	polltest.Until(t, membertest.Patience, "an open peer port", func() bool {
 		c, err := net.Dial("tcp", strings.TrimPrefix(m.Config.ListenPeer, "http://"))
 		if err == nil {
 			c.Close()
@@ -91,7 +91,7 @@ func TestRemovedMemberSaysSo(t *testing.T) {
 		t.Fatal(err)
 	}
 	gone := c.Members[2]
-	waitFor(t, "the removal", func() bool {
+	polltest.Until(t, membertest.Patience, "the removal", func() bool {
 		for _, m := range list.Members {
 			if m.Name == gone.Name {
 				// etcd refuses this at first (docs/etcd.md#new-connections).
@@ -108,15 +108,6 @@ func TestRemovedMemberSaysSo(t *testing.T) {
 			t.Errorf("a removed member ended with %v and this log:\n%s", err, log)
 		}
 		gone.Start(false, false)
-	}
-}
-
-func waitFor(t *testing.T, what string, done func() bool) {
-	t.Helper()
-	for until := time.Now().Add(membertest.Patience); !done(); time.Sleep(20 * time.Millisecond) {
-		if time.Now().After(until) {
-			t.Fatalf("no %s", what)
-		}
 	}
 }
 

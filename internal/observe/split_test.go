@@ -13,6 +13,7 @@ import (
 
 	"suffrage/internal/member/membertest"
 	"suffrage/internal/observe"
+	"suffrage/internal/poll/polltest"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
 )
@@ -21,12 +22,7 @@ func retry(t *testing.T, call func(context.Context) error) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), membertest.Patience)
 	defer cancel()
-	for err := call(ctx); err != nil; err = call(ctx) {
-		if ctx.Err() != nil {
-			t.Fatal(err)
-		}
-		time.Sleep(100 * time.Millisecond)
-	}
+	polltest.NoError(t, membertest.Patience, "etcd accepts the call", func() error { return call(ctx) })
 }
 
 // observeUntil repeats the run, because on a busy machine a healthy member may time out.

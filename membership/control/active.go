@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"suffrage/internal/poll"
 	"suffrage/membership"
 )
 
@@ -86,12 +87,10 @@ func (l *Loop) act(ctx context.Context, purpose string) error {
 				done[did], pause = true, l.Acting.Pace/16
 				continue
 			}
-			select {
-			case <-ctx.Done():
+			if !poll.Sleep(ctx, pause) {
 				return context.Cause(ctx)
-			case <-time.After(pause):
-				pause = min(2*pause, l.Acting.Pace)
 			}
+			pause = min(2*pause, l.Acting.Pace)
 		}
 	})
 	if errors.Is(err, errNothing) || ctx.Err() == nil && errors.Is(context.Cause(taking), errNothing) {

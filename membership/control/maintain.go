@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"suffrage/internal/poll"
 	"suffrage/membership"
 )
 
@@ -211,10 +212,8 @@ func (m *Maintainer) clear(ctx context.Context, o *Operator, host, by string) (m
 			m.Tell(fmt.Sprintf("Waiting until the clients on %s have moved to other voters (timeout %s)", on, membership.LeaveTime))
 			said = on
 		}
-		select {
-		case <-ctx.Done():
+		if !poll.Sleep(ctx, clearEvery) {
 			return in, ctx.Err()
-		case <-time.After(clearEvery):
 		}
 	}
 }

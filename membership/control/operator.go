@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"suffrage/fitness"
+	"suffrage/internal/poll"
 	"suffrage/membership"
 )
 
@@ -286,10 +287,8 @@ func (o *Operator) Restart(ctx context.Context, host, member, why string) error 
 		if !errors.Is(err, ErrUnknown) || !time.Now().Before(end) {
 			return err
 		}
-		select {
-		case <-ctx.Done():
+		if !poll.Sleep(ctx, restartTime/1000) { // soon, because a restart that ends before that is carried out twice
 			return err
-		case <-time.After(restartTime / 1000): // soon, because a restart that ends before that is carried out twice
 		}
 		if o.Journal.Check(ctx) != nil || o.Members.Spare(ctx, member) != nil {
 			return err

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"time"
 
+	"suffrage/internal/poll"
 	"suffrage/membership"
 )
 
@@ -54,10 +55,8 @@ func (c *Rollouts) Run(ctx context.Context) error {
 			c.Log.Info("rollout", "step", did)
 			said = did
 		}
-		select {
-		case <-ctx.Done():
+		if !poll.Sleep(ctx, pause) {
 			return ctx.Err()
-		case <-time.After(pause):
 		}
 	}
 }

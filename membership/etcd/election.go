@@ -12,6 +12,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/client/v3/concurrency"
 
+	"suffrage/internal/poll"
 	"suffrage/internal/strict"
 )
 
@@ -103,10 +104,8 @@ func campaign(ctx context.Context, client *clientv3.Client, prefix string, who C
 		if ctx.Err() == nil {
 			who.Stands(err)
 		}
-		select {
-		case <-ctx.Done():
+		if !poll.Sleep(ctx, again) {
 			return ctx.Err()
-		case <-time.After(again):
 		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"suffrage/internal/poll"
 	"suffrage/lease"
 	leaseetcd "suffrage/lease/etcd"
 	"suffrage/membership"
@@ -71,10 +72,8 @@ func (l Lease) Here(ctx context.Context, kv clientv3.KV) error {
 	defer cancel()
 	g, err := kv.Get(ctx, l.Key, clientv3.WithCountOnly())
 	for ; err != nil; g, err = kv.Get(ctx, l.Key, clientv3.WithCountOnly()) {
-		select {
-		case <-ctx.Done():
+		if !poll.Sleep(ctx, time.Second) {
 			return fmt.Errorf("etcd: read %s: %w", l.Key, errors.Join(err, context.Cause(ctx)))
-		case <-time.After(time.Second):
 		}
 	}
 	if g.Count == 0 {

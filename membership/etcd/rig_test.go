@@ -12,6 +12,7 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/member/membertest"
+	"suffrage/internal/poll"
 	"suffrage/membership"
 	"suffrage/membership/control"
 )
@@ -212,15 +213,8 @@ func (r *rig) listed(id string, want bool) {
 
 func (r *rig) eventually(what string, f func() error) {
 	r.t.Helper()
-	for {
-		err := f()
-		if err == nil {
-			return
-		}
-		if r.ctx.Err() != nil {
-			r.t.Fatalf("never: %s: %v", what, err)
-		}
-		time.Sleep(50 * time.Millisecond)
+	if err := poll.Until(r.ctx, 50*time.Millisecond, f); err != nil {
+		r.t.Fatalf("never: %s: %v", what, err)
 	}
 }
 

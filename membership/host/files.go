@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"suffrage/internal/durable"
+	"suffrage/internal/poll"
 	"suffrage/internal/strict"
 )
 
@@ -128,11 +129,9 @@ func take(ctx context.Context, f *os.File) (unlock func(), err error) {
 		if !errors.Is(err, unix.EWOULDBLOCK) && !errors.Is(err, unix.EINTR) {
 			break
 		}
-		select {
-		case <-ctx.Done():
+		if !poll.Sleep(ctx, 5*time.Millisecond) {
 			f.Close()
 			return nil, fmt.Errorf("host: lock %s: another process holds it: %w", f.Name(), context.Cause(ctx))
-		case <-time.After(5 * time.Millisecond):
 		}
 	}
 	f.Close()

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"suffrage/internal/poll/polltest"
 	"suffrage/membership"
 	"suffrage/membership/kube"
 	"suffrage/mesh-tests/kubetest"
@@ -121,15 +122,7 @@ func TestConditions(t *testing.T) {
 
 func until(t *testing.T, done func() error) {
 	t.Helper()
-	for end := time.Now().Add(kubetest.Patience); ; time.Sleep(100 * time.Millisecond) {
-		err := done()
-		if err == nil {
-			return
-		}
-		if time.Now().After(end) {
-			t.Fatal(err)
-		}
-	}
+	polltest.NoError(t, kubetest.Patience, "waiting for Kubernetes", done)
 }
 
 func patient(t *testing.T) context.Context {

@@ -24,6 +24,7 @@ import (
 	"suffrage/internal/demo"
 	"suffrage/internal/member"
 	"suffrage/internal/member/membertest"
+	"suffrage/internal/poll/polltest"
 	"suffrage/membership"
 )
 
@@ -199,16 +200,8 @@ func missing(is bool, said string) error {
 
 func wait(t *testing.T, what string, done func() error) {
 	t.Helper()
-	for end := time.Now().Add(2 * membertest.Patience); ; time.Sleep(300 * time.Millisecond) {
-		err := done()
-		if err == nil {
-			t.Logf("%s: %s", time.Now().Format(time.TimeOnly), what)
-			return
-		}
-		if time.Now().After(end) {
-			t.Fatalf("%s: %v", what, err)
-		}
-	}
+	polltest.Every(t, 300*time.Millisecond, 2*membertest.Patience, what, done)
+	t.Logf("%s: %s", time.Now().Format(time.TimeOnly), what)
 }
 
 // runs runs a process of Suffrage until the test ends.

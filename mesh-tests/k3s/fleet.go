@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"suffrage/internal/poll/polltest"
 	"suffrage/mesh-tests/kubetest"
 )
 
@@ -227,18 +228,11 @@ func (f *Fleet) Wait(what string, is func(context.Context) error) {
 // WaitFor is Wait with another patience.
 func (f *Fleet) WaitFor(patience time.Duration, what string, is func(context.Context) error) {
 	f.t.Helper()
-	for until := time.Now().Add(patience); ; {
+	polltest.NoError(f.t, patience, what, func() error {
 		ctx, cancel := context.WithTimeout(f.t.Context(), 10*time.Second)
-		err := is(ctx)
-		cancel()
-		if err == nil {
-			return
-		}
-		if time.Now().After(until) {
-			f.t.Fatalf("not yet: %s: %v", what, err)
-		}
-		time.Sleep(100 * time.Millisecond)
-	}
+		defer cancel()
+		return is(ctx)
+	})
 }
 
 // WaitExit waits until a host's process has ended by itself.

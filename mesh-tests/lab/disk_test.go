@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"testing"
 	"time"
+
+	"suffrage/internal/poll/polltest"
 )
 
 // What is written comes to the disk, and only fsync takes longer.
@@ -38,20 +40,20 @@ func TestDisk(t *testing.T) {
 	if took := sync(); took < slow {
 		t.Errorf("fsync in %v", took)
 	}
-	until(t, "a write is not slow", func() bool {
+	polltest.Until(t, far, "a write is not slow", func() bool {
 		began := time.Now()
 		_, err := f.WriteString("x")
 		return err == nil && time.Since(began) < slow
 	})
 	d.Slow("fil", 0)
-	until(t, "a file's own word counts", func() bool { return sync() < slow })
+	polltest.Until(t, far, "a file's own word counts", func() bool { return sync() < slow })
 	d.Slow("", 0)
 	d.Slow("fil", slow)
 	if took := sync(); took < slow {
 		t.Errorf("fsync in %v", took)
 	}
 	d.Slow("fil", 0)
-	until(t, "fsync is not slow any more", func() bool { return sync() < slow })
+	polltest.Until(t, far, "fsync is not slow any more", func() bool { return sync() < slow })
 	if err := os.Rename(filepath.Join(at, "file"), filepath.Join(at, "other")); err != nil {
 		t.Fatal(err)
 	}

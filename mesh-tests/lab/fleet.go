@@ -15,6 +15,7 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/demo"
+	"suffrage/internal/poll"
 	"suffrage/lease"
 	leaseetcd "suffrage/lease/etcd"
 	"suffrage/membership"
@@ -271,19 +272,12 @@ func (f *Fleet) mark(ctx context.Context) error {
 	return err
 }
 
-// retry does something until it succeeds or ctx ends.
+// retry repeats a step until it succeeds or the context ends.
 func retry(ctx context.Context, what string, do func() error) error {
-	for {
-		err := do()
-		if err == nil {
-			return nil
-		}
-		select {
-		case <-ctx.Done():
-			return fmt.Errorf("lab: %s: %w: %w", what, ctx.Err(), err)
-		case <-time.After(200 * time.Millisecond):
-		}
+	if err := poll.Until(ctx, 200*time.Millisecond, do); err != nil {
+		return fmt.Errorf("lab: %s: %w: %w", what, ctx.Err(), err)
 	}
+	return nil
 }
 
 // Node is the host with this name; that there is none is a mistake of the caller's.

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"suffrage/internal/demo"
+	"suffrage/internal/poll/polltest"
 )
 
 // supervised runs a supervisor until the test ends.
@@ -73,21 +74,21 @@ func TestHost(t *testing.T) {
 	start := func() *demo.Child { return startOn(h) }
 	c := start()
 	startOn(other)
-	until(t, "both tick", func() bool { return size() > 0 && sizeOn(other) > 0 })
+	polltest.Until(t, far, "both tick", func() bool { return size() > 0 && sizeOn(other) > 0 })
 	must(h.Freeze())
 	frozen, beside := size(), sizeOn(other)
 	// As long as that takes, the frozen one would have gone on as far.
-	until(t, "the other one ticks on", func() bool { return sizeOn(other) > beside+100 })
+	polltest.Until(t, far, "the other one ticks on", func() bool { return sizeOn(other) > beside+100 })
 	if size() != frozen {
 		t.Error("it goes on, frozen")
 	}
 	must(h.Thaw())
-	until(t, "it ticks again", func() bool { return size() > frozen })
+	polltest.Until(t, far, "it ticks again", func() bool { return size() > frozen })
 	must(h.Freeze())
 	must(h.Kill())
 	<-c.Ended()
 	must(h.Thaw())
 	off := size()
 	start()
-	until(t, "it ticks after another start", func() bool { return size() > off })
+	polltest.Until(t, far, "it ticks after another start", func() bool { return size() > off })
 }

@@ -13,6 +13,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"suffrage/internal/poll/polltest"
 )
 
 // far is a deadline beyond what anything here takes, near one for what is to
@@ -118,7 +120,7 @@ func TestDelay(t *testing.T) {
 	}
 	// How fast the others can be is the machine's affair; one answer in less than
 	// the delay proves that it is not on their way.
-	until(t, "h3 is not delayed", func() bool { rtt, err := ping(h1, h3.LocalAddr(), far); return err == nil && rtt < 40*time.Millisecond })
+	polltest.Until(t, far, "h3 is not delayed", func() bool { rtt, err := ping(h1, h3.LocalAddr(), far); return err == nil && rtt < 40*time.Millisecond })
 	set(t, n, 2, 1, Link{Delay: 40 * time.Millisecond, Jitter: 40 * time.Millisecond})
 	var seen []time.Duration
 	for range 30 {
@@ -134,7 +136,7 @@ func TestDelay(t *testing.T) {
 	if err := n.Clear(); err != nil {
 		t.Fatal(err)
 	}
-	until(t, "nothing is delayed", func() bool { rtt, err := ping(h1, h2.LocalAddr(), far); return err == nil && rtt < 40*time.Millisecond })
+	polltest.Until(t, far, "nothing is delayed", func() bool { rtt, err := ping(h1, h2.LocalAddr(), far); return err == nil && rtt < 40*time.Millisecond })
 }
 
 // Jitter does not reorder: TCP would take that for loss, and real paths rarely do.
@@ -307,13 +309,4 @@ func dial(t *testing.T, n *Network, host int, to net.Addr, wait time.Duration) (
 		t.Fatal(e)
 	}
 	return c, err
-}
-
-func until(t *testing.T, what string, is func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(far); !is(); time.Sleep(10 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatalf("never: %s", what)
-		}
-	}
 }

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"suffrage/internal/poll/polltest"
 )
 
 const ofAnother = "SUFFRAGE_LAB_TEST"
@@ -40,7 +42,7 @@ func TestInAnother(t *testing.T) {
 	if _, err := h.Start(t.Context(), "sleep", "sh", "-c", "exec 5>"+open+"; sleep 1000"); err != nil {
 		t.Fatal(err)
 	}
-	until(t, "the file is open", func() bool { _, err := os.Stat(open); return err == nil })
+	polltest.Until(t, far, "the file is open", func() bool { _, err := os.Stat(open); return err == nil })
 	if err := h.Freeze(); err != nil {
 		t.Fatal(err)
 	}
@@ -100,7 +102,7 @@ func TestWorldLeavesNothing(t *testing.T) {
 			}
 			_ = cmd.Wait() // it failed, one way or the other
 			if how == "kill" {
-				until(t, "no process is left", func() bool {
+				polltest.Until(t, far, "no process is left", func() bool {
 					b, err := os.ReadFile(filepath.Join(left[0], "cgroup.events"))
 					return err == nil && strings.Contains(string(b), "populated 0")
 				})

@@ -18,6 +18,7 @@ import (
 
 	"suffrage/fitness"
 	pages "suffrage/internal/page"
+	"suffrage/internal/poll/polltest"
 )
 
 // demo runs `suffrage demo` until it is stopped. It gives the address of its page, and
@@ -178,11 +179,8 @@ func TestFleet(t *testing.T) {
 
 func waitForPage(t *testing.T, base string) {
 	t.Helper()
-	var err error
-	for limit := time.Now().Add(patience); time.Now().Before(limit); time.Sleep(200 * time.Millisecond) {
-		if _, err = model(base); err == nil {
-			return
-		}
-	}
-	t.Fatal("the page does not answer: ", err)
+	polltest.NoError(t, patience, "the web UI answers", func() error {
+		_, err := model(base)
+		return err
+	})
 }

@@ -18,6 +18,8 @@ import (
 	"time"
 
 	"go.yaml.in/yaml/v3"
+
+	"suffrage/internal/poll/polltest"
 )
 
 const deployed = "../../deploy/prometheus/"
@@ -242,15 +244,5 @@ func (s *server) alerts() ([]alert, error) {
 // eventually waits until f gives no error.
 func eventually(t *testing.T, most time.Duration, what string, f func() error) {
 	t.Helper()
-	end := time.Now().Add(most)
-	for {
-		err := f()
-		if err == nil {
-			return
-		}
-		if time.Now().After(end) {
-			t.Fatalf("%s: not within %v: %v", what, most, err)
-		}
-		time.Sleep(300 * time.Millisecond)
-	}
+	polltest.Every(t, 300*time.Millisecond, most, what, f)
 }

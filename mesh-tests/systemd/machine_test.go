@@ -13,6 +13,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"suffrage/internal/poll/polltest"
 )
 
 // machine is one booted host.
@@ -38,11 +40,7 @@ func pause() { time.Sleep(20 * time.Millisecond) }
 
 func eventually(t *testing.T, what string, is func() bool) {
 	t.Helper()
-	for deadline := time.Now().Add(lasting); !is(); pause() {
-		if time.Now().After(deadline) {
-			t.Fatalf("not so within %v: %s", lasting, what)
-		}
-	}
+	polltest.Until(t, lasting, what, is)
 }
 
 // boot makes a host and waits until it runs. more are further directories that

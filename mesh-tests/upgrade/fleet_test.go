@@ -21,6 +21,7 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/demo"
+	"suffrage/internal/poll/polltest"
 	"suffrage/membership"
 	"suffrage/mesh-tests/lab"
 )
@@ -171,15 +172,7 @@ func (f *fleet) do(err error) {
 // wait tries something until it succeeds.
 func (f *fleet) wait(what string, try func() error) {
 	f.t.Helper()
-	for began := time.Now(); ; time.Sleep(200 * time.Millisecond) {
-		err := try()
-		if err == nil {
-			break
-		}
-		if time.Since(began) > far {
-			f.t.Fatalf("never: %s: %v", what, err)
-		}
-	}
+	polltest.Every(f.t, 200*time.Millisecond, far, what, try)
 	f.t.Logf("%s  %s", time.Now().Format("15:04:05"), what)
 }
 

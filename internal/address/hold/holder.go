@@ -23,6 +23,7 @@ import (
 	"time"
 
 	"suffrage/internal/address"
+	"suffrage/internal/poll"
 )
 
 // Store has the shared record.
@@ -124,7 +125,7 @@ func (h *Holder) Run(ctx context.Context) error {
 	end, cancel := context.WithTimeout(context.WithoutCancel(ctx), 3*round)
 	defer cancel()
 	for h.holds() && end.Err() == nil {
-		pause(end, h.step(end, errors.New("this service stops")))
+		poll.Sleep(end, h.step(end, errors.New("this service stops")))
 	}
 	return h.remove()
 }
@@ -134,19 +135,12 @@ func (h *Holder) Run(ctx context.Context) error {
 func (h *Holder) HandOver(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, 4*round)
 	defer cancel()
-	for holds := true; holds; pause(ctx, soon) {
+	for holds := true; holds; poll.Sleep(ctx, soon) {
 		select {
 		case <-ctx.Done():
 			return
 		case holds = <-h.holding:
 		}
-	}
-}
-
-func pause(ctx context.Context, d time.Duration) {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
 	}
 }
 
@@ -182,7 +176,7 @@ func (h *Holder) released(ctx context.Context, unable error) error {
 		if h.o.Target.Follow(false) || h.o.Clock()-h.leaving > unitTime {
 			return unable
 		}
-		pause(ctx, soon)
+		poll.Sleep(ctx, soon)
 	}
 	return nil
 }

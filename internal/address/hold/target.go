@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/coreos/go-systemd/v22/dbus"
+
+	"suffrage/internal/poll"
 )
 
 // retryTime is the time before systemd is asked again after a failure.
@@ -78,7 +80,7 @@ func (t *Target) Run(ctx context.Context) {
 			said = err.Error()
 			t.log.Warn("systemd does not start or stop what belongs to the address. If this service lacks the permission, run: sudo suffrage standby prepare", "unit", t.name, "err", err)
 		}
-		pause(ctx, retryTime)
+		poll.Sleep(ctx, retryTime)
 	}
 }
 

@@ -12,6 +12,8 @@ import (
 
 	"github.com/vishvananda/netlink"
 	"github.com/vishvananda/netns"
+
+	"suffrage/internal/poll/polltest"
 )
 
 // TestLink has two hosts on one cable, each a network namespace: this one, and a neighbour.
@@ -21,7 +23,7 @@ func TestLink(t *testing.T) {
 	}
 	here, there := hosts(t)
 	l := Link{Addresses: []netip.Prefix{netip.MustParsePrefix("10.9.0.9/24"), netip.MustParsePrefix("fd09::9/64")}}
-	eventually(t, "both can be asked for", func() bool { // IPv6 needs a second after the cable is in
+	polltest.Until(t, time.Minute, "both can be asked for", func() bool { // IPv6 needs a second after the cable is in
 		_, err := l.Others(t.Context())
 		return err == nil
 	})
@@ -34,7 +36,7 @@ func TestLink(t *testing.T) {
 		if err := errors.Join(err, there.AddrAdd(cable, theirs)); err != nil {
 			t.Fatal(err)
 		}
-		eventually(t, "the neighbour answers for "+taken.String()+" with its MAC address", func() bool {
+		polltest.Until(t, time.Minute, "the neighbour answers for "+taken.String()+" with its MAC address", func() bool {
 			who, err := l.Others(t.Context())
 			return err == nil && bytes.Equal(who, cable.Attrs().HardwareAddr)
 		})
@@ -65,7 +67,7 @@ func TestLink(t *testing.T) {
 	if who, err := l.Others(t.Context()); who != nil || err != nil {
 		t.Errorf("this host takes itself for another one: %v, %v", who, err)
 	}
-	eventually(t, "the kernel removes them", func() bool { got, _, err := l.there(); return err == nil && len(got) == 0 })
+	polltest.Until(t, time.Minute, "the kernel removes them", func() bool { got, _, err := l.there(); return err == nil && len(got) == 0 })
 	if err := errors.Join(l.Set(time.Minute), l.Remove(), l.Remove()); err != nil {
 		t.Error(err)
 	}
@@ -195,13 +197,4 @@ func hosts(t *testing.T) (here, there *netlink.Handle) {
 		}
 	}
 	return handles["1"], handles["2"]
-}
-
-func eventually(t *testing.T, what string, ok func() bool) {
-	t.Helper()
-	for end := time.Now().Add(30 * time.Second); !ok(); time.Sleep(50 * time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatalf("not within 30s: %s", what)
-		}
-	}
 }

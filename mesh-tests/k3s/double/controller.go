@@ -6,6 +6,8 @@ import (
 	"time"
 
 	core "k8s.io/api/core/v1"
+
+	"suffrage/internal/poll"
 )
 
 // lookEvery is how soon a change of a Node is seen. K3s watches; looking is
@@ -21,7 +23,7 @@ func onNodes(ctx context.Context, api *apiClient, log *slog.Logger, sync func(co
 		wait    time.Duration // before the next time, after another one
 	}
 	known := map[string]state{}
-	for pause(ctx, lookEvery) {
+	for poll.Sleep(ctx, lookEvery) {
 		nodes, err := api.list(ctx, "")
 		if err != nil {
 			continue // whoever serves it is away

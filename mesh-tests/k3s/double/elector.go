@@ -8,6 +8,8 @@ import (
 	coordination "k8s.io/api/coordination/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	meta "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"suffrage/internal/poll"
 )
 
 // errLost: as in K3s, a server that loses the Lease ends.
@@ -29,7 +31,7 @@ type elector struct {
 func (e *elector) run(ctx context.Context, lead func(context.Context) error) error {
 	retry := min(2*time.Second, e.duration/10)
 	for !e.attempt(ctx) {
-		if !pause(ctx, retry) {
+		if !poll.Sleep(ctx, retry) {
 			return nil
 		}
 	}
@@ -38,7 +40,7 @@ func (e *elector) run(ctx context.Context, lead func(context.Context) error) err
 	ended := make(chan error, 1)
 	go func() { ended <- lead(leading) }()
 	for renewed := time.Now(); ; {
-		if !pause(ctx, retry) {
+		if !poll.Sleep(ctx, retry) {
 			stop()
 			return errors.Join(<-ended, e.release())
 		}
@@ -88,14 +90,4 @@ func (e *elector) release() error {
 	none := ""
 	l.Spec.HolderIdentity = &none
 	return e.api.setLease(ctx, l)
-}
-
-// pause gives false when ctx ends first.
-func pause(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-ctx.Done():
-		return false
-	}
 }

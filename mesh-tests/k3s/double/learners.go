@@ -12,6 +12,8 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	core "k8s.io/api/core/v1"
 	meta "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"suffrage/internal/poll"
 )
 
 const keyProgress = "k3s/etcd/learnerProgress"
@@ -30,7 +32,7 @@ func (s *server) manageLearners(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	for said := ""; pause(ctx, s.o.Manage); {
+	for said := ""; poll.Sleep(ctx, s.o.Manage); {
 		now := ""
 		if err := s.manageOnce(ctx, api); err != nil && ctx.Err() == nil {
 			now = err.Error()
