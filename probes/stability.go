@@ -7,6 +7,8 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+
+	"suffrage/internal/durable"
 )
 
 // Counter is something that only grows while the machine is up, such as the
@@ -83,23 +85,8 @@ func (s *Stability) reboot() (bool, error) {
 	if before == id {
 		return false, nil
 	}
-	if err := replaceFile(s.file, id+"\n"); err != nil {
-		return false, err
+	if err := durable.WriteFile(s.file, []byte(id+"\n"), 0o600); err != nil {
+		return false, diskError("write", s.file, err)
 	}
 	return before != "", nil
-}
-
-// replaceFile never leaves half a file: a crash in between leaves the old one.
-func replaceFile(path, text string) error {
-	tmp := path + ".new"
-	f, err := os.OpenFile(tmp, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
-	if err != nil {
-		return diskError("write", path, err)
-	}
-	_, err = f.WriteString(text)
-	err = errors.Join(err, f.Sync(), f.Close())
-	if err == nil {
-		err = os.Rename(tmp, path)
-	}
-	return diskError("write", path, err)
 }

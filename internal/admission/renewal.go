@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"suffrage/internal/durable"
 	"suffrage/internal/identity"
 )
 
@@ -73,7 +74,7 @@ func (r Renewal) Datastore(now time.Time) error {
 	if err != nil {
 		return err
 	}
-	return identity.ReplaceFile(filepath.Join(r.Kept, name), text, 0o644)
+	return durable.WriteFile(filepath.Join(r.Kept, name), text, 0o644)
 }
 
 // mayReplace looks whether a file is a link into Kept. A plain file may become one; any other link is the owner's
@@ -96,7 +97,7 @@ func (r Renewal) trust(list *identity.List) error {
 	if err != nil || !ours {
 		return err
 	}
-	return identity.ReplaceFile(filepath.Join(r.Kept, "ca.crt"), []byte(list.CA), 0o644)
+	return durable.WriteFile(filepath.Join(r.Kept, "ca.crt"), []byte(list.CA), 0o644)
 }
 
 // fits says why peers would refuse a certificate, now or once the authority was replaced: the new one is the first
@@ -140,11 +141,11 @@ func (r Renewal) ask(ctx context.Context, list *identity.List, self identity.Ros
 		return fmt.Errorf("the new certificate from the fleet's authority on %s cannot be used: %w", at, err)
 	}
 	if answer.Kubeconfig != "" { // before the certificate, which is why it was asked for
-		if err := identity.ReplaceFile(filepath.Join(r.Kept, KubeconfigFile), []byte(answer.Kubeconfig), 0o600); err != nil {
+		if err := durable.WriteFile(filepath.Join(r.Kept, KubeconfigFile), []byte(answer.Kubeconfig), 0o600); err != nil {
 			return err
 		}
 	}
-	return identity.ReplaceFile(filepath.Join(r.Kept, "host.crt"), []byte(answer.Certificate), 0o644)
+	return durable.WriteFile(filepath.Join(r.Kept, "host.crt"), []byte(answer.Certificate), 0o644)
 }
 
 // KubeconfigFile is where a host keeps Answer.Kubeconfig, in Kept, and the authority its own, in its folder.

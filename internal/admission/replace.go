@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"suffrage/internal/durable"
 	"suffrage/internal/identity"
 )
 
@@ -83,7 +84,7 @@ func (s *Server) forget(ctx context.Context, w Wish, trusted []*x509.Certificate
 func (s *Server) trust(ctx context.Context, all ...*x509.Certificate) error {
 	ca := identity.EncodeCertificates(all...)
 	if string(s.ca) != string(ca) {
-		if err := identity.ReplaceFile(s.source.Authority, ca, 0o644); err != nil {
+		if err := durable.WriteFile(s.source.Authority, ca, 0o644); err != nil {
 			return err
 		}
 		s.ca = ca

@@ -17,6 +17,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"suffrage/internal/durable"
 	"suffrage/internal/identity"
 	"suffrage/internal/strict"
 )
@@ -148,7 +149,7 @@ func (s *Server) loadStore() error {
 func (s *Server) saveStore() error {
 	text, err := json.Marshal(s.store)
 	if err == nil {
-		err = identity.ReplaceFile(s.storeFile(), text, 0o600)
+		err = durable.WriteFile(s.storeFile(), text, 0o600)
 	}
 	if err != nil {
 		return fmt.Errorf("admission: keep the invitations: %w", err)

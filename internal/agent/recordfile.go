@@ -19,7 +19,7 @@ import (
 	"time"
 
 	"suffrage/fitness"
-	"suffrage/internal/identity"
+	"suffrage/internal/durable"
 	"suffrage/internal/poll"
 )
 
@@ -196,7 +196,7 @@ func (f *recordFile) save() error {
 	if err := cmp.Or(err, packer.Close()); err != nil {
 		return err
 	}
-	return identity.ReplaceFile(f.path, packed.Bytes(), 0o600)
+	return durable.WriteFile(f.path, packed.Bytes(), 0o600)
 }
 
 // run saves the record from time to time, and once more when the context ends.

@@ -13,7 +13,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 	api "k8s.io/client-go/tools/clientcmd/api"
 
-	"suffrage/internal/identity"
+	"suffrage/internal/durable"
 )
 
 // The service accounts of deploy/kubernetes-k3s: the hosts', and that of the fleet's authority,
@@ -52,7 +52,7 @@ func (i Issuer) Begin(ctx context.Context, admin *rest.Config, server string, va
 	if err != nil {
 		return err
 	}
-	return identity.ReplaceFile(i.File, text, 0o600)
+	return durable.WriteFile(i.File, text, 0o600)
 }
 
 // Issue makes a kubeconfig for a host. Its token is good for this long.
@@ -73,7 +73,7 @@ func (i Issuer) Issue(ctx context.Context, validity time.Duration) ([]byte, erro
 	if err != nil {
 		return nil, err
 	}
-	if err := identity.ReplaceFile(i.File, text, 0o600); err != nil {
+	if err := durable.WriteFile(i.File, text, 0o600); err != nil {
 		return nil, fmt.Errorf("apiserver: renew the authority's kubeconfig: %w", err)
 	}
 	return kubeconfig(own.Host, own.CAData, token)

@@ -6,11 +6,9 @@ import (
 	"io"
 	"io/fs"
 	"os"
-	"path/filepath"
 	"regexp"
 	"strings"
 	"syscall"
-	"time"
 
 	"suffrage/internal/durable"
 )
@@ -101,43 +99,12 @@ func readBoundedFile(path string, most int) ([]byte, error) {
 	return data, nil
 }
 
-// writeNew makes a file that was not there. A hard link, unlike a rename, never replaces: of two
-// writers at once one gets fs.ErrExist. A crash in between can leave a file named .new-*, of the same
-// mode, behind: the next call removes it.
+// writeNew makes a file that was not there. Of two writers at once, one gets fs.ErrExist.
 func writeNew(path string, data []byte, mode fs.FileMode) error {
 	if _, err := os.Lstat(path); err == nil {
 		return fmt.Errorf("%s: %w", path, fs.ErrExist)
 	}
-	dir := filepath.Dir(path)
-	removeLeft(dir)
-	tmp, err := os.CreateTemp(dir, ".new-*") // mode 0600
-	if err != nil {
-		return err
-	}
-	defer os.Remove(tmp.Name())
-	_, err = tmp.Write(data)
-	err = errors.Join(err, tmp.Chmod(mode), tmp.Sync(), tmp.Close())
-	if err != nil {
-		return err
-	}
-	if err := os.Link(tmp.Name(), path); err != nil {
-		return err
-	}
-	if err := os.Remove(tmp.Name()); err != nil {
-		return err
-	}
-	return durable.Sync(dir)
-}
-
-// removeLeft removes what a killed writeNew left in dir. Another one may be at work, which takes no
-// minute.
-func removeLeft(dir string) {
-	left, _ := filepath.Glob(filepath.Join(dir, ".new-*"))
-	for _, file := range left {
-		if info, err := os.Lstat(file); err == nil && info.Mode().IsRegular() && time.Since(info.ModTime()) > time.Minute {
-			_ = os.Remove(file)
-		}
-	}
+	return durable.Writer{Exclusive: true}.WriteFile(path, data, mode)
 }
 
 var shellSafe = regexp.MustCompile(`^[A-Za-z0-9_./-]+$`)

@@ -109,7 +109,7 @@ func (s Source) Accept(text []byte) (taken bool, err error) {
 func (s Source) Write(l *List) error {
 	err := os.MkdirAll(filepath.Dir(s.List), 0o755)
 	if err == nil {
-		err = ReplaceFile(s.List, l.Text(), 0o644)
+		err = durable.WriteFile(s.List, l.Text(), 0o644)
 	}
 	if err != nil {
 		return fmt.Errorf("identity: keep list %d of the fleet's hosts: %w", l.Number, err)
@@ -159,20 +159,5 @@ func (s Source) Signs(got Fingerprint) bool {
 	return false
 }
 
-// ReplaceFile writes a file under another name, and gives it its own once it is on the disk.
-func ReplaceFile(path string, data []byte, mode fs.FileMode) error {
-	dir := filepath.Dir(path)
-	tmp, err := os.CreateTemp(dir, ".new-*")
-	if err != nil {
-		return err
-	}
-	defer os.Remove(tmp.Name())
-	_, err = tmp.Write(data)
-	if err := errors.Join(err, tmp.Chmod(mode), tmp.Sync(), tmp.Close()); err != nil {
-		return err
-	}
-	if err := os.Rename(tmp.Name(), path); err != nil {
-		return err
-	}
-	return durable.Sync(dir)
-}
+// ReplaceFile is durable.WriteFile.
+var ReplaceFile = durable.WriteFile

@@ -177,21 +177,11 @@ func sum(b []byte) string {
 // replace returns when the file is on the disk under its name, whole. Its
 // directory is root's.
 func replace(path string, content []byte, f former) error {
-	temp, err := os.CreateTemp(filepath.Dir(path), ".suffrage-*")
-	if err != nil {
-		return fmt.Errorf("standby: write: %w", err)
-	}
-	defer os.Remove(temp.Name())
-	_, err = temp.Write(content)
-	err = errors.Join(err, temp.Chown(f.UID, f.GID), temp.Chmod(f.Mode), temp.Sync(), temp.Close())
-	if err == nil && !f.Modified.IsZero() {
-		err = os.Chtimes(temp.Name(), time.Time{}, f.Modified)
-	}
-	if err == nil {
-		err = os.Rename(temp.Name(), path)
-	}
-	if err != nil {
+	w := durable.Writer{Prepare: func(temp *os.File) error {
+		return errors.Join(temp.Chown(f.UID, f.GID), os.Chtimes(temp.Name(), time.Time{}, f.Modified)) // a zero time changes nothing
+	}}
+	if err := w.WriteFile(path, content, f.Mode); err != nil {
 		return fmt.Errorf("standby: write %s: %w", path, err)
 	}
-	return durable.Sync(filepath.Dir(path))
+	return nil
 }

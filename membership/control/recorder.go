@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"suffrage/internal/durable"
 	"suffrage/membership"
 )
 
@@ -36,48 +37,21 @@ func (r *Recorder) Keep(in membership.Inputs, d membership.Decision) error {
 		return err
 	}
 	name := d.At.UTC().Format("20060102T150405.000000Z") + "-" + string(d.Kind) + suffix
-	return r.write(filepath.Join(r.Dir, name), b.Bytes())
+	if err := durable.WriteFile(filepath.Join(r.Dir, name), b.Bytes(), keptMode); err != nil {
+		return fmt.Errorf("control: keep inputs in %s: %w; free space there, or set controller.records elsewhere", r.Dir, err)
+	}
+	return nil
 }
 
 // keptMode is the mode of all files that a controller keeps. The group may read them, because
 // it may also enter their directory.
 const keptMode = 0o640
 
-// unfinished begins the names of files that are still being written.
-const unfinished = ".keep-"
-
-func (r *Recorder) write(path string, data []byte) error {
-	f, err := os.OpenFile(filepath.Join(r.Dir, unfinished+filepath.Base(path)), os.O_WRONLY|os.O_CREATE|os.O_TRUNC, keptMode)
-	if err != nil {
-		return fmt.Errorf("control: keep inputs: %w", err)
-	}
-	_, err = f.Write(data)
-	if err == nil {
-		err = f.Sync() // or a power cut leaves an empty file under the final name
-	}
-	if cerr := f.Close(); err == nil {
-		err = cerr
-	}
-	if err == nil {
-		err = os.Rename(f.Name(), path)
-	}
-	if err != nil {
-		os.Remove(f.Name())
-		return fmt.Errorf("control: keep inputs in %s: %w; free space there, or set controller.records elsewhere", r.Dir, err)
-	}
-	return nil
-}
-
 // prune makes room for that many more files and bytes.
 func (r *Recorder) prune(files int, bytes int64) error {
 	entries, err := os.ReadDir(r.Dir) // sorted by name, which is by time
 	if err != nil {
 		return fmt.Errorf("control: keep inputs: %w", err)
-	}
-	for _, e := range entries {
-		if strings.HasPrefix(e.Name(), unfinished) { // of a controller that was killed
-			os.Remove(filepath.Join(r.Dir, e.Name()))
-		}
 	}
 	entries = slices.DeleteFunc(entries, func(e os.DirEntry) bool { return !strings.HasSuffix(e.Name(), suffix) })
 	sizes := make([]int64, len(entries))

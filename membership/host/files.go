@@ -49,27 +49,11 @@ func (d files) write(name string, v any) error {
 
 // replace is write with the content given.
 func (d files) replace(name string, data []byte) error {
-	// One writer at a time, so the name can be fixed and no litter grows.
-	temp := d.file("." + name + ".new")
-	d.at("create", name)
-	f, err := os.OpenFile(temp, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
-	if err != nil {
-		return fmt.Errorf("host: write: %w", err)
-	}
-	d.at("fill", name)
-	_, err = f.Write(data)
-	if err == nil {
-		d.at("sync", name)
-		err = f.Sync()
-	}
-	if err := errors.Join(err, f.Close()); err != nil {
+	w := durable.Writer{Before: d.point}
+	if err := w.WriteFile(d.file(name), data, 0o600); err != nil {
 		return fmt.Errorf("host: write %s: %w", d.file(name), err)
 	}
-	d.at("rename", name)
-	if err := os.Rename(temp, d.file(name)); err != nil {
-		return fmt.Errorf("host: write: %w", err)
-	}
-	return d.sync()
+	return nil
 }
 
 // read gives false where there is no such file.
