@@ -122,7 +122,7 @@ func (m *motion) startHeld(step string) []Refusal {
 }
 
 // newcomerLacks says what the new voter lacks for its vote at a moment, or returns nil.
-func (m *motion) newcomerLacks(at rune) *Refusal {
+func (m *motion) newcomerLacks(at phase) *Refusal {
 	if m.inputs.View.host(m.op.In) == nil {
 		return new(owner(NoCandidate, m.op.In, "it was removed from the roster", "add it to the roster again, or: suffrage operations stop "+m.op.ID))
 	}

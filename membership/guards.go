@@ -2,7 +2,6 @@ package membership
 
 import (
 	"slices"
-	"strings"
 )
 
 // guard is one condition for a change: a row of the tables below.
@@ -12,85 +11,136 @@ type guard struct {
 	// asks is the condition in words, for docs/reference/conditions.md.
 	asks string
 	find func(*assessment, change) []Refusal
-	// when has one word for each column. Its letters are the moments at which the guard is
-	// asked about that kind of change.
-	when string
+	when when
 }
 
-// The moments at which guards are asked. A capital letter ignores refusals about the voter that
-// loses its vote or restarts: its trouble is why it goes.
+// when has the phases in which a guard is checked, for each kind of change. idle is for what is
+// shown while no change is due.
+type when struct {
+	idle, swap, grow, shrink, removeDead, stepDown, stepUp, lead, hostDown phase
+}
+
+// phase is a point in a change at which conditions are checked, or a set of them.
+type phase uint16
+
 const (
-	planning = 'p' // before planning
-	starting = 's' // before an operation's snapshot, its new member, or its restart
-	giving   = 'g' // before the newcomer gets its vote
-	voting   = 'v' // before a vote is taken away, and before a voter restarts
-	removing = 'r' // before the old voter is removed, in addition to voting
-	unasked  = 'a' // before an automatic change; if the owner asked for it, there is only a warning
+	planning phase = 1 << iota // before planning
+	starting                   // before an operation's snapshot, its new member, or its restart
+	giving                     // before the newcomer gets its vote
+	voting                     // before a vote is taken away, and before a voter restarts
+	removing                   // before the old voter is removed, in addition to voting
+	unasked                    // before an automatic change; if the owner asked for it, there is only a warning
+
+	untilStart = planning | starting
+	untilVote  = untilStart | giving
 )
 
-// columns are the kinds of change in the order of the tables. NoChange is for what is shown
-// while nothing is to be done.
-var columns = []ChangeKind{NoChange, Swap, Grow, Shrink, RemoveDead, StepDown, StepUp, Lead, GoDown}
+// exempt checks a guard in these phases, but ignores refusals about the voter that loses its vote
+// or restarts: its trouble is why it goes.
+func exempt(p phase) phase { return p << 8 }
 
 // clusterGuards look at what etcd, Kubernetes and the agents answer.
 //
 // The removal of a dead voter is the way out of an emergency. So it needs only what makes it
 // safe: a quorum that agrees on it (dead.go), a leader, and a datastore that takes the Lease.
 var clusterGuards = []guard{
-	//                                                                                      nothing swap grow shrink dead down up lead off
-	{[]Code{ClusterReplaced}, "the cluster is the one that was recorded", seen(guardIdentity), "p ps ps ps ps ps ps p p"},
-	{[]Code{IdentityMismatch}, "each member belongs to one host", seen(guardOneMember), "p psgv psgv psv - psv psv p p"},
-	{[]Code{NoLeader}, "all voters that answer name one voter as leader", seen(guardLeader), "p psgv psgv psv psv psv psv p p"},
-	{[]Code{AlarmRaised}, "etcd raises no alarm", seen(guardAlarms), "p psgv psgv psv psv psv psv p p"},
-	{[]Code{DatabaseFull}, "every voter's database has room for the operation's records", seen(guardDatabaseRoom), "p p p p - p p - -"},
-	{[]Code{StaleRemoval}, "no removal is left over from another operation", seen(guardRemovals), "p psgV psgV psV psV psV psV - P"},
-	{[]Code{UnstartedMember}, "every voter has started once", seen(guardVoters), "p psgV psgV psV - psV psV p P"},
-	{[]Code{VoterNotResponding, VoterDown, DownOnPurpose}, "the etcd of every voter answers", seen(guardVoters), "p psgV psgV psV - psV psV p P"},
-	{[]Code{VoterNotResponding, VoterDown, DownOnPurpose}, "a quorum of the voters answers", seen(guardQuorum), "- - - - SV - - - -"},
-	{[]Code{VoterLagging, VoterUnhealthy}, "every voter is level and reports no error", seen(guardVoters), "p PSGV psgV PSV - PSV psV - P"},
-	{[]Code{MembershipDisagrees}, "every voter lists the same members", seen(guardOpinions), "p psgV psgV psV - psV psV - P"},
-	{[]Code{DowngradeOpen}, "no etcd downgrade is open", seen(guardDowngrade), "p psgv psgv psv - psv psv - -"},
-	{[]Code{UnsafeVersion, VersionSkew}, "every voter runs the same safe version of etcd", guardVersions, "p PSR ps PSR - ps ps - -"},
-	{[]Code{DataDiffers}, "all voters store the same data", guardData, "p PSR ps PSR - ps ps - P"},
-	{[]Code{DataUncompared}, "the data of every voter were compared since it came back", seen(guardCompared), "- A A A - - - - P"},
-	{[]Code{LearnerPresent}, "no learner is there", seen(guardLearners), "p ps ps ps - ps ps p p"},
-	{[]Code{BelowMinimum}, "three voters or more", seen(guardCount), "- ps - - - ps ps - -"},
-	{[]Code{BelowMinimum}, "three voters or more, or the one that the owner asked for", seen(guardFew), "p - - - - - - - -"},
-	{[]Code{NoTolerance}, "the other voters are a quorum", guardRest, "- - - - - - - - p"},
-	{[]Code{TooManyVoters}, "no more voters than can be judged", seen(guardCount), "p ps ps ps - ps ps - -"},
-	{[]Code{BelowTarget, ExtraVoter, EvenTarget}, "as many voters as the target, which is odd", seen(guardCount), "p ps - - - ps - - -"},
-	{[]Code{AtCeiling}, "room for one more member below the maximum", seen(guardCount), "p ps ps - - ps - - -"},
-	{[]Code{ForeignController}, "nobody else adds and removes members", seen(guardForeign), "p ps ps ps - ps ps - -"},
-	{[]Code{MemberUnmapped}, "every voter is on a host of its own", seen(guardHosts), "p ps ps ps - ps ps - p"},
-	{[]Code{VoterNotResponding, VoterDown, DownOnPurpose}, "the agent of every voter answers", seen(guardAgents), "p ps ps ps - ps ps - -"},
-	{[]Code{VoterNotResponding, VoterDown, DownOnPurpose}, "where agents run, the agent of every other voter answers", guardOtherAgents, "- - - - - - - - P"},
-	{[]Code{VoterNotResponding}, "no voter is shutting down", seen(guardShutdown), "- ps ps ps - ps ps - P"},
-	{[]Code{PairUnreachable}, "all voters reach each other", guardPairs, "p psR ps psR - ps ps - P"},
+	{[]Code{ClusterReplaced}, "the cluster is the one that was recorded", seen(guardIdentity),
+		when{idle: planning, swap: untilStart, grow: untilStart, shrink: untilStart, removeDead: untilStart,
+			stepDown: untilStart, stepUp: untilStart, lead: planning, hostDown: planning}},
+	{[]Code{IdentityMismatch}, "each member belongs to one host", seen(guardOneMember),
+		when{idle: planning, swap: untilVote | voting, grow: untilVote | voting, shrink: untilStart | voting,
+			stepDown: untilStart | voting, stepUp: untilStart | voting, lead: planning, hostDown: planning}},
+	{[]Code{NoLeader}, "all voters that answer name one voter as leader", seen(guardLeader),
+		when{idle: planning, swap: untilVote | voting, grow: untilVote | voting, shrink: untilStart | voting, removeDead: untilStart | voting,
+			stepDown: untilStart | voting, stepUp: untilStart | voting, lead: planning, hostDown: planning}},
+	{[]Code{AlarmRaised}, "etcd raises no alarm", seen(guardAlarms),
+		when{idle: planning, swap: untilVote | voting, grow: untilVote | voting, shrink: untilStart | voting, removeDead: untilStart | voting,
+			stepDown: untilStart | voting, stepUp: untilStart | voting, lead: planning, hostDown: planning}},
+	{[]Code{DatabaseFull}, "every voter's database has room for the operation's records", seen(guardDatabaseRoom),
+		when{idle: planning, swap: planning, grow: planning, shrink: planning, stepDown: planning, stepUp: planning}},
+	{[]Code{StaleRemoval}, "no removal is left over from another operation", seen(guardRemovals),
+		when{idle: planning, swap: untilVote | exempt(voting), grow: untilVote | exempt(voting), shrink: untilStart | exempt(voting), removeDead: untilStart | exempt(voting),
+			stepDown: untilStart | exempt(voting), stepUp: untilStart | exempt(voting), hostDown: exempt(planning)}},
+	{[]Code{UnstartedMember}, "every voter has started once", seen(guardVoters),
+		when{idle: planning, swap: untilVote | exempt(voting), grow: untilVote | exempt(voting), shrink: untilStart | exempt(voting),
+			stepDown: untilStart | exempt(voting), stepUp: untilStart | exempt(voting), lead: planning, hostDown: exempt(planning)}},
+	{[]Code{VoterNotResponding, VoterDown, DownOnPurpose}, "the etcd of every voter answers", seen(guardVoters),
+		when{idle: planning, swap: untilVote | exempt(voting), grow: untilVote | exempt(voting), shrink: untilStart | exempt(voting),
+			stepDown: untilStart | exempt(voting), stepUp: untilStart | exempt(voting), lead: planning, hostDown: exempt(planning)}},
+	{[]Code{VoterNotResponding, VoterDown, DownOnPurpose}, "a quorum of the voters answers", seen(guardQuorum), when{removeDead: exempt(starting | voting)}},
+	{[]Code{VoterLagging, VoterUnhealthy}, "every voter is level and reports no error", seen(guardVoters),
+		when{idle: planning, swap: exempt(untilVote | voting), grow: untilVote | exempt(voting), shrink: exempt(untilStart | voting),
+			stepDown: exempt(untilStart | voting), stepUp: untilStart | exempt(voting), hostDown: exempt(planning)}},
+	{[]Code{MembershipDisagrees}, "every voter lists the same members", seen(guardOpinions),
+		when{idle: planning, swap: untilVote | exempt(voting), grow: untilVote | exempt(voting), shrink: untilStart | exempt(voting),
+			stepDown: untilStart | exempt(voting), stepUp: untilStart | exempt(voting), hostDown: exempt(planning)}},
+	{[]Code{DowngradeOpen}, "no etcd downgrade is open", seen(guardDowngrade),
+		when{idle: planning, swap: untilVote | voting, grow: untilVote | voting, shrink: untilStart | voting,
+			stepDown: untilStart | voting, stepUp: untilStart | voting}},
+	{[]Code{UnsafeVersion, VersionSkew}, "every voter runs the same safe version of etcd", guardVersions,
+		when{idle: planning, swap: exempt(untilStart | removing), grow: untilStart, shrink: exempt(untilStart | removing),
+			stepDown: untilStart, stepUp: untilStart}},
+	{[]Code{DataDiffers}, "all voters store the same data", guardData,
+		when{idle: planning, swap: exempt(untilStart | removing), grow: untilStart, shrink: exempt(untilStart | removing),
+			stepDown: untilStart, stepUp: untilStart, hostDown: exempt(planning)}},
+	{[]Code{DataUncompared}, "the data of every voter were compared since it came back", seen(guardCompared),
+		when{swap: exempt(unasked), grow: exempt(unasked), shrink: exempt(unasked), hostDown: exempt(planning)}},
+	{[]Code{LearnerPresent}, "no learner is there", seen(guardLearners),
+		when{idle: planning, swap: untilStart, grow: untilStart, shrink: untilStart,
+			stepDown: untilStart, stepUp: untilStart, lead: planning, hostDown: planning}},
+	{[]Code{BelowMinimum}, "three voters or more", seen(guardCount),
+		when{swap: untilStart, stepDown: untilStart, stepUp: untilStart}},
+	{[]Code{BelowMinimum}, "three voters or more, or the one that the owner asked for", seen(guardFew), when{idle: planning}},
+	{[]Code{NoTolerance}, "the other voters are a quorum", guardRest, when{hostDown: planning}},
+	{[]Code{TooManyVoters}, "no more voters than can be judged", seen(guardCount),
+		when{idle: planning, swap: untilStart, grow: untilStart, shrink: untilStart, stepDown: untilStart, stepUp: untilStart}},
+	{[]Code{BelowTarget, ExtraVoter, EvenTarget}, "as many voters as the target, which is odd", seen(guardCount),
+		when{idle: planning, swap: untilStart, stepDown: untilStart}},
+	{[]Code{AtCeiling}, "room for one more member below the maximum", seen(guardCount),
+		when{idle: planning, swap: untilStart, grow: untilStart, stepDown: untilStart}},
+	{[]Code{ForeignController}, "nobody else adds and removes members", seen(guardForeign),
+		when{idle: planning, swap: untilStart, grow: untilStart, shrink: untilStart, stepDown: untilStart, stepUp: untilStart}},
+	{[]Code{MemberUnmapped}, "every voter is on a host of its own", seen(guardHosts),
+		when{idle: planning, swap: untilStart, grow: untilStart, shrink: untilStart, stepDown: untilStart, stepUp: untilStart, hostDown: planning}},
+	{[]Code{VoterNotResponding, VoterDown, DownOnPurpose}, "the agent of every voter answers", seen(guardAgents),
+		when{idle: planning, swap: untilStart, grow: untilStart, shrink: untilStart, stepDown: untilStart, stepUp: untilStart}},
+	{[]Code{VoterNotResponding, VoterDown, DownOnPurpose}, "where agents run, the agent of every other voter answers", guardOtherAgents, when{hostDown: exempt(planning)}},
+	{[]Code{VoterNotResponding}, "no voter is shutting down", seen(guardShutdown),
+		when{swap: untilStart, grow: untilStart, shrink: untilStart, stepDown: untilStart, stepUp: untilStart, hostDown: exempt(planning)}},
+	{[]Code{PairUnreachable}, "all voters reach each other", guardPairs,
+		when{idle: planning, swap: untilStart | exempt(removing), grow: untilStart, shrink: untilStart | exempt(removing),
+			stepDown: untilStart, stepUp: untilStart, hostDown: exempt(planning)}},
 }
 
 // gradeGuards are about K3s's servers. If they refuse a step down, another voter may still be
 // swapped.
 var gradeGuards = []guard{
-	//                                                                                      nothing swap grow shrink dead down up lead off
-	{[]Code{GradeNotFull, HostNotReady}, "every voter runs a full server, and its Node is Ready", guardGrades, "p PS ps PS - PS - - -"},
-	{[]Code{NoTolerance, NoRemovalActor}, "the others can do without the server that restarts", guardRestart, "- - - - - ps - - -"},
+	{[]Code{GradeNotFull, HostNotReady}, "every voter runs a full server, and its Node is Ready", guardGrades,
+		when{idle: planning, swap: exempt(untilStart), grow: untilStart, shrink: exempt(untilStart), stepDown: exempt(untilStart)}},
+	{[]Code{NoTolerance, NoRemovalActor}, "the others can do without the server that restarts", guardRestart, when{stepDown: untilStart}},
 }
 
 // fleetGuards look at the readings, the owner's settings and the past.
 var fleetGuards = []guard{
-	//                                                                                      nothing swap grow shrink dead down up lead off
-	{[]Code{SamplesMissing, ProbeFailing}, "every voter has been measured for a window", guardSamples, "p P p P - P - - -"},
-	{[]Code{NotHeld}, "no voter has been unfit for less than a whole window", guardSamples, "p - - - - - - - -"},
-	{[]Code{ManyUnfit}, "no more voters are slow for one cause than may fail, or there is a better destination", guardMany, "p a a - - a a - -"},
-	{[]Code{SnapshotFailed}, "in active mode the agent of a voter that stays can save a snapshot", guardSaver, "- p p p p - - - -"},
-	{[]Code{Paused}, "the owner has not paused Suffrage", guardPaused, "- p p p p p p p -"},
-	{[]Code{DownOnPurpose}, "no host that votes is down on purpose", guardDowntime, "p ps ps ps - ps ps - p"},
-	{[]Code{SnapshotDue}, "no voter is about to save its scheduled snapshot", guardSnapshots, "- p p p - p p - -"},
-	{[]Code{CooldownRunning}, "the cooldown after the last change is over", guardCooldown, "- p p p - p p - -"},
-	{[]Code{CooldownRunning}, "the last operations could change something", guardFruitless, "- a - - - - - - -"},
-	{[]Code{Futile}, "the last swaps helped", guardFutile, "- a - - - - - - -"},
-	{[]Code{SamplesMissing}, "without agents: etcd's own round trips have been watched for a window", guardTrips, "- - - - - - - a -"},
-	{[]Code{LeaderMovedBack, LeaderRests}, "the leader has not just moved, and nobody else moves it back", guardLeaderMoves, "- - - - - - - a -"},
+	{[]Code{SamplesMissing, ProbeFailing}, "every voter has been measured for a window", guardSamples,
+		when{idle: planning, swap: exempt(planning), grow: planning, shrink: exempt(planning), stepDown: exempt(planning)}},
+	{[]Code{NotHeld}, "no voter has been unfit for less than a whole window", guardSamples, when{idle: planning}},
+	{[]Code{ManyUnfit}, "no more voters are slow for one cause than may fail, or there is a better destination", guardMany,
+		when{idle: planning, swap: unasked, grow: unasked, stepDown: unasked, stepUp: unasked}},
+	{[]Code{SnapshotFailed}, "in active mode the agent of a voter that stays can save a snapshot", guardSaver,
+		when{swap: planning, grow: planning, shrink: planning, removeDead: planning}},
+	{[]Code{Paused}, "the owner has not paused Suffrage", guardPaused,
+		when{swap: planning, grow: planning, shrink: planning, removeDead: planning, stepDown: planning, stepUp: planning, lead: planning}},
+	{[]Code{DownOnPurpose}, "no host that votes is down on purpose", guardDowntime,
+		when{idle: planning, swap: untilStart, grow: untilStart, shrink: untilStart, stepDown: untilStart, stepUp: untilStart, hostDown: planning}},
+	{[]Code{SnapshotDue}, "no voter is about to save its scheduled snapshot", guardSnapshots,
+		when{swap: planning, grow: planning, shrink: planning, stepDown: planning, stepUp: planning}},
+	{[]Code{CooldownRunning}, "the cooldown after the last change is over", guardCooldown,
+		when{swap: planning, grow: planning, shrink: planning, stepDown: planning, stepUp: planning}},
+	{[]Code{CooldownRunning}, "the last operations could change something", guardFruitless, when{swap: unasked}},
+	{[]Code{Futile}, "the last swaps helped", guardFutile, when{swap: unasked}},
+	{[]Code{SamplesMissing}, "without agents: etcd's own round trips have been watched for a window", guardTrips, when{lead: unasked}},
+	{[]Code{LeaderMovedBack, LeaderRests}, "the leader has not just moved, and nobody else moves it back", guardLeaderMoves, when{lead: unasked}},
 }
 
 // change is the change that the guards are asked about.
@@ -114,29 +164,44 @@ func seen(find func(Inputs) []Refusal) func(*assessment, change) []Refusal {
 	return func(a *assessment, _ change) []Refusal { return find(a.in) }
 }
 
-// moments are the moments at which the guard is asked about a kind of change.
-func (g guard) moments(k ChangeKind) string {
-	word, rest := "", g.when
-	for range slices.Index(columns, k) + 1 {
-		word, rest, _ = strings.Cut(rest, " ")
+// phases returns the field for a kind of change.
+func (w when) phases(k ChangeKind) phase {
+	switch k {
+	case NoChange:
+		return w.idle
+	case Swap:
+		return w.swap
+	case Grow:
+		return w.grow
+	case Shrink:
+		return w.shrink
+	case RemoveDead:
+		return w.removeDead
+	case StepDown:
+		return w.stepDown
+	case StepUp:
+		return w.stepUp
+	case Lead:
+		return w.lead
+	case GoDown:
+		return w.hostDown
 	}
-	return word
+	return 0
 }
 
-// against gives the guards' refusals of a change at a moment.
-func (a *assessment) against(c change, at rune) []Refusal {
+// against gives the guards' refusals of a change in a phase.
+func (a *assessment) against(c change, at phase) []Refusal {
 	return slices.Concat(a.ask(clusterGuards, c, at), a.ask(gradeGuards, c, at), a.ask(fleetGuards, c, at))
 }
 
-func (a *assessment) ask(table []guard, c change, at rune) []Refusal {
+func (a *assessment) ask(table []guard, c change, at phase) []Refusal {
 	var out []Refusal
 	for _, g := range table {
-		moments := g.moments(c.kind)
-		capital := strings.ContainsRune(moments, at+'A'-'a')
-		if !capital && !strings.ContainsRune(moments, at) {
+		phases := g.when.phases(c.kind)
+		if phases&(at|exempt(at)) == 0 {
 			continue
 		}
-		c.spares = capital && c.leaves != nil
+		c.spares = phases&exempt(at) != 0 && c.leaves != nil
 		for _, r := range g.find(a, c) {
 			if slices.Contains(g.codes, r.Code) && !c.spared(r) {
 				out = append(out, r)

@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"cmp"
 	"flag"
 	"fmt"
 	"os"
@@ -17,12 +18,12 @@ func TestGuardsPage(t *testing.T) {
 	b.WriteString(conditions)
 	b.WriteString("| condition | refuses with | nothing | swap | grow | shrink | remove-dead | step-down | step-up | lead |\n|" + strings.Repeat(" --- |", 10) + "\n")
 	for _, g := range slices.Concat(clusterGuards, gradeGuards, fleetGuards) {
-		cells := strings.ReplaceAll(strings.Join(strings.Fields(g.when), " | "), "-", " ")
+		cells := strings.Join(each(columns, func(k ChangeKind) string { return letters(g.when.phases(k)) }), " | ")
 		fmt.Fprintf(&b, "| %s | %s | %s |\n", g.asks, quoted(g.codes), cells)
 	}
 	b.WriteString("\n## For the host that gets the vote\n\n| condition | refuses with | when |\n| --- | --- | --- |\n")
 	for _, n := range needs {
-		fmt.Fprintf(&b, "| %s | %s | %s |\n", n.asks, quoted(n.codes), n.when)
+		fmt.Fprintf(&b, "| %s | %s | %s |\n", n.asks, quoted(n.codes), letters(n.when))
 	}
 	if page(t, "reference/conditions.md") == b.String() {
 		return
@@ -66,22 +67,30 @@ func quoted(codes []Code) string {
 	return strings.Join(out, " ")
 }
 
-// Each row has moments for each column, and each moment has a meaning.
-func TestGuardsAreWhole(t *testing.T) {
-	for _, g := range slices.Concat(clusterGuards, gradeGuards, fleetGuards) {
-		cells := strings.Fields(g.when)
-		if len(cells) != len(columns) {
-			t.Errorf("%s: %d columns, want %d", g.asks, len(cells), len(columns))
+// columns are the kinds of change in the order of the page.
+var columns = []ChangeKind{NoChange, Swap, Grow, Shrink, RemoveDead, StepDown, StepUp, Lead, GoDown}
+
+// letters formats phases as a cell of the page.
+func letters(p phase) (cell string) {
+	for i, letter := range strings.Split("psgvra", "") {
+		if p&exempt(1<<i) != 0 {
+			cell += strings.ToUpper(letter)
+		} else if p&(1<<i) != 0 {
+			cell += letter
 		}
-		for _, c := range cells {
-			if strings.Trim(strings.ToLower(c), "psgvra") != "" && c != "-" {
-				t.Errorf("%s: no such moment: %q", g.asks, c)
-			}
+	}
+	return cmp.Or(cell, " ")
+}
+
+func TestEveryConditionIsChecked(t *testing.T) {
+	for _, g := range slices.Concat(clusterGuards, gradeGuards, fleetGuards) {
+		if g.when == (when{}) {
+			t.Errorf("%s: it is never checked", g.asks)
 		}
 	}
 	for _, n := range needs {
-		if strings.Trim(n.when, "psr") != "" || n.when == "" {
-			t.Errorf("%s: no such moment: %q", n.asks, n.when)
+		if n.when == 0 || n.when&^(untilStart|removing) != 0 {
+			t.Errorf("%s: needs are not checked in phases %q", n.asks, letters(n.when))
 		}
 	}
 }

@@ -13,9 +13,9 @@ import (
 type need struct {
 	codes []Code
 	asks  string
-	// when are the moments at which it is asked: before planning, before the host joins, and
+	// when has the phases in which it is checked: before planning, before the host joins, and
 	// from then on until the old voter is removed.
-	when string
+	when phase
 	find func(a *assessment, h *Host, place vacancy) *Refusal
 }
 
@@ -24,24 +24,24 @@ type need struct {
 // reason. Measurements have their own rule once the host votes (newcomer in forward.go): samples
 // from before it joined do not count.
 var needs = []need{
-	{[]Code{DownOnPurpose}, "it is not down on purpose", "ps", needUp}, // no host goes down while an operation is open
-	{[]Code{NoCandidate}, "its agent answers", "psr", needAgent},
-	{[]Code{NotQualified}, "its own disk, memory and link have been measured", "psr", needEvidence},
-	{[]Code{VersionSkew}, "it runs the Suffrage, and the K3s, of the voters that stay", "psr", needVersion},
-	{[]Code{NotQualified}, "it has the cluster-wide K3s settings of the servers", "psr", needSettings},
-	{[]Code{NotQualified}, "in active mode its agent can start and stop its etcd", "psr", needServer},
-	{[]Code{NotQualified}, "its etcd certificate has not expired", "psr", needCertificate},
-	{[]Code{DiskSpace}, "it has room for two copies of the database and for etcd's log; after it has joined, for one copy", "psr", needSpace},
-	{[]Code{HostNotReady}, "its Node has been Ready for a window", "p", needNode},                        // its restart as a server makes it not Ready
-	{[]Code{NotQualified}, "`suffrage standby check` finds nothing missing", "ps", needPrepared},         // by then its etcd uses what this checks
-	{[]Code{DatastorePresent}, "no old datastore lies where its etcd would take it up", "ps", needEmpty}, // by then it has its own datastore
-	{[]Code{Quarantine}, "it is not in quarantine after a swap", "p", needRest},
-	{[]Code{PairUnreachable}, "it reaches every voter that stays, and the leader", "p", needPaths},                                           // once it votes, guardPairs asks this of all voters
-	{[]Code{SamplesMissing, NoCandidate, NotHeld}, "it has been fit for a whole window, beside the voters of the destination", "p", needFit}, // the last row: see disqualifies
+	{[]Code{DownOnPurpose}, "it is not down on purpose", untilStart, needUp}, // no host goes down while an operation is open
+	{[]Code{NoCandidate}, "its agent answers", untilStart | removing, needAgent},
+	{[]Code{NotQualified}, "its own disk, memory and link have been measured", untilStart | removing, needEvidence},
+	{[]Code{VersionSkew}, "it runs the Suffrage, and the K3s, of the voters that stay", untilStart | removing, needVersion},
+	{[]Code{NotQualified}, "it has the cluster-wide K3s settings of the servers", untilStart | removing, needSettings},
+	{[]Code{NotQualified}, "in active mode its agent can start and stop its etcd", untilStart | removing, needServer},
+	{[]Code{NotQualified}, "its etcd certificate has not expired", untilStart | removing, needCertificate},
+	{[]Code{DiskSpace}, "it has room for two copies of the database and for etcd's log; after it has joined, for one copy", untilStart | removing, needSpace},
+	{[]Code{HostNotReady}, "its Node has been Ready for a window", planning, needNode},                         // its restart as a server makes it not Ready
+	{[]Code{NotQualified}, "`suffrage standby check` finds nothing missing", untilStart, needPrepared},         // by then its etcd uses what this checks
+	{[]Code{DatastorePresent}, "no old datastore lies where its etcd would take it up", untilStart, needEmpty}, // by then it has its own datastore
+	{[]Code{Quarantine}, "it is not in quarantine after a swap", planning, needRest},
+	{[]Code{PairUnreachable}, "it reaches every voter that stays, and the leader", planning, needPaths},                                           // once it votes, guardPairs asks this of all voters
+	{[]Code{SamplesMissing, NoCandidate, NotHeld}, "it has been fit for a whole window, beside the voters of the destination", planning, needFit}, // the last row: see disqualifies
 }
 
-// lacks returns the first need that a host does not meet at a moment, or nil.
-func (a *assessment) lacks(host string, place vacancy, at rune) *Refusal {
+// lacks returns the first need that a host does not meet in a phase, or nil.
+func (a *assessment) lacks(host string, place vacancy, at phase) *Refusal {
 	return a.firstUnmet(needs, host, place, at)
 }
 
@@ -51,10 +51,10 @@ func (a *assessment) disqualifies(host string, place vacancy) *Refusal {
 	return a.firstUnmet(needs[:len(needs)-1], host, place, planning)
 }
 
-func (a *assessment) firstUnmet(table []need, host string, place vacancy, at rune) *Refusal {
+func (a *assessment) firstUnmet(table []need, host string, place vacancy, at phase) *Refusal {
 	h := a.hosts[host]
 	for _, n := range table {
-		if !strings.ContainsRune(n.when, at) {
+		if n.when&at == 0 {
 			continue
 		}
 		if r := n.find(a, h, place); r != nil {

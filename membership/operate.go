@@ -118,9 +118,9 @@ type motion struct {
 // outlook is what an operation has to know about the fleet. Everything else is in the inputs.
 type outlook interface {
 	// against gives the guards' refusals of a change at a moment.
-	against(c change, at rune) []Refusal
+	against(c change, at phase) []Refusal
 	// lacks is what a host lacks for a vote at a moment, or nil.
-	lacks(host string, place vacancy, at rune) *Refusal
+	lacks(host string, place vacancy, at phase) *Refusal
 	// judge is the verdict on a host beside the voters that stay.
 	judge(host string, op Operation) fitness.Verdict
 	// tolerable reports whether a reading may miss its limit.
@@ -323,7 +323,7 @@ func (m *motion) silentFor(host string) time.Duration {
 }
 
 // against gives the guards' refusals of the operation at a moment.
-func (m *motion) against(at rune) []Refusal {
+func (m *motion) against(at phase) []Refusal {
 	leaves := m.inputs.View.member(m.op.OutMember + m.op.Member)
 	return m.fleet.against(change{kind: m.op.Change(), leaves: leaves}, at)
 }
