@@ -60,7 +60,7 @@ func TestSlowDiskByProbe(t *testing.T) {
 func TestThreeSlowDisks(t *testing.T) {
 	p := five
 	p.Disks = []string{"h1", "h2", "h3"}
-	f := beginFit(t, p)
+	f := beginSoon(t, p) // three such disks on a busy machine may never be fit all at once
 	for _, host := range p.Disks {
 		f.Disk(host).Slow("", 80*time.Millisecond)
 	}
