@@ -198,11 +198,17 @@ func (s *search) weigh(r *route, out, in string) (move, *Refusal) {
 	switch record := s.reading(in, fitness.WALFsync).Record; {
 	case m.cured == nil && m.gained == "":
 		return m, new(hold(NoCandidate, in, "by their records it is not clearly better", next))
-	case s.endsDanger(m) || record == nil: // one window cannot tell what writes take
+	case s.rescues(m) || record == nil: // one window cannot tell what writes take
 	case r.cost.above(s.present, record.Windows), m.place.toleratesSlowness() && !r.cost.clearlyBelow(s.present):
 		// If one flaw could be traded for another without faster writes, the vote would circle.
 		return m, new(owner(NoCandidate, in, fmt.Sprintf("a write would take %s instead of %s, and after a failure %s instead of %s",
 			r.cost.Write.Text("s"), s.present.Write.Text("s"), r.cost.Degraded.Text("s"), s.present.Degraded.Text("s")), next))
+	case s.everyLink(m, unsteady) && s.gambles(r, m, clearFactor):
+		return m, new(hold(NoCandidate, in, "its link has slow spells, and writes would not get clearly faster", next))
+	case s.everyLink(m, unproven) && s.gambles(r, m, earlyFactor):
+		day := roughly(fitness.DayWindows * s.in.Policy.Window())
+		return m, new(hold(NotHeld, in, "its link has been measured for less than "+day+", and may slow writes at other hours",
+			"wait until then; to swap now: suffrage swap "+out+" "+in))
 	}
 	m.place.zones = s.zones(without(r.voters, []string{in}))
 	m.standing = s.standing(in, m.place)
@@ -210,6 +216,30 @@ func (s *search) weigh(r *route, out, in string) (move, *Refusal) {
 		m.standing.Headroom = s.memoryAsVoter(in) - s.memory(in).Limit.Voter
 	}
 	return m, nil
+}
+
+// rescues reports whether a swap is worth slower writes: it ends a danger. Exception: a disk that is
+// slow but does not stall is not traded for a doubtful link.
+func (s *search) rescues(m move) bool {
+	doubtful := func(link fitness.Record) bool { return unproven(link) || unsteady(link) }
+	return s.endsDanger(m) && (m.cured.Signal != fitness.WALFsync || s.stalls(m.cured) || !s.everyLink(m, doubtful))
+}
+
+// gambles reports whether a doubtful link may slow writes for good. Neither writes nor round trips get
+// faster by the margin, and the vote could not return to a host with such a disk or memory.
+func (s *search) gambles(r *route, m move, margin fitness.Figure) bool {
+	final := slices.ContainsFunc(s.troubles[m.Out], func(t fitness.Reading) bool { return t.Signal != fitness.RTT })
+	faster := func(was, is *fitness.Reading) bool { return margin*typical(is) <= expected(was) }
+	return final && !s.leaving(m.Out) && margin*r.cost.Write > s.present.Write && !s.anyReadings(fitness.RTT, m.Out, m.In, m.place.beside, faster)
+}
+
+// everyLink reports whether a test holds for the records of all the candidate's links in the
+// destination. If it fails for one, the other hosts are the cause.
+func (s *search) everyLink(m move, test func(fitness.Record) bool) bool {
+	return len(m.place.beside) > 0 && !slices.ContainsFunc(m.place.beside, func(v string) bool {
+		record := s.pair(m.In, v).Record
+		return record == nil || !test(*record)
+	})
 }
 
 // admit says why a candidate is not good enough for a place, or notes the limits that it may miss

@@ -34,6 +34,21 @@ func gains(voter, candidate *fitness.Reading, proven bool) bool {
 	return windows >= fitness.FewWindows && clearlyBetter(is, was) && (proven || windows >= fitness.DayWindows || earlyFactor*is <= was)
 }
 
+// localTrip is the longest mean round trip of a wired local network, in seconds, also on busy hosts.
+const localTrip = 0.005
+
+// unproven reports whether a link may be much slower at other hours: it is not local, and its record
+// is shorter than a day.
+func unproven(link fitness.Record) bool {
+	return link.Windows < fitness.DayWindows && link.Typical > localTrip
+}
+
+// unsteady reports whether a link is not local, and misses its limit in over 5 % of its windows. A sound
+// cable does in 1 %. The typical time leaves out the worst windows, so it flatters such a link.
+func unsteady(link fitness.Record) bool {
+	return 20*link.Over > link.Windows && link.Typical > localTrip
+}
+
 // relieves reports whether a candidate's p99 is clearly better than that of a voter in trouble. Either
 // the whole record shows it, or the trouble has lasted twice as long as any of the candidate's. So
 // equal hosts that are slow in turns keep their roles.
@@ -80,8 +95,7 @@ func (a *assessment) safeMemory(host string) fitness.Figure {
 	return min(a.memory(host).Limit.Voter, fitness.Figure(need))
 }
 
-// endangers reports whether a voter's trouble may stop its etcd, or cause elections. Ending such trouble is worth slower
-// writes.
+// endangers reports whether a voter's trouble may stop its etcd, or cause elections.
 func (a *assessment) endangers(trouble *fitness.Reading) bool {
 	switch trouble.Signal {
 	case fitness.Stability:
@@ -89,7 +103,12 @@ func (a *assessment) endangers(trouble *fitness.Reading) bool {
 	case fitness.Memory:
 		return cmp.Or(trouble.Least, trouble.Figure) < a.safeMemory(trouble.Host)
 	}
-	return trouble.Signal == fitness.WALFsync && (trouble.P50 >= heartbeat || recordOf(trouble).Recent >= a.electionTimeout())
+	return trouble.Signal == fitness.WALFsync && (trouble.P50 >= heartbeat || a.stalls(trouble))
+}
+
+// stalls reports whether a disk's p99 reaches the election timeout.
+func (a *assessment) stalls(fsync *fitness.Reading) bool {
+	return recordOf(fsync).Recent >= a.electionTimeout()
 }
 
 // heartbeat is etcd's default interval, in seconds. A disk on which most fsyncs take longer is failing:

@@ -108,7 +108,7 @@ func (a *assessment) leadership() *Leadership {
 	var better []WriteTime
 	for _, w := range l.Writes {
 		ofWitness := a.witness(a.leader) && !a.witness(w.Leader) && w.Most < fitness.Inf
-		if w.Leader != a.leader && (a.faster(now, w) || ofWitness || a.otherReason(now, w) != "") {
+		if w.Leader != a.leader && (a.faster(now, w) && !a.luckyMinute(now, w.Leader) || ofWitness || a.otherReason(now, w) != "") {
 			better = append(better, w)
 		}
 	}
@@ -231,7 +231,7 @@ func (a *assessment) otherReason(now, next WriteTime) string {
 			return fmt.Sprintf("%s is unfit: %s", a.leader, describe(a.violations(a.leader), 3))
 		}
 	}
-	if best && is > 0 && slower(was, lastingLeadFactor*is) && recordOf(a.pair(next.Leader, a.leader)).Windows >= fitness.DayWindows {
+	if best && a.lastinglyFaster(next.Leader) {
 		return fmt.Sprintf("over a day and more, a write took %s with %s as the leader, and would have taken %s with %s", was.Text("s"), a.leader, is.Text("s"), next.Leader)
 	}
 	return ""
@@ -241,8 +241,25 @@ func (a *assessment) otherReason(now, next WriteTime) string {
 // one measured Wi-Fi differ by less.
 const lastingLeadFactor = 1.1
 
+// lastinglyFaster reports whether the records of a day show faster writes with a voter as the leader.
+func (a *assessment) lastinglyFaster(voter string) bool {
+	is := a.writeLedBy(voter)
+	return is > 0 && slower(a.writeLedBy(a.leader), lastingLeadFactor*is) && a.knownForADay(voter)
+}
+
+// luckyMinute reports whether a voter looks faster only for the moment. By the records of a day, writes
+// are slower with it as the leader than with the present one, both usually and now.
+func (a *assessment) luckyMinute(now WriteTime, voter string) bool {
+	return a.knownForADay(voter) && slower(a.writeLedBy(voter), max(now.Least, a.writeLedBy(a.leader)))
+}
+
+// knownForADay reports whether the record of a voter's link to the leader spans a day.
+func (a *assessment) knownForADay(voter string) bool {
+	return recordOf(a.pair(voter, a.leader)).Windows >= fitness.DayWindows
+}
+
 // mayLeadDespite reports whether a voter may lead although a reading of it is over the limit. Either the
-// present leader misses that limit about as badly, or the records show clearly faster writes all the same.
+// present leader misses that limit about as badly, or the records show faster writes all the same.
 func (a *assessment) mayLeadDespite(r fitness.Reading) bool {
 	if r.Band != fitness.Over || cutOff(&r) || a.hosts[a.leader] == nil {
 		return false
@@ -251,6 +268,8 @@ func (a *assessment) mayLeadDespite(r fitness.Reading) bool {
 	case r.Signal.Spec().Slows() && r.Figure >= a.electionTimeout() && its.Figure < a.electionTimeout():
 		return false
 	case r.Record != nil && !a.endangers(&r) && a.writeLedBy(r.Host) > 0 && ClearlyFaster(a.writeLedBy(a.leader), a.writeLedBy(r.Host)):
+		return true
+	case !a.endangers(&r) && a.lastinglyFaster(r.Host):
 		return true
 	case likelyShortfall(its) < bothLimits:
 		return false
