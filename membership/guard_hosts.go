@@ -21,7 +21,7 @@ func guardHosts(in Inputs) []Refusal {
 		first, twice := on[m.Host]
 		switch {
 		case m.Host == "":
-			unmapped(m, "no host in the roster has its peer address "+strings.Join(m.PeerURLs, ", "), "give its host that address in roster.yaml (docs/refusals.md#member-unmapped)")
+			unmapped(m, "no host in the roster has its peer address "+strings.Join(m.PeerURLs, ", "), "give its host that address: docs/refusals.md#member-unmapped")
 		case !known:
 			unmapped(m, fmt.Sprintf("member %s is on host %s, which is not in the roster", m.ID, m.Host), "add the host to the roster")
 		case twice:
