@@ -44,8 +44,11 @@ func TestSwapCost(t *testing.T) {
 // costSoak is the soak of the fleets here; it is not counted as a cost.
 const costSoak = 3 * time.Second
 
+// costPeriod is twice the demo's, so that two cores have room for the writers.
+const costPeriod = 100 * time.Millisecond
+
 func swapCost(t *testing.T, program string, election time.Duration, megabytes int) {
-	f := startCostFleet(t, program, election)
+	f := startCostFleet(t, program, election, func(o *demo.Options) { o.Period = costPeriod })
 	f.fill(megabytes)
 	f.lead("h3")
 	quiet := f.watch(func() { time.Sleep(15 * time.Second) })
@@ -280,8 +283,9 @@ func (f *costFleet) swapped(out, in string) (membership.Operation, writes) {
 	var seen writes
 	f.owner.wait("the swap is not refused", func() bool {
 		f.lead(out)
-		code := exitFailed
-		said := ""
+		// Writers and commands load the machine, and could keep the standby from being fit.
+		time.Sleep((fitness.WindowSize + fitness.Whole + 20) * costPeriod)
+		said, code := "", exitFailed
 		seen = f.watch(func() { said, code = f.owner.run("h1", "swap", out, in, "--yes", "-o", "json") })
 		if code != exitOK && !strings.Contains(said, "nothing was requested") && !strings.Contains(said, "nothing was changed") {
 			f.t.Fatalf("exit %d: %s", code, said)
