@@ -98,13 +98,29 @@ func (c *Rollouts) start(ctx context.Context, last *membership.Rollout) error {
 	return c.Store.Begin(ctx, *r)
 }
 
+// update changes the stored rollout if it still runs. `cluster accept` may have stopped it since this
+// round loaded it. The error then keeps the round from giving an order.
+func (c *Rollouts) update(ctx context.Context, id string, next func(membership.Rollout) membership.Rollout) error {
+	runs := false
+	err := c.Store.Change(ctx, id, func(r membership.Rollout) membership.Rollout {
+		if runs = r.State == membership.RolloutRuns; runs {
+			return next(r)
+		}
+		return r
+	})
+	if err == nil && !runs {
+		return fmt.Errorf("%s was stopped meanwhile: suffrage rollout status", id)
+	}
+	return err
+}
+
 func (c *Rollouts) carryOut(ctx context.Context, r membership.Rollout, in membership.Inputs, s membership.RolloutStep) error {
 	before, given := "", false
 	store := func() error {
 		if s == (membership.RolloutStep{Do: membership.MoveWait, Host: s.Host, Why: r.Why}) {
 			return nil // it says so already
 		}
-		return c.Store.Change(ctx, r.ID, func(r membership.Rollout) membership.Rollout {
+		return c.update(ctx, r.ID, func(r membership.Rollout) membership.Rollout {
 			return r.Done(s, time.Now().UTC(), before, given)
 		})
 	}
@@ -205,7 +221,7 @@ func (c *Rollouts) snapshot(ctx context.Context, r membership.Rollout, in member
 		return "no voter's agent can save a snapshot: see the agents' logs: journalctl -u suffrage-agent", nil
 	}
 	c.Log.Info("a snapshot is saved before the first host", "host", saver)
-	err = c.Store.Change(ctx, r.ID, func(r membership.Rollout) membership.Rollout {
+	err = c.update(ctx, r.ID, func(r membership.Rollout) membership.Rollout {
 		r.Why = saver + " saves a snapshot"
 		return r
 	})
@@ -223,7 +239,7 @@ func (c *Rollouts) snapshot(ctx context.Context, r membership.Rollout, in member
 	case err != nil:
 		return fmt.Sprintf("no snapshot from %s: %v", saver, err), nil
 	}
-	return "", c.Store.Change(ctx, r.ID, func(r membership.Rollout) membership.Rollout {
+	return "", c.update(ctx, r.ID, func(r membership.Rollout) membership.Rollout {
 		r.Snapshot, r.Moved = saver, time.Now().UTC()
 		return r
 	})

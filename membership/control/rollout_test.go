@@ -421,3 +421,21 @@ func TestRestoredRolloutStops(t *testing.T) {
 		}
 	})
 }
+
+// The owner accepts a restored cluster after a round has loaded the rollout, and before it looks.
+func TestRolloutStoppedDuringARound(t *testing.T) {
+	for _, snapshot := range []string{"", "h1"} {
+		synctest.Test(t, func(t *testing.T) {
+			f := newRolled(t)
+			f.stored.Snapshot, f.stored.Work = snapshot, membership.RestartEtcd
+			loaded := *f.stored
+			f.stored = new(loaded.Done(membership.StopRestored(), time.Now(), "", false))
+			c := Rollouts{Store: f, Log: slog.New(slog.DiscardHandler)} // without a Maintainer, any order panics
+			in := membership.Inputs{View: f.Observe(t.Context()), Policy: membership.Policy{Flavour: membership.External}}
+			err := c.carryOut(t.Context(), loaded, in, membership.RolloutStep{Do: membership.MoveBegin, Host: "h2"})
+			if err == nil || f.stored.Current() != nil || f.stored.Why != membership.StopRestored().Why {
+				t.Errorf("error %v, stored %+v", err, f.stored)
+			}
+		})
+	}
+}
