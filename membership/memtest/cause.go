@@ -12,8 +12,8 @@ import (
 // whoever is called at three in the morning has to find what the text says. p is
 // the controller that said it, at the moment at which it looked.
 //
-// A code that nothing in the model can bring about (another cluster, a version, a
-// disk) is never true. One that is added to the product needs its cause here.
+// A code that nothing in the model can bring about is never true.
+// One that is added to the product needs its cause here.
 func (k *checker) cause(r membership.Refusal, p *Controller) (lacks string) {
 	c := k.c
 	h := c.Host(r.Subject)
@@ -24,6 +24,8 @@ func (k *checker) cause(r membership.Refusal, p *Controller) (lacks string) {
 		is = slices.ContainsFunc(c.Voters(), func(m *Member) bool { return m.Host == r.Subject && (out(h) || !c.answers(m)) })
 	case membership.DownOnPurpose:
 		is = c.Downtime != nil && c.Downtime.Host == r.Subject && !c.Now.Before(c.Downtime.Until)
+	case membership.ClusterReplaced:
+		is = c.ID != c.recordedID
 	case membership.UnstartedMember:
 		m := c.Member(r.Subject)
 		is = m != nil && !m.Learner && !m.Published

@@ -35,6 +35,7 @@ type Member struct {
 type Cluster struct {
 	Now             time.Time
 	ID              string
+	recordedID      string    // differs from ID between a restore and its acceptance
 	Members         []*Member // sorted by ID
 	Removed         map[string]bool
 	Leader          string // ID, empty during an election
@@ -71,7 +72,7 @@ type lateCall struct {
 
 // New is a healthy cluster: h1 to hN vote, standbys follow.
 func New(voters, standbys int) *Cluster {
-	c := &Cluster{Now: time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC), ID: "c1", Removed: map[string]bool{}, Index: 500_000, Term: 7,
+	c := &Cluster{Now: time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC), ID: "c1", recordedID: "c1", Removed: map[string]bool{}, Index: 500_000, Term: 7,
 		Removals: map[string]*membership.Removal{}, asked: map[string]time.Time{}, written: map[string]int{}, History: map[string]membership.Operation{}, cut: map[string]bool{}}
 	c.check.c = c
 	for i := range voters + standbys {

@@ -1,6 +1,7 @@
 // Package memtest is a model cluster that behaves like etcd on hosts, and a
 // seeded simulator that drives membership.Decide and control.Operator over it,
-// in virtual time, in one goroutine.
+// in virtual time, in one goroutine. maintenance_test.go adds control.Maintainer
+// and control.Rollouts.
 //
 // What the model takes from etcd (docs/etcd.md): every change and every linearizable read needs a leader and a
 // quorum; the strict check before a change is blind to a frozen or vanished
@@ -43,6 +44,8 @@
 //	17  the leader moves to who answers, not back  led, noted
 //	18  one host is down on purpose, and the rest  takenDown, isDown
 //	    is a quorum; no vote moves meanwhile
+//	19  maintenance never costs the quorum; work   maintenance_test.go
+//	    is done once; a restore starts none
 //
 // A regrade keeps the members and ends with the grade that it says (graded); by
 // itself a server steps up hours after it stepped down (restedBefore).

@@ -27,6 +27,8 @@ type Host struct {
 	Rate     uint64        // entries a second while catching up
 	Late     time.Duration // from its first start until its client port opens
 	Mark     membership.Mark
+	stopping bool // it is shutting down
+	bootID   string
 
 	// What it is like: since when it has been bad or good.
 	Bad       bool
@@ -304,6 +306,7 @@ func (c *Cluster) endpoint(h *Host) *fitness.EndpointFacts {
 // facts is what its agent tells.
 func (h *Host) facts() fitness.Facts {
 	f := h.allFacts()
+	f.ShuttingDown, f.System.BootID = h.stopping, h.bootID
 	if h.Ails == mute {
 		f.Server, f.ServerError = nil, "no answer from systemd"
 	}

@@ -62,6 +62,12 @@ var mutants = []struct {
 	{"18", "two persons take the same host down", "downtime.go", "in.isDown(host) && in.Downtime.By == by", "in.isDown(host)"},
 	{"18", "two hosts go down at once", "downtime.go", "if a.in.Downtime == nil || ", "if c.kind == GoDown || a.in.Downtime == nil || "},
 
+	{"19", "a voter goes down while another one's agent is silent", "guard_hosts.go", "return guardAgents(a.in)", "return nil"},
+	{"19", "a voter goes down while another one shuts down", "guard_hosts.go", "shutsDown(); r != nil {", "shutsDown(); false {"},
+	{"19", "a restored rollout goes on", "rollout_step.go", "if in.View.replaced() {", "if false {"},
+	{"19", "a standby goes down in a restored cluster", "downtime.go", " || r.Code == ClusterReplaced", ""},
+	{"19", "the guards are not checked again after the drain", "control/maintain.go", "if err = mayGoDown(in, host, by); err == nil {", "if err == nil {"},
+
 	{"leader", "it moves for a hair", "leader.go", "now >= leadFactor*then && now-then >= leadGain", "now > then"},
 	{"leader", "each move is as easy as the first", "leader.go", "2 * a.in.Policy.Window() << (len(moves) - 1)", "2 * a.in.Policy.Window()"},
 	{"leader", "there is no budget", "leader.go", "if len(moves) >= leaderMoves {", "if false {"},
@@ -123,6 +129,8 @@ func TestMutants(t *testing.T) {
 			switch m.invariant {
 			case "leader":
 				dir, searches = "..", []search{{"TestLeaveTo|TestDecide", ""}, {"TestLeader|TestSlowLeader", "1000"}}
+			case "19":
+				searches = []search{{"TestSimulationOfMaintenance", "10000"}}
 			case "18":
 				searches = []search{{"TestSimulation(Of|With)Reboots$", ""}, {"TestSimulation(Of|With)Reboots$", "1000"}}
 			}

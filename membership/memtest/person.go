@@ -47,8 +47,8 @@ func (p *person) wants() {
 	}
 }
 
-// asking looks under the Lease, which a controller without an operation gives back.
-func (p *person) asking() {
+// takeLease tries once to take the Lease, which a controller without an operation gives back.
+func (p *person) takeLease() bool {
 	for _, o := range p.s.Controllers {
 		if o.holds && o.id() == p.c.Lease.Holder && !o.inside && !p.c.Now.Before(o.Frozen) && p.c.Lease.Open == nil && p.c.writable() == nil {
 			o.holds, o.seenRev, p.c.Lease.Holder = false, -1, ""
@@ -58,7 +58,12 @@ func (p *person) asking() {
 		p.c.Lease.Holder, p.c.Lease.Term, p.c.Lease.Rev = p.id(), p.c.Lease.Term+1, p.c.Lease.Rev+1
 		p.holds, p.term, p.renewed = true, p.c.Lease.Term, p.c.Now
 	}
-	if !p.lease() || !p.c.Serves() {
+	return p.lease() && p.c.Serves()
+}
+
+// asking looks under the Lease.
+func (p *person) asking() {
+	if !p.takeLease() {
 		return
 	}
 	in := p.inputs()

@@ -37,7 +37,7 @@ func (p *Controller) inputs() membership.Inputs {
 		return t.Add(p.Offset)
 	}
 	in := membership.Inputs{Version: membership.InputsVersion, Now: now, Policy: c.Policy, Term: p.term, Previous: p.previous,
-		View: membership.View{At: now, ClusterID: c.ID, RecordedClusterID: c.ID, MembershipSince: local(c.Changed), MembershipChanged: local(c.Changed)}}
+		View: membership.View{At: now, ClusterID: c.ID, RecordedClusterID: c.recordedID, MembershipSince: local(c.Changed), MembershipChanged: local(c.Changed)}}
 	if c.Request != nil && c.Policy.Mode == membership.Active {
 		q := *c.Request
 		q.At = local(q.At)
