@@ -42,7 +42,8 @@ demo: build
 # The race detector makes these packages ten times slower. The first five run in one
 # goroutine, so it finds nothing in them. make slow runs membership/control with it.
 UNRACED := ./fitness ./membership ./membership/memtest ./mesh-tests/traces ./deploy/grafana
-TESTED  := $$(go tool -n gotestsum) --format pkgname --format-hide-empty-pkg --hide-summary skipped --
+# With TEST_LOG=PREFIX the whole output is kept in PREFIX.*, where CI finds skips and retries.
+TESTED  := $$(go tool -n gotestsum) --format pkgname --format-hide-empty-pkg --hide-summary skipped $(if $(TEST_LOG),--jsonfile "$$(mktemp '$(TEST_LOG).XXXXXX')") --
 
 # make test leaves out the tests that take long. make slow runs them too. Most tests that run
 # side by side wait for etcd, so four at once in each of three packages are not too many for
@@ -79,8 +80,10 @@ traces:
 	  $(DRAW:%=-random %) $(ROUND:%=-round %) $(if $(V),-v) $(FLEETS)
 
 # The product broken by hand in one place each: the model has to find every one.
+# SHARE=2/15 runs every 15th mutant, from number 2 on.
+SHARE ?= 0/1
 mutants:
-	SUFFRAGE_MUTANTS=1 go test -count=1 -timeout 60m -v -run TestMutants ./membership/memtest
+	SUFFRAGE_MUTANTS=$(SHARE) go test -count=1 -timeout 60m -v -run TestMutants ./membership/memtest
 
 # suffrage observe against real etcd 3.4, 3.5 and 3.6: mesh-tests/README.md.
 compat: build
@@ -148,7 +151,7 @@ tailscale-test: build
 kube-test:
 	@set -e; kubernetes=$$(mesh-tests/kube.sh); \
 	export SUFFRAGE_KUBE_APISERVER=$$kubernetes/kube-apiserver SUFFRAGE_KUBECTL=$$kubernetes/kubectl; \
-	$(GOTEST) -count=1 -timeout 20m -parallel 3 -v -run '$(RUN)' ./lease/kubernetes ./membership/kube; \
+	$(GOTEST) -count=1 -timeout 20m -parallel 3 -v -run '$(RUN)' ./lease/kubernetes ./membership/kube ./internal/apiserver; \
 	SUFFRAGE_EVERY_VOTER=1 go test -count=1 -p 1 -timeout 20m -v -run $(call only,TestKubernetes) ./internal/endpoint ./cmd/suffrage
 
 # The K3s double against what K3s does, or K3S_BIN=/path/to/k3s itself:

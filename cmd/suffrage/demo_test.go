@@ -53,7 +53,7 @@ func demoPlans(t *testing.T, program string) {
 		if attempt == 3 {
 			t.Fatalf("want swap h3 → h4 (it is in the zone of h3, h5 in that of h1), got %s", d.Key())
 		}
-		t.Logf("attempt %d: %s", attempt, d.Key())
+		t.Logf("DISTURBED: attempt %d: %s", attempt, d.Key())
 	}
 }
 

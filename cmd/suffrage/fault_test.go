@@ -134,6 +134,7 @@ func TestSwapFaults(t *testing.T) {
 func (f *ownersFleet) moved(r membership.Operation) membership.Operation {
 	f.t.Helper()
 	if r.Outcome == membership.Undone && slices.Equal(r.MembersBefore, r.MembersAfter) {
+		f.t.Logf("DISTURBED: the swap was undone: %s", r.TurnedBack)
 		r = f.swapped(r.Out, r.In, nil, nil)
 	}
 	if r.Outcome != membership.Completed {

@@ -230,7 +230,7 @@ func (f *ownersFleet) swapEach(voters []string) (done []membership.Operation) {
 			}
 			if reasons := fmt.Sprint(refusal.FindAllString(said, -1)); reasons != last {
 				last = reasons
-				f.t.Logf("%s → %s: exit %d, %s", out, in, code, reasons)
+				f.t.Logf("DISTURBED: %s → %s: exit %d, %s", out, in, code, reasons)
 			}
 			if time.Now().After(until) {
 				f.t.Log(said)

@@ -2,6 +2,7 @@ package memtest
 
 import (
 	"encoding/json"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -97,9 +98,14 @@ func TestMutantsFit(t *testing.T) {
 // the tests of this package to fail. It takes some minutes: make mutants.
 func TestMutants(t *testing.T) {
 	if os.Getenv("SUFFRAGE_MUTANTS") == "" {
-		t.Skip("SUFFRAGE_MUTANTS is not set")
+		t.Skip("SUFFRAGE_MUTANTS is not set: make mutants")
 	}
-	for _, m := range mutants {
+	var share, shares int
+	if _, err := fmt.Sscanf(os.Getenv("SUFFRAGE_MUTANTS"), "%d/%d", &share, &shares); err != nil || share < 0 || share >= min(shares, len(mutants)) {
+		t.Fatal("SUFFRAGE_MUTANTS must be a share such as 2/15, or 0/1 for all")
+	}
+	for i := share; i < len(mutants); i += shares {
+		m := mutants[i]
 		t.Run(m.invariant+" "+m.what, func(t *testing.T) {
 			path, err := filepath.Abs(filepath.Join("..", m.file))
 			if err != nil {

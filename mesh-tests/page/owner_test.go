@@ -202,7 +202,7 @@ func (w *words) swap(out, in string) {
 		if try == 3 {
 			w.t.Fatalf("try %d: %s", try, problem)
 		}
-		w.t.Logf("try %d: %s", try, problem)
+		w.t.Logf("DISTURBED: attempt %d: %s", try, problem)
 	}
 	want := append(slices.DeleteFunc(before, func(h string) bool { return h == out }), in)
 	if now := w.voters(); !slices.Equal(now, want) {

@@ -113,6 +113,7 @@ func (f *fleet) waitSwaps(n int, outs []string) (done []membership.Operation) {
 				done = append(done, op)
 			} else {
 				f.unchanged(op)
+				f.t.Logf("DISTURBED: the swap was undone: %s", op.TurnedBack)
 			}
 		}
 		return len(done)
@@ -163,6 +164,7 @@ func (f *fleet) completed(op membership.Operation) membership.Operation {
 		return op
 	}
 	f.unchanged(op)
+	f.t.Logf("DISTURBED: the swap was undone: %s", op.TurnedBack)
 	f.eventually(f.seat, "clear-quarantine", op.In)
 	if op = f.ask(op.Out, op.In); op.Outcome != membership.Completed {
 		f.fail("asked for again: %s %s (%s)", op.ID, op.Outcome, op.TurnedBack)

@@ -1,0 +1,44 @@
+package main
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestReport(t *testing.T) {
+	const expected = "# root\n[test slow]\nmake mesh\n\n[mesh]\nroot\n"
+	const want = `test: UNEXPECTED SKIP: needs root
+    TestB/disk
+test: skip: run make mesh
+    TestA
+test: retry: TestA an election
+`
+	for format, output := range map[string]string{
+		"verbose": `=== RUN   TestA
+    a_test.go:1: DISTURBED: an election
+=== RUN   TestB/disk
+    b_test.go:2: needs root
+=== NAME  TestA
+    a_test.go:3: run make mesh
+--- PASS: TestB (0.00s)
+    --- SKIP: TestB/disk (0.00s)
+--- SKIP: TestA (0.00s)
+`,
+		"json": `{"Package":"a","Test":"TestA","Output":"    a_test.go:1: DISTURBED: an election\n"}
+{"Package":"a","Test":"TestA","Output":"    a_test.go:3: run make mesh\n"}
+{"Package":"b","Test":"TestA","Output":"    a_test.go:3: another package\n"}
+{"Package":"b","Test":"TestB/disk","Output":"    b_test.go:2: needs root\n"}
+{"Package":"b","Test":"TestB/disk","Output":"--- SKIP: TestB/disk (0.00s)\n"}
+{"Package":"b","Test":"TestB/disk","Action":"skip"}
+{"Package":"a","Test":"TestA","Output":"--- SKIP: TestA (0.00s)\n"}
+`,
+	} {
+		var got strings.Builder
+		if n := report(&got, expected, "test", output); n != 1 || got.String() != want {
+			t.Errorf("%s: %d unexpected, want 1:\n%s", format, n, &got)
+		}
+	}
+	if isExpected(expected, "test", "") {
+		t.Error("a skip without a reason is expected")
+	}
+}
