@@ -17,7 +17,7 @@ GOTEST             := $(if $(RACE),CGO_ENABLED=1 )go test $(RACE)
 RUN  ?= .
 only  = '$(if $(filter .,$(RUN)),$(1),$(RUN))'
 
-.PHONY: install release package-test demo test slow fleet sim traces mutants compat systemd prometheus page-test mesh tailscale-test kube-test k3s-test upgrade-test build lint bench bench-swap fuzz clean
+.PHONY: install release package-test demo test slow fleet sim traces mutants compat systemd prometheus page-test mesh tailscale-test kube-test k3s-test upgrade-test build lint govulncheck bench bench-swap fuzz clean
 
 build:
 	@test -e $(BIN) || echo "Compiling. The first time takes about 2 minutes."
@@ -176,6 +176,10 @@ lint:
 	@out=$$(gofmt -l $$(git ls-files '*.go')); test -z "$$out" || { echo "not formatted: $$out"; exit 1; }
 	go vet ./...
 	go tool staticcheck ./...
+
+# Known vulnerabilities in the code that the program calls. It needs the internet.
+govulncheck:
+	go run golang.org/x/vuln/cmd/govulncheck@v1.11.0 ./cmd/suffrage
 
 # Figures for docs/performance.md.
 bench:
