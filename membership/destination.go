@@ -229,7 +229,9 @@ func (s *search) rescues(m move) bool {
 // faster by the margin, and the vote could not return to a host with such a disk or memory.
 func (s *search) gambles(r *route, m move, margin fitness.Figure) bool {
 	final := slices.ContainsFunc(s.troubles[m.Out], func(t fitness.Reading) bool { return t.Signal != fitness.RTT })
-	faster := func(was, is *fitness.Reading) bool { return margin*typical(is) <= expected(was) }
+	faster := func(was, is *fitness.Reading) bool { // a shorter record can be one burst of an equal link
+		return recordOf(was).Windows >= fitness.HourWindows && margin*typical(is) <= expected(was)
+	}
 	return final && !s.leaving(m.Out) && margin*r.cost.Write > s.present.Write && !s.anyReadings(fitness.RTT, m.Out, m.In, m.place.beside, faster)
 }
 
