@@ -8,7 +8,7 @@ const certificateMargin = 30 * 24 * time.Hour
 
 // certificates warns of those that expire soon. One that renews itself gets a warning only if that fails.
 func (a *assessment) certificates() (out []string) {
-	k3s := a.in.Policy.Flavour == K3s
+	k3s := a.in.Policy.Distro().Embedded
 	for i := range a.in.View.Hosts {
 		h := &a.in.View.Hosts[i]
 		at, renewal := h.Facts.CertificateExpires, h.Facts.Renewal

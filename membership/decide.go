@@ -42,7 +42,7 @@ func Decide(in Inputs) Decision {
 			op, d.Step, held = a.operate()
 		}
 		d.Operation = &op // while one is open, nothing else is decided
-	case held == nil && in.Policy.Flavour == External: // somebody else changes the votes
+	case held == nil && !in.Policy.Distro().MovesVotes: // somebody else changes the votes
 		d.Leadership, held = a.leadership(), a.ask(clusterGuards, change{kind: Lead}, planning)
 		if in.Request != nil {
 			held = []Refusal{rejected(ExternalEtcd, "", "somebody else runs etcd, so Suffrage changes no votes", "add and remove members yourself; to move the leader: suffrage lead HOST")}

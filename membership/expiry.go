@@ -25,7 +25,7 @@ func (in Inputs) expired(h *Host) string {
 func (in Inputs) renew(hosts ...string) string {
 	h := in.View.host(hosts[0])
 	switch {
-	case in.Policy.Flavour == K3s:
+	case in.Policy.Distro().Embedded:
 		return "restart K3s on " + names(hosts) + " to renew its certificates"
 	case h != nil && h.Facts.Renewal != nil && h.Facts.Renewal.Failed != "":
 		return "the agent of " + h.Name + " should renew it, but " + h.Facts.Renewal.Failed

@@ -81,7 +81,7 @@ func (m *motion) gives() bool { return m.op.Change().Gives() }
 
 // byItself reports whether the server joins and is promoted without further orders once it runs.
 // K3s does that.
-func (m *motion) byItself() bool { return m.inputs.Policy.Flavour == K3s }
+func (m *motion) byItself() bool { return m.inputs.Policy.Distro().JoinsItself }
 
 // started reports whether the server of a new member that joins by itself was ordered to start.
 // From then on it may appear in the member list at any moment.

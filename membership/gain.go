@@ -82,7 +82,7 @@ func (a *assessment) memoryAsVoter(host string) fitness.Figure {
 	switch {
 	case a.isVoter(host):
 		return available
-	case a.in.Policy.Flavour == K3s:
+	case a.in.Policy.Distro().Embedded:
 		return max(0, available-k3sServerMemory)
 	}
 	return max(0, available-fitness.Figure(a.database))

@@ -164,7 +164,7 @@ func guardVersions(a *assessment, c change) []Refusal {
 		}
 		if why != "" {
 			next := "upgrade etcd on " + m.Label()
-			if in.Policy.Flavour == K3s {
+			if in.Policy.Distro().Embedded {
 				next = "upgrade K3s on " + m.Label() + ", which brings a newer etcd (versions: docs/k3s.md)"
 			}
 			out = append(out, owner(UnsafeVersion, m.Label(), fmt.Sprintf("it runs etcd %s: %s", cmp.Or(m.Version, "of an unknown version"), why), next))

@@ -34,7 +34,7 @@ func (a *assessment) called() wish {
 // dueRegrades returns the regrades whose reason has lasted for a whole window: those to full first,
 // then by name.
 func (a *assessment) dueRegrades() []*Plan {
-	if a.in.Policy.Flavour != K3s || a.in.Policy.RegradeHeadroom <= 0 {
+	if !a.in.Policy.Distro().Regrades || a.in.Policy.RegradeHeadroom <= 0 {
 		return nil
 	}
 	var up, down []*Plan
@@ -171,7 +171,7 @@ func (a *assessment) askedRegrade(q Request) wish {
 	}
 	reject := func(c Code, detail, next string) wish { return refuse(rejected(c, q.Regrade, detail, next)) }
 	switch {
-	case a.in.Policy.Flavour != K3s:
+	case !a.in.Policy.Distro().Regrades:
 		return reject(NoGrades, "only K3s servers have grades, and this member already runs etcd alone", "if memory is short, add some, or: suffrage swap "+q.Regrade+" IN")
 	case !a.isVoter(q.Regrade):
 		return reject(NotAVoter, "it has no vote, and only voters have grades", whoVotes)

@@ -11,7 +11,7 @@ import (
 //
 // The plan is the end of a removal: it is a RemoveDead without a member.
 func (a *assessment) returned() *Plan {
-	if a.in.Policy.Flavour != K3s {
+	if !a.in.Policy.Distro().JoinsItself {
 		return nil
 	}
 	for _, name := range a.names {

@@ -13,7 +13,7 @@ import (
 func Saver(in Inputs) (host string) {
 	for _, m := range in.View.Voters() {
 		h := in.View.host(m.Host)
-		agent := in.Policy.Flavour == External || h != nil && h.Reachable && h.Facts.Server != nil
+		agent := !in.Policy.Distro().MovesVotes || h != nil && h.Reachable && h.Facts.Server != nil
 		if !m.Responding || !agent || in.View.damaged(m.Host) {
 			continue
 		}

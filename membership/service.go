@@ -241,7 +241,7 @@ func (in Inputs) bringBack(s *Service) string {
 		return in.renew(slices.Sorted(slices.Values(s.expired))...)
 	}
 	unit, page := "suffrage-member", "recovery.md"
-	if in.Policy.Flavour == K3s {
+	if in.Policy.Distro().Embedded {
 		unit, page = "k3s", "k3s-recovery.md"
 	}
 	where := names(each(s.Silent, func(x Silence) string { return x.Voter }))

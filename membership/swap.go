@@ -35,7 +35,7 @@ func (a *assessment) aim() {
 
 // routeUnder returns the route that a placement chooses, or nil.
 func (a *assessment) routeUnder(p Placement) *route {
-	if a.in.Policy.Flavour == External {
+	if !a.in.Policy.Distro().MovesVotes {
 		return nil
 	}
 	return a.search(p).choose()

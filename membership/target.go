@@ -54,7 +54,7 @@ func (a *assessment) impossible(q Request) []Refusal {
 		out = append(out, rejected(c, "", fmt.Sprintf(format, args...), next).with("target", int64(n), int64(limit), "1"))
 	}
 	switch {
-	case n == 1 && p.Flavour == K3s:
+	case n == 1 && p.Distro().JoinsItself:
 		say(BelowMinimum, 3, askTarget, "a target of 1 is too low with K3s: a server must be fenced before its removal, and the last two need each other until then")
 	case n != 1 && n < 3:
 		say(BelowMinimum, 3, askTarget, "a target of %d is too low: with fewer than 3 voters, losing one loses the quorum", n)

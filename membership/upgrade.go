@@ -92,7 +92,7 @@ func CanUpgrade(in Inputs, to Upgrade) []Refusal {
 	case etcdProgram:
 		held = in.upgradeEtcd(to)
 	}
-	if to.What == K3s && in.Policy.Flavour == K3s || to.What == suffrageProgram && in.Policy.Flavour == "" {
+	if to.What == K3s && in.Policy.Distro().Embedded || to.What == suffrageProgram && in.Policy.Distro().OwnMember {
 		for _, m := range in.View.Members {
 			if to.Reached(in.View, m.Host) {
 				held = append(held, in.upgradeEtcd(Upgrade{etcdProgram, m.Version})...)
@@ -163,7 +163,7 @@ func (m Member) comesBack(first string) []Refusal {
 // server.
 func (in Inputs) upgradeK3s(to Upgrade) (held []Refusal) {
 	v := in.View
-	ours := in.Policy.Flavour == K3s // else K3s uses an etcd that it does not bring
+	ours := in.Policy.Distro().Embedded // else K3s uses an etcd that it does not bring
 	if first := SafeK3s(to.Version); first != "" && ours {
 		held = append(held, owner(UnsafeVersion, "", fmt.Sprintf("with the etcd of K3s %s, votes cannot be moved safely", to.Version), "choose "+first+" or later"))
 	}
@@ -205,7 +205,7 @@ func (in Inputs) upgradeK3s(to Upgrade) (held []Refusal) {
 
 // servesK3s reports whether a host is a K3s server.
 func (in Inputs) servesK3s(h Host) bool {
-	if in.Policy.Flavour == K3s {
+	if in.Policy.Distro().Embedded {
 		return in.View.Role(h.Name) != "standby"
 	}
 	return h.Node != nil && h.Node.ControlPlane && h.k3s() != ""

@@ -202,7 +202,7 @@ func (g *Gatherer) Gather(ctx context.Context) (membership.Inputs, error) {
 	if entries.Say != nil {
 		entries.Say(&in.Policy)
 	}
-	if in.Policy.Flavour == membership.External && in.Policy.Mode == membership.Active {
+	if !in.Policy.Distro().MovesVotes && in.Policy.Mode == membership.Active {
 		in.Policy.Mode = membership.LeadOnly // the owner set this while Suffrage still ran the members
 	}
 	// In dry-run nobody would carry out the request. And if the cluster cannot be seen for a

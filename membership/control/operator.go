@@ -241,13 +241,13 @@ func (o *Operator) do(ctx context.Context, in membership.Inputs, d membership.De
 		return o.Removals.Withdraw(ctx, a.Host, op.ID)
 	case membership.StartMember:
 		order.Peers = peers(in.View)
-		if in.Policy.Flavour == membership.K3s {
+		if in.Policy.Distro().JoinsItself {
 			order.Peers = servers(in.View, d)
 		}
 		order.Peers[a.Host] = a.Peer
 		return o.Hosts.Order(ctx, a.Host, order)
 	case membership.Retire:
-		if in.Policy.Flavour == membership.K3s { // as a standby, it needs servers to join
+		if in.Policy.Distro().JoinsItself { // as a standby, it needs servers to join
 			order.Peers = servers(in.View, d)
 			if err := o.Hosts.Order(ctx, a.Host, order); err != nil {
 				return err
