@@ -5,14 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net/netip"
-	"net/url"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"suffrage/internal/apiserver"
-	"suffrage/internal/identity"
+	"suffrage/internal/settings"
 	"suffrage/lease"
 	"suffrage/membership"
 	"suffrage/membership/control"
@@ -26,10 +24,10 @@ const pace = 500 * time.Millisecond
 
 // acting ties what a controller acts with: the Lease, etcd, the agents.
 func (f *fleet) acting(log *slog.Logger) *control.Acting {
-	cfg := f.Controller.Lease
-	cfg.ElectionTimeout, cfg.Log = f.Member.ElectionTimeout, log
+	cfg := f.Settings.Controller.Lease
+	cfg.ElectionTimeout, cfg.Log = f.Settings.Member.ElectionTimeout, log
 	return &control.Acting{
-		Host: f.Host,
+		Host: f.Settings.Host,
 		Away: apiserver.Away,
 		Pace: pace,
 		Peek: func(ctx context.Context) (*membership.Operation, error) {
@@ -39,12 +37,12 @@ func (f *fleet) acting(log *slog.Logger) *control.Acting {
 			return open, err
 		},
 		Take: func(ctx context.Context, purpose string, lead control.Lead) error {
-			return lease.Run(ctx, cfg, f.lease, lease.NewHolder(f.Host), purpose, func(ctx context.Context, held *lease.Held) error {
+			return lease.Run(ctx, cfg, f.lease, lease.NewHolder(f.Settings.Host), purpose, func(ctx context.Context, held *lease.Held) error {
 				if err := f.lease.Here(ctx, f.client); err != nil {
 					return err
 				}
 				journal, right := etcd.NewJournal(held), f.lease.Right(held.Term())
-				changer := etcd.NewChanger(f.Etcd, f.Member.ElectionTimeout.Std())
+				changer := etcd.NewChanger(f.Settings.Etcd, f.Settings.Member.ElectionTimeout.Std())
 				changer.Open = journal.Load
 				return lead(ctx, &control.Operator{
 					Journal:  journal,
@@ -74,7 +72,7 @@ func (f *fleet) holding(c *cobra.Command, purpose string, do control.Lead) error
 
 func (f *fleet) hold(ctx context.Context, purpose string, tell func(string), do control.Lead) error {
 	slow := time.AfterFunc(2*time.Second, func() {
-		tell(fmt.Sprintf("Waiting for the Lease (another holder may keep it for up to %s)", f.Controller.Lease.Duration))
+		tell(fmt.Sprintf("Waiting for the Lease (another holder may keep it for up to %s)", f.Settings.Controller.Lease.Duration))
 	})
 	err := f.acting(slog.New(slog.DiscardHandler)).Take(ctx, purpose, func(ctx context.Context, o *control.Operator, open func() (*membership.Operation, error)) error {
 		slow.Stop()
@@ -101,11 +99,11 @@ func idle(open func() (*membership.Operation, error)) error {
 
 // removals is where the removal of a voter is asked for.
 func (f *fleet) removals(journal etcd.Journal, term lease.Term) control.Removals {
-	if f.Flavour != k3s {
+	if !f.Settings.Distro().RemovesByNode {
 		return etcd.NewRequester(f.client, f.lease, term, f.peerURL)
 	}
 	return &kube.Requester{Nodes: f.nodes, Term: uint64(term), Check: journal.Check, Members: func(ctx context.Context) ([]membership.Member, error) {
-		ob := etcd.NewObserver(f.Etcd, etcd.Options{HostOf: f.hostOf}).Observe(ctx)
+		ob := etcd.NewObserver(f.Settings.Etcd, etcd.Options{HostOf: f.hostOf}).Observe(ctx)
 		if ob.Error != "" {
 			return nil, errors.New(ob.Error)
 		}
@@ -115,15 +113,9 @@ func (f *fleet) removals(journal etcd.Journal, term lease.Term) control.Removals
 
 // remover acts on the removals that are asked for by annotation.
 func (f *fleet) remover(who etcd.Candidate, log *slog.Logger) *etcd.Remover {
-	changer := etcd.NewChanger(f.Etcd, f.Member.ElectionTimeout.Std())
-	return &etcd.Remover{Client: f.client, Lease: f.lease, Changer: changer, Who: who, TTL: max(changer.Most()+5*time.Second, f.sessionTTL().Std()), HostOf: f.hostOf, Log: log}
+	changer := etcd.NewChanger(f.Settings.Etcd, f.Settings.Member.ElectionTimeout.Std())
+	return &etcd.Remover{Client: f.client, Lease: f.lease, Changer: changer, Who: who, TTL: max(changer.Most()+5*time.Second, f.Settings.SessionTTL().Std()), HostOf: f.hostOf, Log: log}
 }
 
 // peerURL is the one that a host has as a member: its mesh address.
-func (f *fleet) peerURL(host string) string { return peerURL(f.roster(), host) }
-
-func peerURL(roster *identity.Roster, host string) string {
-	h, _ := roster.ByName(host)
-	u := url.URL{Scheme: "https", Host: netip.AddrPortFrom(h.Address, 2380).String()}
-	return u.String()
-}
+func (f *fleet) peerURL(host string) string { return settings.PeerURL(f.roster(), host) }

@@ -13,6 +13,7 @@ import (
 
 	"suffrage/internal/admission"
 	"suffrage/internal/identity"
+	"suffrage/internal/settings"
 )
 
 // addressTime is how long an address has to be gone before a host follows its new one. A VPN may take as long to come
@@ -25,32 +26,16 @@ const lookTime = 5 * time.Second
 // errMoved ends the agent of a host that has a new address. It starts again there.
 var errMoved = errors.New("this host has a new address: the agent ends, and starts again there")
 
-// self is this host as the signed list has it.
-func (s Settings) self() (l *identity.List, h identity.RosterHost, ok bool) {
-	l, err := s.hostList().LoadList()
-	if err != nil {
-		return nil, h, false
-	}
-	h, ok = l.Roster().ByName(s.Host)
-	return l, h, ok
-}
-
-// homeless reports whether no interface of this host has the address that the signed list gives it.
-func (s Settings) homeless() bool {
-	_, h, ok := s.self()
-	return ok && !has(h.Address)
-}
-
 // followAddress waits until this host's address has been gone for a while, tells the authority the new one, and then
 // gives errMoved. A host with a vote does not move by itself: its owner is told. back: it returns nil as soon as the
 // address is there.
-func (s Settings) followAddress(ctx context.Context, key *identity.Key, log *slog.Logger, back bool) error {
+func followAddress(ctx context.Context, s settings.Settings, key *identity.Key, log *slog.Logger, back bool) error {
 	if s.Agent.Listen != "" {
 		return nil // the owner has chosen
 	}
 	gone, said := time.Time{}, ""
 	for {
-		switch homeless := s.homeless(); {
+		switch homeless := s.AddressLost(); {
 		case !homeless && back:
 			return nil
 		case !homeless:
@@ -58,7 +43,7 @@ func (s Settings) followAddress(ctx context.Context, key *identity.Key, log *slo
 		case gone.IsZero():
 			gone = time.Now()
 		case time.Since(gone) >= addressTime:
-			err := s.moveAway(ctx, key)
+			err := moveStandby(ctx, s, key)
 			if err == nil {
 				return errMoved
 			}
@@ -75,27 +60,27 @@ func (s Settings) followAddress(ctx context.Context, key *identity.Key, log *slo
 	}
 }
 
-// moveAway moves a host without a vote to its new address.
-func (s Settings) moveAway(ctx context.Context, key *identity.Key) error {
-	here, err := s.standing()
+// moveStandby moves a host without a vote to its new address.
+func moveStandby(ctx context.Context, s settings.Settings, key *identity.Key) error {
+	here, err := s.Standing()
 	if err != nil {
 		return err
 	}
 	if here.Datastore {
 		return errors.New("it has a vote, so it does not move by itself: run here: sudo suffrage cluster readdress")
 	}
-	l, self, _ := s.self()
+	l, self, _ := s.ListEntry()
 	if l != nil && l.Authority.Addr() == self.Address {
 		return errors.New("it has the fleet's authority, so it does not move by itself: run here: sudo suffrage cluster readdress")
 	}
-	at, err := s.place("")
+	at, err := detectAddress(s, "")
 	if err != nil {
 		return err
 	}
 	if overlay(self.Address) && !overlay(at.address) {
 		return fmt.Errorf("%s is Tailscale's, which is down; to give it up run here: sudo suffrage cluster readdress", self.Address)
 	}
-	return s.moveTo(ctx, key, at.address, netip.AddrPort{})
+	return registerAddress(ctx, s, key, at.address, netip.AddrPort{})
 }
 
 // overlay reports whether Tailscale gives such addresses.
@@ -103,21 +88,21 @@ func overlay(a netip.Addr) bool {
 	return netip.MustParsePrefix("100.64.0.0/10").Contains(a) || netip.MustParsePrefix("fd7a:115c:a1e0::/48").Contains(a)
 }
 
-// moveTo has the fleet know this host at another address, and keeps the new list and certificate. authority is where
+// registerAddress has the fleet know this host at another address, and keeps the new list and certificate. authority is where
 // the authority is now, if that has moved too.
-func (s Settings) moveTo(ctx context.Context, key *identity.Key, to netip.Addr, authority netip.AddrPort) error {
-	l, self, ok := s.self()
+func registerAddress(ctx context.Context, s settings.Settings, key *identity.Key, to netip.Addr, authority netip.AddrPort) error {
+	l, self, ok := s.ListEntry()
 	if !ok {
 		return fmt.Errorf("the signed list does not have %s", s.Host)
 	}
 	self.Address = to
 	var answer *admission.Answer
 	var err error
-	if _, there := os.Stat(filepath.Join(s.authorityDir(), "ca.key")); there == nil {
-		answer, err = admission.MoveAuthority(s.authorityDir(), key, self, l)
+	if _, there := os.Stat(filepath.Join(s.AuthorityDir(), "ca.key")); there == nil {
+		answer, err = admission.MoveAuthority(s.AuthorityDir(), key, self, l)
 	} else {
 		n := admission.Newcomer{Key: key, Host: self, Authority: cmp.Or(authority, l.Authority)}
-		answer, err = n.Move(ctx, s.hostList())
+		answer, err = n.Move(ctx, s.HostList())
 		if errors.Is(err, admission.ErrNoAnswer) {
 			err = fmt.Errorf("the fleet's authority does not answer at %s: if its host has a new address too, name that with --authority", n.Authority)
 		}
@@ -125,7 +110,7 @@ func (s Settings) moveTo(ctx context.Context, key *identity.Key, to netip.Addr, 
 	if err != nil {
 		return err
 	}
-	list, err := s.hostList().Parse([]byte(answer.List))
+	list, err := s.HostList().Parse([]byte(answer.List))
 	if err != nil {
 		return err
 	}
@@ -133,5 +118,5 @@ func (s Settings) moveTo(ctx context.Context, key *identity.Key, to netip.Addr, 
 	if link, err := filepath.EvalSymlinks(certificate); err == nil {
 		certificate = link
 	}
-	return errors.Join(identity.ReplaceFile(certificate, []byte(answer.Certificate), 0o644), s.hostList().Write(list))
+	return errors.Join(identity.ReplaceFile(certificate, []byte(answer.Certificate), 0o644), s.HostList().Write(list))
 }

@@ -12,15 +12,14 @@ import (
 	"time"
 
 	"suffrage/internal/address/link"
+	"suffrage/internal/distro"
 	"suffrage/internal/identity"
+	"suffrage/internal/settings"
 )
-
-// kubernetesPort is that of K3s's servers.
-const kubernetesPort = 6443
 
 // addressWarnings say why this host could not have the fleet's address, and which K3s servers could not serve
 // it there.
-func (s Settings) addressWarnings(ctx context.Context, roster *identity.Roster) (out []string) {
+func addressWarnings(ctx context.Context, s settings.Settings, roster *identity.Roster) (out []string) {
 	on := link.Link{Addresses: s.Address.Addresses(), Interface: s.Address.Interface}
 	if len(on.Addresses) == 0 {
 		return nil
@@ -28,12 +27,12 @@ func (s Settings) addressWarnings(ctx context.Context, roster *identity.Roster) 
 	if err := on.Check(); err != nil {
 		out = append(out, err.Error())
 	}
-	if !slices.Contains(s.Address.Serves, kubernetesPort) {
+	if !slices.Contains(s.Address.Serves, distro.APIServerPort) {
 		return out
 	}
 	servers := map[string]string{}
 	for _, h := range roster.Hosts() {
-		servers[h.Name] = netip.AddrPortFrom(h.Address, kubernetesPort).String()
+		servers[h.Name] = netip.AddrPortFrom(h.Address, distro.APIServerPort).String()
 	}
 	for _, p := range on.Addresses {
 		if lack := unnamedBy(ctx, servers, p.Addr()); len(lack) > 0 {

@@ -25,6 +25,7 @@ import (
 	"suffrage/internal/identity"
 	"suffrage/internal/power"
 	"suffrage/internal/ready"
+	"suffrage/internal/settings"
 	"suffrage/lease"
 	"suffrage/membership/etcd"
 )
@@ -55,35 +56,35 @@ not be removed from this host; 2 wrong settings, key or roster.`,
 			if stopped := standDown(c); stopped {
 				return nil
 			}
-			s, err := loadSettings(c)
+			s, err := settings.Load(configPath(c))
 			var key *identity.Key
-			if err == nil && !s.agentless() {
-				s, key, _, err = loadHost(c)
+			if err == nil && !s.Agentless() {
+				s, key, _, err = settings.LoadHost(configPath(c))
 			}
 			if err != nil {
 				return err
 			}
-			file := c.Flag("config").Value.String()
+			file := configPath(c)
 			if len(s.Address.IP) == 0 {
-				return usage(fmt.Errorf("%s has no address for the fleet: write one, such as 'address: 192.168.50.10/24', or stop this service: sudo systemctl disable --now suffrage-address", file))
+				return config.Invalid(fmt.Errorf("%s has no address for the fleet: write one, such as 'address: 192.168.50.10/24', or stop this service: sudo systemctl disable --now suffrage-address", file))
 			}
-			if err := errors.Join(writtenByRoot(file), s.addressOfHost(), config.Under("etcd", s.Etcd.Validate())); err != nil {
-				return usage(err)
+			if err := errors.Join(writtenByRoot(file), s.CheckVirtualIP(), config.Under("etcd", s.Etcd.Validate())); err != nil {
+				return config.Invalid(err)
 			}
 			client, err := s.Etcd.Client()
 			if err != nil {
-				return usage(err)
+				return config.Invalid(err)
 			}
 			defer client.Close()
-			return s.holdAddress(c, client, key)
+			return holdVirtualIP(c, s, client, key)
 		},
 	}
 	c.Flags().String("target", "", "a unit of systemd that is active while this host has the address, such as suffrage-address.target")
 	return c
 }
 
-// holdAddress runs until the command is stopped, or this host leaves the fleet.
-func (s Settings) holdAddress(c *cobra.Command, client *clientv3.Client, key *identity.Key) error {
+// holdVirtualIP runs until the command is stopped, or this host leaves the fleet.
+func holdVirtualIP(c *cobra.Command, s settings.Settings, client *clientv3.Client, key *identity.Key) error {
 	log := newLog(c).With("host", s.Host)
 	reg := prometheus.NewRegistry()
 	metrics, err := hold.NewMetrics(reg)
@@ -103,7 +104,7 @@ func (s Settings) holdAddress(c *cobra.Command, client *clientv3.Client, key *id
 			log.Warn("no metrics", "err", err)
 		}
 	}()
-	go s.followFleet(ctx, client, key, cancel)
+	go followFleet(ctx, s, client, key, cancel)
 	on := link.Link{Addresses: s.Address.Addresses(), Interface: s.Address.Interface}
 	checks := hold.NewChecks(on.Check, s.Address.Serves, ready.Client{K3s: s.K3s.DataDir}, s.Member.ElectionTimeout.Std())
 	go checks.Run(ctx)
@@ -138,7 +139,7 @@ func (s Settings) holdAddress(c *cobra.Command, client *clientv3.Client, key *id
 
 // followFleet uses the voters of the list of hosts as it is now, and ends the service on a host that is
 // not on the list any more.
-func (s Settings) followFleet(ctx context.Context, client *clientv3.Client, key *identity.Key, end func()) {
+func followFleet(ctx context.Context, s settings.Settings, client *clientv3.Client, key *identity.Key, end func()) {
 	tick := time.NewTicker(lookTime)
 	defer tick.Stop()
 	for {
@@ -147,11 +148,11 @@ func (s Settings) followFleet(ctx context.Context, client *clientv3.Client, key 
 			return
 		case <-tick.C:
 		}
-		if key != nil && s.hostList().Listed(s.Host, key) != nil {
+		if key != nil && s.HostList().Listed(s.Host, key) != nil {
 			end()
 			return
 		}
-		if now := s.now().Etcd.Endpoints; !slices.Equal(now, client.Endpoints()) {
+		if now := s.Refreshed().Etcd.Endpoints; !slices.Equal(now, client.Endpoints()) {
 			client.SetEndpoints(now...)
 		}
 	}
@@ -167,19 +168,4 @@ func writtenByRoot(file string) error {
 		return fmt.Errorf("%s: address: only root may choose the address, and other users can write this file: sudo chown root %[1]s && sudo chmod go-w %[1]s", file)
 	}
 	return nil
-}
-
-// addressOfHost refuses an address that a host of the fleet has for itself.
-func (s Settings) addressOfHost() error {
-	roster, err := s.hostList().Load()
-	if err != nil {
-		return nil // others say so, and without agents there is none
-	}
-	var errs []error
-	for i, p := range s.Address.Addresses() {
-		if h, taken := roster.ByAddress(p.Addr()); taken {
-			errs = append(errs, config.Problem{Key: fmt.Sprintf("address.ip[%d]", i), Found: "the own address of " + h.Name, Allowed: "an address that no host has for itself"})
-		}
-	}
-	return errors.Join(errs...)
 }

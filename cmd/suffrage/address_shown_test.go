@@ -8,16 +8,17 @@ import (
 	"suffrage/fitness"
 	"suffrage/internal/address"
 	"suffrage/internal/member/membertest"
+	"suffrage/internal/settings"
 	"suffrage/membership/etcd"
 )
 
 // The clock of the host with the address is an hour behind. It is named while it renews the address, and not after.
 func TestAddressHolderWithAnotherClock(t *testing.T) {
-	f := &fleet{Settings: DefaultSettings(), client: configured(t, membertest.New(t, membertest.Options{Size: 1}))}
+	f := &fleet{Settings: settings.Default(), client: configured(t, membertest.New(t, membertest.Options{Size: 1}))}
 	if got := f.sharedAddress(t.Context()); got != nil {
 		t.Fatalf("without an address: %v", got)
 	}
-	f.Address.IP = []string{"192.168.50.10/24"}
+	f.Settings.Address.IP = []string{"192.168.50.10/24"}
 	if got := f.sharedAddress(t.Context()); got == nil || got.String() != "no host has the fleet's address 192.168.50.10" {
 		t.Fatalf("before a host has it: %v", got)
 	}

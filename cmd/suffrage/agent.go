@@ -17,6 +17,7 @@ import (
 	"suffrage/internal/fleetlock"
 	"suffrage/internal/identity"
 	"suffrage/internal/power"
+	"suffrage/internal/settings"
 	"suffrage/internal/version"
 	"suffrage/membership/etcd"
 	"suffrage/membership/host"
@@ -54,43 +55,43 @@ or a disk still hung at the end; 2 wrong settings, key or roster.`,
 			if stopped := standDown(c); stopped {
 				return nil
 			}
-			s, key, roster, err := loadHost(c)
+			s, key, roster, err := settings.LoadHost(configPath(c))
 			if err != nil {
 				return err
 			}
 			if s.Agent.Dir == "" {
 				s.Agent.Dir = filepath.Join(s.Data, "agent")
 			}
-			if here, err := s.standing(); err == nil && !here.Datastore && s.homeless() {
+			if here, err := s.Standing(); err == nil && !here.Datastore && s.AddressLost() {
 				newLog(c).Warn("this host does not have its address, and waits for it or for a new one")
-				if err := s.followAddress(c.Context(), key, newLog(c), true); err != nil || c.Context().Err() != nil {
+				if err := followAddress(c.Context(), s, key, newLog(c), true); err != nil || c.Context().Err() != nil {
 					return err
 				}
 			}
-			server, err := s.server(c.Context())
+			server, err := newServer(c.Context(), s)
 			if err != nil {
 				return err
 			}
 			reg, log := prometheus.NewRegistry(), newLog(c).With("host", s.Host)
-			keeper, err := s.keeper(roster, reg, log)
+			keeper, err := newSnapshotKeeper(s, roster, reg, log)
 			if err != nil {
 				return err
 			}
 			o := agent.Options{
-				Config: s.Agent, Host: s.Host, Key: key, Roster: s.hostList(),
-				Software: version.This().String(), Log: log, Registry: reg, Server: server, Reboot: s.rebooter(), Run: s.runProgram, Ran: programRan, Standing: s.standing, Certificates: s.certificates(), Renew: s.renew(key),
+				Config: s.Agent, Host: s.Host, Key: key, Roster: s.HostList(),
+				Software: version.This().String(), Log: log, Registry: reg, Server: server, Reboot: rebooter(s), Run: func(ctx context.Context, downtime string) error { return runProgram(ctx, s, downtime) }, Ran: programRan, Standing: s.Standing, Certificates: watchedCertificates(s), Renew: certificateRenewer(s, key),
 			}
 			if server != nil {
-				o.Lacks = s.lacks(roster)
-				if s.Flavour == k3s && host.SystemdUnit.MatchString(s.Agent.Unit) {
-					here := s.standby(roster)
+				o.Lacks = standbyHost(s, roster).Lacks
+				if s.Distro().Embedded && host.SystemdUnit.MatchString(s.Agent.Unit) {
+					here := standbyHost(s, roster)
 					o.K3s, o.K3sStarted, o.K3sSettings = here.K3sVersion(), here.K3sStarted, here.ClusterWide
 				}
 			}
 			if keeper != nil {
 				o.Snapshots = keeper.State
 			}
-			leads, err := s.endpoint(roster, reg, log)
+			leads, err := newEndpoint(s, roster, reg, log)
 			if err != nil {
 				return err
 			}
@@ -114,7 +115,7 @@ or a disk still hung at the end; 2 wrong settings, key or roster.`,
 			agent.ReleaseCode()
 			group, ctx := errgroup.WithContext(c.Context())
 			group.Go(func() error { return a.Run(ctx) })
-			group.Go(func() error { return s.followAddress(ctx, key, log, false) })
+			group.Go(func() error { return followAddress(ctx, s, key, log, false) })
 			if keeper != nil {
 				group.Go(func() error { return keeper.Run(ctx) })
 			}
@@ -134,7 +135,7 @@ or a disk still hung at the end; 2 wrong settings, key or roster.`,
 				})
 			}
 			if s.Endpoint.Kubernetes != "" {
-				group.Go(func() error { return s.forwardKubernetes(ctx, log) })
+				group.Go(func() error { return forwardKubernetes(ctx, s, log) })
 			}
 			if err := group.Wait(); !errors.Is(err, context.Canceled) {
 				return err
@@ -145,14 +146,14 @@ or a disk still hung at the end; 2 wrong settings, key or roster.`,
 }
 
 // heldSnapshots are those of the open operation: they are not pruned.
-func (s Settings) heldSnapshots(ctx context.Context) ([]string, error) {
-	s = s.now()
+func heldSnapshots(ctx context.Context, s settings.Settings) ([]string, error) {
+	s = s.Refreshed()
 	client, err := s.Etcd.Client()
 	if err != nil {
 		return nil, err
 	}
 	defer client.Close()
-	there, err := s.open(client)
+	there, err := openLease(s, client)
 	if err != nil {
 		return nil, err
 	}
@@ -169,9 +170,9 @@ func (s Settings) heldSnapshots(ctx context.Context) ([]string, error) {
 	return host.Held(s.Snapshots.Dir, open.ID)
 }
 
-// keeper saves this host's snapshots, nil where none are to be saved. What a killed save left can
+// newSnapshotKeeper saves this host's snapshots, nil where none are to be saved. What a killed save left can
 // have the size of the database, so it goes at once.
-func (s Settings) keeper(roster *identity.Roster, reg prometheus.Registerer, log *slog.Logger) (*snapshots.Keeper, error) {
+func newSnapshotKeeper(s settings.Settings, roster *identity.Roster, reg prometheus.Registerer, log *slog.Logger) (*snapshots.Keeper, error) {
 	snapshots.Tidy(s.Snapshots.Dir)
 	metrics, err := snapshots.NewMetrics(reg)
 	if err != nil {
@@ -181,13 +182,13 @@ func (s Settings) keeper(roster *identity.Roster, reg prometheus.Registerer, log
 		return nil, nil
 	}
 	if err := config.Under("etcd", s.Etcd.Validate()); err != nil {
-		return nil, usage(err)
+		return nil, config.Invalid(err)
 	}
 	routine := snapshots.Routine{
 		Dir: s.Snapshots.Dir, Keep: s.Snapshots.Keep, Metrics: metrics, Log: log,
-		Held: s.heldSnapshots,
+		Held: func(ctx context.Context) ([]string, error) { return heldSnapshots(ctx, s) },
 		Source: func(ctx context.Context) (snapshots.Source, error) {
-			s := s.now()
+			s := s.Refreshed()
 			look := etcd.NewObserver(s.Etcd, etcd.Options{HostOf: hostOf(roster), ReadOnly: true}).Observe(ctx)
 			return snapshots.SourceOf(look, s.Etcd, s.Host)
 		},

@@ -12,23 +12,18 @@ import (
 
 	"suffrage/internal/admission"
 	"suffrage/internal/nearby"
+	"suffrage/internal/settings"
 )
-
-// AuthoritySettings are for the host that has the fleet's authority.
-type AuthoritySettings struct {
-	// Announce shows the fleet to hosts on the local network.
-	Announce bool `yaml:"announce"`
-}
 
 // announces reports whether the owner wants the fleet to be announced. Hosts can join without that, so wrong settings
 // do not stop the authority.
 func announces(c *cobra.Command, log *slog.Logger) bool {
-	path := c.Flag("config").Value.String()
+	path := configPath(c)
 	// The unit cannot read the folder of the settings. Systemd hands it the file.
 	if dir := os.Getenv("CREDENTIALS_DIRECTORY"); dir != "" && !c.Flags().Changed("config") {
-		path = filepath.Join(dir, filepath.Base(defaultConfig))
+		path = filepath.Join(dir, filepath.Base(settings.DefaultPath))
 	}
-	s, err := readSettings(path)
+	s, err := settings.Read(path)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		log.Warn("authority.announce is not known, so the fleet is not announced; run 'sudo suffrage config check'", "err", err)
 	}

@@ -10,16 +10,15 @@ import (
 	"suffrage/internal/admission"
 	"suffrage/internal/agent"
 	"suffrage/internal/apiserver"
+	"suffrage/internal/config"
 	"suffrage/internal/identity"
+	"suffrage/internal/settings"
 	"suffrage/internal/version"
 )
 
-// authorityDir is the folder of the fleet's authority, beside the data directory. No other process can read it.
-func (s Settings) authorityDir() string { return s.Data + "-authority" }
-
 // issuerIn makes the hosts' kubeconfigs where K3s runs the fleet's etcd.
 func issuerIn(dir string) apiserver.Issuer {
-	return apiserver.Issuer{File: filepath.Join(dir, admission.KubeconfigFile), Servers: serversIn(admission.ListIn(dir)), Namespace: apiserver.DefaultConfig().Namespace}
+	return apiserver.Issuer{File: filepath.Join(dir, admission.KubeconfigFile), Servers: settings.ListedAddresses(admission.ListIn(dir)), Namespace: apiserver.DefaultConfig().Namespace}
 }
 
 func newAuthorityCmd() *cobra.Command {
@@ -48,7 +47,7 @@ reason; 2 wrong options.`,
 		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			if validity < identity.MinValidity || validity > 10*identity.DefaultValidity {
-				return usage(fmt.Errorf("--validity %s: allowed are 1h to 87600h", validity))
+				return config.Invalid(fmt.Errorf("--validity %s: allowed are 1h to 87600h", validity))
 			}
 			o := admission.Options{
 				Dir: dir, Validity: validity, Software: version.This().String(), Etcd: etcdVersion, Log: newLog(c),
@@ -71,6 +70,6 @@ reason; 2 wrong options.`,
 	}
 	c.AddCommand(newAuthorityReplaceCmd())
 	c.Flags().DurationVar(&validity, "validity", identity.DefaultValidity, "how long the certificates that it signs are valid, 1h to 87600h")
-	c.Flags().StringVar(&dir, "dir", DefaultSettings().authorityDir(), "folder with the key, the signed list and the invitations")
+	c.Flags().StringVar(&dir, "dir", settings.Default().AuthorityDir(), "folder with the key, the signed list and the invitations")
 	return c
 }

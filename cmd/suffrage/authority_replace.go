@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"suffrage/internal/admission"
+	"suffrage/internal/settings"
 )
 
 func newAuthorityReplaceCmd() *cobra.Command {
@@ -55,7 +56,7 @@ func replaceAuthority(c *cobra.Command) error {
 	}
 	defer f.close()
 	f.checkSplit(c)
-	agents := f.Flavour == ownEtcd // they restart etcd, until one cannot
+	agents := f.Settings.Distro().OwnMember // they restart etcd, until one cannot
 	tried := map[string]int{}
 	for last := ""; ; {
 		var r admission.Replacement
@@ -96,7 +97,7 @@ func withoutHost(c *cobra.Command) error {
 	if name == "" {
 		return nil
 	}
-	_, _, roster, err := loadHost(c)
+	_, _, roster, err := settings.LoadHost(configPath(c))
 	if err != nil {
 		return err
 	}
@@ -117,7 +118,7 @@ func (f *fleet) replaced(c *cobra.Command, r admission.Replacement, agents bool)
 			fmt.Fprintf(c.ErrOrStderr(), "The agents cannot restart etcd: %v\n", err)
 		}
 	}
-	if !agents && f.Flavour == ownEtcd {
+	if !agents && f.Settings.Distro().OwnMember {
 		next = " So that etcd forgets the old one too, restart it once more on each voter, one after the other:\n  sudo systemctl restart suffrage-member"
 	}
 	if wantsJSON(c) {

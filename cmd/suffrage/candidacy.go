@@ -40,7 +40,7 @@ func (f *fleet) candidacy(log *slog.Logger) candidacy {
 		return err
 	})}
 	if f.nodes != nil {
-		c.answers = bounded(func(ctx context.Context) error { return f.nodes.Answers(ctx, f.Host) })
+		c.answers = bounded(func(ctx context.Context) error { return f.nodes.Answers(ctx, f.Settings.Host) })
 	}
 	return c
 }
@@ -82,7 +82,7 @@ func (f *fleet) stands(ctx context.Context, loop *control.Loop, log *slog.Logger
 		case errors.Is(err, rpctypes.ErrCorrupt):
 			alarm = "CORRUPT"
 		}
-		what, next := f.Etcd.Why(ctx, err)
+		what, next := f.Settings.Etcd.Why(ctx, err)
 		old := loop.Blocked.Swap(&control.Blocked{Alarm: alarm, What: what})
 		if old == nil || old.What != what {
 			log.Warn("this controller cannot take part in the election, and tries again", "err", what, "next", next)

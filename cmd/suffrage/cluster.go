@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"suffrage/internal/config"
 	"suffrage/membership/etcd"
 )
 
@@ -41,7 +42,7 @@ another cluster is running.`,
 				return fmt.Errorf("membership-unknown: %s", v.Error)
 			}
 			if v.ClusterID != args[0] {
-				return usage(fmt.Errorf("the running cluster is %s, not %s; nothing was changed", v.ClusterID, args[0]))
+				return config.Invalid(fmt.Errorf("the running cluster is %s, not %s; nothing was changed", v.ClusterID, args[0]))
 			}
 			var voters []string
 			for _, m := range v.Voters() {

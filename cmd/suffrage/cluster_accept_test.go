@@ -25,8 +25,8 @@ func TestRestoreStartsNoWork(t *testing.T) {
 	p := plainEtcd{t, c, filepath.Join(t.TempDir(), "s.yaml")}
 	p.set("")
 	f := &fleet{client: configured(t, c)}
-	f.Host, f.Etcd = "h1", etcd.DefaultConfig()
-	f.Etcd.Endpoints = c.Endpoints()
+	f.Settings.Host, f.Settings.Etcd = "h1", etcd.DefaultConfig()
+	f.Settings.Etcd.Endpoints = c.Endpoints()
 	check := func(err error) {
 		t.Helper()
 		if err != nil {
@@ -34,7 +34,7 @@ func TestRestoreStartsNoWork(t *testing.T) {
 		}
 	}
 	observe := func(ctx context.Context) (v membership.View) {
-		etcd.NewObserver(f.Etcd, etcd.Options{HostOf: c.HostOf}).Observe(ctx).Fill(&v)
+		etcd.NewObserver(f.Settings.Etcd, etcd.Options{HostOf: c.HostOf}).Observe(ctx).Fill(&v)
 		return v
 	}
 	accepted := func(v membership.View, l *etcd.Leadership) bool {
@@ -71,7 +71,7 @@ func TestRestoreStartsNoWork(t *testing.T) {
 			Begun: now, For: fitness.Duration(time.Hour), State: membership.RolloutRuns, Hosts: []membership.RolloutHost{{Host: "h1"}}})
 		down := membership.Downtime{Host: "h1", By: "r", Task: "run upgrade", Since: now, Until: now.Add(time.Hour)}
 		check(errors.Join(err, etcd.TakeDown(ctx, f.client, nil, down), etcd.PutRequest(ctx, f.client, membership.Request{Target: 3, By: "anna", At: now})))
-		if task, err := f.task(ctx, down.ID()); err != nil || task != down.Task {
+		if task, err := downtimeTask(ctx, f.Settings, down.ID()); err != nil || task != down.Task {
 			t.Fatalf("the agent's task before the restore: %q, %v", task, err)
 		}
 
@@ -82,7 +82,7 @@ func TestRestoreStartsNoWork(t *testing.T) {
 		}
 		controllerRound()
 		write(150)
-		if task, err := f.task(ctx, down.ID()); err == nil || accepted(observe(ctx), nil) {
+		if task, err := downtimeTask(ctx, f.Settings, down.ID()); err == nil || accepted(observe(ctx), nil) {
 			t.Fatalf("the restore is forgotten when the log has grown; the agent's task: %q, %v", task, err)
 		}
 
@@ -91,7 +91,7 @@ func TestRestoreStartsNoWork(t *testing.T) {
 		check(err)
 		q, err := etcd.LoadRequest(ctx, f.client)
 		check(err)
-		task, err := f.task(ctx, down.ID())
+		task, err := downtimeTask(ctx, f.Settings, down.ID())
 		check(err)
 		if r.State != membership.RolloutStopped || q != nil || task != "" || !accepted(observe(ctx), nil) {
 			t.Errorf("after accept: rollout %s, request %v, task %q", r.State, q, task)

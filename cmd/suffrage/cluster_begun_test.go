@@ -115,17 +115,17 @@ func TestFoundingAsRoot(t *testing.T) {
 			}
 		}
 	}
-	owned(nobody, s.Data, s.keyFile())
+	owned(nobody, s.Data, s.KeyFile())
 	f.refused("data is another user's", "h1", exitFailed, "sudo -u nobody suffrage cluster create", "cluster", "create", "--confirm", "create h1; no etcd on h2,h3,h4,h5")
 	f.refused("data is another user's", "h1", exitFailed, "sudo -u nobody suffrage cluster reset", "cluster", "reset", "--from", "latest")
 
 	// Where there is no data yet, the key is that of the user whose it will be.
 	s.Data = filepath.Join(t.TempDir(), "data")
-	if err := s.ofThisUser("suffrage cluster create"); err == nil || !strings.Contains(err.Error(), "sudo -u nobody suffrage cluster create") {
+	if err := checkUser(s, "suffrage cluster create"); err == nil || !strings.Contains(err.Error(), "sudo -u nobody suffrage cluster create") {
 		t.Errorf("there is no data, and the key is another user's: %v", err)
 	}
-	owned(0, f.settings["h1"].Data, s.keyFile())
-	if err := s.ofThisUser("suffrage cluster create"); err != nil {
+	owned(0, f.settings["h1"].Data, s.KeyFile())
+	if err := checkUser(s, "suffrage cluster create"); err != nil {
 		t.Errorf("there is no data, and the key is root's: %v", err)
 	}
 	f.eventually("root makes a cluster where all is root's", func() bool {

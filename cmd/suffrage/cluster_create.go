@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"suffrage/internal/config"
 	"suffrage/internal/founding"
 	"suffrage/internal/member"
 	"suffrage/membership/host"
@@ -50,10 +51,10 @@ func createCluster(c *cobra.Command, _ []string) error {
 	}
 	defer agents.Close()
 	if m.InitialCluster[f.Host] == "" {
-		return usage(fmt.Errorf("%s: member.initial_cluster does not name %s. It lists the first members; other hosts join later", c.Flag("config").Value, f.Host))
+		return config.Invalid(fmt.Errorf("%s: member.initial_cluster does not name %s. It lists the first members; other hosts join later", configPath(c), f.Host))
 	}
 	if err := onePeerURL(m); err != nil {
-		return usage(fmt.Errorf("%s: %w", c.Flag("config").Value, err))
+		return config.Invalid(fmt.Errorf("%s: %w", configPath(c), err))
 	}
 	stop := noteSlow(c, "Waiting for the other hosts")
 	defer stop()

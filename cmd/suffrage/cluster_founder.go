@@ -26,71 +26,67 @@ import (
 	"suffrage/internal/founding"
 	"suffrage/internal/identity"
 	"suffrage/internal/member"
+	"suffrage/internal/settings"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
 	"suffrage/membership/host"
 )
 
-// standing tells what this host has of any cluster.
-func (s Settings) standing() (host.Standing, error) {
-	return host.StandingOf(s.Data, s.Member.DataDir, founding.Identity)
-}
-
 // openFounder makes what can make a cluster on this host. Close the client when done.
 func openFounder(c *cobra.Command) (founding.Founder, member.Config, *agent.Client, error) {
 	var none founding.Founder
-	s, key, roster, err := loadHost(c)
+	s, key, roster, err := settings.LoadHost(configPath(c))
 	if err != nil {
 		return none, member.Config{}, nil, err
 	}
-	m, err := s.member()
+	m, err := s.MemberConfig()
 	if err != nil {
-		return none, m, nil, usage(err)
+		return none, m, nil, config.Invalid(err)
 	}
-	if err := s.ofThisUser(c.CommandPath()); err != nil {
+	if err := checkUser(s, c.CommandPath()); err != nil {
 		return none, m, nil, err
 	}
-	path := c.Flag("config").Value
+	path := configPath(c)
 	if err := config.Under("member", m.Validate()); err != nil {
-		return none, m, nil, usage(fmt.Errorf("%s: %w", path, err))
+		return none, m, nil, config.Invalid(fmt.Errorf("%s: %w", path, err))
 	}
-	if err := s.clusterNames(m, roster); err != nil {
-		return none, m, nil, usage(fmt.Errorf("%s: %w", path, err))
+	if err := checkMemberNames(s, m, roster); err != nil {
+		return none, m, nil, config.Invalid(fmt.Errorf("%s: %w", path, err))
 	}
 	agents := agent.NewClient(key, func() *identity.Roster { return roster })
 	asked := etcd.DefaultConfig()
 	asked.CA, asked.Cert, asked.Key, asked.Timeout = m.CA, m.Cert, m.Key, s.Etcd.Timeout
 	return founding.Founder{
 		Host: s.Host, Data: s.Data, Datastore: m.DataDir, Snapshots: s.Snapshots.Dir,
-		Places: s.places(m, roster),
+		Places: memberLocations(s, m, roster),
 		Look:   founding.Look{Standing: agents.Standing, Etcd: asked, Self: m.AdvertisePeer},
 	}, m, agents, nil
 }
 
-// clusterNames says which names no member of a new cluster can have.
-func (s Settings) clusterNames(m member.Config, roster *identity.Roster) error {
+// checkMemberNames says which names no member of a new cluster can have.
+func checkMemberNames(s settings.Settings, m member.Config, roster *identity.Roster) error {
 	if m.Name != s.Host {
 		return fmt.Errorf("member.name is %q, but it must be the host's name, %q", m.Name, s.Host)
 	}
 	for _, name := range slices.Sorted(maps.Keys(m.InitialCluster)) {
-		if err := s.knownIn(roster, name); err != nil {
+		if err := s.CheckHost(roster, name); err != nil {
 			return fmt.Errorf("member.initial_cluster: %w", err)
 		}
 	}
 	return nil
 }
 
-// ofThisUser refuses root where the member and the agent run as another user: root can
+// checkUser refuses root where the member and the agent run as another user: root can
 // read that one's key, and what it made they could not read. Any other user fails at
 // the first file that is not theirs.
-func (s Settings) ofThisUser(command string) error {
+func checkUser(s settings.Settings, command string) error {
 	if os.Geteuid() != 0 {
 		return nil
 	}
 	path, first := s.Data, ""
 	info, err := os.Stat(path)
 	if errors.Is(err, fs.ErrNotExist) { // who reads the key is who will have it
-		path, first = s.keyFile(), "suffrage standby prepare, and then "
+		path, first = s.KeyFile(), "suffrage standby prepare, and then "
 		info, err = os.Stat(path)
 	}
 	if err != nil {
@@ -107,9 +103,9 @@ func (s Settings) ofThisUser(command string) error {
 	return fmt.Errorf("nothing was changed: on %s %s belongs to the user %s, and this command runs as root. That user could not read the new files. Run %ssudo -u %s %s …", s.Host, path, name, first, name, command)
 }
 
-// places are where the etcd of every other host would be: where the settings say
+// memberLocations are where the etcd of every other host would be: where the settings say
 // so, else at its mesh address and the usual ports.
-func (s Settings) places(m member.Config, roster *identity.Roster) []founding.Place {
+func memberLocations(s settings.Settings, m member.Config, roster *identity.Roster) []founding.Place {
 	scheme, _, _ := strings.Cut(m.ListenPeer, ":")
 	var out []founding.Place
 	for _, h := range roster.Hosts() {
@@ -163,17 +159,17 @@ func confirmFlag(c *cobra.Command) {
 // askedAgain is how often a host that is at a reset is asked how far that is.
 const askedAgain = 3 * time.Second
 
-// replaced refuses the start of a member whose cluster another host's reset put a
+// checkNotReplaced refuses the start of a member whose cluster another host's reset put a
 // new one in place of. While that is not complete the member waits: nobody is on the new
 // cluster yet, so the old one may be kept. From then on silence is no answer of that
 // host: the reset may be complete by now, and both clusters would live. Of all others,
 // those that do not answer within two seconds say nothing.
-func (s Settings) replaced(ctx context.Context, c *cobra.Command, dataDir string, log *slog.Logger) error {
+func checkNotReplaced(ctx context.Context, s settings.Settings, c *cobra.Command, dataDir string, log *slog.Logger) error {
 	id, err := member.IdentityOf(dataDir)
 	if err != nil {
 		return nil // etcd has its own words for such a datastore
 	}
-	_, key, roster, err := loadHost(c)
+	_, key, roster, err := settings.LoadHost(configPath(c))
 	if err != nil {
 		return nil // a member needs neither key nor roster
 	}
@@ -187,7 +183,7 @@ func (s Settings) replaced(ctx context.Context, c *cobra.Command, dataDir string
 		}
 	}
 	for {
-		found := s.founded(ctx, agents, roster)
+		found := fetchClusterRecords(ctx, s, agents, roster)
 		for name, record := range found {
 			switch {
 			case record == nil || !slices.Contains(record.Replaces, id.Cluster):
@@ -216,9 +212,9 @@ func (s Settings) replaced(ctx context.Context, c *cobra.Command, dataDir string
 	}
 }
 
-// founded are the clusters that the other hosts have on record, nil for none, of all
+// fetchClusterRecords are the clusters that the other hosts have on record, nil for none, of all
 // that answer within two seconds.
-func (s Settings) founded(ctx context.Context, agents *agent.Client, roster *identity.Roster) map[string]*host.Cluster {
+func fetchClusterRecords(ctx context.Context, s settings.Settings, agents *agent.Client, roster *identity.Roster) map[string]*host.Cluster {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
 	var mu sync.Mutex

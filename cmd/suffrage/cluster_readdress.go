@@ -15,8 +15,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"suffrage/internal/agent"
+	"suffrage/internal/config"
 	"suffrage/internal/identity"
 	"suffrage/internal/member"
+	"suffrage/internal/settings"
 	"suffrage/membership"
 	"suffrage/membership/control"
 )
@@ -43,20 +45,20 @@ or not root.`,
 		Example: "  sudo suffrage cluster readdress\n  sudo suffrage cluster readdress --authority 10.2.0.1",
 		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			s, err := loadSettings(c)
+			s, err := settings.Load(configPath(c))
 			if err != nil {
 				return err
 			}
-			if _, _, listed := s.self(); listed {
-				return s.readdress(c)
+			if _, _, listed := s.ListEntry(); listed {
+				return readdress(c, s)
 			}
-			roster, err := s.hostList().Load()
+			roster, err := s.HostList().Load()
 			if err != nil {
-				return usage(err)
+				return config.Invalid(err)
 			}
-			m, err := s.member()
+			m, err := s.MemberConfig()
 			if err != nil {
-				return usage(err)
+				return config.Invalid(err)
 			}
 			own, others, err := member.ListedIn(m.DataDir)
 			if errors.Is(err, member.ErrRuns) {
@@ -65,7 +67,7 @@ or not root.`,
 			if err != nil {
 				return fmt.Errorf("nothing was changed: %w", err)
 			}
-			moved, err := s.moved(append(others, own), m, roster)
+			moved, err := movedMembers(s, append(others, own), m, roster)
 			if err != nil {
 				return fmt.Errorf("nothing was changed: %w", err)
 			}
@@ -94,31 +96,31 @@ or not root.`,
 }
 
 // readdress moves this host to its new address, in a fleet with a signed list.
-func (s Settings) readdress(c *cobra.Command) error {
+func readdress(c *cobra.Command, s settings.Settings) error {
 	if os.Geteuid() != 0 {
-		return usage(fmt.Errorf("only root can move a host: sudo %s", c.CommandPath()))
+		return config.Invalid(fmt.Errorf("only root can move a host: sudo %s", c.CommandPath()))
 	}
-	key, err := identity.LoadKey(s.keyFile())
+	key, err := identity.LoadKey(s.KeyFile())
 	if err != nil {
-		return usage(err)
+		return config.Invalid(err)
 	}
-	l, self, _ := s.self()
+	l, self, _ := s.ListEntry()
 	to, given := self.Address, c.Flag("address").Value.String()
-	if given != "" || !has(to) || s.notFleets(to) != nil {
-		at, err := s.place(given)
+	if given != "" || !settings.HasAddress(to) || rejectVirtualIP(s, to) != nil {
+		at, err := detectAddress(s, given)
 		if err != nil {
 			return err
 		}
 		to = at.address
 	}
-	here, err := s.standing()
+	here, err := s.Standing()
 	if err != nil {
 		return err
 	}
 	quorum := false
 	if here.Datastore {
 		var done bool
-		if quorum, done, err = s.mayReaddress(c, to == self.Address); err != nil || done {
+		if quorum, done, err = mayReaddress(c, s, to == self.Address); err != nil || done {
 			return err
 		}
 	}
@@ -126,16 +128,16 @@ func (s Settings) readdress(c *cobra.Command) error {
 	if text := c.Flag("authority").Value.String(); text != "" {
 		a, err := identity.ParseAddress(text)
 		if err != nil {
-			return usage(fmt.Errorf("--authority: %w", err))
+			return config.Invalid(fmt.Errorf("--authority: %w", err))
 		}
 		authority = netip.AddrPortFrom(a, l.Authority.Port())
 	}
-	if err := s.moveTo(c.Context(), key, to, authority); err != nil {
+	if err := registerAddress(c.Context(), s, key, to, authority); err != nil {
 		return fmt.Errorf("nothing was changed: %w", err)
 	}
 	e := &entering{c: c}
 	units := []string{"restart", "suffrage-agent.service", "suffrage-controller.service"}
-	if l, _, _ := s.self(); l != nil && authorityHost(l) == s.Host {
+	if l, _, _ := s.ListEntry(); l != nil && authorityHost(l) == s.Host {
 		units = append(units, "suffrage-authority.service")
 		if to != self.Address {
 			e.say("If other hosts have new addresses too, run on each: sudo suffrage cluster readdress --authority %s", to)
@@ -145,15 +147,15 @@ func (s Settings) readdress(c *cobra.Command) error {
 		return err
 	}
 	if here.Datastore {
-		if err := s.readdressVote(c, e, quorum); err != nil {
+		if err := readdressVote(c, s, e, quorum); err != nil {
 			return err
 		}
 	}
-	return s.isAt(c, to)
+	return isAt(c, s, to)
 }
 
 // isAt is the answer of the command.
-func (s Settings) isAt(c *cobra.Command, address netip.Addr) error {
+func isAt(c *cobra.Command, s settings.Settings, address netip.Addr) error {
 	if wantsJSON(c) {
 		return printJSON(c.OutOrStdout(), map[string]any{"host": s.Host, "address": address})
 	}
@@ -163,7 +165,7 @@ func (s Settings) isAt(c *cobra.Command, address netip.Addr) error {
 
 // mayReaddress looks at the votes before anything is changed, because the etcd of this host has to stop. quorum: most
 // voters answer. done: this one answers at the address that it should have, so there is nothing to do.
-func (s Settings) mayReaddress(c *cobra.Command, same bool) (quorum, done bool, err error) {
+func mayReaddress(c *cobra.Command, s settings.Settings, same bool) (quorum, done bool, err error) {
 	f, err := openFleet(c)
 	if err != nil {
 		return false, false, err
@@ -182,8 +184,8 @@ func (s Settings) mayReaddress(c *cobra.Command, same bool) (quorum, done bool, 
 		return true, false, nil // the others do without it already
 	}
 	if same {
-		_, self, _ := s.self()
-		return true, true, s.isAt(c, self.Address)
+		_, self, _ := s.ListEntry()
+		return true, true, isAt(c, s, self.Address)
 	}
 	if held := membership.CanGoDown(l.in, s.Host, caller()); len(held) > 0 {
 		printHolds(c.ErrOrStderr(), membership.Decision{Refusals: held}, l.in.Now)
@@ -194,17 +196,17 @@ func (s Settings) mayReaddress(c *cobra.Command, same bool) (quorum, done bool, 
 
 // readdressVote has the members find each other again. While there is a quorum, the member list gets the new address,
 // under the Lease like every change of members. Else each datastore gets the new addresses, once all hosts have moved.
-func (s Settings) readdressVote(c *cobra.Command, e *entering, quorum bool) error {
-	s, err := loadSettings(c) // its addresses are the new ones
+func readdressVote(c *cobra.Command, s settings.Settings, e *entering, quorum bool) error {
+	s, err := settings.Load(configPath(c)) // its addresses are the new ones
 	if err != nil {
 		return err
 	}
-	m, err := s.member()
+	m, err := s.MemberConfig()
 	if err != nil {
 		return err
 	}
 	if !quorum {
-		return s.rewritten(c, e, m, func(member.Listed) error { return nil }, s.othersAnswer(c))
+		return rewritePeerURLs(c, s, e, m, func(member.Listed) error { return nil }, othersAnswer(c, s))
 	}
 	f, err := openFleet(c)
 	if err != nil {
@@ -225,13 +227,13 @@ func (s Settings) readdressVote(c *cobra.Command, e *entering, quorum bool) erro
 			}
 			return err
 		}
-		return s.rewritten(c, e, m, tell, func(context.Context, []member.Listed) string { return "" })
+		return rewritePeerURLs(c, s, e, m, tell, func(context.Context, []member.Listed) string { return "" })
 	})
 }
 
-// rewritten stops this host's etcd, writes the new addresses into its datastore and starts it again, also after an
+// rewritePeerURLs stops this host's etcd, writes the new addresses into its datastore and starts it again, also after an
 // error. tell tells the other members; silent says which hosts have not moved yet.
-func (s Settings) rewritten(c *cobra.Command, e *entering, m member.Config, tell func(member.Listed) error, silent func(context.Context, []member.Listed) string) (err error) {
+func rewritePeerURLs(c *cobra.Command, s settings.Settings, e *entering, m member.Config, tell func(member.Listed) error, silent func(context.Context, []member.Listed) string) (err error) {
 	const unit = "suffrage-member.service"
 	if err := e.systemctl("stop", unit); err != nil {
 		return err
@@ -252,9 +254,9 @@ func (s Settings) rewritten(c *cobra.Command, e *entering, m member.Config, tell
 		if why := silent(ctx, others); why != "" {
 			return why
 		}
-		roster, err := s.hostList().Load()
+		roster, err := s.HostList().Load()
 		if err == nil {
-			moved, err = s.moved(append(slices.Clone(others), own), m, roster)
+			moved, err = movedMembers(s, append(slices.Clone(others), own), m, roster)
 		}
 		if err != nil {
 			return err.Error()
@@ -268,9 +270,9 @@ func (s Settings) rewritten(c *cobra.Command, e *entering, m member.Config, tell
 }
 
 // othersAnswer asks the agents of the other members, which answer once their hosts have moved.
-func (s Settings) othersAnswer(c *cobra.Command) func(context.Context, []member.Listed) string {
+func othersAnswer(c *cobra.Command, s settings.Settings) func(context.Context, []member.Listed) string {
 	return func(ctx context.Context, others []member.Listed) string {
-		_, key, roster, err := loadHost(c)
+		_, key, roster, err := settings.LoadHost(configPath(c))
 		if err != nil {
 			return err.Error()
 		}

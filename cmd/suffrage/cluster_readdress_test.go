@@ -15,7 +15,7 @@ import (
 func TestReaddress(t *testing.T) {
 	f := newOrdered(t, nil, []string{"h1", "h2", "h3"})
 	s := f.settings["h1"]
-	m, err := s.member()
+	m, err := s.MemberConfig()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -28,7 +28,7 @@ func TestReaddress(t *testing.T) {
 	}
 	warned := func() string {
 		var said bytes.Buffer
-		if err := s.own(m, slog.New(slog.NewTextHandler(&said, nil))); err != nil {
+		if err := checkDatastoreOwner(s, m, slog.New(slog.NewTextHandler(&said, nil))); err != nil {
 			t.Fatalf("it may start: %v", err)
 		}
 		return said.String()

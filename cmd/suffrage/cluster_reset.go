@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"suffrage/internal/config"
 	"suffrage/internal/founding"
 	"suffrage/snapshots"
 )
@@ -59,16 +60,16 @@ settings, or not confirmed.`,
 
 func resetCluster(c *cobra.Command, o founding.ResetOptions) error {
 	if o.From == "" {
-		return usage(errors.New("choose the data for the new cluster: --from FILE, latest or own; suffrage snapshot list shows the files"))
+		return config.Invalid(errors.New("choose the data for the new cluster: --from FILE, latest or own; suffrage snapshot list shows the files"))
 	}
 	if o.From != founding.Latest && o.From != founding.Own {
 		o.From = savedAs(c, o.From)
 	}
 	if o.Bump < 1 {
-		return usage(fmt.Errorf("--bump-revision %d: it must be at least 1, or clients with a cache keep old data", o.Bump))
+		return config.Invalid(fmt.Errorf("--bump-revision %d: it must be at least 1, or clients with a cache keep old data", o.Bump))
 	}
 	if o.Bump > 1<<60 { // snapshots.Restore refuses it too, when the datastore is aside already
-		return usage(fmt.Errorf("--bump-revision %d: it must be at most %d", o.Bump, int64(1<<60)))
+		return config.Invalid(fmt.Errorf("--bump-revision %d: it must be at most %d", o.Bump, int64(1<<60)))
 	}
 	f, _, agents, err := openFounder(c)
 	if err != nil {

@@ -1,7 +1,6 @@
 package main
 
 import (
-	_ "embed"
 	"errors"
 	"fmt"
 	"os"
@@ -13,13 +12,8 @@ import (
 
 	"suffrage/internal/config"
 	"suffrage/internal/identity"
+	"suffrage/internal/settings"
 )
-
-// exampleConfig has every key with its default, unit and what breaks when it is
-// wrong; a test decodes it and compares it with DefaultSettings.
-//
-//go:embed example.yaml
-var exampleConfig string
 
 func newConfigCmd() *cobra.Command {
 	c := &cobra.Command{
@@ -37,12 +31,12 @@ func newConfigCmd() *cobra.Command {
 		RunE: func(c *cobra.Command, _ []string) error {
 			if wantsJSON(c) {
 				var keys map[string]any // those of the file
-				if err := yaml.Unmarshal([]byte(exampleConfig), &keys); err != nil {
+				if err := yaml.Unmarshal([]byte(settings.Example), &keys); err != nil {
 					return fmt.Errorf("config: %w", err)
 				}
 				return printJSON(c.OutOrStdout(), keys)
 			}
-			_, err := fmt.Fprint(c.OutOrStdout(), exampleConfig)
+			_, err := fmt.Fprint(c.OutOrStdout(), settings.Example)
 			return err
 		},
 	}, &cobra.Command{
@@ -61,20 +55,20 @@ wrong.`,
 	return c
 }
 
-// whoIs reads the key and the roster that the settings in path name, and gives all that
+// checkIdentity reads the key and the roster that the settings in path name, and gives all that
 // is wrong with these and the member. What cannot be read is nil.
-func (s Settings) whoIs(path string) (key *identity.Key, roster *identity.Roster, problems []error) {
-	if s.agentless() {
+func checkIdentity(s settings.Settings) (key *identity.Key, roster *identity.Roster, problems []error) {
+	if s.Agentless() {
 		return nil, nil, nil
 	}
-	key, kerr := identity.LoadKey(s.keyFile())
-	roster, rerr := s.hostList().Load()
+	key, kerr := identity.LoadKey(s.KeyFile())
+	roster, rerr := s.HostList().Load()
 	problems = append(split(kerr), split(rerr)...)
 	if kerr == nil && rerr == nil {
-		problems = append(problems, split(s.inRoster(path, key, roster))...)
+		problems = append(problems, split(s.CheckRosterEntry(key, roster))...)
 	}
 	if rerr == nil {
-		problems = append(problems, split(s.checkMember())...)
+		problems = append(problems, split(checkMember(s))...)
 	}
 	return key, roster, problems
 }
@@ -95,27 +89,26 @@ func checkConfig(c *cobra.Command) error {
 			check.Problems = append(check.Problems, e.Error())
 		}
 	}
-	path := c.Flag("config").Value.String()
-	s, err := readSettings(path)
+	path := configPath(c)
+	s, err := settings.Read(path)
 	if err != nil {
 		found(err)
 	} else {
 		// What the settings name can only be looked at when they can be read.
-		s.fill()
-		l := listening(DefaultSettings())
-		check.Warnings = s.warnings()
-		for _, e := range split(config.Load(path, &l)) {
+		s.Complete()
+		check.Warnings = s.Warnings()
+		for _, e := range split(settings.CheckListeners(path)) {
 			check.Warnings = append(check.Warnings, e.Error())
 		}
-		_, roster, problems := s.whoIs(path)
+		_, roster, problems := checkIdentity(s)
 		if len(problems) == 0 {
-			check.Warnings = append(check.Warnings, s.unfoundable(roster)...)
+			check.Warnings = append(check.Warnings, createWarnings(s, roster)...)
 		}
-		check.Warnings = append(check.Warnings, s.addressWarnings(c.Context(), roster)...)
+		check.Warnings = append(check.Warnings, addressWarnings(c.Context(), s, roster)...)
 		for _, e := range problems {
 			check.Problems = append(check.Problems, e.Error())
 		}
-		found(s.addressOfHost())
+		found(s.CheckVirtualIP())
 		if len(s.Etcd.Endpoints) > 0 {
 			if err := s.Etcd.Validate(); err != nil {
 				found(config.Under("etcd", err))
@@ -128,7 +121,7 @@ func checkConfig(c *cobra.Command) error {
 				found(err)
 			}
 		}
-		if s.Controller.LeaseStore == inKubernetes {
+		if s.Controller.LeaseStore == settings.LeaseInKubernetes {
 			if _, err := s.Kubernetes.Server(); err != nil {
 				found(fmt.Errorf("%s: kubernetes: %w", path, err))
 			}
@@ -144,7 +137,7 @@ func checkConfig(c *cobra.Command) error {
 			return err
 		}
 	} else if check.OK {
-		fmt.Fprintf(c.OutOrStdout(), "%s, %s and %s are correct\n", path, s.keyFile(), s.rosterFile())
+		fmt.Fprintf(c.OutOrStdout(), "%s, %s and %s are correct\n", path, s.KeyFile(), s.RosterFile())
 		for _, w := range check.Warnings {
 			fmt.Fprintln(c.OutOrStdout(), "warning: "+w)
 		}
@@ -160,25 +153,25 @@ func checkConfig(c *cobra.Command) error {
 }
 
 // checkMember looks at the section as `suffrage member` does.
-func (s Settings) checkMember() error {
-	if s.Flavour != ownEtcd {
+func checkMember(s settings.Settings) error {
+	if !s.Distro().OwnMember {
 		return nil
 	}
-	m, err := s.member()
+	m, err := s.MemberConfig()
 	if err != nil {
 		return err
 	}
 	return config.Under("member", m.Validate())
 }
 
-// unfoundable says why `suffrage cluster create` refuses the settings of a first member. Once there
+// createWarnings says why `suffrage cluster create` refuses the settings of a first member. Once there
 // is a cluster, it does not matter.
-func (s Settings) unfoundable(roster *identity.Roster) (why []string) {
-	m, err := s.member()
-	if here, wrong := s.standing(); err != nil || wrong != nil || here.Datastore || m.InitialCluster[s.Host] == "" {
+func createWarnings(s settings.Settings, roster *identity.Roster) (why []string) {
+	m, err := s.MemberConfig()
+	if here, wrong := s.Standing(); err != nil || wrong != nil || here.Datastore || m.InitialCluster[s.Host] == "" {
 		return nil
 	}
-	for _, err := range []error{s.clusterNames(m, roster), onePeerURL(m)} {
+	for _, err := range []error{checkMemberNames(s, m, roster), onePeerURL(m)} {
 		if err != nil {
 			why = append(why, "suffrage cluster create refuses this file: "+err.Error())
 		}

@@ -8,6 +8,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
+
+	"suffrage/internal/config"
 )
 
 // confirm asks the person at the terminal. --yes is for scripts, which have no terminal.
@@ -17,7 +19,7 @@ func confirm(c *cobra.Command, question string) error {
 		return nil
 	}
 	if !atTerminal(c) {
-		return usage(fmt.Errorf("nothing was changed: %s needs a confirmation, and there is no terminal: add --yes", c.CommandPath()))
+		return config.Invalid(fmt.Errorf("nothing was changed: %s needs a confirmation, and there is no terminal: add --yes", c.CommandPath()))
 	}
 	return confirmed(c, question)
 }
@@ -36,7 +38,7 @@ func confirmText(c *cobra.Command, want string) error {
 	got, _ := c.Flags().GetString("confirm")
 	switch {
 	case got == "" && !atTerminal(c):
-		return usage(fmt.Errorf("nothing was changed: %s needs a confirmation, and there is no terminal: add --confirm \"%s\" if that is true", c.CommandPath(), want))
+		return config.Invalid(fmt.Errorf("nothing was changed: %s needs a confirmation, and there is no terminal: add --confirm \"%s\" if that is true", c.CommandPath(), want))
 	case got == "":
 		return typed(c, want)
 	}

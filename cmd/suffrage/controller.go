@@ -19,6 +19,7 @@ import (
 	"suffrage/internal/event"
 	"suffrage/internal/identity"
 	"suffrage/internal/page"
+	"suffrage/internal/report"
 	"suffrage/membership"
 	"suffrage/membership/control"
 	"suffrage/membership/etcd"
@@ -60,11 +61,11 @@ for a minute and another controller waits.`,
 }
 
 func (f *fleet) runController(c *cobra.Command) error {
-	log := newLog(c).With("host", f.Host)
+	log := newLog(c).With("host", f.Settings.Host)
 	loop := &control.Loop{
-		Round:    f.Controller.Round.Std(),
-		Recorder: &control.Recorder{Dir: f.records(), MaxFiles: 200, MaxBytes: 256 << 20},
-		Timeline: &control.Timeline{Dir: f.records(), MaxBytes: 256 << 20},
+		Round:    f.Settings.Controller.Round.Std(),
+		Recorder: &control.Recorder{Dir: f.Settings.RecordsDir(), MaxFiles: 200, MaxBytes: 256 << 20},
+		Timeline: &control.Timeline{Dir: f.Settings.RecordsDir(), MaxBytes: 256 << 20},
 		Log:      log,
 	}
 	reg := prometheus.NewRegistry()
@@ -72,41 +73,45 @@ func (f *fleet) runController(c *cobra.Command) error {
 	control.NewMetrics(reg, loop)
 
 	var roster *identity.Followed
-	if !f.agentless() {
+	if !f.Settings.Agentless() {
 		var err error
-		if roster, err = identity.Follow(f.hostList(), f.Host, f.key); err != nil {
+		if roster, err = identity.Follow(f.Settings.HostList(), f.Settings.Host, f.key); err != nil {
 			return err
 		}
 		f.roster = roster.Load
 	}
-	listener, err := net.Listen("tcp", f.Controller.Metrics)
+	listener, err := net.Listen("tcp", f.Settings.Controller.Metrics)
 	if err != nil {
-		return fmt.Errorf("controller.metrics %s: %w; is another controller running here?", f.Controller.Metrics, err)
+		return fmt.Errorf("controller.metrics %s: %w; is another controller running here?", f.Settings.Controller.Metrics, err)
 	}
-	for _, w := range f.warnings() {
+	for _, w := range f.Settings.Warnings() {
 		log.Warn("a setting is not used as it is", "setting", w)
 	}
-	log.Info("controller started", "mode", f.Controller.Mode, "metrics", listener.Addr().String())
+	log.Info("controller started", "mode", f.Settings.Controller.Mode, "metrics", listener.Addr().String())
 	group, ctx := errgroup.WithContext(c.Context())
 	history := &page.History{}
 	source := &pageSource{fleet: f, loop: loop, history: history}
-	if f.Controller.Page.Listen != "" {
-		there, err := page.Listen(f.Controller.Page, f.key, f.roster)
+	if f.Settings.Controller.Page.Listen != "" {
+		there, err := page.Listen(f.Settings.Controller.Page, f.key, f.roster)
 		if err != nil {
 			return errors.Join(err, listener.Close())
 		}
-		o := page.Options{Source: source, History: history, Host: f.Host, Report: f.reportFor, Log: log}
-		if f.Controller.Page.Writes {
+		o := page.Options{Source: source, History: history, Host: f.Settings.Host, Report: func(length time.Duration) (report.Report, error) { return reportFor(f.Settings, length) }, Log: log}
+		if f.Settings.Controller.Page.Writes {
 			o.Owner = pageOwner{f, source}
 		}
 		group.Go(func() error { return page.Serve(ctx, there, page.New(o), log) })
 	}
 	if roster != nil {
-		group.Go(func() error { return followRoster(ctx, roster, f.Controller.Round.Std(), f.sameEndpoints, log) })
+		group.Go(func() error {
+			return followRoster(ctx, roster, f.Settings.Controller.Round.Std(), func() error { return checkEndpointsUnchanged(f.Settings) }, log)
+		})
 	}
-	group.Go(func() error { return serve(ctx, listener, controllerPages(loop, reg, f.Controller.Round.Std())) })
-	who := etcd.Candidate{Host: f.Host, Instance: rand.Text()}
-	if f.Flavour == ownEtcd { // K3s acts on removals itself
+	group.Go(func() error {
+		return serve(ctx, listener, controllerPages(loop, reg, f.Settings.Controller.Round.Std()))
+	})
+	who := etcd.Candidate{Host: f.Settings.Host, Instance: rand.Text()}
+	if f.Settings.Distro().OwnMember { // K3s acts on removals itself
 		group.Go(func() error { return f.remover(who, log).Run(ctx) })
 	}
 	loop.Acting = f.acting(log)
@@ -116,14 +121,14 @@ func (f *fleet) runController(c *cobra.Command) error {
 			return err
 		}
 		who := etcd.Candidate{Host: who.Host, Instance: who.Instance, Stands: f.stands(ctx, loop, log)}
-		return etcd.Lead(ctx, f.client, who, f.sessionTTL().Std(), func(ctx context.Context, l etcd.Leadership) error {
+		return etcd.Lead(ctx, f.client, who, f.Settings.SessionTTL().Std(), func(ctx context.Context, l etcd.Leadership) error {
 			log.Info("leading", "instance", l.Instance)
 			loop.Gatherer = f.gatherer(&l)
 			source.leads.Store(&l)
 			defer source.leads.Store(nil)
 			group, ctx := errgroup.WithContext(ctx)
 			group.Go(func() error { return f.lead(ctx, l, loop, history, log) })
-			if !f.agentless() {
+			if !f.Settings.Agentless() {
 				group.Go(func() error { return f.rollouts(l, loop, log).Run(ctx) })
 			}
 			return group.Wait()

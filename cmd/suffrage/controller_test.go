@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"suffrage/internal/member/membertest"
+	"suffrage/internal/settings"
 )
 
 // ran is a controller, run by a test.
@@ -91,7 +92,7 @@ func TestControllerOutsideTheElection(t *testing.T) {
 	if err := os.WriteFile(o.settings, []byte(strings.Replace(contentOf(t, o.settings), "timeout: 20s", "timeout: 2s", 1)), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	settings, err := readSettings(o.settings)
+	settings, err := settings.Read(o.settings)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"suffrage/internal/config"
 	"suffrage/membership"
 )
 
@@ -24,7 +25,7 @@ made from it.`,
 		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			if file == "" {
-				return usage(fmt.Errorf("name an inputs file: suffrage decide -f FILE"))
+				return config.Invalid(fmt.Errorf("name an inputs file: suffrage decide -f FILE"))
 			}
 			in, err := readInputs(c, file)
 			if err != nil {
@@ -57,7 +58,7 @@ could not be read. It is named on stderr, and the others are still printed.`,
 		RunE: func(c *cobra.Command, args []string) error {
 			files, err := inputFiles(args)
 			if err != nil {
-				return usage(err)
+				return config.Invalid(err)
 			}
 			defer noteSlow(c, fmt.Sprintf("Reading %d files", len(files)))()
 			bad := 0
@@ -78,7 +79,7 @@ could not be read. It is named on stderr, and the others are still printed.`,
 				fmt.Fprintf(c.OutOrStdout(), "%s  %s\n", d.At.Local().Format("2006-01-02 15:04:05"), brief(d))
 			}
 			if bad > 0 {
-				return usage(fmt.Errorf("%d of %d files could not be read", bad, len(files)))
+				return config.Invalid(fmt.Errorf("%d of %d files could not be read", bad, len(files)))
 			}
 			return nil
 		},
@@ -134,7 +135,7 @@ func readInputs(c *cobra.Command, file string) (membership.Inputs, error) {
 	if file != "-" {
 		f, err := os.Open(file)
 		if err != nil {
-			return membership.Inputs{}, usage(err)
+			return membership.Inputs{}, config.Invalid(err)
 		}
 		defer f.Close()
 		r = f
@@ -145,7 +146,7 @@ func readInputs(c *cobra.Command, file string) (membership.Inputs, error) {
 	}
 	in, err := membership.ReadInputs(data)
 	if err != nil {
-		return membership.Inputs{}, usage(fmt.Errorf("%s: %w", file, err))
+		return membership.Inputs{}, config.Invalid(fmt.Errorf("%s: %w", file, err))
 	}
 	return in, nil
 }

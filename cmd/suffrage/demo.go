@@ -16,7 +16,9 @@ import (
 	"golang.org/x/term"
 
 	"suffrage/fitness"
+	"suffrage/internal/config"
 	"suffrage/internal/demo"
+	"suffrage/internal/settings"
 	"suffrage/lease"
 	leaseetcd "suffrage/lease/etcd"
 	"suffrage/membership"
@@ -88,21 +90,21 @@ Exit codes: 0 --until was reached, or you stopped a demo without --until; 1
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		var err error
 		if o.Slow, err = hostDurations("slow", slow); err != nil {
-			return usage(err)
+			return config.Invalid(err)
 		}
 		if o.SlowDisk, err = hostDurations("slow-disk", slowDisk); err != nil {
-			return usage(err)
+			return config.Invalid(err)
 		}
 		stays := until == "stopped"
 		if !stays {
 			o.Until = demo.Until(until)
 		}
 		if err := demoMode(&o, mode); err != nil {
-			return usage(err)
+			return config.Invalid(err)
 		}
 		demoDefaults(&o, stays || term.IsTerminal(int(os.Stdin.Fd())))
 		if err := o.Validate(); err != nil {
-			return usage(err)
+			return config.Invalid(err)
 		}
 		return runDemo(c, o)
 	}
@@ -277,8 +279,8 @@ func (l *listened) Write(p []byte) (int, error) {
 
 // demoSettings is the settings file of one host, the same as on a real one but
 // for addresses, limits and speed.
-func demoSettings(f *demo.Fleet, h demo.Host, o demo.Options) (Settings, error) {
-	s, period := DefaultSettings(), o.Period
+func demoSettings(f *demo.Fleet, h demo.Host, o demo.Options) (settings.Settings, error) {
+	s, period := settings.Default(), o.Period
 	if o.Active {
 		s.Controller.Mode = membership.Active
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"suffrage/internal/demo"
+	"suffrage/internal/settings"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
 )
@@ -39,11 +40,11 @@ func demoLead(ctx context.Context, f *demo.Fleet, h demo.Host) error {
 	if err != nil {
 		return err
 	}
-	return s.elect(ctx, h.Name)
+	return forceLeader(ctx, s, h.Name)
 }
 
-// elect makes a voter the leader as an election may, without asking any guard.
-func (s Settings) elect(ctx context.Context, host string) error {
+// forceLeader makes a voter the leader as an election may, without asking any guard.
+func forceLeader(ctx context.Context, s settings.Settings, host string) error {
 	ob := etcd.NewObserver(s.Etcd, etcd.Options{}).Observe(ctx)
 	for _, m := range ob.Members {
 		if m.Name == host {

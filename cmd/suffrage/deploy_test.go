@@ -11,6 +11,7 @@ import (
 
 	"suffrage/internal/config"
 	"suffrage/internal/identity"
+	"suffrage/internal/settings"
 )
 
 // The units of deploy/systemd say the same as the code and the pages.
@@ -26,7 +27,7 @@ func TestDeployedUnits(t *testing.T) {
 			t.Errorf("no page has %s", f) // that all else is laid down by it, its own tests show
 		}
 	}
-	s := DefaultSettings()
+	s := settings.Default()
 	for unit, lines := range map[string][]string{
 		"k3s": {"AssertPathExists=!", "ExecCondition=test ! -e "}, "k3s-agent": {"AssertPathExists=", "ExecCondition=test -e "},
 	} {
@@ -73,8 +74,8 @@ func TestDeployedUnits(t *testing.T) {
 			t.Errorf("the member's unit does not bar it from %s", path)
 		}
 	}
-	if own, _ := box("suffrage-controller.service"); !strings.Contains(own, "\nBindPaths="+s.records()+"\n") {
-		t.Errorf("the controller's unit does not let it write in %s", s.records())
+	if own, _ := box("suffrage-controller.service"); !strings.Contains(own, "\nBindPaths="+s.RecordsDir()+"\n") {
+		t.Errorf("the controller's unit does not let it write in %s", s.RecordsDir())
 	}
 	for _, name := range []string{"suffrage-agent.service", "suffrage-controller.service"} {
 		if _, all := box(name); all != want {
@@ -129,7 +130,7 @@ func TestDeployedManifests(t *testing.T) {
 		if name := filepath.Base(f); name != "kustomization.yaml" && !strings.Contains(kustomization, "\n  - "+name+"\n") {
 			t.Errorf("kustomization.yaml leaves out %s", name)
 		}
-		if s := DefaultSettings(); !strings.Contains(contentOf(t, f), s.Kubernetes.Namespace) {
+		if s := settings.Default(); !strings.Contains(contentOf(t, f), s.Kubernetes.Namespace) {
 			t.Errorf("%s has another namespace than the settings", f)
 		}
 	}
@@ -151,11 +152,11 @@ func TestDeployedExample(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := DefaultSettings()
+	s := settings.Default()
 	if err := config.Load(dir+"suffrage.yaml", &s); err != nil {
 		t.Fatal(err)
 	}
-	s.fill()
+	s.Complete()
 	if err := errors.Join(s.Validate(), s.Etcd.Validate()); err != nil {
 		t.Error(err)
 	}

@@ -32,7 +32,7 @@ func (f *fleet) noteDryRun(ctx context.Context, l etcd.Leadership, group *errgro
 		})
 	}
 	var noted atomic.Bool
-	timer := dryRunTimer{own: version.This().String(), maxGap: 2 * (f.Controller.Round.Std() + f.callTimeout())}
+	timer := dryRunTimer{own: version.This().String(), maxGap: 2 * (f.Settings.Controller.Round.Std() + f.callTimeout())}
 	return func(in membership.Inputs) {
 		if watchesDryRun(in) && !noted.Swap(true) { // if the write fails, the next round tries again
 			background(func(ctx context.Context) { noted.Store(etcd.AddDryRun(ctx, f.client, l, timer.own) == nil) })

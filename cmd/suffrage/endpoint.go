@@ -14,14 +14,16 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"suffrage/internal/config"
+	"suffrage/internal/distro"
 	"suffrage/internal/endpoint"
 	"suffrage/internal/forward"
 	"suffrage/internal/identity"
 	"suffrage/internal/ready"
+	"suffrage/internal/settings"
 )
 
-// endpoint leads this host's clients of etcd to a voter; nil where there is none.
-func (s Settings) endpoint(roster *identity.Roster, reg prometheus.Registerer, log *slog.Logger) (*endpoint.Endpoint, error) {
+// newEndpoint leads this host's clients of etcd to a voter; nil where there is none.
+func newEndpoint(s settings.Settings, roster *identity.Roster, reg prometheus.Registerer, log *slog.Logger) (*endpoint.Endpoint, error) {
 	metrics, err := endpoint.NewMetrics(reg)
 	if err != nil {
 		return nil, fmt.Errorf("agent: metrics: %w", err)
@@ -30,16 +32,16 @@ func (s Settings) endpoint(roster *identity.Roster, reg prometheus.Registerer, l
 		return nil, nil
 	}
 	if err := config.Under("etcd", s.Etcd.Validate()); err != nil {
-		return nil, usage(err)
+		return nil, config.Invalid(err)
 	}
-	if unnamed := s.endpointUnnamed(); unnamed != "" {
+	if unnamed := s.EndpointWarning(); unnamed != "" {
 		log.Warn(unnamed)
 	}
 	self, _ := roster.ByName(s.Host)
 	o := endpoint.Options{Config: s.Endpoint, Address: self.Address, Etcd: s.Etcd, Metrics: metrics, Log: log}
 	if s.Etcd.Cert != "" { // where etcd asks for one, the endpoint does
 		at := func(name string) string { return filepath.Join(s.Dir, name) }
-		o.TLS = endpoint.TLS{CA: at("ca.crt"), Cert: at("host.crt"), Key: s.keyFile(), Client: at(datastoreCert)}
+		o.TLS = endpoint.TLS{CA: at("ca.crt"), Cert: at("host.crt"), Key: s.KeyFile(), Client: at(settings.DatastoreCert)}
 	}
 	if o.Socket, err = socket(s.Endpoint.Listen); err != nil {
 		return nil, err
@@ -49,11 +51,11 @@ func (s Settings) endpoint(roster *identity.Roster, reg prometheus.Registerer, l
 
 // forwardKubernetes connects this host's clients of Kubernetes to an API server that answers. While another
 // program has the address, it waits.
-func (s Settings) forwardKubernetes(ctx context.Context, log *slog.Logger) error {
+func forwardKubernetes(ctx context.Context, s settings.Settings, log *slog.Logger) error {
 	for said := false; ctx.Err() == nil; {
 		l, err := net.Listen("tcp", s.Endpoint.Kubernetes)
 		if err == nil {
-			return (&forward.Forward{Servers: s.apiServers(), Ready: ready.Client{K3s: s.K3s.DataDir}, Log: log}).Run(ctx, l)
+			return (&forward.Forward{Servers: apiServers(s), Ready: ready.Client{K3s: s.K3s.DataDir}, Log: log}).Run(ctx, l)
 		}
 		if !said {
 			log.Warn("endpoint.kubernetes: cannot listen, trying again; choose an address that no other program uses", "err", err)
@@ -69,10 +71,10 @@ func (s Settings) forwardKubernetes(ctx context.Context, log *slog.Logger) error
 
 // apiServers are where an API server may run: first this host, then those after it, so that not all hosts choose the
 // same one.
-func (s Settings) apiServers() func() []string {
+func apiServers(s settings.Settings) func() []string {
 	var last []string
 	return func() []string {
-		roster, err := s.hostList().Load()
+		roster, err := s.HostList().Load()
 		if err != nil {
 			return last
 		}
@@ -80,37 +82,21 @@ func (s Settings) apiServers() func() []string {
 		self := max(0, slices.IndexFunc(hosts, func(h identity.RosterHost) bool { return h.Name == s.Host }))
 		last = nil
 		for i := range hosts {
-			last = append(last, netip.AddrPortFrom(hosts[(self+i)%len(hosts)].Address, kubernetesPort).String())
+			last = append(last, netip.AddrPortFrom(hosts[(self+i)%len(hosts)].Address, distro.APIServerPort).String())
 		}
 		return last
 	}
 }
 
-// endpointUnnamed is what to say where this host's certificate does not name the address of
-// the endpoint: its clients would refuse it.
-func (s Settings) endpointUnnamed() string {
-	file := filepath.Join(s.Dir, "host.crt")
-	cert, err := identity.LoadCertificate(file)
-	at, _, bad := net.SplitHostPort(s.Endpoint.Listen)
-	if err != nil || bad != nil || s.Etcd.Cert == "" || cert.VerifyHostname(at) == nil {
-		return ""
-	}
-	next := "listen on 127.0.0.1"
-	if at == "::1" {
-		next += ", or issue the certificate again, which then names it: suffrage identity request"
-	}
-	return fmt.Sprintf("endpoint.listen: %s does not name %s, so clients of the endpoint refuse it: %s", file, at, next)
-}
-
-// certificates are those whose end cuts this host, or an API server on it, off from etcd.
-func (s Settings) certificates() []string {
+// watchedCertificates are those whose end cuts this host, or an API server on it, off from etcd.
+func watchedCertificates(s settings.Settings) []string {
 	switch {
 	case s.Etcd.Cert == "":
 		return nil
 	case s.Endpoint.Listen == "":
 		return []string{s.Etcd.Cert}
 	}
-	return []string{s.Etcd.Cert, filepath.Join(s.Dir, datastoreCert)}
+	return []string{s.Etcd.Cert, filepath.Join(s.Dir, settings.DatastoreCert)}
 }
 
 // socket is the listener that systemd holds for the endpoint, nil for none.
@@ -121,7 +107,7 @@ func socket(listen string) (net.Listener, error) {
 	}
 	for _, l := range held {
 		if l == nil || l.Addr().String() != listen {
-			return nil, usage(fmt.Errorf("agent: ListenStream= of suffrage-endpoint.socket differs from endpoint.listen (%s): make them equal", listen))
+			return nil, config.Invalid(fmt.Errorf("agent: ListenStream= of suffrage-endpoint.socket differs from endpoint.listen (%s): make them equal", listen))
 		}
 	}
 	if len(held) == 0 {

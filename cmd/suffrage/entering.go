@@ -19,7 +19,9 @@ import (
 	etcdversion "go.etcd.io/etcd/api/v3/version"
 
 	"suffrage/deploy"
+	"suffrage/internal/config"
 	"suffrage/internal/identity"
+	"suffrage/internal/settings"
 	"suffrage/internal/standby"
 	"suffrage/membership/host"
 )
@@ -30,7 +32,7 @@ type entering struct {
 	c        *cobra.Command
 	path     string // of the settings file
 	there    bool   // it exists
-	s        Settings
+	s        settings.Settings
 	uid, gid int // of the user that the services run as
 	dry      bool
 	k3s      *k3sHere // nil: K3s runs no etcd here, and no agent
@@ -42,24 +44,25 @@ func enterFlags(c *cobra.Command) {
 }
 
 func newEntering(c *cobra.Command) (*entering, error) {
-	e := &entering{c: c, path: c.Flag("config").Value.String()}
+	e := &entering{c: c, path: configPath(c)}
 	e.dry, _ = c.Flags().GetBool("dry-run")
 	if os.Geteuid() != 0 && !e.dry {
-		return nil, usage(fmt.Errorf("only root can set up a host: sudo %s", c.CommandPath()))
+		return nil, config.Invalid(fmt.Errorf("only root can set up a host: sudo %s", c.CommandPath()))
 	}
 	var err error
-	if e.s, err = readSettings(e.path); errors.Is(err, fs.ErrNotExist) {
-		e.s, err = DefaultSettings(), nil
+	if e.s, err = settings.Read(e.path); errors.Is(err, fs.ErrNotExist) {
+		e.s, err = settings.Default(), nil
+		e.s.Path = e.path
 	} else {
 		e.there = true
 	}
 	if err != nil {
-		return nil, usage(err)
+		return nil, config.Invalid(err)
 	}
-	if e.s.Flavour == external {
-		return nil, usage(fmt.Errorf("%s has flavour: %s, and this command is for a fleet whose etcd Suffrage or K3s runs: see docs/your-etcd.md", e.path, e.s.Flavour))
+	if !e.s.Distro().MovesVotes {
+		return nil, config.Invalid(fmt.Errorf("%s has flavour: %s, and this command is for a fleet whose etcd Suffrage or K3s runs: see docs/your-etcd.md", e.path, e.s.Flavour))
 	}
-	if !e.there || e.s.Flavour == k3s {
+	if !e.there || e.s.Distro().Embedded {
 		if e.k3s, err = findK3s(c.Context()); err != nil {
 			return nil, err
 		}
@@ -68,10 +71,10 @@ func newEntering(c *cobra.Command) (*entering, error) {
 		return nil, fmt.Errorf("nothing was changed: %s: %w; then run the same command again", e.k3s.unit, e.k3s.refused)
 	}
 	if err := e.named(); err != nil {
-		return nil, usage(err)
+		return nil, config.Invalid(err)
 	}
-	e.s.fill()
-	if e.s.Flavour == k3s {
+	e.s.Complete()
+	if e.s.Distro().Embedded {
 		return e, nil // its services run as root
 	}
 	u, err := user.Lookup("suffrage")
@@ -122,12 +125,12 @@ func (e *entering) withK3s() error {
 	if !e.there {
 		e.s = e.k3s.on(e.s)
 	}
-	e.s.fill()
+	e.s.Complete()
 	e.uid, e.gid = 0, 0
-	if _, err := os.Stat(e.s.keyFile()); err != nil || e.dry {
+	if _, err := os.Stat(e.s.KeyFile()); err != nil || e.dry {
 		return nil
 	}
-	return os.Chown(e.s.keyFile(), 0, 0)
+	return os.Chown(e.s.KeyFile(), 0, 0)
 }
 
 func (e *entering) say(format string, args ...any) {
@@ -138,16 +141,16 @@ func (e *entering) say(format string, args ...any) {
 func (e *entering) entry(key *identity.Key, address netip.Addr) (identity.RosterHost, error) {
 	h := identity.RosterHost{Name: e.s.Host, Address: address, Port: identity.DefaultPort, Fingerprint: key.Fingerprint()}
 	if err := h.Validate(); err != nil {
-		return h, usage(fmt.Errorf("this host cannot be on the list of hosts: %w: choose with --name and --address", err))
+		return h, config.Invalid(fmt.Errorf("this host cannot be on the list of hosts: %w: choose with --name and --address", err))
 	}
 	return h, nil
 }
 
 // key is this host's, which is made where there is none.
 func (e *entering) key() (*identity.Key, error) {
-	key, err := identity.LoadKey(e.s.keyFile())
+	key, err := identity.LoadKey(e.s.KeyFile())
 	if err == nil && !e.dry { // an earlier run may have been killed before the key had its owner
-		return key, os.Chown(e.s.keyFile(), e.uid, e.gid)
+		return key, os.Chown(e.s.KeyFile(), e.uid, e.gid)
 	}
 	if !errors.Is(err, fs.ErrNotExist) {
 		return key, err
@@ -158,10 +161,10 @@ func (e *entering) key() (*identity.Key, error) {
 	if err := os.MkdirAll(e.s.Dir, 0o755); err != nil {
 		return nil, err
 	}
-	if err := key.Save(e.s.keyFile()); err != nil {
+	if err := key.Save(e.s.KeyFile()); err != nil {
 		return nil, err
 	}
-	return key, os.Chown(e.s.keyFile(), e.uid, e.gid)
+	return key, os.Chown(e.s.KeyFile(), e.uid, e.gid)
 }
 
 // keep writes what the fleet gave this host: its list, its certificates, and the settings if there are none.
@@ -181,10 +184,10 @@ func (e *entering) keep(list *identity.List, authority, certificate []byte) erro
 }
 
 // writtenSettings are the settings that a command writes where there are none.
-func writtenSettings(command string, s Settings) string {
+func writtenSettings(command string, s settings.Settings) string {
 	text := fmt.Sprintf("# Written by '%s'. 'suffrage config example' prints every setting.\nhost: %s\n", command, s.Host)
 	switch {
-	case s.Flavour == k3s:
+	case s.Distro().Embedded:
 		text += k3sSettings(s.K3s)
 	case s.Agent.Unit != "":
 		text += "agent:\n  unit: " + s.Agent.Unit + "\n"
@@ -195,18 +198,18 @@ func writtenSettings(command string, s Settings) string {
 // arm lets this host's agent start and stop its etcd when a controller orders it. In dry-run no controller does.
 // The agent needs polkit for that, and would not start without it.
 func (e *entering) arm() {
-	if e.s.Flavour != ownEtcd {
+	if !e.s.Distro().OwnMember {
 		return
 	}
 	if _, err := os.Stat("/etc/polkit-1/rules.d"); err != nil {
 		e.say("polkit is not installed, so Suffrage cannot move votes to or from this host. For what is missing, run: sudo suffrage standby check")
 		return
 	}
-	e.s.Agent.Unit = "suffrage-member.service"
+	e.s.Agent.Unit = e.s.Distro().ServerUnit
 }
 
 func (e *entering) keepList(list *identity.List) error {
-	from := e.s.hostList()
+	from := e.s.HostList()
 	if err := from.Write(list); err != nil {
 		return err
 	}
@@ -242,7 +245,7 @@ func (e *entering) start(units ...string) error {
 
 // todo says what K3s still lacks on this host before it can be given a vote, and what only the owner can decide.
 func (e *entering) todo() {
-	if e.k3s == nil || e.s.Flavour != k3s {
+	if e.k3s == nil || !e.s.Distro().Embedded {
 		return
 	}
 	h, err := standbyOf(e.c)
@@ -318,7 +321,7 @@ func (e *entering) votes() error {
 		ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 		defer cancel()
 		s := e.s
-		s.fill() // the list is there by now
+		s.Complete() // the list is there by now
 		client, err := s.Etcd.Client()
 		if err != nil {
 			return err.Error()

@@ -10,6 +10,7 @@ import (
 
 	"suffrage/internal/admission"
 	"suffrage/internal/identity"
+	"suffrage/internal/settings"
 )
 
 // enteringIn is a host with its files in a folder of the test.
@@ -24,7 +25,7 @@ func enteringIn(t *testing.T, flags ...string) *entering {
 	}
 	c.SetErr(t.Output())
 	dir := t.TempDir()
-	s := DefaultSettings()
+	s := settings.Default()
 	s.Host, s.Dir, s.Data = "h1", filepath.Join(dir, "etc"), filepath.Join(dir, "data")
 	return &entering{c: c, path: filepath.Join(s.Dir, "suffrage.yaml"), s: s, uid: os.Getuid(), gid: os.Getgid()}
 }
@@ -39,17 +40,17 @@ func TestBegin(t *testing.T) {
 	if list.Number != 1 || list.Voters != 3 || list.Authority.String() != "100.64.0.1:7404" {
 		t.Errorf("list %+v", list)
 	}
-	e.s.fill()
-	key, roster, problems := e.s.whoIs(e.path)
+	e.s.Complete()
+	key, roster, problems := checkIdentity(e.s)
 	if len(problems) > 0 || roster.Len() != 1 {
 		t.Errorf("the files of %v do not fit: %v", key, problems)
 	}
-	s, err := readSettings(e.path)
+	s, err := settings.Read(e.path)
 	if err != nil || s.Host != "h1" {
 		t.Errorf("settings of %q: %v", s.Host, err)
 	}
 	if os.Geteuid() == 0 { // killed before the key had its owner
-		if err := os.Chown(e.s.keyFile(), e.uid+1, e.gid); err != nil {
+		if err := os.Chown(e.s.KeyFile(), e.uid+1, e.gid); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -57,7 +58,7 @@ func TestBegin(t *testing.T) {
 	if err != nil || string(again.Text()) != string(list.Text()) {
 		t.Errorf("interrupted before its end, it makes another list: %v", err)
 	}
-	f, err := os.Stat(e.s.keyFile())
+	f, err := os.Stat(e.s.KeyFile())
 	if err != nil || int(f.Sys().(*syscall.Stat_t).Uid) != e.uid {
 		t.Errorf("the services cannot read the key: %+v, %v", f, err)
 	}
@@ -80,7 +81,7 @@ func TestAdopt(t *testing.T) {
 	} {
 		text += h.Entry()
 	}
-	if err := os.WriteFile(e.s.hostList().Roster, []byte(text), 0o644); err != nil {
+	if err := os.WriteFile(e.s.HostList().Roster, []byte(text), 0o644); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := e.begin(1); err == nil || !strings.Contains(err.Error(), "--authority") {
@@ -93,13 +94,13 @@ func TestAdopt(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if len(list.Hosts) != 2 || list.Voters != 0 || e.s.rosterFile() != e.s.hostList().List {
-		t.Errorf("list %+v; %s counts", list, e.s.rosterFile())
+	if len(list.Hosts) != 2 || list.Voters != 0 || e.s.RosterFile() != e.s.HostList().List {
+		t.Errorf("list %+v; %s counts", list, e.s.RosterFile())
 	}
-	if kept, err := admission.ListIn(e.s.authorityDir()).LoadList(); err != nil || kept.Number != 1 {
+	if kept, err := admission.ListIn(e.s.AuthorityDir()).LoadList(); err != nil || kept.Number != 1 {
 		t.Errorf("the authority's own: %v", err)
 	}
-	if _, err := identity.LoadAuthority(e.s.authorityDir()); err != nil {
+	if _, err := identity.LoadAuthority(e.s.AuthorityDir()); err != nil {
 		t.Error(err)
 	}
 	other := t.TempDir()

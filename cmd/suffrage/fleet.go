@@ -16,6 +16,7 @@ import (
 	"suffrage/internal/agent"
 	"suffrage/internal/config"
 	"suffrage/internal/identity"
+	"suffrage/internal/settings"
 	"suffrage/membership"
 	"suffrage/membership/control"
 	"suffrage/membership/etcd"
@@ -23,7 +24,7 @@ import (
 
 // fleet is what a command needs to look at the whole fleet from this host.
 type fleet struct {
-	Settings
+	settings.Settings
 	key    *identity.Key
 	roster func() *identity.Roster // as it is now; a controller's changes
 	client *clientv3.Client
@@ -39,25 +40,25 @@ type fleet struct {
 // openFleet reads the settings of this host and makes the clients. Nothing is
 // connected yet; close it when done.
 func openFleet(c *cobra.Command) (*fleet, error) {
-	s, err := loadSettings(c)
+	s, err := settings.Load(configPath(c))
 	var key *identity.Key
 	var roster *identity.Roster // without agents it has nobody
-	if err == nil && !s.agentless() {
-		s, key, roster, err = loadHost(c)
+	if err == nil && !s.Agentless() {
+		s, key, roster, err = settings.LoadHost(configPath(c))
 	}
 	if err != nil {
 		return nil, err
 	}
 	if err := config.Under("etcd", s.Etcd.Validate()); err != nil {
-		return nil, usage(fmt.Errorf("%s: %w", c.Flag("config").Value, err))
+		return nil, config.Invalid(fmt.Errorf("%s: %w", configPath(c), err))
 	}
 	client, err := s.Etcd.Client()
 	if err != nil {
-		return nil, usage(fmt.Errorf("%w; suffrage config check looks at all of it", err))
+		return nil, config.Invalid(fmt.Errorf("%w; suffrage config check looks at all of it", err))
 	}
-	there, err := s.open(client)
+	there, err := openLease(s, client)
 	if err != nil {
-		return nil, usage(errors.Join(err, client.Close()))
+		return nil, config.Invalid(errors.Join(err, client.Close()))
 	}
 	f := &fleet{Settings: s, key: key, roster: func() *identity.Roster { return roster }, client: client, shared: there}
 	f.agents = agent.NewClient(key, func() *identity.Roster { return f.roster() })
@@ -74,7 +75,7 @@ func (f *fleet) close() error {
 // to a leader that froze waits for etcd's own request timeout (5 s + 2·E);
 // longer than that nothing is to be expected.
 func (f *fleet) callTimeout() time.Duration {
-	return 5*time.Second + 2*f.Member.ElectionTimeout.Std()
+	return 5*time.Second + 2*f.Settings.Member.ElectionTimeout.Std()
 }
 
 // asking bounds one read or write for a command; where it takes long it says so.
@@ -89,7 +90,7 @@ func (f *fleet) asking(c *cobra.Command) (context.Context, context.CancelFunc) {
 // A silent endpoint delays the command by at most the default timeout.
 func (f *fleet) checkSplit(c *cobra.Command) {
 	f.splitCheck.Do(func() {
-		cfg := f.Etcd
+		cfg := f.Settings.Etcd
 		cfg.Timeout = min(cfg.Timeout, etcd.DefaultConfig().Timeout)
 		if split := etcd.NewObserver(cfg, etcd.Options{HostOf: f.hostOf, ReadOnly: true}).Split(c.Context()); split != "" {
 			warnSplit(c, split)
@@ -102,33 +103,33 @@ func warnSplit(c *cobra.Command, split string) {
 }
 
 func (f *fleet) book(l *etcd.Leadership) book {
-	return book{kv: f.client, nodes: f.nodes, k3s: f.Flavour == k3s, leader: l, compare: etcd.NewComparer(f.Etcd), timeout: f.callTimeout(), observe: f.viewEtcd}
+	return book{kv: f.client, nodes: f.nodes, k3s: f.Settings.Distro().RemovesByNode, leader: l, compare: etcd.NewComparer(f.Settings.Etcd), timeout: f.callTimeout(), observe: f.viewEtcd}
 }
 
 // viewEtcd observes etcd once, and writes nothing.
 func (f *fleet) viewEtcd(ctx context.Context) (v membership.View) {
-	etcd.NewObserver(f.Etcd, etcd.Options{HostOf: f.hostOf, ReadOnly: true}).Observe(ctx).Fill(&v)
+	etcd.NewObserver(f.Settings.Etcd, etcd.Options{HostOf: f.hostOf, ReadOnly: true}).Observe(ctx).Fill(&v)
 	return v
 }
 
 // gatherer looks at the fleet; with l it may also write down what it sees.
 func (f *fleet) gatherer(l *etcd.Leadership) *control.Gatherer {
-	look := cluster{etcd.NewObserver(f.Etcd, etcd.Options{
+	look := cluster{etcd.NewObserver(f.Settings.Etcd, etcd.Options{
 		HostOf: f.hostOf,
 		// A command that only looks must not even append to etcd's log.
 		ReadOnly: l == nil,
 	}), nil}
 	var agents control.Agents = f.agents
-	if f.agentless() {
-		agents, look.trips = nil, &etcd.Trips{Config: f.Etcd, Window: f.policy().Window()}
+	if f.Settings.Agentless() {
+		agents, look.trips = nil, &etcd.Trips{Config: f.Settings.Etcd, Window: f.Settings.Policy().Window()}
 	}
 	return &control.Gatherer{
 		Agents:      agents,
 		Cluster:     look,
 		Book:        f.book(l),
 		Hosts:       f.hosts,
-		Policy:      f.policy(),
-		HostTimeout: f.Controller.HostTimeout.Std(),
+		Policy:      f.Settings.Policy(),
+		HostTimeout: f.Settings.Controller.HostTimeout.Std(),
 	}
 }
 
@@ -157,11 +158,11 @@ func hostOf(roster *identity.Roster) func(address string) string {
 // known refuses a host that is not in the fleet, before anything is changed. A name that was typed
 // with capitals becomes the fleet's.
 func (f *fleet) known(hosts []string) error {
-	if f.agentless() {
+	if f.Settings.Agentless() {
 		return nil // the members are the hosts, and only etcd knows them
 	}
 	for i, host := range hosts {
-		if err := f.knownIn(f.roster(), strings.ToLower(host)); err != nil {
+		if err := f.Settings.CheckHost(f.roster(), strings.ToLower(host)); err != nil {
 			return err
 		}
 		hosts[i] = strings.ToLower(host)
@@ -169,23 +170,9 @@ func (f *fleet) known(hosts []string) error {
 	return nil
 }
 
-func (s Settings) knownIn(roster *identity.Roster, host string) error {
-	if _, ok := roster.ByName(host); ok {
-		return nil
-	}
-	names := ""
-	for i, h := range roster.Hosts() {
-		if i > 0 {
-			names += ", "
-		}
-		names += h.Name
-	}
-	return usage(fmt.Errorf("host %q is not in %s; it has: %s", host, s.rosterFile(), names))
-}
-
 // askedOf says whom a look at the fleet waits for.
 func (f *fleet) askedOf() string {
-	if f.agentless() {
+	if f.Settings.Agentless() {
 		return "Waiting for etcd"
 	}
 	return fmt.Sprintf("Waiting for etcd and %d agents", f.roster().Len())
@@ -235,7 +222,7 @@ func (f *fleet) gather(ctx context.Context, g *control.Gatherer) (membership.Inp
 		f.datastores(ctx, in.View.Hosts)
 	} else if in.Previous == nil {
 		// A voter that still runs has what a controller wrote while there was a quorum.
-		ctx, cancel := context.WithTimeout(ctx, f.Etcd.Timeout.Std())
+		ctx, cancel := context.WithTimeout(ctx, f.Settings.Etcd.Timeout.Std())
 		defer cancel()
 		in.Previous, _ = etcd.LoadPrevious(ctx, f.client, clientv3.WithSerializable()) // else nobody knows
 	}
@@ -244,7 +231,7 @@ func (f *fleet) gather(ctx context.Context, g *control.Gatherer) (membership.Inp
 
 // datastores asks the agents that answered whether an etcd could start on their hosts.
 func (f *fleet) datastores(ctx context.Context, hosts []membership.Host) {
-	ctx, cancel := context.WithTimeout(ctx, f.Controller.HostTimeout.Std())
+	ctx, cancel := context.WithTimeout(ctx, f.Settings.Controller.HostTimeout.Std())
 	defer cancel()
 	var asked sync.WaitGroup
 	for i := range hosts {
@@ -286,7 +273,7 @@ func (f *fleet) lookBy(ctx context.Context, g *control.Gatherer) (look, error) {
 	patience := f.callTimeout()
 	if in.View.Error != "" {
 		// Where it is only the API server that is away, etcd answers at once.
-		l.leaderNote, patience = "not known without etcd", f.Etcd.Timeout.Std()
+		l.leaderNote, patience = "not known without etcd", f.Settings.Etcd.Timeout.Std()
 		if len(in.View.Clusters) > 1 {
 			l.leaderNote = "not known, because each cluster has its own"
 		}
@@ -310,18 +297,18 @@ func (f *fleet) lookBy(ctx context.Context, g *control.Gatherer) (look, error) {
 // sharedAddress is who has the fleet's address. The first time it takes up to a second, and three if its host
 // is silent. It is nil if the settings have none, or etcd does not tell.
 func (f *fleet) sharedAddress(ctx context.Context) *address.Shown {
-	if len(f.Address.IP) == 0 {
+	if len(f.Settings.Address.IP) == 0 {
 		return nil
 	}
 	for end := time.Now().Add(3 * time.Second); ctx.Err() == nil; {
-		reads, cancel := context.WithTimeout(ctx, f.Etcd.Timeout.Std())
+		reads, cancel := context.WithTimeout(ctx, f.Settings.Etcd.Timeout.Std())
 		seen, _, err := etcd.Address{KV: f.client}.Read(reads)
 		cancel()
 		if err != nil {
 			return nil
 		}
 		if seen.Revision == 0 { // no host has begun yet
-			for _, p := range f.Address.Addresses() {
+			for _, p := range f.Settings.Address.Addresses() {
 				seen.Record.Addresses = append(seen.Record.Addresses, p.Addr())
 			}
 		}

@@ -41,11 +41,11 @@ func (u updater) Down(ctx context.Context) error {
 	}
 	defer f.close()
 	m := f.maintainer(func(text string) { u.log.Info("this host wants to reboot", "progress", text) })
-	_, err = m.Down(ctx, membership.Downtime{Host: f.Host, By: byUpdater, Reason: "it updates itself"}, updateTime, nil)
+	_, err = m.Down(ctx, membership.Downtime{Host: f.Settings.Host, By: byUpdater, Reason: "it updates itself"}, updateTime, nil)
 	if err != nil { // it will not reboot now, although an earlier answer may have let it
 		reading, cancel := context.WithTimeout(context.WithoutCancel(ctx), f.callTimeout())
 		defer cancel()
-		if d, _ := etcd.LoadDowntime(reading, f.client); d != nil && d.Host == f.Host && d.By == byUpdater {
+		if d, _ := etcd.LoadDowntime(reading, f.client); d != nil && d.Host == f.Settings.Host && d.By == byUpdater {
 			err = errors.Join(err, m.Undo(ctx, *d))
 		}
 	}
@@ -68,13 +68,13 @@ func (u updater) Up(ctx context.Context) error {
 	if err != nil {
 		return f.unreachable(err) // this host's etcd may still be starting
 	}
-	if d == nil || d.Host != f.Host || d.By != byUpdater {
+	if d == nil || d.Host != f.Settings.Host || d.By != byUpdater {
 		return nil
 	}
 	waiting, cancel := context.WithTimeout(ctx, healthyTime)
 	defer cancel()
 	last := ""
-	if _, err := f.awaitUp(waiting, func(text string) { last = text }, f.Host); err != nil {
+	if _, err := f.awaitUp(waiting, func(text string) { last = text }, f.Settings.Host); err != nil {
 		if waiting.Err() != nil && last != "" {
 			err = errors.New(last)
 		}

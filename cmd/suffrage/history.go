@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"suffrage/internal/config"
 	"suffrage/membership/etcd"
 )
 
@@ -66,7 +67,7 @@ arguments or settings.`, etcd.MaxWords, etcd.MaxOperations),
 // newest opens the fleet for a command that lists the newest entries, at most so many.
 func newest(c *cobra.Command, last, most int, list func(context.Context, *fleet) error) error {
 	if last < 1 || last > most {
-		return usage(fmt.Errorf("--last %d: allowed are 1 to %d", last, most))
+		return config.Invalid(fmt.Errorf("--last %d: allowed are 1 to %d", last, most))
 	}
 	f, err := openFleet(c)
 	if err != nil {

@@ -16,6 +16,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	"suffrage/internal/apiserver"
+	"suffrage/internal/config"
+	"suffrage/internal/settings"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
 )
@@ -180,9 +182,9 @@ func (f *fleet) unreachable(err error) error {
 	if errors.Is(err, context.DeadlineExceeded) || status.Code(err) == codes.DeadlineExceeded {
 		// The client tries every endpoint, so that no address is to blame.
 		return fmt.Errorf("etcd did not answer in time at any of %s: most often there is no quorum; suffrage status shows which voters answer",
-			strings.Join(f.Etcd.Endpoints, ", "))
+			strings.Join(f.Settings.Etcd.Endpoints, ", "))
 	}
-	what, next := etcd.Explain(err, f.Etcd.Endpoints[0])
+	what, next := etcd.Explain(err, f.Settings.Etcd.Endpoints[0])
 	return fmt.Errorf("%s; %s", what, next)
 }
 
@@ -233,13 +235,13 @@ func exactly(names ...string) cobra.PositionalArgs {
 		if len(args) == len(names) {
 			return nil
 		}
-		return usage(fmt.Errorf("wrong number of arguments; usage: %s", c.UseLine()))
+		return config.Invalid(fmt.Errorf("wrong number of arguments; usage: %s", c.UseLine()))
 	}
 }
 
 // completeHosts completes host names from the roster of this host.
 func completeHosts(c *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
-	_, _, roster, err := loadHost(c)
+	_, _, roster, err := settings.LoadHost(configPath(c))
 	if err != nil || len(args) > 0 {
 		return nil, cobra.ShellCompDirectiveNoFileComp
 	}

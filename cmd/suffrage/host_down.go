@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"suffrage/internal/config"
 	"suffrage/membership"
 	"suffrage/membership/control"
 	"suffrage/membership/etcd"
@@ -30,10 +31,10 @@ const (
 
 func downtimeLength(c *cobra.Command, length time.Duration) error {
 	if length < shortestDowntime || length > longestDowntime {
-		return usage(fmt.Errorf("--for %s: allowed are 1m to 720h", length))
+		return config.Invalid(fmt.Errorf("--for %s: allowed are 1m to 720h", length))
 	}
 	if wait, _ := c.Flags().GetDuration("wait"); wait < 0 || wait > longestDowntime {
-		return usage(fmt.Errorf("--wait %s: allowed are 0s to 720h", wait))
+		return config.Invalid(fmt.Errorf("--wait %s: allowed are 0s to 720h", wait))
 	}
 	return nil
 }
@@ -110,7 +111,7 @@ func (f *fleet) maintainer(tell func(string)) *control.Maintainer {
 			})
 		},
 		Place:     etcd.Place{KV: f.client, Lease: f.lease},
-		Workloads: f.workloads(f.draining()),
+		Workloads: f.workloads(defaultDrain(f.Settings)),
 		Tell:      tell,
 	}
 }
@@ -131,7 +132,7 @@ func (f *fleet) takeDown(c *cobra.Command, want membership.Downtime, length time
 		return membership.Downtime{}, fmt.Errorf("nothing was done: %s", lacks)
 	}
 	m := f.maintainer(telling(c))
-	m.Workloads = f.workloads(f.drainingAs(c, wait))
+	m.Workloads = f.workloads(drainingAs(c, f.Settings, wait))
 	var d membership.Downtime
 	err = untilSpare(c.Context(), host, wait, m.Tell, func() (err error) {
 		d, err = m.Down(c.Context(), want, length, off)
@@ -206,5 +207,5 @@ func listed(in membership.Inputs, host string) error {
 	for _, h := range in.View.Hosts {
 		names = append(names, h.Name)
 	}
-	return usage(fmt.Errorf("host %q is not in the fleet; it has: %s", host, strings.Join(names, ", ")))
+	return config.Invalid(fmt.Errorf("host %q is not in the fleet; it has: %s", host, strings.Join(names, ", ")))
 }

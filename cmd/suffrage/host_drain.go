@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"suffrage/internal/settings"
 	"suffrage/membership/control"
 	"suffrage/membership/kube"
 )
@@ -22,8 +23,8 @@ type draining struct {
 	timeout            time.Duration
 }
 
-// draining is what the settings say of it.
-func (s Settings) draining() draining {
+// defaultDrain is what the settings say of it.
+func defaultDrain(s settings.Settings) draining {
 	return draining{s.Kubernetes.NoDrain, s.Kubernetes.DeleteEmptyDirData, drainTime}
 }
 
@@ -33,8 +34,8 @@ func drainFlags(c *cobra.Command) {
 }
 
 // drainingAs is what the settings say, unless the flags say something else.
-func (s Settings) drainingAs(c *cobra.Command, wait time.Duration) draining {
-	d := s.draining()
+func drainingAs(c *cobra.Command, s settings.Settings, wait time.Duration) draining {
+	d := defaultDrain(s)
 	d.timeout = max(d.timeout, wait)
 	for name, value := range map[string]*bool{"no-drain": &d.off, "delete-emptydir-data": &d.deleteEmptyDirData} {
 		if c.Flags().Changed(name) {
@@ -46,7 +47,7 @@ func (s Settings) drainingAs(c *cobra.Command, wait time.Duration) draining {
 
 // workloads are the pods of the fleet's Kubernetes, nil if the settings name none or the pods stay.
 func (f *fleet) workloads(d draining) control.Workloads {
-	if d.off || f.nodes == nil && f.Kubernetes.Kubeconfig == "" {
+	if d.off || f.nodes == nil && f.Settings.Kubernetes.Kubeconfig == "" {
 		return nil
 	}
 	return workloads{f, d}
@@ -82,7 +83,7 @@ func (w workloads) pods() (nodes *kube.Nodes, done func(), err error) {
 	if w.nodes != nil {
 		return w.nodes, func() {}, nil
 	}
-	server, err := w.Kubernetes.Server()
+	server, err := w.Settings.Kubernetes.Server()
 	if err != nil {
 		return nil, nil, err
 	}

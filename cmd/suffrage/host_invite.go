@@ -10,21 +10,23 @@ import (
 	"github.com/spf13/cobra"
 
 	"suffrage/internal/admission"
+	"suffrage/internal/config"
 	"suffrage/internal/identity"
+	"suffrage/internal/settings"
 )
 
 // authorityCommand gives a command of the owner to the authority on this host.
 func authorityCommand(c *cobra.Command, name string, w admission.Wish, into any) error {
-	s, err := loadSettings(c)
+	s, err := settings.Load(configPath(c))
 	if err != nil {
 		return err
 	}
 	defer noteSlow(c, "Waiting for the authority; it asks all hosts first")()
 	ctx, cancel := context.WithTimeout(c.Context(), 30*time.Second)
 	defer cancel()
-	err = admission.Command(ctx, s.authorityDir(), name, w, into)
+	err = admission.Command(ctx, s.AuthorityDir(), name, w, into)
 	if errors.Is(err, admission.ErrNoAuthority) {
-		if l, lerr := s.hostList().LoadList(); lerr == nil && authorityHost(l) != s.Host {
+		if l, lerr := s.HostList().LoadList(); lerr == nil && authorityHost(l) != s.Host {
 			return fmt.Errorf("%w: it runs on %s, so run the same command there", err, authorityHost(l))
 		}
 		return fmt.Errorf("%w: sudo systemctl start suffrage-authority; a fleet that was set up by hand has none", err)
@@ -124,7 +126,7 @@ func admitHost(c *cobra.Command, name string) error {
 	if given, _ := c.Flags().GetString("fingerprint"); given != "" {
 		f, err := identity.ParseFingerprint(given)
 		if err != nil {
-			return usage(err)
+			return config.Invalid(err)
 		}
 		w.Fingerprint = f
 	} else {
@@ -134,7 +136,7 @@ func admitHost(c *cobra.Command, name string) error {
 		}
 		w.Fingerprint = open.Asking[i].Host.Fingerprint
 		if !atTerminal(c) {
-			return usage(fmt.Errorf("nobody is at a terminal to compare the key: add --fingerprint %s if %s shows the same", w.Fingerprint, name))
+			return config.Invalid(fmt.Errorf("nobody is at a terminal to compare the key: add --fingerprint %s if %s shows the same", w.Fingerprint, name))
 		}
 		if err := confirmed(c, fmt.Sprintf("%s at %s asks with the key %s\nDoes it show the same key there?", name, open.Asking[i].Host.Address, w.Fingerprint)); err != nil {
 			return err
@@ -204,14 +206,14 @@ func removeHost(c *cobra.Command, name string) error {
 }
 
 func takeOut(c *cobra.Command, name string) (said admission.Wish, err error) {
-	s, _, roster, err := loadHost(c)
+	s, _, roster, err := settings.LoadHost(configPath(c))
 	if err != nil {
 		return said, err
 	}
-	if err := s.knownIn(roster, name); err != nil {
+	if err := s.CheckHost(roster, name); err != nil {
 		return said, err
 	}
-	founded, err := s.mayLeave(c, name)
+	founded, err := checkRemovable(c, s, name)
 	if err != nil {
 		return said, fmt.Errorf("nothing was changed: %w", err)
 	}
@@ -237,11 +239,11 @@ func notChanging(c *cobra.Command, name string) error {
 	return nil
 }
 
-// mayLeave refuses a host with a vote, or that may get one. founded: the fleet's first cluster was made.
-func (s Settings) mayLeave(c *cobra.Command, name string) (founded bool, err error) {
+// checkRemovable refuses a host with a vote, or that may get one. founded: the fleet's first cluster was made.
+func checkRemovable(c *cobra.Command, s settings.Settings, name string) (founded bool, err error) {
 	defer noteSlow(c, "Waiting for etcd, to see whether "+name+" has a vote")()
-	if l, err := s.hostList().LoadList(); err == nil && l.Voters > 0 {
-		here, err := s.standing()
+	if l, err := s.HostList().LoadList(); err == nil && l.Voters > 0 {
+		here, err := s.Standing()
 		if err != nil {
 			return false, err
 		}
@@ -254,7 +256,7 @@ func (s Settings) mayLeave(c *cobra.Command, name string) (founded bool, err err
 	}
 	other := s
 	other.Host = name
-	switch role, err := other.votes(c.Context()); {
+	switch role, err := memberRole(c.Context(), other); {
 	case err != nil:
 		return false, fmt.Errorf("whether %s has a vote is not known: %w", name, err)
 	case role != "":

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"suffrage/internal/config"
+	"suffrage/internal/settings"
 	"suffrage/membership"
 	"suffrage/membership/control"
 	"suffrage/membership/etcd"
@@ -66,12 +67,12 @@ arguments or settings.`,
 }
 
 // rebooter is how the agent reboots this host, nil if the settings do not allow it.
-func (s Settings) rebooter() func(context.Context, string) error {
+func rebooter(s settings.Settings) func(context.Context, string) error {
 	if !s.Agent.Reboot {
 		return nil
 	}
 	return func(ctx context.Context, downtime string) error {
-		task, err := s.task(ctx, downtime)
+		task, err := downtimeTask(ctx, s, downtime)
 		if err == nil && task != string(membership.Reboot) {
 			err = fmt.Errorf("etcd does not say that %s is to reboot: it is down on purpose for something else", s.Host)
 		}
@@ -82,10 +83,10 @@ func (s Settings) rebooter() func(context.Context, string) error {
 	}
 }
 
-// task is what this host is down for. The agent asks the fleet's etcd itself, so another host's key
+// downtimeTask is what this host is down for. The agent asks the fleet's etcd itself, so another host's key
 // alone causes nothing here.
-func (s Settings) task(ctx context.Context, downtime string) (string, error) {
-	s = s.now()
+func downtimeTask(ctx context.Context, s settings.Settings, downtime string) (string, error) {
+	s = s.Refreshed()
 	if err := config.Under("etcd", s.Etcd.Validate()); err != nil {
 		return "", err
 	}
@@ -108,8 +109,8 @@ func (s Settings) task(ctx context.Context, downtime string) (string, error) {
 }
 
 // runProgram starts the owner's program that this host is down for.
-func (s Settings) runProgram(ctx context.Context, downtime string) error {
-	task, err := s.task(ctx, downtime)
+func runProgram(ctx context.Context, s settings.Settings, downtime string) error {
+	task, err := downtimeTask(ctx, s, downtime)
 	if err != nil {
 		return err
 	}

@@ -13,13 +13,15 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"suffrage/internal/config"
 	"suffrage/internal/identity"
+	"suffrage/internal/settings"
 )
 
 // hostFiles are the files of one host in its directory.
 type hostFiles struct {
 	dir, roster string
-	settings    Settings // empty where there are none yet
+	settings    settings.Settings // empty where there are none yet
 }
 
 func (f *hostFiles) flags(cmd *cobra.Command) {
@@ -32,14 +34,14 @@ func (f *hostFiles) flags(cmd *cobra.Command) {
 func (f *hostFiles) dirFlag(cmd *cobra.Command, what string) {
 	cmd.Flags().StringVar(&f.dir, "dir", "", what+" (default: dir in the settings)")
 	cmd.PreRunE = func(cmd *cobra.Command, _ []string) error {
-		s, err := readSettings(cmd.Flag("config").Value.String())
+		s, err := settings.Read(configPath(cmd))
 		switch {
 		case err == nil:
 			f.settings = s
 		case f.dir == "" && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, fs.ErrPermission):
-			return usage(err)
+			return config.Invalid(err)
 		}
-		f.dir = cmp.Or(f.dir, f.settings.Dir, filepath.Dir(defaultConfig))
+		f.dir = cmp.Or(f.dir, f.settings.Dir, filepath.Dir(settings.DefaultPath))
 		return nil
 	}
 }
@@ -53,7 +55,7 @@ func (f *hostFiles) hosts() identity.Source {
 		return identity.Source{Roster: f.roster}
 	}
 	if f.settings.Dir != "" && filepath.Clean(f.settings.Dir) == filepath.Clean(f.dir) {
-		return f.settings.hostList()
+		return f.settings.HostList()
 	}
 	return identity.Source{Roster: f.path("roster.yaml")}
 }
@@ -103,7 +105,7 @@ func newIdentityInitCmd() *cobra.Command {
 			}
 			host, err := rosterHost(name, address, port, key)
 			if err != nil {
-				return usage(err)
+				return config.Invalid(err)
 			}
 			if err := os.MkdirAll(f.dir, 0o755); err != nil {
 				return fmt.Errorf("identity: make directory: %w", err)

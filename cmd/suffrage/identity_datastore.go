@@ -11,13 +11,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"suffrage/internal/identity"
+	"suffrage/internal/settings"
 	"suffrage/internal/standby"
-)
-
-// Files under dir that a client of the datastore endpoint shows.
-const (
-	datastoreCert = "datastore.crt"
-	datastoreKey  = "datastore.key"
 )
 
 func newIdentityDatastoreCmd() *cobra.Command {
@@ -55,7 +50,7 @@ refused.`,
 			if err != nil {
 				return err
 			}
-			cert, key, ca := f.path(datastoreCert), f.path(datastoreKey), f.path("ca.crt")
+			cert, key, ca := f.path(settings.DatastoreCert), f.path(settings.DatastoreKey), f.path("ca.crt")
 			fmt.Fprintf(cmd.ErrOrStderr(), "issued for clients on %s, valid until %s; %s\n", host.Name, until.Format(time.RFC3339), f.renewer())
 			if wantsJSON(cmd) {
 				return printJSON(cmd.OutOrStdout(), map[string]any{"host": host.Name, "certificate_file": cert, "key": key, "ca": ca, "not_after": until})
@@ -88,7 +83,7 @@ func (f *hostFiles) renewer() string {
 // issueDatastore writes the two files, each at once: a client may read them at any
 // moment. Between a new key and its certificate nothing fits, for a moment.
 func issueDatastore(dir, kept, host string, validity time.Duration, anew bool) (until time.Time, err error) {
-	keyPath := filepath.Join(dir, datastoreKey)
+	keyPath := filepath.Join(dir, settings.DatastoreKey)
 	key, err := identity.LoadKey(keyPath)
 	if anew || errors.Is(err, fs.ErrNotExist) {
 		fresh := keyPath + ".new"
@@ -115,12 +110,12 @@ func issueDatastore(dir, kept, host string, validity time.Duration, anew bool) (
 	if err != nil {
 		return until, err
 	}
-	certPath := filepath.Join(dir, datastoreCert)
+	certPath := filepath.Join(dir, settings.DatastoreCert)
 	if kept == "" {
 		err = identity.ReplaceFile(certPath, text, 0o644)
-	} else if err = identity.ReplaceFile(filepath.Join(kept, datastoreCert), text, 0o644); err == nil {
+	} else if err = identity.ReplaceFile(filepath.Join(kept, settings.DatastoreCert), text, 0o644); err == nil {
 		_ = os.Remove(certPath + ".new") // what an interruption left
-		err = errors.Join(os.Symlink(filepath.Join(kept, datastoreCert), certPath+".new"), os.Rename(certPath+".new", certPath))
+		err = errors.Join(os.Symlink(filepath.Join(kept, settings.DatastoreCert), certPath+".new"), os.Rename(certPath+".new", certPath))
 	}
 	if err != nil {
 		return until, fmt.Errorf("identity: issue for the datastore: %w", err)

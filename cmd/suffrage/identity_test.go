@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"suffrage/internal/identity"
+	"suffrage/internal/settings"
 )
 
 // runIdentity runs one identity command as main would.
@@ -20,7 +21,7 @@ func runIdentity(t *testing.T, stdin string, args ...string) (stdout, stderr str
 	t.Helper()
 	root := &cobra.Command{Use: "suffrage", SilenceErrors: true, SilenceUsage: true}
 	root.PersistentFlags().StringP("output", "o", "text", "")
-	root.PersistentFlags().String("config", defaultConfig, "")
+	root.PersistentFlags().String("config", settings.DefaultPath, "")
 	root.AddCommand(newIdentityCmd())
 	var out, notes bytes.Buffer
 	root.SetOut(&out)

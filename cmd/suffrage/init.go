@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"suffrage/internal/admission"
+	"suffrage/internal/config"
 	"suffrage/internal/identity"
 )
 
@@ -70,18 +71,18 @@ type Begun struct {
 
 func initFleet(c *cobra.Command, voters int) error {
 	if voters < 1 || voters > 7 || voters%2 == 0 {
-		return usage(fmt.Errorf("--voters %d: allowed are 1, 3, 5 and 7: an even number of voters tolerates no more failures than one fewer", voters))
+		return config.Invalid(fmt.Errorf("--voters %d: allowed are 1, 3, 5 and 7: an even number of voters tolerates no more failures than one fewer", voters))
 	}
 	e, err := newEntering(c)
 	if err != nil {
 		return err
 	}
-	if e.k3s != nil || e.s.Flavour == k3s {
+	if e.k3s != nil || e.s.Distro().Embedded {
 		if err := e.onK3s(); err != nil {
 			return err
 		}
 	}
-	list, err := e.s.hostList().LoadList()
+	list, err := e.s.HostList().LoadList()
 	if errors.Is(err, fs.ErrNotExist) {
 		if list, err = e.begin(voters); err != nil || e.dry {
 			return err
@@ -94,10 +95,10 @@ func initFleet(c *cobra.Command, voters int) error {
 		fmt.Fprintf(c.OutOrStdout(), "%s is in a fleet already: it would only print a line for the next host\n", e.s.Host)
 		return nil
 	}
-	if _, err := os.Stat(filepath.Join(e.s.authorityDir(), "ca.crt")); errors.Is(err, fs.ErrNotExist) {
+	if _, err := os.Stat(filepath.Join(e.s.AuthorityDir(), "ca.crt")); errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("%s is in a fleet already, whose authority is on %s: to invite a host, run there: sudo suffrage host invite", e.s.Host, authorityHost(list))
 	}
-	if e.s.Flavour == k3s {
+	if e.s.Distro().Embedded {
 		if err := e.access(); err != nil {
 			return err
 		}
@@ -121,7 +122,7 @@ func authorityHost(l *identity.List) string {
 
 // begin makes the fleet's files. The signed list comes last: once this host has it, they are complete.
 func (e *entering) begin(voters int) (*identity.List, error) {
-	if _, err := os.Stat(e.s.hostList().Roster); err == nil {
+	if _, err := os.Stat(e.s.HostList().Roster); err == nil {
 		return e.adopt()
 	}
 	if err := e.checkNewFleet(); err != nil {
@@ -149,14 +150,14 @@ func (e *entering) begin(voters int) (*identity.List, error) {
 		return nil, err
 	}
 	first := identity.List{Number: 1, Hosts: []identity.RosterHost{self}, Authority: netip.AddrPortFrom(at.address, admission.DefaultPort)}
-	if e.s.Flavour != k3s { // whose cluster is there
+	if !e.s.Distro().Embedded { // whose cluster is there
 		first.Voters, first.First = voters, []string{self.Name}
 	}
 	list, err := authority.SignList(first)
 	if err != nil {
 		return nil, err
 	}
-	if err := admission.ListIn(e.s.authorityDir()).Write(list); err != nil {
+	if err := admission.ListIn(e.s.AuthorityDir()).Write(list); err != nil {
 		return nil, err
 	}
 	request, err := identity.Request(key, self.Name, self.Address)
@@ -174,17 +175,17 @@ func (e *entering) begin(voters int) (*identity.List, error) {
 // place is this host's address. A host that has something of another cluster is refused.
 func (e *entering) place() (place, error) {
 	given, _ := e.c.Flags().GetString("address")
-	if e.s.Flavour == k3s {
+	if e.s.Distro().Embedded {
 		return e.k3s.at(given)
 	}
-	standing, err := e.s.standing()
+	standing, err := e.s.Standing()
 	if err != nil {
 		return place{}, err
 	}
 	if !standing.Clean() {
 		return place{}, fmt.Errorf("%s has files of another cluster in %s: if nobody needs them, move them aside first", e.s.Host, e.s.Data)
 	}
-	return e.s.place(given)
+	return detectAddress(e.s, given)
 }
 
 // adopt makes the roster that a person wrote the first signed list. Keys, certificates and settings stay.
@@ -192,8 +193,8 @@ func (e *entering) adopt() (*identity.List, error) {
 	if err := e.checkAdoption(); err != nil {
 		return nil, err
 	}
-	from := e.s.hostList()
-	key, err := identity.LoadKey(e.s.keyFile())
+	from := e.s.HostList()
+	key, err := identity.LoadKey(e.s.KeyFile())
 	if err != nil {
 		return nil, err
 	}
@@ -201,7 +202,7 @@ func (e *entering) adopt() (*identity.List, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := e.s.inRoster(e.path, key, roster); err != nil {
+	if err := e.s.CheckRosterEntry(key, roster); err != nil {
 		return nil, err
 	}
 	dir, _ := e.c.Flags().GetString("authority")
@@ -222,16 +223,16 @@ func (e *entering) adopt() (*identity.List, error) {
 	self, _ := roster.ByName(e.s.Host)
 	e.say("This host is %s at %s, in a fleet of %d hosts that was set up by hand.", self.Name, self.Address, roster.Len())
 	if e.dry {
-		fmt.Fprintf(e.c.OutOrStdout(), "would:\ncopy the authority from %s to %s\nsign the list of the %d hosts in %s, and send it to them\nstart the authority\n", dir, e.s.authorityDir(), roster.Len(), from.Roster)
+		fmt.Fprintf(e.c.OutOrStdout(), "would:\ncopy the authority from %s to %s\nsign the list of the %d hosts in %s, and send it to them\nstart the authority\n", dir, e.s.AuthorityDir(), roster.Len(), from.Roster)
 		return nil, nil
 	}
-	if err := os.MkdirAll(e.s.authorityDir(), 0o700); err != nil {
+	if err := os.MkdirAll(e.s.AuthorityDir(), 0o700); err != nil {
 		return nil, err
 	}
 	for _, name := range []string{"ca.key", "ca.crt"} {
 		data, err := os.ReadFile(filepath.Join(dir, name))
 		if err == nil {
-			err = identity.ReplaceFile(filepath.Join(e.s.authorityDir(), name), data, 0o600)
+			err = identity.ReplaceFile(filepath.Join(e.s.AuthorityDir(), name), data, 0o600)
 		}
 		if err != nil {
 			return nil, err
@@ -241,16 +242,16 @@ func (e *entering) adopt() (*identity.List, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := admission.ListIn(e.s.authorityDir()).Write(list); err != nil {
+	if err := admission.ListIn(e.s.AuthorityDir()).Write(list); err != nil {
 		return nil, err
 	}
-	e.say("Copied the authority's key to %s. Keep the one in %s offline, or delete it.", e.s.authorityDir(), dir)
+	e.say("Copied the authority's key to %s. Keep the one in %s offline, or delete it.", e.s.AuthorityDir(), dir)
 	return list, e.keepList(list)
 }
 
 // authority is the fleet's. One that an interrupted command left is used.
 func (e *entering) authority() (*identity.Authority, error) {
-	dir := e.s.authorityDir()
+	dir := e.s.AuthorityDir()
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, err
 	}
@@ -264,12 +265,12 @@ func (e *entering) wouldBegin(voters int) {
 	w := e.c.OutOrStdout()
 	fmt.Fprintln(w, "would:")
 	lines := []string{
-		"make this host's key, " + e.s.keyFile(),
-		"make the fleet's authority, in " + e.s.authorityDir(),
+		"make this host's key, " + e.s.KeyFile(),
+		"make the fleet's authority, in " + e.s.AuthorityDir(),
 		"sign the list of hosts, and this host's certificate",
 		"write " + e.path,
 	}
-	if e.s.Flavour == k3s {
+	if e.s.Distro().Embedded {
 		voters = 1
 		lines = append(lines, "give Suffrage its permissions in Kubernetes, in the namespace suffrage, and make a token")
 		lines = append(append(lines, e.wouldPrepare()...), "start the agent, the controller and the authority, in dry-run")
@@ -288,7 +289,7 @@ func (e *entering) wouldBegin(voters int) {
 func (e *entering) begun(list *identity.List) error {
 	var open admission.Open
 	err := e.wait(30*time.Second, func(ctx context.Context) string {
-		if err := admission.Command(ctx, e.s.authorityDir(), "pending", admission.Wish{}, &open); err != nil {
+		if err := admission.Command(ctx, e.s.AuthorityDir(), "pending", admission.Wish{}, &open); err != nil {
 			return "the authority does not answer yet (journalctl -u suffrage-authority says more)"
 		}
 		return ""
@@ -308,7 +309,7 @@ func (e *entering) begun(list *identity.List) error {
 	}
 	for range max(1, b.Missing) {
 		var i admission.Invited
-		if err := admission.Command(e.c.Context(), e.s.authorityDir(), "invite", admission.Wish{}, &i); err != nil {
+		if err := admission.Command(e.c.Context(), e.s.AuthorityDir(), "invite", admission.Wish{}, &i); err != nil {
 			return err
 		}
 		b.Next = append(b.Next, joinLine(i))

@@ -10,12 +10,13 @@ import (
 
 	"suffrage/internal/admission"
 	"suffrage/internal/identity"
+	"suffrage/internal/settings"
 )
 
 // authorityDirs are the paths at which the CA's folder can be. systemd moves it
 // below "private" at the first start, and leaves a symlink.
-func (s Settings) authorityDirs() []string {
-	dir := s.authorityDir()
+func authorityDirs(s settings.Settings) []string {
+	dir := s.AuthorityDir()
 	return []string{dir, filepath.Join(filepath.Dir(dir), "private", filepath.Base(dir))}
 }
 
@@ -27,10 +28,10 @@ func (s Settings) authorityDirs() []string {
 func (e *entering) checkNewFleet() error {
 	if dir, _ := e.c.Flags().GetString("authority"); dir != "" {
 		return fmt.Errorf("nothing was changed: %s has no roster to adopt\n%s", e.s.Host, wrap(
-			"--authority adopts a fleet that was set up by hand, and needs "+e.s.hostList().Roster+
+			"--authority adopts a fleet that was set up by hand, and needs "+e.s.HostList().Roster+
 				". To start a new fleet, leave the flag out. If you reinstalled this host, see "+reinstalledPage, "  "))
 	}
-	key, err := identity.LoadKey(e.s.keyFile())
+	key, err := identity.LoadKey(e.s.KeyFile())
 	if e.dry && errors.Is(err, fs.ErrPermission) {
 		return nil // only root can check this
 	}
@@ -38,12 +39,12 @@ func (e *entering) checkNewFleet() error {
 		return err
 	}
 	resumes := false
-	for _, dir := range e.s.authorityDirs() {
+	for _, dir := range authorityDirs(e.s) {
 		list, err := admission.ListIn(dir).LoadList()
 		switch {
 		case errors.Is(err, fs.ErrPermission) && e.dry:
 		case errors.Is(err, fs.ErrNotExist):
-			if (key == nil || dir != e.s.authorityDir()) && (pathExists(dir, "ca.crt") || pathExists(dir, "ca.key")) {
+			if (key == nil || dir != e.s.AuthorityDir()) && (pathExists(dir, "ca.crt") || pathExists(dir, "ca.key")) {
 				return e.refuseExistingFleet(dir + " has a certificate authority that was not made on this host")
 			}
 		case err != nil:
@@ -63,7 +64,7 @@ func (e *entering) checkNewFleet() error {
 
 // checkAdoption refuses to replace a host list that has changed since the roster was adopted.
 func (e *entering) checkAdoption() error {
-	for _, dir := range e.s.authorityDirs() {
+	for _, dir := range authorityDirs(e.s) {
 		if list, err := admission.ListIn(dir).LoadList(); err == nil && list.Number > 1 {
 			return e.refuseExistingFleet(describeList(dir, list))
 		}
@@ -75,7 +76,7 @@ const reinstalledPage = "docs/recovery.md#the-first-host-was-reinstalled"
 
 func (e *entering) refuseExistingFleet(evidence string) error {
 	var aside []string
-	for _, dir := range append(e.s.authorityDirs(), e.s.Dir) {
+	for _, dir := range append(authorityDirs(e.s), e.s.Dir) {
 		if pathExists(dir) {
 			aside = append(aside, dir)
 		}

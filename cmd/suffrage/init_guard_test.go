@@ -44,11 +44,11 @@ func TestInitRefusesAnExistingFleet(t *testing.T) {
 				}
 			}
 			e := enteringIn(t, "--address", "100.64.0.1")
-			root, dir := filepath.Dir(e.s.Dir), e.s.authorityDir()
+			root, dir := filepath.Dir(e.s.Dir), e.s.AuthorityDir()
 			l, err := e.begin(1)
 			check(err)
 			if tt.roster {
-				check(os.WriteFile(e.s.hostList().Roster, []byte("hosts:\n"+l.Hosts[0].Entry()), 0o644))
+				check(os.WriteFile(e.s.HostList().Roster, []byte("hosts:\n"+l.Hosts[0].Entry()), 0o644))
 			}
 			if tt.joined {
 				ca, err := identity.LoadAuthority(dir)

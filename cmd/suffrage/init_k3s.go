@@ -14,6 +14,8 @@ import (
 	"suffrage/deploy"
 	"suffrage/internal/admission"
 	"suffrage/internal/apiserver"
+	"suffrage/internal/config"
+	"suffrage/internal/distro"
 	"suffrage/internal/identity"
 	"suffrage/internal/standby"
 )
@@ -26,17 +28,17 @@ func (e *entering) onK3s() error {
 	case !e.k3s.server:
 		return errors.New("on this host K3s runs as an agent, without etcd: run 'sudo suffrage init' on a K3s server. It prints the line for this host")
 	case e.c.Flags().Changed("voters"):
-		return usage(errors.New("K3s runs etcd here, and its votes stay as they are: leave --voters out"))
+		return config.Invalid(errors.New("K3s runs etcd here, and its votes stay as they are: leave --voters out"))
 	}
-	if _, err := os.Stat(e.s.hostList().Roster); err == nil {
+	if _, err := os.Stat(e.s.HostList().Roster); err == nil {
 		return fmt.Errorf("%s is in a fleet that was set up by hand, and that fleet keeps working. To make one that hosts join with one line, move %s and %s away on every host, then run the same command again",
-			e.s.Host, e.s.hostList().Roster, e.path)
+			e.s.Host, e.s.HostList().Roster, e.path)
 	}
 	return e.withK3s()
 }
 
-// admin is K3s's own administrator, on a server.
-func (k K3sSettings) admin() (*rest.Config, error) {
+// adminConfig returns the credentials of K3s's own administrator on a server.
+func adminConfig(k distro.Paths) (*rest.Config, error) {
 	return apiserver.Config{Kubeconfig: filepath.Join(k.DataDir, "server", "cred", "admin.kubeconfig")}.Server()
 }
 
@@ -46,7 +48,7 @@ const accessTime = 30 * time.Second
 // access gives Suffrage its permissions in Kubernetes, by K3s's own administrator, and makes the tokens of the
 // authority and of this host. From then on the authority renews them.
 func (e *entering) access() error {
-	admin, err := e.s.K3s.admin()
+	admin, err := adminConfig(e.s.K3s)
 	if err != nil {
 		return fmt.Errorf("no API server on this host: %w: run 'sudo suffrage init' on a K3s server that has one", err)
 	}
@@ -58,7 +60,7 @@ func (e *entering) access() error {
 	if err := apiserver.Apply(ctx, admin, rules); err != nil {
 		return fmt.Errorf("give Suffrage its permissions in Kubernetes: %w; then run the same command again", err)
 	}
-	issuer := issuerIn(e.s.authorityDir())
+	issuer := issuerIn(e.s.AuthorityDir())
 	if err := issuer.Begin(ctx, admin, e.k3s.url(), identity.DefaultValidity); err != nil {
 		return err
 	}
@@ -72,7 +74,7 @@ func (e *entering) access() error {
 		}
 	}
 	// A running authority is another user than root.
-	if err := sameOwner(issuer.File, filepath.Join(e.s.authorityDir(), "ca.crt")); err != nil {
+	if err := sameOwner(issuer.File, filepath.Join(e.s.AuthorityDir(), "ca.crt")); err != nil {
 		return err
 	}
 	return e.keepAccess(own)
@@ -115,7 +117,7 @@ func moreServers(n int) string {
 
 // wouldPrepare is what Prepare would do on a host that is on no list yet.
 func (e *entering) wouldPrepare() []string {
-	h := e.s.standby(nil)
+	h := standbyHost(e.s, nil)
 	h.K3s.Server, h.K3s.TokenFile = e.k3s.join.Server, e.k3s.join.TokenFile
 	did, err := h.Prepare(e.c.Context(), true)
 	if err != nil {

@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"suffrage/internal/admission"
+	"suffrage/internal/config"
 	"suffrage/internal/identity"
 	"suffrage/internal/standby"
 	"suffrage/internal/version"
@@ -46,7 +47,7 @@ something failed, with what to do; 2 wrong arguments or settings, or not root.`,
 		Example: "  sudo suffrage join 100.64.0.1 CODE\n  sudo suffrage join 100.64.0.1\n  suffrage join",
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) > 2 {
-				return usage(fmt.Errorf("join takes the line that 'sudo suffrage host invite' prints: ADDRESS and CODE; got %d arguments", len(args)))
+				return config.Invalid(fmt.Errorf("join takes the line that 'sudo suffrage host invite' prints: ADDRESS and CODE; got %d arguments", len(args)))
 			}
 			return nil
 		},
@@ -83,7 +84,7 @@ type Joined struct {
 func wouldJoin(c *cobra.Command, address string) error {
 	at, err := authorityAt(address)
 	if err != nil {
-		return usage(err)
+		return config.Invalid(err)
 	}
 	e, err := newEntering(c)
 	if err != nil {
@@ -93,7 +94,7 @@ func wouldJoin(c *cobra.Command, address string) error {
 		return err
 	}
 	lines := []string{
-		"make this host's key, " + e.s.keyFile(),
+		"make this host's key, " + e.s.KeyFile(),
 		"ask the fleet at " + at.Addr().String() + " for the list of hosts, and for this host's certificate",
 		"write " + e.path,
 	}
@@ -116,11 +117,11 @@ func wouldJoin(c *cobra.Command, address string) error {
 func joinFleet(c *cobra.Command, address, text string) error {
 	code, err := admission.ParseCode(text)
 	if err != nil {
-		return usage(err)
+		return config.Invalid(err)
 	}
 	at, err := authorityAt(address)
 	if err != nil {
-		return usage(err)
+		return config.Invalid(err)
 	}
 	e, err := newEntering(c)
 	if err != nil {
@@ -150,7 +151,7 @@ const confirmEvery = 3 * time.Second
 func askFleet(c *cobra.Command, address string) error {
 	at, err := authorityAt(address)
 	if err != nil {
-		return usage(err)
+		return config.Invalid(err)
 	}
 	e, err := newEntering(c)
 	if err != nil {
@@ -176,7 +177,7 @@ func askFleet(c *cobra.Command, address string) error {
 			return fmt.Errorf("nothing was sent: --fingerprint is %s, and the fleet at %s has another key", given, at.Addr())
 		}
 	} else if !atTerminal(c) {
-		return usage(fmt.Errorf("nothing was sent: nobody is at a terminal to compare the fleet's key: add --fingerprint %s if 'sudo suffrage host pending' shows the same on the fleet's first host", fleet))
+		return config.Invalid(fmt.Errorf("nothing was sent: nobody is at a terminal to compare the fleet's key: add --fingerprint %s if 'sudo suffrage host pending' shows the same on the fleet's first host", fleet))
 	} else if err := confirmed(c, "Does 'sudo suffrage host pending' show the same key on the fleet's first host?"); err != nil {
 		return err
 	}
@@ -211,7 +212,7 @@ func authorityAt(s string) (netip.AddrPort, error) {
 
 // free refuses a host that has something of another fleet or cluster. One of this fleet goes on.
 func (e *entering) free(fits func(identity.Fingerprint) bool) error {
-	from := e.s.hostList()
+	from := e.s.HostList()
 	if _, err := os.Stat(from.List); err == nil {
 		ca, err := identity.LoadCertificate(from.Authority)
 		if err != nil {
@@ -225,10 +226,10 @@ func (e *entering) free(fits func(identity.Fingerprint) bool) error {
 	if _, err := os.Stat(from.Roster); !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("%s has the roster of a fleet already, %s: if it left that fleet, move the file away, then run the same command again", e.s.Host, from.Roster)
 	}
-	if e.s.Flavour == k3s { // interrupted before it had the list
+	if e.s.Distro().Embedded { // interrupted before it had the list
 		return nil
 	}
-	standing, err := e.s.standing()
+	standing, err := e.s.Standing()
 	if err != nil {
 		return err
 	}
@@ -249,7 +250,7 @@ func (e *entering) newcomer(at netip.AddrPort) (admission.Newcomer, error) {
 	if err != nil {
 		return n, fmt.Errorf("this host's own address is not known: choose it with --address: %w", err)
 	}
-	if err := e.s.notFleets(address); err != nil {
+	if err := rejectVirtualIP(e.s, address); err != nil {
 		return n, err
 	}
 	if e.k3s != nil {
@@ -325,7 +326,7 @@ func (e *entering) joined(a *admission.Answer) error {
 	w := e.c.OutOrStdout()
 	fmt.Fprintf(w, "%s is in the fleet, which has %d hosts now.\n", j.Host, j.Hosts)
 	switch {
-	case e.s.Flavour == k3s && e.k3s.server:
+	case e.s.Distro().Embedded && e.k3s.server:
 		fmt.Fprintf(w, "K3s keeps running, and its votes stay as they are.\n%s\n", movesNothing)
 	case j.Votes && all:
 		fmt.Fprintf(w, "%s vote.\n%s\nTo see the fleet: sudo suffrage status\n", strings.Join(list.First, ", "), movesNothing)

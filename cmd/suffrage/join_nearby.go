@@ -9,6 +9,7 @@ import (
 	"suffrage/internal/admission"
 	"suffrage/internal/identity"
 	"suffrage/internal/nearby"
+	"suffrage/internal/settings"
 )
 
 // lookFor is how long fleets on the local network have to answer.
@@ -55,7 +56,7 @@ func listNearby(c *cobra.Command) error {
 	if len(fleets) == 0 {
 		return fmt.Errorf(`no fleet announces itself on the local network
 On the fleet's first host run 'sudo suffrage host invite', then type here the line that it prints.
-Or have it announced: set authority.announce: true in %s there, then run 'sudo systemctl restart suffrage-authority'`, defaultConfig)
+Or have it announced: set authority.announce: true in %s there, then run 'sudo systemctl restart suffrage-authority'`, settings.DefaultPath)
 	}
 	return nil
 }

@@ -15,6 +15,9 @@ import (
 	"time"
 
 	"suffrage/internal/apiserver"
+	"suffrage/internal/config"
+	"suffrage/internal/distro"
+	"suffrage/internal/settings"
 	"suffrage/internal/standby"
 	"suffrage/membership/etcd"
 	"suffrage/membership/host"
@@ -24,7 +27,7 @@ import (
 type k3sHere struct {
 	server  bool // it is a server, and runs etcd
 	unit    string
-	dirs    K3sSettings
+	dirs    distro.Paths
 	node    string     // its Node's name
 	address netip.Addr // of a server's etcd
 	others  []string   // addresses of the other servers' etcd
@@ -35,18 +38,13 @@ type k3sHere struct {
 	refused error
 }
 
-const (
-	k3sServerUnit = "k3s.service"
-	k3sConfigDir  = "/etc/rancher/k3s/config.yaml.d"
-)
-
 // findK3s looks for K3s, nil where none runs. One whose server keeps its data elsewhere than in an etcd of
 // its own is none, too: Suffrage can run an etcd for it.
 func findK3s(ctx context.Context) (*k3sHere, error) {
-	defaults := DefaultSettings().K3s
-	for _, name := range []string{k3sServerUnit, defaults.AgentUnit} {
+	defaults := distro.K3s.Paths
+	for _, name := range []string{distro.K3s.ServerUnit, defaults.AgentUnit} {
 		bus := standby.Bus("")
-		f, err := bus.File(ctx, host.Systemd{Name: name, Data: DefaultSettings().Data})
+		f, err := bus.File(ctx, host.Systemd{Name: name, Data: settings.Default().Data})
 		if err != nil {
 			if _, missing := os.Lstat("/etc/systemd/system/" + name); missing != nil {
 				continue // no systemd, and no K3s
@@ -57,7 +55,7 @@ func findK3s(ctx context.Context) (*k3sHere, error) {
 			continue
 		}
 		k, err := readK3s(host.K3sUnit{Name: name, UnitFile: f}, defaults)
-		if err != nil || !k.server && name == k3sServerUnit {
+		if err != nil || !k.server && name == distro.K3s.ServerUnit {
 			return nil, err
 		}
 		if k.server {
@@ -69,12 +67,12 @@ func findK3s(ctx context.Context) (*k3sHere, error) {
 }
 
 // readK3s reads the settings that K3s has from its owner.
-func readK3s(u host.K3sUnit, dirs K3sSettings) (*k3sHere, error) {
-	s, err := u.Settings(k3sConfigDir)
+func readK3s(u host.K3sUnit, dirs distro.Paths) (*k3sHere, error) {
+	s, err := u.Settings(distro.K3s.Paths.ConfigDir)
 	if err != nil {
 		return nil, err
 	}
-	if file := s.Last("config").Value; file != "" && file != filepath.Join(DefaultSettings().Data, "k3s-agent.yaml") {
+	if file := s.Last("config").Value; file != "" && file != filepath.Join(settings.Default().Data, "k3s-agent.yaml") {
 		dirs.ConfigDir = file + ".d"
 		if s, err = u.Settings(dirs.ConfigDir); err != nil {
 			return nil, err
@@ -87,7 +85,7 @@ func readK3s(u host.K3sUnit, dirs K3sSettings) (*k3sHere, error) {
 		return nil, err
 	}
 	k.node = strings.ToLower(cmp.Or(s.Last("node-name").Value, name))
-	if u.Name != k3sServerUnit {
+	if u.Name != distro.K3s.ServerUnit {
 		return k, nil
 	}
 	_, err = os.Stat(k.nameFile())
@@ -109,7 +107,7 @@ func readK3s(u host.K3sUnit, dirs K3sSettings) (*k3sHere, error) {
 
 // nameFile has the name of this server's member of etcd.
 func (k *k3sHere) nameFile() string {
-	return filepath.Join(k.dirs.DataDir, "server", "db", "etcd", "name")
+	return filepath.Join(k.dirs.Datastore(), "name")
 }
 
 // members finds out at which address this server's etcd is, and where the other ones are.
@@ -118,11 +116,10 @@ func (k *k3sHere) members(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	s := DefaultSettings()
-	s.withK3s()
-	s.K3s, s.Etcd.Endpoints = k.dirs, []string{"https://127.0.0.1:2379"}
-	s.fillK3s()
-	client, err := s.Etcd.Client()
+	cfg := etcd.DefaultConfig()
+	cfg.Endpoints = []string{"https://127.0.0.1:2379"}
+	cfg.CA, cfg.Cert, cfg.Key = k.dirs.EtcdTLS()
+	client, err := cfg.Client()
 	if err != nil {
 		return fmt.Errorf("connect to K3s's etcd: %w", err)
 	}
@@ -163,7 +160,7 @@ func (k *k3sHere) members(ctx context.Context) error {
 // at is the address of a server, which nobody can choose here.
 func (k *k3sHere) at(given string) (place, error) {
 	if given != "" && given != k.address.String() {
-		return place{}, usage(fmt.Errorf("K3s's etcd on this host is at %s, and --address says %s: leave --address out", k.address, given))
+		return place{}, config.Invalid(fmt.Errorf("K3s's etcd on this host is at %s, and --address says %s: leave --address out", k.address, given))
 	}
 	return place{k.address, "that of K3s's etcd"}, nil
 }
@@ -185,9 +182,9 @@ func (k *k3sHere) cluster() (string, error) {
 }
 
 // k3sSettings are what Suffrage's file has to say where K3s runs.
-func k3sSettings(dirs K3sSettings) string {
-	text := "flavour: " + k3s + "\nagent:\n  unit: " + k3sServerUnit + "\n"
-	usual, changed := DefaultSettings().K3s, ""
+func k3sSettings(dirs distro.Paths) string {
+	text := "flavour: " + distro.K3s.Name + "\nagent:\n  unit: " + distro.K3s.ServerUnit + "\n"
+	usual, changed := distro.K3s.Paths, ""
 	if dirs.DataDir != usual.DataDir {
 		changed += "  data_dir: " + dirs.DataDir + "\n"
 	}
@@ -201,10 +198,9 @@ func k3sSettings(dirs K3sSettings) string {
 }
 
 // on gives the settings of a host with this K3s.
-func (k *k3sHere) on(was Settings) Settings {
-	s := DefaultSettings()
-	s.Host, s.Dir, s.Data = was.Host, was.Dir, was.Data
-	s.withK3s()
-	s.K3s, s.Agent.Unit = k.dirs, k3sServerUnit
+func (k *k3sHere) on(was settings.Settings) settings.Settings {
+	s := settings.DefaultFor(distro.K3s)
+	s.Path, s.Host, s.Dir, s.Data = was.Path, was.Host, was.Dir, was.Data
+	s.K3s, s.Agent.Unit = k.dirs, distro.K3s.ServerUnit
 	return s
 }

@@ -7,23 +7,25 @@ import (
 	"strings"
 	"testing"
 
+	"suffrage/internal/distro"
 	"suffrage/internal/identity"
+	"suffrage/internal/settings"
 )
 
 // The settings that init and join write on a host with K3s are correct, and say where K3s is.
 func TestK3sSettings(t *testing.T) {
-	usual := DefaultSettings().K3s
-	for _, dirs := range []K3sSettings{usual, {DataDir: "/data/k3s", ConfigDir: "/etc/k3s.yaml.d", AgentUnit: usual.AgentUnit}} {
+	usual := distro.K3s.Paths
+	for _, dirs := range []distro.Paths{usual, {DataDir: "/data/k3s", ConfigDir: "/etc/k3s.yaml.d", AgentUnit: usual.AgentUnit}} {
 		k := &k3sHere{dirs: dirs}
-		was := DefaultSettings()
+		was := settings.Default()
 		was.Host, was.Data = "h1", t.TempDir()
 		file := filepath.Join(t.TempDir(), "suffrage.yaml")
 		text := writtenSettings("suffrage init", k.on(was))
 		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		s, err := readSettings(file)
-		if err != nil || s.Host != "h1" || s.Flavour != "k3s" || s.K3s != dirs || s.Agent.Unit != k3sServerUnit {
+		s, err := settings.Read(file)
+		if err != nil || s.Host != "h1" || s.Flavour != "k3s" || s.K3s != dirs || s.Agent.Unit != distro.K3s.ServerUnit {
 			t.Errorf("%s: %+v, %v", text, s.K3s, err)
 		}
 		if err := s.Validate(); err != nil {

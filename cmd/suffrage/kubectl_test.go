@@ -16,6 +16,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"suffrage/fitness"
+	"suffrage/internal/settings"
 	"suffrage/membership"
 	"suffrage/membership/kube"
 	"suffrage/mesh-tests/kubetest"
@@ -67,7 +68,7 @@ func (s *shell) must(script string) string {
 func TestKubernetesPage(t *testing.T) {
 	s := kubetest.New(t)
 	sh := newShell(t, s.Kubeconfig(t, kubetest.Admin))
-	ns := DefaultSettings().Kubernetes.Namespace
+	ns := settings.Default().Kubernetes.Namespace
 	for _, h := range []string{"h1", "h3", "h4"} {
 		s.Create(t, "/api/v1/nodes", fmt.Sprintf(`{"apiVersion":"v1","kind":"Node","metadata":{"name":"%s"}}`, h))
 	}

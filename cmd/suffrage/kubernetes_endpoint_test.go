@@ -18,6 +18,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"suffrage/fitness"
+	"suffrage/internal/settings"
 	"suffrage/membership"
 	"suffrage/mesh-tests/history"
 	"suffrage/mesh-tests/kubetest"
@@ -50,7 +51,7 @@ func tryKubernetesEndpoint(t *testing.T) (disturbed error) {
 	at, dir := addresses[leader], filepath.Join(f.dir, leader)
 	near := netip.MustParseAddrPort(at)
 	server := kubetest.Over(t, near.Addr(), kubetest.Below{Endpoints: []string{"https://" + at},
-		CA: filepath.Join(dir, "ca.crt"), Cert: filepath.Join(dir, datastoreCert), Key: filepath.Join(dir, datastoreKey)})
+		CA: filepath.Join(dir, "ca.crt"), Cert: filepath.Join(dir, settings.DatastoreCert), Key: filepath.Join(dir, settings.DatastoreKey)})
 
 	maps := server.ConfigMaps("endpoint")
 	ctx, stop := context.WithCancel(context.Background())

@@ -18,6 +18,7 @@ import (
 	meta "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"suffrage/internal/config"
+	"suffrage/internal/settings"
 	leaseetcd "suffrage/lease/etcd"
 	"suffrage/lease/kubernetes"
 	"suffrage/membership"
@@ -120,9 +121,9 @@ func tryKubernetesSwap(t *testing.T) (disturbed error) {
 }
 
 // settings are those of a host.
-func (f *ownersFleet) settings(host string) Settings {
+func (f *ownersFleet) settings(host string) settings.Settings {
 	f.t.Helper()
-	s := DefaultSettings()
+	s := settings.Default()
 	if err := config.Load(filepath.Join(f.dir, host, "suffrage.yaml"), &s); err != nil {
 		f.t.Fatal(err)
 	}

@@ -30,14 +30,14 @@ func leadAway(c *cobra.Command, log *slog.Logger) {
 	if m := f.modeOf(p); err != nil || m.Paused || m.Mode == membership.DryRun {
 		return // without a quorum nobody leads
 	}
-	f.Controller.HostTimeout = min(f.Controller.HostTimeout, fitness.Duration(awayTime/2)) // a silent agent must not take it all
+	f.Settings.Controller.HostTimeout = min(f.Settings.Controller.HostTimeout, fitness.Duration(awayTime/2)) // a silent agent must not take it all
 	l, err := f.look(ctx)
-	m := membership.LeaveTo(l.in, f.Host)
+	m := membership.LeaveTo(l.in, f.Settings.Host)
 	if err == nil && m == nil {
 		return
 	}
 	if err == nil {
-		err = etcd.NewChanger(f.Etcd, f.Member.ElectionTimeout.Std()).MoveLeader(ctx, m.Member)
+		err = etcd.NewChanger(f.Settings.Etcd, f.Settings.Member.ElectionTimeout.Std()).MoveLeader(ctx, m.Member)
 	}
 	if err != nil {
 		log.Warn("the leader stays until etcd hands over by itself", "err", err)

@@ -7,16 +7,11 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"suffrage/internal/settings"
 	"suffrage/lease/kubernetes"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
 	"suffrage/membership/kube"
-)
-
-// Where the Lease can be.
-const (
-	inEtcd       = "etcd"
-	inKubernetes = "kubernetes"
 )
 
 // shared is what all hosts share beside keys of Suffrage's in etcd.
@@ -26,15 +21,15 @@ type shared struct {
 	close func()
 }
 
-// open gives the shared Lease, where the settings say that it is, and with
+// openLease gives the shared Lease, where the settings say that it is, and with
 // Kubernetes the Nodes; close it when done.
-func (s Settings) open(client *clientv3.Client) (shared, error) {
-	if s.Controller.LeaseStore == inEtcd {
+func openLease(s settings.Settings, client *clientv3.Client) (shared, error) {
+	if s.Controller.LeaseStore == settings.LeaseInEtcd {
 		return shared{lease: etcd.OwnLease(client), close: func() {}}, nil
 	}
 	server, err := s.Kubernetes.Server()
 	if err != nil {
-		return shared{}, fmt.Errorf("controller.lease_store %s: %w", inKubernetes, err)
+		return shared{}, fmt.Errorf("controller.lease_store %s: %w", settings.LeaseInKubernetes, err)
 	}
 	store, err := kubernetes.New(server, s.Kubernetes.Namespace)
 	if err != nil {

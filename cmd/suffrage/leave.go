@@ -17,7 +17,9 @@ import (
 	"suffrage/deploy"
 	"suffrage/internal/admission"
 	"suffrage/internal/apiserver"
+	"suffrage/internal/config"
 	"suffrage/internal/identity"
+	"suffrage/internal/settings"
 	"suffrage/internal/standby"
 	"suffrage/membership/kube"
 )
@@ -51,32 +53,32 @@ what to do; 2 wrong options or settings, or not root.`,
 // leaving is a host that leaves its fleet.
 type leaving struct {
 	c    *cobra.Command
-	s    Settings
+	s    settings.Settings
 	h    standby.Host
 	list *identity.List // nil: the fleet has a roster that a person writes
 }
 
 func leaveFleet(c *cobra.Command, dry bool) error {
 	if os.Geteuid() != 0 {
-		return usage(errors.New("only root can take a host out: sudo suffrage leave"))
+		return config.Invalid(errors.New("only root can take a host out: sudo suffrage leave"))
 	}
 	h, err := standbyOf(c)
 	if err != nil {
 		return err
 	}
-	s, err := loadSettings(c)
+	s, err := settings.Load(configPath(c))
 	if err != nil {
 		return err
 	}
 	l := leaving{c: c, s: s, h: h}
-	if l.list, err = s.hostList().LoadList(); err != nil {
+	if l.list, err = s.HostList().LoadList(); err != nil {
 		l.list = nil
 	}
 	if err := l.mayLeave(); err != nil {
 		return fmt.Errorf("nothing was changed: %w", err)
 	}
 	defer noteSlow(c, "Checking whether this host has a vote, and restoring what was there")()
-	did, err := l.h.Remove(c.Context(), true, s.votes)
+	did, err := l.h.Remove(c.Context(), true, func(ctx context.Context) (string, error) { return memberRole(ctx, s) })
 	if errors.Is(err, standby.ErrMember) && l.hasAuthority() {
 		return fmt.Errorf("nothing was changed: %s is the fleet's last host, and its etcd would end. To stop Suffrage and keep etcd, run: sudo systemctl disable --now suffrage-controller suffrage-agent suffrage-authority", s.Host)
 	}
@@ -89,7 +91,9 @@ func leaveFleet(c *cobra.Command, dry bool) error {
 	out := StandbyDone{Host: s.Host}
 	for _, do := range []func() ([]string, error){
 		l.offTheList, l.endAuthority,
-		func() ([]string, error) { return l.h.Remove(c.Context(), false, s.votes) },
+		func() ([]string, error) {
+			return l.h.Remove(c.Context(), false, func(ctx context.Context) (string, error) { return memberRole(ctx, s) })
+		},
 		l.endAccess, l.forget,
 	} {
 		did, err := do()
@@ -132,13 +136,13 @@ func (l *leaving) offTheList() ([]string, error) {
 	if !listed {
 		return nil, nil
 	}
-	key, err := identity.LoadKey(l.s.keyFile())
+	key, err := identity.LoadKey(l.s.KeyFile())
 	if err == nil {
 		ctx, cancel := context.WithTimeout(l.c.Context(), 30*time.Second)
 		defer cancel()
-		here, serr := l.s.standing()
+		here, serr := l.s.Standing()
 		founded := serr != nil || l.list.Voters == 0 || here.Record != nil
-		err = admission.Newcomer{Key: key, Host: self, Authority: l.list.Authority}.Leave(ctx, l.s.hostList(), founded)
+		err = admission.Newcomer{Key: key, Host: self, Authority: l.list.Authority}.Leave(ctx, l.s.HostList(), founded)
 	}
 	if err != nil {
 		return []string{fmt.Sprintf("still on the fleet's list (%v): run on %s: sudo suffrage host remove %s", err, authorityHost(l.list), l.s.Host)}, nil
@@ -149,13 +153,13 @@ func (l *leaving) offTheList() ([]string, error) {
 // written are the files in dir that suffrage init and join write. In a fleet that was set up by hand they are
 // the owner's.
 func (l *leaving) written() (out []string) {
-	if _, err := os.Stat(l.s.hostList().Roster); err == nil || l.list == nil {
+	if _, err := os.Stat(l.s.HostList().Roster); err == nil || l.list == nil {
 		return nil
 	}
 	for _, name := range []string{"host.key", "host.crt", "ca.crt"} {
 		out = append(out, filepath.Join(l.s.Dir, name))
 	}
-	path := l.c.Flag("config").Value.String()
+	path := l.s.Path
 	text, err := os.ReadFile(path)
 	_, rest, _ := strings.Cut(string(text), "\n")
 	if _, want, _ := strings.Cut(writtenSettings("", l.s), "\n"); err == nil && rest == want {
@@ -169,7 +173,7 @@ func (l *leaving) wouldForget() (out []string) {
 		out = append(out, "take "+l.s.Host+" off the fleet's list")
 	}
 	if l.hasAuthority() {
-		out = append(out, "stop the fleet's authority, and move "+l.s.authorityDir()+" aside")
+		out = append(out, "stop the fleet's authority, and move "+l.s.AuthorityDir()+" aside")
 		if l.h.K3s != nil {
 			out = append(out, "delete Suffrage's rules and its Lease in Kubernetes")
 		}
@@ -197,7 +201,7 @@ func (l *leaving) forget() (did []string, err error) {
 
 // endAuthority stops the authority of a fleet that has no other host.
 func (l *leaving) endAuthority() ([]string, error) {
-	dir := l.s.authorityDir()
+	dir := l.s.AuthorityDir()
 	real, err := filepath.EvalSymlinks(dir) // systemd keeps it where only root can enter
 	if !l.hasAuthority() || errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
@@ -234,7 +238,7 @@ func (l *leaving) endAccess() ([]string, error) {
 	ctx, cancel := context.WithTimeout(l.c.Context(), 30*time.Second)
 	defer cancel()
 	err := func() error {
-		admin, err := l.s.K3s.admin()
+		admin, err := adminConfig(l.s.K3s)
 		if err != nil {
 			return err
 		}

@@ -4,8 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net/netip"
-	"net/url"
 	"slices"
 	"strings"
 	"time"
@@ -14,67 +12,16 @@ import (
 
 	"suffrage/internal/identity"
 	"suffrage/internal/member"
-	"suffrage/membership/etcd"
+	"suffrage/internal/settings"
 	"suffrage/membership/host"
 )
 
-// listedEndpoints are the etcd client URLs of all hosts on the signed list, since each may vote one day.
-func (s Settings) listedEndpoints() []string {
-	l, err := s.hostList().LoadList()
-	if err != nil {
-		return nil // a fleet without a list, or one whose list the next command complains about
-	}
-	var out []string
-	for _, h := range l.Hosts {
-		out = append(out, etcdURL(h, 2379))
-	}
-	return etcd.Endpoints(out)
-}
-
-func etcdURL(h identity.RosterHost, port uint16) string {
-	u := url.URL{Scheme: "https", Host: netip.AddrPortFrom(h.Address, port).String()}
-	return u.String()
-}
-
-// now has the endpoints as the list has them now, for a process that runs for long.
-func (s Settings) now() Settings {
-	if s.listed {
-		if e := s.listedEndpoints(); len(e) > 0 {
-			s.Etcd.Endpoints = e
-		}
-	}
-	return s
-}
-
-// sameEndpoints ends a controller whose hosts have changed. It begins anew with their addresses.
-func (s Settings) sameEndpoints() error {
-	if !slices.Equal(s.Etcd.Endpoints, s.now().Etcd.Endpoints) {
+// checkEndpointsUnchanged ends a controller whose hosts have changed. It begins anew with their addresses.
+func checkEndpointsUnchanged(s settings.Settings) error {
+	if !slices.Equal(s.Etcd.Endpoints, s.Refreshed().Etcd.Endpoints) {
 		return errors.New("the list of hosts changed: this controller ends, and starts again with the new addresses")
 	}
 	return nil
-}
-
-// founders are the first members and their peer URLs as the signed list has them, once it has all.
-func (s Settings) founders() map[string]string {
-	l, err := s.hostList().LoadList()
-	if err != nil {
-		return nil
-	}
-	hosts, all := l.Founders()
-	if !all {
-		return nil
-	}
-	out := map[string]string{}
-	for _, h := range hosts {
-		out[h.Name] = etcdURL(h, 2380)
-	}
-	return out
-}
-
-// listedFounder reports whether the signed list has this host among the first voters.
-func (s Settings) listedFounder() bool {
-	l, err := s.hostList().LoadList()
-	return err == nil && slices.Contains(l.First, s.Host)
 }
 
 // standDown holds back the agent and the controller of a host that was taken out of its fleet, until the host
@@ -82,15 +29,15 @@ func (s Settings) listedFounder() bool {
 func standDown(c *cobra.Command) (stopped bool) {
 	said := false
 	for {
-		s, err := loadSettings(c)
+		s, err := settings.Load(configPath(c))
 		if err != nil {
 			return false // the start itself says what is wrong
 		}
-		key, err := identity.LoadKey(s.keyFile())
+		key, err := identity.LoadKey(s.KeyFile())
 		if err != nil {
 			return false
 		}
-		out := s.hostList().Listed(s.Host, key)
+		out := s.HostList().Listed(s.Host, key)
 		if out == nil {
 			return false
 		}
@@ -109,12 +56,12 @@ func standDown(c *cobra.Command) (stopped bool) {
 // foundEvery is how often a first member looks whether the cluster can be made.
 const foundEvery = time.Second
 
-// found makes the first cluster that the owner asked for with suffrage init: it waits until all first
+// createFirstCluster makes the first cluster that the owner asked for with suffrage init: it waits until all first
 // voters are on the signed list, makes this host's datastore, and waits until all have theirs. They start
 // together, so that there is never a cluster of two, which stops when either is lost. The guards are those of
 // suffrage cluster create; here no host of the fleet may be silent.
-func (s Settings) found(c *cobra.Command, m *member.Config, log *slog.Logger) error {
-	if !s.listedFounder() || len(s.Member.InitialCluster) > 0 {
+func createFirstCluster(c *cobra.Command, s settings.Settings, m *member.Config, log *slog.Logger) error {
+	if !s.IsFirstVoter() || len(s.Member.InitialCluster) > 0 {
 		return nil
 	}
 	if started, err := host.Started(s.Data); started || err != nil {
@@ -122,7 +69,7 @@ func (s Settings) found(c *cobra.Command, m *member.Config, log *slog.Logger) er
 	}
 	last := ""
 	for {
-		why, err := s.foundStep(c, m)
+		why, err := tryCreateFirstCluster(c, s, m)
 		if why == "" || err != nil {
 			return err
 		}
@@ -138,9 +85,9 @@ func (s Settings) found(c *cobra.Command, m *member.Config, log *slog.Logger) er
 	}
 }
 
-// foundStep does what can be done now, and says what is waited for.
-func (s Settings) foundStep(c *cobra.Command, m *member.Config) (waits string, err error) {
-	l, err := s.hostList().LoadList()
+// tryCreateFirstCluster does what can be done now, and says what is waited for.
+func tryCreateFirstCluster(c *cobra.Command, s settings.Settings, m *member.Config) (waits string, err error) {
+	l, err := s.HostList().LoadList()
 	if err != nil {
 		return "", err
 	}
@@ -148,13 +95,13 @@ func (s Settings) foundStep(c *cobra.Command, m *member.Config) (waits string, e
 	if !all {
 		return fmt.Sprintf("%d of %d first voters have joined", len(hosts), l.Voters), nil
 	}
-	m.InitialCluster = s.founders()
+	m.InitialCluster = s.Founders()
 	f, _, agents, err := openFounder(c)
 	if err != nil {
 		return "", err
 	}
 	defer agents.Close()
-	here, err := s.standing()
+	here, err := s.Standing()
 	if err != nil {
 		return "", err
 	}

@@ -15,6 +15,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"suffrage/internal/config"
+	"suffrage/internal/settings"
 	"suffrage/internal/version"
 )
 
@@ -53,18 +55,10 @@ func runAs(ctx context.Context, name string, args []string, stdout, stderr io.Wr
 	if err == nil {
 		err = answer.err
 	}
-	if err == nil {
-		return exitOK
+	if exit, ok := errors.AsType[*exitError](err); err != nil && (!ok || exit.err != nil) {
+		fmt.Fprintf(errs, "%s: %v\n", name, err)
 	}
-	var quiet *exitError
-	if errors.As(err, &quiet) && quiet.err == nil {
-		return quiet.code
-	}
-	fmt.Fprintf(errs, "%s: %v\n", name, err)
-	if errors.As(err, &quiet) {
-		return quiet.code
-	}
-	return exitFailed
+	return exitCode(err)
 }
 
 // exitError ends the process with a code; without an error it says nothing more.
@@ -82,12 +76,18 @@ func (e *exitError) Error() string {
 
 func (e *exitError) Unwrap() error { return e.err }
 
-// usage marks an error as the caller's: exit code 2.
-func usage(err error) error {
-	if err == nil {
-		return nil
+// exitCode maps an error to the exit code of the process.
+func exitCode(err error) int {
+	exit, explicit := errors.AsType[*exitError](err)
+	switch {
+	case err == nil:
+		return exitOK
+	case explicit:
+		return exit.code
+	case errors.As(err, new(config.InvalidError)):
+		return exitUsage
 	}
-	return &exitError{exitUsage, err}
+	return exitFailed
 }
 
 // withoutSettings are the commands that make the settings file, say themselves what is wrong with it,
@@ -124,17 +124,17 @@ file that you wrote is wrong.`,
 	if err := root.RegisterFlagCompletionFunc("output", completeForms); err != nil {
 		panic(err) // the flag is the one above
 	}
-	root.PersistentFlags().String("config", defaultConfig, "the settings file of this host")
+	root.PersistentFlags().String("config", settings.DefaultPath, "the settings file of this host")
 	root.SetFlagErrorFunc(func(c *cobra.Command, err error) error {
-		return usage(fmt.Errorf("%w; see: %s --help", err, c.CommandPath()))
+		return config.Invalid(fmt.Errorf("%w; see: %s --help", err, c.CommandPath()))
 	})
 	root.PersistentPreRunE = func(c *cobra.Command, _ []string) error {
 		o, _ := c.Flags().GetString("output")
 		if forms := strings.Fields(c.Annotations[moreForms]); o != "text" && o != "json" && !slices.Contains(forms, o) {
-			return usage(fmt.Errorf("--output %q: allowed are %s and json", o, strings.Join(append([]string{"text"}, forms...), ", ")))
+			return config.Invalid(fmt.Errorf("--output %q: allowed are %s and json", o, strings.Join(append([]string{"text"}, forms...), ", ")))
 		}
 		if c.Flags().Changed("config") && !slices.Contains(withoutSettings, strings.TrimPrefix(c.CommandPath(), root.Name()+" ")) {
-			_, err := loadSettings(c)
+			_, err := settings.Load(configPath(c))
 			return err
 		}
 		return nil
@@ -187,7 +187,7 @@ func newHelpCmd() *cobra.Command {
 				err = about.ValidateArgs(rest)
 			}
 			if err != nil {
-				return usage(err)
+				return config.Invalid(err)
 			}
 			return about.Help()
 		},
@@ -217,10 +217,13 @@ func strict(c *cobra.Command) {
 			if err != nil && strings.Contains(err.Error(), "arg(s)") { // cobra's words
 				err = fmt.Errorf("wrong number of arguments; usage: %s", c.UseLine())
 			}
-			return usage(err)
+			return config.Invalid(err)
 		}
 	}
 	for _, sub := range c.Commands() {
 		strict(sub)
 	}
 }
+
+// configPath returns the value of --config.
+func configPath(c *cobra.Command) string { return c.Flag("config").Value.String() }

@@ -5,11 +5,12 @@ import (
 	"time"
 
 	"suffrage/fitness"
+	"suffrage/internal/settings"
 	"suffrage/membership"
 )
 
 func TestMaintenanceWindow(t *testing.T) {
-	m := MaintenanceSettings{Window: "Sun 03:00-05:00", Reboot: whenRequired}
+	m := settings.Maintenance{Window: "Sun 03:00-05:00", Reboot: settings.RebootWhenRequired}
 	sunday := time.Date(2026, 3, 1, 3, 30, 0, 0, time.UTC)
 	until := sunday.Add(90 * time.Minute)
 	for _, tt := range []struct {
@@ -32,24 +33,16 @@ func TestMaintenanceWindow(t *testing.T) {
 	} {
 		h := membership.Host{Name: "h1", Reachable: true, Facts: fitness.Facts{System: fitness.System{NeedsReboot: tt.needs}}}
 		in := membership.Inputs{Now: tt.now, Policy: membership.Policy{Mode: tt.mode}, View: membership.View{Hosts: []membership.Host{h}}}
-		r := m.due(in, tt.last, draining{})
+		r := dueRollout(m, in, tt.last, draining{})
 		if (r != nil) != tt.due {
 			t.Errorf("%s: %+v", tt.why, r)
 		}
 		in.View.ClusterID, in.View.RecordedClusterID = "restored", "old"
-		if m.due(in, tt.last, draining{}) != nil {
+		if dueRollout(m, in, tt.last, draining{}) != nil {
 			t.Errorf("%s: a rollout begins in a cluster that is not accepted", tt.why)
 		}
 		if r != nil && (r.Validate() != nil || !r.Until.Equal(until) || !r.WhenRequired) {
 			t.Errorf("%s: %+v, %v", tt.why, r, r.Validate())
 		}
-	}
-	for _, bad := range []MaintenanceSettings{{Window: "Sunday night", Reboot: whenRequired}, {Window: "Sun 03:00-05:00"}, {Reboot: whenRequired}, {Window: "Sun 03:00-05:00", Reboot: "always"}} {
-		if bad.validate(ownEtcd) == nil {
-			t.Errorf("%+v is taken", bad)
-		}
-	}
-	if err := (MaintenanceSettings{}).validate(external); err != nil || m.validate(k3s) != nil || m.validate(external) == nil {
-		t.Error(err, m.validate(k3s), m.validate(external))
 	}
 }

@@ -10,6 +10,9 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"suffrage/internal/config"
+	"suffrage/internal/settings"
 )
 
 func newManCmd() *cobra.Command {
@@ -25,7 +28,7 @@ arguments.`,
 		Args:    exactly("DIR"),
 		RunE: func(c *cobra.Command, args []string) error {
 			if wantsJSON(c) {
-				return usage(errors.New("man pages have one form; -o json is for answers"))
+				return config.Invalid(errors.New("man pages have one form; -o json is for answers"))
 			}
 			pages := manPages(c.Root())
 			for name, text := range pages {
@@ -77,7 +80,7 @@ func about(c *cobra.Command) string {
 // of the machine: built twice, they are the same.
 func manPages(root *cobra.Command) map[string]string {
 	pages := map[string]string{"suffrage.yaml.5": manHead("suffrage.yaml", "5", "the settings of a host") +
-		manSection("DESCRIPTION", "All keys with their meaning and default.\n\n"+exampleConfig) +
+		manSection("DESCRIPTION", "All keys with their meaning and default.\n\n"+settings.Example) +
 		manSection("SEE ALSO", "suffrage-config-check(1)")}
 	for _, c := range append([]*cobra.Command{root}, shown(root)...) {
 		name := strings.ReplaceAll(c.CommandPath(), " ", "-")

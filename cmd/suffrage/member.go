@@ -1,17 +1,14 @@
 package main
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
-	"net/url"
-	"path/filepath"
-	"strings"
 
 	"github.com/spf13/cobra"
 
 	"suffrage/internal/config"
 	"suffrage/internal/member"
+	"suffrage/internal/settings"
 	"suffrage/membership/host"
 )
 
@@ -45,7 +42,7 @@ replaced, or with damaged data.`,
 		Example: `  suffrage member`,
 		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			s, err := loadSettings(c)
+			s, err := settings.Load(configPath(c))
 			if err != nil {
 				return err
 			}
@@ -53,21 +50,21 @@ replaced, or with damaged data.`,
 			if err := host.Fenced(s.Data); err != nil {
 				return &exitError{exitFenced, err}
 			}
-			m, err := s.member()
+			m, err := s.MemberConfig()
 			if err != nil {
-				return usage(err)
+				return config.Invalid(err)
 			}
 			if err := config.Under("member", m.Validate()); err != nil {
-				return usage(fmt.Errorf("%s: %w", c.Flag("config").Value, err))
+				return config.Invalid(fmt.Errorf("%s: %w", configPath(c), err))
 			}
-			return s.runMember(c, m)
+			return runMember(c, s, m)
 		},
 	}
 	return c
 }
 
 // runMember counts the start, joins where an order says so, and runs etcd.
-func (s Settings) runMember(c *cobra.Command, m member.Config) error {
+func runMember(c *cobra.Command, s settings.Settings, m member.Config) error {
 	log := newLog(c).With("host", s.Host)
 	start := member.Start{Log: log, Leave: func() { leadAway(c, log) }}
 	join, err := host.Joining(s.Data)
@@ -89,23 +86,23 @@ func (s Settings) runMember(c *cobra.Command, m member.Config) error {
 		}
 	}
 	if join == nil {
-		if err := s.found(c, &m, log); err != nil {
+		if err := createFirstCluster(c, s, &m, log); err != nil {
 			if c.Context().Err() != nil { // stopped as told, while it waited
 				return nil
 			}
 			return err
 		}
 	}
-	if err := s.own(m, log); err != nil {
+	if err := checkDatastoreOwner(s, m, log); err != nil {
 		return err
 	}
-	if err := s.replaced(c.Context(), c, m.DataDir, log); err != nil {
+	if err := checkNotReplaced(c.Context(), s, c, m.DataDir, log); err != nil {
 		if c.Context().Err() != nil { // stopped as told, while it waited
 			return nil
 		}
 		return err
 	}
-	if err := s.compared(c.Context(), m.DataDir, log); err != nil {
+	if err := verifyData(c.Context(), s, m.DataDir, log); err != nil {
 		return err
 	}
 	err = host.Begin(c.Context(), s.Data)
@@ -124,47 +121,4 @@ func (s Settings) runMember(c *cobra.Command, m member.Config) error {
 		log.Warn("this host is now a standby: its member was removed, and its datastore was moved aside", "member", gone.Member, "datastore", m.DataDir+".removed-*")
 	}
 	return err
-}
-
-// member is the member section with what was not written filled in.
-func (s Settings) member() (member.Config, error) {
-	m := s.Member
-	switch s.Flavour {
-	case k3s:
-		return m, errK3s
-	case external:
-		return m, errExternal
-	}
-	if m.Name == "" {
-		m.Name = s.Host
-	}
-	for _, l := range []struct {
-		to   *string
-		port int
-	}{{&m.ListenPeer, 2380}, {&m.ListenClient, 2379}} {
-		if *l.to != "" {
-			continue
-		}
-		roster, err := s.hostList().Load()
-		if err != nil {
-			return m, fmt.Errorf("set member.listen_peer and member.listen_client, or correct the roster: %w", err)
-		}
-		h, ok := roster.ByName(s.Host)
-		if !ok {
-			return m, fmt.Errorf("host %q is not in %s: add it, or set member.listen_peer and member.listen_client", s.Host, s.rosterFile())
-		}
-		u := url.URL{Scheme: "https", Host: fmt.Sprintf("%s:%d", h.Address, l.port)}
-		if h.Address.Is6() {
-			u.Host = fmt.Sprintf("[%s]:%d", h.Address, l.port)
-		}
-		*l.to = u.String()
-	}
-	m.AdvertisePeer = cmp.Or(m.AdvertisePeer, m.ListenPeer)
-	if len(m.InitialCluster) == 0 {
-		m.InitialCluster = s.founders()
-	}
-	if m.CA+m.Cert+m.Key == "" && strings.HasPrefix(m.ListenPeer, "https:") {
-		m.CA, m.Cert, m.Key = filepath.Join(s.Dir, "ca.crt"), filepath.Join(s.Dir, "host.crt"), s.keyFile()
-	}
-	return m, nil
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"suffrage/fitness"
+	"suffrage/internal/settings"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
 	"suffrage/snapshots"
@@ -18,13 +19,13 @@ import (
 // that does not answer takes a third of it.
 const comparing = 3 * time.Second
 
-// compared refuses to start a member whose data are damaged: a majority of the
+// verifyData refuses to start a member whose data are damaged: a majority of the
 // voters agree with each other and not with it. Where that cannot be found out the
 // member starts, and the controller compares it later.
 //
 // etcd's own check before a start (InitialCorruptCheck) stays off. It refuses at the
 // first voter that differs, so one damaged voter keeps all sound ones from starting.
-func (s Settings) compared(ctx context.Context, dataDir string, log *slog.Logger) error {
+func verifyData(ctx context.Context, s settings.Settings, dataDir string, log *slog.Logger) error {
 	db := filepath.Join(dataDir, "member", "snap", "db")
 	file, err := os.Stat(db)
 	if err != nil || len(s.Etcd.Endpoints) == 0 {

@@ -14,6 +14,7 @@ import (
 
 	"suffrage/internal/identity"
 	"suffrage/internal/member"
+	"suffrage/internal/settings"
 )
 
 // Somebody copied the disk of h1 to h4: with h1's datastore h4 would be h1.
@@ -86,7 +87,7 @@ func TestOwnerOfADatastore(t *testing.T) {
 		{"h4", "https://etcd-4.example:2380", "h4", "a name, which the roster cannot tell"},
 	} {
 		listed := member.Listed{Name: c.name, PeerURLs: []string{c.url}}
-		if got := (Settings{Host: "h4"}).ownerOf(listed, "h4", roster); got != c.want {
+		if got := ownerOf(settings.Settings{Host: "h4"}, listed, "h4", roster); got != c.want {
 			t.Errorf("%s at %s: got %q, want %q: %s", c.name, c.url, got, c.want, c.why)
 		}
 	}

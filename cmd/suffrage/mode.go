@@ -10,6 +10,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"suffrage/internal/config"
+	"suffrage/internal/distro"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
 )
@@ -62,14 +64,14 @@ settings, or not confirmed.`,
   suffrage mode dry-run`,
 		Args: func(c *cobra.Command, args []string) error {
 			if len(args) > 1 || len(args) == 1 && !slices.Contains(membership.Modes, args[0]) {
-				return usage(fmt.Errorf("mode is one of %s, or left out to show it; got %q", strings.Join(membership.Modes, ", "), args))
+				return config.Invalid(fmt.Errorf("mode is one of %s, or left out to show it; got %q", strings.Join(membership.Modes, ", "), args))
 			}
 			switch {
 			case !c.Flags().Changed("placement"):
 			case !slices.Contains(membership.Placements, placement):
-				return usage(fmt.Errorf("--placement %.40q: allowed are %s and %s", placement, membership.PlaceByLimits, membership.PlaceBest))
+				return config.Invalid(fmt.Errorf("--placement %.40q: allowed are %s and %s", placement, membership.PlaceByLimits, membership.PlaceBest))
 			case len(args) == 0:
-				return usage(fmt.Errorf("--placement needs a mode, for example: suffrage mode dry-run --placement %s", placement))
+				return config.Invalid(fmt.Errorf("--placement needs a mode, for example: suffrage mode dry-run --placement %s", placement))
 			}
 			return nil
 		},
@@ -80,8 +82,8 @@ settings, or not confirmed.`,
 				return err
 			}
 			defer f.close()
-			if len(args) == 1 && (args[0] == membership.Active || placement == membership.PlaceBest) && f.Flavour == external {
-				return usage(fmt.Errorf("%s; for its leader: suffrage mode %s", noVotes, membership.LeadOnly))
+			if len(args) == 1 && (args[0] == membership.Active || placement == membership.PlaceBest) && !f.Settings.Distro().MovesVotes {
+				return config.Invalid(fmt.Errorf("%s; for its leader: suffrage mode %s", distro.NoVotes, membership.LeadOnly))
 			}
 			if len(args) == 1 && args[0] == membership.Active {
 				if err := f.previewActive(c, placement); err != nil {
@@ -177,7 +179,7 @@ func (l look) noteController(c *cobra.Command) {
 }
 
 func (f *fleet) modeOf(p etcd.Policy) ModeShown {
-	m := ModeShown{Mode: f.Controller.Mode, From: "settings", Paused: p.Paused != nil && p.Paused.Value, Placement: membership.PlaceByLimits}
+	m := ModeShown{Mode: f.Settings.Controller.Mode, From: "settings", Paused: p.Paused != nil && p.Paused.Value, Placement: membership.PlaceByLimits}
 	if p.Placement != nil {
 		m.Placement = p.Placement.Value
 	}
@@ -227,7 +229,7 @@ func saidBy(c *cobra.Command) (said, error) {
 		text, _ := c.Flags().GetString(flag)
 		text, err := oneLine(text)
 		if err != nil {
-			return said{}, usage(fmt.Errorf("--%s: %w", flag, err))
+			return said{}, config.Invalid(fmt.Errorf("--%s: %w", flag, err))
 		}
 		words[flag] = text
 	}

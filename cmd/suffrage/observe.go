@@ -10,6 +10,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"suffrage/fitness"
+	"suffrage/internal/config"
+	"suffrage/internal/distro"
 	"suffrage/internal/observe"
 	"suffrage/internal/text"
 	"suffrage/membership/etcd"
@@ -51,7 +53,7 @@ reason for each; 2 wrong flags.`,
 	p.StringVar(&f.o.Etcd.Key, "key", "", "file with the key of the client certificate")
 	p.StringVar(&f.o.User, "user", "", "log in to etcd as NAME or NAME:PASSWORD; without a password, you are asked for it")
 	p.BoolVar(&f.k3s, "k3s", false, "use the embedded etcd of the K3s server on this host")
-	p.StringVar(&f.k3sDataDir, "k3s-data-dir", observe.K3sDataDir, "K3s's --data-dir")
+	p.StringVar(&f.k3sDataDir, "k3s-data-dir", distro.K3s.Paths.DataDir, "K3s's --data-dir")
 	p.DurationVar(&f.o.For, "for", time.Minute, "how long to measure, 1s to 1h")
 	p.StringSliceVar(&f.o.Metrics, "metrics", nil, "URLs of metrics pages (default: each member's client URL, its port 2381, and 127.0.0.1:2381)")
 	p.DurationVar(&f.o.ElectionTimeout, "election-timeout", 0, "etcd's election timeout, if no member reports it (default: 5s with K3s, else 1s)")
@@ -71,7 +73,7 @@ func (f *observeFlags) options() (observe.Options, error) {
 		}
 		e = k
 		if o.Etcd.CA+o.Etcd.Cert+o.Etcd.Key != "" {
-			return o, usage(errors.New("--k3s finds its own certificates; leave out --cacert, --cert and --key"))
+			return o, config.Invalid(errors.New("--k3s finds its own certificates; leave out --cacert, --cert and --key"))
 		}
 	} else {
 		e.CA, e.Cert, e.Key = o.Etcd.CA, o.Etcd.Cert, o.Etcd.Key
@@ -82,16 +84,16 @@ func (f *observeFlags) options() (observe.Options, error) {
 	e.Timeout = fitness.Duration(f.timeout)
 	o.Etcd = e
 	if len(e.Endpoints) == 0 {
-		return o, usage(errors.New("add the address of etcd: --endpoints https://ADDRESS:2379 (with --cacert, --cert, --key), or --k3s on a K3s server"))
+		return o, config.Invalid(errors.New("add the address of etcd: --endpoints https://ADDRESS:2379 (with --cacert, --cert, --key), or --k3s on a K3s server"))
 	}
 	if err := e.Validate(); err != nil {
-		return o, usage(err)
+		return o, config.Invalid(err)
 	}
 	if o.For < time.Second || o.For > time.Hour {
-		return o, usage(fmt.Errorf("--for %v: allowed: 1s to 1h", o.For))
+		return o, config.Invalid(fmt.Errorf("--for %v: allowed: 1s to 1h", o.For))
 	}
 	if o.ElectionTimeout < 0 || o.ElectionTimeout > time.Minute {
-		return o, usage(fmt.Errorf("--election-timeout %v: allowed: up to 1m", o.ElectionTimeout))
+		return o, config.Invalid(fmt.Errorf("--election-timeout %v: allowed: up to 1m", o.ElectionTimeout))
 	}
 	return o, nil
 }

@@ -8,6 +8,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
+
+	"suffrage/internal/config"
 )
 
 // login takes --user apart, and asks for the password where it is not there.
@@ -36,7 +38,7 @@ func login(c *cobra.Command, flag string) (user, password string, err error) {
 		return "", "", err
 	}
 	if password == "" {
-		return "", "", usage(errors.New("--user: the password is missing: type it, send it to stdin, or use --user NAME:PASSWORD"))
+		return "", "", config.Invalid(errors.New("--user: the password is missing: type it, send it to stdin, or use --user NAME:PASSWORD"))
 	}
 	return user, password, nil
 }

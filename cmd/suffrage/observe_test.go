@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
+
+	"suffrage/internal/settings"
 )
 
 // Endpoints are read in one way, in a file and on the command line.
@@ -14,7 +16,7 @@ func TestEndpointsAreReadInOneWay(t *testing.T) {
 		t.Fatal(err)
 	}
 	want := []string{"https://h1:2379", "http://h2:2379"}
-	if s, err := readSettings(file); err != nil || !slices.Equal(s.Etcd.Endpoints, want) {
+	if s, err := settings.Read(file); err != nil || !slices.Equal(s.Etcd.Endpoints, want) {
 		t.Errorf("settings: %q, %v", s.Etcd.Endpoints, err)
 	}
 	if got := endpointsOf([]string{"HTTPS://h1:2379/", " http://h2:2379", ""}, false); !slices.Equal(got, want) {

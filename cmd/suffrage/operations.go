@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"suffrage/internal/config"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
 )
@@ -148,7 +149,7 @@ settings, or no operation has this ID.`,
 			defer cancel()
 			op, err := etcd.FindOperation(ctx, f.client, f.lease, args[0])
 			if errors.Is(err, etcd.ErrNoOperation) {
-				return usage(fmt.Errorf("there is no operation %s; to see all, run: suffrage operations list", args[0]))
+				return config.Invalid(fmt.Errorf("there is no operation %s; to see all, run: suffrage operations list", args[0]))
 			}
 			if err != nil {
 				return f.unreachable(err)
@@ -209,7 +210,7 @@ arguments or settings, or the host is not in the roster.`,
 
 // withdraw takes a removal back that is not of the open operation.
 func (f *fleet) withdraw(ctx context.Context, host, open string) error {
-	if f.Flavour != k3s {
+	if !f.Settings.Distro().RemovesByNode {
 		return etcd.WithdrawStale(ctx, f.client, host, open)
 	}
 	return f.nodes.Withdraw(ctx, host, func(there membership.Removal) error {

@@ -5,6 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"suffrage/internal/config"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
 )
@@ -46,7 +47,7 @@ func stopOperation(c *cobra.Command, args []string) error {
 	case err != nil:
 		return f.unreachable(err)
 	case open == nil || open.ID != args[0]:
-		return usage(fmt.Errorf("no operation %q is open: suffrage operations list shows them", args[0]))
+		return config.Invalid(fmt.Errorf("no operation %q is open: suffrage operations list shows them", args[0]))
 	}
 	if err := confirm(c, fmt.Sprintf("Operation %s (%s) will end where it is. Members stay as they are. A fenced voter is unfenced if its agent answers.", open.ID, open.Title())); err != nil {
 		return err

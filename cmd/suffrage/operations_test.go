@@ -18,6 +18,7 @@ import (
 	"suffrage/fitness"
 	"suffrage/internal/identity"
 	"suffrage/internal/member/membertest"
+	"suffrage/internal/settings"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
 )
@@ -60,7 +61,7 @@ func newOwner(t *testing.T, members ...*membertest.Member) owner {
 func (o owner) run(args ...string) (stdout, stderr string, code int) {
 	root := &cobra.Command{Use: "suffrage", SilenceErrors: true, SilenceUsage: true}
 	root.PersistentFlags().StringP("output", "o", "text", "")
-	root.PersistentFlags().String("config", defaultConfig, "")
+	root.PersistentFlags().String("config", settings.DefaultPath, "")
 	root.AddCommand(newModeCmd(), newPauseCmd(), newResumeCmd(), newClearQuarantineCmd(), newOperationsCmd())
 	var out, notes bytes.Buffer
 	root.SetOut(&out)
@@ -68,13 +69,7 @@ func (o owner) run(args ...string) (stdout, stderr string, code int) {
 	root.SetIn(strings.NewReader("yes\n")) // nobody at a terminal
 	root.SetArgs(append(args, "--config", o.settings))
 	err := root.ExecuteContext(o.t.Context())
-	var quiet *exitError
-	switch {
-	case errors.As(err, &quiet):
-		code = quiet.code
-	case err != nil:
-		code = exitFailed
-	}
+	code = exitCode(err)
 	if err != nil {
 		fmt.Fprint(&notes, err)
 	}

@@ -30,7 +30,7 @@ type pageSource struct {
 func (p *pageSource) Look(ctx context.Context) (page.Look, error) {
 	l, err := p.look(ctx)
 	if err == nil {
-		ctx, cancel := context.WithTimeout(ctx, p.fleet.Etcd.Timeout.Std())
+		ctx, cancel := context.WithTimeout(ctx, p.fleet.Settings.Etcd.Timeout.Std())
 		defer cancel()
 		l.Address = p.fleet.sharedAddress(ctx)
 	}
@@ -43,7 +43,7 @@ func (p *pageSource) look(ctx context.Context) (page.Look, error) {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if time.Since(p.at) < p.fleet.Controller.Round.Std() {
+	if time.Since(p.at) < p.fleet.Settings.Controller.Round.Std() {
 		return p.last, nil
 	}
 	if p.own == nil {

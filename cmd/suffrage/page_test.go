@@ -16,6 +16,7 @@ import (
 	"suffrage/internal/member/membertest"
 	"suffrage/internal/page"
 	"suffrage/internal/page/pagetest"
+	"suffrage/internal/settings"
 	"suffrage/membership/control"
 	"suffrage/membership/etcd"
 	"suffrage/membership/kube"
@@ -120,7 +121,7 @@ func TestPageShowsASwapInDryRun(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	f := &fleet{Settings: DefaultSettings(), roster: func() *identity.Roster { return roster }}
+	f := &fleet{Settings: settings.Default(), roster: func() *identity.Roster { return roster }}
 	look := pagetest.Fleet{}.Look(time.Now())
 	p := pageOwner{f, &pageSource{fleet: f, loop: &control.Loop{}, history: &page.History{}, last: look, at: time.Now().Add(time.Hour)}}
 	q, err := p.Ask(t.Context(), page.Order{Verb: "swap", Host: "h3", In: "h4"})

@@ -12,7 +12,9 @@ import (
 	"strconv"
 	"strings"
 
+	"suffrage/internal/config"
 	"suffrage/internal/identity"
+	"suffrage/internal/settings"
 )
 
 // place is an address of this host, and why it is the one.
@@ -21,15 +23,15 @@ type place struct {
 	why     string
 }
 
-// place finds the address at which other hosts reach this one. An overlay network's goes first, since it
+// detectAddress finds the address at which other hosts reach this one. An overlay network's goes first, since it
 // stays the same wherever the host is.
-func (s Settings) place(given string) (place, error) {
+func detectAddress(s settings.Settings, given string) (place, error) {
 	if given != "" {
 		a, err := identity.ParseAddress(given)
 		if err != nil {
-			return place{}, usage(fmt.Errorf("--address: %w", err))
+			return place{}, config.Invalid(fmt.Errorf("--address: %w", err))
 		}
-		return place{a, "from --address"}, s.notFleets(a)
+		return place{a, "from --address"}, rejectVirtualIP(s, a)
 	}
 	interfaces, err := net.Interfaces()
 	if err != nil {
@@ -50,30 +52,30 @@ func (s Settings) place(given string) (place, error) {
 				all = append(all, p)
 			}
 		}
-		n.addresses = s.stay(all)
+		n.addresses = fixedAddresses(s, all)
 		found = append(found, n)
 	}
 	routes, _ := os.ReadFile("/proc/net/route") // without IPv4 there is none
 	return choose(found, defaultInterface(string(routes)))
 }
 
-// stay leaves out the addresses of an interface that may move to another host: the fleet's, and those that programs
+// fixedAddresses leaves out the addresses of an interface that may move to another host: the fleet's, and those that programs
 // like kube-vip and keepalived add. Theirs have no network (/32), beside one that has. IPv6 hosts may get their own
 // address like that from DHCP.
-func (s Settings) stay(all []netip.Prefix) (out []netip.Addr) {
+func fixedAddresses(s settings.Settings, all []netip.Prefix) (out []netip.Addr) {
 	inNetwork := slices.ContainsFunc(all, func(p netip.Prefix) bool { return p.Addr().Is4() && !p.IsSingleIP() && usable(p.Addr()) })
 	for _, p := range all {
-		if a := p.Addr(); s.notFleets(a) == nil && !(inNetwork && a.Is4() && p.IsSingleIP()) {
+		if a := p.Addr(); rejectVirtualIP(s, a) == nil && !(inNetwork && a.Is4() && p.IsSingleIP()) {
 			out = append(out, a)
 		}
 	}
 	return out
 }
 
-// notFleets refuses the fleet's address as that of one host.
-func (s Settings) notFleets(a netip.Addr) error {
+// rejectVirtualIP refuses the fleet's address as that of one host.
+func rejectVirtualIP(s settings.Settings, a netip.Addr) error {
 	if slices.ContainsFunc(s.Address.Addresses(), func(p netip.Prefix) bool { return p.Addr() == a }) {
-		return usage(fmt.Errorf("%s is the fleet's address (address.ip in the settings), which moves between hosts: choose this host's own with --address", a))
+		return config.Invalid(fmt.Errorf("%s is the fleet's address (address.ip in the settings), which moves between hosts: choose this host's own with --address", a))
 	}
 	return nil
 }
@@ -142,19 +144,5 @@ func choose(all []network, route string) (place, error) {
 	case 1:
 		return place{rest[0], "its only address"}, nil
 	}
-	return place{}, usage(fmt.Errorf("this host has several addresses and no default route: choose one with --address: %v", rest))
-}
-
-// has reports whether an interface of this host has the address.
-func has(a netip.Addr) bool {
-	all, err := net.InterfaceAddrs()
-	if err != nil {
-		return true // nobody knows
-	}
-	for _, i := range all {
-		if p, err := netip.ParsePrefix(i.String()); err == nil && p.Addr().Unmap() == a || a.IsLoopback() {
-			return true
-		}
-	}
-	return false
+	return place{}, config.Invalid(fmt.Errorf("this host has several addresses and no default route: choose one with --address: %v", rest))
 }

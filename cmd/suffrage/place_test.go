@@ -8,11 +8,12 @@ import (
 	"testing"
 
 	"suffrage/internal/member/membertest"
+	"suffrage/internal/settings"
 )
 
 // An address that may move to another host is never a host's own.
 func TestPlaceThatStays(t *testing.T) {
-	s := DefaultSettings()
+	s := settings.Default()
 	s.Address.IP = []string{"192.168.50.10/24", "2001:db8::10/64"}
 	for _, tt := range []struct{ why, all, want string }{
 		{"the fleet's address comes first after a new lease of DHCP", "192.168.50.10/32 192.168.50.23/24", "192.168.50.23"},
@@ -28,14 +29,14 @@ func TestPlaceThatStays(t *testing.T) {
 			all = append(all, netip.MustParsePrefix(text))
 		}
 		var got []string
-		for _, a := range s.stay(all) {
+		for _, a := range fixedAddresses(s, all) {
 			got = append(got, a.String())
 		}
 		if !slices.Equal(got, strings.Fields(tt.want)) {
 			t.Errorf("%s: %v stay of %s, want %s", tt.why, got, tt.all, tt.want)
 		}
 	}
-	if _, err := s.place("192.168.50.10"); err == nil || !strings.Contains(err.Error(), "192.168.50.10 is the fleet's address") {
+	if _, err := detectAddress(s, "192.168.50.10"); err == nil || !strings.Contains(err.Error(), "192.168.50.10 is the fleet's address") {
 		t.Errorf("--address with the fleet's: %v", err)
 	}
 }
@@ -57,9 +58,9 @@ func TestPlaceBesideTheFleetsAddress(t *testing.T) {
 			t.Fatalf("ip %s: %v: %s", line, err, out)
 		}
 	}
-	s := DefaultSettings()
+	s := settings.Default()
 	s.Address.IP = []string{"192.168.50.10/24"}
-	if got, err := s.place(""); err != nil || got.address.String() != "192.168.50.23" {
+	if got, err := detectAddress(s, ""); err != nil || got.address.String() != "192.168.50.23" {
 		t.Errorf("%v, %v; want 192.168.50.23", got, err)
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"suffrage/fitness"
+	"suffrage/internal/config"
 	"suffrage/membership"
 	"suffrage/membership/control"
 )
@@ -40,7 +41,7 @@ checked; 2 wrong arguments or settings.`,
 	lasts := c.Flags().Duration("for", 0, "repeat the checks for this long, at most 720h")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		if *lasts < 0 || *lasts > 720*time.Hour {
-			return usage(fmt.Errorf("--for %v: allowed are 0s to 720h", *lasts))
+			return config.Invalid(fmt.Errorf("--for %v: allowed are 0s to 720h", *lasts))
 		}
 		f, err := openFleet(c)
 		if err != nil {
@@ -116,7 +117,7 @@ func (q *qualifying) run(c *cobra.Command, lasts time.Duration) error {
 	}
 	ctx, cancel := context.WithTimeout(c.Context(), lasts)
 	defer cancel()
-	round := q.fleet.Controller.Round.Std()
+	round := q.fleet.Settings.Controller.Round.Std()
 	fmt.Fprintf(q.tell, "checking every %v until %s; Ctrl-C ends it early\n", round, time.Now().Add(lasts).Format("Mon 15:04:05"))
 	tick := time.NewTicker(round)
 	defer tick.Stop()
@@ -254,7 +255,7 @@ func (q *qualifying) printFirst(w io.Writer) {
 		return
 	case len(first) < n:
 		fmt.Fprintf(w, "\n%s\n", wrap(fmt.Sprintf("There is no etcd yet. %d hosts are needed for its first voters, and %d qualify: %s.", n, len(first), strings.Join(first, ", ")), ""))
-	case s.Flavour == k3s:
+	case s.Distro().Embedded:
 		fmt.Fprintf(w, "\n%s\n", wrap(fmt.Sprintf("There is no etcd yet. The best first servers of K3s are %s: docs/install.md", strings.Join(first, ", ")), ""))
 	default:
 		fmt.Fprintf(w, "\n%s\n\nmember:\n  initial_cluster:\n", wrap(fmt.Sprintf("There is no etcd yet. The best first voters are %s. Put this into suffrage.yaml on each of them:", strings.Join(first, ", ")), ""))

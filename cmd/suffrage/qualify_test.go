@@ -11,6 +11,7 @@ import (
 	"suffrage/fitness"
 	"suffrage/internal/identity"
 	"suffrage/internal/page/pagetest"
+	"suffrage/internal/settings"
 )
 
 // Four looks at a fleet: h4's agent is away in the second and third, and a path of h2 is
@@ -101,7 +102,7 @@ func TestQualifyingForTheFirstCluster(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		q := &qualifying{tell: io.Discard, fleet: &fleet{Settings: DefaultSettings(), roster: func() *identity.Roster { return roster }}}
+		q := &qualifying{tell: io.Discard, fleet: &fleet{Settings: settings.Default(), roster: func() *identity.Roster { return roster }}}
 		q.add(in)
 		var got []string
 		for _, h := range q.hosts {

@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"suffrage/internal/settings"
 )
 
 var rewrite = flag.Bool("rewrite", false, "write docs/reference anew")
@@ -62,10 +64,10 @@ All commands have these flags:
 
 func configurationPage() string {
 	return "# Configuration\n\n" + generated + `
-The settings of a host are in ` + "`" + defaultConfig + "`" + `. This is the output of ` + "`suffrage config example`" + `: every key with
+The settings of a host are in ` + "`" + settings.DefaultPath + "`" + `. This is the output of ` + "`suffrage config example`" + `: every key with
 its meaning and default. An unknown key is an error. To check your file, run ` + "`suffrage config check`" + `.
 
-` + "```yaml\n" + strings.TrimRight(exampleConfig, "\n") + "\n```\n"
+` + "```yaml\n" + strings.TrimRight(settings.Example, "\n") + "\n```\n"
 }
 
 func fence(text string) string { return "```text\n" + strings.Trim(text, "\n") + "\n```\n" }

@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"suffrage/fitness"
+	"suffrage/internal/config"
 	"suffrage/membership"
 )
 
@@ -54,11 +55,11 @@ func askRegrade(c *cobra.Command, args []string) error {
 	}
 	to := fitness.Grade(args[1])
 	if to != fitness.Full && to != fitness.EtcdOnly {
-		return usage(fmt.Errorf("suffrage regrade: %.40q is no grade: %s or %s", args[1], fitness.Full, fitness.EtcdOnly))
+		return config.Invalid(fmt.Errorf("suffrage regrade: %.40q is no grade: %s or %s", args[1], fitness.Full, fitness.EtcdOnly))
 	}
 	q := membership.Request{Regrade: strings.ToLower(args[0]), To: to, By: s.By, At: time.Now().UTC(), Reason: s.Reason}
 	if err := q.Validate(); err != nil {
-		return usage(fmt.Errorf("suffrage regrade: %w", err))
+		return config.Invalid(fmt.Errorf("suffrage regrade: %w", err))
 	}
 	f, err := openFleet(c)
 	if err != nil {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"suffrage/internal/config"
 	"suffrage/membership"
 )
 
@@ -60,14 +61,14 @@ func (f *fleet) removeDead(c *cobra.Command, host string, s said) error {
 	}
 	q := membership.Request{Dead: host, Member: l.in.View.Members[i].ID, By: s.By, At: time.Now().UTC(), Reason: s.Reason}
 	if err := q.Validate(); err != nil {
-		return usage(fmt.Errorf("suffrage remove-dead: %w", err))
+		return config.Invalid(fmt.Errorf("suffrage remove-dead: %w", err))
 	}
 	if err := requestDecided(c, l.in, q); err != nil {
 		return err
 	}
 	l.noteController(c)
 	showDead(c.ErrOrStderr(), l.in, q)
-	if f.Flavour == k3s {
+	if f.Settings.Distro().JoinsItself {
 		fmt.Fprintf(c.ErrOrStderr(), "If %s comes back, its K3s may join again. Keep the host off. In mode active Suffrage fences it and stops K3s there once its agent answers (docs/k3s.md).\n", host)
 	}
 	if err := confirmText(c, fmt.Sprintf("remove %s %s", host, q.Member)); err != nil {
@@ -125,7 +126,7 @@ func afterwards(w io.Writer, op membership.Operation, p membership.Policy) {
 		fmt.Fprintf(w, "\n%s\n", wrap(fmt.Sprintf("%d voters of %d are left. To give another host a vote: suffrage target %d", n, target, max(target, 3)), ""))
 	}
 	back := "If %s comes back, its etcd stops, because it was removed. To let the host vote again, move its datastore aside there (datastore-present)."
-	if p.Flavour == membership.K3s {
+	if p.Distro().JoinsItself {
 		back = "If %s comes back, Suffrage fences it, stops its K3s server and moves the datastore aside, once its agent answers. Then it can get a vote again."
 	}
 	fmt.Fprintf(w, "\n%s\n", wrap(fmt.Sprintf(back, op.Out), ""))

@@ -14,7 +14,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"suffrage/internal/config"
 	"suffrage/internal/report"
+	"suffrage/internal/settings"
 	"suffrage/membership"
 	"suffrage/membership/control"
 )
@@ -45,25 +47,25 @@ settings, or a line could not be read. The other lines still count.`,
 			now := time.Now()
 			until, err := parseTime("to", to, now)
 			if err != nil {
-				return usage(err)
+				return config.Invalid(err)
 			}
 			since, err := parseTime("from", from, now)
 			switch {
 			case err != nil:
-				return usage(err)
+				return config.Invalid(err)
 			case !since.Before(until):
-				return usage(fmt.Errorf("--from %s is not before --to %s", since.Format(time.RFC3339), until.Format(time.RFC3339)))
+				return config.Invalid(fmt.Errorf("--from %s is not before --to %s", since.Format(time.RFC3339), until.Format(time.RFC3339)))
 			}
 			if len(args) == 0 {
-				s, err := loadSettings(c)
+				s, err := settings.Load(configPath(c))
 				if err != nil {
 					return err
 				}
-				args = []string{s.records()}
+				args = []string{s.RecordsDir()}
 			}
 			lines, err := timelines(args, since, until)
 			if err != nil {
-				return usage(err)
+				return config.Invalid(err)
 			}
 			r := reporting{since: since, until: until, exact: c.Flags().Changed("from"), errs: c.ErrOrStderr()}
 			period, err := r.read(report.Merge(lines...))
@@ -78,7 +80,7 @@ settings, or a line could not be read. The other lines still count.`,
 				if r.bad > 1 {
 					lines = fmt.Sprintf("%d lines", r.bad)
 				}
-				return usage(fmt.Errorf("%s could not be read; the report covers the others", lines))
+				return config.Invalid(fmt.Errorf("%s could not be read; the report covers the others", lines))
 			}
 			return nil
 		},
@@ -89,9 +91,9 @@ settings, or a line could not be read. The other lines still count.`,
 }
 
 // reportFor is the report on a time that ends now, from the timeline on this host.
-func (s Settings) reportFor(length time.Duration) (report.Report, error) {
+func reportFor(s settings.Settings, length time.Duration) (report.Report, error) {
 	now := time.Now()
-	lines, err := timelines([]string{s.records()}, now.Add(-length), now)
+	lines, err := timelines([]string{s.RecordsDir()}, now.Add(-length), now)
 	if err != nil {
 		return report.Report{}, err
 	}
@@ -231,7 +233,7 @@ func (r *reporting) read(moments iter.Seq2[*membership.Moment, error]) (report.R
 		if err != nil {
 			var line *report.BadLine
 			if !errors.As(err, &line) { // a whole file is missing
-				return report.Report{}, usage(err)
+				return report.Report{}, config.Invalid(err)
 			}
 			if r.bad++; r.bad <= maxTold {
 				fmt.Fprintln(r.errs, "suffrage:", err)
@@ -254,11 +256,11 @@ func (r *reporting) read(moments iter.Seq2[*membership.Moment, error]) (report.R
 		period.Add(m)
 	}
 	if period == nil {
-		return report.Report{}, usage(fmt.Errorf("nothing was recorded from %s to %s: a controller keeps records while it leads, under controller.records of its host", r.since.UTC().Format("2006-01-02 15:04"), r.until.UTC().Format("2006-01-02 15:04")))
+		return report.Report{}, config.Invalid(fmt.Errorf("nothing was recorded from %s to %s: a controller keeps records while it leads, under controller.records of its host", r.since.UTC().Format("2006-01-02 15:04"), r.until.UTC().Format("2006-01-02 15:04")))
 	}
 	out := period.Report()
 	if out.RecordedSeconds == 0 {
-		return out, usage(fmt.Errorf("nothing was recorded from %s to %s: the timeline reaches from %s to %s", r.since.UTC().Format("2006-01-02 15:04"),
+		return out, config.Invalid(fmt.Errorf("nothing was recorded from %s to %s: the timeline reaches from %s to %s", r.since.UTC().Format("2006-01-02 15:04"),
 			r.until.UTC().Format("2006-01-02 15:04"), first.UTC().Format("2006-01-02 15:04"), last.UTC().Format("2006-01-02 15:04")))
 	}
 	out.Unread = r.bad

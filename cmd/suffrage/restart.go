@@ -76,7 +76,7 @@ func (f *fleet) well(ctx context.Context) ([]membership.Member, error) {
 	defer cancel()
 	for {
 		v := membership.View{}
-		etcd.NewObserver(f.Etcd, etcd.Options{HostOf: f.hostOf, ReadOnly: true}).Observe(ctx).Fill(&v)
+		etcd.NewObserver(f.Settings.Etcd, etcd.Options{HostOf: f.hostOf, ReadOnly: true}).Observe(ctx).Fill(&v)
 		voters, why := slices.Clone(v.Voters()), v.Error
 		var top uint64
 		for _, m := range voters {
@@ -107,7 +107,7 @@ func (f *fleet) well(ctx context.Context) ([]membership.Member, error) {
 // etcdOf is where the etcd of each member serves clients, by host.
 func (f *fleet) etcdOf(ctx context.Context) map[string]netip.AddrPort {
 	out := map[string]netip.AddrPort{}
-	for _, m := range etcd.NewObserver(f.Etcd, etcd.Options{HostOf: f.hostOf, ReadOnly: true}).Observe(ctx).Members {
+	for _, m := range etcd.NewObserver(f.Settings.Etcd, etcd.Options{HostOf: f.hostOf, ReadOnly: true}).Observe(ctx).Members {
 		for _, client := range m.ClientURLs {
 			u, err := url.Parse(client)
 			if err != nil {

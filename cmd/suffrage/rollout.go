@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"suffrage/fitness"
+	"suffrage/internal/config"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
 )
@@ -68,7 +69,7 @@ settings, or not confirmed.`,
 			if to != "" {
 				u, err := membership.ParseUpgrade(to)
 				if err != nil {
-					return usage(fmt.Errorf("--to: %w", err))
+					return config.Invalid(fmt.Errorf("--to: %w", err))
 				}
 				r.To = &u
 			}
@@ -110,18 +111,18 @@ func workTime(work membership.Work) time.Duration {
 
 // rollOut asks for a rollout and follows it.
 func (f *fleet) rollOut(c *cobra.Command, r membership.Rollout, s said) error {
-	if f.agentless() {
+	if f.Settings.Agentless() {
 		return fmt.Errorf("a rollout needs Suffrage's agents on the hosts; without them, take each host down yourself: suffrage host down HOST")
 	}
 	l, err := f.looked(c)
 	if err != nil {
 		return err
 	}
-	pods := f.drainingAs(c, 0)
+	pods := drainingAs(c, f.Settings, 0)
 	r.By, r.Reason, r.NoDrain, r.DeleteEmptyDirData = s.By, s.Reason, pods.off || r.Work == membership.RestartEtcd, pods.deleteEmptyDirData
 	r = membership.NewRollout(l.in, r)
 	if err := r.Validate(); err != nil {
-		return usage(fmt.Errorf("%s: %w", c.CommandPath(), err))
+		return config.Invalid(fmt.Errorf("%s: %w", c.CommandPath(), err))
 	}
 	all, question := r, fmt.Sprintf("%s will go through %d hosts, one after the other.", r, len(r.Hosts))
 	if there := l.rollout; there != nil && r.Continues(*there) {
@@ -135,8 +136,8 @@ func (f *fleet) rollOut(c *cobra.Command, r membership.Rollout, s said) error {
 	if err := confirm(c, question); err != nil {
 		return err
 	}
-	if l.in.Policy.Flavour == membership.External { // no agent has an etcd of its own there
-		saved, err := f.saveSnapshot(c, membership.Saver(l.in), f.Snapshots.Dir)
+	if !l.in.Policy.Distro().MovesVotes { // no agent has an etcd of its own there
+		saved, err := f.saveSnapshot(c, membership.Saver(l.in), f.Settings.Snapshots.Dir)
 		if err != nil {
 			return fmt.Errorf("nothing was begun, because there is no snapshot: %w", err)
 		}
@@ -156,7 +157,7 @@ func (f *fleet) rollOut(c *cobra.Command, r membership.Rollout, s said) error {
 
 // canRollOut refuses what would stop at the first host anyway.
 func (f *fleet) canRollOut(c *cobra.Command, in membership.Inputs, r membership.Rollout) error {
-	if r.Work == membership.RestartEtcd && in.Policy.Flavour == membership.External {
+	if r.Work == membership.RestartEtcd && !in.Policy.Distro().MovesVotes {
 		return errors.New("nothing was begun: Suffrage does not run etcd here (flavour: external); restart it with a program of yours: suffrage rollout run NAME")
 	}
 	if r.To != nil {

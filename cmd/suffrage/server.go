@@ -12,6 +12,7 @@ import (
 	"suffrage/internal/config"
 	"suffrage/internal/identity"
 	"suffrage/internal/member"
+	"suffrage/internal/settings"
 	"suffrage/membership"
 	"suffrage/membership/control"
 	"suffrage/membership/etcd"
@@ -19,19 +20,19 @@ import (
 	"suffrage/snapshots"
 )
 
-// server is this host's etcd server for its agent, nil where the agent runs none.
-func (s Settings) server(ctx context.Context) (agent.Server, error) {
-	if s.Agent.Unit == "" || s.Flavour == external {
+// newServer is this host's etcd server for its agent, nil where the agent runs none.
+func newServer(ctx context.Context, s settings.Settings) (agent.Server, error) {
+	if s.Agent.Unit == "" || !s.Distro().MovesVotes {
 		return nil, nil
 	}
-	if s.Flavour == k3s {
-		return s.k3sServer(ctx)
+	if s.Distro().Embedded {
+		return newK3sServer(ctx, s)
 	}
-	m, err := s.member()
+	m, err := s.MemberConfig()
 	if err != nil {
-		return nil, usage(fmt.Errorf("agent.unit is set, so this host may become a voter: %w", err))
+		return nil, config.Invalid(fmt.Errorf("agent.unit is set, so this host may become a voter: %w", err))
 	}
-	unit, err := s.unit(ctx, host.Systemd{Name: s.Agent.Unit})
+	unit, err := openUnit(ctx, s, host.Systemd{Name: s.Agent.Unit})
 	if err != nil {
 		return nil, fmt.Errorf("agent.unit: %w", err)
 	}
@@ -39,22 +40,22 @@ func (s Settings) server(ctx context.Context) (agent.Server, error) {
 	if peer == "" {
 		peer = m.ListenPeer
 	}
-	key, err := identity.LoadKey(s.keyFile())
+	key, err := identity.LoadKey(s.KeyFile())
 	if err != nil {
 		return nil, err
 	}
 	return host.New(host.Options{
 		Host: s.Host, Data: s.Data, Datastore: m.DataDir, Snapshots: s.Snapshots.Dir, Peer: peer,
-		Unit: unit, Save: s.saveOwn, Member: memberIn, Renew: s.renew(key),
+		Unit: unit, Save: func(ctx context.Context) (fitness.SnapshotFacts, error) { return saveOwnSnapshot(ctx, s) }, Member: memberIn, Renew: certificateRenewer(s, key),
 	})
 }
 
 // unitTime is how long systemd may take to tell what it has loaded.
 const unitTime = 30 * time.Second
 
-// unit is what runs the server. One of systemd's is looked at first: better no
+// openUnit is what runs the server. One of systemd's is looked at first: better no
 // agent than one whose orders fail in the middle of a swap.
-func (s Settings) unit(ctx context.Context, u host.Systemd) (host.Unit, error) {
+func openUnit(ctx context.Context, s settings.Settings, u host.Systemd) (host.Unit, error) {
 	if filepath.IsAbs(u.Name) {
 		return host.Socket(u.Name), nil
 	}
@@ -64,17 +65,17 @@ func (s Settings) unit(ctx context.Context, u host.Systemd) (host.Unit, error) {
 	return u, u.Check(ctx)
 }
 
-// k3sServer is this host's K3s server for its agent.
-func (s Settings) k3sServer(ctx context.Context) (agent.Server, error) {
-	roster, err := s.hostList().Load()
+// newK3sServer is this host's K3s server for its agent.
+func newK3sServer(ctx context.Context, s settings.Settings) (agent.Server, error) {
+	roster, err := s.HostList().Load()
 	if err != nil {
-		return nil, usage(err)
+		return nil, config.Invalid(err)
 	}
 	k := &host.K3s{Config: s.K3s.ConfigDir}
 	if self, ok := roster.ByName(s.Host); ok {
 		k.Address = self.Address.String()
 	}
-	unit, err := s.unit(ctx, host.Systemd{Name: s.Agent.Unit, K3s: true, DataDir: s.K3s.DataDir, Config: s.K3s.ConfigDir})
+	unit, err := openUnit(ctx, s, host.Systemd{Name: s.Agent.Unit, K3s: true, DataDir: s.K3s.DataDir, Config: s.K3s.ConfigDir})
 	if err != nil {
 		return nil, fmt.Errorf("agent.unit: %w", err)
 	}
@@ -82,13 +83,13 @@ func (s Settings) k3sServer(ctx context.Context) (agent.Server, error) {
 		k.Server = u.K3sUnit
 	}
 	if s.K3s.AgentUnit != "" {
-		if k.Agent, err = s.unit(ctx, host.Systemd{Name: s.K3s.AgentUnit, Behind: true}); err != nil {
+		if k.Agent, err = openUnit(ctx, s, host.Systemd{Name: s.K3s.AgentUnit, Behind: true}); err != nil {
 			return nil, fmt.Errorf("k3s.agent_unit: %w", err)
 		}
 	}
 	return host.New(host.Options{
-		Host: s.Host, Data: s.Data, Datastore: s.Member.DataDir, Snapshots: s.Snapshots.Dir, Peer: peerURL(roster, s.Host),
-		Unit: unit, K3s: k, Save: s.saveOwn, Member: memberIn,
+		Host: s.Host, Data: s.Data, Datastore: s.Member.DataDir, Snapshots: s.Snapshots.Dir, Peer: settings.PeerURL(roster, s.Host),
+		Unit: unit, K3s: k, Save: func(ctx context.Context) (fitness.SnapshotFacts, error) { return saveOwnSnapshot(ctx, s) }, Member: memberIn,
 	})
 }
 
@@ -98,15 +99,15 @@ func memberIn(datastore string) (string, error) {
 	return id.Member, err
 }
 
-// saveOwn saves a snapshot of this host's own voter. The roster is read again:
+// saveOwnSnapshot saves a snapshot of this host's own voter. The roster is read again:
 // the agent lives longer than it.
-func (s Settings) saveOwn(ctx context.Context) (fitness.SnapshotFacts, error) {
+func saveOwnSnapshot(ctx context.Context, s settings.Settings) (fitness.SnapshotFacts, error) {
 	var none fitness.SnapshotFacts
-	s = s.now()
+	s = s.Refreshed()
 	if err := config.Under("etcd", s.Etcd.Validate()); err != nil {
 		return none, err
 	}
-	roster, err := s.hostList().Load()
+	roster, err := s.HostList().Load()
 	if err != nil {
 		return none, err
 	}

@@ -21,6 +21,7 @@ import (
 	"suffrage/internal/agent"
 	"suffrage/internal/demo"
 	"suffrage/internal/identity"
+	"suffrage/internal/settings"
 	"suffrage/membership"
 	"suffrage/membership/control"
 	"suffrage/membership/etcd"
@@ -34,7 +35,7 @@ type ordered struct {
 	hosts      []string
 	program    string
 	fleet      *demo.Fleet
-	settings   map[string]Settings
+	settings   map[string]settings.Settings
 	supervisor *demo.Supervisor
 	ctx        context.Context
 	cancel     context.CancelFunc
@@ -60,7 +61,7 @@ func newOrdered(t *testing.T, hosts, first []string) *ordered {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { os.RemoveAll(dir) })
-	f := &ordered{t: t, hosts: hosts, program: program, settings: map[string]Settings{}}
+	f := &ordered{t: t, hosts: hosts, program: program, settings: map[string]settings.Settings{}}
 	if f.fleet, err = demo.NewFleet(filepath.Join(dir, "fleet")); err != nil {
 		t.Fatal(err)
 	}
@@ -82,11 +83,11 @@ func newOrdered(t *testing.T, hosts, first []string) *ordered {
 	if err != nil {
 		t.Fatal(err)
 	}
-	key, err := identity.LoadKey(f.settings["h1"].keyFile())
+	key, err := identity.LoadKey(f.settings["h1"].KeyFile())
 	if err != nil {
 		t.Fatal(err)
 	}
-	roster, err := identity.LoadRoster(f.settings["h1"].rosterFile())
+	roster, err := identity.LoadRoster(f.settings["h1"].RosterFile())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -56,14 +56,14 @@ or settings, or the host is not in the roster.`,
 			defer f.close()
 			f.checkSplit(c)
 			if from == "" {
-				from = f.Host
+				from = f.Settings.Host
 			}
 			hosts := []string{from}
 			if err := f.known(hosts); err != nil {
 				return err
 			}
 			if dir == "" {
-				dir = f.Snapshots.Dir
+				dir = f.Settings.Snapshots.Dir
 			}
 			s, err := f.saveSnapshot(c, hosts[0], dir)
 			if err != nil {
@@ -88,9 +88,9 @@ or settings, or the host is not in the roster.`,
 
 func (f *fleet) saveSnapshot(c *cobra.Command, from, dir string) (snapshots.Saved, error) {
 	stop := noteSlow(c, "Waiting for a voter to answer")
-	ob := etcd.NewObserver(f.Etcd, etcd.Options{HostOf: f.hostOf, ReadOnly: true}).Observe(c.Context())
+	ob := etcd.NewObserver(f.Settings.Etcd, etcd.Options{HostOf: f.hostOf, ReadOnly: true}).Observe(c.Context())
 	stop()
-	src, err := snapshots.SourceOf(ob, f.Etcd, from)
+	src, err := snapshots.SourceOf(ob, f.Settings.Etcd, from)
 	if errors.Is(err, snapshots.ErrNoVote) {
 		return snapshots.Saved{}, fmt.Errorf("%w; name one of them: --from HOST", err)
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"suffrage/internal/settings"
 	"suffrage/snapshots"
 )
 
@@ -35,7 +36,7 @@ file; 2 wrong arguments or settings.`,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			if dir == "" {
-				s, err := loadSettings(c)
+				s, err := settings.Load(configPath(c))
 				if err != nil {
 					return err
 				}
@@ -178,7 +179,7 @@ func savedAs(c *cobra.Command, file string) string {
 	if _, err := os.Stat(file); !errors.Is(err, fs.ErrNotExist) {
 		return file
 	}
-	s, err := loadSettings(c)
+	s, err := settings.Load(configPath(c))
 	if err != nil {
 		return file
 	}

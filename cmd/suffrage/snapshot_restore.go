@@ -12,6 +12,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"suffrage/internal/config"
+	"suffrage/internal/settings"
 	"suffrage/snapshots"
 )
 
@@ -49,7 +51,7 @@ wrong arguments or settings, or the host is not in the roster.`,
 		RunE: func(c *cobra.Command, args []string) error {
 			o, err := r.options(c)
 			if err != nil {
-				return usage(err)
+				return config.Invalid(err)
 			}
 			defer noteSlow(c, "Restoring the snapshot")()
 			out, err := snapshots.Restore(c.Context(), savedAs(c, args[0]), o)
@@ -90,11 +92,11 @@ func (r restoreFlags) options(c *cobra.Command) (snapshots.RestoreOptions, error
 	}
 	maps.Copy(o.Cluster, r.cluster)
 	given := r.name != "" && (r.peerURL != "" || r.cluster[r.name] != "")
-	s, err := loadSettings(c)
+	s, err := settings.Load(configPath(c))
 	switch {
 	case given && errors.Is(err, fs.ErrNotExist):
 		// A machine that has no settings yet, in the middle of a disaster.
-		fmt.Fprintf(c.ErrOrStderr(), "note: there is no %s, so the names are not checked against a roster\n", c.Flag("config").Value)
+		fmt.Fprintf(c.ErrOrStderr(), "note: there is no %s, so the names are not checked against a roster\n", configPath(c))
 	case err != nil:
 		return o, err
 	default:
@@ -111,8 +113,8 @@ func (r restoreFlags) options(c *cobra.Command) (snapshots.RestoreOptions, error
 	return o, nil
 }
 
-func (r restoreFlags) fromSettings(o *snapshots.RestoreOptions, s Settings) error {
-	roster, err := s.hostList().Load()
+func (r restoreFlags) fromSettings(o *snapshots.RestoreOptions, s settings.Settings) error {
+	roster, err := s.HostList().Load()
 	if err != nil {
 		return err
 	}
@@ -120,7 +122,7 @@ func (r restoreFlags) fromSettings(o *snapshots.RestoreOptions, s Settings) erro
 		o.Name = s.Host
 	}
 	for _, name := range append([]string{o.Name}, slices.Sorted(maps.Keys(o.Cluster))...) {
-		if err := s.knownIn(roster, name); err != nil {
+		if err := s.CheckHost(roster, name); err != nil {
 			return err
 		}
 	}
@@ -130,7 +132,7 @@ func (r restoreFlags) fromSettings(o *snapshots.RestoreOptions, s Settings) erro
 	if o.Name != s.Host {
 		return fmt.Errorf("%s is another host: add --peer-url https://ADDRESS:2380", o.Name)
 	}
-	m, err := s.member()
+	m, err := s.MemberConfig()
 	if err != nil {
 		return err
 	}

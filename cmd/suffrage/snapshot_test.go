@@ -18,6 +18,7 @@ import (
 
 	"suffrage/internal/identity"
 	"suffrage/internal/member/membertest"
+	"suffrage/internal/settings"
 	"suffrage/snapshots"
 )
 
@@ -38,25 +39,17 @@ func snapshotRun(t *testing.T, args ...string) (stdout, stderr string, code int)
 	t.Helper()
 	root := &cobra.Command{Use: "suffrage", SilenceErrors: true, SilenceUsage: true}
 	root.PersistentFlags().StringP("output", "o", "text", "")
-	root.PersistentFlags().String("config", defaultConfig, "")
+	root.PersistentFlags().String("config", settings.DefaultPath, "")
 	root.AddCommand(newSnapshotCmd())
 	var out, notes bytes.Buffer
 	root.SetOut(&out)
 	root.SetErr(&notes)
 	root.SetArgs(append([]string{"snapshot"}, args...))
 	err := root.ExecuteContext(t.Context())
-	var quiet *exitError
-	switch {
-	case errors.As(err, &quiet):
-		code = quiet.code
-		if quiet.err != nil {
-			fmt.Fprint(&notes, err)
-		}
-	case err != nil:
-		code = exitFailed
+	if exit, ok := errors.AsType[*exitError](err); err != nil && (!ok || exit.err != nil) {
 		fmt.Fprint(&notes, err)
 	}
-	return out.String(), notes.String(), code
+	return out.String(), notes.String(), exitCode(err)
 }
 
 // An owner's way through all the commands, against a real member.
@@ -199,13 +192,13 @@ func TestSnapshotCommands(t *testing.T) {
 
 // What a killed save left is gone once the agent has started.
 func TestAgentRemovesUnfinishedSnapshots(t *testing.T) {
-	s := DefaultSettings()
+	s := settings.Default()
 	s.Snapshots.Dir = t.TempDir()
 	left := filepath.Join(s.Snapshots.Dir, "20260101T000000Z_h1_.partial")
 	if err := os.WriteFile(left, make([]byte, 1<<20), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := s.keeper(nil, prometheus.NewRegistry(), slog.New(slog.DiscardHandler)); err != nil {
+	if _, err := newSnapshotKeeper(s, nil, prometheus.NewRegistry(), slog.New(slog.DiscardHandler)); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := os.Stat(left); !errors.Is(err, fs.ErrNotExist) {

@@ -17,6 +17,7 @@ import (
 	"suffrage/internal/config"
 	"suffrage/internal/founding"
 	"suffrage/internal/identity"
+	"suffrage/internal/settings"
 	"suffrage/internal/standby"
 	"suffrage/internal/version"
 	"suffrage/membership/host"
@@ -72,7 +73,7 @@ func newStandbyAgentSettingsCmd() *cobra.Command {
 				return err
 			}
 			if h.K3s == nil {
-				return usage(errors.New("flavour is not k3s, so no agent of K3s runs here"))
+				return config.Invalid(errors.New("flavour is not k3s, so no agent of K3s runs here"))
 			}
 			ctx, cancel := context.WithTimeout(c.Context(), 20*time.Second)
 			defer cancel()
@@ -137,14 +138,14 @@ func columns(w io.Writer, first, text string) {
 
 // standbyOf is this host with whatever is wrong with its settings.
 func standbyOf(c *cobra.Command) (standby.Host, error) {
-	path := c.Flag("config").Value.String()
-	s, err := readSettings(path)
+	path := configPath(c)
+	s, err := settings.Read(path)
 	if err != nil {
-		return standby.Host{}, usage(err)
+		return standby.Host{}, config.Invalid(err)
 	}
-	s.fill()
-	key, roster, problems := s.whoIs(path)
-	h := s.standby(roster)
+	s.Complete()
+	key, roster, problems := checkIdentity(s)
+	h := standbyHost(s, roster)
 	h.Config = path
 	for _, e := range problems {
 		h.Problems = append(h.Problems, e.Error())
@@ -156,13 +157,13 @@ func standbyOf(c *cobra.Command) (standby.Host, error) {
 			return agents.Pull(ctx, s.Host, 0)
 		}
 		h.Report = once(h.Report)
-		h.ServerSettings = func(ctx context.Context) []map[string]string { return s.serverSettings(ctx, key, roster) }
+		h.ServerSettings = func(ctx context.Context) []map[string]string { return serverSettings(ctx, s, key, roster) }
 	}
 	return h, nil
 }
 
 // serverSettings returns the cluster-wide K3s settings of the other servers whose agents answer.
-func (s Settings) serverSettings(ctx context.Context, key *identity.Key, roster *identity.Roster) []map[string]string {
+func serverSettings(ctx context.Context, s settings.Settings, key *identity.Key, roster *identity.Roster) []map[string]string {
 	ctx, cancel := context.WithTimeout(ctx, s.Controller.HostTimeout.Std())
 	defer cancel()
 	agents := agent.NewClient(key, func() *identity.Roster { return roster })
@@ -191,18 +192,11 @@ func once(ask func(context.Context) (fitness.Report, error)) func(context.Contex
 	}
 }
 
-// lacks is for the agent, which looks again and again with the settings that it
-// started with. The roster it has then may have changed: its own entry cannot
-// without its being started again.
-func (s Settings) lacks(roster *identity.Roster) func(context.Context) []string {
-	return s.standby(roster).Lacks
-}
-
-// standby is this host as a standby; without a roster, or where it is not in
+// standbyHost is this host as a standby; without a roster, or where it is not in
 // there, its entry has no address.
-func (s Settings) standby(roster *identity.Roster) standby.Host {
+func standbyHost(s settings.Settings, roster *identity.Roster) standby.Host {
 	h := standby.Host{
-		Software: version.This().String(), Dir: s.Dir, Data: s.Data, Records: s.records(), Datastore: s.Member.DataDir, Quota: s.Member.Quota, Unit: s.Agent.Unit, Reboot: s.Agent.Reboot, Address: len(s.Address.IP) > 0,
+		Software: version.This().String(), Dir: s.Dir, Data: s.Data, Records: s.RecordsDir(), Datastore: s.Member.DataDir, Quota: s.Member.Quota, Unit: s.Agent.Unit, Reboot: s.Agent.Reboot, Address: len(s.Address.IP) > 0,
 		Systemd: standby.Bus(""), Identity: founding.Identity, Now: time.Now, Synchronised: standby.Synchronised,
 		Source: standby.Source,
 	}
@@ -220,21 +214,21 @@ func (s Settings) standby(roster *identity.Roster) standby.Host {
 	if s.Agent.Unit != "" && !host.SystemdUnit.MatchString(s.Agent.Unit) {
 		h.Socket = host.Socket(s.Agent.Unit)
 	}
-	if s.Flavour == k3s {
+	if s.Distro().Embedded {
 		h.K3s = &standby.K3s{AgentUnit: s.K3s.AgentUnit, DataDir: s.K3s.DataDir, ConfigDir: s.K3s.ConfigDir}
 		return h
 	}
-	if s.Flavour == external {
-		h.External, h.Alone = true, s.agentless()
+	if !s.Distro().MovesVotes {
+		h.External, h.Alone = true, s.Agentless()
 		return h
 	}
-	m, err := s.member()
+	m, err := s.MemberConfig()
 	if errors.Join(err, config.Under("member", m.Validate())) != nil {
 		h.Entry.Address = identity.RosterHost{}.Address // nothing can be said of its ports and certificates
 		return h
 	}
 	h.Member = m
 	_, h.Founder = m.InitialCluster[s.Host]
-	h.Founder = h.Founder || s.listedFounder()
+	h.Founder = h.Founder || s.IsFirstVoter()
 	return h
 }

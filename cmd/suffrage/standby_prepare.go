@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"suffrage/internal/config"
+	"suffrage/internal/settings"
 	"suffrage/internal/standby"
 	"suffrage/membership/kube"
 )
@@ -96,12 +97,12 @@ with the reason; 2 wrong arguments or settings.`,
 			if err != nil {
 				return err
 			}
-			s, err := loadSettings(c)
+			s, err := settings.Load(configPath(c))
 			if err != nil {
 				return err
 			}
 			defer noteSlow(c, "Checking whether this host is a member, and restoring what was there")()
-			did, err := h.Remove(c.Context(), dry, s.votes)
+			did, err := h.Remove(c.Context(), dry, func(ctx context.Context) (string, error) { return memberRole(ctx, s) })
 			return printDone(c, StandbyDone{Host: h.Entry.Name, DryRun: dry, Did: did}, err)
 		},
 	}
@@ -132,11 +133,11 @@ func printDone(c *cobra.Command, out StandbyDone, err error) error {
 // votesTime bounds the read of the member list.
 const votesTime = 15 * time.Second
 
-// votes tells what this host is in the cluster: voter, learner, or nothing.
-func (s Settings) votes(ctx context.Context) (string, error) {
+// memberRole tells what this host is in the cluster: voter, learner, or nothing.
+func memberRole(ctx context.Context, s settings.Settings) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, votesTime)
 	defer cancel()
-	roster, err := s.hostList().Load()
+	roster, err := s.HostList().Load()
 	if err != nil {
 		return "", err
 	}
@@ -147,8 +148,8 @@ func (s Settings) votes(ctx context.Context) (string, error) {
 		return "", err
 	}
 	client, err := s.Etcd.Client()
-	if err != nil && s.Flavour == k3s {
-		return s.votesOnNode(ctx)
+	if err != nil && s.Distro().Embedded {
+		return memberRoleOnNode(ctx, s)
 	}
 	if err != nil {
 		return "", err
@@ -175,8 +176,8 @@ func (s Settings) votes(ctx context.Context) (string, error) {
 	return "", nil
 }
 
-// votesOnNode is votes where K3s has given this host no certificates of etcd.
-func (s Settings) votesOnNode(ctx context.Context) (string, error) {
+// memberRoleOnNode is votes where K3s has given this host no certificates of etcd.
+func memberRoleOnNode(ctx context.Context, s settings.Settings) (string, error) {
 	server, err := s.Kubernetes.Server()
 	if err != nil {
 		return "", fmt.Errorf("kubernetes: %w", err)

@@ -126,10 +126,10 @@ func (s Status) exitCode() int {
 
 func (f *fleet) status(l look) Status {
 	v := l.in.View
-	s := Status{At: l.in.Now, Host: f.Host, ClusterID: v.ClusterID, Mode: l.d.Mode, Voters: l.d.Voters, Target: l.in.Policy.Target,
+	s := Status{At: l.in.Now, Host: f.Settings.Host, ClusterID: v.ClusterID, Mode: l.d.Mode, Voters: l.d.Voters, Target: l.in.Policy.Target,
 		FitVoters: l.d.FitVoters, Tolerance: l.d.Tolerance, Quorum: membership.ServiceOf(l.in), Controller: l.leader, ControllerNote: l.leaderNote, Request: l.in.Request, Downtime: l.in.Downtime, Decision: l.d, filling: membership.Filling(l.in), unjudged: v.Trips != nil, measuring: measuring(l)}
-	if f.Flavour == ownEtcd && f.homeless() {
-		s.Decision.Warnings = append(slices.Clone(s.Decision.Warnings), f.Host+" has lost its address: restore it, or run here: sudo suffrage cluster readdress")
+	if f.Settings.Distro().OwnMember && f.Settings.AddressLost() {
+		s.Decision.Warnings = append(slices.Clone(s.Decision.Warnings), f.Settings.Host+" has lost its address: restore it, or run here: sudo suffrage cluster readdress")
 	}
 	if r := l.rollout; r != nil && r.Unfinished(l.in.Now) {
 		s.Decision.Warnings = append(slices.Clone(s.Decision.Warnings), doing(*r)+": suffrage rollout status")

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"suffrage/internal/config"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
 )
@@ -47,7 +48,7 @@ func askSwap(c *cobra.Command, args []string) error {
 	}
 	q := membership.Request{Out: strings.ToLower(args[0]), In: strings.ToLower(args[1]), By: s.By, At: time.Now().UTC(), Reason: s.Reason}
 	if err := q.Validate(); err != nil {
-		return usage(fmt.Errorf("suffrage swap: %w", err))
+		return config.Invalid(fmt.Errorf("suffrage swap: %w", err))
 	}
 	f, err := openFleet(c)
 	if err != nil {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"suffrage/internal/config"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
 )
@@ -43,7 +44,7 @@ confirmed.`,
   suffrage target 1`,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) > 1 {
-				return usage(fmt.Errorf("target takes one number of voters, or none to show it; got %q", args))
+				return config.Invalid(fmt.Errorf("target takes one number of voters, or none to show it; got %q", args))
 			}
 			return nil
 		},
@@ -53,7 +54,7 @@ confirmed.`,
 			}
 			n, err := strconv.Atoi(args[0])
 			if err != nil || n < 1 || n > 99 {
-				return usage(fmt.Errorf("target %.40q: want a number of voters, 1 or %s", args[0], membership.Targets))
+				return config.Invalid(fmt.Errorf("target %.40q: want a number of voters, 1 or %s", args[0], membership.Targets))
 			}
 			return setTarget(c, n)
 		},
@@ -71,7 +72,7 @@ func setTarget(c *cobra.Command, n int) error {
 	}
 	q := membership.Request{Target: n, By: s.By, At: time.Now().UTC(), Reason: s.Reason}
 	if err := q.Validate(); err != nil {
-		return usage(fmt.Errorf("suffrage target: %w", err))
+		return config.Invalid(fmt.Errorf("suffrage target: %w", err))
 	}
 	f, err := openFleet(c)
 	if err != nil {

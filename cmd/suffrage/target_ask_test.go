@@ -148,11 +148,7 @@ func TestRemoveDeadShows(t *testing.T) {
 		} else if err = c.Flags().Set("confirm", test.flag); err == nil {
 			err = confirmText(c, want)
 		}
-		code := exitOK
-		if e, ok := err.(*exitError); ok {
-			code = e.code
-		}
-		if code != test.code {
+		if exitCode(err) != test.code {
 			t.Errorf("%+v: %v", test, err)
 		}
 	}

@@ -39,7 +39,7 @@ func (f *fleet) showTarget(c *cobra.Command, l look) error {
 	if err != nil {
 		return f.unreachable(err)
 	}
-	s := TargetShown{Target: f.Controller.Target, Voters: l.d.Voters, From: "settings"}
+	s := TargetShown{Target: f.Settings.Controller.Target, Voters: l.d.Voters, From: "settings"}
 	if t := p.Target; t != nil {
 		s.Target, s.From, s.By, s.At, s.Reason = t.Value, "owner", t.By, t.At, t.Reason
 	}

@@ -13,6 +13,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
+
+	"suffrage/internal/config"
 )
 
 // The shortest and the longest time between two looks of top.
@@ -50,13 +52,13 @@ wrong arguments or settings.`,
 		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			if every < minEvery || every > maxEvery {
-				return usage(fmt.Errorf("--every %v: allowed are %v to %v", every, minEvery, maxEvery))
+				return config.Invalid(fmt.Errorf("--every %v: allowed are %v to %v", every, minEvery, maxEvery))
 			}
 			if wantsJSON(c) {
-				return usage(errors.New("top has no JSON; use suffrage status -o json"))
+				return config.Invalid(errors.New("top has no JSON; use suffrage status -o json"))
 			}
 			if !term.IsTerminal(int(os.Stdin.Fd())) || !term.IsTerminal(int(os.Stdout.Fd())) {
-				return usage(errors.New("top needs a terminal; without one, use suffrage status"))
+				return config.Invalid(errors.New("top needs a terminal; without one, use suffrage status"))
 			}
 			f, err := openFleet(c)
 			if err != nil {

@@ -26,7 +26,7 @@ func TestStatusOfTwoClusters(t *testing.T) {
 	s := f.settings["h1"]
 	for _, name := range []string{"h1", "h4"} {
 		own := f.settings[name]
-		m, err := own.member()
+		m, err := own.MemberConfig()
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -81,27 +80,6 @@ func TestExitCodesAreDocumented(t *testing.T) {
 			t.Errorf("docs/commands.md has no row for exit code %d", code)
 		}
 	}
-	constants := regexp.MustCompile(`(?m)^\texit\w+ += \d+`).FindAllString(contentOf(t, "main.go"), -1)
-	if len(constants) != 7 {
-		t.Errorf("main.go has the codes %q: name the new one here and in docs/commands.md", constants)
-	}
-}
-
-// Only top paints, and top asks NO_COLOR: nothing else sends a terminal anything
-// but text, so there is nothing else to ask.
-func TestOnlyTopPaints(t *testing.T) {
-	files, err := filepath.Glob("*.go")
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, f := range files {
-		if strings.HasPrefix(f, "top") || strings.HasSuffix(f, "_test.go") {
-			continue
-		}
-		if strings.Contains(contentOf(t, f), `\x1b`) || strings.Contains(contentOf(t, f), `\033`) {
-			t.Errorf("%s paints: let it respect NO_COLOR, and a terminal only", f)
-		}
-	}
 }
 
 // A --config that cannot be read is never ignored.
@@ -112,8 +90,7 @@ func TestConfigIsNeverIgnored(t *testing.T) {
 			continue
 		}
 		err := errors.Join(c.ParseFlags([]string{"--config", "/nowhere/s.yaml"}), c.Root().PersistentPreRunE(c, nil))
-		var wrong *exitError
-		if !errors.As(err, &wrong) || wrong.code != exitUsage || !strings.Contains(err.Error(), "/nowhere/s.yaml") {
+		if exitCode(err) != exitUsage || !strings.Contains(err.Error(), "/nowhere/s.yaml") {
 			t.Errorf("%s: %v", words, err)
 		}
 	}

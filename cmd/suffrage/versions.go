@@ -88,10 +88,10 @@ func (f *fleet) versions(ctx context.Context) (Versions, error) {
 	}
 	var recorded membership.Inputs
 	if slices.ContainsFunc(in.View.Hosts, func(h membership.Host) bool { return !h.Reachable }) {
-		recorded = newestInputs(f.records())
+		recorded = newestInputs(f.Settings.RecordsDir())
 	}
 	v := versionsOf(in, recorded)
-	ctx, cancel := context.WithTimeout(ctx, f.Etcd.Timeout.Std())
+	ctx, cancel := context.WithTimeout(ctx, f.Settings.Etcd.Timeout.Std())
 	defer cancel()
 	// One member is enough, also without a quorum.
 	tried, err := etcd.DryRuns(ctx, f.client, clientv3.WithSerializable())
@@ -156,7 +156,7 @@ func versionsOf(in, recorded membership.Inputs) Versions {
 		if kube.Next = now.Facts.K3s; kube.Next == kube.Version {
 			kube.Next = ""
 		}
-		if kube.Version != "" || in.Policy.Flavour == k3s {
+		if kube.Version != "" || in.Policy.Distro().Embedded {
 			add(kube, now.Facts.K3sStarted, reported)
 		}
 	}

@@ -106,3 +106,16 @@ func join(parent, key string) string {
 	}
 	return parent + "." + key
 }
+
+// InvalidError means that a person must correct a file or an argument. Commands exit with code 2.
+type InvalidError struct{ error }
+
+func (e InvalidError) Unwrap() error { return e.error }
+
+// Invalid wraps err in an InvalidError. It returns nil for nil.
+func Invalid(err error) error {
+	if err == nil {
+		return nil
+	}
+	return InvalidError{err}
+}

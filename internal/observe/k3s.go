@@ -10,9 +10,6 @@ import (
 	"suffrage/membership/etcd"
 )
 
-// K3sDataDir is K3s's default --data-dir.
-const K3sDataDir = "/var/lib/rancher/k3s"
-
 // K3s is how to reach the embedded etcd that the K3s server on this host uses.
 func K3s(dataDir string) (etcd.Config, error) {
 	c := etcd.DefaultConfig()

@@ -14,14 +14,15 @@ import (
 
 	"suffrage/internal/config"
 	"suffrage/internal/identity"
+	"suffrage/internal/settings"
 )
 
 const maxConns = 32
 
 // Listen opens the page's address. If other machines can reach it, a client has to show a key
 // of the roster, as this host does.
-func Listen(c Config, key *identity.Key, roster func() *identity.Roster) (net.Listener, error) {
-	if key == nil && !c.loopback() {
+func Listen(c settings.Page, key *identity.Key, roster func() *identity.Roster) (net.Listener, error) {
+	if key == nil && !c.Loopback() {
 		return nil, config.Problem{Key: "controller.page.listen", Found: c.Listen, Allowed: "an address such as 127.0.0.1:7403 without agents, since others are served with this host's key"}
 	}
 	l, err := net.Listen("tcp", c.Listen)
@@ -29,7 +30,7 @@ func Listen(c Config, key *identity.Key, roster func() *identity.Roster) (net.Li
 		return nil, fmt.Errorf("page: controller.page.listen %s: %w; is another controller running here? Another address, or none for no page, goes there", c.Listen, err)
 	}
 	l = netutil.LimitListener(l, maxConns)
-	if c.loopback() {
+	if c.Loopback() {
 		return l, nil
 	}
 	return tls.NewListener(l, identity.ServerTLS(key, roster, "http/1.1")), nil

@@ -16,6 +16,7 @@ import (
 	"suffrage/internal/identity"
 	"suffrage/internal/page"
 	"suffrage/internal/page/pagetest"
+	"suffrage/internal/settings"
 )
 
 func newKey(t *testing.T) *identity.Key {
@@ -54,7 +55,7 @@ func TestOnlyTheRosterAwayFromLoopback(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	listen := func(c page.Config) string {
+	listen := func(c settings.Page) string {
 		l, err := page.Listen(c, own, func() *identity.Roster { return roster })
 		if err != nil {
 			t.Fatal(err)
@@ -84,11 +85,11 @@ func TestOnlyTheRosterAwayFromLoopback(t *testing.T) {
 		_, _ = io.Copy(io.Discard, resp.Body)
 		return resp.StatusCode, nil
 	}
-	near := listen(page.Config{Listen: "127.0.0.1:0"})
+	near := listen(settings.Page{Listen: "127.0.0.1:0"})
 	if code, err := ask("http://"+near+"/v1/fleet", nil); code != 200 {
 		t.Errorf("on loopback: %d, %v", code, err)
 	}
-	far := listen(page.Config{Listen: netip.AddrPortFrom(away(t), 0).String()})
+	far := listen(settings.Page{Listen: netip.AddrPortFrom(away(t), 0).String()})
 	if code, err := ask("https://"+far+"/v1/fleet", identity.ClientTLS(friend, h1, "http/1.1")); code != 200 {
 		t.Errorf("a host of the roster: %d, %v", code, err)
 	}
@@ -100,7 +101,7 @@ func TestOnlyTheRosterAwayFromLoopback(t *testing.T) {
 	if code, err := ask("http://"+far+"/v1/fleet", nil); code == 200 {
 		t.Errorf("in the clear: %d, %v", code, err)
 	}
-	if _, err := page.Listen(page.Config{Listen: near}, own, nil); err == nil || !strings.Contains(err.Error(), "controller.page.listen "+near) {
+	if _, err := page.Listen(settings.Page{Listen: near}, own, nil); err == nil || !strings.Contains(err.Error(), "controller.page.listen "+near) {
 		t.Errorf("an address that is taken: %v", err)
 	}
 }
@@ -113,12 +114,12 @@ func must[T any](v T, err error) T {
 }
 
 func TestConfig(t *testing.T) {
-	if err := page.DefaultConfig().Validate(); err != nil {
+	if err := settings.Default().Controller.Page.Validate(); err != nil {
 		t.Error(err)
 	}
 	for listen, ok := range map[string]bool{"": true, "127.0.0.1:7403": true, "[::1]:7403": true, "100.64.0.1:80": true,
 		"0.0.0.0:7403": false, "[::]:7403": false, ":7403": false, "localhost:7403": false, "127.0.0.1": false} {
-		err := page.Config{Listen: listen}.Validate()
+		err := settings.Page{Listen: listen}.Validate()
 		if _, is := err.(config.Problem); (err == nil) != ok || err != nil && !is {
 			t.Errorf("%q: %v", listen, err)
 		}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"suffrage/fitness"
+	"suffrage/internal/distro"
 	"suffrage/internal/identity"
 	"suffrage/internal/member"
 	"suffrage/membership/host"
@@ -162,7 +163,7 @@ func (h Host) serverName() string {
 	case h.systemd():
 		return h.Unit
 	case h.K3s != nil:
-		return "k3s.service"
+		return distro.K3s.ServerUnit
 	}
 	return memberUnit
 }

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 
+	"suffrage/internal/distro"
 	"suffrage/membership"
 	"suffrage/membership/host"
 )
@@ -112,7 +113,7 @@ func (h Host) k3sServer(s host.Settings) (out []Check) {
 	}
 	data := s.Last("data-dir")
 	if data.Value == "" {
-		data = host.Setting{Value: k3sDataDir, From: "K3s itself"}
+		data = host.Setting{Value: distro.K3s.Paths.DataDir, From: "K3s itself"}
 	}
 	if data.From != host.CommandLine && filepath.Clean(data.Value) != filepath.Clean(h.K3s.DataDir) {
 		out = append(out, wrong(name, fmt.Sprintf("its data directory is %s by %s, and k3s.data_dir is %s", data.Value, h.from(data.From), h.K3s.DataDir), "correct k3s.data_dir in "+h.Config+", or set data-dir in "+h.k3sFile()))
@@ -206,9 +207,6 @@ func (h Host) k3sDirectories() []string {
 	}
 	return []string{h.K3s.ConfigDir, filepath.Join(h.K3s.DataDir, "server"), filepath.Join(h.K3s.DataDir, "suffrage")}
 }
-
-// k3sDataDir is K3s's own.
-const k3sDataDir = "/var/lib/rancher/k3s"
 
 // k3sFile is K3s's file of settings that is the owner's.
 func (h Host) k3sFile() string { return strings.TrimSuffix(h.K3s.ConfigDir, ".d") }
