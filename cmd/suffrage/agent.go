@@ -14,12 +14,12 @@ import (
 
 	"suffrage/internal/agent"
 	"suffrage/internal/config"
+	"suffrage/internal/fleet"
 	"suffrage/internal/fleetlock"
 	"suffrage/internal/identity"
 	"suffrage/internal/power"
 	"suffrage/internal/settings"
 	"suffrage/internal/version"
-	"suffrage/membership/etcd"
 	"suffrage/membership/host"
 	"suffrage/snapshots"
 )
@@ -121,7 +121,7 @@ or a disk still hung at the end; 2 wrong settings, key or roster.`,
 			}
 			handOver := func() {
 				if len(s.Etcd.Endpoints) > 0 {
-					leadAway(c, log)
+					leadAway(c.Context(), s.Path, log)
 				}
 			}
 			group.Go(func() error { shutdown.Run(ctx, handOver); return nil })
@@ -131,7 +131,7 @@ or a disk still hung at the end; 2 wrong settings, key or roster.`,
 			}
 			if s.Agent.Fleetlock != "" {
 				group.Go(func() error {
-					return fleetlock.Run(ctx, s.Agent.Fleetlock, fleetlock.Handler(updater{c, log}, log))
+					return fleetlock.Run(ctx, s.Agent.Fleetlock, fleetlock.Handler(updater{s.Path, log}, log))
 				})
 			}
 			if s.Endpoint.Kubernetes != "" {
@@ -147,20 +147,14 @@ or a disk still hung at the end; 2 wrong settings, key or roster.`,
 
 // heldSnapshots are those of the open operation: they are not pruned.
 func heldSnapshots(ctx context.Context, s settings.Settings) ([]string, error) {
-	s = s.Refreshed()
-	client, err := s.Etcd.Client()
+	f, err := fleet.New(s.Refreshed(), nil, nil, nil)
 	if err != nil {
 		return nil, err
 	}
-	defer client.Close()
-	there, err := openLease(s, client)
-	if err != nil {
-		return nil, err
-	}
-	defer there.close()
+	defer f.Close()
 	ctx, cancel := context.WithTimeout(ctx, s.Etcd.Timeout.Std())
 	defer cancel()
-	open, _, err := there.lease.Open(ctx)
+	open, _, err := f.Lease.Open(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -189,7 +183,7 @@ func newSnapshotKeeper(s settings.Settings, roster *identity.Roster, reg prometh
 		Held: func(ctx context.Context) ([]string, error) { return heldSnapshots(ctx, s) },
 		Source: func(ctx context.Context) (snapshots.Source, error) {
 			s := s.Refreshed()
-			look := etcd.NewObserver(s.Etcd, etcd.Options{HostOf: hostOf(roster), ReadOnly: true}).Observe(ctx)
+			look := fleet.Observe(ctx, s.Etcd, roster)
 			return snapshots.SourceOf(look, s.Etcd, s.Host)
 		},
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"suffrage/internal/admission"
+	"suffrage/internal/fleet"
 	"suffrage/internal/settings"
 )
 
@@ -50,21 +51,21 @@ func replaceAuthority(c *cobra.Command) error {
 	if err := withoutHost(c); err != nil {
 		return err
 	}
-	f, err := openFleet(c)
+	f, err := fleet.Open(configPath(c), progressOf(c))
 	if err != nil {
 		return err
 	}
-	defer f.close()
-	f.checkSplit(c)
+	defer f.Close()
+	f.CheckSplit(c.Context())
 	agents := f.Settings.Distro().OwnMember // they restart etcd, until one cannot
 	tried := map[string]int{}
 	for last := ""; ; {
 		var r admission.Replacement
-		if err := authorityCommand(c, "replace", admission.Wish{Etcd: f.etcdOf(c.Context())}, &r); err != nil {
+		if err := authorityCommand(c, "replace", admission.Wish{Etcd: etcdOf(c.Context(), f)}, &r); err != nil {
 			return err
 		}
 		if r.Done {
-			return f.replaced(c, r, agents)
+			return finishRotation(c, f, r, agents)
 		}
 		for _, host := range r.Restart {
 			agents = agents && tried[host] < 2
@@ -73,7 +74,7 @@ func replaceAuthority(c *cobra.Command) error {
 			for _, host := range r.Restart {
 				tried[host]++
 			}
-			err := f.restartVoters(c, r.Restart...)
+			err := restartVoters(c, f, r.Restart...)
 			if agents = err == nil; agents {
 				continue
 			}
@@ -109,11 +110,11 @@ func withoutHost(c *cobra.Command) error {
 	return err
 }
 
-// replaced has every etcd forget the old authority, which takes one more restart.
-func (f *fleet) replaced(c *cobra.Command, r admission.Replacement, agents bool) error {
+// finishRotation has every etcd forget the old authority, which takes one more restart.
+func finishRotation(c *cobra.Command, f *fleet.Client, r admission.Replacement, agents bool) error {
 	next := ""
 	if agents {
-		if err := f.restartVoters(c); err != nil {
+		if err := restartVoters(c, f); err != nil {
 			agents = false
 			fmt.Fprintf(c.ErrOrStderr(), "The agents cannot restart etcd: %v\n", err)
 		}

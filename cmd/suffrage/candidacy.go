@@ -9,6 +9,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
 	"suffrage/internal/apiserver"
+	"suffrage/internal/fleet"
 	"suffrage/membership/control"
 	"suffrage/membership/etcd"
 )
@@ -27,20 +28,20 @@ type candidacy struct {
 	log     *slog.Logger
 }
 
-func (f *fleet) candidacy(log *slog.Logger) candidacy {
+func newCandidacy(f *fleet.Client, log *slog.Logger) candidacy {
 	bounded := func(ask func(ctx context.Context) error) func(ctx context.Context) error {
 		return func(ctx context.Context) error {
-			ctx, cancel := context.WithTimeout(ctx, f.callTimeout())
+			ctx, cancel := context.WithTimeout(ctx, f.CallTimeout())
 			defer cancel()
 			return ask(ctx)
 		}
 	}
 	c := candidacy{log: log, leads: bounded(func(ctx context.Context) error {
-		_, err := etcd.Leader(ctx, f.client)
+		_, err := etcd.Leader(ctx, f.KV)
 		return err
 	})}
-	if f.nodes != nil {
-		c.answers = bounded(func(ctx context.Context) error { return f.nodes.Answers(ctx, f.Settings.Host) })
+	if f.Nodes != nil {
+		c.answers = bounded(func(ctx context.Context) error { return f.Nodes.Answers(ctx, f.Settings.Host) })
 	}
 	return c
 }
@@ -65,9 +66,9 @@ func (c candidacy) wait(ctx context.Context) error {
 	return nil
 }
 
-// stands is told whether this controller takes part in the election. It logs each new
+// reportCandidacy is told whether this controller takes part in the election. It logs each new
 // reason why not, and leaves it for /readyz and the metrics.
-func (f *fleet) stands(ctx context.Context, loop *control.Loop, log *slog.Logger) func(error) {
+func reportCandidacy(ctx context.Context, f *fleet.Client, loop *control.Loop, log *slog.Logger) func(error) {
 	return func(err error) {
 		if err == nil {
 			if loop.Blocked.Swap(nil) != nil {

@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"suffrage/internal/config"
+	"suffrage/internal/fleet"
 	"suffrage/membership/etcd"
 )
 
@@ -29,14 +30,9 @@ Exit codes: 0 accepted; 1 not accepted, with the reason; 2 wrong settings, or
 another cluster is running.`,
 		Example: "  suffrage cluster accept 8e9e05c52164694d",
 		Args:    exactly("CLUSTER-ID"),
-		RunE: func(c *cobra.Command, args []string) error {
-			f, err := openFleet(c)
-			if err != nil {
-				return err
-			}
-			defer f.close()
+		RunE: withFleet(func(c *cobra.Command, f *fleet.Client, args []string) error {
 			stop := noteSlow(c, "Waiting for etcd")
-			v := f.viewEtcd(c.Context())
+			v := f.ViewEtcd(c.Context())
 			stop()
 			if v.Error != "" {
 				return fmt.Errorf("membership-unknown: %s", v.Error)
@@ -48,24 +44,24 @@ another cluster is running.`,
 			for _, m := range v.Voters() {
 				voters = append(voters, m.ID)
 			}
-			ctx, cancel := f.asking(c)
+			ctx, cancel := f.WithTimeout(c.Context())
 			defer cancel()
-			notes, err := etcd.CancelRestoredWork(ctx, f.client, time.Now().UTC())
+			notes, err := etcd.CancelRestoredWork(ctx, f.KV, time.Now().UTC())
 			if err != nil {
-				return f.unreachable(err)
+				return f.Explain(err)
 			}
 			for _, note := range notes {
 				fmt.Fprintln(c.ErrOrStderr(), wrap(note, ""))
 			}
-			if err := etcd.Accept(ctx, f.client, v.ClusterID, voters, time.Now().UTC()); err != nil {
-				return f.unreachable(err)
+			if err := etcd.Accept(ctx, f.KV, v.ClusterID, voters, time.Now().UTC()); err != nil {
+				return f.Explain(err)
 			}
 			if wantsJSON(c) {
 				return printJSON(c.OutOrStdout(), map[string]any{"cluster_id": v.ClusterID, "voters": voters})
 			}
 			fmt.Fprintf(c.OutOrStdout(), "accepted cluster %s with %d voters; measurements start again\n", v.ClusterID, len(voters))
 			return nil
-		},
+		}),
 	})
 	return c
 }

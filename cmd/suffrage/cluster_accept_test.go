@@ -13,6 +13,7 @@ import (
 	"go.uber.org/zap"
 
 	"suffrage/fitness"
+	"suffrage/internal/fleet"
 	"suffrage/internal/member/membertest"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
@@ -23,10 +24,12 @@ import (
 func TestRestoreStartsNoWork(t *testing.T) {
 	ctx, c := t.Context(), membertest.New(t, membertest.Options{Size: 1})
 	p := plainEtcd{t, c, filepath.Join(t.TempDir(), "s.yaml")}
-	p.set("")
-	f := &fleet{client: configured(t, c)}
-	f.Settings.Host, f.Settings.Etcd = "h1", etcd.DefaultConfig()
-	f.Settings.Etcd.Endpoints = c.Endpoints()
+	p.set("  timeout: 20s\nmember:\n  election_timeout: 5s\n")
+	f, err := fleet.Open(p.settings, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer f.Close()
 	check := func(err error) {
 		t.Helper()
 		if err != nil {
@@ -38,14 +41,12 @@ func TestRestoreStartsNoWork(t *testing.T) {
 		return v
 	}
 	accepted := func(v membership.View, l *etcd.Leadership) bool {
-		b := f.book(l)
-		b.observe, b.timeout = observe, time.Minute
-		check(b.Membership(ctx, &v))
+		check(f.NewGatherer(l).Book.Membership(ctx, &v))
 		return v.RecordedClusterID == v.ClusterID
 	}
 	controllerRound := func() {
 		done := errors.New("done")
-		err := etcd.Lead(ctx, f.client, etcd.Candidate{Host: "h1", Instance: "a"}, time.Minute, func(ctx context.Context, l etcd.Leadership) error {
+		err := etcd.Lead(ctx, f.KV, etcd.Candidate{Host: "h1", Instance: "a"}, time.Minute, func(ctx context.Context, l etcd.Leadership) error {
 			accepted(observe(ctx), &l)
 			return done
 		})
@@ -55,7 +56,7 @@ func TestRestoreStartsNoWork(t *testing.T) {
 	}
 	write := func(n int) {
 		for range n {
-			_, err := f.client.Put(ctx, "/app", "x")
+			_, err := f.KV.Put(ctx, "/app", "x")
 			check(err)
 		}
 	}
@@ -67,10 +68,10 @@ func TestRestoreStartsNoWork(t *testing.T) {
 		if !accepted(old, nil) {
 			t.Fatal("an old view counts as a restore")
 		}
-		_, err := etcd.BeginRollout(ctx, f.client, nil, membership.Rollout{ID: "r", Work: membership.RunProgram, Program: "upgrade", By: "anna",
+		_, err := etcd.BeginRollout(ctx, f.KV, nil, membership.Rollout{ID: "r", Work: membership.RunProgram, Program: "upgrade", By: "anna",
 			Begun: now, For: fitness.Duration(time.Hour), State: membership.RolloutRuns, Hosts: []membership.RolloutHost{{Host: "h1"}}})
 		down := membership.Downtime{Host: "h1", By: "r", Task: "run upgrade", Since: now, Until: now.Add(time.Hour)}
-		check(errors.Join(err, etcd.TakeDown(ctx, f.client, nil, down), etcd.PutRequest(ctx, f.client, membership.Request{Target: 3, By: "anna", At: now})))
+		check(errors.Join(err, etcd.TakeDown(ctx, f.KV, nil, down), etcd.PutRequest(ctx, f.KV, membership.Request{Target: 3, By: "anna", At: now})))
 		if task, err := downtimeTask(ctx, f.Settings, down.ID()); err != nil || task != down.Task {
 			t.Fatalf("the agent's task before the restore: %q, %v", task, err)
 		}
@@ -87,9 +88,9 @@ func TestRestoreStartsNoWork(t *testing.T) {
 		}
 
 		p.is(exitOK, "to repeat it: suffrage target 3", "cluster", "accept", v.ClusterID)
-		r, err := etcd.LoadRollout(ctx, f.client)
+		r, err := etcd.LoadRollout(ctx, f.KV)
 		check(err)
-		q, err := etcd.LoadRequest(ctx, f.client)
+		q, err := etcd.LoadRequest(ctx, f.KV)
 		check(err)
 		task, err := downtimeTask(ctx, f.Settings, down.ID())
 		check(err)

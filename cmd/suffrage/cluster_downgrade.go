@@ -5,6 +5,8 @@ import (
 
 	"github.com/spf13/cobra"
 	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"suffrage/internal/fleet"
 )
 
 func newClusterCancelDowngradeCmd() *cobra.Command {
@@ -19,23 +21,18 @@ Exit codes: 0 cancelled; 1 not cancelled, with the reason; 2 wrong arguments or
 settings.`,
 		Example: "  suffrage cluster cancel-downgrade",
 		Args:    cobra.NoArgs,
-		RunE: func(c *cobra.Command, _ []string) error {
-			f, err := openFleet(c)
-			if err != nil {
-				return err
-			}
-			defer f.close()
-			ctx, cancel := f.asking(c)
+		RunE: withFleet(func(c *cobra.Command, f *fleet.Client, _ []string) error {
+			ctx, cancel := f.WithTimeout(c.Context())
 			defer cancel()
-			r, err := f.client.Downgrade(ctx, clientv3.DowngradeCancel, "")
+			r, err := f.KV.Downgrade(ctx, clientv3.DowngradeCancel, "")
 			if err != nil {
-				return f.unreachable(err)
+				return f.Explain(err)
 			}
 			if wantsJSON(c) {
 				return printJSON(c.OutOrStdout(), map[string]string{"cluster_version": r.Version})
 			}
 			_, err = fmt.Fprintf(c.OutOrStdout(), "no downgrade is open; the cluster's version is %s\n", r.Version)
 			return err
-		},
+		}),
 	}
 }

@@ -130,13 +130,8 @@ func memberLocations(s settings.Settings, m member.Config, roster *identity.Rost
 	return out
 }
 
-// slowFrom is from when on a command says what it waits for.
-const slowFrom = 2 * time.Second
-
-// noteSlow says then what is waited for.
-func noteSlow(c *cobra.Command, what string) (stop func() bool) {
-	return time.AfterFunc(slowFrom, func() { fmt.Fprintln(c.ErrOrStderr(), what) }).Stop
-}
+// noteSlow prints what a command waits for, unless stop is called soon.
+func noteSlow(c *cobra.Command, what string) (stop func() bool) { return progressOf(c).IfSlow(what) }
 
 // refusedFounding prints a plan that was refused, and is the command's error.
 func refusedFounding(c *cobra.Command, p founding.Plan) error {

@@ -16,6 +16,7 @@ import (
 
 	"suffrage/internal/agent"
 	"suffrage/internal/config"
+	"suffrage/internal/fleet"
 	"suffrage/internal/identity"
 	"suffrage/internal/member"
 	"suffrage/internal/settings"
@@ -166,16 +167,16 @@ func isAt(c *cobra.Command, s settings.Settings, address netip.Addr) error {
 // mayReaddress looks at the votes before anything is changed, because the etcd of this host has to stop. quorum: most
 // voters answer. done: this one answers at the address that it should have, so there is nothing to do.
 func mayReaddress(c *cobra.Command, s settings.Settings, same bool) (quorum, done bool, err error) {
-	f, err := openFleet(c)
+	f, err := fleet.Open(configPath(c), progressOf(c))
 	if err != nil {
 		return false, false, err
 	}
-	defer f.close()
-	l, err := f.looked(c)
+	defer f.Close()
+	l, err := f.Inspect(c.Context())
 	if err != nil {
 		return false, false, err
 	}
-	v := l.in.View
+	v := l.Inputs.View
 	if quorum = v.Error == ""; !quorum {
 		return false, false, nil
 	}
@@ -187,8 +188,8 @@ func mayReaddress(c *cobra.Command, s settings.Settings, same bool) (quorum, don
 		_, self, _ := s.ListEntry()
 		return true, true, isAt(c, s, self.Address)
 	}
-	if held := membership.CanGoDown(l.in, s.Host, caller()); len(held) > 0 {
-		printHolds(c.ErrOrStderr(), membership.Decision{Refusals: held}, l.in.Now)
+	if held := membership.CanGoDown(l.Inputs, s.Host, caller()); len(held) > 0 {
+		printHolds(c.ErrOrStderr(), membership.Decision{Refusals: held}, l.Inputs.Now)
 		return true, false, &exitError{exitFailed, fmt.Errorf("nothing was changed: the etcd of %s would have to stop, and the fleet cannot do without it now", s.Host)}
 	}
 	return true, false, nil
@@ -208,12 +209,12 @@ func readdressVote(c *cobra.Command, s settings.Settings, e *entering, quorum bo
 	if !quorum {
 		return rewritePeerURLs(c, s, e, m, func(member.Listed) error { return nil }, othersAnswer(c, s))
 	}
-	f, err := openFleet(c)
+	f, err := fleet.Open(configPath(c), progressOf(c))
 	if err != nil {
 		return err
 	}
-	defer f.close()
-	return f.holding(c, "readdress "+s.Host, func(ctx context.Context, o *control.Operator, open func() (*membership.Operation, error)) error {
+	defer f.Close()
+	return f.WithLease(c.Context(), "readdress "+s.Host, f.Progress, func(ctx context.Context, o *control.Operator, open func() (*membership.Operation, error)) error {
 		if err := idle(open); err != nil {
 			return fmt.Errorf("the list of hosts has the new address, and the member list of etcd not yet: %w; then run the same command again", err)
 		}
@@ -223,7 +224,7 @@ func readdressVote(c *cobra.Command, s settings.Settings, e *entering, quorum bo
 				err = o.Journal.Check(ctx) // it took a while to stop etcd
 			}
 			if err == nil {
-				_, err = f.client.MemberUpdate(ctx, id, []string{cmp.Or(m.AdvertisePeer, m.ListenPeer)})
+				_, err = f.KV.MemberUpdate(ctx, id, []string{cmp.Or(m.AdvertisePeer, m.ListenPeer)})
 			}
 			return err
 		}

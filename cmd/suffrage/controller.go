@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"suffrage/internal/event"
+	"suffrage/internal/fleet"
 	"suffrage/internal/identity"
 	"suffrage/internal/page"
 	"suffrage/internal/report"
@@ -50,17 +51,17 @@ for a minute and another controller waits.`,
 			if stopped := standDown(c); stopped {
 				return nil
 			}
-			f, err := openFleet(c)
+			f, err := fleet.Open(configPath(c), nil)
 			if err != nil {
 				return err
 			}
-			defer f.close()
-			return f.runController(c)
+			defer f.Close()
+			return RunController(c, f)
 		},
 	}
 }
 
-func (f *fleet) runController(c *cobra.Command) error {
+func RunController(c *cobra.Command, f *fleet.Client) error {
 	log := newLog(c).With("host", f.Settings.Host)
 	loop := &control.Loop{
 		Round:    f.Settings.Controller.Round.Std(),
@@ -75,10 +76,10 @@ func (f *fleet) runController(c *cobra.Command) error {
 	var roster *identity.Followed
 	if !f.Settings.Agentless() {
 		var err error
-		if roster, err = identity.Follow(f.Settings.HostList(), f.Settings.Host, f.key); err != nil {
+		if roster, err = identity.Follow(f.Settings.HostList(), f.Settings.Host, f.Key); err != nil {
 			return err
 		}
-		f.roster = roster.Load
+		f.Roster = roster.Load
 	}
 	listener, err := net.Listen("tcp", f.Settings.Controller.Metrics)
 	if err != nil {
@@ -92,7 +93,7 @@ func (f *fleet) runController(c *cobra.Command) error {
 	history := &page.History{}
 	source := &pageSource{fleet: f, loop: loop, history: history}
 	if f.Settings.Controller.Page.Listen != "" {
-		there, err := page.Listen(f.Settings.Controller.Page, f.key, f.roster)
+		there, err := page.Listen(f.Settings.Controller.Page, f.Key, f.Roster)
 		if err != nil {
 			return errors.Join(err, listener.Close())
 		}
@@ -112,24 +113,24 @@ func (f *fleet) runController(c *cobra.Command) error {
 	})
 	who := etcd.Candidate{Host: f.Settings.Host, Instance: rand.Text()}
 	if f.Settings.Distro().OwnMember { // K3s acts on removals itself
-		group.Go(func() error { return f.remover(who, log).Run(ctx) })
+		group.Go(func() error { return f.Remover(who, log).Run(ctx) })
 	}
-	loop.Acting = f.acting(log)
-	standing := f.candidacy(log)
+	loop.Acting = f.Acting(log)
+	standing := newCandidacy(f, log)
 	group.Go(func() error {
 		if err := standing.wait(ctx); err != nil {
 			return err
 		}
-		who := etcd.Candidate{Host: who.Host, Instance: who.Instance, Stands: f.stands(ctx, loop, log)}
-		return etcd.Lead(ctx, f.client, who, f.Settings.SessionTTL().Std(), func(ctx context.Context, l etcd.Leadership) error {
+		who := etcd.Candidate{Host: who.Host, Instance: who.Instance, Stands: reportCandidacy(ctx, f, loop, log)}
+		return etcd.Lead(ctx, f.KV, who, f.Settings.SessionTTL().Std(), func(ctx context.Context, l etcd.Leadership) error {
 			log.Info("leading", "instance", l.Instance)
-			loop.Gatherer = f.gatherer(&l)
+			loop.Gatherer = f.NewGatherer(&l)
 			source.leads.Store(&l)
 			defer source.leads.Store(nil)
 			group, ctx := errgroup.WithContext(ctx)
-			group.Go(func() error { return f.lead(ctx, l, loop, history, log) })
+			group.Go(func() error { return runAsLeader(ctx, f, l, loop, history, log) })
 			if !f.Settings.Agentless() {
-				group.Go(func() error { return f.rollouts(l, loop, log).Run(ctx) })
+				group.Go(func() error { return newRollouts(f, l, loop, log).Run(ctx) })
 			}
 			return group.Wait()
 		})
@@ -171,16 +172,16 @@ func followRoster(ctx context.Context, roster *identity.Followed, every time.Dur
 	}
 }
 
-// lead runs the loop, and beside it what tells others of its rounds.
-func (f *fleet) lead(ctx context.Context, l etcd.Leadership, loop *control.Loop, history *page.History, log *slog.Logger) error {
+// runAsLeader runs the loop, and beside it what tells others of its rounds.
+func runAsLeader(ctx context.Context, f *fleet.Client, l etcd.Leadership, loop *control.Loop, history *page.History, log *slog.Logger) error {
 	group, ctx := errgroup.WithContext(ctx)
 	var nodes *kube.Writer
-	if f.nodes != nil {
-		nodes = kube.NewWriter(f.nodes, f.Host, log)
+	if f.Nodes != nil {
+		nodes = kube.NewWriter(f.Nodes, f.Settings.Host, log)
 		nodes.Rollout = loop.Rollout.Load
 		group.Go(func() error { return nodes.Run(ctx) })
 	}
-	dryRun := f.noteDryRun(ctx, l, group, log)
+	dryRun := noteDryRun(ctx, f, l, group, log)
 	loop.Publish = func(in membership.Inputs, d membership.Decision) {
 		history.Take(event.Round{Inputs: in, Decision: d, Rollout: loop.Rollout.Load()})
 		dryRun(in)

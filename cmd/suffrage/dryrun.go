@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"suffrage/internal/fleet"
 	"suffrage/internal/version"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
@@ -22,25 +23,25 @@ const dryRunSaveInterval = 10 * time.Minute
 
 // noteDryRun returns what the leading controller calls in each round. It records that this version
 // decides in dry-run here, and for how long.
-func (f *fleet) noteDryRun(ctx context.Context, l etcd.Leadership, group *errgroup.Group, log *slog.Logger) func(membership.Inputs) {
+func noteDryRun(ctx context.Context, f *fleet.Client, l etcd.Leadership, group *errgroup.Group, log *slog.Logger) func(membership.Inputs) {
 	background := func(write func(context.Context)) {
 		group.Go(func() error {
-			ctx, cancel := context.WithTimeout(ctx, f.callTimeout())
+			ctx, cancel := context.WithTimeout(ctx, f.CallTimeout())
 			defer cancel()
 			write(ctx)
 			return nil
 		})
 	}
 	var noted atomic.Bool
-	timer := dryRunTimer{own: version.This().String(), maxGap: 2 * (f.Settings.Controller.Round.Std() + f.callTimeout())}
+	timer := dryRunTimer{own: version.This().String(), maxGap: 2 * (f.Settings.Controller.Round.Std() + f.CallTimeout())}
 	return func(in membership.Inputs) {
 		if watchesDryRun(in) && !noted.Swap(true) { // if the write fails, the next round tries again
-			background(func(ctx context.Context) { noted.Store(etcd.AddDryRun(ctx, f.client, l, timer.own) == nil) })
+			background(func(ctx context.Context) { noted.Store(etcd.AddDryRun(ctx, f.KV, l, timer.own) == nil) })
 		}
 		if due := timer.count(in); due != nil {
 			background(func(ctx context.Context) {
 				// No retry: a write that timed out may have happened, and the time must not count twice.
-				if err := etcd.AddDryRunTimes(ctx, f.client, l, due, in.Now); err != nil {
+				if err := etcd.AddDryRunTimes(ctx, f.KV, l, due, in.Now); err != nil {
 					log.Warn("time in dry-run not recorded", "err", err)
 				}
 			})

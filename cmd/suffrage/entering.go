@@ -20,6 +20,7 @@ import (
 
 	"suffrage/deploy"
 	"suffrage/internal/config"
+	"suffrage/internal/fleet"
 	"suffrage/internal/identity"
 	"suffrage/internal/settings"
 	"suffrage/internal/standby"
@@ -300,7 +301,7 @@ func (e *entering) wait(most time.Duration, ready func(context.Context) (why str
 		if why == "" {
 			return nil
 		}
-		if why != last && time.Since(began) > slowFrom {
+		if why != last && time.Since(began) > fleet.SlowAfter {
 			e.say("Waiting: %s", why)
 			last = why
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"suffrage/fitness"
+	"suffrage/internal/fleet"
 	"suffrage/membership"
 )
 
@@ -50,8 +51,8 @@ It changes nothing.`,
 		Args:              exactly("HOST"),
 		ValidArgsFunction: completeHosts,
 		RunE: func(c *cobra.Command, args []string) error {
-			return looking(c, func(f *fleet, l look) error {
-				if err := f.known(args[:1]); err != nil {
+			return useState(c, func(f *fleet.Client, l fleet.State) error {
+				if err := f.CheckHosts(args[:1]); err != nil {
 					return err
 				}
 				e := explain(l, args[0])
@@ -65,22 +66,22 @@ It changes nothing.`,
 	}
 }
 
-func explain(l look, host string) Explanation {
-	e := Explanation{At: l.in.Now, Role: l.in.View.Role(host), Readings: []fitness.Reading{}, ByOthers: []fitness.Reading{}}
-	e.Window = fitness.Duration(l.in.Policy.Window())
-	e.Host, _ = l.in.View.HostNamed(host)
-	if d := l.in.Downtime; d != nil && d.Host == host {
+func explain(l fleet.State, host string) Explanation {
+	e := Explanation{At: l.Inputs.Now, Role: l.Inputs.View.Role(host), Readings: []fitness.Reading{}, ByOthers: []fitness.Reading{}}
+	e.Window = fitness.Duration(l.Inputs.Policy.Window())
+	e.Host, _ = l.Inputs.View.HostNamed(host)
+	if d := l.Inputs.Downtime; d != nil && d.Host == host {
 		e.Downtime = d
 	}
-	e.markUnknown = l.in.View.Error != ""
-	e.leads = leads(e.Host.Facts.Endpoint, l.in.View)
-	for _, v := range l.d.Verdicts {
+	e.markUnknown = l.Inputs.View.Error != ""
+	e.leads = leads(e.Host.Facts.Endpoint, l.Inputs.View)
+	for _, v := range l.Decision.Verdicts {
 		if v.Host == host {
 			e.Verdict = v
 		}
 	}
-	e.State = membership.ServiceOf(l.in).Word(e.Verdict)
-	for _, r := range l.in.Readings {
+	e.State = membership.ServiceOf(l.Inputs).Word(e.Verdict)
+	for _, r := range l.Inputs.Readings {
 		switch {
 		case r.Host == host:
 			e.Readings = append(e.Readings, r)

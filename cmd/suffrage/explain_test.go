@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"suffrage/fitness"
+	"suffrage/internal/fleet"
 	"suffrage/membership"
 )
 
@@ -24,7 +25,7 @@ func TestExplainOfAHostThatDoesNotAnswer(t *testing.T) {
 			rtt("h1", "h2", fitness.Over, "another pair"),
 		},
 	}
-	e := explain(look{in: in}, "h4")
+	e := explain(fleet.State{Inputs: in}, "h4")
 	if len(e.Readings) != 0 || len(e.ByOthers) != 2 {
 		t.Errorf("its own %v, by others %v", e.Readings, e.ByOthers)
 	}
@@ -54,7 +55,7 @@ func TestExplainShowsTheRecord(t *testing.T) {
 		},
 	}
 	var text, form strings.Builder
-	e := explain(look{in: in}, "h4")
+	e := explain(fleet.State{Inputs: in}, "h4")
 	e.print(&text)
 	if err := printJSON(&form, e); err != nil {
 		t.Fatal(err)

@@ -6,8 +6,7 @@ import (
 	"log/slog"
 	"time"
 
-	"github.com/spf13/cobra"
-
+	"suffrage/internal/fleet"
 	"suffrage/internal/fleetlock"
 	"suffrage/membership"
 	"suffrage/membership/control"
@@ -27,25 +26,25 @@ const (
 
 // updater answers the FleetLock clients of this host.
 type updater struct {
-	c   *cobra.Command
-	log *slog.Logger
+	path string // of the settings file
+	log  *slog.Logger
 }
 
 var _ fleetlock.Host = updater{}
 
 // Down is fleetlock.Host's.
 func (u updater) Down(ctx context.Context) error {
-	f, err := openFleet(u.c)
+	f, err := fleet.Open(u.path, nil)
 	if err != nil {
 		return err
 	}
-	defer f.close()
-	m := f.maintainer(func(text string) { u.log.Info("this host wants to reboot", "progress", text) })
+	defer f.Close()
+	m := f.Maintainer(func(text string) { u.log.Info("this host wants to reboot", "progress", text) })
 	_, err = m.Down(ctx, membership.Downtime{Host: f.Settings.Host, By: byUpdater, Reason: "it updates itself"}, updateTime, nil)
 	if err != nil { // it will not reboot now, although an earlier answer may have let it
-		reading, cancel := context.WithTimeout(context.WithoutCancel(ctx), f.callTimeout())
+		reading, cancel := context.WithTimeout(context.WithoutCancel(ctx), f.CallTimeout())
 		defer cancel()
-		if d, _ := etcd.LoadDowntime(reading, f.client); d != nil && d.Host == f.Settings.Host && d.By == byUpdater {
+		if d, _ := etcd.LoadDowntime(reading, f.KV); d != nil && d.Host == f.Settings.Host && d.By == byUpdater {
 			err = errors.Join(err, m.Undo(ctx, *d))
 		}
 	}
@@ -57,16 +56,16 @@ func (u updater) Down(ctx context.Context) error {
 
 // Up is fleetlock.Host's.
 func (u updater) Up(ctx context.Context) error {
-	f, err := openFleet(u.c)
+	f, err := fleet.Open(u.path, nil)
 	if err != nil {
 		return err
 	}
-	defer f.close()
-	asking, cancel := context.WithTimeout(ctx, f.callTimeout())
+	defer f.Close()
+	asking, cancel := context.WithTimeout(ctx, f.CallTimeout())
 	defer cancel()
-	d, err := etcd.LoadDowntime(asking, f.client)
+	d, err := etcd.LoadDowntime(asking, f.KV)
 	if err != nil {
-		return f.unreachable(err) // this host's etcd may still be starting
+		return f.Explain(err) // this host's etcd may still be starting
 	}
 	if d == nil || d.Host != f.Settings.Host || d.By != byUpdater {
 		return nil
@@ -74,11 +73,11 @@ func (u updater) Up(ctx context.Context) error {
 	waiting, cancel := context.WithTimeout(ctx, healthyTime)
 	defer cancel()
 	last := ""
-	if _, err := f.awaitUp(waiting, func(text string) { last = text }, f.Settings.Host); err != nil {
+	if _, err := awaitUp(waiting, f, func(text string) { last = text }, f.Settings.Host); err != nil {
 		if waiting.Err() != nil && last != "" {
 			err = errors.New(last)
 		}
 		return &fleetlock.Later{Err: err}
 	}
-	return f.maintainer(func(string) {}).End(ctx, *d, byUpdater, "it has updated itself")
+	return f.Maintainer(func(string) {}).End(ctx, *d, byUpdater, "it has updated itself")
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"suffrage/internal/config"
+	"suffrage/internal/fleet"
 	"suffrage/membership/etcd"
 )
 
@@ -28,16 +29,16 @@ arguments or settings.`, etcd.MaxWords, etcd.MaxOperations),
 		Example: "  suffrage history\n  suffrage history --last 500 -o json | jq '.[] | select(.what == \"mode active\")'",
 		Args:    exactly(),
 		RunE: func(c *cobra.Command, _ []string) error {
-			return newest(c, last, etcd.MaxWords, func(ctx context.Context, f *fleet) error {
-				all, err := etcd.Words(ctx, f.client, last)
+			return newest(c, last, etcd.MaxWords, func(ctx context.Context, f *fleet.Client) error {
+				all, err := etcd.Words(ctx, f.KV, last)
 				if err != nil && len(all) == 0 {
-					return f.unreachable(err)
+					return f.Explain(err)
 				}
-				ended, opsErr := etcd.Operations(ctx, f.client, last)
+				ended, opsErr := etcd.Operations(ctx, f.KV, last)
 				for _, op := range ended {
 					all = append(all, etcd.Word{At: op.Begun, By: op.By, What: op.Title() + ": " + string(op.Outcome), Reason: cmp.Or(op.TurnedBack, op.Why)})
 				}
-				moves, movesErr := etcd.LeaderMoves(ctx, f.client)
+				moves, movesErr := etcd.LeaderMoves(ctx, f.KV)
 				for _, m := range moves {
 					all = append(all, etcd.Word{At: m.At, By: m.By, What: m.String(), Reason: m.Why})
 				}
@@ -65,16 +66,16 @@ arguments or settings.`, etcd.MaxWords, etcd.MaxOperations),
 }
 
 // newest opens the fleet for a command that lists the newest entries, at most so many.
-func newest(c *cobra.Command, last, most int, list func(context.Context, *fleet) error) error {
+func newest(c *cobra.Command, last, most int, list func(context.Context, *fleet.Client) error) error {
 	if last < 1 || last > most {
 		return config.Invalid(fmt.Errorf("--last %d: allowed are 1 to %d", last, most))
 	}
-	f, err := openFleet(c)
+	f, err := fleet.Open(configPath(c), progressOf(c))
 	if err != nil {
 		return err
 	}
-	defer f.close()
-	ctx, cancel := f.asking(c)
+	defer f.Close()
+	ctx, cancel := f.WithTimeout(c.Context())
 	defer cancel()
 	return list(ctx, f)
 }

@@ -12,11 +12,9 @@ import (
 	"unicode/utf8"
 
 	"github.com/spf13/cobra"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 
-	"suffrage/internal/apiserver"
 	"suffrage/internal/config"
+	"suffrage/internal/fleet"
 	"suffrage/internal/settings"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
@@ -61,9 +59,9 @@ var markings = []marking{
 	{"unpin", "Allow the host's vote to be taken", func(m *membership.Mark, s membership.Say) { m.Pinned = &s }},
 }
 
-// mark writes one word on a host down, and gives all that are said of it then.
-func (f *fleet) mark(ctx context.Context, host string, m marking, say membership.Say) (membership.Mark, error) {
-	return etcd.UpdateMark(ctx, f.client, host, func(there membership.Mark) (membership.Mark, error) {
+// setMark writes one word on a host down, and gives all that are said of it then.
+func setMark(ctx context.Context, f *fleet.Client, host string, m marking, say membership.Say) (membership.Mark, error) {
+	return etcd.UpdateMark(ctx, f.KV, host, func(there membership.Mark) (membership.Mark, error) {
 		m.set(&there, say)
 		return there, nil
 	})
@@ -71,13 +69,13 @@ func (f *fleet) mark(ctx context.Context, host string, m marking, say membership
 
 // withNode is a host's mark with what its Node says of it, and a note where that makes
 // it another one: what is said here does not take an annotation back.
-func (f *fleet) withNode(ctx context.Context, host string, said membership.Mark) (both membership.Mark, note string, err error) {
-	if f.nodes == nil {
+func withNode(ctx context.Context, f *fleet.Client, host string, said membership.Mark) (both membership.Mark, note string, err error) {
+	if f.Nodes == nil {
 		return said, "", nil
 	}
-	on, err := f.nodes.Look(ctx)
+	on, err := f.Nodes.Look(ctx)
 	if err != nil {
-		return said, "", fmt.Errorf("what its Node says cannot be read: %w", f.unreachable(err))
+		return said, "", fmt.Errorf("what its Node says cannot be read: %w", f.Explain(err))
 	}
 	if both = said.And(on.Marks[host]); both.Word() != said.Word() {
 		note = fmt.Sprintf("its Node has annotations too, and with them it is %s: kubectl describe node %s", both.Word(), host)
@@ -100,21 +98,16 @@ func newHostListCmd() *cobra.Command {
 		Short:   "All hosts of the roster with their marks",
 		Example: "  suffrage host list",
 		Args:    cobra.NoArgs,
-		RunE: func(c *cobra.Command, _ []string) error {
-			f, err := openFleet(c)
-			if err != nil {
-				return err
-			}
-			defer f.close()
-			ctx, cancel := f.asking(c)
+		RunE: withFleet(func(c *cobra.Command, f *fleet.Client, _ []string) error {
+			ctx, cancel := f.WithTimeout(c.Context())
 			defer cancel()
-			look, err := marks(ctx, f.client, f.nodes)
+			look, err := fleet.ReadMarks(ctx, f.KV, f.Nodes)
 			if err != nil {
-				return f.unreachable(err)
+				return f.Explain(err)
 			}
 			out := []HostMark{}
 			rows := [][]string{{"HOST", "ADDRESS", "MARK", "BY", "WHEN", "REASON"}}
-			for _, h := range f.roster().Hosts() {
+			for _, h := range f.Roster().Hosts() {
 				m := look.Marks[h.Name]
 				out = append(out, HostMark{h.Name, h.Address.String(), m, m.Word()})
 				s := membership.Say{By: "-"}
@@ -134,7 +127,7 @@ func newHostListCmd() *cobra.Command {
 			}
 			table(c.OutOrStdout(), rows)
 			return nil
-		},
+		}),
 	}
 }
 
@@ -146,21 +139,21 @@ func newMarkCmd(m marking) *cobra.Command {
 		Args:              exactly("HOST"),
 		ValidArgsFunction: completeHosts,
 		RunE: func(c *cobra.Command, args []string) error {
-			return saying(c, args, func(f *fleet, s said) error {
+			return saying(c, args, func(f *fleet.Client, s said) error {
 				say := membership.Say{By: s.By, At: s.At, Reason: s.Reason}
-				ctx, cancel := f.asking(c)
+				ctx, cancel := f.WithTimeout(c.Context())
 				defer cancel()
-				mark, err := f.mark(ctx, args[0], m, say)
+				mark, err := setMark(ctx, f, args[0], m, say)
 				if err != nil {
-					return f.unreachable(err)
+					return f.Explain(err)
 				}
 				if wantsJSON(c) {
-					h, _ := f.roster().ByName(args[0])
+					h, _ := f.Roster().ByName(args[0])
 					return printJSON(c.OutOrStdout(), HostMark{h.Name, h.Address.String(), mark, mark.Word()})
 				}
 				fmt.Fprintf(c.OutOrStdout(), "%s is %s, set by %s\n", args[0], mark, say.By)
 				// The mark is stored, also if the API server does not answer.
-				_, note, err := f.withNode(ctx, args[0], mark)
+				_, note, err := withNode(ctx, f, args[0], mark)
 				if err != nil {
 					fmt.Fprintln(c.ErrOrStderr(), err)
 				} else if note != "" {
@@ -172,20 +165,6 @@ func newMarkCmd(m marking) *cobra.Command {
 	}
 	sayFlags(c)
 	return c
-}
-
-// unreachable says which etcd did not do it, and where to look.
-func (f *fleet) unreachable(err error) error {
-	if _, ok := errors.AsType[*apiserver.Error](err); ok {
-		return err // it says all
-	}
-	if errors.Is(err, context.DeadlineExceeded) || status.Code(err) == codes.DeadlineExceeded {
-		// The client tries every endpoint, so that no address is to blame.
-		return fmt.Errorf("etcd did not answer in time at any of %s: most often there is no quorum; suffrage status shows which voters answer",
-			strings.Join(f.Settings.Etcd.Endpoints, ", "))
-	}
-	what, next := etcd.Explain(err, f.Settings.Etcd.Endpoints[0])
-	return fmt.Errorf("%s; %s", what, next)
 }
 
 // caller is the person behind sudo where there is one.

@@ -10,9 +10,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"suffrage/internal/config"
+	"suffrage/internal/fleet"
 	"suffrage/membership"
 	"suffrage/membership/control"
-	"suffrage/membership/etcd"
 )
 
 // HostDown is the answer to whether a host may go down.
@@ -74,8 +74,8 @@ arguments or settings.`,
 			if err := downtimeLength(c, length); err != nil {
 				return err
 			}
-			return saying(c, args, func(f *fleet, s said) error {
-				d, err := f.takeDown(c, membership.Downtime{Host: args[0], By: s.By, Reason: s.Reason}, length, nil)
+			return saying(c, args, func(f *fleet.Client, s said) error {
+				d, err := takeDown(c, f, membership.Downtime{Host: args[0], By: s.By, Reason: s.Reason}, length, nil)
 				if err != nil {
 					return err
 				}
@@ -98,41 +98,23 @@ func waitFlag(c *cobra.Command) {
 	c.Flags().Duration("wait", 0, "how long to wait until the fleet can do without the host")
 }
 
-// maintainer takes hosts of this fleet down.
-func (f *fleet) maintainer(tell func(string)) *control.Maintainer {
-	return &control.Maintainer{
-		Look: func(ctx context.Context) (membership.Inputs, error) {
-			l, err := f.look(ctx)
-			return l.in, err
-		},
-		Hold: func(ctx context.Context, purpose string, do func(context.Context, *control.Operator) error) error {
-			return f.hold(ctx, purpose, tell, func(ctx context.Context, o *control.Operator, _ func() (*membership.Operation, error)) error {
-				return do(ctx, o)
-			})
-		},
-		Place:     etcd.Place{KV: f.client, Lease: f.lease},
-		Workloads: f.workloads(defaultDrain(f.Settings)),
-		Tell:      tell,
-	}
-}
-
 // takeDown is what the owner's commands do with the Maintainer.
-func (f *fleet) takeDown(c *cobra.Command, want membership.Downtime, length time.Duration, off control.SwitchOff) (membership.Downtime, error) {
+func takeDown(c *cobra.Command, f *fleet.Client, want membership.Downtime, length time.Duration, off control.SwitchOff) (membership.Downtime, error) {
 	host := want.Host
 	wait, _ := c.Flags().GetDuration("wait")
-	l, err := f.looked(c)
+	l, err := f.Inspect(c.Context())
 	if err == nil {
-		err = listed(l.in, host)
+		err = listed(l.Inputs, host)
 	}
 	if err != nil {
 		return membership.Downtime{}, err
 	}
-	h, _ := l.in.View.HostNamed(host)
+	h, _ := l.Inputs.View.HostNamed(host)
 	if lacks := membership.Work(want.Task).Unable(h); lacks != "" {
 		return membership.Downtime{}, fmt.Errorf("nothing was done: %s", lacks)
 	}
-	m := f.maintainer(telling(c))
-	m.Workloads = f.workloads(drainingAs(c, f.Settings, wait))
+	m := f.Maintainer(progressOf(c))
+	m.Workloads = f.Workloads(drainingAs(c, f.Settings, wait))
 	var d membership.Downtime
 	err = untilSpare(c.Context(), host, wait, m.Tell, func() (err error) {
 		d, err = m.Down(c.Context(), want, length, off)
@@ -147,8 +129,8 @@ func (f *fleet) takeDown(c *cobra.Command, want membership.Downtime, length time
 		return d, nil
 	case c.Context().Err() != nil && d.Host != "":
 		return d, fmt.Errorf("stopped: leave %s on; it may still be marked as down: %s", host, d.BackUp())
-	case c.Context().Err() != nil && l.in.Downtime != nil && l.in.Downtime.Host == host:
-		return d, fmt.Errorf("stopped: nothing was changed, and %s is still %s", host, l.in.Downtime)
+	case c.Context().Err() != nil && l.Inputs.Downtime != nil && l.Inputs.Downtime.Host == host:
+		return d, fmt.Errorf("stopped: nothing was changed, and %s is still %s", host, l.Inputs.Downtime)
 	case c.Context().Err() != nil:
 		return d, fmt.Errorf("stopped: leave %s on; it is not marked as down", host)
 	case isNeeded && wantsJSON(c):
@@ -162,7 +144,7 @@ func (f *fleet) takeDown(c *cobra.Command, want membership.Downtime, length time
 	case undrained(err) != nil:
 		return d, undrained(err)
 	default:
-		return d, f.unreachable(err)
+		return d, f.Explain(err)
 	}
 	return d, &exitError{exitFailed, fmt.Errorf("leave %s on: the fleet cannot do without it now", host)}
 }
@@ -193,8 +175,8 @@ func untilSpare(ctx context.Context, host string, wait time.Duration, tell func(
 	}
 }
 
-// telling prints progress.
-func telling(c *cobra.Command) func(string) {
+// progressOf prints progress.
+func progressOf(c *cobra.Command) fleet.Progress {
 	return func(text string) { fmt.Fprintln(c.ErrOrStderr(), text) }
 }
 

@@ -16,8 +16,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/spf13/cobra"
-
 	"suffrage/fitness"
 	"suffrage/internal/fleetlock"
 	"suffrage/internal/member/membertest"
@@ -129,8 +127,7 @@ func TestHostDownOnPlainEtcd(t *testing.T) {
 
 	// A system that updates itself shares the one place with people. Who waits is next.
 	is(exitUsage, "--wait -1s", "host", "down", "h2", "--wait", "-1s")
-	u := updater{&cobra.Command{}, slog.New(slog.DiscardHandler)}
-	u.c.Flags().String("config", c.settings, "")
+	u := updater{c.settings, slog.New(slog.DiscardHandler)}
 	ask := func(want int, path, says string) {
 		t.Helper()
 		r := httptest.NewRequest("POST", path, strings.NewReader(`{"client_params":{"id":"h2","group":"default"}}`))

@@ -11,6 +11,7 @@ import (
 
 	"suffrage/internal/admission"
 	"suffrage/internal/config"
+	"suffrage/internal/fleet"
 	"suffrage/internal/identity"
 	"suffrage/internal/settings"
 )
@@ -223,16 +224,16 @@ func takeOut(c *cobra.Command, name string) (said admission.Wish, err error) {
 
 // notChanging refuses a host that the open operation changes: it may be about to get a vote.
 func notChanging(c *cobra.Command, name string) error {
-	f, err := openFleet(c)
+	f, err := fleet.Open(configPath(c), progressOf(c))
 	if err != nil {
 		return err
 	}
-	defer f.close()
-	ctx, cancel := f.asking(c)
+	defer f.Close()
+	ctx, cancel := f.WithTimeout(c.Context())
 	defer cancel()
-	switch open, _, err := f.lease.Open(ctx); {
+	switch open, _, err := f.Lease.Open(ctx); {
 	case err != nil:
-		return f.unreachable(err)
+		return f.Explain(err)
 	case open != nil && slices.Contains(open.About(), name):
 		return fmt.Errorf("operation %s is open and changes %s: wait until it has ended: suffrage operations show %s", open.ID, name, open.ID)
 	}
@@ -256,7 +257,7 @@ func checkRemovable(c *cobra.Command, s settings.Settings, name string) (founded
 	}
 	other := s
 	other.Host = name
-	switch role, err := memberRole(c.Context(), other); {
+	switch role, err := fleet.MemberRole(c.Context(), other); {
 	case err != nil:
 		return false, fmt.Errorf("whether %s has a vote is not known: %w", name, err)
 	case role != "":

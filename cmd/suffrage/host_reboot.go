@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"suffrage/internal/config"
+	"suffrage/internal/fleet"
 	"suffrage/internal/settings"
 	"suffrage/membership"
 	"suffrage/membership/control"
@@ -37,8 +38,8 @@ arguments or settings.`,
 			if err := downtimeLength(c, length); err != nil {
 				return err
 			}
-			return saying(c, args, func(f *fleet, s said) error {
-				d, err := f.takeDown(c, membership.Downtime{Host: args[0], By: s.By, Reason: s.Reason, Task: string(membership.Reboot)}, length, func(ctx context.Context, o *control.Operator, _ membership.Inputs, d membership.Downtime) error {
+			return saying(c, args, func(f *fleet.Client, s said) error {
+				d, err := takeDown(c, f, membership.Downtime{Host: args[0], By: s.By, Reason: s.Reason, Task: string(membership.Reboot)}, length, func(ctx context.Context, o *control.Operator, _ membership.Inputs, d membership.Downtime) error {
 					if d.Boot == "" {
 						return fmt.Errorf("nobody could tell when %s has rebooted: its agent does not answer, or is older than this program: suffrage explain %[1]s", d.Host)
 					}
@@ -52,10 +53,10 @@ arguments or settings.`,
 					return err
 				}
 				fmt.Fprintf(c.ErrOrStderr(), "%s reboots\n", args[0])
-				if _, err := f.awaitUp(c.Context(), telling(c), args[0]); err != nil {
+				if _, err := awaitUp(c.Context(), f, progressOf(c), args[0]); err != nil {
 					return err
 				}
-				return f.bringUp(c, args[0], &d, false, s)
+				return bringUp(c, f, args[0], &d, false, s)
 			})
 		},
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"suffrage/internal/fleet"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
 )
@@ -43,25 +44,25 @@ the reason; 2 wrong arguments or settings.`,
 			if err != nil {
 				return err
 			}
-			f, err := openFleet(c)
+			f, err := fleet.Open(configPath(c), progressOf(c))
 			if err != nil {
 				return err
 			}
-			defer f.close()
-			unknown := f.known(args) // one that was removed from the roster may still be down
+			defer f.Close()
+			unknown := f.CheckHosts(args) // one that was removed from the roster may still be down
 			var d *membership.Downtime
 			if gone {
-				d, err = f.downtimeOf(c, args[0])
+				d, err = downtimeOf(c, f, args[0])
 				if err == nil && d == nil {
 					err = unknown
 				}
-			} else if err = f.rolling(c, args[0]); err == nil {
-				d, err = f.awaitUp(c.Context(), telling(c), args[0])
+			} else if err = rolling(c, f, args[0]); err == nil {
+				d, err = awaitUp(c.Context(), f, progressOf(c), args[0])
 			}
 			if err != nil {
 				return err
 			}
-			return f.bringUp(c, args[0], d, gone, s)
+			return bringUp(c, f, args[0], d, gone, s)
 		},
 	}
 	c.Flags().BoolVar(&gone, "gone", false, "do not wait: the host will not come back")
@@ -70,14 +71,14 @@ the reason; 2 wrong arguments or settings.`,
 }
 
 // bringUp ends a downtime of a host, if there is one.
-func (f *fleet) bringUp(c *cobra.Command, host string, d *membership.Downtime, gone bool, s said) error {
+func bringUp(c *cobra.Command, f *fleet.Client, host string, d *membership.Downtime, gone bool, s said) error {
 	if d != nil {
-		ctx, cancel := f.asking(c)
+		ctx, cancel := f.WithTimeout(c.Context())
 		defer cancel()
-		m := f.maintainer(telling(c))
-		m.Workloads = f.workloads(draining{off: gone && !f.answers(c, host)}) // the settings may have changed since the drain
+		m := f.Maintainer(progressOf(c))
+		m.Workloads = f.Workloads(fleet.DrainOptions{Disabled: gone && !agentAnswers(c, f, host)}) // the settings may have changed since the drain
 		if err := m.End(ctx, *d, s.By, s.Reason); err != nil {
-			return f.unreachable(err)
+			return f.Explain(err)
 		}
 	}
 	switch {
@@ -91,20 +92,20 @@ func (f *fleet) bringUp(c *cobra.Command, host string, d *membership.Downtime, g
 	return nil
 }
 
-// answers reports whether a host's agent does.
-func (f *fleet) answers(c *cobra.Command, host string) bool {
-	l, err := f.looked(c)
-	h, _ := l.in.View.HostNamed(host)
+// agentAnswers reports whether a host's agent does.
+func agentAnswers(c *cobra.Command, f *fleet.Client, host string) bool {
+	l, err := f.Inspect(c.Context())
+	h, _ := l.Inputs.View.HostNamed(host)
 	return err == nil && h.Reachable
 }
 
 // downtimeOf is that of a host, nil for none.
-func (f *fleet) downtimeOf(c *cobra.Command, host string) (*membership.Downtime, error) {
-	ctx, cancel := f.asking(c)
+func downtimeOf(c *cobra.Command, f *fleet.Client, host string) (*membership.Downtime, error) {
+	ctx, cancel := f.WithTimeout(c.Context())
 	defer cancel()
-	d, err := etcd.LoadDowntime(ctx, f.client)
+	d, err := etcd.LoadDowntime(ctx, f.KV)
 	if err != nil {
-		return nil, f.unreachable(err)
+		return nil, f.Explain(err)
 	}
 	if d == nil || d.Host != host {
 		return nil, nil
@@ -113,8 +114,8 @@ func (f *fleet) downtimeOf(c *cobra.Command, host string) (*membership.Downtime,
 }
 
 // rolling refuses a host that a rollout is working on.
-func (f *fleet) rolling(c *cobra.Command, host string) error {
-	r, err := f.rollout(c)
+func rolling(c *cobra.Command, f *fleet.Client, host string) error {
+	r, err := f.Rollout(c.Context())
 	if err != nil || r == nil || r.State != membership.RolloutRuns || r.Current() == nil || r.Current().Host != host {
 		return err
 	}
@@ -123,10 +124,10 @@ func (f *fleet) rolling(c *cobra.Command, host string) error {
 
 // awaitUp says what the host still lacks, until it lacks nothing. It returns the downtime from the
 // beginning. If somebody takes the host down again meanwhile, that downtime stays.
-func (f *fleet) awaitUp(ctx context.Context, tell func(string), host string) (d *membership.Downtime, err error) {
-	look, told := f.gatherer(nil), ""
+func awaitUp(ctx context.Context, f *fleet.Client, tell func(string), host string) (d *membership.Downtime, err error) {
+	look, told := f.NewGatherer(nil), ""
 	for seen := false; ; {
-		in, err := f.gather(ctx, look)
+		in, err := f.Gather(ctx, look)
 		if ctx.Err() != nil {
 			return nil, fmt.Errorf("stopped waiting, and %s is not known to be healthy; to go on: suffrage host up %[1]s", host)
 		}
@@ -142,7 +143,7 @@ func (f *fleet) awaitUp(ctx context.Context, tell func(string), host string) (d 
 			}
 		}
 		lacks, key := stillLacks(in, host, d)
-		if lacks == "" && d != nil && f.stillRuns(ctx, *d) {
+		if lacks == "" && d != nil && stillRuns(ctx, f, *d) {
 			lacks, key = "the program of its downtime still runs there: "+d.Task, "program"
 		}
 		if lacks == "" {
@@ -171,11 +172,11 @@ func stillLacks(in membership.Inputs, host string, d *membership.Downtime) (lack
 }
 
 // stillRuns reports whether the host runs the program that it was taken down for.
-func (f *fleet) stillRuns(ctx context.Context, d membership.Downtime) bool {
+func stillRuns(ctx context.Context, f *fleet.Client, d membership.Downtime) bool {
 	program, is := strings.CutPrefix(d.Task, string(membership.RunProgram)+" ")
 	if !is {
 		return false
 	}
-	ran, err := f.agents.Ran(ctx, d.Host, program)
+	ran, err := f.Agents.Ran(ctx, d.Host, program)
 	return err == nil && ran.Runs
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"suffrage/internal/fleet"
 	"suffrage/membership"
 	"suffrage/membership/control"
 )
@@ -40,10 +41,10 @@ arguments or settings.`,
 		ValidArgsFunction: completeHosts,
 		RunE: func(c *cobra.Command, args []string) error {
 			if len(args) == 0 {
-				leadAway(c, newLog(c))
+				leadAway(c.Context(), configPath(c), newLog(c))
 				return nil
 			}
-			return saying(c, args, func(f *fleet, s said) error { return f.handLeader(c, args[0], s) })
+			return saying(c, args, func(f *fleet.Client, s said) error { return handLeader(c, f, args[0], s) })
 		},
 	}
 	c.Flags().BoolVar(&away, "away", false, "if this host leads, make the best other voter the leader")
@@ -53,8 +54,8 @@ arguments or settings.`,
 
 // handLeader moves the leader under the Lease. The guards are asked before it is waited for,
 // and again with a look of its own once it is held.
-func (f *fleet) handLeader(c *cobra.Command, host string, s said) error {
-	l, err := f.looked(c)
+func handLeader(c *cobra.Command, f *fleet.Client, host string, s said) error {
+	l, err := f.Inspect(c.Context())
 	if err != nil {
 		return err
 	}
@@ -63,8 +64,8 @@ func (f *fleet) handLeader(c *cobra.Command, host string, s said) error {
 		return err
 	}
 	if m.From != m.To {
-		err = f.holding(c, m.String(), func(ctx context.Context, o *control.Operator, _ func() (*membership.Operation, error)) error {
-			now, err := f.look(ctx)
+		err = f.WithLease(c.Context(), m.String(), f.Progress, func(ctx context.Context, o *control.Operator, _ func() (*membership.Operation, error)) error {
+			now, err := f.State(ctx)
 			if err != nil {
 				return err
 			}
@@ -77,7 +78,7 @@ func (f *fleet) handLeader(c *cobra.Command, host string, s said) error {
 			return err
 		})
 		if err != nil {
-			return f.unreachable(err)
+			return f.Explain(err)
 		}
 	}
 	if wantsJSON(c) {
@@ -88,10 +89,10 @@ func (f *fleet) handLeader(c *cobra.Command, host string, s said) error {
 }
 
 // leadTo is the move that is asked for, or what the guards have against it.
-func leadTo(c *cobra.Command, l look, host string, s said) (membership.LeaderMove, error) {
-	m, held := membership.LeadTo(l.in, host, s.By)
+func leadTo(c *cobra.Command, l fleet.State, host string, s said) (membership.LeaderMove, error) {
+	m, held := membership.LeadTo(l.Inputs, host, s.By)
 	if len(held) > 0 {
-		printHolds(c.ErrOrStderr(), membership.Decision{Refusals: held}, l.in.Now)
+		printHolds(c.ErrOrStderr(), membership.Decision{Refusals: held}, l.Inputs.Now)
 		return m, &exitError{exitFailed, fmt.Errorf("the leader was not moved to %s", host)}
 	}
 	m.Why, m.At = cmp.Or(s.Reason, m.Why), time.Now().UTC()

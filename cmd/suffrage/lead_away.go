@@ -5,9 +5,8 @@ import (
 	"log/slog"
 	"time"
 
-	"github.com/spf13/cobra"
-
 	"suffrage/fitness"
+	"suffrage/internal/fleet"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
 )
@@ -17,22 +16,22 @@ const awayTime = 2 * time.Second
 
 // leadAway moves the leader away from this host, if it leads, before its etcd stops. An etcd that
 // is stopped hands over by itself, but to any voter, also to a distant one.
-func leadAway(c *cobra.Command, log *slog.Logger) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(c.Context()), awayTime)
+func leadAway(ctx context.Context, path string, log *slog.Logger) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), awayTime)
 	defer cancel()
-	f, err := openFleet(c)
+	f, err := fleet.Open(path, nil)
 	if err != nil {
 		log.Warn("the leader stays until etcd hands over by itself", "err", err)
 		return
 	}
-	defer f.close()
-	p, err := etcd.LoadPolicy(ctx, f.client)
-	if m := f.modeOf(p); err != nil || m.Paused || m.Mode == membership.DryRun {
+	defer f.Close()
+	p, err := etcd.LoadPolicy(ctx, f.KV)
+	if m := modeOf(f, p); err != nil || m.Paused || m.Mode == membership.DryRun {
 		return // without a quorum nobody leads
 	}
 	f.Settings.Controller.HostTimeout = min(f.Settings.Controller.HostTimeout, fitness.Duration(awayTime/2)) // a silent agent must not take it all
-	l, err := f.look(ctx)
-	m := membership.LeaveTo(l.in, f.Settings.Host)
+	l, err := f.State(ctx)
+	m := membership.LeaveTo(l.Inputs, f.Settings.Host)
 	if err == nil && m == nil {
 		return
 	}

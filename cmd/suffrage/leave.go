@@ -18,6 +18,7 @@ import (
 	"suffrage/internal/admission"
 	"suffrage/internal/apiserver"
 	"suffrage/internal/config"
+	"suffrage/internal/fleet"
 	"suffrage/internal/identity"
 	"suffrage/internal/settings"
 	"suffrage/internal/standby"
@@ -78,7 +79,7 @@ func leaveFleet(c *cobra.Command, dry bool) error {
 		return fmt.Errorf("nothing was changed: %w", err)
 	}
 	defer noteSlow(c, "Checking whether this host has a vote, and restoring what was there")()
-	did, err := l.h.Remove(c.Context(), true, func(ctx context.Context) (string, error) { return memberRole(ctx, s) })
+	did, err := l.h.Remove(c.Context(), true, func(ctx context.Context) (string, error) { return fleet.MemberRole(ctx, s) })
 	if errors.Is(err, standby.ErrMember) && l.hasAuthority() {
 		return fmt.Errorf("nothing was changed: %s is the fleet's last host, and its etcd would end. To stop Suffrage and keep etcd, run: sudo systemctl disable --now suffrage-controller suffrage-agent suffrage-authority", s.Host)
 	}
@@ -92,7 +93,7 @@ func leaveFleet(c *cobra.Command, dry bool) error {
 	for _, do := range []func() ([]string, error){
 		l.offTheList, l.endAuthority,
 		func() ([]string, error) {
-			return l.h.Remove(c.Context(), false, func(ctx context.Context) (string, error) { return memberRole(ctx, s) })
+			return l.h.Remove(c.Context(), false, func(ctx context.Context) (string, error) { return fleet.MemberRole(ctx, s) })
 		},
 		l.endAccess, l.forget,
 	} {

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"suffrage/fitness"
+	"suffrage/internal/fleet"
 	"suffrage/internal/settings"
 	"suffrage/membership"
 )
@@ -33,12 +34,12 @@ func TestMaintenanceWindow(t *testing.T) {
 	} {
 		h := membership.Host{Name: "h1", Reachable: true, Facts: fitness.Facts{System: fitness.System{NeedsReboot: tt.needs}}}
 		in := membership.Inputs{Now: tt.now, Policy: membership.Policy{Mode: tt.mode}, View: membership.View{Hosts: []membership.Host{h}}}
-		r := dueRollout(m, in, tt.last, draining{})
+		r := dueRollout(m, in, tt.last, fleet.DrainOptions{})
 		if (r != nil) != tt.due {
 			t.Errorf("%s: %+v", tt.why, r)
 		}
 		in.View.ClusterID, in.View.RecordedClusterID = "restored", "old"
-		if dueRollout(m, in, tt.last, draining{}) != nil {
+		if dueRollout(m, in, tt.last, fleet.DrainOptions{}) != nil {
 			t.Errorf("%s: a rollout begins in a cluster that is not accepted", tt.why)
 		}
 		if r != nil && (r.Validate() != nil || !r.Until.Equal(until) || !r.WhenRequired) {

@@ -66,7 +66,7 @@ replaced, or with damaged data.`,
 // runMember counts the start, joins where an order says so, and runs etcd.
 func runMember(c *cobra.Command, s settings.Settings, m member.Config) error {
 	log := newLog(c).With("host", s.Host)
-	start := member.Start{Log: log, Leave: func() { leadAway(c, log) }}
+	start := member.Start{Log: log, Leave: func() { leadAway(c.Context(), s.Path, log) }}
 	join, err := host.Joining(s.Data)
 	if err != nil {
 		return err

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"suffrage/internal/fleet"
 	"suffrage/internal/identity"
 	"suffrage/internal/member"
 	"suffrage/internal/settings"
@@ -76,7 +77,7 @@ func ownerOf(s settings.Settings, l member.Listed, name string, roster *identity
 func hostsAt(urls []string, roster *identity.Roster) (hosts []string) {
 	for _, text := range urls {
 		if u, err := url.Parse(text); err == nil {
-			if host := hostOf(roster)(u.Hostname()); host != "" {
+			if host := fleet.HostOf(roster)(u.Hostname()); host != "" {
 				hosts = append(hosts, host)
 			}
 		}

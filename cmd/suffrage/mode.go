@@ -12,6 +12,7 @@ import (
 
 	"suffrage/internal/config"
 	"suffrage/internal/distro"
+	"suffrage/internal/fleet"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
 )
@@ -76,17 +77,12 @@ settings, or not confirmed.`,
 			return nil
 		},
 		ValidArgs: membership.Modes,
-		RunE: func(c *cobra.Command, args []string) error {
-			f, err := openFleet(c)
-			if err != nil {
-				return err
-			}
-			defer f.close()
+		RunE: withFleet(func(c *cobra.Command, f *fleet.Client, args []string) error {
 			if len(args) == 1 && (args[0] == membership.Active || placement == membership.PlaceBest) && !f.Settings.Distro().MovesVotes {
 				return config.Invalid(fmt.Errorf("%s; for its leader: suffrage mode %s", distro.NoVotes, membership.LeadOnly))
 			}
 			if len(args) == 1 && args[0] == membership.Active {
-				if err := f.previewActive(c, placement); err != nil {
+				if err := previewActive(c, f, placement); err != nil {
 					return err
 				}
 				if err := confirm(c, "Suffrage will move votes between hosts by itself."); err != nil {
@@ -98,17 +94,18 @@ settings, or not confirmed.`,
 					return err
 				}
 			}
-			ctx, cancel := f.asking(c)
+			ctx, cancel := f.WithTimeout(c.Context())
 			defer cancel()
 			var p etcd.Policy
+			var err error
 			if len(args) == 0 {
-				p, err = etcd.LoadPolicy(ctx, f.client)
+				p, err = etcd.LoadPolicy(ctx, f.KV)
 			} else {
 				s, bad := saidBy(c)
 				if bad != nil {
 					return bad
 				}
-				p, err = etcd.UpdatePolicy(ctx, f.client, func(p etcd.Policy) (etcd.Policy, error) {
+				p, err = etcd.UpdatePolicy(ctx, f.KV, func(p etcd.Policy) (etcd.Policy, error) {
 					p.Mode = &etcd.Said[string]{Value: args[0], By: s.By, At: s.At, Reason: s.Reason}
 					if placement != "" {
 						p.Placement = &etcd.Said[membership.Placement]{Value: placement, By: s.By, At: s.At, Reason: s.Reason}
@@ -117,10 +114,10 @@ settings, or not confirmed.`,
 				})
 			}
 			if err != nil {
-				return f.unreachable(err)
+				return f.Explain(err)
 			}
-			return printMode(c, f.modeOf(p))
-		},
+			return printMode(c, modeOf(f, p))
+		}),
 	}
 	c.Flags().Bool("yes", false, "do not ask for confirmation")
 	c.Flags().StringVar((*string)(&placement), "placement", "", "how eagerly votes move: limits or best (default: unchanged)")
@@ -132,26 +129,26 @@ settings, or not confirmed.`,
 
 // previewActive says what mode active is about to do, and how well this fleet has tried it. An
 // empty placement means the stored one.
-func (f *fleet) previewActive(c *cobra.Command, placement membership.Placement) error {
-	l, err := f.looked(c)
-	if err != nil || l.in.View.Error != "" {
+func previewActive(c *cobra.Command, f *fleet.Client, placement membership.Placement) error {
+	l, err := f.Inspect(c.Context())
+	if err != nil || l.Inputs.View.Error != "" {
 		return err // without etcd the mode cannot be set either, and that says why
 	}
-	ctx, cancel := f.asking(c)
+	ctx, cancel := f.WithTimeout(c.Context())
 	defer cancel()
 	// Other modes ignore a stored request. Mode active carries it out first.
-	if l.in.Request, err = etcd.LoadRequest(ctx, f.client); err != nil {
-		return f.unreachable(err)
+	if l.Inputs.Request, err = etcd.LoadRequest(ctx, f.KV); err != nil {
+		return f.Explain(err)
 	}
 	w := c.ErrOrStderr()
-	printPreview(w, l.in, placement)
-	if watched, err := etcd.DryRunTimes(ctx, f.client); err != nil {
+	printPreview(w, l.Inputs, placement)
+	if watched, err := etcd.DryRunTimes(ctx, f.KV); err != nil {
 		fmt.Fprintln(w, wrap("The time in dry-run is unknown: "+err.Error(), ""))
 	} else {
-		printDryRunTimes(w, l.in.View, watched)
+		printDryRunTimes(w, l.Inputs.View, watched)
 	}
 	fmt.Fprintln(w)
-	l.noteController(c)
+	noteController(c, l)
 	return nil
 }
 
@@ -172,13 +169,13 @@ func printPreview(w io.Writer, in membership.Inputs, placement membership.Placem
 }
 
 // noteController says where nobody would carry out what is asked for.
-func (l look) noteController(c *cobra.Command) {
-	if l.leader == nil {
-		fmt.Fprintf(c.ErrOrStderr(), "No controller leads (%s), so nothing happens yet.\n  → on a voter's host: systemctl start suffrage-controller\n\n", l.leaderNote)
+func noteController(c *cobra.Command, l fleet.State) {
+	if l.Controller == nil {
+		fmt.Fprintf(c.ErrOrStderr(), "No controller leads (%s), so nothing happens yet.\n  → on a voter's host: systemctl start suffrage-controller\n\n", l.ControllerNote)
 	}
 }
 
-func (f *fleet) modeOf(p etcd.Policy) ModeShown {
+func modeOf(f *fleet.Client, p etcd.Policy) ModeShown {
 	m := ModeShown{Mode: f.Settings.Controller.Mode, From: "settings", Paused: p.Paused != nil && p.Paused.Value, Placement: membership.PlaceByLimits}
 	if p.Placement != nil {
 		m.Placement = p.Placement.Value

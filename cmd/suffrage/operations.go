@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"suffrage/internal/config"
+	"suffrage/internal/fleet"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
 )
@@ -83,12 +84,12 @@ or settings.`,
 		Example: "  suffrage operations list\n  suffrage operations list --last 5 -o json | jq -r '.[].outcome'",
 		Args:    exactly(),
 		RunE: func(c *cobra.Command, _ []string) error {
-			return newest(c, last, etcd.MaxOperations, func(ctx context.Context, f *fleet) error {
-				ended, err := etcd.Operations(ctx, f.client, last)
+			return newest(c, last, etcd.MaxOperations, func(ctx context.Context, f *fleet.Client) error {
+				ended, err := etcd.Operations(ctx, f.KV, last)
 				if err != nil && len(ended) == 0 {
-					return f.unreachable(err)
+					return f.Explain(err)
 				}
-				open, _, openErr := f.lease.Open(ctx)
+				open, _, openErr := f.Lease.Open(ctx)
 				now := time.Now()
 				out := records(open, ended, now)
 				out = out[:min(len(out), last)]
@@ -139,20 +140,15 @@ settings, or no operation has this ID.`,
 		Args:    exactly("ID"),
 
 		ValidArgsFunction: completeOperations,
-		RunE: func(c *cobra.Command, args []string) error {
-			f, err := openFleet(c)
-			if err != nil {
-				return err
-			}
-			defer f.close()
-			ctx, cancel := f.asking(c)
+		RunE: withFleet(func(c *cobra.Command, f *fleet.Client, args []string) error {
+			ctx, cancel := f.WithTimeout(c.Context())
 			defer cancel()
-			op, err := etcd.FindOperation(ctx, f.client, f.lease, args[0])
+			op, err := etcd.FindOperation(ctx, f.KV, f.Lease, args[0])
 			if errors.Is(err, etcd.ErrNoOperation) {
 				return config.Invalid(fmt.Errorf("there is no operation %s; to see all, run: suffrage operations list", args[0]))
 			}
 			if err != nil {
-				return f.unreachable(err)
+				return f.Explain(err)
 			}
 			r := recordOf(op, time.Now())
 			if wantsJSON(c) {
@@ -160,7 +156,7 @@ settings, or no operation has this ID.`,
 			}
 			r.print(c.OutOrStdout())
 			return nil
-		},
+		}),
 	}
 }
 
@@ -177,26 +173,21 @@ arguments or settings, or the host is not in the roster.`,
 		Example:           "  suffrage operations withdraw h3",
 		Args:              exactly("HOST"),
 		ValidArgsFunction: completeHosts,
-		RunE: func(c *cobra.Command, args []string) error {
-			f, err := openFleet(c)
-			if err != nil {
+		RunE: withFleet(func(c *cobra.Command, f *fleet.Client, args []string) error {
+			if err := f.CheckHosts(args[:1]); err != nil {
 				return err
 			}
-			defer f.close()
-			if err := f.known(args[:1]); err != nil {
-				return err
-			}
-			ctx, cancel := f.asking(c)
+			ctx, cancel := f.WithTimeout(c.Context())
 			defer cancel()
-			open, _, err := f.lease.Open(ctx)
+			open, _, err := f.Lease.Open(ctx)
 			if err != nil {
-				return f.unreachable(err)
+				return f.Explain(err)
 			}
 			id := ""
 			if open != nil {
 				id = open.ID
 			}
-			if err := f.withdraw(ctx, args[0], id); err != nil {
+			if err := withdraw(ctx, f, args[0], id); err != nil {
 				return err
 			}
 			if wantsJSON(c) {
@@ -204,16 +195,16 @@ arguments or settings, or the host is not in the roster.`,
 			}
 			fmt.Fprintf(c.OutOrStdout(), "no removal request is left for %s\n", args[0])
 			return nil
-		},
+		}),
 	}
 }
 
 // withdraw takes a removal back that is not of the open operation.
-func (f *fleet) withdraw(ctx context.Context, host, open string) error {
+func withdraw(ctx context.Context, f *fleet.Client, host, open string) error {
 	if !f.Settings.Distro().RemovesByNode {
-		return etcd.WithdrawStale(ctx, f.client, host, open)
+		return etcd.WithdrawStale(ctx, f.KV, host, open)
 	}
-	return f.nodes.Withdraw(ctx, host, func(there membership.Removal) error {
+	return f.Nodes.Withdraw(ctx, host, func(there membership.Removal) error {
 		if open != "" && there.Operation == open {
 			return fmt.Errorf("operation %s is open and cancels the request itself", open)
 		}
@@ -224,20 +215,20 @@ func (f *fleet) withdraw(ctx context.Context, host, open string) error {
 // completeOperations completes the IDs of operations, with what each is. A shell does not
 // wait long.
 func completeOperations(c *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
-	f, err := openFleet(c)
+	f, err := fleet.Open(configPath(c), progressOf(c))
 	if err != nil || len(args) > 0 {
 		return nil, cobra.ShellCompDirectiveNoFileComp
 	}
-	defer f.close()
-	ctx, cancel := context.WithTimeout(c.Context(), slowFrom)
+	defer f.Close()
+	ctx, cancel := context.WithTimeout(c.Context(), fleet.SlowAfter)
 	defer cancel()
 	var all []membership.Operation
-	if open, _, err := f.lease.Open(ctx); err == nil && open != nil {
+	if open, _, err := f.Lease.Open(ctx); err == nil && open != nil {
 		all = append(all, *open)
 	}
 	var ended []membership.Operation
 	if c.Name() != "stop" { // only what is open can be stopped
-		ended, _ = etcd.Operations(ctx, f.client, recent)
+		ended, _ = etcd.Operations(ctx, f.KV, fleet.RecentOperations)
 	}
 	var ids []string
 	for _, op := range append(all, ended...) {

@@ -6,6 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"suffrage/internal/config"
+	"suffrage/internal/fleet"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
 )
@@ -35,17 +36,17 @@ reason; 2 wrong arguments or settings, or no operation with this ID is open.`,
 }
 
 func stopOperation(c *cobra.Command, args []string) error {
-	f, err := openFleet(c)
+	f, err := fleet.Open(configPath(c), progressOf(c))
 	if err != nil {
 		return err
 	}
-	defer f.close()
-	ctx, cancel := f.asking(c)
-	open, _, err := f.lease.Open(ctx)
+	defer f.Close()
+	ctx, cancel := f.WithTimeout(c.Context())
+	open, _, err := f.Lease.Open(ctx)
 	cancel()
 	switch {
 	case err != nil:
-		return f.unreachable(err)
+		return f.Explain(err)
 	case open == nil || open.ID != args[0]:
 		return config.Invalid(fmt.Errorf("no operation %q is open: suffrage operations list shows them", args[0]))
 	}
@@ -58,20 +59,20 @@ func stopOperation(c *cobra.Command, args []string) error {
 	}
 	stop := membership.Stop{Operation: open.ID, By: s.By, At: s.At, Reason: s.Reason}
 	// The owner may have read the question for longer than a call may take.
-	ctx, cancel = f.asking(c)
+	ctx, cancel = f.WithTimeout(c.Context())
 	defer cancel()
-	policy, err := etcd.UpdatePolicy(ctx, f.client, func(p etcd.Policy) (etcd.Policy, error) {
+	policy, err := etcd.UpdatePolicy(ctx, f.KV, func(p etcd.Policy) (etcd.Policy, error) {
 		p.Stop = &stop
 		return p, nil
 	})
 	if err != nil {
-		return f.unreachable(err)
+		return f.Explain(err)
 	}
 	if wantsJSON(c) {
 		return printJSON(c.OutOrStdout(), stop)
 	}
 	fmt.Fprintf(c.OutOrStdout(), "operation %s will end where it is, requested by %s\n", open.ID, s.By)
-	if q, err := etcd.LoadRequest(ctx, f.client); err == nil && q != nil && q.Change() == membership.Resize {
+	if q, err := etcd.LoadRequest(ctx, f.KV); err == nil && q != nil && q.Change() == membership.Resize {
 		fmt.Fprintf(c.OutOrStdout(), "the next operation starts after the cooldown, for this request: %s; %s\n", q, lifts(*q))
 	}
 	if policy.Mode != nil && policy.Mode.Value != membership.Active {

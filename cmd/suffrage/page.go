@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"suffrage/fitness"
+	"suffrage/internal/fleet"
 	"suffrage/internal/page"
 	"suffrage/membership/control"
 	"suffrage/membership/etcd"
@@ -15,7 +16,7 @@ import (
 // pageSource is what the page shows: the newest round where this controller leads,
 // else a look of its own, at most one each round and only while somebody watches.
 type pageSource struct {
-	fleet   *fleet
+	fleet   *fleet.Client
 	loop    *control.Loop
 	history *page.History
 	leads   atomic.Pointer[etcd.Leadership] // nil while it stands by
@@ -32,7 +33,7 @@ func (p *pageSource) Look(ctx context.Context) (page.Look, error) {
 	if err == nil {
 		ctx, cancel := context.WithTimeout(ctx, p.fleet.Settings.Etcd.Timeout.Std())
 		defer cancel()
-		l.Address = p.fleet.sharedAddress(ctx)
+		l.Address = p.fleet.VirtualIP(ctx)
 	}
 	return l, err
 }
@@ -47,17 +48,17 @@ func (p *pageSource) look(ctx context.Context) (page.Look, error) {
 		return p.last, nil
 	}
 	if p.own == nil {
-		p.own = p.fleet.gatherer(nil)
+		p.own = p.fleet.NewGatherer(nil)
 	}
-	l, err := p.fleet.lookBy(ctx, p.own)
+	l, err := p.fleet.StateFrom(ctx, p.own)
 	if err != nil {
 		return page.Look{}, err
 	}
 	own := p.own
-	p.last = page.Look{Inputs: l.in, Decision: l.d, Rollout: l.rollout, Note: l.leaderNote,
+	p.last = page.Look{Inputs: l.Inputs, Decision: l.Decision, Rollout: l.Rollout, Note: l.ControllerNote,
 		Series: func(host string) []fitness.Series { return own.Series(host) }}
-	if l.leader != nil {
-		p.last.Controller, p.last.Since = l.leader.Host, l.leader.Since
+	if l.Controller != nil {
+		p.last.Controller, p.last.Since = l.Controller.Host, l.Controller.Since
 	}
 	p.history.Take(p.last.Round())
 	p.at = time.Now()

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"suffrage/internal/fleet"
 	"suffrage/internal/page"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
@@ -15,7 +16,7 @@ import (
 
 // pageOwner does what is said through the page, as the commands of the same names do.
 type pageOwner struct {
-	fleet  *fleet
+	fleet  *fleet.Client
 	source *pageSource
 }
 
@@ -23,7 +24,7 @@ type pageOwner struct {
 func (p pageOwner) Ask(ctx context.Context, o page.Order) (page.Question, error) {
 	var none page.Question
 	for _, h := range []string{o.Host, o.In} {
-		if _, there := p.fleet.roster().ByName(h); h != "" && !there {
+		if _, there := p.fleet.Roster().ByName(h); h != "" && !there {
 			return none, fmt.Errorf("the roster has no host %.70q", h)
 		}
 	}
@@ -67,16 +68,16 @@ func (p pageOwner) askMark(ctx context.Context, host string, m marking) (q page.
 	if err != nil {
 		return q, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, p.fleet.callTimeout())
+	ctx, cancel := context.WithTimeout(ctx, p.fleet.CallTimeout())
 	defer cancel()
-	said, err := etcd.Marks(ctx, p.fleet.client) // the look may be from before the newest word
+	said, err := etcd.Marks(ctx, p.fleet.KV) // the look may be from before the newest word
 	if err != nil {
-		return q, p.fleet.unreachable(err)
+		return q, p.fleet.Explain(err)
 	}
 	now, next := said[host], said[host]
 	m.set(&next, membership.Say{By: "the owner", At: l.Inputs.Now})
-	without, _, nodeErr := p.fleet.withNode(ctx, host, now)
-	with, note, _ := p.fleet.withNode(ctx, host, next)
+	without, _, nodeErr := withNode(ctx, p.fleet, host, now)
+	with, note, _ := withNode(ctx, p.fleet, host, next)
 	becomes := fmt.Sprintf("%s is %s, and becomes %s: %s.", host, now.Word(), next.Word(), m.short)
 	if now.Word() == next.Word() {
 		becomes = fmt.Sprintf("%s is %s, and stays so: %s.", host, now.Word(), m.short)
@@ -157,20 +158,20 @@ func (p pageOwner) Do(ctx context.Context, o page.Order, by, reason string) (str
 	if reason, err = oneLine(reason); err != nil {
 		return "", fmt.Errorf("why: %w", err)
 	}
-	ctx, cancel := context.WithTimeout(ctx, p.fleet.callTimeout())
+	ctx, cancel := context.WithTimeout(ctx, p.fleet.CallTimeout())
 	defer cancel()
 	say := membership.Say{By: by, At: time.Now().UTC().Truncate(time.Second), Reason: reason}
 	switch o.Verb {
 	case "swap":
 		q := membership.Request{Out: o.Host, In: o.In, By: by, At: time.Now().UTC(), Reason: reason}
-		if err := etcd.PutRequest(ctx, p.fleet.client, q); err != nil {
-			return "", p.fleet.notAsked(err)
+		if err := etcd.PutRequest(ctx, p.fleet.KV, q); err != nil {
+			return "", notAsked(p.fleet, err)
 		}
 		return fmt.Sprintf("requested: %s, by %s; the leading controller carries it out or refuses it", asked(q), by), nil
 	case "pause", "resume":
 		say.Value = o.Verb == "pause"
-		if err := p.fleet.pause(ctx, say); err != nil {
-			return "", p.fleet.unreachable(err)
+		if err := setPause(ctx, p.fleet, say); err != nil {
+			return "", p.fleet.Explain(err)
 		}
 		return o.Verb + "d by " + by, nil
 	}
@@ -178,12 +179,12 @@ func (p pageOwner) Do(ctx context.Context, o page.Order, by, reason string) (str
 	if err != nil {
 		return "", err
 	}
-	mark, err := p.fleet.mark(ctx, o.Host, m, say)
+	mark, err := setMark(ctx, p.fleet, o.Host, m, say)
 	if err != nil {
-		return "", p.fleet.unreachable(err)
+		return "", p.fleet.Explain(err)
 	}
 	done := fmt.Sprintf("%s is %s, set by %s", o.Host, mark.Word(), by)
-	switch _, note, err := p.fleet.withNode(ctx, o.Host, mark); {
+	switch _, note, err := withNode(ctx, p.fleet, o.Host, mark); {
 	case err != nil: // it was said all the same
 		done += "; " + err.Error()
 	case note != "":

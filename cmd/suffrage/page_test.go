@@ -9,9 +9,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/spf13/cobra"
 	"k8s.io/client-go/rest"
 
+	"suffrage/internal/fleet"
 	"suffrage/internal/identity"
 	"suffrage/internal/member/membertest"
 	"suffrage/internal/page"
@@ -25,13 +25,11 @@ import (
 // What is said through the page is what the commands say, against a real etcd.
 func TestPageOwner(t *testing.T) {
 	m := membertest.New(t, membertest.Options{Size: 1})
-	c := &cobra.Command{}
-	c.Flags().String("config", newOwner(t, m.Members[0]).settings, "")
-	f, err := openFleet(c)
+	f, err := fleet.Open(newOwner(t, m.Members[0]).settings, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { _ = f.close() })
+	t.Cleanup(func() { _ = f.Close() })
 	p := pageOwner{f, &pageSource{fleet: f, loop: &control.Loop{}, history: &page.History{}}}
 
 	for _, c := range []struct {
@@ -64,7 +62,7 @@ func TestPageOwner(t *testing.T) {
 			t.Errorf("%s: says %q, %v; want %q", c.order, said, err, c.says)
 		}
 	}
-	policy, err := etcd.LoadPolicy(t.Context(), f.client)
+	policy, err := etcd.LoadPolicy(t.Context(), f.KV)
 	if err != nil || policy.Paused == nil || policy.Paused.Value || !strings.HasPrefix(policy.Paused.By, "anna, through the page") || policy.Paused.Reason != "to try" {
 		t.Errorf("%+v, %v", policy.Paused, err)
 	}
@@ -78,10 +76,10 @@ func TestPageOwner(t *testing.T) {
 		fmt.Fprint(w, `{"kind":"PartialObjectMetadataList","apiVersion":"meta.k8s.io/v1","items":[{"metadata":{"name":"h1","annotations":{"suffrage.io/pinned":"true"}}}]}`)
 	}))
 	t.Cleanup(api.Close)
-	if f.nodes, err = kube.New(&rest.Config{Host: api.URL}); err != nil {
+	if f.Nodes, err = kube.New(&rest.Config{Host: api.URL}); err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(f.nodes.Close)
+	t.Cleanup(f.Nodes.Close)
 	const onNode = "its Node has annotations too, and with them it is pinned: kubectl describe node h1"
 	unpin := page.Order{Verb: "unpin", Host: "h1"}
 	q, err := p.Ask(t.Context(), unpin)
@@ -95,7 +93,7 @@ func TestPageOwner(t *testing.T) {
 	if said, err := p.Do(t.Context(), unpin, "anna", ""); err != nil || !strings.Contains(said, "set by anna; what its Node says cannot be read") {
 		t.Errorf("said: %q, %v", said, err)
 	}
-	f.nodes = nil
+	f.Nodes = nil
 
 	// A look of its own, since this controller leads nothing.
 	l, err := p.source.Look(t.Context())
@@ -121,7 +119,7 @@ func TestPageShowsASwapInDryRun(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	f := &fleet{Settings: settings.Default(), roster: func() *identity.Roster { return roster }}
+	f := &fleet.Client{Settings: settings.Default(), Roster: func() *identity.Roster { return roster }}
 	look := pagetest.Fleet{}.Look(time.Now())
 	p := pageOwner{f, &pageSource{fleet: f, loop: &control.Loop{}, history: &page.History{}, last: look, at: time.Now().Add(time.Hour)}}
 	q, err := p.Ask(t.Context(), page.Order{Verb: "swap", Host: "h3", In: "h4"})

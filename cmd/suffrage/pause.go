@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"suffrage/internal/fleet"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
 )
@@ -50,23 +51,23 @@ func newResumeCmd() *cobra.Command {
 func pauseCmd(pause bool, c *cobra.Command) *cobra.Command {
 	c.Args = exactly()
 	c.RunE = func(c *cobra.Command, _ []string) error {
-		f, err := openFleet(c)
+		f, err := fleet.Open(configPath(c), progressOf(c))
 		if err != nil {
 			return err
 		}
-		defer f.close()
-		ctx, cancel := f.asking(c)
+		defer f.Close()
+		ctx, cancel := f.WithTimeout(c.Context())
 		defer cancel()
 		s, err := saidBy(c)
 		if err != nil {
 			return err
 		}
 		say := membership.Say{Value: pause, By: s.By, At: s.At, Reason: s.Reason}
-		if err := f.pause(ctx, say); err != nil {
-			return f.unreachable(err)
+		if err := setPause(ctx, f, say); err != nil {
+			return f.Explain(err)
 		}
 		shown := PauseShown{Paused: say}
-		open, _, err := f.lease.Open(ctx)
+		open, _, err := f.Lease.Open(ctx)
 		if err == nil && open != nil {
 			shown.Open = open.ID
 		}
@@ -91,9 +92,9 @@ func pauseCmd(pause bool, c *cobra.Command) *cobra.Command {
 	return c
 }
 
-// pause writes down that nothing new is started, or that it may be.
-func (f *fleet) pause(ctx context.Context, say membership.Say) error {
-	_, err := etcd.UpdatePolicy(ctx, f.client, func(p etcd.Policy) (etcd.Policy, error) {
+// setPause writes down that nothing new is started, or that it may be.
+func setPause(ctx context.Context, f *fleet.Client, say membership.Say) error {
+	_, err := etcd.UpdatePolicy(ctx, f.KV, func(p etcd.Policy) (etcd.Policy, error) {
 		p.Paused = &say
 		return p, nil
 	})

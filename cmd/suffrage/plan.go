@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"suffrage/internal/fleet"
 	"suffrage/membership"
 )
 
@@ -19,7 +20,7 @@ what would resolve it. It changes nothing.`,
 		Example: "  suffrage plan\n  suffrage plan -o json | jq -r '.refusals[].code'",
 		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			return looking(c, func(_ *fleet, l look) error { return printDecision(c, l.d) })
+			return useState(c, func(_ *fleet.Client, l fleet.State) error { return printDecision(c, l.Decision) })
 		},
 	}
 }

@@ -13,6 +13,7 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/config"
+	"suffrage/internal/fleet"
 	"suffrage/membership"
 	"suffrage/membership/control"
 )
@@ -43,16 +44,16 @@ checked; 2 wrong arguments or settings.`,
 		if *lasts < 0 || *lasts > 720*time.Hour {
 			return config.Invalid(fmt.Errorf("--for %v: allowed are 0s to 720h", *lasts))
 		}
-		f, err := openFleet(c)
+		f, err := fleet.Open(configPath(c), progressOf(c))
 		if err != nil {
 			return err
 		}
-		defer f.close()
-		f.checkSplit(c)
-		if err := f.known(args); err != nil {
+		defer f.Close()
+		f.CheckSplit(c.Context())
+		if err := f.CheckHosts(args); err != nil {
 			return err
 		}
-		q := &qualifying{fleet: f, gatherer: f.gatherer(nil), asked: args, tell: c.ErrOrStderr()}
+		q := &qualifying{fleet: f, gatherer: f.NewGatherer(nil), asked: args, tell: c.ErrOrStderr()}
 		if err := q.run(c, *lasts); err != nil {
 			return err
 		}
@@ -96,7 +97,7 @@ type WorstTrip struct {
 
 // qualifying looks at hosts for a while.
 type qualifying struct {
-	fleet    *fleet
+	fleet    *fleet.Client
 	gatherer *control.Gatherer
 	asked    []string // none for all
 	tell     io.Writer
@@ -105,8 +106,8 @@ type qualifying struct {
 
 // run looks once, or until the time is over or somebody has had enough.
 func (q *qualifying) run(c *cobra.Command, lasts time.Duration) error {
-	stop := noteSlow(c, q.fleet.askedOf())
-	in, err := q.fleet.gather(c.Context(), q.gatherer)
+	stop := q.fleet.ReportSlowGather()
+	in, err := q.fleet.Gather(c.Context(), q.gatherer)
 	stop()
 	if err != nil {
 		return err
@@ -127,7 +128,7 @@ func (q *qualifying) run(c *cobra.Command, lasts time.Duration) error {
 			return nil
 		case <-tick.C:
 		}
-		in, err := q.fleet.gather(ctx, q.gatherer)
+		in, err := q.fleet.Gather(ctx, q.gatherer)
 		switch {
 		case ctx.Err() != nil:
 			return nil
@@ -260,7 +261,7 @@ func (q *qualifying) printFirst(w io.Writer) {
 	default:
 		fmt.Fprintf(w, "\n%s\n\nmember:\n  initial_cluster:\n", wrap(fmt.Sprintf("There is no etcd yet. The best first voters are %s. Put this into suffrage.yaml on each of them:", strings.Join(first, ", ")), ""))
 		for _, h := range first {
-			fmt.Fprintf(w, "    %s: %s\n", h, q.fleet.peerURL(h))
+			fmt.Fprintf(w, "    %s: %s\n", h, q.fleet.PeerURL(h))
 		}
 		fmt.Fprintf(w, "\nThen run this on each of them, first on %s:\n\nsuffrage cluster create\n", first[0])
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"suffrage/fitness"
+	"suffrage/internal/fleet"
 	"suffrage/internal/identity"
 	"suffrage/internal/page/pagetest"
 	"suffrage/internal/settings"
@@ -102,7 +103,7 @@ func TestQualifyingForTheFirstCluster(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		q := &qualifying{tell: io.Discard, fleet: &fleet{Settings: settings.Default(), roster: func() *identity.Roster { return roster }}}
+		q := &qualifying{tell: io.Discard, fleet: &fleet.Client{Settings: settings.Default(), Roster: func() *identity.Roster { return roster }}}
 		q.add(in)
 		var got []string
 		for _, h := range q.hosts {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"suffrage/internal/fleet"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
 )
@@ -31,29 +32,29 @@ the host is not in the roster.`,
 		Args:              exactly("HOST"),
 		ValidArgsFunction: completeHosts,
 		RunE: func(c *cobra.Command, args []string) error {
-			return saying(c, args, func(f *fleet, s said) error {
-				ctx, cancel := f.asking(c)
+			return saying(c, args, func(f *fleet.Client, s said) error {
+				ctx, cancel := f.WithTimeout(c.Context())
 				defer cancel()
 				// The clocks of the owner and of the controller may differ. An operation that has ended came
 				// first all the same.
-				ended, err := etcd.Operations(ctx, f.client, recent)
+				ended, err := etcd.Operations(ctx, f.KV, fleet.RecentOperations)
 				if err != nil {
-					return f.unreachable(err)
+					return f.Explain(err)
 				}
 				for _, op := range ended {
 					if slices.Contains(op.About(), args[0]) && op.Ended.After(s.At) {
 						s.At = op.Ended
 					}
 				}
-				mark, err := etcd.UpdateMark(ctx, f.client, args[0], func(m membership.Mark) (membership.Mark, error) {
+				mark, err := etcd.UpdateMark(ctx, f.KV, args[0], func(m membership.Mark) (membership.Mark, error) {
 					m.Cleared = &membership.Say{Value: true, By: s.By, At: s.At, Reason: s.Reason}
 					return m, nil
 				})
 				if err != nil {
-					return f.unreachable(err)
+					return f.Explain(err)
 				}
 				if wantsJSON(c) {
-					h, _ := f.roster().ByName(args[0])
+					h, _ := f.Roster().ByName(args[0])
 					return printJSON(c.OutOrStdout(), HostMark{h.Name, h.Address.String(), mark, mark.Word()})
 				}
 				fmt.Fprintf(c.OutOrStdout(), "%s can be tried again, requested by %s\n", args[0], s.By)

@@ -9,6 +9,7 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/config"
+	"suffrage/internal/fleet"
 	"suffrage/membership"
 )
 
@@ -61,30 +62,30 @@ func askRegrade(c *cobra.Command, args []string) error {
 	if err := q.Validate(); err != nil {
 		return config.Invalid(fmt.Errorf("suffrage regrade: %w", err))
 	}
-	f, err := openFleet(c)
+	f, err := fleet.Open(configPath(c), progressOf(c))
 	if err != nil {
 		return err
 	}
-	defer f.close()
-	if err := f.known(args[:1]); err != nil {
+	defer f.Close()
+	if err := f.CheckHosts(args[:1]); err != nil {
 		return err
 	}
-	l, err := f.looked(c)
+	l, err := f.Inspect(c.Context())
 	if err != nil {
 		return err
 	}
-	if h, ok := l.in.View.HostNamed(q.Regrade); ok && h.Grade() == q.To && l.in.Open == nil {
+	if h, ok := l.Inputs.View.HostNamed(q.Regrade); ok && h.Grade() == q.To && l.Inputs.Open == nil {
 		fmt.Fprintf(c.ErrOrStderr(), "%s is %s already\n", q.Regrade, q.To)
 		return nil
 	}
-	if err := requestDecided(c, l.in, q); err != nil {
+	if err := requestDecided(c, l.Inputs, q); err != nil {
 		return err
 	}
-	l.noteController(c)
+	noteController(c, l)
 	if err := confirm(c, fmt.Sprintf("K3s on %s will restart as %s. The other voters must manage without it meanwhile.", q.Regrade, q.To)); err != nil {
 		return err
 	}
-	op, err := f.ask(c, q, l.in.Operations)
+	op, err := submit(c, f, q, l.Inputs.Operations)
 	if err != nil {
 		return err
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"suffrage/internal/config"
+	"suffrage/internal/fleet"
 	"suffrage/membership"
 )
 
@@ -44,44 +45,44 @@ confirmed.`,
 }
 
 func removeDead(c *cobra.Command, args []string) error {
-	return saying(c, args, func(f *fleet, s said) error { return f.removeDead(c, args[0], s) })
+	return saying(c, args, func(f *fleet.Client, s said) error { return removeDead2(c, f, args[0], s) })
 }
 
-func (f *fleet) removeDead(c *cobra.Command, host string, s said) error {
-	l, err := f.looked(c)
+func removeDead2(c *cobra.Command, f *fleet.Client, host string, s said) error {
+	l, err := f.Inspect(c.Context())
 	if err != nil {
 		return err
 	}
-	if l.in.View.Error != "" {
-		return fmt.Errorf("nothing was requested: %s; without a quorum no member can be removed: docs/refusals.md#membership-unknown", l.in.View.Error)
+	if l.Inputs.View.Error != "" {
+		return fmt.Errorf("nothing was requested: %s; without a quorum no member can be removed: docs/refusals.md#membership-unknown", l.Inputs.View.Error)
 	}
-	i := slices.IndexFunc(l.in.View.Members, func(m membership.Member) bool { return m.Host == host })
+	i := slices.IndexFunc(l.Inputs.View.Members, func(m membership.Member) bool { return m.Host == host })
 	if i < 0 {
 		return fmt.Errorf("nothing was requested: no member of %s is listed, so there is none to remove", host)
 	}
-	q := membership.Request{Dead: host, Member: l.in.View.Members[i].ID, By: s.By, At: time.Now().UTC(), Reason: s.Reason}
+	q := membership.Request{Dead: host, Member: l.Inputs.View.Members[i].ID, By: s.By, At: time.Now().UTC(), Reason: s.Reason}
 	if err := q.Validate(); err != nil {
 		return config.Invalid(fmt.Errorf("suffrage remove-dead: %w", err))
 	}
-	if err := requestDecided(c, l.in, q); err != nil {
+	if err := requestDecided(c, l.Inputs, q); err != nil {
 		return err
 	}
-	l.noteController(c)
-	showDead(c.ErrOrStderr(), l.in, q)
+	noteController(c, l)
+	showDead(c.ErrOrStderr(), l.Inputs, q)
 	if f.Settings.Distro().JoinsItself {
 		fmt.Fprintf(c.ErrOrStderr(), "If %s comes back, its K3s may join again. Keep the host off. In mode active Suffrage fences it and stops K3s there once its agent answers (docs/k3s.md).\n", host)
 	}
 	if err := confirmText(c, fmt.Sprintf("remove %s %s", host, q.Member)); err != nil {
 		return err
 	}
-	op, err := f.ask(c, q, l.in.Operations)
+	op, err := submit(c, f, q, l.Inputs.Operations)
 	if err != nil {
 		return err
 	}
 	if err := printAsked(c, op); err != nil {
 		return err
 	}
-	afterwards(c.ErrOrStderr(), op, l.in.Policy)
+	afterwards(c.ErrOrStderr(), op, l.Inputs.Policy)
 	return nil
 }
 

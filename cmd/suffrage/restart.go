@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"suffrage/internal/fleet"
 	"suffrage/membership"
 	"suffrage/membership/control"
 	"suffrage/membership/etcd"
@@ -22,17 +23,17 @@ const wellTime = 2 * time.Minute
 
 // restartVoters restarts the etcd of these hosts through their agents, or of all voters, one after the other. Each
 // restart waits until all voters are well. The Lease is held, so that no vote moves meanwhile.
-func (f *fleet) restartVoters(c *cobra.Command, hosts ...string) error {
-	return f.holding(c, "restart etcd", func(ctx context.Context, o *control.Operator, open func() (*membership.Operation, error)) error {
+func restartVoters(c *cobra.Command, f *fleet.Client, hosts ...string) error {
+	return f.WithLease(c.Context(), "restart etcd", f.Progress, func(ctx context.Context, o *control.Operator, open func() (*membership.Operation, error)) error {
 		if err := idle(open); err != nil {
 			return err
 		}
-		if d, err := etcd.LoadDowntime(ctx, f.client); err != nil {
+		if d, err := etcd.LoadDowntime(ctx, f.KV); err != nil {
 			return err
 		} else if d != nil { // it may still answer, and be switched off at any moment
 			return fmt.Errorf("%s is %s; when it runs again: %s", d.Host, d, d.BackUp())
 		}
-		voters, err := f.well(ctx)
+		voters, err := well(ctx, f)
 		if err != nil {
 			return err
 		}
@@ -43,7 +44,7 @@ func (f *fleet) restartVoters(c *cobra.Command, hosts ...string) error {
 			voters = slices.DeleteFunc(voters, func(m membership.Member) bool { return !slices.Contains(hosts, m.Label()) })
 		}
 		for _, m := range voters {
-			if err := f.restartVoter(ctx, c, o, m); err != nil {
+			if err := restartVoter(ctx, f, c, o, m); err != nil {
 				return err
 			}
 		}
@@ -51,32 +52,32 @@ func (f *fleet) restartVoters(c *cobra.Command, hosts ...string) error {
 	})
 }
 
-func (f *fleet) restartVoter(ctx context.Context, c *cobra.Command, o *control.Operator, m membership.Member) error {
-	if _, err := f.well(ctx); err != nil {
+func restartVoter(ctx context.Context, f *fleet.Client, c *cobra.Command, o *control.Operator, m membership.Member) error {
+	if _, err := well(ctx, f); err != nil {
 		return err
 	}
-	l, err := f.look(ctx)
+	l, err := f.State(ctx)
 	if err != nil {
 		return err
 	}
-	if err := f.maintainer(telling(c)).LeadAway(ctx, o, l.in, m.Label(), caller()); err != nil {
+	if err := f.Maintainer(progressOf(c)).LeadAway(ctx, o, l.Inputs, m.Label(), caller()); err != nil {
 		return err
 	}
 	fmt.Fprintf(c.ErrOrStderr(), "Restarting etcd on %s\n", m.Label())
 	if err := o.Restart(ctx, m.Label(), m.ID, "certificates"); err != nil {
 		return err
 	}
-	_, err = f.well(ctx)
+	_, err = well(ctx, f)
 	return err
 }
 
 // well waits until all voters answer, have caught up and name one leader, and returns them with the leader last.
-func (f *fleet) well(ctx context.Context) ([]membership.Member, error) {
+func well(ctx context.Context, f *fleet.Client) ([]membership.Member, error) {
 	ctx, cancel := context.WithTimeout(ctx, wellTime)
 	defer cancel()
 	for {
 		v := membership.View{}
-		etcd.NewObserver(f.Settings.Etcd, etcd.Options{HostOf: f.hostOf, ReadOnly: true}).Observe(ctx).Fill(&v)
+		fleet.Observe(ctx, f.Settings.Etcd, f.Roster()).Fill(&v)
 		voters, why := slices.Clone(v.Voters()), v.Error
 		var top uint64
 		for _, m := range voters {
@@ -105,9 +106,9 @@ func (f *fleet) well(ctx context.Context) ([]membership.Member, error) {
 }
 
 // etcdOf is where the etcd of each member serves clients, by host.
-func (f *fleet) etcdOf(ctx context.Context) map[string]netip.AddrPort {
+func etcdOf(ctx context.Context, f *fleet.Client) map[string]netip.AddrPort {
 	out := map[string]netip.AddrPort{}
-	for _, m := range etcd.NewObserver(f.Settings.Etcd, etcd.Options{HostOf: f.hostOf, ReadOnly: true}).Observe(ctx).Members {
+	for _, m := range fleet.Observe(ctx, f.Settings.Etcd, f.Roster()).Members {
 		for _, client := range m.ClientURLs {
 			u, err := url.Parse(client)
 			if err != nil {

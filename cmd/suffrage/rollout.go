@@ -11,6 +11,7 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/config"
+	"suffrage/internal/fleet"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
 )
@@ -73,7 +74,7 @@ settings, or not confirmed.`,
 				}
 				r.To = &u
 			}
-			return saying(c, nil, func(f *fleet, s said) error { return f.rollOut(c, r, s) })
+			return saying(c, nil, func(f *fleet.Client, s said) error { return rollOut(c, f, r, s) })
 		},
 	}
 	if work == membership.RunProgram {
@@ -110,53 +111,53 @@ func workTime(work membership.Work) time.Duration {
 }
 
 // rollOut asks for a rollout and follows it.
-func (f *fleet) rollOut(c *cobra.Command, r membership.Rollout, s said) error {
+func rollOut(c *cobra.Command, f *fleet.Client, r membership.Rollout, s said) error {
 	if f.Settings.Agentless() {
 		return fmt.Errorf("a rollout needs Suffrage's agents on the hosts; without them, take each host down yourself: suffrage host down HOST")
 	}
-	l, err := f.looked(c)
+	l, err := f.Inspect(c.Context())
 	if err != nil {
 		return err
 	}
 	pods := drainingAs(c, f.Settings, 0)
-	r.By, r.Reason, r.NoDrain, r.DeleteEmptyDirData = s.By, s.Reason, pods.off || r.Work == membership.RestartEtcd, pods.deleteEmptyDirData
-	r = membership.NewRollout(l.in, r)
+	r.By, r.Reason, r.NoDrain, r.DeleteEmptyDirData = s.By, s.Reason, pods.Disabled || r.Work == membership.RestartEtcd, pods.DeleteEmptyDirData
+	r = membership.NewRollout(l.Inputs, r)
 	if err := r.Validate(); err != nil {
 		return config.Invalid(fmt.Errorf("%s: %w", c.CommandPath(), err))
 	}
 	all, question := r, fmt.Sprintf("%s will go through %d hosts, one after the other.", r, len(r.Hosts))
-	if there := l.rollout; there != nil && r.Continues(*there) {
+	if there := l.Rollout; there != nil && r.Continues(*there) {
 		all = there.Continue(r)
 		question = fmt.Sprintf("%s continues where it stopped, with %s.", r, strings.Join(all.Left(), ", "))
 	}
-	if err := f.canRollOut(c, l.in, all); err != nil {
+	if err := canRollOut(c, f, l.Inputs, all); err != nil {
 		return err
 	}
-	l.noteController(c)
+	noteController(c, l)
 	if err := confirm(c, question); err != nil {
 		return err
 	}
-	if !l.in.Policy.Distro().MovesVotes { // no agent has an etcd of its own there
-		saved, err := f.saveSnapshot(c, membership.Saver(l.in), f.Settings.Snapshots.Dir)
+	if !l.Inputs.Policy.Distro().MovesVotes { // no agent has an etcd of its own there
+		saved, err := saveSnapshot(c, f, membership.Saver(l.Inputs), f.Settings.Snapshots.Dir)
 		if err != nil {
 			return fmt.Errorf("nothing was begun, because there is no snapshot: %w", err)
 		}
 		r.Snapshot = saved.Path
 	}
-	ctx, cancel := f.asking(c)
+	ctx, cancel := f.WithTimeout(c.Context())
 	defer cancel()
-	r, err = etcd.BeginRollout(ctx, f.client, nil, r, etcd.Word{At: s.At, By: s.By, What: r.String(), Reason: s.Reason})
+	r, err = etcd.BeginRollout(ctx, f.KV, nil, r, etcd.Word{At: s.At, By: s.By, What: r.String(), Reason: s.Reason})
 	if errors.As(err, new(*etcd.RolloutRunsError)) {
 		return fmt.Errorf("nothing was begun: %w; wait for its end, or: suffrage rollout stop", err)
 	}
 	if err != nil {
-		return f.unreachable(err)
+		return f.Explain(err)
 	}
-	return f.followRollout(c, r.ID)
+	return followRollout(c, f, r.ID)
 }
 
 // canRollOut refuses what would stop at the first host anyway.
-func (f *fleet) canRollOut(c *cobra.Command, in membership.Inputs, r membership.Rollout) error {
+func canRollOut(c *cobra.Command, f *fleet.Client, in membership.Inputs, r membership.Rollout) error {
 	if r.Work == membership.RestartEtcd && !in.Policy.Distro().MovesVotes {
 		return errors.New("nothing was begun: Suffrage does not run etcd here (flavour: external); restart it with a program of yours: suffrage rollout run NAME")
 	}
@@ -186,7 +187,7 @@ func (f *fleet) canRollOut(c *cobra.Command, in membership.Inputs, r membership.
 		if r.Work != membership.RunProgram {
 			continue
 		}
-		ran, err := f.agents.Ran(c.Context(), host, r.Program)
+		ran, err := f.Agents.Ran(c.Context(), host, r.Program)
 		if err != nil {
 			lacks = append(lacks, err.Error())
 		} else if ran.Lacks != "" {
@@ -200,10 +201,10 @@ func (f *fleet) canRollOut(c *cobra.Command, in membership.Inputs, r membership.
 }
 
 // followRollout reports until the rollout has ended.
-func (f *fleet) followRollout(c *cobra.Command, id string) error {
+func followRollout(c *cobra.Command, f *fleet.Client, id string) error {
 	w := followed{c: c}
 	for {
-		r, err := f.rollout(c)
+		r, err := f.Rollout(c.Context())
 		switch {
 		case c.Context().Err() != nil:
 			return fmt.Errorf("this report ended; the controller continues: suffrage rollout status")
@@ -221,14 +222,4 @@ func (f *fleet) followRollout(c *cobra.Command, id string) error {
 		case <-time.After(followEvery):
 		}
 	}
-}
-
-func (f *fleet) rollout(c *cobra.Command) (*membership.Rollout, error) {
-	ctx, cancel := f.asking(c)
-	defer cancel()
-	r, err := etcd.LoadRollout(ctx, f.client)
-	if err != nil {
-		return nil, f.unreachable(err)
-	}
-	return r, nil
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"suffrage/internal/fleet"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
 )
@@ -23,18 +24,13 @@ Exit codes: 0 it is running or done, or there was none; 1 it stopped, or etcd do
 not answer.`,
 		Example: "  suffrage rollout status -o json | jq -r .state",
 		Args:    cobra.NoArgs,
-		RunE: func(c *cobra.Command, _ []string) error {
-			f, err := openFleet(c)
-			if err != nil {
-				return err
-			}
-			defer f.close()
-			r, err := f.rollout(c)
+		RunE: withFleet(func(c *cobra.Command, f *fleet.Client, _ []string) error {
+			r, err := f.Rollout(c.Context())
 			if err != nil {
 				return err
 			}
 			return printRollout(c, r)
-		},
+		}),
 	}
 }
 
@@ -47,11 +43,11 @@ command that began the rollout.`,
 		Example: `  suffrage rollout stop --reason "wait until tonight"`,
 		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			return saying(c, nil, func(f *fleet, s said) error {
-				ctx, cancel := f.asking(c)
+			return saying(c, nil, func(f *fleet.Client, s said) error {
+				ctx, cancel := f.WithTimeout(c.Context())
 				defer cancel()
 				var now membership.Rollout
-				err := etcd.ChangeRollout(ctx, f.client, nil, func(there *membership.Rollout) (*membership.Rollout, error) {
+				err := etcd.ChangeRollout(ctx, f.KV, nil, func(there *membership.Rollout) (*membership.Rollout, error) {
 					if there == nil || there.State != membership.RolloutRuns {
 						return nil, errNoRollout
 					}
@@ -63,7 +59,7 @@ command that began the rollout.`,
 				case errors.Is(err, errNoRollout):
 					return errNoRollout
 				case err != nil:
-					return f.unreachable(err)
+					return f.Explain(err)
 				case wantsJSON(c):
 					return printJSON(c.OutOrStdout(), now)
 				}

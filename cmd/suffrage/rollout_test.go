@@ -1,8 +1,6 @@
 package main
 
 import (
-	"errors"
-	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -10,9 +8,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"suffrage/fitness"
-	"suffrage/internal/agent"
+	"suffrage/internal/fleet"
 	"suffrage/membership"
-	"suffrage/membership/host"
 )
 
 // The command to continue does the same as the one that began the rollout.
@@ -60,7 +57,7 @@ func TestRolloutIsRefusedAtOnce(t *testing.T) {
 		c := &cobra.Command{}
 		var said strings.Builder
 		c.SetErr(&said)
-		err := (&fleet{}).canRollOut(c, in, membership.NewRollout(in, membership.Rollout{Work: membership.RebootHost}))
+		err := canRollOut(c, &fleet.Client{}, in, membership.NewRollout(in, membership.Rollout{Work: membership.RebootHost}))
 		if (err == nil) != (tt.want == "") || err != nil && !strings.Contains(err.Error(), tt.want) {
 			t.Errorf("%s: %v", tt.why, err)
 		}
@@ -68,27 +65,8 @@ func TestRolloutIsRefusedAtOnce(t *testing.T) {
 			t.Errorf("%s: it says %q", tt.why, said.String())
 		}
 		in.Policy.Flavour = membership.External
-		if err := (&fleet{}).canRollOut(c, in, membership.Rollout{Work: membership.RestartEtcd}); err == nil || !strings.Contains(err.Error(), "suffrage rollout run NAME") {
+		if err := canRollOut(c, &fleet.Client{}, in, membership.Rollout{Work: membership.RestartEtcd}); err == nil || !strings.Contains(err.Error(), "suffrage rollout run NAME") {
 			t.Errorf("somebody else runs etcd: %v", err)
-		}
-	}
-}
-
-// A new controller waits for the snapshot that the last one ordered.
-func TestSnapshotThatGoesOn(t *testing.T) {
-	busy := host.Refuse(host.OrderUnderWay, "this host carries out another order").Err("h2", host.Order{})
-	for _, tt := range []struct {
-		verb membership.Verb
-		err  error
-		want bool
-	}{
-		{membership.SaveSnapshot, busy, true},
-		{membership.Reboot, busy, false},
-		{membership.Reboot, fmt.Errorf("h2: %w", agent.ErrUnknown), true},
-		{membership.SaveSnapshot, errors.New("the disk is full"), false},
-	} {
-		if got := unanswered(tt.verb, tt.err); got != tt.want {
-			t.Errorf("%s, %v: %v", tt.verb, tt.err, got)
 		}
 	}
 }

@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"path/filepath"
 	"time"
@@ -10,12 +9,10 @@ import (
 	"suffrage/fitness"
 	"suffrage/internal/agent"
 	"suffrage/internal/config"
+	"suffrage/internal/fleet"
 	"suffrage/internal/identity"
 	"suffrage/internal/member"
 	"suffrage/internal/settings"
-	"suffrage/membership"
-	"suffrage/membership/control"
-	"suffrage/membership/etcd"
 	"suffrage/membership/host"
 	"suffrage/snapshots"
 )
@@ -111,7 +108,7 @@ func saveOwnSnapshot(ctx context.Context, s settings.Settings) (fitness.Snapshot
 	if err != nil {
 		return none, err
 	}
-	ob := etcd.NewObserver(s.Etcd, etcd.Options{HostOf: hostOf(roster), ReadOnly: true}).Observe(ctx)
+	ob := fleet.Observe(ctx, s.Etcd, roster)
 	src, err := snapshots.SourceOf(ob, s.Etcd, s.Host)
 	if err != nil {
 		return none, err
@@ -122,24 +119,3 @@ func saveOwnSnapshot(ctx context.Context, s settings.Settings) (fitness.Snapshot
 	}
 	return fitness.SnapshotFacts{File: got.Path, Revision: got.Revision, Size: got.Size, Hash: got.SHA256}, nil
 }
-
-// orders carries the controller's orders to agents.
-type orders struct{ agents *agent.Client }
-
-// Order is control.Hosts.
-func (o orders) Order(ctx context.Context, name string, order control.Order) error {
-	err := o.agents.Order(ctx, name, host.Order(order))
-	if unanswered(order.Verb, err) {
-		return fmt.Errorf("%w: %w", control.ErrUnknown, err)
-	}
-	return err
-}
-
-// unanswered reports whether an order may still be carried out. The controller that led before may have
-// ordered the same snapshot.
-func unanswered(v membership.Verb, err error) bool {
-	refused, is := errors.AsType[*host.OrderError](err)
-	return errors.Is(err, agent.ErrUnknown) || is && v == membership.SaveSnapshot && refused.Result.Code == host.OrderUnderWay
-}
-
-var _ control.Hosts = orders{}

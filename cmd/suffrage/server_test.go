@@ -20,6 +20,7 @@ import (
 	"suffrage/fitness"
 	"suffrage/internal/agent"
 	"suffrage/internal/demo"
+	"suffrage/internal/fleet"
 	"suffrage/internal/identity"
 	"suffrage/internal/settings"
 	"suffrage/membership"
@@ -185,7 +186,7 @@ func (f *ordered) facts(name string) *fitness.ServerFacts {
 func (f *ordered) give(name string, o control.Order) error {
 	ctx, cancel := context.WithTimeout(f.ctx, time.Minute)
 	defer cancel()
-	return orders{f.client}.Order(ctx, name, o)
+	return fleet.Orders{Agents: f.client}.Order(ctx, name, o)
 }
 
 func (f *ordered) must(name string, o control.Order) {

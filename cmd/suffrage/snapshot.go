@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"suffrage/internal/fleet"
 	"suffrage/membership/etcd"
 	"suffrage/snapshots"
 )
@@ -48,24 +49,19 @@ or settings, or the host is not in the roster.`,
   suffrage snapshot save --from h2 --dir /mnt/backup
   suffrage snapshot save --from h2 -o json | jq -r .path`,
 		Args: cobra.NoArgs,
-		RunE: func(c *cobra.Command, _ []string) error {
-			f, err := openFleet(c)
-			if err != nil {
-				return err
-			}
-			defer f.close()
-			f.checkSplit(c)
+		RunE: withFleet(func(c *cobra.Command, f *fleet.Client, _ []string) error {
+			f.CheckSplit(c.Context())
 			if from == "" {
 				from = f.Settings.Host
 			}
 			hosts := []string{from}
-			if err := f.known(hosts); err != nil {
+			if err := f.CheckHosts(hosts); err != nil {
 				return err
 			}
 			if dir == "" {
 				dir = f.Settings.Snapshots.Dir
 			}
-			s, err := f.saveSnapshot(c, hosts[0], dir)
+			s, err := saveSnapshot(c, f, hosts[0], dir)
 			if err != nil {
 				return err
 			}
@@ -76,7 +72,7 @@ or settings, or the host is not in the roster.`,
 			fmt.Fprintln(w, s.Path)
 			fmt.Fprintf(w, "saved from %s (member %s) and verified in %.1f s: revision %d, %d keys, %s\n", s.Host, s.Member, float64(s.Took)/1000, s.Revision, s.Keys, bytesText(s.Size))
 			return nil
-		},
+		}),
 	}
 	c.Flags().StringVar(&from, "from", "", "host of the voter to copy (default: this host)")
 	c.Flags().StringVar(&dir, "dir", "", "directory for the snapshot (default: snapshots under data)")
@@ -86,9 +82,9 @@ or settings, or the host is not in the roster.`,
 	return c
 }
 
-func (f *fleet) saveSnapshot(c *cobra.Command, from, dir string) (snapshots.Saved, error) {
+func saveSnapshot(c *cobra.Command, f *fleet.Client, from, dir string) (snapshots.Saved, error) {
 	stop := noteSlow(c, "Waiting for a voter to answer")
-	ob := etcd.NewObserver(f.Settings.Etcd, etcd.Options{HostOf: f.hostOf, ReadOnly: true}).Observe(c.Context())
+	ob := fleet.Observe(c.Context(), f.Settings.Etcd, f.Roster())
 	stop()
 	src, err := snapshots.SourceOf(ob, f.Settings.Etcd, from)
 	if errors.Is(err, snapshots.ErrNoVote) {

@@ -4,15 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/url"
-	"time"
 
 	"github.com/spf13/cobra"
 
-	"suffrage/internal/config"
+	"suffrage/internal/fleet"
 	"suffrage/internal/settings"
 	"suffrage/internal/standby"
-	"suffrage/membership/kube"
 )
 
 // StandbyDone is what `suffrage standby prepare -o json` and `remove` print.
@@ -102,7 +99,7 @@ with the reason; 2 wrong arguments or settings.`,
 				return err
 			}
 			defer noteSlow(c, "Checking whether this host is a member, and restoring what was there")()
-			did, err := h.Remove(c.Context(), dry, func(ctx context.Context) (string, error) { return memberRole(ctx, s) })
+			did, err := h.Remove(c.Context(), dry, func(ctx context.Context) (string, error) { return fleet.MemberRole(ctx, s) })
 			return printDone(c, StandbyDone{Host: h.Entry.Name, DryRun: dry, Did: did}, err)
 		},
 	}
@@ -128,68 +125,4 @@ func printDone(c *cobra.Command, out StandbyDone, err error) error {
 		fmt.Fprintln(w, d)
 	}
 	return err
-}
-
-// votesTime bounds the read of the member list.
-const votesTime = 15 * time.Second
-
-// memberRole tells what this host is in the cluster: voter, learner, or nothing.
-func memberRole(ctx context.Context, s settings.Settings) (string, error) {
-	ctx, cancel := context.WithTimeout(ctx, votesTime)
-	defer cancel()
-	roster, err := s.HostList().Load()
-	if err != nil {
-		return "", err
-	}
-	if len(s.Etcd.Endpoints) == 0 {
-		return "", errors.New("etcd.endpoints are not set, so there is nobody to ask")
-	}
-	if err := config.Under("etcd", s.Etcd.Validate()); err != nil {
-		return "", err
-	}
-	client, err := s.Etcd.Client()
-	if err != nil && s.Distro().Embedded {
-		return memberRoleOnNode(ctx, s)
-	}
-	if err != nil {
-		return "", err
-	}
-	defer client.Close()
-	list, err := client.MemberList(ctx) // linearizable: a quorum has it
-	if err != nil {
-		return "", fmt.Errorf("read the member list of %v: %w", s.Etcd.Endpoints, err)
-	}
-	name := hostOf(roster)
-	for _, m := range list.Members {
-		mine := m.Name == s.Host
-		for _, peer := range m.PeerURLs {
-			u, err := url.Parse(peer)
-			mine = mine || err == nil && name(u.Hostname()) == s.Host
-		}
-		switch {
-		case mine && m.IsLearner:
-			return "learner", nil
-		case mine:
-			return "voter", nil
-		}
-	}
-	return "", nil
-}
-
-// memberRoleOnNode is votes where K3s has given this host no certificates of etcd.
-func memberRoleOnNode(ctx context.Context, s settings.Settings) (string, error) {
-	server, err := s.Kubernetes.Server()
-	if err != nil {
-		return "", fmt.Errorf("kubernetes: %w", err)
-	}
-	nodes, err := kube.New(server)
-	if err != nil {
-		return "", err
-	}
-	defer nodes.Close()
-	member, err := nodes.Member(ctx, s.Host)
-	if err != nil || member == "" {
-		return "", err
-	}
-	return "member (" + member + ", by its Node)", nil
 }

@@ -9,6 +9,7 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/address"
+	"suffrage/internal/fleet"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
 )
@@ -86,27 +87,31 @@ another voter; 6 with --exit-code, a quorum answers but writes fail.`,
 		Args:    cobra.NoArgs,
 	}
 	tell := c.Flags().Bool("exit-code", false, "exit with 4, 5 or 6 if etcd fails or is at risk")
-	c.RunE = func(c *cobra.Command, _ []string) error {
-		return looking(c, func(f *fleet, l look) error {
-			s := f.status(l)
-			if s.Quorum.State != membership.ServiceLost && s.Quorum.State != membership.ServiceUnknown {
-				stop := noteSlow(c, "Waiting for the host with the fleet's address")
-				s.Address = f.sharedAddress(c.Context())
-				stop()
+	c.RunE = withFleet(func(c *cobra.Command, f *fleet.Client, _ []string) error {
+		stop := f.ReportSlowGather()
+		l, err := f.State(c.Context()) // the output itself warns of a split
+		stop()
+		if err != nil {
+			return err
+		}
+		s := NewStatus(f, l)
+		if s.Quorum.State != membership.ServiceLost && s.Quorum.State != membership.ServiceUnknown {
+			stop := noteSlow(c, "Waiting for the host with the fleet's address")
+			s.Address = f.VirtualIP(c.Context())
+			stop()
+		}
+		if wantsJSON(c) {
+			if err := printJSON(c.OutOrStdout(), s); err != nil {
+				return err
 			}
-			if wantsJSON(c) {
-				if err := printJSON(c.OutOrStdout(), s); err != nil {
-					return err
-				}
-			} else {
-				s.print(c.OutOrStdout())
-			}
-			if code := s.exitCode(); *tell && code != exitOK {
-				return &exitError{code: code}
-			}
-			return nil
-		})
-	}
+		} else {
+			s.print(c.OutOrStdout())
+		}
+		if code := s.exitCode(); *tell && code != exitOK {
+			return &exitError{code: code}
+		}
+		return nil
+	})
 	return c
 }
 
@@ -124,25 +129,25 @@ func (s Status) exitCode() int {
 	return exitFailed
 }
 
-func (f *fleet) status(l look) Status {
-	v := l.in.View
-	s := Status{At: l.in.Now, Host: f.Settings.Host, ClusterID: v.ClusterID, Mode: l.d.Mode, Voters: l.d.Voters, Target: l.in.Policy.Target,
-		FitVoters: l.d.FitVoters, Tolerance: l.d.Tolerance, Quorum: membership.ServiceOf(l.in), Controller: l.leader, ControllerNote: l.leaderNote, Request: l.in.Request, Downtime: l.in.Downtime, Decision: l.d, filling: membership.Filling(l.in), unjudged: v.Trips != nil, measuring: measuring(l)}
+func NewStatus(f *fleet.Client, l fleet.State) Status {
+	v := l.Inputs.View
+	s := Status{At: l.Inputs.Now, Host: f.Settings.Host, ClusterID: v.ClusterID, Mode: l.Decision.Mode, Voters: l.Decision.Voters, Target: l.Inputs.Policy.Target,
+		FitVoters: l.Decision.FitVoters, Tolerance: l.Decision.Tolerance, Quorum: membership.ServiceOf(l.Inputs), Controller: l.Controller, ControllerNote: l.ControllerNote, Request: l.Inputs.Request, Downtime: l.Inputs.Downtime, Decision: l.Decision, filling: membership.Filling(l.Inputs), unjudged: v.Trips != nil, measuring: measuring(l)}
 	if f.Settings.Distro().OwnMember && f.Settings.AddressLost() {
 		s.Decision.Warnings = append(slices.Clone(s.Decision.Warnings), f.Settings.Host+" has lost its address: restore it, or run here: sudo suffrage cluster readdress")
 	}
-	if r := l.rollout; r != nil && r.Unfinished(l.in.Now) {
+	if r := l.Rollout; r != nil && r.Unfinished(l.Inputs.Now) {
 		s.Decision.Warnings = append(slices.Clone(s.Decision.Warnings), doing(*r)+": suffrage rollout status")
 	}
 	verdicts := map[string]fitness.Verdict{}
-	for _, d := range l.d.Verdicts {
+	for _, d := range l.Decision.Verdicts {
 		verdicts[d.Host] = d
 	}
 	for _, h := range v.Hosts {
 		hs := HostStatus{Host: h.Name, Role: v.Role(h.Name), Zone: h.Facts.Zone, Mark: h.Mark, Agent: h.Reachable, Error: h.Error, Verdict: verdicts[h.Name], Endpoint: h.Facts.Endpoint, Paths: h.Facts.Paths}
 		hs.Grade, hs.State = h.Grade(), s.Quorum.Word(hs.Verdict)
 		hs.Figures = map[fitness.Signal]fitness.Figure{}
-		for _, r := range l.in.Readings {
+		for _, r := range l.Inputs.Readings {
 			if r.Host == h.Name && r.Peer == "" && r.Count == fitness.WindowSize {
 				hs.Figures[r.Signal] = r.Figure
 			}

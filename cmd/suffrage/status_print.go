@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"suffrage/fitness"
+	"suffrage/internal/fleet"
 	"suffrage/membership"
 )
 
@@ -161,12 +162,12 @@ func (s Status) printAddress(w io.Writer, now time.Time) {
 }
 
 // measuring says how far the first samples are where nothing else holds a decision back.
-func measuring(l look) string {
-	if l.d.Kind != membership.Refused || slices.ContainsFunc(l.d.Refusals, func(r membership.Refusal) bool { return r.Code != membership.SamplesMissing }) {
+func measuring(l fleet.State) string {
+	if l.Decision.Kind != membership.Refused || slices.ContainsFunc(l.Decision.Refusals, func(r membership.Refusal) bool { return r.Code != membership.SamplesMissing }) {
 		return ""
 	}
 	least, most := fitness.WindowSize, 0
-	for _, r := range l.in.Readings {
+	for _, r := range l.Inputs.Readings {
 		if r.Signal.Spec().Warning == "" {
 			least, most = min(least, r.Count), max(most, r.Count)
 		}
@@ -174,7 +175,7 @@ func measuring(l look) string {
 	if least == 0 && most > 0 || least == fitness.WindowSize { // something else is missing
 		return ""
 	}
-	left := time.Duration(fitness.WindowSize-least) * l.in.Policy.Period.Std()
+	left := time.Duration(fitness.WindowSize-least) * l.Inputs.Policy.Period.Std()
 	return fmt.Sprintf("measuring: %d of %d samples, %s to go; until then no host is judged", least, fitness.WindowSize, lasts(left))
 }
 

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"suffrage/internal/address"
+	"suffrage/internal/fleet"
 	"suffrage/internal/page/pagetest"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
@@ -45,12 +46,12 @@ func TestStatusScreens(t *testing.T) {
 					in.View.Hosts[3+i].Mark = membership.Mark{}
 				}
 			}
-			f := &fleet{}
-			l := look{in: in, d: membership.Decide(in), leader: &etcd.Leadership{Host: "h1", Since: now.Add(-26 * time.Hour)}}
+			f := &fleet.Client{}
+			l := fleet.State{Inputs: in, Decision: membership.Decide(in), Controller: &etcd.Leadership{Host: "h1", Since: now.Add(-26 * time.Hour)}}
 			if in.View.Error != "" {
-				l.leader, l.leaderNote = nil, "etcd cannot tell without a quorum"
+				l.Controller, l.ControllerNote = nil, "etcd cannot tell without a quorum"
 			}
-			s := f.status(l)
+			s := NewStatus(f, l)
 			s.Address = c.Address
 			var out bytes.Buffer
 			s.print(&out)

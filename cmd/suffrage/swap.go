@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"suffrage/internal/config"
+	"suffrage/internal/fleet"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
 )
@@ -50,26 +51,26 @@ func askSwap(c *cobra.Command, args []string) error {
 	if err := q.Validate(); err != nil {
 		return config.Invalid(fmt.Errorf("suffrage swap: %w", err))
 	}
-	f, err := openFleet(c)
+	f, err := fleet.Open(configPath(c), progressOf(c))
 	if err != nil {
 		return err
 	}
-	defer f.close()
-	if err := f.known(args); err != nil {
+	defer f.Close()
+	if err := f.CheckHosts(args); err != nil {
 		return err
 	}
-	l, err := f.looked(c)
+	l, err := f.Inspect(c.Context())
 	if err != nil {
 		return err
 	}
-	if err := requestDecided(c, l.in, q); err != nil {
+	if err := requestDecided(c, l.Inputs, q); err != nil {
 		return err
 	}
-	l.noteController(c)
+	noteController(c, l)
 	if err := confirm(c, swapDoes(q)); err != nil {
 		return err
 	}
-	op, err := f.ask(c, q, l.in.Operations)
+	op, err := submit(c, f, q, l.Inputs.Operations)
 	if err != nil {
 		return err
 	}
@@ -81,23 +82,23 @@ func swapDoes(q membership.Request) string {
 	return fmt.Sprintf("%s will lose its vote and %s will get it.", q.Out, q.In)
 }
 
-// ask puts a request that is taken up at once or not at all, and follows it to
+// submit puts a request that is taken up at once or not at all, and follows it to
 // its end. ended are the operations from before it.
-func (f *fleet) ask(c *cobra.Command, q membership.Request, ended []membership.Operation) (membership.Operation, error) {
+func submit(c *cobra.Command, f *fleet.Client, q membership.Request, ended []membership.Operation) (membership.Operation, error) {
 	q.At = time.Now().UTC() // the owner may have read the question for long
-	ctx, cancel := f.asking(c)
+	ctx, cancel := f.WithTimeout(c.Context())
 	defer cancel()
-	if err := etcd.PutRequest(ctx, f.client, q); err != nil {
-		return membership.Operation{}, f.notAsked(err)
+	if err := etcd.PutRequest(ctx, f.KV, q); err != nil {
+		return membership.Operation{}, notAsked(f, err)
 	}
-	return f.follow(c, q, ended)
+	return followRequest(c, f, q, ended)
 }
 
 // notAsked says why a request was not put.
-func (f *fleet) notAsked(err error) error {
+func notAsked(f *fleet.Client, err error) error {
 	there := (*etcd.RequestedError)(nil)
 	if !errors.As(err, &there) {
-		return f.unreachable(err)
+		return f.Explain(err)
 	}
 	return fmt.Errorf("nothing was requested: %w; %s", err, lifts(there.There))
 }

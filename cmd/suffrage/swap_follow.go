@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"suffrage/internal/fleet"
 	"suffrage/lease"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
@@ -19,7 +20,7 @@ const followEvery = 500 * time.Millisecond
 
 // followed is a request on its way, and what was said of it.
 type followed struct {
-	f     *fleet
+	f     *fleet.Client
 	c     *cobra.Command
 	asked membership.Request
 	// ended are the operations from before the request.
@@ -29,8 +30,8 @@ type followed struct {
 	said  string
 }
 
-// follow tells on stderr how a request fares, until its operation has ended.
-func (f *fleet) follow(c *cobra.Command, q membership.Request, ended []membership.Operation) (membership.Operation, error) {
+// followRequest tells on stderr how a request fares, until its operation has ended.
+func followRequest(c *cobra.Command, f *fleet.Client, q membership.Request, ended []membership.Operation) (membership.Operation, error) {
 	w := &followed{f: f, c: c, asked: q, ended: ended}
 	w.tell("requested; the leading controller starts it in its next round")
 	for {
@@ -52,12 +53,12 @@ func (f *fleet) follow(c *cobra.Command, q membership.Request, ended []membershi
 // look is one look: the operation where there is one, an error where there will
 // be none.
 func (w *followed) look(ctx context.Context) (membership.Operation, error) {
-	ctx, cancel := context.WithTimeout(ctx, w.f.callTimeout())
+	ctx, cancel := context.WithTimeout(ctx, w.f.CallTimeout())
 	defer cancel()
 	if w.id == "" {
 		gone, err := w.find(ctx)
 		if err != nil {
-			w.tell("etcd cannot be read now: " + w.f.unreachable(err).Error())
+			w.tell("etcd cannot be read now: " + w.f.Explain(err).Error())
 			return membership.Operation{}, nil
 		}
 		if w.id == "" && gone {
@@ -68,9 +69,9 @@ func (w *followed) look(ctx context.Context) (membership.Operation, error) {
 		}
 		w.tell("operation " + w.id + " has begun")
 	}
-	op, err := etcd.FindOperation(ctx, w.f.client, w.f.lease, w.id)
+	op, err := etcd.FindOperation(ctx, w.f.KV, w.f.Lease, w.id)
 	if err != nil { // while its leader moves etcd does not answer for a moment
-		w.tell("etcd cannot be read now: " + w.f.unreachable(err).Error())
+		w.tell("etcd cannot be read now: " + w.f.Explain(err).Error())
 		return membership.Operation{}, nil
 	}
 	w.tell(stands(op))
@@ -85,8 +86,8 @@ const slow = 10 * time.Second
 func (w *followed) wait(ctx context.Context) error {
 	switch waited := time.Since(w.asked.At); {
 	case waited > membership.RequestTime:
-		if err := etcd.ClearRequest(ctx, w.f.client, nil, w.asked); err != nil {
-			return w.f.unreachable(err)
+		if err := etcd.ClearRequest(ctx, w.f.KV, nil, w.asked); err != nil {
+			return w.f.Explain(err)
 		}
 		w.tell("no controller started it, so the request was cancelled")
 	case waited > slow && w.lease.Holder.Host != "":
@@ -100,11 +101,11 @@ func (w *followed) wait(ctx context.Context) error {
 // find looks for the operation that the request became. The request is read
 // first: it goes after the operation has begun.
 func (w *followed) find(ctx context.Context) (gone bool, err error) {
-	there, err := etcd.LoadRequest(ctx, w.f.client)
+	there, err := etcd.LoadRequest(ctx, w.f.KV)
 	if err != nil {
 		return false, err
 	}
-	open, record, err := w.f.lease.Open(ctx)
+	open, record, err := w.f.Lease.Open(ctx)
 	if err != nil {
 		return false, err
 	}
@@ -116,7 +117,7 @@ func (w *followed) find(ctx context.Context) (gone bool, err error) {
 	if there != nil && there.Same(w.asked) {
 		return false, nil
 	}
-	ended, err := etcd.Operations(ctx, w.f.client, recent)
+	ended, err := etcd.Operations(ctx, w.f.KV, fleet.RecentOperations)
 	if i := slices.IndexFunc(ended, w.ours); i >= 0 {
 		w.id = ended[i].ID
 	}
@@ -132,16 +133,16 @@ func (w *followed) ours(op membership.Operation) bool {
 
 // refused says why the controller let go of the request: what is in its way now.
 func (w *followed) refused() error {
-	l, err := w.f.looked(w.c)
+	l, err := w.f.Inspect(w.c.Context())
 	if err != nil {
 		return err
 	}
-	if l.in.Open == nil {
-		l.in.Request = &w.asked
-		l.d = membership.Decide(l.in)
-		printHolds(w.c.ErrOrStderr(), l.d, l.d.At)
+	if l.Inputs.Open == nil {
+		l.Inputs.Request = &w.asked
+		l.Decision = membership.Decide(l.Inputs)
+		printHolds(w.c.ErrOrStderr(), l.Decision, l.Decision.At)
 	} else {
-		w.tell("operation " + l.in.Open.ID + " is open, and there is one at a time")
+		w.tell("operation " + l.Inputs.Open.ID + " is open, and there is one at a time")
 	}
 	return fmt.Errorf("%s was refused, and nothing was changed; the log of the leading controller has the reason", asked(w.asked))
 }

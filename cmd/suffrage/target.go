@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"suffrage/internal/config"
+	"suffrage/internal/fleet"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
 )
@@ -50,7 +51,7 @@ confirmed.`,
 		},
 		RunE: func(c *cobra.Command, args []string) error {
 			if len(args) == 0 {
-				return looking(c, func(f *fleet, l look) error { return f.showTarget(c, l) })
+				return useState(c, func(f *fleet.Client, l fleet.State) error { return showTarget(c, f, l) })
 			}
 			n, err := strconv.Atoi(args[0])
 			if err != nil || n < 1 || n > 99 {
@@ -74,40 +75,40 @@ func setTarget(c *cobra.Command, n int) error {
 	if err := q.Validate(); err != nil {
 		return config.Invalid(fmt.Errorf("suffrage target: %w", err))
 	}
-	f, err := openFleet(c)
+	f, err := fleet.Open(configPath(c), progressOf(c))
 	if err != nil {
 		return err
 	}
-	defer f.close()
-	l, err := f.looked(c)
+	defer f.Close()
+	l, err := f.Inspect(c.Context())
 	if err != nil {
 		return err
 	}
 	if n == 1 {
-		q.Keep = membership.Keeper(l.in)
+		q.Keep = membership.Keeper(l.Inputs)
 	}
-	goes, err := targetDecided(c, l.in, q)
+	goes, err := targetDecided(c, l.Inputs, q)
 	if err != nil {
 		return err
 	}
 	if goes {
-		l.noteController(c)
-		if err := confirmTarget(c, l.d.Voters, q); err != nil {
+		noteController(c, l)
+		if err := confirmTarget(c, l.Decision.Voters, q); err != nil {
 			return err
 		}
 	}
 	q.At = time.Now().UTC() // the owner may have read the question for long
-	ctx, cancel := f.asking(c)
+	ctx, cancel := f.WithTimeout(c.Context())
 	defer cancel()
-	if err := etcd.SetTarget(ctx, f.client, q, goes); err != nil {
-		return f.notAsked(err)
+	if err := etcd.SetTarget(ctx, f.KV, q, goes); err != nil {
+		return notAsked(f, err)
 	}
 	var done []membership.Operation
 	if goes {
-		if done, err = f.followTarget(c, q, l.in.Operations); err != nil {
+		if done, err = followTarget(c, f, q, l.Inputs.Operations); err != nil {
 			return err
 		}
-	} else if asked := l.in.Request; asked != nil {
+	} else if asked := l.Inputs.Request; asked != nil {
 		fmt.Fprintf(c.ErrOrStderr(), "taken back: %s\n", asked)
 	}
 	shown := TargetShown{Target: n, Voters: n, From: "owner", By: q.By, At: q.At, Reason: q.Reason}

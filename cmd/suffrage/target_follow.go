@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"suffrage/internal/fleet"
 	"suffrage/membership"
 	"suffrage/membership/control"
 	"suffrage/membership/etcd"
@@ -29,8 +30,8 @@ type resized struct {
 
 // followTarget tells on stderr how a number of voters is reached, through all
 // operations and the time between them, and gives those that ended.
-func (f *fleet) followTarget(c *cobra.Command, q membership.Request, ended []membership.Operation) ([]membership.Operation, error) {
-	w := &resized{followed: followed{f: f, c: c, asked: q, ended: ended}, gatherer: f.gatherer(nil)}
+func followTarget(c *cobra.Command, f *fleet.Client, q membership.Request, ended []membership.Operation) ([]membership.Operation, error) {
+	w := &resized{followed: followed{f: f, c: c, asked: q, ended: ended}, gatherer: f.NewGatherer(nil)}
 	w.tell("requested; the leading controller goes there step by step")
 	for {
 		over, err := w.look(c.Context())
@@ -50,20 +51,20 @@ func (f *fleet) followTarget(c *cobra.Command, q membership.Request, ended []mem
 
 // look is one look. It is over once nothing is asked for any more.
 func (w *resized) look(ctx context.Context) (over bool, err error) {
-	reads, cancel := context.WithTimeout(ctx, w.f.callTimeout())
+	reads, cancel := context.WithTimeout(ctx, w.f.CallTimeout())
 	defer cancel()
 	// The request is read first: what is open then was begun before it went.
-	there, err := etcd.LoadRequest(reads, w.f.client)
+	there, err := etcd.LoadRequest(reads, w.f.KV)
 	var open *membership.Operation
 	if err == nil {
-		open, _, err = w.f.lease.Open(reads)
+		open, _, err = w.f.Lease.Open(reads)
 	}
 	var ended []membership.Operation
 	if err == nil {
-		ended, err = etcd.Operations(reads, w.f.client, recent)
+		ended, err = etcd.Operations(reads, w.f.KV, fleet.RecentOperations)
 	}
 	if err != nil { // while its leader moves etcd does not answer for a moment
-		w.tell("etcd cannot be read now: " + w.f.unreachable(err).Error())
+		w.tell("etcd cannot be read now: " + w.f.Explain(err).Error())
 		return false, nil
 	}
 	w.tellEnded(ended)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"suffrage/internal/fleet"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
 )
@@ -32,37 +33,37 @@ type TargetShown struct {
 	Operations []OperationRecord `json:"operations,omitempty"`
 }
 
-func (f *fleet) showTarget(c *cobra.Command, l look) error {
-	ctx, cancel := f.asking(c)
+func showTarget(c *cobra.Command, f *fleet.Client, l fleet.State) error {
+	ctx, cancel := f.WithTimeout(c.Context())
 	defer cancel()
-	p, err := etcd.LoadPolicy(ctx, f.client)
+	p, err := etcd.LoadPolicy(ctx, f.KV)
 	if err != nil {
-		return f.unreachable(err)
+		return f.Explain(err)
 	}
-	s := TargetShown{Target: f.Settings.Controller.Target, Voters: l.d.Voters, From: "settings"}
+	s := TargetShown{Target: f.Settings.Controller.Target, Voters: l.Decision.Voters, From: "settings"}
 	if t := p.Target; t != nil {
 		s.Target, s.From, s.By, s.At, s.Reason = t.Value, "owner", t.By, t.At, t.Reason
 	}
-	if s.Request, err = etcd.LoadRequest(ctx, f.client); err != nil { // in dry-run nobody decides on it
-		return f.unreachable(err)
+	if s.Request, err = etcd.LoadRequest(ctx, f.KV); err != nil { // in dry-run nobody decides on it
+		return f.Explain(err)
 	}
-	if l.in.Open != nil {
-		s.Open = l.in.Open.ID
+	if l.Inputs.Open != nil {
+		s.Open = l.Inputs.Open.ID
 	}
 	if s.Request != nil {
-		s.Refusals = l.d.Refusals
+		s.Refusals = l.Decision.Refusals
 	}
 	if err := s.print(c); err != nil || wantsJSON(c) {
 		return err
 	}
 	w := c.OutOrStdout()
 	switch {
-	case l.in.Open != nil:
-		fmt.Fprintf(w, "operation %s (%s) is open, %s: suffrage operations show %[1]s\n", l.in.Open.ID, l.in.Open.Title(), stands(*l.in.Open))
-	case s.Request != nil && l.d.Mode != membership.Active && l.d.Mode != membership.UnknownMode:
-		fmt.Fprintf(w, "the mode is %s; first run: suffrage mode %s\n", l.d.Mode, membership.Active)
+	case l.Inputs.Open != nil:
+		fmt.Fprintf(w, "operation %s (%s) is open, %s: suffrage operations show %[1]s\n", l.Inputs.Open.ID, l.Inputs.Open.Title(), stands(*l.Inputs.Open))
+	case s.Request != nil && l.Decision.Mode != membership.Active && l.Decision.Mode != membership.UnknownMode:
+		fmt.Fprintf(w, "the mode is %s; first run: suffrage mode %s\n", l.Decision.Mode, membership.Active)
 	case s.Request != nil:
-		headline(w, l.d, l.d.At)
+		headline(w, l.Decision, l.Decision.At)
 	}
 	return nil
 }

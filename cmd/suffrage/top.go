@@ -15,6 +15,7 @@ import (
 	"golang.org/x/term"
 
 	"suffrage/internal/config"
+	"suffrage/internal/fleet"
 )
 
 // The shortest and the longest time between two looks of top.
@@ -60,12 +61,12 @@ wrong arguments or settings.`,
 			if !term.IsTerminal(int(os.Stdin.Fd())) || !term.IsTerminal(int(os.Stdout.Fd())) {
 				return config.Invalid(errors.New("top needs a terminal; without one, use suffrage status"))
 			}
-			f, err := openFleet(c)
+			f, err := fleet.Open(configPath(c), progressOf(c))
 			if err != nil {
 				return err
 			}
-			defer f.close()
-			return f.top(c.Context(), os.Stdin, os.Stdout, every)
+			defer f.Close()
+			return runTop(c.Context(), f, os.Stdin, os.Stdout, every)
 		},
 	}
 	c.Flags().DurationVar(&every, "every", 2*time.Second, fmt.Sprintf("time between two updates, %v to %v", minEvery, maxEvery))
@@ -80,14 +81,14 @@ const (
 
 // seen is one look, or why there is none.
 type seen struct {
-	look look
+	look fleet.State
 	at   time.Time
 	err  error
 }
 
-// top draws until it is ended. The terminal is given back however it ends, but
+// runTop draws until it is ended. The terminal is given back however it ends, but
 // for a kill.
-func (f *fleet) top(ctx context.Context, in, out *os.File, every time.Duration) error {
+func runTop(ctx context.Context, f *fleet.Client, in, out *os.File, every time.Duration) error {
 	before, err := term.MakeRaw(int(in.Fd()))
 	if err != nil {
 		return fmt.Errorf("top: terminal: %w", err)
@@ -102,7 +103,7 @@ func (f *fleet) top(ctx context.Context, in, out *os.File, every time.Duration) 
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		f.watch(ctx, every, again, looks)
+		watchState(ctx, f, every, again, looks)
 	}()
 	defer func() { cancel(); <-done }()
 	// A read of a terminal cannot be ended; the process is about to.
@@ -145,12 +146,12 @@ func (f *fleet) top(ctx context.Context, in, out *os.File, every time.Duration) 
 	}
 }
 
-// watch looks again and again. What the agents told before is kept, so that each
+// watchState looks again and again. What the agents told before is kept, so that each
 // look pulls only what is new.
-func (f *fleet) watch(ctx context.Context, every time.Duration, again <-chan struct{}, looks chan<- seen) {
-	g := f.gatherer(nil)
+func watchState(ctx context.Context, f *fleet.Client, every time.Duration, again <-chan struct{}, looks chan<- seen) {
+	g := f.NewGatherer(nil)
 	for {
-		l, err := f.lookBy(ctx, g)
+		l, err := f.StateFrom(ctx, g)
 		select {
 		case looks <- seen{l, time.Now(), err}:
 		case <-ctx.Done():

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"suffrage/internal/fleet"
 	"suffrage/internal/text"
 	"suffrage/membership"
 )
@@ -27,7 +28,7 @@ var pageNames = map[picture]string{pageFleet: "fleet", pageHost: "host", pageDec
 // screen is what top shows. It knows no terminal: keys and looks go in, lines
 // come out.
 type screen struct {
-	from    *fleet
+	from    *fleet.Client
 	colours bool
 
 	page      picture
@@ -36,7 +37,7 @@ type screen struct {
 	scroll    int    // rows beyond the one that is chosen, or from the top
 	height    int    // of the last picture
 
-	look   look
+	look   fleet.State
 	status Status
 	at     time.Time // of the look; zero before the first
 	err    error     // of the newest try, which may be younger than the look
@@ -49,7 +50,7 @@ func (s *screen) take(l seen) {
 		return
 	}
 	s.look, s.at = l.look, l.at
-	s.status = s.from.status(l.look)
+	s.status = NewStatus(s.from, l.look)
 	s.keepChoice(s.hosts(), &s.host)
 	s.keepChoice(s.operationIDs(), &s.operation)
 }
@@ -209,8 +210,8 @@ func (s *screen) body(width int, now time.Time) []string {
 		explain(s.look, s.host).print(b)
 	case s.page == pageDecision:
 		s.status.printRequest(b, now)
-		showPlan(b, s.look.d, now)
-		printWarnings(b, s.look.d)
+		showPlan(b, s.look.Decision, now)
+		printWarnings(b, s.look.Decision)
 	case s.page == pageOperations:
 		s.list(b, now)
 	case s.page == pageOperation:

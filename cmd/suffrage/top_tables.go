@@ -23,17 +23,17 @@ func chosen(is bool, cell string) string {
 
 // records are those that the page of operations lists.
 func (s *screen) records(now time.Time) []OperationRecord {
-	return records(s.look.in.Open, s.look.in.Operations, now)
+	return records(s.look.Inputs.Open, s.look.Inputs.Operations, now)
 }
 
 // list is what `suffrage operations list` shows.
 func (s *screen) list(w *sheet, now time.Time) {
 	all := s.records(now)
-	if s.look.in.View.Error != "" && len(all) == 0 {
+	if s.look.Inputs.View.Error != "" && len(all) == 0 {
 		fmt.Fprintln(w, "the operations are unknown, because etcd cannot be read")
 		return
 	}
-	if s.look.in.Open == nil && len(all) == 0 {
+	if s.look.Inputs.Open == nil && len(all) == 0 {
 		fmt.Fprintln(w, "no operation has ended yet")
 		return
 	}
@@ -117,7 +117,7 @@ func (s *screen) fleet(w *sheet, now time.Time) {
 // window is full. That a pair is slow is the fault of one end, mostly: the other
 // gets no "!".
 func (s *screen) figure(v fitness.Verdict, sig fitness.Signal) string {
-	worst := page.WorstReading(s.look.in, v.Host, sig)
+	worst := page.WorstReading(s.look.Inputs, v.Host, sig)
 	blamed := slices.ContainsFunc(v.Reasons, func(r fitness.Reason) bool { return r.Signal == sig && r.Band == fitness.Over })
 	if worst == nil {
 		if blamed {

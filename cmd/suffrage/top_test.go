@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"suffrage/fitness"
+	"suffrage/internal/fleet"
 	"suffrage/membership"
 )
 
@@ -146,7 +147,7 @@ func TestTopWithoutColours(t *testing.T) {
 // The fault of a slow pair is that of one end.
 func TestTopMarksWhoIsToBlame(t *testing.T) {
 	s := topScreen("h1", "h3")
-	s.look.in.Readings = []fitness.Reading{{Host: "h1", Peer: "h3", Signal: fitness.RTT, Count: fitness.WindowSize, Figure: 0.151, Band: fitness.Over}}
+	s.look.Inputs.Readings = []fitness.Reading{{Host: "h1", Peer: "h3", Signal: fitness.RTT, Count: fitness.WindowSize, Figure: 0.151, Band: fitness.Over}}
 	blamed := &s.status.Hosts[1].Verdict
 	blamed.Status, blamed.Reasons = fitness.Unfit, []fitness.Reason{{Signal: fitness.RTT, Peer: "h1", Band: fitness.Over, Figure: 0.151}}
 	for host, want := range map[string]string{"h1": "151 ms", "h3": "151 ms!"} {
@@ -171,7 +172,7 @@ func TestTopShowsWhatMatters(t *testing.T) {
 		h.Verdict.Since, h.Verdict.Whole = testTime.Add(-10*time.Minute), true // "over 10 min ago"
 		h.Mark.Eligible = &membership.Say{Value: true}
 		for sig, f := range map[fitness.Signal]fitness.Figure{fitness.RTT: 0.151, fitness.WALFsync: 0.0123, fitness.BackendCommit: 0.0123, fitness.Memory: 5.1e9, fitness.Stability: 0} {
-			s.look.in.Readings = append(s.look.in.Readings, fitness.Reading{Host: h.Host, Signal: sig, Count: fitness.WindowSize, Figure: f})
+			s.look.Inputs.Readings = append(s.look.Inputs.Readings, fitness.Reading{Host: h.Host, Signal: sig, Count: fitness.WindowSize, Figure: f})
 		}
 	}
 	bad := &s.status.Hosts[2]
@@ -181,8 +182,8 @@ func TestTopShowsWhatMatters(t *testing.T) {
 		signal fitness.Signal
 		figure fitness.Figure
 	}{{fitness.Memory, 0.1e9}, {fitness.Stability, 7}} {
-		for i := range s.look.in.Readings {
-			if r := &s.look.in.Readings[i]; r.Host == "h3" && r.Signal == set.signal {
+		for i := range s.look.Inputs.Readings {
+			if r := &s.look.Inputs.Readings[i]; r.Host == "h3" && r.Signal == set.signal {
 				r.Figure = set.figure
 			}
 		}
@@ -255,9 +256,9 @@ func TestTopOperations(t *testing.T) {
 	s := topScreen("h1")
 	open := op("20260301t110000-2", "h3", "h4")
 	open.Outcome, open.Ended = "", time.Time{}
-	l := look{}
-	l.in.Open, l.in.Operations = &open, []membership.Operation{op("20260301t100000-1", "h1", "h2")}
-	s.from = &fleet{}
+	l := fleet.State{}
+	l.Inputs.Open, l.Inputs.Operations = &open, []membership.Operation{op("20260301t100000-1", "h1", "h2")}
+	s.from = &fleet.Client{}
 	s.take(seen{l, testTime, nil})
 	s.press(keyOperations)
 	picture := func() string { return strings.Join(s.lines(80, 24, testTime), "\n") }
@@ -275,7 +276,7 @@ func TestTopOperations(t *testing.T) {
 		t.Errorf("enter shows the one that ended:\n%s", got)
 	}
 	// Recorded, and still in the journal.
-	l.in.Operations = append([]membership.Operation{op(open.ID, "h3", "h4")}, l.in.Operations...)
+	l.Inputs.Operations = append([]membership.Operation{op(open.ID, "h3", "h4")}, l.Inputs.Operations...)
 	s.take(seen{l, testTime, nil})
 	s.press(keyOperations)
 	if got := picture(); strings.Count(got, open.ID) != 1 || strings.Contains(got, "under way") {

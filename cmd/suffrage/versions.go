@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"suffrage/internal/fleet"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
 )
@@ -59,15 +60,10 @@ It asks etcd and the agents, and works without a quorum. If an agent does not an
 it shows what the controller on this host recorded last. It changes nothing.`,
 		Example: "  suffrage versions\n  suffrage versions -o json",
 		Args:    cobra.NoArgs,
-		RunE: func(c *cobra.Command, _ []string) error {
-			f, err := openFleet(c)
-			if err != nil {
-				return err
-			}
-			defer f.close()
-			f.checkSplit(c)
-			stop := noteSlow(c, f.askedOf())
-			v, err := f.versions(c.Context())
+		RunE: withFleet(func(c *cobra.Command, f *fleet.Client, _ []string) error {
+			f.CheckSplit(c.Context())
+			stop := f.ReportSlowGather()
+			v, err := ReadVersions(c.Context(), f)
 			stop()
 			if err != nil {
 				return err
@@ -77,12 +73,12 @@ it shows what the controller on this host recorded last. It changes nothing.`,
 			}
 			v.print(c.OutOrStdout())
 			return nil
-		},
+		}),
 	}
 }
 
-func (f *fleet) versions(ctx context.Context) (Versions, error) {
-	in, err := f.gather(ctx, f.gatherer(nil))
+func ReadVersions(ctx context.Context, f *fleet.Client) (Versions, error) {
+	in, err := f.Gather(ctx, f.NewGatherer(nil))
 	if err != nil {
 		return Versions{}, err
 	}
@@ -94,7 +90,7 @@ func (f *fleet) versions(ctx context.Context) (Versions, error) {
 	ctx, cancel := context.WithTimeout(ctx, f.Settings.Etcd.Timeout.Std())
 	defer cancel()
 	// One member is enough, also without a quorum.
-	tried, err := etcd.DryRuns(ctx, f.client, clientv3.WithSerializable())
+	tried, err := etcd.DryRuns(ctx, f.KV, clientv3.WithSerializable())
 	if err != nil {
 		v.unknown = err
 		return v, nil

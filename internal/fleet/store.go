@@ -1,7 +1,8 @@
-package main
+package fleet
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -13,24 +14,9 @@ import (
 	"suffrage/membership/kube"
 )
 
-// book keeps marks, the recorded membership and the ages of the decision in
-// etcd. Only a leader writes.
-type book struct {
-	kv      clientv3.KV
-	nodes   *kube.Nodes      // nil: marks are in etcd only
-	k3s     bool             // removals are asked for on Nodes
-	leader  *etcd.Leadership // nil: read only
-	compare *etcd.Comparer   // of the voters' data, for a leader
-	timeout time.Duration    // of one call
-	observe func(context.Context) membership.View
-}
-
-// recent is how many ended operations a decision looks at.
-const recent = 50
-
 // Read asks for everything side by side. With a distant leader each read takes two of its
 // round trips, and one after the other they would take longer than a call may.
-func (b book) Read(ctx context.Context) (e control.Entries, err error) {
+func (b store) Read(ctx context.Context) (e control.Entries, err error) {
 	ctx, cancel := context.WithTimeout(ctx, b.timeout)
 	defer cancel()
 	var all errgroup.Group
@@ -39,7 +25,7 @@ func (b book) Read(ctx context.Context) (e control.Entries, err error) {
 		return err
 	})
 	all.Go(func() error {
-		look, err := marks(ctx, b.kv, b.nodes)
+		look, err := ReadMarks(ctx, b.kv, b.nodes)
 		e.Marks, e.Nodes, e.Foreign = look.Marks, look.States, look.Foreign
 		return err
 	})
@@ -66,7 +52,7 @@ func (b book) Read(ctx context.Context) (e control.Entries, err error) {
 		return err
 	})
 	all.Go(func() (err error) {
-		e.Operations, err = etcd.Operations(ctx, b.kv, recent)
+		e.Operations, err = etcd.Operations(ctx, b.kv, RecentOperations)
 		return err
 	})
 	if err := all.Wait(); err != nil {
@@ -76,21 +62,21 @@ func (b book) Read(ctx context.Context) (e control.Entries, err error) {
 	return e, nil
 }
 
-func (b book) removals(ctx context.Context) ([]membership.Removal, error) {
-	if b.k3s {
+func (b store) removals(ctx context.Context) ([]membership.Removal, error) {
+	if b.removesByNode {
 		return b.nodes.Removals(ctx)
 	}
 	return etcd.Removals(ctx, b.kv)
 }
 
-func (b book) Membership(ctx context.Context, v *membership.View) error {
+func (b store) Membership(ctx context.Context, v *membership.View) error {
 	ctx, cancel := context.WithTimeout(ctx, b.timeout)
 	defer cancel()
 	old, err := etcd.LoadCheckedRecord(ctx, b.kv, b.leader, *v, b.observe)
 	if err != nil {
 		return err
 	}
-	if err := b.data(ctx, v); err != nil {
+	if err := b.compareData(ctx, v); err != nil {
 		return err
 	}
 	var voters []string
@@ -117,8 +103,55 @@ func (b book) Membership(ctx context.Context, v *membership.View) error {
 	return etcd.SaveRecord(ctx, b.kv, *b.leader, next)
 }
 
-// data fills in the last comparison of the voters' data. Who leads compares.
-func (b book) data(ctx context.Context, v *membership.View) error {
+func (b store) Previous(ctx context.Context) (*membership.Previous, error) {
+	ctx, cancel := context.WithTimeout(ctx, b.timeout)
+	defer cancel()
+	return etcd.LoadPrevious(ctx, b.kv)
+}
+
+func (b store) Remember(ctx context.Context, p membership.Previous) error {
+	if b.leader == nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, b.timeout)
+	defer cancel()
+	return etcd.SavePrevious(ctx, b.kv, *b.leader, p)
+}
+
+var _ control.SpellBook = store{}
+
+func (b store) Spells(ctx context.Context) (saved, ended []control.Spell, err error) {
+	ctx, cancel := context.WithTimeout(ctx, b.timeout)
+	defer cancel()
+	if saved, err = etcd.LoadSpells(ctx, b.kv); err == nil && b.leader != nil {
+		ended, err = etcd.EndedMaintenance(ctx, b.kv)
+	}
+	return saved, ended, err
+}
+
+func (b store) SaveSpells(ctx context.Context, all []control.Spell) error {
+	if b.leader == nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, b.timeout)
+	defer cancel()
+	return etcd.SaveSpells(ctx, b.kv, *b.leader, all)
+}
+
+// store keeps marks, the recorded membership and the ages of the decision in
+// etcd. Only a leader writes.
+type store struct {
+	kv            clientv3.KV
+	nodes         *kube.Nodes      // nil: marks are in etcd only
+	removesByNode bool             // removals are asked for on Nodes
+	leader        *etcd.Leadership // nil: read only
+	compare       *etcd.Comparer   // of the voters' data, for a leader
+	timeout       time.Duration    // of one call
+	observe       func(context.Context) membership.View
+}
+
+// compareData fills in the last comparison of the voters' data. Who leads compares.
+func (b store) compareData(ctx context.Context, v *membership.View) error {
 	stored, err := etcd.LoadData(ctx, b.kv)
 	v.Data = stored
 	if err != nil || b.leader == nil {
@@ -131,37 +164,30 @@ func (b book) data(ctx context.Context, v *membership.View) error {
 	return nil
 }
 
-func (b book) Previous(ctx context.Context) (*membership.Previous, error) {
-	ctx, cancel := context.WithTimeout(ctx, b.timeout)
-	defer cancel()
-	return etcd.LoadPrevious(ctx, b.kv)
+// RecentOperations is how many ended operations a decision looks at.
+const RecentOperations = 50
+
+func (f *Client) newStore(l *etcd.Leadership) store {
+	return store{kv: f.KV, nodes: f.Nodes, removesByNode: f.Settings.Distro().RemovesByNode, leader: l, compare: etcd.NewComparer(f.Settings.Etcd), timeout: f.CallTimeout(), observe: f.ViewEtcd}
 }
 
-func (b book) Remember(ctx context.Context, p membership.Previous) error {
-	if b.leader == nil {
-		return nil
+// ReadMarks merges the marks in etcd with those on Nodes. After an error it returns those that it could
+// read.
+func ReadMarks(ctx context.Context, kv clientv3.KV, nodes *kube.Nodes) (kube.Look, error) {
+	said, err := etcd.Marks(ctx, kv)
+	if nodes == nil {
+		return kube.Look{Marks: said}, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, b.timeout)
-	defer cancel()
-	return etcd.SavePrevious(ctx, b.kv, *b.leader, p)
-}
-
-var _ control.SpellBook = book{}
-
-func (b book) Spells(ctx context.Context) (saved, ended []control.Spell, err error) {
-	ctx, cancel := context.WithTimeout(ctx, b.timeout)
-	defer cancel()
-	if saved, err = etcd.LoadSpells(ctx, b.kv); err == nil && b.leader != nil {
-		ended, err = etcd.EndedMaintenance(ctx, b.kv)
+	look, onErr := nodes.Look(ctx)
+	all := map[string]membership.Mark{}
+	for host, m := range look.Marks {
+		all[host] = said[host].And(m)
 	}
-	return saved, ended, err
-}
-
-func (b book) SaveSpells(ctx context.Context, all []control.Spell) error {
-	if b.leader == nil {
-		return nil
+	for host, m := range said {
+		if _, ok := look.Marks[host]; !ok {
+			all[host] = m
+		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, b.timeout)
-	defer cancel()
-	return etcd.SaveSpells(ctx, b.kv, *b.leader, all)
+	look.Marks = all
+	return look, errors.Join(err, onErr)
 }

@@ -1,0 +1,192 @@
+// Package fleet connects a host to its fleet. A Client reads the current State, holds the Lease, and
+// builds the parts that membership/control needs. Commands, daemons and the web UI all use it.
+package fleet
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"strings"
+	"sync"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"suffrage/internal/address"
+	"suffrage/internal/agent"
+	"suffrage/internal/apiserver"
+	"suffrage/internal/config"
+	"suffrage/internal/identity"
+	"suffrage/internal/settings"
+	"suffrage/internal/text"
+	"suffrage/membership/etcd"
+	"suffrage/membership/kube"
+)
+
+// Client connects this host to etcd, the agents and the Lease.
+type Client struct {
+	Settings settings.Settings
+	// Key is this host's key. It is nil in a fleet without agents.
+	Key *identity.Key
+	// Roster returns the current hosts. A controller replaces it to follow changes.
+	Roster func() *identity.Roster
+	KV     *clientv3.Client
+	Agents *agent.Client
+	Lease  etcd.Lease
+	// Nodes is nil unless the Lease is in Kubernetes.
+	Nodes *kube.Nodes
+	// Progress gets warnings and slow waits. It is nil in daemons.
+	Progress Progress
+
+	closeKubernetes func()
+	splitCheck      sync.Once  // a command warns of a split once
+	mu              sync.Mutex // guards holder: the web UI serves requests in parallel
+	holder          address.Looker
+}
+
+// Open loads a settings file and returns a client. It does not connect yet.
+func Open(path string, progress Progress) (*Client, error) {
+	s, err := settings.Load(path)
+	var key *identity.Key
+	var roster *identity.Roster // nil without agents
+	if err == nil && !s.Agentless() {
+		s, key, roster, err = settings.LoadHost(path)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return New(s, key, roster, progress)
+}
+
+// New is Open for loaded settings. Without a key and a roster the client cannot reach agents.
+func New(s settings.Settings, key *identity.Key, roster *identity.Roster, progress Progress) (*Client, error) {
+	if err := config.Under("etcd", s.Etcd.Validate()); err != nil {
+		return nil, config.Invalid(fmt.Errorf("%s: %w", s.Path, err))
+	}
+	client, err := s.Etcd.Client()
+	if err != nil {
+		return nil, config.Invalid(fmt.Errorf("%w; suffrage config check looks at all of it", err))
+	}
+	f := &Client{Settings: s, Key: key, Roster: func() *identity.Roster { return roster }, KV: client, Progress: progress}
+	if err := f.openLease(); err != nil {
+		return nil, config.Invalid(errors.Join(err, client.Close()))
+	}
+	f.Agents = agent.NewClient(key, func() *identity.Roster { return f.Roster() })
+	return f, nil
+}
+
+// Close closes all connections.
+func (f *Client) Close() error {
+	f.Agents.Close()
+	f.closeKubernetes()
+	return f.KV.Close()
+}
+
+// Progress receives lines for a person who waits. A nil Progress discards them.
+type Progress func(line string)
+
+// Printf reports one line.
+func (p Progress) Printf(format string, args ...any) {
+	if p != nil {
+		p(fmt.Sprintf(format, args...))
+	}
+}
+
+// IfSlow reports the line unless stop is called within SlowAfter.
+func (p Progress) IfSlow(line string) (stop func() bool) {
+	return time.AfterFunc(SlowAfter, func() { p.Printf("%s", line) }).Stop
+}
+
+// SlowAfter is how long a wait lasts before it is reported.
+const SlowAfter = 2 * time.Second
+
+// CallTimeout bounds one read or write of marks and records. A write forwarded
+// to a leader that froze waits for etcd's own request timeout (5 s + 2·E);
+// longer than that nothing is to be expected.
+func (f *Client) CallTimeout() time.Duration {
+	return 5*time.Second + 2*f.Settings.Member.ElectionTimeout.Std()
+}
+
+// WithTimeout bounds a few reads or writes by CallTimeout, and reports a slow etcd. Cancel the context
+// before waiting for anything else.
+func (f *Client) WithTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
+	f.CheckSplit(ctx)
+	ctx, cancel := context.WithTimeout(ctx, f.CallTimeout())
+	stop := f.Progress.IfSlow(fmt.Sprintf("Waiting for etcd (timeout %v)", f.CallTimeout()))
+	return ctx, func() { stop(); cancel() }
+}
+
+// Call runs a few reads or writes within CallTimeout, and explains their error.
+func (f *Client) Call(ctx context.Context, call func(context.Context) error) error {
+	ctx, cancel := f.WithTimeout(ctx)
+	defer cancel()
+	return f.Explain(call(ctx))
+}
+
+// Explain adds the likely cause and the next step to an error from etcd. It returns nil for nil.
+func (f *Client) Explain(err error) error {
+	if _, ok := errors.AsType[*apiserver.Error](err); ok || err == nil {
+		return err // it says all
+	}
+	if errors.Is(err, context.DeadlineExceeded) || status.Code(err) == codes.DeadlineExceeded {
+		// The client tries every endpoint, so that no address is to blame.
+		return fmt.Errorf("etcd did not answer in time at any of %s: most often there is no quorum; suffrage status shows which voters answer",
+			strings.Join(f.Settings.Etcd.Endpoints, ", "))
+	}
+	what, next := etcd.Explain(err, f.Settings.Etcd.Endpoints[0])
+	return fmt.Errorf("%s; %s", what, next)
+}
+
+// CheckSplit warns if several clusters answer, because the client then uses any one of them.
+// A silent endpoint delays the command by at most the default timeout.
+func (f *Client) CheckSplit(ctx context.Context) {
+	if f.Progress == nil {
+		return
+	}
+	f.splitCheck.Do(func() {
+		cfg := f.Settings.Etcd
+		cfg.Timeout = min(cfg.Timeout, etcd.DefaultConfig().Timeout)
+		if split := etcd.NewObserver(cfg, etcd.Options{HostOf: f.hostOf, ReadOnly: true}).Split(ctx); split != "" {
+			f.warnSplit(split)
+		}
+	})
+}
+
+func (f *Client) warnSplit(split string) {
+	f.Progress.Printf("%s\n  → this command may reach any of them: docs/refusals.md#many-clusters\n", text.Wrap(80, "warning: "+split, ""))
+}
+
+// CheckHosts refuses a host that is not in the fleet, before anything is changed. A name that was typed
+// with capitals becomes the fleet's.
+func (f *Client) CheckHosts(hosts []string) error {
+	if f.Settings.Agentless() {
+		return nil // the members are the hosts, and only etcd knows them
+	}
+	for i, host := range hosts {
+		if err := f.Settings.CheckHost(f.Roster(), strings.ToLower(host)); err != nil {
+			return err
+		}
+		hosts[i] = strings.ToLower(host)
+	}
+	return nil
+}
+
+func (f *Client) hostOf(address string) string { return HostOf(f.Roster())(address) }
+
+// HostOf returns a function that maps a mesh address to its host.
+func HostOf(roster *identity.Roster) func(address string) string {
+	return func(address string) string {
+		a, err := netip.ParseAddr(address)
+		if err != nil {
+			return "" // a name; members are found by address
+		}
+		h, _ := roster.ByAddress(a)
+		return h.Name
+	}
+}
+
+// PeerURL returns the etcd peer URL of a host.
+func (f *Client) PeerURL(host string) string { return settings.PeerURL(f.Roster(), host) }

@@ -1,0 +1,146 @@
+package fleet
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"time"
+
+	"suffrage/internal/agent"
+	"suffrage/internal/apiserver"
+	"suffrage/internal/settings"
+	"suffrage/lease"
+	"suffrage/lease/kubernetes"
+	"suffrage/membership"
+	"suffrage/membership/control"
+	"suffrage/membership/etcd"
+	"suffrage/membership/host"
+	"suffrage/membership/kube"
+)
+
+// openLease opens the Lease in its configured store. With Kubernetes it also opens the Nodes.
+func (f *Client) openLease() error {
+	if f.Settings.Controller.LeaseStore == settings.LeaseInEtcd {
+		f.Lease, f.closeKubernetes = etcd.OwnLease(f.KV), func() {}
+		return nil
+	}
+	server, err := f.Settings.Kubernetes.Server()
+	if err != nil {
+		return fmt.Errorf("controller.lease_store %s: %w", settings.LeaseInKubernetes, err)
+	}
+	store, err := kubernetes.New(server, f.Settings.Kubernetes.Namespace)
+	if err != nil {
+		return err
+	}
+	nodes, err := kube.New(server)
+	if err != nil {
+		return err
+	}
+	f.Lease, f.Nodes = etcd.Lease{Store: store, Key: store.EtcdKey()}, nodes
+	f.closeKubernetes = func() { store.Close(); nodes.Close() }
+	return nil
+}
+
+// pace is the longest pause between two rounds while the Lease is held, as during
+// the soak: each round costs every voter a look, and a proposal.
+const pace = 500 * time.Millisecond
+
+// Acting returns what a controller needs to change the fleet: the Lease, etcd and the agents.
+func (f *Client) Acting(log *slog.Logger) *control.Acting {
+	cfg := f.Settings.Controller.Lease
+	cfg.ElectionTimeout, cfg.Log = f.Settings.Member.ElectionTimeout, log
+	return &control.Acting{
+		Host: f.Settings.Host,
+		Away: apiserver.Away,
+		Pace: pace,
+		Peek: func(ctx context.Context) (*membership.Operation, error) {
+			ctx, cancel := context.WithTimeout(ctx, f.CallTimeout())
+			defer cancel()
+			open, _, err := f.Lease.Open(ctx)
+			return open, err
+		},
+		Take: func(ctx context.Context, purpose string, lead control.Lead) error {
+			return lease.Run(ctx, cfg, f.Lease, lease.NewHolder(f.Settings.Host), purpose, func(ctx context.Context, held *lease.Held) error {
+				if err := f.Lease.Here(ctx, f.KV); err != nil {
+					return err
+				}
+				journal, right := etcd.NewJournal(held), f.Lease.Right(held.Term())
+				changer := etcd.NewChanger(f.Settings.Etcd, f.Settings.Member.ElectionTimeout.Std())
+				changer.Open = journal.Load
+				return lead(ctx, &control.Operator{
+					Journal:  journal,
+					Members:  changer,
+					Hosts:    Orders{f.Agents},
+					Removals: f.removals(journal, held.Term()),
+					History:  etcd.NewHistory(f.KV, right),
+					Leaders:  etcd.NewLeaderHistory(f.KV, right),
+					By:       membership.ByController,
+					ClearRequest: func(ctx context.Context, r membership.Request) error {
+						return etcd.ClearRequest(ctx, f.KV, right, r)
+					},
+					Peer: f.PeerURL,
+				}, journal.Load)
+			})
+		},
+	}
+}
+
+// errDone ends the hold of the Lease.
+var errDone = errors.New("done")
+
+// WithLease calls do once while it holds the Lease. The context ends if the Lease is lost.
+func (f *Client) WithLease(ctx context.Context, purpose string, tell Progress, do control.Lead) error {
+	stop := tell.IfSlow(fmt.Sprintf("Waiting for the Lease (another holder may keep it for up to %s)", f.Settings.Controller.Lease.Duration))
+	err := f.Acting(slog.New(slog.DiscardHandler)).Take(ctx, purpose, func(ctx context.Context, o *control.Operator, open func() (*membership.Operation, error)) error {
+		stop()
+		if err := do(ctx, o, open); err != nil {
+			return err
+		}
+		return errDone
+	})
+	stop()
+	if errors.Is(err, errDone) {
+		return nil
+	}
+	return err
+}
+
+// removals is where the removal of a voter is asked for.
+func (f *Client) removals(journal etcd.Journal, term lease.Term) control.Removals {
+	if !f.Settings.Distro().RemovesByNode {
+		return etcd.NewRequester(f.KV, f.Lease, term, f.PeerURL)
+	}
+	return &kube.Requester{Nodes: f.Nodes, Term: uint64(term), Check: journal.Check, Members: func(ctx context.Context) ([]membership.Member, error) {
+		ob := etcd.NewObserver(f.Settings.Etcd, etcd.Options{HostOf: f.hostOf}).Observe(ctx)
+		if ob.Error != "" {
+			return nil, errors.New(ob.Error)
+		}
+		return ob.Members, nil
+	}}
+}
+
+// Remover acts on the removals that are asked for by annotation.
+func (f *Client) Remover(who etcd.Candidate, log *slog.Logger) *etcd.Remover {
+	changer := etcd.NewChanger(f.Settings.Etcd, f.Settings.Member.ElectionTimeout.Std())
+	return &etcd.Remover{Client: f.KV, Lease: f.Lease, Changer: changer, Who: who, TTL: max(changer.Most()+5*time.Second, f.Settings.SessionTTL().Std()), HostOf: f.hostOf, Log: log}
+}
+
+// Orders carries the controller's orders to agents.
+type Orders struct{ Agents *agent.Client }
+
+// Order is control.Hosts.
+func (o Orders) Order(ctx context.Context, name string, order control.Order) error {
+	err := o.Agents.Order(ctx, name, host.Order(order))
+	if mayStillRun(order.Verb, err) {
+		return fmt.Errorf("%w: %w", control.ErrUnknown, err)
+	}
+	return err
+}
+
+// mayStillRun reports whether an order may still be carried out. The controller that led before may have
+// ordered the same snapshot.
+func mayStillRun(v membership.Verb, err error) bool {
+	refused, is := errors.AsType[*host.OrderError](err)
+	return errors.Is(err, agent.ErrUnknown) || is && v == membership.SaveSnapshot && refused.Result.Code == host.OrderUnderWay
+}

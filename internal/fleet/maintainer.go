@@ -1,0 +1,93 @@
+package fleet
+
+import (
+	"context"
+	"time"
+
+	"suffrage/internal/settings"
+	"suffrage/membership"
+	"suffrage/membership/control"
+	"suffrage/membership/etcd"
+	"suffrage/membership/kube"
+)
+
+// Maintainer returns the only way to stop a serving voter temporarily.
+func (f *Client) Maintainer(tell Progress) *control.Maintainer {
+	return &control.Maintainer{
+		Look: func(ctx context.Context) (membership.Inputs, error) {
+			l, err := f.State(ctx)
+			return l.Inputs, err
+		},
+		Hold: func(ctx context.Context, purpose string, do func(context.Context, *control.Operator) error) error {
+			return f.WithLease(ctx, purpose, tell, func(ctx context.Context, o *control.Operator, _ func() (*membership.Operation, error)) error {
+				return do(ctx, o)
+			})
+		},
+		Place:     etcd.Place{KV: f.KV, Lease: f.Lease},
+		Workloads: f.Workloads(DefaultDrain(f.Settings)),
+		Tell:      func(line string) { tell.Printf("%s", line) },
+	}
+}
+
+// DrainOptions say how pods leave a host before maintenance.
+type DrainOptions struct {
+	Disabled           bool // they stay
+	DeleteEmptyDirData bool
+	Timeout            time.Duration
+}
+
+// MinDrainTimeout is the least time that pods have to end.
+const MinDrainTimeout = 5 * time.Minute
+
+// DefaultDrain returns the drain options in the settings.
+func DefaultDrain(s settings.Settings) DrainOptions {
+	return DrainOptions{s.Kubernetes.NoDrain, s.Kubernetes.DeleteEmptyDirData, MinDrainTimeout}
+}
+
+// Workloads are the pods of the fleet's Kubernetes, nil if the settings name none or the pods stay.
+func (f *Client) Workloads(d DrainOptions) control.Workloads {
+	if d.Disabled || f.Nodes == nil && f.Settings.Kubernetes.Kubeconfig == "" {
+		return nil
+	}
+	return workloads{f, d}
+}
+
+type workloads struct {
+	f    *Client
+	opts DrainOptions
+}
+
+// Drain is control.Workloads'.
+func (w workloads) Drain(ctx context.Context, host, downtime string, tell func(string)) error {
+	nodes, done, err := w.openNodes()
+	if err != nil {
+		return &kube.DrainError{Host: host, Err: err}
+	}
+	defer done()
+	return kube.Drainer{Nodes: nodes, DeleteEmptyDirData: w.opts.DeleteEmptyDirData, Timeout: w.opts.Timeout}.Drain(ctx, host, downtime, tell)
+}
+
+// Uncordon is control.Workloads'.
+func (w workloads) Uncordon(ctx context.Context, host, downtime string) error {
+	nodes, done, err := w.openNodes()
+	if err != nil {
+		return err
+	}
+	defer done()
+	return nodes.Uncordon(ctx, host, downtime)
+}
+
+// openNodes gives the Nodes that have them. The fleet has none open if its Lease is in etcd.
+func (w workloads) openNodes() (nodes *kube.Nodes, done func(), err error) {
+	if w.f.Nodes != nil {
+		return w.f.Nodes, func() {}, nil
+	}
+	server, err := w.f.Settings.Kubernetes.Server()
+	if err != nil {
+		return nil, nil, err
+	}
+	if nodes, err = kube.New(server); err != nil {
+		return nil, nil, err
+	}
+	return nodes, nodes.Close, nil
+}
