@@ -6,7 +6,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"suffrage/fitness"
 	"suffrage/internal/fleet"
 	"suffrage/internal/page"
 	"suffrage/membership/control"
@@ -23,12 +22,12 @@ type pageSource struct {
 
 	mu   sync.Mutex // one look at a time
 	own  *control.Gatherer
-	last page.Look
+	last fleet.State
 	at   time.Time
 }
 
 // Look is page.Source.
-func (p *pageSource) Look(ctx context.Context) (page.Look, error) {
+func (p *pageSource) Look(ctx context.Context) (fleet.State, error) {
 	l, err := p.look(ctx)
 	if err == nil {
 		ctx, cancel := context.WithTimeout(ctx, p.fleet.Settings.Etcd.Timeout.Std())
@@ -38,9 +37,9 @@ func (p *pageSource) Look(ctx context.Context) (page.Look, error) {
 	return l, err
 }
 
-func (p *pageSource) look(ctx context.Context) (page.Look, error) {
+func (p *pageSource) look(ctx context.Context) (fleet.State, error) {
 	if s, l := p.loop.Last(), p.leads.Load(); s != nil && l != nil {
-		return page.Look{Inputs: s.Inputs, Decision: s.Decision, Rollout: p.loop.Rollout.Load(), Leads: true, Controller: l.Host, Since: l.Since, Series: s.Series}, nil
+		return fleet.State{Inputs: s.Inputs, Decision: s.Decision, Rollout: p.loop.Rollout.Load(), Leads: true, Controller: l, Series: s.Series}, nil
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -52,15 +51,9 @@ func (p *pageSource) look(ctx context.Context) (page.Look, error) {
 	}
 	l, err := p.fleet.StateFrom(ctx, p.own)
 	if err != nil {
-		return page.Look{}, err
+		return fleet.State{}, err
 	}
-	own := p.own
-	p.last = page.Look{Inputs: l.Inputs, Decision: l.Decision, Rollout: l.Rollout, Note: l.ControllerNote,
-		Series: func(host string) []fitness.Series { return own.Series(host) }}
-	if l.Controller != nil {
-		p.last.Controller, p.last.Since = l.Controller.Host, l.Controller.Since
-	}
-	p.history.Take(p.last.Round())
-	p.at = time.Now()
+	p.history.Take(page.RoundOf(l))
+	p.last, p.at = l, time.Now()
 	return p.last, nil
 }

@@ -97,7 +97,7 @@ func TestPageOwner(t *testing.T) {
 
 	// A look of its own, since this controller leads nothing.
 	l, err := p.source.Look(t.Context())
-	if err != nil || l.Leads || l.Note == "" || len(l.Inputs.View.Members) != 1 {
+	if err != nil || l.Leads || l.ControllerNote == "" || len(l.Inputs.View.Members) != 1 {
 		t.Errorf("%+v, %v", l, err)
 	}
 	if again, err := p.source.Look(t.Context()); err != nil || !again.Inputs.Now.Equal(l.Inputs.Now) {

@@ -10,6 +10,7 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
+	"suffrage/internal/fleet"
 	"suffrage/internal/member/membertest"
 	"suffrage/internal/page"
 	"suffrage/membership"
@@ -108,7 +109,7 @@ func TestWritesFailComesFirst(t *testing.T) {
 			}
 		}
 		// The web UI shows the controller's view, which comes from a write check.
-		var l page.Look
+		var l fleet.State
 		etcd.NewObserver(cfg, etcd.Options{}).Observe(t.Context()).Fill(&l.Inputs.View)
 		if q := page.Of(l, "h1", nil, l.Inputs.View.At).Quorum; q.Title() != "Writes fail" || !strings.Contains(q.Text, alarm) {
 			t.Errorf("web UI with %s: %s: %s", alarm, q.Title(), q.Text)

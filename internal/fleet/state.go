@@ -10,6 +10,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"suffrage/fitness"
 	"suffrage/internal/address"
 	"suffrage/internal/config"
 	"suffrage/internal/identity"
@@ -29,6 +30,12 @@ type State struct {
 	ControllerNote string
 	// Rollout is the newest rollout, or nil.
 	Rollout *membership.Rollout
+	// Address is the holder of the virtual IP. Client.VirtualIP reads it separately, because that takes a second.
+	Address *address.Shown
+	// Leads is set if this is a round of the leading controller itself.
+	Leads bool
+	// Series returns copies of a host's samples, or nil.
+	Series func(host string) []fitness.Series
 }
 
 // State reads the fleet and decides. It needs no controller. Without a quorum it returns what is known.
@@ -74,7 +81,7 @@ func (f *Client) StateFrom(ctx context.Context, g *control.Gatherer) (State, err
 		}
 		in.Open, in.Term = open, uint64(record.Term)
 	}
-	l := State{Inputs: in, Decision: membership.Decide(in)}
+	l := State{Inputs: in, Decision: membership.Decide(in), Series: g.Series}
 	if in.View.Error == "" {
 		reads, cancel := context.WithTimeout(ctx, f.CallTimeout())
 		defer cancel()

@@ -1,7 +1,7 @@
 // Package page is the page in the browser: what a controller knows of the fleet,
 // made for people who look. It is served by the controller's process.
 //
-// One value, the Model, is made from one Look by Of; the HTML, and the JSON at
+// One value, the Model, is made from one fleet.State by Of; the HTML, and the JSON at
 // /v1/fleet, are the same Model. A HostModel is that of one host with its windows,
 // at /v1/hosts/NAME. docs/page.md describes both; keys are added, never renamed.
 //

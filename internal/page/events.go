@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"suffrage/internal/event"
+	"suffrage/internal/fleet"
 )
 
 // Event is something that happened.
@@ -30,16 +31,16 @@ var eventKinds = map[event.Kind]string{
 }
 
 // eventsOf merges the events that this controller saw with the recorded ones, newest first.
-func eventsOf(l Look, seen []event.Event) []Event {
+func eventsOf(l fleet.State, seen []event.Event) []Event {
 	out, listed := []Event{}, map[event.ID]bool{}
-	for _, e := range slices.Concat(seen, l.Round().Recorded(time.Time{})) {
+	for _, e := range slices.Concat(seen, RoundOf(l).Recorded(time.Time{})) {
 		if !listed[e.ID] {
 			listed[e.ID] = true
 			out = append(out, Event{e.At, eventKinds[e.Kind], e.Host, e.Text})
 		}
 	}
-	if !l.Since.IsZero() {
-		out = append(out, Event{l.Since, "controller", l.Controller, "its controller was elected"})
+	if c := l.Controller; c != nil && !c.Since.IsZero() {
+		out = append(out, Event{c.Since, "controller", c.Host, "its controller was elected"})
 	}
 	slices.Reverse(out)
 	slices.SortStableFunc(out, func(a, b Event) int { return b.At.Compare(a.At) })

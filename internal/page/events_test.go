@@ -8,14 +8,15 @@ import (
 	"testing"
 	"time"
 
+	"suffrage/internal/fleet"
 	"suffrage/internal/page"
 	"suffrage/internal/page/pagetest"
 	"suffrage/membership"
 )
 
-type fixedSource struct{ look *page.Look }
+type fixedSource struct{ look *fleet.State }
 
-func (s fixedSource) Look(context.Context) (page.Look, error) { return *s.look, nil }
+func (s fixedSource) Look(context.Context) (fleet.State, error) { return *s.look, nil }
 
 func TestShowsMaintenanceAndRollout(t *testing.T) {
 	now, history := time.Now().UTC(), &page.History{}
@@ -23,7 +24,7 @@ func TestShowsMaintenanceAndRollout(t *testing.T) {
 	handler := page.New(page.Options{Source: fixedSource{&l}, History: history, Host: "h1", Log: slog.New(slog.DiscardHandler)})
 	showsOnce := func(texts ...string) {
 		t.Helper()
-		history.Take(l.Round())
+		history.Take(page.RoundOf(l))
 		w := httptest.NewRecorder()
 		handler.ServeHTTP(w, httptest.NewRequest("GET", "http://localhost/", nil))
 		for _, text := range texts {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"suffrage/fitness"
+	"suffrage/internal/fleet"
 	"suffrage/membership"
 )
 
@@ -54,7 +55,7 @@ type Window struct {
 var errNoHost = errors.New("page: the roster has no host of that name")
 
 // HostOf makes the model of one host.
-func HostOf(l Look, name string, now time.Time) (HostModel, error) {
+func HostOf(l fleet.State, name string, now time.Time) (HostModel, error) {
 	h, ok := l.Inputs.View.HostNamed(name)
 	if !ok {
 		return HostModel{}, errNoHost

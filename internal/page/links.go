@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"suffrage/fitness"
+	"suffrage/internal/fleet"
 )
 
 // Link is a pair of hosts, A before B by name.
@@ -28,7 +29,7 @@ type Link struct {
 // Text is the p99 of the worse way.
 func (l Link) Text() string { return figure(l.P99) }
 
-func linksOf(l Look) []Link {
+func linksOf(l fleet.State) []Link {
 	votes, known := map[string]bool{}, map[string]bool{}
 	for _, m := range l.Inputs.View.Voters() {
 		votes[m.Host] = true

@@ -8,7 +8,9 @@ import (
 	"suffrage/fitness"
 	"suffrage/internal/address"
 	"suffrage/internal/event"
+	"suffrage/internal/fleet"
 	"suffrage/membership"
+	"suffrage/membership/etcd"
 )
 
 // ModelVersion is the version of the JSON form.
@@ -103,10 +105,11 @@ type Worst struct {
 }
 
 // Of makes the model of a look, as it is shown at now.
-func Of(l Look, host string, seen []event.Event, now time.Time) Model {
+func Of(l fleet.State, host string, seen []event.Event, now time.Time) Model {
+	leader := cmp.Or(l.Controller, &etcd.Leadership{})
 	v, d := l.Inputs.View, l.Decision
 	m := Model{Version: ModelVersion, At: l.Inputs.Now, AgeSeconds: max(0, now.Sub(l.Inputs.Now).Seconds()), Host: host, Leads: l.Leads,
-		Controller: l.Controller, ControllerSince: l.Since, ControllerNote: l.Note, ClusterID: v.ClusterID, Mode: d.Mode,
+		Controller: leader.Host, ControllerSince: leader.Since, ControllerNote: l.ControllerNote, ClusterID: v.ClusterID, Mode: d.Mode,
 		Paused: l.Inputs.Policy.Paused, Quorum: quorumOf(l), Decision: d, Request: l.Inputs.Request, Downtime: l.Inputs.Downtime, Address: l.Address, now: now}
 	m.Hosts, m.Links, m.Operations = hostsOf(l, m.Quorum.Service), linksOf(l), operationsOf(l)
 	m.Events = eventsOf(l, seen)
@@ -116,7 +119,7 @@ func Of(l Look, host string, seen []event.Event, now time.Time) Model {
 	return m
 }
 
-func hostsOf(l Look, service membership.Service) []Host {
+func hostsOf(l fleet.State, service membership.Service) []Host {
 	out := []Host{}
 	for _, h := range l.Inputs.View.Hosts {
 		s := Host{Name: h.Name, Address: h.Address, Zone: h.Facts.Zone, Role: l.Inputs.View.Role(h.Name), Grade: h.Grade(), Mark: markOf(l, h), Agent: h.Reachable,
@@ -144,7 +147,7 @@ func hostsOf(l Look, service membership.Service) []Host {
 }
 
 // markOf is the mark in a word: while etcd is away, "unmanaged" would be a guess.
-func markOf(l Look, h membership.Host) string {
+func markOf(l fleet.State, h membership.Host) string {
 	if l.Inputs.View.Error != "" {
 		return "unknown"
 	}
@@ -192,9 +195,9 @@ func WorstReading(in membership.Inputs, host string, sig fitness.Signal) *fitnes
 
 // operationsOf puts the open one first. One that was recorded and is still in the
 // journal has ended.
-func operationsOf(l Look) []membership.Operation {
+func operationsOf(l fleet.State) []membership.Operation {
 	out := []membership.Operation{}
-	open := l.Round().Open()
+	open := RoundOf(l).Open()
 	for _, op := range l.Inputs.Operations {
 		if open != nil && op.ID == open.ID {
 			open = nil

@@ -1,6 +1,9 @@
 package page
 
-import "suffrage/membership"
+import (
+	"suffrage/internal/fleet"
+	"suffrage/membership"
+)
 
 // Quorum is whether etcd works, how many voters it can lose, and how many are fit.
 type Quorum struct {
@@ -17,7 +20,7 @@ type Quorum struct {
 	split bool // more than one cluster answers
 }
 
-func quorumOf(l Look) Quorum {
+func quorumOf(l fleet.State) Quorum {
 	d, s := l.Decision, membership.ServiceOf(l.Inputs)
 	return Quorum{Service: s, Voters: d.Voters, Target: l.Inputs.Policy.Target, Responding: len(s.Answering), Fit: d.FitVoters, Tolerance: d.Tolerance,
 		split: len(l.Inputs.View.Clusters) > 1}

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"suffrage/fitness"
+	"suffrage/internal/fleet"
 	"suffrage/internal/text"
 	"suffrage/membership"
 )
@@ -120,7 +121,7 @@ func (s shown) Now() time.Time { return s.now }
 // Current reports whether it is this page.
 func (s shown) Current(page string) bool { return s.Page == page }
 
-func (s *server) look(w http.ResponseWriter, r *http.Request) (Look, Model, bool) {
+func (s *server) look(w http.ResponseWriter, r *http.Request) (fleet.State, Model, bool) {
 	l, err := s.Source.Look(r.Context())
 	if err != nil {
 		s.render(w, http.StatusServiceUnavailable, shown{Model: Model{Host: s.Host, now: time.Now()}, Page: "error", Title: "no look", Error: err.Error()})

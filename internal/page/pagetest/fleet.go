@@ -14,8 +14,9 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/address"
-	"suffrage/internal/page"
+	"suffrage/internal/fleet"
 	"suffrage/membership"
+	"suffrage/membership/etcd"
 )
 
 // Period is the time between two samples.
@@ -64,7 +65,7 @@ func (f Fleet) name(i int) string {
 }
 
 // Look is one look at the fleet at now.
-func (f Fleet) Look(now time.Time) page.Look {
+func (f Fleet) Look(now time.Time) fleet.State {
 	if f.Voters == 0 {
 		f.Voters = 3
 	}
@@ -98,7 +99,7 @@ func (f Fleet) Look(now time.Time) page.Look {
 		in.Policy.Mode = membership.Active
 		in.Open = open(now)
 	}
-	return page.Look{Inputs: in, Decision: membership.Decide(in), Leads: true, Controller: "h1", Since: now.Add(-26 * time.Hour), Address: f.Address,
+	return fleet.State{Inputs: in, Decision: membership.Decide(in), Leads: true, Controller: &etcd.Leadership{Host: "h1", Since: now.Add(-26 * time.Hour)}, Address: f.Address,
 		Series: func(host string) []fitness.Series { return series[host] }}
 }
 
@@ -238,7 +239,7 @@ func (s *Source) Fail(err error)       { s.mu.Lock(); defer s.mu.Unlock(); s.err
 func (s *Source) Late(d time.Duration) { s.mu.Lock(); defer s.mu.Unlock(); s.late = d }
 
 // Look is page.Source.
-func (s *Source) Look(context.Context) (page.Look, error) {
+func (s *Source) Look(context.Context) (fleet.State, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.fleet.Look(time.Now().UTC().Add(-s.late)), s.err
