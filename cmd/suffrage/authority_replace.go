@@ -11,6 +11,7 @@ import (
 	"suffrage/internal/admission"
 	"suffrage/internal/fleet"
 	"suffrage/internal/settings"
+	"suffrage/internal/view"
 )
 
 func newAuthorityReplaceCmd() *cobra.Command {
@@ -123,7 +124,7 @@ func finishRotation(c *cobra.Command, f *fleet.Client, r admission.Replacement, 
 		next = " So that etcd forgets the old one too, restart it once more on each voter, one after the other:\n  sudo systemctl restart suffrage-member"
 	}
 	if wantsJSON(c) {
-		return printJSON(c.OutOrStdout(), r)
+		return view.WriteJSON(c.OutOrStdout(), r)
 	}
 	fmt.Fprintln(c.OutOrStdout(), "The fleet has a new authority."+next)
 	return nil

@@ -8,6 +8,7 @@ import (
 
 	"suffrage/internal/config"
 	"suffrage/internal/fleet"
+	"suffrage/internal/view"
 	"suffrage/membership/etcd"
 )
 
@@ -51,16 +52,12 @@ another cluster is running.`,
 				return f.Explain(err)
 			}
 			for _, note := range notes {
-				fmt.Fprintln(c.ErrOrStderr(), wrap(note, ""))
+				fmt.Fprintln(c.ErrOrStderr(), view.Wrap(note, ""))
 			}
 			if err := etcd.Accept(ctx, f.KV, v.ClusterID, voters, time.Now().UTC()); err != nil {
 				return f.Explain(err)
 			}
-			if wantsJSON(c) {
-				return printJSON(c.OutOrStdout(), map[string]any{"cluster_id": v.ClusterID, "voters": voters})
-			}
-			fmt.Fprintf(c.OutOrStdout(), "accepted cluster %s with %d voters; measurements start again\n", v.ClusterID, len(voters))
-			return nil
+			return printResultf(c, map[string]any{"cluster_id": v.ClusterID, "voters": voters}, "accepted cluster %s with %d voters; measurements start again\n", v.ClusterID, len(voters))
 		}),
 	})
 	return c

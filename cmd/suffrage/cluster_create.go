@@ -12,6 +12,7 @@ import (
 	"suffrage/internal/config"
 	"suffrage/internal/founding"
 	"suffrage/internal/member"
+	"suffrage/internal/view"
 	"suffrage/membership/host"
 )
 
@@ -66,13 +67,7 @@ func createCluster(c *cobra.Command, _ []string) error {
 	if len(p.Refusals) > 0 {
 		return refusedFounding(c, p)
 	}
-	w := c.ErrOrStderr()
-	if p.GoesOn {
-		fmt.Fprintf(w, "This continues the interrupted creation of cluster %s.\n", p.Cluster)
-	}
-	fmt.Fprintf(w, "This makes the datastore of %s in %s, as a member of the new cluster %s of\n", f.Host, f.Datastore, p.Cluster)
-	peerTable(w, p.Members)
-	printSilent(c, p, "If one of them has a cluster, there will be two.")
+	view.PrintCreatePlan(c.ErrOrStderr(), f, p)
 	if err := confirmText(c, p.Confirm); err != nil {
 		return err
 	}
@@ -82,7 +77,7 @@ func createCluster(c *cobra.Command, _ []string) error {
 		return foundingFailed(c, f, p, err)
 	}
 	if wantsJSON(c) {
-		return printJSON(c.OutOrStdout(), p)
+		return view.WriteJSON(c.OutOrStdout(), p)
 	}
 	out := c.OutOrStdout()
 	fmt.Fprintf(out, "created: member %s of cluster %s on %s\n", p.Member, p.Cluster, f.Host)
@@ -102,13 +97,6 @@ func onePeerURL(m member.Config) error {
 	return nil
 }
 
-// printSilent names the hosts that did not answer.
-func printSilent(c *cobra.Command, p founding.Plan, why string) {
-	if len(p.Silent) > 0 {
-		fmt.Fprintf(c.ErrOrStderr(), "\n%s\n", wrap(fmt.Sprintf("NOT ANSWERING: %s. Neither the agent nor etcd answers there. %s", strings.Join(p.Silent, ", "), why), ""))
-	}
-}
-
 // foundingFailed says how far it came, and of a reset that was begun how to give it up:
 // the cluster that it was to replace may be back by now, and waits.
 func foundingFailed(c *cobra.Command, f founding.Founder, p founding.Plan, err error) error {
@@ -119,6 +107,6 @@ func foundingFailed(c *cobra.Command, f founding.Founder, p founding.Plan, err e
 	if r, _ := host.ClusterRecord(f.Data); r == nil || r.Made || r.By != host.ByReset {
 		return err
 	}
-	return fmt.Errorf("%w\n%s", err, wrap(fmt.Sprintf("Until the reset is complete, no member starts on %s, and members of the old cluster wait. To keep the old cluster instead: move %s aside, put the old datastore back there, then remove %s (docs/recovery.md).",
+	return fmt.Errorf("%w\n%s", err, view.Wrap(fmt.Sprintf("Until the reset is complete, no member starts on %s, and members of the old cluster wait. To keep the old cluster instead: move %s aside, put the old datastore back there, then remove %s (docs/recovery.md).",
 		f.Host, f.Datastore, filepath.Join(f.Data, "cluster.json")), ""))
 }

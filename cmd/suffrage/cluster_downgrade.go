@@ -1,8 +1,6 @@
 package main
 
 import (
-	"fmt"
-
 	"github.com/spf13/cobra"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
@@ -28,11 +26,7 @@ settings.`,
 			if err != nil {
 				return f.Explain(err)
 			}
-			if wantsJSON(c) {
-				return printJSON(c.OutOrStdout(), map[string]string{"cluster_version": r.Version})
-			}
-			_, err = fmt.Fprintf(c.OutOrStdout(), "no downgrade is open; the cluster's version is %s\n", r.Version)
-			return err
+			return printResultf(c, map[string]string{"cluster_version": r.Version}, "no downgrade is open; the cluster's version is %s\n", r.Version)
 		}),
 	}
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"log/slog"
 	"maps"
@@ -27,6 +26,7 @@ import (
 	"suffrage/internal/identity"
 	"suffrage/internal/member"
 	"suffrage/internal/settings"
+	"suffrage/internal/view"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
 	"suffrage/membership/host"
@@ -136,13 +136,13 @@ func noteSlow(c *cobra.Command, what string) (stop func() bool) { return progres
 // refusedFounding prints a plan that was refused, and is the command's error.
 func refusedFounding(c *cobra.Command, p founding.Plan) error {
 	if wantsJSON(c) {
-		if err := printJSON(c.OutOrStdout(), p); err != nil {
+		if err := view.WriteJSON(c.OutOrStdout(), p); err != nil {
 			return err
 		}
 	}
 	var text strings.Builder
 	for _, r := range p.Refusals {
-		fmt.Fprintf(&text, "\n%s\n%s", wrap(r.String(), "  "), wrap("→ "+r.Next, "    "))
+		fmt.Fprintf(&text, "\n%s\n%s", view.Wrap(r.String(), "  "), view.Wrap("→ "+r.Next, "    "))
 	}
 	return fmt.Errorf("nothing was changed: cluster %s is refused:%s", p.By, text.String())
 }
@@ -229,13 +229,4 @@ func fetchClusterRecords(ctx context.Context, s settings.Settings, agents *agent
 	}
 	asked.Wait()
 	return out
-}
-
-// peerTable lists members and their URLs.
-func peerTable(w io.Writer, members map[string]string) {
-	var rows [][]string
-	for _, name := range slices.Sorted(maps.Keys(members)) {
-		rows = append(rows, []string{"  " + name, members[name]})
-	}
-	table(w, rows)
 }

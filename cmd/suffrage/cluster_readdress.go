@@ -20,6 +20,7 @@ import (
 	"suffrage/internal/identity"
 	"suffrage/internal/member"
 	"suffrage/internal/settings"
+	"suffrage/internal/view"
 	"suffrage/membership"
 	"suffrage/membership/control"
 )
@@ -80,7 +81,7 @@ or not root.`,
 				for _, l := range moved {
 					written[l.ID] = l.PeerURLs[0]
 				}
-				return printJSON(c.OutOrStdout(), map[string]any{"members": written})
+				return view.WriteJSON(c.OutOrStdout(), map[string]any{"members": written})
 			}
 			if len(moved) == 0 {
 				fmt.Fprintln(c.OutOrStdout(), "nothing to write: every member is listed at the address of a host")
@@ -157,11 +158,7 @@ func readdress(c *cobra.Command, s settings.Settings) error {
 
 // isAt is the answer of the command.
 func isAt(c *cobra.Command, s settings.Settings, address netip.Addr) error {
-	if wantsJSON(c) {
-		return printJSON(c.OutOrStdout(), map[string]any{"host": s.Host, "address": address})
-	}
-	fmt.Fprintf(c.OutOrStdout(), "%s is at %s\n", s.Host, address)
-	return nil
+	return printResultf(c, map[string]any{"host": s.Host, "address": address}, "%s is at %s\n", s.Host, address)
 }
 
 // mayReaddress looks at the votes before anything is changed, because the etcd of this host has to stop. quorum: most
@@ -189,7 +186,7 @@ func mayReaddress(c *cobra.Command, s settings.Settings, same bool) (quorum, don
 		return true, true, isAt(c, s, self.Address)
 	}
 	if held := membership.CanGoDown(l.Inputs, s.Host, caller()); len(held) > 0 {
-		printHolds(c.ErrOrStderr(), membership.Decision{Refusals: held}, l.Inputs.Now)
+		view.PrintRefusals(c.ErrOrStderr(), held, l.Inputs.Now)
 		return true, false, &exitError{exitFailed, fmt.Errorf("nothing was changed: the etcd of %s would have to stop, and the fleet cannot do without it now", s.Host)}
 	}
 	return true, false, nil

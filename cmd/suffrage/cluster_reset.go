@@ -3,13 +3,14 @@ package main
 import (
 	"errors"
 	"fmt"
-	"strings"
+	"io"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"suffrage/internal/config"
 	"suffrage/internal/founding"
+	"suffrage/internal/view"
 	"suffrage/snapshots"
 )
 
@@ -86,7 +87,7 @@ func resetCluster(c *cobra.Command, o founding.ResetOptions) error {
 	if len(p.Refusals) > 0 {
 		return refusedFounding(c, p)
 	}
-	showReset(c, f, p)
+	view.PrintResetPlan(c.ErrOrStderr(), f, p)
 	if err := confirmText(c, p.Confirm); err != nil {
 		return err
 	}
@@ -98,63 +99,5 @@ func resetCluster(c *cobra.Command, o founding.ResetOptions) error {
 	if err != nil {
 		return foundingFailed(c, f, p, err)
 	}
-	if wantsJSON(c) {
-		return printJSON(c.OutOrStdout(), p)
-	}
-	printReset(c, p)
-	return nil
-}
-
-func showReset(c *cobra.Command, f founding.Founder, p founding.Plan) {
-	w := c.ErrOrStderr()
-	if p.GoesOn {
-		fmt.Fprintf(w, "This continues the interrupted reset to cluster %s. To give it up instead, see docs/recovery.md.\n", p.Cluster)
-	}
-	fmt.Fprintf(w, "This makes the new cluster %s of %s alone, in %s,\n", p.Cluster, f.Host, f.Datastore)
-	switch {
-	case p.Snapshot != nil:
-		fmt.Fprintf(w, "from %s\n(revision %d, %d keys, %s).\n", p.From, p.Snapshot.Revision, p.Snapshot.Keys, savedAt(p.From))
-	case p.From == founding.Own:
-		fmt.Fprintf(w, "from this host's datastore. First a copy of it is saved in %s.\n", f.Snapshots)
-	default:
-		fmt.Fprintf(w, "from %s. Its datastore is already in place.\n", p.From)
-	}
-	fmt.Fprintln(w, "Everything written after that is lost.")
-	if p.Aside {
-		fmt.Fprintf(w, "The datastore in %s is moved aside, and kept.\n", f.Datastore)
-	}
-	if len(p.Stopped) > 0 {
-		fmt.Fprintf(w, "%s\n", wrap(fmt.Sprintf("Stopped, with an old datastore: %s. It cannot start while this host's agent answers. Move it aside there, and keep it.", strings.Join(p.Stopped, ", ")), ""))
-	}
-	printSilent(c, p, "If etcd still runs there, or ever starts again, there are two clusters with different data.")
-}
-
-// savedAt is the age of a snapshot by its name.
-func savedAt(path string) string {
-	n, err := snapshots.ParseName(path[strings.LastIndexByte(path, '/')+1:])
-	if err != nil {
-		return "of unknown age"
-	}
-	return "saved " + age(time.Since(n.Time)) + " ago"
-}
-
-func printReset(c *cobra.Command, p founding.Plan) {
-	w := c.OutOrStdout()
-	fmt.Fprintf(w, "made: member %s of the new cluster %s, %s alone\n", p.Member, p.Cluster, p.Host)
-	if p.Revision > 0 {
-		fmt.Fprintf(w, "revision %d (the source's %d, raised), %d keys\n", p.Revision, p.Snapshot.Revision, p.Snapshot.Keys)
-	}
-	if p.AsideAs != "" {
-		fmt.Fprintf(w, "moved aside: %s\n", p.AsideAs)
-	}
-	steps := []string{
-		"start the member, now and at every boot: systemctl enable --now suffrage-member",
-		"suffrage cluster accept " + p.Cluster + ": until then the controller refuses everything (cluster-replaced)",
-		"on every other host: move the old datastore aside, and enable its member: systemctl enable suffrage-member",
-		"then, in mode active, give them votes: suffrage target 3",
-	}
-	fmt.Fprintln(w, "\nnext:")
-	for i, s := range steps {
-		fmt.Fprintf(w, "  %d. %s\n", i+1, strings.TrimPrefix(wrap(s, "     "), "     "))
-	}
+	return printResult(c, p, func(w io.Writer) { view.PrintReset(w, p) })
 }

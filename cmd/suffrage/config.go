@@ -13,6 +13,7 @@ import (
 	"suffrage/internal/config"
 	"suffrage/internal/identity"
 	"suffrage/internal/settings"
+	"suffrage/internal/view"
 )
 
 func newConfigCmd() *cobra.Command {
@@ -34,7 +35,7 @@ func newConfigCmd() *cobra.Command {
 				if err := yaml.Unmarshal([]byte(settings.Example), &keys); err != nil {
 					return fmt.Errorf("config: %w", err)
 				}
-				return printJSON(c.OutOrStdout(), keys)
+				return view.WriteJSON(c.OutOrStdout(), keys)
 			}
 			_, err := fmt.Fprint(c.OutOrStdout(), settings.Example)
 			return err
@@ -133,7 +134,7 @@ func checkConfig(c *cobra.Command) error {
 	}
 	check.OK = len(check.Problems) == 0
 	if wantsJSON(c) {
-		if err := printJSON(c.OutOrStdout(), check); err != nil {
+		if err := view.WriteJSON(c.OutOrStdout(), check); err != nil {
 			return err
 		}
 	} else if check.OK {

@@ -21,6 +21,7 @@ import (
 	"suffrage/internal/identity"
 	"suffrage/internal/page"
 	"suffrage/internal/report"
+	"suffrage/internal/view"
 	"suffrage/membership"
 	"suffrage/membership/control"
 	"suffrage/membership/etcd"
@@ -227,7 +228,7 @@ func controllerPages(loop *control.Loop, reg *prometheus.Registry, round time.Du
 			return
 		}
 		w.Header().Set("Content-Type", "application/json")
-		_ = printJSON(w, s.Decision) // a reader that went away is its own loss
+		_ = view.WriteJSON(w, s.Decision) // a reader that went away is its own loss
 	})
 	return mux
 }

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"suffrage/internal/member/membertest"
+	"suffrage/internal/view"
 	"suffrage/membership"
 	"suffrage/snapshots"
 )
@@ -83,7 +84,7 @@ func TestSwapOfDamagedVoter(t *testing.T) {
 		t.Fatal(err)
 	}
 	var bad string
-	s := f.until("a leader", "h1", func(s Status) bool {
+	s := f.until("a leader", "h1", func(s view.Status) bool {
 		for _, h := range s.Hosts {
 			if h.Role == "leader" {
 				bad = h.Host
@@ -98,7 +99,7 @@ func TestSwapOfDamagedVoter(t *testing.T) {
 	})
 	f.kill("controller", s.Controller.Host, syscall.SIGKILL) // the next one compares at once
 	f.until("the damage is noticed", "h1", refuses(membership.DataDiffers, bad))
-	voters := voting(f.until("a decision", "h1", func(s Status) bool { return len(voting(s)) == 3 }))
+	voters := voting(f.until("a decision", "h1", func(s view.Status) bool { return len(voting(s)) == 3 }))
 	good := f.notLeading(voters)
 	if said, code := f.run("h1", "swap", good, f.standby(voters), "--yes"); code != exitFailed || !strings.Contains(said, "data-differs") {
 		t.Errorf("a swap of %s, whose data are sound: exit %d\n%s", good, code, said)
@@ -113,7 +114,7 @@ func TestSwapOfDamagedVoter(t *testing.T) {
 			t.Errorf("%s serves %d damaged values", host, n)
 		}
 	}
-	f.until("all voters store the same", "h1", func(s Status) bool { return !refuses(membership.DataDiffers, bad)(s) })
+	f.until("all voters store the same", "h1", func(s view.Status) bool { return !refuses(membership.DataDiffers, bad)(s) })
 }
 
 // wrong counts the damaged values that a host's member serves from its own store.

@@ -6,11 +6,11 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 
 	"suffrage/internal/config"
+	"suffrage/internal/view"
 	"suffrage/membership"
 )
 
@@ -71,12 +71,12 @@ could not be read. It is named on stderr, and the others are still printed.`,
 				}
 				d := membership.Decide(in)
 				if wantsJSON(c) {
-					if err := printLine(c.OutOrStdout(), Replayed{f, d}); err != nil {
+					if err := view.WriteJSONLine(c.OutOrStdout(), Replayed{f, d}); err != nil {
 						return err
 					}
 					continue
 				}
-				fmt.Fprintf(c.OutOrStdout(), "%s  %s\n", d.At.Local().Format("2006-01-02 15:04:05"), brief(d))
+				fmt.Fprintf(c.OutOrStdout(), "%s  %s\n", d.At.Local().Format("2006-01-02 15:04:05"), view.Summary(d))
 			}
 			if bad > 0 {
 				return config.Invalid(fmt.Errorf("%d of %d files could not be read", bad, len(files)))
@@ -84,26 +84,6 @@ could not be read. It is named on stderr, and the others are still printed.`,
 			return nil
 		},
 	}
-}
-
-// brief is a decision on one line.
-func brief(d membership.Decision) string {
-	switch d.Kind {
-	case membership.Steady:
-		return "steady"
-	case membership.Planned:
-		return "would " + d.Plan.String() + ": " + d.Plan.Why
-	case membership.StepNext:
-		return d.Operation.Title() + ": " + d.Step.String()
-	}
-	parts := make([]string, len(d.Refusals))
-	for i, r := range d.Refusals {
-		parts[i] = string(r.Code)
-		if r.Subject != "" {
-			parts[i] += "(" + r.Subject + ")"
-		}
-	}
-	return "refused: " + strings.Join(parts, " ")
 }
 
 func inputFiles(args []string) ([]string, error) {

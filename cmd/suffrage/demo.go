@@ -19,6 +19,7 @@ import (
 	"suffrage/internal/config"
 	"suffrage/internal/demo"
 	"suffrage/internal/settings"
+	"suffrage/internal/view"
 	"suffrage/lease"
 	leaseetcd "suffrage/lease/etcd"
 	"suffrage/membership"
@@ -228,7 +229,7 @@ type DemoSwap struct {
 
 func printSwap(c *cobra.Command, r demo.Result) error {
 	if wantsJSON(c) {
-		if err := printJSON(c.OutOrStdout(), DemoSwap{*r.Operation, r.Writes.Writes, r.Writes.Failed, r.Writes.Slowest.Milliseconds()}); err != nil {
+		if err := view.WriteJSON(c.OutOrStdout(), DemoSwap{*r.Operation, r.Writes.Writes, r.Writes.Failed, r.Writes.Slowest.Milliseconds()}); err != nil {
 			return err
 		}
 	}

@@ -26,12 +26,8 @@ type DemoLed struct {
 func printLed(c *cobra.Command, r demo.Result) error {
 	ms := func(d time.Duration) float64 { return float64(d.Microseconds()) / 1000 }
 	out := DemoLed{r.Led.From, r.Led.To, ms(r.Before), ms(r.After), r.Writes.Writes, r.Writes.Failed}
-	if wantsJSON(c) {
-		return printJSON(c.OutOrStdout(), out)
-	}
-	fmt.Fprintf(c.OutOrStdout(), "the median write took %.0f ms with %s as the leader, and takes %.0f ms with %s; %d of %d writes failed\n",
+	return printResultf(c, out, "the median write took %.0f ms with %s as the leader, and takes %.0f ms with %s; %d of %d writes failed\n",
 		out.Before, out.From, out.After, out.To, out.FailedWrites, out.Writes)
-	return nil
 }
 
 // demoLead hands leadership to a host's member.

@@ -2,10 +2,7 @@ package main
 
 import (
 	"context"
-	"fmt"
-	"io"
 	"log/slog"
-	"slices"
 	"sync/atomic"
 	"time"
 
@@ -13,13 +10,10 @@ import (
 
 	"suffrage/internal/fleet"
 	"suffrage/internal/version"
+	"suffrage/internal/view"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
 )
-
-// dryRunSaveInterval is how much watched time a controller collects for one write to etcd. A
-// controller that stops loses at most this much.
-const dryRunSaveInterval = 10 * time.Minute
 
 // noteDryRun returns what the leading controller calls in each round. It records that this version
 // decides in dry-run here, and for how long.
@@ -76,44 +70,11 @@ func (t *dryRunTimer) count(in membership.Inputs) (due map[string]time.Duration)
 		t.unsaved = map[string]time.Duration{}
 	}
 	own := "suffrage " + t.own
-	for _, name := range append(runningVersions(in.View, "etcd", membership.K3s), own) {
+	for _, name := range append(view.RunningVersions(in.View, "etcd", membership.K3s), own) {
 		t.unsaved[name] += gap
 	}
-	if t.unsaved[own] >= dryRunSaveInterval {
+	if t.unsaved[own] >= view.DryRunSaveInterval {
 		due, t.unsaved = t.unsaved, nil
 	}
 	return due
-}
-
-// runningVersions lists each version of these programs that runs in the fleet, as "etcd 3.6.10".
-func runningVersions(v membership.View, programs ...string) (out []string) {
-	for _, program := range programs {
-		for i, h := range v.Hosts {
-			one := membership.View{Hosts: v.Hosts[i : i+1], Members: v.Members} // spares a search for the host
-			running := membership.Upgrade{What: program}.On(one, h.Name)
-			if name := program + " " + running; running != "" && !slices.Contains(out, name) {
-				out = append(out, name)
-			}
-		}
-	}
-	return out
-}
-
-// printDryRunTimes says how long the fleet has run each of its present versions in dry-run.
-func printDryRunTimes(w io.Writer, v membership.View, watched map[string]time.Duration) {
-	var rows [][]string
-	for _, name := range runningVersions(v, "suffrage", "etcd", membership.K3s) {
-		text := "none recorded"
-		switch d := watched[name]; {
-		case d >= 48*time.Hour:
-			text = fmt.Sprintf("%d days", d/(24*time.Hour))
-		case d >= time.Hour:
-			text = took(d.Seconds())
-		case d > 0:
-			text = lasts(d)
-		}
-		rows = append(rows, []string{"  " + name, text})
-	}
-	fmt.Fprintf(w, "Time in dry-run with the present versions (recorded every %s):\n", lasts(dryRunSaveInterval))
-	table(w, rows)
 }

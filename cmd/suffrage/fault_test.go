@@ -21,6 +21,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"suffrage/internal/view"
 	leaseetcd "suffrage/lease/etcd"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
@@ -35,11 +36,11 @@ func TestSwapFaults(t *testing.T) {
 	f.start("--slow", "h3=0s", "--mode", "active", "--until", "stopped", "--stall-time", "15s")
 	judge := f.watchWrites()
 	defer judge()
-	cluster := run1[Status](f, "h1", "status").ClusterID
+	cluster := run1[view.Status](f, "h1", "status").ClusterID
 	now := []string{"h1", "h2", "h3"}
 	standing := func() {
 		t.Helper()
-		s := f.until("three healthy voters, and no learner", "h1", func(s Status) bool {
+		s := f.until("three healthy voters, and no learner", "h1", func(s view.Status) bool {
 			return len(s.Decision.Verdicts) == 5 && s.Decision.Voters == 3 && s.Decision.Operation == nil && len(voting(s)) == 3
 		})
 		if got := voting(s); !slices.Equal(got, now) {
@@ -76,7 +77,7 @@ func TestSwapFaults(t *testing.T) {
 
 	t.Run("the etcd leader is killed while both vote, and the outgoing one leads", func(t *testing.T) {
 		f := f.in(t)
-		s := run1[Status](f, "h1", "status")
+		s := run1[view.Status](f, "h1", "status")
 		out := s.Leader
 		if out == "" {
 			t.Fatal("nobody leads")
@@ -155,7 +156,7 @@ func after(op membership.Operation, voters []string) []string {
 }
 
 // voting are the hosts that vote, sorted.
-func voting(s Status) []string {
+func voting(s view.Status) []string {
 	var out []string
 	for _, h := range s.Hosts {
 		if h.Role == "voter" || h.Role == "leader" {
@@ -186,7 +187,7 @@ func (f *ownersFleet) standby(voters []string) string {
 
 // notLeading is a voter that does not lead.
 func (f *ownersFleet) notLeading(voters []string) string {
-	leader := run1[Status](f, "h1", "status").Leader
+	leader := run1[view.Status](f, "h1", "status").Leader
 	return voters[slices.IndexFunc(voters, func(v string) bool { return v != leader })]
 }
 

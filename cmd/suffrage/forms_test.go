@@ -22,6 +22,7 @@ import (
 	"suffrage/internal/observe"
 	"suffrage/internal/page"
 	"suffrage/internal/report"
+	"suffrage/internal/view"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
 	"suffrage/snapshots"
@@ -46,15 +47,15 @@ var answers = []struct {
 	{"`config check`", ConfigCheck{}},
 	{"`demo --until led`", DemoLed{}},
 	{"`demo --until swap`", DemoSwap{}},
-	{"`explain`", Explanation{}},
+	{"`explain`", view.Explanation{}},
 	{"`history`", []etcd.Word{}},
 	{"`host admit`", identity.RosterHost{}},
 	{"`host cancel`, `remove`", admission.Wish{}},
-	{"`host down`", HostDown{}},
-	{"`host up`, `reboot`", HostUp{}},
-	{"`host eligible`, `ineligible`, `pin`, `unpin`, `witness`, `unwitness`; `clear-quarantine`", HostMark{}},
+	{"`host down`", view.HostDown{}},
+	{"`host up`, `reboot`", view.HostUp{}},
+	{"`host eligible`, `ineligible`, `pin`, `unpin`, `witness`, `unwitness`; `clear-quarantine`", view.HostMark{}},
 	{"`host invite`", admission.Invited{}},
-	{"`host list`", []HostMark{}},
+	{"`host list`", []view.HostMark{}},
 	{"`host pending`", admission.Open{}},
 	{"`identity ca init`", "`certificate_file`, `key` (path), `not_after`"},
 	{"`identity check`", checkedCertificate{}},
@@ -66,28 +67,28 @@ var answers = []struct {
 	{"`join`", Joined{}},
 	{"`join` without an address", []NearbyFleet{}},
 	{"`lead`", membership.LeaderMove{}},
-	{"`mode`", ModeShown{}},
+	{"`mode`", view.Mode{}},
 	{"`observe`", observe.Report{}},
-	{"`operations list`", []OperationRecord{}},
-	{"`operations show`", OperationRecord{}},
+	{"`operations list`", []view.OperationRecord{}},
+	{"`operations show`", view.OperationRecord{}},
 	{"`operations stop`", membership.Stop{}},
 	{"`operations withdraw`", "`host`, `asked_for` (false)"},
-	{"`pause`, `resume`", PauseShown{}},
+	{"`pause`, `resume`", view.Pause{}},
 	{"`plan`, `decide`, `demo --until decision`, `demo --until steady`", membership.Decision{}},
-	{"`qualify`", []Qualified{}},
+	{"`qualify`", []view.Qualified{}},
 	{"`replay`, a line", Replayed{}},
 	{"`report`", report.Report{}},
 	{"`snapshot list`", []snapshots.File{}},
 	{"`snapshot restore`", snapshots.Restored{}},
 	{"`snapshot save`", snapshots.Saved{}},
-	{"`snapshot verify`", Verified{}},
-	{"`standby check`", StandbyCheck{}},
+	{"`snapshot verify`", view.Verified{}},
+	{"`standby check`", view.StandbyCheck{}},
 	{"`standby prepare`, `remove`", StandbyDone{}},
-	{"`status`", Status{}},
-	{"`swap`, `regrade`, `remove-dead`", OperationRecord{}},
-	{"`target`", TargetShown{}},
+	{"`status`", view.Status{}},
+	{"`swap`, `regrade`, `remove-dead`", view.OperationRecord{}},
+	{"`target`", view.Target{}},
 	{"`version`", VersionOutput{}},
-	{"`versions`", Versions{}},
+	{"`versions`", view.Versions{}},
 }
 
 const formsIntro = `# JSON forms

@@ -12,6 +12,7 @@ import (
 
 	"suffrage/internal/config"
 	"suffrage/internal/fleet"
+	"suffrage/internal/view"
 	"suffrage/membership/etcd"
 )
 
@@ -46,7 +47,7 @@ arguments or settings.`, etcd.MaxWords, etcd.MaxOperations),
 				all = all[:min(len(all), last)]
 				err = errors.Join(err, opsErr, movesErr)
 				if wantsJSON(c) {
-					return errors.Join(printJSON(c.OutOrStdout(), all), err)
+					return errors.Join(view.WriteJSON(c.OutOrStdout(), all), err)
 				}
 				if len(all) == 0 {
 					fmt.Fprintln(c.OutOrStdout(), "nobody has changed anything yet")
@@ -54,9 +55,9 @@ arguments or settings.`, etcd.MaxWords, etcd.MaxOperations),
 				}
 				rows, now := [][]string{{"WHEN", "WHO", "WHAT", "WHY"}}, time.Now()
 				for _, w := range all {
-					rows = append(rows, []string{ago(w.At, now), w.By, w.What, cmp.Or(w.Reason, "-")})
+					rows = append(rows, []string{view.Ago(w.At, now), w.By, w.What, cmp.Or(w.Reason, "-")})
 				}
-				table(c.OutOrStdout(), rows)
+				view.Table(c.OutOrStdout(), rows)
 				return err
 			})
 		},

@@ -4,10 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"os/user"
 	"strings"
-	"time"
 	"unicode"
 	"unicode/utf8"
 
@@ -16,6 +16,7 @@ import (
 	"suffrage/internal/config"
 	"suffrage/internal/fleet"
 	"suffrage/internal/settings"
+	"suffrage/internal/view"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
 )
@@ -83,15 +84,6 @@ func withNode(ctx context.Context, f *fleet.Client, host string, said membership
 	return both, note, nil
 }
 
-// HostMark is what the owner said of a host.
-type HostMark struct {
-	Host    string          `json:"host"`
-	Address string          `json:"address"`
-	Mark    membership.Mark `json:"mark"`
-	// Word is "pinned", "eligible", "ineligible" or "unmanaged".
-	Word string `json:"word"`
-}
-
 func newHostListCmd() *cobra.Command {
 	return &cobra.Command{
 		Use:     "list",
@@ -105,28 +97,11 @@ func newHostListCmd() *cobra.Command {
 			if err != nil {
 				return f.Explain(err)
 			}
-			out := []HostMark{}
-			rows := [][]string{{"HOST", "ADDRESS", "MARK", "BY", "WHEN", "REASON"}}
+			marks := []view.HostMark{}
 			for _, h := range f.Roster().Hosts() {
-				m := look.Marks[h.Name]
-				out = append(out, HostMark{h.Name, h.Address.String(), m, m.Word()})
-				s := membership.Say{By: "-"}
-				if m.IsPinned() {
-					s = *m.Pinned
-				} else if m.Eligible != nil {
-					s = *m.Eligible
-				}
-				when := "-"
-				if !s.At.IsZero() {
-					when = ago(s.At, time.Now())
-				}
-				rows = append(rows, []string{h.Name, h.Address.String(), m.String(), s.By, when, s.Reason})
+				marks = append(marks, view.NewHostMark(f, h.Name, look.Marks[h.Name]))
 			}
-			if wantsJSON(c) {
-				return printJSON(c.OutOrStdout(), out)
-			}
-			table(c.OutOrStdout(), rows)
-			return nil
+			return printResult(c, marks, func(w io.Writer) { view.PrintMarks(w, marks) })
 		}),
 	}
 }
@@ -149,7 +124,7 @@ func newMarkCmd(m marking) *cobra.Command {
 				}
 				if wantsJSON(c) {
 					h, _ := f.Roster().ByName(args[0])
-					return printJSON(c.OutOrStdout(), HostMark{h.Name, h.Address.String(), mark, mark.Word()})
+					return view.WriteJSON(c.OutOrStdout(), view.HostMark{Host: h.Name, Address: h.Address.String(), Mark: mark, Word: mark.Word()})
 				}
 				fmt.Fprintf(c.OutOrStdout(), "%s is %s, set by %s\n", args[0], mark, say.By)
 				// The mark is stored, also if the API server does not answer.

@@ -11,17 +11,10 @@ import (
 
 	"suffrage/internal/config"
 	"suffrage/internal/fleet"
+	"suffrage/internal/view"
 	"suffrage/membership"
 	"suffrage/membership/control"
 )
-
-// HostDown is the answer to whether a host may go down.
-type HostDown struct {
-	// Downtime is what was written down; null if the host may not go down.
-	Downtime *membership.Downtime `json:"downtime"`
-	// Refusals are why it may not.
-	Refusals []membership.Refusal `json:"refusals"`
-}
 
 // The shortest and the longest time that a host may be down on purpose.
 const (
@@ -79,11 +72,7 @@ arguments or settings.`,
 				if err != nil {
 					return err
 				}
-				if wantsJSON(c) {
-					return printJSON(c.OutOrStdout(), HostDown{&d, []membership.Refusal{}})
-				}
-				fmt.Fprintf(c.OutOrStdout(), "you may switch %s off; it should be back by %s\nwhen it runs again: %s\n", d.Host, stampOf(d.Until), d.BackUp())
-				return nil
+				return printResultf(c, view.HostDown{Downtime: &d, Refusals: []membership.Refusal{}}, "you may switch %s off; it should be back by %s\nwhen it runs again: %s\n", d.Host, view.Timestamp(d.Until), d.BackUp())
 			})
 		},
 	}
@@ -134,11 +123,11 @@ func takeDown(c *cobra.Command, f *fleet.Client, want membership.Downtime, lengt
 	case c.Context().Err() != nil:
 		return d, fmt.Errorf("stopped: leave %s on; it is not marked as down", host)
 	case isNeeded && wantsJSON(c):
-		if err := printJSON(c.OutOrStdout(), HostDown{nil, needed.Refusals}); err != nil {
+		if err := view.WriteJSON(c.OutOrStdout(), view.HostDown{Downtime: nil, Refusals: needed.Refusals}); err != nil {
 			return d, err
 		}
 	case isNeeded:
-		printHolds(c.ErrOrStderr(), membership.Decision{Refusals: needed.Refusals}, needed.At)
+		view.PrintRefusals(c.ErrOrStderr(), needed.Refusals, needed.At)
 	case errors.As(err, new(*exitError)):
 		return d, err
 	case undrained(err) != nil:

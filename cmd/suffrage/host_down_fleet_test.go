@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"testing"
 
+	"suffrage/internal/view"
 	"suffrage/membership"
 )
 
@@ -19,7 +20,7 @@ func TestFleetTakesHostsDown(t *testing.T) {
 	inFull(t)
 	f := newOwnersFleet(t)
 	f.start("--until", "stopped", "--hosts", "3", "--slow", "h3=0s", "--mode", "dry-run")
-	f.until("three voters answer", "h1", func(s Status) bool { return s.Quorum.State == membership.ServiceSafe && s.Leader != "" })
+	f.until("three voters answer", "h1", func(s view.Status) bool { return s.Quorum.State == membership.ServiceSafe && s.Leader != "" })
 	judge := f.watchWrites()
 
 	down := map[string]int{"h2": 0, "h3": 0}
@@ -60,7 +61,7 @@ func TestFleetTakesHostsDown(t *testing.T) {
 func (f *ownersFleet) offAndOn(host, other string) {
 	f.t.Helper()
 	from := map[bool]string{true: "h2", false: "h1"}[host == "h1"] // where its owner sits meanwhile
-	s := run1[Status](f, from, "status")
+	s := run1[view.Status](f, from, "status")
 	if s.Downtime == nil || s.Downtime.Host != host || s.Leader == host {
 		f.t.Errorf("%s is down on purpose: %+v; %s leads", host, s.Downtime, s.Leader)
 	}
@@ -71,7 +72,7 @@ func (f *ownersFleet) offAndOn(host, other string) {
 	for _, role := range []string{"agent", "member"} {
 		f.kill(role, host, syscall.SIGTERM)
 	}
-	off := f.until(host+" is off, and nobody calls for its owner", from, func(s Status) bool {
+	off := f.until(host+" is off, and nobody calls for its owner", from, func(s view.Status) bool {
 		return s.Quorum.State == membership.ServiceEdge && refuses(membership.DownOnPurpose, host)(s)
 	})
 	for _, h := range off.Hosts {
@@ -94,11 +95,11 @@ func (f *ownersFleet) offAndOn(host, other string) {
 		_ = agent.Wait()
 	})
 	said, code := f.run(from, "host", "up", host, "-o", "json")
-	var up HostUp
+	var up view.HostUp
 	if err := json.Unmarshal([]byte(said), &up); code != exitOK || err != nil || up.Downtime == nil || up.Downtime.Host != host {
 		f.t.Fatalf("host up %s: exit %d, %v: %s", host, code, err, said)
 	}
-	if s := run1[Status](f, from, "status"); s.Downtime != nil || s.Quorum.State != membership.ServiceSafe {
+	if s := run1[view.Status](f, from, "status"); s.Downtime != nil || s.Quorum.State != membership.ServiceSafe {
 		f.t.Errorf("%s is back: %+v, quorum %s", host, s.Downtime, s.Quorum.State)
 	}
 }

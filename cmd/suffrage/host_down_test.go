@@ -19,6 +19,7 @@ import (
 	"suffrage/fitness"
 	"suffrage/internal/fleetlock"
 	"suffrage/internal/member/membertest"
+	"suffrage/internal/view"
 	"suffrage/lease"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
@@ -86,7 +87,7 @@ func TestHostDownOnPlainEtcd(t *testing.T) {
 	is(exitUsage, "it has: h1, h2, h3", "host", "up", "h9")
 	is(exitOK, "h1 is healthy", "host", "up", "h1")
 
-	var s Status
+	var s view.Status
 	if err := json.Unmarshal([]byte(is(exitOK, "", "status", "-o", "json")), &s); err != nil || s.Leader == "" {
 		t.Fatal(err, s.Leader)
 	}
@@ -95,7 +96,7 @@ func TestHostDownOnPlainEtcd(t *testing.T) {
 	if err := json.Unmarshal([]byte(is(exitOK, "", "status", "-o", "json")), &s); err != nil || s.Leader == leads || s.Downtime == nil || s.Downtime.Host != leads {
 		t.Errorf("%v: %s leads, %+v", err, s.Leader, s.Downtime)
 	}
-	var refused HostDown
+	var refused view.HostDown
 	if out := is(exitFailed, "", "host", "down", s.Leader, "-o", "json"); json.Unmarshal([]byte(out), &refused) != nil || refused.Downtime != nil || len(refused.Refusals) != 1 || refused.Refusals[0].Code != membership.DownOnPurpose {
 		t.Errorf("a second host: %s", out)
 	}

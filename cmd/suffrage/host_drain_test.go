@@ -9,6 +9,7 @@ import (
 
 	core "k8s.io/api/core/v1"
 
+	"suffrage/internal/view"
 	"suffrage/membership/kube"
 	"suffrage/mesh-tests/kubetest"
 )
@@ -39,7 +40,7 @@ func TestKubernetesDrain(t *testing.T) {
 		if err := json.Unmarshal(s.Get(t, "/api/v1/nodes/h2"), &n); err != nil {
 			t.Fatal(err)
 		}
-		var st Status
+		var st view.Status
 		if err := json.Unmarshal([]byte(c.is(exitOK, "", "status", "-o", "json")), &st); err != nil {
 			t.Fatal(err)
 		}

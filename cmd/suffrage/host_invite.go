@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"time"
 
@@ -14,6 +15,7 @@ import (
 	"suffrage/internal/fleet"
 	"suffrage/internal/identity"
 	"suffrage/internal/settings"
+	"suffrage/internal/view"
 )
 
 // authorityCommand gives a command of the owner to the authority on this host.
@@ -49,7 +51,7 @@ on which 'suffrage init' was typed.`,
 				return err
 			}
 			if wantsJSON(c) {
-				return printJSON(c.OutOrStdout(), i)
+				return view.WriteJSON(c.OutOrStdout(), i)
 			}
 			fmt.Fprintf(c.ErrOrStderr(), "Type this on the new host within %d minutes:\n", int(admission.InvitationTime.Minutes()))
 			fmt.Fprintln(c.OutOrStdout(), joinLine(i))
@@ -69,37 +71,7 @@ func newHostPendingCmd() *cobra.Command {
 			if err := authorityCommand(c, "pending", admission.Wish{}, &open); err != nil {
 				return err
 			}
-			if wantsJSON(c) {
-				return printJSON(c.OutOrStdout(), open)
-			}
-			w := c.OutOrStdout()
-			fmt.Fprintf(w, "This fleet has the key %s\n\n", open.Fingerprint)
-			if len(open.Asking) > 0 {
-				rows := [][]string{{"ASKS", "ADDRESS", "KEY"}}
-				for _, a := range open.Asking {
-					rows = append(rows, []string{a.Host.Name, a.Host.Address.String(), a.Host.Fingerprint.String()})
-				}
-				table(w, rows)
-				fmt.Fprintln(w, "To let one in: sudo suffrage host admit HOST")
-				fmt.Fprintln(w)
-			}
-			rows := [][]string{{"INVITATION", "STATE"}}
-			for _, i := range open.Invitations {
-				state := "open for " + time.Until(i.Until).Round(time.Minute).String()
-				switch {
-				case i.Host != nil:
-					state = "used by " + i.Host.Name
-				case time.Now().After(i.Until):
-					state = "too old"
-				}
-				rows = append(rows, []string{i.ID, state})
-			}
-			if len(rows) == 1 {
-				fmt.Fprintln(w, "There are no invitations. To make one: sudo suffrage host invite")
-				return nil
-			}
-			table(w, rows)
-			return nil
+			return printResult(c, open, func(w io.Writer) { view.PrintPending(w, open) })
 		},
 	}
 }
@@ -147,11 +119,7 @@ func admitHost(c *cobra.Command, name string) error {
 	if err := authorityCommand(c, "admit", w, &h); err != nil {
 		return err
 	}
-	if wantsJSON(c) {
-		return printJSON(c.OutOrStdout(), h)
-	}
-	fmt.Fprintf(c.OutOrStdout(), "%s may join, and continues by itself within seconds\n", h.Name)
-	return nil
+	return printResultf(c, h, "%s may join, and continues by itself within seconds\n", h.Name)
 }
 
 func newHostCancelCmd() *cobra.Command {
@@ -166,11 +134,7 @@ func newHostCancelCmd() *cobra.Command {
 			if err := authorityCommand(c, "cancel", admission.Wish{Host: args[0]}, &said); err != nil {
 				return err
 			}
-			if wantsJSON(c) {
-				return printJSON(c.OutOrStdout(), said)
-			}
-			fmt.Fprintf(c.OutOrStdout(), "%s is cancelled\n", args[0])
-			return nil
+			return printResultf(c, said, "%s is cancelled\n", args[0])
 		},
 	}
 }
@@ -199,11 +163,7 @@ func removeHost(c *cobra.Command, name string) error {
 	if err != nil {
 		return err
 	}
-	if wantsJSON(c) {
-		return printJSON(c.OutOrStdout(), said)
-	}
-	fmt.Fprintf(c.OutOrStdout(), "%s is out of the fleet, and no other host accepts its connections\n", name)
-	return nil
+	return printResultf(c, said, "%s is out of the fleet, and no other host accepts its connections\n", name)
 }
 
 func takeOut(c *cobra.Command, name string) (said admission.Wish, err error) {

@@ -9,16 +9,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"suffrage/internal/fleet"
+	"suffrage/internal/view"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
 )
-
-// HostUp is a host that is back.
-type HostUp struct {
-	Host string `json:"host"`
-	// Downtime is the one that ended; null if it was not down on purpose.
-	Downtime *membership.Downtime `json:"downtime"`
-}
 
 func newHostUpCmd() *cobra.Command {
 	var gone bool
@@ -83,7 +77,7 @@ func bringUp(c *cobra.Command, f *fleet.Client, host string, d *membership.Downt
 	}
 	switch {
 	case wantsJSON(c):
-		return printJSON(c.OutOrStdout(), HostUp{host, d})
+		return view.WriteJSON(c.OutOrStdout(), view.HostUp{Host: host, Downtime: d})
 	case gone:
 		fmt.Fprintf(c.OutOrStdout(), "%s is not marked as down any more\n", host)
 	default:

@@ -16,6 +16,7 @@ import (
 	"suffrage/internal/config"
 	"suffrage/internal/identity"
 	"suffrage/internal/settings"
+	"suffrage/internal/view"
 )
 
 // hostFiles are the files of one host in its directory.
@@ -115,7 +116,7 @@ func newIdentityInitCmd() *cobra.Command {
 			}
 			fmt.Fprintf(cmd.ErrOrStderr(), "created %s. Never copy it to another host. Put this under \"hosts:\" in the roster of every host:\n", f.path("host.key"))
 			if wantsJSON(cmd) {
-				return printJSON(cmd.OutOrStdout(), shownIdentity{Key: f.path("host.key"), Fingerprint: key.Fingerprint(), Host: &host, Entry: host.Entry()})
+				return view.WriteJSON(cmd.OutOrStdout(), shownIdentity{Key: f.path("host.key"), Fingerprint: key.Fingerprint(), Host: &host, Entry: host.Entry()})
 			}
 			fmt.Fprint(cmd.OutOrStdout(), host.Entry())
 			return nil
@@ -176,7 +177,7 @@ func newIdentityShowCmd() *cobra.Command {
 				return err
 			}
 			if wantsJSON(cmd) {
-				return printJSON(cmd.OutOrStdout(), shown)
+				return view.WriteJSON(cmd.OutOrStdout(), shown)
 			}
 			out := cmd.OutOrStdout()
 			fmt.Fprintf(out, "fingerprint  %s\n", shown.Fingerprint)

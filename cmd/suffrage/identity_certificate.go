@@ -14,6 +14,7 @@ import (
 
 	"suffrage/internal/identity"
 	"suffrage/internal/text"
+	"suffrage/internal/view"
 )
 
 func newIdentityCACmd() *cobra.Command {
@@ -38,7 +39,7 @@ ca.crt to every host. The command refuses if ca.crt exists.`,
 			path, key := f.path("ca.crt"), f.path("ca.key")
 			fmt.Fprintf(cmd.ErrOrStderr(), "created the authority; copy %s to every host, keep %s here and a copy of it offline\n", path, key)
 			if wantsJSON(cmd) {
-				return printJSON(cmd.OutOrStdout(), map[string]any{
+				return view.WriteJSON(cmd.OutOrStdout(), map[string]any{
 					"certificate_file": path, "key": key, "not_after": a.Certificate().NotAfter.UTC(),
 				})
 			}
@@ -76,7 +77,7 @@ to the machine of the authority and run suffrage identity sign there.`,
 				return err
 			}
 			if wantsJSON(cmd) {
-				return printJSON(cmd.OutOrStdout(), map[string]any{"host": host.Name, "address": host.Address, "fingerprint": host.Fingerprint, "request": string(csr)})
+				return view.WriteJSON(cmd.OutOrStdout(), map[string]any{"host": host.Name, "address": host.Address, "fingerprint": host.Fingerprint, "request": string(csr)})
 			}
 			_, err = cmd.OutOrStdout().Write(csr)
 			return err
@@ -140,7 +141,7 @@ roster. It prints the certificate (PEM). Save it as DIR/host.crt on that host.`,
 			}
 			fmt.Fprintf(cmd.ErrOrStderr(), "signed for host %s, valid until %s; install it there as host.crt\n", cert.Subject.CommonName, cert.NotAfter.UTC().Format(time.RFC3339))
 			if wantsJSON(cmd) {
-				return printJSON(cmd.OutOrStdout(), map[string]any{"host": cert.Subject.CommonName, "not_after": cert.NotAfter.UTC(), "certificate": string(signed)})
+				return view.WriteJSON(cmd.OutOrStdout(), map[string]any{"host": cert.Subject.CommonName, "not_after": cert.NotAfter.UTC(), "certificate": string(signed)})
 			}
 			_, err = cmd.OutOrStdout().Write(signed)
 			return err
@@ -196,7 +197,7 @@ within 30 days (certificate-expiring) is only a warning.`,
 				return err
 			}
 			if wantsJSON(cmd) {
-				err = printJSON(cmd.OutOrStdout(), result)
+				err = view.WriteJSON(cmd.OutOrStdout(), result)
 			} else {
 				_, err = io.WriteString(cmd.OutOrStdout(), result.String())
 			}

@@ -52,11 +52,7 @@ refused.`,
 			}
 			cert, key, ca := f.path(settings.DatastoreCert), f.path(settings.DatastoreKey), f.path("ca.crt")
 			fmt.Fprintf(cmd.ErrOrStderr(), "issued for clients on %s, valid until %s; %s\n", host.Name, until.Format(time.RFC3339), f.renewer())
-			if wantsJSON(cmd) {
-				return printJSON(cmd.OutOrStdout(), map[string]any{"host": host.Name, "certificate_file": cert, "key": key, "ca": ca, "not_after": until})
-			}
-			_, err = fmt.Fprintf(cmd.OutOrStdout(), "--datastore-cafile=%s\n--datastore-certfile=%s\n--datastore-keyfile=%s\n", ca, cert, key)
-			return err
+			return printResultf(cmd, map[string]any{"host": host.Name, "certificate_file": cert, "key": key, "ca": ca, "not_after": until}, "--datastore-cafile=%s\n--datastore-certfile=%s\n--datastore-keyfile=%s\n", ca, cert, key)
 		},
 	}
 	f.flags(cmd)

@@ -18,6 +18,7 @@ import (
 	"suffrage/internal/admission"
 	"suffrage/internal/config"
 	"suffrage/internal/identity"
+	"suffrage/internal/view"
 )
 
 func newInitCmd() *cobra.Command {
@@ -316,7 +317,7 @@ func (e *entering) begun(list *identity.List) error {
 	}
 	e.todo()
 	if wantsJSON(e.c) {
-		return printJSON(e.c.OutOrStdout(), b)
+		return view.WriteJSON(e.c.OutOrStdout(), b)
 	}
 	w := e.c.OutOrStdout()
 	fmt.Fprintf(w, "%s is ready. %s\n", b.Host, movesNothing)

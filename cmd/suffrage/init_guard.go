@@ -11,6 +11,7 @@ import (
 	"suffrage/internal/admission"
 	"suffrage/internal/identity"
 	"suffrage/internal/settings"
+	"suffrage/internal/view"
 )
 
 // authorityDirs are the paths at which the CA's folder can be. systemd moves it
@@ -27,7 +28,7 @@ func authorityDirs(s settings.Settings) []string {
 // host list and the host's certificates, in this order.
 func (e *entering) checkNewFleet() error {
 	if dir, _ := e.c.Flags().GetString("authority"); dir != "" {
-		return fmt.Errorf("nothing was changed: %s has no roster to adopt\n%s", e.s.Host, wrap(
+		return fmt.Errorf("nothing was changed: %s has no roster to adopt\n%s", e.s.Host, view.Wrap(
 			"--authority adopts a fleet that was set up by hand, and needs "+e.s.HostList().Roster+
 				". To start a new fleet, leave the flag out. If you reinstalled this host, see "+reinstalledPage, "  "))
 	}
@@ -82,9 +83,9 @@ func (e *entering) refuseExistingFleet(evidence string) error {
 		}
 	}
 	return fmt.Errorf("nothing was changed: %s has files of an existing fleet\n%s\n%s\n%s", e.s.Host,
-		wrap(evidence+". init would start a second fleet beside it.", "  "),
-		wrap("→ If you reinstalled this host, see "+reinstalledPage, "  "),
-		wrap("→ If that fleet is gone for good, move these aside and run init again: "+strings.Join(aside, ", "), "  "))
+		view.Wrap(evidence+". init would start a second fleet beside it.", "  "),
+		view.Wrap("→ If you reinstalled this host, see "+reinstalledPage, "  "),
+		view.Wrap("→ If that fleet is gone for good, move these aside and run init again: "+strings.Join(aside, ", "), "  "))
 }
 
 func describeList(dir string, list *identity.List) string {

@@ -18,6 +18,7 @@ import (
 	"suffrage/internal/identity"
 	"suffrage/internal/standby"
 	"suffrage/internal/version"
+	"suffrage/internal/view"
 )
 
 func newJoinCmd() *cobra.Command {
@@ -321,7 +322,7 @@ func (e *entering) joined(a *admission.Answer) error {
 	}
 	e.todo()
 	if wantsJSON(e.c) {
-		return printJSON(e.c.OutOrStdout(), j)
+		return view.WriteJSON(e.c.OutOrStdout(), j)
 	}
 	w := e.c.OutOrStdout()
 	fmt.Fprintf(w, "%s is in the fleet, which has %d hosts now.\n", j.Host, j.Hosts)

@@ -10,6 +10,7 @@ import (
 	"suffrage/internal/identity"
 	"suffrage/internal/nearby"
 	"suffrage/internal/settings"
+	"suffrage/internal/view"
 )
 
 // lookFor is how long fleets on the local network have to answer.
@@ -45,7 +46,7 @@ func listNearby(c *cobra.Command) error {
 	}
 	w := c.OutOrStdout()
 	if wantsJSON(c) {
-		if err := printJSON(w, fleets); err != nil {
+		if err := view.WriteJSON(w, fleets); err != nil {
 			return err
 		}
 	} else {

@@ -19,6 +19,7 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/settings"
+	"suffrage/internal/view"
 	"suffrage/membership"
 	"suffrage/mesh-tests/history"
 	"suffrage/mesh-tests/kubetest"
@@ -45,7 +46,7 @@ func tryKubernetesEndpoint(t *testing.T) (disturbed error) {
 	f := &ownersFleet{t: t, program: plainBinary(t), dir: filepath.Join(t.TempDir(), "fleet")}
 	f.start("--slow", "h3=0s", "--mode", "active", "--until", "stopped", "--stall-time", "15s")
 	addresses := f.endpoints()
-	leader := f.until("somebody leads", "h1", func(s Status) bool { return s.Leader != "" }).Leader
+	leader := f.until("somebody leads", "h1", func(s view.Status) bool { return s.Leader != "" }).Leader
 	voters := f.voters()
 	voters = append([]string{leader}, slices.DeleteFunc(voters, func(v string) bool { return v == leader })...)
 	at, dir := addresses[leader], filepath.Join(f.dir, leader)
@@ -183,7 +184,7 @@ func ahead(start func() error) error {
 // leadsTo is where the endpoint of a host leads, nil while nobody knows.
 func (f *ownersFleet) leadsTo(number string) *fitness.EndpointFacts {
 	f.t.Helper()
-	for _, h := range run1[Status](f, "h1", "status").Hosts {
+	for _, h := range run1[view.Status](f, "h1", "status").Hosts {
 		if h.Host == "h"+number {
 			return h.Endpoint
 		}

@@ -19,6 +19,7 @@ import (
 
 	"suffrage/internal/config"
 	"suffrage/internal/settings"
+	"suffrage/internal/view"
 	leaseetcd "suffrage/lease/etcd"
 	"suffrage/lease/kubernetes"
 	"suffrage/membership"
@@ -58,7 +59,7 @@ func tryKubernetesSwap(t *testing.T) (disturbed error) {
 	}
 	f.leaseIn(server.Kubeconfig(t, user))
 
-	f.until("a controller leads, with the Lease in Kubernetes", "h1", func(s Status) bool { return s.Controller != nil })
+	f.until("a controller leads, with the Lease in Kubernetes", "h1", func(s view.Status) bool { return s.Controller != nil })
 	// Until then the controllers from before may have taken the other one.
 	before, err := leaseetcd.New(f.client()).Get(t.Context())
 	if err != nil {
@@ -67,8 +68,8 @@ func tryKubernetesSwap(t *testing.T) (disturbed error) {
 
 	// What a Node says counts beside the marks in etcd, by which all five may vote.
 	word := func() string {
-		marks := run1[[]HostMark](f, "h1", "host", "list")
-		return marks[slices.IndexFunc(marks, func(m HostMark) bool { return m.Host == "h4" })].Word
+		marks := run1[[]view.HostMark](f, "h1", "host", "list")
+		return marks[slices.IndexFunc(marks, func(m view.HostMark) bool { return m.Host == "h4" })].Word
 	}
 	server.Create(t, "/api/v1/nodes", `{"apiVersion":"v1","kind":"Node","metadata":{"name":"h4","annotations":{"suffrage.io/eligible":"false"}}}`)
 	if got := word(); got != "ineligible" {
@@ -112,7 +113,7 @@ func tryKubernetesSwap(t *testing.T) (disturbed error) {
 	// Without the API server a controller leads all the same, and everybody is told
 	// why nothing is done.
 	server.Stop()
-	f.until("a status that says what is away", "h1", func(s Status) bool {
+	f.until("a status that says what is away", "h1", func(s view.Status) bool {
 		return s.Controller != nil && s.Leader != "" && slices.ContainsFunc(s.Decision.Refusals, func(r membership.Refusal) bool {
 			return r.Code == membership.MembershipUnknown && strings.Contains(r.Detail, "read Nodes at https://")
 		})
@@ -158,7 +159,7 @@ func (f *ownersFleet) leaseIn(kubeconfig string) {
 
 // swappedUnder swaps h2 for h5, and restarts the API server once the newcomer is
 // a member.
-func (f *ownersFleet) swappedUnder(server *kubetest.Server) (r OperationRecord, refused error) {
+func (f *ownersFleet) swappedUnder(server *kubetest.Server) (r view.OperationRecord, refused error) {
 	f.t.Helper()
 	answered := make(chan string, 1)
 	go func() {
@@ -184,7 +185,7 @@ func (f *ownersFleet) swappedUnder(server *kubetest.Server) (r OperationRecord, 
 	server.Start()
 	server.WaitReady()
 	said := <-answered
-	ops := run1[[]OperationRecord](f, "h1", "operations", "list")
+	ops := run1[[]view.OperationRecord](f, "h1", "operations", "list")
 	if len(ops) != 1 {
 		f.t.Fatalf("%d operations, and the swap said: %s", len(ops), said)
 	}
@@ -192,7 +193,7 @@ func (f *ownersFleet) swappedUnder(server *kubetest.Server) (r OperationRecord, 
 }
 
 // onNodes waits until the Nodes say what became of the operation, each step of it.
-func (f *ownersFleet) onNodes(server *kubetest.Server, r OperationRecord) {
+func (f *ownersFleet) onNodes(server *kubetest.Server, r view.OperationRecord) {
 	f.t.Helper()
 	role := map[bool]string{true: "voter", false: "standby"}
 	for host, votes := range map[string]bool{r.Out: r.Outcome != membership.Completed, r.In: r.Outcome == membership.Completed} {

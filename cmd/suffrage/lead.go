@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"suffrage/internal/fleet"
+	"suffrage/internal/view"
 	"suffrage/membership"
 	"suffrage/membership/control"
 )
@@ -81,18 +82,14 @@ func handLeader(c *cobra.Command, f *fleet.Client, host string, s said) error {
 			return f.Explain(err)
 		}
 	}
-	if wantsJSON(c) {
-		return printJSON(c.OutOrStdout(), m)
-	}
-	fmt.Fprintf(c.OutOrStdout(), "%s leads etcd\n", host)
-	return nil
+	return printResultf(c, m, "%s leads etcd\n", host)
 }
 
 // leadTo is the move that is asked for, or what the guards have against it.
 func leadTo(c *cobra.Command, l fleet.State, host string, s said) (membership.LeaderMove, error) {
 	m, held := membership.LeadTo(l.Inputs, host, s.By)
 	if len(held) > 0 {
-		printHolds(c.ErrOrStderr(), membership.Decision{Refusals: held}, l.Inputs.Now)
+		view.PrintRefusals(c.ErrOrStderr(), held, l.Inputs.Now)
 		return m, &exitError{exitFailed, fmt.Errorf("the leader was not moved to %s", host)}
 	}
 	m.Why, m.At = cmp.Or(s.Reason, m.Why), time.Now().UTC()

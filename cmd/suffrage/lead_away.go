@@ -7,6 +7,7 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/fleet"
+	"suffrage/internal/view"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
 )
@@ -26,7 +27,7 @@ func leadAway(ctx context.Context, path string, log *slog.Logger) {
 	}
 	defer f.Close()
 	p, err := etcd.LoadPolicy(ctx, f.KV)
-	if m := modeOf(f, p); err != nil || m.Paused || m.Mode == membership.DryRun {
+	if m := view.NewMode(f, p); err != nil || m.Paused || m.Mode == membership.DryRun {
 		return // without a quorum nobody leads
 	}
 	f.Settings.Controller.HostTimeout = min(f.Settings.Controller.HostTimeout, fitness.Duration(awayTime/2)) // a silent agent must not take it all

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"suffrage/internal/view"
 	"suffrage/membership"
 )
 
@@ -18,10 +19,10 @@ func TestFleetLeads(t *testing.T) {
 	f := newOwnersFleet(t)
 	f.start("--until", "stopped", "--hosts", "3", "--slow", "h3=150ms", "--mode", "dry-run")
 	f.wait("h3 leads, as it may after any election", func() bool {
-		s := run1[Status](f, "h1", "status")
+		s := run1[view.Status](f, "h1", "status")
 		return s.Leader == "h3" || forceLeader(t.Context(), f.settings("h1"), "h3") == nil
 	})
-	said := f.until("a leader move is proposed", "h1", func(s Status) bool {
+	said := f.until("a leader move is proposed", "h1", func(s view.Status) bool {
 		return s.Leader == "h3" && s.Decision.Leadership != nil && s.Decision.Leadership.Move != nil
 	})
 	if m := said.Decision.Leadership.Move; m.From != "h3" || m.After >= m.Before || m.Change() != membership.Lead {
@@ -30,7 +31,7 @@ func TestFleetLeads(t *testing.T) {
 	if out, code := f.run("h1", "mode", "lead", "--yes", "--reason", "the leader was on the slow host"); code != exitOK {
 		t.Fatalf("exit %d: %s", code, out)
 	}
-	led := f.until("another voter leads", "h1", func(s Status) bool { return s.Leader != "" && s.Leader != "h3" })
+	led := f.until("another voter leads", "h1", func(s view.Status) bool { return s.Leader != "" && s.Leader != "h3" })
 	if led.Mode != membership.LeadOnly || led.Voters != said.Voters {
 		t.Errorf("mode %s, %d voters, %d before", led.Mode, led.Voters, said.Voters)
 	}
@@ -40,7 +41,7 @@ func TestFleetLeads(t *testing.T) {
 		t.Log(time.Now().Format(time.TimeOnly), code, out)
 		return code == exitOK
 	})
-	if s := run1[Status](f, "h1", "status"); s.Leader != other {
+	if s := run1[view.Status](f, "h1", "status"); s.Leader != other {
 		t.Errorf("%s leads, not %s", s.Leader, other)
 	}
 	f.kill("member", other, syscall.SIGTERM)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"suffrage/internal/demo"
+	"suffrage/internal/view"
 	"suffrage/membership"
 )
 
@@ -28,7 +29,7 @@ func leadCost(t *testing.T, program string, election time.Duration) {
 		o.Hosts, o.Active, o.Slow = 3, false, map[string]time.Duration{"h3": 150 * time.Millisecond}
 	})
 	// With an election timeout of 5 s, 150 ms violate no limit: h3 stays fit.
-	f.owner.until("h3 is slow", "h1", func(s Status) bool {
+	f.owner.until("h3 is slow", "h1", func(s view.Status) bool {
 		l := s.Decision.Leadership
 		return l != nil && slices.ContainsFunc(l.Writes, func(w membership.WriteTime) bool { return w.Leader == "h3" && w.Least > 0.1 })
 	})

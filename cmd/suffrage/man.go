@@ -13,6 +13,7 @@ import (
 
 	"suffrage/internal/config"
 	"suffrage/internal/settings"
+	"suffrage/internal/view"
 )
 
 func newManCmd() *cobra.Command {
@@ -118,7 +119,7 @@ func exitStatus(help string) (described, status string) {
 	codes, more, _ := strings.Cut(strings.Join(strings.Fields(codes), " "), ". ")
 	codes = strings.TrimSuffix(codes, ".")
 	if more != "" {
-		described += wrap(more, "") + "\n"
+		described += view.Wrap(more, "") + "\n"
 	}
 	starts := statusCode.FindAllStringSubmatchIndex(codes, -1)
 	for i, at := range starts {
@@ -126,7 +127,7 @@ func exitStatus(help string) (described, status string) {
 		if i+1 < len(starts) {
 			end = starts[i+1][0]
 		}
-		status += codes[at[2]:at[3]] + "  " + strings.TrimPrefix(wrap(codes[at[1]:end], "   "), "   ") + "\n"
+		status += codes[at[2]:at[3]] + "  " + strings.TrimPrefix(view.Wrap(codes[at[1]:end], "   "), "   ") + "\n"
 	}
 	return described, status
 }

@@ -3,7 +3,6 @@ package main
 import (
 	"cmp"
 	"fmt"
-	"io"
 	"slices"
 	"strings"
 	"time"
@@ -13,25 +12,10 @@ import (
 	"suffrage/internal/config"
 	"suffrage/internal/distro"
 	"suffrage/internal/fleet"
+	"suffrage/internal/view"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
 )
-
-// ModeShown is what `suffrage mode -o json` prints.
-type ModeShown struct {
-	// Mode is "dry-run", "lead" or "active".
-	Mode string `json:"mode"`
-	// From is "owner" if somebody set it with this command, or "settings" if controller.mode
-	// counts.
-	From string `json:"from"`
-	// By, At and Reason are the owner's.
-	By     string    `json:"by,omitempty"`
-	At     time.Time `json:"at,omitzero"`
-	Reason string    `json:"reason,omitempty"`
-	Paused bool      `json:"paused"`
-	// Placement is how eagerly votes move: "limits" or "best".
-	Placement membership.Placement `json:"placement"`
-}
 
 func newModeCmd() *cobra.Command {
 	var placement membership.Placement
@@ -116,7 +100,8 @@ settings, or not confirmed.`,
 			if err != nil {
 				return f.Explain(err)
 			}
-			return printMode(c, modeOf(f, p))
+			m := view.NewMode(f, p)
+			return printResult(c, m, m.Print)
 		}),
 	}
 	c.Flags().Bool("yes", false, "do not ask for confirmation")
@@ -141,31 +126,15 @@ func previewActive(c *cobra.Command, f *fleet.Client, placement membership.Place
 		return f.Explain(err)
 	}
 	w := c.ErrOrStderr()
-	printPreview(w, l.Inputs, placement)
+	view.PrintActivePreview(w, l.Inputs, placement)
 	if watched, err := etcd.DryRunTimes(ctx, f.KV); err != nil {
-		fmt.Fprintln(w, wrap("The time in dry-run is unknown: "+err.Error(), ""))
+		fmt.Fprintln(w, view.Wrap("The time in dry-run is unknown: "+err.Error(), ""))
 	} else {
-		printDryRunTimes(w, l.Inputs.View, watched)
+		view.PrintDryRunTimes(w, l.Inputs.View, watched)
 	}
 	fmt.Fprintln(w)
 	noteController(c, l)
 	return nil
-}
-
-// printPreview decides as mode active would, and lists the hosts that are not ready for it.
-func printPreview(w io.Writer, in membership.Inputs, placement membership.Placement) {
-	in.Policy.Mode, in.Policy.Placement = membership.Active, cmp.Or(placement, in.Policy.Placement, membership.PlaceByLimits)
-	d := membership.Decide(in)
-	fmt.Fprintf(w, "In mode active, with placement %s:\n", in.Policy.Placement)
-	headline(w, d, in.Now)
-	printLeadership(w, d, in.Now)
-	printWarnings(w, d)
-	fmt.Fprintln(w)
-	if missing := membership.Unarmed(in); len(missing) > 0 {
-		fmt.Fprintln(w, "These hosts cannot be changed yet:")
-		printHolds(w, membership.Decision{Refusals: missing}, in.Now)
-		fmt.Fprintln(w)
-	}
 }
 
 // noteController says where nobody would carry out what is asked for.
@@ -173,40 +142,6 @@ func noteController(c *cobra.Command, l fleet.State) {
 	if l.Controller == nil {
 		fmt.Fprintf(c.ErrOrStderr(), "No controller leads (%s), so nothing happens yet.\n  → on a voter's host: systemctl start suffrage-controller\n\n", l.ControllerNote)
 	}
-}
-
-func modeOf(f *fleet.Client, p etcd.Policy) ModeShown {
-	m := ModeShown{Mode: f.Settings.Controller.Mode, From: "settings", Paused: p.Paused != nil && p.Paused.Value, Placement: membership.PlaceByLimits}
-	if p.Placement != nil {
-		m.Placement = p.Placement.Value
-	}
-	if p.Mode != nil {
-		m.Mode, m.From, m.By, m.At, m.Reason = p.Mode.Value, "owner", p.Mode.By, p.Mode.At, p.Mode.Reason
-	}
-	return m
-}
-
-func printMode(c *cobra.Command, m ModeShown) error {
-	if wantsJSON(c) {
-		return printJSON(c.OutOrStdout(), m)
-	}
-	why := "from controller.mode in the settings file"
-	if m.From == "owner" {
-		why = fmt.Sprintf("set by %s %s", m.By, ago(m.At, time.Now()))
-		if m.Reason != "" {
-			why += ": " + m.Reason
-		}
-	}
-	fmt.Fprintf(c.OutOrStdout(), "%s (%s)\n", m.Mode, why)
-	meaning := "only an unfit voter is replaced"
-	if m.Placement == membership.PlaceBest {
-		meaning = "a vote also moves for a clear and lasting gain"
-	}
-	fmt.Fprintf(c.OutOrStdout(), "placement %s: %s\n", m.Placement, meaning)
-	if m.Paused {
-		fmt.Fprintln(c.OutOrStdout(), "paused: no new operation starts; to continue, run: suffrage resume")
-	}
-	return nil
 }
 
 // said is one word of the owner from the flags of a command.

@@ -12,6 +12,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"suffrage/internal/page/pagetest"
+	"suffrage/internal/view"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
 )
@@ -47,7 +48,7 @@ func testPlacement(t *testing.T, o owner, kv clientv3.KV) {
 	if err != nil || len(words) != 1 || words[0].By != "anna" || words[0].Reason != "LTE" {
 		t.Errorf("the history has %+v, %v", words, err)
 	}
-	var m ModeShown
+	var m view.Mode
 	if o.json(&m, "mode", "dry-run", "--placement", "limits"); m.Placement != membership.PlaceByLimits {
 		t.Errorf("mode: %+v", m)
 	}
@@ -88,7 +89,7 @@ func TestDryRunTimerCountsOnlyWatchedTime(t *testing.T) {
 	}
 	saved["etcd 3.7.3"] += 21 * 24 * time.Hour
 	var out bytes.Buffer
-	printDryRunTimes(&out, in.View, saved)
+	view.PrintDryRunTimes(&out, in.View, saved)
 	if !strings.HasSuffix(out.String(), `
   suffrage v1.0.0  1 h 10 min
   suffrage v1.1.0  none recorded
@@ -96,21 +97,5 @@ func TestDryRunTimerCountsOnlyWatchedTime(t *testing.T) {
   etcd 3.7.4       15 min
 `) {
 		t.Errorf("it prints\n%s", &out)
-	}
-}
-
-func TestPreviewUsesThePlacementThatWillApply(t *testing.T) {
-	in := pagetest.Fleet{Hosts: 6, Laptops: 0.01}.Look(time.Now()).Inputs
-	for _, c := range []struct {
-		stored, flag membership.Placement
-		swaps        bool
-	}{{"", "", false}, {"", "best", true}, {"best", "", true}, {"best", "limits", false}} {
-		var out bytes.Buffer
-		in.Policy.Placement = c.stored
-		printPreview(&out, in, c.flag)
-		has := func(s string) bool { return strings.Contains(out.String(), s) }
-		if has("would swap") != c.swaps || has("suffrage mode active --placement best") == c.swaps || !has("best voters: h4 h5 h6") {
-			t.Errorf("%+v: it prints\n%s", c, &out)
-		}
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"suffrage/internal/distro"
 	"suffrage/internal/observe"
 	"suffrage/internal/text"
+	"suffrage/internal/view"
 	"suffrage/membership/etcd"
 )
 
@@ -69,7 +70,7 @@ func (f *observeFlags) options() (observe.Options, error) {
 	if f.k3s {
 		k, err := observe.K3s(f.k3sDataDir)
 		if err != nil {
-			return o, errors.New(text.Wrap(textWidth-len("suffrage: "), err.Error(), ""))
+			return o, errors.New(text.Wrap(view.Width-len("suffrage: "), err.Error(), ""))
 		}
 		e = k
 		if o.Etcd.CA+o.Etcd.Cert+o.Etcd.Key != "" {
@@ -128,27 +129,17 @@ func (f *observeFlags) run(c *cobra.Command) error {
 		return err
 	}
 	if wantsJSON(c) {
-		if err := printJSON(c.OutOrStdout(), r); err != nil {
+		if err := view.WriteJSON(c.OutOrStdout(), r); err != nil {
 			return err
 		}
 	}
 	if err != nil {
-		return errors.New(unreachable(r))
+		return errors.New(view.UnreachableEndpoints(r))
 	}
 	if !wantsJSON(c) {
-		printObserved(c.OutOrStdout(), r)
+		view.PrintObservation(c.OutOrStdout(), r)
 	}
 	return nil
-}
-
-// unreachable says for each endpoint what was wrong and what to do.
-func unreachable(r observe.Report) string {
-	var b strings.Builder
-	b.WriteString("observe: no endpoint returned a member list")
-	for _, t := range r.Troubles {
-		fmt.Fprintf(&b, "\n%s\n%s", wrap(t.String(), "  "), wrap("→ "+t.Next, "    "))
-	}
-	return b.String()
 }
 
 // progress is one line on stderr that is written over on a terminal, and said

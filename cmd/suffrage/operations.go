@@ -5,13 +5,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"suffrage/internal/config"
 	"suffrage/internal/fleet"
+	"suffrage/internal/view"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
 )
@@ -30,46 +30,6 @@ An operation ends as
 	}
 	c.AddCommand(newOperationsListCmd(), newOperationsShowCmd(), newOperationsWithdrawCmd(), newOperationsStopCmd())
 	return c
-}
-
-// OperationRecord is an operation with the times of its steps.
-type OperationRecord struct {
-	membership.Operation
-	// Open: it is under way.
-	Open bool `json:"open"`
-	// Seconds is how long it took, or has taken until now.
-	Seconds float64 `json:"seconds"`
-	// WorstLowered is whether the worst p99 went down; absent if that is unknown.
-	WorstLowered *bool `json:"worst_lowered,omitempty"`
-	// Steps are those that were begun.
-	Steps []StepTaken `json:"steps"`
-}
-
-// StepTaken is one step.
-type StepTaken struct {
-	membership.StepRecord
-	// Seconds is how long it took, or has taken until now.
-	Seconds float64 `json:"seconds"`
-}
-
-func recordOf(op membership.Operation, now time.Time) OperationRecord {
-	r := OperationRecord{Operation: op, Open: op.Open(), Seconds: lasted(op.Begun, op.Ended, now), Steps: []StepTaken{}}
-	for _, s := range op.Steps {
-		r.Steps = append(r.Steps, StepTaken{s, lasted(s.Begun, s.Ended, now)})
-	}
-	if op.WorstBefore != nil && op.WorstAfter != nil {
-		lowered := *op.WorstAfter < *op.WorstBefore
-		r.WorstLowered = &lowered
-	}
-	return r
-}
-
-// lasted is in seconds. Two controllers' clocks may have written the two ends.
-func lasted(begun, ended, now time.Time) float64 {
-	if ended.IsZero() {
-		ended = now
-	}
-	return max(0, ended.Sub(begun).Seconds())
 }
 
 func newOperationsListCmd() *cobra.Command {
@@ -91,15 +51,15 @@ or settings.`,
 				}
 				open, _, openErr := f.Lease.Open(ctx)
 				now := time.Now()
-				out := records(open, ended, now)
+				out := view.OperationRecords(open, ended, now)
 				out = out[:min(len(out), last)]
 				if wantsJSON(c) {
-					return errors.Join(printJSON(c.OutOrStdout(), out), err, openErr)
+					return errors.Join(view.WriteJSON(c.OutOrStdout(), out), err, openErr)
 				}
 				if len(out) == 0 {
 					fmt.Fprintln(c.OutOrStdout(), "no operations yet")
 				} else {
-					table(c.OutOrStdout(), operationRows(out, now))
+					view.Table(c.OutOrStdout(), view.OperationRows(out, now))
 				}
 				return errors.Join(err, openErr)
 			})
@@ -107,27 +67,6 @@ or settings.`,
 	}
 	c.Flags().IntVar(&last, "last", 20, fmt.Sprintf("number of operations to show, 1 to %d", etcd.MaxOperations))
 	return c
-}
-
-// records are the open operation, where there is one, and those that ended, as they
-// come. One that was recorded and is still in the journal has ended.
-func records(open *membership.Operation, ended []membership.Operation, now time.Time) []OperationRecord {
-	out := []OperationRecord{}
-	if open != nil && !slices.ContainsFunc(ended, func(op membership.Operation) bool { return op.ID == open.ID }) {
-		out = append(out, recordOf(*open, now))
-	}
-	for _, op := range ended {
-		out = append(out, recordOf(op, now))
-	}
-	return out
-}
-
-func operationRows(all []OperationRecord, now time.Time) [][]string {
-	rows := [][]string{{"ID", "OUTCOME", "CHANGE", "BEGAN", "TOOK", "WORST P99", "BY"}}
-	for _, r := range all {
-		rows = append(rows, []string{r.ID, r.outcome(), r.change(), ago(r.Begun, now), took(r.Seconds), r.worst(), r.By})
-	}
-	return rows
 }
 
 func newOperationsShowCmd() *cobra.Command {
@@ -150,12 +89,8 @@ settings, or no operation has this ID.`,
 			if err != nil {
 				return f.Explain(err)
 			}
-			r := recordOf(op, time.Now())
-			if wantsJSON(c) {
-				return printJSON(c.OutOrStdout(), r)
-			}
-			r.print(c.OutOrStdout())
-			return nil
+			r := view.NewOperationRecord(op, time.Now())
+			return printResult(c, r, r.Print)
 		}),
 	}
 }
@@ -190,11 +125,7 @@ arguments or settings, or the host is not in the roster.`,
 			if err := withdraw(ctx, f, args[0], id); err != nil {
 				return err
 			}
-			if wantsJSON(c) {
-				return printJSON(c.OutOrStdout(), map[string]any{"host": args[0], "asked_for": false})
-			}
-			fmt.Fprintf(c.OutOrStdout(), "no removal request is left for %s\n", args[0])
-			return nil
+			return printResultf(c, map[string]any{"host": args[0], "asked_for": false}, "no removal request is left for %s\n", args[0])
 		}),
 	}
 }

@@ -7,6 +7,7 @@ import (
 
 	"suffrage/internal/config"
 	"suffrage/internal/fleet"
+	"suffrage/internal/view"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
 )
@@ -69,7 +70,7 @@ func stopOperation(c *cobra.Command, args []string) error {
 		return f.Explain(err)
 	}
 	if wantsJSON(c) {
-		return printJSON(c.OutOrStdout(), stop)
+		return view.WriteJSON(c.OutOrStdout(), stop)
 	}
 	fmt.Fprintf(c.OutOrStdout(), "operation %s will end where it is, requested by %s\n", open.ID, s.By)
 	if q, err := etcd.LoadRequest(ctx, f.KV); err == nil && q != nil && q.Change() == membership.Resize {

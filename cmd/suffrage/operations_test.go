@@ -19,6 +19,7 @@ import (
 	"suffrage/internal/identity"
 	"suffrage/internal/member/membertest"
 	"suffrage/internal/settings"
+	"suffrage/internal/view"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
 )
@@ -113,13 +114,13 @@ func TestOwnersCommands(t *testing.T) {
 	o.says("active (set by anna ", "mode", "active", "--yes", "--by", "anna", "--reason", "weeks of dry-run")
 	o.says(" ago: weeks of dry-run)", "mode")
 	o.says("paused by ben", "pause", "--by", "ben", "--reason", "moving")
-	var m ModeShown
+	var m view.Mode
 	o.json(&m, "mode")
 	if m.Mode != "active" || m.From != "owner" || m.By != "anna" || !m.Paused {
 		t.Errorf("mode: %+v", m)
 	}
 	o.says("paused: no new operation starts", "mode")
-	var p PauseShown
+	var p view.Pause
 	o.json(&p, "resume", "--by", "ben")
 	if p.Paused.Value || p.Paused.By != "ben" {
 		t.Errorf("resume: %+v", p)
@@ -130,7 +131,7 @@ func TestOwnersCommands(t *testing.T) {
 	o.fails(exitUsage, `host "h9" is not in`, "clear-quarantine", "h9")
 	o.fails(exitUsage, "wrong number of arguments", "clear-quarantine")
 	o.says("h1 can be tried again, requested by anna\nits record is forgiven", "clear-quarantine", "h1", "--by", "anna")
-	var mark HostMark
+	var mark view.HostMark
 	o.json(&mark, "clear-quarantine", "h1", "--reason", "opened the port")
 	if mark.Mark.Cleared == nil || !mark.Mark.Cleared.Value || mark.Mark.Cleared.Reason != "opened the port" {
 		t.Errorf("clear-quarantine: %+v", mark)
@@ -138,7 +139,7 @@ func TestOwnersCommands(t *testing.T) {
 
 	o.says("no operations yet", "operations", "list")
 	recordSome(t, c)
-	var all []OperationRecord
+	var all []view.OperationRecord
 	o.json(&all, "operations", "list")
 	if len(all) != 2 || all[0].ID != "20260302t000000-2" || all[0].WorstLowered == nil || *all[0].WorstLowered || !*all[1].WorstLowered || all[1].Seconds != 200 {
 		t.Errorf("list: %+v", all)
@@ -153,7 +154,7 @@ func TestOwnersCommands(t *testing.T) {
 	if out, _, _ := o.run("operations", "show", "20260302t000000-2"); strings.Contains(out, "goal_") {
 		t.Errorf("the stored goal is shown as a figure:\n%s", out)
 	}
-	var r OperationRecord
+	var r view.OperationRecord
 	o.json(&r, "operations", "show", "20260301t000000-1")
 	if len(r.Steps) != 1 || r.Steps[0].Seconds != 40 || r.Open || r.Snapshot == nil {
 		t.Errorf("show: %+v", r)

@@ -7,16 +7,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"suffrage/internal/fleet"
+	"suffrage/internal/view"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
 )
-
-// PauseShown is the state after the command.
-type PauseShown struct {
-	Paused membership.Say `json:"paused"`
-	// Open is the ID of the open operation, which ends first.
-	Open string `json:"open,omitempty"`
-}
 
 // pauseDoes is what a pause does.
 const pauseDoes = `Suffrage starts no new operations, but continues to measure and report. An open
@@ -66,13 +60,13 @@ func pauseCmd(pause bool, c *cobra.Command) *cobra.Command {
 		if err := setPause(ctx, f, say); err != nil {
 			return f.Explain(err)
 		}
-		shown := PauseShown{Paused: say}
+		shown := view.Pause{Paused: say}
 		open, _, err := f.Lease.Open(ctx)
 		if err == nil && open != nil {
 			shown.Open = open.ID
 		}
 		if wantsJSON(c) {
-			return printJSON(c.OutOrStdout(), shown)
+			return view.WriteJSON(c.OutOrStdout(), shown)
 		}
 		w := c.OutOrStdout()
 		if !pause {

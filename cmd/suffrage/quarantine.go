@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"suffrage/internal/fleet"
+	"suffrage/internal/view"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
 )
@@ -55,7 +56,7 @@ the host is not in the roster.`,
 				}
 				if wantsJSON(c) {
 					h, _ := f.Roster().ByName(args[0])
-					return printJSON(c.OutOrStdout(), HostMark{h.Name, h.Address.String(), mark, mark.Word()})
+					return view.WriteJSON(c.OutOrStdout(), view.HostMark{Host: h.Name, Address: h.Address.String(), Mark: mark, Word: mark.Word()})
 				}
 				fmt.Fprintf(c.OutOrStdout(), "%s can be tried again, requested by %s\n", args[0], s.By)
 				fmt.Fprintln(c.OutOrStdout(), "its record is forgiven: earlier absences and time over the limits do not count")

@@ -2,15 +2,14 @@ package main
 
 import (
 	"fmt"
-	"io"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"suffrage/internal/config"
 	"suffrage/internal/fleet"
+	"suffrage/internal/view"
 	"suffrage/membership"
 )
 
@@ -68,7 +67,7 @@ func removeDead2(c *cobra.Command, f *fleet.Client, host string, s said) error {
 		return err
 	}
 	noteController(c, l)
-	showDead(c.ErrOrStderr(), l.Inputs, q)
+	view.PrintDeadVoter(c.ErrOrStderr(), l.Inputs, q)
 	if f.Settings.Distro().JoinsItself {
 		fmt.Fprintf(c.ErrOrStderr(), "If %s comes back, its K3s may join again. Keep the host off. In mode active Suffrage fences it and stops K3s there once its agent answers (docs/k3s.md).\n", host)
 	}
@@ -82,53 +81,6 @@ func removeDead2(c *cobra.Command, f *fleet.Client, host string, s said) error {
 	if err := printAsked(c, op); err != nil {
 		return err
 	}
-	afterwards(c.ErrOrStderr(), op, l.Inputs.Policy)
+	view.PrintAfterRemoval(c.ErrOrStderr(), op, l.Inputs.Policy)
 	return nil
-}
-
-// showDead shows what is known of a dead voter, and what there is without it.
-func showDead(w io.Writer, in membership.Inputs, q membership.Request) {
-	var stay []string
-	for _, m := range in.View.Voters() {
-		if m.ID == q.Member {
-			fmt.Fprintf(w, "%s: member %s at %s\n  does not answer: %s\n", q.Dead, m.ID, strings.Join(m.PeerURLs, ", "), m.Error)
-			continue
-		}
-		stay = append(stay, m.Label())
-	}
-	if since := silentSince(in, q.Dead); !since.IsZero() {
-		fmt.Fprintf(w, "  since %s, %s, as the controllers saw it\n", stampOf(since), ago(since, in.Now))
-	}
-	slices.Sort(stay)
-	n := len(stay)
-	fmt.Fprintf(w, "%s stay, and all of them answer: %d voters, %d of them are a quorum\nvoters that can still be lost: %d now, %d afterwards\n\n",
-		strings.Join(stay, ", "), n, membership.Quorum(n), membership.Tolerance(n+1, n), membership.Tolerance(n, n))
-}
-
-// silentSince is since when the decisions say that a host does not answer; one
-// look cannot tell.
-func silentSince(in membership.Inputs, host string) (since time.Time) {
-	if in.Previous == nil {
-		return since
-	}
-	for _, r := range in.Previous.Refusals {
-		about := r.Subject == host && (r.Code == membership.VoterNotResponding || r.Code == membership.VoterDown)
-		if about && (since.IsZero() || r.Since.Before(since)) {
-			since = r.Since
-		}
-	}
-	return since
-}
-
-// afterwards says what there is to do next.
-func afterwards(w io.Writer, op membership.Operation, p membership.Policy) {
-	n, target := len(op.MembersAfter), p.Target
-	if n < target {
-		fmt.Fprintf(w, "\n%s\n", wrap(fmt.Sprintf("%d voters of %d are left. To give another host a vote: suffrage target %d", n, target, max(target, 3)), ""))
-	}
-	back := "If %s comes back, its etcd stops, because it was removed. To let the host vote again, move its datastore aside there (datastore-present)."
-	if p.Distro().JoinsItself {
-		back = "If %s comes back, Suffrage fences it, stops its K3s server and moves the datastore aside, once its agent answers. Then it can get a vote again."
-	}
-	fmt.Fprintf(w, "\n%s\n", wrap(fmt.Sprintf(back, op.Out), ""))
 }

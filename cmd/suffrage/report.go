@@ -17,6 +17,7 @@ import (
 	"suffrage/internal/config"
 	"suffrage/internal/report"
 	"suffrage/internal/settings"
+	"suffrage/internal/view"
 	"suffrage/membership"
 	"suffrage/membership/control"
 )
@@ -106,7 +107,7 @@ func printReport(c *cobra.Command, r report.Report) error {
 	case "html":
 		return r.HTML(c.OutOrStdout())
 	case "json":
-		return printJSON(c.OutOrStdout(), r)
+		return view.WriteJSON(c.OutOrStdout(), r)
 	}
 	return r.Text(c.OutOrStdout())
 }

@@ -12,6 +12,7 @@ import (
 	"suffrage/fitness"
 	"suffrage/internal/config"
 	"suffrage/internal/fleet"
+	"suffrage/internal/view"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
 )
@@ -163,7 +164,7 @@ func canRollOut(c *cobra.Command, f *fleet.Client, in membership.Inputs, r membe
 	}
 	if r.To != nil {
 		if held := membership.CanUpgrade(in, *r.To); len(held) > 0 {
-			printHolds(c.ErrOrStderr(), membership.Decision{Refusals: held}, in.Now)
+			view.PrintRefusals(c.ErrOrStderr(), held, in.Now)
 			return fmt.Errorf("nothing was begun: the fleet cannot go to %s now", r.To)
 		}
 	}
@@ -177,7 +178,7 @@ func canRollOut(c *cobra.Command, f *fleet.Client, in membership.Inputs, r membe
 		if votes {
 			held := slices.DeleteFunc(membership.CanGoDown(in, host, r.ID), func(r membership.Refusal) bool { return r.Code != membership.NoTolerance })
 			if len(held) > 0 { // waiting does not help
-				printHolds(c.ErrOrStderr(), membership.Decision{Refusals: held}, in.Now)
+				view.PrintRefusals(c.ErrOrStderr(), held, in.Now)
 				return fmt.Errorf("nothing was begun: the fleet cannot do without %s", host)
 			}
 		}
@@ -215,7 +216,7 @@ func followRollout(c *cobra.Command, f *fleet.Client, id string) error {
 		case r.State != membership.RolloutRuns:
 			return printRollout(c, r)
 		default:
-			w.tell(doing(*r))
+			w.tell(view.RolloutSummary(*r))
 		}
 		select {
 		case <-c.Context().Done():

@@ -1,15 +1,14 @@
 package main
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
-	"io"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"suffrage/internal/fleet"
+	"suffrage/internal/view"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
 )
@@ -61,7 +60,7 @@ command that began the rollout.`,
 				case err != nil:
 					return f.Explain(err)
 				case wantsJSON(c):
-					return printJSON(c.OutOrStdout(), now)
+					return view.WriteJSON(c.OutOrStdout(), now)
 				}
 				fmt.Fprintf(c.OutOrStdout(), "%s begins no further host; %s\n", now, now.Progress())
 				return nil
@@ -78,13 +77,13 @@ var errNoRollout = errors.New("no rollout is running: suffrage rollout status")
 func printRollout(c *cobra.Command, r *membership.Rollout) error {
 	switch {
 	case wantsJSON(c):
-		if err := printJSON(c.OutOrStdout(), r); err != nil {
+		if err := view.WriteJSON(c.OutOrStdout(), r); err != nil {
 			return err
 		}
 	case r == nil:
 		fmt.Fprintln(c.OutOrStdout(), "there was no rollout yet")
 	default:
-		showRollout(c.OutOrStdout(), *r)
+		view.PrintRollout(c.OutOrStdout(), *r)
 	}
 	if r == nil || r.State != membership.RolloutStopped {
 		return nil
@@ -111,39 +110,5 @@ func commandOf(r membership.Rollout) string {
 	add(r.Soak.Std() != soakTime, "--soak "+r.Soak.String())
 	add(r.NoDrain && r.Work != membership.RestartEtcd, "--no-drain")
 	add(r.DeleteEmptyDirData && r.Work != membership.RestartEtcd, "--delete-emptydir-data")
-	return text
-}
-
-func showRollout(w io.Writer, r membership.Rollout) {
-	fmt.Fprintln(w, wrap(doing(r), ""))
-	fmt.Fprintf(w, "begun %s by %s\n\n", stampOf(r.Begun), r.By)
-	rows := [][]string{{"HOST", "STATE", "SINCE"}}
-	for _, h := range r.Hosts {
-		at := ""
-		if since := cmp.Or(h.Back, h.Begun); !since.IsZero() && h.State != membership.HostWaits {
-			at = ago(since, time.Now())
-		}
-		rows = append(rows, []string{h.Host, string(h.State), at})
-	}
-	table(w, rows)
-}
-
-// doing is the first line about a rollout.
-func doing(r membership.Rollout) string {
-	text := r.String() + ": " + r.Progress()
-	switch h := r.Current(); {
-	case r.State == membership.RolloutStopped:
-		return r.String() + " stopped: " + r.Why + "; " + r.Progress()
-	case r.State == membership.RolloutDone:
-		return r.String() + " is done: " + r.Progress()
-	case h != nil && h.State == membership.HostWorks:
-		text += "; " + h.Host + " is under way"
-	}
-	if r.Why != "" {
-		text += "; " + r.Why
-	}
-	if r.StopBy != "" {
-		text += "; no further host begins, as " + r.StopBy + " asked"
-	}
 	return text
 }

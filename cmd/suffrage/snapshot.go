@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"suffrage/internal/fleet"
+	"suffrage/internal/view"
 	"suffrage/membership/etcd"
 	"suffrage/snapshots"
 )
@@ -66,11 +67,11 @@ or settings, or the host is not in the roster.`,
 				return err
 			}
 			if wantsJSON(c) {
-				return printJSON(c.OutOrStdout(), s)
+				return view.WriteJSON(c.OutOrStdout(), s)
 			}
 			w := c.OutOrStdout()
 			fmt.Fprintln(w, s.Path)
-			fmt.Fprintf(w, "saved from %s (member %s) and verified in %.1f s: revision %d, %d keys, %s\n", s.Host, s.Member, float64(s.Took)/1000, s.Revision, s.Keys, bytesText(s.Size))
+			fmt.Fprintf(w, "saved from %s (member %s) and verified in %.1f s: revision %d, %d keys, %s\n", s.Host, s.Member, float64(s.Took)/1000, s.Revision, s.Keys, view.Bytes(s.Size))
 			return nil
 		}),
 	}
@@ -94,7 +95,7 @@ func saveSnapshot(c *cobra.Command, f *fleet.Client, from, dir string) (snapshot
 		return snapshots.Saved{}, err
 	}
 	if ob.Error != "" {
-		fmt.Fprintln(c.ErrOrStderr(), wrap("note: there is no quorum ("+ob.Error+"); this is what "+from+" has, and newer writes may be elsewhere", ""))
+		fmt.Fprintln(c.ErrOrStderr(), view.Wrap("note: there is no quorum ("+ob.Error+"); this is what "+from+" has, and newer writes may be elsewhere", ""))
 	}
 	p := newTransfer(c.ErrOrStderr())
 	s, err := snapshots.Save(c.Context(), src, dir, p.say)

@@ -7,12 +7,11 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strconv"
-	"time"
 
 	"github.com/spf13/cobra"
 
 	"suffrage/internal/settings"
+	"suffrage/internal/view"
 	"suffrage/snapshots"
 )
 
@@ -64,9 +63,9 @@ file; 2 wrong arguments or settings.`,
 				if files == nil {
 					files = []snapshots.File{}
 				}
-				err = printJSON(c.OutOrStdout(), files)
+				err = view.WriteJSON(c.OutOrStdout(), files)
 			} else {
-				printSnapshots(c, dir, files)
+				view.PrintSnapshots(c.OutOrStdout(), dir, files)
 			}
 			if err == nil && verify && bad > 0 {
 				err = &exitError{code: exitFailed}
@@ -77,57 +76,6 @@ file; 2 wrong arguments or settings.`,
 	c.Flags().StringVar(&dir, "dir", "", "directory to list (default: snapshots under data)")
 	c.Flags().BoolVar(&verify, "verify", false, "read every file and check it")
 	return c
-}
-
-func printSnapshots(c *cobra.Command, dir string, files []snapshots.File) {
-	w := c.OutOrStdout()
-	if len(files) == 0 {
-		fmt.Fprintf(w, "no snapshots in %s; take one: suffrage snapshot save\n", dir)
-		return
-	}
-	checked := map[string]string{snapshots.StateSaved: "when saved", snapshots.StateVerified: "now", snapshots.StateForeign: "no", snapshots.StateBad: "BAD"}
-	rows := [][]string{{"TIME (UTC)", "AGE", "HOST", "REVISION", "SIZE", "CHECKED", "FILE"}}
-	for _, f := range files {
-		host, rev := f.Host, strconv.FormatInt(f.Revision, 10)
-		if host == "" {
-			host = "-"
-		}
-		if f.Revision == 0 {
-			rev = "-"
-		}
-		rows = append(rows, []string{f.Time.Format("2006-01-02 15:04:05"), age(time.Since(f.Time)), host, rev, bytesText(f.Size), checked[f.State], f.Name()})
-	}
-	fmt.Fprintf(w, "%s:\n", dir)
-	table(w, rows)
-	for _, f := range files {
-		if f.Problem != "" {
-			fmt.Fprintf(w, "\n%s\n%s\n", f.Name(), wrap(f.Problem, "  "))
-		}
-	}
-}
-
-// age is a length of time in one unit: "3 h".
-func age(d time.Duration) string {
-	switch {
-	case d < time.Minute:
-		return fmt.Sprintf("%d s", max(0, int(d.Seconds())))
-	case d < time.Hour:
-		return fmt.Sprintf("%d min", int(d.Minutes()))
-	case d < 48*time.Hour:
-		return fmt.Sprintf("%d h", int(d.Hours()))
-	}
-	return fmt.Sprintf("%d d", int(d.Hours()/24))
-}
-
-// Verified is what `suffrage snapshot verify -o json` prints.
-type Verified struct {
-	Path string `json:"path"`
-	OK   bool   `json:"ok"`
-	// Problem is why it is not ok.
-	Problem string           `json:"problem,omitempty"`
-	Facts   *snapshots.Facts `json:"facts"`
-	// Drill is null without --drill.
-	Drill *snapshots.Drilled `json:"drill"`
 }
 
 func newSnapshotVerifyCmd() *cobra.Command {
@@ -154,7 +102,7 @@ arguments.`,
 				return fmt.Errorf("%w; suffrage snapshot list shows the snapshots on this host", err)
 			}
 			if wantsJSON(c) {
-				if printed := printJSON(c.OutOrStdout(), v); printed != nil || err == nil {
+				if printed := view.WriteJSON(c.OutOrStdout(), v); printed != nil || err == nil {
 					return printed
 				}
 				return &exitError{code: exitFailed}
@@ -162,7 +110,7 @@ arguments.`,
 			if err != nil {
 				return err
 			}
-			printVerified(c, v)
+			view.PrintVerified(c.OutOrStdout(), v)
 			return nil
 		},
 	}
@@ -190,8 +138,8 @@ func savedAs(c *cobra.Command, file string) string {
 	return saved
 }
 
-func verifySnapshot(c *cobra.Command, path string, drill bool) (Verified, error) {
-	v := Verified{Path: path}
+func verifySnapshot(c *cobra.Command, path string, drill bool) (view.Verified, error) {
+	v := view.Verified{Path: path}
 	var err error
 	if drill {
 		defer noteSlow(c, "Starting a temporary etcd from the snapshot (timeout 10 min)")()
@@ -214,26 +162,6 @@ func verifySnapshot(c *cobra.Command, path string, drill bool) (Verified, error)
 		v.Problem = err.Error()
 	}
 	return v, err
-}
-
-func printVerified(c *cobra.Command, v Verified) {
-	w, f := c.OutOrStdout(), v.Facts
-	version := f.StorageVersion
-	if version == "" {
-		version = "not told (etcd before 3.6)"
-	}
-	fmt.Fprintf(w, "ok: %s is intact\n", v.Path)
-	table(w, [][]string{
-		{"  size", fmt.Sprintf("%s (%d bytes)", bytesText(f.Size), f.Size)},
-		{"  sha256", f.SHA256},
-		{"  revision", fmt.Sprintf("%d, compacted up to %d", f.Revision, f.CompactRevision)},
-		{"  keys", strconv.FormatInt(f.Keys, 10)},
-		{"  hash", fmt.Sprintf("%d (etcdctl endpoint hashkv --rev %d)", f.HashKV, f.Revision)},
-		{"  schema", version},
-	})
-	if d := v.Drill; d != nil {
-		fmt.Fprintf(w, "ok: etcd started from it in %.1f s and has the same keys, revision and hash; it was stopped and removed\n", float64(d.Serving)/1000)
-	}
 }
 
 // scratchCommand is this program as the process that a drill runs.

@@ -5,15 +5,14 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
-	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 
 	"suffrage/internal/config"
 	"suffrage/internal/settings"
+	"suffrage/internal/view"
 	"suffrage/snapshots"
 )
 
@@ -61,9 +60,9 @@ wrong arguments or settings, or the host is not in the roster.`,
 			case err != nil:
 				return err
 			case wantsJSON(c):
-				return printJSON(c.OutOrStdout(), out)
+				return view.WriteJSON(c.OutOrStdout(), out)
 			}
-			printRestored(c, out)
+			view.PrintRestored(c.OutOrStdout(), out)
 			return nil
 		},
 	}
@@ -138,25 +137,4 @@ func (r restoreFlags) fromSettings(o *snapshots.RestoreOptions, s settings.Setti
 	}
 	o.Cluster[o.Name] = m.AdvertisePeer
 	return nil
-}
-
-func printRestored(c *cobra.Command, r snapshots.Restored) {
-	w := c.OutOrStdout()
-	fmt.Fprintf(w, "restored: %s, member %s of a new cluster of %s\n", r.Dir, r.Member, strings.Join(slices.Sorted(maps.Keys(r.Cluster)), ", "))
-	fmt.Fprintf(w, "revision %d (the snapshot's %d, raised by %d), %d keys\n\nnext:\n", r.Revision, r.From.Revision, r.Revision-r.From.Revision, r.From.Keys)
-	steps := []string{
-		"check that no member of the old cluster runs on any host",
-		fmt.Sprintf("set member.data_dir to %s, give that directory to the user that runs the member, and start it: suffrage member", r.Dir),
-		"accept the new cluster, or Suffrage refuses everything (cluster-replaced): suffrage cluster accept CLUSTER-ID; suffrage status shows the ID",
-	}
-	if os.Getuid() != 0 {
-		steps[1] = fmt.Sprintf("set member.data_dir to %s and start the member as this user: suffrage member", r.Dir)
-	}
-	if len(r.Cluster) > 1 {
-		steps = slices.Insert(steps, 1, "restore the same file on the other hosts with --token "+r.Token+" and the same --initial-cluster and --bump-revision")
-	}
-	for i, s := range steps {
-		text := wrap(s, "     ")
-		fmt.Fprintf(w, "  %d. %s\n", i+1, strings.TrimPrefix(text, "     "))
-	}
 }

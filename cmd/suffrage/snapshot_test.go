@@ -19,6 +19,7 @@ import (
 	"suffrage/internal/identity"
 	"suffrage/internal/member/membertest"
 	"suffrage/internal/settings"
+	"suffrage/internal/view"
 	"suffrage/snapshots"
 )
 
@@ -118,7 +119,7 @@ func TestSnapshotCommands(t *testing.T) {
 		t.Errorf("list: %s", out)
 	}
 	t.Setenv("TMPDIR", t.TempDir())
-	var v Verified
+	var v view.Verified
 	decode(ok("verify", "--drill", s.Path, "-o", "json"), &v)
 	if !v.OK || v.Drill == nil || v.Drill.Running.HashKV != s.HashKV {
 		t.Errorf("verify --drill: %+v", v)
@@ -177,7 +178,7 @@ func TestSnapshotCommands(t *testing.T) {
 			t.Errorf("%s: something was made", tt.name)
 		}
 	}
-	var bad Verified
+	var bad view.Verified
 	stdout, _, code := snapshotRun(t, "verify", cut, "-o", "json")
 	if decode(stdout, &bad); code != exitFailed || bad.OK || !strings.Contains(bad.Problem, "100 bytes") {
 		t.Errorf("verify -o json of a cut-off file: exit %d: %s", code, stdout)

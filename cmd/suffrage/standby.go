@@ -3,10 +3,8 @@ package main
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -20,6 +18,7 @@ import (
 	"suffrage/internal/settings"
 	"suffrage/internal/standby"
 	"suffrage/internal/version"
+	"suffrage/internal/view"
 	"suffrage/membership/host"
 )
 
@@ -82,58 +81,15 @@ func newStandbyAgentSettingsCmd() *cobra.Command {
 	}
 }
 
-// StandbyCheck is what `suffrage standby check -o json` prints.
-type StandbyCheck struct {
-	Host   string          `json:"host"`
-	Ready  bool            `json:"ready"`
-	Checks []standby.Check `json:"checks"`
-}
-
 func printChecks(c *cobra.Command, name string, checks []standby.Check) error {
-	out := StandbyCheck{Host: name, Ready: standby.Ready(checks), Checks: checks}
-	if wantsJSON(c) {
-		if err := printJSON(c.OutOrStdout(), out); err != nil {
-			return err
-		}
-	} else {
-		writeChecks(c.OutOrStdout(), out)
+	out := view.StandbyCheck{Host: name, Ready: standby.Ready(checks), Checks: checks}
+	if err := printResult(c, out, func(w io.Writer) { view.PrintChecks(w, out) }); err != nil {
+		return err
 	}
 	if !out.Ready {
 		return &exitError{code: exitFailed}
 	}
 	return nil
-}
-
-func writeChecks(w io.Writer, out StandbyCheck) {
-	amiss := 0
-	for _, k := range out.Checks {
-		writeCheck(w, k)
-		if k.State != standby.OK {
-			amiss++
-		}
-	}
-	if out.Ready {
-		fmt.Fprintf(w, "\n%s is ready to be given a vote\n", out.Host)
-		return
-	}
-	fmt.Fprintf(w, "\n%s is not ready: %d of %d checks\n", out.Host, amiss, len(out.Checks))
-}
-
-func writeCheck(w io.Writer, k standby.Check) {
-	text := k.Found
-	if k.Subject != "" {
-		text = k.Subject + ": " + text
-	}
-	columns(w, fmt.Sprintf("%-8s %-13s ", k.State, k.Name), text)
-	if k.State != standby.OK && k.Help != "" {
-		columns(w, "", "→ "+k.Help)
-	}
-}
-
-// columns writes text behind two columns that say what it is about.
-func columns(w io.Writer, first, text string) {
-	indent := strings.Repeat(" ", 23)
-	fmt.Fprintln(w, fmt.Sprintf("%-23s", first)+strings.TrimPrefix(wrap(text, indent), indent))
 }
 
 // standbyOf is this host with whatever is wrong with its settings.

@@ -10,6 +10,7 @@ import (
 	"suffrage/internal/fleet"
 	"suffrage/internal/settings"
 	"suffrage/internal/standby"
+	"suffrage/internal/view"
 )
 
 // StandbyDone is what `suffrage standby prepare -o json` and `remove` print.
@@ -61,7 +62,7 @@ reason; 2 wrong arguments or settings.`,
 			if len(out.Lacks) > 0 && !wantsJSON(c) {
 				fmt.Fprintln(c.OutOrStdout(), "\nleft to do:")
 				for _, k := range out.Lacks {
-					writeCheck(c.OutOrStdout(), k)
+					view.PrintCheck(c.OutOrStdout(), k)
 				}
 			}
 			return nil
@@ -115,7 +116,7 @@ func printDone(c *cobra.Command, out StandbyDone, err error) error {
 	w := c.OutOrStdout()
 	switch {
 	case wantsJSON(c):
-		return errors.Join(err, printJSON(w, out))
+		return errors.Join(err, view.WriteJSON(w, out))
 	case err == nil && len(out.Did) == 0:
 		fmt.Fprintln(w, "nothing to do")
 	case out.DryRun && len(out.Did) > 0:

@@ -13,6 +13,7 @@ import (
 	"suffrage/internal/fleet"
 	"suffrage/internal/member/membertest"
 	"suffrage/internal/page"
+	"suffrage/internal/view"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
 )
@@ -51,7 +52,7 @@ func TestStatusWithoutQuorum(t *testing.T) {
 		if _, got := status(); got != exitOK {
 			t.Errorf("%s: without the flag exit %d", state, got)
 		}
-		var s Status
+		var s view.Status
 		text, _ := status("-o", "json")
 		if err := json.Unmarshal([]byte(text), &s); err != nil || s.Quorum.State != state {
 			t.Errorf("want %s: %v\n%s", state, err, text)

@@ -3,7 +3,6 @@ package main
 import (
 	"errors"
 	"fmt"
-	"io"
 	"strings"
 	"time"
 
@@ -11,6 +10,7 @@ import (
 
 	"suffrage/internal/config"
 	"suffrage/internal/fleet"
+	"suffrage/internal/view"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
 )
@@ -122,7 +122,7 @@ func requestDecided(c *cobra.Command, in membership.Inputs, q membership.Request
 	in.Request = &q
 	d := membership.Decide(in)
 	if d.Kind == membership.Planned && d.Mode == membership.Active {
-		showSteps(c.ErrOrStderr(), d.Plan)
+		view.PrintSteps(c.ErrOrStderr(), d.Plan)
 		return nil
 	}
 	if err := printRefused(c, d); err != nil {
@@ -139,10 +139,10 @@ func inTheWay(in membership.Inputs, q membership.Request) error {
 	switch {
 	case in.Open != nil:
 		return fmt.Errorf("nothing was requested: operation %s (%s) by %s has been open since %s: suffrage operations show %[1]s",
-			in.Open.ID, in.Open.Title(), in.Open.By, stampOf(in.Open.Begun))
+			in.Open.ID, in.Open.Title(), in.Open.By, view.Timestamp(in.Open.Begun))
 	case in.Request != nil && q.Displaces(*in.Request):
 	case in.Request != nil:
-		return fmt.Errorf("nothing was requested: there is already a request since %s: %s; %s", stampOf(in.Request.At), in.Request, lifts(*in.Request))
+		return fmt.Errorf("nothing was requested: there is already a request since %s: %s; %s", view.Timestamp(in.Request.At), in.Request, lifts(*in.Request))
 	}
 	return nil
 }
@@ -151,12 +151,12 @@ func inTheWay(in membership.Inputs, q membership.Request) error {
 // one, else why there is none.
 func printRefused(c *cobra.Command, d membership.Decision) error {
 	if wantsJSON(c) {
-		return printJSON(c.OutOrStdout(), d)
+		return view.WriteJSON(c.OutOrStdout(), d)
 	}
 	if d.Plan != nil {
-		showSteps(c.OutOrStdout(), d.Plan)
+		view.PrintSteps(c.OutOrStdout(), d.Plan)
 	} else {
-		printHolds(c.OutOrStdout(), d, d.At)
+		view.PrintRefusals(c.OutOrStdout(), d.Refusals, d.At)
 	}
 	return nil
 }
@@ -173,24 +173,10 @@ func asked(q membership.Request) string {
 	return strings.TrimSuffix(q.String(), ", asked for by "+q.By)
 }
 
-func stampOf(t time.Time) string { return t.Local().Format("2006-01-02 15:04:05 MST") }
-
-func showSteps(w io.Writer, p *membership.Plan) {
-	fmt.Fprintf(w, "%s, because\n%s\n\nsteps:\n", p, wrap(p.Why, "  "))
-	for _, s := range p.Steps {
-		fmt.Fprintf(w, "%2d  %s\n", s.Number, s.Text)
-	}
-	fmt.Fprintln(w)
-}
-
 func printAsked(c *cobra.Command, op membership.Operation) error {
-	r := recordOf(op, time.Now())
-	if wantsJSON(c) {
-		if err := printJSON(c.OutOrStdout(), r); err != nil {
-			return err
-		}
-	} else {
-		r.print(c.OutOrStdout())
+	r := view.NewOperationRecord(op, time.Now())
+	if err := printResult(c, r, r.Print); err != nil {
+		return err
 	}
 	if op.Outcome != membership.Completed {
 		return fmt.Errorf("operation %s ended %s", op.ID, op.Outcome)

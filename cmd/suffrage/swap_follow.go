@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"suffrage/internal/fleet"
+	"suffrage/internal/view"
 	"suffrage/lease"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
@@ -74,7 +75,7 @@ func (w *followed) look(ctx context.Context) (membership.Operation, error) {
 		w.tell("etcd cannot be read now: " + w.f.Explain(err).Error())
 		return membership.Operation{}, nil
 	}
-	w.tell(stands(op))
+	w.tell(view.OperationStep(op))
 	return op, nil
 }
 
@@ -140,7 +141,7 @@ func (w *followed) refused() error {
 	if l.Inputs.Open == nil {
 		l.Inputs.Request = &w.asked
 		l.Decision = membership.Decide(l.Inputs)
-		printHolds(w.c.ErrOrStderr(), l.Decision, l.Decision.At)
+		view.PrintRefusals(w.c.ErrOrStderr(), l.Decision.Refusals, l.Decision.At)
 	} else {
 		w.tell("operation " + l.Inputs.Open.ID + " is open, and there is one at a time")
 	}
@@ -161,17 +162,4 @@ func (w *followed) tell(text string) {
 		fmt.Fprintf(w.c.ErrOrStderr(), "%s  %s\n", time.Now().Format("15:04:05"), text)
 		w.said = text
 	}
-}
-
-// stands is where an operation stands: its step.
-func stands(op membership.Operation) string {
-	switch i := slices.IndexFunc(op.Steps, func(s membership.StepRecord) bool { return s.Ended.IsZero() }); {
-	case !op.Open():
-		return string(op.Outcome)
-	case op.TurnedBack != "":
-		return "being undone: " + op.TurnedBack
-	case i >= 0:
-		return "step " + op.Steps[i].Name
-	}
-	return ""
 }

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"suffrage/internal/view"
 	"suffrage/membership"
 	"suffrage/mesh-tests/history"
 )
@@ -29,7 +30,7 @@ func trySwap(t *testing.T) (disturbed error) {
 	killed := map[string]bool{}
 	r, _ := swapInDemo(t, plainBinary(t), func(f *ownersFleet) {
 		said, code := f.run("h1", "status", "-o", "json")
-		var s Status
+		var s view.Status
 		if err := json.Unmarshal([]byte(said), &s); code != exitOK || err != nil {
 			t.Logf("status: exit %d, %v: %s", code, err, said) // looked at again
 			return
@@ -83,17 +84,17 @@ func TestSwapAskedFor(t *testing.T) {
 		return code == exitOK
 	})
 	judge()
-	var r OperationRecord
+	var r view.OperationRecord
 	if err := json.Unmarshal([]byte(answer), &r); err != nil {
 		t.Fatalf("%v in %s", err, answer)
 	}
 	if r.Outcome != membership.Completed || r.Out != "h2" || r.In != "h5" || r.By != "anna" || !strings.Contains(r.Why, "new rack") {
 		t.Errorf("%s → %s, %s, by %s: %s", r.Out, r.In, r.Outcome, r.By, r.Why)
 	}
-	if shown := run1[OperationRecord](f, "h3", "operations", "show", r.ID); shown.By != "anna" || shown.Outcome != membership.Completed {
+	if shown := run1[view.OperationRecord](f, "h3", "operations", "show", r.ID); shown.By != "anna" || shown.Outcome != membership.Completed {
 		t.Errorf("shown: %s by %s", shown.Outcome, shown.By)
 	}
-	s := run1[Status](f, "h1", "status")
+	s := run1[view.Status](f, "h1", "status")
 	var voters []string
 	for _, h := range s.Hosts {
 		if h.Role == "voter" || h.Role == "leader" {

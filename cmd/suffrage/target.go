@@ -10,6 +10,7 @@ import (
 
 	"suffrage/internal/config"
 	"suffrage/internal/fleet"
+	"suffrage/internal/view"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
 )
@@ -111,11 +112,11 @@ func setTarget(c *cobra.Command, n int) error {
 	} else if asked := l.Inputs.Request; asked != nil {
 		fmt.Fprintf(c.ErrOrStderr(), "taken back: %s\n", asked)
 	}
-	shown := TargetShown{Target: n, Voters: n, From: "owner", By: q.By, At: q.At, Reason: q.Reason}
+	shown := view.Target{Target: n, Voters: n, From: "owner", By: q.By, At: q.At, Reason: q.Reason}
 	for _, op := range done {
-		shown.Operations = append(shown.Operations, recordOf(op, time.Now()))
+		shown.Operations = append(shown.Operations, view.NewOperationRecord(op, time.Now()))
 	}
-	return shown.print(c)
+	return printResult(c, shown, shown.Print)
 }
 
 // confirmTarget wants more than a yes for a single voter.
@@ -135,7 +136,7 @@ func targetDecided(c *cobra.Command, in membership.Inputs, q membership.Request)
 	case in.View.Error != "":
 		return false, fmt.Errorf("nothing was requested: %s: suffrage status", in.View.Error)
 	case in.Request != nil && in.Request.Change() != membership.Resize:
-		return false, fmt.Errorf("nothing was requested: there is already a request since %s: %s; %s", stampOf(in.Request.At), in.Request, lifts(*in.Request))
+		return false, fmt.Errorf("nothing was requested: there is already a request since %s: %s; %s", view.Timestamp(in.Request.At), in.Request, lifts(*in.Request))
 	}
 	in.Open, in.Request, in.Policy.Target = nil, &q, q.Target
 	d := membership.Decide(in)
@@ -160,10 +161,10 @@ func targetDecided(c *cobra.Command, in membership.Inputs, q membership.Request)
 	case open != nil:
 		fmt.Fprintf(w, "operation %s (%s) is open; the next step is decided when it ends\n\n", open.ID, open.Title())
 	case d.Plan != nil:
-		showSteps(w, d.Plan)
+		view.PrintSteps(w, d.Plan)
 	default:
 		fmt.Fprintln(w, "not now; it would wait for this:")
-		printHolds(w, d, d.At)
+		view.PrintRefusals(w, d.Refusals, d.At)
 		fmt.Fprintln(w)
 	}
 	return true, nil

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"suffrage/internal/view"
 	"suffrage/membership"
 )
 
@@ -85,16 +86,6 @@ func TestTargetDecided(t *testing.T) {
 	}
 }
 
-func TestWhatTakesATargetBack(t *testing.T) {
-	for _, test := range []struct{ voters, target, want int }{
-		{3, 5, 3}, {4, 5, 3}, {5, 3, 5}, {4, 3, 5}, {1, 3, 1}, {2, 3, 1}, {2, 1, 3}, {5, 7, 5},
-	} {
-		if got := stay(test.voters, test.target); got != test.want {
-			t.Errorf("%d voters on the way to %d: %d, want %d", test.voters, test.target, got, test.want)
-		}
-	}
-}
-
 // What is shown before a dead voter is removed, and the one text that will do.
 func TestRemoveDeadShows(t *testing.T) {
 	in := requested(t)
@@ -115,7 +106,7 @@ func TestRemoveDeadShows(t *testing.T) {
 	if err := requestDecided(c, in, q); err != nil {
 		t.Fatal(err)
 	}
-	showDead(&said, in, q)
+	view.PrintDeadVoter(&said, in, q)
 	for _, want := range []string{"remove dead h3, because", "member " + id, "no connection in time", "as the controllers saw it", "h1, h2 stay", "2 voters, 2 of them are a quorum", "still be lost: 0 now, 0 afterwards"} {
 		if !strings.Contains(said.String(), want) {
 			t.Errorf("it does not say %q: %s", want, &said)
@@ -125,7 +116,7 @@ func TestRemoveDeadShows(t *testing.T) {
 	if err := requestDecided(c, in, q); err != nil || !strings.Contains(said.String(), "replaces the open request: 5 voters") {
 		t.Errorf("a number of voters waits for the dead one: %v, %s", err, &said)
 	}
-	afterwards(&said, membership.Operation{Out: "h3", MembersAfter: []string{"a", "b"}}, membership.Policy{Target: 3})
+	view.PrintAfterRemoval(&said, membership.Operation{Out: "h3", MembersAfter: []string{"a", "b"}}, membership.Policy{Target: 3})
 	if !strings.Contains(said.String(), "suffrage target 3") {
 		t.Errorf("what next? %s", &said)
 	}

@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"suffrage/internal/view"
 	"suffrage/membership"
 )
 
@@ -29,7 +30,7 @@ func TestFleetLosesAHost(t *testing.T) {
 	if said, code := f.run("h1", "target", "2", "--yes"); code != exitFailed || !strings.Contains(said, "nothing was requested") {
 		t.Errorf("two voters: exit %d, %s", code, said)
 	}
-	if s := run1[TargetShown](f, "h2", "target"); s.Voters != 1 || s.From != "settings" || s.Request != nil {
+	if s := run1[view.Target](f, "h2", "target"); s.Voters != 1 || s.From != "settings" || s.Request != nil {
 		t.Errorf("nobody said anything: %+v", s)
 	}
 	grown := f.target("3", "--by", "anna", "--reason", "two racks")
@@ -38,7 +39,7 @@ func TestFleetLosesAHost(t *testing.T) {
 			t.Errorf("operation %s: %s by %s: %s", op.ID, op.Title(), op.By, op.Why)
 		}
 	}
-	if s := run1[TargetShown](f, "h1", "target"); s.Target != 3 || s.From != "owner" || s.Request != nil || s.Open != "" {
+	if s := run1[view.Target](f, "h1", "target"); s.Target != 3 || s.From != "owner" || s.Request != nil || s.Open != "" {
 		t.Errorf("reached: %+v", s)
 	}
 	voters := f.voters()
@@ -58,7 +59,7 @@ func TestFleetLosesAHost(t *testing.T) {
 	for _, role := range []string{"agent", "member"} {
 		f.kill(role, dead, syscall.SIGKILL)
 	}
-	f.until("the dead voter does not answer", "h1", func(s Status) bool {
+	f.until("the dead voter does not answer", "h1", func(s view.Status) bool {
 		return refuses(membership.VoterNotResponding, dead)(s) || refuses(membership.VoterDown, dead)(s)
 	})
 	said, code := f.run("h1", "remove-dead", dead)
@@ -74,7 +75,7 @@ func TestFleetLosesAHost(t *testing.T) {
 	if code != exitOK {
 		t.Fatalf("exit %d, %s", code, said)
 	}
-	var r OperationRecord
+	var r view.OperationRecord
 	if err := json.Unmarshal([]byte(said), &r); err != nil {
 		t.Fatal(err)
 	}
@@ -117,11 +118,11 @@ func TestFleetGoesToOneVoter(t *testing.T) {
 	if voters := f.voters(); !slices.Equal(voters, []string{"h1"}) {
 		t.Errorf("%v vote after %q", voters, text)
 	}
-	f.until("one voter is what was asked for", "h1", func(s Status) bool {
+	f.until("one voter is what was asked for", "h1", func(s view.Status) bool {
 		return s.Target == 1 && s.Decision.Kind == membership.Steady
 	})
 	up := f.target("3")
-	for _, way := range [][]OperationRecord{down.Operations, up.Operations} {
+	for _, way := range [][]view.OperationRecord{down.Operations, up.Operations} {
 		for i, op := range way {
 			if op.Outcome != membership.Completed || i == 0 {
 				continue
@@ -158,8 +159,8 @@ func (f *ownersFleet) comesBack(host string) {
 		_ = agent.Process.Kill()
 		_ = agent.Wait()
 	})
-	f.until("its agent answers: it is a standby", "h1", func(s Status) bool {
-		return slices.ContainsFunc(s.Hosts, func(h HostStatus) bool { return h.Host == host && h.Agent && h.Role == "standby" })
+	f.until("its agent answers: it is a standby", "h1", func(s view.Status) bool {
+		return slices.ContainsFunc(s.Hosts, func(h view.HostStatus) bool { return h.Host == host && h.Agent && h.Role == "standby" })
 	})
 	out := f.voters()[2]
 	var said string
@@ -168,7 +169,7 @@ func (f *ownersFleet) comesBack(host string) {
 		said, code = f.run("h1", "swap", out, host, "--yes", "-o", "json")
 		return code == exitOK
 	})
-	var r OperationRecord
+	var r view.OperationRecord
 	if err := json.Unmarshal([]byte(said), &r); err != nil {
 		f.t.Fatal(err)
 	}
@@ -183,7 +184,7 @@ func newOwnersFleet(t *testing.T) *ownersFleet {
 }
 
 // target runs one `suffrage target N` to its end.
-func (f *ownersFleet) target(n string, more ...string) (s TargetShown) {
+func (f *ownersFleet) target(n string, more ...string) (s view.Target) {
 	f.t.Helper()
 	// On a machine that is busy elsewhere nobody is fit, and it waits.
 	ctx, cancel := context.WithTimeout(f.t.Context(), 5*time.Minute)
@@ -209,7 +210,7 @@ func (f *ownersFleet) target(n string, more ...string) (s TargetShown) {
 // voters are the hosts that vote.
 func (f *ownersFleet) voters() (voters []string) {
 	f.t.Helper()
-	known := f.until("who votes is known", "h1", func(s Status) bool { return s.Leader != "" })
+	known := f.until("who votes is known", "h1", func(s view.Status) bool { return s.Leader != "" })
 	for _, h := range known.Hosts {
 		if h.Role == "voter" || h.Role == "leader" {
 			voters = append(voters, h.Host)

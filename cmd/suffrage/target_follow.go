@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"suffrage/internal/fleet"
+	"suffrage/internal/view"
 	"suffrage/membership"
 	"suffrage/membership/control"
 	"suffrage/membership/etcd"
@@ -76,7 +77,7 @@ func (w *resized) look(ctx context.Context) (over bool, err error) {
 		return false, nil
 	case open != nil:
 		w.waits = ""
-		w.tell(fmt.Sprintf("operation %s: %s: %s", open.ID, open.Title(), cmp.Or(stands(*open), "begun")))
+		w.tell(fmt.Sprintf("operation %s: %s: %s", open.ID, open.Title(), cmp.Or(view.OperationStep(*open), "begun")))
 		return false, nil
 	case there == nil:
 		return w.judge(ctx)
@@ -151,7 +152,7 @@ func (w *resized) judge(ctx context.Context) (over bool, err error) {
 	}
 	in.Request = &w.asked
 	d := membership.Decide(in)
-	printHolds(w.c.ErrOrStderr(), d, d.At)
+	view.PrintRefusals(w.c.ErrOrStderr(), d.Refusals, d.At)
 	return false, fmt.Errorf("%s were refused or cancelled, and there are %d; the log of the leading controller has the reason", asked(w.asked), d.Voters)
 }
 

@@ -1,14 +1,9 @@
 package main
 
 import (
-	"bytes"
-	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
-	"os/signal"
-	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -16,6 +11,7 @@ import (
 
 	"suffrage/internal/config"
 	"suffrage/internal/fleet"
+	"suffrage/internal/view"
 )
 
 // The shortest and the longest time between two looks of top.
@@ -66,117 +62,9 @@ wrong arguments or settings.`,
 				return err
 			}
 			defer f.Close()
-			return runTop(c.Context(), f, os.Stdin, os.Stdout, every)
+			return view.Top(c.Context(), f, os.Stdin, os.Stdout, every, c.Long)
 		},
 	}
 	c.Flags().DurationVar(&every, "every", 2*time.Second, fmt.Sprintf("time between two updates, %v to %v", minEvery, maxEvery))
 	return c
-}
-
-// What a terminal is told: another screen and no cursor, and both back.
-const (
-	enterScreen = "\x1b[?1049h\x1b[?25l"
-	leaveScreen = "\x1b[?25h\x1b[?1049l"
-)
-
-// seen is one look, or why there is none.
-type seen struct {
-	look fleet.State
-	at   time.Time
-	err  error
-}
-
-// runTop draws until it is ended. The terminal is given back however it ends, but
-// for a kill.
-func runTop(ctx context.Context, f *fleet.Client, in, out *os.File, every time.Duration) error {
-	before, err := term.MakeRaw(int(in.Fd()))
-	if err != nil {
-		return fmt.Errorf("top: terminal: %w", err)
-	}
-	defer func() { _ = term.Restore(int(in.Fd()), before) }()
-	fmt.Fprint(out, enterScreen)
-	defer fmt.Fprint(out, leaveScreen)
-
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	looks, again, keys := make(chan seen), make(chan struct{}, 1), make(chan key)
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		watchState(ctx, f, every, again, looks)
-	}()
-	defer func() { cancel(); <-done }()
-	// A read of a terminal cannot be ended; the process is about to.
-	go readKeys(ctx, in, keys)
-	resized := make(chan os.Signal, 1)
-	signal.Notify(resized, syscall.SIGWINCH)
-	defer signal.Stop(resized)
-
-	s := &screen{from: f, colours: os.Getenv("NO_COLOR") == ""}
-	for {
-		width, height, err := term.GetSize(int(out.Fd()))
-		if err != nil {
-			return fmt.Errorf("top: terminal: %w", err)
-		}
-		if err := s.draw(out, width, height, time.Now()); err != nil {
-			return fmt.Errorf("top: terminal: %w", err)
-		}
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-resized:
-		case <-time.After(time.Second): // the ages grow
-		case l := <-looks:
-			s.take(l)
-		case k, open := <-keys:
-			switch {
-			case !open:
-				return errors.New("top: the terminal is gone")
-			case k == keyQuit:
-				return nil
-			case k == keyAgain:
-				select {
-				case again <- struct{}{}:
-				default:
-				}
-			default:
-				s.press(k)
-			}
-		}
-	}
-}
-
-// watchState looks again and again. What the agents told before is kept, so that each
-// look pulls only what is new.
-func watchState(ctx context.Context, f *fleet.Client, every time.Duration, again <-chan struct{}, looks chan<- seen) {
-	g := f.NewGatherer(nil)
-	for {
-		l, err := f.StateFrom(ctx, g)
-		select {
-		case looks <- seen{l, time.Now(), err}:
-		case <-ctx.Done():
-			return
-		}
-		select {
-		case <-ctx.Done():
-			return
-		case <-again:
-		case <-time.After(every):
-		}
-	}
-}
-
-// draw writes one picture over the one before: nothing flickers.
-func (s *screen) draw(w io.Writer, width, height int, now time.Time) error {
-	var b bytes.Buffer
-	b.WriteString("\x1b[H")
-	for i, line := range s.lines(width, height, now) {
-		if i > 0 {
-			b.WriteString("\r\n")
-		}
-		b.WriteString(line + "\x1b[K")
-	}
-	b.WriteString("\x1b[J")
-	_, err := w.Write(b.Bytes())
-	return err
 }

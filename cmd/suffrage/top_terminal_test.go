@@ -187,7 +187,7 @@ func TestTopOnATerminal(t *testing.T) {
 	}
 	waitFor(t, "the screen from before is given back", func() bool {
 		all := x.all() // what it wrote last may still be on its way
-		return strings.HasPrefix(all, enterScreen) && strings.HasSuffix(all, leaveScreen)
+		return strings.HasPrefix(all, "\x1b[?1049h\x1b[?25l") && strings.HasSuffix(all, "\x1b[?25h\x1b[?1049l")
 	})
 	all := x.all()
 	if strings.Contains(all, "\x1b[31m") || strings.Contains(all, "\x1b[1m") {
@@ -196,7 +196,7 @@ func TestTopOnATerminal(t *testing.T) {
 
 	x = onTerminal(t, 100, 30, nil, "top", "--config", o.settings)
 	x.shows("> h1", "unknown")
-	if !strings.Contains(x.all(), yellow) {
+	if !strings.Contains(x.all(), "\x1b[33m") {
 		t.Error("no colours")
 	}
 	x.press("\x03") // Ctrl-C

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"suffrage/fitness"
+	"suffrage/internal/view"
 	"suffrage/membership"
 )
 
@@ -29,10 +30,10 @@ func TestFleetInTrouble(t *testing.T) {
 
 	// A slow voter is found, with its reason, by a command that asked nobody's
 	// controller.
-	f.until("the slow voter is to be moved", "h1", func(s Status) bool {
+	f.until("the slow voter is to be moved", "h1", func(s view.Status) bool {
 		return s.Decision.Kind == membership.Planned && s.Decision.Plan.Out == "h3"
 	})
-	e := run1[Explanation](f, "h2", "explain", "h3")
+	e := run1[view.Explanation](f, "h2", "explain", "h3")
 	if !slices.ContainsFunc(e.Readings, func(r fitness.Reading) bool {
 		return r.Signal == fitness.RTT && r.Peer == "h1" && r.Band == fitness.Over && r.Figure > r.Limit.Voter
 	}) {
@@ -45,7 +46,7 @@ func TestFleetInTrouble(t *testing.T) {
 	}
 
 	// The owner's word stops it, and says who said so.
-	run1[HostMark](f, "h1", "host", "pin", "h3", "--reason", "stays", "--by", "the owner")
+	run1[view.HostMark](f, "h1", "host", "pin", "h3", "--reason", "stays", "--by", "the owner")
 	s := f.until("a pinned voter is not moved", "h2", refuses(membership.Pinned, "h3"))
 	for _, r := range s.Decision.Refusals {
 		if r.Code == membership.Pinned && (!strings.Contains(r.Detail, "the owner") || !strings.Contains(r.Next, "suffrage host unpin h3")) {
@@ -55,35 +56,35 @@ func TestFleetInTrouble(t *testing.T) {
 	if out, code := f.run("h1", "host", "pin", "h33"); code != exitUsage || !strings.Contains(out, `host "h33" is not in`) {
 		t.Errorf("pinning a host that is not there: exit %d, %s", code, out)
 	}
-	run1[HostMark](f, "h1", "host", "unpin", "h3")
+	run1[view.HostMark](f, "h1", "host", "unpin", "h3")
 
 	// The leading controller is killed: the other one leads.
-	leader := f.until("a controller leads", "h1", func(s Status) bool { return s.Controller != nil }).Controller.Host
+	leader := f.until("a controller leads", "h1", func(s view.Status) bool { return s.Controller != nil }).Controller.Host
 	f.kill("controller", leader, syscall.SIGKILL)
-	f.until("another controller leads", "h1", func(s Status) bool { return s.Controller != nil && s.Controller.Host != leader })
+	f.until("another controller leads", "h1", func(s view.Status) bool { return s.Controller != nil && s.Controller.Host != leader })
 	// Both are frozen for longer than their place lasts: the commands go on
 	// without them. Thawed, they find their place lost and end.
 	frozen := []int{f.kill("controller", "h1", syscall.SIGSTOP), f.kill("controller", "h2", syscall.SIGSTOP)}
-	f.until("the commands work while no controller leads", "h2", func(s Status) bool {
+	f.until("the commands work while no controller leads", "h2", func(s view.Status) bool {
 		return s.Controller == nil && s.Decision.Plan != nil
 	})
 	f.cont(frozen...)
-	f.until("a controller leads again", "h2", func(s Status) bool { return s.Controller != nil })
+	f.until("a controller leads again", "h2", func(s view.Status) bool { return s.Controller != nil })
 
 	// A voter that is frozen still accepts connections. It is the owner's case,
 	// not a reason to swap.
 	member := f.kill("member", "h2", syscall.SIGSTOP)
-	f.until("a frozen voter is not responding", "h1", func(s Status) bool {
+	f.until("a frozen voter is not responding", "h1", func(s view.Status) bool {
 		return s.Decision.Plan == nil && (refuses(membership.VoterNotResponding, "h2")(s) || refuses(membership.VoterDown, "h2")(s))
 	})
 	f.cont(member)
-	f.until("thawed, it responds", "h1", func(s Status) bool {
+	f.until("thawed, it responds", "h1", func(s view.Status) bool {
 		return !refuses(membership.VoterNotResponding, "h2")(s) && !refuses(membership.VoterDown, "h2")(s)
 	})
 
 	// An agent that does not answer leaves its host unknown, never fine.
 	f.kill("agent", "h5", syscall.SIGSTOP)
-	f.until("a host without an agent is unknown or unfit", "h1", func(s Status) bool {
+	f.until("a host without an agent is unknown or unfit", "h1", func(s view.Status) bool {
 		for _, h := range s.Hosts {
 			if h.Host == "h5" {
 				return !h.Agent && h.Error != "" && h.Verdict.Status != fitness.Fit
@@ -179,7 +180,7 @@ func run1[T any](f *ownersFleet, host string, args ...string) (v T) {
 }
 
 // until asks for the status on a host until it is as it should be.
-func (f *ownersFleet) until(what, host string, ok func(Status) bool) (s Status) {
+func (f *ownersFleet) until(what, host string, ok func(view.Status) bool) (s view.Status) {
 	f.t.Helper()
 	defer func() {
 		if f.t.Failed() {
@@ -187,7 +188,7 @@ func (f *ownersFleet) until(what, host string, ok func(Status) bool) (s Status) 
 		}
 	}()
 	f.wait(what, func() bool {
-		s = run1[Status](f, host, "status")
+		s = run1[view.Status](f, host, "status")
 		return ok(s)
 	})
 	f.t.Logf("%s: %s", what, s.Decision.Key())
@@ -204,8 +205,8 @@ func (f *ownersFleet) cont(pids ...int) {
 	}
 }
 
-func refuses(code membership.Code, subject string) func(Status) bool {
-	return func(s Status) bool {
+func refuses(code membership.Code, subject string) func(view.Status) bool {
+	return func(s view.Status) bool {
 		return slices.ContainsFunc(s.Decision.Refusals, func(r membership.Refusal) bool {
 			return r.Code == code && r.Subject == subject
 		})

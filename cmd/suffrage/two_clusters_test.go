@@ -11,6 +11,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"suffrage/internal/member"
+	"suffrage/internal/view"
 	"suffrage/membership"
 )
 
@@ -64,7 +65,7 @@ func TestStatusOfTwoClusters(t *testing.T) {
 		}
 	}
 	out, _, _ := f.suffrage("h1", "status", "--config", both, "-o", "json")
-	var got Status
+	var got view.Status
 	if err := json.Unmarshal([]byte(out), &got); err != nil || len(got.Decision.Refusals) != 1 || got.Decision.Refusals[0].Code != membership.ManyClusters {
 		t.Errorf("%v: %s", err, out)
 	}

@@ -1,8 +1,6 @@
 package main
 
 import (
-	"fmt"
-
 	"github.com/spf13/cobra"
 	etcd "go.etcd.io/etcd/api/v3/version"
 
@@ -27,11 +25,7 @@ version of the built-in etcd.`,
 		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			b := version.This()
-			if wantsJSON(c) {
-				return printJSON(c.OutOrStdout(), VersionOutput{b, etcd.Version})
-			}
-			_, err := fmt.Fprintf(c.OutOrStdout(), "%s version %s\n", c.Root().DisplayName(), b)
-			return err
+			return printResultf(c, VersionOutput{b, etcd.Version}, "%s version %s\n", c.Root().DisplayName(), b)
 		},
 	}
 }

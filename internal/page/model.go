@@ -9,6 +9,7 @@ import (
 	"suffrage/internal/address"
 	"suffrage/internal/event"
 	"suffrage/internal/fleet"
+	"suffrage/internal/view"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
 )
@@ -165,7 +166,7 @@ func verdictOf(d membership.Decision, host string) fitness.Verdict {
 
 func worstOf(in membership.Inputs, v fitness.Verdict, sig fitness.Signal) Worst {
 	w := Worst{Signal: sig, Unit: sig.Unit()}
-	if r := WorstReading(in, v.Host, sig); r != nil {
+	if r := view.WorstReading(in, v.Host, sig); r != nil {
 		w.Known, w.Figure = true, r.Figure
 		if w.Peer = r.Peer; w.Peer == v.Host {
 			w.Peer = r.Host
@@ -173,24 +174,6 @@ func worstOf(in membership.Inputs, v fitness.Verdict, sig fitness.Signal) Worst 
 	}
 	w.Blamed = slices.ContainsFunc(v.Reasons, func(r fitness.Reason) bool { return r.Signal == sig && r.Band == fitness.Over })
 	return w
-}
-
-// WorstReading returns the reading of a signal with the worst figure, among a host's own and those of
-// its peers towards it. Pairs of standbys do not count. It returns nil if no window is full.
-func WorstReading(in membership.Inputs, host string, sig fitness.Signal) *fitness.Reading {
-	about := membership.Inputs{View: in.View}
-	for _, r := range in.Readings {
-		if (r.Host == host || r.Peer == host) && r.Signal == sig && r.Count == fitness.WindowSize {
-			about.Readings = append(about.Readings, r)
-		}
-	}
-	var worst *fitness.Reading
-	for _, r := range about.VoterReadings() {
-		if worst == nil || r.Figure > worst.Figure {
-			worst = &r
-		}
-	}
-	return worst
 }
 
 // operationsOf puts the open one first. One that was recorded and is still in the

@@ -1,4 +1,4 @@
-package main
+package view
 
 import (
 	"errors"
@@ -47,7 +47,7 @@ func FuzzParseKeys(f *testing.F) {
 
 // topScreen is one of a fleet that a test wrote down.
 func topScreen(hosts ...string) *screen {
-	s := &screen{at: testTime, host: hosts[0], status: Status{At: testTime, Voters: 3, Target: 3, FitVoters: 2, Mode: membership.DryRun,
+	s := &screen{help: strings.Repeat("a line of the help\n", 20), at: testTime, host: hosts[0], status: Status{At: testTime, Voters: 3, Target: 3, FitVoters: 2, Mode: membership.DryRun,
 		ControllerNote: "none leads", Decision: membership.Decision{Kind: membership.Steady, At: testTime, Since: testTime}}}
 	for _, h := range hosts {
 		s.status.Hosts = append(s.status.Hosts, HostStatus{Host: h, Role: "voter", Agent: true, State: "fit", Verdict: fitness.Verdict{Host: h, Status: fitness.Fit}})
@@ -125,7 +125,7 @@ func TestTopChoosesAndScrolls(t *testing.T) {
 func TestTopSaysHowOldItIs(t *testing.T) {
 	s := topScreen("h1")
 	later := testTime.Add(30 * time.Second)
-	s.take(seen{err: errors.New("no route to \x1b[31mh1")})
+	s.applyUpdate(update{err: errors.New("no route to \x1b[31mh1")})
 	got := strings.Join(s.lines(100, 20, later), "\n")
 	if !strings.Contains(got, "looked 30 s ago, not since: no route to  [31mh1") || !strings.Contains(got, "> h1") {
 		t.Errorf("after a look that failed the one before stays, with its age and no orders to the terminal:\n%s", got)
@@ -147,7 +147,7 @@ func TestTopWithoutColours(t *testing.T) {
 // The fault of a slow pair is that of one end.
 func TestTopMarksWhoIsToBlame(t *testing.T) {
 	s := topScreen("h1", "h3")
-	s.look.Inputs.Readings = []fitness.Reading{{Host: "h1", Peer: "h3", Signal: fitness.RTT, Count: fitness.WindowSize, Figure: 0.151, Band: fitness.Over}}
+	s.state.Inputs.Readings = []fitness.Reading{{Host: "h1", Peer: "h3", Signal: fitness.RTT, Count: fitness.WindowSize, Figure: 0.151, Band: fitness.Over}}
 	blamed := &s.status.Hosts[1].Verdict
 	blamed.Status, blamed.Reasons = fitness.Unfit, []fitness.Reason{{Signal: fitness.RTT, Peer: "h1", Band: fitness.Over, Figure: 0.151}}
 	for host, want := range map[string]string{"h1": "151 ms", "h3": "151 ms!"} {
@@ -172,7 +172,7 @@ func TestTopShowsWhatMatters(t *testing.T) {
 		h.Verdict.Since, h.Verdict.Whole = testTime.Add(-10*time.Minute), true // "over 10 min ago"
 		h.Mark.Eligible = &membership.Say{Value: true}
 		for sig, f := range map[fitness.Signal]fitness.Figure{fitness.RTT: 0.151, fitness.WALFsync: 0.0123, fitness.BackendCommit: 0.0123, fitness.Memory: 5.1e9, fitness.Stability: 0} {
-			s.look.Inputs.Readings = append(s.look.Inputs.Readings, fitness.Reading{Host: h.Host, Signal: sig, Count: fitness.WindowSize, Figure: f})
+			s.state.Inputs.Readings = append(s.state.Inputs.Readings, fitness.Reading{Host: h.Host, Signal: sig, Count: fitness.WindowSize, Figure: f})
 		}
 	}
 	bad := &s.status.Hosts[2]
@@ -182,8 +182,8 @@ func TestTopShowsWhatMatters(t *testing.T) {
 		signal fitness.Signal
 		figure fitness.Figure
 	}{{fitness.Memory, 0.1e9}, {fitness.Stability, 7}} {
-		for i := range s.look.Inputs.Readings {
-			if r := &s.look.Inputs.Readings[i]; r.Host == "h3" && r.Signal == set.signal {
+		for i := range s.state.Inputs.Readings {
+			if r := &s.state.Inputs.Readings[i]; r.Host == "h3" && r.Signal == set.signal {
 				r.Figure = set.figure
 			}
 		}
@@ -258,8 +258,7 @@ func TestTopOperations(t *testing.T) {
 	open.Outcome, open.Ended = "", time.Time{}
 	l := fleet.State{}
 	l.Inputs.Open, l.Inputs.Operations = &open, []membership.Operation{op("20260301t100000-1", "h1", "h2")}
-	s.from = &fleet.Client{}
-	s.take(seen{l, testTime, nil})
+	s.applyUpdate(update{l, testTime, nil})
 	s.press(keyOperations)
 	picture := func() string { return strings.Join(s.lines(80, 24, testTime), "\n") }
 	if got := picture(); !strings.Contains(got, "> "+open.ID) || !strings.Contains(got, "h1 → h2") || strings.Contains(got, "…") {
@@ -277,7 +276,7 @@ func TestTopOperations(t *testing.T) {
 	}
 	// Recorded, and still in the journal.
 	l.Inputs.Operations = append([]membership.Operation{op(open.ID, "h3", "h4")}, l.Inputs.Operations...)
-	s.take(seen{l, testTime, nil})
+	s.applyUpdate(update{l, testTime, nil})
 	s.press(keyOperations)
 	if got := picture(); strings.Count(got, open.ID) != 1 || strings.Contains(got, "under way") {
 		t.Errorf("it has ended, and is there once:\n%s", got)

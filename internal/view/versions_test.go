@@ -1,4 +1,4 @@
-package main
+package view
 
 import (
 	"strings"
@@ -42,9 +42,9 @@ func TestVersions(t *testing.T) {
 	in.View.Members[0].Version = ""
 
 	v := versionsOf(in, recorded)
-	v.mark([]string{"0.2.0"})
+	v.markUntried([]string{"0.2.0"})
 	var b strings.Builder
-	v.print(&b)
+	v.Print(&b)
 	const want = `PROGRAM   HOST  VERSION                          SINCE         REPORT
 suffrage  h1    0.2.0                            5 min ago     0 s ago
 suffrage  h2    0.2.0                            not reported  0 s ago

@@ -1,4 +1,4 @@
-package main
+package view
 
 import (
 	"io"
@@ -19,7 +19,7 @@ import (
 // relayed in the last, on which its round trip to h1 is the longest of all.
 func TestQualifying(t *testing.T) {
 	var told strings.Builder
-	q := &qualifying{tell: &told, asked: []string{"h2", "h4"}}
+	q := &Qualification{log: &told, asked: []string{"h2", "h4"}}
 	at := time.Date(2026, 3, 2, 12, 0, 0, 0, time.UTC)
 	for i := range 4 {
 		in := pagetest.Fleet{}.Look(at.Add(time.Duration(i) * 5 * time.Second)).Inputs
@@ -38,10 +38,10 @@ func TestQualifying(t *testing.T) {
 		}
 		q.add(in)
 	}
-	if len(q.hosts) != 2 {
-		t.Fatalf("%d hosts", len(q.hosts))
+	if len(q.Hosts) != 2 {
+		t.Fatalf("%d hosts", len(q.Hosts))
 	}
-	h2, h4 := q.hosts[0], q.hosts[1]
+	h2, h4 := q.Hosts[0], q.Hosts[1]
 	if h2.Looks != 4 || h2.Qualified != 4 || h2.Relayed != 1 || h2.Longest != 0 || h2.Worst == nil || h2.Worst.P99 != 0.042 || h2.Worst.Peer != "h1" {
 		t.Errorf("h2: %+v, %+v", h2, h2.Worst)
 	}
@@ -53,7 +53,7 @@ func TestQualifying(t *testing.T) {
 		t.Errorf("told %q", lines)
 	}
 	var out strings.Builder
-	q.print(&out, true)
+	q.Print(&out, true)
 	for _, want := range []string{
 		"HOST  ROLE     MARK      NOW  TIME   LONGEST NOT  WORST RTT   RELAYED  ZONE\n",
 		"h2    leader   eligible  yes  100 %  -            42.0 ms h1  25 %     zone-b\n",
@@ -68,15 +68,15 @@ func TestQualifying(t *testing.T) {
 
 // Without a member list nothing is known of anybody, and it is said once.
 func TestQualifyingWithoutQuorum(t *testing.T) {
-	q := &qualifying{tell: io.Discard}
+	q := &Qualification{log: io.Discard}
 	in := pagetest.Fleet{Error: "no quorum"}.Look(time.Date(2026, 3, 2, 12, 0, 0, 0, time.UTC)).Inputs
 	q.add(in)
 	var out strings.Builder
-	q.print(&out, false)
+	q.Print(&out, false)
 	if n := strings.Count(out.String(), "no quorum"); n != 1 || strings.Contains(out.String(), "eligible") || !strings.HasSuffix(out.String(), "\n0 of 5 qualify\n") {
 		t.Errorf("said %d times:\n%s", n, out.String())
 	}
-	if r := q.hosts[0].Refusal; r.Since != in.Now {
+	if r := q.Hosts[0].Refusal; r.Since != in.Now {
 		t.Errorf("since %v", r.Since)
 	}
 }
@@ -103,10 +103,10 @@ func TestQualifyingForTheFirstCluster(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		q := &qualifying{tell: io.Discard, fleet: &fleet.Client{Settings: settings.Default(), Roster: func() *identity.Roster { return roster }}}
+		q := &Qualification{log: io.Discard, fleet: &fleet.Client{Settings: settings.Default(), Roster: func() *identity.Roster { return roster }}}
 		q.add(in)
 		var got []string
-		for _, h := range q.hosts {
+		for _, h := range q.Hosts {
 			if h.First {
 				got = append(got, h.Host)
 			}
@@ -115,7 +115,7 @@ func TestQualifyingForTheFirstCluster(t *testing.T) {
 			}
 		}
 		var out strings.Builder
-		q.printFirst(&out)
+		q.PrintFirstVoters(&out)
 		if !slices.Equal(got, first) || !strings.Contains(out.String(), want) {
 			t.Errorf("first %v, want %v and %q:\n%s", got, first, want, out.String())
 		}
@@ -131,7 +131,7 @@ func TestShare(t *testing.T) {
 		n, all int
 		want   string
 	}{{0, 10, "never"}, {10, 10, "100 %"}, {9999, 10000, "over 99 %"}, {1, 1000, "under 1 %"}, {1, 2, "50 %"}} {
-		if got := share(x.n, x.all); got != x.want {
+		if got := formatPercent(x.n, x.all); got != x.want {
 			t.Errorf("%d of %d is %q, want %q", x.n, x.all, got, x.want)
 		}
 	}

@@ -1,4 +1,4 @@
-package main
+package view
 
 import (
 	"slices"
@@ -25,12 +25,12 @@ func TestExplainOfAHostThatDoesNotAnswer(t *testing.T) {
 			rtt("h1", "h2", fitness.Over, "another pair"),
 		},
 	}
-	e := explain(fleet.State{Inputs: in}, "h4")
+	e := Explain(fleet.State{Inputs: in}, "h4")
 	if len(e.Readings) != 0 || len(e.ByOthers) != 2 {
 		t.Errorf("its own %v, by others %v", e.Readings, e.ByOthers)
 	}
 	var b strings.Builder
-	e.print(&b)
+	e.Print(&b)
 	for _, want := range []string{"from h1  lost", "from h2", "rtt from h1: no answer within 2s", "its agent does not answer: no answer in time", "none from its agent"} {
 		if !strings.Contains(b.String(), want) {
 			t.Errorf("%q is missing in\n%s", want, &b)
@@ -55,9 +55,9 @@ func TestExplainShowsTheRecord(t *testing.T) {
 		},
 	}
 	var text, form strings.Builder
-	e := explain(fleet.State{Inputs: in}, "h4")
-	e.print(&text)
-	if err := printJSON(&form, e); err != nil {
+	e := Explain(fleet.State{Inputs: in}, "h4")
+	e.Print(&text)
+	if err := WriteJSON(&form, e); err != nil {
 		t.Fatal(err)
 	}
 	got := strings.Join(strings.Fields(text.String()+form.String()), " ")

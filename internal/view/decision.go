@@ -1,0 +1,247 @@
+package view
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"suffrage/membership"
+)
+
+// PrintDecision writes a decision with its steps and candidates.
+func PrintDecision(w io.Writer, d membership.Decision, now time.Time) {
+	PrintHeadline(w, d, now)
+	printLeadership(w, d, now)
+	if d.Plan == nil {
+		return
+	}
+	fmt.Fprintf(w, "\nsteps (%s: none is taken):\n", d.Mode)
+	for _, s := range d.Plan.Steps {
+		fmt.Fprintf(w, "%2d  %s\n", s.Number, s.Text)
+	}
+	switch {
+	case len(d.Plan.Ranked) == 0:
+		return
+	case d.Plan.Change() == membership.Shrink:
+		fmt.Fprintln(w, "\nvoters that may lose their vote, in this order:")
+	default:
+		fmt.Fprintln(w, "\ncandidates, best first:")
+	}
+	for _, r := range d.Plan.Ranked {
+		fmt.Fprintln(w, wrapOn(w, r, "  "))
+	}
+}
+
+// PrintHeadline writes the decision and its refusals.
+func PrintHeadline(w io.Writer, d membership.Decision, now time.Time) {
+	switch d.Kind {
+	case membership.Steady:
+		fmt.Fprintf(w, "steady%s: %s\n", sinceIfKnown(" ", d.Since, now, ""), d.SteadyText())
+	case membership.Planned:
+		fmt.Fprintf(w, "would %s%s, because\n%s\n", d.Plan, sinceIfKnown(" (", d.Since, now, ")"), wrapOn(w, d.Plan.Why, "  "))
+	case membership.StepNext:
+		op := d.Operation
+		what := "goes on"
+		if op.TurnedBack != "" {
+			what = "is being undone"
+		}
+		fmt.Fprintln(w, wrapOn(w, fmt.Sprintf("%s (operation %s, begun %s) %s: %s", op.Title(), op.ID, Ago(op.Begun, now), what, d.Step), ""))
+		if op.TurnedBack != "" {
+			fmt.Fprintln(w, wrapOn(w, "because "+op.TurnedBack, "  "))
+		}
+		for _, s := range op.Steps { // who only looks does not know how the newest act ended
+			if s.Ended.IsZero() && s.Note != "" {
+				fmt.Fprintln(w, wrapOn(w, "last obstacle: "+s.Note, "  "))
+			}
+		}
+	default:
+		what := "waiting"
+		if slices.ContainsFunc(d.Refusals, func(r membership.Refusal) bool { return r.Kind == membership.Owner }) {
+			what = "waiting for you"
+		}
+		fmt.Fprintf(w, "%s%s:\n", what, sinceIfKnown(" (", d.Since, now, ")"))
+	}
+	PrintRefusals(w, d.Refusals, now)
+	printPlacement(w, d)
+}
+
+// printPlacement shows the limits that no move would meet, where the swaps lead, and what the
+// placement "best" would gain.
+func printPlacement(w io.Writer, d membership.Decision) {
+	show := func(prefix string, to *membership.Destination) {
+		clauses := to.Clauses()
+		if n := len(clauses); len(to.Swaps) > 0 { // the number of swaps and the next one share a line
+			clauses = append(clauses[:n-2], strings.Join(clauses[n-2:], "; "))
+		}
+		fmt.Fprintln(w, wrapOn(w, prefix+clauses[0], ""))
+		for _, c := range clauses[1:] {
+			fmt.Fprintln(w, wrapOn(w, c, "  "))
+		}
+	}
+	for _, note := range d.SharedNotes() {
+		fmt.Fprintln(w, wrapOn(w, note, ""))
+	}
+	if d.Destination != nil {
+		show("", d.Destination)
+	}
+	if d.WithBest != nil {
+		show("with --placement best, ", d.WithBest)
+		fmt.Fprintln(w, wrapOn(w, "→ "+membership.BestCommand(d.Mode), "  "))
+	}
+}
+
+// printLeadership says what writes take, whether another voter should lead, and why it does
+// not yet.
+func printLeadership(w io.Writer, d membership.Decision, now time.Time) {
+	l := d.Leadership
+	if l == nil {
+		return
+	}
+	fmt.Fprintln(w, wrapOn(w, l.String(), ""))
+	switch {
+	case l.Move != nil && d.Mode == membership.DryRun:
+		fmt.Fprintln(w, wrapOn(w, fmt.Sprintf("would move the leader from %s to %s → suffrage mode lead", l.Move.From, l.Move.To), "  "))
+	case l.Move != nil:
+		fmt.Fprintln(w, wrapOn(w, "about to "+l.Move.String(), "  "))
+	case len(l.Refusals) > 0:
+		fmt.Fprintln(w, "another voter would be faster, but the leader stays:")
+		PrintRefusals(w, l.Refusals, now)
+	}
+}
+
+func printWarnings(w io.Writer, d membership.Decision) {
+	for _, t := range d.OtherWarnings() {
+		fmt.Fprintf(w, "\nwarning: %s\n", t)
+	}
+}
+
+// sinceIfKnown says since when something is so, where that is known: a command that
+// looks once has not seen what was before, and "for 0 s" would be wrong.
+func sinceIfKnown(before string, since, now time.Time, after string) string {
+	if !since.Before(now) {
+		return ""
+	}
+	return before + formatSince(since, now) + after
+}
+
+// PrintRefusals writes each refusal with its next step.
+func PrintRefusals(w io.Writer, refusals []membership.Refusal, now time.Time) {
+	for _, r := range refusals {
+		fmt.Fprintln(w, wrapOn(w, fmt.Sprintf("%s [%s%s]", r, r.Kind, sinceIfKnown(", ", r.Since, now, "")), "  "))
+		fmt.Fprintln(w, wrapOn(w, "→ "+r.Next, "    "))
+	}
+}
+
+// PrintSteps writes a plan with its reason and steps.
+func PrintSteps(w io.Writer, p *membership.Plan) {
+	fmt.Fprintf(w, "%s, because\n%s\n\nsteps:\n", p, Wrap(p.Why, "  "))
+	for _, s := range p.Steps {
+		fmt.Fprintf(w, "%2d  %s\n", s.Number, s.Text)
+	}
+	fmt.Fprintln(w)
+}
+
+// Summary is a decision on one line.
+func Summary(d membership.Decision) string {
+	switch d.Kind {
+	case membership.Steady:
+		return "steady"
+	case membership.Planned:
+		return "would " + d.Plan.String() + ": " + d.Plan.Why
+	case membership.StepNext:
+		return d.Operation.Title() + ": " + d.Step.String()
+	}
+	parts := make([]string, len(d.Refusals))
+	for i, r := range d.Refusals {
+		parts[i] = string(r.Code)
+		if r.Subject != "" {
+			parts[i] += "(" + r.Subject + ")"
+		}
+	}
+	return "refused: " + strings.Join(parts, " ")
+}
+
+// PrintActivePreview decides as mode active would, and lists the hosts that are not ready for it.
+func PrintActivePreview(w io.Writer, in membership.Inputs, placement membership.Placement) {
+	in.Policy.Mode, in.Policy.Placement = membership.Active, cmp.Or(placement, in.Policy.Placement, membership.PlaceByLimits)
+	d := membership.Decide(in)
+	fmt.Fprintf(w, "In mode active, with placement %s:\n", in.Policy.Placement)
+	PrintHeadline(w, d, in.Now)
+	printLeadership(w, d, in.Now)
+	printWarnings(w, d)
+	fmt.Fprintln(w)
+	if missing := membership.Unarmed(in); len(missing) > 0 {
+		fmt.Fprintln(w, "These hosts cannot be changed yet:")
+		PrintRefusals(w, missing, in.Now)
+		fmt.Fprintln(w)
+	}
+}
+
+// PrintDryRunTimes says how long the fleet has run each of its present versions in dry-run.
+func PrintDryRunTimes(w io.Writer, v membership.View, watched map[string]time.Duration) {
+	var rows [][]string
+	for _, name := range RunningVersions(v, "suffrage", "etcd", membership.K3s) {
+		text := "none recorded"
+		switch d := watched[name]; {
+		case d >= 48*time.Hour:
+			text = fmt.Sprintf("%d days", d/(24*time.Hour))
+		case d >= time.Hour:
+			text = formatSeconds(d.Seconds())
+		case d > 0:
+			text = formatMinutes(d)
+		}
+		rows = append(rows, []string{"  " + name, text})
+	}
+	fmt.Fprintf(w, "Time in dry-run with the present versions (recorded every %s):\n", formatMinutes(DryRunSaveInterval))
+	Table(w, rows)
+}
+
+// PrintDeadVoter shows what is known of a dead voter, and what there is without it.
+func PrintDeadVoter(w io.Writer, in membership.Inputs, q membership.Request) {
+	var stay []string
+	for _, m := range in.View.Voters() {
+		if m.ID == q.Member {
+			fmt.Fprintf(w, "%s: member %s at %s\n  does not answer: %s\n", q.Dead, m.ID, strings.Join(m.PeerURLs, ", "), m.Error)
+			continue
+		}
+		stay = append(stay, m.Label())
+	}
+	if since := silentSince(in, q.Dead); !since.IsZero() {
+		fmt.Fprintf(w, "  since %s, %s, as the controllers saw it\n", Timestamp(since), Ago(since, in.Now))
+	}
+	slices.Sort(stay)
+	n := len(stay)
+	fmt.Fprintf(w, "%s stay, and all of them answer: %d voters, %d of them are a quorum\nvoters that can still be lost: %d now, %d afterwards\n\n",
+		strings.Join(stay, ", "), n, membership.Quorum(n), membership.Tolerance(n+1, n), membership.Tolerance(n, n))
+}
+
+// silentSince is since when the decisions say that a host does not answer; one
+// look cannot tell.
+func silentSince(in membership.Inputs, host string) (since time.Time) {
+	if in.Previous == nil {
+		return since
+	}
+	for _, r := range in.Previous.Refusals {
+		about := r.Subject == host && (r.Code == membership.VoterNotResponding || r.Code == membership.VoterDown)
+		if about && (since.IsZero() || r.Since.Before(since)) {
+			since = r.Since
+		}
+	}
+	return since
+}
+
+// PrintAfterRemoval writes the next steps after the removal of a dead voter.
+func PrintAfterRemoval(w io.Writer, op membership.Operation, p membership.Policy) {
+	n, target := len(op.MembersAfter), p.Target
+	if n < target {
+		fmt.Fprintf(w, "\n%s\n", Wrap(fmt.Sprintf("%d voters of %d are left. To give another host a vote: suffrage target %d", n, target, max(target, 3)), ""))
+	}
+	back := "If %s comes back, its etcd stops, because it was removed. To let the host vote again, move its datastore aside there (datastore-present)."
+	if p.Distro().JoinsItself {
+		back = "If %s comes back, Suffrage fences it, stops its K3s server and moves the datastore aside, once its agent answers. Then it can get a vote again."
+	}
+	fmt.Fprintf(w, "\n%s\n", Wrap(fmt.Sprintf(back, op.Out), ""))
+}

@@ -1,0 +1,240 @@
+package view
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"suffrage/fitness"
+	"suffrage/membership"
+)
+
+// OperationRecord is an operation with the times of its steps.
+type OperationRecord struct {
+	membership.Operation
+	// Open: it is under way.
+	Open bool `json:"open"`
+	// Seconds is how long it took, or has taken until now.
+	Seconds float64 `json:"seconds"`
+	// WorstLowered is whether the worst p99 went down; absent if that is unknown.
+	WorstLowered *bool `json:"worst_lowered,omitempty"`
+	// Steps are those that were begun.
+	Steps []StepTaken `json:"steps"`
+}
+
+// StepTaken is one step.
+type StepTaken struct {
+	membership.StepRecord
+	// Seconds is how long it took, or has taken until now.
+	Seconds float64 `json:"seconds"`
+}
+
+// NewOperationRecord adds durations to an operation.
+func NewOperationRecord(op membership.Operation, now time.Time) OperationRecord {
+	r := OperationRecord{Operation: op, Open: op.Open(), Seconds: elapsedSeconds(op.Begun, op.Ended, now), Steps: []StepTaken{}}
+	for _, s := range op.Steps {
+		r.Steps = append(r.Steps, StepTaken{s, elapsedSeconds(s.Begun, s.Ended, now)})
+	}
+	if op.WorstBefore != nil && op.WorstAfter != nil {
+		lowered := *op.WorstAfter < *op.WorstBefore
+		r.WorstLowered = &lowered
+	}
+	return r
+}
+
+// elapsedSeconds is in seconds. Two controllers' clocks may have written the two ends.
+func elapsedSeconds(begun, ended, now time.Time) float64 {
+	if ended.IsZero() {
+		ended = now
+	}
+	return max(0, ended.Sub(begun).Seconds())
+}
+
+// OperationRecords are the open operation, where there is one, and those that ended, as they
+// come. One that was recorded and is still in the journal has ended.
+func OperationRecords(open *membership.Operation, ended []membership.Operation, now time.Time) []OperationRecord {
+	out := []OperationRecord{}
+	if open != nil && !slices.ContainsFunc(ended, func(op membership.Operation) bool { return op.ID == open.ID }) {
+		out = append(out, NewOperationRecord(*open, now))
+	}
+	for _, op := range ended {
+		out = append(out, NewOperationRecord(op, now))
+	}
+	return out
+}
+
+// OperationRows returns the table of "suffrage operations list".
+func OperationRows(all []OperationRecord, now time.Time) [][]string {
+	rows := [][]string{{"ID", "OUTCOME", "CHANGE", "BEGAN", "TOOK", "WORST P99", "BY"}}
+	for _, r := range all {
+		rows = append(rows, []string{r.ID, r.outcome(), r.change(), Ago(r.Begun, now), formatSeconds(r.Seconds), r.worst(), r.By})
+	}
+	return rows
+}
+
+// Print writes the operation with its steps and figures.
+func (r OperationRecord) Print(w io.Writer) {
+	fmt.Fprintf(w, "operation %s: %s\n", r.ID, r.outcome())
+	rows := [][]string{{"  change", r.change()}, {"  asked by", r.By},
+		{"  begun", fmt.Sprintf("%s, took %s", r.Begun.Local().Format("2006-01-02 15:04:05"), formatSeconds(r.Seconds))},
+		{"  cluster", r.ClusterID}, {"  members before", strings.Join(r.MembersBefore, " ")}}
+	if r.Open {
+		rows[2][1] = fmt.Sprintf("%s, %s so far", r.Begun.Local().Format("2006-01-02 15:04:05"), formatSeconds(r.Seconds))
+	} else {
+		rows = append(rows, []string{"  members after", strings.Join(r.MembersAfter, " ")})
+	}
+	if to := r.Destination(); to != nil {
+		rows = append(rows, []string{"  destination", strings.Join(to, " ")})
+	}
+	rows = append(rows, []string{"  worst p99", r.worst()})
+	if s := r.Snapshot; s != nil {
+		rows = append(rows, []string{"  snapshot", fmt.Sprintf("%s on %s, revision %d, %s", s.File, s.Host, s.Revision, Bytes(s.Size))})
+	} else {
+		rows = append(rows, []string{"  snapshot", "none was taken"})
+	}
+	Table(w, rows)
+	if r.Why != "" {
+		fmt.Fprintf(w, "\nWhy:\n%s\n", wrapOn(w, r.Why, "  "))
+	}
+	if r.TurnedBack != "" {
+		fmt.Fprintf(w, "\nUndone because:\n%s\n", wrapOn(w, r.TurnedBack, "  "))
+	}
+	if r.WorstLowered != nil && !*r.WorstLowered {
+		fmt.Fprintf(w, "\n%s\n", wrapOn(w, "The slowest round trip between voters did not improve: something else is slow. After two such swaps within a day, automatic swaps stop (futile).", ""))
+	}
+	r.printSteps(w)
+	r.printFigures(w)
+}
+
+func (r OperationRecord) outcome() string {
+	switch {
+	case !r.Open:
+		return string(r.Outcome)
+	case r.TurnedBack != "":
+		return "being undone"
+	}
+	return "under way"
+}
+
+// change is "h3 → h4", "+h4", "-h3", "-h3 (dead)" or "h3 etcd-only".
+func (r OperationRecord) change() string {
+	switch k := r.Change(); {
+	case k.Regrades():
+		return r.Regrade + " " + string(r.To)
+	case k == membership.RemoveDead:
+		return "-" + r.Out + " (dead)"
+	case k == membership.Grow:
+		return "+" + r.In
+	case k == membership.Shrink:
+		return "-" + r.Out
+	}
+	return r.Out + " → " + r.In
+}
+
+// worst is how the worst p99 changed, and in words where it did not get better.
+func (r OperationRecord) worst() string {
+	figure := func(f *fitness.Figure) string {
+		if f == nil {
+			return "?"
+		}
+		return f.Text("s")
+	}
+	if r.WorstBefore == nil && r.WorstAfter == nil {
+		return "-"
+	}
+	s := figure(r.WorstBefore) + " → " + figure(r.WorstAfter)
+	if r.WorstLowered != nil && !*r.WorstLowered {
+		s += ", NOT lowered"
+	}
+	return s
+}
+
+func (r OperationRecord) printSteps(w io.Writer) {
+	if len(r.Steps) == 0 {
+		return
+	}
+	fmt.Fprintln(w)
+	rows := [][]string{{"STEP", "TOOK", "HELD UP BY"}}
+	for _, s := range r.Steps {
+		time := formatSeconds(s.Seconds)
+		if s.Ended.IsZero() && r.Open {
+			time += " so far"
+		}
+		note := s.Note
+		if note == "" {
+			note = "-"
+		}
+		rows = append(rows, []string{s.Name, time, note})
+	}
+	Table(w, rows)
+}
+
+func (r OperationRecord) printFigures(w io.Writer) {
+	if len(r.Reasons()) == 0 {
+		return
+	}
+	fmt.Fprintln(w)
+	rows := [][]string{{"FIGURE BEFORE", "PEER", "VALUE", "LIMIT"}}
+	for _, d := range r.Reasons() {
+		limit, peer := "-", d.Peer
+		if d.Limit != nil {
+			limit = d.Limit.Text(d.Unit)
+		}
+		if peer == "" {
+			peer = "-"
+		}
+		rows = append(rows, []string{d.Name, peer, d.Value.Text(d.Unit), limit})
+	}
+	Table(w, rows)
+}
+
+// OperationStep describes the current step of an operation, or its outcome.
+func OperationStep(op membership.Operation) string {
+	switch i := slices.IndexFunc(op.Steps, func(s membership.StepRecord) bool { return s.Ended.IsZero() }); {
+	case !op.Open():
+		return string(op.Outcome)
+	case op.TurnedBack != "":
+		return "being undone: " + op.TurnedBack
+	case i >= 0:
+		return "step " + op.Steps[i].Name
+	}
+	return ""
+}
+
+// PrintRollout writes the state of a rollout, host by host.
+func PrintRollout(w io.Writer, r membership.Rollout) {
+	fmt.Fprintln(w, Wrap(RolloutSummary(r), ""))
+	fmt.Fprintf(w, "begun %s by %s\n\n", Timestamp(r.Begun), r.By)
+	rows := [][]string{{"HOST", "STATE", "SINCE"}}
+	for _, h := range r.Hosts {
+		at := ""
+		if since := cmp.Or(h.Back, h.Begun); !since.IsZero() && h.State != membership.HostWaits {
+			at = Ago(since, time.Now())
+		}
+		rows = append(rows, []string{h.Host, string(h.State), at})
+	}
+	Table(w, rows)
+}
+
+// RolloutSummary is the first line about a rollout.
+func RolloutSummary(r membership.Rollout) string {
+	text := r.String() + ": " + r.Progress()
+	switch h := r.Current(); {
+	case r.State == membership.RolloutStopped:
+		return r.String() + " stopped: " + r.Why + "; " + r.Progress()
+	case r.State == membership.RolloutDone:
+		return r.String() + " is done: " + r.Progress()
+	case h != nil && h.State == membership.HostWorks:
+		text += "; " + h.Host + " is under way"
+	}
+	if r.Why != "" {
+		text += "; " + r.Why
+	}
+	if r.StopBy != "" {
+		text += "; no further host begins, as " + r.StopBy + " asked"
+	}
+	return text
+}

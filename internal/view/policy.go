@@ -1,0 +1,176 @@
+package view
+
+import (
+	"fmt"
+	"io"
+	"time"
+
+	"suffrage/internal/fleet"
+	"suffrage/membership"
+	"suffrage/membership/etcd"
+)
+
+// Mode is what `suffrage mode -o json` prints.
+type Mode struct {
+	// Mode is "dry-run", "lead" or "active".
+	Mode string `json:"mode"`
+	// From is "owner" if somebody set it with this command, or "settings" if controller.mode
+	// counts.
+	From string `json:"from"`
+	// By, At and Reason are the owner's.
+	By     string    `json:"by,omitempty"`
+	At     time.Time `json:"at,omitzero"`
+	Reason string    `json:"reason,omitempty"`
+	Paused bool      `json:"paused"`
+	// Placement is how eagerly votes move: "limits" or "best".
+	Placement membership.Placement `json:"placement"`
+}
+
+// NewMode returns the mode in effect. The stored policy overrides the settings.
+func NewMode(f *fleet.Client, p etcd.Policy) Mode {
+	m := Mode{Mode: f.Settings.Controller.Mode, From: "settings", Paused: p.Paused != nil && p.Paused.Value, Placement: membership.PlaceByLimits}
+	if p.Placement != nil {
+		m.Placement = p.Placement.Value
+	}
+	if p.Mode != nil {
+		m.Mode, m.From, m.By, m.At, m.Reason = p.Mode.Value, "owner", p.Mode.By, p.Mode.At, p.Mode.Reason
+	}
+	return m
+}
+
+// Print writes the value and who set it.
+func (m Mode) Print(w io.Writer) {
+	why := "from controller.mode in the settings file"
+	if m.From == "owner" {
+		why = fmt.Sprintf("set by %s %s", m.By, Ago(m.At, time.Now()))
+		if m.Reason != "" {
+			why += ": " + m.Reason
+		}
+	}
+	fmt.Fprintf(w, "%s (%s)\n", m.Mode, why)
+	meaning := "only an unfit voter is replaced"
+	if m.Placement == membership.PlaceBest {
+		meaning = "a vote also moves for a clear and lasting gain"
+	}
+	fmt.Fprintf(w, "placement %s: %s\n", m.Placement, meaning)
+	if m.Paused {
+		fmt.Fprintln(w, "paused: no new operation starts; to continue, run: suffrage resume")
+	}
+}
+
+// Pause is the state after the command.
+type Pause struct {
+	Paused membership.Say `json:"paused"`
+	// Open is the ID of the open operation, which ends first.
+	Open string `json:"open,omitempty"`
+}
+
+// Target is what `suffrage target -o json` prints.
+type Target struct {
+	// Target is the number of voters to keep, Voters how many there are.
+	Target int `json:"target"`
+	Voters int `json:"voters"`
+	// From is "owner" if somebody set it with this command, or "settings" if controller.target
+	// counts.
+	From string `json:"from"`
+	// By, At and Reason are the owner's.
+	By     string    `json:"by,omitempty"`
+	At     time.Time `json:"at,omitzero"`
+	Reason string    `json:"reason,omitempty"`
+	// Request is what is not done yet, or null.
+	Request *membership.Request `json:"request"`
+	// Open is the ID of the open operation.
+	Open string `json:"open,omitempty"`
+	// Refusals are why the request waits.
+	Refusals []membership.Refusal `json:"refusals,omitempty"`
+	// Operations are those that ended meanwhile, the first one first.
+	Operations []OperationRecord `json:"operations,omitempty"`
+}
+
+// Print writes the value and who set it.
+func (s Target) Print(w io.Writer) {
+	why := "from controller.target in the settings file"
+	if s.From == "owner" {
+		why = fmt.Sprintf("set by %s %s", s.By, Ago(s.At, time.Now()))
+		if s.Reason != "" {
+			why += ": " + s.Reason
+		}
+	}
+	fmt.Fprintf(w, "%d voters of %d (%s)\n", s.Voters, s.Target, why)
+	for _, op := range s.Operations {
+		fmt.Fprintf(w, "operation %s: %s %s in %s\n", op.ID, op.Title(), op.Outcome, formatSeconds(op.Seconds))
+	}
+	switch q := s.Request; {
+	case q == nil:
+	case q.Change() != membership.Resize:
+		fmt.Fprintf(w, "request: %s, %s\n", q, Ago(q.At, time.Now()))
+	default:
+		fmt.Fprintf(w, "request: %s, %s", q, Ago(q.At, time.Now()))
+		if n := cancellingTarget(s.Voters, q.Target); n != q.Target {
+			fmt.Fprintf(w, "; to take it back: suffrage target %d", n)
+		}
+		fmt.Fprintln(w)
+	}
+}
+
+// cancellingTarget is the number that takes a request back: the present one, or the odd one
+// on the way back where that is even.
+func cancellingTarget(voters, target int) int {
+	switch {
+	case voters%2 == 1:
+		return voters
+	case target > voters:
+		return voters - 1
+	}
+	return voters + 1
+}
+
+// HostMark is what the owner said of a host.
+type HostMark struct {
+	Host    string          `json:"host"`
+	Address string          `json:"address"`
+	Mark    membership.Mark `json:"mark"`
+	// Word is "pinned", "eligible", "ineligible" or "unmanaged".
+	Word string `json:"word"`
+}
+
+// NewHostMark returns a host's mark with its address.
+func NewHostMark(f *fleet.Client, host string, m membership.Mark) HostMark {
+	h, _ := f.Roster().ByName(host)
+	return HostMark{h.Name, h.Address.String(), m, m.Word()}
+}
+
+// PrintMarks writes a table of hosts and their marks.
+func PrintMarks(w io.Writer, marks []HostMark) {
+	rows := [][]string{{"HOST", "ADDRESS", "MARK", "BY", "WHEN", "REASON"}}
+	for _, h := range marks {
+		m := h.Mark
+		s := membership.Say{By: "-"}
+		if m.IsPinned() {
+			s = *m.Pinned
+		} else if m.Eligible != nil {
+			s = *m.Eligible
+		}
+		when := "-"
+		if !s.At.IsZero() {
+			when = Ago(s.At, time.Now())
+		}
+		rows = append(rows, []string{h.Host, h.Address, m.String(), s.By, when, s.Reason})
+	}
+	Table(w, rows)
+}
+
+// HostDown is the answer to whether a host may go down.
+type HostDown struct {
+	// Downtime is what was written down; null if the host may not go down.
+	Downtime *membership.Downtime `json:"downtime"`
+	// Refusals are why it may not.
+	Refusals []membership.Refusal `json:"refusals"`
+}
+
+// HostUp is a host that is back.
+type HostUp struct {
+	Host string `json:"host"`
+	// Downtime is the one that ended; null if it was not down on purpose.
+	Downtime *membership.Downtime `json:"downtime"`
+}

@@ -1,0 +1,94 @@
+package view
+
+import (
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"suffrage/snapshots"
+)
+
+// PrintSnapshots writes a table of the snapshots in a directory.
+func PrintSnapshots(w io.Writer, dir string, files []snapshots.File) {
+	if len(files) == 0 {
+		fmt.Fprintf(w, "no snapshots in %s; take one: suffrage snapshot save\n", dir)
+		return
+	}
+	checked := map[string]string{snapshots.StateSaved: "when saved", snapshots.StateVerified: "now", snapshots.StateForeign: "no", snapshots.StateBad: "BAD"}
+	rows := [][]string{{"TIME (UTC)", "AGE", "HOST", "REVISION", "SIZE", "CHECKED", "FILE"}}
+	for _, f := range files {
+		host, rev := f.Host, strconv.FormatInt(f.Revision, 10)
+		if host == "" {
+			host = "-"
+		}
+		if f.Revision == 0 {
+			rev = "-"
+		}
+		rows = append(rows, []string{f.Time.Format("2006-01-02 15:04:05"), formatAge(time.Since(f.Time)), host, rev, Bytes(f.Size), checked[f.State], f.Name()})
+	}
+	fmt.Fprintf(w, "%s:\n", dir)
+	Table(w, rows)
+	for _, f := range files {
+		if f.Problem != "" {
+			fmt.Fprintf(w, "\n%s\n%s\n", f.Name(), Wrap(f.Problem, "  "))
+		}
+	}
+}
+
+// Verified is what `suffrage snapshot verify -o json` prints.
+type Verified struct {
+	Path string `json:"path"`
+	OK   bool   `json:"ok"`
+	// Problem is why it is not ok.
+	Problem string           `json:"problem,omitempty"`
+	Facts   *snapshots.Facts `json:"facts"`
+	// Drill is null without --drill.
+	Drill *snapshots.Drilled `json:"drill"`
+}
+
+// PrintVerified writes the facts of an intact snapshot.
+func PrintVerified(w io.Writer, v Verified) {
+	f := v.Facts
+	version := f.StorageVersion
+	if version == "" {
+		version = "not told (etcd before 3.6)"
+	}
+	fmt.Fprintf(w, "ok: %s is intact\n", v.Path)
+	Table(w, [][]string{
+		{"  size", fmt.Sprintf("%s (%d bytes)", Bytes(f.Size), f.Size)},
+		{"  sha256", f.SHA256},
+		{"  revision", fmt.Sprintf("%d, compacted up to %d", f.Revision, f.CompactRevision)},
+		{"  keys", strconv.FormatInt(f.Keys, 10)},
+		{"  hash", fmt.Sprintf("%d (etcdctl endpoint hashkv --rev %d)", f.HashKV, f.Revision)},
+		{"  schema", version},
+	})
+	if d := v.Drill; d != nil {
+		fmt.Fprintf(w, "ok: etcd started from it in %.1f s and has the same keys, revision and hash; it was stopped and removed\n", float64(d.Serving)/1000)
+	}
+}
+
+// PrintRestored writes the result of a restore and the next steps.
+func PrintRestored(w io.Writer, r snapshots.Restored) {
+	fmt.Fprintf(w, "restored: %s, member %s of a new cluster of %s\n", r.Dir, r.Member, strings.Join(slices.Sorted(maps.Keys(r.Cluster)), ", "))
+	fmt.Fprintf(w, "revision %d (the snapshot's %d, raised by %d), %d keys\n\nnext:\n", r.Revision, r.From.Revision, r.Revision-r.From.Revision, r.From.Keys)
+	steps := []string{
+		"check that no member of the old cluster runs on any host",
+		fmt.Sprintf("set member.data_dir to %s, give that directory to the user that runs the member, and start it: suffrage member", r.Dir),
+		"accept the new cluster, or Suffrage refuses everything (cluster-replaced): suffrage cluster accept CLUSTER-ID; suffrage status shows the ID",
+	}
+	if os.Getuid() != 0 {
+		steps[1] = fmt.Sprintf("set member.data_dir to %s and start the member as this user: suffrage member", r.Dir)
+	}
+	if len(r.Cluster) > 1 {
+		steps = slices.Insert(steps, 1, "restore the same file on the other hosts with --token "+r.Token+" and the same --initial-cluster and --bump-revision")
+	}
+	for i, s := range steps {
+		text := Wrap(s, "     ")
+		fmt.Fprintf(w, "  %d. %s\n", i+1, strings.TrimPrefix(text, "     "))
+	}
+}

@@ -1,0 +1,431 @@
+package view
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"suffrage/fitness"
+	"suffrage/internal/address"
+	"suffrage/internal/fleet"
+	"suffrage/internal/settings"
+	"suffrage/membership"
+	"suffrage/membership/etcd"
+)
+
+// Status is what `suffrage status -o json` prints.
+type Status struct {
+	At time.Time `json:"at"`
+	// Host is the one that was asked.
+	Host      string `json:"host"`
+	ClusterID string `json:"cluster_id"`
+	Mode      string `json:"mode"`
+	Voters    int    `json:"voters"`
+	Target    int    `json:"target"`
+	Leader    string `json:"leader"`
+	// FitVoters is how many voters are fit or marginal. Tolerance is how many more can be lost if
+	// only those count.
+	FitVoters int `json:"fit_voters"`
+	Tolerance int `json:"tolerance"`
+	// Quorum is whether etcd works, who answers, and how many more voters can be lost.
+	Quorum membership.Service `json:"quorum"`
+	Hosts  []HostStatus       `json:"hosts"`
+	// Controller is the one that leads, or null. Then ControllerNote is why.
+	Controller     *etcd.Leadership `json:"controller"`
+	ControllerNote string           `json:"controller_note,omitempty"`
+	// Request is what the owner asked for and is not done yet.
+	Request *membership.Request `json:"request,omitempty"`
+	// Downtime is the host that is down on purpose.
+	Downtime *membership.Downtime `json:"downtime,omitempty"`
+	// Address is who has the fleet's address, if the settings have one.
+	Address  *address.Shown      `json:"address,omitempty"`
+	Decision membership.Decision `json:"decision"`
+
+	filling   []string // those warnings that come first
+	unjudged  bool     // no host runs an agent
+	measuring string   // how far the first samples are, empty once there are enough
+}
+
+// HostStatus is one host.
+type HostStatus struct {
+	Host string `json:"host"`
+	// Role is "leader", "voter", "learner", "standby" or "unknown".
+	Role string `json:"role"`
+	Zone string `json:"zone,omitempty"`
+	// Grade is how much of a K3s server it runs.
+	Grade fitness.Grade   `json:"grade,omitempty"`
+	Mark  membership.Mark `json:"mark"`
+	// Agent: it answered.
+	Agent   bool            `json:"agent"`
+	Error   string          `json:"error,omitempty"`
+	Verdict fitness.Verdict `json:"verdict"`
+	// State is the verdict, or "down" if its voter does not answer.
+	State string `json:"state"`
+	// Figures are those of its own signals with full windows.
+	Figures map[fitness.Signal]fitness.Figure `json:"figures,omitempty"`
+	// Endpoint is its datastore endpoint.
+	Endpoint *fitness.EndpointFacts `json:"endpoint,omitempty"`
+	// Paths are how an overlay network reaches the other hosts from there.
+	Paths []fitness.Path `json:"paths,omitempty"`
+}
+
+// NewStatus projects the state for the host with these settings.
+func NewStatus(cfg settings.Settings, l fleet.State) Status {
+	v := l.Inputs.View
+	s := Status{At: l.Inputs.Now, Host: cfg.Host, ClusterID: v.ClusterID, Mode: l.Decision.Mode, Voters: l.Decision.Voters, Target: l.Inputs.Policy.Target,
+		FitVoters: l.Decision.FitVoters, Tolerance: l.Decision.Tolerance, Quorum: membership.ServiceOf(l.Inputs), Controller: l.Controller, ControllerNote: l.ControllerNote, Request: l.Inputs.Request, Downtime: l.Inputs.Downtime, Address: l.Address, Decision: l.Decision, filling: membership.Filling(l.Inputs), unjudged: v.Trips != nil, measuring: samplingProgress(l)}
+	if cfg.Distro().OwnMember && cfg.AddressLost() {
+		s.Decision.Warnings = append(slices.Clone(s.Decision.Warnings), cfg.Host+" has lost its address: restore it, or run here: sudo suffrage cluster readdress")
+	}
+	if r := l.Rollout; r != nil && r.Unfinished(l.Inputs.Now) {
+		s.Decision.Warnings = append(slices.Clone(s.Decision.Warnings), RolloutSummary(*r)+": suffrage rollout status")
+	}
+	verdicts := map[string]fitness.Verdict{}
+	for _, d := range l.Decision.Verdicts {
+		verdicts[d.Host] = d
+	}
+	for _, h := range v.Hosts {
+		hs := HostStatus{Host: h.Name, Role: v.Role(h.Name), Zone: h.Facts.Zone, Mark: h.Mark, Agent: h.Reachable, Error: h.Error, Verdict: verdicts[h.Name], Endpoint: h.Facts.Endpoint, Paths: h.Facts.Paths}
+		hs.Grade, hs.State = h.Grade(), s.Quorum.Word(hs.Verdict)
+		hs.Figures = map[fitness.Signal]fitness.Figure{}
+		for _, r := range l.Inputs.Readings {
+			if r.Host == h.Name && r.Peer == "" && r.Count == fitness.WindowSize {
+				hs.Figures[r.Signal] = r.Figure
+			}
+		}
+		if hs.Role == "leader" {
+			s.Leader = h.Name
+		}
+		s.Hosts = append(s.Hosts, hs)
+	}
+	place := func(h HostStatus) int {
+		return slices.Index([]string{"leader", "voter", "learner", "standby", "unknown"}, h.Role)
+	}
+	slices.SortStableFunc(s.Hosts, func(a, b HostStatus) int {
+		return cmp.Compare(place(a), place(b))
+	})
+	return s
+}
+
+// Print writes whether etcd serves, what is wrong, the decision and the hosts, in this order.
+func (s Status) Print(w io.Writer) {
+	now := s.At
+	s.printService(w, now)
+	s.printDecision(w, now)
+	l := s.Decision.Leadership
+	another := l != nil && (l.Move != nil || len(l.Refusals) > 0)
+	if another {
+		printLeadership(w, s.Decision, now)
+	}
+	s.printRequest(w, now)
+	rows := [][]string{{"HOST", "ROLE", "MARK", "VERDICT", "SINCE", "ZONE"}}
+	for _, h := range s.Hosts {
+		rows = append(rows, []string{h.Host, roleWithGrade(h.Role, h.Grade), s.mark(h), s.state(h), s.since(h, now), cmp.Or(h.Zone, "-")})
+	}
+	Table(w, withoutZones(rows))
+	s.printReasons(w)
+	fmt.Fprintln(w)
+	if !another {
+		printLeadership(w, s.Decision, now)
+	}
+	s.printController(w, now)
+	s.printAddress(w, now)
+	if lines := relayedPaths(s.Hosts, now); len(lines) > 0 {
+		fmt.Fprintf(w, "\npaths:\n  %s\n", strings.Join(lines, "\n  "))
+	}
+	s.printWarnings(w)
+}
+
+// printWarnings leaves out those that came first.
+func (s Status) printWarnings(w io.Writer) {
+	later := s.Decision
+	later.Warnings = slices.DeleteFunc(slices.Clone(later.Warnings), func(t string) bool { return slices.Contains(s.filling, t) })
+	printWarnings(w, later)
+}
+
+// printService says whether etcd serves, which voters do not answer, and what to do now.
+func (s Status) printService(w io.Writer, now time.Time) {
+	word := map[string]string{membership.ServiceSafe: "healthy: ", membership.ServiceEdge: "AT RISK: ",
+		membership.ServiceReadOnly: "WRITES FAIL: ", membership.ServiceLost: "QUORUM LOST: "}[s.Quorum.State]
+	line := word + s.Quorum.Line()
+	if s.Leader != "" && s.Quorum.State != membership.ServiceLost {
+		line += "; " + s.Leader + " leads"
+	}
+	if s.Voters > 0 && s.Voters != s.Target && !s.unjudged && s.Mode != membership.UnknownMode {
+		line += fmt.Sprintf("; target: %d voters", s.Target)
+	}
+	fmt.Fprintln(w, wrapOn(w, line, ""))
+	for _, x := range s.Quorum.Silent {
+		text := x.Voter + " does not answer"
+		if !x.Since.IsZero() {
+			text += " (" + formatSince(x.Since, now) + ")"
+		}
+		if x.Error != "" {
+			text += ": " + x.Error
+		}
+		fmt.Fprintln(w, wrapOn(w, text, "  "))
+	}
+	overdue := func(r membership.Refusal) bool { return r.Code == membership.DownOnPurpose && !s.isRedundant(r) }
+	if d := s.Downtime; d != nil && s.silence(d.Host).Voter == "" && !slices.ContainsFunc(s.Decision.Refusals, overdue) {
+		fmt.Fprintln(w, wrapOn(w, fmt.Sprintf("%s is %s; when it runs again: %s", d.Host, d, d.BackUp()), "  "))
+	}
+	if s.Quorum.Next != "" {
+		fmt.Fprintln(w, wrapOn(w, "→ "+s.Quorum.Next, "  "))
+	}
+	for _, text := range s.filling {
+		fmt.Fprintln(w, wrapOn(w, text, ""))
+	}
+	fmt.Fprintln(w)
+}
+
+// printDecision leaves out what was said before: that nothing is decided without a quorum,
+// and which voters do not answer.
+func (s Status) printDecision(w io.Writer, now time.Time) {
+	if s.Quorum.State == membership.ServiceLost || s.Quorum.State == membership.ServiceUnknown {
+		return
+	}
+	defer fmt.Fprintln(w)
+	if s.measuring != "" {
+		fmt.Fprintln(w, wrapOn(w, s.measuring, ""))
+		return
+	}
+	d := s.Decision
+	d.Refusals = nil
+	for _, r := range s.Decision.Refusals {
+		if r.Code == membership.MembershipUnknown { // it points here
+			r.Next = "docs/refusals.md#membership-unknown"
+		}
+		if !s.isRedundant(r) {
+			d.Refusals = append(d.Refusals, r)
+		}
+	}
+	if d.Kind == membership.Refused && len(d.Refusals) == 0 {
+		fmt.Fprintln(w, s.waitingFor())
+		printPlacement(w, d)
+		return
+	}
+	PrintHeadline(w, d, now)
+}
+
+// printController says who decides, and what it may do.
+func (s Status) printController(w io.Writer, now time.Time) {
+	mode := "mode " + s.Mode
+	if s.Mode == membership.DryRun {
+		mode += " (nothing is changed)"
+	}
+	if s.Controller == nil {
+		fmt.Fprintln(w, wrapOn(w, mode+"; controller: "+s.ControllerNote, ""))
+		return
+	}
+	fmt.Fprintf(w, "%s; controller on %s %s\n", mode, s.Controller.Host, formatSince(s.Controller.Since, now))
+}
+
+// printAddress says who has the fleet's address, and what to do if nobody does.
+func (s Status) printAddress(w io.Writer, now time.Time) {
+	switch {
+	case s.Address == nil:
+	case s.Address.Host == "" || s.Address.Silent:
+		fmt.Fprintf(w, "\nwarning: %s\n  → on each host that may have it: journalctl -u suffrage-address\n", s.Address)
+	default:
+		fmt.Fprintf(w, "%s %s\n", s.Address, formatSince(s.Address.Since, now))
+	}
+}
+
+// state is a host's in a word.
+func (s Status) state(h HostStatus) string {
+	if s.Downtime != nil && s.Downtime.Host == h.Host {
+		return "down on purpose"
+	}
+	if s.measuring != "" && h.State == fitness.StatusUnknown.String() {
+		return "measuring"
+	}
+	return h.State
+}
+
+// mark is a host's in a word: without etcd "unmanaged" would be a guess.
+func (s Status) mark(h HostStatus) string {
+	if s.etcdUnreadable() {
+		return "not known"
+	}
+	return h.Mark.String()
+}
+
+// withoutZones leaves the last column out where no host has a zone.
+func withoutZones(rows [][]string) [][]string {
+	last := len(rows[0]) - 1
+	if slices.ContainsFunc(rows[1:], func(r []string) bool { return r[last] != "-" }) {
+		return rows
+	}
+	for i := range rows {
+		rows[i] = rows[i][:last]
+	}
+	return rows
+}
+
+// since is for how long a host's state has lasted, as far as anybody saw it.
+func (s Status) since(h HostStatus, now time.Time) string {
+	if s.Downtime != nil && s.Downtime.Host == h.Host {
+		return Ago(s.Downtime.Since, now)
+	}
+	if h.State != membership.Down {
+		return cmp.Or(verdictAge(h.Verdict, now), "-")
+	}
+	if x := s.silence(h.Host); !x.Since.IsZero() {
+		return Ago(x.Since, now)
+	}
+	return "-"
+}
+
+func (s Status) silence(host string) membership.Silence {
+	i := slices.IndexFunc(s.Quorum.Silent, func(x membership.Silence) bool { return x.Voter == host })
+	if i < 0 {
+		return membership.Silence{}
+	}
+	return s.Quorum.Silent[i]
+}
+
+// printRequest is what the owner asks for and is not done yet.
+func (s Status) printRequest(w io.Writer, now time.Time) {
+	if s.Request != nil {
+		fmt.Fprintf(w, "request: %s, %s\n", s.Request, Ago(s.Request.At, now))
+	}
+}
+
+// printReasons says of each host that is not simply fit why.
+func (s Status) printReasons(w io.Writer) {
+	if s.unjudged {
+		return
+	}
+	for _, h := range s.Hosts {
+		if s.Downtime != nil && s.Downtime.Host == h.Host {
+			continue
+		}
+		if len(h.Verdict.Reasons) > 0 && !s.isExplained(h) {
+			fmt.Fprintln(w, wrapOn(w, h.Host+" is "+h.Verdict.String(), ""))
+		}
+		if !h.Agent {
+			fmt.Fprintln(w, wrapOn(w, "the agent of "+h.Host+" does not answer: "+h.Error, ""))
+		}
+	}
+}
+
+// isRedundant reports whether a refusal only repeats which host does not answer, or is down on purpose.
+func (s Status) isRedundant(r membership.Refusal) bool {
+	switch r.Code {
+	case membership.VoterDown, membership.VoterNotResponding:
+		return s.silence(r.Subject).Voter != ""
+	case membership.DownOnPurpose:
+		return r.Kind == membership.Hold || r.Next == s.Quorum.Next
+	}
+	return false
+}
+
+// waitingFor is what a decision waits for that was told before.
+func (s Status) waitingFor() string {
+	d := s.Downtime
+	if d == nil || slices.ContainsFunc(s.Quorum.Silent, func(x membership.Silence) bool { return !x.OnPurpose }) {
+		return "no vote moves until all voters answer"
+	}
+	if slices.ContainsFunc(s.Hosts, func(h HostStatus) bool { return h.Host == d.Host && h.Role == "standby" }) {
+		return s.Decision.SteadyText()
+	}
+	return "no vote moves until " + d.Host + " is back"
+}
+
+// etcdUnreadable: what is in etcd, members and marks, is not known.
+func (s Status) etcdUnreadable() bool {
+	return slices.ContainsFunc(s.Decision.Refusals, func(r membership.Refusal) bool {
+		return r.Code == membership.MembershipUnknown || r.Code == membership.ManyClusters
+	})
+}
+
+// isExplained: the decision says why a host is what it is, or there are no samples yet.
+func (s Status) isExplained(h HostStatus) bool {
+	why := h.Verdict.String()
+	return s.state(h) == "measuring" || s.Decision.OnlyShared(h.Verdict) || s.Decision.Plan != nil && strings.Contains(s.Decision.Plan.Why, why) ||
+		slices.ContainsFunc(s.Decision.Refusals, func(r membership.Refusal) bool { return strings.Contains(r.Detail, why) })
+}
+
+// samplingProgress says how far the first samples are where nothing else holds a decision back.
+func samplingProgress(l fleet.State) string {
+	if l.Decision.Kind != membership.Refused || slices.ContainsFunc(l.Decision.Refusals, func(r membership.Refusal) bool { return r.Code != membership.SamplesMissing }) {
+		return ""
+	}
+	least, most := fitness.WindowSize, 0
+	for _, r := range l.Inputs.Readings {
+		if r.Signal.Spec().Warning == "" {
+			least, most = min(least, r.Count), max(most, r.Count)
+		}
+	}
+	if least == 0 && most > 0 || least == fitness.WindowSize { // something else is missing
+		return ""
+	}
+	left := time.Duration(fitness.WindowSize-least) * l.Inputs.Policy.Period.Std()
+	return fmt.Sprintf("measuring: %d of %d samples, %s to go; until then no host is judged", least, fitness.WindowSize, formatMinutes(left))
+}
+
+// roleWithGrade is a role, with the grade where that is not a whole server.
+func roleWithGrade(role string, g fitness.Grade) string {
+	if g == fitness.EtcdOnly {
+		return role + ", " + string(g)
+	}
+	return role
+}
+
+// verdictAge says since when a verdict stands: as far as the samples reach back, so that one
+// that they are full of may be older. It is empty where that is not known.
+func verdictAge(v fitness.Verdict, now time.Time) string {
+	switch text := Ago(v.Since, now); {
+	case v.Since.IsZero():
+		return ""
+	case v.Whole && now.Sub(v.Since) < time.Hour:
+		return "over " + text
+	case v.Whole:
+		return "before " + text
+	default:
+		return text
+	}
+}
+
+// pathLine is "relayed through lab1, direct before, since 3 min ago".
+func pathLine(p fitness.Path, now time.Time) string {
+	text := p.String()
+	if p.Since != 0 {
+		text += fmt.Sprintf(", since %s", Ago(time.UnixMicro(p.Since), now))
+	}
+	return text
+}
+
+// relayedPaths says in a line each which hosts reach each other through an overlay
+// network's relay, since when, and how before. It is a reason for slow round
+// trips, and for nothing by itself.
+func relayedPaths(hosts []HostStatus, now time.Time) []string {
+	type pair struct{ a, b string }
+	found := map[pair][]fitness.Path{} // each way's, or one
+	ways := map[pair]string{}
+	for _, h := range hosts {
+		for _, p := range h.Paths {
+			if p.Kind != "relayed" {
+				continue
+			}
+			k := pair{min(h.Host, p.Peer), max(h.Host, p.Peer)}
+			found[k] = append(found[k], p)
+			ways[k] = "from " + h.Host + " to " + p.Peer
+		}
+	}
+	var out []string
+	byName := func(x, y pair) int { return cmp.Or(cmp.Compare(x.a, y.a), cmp.Compare(x.b, y.b)) }
+	for _, k := range slices.SortedFunc(maps.Keys(found), byName) {
+		way := ways[k]
+		if len(found[k]) == 2 {
+			way = k.a + " and " + k.b
+		}
+		first := slices.MinFunc(found[k], func(x, y fitness.Path) int { return cmp.Compare(x.Since, y.Since) })
+		out = append(out, way+": "+pathLine(first, now))
+	}
+	return out
+}
