@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/sync/errgroup"
 
+	"suffrage/internal/action"
 	"suffrage/internal/agent"
 	"suffrage/internal/config"
 	"suffrage/internal/fleet"
@@ -121,7 +122,7 @@ or a disk still hung at the end; 2 wrong settings, key or roster.`,
 			}
 			handOver := func() {
 				if len(s.Etcd.Endpoints) > 0 {
-					leadAway(c.Context(), s.Path, log)
+					action.HandOverLeader(c.Context(), s.Path, log)
 				}
 			}
 			group.Go(func() error { shutdown.Run(ctx, handOver); return nil })

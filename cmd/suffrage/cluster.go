@@ -1,15 +1,11 @@
 package main
 
 import (
-	"fmt"
-	"time"
-
 	"github.com/spf13/cobra"
+	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"suffrage/internal/config"
+	"suffrage/internal/action"
 	"suffrage/internal/fleet"
-	"suffrage/internal/view"
-	"suffrage/membership/etcd"
 )
 
 func newClusterCmd() *cobra.Command {
@@ -32,33 +28,36 @@ another cluster is running.`,
 		Example: "  suffrage cluster accept 8e9e05c52164694d",
 		Args:    exactly("CLUSTER-ID"),
 		RunE: withFleet(func(c *cobra.Command, f *fleet.Client, args []string) error {
-			stop := noteSlow(c, "Waiting for etcd")
-			v := f.ViewEtcd(c.Context())
-			stop()
-			if v.Error != "" {
-				return fmt.Errorf("membership-unknown: %s", v.Error)
-			}
-			if v.ClusterID != args[0] {
-				return config.Invalid(fmt.Errorf("the running cluster is %s, not %s; nothing was changed", v.ClusterID, args[0]))
-			}
-			var voters []string
-			for _, m := range v.Voters() {
-				voters = append(voters, m.ID)
-			}
-			ctx, cancel := f.WithTimeout(c.Context())
-			defer cancel()
-			notes, err := etcd.CancelRestoredWork(ctx, f.KV, time.Now().UTC())
+			voters, err := action.AcceptCluster(c.Context(), f, args[0])
 			if err != nil {
-				return f.Explain(err)
+				return err
 			}
-			for _, note := range notes {
-				fmt.Fprintln(c.ErrOrStderr(), view.Wrap(note, ""))
-			}
-			if err := etcd.Accept(ctx, f.KV, v.ClusterID, voters, time.Now().UTC()); err != nil {
-				return f.Explain(err)
-			}
-			return printResultf(c, map[string]any{"cluster_id": v.ClusterID, "voters": voters}, "accepted cluster %s with %d voters; measurements start again\n", v.ClusterID, len(voters))
+			return printResultf(c, map[string]any{"cluster_id": args[0], "voters": voters}, "accepted cluster %s with %d voters; measurements start again\n", args[0], len(voters))
 		}),
 	})
 	return c
+}
+
+func newClusterCancelDowngradeCmd() *cobra.Command {
+	return &cobra.Command{
+		Use:   "cancel-downgrade",
+		Short: "Cancel an open downgrade of etcd",
+		Long: `While an etcd downgrade is open, Suffrage changes no members (downgrade-open).
+This command cancels it, like etcdctl downgrade cancel, which old versions of
+etcdctl lack. Members that already run the lower version keep running.
+
+Exit codes: 0 cancelled; 1 not cancelled, with the reason; 2 wrong arguments or
+settings.`,
+		Example: "  suffrage cluster cancel-downgrade",
+		Args:    cobra.NoArgs,
+		RunE: withFleet(func(c *cobra.Command, f *fleet.Client, _ []string) error {
+			ctx, cancel := f.WithTimeout(c.Context())
+			defer cancel()
+			r, err := f.KV.Downgrade(ctx, clientv3.DowngradeCancel, "")
+			if err != nil {
+				return f.Explain(err)
+			}
+			return printResultf(c, map[string]string{"cluster_version": r.Version}, "no downgrade is open; the cluster's version is %s\n", r.Version)
+		}),
+	}
 }

@@ -130,9 +130,6 @@ func memberLocations(s settings.Settings, m member.Config, roster *identity.Rost
 	return out
 }
 
-// noteSlow prints what a command waits for, unless stop is called soon.
-func noteSlow(c *cobra.Command, what string) (stop func() bool) { return progressOf(c).IfSlow(what) }
-
 // refusedFounding prints a plan that was refused, and is the command's error.
 func refusedFounding(c *cobra.Command, p founding.Plan) error {
 	if wantsJSON(c) {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"suffrage/internal/action"
 	"suffrage/internal/agent"
 	"suffrage/internal/config"
 	"suffrage/internal/fleet"
@@ -185,9 +186,9 @@ func mayReaddress(c *cobra.Command, s settings.Settings, same bool) (quorum, don
 		_, self, _ := s.ListEntry()
 		return true, true, isAt(c, s, self.Address)
 	}
-	if held := membership.CanGoDown(l.Inputs, s.Host, caller()); len(held) > 0 {
+	if held := membership.CanGoDown(l.Inputs, s.Host, action.CurrentUser()); len(held) > 0 {
 		view.PrintRefusals(c.ErrOrStderr(), held, l.Inputs.Now)
-		return true, false, &exitError{exitFailed, fmt.Errorf("nothing was changed: the etcd of %s would have to stop, and the fleet cannot do without it now", s.Host)}
+		return true, false, fmt.Errorf("nothing was changed: the etcd of %s would have to stop, and the fleet cannot do without it now", s.Host)
 	}
 	return true, false, nil
 }

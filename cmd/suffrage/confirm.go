@@ -27,7 +27,7 @@ func confirm(c *cobra.Command, question string) error {
 func confirmed(c *cobra.Command, question string) error {
 	fmt.Fprintf(c.ErrOrStderr(), "%s\nType yes to go on: ", question)
 	if line(c) != "yes" {
-		return &exitError{exitFailed, fmt.Errorf("not confirmed; nothing was changed")}
+		return fmt.Errorf("not confirmed; nothing was changed")
 	}
 	return nil
 }
@@ -52,7 +52,7 @@ func typed(c *cobra.Command, want string) error {
 
 func sameText(want, got string) error {
 	if got != want {
-		return &exitError{exitFailed, fmt.Errorf("not confirmed: the text is exactly %q, not %q; nothing was changed", want, got)}
+		return fmt.Errorf("not confirmed: the text is exactly %q, not %q; nothing was changed", want, got)
 	}
 	return nil
 }

@@ -100,7 +100,7 @@ func RunController(c *cobra.Command, f *fleet.Client) error {
 		}
 		o := page.Options{Source: source, History: history, Host: f.Settings.Host, Report: func(length time.Duration) (report.Report, error) { return reportFor(f.Settings, length) }, Log: log}
 		if f.Settings.Controller.Page.Writes {
-			o.Owner = pageOwner{f, source}
+			o.Owner = page.Actions{Fleet: f, Source: source}
 		}
 		group.Go(func() error { return page.Serve(ctx, there, page.New(o), log) })
 	}

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"time"
 
+	"suffrage/internal/action"
 	"suffrage/internal/fleet"
 	"suffrage/internal/fleetlock"
 	"suffrage/membership"
@@ -73,7 +74,7 @@ func (u updater) Up(ctx context.Context) error {
 	waiting, cancel := context.WithTimeout(ctx, healthyTime)
 	defer cancel()
 	last := ""
-	if _, err := awaitUp(waiting, f, func(text string) { last = text }, f.Settings.Host); err != nil {
+	if _, err := action.WaitHealthy(waiting, f, func(text string) { last = text }, f.Settings.Host); err != nil {
 		if waiting.Err() != nil && last != "" {
 			err = errors.New(last)
 		}

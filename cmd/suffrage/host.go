@@ -1,24 +1,16 @@
 package main
 
 import (
-	"context"
-	"errors"
 	"fmt"
 	"io"
-	"os"
-	"os/user"
-	"strings"
-	"unicode"
-	"unicode/utf8"
 
 	"github.com/spf13/cobra"
 
+	"suffrage/internal/action"
 	"suffrage/internal/config"
 	"suffrage/internal/fleet"
 	"suffrage/internal/settings"
 	"suffrage/internal/view"
-	"suffrage/membership"
-	"suffrage/membership/etcd"
 )
 
 func newHostCmd() *cobra.Command {
@@ -39,49 +31,10 @@ careful mark wins: docs/kubernetes.md.`,
   suffrage host pin h1`,
 	}
 	c.AddCommand(newHostListCmd(), newHostInviteCmd(), newHostPendingCmd(), newHostAdmitCmd(), newHostCancelCmd(), newHostRemoveCmd(), newHostDownCmd(), newHostUpCmd(), newHostRebootCmd())
-	for _, m := range markings {
+	for _, m := range action.MarkKinds {
 		c.AddCommand(newMarkCmd(m))
 	}
 	return c
-}
-
-// marking is one word of the owner on a host.
-type marking struct {
-	verb, short string
-	set         func(*membership.Mark, membership.Say)
-}
-
-var markings = []marking{
-	{"eligible", "Allow the host a vote", func(m *membership.Mark, s membership.Say) { s.Value = true; m.Eligible = &s }},
-	{"ineligible", "Do not allow the host a vote", func(m *membership.Mark, s membership.Say) { m.Eligible = &s }},
-	{"pin", "Never take the host's vote automatically", func(m *membership.Mark, s membership.Say) { s.Value = true; m.Pinned = &s }},
-	{"witness", "Let the host vote, and lead only if nobody else can", func(m *membership.Mark, s membership.Say) { s.Value = true; m.Witness = &s }},
-	{"unwitness", "Allow the host to lead, and judge its speed", func(m *membership.Mark, s membership.Say) { m.Witness = &s }},
-	{"unpin", "Allow the host's vote to be taken", func(m *membership.Mark, s membership.Say) { m.Pinned = &s }},
-}
-
-// setMark writes one word on a host down, and gives all that are said of it then.
-func setMark(ctx context.Context, f *fleet.Client, host string, m marking, say membership.Say) (membership.Mark, error) {
-	return etcd.UpdateMark(ctx, f.KV, host, func(there membership.Mark) (membership.Mark, error) {
-		m.set(&there, say)
-		return there, nil
-	})
-}
-
-// withNode is a host's mark with what its Node says of it, and a note where that makes
-// it another one: what is said here does not take an annotation back.
-func withNode(ctx context.Context, f *fleet.Client, host string, said membership.Mark) (both membership.Mark, note string, err error) {
-	if f.Nodes == nil {
-		return said, "", nil
-	}
-	on, err := f.Nodes.Look(ctx)
-	if err != nil {
-		return said, "", fmt.Errorf("what its Node says cannot be read: %w", f.Explain(err))
-	}
-	if both = said.And(on.Marks[host]); both.Word() != said.Word() {
-		note = fmt.Sprintf("its Node has annotations too, and with them it is %s: kubectl describe node %s", both.Word(), host)
-	}
-	return both, note, nil
 }
 
 func newHostListCmd() *cobra.Command {
@@ -106,81 +59,32 @@ func newHostListCmd() *cobra.Command {
 	}
 }
 
-func newMarkCmd(m marking) *cobra.Command {
+func newMarkCmd(m action.MarkKind) *cobra.Command {
 	c := &cobra.Command{
-		Use:               m.verb + " HOST",
-		Short:             m.short,
-		Example:           fmt.Sprintf("  suffrage host %s h4 --reason \"new SSD\"", m.verb),
+		Use:               m.Verb + " HOST",
+		Short:             m.Summary,
+		Example:           fmt.Sprintf("  suffrage host %s h4 --reason \"new SSD\"", m.Verb),
 		Args:              exactly("HOST"),
 		ValidArgsFunction: completeHosts,
 		RunE: func(c *cobra.Command, args []string) error {
-			return saying(c, args, func(f *fleet.Client, s said) error {
-				say := membership.Say{By: s.By, At: s.At, Reason: s.Reason}
-				ctx, cancel := f.WithTimeout(c.Context())
-				defer cancel()
-				mark, err := setMark(ctx, f, args[0], m, say)
+			return useFleetAs(c, args, func(f *fleet.Client, actor action.Actor) error {
+				r, err := action.SetMark{Actor: actor, Host: args[0], Kind: m}.Apply(c.Context(), f)
 				if err != nil {
-					return f.Explain(err)
+					return err
 				}
-				if wantsJSON(c) {
-					h, _ := f.Roster().ByName(args[0])
-					return view.WriteJSON(c.OutOrStdout(), view.HostMark{Host: h.Name, Address: h.Address.String(), Mark: mark, Word: mark.Word()})
-				}
-				fmt.Fprintf(c.OutOrStdout(), "%s is %s, set by %s\n", args[0], mark, say.By)
-				// The mark is stored, also if the API server does not answer.
-				_, note, err := withNode(ctx, f, args[0], mark)
-				if err != nil {
-					fmt.Fprintln(c.ErrOrStderr(), err)
-				} else if note != "" {
-					fmt.Fprintln(c.OutOrStdout(), note)
-				}
-				return nil
+				return printResult(c, view.NewHostMark(f, args[0], r.Mark), func(w io.Writer) {
+					fmt.Fprintf(w, "%s is %s, set by %s\n", args[0], r.Mark, actor.By)
+					if r.NodeErr != nil {
+						fmt.Fprintln(c.ErrOrStderr(), r.NodeErr)
+					} else if r.NodeNote != "" {
+						fmt.Fprintln(w, r.NodeNote)
+					}
+				})
 			})
 		},
 	}
-	sayFlags(c)
+	actorFlags(c)
 	return c
-}
-
-// caller is the person behind sudo where there is one.
-func caller() string {
-	name := os.Getenv("SUDO_USER")
-	if name == "" {
-		if u, err := user.Current(); err == nil {
-			name = u.Username
-		}
-	}
-	host, _ := os.Hostname()
-	return name + "@" + host
-}
-
-// maxText bounds what a person says in a mark, in bytes.
-const maxText = 500
-
-// oneLine makes ordinary text fit for the tables and terminals that show it later: any space
-// becomes a plain one, and marks that nobody sees go, such as those within an emoji.
-func oneLine(text string) (string, error) {
-	if !utf8.ValidString(text) {
-		return "", errors.New("this text is not UTF-8; type it in a terminal that uses UTF-8")
-	}
-	text = strings.Map(func(r rune) rune {
-		switch {
-		case unicode.Is(unicode.Zs, r):
-			return ' '
-		case unicode.Is(unicode.Cf, r):
-			return -1
-		}
-		return r
-	}, text)
-	if len(text) > maxText {
-		return "", fmt.Errorf("found %d bytes; allowed: at most %d", len(text), maxText)
-	}
-	for _, r := range text {
-		if !unicode.IsPrint(r) {
-			return "", fmt.Errorf("found %q; allowed: one line of printable text", r)
-		}
-	}
-	return text, nil
 }
 
 // exactly takes the arguments that are named, no more and no fewer.
@@ -204,4 +108,46 @@ func completeHosts(c *cobra.Command, args []string, _ string) ([]string, cobra.S
 		names = append(names, h.Name)
 	}
 	return names, cobra.ShellCompDirectiveNoFileComp
+}
+
+func newClearQuarantineCmd() *cobra.Command {
+	c := &cobra.Command{
+		Use:   "clear-quarantine HOST",
+		Short: "Let a host be tried again and forgive its record",
+		Long: `After a failed swap a host gets no vote for 30 minutes. Each further failure in a
+row doubles that time, up to 7 days. After a failed regrade, automatic regrades of
+the host wait as long. A host that lost its vote gets none for an hour.
+
+This command ends the wait. First fix what failed: suffrage operations list shows
+it.
+
+It also forgives the host's record, even if the host is not in quarantine. Its
+absences and its time over the limits count only from now on. Use it after a
+repair. suffrage explain HOST shows the record.
+
+Exit codes: 0 done; 1 not done, with the reason; 2 wrong arguments or settings, or
+the host is not in the roster.`,
+		Example:           `  suffrage clear-quarantine h4 --reason "opened port 2380"`,
+		Args:              exactly("HOST"),
+		ValidArgsFunction: completeHosts,
+		RunE: func(c *cobra.Command, args []string) error {
+			return useFleetAs(c, args, func(f *fleet.Client, s action.Actor) error {
+				mark, err := action.ClearQuarantine(c.Context(), f, s, args[0])
+				if err != nil {
+					return err
+				}
+				if wantsJSON(c) {
+					return view.WriteJSON(c.OutOrStdout(), view.NewHostMark(f, args[0], mark))
+				}
+				fmt.Fprintf(c.OutOrStdout(), "%s can be tried again, requested by %s\n", args[0], s.By)
+				fmt.Fprintln(c.OutOrStdout(), "its record is forgiven: earlier absences and time over the limits do not count")
+				if !mark.IsEligible() {
+					fmt.Fprintf(c.OutOrStdout(), "it is %s; to allow it a vote, run: suffrage host eligible %s\n", mark.Word(), args[0])
+				}
+				return nil
+			})
+		},
+	}
+	actorFlags(c)
+	return c
 }

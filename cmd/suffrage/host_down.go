@@ -1,19 +1,19 @@
 package main
 
 import (
-	"context"
+	"cmp"
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"suffrage/internal/action"
 	"suffrage/internal/config"
 	"suffrage/internal/fleet"
+	"suffrage/internal/settings"
 	"suffrage/internal/view"
 	"suffrage/membership"
-	"suffrage/membership/control"
 )
 
 // The shortest and the longest time that a host may be down on purpose.
@@ -22,14 +22,22 @@ const (
 	longestDowntime  = 30 * 24 * time.Hour
 )
 
-func downtimeLength(c *cobra.Command, length time.Duration) error {
+// runMaintenance reads the flags of a command that takes a host down.
+func runMaintenance(c *cobra.Command, args []string, length time.Duration, do func(*fleet.Client, action.Maintenance) error) error {
 	if length < shortestDowntime || length > longestDowntime {
 		return config.Invalid(fmt.Errorf("--for %s: allowed are 1m to 720h", length))
 	}
-	if wait, _ := c.Flags().GetDuration("wait"); wait < 0 || wait > longestDowntime {
+	wait, _ := c.Flags().GetDuration("wait")
+	if wait < 0 || wait > longestDowntime {
 		return config.Invalid(fmt.Errorf("--wait %s: allowed are 0s to 720h", wait))
 	}
-	return nil
+	return useFleetAs(c, args, func(f *fleet.Client, actor action.Actor) error {
+		err := do(f, action.Maintenance{Actor: actor, Host: args[0], For: length, Wait: wait, Drain: drainOptions(c, f.Settings, wait)})
+		if refusal, ok := errors.AsType[*action.RefusedError](err); ok && wantsJSON(c) {
+			return cmp.Or(view.WriteJSON(c.OutOrStdout(), view.HostDown{Refusals: refusal.Decision.Refusals}), refusal.Err)
+		}
+		return err
+	})
 }
 
 func newHostDownCmd() *cobra.Command {
@@ -64,11 +72,8 @@ arguments or settings.`,
 		Args:              exactly("HOST"),
 		ValidArgsFunction: completeHosts,
 		RunE: func(c *cobra.Command, args []string) error {
-			if err := downtimeLength(c, length); err != nil {
-				return err
-			}
-			return saying(c, args, func(f *fleet.Client, s said) error {
-				d, err := takeDown(c, f, membership.Downtime{Host: args[0], By: s.By, Reason: s.Reason}, length, nil)
+			return runMaintenance(c, args, length, func(f *fleet.Client, m action.Maintenance) error {
+				d, err := m.Begin(c.Context(), f)
 				if err != nil {
 					return err
 				}
@@ -79,7 +84,7 @@ arguments or settings.`,
 	c.Flags().DurationVar(&length, "for", time.Hour, "when it should be back, 1m to 720h from now")
 	waitFlag(c)
 	drainFlags(c)
-	sayFlags(c)
+	actorFlags(c)
 	return c
 }
 
@@ -87,96 +92,96 @@ func waitFlag(c *cobra.Command) {
 	c.Flags().Duration("wait", 0, "how long to wait until the fleet can do without the host")
 }
 
-// takeDown is what the owner's commands do with the Maintainer.
-func takeDown(c *cobra.Command, f *fleet.Client, want membership.Downtime, length time.Duration, off control.SwitchOff) (membership.Downtime, error) {
-	host := want.Host
-	wait, _ := c.Flags().GetDuration("wait")
-	l, err := f.Inspect(c.Context())
-	if err == nil {
-		err = listed(l.Inputs, host)
+const hostIsHealthy = "%s is healthy; another host may go down\n"
+
+func newHostUpCmd() *cobra.Command {
+	var gone bool
+	c := &cobra.Command{
+		Use:   "up HOST",
+		Short: "Wait until a host that was down is healthy, and end its downtime",
+		Long: `Run this when the host runs again after 'suffrage host down'. It waits until the agent
+and the etcd there answer and have caught up, and says what it is waiting for. Then
+the next host may go down. With Kubernetes, pods may run there again, unless you
+cordoned the Node yourself.
+
+Ctrl-C ends only the waiting: the host stays marked as down. With --gone it does not
+wait. That is for a host that will not come back. Its Node stays cordoned, and it keeps
+its vote until you run 'suffrage remove-dead HOST'.
+
+Exit codes: 0 the host is healthy, or with --gone not marked as down; 1 not so, with
+the reason; 2 wrong arguments or settings.`,
+		Example:           "  suffrage host up h2\n  timeout 10m suffrage host up h2 || echo look at h2",
+		Args:              exactly("HOST"),
+		ValidArgsFunction: completeHosts,
+		RunE: func(c *cobra.Command, args []string) error {
+			return useFleetAs(c, nil, func(f *fleet.Client, actor action.Actor) error {
+				end, format := action.EndMaintenance, hostIsHealthy
+				if gone {
+					end, format = action.AbandonMaintenance, "%s is not marked as down any more\n"
+				}
+				unknown := f.CheckHosts(args) // a host that has left the roster may still be down
+				d, err := end(c.Context(), f, actor, args[0])
+				if err == nil && gone && d == nil {
+					err = unknown
+				}
+				if err != nil {
+					return err
+				}
+				return printResultf(c, view.HostUp{Host: args[0], Downtime: d}, format, args[0])
+			})
+		},
 	}
-	if err != nil {
-		return membership.Downtime{}, err
-	}
-	h, _ := l.Inputs.View.HostNamed(host)
-	if lacks := membership.Work(want.Task).Unable(h); lacks != "" {
-		return membership.Downtime{}, fmt.Errorf("nothing was done: %s", lacks)
-	}
-	m := f.Maintainer(progressOf(c))
-	m.Workloads = f.Workloads(drainingAs(c, f.Settings, wait))
-	var d membership.Downtime
-	err = untilSpare(c.Context(), host, wait, m.Tell, func() (err error) {
-		d, err = m.Down(c.Context(), want, length, off)
-		return err
-	})
-	if err != nil && d.Host != "" && c.Context().Err() == nil {
-		m.Tell(fmt.Sprintf("%s is still marked as down; if it stays on: %s", host, d.BackUp()))
-	}
-	needed, isNeeded := errors.AsType[*control.NeededError](err)
-	switch {
-	case err == nil:
-		return d, nil
-	case c.Context().Err() != nil && d.Host != "":
-		return d, fmt.Errorf("stopped: leave %s on; it may still be marked as down: %s", host, d.BackUp())
-	case c.Context().Err() != nil && l.Inputs.Downtime != nil && l.Inputs.Downtime.Host == host:
-		return d, fmt.Errorf("stopped: nothing was changed, and %s is still %s", host, l.Inputs.Downtime)
-	case c.Context().Err() != nil:
-		return d, fmt.Errorf("stopped: leave %s on; it is not marked as down", host)
-	case isNeeded && wantsJSON(c):
-		if err := view.WriteJSON(c.OutOrStdout(), view.HostDown{Downtime: nil, Refusals: needed.Refusals}); err != nil {
-			return d, err
-		}
-	case isNeeded:
-		view.PrintRefusals(c.ErrOrStderr(), needed.Refusals, needed.At)
-	case errors.As(err, new(*exitError)):
-		return d, err
-	case undrained(err) != nil:
-		return d, undrained(err)
-	default:
-		return d, f.Explain(err)
-	}
-	return d, &exitError{exitFailed, fmt.Errorf("leave %s on: the fleet cannot do without it now", host)}
+	c.Flags().BoolVar(&gone, "gone", false, "do not wait: the host will not come back")
+	actorFlags(c)
+	return c
 }
 
-// untilSpare calls down again while the fleet needs the host, for as long as wait says.
-func untilSpare(ctx context.Context, host string, wait time.Duration, tell func(string), down func() error) error {
-	end, told := time.Now().Add(wait), ""
-	for {
-		err := down()
-		why := ""
-		if needed, is := errors.AsType[*control.NeededError](err); is {
-			why = refused(needed.Refusals[0]) // without figures, which change all the time
-		} else if errors.As(err, new(*control.PlaceError)) {
-			why = "place"
-		}
-		if why == "" || !time.Now().Add(lookEvery).Before(end) {
-			return err
-		}
-		if why != told {
-			tell(fmt.Sprintf("Waiting until the fleet can do without %s (timeout %s): %v", host, wait, err))
-			told = why
-		}
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-time.After(lookEvery):
-		}
+func newHostRebootCmd() *cobra.Command {
+	var length time.Duration
+	c := &cobra.Command{
+		Use:   "reboot HOST",
+		Short: "Reboot a host, if the fleet can do without it, and wait until it is healthy",
+		Long: `Does what 'suffrage host down' does, reboots the host, and then does what
+'suffrage host up' does. The settings of the host must allow it: agent.reboot.
+
+On the host itself the command ends with the reboot. Then run 'suffrage host up HOST'
+afterwards. After Ctrl-C the host stays marked as down, and that command continues.
+
+Exit codes: 0 the host has rebooted and is healthy; 1 not so, with the reason; 2 wrong
+arguments or settings.`,
+		Example:           `  suffrage host reboot h2 --reason "new kernel"`,
+		Args:              exactly("HOST"),
+		ValidArgsFunction: completeHosts,
+		RunE: func(c *cobra.Command, args []string) error {
+			return runMaintenance(c, args, length, func(f *fleet.Client, m action.Maintenance) error {
+				d, err := m.Reboot(c.Context(), f)
+				if err != nil {
+					return err
+				}
+				return printResultf(c, view.HostUp{Host: m.Host, Downtime: &d}, hostIsHealthy, m.Host)
+			})
+		},
 	}
+	c.Flags().DurationVar(&length, "for", 15*time.Minute, "when it should be back, 1m to 720h from now")
+	waitFlag(c)
+	drainFlags(c)
+	actorFlags(c)
+	return c
 }
 
-// progressOf prints progress.
-func progressOf(c *cobra.Command) fleet.Progress {
-	return func(text string) { fmt.Fprintln(c.ErrOrStderr(), text) }
+func drainFlags(c *cobra.Command) {
+	c.Flags().Bool("no-drain", false, "leave the pods on the host")
+	c.Flags().Bool("delete-emptydir-data", false, "evict pods although they lose data in emptyDir volumes")
 }
 
-// listed refuses a host that a look did not find. Without agents only etcd knows them.
-func listed(in membership.Inputs, host string) error {
-	if _, there := in.View.HostNamed(host); there || in.View.Error != "" || in.Downtime != nil && in.Downtime.Host == host {
-		return nil
+// drainOptions is what the settings say, unless the flags say something else.
+func drainOptions(c *cobra.Command, s settings.Settings, wait time.Duration) fleet.DrainOptions {
+	d := fleet.DefaultDrain(s)
+	d.Timeout = max(d.Timeout, wait)
+	for name, value := range map[string]*bool{"no-drain": &d.Disabled, "delete-emptydir-data": &d.DeleteEmptyDirData} {
+		if c.Flags().Changed(name) {
+			*value, _ = c.Flags().GetBool(name)
+		}
 	}
-	var names []string
-	for _, h := range in.View.Hosts {
-		names = append(names, h.Name)
-	}
-	return config.Invalid(fmt.Errorf("host %q is not in the fleet; it has: %s", host, strings.Join(names, ", ")))
+	return d
 }

@@ -1,17 +1,10 @@
 package main
 
 import (
-	"cmp"
-	"context"
-	"fmt"
-	"time"
-
 	"github.com/spf13/cobra"
 
+	"suffrage/internal/action"
 	"suffrage/internal/fleet"
-	"suffrage/internal/view"
-	"suffrage/membership"
-	"suffrage/membership/control"
 )
 
 func newLeadCmd() *cobra.Command {
@@ -42,56 +35,19 @@ arguments or settings.`,
 		ValidArgsFunction: completeHosts,
 		RunE: func(c *cobra.Command, args []string) error {
 			if len(args) == 0 {
-				leadAway(c.Context(), configPath(c), newLog(c))
+				action.HandOverLeader(c.Context(), configPath(c), newLog(c))
 				return nil
 			}
-			return saying(c, args, func(f *fleet.Client, s said) error { return handLeader(c, f, args[0], s) })
+			return useFleetAs(c, args, func(f *fleet.Client, s action.Actor) error {
+				m, err := action.MoveLeader(c.Context(), f, s, args[0])
+				if err != nil {
+					return err
+				}
+				return printResultf(c, m, "%s leads etcd\n", args[0])
+			})
 		},
 	}
 	c.Flags().BoolVar(&away, "away", false, "if this host leads, make the best other voter the leader")
-	sayFlags(c)
+	actorFlags(c)
 	return c
-}
-
-// handLeader moves the leader under the Lease. The guards are asked before it is waited for,
-// and again with a look of its own once it is held.
-func handLeader(c *cobra.Command, f *fleet.Client, host string, s said) error {
-	l, err := f.Inspect(c.Context())
-	if err != nil {
-		return err
-	}
-	m, err := leadTo(c, l, host, s)
-	if err != nil {
-		return err
-	}
-	if m.From != m.To {
-		err = f.WithLease(c.Context(), m.String(), f.Progress, func(ctx context.Context, o *control.Operator, _ func() (*membership.Operation, error)) error {
-			now, err := f.State(ctx)
-			if err != nil {
-				return err
-			}
-			if m, err = leadTo(c, now, host, s); err != nil {
-				return err
-			}
-			if m.From != m.To {
-				err = o.MoveLeader(ctx, m)
-			}
-			return err
-		})
-		if err != nil {
-			return f.Explain(err)
-		}
-	}
-	return printResultf(c, m, "%s leads etcd\n", host)
-}
-
-// leadTo is the move that is asked for, or what the guards have against it.
-func leadTo(c *cobra.Command, l fleet.State, host string, s said) (membership.LeaderMove, error) {
-	m, held := membership.LeadTo(l.Inputs, host, s.By)
-	if len(held) > 0 {
-		view.PrintRefusals(c.ErrOrStderr(), held, l.Inputs.Now)
-		return m, &exitError{exitFailed, fmt.Errorf("the leader was not moved to %s", host)}
-	}
-	m.Why, m.At = cmp.Or(s.Reason, m.Why), time.Now().UTC()
-	return m, nil
 }

@@ -5,6 +5,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,6 +16,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"suffrage/internal/action"
 	"suffrage/internal/config"
 	"suffrage/internal/settings"
 	"suffrage/internal/version"
@@ -48,7 +50,10 @@ func runAs(ctx context.Context, name string, args []string, stdout, stderr io.Wr
 	answer, errs := &checked{Writer: stdout}, &checked{Writer: stderr}
 	root.SetOut(answer)
 	root.SetErr(errs)
-	err := root.ExecuteContext(ctx)
+	c, err := root.ExecuteContextC(ctx)
+	if refusal, ok := errors.AsType[*action.RefusedError](err); ok {
+		err = cmp.Or(printRefusal(c, refusal.Decision), err)
+	}
 	if err == context.Canceled && ctx.Err() != nil {
 		err = errors.New("stopped by a signal, before it had an answer")
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"suffrage/internal/action"
 	"suffrage/internal/config"
 	"suffrage/internal/member"
 	"suffrage/internal/settings"
@@ -66,7 +67,7 @@ replaced, or with damaged data.`,
 // runMember counts the start, joins where an order says so, and runs etcd.
 func runMember(c *cobra.Command, s settings.Settings, m member.Config) error {
 	log := newLog(c).With("host", s.Host)
-	start := member.Start{Log: log, Leave: func() { leadAway(c.Context(), s.Path, log) }}
+	start := member.Start{Log: log, Leave: func() { action.HandOverLeader(c.Context(), s.Path, log) }}
 	join, err := host.Joining(s.Data)
 	if err != nil {
 		return err

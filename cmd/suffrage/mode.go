@@ -1,16 +1,15 @@
 package main
 
 import (
-	"cmp"
+	"context"
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
+	"suffrage/internal/action"
 	"suffrage/internal/config"
-	"suffrage/internal/distro"
 	"suffrage/internal/fleet"
 	"suffrage/internal/view"
 	"suffrage/membership"
@@ -61,109 +60,86 @@ settings, or not confirmed.`,
 			return nil
 		},
 		ValidArgs: membership.Modes,
-		RunE: withFleet(func(c *cobra.Command, f *fleet.Client, args []string) error {
-			if len(args) == 1 && (args[0] == membership.Active || placement == membership.PlaceBest) && !f.Settings.Distro().MovesVotes {
-				return config.Invalid(fmt.Errorf("%s; for its leader: suffrage mode %s", distro.NoVotes, membership.LeadOnly))
-			}
-			if len(args) == 1 && args[0] == membership.Active {
-				if err := previewActive(c, f, placement); err != nil {
+		RunE: func(c *cobra.Command, args []string) error {
+			return useFleetAs(c, nil, func(f *fleet.Client, actor action.Actor) (err error) {
+				var p etcd.Policy
+				if len(args) == 1 {
+					p, err = perform(c, f, action.SetMode{Actor: actor, Mode: args[0], Placement: placement})
+				} else {
+					err = f.Call(c.Context(), func(ctx context.Context) error {
+						p, err = etcd.LoadPolicy(ctx, f.KV)
+						return err
+					})
+				}
+				if err != nil {
 					return err
 				}
-				if err := confirm(c, "Suffrage will move votes between hosts by itself."); err != nil {
-					return err
-				}
-			}
-			if len(args) == 1 && args[0] == membership.LeadOnly {
-				if err := confirm(c, "Suffrage will move etcd's leader by itself, at most a few times a day. Writes can fail during a move."); err != nil {
-					return err
-				}
-			}
-			ctx, cancel := f.WithTimeout(c.Context())
-			defer cancel()
-			var p etcd.Policy
-			var err error
-			if len(args) == 0 {
-				p, err = etcd.LoadPolicy(ctx, f.KV)
-			} else {
-				s, bad := saidBy(c)
-				if bad != nil {
-					return bad
-				}
-				p, err = etcd.UpdatePolicy(ctx, f.KV, func(p etcd.Policy) (etcd.Policy, error) {
-					p.Mode = &etcd.Said[string]{Value: args[0], By: s.By, At: s.At, Reason: s.Reason}
-					if placement != "" {
-						p.Placement = &etcd.Said[membership.Placement]{Value: placement, By: s.By, At: s.At, Reason: s.Reason}
-					}
-					return p, nil
-				})
-			}
-			if err != nil {
-				return f.Explain(err)
-			}
-			m := view.NewMode(f, p)
-			return printResult(c, m, m.Print)
-		}),
+				m := view.NewMode(f, p)
+				return printResult(c, m, m.Print)
+			})
+		},
 	}
 	c.Flags().Bool("yes", false, "do not ask for confirmation")
 	c.Flags().StringVar((*string)(&placement), "placement", "", "how eagerly votes move: limits or best (default: unchanged)")
 	_ = c.RegisterFlagCompletionFunc("placement", // fails only for a flag that does not exist
 		cobra.FixedCompletions([]string{string(membership.PlaceByLimits), string(membership.PlaceBest)}, cobra.ShellCompDirectiveNoFileComp))
-	sayFlags(c)
+	actorFlags(c)
 	return c
 }
 
-// previewActive says what mode active is about to do, and how well this fleet has tried it. An
-// empty placement means the stored one.
-func previewActive(c *cobra.Command, f *fleet.Client, placement membership.Placement) error {
-	l, err := f.Inspect(c.Context())
-	if err != nil || l.Inputs.View.Error != "" {
-		return err // without etcd the mode cannot be set either, and that says why
-	}
-	ctx, cancel := f.WithTimeout(c.Context())
-	defer cancel()
-	// Other modes ignore a stored request. Mode active carries it out first.
-	if l.Inputs.Request, err = etcd.LoadRequest(ctx, f.KV); err != nil {
-		return f.Explain(err)
-	}
-	w := c.ErrOrStderr()
-	view.PrintActivePreview(w, l.Inputs, placement)
-	if watched, err := etcd.DryRunTimes(ctx, f.KV); err != nil {
-		fmt.Fprintln(w, view.Wrap("The time in dry-run is unknown: "+err.Error(), ""))
-	} else {
-		view.PrintDryRunTimes(w, l.Inputs.View, watched)
-	}
-	fmt.Fprintln(w)
-	noteController(c, l)
-	return nil
+func newPauseCmd() *cobra.Command {
+	return pauseCmd(true, &cobra.Command{
+		Use:   "pause",
+		Short: "Start no new operations until resume",
+		Long: action.PauseEffect + `
+
+The pause applies to the whole fleet until suffrage resume.
+
+Exit codes: 0 paused; 1 not paused, with the reason; 2 wrong arguments or settings.`,
+		Example: `  suffrage pause --reason "moving the rack"`,
+	})
 }
 
-// noteController says where nobody would carry out what is asked for.
-func noteController(c *cobra.Command, l fleet.State) {
-	if l.Controller == nil {
-		fmt.Fprintf(c.ErrOrStderr(), "No controller leads (%s), so nothing happens yet.\n  → on a voter's host: systemctl start suffrage-controller\n\n", l.ControllerNote)
+func newResumeCmd() *cobra.Command {
+	return pauseCmd(false, &cobra.Command{
+		Use:     "resume",
+		Short:   "Allow new operations again after pause",
+		Long:    "Ends suffrage pause. " + action.ResumeEffect + "\n\nExit codes: 0 resumed; 1 not resumed, with the reason; 2 wrong arguments or settings.",
+		Example: "  suffrage resume",
+	})
+}
+
+func pauseCmd(pause bool, c *cobra.Command) *cobra.Command {
+	c.Args = exactly()
+	c.RunE = func(c *cobra.Command, _ []string) error {
+		return useFleetAs(c, nil, func(f *fleet.Client, actor action.Actor) error {
+			say, err := action.SetPause{Actor: actor, Paused: pause}.Apply(c.Context(), f)
+			if err != nil {
+				return err
+			}
+			shown := view.Pause{Paused: say}
+			open, err := f.OpenOperation(c.Context())
+			if err == nil && open != nil {
+				shown.Open = open.ID
+			}
+			if wantsJSON(c) {
+				return view.WriteJSON(c.OutOrStdout(), shown)
+			}
+			w := c.OutOrStdout()
+			if !pause {
+				fmt.Fprintf(w, "resumed by %s\n", say.By)
+				return nil
+			}
+			fmt.Fprintf(w, "paused by %s: no new operation starts\n", say.By)
+			switch {
+			case err != nil:
+				fmt.Fprintf(w, "could not read whether an operation is open: %v\n", err)
+			case open != nil:
+				fmt.Fprintf(w, "operation %s is open and ends first: suffrage operations show %[1]s\n", open.ID)
+			}
+			return nil
+		})
 	}
-}
-
-// said is one word of the owner from the flags of a command.
-type said struct {
-	By, Reason string
-	At         time.Time
-}
-
-func sayFlags(c *cobra.Command) {
-	c.Flags().String("reason", "", "reason, stored with the change")
-	c.Flags().String("by", "", "name stored with the change (default: your user and this host)")
-}
-
-func saidBy(c *cobra.Command) (said, error) {
-	words := map[string]string{}
-	for _, flag := range []string{"reason", "by"} {
-		text, _ := c.Flags().GetString(flag)
-		text, err := oneLine(text)
-		if err != nil {
-			return said{}, config.Invalid(fmt.Errorf("--%s: %w", flag, err))
-		}
-		words[flag] = text
-	}
-	return said{By: cmp.Or(words["by"], caller()), Reason: words["reason"], At: time.Now().UTC().Truncate(time.Second)}, nil
+	actorFlags(c)
+	return c
 }

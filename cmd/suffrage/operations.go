@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"suffrage/internal/action"
 	"suffrage/internal/config"
 	"suffrage/internal/fleet"
 	"suffrage/internal/view"
@@ -112,35 +113,12 @@ arguments or settings, or the host is not in the roster.`,
 			if err := f.CheckHosts(args[:1]); err != nil {
 				return err
 			}
-			ctx, cancel := f.WithTimeout(c.Context())
-			defer cancel()
-			open, _, err := f.Lease.Open(ctx)
-			if err != nil {
-				return f.Explain(err)
-			}
-			id := ""
-			if open != nil {
-				id = open.ID
-			}
-			if err := withdraw(ctx, f, args[0], id); err != nil {
+			if err := action.WithdrawRemoval(c.Context(), f, args[0]); err != nil {
 				return err
 			}
 			return printResultf(c, map[string]any{"host": args[0], "asked_for": false}, "no removal request is left for %s\n", args[0])
 		}),
 	}
-}
-
-// withdraw takes a removal back that is not of the open operation.
-func withdraw(ctx context.Context, f *fleet.Client, host, open string) error {
-	if !f.Settings.Distro().RemovesByNode {
-		return etcd.WithdrawStale(ctx, f.KV, host, open)
-	}
-	return f.Nodes.Withdraw(ctx, host, func(there membership.Removal) error {
-		if open != "" && there.Operation == open {
-			return fmt.Errorf("operation %s is open and cancels the request itself", open)
-		}
-		return nil
-	})
 }
 
 // completeOperations completes the IDs of operations, with what each is. A shell does not
@@ -166,4 +144,36 @@ func completeOperations(c *cobra.Command, args []string, _ string) ([]string, co
 		ids = append(ids, op.ID+"\t"+op.Title()+" "+cmp.Or(string(op.Outcome), "under way"))
 	}
 	return ids, cobra.ShellCompDirectiveNoFileComp | cobra.ShellCompDirectiveKeepOrder
+}
+
+func newOperationsStopCmd() *cobra.Command {
+	c := &cobra.Command{
+		Use:   "stop ID",
+		Short: "End an operation where it is, without undoing it",
+		Long: `Use this if an operation can neither continue nor be undone, because somebody else
+changed the members. The members stay as they are, and you do the rest.
+
+The controller cancels a removal request of the operation and unfences its voter.
+If the agent there does not answer, the fence stays and suffrage status warns of
+it. The mode must be active.
+
+Exit codes: 0 the controller will stop it in its next round; 1 not done, with the
+reason; 2 wrong arguments or settings, or no operation with this ID is open.`,
+		Example: "  suffrage operations stop 20260301t000000-1 --reason \"restored from a snapshot\"",
+		Args:    exactly("ID"),
+		RunE: func(c *cobra.Command, args []string) error {
+			return useFleetAs(c, nil, func(f *fleet.Client, actor action.Actor) error {
+				r, err := perform(c, f, action.StopOperation{Actor: actor, ID: args[0]})
+				if err != nil {
+					return err
+				}
+				return printResultf(c, r.Stop, "operation %s will end where it is, requested by %s\n%s", args[0], actor.By, r.Notes)
+			})
+		},
+
+		ValidArgsFunction: completeOperations,
+	}
+	actorFlags(c)
+	c.Flags().Bool("yes", false, "do not ask for confirmation")
+	return c
 }

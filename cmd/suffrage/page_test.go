@@ -30,7 +30,7 @@ func TestPageOwner(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = f.Close() })
-	p := pageOwner{f, &pageSource{fleet: f, loop: &control.Loop{}, history: &page.History{}}}
+	p := page.Actions{Fleet: f, Source: &pageSource{fleet: f, loop: &control.Loop{}, history: &page.History{}}}
 
 	for _, c := range []struct {
 		order      page.Order
@@ -96,11 +96,11 @@ func TestPageOwner(t *testing.T) {
 	f.Nodes = nil
 
 	// A look of its own, since this controller leads nothing.
-	l, err := p.source.Look(t.Context())
+	l, err := p.Source.Look(t.Context())
 	if err != nil || l.Leads || l.ControllerNote == "" || len(l.Inputs.View.Members) != 1 {
 		t.Errorf("%+v, %v", l, err)
 	}
-	if again, err := p.source.Look(t.Context()); err != nil || !again.Inputs.Now.Equal(l.Inputs.Now) {
+	if again, err := p.Source.Look(t.Context()); err != nil || !again.Inputs.Now.Equal(l.Inputs.Now) {
 		t.Errorf("it looked twice in a round: %v", err)
 	}
 }
@@ -121,7 +121,7 @@ func TestPageShowsASwapInDryRun(t *testing.T) {
 	}
 	f := &fleet.Client{Settings: settings.Default(), Roster: func() *identity.Roster { return roster }}
 	look := pagetest.Fleet{}.Look(time.Now())
-	p := pageOwner{f, &pageSource{fleet: f, loop: &control.Loop{}, history: &page.History{}, last: look, at: time.Now().Add(time.Hour)}}
+	p := page.Actions{Fleet: f, Source: &pageSource{fleet: f, loop: &control.Loop{}, history: &page.History{}, last: look, at: time.Now().Add(time.Hour)}}
 	q, err := p.Ask(t.Context(), page.Order{Verb: "swap", Host: "h3", In: "h4"})
 	lines := strings.Join(q.Lines, "\n")
 	if err != nil || q.Not == nil || !strings.Contains(q.Not.Error(), "the mode is dry-run; first run: suffrage mode active") {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"suffrage/internal/action"
 	"suffrage/internal/fleet"
 	"suffrage/membership"
 	"suffrage/membership/control"
@@ -60,7 +61,7 @@ func restartVoter(ctx context.Context, f *fleet.Client, c *cobra.Command, o *con
 	if err != nil {
 		return err
 	}
-	if err := f.Maintainer(progressOf(c)).LeadAway(ctx, o, l.Inputs, m.Label(), caller()); err != nil {
+	if err := f.Maintainer(progressOf(c)).LeadAway(ctx, o, l.Inputs, m.Label(), action.CurrentUser()); err != nil {
 		return err
 	}
 	fmt.Fprintf(c.ErrOrStderr(), "Restarting etcd on %s\n", m.Label())

@@ -1,20 +1,18 @@
 package main
 
 import (
-	"errors"
 	"fmt"
-	"slices"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"suffrage/fitness"
+	"suffrage/internal/action"
 	"suffrage/internal/config"
 	"suffrage/internal/fleet"
 	"suffrage/internal/view"
 	"suffrage/membership"
-	"suffrage/membership/etcd"
+	"suffrage/snapshots"
 )
 
 func newRolloutCmd() *cobra.Command {
@@ -75,7 +73,17 @@ settings, or not confirmed.`,
 				}
 				r.To = &u
 			}
-			return saying(c, nil, func(f *fleet.Client, s said) error { return rollOut(c, f, r, s) })
+			return useFleetAs(c, nil, func(f *fleet.Client, s action.Actor) error {
+				pods := drainOptions(c, f.Settings, 0)
+				r.NoDrain, r.DeleteEmptyDirData = pods.Disabled || work == membership.RestartEtcd, pods.DeleteEmptyDirData
+				ended, err := perform(c, f, &action.StartRollout{Actor: s, Rollout: r, Save: func(from string) (snapshots.Saved, error) {
+					return saveSnapshot(c, f, from, f.Settings.Snapshots.Dir)
+				}})
+				if err != nil {
+					return err
+				}
+				return printRollout(c, ended)
+			})
 		},
 	}
 	if work == membership.RunProgram {
@@ -95,7 +103,7 @@ settings, or not confirmed.`,
 	if work != membership.RestartEtcd { // pods survive that
 		drainFlags(c)
 	}
-	sayFlags(c)
+	actorFlags(c)
 	c.Flags().Bool("yes", false, "do not ask for confirmation")
 	return c
 }
@@ -111,116 +119,84 @@ func workTime(work membership.Work) time.Duration {
 	return 15 * time.Minute
 }
 
-// rollOut asks for a rollout and follows it.
-func rollOut(c *cobra.Command, f *fleet.Client, r membership.Rollout, s said) error {
-	if f.Settings.Agentless() {
-		return fmt.Errorf("a rollout needs Suffrage's agents on the hosts; without them, take each host down yourself: suffrage host down HOST")
-	}
-	l, err := f.Inspect(c.Context())
-	if err != nil {
-		return err
-	}
-	pods := drainingAs(c, f.Settings, 0)
-	r.By, r.Reason, r.NoDrain, r.DeleteEmptyDirData = s.By, s.Reason, pods.Disabled || r.Work == membership.RestartEtcd, pods.DeleteEmptyDirData
-	r = membership.NewRollout(l.Inputs, r)
-	if err := r.Validate(); err != nil {
-		return config.Invalid(fmt.Errorf("%s: %w", c.CommandPath(), err))
-	}
-	all, question := r, fmt.Sprintf("%s will go through %d hosts, one after the other.", r, len(r.Hosts))
-	if there := l.Rollout; there != nil && r.Continues(*there) {
-		all = there.Continue(r)
-		question = fmt.Sprintf("%s continues where it stopped, with %s.", r, strings.Join(all.Left(), ", "))
-	}
-	if err := canRollOut(c, f, l.Inputs, all); err != nil {
-		return err
-	}
-	noteController(c, l)
-	if err := confirm(c, question); err != nil {
-		return err
-	}
-	if !l.Inputs.Policy.Distro().MovesVotes { // no agent has an etcd of its own there
-		saved, err := saveSnapshot(c, f, membership.Saver(l.Inputs), f.Settings.Snapshots.Dir)
-		if err != nil {
-			return fmt.Errorf("nothing was begun, because there is no snapshot: %w", err)
-		}
-		r.Snapshot = saved.Path
-	}
-	ctx, cancel := f.WithTimeout(c.Context())
-	defer cancel()
-	r, err = etcd.BeginRollout(ctx, f.KV, nil, r, etcd.Word{At: s.At, By: s.By, What: r.String(), Reason: s.Reason})
-	if errors.As(err, new(*etcd.RolloutRunsError)) {
-		return fmt.Errorf("nothing was begun: %w; wait for its end, or: suffrage rollout stop", err)
-	}
-	if err != nil {
-		return f.Explain(err)
-	}
-	return followRollout(c, f, r.ID)
-}
+func newRolloutStatusCmd() *cobra.Command {
+	return &cobra.Command{
+		Use:   "status",
+		Short: "Show the newest rollout",
+		Long: `Shows how far the newest rollout is, host by host, and why it stopped.
 
-// canRollOut refuses what would stop at the first host anyway.
-func canRollOut(c *cobra.Command, f *fleet.Client, in membership.Inputs, r membership.Rollout) error {
-	if r.Work == membership.RestartEtcd && !in.Policy.Distro().MovesVotes {
-		return errors.New("nothing was begun: Suffrage does not run etcd here (flavour: external); restart it with a program of yours: suffrage rollout run NAME")
-	}
-	if r.To != nil {
-		if held := membership.CanUpgrade(in, *r.To); len(held) > 0 {
-			view.PrintRefusals(c.ErrOrStderr(), held, in.Now)
-			return fmt.Errorf("nothing was begun: the fleet cannot go to %s now", r.To)
-		}
-	}
-	var lacks []string
-	for _, host := range r.Left() {
-		there, _ := in.View.HostNamed(host)
-		votes := in.View.Role(host) != "standby"
-		if r.WhenRequired && there.Facts.System.NeedsReboot == "" || !votes && !there.Reachable {
-			continue
-		}
-		if votes {
-			held := slices.DeleteFunc(membership.CanGoDown(in, host, r.ID), func(r membership.Refusal) bool { return r.Code != membership.NoTolerance })
-			if len(held) > 0 { // waiting does not help
-				view.PrintRefusals(c.ErrOrStderr(), held, in.Now)
-				return fmt.Errorf("nothing was begun: the fleet cannot do without %s", host)
+Exit codes: 0 it is running or done, or there was none; 1 it stopped, or etcd does
+not answer.`,
+		Example: "  suffrage rollout status -o json | jq -r .state",
+		Args:    cobra.NoArgs,
+		RunE: withFleet(func(c *cobra.Command, f *fleet.Client, _ []string) error {
+			r, err := f.Rollout(c.Context())
+			if err != nil {
+				return err
 			}
-		}
-		if unable := r.Work.Unable(there); unable != "" && votes {
-			lacks = append(lacks, unable)
-		}
-		if r.Work != membership.RunProgram {
-			continue
-		}
-		ran, err := f.Agents.Ran(c.Context(), host, r.Program)
-		if err != nil {
-			lacks = append(lacks, err.Error())
-		} else if ran.Lacks != "" {
-			lacks = append(lacks, host+": "+ran.Lacks)
-		}
+			return printRollout(c, r)
+		}),
 	}
-	if len(lacks) > 0 {
-		return fmt.Errorf("nothing was begun, because not every host can do it:\n  %s", strings.Join(lacks, "\n  "))
-	}
-	return nil
 }
 
-// followRollout reports until the rollout has ended.
-func followRollout(c *cobra.Command, f *fleet.Client, id string) error {
-	w := followed{c: c}
-	for {
-		r, err := f.Rollout(c.Context())
-		switch {
-		case c.Context().Err() != nil:
-			return fmt.Errorf("this report ended; the controller continues: suffrage rollout status")
-		case err != nil: // also while etcd elects a leader
-			w.tell("etcd cannot be read now: " + err.Error())
-		case r == nil || r.ID != id:
-			return fmt.Errorf("another rollout has taken the place of this one: suffrage rollout status")
-		case r.State != membership.RolloutRuns:
-			return printRollout(c, r)
-		default:
-			w.tell(view.RolloutSummary(*r))
+func newRolloutStopCmd() *cobra.Command {
+	c := &cobra.Command{
+		Use:   "stop",
+		Short: "Begin no further host",
+		Long: `The host that is down now is still brought back. To continue within a day, run the
+command that began the rollout.`,
+		Example: `  suffrage rollout stop --reason "wait until tonight"`,
+		Args:    cobra.NoArgs,
+		RunE: func(c *cobra.Command, _ []string) error {
+			return useFleetAs(c, nil, func(f *fleet.Client, s action.Actor) error {
+				r, err := action.StopRollout(c.Context(), f, s)
+				if err != nil {
+					return err
+				}
+				return printResultf(c, r, "%s begins no further host; %s\n", r, r.Progress())
+			})
+		},
+	}
+	actorFlags(c)
+	return c
+}
+
+// printRollout shows a rollout. If it stopped, that is an error.
+func printRollout(c *cobra.Command, r *membership.Rollout) error {
+	switch {
+	case wantsJSON(c):
+		if err := view.WriteJSON(c.OutOrStdout(), r); err != nil {
+			return err
 		}
-		select {
-		case <-c.Context().Done():
-		case <-time.After(followEvery):
+	case r == nil:
+		fmt.Fprintln(c.OutOrStdout(), "there was no rollout yet")
+	default:
+		view.PrintRollout(c.OutOrStdout(), *r)
+	}
+	if r == nil || r.State != membership.RolloutStopped {
+		return nil
+	}
+	if !r.GoesOn(time.Now()) {
+		return fmt.Errorf("%s stopped", r)
+	}
+	return fmt.Errorf("%s stopped; to continue within a day, run: %s", r, continueCommand(*r))
+}
+
+// continueCommand is the command that continues a rollout.
+func continueCommand(r membership.Rollout) string {
+	text := "suffrage " + r.String()
+	add := func(is bool, flag string) {
+		if is {
+			text += " " + flag
 		}
 	}
+	add(r.WhenRequired, "--when-required")
+	if r.To != nil {
+		add(true, "--to "+r.To.What+"="+r.To.Version)
+	}
+	add(r.For.Std() != workTime(r.Work), "--for "+r.For.String())
+	add(r.Soak.Std() != soakTime, "--soak "+r.Soak.String())
+	add(r.NoDrain && r.Work != membership.RestartEtcd, "--no-drain")
+	add(r.DeleteEmptyDirData && r.Work != membership.RestartEtcd, "--delete-emptydir-data")
+	return text
 }

@@ -1,8 +1,17 @@
 package main
 
 import (
-	"github.com/spf13/cobra"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"time"
 
+	"github.com/spf13/cobra"
+	"golang.org/x/term"
+
+	"suffrage/internal/config"
 	"suffrage/internal/fleet"
 	"suffrage/internal/view"
 	"suffrage/membership"
@@ -61,4 +70,182 @@ func statusExitCode(s view.Status) int {
 		return exitWrites
 	}
 	return exitFailed
+}
+
+func newExplainCmd() *cobra.Command {
+	return &cobra.Command{
+		Use:   "explain HOST",
+		Short: "Show all measurements of one host, with their limits",
+		Long: `Shows each measurement with its limit, how much room is left, and how long it has
+been so. It also shows whether the agent's probe or etcd's own metrics decided,
+and what ranks the host among the candidates.
+
+The host's record follows: how long each signal was over its limit in the last
+two days, and when the host was absent. Older agents keep no record.
+
+It changes nothing.`,
+		Example:           "  suffrage explain h3\n  suffrage explain h3 -o json",
+		Args:              exactly("HOST"),
+		ValidArgsFunction: completeHosts,
+		RunE: func(c *cobra.Command, args []string) error {
+			return useState(c, func(f *fleet.Client, l fleet.State) error {
+				if err := f.CheckHosts(args[:1]); err != nil {
+					return err
+				}
+				e := view.Explain(l, args[0])
+				return printResult(c, e, e.Print)
+			})
+		},
+	}
+}
+
+func newPlanCmd() *cobra.Command {
+	return &cobra.Command{
+		Use:   "plan",
+		Short: "Show the next operation, or why there is none",
+		Long: `Decides from new measurements and prints the planned steps, or each refusal with
+what would resolve it. It changes nothing.`,
+		Example: "  suffrage plan\n  suffrage plan -o json | jq -r '.refusals[].code'",
+		Args:    cobra.NoArgs,
+		RunE: func(c *cobra.Command, _ []string) error {
+			return useState(c, func(_ *fleet.Client, l fleet.State) error { return printDecision(c, l.Decision) })
+		},
+	}
+}
+
+func printDecision(c *cobra.Command, d membership.Decision) error {
+	return printResult(c, d, func(w io.Writer) { view.PrintDecision(w, d, d.At) })
+}
+
+// The shortest and the longest time between two looks of top.
+const (
+	minEvery = time.Second
+	maxEvery = time.Minute
+)
+
+func newTopCmd() *cobra.Command {
+	var every time.Duration
+	c := &cobra.Command{
+		Use:   "top",
+		Short: "Watch the fleet live in this terminal",
+		Long: `Shows what status, explain, plan and operations show, and updates it every few
+seconds. It changes nothing, and works even when the controller is down.
+
+! marks a measurement that makes its host unfit. ? marks one that needs more
+samples. If the terminal is too narrow for all columns, it names those that are
+missing.
+
+Keys:
+  up, down or k, j   choose a host or an operation, or scroll
+  enter              open it
+  d, o               show the decision, the operations
+  f or escape        go back to the fleet
+  r                  update now
+  ?                  show the keys
+  q                  quit
+
+Set NO_COLOR to turn colours off.
+
+Exit codes: 0 ended by q or Ctrl-C; 1 the terminal was lost; 2 no terminal, or
+wrong arguments or settings.`,
+		Example: "  suffrage top\n  suffrage top --every 10s",
+		Args:    cobra.NoArgs,
+		RunE: func(c *cobra.Command, _ []string) error {
+			if every < minEvery || every > maxEvery {
+				return config.Invalid(fmt.Errorf("--every %v: allowed are %v to %v", every, minEvery, maxEvery))
+			}
+			if wantsJSON(c) {
+				return config.Invalid(errors.New("top has no JSON; use suffrage status -o json"))
+			}
+			if !term.IsTerminal(int(os.Stdin.Fd())) || !term.IsTerminal(int(os.Stdout.Fd())) {
+				return config.Invalid(errors.New("top needs a terminal; without one, use suffrage status"))
+			}
+			f, err := fleet.Open(configPath(c), progressOf(c))
+			if err != nil {
+				return err
+			}
+			defer f.Close()
+			return view.Top(c.Context(), f, os.Stdin, os.Stdout, every, c.Long)
+		},
+	}
+	c.Flags().DurationVar(&every, "every", 2*time.Second, fmt.Sprintf("time between two updates, %v to %v", minEvery, maxEvery))
+	return c
+}
+
+func newVersionsCmd() *cobra.Command {
+	return &cobra.Command{
+		Use:   "versions",
+		Short: "Show which versions run on each host, and since when",
+		Long: `Shows the versions of Suffrage, etcd, K3s and the kernel on each host, since when
+they run, and how old the report is. A "*" marks a version of Suffrage that this
+fleet has not yet run in dry-run.
+
+It asks etcd and the agents, and works without a quorum. If an agent does not answer,
+it shows what the controller on this host recorded last. It changes nothing.`,
+		Example: "  suffrage versions\n  suffrage versions -o json",
+		Args:    cobra.NoArgs,
+		RunE: withFleet(func(c *cobra.Command, f *fleet.Client, _ []string) error {
+			f.CheckSplit(c.Context())
+			stop := f.ReportSlowGather()
+			v, err := view.ReadVersions(c.Context(), f)
+			stop()
+			if err != nil {
+				return err
+			}
+			return printResult(c, v, v.Print)
+		}),
+	}
+}
+
+func newQualifyCmd() *cobra.Command {
+	c := &cobra.Command{
+		Use:   "qualify [HOST...]",
+		Short: "Test which hosts are good enough for a vote",
+		Long: `Checks that a host is prepared and answers, that its disk has room, and that all
+measurements are within their limits, also to every voter. Without HOST it checks
+all. Marks are shown, but do not count. It changes nothing.
+
+If there is no etcd yet, it also prints the settings that make the best hosts the
+first voters, for suffrage cluster create.
+
+--for repeats the checks for that long and reports each change. At the end it
+shows how much of the time each host qualified (TIME), its longest failure, its
+slowest round trip to a voter, and how often a relay was used. Run it for a day or
+longer to test disks, Wi-Fi and relays. Ctrl-C ends it early.
+
+Exit codes: 0 all hosts qualified all the time; 1 one did not, or could not be
+checked; 2 wrong arguments or settings.`,
+		Example:           "  suffrage qualify\n  suffrage qualify h4 h5 --for 24h\n  suffrage qualify -o json",
+		ValidArgsFunction: completeHosts,
+	}
+	lasts := c.Flags().Duration("for", 0, "repeat the checks for this long, at most 720h")
+	c.RunE = func(c *cobra.Command, args []string) error {
+		if *lasts < 0 || *lasts > 720*time.Hour {
+			return config.Invalid(fmt.Errorf("--for %v: allowed are 0s to 720h", *lasts))
+		}
+		f, err := fleet.Open(configPath(c), progressOf(c))
+		if err != nil {
+			return err
+		}
+		defer f.Close()
+		f.CheckSplit(c.Context())
+		if err := f.CheckHosts(args); err != nil {
+			return err
+		}
+		q, err := view.Qualify(c.Context(), f, args, *lasts, c.ErrOrStderr())
+		if err != nil {
+			return err
+		}
+		if wantsJSON(c) {
+			err = view.WriteJSON(c.OutOrStdout(), q.Hosts)
+		} else {
+			q.Print(c.OutOrStdout(), *lasts > 0)
+			q.PrintFirstVoters(c.OutOrStdout())
+		}
+		if err == nil && slices.ContainsFunc(q.Hosts, func(h *view.Qualified) bool { return h.Qualified < h.Looks }) {
+			return &exitError{code: exitFailed}
+		}
+		return err
+	}
+	return c
 }

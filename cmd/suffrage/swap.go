@@ -1,18 +1,15 @@
 package main
 
 import (
-	"errors"
 	"fmt"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"suffrage/fitness"
 	"suffrage/internal/config"
-	"suffrage/internal/fleet"
-	"suffrage/internal/view"
 	"suffrage/membership"
-	"suffrage/membership/etcd"
 )
 
 func newSwapCmd() *cobra.Command {
@@ -35,151 +32,97 @@ confirmed.`,
 		ValidArgsFunction: func(c *cobra.Command, args []string, to string) ([]string, cobra.ShellCompDirective) {
 			return completeHosts(c, args[min(len(args), 1):], to)
 		},
-		RunE: askSwap,
+		RunE: func(c *cobra.Command, args []string) error {
+			q, err := newRequest(c, membership.Request{Out: strings.ToLower(args[0]), In: strings.ToLower(args[1])})
+			if err != nil {
+				return err
+			}
+			return runRequest(c, args, q)
+		},
 	}
-	sayFlags(c)
+	actorFlags(c)
 	c.Flags().Bool("yes", false, "do not ask for confirmation")
 	return c
 }
 
-func askSwap(c *cobra.Command, args []string) error {
-	s, err := saidBy(c)
-	if err != nil {
-		return err
+func newRegradeCmd() *cobra.Command {
+	c := &cobra.Command{
+		Use:   "regrade HOST full|etcd-only",
+		Short: "Turn a K3s voter's API server off (etcd-only) or on (full)",
+		Long: `An etcd-only server keeps its vote, but runs no API server, scheduler or
+controllers. The controller does this itself when memory is low (docs/k3s.md). A
+server that you make etcd-only stays so until you make it full. A server that
+runs a kubelet cannot become etcd-only: use suffrage swap.
+
+The change restarts K3s on HOST, so the other voters must manage without it for
+some seconds. All conditions of a swap apply, except those about memory and the
+time since the last change. A full regrade also replaces an open suffrage target
+request: repeat that request afterwards.
+
+The command shows the steps and asks. The controller carries them out, and the
+command reports each step. Ctrl-C ends only the report.
+
+Exit codes: 0 done, or nothing to do; 1 refused, undone, or not followed to the
+end, with the reason; 2 wrong arguments or settings, the host is not in the
+roster, or not confirmed.`,
+		Example: `  suffrage regrade h2 etcd-only --reason "room for the build"
+  suffrage regrade h2 full`,
+		Args: exactly("HOST", "GRADE"),
+		ValidArgsFunction: func(c *cobra.Command, args []string, to string) ([]string, cobra.ShellCompDirective) {
+			if len(args) == 1 {
+				return []string{string(fitness.Full), string(fitness.EtcdOnly)}, cobra.ShellCompDirectiveNoFileComp
+			}
+			return completeHosts(c, args, to)
+		},
+		RunE: func(c *cobra.Command, args []string) error {
+			to := fitness.Grade(args[1])
+			if to != fitness.Full && to != fitness.EtcdOnly {
+				return config.Invalid(fmt.Errorf("suffrage regrade: %.40q is no grade: %s or %s", args[1], fitness.Full, fitness.EtcdOnly))
+			}
+			q, err := newRequest(c, membership.Request{Regrade: strings.ToLower(args[0]), To: to})
+			if err != nil {
+				return err
+			}
+			return runRequest(c, args[:1], q)
+		},
 	}
-	q := membership.Request{Out: strings.ToLower(args[0]), In: strings.ToLower(args[1]), By: s.By, At: time.Now().UTC(), Reason: s.Reason}
-	if err := q.Validate(); err != nil {
-		return config.Invalid(fmt.Errorf("suffrage swap: %w", err))
-	}
-	f, err := fleet.Open(configPath(c), progressOf(c))
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	if err := f.CheckHosts(args); err != nil {
-		return err
-	}
-	l, err := f.Inspect(c.Context())
-	if err != nil {
-		return err
-	}
-	if err := requestDecided(c, l.Inputs, q); err != nil {
-		return err
-	}
-	noteController(c, l)
-	if err := confirm(c, swapDoes(q)); err != nil {
-		return err
-	}
-	op, err := submit(c, f, q, l.Inputs.Operations)
-	if err != nil {
-		return err
-	}
-	return printAsked(c, op)
+	actorFlags(c)
+	c.Flags().Bool("yes", false, "do not ask for confirmation")
+	return c
 }
 
-// swapDoes is the question before a swap.
-func swapDoes(q membership.Request) string {
-	return fmt.Sprintf("%s will lose its vote and %s will get it.", q.Out, q.In)
-}
+func newRemoveDeadCmd() *cobra.Command {
+	c := &cobra.Command{
+		Use:   "remove-dead HOST",
+		Short: "Remove the etcd member of a host that will not come back",
+		Long: `Use this if a voter's host is gone for good. Its member then no longer counts for
+the quorum. Suffrage never does this by itself. Afterwards run suffrage target 3
+to give another host the vote.
 
-// submit puts a request that is taken up at once or not at all, and follows it to
-// its end. ended are the operations from before it.
-func submit(c *cobra.Command, f *fleet.Client, q membership.Request, ended []membership.Operation) (membership.Operation, error) {
-	q.At = time.Now().UTC() // the owner may have read the question for long
-	ctx, cancel := f.WithTimeout(c.Context())
-	defer cancel()
-	if err := etcd.PutRequest(ctx, f.KV, q); err != nil {
-		return membership.Operation{}, notAsked(f, err)
-	}
-	return followRequest(c, f, q, ended)
-}
+The dead member must not answer. A majority of the voters must answer and have a
+leader. The mode must be active.
 
-// notAsked says why a request was not put.
-func notAsked(f *fleet.Client, err error) error {
-	there := (*etcd.RequestedError)(nil)
-	if !errors.As(err, &there) {
-		return f.Explain(err)
-	}
-	return fmt.Errorf("nothing was requested: %w; %s", err, lifts(there.There))
-}
+The command shows the member and wants "remove HOST MEMBER" typed exactly. In a
+script, give the same text with --confirm. The controller then saves a snapshot
+and removes the member. The command reports each step. Ctrl-C ends only the
+report.
 
-// lifts says how a request that is there goes.
-func lifts(q membership.Request) string {
-	if q.Change() == membership.Resize {
-		return "suffrage target shows the progress, and how to cancel it"
+Exit codes: 0 removed; 1 refused, undone, or not followed to the end, with the
+reason; 2 wrong arguments or settings, the host is not in the roster, or not
+confirmed.`,
+		Example: `  suffrage remove-dead h3
+  suffrage remove-dead h3 --confirm "remove h3 8211f1d0f64f3269" --reason "its disk is gone"`,
+		Args:              exactly("HOST"),
+		ValidArgsFunction: completeHosts,
+		RunE: func(c *cobra.Command, args []string) error {
+			actor, err := actorOf(c)
+			if err != nil {
+				return err
+			}
+			return runRequest(c, args, membership.Request{Dead: strings.ToLower(args[0]), By: actor.By, At: time.Now().UTC(), Reason: actor.Reason})
+		},
 	}
-	return "the controller takes it up first"
-}
-
-// requestDecided shows what would be done for a request, or ends with why nothing is.
-func requestDecided(c *cobra.Command, in membership.Inputs, q membership.Request) error {
-	switch err := inTheWay(in, q); {
-	case err != nil:
-		return err
-	case in.Request != nil:
-		fmt.Fprintf(c.ErrOrStderr(), "this replaces the open request: %s; repeat that one afterwards\n\n", in.Request)
-	}
-	in.Request = &q
-	d := membership.Decide(in)
-	if d.Kind == membership.Planned && d.Mode == membership.Active {
-		view.PrintSteps(c.ErrOrStderr(), d.Plan)
-		return nil
-	}
-	if err := printRefused(c, d); err != nil {
-		return err
-	}
-	if d.Kind == membership.Planned {
-		return dryRun(d)
-	}
-	return fmt.Errorf("nothing was requested: %s would be refused", asked(q))
-}
-
-// inTheWay is what comes before a request, an operation or another request.
-func inTheWay(in membership.Inputs, q membership.Request) error {
-	switch {
-	case in.Open != nil:
-		return fmt.Errorf("nothing was requested: operation %s (%s) by %s has been open since %s: suffrage operations show %[1]s",
-			in.Open.ID, in.Open.Title(), in.Open.By, view.Timestamp(in.Open.Begun))
-	case in.Request != nil && q.Displaces(*in.Request):
-	case in.Request != nil:
-		return fmt.Errorf("nothing was requested: there is already a request since %s: %s; %s", view.Timestamp(in.Request.At), in.Request, lifts(*in.Request))
-	}
-	return nil
-}
-
-// printRefused is the answer where nothing is asked for: the plan where there is
-// one, else why there is none.
-func printRefused(c *cobra.Command, d membership.Decision) error {
-	if wantsJSON(c) {
-		return view.WriteJSON(c.OutOrStdout(), d)
-	}
-	if d.Plan != nil {
-		view.PrintSteps(c.OutOrStdout(), d.Plan)
-	} else {
-		view.PrintRefusals(c.OutOrStdout(), d.Refusals, d.At)
-	}
-	return nil
-}
-
-func dryRun(d membership.Decision) error {
-	if d.Mode == membership.UnknownMode {
-		return errors.New("nothing was requested: etcd cannot be read; run: suffrage status")
-	}
-	return fmt.Errorf("nothing was requested: the mode is %s; first run: suffrage mode %s", d.Mode, membership.Active)
-}
-
-// asked is what a request asks for, without who does.
-func asked(q membership.Request) string {
-	return strings.TrimSuffix(q.String(), ", asked for by "+q.By)
-}
-
-func printAsked(c *cobra.Command, op membership.Operation) error {
-	r := view.NewOperationRecord(op, time.Now())
-	if err := printResult(c, r, r.Print); err != nil {
-		return err
-	}
-	if op.Outcome != membership.Completed {
-		return fmt.Errorf("operation %s ended %s", op.ID, op.Outcome)
-	}
-	return nil
+	actorFlags(c)
+	c.Flags().String("confirm", "", `confirm with the text "remove HOST MEMBER", for scripts`)
+	return c
 }

@@ -2,13 +2,19 @@ package main
 
 import (
 	"bytes"
+	"context"
+	"errors"
+	"fmt"
 	"os"
 	"slices"
 	"strings"
 	"testing"
-	"time"
+
+	"github.com/spf13/cobra"
 
 	"suffrage/fitness"
+	"suffrage/internal/action"
+	"suffrage/internal/fleet"
 	"suffrage/membership"
 )
 
@@ -58,7 +64,7 @@ func TestSwapDecided(t *testing.T) {
 		var out, said bytes.Buffer
 		c.SetOut(&out)
 		c.SetErr(&said)
-		err = requestDecided(c, in, q)
+		_, err = planOn(c, in, &action.Operation{Request: q})
 		if test.refused == "" {
 			if err != nil || out.Len() > 0 || !strings.Contains(said.String(), "swap h2 → h5, because") {
 				t.Errorf("%s: %v, answered %q, said %q", test.name, err, &out, &said)
@@ -71,24 +77,6 @@ func TestSwapDecided(t *testing.T) {
 	}
 }
 
-func TestFollowedIsOurs(t *testing.T) {
-	before := membership.Operation{ID: "op-1", Out: "h2", In: "h5", By: "anna", Outcome: membership.Undone}
-	w := followed{asked: membership.Request{Out: "h2", In: "h5", By: "anna", At: time.Unix(100, 0)}, ended: []membership.Operation{before}}
-	now := before
-	now.ID, now.Outcome = "op-2", ""
-	other := now
-	other.By = membership.ByController
-	for _, test := range []struct {
-		name string
-		op   membership.Operation
-		ours bool
-	}{{"from before", before, false}, {"new", now, true}, {"the same hosts, nobody asked", other, false}} {
-		if w.ours(test.op) != test.ours {
-			t.Errorf("%s: %t", test.name, !test.ours)
-		}
-	}
-}
-
 // arm has the agents of all hosts run their etcd servers.
 func arm(in *membership.Inputs) {
 	for i := range in.View.Hosts {
@@ -96,4 +84,14 @@ func arm(in *membership.Inputs) {
 		votes := slices.ContainsFunc(in.View.Members, func(m membership.Member) bool { return m.Host == h.Name })
 		h.Facts.Server = &fitness.ServerFacts{Role: "standby", Running: votes}
 	}
+}
+
+// planOn plans an action for these inputs, and prints as its command does.
+func planOn[R any](c *cobra.Command, in membership.Inputs, a action.Action[R]) (action.Preview, error) {
+	p, err := a.Plan(context.Background(), &fleet.Client{}, func(context.Context) (fleet.State, error) { return fleet.State{Inputs: in}, nil })
+	fmt.Fprint(c.ErrOrStderr(), p.Report)
+	if refusal, ok := errors.AsType[*action.RefusedError](err); ok {
+		err = errors.Join(err, printRefusal(c, refusal.Decision))
+	}
+	return p, err
 }

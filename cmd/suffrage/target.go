@@ -2,12 +2,11 @@ package main
 
 import (
 	"fmt"
-	"slices"
 	"strconv"
-	"time"
 
 	"github.com/spf13/cobra"
 
+	"suffrage/internal/action"
 	"suffrage/internal/config"
 	"suffrage/internal/fleet"
 	"suffrage/internal/view"
@@ -58,114 +57,56 @@ confirmed.`,
 			if err != nil || n < 1 || n > 99 {
 				return config.Invalid(fmt.Errorf("target %.40q: want a number of voters, 1 or %s", args[0], membership.Targets))
 			}
-			return setTarget(c, n)
+			q, err := newRequest(c, membership.Request{Target: n})
+			if err != nil {
+				return err
+			}
+			return useFleet(c, func(f *fleet.Client) error {
+				result, err := perform(c, f, &action.SetTarget{Request: q})
+				if err != nil {
+					return err
+				}
+				return printResult(c, result, result.Print)
+			})
 		},
 	}
-	sayFlags(c)
+	actorFlags(c)
 	c.Flags().Bool("yes", false, "do not ask for confirmation")
 	confirmFlag(c)
 	return c
 }
 
-func setTarget(c *cobra.Command, n int) error {
-	s, err := saidBy(c)
-	if err != nil {
-		return err
-	}
-	q := membership.Request{Target: n, By: s.By, At: time.Now().UTC(), Reason: s.Reason}
-	if err := q.Validate(); err != nil {
-		return config.Invalid(fmt.Errorf("suffrage target: %w", err))
-	}
-	f, err := fleet.Open(configPath(c), progressOf(c))
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	l, err := f.Inspect(c.Context())
-	if err != nil {
-		return err
-	}
-	if n == 1 {
-		q.Keep = membership.Keeper(l.Inputs)
-	}
-	goes, err := targetDecided(c, l.Inputs, q)
-	if err != nil {
-		return err
-	}
-	if goes {
-		noteController(c, l)
-		if err := confirmTarget(c, l.Decision.Voters, q); err != nil {
-			return err
-		}
-	}
-	q.At = time.Now().UTC() // the owner may have read the question for long
+func showTarget(c *cobra.Command, f *fleet.Client, l fleet.State) error {
 	ctx, cancel := f.WithTimeout(c.Context())
 	defer cancel()
-	if err := etcd.SetTarget(ctx, f.KV, q, goes); err != nil {
-		return notAsked(f, err)
+	p, err := etcd.LoadPolicy(ctx, f.KV)
+	if err != nil {
+		return f.Explain(err)
 	}
-	var done []membership.Operation
-	if goes {
-		if done, err = followTarget(c, f, q, l.Inputs.Operations); err != nil {
-			return err
-		}
-	} else if asked := l.Inputs.Request; asked != nil {
-		fmt.Fprintf(c.ErrOrStderr(), "taken back: %s\n", asked)
+	s := view.Target{Target: f.Settings.Controller.Target, Voters: l.Decision.Voters, From: "settings"}
+	if t := p.Target; t != nil {
+		s.Target, s.From, s.By, s.At, s.Reason = t.Value, "owner", t.By, t.At, t.Reason
 	}
-	shown := view.Target{Target: n, Voters: n, From: "owner", By: q.By, At: q.At, Reason: q.Reason}
-	for _, op := range done {
-		shown.Operations = append(shown.Operations, view.NewOperationRecord(op, time.Now()))
+	if s.Request, err = etcd.LoadRequest(ctx, f.KV); err != nil { // in dry-run nobody decides on it
+		return f.Explain(err)
 	}
-	return printResult(c, shown, shown.Print)
-}
-
-// confirmTarget wants more than a yes for a single voter.
-func confirmTarget(c *cobra.Command, from int, q membership.Request) error {
-	if q.Keep == "" {
-		return confirm(c, fmt.Sprintf("The fleet will go from %d to %d voters, one at a time.", from, q.Target))
+	if l.Inputs.Open != nil {
+		s.Open = l.Inputs.Open.ID
 	}
-	fmt.Fprintln(c.ErrOrStderr(), "One voter tolerates no failure: when its host is down, etcd stops, and when its disk is lost, only snapshots are left.")
-	return confirmText(c, "keep only "+q.Keep)
-}
-
-// targetDecided shows what is next for a number of voters, or what it waits for,
-// or ends with why it is refused. goes is false where there is nowhere to go.
-func targetDecided(c *cobra.Command, in membership.Inputs, q membership.Request) (goes bool, err error) {
-	open := in.Open
+	if s.Request != nil {
+		s.Refusals = l.Decision.Refusals
+	}
+	if err := printResult(c, s, s.Print); err != nil || wantsJSON(c) {
+		return err
+	}
+	w := c.OutOrStdout()
 	switch {
-	case in.View.Error != "":
-		return false, fmt.Errorf("nothing was requested: %s: suffrage status", in.View.Error)
-	case in.Request != nil && in.Request.Change() != membership.Resize:
-		return false, fmt.Errorf("nothing was requested: there is already a request since %s: %s; %s", view.Timestamp(in.Request.At), in.Request, lifts(*in.Request))
+	case l.Inputs.Open != nil:
+		fmt.Fprintf(w, "operation %s (%s) is open, %s: suffrage operations show %[1]s\n", l.Inputs.Open.ID, l.Inputs.Open.Title(), view.OperationStep(*l.Inputs.Open))
+	case s.Request != nil && l.Decision.Mode != membership.Active && l.Decision.Mode != membership.UnknownMode:
+		fmt.Fprintf(w, "the mode is %s; first run: suffrage mode %s\n", l.Decision.Mode, membership.Active)
+	case s.Request != nil:
+		view.PrintHeadline(w, l.Decision, l.Decision.At)
 	}
-	in.Open, in.Request, in.Policy.Target = nil, &q, q.Target
-	d := membership.Decide(in)
-	rejected := d
-	rejected.Refusals = slices.DeleteFunc(slices.Clone(d.Refusals), func(r membership.Refusal) bool { return r.Kind != membership.Reject })
-	switch {
-	case len(rejected.Refusals) > 0:
-		if err := printRefused(c, rejected); err != nil {
-			return false, err
-		}
-		return false, fmt.Errorf("nothing was requested: %s would be refused", asked(q))
-	case open == nil && d.Voters == q.Target:
-		return false, nil
-	case d.Mode != membership.Active:
-		if err := printRefused(c, d); err != nil {
-			return false, err
-		}
-		return false, dryRun(d)
-	}
-	w := c.ErrOrStderr()
-	switch {
-	case open != nil:
-		fmt.Fprintf(w, "operation %s (%s) is open; the next step is decided when it ends\n\n", open.ID, open.Title())
-	case d.Plan != nil:
-		view.PrintSteps(w, d.Plan)
-	default:
-		fmt.Fprintln(w, "not now; it would wait for this:")
-		view.PrintRefusals(w, d.Refusals, d.At)
-		fmt.Fprintln(w)
-	}
-	return true, nil
+	return nil
 }

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"suffrage/internal/action"
 	"suffrage/internal/view"
 	"suffrage/membership"
 )
@@ -46,7 +47,7 @@ func TestTargetDecided(t *testing.T) {
 			for i := range in.View.Hosts[:2] {
 				in.View.Hosts[i].Mark.Pinned = &membership.Say{Value: true, By: "ben"}
 			}
-		}, false, "", "pinned", "1 voter would be refused"},
+		}, false, "", "pinned", "1 voter (h1) would be refused"},
 		{"no room", 5, func(in *membership.Inputs) { in.Policy.Maximum = 5 }, false, "", "raise controller.maximum", "would be refused"},
 		{"dry-run", 5, func(in *membership.Inputs) { in.Policy.Mode = membership.DryRun }, false, "", "steps:", "first run: suffrage mode active"},
 		{"taken back in dry-run", 3, func(in *membership.Inputs) { in.Policy.Mode = membership.DryRun }, false, "", "", ""},
@@ -76,7 +77,8 @@ func TestTargetDecided(t *testing.T) {
 		var out, said bytes.Buffer
 		c.SetOut(&out)
 		c.SetErr(&said)
-		goes, err := targetDecided(c, in, membership.Request{Target: test.n, By: "anna", At: in.Now})
+		p, err := planOn(c, in, &action.SetTarget{Request: membership.Request{Target: test.n, By: "anna", At: in.Now}})
+		goes := p.Question+p.Phrase != ""
 		if goes != test.goes || !strings.Contains(said.String(), test.said) || !strings.Contains(out.String(), test.answer) {
 			t.Errorf("%s: goes %t, said %q, answered %q", test.name, goes, &said, &out)
 		}
@@ -97,23 +99,22 @@ func TestRemoveDeadShows(t *testing.T) {
 		}
 	}
 	in.Previous = &membership.Previous{Refusals: []membership.RefusalSeen{{Code: membership.VoterDown, Subject: "h3", Since: in.Now.Add(-time.Hour)}}}
-	q := membership.Request{Dead: "h3", Member: id, By: "anna", At: in.Now}
+	q := membership.Request{Dead: "h3", By: "anna", At: in.Now}
 	c := newRemoveDeadCmd()
 	c.Flags().StringP("output", "o", "text", "")
 	var out, said bytes.Buffer
 	c.SetOut(&out)
 	c.SetErr(&said)
-	if err := requestDecided(c, in, q); err != nil {
+	if _, err := planOn(c, in, &action.Operation{Request: q}); err != nil {
 		t.Fatal(err)
 	}
-	view.PrintDeadVoter(&said, in, q)
 	for _, want := range []string{"remove dead h3, because", "member " + id, "no connection in time", "as the controllers saw it", "h1, h2 stay", "2 voters, 2 of them are a quorum", "still be lost: 0 now, 0 afterwards"} {
 		if !strings.Contains(said.String(), want) {
 			t.Errorf("it does not say %q: %s", want, &said)
 		}
 	}
 	in.Request = &membership.Request{Target: 5, By: "ben", At: in.Now}
-	if err := requestDecided(c, in, q); err != nil || !strings.Contains(said.String(), "replaces the open request: 5 voters") {
+	if _, err := planOn(c, in, &action.Operation{Request: q}); err != nil || !strings.Contains(said.String(), "replaces the open request: 5 voters") {
 		t.Errorf("a number of voters waits for the dead one: %v, %s", err, &said)
 	}
 	view.PrintAfterRemoval(&said, membership.Operation{Out: "h3", MembersAfter: []string{"a", "b"}}, membership.Policy{Target: 3})

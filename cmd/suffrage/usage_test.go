@@ -131,23 +131,6 @@ func TestFormsAreCompleted(t *testing.T) {
 	}
 }
 
-// People type reasons as they type everything else.
-func TestReasons(t *testing.T) {
-	for text, want := range map[string]string{
-		"wired, SSD":               "wired, SSD",
-		"no\u00a0break\u2009space": "no break space",
-		"moved 👨\u200d🔧 שרת\u200f": "moved 👨🔧 שרת",
-		"über 東京 ❤️":               "über 東京 ❤️",
-	} {
-		if got, err := oneLine(text); err != nil || got != want {
-			t.Errorf("%q: %q, %v; want %q", text, got, err, want)
-		}
-	}
-	if _, err := oneLine("gr\xfc\xdfe"); err == nil || !strings.Contains(err.Error(), "not UTF-8") {
-		t.Errorf("Latin-1: %v", err)
-	}
-}
-
 // An answer that cannot be written is an error, also of commands that print line by line.
 func TestFullDisk(t *testing.T) {
 	full, err := os.OpenFile("/dev/full", os.O_WRONLY, 0)

@@ -1,0 +1,157 @@
+package main
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"suffrage/internal/action"
+	"suffrage/internal/config"
+	"suffrage/internal/fleet"
+	"suffrage/internal/view"
+	"suffrage/membership"
+)
+
+// useFleetAs opens the fleet for a command with --by and --reason, and checks its hosts.
+func useFleetAs(c *cobra.Command, hosts []string, use func(*fleet.Client, action.Actor) error) error {
+	actor, err := actorOf(c)
+	if err != nil {
+		return err
+	}
+	return useFleet(c, func(f *fleet.Client) error {
+		if err := f.CheckHosts(hosts); err != nil {
+			return err
+		}
+		return use(f, actor)
+	})
+}
+
+// perform previews an action, asks for its confirmation and applies it.
+func perform[R any](c *cobra.Command, f *fleet.Client, a action.Action[R]) (result R, err error) {
+	p, err := a.Plan(c.Context(), f, f.Inspect)
+	fmt.Fprint(c.ErrOrStderr(), p.Report)
+	switch {
+	case err != nil:
+	case p.Phrase != "":
+		err = confirmText(c, p.Phrase)
+	case p.Question != "":
+		err = confirm(c, p.Question)
+	}
+	if err != nil {
+		return result, err
+	}
+	return a.Apply(c.Context(), f)
+}
+
+// newRequest adds the actor to a request, and validates it before anything is opened.
+func newRequest(c *cobra.Command, q membership.Request) (membership.Request, error) {
+	actor, err := actorOf(c)
+	if err != nil {
+		return q, err
+	}
+	q.By, q.At, q.Reason = actor.By, time.Now().UTC(), actor.Reason
+	if err := q.Validate(); err != nil {
+		return q, config.Invalid(fmt.Errorf("suffrage %s: %w", c.Name(), err))
+	}
+	return q, nil
+}
+
+// runRequest performs a request and follows its operation to the end.
+func runRequest(c *cobra.Command, hosts []string, q membership.Request) error {
+	return useFleetAs(c, hosts, func(f *fleet.Client, _ action.Actor) error {
+		a := &action.Operation{Request: q}
+		if _, err := perform(c, f, a); errors.Is(err, action.ErrNothingToDo) {
+			return nil
+		} else if err != nil {
+			return err
+		}
+		op, err := a.Wait(c.Context(), f)
+		if err != nil {
+			return err
+		}
+		r := view.NewOperationRecord(op, time.Now())
+		if err := printResult(c, r, r.Print); err != nil {
+			return err
+		}
+		if op.Outcome != membership.Completed {
+			return fmt.Errorf("operation %s ended %s", op.ID, op.Outcome)
+		}
+		fmt.Fprint(c.ErrOrStderr(), a.NextSteps(op))
+		return nil
+	})
+}
+
+// printRefusal explains a RefusedError. A whole decision is the command's answer, and goes to stdout.
+func printRefusal(c *cobra.Command, d membership.Decision) error {
+	if d.Kind == "" {
+		view.PrintRefusals(c.ErrOrStderr(), d.Refusals, d.At)
+		return nil
+	}
+	return printResult(c, d, func(w io.Writer) {
+		if d.Plan != nil {
+			view.PrintSteps(w, d.Plan)
+		} else {
+			view.PrintRefusals(w, d.Refusals, d.At)
+		}
+	})
+}
+
+// runFunc is the body of a command.
+type runFunc = func(c *cobra.Command, args []string) error
+
+// withFleet opens the fleet for the body of a command.
+func withFleet(run func(c *cobra.Command, f *fleet.Client, args []string) error) runFunc {
+	return func(c *cobra.Command, args []string) error {
+		return useFleet(c, func(f *fleet.Client) error { return run(c, f, args) })
+	}
+}
+
+func useFleet(c *cobra.Command, use func(*fleet.Client) error) error {
+	f, err := fleet.Open(configPath(c), progressOf(c))
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	return use(f)
+}
+
+// useState opens the fleet and reads its state.
+func useState(c *cobra.Command, use func(*fleet.Client, fleet.State) error) error {
+	return useFleet(c, func(f *fleet.Client) error {
+		l, err := f.Inspect(c.Context())
+		if err != nil {
+			return err
+		}
+		return use(f, l)
+	})
+}
+
+func actorFlags(c *cobra.Command) {
+	c.Flags().String("reason", "", "reason, stored with the change")
+	c.Flags().String("by", "", "name stored with the change (default: your user and this host)")
+}
+
+func actorOf(c *cobra.Command) (action.Actor, error) {
+	words := map[string]string{}
+	for _, flag := range []string{"reason", "by"} {
+		text, _ := c.Flags().GetString(flag)
+		text, err := action.CleanText(text)
+		if err != nil {
+			return action.Actor{}, config.Invalid(fmt.Errorf("--%s: %w", flag, err))
+		}
+		words[flag] = text
+	}
+	return action.Actor{By: cmp.Or(words["by"], action.CurrentUser()), Reason: words["reason"]}, nil
+}
+
+// progressOf prints progress.
+func progressOf(c *cobra.Command) fleet.Progress {
+	return func(text string) { fmt.Fprintln(c.ErrOrStderr(), text) }
+}
+
+// noteSlow prints what a command waits for, unless stop is called soon.
+func noteSlow(c *cobra.Command, what string) (stop func() bool) { return progressOf(c).IfSlow(what) }

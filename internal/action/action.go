@@ -1,0 +1,126 @@
+// Package action has the changes that an operator can request. The command line and the web UI call the
+// same code.
+//
+// A change with a preview is an Action. The others are functions. None prompts or prints: progress goes
+// to the client's Progress. Wrong input is a config.InvalidError, and a refusal is a RefusedError.
+package action
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/user"
+	"strings"
+	"time"
+	"unicode"
+	"unicode/utf8"
+
+	"suffrage/internal/fleet"
+	"suffrage/membership"
+	"suffrage/membership/etcd"
+)
+
+// Action is a change that an operator can preview and confirm. R is its result.
+type Action[R any] interface {
+	// Plan changes nothing. It calls read if it needs the state, and remembers what the operator confirms.
+	Plan(ctx context.Context, f *fleet.Client, read StateFunc) (Preview, error)
+	// Apply stores the change. If it moves votes or stops hosts, the controller checks the guards again.
+	Apply(ctx context.Context, f *fleet.Client) (R, error)
+}
+
+// StateFunc returns a recent state. A command reads a new one, and a controller has its last round.
+type StateFunc func(context.Context) (fleet.State, error)
+
+// Preview is what an action would do.
+type Preview struct {
+	// Report is the text for a terminal. It may be set after an error too.
+	Report string
+	// Plan is the operation that would start, or nil.
+	Plan *membership.Plan
+	// Effects are sentences about how the decision would change.
+	Effects []string
+	// Question needs a yes. Phrase must be typed exactly. Without both, no confirmation is needed.
+	Question, Phrase string
+	// Digest differs between two previews if the plan has changed. It has no measurements.
+	Digest string
+}
+
+// ErrNothingToDo means that the fleet is already as requested.
+var ErrNothingToDo = errors.New("nothing to do")
+
+// RefusedError means that the guards or the mode do not allow an action now.
+type RefusedError struct {
+	Err error
+	// Decision has the refusals, or the plan that the mode forbids.
+	Decision membership.Decision
+}
+
+func (e *RefusedError) Error() string { return e.Err.Error() }
+
+// Refuse returns a RefusedError whose Decision has only refusals, and no Kind.
+func Refuse(refusals []membership.Refusal, at time.Time, format string, args ...any) error {
+	return &RefusedError{fmt.Errorf(format, args...), membership.Decision{Refusals: refusals, At: at}}
+}
+
+// Actor is who requests an action, and why. The history stores both. Pass them through CleanText.
+type Actor struct{ By, Reason string }
+
+// stamp returns a value with the actor and the current time.
+func (a Actor) stamp(value bool) membership.Say {
+	return membership.Say{Value: value, By: a.By, At: time.Now().UTC().Truncate(time.Second), Reason: a.Reason}
+}
+
+// historyEntry returns the entry for "suffrage history".
+func (a Actor) historyEntry(what string) etcd.Word {
+	return etcd.Word{At: a.stamp(true).At, By: a.By, What: what, Reason: a.Reason}
+}
+
+// controllerWarning returns a paragraph if no controller would carry out a request.
+func controllerWarning(s fleet.State) string {
+	if s.Controller != nil {
+		return ""
+	}
+	return fmt.Sprintf("No controller leads (%s), so nothing happens yet.\n  → on a voter's host: systemctl start suffrage-controller\n\n", s.ControllerNote)
+}
+
+// CurrentUser returns user@host. Under sudo it names the invoking user.
+func CurrentUser() string {
+	name := os.Getenv("SUDO_USER")
+	if name == "" {
+		if u, err := user.Current(); err == nil {
+			name = u.Username
+		}
+	}
+	host, _ := os.Hostname()
+	return name + "@" + host
+}
+
+// maxText bounds what a person says in a mark, in bytes.
+const maxText = 500
+
+// CleanText makes ordinary text fit for the tables and terminals that show it later: any space
+// becomes a plain one, and marks that nobody sees go, such as those within an emoji.
+func CleanText(text string) (string, error) {
+	if !utf8.ValidString(text) {
+		return "", errors.New("this text is not UTF-8; type it in a terminal that uses UTF-8")
+	}
+	text = strings.Map(func(r rune) rune {
+		switch {
+		case unicode.Is(unicode.Zs, r):
+			return ' '
+		case unicode.Is(unicode.Cf, r):
+			return -1
+		}
+		return r
+	}, text)
+	if len(text) > maxText {
+		return "", fmt.Errorf("found %d bytes; allowed: at most %d", len(text), maxText)
+	}
+	for _, r := range text {
+		if !unicode.IsPrint(r) {
+			return "", fmt.Errorf("found %q; allowed: one line of printable text", r)
+		}
+	}
+	return text, nil
+}

@@ -1,0 +1,198 @@
+package action
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"suffrage/internal/fleet"
+	"suffrage/membership"
+	"suffrage/membership/etcd"
+)
+
+// MarkKind is one way to mark a host. Verb names its command.
+type MarkKind struct {
+	Verb, Summary string
+	set           func(*membership.Mark, membership.Say)
+}
+
+// MarkKinds lists all kinds.
+var MarkKinds = []MarkKind{
+	{"eligible", "Allow the host a vote", func(m *membership.Mark, s membership.Say) { s.Value = true; m.Eligible = &s }},
+	{"ineligible", "Do not allow the host a vote", func(m *membership.Mark, s membership.Say) { m.Eligible = &s }},
+	{"pin", "Never take the host's vote automatically", func(m *membership.Mark, s membership.Say) { s.Value = true; m.Pinned = &s }},
+	{"witness", "Let the host vote, and lead only if nobody else can", func(m *membership.Mark, s membership.Say) { s.Value = true; m.Witness = &s }},
+	{"unwitness", "Allow the host to lead, and judge its speed", func(m *membership.Mark, s membership.Say) { m.Witness = &s }},
+	{"unpin", "Allow the host's vote to be taken", func(m *membership.Mark, s membership.Say) { m.Pinned = &s }},
+}
+
+// SetMark changes one mark of a host.
+type SetMark struct {
+	Actor
+	Host string
+	Kind MarkKind
+}
+
+// Plan decides with and without the mark.
+func (a SetMark) Plan(ctx context.Context, f *fleet.Client, read StateFunc) (q Preview, err error) {
+	host, m := a.Host, a.Kind
+	l, err := read(ctx)
+	if err != nil {
+		return q, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, f.CallTimeout())
+	defer cancel()
+	said, err := etcd.Marks(ctx, f.KV) // the state may be older than the newest mark
+	if err != nil {
+		return q, f.Explain(err)
+	}
+	now, next := said[host], said[host]
+	m.set(&next, membership.Say{By: a.By, At: l.Inputs.Now})
+	without, _, nodeErr := mergeNodeMark(ctx, f, host, now)
+	with, note, _ := mergeNodeMark(ctx, f, host, next)
+	becomes := fmt.Sprintf("%s is %s, and becomes %s: %s.", host, now.Word(), next.Word(), m.Summary)
+	if now.Word() == next.Word() {
+		becomes = fmt.Sprintf("%s is %s, and stays so: %s.", host, now.Word(), m.Summary)
+	}
+	q.Effects = []string{becomes}
+	switch {
+	case nodeErr != nil:
+		q.Effects = append(q.Effects, nodeErr.Error())
+	case note != "":
+		q.Effects = append(q.Effects, note)
+	}
+	changes, key := diffDecisions(membership.Decide(withMark(l.Inputs, host, without)), membership.Decide(withMark(l.Inputs, host, with)))
+	q.Effects, q.Digest = append(q.Effects, changes...), becomes+"\n"+note+"\n"+key
+	return q, nil
+}
+
+// MarkResult is the stored mark. NodeNote is set if the host's Node overrides it, and NodeErr if the
+// Node could not be read.
+type MarkResult struct {
+	Mark     membership.Mark
+	NodeNote string
+	NodeErr  error
+}
+
+// Apply stores the mark, even if the API server does not answer.
+func (a SetMark) Apply(ctx context.Context, f *fleet.Client) (r MarkResult, err error) {
+	ctx, cancel := f.WithTimeout(ctx)
+	defer cancel()
+	r.Mark, err = etcd.UpdateMark(ctx, f.KV, a.Host, func(m membership.Mark) (membership.Mark, error) {
+		a.Kind.set(&m, a.stamp(false))
+		return m, nil
+	})
+	if err == nil {
+		_, r.NodeNote, r.NodeErr = mergeNodeMark(ctx, f, a.Host, r.Mark)
+	}
+	return r, f.Explain(err)
+}
+
+// ClearQuarantine ends a host's quarantine and forgives its record.
+func ClearQuarantine(ctx context.Context, f *fleet.Client, actor Actor, host string) (membership.Mark, error) {
+	ctx, cancel := f.WithTimeout(ctx)
+	defer cancel()
+	ended, err := etcd.Operations(ctx, f.KV, fleet.RecentOperations)
+	if err != nil {
+		return membership.Mark{}, f.Explain(err)
+	}
+	s := actor.stamp(true)
+	for _, op := range ended { // the controller's clock may be ahead of this one
+		if slices.Contains(op.About(), host) && op.Ended.After(s.At) {
+			s.At = op.Ended
+		}
+	}
+	mark, err := etcd.UpdateMark(ctx, f.KV, host, func(m membership.Mark) (membership.Mark, error) {
+		m.Cleared = &s
+		return m, nil
+	})
+	return mark, f.Explain(err)
+}
+
+// mergeNodeMark is a host's mark with what its Node says of it, and a note where that makes
+// it another one: what is said here does not take an annotation back.
+func mergeNodeMark(ctx context.Context, f *fleet.Client, host string, said membership.Mark) (both membership.Mark, note string, err error) {
+	if f.Nodes == nil {
+		return said, "", nil
+	}
+	on, err := f.Nodes.Look(ctx)
+	if err != nil {
+		return said, "", fmt.Errorf("what its Node says cannot be read: %w", f.Explain(err))
+	}
+	if both = said.And(on.Marks[host]); both.Word() != said.Word() {
+		note = fmt.Sprintf("its Node has annotations too, and with them it is %s: kubectl describe node %s", both.Word(), host)
+	}
+	return both, note, nil
+}
+
+// withMark are inputs in which a host has a mark.
+func withMark(in membership.Inputs, host string, m membership.Mark) membership.Inputs {
+	in.View.Hosts = slices.Clone(in.View.Hosts)
+	for i := range in.View.Hosts {
+		if in.View.Hosts[i].Name == host {
+			in.View.Hosts[i].Mark = m
+		}
+	}
+	return in
+}
+
+// diffDecisions says how one decision differs from the one before it, line by line, and
+// the same without figures, which are others each round.
+func diffDecisions(before, after membership.Decision) (lines []string, key string) {
+	say := func(line string) { lines, key = append(lines, line), key+line+"\n" }
+	if op := after.Operation; op != nil && op.TurnedBack != "" && (before.Operation == nil || before.Operation.TurnedBack == "") {
+		lines, key = append(lines, fmt.Sprintf("The open %s will be undone, because %s.", op.Title(), op.TurnedBack)), key+"undone\n"
+	}
+	was, is := describePlan(before), describePlan(after)
+	if was != "" && was != is {
+		say("Suffrage would no longer " + was + ".")
+		if out := before.Plan.Out; out != "" && (is == "" || after.Plan.Out != out) {
+			say(out + " would keep its vote.")
+		}
+	}
+	if is != "" && was != is {
+		begins := "Suffrage would " + is
+		if after.Mode == membership.Active {
+			begins = "Suffrage begins this in its next round: " + is
+		}
+		lines, key = append(lines, begins+", because "+after.Plan.Why+"."), key+begins+"\n"
+	}
+	for _, r := range subtractRefusals(after.Refusals, before.Refusals) {
+		lines, key = append(lines, fmt.Sprintf("New refusal: %s.", r)), key+"+"+refusalKey(r)+"\n"
+	}
+	for _, r := range subtractRefusals(before.Refusals, after.Refusals) {
+		say(fmt.Sprintf("Refusal that ends: %s.", refusalKey(r)))
+	}
+	for _, w := range after.Warnings {
+		if !slices.Contains(before.Warnings, w) {
+			lines = append(lines, "Warning: "+w+".")
+		}
+	}
+	if len(lines) == 0 {
+		say("The decision stays the same.")
+	}
+	return lines, key
+}
+
+func describePlan(d membership.Decision) string {
+	if d.Plan == nil {
+		return ""
+	}
+	return d.Plan.String()
+}
+
+// refusalKey is a refusal without its figures.
+func refusalKey(r membership.Refusal) string {
+	return strings.TrimSpace(string(r.Code) + " " + r.Subject)
+}
+
+// subtractRefusals are those that the others have not.
+func subtractRefusals(some, others []membership.Refusal) (out []membership.Refusal) {
+	for _, r := range some {
+		if !slices.ContainsFunc(others, func(o membership.Refusal) bool { return o.Code == r.Code && o.Subject == r.Subject }) {
+			out = append(out, r)
+		}
+	}
+	return out
+}
