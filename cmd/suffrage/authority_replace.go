@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"strings"
@@ -8,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"suffrage/internal/action"
 	"suffrage/internal/admission"
 	"suffrage/internal/fleet"
 	"suffrage/internal/settings"
@@ -75,11 +77,11 @@ func replaceAuthority(c *cobra.Command) error {
 			for _, host := range r.Restart {
 				tried[host]++
 			}
-			err := restartVoters(c, f, r.Restart...)
-			if agents = err == nil; agents {
+			if agents, err = restartForRotation(c.Context(), f, r.Restart...); err != nil {
+				return fmt.Errorf("%w; to continue, run the same command again", err)
+			} else if agents {
 				continue
 			}
-			fmt.Fprintf(c.ErrOrStderr(), "The agents cannot restart etcd: %v\n", err)
 		}
 		if now := missing(r, agents); now != last {
 			fmt.Fprint(c.ErrOrStderr(), now)
@@ -115,9 +117,9 @@ func withoutHost(c *cobra.Command) error {
 func finishRotation(c *cobra.Command, f *fleet.Client, r admission.Replacement, agents bool) error {
 	next := ""
 	if agents {
-		if err := restartVoters(c, f); err != nil {
-			agents = false
-			fmt.Fprintf(c.ErrOrStderr(), "The agents cannot restart etcd: %v\n", err)
+		var err error
+		if agents, err = restartForRotation(c.Context(), f); err != nil {
+			return fmt.Errorf("%w; the fleet has its new authority, but etcd trusts the old one too until you run: suffrage rollout restart", err)
 		}
 	}
 	if !agents && f.Settings.Distro().OwnMember {
@@ -140,4 +142,14 @@ func missing(r admission.Replacement, agents bool) string {
 		fmt.Fprintf(&b, "Waiting for %s\n", w)
 	}
 	return b.String()
+}
+
+// restartForRotation restarts voters through their agents. It returns false if the agents cannot do that.
+func restartForRotation(ctx context.Context, f *fleet.Client, hosts ...string) (bool, error) {
+	err := action.RestartVoters(ctx, f, action.Actor{By: "authority replace", Reason: "requested by " + action.CurrentUser()}, hosts...)
+	if errors.As(err, new(action.AgentError)) {
+		f.Progress.Printf("The agents cannot restart etcd: %v", err)
+		return false, nil
+	}
+	return err == nil, err
 }

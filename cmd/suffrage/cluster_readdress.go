@@ -53,7 +53,14 @@ or not root.`,
 				return err
 			}
 			if _, _, listed := s.ListEntry(); listed {
-				return readdress(c, s)
+				if os.Geteuid() != 0 {
+					return config.Invalid(fmt.Errorf("only root can move a host: sudo %s", c.CommandPath()))
+				}
+				to, err := Readdress(c.Context(), s, c.Flag("address").Value.String(), c.Flag("authority").Value.String(), progressOf(c))
+				if err != nil {
+					return err
+				}
+				return printResultf(c, map[string]any{"host": s.Host, "address": to}, "%s is at %s\n", s.Host, to)
 			}
 			roster, err := s.HostList().Load()
 			if err != nil {
@@ -98,160 +105,88 @@ or not root.`,
 	return c
 }
 
-// readdress moves this host to its new address, in a fleet with a signed list.
-func readdress(c *cobra.Command, s settings.Settings) error {
-	if os.Geteuid() != 0 {
-		return config.Invalid(fmt.Errorf("only root can move a host: sudo %s", c.CommandPath()))
-	}
+// Readdress moves this host to its new address in a fleet with a signed list, and returns that address.
+// It detects the address if given is empty. authorityAddress is needed if the CA's host has moved too.
+func Readdress(ctx context.Context, s settings.Settings, given, authorityAddress string, progress fleet.Progress) (to netip.Addr, err error) {
 	key, err := identity.LoadKey(s.KeyFile())
 	if err != nil {
-		return config.Invalid(err)
+		return to, config.Invalid(err)
 	}
 	l, self, _ := s.ListEntry()
-	to, given := self.Address, c.Flag("address").Value.String()
+	to = self.Address
 	if given != "" || !settings.HasAddress(to) || rejectVirtualIP(s, to) != nil {
 		at, err := detectAddress(s, given)
 		if err != nil {
-			return err
+			return to, err
 		}
 		to = at.address
 	}
 	here, err := s.Standing()
 	if err != nil {
-		return err
-	}
-	quorum := false
-	if here.Datastore {
-		var done bool
-		if quorum, done, err = mayReaddress(c, s, to == self.Address); err != nil || done {
-			return err
-		}
+		return to, err
 	}
 	authority := l.Authority
-	if text := c.Flag("authority").Value.String(); text != "" {
-		a, err := identity.ParseAddress(text)
+	if authorityAddress != "" {
+		a, err := identity.ParseAddress(authorityAddress)
 		if err != nil {
-			return config.Invalid(fmt.Errorf("--authority: %w", err))
+			return to, config.Invalid(fmt.Errorf("--authority: %w", err))
 		}
 		authority = netip.AddrPortFrom(a, l.Authority.Port())
 	}
-	if err := registerAddress(c.Context(), s, key, to, authority); err != nil {
-		return fmt.Errorf("nothing was changed: %w", err)
-	}
-	e := &entering{c: c}
-	units := []string{"restart", "suffrage-agent.service", "suffrage-controller.service"}
-	if l, _, _ := s.ListEntry(); l != nil && authorityHost(l) == s.Host {
-		units = append(units, "suffrage-authority.service")
-		if to != self.Address {
-			e.say("If other hosts have new addresses too, run on each: sudo suffrage cluster readdress --authority %s", to)
+	register := func(ctx context.Context) error {
+		if err := registerAddress(ctx, s, key, to, authority); err != nil {
+			return fmt.Errorf("nothing was changed: %w", err)
 		}
-	}
-	if err := e.systemctl(units...); err != nil {
-		return err
-	}
-	if here.Datastore {
-		if err := readdressVote(c, s, e, quorum); err != nil {
-			return err
-		}
-	}
-	return isAt(c, s, to)
-}
-
-// isAt is the answer of the command.
-func isAt(c *cobra.Command, s settings.Settings, address netip.Addr) error {
-	return printResultf(c, map[string]any{"host": s.Host, "address": address}, "%s is at %s\n", s.Host, address)
-}
-
-// mayReaddress looks at the votes before anything is changed, because the etcd of this host has to stop. quorum: most
-// voters answer. done: this one answers at the address that it should have, so there is nothing to do.
-func mayReaddress(c *cobra.Command, s settings.Settings, same bool) (quorum, done bool, err error) {
-	f, err := fleet.Open(configPath(c), progressOf(c))
-	if err != nil {
-		return false, false, err
-	}
-	defer f.Close()
-	l, err := f.Inspect(c.Context())
-	if err != nil {
-		return false, false, err
-	}
-	v := l.Inputs.View
-	if quorum = v.Error == ""; !quorum {
-		return false, false, nil
-	}
-	i := slices.IndexFunc(v.Members, func(m membership.Member) bool { return m.Host == s.Host })
-	if i < 0 || !v.Members[i].Responding {
-		return true, false, nil // the others do without it already
-	}
-	if same {
-		_, self, _ := s.ListEntry()
-		return true, true, isAt(c, s, self.Address)
-	}
-	if held := membership.CanGoDown(l.Inputs, s.Host, action.CurrentUser()); len(held) > 0 {
-		view.PrintRefusals(c.ErrOrStderr(), held, l.Inputs.Now)
-		return true, false, fmt.Errorf("nothing was changed: the etcd of %s would have to stop, and the fleet cannot do without it now", s.Host)
-	}
-	return true, false, nil
-}
-
-// readdressVote has the members find each other again. While there is a quorum, the member list gets the new address,
-// under the Lease like every change of members. Else each datastore gets the new addresses, once all hosts have moved.
-func readdressVote(c *cobra.Command, s settings.Settings, e *entering, quorum bool) error {
-	s, err := settings.Load(configPath(c)) // its addresses are the new ones
-	if err != nil {
-		return err
-	}
-	m, err := s.MemberConfig()
-	if err != nil {
-		return err
-	}
-	if !quorum {
-		return rewritePeerURLs(c, s, e, m, func(member.Listed) error { return nil }, othersAnswer(c, s))
-	}
-	f, err := fleet.Open(configPath(c), progressOf(c))
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	return f.WithLease(c.Context(), "readdress "+s.Host, f.Progress, func(ctx context.Context, o *control.Operator, open func() (*membership.Operation, error)) error {
-		if err := idle(open); err != nil {
-			return fmt.Errorf("the list of hosts has the new address, and the member list of etcd not yet: %w; then run the same command again", err)
-		}
-		tell := func(own member.Listed) error {
-			id, err := strconv.ParseUint(own.ID, 16, 64)
-			if err == nil {
-				err = o.Journal.Check(ctx) // it took a while to stop etcd
+		units := []string{"restart", "suffrage-agent.service", "suffrage-controller.service"}
+		if l, _, _ := s.ListEntry(); l != nil && authorityHost(l) == s.Host {
+			units = append(units, "suffrage-authority.service")
+			if to != self.Address {
+				progress.Printf("If other hosts have new addresses too, run on each: sudo suffrage cluster readdress --authority %s", to)
 			}
-			if err == nil {
-				_, err = f.KV.MemberUpdate(ctx, id, []string{cmp.Or(m.AdvertisePeer, m.ListenPeer)})
-			}
-			return err
 		}
-		return rewritePeerURLs(c, s, e, m, tell, func(context.Context, []member.Listed) string { return "" })
-	})
+		return systemctl(ctx, units...)
+	}
+	if !here.Datastore {
+		return to, register(ctx)
+	}
+	return to, readdressVoter(ctx, s, to == self.Address, register, progress)
 }
 
-// rewritePeerURLs stops this host's etcd, writes the new addresses into its datastore and starts it again, also after an
-// error. tell tells the other members; silent says which hosts have not moved yet.
-func rewritePeerURLs(c *cobra.Command, s settings.Settings, e *entering, m member.Config, tell func(member.Listed) error, silent func(context.Context, []member.Listed) string) (err error) {
-	const unit = "suffrage-member.service"
-	if err := e.systemctl("stop", unit); err != nil {
+// rewritePeerURLs stops this host's etcd, writes the new addresses into its datastore and starts it again,
+// even after an error. With an operator it updates the member list. Without one there is no quorum, and
+// it waits until all hosts have moved.
+func rewritePeerURLs(ctx context.Context, f *fleet.Client, o *control.Operator) (err error) {
+	s := f.Settings
+	m, err := s.MemberConfig() // reads the new address
+	if err == nil && o != nil {
+		err = o.Journal.Check(ctx)
+	}
+	if err != nil {
+		return err
+	}
+	unit := s.Distro().ServerUnit
+	if err := systemctl(ctx, "stop", unit); err != nil {
 		return err
 	}
 	defer func() {
-		c.SetContext(context.WithoutCancel(c.Context())) // also after Ctrl-C
-		err = errors.Join(err, e.systemctl("start", unit))
+		err = errors.Join(err, systemctl(context.WithoutCancel(ctx), "start", unit))
 	}()
 	own, others, err := member.ListedIn(m.DataDir)
-	if err == nil {
-		err = tell(own)
+	if err == nil && o != nil {
+		id, parseErr := strconv.ParseUint(own.ID, 16, 64)
+		if err = cmp.Or(parseErr, o.Journal.Check(ctx)); err == nil { // stopping etcd took a while
+			_, err = f.KV.MemberUpdate(ctx, id, []string{m.AdvertisePeer})
+		}
 	}
 	if err != nil {
 		return err
 	}
 	var moved []member.Listed
-	err = e.wait(time.Hour, func(ctx context.Context) string {
-		if why := silent(ctx, others); why != "" {
-			return why
+	err = waitReady(ctx, f.Progress, time.Hour, func(ctx context.Context) string {
+		if o == nil {
+			if why := othersAnswer(ctx, s, others); why != "" {
+				return why
+			}
 		}
 		roster, err := s.HostList().Load()
 		if err == nil {
@@ -269,26 +204,100 @@ func rewritePeerURLs(c *cobra.Command, s settings.Settings, e *entering, m membe
 }
 
 // othersAnswer asks the agents of the other members, which answer once their hosts have moved.
-func othersAnswer(c *cobra.Command, s settings.Settings) func(context.Context, []member.Listed) string {
-	return func(ctx context.Context, others []member.Listed) string {
-		_, key, roster, err := settings.LoadHost(configPath(c))
-		if err != nil {
-			return err.Error()
-		}
-		agents := agent.NewClient(key, func() *identity.Roster { return roster })
-		defer agents.Close()
-		silent := ""
-		for _, o := range others {
-			host := cmp.Or(strings.Join(hostsAt(o.PeerURLs, roster), ""), o.Name)
-			ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
-			if _, err := agents.Standing(ctx, host); err != nil {
-				silent += " " + host
-			}
-			cancel()
-		}
-		if silent != "" {
-			return "no answer from" + silent + ": if a host has a new address, run this command there too"
-		}
-		return ""
+func othersAnswer(ctx context.Context, s settings.Settings, others []member.Listed) string {
+	_, key, roster, err := settings.LoadHost(s.Path)
+	if err != nil {
+		return err.Error()
 	}
+	agents := agent.NewClient(key, func() *identity.Roster { return roster })
+	defer agents.Close()
+	silent := ""
+	for _, o := range others {
+		host := cmp.Or(strings.Join(hostsAt(o.PeerURLs, roster), ""), o.Name)
+		ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
+		if _, err := agents.Standing(ctx, host); err != nil {
+			silent += " " + host
+		}
+		cancel()
+	}
+	if silent != "" {
+		return "no answer from" + silent + ": if a host has a new address, run this command there too"
+	}
+	return ""
+}
+
+// readdressVoter calls register, which changes the host list, and then moves this host's member. With a
+// quorum both happen under the Lease, and a serving voter is in maintenance until it serves again.
+// unchanged means that the host list has the right address already.
+func readdressVoter(ctx context.Context, s settings.Settings, unchanged bool, register func(context.Context) error, progress fleet.Progress) error {
+	f, err := fleet.Open(s.Path, progress)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	state, err := f.Inspect(ctx)
+	if err != nil {
+		return err
+	}
+	v := state.Inputs.View
+	if v.Error != "" { // nobody can take the Lease without a quorum
+		if err := register(ctx); err != nil {
+			return err
+		}
+		return rewritePeerURLs(ctx, f, nil)
+	}
+	own, err := member.IdentityOf(s.Member.DataDir)
+	if err != nil {
+		return err
+	}
+	serving := func(m membership.Member) bool { return m.ID == own.Member && m.Responding }
+	var moveErr error // etcd may have stopped even so, and then the maintenance must last
+	move := func(ctx context.Context, o *control.Operator) error {
+		if moveErr = register(ctx); moveErr == nil {
+			moveErr = rewritePeerURLs(ctx, f, o)
+		}
+		return nil
+	}
+	actor := action.Actor{By: "cluster readdress on " + s.Host, Reason: "requested by " + action.CurrentUser()}
+	m := f.Maintainer(progress)
+	m.Workloads = nil
+	m.Look = func(ctx context.Context) (membership.Inputs, error) {
+		state, err := f.State(ctx)
+		members := state.Inputs.View.Members
+		if i := slices.IndexFunc(members, serving); i >= 0 { // after an interrupted run no host has its peer address
+			members[i].Host = s.Host
+		}
+		return state.Inputs, err
+	}
+	switch i := slices.IndexFunc(v.Members, serving); {
+	case i < 0: // The fleet already does without it. With guards, two moved voters of five would block each other.
+		err = m.Hold(ctx, "readdress "+s.Host, func(ctx context.Context, o *control.Operator) error {
+			switch in, err := m.Look(ctx); {
+			case err != nil:
+				return err
+			case in.Open != nil:
+				return fmt.Errorf("nothing was changed: operation %s is open: wait until it has ended: suffrage operations show %[1]s", in.Open.ID)
+			case in.View.Error != "" || slices.ContainsFunc(in.View.Members, serving):
+				return fmt.Errorf("nothing was changed: the state of etcd changed while %s waited for the Lease: run the same command again", s.Host)
+			}
+			return move(ctx, o)
+		})
+	case !unchanged || v.Members[i].Host != s.Host:
+		_, err = m.Down(ctx, membership.Downtime{Host: s.Host, By: actor.By, Reason: actor.Reason}, 15*time.Minute,
+			func(ctx context.Context, o *control.Operator, _ membership.Inputs, _ membership.Downtime) error {
+				return move(ctx, o)
+			})
+	}
+	if needed, ok := errors.AsType[*control.NeededError](err); ok {
+		return action.Refuse(needed.Refusals, needed.At, "nothing was changed: the etcd of %s would have to stop, and the fleet cannot do without it now", s.Host)
+	}
+	if err != nil {
+		return errors.Join(moveErr, err)
+	}
+	moved, err := fleet.Open(s.Path, progress) // with the new addresses
+	if err != nil {
+		return errors.Join(moveErr, err)
+	}
+	defer moved.Close()
+	return errors.Join(moveErr, action.FinishMaintenance(ctx, moved, actor))
 }

@@ -241,7 +241,7 @@ func (e *entering) start(units ...string) error {
 	if h.Founder && host.Fenced(e.s.Data) == nil { // its vote may have moved away since
 		all = append(all, "suffrage-member.service")
 	}
-	return e.systemctl(append([]string{"start"}, all...)...)
+	return systemctl(e.c.Context(), append([]string{"start"}, all...)...)
 }
 
 // todo says what K3s still lacks on this host before it can be given a vote, and what only the owner can decide.
@@ -275,25 +275,25 @@ func (e *entering) startAuthority() error {
 		if err != nil {
 			return err
 		}
-		if err := errors.Join(os.MkdirAll(unitDir, 0o755), e.put(filepath.Join(unitDir, authorityUnit), text), e.systemctl("daemon-reload")); err != nil {
+		if err := errors.Join(os.MkdirAll(unitDir, 0o755), e.put(filepath.Join(unitDir, authorityUnit), text), systemctl(e.c.Context(), "daemon-reload")); err != nil {
 			return err
 		}
 	}
-	return e.systemctl("enable", "--quiet", "--now", authorityUnit)
+	return systemctl(e.c.Context(), "enable", "--quiet", "--now", authorityUnit)
 }
 
-func (e *entering) systemctl(args ...string) error {
-	out, err := exec.CommandContext(e.c.Context(), "systemctl", args...).CombinedOutput()
+func systemctl(ctx context.Context, args ...string) error {
+	out, err := exec.CommandContext(ctx, "systemctl", args...).CombinedOutput()
 	if err != nil {
 		return fmt.Errorf("systemctl %s: %w: %s; correct that, then run the same command again", strings.Join(args, " "), err, bytes.TrimSpace(out))
 	}
 	return nil
 }
 
-// wait asks again and again until something is so. After two seconds it says what it waits for, and again
+// waitReady asks again and again until something is so. After two seconds it says what it waits for, and again
 // when that changes.
-func (e *entering) wait(most time.Duration, ready func(context.Context) (why string)) error {
-	ctx, cancel := context.WithTimeout(e.c.Context(), most)
+func waitReady(parent context.Context, progress fleet.Progress, most time.Duration, ready func(context.Context) (why string)) error {
+	ctx, cancel := context.WithTimeout(parent, most)
 	defer cancel()
 	began, last := time.Now(), ""
 	for {
@@ -302,12 +302,12 @@ func (e *entering) wait(most time.Duration, ready func(context.Context) (why str
 			return nil
 		}
 		if why != last && time.Since(began) > fleet.SlowAfter {
-			e.say("Waiting: %s", why)
+			progress.Printf("Waiting: %s", why)
 			last = why
 		}
 		select {
 		case <-ctx.Done():
-			if e.c.Context().Err() != nil {
+			if parent.Err() != nil {
 				return fmt.Errorf("stopped while waiting: %s; to continue, run the same command again", why)
 			}
 			return fmt.Errorf("still not ready after %s: %s; to continue, run the same command again", most, why)
@@ -318,7 +318,7 @@ func (e *entering) wait(most time.Duration, ready func(context.Context) (why str
 
 // votes waits until etcd answers, and all its voters have started.
 func (e *entering) votes() error {
-	return e.wait(2*time.Minute, func(ctx context.Context) string {
+	return waitReady(e.c.Context(), progressOf(e.c), 2*time.Minute, func(ctx context.Context) string {
 		ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 		defer cancel()
 		s := e.s

@@ -289,7 +289,7 @@ func (e *entering) wouldBegin(voters int) {
 // begun prints a line for each host that is missing among the first voters, or for the next host.
 func (e *entering) begun(list *identity.List) error {
 	var open admission.Open
-	err := e.wait(30*time.Second, func(ctx context.Context) string {
+	err := waitReady(e.c.Context(), progressOf(e.c), 30*time.Second, func(ctx context.Context) string {
 		if err := admission.Command(ctx, e.s.AuthorityDir(), "pending", admission.Wish{}, &open); err != nil {
 			return "the authority does not answer yet (journalctl -u suffrage-authority says more)"
 		}

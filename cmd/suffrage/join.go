@@ -315,7 +315,7 @@ func (e *entering) joined(a *admission.Answer) error {
 	if j.Votes && all {
 		err = e.votes()
 	} else {
-		err = e.wait(time.Minute, e.known)
+		err = waitReady(e.c.Context(), progressOf(e.c), time.Minute, e.known)
 	}
 	if err != nil {
 		return err

@@ -35,7 +35,7 @@ func MoveLeader(ctx context.Context, f *fleet.Client, actor Actor, host string) 
 	if err := plan(ctx, f.Inspect); err != nil || m.From == m.To {
 		return m, err
 	}
-	err = f.WithLease(ctx, m.String(), f.Progress, func(ctx context.Context, o *control.Operator, _ func() (*membership.Operation, error)) error {
+	err = f.WithLease(ctx, m.String(), f.Progress, func(ctx context.Context, o *control.Operator) error {
 		if err := plan(ctx, f.State); err != nil || m.From == m.To {
 			return err
 		}

@@ -4,11 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
 	"suffrage/internal/config"
 	"suffrage/internal/fleet"
+	"suffrage/internal/poll"
 	"suffrage/membership"
 	"suffrage/membership/control"
 	"suffrage/membership/etcd"
@@ -236,4 +238,69 @@ func isProgramRunning(ctx context.Context, f *fleet.Client, d membership.Downtim
 	}
 	ran, err := f.Agents.Ran(ctx, d.Host, program)
 	return err == nil && ran.Runs
+}
+
+// restartTimeout limits the wait for the guards before a restart, and for the host after it.
+const restartTimeout = 2 * time.Minute
+
+// RestartVoters restarts etcd on these hosts, or on all voters. Each host is in maintenance until it is
+// healthy again. The leader comes last. After an AgentError the operator must restart etcd by hand.
+func RestartVoters(ctx context.Context, f *fleet.Client, actor Actor, hosts ...string) error {
+	if err := FinishMaintenance(ctx, f, actor); err != nil { // of an interrupted run
+		return err
+	}
+	v := f.ViewEtcd(ctx)
+	voters := slices.Clone(v.Voters())
+	switch {
+	case v.Error != "":
+		return errors.New(v.Error)
+	case len(voters) < 3:
+		return AgentError{fmt.Errorf("with %d of 3 voters no restart is safe, because etcd stops meanwhile", len(voters))}
+	}
+	if i := slices.IndexFunc(voters, func(m membership.Member) bool { return m.ID == v.Leader() }); i >= 0 {
+		voters = slices.Concat(voters[:i], voters[i+1:], voters[i:i+1])
+	}
+	for _, m := range voters {
+		if len(hosts) > 0 && !slices.Contains(hosts, m.Label()) {
+			continue
+		}
+		a := Maintenance{Actor: actor, Host: m.Label(), For: 15 * time.Minute, Wait: restartTimeout, Drain: fleet.DrainOptions{Disabled: true}}
+		var orderErr error // etcd may have stopped even so, and then the maintenance must last
+		_, err := a.takeDown(ctx, f, "", func(ctx context.Context, o *control.Operator, _ membership.Inputs, d membership.Downtime) error {
+			f.Progress.Printf("Restarting etcd on %s", d.Host)
+			orderErr = o.Restart(ctx, d.Host, d.Member, d.ID())
+			return nil
+		})
+		if err == nil {
+			err = FinishMaintenance(ctx, f, actor)
+		}
+		if err != nil {
+			return errors.Join(orderErr, err)
+		}
+		if orderErr != nil {
+			return AgentError{orderErr}
+		}
+	}
+	return nil
+}
+
+// FinishMaintenance ends the maintenance that this actor began without a drain, if there is one. It
+// waits up to two minutes until the host is healthy. Otherwise the maintenance stays.
+func FinishMaintenance(ctx context.Context, f *fleet.Client, actor Actor) error {
+	wait, cancel := context.WithTimeout(ctx, restartTimeout)
+	defer cancel()
+	var d *membership.Downtime
+	err := poll.Until(wait, time.Second, func() error { // the client may still use the restarting member
+		return f.Call(wait, func(ctx context.Context) (err error) {
+			d, err = etcd.LoadDowntime(ctx, f.KV)
+			return err
+		})
+	})
+	if err != nil || d == nil || d.By != actor.By {
+		return err
+	}
+	if _, err := WaitHealthy(wait, f, f.Progress, d.Host); err != nil {
+		return err
+	}
+	return endDowntime(ctx, f, actor, *d, false)
 }

@@ -90,11 +90,11 @@ func (f *Client) Acting(log *slog.Logger) *control.Acting {
 var errDone = errors.New("done")
 
 // WithLease calls do once while it holds the Lease. The context ends if the Lease is lost.
-func (f *Client) WithLease(ctx context.Context, purpose string, tell Progress, do control.Lead) error {
+func (f *Client) WithLease(ctx context.Context, purpose string, tell Progress, do func(context.Context, *control.Operator) error) error {
 	stop := tell.IfSlow(fmt.Sprintf("Waiting for the Lease (another holder may keep it for up to %s)", f.Settings.Controller.Lease.Duration))
-	err := f.Acting(slog.New(slog.DiscardHandler)).Take(ctx, purpose, func(ctx context.Context, o *control.Operator, open func() (*membership.Operation, error)) error {
+	err := f.Acting(slog.New(slog.DiscardHandler)).Take(ctx, purpose, func(ctx context.Context, o *control.Operator, _ func() (*membership.Operation, error)) error {
 		stop()
-		if err := do(ctx, o, open); err != nil {
+		if err := do(ctx, o); err != nil {
 			return err
 		}
 		return errDone

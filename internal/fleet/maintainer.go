@@ -19,9 +19,7 @@ func (f *Client) Maintainer(tell Progress) *control.Maintainer {
 			return l.Inputs, err
 		},
 		Hold: func(ctx context.Context, purpose string, do func(context.Context, *control.Operator) error) error {
-			return f.WithLease(ctx, purpose, tell, func(ctx context.Context, o *control.Operator, _ func() (*membership.Operation, error)) error {
-				return do(ctx, o)
-			})
+			return f.WithLease(ctx, purpose, tell, do)
 		},
 		Place:     etcd.Place{KV: f.KV, Lease: f.Lease},
 		Workloads: f.Workloads(DefaultDrain(f.Settings)),

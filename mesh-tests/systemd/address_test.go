@@ -55,6 +55,19 @@ func TestNewAddresses(t *testing.T) {
 	}
 	healthy("h3 was away")
 
+	// A serving voter is in maintenance until it serves at its new address.
+	h2.outside("ip", "-n", name(h2.name), "addr", "add", mesh+"102/24", "dev", "eth0")
+	h2.run("suffrage", "cluster", "readdress", "--address", mesh+"102")
+	if out := h1.run("suffrage", "status"); !strings.HasPrefix(out, "healthy: 3 of 3") || strings.Contains(out, "host up") {
+		t.Errorf("right after h2 moved: %s", out)
+	}
+	if out := h1.run("suffrage", "history"); !strings.Contains(out, "host down h2") {
+		t.Errorf("h2 was not in maintenance: %s", out)
+	}
+	h2.outside("ip", "-n", name(h2.name), "addr", "del", mesh+"102/24", "dev", "eth0")
+	h2.readdress(mesh + "102")
+	healthy("h2 gave up its old address")
+
 	h4.readdress(mesh + "104")
 	began := time.Now()
 	for {

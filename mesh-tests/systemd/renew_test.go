@@ -176,6 +176,12 @@ func TestNewAuthority(t *testing.T) {
 	if f.processes() == before {
 		t.Error("no etcd was restarted")
 	}
+	history := h1.run("suffrage", "history", "--last", "100")
+	for _, name := range f.names {
+		if down, up := strings.Count(history, "host down "+name), strings.Count(history, "host up "+name); down < 2 || up != down {
+			t.Errorf("%s began %d maintenances and ended %d, want one for each restart: %s", name, down, up, history)
+		}
+	}
 	if _, err := h1.try("suffrage", "host", "invite"); err != nil {
 		t.Error(err)
 	}
