@@ -1,11 +1,18 @@
 package main
 
 import (
+	"fmt"
+	"os"
+
 	"github.com/spf13/cobra"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"suffrage/internal/action"
+	"suffrage/internal/config"
 	"suffrage/internal/fleet"
+	"suffrage/internal/settings"
+	"suffrage/internal/setup"
+	"suffrage/internal/view"
 )
 
 func newClusterCmd() *cobra.Command {
@@ -60,4 +67,65 @@ settings.`,
 			return printResultf(c, map[string]string{"cluster_version": r.Version}, "no downgrade is open; the cluster's version is %s\n", r.Version)
 		}),
 	}
+}
+
+func newClusterReaddressCmd() *cobra.Command {
+	c := &cobra.Command{
+		Use:   "readdress",
+		Short: "Give this host its new address, also in its etcd datastore",
+		Long: `Use this after hosts got new addresses, for example after a change of subnet. Run it on
+each of them, first on the one on which 'suffrage init' was typed. A host without a vote
+follows its address by itself within minutes.
+
+It tells the fleet's authority the new address and gets a new certificate. On a host with
+a vote it then stops etcd, writes the new addresses of all members, and starts it. If
+most voters still answer, it tells them the new address instead: do one host after the
+other. Votes and data stay as they are.
+
+In a fleet without a signed list, first correct the roster, the settings and the
+certificates. Then run this on every host while its member is stopped.
+
+Exit codes: 0 written, or nothing to write; 1 nothing was changed, because the member
+runs, a host was not found, or the authority does not answer; 2 wrong options or settings,
+or not root.`,
+		Example: "  sudo suffrage cluster readdress\n  sudo suffrage cluster readdress --authority 10.2.0.1",
+		Args:    cobra.NoArgs,
+		RunE: func(c *cobra.Command, _ []string) error {
+			s, err := settings.Load(configPath(c))
+			if err != nil {
+				return err
+			}
+			if _, _, listed := s.ListEntry(); listed {
+				if os.Geteuid() != 0 {
+					return config.Invalid(fmt.Errorf("only root can move a host: sudo %s", c.CommandPath()))
+				}
+				to, err := setup.Readdress(c.Context(), s, c.Flag("address").Value.String(), c.Flag("authority").Value.String(), progressOf(c))
+				if err != nil {
+					return err
+				}
+				return printResultf(c, map[string]any{"host": s.Host, "address": to}, "%s is at %s\n", s.Host, to)
+			}
+			moved, err := setup.RewriteDatastore(s)
+			if err != nil {
+				return err
+			}
+			if wantsJSON(c) {
+				written := map[string]string{}
+				for _, l := range moved {
+					written[l.ID] = l.PeerURLs[0]
+				}
+				return view.WriteJSON(c.OutOrStdout(), map[string]any{"members": written})
+			}
+			if len(moved) == 0 {
+				fmt.Fprintln(c.OutOrStdout(), "nothing to write: every member is listed at the address of a host")
+			}
+			for _, l := range moved {
+				fmt.Fprintf(c.OutOrStdout(), "%s is at %s\n", l.Name, l.PeerURLs[0])
+			}
+			return nil
+		},
+	}
+	c.Flags().String("address", "", "this host's new address (default: detected)")
+	c.Flags().String("authority", "", "new address of the host with the fleet's authority, if that has moved too")
+	return c
 }

@@ -72,7 +72,7 @@ func TestRestoreStartsNoWork(t *testing.T) {
 			Begun: now, For: fitness.Duration(time.Hour), State: membership.RolloutRuns, Hosts: []membership.RolloutHost{{Host: "h1"}}})
 		down := membership.Downtime{Host: "h1", By: "r", Task: "run upgrade", Since: now, Until: now.Add(time.Hour)}
 		check(errors.Join(err, etcd.TakeDown(ctx, f.KV, nil, down), etcd.PutRequest(ctx, f.KV, membership.Request{Target: 3, By: "anna", At: now})))
-		if task, err := downtimeTask(ctx, f.Settings, down.ID()); err != nil || task != down.Task {
+		if task, err := fleet.DowntimeTask(ctx, f.Settings, down.ID()); err != nil || task != down.Task {
 			t.Fatalf("the agent's task before the restore: %q, %v", task, err)
 		}
 
@@ -83,7 +83,7 @@ func TestRestoreStartsNoWork(t *testing.T) {
 		}
 		controllerRound()
 		write(150)
-		if task, err := downtimeTask(ctx, f.Settings, down.ID()); err == nil || accepted(observe(ctx), nil) {
+		if task, err := fleet.DowntimeTask(ctx, f.Settings, down.ID()); err == nil || accepted(observe(ctx), nil) {
 			t.Fatalf("the restore is forgotten when the log has grown; the agent's task: %q, %v", task, err)
 		}
 
@@ -92,7 +92,7 @@ func TestRestoreStartsNoWork(t *testing.T) {
 		check(err)
 		q, err := etcd.LoadRequest(ctx, f.KV)
 		check(err)
-		task, err := downtimeTask(ctx, f.Settings, down.ID())
+		task, err := fleet.DowntimeTask(ctx, f.Settings, down.ID())
 		check(err)
 		if r.State != membership.RolloutStopped || q != nil || task != "" || !accepted(observe(ctx), nil) {
 			t.Errorf("after accept: rollout %s, request %v, task %q", r.State, q, task)

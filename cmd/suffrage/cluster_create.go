@@ -11,7 +11,7 @@ import (
 
 	"suffrage/internal/config"
 	"suffrage/internal/founding"
-	"suffrage/internal/member"
+	"suffrage/internal/setup"
 	"suffrage/internal/view"
 	"suffrage/membership/host"
 )
@@ -46,7 +46,7 @@ settings, or not confirmed.`,
 }
 
 func createCluster(c *cobra.Command, _ []string) error {
-	f, m, agents, err := openFounder(c)
+	f, m, agents, err := setup.OpenFounder(configPath(c), c.CommandPath())
 	if err != nil {
 		return err
 	}
@@ -54,7 +54,7 @@ func createCluster(c *cobra.Command, _ []string) error {
 	if m.InitialCluster[f.Host] == "" {
 		return config.Invalid(fmt.Errorf("%s: member.initial_cluster does not name %s. It lists the first members; other hosts join later", configPath(c), f.Host))
 	}
-	if err := onePeerURL(m); err != nil {
+	if err := setup.CheckPeerURL(m); err != nil {
 		return config.Invalid(fmt.Errorf("%s: %w", configPath(c), err))
 	}
 	stop := noteSlow(c, "Waiting for the other hosts")
@@ -89,14 +89,6 @@ func createCluster(c *cobra.Command, _ []string) error {
 	return nil
 }
 
-// onePeerURL refuses a first member that the settings give two peer URLs.
-func onePeerURL(m member.Config) error {
-	if self := m.InitialCluster[m.Name]; self != "" && self != m.AdvertisePeer {
-		return fmt.Errorf("member.initial_cluster gives %s the peer URL %s, member.advertise_peer is %s: they must be equal", m.Name, self, m.AdvertisePeer)
-	}
-	return nil
-}
-
 // foundingFailed says how far it came, and of a reset that was begun how to give it up:
 // the cluster that it was to replace may be back by now, and waits.
 func foundingFailed(c *cobra.Command, f founding.Founder, p founding.Plan, err error) error {
@@ -109,4 +101,18 @@ func foundingFailed(c *cobra.Command, f founding.Founder, p founding.Plan, err e
 	}
 	return fmt.Errorf("%w\n%s", err, view.Wrap(fmt.Sprintf("Until the reset is complete, no member starts on %s, and members of the old cluster wait. To keep the old cluster instead: move %s aside, put the old datastore back there, then remove %s (docs/recovery.md).",
 		f.Host, f.Datastore, filepath.Join(f.Data, "cluster.json")), ""))
+}
+
+// refusedFounding prints a plan that was refused, and is the command's error.
+func refusedFounding(c *cobra.Command, p founding.Plan) error {
+	if wantsJSON(c) {
+		if err := view.WriteJSON(c.OutOrStdout(), p); err != nil {
+			return err
+		}
+	}
+	var text strings.Builder
+	for _, r := range p.Refusals {
+		fmt.Fprintf(&text, "\n%s\n%s", view.Wrap(r.String(), "  "), view.Wrap("→ "+r.Next, "    "))
+	}
+	return fmt.Errorf("nothing was changed: cluster %s is refused:%s", p.By, text.String())
 }

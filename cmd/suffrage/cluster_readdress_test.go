@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"suffrage/internal/daemon"
 	"suffrage/internal/member"
 )
 
@@ -28,7 +29,7 @@ func TestReaddress(t *testing.T) {
 	}
 	warned := func() string {
 		var said bytes.Buffer
-		if err := checkDatastoreOwner(s, m, slog.New(slog.NewTextHandler(&said, nil))); err != nil {
+		if err := daemon.CheckDatastoreOwner(s, m, slog.New(slog.NewTextHandler(&said, nil))); err != nil {
 			t.Fatalf("it may start: %v", err)
 		}
 		return said.String()

@@ -10,6 +10,7 @@ import (
 
 	"suffrage/internal/config"
 	"suffrage/internal/founding"
+	"suffrage/internal/setup"
 	"suffrage/internal/view"
 	"suffrage/snapshots"
 )
@@ -72,7 +73,7 @@ func resetCluster(c *cobra.Command, o founding.ResetOptions) error {
 	if o.Bump > 1<<60 { // snapshots.Restore refuses it too, when the datastore is aside already
 		return config.Invalid(fmt.Errorf("--bump-revision %d: it must be at most %d", o.Bump, int64(1<<60)))
 	}
-	f, _, agents, err := openFounder(c)
+	f, _, agents, err := setup.OpenFounder(configPath(c), c.CommandPath())
 	if err != nil {
 		return err
 	}

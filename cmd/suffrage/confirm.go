@@ -82,3 +82,7 @@ func typing(c *cobra.Command, read func() string) string {
 		return ""
 	}
 }
+
+func confirmFlag(c *cobra.Command) {
+	c.Flags().String("confirm", "", "confirm with the exact text that the command shows, for scripts")
+}

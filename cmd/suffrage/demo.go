@@ -12,32 +12,13 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	clientv3 "go.etcd.io/etcd/client/v3"
 	"golang.org/x/term"
 
 	"suffrage/fitness"
 	"suffrage/internal/config"
 	"suffrage/internal/demo"
-	"suffrage/internal/settings"
 	"suffrage/internal/view"
-	"suffrage/lease"
-	leaseetcd "suffrage/lease/etcd"
 	"suffrage/membership"
-	"suffrage/membership/etcd"
-)
-
-// The demo's limits. Five hosts share one disk and a few cores with whatever
-// else runs there, so the limits of etcd's guidance would judge the machine and
-// not the demo. Measured on two cores with a Go build beside the demo: p99 of
-// wal_fsync up to 50 ms, of backend_commit up to 59 ms; the rest is for disks
-// that are slower than that one. Round trips keep etcd's limits.
-const (
-	demoWALFsync      = 200 * time.Millisecond
-	demoBackendCommit = 500 * time.Millisecond
-	// A learner is given up, and nothing new is started, for this long: five
-	// minutes on real hosts, of which nobody would wait for the second swap here.
-	demoStallTime = 30 * time.Second
-	demoQuota     = 256 << 20 // bytes, of each member's database and of memory to be left
 )
 
 func newDemoCmd() *cobra.Command {
@@ -83,7 +64,7 @@ Exit codes: 0 --until was reached, or you stopped a demo without --until; 1
 	f.StringVar(&until, "until", "", "when to end: decision, steady, swap, led or stopped")
 	f.IntVar(&o.Hosts, "hosts", 5, "number of hosts, 3 to 6")
 	f.IntVar(&o.Voters, "voters", 3, "number of voters at the start")
-	f.DurationVar(&o.StallTime, "stall-time", demoStallTime, "controller.stall_time; the cooldown between two operations is this plus a window")
+	f.DurationVar(&o.StallTime, "stall-time", demo.DefaultStallTime, "controller.stall_time; the cooldown between two operations is this plus a window")
 	f.StringVar(&mode, "mode", "", "active or dry-run (default active; with --until decision or steady dry-run)")
 	f.DurationVar(&o.For, "for", 0, "give up after this long (default with --until: 2m and 12 windows)")
 	f.StringVar(&o.Dir, "dir", "", "new or empty directory for the fleet, kept at the end (default: a temporary one)")
@@ -178,10 +159,7 @@ func runDemo(c *cobra.Command, o demo.Options) error {
 	}
 	o.Program = program
 	o.SlowExec = []string{program, "demo", "slow-exec"}
-	o.Configure = func(f *demo.Fleet, h demo.Host) (any, error) { return demoSettings(f, h, o) }
-	o.Mark = markAll
-	o.Client = demoClient
-	o.Ended, o.Lead, o.Led = demoEnded, demoLead, demoLed
+	demo.UseRealFleet(&o)
 	o.Hints = demoHints
 	o.Progress, _ = overwritten(c.ErrOrStderr())
 	o.Width = func() int {
@@ -239,31 +217,6 @@ func printSwap(c *cobra.Command, r demo.Result) error {
 	return nil
 }
 
-// demoClient is a client of the demo's etcd, as any program on h1 would have it.
-func demoClient(f *demo.Fleet) (*clientv3.Client, error) {
-	s, err := demoSettings(f, f.Hosts[0], demo.Options{Period: 50 * time.Millisecond})
-	if err != nil {
-		return nil, err
-	}
-	return s.Etcd.Client()
-}
-
-// demoEnded gives the newest operation that ended.
-func demoEnded(ctx context.Context, f *demo.Fleet) (*membership.Operation, error) {
-	client, err := demoClient(f)
-	if err != nil {
-		return nil, err
-	}
-	defer client.Close()
-	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
-	defer cancel()
-	ops, err := etcd.Operations(ctx, client, 1)
-	if err != nil || len(ops) == 0 {
-		return nil, err
-	}
-	return &ops[0], nil
-}
-
 // listened writes for as long as somebody reads.
 type listened struct {
 	w    io.Writer
@@ -278,88 +231,6 @@ func (l *listened) Write(p []byte) (int, error) {
 	return n, err
 }
 
-// demoSettings is the settings file of one host, the same as on a real one but
-// for addresses, limits and speed.
-func demoSettings(f *demo.Fleet, h demo.Host, o demo.Options) (settings.Settings, error) {
-	s, period := settings.Default(), o.Period
-	if o.Active {
-		s.Controller.Mode = membership.Active
-	}
-	s.Controller.Soak = fitness.Duration(3 * time.Second)
-	if o.StallTime > 0 { // a client of the demo's has no need of it
-		s.Controller.StallTime = fitness.Duration(o.StallTime)
-	}
-	s.Controller.Lease = lease.Config{Duration: fitness.Duration(15 * time.Second), Renew: fitness.Duration(time.Second)}
-	s.Host, s.Dir, s.Data = h.Name, h.Dir, h.Path(demo.DataDir)
-
-	s.Agent.Listen = fmt.Sprintf("%s:%d", h.Real, demo.AgentPort)
-	s.Agent.Metrics = fmt.Sprintf("%s:%d", h.Real, demo.AgentMetricsPort)
-	s.Agent.MemberMetrics = fmt.Sprintf("http://%s:%d/metrics", h.Real, demo.MemberMetricsPort)
-	s.Agent.Zone = h.Zone
-	s.Agent.Unit = h.Path(demo.UnitSocket)
-	s.Agent.Period = fitness.Duration(period)
-	s.Agent.PingTimeout = fitness.Duration(min(20*period, time.Second))
-
-	s.Etcd.Endpoints = f.ClientURLs()
-	s.Etcd.CA, s.Etcd.Cert, s.Etcd.Key = h.Path(demo.CAFile), h.Path(demo.CertFile), h.Path(demo.KeyFile)
-
-	s.Member.Name, s.Member.DataDir = h.Name, h.Path("data/etcd")
-	s.Member.CA, s.Member.Cert, s.Member.Key = s.Etcd.CA, s.Etcd.Cert, s.Etcd.Key
-	s.Member.ListenPeer = fmt.Sprintf("https://%s:%d", h.Real, demo.PeerPort)
-	s.Member.AdvertisePeer = fmt.Sprintf("https://%s:%d", h.Mesh, demo.PeerPort)
-	s.Member.ListenClient = fmt.Sprintf("https://%s:%d", h.Mesh, demo.ClientPort)
-	s.Member.AdvertiseClient = s.Member.ListenClient
-	s.Member.InitialCluster = f.InitialCluster()
-	s.Member.Metrics = fmt.Sprintf("http://%s:%d", h.Real, demo.MemberMetricsPort)
-	s.Member.Quota = demoQuota
-
-	// The demo goes the same way at any hour.
-	s.Snapshots.At = []string{}
-
-	s.Controller.Metrics = fmt.Sprintf("%s:%d", h.Real, demo.ControllerMetricsPort)
-	s.Controller.Page.Listen = fmt.Sprintf("%s:%d", h.Real, demo.PagePort)
-	s.Controller.Page.Writes = true // a fleet to try things on
-	s.Controller.Round = fitness.Duration(max(period, min(10*period, time.Second)))
-	s.Controller.Limits.WALFsync = fitness.Duration(demoWALFsync)
-	s.Controller.Limits.BackendCommit = fitness.Duration(demoBackendCommit)
-	s.Controller.Limits.StorageQuota = demoQuota
-	s.Controller.Limits.MemoryUsedMax = 1
-	return s, s.Validate()
-}
-
-// markAll makes every host eligible, as an owner would with
-// `suffrage host eligible`.
-func markAll(ctx context.Context, f *demo.Fleet) error {
-	s, err := demoSettings(f, f.Hosts[0], demo.Options{Period: 50 * time.Millisecond})
-	if err != nil {
-		return err
-	}
-	client, err := s.Etcd.Client()
-	if err != nil {
-		return err
-	}
-	defer client.Close()
-	const timeout = 5 * time.Second // for each write: on a busy machine all together take longer
-	for _, h := range f.Hosts {
-		ctx, cancel := context.WithTimeout(ctx, timeout)
-		_, err := etcd.UpdateMark(ctx, client, h.Name, func(m membership.Mark) (membership.Mark, error) {
-			m.Eligible = &membership.Say{Value: true, By: "demo", At: time.Now().UTC(), Reason: "all hosts of the demo may vote"}
-			return m, nil
-		})
-		cancel()
-		if err != nil {
-			return err
-		}
-	}
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
-	// The Lease of a new cluster is free from the start.
-	if err := lease.Create(ctx, leaseetcd.New(client), s.Controller.Lease.Duration); err != nil && !errors.Is(err, lease.ErrConflict) {
-		return err
-	}
-	return nil
-}
-
 func demoHints(f *demo.Fleet) string {
 	h := f.Hosts[0]
 	cfg := "--config " + h.Path(demo.ConfigFile)
@@ -369,4 +240,21 @@ func demoHints(f *demo.Fleet) string {
 	}
 	return fmt.Sprintf(`         Ctrl-C stops everything. To look at the fleet from another terminal:
            %s status %s`, program, cfg)
+}
+
+// DemoLed is a leader move, and what a client saw that wrote all the time.
+type DemoLed struct {
+	From         string  `json:"from"`
+	To           string  `json:"to"`
+	Before       float64 `json:"median_write_ms_before"`
+	After        float64 `json:"median_write_ms_after"`
+	Writes       int     `json:"writes"`
+	FailedWrites int     `json:"failed_writes"`
+}
+
+func printLed(c *cobra.Command, r demo.Result) error {
+	ms := func(d time.Duration) float64 { return float64(d.Microseconds()) / 1000 }
+	out := DemoLed{r.Led.From, r.Led.To, ms(r.Before), ms(r.After), r.Writes.Writes, r.Writes.Failed}
+	return printResultf(c, out, "the median write took %.0f ms with %s as the leader, and takes %.0f ms with %s; %d of %d writes failed\n",
+		out.Before, out.From, out.After, out.To, out.FailedWrites, out.Writes)
 }

@@ -185,7 +185,7 @@ func TestDemoSettingsAreValid(t *testing.T) {
 		}
 		defer f.Close()
 		if err := f.Write(func(f *demo.Fleet, h demo.Host) (any, error) {
-			return demoSettings(f, h, demo.Options{Period: period, Active: period > 50*time.Millisecond})
+			return demo.HostSettings(f, h, demo.Options{Period: period, Active: period > 50*time.Millisecond})
 		}); err != nil {
 			t.Fatal(err)
 		}
@@ -197,7 +197,7 @@ func TestDemoSettingsAreValid(t *testing.T) {
 			if err := root.Execute(); err != nil {
 				t.Errorf("period %v, %s: %v\n%s", period, h.Name, err, out.String())
 			}
-			s, err := demoSettings(f, h, demo.Options{Period: period})
+			s, err := demo.HostSettings(f, h, demo.Options{Period: period})
 			if err != nil {
 				t.Error(err)
 			}

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"suffrage/fitness"
+	"suffrage/internal/daemon"
 	"suffrage/internal/fleetlock"
 	"suffrage/internal/member/membertest"
 	"suffrage/internal/view"
@@ -128,14 +129,14 @@ func TestHostDownOnPlainEtcd(t *testing.T) {
 
 	// A system that updates itself shares the one place with people. Who waits is next.
 	is(exitUsage, "--wait -1s", "host", "down", "h2", "--wait", "-1s")
-	u := updater{c.settings, slog.New(slog.DiscardHandler)}
+	u := daemon.FleetLock{Config: c.settings, Log: slog.New(slog.DiscardHandler)}
 	ask := func(want int, path, says string) {
 		t.Helper()
 		r := httptest.NewRequest("POST", path, strings.NewReader(`{"client_params":{"id":"h2","group":"default"}}`))
 		r.Host = "127.0.0.1:7405"
 		r.Header.Set("fleet-lock-protocol", "true")
 		w := httptest.NewRecorder()
-		fleetlock.Handler(u, u.log).ServeHTTP(w, r.WithContext(t.Context()))
+		fleetlock.Handler(u, u.Log).ServeHTTP(w, r.WithContext(t.Context()))
 		if w.Code != want || !strings.Contains(w.Body.String(), says) {
 			t.Errorf("%s: %d %s, want %d and %q", path, w.Code, w.Body, want, says)
 		}

@@ -1,17 +1,14 @@
 package main
 
 import (
-	"errors"
 	"fmt"
-	"io/fs"
-	"os"
-	"path/filepath"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"suffrage/internal/identity"
 	"suffrage/internal/settings"
+	"suffrage/internal/setup"
 	"suffrage/internal/standby"
 )
 
@@ -46,7 +43,7 @@ refused.`,
 			if err != nil {
 				return err
 			}
-			until, err := issueDatastore(f.dir, f.kept(), host.Name, validity, anew)
+			until, err := setup.IssueDatastoreCert(f.dir, f.kept(), host.Name, validity, anew)
 			if err != nil {
 				return err
 			}
@@ -74,47 +71,4 @@ func (f *hostFiles) renewer() string {
 		return "run this command again before then"
 	}
 	return "the agent renews it"
-}
-
-// issueDatastore writes the two files, each at once: a client may read them at any
-// moment. Between a new key and its certificate nothing fits, for a moment.
-func issueDatastore(dir, kept, host string, validity time.Duration, anew bool) (until time.Time, err error) {
-	keyPath := filepath.Join(dir, settings.DatastoreKey)
-	key, err := identity.LoadKey(keyPath)
-	if anew || errors.Is(err, fs.ErrNotExist) {
-		fresh := keyPath + ".new"
-		if key, err = identity.GenerateKey(); err != nil {
-			return until, err
-		}
-		if err := os.Remove(fresh); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return until, fmt.Errorf("identity: issue for the datastore: %w", err)
-		}
-		if err := key.Save(fresh); err != nil {
-			return until, err
-		}
-		if err := os.Rename(fresh, keyPath); err != nil {
-			return until, fmt.Errorf("identity: issue for the datastore: %w", err)
-		}
-	} else if err != nil {
-		return until, err
-	}
-	text, err := identity.Datastore(key, host, validity)
-	if err != nil {
-		return until, err
-	}
-	cert, err := identity.ParseCertificate(text)
-	if err != nil {
-		return until, err
-	}
-	certPath := filepath.Join(dir, settings.DatastoreCert)
-	if kept == "" {
-		err = identity.ReplaceFile(certPath, text, 0o644)
-	} else if err = identity.ReplaceFile(filepath.Join(kept, settings.DatastoreCert), text, 0o644); err == nil {
-		_ = os.Remove(certPath + ".new") // what an interruption left
-		err = errors.Join(os.Symlink(filepath.Join(kept, settings.DatastoreCert), certPath+".new"), os.Rename(certPath+".new", certPath))
-	}
-	if err != nil {
-		return until, fmt.Errorf("identity: issue for the datastore: %w", err)
-	}
-	return cert.NotAfter.UTC(), nil
 }

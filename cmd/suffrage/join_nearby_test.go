@@ -17,6 +17,7 @@ import (
 	"suffrage/internal/admission"
 	"suffrage/internal/identity"
 	"suffrage/internal/member/membertest"
+	"suffrage/internal/view"
 )
 
 // TestJoinListsFleets: an authority on one host, and a new host on the same local network. Both are network namespaces
@@ -82,7 +83,7 @@ func TestJoinListsFleets(t *testing.T) {
 				t.Errorf("the authority ended with %d: %s", code, &said)
 			}
 		}
-		for admission.Command(ctx, dir, "pending", admission.Wish{}, &admission.Open{}) != nil {
+		for admission.Command(ctx, dir, "pending", admission.OwnerRequest{}, &admission.Open{}) != nil {
 			if len(ended) > 0 {
 				t.Fatalf("the authority ended: %s", &said)
 			}
@@ -100,8 +101,8 @@ func TestJoinListsFleets(t *testing.T) {
 
 	defer serve("host: h1\nauthority: {announce: true}\n")()
 	out, errs, code = join("-o", "json")
-	var got []NearbyFleet
-	want := NearbyFleet{"h1", "192.168.77.1", authority.Key().Fingerprint(), "sudo suffrage join 192.168.77.1"}
+	var got []view.NearbyFleet
+	want := view.NearbyFleet{Host: "h1", Address: "192.168.77.1", Fingerprint: authority.Key().Fingerprint(), Next: "sudo suffrage join 192.168.77.1"}
 	if err := json.Unmarshal([]byte(out), &got); err != nil || code != exitOK || len(got) != 1 || got[0] != want {
 		t.Errorf("announced: code %d, %v, %s%s", code, err, out, errs)
 	}

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"suffrage/internal/demo"
 	"suffrage/internal/view"
 	"suffrage/membership"
 )
@@ -20,7 +21,7 @@ func TestFleetLeads(t *testing.T) {
 	f.start("--until", "stopped", "--hosts", "3", "--slow", "h3=150ms", "--mode", "dry-run")
 	f.wait("h3 leads, as it may after any election", func() bool {
 		s := run1[view.Status](f, "h1", "status")
-		return s.Leader == "h3" || forceLeader(t.Context(), f.settings("h1"), "h3") == nil
+		return s.Leader == "h3" || demo.ForceLeader(t.Context(), f.settings("h1"), "h3") == nil
 	})
 	said := f.until("a leader move is proposed", "h1", func(s view.Status) bool {
 		return s.Leader == "h3" && s.Decision.Leadership != nil && s.Decision.Leadership.Move != nil

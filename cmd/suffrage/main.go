@@ -1,7 +1,6 @@
 // Suffrage moves etcd votes between hosts by measured health.
 //
-// This package is the wiring and nothing else: one file per subcommand, which
-// reads the settings, makes the parts and ties them together.
+// This package has the flags, help texts, prompts and exit codes. CONTRIBUTING.md has a map of the rest.
 package main
 
 import (
@@ -18,6 +17,7 @@ import (
 
 	"suffrage/internal/action"
 	"suffrage/internal/config"
+	"suffrage/internal/daemon"
 	"suffrage/internal/settings"
 	"suffrage/internal/version"
 )
@@ -91,6 +91,8 @@ func exitCode(err error) int {
 		return exit.code
 	case errors.As(err, new(config.InvalidError)):
 		return exitUsage
+	case errors.As(err, new(daemon.FencedError)):
+		return exitFenced
 	}
 	return exitFailed
 }

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"net/netip"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -11,10 +10,6 @@ import (
 	"time"
 
 	"go.uber.org/goleak"
-
-	"suffrage/internal/identity"
-	"suffrage/internal/member"
-	"suffrage/internal/settings"
 )
 
 // Somebody copied the disk of h1 to h4: with h1's datastore h4 would be h1.
@@ -65,30 +60,4 @@ func TestCopiedDatastore(t *testing.T) {
 		out, _, code := f.suffrage("h1", "status")
 		return code == exitOK && !strings.Contains(out, "identity-mismatch")
 	})
-}
-
-func TestOwnerOfADatastore(t *testing.T) {
-	var hosts []identity.RosterHost
-	for i, name := range []string{"h1", "h2", "h4"} {
-		hosts = append(hosts, identity.RosterHost{Name: name, Address: netip.AddrFrom4([4]byte{10, 0, 0, byte(i + 1)}), Fingerprint: identity.Fingerprint{byte(i + 1)}})
-	}
-	roster, err := identity.NewRoster(hosts)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, c := range []struct{ name, url, want, why string }{
-		{"h4", "https://10.0.0.3:2380", "h4", "its own"},
-		{"old", "https://10.0.0.3:2380", "h4", "the host has another name now; its address says who it is"},
-		{"h2", "https://10.0.0.2:2380", "h2", "a copy"},
-		{"h4", "https://10.0.0.2:2380", "h2", "a copy that was started: etcd has written the name of this host into it"},
-		{"h4", "https://192.168.1.3:2380", "h4", "all addresses have changed"},
-		{"h2", "https://192.168.1.2:2380", "h2", "a copy, and all addresses have changed"},
-		{"default", "https://192.168.1.3:2380", "", "somebody else made this member"},
-		{"h4", "https://etcd-4.example:2380", "h4", "a name, which the roster cannot tell"},
-	} {
-		listed := member.Listed{Name: c.name, PeerURLs: []string{c.url}}
-		if got := ownerOf(settings.Settings{Host: "h4"}, listed, "h4", roster); got != c.want {
-			t.Errorf("%s at %s: got %q, want %q: %s", c.name, c.url, got, c.want, c.why)
-		}
-	}
 }

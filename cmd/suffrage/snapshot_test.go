@@ -6,14 +6,11 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io/fs"
-	"log/slog"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
-	"github.com/prometheus/client_golang/prometheus"
 	"github.com/spf13/cobra"
 
 	"suffrage/internal/identity"
@@ -188,21 +185,5 @@ func TestSnapshotCommands(t *testing.T) {
 	}
 	if stdout, _, code := snapshotRun(t, with("list", "--verify")...); code != exitFailed || !strings.Contains(stdout, "BAD") || !strings.Contains(stdout, "\ncut.db\n  it has 100 bytes") {
 		t.Errorf("list --verify with a bad file: exit %d: %s", code, stdout)
-	}
-}
-
-// What a killed save left is gone once the agent has started.
-func TestAgentRemovesUnfinishedSnapshots(t *testing.T) {
-	s := settings.Default()
-	s.Snapshots.Dir = t.TempDir()
-	left := filepath.Join(s.Snapshots.Dir, "20260101T000000Z_h1_.partial")
-	if err := os.WriteFile(left, make([]byte, 1<<20), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := newSnapshotKeeper(s, nil, prometheus.NewRegistry(), slog.New(slog.DiscardHandler)); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := os.Stat(left); !errors.Is(err, fs.ErrNotExist) {
-		t.Errorf("%s is still there: %v", left, err)
 	}
 }

@@ -3,23 +3,18 @@ package main
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
-	"slices"
-	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
 
-	"suffrage/fitness"
-	"suffrage/internal/agent"
 	"suffrage/internal/config"
-	"suffrage/internal/founding"
-	"suffrage/internal/identity"
+	"suffrage/internal/fleet"
 	"suffrage/internal/settings"
+	"suffrage/internal/setup"
 	"suffrage/internal/standby"
-	"suffrage/internal/version"
 	"suffrage/internal/view"
-	"suffrage/membership/host"
 )
 
 func newStandbyCmd() *cobra.Command {
@@ -47,7 +42,7 @@ Exit codes: 0 every check is ok; 1 one is not; 2 wrong arguments or settings.`,
 		Example: "  sudo suffrage standby check\n  suffrage standby check -o json",
 		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			h, err := standbyOf(c)
+			h, err := setup.LoadStandby(configPath(c))
 			if err != nil {
 				return err
 			}
@@ -67,7 +62,7 @@ func newStandbyAgentSettingsCmd() *cobra.Command {
 		Hidden: true,
 		Args:   cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			h, err := standbyOf(c)
+			h, err := setup.LoadStandby(configPath(c))
 			if err != nil {
 				return err
 			}
@@ -92,99 +87,107 @@ func printChecks(c *cobra.Command, name string, checks []standby.Check) error {
 	return nil
 }
 
-// standbyOf is this host with whatever is wrong with its settings.
-func standbyOf(c *cobra.Command) (standby.Host, error) {
-	path := configPath(c)
-	s, err := settings.Read(path)
-	if err != nil {
-		return standby.Host{}, config.Invalid(err)
-	}
-	s.Complete()
-	key, roster, problems := checkIdentity(s)
-	h := standbyHost(s, roster)
-	h.Config = path
-	for _, e := range problems {
-		h.Problems = append(h.Problems, e.Error())
-	}
-	if key != nil && roster != nil {
-		agents := agent.NewClient(key, func() *identity.Roster { return roster })
-		h.Report = func(ctx context.Context) (fitness.Report, error) {
-			defer agents.Close()
-			return agents.Pull(ctx, s.Host, 0)
-		}
-		h.Report = once(h.Report)
-		h.ServerSettings = func(ctx context.Context) []map[string]string { return serverSettings(ctx, s, key, roster) }
-	}
-	return h, nil
-}
+func newStandbyPrepareCmd() *cobra.Command {
+	var dry bool
+	c := &cobra.Command{
+		Use:   "prepare",
+		Short: "Install the services and files that a standby needs",
+		Long: `Creates the data directory, installs the systemd units, enables them at boot, and
+permits the agent to start and stop etcd. It also fences the host, so that etcd
+cannot start before the host gets a vote. Hosts that vote, or are in
+member.initial_cluster, are not fenced.
 
-// serverSettings returns the cluster-wide K3s settings of the other servers whose agents answer.
-func serverSettings(ctx context.Context, s settings.Settings, key *identity.Key, roster *identity.Roster) []map[string]string {
-	ctx, cancel := context.WithTimeout(ctx, s.Controller.HostTimeout.Std())
-	defer cancel()
-	agents := agent.NewClient(key, func() *identity.Roster { return roster })
-	defer agents.Close()
-	settings := make([]map[string]string, roster.Len())
-	var all sync.WaitGroup
-	for i, h := range roster.Hosts() {
-		all.Go(func() {
-			if r, err := agents.Pull(ctx, h.Name, 0); err == nil && r.Facts.Server != nil && r.Facts.Server.Datastore {
-				settings[i] = r.Facts.K3sSettings
+It starts nothing and makes no keys or certificates. At the end it lists what is
+still missing. You can run it again at any time. suffrage standby remove undoes it,
+with the old files in /var/lib/suffrage-standby.
+
+Exit codes: 0 done, or nothing to do; 1 something could not be done, with the
+reason; 2 wrong arguments or settings.`,
+		Example: "  suffrage standby prepare --dry-run\n  sudo suffrage standby prepare",
+		Args:    cobra.NoArgs,
+		RunE: func(c *cobra.Command, _ []string) error {
+			h, err := setup.LoadStandby(configPath(c))
+			if err != nil {
+				return err
 			}
-		})
+			defer noteSlow(c, "Installing, and checking what is missing")()
+			did, err := h.Prepare(c.Context(), dry)
+			out := view.StandbyDone{Host: h.Entry.Name, DryRun: dry, Did: did}
+			if err == nil && !dry {
+				for _, k := range h.Check(c.Context()) {
+					if k.State != standby.OK {
+						out.Lacks = append(out.Lacks, k)
+					}
+				}
+			}
+			if err := printDone(c, out, err); err != nil {
+				return err
+			}
+			if len(out.Lacks) > 0 && !wantsJSON(c) {
+				fmt.Fprintln(c.OutOrStdout(), "\nleft to do:")
+				for _, k := range out.Lacks {
+					view.PrintCheck(c.OutOrStdout(), k)
+				}
+			}
+			return nil
+		},
 	}
-	all.Wait()
-	return slices.DeleteFunc(settings, func(m map[string]string) bool { return m == nil })
+	c.Flags().BoolVar(&dry, "dry-run", false, "only show what would be done")
+	return c
 }
 
-// once asks one time.
-func once(ask func(context.Context) (fitness.Report, error)) func(context.Context) (fitness.Report, error) {
-	var first sync.Once
-	var r fitness.Report
-	var err error
-	return func(ctx context.Context) (fitness.Report, error) {
-		first.Do(func() { r, err = ask(ctx) })
-		return r, err
+func newStandbyRemoveCmd() *cobra.Command {
+	var dry bool
+	c := &cobra.Command{
+		Use:   "remove",
+		Short: "Undo standby prepare on this host",
+		Long: `Stops the agent and the controller and restores the units, drop-ins and boot
+settings from before the first suffrage standby prepare. Nothing is deleted: the
+datastore and other new data move to DATA.removed-TIME. Files that you changed later
+are kept, and the command lists them. K3s's server will not start at boot, because it
+would join the cluster again.
+
+The command refuses while this host is a member of etcd, or if it cannot read the
+member list.
+
+Exit codes: 0 done, or nothing to do; 1 refused, or something could not be done,
+with the reason; 2 wrong arguments or settings.`,
+		Example: "  sudo suffrage standby remove --dry-run\n  sudo suffrage standby remove",
+		Args:    cobra.NoArgs,
+		RunE: func(c *cobra.Command, _ []string) error {
+			h, err := setup.LoadStandby(configPath(c))
+			if err != nil {
+				return err
+			}
+			s, err := settings.Load(configPath(c))
+			if err != nil {
+				return err
+			}
+			defer noteSlow(c, "Checking whether this host is a member, and restoring what was there")()
+			did, err := h.Remove(c.Context(), dry, func(ctx context.Context) (string, error) { return fleet.MemberRole(ctx, s) })
+			return printDone(c, view.StandbyDone{Host: h.Entry.Name, DryRun: dry, Did: did}, err)
+		},
 	}
+	c.Flags().BoolVar(&dry, "dry-run", false, "only show what would be done")
+	return c
 }
 
-// standbyHost is this host as a standby; without a roster, or where it is not in
-// there, its entry has no address.
-func standbyHost(s settings.Settings, roster *identity.Roster) standby.Host {
-	h := standby.Host{
-		Software: version.This().String(), Dir: s.Dir, Data: s.Data, Records: s.RecordsDir(), Datastore: s.Member.DataDir, Quota: s.Member.Quota, Unit: s.Agent.Unit, Reboot: s.Agent.Reboot, Address: len(s.Address.IP) > 0,
-		Systemd: standby.Bus(""), Identity: founding.Identity, Now: time.Now, Synchronised: standby.Synchronised,
-		Source: standby.Source,
+// printDone says what was done, and gives the error that ended it.
+func printDone(c *cobra.Command, out view.StandbyDone, err error) error {
+	if out.Did == nil {
+		out.Did = []string{}
 	}
-	if h.Quota == 0 {
-		h.Quota = 2 << 30 // etcd's own
+	w := c.OutOrStdout()
+	switch {
+	case wantsJSON(c):
+		return errors.Join(err, view.WriteJSON(w, out))
+	case err == nil && len(out.Did) == 0:
+		fmt.Fprintln(w, "nothing to do")
+	case out.DryRun && len(out.Did) > 0:
+		fmt.Fprintln(w, "would:")
 	}
-	for _, entry := range roster.Hosts() {
-		if entry.Name == s.Host {
-			h.Entry = entry
-		} else {
-			h.Others = append(h.Others, entry.Address)
-		}
+	for _, d := range out.Did {
+		fmt.Fprintln(w, d)
 	}
-	h.Entry.Name = s.Host
-	if s.Agent.Unit != "" && !host.SystemdUnit.MatchString(s.Agent.Unit) {
-		h.Socket = host.Socket(s.Agent.Unit)
-	}
-	if s.Distro().Embedded {
-		h.K3s = &standby.K3s{AgentUnit: s.K3s.AgentUnit, DataDir: s.K3s.DataDir, ConfigDir: s.K3s.ConfigDir}
-		return h
-	}
-	if !s.Distro().MovesVotes {
-		h.External, h.Alone = true, s.Agentless()
-		return h
-	}
-	m, err := s.MemberConfig()
-	if errors.Join(err, config.Under("member", m.Validate())) != nil {
-		h.Entry.Address = identity.RosterHost{}.Address // nothing can be said of its ports and certificates
-		return h
-	}
-	h.Member = m
-	_, h.Founder = m.InitialCluster[s.Host]
-	h.Founder = h.Founder || s.IsFirstVoter()
-	return h
+	return err
 }

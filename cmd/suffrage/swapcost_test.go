@@ -118,13 +118,14 @@ func startCostFleet(t *testing.T, program string, election time.Duration, change
 	dir := filepath.Join(t.TempDir(), "f")
 	f := &costFleet{t: t, owner: &ownersFleet{t: t, program: program, dir: dir}}
 	o := demo.Options{Program: program, Dir: dir, Period: 50 * time.Millisecond, Active: true, Progress: t.Output(),
-		Mark: markAll, Client: demoClient, Ended: demoEnded, Lead: demoLead, Led: demoLed, Width: func() int { return 0 }}
+		Width: func() int { return 0 }}
+	demo.UseRealFleet(&o)
 	for _, c := range change {
 		c(&o)
 	}
 	made := make(chan *demo.Fleet, 5)
 	o.Configure = func(fleet *demo.Fleet, h demo.Host) (any, error) {
-		s, err := demoSettings(fleet, h, o)
+		s, err := demo.HostSettings(fleet, h, o)
 		e := fitness.Duration(election)
 		s.Member.ElectionTimeout, s.Member.Heartbeat = e, e/10
 		s.Controller.Limits.ElectionTimeout = e
@@ -165,7 +166,7 @@ func startCostFleet(t *testing.T, program string, election time.Duration, change
 
 func (f *costFleet) clientOf(hosts ...string) *clientv3.Client {
 	f.t.Helper()
-	s, err := demoSettings(f.fleet, f.fleet.Hosts[0], demo.Options{Period: 50 * time.Millisecond})
+	s, err := demo.HostSettings(f.fleet, f.fleet.Hosts[0], demo.Options{Period: 50 * time.Millisecond})
 	if err != nil {
 		f.t.Fatal(err)
 	}
@@ -262,7 +263,7 @@ func (f *costFleet) lead(name string) {
 
 // moveFrom asks the leader itself: it alone can hand over.
 func (f *costFleet) moveFrom(ctx context.Context, leader string, to uint64) error {
-	s, err := demoSettings(f.fleet, f.fleet.Hosts[0], demo.Options{Period: 50 * time.Millisecond})
+	s, err := demo.HostSettings(f.fleet, f.fleet.Hosts[0], demo.Options{Period: 50 * time.Millisecond})
 	if err != nil {
 		return err
 	}

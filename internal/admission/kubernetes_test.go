@@ -29,7 +29,7 @@ func TestKubernetes(t *testing.T) {
 	r.run(t)
 	code := func() Code {
 		var i Invited
-		if err := r.command(t, "invite", Wish{}, &i); err != nil {
+		if err := r.command(t, "invite", OwnerRequest{}, &i); err != nil {
 			t.Fatal(err)
 		}
 		c, err := ParseCode(i.Code)

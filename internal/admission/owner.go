@@ -38,8 +38,8 @@ type Open struct {
 	Asking      []Asking             `json:"asking"`
 }
 
-// Wish is what a command of the owner is about.
-type Wish struct {
+// OwnerRequest is what a command of the owner is about.
+type OwnerRequest struct {
 	Host        string               `json:"host,omitempty"`
 	Fingerprint identity.Fingerprint `json:"fingerprint,omitzero"`
 	// Founded: the fleet's first cluster was made.
@@ -51,9 +51,9 @@ type Wish struct {
 // Owner answers the commands of the owner, on the Socket.
 func (s *Server) Owner() http.Handler {
 	mux := http.NewServeMux()
-	handle := func(route string, do func(context.Context, Wish) (any, error)) {
+	handle := func(route string, do func(context.Context, OwnerRequest) (any, error)) {
 		mux.HandleFunc(route, func(w http.ResponseWriter, req *http.Request) {
-			var wish Wish
+			var wish OwnerRequest
 			text, err := readAll(req.Body, maxRequest)
 			if err == nil && len(text) > 0 {
 				err = strict.JSON(text, maxRequest, &wish)
@@ -81,7 +81,7 @@ func (s *Server) Owner() http.Handler {
 	return mux
 }
 
-func (s *Server) invite(context.Context, Wish) (any, error) {
+func (s *Server) invite(context.Context, OwnerRequest) (any, error) {
 	c := NewCode(s.authority.Key().Fingerprint())
 	i, err := s.store.Invite(c, time.Now())
 	if err != nil {
@@ -93,12 +93,12 @@ func (s *Server) invite(context.Context, Wish) (any, error) {
 	return Invited{ID: i.ID, Code: c.String(), Until: i.Until, Authority: s.list.Authority.String()}, nil
 }
 
-func (s *Server) pending(context.Context, Wish) (any, error) {
+func (s *Server) pending(context.Context, OwnerRequest) (any, error) {
 	s.store.Forget(time.Now())
 	return Open{Fingerprint: s.authority.Key().Fingerprint(), Invitations: s.store.Invitations, Asking: s.store.Asking}, nil
 }
 
-func (s *Server) admit(_ context.Context, w Wish) (any, error) {
+func (s *Server) admit(_ context.Context, w OwnerRequest) (any, error) {
 	h, err := s.store.Admit(w.Host, w.Fingerprint, time.Now())
 	if err != nil {
 		return nil, err
@@ -111,14 +111,14 @@ func (s *Server) admit(_ context.Context, w Wish) (any, error) {
 	return h, s.saveStore()
 }
 
-func (s *Server) cancel(_ context.Context, w Wish) (any, error) {
+func (s *Server) cancel(_ context.Context, w OwnerRequest) (any, error) {
 	if !s.store.Cancel(w.Host) {
 		return nil, fmt.Errorf("there is no invitation and no host %s: sudo suffrage host pending", w.Host)
 	}
 	return w, s.saveStore()
 }
 
-func (s *Server) remove(ctx context.Context, w Wish) (any, error) {
+func (s *Server) remove(ctx context.Context, w OwnerRequest) (any, error) {
 	err := s.sign(ctx, func(l *identity.List) (bool, error) { return true, Remove(l, w.Host, w.Founded) })
 	if err != nil {
 		return nil, err
@@ -131,7 +131,7 @@ func (s *Server) remove(ctx context.Context, w Wish) (any, error) {
 var ErrNoAuthority = errors.New("the fleet's authority does not run on this host")
 
 // Command gives a command of the owner to the authority on this host.
-func Command(ctx context.Context, dir, name string, w Wish, into any) error {
+func Command(ctx context.Context, dir, name string, w OwnerRequest, into any) error {
 	body, err := json.Marshal(w)
 	if err != nil {
 		return err

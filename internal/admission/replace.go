@@ -30,7 +30,7 @@ type Replacement struct {
 //  2. Once all hosts and all their etcds trust the new authority, it signs in place of the old one, and all hosts
 //     renew their certificates.
 //  3. Once all etcds show a certificate of the new authority, the old one is taken out of ca.crt.
-func (s *Server) replace(ctx context.Context, w Wish) (any, error) {
+func (s *Server) replace(ctx context.Context, w OwnerRequest) (any, error) {
 	dir := filepath.Join(s.dir, "next")
 	next, err := identity.LoadAuthority(dir)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -68,7 +68,7 @@ func (s *Server) replace(ctx context.Context, w Wish) (any, error) {
 }
 
 // forget takes the old authority out once no etcd shows a certificate of it.
-func (s *Server) forget(ctx context.Context, w Wish, trusted []*x509.Certificate) (any, error) {
+func (s *Server) forget(ctx context.Context, w OwnerRequest, trusted []*x509.Certificate) (any, error) {
 	own := s.authority.Certificate()
 	old := slices.DeleteFunc(trusted, own.Equal)
 	if err := s.trust(ctx, append([]*x509.Certificate{own}, old...)...); err != nil {
@@ -97,7 +97,7 @@ func (s *Server) trust(ctx context.Context, all ...*x509.Certificate) error {
 }
 
 // missing asks all hosts and their etcds whether they trust an authority, and whether they show a certificate of it.
-func (s *Server) missing(ctx context.Context, w Wish, by *identity.Authority, shown bool) Replacement {
+func (s *Server) missing(ctx context.Context, w OwnerRequest, by *identity.Authority, shown bool) Replacement {
 	agents, list := s.agentsOf(by.Key()), s.list
 	found := make(chan Replacement, len(list.Hosts))
 	each(ctx, list, func(ctx context.Context, name string) {

@@ -39,7 +39,7 @@ func TestReplace(t *testing.T) {
 	step := func(want Replacement, trusted int) {
 		t.Helper()
 		var got Replacement
-		if err := r.command(t, "replace", Wish{Etcd: map[string]netip.AddrPort{"h2": netip.MustParseAddrPort("127.0.0.1:2479")}}, &got); err != nil {
+		if err := r.command(t, "replace", OwnerRequest{Etcd: map[string]netip.AddrPort{"h2": netip.MustParseAddrPort("127.0.0.1:2479")}}, &got); err != nil {
 			t.Fatal(err)
 		}
 		all, err := identity.LoadAuthorities(r.source.Authority)
@@ -67,7 +67,7 @@ func TestReplace(t *testing.T) {
 	}
 	step(Replacement{Done: true}, 1)
 	var i Invited
-	if err := r.command(t, "invite", Wish{}, &i); err != nil {
+	if err := r.command(t, "invite", OwnerRequest{}, &i); err != nil {
 		t.Fatal(err)
 	}
 	code, err := ParseCode(i.Code)

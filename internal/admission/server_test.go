@@ -100,7 +100,7 @@ func (r *rig) run(t *testing.T) {
 		}
 	})
 	for deadline := time.Now().Add(time.Minute); ; time.Sleep(time.Millisecond) {
-		if r.command(t, "pending", Wish{}, &Open{}) == nil {
+		if r.command(t, "pending", OwnerRequest{}, &Open{}) == nil {
 			return
 		}
 		if time.Now().After(deadline) {
@@ -109,7 +109,7 @@ func (r *rig) run(t *testing.T) {
 	}
 }
 
-func (r *rig) command(t *testing.T, name string, w Wish, into any) error {
+func (r *rig) command(t *testing.T, name string, w OwnerRequest, into any) error {
 	t.Helper()
 	return Command(t.Context(), r.dir, name, w, into)
 }
@@ -137,7 +137,7 @@ func TestJoin(t *testing.T) {
 	code := func() Code {
 		t.Helper()
 		var i Invited
-		if err := r.command(t, "invite", Wish{}, &i); err != nil {
+		if err := r.command(t, "invite", OwnerRequest{}, &i); err != nil {
 			t.Fatal(err)
 		}
 		c, err := ParseCode(i.Code)
@@ -196,7 +196,7 @@ func TestJoin(t *testing.T) {
 	if _, err := h3.Join(ctx, second); err != nil {
 		t.Errorf("the same code with its own name: %v", err)
 	}
-	if err := r.command(t, "remove", Wish{Host: "h2", Founded: true}, &Wish{}); err != nil {
+	if err := r.command(t, "remove", OwnerRequest{Host: "h2", Founded: true}, &OwnerRequest{}); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := h2.Join(ctx, first); reason(err) != WrongCode {
@@ -220,16 +220,16 @@ func TestAdmit(t *testing.T) {
 		t.Errorf("nobody confirmed it: %v", err)
 	}
 	var open Open
-	if err := r.command(t, "pending", Wish{}, &open); err != nil || len(open.Asking) != 1 || open.Asking[0].Host != h4.Host || open.Fingerprint != fleet {
+	if err := r.command(t, "pending", OwnerRequest{}, &open); err != nil || len(open.Asking) != 1 || open.Asking[0].Host != h4.Host || open.Fingerprint != fleet {
 		t.Errorf("%+v, %v", open, err)
 	}
-	if err := r.command(t, "admit", Wish{Host: "h4"}, &identity.RosterHost{}); err != nil {
+	if err := r.command(t, "admit", OwnerRequest{Host: "h4"}, &identity.RosterHost{}); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := h4.Ask(t.Context(), fleet); err != nil {
 		t.Error(err)
 	}
-	if err := Command(t.Context(), t.TempDir(), "pending", Wish{}, &open); !errors.Is(err, ErrNoAuthority) {
+	if err := Command(t.Context(), t.TempDir(), "pending", OwnerRequest{}, &open); !errors.Is(err, ErrNoAuthority) {
 		t.Errorf("another host: %v", err)
 	}
 }

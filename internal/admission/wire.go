@@ -29,7 +29,7 @@ type Request struct {
 	// K3s names the cluster of the K3s that runs on this host (apiserver.ClusterOf), empty where
 	// none does.
 	K3s string `json:"k3s,omitempty"`
-	// Founded is Wish.Founded, of a host that leaves.
+	// Founded is OwnerRequest.Founded, of a host that leaves.
 	Founded bool `json:"founded,omitempty"`
 }
 

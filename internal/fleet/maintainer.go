@@ -2,8 +2,10 @@ package fleet
 
 import (
 	"context"
+	"fmt"
 	"time"
 
+	"suffrage/internal/config"
 	"suffrage/internal/settings"
 	"suffrage/membership"
 	"suffrage/membership/control"
@@ -88,4 +90,29 @@ func (w workloads) openNodes() (nodes *kube.Nodes, done func(), err error) {
 		return nil, nil, err
 	}
 	return nodes, nodes.Close, nil
+}
+
+// DowntimeTask is what this host is down for. The agent asks the fleet's etcd itself, so another host's key
+// alone causes nothing here.
+func DowntimeTask(ctx context.Context, s settings.Settings, downtime string) (string, error) {
+	s = s.Refreshed()
+	if err := config.Under("etcd", s.Etcd.Validate()); err != nil {
+		return "", err
+	}
+	client, err := s.Etcd.Client()
+	if err != nil {
+		return "", err
+	}
+	defer client.Close()
+	if err := etcd.CheckAccepted(ctx, client); err != nil {
+		return "", err
+	}
+	d, err := etcd.LoadDowntime(ctx, client)
+	if err == nil && (d == nil || d.Host != s.Host || d.ID() != downtime) {
+		err = fmt.Errorf("etcd does not say that %s is down on purpose for %s", s.Host, downtime)
+	}
+	if err != nil {
+		return "", err
+	}
+	return d.Task, nil
 }

@@ -4,12 +4,14 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"net/netip"
 	"slices"
 	"strings"
 	"time"
 
 	"suffrage/internal/admission"
 	"suffrage/internal/founding"
+	"suffrage/internal/identity"
 	"suffrage/internal/standby"
 	"suffrage/snapshots"
 )
@@ -163,4 +165,66 @@ func PrintCheck(w io.Writer, k standby.Check) {
 func printColumns(w io.Writer, first, text string) {
 	indent := strings.Repeat(" ", 23)
 	fmt.Fprintln(w, fmt.Sprintf("%-23s", first)+strings.TrimPrefix(Wrap(text, indent), indent))
+}
+
+// InitResult is what `suffrage init -o json` prints.
+type InitResult struct {
+	Host    string `json:"host"`
+	Address string `json:"address"`
+	// Voters is how many hosts vote from the start, and Missing how many of them have not joined yet.
+	// With K3s, Missing is how many of its other servers have not joined yet.
+	Voters  int `json:"voters,omitempty"`
+	Missing int `json:"missing,omitempty"`
+	// Next are the commands for the next hosts, one each.
+	Next []string `json:"next"`
+}
+
+// JoinResult is what `suffrage join -o json` prints.
+type JoinResult struct {
+	Host    string `json:"host"`
+	Address string `json:"address"`
+	Hosts   int    `json:"hosts"`
+	// Votes: it is one of the first voters. Missing is how many of these have not joined yet.
+	Votes   bool `json:"votes"`
+	Missing int  `json:"missing,omitempty"`
+}
+
+// NearbyFleet is a fleet that `suffrage join` without an address lists.
+type NearbyFleet struct {
+	// Host is the name of the fleet's first host.
+	Host string `json:"host"`
+	// Address is where its authority listens, with a port if that is not 7404.
+	Address string `json:"address"`
+	// Fingerprint is the key that the fleet claims to have. Anybody on the network can claim any.
+	Fingerprint identity.Fingerprint `json:"fingerprint"`
+	// Next is the command that joins it.
+	Next string `json:"next"`
+}
+
+// StandbyDone is what `suffrage standby prepare -o json` and `remove` print.
+type StandbyDone struct {
+	Host string `json:"host"`
+	// DryRun: it was only shown.
+	DryRun bool     `json:"dry_run"`
+	Did    []string `json:"did"`
+	// Lacks are the checks that still fail (prepare only).
+	Lacks []standby.Check `json:"lacks,omitempty"`
+}
+
+// ConfigCheck is what `suffrage config check -o json` prints.
+type ConfigCheck struct {
+	OK bool `json:"ok"`
+	// Problems are all that was found, in the order of the files.
+	Problems []string `json:"problems"`
+	// Warnings are about settings that are taken all the same.
+	Warnings []string `json:"warnings,omitempty"`
+}
+
+// JoinCommand is what to type on a new host.
+func JoinCommand(i admission.Invited) string {
+	at := i.Authority
+	if a, err := netip.ParseAddrPort(at); err == nil && a.Port() == admission.DefaultPort {
+		at = a.Addr().String()
+	}
+	return fmt.Sprintf("sudo suffrage join %s %s", at, i.Code)
 }

@@ -19,7 +19,7 @@ var ErrAway = errors.New("control: the API server has not answered this controll
 
 // giveWay ends a leader if its API server does not answer and another controller waits. The
 // caller makes sure that it does not lead again at once, and that two controllers without an
-// API server do not take turns for ever (cmd/suffrage/candidacy.go).
+// API server do not take turns for ever (internal/daemon/leader.go).
 func (l *Loop) giveWay(in membership.Inputs) error {
 	if l.Acting == nil || l.Acting.Away == nil || !l.Acting.Away(l.Gatherer.unread) {
 		l.away = time.Time{}

@@ -1,0 +1,251 @@
+// Package daemon assembles the services: agent, controller, member, certificate authority and virtual IP.
+// Each Run function loads a settings file and serves until its context ends.
+package daemon
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"path/filepath"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/collectors"
+	"golang.org/x/sync/errgroup"
+
+	"suffrage/internal/action"
+	"suffrage/internal/admission"
+	"suffrage/internal/agent"
+	"suffrage/internal/config"
+	"suffrage/internal/fleet"
+	"suffrage/internal/fleetlock"
+	"suffrage/internal/identity"
+	"suffrage/internal/power"
+	"suffrage/internal/settings"
+	"suffrage/internal/setup"
+	"suffrage/internal/standby"
+	"suffrage/internal/version"
+	"suffrage/membership/host"
+	"suffrage/snapshots"
+)
+
+// RunAgent measures this host and carries out orders until the context ends.
+func RunAgent(ctx context.Context, path string, log *slog.Logger) error {
+	if waitWhileRemoved(ctx, path, log) {
+		return nil
+	}
+	s, key, roster, err := settings.LoadHost(path)
+	if err != nil {
+		return err
+	}
+	if s.Agent.Dir == "" {
+		s.Agent.Dir = filepath.Join(s.Data, "agent")
+	}
+	if here, err := s.Standing(); err == nil && !here.Datastore && s.AddressLost() {
+		log.Warn("this host does not have its address, and waits for it or for a new one")
+		if err := followAddress(ctx, s, key, log, true); err != nil || ctx.Err() != nil {
+			return err
+		}
+	}
+	server, err := newServer(ctx, s)
+	if err != nil {
+		return err
+	}
+	reg, log := prometheus.NewRegistry(), log.With("host", s.Host)
+	keeper, err := newSnapshotKeeper(s, roster, reg, log)
+	if err != nil {
+		return err
+	}
+	o := agent.Options{
+		Config: s.Agent, Host: s.Host, Key: key, Roster: s.HostList(),
+		Software: version.This().String(), Log: log, Registry: reg, Server: server, Reboot: rebooter(s), Run: func(ctx context.Context, downtime string) error { return runProgram(ctx, s, downtime) }, Ran: programRan, Standing: s.Standing, Certificates: watchedCertificates(s), Renew: certificateRenewer(s, key),
+	}
+	if server != nil {
+		o.Lacks = setup.NewStandby(s, roster).Lacks
+		if s.Distro().Embedded && host.SystemdUnit.MatchString(s.Agent.Unit) {
+			here := setup.NewStandby(s, roster)
+			o.K3s, o.K3sStarted, o.K3sSettings = here.K3sVersion(), here.K3sStarted, here.ClusterWide
+		}
+	}
+	if keeper != nil {
+		o.Snapshots = keeper.State
+	}
+	leads, err := newEndpoint(s, roster, reg, log)
+	if err != nil {
+		return err
+	}
+	if leads != nil {
+		o.Endpoint = leads.Facts
+	}
+	const why = "etcd's leader moves to another host"
+	shutdown := &power.Watcher{Event: power.Shutdown, Why: why, Log: log}
+	sleep := &power.Watcher{Event: power.Sleep, Why: why, Log: log}
+	o.ShuttingDown = func() bool { return shutdown.Pending() || sleep.Pending() }
+	a, err := agent.New(o)
+	if err != nil {
+		return err
+	}
+	err = errors.Join(
+		reg.Register(collectors.NewGoCollector()),
+		reg.Register(collectors.NewProcessCollector(collectors.ProcessCollectorOpts{})))
+	if err != nil {
+		return fmt.Errorf("agent: metrics: %w", err)
+	}
+	agent.ReleaseCode()
+	group, ctx := errgroup.WithContext(ctx)
+	group.Go(func() error { return a.Run(ctx) })
+	group.Go(func() error { return followAddress(ctx, s, key, log, false) })
+	if keeper != nil {
+		group.Go(func() error { return keeper.Run(ctx) })
+	}
+	handOver := func() {
+		if len(s.Etcd.Endpoints) > 0 {
+			action.HandOverLeader(ctx, s.Path, log)
+		}
+	}
+	group.Go(func() error { shutdown.Run(ctx, handOver); return nil })
+	group.Go(func() error { sleep.Run(ctx, handOver); return nil })
+	if leads != nil {
+		group.Go(func() error { return leads.Run(ctx) })
+	}
+	if s.Agent.Fleetlock != "" {
+		group.Go(func() error {
+			return fleetlock.Run(ctx, s.Agent.Fleetlock, fleetlock.Handler(FleetLock{s.Path, log}, log))
+		})
+	}
+	if s.Endpoint.Kubernetes != "" {
+		group.Go(func() error { return forwardKubernetes(ctx, s, log) })
+	}
+	if err := group.Wait(); !errors.Is(err, context.Canceled) {
+		return err
+	}
+	return nil
+}
+
+// heldSnapshots are those of the open operation: they are not pruned.
+func heldSnapshots(ctx context.Context, s settings.Settings) ([]string, error) {
+	f, err := fleet.New(s.Refreshed(), nil, nil, nil)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	ctx, cancel := context.WithTimeout(ctx, s.Etcd.Timeout.Std())
+	defer cancel()
+	open, _, err := f.Lease.Open(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if open == nil {
+		return host.Held(s.Snapshots.Dir)
+	}
+	return host.Held(s.Snapshots.Dir, open.ID)
+}
+
+// newSnapshotKeeper saves this host's snapshots, nil where none are to be saved. What a killed save left can
+// have the size of the database, so it goes at once.
+func newSnapshotKeeper(s settings.Settings, roster *identity.Roster, reg prometheus.Registerer, log *slog.Logger) (*snapshots.Keeper, error) {
+	snapshots.Tidy(s.Snapshots.Dir)
+	metrics, err := snapshots.NewMetrics(reg)
+	if err != nil {
+		return nil, fmt.Errorf("agent: metrics: %w", err)
+	}
+	if len(s.Etcd.Endpoints) == 0 || len(s.Snapshots.At) == 0 {
+		return nil, nil
+	}
+	if err := config.Under("etcd", s.Etcd.Validate()); err != nil {
+		return nil, config.Invalid(err)
+	}
+	routine := snapshots.Routine{
+		Dir: s.Snapshots.Dir, Keep: s.Snapshots.Keep, Metrics: metrics, Log: log,
+		Held: func(ctx context.Context) ([]string, error) { return heldSnapshots(ctx, s) },
+		Source: func(ctx context.Context) (snapshots.Source, error) {
+			s := s.Refreshed()
+			look := fleet.Observe(ctx, s.Etcd, roster)
+			return snapshots.SourceOf(look, s.Etcd, s.Host)
+		},
+	}
+	return &snapshots.Keeper{Host: s.Host, Schedule: s.Snapshots.Schedule(), Save: routine.Run, Log: log}, nil
+}
+
+// certificateRenewer renews this host's certificate if it is time.
+func certificateRenewer(s settings.Settings, key *identity.Key) func(context.Context) (bool, error) {
+	r := admission.Renewal{Host: s.Host, Key: key, Fleet: s.HostList(), Dir: s.Dir, Kept: standby.Kept(s.Data)}
+	return func(ctx context.Context) (bool, error) {
+		renews, err := r.Renew(ctx, time.Now())
+		return renews, errors.Join(err, r.Datastore(time.Now()))
+	}
+}
+
+// errMoved ends the agent of a host that has a new address. It starts again there.
+var errMoved = errors.New("this host has a new address: the agent ends, and starts again there")
+
+// followAddress waits until this host's address has been gone for a while, tells the authority the new one, and then
+// gives errMoved. A host with a vote does not move by itself: its owner is told. back: it returns nil as soon as the
+// address is there.
+func followAddress(ctx context.Context, s settings.Settings, key *identity.Key, log *slog.Logger, back bool) error {
+	if s.Agent.Listen != "" {
+		return nil // the owner has chosen
+	}
+	gone, said := time.Time{}, ""
+	for {
+		switch homeless := s.AddressLost(); {
+		case !homeless && back:
+			return nil
+		case !homeless:
+			gone = time.Time{}
+		case gone.IsZero():
+			gone = time.Now()
+		case time.Since(gone) >= addressLossDelay:
+			err := setup.ReaddressStandby(ctx, s, key)
+			if err == nil {
+				return errMoved
+			}
+			if said != err.Error() {
+				said = err.Error()
+				log.Warn("this host's address is gone", "err", err)
+			}
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-time.After(pollInterval):
+		}
+	}
+}
+
+// addressLossDelay is how long an address has to be gone before a host follows its new one. A VPN may take as long to come
+// up after a boot.
+const addressLossDelay = 2 * time.Minute
+
+// pollInterval is the time between two looks at this host's addresses.
+const pollInterval = 5 * time.Second
+
+// waitWhileRemoved holds back the agent and the controller of a host that was taken out of its fleet, until the host
+// is in it again. stopped: the process was told to stop.
+func waitWhileRemoved(ctx context.Context, path string, log *slog.Logger) (stopped bool) {
+	said := false
+	for {
+		s, err := settings.Load(path)
+		if err != nil {
+			return false // the start itself says what is wrong
+		}
+		key, err := identity.LoadKey(s.KeyFile())
+		if err != nil {
+			return false
+		}
+		out := s.HostList().Listed(s.Host, key)
+		if out == nil {
+			return false
+		}
+		if !said {
+			log.With("host", s.Host).Warn("this host does nothing until it is in a fleet again", "err", out)
+			said = true
+		}
+		select {
+		case <-ctx.Done():
+			return true
+		case <-time.After(5 * time.Second):
+		}
+	}
+}

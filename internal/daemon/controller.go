@@ -1,0 +1,284 @@
+package daemon
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"net/http"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/collectors"
+	"github.com/prometheus/client_golang/prometheus/promhttp"
+	"golang.org/x/sync/errgroup"
+
+	"suffrage/internal/event"
+	"suffrage/internal/fleet"
+	"suffrage/internal/identity"
+	"suffrage/internal/page"
+	"suffrage/internal/report"
+	"suffrage/internal/settings"
+	"suffrage/internal/view"
+	"suffrage/membership"
+	"suffrage/membership/control"
+	"suffrage/membership/etcd"
+	"suffrage/membership/kube"
+)
+
+// RunController takes part in the election, and decides and acts while it leads.
+func RunController(ctx context.Context, path string, log *slog.Logger) error {
+	if waitWhileRemoved(ctx, path, log) {
+		return nil
+	}
+	f, err := fleet.Open(path, nil)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	return serveController(ctx, f, log.With("host", f.Settings.Host))
+}
+
+func serveController(parent context.Context, f *fleet.Client, log *slog.Logger) error {
+	loop := &control.Loop{
+		Round:    f.Settings.Controller.Round.Std(),
+		Recorder: &control.Recorder{Dir: f.Settings.RecordsDir(), MaxFiles: 200, MaxBytes: 256 << 20},
+		Timeline: &control.Timeline{Dir: f.Settings.RecordsDir(), MaxBytes: 256 << 20},
+		Log:      log,
+	}
+	reg := prometheus.NewRegistry()
+	reg.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	control.NewMetrics(reg, loop)
+
+	var roster *identity.Followed
+	if !f.Settings.Agentless() {
+		var err error
+		if roster, err = identity.Follow(f.Settings.HostList(), f.Settings.Host, f.Key); err != nil {
+			return err
+		}
+		f.Roster = roster.Load
+	}
+	listener, err := net.Listen("tcp", f.Settings.Controller.Metrics)
+	if err != nil {
+		return fmt.Errorf("controller.metrics %s: %w; is another controller running here?", f.Settings.Controller.Metrics, err)
+	}
+	for _, w := range f.Settings.Warnings() {
+		log.Warn("a setting is not used as it is", "setting", w)
+	}
+	log.Info("controller started", "mode", f.Settings.Controller.Mode, "metrics", listener.Addr().String())
+	group, ctx := errgroup.WithContext(parent)
+	history := &page.History{}
+	source := &pageSource{fleet: f, loop: loop, history: history}
+	if f.Settings.Controller.Page.Listen != "" {
+		there, err := page.Listen(f.Settings.Controller.Page, f.Key, f.Roster)
+		if err != nil {
+			return errors.Join(err, listener.Close())
+		}
+		o := page.Options{Source: source, History: history, Host: f.Settings.Host, Report: func(length time.Duration) (report.Report, error) {
+			now := time.Now()
+			return report.Load([]string{f.Settings.RecordsDir()}, now.Add(-length), now, false, io.Discard)
+		}, Log: log}
+		if f.Settings.Controller.Page.Writes {
+			o.Owner = page.Actions{Fleet: f, Source: source}
+		}
+		group.Go(func() error { return page.Serve(ctx, there, page.New(o), log) })
+	}
+	if roster != nil {
+		group.Go(func() error {
+			return followRoster(ctx, roster, f.Settings.Controller.Round.Std(), func() error { return checkEndpointsUnchanged(f.Settings) }, log)
+		})
+	}
+	group.Go(func() error {
+		return serveHTTP(ctx, listener, controllerHandler(loop, reg, f.Settings.Controller.Round.Std()))
+	})
+	who := etcd.Candidate{Host: f.Settings.Host, Instance: rand.Text()}
+	if f.Settings.Distro().OwnMember { // K3s acts on removals itself
+		group.Go(func() error { return f.Remover(who, log).Run(ctx) })
+	}
+	loop.Acting = f.Acting(log)
+	standing := newCandidacy(f, log)
+	group.Go(func() error {
+		if err := standing.wait(ctx); err != nil {
+			return err
+		}
+		who := etcd.Candidate{Host: who.Host, Instance: who.Instance, Stands: reportCandidacy(ctx, f, loop, log)}
+		return etcd.Lead(ctx, f.KV, who, f.Settings.SessionTTL().Std(), func(ctx context.Context, l etcd.Leadership) error {
+			log.Info("leading", "instance", l.Instance)
+			loop.Gatherer = f.NewGatherer(&l)
+			source.leads.Store(&l)
+			defer source.leads.Store(nil)
+			group, ctx := errgroup.WithContext(ctx)
+			group.Go(func() error { return runAsLeader(ctx, f, l, loop, history, log) })
+			if !f.Settings.Agentless() {
+				group.Go(func() error { return newRollouts(f, l, loop, log).Run(ctx) })
+			}
+			return group.Wait()
+		})
+	})
+	if err := group.Wait(); parent.Err() == nil {
+		return err // lost leadership among them
+	}
+	log.Info("controller stopped")
+	return nil
+}
+
+// followRoster takes up a changed roster, as the agents do: a controller that knew
+// other hosts than they would have to be started again, also in the middle of an
+// operation. Not within the rounds: who stands by has a page too.
+func followRoster(ctx context.Context, roster *identity.Followed, every time.Duration, usable func() error, log *slog.Logger) error {
+	tick := time.NewTicker(every)
+	defer tick.Stop()
+	bad := ""
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-tick.C:
+		}
+		taken, err := roster.Look()
+		switch {
+		case errors.Is(err, identity.ErrRemoved): // it must not lead a fleet that it is not in
+			return err
+		case taken:
+			log.Info("using the changed roster", "hosts", roster.Load().Len())
+			bad = ""
+			if err := usable(); err != nil {
+				return err
+			}
+		case err != nil && err.Error() != bad:
+			log.Warn("the changed roster is ignored", "err", err)
+			bad = err.Error()
+		}
+	}
+}
+
+// runAsLeader runs the loop, and beside it what tells others of its rounds.
+func runAsLeader(ctx context.Context, f *fleet.Client, l etcd.Leadership, loop *control.Loop, history *page.History, log *slog.Logger) error {
+	group, ctx := errgroup.WithContext(ctx)
+	var nodes *kube.Writer
+	if f.Nodes != nil {
+		nodes = kube.NewWriter(f.Nodes, f.Settings.Host, log)
+		nodes.Rollout = loop.Rollout.Load
+		group.Go(func() error { return nodes.Run(ctx) })
+	}
+	dryRun := recordDryRun(ctx, f, l, group, log)
+	loop.Publish = func(in membership.Inputs, d membership.Decision) {
+		history.Take(event.Round{Inputs: in, Decision: d, Rollout: loop.Rollout.Load()})
+		dryRun(in)
+		if nodes != nil {
+			nodes.Offer(in, d)
+		}
+	}
+	group.Go(func() error { return loop.Run(ctx) })
+	return group.Wait()
+}
+
+// controllerHandler serves what the controller says of itself.
+func controllerHandler(loop *control.Loop, reg *prometheus.Registry, round time.Duration) http.Handler {
+	mux := http.NewServeMux()
+	mux.Handle("GET /metrics", promhttp.HandlerFor(reg, promhttp.HandlerOpts{}))
+	// Live: the process answers. A standby is live; a leader whose rounds have
+	// stopped is not, and restarting it helps.
+	mux.HandleFunc("GET /livez", func(w http.ResponseWriter, _ *http.Request) {
+		s := loop.Last()
+		if s != nil && loop.Leading() && time.Since(s.Inputs.Now) > 10*round+time.Minute {
+			http.Error(w, fmt.Sprintf("leading, but the last round is %s old", time.Since(s.Inputs.Now).Round(time.Second)), http.StatusServiceUnavailable)
+			return
+		}
+		fmt.Fprintln(w, "ok")
+	})
+	// Ready: it leads and has decided.
+	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, _ *http.Request) {
+		s := loop.Last()
+		if s == nil {
+			text := "standing by: another controller leads, or none can be elected"
+			if b := loop.Blocked.Load(); b != nil {
+				text = "cannot take part in the election, and tries again: " + b.What
+			}
+			http.Error(w, text, http.StatusServiceUnavailable)
+			return
+		}
+		fmt.Fprintf(w, "leading; last round %s ago, took %s\n", time.Since(s.Inputs.Now).Round(time.Millisecond), s.Took.Round(time.Millisecond))
+	})
+	mux.HandleFunc("GET /decision", func(w http.ResponseWriter, _ *http.Request) {
+		s := loop.Last()
+		if s == nil {
+			http.Error(w, "standing by: ask the leading controller", http.StatusServiceUnavailable)
+			return
+		}
+		w.Header().Set("Content-Type", "application/json")
+		_ = view.WriteJSON(w, s.Decision) // a reader that went away is its own loss
+	})
+	return mux
+}
+
+// serveHTTP answers plain HTTP until the context ends.
+func serveHTTP(ctx context.Context, l net.Listener, h http.Handler) error {
+	srv := &http.Server{Handler: h, ReadHeaderTimeout: 5 * time.Second, ReadTimeout: 10 * time.Second, WriteTimeout: 30 * time.Second, MaxHeaderBytes: 16 << 10}
+	stop := context.AfterFunc(ctx, func() { _ = srv.Close() })
+	defer stop()
+	if err := srv.Serve(l); !errors.Is(err, http.ErrServerClosed) {
+		return fmt.Errorf("serve %s: %w", l.Addr(), err)
+	}
+	return nil
+}
+
+// checkEndpointsUnchanged ends a controller whose hosts have changed. It begins anew with their addresses.
+func checkEndpointsUnchanged(s settings.Settings) error {
+	if !slices.Equal(s.Etcd.Endpoints, s.Refreshed().Etcd.Endpoints) {
+		return errors.New("the list of hosts changed: this controller ends, and starts again with the new addresses")
+	}
+	return nil
+}
+
+// pageSource is what the page shows: the newest round where this controller leads,
+// else a look of its own, at most one each round and only while somebody watches.
+type pageSource struct {
+	fleet   *fleet.Client
+	loop    *control.Loop
+	history *page.History
+	leads   atomic.Pointer[etcd.Leadership] // nil while it stands by
+
+	mu   sync.Mutex // one look at a time
+	own  *control.Gatherer
+	last fleet.State
+	at   time.Time
+}
+
+// Look is page.Source.
+func (p *pageSource) Look(ctx context.Context) (fleet.State, error) {
+	l, err := p.look(ctx)
+	if err == nil {
+		ctx, cancel := context.WithTimeout(ctx, p.fleet.Settings.Etcd.Timeout.Std())
+		defer cancel()
+		l.Address = p.fleet.VirtualIP(ctx)
+	}
+	return l, err
+}
+
+func (p *pageSource) look(ctx context.Context) (fleet.State, error) {
+	if s, l := p.loop.Last(), p.leads.Load(); s != nil && l != nil {
+		return fleet.State{Inputs: s.Inputs, Decision: s.Decision, Rollout: p.loop.Rollout.Load(), Leads: true, Controller: l, Series: s.Series}, nil
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if time.Since(p.at) < p.fleet.Settings.Controller.Round.Std() {
+		return p.last, nil
+	}
+	if p.own == nil {
+		p.own = p.fleet.NewGatherer(nil)
+	}
+	l, err := p.fleet.StateFrom(ctx, p.own)
+	if err != nil {
+		return fleet.State{}, err
+	}
+	p.history.Take(page.RoundOf(l))
+	p.last, p.at = l, time.Now()
+	return p.last, nil
+}

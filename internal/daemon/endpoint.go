@@ -1,0 +1,117 @@
+package daemon
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/netip"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/coreos/go-systemd/v22/activation"
+	"github.com/prometheus/client_golang/prometheus"
+
+	"suffrage/internal/config"
+	"suffrage/internal/distro"
+	"suffrage/internal/endpoint"
+	"suffrage/internal/forward"
+	"suffrage/internal/identity"
+	"suffrage/internal/ready"
+	"suffrage/internal/settings"
+)
+
+// newEndpoint leads this host's clients of etcd to a voter; nil where there is none.
+func newEndpoint(s settings.Settings, roster *identity.Roster, reg prometheus.Registerer, log *slog.Logger) (*endpoint.Endpoint, error) {
+	metrics, err := endpoint.NewMetrics(reg)
+	if err != nil {
+		return nil, fmt.Errorf("agent: metrics: %w", err)
+	}
+	if s.Endpoint.Listen == "" {
+		return nil, nil
+	}
+	if err := config.Under("etcd", s.Etcd.Validate()); err != nil {
+		return nil, config.Invalid(err)
+	}
+	if unnamed := s.EndpointWarning(); unnamed != "" {
+		log.Warn(unnamed)
+	}
+	self, _ := roster.ByName(s.Host)
+	o := endpoint.Options{Config: s.Endpoint, Address: self.Address, Etcd: s.Etcd, Metrics: metrics, Log: log}
+	if s.Etcd.Cert != "" { // where etcd asks for one, the endpoint does
+		at := func(name string) string { return filepath.Join(s.Dir, name) }
+		o.TLS = endpoint.TLS{CA: at("ca.crt"), Cert: at("host.crt"), Key: s.KeyFile(), Client: at(settings.DatastoreCert)}
+	}
+	if o.Socket, err = activatedSocket(s.Endpoint.Listen); err != nil {
+		return nil, err
+	}
+	return endpoint.New(o)
+}
+
+// forwardKubernetes connects this host's clients of Kubernetes to an API server that answers. While another
+// program has the address, it waits.
+func forwardKubernetes(ctx context.Context, s settings.Settings, log *slog.Logger) error {
+	for said := false; ctx.Err() == nil; {
+		l, err := net.Listen("tcp", s.Endpoint.Kubernetes)
+		if err == nil {
+			return (&forward.Forward{Servers: apiServers(s), Ready: ready.Client{K3s: s.K3s.DataDir}, Log: log}).Run(ctx, l)
+		}
+		if !said {
+			log.Warn("endpoint.kubernetes: cannot listen, trying again; choose an address that no other program uses", "err", err)
+			said = true
+		}
+		select {
+		case <-ctx.Done():
+		case <-time.After(pollInterval):
+		}
+	}
+	return nil
+}
+
+// apiServers are where an API server may run: first this host, then those after it, so that not all hosts choose the
+// same one.
+func apiServers(s settings.Settings) func() []string {
+	var last []string
+	return func() []string {
+		roster, err := s.HostList().Load()
+		if err != nil {
+			return last
+		}
+		hosts := roster.Hosts()
+		self := max(0, slices.IndexFunc(hosts, func(h identity.RosterHost) bool { return h.Name == s.Host }))
+		last = nil
+		for i := range hosts {
+			last = append(last, netip.AddrPortFrom(hosts[(self+i)%len(hosts)].Address, distro.APIServerPort).String())
+		}
+		return last
+	}
+}
+
+// watchedCertificates are those whose end cuts this host, or an API server on it, off from etcd.
+func watchedCertificates(s settings.Settings) []string {
+	switch {
+	case s.Etcd.Cert == "":
+		return nil
+	case s.Endpoint.Listen == "":
+		return []string{s.Etcd.Cert}
+	}
+	return []string{s.Etcd.Cert, filepath.Join(s.Dir, settings.DatastoreCert)}
+}
+
+// activatedSocket is the listener that systemd holds for the endpoint, nil for none.
+func activatedSocket(listen string) (net.Listener, error) {
+	held, err := activation.Listeners()
+	if err != nil {
+		return nil, fmt.Errorf("agent: sockets of systemd: %w", err)
+	}
+	for _, l := range held {
+		if l == nil || l.Addr().String() != listen {
+			return nil, config.Invalid(fmt.Errorf("agent: ListenStream= of suffrage-endpoint.socket differs from endpoint.listen (%s): make them equal", listen))
+		}
+	}
+	if len(held) == 0 {
+		return nil, nil
+	}
+	return held[0], nil
+}

@@ -1,0 +1,84 @@
+package daemon
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"time"
+
+	"suffrage/internal/action"
+	"suffrage/internal/fleet"
+	"suffrage/internal/fleetlock"
+	"suffrage/membership"
+	"suffrage/membership/control"
+	"suffrage/membership/etcd"
+	"suffrage/membership/kube"
+)
+
+// byUpdater has the fleet's place while a FleetLock client reboots a host. It gives back no other's.
+const byUpdater = "fleetlock"
+
+const (
+	// updateTime is when a host should be back that updates itself.
+	updateTime = 15 * time.Minute
+	// healthyTime is how long one request waits until the host is healthy. The client asks again.
+	healthyTime = 5 * time.Minute
+)
+
+var _ fleetlock.Host = FleetLock{}
+
+// Down is fleetlock.Host's.
+func (u FleetLock) Down(ctx context.Context) error {
+	f, err := fleet.Open(u.Config, nil)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	m := f.Maintainer(func(text string) { u.Log.Info("this host wants to reboot", "progress", text) })
+	_, err = m.Down(ctx, membership.Downtime{Host: f.Settings.Host, By: byUpdater, Reason: "it updates itself"}, updateTime, nil)
+	if err != nil { // it will not reboot now, although an earlier answer may have let it
+		reading, cancel := context.WithTimeout(context.WithoutCancel(ctx), f.CallTimeout())
+		defer cancel()
+		if d, _ := etcd.LoadDowntime(reading, f.KV); d != nil && d.Host == f.Settings.Host && d.By == byUpdater {
+			err = errors.Join(err, m.Undo(ctx, *d))
+		}
+	}
+	if errors.As(err, new(*control.NeededError)) || errors.As(err, new(*control.PlaceError)) || errors.As(err, new(*kube.DrainError)) {
+		return &fleetlock.Later{Err: err}
+	}
+	return err
+}
+
+// Up is fleetlock.Host's.
+func (u FleetLock) Up(ctx context.Context) error {
+	f, err := fleet.Open(u.Config, nil)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	asking, cancel := context.WithTimeout(ctx, f.CallTimeout())
+	defer cancel()
+	d, err := etcd.LoadDowntime(asking, f.KV)
+	if err != nil {
+		return f.Explain(err) // this host's etcd may still be starting
+	}
+	if d == nil || d.Host != f.Settings.Host || d.By != byUpdater {
+		return nil
+	}
+	waiting, cancel := context.WithTimeout(ctx, healthyTime)
+	defer cancel()
+	last := ""
+	if _, err := action.WaitHealthy(waiting, f, func(text string) { last = text }, f.Settings.Host); err != nil {
+		if waiting.Err() != nil && last != "" {
+			err = errors.New(last)
+		}
+		return &fleetlock.Later{Err: err}
+	}
+	return f.Maintainer(nil).End(ctx, *d, byUpdater, "it has updated itself")
+}
+
+// FleetLock answers the FleetLock clients of this host.
+type FleetLock struct {
+	Config string // of the settings file
+	Log    *slog.Logger
+}

@@ -1,0 +1,206 @@
+package daemon
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"sync/atomic"
+	"time"
+
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"golang.org/x/sync/errgroup"
+
+	"suffrage/fitness"
+	"suffrage/internal/apiserver"
+	"suffrage/internal/fleet"
+	"suffrage/internal/settings"
+	"suffrage/internal/version"
+	"suffrage/internal/view"
+	"suffrage/membership"
+	"suffrage/membership/control"
+	"suffrage/membership/etcd"
+)
+
+// askEvery is the time between two looks of a controller that does not stand for
+// election.
+const askEvery = 5 * time.Second
+
+// candidacy is when a controller stands for election: once the API server that it asks
+// answers, or where nobody else stands. The election is in etcd, which answers where
+// that API server does not, and a leader that gives way (control.ErrAway) to a
+// controller that reaches none either would be given way to in turn, without end.
+type candidacy struct {
+	answers func(ctx context.Context) error // nil: there is no API server to ask
+	leads   func(ctx context.Context) error // etcd.ErrNoLeader where nobody stands
+	log     *slog.Logger
+}
+
+func newCandidacy(f *fleet.Client, log *slog.Logger) candidacy {
+	bounded := func(ask func(ctx context.Context) error) func(ctx context.Context) error {
+		return func(ctx context.Context) error {
+			ctx, cancel := context.WithTimeout(ctx, f.CallTimeout())
+			defer cancel()
+			return ask(ctx)
+		}
+	}
+	c := candidacy{log: log, leads: bounded(func(ctx context.Context) error {
+		_, err := etcd.Leader(ctx, f.KV)
+		return err
+	})}
+	if f.Nodes != nil {
+		c.answers = bounded(func(ctx context.Context) error { return f.Nodes.Answers(ctx, f.Settings.Host) })
+	}
+	return c
+}
+
+// wait returns once the controller is to stand, or with the context's error.
+func (c candidacy) wait(ctx context.Context) error {
+	for said := false; c.answers != nil; {
+		err := c.answers(ctx)
+		if !apiserver.Away(err) || errors.Is(c.leads(ctx), etcd.ErrNoLeader) {
+			return ctx.Err()
+		}
+		if !said {
+			c.log.Warn("not standing for election: another controller leads, and the API server does not answer this one", "err", err)
+			said = true
+		}
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-time.After(askEvery):
+		}
+	}
+	return nil
+}
+
+// reportCandidacy is told whether this controller takes part in the election. It logs each new
+// reason why not, and leaves it for /readyz and the metrics.
+func reportCandidacy(ctx context.Context, f *fleet.Client, loop *control.Loop, log *slog.Logger) func(error) {
+	return func(err error) {
+		if err == nil {
+			if loop.Blocked.Swap(nil) != nil {
+				log.Info("this controller takes part in the election again")
+			}
+			return
+		}
+		alarm := "other"
+		switch {
+		case errors.Is(err, rpctypes.ErrNoSpace):
+			alarm = "NOSPACE"
+		case errors.Is(err, rpctypes.ErrCorrupt):
+			alarm = "CORRUPT"
+		}
+		what, next := f.Settings.Etcd.Why(ctx, err)
+		old := loop.Blocked.Swap(&control.Blocked{Alarm: alarm, What: what})
+		if old == nil || old.What != what {
+			log.Warn("this controller cannot take part in the election, and tries again", "err", what, "next", next)
+		}
+	}
+}
+
+func watchesDryRun(in membership.Inputs) bool {
+	return in.Policy.Mode == membership.DryRun && in.View.Error == ""
+}
+
+// dryRunTimer adds up the time between rounds in dry-run, for each version that runs.
+type dryRunTimer struct {
+	own    string        // this controller's version: other versions of Suffrage decide nothing
+	maxGap time.Duration // a longer time between two rounds means that the controller slept or hung
+
+	last    time.Time // of the previous round, if that was in dry-run
+	unsaved map[string]time.Duration
+}
+
+// count takes one round, and returns the times that are due to be saved, or nil.
+func (t *dryRunTimer) count(in membership.Inputs) (due map[string]time.Duration) {
+	if !watchesDryRun(in) {
+		t.last = time.Time{}
+		return nil
+	}
+	gap := in.Now.Sub(t.last)
+	if t.last = in.Now; gap <= 0 || gap > t.maxGap {
+		return nil
+	}
+	if t.unsaved == nil {
+		t.unsaved = map[string]time.Duration{}
+	}
+	own := "suffrage " + t.own
+	for _, name := range append(view.RunningVersions(in.View, "etcd", membership.K3s), own) {
+		t.unsaved[name] += gap
+	}
+	if t.unsaved[own] >= view.DryRunSaveInterval {
+		due, t.unsaved = t.unsaved, nil
+	}
+	return due
+}
+
+// recordDryRun returns what the leading controller calls in each round. It records that this version
+// decides in dry-run here, and for how long.
+func recordDryRun(ctx context.Context, f *fleet.Client, l etcd.Leadership, group *errgroup.Group, log *slog.Logger) func(membership.Inputs) {
+	background := func(write func(context.Context)) {
+		group.Go(func() error {
+			ctx, cancel := context.WithTimeout(ctx, f.CallTimeout())
+			defer cancel()
+			write(ctx)
+			return nil
+		})
+	}
+	var noted atomic.Bool
+	timer := dryRunTimer{own: version.This().String(), maxGap: 2 * (f.Settings.Controller.Round.Std() + f.CallTimeout())}
+	return func(in membership.Inputs) {
+		if watchesDryRun(in) && !noted.Swap(true) { // if the write fails, the next round tries again
+			background(func(ctx context.Context) { noted.Store(etcd.AddDryRun(ctx, f.KV, l, timer.own) == nil) })
+		}
+		if due := timer.count(in); due != nil {
+			background(func(ctx context.Context) {
+				// No retry: a write that timed out may have happened, and the time must not count twice.
+				if err := etcd.AddDryRunTimes(ctx, f.KV, l, due, in.Now); err != nil {
+					log.Warn("time in dry-run not recorded", "err", err)
+				}
+			})
+		}
+	}
+}
+
+// newRollouts carries out rollouts while this controller leads.
+func newRollouts(f *fleet.Client, l etcd.Leadership, loop *control.Loop, log *slog.Logger) *control.Rollouts {
+	return &control.Rollouts{
+		Maintainer: f.Maintainer(func(text string) { log.Info("rollout", "step", text) }),
+		Workloads: func(r membership.Rollout) control.Workloads {
+			return f.Workloads(fleet.DrainOptions{Disabled: r.NoDrain, DeleteEmptyDirData: r.DeleteEmptyDirData, Timeout: max(fleet.MinDrainTimeout, r.For.Std()/2)})
+		},
+		Store:   etcd.Rollouts{KV: f.KV, Leads: l},
+		Ran:     f.Agents.Ran,
+		Publish: loop.Rollout.Store,
+		Due: func(last *membership.Rollout) *membership.Rollout {
+			s := loop.Last()
+			if s == nil {
+				return nil
+			}
+			return dueRollout(f.Settings.Maintenance, s.Inputs, last, fleet.DefaultDrain(f.Settings))
+		},
+		Round: f.Settings.Controller.Round.Std(),
+		Idle:  max(f.Settings.Controller.Round.Std(), 5*time.Second),
+		Log:   log,
+	}
+}
+
+// dueRollout is the rollout that the window begins, or nil. Each window begins one. A host may say that it needs a
+// reboot also after it, and must not reboot all the time. The owner may still want to continue another rollout.
+func dueRollout(m settings.Maintenance, in membership.Inputs, last *membership.Rollout, pods fleet.DrainOptions) *membership.Rollout {
+	w, err := membership.ParseWindow(m.Window)
+	if err != nil {
+		return nil
+	}
+	until, open := w.Open(in.Now)
+	if !open || membership.OnlyByHand(in) != "" || !membership.RebootsWanted(in) ||
+		last != nil && (last.Until.Equal(until) || last.GoesOn(in.Now)) {
+		return nil
+	}
+	r := membership.NewRollout(in, membership.Rollout{
+		NoDrain: pods.Disabled, DeleteEmptyDirData: pods.DeleteEmptyDirData,
+		Work: membership.RebootHost, WhenRequired: true, By: "maintenance.window", Until: until,
+		For: fitness.Duration(15 * time.Minute), Soak: fitness.Duration(time.Minute),
+	})
+	return &r
+}

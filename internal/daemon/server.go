@@ -1,0 +1,157 @@
+package daemon
+
+import (
+	"context"
+	"fmt"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"suffrage/fitness"
+	"suffrage/internal/agent"
+	"suffrage/internal/config"
+	"suffrage/internal/fleet"
+	"suffrage/internal/identity"
+	"suffrage/internal/member"
+	"suffrage/internal/settings"
+	"suffrage/membership"
+	"suffrage/membership/host"
+	"suffrage/snapshots"
+)
+
+// newServer is this host's etcd server for its agent, nil where the agent runs none.
+func newServer(ctx context.Context, s settings.Settings) (agent.Server, error) {
+	if s.Agent.Unit == "" || !s.Distro().MovesVotes {
+		return nil, nil
+	}
+	if s.Distro().Embedded {
+		return newK3sServer(ctx, s)
+	}
+	m, err := s.MemberConfig()
+	if err != nil {
+		return nil, config.Invalid(fmt.Errorf("agent.unit is set, so this host may become a voter: %w", err))
+	}
+	unit, err := openUnit(ctx, s, host.Systemd{Name: s.Agent.Unit})
+	if err != nil {
+		return nil, fmt.Errorf("agent.unit: %w", err)
+	}
+	peer := m.AdvertisePeer
+	if peer == "" {
+		peer = m.ListenPeer
+	}
+	key, err := identity.LoadKey(s.KeyFile())
+	if err != nil {
+		return nil, err
+	}
+	return host.New(host.Options{
+		Host: s.Host, Data: s.Data, Datastore: m.DataDir, Snapshots: s.Snapshots.Dir, Peer: peer,
+		Unit: unit, Save: func(ctx context.Context) (fitness.SnapshotFacts, error) { return saveOwnSnapshot(ctx, s) }, Member: memberIn, Renew: certificateRenewer(s, key),
+	})
+}
+
+// unitTime is how long systemd may take to tell what it has loaded.
+const unitTime = 30 * time.Second
+
+// openUnit is what runs the server. One of systemd's is looked at first: better no
+// agent than one whose orders fail in the middle of a swap.
+func openUnit(ctx context.Context, s settings.Settings, u host.Systemd) (host.Unit, error) {
+	if filepath.IsAbs(u.Name) {
+		return host.Socket(u.Name), nil
+	}
+	u.Data = s.Data
+	ctx, cancel := context.WithTimeout(ctx, unitTime)
+	defer cancel()
+	return u, u.Check(ctx)
+}
+
+// newK3sServer is this host's K3s server for its agent.
+func newK3sServer(ctx context.Context, s settings.Settings) (agent.Server, error) {
+	roster, err := s.HostList().Load()
+	if err != nil {
+		return nil, config.Invalid(err)
+	}
+	k := &host.K3s{Config: s.K3s.ConfigDir}
+	if self, ok := roster.ByName(s.Host); ok {
+		k.Address = self.Address.String()
+	}
+	unit, err := openUnit(ctx, s, host.Systemd{Name: s.Agent.Unit, K3s: true, DataDir: s.K3s.DataDir, Config: s.K3s.ConfigDir})
+	if err != nil {
+		return nil, fmt.Errorf("agent.unit: %w", err)
+	}
+	if u, is := unit.(host.Systemd); is {
+		k.Server = u.K3sUnit
+	}
+	if s.K3s.AgentUnit != "" {
+		if k.Agent, err = openUnit(ctx, s, host.Systemd{Name: s.K3s.AgentUnit, Behind: true}); err != nil {
+			return nil, fmt.Errorf("k3s.agent_unit: %w", err)
+		}
+	}
+	return host.New(host.Options{
+		Host: s.Host, Data: s.Data, Datastore: s.Member.DataDir, Snapshots: s.Snapshots.Dir, Peer: settings.PeerURL(roster, s.Host),
+		Unit: unit, K3s: k, Save: func(ctx context.Context) (fitness.SnapshotFacts, error) { return saveOwnSnapshot(ctx, s) }, Member: memberIn,
+	})
+}
+
+// memberIn is the ID of the member that a datastore belongs to.
+func memberIn(datastore string) (string, error) {
+	id, err := member.IdentityOf(datastore)
+	return id.Member, err
+}
+
+// saveOwnSnapshot saves a snapshot of this host's own voter. The roster is read again:
+// the agent lives longer than it.
+func saveOwnSnapshot(ctx context.Context, s settings.Settings) (fitness.SnapshotFacts, error) {
+	var none fitness.SnapshotFacts
+	s = s.Refreshed()
+	if err := config.Under("etcd", s.Etcd.Validate()); err != nil {
+		return none, err
+	}
+	roster, err := s.HostList().Load()
+	if err != nil {
+		return none, err
+	}
+	ob := fleet.Observe(ctx, s.Etcd, roster)
+	src, err := snapshots.SourceOf(ob, s.Etcd, s.Host)
+	if err != nil {
+		return none, err
+	}
+	got, err := snapshots.Save(ctx, src, s.Snapshots.Dir, nil)
+	if err != nil {
+		return none, err
+	}
+	return fitness.SnapshotFacts{File: got.Path, Revision: got.Revision, Size: got.Size, Hash: got.SHA256}, nil
+}
+
+// rebooter is how the agent reboots this host, nil if the settings do not allow it.
+func rebooter(s settings.Settings) func(context.Context, string) error {
+	if !s.Agent.Reboot {
+		return nil
+	}
+	return func(ctx context.Context, downtime string) error {
+		task, err := fleet.DowntimeTask(ctx, s, downtime)
+		if err == nil && task != string(membership.Reboot) {
+			err = fmt.Errorf("etcd does not say that %s is to reboot: it is down on purpose for something else", s.Host)
+		}
+		if err != nil {
+			return err
+		}
+		return host.Reboot(ctx)
+	}
+}
+
+// runProgram starts the owner's program that this host is down for.
+func runProgram(ctx context.Context, s settings.Settings, downtime string) error {
+	task, err := fleet.DowntimeTask(ctx, s, downtime)
+	if err != nil {
+		return err
+	}
+	name, runs := strings.CutPrefix(task, string(membership.RunProgram)+" ")
+	if !runs {
+		return fmt.Errorf("etcd does not say that %s is to run a program: it is down on purpose for something else", s.Host)
+	}
+	return host.Program{Name: name}.Run(ctx)
+}
+
+func programRan(ctx context.Context, program string) (membership.Ran, error) {
+	return host.Program{Name: program}.Ran(ctx)
+}

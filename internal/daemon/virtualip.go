@@ -1,0 +1,144 @@
+package daemon
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/http"
+	"net/netip"
+	"os"
+	"slices"
+	"syscall"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promhttp"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"suffrage/internal/address"
+	"suffrage/internal/address/hold"
+	"suffrage/internal/address/link"
+	"suffrage/internal/config"
+	"suffrage/internal/identity"
+	"suffrage/internal/power"
+	"suffrage/internal/ready"
+	"suffrage/internal/settings"
+	"suffrage/lease"
+	"suffrage/membership/etcd"
+)
+
+// RunVirtualIP holds the virtual IP while this host may. The systemd unit target is active meanwhile.
+func RunVirtualIP(ctx context.Context, path, target string, log *slog.Logger) error {
+	if waitWhileRemoved(ctx, path, log) {
+		return nil
+	}
+	s, err := settings.Load(path)
+	var key *identity.Key
+	if err == nil && !s.Agentless() {
+		s, key, _, err = settings.LoadHost(path)
+	}
+	if err != nil {
+		return err
+	}
+	if len(s.Address.IP) == 0 {
+		return config.Invalid(fmt.Errorf("%s has no address for the fleet: write one, such as 'address: 192.168.50.10/24', or stop this service: sudo systemctl disable --now suffrage-address", path))
+	}
+	if err := errors.Join(checkRootOnly(path), s.CheckVirtualIP(), config.Under("etcd", s.Etcd.Validate())); err != nil {
+		return config.Invalid(err)
+	}
+	client, err := s.Etcd.Client()
+	if err != nil {
+		return config.Invalid(err)
+	}
+	defer client.Close()
+	return holdVirtualIP(ctx, s, client, key, target, log.With("host", s.Host))
+}
+
+// holdVirtualIP runs until the command is stopped, or this host leaves the fleet.
+func holdVirtualIP(ctx context.Context, s settings.Settings, client *clientv3.Client, key *identity.Key, unit string, log *slog.Logger) error {
+	reg := prometheus.NewRegistry()
+	metrics, err := hold.NewMetrics(reg)
+	if err != nil {
+		return fmt.Errorf("address: metrics: %w", err)
+	}
+	listener, err := net.Listen("tcp", s.Address.Metrics)
+	if err != nil {
+		return fmt.Errorf("address.metrics %s: %w; does 'suffrage address' run here already?", s.Address.Metrics, err)
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	pages := http.NewServeMux()
+	pages.Handle("GET /metrics", promhttp.HandlerFor(reg, promhttp.HandlerOpts{}))
+	go func() {
+		if err := serveHTTP(ctx, listener, pages); err != nil {
+			log.Warn("no metrics", "err", err)
+		}
+	}()
+	go followFleet(ctx, s, client, key, cancel)
+	on := link.Link{Addresses: s.Address.Addresses(), Interface: s.Address.Interface}
+	checks := hold.NewChecks(on.Check, s.Address.Serves, ready.Client{K3s: s.K3s.DataDir}, s.Member.ElectionTimeout.Std())
+	go checks.Run(ctx)
+	var target *hold.Target
+	if unit != "" {
+		target = hold.NewTarget(unit, log)
+		go target.Run(ctx)
+	}
+	var ips []netip.Addr
+	for _, p := range on.Addresses {
+		ips = append(ips, p.Addr())
+	}
+	sleep := &power.Watcher{Event: power.Sleep, Why: "the virtual IP moves to another host", Log: log}
+	healthy := func() error {
+		if sleep.Pending() {
+			return errors.New("this host is about to sleep")
+		}
+		return checks.Err()
+	}
+	holder := hold.New(address.New(s.Host, rand.Text(), ips, address.TimingFor(s.Member.ElectionTimeout.Std())), hold.Options{
+		Store:   etcd.Address{KV: client, Host: s.Host},
+		Link:    on,
+		Healthy: healthy,
+		Clock:   func() time.Duration { return lease.SystemClock().Boot },
+		Metrics: metrics,
+		Target:  target,
+		Log:     log,
+	})
+	go sleep.Run(ctx, func() { holder.HandOver(ctx) })
+	return holder.Run(ctx)
+}
+
+// followFleet uses the voters of the list of hosts as it is now, and ends the service on a host that is
+// not on the list any more.
+func followFleet(ctx context.Context, s settings.Settings, client *clientv3.Client, key *identity.Key, end func()) {
+	tick := time.NewTicker(pollInterval)
+	defer tick.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick.C:
+		}
+		if key != nil && s.HostList().Listed(s.Host, key) != nil {
+			end()
+			return
+		}
+		if now := s.Refreshed().Etcd.Endpoints; !slices.Equal(now, client.Endpoints()) {
+			client.SetEndpoints(now...)
+		}
+	}
+}
+
+// checkRootOnly refuses a file that another user could have written.
+func checkRootOnly(file string) error {
+	info, err := os.Stat(file)
+	if err != nil {
+		return err
+	}
+	if st, ok := info.Sys().(*syscall.Stat_t); !ok || st.Uid != 0 || info.Mode().Perm()&0o022 != 0 {
+		return fmt.Errorf("%s: address: only root may choose the address, and other users can write this file: sudo chown root %[1]s && sudo chmod go-w %[1]s", file)
+	}
+	return nil
+}

@@ -1,0 +1,180 @@
+package demo
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"suffrage/fitness"
+	"suffrage/internal/settings"
+	"suffrage/lease"
+	leaseetcd "suffrage/lease/etcd"
+	"suffrage/membership"
+	"suffrage/membership/etcd"
+)
+
+// The demo's limits. Five hosts share one disk and a few cores with whatever
+// else runs there, so the limits of etcd's guidance would judge the machine and
+// not the demo. Measured on two cores with a Go build beside the demo: p99 of
+// wal_fsync up to 50 ms, of backend_commit up to 59 ms; the rest is for disks
+// that are slower than that one. Round trips keep etcd's limits.
+const (
+	walFsyncLimit      = 200 * time.Millisecond
+	backendCommitLimit = 500 * time.Millisecond
+	// A learner is given up, and nothing new is started, for this long: five
+	// minutes on real hosts, of which nobody would wait for the second swap here.
+	DefaultStallTime = 30 * time.Second
+	quota            = 256 << 20 // bytes, of each member's database and of memory to be left
+)
+
+// UseRealFleet sets the hooks for hosts that run the real program.
+func UseRealFleet(o *Options) {
+	o.Configure = func(f *Fleet, h Host) (any, error) { return HostSettings(f, h, *o) }
+	o.Mark, o.Client, o.Ended, o.Lead, o.Led = markAllEligible, newEtcdClient, lastOperation, makeLeader, firstLeaderMove
+}
+
+// HostSettings is the settings file of one host, the same as on a real one but
+// for addresses, limits and speed.
+func HostSettings(f *Fleet, h Host, o Options) (settings.Settings, error) {
+	s, period := settings.Default(), o.Period
+	if o.Active {
+		s.Controller.Mode = membership.Active
+	}
+	s.Controller.Soak = fitness.Duration(3 * time.Second)
+	if o.StallTime > 0 { // a client of the demo's has no need of it
+		s.Controller.StallTime = fitness.Duration(o.StallTime)
+	}
+	s.Controller.Lease = lease.Config{Duration: fitness.Duration(15 * time.Second), Renew: fitness.Duration(time.Second)}
+	s.Host, s.Dir, s.Data = h.Name, h.Dir, h.Path(DataDir)
+
+	s.Agent.Listen = fmt.Sprintf("%s:%d", h.Real, AgentPort)
+	s.Agent.Metrics = fmt.Sprintf("%s:%d", h.Real, AgentMetricsPort)
+	s.Agent.MemberMetrics = fmt.Sprintf("http://%s:%d/metrics", h.Real, MemberMetricsPort)
+	s.Agent.Zone = h.Zone
+	s.Agent.Unit = h.Path(UnitSocket)
+	s.Agent.Period = fitness.Duration(period)
+	s.Agent.PingTimeout = fitness.Duration(min(20*period, time.Second))
+
+	s.Etcd.Endpoints = f.ClientURLs()
+	s.Etcd.CA, s.Etcd.Cert, s.Etcd.Key = h.Path(CAFile), h.Path(CertFile), h.Path(KeyFile)
+
+	s.Member.Name, s.Member.DataDir = h.Name, h.Path("data/etcd")
+	s.Member.CA, s.Member.Cert, s.Member.Key = s.Etcd.CA, s.Etcd.Cert, s.Etcd.Key
+	s.Member.ListenPeer = fmt.Sprintf("https://%s:%d", h.Real, PeerPort)
+	s.Member.AdvertisePeer = fmt.Sprintf("https://%s:%d", h.Mesh, PeerPort)
+	s.Member.ListenClient = fmt.Sprintf("https://%s:%d", h.Mesh, ClientPort)
+	s.Member.AdvertiseClient = s.Member.ListenClient
+	s.Member.InitialCluster = f.InitialCluster()
+	s.Member.Metrics = fmt.Sprintf("http://%s:%d", h.Real, MemberMetricsPort)
+	s.Member.Quota = quota
+
+	// The demo goes the same way at any hour.
+	s.Snapshots.At = []string{}
+
+	s.Controller.Metrics = fmt.Sprintf("%s:%d", h.Real, ControllerMetricsPort)
+	s.Controller.Page.Listen = fmt.Sprintf("%s:%d", h.Real, PagePort)
+	s.Controller.Page.Writes = true // a fleet to try things on
+	s.Controller.Round = fitness.Duration(max(period, min(10*period, time.Second)))
+	s.Controller.Limits.WALFsync = fitness.Duration(walFsyncLimit)
+	s.Controller.Limits.BackendCommit = fitness.Duration(backendCommitLimit)
+	s.Controller.Limits.StorageQuota = quota
+	s.Controller.Limits.MemoryUsedMax = 1
+	return s, s.Validate()
+}
+
+// markAllEligible makes every host eligible, as an owner would with
+// `suffrage host eligible`.
+func markAllEligible(ctx context.Context, f *Fleet) error {
+	s, err := HostSettings(f, f.Hosts[0], Options{Period: 50 * time.Millisecond})
+	if err != nil {
+		return err
+	}
+	client, err := s.Etcd.Client()
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	const timeout = 5 * time.Second // for each write: on a busy machine all together take longer
+	for _, h := range f.Hosts {
+		ctx, cancel := context.WithTimeout(ctx, timeout)
+		_, err := etcd.UpdateMark(ctx, client, h.Name, func(m membership.Mark) (membership.Mark, error) {
+			m.Eligible = &membership.Say{Value: true, By: "demo", At: time.Now().UTC(), Reason: "all hosts of the demo may vote"}
+			return m, nil
+		})
+		cancel()
+		if err != nil {
+			return err
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	// The Lease of a new cluster is free from the start.
+	if err := lease.Create(ctx, leaseetcd.New(client), s.Controller.Lease.Duration); err != nil && !errors.Is(err, lease.ErrConflict) {
+		return err
+	}
+	return nil
+}
+
+// newEtcdClient is a client of the demo's etcd, as any program on h1 would have it.
+func newEtcdClient(f *Fleet) (*clientv3.Client, error) {
+	s, err := HostSettings(f, f.Hosts[0], Options{Period: 50 * time.Millisecond})
+	if err != nil {
+		return nil, err
+	}
+	return s.Etcd.Client()
+}
+
+// lastOperation gives the newest operation that ended.
+func lastOperation(ctx context.Context, f *Fleet) (*membership.Operation, error) {
+	client, err := newEtcdClient(f)
+	if err != nil {
+		return nil, err
+	}
+	defer client.Close()
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
+	defer cancel()
+	ops, err := etcd.Operations(ctx, client, 1)
+	if err != nil || len(ops) == 0 {
+		return nil, err
+	}
+	return &ops[0], nil
+}
+
+// makeLeader hands leadership to a host's member.
+func makeLeader(ctx context.Context, f *Fleet, h Host) error {
+	s, err := HostSettings(f, f.Hosts[0], Options{Period: 50 * time.Millisecond})
+	if err != nil {
+		return err
+	}
+	return ForceLeader(ctx, s, h.Name)
+}
+
+// ForceLeader makes a voter the leader as an election may, without asking any guard.
+func ForceLeader(ctx context.Context, s settings.Settings, host string) error {
+	ob := etcd.NewObserver(s.Etcd, etcd.Options{}).Observe(ctx)
+	for _, m := range ob.Members {
+		if m.Name == host {
+			return etcd.NewChanger(s.Etcd, s.Member.ElectionTimeout.Std()).MoveLeader(ctx, m.ID)
+		}
+	}
+	return fmt.Errorf("it has no member: %s", ob.Error)
+}
+
+// firstLeaderMove gives the first leader move.
+func firstLeaderMove(ctx context.Context, f *Fleet) (*membership.LeaderMove, error) {
+	client, err := newEtcdClient(f)
+	if err != nil {
+		return nil, err
+	}
+	defer client.Close()
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
+	defer cancel()
+	moves, err := etcd.LeaderMoves(ctx, client)
+	if err != nil || len(moves) == 0 {
+		return nil, err
+	}
+	return &moves[0], nil
+}

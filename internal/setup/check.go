@@ -1,0 +1,295 @@
+package setup
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"suffrage/fitness"
+	"suffrage/internal/address/link"
+	"suffrage/internal/agent"
+	"suffrage/internal/config"
+	"suffrage/internal/distro"
+	"suffrage/internal/founding"
+	"suffrage/internal/identity"
+	"suffrage/internal/settings"
+	"suffrage/internal/standby"
+	"suffrage/internal/version"
+	"suffrage/internal/view"
+	"suffrage/membership/host"
+)
+
+// CheckConfig finds every problem in a settings file and in the files that it names.
+func CheckConfig(ctx context.Context, path string) (settings.Settings, view.ConfigCheck) {
+	check := view.ConfigCheck{Problems: []string{}}
+	found := func(err error) {
+		for _, e := range splitErrors(err) {
+			check.Problems = append(check.Problems, e.Error())
+		}
+	}
+	s, err := settings.Read(path)
+	if err != nil {
+		found(err)
+	} else {
+		// What the settings name can only be looked at when they can be read.
+		s.Complete()
+		check.Warnings = s.Warnings()
+		for _, e := range splitErrors(settings.CheckListeners(path)) {
+			check.Warnings = append(check.Warnings, e.Error())
+		}
+		_, roster, problems := checkIdentity(s)
+		if len(problems) == 0 {
+			check.Warnings = append(check.Warnings, createWarnings(s, roster)...)
+		}
+		check.Warnings = append(check.Warnings, addressWarnings(ctx, s, roster)...)
+		for _, e := range problems {
+			check.Problems = append(check.Problems, e.Error())
+		}
+		found(s.CheckVirtualIP())
+		if len(s.Etcd.Endpoints) > 0 {
+			if err := s.Etcd.Validate(); err != nil {
+				found(config.Under("etcd", err))
+			} else if _, err := s.Etcd.TLS(); err != nil {
+				found(err)
+			}
+		}
+		if ca := filepath.Join(s.Dir, "ca.crt"); s.Etcd.CA == ca {
+			if _, err := identity.LoadAuthorities(ca); err != nil && !errors.Is(err, os.ErrNotExist) {
+				found(err)
+			}
+		}
+		if s.Controller.LeaseStore == settings.LeaseInKubernetes {
+			if _, err := s.Kubernetes.Server(); err != nil {
+				found(fmt.Errorf("%s: kubernetes: %w", path, err))
+			}
+		}
+		// It may be missing: what writes there first makes it.
+		if err := unix.Access(s.Data, unix.W_OK); err != nil && !errors.Is(err, os.ErrNotExist) {
+			found(fmt.Errorf("%s: data: %s: %w: give the agent's user write permission", path, s.Data, err))
+		}
+	}
+	check.OK = len(check.Problems) == 0
+	return s, check
+}
+
+// checkIdentity reads the key and the roster that the settings in path name, and gives all that
+// is wrong with these and the member. What cannot be read is nil.
+func checkIdentity(s settings.Settings) (key *identity.Key, roster *identity.Roster, problems []error) {
+	if s.Agentless() {
+		return nil, nil, nil
+	}
+	key, kerr := identity.LoadKey(s.KeyFile())
+	roster, rerr := s.HostList().Load()
+	problems = append(splitErrors(kerr), splitErrors(rerr)...)
+	if kerr == nil && rerr == nil {
+		problems = append(problems, splitErrors(s.CheckRosterEntry(key, roster))...)
+	}
+	if rerr == nil {
+		problems = append(problems, splitErrors(checkMember(s))...)
+	}
+	return key, roster, problems
+}
+
+// checkMember looks at the section as `suffrage member` does.
+func checkMember(s settings.Settings) error {
+	if !s.Distro().OwnMember {
+		return nil
+	}
+	m, err := s.MemberConfig()
+	if err != nil {
+		return err
+	}
+	return config.Under("member", m.Validate())
+}
+
+// createWarnings says why `suffrage cluster create` refuses the settings of a first member. Once there
+// is a cluster, it does not matter.
+func createWarnings(s settings.Settings, roster *identity.Roster) (why []string) {
+	m, err := s.MemberConfig()
+	if here, wrong := s.Standing(); err != nil || wrong != nil || here.Datastore || m.InitialCluster[s.Host] == "" {
+		return nil
+	}
+	for _, err := range []error{checkMemberNames(s, m, roster), CheckPeerURL(m)} {
+		if err != nil {
+			why = append(why, "suffrage cluster create refuses this file: "+err.Error())
+		}
+	}
+	return why
+}
+
+// splitErrors takes joined errors apart.
+func splitErrors(err error) []error {
+	if err == nil {
+		return nil
+	}
+	if j, ok := err.(interface{ Unwrap() []error }); ok {
+		return j.Unwrap()
+	}
+	return []error{err}
+}
+
+// addressWarnings say why this host could not have the fleet's address, and which K3s servers could not serve
+// it there.
+func addressWarnings(ctx context.Context, s settings.Settings, roster *identity.Roster) (out []string) {
+	on := link.Link{Addresses: s.Address.Addresses(), Interface: s.Address.Interface}
+	if len(on.Addresses) == 0 {
+		return nil
+	}
+	if err := on.Check(); err != nil {
+		out = append(out, err.Error())
+	}
+	if !slices.Contains(s.Address.Serves, distro.APIServerPort) {
+		return out
+	}
+	servers := map[string]string{}
+	for _, h := range roster.Hosts() {
+		servers[h.Name] = netip.AddrPortFrom(h.Address, distro.APIServerPort).String()
+	}
+	for _, p := range on.Addresses {
+		if lack := serversLackingSAN(ctx, servers, p.Addr()); len(lack) > 0 {
+			out = append(out, fmt.Sprintf("address: the certificate of K3s does not name %s on %s, so clients refuse it there. On each of these hosts write into %s/address.yaml, and restart K3s:\ntls-san+:\n  - %[1]s",
+				p.Addr(), strings.Join(lack, ", "), s.K3s.ConfigDir))
+		}
+	}
+	return out
+}
+
+// certificateAt is what a server shows, nil if it does not answer. It is only read here.
+func certificateAt(ctx context.Context, at string) *x509.Certificate {
+	d := tls.Dialer{Config: &tls.Config{InsecureSkipVerify: true}}
+	conn, err := d.DialContext(ctx, "tcp", at)
+	if err != nil {
+		return nil
+	}
+	defer conn.Close()
+	return conn.(*tls.Conn).ConnectionState().PeerCertificates[0]
+}
+
+// serversLackingSAN are the K3s servers whose certificate does not name an address. Servers that do not answer, and
+// those of others, are left out.
+func serversLackingSAN(ctx context.Context, servers map[string]string, a netip.Addr) (out []string) {
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
+	defer cancel()
+	var mu sync.Mutex
+	var all sync.WaitGroup
+	for name, at := range servers {
+		all.Go(func() {
+			cert := certificateAt(ctx, at)
+			if cert != nil && strings.HasPrefix(cert.Issuer.CommonName, "k3s-server-ca") && cert.VerifyHostname(a.String()) != nil {
+				mu.Lock()
+				defer mu.Unlock()
+				out = append(out, name)
+			}
+		})
+	}
+	all.Wait()
+	slices.Sort(out)
+	return out
+}
+
+// LoadStandby returns this host as a standby, with the problems in its settings.
+func LoadStandby(path string) (standby.Host, error) {
+	s, err := settings.Read(path)
+	if err != nil {
+		return standby.Host{}, config.Invalid(err)
+	}
+	s.Complete()
+	key, roster, problems := checkIdentity(s)
+	h := NewStandby(s, roster)
+	h.Config = path
+	for _, e := range problems {
+		h.Problems = append(h.Problems, e.Error())
+	}
+	if key != nil && roster != nil {
+		agents := agent.NewClient(key, func() *identity.Roster { return roster })
+		h.Report = func(ctx context.Context) (fitness.Report, error) {
+			defer agents.Close()
+			return agents.Pull(ctx, s.Host, 0)
+		}
+		h.Report = cacheReport(h.Report)
+		h.ServerSettings = func(ctx context.Context) []map[string]string { return serverSettings(ctx, s, key, roster) }
+	}
+	return h, nil
+}
+
+// NewStandby is this host as a standby; without a roster, or where it is not in
+// there, its entry has no address.
+func NewStandby(s settings.Settings, roster *identity.Roster) standby.Host {
+	h := standby.Host{
+		Software: version.This().String(), Dir: s.Dir, Data: s.Data, Records: s.RecordsDir(), Datastore: s.Member.DataDir, Quota: s.Member.Quota, Unit: s.Agent.Unit, Reboot: s.Agent.Reboot, Address: len(s.Address.IP) > 0,
+		Systemd: standby.Bus(""), Identity: founding.Identity, Now: time.Now, Synchronised: standby.Synchronised,
+		Source: standby.Source,
+	}
+	if h.Quota == 0 {
+		h.Quota = 2 << 30 // etcd's own
+	}
+	for _, entry := range roster.Hosts() {
+		if entry.Name == s.Host {
+			h.Entry = entry
+		} else {
+			h.Others = append(h.Others, entry.Address)
+		}
+	}
+	h.Entry.Name = s.Host
+	if s.Agent.Unit != "" && !host.SystemdUnit.MatchString(s.Agent.Unit) {
+		h.Socket = host.Socket(s.Agent.Unit)
+	}
+	if s.Distro().Embedded {
+		h.K3s = &standby.K3s{AgentUnit: s.K3s.AgentUnit, DataDir: s.K3s.DataDir, ConfigDir: s.K3s.ConfigDir}
+		return h
+	}
+	if !s.Distro().MovesVotes {
+		h.External, h.Alone = true, s.Agentless()
+		return h
+	}
+	m, err := s.MemberConfig()
+	if errors.Join(err, config.Under("member", m.Validate())) != nil {
+		h.Entry.Address = identity.RosterHost{}.Address // nothing can be said of its ports and certificates
+		return h
+	}
+	h.Member = m
+	_, h.Founder = m.InitialCluster[s.Host]
+	h.Founder = h.Founder || s.IsFirstVoter()
+	return h
+}
+
+// serverSettings returns the cluster-wide K3s settings of the other servers whose agents answer.
+func serverSettings(ctx context.Context, s settings.Settings, key *identity.Key, roster *identity.Roster) []map[string]string {
+	ctx, cancel := context.WithTimeout(ctx, s.Controller.HostTimeout.Std())
+	defer cancel()
+	agents := agent.NewClient(key, func() *identity.Roster { return roster })
+	defer agents.Close()
+	settings := make([]map[string]string, roster.Len())
+	var all sync.WaitGroup
+	for i, h := range roster.Hosts() {
+		all.Go(func() {
+			if r, err := agents.Pull(ctx, h.Name, 0); err == nil && r.Facts.Server != nil && r.Facts.Server.Datastore {
+				settings[i] = r.Facts.K3sSettings
+			}
+		})
+	}
+	all.Wait()
+	return slices.DeleteFunc(settings, func(m map[string]string) bool { return m == nil })
+}
+
+// cacheReport asks one time.
+func cacheReport(ask func(context.Context) (fitness.Report, error)) func(context.Context) (fitness.Report, error) {
+	var first sync.Once
+	var r fitness.Report
+	var err error
+	return func(ctx context.Context) (fitness.Report, error) {
+		first.Do(func() { r, err = ask(ctx) })
+		return r, err
+	}
+}

@@ -1,0 +1,130 @@
+package setup
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"net/netip"
+	"net/url"
+	"os"
+	"os/user"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+
+	"suffrage/internal/agent"
+	"suffrage/internal/config"
+	"suffrage/internal/founding"
+	"suffrage/internal/identity"
+	"suffrage/internal/member"
+	"suffrage/internal/settings"
+	"suffrage/membership/etcd"
+)
+
+// OpenFounder prepares the creation or reset of a cluster on this host. command names the caller in
+// hints. Close the client when done.
+func OpenFounder(path, command string) (founding.Founder, member.Config, *agent.Client, error) {
+	var none founding.Founder
+	s, key, roster, err := settings.LoadHost(path)
+	if err != nil {
+		return none, member.Config{}, nil, err
+	}
+	m, err := s.MemberConfig()
+	if err != nil {
+		return none, m, nil, config.Invalid(err)
+	}
+	if err := CheckUser(s, command); err != nil {
+		return none, m, nil, err
+	}
+	if err := config.Under("member", m.Validate()); err != nil {
+		return none, m, nil, config.Invalid(fmt.Errorf("%s: %w", path, err))
+	}
+	if err := checkMemberNames(s, m, roster); err != nil {
+		return none, m, nil, config.Invalid(fmt.Errorf("%s: %w", path, err))
+	}
+	agents := agent.NewClient(key, func() *identity.Roster { return roster })
+	asked := etcd.DefaultConfig()
+	asked.CA, asked.Cert, asked.Key, asked.Timeout = m.CA, m.Cert, m.Key, s.Etcd.Timeout
+	return founding.Founder{
+		Host: s.Host, Data: s.Data, Datastore: m.DataDir, Snapshots: s.Snapshots.Dir,
+		Places: memberLocations(s, m, roster),
+		Look:   founding.Look{Standing: agents.Standing, Etcd: asked, Self: m.AdvertisePeer},
+	}, m, agents, nil
+}
+
+// checkMemberNames says which names no member of a new cluster can have.
+func checkMemberNames(s settings.Settings, m member.Config, roster *identity.Roster) error {
+	if m.Name != s.Host {
+		return fmt.Errorf("member.name is %q, but it must be the host's name, %q", m.Name, s.Host)
+	}
+	for _, name := range slices.Sorted(maps.Keys(m.InitialCluster)) {
+		if err := s.CheckHost(roster, name); err != nil {
+			return fmt.Errorf("member.initial_cluster: %w", err)
+		}
+	}
+	return nil
+}
+
+// CheckUser refuses root where the member and the agent run as another user: root can
+// read that one's key, and what it made they could not read. Any other user fails at
+// the first file that is not theirs.
+func CheckUser(s settings.Settings, command string) error {
+	if os.Geteuid() != 0 {
+		return nil
+	}
+	path, first := s.Data, ""
+	info, err := os.Stat(path)
+	if errors.Is(err, fs.ErrNotExist) { // who reads the key is who will have it
+		path, first = s.KeyFile(), "suffrage standby prepare, and then "
+		info, err = os.Stat(path)
+	}
+	if err != nil {
+		return fmt.Errorf("see whose the files of %s are: %w", s.Host, err)
+	}
+	uid := info.Sys().(*syscall.Stat_t).Uid
+	if uid == 0 {
+		return nil
+	}
+	name := fmt.Sprintf("'#%d'", uid) // as sudo takes it
+	if u, err := user.LookupId(strconv.Itoa(int(uid))); err == nil {
+		name = u.Username
+	}
+	return fmt.Errorf("nothing was changed: on %s %s belongs to the user %s, and this command runs as root. That user could not read the new files. Run %ssudo -u %s %s …", s.Host, path, name, first, name, command)
+}
+
+// memberLocations are where the etcd of every other host would be: where the settings say
+// so, else at its mesh address and the usual ports.
+func memberLocations(s settings.Settings, m member.Config, roster *identity.Roster) []founding.Place {
+	scheme, _, _ := strings.Cut(m.ListenPeer, ":")
+	var out []founding.Place
+	for _, h := range roster.Hosts() {
+		if h.Name == s.Host {
+			continue
+		}
+		at := func(port uint16) string {
+			u := url.URL{Scheme: scheme, Host: netip.AddrPortFrom(h.Address, port).String()}
+			return u.String()
+		}
+		p := founding.Place{Host: h.Name, Peer: at(2380), Client: at(2379)}
+		if u := m.InitialCluster[h.Name]; u != "" {
+			p.Peer = u
+		}
+		for _, e := range s.Etcd.Endpoints {
+			if u, err := url.Parse(e); err == nil && u.Hostname() == h.Address.String() {
+				p.Client = e
+			}
+		}
+		out = append(out, p)
+	}
+	return out
+}
+
+// CheckPeerURL refuses a first member that the settings give two peer URLs.
+func CheckPeerURL(m member.Config) error {
+	if self := m.InitialCluster[m.Name]; self != "" && self != m.AdvertisePeer {
+		return fmt.Errorf("member.initial_cluster gives %s the peer URL %s, member.advertise_peer is %s: they must be equal", m.Name, self, m.AdvertisePeer)
+	}
+	return nil
+}

@@ -1,0 +1,385 @@
+package setup
+
+import (
+	"cmp"
+	"context"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"suffrage/internal/admission"
+	"suffrage/internal/identity"
+	"suffrage/internal/settings"
+	"suffrage/internal/view"
+)
+
+// Init makes this host the first of a fleet. It returns the result, which is nil in a dry run, and a
+// summary for people. It continues an interrupted run.
+func Init(ctx context.Context, o Options) (*view.InitResult, string, error) {
+	e, err := newInstaller(ctx, o)
+	if err != nil {
+		return nil, "", err
+	}
+	result, err := e.initFleet(ctx)
+	return result, e.summary.String(), err
+}
+
+func (e *installer) initFleet(ctx context.Context) (*view.InitResult, error) {
+	if e.k3s != nil || e.s.Distro().Embedded {
+		if err := e.checkK3sServer(); err != nil {
+			return nil, err
+		}
+	}
+	list, err := e.s.HostList().LoadList()
+	if errors.Is(err, fs.ErrNotExist) {
+		if list, err = e.createFleet(ctx, cmp.Or(e.Voters, 1)); err != nil || e.DryRun {
+			return nil, err
+		}
+	}
+	if err != nil {
+		return nil, err
+	}
+	if e.DryRun {
+		fmt.Fprintf(&e.summary, "%s is in a fleet already: it would only print a line for the next host\n", e.s.Host)
+		return nil, nil
+	}
+	if _, err := os.Stat(filepath.Join(e.s.AuthorityDir(), "ca.crt")); errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf("%s is in a fleet already, whose authority is on %s: to invite a host, run there: sudo suffrage host invite", e.s.Host, AuthorityHost(list))
+	}
+	if e.s.Distro().Embedded {
+		if err := e.grantKubernetesAccess(ctx); err != nil {
+			return nil, err
+		}
+	}
+	if err := e.startServices(ctx); err != nil {
+		return nil, err
+	}
+	if err := e.startAuthority(ctx); err != nil {
+		return nil, err
+	}
+	return e.inviteHosts(ctx, list)
+}
+
+// AuthorityHost is the host that has the fleet's authority.
+func AuthorityHost(l *identity.List) string {
+	if h, ok := l.Roster().ByAddress(l.Authority.Addr()); ok {
+		return h.Name
+	}
+	return l.Authority.Addr().String()
+}
+
+// movesNothing is true also if somebody gives the command again in active mode.
+const movesNothing = "Suffrage measures and reports. It moves no vote until you say: suffrage mode active"
+
+func moreHosts(n int) string {
+	if n == 1 {
+		return "1 more host has"
+	}
+	return fmt.Sprintf("%d more hosts have", n)
+}
+
+// authorityDirs are the paths at which the CA's folder can be. systemd moves it
+// below "private" at the first start, and leaves a symlink.
+func authorityDirs(s settings.Settings) []string {
+	dir := s.AuthorityDir()
+	return []string{dir, filepath.Join(filepath.Dir(dir), "private", filepath.Base(dir))}
+}
+
+// checkNewFleet refuses to found a fleet on a host that has files of an existing
+// one. That fleet's clients would trust the new, empty etcd and write to it.
+//
+// Files of an interrupted init pass. It writes the host's key, the CA, the CA's
+// host list and the host's certificates, in this order.
+func (e *installer) checkNewFleet() error {
+	if dir := e.AuthorityDir; dir != "" {
+		return fmt.Errorf("nothing was changed: %s has no roster to adopt\n%s", e.s.Host, view.Wrap(
+			"--authority adopts a fleet that was set up by hand, and needs "+e.s.HostList().Roster+
+				". To start a new fleet, leave the flag out. If you reinstalled this host, see "+reinstalledPage, "  "))
+	}
+	key, err := identity.LoadKey(e.s.KeyFile())
+	if e.DryRun && errors.Is(err, fs.ErrPermission) {
+		return nil // only root can check this
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	resumes := false
+	for _, dir := range authorityDirs(e.s) {
+		list, err := admission.ListIn(dir).LoadList()
+		switch {
+		case errors.Is(err, fs.ErrPermission) && e.DryRun:
+		case errors.Is(err, fs.ErrNotExist):
+			if (key == nil || dir != e.s.AuthorityDir()) && (pathExists(dir, "ca.crt") || pathExists(dir, "ca.key")) {
+				return e.refuseExistingFleet(dir + " has a certificate authority that was not made on this host")
+			}
+		case err != nil:
+			return e.refuseExistingFleet(fmt.Sprintf("The host list in %s is unreadable (%v)", dir, err))
+		case key == nil || list.Number > 1 || len(list.Hosts) != 1 || list.Hosts[0].Fingerprint != key.Fingerprint(),
+			pathExists(dir, admission.InvitationsFile): // hosts may have joined after this copy was made
+			return e.refuseExistingFleet(describeList(dir, list))
+		default:
+			resumes = true
+		}
+	}
+	if !resumes && pathExists(e.s.Dir, "host.crt") {
+		return e.refuseExistingFleet(e.s.Dir + " has this host's certificate from that fleet")
+	}
+	return nil
+}
+
+// checkAdoption refuses to replace a host list that has changed since the roster was adopted.
+func (e *installer) checkAdoption() error {
+	for _, dir := range authorityDirs(e.s) {
+		if list, err := admission.ListIn(dir).LoadList(); err == nil && list.Number > 1 {
+			return e.refuseExistingFleet(describeList(dir, list))
+		}
+	}
+	return nil
+}
+
+const reinstalledPage = "docs/recovery.md#the-first-host-was-reinstalled"
+
+func (e *installer) refuseExistingFleet(evidence string) error {
+	var aside []string
+	for _, dir := range append(authorityDirs(e.s), e.s.Dir) {
+		if pathExists(dir) {
+			aside = append(aside, dir)
+		}
+	}
+	return fmt.Errorf("nothing was changed: %s has files of an existing fleet\n%s\n%s\n%s", e.s.Host,
+		view.Wrap(evidence+". init would start a second fleet beside it.", "  "),
+		view.Wrap("→ If you reinstalled this host, see "+reinstalledPage, "  "),
+		view.Wrap("→ If that fleet is gone for good, move these aside and run init again: "+strings.Join(aside, ", "), "  "))
+}
+
+func describeList(dir string, list *identity.List) string {
+	const most = 5
+	var names []string
+	for _, h := range list.Hosts[:min(most, len(list.Hosts))] {
+		names = append(names, h.Name)
+	}
+	if more := len(list.Hosts) - most; more > 0 {
+		names = append(names, fmt.Sprintf("and %d more", more))
+	}
+	return fmt.Sprintf("%s has that fleet's host list, with %s", dir, strings.Join(names, ", "))
+}
+
+func pathExists(elem ...string) bool {
+	_, err := os.Lstat(filepath.Join(elem...))
+	return err == nil
+}
+
+// createFleet makes the fleet's files. The signed list comes last: once this host has it, they are complete.
+func (e *installer) createFleet(ctx context.Context, voters int) (*identity.List, error) {
+	if _, err := os.Stat(e.s.HostList().Roster); err == nil {
+		return e.adoptRoster()
+	}
+	if err := e.checkNewFleet(); err != nil {
+		return nil, err
+	}
+	at, err := e.chooseAddress()
+	if err != nil {
+		return nil, err
+	}
+	e.Progress.Printf("This host is %s at %s (%s).", e.s.Host, at.address, at.why)
+	if e.DryRun {
+		e.previewInit(ctx, voters)
+		return nil, nil
+	}
+	key, err := e.ensureKey()
+	if err != nil {
+		return nil, err
+	}
+	self, err := e.rosterEntry(key, at.address)
+	if err != nil {
+		return nil, err
+	}
+	authority, err := e.ensureCA()
+	if err != nil {
+		return nil, err
+	}
+	first := identity.List{Number: 1, Hosts: []identity.RosterHost{self}, Authority: netip.AddrPortFrom(at.address, admission.DefaultPort)}
+	if !e.s.Distro().Embedded { // whose cluster is there
+		first.Voters, first.First = voters, []string{self.Name}
+	}
+	list, err := authority.SignList(first)
+	if err != nil {
+		return nil, err
+	}
+	if err := admission.ListIn(e.s.AuthorityDir()).Write(list); err != nil {
+		return nil, err
+	}
+	request, err := identity.Request(key, self.Name, self.Address)
+	if err != nil {
+		return nil, err
+	}
+	certificate, err := authority.Sign(request, list.Roster(), 0)
+	if err != nil {
+		return nil, err
+	}
+	ca := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: authority.Certificate().Raw})
+	return list, e.saveIdentity(list, ca, certificate)
+}
+
+// chooseAddress is this host's address. A host that has something of another cluster is refused.
+func (e *installer) chooseAddress() (addressChoice, error) {
+	given := e.Address
+	if e.s.Distro().Embedded {
+		return e.k3s.serverAddress(given)
+	}
+	standing, err := e.s.Standing()
+	if err != nil {
+		return addressChoice{}, err
+	}
+	if !standing.Clean() {
+		return addressChoice{}, fmt.Errorf("%s has files of another cluster in %s: if nobody needs them, move them aside first", e.s.Host, e.s.Data)
+	}
+	return detectAddress(e.s, given)
+}
+
+// adoptRoster makes the roster that a person wrote the first signed list. Keys, certificates and settings stay.
+func (e *installer) adoptRoster() (*identity.List, error) {
+	if err := e.checkAdoption(); err != nil {
+		return nil, err
+	}
+	from := e.s.HostList()
+	key, err := identity.LoadKey(e.s.KeyFile())
+	if err != nil {
+		return nil, err
+	}
+	roster, err := identity.LoadRoster(from.Roster)
+	if err != nil {
+		return nil, err
+	}
+	if err := e.s.CheckRosterEntry(key, roster); err != nil {
+		return nil, err
+	}
+	dir := e.AuthorityDir
+	if dir == "" {
+		dir = e.s.Dir
+	}
+	authority, err := identity.LoadAuthority(dir)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %s is in a fleet that was set up by hand: copy the folder with its ca.key and ca.crt to this host, and name it with --authority", err, e.s.Host)
+	}
+	own, err := identity.LoadCertificate(from.Authority)
+	if err != nil {
+		return nil, err
+	}
+	if !own.Equal(authority.Certificate()) {
+		return nil, fmt.Errorf("the authority in %s is not the one that this fleet trusts (%s): name the folder of the right one with --authority", dir, from.Authority)
+	}
+	self, _ := roster.ByName(e.s.Host)
+	e.Progress.Printf("This host is %s at %s, in a fleet of %d hosts that was set up by hand.", self.Name, self.Address, roster.Len())
+	if e.DryRun {
+		fmt.Fprintf(&e.summary, "would:\ncopy the authority from %s to %s\nsign the list of the %d hosts in %s, and send it to them\nstart the authority\n", dir, e.s.AuthorityDir(), roster.Len(), from.Roster)
+		return nil, nil
+	}
+	if err := os.MkdirAll(e.s.AuthorityDir(), 0o700); err != nil {
+		return nil, err
+	}
+	for _, name := range []string{"ca.key", "ca.crt"} {
+		data, err := os.ReadFile(filepath.Join(dir, name))
+		if err == nil {
+			err = identity.ReplaceFile(filepath.Join(e.s.AuthorityDir(), name), data, 0o600)
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	list, err := authority.SignList(identity.List{Number: 1, Hosts: roster.Hosts(), Authority: netip.AddrPortFrom(self.Address, admission.DefaultPort)})
+	if err != nil {
+		return nil, err
+	}
+	if err := admission.ListIn(e.s.AuthorityDir()).Write(list); err != nil {
+		return nil, err
+	}
+	e.Progress.Printf("Copied the authority's key to %s. Keep the one in %s offline, or delete it.", e.s.AuthorityDir(), dir)
+	return list, e.saveList(list)
+}
+
+// ensureCA is the fleet's. One that an interrupted command left is used.
+func (e *installer) ensureCA() (*identity.Authority, error) {
+	dir := e.s.AuthorityDir()
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return nil, err
+	}
+	if _, err := os.Stat(filepath.Join(dir, "ca.crt")); err == nil {
+		return identity.LoadAuthority(dir)
+	}
+	return identity.NewAuthority(dir)
+}
+
+func (e *installer) previewInit(ctx context.Context, voters int) {
+	w := &e.summary
+	fmt.Fprintln(w, "would:")
+	lines := []string{
+		"make this host's key, " + e.s.KeyFile(),
+		"make the fleet's authority, in " + e.s.AuthorityDir(),
+		"sign the list of hosts, and this host's certificate",
+		"write " + e.Config,
+	}
+	if e.s.Distro().Embedded {
+		voters = 1
+		lines = append(lines, "give Suffrage its permissions in Kubernetes, in the namespace suffrage, and make a token")
+		lines = append(append(lines, e.previewPrepare(ctx)...), "start the agent, the controller and the authority, in dry-run")
+	} else {
+		lines = append(lines, "install the services", "start the agent, the controller, the member and the authority, in dry-run")
+	}
+	for _, line := range lines {
+		fmt.Fprintln(w, line)
+	}
+	if voters > 1 {
+		fmt.Fprintf(w, "start etcd when %d more hosts have joined\n", voters-1)
+	}
+}
+
+// inviteHosts prints a line for each host that is missing among the first voters, or for the next host.
+func (e *installer) inviteHosts(ctx context.Context, list *identity.List) (*view.InitResult, error) {
+	var open admission.Open
+	err := waitReady(ctx, e.Progress, 30*time.Second, func(ctx context.Context) string {
+		if err := admission.Command(ctx, e.s.AuthorityDir(), "pending", admission.OwnerRequest{}, &open); err != nil {
+			return "the authority does not answer yet (journalctl -u suffrage-authority says more)"
+		}
+		return ""
+	})
+	if err != nil {
+		return nil, err
+	}
+	hosts, all := list.Founders()
+	b := view.InitResult{Host: e.s.Host, Address: list.Authority.Addr().String(), Voters: list.Voters, Missing: max(0, list.Voters-len(hosts))}
+	if all {
+		if err := e.waitVoters(ctx); err != nil {
+			return nil, err
+		}
+	}
+	if e.k3s != nil {
+		b.Missing = e.k3s.countMissing(list)
+	}
+	for range max(1, b.Missing) {
+		var i admission.Invited
+		if err := admission.Command(ctx, e.s.AuthorityDir(), "invite", admission.OwnerRequest{}, &i); err != nil {
+			return nil, err
+		}
+		b.Next = append(b.Next, view.JoinCommand(i))
+	}
+	e.reportK3sProblems(ctx)
+	w := &e.summary
+	fmt.Fprintf(w, "%s is ready. %s\n", b.Host, movesNothing)
+	if e.k3s != nil && b.Missing > 0 {
+		fmt.Fprintf(w, "K3s has %s. Type one line on each, within %d minutes:\n\n", moreServers(b.Missing), int(admission.InvitationTime.Minutes()))
+	} else if b.Missing > 0 {
+		fmt.Fprintf(w, "Etcd starts when %s joined. Type one line on each, within %d minutes:\n\n", moreHosts(b.Missing), int(admission.InvitationTime.Minutes()))
+	} else {
+		fmt.Fprintf(w, "To add a host, type there within %d minutes:\n\n", int(admission.InvitationTime.Minutes()))
+	}
+	fmt.Fprintf(w, "  %s\n", strings.Join(slices.Clone(b.Next), "\n  "))
+	return &b, nil
+}

@@ -1,0 +1,346 @@
+// Package setup changes what a host is in its fleet: init, join, leave, a new address, a new CA and a new
+// cluster. It also checks the files of a host. It never prompts or prints.
+package setup
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net/netip"
+	"os"
+	"os/exec"
+	"os/user"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"time"
+
+	"suffrage/deploy"
+	"suffrage/internal/config"
+	"suffrage/internal/fleet"
+	"suffrage/internal/identity"
+	"suffrage/internal/settings"
+	"suffrage/internal/standby"
+	"suffrage/membership/host"
+)
+
+// Options are the operator's choices for Init and Join.
+type Options struct {
+	// Config is the path of the settings file. Command names the running command in hints.
+	Config, Command string
+	// Name and Address are detected if they are empty.
+	Name, Address string
+	DryRun        bool
+	Progress      fleet.Progress
+	// Voters is the number of first voters for Init. 0 means that the operator did not choose.
+	Voters int
+	// AuthorityDir has the CA of a fleet that Init adopts.
+	AuthorityDir string
+	// ConfirmFleet approves the fleet's key when Join has no code.
+	ConfirmFleet func(at netip.Addr, key identity.Fingerprint) error
+}
+
+// installer sets up this host for Init or Join. Each step keeps what is already there, so a second run
+// continues an interrupted one.
+type installer struct {
+	Options
+	summary   strings.Builder // the text for stdout
+	hasConfig bool            // it exists
+	s         settings.Settings
+	uid, gid  int       // of the user that the services run as
+	k3s       *localK3s // nil: K3s runs no etcd here, and no agent
+}
+
+// The authority's unit, and where it is laid down where no package has brought it.
+const (
+	authorityUnit = "suffrage-authority.service"
+	unitDir       = "/usr/local/lib/systemd/system"
+)
+
+// startAuthority starts the authority, and at every boot. Where no package has brought its unit, that is laid
+// down first.
+func (e *installer) startAuthority(ctx context.Context) error {
+	if exec.CommandContext(ctx, "systemctl", "cat", authorityUnit).Run() != nil {
+		text, err := deploy.Systemd.ReadFile("systemd/" + authorityUnit)
+		if err != nil {
+			return err
+		}
+		if err := errors.Join(os.MkdirAll(unitDir, 0o755), e.writeFile(filepath.Join(unitDir, authorityUnit), text), systemctl(ctx, "daemon-reload")); err != nil {
+			return err
+		}
+	}
+	return systemctl(ctx, "enable", "--quiet", "--now", authorityUnit)
+}
+
+func systemctl(ctx context.Context, args ...string) error {
+	out, err := exec.CommandContext(ctx, "systemctl", args...).CombinedOutput()
+	if err != nil {
+		return fmt.Errorf("systemctl %s: %w: %s; correct that, then run the same command again", strings.Join(args, " "), err, bytes.TrimSpace(out))
+	}
+	return nil
+}
+
+// waitReady asks again and again until something is so. After two seconds it says what it waits for, and again
+// when that changes.
+func waitReady(parent context.Context, progress fleet.Progress, most time.Duration, ready func(context.Context) (why string)) error {
+	ctx, cancel := context.WithTimeout(parent, most)
+	defer cancel()
+	began, last := time.Now(), ""
+	for {
+		why := ready(ctx)
+		if why == "" {
+			return nil
+		}
+		if why != last && time.Since(began) > fleet.SlowAfter {
+			progress.Printf("Waiting: %s", why)
+			last = why
+		}
+		select {
+		case <-ctx.Done():
+			if parent.Err() != nil {
+				return fmt.Errorf("stopped while waiting: %s; to continue, run the same command again", why)
+			}
+			return fmt.Errorf("still not ready after %s: %s; to continue, run the same command again", most, why)
+		case <-time.After(300 * time.Millisecond):
+		}
+	}
+}
+
+func newInstaller(ctx context.Context, o Options) (*installer, error) {
+	e := &installer{Options: o}
+	if os.Geteuid() != 0 && !e.DryRun {
+		return nil, config.Invalid(fmt.Errorf("only root can set up a host: sudo %s", o.Command))
+	}
+	var err error
+	if e.s, err = settings.Read(e.Config); errors.Is(err, fs.ErrNotExist) {
+		e.s, err = settings.Default(), nil
+		e.s.Path = e.Config
+	} else {
+		e.hasConfig = true
+	}
+	if err != nil {
+		return nil, config.Invalid(err)
+	}
+	if !e.s.Distro().MovesVotes {
+		return nil, config.Invalid(fmt.Errorf("%s has flavour: %s, and this command is for a fleet whose etcd Suffrage or K3s runs: see docs/your-etcd.md", e.Config, e.s.Flavour))
+	}
+	if !e.hasConfig || e.s.Distro().Embedded {
+		if e.k3s, err = findK3s(ctx); err != nil {
+			return nil, err
+		}
+	}
+	if e.k3s != nil && e.k3s.refused != nil {
+		return nil, fmt.Errorf("nothing was changed: %s: %w; then run the same command again", e.k3s.unit, e.k3s.refused)
+	}
+	if err := e.chooseName(); err != nil {
+		return nil, config.Invalid(err)
+	}
+	e.s.Complete()
+	if e.s.Distro().Embedded {
+		return e, nil // its services run as root
+	}
+	u, err := user.Lookup("suffrage")
+	if err != nil && !e.DryRun && e.k3s == nil {
+		return nil, errors.New("the services run as the user suffrage, and there is none: sudo useradd --system --home /var/lib/suffrage --shell /usr/sbin/nologin suffrage")
+	}
+	if err == nil {
+		uid, err1 := strconv.Atoi(u.Uid)
+		gid, err2 := strconv.Atoi(u.Gid)
+		if err := errors.Join(err1, err2); err != nil {
+			return nil, err
+		}
+		e.uid, e.gid = uid, gid
+	}
+	return e, nil
+}
+
+// chooseName chooses the host's name: that of its Node where K3s runs.
+func (e *installer) chooseName() error {
+	given := e.Name
+	switch {
+	case e.s.Host != "" && given != "" && given != e.s.Host:
+		return fmt.Errorf("%s has the name %s for this host, and --name says %s: leave --name out, or correct the file", e.Config, e.s.Host, given)
+	case e.s.Host != "":
+	case e.k3s != nil && e.k3s.server && given != "" && given != e.k3s.node:
+		return fmt.Errorf("K3s calls this host %s, and --name says %s: leave --name out", e.k3s.node, given)
+	case e.k3s != nil && e.k3s.server && strings.Contains(e.k3s.node, "."):
+		return fmt.Errorf("K3s calls this host %s, and names in Suffrage have no dots: set node-name in K3s's settings. For that this server must leave K3s's cluster and join again", e.k3s.node)
+	case given != "":
+		e.s.Host = given
+	case e.k3s != nil && !strings.Contains(e.k3s.node, "."):
+		e.s.Host = e.k3s.node
+	default:
+		full, err := os.Hostname()
+		if err != nil {
+			return err
+		}
+		e.s.Host, _, _ = strings.Cut(strings.ToLower(full), ".")
+	}
+	return nil
+}
+
+// useK3s makes this a host of a fleet whose etcd K3s runs. Its services run as root, and so its files are root's.
+func (e *installer) useK3s() error {
+	if e.k3s == nil {
+		return errors.New("K3s runs this fleet's etcd, and K3s does not run on this host: start it, then run the same command again")
+	}
+	if !e.hasConfig {
+		e.s = e.k3s.applyTo(e.s)
+	}
+	e.s.Complete()
+	e.uid, e.gid = 0, 0
+	if _, err := os.Stat(e.s.KeyFile()); err != nil || e.DryRun {
+		return nil
+	}
+	return os.Chown(e.s.KeyFile(), 0, 0)
+}
+
+// rosterEntry is this host as it will be on the list.
+func (e *installer) rosterEntry(key *identity.Key, address netip.Addr) (identity.RosterHost, error) {
+	h := identity.RosterHost{Name: e.s.Host, Address: address, Port: identity.DefaultPort, Fingerprint: key.Fingerprint()}
+	if err := h.Validate(); err != nil {
+		return h, config.Invalid(fmt.Errorf("this host cannot be on the list of hosts: %w: choose with --name and --address", err))
+	}
+	return h, nil
+}
+
+// ensureKey is this host's, which is made where there is none.
+func (e *installer) ensureKey() (*identity.Key, error) {
+	key, err := identity.LoadKey(e.s.KeyFile())
+	if err == nil && !e.DryRun { // an earlier run may have been killed before the key had its owner
+		return key, os.Chown(e.s.KeyFile(), e.uid, e.gid)
+	}
+	if !errors.Is(err, fs.ErrNotExist) {
+		return key, err
+	}
+	if key, err = identity.GenerateKey(); err != nil {
+		return nil, err
+	}
+	if err := os.MkdirAll(e.s.Dir, 0o755); err != nil {
+		return nil, err
+	}
+	if err := key.Save(e.s.KeyFile()); err != nil {
+		return nil, err
+	}
+	return key, os.Chown(e.s.KeyFile(), e.uid, e.gid)
+}
+
+// saveIdentity writes what the fleet gave this host: its list, its certificates, and the settings if there are none.
+func (e *installer) saveIdentity(list *identity.List, authority, certificate []byte) error {
+	for name, data := range map[string][]byte{"ca.crt": authority, "host.crt": certificate} {
+		if err := e.writeFile(filepath.Join(e.s.Dir, name), data); err != nil {
+			return err
+		}
+	}
+	if !e.hasConfig {
+		e.allowOrders()
+		if err := e.writeFile(e.Config, []byte(renderSettings(e.Command, e.s))); err != nil {
+			return err
+		}
+	}
+	return e.saveList(list)
+}
+
+// renderSettings are the settings that a command writes where there are none.
+func renderSettings(command string, s settings.Settings) string {
+	text := fmt.Sprintf("# Written by '%s'. 'suffrage config example' prints every setting.\nhost: %s\n", command, s.Host)
+	switch {
+	case s.Distro().Embedded:
+		text += renderK3sSettings(s.K3s)
+	case s.Agent.Unit != "":
+		text += "agent:\n  unit: " + s.Agent.Unit + "\n"
+	}
+	return text
+}
+
+// allowOrders lets this host's agent start and stop its etcd when a controller orders it. In dry-run no controller does.
+// The agent needs polkit for that, and would not start without it.
+func (e *installer) allowOrders() {
+	if !e.s.Distro().OwnMember {
+		return
+	}
+	if _, err := os.Stat("/etc/polkit-1/rules.d"); err != nil {
+		e.Progress.Printf("polkit is not installed, so Suffrage cannot move votes to or from this host. For what is missing, run: sudo suffrage standby check")
+		return
+	}
+	e.s.Agent.Unit = e.s.Distro().ServerUnit
+}
+
+func (e *installer) saveList(list *identity.List) error {
+	from := e.s.HostList()
+	if err := from.Write(list); err != nil {
+		return err
+	}
+	// The agent replaces the list.
+	return errors.Join(os.Chown(filepath.Dir(from.List), e.uid, e.gid), os.Chown(from.List, e.uid, e.gid))
+}
+
+func (e *installer) writeFile(path string, data []byte) error {
+	if old, err := os.ReadFile(path); err == nil && bytes.Equal(old, data) {
+		return nil
+	}
+	return identity.ReplaceFile(path, data, 0o644)
+}
+
+// startServices lays down the units and starts them. A host that is no first voter gets a fence, and no member.
+func (e *installer) startServices(ctx context.Context, units ...string) error {
+	h, err := LoadStandby(e.Config)
+	if err != nil {
+		return err
+	}
+	if h.K3s != nil && e.k3s != nil {
+		h.K3s.Server, h.K3s.TokenFile = e.k3s.join.Server, e.k3s.join.TokenFile
+	}
+	if _, err := h.Prepare(ctx, false); err != nil {
+		return err
+	}
+	all := append([]string{"suffrage-agent.service", "suffrage-controller.service"}, units...)
+	if h.Founder && host.Fenced(e.s.Data) == nil { // its vote may have moved away since
+		all = append(all, "suffrage-member.service")
+	}
+	return systemctl(ctx, append([]string{"start"}, all...)...)
+}
+
+// reportK3sProblems says what K3s still lacks on this host before it can be given a vote, and what only the owner can decide.
+func (e *installer) reportK3sProblems(ctx context.Context) {
+	if e.k3s == nil || !e.s.Distro().Embedded {
+		return
+	}
+	h, err := LoadStandby(e.Config)
+	if err != nil {
+		return
+	}
+	h.Report = nil // its agent has just begun to measure
+	for _, k := range h.Check(ctx) {
+		if k.State != standby.OK && (k.Name == "k3s" || k.Name == "program") {
+			e.Progress.Printf("For you to decide: %s. To change it: %s", k.Found, k.Help)
+		}
+	}
+}
+
+// waitVoters waits until etcd answers, and all its voters have started.
+func (e *installer) waitVoters(ctx context.Context) error {
+	return waitReady(ctx, e.Progress, 2*time.Minute, func(ctx context.Context) string {
+		ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
+		defer cancel()
+		s := e.s
+		s.Complete() // the list is there by now
+		client, err := s.Etcd.Client()
+		if err != nil {
+			return err.Error()
+		}
+		defer client.Close()
+		list, err := client.MemberList(ctx)
+		if err != nil {
+			return "etcd does not answer yet (journalctl -u suffrage-member says more)"
+		}
+		for _, m := range list.Members {
+			if len(m.ClientURLs) == 0 && !m.IsLearner {
+				return "the etcd of " + m.Name + " has not started yet"
+			}
+		}
+		return ""
+	})
+}

@@ -1,0 +1,315 @@
+package setup
+
+import (
+	"io/fs"
+	"maps"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+
+	"suffrage/internal/admission"
+	"suffrage/internal/distro"
+	"suffrage/internal/identity"
+	"suffrage/internal/settings"
+)
+
+// TestBegin makes a fleet's files, and leaves them as they are when it is given again.
+func TestBegin(t *testing.T) {
+	e := newTestInstaller(t, Options{Address: "100.64.0.1/24"}) // as it is copied from ip address
+	list, err := e.createFleet(t.Context(), 3)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if list.Number != 1 || list.Voters != 3 || list.Authority.String() != "100.64.0.1:7404" {
+		t.Errorf("list %+v", list)
+	}
+	e.s.Complete()
+	key, roster, problems := checkIdentity(e.s)
+	if len(problems) > 0 || roster.Len() != 1 {
+		t.Errorf("the files of %v do not fit: %v", key, problems)
+	}
+	s, err := settings.Read(e.Config)
+	if err != nil || s.Host != "h1" {
+		t.Errorf("settings of %q: %v", s.Host, err)
+	}
+	if os.Geteuid() == 0 { // killed before the key had its owner
+		if err := os.Chown(e.s.KeyFile(), e.uid+1, e.gid); err != nil {
+			t.Fatal(err)
+		}
+	}
+	again, err := e.createFleet(t.Context(), 3)
+	if err != nil || string(again.Text()) != string(list.Text()) {
+		t.Errorf("interrupted before its end, it makes another list: %v", err)
+	}
+	f, err := os.Stat(e.s.KeyFile())
+	if err != nil || int(f.Sys().(*syscall.Stat_t).Uid) != e.uid {
+		t.Errorf("the services cannot read the key: %+v, %v", f, err)
+	}
+}
+
+// TestAdopt makes a roster that was written by hand the first signed list.
+func TestAdopt(t *testing.T) {
+	e := newTestInstaller(t, Options{})
+	if err := os.MkdirAll(e.s.Dir, 0o755); err != nil {
+		t.Fatal(err)
+	}
+	key, err := e.ensureKey()
+	if err != nil {
+		t.Fatal(err)
+	}
+	text := "hosts:\n"
+	for _, h := range []identity.RosterHost{
+		{Name: "h1", Address: netip.MustParseAddr("100.64.0.1"), Fingerprint: key.Fingerprint()},
+		{Name: "h2", Address: netip.MustParseAddr("100.64.0.2"), Fingerprint: identity.Fingerprint{2}},
+	} {
+		text += h.Entry()
+	}
+	if err := os.WriteFile(e.s.HostList().Roster, []byte(text), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := e.createFleet(t.Context(), 1); err == nil || !strings.Contains(err.Error(), "--authority") {
+		t.Errorf("the authority is elsewhere: %v", err)
+	}
+	if _, err := identity.NewAuthority(e.s.Dir); err != nil {
+		t.Fatal(err)
+	}
+	list, err := e.createFleet(t.Context(), 1)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if len(list.Hosts) != 2 || list.Voters != 0 || e.s.RosterFile() != e.s.HostList().List {
+		t.Errorf("list %+v; %s counts", list, e.s.RosterFile())
+	}
+	if kept, err := admission.ListIn(e.s.AuthorityDir()).LoadList(); err != nil || kept.Number != 1 {
+		t.Errorf("the authority's own: %v", err)
+	}
+	if _, err := identity.LoadAuthority(e.s.AuthorityDir()); err != nil {
+		t.Error(err)
+	}
+	other := t.TempDir()
+	if _, err := identity.NewAuthority(other); err != nil {
+		t.Fatal(err)
+	}
+	e.AuthorityDir = other
+	if _, err := e.createFleet(t.Context(), 1); err == nil || !strings.Contains(err.Error(), "not the one that this fleet trusts") {
+		t.Errorf("another fleet's authority: %v", err)
+	}
+}
+
+func TestChooseAddress(t *testing.T) {
+	net := func(name string, addresses ...string) netInterface {
+		n := netInterface{name: name, up: true}
+		for _, a := range addresses {
+			n.addresses = append(n.addresses, netip.MustParseAddr(a))
+		}
+		return n
+	}
+	lo, eth0, eth1 := net("lo", "127.0.0.1", "::1"), net("eth0", "fe80::1", "2001:db8::1", "192.168.1.5"), net("eth1", "10.0.0.5")
+	tailscale, wg, mesh := net("tailscale0", "fd7a::1", "100.64.0.1"), net("wg0", "10.9.0.1"), net("mesh", "10.8.0.1")
+	mesh.wireguard = true
+	down := tailscale
+	down.up = false
+	for _, tt := range []struct {
+		all       []netInterface
+		route     string
+		want, why string
+	}{
+		{[]netInterface{lo, eth0, wg, tailscale}, "eth0", "100.64.0.1", "Tailscale's, on tailscale0"},
+		{[]netInterface{lo, eth0, wg, down}, "eth0", "10.9.0.1", "WireGuard's, on wg0"},
+		{[]netInterface{lo, eth0, mesh}, "eth0", "10.8.0.1", "WireGuard's, on mesh"},
+		{[]netInterface{lo, eth0, eth1}, "eth1", "10.0.0.5", "the one of the default route, on eth1"},
+		{[]netInterface{lo, eth1}, "", "10.0.0.5", "its only address"},
+		{[]netInterface{lo, eth0, eth1}, "", "", "choose one with --address"},
+		{[]netInterface{lo}, "", "", "no address that other hosts can reach"},
+	} {
+		got, err := pickAddress(tt.all, tt.route)
+		if tt.want == "" {
+			if err == nil || !strings.Contains(err.Error(), tt.why) {
+				t.Errorf("%v: %v, %v", tt.all, got, err)
+			}
+		} else if err != nil || got.address.String() != tt.want || got.why != tt.why {
+			t.Errorf("%v: %v, %v; want %s, %s", tt.all, got, err, tt.want, tt.why)
+		}
+	}
+}
+
+func TestDefaultInterface(t *testing.T) {
+	const routes = `Iface	Destination	Gateway 	Flags	RefCnt	Use	Metric	Mask		MTU	Window	IRTT
+wlan0	00000000	0101A8C0	0003	0	0	600	00000000	0	0	0
+eth0	00000000	0101A8C0	0003	0	0	100	00000000	0	0	0
+eth0	0001A8C0	00000000	0001	0	0	100	00FFFFFF	0	0	0
+`
+	if got := defaultInterface(routes); got != "eth0" {
+		t.Errorf("%q, want the route with the lowest metric", got)
+	}
+	if got := defaultInterface(""); got != "" {
+		t.Errorf("without routes: %q", got)
+	}
+}
+
+// newTestInstaller is a host with its files in a folder of the test.
+func newTestInstaller(t *testing.T, o Options) *installer {
+	t.Helper()
+	dir := t.TempDir()
+	s := settings.Default()
+	s.Host, s.Dir, s.Data = "h1", filepath.Join(dir, "etc"), filepath.Join(dir, "data")
+	o.Config = filepath.Join(s.Dir, "suffrage.yaml")
+	return &installer{Options: o, s: s, uid: os.Getuid(), gid: os.Getgid()}
+}
+
+// Each case begins with a first host's files, and removes those that were not restored.
+func TestInitRefusesAnExistingFleet(t *testing.T) {
+	const list, refused = "data-authority/hosts.signed", "h1 has files of an existing fleet"
+	for _, tt := range []struct {
+		name, lost, flag, want                    string
+		joined, invited, private, roster, damaged bool
+	}{
+		{name: "the CA's folder", joined: true, lost: "etc", want: "with h1, h2"},
+		{name: "dry-run", joined: true, lost: "etc", flag: "--dry-run", want: refused},
+		{name: "the CA's folder below private", joined: true, private: true, lost: "etc", want: "with h1, h2"},
+		{name: "the CA's folder and the host's key", joined: true, want: "with h1, h2"},
+		{name: "a copy from before others joined", lost: "etc", want: refused},
+		{name: "that copy and the host's key", invited: true, want: refused},
+		{name: "the CA without its list", lost: "etc " + list, want: "not made on this host"},
+		{name: "the CA without its list and the host's key", lost: list, want: "this host's certificate"},
+		{name: "only the host's files", lost: "data-authority", want: "this host's certificate"},
+		{name: "a damaged list", damaged: true, want: "unreadable"},
+		{name: "an outdated roster", joined: true, roster: true, want: "with h1, h2"},
+		{name: "a copy named by the flag", lost: "etc data-authority", flag: "--authority=copy", want: "no roster to adopt"},
+		{name: "interrupted after the key", lost: "data-authority etc/host.crt etc/ca.crt"},
+		{name: "interrupted after the CA", lost: list + " etc/host.crt etc/ca.crt"},
+		{name: "interrupted after the certificates"},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			check := func(err error) {
+				t.Helper()
+				if err != nil {
+					t.Fatal(err)
+				}
+			}
+			e := newTestInstaller(t, Options{Address: "100.64.0.1"})
+			root, dir := filepath.Dir(e.s.Dir), e.s.AuthorityDir()
+			l, err := e.createFleet(t.Context(), 1)
+			check(err)
+			if tt.roster {
+				check(os.WriteFile(e.s.HostList().Roster, []byte("hosts:\n"+l.Hosts[0].Entry()), 0o644))
+			}
+			if tt.joined {
+				ca, err := identity.LoadAuthority(dir)
+				check(err)
+				l.Number++
+				l.Hosts = append(l.Hosts, identity.RosterHost{Name: "h2", Address: netip.MustParseAddr("100.64.0.2"), Port: identity.DefaultPort, Fingerprint: identity.Fingerprint{2}})
+				l, err = ca.SignList(*l)
+				check(err)
+				check(admission.ListIn(dir).Write(l))
+			}
+			if tt.invited {
+				check(os.WriteFile(filepath.Join(dir, admission.InvitationsFile), []byte("{}"), 0o600))
+			}
+			if tt.damaged {
+				check(os.Truncate(filepath.Join(root, list), 20))
+			}
+			if tt.private {
+				check(os.Mkdir(filepath.Join(root, "private"), 0o700))
+				check(os.Rename(dir, filepath.Join(root, "private/data-authority")))
+			}
+			for _, name := range strings.Fields("data " + tt.lost) {
+				check(os.RemoveAll(filepath.Join(root, name)))
+			}
+			_, e.AuthorityDir, _ = strings.Cut(tt.flag, "--authority=")
+			e.DryRun = tt.flag == "--dry-run"
+			files := func() map[string]string {
+				all := map[string]string{}
+				check(filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
+					if err == nil && !d.IsDir() {
+						data, err := os.ReadFile(path)
+						check(err)
+						all[path] = string(data)
+					}
+					return err
+				}))
+				return all
+			}
+
+			before := files()
+			_, err = e.createFleet(t.Context(), 1)
+			if tt.want == "" {
+				check(err)
+				return
+			}
+			if err == nil || !strings.Contains(strings.Join(strings.Fields(err.Error()), " "), tt.want) {
+				t.Errorf("got %v, want %q", err, tt.want)
+			}
+			if !maps.Equal(before, files()) {
+				t.Error("init changed files")
+			}
+		})
+	}
+}
+
+// The settings that init and join write on a host with K3s are correct, and say where K3s is.
+func TestK3sSettings(t *testing.T) {
+	usual := distro.K3s.Paths
+	for _, dirs := range []distro.Paths{usual, {DataDir: "/data/k3s", ConfigDir: "/etc/k3s.yaml.d", AgentUnit: usual.AgentUnit}} {
+		k := &localK3s{dirs: dirs}
+		was := settings.Default()
+		was.Host, was.Data = "h1", t.TempDir()
+		file := filepath.Join(t.TempDir(), "suffrage.yaml")
+		text := renderSettings("suffrage init", k.applyTo(was))
+		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		s, err := settings.Read(file)
+		if err != nil || s.Host != "h1" || s.Flavour != "k3s" || s.K3s != dirs || s.Agent.Unit != distro.K3s.ServerUnit {
+			t.Errorf("%s: %+v, %v", text, s.K3s, err)
+		}
+		if err := s.Validate(); err != nil {
+			t.Errorf("%s: %v", text, err)
+		}
+		if dirs == usual && strings.Contains(text, "data_dir") {
+			t.Errorf("it says what is so anyway: %s", text)
+		}
+	}
+}
+
+// Each of K3s's other servers gets a line, until it has joined.
+func TestK3sMissing(t *testing.T) {
+	k := &localK3s{address: netip.MustParseAddr("10.0.0.1"), others: []string{"10.0.0.2", "10.0.0.3"}}
+	l := &identity.List{Hosts: []identity.RosterHost{{Name: "h1", Address: k.address}}}
+	if n := k.countMissing(l); n != 2 {
+		t.Errorf("%d are missing, want 2", n)
+	}
+	l.Hosts = append(l.Hosts, identity.RosterHost{Name: "h3", Address: netip.MustParseAddr("10.0.0.3")})
+	if n := k.countMissing(l); n != 1 {
+		t.Errorf("%d are missing, want 1", n)
+	}
+	if _, err := k.serverAddress("10.0.0.9"); err == nil || !strings.Contains(err.Error(), "leave --address out") {
+		t.Errorf("another address than K3s's: %v", err)
+	}
+}
+
+// A host has the name of its Node.
+func TestK3sName(t *testing.T) {
+	for _, tt := range []struct {
+		k          localK3s
+		given      string
+		want, says string
+	}{
+		{localK3s{server: true, node: "h1"}, "", "h1", ""},
+		{localK3s{server: true, node: "h1"}, "h1", "h1", ""},
+		{localK3s{server: true, node: "h1"}, "h9", "", "leave --name out"},
+		{localK3s{server: true, node: "h1.lan"}, "", "", "names in Suffrage have no dots"},
+		{localK3s{node: "attic"}, "", "attic", ""},
+		{localK3s{node: "attic"}, "h4", "h4", ""}, // perhaps of a fleet with an etcd of its own
+	} {
+		e := newTestInstaller(t, Options{Name: tt.given})
+		e.s.Host, e.k3s = "", &tt.k
+		err := e.chooseName()
+		if e.s.Host != tt.want || (err != nil) != (tt.says != "") || err != nil && !strings.Contains(err.Error(), tt.says) {
+			t.Errorf("%+v with --name %q: %q, %v", tt.k, tt.given, e.s.Host, err)
+		}
+	}
+}

@@ -1,0 +1,284 @@
+package setup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net/netip"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	etcdversion "go.etcd.io/etcd/api/v3/version"
+
+	"suffrage/internal/admission"
+	"suffrage/internal/config"
+	"suffrage/internal/identity"
+	"suffrage/internal/standby"
+	"suffrage/internal/version"
+	"suffrage/internal/view"
+)
+
+// Join brings this host into the fleet at the address. Without an invitation code the operator compares
+// a key on each side. The results are as for Init.
+func Join(ctx context.Context, o Options, address string, invitation ...string) (result *view.JoinResult, summary string, err error) {
+	var code admission.Code
+	if len(invitation) > 0 && !o.DryRun {
+		if code, err = admission.ParseCode(invitation[0]); err != nil {
+			return nil, "", config.Invalid(err)
+		}
+	}
+	at, err := parseAuthorityAddress(address)
+	if err != nil {
+		return nil, "", config.Invalid(err)
+	}
+	e, err := newInstaller(ctx, o)
+	switch {
+	case err != nil:
+		return nil, "", err
+	case o.DryRun:
+		err = e.previewJoin(ctx, at)
+	case len(invitation) > 0:
+		result, err = e.joinWithCode(ctx, at, code)
+	default:
+		result, err = e.joinWithApproval(ctx, at)
+	}
+	return result, e.summary.String(), err
+}
+
+// previewJoin says what join would do. It asks the fleet nothing.
+func (e *installer) previewJoin(ctx context.Context, at netip.AddrPort) error {
+	if err := e.checkNoOtherFleet(func(identity.Fingerprint) bool { return true }); err != nil {
+		return err
+	}
+	lines := []string{
+		"make this host's key, " + e.s.KeyFile(),
+		"ask the fleet at " + at.Addr().String() + " for the list of hosts, and for this host's certificate",
+		"write " + e.Config,
+	}
+	if e.k3s != nil {
+		if err := e.useK3s(); err != nil {
+			return err
+		}
+		lines = append(append(lines, e.previewPrepare(ctx)...), "start the agent and, on a K3s server, the controller, in dry-run")
+	} else {
+		lines = append(lines, "install the services", "start the agent and the controller, in dry-run")
+	}
+	w := &e.summary
+	fmt.Fprintln(w, "would:")
+	for _, line := range lines {
+		fmt.Fprintln(w, line)
+	}
+	return nil
+}
+
+func (e *installer) joinWithCode(ctx context.Context, at netip.AddrPort, code admission.Code) (*view.JoinResult, error) {
+	if err := e.checkNoOtherFleet(code.Fits); err != nil {
+		return nil, err
+	}
+	n, err := e.newcomer(at)
+	if err != nil {
+		return nil, err
+	}
+	e.Progress.Printf("This host is %s at %s.", n.Host.Name, n.Host.Address)
+	stop := e.Progress.IfSlow("Waiting for the fleet's authority at " + at.String())
+	answer, err := n.Join(ctx, code)
+	stop()
+	if err != nil {
+		return nil, e.explainRefusal(err, at)
+	}
+	return e.finishJoin(ctx, answer)
+}
+
+// confirmEvery is how often a host without a code asks whether its owner has confirmed it.
+const confirmEvery = 3 * time.Second
+
+// joinWithApproval enters without a code: the owner compares a key on each side.
+func (e *installer) joinWithApproval(ctx context.Context, at netip.AddrPort) (*view.JoinResult, error) {
+	if err := e.checkNoOtherFleet(func(identity.Fingerprint) bool { return true }); err != nil { // before it gets a key
+		return nil, err
+	}
+	n, err := e.newcomer(at)
+	if err != nil {
+		return nil, err
+	}
+	fleet, err := n.Fleet(ctx)
+	if err != nil {
+		return nil, e.explainRefusal(err, at)
+	}
+	if err := e.checkNoOtherFleet(func(f identity.Fingerprint) bool { return f == fleet }); err != nil {
+		return nil, err
+	}
+	e.Progress.Printf("This host is %s at %s.\nThe fleet at %s has the key %s", n.Host.Name, n.Host.Address, at.Addr(), fleet)
+	if err := e.ConfirmFleet(at.Addr(), fleet); err != nil {
+		return nil, err
+	}
+	e.Progress.Printf("This host has the key %s\nWaiting until you confirm it on the fleet's first host: sudo suffrage host admit %s", n.Key.Fingerprint(), n.Host.Name)
+	for {
+		answer, err := n.Ask(ctx, fleet)
+		if r, ok := errors.AsType[*admission.Refused](err); !ok || r.Reason != admission.Waits {
+			if err != nil {
+				return nil, e.explainRefusal(err, at)
+			}
+			return e.finishJoin(ctx, answer)
+		}
+		select {
+		case <-ctx.Done():
+			return nil, errors.New("stopped while waiting; nothing was changed in the fleet")
+		case <-time.After(confirmEvery):
+		}
+	}
+}
+
+// newcomer is this host with its key, at the address from which it reaches the authority.
+func (e *installer) newcomer(at netip.AddrPort) (admission.Newcomer, error) {
+	n := admission.Newcomer{Authority: at, Software: version.This().String(), Etcd: etcdversion.Version}
+	given := e.Address
+	address, err := identity.ParseAddress(given)
+	if given == "" {
+		address, err = standby.Source(at.Addr())
+	}
+	if err != nil {
+		return n, fmt.Errorf("this host's own address is not known: choose it with --address: %w", err)
+	}
+	if err := rejectVirtualIP(e.s, address); err != nil {
+		return n, err
+	}
+	if e.k3s != nil {
+		if n.K3s, err = e.k3s.clusterID(); err != nil {
+			return n, err
+		}
+		if e.k3s.server {
+			at, err := e.k3s.serverAddress(given)
+			if err != nil {
+				return n, err
+			}
+			address = at.address
+		}
+	}
+	if n.Key, err = e.ensureKey(); err != nil {
+		return n, err
+	}
+	n.Host, err = e.rosterEntry(n.Key, address)
+	return n, err
+}
+
+// checkNoOtherFleet refuses a host that has something of another fleet or cluster. One of this fleet goes on.
+func (e *installer) checkNoOtherFleet(fits func(identity.Fingerprint) bool) error {
+	from := e.s.HostList()
+	if _, err := os.Stat(from.List); err == nil {
+		ca, err := identity.LoadCertificate(from.Authority)
+		if err != nil {
+			return err
+		}
+		if f, err := identity.FingerprintOf(ca.PublicKey); err != nil || !fits(f) {
+			return fmt.Errorf("%s is already in another fleet. To take it out, run here: sudo suffrage leave", e.s.Host)
+		}
+		return nil
+	}
+	if _, err := os.Stat(from.Roster); !errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("%s has the roster of a fleet already, %s: if it left that fleet, move the file away, then run the same command again", e.s.Host, from.Roster)
+	}
+	if e.s.Distro().Embedded { // interrupted before it had the list
+		return nil
+	}
+	standing, err := e.s.Standing()
+	if err != nil {
+		return err
+	}
+	if !standing.Clean() {
+		return fmt.Errorf("%s has files of another cluster in %s: if nobody needs them, run 'sudo suffrage standby remove' or move them aside, then run the same command again", e.s.Host, e.s.Data)
+	}
+	return nil
+}
+
+// explainRefusal adds what to do next to the reason why a host is not let in.
+func (e *installer) explainRefusal(err error, at netip.AddrPort) error {
+	const again = "on the fleet's first host run 'sudo suffrage host invite', then type here the line that it prints"
+	if r, ok := errors.AsType[*admission.Refused](err); ok {
+		switch r.Reason {
+		case admission.WrongCode, admission.LateCode, admission.UsedCode:
+			return fmt.Errorf("%s is not let in: %s: %s", e.s.Host, r.Text, again)
+		}
+		return fmt.Errorf("%s is not let in: %s", e.s.Host, r.Text)
+	}
+	if _, ok := errors.AsType[*admission.OtherKeyError](err); ok {
+		return fmt.Errorf("%s: %w: compare the address with the line that 'sudo suffrage host invite' printed", at, err)
+	}
+	if errors.Is(err, admission.ErrNoAnswer) {
+		return fmt.Errorf("%s: %w: is the address right, does suffrage-authority run there, and is port %d open between the hosts?", at, err, at.Port())
+	}
+	return fmt.Errorf("%s: the fleet's authority did not answer: %w: run the same command again", at, err)
+}
+
+// finishJoin keeps what the fleet gave, and starts the services.
+func (e *installer) finishJoin(ctx context.Context, a *admission.Answer) (*view.JoinResult, error) {
+	list, err := identity.ParseListBy([]byte(a.List), []byte(a.Authority))
+	if err != nil {
+		return nil, err
+	}
+	if a.Kubeconfig != "" {
+		if err := errors.Join(e.useK3s(), e.saveKubeconfig([]byte(a.Kubeconfig))); err != nil {
+			return nil, err
+		}
+	}
+	if err := e.saveIdentity(list, []byte(a.Authority), []byte(a.Certificate)); err != nil {
+		return nil, err
+	}
+	if err := e.startServices(ctx); err != nil {
+		return nil, err
+	}
+	hosts, all := list.Founders()
+	self, _ := list.Roster().ByName(e.s.Host)
+	j := view.JoinResult{Host: e.s.Host, Address: self.Address.String(), Hosts: len(list.Hosts), Votes: slices.Contains(list.First, e.s.Host), Missing: max(0, list.Voters-len(hosts))}
+	if j.Votes && all {
+		err = e.waitVoters(ctx)
+	} else {
+		err = waitReady(ctx, e.Progress, time.Minute, e.probeAgent)
+	}
+	if err != nil {
+		return nil, err
+	}
+	e.reportK3sProblems(ctx)
+	w := &e.summary
+	fmt.Fprintf(w, "%s is in the fleet, which has %d hosts now.\n", j.Host, j.Hosts)
+	switch {
+	case e.s.Distro().Embedded && e.k3s.server:
+		fmt.Fprintf(w, "K3s keeps running, and its votes stay as they are.\n%s\n", movesNothing)
+	case j.Votes && all:
+		fmt.Fprintf(w, "%s vote.\n%s\nTo see the fleet: sudo suffrage status\n", strings.Join(list.First, ", "), movesNothing)
+	case j.Votes:
+		fmt.Fprintf(w, "Etcd starts when %s joined.\n", moreHosts(j.Missing))
+	default:
+		fmt.Fprintf(w, "It has no vote. To allow it one: sudo suffrage host eligible %s\n", j.Host)
+	}
+	return &j, nil
+}
+
+// probeAgent says whether this host's agent runs.
+func (e *installer) probeAgent(ctx context.Context) string {
+	h, err := LoadStandby(e.Config)
+	if err == nil && h.Report != nil {
+		ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
+		defer cancel()
+		_, err = h.Report(ctx)
+	}
+	if err != nil {
+		return "this host's agent does not answer yet (journalctl -u suffrage-agent says more)"
+	}
+	return ""
+}
+
+// parseAuthorityAddress reads ADDRESS, which may have a port.
+func parseAuthorityAddress(s string) (netip.AddrPort, error) {
+	if a, err := netip.ParseAddrPort(s); err == nil {
+		return a, nil
+	}
+	a, err := netip.ParseAddr(s)
+	if err != nil {
+		return netip.AddrPort{}, fmt.Errorf("%.60q is no IP address: copy the line from 'sudo suffrage host invite' again", s)
+	}
+	return netip.AddrPortFrom(a, admission.DefaultPort), nil
+}

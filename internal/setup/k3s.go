@@ -1,0 +1,323 @@
+package setup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net"
+	"net/netip"
+	"net/url"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"k8s.io/client-go/rest"
+
+	"suffrage/deploy"
+	"suffrage/internal/admission"
+	"suffrage/internal/apiserver"
+	"suffrage/internal/config"
+	"suffrage/internal/distro"
+	"suffrage/internal/identity"
+	"suffrage/internal/settings"
+	"suffrage/internal/standby"
+	"suffrage/membership/etcd"
+	"suffrage/membership/host"
+)
+
+// findK3s looks for K3s, nil where none runs. One whose server keeps its data elsewhere than in an etcd of
+// its own is none, too: Suffrage can run an etcd for it.
+func findK3s(ctx context.Context) (*localK3s, error) {
+	defaults := distro.K3s.Paths
+	for _, name := range []string{distro.K3s.ServerUnit, defaults.AgentUnit} {
+		bus := standby.Bus("")
+		f, err := bus.File(ctx, host.Systemd{Name: name, Data: settings.Default().Data})
+		if err != nil {
+			if _, missing := os.Lstat("/etc/systemd/system/" + name); missing != nil {
+				continue // no systemd, and no K3s
+			}
+			return nil, err
+		}
+		if !f.Running {
+			continue
+		}
+		k, err := readK3s(host.K3sUnit{Name: name, UnitFile: f}, defaults)
+		if err != nil || !k.server && name == distro.K3s.ServerUnit {
+			return nil, err
+		}
+		if k.server {
+			err = k.readMembers(ctx)
+		}
+		return k, err
+	}
+	return nil, nil
+}
+
+// readK3s reads the settings that K3s has from its owner.
+func readK3s(u host.K3sUnit, dirs distro.Paths) (*localK3s, error) {
+	s, err := u.Settings(distro.K3s.Paths.ConfigDir)
+	if err != nil {
+		return nil, err
+	}
+	if file := s.Last("config").Value; file != "" && file != filepath.Join(settings.Default().Data, "k3s-agent.yaml") {
+		dirs.ConfigDir = file + ".d"
+		if s, err = u.Settings(dirs.ConfigDir); err != nil {
+			return nil, err
+		}
+	}
+	dirs.DataDir = filepath.Clean(cmp.Or(s.Last("data-dir").Value, dirs.DataDir))
+	k := &localK3s{unit: u.Name, dirs: dirs, port: cmp.Or(s.Port(), host.K3sPort)}
+	name, err := os.Hostname()
+	if err != nil {
+		return nil, err
+	}
+	k.node = strings.ToLower(cmp.Or(s.Last("node-name").Value, name))
+	if u.Name != distro.K3s.ServerUnit {
+		return k, nil
+	}
+	_, err = os.Stat(k.nameFile())
+	if k.server = err == nil; errors.Is(err, fs.ErrNotExist) {
+		return k, nil
+	}
+	if err != nil {
+		return nil, fmt.Errorf("look at K3s's etcd: %w: run this with sudo", err)
+	}
+	if all := (host.Systemd{K3s: true}).Faults(u.Program); len(all) > 0 {
+		k.refused = all[0]
+	}
+	if s.Last("token").Value+s.Last("token-file").Value == "" {
+		k.join.TokenFile = filepath.Join(dirs.DataDir, "server", "token")
+	}
+	k.alone = s.Last("server").Value == ""
+	return k, nil
+}
+
+// nameFile has the name of this server's member of etcd.
+func (k *localK3s) nameFile() string {
+	return filepath.Join(k.dirs.Datastore(), "name")
+}
+
+// url is where this server takes others in, and its API server answers.
+func (k *localK3s) url() string { return "https://" + net.JoinHostPort(k.address.String(), k.port) }
+
+// adminConfig returns the credentials of K3s's own administrator on a server.
+func adminConfig(k distro.Paths) (*rest.Config, error) {
+	return apiserver.Config{Kubeconfig: filepath.Join(k.DataDir, "server", "cred", "admin.kubeconfig")}.Server()
+}
+
+// accessTime is how long Kubernetes may take to know new rules.
+const accessTime = 30 * time.Second
+
+func moreServers(n int) string {
+	if n == 1 {
+		return "1 more server"
+	}
+	return fmt.Sprintf("%d more servers", n)
+}
+
+// localK3s is the K3s that runs on this host, as its owner installed it.
+type localK3s struct {
+	server  bool // it is a server, and runs etcd
+	unit    string
+	dirs    distro.Paths
+	node    string     // its Node's name
+	address netip.Addr // of a server's etcd
+	others  []string   // addresses of the other servers' etcd
+	port    string     // where servers take others in
+	alone   bool       // its settings name no other server
+	join    standby.K3s
+	// refused is what a removed server would do by its command line, which only the owner can change.
+	refused error
+}
+
+// readMembers finds out at which address this server's etcd is, and where the other ones are.
+func (k *localK3s) readMembers(ctx context.Context) error {
+	name, err := os.ReadFile(k.nameFile())
+	if err != nil {
+		return err
+	}
+	cfg := etcd.DefaultConfig()
+	cfg.Endpoints = []string{"https://127.0.0.1:2379"}
+	cfg.CA, cfg.Cert, cfg.Key = k.dirs.EtcdTLS()
+	client, err := cfg.Client()
+	if err != nil {
+		return fmt.Errorf("connect to K3s's etcd: %w", err)
+	}
+	defer client.Close()
+	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
+	defer cancel()
+	list, err := client.MemberList(ctx)
+	if err != nil && etcd.IsLearnerRefusal(err) {
+		return errors.New("K3s has not given this server its vote yet: run the same command again in a minute")
+	}
+	if err != nil {
+		return fmt.Errorf("K3s's etcd does not answer on this host: %w: see 'journalctl -u k3s', then run the same command again", err)
+	}
+	for _, m := range list.Members {
+		for _, peer := range m.PeerURLs[:min(1, len(m.PeerURLs))] {
+			u, err := url.Parse(peer)
+			if err != nil {
+				continue
+			}
+			if m.Name != strings.TrimSpace(string(name)) {
+				k.others = append(k.others, u.Hostname())
+				continue
+			}
+			if k.address, err = netip.ParseAddr(u.Hostname()); err != nil {
+				return fmt.Errorf("K3s's etcd on this host has the peer URL %s, which names no address: set node-ip in /etc/rancher/k3s/config.yaml", peer)
+			}
+		}
+	}
+	if !k.address.IsValid() {
+		return fmt.Errorf("K3s's etcd on this host is no member of its cluster: see 'journalctl -u k3s'")
+	}
+	if k.alone && len(k.others) > 0 {
+		k.join.Server = "https://" + net.JoinHostPort(k.others[0], k.port)
+	}
+	return nil
+}
+
+// serverAddress is the address of a server, which nobody can choose here.
+func (k *localK3s) serverAddress(given string) (addressChoice, error) {
+	if given != "" && given != k.address.String() {
+		return addressChoice{}, config.Invalid(fmt.Errorf("K3s's etcd on this host is at %s, and --address says %s: leave --address out", k.address, given))
+	}
+	return addressChoice{k.address, "that of K3s's etcd"}, nil
+}
+
+// applyTo gives the settings of a host with this K3s.
+func (k *localK3s) applyTo(was settings.Settings) settings.Settings {
+	s := settings.DefaultFor(distro.K3s)
+	s.Path, s.Host, s.Dir, s.Data = was.Path, was.Host, was.Dir, was.Data
+	s.K3s, s.Agent.Unit = k.dirs, distro.K3s.ServerUnit
+	return s
+}
+
+// countMissing is how many other servers of K3s are not on the list.
+func (k *localK3s) countMissing(l *identity.List) (n int) {
+	for _, other := range k.others {
+		if !slices.ContainsFunc(l.Hosts, func(h identity.RosterHost) bool { return h.Address.String() == other }) {
+			n++
+		}
+	}
+	return n
+}
+
+// clusterID names the cluster that this host is in.
+func (k *localK3s) clusterID() (string, error) {
+	file := filepath.Join(k.dirs.DataDir, "agent", "server-ca.crt")
+	if k.server {
+		file = filepath.Join(k.dirs.DataDir, "server", "tls", "server-ca.crt")
+	}
+	ca, err := os.ReadFile(file)
+	if err != nil {
+		return "", fmt.Errorf("K3s's authority on this host: %w", err)
+	}
+	return apiserver.ClusterOf(ca), nil
+}
+
+// renderK3sSettings are what Suffrage's file has to say where K3s runs.
+func renderK3sSettings(dirs distro.Paths) string {
+	text := "flavour: " + distro.K3s.Name + "\nagent:\n  unit: " + distro.K3s.ServerUnit + "\n"
+	usual, changed := distro.K3s.Paths, ""
+	if dirs.DataDir != usual.DataDir {
+		changed += "  data_dir: " + dirs.DataDir + "\n"
+	}
+	if dirs.ConfigDir != usual.ConfigDir {
+		changed += "  config_dir: " + dirs.ConfigDir + "\n"
+	}
+	if changed != "" {
+		text += "k3s:\n" + changed
+	}
+	return text
+}
+
+// checkK3sServer makes suffrage init begin a fleet whose etcd K3s runs.
+func (e *installer) checkK3sServer() error {
+	switch {
+	case e.k3s == nil:
+		return fmt.Errorf("%s has flavour: k3s, and K3s does not run on this host: start it, then run the same command again", e.Config)
+	case !e.k3s.server:
+		return errors.New("on this host K3s runs as an agent, without etcd: run 'sudo suffrage init' on a K3s server. It prints the line for this host")
+	case e.Voters != 0:
+		return config.Invalid(errors.New("K3s runs etcd here, and its votes stay as they are: leave --voters out"))
+	}
+	if _, err := os.Stat(e.s.HostList().Roster); err == nil {
+		return fmt.Errorf("%s is in a fleet that was set up by hand, and that fleet keeps working. To make one that hosts join with one line, move %s and %s away on every host, then run the same command again",
+			e.s.Host, e.s.HostList().Roster, e.Config)
+	}
+	return e.useK3s()
+}
+
+// grantKubernetesAccess gives Suffrage its permissions in Kubernetes, by K3s's own administrator, and makes the tokens of the
+// authority and of this host. From then on the authority renews them.
+func (e *installer) grantKubernetesAccess(ctx context.Context) error {
+	admin, err := adminConfig(e.s.K3s)
+	if err != nil {
+		return fmt.Errorf("no API server on this host: %w: run 'sudo suffrage init' on a K3s server that has one", err)
+	}
+	rules, err := deploy.K3s()
+	if err != nil {
+		return err
+	}
+	if err := apiserver.Apply(ctx, admin, rules); err != nil {
+		return fmt.Errorf("give Suffrage its permissions in Kubernetes: %w; then run the same command again", err)
+	}
+	issuer := KubeconfigIssuer(e.s.AuthorityDir())
+	if err := issuer.Begin(ctx, admin, e.k3s.url(), identity.DefaultValidity); err != nil {
+		return err
+	}
+	var own []byte
+	for began := time.Now(); ; time.Sleep(200 * time.Millisecond) {
+		if own, err = issuer.Issue(ctx, identity.DefaultValidity); err == nil {
+			break
+		}
+		if time.Since(began) > accessTime || ctx.Err() != nil {
+			return fmt.Errorf("make this host's token in Kubernetes: %w", err)
+		}
+	}
+	// A running authority is another user than root.
+	if err := copyOwner(issuer.File, filepath.Join(e.s.AuthorityDir(), "ca.crt")); err != nil {
+		return err
+	}
+	return e.saveKubeconfig(own)
+}
+
+// saveKubeconfig keeps this host's kubeconfig. The agent renews it.
+func (e *installer) saveKubeconfig(kubeconfig []byte) error {
+	dir := standby.Kept(e.s.Data)
+	if err := os.MkdirAll(dir, 0o755); err != nil {
+		return err
+	}
+	return identity.ReplaceFile(filepath.Join(dir, admission.KubeconfigFile), kubeconfig, 0o600)
+}
+
+// previewPrepare is what Prepare would do on a host that is on no list yet.
+func (e *installer) previewPrepare(ctx context.Context) []string {
+	h := NewStandby(e.s, nil)
+	h.K3s.Server, h.K3s.TokenFile = e.k3s.join.Server, e.k3s.join.TokenFile
+	did, err := h.Prepare(ctx, true)
+	if err != nil {
+		return []string{"install the services (to see more: " + err.Error() + ")"}
+	}
+	return did
+}
+
+func copyOwner(file, as string) error {
+	info, err := os.Stat(as)
+	if err != nil {
+		return err
+	}
+	st := info.Sys().(*syscall.Stat_t)
+	return os.Chown(file, int(st.Uid), int(st.Gid))
+}
+
+// KubeconfigIssuer makes the hosts' kubeconfigs where K3s runs the fleet's etcd.
+func KubeconfigIssuer(dir string) apiserver.Issuer {
+	return apiserver.Issuer{File: filepath.Join(dir, admission.KubeconfigFile), Servers: settings.ListedAddresses(admission.ListIn(dir)), Namespace: apiserver.DefaultConfig().Namespace}
+}

@@ -1,0 +1,236 @@
+package setup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"suffrage/deploy"
+	"suffrage/internal/admission"
+	"suffrage/internal/apiserver"
+	"suffrage/internal/config"
+	"suffrage/internal/fleet"
+	"suffrage/internal/identity"
+	"suffrage/internal/settings"
+	"suffrage/internal/standby"
+	"suffrage/internal/view"
+	"suffrage/membership/kube"
+)
+
+// Leave takes this host out of its fleet and restores its files. After an error the result lists what
+// was done, or is nil if nothing was begun.
+func Leave(ctx context.Context, path string, dry bool, progress fleet.Progress) (*view.StandbyDone, error) {
+	if os.Geteuid() != 0 {
+		return nil, config.Invalid(errors.New("only root can take a host out: sudo suffrage leave"))
+	}
+	h, err := LoadStandby(path)
+	if err != nil {
+		return nil, err
+	}
+	s, err := settings.Load(path)
+	if err != nil {
+		return nil, err
+	}
+	role := func(ctx context.Context) (string, error) { return fleet.MemberRole(ctx, s) }
+	l := uninstaller{s: s, h: h}
+	if l.list, err = s.HostList().LoadList(); err != nil {
+		l.list = nil
+	}
+	if err := l.checkMayLeave(ctx); err != nil {
+		return nil, fmt.Errorf("nothing was changed: %w", err)
+	}
+	defer progress.IfSlow("Checking whether this host has a vote, and restoring what was there")()
+	did, err := l.h.Remove(ctx, true, role)
+	if errors.Is(err, standby.ErrMember) && l.hasAuthority() {
+		return nil, fmt.Errorf("nothing was changed: %s is the fleet's last host, and its etcd would end. To stop Suffrage and keep etcd, run: sudo systemctl disable --now suffrage-controller suffrage-agent suffrage-authority", s.Host)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if dry {
+		return &view.StandbyDone{Host: s.Host, DryRun: true, Did: slices.Concat(l.previewCleanup(), did)}, nil
+	}
+	out := view.StandbyDone{Host: s.Host}
+	for _, do := range []func(context.Context) ([]string, error){
+		l.leaveList, l.stopAuthority,
+		func(ctx context.Context) ([]string, error) {
+			return l.h.Remove(ctx, false, role)
+		},
+		l.revokeKubernetesAccess, l.removeFiles,
+	} {
+		did, err := do(ctx)
+		out.Did = append(out.Did, did...)
+		if err != nil {
+			return &out, err
+		}
+	}
+	return &out, nil
+}
+
+// hasAuthority reports whether the fleet's authority is on this host.
+func (l *uninstaller) hasAuthority() bool { return l.list != nil && AuthorityHost(l.list) == l.s.Host }
+
+// uninstaller is a host that leaves its fleet.
+type uninstaller struct {
+	s    settings.Settings
+	h    standby.Host
+	list *identity.List // nil: the fleet has a roster that a person writes
+}
+
+// checkMayLeave refuses a host without which others could not go on.
+func (l *uninstaller) checkMayLeave(ctx context.Context) error {
+	if l.hasAuthority() && len(l.list.Hosts) > 1 {
+		var others []string
+		for _, h := range l.list.Hosts {
+			if h.Name != l.s.Host {
+				others = append(others, h.Name)
+			}
+		}
+		return fmt.Errorf("%s has the fleet's authority, which lets hosts in and renews certificates, so it leaves last: first run 'sudo suffrage leave' on %s", l.s.Host, strings.Join(others, ", "))
+	}
+	if l.h.K3s == nil {
+		return nil
+	}
+	var err error
+	l.h.K3s.Stays, err = l.h.Untouched(ctx)
+	return err
+}
+
+// leaveList asks the authority to take this host off the list, and says what to type there if that fails.
+func (l *uninstaller) leaveList(ctx context.Context) ([]string, error) {
+	if l.list == nil || l.hasAuthority() {
+		return nil, nil
+	}
+	self, listed := l.list.Roster().ByName(l.s.Host)
+	if !listed {
+		return nil, nil
+	}
+	key, err := identity.LoadKey(l.s.KeyFile())
+	if err == nil {
+		ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
+		defer cancel()
+		here, serr := l.s.Standing()
+		founded := serr != nil || l.list.Voters == 0 || here.Record != nil
+		err = admission.Newcomer{Key: key, Host: self, Authority: l.list.Authority}.Leave(ctx, l.s.HostList(), founded)
+	}
+	if err != nil {
+		return []string{fmt.Sprintf("still on the fleet's list (%v): run on %s: sudo suffrage host remove %s", err, AuthorityHost(l.list), l.s.Host)}, nil
+	}
+	return []string{"take " + l.s.Host + " off the fleet's list"}, nil
+}
+
+// writtenFiles are the files in dir that suffrage init and join write. In a fleet that was set up by hand they are
+// the owner's.
+func (l *uninstaller) writtenFiles() (out []string) {
+	if _, err := os.Stat(l.s.HostList().Roster); err == nil || l.list == nil {
+		return nil
+	}
+	for _, name := range []string{"host.key", "host.crt", "ca.crt"} {
+		out = append(out, filepath.Join(l.s.Dir, name))
+	}
+	path := l.s.Path
+	text, err := os.ReadFile(path)
+	_, rest, _ := strings.Cut(string(text), "\n")
+	if _, want, _ := strings.Cut(renderSettings("", l.s), "\n"); err == nil && rest == want {
+		out = append(out, path)
+	}
+	return out
+}
+
+func (l *uninstaller) previewCleanup() (out []string) {
+	if l.list != nil && !l.hasAuthority() {
+		out = append(out, "take "+l.s.Host+" off the fleet's list")
+	}
+	if l.hasAuthority() {
+		out = append(out, "stop the fleet's authority, and move "+l.s.AuthorityDir()+" aside")
+		if l.h.K3s != nil {
+			out = append(out, "delete Suffrage's rules and its Lease in Kubernetes")
+		}
+	}
+	for _, file := range l.writtenFiles() {
+		out = append(out, "remove "+file)
+	}
+	return out
+}
+
+// removeFiles removes what is left once the services are gone: this host's key, its certificates and settings.
+func (l *uninstaller) removeFiles(context.Context) (did []string, err error) {
+	for _, file := range l.writtenFiles() {
+		if err := os.Remove(file); err == nil {
+			did = append(did, "remove "+file)
+		} else if !errors.Is(err, fs.ErrNotExist) {
+			return did, err
+		}
+	}
+	if l.list != nil {
+		_ = os.Remove(l.s.Data) // if nothing is in it
+	}
+	return did, nil
+}
+
+// stopAuthority stops the authority of a fleet that has no other host.
+func (l *uninstaller) stopAuthority(ctx context.Context) ([]string, error) {
+	dir := l.s.AuthorityDir()
+	real, err := filepath.EvalSymlinks(dir) // systemd keeps it where only root can enter
+	if !l.hasAuthority() || errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	if out, err := exec.CommandContext(ctx, "systemctl", "disable", "--quiet", "--now", authorityUnit).CombinedOutput(); err != nil {
+		return nil, fmt.Errorf("stop the fleet's authority: %w: %s", err, out)
+	}
+	aside := dir + ".removed-" + time.Now().UTC().Format("20060102T150405Z")
+	if err := os.Rename(real, aside); err != nil {
+		return nil, err
+	}
+	if real != dir {
+		if err := os.Remove(dir); err != nil {
+			return nil, err
+		}
+	}
+	if l.h.Brought() { // then init has brought this one
+		if err := os.Remove(filepath.Join(unitDir, authorityUnit)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return nil, err
+		}
+	}
+	return []string{"stop the fleet's authority, and move " + dir + " to " + aside}, nil
+}
+
+// revokeKubernetesAccess takes Suffrage's rules, its Lease and what it wrote on the last Node out of Kubernetes, once the last
+// host of a fleet with K3s leaves. Your own marks on Nodes stay.
+func (l *uninstaller) revokeKubernetesAccess(ctx context.Context) ([]string, error) {
+	if l.h.K3s == nil || !l.hasAuthority() {
+		return nil, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
+	defer cancel()
+	err := func() error {
+		admin, err := adminConfig(l.s.K3s)
+		if err != nil {
+			return err
+		}
+		nodes, err := kube.New(admin)
+		if err != nil {
+			return err
+		}
+		defer nodes.Close()
+		rules, err := deploy.K3s()
+		if err != nil {
+			return err
+		}
+		return errors.Join(nodes.Forget(ctx, l.s.Host), apiserver.Delete(ctx, admin, rules))
+	}()
+	if err != nil { // nobody uses them any more
+		return []string{fmt.Sprintf("Suffrage's permissions are still in Kubernetes (%v): run: sudo kubectl delete namespace suffrage", err)}, nil
+	}
+	return []string{"delete Suffrage's rules and its Lease in Kubernetes"}, nil
+}
