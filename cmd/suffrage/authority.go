@@ -2,18 +2,157 @@ package main
 
 import (
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"suffrage/internal/admission"
+	"suffrage/internal/config"
 	"suffrage/internal/daemon"
 	"suffrage/internal/fleet"
 	"suffrage/internal/identity"
 	"suffrage/internal/settings"
 	"suffrage/internal/setup"
+	"suffrage/internal/view"
 )
+
+func newHostInviteCmd() *cobra.Command {
+	return &cobra.Command{
+		Use:   "invite",
+		Short: "Print the line to type on a new host",
+		Long: `The line has a code that works for one host and 15 minutes. Run this on the host
+on which 'suffrage init' was typed.`,
+		Example: "  sudo suffrage host invite",
+		Args:    cobra.NoArgs,
+		RunE: func(c *cobra.Command, _ []string) error {
+			var i admission.Invited
+			if err := askAuthority(c, "invite", admission.OwnerRequest{}, &i); err != nil {
+				return err
+			}
+			if wantsJSON(c) {
+				return view.WriteJSON(c.OutOrStdout(), i)
+			}
+			fmt.Fprintf(c.ErrOrStderr(), "Type this on the new host within %d minutes:\n", int(admission.InvitationTime.Minutes()))
+			fmt.Fprintln(c.OutOrStdout(), view.JoinCommand(i))
+			return nil
+		},
+	}
+}
+
+func newHostPendingCmd() *cobra.Command {
+	return &cobra.Command{
+		Use:     "pending",
+		Short:   "Show open invitations, and hosts that ask without one",
+		Example: "  sudo suffrage host pending",
+		Args:    cobra.NoArgs,
+		RunE: func(c *cobra.Command, _ []string) error {
+			var open admission.Open
+			if err := askAuthority(c, "pending", admission.OwnerRequest{}, &open); err != nil {
+				return err
+			}
+			return printResult(c, open, func(w io.Writer) { view.PrintPending(w, open) })
+		},
+	}
+}
+
+func newHostAdmitCmd() *cobra.Command {
+	c := &cobra.Command{
+		Use:   "admit HOST",
+		Short: "Let in a host that asks without a code",
+		Long: `First run 'sudo suffrage join ADDRESS' on HOST. It shows its key and waits. Confirm here
+if this command shows the same key.`,
+		Example: "  sudo suffrage host admit h4",
+		Args:    exactly("HOST"),
+		RunE:    func(c *cobra.Command, args []string) error { return admitHost(c, args[0]) },
+	}
+	c.Flags().String("fingerprint", "", "the key that HOST shows, for a script; else you are asked")
+	return c
+}
+
+func admitHost(c *cobra.Command, name string) error {
+	var open admission.Open
+	if err := askAuthority(c, "pending", admission.OwnerRequest{}, &open); err != nil {
+		return err
+	}
+	w := admission.OwnerRequest{Host: name}
+	if given, _ := c.Flags().GetString("fingerprint"); given != "" {
+		f, err := identity.ParseFingerprint(given)
+		if err != nil {
+			return config.Invalid(err)
+		}
+		w.Fingerprint = f
+	} else {
+		i := slices.IndexFunc(open.Asking, func(a admission.Asking) bool { return a.Host.Name == name })
+		if i < 0 {
+			return fmt.Errorf("no host named %s asks to join: run 'sudo suffrage join ADDRESS' there", name)
+		}
+		w.Fingerprint = open.Asking[i].Host.Fingerprint
+		if !atTerminal(c) {
+			return config.Invalid(fmt.Errorf("nobody is at a terminal to compare the key: add --fingerprint %s if %s shows the same", w.Fingerprint, name))
+		}
+		if err := confirmed(c, fmt.Sprintf("%s at %s asks with the key %s\nDoes it show the same key there?", name, open.Asking[i].Host.Address, w.Fingerprint)); err != nil {
+			return err
+		}
+	}
+	var h identity.RosterHost
+	if err := askAuthority(c, "admit", w, &h); err != nil {
+		return err
+	}
+	return printResultf(c, h, "%s may join, and continues by itself within seconds\n", h.Name)
+}
+
+func newHostCancelCmd() *cobra.Command {
+	return &cobra.Command{
+		Use:     "cancel INVITATION",
+		Short:   "Take an invitation back",
+		Long:    "INVITATION is an ID from 'suffrage host pending'. To refuse a host that asks to join,\ngive its name instead. A host that has joined stays in the fleet.",
+		Example: "  sudo suffrage host cancel 4f0c1a",
+		Args:    exactly("INVITATION"),
+		RunE: func(c *cobra.Command, args []string) error {
+			var said admission.OwnerRequest
+			if err := askAuthority(c, "cancel", admission.OwnerRequest{Host: args[0]}, &said); err != nil {
+				return err
+			}
+			return printResultf(c, said, "%s is cancelled\n", args[0])
+		},
+	}
+}
+
+func newHostRemoveCmd() *cobra.Command {
+	return &cobra.Command{
+		Use:   "remove HOST",
+		Short: "Take a host out of the fleet",
+		Long: `Takes the host off the signed list and sends the new list to all hosts. They refuse its
+next connection. A host with a vote is refused: move its vote away first.
+
+Its etcd certificate stays valid until it expires, because etcd cannot revoke one. If
+somebody else may have its key, see docs/install.md#if-a-file-leaks.
+
+Run this on the host on which 'suffrage init' was typed. On the removed host, 'sudo
+suffrage leave' restores what was there before.`,
+		Example:           "  sudo suffrage host remove h4",
+		Args:              exactly("HOST"),
+		ValidArgsFunction: completeHosts,
+		RunE:              func(c *cobra.Command, args []string) error { return removeHost(c, args[0]) },
+	}
+}
+
+func removeHost(c *cobra.Command, name string) error {
+	said, err := setup.RemoveHost(c.Context(), configPath(c), progressOf(c), name)
+	if err != nil {
+		return err
+	}
+	return printResultf(c, said, "%s is out of the fleet, and no other host accepts its connections\n", name)
+}
+
+// askAuthority sends a request to the CA on this host.
+func askAuthority(c *cobra.Command, name string, w admission.OwnerRequest, into any) error {
+	return setup.CallAuthority(c.Context(), configPath(c), progressOf(c), name, w, into)
+}
 
 func newAuthorityCmd() *cobra.Command {
 	var dir string

@@ -4,11 +4,19 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
+	"maps"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"suffrage/internal/config"
 	"suffrage/internal/fleet"
+	"suffrage/internal/settings"
 	"suffrage/internal/view"
 	"suffrage/membership/etcd"
 	"suffrage/snapshots"
@@ -135,4 +143,297 @@ func (t *transfer) end() {
 	if t.terminal && t.last > 0 {
 		fmt.Fprintf(t.w, "\r%68s\r", "")
 	}
+}
+
+func newSnapshotListCmd() *cobra.Command {
+	var dir string
+	var verify bool
+	c := &cobra.Command{
+		Use:   "list",
+		Short: "List the snapshots on this host, newest first",
+		Long: `The column CHECKED shows whether a file is intact:
+  when saved  it was intact when it was saved, and was not read now
+  now         it is intact; --verify has just read all of it
+  no          Suffrage did not name this file, and did not read it now
+  BAD         it is damaged or incomplete; the reason is below the table
+
+Exit codes: 0 listed; 1 the directory could not be read, or --verify found a bad
+file; 2 wrong arguments or settings.`,
+		Example: `  suffrage snapshot list
+  suffrage snapshot list --dir /mnt/backup --verify
+  suffrage snapshot list -o json | jq -r '.[0].path'`,
+		Args: cobra.NoArgs,
+		RunE: func(c *cobra.Command, _ []string) error {
+			if dir == "" {
+				s, err := settings.Load(configPath(c))
+				if err != nil {
+					return err
+				}
+				dir = s.Snapshots.Dir
+			}
+			files, err := snapshots.List(dir)
+			if err != nil {
+				return err
+			}
+			if verify {
+				defer noteSlow(c, fmt.Sprintf("Reading %d files", len(files)))()
+			}
+			bad := 0
+			for i, f := range files {
+				if verify {
+					if files[i], err = f.Check(c.Context()); err != nil {
+						return err
+					}
+				}
+				if files[i].State == snapshots.StateBad {
+					bad++
+				}
+			}
+			if wantsJSON(c) {
+				if files == nil {
+					files = []snapshots.File{}
+				}
+				err = view.WriteJSON(c.OutOrStdout(), files)
+			} else {
+				view.PrintSnapshots(c.OutOrStdout(), dir, files)
+			}
+			if err == nil && verify && bad > 0 {
+				err = &exitError{code: exitFailed}
+			}
+			return err
+		},
+	}
+	c.Flags().StringVar(&dir, "dir", "", "directory to list (default: snapshots under data)")
+	c.Flags().BoolVar(&verify, "verify", false, "read every file and check it")
+	return c
+}
+
+func newSnapshotVerifyCmd() *cobra.Command {
+	var drill bool
+	c := &cobra.Command{
+		Use:   "verify FILE",
+		Short: "Check that a snapshot is intact",
+		Long: `Reads the whole snapshot and checks its SHA-256, every page and key, and the
+revision in its name. FILE is a path, or a name from suffrage snapshot list.
+
+--drill also restores it to a temporary directory (TMPDIR), starts an etcd there
+that only you can reach, and compares keys, revision and hash. Then it removes
+everything. It needs free space for the file and 128 MiB more, and takes at most
+10 minutes.
+
+Exit codes: 0 intact; 1 damaged or not readable, with the reason; 2 wrong
+arguments.`,
+		Example: `  suffrage snapshot verify /var/lib/suffrage/snapshots/20260806T120000Z_h3_48213.db
+  suffrage snapshot verify --drill FILE -o json`,
+		Args: exactly("FILE"),
+		RunE: func(c *cobra.Command, args []string) error {
+			v, err := verifySnapshot(c, savedAs(c, args[0]), drill)
+			if errors.Is(err, fs.ErrNotExist) {
+				return fmt.Errorf("%w; suffrage snapshot list shows the snapshots on this host", err)
+			}
+			if wantsJSON(c) {
+				if printed := view.WriteJSON(c.OutOrStdout(), v); printed != nil || err == nil {
+					return printed
+				}
+				return &exitError{code: exitFailed}
+			}
+			if err != nil {
+				return err
+			}
+			view.PrintVerified(c.OutOrStdout(), v)
+			return nil
+		},
+	}
+	c.Flags().BoolVar(&drill, "drill", false, "also start a temporary etcd from it")
+	return c
+}
+
+// savedAs is a snapshot's file as it was given, or with the name that snapshot list
+// shows of it.
+func savedAs(c *cobra.Command, file string) string {
+	if filepath.Base(file) != file {
+		return file
+	}
+	if _, err := os.Stat(file); !errors.Is(err, fs.ErrNotExist) {
+		return file
+	}
+	s, err := settings.Load(configPath(c))
+	if err != nil {
+		return file
+	}
+	saved := filepath.Join(s.Snapshots.Dir, file)
+	if _, err := os.Stat(saved); err != nil {
+		return file
+	}
+	return saved
+}
+
+func verifySnapshot(c *cobra.Command, path string, drill bool) (view.Verified, error) {
+	v := view.Verified{Path: path}
+	var err error
+	if drill {
+		defer noteSlow(c, "Starting a temporary etcd from the snapshot (timeout 10 min)")()
+		var d snapshots.Drilled
+		d, err = snapshots.Drill(c.Context(), path, scratchCommand)
+		if d.Snapshot.Size > 0 {
+			v.Facts = &d.Snapshot
+		}
+		if d.Took > 0 {
+			v.Drill = &d
+		}
+	} else {
+		defer noteSlow(c, "Reading the snapshot")()
+		var f snapshots.Facts
+		if f, err = snapshots.Verify(c.Context(), path); err == nil {
+			v.Facts = &f
+		}
+	}
+	if v.OK = err == nil; !v.OK {
+		v.Problem = err.Error()
+	}
+	return v, err
+}
+
+// scratchCommand is this program as the process that a drill runs.
+func scratchCommand() *exec.Cmd {
+	path, err := os.Executable()
+	if err != nil {
+		path = os.Args[0]
+	}
+	return exec.Command(path, "snapshot", "scratch")
+}
+
+func newSnapshotScratchCmd() *cobra.Command {
+	return &cobra.Command{
+		Use:    "scratch",
+		Short:  "The etcd of 'snapshot verify --drill', in a process of its own",
+		Hidden: true,
+		Args:   cobra.NoArgs,
+		RunE: func(c *cobra.Command, _ []string) error {
+			return snapshots.Scratch(c.Context(), c.InOrStdin(), c.OutOrStdout())
+		},
+	}
+}
+
+type restoreFlags struct {
+	to, name, peerURL, token string
+	cluster                  map[string]string
+	bump                     int64
+}
+
+func newSnapshotRestoreCmd() *cobra.Command {
+	var r restoreFlags
+	c := &cobra.Command{
+		Use:   "restore FILE --to DIR",
+		Short: "Create a new etcd data directory from a snapshot",
+		Long: `After a lost quorum, use suffrage cluster reset instead: it also checks that the
+old cluster is dead. This command only creates a data directory, for example for
+an etcd that Suffrage does not run. It starts nothing.
+
+The new member is alone in a new cluster. Its name and peer URL come from this
+host's settings. To restore several members at once, run the command on each with
+the same FILE, --initial-cluster, --bump-revision and --token.
+
+First stop every member of the old cluster and move its datastore aside, or there
+will be two clusters. Run the command as the user that runs etcd.
+
+The revision is raised, so that API servers and other clients with a cache read
+everything again.
+
+Exit codes: 0 restored; 1 not restored, with the reason, and DIR does not exist; 2
+wrong arguments or settings, or the host is not in the roster.`,
+		Example: `  suffrage snapshot restore FILE --to /var/lib/suffrage/etcd
+  suffrage snapshot restore FILE --to /var/lib/suffrage/etcd --name h1 \
+      --initial-cluster h1=https://10.0.0.1:2380,h2=https://10.0.0.2:2380`,
+		Args: exactly("FILE"),
+		RunE: func(c *cobra.Command, args []string) error {
+			o, err := r.options(c)
+			if err != nil {
+				return config.Invalid(err)
+			}
+			defer noteSlow(c, "Restoring the snapshot")()
+			out, err := snapshots.Restore(c.Context(), savedAs(c, args[0]), o)
+			switch {
+			case errors.Is(err, fs.ErrNotExist):
+				return fmt.Errorf("%w; suffrage snapshot list shows the snapshots on this host", err)
+			case err != nil:
+				return err
+			case wantsJSON(c):
+				return view.WriteJSON(c.OutOrStdout(), out)
+			}
+			view.PrintRestored(c.OutOrStdout(), out)
+			return nil
+		},
+	}
+	p := c.Flags()
+	p.StringVar(&r.to, "to", "", "new data directory; it must not exist")
+	p.StringVar(&r.name, "name", "", "name of the member's host (default: this host)")
+	p.StringVar(&r.peerURL, "peer-url", "", "peer URL of the member (default: member.advertise_peer)")
+	p.StringToStringVar(&r.cluster, "initial-cluster", nil, "all members of the new cluster, NAME=PEER-URL,… (default: only this one)")
+	p.Int64Var(&r.bump, "bump-revision", snapshots.DefaultBump, "how much to raise the revision; must exceed the changes since the snapshot")
+	p.StringVar(&r.token, "token", "", "text that makes the IDs differ from another restore of the same file; equal for all members")
+	return c
+}
+
+// options fills in from the settings what was not given, and checks the names.
+func (r restoreFlags) options(c *cobra.Command) (snapshots.RestoreOptions, error) {
+	o := snapshots.RestoreOptions{Name: r.name, Cluster: map[string]string{}, Token: r.token, Bump: r.bump}
+	if r.to == "" {
+		return o, errors.New("add --to DIR for the new datastore; DIR must not exist")
+	}
+	if r.bump < 1 {
+		return o, fmt.Errorf("--bump-revision %d: it must be at least 1, or clients with a cache keep old data", r.bump)
+	}
+	var err error
+	if o.Dir, err = filepath.Abs(r.to); err != nil {
+		return o, err
+	}
+	maps.Copy(o.Cluster, r.cluster)
+	given := r.name != "" && (r.peerURL != "" || r.cluster[r.name] != "")
+	s, err := settings.Load(configPath(c))
+	switch {
+	case given && errors.Is(err, fs.ErrNotExist):
+		// A machine that has no settings yet, in the middle of a disaster.
+		fmt.Fprintf(c.ErrOrStderr(), "note: there is no %s, so the names are not checked against a roster\n", configPath(c))
+	case err != nil:
+		return o, err
+	default:
+		if err := r.fromSettings(&o, s); err != nil {
+			return o, err
+		}
+	}
+	if was := o.Cluster[o.Name]; r.peerURL != "" && was != "" && was != r.peerURL {
+		return o, fmt.Errorf("--initial-cluster gives %s the peer URL %s, --peer-url says %s", o.Name, was, r.peerURL)
+	}
+	if r.peerURL != "" {
+		o.Cluster[o.Name] = r.peerURL
+	}
+	return o, nil
+}
+
+func (r restoreFlags) fromSettings(o *snapshots.RestoreOptions, s settings.Settings) error {
+	roster, err := s.HostList().Load()
+	if err != nil {
+		return err
+	}
+	if o.Name == "" {
+		o.Name = s.Host
+	}
+	for _, name := range append([]string{o.Name}, slices.Sorted(maps.Keys(o.Cluster))...) {
+		if err := s.CheckHost(roster, name); err != nil {
+			return err
+		}
+	}
+	if r.peerURL != "" || o.Cluster[o.Name] != "" {
+		return nil
+	}
+	if o.Name != s.Host {
+		return fmt.Errorf("%s is another host: add --peer-url https://ADDRESS:2380", o.Name)
+	}
+	m, err := s.MemberConfig()
+	if err != nil {
+		return err
+	}
+	o.Cluster[o.Name] = m.AdvertisePeer
+	return nil
 }

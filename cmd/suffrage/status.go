@@ -160,12 +160,9 @@ wrong arguments or settings.`,
 			if !term.IsTerminal(int(os.Stdin.Fd())) || !term.IsTerminal(int(os.Stdout.Fd())) {
 				return config.Invalid(errors.New("top needs a terminal; without one, use suffrage status"))
 			}
-			f, err := fleet.Open(configPath(c), progressOf(c))
-			if err != nil {
-				return err
-			}
-			defer f.Close()
-			return view.Top(c.Context(), f, os.Stdin, os.Stdout, every, c.Long)
+			return useFleet(c, func(f *fleet.Client) error {
+				return view.Top(c.Context(), f, os.Stdin, os.Stdout, every, c.Long)
+			})
 		},
 	}
 	c.Flags().DurationVar(&every, "every", 2*time.Second, fmt.Sprintf("time between two updates, %v to %v", minEvery, maxEvery))
@@ -223,29 +220,26 @@ checked; 2 wrong arguments or settings.`,
 		if *lasts < 0 || *lasts > 720*time.Hour {
 			return config.Invalid(fmt.Errorf("--for %v: allowed are 0s to 720h", *lasts))
 		}
-		f, err := fleet.Open(configPath(c), progressOf(c))
-		if err != nil {
+		return useFleet(c, func(f *fleet.Client) error {
+			f.CheckSplit(c.Context())
+			if err := f.CheckHosts(args); err != nil {
+				return err
+			}
+			q, err := view.Qualify(c.Context(), f, args, *lasts, c.ErrOrStderr())
+			if err != nil {
+				return err
+			}
+			if wantsJSON(c) {
+				err = view.WriteJSON(c.OutOrStdout(), q.Hosts)
+			} else {
+				q.Print(c.OutOrStdout(), *lasts > 0)
+				q.PrintFirstVoters(c.OutOrStdout())
+			}
+			if err == nil && slices.ContainsFunc(q.Hosts, func(h *view.Qualified) bool { return h.Qualified < h.Looks }) {
+				return &exitError{code: exitFailed}
+			}
 			return err
-		}
-		defer f.Close()
-		f.CheckSplit(c.Context())
-		if err := f.CheckHosts(args); err != nil {
-			return err
-		}
-		q, err := view.Qualify(c.Context(), f, args, *lasts, c.ErrOrStderr())
-		if err != nil {
-			return err
-		}
-		if wantsJSON(c) {
-			err = view.WriteJSON(c.OutOrStdout(), q.Hosts)
-		} else {
-			q.Print(c.OutOrStdout(), *lasts > 0)
-			q.PrintFirstVoters(c.OutOrStdout())
-		}
-		if err == nil && slices.ContainsFunc(q.Hosts, func(h *view.Qualified) bool { return h.Qualified < h.Looks }) {
-			return &exitError{code: exitFailed}
-		}
-		return err
+		})
 	}
 	return c
 }

@@ -120,10 +120,8 @@ func retryWhileNeeded(ctx context.Context, host string, wait time.Duration, tell
 			tell(fmt.Sprintf("Waiting until the fleet can do without %s (timeout %s): %v", host, wait, err))
 			told = why
 		}
-		select {
-		case <-ctx.Done():
+		if !poll.Sleep(ctx, gatherInterval) {
 			return ctx.Err()
-		case <-time.After(gatherInterval):
 		}
 	}
 }
@@ -212,10 +210,7 @@ func WaitHealthy(ctx context.Context, f *fleet.Client, progress fleet.Progress, 
 			progress.Printf("waiting: %s", lacks)
 			told = key
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(gatherInterval):
-		}
+		poll.Sleep(ctx, gatherInterval)
 	}
 }
 

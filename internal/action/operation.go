@@ -11,6 +11,7 @@ import (
 
 	"suffrage/internal/config"
 	"suffrage/internal/fleet"
+	"suffrage/internal/poll"
 	"suffrage/internal/view"
 	"suffrage/lease"
 	"suffrage/membership"
@@ -166,10 +167,8 @@ func (a *Operation) Wait(ctx context.Context, f *fleet.Client) (membership.Opera
 		if err != nil || op.ID != "" && !op.Open() {
 			return op, err
 		}
-		select {
-		case <-ctx.Done():
+		if !poll.Sleep(ctx, followInterval) {
 			return op, w.interruptedError()
-		case <-time.After(followInterval):
 		}
 	}
 }

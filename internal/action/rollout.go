@@ -6,10 +6,10 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"suffrage/internal/config"
 	"suffrage/internal/fleet"
+	"suffrage/internal/poll"
 	"suffrage/internal/view"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
@@ -131,10 +131,7 @@ func followRollout(ctx context.Context, f *fleet.Client, id string) (*membership
 		default:
 			w.report(view.RolloutSummary(*r))
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(followInterval):
-		}
+		poll.Sleep(ctx, followInterval)
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"suffrage/internal/fleet"
+	"suffrage/internal/poll"
 	"suffrage/internal/view"
 	"suffrage/membership"
 	"suffrage/membership/control"
@@ -125,10 +126,8 @@ func followTarget(ctx context.Context, f *fleet.Client, q membership.Request, en
 		case over || err != nil:
 			return w.done, err
 		}
-		select {
-		case <-ctx.Done():
+		if !poll.Sleep(ctx, followInterval) {
 			return w.done, w.interruptedError()
-		case <-time.After(followInterval):
 		}
 	}
 }

@@ -21,6 +21,7 @@ import (
 	"suffrage/internal/fleet"
 	"suffrage/internal/fleetlock"
 	"suffrage/internal/identity"
+	"suffrage/internal/poll"
 	"suffrage/internal/power"
 	"suffrage/internal/settings"
 	"suffrage/internal/setup"
@@ -206,10 +207,8 @@ func followAddress(ctx context.Context, s settings.Settings, key *identity.Key, 
 				log.Warn("this host's address is gone", "err", err)
 			}
 		}
-		select {
-		case <-ctx.Done():
+		if !poll.Sleep(ctx, pollInterval) {
 			return nil
-		case <-time.After(pollInterval):
 		}
 	}
 }
@@ -242,10 +241,8 @@ func waitWhileRemoved(ctx context.Context, path string, log *slog.Logger) (stopp
 			log.With("host", s.Host).Warn("this host does nothing until it is in a fleet again", "err", out)
 			said = true
 		}
-		select {
-		case <-ctx.Done():
+		if !poll.Sleep(ctx, 5*time.Second) {
 			return true
-		case <-time.After(5 * time.Second):
 		}
 	}
 }

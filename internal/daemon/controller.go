@@ -23,6 +23,7 @@ import (
 	"suffrage/internal/fleet"
 	"suffrage/internal/identity"
 	"suffrage/internal/page"
+	"suffrage/internal/poll"
 	"suffrage/internal/report"
 	"suffrage/internal/settings"
 	"suffrage/internal/view"
@@ -132,15 +133,8 @@ func serveController(parent context.Context, f *fleet.Client, log *slog.Logger) 
 // other hosts than they would have to be started again, also in the middle of an
 // operation. Not within the rounds: who stands by has a page too.
 func followRoster(ctx context.Context, roster *identity.Followed, every time.Duration, usable func() error, log *slog.Logger) error {
-	tick := time.NewTicker(every)
-	defer tick.Stop()
 	bad := ""
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-tick.C:
-		}
+	for poll.Sleep(ctx, every) {
 		taken, err := roster.Look()
 		switch {
 		case errors.Is(err, identity.ErrRemoved): // it must not lead a fleet that it is not in
@@ -156,6 +150,7 @@ func followRoster(ctx context.Context, roster *identity.Followed, every time.Dur
 			bad = err.Error()
 		}
 	}
+	return nil
 }
 
 // runAsLeader runs the loop, and beside it what tells others of its rounds.

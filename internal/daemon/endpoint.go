@@ -8,7 +8,6 @@ import (
 	"net/netip"
 	"path/filepath"
 	"slices"
-	"time"
 
 	"github.com/coreos/go-systemd/v22/activation"
 	"github.com/prometheus/client_golang/prometheus"
@@ -18,6 +17,7 @@ import (
 	"suffrage/internal/endpoint"
 	"suffrage/internal/forward"
 	"suffrage/internal/identity"
+	"suffrage/internal/poll"
 	"suffrage/internal/ready"
 	"suffrage/internal/settings"
 )
@@ -61,10 +61,7 @@ func forwardKubernetes(ctx context.Context, s settings.Settings, log *slog.Logge
 			log.Warn("endpoint.kubernetes: cannot listen, trying again; choose an address that no other program uses", "err", err)
 			said = true
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(pollInterval):
-		}
+		poll.Sleep(ctx, pollInterval)
 	}
 	return nil
 }

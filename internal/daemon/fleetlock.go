@@ -27,7 +27,7 @@ const (
 
 var _ fleetlock.Host = FleetLock{}
 
-// Down is fleetlock.Host's.
+// Down begins this host's maintenance, if the fleet can do without it.
 func (u FleetLock) Down(ctx context.Context) error {
 	f, err := fleet.Open(u.Config, nil)
 	if err != nil {
@@ -49,7 +49,7 @@ func (u FleetLock) Down(ctx context.Context) error {
 	return err
 }
 
-// Up is fleetlock.Host's.
+// Up ends the maintenance that Down began, once the host is healthy.
 func (u FleetLock) Up(ctx context.Context) error {
 	f, err := fleet.Open(u.Config, nil)
 	if err != nil {
@@ -79,6 +79,6 @@ func (u FleetLock) Up(ctx context.Context) error {
 
 // FleetLock answers the FleetLock clients of this host.
 type FleetLock struct {
-	Config string // of the settings file
+	Config string // path of the settings file
 	Log    *slog.Logger
 }

@@ -13,6 +13,7 @@ import (
 	"suffrage/fitness"
 	"suffrage/internal/apiserver"
 	"suffrage/internal/fleet"
+	"suffrage/internal/poll"
 	"suffrage/internal/settings"
 	"suffrage/internal/version"
 	"suffrage/internal/view"
@@ -64,10 +65,8 @@ func (c candidacy) wait(ctx context.Context) error {
 			c.log.Warn("not standing for election: another controller leads, and the API server does not answer this one", "err", err)
 			said = true
 		}
-		select {
-		case <-ctx.Done():
+		if !poll.Sleep(ctx, askEvery) {
 			return ctx.Err()
-		case <-time.After(askEvery):
 		}
 	}
 	return nil

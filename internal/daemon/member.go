@@ -11,6 +11,7 @@ import (
 	"suffrage/internal/action"
 	"suffrage/internal/config"
 	"suffrage/internal/member"
+	"suffrage/internal/poll"
 	"suffrage/internal/settings"
 	"suffrage/internal/setup"
 	"suffrage/membership/host"
@@ -122,10 +123,8 @@ func createFirstCluster(ctx context.Context, s settings.Settings, m *member.Conf
 			log.Info("the first cluster is not there yet", "waits", why)
 			last = why
 		}
-		select {
-		case <-ctx.Done():
+		if !poll.Sleep(ctx, foundEvery) {
 			return ctx.Err()
-		case <-time.After(foundEvery):
 		}
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"suffrage/internal/agent"
 	"suffrage/internal/identity"
 	"suffrage/internal/member"
+	"suffrage/internal/poll"
 	"suffrage/internal/settings"
 	"suffrage/internal/setup"
 	"suffrage/membership"
@@ -179,10 +180,8 @@ func checkNotReplaced(ctx context.Context, s settings.Settings, dataDir string, 
 		if len(begun) == 0 {
 			return nil
 		}
-		select {
-		case <-ctx.Done():
+		if !poll.Sleep(ctx, resetPollInterval) {
 			return ctx.Err()
-		case <-time.After(resetPollInterval):
 		}
 	}
 }

@@ -35,16 +35,12 @@ func newServer(ctx context.Context, s settings.Settings) (agent.Server, error) {
 	if err != nil {
 		return nil, fmt.Errorf("agent.unit: %w", err)
 	}
-	peer := m.AdvertisePeer
-	if peer == "" {
-		peer = m.ListenPeer
-	}
 	key, err := identity.LoadKey(s.KeyFile())
 	if err != nil {
 		return nil, err
 	}
 	return host.New(host.Options{
-		Host: s.Host, Data: s.Data, Datastore: m.DataDir, Snapshots: s.Snapshots.Dir, Peer: peer,
+		Host: s.Host, Data: s.Data, Datastore: m.DataDir, Snapshots: s.Snapshots.Dir, Peer: m.AdvertisePeer,
 		Unit: unit, Save: func(ctx context.Context) (fitness.SnapshotFacts, error) { return saveOwnSnapshot(ctx, s) }, Member: memberIn, Renew: certificateRenewer(s, key),
 	})
 }

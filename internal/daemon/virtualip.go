@@ -23,6 +23,7 @@ import (
 	"suffrage/internal/address/link"
 	"suffrage/internal/config"
 	"suffrage/internal/identity"
+	"suffrage/internal/poll"
 	"suffrage/internal/power"
 	"suffrage/internal/ready"
 	"suffrage/internal/settings"
@@ -113,14 +114,7 @@ func holdVirtualIP(ctx context.Context, s settings.Settings, client *clientv3.Cl
 // followFleet uses the voters of the list of hosts as it is now, and ends the service on a host that is
 // not on the list any more.
 func followFleet(ctx context.Context, s settings.Settings, client *clientv3.Client, key *identity.Key, end func()) {
-	tick := time.NewTicker(pollInterval)
-	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-		}
+	for poll.Sleep(ctx, pollInterval) {
 		if key != nil && s.HostList().Listed(s.Host, key) != nil {
 			end()
 			return

@@ -22,7 +22,7 @@ func (s *story) leadSlow(ctx context.Context) {
 		if err != nil || !h.Voter || !s.o.Active || s.o.Slow[name] == 0 {
 			continue
 		}
-		if err := s.o.Lead(ctx, s.fleet, h); err != nil {
+		if err := makeLeader(ctx, s.fleet, h); err != nil {
 			s.tell.say("%s could not be made the leader: %v", name, err)
 			return
 		}
@@ -36,7 +36,7 @@ func (s *story) watchLeader(ctx context.Context) {
 	if s.led != nil {
 		return
 	}
-	m, err := s.o.Led(ctx, s.fleet)
+	m, err := firstLeaderMove(ctx, s.fleet)
 	if err != nil || m == nil {
 		return // etcd is asked again in a moment
 	}

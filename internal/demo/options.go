@@ -10,8 +10,6 @@ import (
 	"slices"
 	"time"
 
-	clientv3 "go.etcd.io/etcd/client/v3"
-
 	"suffrage/fitness"
 	"suffrage/membership"
 )
@@ -59,14 +57,10 @@ type Options struct {
 	// Period is between two samples, 10ms to 3s.
 	Period time.Duration
 	Until  Until
-	// Active: the controllers act, and a client writes all the time. Ended gives
-	// the operation that ended, nil while none has; Client is the one that writes.
+	// Active: the controllers act, and a client writes all the time.
 	Active bool
-	Ended  func(context.Context, *Fleet) (*membership.Operation, error)
-	// Lead makes a host the leader. Led gives the first leader move, nil while there is none.
-	Lead   func(context.Context, *Fleet, Host) error
-	Led    func(context.Context, *Fleet) (*membership.LeaderMove, error)
-	Client func(*Fleet) (*clientv3.Client, error)
+	// Ended returns the newest operation that has ended, or nil.
+	Ended func(context.Context, *Fleet) (*membership.Operation, error)
 	// For bounds the whole run; 0 is no bound.
 	For time.Duration
 	// Configure gives the content of a host's configuration file.

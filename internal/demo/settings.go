@@ -33,7 +33,7 @@ const (
 // UseRealFleet sets the hooks for hosts that run the real program.
 func UseRealFleet(o *Options) {
 	o.Configure = func(f *Fleet, h Host) (any, error) { return HostSettings(f, h, *o) }
-	o.Mark, o.Client, o.Ended, o.Lead, o.Led = markAllEligible, newEtcdClient, lastOperation, makeLeader, firstLeaderMove
+	o.Mark, o.Ended = markAllEligible, lastOperation
 }
 
 // HostSettings is the settings file of one host, the same as on a real one but

@@ -13,7 +13,7 @@ func (s *story) write(ctx context.Context) error {
 	if !s.o.Active {
 		return nil
 	}
-	client, err := s.o.Client(s.fleet)
+	client, err := newEtcdClient(s.fleet)
 	if err != nil {
 		return err
 	}

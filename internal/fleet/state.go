@@ -14,6 +14,7 @@ import (
 	"suffrage/internal/address"
 	"suffrage/internal/config"
 	"suffrage/internal/identity"
+	"suffrage/internal/poll"
 	"suffrage/internal/settings"
 	"suffrage/membership"
 	"suffrage/membership/control"
@@ -250,10 +251,7 @@ func (f *Client) VirtualIP(ctx context.Context) *address.Shown {
 		if shown.Silent = !known; known || time.Now().After(end) {
 			return &shown
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(200 * time.Millisecond):
-		}
+		poll.Sleep(ctx, 200*time.Millisecond)
 	}
 	return nil
 }

@@ -158,6 +158,3 @@ func (s Source) Signs(got Fingerprint) bool {
 	}
 	return false
 }
-
-// ReplaceFile is durable.WriteFile.
-var ReplaceFile = durable.WriteFile

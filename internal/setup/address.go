@@ -16,6 +16,7 @@ import (
 
 	"suffrage/internal/admission"
 	"suffrage/internal/config"
+	"suffrage/internal/durable"
 	"suffrage/internal/identity"
 	"suffrage/internal/settings"
 )
@@ -208,5 +209,5 @@ func registerAddress(ctx context.Context, s settings.Settings, key *identity.Key
 	if link, err := filepath.EvalSymlinks(certificate); err == nil {
 		certificate = link
 	}
-	return errors.Join(identity.ReplaceFile(certificate, []byte(answer.Certificate), 0o644), s.HostList().Write(list))
+	return errors.Join(durable.WriteFile(certificate, []byte(answer.Certificate), 0o644), s.HostList().Write(list))
 }

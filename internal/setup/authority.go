@@ -15,8 +15,10 @@ import (
 
 	"suffrage/internal/action"
 	"suffrage/internal/admission"
+	"suffrage/internal/durable"
 	"suffrage/internal/fleet"
 	"suffrage/internal/identity"
+	"suffrage/internal/poll"
 	"suffrage/internal/settings"
 )
 
@@ -131,10 +133,8 @@ func RotateCA(ctx context.Context, f *fleet.Client) (r admission.Replacement, ne
 			}
 			last = now
 		}
-		select {
-		case <-ctx.Done():
+		if !poll.Sleep(ctx, replaceEvery) {
 			return r, "", errors.New("stopped before the end; all hosts stay connected. To continue, run the same command again")
-		case <-time.After(replaceEvery):
 		}
 	}
 }
@@ -227,8 +227,8 @@ func IssueDatastoreCert(dir, kept, host string, validity time.Duration, anew boo
 	}
 	certPath := filepath.Join(dir, settings.DatastoreCert)
 	if kept == "" {
-		err = identity.ReplaceFile(certPath, text, 0o644)
-	} else if err = identity.ReplaceFile(filepath.Join(kept, settings.DatastoreCert), text, 0o644); err == nil {
+		err = durable.WriteFile(certPath, text, 0o644)
+	} else if err = durable.WriteFile(filepath.Join(kept, settings.DatastoreCert), text, 0o644); err == nil {
 		_ = os.Remove(certPath + ".new") // what an interruption left
 		err = errors.Join(os.Symlink(filepath.Join(kept, settings.DatastoreCert), certPath+".new"), os.Rename(certPath+".new", certPath))
 	}

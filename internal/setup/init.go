@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"suffrage/internal/admission"
+	"suffrage/internal/durable"
 	"suffrage/internal/identity"
 	"suffrage/internal/settings"
 	"suffrage/internal/view"
@@ -288,7 +289,7 @@ func (e *installer) adoptRoster() (*identity.List, error) {
 	for _, name := range []string{"ca.key", "ca.crt"} {
 		data, err := os.ReadFile(filepath.Join(dir, name))
 		if err == nil {
-			err = identity.ReplaceFile(filepath.Join(e.s.AuthorityDir(), name), data, 0o600)
+			err = durable.WriteFile(filepath.Join(e.s.AuthorityDir(), name), data, 0o600)
 		}
 		if err != nil {
 			return nil, err

@@ -19,8 +19,10 @@ import (
 
 	"suffrage/deploy"
 	"suffrage/internal/config"
+	"suffrage/internal/durable"
 	"suffrage/internal/fleet"
 	"suffrage/internal/identity"
+	"suffrage/internal/poll"
 	"suffrage/internal/settings"
 	"suffrage/internal/standby"
 	"suffrage/membership/host"
@@ -97,13 +99,11 @@ func waitReady(parent context.Context, progress fleet.Progress, most time.Durati
 			progress.Printf("Waiting: %s", why)
 			last = why
 		}
-		select {
-		case <-ctx.Done():
+		if !poll.Sleep(ctx, 300*time.Millisecond) {
 			if parent.Err() != nil {
 				return fmt.Errorf("stopped while waiting: %s; to continue, run the same command again", why)
 			}
 			return fmt.Errorf("still not ready after %s: %s; to continue, run the same command again", most, why)
-		case <-time.After(300 * time.Millisecond):
 		}
 	}
 }
@@ -281,7 +281,7 @@ func (e *installer) writeFile(path string, data []byte) error {
 	if old, err := os.ReadFile(path); err == nil && bytes.Equal(old, data) {
 		return nil
 	}
-	return identity.ReplaceFile(path, data, 0o644)
+	return durable.WriteFile(path, data, 0o644)
 }
 
 // startServices lays down the units and starts them. A host that is no first voter gets a fence, and no member.

@@ -16,6 +16,7 @@ import (
 	"suffrage/internal/admission"
 	"suffrage/internal/config"
 	"suffrage/internal/identity"
+	"suffrage/internal/poll"
 	"suffrage/internal/standby"
 	"suffrage/internal/version"
 	"suffrage/internal/view"
@@ -124,10 +125,8 @@ func (e *installer) joinWithApproval(ctx context.Context, at netip.AddrPort) (*v
 			}
 			return e.finishJoin(ctx, answer)
 		}
-		select {
-		case <-ctx.Done():
+		if !poll.Sleep(ctx, confirmEvery) {
 			return nil, errors.New("stopped while waiting; nothing was changed in the fleet")
-		case <-time.After(confirmEvery):
 		}
 	}
 }

@@ -23,6 +23,7 @@ import (
 	"suffrage/internal/apiserver"
 	"suffrage/internal/config"
 	"suffrage/internal/distro"
+	"suffrage/internal/durable"
 	"suffrage/internal/identity"
 	"suffrage/internal/settings"
 	"suffrage/internal/standby"
@@ -294,7 +295,7 @@ func (e *installer) saveKubeconfig(kubeconfig []byte) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err
 	}
-	return identity.ReplaceFile(filepath.Join(dir, admission.KubeconfigFile), kubeconfig, 0o600)
+	return durable.WriteFile(filepath.Join(dir, admission.KubeconfigFile), kubeconfig, 0o600)
 }
 
 // previewPrepare is what Prepare would do on a host that is on no list yet.
