@@ -66,7 +66,7 @@ func newHostAdmitCmd() *cobra.Command {
 		Long: `First run 'sudo suffrage join ADDRESS' on HOST. It shows its key and waits. Confirm here
 if this command shows the same key.`,
 		Example: "  sudo suffrage host admit h4",
-		Args:    exactly("HOST"),
+		Args:    exactArgs("HOST"),
 		RunE:    func(c *cobra.Command, args []string) error { return admitHost(c, args[0]) },
 	}
 	c.Flags().String("fingerprint", "", "the key that HOST shows, for a script; else you are asked")
@@ -94,7 +94,7 @@ func admitHost(c *cobra.Command, name string) error {
 		if !atTerminal(c) {
 			return config.Invalid(fmt.Errorf("nobody is at a terminal to compare the key: add --fingerprint %s if %s shows the same", w.Fingerprint, name))
 		}
-		if err := confirmed(c, fmt.Sprintf("%s at %s asks with the key %s\nDoes it show the same key there?", name, open.Asking[i].Host.Address, w.Fingerprint)); err != nil {
+		if err := promptYes(c, fmt.Sprintf("%s at %s asks with the key %s\nDoes it show the same key there?", name, open.Asking[i].Host.Address, w.Fingerprint)); err != nil {
 			return err
 		}
 	}
@@ -111,7 +111,7 @@ func newHostCancelCmd() *cobra.Command {
 		Short:   "Take an invitation back",
 		Long:    "INVITATION is an ID from 'suffrage host pending'. To refuse a host that asks to join,\ngive its name instead. A host that has joined stays in the fleet.",
 		Example: "  sudo suffrage host cancel 4f0c1a",
-		Args:    exactly("INVITATION"),
+		Args:    exactArgs("INVITATION"),
 		RunE: func(c *cobra.Command, args []string) error {
 			var said admission.OwnerRequest
 			if err := askAuthority(c, "cancel", admission.OwnerRequest{Host: args[0]}, &said); err != nil {
@@ -135,7 +135,7 @@ somebody else may have its key, see docs/install.md#if-a-file-leaks.
 Run this on the host on which 'suffrage init' was typed. On the removed host, 'sudo
 suffrage leave' restores what was there before.`,
 		Example:           "  sudo suffrage host remove h4",
-		Args:              exactly("HOST"),
+		Args:              exactArgs("HOST"),
 		ValidArgsFunction: completeHosts,
 		RunE:              func(c *cobra.Command, args []string) error { return removeHost(c, args[0]) },
 	}
@@ -225,7 +225,7 @@ func replaceAuthority(c *cobra.Command) error {
 	if err := confirm(c, "The etcd of each voter will restart twice, one after the other. Replace the fleet's authority?"); err != nil {
 		return err
 	}
-	if err := withoutHost(c); err != nil {
+	if err := removeHostFirst(c); err != nil {
 		return err
 	}
 	return useFleet(c, func(f *fleet.Client) error {
@@ -237,8 +237,8 @@ func replaceAuthority(c *cobra.Command) error {
 	})
 }
 
-// withoutHost takes out the host that --without names, unless an earlier run has.
-func withoutHost(c *cobra.Command) error {
+// removeHostFirst takes out the host that --without names, unless an earlier run has.
+func removeHostFirst(c *cobra.Command) error {
 	name, _ := c.Flags().GetString("without")
 	if name == "" {
 		return nil

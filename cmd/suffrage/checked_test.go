@@ -55,7 +55,7 @@ func TestFilesCannotActOnATerminal(t *testing.T) {
 // A character that comes in two parts is whole.
 func TestCharactersStayWhole(t *testing.T) {
 	var out bytes.Buffer
-	c := &checked{Writer: &out}
+	c := &safeWriter{Writer: &out}
 	for _, b := range []byte("über 東京 ❤️\n") {
 		if _, err := c.Write([]byte{b}); err != nil {
 			t.Fatal(err)

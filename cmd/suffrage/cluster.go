@@ -43,7 +43,7 @@ cancels an open request.
 Exit codes: 0 accepted; 1 not accepted, with the reason; 2 wrong settings, or
 another cluster is running.`,
 		Example: "  suffrage cluster accept 8e9e05c52164694d",
-		Args:    exactly("CLUSTER-ID"),
+		Args:    exactArgs("CLUSTER-ID"),
 		RunE: withFleet(func(c *cobra.Command, f *fleet.Client, args []string) error {
 			voters, err := action.AcceptCluster(c.Context(), f, args[0])
 			if err != nil {
@@ -291,7 +291,7 @@ func resetCluster(c *cobra.Command, o founding.ResetOptions) error {
 		return config.Invalid(errors.New("choose the data for the new cluster: --from FILE, latest or own; suffrage snapshot list shows the files"))
 	}
 	if o.From != founding.Latest && o.From != founding.Own {
-		o.From = savedAs(c, o.From)
+		o.From = resolveSnapshot(c, o.From)
 	}
 	if o.Bump < 1 {
 		return config.Invalid(fmt.Errorf("--bump-revision %d: it must be at least 1, or clients with a cache keep old data", o.Bump))

@@ -161,7 +161,7 @@ func runDemo(c *cobra.Command, o demo.Options) error {
 	o.SlowExec = []string{program, "demo", "slow-exec"}
 	demo.UseRealFleet(&o)
 	o.Hints = demoHints
-	o.Progress, _ = overwritten(c.ErrOrStderr())
+	o.Progress, _ = terminalOf(c.ErrOrStderr())
 	o.Width = func() int {
 		w, _, err := term.GetSize(int(os.Stderr.Fd()))
 		if err != nil {
@@ -177,7 +177,7 @@ func runDemo(c *cobra.Command, o demo.Options) error {
 	broken := make(chan os.Signal, 1)
 	signal.Notify(broken, syscall.SIGPIPE)
 	defer signal.Stop(broken)
-	o.Progress = &listened{w: o.Progress, gone: cancel}
+	o.Progress = &pipeWriter{w: o.Progress, gone: cancel}
 	r, err := demo.Run(ctx, o)
 	if err != nil {
 		if errors.Is(err, context.Canceled) {
@@ -217,13 +217,13 @@ func printSwap(c *cobra.Command, r demo.Result) error {
 	return nil
 }
 
-// listened writes for as long as somebody reads.
-type listened struct {
+// pipeWriter writes for as long as somebody reads.
+type pipeWriter struct {
 	w    io.Writer
 	gone func()
 }
 
-func (l *listened) Write(p []byte) (int, error) {
+func (l *pipeWriter) Write(p []byte) (int, error) {
 	n, err := l.w.Write(p)
 	if err != nil {
 		l.gone()

@@ -268,7 +268,7 @@ func TestDocsShowCommandsThatParse(t *testing.T) {
 			check(fmt.Sprintf("%s:%d", page, c.Line), c.Text, true)
 		}
 	}
-	for _, c := range shown(newRoot()) {
+	for _, c := range visibleCommands(newRoot()) {
 		for _, line := range (pages.Block{Text: c.Example}).Commands() {
 			check(c.CommandPath()+" --help", line, false)
 		}

@@ -64,7 +64,7 @@ func newMarkCmd(m action.MarkKind) *cobra.Command {
 		Use:               m.Verb + " HOST",
 		Short:             m.Summary,
 		Example:           fmt.Sprintf("  suffrage host %s h4 --reason \"new SSD\"", m.Verb),
-		Args:              exactly("HOST"),
+		Args:              exactArgs("HOST"),
 		ValidArgsFunction: completeHosts,
 		RunE: func(c *cobra.Command, args []string) error {
 			return useFleetAs(c, args, func(f *fleet.Client, actor action.Actor) error {
@@ -87,8 +87,8 @@ func newMarkCmd(m action.MarkKind) *cobra.Command {
 	return c
 }
 
-// exactly takes the arguments that are named, no more and no fewer.
-func exactly(names ...string) cobra.PositionalArgs {
+// exactArgs takes the arguments that are named, no more and no fewer.
+func exactArgs(names ...string) cobra.PositionalArgs {
 	return func(c *cobra.Command, args []string) error {
 		if len(args) == len(names) {
 			return nil
@@ -128,7 +128,7 @@ repair. suffrage explain HOST shows the record.
 Exit codes: 0 done; 1 not done, with the reason; 2 wrong arguments or settings, or
 the host is not in the roster.`,
 		Example:           `  suffrage clear-quarantine h4 --reason "opened port 2380"`,
-		Args:              exactly("HOST"),
+		Args:              exactArgs("HOST"),
 		ValidArgsFunction: completeHosts,
 		RunE: func(c *cobra.Command, args []string) error {
 			return useFleetAs(c, args, func(f *fleet.Client, s action.Actor) error {

@@ -69,7 +69,7 @@ without a controller. Ctrl-C takes everything back except the leader move.
 Exit codes: 0 the host may be switched off; 1 it may not, with the reason; 2 wrong
 arguments or settings.`,
 		Example:           "  suffrage host down h2 --for 2h --reason \"new SSD\"\n  suffrage host down h2 --wait 30m && systemctl poweroff",
-		Args:              exactly("HOST"),
+		Args:              exactArgs("HOST"),
 		ValidArgsFunction: completeHosts,
 		RunE: func(c *cobra.Command, args []string) error {
 			return runMaintenance(c, args, length, func(f *fleet.Client, m action.Maintenance) error {
@@ -111,7 +111,7 @@ its vote until you run 'suffrage remove-dead HOST'.
 Exit codes: 0 the host is healthy, or with --gone not marked as down; 1 not so, with
 the reason; 2 wrong arguments or settings.`,
 		Example:           "  suffrage host up h2\n  timeout 10m suffrage host up h2 || echo look at h2",
-		Args:              exactly("HOST"),
+		Args:              exactArgs("HOST"),
 		ValidArgsFunction: completeHosts,
 		RunE: func(c *cobra.Command, args []string) error {
 			return useFleetAs(c, nil, func(f *fleet.Client, actor action.Actor) error {
@@ -150,7 +150,7 @@ afterwards. After Ctrl-C the host stays marked as down, and that command continu
 Exit codes: 0 the host has rebooted and is healthy; 1 not so, with the reason; 2 wrong
 arguments or settings.`,
 		Example:           `  suffrage host reboot h2 --reason "new kernel"`,
-		Args:              exactly("HOST"),
+		Args:              exactArgs("HOST"),
 		ValidArgsFunction: completeHosts,
 		RunE: func(c *cobra.Command, args []string) error {
 			return runMaintenance(c, args, length, func(f *fleet.Client, m action.Maintenance) error {

@@ -157,7 +157,7 @@ something failed, with what to do; 2 wrong arguments or settings, or not root.`,
 				if !atTerminal(c) {
 					return config.Invalid(fmt.Errorf("nothing was sent: nobody is at a terminal to compare the fleet's key: add --fingerprint %s if 'sudo suffrage host pending' shows the same on the fleet's first host", key))
 				}
-				return confirmed(c, "Does 'sudo suffrage host pending' show the same key on the fleet's first host?")
+				return promptYes(c, "Does 'sudo suffrage host pending' show the same key on the fleet's first host?")
 			}
 			return install(c, o, func(ctx context.Context, o setup.Options) (*view.JoinResult, string, error) {
 				return setup.Join(ctx, o, args[0], args[1:]...)

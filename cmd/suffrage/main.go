@@ -23,7 +23,7 @@ import (
 )
 
 func main() {
-	name, args := called(os.Args[0], os.Args[1:])
+	name, args := invocation(os.Args[0], os.Args[1:])
 	os.Exit(runAs(untilSignal(), name, args, os.Stdout, os.Stderr))
 }
 
@@ -45,9 +45,9 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 
 func runAs(ctx context.Context, name string, args []string, stdout, stderr io.Writer) int {
 	root := newRoot()
-	rename(root, name)
+	setDisplayName(root, name)
 	root.SetArgs(args)
-	answer, errs := &checked{Writer: stdout}, &checked{Writer: stderr}
+	answer, errs := &safeWriter{Writer: stdout}, &safeWriter{Writer: stderr}
 	root.SetOut(answer)
 	root.SetErr(errs)
 	c, err := root.ExecuteContextC(ctx)
@@ -159,10 +159,10 @@ file that you wrote is wrong.`,
 	root.SetHelpCommand(newHelpCmd())
 	root.SetHelpCommandGroupID("look")
 	root.SetCompletionCommandGroupID("run")
-	strict(root)
-	for _, c := range shown(root) {
+	rejectUnknownArgs(root)
+	for _, c := range visibleCommands(root) {
 		if !c.HasSubCommands() && !strings.Contains(c.Long, exitCodes) {
-			c.Long = about(c) + "\n\n" + usualCodes
+			c.Long = longHelp(c) + "\n\n" + usualCodes
 		}
 	}
 	return root
@@ -201,9 +201,9 @@ func newHelpCmd() *cobra.Command {
 	}
 }
 
-// strict makes wrong words the caller's mistake everywhere: cobra shows help and
+// rejectUnknownArgs makes wrong words the caller's mistake everywhere: cobra shows help and
 // exit code 0 for "host elligible h4", which a script takes for success.
-func strict(c *cobra.Command) {
+func rejectUnknownArgs(c *cobra.Command) {
 	if c.HasSubCommands() && !c.Runnable() {
 		c.SuggestionsMinimumDistance = 2
 		c.Args = func(c *cobra.Command, args []string) error {
@@ -228,7 +228,7 @@ func strict(c *cobra.Command) {
 		}
 	}
 	for _, sub := range c.Commands() {
-		strict(sub)
+		rejectUnknownArgs(sub)
 	}
 }
 

@@ -26,7 +26,7 @@ all settings. Existing pages are replaced.
 Exit codes: 0 written; 1 the directory cannot be written, with the reason; 2 wrong
 arguments.`,
 		Example: "  suffrage man /usr/local/share/man\n  man suffrage-status",
-		Args:    exactly("DIR"),
+		Args:    exactArgs("DIR"),
 		RunE: func(c *cobra.Command, args []string) error {
 			if wantsJSON(c) {
 				return config.Invalid(errors.New("man pages have one form; -o json is for answers"))
@@ -47,19 +47,19 @@ arguments.`,
 	}
 }
 
-// shown are the commands that a person has, in the order of the help.
-func shown(c *cobra.Command) []*cobra.Command {
+// visibleCommands are the commands that a person has, in the order of the help.
+func visibleCommands(c *cobra.Command) []*cobra.Command {
 	var out []*cobra.Command
 	for _, sub := range c.Commands() {
 		if !sub.Hidden && sub.Name() != "help" && sub.Name() != "completion" {
-			out = append(append(out, sub), shown(sub)...)
+			out = append(append(out, sub), visibleCommands(sub)...)
 		}
 	}
 	return out
 }
 
-// own are the flags of a command itself, as the help has them.
-func own(c *cobra.Command) string {
+// localFlagUsages are the flags of a command itself, as the help has them.
+func localFlagUsages(c *cobra.Command) string {
 	flags := pflag.NewFlagSet(c.Name(), pflag.ContinueOnError)
 	c.NonInheritedFlags().VisitAll(func(f *pflag.Flag) {
 		if f.Name != "help" {
@@ -69,8 +69,8 @@ func own(c *cobra.Command) string {
 	return flags.FlagUsages()
 }
 
-// about is what a command says of itself.
-func about(c *cobra.Command) string {
+// longHelp is what a command says of itself.
+func longHelp(c *cobra.Command) string {
 	if c.Long != "" {
 		return c.Long
 	}
@@ -83,7 +83,7 @@ func manPages(root *cobra.Command) map[string]string {
 	pages := map[string]string{"suffrage.yaml.5": manHead("suffrage.yaml", "5", "the settings of a host") +
 		manSection("DESCRIPTION", "All keys with their meaning and default.\n\n"+settings.Example) +
 		manSection("SEE ALSO", "suffrage-config-check(1)")}
-	for _, c := range append([]*cobra.Command{root}, shown(root)...) {
+	for _, c := range append([]*cobra.Command{root}, visibleCommands(root)...) {
 		name := strings.ReplaceAll(c.CommandPath(), " ", "-")
 		also := []string{}
 		for _, sub := range c.Commands() {
@@ -94,12 +94,12 @@ func manPages(root *cobra.Command) map[string]string {
 		if c.HasParent() {
 			also = append(also, strings.ReplaceAll(c.Parent().CommandPath(), " ", "-")+"(1)")
 		}
-		described, status := exitStatus(about(c))
+		described, status := exitStatus(longHelp(c))
 		if described == "" { // it says nothing but its exit codes
 			described = c.Short + "."
 		}
 		pages[name+".1"] = manHead(name, "1", c.Short) + manSection("SYNOPSIS", c.UseLine()) + manSection("DESCRIPTION", described) +
-			manSection("OPTIONS", own(c)+"\nOf every command:\n\n"+root.PersistentFlags().FlagUsages()) +
+			manSection("OPTIONS", localFlagUsages(c)+"\nOf every command:\n\n"+root.PersistentFlags().FlagUsages()) +
 			manSection("EXAMPLES", c.Example) +
 			manSection("EXIT STATUS", status) +
 			manSection("SEE ALSO", strings.Join(append(also, "suffrage.yaml(5)"), "\n"))

@@ -16,7 +16,7 @@ func TestManPages(t *testing.T) {
 	if code := run(t.Context(), []string{"man", dir}, &out, &notes); code != exitOK {
 		t.Fatalf("code %d: %s", code, notes.String())
 	}
-	for _, c := range shown(newRoot()) {
+	for _, c := range visibleCommands(newRoot()) {
 		file := filepath.Join(dir, "man1", strings.ReplaceAll(c.CommandPath(), " ", "-")+".1")
 		page := contentOf(t, file)
 		if !strings.Contains(page, "\n.SH DESCRIPTION\n") || !strings.Contains(page, "\n.SH EXAMPLES\n") {

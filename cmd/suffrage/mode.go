@@ -110,7 +110,7 @@ func newResumeCmd() *cobra.Command {
 }
 
 func pauseCmd(pause bool, c *cobra.Command) *cobra.Command {
-	c.Args = exactly()
+	c.Args = exactArgs()
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		return useFleetAs(c, nil, func(f *fleet.Client, actor action.Actor) error {
 			say, err := action.SetPause{Actor: actor, Paused: pause}.Apply(c.Context(), f)

@@ -120,7 +120,7 @@ func (f *observeFlags) run(c *cobra.Command) error {
 	if err != nil {
 		return err
 	}
-	if o.User, o.Password, err = login(c, o.User); err != nil {
+	if o.User, o.Password, err = readLogin(c, o.User); err != nil {
 		return err
 	}
 	progress := newProgress(c.ErrOrStderr())
@@ -154,7 +154,7 @@ type progress struct {
 }
 
 func newProgress(w io.Writer) *progress {
-	w, terminal := overwritten(w)
+	w, terminal := terminalOf(w)
 	return &progress{w: w, terminal: terminal, last: -time.Hour}
 }
 
@@ -177,8 +177,8 @@ func (p *progress) end() {
 	}
 }
 
-// login takes --user apart, and asks for the password where it is not there.
-func login(c *cobra.Command, flag string) (user, password string, err error) {
+// readLogin takes --user apart, and asks for the password where it is not there.
+func readLogin(c *cobra.Command, flag string) (user, password string, err error) {
 	user, password, given := strings.Cut(flag, ":")
 	if given || user == "" {
 		return user, password, nil
@@ -192,12 +192,12 @@ func login(c *cobra.Command, flag string) (user, password string, err error) {
 		defer term.Restore(fd, state)
 		fmt.Fprintf(c.ErrOrStderr(), "Password of %s in etcd: ", user)
 		defer fmt.Fprintln(c.ErrOrStderr())
-		password = typing(c, func() string {
+		password = readUntilCancelled(c, func() string {
 			b, _ := term.ReadPassword(fd)
 			return string(b)
 		})
 	} else {
-		password = line(c)
+		password = readLine(c)
 	}
 	if err := c.Context().Err(); err != nil {
 		return "", "", err

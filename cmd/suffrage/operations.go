@@ -44,9 +44,9 @@ func newOperationsListCmd() *cobra.Command {
 Exit codes: 0 listed; 1 not all could be read, with the reason; 2 wrong arguments
 or settings.`,
 		Example: "  suffrage operations list\n  suffrage operations list --last 5 -o json | jq -r '.[].outcome'",
-		Args:    exactly(),
+		Args:    exactArgs(),
 		RunE: func(c *cobra.Command, _ []string) error {
-			return newest(c, last, etcd.MaxOperations, func(ctx context.Context, f *fleet.Client) error {
+			return listNewest(c, last, etcd.MaxOperations, func(ctx context.Context, f *fleet.Client) error {
 				ended, err := etcd.Operations(ctx, f.KV, last)
 				if err != nil && len(ended) == 0 {
 					return f.Explain(err)
@@ -78,7 +78,7 @@ func newOperationsShowCmd() *cobra.Command {
 		Long: `Exit codes: 0 shown; 1 it could not be read, with the reason; 2 wrong arguments or
 settings, or no operation has this ID.`,
 		Example: "  suffrage operations show 20260301t140005-7\n  suffrage operations show 20260301t140005-7 -o json | jq .steps",
-		Args:    exactly("ID"),
+		Args:    exactArgs("ID"),
 
 		ValidArgsFunction: completeOperations,
 		RunE: withFleet(func(c *cobra.Command, f *fleet.Client, args []string) error {
@@ -108,7 +108,7 @@ checks that it is gone. It refuses while the operation is open.
 Exit codes: 0 no request is left; 1 it is still there, with the reason; 2 wrong
 arguments or settings, or the host is not in the roster.`,
 		Example:           "  suffrage operations withdraw h3",
-		Args:              exactly("HOST"),
+		Args:              exactArgs("HOST"),
 		ValidArgsFunction: completeHosts,
 		RunE: withFleet(func(c *cobra.Command, f *fleet.Client, args []string) error {
 			if err := f.CheckHosts(args[:1]); err != nil {
@@ -161,7 +161,7 @@ it. The mode must be active.
 Exit codes: 0 the controller will stop it in its next round; 1 not done, with the
 reason; 2 wrong arguments or settings, or no operation with this ID is open.`,
 		Example: "  suffrage operations stop 20260301t000000-1 --reason \"restored from a snapshot\"",
-		Args:    exactly("ID"),
+		Args:    exactArgs("ID"),
 		RunE: func(c *cobra.Command, args []string) error {
 			return useFleetAs(c, nil, func(f *fleet.Client, actor action.Actor) error {
 				r, err := perform(c, f, action.StopOperation{Actor: actor, ID: args[0]})
@@ -191,9 +191,9 @@ and the last %d operations.
 Exit codes: 0 listed; 1 not all could be read, with the reason; 2 wrong
 arguments or settings.`, etcd.MaxWords, etcd.MaxOperations),
 		Example: "  suffrage history\n  suffrage history --last 500 -o json | jq '.[] | select(.what == \"mode active\")'",
-		Args:    exactly(),
+		Args:    exactArgs(),
 		RunE: func(c *cobra.Command, _ []string) error {
-			return newest(c, last, etcd.MaxWords, func(ctx context.Context, f *fleet.Client) error {
+			return listNewest(c, last, etcd.MaxWords, func(ctx context.Context, f *fleet.Client) error {
 				all, err := etcd.Words(ctx, f.KV, last)
 				if err != nil && len(all) == 0 {
 					return f.Explain(err)
@@ -229,8 +229,8 @@ arguments or settings.`, etcd.MaxWords, etcd.MaxOperations),
 	return c
 }
 
-// newest opens the fleet for a command that lists the newest entries, at most so many.
-func newest(c *cobra.Command, last, most int, list func(context.Context, *fleet.Client) error) error {
+// listNewest opens the fleet for a command that lists the newest entries, at most so many.
+func listNewest(c *cobra.Command, last, most int, list func(context.Context, *fleet.Client) error) error {
 	if last < 1 || last > most {
 		return config.Invalid(fmt.Errorf("--last %d: allowed are 1 to %d", last, most))
 	}

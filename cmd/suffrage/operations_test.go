@@ -198,7 +198,7 @@ func TestConfirmed(t *testing.T) {
 		var asked bytes.Buffer
 		c.SetIn(strings.NewReader(answer))
 		c.SetErr(&asked)
-		if err := confirmed(c, "Sure?"); (err == nil) != want || !strings.HasPrefix(asked.String(), "Sure?\n") {
+		if err := promptYes(c, "Sure?"); (err == nil) != want || !strings.HasPrefix(asked.String(), "Sure?\n") {
 			t.Errorf("%.10q: %v, %q", answer, err, asked.String())
 		}
 	}

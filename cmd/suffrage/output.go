@@ -53,18 +53,18 @@ func printResultf(c *cobra.Command, v any, format string, args ...any) error {
 	return printResult(c, v, func(w io.Writer) { fmt.Fprintf(w, format, args...) })
 }
 
-// checked is what commands print to. What others wrote stays text: it cannot act on a terminal.
+// safeWriter is what commands print to. What others wrote stays text: it cannot act on a terminal.
 //
 // It remembers that a write failed. Most commands print line by line and do not look: with a full
 // disk their answer would be lost, and the exit code 0.
-type checked struct {
+type safeWriter struct {
 	io.Writer
 	mu   sync.Mutex // the log and a command write at once
 	rest []byte     // the beginning of a character
 	err  error
 }
 
-func (c *checked) Write(p []byte) (int, error) {
+func (c *safeWriter) Write(p []byte) (int, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	whole, rest := text.Whole(append(c.rest, p...))
@@ -76,9 +76,9 @@ func (c *checked) Write(p []byte) (int, error) {
 	return len(p), err
 }
 
-// overwritten gives the writer for a line that is written over, and whether it is a terminal.
-func overwritten(w io.Writer) (_ io.Writer, terminal bool) {
-	if c, is := w.(*checked); is {
+// terminalOf gives the writer for a line that is written over, and whether it is a terminal.
+func terminalOf(w io.Writer) (_ io.Writer, terminal bool) {
+	if c, is := w.(*safeWriter); is {
 		w = c.Writer
 	}
 	f, ok := w.(*os.File)

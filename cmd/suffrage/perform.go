@@ -168,12 +168,12 @@ func confirm(c *cobra.Command, question string) error {
 	if !atTerminal(c) {
 		return config.Invalid(fmt.Errorf("nothing was changed: %s needs a confirmation, and there is no terminal: add --yes", c.CommandPath()))
 	}
-	return confirmed(c, question)
+	return promptYes(c, question)
 }
 
-func confirmed(c *cobra.Command, question string) error {
+func promptYes(c *cobra.Command, question string) error {
 	fmt.Fprintf(c.ErrOrStderr(), "%s\nType yes to go on: ", question)
-	if line(c) != "yes" {
+	if readLine(c) != "yes" {
 		return fmt.Errorf("not confirmed; nothing was changed")
 	}
 	return nil
@@ -187,17 +187,17 @@ func confirmText(c *cobra.Command, want string) error {
 	case got == "" && !atTerminal(c):
 		return config.Invalid(fmt.Errorf("nothing was changed: %s needs a confirmation, and there is no terminal: add --confirm \"%s\" if that is true", c.CommandPath(), want))
 	case got == "":
-		return typed(c, want)
+		return promptPhrase(c, want)
 	}
-	return sameText(want, got)
+	return checkPhrase(want, got)
 }
 
-func typed(c *cobra.Command, want string) error {
+func promptPhrase(c *cobra.Command, want string) error {
 	fmt.Fprintf(c.ErrOrStderr(), "Type exactly this to go on: %s\n> ", want)
-	return sameText(want, line(c))
+	return checkPhrase(want, readLine(c))
 }
 
-func sameText(want, got string) error {
+func checkPhrase(want, got string) error {
 	if got != want {
 		return fmt.Errorf("not confirmed: the text is exactly %q, not %q; nothing was changed", want, got)
 	}
@@ -209,17 +209,17 @@ func atTerminal(c *cobra.Command) bool {
 	return ok && term.IsTerminal(int(f.Fd()))
 }
 
-// line is what the person types. It is empty after Ctrl-C.
-func line(c *cobra.Command) string {
-	return typing(c, func() string {
+// readLine is what the person types. It is empty after Ctrl-C.
+func readLine(c *cobra.Command) string {
+	return readUntilCancelled(c, func() string {
 		s := bufio.NewScanner(io.LimitReader(c.InOrStdin(), 1<<10))
 		s.Scan()
 		return s.Text()
 	})
 }
 
-// typing reads what the person types, until Ctrl-C.
-func typing(c *cobra.Command, read func() string) string {
+// readUntilCancelled reads what the person types, until Ctrl-C.
+func readUntilCancelled(c *cobra.Command, read func() string) string {
 	ended, text := c.Context().Done(), make(chan string, 1)
 	go func() { text <- read() }()
 	select {

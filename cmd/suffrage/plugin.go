@@ -14,9 +14,9 @@ const (
 	completeFile = "kubectl_complete-suffrage"
 )
 
-// called says what a person types to run the program that has this path, and with
+// invocation says what a person types to run the program that has this path, and with
 // which words.
-func called(path string, words []string) (name string, args []string) {
+func invocation(path string, words []string) (name string, args []string) {
 	switch strings.TrimSuffix(filepath.Base(path), ".exe") {
 	case pluginFile:
 		return "kubectl suffrage", words
@@ -26,8 +26,8 @@ func called(path string, words []string) (name string, args []string) {
 	return "suffrage", words
 }
 
-// rename makes usage, examples and errors say what is typed.
-func rename(c *cobra.Command, name string) {
+// setDisplayName makes usage, examples and errors say what is typed.
+func setDisplayName(c *cobra.Command, name string) {
 	c.Annotations = map[string]string{cobra.CommandDisplayNameAnnotation: name}
 	lines := strings.NewReplacer("\n  suffrage ", "\n  "+name+" ")
 	var all func(*cobra.Command)

@@ -23,7 +23,7 @@ func TestPlugin(t *testing.T) {
 		{"what may follow, for kubectl", "/usr/local/bin/kubectl_complete-suffrage", "host el", exitOK, "eligible\t"},
 	} {
 		var out, errs bytes.Buffer
-		name, args := called(c.path, strings.Fields(c.words))
+		name, args := invocation(c.path, strings.Fields(c.words))
 		if code := runAs(t.Context(), name, args, &out, &errs); code != c.code || !strings.Contains(out.String()+errs.String(), c.says) {
 			t.Errorf("%s: exit code %d, want %d and %q:\n%s%s", c.why, code, c.code, c.says, &out, &errs)
 		}

@@ -34,7 +34,7 @@ const generated = "<!-- Written by go test ./cmd/suffrage -run TestReference -re
 
 func commandPage() string {
 	root := newRoot()
-	all := shown(root)
+	all := visibleCommands(root)
 	var b bytes.Buffer
 	fmt.Fprintf(&b, `# Commands
 
@@ -53,9 +53,9 @@ All commands have these flags:
 		}
 	}
 	for _, c := range all {
-		fmt.Fprintf(&b, "\n## %s\n\n%s", c.CommandPath(), fence(about(c)))
+		fmt.Fprintf(&b, "\n## %s\n\n%s", c.CommandPath(), fence(longHelp(c)))
 		if !c.HasSubCommands() {
-			fmt.Fprintf(&b, "\n%s", fence(c.UseLine()+"\n\n"+own(c)))
+			fmt.Fprintf(&b, "\n%s", fence(c.UseLine()+"\n\n"+localFlagUsages(c)))
 		}
 		fmt.Fprintf(&b, "\nExample:\n\n%s", fence(unindent(c.Example)))
 	}

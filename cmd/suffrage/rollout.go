@@ -87,7 +87,7 @@ settings, or not confirmed.`,
 		},
 	}
 	if work == membership.RunProgram {
-		c.Use, c.Args = "run NAME", exactly("NAME")
+		c.Use, c.Args = "run NAME", exactArgs("NAME")
 	}
 	if work == membership.RebootHost {
 		c.Flags().Bool("when-required", false, "pass over hosts that need no reboot")

@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// again is how long a second signal does nothing: timeout(1) sends each signal twice.
-const again = 500 * time.Millisecond
+// signalDebounce is how long a second signal does nothing: timeout(1) sends each signal twice.
+const signalDebounce = 500 * time.Millisecond
 
 // untilSignal gives a context that Ctrl-C, SIGTERM and a closed terminal end. Signals are caught
 // once somebody waits for that. A command that only computes ends as programs do.
@@ -28,7 +28,7 @@ func untilSignal() context.Context {
 		go func() {
 			<-got
 			cancel()
-			time.Sleep(again)
+			time.Sleep(signalDebounce)
 			signal.Reset(os.Interrupt, syscall.SIGTERM)
 		}()
 	})}

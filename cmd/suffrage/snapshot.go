@@ -123,7 +123,7 @@ type transfer struct {
 }
 
 func newTransfer(w io.Writer) *transfer {
-	w, terminal := overwritten(w)
+	w, terminal := terminalOf(w)
 	return &transfer{w: w, terminal: terminal}
 }
 
@@ -225,9 +225,9 @@ Exit codes: 0 intact; 1 damaged or not readable, with the reason; 2 wrong
 arguments.`,
 		Example: `  suffrage snapshot verify /var/lib/suffrage/snapshots/20260806T120000Z_h3_48213.db
   suffrage snapshot verify --drill FILE -o json`,
-		Args: exactly("FILE"),
+		Args: exactArgs("FILE"),
 		RunE: func(c *cobra.Command, args []string) error {
-			v, err := verifySnapshot(c, savedAs(c, args[0]), drill)
+			v, err := verifySnapshot(c, resolveSnapshot(c, args[0]), drill)
 			if errors.Is(err, fs.ErrNotExist) {
 				return fmt.Errorf("%w; suffrage snapshot list shows the snapshots on this host", err)
 			}
@@ -248,9 +248,9 @@ arguments.`,
 	return c
 }
 
-// savedAs is a snapshot's file as it was given, or with the name that snapshot list
+// resolveSnapshot is a snapshot's file as it was given, or with the name that snapshot list
 // shows of it.
-func savedAs(c *cobra.Command, file string) string {
+func resolveSnapshot(c *cobra.Command, file string) string {
 	if filepath.Base(file) != file {
 		return file
 	}
@@ -345,14 +345,14 @@ wrong arguments or settings, or the host is not in the roster.`,
 		Example: `  suffrage snapshot restore FILE --to /var/lib/suffrage/etcd
   suffrage snapshot restore FILE --to /var/lib/suffrage/etcd --name h1 \
       --initial-cluster h1=https://10.0.0.1:2380,h2=https://10.0.0.2:2380`,
-		Args: exactly("FILE"),
+		Args: exactArgs("FILE"),
 		RunE: func(c *cobra.Command, args []string) error {
 			o, err := r.options(c)
 			if err != nil {
 				return config.Invalid(err)
 			}
 			defer noteSlow(c, "Restoring the snapshot")()
-			out, err := snapshots.Restore(c.Context(), savedAs(c, args[0]), o)
+			out, err := snapshots.Restore(c.Context(), resolveSnapshot(c, args[0]), o)
 			switch {
 			case errors.Is(err, fs.ErrNotExist):
 				return fmt.Errorf("%w; suffrage snapshot list shows the snapshots on this host", err)

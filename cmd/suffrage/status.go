@@ -85,7 +85,7 @@ two days, and when the host was absent. Older agents keep no record.
 
 It changes nothing.`,
 		Example:           "  suffrage explain h3\n  suffrage explain h3 -o json",
-		Args:              exactly("HOST"),
+		Args:              exactArgs("HOST"),
 		ValidArgsFunction: completeHosts,
 		RunE: func(c *cobra.Command, args []string) error {
 			return useState(c, func(f *fleet.Client, l fleet.State) error {

@@ -136,7 +136,7 @@ func TestRemoveDeadShows(t *testing.T) {
 		c.SetIn(strings.NewReader(test.typed + "\n"))
 		var err error
 		if test.flag == "" {
-			err = typed(c, want)
+			err = promptPhrase(c, want)
 		} else if err = c.Flags().Set("confirm", test.flag); err == nil {
 			err = confirmText(c, want)
 		}

@@ -84,7 +84,7 @@ func TestExitCodesAreDocumented(t *testing.T) {
 
 // A --config that cannot be read is never ignored.
 func TestConfigIsNeverIgnored(t *testing.T) {
-	for _, c := range shown(newRoot()) {
+	for _, c := range visibleCommands(newRoot()) {
 		words := strings.TrimPrefix(c.CommandPath(), "suffrage ")
 		if c.HasSubCommands() || slices.Contains(withoutSettings, words) {
 			continue
@@ -98,7 +98,7 @@ func TestConfigIsNeverIgnored(t *testing.T) {
 
 // What -o is completed with is what a command takes, and all of it.
 func TestFormsAreCompleted(t *testing.T) {
-	for _, c := range shown(newRoot()) {
+	for _, c := range visibleCommands(newRoot()) {
 		if c.HasSubCommands() {
 			continue
 		}

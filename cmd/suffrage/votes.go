@@ -33,7 +33,7 @@ Exit codes: 0 done; 1 refused, undone, or not followed to the end, with the
 reason; 2 wrong arguments or settings, the host is not in the roster, or not
 confirmed.`,
 		Example: `  suffrage swap h2 h5 --reason "h2 moves to another rack"`,
-		Args:    exactly("OUT", "IN"),
+		Args:    exactArgs("OUT", "IN"),
 		ValidArgsFunction: func(c *cobra.Command, args []string, to string) ([]string, cobra.ShellCompDirective) {
 			return completeHosts(c, args[min(len(args), 1):], to)
 		},
@@ -72,7 +72,7 @@ end, with the reason; 2 wrong arguments or settings, the host is not in the
 roster, or not confirmed.`,
 		Example: `  suffrage regrade h2 etcd-only --reason "room for the build"
   suffrage regrade h2 full`,
-		Args: exactly("HOST", "GRADE"),
+		Args: exactArgs("HOST", "GRADE"),
 		ValidArgsFunction: func(c *cobra.Command, args []string, to string) ([]string, cobra.ShellCompDirective) {
 			if len(args) == 1 {
 				return []string{string(fitness.Full), string(fitness.EtcdOnly)}, cobra.ShellCompDirectiveNoFileComp
@@ -117,7 +117,7 @@ reason; 2 wrong arguments or settings, the host is not in the roster, or not
 confirmed.`,
 		Example: `  suffrage remove-dead h3
   suffrage remove-dead h3 --confirm "remove h3 8211f1d0f64f3269" --reason "its disk is gone"`,
-		Args:              exactly("HOST"),
+		Args:              exactArgs("HOST"),
 		ValidArgsFunction: completeHosts,
 		RunE: func(c *cobra.Command, args []string) error {
 			actor, err := actorOf(c)
@@ -155,7 +155,7 @@ arguments or settings.`,
 			if away && len(args) == 0 {
 				return nil
 			}
-			return exactly("HOST")(c, args)
+			return exactArgs("HOST")(c, args)
 		},
 		ValidArgsFunction: completeHosts,
 		RunE: func(c *cobra.Command, args []string) error {
