@@ -1,16 +1,23 @@
 package action
 
 import (
+	"context"
 	"errors"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"suffrage/fitness"
 	"suffrage/internal/fleet"
+	"suffrage/internal/member/membertest"
 	"suffrage/internal/page/pagetest"
+	"suffrage/internal/settings"
+	"suffrage/lease"
 	"suffrage/membership"
+	"suffrage/membership/control"
+	"suffrage/membership/etcd"
 )
 
 // People type reasons as they type everything else.
@@ -127,5 +134,57 @@ func TestWhatChanges(t *testing.T) {
 		return strings.HasPrefix(l, "The open swap h3 → h4 will be undone, because paused")
 	}) {
 		t.Errorf("a pause: %q", lines)
+	}
+}
+
+func TestMain(m *testing.M) {
+	membertest.Main()
+	m.Run()
+}
+
+func TestProgressNamesTheRealWait(t *testing.T) {
+	s := settings.Default()
+	s.Host, s.Etcd.Endpoints = "h1", membertest.New(t, membertest.Options{Size: 1}).Endpoints()
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	var stored atomic.Bool
+	f, err := fleet.New(s, nil, nil, func(line string) {
+		switch {
+		case strings.Contains(line, "requested;"):
+			stored.Store(true)
+			time.AfterFunc(fleet.SlowAfter+time.Second, cancel) // the timer of the write would have fired by then
+		case stored.Load() && strings.Contains(line, "Waiting for etcd"):
+			t.Errorf("after the request was stored: %s", line)
+		}
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer f.Close()
+	a := SetTarget{Request: membership.Request{Target: 3, By: "anna"}, changes: true}
+	if _, err := a.Apply(ctx, f); !stored.Load() {
+		t.Fatal(err)
+	}
+
+	expect := func(want string) {
+		if got := describeStartDelay(t.Context(), f); !strings.Contains(got, want) {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+	expect("none leads")
+	done := errors.New("done")
+	err = etcd.Lead(t.Context(), f.KV, etcd.Candidate{Host: "h1", Instance: "a"}, time.Minute, func(ctx context.Context, _ etcd.Leadership) error {
+		expect("its first holder must wait 1m")
+		if err := lease.Create(ctx, f.Lease, s.Controller.Lease.Duration); err != nil {
+			return err
+		}
+		expect("next round")
+		return f.WithLease(ctx, "host down h2", nil, func(context.Context, *control.Operator) error {
+			expect("h1 has it (host down h2)")
+			return done
+		})
+	})
+	if !errors.Is(err, done) {
+		t.Fatal(err)
 	}
 }

@@ -13,7 +13,6 @@ import (
 	"suffrage/internal/fleet"
 	"suffrage/internal/poll"
 	"suffrage/internal/view"
-	"suffrage/lease"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
 )
@@ -180,7 +179,6 @@ type follower struct {
 	// ended are the operations from before the request.
 	ended    []membership.Operation
 	id       string // of the operation, once it has begun
-	lease    lease.Record
 	lastLine string
 }
 
@@ -221,10 +219,8 @@ func (w *follower) reportWait(ctx context.Context) error {
 			return w.f.Explain(err)
 		}
 		w.report("no controller started it, so the request was cancelled")
-	case waited > quietWait && w.lease.Holder.Host != "":
-		w.report(fmt.Sprintf("waiting for the Lease: %s has it (%s); if that host is down, another controller takes it after %v", w.lease.Holder.Host, w.lease.Purpose, w.lease.Duration))
 	case waited > quietWait:
-		w.report("not started yet; to see whether a controller leads, run: suffrage status")
+		w.report(describeStartDelay(ctx, w.f))
 	}
 	return nil
 }
@@ -236,11 +232,10 @@ func (w *follower) findOperation(ctx context.Context) (gone bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	open, record, err := w.f.Lease.Open(ctx)
+	open, _, err := w.f.Lease.Open(ctx)
 	if err != nil {
 		return false, err
 	}
-	w.lease = record
 	if open != nil && w.isOurs(*open) {
 		w.id = open.ID
 		return false, nil
@@ -299,3 +294,22 @@ const quietWait = 10 * time.Second
 
 // followInterval is the time between two looks at the operation that is followed.
 const followInterval = 500 * time.Millisecond
+
+// describeStartDelay says why no controller has started an allowed request. It returns "" if that is unknown.
+func describeStartDelay(ctx context.Context, f *fleet.Client) string {
+	ctx, cancel := context.WithTimeout(ctx, f.CallTimeout())
+	defer cancel()
+	_, leaderErr := etcd.Leader(ctx, f.KV)
+	seen, err := f.Lease.Get(ctx)
+	switch r := seen.Record; {
+	case errors.Is(leaderErr, etcd.ErrNoLeader):
+		return "waiting for a controller: none leads; run: suffrage status"
+	case err != nil:
+		return ""
+	case seen.Version == "":
+		return fmt.Sprintf("waiting for the Lease: its first holder must wait %v", f.Settings.Controller.Lease.Duration)
+	case r.Holder.Host != "":
+		return fmt.Sprintf("waiting for the Lease: %s has it (%s); if that host is down, another controller takes it after %v", r.Holder.Host, r.Purpose, r.Duration)
+	}
+	return "waiting for the leading controller's next round"
+}

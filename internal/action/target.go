@@ -198,6 +198,8 @@ func (w *targetFollower) reportWait(ctx context.Context) error {
 	if key := mode + d.Key(); key != w.waits {
 		w.waits = key
 		w.report(describeWait(d))
+	} else if d.Plan != nil && d.Mode == membership.Active {
+		w.report(describeStartDelay(ctx, w.f))
 	}
 	return nil
 }

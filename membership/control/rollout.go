@@ -221,14 +221,22 @@ func (c *Rollouts) snapshot(ctx context.Context, r membership.Rollout, in member
 		return "no voter's agent can save a snapshot: see the agents' logs: journalctl -u suffrage-agent", nil
 	}
 	c.Log.Info("a snapshot is saved before the first host", "host", saver)
-	err = c.update(ctx, r.ID, func(r membership.Rollout) membership.Rollout {
-		r.Why = saver + " saves a snapshot"
-		return r
-	})
-	if err != nil {
-		return "", err
+	saving := saver + " saves a snapshot"
+	report := func(why string) error {
+		return c.update(ctx, r.ID, func(r membership.Rollout) membership.Rollout {
+			r.Why = why
+			return r
+		})
+	}
+	if r.Why != saving {
+		if err := report("the controller waits for the Lease"); err != nil {
+			return "", err
+		}
 	}
 	err = c.Maintainer.Hold(ctx, "snapshot for "+r.ID, func(ctx context.Context, o *Operator) error {
+		if err := report(saving); err != nil {
+			return fmt.Errorf("%w: %w", ErrUnknown, err) // the next round tries again
+		}
 		return o.Hosts.Order(ctx, saver, Order{Verb: membership.SaveSnapshot, Term: o.Journal.Term(), Operation: r.ID})
 	})
 	switch {

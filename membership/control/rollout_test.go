@@ -357,7 +357,7 @@ func TestRolloutWaitsForItsSnapshot(t *testing.T) {
 		f := newRolled(t)
 		f.saves = time.Now().Add(20 * time.Minute)
 		f.lead(t)
-		if f.whys[0] != "h2 saves a snapshot" || f.stored.State != membership.RolloutDone || len(f.boots) != 3 || f.saved < 20 {
+		if f.whys[0] != "the controller waits for the Lease" || f.whys[1] != "h2 saves a snapshot" || f.stored.State != membership.RolloutDone || len(f.boots) != 3 || f.saved < 20 {
 			t.Errorf("%q; %+v; boots %v, %d orders", f.whys, f.stored, f.boots, f.saved)
 		}
 	})
