@@ -55,7 +55,7 @@ var answers = []struct {
 	{"`host up`, `reboot`", view.HostUp{}},
 	{"`host eligible`, `ineligible`, `pin`, `unpin`, `witness`, `unwitness`; `clear-quarantine`", view.HostMark{}},
 	{"`host invite`", admission.Invited{}},
-	{"`host list`", []view.HostMark{}},
+	{"`host list`; the marking commands with several hosts", []view.HostMark{}},
 	{"`host pending`", admission.Open{}},
 	{"`identity ca init`", "`certificate_file`, `key` (path), `not_after`"},
 	{"`identity check`", checkedCertificate{}},

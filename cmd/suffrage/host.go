@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"io"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -11,14 +12,18 @@ import (
 	"suffrage/internal/fleet"
 	"suffrage/internal/settings"
 	"suffrage/internal/view"
+	"suffrage/membership"
 )
 
 func newHostCmd() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "host",
-		Short: "Say which hosts may hold a vote, and which may never lose it",
-		Long: `Marks are kept in etcd with who set them, when and why. They move nothing by
-themselves:
+		Short: "Add, remove, mark or reboot hosts",
+		Long: `To add a host, use invite, or pending and admit. To take one out, use remove.
+For maintenance, use reboot, or down and up.
+
+Marks say which hosts may vote. They are stored in etcd with who set them, when
+and why. They move nothing by themselves:
   eligible    may be given a vote, and may lose it
   ineligible  may not be given one; if it votes, it may be moved
   pinned      may never lose its vote automatically
@@ -28,7 +33,9 @@ controller.lease_store: kubernetes annotations on Nodes count too, and the more
 careful mark wins: docs/kubernetes.md.`,
 		Example: `  suffrage host list
   suffrage host eligible h4 --reason "wired, SSD"
-  suffrage host pin h1`,
+  suffrage host pin h1
+  suffrage host reboot h2
+  sudo suffrage host invite`,
 	}
 	c.AddCommand(newHostListCmd(), newHostInviteCmd(), newHostPendingCmd(), newHostAdmitCmd(), newHostCancelCmd(), newHostRemoveCmd(), newHostDownCmd(), newHostUpCmd(), newHostRebootCmd())
 	for _, m := range action.MarkKinds {
@@ -61,27 +68,24 @@ func newHostListCmd() *cobra.Command {
 
 func newMarkCmd(m action.MarkKind) *cobra.Command {
 	c := &cobra.Command{
-		Use:               m.Verb + " HOST",
+		Use:               m.Verb + " HOST...",
 		Short:             m.Summary,
-		Example:           fmt.Sprintf("  suffrage host %s h4 --reason \"new SSD\"", m.Verb),
-		Args:              exactArgs("HOST"),
+		Example:           fmt.Sprintf("  suffrage host %s h4 h5 --reason \"new SSD\"", m.Verb),
+		Args:              cobra.MinimumNArgs(1),
 		ValidArgsFunction: completeHosts,
-		RunE: func(c *cobra.Command, args []string) error {
-			return useFleetAs(c, args, func(f *fleet.Client, actor action.Actor) error {
-				r, err := action.SetMark{Actor: actor, Host: args[0], Kind: m}.Apply(c.Context(), f)
-				if err != nil {
-					return err
-				}
-				return printResult(c, view.NewHostMark(f, args[0], r.Mark), func(w io.Writer) {
-					fmt.Fprintf(w, "%s is %s, set by %s\n", args[0], r.Mark, actor.By)
-					if r.NodeErr != nil {
-						fmt.Fprintln(c.ErrOrStderr(), r.NodeErr)
-					} else if r.NodeNote != "" {
-						fmt.Fprintln(w, r.NodeNote)
-					}
-				})
-			})
-		},
+		RunE: markHosts(func(c *cobra.Command, f *fleet.Client, actor action.Actor, host string, w io.Writer) (membership.Mark, error) {
+			r, err := action.SetMark{Actor: actor, Host: host, Kind: m}.Apply(c.Context(), f)
+			if err != nil {
+				return r.Mark, err
+			}
+			fmt.Fprintf(w, "%s is %s, set by %s\n", host, r.Mark, actor.By)
+			if r.NodeErr != nil {
+				fmt.Fprintln(c.ErrOrStderr(), r.NodeErr)
+			} else if r.NodeNote != "" {
+				fmt.Fprintln(w, r.NodeNote)
+			}
+			return r.Mark, nil
+		}),
 	}
 	actorFlags(c)
 	return c
@@ -100,7 +104,7 @@ func exactArgs(names ...string) cobra.PositionalArgs {
 // completeHosts completes host names from the roster of this host.
 func completeHosts(c *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
 	_, _, roster, err := settings.LoadHost(configPath(c))
-	if err != nil || len(args) > 0 {
+	if err != nil || len(args) > 0 && !strings.Contains(c.Use, "HOST...") {
 		return nil, cobra.ShellCompDirectiveNoFileComp
 	}
 	var names []string
@@ -112,7 +116,7 @@ func completeHosts(c *cobra.Command, args []string, _ string) ([]string, cobra.S
 
 func newClearQuarantineCmd() *cobra.Command {
 	c := &cobra.Command{
-		Use:   "clear-quarantine HOST",
+		Use:   "clear-quarantine HOST...",
 		Short: "Let a host be tried again and forgive its record",
 		Long: `After a failed swap a host gets no vote for 30 minutes. Each further failure in a
 row doubles that time, up to 7 days. After a failed regrade, automatic regrades of
@@ -128,26 +132,45 @@ repair. suffrage explain HOST shows the record.
 Exit codes: 0 done; 1 not done, with the reason; 2 wrong arguments or settings, or
 the host is not in the roster.`,
 		Example:           `  suffrage clear-quarantine h4 --reason "opened port 2380"`,
-		Args:              exactArgs("HOST"),
+		Args:              cobra.MinimumNArgs(1),
 		ValidArgsFunction: completeHosts,
-		RunE: func(c *cobra.Command, args []string) error {
-			return useFleetAs(c, args, func(f *fleet.Client, s action.Actor) error {
-				mark, err := action.ClearQuarantine(c.Context(), f, s, args[0])
-				if err != nil {
-					return err
-				}
-				if wantsJSON(c) {
-					return view.WriteJSON(c.OutOrStdout(), view.NewHostMark(f, args[0], mark))
-				}
-				fmt.Fprintf(c.OutOrStdout(), "%s can be tried again, requested by %s\n", args[0], s.By)
-				fmt.Fprintln(c.OutOrStdout(), "its record is forgiven: earlier absences and time over the limits do not count")
-				if !mark.IsEligible() {
-					fmt.Fprintf(c.OutOrStdout(), "it is %s; to allow it a vote, run: suffrage host eligible %s\n", mark.Word(), args[0])
-				}
-				return nil
-			})
-		},
+		RunE: markHosts(func(c *cobra.Command, f *fleet.Client, s action.Actor, host string, w io.Writer) (membership.Mark, error) {
+			mark, err := action.ClearQuarantine(c.Context(), f, s, host)
+			if err != nil {
+				return mark, err
+			}
+			fmt.Fprintf(w, "%s can be tried again, requested by %s\n", host, s.By)
+			fmt.Fprintln(w, "its record is forgiven: earlier absences and time over the limits do not count")
+			if !mark.IsEligible() {
+				fmt.Fprintf(w, "it is %s; to allow it a vote, run: suffrage host eligible %s\n", mark.Word(), host)
+			}
+			return mark, nil
+		}),
 	}
 	actorFlags(c)
 	return c
+}
+
+// markHosts calls mark for each argument, after it has checked all names. The JSON is an object for one
+// host, and a list for several.
+func markHosts(mark func(c *cobra.Command, f *fleet.Client, actor action.Actor, host string, w io.Writer) (membership.Mark, error)) runFunc {
+	return func(c *cobra.Command, hosts []string) error {
+		return useFleetAs(c, hosts, func(f *fleet.Client, actor action.Actor) error {
+			var marks []view.HostMark
+			var lines strings.Builder
+			for i, host := range hosts {
+				m, err := mark(c, f, actor, host, &lines)
+				if err != nil && i > 0 {
+					return fmt.Errorf("marked %s, but failed at %s: %w", strings.Join(hosts[:i], ", "), host, err)
+				} else if err != nil {
+					return err
+				}
+				marks = append(marks, view.NewHostMark(f, host, m))
+			}
+			if len(marks) == 1 {
+				return printResultf(c, marks[0], "%s", &lines)
+			}
+			return printResultf(c, marks, "%s", &lines)
+		})
+	}
 }

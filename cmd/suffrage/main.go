@@ -20,6 +20,7 @@ import (
 	"suffrage/internal/daemon"
 	"suffrage/internal/settings"
 	"suffrage/internal/version"
+	"suffrage/internal/view"
 )
 
 func main() {
@@ -146,7 +147,7 @@ file that you wrote is wrong.`,
 		}
 		return nil
 	}
-	root.AddGroup(&cobra.Group{ID: "look", Title: "Look:"}, &cobra.Group{ID: "say", Title: "Say what you want:"}, &cobra.Group{ID: "run", Title: "Run on a host:"})
+	root.AddGroup(&cobra.Group{ID: "look", Title: "Look:"}, &cobra.Group{ID: "say", Title: "Change:"}, &cobra.Group{ID: "run", Title: "Run on a host:"})
 	add := func(group string, cmds ...*cobra.Command) {
 		for _, c := range cmds {
 			c.GroupID = group
@@ -160,6 +161,14 @@ file that you wrote is wrong.`,
 	root.SetHelpCommandGroupID("look")
 	root.SetCompletionCommandGroupID("run")
 	rejectUnknownArgs(root)
+	fullHelp := root.HelpFunc()
+	root.SetHelpFunc(func(c *cobra.Command, args []string) {
+		if c.HasParent() {
+			fullHelp(c, args)
+		} else {
+			printOverview(c)
+		}
+	})
 	for _, c := range visibleCommands(root) {
 		if !c.HasSubCommands() && !strings.Contains(c.Long, exitCodes) {
 			c.Long = longHelp(c) + "\n\n" + usualCodes
@@ -178,8 +187,8 @@ settings.`
 // newHelpCmd is cobra's help, but that a command which does not exist is an error.
 func newHelpCmd() *cobra.Command {
 	return &cobra.Command{
-		Use:   "help [COMMAND]",
-		Short: "Show the help of a command",
+		Use:   "help [COMMAND|all]",
+		Short: "Show the help of a command, or list all commands",
 		ValidArgsFunction: func(c *cobra.Command, args []string, _ string) (names []string, _ cobra.ShellCompDirective) {
 			if about, rest, err := c.Root().Find(args); err == nil && len(rest) == 0 {
 				for _, sub := range about.Commands() {
@@ -189,6 +198,10 @@ func newHelpCmd() *cobra.Command {
 			return names, cobra.ShellCompDirectiveNoFileComp
 		},
 		RunE: func(c *cobra.Command, args []string) error {
+			if slices.Equal(args, []string{"all"}) {
+				fmt.Fprintf(c.OutOrStdout(), "%s\n\n%s", c.Root().Long, c.Root().UsageString())
+				return nil
+			}
 			about, rest, err := c.Root().Find(args)
 			if err == nil && len(rest) > 0 {
 				err = about.ValidateArgs(rest)
@@ -234,3 +247,15 @@ func rejectUnknownArgs(c *cobra.Command) {
 
 // configPath returns the value of --config.
 func configPath(c *cobra.Command) string { return c.Flag("config").Value.String() }
+
+// printOverview is the help of the program itself. It fits a screen of 80 by 24.
+func printOverview(root *cobra.Command) {
+	w, program := root.OutOrStdout(), root.DisplayName()
+	intro, _, _ := strings.Cut(root.Long, "\n\n")
+	fmt.Fprintf(w, "%s\n\n", view.Wrap(strings.ReplaceAll(intro, "\n", " "), ""))
+	for name := range strings.FieldsSeq("demo observe init join status top explain mode host swap rollout snapshot") {
+		c, _, _ := root.Find([]string{name})
+		fmt.Fprintf(w, "  %s %-9s %s\n", program, name, c.Short)
+	}
+	fmt.Fprintf(w, "\nAll commands, services and global flags: %s help all\nOptions and examples of one command:     %[1]s help COMMAND\n", program)
+}

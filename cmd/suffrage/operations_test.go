@@ -63,7 +63,8 @@ func (o owner) run(args ...string) (stdout, stderr string, code int) {
 	root := &cobra.Command{Use: "suffrage", SilenceErrors: true, SilenceUsage: true}
 	root.PersistentFlags().StringP("output", "o", "text", "")
 	root.PersistentFlags().String("config", settings.DefaultPath, "")
-	root.AddCommand(newModeCmd(), newPauseCmd(), newResumeCmd(), newClearQuarantineCmd(), newOperationsCmd())
+	root.AddCommand(newHostCmd(), newModeCmd(), newPauseCmd(), newResumeCmd(), newClearQuarantineCmd(), newOperationsCmd())
+	rejectUnknownArgs(root)
 	var out, notes bytes.Buffer
 	root.SetOut(&out)
 	root.SetErr(&notes)
@@ -233,4 +234,19 @@ func configured(t *testing.T, c *membertest.Cluster) *clientv3.Client {
 	}
 	t.Cleanup(func() { cl.Close() })
 	return cl
+}
+
+func TestMarkSeveralHosts(t *testing.T) {
+	o := newOwner(t, membertest.New(t, membertest.Options{Size: 2}).Members...)
+	o.fails(exitUsage, `host "h9" is not in`, "host", "pin", "h1", "h9")
+	o.says("h1 is eligible, set by anna\nh2 is eligible, set by anna\n", "host", "eligible", "h1", "H2", "--by", "anna")
+	var marks []view.HostMark
+	o.json(&marks, "clear-quarantine", "h2", "h1")
+	if len(marks) != 2 || marks[0].Host != "h2" || marks[1].Word != "eligible" || marks[1].Mark.Cleared == nil {
+		t.Errorf("%+v", marks)
+	}
+	var one view.HostMark
+	if o.json(&one, "host", "pin", "h2"); one.Word != "pinned" {
+		t.Errorf("%+v", one)
+	}
 }

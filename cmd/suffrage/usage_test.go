@@ -197,3 +197,27 @@ func TestIdentityCheckLooksAtAllFiles(t *testing.T) {
 	put("h1/ca.crt", read("h1.crt"))
 	do(exitFailed, "no authority", "identity check --dir DIR/h1")
 }
+
+func TestHelpFitsAScreen(t *testing.T) {
+	help := func(args string) string {
+		var out strings.Builder
+		if code := run(t.Context(), strings.Fields(args), &out, t.Output()); code != exitOK {
+			t.Errorf("suffrage %s: exit %d", args, code)
+		}
+		return out.String()
+	}
+	for _, args := range []string{"", "--help", "help"} {
+		out := help(args)
+		lines := strings.Split(out, "\n")
+		wide := slices.ContainsFunc(lines, func(l string) bool { return len(l) > 80 })
+		if wide || len(lines) > 24 || strings.Count(out, "\n  suffrage ") != 12 || !strings.Contains(out, "suffrage help all") {
+			t.Errorf("suffrage %s:\n%s", args, out)
+		}
+	}
+	all := help("help all")
+	for _, c := range newRoot().Commands() {
+		if !strings.Contains(all, "\n  "+c.Name()+" ") {
+			t.Errorf("help all lacks %s", c.Name())
+		}
+	}
+}

@@ -109,9 +109,7 @@ var byCommand = map[string]string{
 	"suffrage qualify --for 24h": "TestFleetInTrouble",
 
 	"sudo suffrage status":                                        Run,
-	"sudo suffrage host eligible h1":                              Run + " " + Hosts,
-	"sudo suffrage host eligible h2":                              Run + " " + Hosts,
-	"sudo suffrage host eligible h3":                              Run + " " + Hosts,
+	"sudo suffrage host eligible h1 h2 h3":                        Run + " " + Hosts,
 	`sudo suffrage host pin h1 --reason "the server in the rack"`: Run,
 
 	// Within runbooks.
