@@ -179,8 +179,8 @@ func checkNotInRollout(ctx context.Context, f *fleet.Client, host string) error 
 	return fmt.Errorf("%s is working on %s, and ends its downtime itself: suffrage rollout status", r, host)
 }
 
-// WaitHealthy reports what the host lacks until it is healthy. It returns the downtime that it saw
-// first, or nil, so that the caller does not end a later one.
+// WaitHealthy reports what the host lacks until it is healthy. It returns the first downtime that it saw, or nil, so
+// that the caller does not end a later one.
 func WaitHealthy(ctx context.Context, f *fleet.Client, progress fleet.Progress, host string) (d *membership.Downtime, err error) {
 	look, told := f.NewGatherer(nil), ""
 	for seen := false; ; {

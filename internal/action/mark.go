@@ -110,8 +110,7 @@ func ClearQuarantine(ctx context.Context, f *fleet.Client, actor Actor, host str
 	return mark, f.Explain(err)
 }
 
-// mergeNodeMark is a host's mark with what its Node says of it, and a note where that makes
-// it another one: what is said here does not take an annotation back.
+// mergeNodeMark merges a stored mark with the annotations of the host's Node. note is set if they change it.
 func mergeNodeMark(ctx context.Context, f *fleet.Client, host string, said membership.Mark) (both membership.Mark, note string, err error) {
 	if f.Nodes == nil {
 		return said, "", nil
@@ -137,8 +136,7 @@ func withMark(in membership.Inputs, host string, m membership.Mark) membership.I
 	return in
 }
 
-// diffDecisions says how one decision differs from the one before it, line by line, and
-// the same without figures, which are others each round.
+// diffDecisions describes the differences between two decisions. key is the same without measurements.
 func diffDecisions(before, after membership.Decision) (lines []string, key string) {
 	say := func(line string) { lines, key = append(lines, line), key+line+"\n" }
 	if op := after.Operation; op != nil && op.TurnedBack != "" && (before.Operation == nil || before.Operation.TurnedBack == "") {
@@ -187,7 +185,7 @@ func refusalKey(r membership.Refusal) string {
 	return strings.TrimSpace(string(r.Code) + " " + r.Subject)
 }
 
-// subtractRefusals are those that the others have not.
+// subtractRefusals returns the refusals that are not among the others.
 func subtractRefusals(some, others []membership.Refusal) (out []membership.Refusal) {
 	for _, r := range some {
 		if !slices.ContainsFunc(others, func(o membership.Refusal) bool { return o.Code == r.Code && o.Subject == r.Subject }) {

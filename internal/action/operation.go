@@ -154,6 +154,9 @@ func describeRequest(q membership.Request) string {
 	return strings.TrimSuffix(q.String(), ", asked for by "+q.By)
 }
 
+// followInterval is the time between two looks at the operation that is followed.
+const followInterval = 500 * time.Millisecond
+
 // Wait reports the steps of the applied request, and returns its operation once that has ended.
 func (a *Operation) Wait(ctx context.Context, f *fleet.Client) (membership.Operation, error) {
 	w := &follower{f: f, request: a.Request, ended: a.before.Operations}
@@ -182,8 +185,7 @@ type follower struct {
 	lastLine string
 }
 
-// poll is one look: the operation where there is one, an error where there will
-// be none.
+// poll reads the operation once. It returns an error if the request will not start one.
 func (w *follower) poll(parent context.Context) (membership.Operation, error) {
 	ctx, cancel := context.WithTimeout(parent, w.f.CallTimeout())
 	defer cancel()
@@ -210,8 +212,10 @@ func (w *follower) poll(parent context.Context) (membership.Operation, error) {
 	return op, nil
 }
 
-// reportWait says what a request may wait for, and takes it back when it has been
-// there for too long: what it became, or that it was refused, is seen next.
+// quietWait is how long a request waits without a word: some rounds.
+const quietWait = 10 * time.Second
+
+// reportWait reports why a request has not started, and cancels it when it expires.
 func (w *follower) reportWait(ctx context.Context) error {
 	switch waited := time.Since(w.request.At); {
 	case waited > membership.RequestTime:
@@ -250,14 +254,13 @@ func (w *follower) findOperation(ctx context.Context) (gone bool, err error) {
 	return true, err
 }
 
-// isOurs: clocks of two hosts are not compared, so it is the one that was not
-// there before.
+// isOurs reports whether the request started this operation. It compares IDs, because clocks differ.
 func (w *follower) isOurs(op membership.Operation) bool {
 	return op.Out == cmp.Or(w.request.Out, w.request.Dead) && op.In == w.request.In && op.Regrade == w.request.Regrade && op.To == w.request.To && op.Change() == w.request.Change() && op.By == w.request.By &&
 		!slices.ContainsFunc(w.ended, func(o membership.Operation) bool { return o.ID == op.ID })
 }
 
-// refusalError says why the controller let go of the request: what is in its way now.
+// refusalError explains why the controller dropped the request.
 func (w *follower) refusalError(ctx context.Context) error {
 	l, err := w.f.Inspect(ctx)
 	if err != nil {
@@ -273,7 +276,7 @@ func (w *follower) refusalError(ctx context.Context) error {
 	return Refuse(refusals, l.Inputs.Now, "%s was refused, and nothing was changed; the log of the leading controller has the reason", describeRequest(w.request))
 }
 
-// interruptedError is what there is to say when nobody follows it any more.
+// interruptedError says what continues after Ctrl-C.
 func (w *follower) interruptedError() error {
 	if w.id == "" {
 		return fmt.Errorf("this report ended; the controller still carries out the request: suffrage operations list")
@@ -281,19 +284,13 @@ func (w *follower) interruptedError() error {
 	return fmt.Errorf("this report ended; the controller continues the operation: suffrage operations show %s", w.id)
 }
 
-// report says what was not just said.
+// report sends a line with the time, unless it repeats the last one.
 func (w *follower) report(text string) {
 	if text != "" && text != w.lastLine {
 		w.f.Progress.Printf("%s  %s", time.Now().Format("15:04:05"), text)
 		w.lastLine = text
 	}
 }
-
-// quietWait is how long a request waits without a word: some rounds.
-const quietWait = 10 * time.Second
-
-// followInterval is the time between two looks at the operation that is followed.
-const followInterval = 500 * time.Millisecond
 
 // describeStartDelay says why no controller has started an allowed request. It returns "" if that is unknown.
 func describeStartDelay(ctx context.Context, f *fleet.Client) string {

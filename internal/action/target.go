@@ -132,7 +132,7 @@ func followTarget(ctx context.Context, f *fleet.Client, q membership.Request, en
 	}
 }
 
-// poll is one look. It is over once nothing is asked for any more.
+// poll reports progress once. over is true when the target is reached.
 func (w *targetFollower) poll(ctx context.Context) (over bool, err error) {
 	reads, cancel := context.WithTimeout(ctx, w.f.CallTimeout())
 	defer cancel()
@@ -182,6 +182,10 @@ func (w *targetFollower) reportEnded(newest []membership.Operation) {
 	}
 }
 
+// gatherInterval is the time between two looks at what a number of voters waits for:
+// each asks all agents.
+const gatherInterval = 3 * time.Second
+
 // reportWait says what it waits for, when that is something else than before.
 func (w *targetFollower) reportWait(ctx context.Context) error {
 	if time.Since(w.looked) < gatherInterval {
@@ -221,14 +225,10 @@ func (w *targetFollower) checkReached(ctx context.Context) (over bool, err error
 	return false, Refuse(d.Refusals, d.At, "%s were refused or cancelled, and there are %d; the log of the leading controller has the reason", describeRequest(w.request), d.Voters)
 }
 
-// interruptedError is what there is to say when nobody follows it any more.
+// interruptedError says what continues after Ctrl-C.
 func (w *targetFollower) interruptedError() error {
 	return fmt.Errorf("this report ended; the controller continues to %s: suffrage target shows the progress", describeRequest(w.request))
 }
-
-// gatherInterval is the time between two looks at what a number of voters waits for:
-// each asks all agents.
-const gatherInterval = 3 * time.Second
 
 // describeWait is what a number of voters that is not reached yet waits for.
 func describeWait(d membership.Decision) string {

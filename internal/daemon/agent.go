@@ -143,8 +143,7 @@ func heldSnapshots(ctx context.Context, s settings.Settings) ([]string, error) {
 	return host.Held(s.Snapshots.Dir, open.ID)
 }
 
-// newSnapshotKeeper saves this host's snapshots, nil where none are to be saved. What a killed save left can
-// have the size of the database, so it goes at once.
+// newSnapshotKeeper returns nil if no snapshots are scheduled. It first removes unfinished saves, which can be large.
 func newSnapshotKeeper(s settings.Settings, roster *identity.Roster, reg prometheus.Registerer, log *slog.Logger) (*snapshots.Keeper, error) {
 	snapshots.Tidy(s.Snapshots.Dir)
 	metrics, err := snapshots.NewMetrics(reg)
@@ -181,6 +180,13 @@ func certificateRenewer(s settings.Settings, key *identity.Key) func(context.Con
 // errMoved ends the agent of a host that has a new address. It starts again there.
 var errMoved = errors.New("this host has a new address: the agent ends, and starts again there")
 
+// addressLossDelay is how long an address has to be gone before a host follows its new one. A VPN may take as long to come
+// up after a boot.
+const addressLossDelay = 2 * time.Minute
+
+// pollInterval is the time between two looks at this host's addresses.
+const pollInterval = 5 * time.Second
+
 // followAddress waits until this host's address has been gone for a while, tells the authority the new one, and then
 // gives errMoved. A host with a vote does not move by itself: its owner is told. back: it returns nil as soon as the
 // address is there.
@@ -212,13 +218,6 @@ func followAddress(ctx context.Context, s settings.Settings, key *identity.Key, 
 		}
 	}
 }
-
-// addressLossDelay is how long an address has to be gone before a host follows its new one. A VPN may take as long to come
-// up after a boot.
-const addressLossDelay = 2 * time.Minute
-
-// pollInterval is the time between two looks at this host's addresses.
-const pollInterval = 5 * time.Second
 
 // waitWhileRemoved holds back the agent and the controller of a host that was taken out of its fleet, until the host
 // is in it again. stopped: the process was told to stop.

@@ -22,7 +22,7 @@ import (
 	"suffrage/internal/settings"
 )
 
-// newEndpoint leads this host's clients of etcd to a voter; nil where there is none.
+// newEndpoint returns the datastore endpoint, or nil if none is configured.
 func newEndpoint(s settings.Settings, roster *identity.Roster, reg prometheus.Registerer, log *slog.Logger) (*endpoint.Endpoint, error) {
 	metrics, err := endpoint.NewMetrics(reg)
 	if err != nil {

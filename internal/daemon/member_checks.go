@@ -80,6 +80,10 @@ func CheckDatastoreOwner(s settings.Settings, m member.Config, log *slog.Logger)
 	return nil
 }
 
+// compareTimeout is how long a start may wait for the comparison of its data. One voter
+// that does not answer takes a third of it.
+const compareTimeout = 3 * time.Second
+
 // verifyData refuses to start a member whose data are damaged: a majority of the
 // voters agree with each other and not with it. Where that cannot be found out the
 // member starts, and the controller compares it later.
@@ -127,10 +131,6 @@ func verifyData(ctx context.Context, s settings.Settings, dataDir string, log *s
 	log.Info("data are the same as those of a majority of the voters", "revision", own.Revision, "took", time.Since(began).Round(time.Millisecond))
 	return nil
 }
-
-// compareTimeout is how long a start may wait for the comparison of its data. One voter
-// that does not answer takes a third of it.
-const compareTimeout = 3 * time.Second
 
 // resetPollInterval is how often a host that is at a reset is asked how far that is.
 const resetPollInterval = 3 * time.Second

@@ -120,7 +120,7 @@ func (f *Client) removals(journal etcd.Journal, term lease.Term) control.Removal
 	}}
 }
 
-// Remover acts on the removals that are asked for by annotation.
+// Remover returns the worker that carries out removal requests.
 func (f *Client) Remover(who etcd.Candidate, log *slog.Logger) *etcd.Remover {
 	changer := etcd.NewChanger(f.Settings.Etcd, f.Settings.Member.ElectionTimeout.Std())
 	return &etcd.Remover{Client: f.KV, Lease: f.Lease, Changer: changer, Who: who, TTL: max(changer.Most()+5*time.Second, f.Settings.SessionTTL().Std()), HostOf: f.hostOf, Log: log}
@@ -129,7 +129,7 @@ func (f *Client) Remover(who etcd.Candidate, log *slog.Logger) *etcd.Remover {
 // Orders carries the controller's orders to agents.
 type Orders struct{ Agents *agent.Client }
 
-// Order is control.Hosts.
+// Order sends one order. The error wraps control.ErrUnknown if the agent may still carry it out.
 func (o Orders) Order(ctx context.Context, name string, order control.Order) error {
 	err := o.Agents.Order(ctx, name, host.Order(order))
 	if mayStillRun(order.Verb, err) {

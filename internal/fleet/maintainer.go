@@ -44,7 +44,7 @@ func DefaultDrain(s settings.Settings) DrainOptions {
 	return DrainOptions{s.Kubernetes.NoDrain, s.Kubernetes.DeleteEmptyDirData, MinDrainTimeout}
 }
 
-// Workloads are the pods of the fleet's Kubernetes, nil if the settings name none or the pods stay.
+// Workloads returns what drains Nodes. It returns nil without Kubernetes, or if pods stay.
 func (f *Client) Workloads(d DrainOptions) control.Workloads {
 	if d.Disabled || f.Nodes == nil && f.Settings.Kubernetes.Kubeconfig == "" {
 		return nil
@@ -92,8 +92,8 @@ func (w workloads) openNodes() (nodes *kube.Nodes, done func(), err error) {
 	return nodes, nodes.Close, nil
 }
 
-// DowntimeTask is what this host is down for. The agent asks the fleet's etcd itself, so another host's key
-// alone causes nothing here.
+// DowntimeTask returns the task of this host's downtime. The agent reads it from etcd itself, so another host's key
+// alone cannot start anything here.
 func DowntimeTask(ctx context.Context, s settings.Settings, downtime string) (string, error) {
 	s = s.Refreshed()
 	if err := config.Under("etcd", s.Etcd.Validate()); err != nil {

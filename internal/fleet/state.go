@@ -256,6 +256,9 @@ func (f *Client) VirtualIP(ctx context.Context) *address.Shown {
 	return nil
 }
 
+// memberListTimeout bounds the read of the member list.
+const memberListTimeout = 15 * time.Second
+
 // MemberRole returns this host's role in etcd, or "" if it is not a member.
 func MemberRole(ctx context.Context, s settings.Settings) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, memberListTimeout)
@@ -298,9 +301,6 @@ func MemberRole(ctx context.Context, s settings.Settings) (string, error) {
 	}
 	return "", nil
 }
-
-// memberListTimeout bounds the read of the member list.
-const memberListTimeout = 15 * time.Second
 
 // memberRoleOnNode reads the role from the Node, for a K3s host without etcd's certificates.
 func memberRoleOnNode(ctx context.Context, s settings.Settings) (string, error) {

@@ -14,6 +14,18 @@ import (
 	"suffrage/membership/kube"
 )
 
+// store keeps marks, the recorded membership and the ages of the decision in
+// etcd. Only a leader writes.
+type store struct {
+	kv            clientv3.KV
+	nodes         *kube.Nodes      // nil: marks are in etcd only
+	removesByNode bool             // removals are asked for on Nodes
+	leader        *etcd.Leadership // nil: read only
+	compare       *etcd.Comparer   // of the voters' data, for a leader
+	timeout       time.Duration    // of one call
+	observe       func(context.Context) membership.View
+}
+
 // Read asks for everything side by side. With a distant leader each read takes two of its
 // round trips, and one after the other they would take longer than a call may.
 func (b store) Read(ctx context.Context) (e control.Entries, err error) {
@@ -136,18 +148,6 @@ func (b store) SaveSpells(ctx context.Context, all []control.Spell) error {
 	ctx, cancel := context.WithTimeout(ctx, b.timeout)
 	defer cancel()
 	return etcd.SaveSpells(ctx, b.kv, *b.leader, all)
-}
-
-// store keeps marks, the recorded membership and the ages of the decision in
-// etcd. Only a leader writes.
-type store struct {
-	kv            clientv3.KV
-	nodes         *kube.Nodes      // nil: marks are in etcd only
-	removesByNode bool             // removals are asked for on Nodes
-	leader        *etcd.Leadership // nil: read only
-	compare       *etcd.Comparer   // of the voters' data, for a leader
-	timeout       time.Duration    // of one call
-	observe       func(context.Context) membership.View
 }
 
 // compareData fills in the last comparison of the voters' data. Who leads compares.

@@ -178,7 +178,7 @@ func ListedAddresses(from identity.Source) func() []string {
 	}
 }
 
-// Founders are the first members and their peer URLs as the signed list has them, once it has all.
+// Founders returns the first members and their peer URLs, once all are on the signed list.
 func (s Settings) Founders() map[string]string {
 	l, err := s.HostList().LoadList()
 	if err != nil {

@@ -202,14 +202,12 @@ func (s Settings) Distro() distro.Distro {
 	return d
 }
 
-// stallTime is controller.stall_time, or as long as every learner needs. A shorter one was
-// taken by the first release, so it is no error: see warnings.
+// stallTime returns controller.stall_time, raised if needed to what every learner takes.
 func (s Settings) stallTime() fitness.Duration {
 	return max(s.Controller.StallTime, fitness.Duration(etcd.MinStall(s.Member.ElectionTimeout.Std())))
 }
 
-// SessionTTL is controller.session_ttl, or as long as outlasts a frozen voter. A shorter
-// one was released, too.
+// SessionTTL returns controller.session_ttl, raised if needed to outlast a frozen voter.
 func (s Settings) SessionTTL() fitness.Duration {
 	return max(s.Controller.SessionTTL, fitness.Duration(etcd.MinTTL(s.Member.ElectionTimeout.Std(), s.Etcd.Timeout.Std())))
 }

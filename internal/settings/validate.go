@@ -42,6 +42,9 @@ func (s Settings) Validate() error {
 		config.Under("controller", s.Controller.validate(s.Agent.Period, s.Member.ElectionTimeout)))...)
 }
 
+// minHeadroom is the smallest gap between the memory limits for stepping down and up.
+const minHeadroom = 256 << 20
+
 // validate checks the timing inequalities, each message naming both settings.
 func (c Controller) validate(period, election fitness.Duration) error {
 	var errs []error
@@ -97,10 +100,6 @@ func (c Controller) validate(period, election fitness.Duration) error {
 	}
 	return errors.Join(errs...)
 }
-
-// minHeadroom is the least that lies between stepping down and back up: below it
-// the two would be one limit.
-const minHeadroom = 256 << 20
 
 func (s Settings) validateFlavour() error {
 	if _, known := distro.Lookup(s.Flavour); !known {
@@ -269,6 +268,10 @@ func (s Settings) listeners() []listener {
 		listener{"agent.fleetlock", s.Agent.Fleetlock})
 }
 
+// listenerCheck are the settings as `suffrage config check` reads them once more, to find two listeners on one port.
+// The services do not check this: not all of them have to run on a host.
+type listenerCheck Settings
+
 // Validate gives a config.Problem for each listener whose port another one has.
 func (l *listenerCheck) Validate() error {
 	var errs []error
@@ -302,10 +305,6 @@ func CheckListeners(path string) error {
 	l := listenerCheck(Default())
 	return config.Load(path, &l)
 }
-
-// listenerCheck are the settings as `suffrage config check` reads them once more, to find two listeners on one port.
-// The services do not check this: not all of them have to run on a host.
-type listenerCheck Settings
 
 // parseBindAddress is an address and a port as the kernel sees them. It has port 0 if it names none, or a host.
 func parseBindAddress(at string) netip.AddrPort {

@@ -100,6 +100,9 @@ func checkNotInOperation(ctx context.Context, path string, progress fleet.Progre
 	return nil
 }
 
+// replaceEvery is how often it looks whether the next step is possible.
+const replaceEvery = 2 * time.Second
+
 // RotateCA replaces the fleet's CA while all hosts stay connected. next is what the operator must still do.
 func RotateCA(ctx context.Context, f *fleet.Client) (r admission.Replacement, next string, err error) {
 	f.CheckSplit(ctx)
@@ -138,9 +141,6 @@ func RotateCA(ctx context.Context, f *fleet.Client) (r admission.Replacement, ne
 		}
 	}
 }
-
-// replaceEvery is how often it looks whether the next step is possible.
-const replaceEvery = 2 * time.Second
 
 // finishRotation has every etcd forget the old authority, which takes one more restart.
 func finishRotation(ctx context.Context, f *fleet.Client, agents bool) (next string, err error) {

@@ -223,8 +223,7 @@ func LoadStandby(path string) (standby.Host, error) {
 	return h, nil
 }
 
-// NewStandby is this host as a standby; without a roster, or where it is not in
-// there, its entry has no address.
+// NewStandby describes this host as a standby. Its entry has no address if the roster lacks it.
 func NewStandby(s settings.Settings, roster *identity.Roster) standby.Host {
 	h := standby.Host{
 		Software: version.This().String(), Dir: s.Dir, Data: s.Data, Records: s.RecordsDir(), Datastore: s.Member.DataDir, Quota: s.Member.Quota, Unit: s.Agent.Unit, Reboot: s.Agent.Reboot, Address: len(s.Address.IP) > 0,

@@ -67,9 +67,7 @@ func checkMemberNames(s settings.Settings, m member.Config, roster *identity.Ros
 	return nil
 }
 
-// CheckUser refuses root where the member and the agent run as another user: root can
-// read that one's key, and what it made they could not read. Any other user fails at
-// the first file that is not theirs.
+// CheckUser refuses root if the services run as another user, who could not read the new files.
 func CheckUser(s settings.Settings, command string) error {
 	if os.Geteuid() != 0 {
 		return nil

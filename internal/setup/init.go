@@ -93,6 +93,8 @@ func authorityDirs(s settings.Settings) []string {
 	return []string{dir, filepath.Join(filepath.Dir(dir), "private", filepath.Base(dir))}
 }
 
+const reinstalledPage = "docs/recovery.md#the-first-host-was-reinstalled"
+
 // checkNewFleet refuses to found a fleet on a host that has files of an existing
 // one. That fleet's clients would trust the new, empty etcd and write to it.
 //
@@ -144,8 +146,6 @@ func (e *installer) checkAdoption() error {
 	}
 	return nil
 }
-
-const reinstalledPage = "docs/recovery.md#the-first-host-was-reinstalled"
 
 func (e *installer) refuseExistingFleet(evidence string) error {
 	var aside []string
@@ -306,7 +306,7 @@ func (e *installer) adoptRoster() (*identity.List, error) {
 	return list, e.saveList(list)
 }
 
-// ensureCA is the fleet's. One that an interrupted command left is used.
+// ensureCA creates the fleet's CA, or loads the one of an interrupted run.
 func (e *installer) ensureCA() (*identity.Authority, error) {
 	dir := e.s.AuthorityDir()
 	if err := os.MkdirAll(dir, 0o700); err != nil {

@@ -61,53 +61,6 @@ const (
 	unitDir       = "/usr/local/lib/systemd/system"
 )
 
-// startAuthority starts the authority, and at every boot. Where no package has brought its unit, that is laid
-// down first.
-func (e *installer) startAuthority(ctx context.Context) error {
-	if exec.CommandContext(ctx, "systemctl", "cat", authorityUnit).Run() != nil {
-		text, err := deploy.Systemd.ReadFile("systemd/" + authorityUnit)
-		if err != nil {
-			return err
-		}
-		if err := errors.Join(os.MkdirAll(unitDir, 0o755), e.writeFile(filepath.Join(unitDir, authorityUnit), text), systemctl(ctx, "daemon-reload")); err != nil {
-			return err
-		}
-	}
-	return systemctl(ctx, "enable", "--quiet", "--now", authorityUnit)
-}
-
-func systemctl(ctx context.Context, args ...string) error {
-	out, err := exec.CommandContext(ctx, "systemctl", args...).CombinedOutput()
-	if err != nil {
-		return fmt.Errorf("systemctl %s: %w: %s; correct that, then run the same command again", strings.Join(args, " "), err, bytes.TrimSpace(out))
-	}
-	return nil
-}
-
-// waitReady asks again and again until something is so. After two seconds it says what it waits for, and again
-// when that changes.
-func waitReady(parent context.Context, progress fleet.Progress, most time.Duration, ready func(context.Context) (why string)) error {
-	ctx, cancel := context.WithTimeout(parent, most)
-	defer cancel()
-	began, last := time.Now(), ""
-	for {
-		why := ready(ctx)
-		if why == "" {
-			return nil
-		}
-		if why != last && time.Since(began) > fleet.SlowAfter {
-			progress.Printf("Waiting: %s", why)
-			last = why
-		}
-		if !poll.Sleep(ctx, 300*time.Millisecond) {
-			if parent.Err() != nil {
-				return fmt.Errorf("stopped while waiting: %s; to continue, run the same command again", why)
-			}
-			return fmt.Errorf("still not ready after %s: %s; to continue, run the same command again", most, why)
-		}
-	}
-}
-
 func newInstaller(ctx context.Context, o Options) (*installer, error) {
 	e := &installer{Options: o}
 	if os.Geteuid() != 0 && !e.DryRun {
@@ -154,6 +107,52 @@ func newInstaller(ctx context.Context, o Options) (*installer, error) {
 		e.uid, e.gid = uid, gid
 	}
 	return e, nil
+}
+
+// startAuthority starts the authority, and at every boot. Where no package has brought its unit, that is laid
+// down first.
+func (e *installer) startAuthority(ctx context.Context) error {
+	if exec.CommandContext(ctx, "systemctl", "cat", authorityUnit).Run() != nil {
+		text, err := deploy.Systemd.ReadFile("systemd/" + authorityUnit)
+		if err != nil {
+			return err
+		}
+		if err := errors.Join(os.MkdirAll(unitDir, 0o755), e.writeFile(filepath.Join(unitDir, authorityUnit), text), systemctl(ctx, "daemon-reload")); err != nil {
+			return err
+		}
+	}
+	return systemctl(ctx, "enable", "--quiet", "--now", authorityUnit)
+}
+
+func systemctl(ctx context.Context, args ...string) error {
+	out, err := exec.CommandContext(ctx, "systemctl", args...).CombinedOutput()
+	if err != nil {
+		return fmt.Errorf("systemctl %s: %w: %s; correct that, then run the same command again", strings.Join(args, " "), err, bytes.TrimSpace(out))
+	}
+	return nil
+}
+
+// waitReady polls until ready returns "". After two seconds it reports each new reason.
+func waitReady(parent context.Context, progress fleet.Progress, most time.Duration, ready func(context.Context) (why string)) error {
+	ctx, cancel := context.WithTimeout(parent, most)
+	defer cancel()
+	began, last := time.Now(), ""
+	for {
+		why := ready(ctx)
+		if why == "" {
+			return nil
+		}
+		if why != last && time.Since(began) > fleet.SlowAfter {
+			progress.Printf("Waiting: %s", why)
+			last = why
+		}
+		if !poll.Sleep(ctx, 300*time.Millisecond) {
+			if parent.Err() != nil {
+				return fmt.Errorf("stopped while waiting: %s; to continue, run the same command again", why)
+			}
+			return fmt.Errorf("still not ready after %s: %s; to continue, run the same command again", most, why)
+		}
+	}
 }
 
 // chooseName chooses the host's name: that of its Node where K3s runs.
@@ -206,7 +205,7 @@ func (e *installer) rosterEntry(key *identity.Key, address netip.Addr) (identity
 	return h, nil
 }
 
-// ensureKey is this host's, which is made where there is none.
+// ensureKey loads this host's key, or creates it.
 func (e *installer) ensureKey() (*identity.Key, error) {
 	key, err := identity.LoadKey(e.s.KeyFile())
 	if err == nil && !e.DryRun { // an earlier run may have been killed before the key had its owner
@@ -284,7 +283,7 @@ func (e *installer) writeFile(path string, data []byte) error {
 	return durable.WriteFile(path, data, 0o644)
 }
 
-// startServices lays down the units and starts them. A host that is no first voter gets a fence, and no member.
+// startServices installs and starts the units. Only a first voter starts etcd. Other hosts are fenced.
 func (e *installer) startServices(ctx context.Context, units ...string) error {
 	h, err := LoadStandby(e.Config)
 	if err != nil {

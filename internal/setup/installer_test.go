@@ -16,6 +16,16 @@ import (
 	"suffrage/internal/settings"
 )
 
+// newTestInstaller is a host with its files in a folder of the test.
+func newTestInstaller(t *testing.T, o Options) *installer {
+	t.Helper()
+	dir := t.TempDir()
+	s := settings.Default()
+	s.Host, s.Dir, s.Data = "h1", filepath.Join(dir, "etc"), filepath.Join(dir, "data")
+	o.Config = filepath.Join(s.Dir, "suffrage.yaml")
+	return &installer{Options: o, s: s, uid: os.Getuid(), gid: os.Getgid()}
+}
+
 // TestBegin makes a fleet's files, and leaves them as they are when it is given again.
 func TestBegin(t *testing.T) {
 	e := newTestInstaller(t, Options{Address: "100.64.0.1/24"}) // as it is copied from ip address
@@ -148,16 +158,6 @@ eth0	0001A8C0	00000000	0001	0	0	100	00FFFFFF	0	0	0
 	if got := defaultInterface(""); got != "" {
 		t.Errorf("without routes: %q", got)
 	}
-}
-
-// newTestInstaller is a host with its files in a folder of the test.
-func newTestInstaller(t *testing.T, o Options) *installer {
-	t.Helper()
-	dir := t.TempDir()
-	s := settings.Default()
-	s.Host, s.Dir, s.Data = "h1", filepath.Join(dir, "etc"), filepath.Join(dir, "data")
-	o.Config = filepath.Join(s.Dir, "suffrage.yaml")
-	return &installer{Options: o, s: s, uid: os.Getuid(), gid: os.Getgid()}
 }
 
 // Each case begins with a first host's files, and removes those that were not restored.

@@ -164,7 +164,7 @@ func (e *installer) newcomer(at netip.AddrPort) (admission.Newcomer, error) {
 	return n, err
 }
 
-// checkNoOtherFleet refuses a host that has something of another fleet or cluster. One of this fleet goes on.
+// checkNoOtherFleet refuses a host with files of another fleet or cluster.
 func (e *installer) checkNoOtherFleet(fits func(identity.Fingerprint) bool) error {
 	from := e.s.HostList()
 	if _, err := os.Stat(from.List); err == nil {
@@ -256,7 +256,7 @@ func (e *installer) finishJoin(ctx context.Context, a *admission.Answer) (*view.
 	return &j, nil
 }
 
-// probeAgent says whether this host's agent runs.
+// probeAgent returns "" once this host's agent answers.
 func (e *installer) probeAgent(ctx context.Context) string {
 	h, err := LoadStandby(e.Config)
 	if err == nil && h.Report != nil {

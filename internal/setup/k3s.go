@@ -98,6 +98,21 @@ func readK3s(u host.K3sUnit, dirs distro.Paths) (*localK3s, error) {
 	return k, nil
 }
 
+// localK3s is the K3s that runs on this host, as its owner installed it.
+type localK3s struct {
+	server  bool // it is a server, and runs etcd
+	unit    string
+	dirs    distro.Paths
+	node    string     // its Node's name
+	address netip.Addr // of a server's etcd
+	others  []string   // addresses of the other servers' etcd
+	port    string     // where servers take others in
+	alone   bool       // its settings name no other server
+	join    standby.K3s
+	// refused is what a removed server would do by its command line, which only the owner can change.
+	refused error
+}
+
 // nameFile has the name of this server's member of etcd.
 func (k *localK3s) nameFile() string {
 	return filepath.Join(k.dirs.Datastore(), "name")
@@ -119,21 +134,6 @@ func moreServers(n int) string {
 		return "1 more server"
 	}
 	return fmt.Sprintf("%d more servers", n)
-}
-
-// localK3s is the K3s that runs on this host, as its owner installed it.
-type localK3s struct {
-	server  bool // it is a server, and runs etcd
-	unit    string
-	dirs    distro.Paths
-	node    string     // its Node's name
-	address netip.Addr // of a server's etcd
-	others  []string   // addresses of the other servers' etcd
-	port    string     // where servers take others in
-	alone   bool       // its settings name no other server
-	join    standby.K3s
-	// refused is what a removed server would do by its command line, which only the owner can change.
-	refused error
 }
 
 // readMembers finds out at which address this server's etcd is, and where the other ones are.

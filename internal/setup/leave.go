@@ -74,15 +74,15 @@ func Leave(ctx context.Context, path string, dry bool, progress fleet.Progress) 
 	return &out, nil
 }
 
-// hasAuthority reports whether the fleet's authority is on this host.
-func (l *uninstaller) hasAuthority() bool { return l.list != nil && AuthorityHost(l.list) == l.s.Host }
-
 // uninstaller is a host that leaves its fleet.
 type uninstaller struct {
 	s    settings.Settings
 	h    standby.Host
 	list *identity.List // nil: the fleet has a roster that a person writes
 }
+
+// hasAuthority reports whether the fleet's authority is on this host.
+func (l *uninstaller) hasAuthority() bool { return l.list != nil && AuthorityHost(l.list) == l.s.Host }
 
 // checkMayLeave refuses a host without which others could not go on.
 func (l *uninstaller) checkMayLeave(ctx context.Context) error {

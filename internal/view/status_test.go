@@ -97,6 +97,8 @@ func TestStatusSaysWhatIsUnderWay(t *testing.T) {
 	}
 }
 
+var rewrite = flag.Bool("rewrite", false, "rewrite the expected screens")
+
 // TestStatusScreens: what `suffrage status` prints in the states that its readers meet. Each
 // fits a terminal of 80 columns and 24 lines. The files show it; -rewrite writes them anew.
 func TestStatusScreens(t *testing.T) {
@@ -157,8 +159,6 @@ func TestStatusScreens(t *testing.T) {
 		})
 	}
 }
-
-var rewrite = flag.Bool("rewrite", false, "rewrite the expected screens")
 
 func TestStatusSaysWhoIsRelayed(t *testing.T) {
 	now := time.Date(2026, 8, 6, 12, 0, 0, 0, time.UTC)

@@ -142,6 +142,19 @@ const (
 	keyAgain
 )
 
+// keyBindings are the bytes that a terminal in raw mode sends. Arrows come in two
+// forms: ESC [ A, and ESC O A in application mode.
+var keyBindings = map[string]key{
+	"q": keyQuit, "Q": keyQuit, "\x03": keyQuit, "\x04": keyQuit,
+	"k": keyUp, "\x1b[A": keyUp, "\x1bOA": keyUp,
+	"j": keyDown, "\x1b[B": keyDown, "\x1bOB": keyDown,
+	"\x1b[5~": keyPageUp, "b": keyPageUp, "\x1b[6~": keyPageDown, " ": keyPageDown,
+	"\r": keyEnter, "\n": keyEnter, "\x1b[C": keyEnter, "\x1bOC": keyEnter,
+	"f": keyFleet, "\x1b": keyFleet, "\x7f": keyFleet, "\x1b[D": keyFleet, "\x1bOD": keyFleet,
+	"d": keyDecision, "p": keyDecision, "o": keyOperations,
+	"?": keyHelp, "h": keyHelp, "r": keyAgain,
+}
+
 // parseKeys takes what one read brought apart. An escape by itself is the key; one
 // with a tail is a key that the terminal spells out, known or not.
 func parseKeys(b []byte) []key {
@@ -179,19 +192,6 @@ func readKeys(ctx context.Context, r io.Reader, keys chan<- key) {
 			return
 		}
 	}
-}
-
-// keyBindings are the bytes that a terminal in raw mode sends. Arrows come in two
-// forms: ESC [ A, and ESC O A in application mode.
-var keyBindings = map[string]key{
-	"q": keyQuit, "Q": keyQuit, "\x03": keyQuit, "\x04": keyQuit,
-	"k": keyUp, "\x1b[A": keyUp, "\x1bOA": keyUp,
-	"j": keyDown, "\x1b[B": keyDown, "\x1bOB": keyDown,
-	"\x1b[5~": keyPageUp, "b": keyPageUp, "\x1b[6~": keyPageDown, " ": keyPageDown,
-	"\r": keyEnter, "\n": keyEnter, "\x1b[C": keyEnter, "\x1bOC": keyEnter,
-	"f": keyFleet, "\x1b": keyFleet, "\x7f": keyFleet, "\x1b[D": keyFleet, "\x1bOD": keyFleet,
-	"d": keyDecision, "p": keyDecision, "o": keyOperations,
-	"?": keyHelp, "h": keyHelp, "r": keyAgain,
 }
 
 // isFinalByte reports whether a byte ends a control sequence (ECMA-48, 5.4).

@@ -119,6 +119,9 @@ func (s *screen) move(step int) {
 // Rows of the picture that are not the page's: the title, and the keys.
 const frame = 3
 
+// cursor is before the row that is chosen.
+const cursor = "> "
+
 // lines are the picture: exactly height of them where there is room for any. Lines that
 // are too long for the terminal go on in the next: nothing is cut off unsaid.
 func (s *screen) lines(width, height int, now time.Time) []string {
@@ -416,9 +419,6 @@ func (s *screen) printOperation(w *sizedBuffer, now time.Time) {
 	}
 	fmt.Fprintf(w, "operation %s is not among the newest any more: suffrage operations show %[1]s\n", s.operation)
 }
-
-// cursor is before the row that is chosen.
-const cursor = "> "
 
 // withCursor puts the mark before the row that is chosen.
 func withCursor(is bool, cell string) string {

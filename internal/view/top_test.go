@@ -45,6 +45,8 @@ func FuzzParseKeys(f *testing.F) {
 	})
 }
 
+var testTime = time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
+
 // topScreen is one of a fleet that a test wrote down.
 func topScreen(hosts ...string) *screen {
 	s := &screen{help: strings.Repeat("a line of the help\n", 20), at: testTime, host: hosts[0], status: Status{At: testTime, Voters: 3, Target: 3, FitVoters: 2, Mode: membership.DryRun,
@@ -54,8 +56,6 @@ func topScreen(hosts ...string) *screen {
 	}
 	return s
 }
-
-var testTime = time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
 
 func TestTopFitsItsTerminal(t *testing.T) {
 	s := topScreen("h1", "h2", "h3", "h4", "h5", "h6", "h7", "h8", "h9")
