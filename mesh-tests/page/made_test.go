@@ -28,7 +28,7 @@ func made(t *testing.T, f pagetest.Fleet) (*pagetest.Source, *httptest.Server) {
 	s.Set(f)
 	history := &page.History{}
 	l, _ := s.Look(t.Context())
-	history.Take(l.Round())
+	history.Take(page.RoundOf(l))
 	server := httptest.NewServer(page.New(page.Options{Source: s, History: history, Host: "h1", Log: slog.New(slog.NewTextHandler(io.Discard, nil))}))
 	t.Cleanup(server.Close)
 	return s, server
