@@ -39,7 +39,8 @@ func TestSimulationOfMaintenance(t *testing.T) {
 
 func TestMaintenanceSeedsRepeat(t *testing.T) {
 	for seed := range int64(4) {
-		if simulateMaintenance(t, seed).Trace(1<<20) != simulateMaintenance(t, seed).Trace(1<<20) {
+		first, second := simulateMaintenance(t, seed), simulateMaintenance(t, seed)
+		if first.Trace(1<<20) != second.Trace(1<<20) {
 			t.Errorf("seed %d gives two different runs", seed)
 		}
 	}
