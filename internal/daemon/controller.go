@@ -155,6 +155,7 @@ func followRoster(ctx context.Context, roster *identity.Followed, every time.Dur
 
 // runAsLeader runs the loop, and beside it what tells others of its rounds.
 func runAsLeader(ctx context.Context, f *fleet.Client, l etcd.Leadership, loop *control.Loop, history *page.History, log *slog.Logger) error {
+	defer loop.Rollout.Store(nil) // another controller may finish it before the next term
 	group, ctx := errgroup.WithContext(ctx)
 	var nodes *kube.Writer
 	if f.Nodes != nil {
