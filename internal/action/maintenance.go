@@ -1,6 +1,7 @@
 package action
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -235,8 +236,13 @@ func isProgramRunning(ctx context.Context, f *fleet.Client, d membership.Downtim
 	return err == nil && ran.Runs
 }
 
-// restartTimeout limits the wait for the guards before a restart, and for the host after it.
-const restartTimeout = 2 * time.Minute
+const (
+	// restartTimeout limits each wait for etcd, and for the guards before a restart.
+	restartTimeout = 2 * time.Minute
+	// RestartDowntime limits the wait for a host after a restart. A big database is compared with the
+	// other voters' only at a compaction, which can take 15 minutes.
+	RestartDowntime = 20 * time.Minute
+)
 
 // RestartVoters restarts etcd on these hosts, or on all voters. Each host is in maintenance until it is
 // healthy again. The leader comes last. After an AgentError the operator must restart etcd by hand.
@@ -244,11 +250,11 @@ func RestartVoters(ctx context.Context, f *fleet.Client, actor Actor, hosts ...s
 	if err := FinishMaintenance(ctx, f, actor); err != nil { // of an interrupted run
 		return err
 	}
-	v := f.ViewEtcd(ctx)
+	v, err := waitForLeader(ctx, f)
 	voters := slices.Clone(v.Voters())
 	switch {
-	case v.Error != "":
-		return errors.New(v.Error)
+	case err != nil:
+		return err
 	case len(voters) < 3:
 		return AgentError{fmt.Errorf("with %d of 3 voters no restart is safe, because etcd stops meanwhile", len(voters))}
 	}
@@ -259,7 +265,7 @@ func RestartVoters(ctx context.Context, f *fleet.Client, actor Actor, hosts ...s
 		if len(hosts) > 0 && !slices.Contains(hosts, m.Label()) {
 			continue
 		}
-		a := Maintenance{Actor: actor, Host: m.Label(), For: 15 * time.Minute, Wait: restartTimeout, Drain: fleet.DrainOptions{Disabled: true}}
+		a := Maintenance{Actor: actor, Host: m.Label(), For: RestartDowntime, Wait: restartTimeout, Drain: fleet.DrainOptions{Disabled: true}}
 		var orderErr error // etcd may have stopped even so, and then the maintenance must last
 		_, err := a.takeDown(ctx, f, "", func(ctx context.Context, o *control.Operator, _ membership.Inputs, d membership.Downtime) error {
 			f.Progress.Printf("Restarting etcd on %s", d.Host)
@@ -279,8 +285,21 @@ func RestartVoters(ctx context.Context, f *fleet.Client, actor Actor, hosts ...s
 	return nil
 }
 
+// waitForLeader returns a view of etcd that has a leader.
+func waitForLeader(ctx context.Context, f *fleet.Client) (v membership.View, err error) {
+	ctx, cancel := context.WithTimeout(ctx, restartTimeout)
+	defer cancel()
+	err = poll.Until(ctx, time.Second, func() error {
+		if v = f.ViewEtcd(ctx); v.Error != "" || v.Leader() == "" {
+			return errors.New(cmp.Or(v.Error, "etcd has no leader: suffrage status"))
+		}
+		return nil
+	})
+	return v, err
+}
+
 // FinishMaintenance ends the maintenance that this actor began without a drain, if there is one. It
-// waits up to two minutes until the host is healthy. Otherwise the maintenance stays.
+// waits up to RestartDowntime until the host is healthy. Otherwise the maintenance stays.
 func FinishMaintenance(ctx context.Context, f *fleet.Client, actor Actor) error {
 	wait, cancel := context.WithTimeout(ctx, restartTimeout)
 	defer cancel()
@@ -291,9 +310,14 @@ func FinishMaintenance(ctx context.Context, f *fleet.Client, actor Actor) error 
 			return err
 		})
 	})
-	if err != nil || d == nil || d.By != actor.By {
-		return err
+	if err != nil {
+		return fmt.Errorf("%w; if suffrage status shows a host in maintenance: suffrage host up HOST", err)
 	}
+	if d == nil || d.By != actor.By {
+		return nil
+	}
+	wait, cancel = context.WithTimeout(ctx, RestartDowntime)
+	defer cancel()
 	if _, err := WaitHealthy(wait, f, f.Progress, d.Host); err != nil {
 		return err
 	}

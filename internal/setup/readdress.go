@@ -128,7 +128,7 @@ func readdressVoter(ctx context.Context, s settings.Settings, unchanged bool, re
 			return move(ctx, o)
 		})
 	case !unchanged || v.Members[i].Host != s.Host:
-		_, err = m.Down(ctx, membership.Downtime{Host: s.Host, By: actor.By, Reason: actor.Reason}, 15*time.Minute,
+		_, err = m.Down(ctx, membership.Downtime{Host: s.Host, By: actor.By, Reason: actor.Reason}, action.RestartDowntime,
 			func(ctx context.Context, o *control.Operator, _ membership.Inputs, _ membership.Downtime) error {
 				return move(ctx, o)
 			})
