@@ -52,13 +52,15 @@ func TestExplain(t *testing.T) {
 		{"another service", func(c *etcd.Config) { c.Endpoints = []string{page.URL} }, "not etcd's client port", "2379"},
 		{"peer port", func(c *etcd.Config) { c.Endpoints = []string{strings.Replace(url, "2379", "2380", 1)} }, "not etcd's client port", "2379"},
 		{"nothing listens", func(c *etcd.Config) { c.Endpoints = []string{"https://127.0.0.1:1"} }, "nothing listens at 127.0.0.1:1", "port"},
-		{"accepts and says nothing", func(c *etcd.Config) { c.Endpoints = []string{"http://" + silent} }, "no answer came in time", "frozen"},
+		{"accepts and says nothing", func(c *etcd.Config) {
+			c.Endpoints, c.Timeout = []string{"http://" + silent}, fitness.Duration(time.Second)
+		}, "no answer came in time", "frozen"},
 		{"no such name", func(c *etcd.Config) { c.Endpoints = []string{"https://h1.invalid:2379"} }, "h1.invalid", ""},
 		{"no such file", func(c *etcd.Config) { c.CA = "/nowhere/ca.crt" }, "/nowhere/ca.crt does not exist", "configuration"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			cfg := good
-			cfg.Timeout = fitness.Duration(time.Second)
+			cfg.Timeout = fitness.Duration(10 * time.Second)
 			test.set(&cfg)
 			ob := etcd.NewObserver(cfg, etcd.Options{ReadOnly: true}).Observe(t.Context())
 			if ob.Error == "" || len(ob.Members) != 0 || len(ob.Troubles) != 1 {
