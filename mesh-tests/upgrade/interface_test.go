@@ -156,6 +156,8 @@ var (
 func TestNamesInTheSourceAreKept(t *testing.T) {
 	old, now := source(t, filepath.Join(released(t), "tree")), source(t, here)
 	keeps(t, "routes, annotations, keys and codes", old.texts, now.texts)
+	// Types of one name count as one. In the releases settings.Page is one of those named Config.
+	maps.Copy(now.keys["Config"], now.keys["Page"])
 	// A type may have another name. Its keys have to stay together.
 	for _, name := range slices.Sorted(maps.Keys(old.keys)) {
 		was := old.keys[name]
