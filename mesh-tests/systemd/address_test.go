@@ -57,7 +57,13 @@ func TestNewAddresses(t *testing.T) {
 
 	// A serving voter is in maintenance until it serves at its new address.
 	h2.outside("ip", "-n", name(h2.name), "addr", "add", mesh+"102/24", "dev", "eth0")
-	h2.run("suffrage", "cluster", "readdress", "--address", mesh+"102")
+	eventually(t, "the fleet can do without h2", func() bool { // the voters answer before their data are compared
+		_, err := h2.try("suffrage", "cluster", "readdress", "--address", mesh+"102")
+		if err != nil && !strings.Contains(err.Error(), "the fleet cannot do without it now") {
+			t.Fatal(err)
+		}
+		return err == nil
+	})
 	if out := h1.run("suffrage", "status"); !strings.HasPrefix(out, "healthy: 3 of 3") || strings.Contains(out, "host up") {
 		t.Errorf("right after h2 moved: %s", out)
 	}
