@@ -139,11 +139,15 @@ func guardRestart(a *assessment, c change) []Refusal {
 	host := c.leaves.Host
 	var out []Refusal
 	full := 0
+	lasts := func(r *fitness.Reading) bool { return over(r, fitness.Whole) }
 	for _, other := range without(a.voters, []string{host}) {
 		if v := a.verdict(other); v.Status == fitness.Unfit {
 			r := hold(NoTolerance, other, fmt.Sprintf("it must serve while %s restarts, but it is %s", host, v), "wait until "+other+" is fit")
-			if a.shortOfMemoryOnly(other) { // each would wait for the other
+			switch {
+			case a.shortOfMemoryOnly(other): // each would wait for the other
 				r.Kind, r.Next = Owner, "add memory to "+other+", or lower controller.limits.storage_quota"
+			case slices.Contains(a.blame.Certain, other), slices.ContainsFunc(a.of(other).own[:], lasts): // waiting does not end its own trouble
+				r.Kind, r.Next = Owner, "repair "+other+", or take its vote: "+a.in.swapOut(other, "IN")
 			}
 			out = append(out, r)
 		}

@@ -73,7 +73,7 @@ func (k *checker) cause(r membership.Refusal, p *Controller) (lacks string) {
 	case membership.DiskSpace, membership.VersionSkew, membership.NotQualified:
 		is = h != nil && h.Spoilt != ""
 	case membership.NoTolerance:
-		is = h != nil && h.short()
+		is = h != nil && (h.short() || h.Bad)
 	case membership.ManyUnfit:
 		slow := 0
 		for _, m := range c.Voters() {
