@@ -108,3 +108,22 @@ func TestK3sStays(t *testing.T) {
 		}
 	}
 }
+
+// At a shutdown the agent stops after the server, whatever the server's unit is called.
+func TestAgentOutlastsServer(t *testing.T) {
+	for _, server := range []string{"k3s.service", "k3s-server.service"} {
+		r := k3sRig(t)
+		r.Unit = server
+		var before []string
+		for _, s := range r.shipped() {
+			for line := range strings.Lines(s.content) {
+				if units, ok := strings.CutPrefix(line, "Before="); ok && s.of == agentUnit {
+					before = append(before, strings.Fields(units)...)
+				}
+			}
+		}
+		if !slices.Contains(before, server) {
+			t.Errorf("the agent is ordered before %v, want %s among them", before, server)
+		}
+	}
+}

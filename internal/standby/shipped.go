@@ -116,9 +116,14 @@ func (h Host) shipped() []shipped {
 	for _, d := range []struct{ unit, from string }{
 		{agentUnit, agentUnit}, {controllerUnit, controllerUnit}, {h.serverName(), "k3s.service"}, {h.K3s.AgentUnit, "k3s-agent.service"}, {addressUnit, addressUnit},
 	} {
-		if d.unit != "" && (d.unit != addressUnit || h.Address) {
-			out = append(out, shipped{d.unit, path.Join(dropInDir, d.unit+".d", "suffrage.conf"), put.Replace(carried("k3s/" + d.from + ".d/suffrage.conf")), false})
+		if d.unit == "" || d.unit == addressUnit && !h.Address {
+			continue
 		}
+		content := put.Replace(carried("k3s/" + d.from + ".d/suffrage.conf"))
+		if d.unit == agentUnit && h.serverName() != "k3s.service" { // the agent's unit knows only the usual name
+			content += "# At a shutdown the agent stops after the server.\n[Unit]\nBefore=" + h.serverName() + "\n"
+		}
+		out = append(out, shipped{d.unit, path.Join(dropInDir, d.unit+".d", "suffrage.conf"), content, false})
 	}
 	return out
 }
