@@ -6,19 +6,25 @@ import (
 )
 
 // large is a thousand hosts with seven voters. One voter is slow, and all other hosts are fit
-// candidates. No decision has more to look at.
-func large() Inputs {
+// candidates. more are further lines of a script.
+func large(more ...string) Inputs {
 	f := newFleet(7, 993)
 	f.in.Policy.Maximum = 9
-	if err := f.apply("rtt h3 * 300x151ms"); err != nil {
-		panic(err)
+	for _, line := range append([]string{"rtt h3 * 300x151ms"}, more...) {
+		if err := f.apply(line); err != nil {
+			panic(err)
+		}
 	}
 	return f.inputs()
 }
 
 // BenchmarkDecide has to stay below 10 ms.
-func BenchmarkDecide(b *testing.B) {
-	in := large()
+func BenchmarkDecide(b *testing.B) { benchmarkDecide(b, large()) }
+
+// BenchmarkDecideBest adds a full record to every reading, and the placement best.
+func BenchmarkDecideBest(b *testing.B) { benchmarkDecide(b, large("days", "best")) }
+
+func benchmarkDecide(b *testing.B, in Inputs) {
 	if d := Decide(in); d.Kind != Planned || len(d.Plan.Ranked) != maxRanked {
 		b.Fatal(d)
 	}
