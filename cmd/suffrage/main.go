@@ -39,11 +39,6 @@ const (
 	exitWrites = 6 // status --exit-code: a quorum answers, but writes fail
 )
 
-// run is main without the process: tests call it.
-func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
-	return runAs(ctx, "suffrage", args, stdout, stderr)
-}
-
 func runAs(ctx context.Context, name string, args []string, stdout, stderr io.Writer) int {
 	root := newRoot()
 	setDisplayName(root, name)
@@ -61,26 +56,16 @@ func runAs(ctx context.Context, name string, args []string, stdout, stderr io.Wr
 	if err == nil {
 		err = answer.err
 	}
-	if exit, ok := errors.AsType[*exitError](err); err != nil && (!ok || exit.err != nil) {
+	if err != nil && !errors.As(err, new(*exitError)) {
 		fmt.Fprintf(errs, "%s: %v\n", name, err)
 	}
 	return exitCode(err)
 }
 
-// exitError ends the process with a code; without an error it says nothing more.
-type exitError struct {
-	code int
-	err  error
-}
+// exitError ends the process with a code, and prints nothing.
+type exitError struct{ code int }
 
-func (e *exitError) Error() string {
-	if e.err == nil {
-		return fmt.Sprintf("exit code %d", e.code)
-	}
-	return e.err.Error()
-}
-
-func (e *exitError) Unwrap() error { return e.err }
+func (e *exitError) Error() string { return fmt.Sprintf("exit code %d", e.code) }
 
 // exitCode maps an error to the exit code of the process.
 func exitCode(err error) int {

@@ -44,7 +44,7 @@ func snapshotRun(t *testing.T, args ...string) (stdout, stderr string, code int)
 	root.SetErr(&notes)
 	root.SetArgs(append([]string{"snapshot"}, args...))
 	err := root.ExecuteContext(t.Context())
-	if exit, ok := errors.AsType[*exitError](err); err != nil && (!ok || exit.err != nil) {
+	if err != nil && !errors.As(err, new(*exitError)) {
 		fmt.Fprint(&notes, err)
 	}
 	return out.String(), notes.String(), exitCode(err)

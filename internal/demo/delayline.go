@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"slices"
 	"time"
 )
 
@@ -47,17 +48,11 @@ func delayLine(ctx context.Context, dst io.Writer, src io.Reader, delay func() t
 // fill reads until the end, a failure, or until nobody drains any more.
 func fill(line chan<- chunk, src io.Reader, delay func() time.Duration, broken <-chan struct{}) error {
 	buf := make([]byte, chunkSize)
-	var last time.Time
 	for {
 		n, err := src.Read(buf)
 		if n > 0 {
-			due := time.Now().Add(delay())
-			if due.Before(last) {
-				due = last
-			}
-			last = due
 			select {
-			case line <- chunk{append([]byte(nil), buf[:n]...), due}:
+			case line <- chunk{slices.Clone(buf[:n]), time.Now().Add(delay())}:
 			case <-broken:
 				return nil
 			}

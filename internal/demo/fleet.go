@@ -53,14 +53,6 @@ var zones = [maxHosts]string{"zone-a", "zone-b", "zone-c", "zone-c", "zone-a", "
 // Path is a file in the host's directory.
 func (h Host) Path(name string) string { return filepath.Join(h.Dir, name) }
 
-// Role is voter or standby.
-func (h Host) Role() string {
-	if h.Voter {
-		return "voter"
-	}
-	return "standby"
-}
-
 // Fleet is some hosts on loopback addresses that no other demo uses.
 type Fleet struct {
 	Number int // the x of 127.0.x.0/24

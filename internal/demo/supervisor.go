@@ -2,7 +2,6 @@ package demo
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -172,10 +171,6 @@ func (c *Child) Exit() error {
 	how := "ended with exit status 0"
 	if c.err != nil {
 		how = "ended: " + c.err.Error()
-	}
-	var exit *exec.ExitError
-	if errors.As(c.err, &exit) {
-		how = "ended: " + exit.ProcessState.String()
 	}
 	return fmt.Errorf("demo: %s %s; the last lines of %s:\n%s", c.Name, how, c.Log, logTail(c.Log))
 }

@@ -43,11 +43,8 @@ type Start struct {
 	Leave func()
 }
 
-// Run runs a member on an existing datastore until ctx ends, then closes it and
-// gives nil. A member that stops by itself gives an error with etcd's reason.
-func Run(ctx context.Context, c Config) error { return Start{}.Run(ctx, c) }
-
-// Run is Run with what Start says.
+// Run runs a member until ctx ends, then closes it and returns nil. A member that stops by itself
+// returns an error with etcd's reason.
 func (s Start) Run(ctx context.Context, c Config) error {
 	if s.Log == nil {
 		s.Log = slog.Default()

@@ -33,7 +33,6 @@ type Period struct {
 	refusals   spans[Refused]
 	asked      spans[bool]
 	tolerance  spans[int]
-	leaders    spans[string]
 	hosts      hosts
 	series     series
 	effect     effect
@@ -141,7 +140,6 @@ func (p *Period) count(m, next *membership.Moment, from, to time.Time) {
 	p.spoken.hold([]membership.Kind{m.Kind}, from, to, after)
 	p.modes.hold([]string{m.Mode}, from, to, after)
 	p.tolerance.hold([]int{m.Tolerance}, from, to, after)
-	p.leaders.hold([]string{m.Leader}, from, to, after)
 	p.plans.hold(moves(m), from, to, after)
 	p.operations.hold(operated(m), from, to, after)
 	var refused []Refused
