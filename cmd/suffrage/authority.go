@@ -33,12 +33,10 @@ on which 'suffrage init' was typed.`,
 			if err := askAuthority(c, "invite", admission.OwnerRequest{}, &i); err != nil {
 				return err
 			}
-			if wantsJSON(c) {
-				return view.WriteJSON(c.OutOrStdout(), i)
-			}
-			fmt.Fprintf(c.ErrOrStderr(), "Type this on the new host within %d minutes:\n", int(admission.InvitationTime.Minutes()))
-			fmt.Fprintln(c.OutOrStdout(), view.JoinCommand(i))
-			return nil
+			return printResult(c, i, func(w io.Writer) {
+				fmt.Fprintf(c.ErrOrStderr(), "Type this on the new host within %d minutes:\n", int(admission.InvitationTime.Minutes()))
+				fmt.Fprintln(w, view.JoinCommand(i))
+			})
 		},
 	}
 }

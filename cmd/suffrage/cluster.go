@@ -119,20 +119,18 @@ or not root.`,
 			if err != nil {
 				return err
 			}
-			if wantsJSON(c) {
-				written := map[string]string{}
-				for _, l := range moved {
-					written[l.ID] = l.PeerURLs[0]
-				}
-				return view.WriteJSON(c.OutOrStdout(), map[string]any{"members": written})
-			}
-			if len(moved) == 0 {
-				fmt.Fprintln(c.OutOrStdout(), "nothing to write: every member is listed at the address of a host")
-			}
+			written := map[string]string{}
 			for _, l := range moved {
-				fmt.Fprintf(c.OutOrStdout(), "%s is at %s\n", l.Name, l.PeerURLs[0])
+				written[l.ID] = l.PeerURLs[0]
 			}
-			return nil
+			return printResult(c, map[string]any{"members": written}, func(w io.Writer) {
+				if len(moved) == 0 {
+					fmt.Fprintln(w, "nothing to write: every member is listed at the address of a host")
+				}
+				for _, l := range moved {
+					fmt.Fprintf(w, "%s is at %s\n", l.Name, l.PeerURLs[0])
+				}
+			})
 		},
 	}
 	c.Flags().String("address", "", "this host's new address (default: detected)")
@@ -200,17 +198,11 @@ func createCluster(c *cobra.Command, _ []string) error {
 	if err != nil {
 		return foundingFailed(c, f, p, err)
 	}
-	if wantsJSON(c) {
-		return view.WriteJSON(c.OutOrStdout(), p)
-	}
-	out := c.OutOrStdout()
-	fmt.Fprintf(out, "created: member %s of cluster %s on %s\n", p.Member, p.Cluster, f.Host)
+	next := "start suffrage-member on " + strings.Join(slices.Sorted(maps.Keys(p.Members)), ", ")
 	if len(p.Missing) > 0 {
-		fmt.Fprintf(out, "next: run suffrage cluster create on %s, and then start suffrage-member on all members\n", strings.Join(p.Missing, ", "))
-	} else {
-		fmt.Fprintf(out, "next: start suffrage-member on %s\n", strings.Join(slices.Sorted(maps.Keys(p.Members)), ", "))
+		next = fmt.Sprintf("run suffrage cluster create on %s, and then start suffrage-member on all members", strings.Join(p.Missing, ", "))
 	}
-	return nil
+	return printResultf(c, p, "created: member %s of cluster %s on %s\nnext: %s\n", p.Member, p.Cluster, f.Host, next)
 }
 
 // foundingFailed says how far it came, and of a reset that was begun how to give it up:

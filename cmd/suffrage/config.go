@@ -25,15 +25,11 @@ func newConfigCmd() *cobra.Command {
   suffrage config check`,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			if wantsJSON(c) {
-				var keys map[string]any // those of the file
-				if err := yaml.Unmarshal([]byte(settings.Example), &keys); err != nil {
-					return fmt.Errorf("config: %w", err)
-				}
-				return view.WriteJSON(c.OutOrStdout(), keys)
+			var keys map[string]any // those of the file
+			if err := yaml.Unmarshal([]byte(settings.Example), &keys); err != nil {
+				return fmt.Errorf("config: %w", err)
 			}
-			_, err := fmt.Fprint(c.OutOrStdout(), settings.Example)
-			return err
+			return printResultf(c, keys, "%s", settings.Example)
 		},
 	}, &cobra.Command{
 		Use:   "check",

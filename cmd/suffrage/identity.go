@@ -18,7 +18,6 @@ import (
 	"suffrage/internal/settings"
 	"suffrage/internal/setup"
 	"suffrage/internal/standby"
-	"suffrage/internal/view"
 )
 
 // hostFiles are the files of one host in its directory.
@@ -117,11 +116,7 @@ func newIdentityInitCmd() *cobra.Command {
 				return err
 			}
 			fmt.Fprintf(cmd.ErrOrStderr(), "created %s. Never copy it to another host. Put this under \"hosts:\" in the roster of every host:\n", f.path("host.key"))
-			if wantsJSON(cmd) {
-				return view.WriteJSON(cmd.OutOrStdout(), shownIdentity{Key: f.path("host.key"), Fingerprint: key.Fingerprint(), Host: &host, Entry: host.Entry()})
-			}
-			fmt.Fprint(cmd.OutOrStdout(), host.Entry())
-			return nil
+			return printResultf(cmd, shownIdentity{Key: f.path("host.key"), Fingerprint: key.Fingerprint(), Host: &host, Entry: host.Entry()}, "%s", host.Entry())
 		},
 	}
 	f.dirFlag(cmd, "directory for host.key")
@@ -178,22 +173,19 @@ func newIdentityShowCmd() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if wantsJSON(cmd) {
-				return view.WriteJSON(cmd.OutOrStdout(), shown)
-			}
-			out := cmd.OutOrStdout()
-			fmt.Fprintf(out, "fingerprint  %s\n", shown.Fingerprint)
-			if c := shown.Certificate; c != nil {
-				days := int(time.Until(c.NotAfter).Hours() / 24)
-				fmt.Fprintf(out, "certificate  %s for %s, good until %s (%d days)\n", c.File, c.Subject, c.NotAfter.Format(time.RFC3339), days)
-			}
-			if shown.Host != nil {
-				fmt.Fprintf(out, "roster entry\n%s", shown.Entry)
-			} else {
-				name, _ := os.Hostname()
-				fmt.Fprintf(out, "roster entry (write this host's mesh address into it)\n  - name: %q\n    address: ADDRESS\n    fingerprint: %s\n", name, shown.Fingerprint)
-			}
-			return nil
+			return printResult(cmd, shown, func(out io.Writer) {
+				fmt.Fprintf(out, "fingerprint  %s\n", shown.Fingerprint)
+				if c := shown.Certificate; c != nil {
+					days := int(time.Until(c.NotAfter).Hours() / 24)
+					fmt.Fprintf(out, "certificate  %s for %s, good until %s (%d days)\n", c.File, c.Subject, c.NotAfter.Format(time.RFC3339), days)
+				}
+				if shown.Host != nil {
+					fmt.Fprintf(out, "roster entry\n%s", shown.Entry)
+				} else {
+					name, _ := os.Hostname()
+					fmt.Fprintf(out, "roster entry (write this host's mesh address into it)\n  - name: %q\n    address: ADDRESS\n    fingerprint: %s\n", name, shown.Fingerprint)
+				}
+			})
 		},
 	}
 	f.flags(cmd)

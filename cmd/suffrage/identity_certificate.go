@@ -14,7 +14,6 @@ import (
 
 	"suffrage/internal/identity"
 	"suffrage/internal/text"
-	"suffrage/internal/view"
 )
 
 func newIdentityCACmd() *cobra.Command {
@@ -38,13 +37,9 @@ ca.crt to every host. The command refuses if ca.crt exists.`,
 			}
 			path, key := f.path("ca.crt"), f.path("ca.key")
 			fmt.Fprintf(cmd.ErrOrStderr(), "created the authority; copy %s to every host, keep %s here and a copy of it offline\n", path, key)
-			if wantsJSON(cmd) {
-				return view.WriteJSON(cmd.OutOrStdout(), map[string]any{
-					"certificate_file": path, "key": key, "not_after": a.Certificate().NotAfter.UTC(),
-				})
-			}
-			fmt.Fprintln(cmd.OutOrStdout(), path)
-			return nil
+			return printResultf(cmd, map[string]any{
+				"certificate_file": path, "key": key, "not_after": a.Certificate().NotAfter.UTC(),
+			}, "%s\n", path)
 		},
 	}
 	f.dirFlag(init, "directory for ca.key and ca.crt")
@@ -76,11 +71,7 @@ to the machine of the authority and run suffrage identity sign there.`,
 			if err != nil {
 				return err
 			}
-			if wantsJSON(cmd) {
-				return view.WriteJSON(cmd.OutOrStdout(), map[string]any{"host": host.Name, "address": host.Address, "fingerprint": host.Fingerprint, "request": string(csr)})
-			}
-			_, err = cmd.OutOrStdout().Write(csr)
-			return err
+			return printResultf(cmd, map[string]any{"host": host.Name, "address": host.Address, "fingerprint": host.Fingerprint, "request": string(csr)}, "%s", csr)
 		},
 	}
 	f.flags(cmd)
@@ -140,11 +131,7 @@ roster. It prints the certificate (PEM). Save it as DIR/host.crt on that host.`,
 				return err
 			}
 			fmt.Fprintf(cmd.ErrOrStderr(), "signed for host %s, valid until %s; install it there as host.crt\n", cert.Subject.CommonName, cert.NotAfter.UTC().Format(time.RFC3339))
-			if wantsJSON(cmd) {
-				return view.WriteJSON(cmd.OutOrStdout(), map[string]any{"host": cert.Subject.CommonName, "not_after": cert.NotAfter.UTC(), "certificate": string(signed)})
-			}
-			_, err = cmd.OutOrStdout().Write(signed)
-			return err
+			return printResultf(cmd, map[string]any{"host": cert.Subject.CommonName, "not_after": cert.NotAfter.UTC(), "certificate": string(signed)}, "%s", signed)
 		},
 	}
 	f.flags(cmd)
@@ -196,12 +183,7 @@ within 30 days (certificate-expiring) is only a warning.`,
 			if err != nil {
 				return err
 			}
-			if wantsJSON(cmd) {
-				err = view.WriteJSON(cmd.OutOrStdout(), result)
-			} else {
-				_, err = io.WriteString(cmd.OutOrStdout(), result.String())
-			}
-			return errors.Join(err, result.failure())
+			return errors.Join(printResultf(cmd, result, "%s", result), result.failure())
 		},
 	}
 	f.flags(cmd)

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"io"
 	"net/netip"
 	"time"
 
@@ -188,20 +189,15 @@ func listNearby(c *cobra.Command) error {
 		}
 		fleets = append(fleets, view.NearbyFleet{Host: f.Host, Address: at, Fingerprint: f.Fingerprint, Next: "sudo suffrage join " + at})
 	}
-	w := c.OutOrStdout()
-	if wantsJSON(c) {
-		if err := view.WriteJSON(w, fleets); err != nil {
-			return err
-		}
-	} else {
+	err = printResult(c, fleets, func(w io.Writer) {
 		for _, f := range fleets {
 			fmt.Fprintf(w, "The fleet of %s has the key %s. To join it:\n  %s\n", f.Host, f.Fingerprint, f.Next)
 		}
-	}
-	if len(fleets) == 0 {
+	})
+	if err == nil && len(fleets) == 0 {
 		return fmt.Errorf(`no fleet announces itself on the local network
 On the fleet's first host run 'sudo suffrage host invite', then type here the line that it prints.
 Or have it announced: set authority.announce: true in %s there, then run 'sudo systemctl restart suffrage-authority'`, settings.DefaultPath)
 	}
-	return nil
+	return err
 }

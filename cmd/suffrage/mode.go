@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"io"
 	"slices"
 	"strings"
 
@@ -122,22 +123,18 @@ func pauseCmd(pause bool, c *cobra.Command) *cobra.Command {
 			if err == nil && open != nil {
 				shown.Open = open.ID
 			}
-			if wantsJSON(c) {
-				return view.WriteJSON(c.OutOrStdout(), shown)
-			}
-			w := c.OutOrStdout()
 			if !pause {
-				fmt.Fprintf(w, "resumed by %s\n", say.By)
-				return nil
+				return printResultf(c, shown, "resumed by %s\n", say.By)
 			}
-			fmt.Fprintf(w, "paused by %s: no new operation starts\n", say.By)
-			switch {
-			case err != nil:
-				fmt.Fprintf(w, "could not read whether an operation is open: %v\n", err)
-			case open != nil:
-				fmt.Fprintf(w, "operation %s is open and ends first: suffrage operations show %[1]s\n", open.ID)
-			}
-			return nil
+			return printResult(c, shown, func(w io.Writer) {
+				fmt.Fprintf(w, "paused by %s: no new operation starts\n", say.By)
+				switch {
+				case err != nil:
+					fmt.Fprintf(w, "could not read whether an operation is open: %v\n", err)
+				case open != nil:
+					fmt.Fprintf(w, "operation %s is open and ends first: suffrage operations show %[1]s\n", open.ID)
+				}
+			})
 		})
 	}
 	actorFlags(c)

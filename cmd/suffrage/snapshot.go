@@ -74,13 +74,8 @@ or settings, or the host is not in the roster.`,
 			if err != nil {
 				return err
 			}
-			if wantsJSON(c) {
-				return view.WriteJSON(c.OutOrStdout(), s)
-			}
-			w := c.OutOrStdout()
-			fmt.Fprintln(w, s.Path)
-			fmt.Fprintf(w, "saved from %s (member %s) and verified in %.1f s: revision %d, %d keys, %s\n", s.Host, s.Member, float64(s.Took)/1000, s.Revision, s.Keys, view.Bytes(s.Size))
-			return nil
+			return printResultf(c, s, "%s\nsaved from %s (member %s) and verified in %.1f s: revision %d, %d keys, %s\n",
+				s.Path, s.Host, s.Member, float64(s.Took)/1000, s.Revision, s.Keys, view.Bytes(s.Size))
 		}),
 	}
 	c.Flags().StringVar(&from, "from", "", "host of the voter to copy (default: this host)")
@@ -189,14 +184,7 @@ file; 2 wrong arguments or settings.`,
 					bad++
 				}
 			}
-			if wantsJSON(c) {
-				if files == nil {
-					files = []snapshots.File{}
-				}
-				err = view.WriteJSON(c.OutOrStdout(), files)
-			} else {
-				view.PrintSnapshots(c.OutOrStdout(), dir, files)
-			}
+			err = printResult(c, append([]snapshots.File{}, files...), func(w io.Writer) { view.PrintSnapshots(w, dir, files) }) // never null
 			if err == nil && verify && bad > 0 {
 				err = &exitError{code: exitFailed}
 			}
@@ -358,11 +346,8 @@ wrong arguments or settings, or the host is not in the roster.`,
 				return fmt.Errorf("%w; suffrage snapshot list shows the snapshots on this host", err)
 			case err != nil:
 				return err
-			case wantsJSON(c):
-				return view.WriteJSON(c.OutOrStdout(), out)
 			}
-			view.PrintRestored(c.OutOrStdout(), out)
-			return nil
+			return printResult(c, out, func(w io.Writer) { view.PrintRestored(w, out) })
 		},
 	}
 	p := c.Flags()

@@ -229,12 +229,10 @@ checked; 2 wrong arguments or settings.`,
 			if err != nil {
 				return err
 			}
-			if wantsJSON(c) {
-				err = view.WriteJSON(c.OutOrStdout(), q.Hosts)
-			} else {
-				q.Print(c.OutOrStdout(), *lasts > 0)
-				q.PrintFirstVoters(c.OutOrStdout())
-			}
+			err = printResult(c, q.Hosts, func(w io.Writer) {
+				q.Print(w, *lasts > 0)
+				q.PrintFirstVoters(w)
+			})
 			if err == nil && slices.ContainsFunc(q.Hosts, func(h *view.Qualified) bool { return h.Qualified < h.Looks }) {
 				return &exitError{code: exitFailed}
 			}
