@@ -14,6 +14,7 @@ import (
 	"suffrage/internal/config"
 	"suffrage/internal/report"
 	"suffrage/internal/settings"
+	"suffrage/internal/text"
 	"suffrage/internal/view"
 	"suffrage/membership"
 )
@@ -185,11 +186,7 @@ settings, or a line could not be read. The other lines still count.`,
 				return err
 			}
 			if period.Unread > 0 {
-				lines := "1 line"
-				if period.Unread > 1 {
-					lines = fmt.Sprintf("%d lines", period.Unread)
-				}
-				return config.Invalid(fmt.Errorf("%s could not be read; the report covers the others", lines))
+				return config.Invalid(fmt.Errorf("%s could not be read; the report covers the others", text.Count(period.Unread, "line")))
 			}
 			return nil
 		},

@@ -16,6 +16,7 @@ import (
 	"suffrage/fitness"
 	"suffrage/internal/fleet"
 	"suffrage/internal/text"
+	"suffrage/internal/view"
 	"suffrage/membership"
 )
 
@@ -66,7 +67,7 @@ var words = template.FuncMap{
 	"chart":    chartOf,
 	"picture":  pictureOf,
 	"timeline": timelineOf,
-	"outcome":  outcome,
+	"outcome":  view.Outcome,
 	"whole":    func() int { return fitness.Whole },
 	"kind":     kind,
 	"list":     func(v ...any) []any { return v },

@@ -42,14 +42,3 @@ func timelineOf(op membership.Operation, now time.Time) Timeline {
 	}
 	return t
 }
-
-// outcome is an operation's in words.
-func outcome(op membership.Operation) string {
-	switch {
-	case !op.Open():
-		return string(op.Outcome)
-	case op.TurnedBack != "":
-		return "being undone"
-	}
-	return "under way"
-}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"suffrage/fitness"
+	"suffrage/internal/view"
 )
 
 // ago is how long ago something was, in words. The reader may be in another time zone than
@@ -41,12 +42,7 @@ func length(d time.Duration) string {
 }
 
 // figure is a p99 as a person reads it, "?" where it is not known.
-func figure(f *fitness.Figure) string {
-	if f == nil {
-		return "?"
-	}
-	return f.Text("s")
-}
+func figure(f *fitness.Figure) string { return view.Seconds(f, "?") }
 
 // size is a size in bytes as a person reads it; a new cluster's snapshot is no 0 MiB.
 func size(n int64) string {

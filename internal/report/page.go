@@ -6,6 +6,8 @@ import (
 	"html/template"
 	"io"
 	"strings"
+
+	"suffrage/internal/text"
 )
 
 //go:embed page.tmpl
@@ -114,8 +116,8 @@ func (r Report) facts() []fact {
 		worst = fmt.Sprint(least.Tolerance)
 	}
 	return []fact{
-		{"recorded", r.share(r.RecordedSeconds), fmt.Sprintf("%s, %s", length(r.RecordedSeconds), count(r.Moments, "moment"))},
-		{"mode", strings.Join(modes, ", "), count(r.Changes, "change") + " of decision"},
+		{"recorded", r.share(r.RecordedSeconds), fmt.Sprintf("%s, %s", length(r.RecordedSeconds), text.Count(r.Moments, "moment"))},
+		{"mode", strings.Join(modes, ", "), text.Count(r.Changes, "change") + " of decision"},
 		{"plans", fmt.Sprint(begun), "stood for " + length(stood)},
 		{"asked of you", fmt.Sprint(r.Asked.Times), "for " + length(r.Asked.Seconds)},
 		{"kinds of refusals", fmt.Sprint(len(codes)), "each with what lifts it in docs/refusals.md"},

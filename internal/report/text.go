@@ -7,6 +7,7 @@ import (
 	"text/tabwriter"
 	"time"
 
+	"suffrage/internal/text"
 	"suffrage/membership"
 )
 
@@ -14,9 +15,9 @@ import (
 func (r Report) Text(w io.Writer) error {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s to %s (UTC): %s\n", stamp(r.From), stamp(r.To), length(r.To.Sub(r.From).Seconds()))
-	fmt.Fprintf(&b, "recorded %s of it; nothing is known of %s in %s\n", length(r.RecordedSeconds), length(r.UnknownSeconds), count(r.GapCount, "gap"))
+	fmt.Fprintf(&b, "recorded %s of it; nothing is known of %s in %s\n", length(r.RecordedSeconds), length(r.UnknownSeconds), text.Count(r.GapCount, "gap"))
 	if r.Unread+r.Disordered > 0 {
-		fmt.Fprintf(&b, "left out: %s that could not be read, %s from before the one that they follow\n", count(r.Unread, "line"), count(r.Disordered, "moment"))
+		fmt.Fprintf(&b, "left out: %s that could not be read, %s from before the one that they follow\n", text.Count(r.Unread, "line"), text.Count(r.Disordered, "moment"))
 	}
 	if r.Left > 0 {
 		fmt.Fprintf(&b, "left out: %d hosts and series, since a report has room for %d and %d\n", r.Left, maxHosts, maxSeries)
@@ -194,13 +195,6 @@ func percent(part, of float64) string {
 	default:
 		return fmt.Sprintf("%.1f %%", p)
 	}
-}
-
-func count(n int, of string) string {
-	if n == 1 {
-		return "1 " + of
-	}
-	return fmt.Sprintf("%d %ss", n, of)
 }
 
 func stamp(t time.Time) string {

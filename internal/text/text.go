@@ -87,3 +87,11 @@ func Wrap(width int, s, indent string) string {
 	fmt.Fprintf(&out, "%s%s", indent, line.String())
 	return out.String()
 }
+
+// Count writes a number with its noun: "1 voter", "3 voters".
+func Count(n int, noun string) string {
+	if n == 1 {
+		return "1 " + noun
+	}
+	return fmt.Sprintf("%d %ss", n, noun)
+}

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"suffrage/fitness"
 	"suffrage/internal/text"
 )
 
@@ -184,13 +185,6 @@ func formatAge(d time.Duration) string {
 	return fmt.Sprintf("%d d", int(d.Hours()/24))
 }
 
-func plural(n int, what string) string {
-	if n == 1 {
-		return "1 " + what
-	}
-	return fmt.Sprintf("%d %ss", n, what)
-}
-
 // formatPercent is n of all in percent, and rounded neither up to all nor down to none.
 func formatPercent(n, all int) string {
 	switch p := 100 * float64(n) / float64(all); {
@@ -203,6 +197,14 @@ func formatPercent(n, all int) string {
 	default:
 		return fmt.Sprintf("%.0f %%", p)
 	}
+}
+
+// Seconds formats a figure in seconds. It returns unknown for nil.
+func Seconds(f *fitness.Figure, unknown string) string {
+	if f == nil {
+		return unknown
+	}
+	return f.Text("s")
 }
 
 // Bytes formats a size in KiB, MiB or GiB.

@@ -149,27 +149,27 @@ func describeHealth(r observe.Report) string {
 		}
 		voters++
 	}
-	text := fmt.Sprintf("Cluster %s: ", r.ClusterID)
+	line := fmt.Sprintf("Cluster %s: ", r.ClusterID)
 	switch {
 	case slices.ContainsFunc(r.Refusals, func(f membership.Refusal) bool { return f.Code == membership.ManyClusters }):
 		return r.Error + "."
 	case r.Error != "" && answer > 0:
-		return text + r.Error + "."
+		return line + r.Error + "."
 	case r.Error != "":
-		return text + fmt.Sprintf("NO QUORUM. No voter answers a read that needs %d of %d voters, so etcd takes no writes. The tables show what one member has stored.", membership.Quorum(voters), voters)
+		return line + fmt.Sprintf("NO QUORUM. No voter answers a read that needs %d of %d voters, so etcd takes no writes. The tables show what one member has stored.", membership.Quorum(voters), voters)
 	case r.WritesFail != "":
-		text = fmt.Sprintf("WRITES FAIL: %s. %s%d of %s answer here", r.WritesFail, text, answer, plural(voters, "voter"))
+		line = fmt.Sprintf("WRITES FAIL: %s. %s%d of %s answer here", r.WritesFail, line, answer, text.Count(voters, "voter"))
 	case answer < voters:
-		text += fmt.Sprintf("%d of %s answer here", answer, plural(voters, "voter"))
+		line += fmt.Sprintf("%d of %s answer here", answer, text.Count(voters, "voter"))
 	case voters == 1:
-		text += "its only voter answers, and it cannot lose that one"
+		line += "its only voter answers, and it cannot lose that one"
 	default:
-		text += fmt.Sprintf("all %d voters answer, and it can lose %s of them", voters, cmp.Or(strings.TrimPrefix(strconv.Itoa(membership.Tolerance(voters, answer)), "0"), "none"))
+		line += fmt.Sprintf("all %d voters answer, and it can lose %s of them", voters, cmp.Or(strings.TrimPrefix(strconv.Itoa(membership.Tolerance(voters, answer)), "0"), "none"))
 	}
 	if learners > 0 {
-		text += "; " + plural(learners, "learner")
+		line += "; " + text.Count(learners, "learner")
 	}
-	return text + fmt.Sprintf(". Observed for %s.", r.For)
+	return line + fmt.Sprintf(". Observed for %s.", r.For)
 }
 
 func memberLabels(r observe.Report) []string {
@@ -209,16 +209,10 @@ func alarmCell(all []membership.Alarm, id string) string {
 }
 
 func roundTripCell(t observe.RoundTrip) string {
-	figure := func(f *fitness.Figure) string {
-		if f == nil {
-			return "–"
-		}
-		return f.Text("s")
-	}
 	if t.Count == 0 {
 		return "–"
 	}
-	return figure(t.P50) + "/" + figure(t.P99)
+	return Seconds(t.P50, "–") + "/" + Seconds(t.P99, "–")
 }
 
 func samplesCell(t observe.RoundTrip) string {

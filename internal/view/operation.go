@@ -8,7 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"suffrage/fitness"
 	"suffrage/membership"
 )
 
@@ -70,14 +69,14 @@ func OperationRecords(open *membership.Operation, ended []membership.Operation, 
 func OperationRows(all []OperationRecord, now time.Time) [][]string {
 	rows := [][]string{{"ID", "OUTCOME", "CHANGE", "BEGAN", "TOOK", "WORST P99", "BY"}}
 	for _, r := range all {
-		rows = append(rows, []string{r.ID, r.outcome(), r.change(), Ago(r.Begun, now), formatSeconds(r.Seconds), r.worst(), r.By})
+		rows = append(rows, []string{r.ID, Outcome(r.Operation), r.change(), Ago(r.Begun, now), formatSeconds(r.Seconds), r.worst(), r.By})
 	}
 	return rows
 }
 
 // Print writes the operation with its steps and figures.
 func (r OperationRecord) Print(w io.Writer) {
-	fmt.Fprintf(w, "operation %s: %s\n", r.ID, r.outcome())
+	fmt.Fprintf(w, "operation %s: %s\n", r.ID, Outcome(r.Operation))
 	rows := [][]string{{"  change", r.change()}, {"  asked by", r.By},
 		{"  begun", fmt.Sprintf("%s, took %s", r.Begun.Local().Format("2006-01-02 15:04:05"), formatSeconds(r.Seconds))},
 		{"  cluster", r.ClusterID}, {"  members before", strings.Join(r.MembersBefore, " ")}}
@@ -109,11 +108,12 @@ func (r OperationRecord) Print(w io.Writer) {
 	r.printFigures(w)
 }
 
-func (r OperationRecord) outcome() string {
+// Outcome says how an operation ended, or that it is still open.
+func Outcome(op membership.Operation) string {
 	switch {
-	case !r.Open:
-		return string(r.Outcome)
-	case r.TurnedBack != "":
+	case !op.Open():
+		return string(op.Outcome)
+	case op.TurnedBack != "":
 		return "being undone"
 	}
 	return "under way"
@@ -136,16 +136,10 @@ func (r OperationRecord) change() string {
 
 // worst is how the worst p99 changed, and in words where it did not get better.
 func (r OperationRecord) worst() string {
-	figure := func(f *fitness.Figure) string {
-		if f == nil {
-			return "?"
-		}
-		return f.Text("s")
-	}
 	if r.WorstBefore == nil && r.WorstAfter == nil {
 		return "-"
 	}
-	s := figure(r.WorstBefore) + " → " + figure(r.WorstAfter)
+	s := Seconds(r.WorstBefore, "?") + " → " + Seconds(r.WorstAfter, "?")
 	if r.WorstLowered != nil && !*r.WorstLowered {
 		s += ", NOT lowered"
 	}

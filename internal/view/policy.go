@@ -40,14 +40,7 @@ func NewMode(f *fleet.Client, p etcd.Policy) Mode {
 
 // Print writes the value and who set it.
 func (m Mode) Print(w io.Writer) {
-	why := "from controller.mode in the settings file"
-	if m.From == "owner" {
-		why = fmt.Sprintf("set by %s %s", m.By, Ago(m.At, time.Now()))
-		if m.Reason != "" {
-			why += ": " + m.Reason
-		}
-	}
-	fmt.Fprintf(w, "%s (%s)\n", m.Mode, why)
+	fmt.Fprintf(w, "%s (%s)\n", m.Mode, describeOrigin("controller.mode", m.From, m.By, m.At, m.Reason))
 	meaning := "only an unfit voter is replaced"
 	if m.Placement == membership.PlaceBest {
 		meaning = "a vote also moves for a clear and lasting gain"
@@ -56,6 +49,17 @@ func (m Mode) Print(w io.Writer) {
 	if m.Paused {
 		fmt.Fprintln(w, "paused: no new operation starts; to continue, run: suffrage resume")
 	}
+}
+
+// describeOrigin says who set a value, or that it comes from this key of the settings.
+func describeOrigin(key, from, by string, at time.Time, reason string) string {
+	if from != "owner" {
+		return "from " + key + " in the settings file"
+	}
+	if reason != "" {
+		reason = ": " + reason
+	}
+	return fmt.Sprintf("set by %s %s%s", by, Ago(at, time.Now()), reason)
 }
 
 // Pause is the state after the command.
@@ -89,24 +93,13 @@ type Target struct {
 
 // Print writes the value and who set it.
 func (s Target) Print(w io.Writer) {
-	why := "from controller.target in the settings file"
-	if s.From == "owner" {
-		why = fmt.Sprintf("set by %s %s", s.By, Ago(s.At, time.Now()))
-		if s.Reason != "" {
-			why += ": " + s.Reason
-		}
-	}
-	fmt.Fprintf(w, "%d voters of %d (%s)\n", s.Voters, s.Target, why)
+	fmt.Fprintf(w, "%d voters of %d (%s)\n", s.Voters, s.Target, describeOrigin("controller.target", s.From, s.By, s.At, s.Reason))
 	for _, op := range s.Operations {
 		fmt.Fprintf(w, "operation %s: %s %s in %s\n", op.ID, op.Title(), op.Outcome, formatSeconds(op.Seconds))
 	}
-	switch q := s.Request; {
-	case q == nil:
-	case q.Change() != membership.Resize:
-		fmt.Fprintf(w, "request: %s, %s\n", q, Ago(q.At, time.Now()))
-	default:
+	if q := s.Request; q != nil {
 		fmt.Fprintf(w, "request: %s, %s", q, Ago(q.At, time.Now()))
-		if n := cancellingTarget(s.Voters, q.Target); n != q.Target {
+		if n := cancellingTarget(s.Voters, q.Target); q.Change() == membership.Resize && n != q.Target {
 			fmt.Fprintf(w, "; to take it back: suffrage target %d", n)
 		}
 		fmt.Fprintln(w)
