@@ -13,6 +13,8 @@ import (
 
 	"golang.org/x/net/netutil"
 	"golang.org/x/sync/errgroup"
+
+	"suffrage/internal/serve"
 )
 
 // maxConnections bounds those of all strangers together.
@@ -34,9 +36,11 @@ func (s *Server) Run(ctx context.Context) error {
 	s.log.Info("the authority is ready", "listen", at, "list", s.List().Number, "hosts", len(s.List().Hosts), "key", s.authority.Key().Fingerprint())
 	group, ctx := errgroup.WithContext(ctx)
 	group.Go(func() error { return s.begin(ctx) })
-	group.Go(func() error { return serve(ctx, s.public(), netutil.LimitListener(public, maxConnections), true) })
 	group.Go(func() error {
-		return serve(ctx, &http.Server{Handler: s.Owner(), ReadTimeout: 10 * time.Second}, private, false)
+		return serve.HTTP(ctx, "admission", s.public(), netutil.LimitListener(public, maxConnections))
+	})
+	group.Go(func() error {
+		return serve.HTTP(ctx, "admission", &http.Server{Handler: s.Owner(), ReadTimeout: 10 * time.Second}, private)
 	})
 	return group.Wait()
 }
@@ -66,18 +70,3 @@ func (s *Server) public() *http.Server {
 
 // tls shows the key of the authority, which may be a new one since the last connection.
 func (s *Server) tls(*tls.ClientHelloInfo) (*tls.Config, error) { return s.showing.Load(), nil }
-
-func serve(ctx context.Context, srv *http.Server, l net.Listener, secure bool) error {
-	stop := context.AfterFunc(ctx, func() { _ = srv.Close() })
-	defer stop()
-	var err error
-	if secure {
-		err = srv.ServeTLS(l, "", "")
-	} else {
-		err = srv.Serve(l)
-	}
-	if errors.Is(err, http.ErrServerClosed) && ctx.Err() != nil {
-		return nil
-	}
-	return fmt.Errorf("admission: serve %s: %w", l.Addr(), err)
-}

@@ -4,7 +4,6 @@ import (
 	"compress/gzip"
 	"context"
 	"crypto/tls"
-	"errors"
 	"fmt"
 	"log/slog"
 	"net"
@@ -18,6 +17,7 @@ import (
 	"golang.org/x/net/netutil"
 
 	"suffrage/internal/identity"
+	"suffrage/internal/serve"
 	"suffrage/probes"
 )
 
@@ -56,13 +56,7 @@ func (a *Agent) serveAPI(ctx context.Context) error {
 	}
 	srv.Protocols.SetHTTP2(true)
 	a.letForLists(srv.TLSConfig)
-	stop := context.AfterFunc(ctx, func() { _ = srv.Close() })
-	defer stop()
-	err := srv.ServeTLS(&limitListener{Listener: a.api, roster: a.roster.Load, log: srv.ErrorLog, open: map[netip.Addr]int{}}, "", "")
-	if errors.Is(err, http.ErrServerClosed) && ctx.Err() != nil {
-		return nil
-	}
-	return fmt.Errorf("agent: serve %s: %w", a.api.Addr(), err)
+	return serve.HTTP(ctx, "agent", srv, &limitListener{Listener: a.api, roster: a.roster.Load, log: srv.ErrorLog, open: map[netip.Addr]int{}})
 }
 
 // serveReport answers GET /v1/report?after=N&unknown=ignored&record=1. The connection may be older
@@ -121,13 +115,7 @@ func (a *Agent) servePages(ctx context.Context) error {
 		MaxHeaderBytes:    maxHeader,
 		ErrorLog:          slog.NewLogLogger(newQuiet(a.log.Handler()), slog.LevelWarn),
 	}
-	stop := context.AfterFunc(ctx, func() { _ = srv.Close() })
-	defer stop()
-	err := srv.Serve(netutil.LimitListener(a.pages, 32))
-	if errors.Is(err, http.ErrServerClosed) && ctx.Err() != nil {
-		return nil
-	}
-	return fmt.Errorf("agent: serve %s: %w", a.pages.Addr(), err)
+	return serve.HTTP(ctx, "agent", srv, netutil.LimitListener(a.pages, 32))
 }
 
 func answer(w http.ResponseWriter, err error) {

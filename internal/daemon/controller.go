@@ -25,6 +25,7 @@ import (
 	"suffrage/internal/page"
 	"suffrage/internal/poll"
 	"suffrage/internal/report"
+	"suffrage/internal/serve"
 	"suffrage/internal/settings"
 	"suffrage/internal/view"
 	"suffrage/membership"
@@ -217,12 +218,7 @@ func controllerHandler(loop *control.Loop, reg *prometheus.Registry, round time.
 // serveHTTP answers plain HTTP until the context ends.
 func serveHTTP(ctx context.Context, l net.Listener, h http.Handler) error {
 	srv := &http.Server{Handler: h, ReadHeaderTimeout: 5 * time.Second, ReadTimeout: 10 * time.Second, WriteTimeout: 30 * time.Second, MaxHeaderBytes: 16 << 10}
-	stop := context.AfterFunc(ctx, func() { _ = srv.Close() })
-	defer stop()
-	if err := srv.Serve(l); !errors.Is(err, http.ErrServerClosed) {
-		return fmt.Errorf("serve %s: %w", l.Addr(), err)
-	}
-	return nil
+	return serve.HTTP(ctx, "metrics", srv, l)
 }
 
 // checkEndpointsUnchanged ends a controller whose hosts have changed. It begins anew with their addresses.

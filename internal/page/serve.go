@@ -3,7 +3,6 @@ package page
 import (
 	"context"
 	"crypto/tls"
-	"errors"
 	"fmt"
 	"log/slog"
 	"net"
@@ -14,6 +13,7 @@ import (
 
 	"suffrage/internal/config"
 	"suffrage/internal/identity"
+	"suffrage/internal/serve"
 	"suffrage/internal/settings"
 )
 
@@ -40,10 +40,5 @@ func Listen(c settings.Page, key *identity.Key, roster func() *identity.Roster) 
 func Serve(ctx context.Context, l net.Listener, h http.Handler, log *slog.Logger) error {
 	srv := &http.Server{Handler: h, ReadHeaderTimeout: 5 * time.Second, ReadTimeout: 10 * time.Second, WriteTimeout: 30 * time.Second,
 		IdleTimeout: time.Minute, MaxHeaderBytes: 16 << 10, ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelDebug)}
-	stop := context.AfterFunc(ctx, func() { _ = srv.Close() })
-	defer stop()
-	if err := srv.Serve(l); !errors.Is(err, http.ErrServerClosed) {
-		return fmt.Errorf("page: serve %s: %w", l.Addr(), err)
-	}
-	return nil
+	return serve.HTTP(ctx, "page", srv, l)
 }
