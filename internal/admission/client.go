@@ -44,17 +44,12 @@ var ErrNoAnswer = errors.New("nobody answers there")
 // Join enters with a code. It sends the code only to the fleet that it is of. The error is a *Refused where
 // the fleet refuses.
 func (n Newcomer) Join(ctx context.Context, c Code) (*Answer, error) {
-	return n.ask(ctx, "/v1/join", hex.EncodeToString(c.Secret[:]), func(got identity.Fingerprint) error {
-		if !c.Fits(got) {
-			return &OtherKeyError{got}
-		}
-		return nil
-	})
+	return n.ask(ctx, "/v1/join", hex.EncodeToString(c.Secret[:]), c.Fits)
 }
 
 // Fleet asks for the fingerprint of the fleet at the address, and sends nothing.
 func (n Newcomer) Fleet(ctx context.Context) (fleet identity.Fingerprint, err error) {
-	conn, err := n.dial(ctx, func(got identity.Fingerprint) error { fleet = got; return nil })
+	conn, err := n.dial(ctx, func(got identity.Fingerprint) bool { fleet = got; return true })
 	if err != nil {
 		return fleet, err
 	}
@@ -64,20 +59,20 @@ func (n Newcomer) Fleet(ctx context.Context) (fleet identity.Fingerprint, err er
 // Ask asks the fleet with this fingerprint to let this host in without a code. The error is a *Refused with
 // the reason Waits until the owner has confirmed it.
 func (n Newcomer) Ask(ctx context.Context, fleet identity.Fingerprint) (*Answer, error) {
-	return n.ask(ctx, "/v1/join", "", func(got identity.Fingerprint) error {
-		if got != fleet {
-			return &OtherKeyError{got}
-		}
-		return nil
-	})
+	return n.ask(ctx, "/v1/join", "", func(got identity.Fingerprint) bool { return got == fleet })
 }
 
-func (n Newcomer) dial(ctx context.Context, accept func(identity.Fingerprint) error) (*tls.Conn, error) {
+func (n Newcomer) dial(ctx context.Context, accept func(identity.Fingerprint) bool) (*tls.Conn, error) {
 	raw, err := (&net.Dialer{Timeout: 5 * time.Second}).DialContext(ctx, "tcp", n.Authority.String())
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrNoAnswer, err)
 	}
-	conn := tls.Client(raw, identity.JoinClientTLS(n.Key, accept))
+	conn := tls.Client(raw, identity.JoinClientTLS(n.Key, func(got identity.Fingerprint) error {
+		if !accept(got) {
+			return &OtherKeyError{got}
+		}
+		return nil
+	}))
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
 	if err := conn.HandshakeContext(ctx); err != nil {
@@ -87,7 +82,7 @@ func (n Newcomer) dial(ctx context.Context, accept func(identity.Fingerprint) er
 	return conn, nil
 }
 
-func (n Newcomer) ask(ctx context.Context, route, secret string, accept func(identity.Fingerprint) error) (*Answer, error) {
+func (n Newcomer) ask(ctx context.Context, route, secret string, accept func(identity.Fingerprint) bool) (*Answer, error) {
 	csr, err := identity.Request(n.Key, n.Host.Name, n.Host.Address)
 	if err != nil {
 		return nil, err

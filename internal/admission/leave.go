@@ -12,11 +12,7 @@ import (
 // learns nothing.
 func (s *Server) Leave(w http.ResponseWriter, req *http.Request) { s.answer(w, req, s.leave) }
 
-func (s *Server) leave(req *http.Request) (*Answer, error) {
-	r, h, err := read(req)
-	if err != nil {
-		return nil, malformed()
-	}
+func (s *Server) leave(ctx context.Context, r Request, h identity.RosterHost) (*Answer, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	i := slices.IndexFunc(s.list.Hosts, func(o identity.RosterHost) bool { return o.Fingerprint == h.Fingerprint })
@@ -24,7 +20,7 @@ func (s *Server) leave(req *http.Request) (*Answer, error) {
 		return &Answer{}, nil
 	}
 	name := s.list.Hosts[i].Name
-	err = s.sign(req.Context(), func(l *identity.List) (bool, error) {
+	err := s.sign(ctx, func(l *identity.List) (bool, error) {
 		if err := Remove(l, name, r.Founded); err != nil {
 			return false, &Refused{Failed, err.Error()}
 		}
@@ -41,11 +37,6 @@ func (s *Server) leave(req *http.Request) (*Answer, error) {
 // Leave takes this host off the list of the fleet that signs it. founded: the fleet's first cluster was made.
 func (n Newcomer) Leave(ctx context.Context, fleet identity.Source, founded bool) error {
 	n.founded = founded
-	_, err := n.ask(ctx, "/v1/leave", "", func(got identity.Fingerprint) error {
-		if !fleet.Signs(got) {
-			return &OtherKeyError{got}
-		}
-		return nil
-	})
+	_, err := n.ask(ctx, "/v1/leave", "", fleet.Signs)
 	return err
 }

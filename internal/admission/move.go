@@ -14,14 +14,10 @@ import (
 // new list and a certificate for that address.
 func (s *Server) Move(w http.ResponseWriter, req *http.Request) { s.answer(w, req, s.move) }
 
-func (s *Server) move(req *http.Request) (*Answer, error) {
-	r, h, err := read(req)
-	if err != nil {
-		return nil, malformed()
-	}
+func (s *Server) move(ctx context.Context, r Request, h identity.RosterHost) (*Answer, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	err = s.sign(req.Context(), func(l *identity.List) (bool, error) { return Readdress(l, h) })
+	err := s.sign(ctx, func(l *identity.List) (bool, error) { return Readdress(l, h) })
 	if err != nil {
 		return nil, err
 	}
@@ -57,12 +53,7 @@ func Readdress(l *identity.List, h identity.RosterHost) (changed bool, err error
 
 // Move tells the fleet that signs the list this host's new address, which is in n.Host.
 func (n Newcomer) Move(ctx context.Context, fleet identity.Source) (*Answer, error) {
-	return n.ask(ctx, "/v1/move", "", func(got identity.Fingerprint) error {
-		if !fleet.Signs(got) {
-			return &OtherKeyError{got}
-		}
-		return nil
-	})
+	return n.ask(ctx, "/v1/move", "", fleet.Signs)
 }
 
 // MoveAuthority does the same on the host with the authority's folder, while the authority cannot run, since its

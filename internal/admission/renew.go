@@ -1,6 +1,7 @@
 package admission
 
 import (
+	"context"
 	"errors"
 	"net/http"
 
@@ -11,11 +12,7 @@ import (
 // and key.
 func (s *Server) Renew(w http.ResponseWriter, req *http.Request) { s.answer(w, req, s.renew) }
 
-func (s *Server) renew(req *http.Request) (*Answer, error) {
-	r, h, err := read(req)
-	if err != nil {
-		return nil, malformed()
-	}
+func (s *Server) renew(ctx context.Context, r Request, h identity.RosterHost) (*Answer, error) {
 	s.mu.Lock()
 	authority, roster := s.authority, s.list.Roster()
 	s.mu.Unlock()
@@ -26,7 +23,7 @@ func (s *Server) renew(req *http.Request) (*Answer, error) {
 	if err != nil {
 		return nil, err
 	}
-	kubeconfig, err := s.issue(req.Context())
+	kubeconfig, err := s.issue(ctx)
 	if err != nil {
 		return nil, err
 	}

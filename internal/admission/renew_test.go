@@ -120,7 +120,7 @@ func TestRenewRefuses(t *testing.T) {
 		}
 	}
 	n := stranger
-	_, err := n.ask(t.Context(), "/v1/renew", "", func(identity.Fingerprint) error { return nil })
+	_, err := n.ask(t.Context(), "/v1/renew", "", func(identity.Fingerprint) bool { return true })
 	if reason(err) != NotListed {
 		t.Errorf("a stranger: %v", err)
 	}

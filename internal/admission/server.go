@@ -262,13 +262,19 @@ func each(ctx context.Context, l *identity.List, do func(ctx context.Context, ho
 // Join answers POST /v1/join, from anybody.
 func (s *Server) Join(w http.ResponseWriter, req *http.Request) { s.answer(w, req, s.join) }
 
-func (s *Server) answer(w http.ResponseWriter, req *http.Request, do func(*http.Request) (*Answer, error)) {
+func (s *Server) answer(w http.ResponseWriter, req *http.Request, do func(context.Context, Request, identity.RosterHost) (*Answer, error)) {
 	from, _ := netip.ParseAddrPort(req.RemoteAddr)
 	if !s.tries.allow(from.Addr().Unmap(), time.Now()) {
 		refuse(w, http.StatusTooManyRequests, &Refused{Busy, "too many tries from this address: wait a minute, then run the same command again"})
 		return
 	}
-	a, err := do(req)
+	var a *Answer
+	asked, h, err := read(req)
+	if err == nil {
+		a, err = do(req.Context(), asked, h)
+	} else {
+		err = &Refused{Malformed, "the authority does not understand the request: install the same version of Suffrage on both hosts"}
+	}
 	if err == nil {
 		w.Header().Set("Content-Type", "application/json")
 		_ = json.NewEncoder(w).Encode(a) // a host that went away runs the command again
@@ -293,11 +299,7 @@ func refuse(w http.ResponseWriter, status int, r *Refused) {
 }
 
 // join lets one host in. Until its code is checked or its owner has confirmed it, it is told nothing.
-func (s *Server) join(req *http.Request) (*Answer, error) {
-	r, h, err := read(req)
-	if err != nil {
-		return nil, malformed()
-	}
+func (s *Server) join(ctx context.Context, r Request, h identity.RosterHost) (*Answer, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	now := time.Now()
@@ -310,11 +312,11 @@ func (s *Server) join(req *http.Request) (*Answer, error) {
 	if off := r.Now.Sub(now).Round(time.Second); off.Abs() > maxClock {
 		return nil, &Refused{OtherClock, fmt.Sprintf("this host's clock is %s: set it (timedatectl set-ntp true), then run the same command again", aside(off))}
 	}
-	kubeconfig, err := s.access(req.Context(), r)
+	kubeconfig, err := s.access(ctx, r)
 	if err != nil {
 		return nil, err
 	}
-	err = s.sign(req.Context(), func(l *identity.List) (bool, error) {
+	err = s.sign(ctx, func(l *identity.List) (bool, error) {
 		changed, err := Add(l, h)
 		if err != nil {
 			return false, &Refused{Taken, err.Error()}
@@ -330,10 +332,6 @@ func (s *Server) join(req *http.Request) (*Answer, error) {
 	}
 	s.log.Info("a host is let in", "host", h.Name, "address", h.Address, "key", h.Fingerprint)
 	return &Answer{List: string(s.list.Text()), Authority: string(s.ca), Certificate: string(certificate), Kubeconfig: kubeconfig}, nil
-}
-
-func malformed() error {
-	return &Refused{Malformed, "the authority does not understand the request: install the same version of Suffrage on both hosts"}
 }
 
 // aside is how far a clock is off, in words.
