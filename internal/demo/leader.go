@@ -5,6 +5,8 @@ import (
 	"maps"
 	"slices"
 	"time"
+
+	"suffrage/membership/etcd"
 )
 
 const (
@@ -36,7 +38,7 @@ func (s *story) watchLeader(ctx context.Context) {
 	if s.led != nil {
 		return
 	}
-	m, err := firstLeaderMove(ctx, s.fleet)
+	m, err := readFirst(ctx, s.fleet, etcd.LeaderMoves)
 	if err != nil || m == nil {
 		return // etcd is asked again in a moment
 	}

@@ -27,6 +27,7 @@ const (
 	// A learner is given up, and nothing new is started, for this long: five
 	// minutes on real hosts, of which nobody would wait for the second swap here.
 	DefaultStallTime = 30 * time.Second
+	leaseDuration    = 15 * time.Second
 	quota            = 256 << 20 // bytes, of each member's database and of memory to be left
 )
 
@@ -47,7 +48,7 @@ func HostSettings(f *Fleet, h Host, o Options) (settings.Settings, error) {
 	if o.StallTime > 0 { // a client of the demo's has no need of it
 		s.Controller.StallTime = fitness.Duration(o.StallTime)
 	}
-	s.Controller.Lease = lease.Config{Duration: fitness.Duration(15 * time.Second), Renew: fitness.Duration(time.Second)}
+	s.Controller.Lease = lease.Config{Duration: fitness.Duration(leaseDuration), Renew: fitness.Duration(time.Second)}
 	s.Host, s.Dir, s.Data = h.Name, h.Dir, h.Path(DataDir)
 
 	s.Agent.Listen = fmt.Sprintf("%s:%d", h.Real, AgentPort)
@@ -88,11 +89,7 @@ func HostSettings(f *Fleet, h Host, o Options) (settings.Settings, error) {
 // markAllEligible makes every host eligible, as an owner would with
 // `suffrage host eligible`.
 func markAllEligible(ctx context.Context, f *Fleet) error {
-	s, err := HostSettings(f, f.Hosts[0], Options{Period: 50 * time.Millisecond})
-	if err != nil {
-		return err
-	}
-	client, err := s.Etcd.Client()
+	client, err := newEtcdClient(f)
 	if err != nil {
 		return err
 	}
@@ -112,7 +109,7 @@ func markAllEligible(ctx context.Context, f *Fleet) error {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	// The Lease of a new cluster is free from the start.
-	if err := lease.Create(ctx, leaseetcd.New(client), s.Controller.Lease.Duration); err != nil && !errors.Is(err, lease.ErrConflict) {
+	if err := lease.Create(ctx, leaseetcd.New(client), fitness.Duration(leaseDuration)); err != nil && !errors.Is(err, lease.ErrConflict) {
 		return err
 	}
 	return nil
@@ -129,18 +126,9 @@ func newEtcdClient(f *Fleet) (*clientv3.Client, error) {
 
 // lastOperation gives the newest operation that ended.
 func lastOperation(ctx context.Context, f *Fleet) (*membership.Operation, error) {
-	client, err := newEtcdClient(f)
-	if err != nil {
-		return nil, err
-	}
-	defer client.Close()
-	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
-	defer cancel()
-	ops, err := etcd.Operations(ctx, client, 1)
-	if err != nil || len(ops) == 0 {
-		return nil, err
-	}
-	return &ops[0], nil
+	return readFirst(ctx, f, func(ctx context.Context, kv clientv3.KV) ([]membership.Operation, error) {
+		return etcd.Operations(ctx, kv, 1)
+	})
 }
 
 // makeLeader hands leadership to a host's member.
@@ -163,8 +151,8 @@ func ForceLeader(ctx context.Context, s settings.Settings, host string) error {
 	return fmt.Errorf("it has no member: %s", ob.Error)
 }
 
-// firstLeaderMove gives the first leader move.
-func firstLeaderMove(ctx context.Context, f *Fleet) (*membership.LeaderMove, error) {
+// readFirst reads a list from the demo's etcd. It returns the first entry, or nil.
+func readFirst[T any](ctx context.Context, f *Fleet, read func(context.Context, clientv3.KV) ([]T, error)) (*T, error) {
 	client, err := newEtcdClient(f)
 	if err != nil {
 		return nil, err
@@ -172,9 +160,9 @@ func firstLeaderMove(ctx context.Context, f *Fleet) (*membership.LeaderMove, err
 	defer client.Close()
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
-	moves, err := etcd.LeaderMoves(ctx, client)
-	if err != nil || len(moves) == 0 {
+	all, err := read(ctx, client)
+	if err != nil || len(all) == 0 {
 		return nil, err
 	}
-	return &moves[0], nil
+	return &all[0], nil
 }

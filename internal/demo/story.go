@@ -153,25 +153,14 @@ func (s *story) listenUnits() (map[string]net.Listener, error) {
 // create makes a host's member of the cluster, as its owner would. Until every
 // agent answers it is refused and changes nothing, so it is given again.
 func (s *story) create(ctx context.Context, h Host) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, startLimit, fmt.Errorf("no cluster could be created within %v", startLimit))
-	defer cancel()
 	text := "create " + strings.Join(slices.Sorted(maps.Keys(s.fleet.InitialCluster())), ",")
-	for {
+	return s.retry(ctx, "host "+h.Name+": no cluster could be created", func(ctx context.Context) error {
 		said, err := exec.CommandContext(ctx, s.o.Program, "cluster", "create", "--config", h.Path(ConfigFile), "--confirm", text).CombinedOutput()
-		if err == nil {
-			return nil
+		if err != nil {
+			return fmt.Errorf("%w:\n%s", err, said)
 		}
-		select {
-		case c := <-s.supervisor.Died():
-			return c.Exit()
-		case <-ctx.Done():
-			if ctx.Err() == context.Canceled {
-				return ctx.Err()
-			}
-			return fmt.Errorf("demo: host %s: %w: %w:\n%s", h.Name, context.Cause(ctx), err, said)
-		case <-time.After(pollEvery):
-		}
-	}
+		return nil
+	})
 }
 
 // process starts `suffrage verb` on a host.
@@ -218,10 +207,21 @@ func (s *story) launch(ctx context.Context, h Host, verb string) (*Child, error)
 
 // mark sets the owner's marks as soon as etcd takes them.
 func (s *story) mark(ctx context.Context) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, startLimit, fmt.Errorf("etcd did not take the owner's marks within %v", startLimit))
+	log := s.fleet.Hosts[0].Path("member.log")
+	return s.retry(ctx, "etcd did not take the owner's marks", func(ctx context.Context) error {
+		if err := s.o.Mark(ctx, s.fleet); err != nil {
+			return fmt.Errorf("%w; the end of %s:\n%s", err, log, logTail(log))
+		}
+		return nil
+	})
+}
+
+// retry calls try until it succeeds, a process dies or startLimit has passed.
+func (s *story) retry(ctx context.Context, failure string, try func(context.Context) error) error {
+	ctx, cancel := context.WithTimeoutCause(ctx, startLimit, fmt.Errorf("%s within %v", failure, startLimit))
 	defer cancel()
 	for {
-		err := s.o.Mark(ctx, s.fleet)
+		err := try(ctx)
 		if err == nil {
 			return nil
 		}
@@ -232,8 +232,7 @@ func (s *story) mark(ctx context.Context) error {
 			if ctx.Err() == context.Canceled {
 				return ctx.Err()
 			}
-			return fmt.Errorf("demo: %w: %w; the end of %s:\n%s", context.Cause(ctx), err,
-				s.fleet.Hosts[0].Path("member.log"), logTail(s.fleet.Hosts[0].Path("member.log")))
+			return fmt.Errorf("demo: %w: %w", context.Cause(ctx), err)
 		case <-time.After(pollEvery):
 		}
 	}
