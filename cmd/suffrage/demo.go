@@ -160,7 +160,7 @@ func runDemo(c *cobra.Command, o demo.Options) error {
 	o.Program = program
 	o.SlowExec = []string{program, "demo", "slow-exec"}
 	demo.UseRealFleet(&o)
-	o.Hints = demoHints
+	o.Hints = func(f *demo.Fleet) string { return demoHints(program, f) }
 	o.Progress, _ = terminalOf(c.ErrOrStderr())
 	o.Width = func() int {
 		w, _, err := term.GetSize(int(os.Stderr.Fd()))
@@ -231,13 +231,8 @@ func (l *pipeWriter) Write(p []byte) (int, error) {
 	return n, err
 }
 
-func demoHints(f *demo.Fleet) string {
-	h := f.Hosts[0]
-	cfg := "--config " + h.Path(demo.ConfigFile)
-	program, err := os.Executable()
-	if err != nil {
-		program = "suffrage"
-	}
+func demoHints(program string, f *demo.Fleet) string {
+	cfg := "--config " + f.Hosts[0].Path(demo.ConfigFile)
 	return fmt.Sprintf(`         Ctrl-C stops everything. To look at the fleet from another terminal:
            %s status %s`, program, cfg)
 }

@@ -151,7 +151,7 @@ func New(o Options) (*Agent, error) {
 	a.file.load()
 	a.equip()
 	a.orders = &orders{server: o.Server, reboot: o.Reboot, program: o.Run, instance: a.instance, log: o.Log, excuse: a.excuseOrder, after: a.afterOrder}
-	newMetrics(o.Registry, a.store)
+	o.Registry.MustRegister(collector{a.store})
 	if err := a.listen(); err != nil {
 		return nil, err
 	}
@@ -306,10 +306,6 @@ func (a *Agent) ask(late time.Duration, workers ...*worker) {
 func (a *Agent) self() identity.RosterHost {
 	h, _ := a.roster.Load().ByName(a.o.Host)
 	return h
-}
-
-func addrPort(h identity.RosterHost, port uint16) netip.AddrPort {
-	return netip.AddrPortFrom(h.Address, port)
 }
 
 // peerAddresses are the mesh addresses of the other hosts.

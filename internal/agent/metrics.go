@@ -35,8 +35,6 @@ var (
 // here.
 type collector struct{ r *store }
 
-func newMetrics(reg prometheus.Registerer, r *store) { reg.MustRegister(collector{r}) }
-
 func (c collector) Describe(ch chan<- *prometheus.Desc) {
 	for _, d := range Described() {
 		ch <- d

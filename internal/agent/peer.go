@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"net/netip"
 	"sync/atomic"
 	"time"
 
@@ -86,7 +87,7 @@ type pingDialer struct {
 // dial uses the host's own mesh address. So the pings take the path of the mesh, as etcd's
 // connections do, and not a shorter one.
 func (d pingDialer) dial(ctx context.Context) (net.Conn, error) {
-	dialer := net.Dialer{LocalAddr: net.TCPAddrFromAddrPort(addrPort(d.self, 0))}
+	dialer := net.Dialer{LocalAddr: net.TCPAddrFromAddrPort(netip.AddrPortFrom(d.self.Address, 0))}
 	raw, err := dialer.DialContext(ctx, "tcp", d.host.AddrPort().String())
 	if err != nil {
 		return nil, fmt.Errorf("agent: ping host %s: %w", d.host.Name, err)

@@ -3,6 +3,7 @@ package demo
 import (
 	"errors"
 	"fmt"
+	"log/slog"
 	"net"
 	"net/netip"
 	"path/filepath"
@@ -139,9 +140,6 @@ func (f *Fleet) Host(name string) (Host, error) {
 	return Host{}, fmt.Errorf("demo: no host %q; there are %s", name, strings.Join(names, ", "))
 }
 
-// dataOf is the data directory of the host with this name.
-func (f *Fleet) dataOf(name string) string { return filepath.Join(f.Dir, name, DataDir) }
-
 // Voters are the hosts that have a vote from the start.
 func (f *Fleet) Voters() []Host {
 	var out []Host
@@ -189,12 +187,12 @@ func (f *Fleet) InitialCluster() map[string]string {
 }
 
 // relays binds all mesh addresses. On an error none is left bound.
-func (f *Fleet) relays(delays *Delays, listen func(mesh, real netip.AddrPort) (*Relay, error)) ([]*Relay, error) {
+func (f *Fleet) relays(delays *Delays, log *slog.Logger) ([]*Relay, error) {
 	var out []*Relay
 	for _, h := range f.Hosts {
 		delays.Set(h.Mesh, 0)
 		for _, p := range []uint16{AgentPort, PeerPort} {
-			r, err := listen(at(h.Mesh, p), at(h.Real, p))
+			r, err := ListenRelay(at(h.Mesh, p), at(h.Real, p), delays, log)
 			if err != nil {
 				for _, r := range out {
 					err = errors.Join(err, r.Close())

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net/netip"
 	"os"
 	"time"
 
@@ -77,9 +76,7 @@ func (o Options) run(ctx context.Context, tell *narrator) (Result, error) {
 	}
 	delays := &Delays{}
 	log := slog.New(slog.NewTextHandler(o.Progress, &slog.HandlerOptions{Level: slog.LevelWarn}))
-	relays, err := fleet.relays(delays, func(mesh, real netip.AddrPort) (*Relay, error) {
-		return ListenRelay(mesh, real, delays, log)
-	})
+	relays, err := fleet.relays(delays, log)
 	if err != nil {
 		return none, err
 	}

@@ -1,6 +1,7 @@
 package demo
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -101,20 +102,7 @@ func CheckSlowDisk(ctx context.Context, command []string) error {
 		disk.Close()
 	}
 	if err := <-served; err != nil || wait != nil {
-		return fmt.Errorf("demo: slow disk: this machine cannot hold fsyncs back: %s", firstOf(strings.TrimSpace(said.String()), err, wait))
+		return fmt.Errorf("demo: slow disk: this machine cannot hold fsyncs back: %s", cmp.Or(strings.TrimSpace(said.String()), cmp.Or(err, wait).Error()))
 	}
 	return nil
-}
-
-// firstOf is the first of them that says something.
-func firstOf(text string, errs ...error) string {
-	if text != "" {
-		return text
-	}
-	for _, err := range errs {
-		if err != nil {
-			return err.Error()
-		}
-	}
-	return "it did not say why"
 }

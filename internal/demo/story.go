@@ -8,6 +8,7 @@ import (
 	"net"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -95,7 +96,7 @@ func (s *story) result() Result {
 // start starts agents and members, marks the hosts, then starts the controllers.
 func (s *story) start(ctx context.Context) error {
 	for _, h := range s.fleet.Hosts {
-		if err := s.process(ctx, h, "agent"); err != nil {
+		if _, err := s.launch(ctx, h, "agent"); err != nil {
 			return err
 		}
 	}
@@ -120,7 +121,7 @@ func (s *story) start(ctx context.Context) error {
 	s.tell.say("%s", said)
 	for _, h := range s.fleet.Hosts {
 		if h.Controller {
-			if err := s.process(ctx, h, "controller"); err != nil {
+			if _, err := s.launch(ctx, h, "controller"); err != nil {
 				return err
 			}
 		}
@@ -163,13 +164,7 @@ func (s *story) create(ctx context.Context, h Host) error {
 	})
 }
 
-// process starts `suffrage verb` on a host.
-func (s *story) process(ctx context.Context, h Host, verb string) error {
-	_, err := s.launch(ctx, h, verb)
-	return err
-}
-
-// launch starts a process, behind SlowExec where its disk is to be slow.
+// launch starts `suffrage verb` on a host, behind SlowExec where its disk is to be slow.
 func (s *story) launch(ctx context.Context, h Host, verb string) (*Child, error) {
 	// A dozen processes that each spread over every core of this machine spend a quarter
 	// of their time on waking one another.
@@ -376,7 +371,7 @@ func (s *story) lost(ctx context.Context, c *Child) error {
 	}
 	if verb == "member" {
 		switch s.memberEnds[name]++; {
-		case host.Fenced(s.fleet.dataOf(name)) != nil:
+		case host.Fenced(filepath.Join(s.fleet.Dir, name, DataDir)) != nil:
 			// It lost its vote, and etcd ends by itself then.
 		case s.memberEnds[name] <= tries:
 			s.tell.say("the member on %s ended and is started again (its log: %s)", name, c.Log)

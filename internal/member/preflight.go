@@ -62,11 +62,9 @@ func checkDatastore(c Config, s Start) error {
 
 // CheckCertificate looks at the files of a checked configuration as a start does:
 // ca, cert and key exist, belong together and to the addresses, at this time.
-func CheckCertificate(c Config, now time.Time) error { return checkCertificate(c.filled(), now) }
-
-// checkCertificate finds what etcd would only say in its log, or only when the
-// first peer connects.
-func checkCertificate(c Config, now time.Time) error {
+// etcd would report a problem only in its log, or only when the first peer connects.
+func CheckCertificate(c Config, now time.Time) error {
+	c = c.filled()
 	if c.Cert == "" {
 		return nil
 	}

@@ -61,7 +61,7 @@ func (s Start) Run(ctx context.Context, c Config) error {
 	}
 	for _, check := range []func() error{
 		func() error { return checkDatastore(c, s) },
-		func() error { return checkCertificate(c, time.Now()) },
+		func() error { return CheckCertificate(c, time.Now()) },
 		func() error { return checkPorts(c) },
 		func() error { return makeDataDir(c.DataDir) },
 	} {
