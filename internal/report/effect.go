@@ -3,7 +3,6 @@ package report
 import (
 	"cmp"
 	"slices"
-	"strings"
 	"time"
 
 	"suffrage/fitness"
@@ -110,28 +109,25 @@ func (e *effect) compare(m *membership.Moment, d time.Duration) {
 func (p *Period) effectReport() Effect {
 	e := &p.effect
 	out := Effect{
-		Voters: []UnfitVoter{}, HeldBy: []CodeSpan{}, Leaders: []LedSpan{}, Writes: compared(&e.writes),
+		Writes:         compared(&e.writes),
 		StoodBySeconds: e.waiting.total().Seconds(), PlannedSeconds: e.acted.total().Seconds(),
 		Commit: Commit{CountedSeconds: e.counted.Seconds(), MissingSeconds: e.missing.Seconds(), LeaderOutSeconds: e.afterOut.Seconds(),
 			LoweredSeconds: e.lowered.Seconds(), RaisedSeconds: e.raised.Seconds(),
 			Led: compared(&e.led), AnyLeader: compared(&e.any), OneLost: compared(&e.lost)},
 	}
-	for _, l := range e.leads.longestFirst(func(a, b Led) int { return cmp.Or(cmp.Compare(a.From, b.From), cmp.Compare(a.To, b.To)) }) {
-		out.Leaders = append(out.Leaders, LedSpan{l, *e.leads.of[l]})
-	}
-	for _, host := range e.unfit.longestFirst(strings.Compare) {
-		v := UnfitVoter{Host: host, Unfit: *e.unfit.of[host]}
+	out.Leaders = longestFirst(&e.leads, func(a, b Led) int { return cmp.Or(cmp.Compare(a.From, b.From), cmp.Compare(a.To, b.To)) },
+		func(l Led, s Span) LedSpan { return LedSpan{l, s} })
+	out.Voters = longestFirst(&e.unfit, cmp.Compare, func(host string, unfit Span) UnfitVoter {
+		v := UnfitVoter{Host: host, Unfit: unfit}
 		if s := e.stoodBy.of[host]; s != nil {
 			v.StoodBySeconds = s.Seconds
 		}
 		if s := e.planned.of[host]; s != nil {
 			v.PlannedSeconds = s.Seconds
 		}
-		out.Voters = append(out.Voters, v)
-	}
-	for _, c := range e.heldBy.longestFirst(func(a, b membership.Code) int { return strings.Compare(string(a), string(b)) }) {
-		out.HeldBy = append(out.HeldBy, CodeSpan{Code: c, Span: *e.heldBy.of[c]})
-	}
+		return v
+	})
+	out.HeldBy = longestFirst(&e.heldBy, cmp.Compare, func(c membership.Code, s Span) CodeSpan { return CodeSpan{c, s} })
 	return out
 }
 

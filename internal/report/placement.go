@@ -73,11 +73,7 @@ func (s *destinations) hold(d *membership.Destination, from, to time.Time, after
 }
 
 func (s *destinations) report() []DestinationSpan {
-	out := []DestinationSpan{}
-	for _, key := range s.voters.longestFirst(cmp.Compare[string]) {
-		out = append(out, DestinationSpan{s.way[key], *s.voters.of[key]})
-	}
-	return out
+	return longestFirst(&s.voters, cmp.Compare, func(key string, span Span) DestinationSpan { return DestinationSpan{s.way[key], span} })
 }
 
 // placementFindings name the destinations that lasted longest, and the limits that no move would meet.

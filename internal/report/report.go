@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"math"
 	"slices"
-	"strings"
 	"time"
 
 	"suffrage/fitness"
@@ -254,37 +253,22 @@ func (p *Period) Report() Report {
 	r := Report{Version: Version, From: p.from.UTC(), To: p.to.UTC(), RecordedSeconds: p.recorded.Seconds(), UnknownSeconds: p.unknown.Seconds(),
 		Moments: p.moments, Disordered: p.disordered, Changes: p.changes, Gaps: p.longestGaps(), GapCount: p.gapCount,
 		Left:  len(p.hosts.left) + len(p.series.left),
-		Kinds: []KindSpan{}, Modes: []ModeSpan{}, Tolerance: []ToleranceSpan{}, Plans: []MoveSpan{}, Operations: []OperatedSpan{},
-		Refusals: []RefusedSpan{}, Hosts: []Host{}, Series: []Series{}, Effect: p.effectReport(), kinds: p.kinds[:],
-		Destinations: p.destinations.report(), WithBest: p.withBest.report(), Shared: []SharedSpan{}}
+		Hosts: []Host{}, Series: []Series{}, Effect: p.effectReport(), kinds: p.kinds[:],
+		Destinations: p.destinations.report(), WithBest: p.withBest.report()}
 	if p.last != nil {
 		r.mode = p.last.Mode
 	}
-	for _, k := range p.shared.longestFirst(cmp.Compare[fitness.Signal]) {
-		r.Shared = append(r.Shared, SharedSpan{k, *p.shared.of[k]})
-	}
-	for _, k := range p.spoken.longestFirst(cmp.Compare[membership.Kind]) {
-		r.Kinds = append(r.Kinds, KindSpan{k, *p.spoken.of[k]})
-	}
-	for _, k := range p.modes.longestFirst(strings.Compare) {
-		r.Modes = append(r.Modes, ModeSpan{k, *p.modes.of[k]})
-	}
-	for _, k := range p.tolerance.longestFirst(cmp.Compare[int]) {
-		r.Tolerance = append(r.Tolerance, ToleranceSpan{k, *p.tolerance.of[k]})
-	}
-	for _, k := range p.plans.longestFirst(func(a, b Move) int {
+	r.Shared = longestFirst(&p.shared, cmp.Compare, func(k fitness.Signal, s Span) SharedSpan { return SharedSpan{k, s} })
+	r.Kinds = longestFirst(&p.spoken, cmp.Compare, func(k membership.Kind, s Span) KindSpan { return KindSpan{k, s} })
+	r.Modes = longestFirst(&p.modes, cmp.Compare, func(k string, s Span) ModeSpan { return ModeSpan{k, s} })
+	r.Tolerance = longestFirst(&p.tolerance, cmp.Compare, func(k int, s Span) ToleranceSpan { return ToleranceSpan{k, s} })
+	r.Plans = longestFirst(&p.plans, func(a, b Move) int {
 		return cmp.Or(cmp.Compare(a.Out, b.Out), cmp.Compare(a.In, b.In), cmp.Compare(a.Regrade, b.Regrade), cmp.Compare(a.To, b.To))
-	}) {
-		r.Plans = append(r.Plans, MoveSpan{k, *p.plans.of[k]})
-	}
-	for _, k := range p.operations.longestFirst(func(a, b Operated) int { return cmp.Compare(a.Operation, b.Operation) }) {
-		r.Operations = append(r.Operations, OperatedSpan{k, *p.operations.of[k]})
-	}
-	for _, k := range p.refusals.longestFirst(func(a, b Refused) int {
+	}, func(k Move, s Span) MoveSpan { return MoveSpan{k, s} })
+	r.Operations = longestFirst(&p.operations, func(a, b Operated) int { return cmp.Compare(a.Operation, b.Operation) }, func(k Operated, s Span) OperatedSpan { return OperatedSpan{k, s} })
+	r.Refusals = longestFirst(&p.refusals, func(a, b Refused) int {
 		return cmp.Or(cmp.Compare(a.Code, b.Code), cmp.Compare(a.Subject, b.Subject), cmp.Compare(a.Kind, b.Kind))
-	}) {
-		r.Refusals = append(r.Refusals, RefusedSpan{k, *p.refusals.of[k]})
-	}
+	}, func(k Refused, s Span) RefusedSpan { return RefusedSpan{k, s} })
 	if s := p.refusals.rest; s != nil {
 		r.Refusals = append(r.Refusals, RefusedSpan{Refused{Code: "others"}, *s})
 	}
@@ -316,14 +300,8 @@ const maxReasons = 20
 
 func (p *Period) host(name string) Host {
 	s := p.hosts.of[name]
-	h := Host{Host: name, Mark: s.mark, Voter: statusesOf(s.voter), Standby: statusesOf(s.standby), Reasons: []ReasonSpan{}, strip: &s.strip}
-	for _, k := range s.reasons.longestFirst(strings.Compare) {
-		if len(h.Reasons) == maxReasons {
-			break
-		}
-		h.Reasons = append(h.Reasons, ReasonSpan{k, *s.reasons.of[k]})
-	}
-	return h
+	reasons := longestFirst(&s.reasons, cmp.Compare, func(k string, s Span) ReasonSpan { return ReasonSpan{k, s} })
+	return Host{Host: name, Mark: s.mark, Voter: statusesOf(s.voter), Standby: statusesOf(s.standby), Reasons: reasons[:min(len(reasons), maxReasons)], strip: &s.strip}
 }
 
 func (p *Period) seriesReport(k seriesKey) Series {

@@ -77,11 +77,15 @@ func (s *spans[K]) hold(things []K, from, to time.Time, after bool) {
 	s.was = now
 }
 
-// longestFirst gives the things, those that held longest first.
-func (s *spans[K]) longestFirst(compare func(a, b K) int) []K {
-	return slices.SortedFunc(maps.Keys(s.of), func(a, b K) int {
+// longestFirst returns a row for each thing, those that held longest first. It never returns nil.
+func longestFirst[K comparable, R any](s *spans[K], compare func(a, b K) int, row func(K, Span) R) []R {
+	rows := []R{}
+	for _, k := range slices.SortedFunc(maps.Keys(s.of), func(a, b K) int {
 		return cmp.Or(cmp.Compare(s.of[b].total, s.of[a].total), compare(a, b))
-	})
+	}) {
+		rows = append(rows, row(k, *s.of[k]))
+	}
+	return rows
 }
 
 // total is how long all of them held, counted each.
