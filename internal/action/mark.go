@@ -186,11 +186,8 @@ func refusalKey(r membership.Refusal) string {
 }
 
 // subtractRefusals returns the refusals that are not among the others.
-func subtractRefusals(some, others []membership.Refusal) (out []membership.Refusal) {
-	for _, r := range some {
-		if !slices.ContainsFunc(others, func(o membership.Refusal) bool { return o.Code == r.Code && o.Subject == r.Subject }) {
-			out = append(out, r)
-		}
-	}
-	return out
+func subtractRefusals(some, others []membership.Refusal) []membership.Refusal {
+	return slices.DeleteFunc(slices.Clone(some), func(r membership.Refusal) bool {
+		return slices.ContainsFunc(others, func(o membership.Refusal) bool { return o.Code == r.Code && o.Subject == r.Subject })
+	})
 }

@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"net/netip"
 	"os"
+	"slices"
 	"sync"
 	"time"
 
@@ -319,13 +320,8 @@ func (a *Agent) peerAddresses() map[string]netip.Addr {
 
 // others are the hosts that this one pings.
 func (a *Agent) others() []identity.RosterHost {
-	var out []identity.RosterHost
-	for _, h := range a.roster.Load().Hosts() {
-		if h.Name != a.o.Host && len(out) < MaxPeers {
-			out = append(out, h)
-		}
-	}
-	return out
+	others := slices.DeleteFunc(slices.Clone(a.roster.Load().Hosts()), func(h identity.RosterHost) bool { return h.Name == a.o.Host })
+	return others[:min(len(others), MaxPeers)]
 }
 
 // Report is the agent's report, with the samples whose sequence number is above after.

@@ -200,12 +200,10 @@ func (a *Agent) serveOrder(w http.ResponseWriter, req *http.Request) {
 		a.write(w, refused)
 		return
 	}
-	patience := time.NewTimer(answerTime)
-	defer patience.Stop()
 	select {
 	case <-j.done:
 		a.write(w, j.result)
-	case <-patience.C:
+	case <-time.After(answerTime):
 		a.write(w, host.Result{Outcome: host.UnderWay, Reason: "it goes on: give it again to wait for its end"})
 	case <-req.Context().Done():
 	}

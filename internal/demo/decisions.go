@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
@@ -109,28 +110,15 @@ func (h *held) see(d membership.Decision, now time.Time) time.Duration {
 // counts reports whether a decision says more than that the windows are not
 // full: a plan, or a refusal about anything else.
 func counts(d membership.Decision) bool {
-	switch d.Kind {
-	case membership.Planned:
-		return true
-	case membership.Refused:
-		for _, r := range d.Refusals {
-			if !r.Code.AboutWindows() {
-				return true
-			}
-		}
-	}
-	return false
+	return d.Kind == membership.Planned ||
+		d.Kind == membership.Refused && slices.ContainsFunc(d.Refusals, func(r membership.Refusal) bool { return !r.Code.AboutWindows() })
 }
 
 // allFit reports whether nothing needs doing and every host is fit, standbys
 // among them.
 func allFit(d membership.Decision, hosts int) bool {
-	for _, v := range d.Verdicts {
-		if v.Status != fitness.Fit {
-			return false
-		}
-	}
-	return d.Kind == membership.Steady && len(d.Verdicts) == hosts
+	unfit := slices.ContainsFunc(d.Verdicts, func(v fitness.Verdict) bool { return v.Status != fitness.Fit })
+	return !unfit && d.Kind == membership.Steady && len(d.Verdicts) == hosts
 }
 
 // headline is what a decision says to somebody who watches, and why: figures in that change all the

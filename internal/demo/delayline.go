@@ -6,6 +6,8 @@ import (
 	"io"
 	"slices"
 	"time"
+
+	"suffrage/internal/poll"
 )
 
 const (
@@ -68,16 +70,9 @@ func fill(line chan<- chunk, src io.Reader, delay func() time.Duration, broken <
 
 // drain writes each chunk when it is due.
 func drain(ctx context.Context, dst io.Writer, line <-chan chunk) error {
-	wait := time.NewTimer(time.Hour)
-	defer wait.Stop()
 	for c := range line {
-		if d := time.Until(c.due); d > 0 {
-			wait.Reset(d)
-			select {
-			case <-wait.C:
-			case <-ctx.Done():
-				return ctx.Err()
-			}
+		if d := time.Until(c.due); d > 0 && !poll.Sleep(ctx, d) {
+			return ctx.Err()
 		}
 		if _, err := dst.Write(c.bytes); err != nil {
 			return err

@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/netip"
 	"path/filepath"
+	"slices"
 	"strings"
 )
 
@@ -142,13 +143,7 @@ func (f *Fleet) Host(name string) (Host, error) {
 
 // Voters are the hosts that have a vote from the start.
 func (f *Fleet) Voters() []Host {
-	var out []Host
-	for _, h := range f.Hosts {
-		if h.Voter {
-			out = append(out, h)
-		}
-	}
-	return out
+	return slices.DeleteFunc(slices.Clone(f.Hosts), func(h Host) bool { return !h.Voter })
 }
 
 // begin says how many hosts there are, and how many of them have a vote from the start.

@@ -3,6 +3,7 @@ package observe
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -114,11 +115,7 @@ func (r *Report) timing(o Options, by map[string]*measured) {
 	}
 	switch {
 	case len(told) > 0:
-		for d := range told { // the shortest gives the strictest limits
-			if r.ElectionTimeout == 0 || d < r.ElectionTimeout {
-				r.ElectionTimeout = d
-			}
-		}
+		r.ElectionTimeout = slices.Min(slices.Collect(maps.Keys(told))) // the shortest gives the strictest limits
 		r.ElectionTimeoutFrom = "read"
 		if len(told) > 1 {
 			r.Troubles = append(r.Troubles, etcd.Trouble{Subject: "election timeout", What: fmt.Sprintf("the members run with %d different ones", len(told)),

@@ -181,12 +181,7 @@ func worstOf(in membership.Inputs, v fitness.Verdict, sig fitness.Signal) Worst 
 func operationsOf(l fleet.State) []membership.Operation {
 	out := []membership.Operation{}
 	open := RoundOf(l).Open()
-	for _, op := range l.Inputs.Operations {
-		if open != nil && op.ID == open.ID {
-			open = nil
-		}
-	}
-	if open != nil {
+	if open != nil && !slices.ContainsFunc(l.Inputs.Operations, func(op membership.Operation) bool { return op.ID == open.ID }) {
 		out = append(out, *open)
 	}
 	ended := slices.Clone(l.Inputs.Operations)

@@ -3,6 +3,7 @@ package report
 import (
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 	"time"
 
@@ -99,11 +100,7 @@ func decisionBlocks(kinds []kindColumn) (out []block) {
 				y += h
 			}
 		}
-		same := len(rows) == len(open)
-		for i := range rows {
-			same = same && rows[i] == open[i]
-		}
-		if same {
+		if slices.Equal(rows, open) {
 			for _, i := range at {
 				out[i].W = tenth(x(c+1) - out[i].X)
 			}

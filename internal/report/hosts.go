@@ -1,6 +1,7 @@
 package report
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"time"
@@ -75,15 +76,6 @@ func (h *hosts) sorted() []string {
 		return t
 	}
 	return slices.SortedFunc(maps.Keys(h.of), func(a, b string) int {
-		if x, y := votes(a), votes(b); x != y {
-			if x > y {
-				return -1
-			}
-			return 1
-		}
-		if a < b {
-			return -1
-		}
-		return 1
+		return cmp.Or(cmp.Compare(votes(b), votes(a)), cmp.Compare(a, b))
 	})
 }

@@ -1,10 +1,12 @@
 package report
 
 import (
+	"cmp"
 	_ "embed"
 	"fmt"
 	"html/template"
 	"io"
+	"slices"
 	"strings"
 
 	"suffrage/internal/text"
@@ -106,13 +108,8 @@ func (r Report) facts() []fact {
 		modes = append(modes, m.Mode)
 	}
 	worst := "–"
-	if n := len(r.Tolerance); n > 0 {
-		least := r.Tolerance[0]
-		for _, t := range r.Tolerance {
-			if t.Tolerance < least.Tolerance {
-				least = t
-			}
-		}
+	if len(r.Tolerance) > 0 {
+		least := slices.MinFunc(r.Tolerance, func(a, b ToleranceSpan) int { return cmp.Compare(a.Tolerance, b.Tolerance) })
 		worst = fmt.Sprint(least.Tolerance)
 	}
 	return []fact{

@@ -215,14 +215,11 @@ func (s Settings) CheckHost(roster *identity.Roster, host string) error {
 	if _, ok := roster.ByName(host); ok {
 		return nil
 	}
-	names := ""
-	for i, h := range roster.Hosts() {
-		if i > 0 {
-			names += ", "
-		}
-		names += h.Name
+	var names []string
+	for _, h := range roster.Hosts() {
+		names = append(names, h.Name)
 	}
-	return config.Invalid(fmt.Errorf("host %q is not in %s; it has: %s", host, s.RosterFile(), names))
+	return config.Invalid(fmt.Errorf("host %q is not in %s; it has: %s", host, s.RosterFile(), strings.Join(names, ", ")))
 }
 
 // CheckVirtualIP rejects a virtual IP that is a host's own address.
