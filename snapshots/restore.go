@@ -1,6 +1,7 @@
 package snapshots
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -64,9 +65,7 @@ type Restored struct {
 // interrupted restore leaves DIR.partial, which the next one refuses to touch.
 // It cannot be cancelled between verifying and the end.
 func Restore(ctx context.Context, path string, o RestoreOptions) (Restored, error) {
-	if o.Bump == 0 {
-		o.Bump = DefaultBump
-	}
+	o.Bump = cmp.Or(o.Bump, DefaultBump)
 	if err := o.check(); err != nil {
 		return Restored{}, fmt.Errorf("snapshots: restore: %w", err)
 	}
@@ -74,9 +73,7 @@ func Restore(ctx context.Context, path string, o RestoreOptions) (Restored, erro
 	if err != nil {
 		return Restored{}, err
 	}
-	if o.Token == "" {
-		o.Token = "suffrage-" + facts.SHA256[:16]
-	}
+	o.Token = cmp.Or(o.Token, "suffrage-"+facts.SHA256[:16])
 	out := Restored{Dir: o.Dir, Member: o.Name, Cluster: o.Cluster, Token: o.Token, From: facts, Revision: facts.Revision + o.Bump}
 	if err := o.restore(ctx, path, out); err != nil {
 		return Restored{}, fmt.Errorf("snapshots: restore %s to %s: %w", path, o.Dir, err)

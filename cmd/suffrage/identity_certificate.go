@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"encoding/pem"
 	"errors"
 	"fmt"
@@ -176,9 +177,7 @@ within 30 days (certificate-expiring) is only a warning.`,
   suffrage identity check --cert h4.crt --roster roster.yaml -o json`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if certPath == "" {
-				certPath = f.path("host.crt")
-			}
+			certPath = cmp.Or(certPath, f.path("host.crt"))
 			result, err := f.check(certPath)
 			if err != nil {
 				return err

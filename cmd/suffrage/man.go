@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -71,10 +72,7 @@ func localFlagUsages(c *cobra.Command) string {
 
 // longHelp is what a command says of itself.
 func longHelp(c *cobra.Command) string {
-	if c.Long != "" {
-		return c.Long
-	}
-	return c.Short + "."
+	return cmp.Or(c.Long, c.Short+".")
 }
 
 // manPages are all pages by the name of their file. They hold no date and nothing
@@ -95,9 +93,7 @@ func manPages(root *cobra.Command) map[string]string {
 			also = append(also, strings.ReplaceAll(c.Parent().CommandPath(), " ", "-")+"(1)")
 		}
 		described, status := exitStatus(longHelp(c))
-		if described == "" { // it says nothing but its exit codes
-			described = c.Short + "."
-		}
+		described = cmp.Or(described, c.Short+".") // it says nothing but its exit codes
 		pages[name+".1"] = manHead(name, "1", c.Short) + manSection("SYNOPSIS", c.UseLine()) + manSection("DESCRIPTION", described) +
 			manSection("OPTIONS", localFlagUsages(c)+"\nOf every command:\n\n"+root.PersistentFlags().FlagUsages()) +
 			manSection("EXAMPLES", c.Example) +

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -60,16 +61,12 @@ or settings, or the host is not in the roster.`,
 		Args: cobra.NoArgs,
 		RunE: withFleet(func(c *cobra.Command, f *fleet.Client, _ []string) error {
 			f.CheckSplit(c.Context())
-			if from == "" {
-				from = f.Settings.Host
-			}
+			from = cmp.Or(from, f.Settings.Host)
 			hosts := []string{from}
 			if err := f.CheckHosts(hosts); err != nil {
 				return err
 			}
-			if dir == "" {
-				dir = f.Settings.Snapshots.Dir
-			}
+			dir = cmp.Or(dir, f.Settings.Snapshots.Dir)
 			s, err := saveSnapshot(c, f, hosts[0], dir)
 			if err != nil {
 				return err
@@ -401,9 +398,7 @@ func (r restoreFlags) fromSettings(o *snapshots.RestoreOptions, s settings.Setti
 	if err != nil {
 		return err
 	}
-	if o.Name == "" {
-		o.Name = s.Host
-	}
+	o.Name = cmp.Or(o.Name, s.Host)
 	for _, name := range append([]string{o.Name}, slices.Sorted(maps.Keys(o.Cluster))...) {
 		if err := s.CheckHost(roster, name); err != nil {
 			return err

@@ -1,6 +1,7 @@
 package admission
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -39,10 +40,7 @@ func (s *Server) issue(ctx context.Context) (string, error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, 15*time.Second)
 	defer cancel()
-	validity := s.validity
-	if validity == 0 {
-		validity = identity.DefaultValidity
-	}
+	validity := cmp.Or(s.validity, identity.DefaultValidity)
 	text, err := s.kubernetes.Issue(ctx, validity)
 	if err != nil {
 		s.log.Error("a host got no access to K3s's API server", "err", err)

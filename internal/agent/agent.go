@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -129,9 +130,7 @@ func New(o Options) (*Agent, error) {
 	if o.Config.Dir == "" {
 		return nil, errors.New("agent: configuration: dir: no directory for the disk probes")
 	}
-	if o.Root == "" {
-		o.Root = "/"
-	}
+	o.Root = cmp.Or(o.Root, "/")
 	roster, err := identity.Follow(o.Roster, o.Host, o.Key)
 	if err != nil {
 		return nil, fmt.Errorf("agent: %w", err)
@@ -160,10 +159,7 @@ func New(o Options) (*Agent, error) {
 }
 
 func (a *Agent) listen() (err error) {
-	at := a.o.Config.Listen
-	if at == "" {
-		at = a.self().AddrPort().String()
-	}
+	at := cmp.Or(a.o.Config.Listen, a.self().AddrPort().String())
 	if a.api, err = net.Listen("tcp", at); err != nil {
 		return fmt.Errorf("agent: listen on %s: %w: is another agent running, and is the mesh up (agent.listen, and this host's entry in %s)?", at, err, a.o.Roster.Path())
 	}

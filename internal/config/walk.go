@@ -181,9 +181,7 @@ func fieldsOf(v reflect.Value) (fields map[string]reflect.Value, names []string)
 		if tag == "-" || !f.IsExported() {
 			continue
 		}
-		if tag == "" {
-			tag = strings.ToLower(f.Name) // as yaml does
-		}
+		tag = cmp.Or(tag, strings.ToLower(f.Name)) // as yaml does
 		fields[tag] = v.Field(i)
 		names = append(names, tag)
 	}

@@ -3,6 +3,7 @@
 package daemon
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -40,9 +41,7 @@ func RunAgent(ctx context.Context, path string, log *slog.Logger) error {
 	if err != nil {
 		return err
 	}
-	if s.Agent.Dir == "" {
-		s.Agent.Dir = filepath.Join(s.Data, "agent")
-	}
+	s.Agent.Dir = cmp.Or(s.Agent.Dir, filepath.Join(s.Data, "agent"))
 	if here, err := s.Standing(); err == nil && !here.Datastore && s.AddressLost() {
 		log.Warn("this host does not have its address, and waits for it or for a new one")
 		if err := followAddress(ctx, s, key, log, true); err != nil || ctx.Err() != nil {

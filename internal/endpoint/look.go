@@ -1,6 +1,7 @@
 package endpoint
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/url"
@@ -76,10 +77,7 @@ func (e *Endpoint) look(ctx context.Context, v *voter) sight {
 }
 
 func label(m *pb.Member) string {
-	if m.Name != "" {
-		return m.Name
-	}
-	return etcd.ID(m.ID)
+	return cmp.Or(m.Name, etcd.ID(m.ID))
 }
 
 // lookAll looks at all of them at once, and leaves none behind.

@@ -1,6 +1,7 @@
 package member
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -104,12 +105,8 @@ func (c Config) Validate() error {
 
 // filled has the advertised URLs in place.
 func (c Config) filled() Config {
-	if c.AdvertisePeer == "" {
-		c.AdvertisePeer = c.ListenPeer
-	}
-	if c.AdvertiseClient == "" {
-		c.AdvertiseClient = c.ListenClient
-	}
+	c.AdvertisePeer = cmp.Or(c.AdvertisePeer, c.ListenPeer)
+	c.AdvertiseClient = cmp.Or(c.AdvertiseClient, c.ListenClient)
 	return c
 }
 

@@ -34,9 +34,7 @@ func report(o Options, first, last etcd.Observation, by map[string]*measured, da
 	}
 	limits := fitness.DefaultLimits()
 	limits.ElectionTimeout = r.ElectionTimeout
-	if r.Error == "" {
-		r.Error = unjudged(last.Members)
-	}
+	r.Error = cmp.Or(r.Error, unjudged(last.Members))
 	list := listOf(last.Members)
 	var view membership.View
 	last.Fill(&view)

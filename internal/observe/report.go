@@ -1,6 +1,7 @@
 package observe
 
 import (
+	"cmp"
 	"time"
 
 	"suffrage/fitness"
@@ -74,10 +75,7 @@ type Member struct {
 
 // Label is the member in few words.
 func (m Member) Label() string {
-	if m.Name != "" {
-		return m.Name
-	}
-	return m.ID
+	return cmp.Or(m.Name, m.ID)
 }
 
 // RoundTrip has seconds. P99 is null below 100 samples.

@@ -1,6 +1,7 @@
 package settings
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -104,12 +105,8 @@ func (s *Settings) Complete() {
 	if e := &s.Etcd; e.CA+e.Cert+e.Key == "" && slices.ContainsFunc(e.Endpoints, secure) {
 		e.CA, e.Cert, e.Key = filepath.Join(s.Dir, "ca.crt"), filepath.Join(s.Dir, "host.crt"), s.KeyFile()
 	}
-	if s.Snapshots.Dir == "" {
-		s.Snapshots.Dir = filepath.Join(s.Data, "snapshots")
-	}
-	if s.Member.DataDir == "" {
-		s.Member.DataDir = filepath.Join(s.Data, "etcd")
-	}
+	s.Snapshots.Dir = cmp.Or(s.Snapshots.Dir, filepath.Join(s.Data, "snapshots"))
+	s.Member.DataDir = cmp.Or(s.Member.DataDir, filepath.Join(s.Data, "etcd"))
 }
 
 // completeK3s fills in the paths of K3s's own files.
@@ -117,12 +114,8 @@ func (s *Settings) completeK3s() {
 	if e := &s.Etcd; e.CA+e.Cert+e.Key == "" {
 		e.CA, e.Cert, e.Key = s.K3s.EtcdTLS()
 	}
-	if s.Agent.Dir == "" { // on the datastore's filesystem
-		s.Agent.Dir = filepath.Join(s.K3s.DataDir, "suffrage")
-	}
-	if s.Member.DataDir == "" {
-		s.Member.DataDir = s.K3s.Datastore()
-	}
+	s.Agent.Dir = cmp.Or(s.Agent.Dir, filepath.Join(s.K3s.DataDir, "suffrage")) // on the datastore's filesystem
+	s.Member.DataDir = cmp.Or(s.Member.DataDir, s.K3s.Datastore())
 	if _, err := s.HostList().LoadList(); err == nil && s.Kubernetes.Kubeconfig == "" { // suffrage init and join keep it there
 		s.Kubernetes.Kubeconfig = filepath.Join(standby.Kept(s.Data), admission.KubeconfigFile)
 		s.Kubernetes.Servers = ListedAddresses(s.HostList())
@@ -214,10 +207,7 @@ func (s Settings) RosterFile() string { return s.HostList().Path() }
 
 // RecordsDir is where the inputs of changed decisions are kept.
 func (s Settings) RecordsDir() string {
-	if s.Controller.Records != "" {
-		return s.Controller.Records
-	}
-	return filepath.Join(s.Data, "decisions")
+	return cmp.Or(s.Controller.Records, filepath.Join(s.Data, "decisions"))
 }
 
 // AuthorityDir is the folder of the fleet's authority, beside the data directory. No other process can read it.

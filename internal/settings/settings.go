@@ -228,9 +228,7 @@ func (s Settings) MemberConfig() (member.Config, error) {
 	if d := s.Distro(); !d.OwnMember {
 		return m, d.ErrNoMember
 	}
-	if m.Name == "" {
-		m.Name = s.Host
-	}
+	m.Name = cmp.Or(m.Name, s.Host)
 	for _, l := range []struct {
 		to   *string
 		port uint16

@@ -1,6 +1,7 @@
 package setup
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -230,9 +231,7 @@ func NewStandby(s settings.Settings, roster *identity.Roster) standby.Host {
 		Systemd: standby.Bus(""), Identity: founding.Identity, Now: time.Now, Synchronised: standby.Synchronised,
 		Source: standby.Source,
 	}
-	if h.Quota == 0 {
-		h.Quota = 2 << 30 // etcd's own
-	}
+	h.Quota = cmp.Or(h.Quota, 2<<30) // etcd's own
 	for _, entry := range roster.Hosts() {
 		if entry.Name == s.Host {
 			h.Entry = entry

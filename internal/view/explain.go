@@ -126,10 +126,7 @@ func (e Explanation) row(r fitness.Reading) []string {
 			room = "none"
 		}
 	}
-	peer := e.peer(r)
-	if peer == "" {
-		peer = "-"
-	}
+	peer := cmp.Or(e.peer(r), "-")
 	return []string{string(r.Signal), peer, figure, limit.Text(u), room, r.Band.String(), strconv.Itoa(r.Held), Ago(r.Since, e.At)}
 }
 

@@ -157,10 +157,7 @@ func (r OperationRecord) printSteps(w io.Writer) {
 		if s.Ended.IsZero() && r.Open {
 			time += " so far"
 		}
-		note := s.Note
-		if note == "" {
-			note = "-"
-		}
+		note := cmp.Or(s.Note, "-")
 		rows = append(rows, []string{s.Name, time, note})
 	}
 	Table(w, rows)
@@ -177,9 +174,7 @@ func (r OperationRecord) printFigures(w io.Writer) {
 		if d.Limit != nil {
 			limit = d.Limit.Text(d.Unit)
 		}
-		if peer == "" {
-			peer = "-"
-		}
+		peer = cmp.Or(peer, "-")
 		rows = append(rows, []string{d.Name, peer, d.Value.Text(d.Unit), limit})
 	}
 	Table(w, rows)

@@ -1,6 +1,7 @@
 package view
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"maps"
@@ -23,9 +24,7 @@ func PrintSnapshots(w io.Writer, dir string, files []snapshots.File) {
 	rows := [][]string{{"TIME (UTC)", "AGE", "HOST", "REVISION", "SIZE", "CHECKED", "FILE"}}
 	for _, f := range files {
 		host, rev := f.Host, strconv.FormatInt(f.Revision, 10)
-		if host == "" {
-			host = "-"
-		}
+		host = cmp.Or(host, "-")
 		if f.Revision == 0 {
 			rev = "-"
 		}
@@ -54,10 +53,7 @@ type Verified struct {
 // PrintVerified writes the facts of an intact snapshot.
 func PrintVerified(w io.Writer, v Verified) {
 	f := v.Facts
-	version := f.StorageVersion
-	if version == "" {
-		version = "not told (etcd before 3.6)"
-	}
+	version := cmp.Or(f.StorageVersion, "not told (etcd before 3.6)")
 	fmt.Fprintf(w, "ok: %s is intact\n", v.Path)
 	Table(w, [][]string{
 		{"  size", fmt.Sprintf("%s (%d bytes)", Bytes(f.Size), f.Size)},
