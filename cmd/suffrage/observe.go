@@ -123,7 +123,8 @@ func (f *observeFlags) run(c *cobra.Command) error {
 	if o.User, o.Password, err = readLogin(c, o.User); err != nil {
 		return err
 	}
-	progress := newProgress(c.ErrOrStderr())
+	w, terminal := terminalOf(c.ErrOrStderr())
+	progress := &progress{w: w, terminal: terminal, last: -time.Hour}
 	o.Progress = progress.say
 	r, err := observe.Run(c.Context(), o)
 	progress.end()
@@ -151,11 +152,6 @@ type progress struct {
 	terminal bool
 	last     time.Duration
 	said     bool
-}
-
-func newProgress(w io.Writer) *progress {
-	w, terminal := terminalOf(w)
-	return &progress{w: w, terminal: terminal, last: -time.Hour}
 }
 
 func (p *progress) say(elapsed time.Duration, members, responding int) {

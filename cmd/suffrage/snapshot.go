@@ -97,7 +97,8 @@ func saveSnapshot(c *cobra.Command, f *fleet.Client, from, dir string) (snapshot
 	if ob.Error != "" {
 		fmt.Fprintln(c.ErrOrStderr(), view.Wrap("note: there is no quorum ("+ob.Error+"); this is what "+from+" has, and newer writes may be elsewhere", ""))
 	}
-	p := newTransfer(c.ErrOrStderr())
+	w, terminal := terminalOf(c.ErrOrStderr())
+	p := &transfer{w: w, terminal: terminal}
 	s, err := snapshots.Save(c.Context(), src, dir, p.say)
 	p.end()
 	if call := (*etcd.CallError)(nil); errors.As(err, &call) && c.Context().Err() == nil {
@@ -112,11 +113,6 @@ type transfer struct {
 	w        io.Writer
 	terminal bool
 	last     time.Duration
-}
-
-func newTransfer(w io.Writer) *transfer {
-	w, terminal := terminalOf(w)
-	return &transfer{w: w, terminal: terminal}
 }
 
 func (t *transfer) say(p snapshots.Progress) {

@@ -8,7 +8,8 @@ import (
 	"suffrage/internal/config"
 )
 
-// Config is the section "endpoint" of the settings file.
+// Config is the section "endpoint" of the settings file. It is empty by default, because only the
+// owner may open a port that leads into etcd.
 type Config struct {
 	// Listen is where clients of this host find the datastore, such as
 	// 127.0.0.1:2379. It has to be a loopback address, and nothing else may have
@@ -19,10 +20,6 @@ type Config struct {
 	// 127.0.0.1:16443. K3s itself uses 127.0.0.1:6444. Empty: nowhere.
 	Kubernetes string `yaml:"kubernetes"`
 }
-
-// DefaultConfig has no endpoint: a port that leads into etcd is opened where
-// somebody asks for it.
-func DefaultConfig() Config { return Config{} }
 
 // Validate gives a config.Problem per key.
 func (c Config) Validate() error {

@@ -6,6 +6,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -139,7 +140,7 @@ func (f Founder) PlanCreate(ctx context.Context, initial map[string]string) (Pla
 	if err := errors.Join(p.identify(), snapshots.Room(f.Datastore, 0)); err != nil {
 		return Plan{}, err
 	}
-	p.Confirm = "create " + names(initial)
+	p.Confirm = "create " + strings.Join(slices.Sorted(maps.Keys(initial)), ",")
 	if len(p.Silent) > 0 {
 		p.Confirm += "; no etcd on " + strings.Join(p.Silent, ",")
 	}

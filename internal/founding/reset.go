@@ -4,9 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"path/filepath"
-	"slices"
 	"strings"
 
 	"suffrage/membership"
@@ -169,8 +167,4 @@ func (f Founder) Reset(ctx context.Context, p Plan, o ResetOptions, step func(st
 		p.Revision = made.Revision
 		return err
 	})
-}
-
-func names(initial map[string]string) string {
-	return strings.Join(slices.Sorted(maps.Keys(initial)), ",")
 }

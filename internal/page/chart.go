@@ -10,9 +10,8 @@ import (
 
 // The picture of a window, in its own units: one bar for each of 100 samples.
 const (
-	chartWidth = 300
-	chartFoot  = 80 // where zero is
-	chartHead  = 10 // where the top of the scale is
+	chartFoot = 80 // where zero is
+	chartHead = 10 // where the top of the scale is
 )
 
 // Chart is a window as it is drawn: paths in a box of 300 by 84.

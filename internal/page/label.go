@@ -52,8 +52,8 @@ func (d *drawing) links(links []Link) {
 		return cmp.Or(lastFalse(a.Band == fitness.Over, b.Band == fitness.Over), lastFalse(a.Voters, b.Voters))
 	})
 	for _, l := range order {
-		if !d.label(l, markOfBand(l.Band)+l.Text(), l.P99 != nil) && l.Band == fitness.Over {
-			d.label(l, "✕", true)
+		if (l.P99 == nil || !d.label(l, markOfBand(l.Band)+l.Text())) && l.Band == fitness.Over {
+			d.label(l, "✕")
 		}
 	}
 	for _, l := range d.Lines {
@@ -76,10 +76,7 @@ func lastFalse(a, b bool) int {
 // label puts one on its line where it covers nothing. As figures change it is not to jump
 // about: it takes up what the longest one does. The mark of a link that is past its limit
 // is there in any case.
-func (d *drawing) label(l *Line, text string, known bool) bool {
-	if !known {
-		return false
-	}
+func (d *drawing) label(l *Line, text string) bool {
 	const longest = "✕ 22.2 ms"
 	room := longest
 	switch {

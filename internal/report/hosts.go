@@ -39,9 +39,6 @@ func (h *hosts) hold(p *Period, m *membership.Moment, from, to time.Time, after 
 		s := h.of[mh.Host]
 		if s == nil {
 			if len(h.of) >= maxHosts {
-				if h.left == nil {
-					h.left = map[string]bool{}
-				}
 				if len(h.left) < maxHosts {
 					h.left[mh.Host] = true
 				}

@@ -38,7 +38,7 @@ func (r Report) HTML(w io.Writer, links ...Link) error {
 		Decisions: decisionBlocks(r.kinds), DecisionHeight: decisionHeight,
 		Kinds: r.kindTable(), Plans: r.planTable(), Operations: r.operationTable(), Refusals: r.refusalTable(), Hosts: r.hostTable(),
 		Figures: r.seriesTable(maxSeries), Unfit: r.unfitTable(), Held: r.heldTable(), Commit: r.commitTable(), Gaps: r.gapTable(),
-		PlotHeight: plotHeight, Right: chartWidth - right}
+		Right: chartWidth - right}
 	for i, h := range r.Hosts {
 		y := float64(i * (stripHeight + 14))
 		v.Strips = append(v.Strips, strip{h.Host, y, y + stripHeight - 4, stripBlocks(h.strip, y)})
@@ -73,7 +73,7 @@ type pageView struct {
 	StripsHeight          int
 	Charts                []chart
 	More                  int
-	PlotHeight, Right     int
+	Right                 int
 
 	Kinds, Plans, Operations, Refusals, Hosts, Figures, Unfit, Held, Commit, Gaps table
 }

@@ -43,7 +43,7 @@ type Period struct {
 
 // New is an empty period. to is after from.
 func New(from, to time.Time) *Period {
-	return &Period{from: from, to: to, known: from, series: newSeries(), hosts: hosts{of: map[string]*hostSum{}}}
+	return &Period{from: from, to: to, known: from, series: newSeries(), hosts: hosts{of: map[string]*hostSum{}, left: map[string]bool{}}}
 }
 
 // Add takes in the next moment and keeps it for a while. One from before the last is left out and counted.

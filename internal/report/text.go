@@ -22,19 +22,16 @@ func (r Report) Text(w io.Writer) error {
 	if r.Left > 0 {
 		fmt.Fprintf(&b, "left out: %d hosts and series, since a report has room for %d and %d\n", r.Left, maxHosts, maxSeries)
 	}
-	section := func(title string, head []string, rows [][]string) {
-		if len(rows) == 0 {
-			return
-		}
-		fmt.Fprintf(&b, "\n%s\n", title)
-		t := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
-		for _, row := range append([][]string{head}, rows...) {
-			fmt.Fprintf(t, "  %s\n", strings.Join(row, "\t"))
-		}
-		t.Flush()
-	}
 	for _, t := range r.tables() {
-		section(strings.ToUpper(t.Title), t.Head, t.Rows)
+		if len(t.Rows) == 0 {
+			continue
+		}
+		fmt.Fprintf(&b, "\n%s\n", strings.ToUpper(t.Title))
+		columns := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
+		for _, row := range append([][]string{t.Head}, t.Rows...) {
+			fmt.Fprintf(columns, "  %s\n", strings.Join(row, "\t"))
+		}
+		columns.Flush()
 	}
 	b.WriteString("\n" + strings.Join(r.findings(), "\n") + "\n")
 	_, err := io.WriteString(w, b.String())

@@ -179,7 +179,6 @@ func Default() Settings {
 		},
 		Kubernetes: apiserver.DefaultConfig(),
 		Snapshots:  snapshots.DefaultConfig(),
-		Endpoint:   endpoint.DefaultConfig(),
 		Address:    hold.DefaultConfig(),
 	}
 }

@@ -19,6 +19,7 @@ import (
 
 	"suffrage/deploy"
 	"suffrage/internal/config"
+	"suffrage/internal/distro"
 	"suffrage/internal/durable"
 	"suffrage/internal/fleet"
 	"suffrage/internal/identity"
@@ -297,7 +298,7 @@ func (e *installer) startServices(ctx context.Context, units ...string) error {
 	}
 	all := append([]string{"suffrage-agent.service", "suffrage-controller.service"}, units...)
 	if h.Founder && host.Fenced(e.s.Data) == nil { // its vote may have moved away since
-		all = append(all, "suffrage-member.service")
+		all = append(all, distro.Etcd.ServerUnit)
 	}
 	return systemctl(ctx, append([]string{"start"}, all...)...)
 }
