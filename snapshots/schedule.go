@@ -39,31 +39,28 @@ func DefaultConfig() Config {
 
 // Validate gives every problem with its key.
 func (c Config) Validate() error {
-	var errs []error
-	bad := func(key, found, allowed string) {
-		errs = append(errs, config.Problem{Key: key, Found: found, Allowed: allowed})
-	}
+	var errs config.Problems
 	if c.Dir != "" && !filepath.IsAbs(c.Dir) {
-		bad("dir", strconv.Quote(c.Dir), "an absolute path")
+		errs.Add("dir", strconv.Quote(c.Dir), "an absolute path")
 	}
 	if len(c.At) > 24 {
-		bad("at", fmt.Sprintf("%d times", len(c.At)), "at most 24")
+		errs.Add("at", fmt.Sprintf("%d times", len(c.At)), "at most 24")
 	}
 	seen := map[time.Duration]bool{}
 	for i, s := range c.At {
 		t, err := timeOfDay(s)
 		if err != nil {
-			bad(fmt.Sprintf("at[%d]", i), strconv.Quote(s), `a time of day in UTC, "00:00" to "23:59"`)
+			errs.Add(fmt.Sprintf("at[%d]", i), strconv.Quote(s), `a time of day in UTC, "00:00" to "23:59"`)
 		} else if seen[t] {
-			bad(fmt.Sprintf("at[%d]", i), strconv.Quote(s), "each time once")
+			errs.Add(fmt.Sprintf("at[%d]", i), strconv.Quote(s), "each time once")
 		}
 		seen[t] = true
 	}
 	if most := c.Schedule().gap() / 2; c.Jitter < 0 || c.Jitter.Std() > most {
-		bad("jitter", c.Jitter.String(), fmt.Sprintf("0s to %v, half of the shortest time between two snapshots", most))
+		errs.Add("jitter", c.Jitter.String(), fmt.Sprintf("0s to %v, half of the shortest time between two snapshots", most))
 	}
 	if c.Keep < 1 || c.Keep > 1000 {
-		bad("keep", strconv.Itoa(c.Keep), "1 to 1000")
+		errs.Add("keep", strconv.Itoa(c.Keep), "1 to 1000")
 	}
 	return errors.Join(errs...)
 }

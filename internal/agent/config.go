@@ -78,42 +78,39 @@ const (
 
 // Validate gives one config.Problem for each wrong key.
 func (c Config) Validate() error {
-	var errs []error
-	bad := func(key, found, allowed string) {
-		errs = append(errs, config.Problem{Key: key, Found: found, Allowed: allowed})
-	}
+	var errs config.Problems
 	if c.Listen != "" {
 		if _, err := netip.ParseAddrPort(c.Listen); err != nil {
-			bad("listen", strconv.Quote(c.Listen), "an IP address and a port, such as 100.64.0.1:7400, or nothing for the roster's")
+			errs.Add("listen", strconv.Quote(c.Listen), "an IP address and a port, such as 100.64.0.1:7400, or nothing for the roster's")
 		}
 	}
 	if _, port, err := net.SplitHostPort(c.Metrics); err != nil || port == "" {
-		bad("metrics", strconv.Quote(c.Metrics), "an address and a port, such as 127.0.0.1:7401")
+		errs.Add("metrics", strconv.Quote(c.Metrics), "an address and a port, such as 127.0.0.1:7401")
 	}
 	if p := c.Period.Std(); p < minPeriod || p > maxPeriod {
-		bad("period", p.String(), fmt.Sprintf("%v to %v", minPeriod, maxPeriod))
+		errs.Add("period", p.String(), fmt.Sprintf("%v to %v", minPeriod, maxPeriod))
 	} else if t := c.PingTimeout.Std(); t < minPeriod || t > maxPeriod || t > 20*p {
 		// A Pinger can have far more than 20 pings under way.
-		bad("ping_timeout", t.String(), fmt.Sprintf("%v to %v: at most 20 times agent.period (%v)", minPeriod, min(maxPeriod, 20*p), p))
+		errs.Add("ping_timeout", t.String(), fmt.Sprintf("%v to %v: at most 20 times agent.period (%v)", minPeriod, min(maxPeriod, 20*p), p))
 	}
 	if c.Dir != "" && !filepath.IsAbs(c.Dir) {
-		bad("dir", strconv.Quote(c.Dir), "an absolute path on the datastore's filesystem")
+		errs.Add("dir", strconv.Quote(c.Dir), "an absolute path on the datastore's filesystem")
 	}
 	if u, err := url.Parse(c.MemberMetrics); err != nil || u.Scheme != "http" || u.Host == "" {
-		bad("member_metrics", strconv.Quote(c.MemberMetrics), "a URL such as http://127.0.0.1:2381/metrics")
+		errs.Add("member_metrics", strconv.Quote(c.MemberMetrics), "a URL such as http://127.0.0.1:2381/metrics")
 	}
 	if !printable(c.Zone, maxZone) {
-		bad("zone", fmt.Sprintf("%.80q", c.Zone), fmt.Sprintf("up to %d printable ASCII characters", maxZone))
+		errs.Add("zone", fmt.Sprintf("%.80q", c.Zone), fmt.Sprintf("up to %d printable ASCII characters", maxZone))
 	}
 	if !filepath.IsAbs(c.TailscaleSocket) {
-		bad("tailscale_socket", strconv.Quote(c.TailscaleSocket), "an absolute path")
+		errs.Add("tailscale_socket", strconv.Quote(c.TailscaleSocket), "an absolute path")
 	}
 	if c.Unit != "" && !host.SystemdUnit.MatchString(c.Unit) && (!filepath.IsAbs(c.Unit) || len(c.Unit) > maxSocket) {
-		bad("unit", fmt.Sprintf("%.300q", c.Unit), fmt.Sprintf("nothing, a systemd service such as suffrage-member.service, or a unix socket's absolute path of at most %d bytes", maxSocket))
+		errs.Add("unit", fmt.Sprintf("%.300q", c.Unit), fmt.Sprintf("nothing, a systemd service such as suffrage-member.service, or a unix socket's absolute path of at most %d bytes", maxSocket))
 	}
 	if c.Fleetlock != "" {
 		if _, err := fleetlock.Address(c.Fleetlock); err != nil {
-			bad("fleetlock", strconv.Quote(c.Fleetlock), "nothing, or "+err.Error())
+			errs.Add("fleetlock", strconv.Quote(c.Fleetlock), "nothing, or "+err.Error())
 		}
 	}
 	return errors.Join(errs...)

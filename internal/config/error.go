@@ -51,6 +51,12 @@ func (p Problem) Error() string {
 // import this one (it reads files) give an error of their own the same method.
 func (p Problem) Problem() (key, found, allowed string) { return p.Key, p.Found, p.Allowed }
 
+// Problems collects what a Validate method finds. Pass them to errors.Join.
+type Problems []error
+
+// Add appends a Problem.
+func (p *Problems) Add(key, found, allowed string) { *p = append(*p, Problem{key, found, allowed}) }
+
 type keyed interface {
 	error
 	Problem() (key, found, allowed string)

@@ -68,15 +68,12 @@ const maxElection = 50 * time.Second
 
 // Validate gives every problem with its key. It reads no file.
 func (c Config) Validate() error {
-	var errs []error
-	bad := func(key, found, allowed string) {
-		errs = append(errs, config.Problem{Key: key, Found: found, Allowed: allowed})
-	}
+	var errs config.Problems
 	if c.Name == "" || strings.ContainsAny(c.Name, ",= \t\n") {
-		bad("name", fmt.Sprintf("%q", c.Name), "the host's name")
+		errs.Add("name", fmt.Sprintf("%q", c.Name), "the host's name")
 	}
 	if !filepath.IsAbs(c.DataDir) {
-		bad("data_dir", fmt.Sprintf("%q", c.DataDir), "an absolute path")
+		errs.Add("data_dir", fmt.Sprintf("%q", c.DataDir), "an absolute path")
 	}
 	c = c.filled()
 	scheme := "http"
@@ -85,20 +82,20 @@ func (c Config) Validate() error {
 	}
 	for _, u := range c.urls() {
 		if why := badURL(u.value, u.scheme(scheme), u.bound); why != "" {
-			bad(u.key, fmt.Sprintf("%q", u.value), why)
+			errs.Add(u.key, fmt.Sprintf("%q", u.value), why)
 		}
 	}
 	if n := btoi(c.CA != "") + btoi(c.Cert != "") + btoi(c.Key != ""); n != 0 && n != 3 {
-		bad("cert", fmt.Sprintf("%d of ca, cert and key", n), "all three, or none for no TLS")
+		errs.Add("cert", fmt.Sprintf("%d of ca, cert and key", n), "all three, or none for no TLS")
 	}
 	h, e := c.Heartbeat.Std(), c.ElectionTimeout.Std()
 	if h < time.Millisecond || h > 10*time.Second {
-		bad("heartbeat", h.String(), "1ms to 10s; 100ms unless the round trip to the slowest voter is longer")
+		errs.Add("heartbeat", h.String(), "1ms to 10s; 100ms unless the round trip to the slowest voter is longer")
 	} else if e < 5*h || e > maxElection {
-		bad("election_timeout", e.String(), fmt.Sprintf("%v (5 heartbeats) to %v", 5*h, maxElection))
+		errs.Add("election_timeout", e.String(), fmt.Sprintf("%v (5 heartbeats) to %v", 5*h, maxElection))
 	}
 	if c.Quota < 0 || c.Quota > 100<<30 {
-		bad("quota", fmt.Sprintf("%d", c.Quota), "0 (etcd's 2 GiB) to 107374182400 bytes")
+		errs.Add("quota", fmt.Sprintf("%d", c.Quota), "0 (etcd's 2 GiB) to 107374182400 bytes")
 	}
 	return errors.Join(errs...)
 }

@@ -47,39 +47,36 @@ const minHeadroom = 256 << 20
 
 // validate checks the timing inequalities, each message naming both settings.
 func (c Controller) validate(period, election fitness.Duration) error {
-	var errs []error
-	bad := func(key, found, allowed string) {
-		errs = append(errs, config.Problem{Key: key, Found: found, Allowed: allowed})
-	}
+	var errs config.Problems
 	if !slices.Contains(membership.Modes, c.Mode) {
-		bad("mode", strconv.Quote(c.Mode), strings.Join(membership.Modes, ", "))
+		errs.Add("mode", strconv.Quote(c.Mode), strings.Join(membership.Modes, ", "))
 	}
 	if !membership.KeepsTarget(c.Target) {
-		bad("target", strconv.Itoa(c.Target), membership.Targets+": an even number of voters tolerates no more failures than one fewer")
+		errs.Add("target", strconv.Itoa(c.Target), membership.Targets+": an even number of voters tolerates no more failures than one fewer")
 	}
 	if c.Maximum <= c.Target {
-		bad("maximum", strconv.Itoa(c.Maximum), fmt.Sprintf("more than controller.target (%d), since a swap passes through target+1", c.Target))
+		errs.Add("maximum", strconv.Itoa(c.Maximum), fmt.Sprintf("more than controller.target (%d), since a swap passes through target+1", c.Target))
 	}
 	if c.Maximum > fitness.MaxVoters {
-		bad("maximum", strconv.Itoa(c.Maximum), fmt.Sprintf("at most %d", fitness.MaxVoters))
+		errs.Add("maximum", strconv.Itoa(c.Maximum), fmt.Sprintf("at most %d", fitness.MaxVoters))
 	}
 	if r := c.Round; r < period || r > 20*period || r.Std() < 50*time.Millisecond {
-		bad("round", r.String(), fmt.Sprintf("between agent.period (%s) and 20 of them, at least 50ms", period))
+		errs.Add("round", r.String(), fmt.Sprintf("between agent.period (%s) and 20 of them, at least 50ms", period))
 	}
 	if c.HostTimeout.Std() < 100*time.Millisecond || c.HostTimeout.Std() > time.Minute {
-		bad("host_timeout", c.HostTimeout.String(), "100ms to 1m")
+		errs.Add("host_timeout", c.HostTimeout.String(), "100ms to 1m")
 	}
 	if c.SessionTTL <= 0 {
-		bad("session_ttl", c.SessionTTL.String(), "more than 0")
+		errs.Add("session_ttl", c.SessionTTL.String(), "more than 0")
 	}
 	if c.StallTime <= 0 {
-		bad("stall_time", c.StallTime.String(), "more than 0; K3s uses 5m")
+		errs.Add("stall_time", c.StallTime.String(), "more than 0; K3s uses 5m")
 	}
 	if h := c.RegradeHeadroom; h != 0 && h < minHeadroom {
-		bad("regrade_headroom", strconv.FormatInt(h, 10), fmt.Sprintf("0 for no regrades, or at least %d bytes. A server steps up only with this much more free memory than the limit at which it steps down", minHeadroom))
+		errs.Add("regrade_headroom", strconv.FormatInt(h, 10), fmt.Sprintf("0 for no regrades, or at least %d bytes. A server steps up only with this much more free memory than the limit at which it steps down", minHeadroom))
 	}
 	if c.LeaseStore != LeaseInEtcd && c.LeaseStore != LeaseInKubernetes {
-		bad("lease_store", strconv.Quote(c.LeaseStore), LeaseInEtcd+" or "+LeaseInKubernetes)
+		errs.Add("lease_store", strconv.Quote(c.LeaseStore), LeaseInEtcd+" or "+LeaseInKubernetes)
 	}
 	c.Lease.ElectionTimeout = election
 	errs = append(errs, config.Under("lease", c.Lease.Validate()), config.Under("page", c.Page.Validate()))
@@ -89,14 +86,14 @@ func (c Controller) validate(period, election fitness.Duration) error {
 		d   fitness.Duration
 	}{{"limits.election_timeout", l.ElectionTimeout}, {"limits.wal_fsync", l.WALFsync}, {"limits.backend_commit", l.BackendCommit}} {
 		if d.d.Std() < time.Millisecond || d.d.Std() > time.Minute {
-			bad(d.key, d.d.String(), "1ms to 1m")
+			errs.Add(d.key, d.d.String(), "1ms to 1m")
 		}
 	}
 	if l.StorageQuota < 0 {
-		bad("limits.storage_quota", strconv.FormatInt(l.StorageQuota, 10), "0 or more, in bytes")
+		errs.Add("limits.storage_quota", strconv.FormatInt(l.StorageQuota, 10), "0 or more, in bytes")
 	}
 	if l.MemoryUsedMax <= 0 || l.MemoryUsedMax > 1 {
-		bad("limits.memory_used_max", strconv.FormatFloat(l.MemoryUsedMax, 'g', -1, 64), "a share above 0, up to 1")
+		errs.Add("limits.memory_used_max", strconv.FormatFloat(l.MemoryUsedMax, 'g', -1, 64), "a share above 0, up to 1")
 	}
 	return errors.Join(errs...)
 }
@@ -114,23 +111,20 @@ func (s Settings) validateFlavour() error {
 		}
 		return nil
 	}
-	var errs []error
-	bad := func(key, found, allowed string) {
-		errs = append(errs, config.Problem{Key: key, Found: found, Allowed: allowed})
-	}
+	var errs config.Problems
 	for _, p := range []struct{ key, path string }{{"data_dir", s.K3s.DataDir}, {"config_dir", s.K3s.ConfigDir}} {
 		if !filepath.IsAbs(p.path) {
-			bad("k3s."+p.key, strconv.Quote(p.path), "an absolute path")
+			errs.Add("k3s."+p.key, strconv.Quote(p.path), "an absolute path")
 		}
 	}
 	if u := s.K3s.AgentUnit; u != "" && !filepath.IsAbs(u) && !host.SystemdUnit.MatchString(u) {
-		bad("k3s.agent_unit", strconv.Quote(u), "the name of a service of systemd, such as k3s-agent.service")
+		errs.Add("k3s.agent_unit", strconv.Quote(u), "the name of a service of systemd, such as k3s-agent.service")
 	}
 	if s.Controller.LeaseStore != LeaseInKubernetes {
-		bad("controller.lease_store", s.Controller.LeaseStore, LeaseInKubernetes+" with flavour "+s.Flavour+", whose removals are asked for on Nodes")
+		errs.Add("controller.lease_store", s.Controller.LeaseStore, LeaseInKubernetes+" with flavour "+s.Flavour+", whose removals are asked for on Nodes")
 	}
 	if s.Endpoint.Listen != "" {
-		bad("endpoint.listen", s.Endpoint.Listen, "none with flavour "+s.Flavour+", whose servers use the etcd within them")
+		errs.Add("endpoint.listen", s.Endpoint.Listen, "none with flavour "+s.Flavour+", whose servers use the etcd within them")
 	}
 	return errors.Join(errs...)
 }
