@@ -171,10 +171,6 @@ type orderState struct {
 
 // serveLast answers GET /v1/order.
 func (a *Agent) serveLast(w http.ResponseWriter, req *http.Request) {
-	if _, err := identity.PeerName(*req.TLS, a.roster.Load()); err != nil {
-		http.Error(w, err.Error(), http.StatusForbidden)
-		return
-	}
 	a.write(w, orderState{a.orders.last()})
 }
 

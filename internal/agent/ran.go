@@ -6,16 +6,11 @@ import (
 	"net/http"
 	"net/url"
 
-	"suffrage/internal/identity"
 	"suffrage/membership"
 )
 
 // serveRan answers GET /v1/ran?program=NAME.
 func (a *Agent) serveRan(w http.ResponseWriter, req *http.Request) {
-	if _, err := identity.PeerName(*req.TLS, a.roster.Load()); err != nil {
-		http.Error(w, err.Error(), http.StatusForbidden)
-		return
-	}
 	if a.o.Ran == nil {
 		http.Error(w, "this agent runs no programs of its owner", http.StatusNotImplemented)
 		return

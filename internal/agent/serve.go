@@ -27,11 +27,11 @@ const maxHeader = 16 << 10
 // serveAPI serves the API and answers pings until the context ends.
 func (a *Agent) serveAPI(ctx context.Context) error {
 	mux := http.NewServeMux()
-	mux.HandleFunc("GET /v1/report", a.serveReport)
-	mux.HandleFunc("GET /v1/order", a.serveLast)
+	mux.HandleFunc("GET /v1/report", a.requireHost(a.serveReport))
+	mux.HandleFunc("GET /v1/order", a.requireHost(a.serveLast))
 	mux.HandleFunc("POST /v1/order", a.serveOrder)
-	mux.HandleFunc("GET /v1/standing", a.serveStanding)
-	mux.HandleFunc("GET /v1/ran", a.serveRan)
+	mux.HandleFunc("GET /v1/standing", a.requireHost(a.serveStanding))
+	mux.HandleFunc("GET /v1/ran", a.requireHost(a.serveRan))
 	mux.HandleFunc("GET /v1/list", a.serveList)
 	mux.HandleFunc("POST /v1/list", a.serveNewList)
 	srv := &http.Server{
@@ -59,13 +59,19 @@ func (a *Agent) serveAPI(ctx context.Context) error {
 	return serve.HTTP(ctx, "agent", srv, &limitListener{Listener: a.api, roster: a.roster.Load, log: srv.ErrorLog, open: map[netip.Addr]int{}})
 }
 
-// serveReport answers GET /v1/report?after=N&unknown=ignored&record=1. The connection may be older
-// than the roster, so the peer is looked up again.
-func (a *Agent) serveReport(w http.ResponseWriter, req *http.Request) {
-	if _, err := identity.PeerName(*req.TLS, a.roster.Load()); err != nil {
-		http.Error(w, err.Error(), http.StatusForbidden)
-		return
+// requireHost refuses a peer that is not in the roster. The connection may be older than the roster.
+func (a *Agent) requireHost(next http.HandlerFunc) http.HandlerFunc {
+	return func(w http.ResponseWriter, req *http.Request) {
+		if _, err := identity.PeerName(*req.TLS, a.roster.Load()); err != nil {
+			http.Error(w, err.Error(), http.StatusForbidden)
+			return
+		}
+		next(w, req)
 	}
+}
+
+// serveReport answers GET /v1/report?after=N&unknown=ignored&record=1.
+func (a *Agent) serveReport(w http.ResponseWriter, req *http.Request) {
 	var after uint64
 	q := req.URL.Query()
 	if s := q.Get("after"); s != "" {

@@ -5,17 +5,12 @@ import (
 	"fmt"
 	"net/http"
 
-	"suffrage/internal/identity"
 	"suffrage/membership/host"
 )
 
 // serveStanding answers GET /v1/standing. It reads the files now, because the last round may be
 // out of date.
 func (a *Agent) serveStanding(w http.ResponseWriter, req *http.Request) {
-	if _, err := identity.PeerName(*req.TLS, a.roster.Load()); err != nil {
-		http.Error(w, err.Error(), http.StatusForbidden)
-		return
-	}
 	if a.o.Standing == nil {
 		http.Error(w, "this agent does not know where its host keeps a datastore", http.StatusNotImplemented)
 		return
