@@ -113,23 +113,21 @@ the reason; 2 wrong arguments or settings.`,
 		Example:           "  suffrage host up h2\n  timeout 10m suffrage host up h2 || echo look at h2",
 		Args:              exactArgs("HOST"),
 		ValidArgsFunction: completeHosts,
-		RunE: func(c *cobra.Command, args []string) error {
-			return useFleetAs(c, nil, func(f *fleet.Client, actor action.Actor) error {
-				end, format := action.EndMaintenance, hostIsHealthy
-				if gone {
-					end, format = action.AbandonMaintenance, "%s is not marked as down any more\n"
-				}
-				unknown := f.CheckHosts(args) // a host that has left the roster may still be down
-				d, err := end(c.Context(), f, actor, args[0])
-				if err == nil && gone && d == nil {
-					err = unknown
-				}
-				if err != nil {
-					return err
-				}
-				return printResultf(c, view.HostUp{Host: args[0], Downtime: d}, format, args[0])
-			})
-		},
+		RunE: withActor(func(c *cobra.Command, f *fleet.Client, actor action.Actor, args []string) error {
+			end, format := action.EndMaintenance, hostIsHealthy
+			if gone {
+				end, format = action.AbandonMaintenance, "%s is not marked as down any more\n"
+			}
+			unknown := f.CheckHosts(args) // a host that has left the roster may still be down
+			d, err := end(c.Context(), f, actor, args[0])
+			if err == nil && gone && d == nil {
+				err = unknown
+			}
+			if err != nil {
+				return err
+			}
+			return printResultf(c, view.HostUp{Host: args[0], Downtime: d}, format, args[0])
+		}),
 	}
 	c.Flags().BoolVar(&gone, "gone", false, "do not wait: the host will not come back")
 	actorFlags(c)

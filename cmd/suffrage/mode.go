@@ -61,24 +61,22 @@ settings, or not confirmed.`,
 			return nil
 		},
 		ValidArgs: membership.Modes,
-		RunE: func(c *cobra.Command, args []string) error {
-			return useFleetAs(c, nil, func(f *fleet.Client, actor action.Actor) (err error) {
-				var p etcd.Policy
-				if len(args) == 1 {
-					p, err = perform(c, f, action.SetMode{Actor: actor, Mode: args[0], Placement: placement})
-				} else {
-					err = f.Call(c.Context(), func(ctx context.Context) error {
-						p, err = etcd.LoadPolicy(ctx, f.KV)
-						return err
-					})
-				}
-				if err != nil {
+		RunE: withActor(func(c *cobra.Command, f *fleet.Client, actor action.Actor, args []string) (err error) {
+			var p etcd.Policy
+			if len(args) == 1 {
+				p, err = perform(c, f, action.SetMode{Actor: actor, Mode: args[0], Placement: placement})
+			} else {
+				err = f.Call(c.Context(), func(ctx context.Context) error {
+					p, err = etcd.LoadPolicy(ctx, f.KV)
 					return err
-				}
-				m := view.NewMode(f, p)
-				return printResult(c, m, m.Print)
-			})
-		},
+				})
+			}
+			if err != nil {
+				return err
+			}
+			m := view.NewMode(f, p)
+			return printResult(c, m, m.Print)
+		}),
 	}
 	c.Flags().Bool("yes", false, "do not ask for confirmation")
 	c.Flags().StringVar((*string)(&placement), "placement", "", "how eagerly votes move: limits or best (default: unchanged)")
@@ -112,31 +110,29 @@ func newResumeCmd() *cobra.Command {
 
 func pauseCmd(pause bool, c *cobra.Command) *cobra.Command {
 	c.Args = exactArgs()
-	c.RunE = func(c *cobra.Command, _ []string) error {
-		return useFleetAs(c, nil, func(f *fleet.Client, actor action.Actor) error {
-			say, err := action.SetPause{Actor: actor, Paused: pause}.Apply(c.Context(), f)
-			if err != nil {
-				return err
+	c.RunE = withActor(func(c *cobra.Command, f *fleet.Client, actor action.Actor, _ []string) error {
+		say, err := action.SetPause{Actor: actor, Paused: pause}.Apply(c.Context(), f)
+		if err != nil {
+			return err
+		}
+		shown := view.Pause{Paused: say}
+		open, err := f.OpenOperation(c.Context())
+		if err == nil && open != nil {
+			shown.Open = open.ID
+		}
+		if !pause {
+			return printResultf(c, shown, "resumed by %s\n", say.By)
+		}
+		return printResult(c, shown, func(w io.Writer) {
+			fmt.Fprintf(w, "paused by %s: no new operation starts\n", say.By)
+			switch {
+			case err != nil:
+				fmt.Fprintf(w, "could not read whether an operation is open: %v\n", err)
+			case open != nil:
+				fmt.Fprintf(w, "operation %s is open and ends first: suffrage operations show %[1]s\n", open.ID)
 			}
-			shown := view.Pause{Paused: say}
-			open, err := f.OpenOperation(c.Context())
-			if err == nil && open != nil {
-				shown.Open = open.ID
-			}
-			if !pause {
-				return printResultf(c, shown, "resumed by %s\n", say.By)
-			}
-			return printResult(c, shown, func(w io.Writer) {
-				fmt.Fprintf(w, "paused by %s: no new operation starts\n", say.By)
-				switch {
-				case err != nil:
-					fmt.Fprintf(w, "could not read whether an operation is open: %v\n", err)
-				case open != nil:
-					fmt.Fprintf(w, "operation %s is open and ends first: suffrage operations show %[1]s\n", open.ID)
-				}
-			})
 		})
-	}
+	})
 	actorFlags(c)
 	return c
 }

@@ -162,15 +162,13 @@ Exit codes: 0 the controller will stop it in its next round; 1 not done, with th
 reason; 2 wrong arguments or settings, or no operation with this ID is open.`,
 		Example: "  suffrage operations stop 20260301t000000-1 --reason \"restored from a snapshot\"",
 		Args:    exactArgs("ID"),
-		RunE: func(c *cobra.Command, args []string) error {
-			return useFleetAs(c, nil, func(f *fleet.Client, actor action.Actor) error {
-				r, err := perform(c, f, action.StopOperation{Actor: actor, ID: args[0]})
-				if err != nil {
-					return err
-				}
-				return printResultf(c, r.Stop, "operation %s will end where it is, requested by %s\n%s", args[0], actor.By, r.Notes)
-			})
-		},
+		RunE: withActor(func(c *cobra.Command, f *fleet.Client, actor action.Actor, args []string) error {
+			r, err := perform(c, f, action.StopOperation{Actor: actor, ID: args[0]})
+			if err != nil {
+				return err
+			}
+			return printResultf(c, r.Stop, "operation %s will end where it is, requested by %s\n%s", args[0], actor.By, r.Notes)
+		}),
 
 		ValidArgsFunction: completeOperations,
 	}

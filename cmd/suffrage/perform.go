@@ -113,6 +113,13 @@ func withFleet(run func(c *cobra.Command, f *fleet.Client, args []string) error)
 	}
 }
 
+// withActor is withFleet for a command with --by and --reason.
+func withActor(run func(c *cobra.Command, f *fleet.Client, actor action.Actor, args []string) error) runFunc {
+	return func(c *cobra.Command, args []string) error {
+		return useFleetAs(c, nil, func(f *fleet.Client, actor action.Actor) error { return run(c, f, actor, args) })
+	}
+}
+
 func useFleet(c *cobra.Command, use func(*fleet.Client) error) error {
 	f, err := fleet.Open(configPath(c), progressOf(c))
 	if err != nil {

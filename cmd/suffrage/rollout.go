@@ -147,15 +147,13 @@ func newRolloutStopCmd() *cobra.Command {
 command that began the rollout.`,
 		Example: `  suffrage rollout stop --reason "wait until tonight"`,
 		Args:    cobra.NoArgs,
-		RunE: func(c *cobra.Command, _ []string) error {
-			return useFleetAs(c, nil, func(f *fleet.Client, s action.Actor) error {
-				r, err := action.StopRollout(c.Context(), f, s)
-				if err != nil {
-					return err
-				}
-				return printResultf(c, r, "%s begins no further host; %s\n", r, r.Progress())
-			})
-		},
+		RunE: withActor(func(c *cobra.Command, f *fleet.Client, s action.Actor, _ []string) error {
+			r, err := action.StopRollout(c.Context(), f, s)
+			if err != nil {
+				return err
+			}
+			return printResultf(c, r, "%s begins no further host; %s\n", r, r.Progress())
+		}),
 	}
 	actorFlags(c)
 	return c

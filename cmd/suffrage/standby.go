@@ -27,6 +27,17 @@ func newStandbyCmd() *cobra.Command {
 	return c
 }
 
+// withStandby loads this host for the body of a command.
+func withStandby(run func(*cobra.Command, standby.Host) error) runFunc {
+	return func(c *cobra.Command, _ []string) error {
+		h, err := setup.LoadStandby(configPath(c))
+		if err != nil {
+			return err
+		}
+		return run(c, h)
+	}
+}
+
 func newStandbyCheckCmd() *cobra.Command {
 	return &cobra.Command{
 		Use:   "check",
@@ -41,16 +52,12 @@ half minute. If one fails, the host gets no vote (not-qualified).
 Exit codes: 0 every check is ok; 1 one is not; 2 wrong arguments or settings.`,
 		Example: "  sudo suffrage standby check\n  suffrage standby check -o json",
 		Args:    cobra.NoArgs,
-		RunE: func(c *cobra.Command, _ []string) error {
-			h, err := setup.LoadStandby(configPath(c))
-			if err != nil {
-				return err
-			}
+		RunE: withStandby(func(c *cobra.Command, h standby.Host) error {
 			stop := noteSlow(c, "Checking this host and waiting for the agents of the others")
 			checks := append(h.Check(c.Context()), h.CompareWithServers(c.Context())...)
 			stop()
 			return printChecks(c, h.Entry.Name, checks)
-		},
+		}),
 	}
 }
 
@@ -61,18 +68,14 @@ func newStandbyAgentSettingsCmd() *cobra.Command {
 		Short:  "Write the settings of K3s's agent from those of its server",
 		Hidden: true,
 		Args:   cobra.NoArgs,
-		RunE: func(c *cobra.Command, _ []string) error {
-			h, err := setup.LoadStandby(configPath(c))
-			if err != nil {
-				return err
-			}
+		RunE: withStandby(func(c *cobra.Command, h standby.Host) error {
 			if h.K3s == nil {
 				return config.Invalid(errors.New("flavour is not k3s, so no agent of K3s runs here"))
 			}
 			ctx, cancel := context.WithTimeout(c.Context(), 20*time.Second)
 			defer cancel()
 			return h.WriteAgentSettings(ctx)
-		},
+		}),
 	}
 }
 
@@ -105,11 +108,7 @@ Exit codes: 0 done, or nothing to do; 1 something could not be done, with the
 reason; 2 wrong arguments or settings.`,
 		Example: "  suffrage standby prepare --dry-run\n  sudo suffrage standby prepare",
 		Args:    cobra.NoArgs,
-		RunE: func(c *cobra.Command, _ []string) error {
-			h, err := setup.LoadStandby(configPath(c))
-			if err != nil {
-				return err
-			}
+		RunE: withStandby(func(c *cobra.Command, h standby.Host) error {
 			defer noteSlow(c, "Installing, and checking what is missing")()
 			did, err := h.Prepare(c.Context(), dry)
 			out := view.StandbyDone{Host: h.Entry.Name, DryRun: dry, Did: did}
@@ -130,7 +129,7 @@ reason; 2 wrong arguments or settings.`,
 				}
 			}
 			return nil
-		},
+		}),
 	}
 	c.Flags().BoolVar(&dry, "dry-run", false, "only show what would be done")
 	return c
@@ -154,11 +153,7 @@ Exit codes: 0 done, or nothing to do; 1 refused, or something could not be done,
 with the reason; 2 wrong arguments or settings.`,
 		Example: "  sudo suffrage standby remove --dry-run\n  sudo suffrage standby remove",
 		Args:    cobra.NoArgs,
-		RunE: func(c *cobra.Command, _ []string) error {
-			h, err := setup.LoadStandby(configPath(c))
-			if err != nil {
-				return err
-			}
+		RunE: withStandby(func(c *cobra.Command, h standby.Host) error {
 			s, err := settings.Load(configPath(c))
 			if err != nil {
 				return err
@@ -166,7 +161,7 @@ with the reason; 2 wrong arguments or settings.`,
 			defer noteSlow(c, "Checking whether this host is a member, and restoring what was there")()
 			did, err := h.Remove(c.Context(), dry, func(ctx context.Context) (string, error) { return fleet.MemberRole(ctx, s) })
 			return printDone(c, view.StandbyDone{Host: h.Entry.Name, DryRun: dry, Did: did}, err)
-		},
+		}),
 	}
 	c.Flags().BoolVar(&dry, "dry-run", false, "only show what would be done")
 	return c
