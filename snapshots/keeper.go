@@ -86,9 +86,7 @@ func (k *Keeper) Run(ctx context.Context) error {
 func sleepUntil(ctx context.Context, t time.Time) error {
 	var c <-chan time.Time
 	if !t.IsZero() {
-		timer := time.NewTimer(min(max(0, time.Until(t)), glance))
-		defer timer.Stop()
-		c = timer.C
+		c = time.After(min(max(0, time.Until(t)), glance))
 	}
 	select {
 	case <-ctx.Done():

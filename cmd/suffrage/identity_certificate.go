@@ -233,14 +233,11 @@ func (f *hostFiles) check(certPath string) (checkedCertificate, error) {
 		problems = append(problems, identity.CertificateProblem{Code: identity.CertificateKey, Host: host.Name, Lift: "install this host's own certificate there",
 			Detail: fmt.Sprintf("%s belongs to another key than %s, so etcd cannot use them together", certPath, f.path("host.key"))})
 	}
-	if problems == nil {
-		problems = []identity.CertificateProblem{}
-	}
 	return checkedCertificate{
 		Host:        host.Name,
 		Certificate: shownCertificate{certPath, cert.Subject.CommonName, cert.NotBefore.UTC(), cert.NotAfter.UTC()},
 		Issuer:      len(authorities) > 0,
-		Problems:    problems,
+		Problems:    append([]identity.CertificateProblem{}, problems...), // never null
 	}, nil
 }
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -113,11 +114,7 @@ reason; 2 wrong arguments or settings.`,
 			did, err := h.Prepare(c.Context(), dry)
 			out := view.StandbyDone{Host: h.Entry.Name, DryRun: dry, Did: did}
 			if err == nil && !dry {
-				for _, k := range h.Check(c.Context()) {
-					if k.State != standby.OK {
-						out.Lacks = append(out.Lacks, k)
-					}
-				}
+				out.Lacks = slices.DeleteFunc(h.Check(c.Context()), func(k standby.Check) bool { return k.State == standby.OK })
 			}
 			if err := printDone(c, out, err); err != nil {
 				return err
@@ -169,9 +166,7 @@ with the reason; 2 wrong arguments or settings.`,
 
 // printDone says what was done, and gives the error that ended it.
 func printDone(c *cobra.Command, out view.StandbyDone, err error) error {
-	if out.Did == nil {
-		out.Did = []string{}
-	}
+	out.Did = append([]string{}, out.Did...) // never null
 	w := c.OutOrStdout()
 	switch {
 	case wantsJSON(c):

@@ -127,8 +127,8 @@ func checkNotBusy(in membership.Inputs, q membership.Request) error {
 
 // explainRequestError says why a request was not stored. It returns nil for nil.
 func explainRequestError(f *fleet.Client, err error) error {
-	there := (*etcd.RequestedError)(nil)
-	if !errors.As(err, &there) {
+	there, ok := errors.AsType[*etcd.RequestedError](err)
+	if !ok {
 		return f.Explain(err)
 	}
 	return fmt.Errorf("nothing was requested: %w; %s", err, pendingRequestHint(there.There))

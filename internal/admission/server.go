@@ -1,6 +1,7 @@
 package admission
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"encoding/hex"
@@ -354,9 +355,7 @@ func read(req *http.Request) (r Request, h identity.RosterHost, err error) {
 	if h, err = identity.RequestedBy([]byte(r.Certificate)); err != nil {
 		return r, h, err
 	}
-	if r.Port != 0 {
-		h.Port = r.Port
-	}
+	h.Port = cmp.Or(r.Port, h.Port)
 	if req.TLS == nil {
 		return r, h, errors.New("without TLS")
 	}

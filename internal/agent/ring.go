@@ -66,14 +66,11 @@ func (r *ring) addBound(b fitness.Bound) {
 
 // series copies the samples above a sequence number, oldest first.
 func (r *ring) series(after uint64) fitness.Series {
-	s := fitness.Series{Signal: r.signal, Peer: r.peer, Error: r.err, Samples: []fitness.Sample{}}
 	n := 0 // newer samples are at the end, so count from there
 	for n < r.count && r.at(r.count-1-n).Seq > after {
 		n++
 	}
-	if n > 0 {
-		s.Samples = make([]fitness.Sample, 0, n)
-	}
+	s := fitness.Series{Signal: r.signal, Peer: r.peer, Error: r.err, Samples: make([]fitness.Sample, 0, n)}
 	for i := r.count - n; i < r.count; i++ {
 		s.Samples = append(s.Samples, *r.at(i))
 	}

@@ -158,8 +158,7 @@ func (r *store) report(after uint64) fitness.Report {
 	out.Absences = slices.Clone(r.record.absences)
 	out.Facts.Paths = slices.Clone(r.facts.Paths)
 	if m := r.facts.Member; m != nil {
-		c := *m
-		out.Facts.Member = &c
+		out.Facts.Member = new(*m)
 	}
 	if f := r.facts.Server; f != nil {
 		c := *f

@@ -40,8 +40,7 @@ func Away(err error) bool {
 	if said := apierrors.APIStatus(nil); errors.As(e.Err, &said) {
 		return said.Status().Code >= http.StatusInternalServerError
 	}
-	lost := (*url.Error)(nil)
-	return errors.As(e.Err, &lost) || errors.Is(e.Err, context.DeadlineExceeded)
+	return errors.As(e.Err, new(*url.Error)) || errors.Is(e.Err, context.DeadlineExceeded)
 }
 
 // Failed says what was done when err came. help is used where the error itself

@@ -111,9 +111,9 @@ func describe(n *yaml.Node) string {
 
 // segment is a key as it stands in a dotted path: quoted where it would not be clear otherwise.
 func segment(key string) string {
-	if short := text.Clip(key, maxShown); !plainKey.MatchString(key) {
+	short := text.Clip(key, maxShown)
+	if !plainKey.MatchString(key) {
 		return strconv.Quote(short)
-	} else {
-		return short
 	}
+	return short
 }

@@ -86,12 +86,7 @@ func RunAgent(ctx context.Context, path string, log *slog.Logger) error {
 	if err != nil {
 		return err
 	}
-	err = errors.Join(
-		reg.Register(collectors.NewGoCollector()),
-		reg.Register(collectors.NewProcessCollector(collectors.ProcessCollectorOpts{})))
-	if err != nil {
-		return fmt.Errorf("agent: metrics: %w", err)
-	}
+	reg.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	agent.ReleaseCode()
 	group, ctx := errgroup.WithContext(ctx)
 	group.Go(func() error { return a.Run(ctx) })

@@ -1,6 +1,7 @@
 package endpoint
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -211,9 +212,7 @@ func (g *router) leader(ctx context.Context, best sight, sights []sight, now *ro
 func (g *router) none(sights []sight, now *route) {
 	why := g.reasons(sights)
 	g.say("no voter of etcd can be led to", why)
-	if g.lost.IsZero() {
-		g.lost = time.Now()
-	}
+	g.lost = cmp.Or(g.lost, time.Now())
 	if now.reads == nil || time.Since(g.lost) > Patience {
 		g.publish(nil, nil, why)
 	}

@@ -83,10 +83,9 @@ func (l Look) ask(ctx context.Context, p Place) Seen {
 	asking.Go(func() {
 		ctx, cancel := context.WithTimeout(ctx, l.Etcd.Timeout.Std())
 		defer cancel()
-		switch st, err := l.Standing(ctx, p.Host); {
-		case err != nil:
+		if st, err := l.Standing(ctx, p.Host); err != nil {
 			s.Silence = err.Error()
-		default:
+		} else {
 			s.Standing = &st
 		}
 	})

@@ -85,7 +85,8 @@ func (c Config) Validate() error {
 			errs.Add(u.key, fmt.Sprintf("%q", u.value), why)
 		}
 	}
-	if n := btoi(c.CA != "") + btoi(c.Cert != "") + btoi(c.Key != ""); n != 0 && n != 3 {
+	files := slices.DeleteFunc([]string{c.CA, c.Cert, c.Key}, func(f string) bool { return f == "" })
+	if n := len(files); n != 0 && n != 3 {
 		errs.Add("cert", fmt.Sprintf("%d of ca, cert and key", n), "all three, or none for no TLS")
 	}
 	h, e := c.Heartbeat.Std(), c.ElectionTimeout.Std()
@@ -148,11 +149,4 @@ func badURL(s, scheme string, bound bool) string {
 		return want + " that others can reach; 0.0.0.0 is only for listening"
 	}
 	return ""
-}
-
-func btoi(b bool) int {
-	if b {
-		return 1
-	}
-	return 0
 }

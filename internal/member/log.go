@@ -5,7 +5,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"sync"
+	"sync/atomic"
 
 	"go.uber.org/zap/zapcore"
 )
@@ -19,23 +19,16 @@ type logCore struct {
 	stop   *stopReason
 }
 
-type stopReason struct {
-	mu  sync.Mutex
-	err error
-}
+// stopReason keeps the first error that it is given.
+type stopReason struct{ first atomic.Pointer[error] }
 
-func (s *stopReason) set(err error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.err == nil {
-		s.err = err
-	}
-}
+func (s *stopReason) set(err error) { s.first.CompareAndSwap(nil, &err) }
 
 func (s *stopReason) get() error {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.err
+	if err := s.first.Load(); err != nil {
+		return *err
+	}
+	return nil
 }
 
 func (c *logCore) Enabled(l zapcore.Level) bool { return l >= zapcore.WarnLevel }

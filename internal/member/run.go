@@ -1,6 +1,7 @@
 package member
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -46,12 +47,8 @@ type Start struct {
 // Run runs a member until ctx ends, then closes it and returns nil. A member that stops by itself
 // returns an error with etcd's reason.
 func (s Start) Run(ctx context.Context, c Config) error {
-	if s.Log == nil {
-		s.Log = slog.Default()
-	}
-	if s.Registerer == nil {
-		s.Registerer = prometheus.DefaultRegisterer
-	}
+	s.Log = cmp.Or(s.Log, slog.Default())
+	s.Registerer = cmp.Or(s.Registerer, prometheus.DefaultRegisterer)
 	if err := c.Validate(); err != nil {
 		return fmt.Errorf("member: configuration: %w", err)
 	}

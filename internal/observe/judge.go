@@ -16,7 +16,7 @@ import (
 // report judges what was seen at the start, at the end and in between.
 func report(o Options, first, last etcd.Observation, by map[string]*measured, data *membership.Data) Report {
 	r := Report{Version: ReportVersion, At: last.At, For: fitness.Duration(o.For), ClusterID: last.ClusterID, Error: last.Error,
-		Members: []Member{}, Alarms: last.Alarms, Troubles: slices.Clone(last.Troubles), Refusals: []membership.Refusal{}}
+		Members: []Member{}, Alarms: append([]membership.Alarm{}, last.Alarms...), Troubles: append([]etcd.Trouble{}, last.Troubles...), Refusals: []membership.Refusal{}}
 	if last.DowngradeTold {
 		r.Downgrade = &last.Downgrade
 	}
@@ -47,10 +47,7 @@ func report(o Options, first, last etcd.Observation, by map[string]*measured, da
 	for _, m := range last.Members {
 		out := member(m, last.Reached[m.ID], list, top)
 		out.Leader = leader != "" && leader == m.ID
-		got := by[m.ID]
-		if got == nil {
-			got = &measured{}
-		}
+		got := cmp.Or(by[m.ID], &measured{})
 		out.RoundTrip, out.Metrics = got.trip, got.page.url
 		out.WALFsync = got.page.disk(limits.For(fitness.WALFsync, 0).Voter, walFsync)
 		out.BackendCommit = got.page.disk(limits.For(fitness.BackendCommit, 0).Voter, backendCommit)
@@ -64,12 +61,6 @@ func report(o Options, first, last etcd.Observation, by map[string]*measured, da
 	})
 	for _, refusal := range guards(view, limits, o.flavour()) {
 		r.Refusals = append(r.Refusals, advise(refusal, last))
-	}
-	if r.Alarms == nil {
-		r.Alarms = []membership.Alarm{}
-	}
-	if r.Troubles == nil {
-		r.Troubles = []etcd.Trouble{}
 	}
 	return r
 }
@@ -160,8 +151,7 @@ func member(m membership.Member, url string, list []string, top uint64) Member {
 		out.Role = "unstarted"
 	}
 	if m.RaftIndex > 0 {
-		lag := top - m.RaftIndex
-		out.Lag = &lag
+		out.Lag = new(top - m.RaftIndex)
 	}
 	switch {
 	case m.Opinion == nil:

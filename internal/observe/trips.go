@@ -77,8 +77,7 @@ func tripOf(samples []float64) RoundTrip {
 	}
 	sorted := slices.Sorted(slices.Values(samples))
 	rank := func(percent int) *fitness.Figure {
-		f := fitness.Figure(sorted[(n*percent+99)/100-1])
-		return &f
+		return new(fitness.Figure(sorted[(n*percent+99)/100-1]))
 	}
 	r.P50 = rank(50)
 	if n >= fitness.WindowSize {

@@ -57,12 +57,10 @@ func (h *History) Take(r event.Round) {
 
 // short is a verdict with its first reason.
 func short(v fitness.Verdict) string {
-	switch n := len(v.Reasons); n {
-	case 0, 1:
-		return v.String()
-	default:
+	if n := len(v.Reasons); n > 1 {
 		return fmt.Sprintf("%s: %s; and %d more", v.Status, v.Reasons[0], n-1)
 	}
+	return v.String()
 }
 
 // flapping is the time in which the third and every later change of one thing shares a line,

@@ -103,11 +103,9 @@ func samplesOf(sig fitness.Signal, all []fitness.Sample) []*fitness.Figure {
 		var f *fitness.Figure
 		switch {
 		case s.State == fitness.Lost && sig.OfPair():
-			inf := fitness.Inf
-			f = &inf
+			f = new(fitness.Inf)
 		case s.State == fitness.Measured:
-			v := fitness.Figure(s.Value)
-			f = &v
+			f = new(fitness.Figure(s.Value))
 		}
 		out = append(out, f)
 	}

@@ -1,6 +1,7 @@
 package page
 
 import (
+	"cmp"
 	"time"
 
 	"suffrage/membership"
@@ -25,17 +26,11 @@ type Taken struct {
 // timelineOf measures steps by the operation's own times. Two controllers' clocks may
 // have written the two ends of one.
 func timelineOf(op membership.Operation, now time.Time) Timeline {
-	end := op.Ended
-	if end.IsZero() {
-		end = now
-	}
+	end := cmp.Or(op.Ended, now)
 	all := max(end.Sub(op.Begun), time.Millisecond)
 	t := Timeline{Took: length(max(end.Sub(op.Begun), 0))}
 	for _, s := range op.Steps {
-		until := s.Ended
-		if until.IsZero() {
-			until = end
-		}
+		until := cmp.Or(s.Ended, end)
 		share := func(d time.Duration) float64 { return round(100 * min(max(d.Seconds()/all.Seconds(), 0), 1)) }
 		t.Steps = append(t.Steps, Taken{s, length(max(until.Sub(s.Begun), 0)), s.Ended.IsZero() && op.Open(),
 			min(share(s.Begun.Sub(op.Begun)), 99), max(share(until.Sub(s.Begun)), 1)})

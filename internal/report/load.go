@@ -122,8 +122,7 @@ func (r *loader) read(moments iter.Seq2[*membership.Moment, error]) (Report, err
 	n, told := 0, time.Now()
 	for m, err := range moments {
 		if err != nil {
-			var line *BadLine
-			if !errors.As(err, &line) { // a whole file is missing
+			if !errors.As(err, new(*BadLine)) { // a whole file is missing
 				return Report{}, config.Invalid(err)
 			}
 			if r.bad++; r.bad <= maxReportedLines {

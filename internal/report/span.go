@@ -28,9 +28,7 @@ func (s *Span) hold(from, to time.Time, begins, goesOn bool) {
 	if !goesOn {
 		s.run = 0
 	}
-	if s.First.IsZero() {
-		s.First = from
-	}
+	s.First = cmp.Or(s.First, from)
 	s.total, s.run, s.Last = s.total+d, s.run+d, to
 	s.longest = max(s.longest, s.run)
 	s.Seconds, s.Longest = s.total.Seconds(), s.longest.Seconds()
@@ -66,11 +64,8 @@ func (s *spans[K]) hold(things []K, from, to time.Time, after bool) {
 			span = &Span{}
 			s.of[k] = span
 		default:
-			if s.rest == nil {
-				s.rest = &Span{}
-			}
-			s.rest.hold(from, to, !s.was[k], after && s.was[k])
-			continue
+			s.rest = cmp.Or(s.rest, &Span{})
+			span = s.rest
 		}
 		span.hold(from, to, !s.was[k], after && s.was[k])
 	}

@@ -209,10 +209,9 @@ func Seconds(f *fitness.Figure, unknown string) string {
 
 // Bytes formats a size in KiB, MiB or GiB.
 func Bytes(n int64) string {
-	if n >= 1<<30 {
-		return fmt.Sprintf("%.1fGiB", float64(n)/(1<<30))
-	}
 	switch {
+	case n >= 1<<30:
+		return fmt.Sprintf("%.1fGiB", float64(n)/(1<<30))
 	case n < 1<<20:
 		return fmt.Sprintf("%dKiB", n>>10)
 	case n >= 100<<20:

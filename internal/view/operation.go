@@ -38,18 +38,14 @@ func NewOperationRecord(op membership.Operation, now time.Time) OperationRecord 
 		r.Steps = append(r.Steps, StepTaken{s, elapsedSeconds(s.Begun, s.Ended, now)})
 	}
 	if op.WorstBefore != nil && op.WorstAfter != nil {
-		lowered := *op.WorstAfter < *op.WorstBefore
-		r.WorstLowered = &lowered
+		r.WorstLowered = new(*op.WorstAfter < *op.WorstBefore)
 	}
 	return r
 }
 
 // elapsedSeconds is in seconds. Two controllers' clocks may have written the two ends.
 func elapsedSeconds(begun, ended, now time.Time) float64 {
-	if ended.IsZero() {
-		ended = now
-	}
-	return max(0, ended.Sub(begun).Seconds())
+	return max(0, cmp.Or(ended, now).Sub(begun).Seconds())
 }
 
 // OperationRecords are the open operation, where there is one, and those that ended, as they

@@ -178,9 +178,7 @@ func (q *Qualification) add(in membership.Inputs) {
 			h.Qualified++
 			h.since = time.Time{}
 		} else {
-			if h.since.IsZero() {
-				h.since = in.Now
-			}
+			h.since = cmp.Or(h.since, in.Now)
 			h.Longest = max(h.Longest, in.Now.Sub(h.since).Seconds())
 		}
 		if w := worst[now.Host]; w != nil && (h.Worst == nil || w.P99 > h.Worst.P99) {
