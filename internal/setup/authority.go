@@ -20,6 +20,7 @@ import (
 	"suffrage/internal/identity"
 	"suffrage/internal/poll"
 	"suffrage/internal/settings"
+	"suffrage/membership"
 )
 
 // CallAuthority sends a request to the CA on this host, and decodes the answer.
@@ -110,11 +111,12 @@ func RotateCA(ctx context.Context, f *fleet.Client) (r admission.Replacement, ne
 	tried := map[string]int{}
 	for last := ""; ; {
 		r = admission.Replacement{}
-		if err := CallAuthority(ctx, f.Settings.Path, f.Progress, "replace", admission.OwnerRequest{Etcd: clientAddresses(ctx, f)}, &r); err != nil {
+		members := fleet.Observe(ctx, f.Settings.Etcd, f.Roster()).Members
+		if err := CallAuthority(ctx, f.Settings.Path, f.Progress, "replace", admission.OwnerRequest{Etcd: clientAddresses(members)}, &r); err != nil {
 			return r, "", err
 		}
 		if r.Done {
-			next, err = finishRotation(ctx, f, agents)
+			next, err = finishRotation(ctx, f, agents, members)
 			return r, next, err
 		}
 		for _, host := range r.Restart {
@@ -130,7 +132,7 @@ func RotateCA(ctx context.Context, f *fleet.Client) (r admission.Replacement, ne
 				continue
 			}
 		}
-		if now := describeRotationWait(r, agents); now != last {
+		if now := describeRotationWait(r, agents, members); now != last {
 			for line := range strings.Lines(now) {
 				f.Progress.Printf("%s", strings.TrimSuffix(line, "\n"))
 			}
@@ -143,14 +145,14 @@ func RotateCA(ctx context.Context, f *fleet.Client) (r admission.Replacement, ne
 }
 
 // finishRotation has every etcd forget the old authority, which takes one more restart.
-func finishRotation(ctx context.Context, f *fleet.Client, agents bool) (next string, err error) {
+func finishRotation(ctx context.Context, f *fleet.Client, agents bool, members []membership.Member) (next string, err error) {
 	if agents {
 		if agents, err = restartForRotation(ctx, f); err != nil {
 			return "", fmt.Errorf("%w; the fleet has its new authority, but etcd trusts the old one too until you run: suffrage rollout restart", err)
 		}
 	}
 	if !agents && f.Settings.Distro().OwnMember {
-		next = " So that etcd forgets the old one too, restart it once more on each voter, one after the other:\n  sudo systemctl restart suffrage-member"
+		next = " So that etcd forgets the old one too, restart it once more on each voter, one after the other:\n" + restartCommands(members)
 	}
 	return next, nil
 }
@@ -166,10 +168,10 @@ func restartForRotation(ctx context.Context, f *fleet.Client, hosts ...string) (
 }
 
 // describeRotationWait says what has to happen before the next step.
-func describeRotationWait(r admission.Replacement, agents bool) string {
+func describeRotationWait(r admission.Replacement, agents bool, members []membership.Member) string {
 	var b strings.Builder
 	if len(r.Restart) > 0 && !agents {
-		fmt.Fprintf(&b, "Restart etcd on %s, one after the other. Wait each time until 'suffrage status' says healthy:\n  sudo systemctl restart suffrage-member\n", strings.Join(r.Restart, ", "))
+		fmt.Fprintf(&b, "Restart etcd on %s, one after the other. Wait each time until 'suffrage status' says healthy:\n%s\n", strings.Join(r.Restart, ", "), restartCommands(members))
 	}
 	for _, w := range r.Waits {
 		fmt.Fprintf(&b, "Waiting for %s\n", w)
@@ -177,10 +179,19 @@ func describeRotationWait(r admission.Replacement, agents bool) string {
 	return b.String()
 }
 
+// restartCommands restart one voter by hand. With fewer than three voters, host down would refuse.
+func restartCommands(members []membership.Member) string {
+	const restart = "  sudo systemctl restart suffrage-member"
+	if len(membership.View{Members: members}.Voters()) < 3 {
+		return restart
+	}
+	return "  sudo suffrage host down HOST --no-drain &&\n" + restart + " &&\n  sudo suffrage host up HOST"
+}
+
 // clientAddresses is where the etcd of each member serves clients, by host.
-func clientAddresses(ctx context.Context, f *fleet.Client) map[string]netip.AddrPort {
+func clientAddresses(members []membership.Member) map[string]netip.AddrPort {
 	out := map[string]netip.AddrPort{}
-	for _, m := range fleet.Observe(ctx, f.Settings.Etcd, f.Roster()).Members {
+	for _, m := range members {
 		for _, client := range m.ClientURLs {
 			u, err := url.Parse(client)
 			if err != nil {
