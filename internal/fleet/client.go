@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -126,6 +127,9 @@ func (f *Client) Call(ctx context.Context, call func(context.Context) error) err
 	return f.Explain(call(ctx))
 }
 
+// UnavailableError means that etcd could not serve a call. The outcome of a write is then unknown.
+type UnavailableError struct{ error }
+
 // Explain adds the likely cause and the next step to an error from etcd. It returns nil for nil.
 func (f *Client) Explain(err error) error {
 	if _, ok := errors.AsType[*apiserver.Error](err); ok || err == nil {
@@ -133,11 +137,15 @@ func (f *Client) Explain(err error) error {
 	}
 	if errors.Is(err, context.DeadlineExceeded) || status.Code(err) == codes.DeadlineExceeded {
 		// The client tries every endpoint, so that no address is to blame.
-		return fmt.Errorf("etcd did not answer in time at any of %s: most often there is no quorum; suffrage status shows which voters answer",
-			strings.Join(f.Settings.Etcd.Endpoints, ", "))
+		return UnavailableError{fmt.Errorf("etcd did not answer in time at any of %s: most often there is no quorum; suffrage status shows which voters answer",
+			strings.Join(f.Settings.Etcd.Endpoints, ", "))}
 	}
 	what, next := etcd.Explain(err, f.Settings.Etcd.Endpoints[0])
-	return fmt.Errorf("%s; %s", what, next)
+	explained := fmt.Errorf("%s; %s", what, next)
+	if e, _ := errors.AsType[rpctypes.EtcdError](err); e.Code() == codes.Unavailable || status.Code(err) == codes.Unavailable {
+		return UnavailableError{explained}
+	}
+	return explained
 }
 
 // CheckSplit warns if several clusters answer, because the client then uses any one of them.

@@ -15,6 +15,8 @@ import (
 	"strings"
 	"time"
 
+	"suffrage/internal/apiserver"
+	"suffrage/internal/fleet"
 	"suffrage/internal/identity"
 )
 
@@ -110,7 +112,7 @@ func (s *server) ask(w http.ResponseWriter, r *http.Request) {
 	}
 	q, err := s.Owner.Ask(r.Context(), o)
 	if err != nil {
-		s.show(w, http.StatusConflict, asking{Order: o}, Question{}, err)
+		s.show(w, statusOf(err, http.StatusServiceUnavailable), asking{Order: o}, Question{}, err)
 		return
 	}
 	s.show(w, http.StatusOK, asking{Order: o}, q, nil)
@@ -131,7 +133,7 @@ func (s *server) do(w http.ResponseWriter, r *http.Request) {
 	q, err := s.Owner.Ask(r.Context(), o)
 	switch {
 	case err != nil:
-		s.show(w, http.StatusConflict, a, Question{}, err)
+		s.show(w, statusOf(err, http.StatusServiceUnavailable), a, Question{}, err)
 		return
 	case q.Not != nil:
 		s.show(w, http.StatusConflict, a, q, nil)
@@ -147,11 +149,19 @@ func (s *server) do(w http.ResponseWriter, r *http.Request) {
 	a.Done, err = s.Owner.Do(r.Context(), o, by, a.Reason)
 	if err != nil {
 		s.Log.Warn("the owner's word through the page failed", "order", o.String(), "by", by, "err", err)
-		s.show(w, http.StatusConflict, a, q, err)
+		s.show(w, statusOf(err, http.StatusGatewayTimeout), a, q, err) // the write may have happened
 		return
 	}
 	s.Log.Info("the owner's word through the page", "order", o.String(), "by", by, "reason", a.Reason)
 	s.show(w, http.StatusOK, a, Question{}, nil)
+}
+
+// statusOf returns unavailable if etcd or the API server did not serve the call, and otherwise 409.
+func statusOf(err error, unavailable int) int {
+	if errors.As(err, new(fleet.UnavailableError)) || apiserver.Away(err) {
+		return unavailable
+	}
+	return http.StatusConflict
 }
 
 var errOtherQuestion = errors.New("nothing was done: what you saw was shown more than ten minutes ago, or by another process, or is not what would be done now; this is")

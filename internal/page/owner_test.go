@@ -12,16 +12,21 @@ import (
 	"strings"
 	"testing"
 
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+
+	"suffrage/internal/fleet"
 	"suffrage/internal/page"
 	"suffrage/internal/page/pagetest"
+	"suffrage/internal/settings"
 )
 
 // owner does what is asked for, and keeps it.
 type owner struct {
-	key  string
-	not  error
-	err  error
-	done []string
+	key   string
+	not   error
+	err   error
+	fails error // of Do
+	done  []string
 }
 
 func (o *owner) Ask(_ context.Context, q page.Order) (page.Question, error) {
@@ -30,7 +35,7 @@ func (o *owner) Ask(_ context.Context, q page.Order) (page.Question, error) {
 
 func (o *owner) Do(_ context.Context, q page.Order, by, reason string) (string, error) {
 	o.done = append(o.done, q.String()+"|"+by+"|"+reason)
-	return "it is " + q.Verb, nil
+	return "it is " + q.Verb, o.fails
 }
 
 func writing(o *owner) http.Handler {
@@ -183,4 +188,33 @@ func TestRefusesWhatWasNotShown(t *testing.T) {
 		t.Errorf("a refusal: %d", w.Code)
 	}
 	inert(t, "a refusal", w)
+}
+
+func TestStatusTellsAnOutageFromARefusal(t *testing.T) {
+	f := &fleet.Client{Settings: settings.Default()}
+	f.Settings.Etcd.Endpoints = []string{"https://127.0.0.1:2379"} // only named in the messages
+	for _, c := range []struct {
+		cause          error
+		preview, write int
+	}{
+		{context.DeadlineExceeded, 503, 504},
+		{rpctypes.ErrNoLeader, 503, 504},
+		{rpctypes.ErrGRPCTimeout, 503, 504},
+		{rpctypes.ErrNoSpace, 409, 409},
+		{errors.New("refused"), 409, 409},
+	} {
+		o := &owner{key: "a", fails: f.Explain(c.cause)}
+		h := writing(o)
+		form := shownFor(t, h, "verb=pin&host=h3")
+		if w := send(h, form, nil); w.Code != c.write {
+			t.Errorf("%v in the write: status %d, want %d", c.cause, w.Code, c.write)
+		}
+		o.err = o.fails
+		if w := get(h, "GET", "localhost", "/owner?verb=pin&host=h3"); w.Code != c.preview {
+			t.Errorf("%v in the preview: status %d, want %d", c.cause, w.Code, c.preview)
+		}
+		if w := send(h, form, nil); w.Code != c.preview {
+			t.Errorf("%v before the write: status %d, want %d", c.cause, w.Code, c.preview)
+		}
+	}
 }
