@@ -2,6 +2,7 @@ package view
 
 import (
 	"errors"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -9,6 +10,7 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/fleet"
+	"suffrage/internal/page/pagetest"
 	"suffrage/membership"
 )
 
@@ -280,5 +282,39 @@ func TestTopOperations(t *testing.T) {
 	s.press(keyOperations)
 	if got := picture(); strings.Count(got, open.ID) != 1 || strings.Contains(got, "under way") {
 		t.Errorf("it has ended, and is there once:\n%s", got)
+	}
+}
+
+// fleetScreen returns the first screen of top for a state.
+func fleetScreen(state fleet.State) string {
+	s := &screen{}
+	s.applyUpdate(update{state: state, at: testTime})
+	return strings.Join(s.lines(120, 40, testTime), "\n")
+}
+
+func TestTopShowsMaintenance(t *testing.T) {
+	got := fleetScreen(pagetest.Fleet{Down: "h3", Silent: "h3", OnPurpose: "h3"}.Look(testTime))
+	for _, want := range []string{"by anna@laptop: new SSD", "suffrage host up h3", "no vote moves until h3 is back"} {
+		if !strings.Contains(got, want) {
+			t.Errorf("no %q in:\n%s", want, got)
+		}
+	}
+	if !regexp.MustCompile(`h3 +voter +eligible +down on purpose`).MatchString(got) {
+		t.Errorf("the row of h3 does not show its maintenance:\n%s", got)
+	}
+}
+
+func TestTopShowsARollout(t *testing.T) {
+	state := pagetest.Fleet{}.Look(testTime)
+	state.Rollout = &membership.Rollout{Work: membership.RebootHost, State: membership.RolloutRuns, Hosts: []membership.RolloutHost{
+		{Host: "h3", State: membership.HostDone}, {Host: "h1", State: membership.HostWorks}, {Host: "h2", State: membership.HostWaits},
+	}}
+	const want = "rollout reboot: 1 of 3 hosts done; h1 is under way: suffrage rollout status"
+	if got := fleetScreen(state); !strings.Contains(got, want) {
+		t.Errorf("no %q in:\n%s", want, got)
+	}
+	state.Rollout.State = membership.RolloutDone
+	if got := fleetScreen(state); strings.Contains(got, "rollout") {
+		t.Errorf("a finished rollout is still shown:\n%s", got)
 	}
 }
