@@ -25,7 +25,6 @@ jobs:
         target:
           - lint
           - govulncheck
-          - slow
           - traces
           - sim SEEDS=1000
           - mutants
@@ -40,3 +39,23 @@ jobs:
         with:
           go-version-file: go.mod
       - run: make ${{ matrix.target }}
+
+  slow:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0
+          persist-credentials: false
+      - uses: actions/setup-go@v6
+        with:
+          go-version-file: go.mod
+      - name: Install the programs that tests need
+        run: |
+          sudo apt-get update -q
+          sudo apt-get install -y -q --no-install-recommends dbus-daemon groff-base iproute2
+      # The log's name is its stage in .ci/skips.
+      - run: make slow TEST_LOG="$RUNNER_TEMP/rootless"
+      - name: List the skips, and fail on an unexpected one
+        run: go run ./mesh-tests/skips .ci/skips "$RUNNER_TEMP"/rootless.*
