@@ -92,12 +92,15 @@ a vote it then stops etcd, writes the new addresses of all members, and starts i
 most voters still answer, it tells them the new address instead: do one host after the
 other. Votes and data stay as they are.
 
+A voter that still serves is in maintenance meanwhile, as with 'suffrage host down'. The
+command refuses if the fleet cannot do without that voter.
+
 In a fleet without a signed list, first correct the roster, the settings and the
 certificates. Then run this on every host while its member is stopped.
 
 Exit codes: 0 written, or nothing to write; 1 nothing was changed, because the member
-runs, a host was not found, or the authority does not answer; 2 wrong options or settings,
-or not root.`,
+runs, it was refused, a host was not found, or the authority does not answer; 2 wrong
+options or settings, or not root.`,
 		Example: "  sudo suffrage cluster readdress\n  sudo suffrage cluster readdress --authority 10.2.0.1",
 		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
