@@ -157,12 +157,13 @@ func newAuthorityCmd() *cobra.Command {
 	var validity time.Duration
 	c := &cobra.Command{
 		Use:   "authority",
-		Short: "Let new hosts into the fleet, and sign certificates and the list of hosts",
-		Long: `Runs as suffrage-authority.service on the host on which 'suffrage init' was typed. It
-has the fleet's secret key. New hosts connect to port 7404 and prove that they have a
-valid code. The authority signs their certificate and the new list of hosts, and sends
-the list to all hosts. Hosts renew their certificates here when a third to a half of
-the time is left.
+		Short: "Run the certificate authority (CA), which lets new hosts into the fleet",
+		Long: `The certificate authority (CA) has the fleet's secret key. It runs as
+suffrage-authority.service on the host on which 'suffrage init' was typed.
+
+New hosts connect to port 7404 and prove that they have a valid code. The CA signs
+their certificate and the new list of hosts, and sends the list to all hosts. Hosts
+renew their certificates here when a third to a half of the time is left.
 
 You may stop it and take its folder offline. Hosts that want to join or to renew their
 certificate then wait until it runs again. 'suffrage status' says when that is urgent.
@@ -194,12 +195,12 @@ reason; 2 wrong options.`,
 func newAuthorityReplaceCmd() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "replace",
-		Short: "Replace the authority, while all hosts stay connected",
-		Long: `Do this if somebody else may have the authority's key, or the key of a host that you have
-removed. Run it on the host on which 'suffrage init' was typed.
+		Short: "Replace the certificate authority (CA), while all hosts stay connected",
+		Long: `Do this if somebody else may have the key of the certificate authority (CA), or the key of
+a host that you have removed. Run it on the host on which 'suffrage init' was typed.
 
-It makes a new authority and has all hosts trust both. All hosts renew their
-certificates, and then the old authority is removed. Meanwhile etcd restarts twice on
+It makes a new CA and has all hosts trust both. All hosts renew their
+certificates, and then the old CA is removed. Meanwhile etcd restarts twice on
 each voter, one voter at a time, and only while all voters are healthy. If an agent
 cannot restart etcd, the command tells you to do it, and waits.
 
@@ -208,7 +209,7 @@ host with a vote is refused: move its vote away first.
 
 All hosts must be up. You can interrupt it at any time: run it again, and it continues.
 
-Exit codes: 0 the old authority is removed; 1 it was interrupted, or something failed;
+Exit codes: 0 the old CA is removed; 1 it was interrupted, or something failed;
 2 wrong options or settings.`,
 		Example: "  sudo suffrage authority replace\n  sudo suffrage authority replace --without h4",
 		Args:    cobra.NoArgs,

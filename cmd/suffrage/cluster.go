@@ -87,10 +87,10 @@ func newClusterReaddressCmd() *cobra.Command {
 each of them, first on the one on which 'suffrage init' was typed. A host without a vote
 follows its address by itself within minutes.
 
-It tells the fleet's authority the new address and gets a new certificate. On a host with
-a vote it then stops etcd, writes the new addresses of all members, and starts it. If
-most voters still answer, it tells them the new address instead: do one host after the
-other. Votes and data stay as they are.
+It tells the certificate authority (CA) the new address and gets a new certificate. On a
+host with a vote it then stops etcd, writes the new addresses of all members, and starts
+it. If most voters still answer, it tells them the new address instead: do one host after
+the other. Votes and data stay as they are.
 
 A voter that still serves is in maintenance meanwhile, as with 'suffrage host down'. The
 command refuses if the fleet cannot do without that voter.
@@ -99,7 +99,7 @@ In a fleet without a signed list, first correct the roster, the settings and the
 certificates. Then run this on every host while its member is stopped.
 
 Exit codes: 0 written, or nothing to write; 1 nothing was changed, because the member
-runs, it was refused, a host was not found, or the authority does not answer; 2 wrong
+runs, it was refused, a host was not found, or the CA does not answer; 2 wrong
 options or settings, or not root.`,
 		Example: "  sudo suffrage cluster readdress\n  sudo suffrage cluster readdress --authority 10.2.0.1",
 		Args:    cobra.NoArgs,
@@ -137,7 +137,7 @@ options or settings, or not root.`,
 		},
 	}
 	c.Flags().String("address", "", "this host's new address (default: detected)")
-	c.Flags().String("authority", "", "new address of the host with the fleet's authority, if that has moved too")
+	c.Flags().String("authority", "", "new address of the host with the CA, if that has moved too")
 	return c
 }
 

@@ -35,7 +35,7 @@ func newConfigCmd() *cobra.Command {
 		Use:   "check",
 		Short: "Check this host's settings, key and roster",
 		Long: `Reports every mistake in the settings file, the host key and the roster, with
-file, line and key. If the settings have an address for the fleet, it also says why
+file, line and key. If the settings have a virtual IP, it also says why
 this host could not have it.
 
 Exit codes: 0 nothing is wrong; 1 the answer could not be written; 2 something is

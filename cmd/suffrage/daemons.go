@@ -49,7 +49,7 @@ etcd every few seconds and decides. It changes only what the mode allows (suffra
 mode). It logs each change of decision and saves the inputs for suffrage replay.
 
 /metrics, /livez, /readyz and /decision are on the address in controller.metrics.
-The web page is on the address in controller.page.listen.
+The web UI is on the address in controller.page.listen.
 
 If a controller cannot take part in the election, it logs the reason and tries
 again. Usual reasons are a full database, a lost quorum or a refused certificate.
@@ -104,10 +104,10 @@ replaced, or with damaged data.`,
 func newAddressCmd() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "address",
-		Short: "Hold the fleet's address while this host may",
-		Long: `Run this as suffrage-address.service on every host that may have the address in
+		Short: "Hold the virtual IP while this host may",
+		Long: `Run this as suffrage-address.service on every host that may have the virtual IP in
 the settings. The hosts agree through etcd on the one that has it. That host must
-answer at the ports in address.serves, and must not be down on purpose (suffrage
+answer at the ports in address.serves, and must not be in maintenance (suffrage
 host down). The address moves only if its host cannot hold it any more.
 
 The kernel removes the address if this process does not renew it in time. Only then

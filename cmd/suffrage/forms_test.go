@@ -36,8 +36,8 @@ var answers = []struct {
 }{
 	{"`DIR/*.inputs.json`", membership.Inputs{}},
 	{"`DIR/*.timeline.jsonl`, a line", membership.Moment{}},
-	{"page: `/v1/fleet`", page.Model{}},
-	{"page: `/v1/hosts/NAME`", page.HostModel{}},
+	{"web UI: `/v1/fleet`", page.Model{}},
+	{"web UI: `/v1/hosts/NAME`", page.HostModel{}},
 	{"controller: `/decision`", membership.Decision{}},
 	{"`authority replace`", admission.Replacement{}},
 	{"`cluster accept`", "`cluster_id`, `voters` (IDs)"},
@@ -91,13 +91,13 @@ var answers = []struct {
 	{"`versions`", view.Versions{}},
 }
 
-const formsIntro = `# JSON forms
+const formsIntro = `# JSON schemas
 
 <!-- Written by go test ./cmd/suffrage -run TestFormsPage -rewrite; change the comments in the code, not this page. -->
 
 What ` + "`-o json`" + ` and the recorded files have. [commands.md](../commands.md#json) has the rules for all of them.
 
-| who | form |
+| source | schema |
 | --- | --- |
 `
 
@@ -267,7 +267,7 @@ func (f *forms) said(of, only string, keys map[string]string) string {
 // title is the heading of a struct. Of two with one name, the second has its package too.
 func (f *forms) title(typ reflect.Type) string {
 	name := strings.ToUpper(typ.Name()[:1]) + typ.Name()[1:]
-	for _, title := range []string{name, name + " of " + filepath.Base(typ.PkgPath())} {
+	for _, title := range []string{name, name + " of " + strings.Replace(filepath.Base(typ.PkgPath()), "page", "the web UI", 1)} {
 		switch f.titles[title] {
 		case nil:
 			f.titles[title] = typ

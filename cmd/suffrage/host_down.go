@@ -16,7 +16,7 @@ import (
 	"suffrage/membership"
 )
 
-// The shortest and the longest time that a host may be down on purpose.
+// The shortest and the longest time that a host may be in maintenance.
 const (
 	shortestDowntime = time.Minute
 	longestDowntime  = 30 * 24 * time.Hour
@@ -44,7 +44,7 @@ func newHostDownCmd() *cobra.Command {
 	var length time.Duration
 	c := &cobra.Command{
 		Use:   "down HOST",
-		Short: "Take a host down on purpose, if the fleet can do without it",
+		Short: "Take a host down for maintenance, if the fleet can do without it",
 		Long: `Run this before you reboot a host, switch it off or stop its etcd. It refuses if the
 others could not serve without it. Otherwise it moves etcd's leader and the clients
 of datastore endpoints to other hosts, and ends when you may switch the host off.

@@ -70,14 +70,15 @@ func newIdentityCmd() *cobra.Command {
 		Short: "Manage this host's key and certificates",
 		Long: `Every host has one ed25519 key, host.key, which never leaves it. The roster lists
 the fingerprints of all keys, so that hosts recognize each other. For TLS, etcd
-needs certificates. One machine holds the authority that signs them.`,
+needs certificates. One machine holds the certificate authority (CA) that signs
+them.`,
 		Example: `  # on every host
   suffrage identity init --host h1 --address 100.64.0.1
-  # once, on the machine that keeps the authority
+  # once, on the machine that keeps the CA
   suffrage identity ca init
   # on every host, after its entry is in the roster
   suffrage identity request > h1.csr
-  # on the authority's machine; carry the answer back as /etc/suffrage/host.crt
+  # on the CA's machine; carry the answer back as /etc/suffrage/host.crt
   suffrage identity sign h1.csr > h1.crt
   # on every host
   suffrage identity check`,

@@ -18,11 +18,11 @@ import (
 )
 
 func newIdentityCACmd() *cobra.Command {
-	cmd := &cobra.Command{Use: "ca", Short: "Manage the authority that signs etcd certificates", Example: "  suffrage identity ca init"}
+	cmd := &cobra.Command{Use: "ca", Short: "Manage the certificate authority (CA) that signs etcd certificates", Example: "  suffrage identity ca init"}
 	var f hostFiles
 	init := &cobra.Command{
 		Use:   "init",
-		Short: "Create the authority, once, on one machine",
+		Short: "Create the certificate authority (CA), once, on one machine",
 		Long: `Creates DIR/ca.key and DIR/ca.crt. Keep ca.key secret on this machine, and copy
 ca.crt to every host. The command refuses if ca.crt exists.`,
 		Example: `  suffrage identity ca init
@@ -55,7 +55,8 @@ func newIdentityRequestCmd() *cobra.Command {
 		Use:   "request",
 		Short: "Print a certificate request for this host",
 		Long: `Prints a request for this host's etcd certificate (PEM, nothing secret). Copy it
-to the machine of the authority and run suffrage identity sign there.`,
+to the machine of the certificate authority (CA) and run suffrage identity sign
+there.`,
 		Example: `  suffrage identity request > h1.csr
   suffrage identity request --host h1 --address 100.64.0.1 > h1.csr   # without a roster`,
 		Args: cobra.NoArgs,
@@ -104,7 +105,8 @@ func newIdentitySignCmd() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "sign CSR",
 		Short: "Sign a host's certificate request and print the certificate",
-		Long: `Run this on the machine of the authority. CSR is a file, or - for standard input.
+		Long: `Run this on the machine of the certificate authority (CA). CSR is a file, or - for
+standard input.
 The command signs only if the name, the address and the key match one entry of the
 roster. It prints the certificate (PEM). Save it as DIR/host.crt on that host.`,
 		Example: `  suffrage identity sign h1.csr > h1.crt

@@ -25,9 +25,9 @@ func newInitCmd() *cobra.Command {
 		Use:   "init",
 		Short: "Make this host the first one of a new fleet",
 		Long: `Sets up this host in one step, and prints the line to type on the next one. It makes
-the host's key, the fleet's authority, the list of hosts, the certificate and the
-settings. Then it installs the services and starts them. The mode is dry-run: Suffrage
-measures and reports, and moves no vote.
+the host's key, the fleet's certificate authority (CA), the list of hosts, the
+certificate and the settings. Then it installs the services and starts them. The mode is
+dry-run: Suffrage measures and reports, and moves no vote.
 
 With --voters 1, the default, etcd starts at once with this host's vote. With
 --voters 3 it starts when two more hosts have joined, and all three vote from the
@@ -38,7 +38,7 @@ in Kubernetes. Your K3s files stay as they are.
 
 If you set up the fleet by hand, with a roster.yaml, this command adopts it. From then
 on a signed list of hosts replaces the roster, and new hosts join with one line. Etcd
-does not restart. Copy the folder with the authority's ca.key and ca.crt to this host,
+does not restart. Copy the folder with the CA's ca.key and ca.crt to this host,
 and name it with --authority.
 
 Run it again to continue after an interruption, or to get a new line for the next host.
@@ -94,7 +94,7 @@ It refuses while the host has a vote in an etcd that Suffrage runs. K3s keeps ru
 with its vote. If Suffrage has moved a vote of K3s to or from this host, swap it back
 first.
 
-The host with the fleet's authority leaves last.
+The host with the certificate authority (CA) leaves last.
 
 Exit codes: 0 done, or nothing to do; 1 refused, or something could not be done, with
 what to do; 2 wrong options or settings, or not root.`,

@@ -113,7 +113,7 @@ file that you wrote is wrong.`,
 		SilenceErrors: true,
 		Version:       version.This().String(),
 	}
-	root.PersistentFlags().StringP("output", "o", "text", `form of the answer: "text" or "json"`)
+	root.PersistentFlags().StringP("output", "o", "text", `output format: "text" or "json"`)
 	if err := root.RegisterFlagCompletionFunc("output", completeForms); err != nil {
 		panic(err) // the flag is the one above
 	}

@@ -89,7 +89,7 @@ const metricsIntro = `# Metrics
 | --- | --- | --- |
 | agents | ` + "`agent.metrics`" + ` | 127.0.0.1:7401 |
 | controllers | ` + "`controller.metrics`" + ` | 127.0.0.1:7402 |
-| hosts that may have the [fleet's address](../address.md) | ` + "`address.metrics`" + ` | 127.0.0.1:7405 |
+| hosts that may have the [virtual IP](../address.md) | ` + "`address.metrics`" + ` | 127.0.0.1:7405 |
 | members (etcd's own metrics, and two more) | ` + "`member.metrics`" + ` | http://127.0.0.1:2381 |
 
 Metrics are at ` + "`/metrics`" + `, in plain HTTP. Agents and controllers also have ` + "`/livez`, `/readyz`" + `, and the usual ` + "`go_*`" + ` and

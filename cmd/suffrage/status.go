@@ -42,7 +42,7 @@ another voter; 6 with --exit-code, a quorum answers but writes fail.`,
 			return err
 		}
 		if q := membership.ServiceOf(l.Inputs).State; q != membership.ServiceLost && q != membership.ServiceUnknown {
-			stop := noteSlow(c, "Waiting for the host with the fleet's address")
+			stop := noteSlow(c, "Waiting for the host with the virtual IP")
 			l.Address = f.VirtualIP(c.Context())
 			stop()
 		}

@@ -14,11 +14,11 @@ import (
 	"suffrage/internal/identity"
 )
 
-// Replacement is how far the fleet is on its way to a new authority.
+// Replacement is how far the fleet is on its way to a new certificate authority (CA).
 type Replacement struct {
-	// Done: the old authority is removed.
+	// Done: the old CA is removed.
 	Done bool `json:"done"`
-	// Restart are the hosts whose etcd must be restarted before it trusts the new authority.
+	// Restart are the hosts whose etcd must be restarted before it trusts the new CA.
 	Restart []string `json:"restart,omitempty"`
 	// Waits is what else is missing, a text for each host.
 	Waits []string `json:"waits,omitempty"`

@@ -67,7 +67,7 @@ type Member struct {
 	Opinion []string `json:"opinion,omitempty"`
 	// RoundTrip is that of a small read from where observe runs.
 	RoundTrip RoundTrip `json:"round_trip"`
-	// Metrics is the page with the disk figures.
+	// Metrics is the URL of the metrics with the disk figures.
 	Metrics       string `json:"metrics,omitempty"`
 	WALFsync      Disk   `json:"wal_fsync"`
 	BackendCommit Disk   `json:"backend_commit"`

@@ -14,10 +14,10 @@ import (
 	"suffrage/membership/etcd"
 )
 
-// ModelVersion is the version of the JSON form.
+// ModelVersion is the version of the JSON schema.
 const ModelVersion = 1
 
-// Model is what the page shows, and what GET /v1/fleet gives. Lists are never null.
+// Model is what the web UI shows, and what GET /v1/fleet gives. Lists are never null.
 type Model struct {
 	Version int `json:"version"`
 	// At is when the fleet was measured, AgeSeconds how long ago that is.
@@ -44,11 +44,11 @@ type Model struct {
 	// Decision is as in "suffrage plan".
 	Decision membership.Decision `json:"decision"`
 	Request  *membership.Request `json:"request,omitempty"`
-	// Downtime is the host that is down on purpose.
+	// Downtime is the host that is in maintenance.
 	Downtime *membership.Downtime `json:"downtime,omitempty"`
 	// Rollout is the rollout that runs, or that stopped by itself in the last day.
 	Rollout *membership.Rollout `json:"rollout,omitempty"`
-	// Address is who has the fleet's address, if it has one.
+	// Address is who has the virtual IP, if the fleet has one.
 	Address *address.Shown `json:"address,omitempty"`
 	// Operations are the open one, then the newest.
 	Operations []membership.Operation `json:"operations"`

@@ -98,12 +98,12 @@ controller:
   mode: dry-run
   # Address of /metrics, /livez, /readyz and /decision. Keep it on loopback: plain HTTP.
   metrics: 127.0.0.1:7402
-  # The web page.
+  # The web UI.
   page:
-    # IP address and port. Empty: no page. On loopback it is plain HTTP. Elsewhere it is
-    # HTTPS, and browsers need a certificate of a key in the roster.
+    # IP address and port. Empty: no web UI. On loopback it is plain HTTP. Elsewhere it
+    # is HTTPS, and browsers need a certificate of a key in the roster.
     listen: 127.0.0.1:7403
-    # Allow changes on the page (pin, eligible, pause, swap). On loopback every user of
+    # Allow changes in the web UI (pin, eligible, pause, swap). On loopback every user of
     # this host can then make them, under any name.
     writes: false
   # Time between two rounds: 1 to 20 sample periods, at least 50ms.
@@ -193,7 +193,7 @@ kubernetes:
   namespace: suffrage
   # A kubeconfig file; its current context is used. Empty: the pod's service account.
   kubeconfig: ""
-  # Leaves the pods on a host that goes down on purpose.
+  # Leaves the pods on a host that goes into maintenance.
   no_drain: false
   # Evicts pods from such a host although they lose the data in emptyDir volumes. Else they
   # keep the host up, also K3s's own Traefik and metrics-server.
@@ -211,11 +211,11 @@ snapshots:
   # Number of snapshots to keep, 1 to 1000.
   keep: 5
 
-# Only on the host that has the fleet's authority, where you ran `suffrage init`.
+# Only on the host that has the certificate authority (CA), where you ran `suffrage init`.
 authority:
   # Announce the fleet on the local network (mDNS, 5353/udp), so that `suffrage join`
   # without an address lists it. Everybody there can read the first host's name, the
-  # authority's address and the fleet's fingerprint. To apply a change, restart
+  # CA's address and the fleet's fingerprint. To apply a change, restart
   # suffrage-authority.
   announce: false
 

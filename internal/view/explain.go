@@ -25,7 +25,7 @@ type Explanation struct {
 	Readings []fitness.Reading `json:"readings"`
 	// ByOthers are the round trips that others measured to it.
 	ByOthers []fitness.Reading `json:"by_others"`
-	// Downtime is why it is down on purpose.
+	// Downtime is why it is in maintenance.
 	Downtime *membership.Downtime `json:"downtime,omitempty"`
 	// Window is the length of one window of a record.
 	Window fitness.Duration `json:"window"`

@@ -164,6 +164,6 @@ type HostDown struct {
 // HostUp is a host that is back.
 type HostUp struct {
 	Host string `json:"host"`
-	// Downtime is the one that ended; null if it was not down on purpose.
+	// Downtime is the one that ended; null if it was not in maintenance.
 	Downtime *membership.Downtime `json:"downtime"`
 }

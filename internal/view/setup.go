@@ -193,7 +193,7 @@ type JoinResult struct {
 type NearbyFleet struct {
 	// Host is the name of the fleet's first host.
 	Host string `json:"host"`
-	// Address is where its authority listens, with a port if that is not 7404.
+	// Address is where its certificate authority (CA) listens, with a port if that is not 7404.
 	Address string `json:"address"`
 	// Fingerprint is the key that the fleet claims to have. Anybody on the network can claim any.
 	Fingerprint identity.Fingerprint `json:"fingerprint"`

@@ -39,9 +39,9 @@ type Status struct {
 	ControllerNote string           `json:"controller_note,omitempty"`
 	// Request is what the owner asked for and is not done yet.
 	Request *membership.Request `json:"request,omitempty"`
-	// Downtime is the host that is down on purpose.
+	// Downtime is the host that is in maintenance.
 	Downtime *membership.Downtime `json:"downtime,omitempty"`
-	// Address is who has the fleet's address, if the settings have one.
+	// Address is who has the virtual IP, if the settings have one.
 	Address  *address.Shown      `json:"address,omitempty"`
 	Decision membership.Decision `json:"decision"`
 
@@ -224,7 +224,7 @@ func (s Status) printController(w io.Writer, now time.Time) {
 	fmt.Fprintf(w, "%s; controller on %s %s\n", mode, s.Controller.Host, formatSince(s.Controller.Since, now))
 }
 
-// printAddress says who has the fleet's address, and what to do if nobody does.
+// printAddress says who has the virtual IP, and what to do if nobody does.
 func (s Status) printAddress(w io.Writer, now time.Time) {
 	switch {
 	case s.Address == nil:
