@@ -9,8 +9,8 @@ import (
 	"unicode"
 )
 
-// Downtime is the one host that its owner takes down on purpose, for a reboot or a new disk. The
-// fleet has one place for it, so that two people cannot take down two hosts at once.
+// Downtime is the one host that is in maintenance, for a reboot or a new disk. It holds the fleet's
+// maintenance lock, so that two people cannot take down two hosts at once.
 type Downtime struct {
 	Host string `json:"host"`
 	// Member is the ID of its member; absent if it has none. Datastore endpoints lead no clients to

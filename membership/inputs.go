@@ -43,7 +43,7 @@ type Inputs struct {
 	Open *Operation `json:"open,omitempty"`
 	// Request is what the owner asked for, in mode active. Nothing else is planned meanwhile.
 	Request *Request `json:"request,omitempty"`
-	// Downtime is the host that is down on purpose.
+	// Downtime is the host that is in maintenance.
 	Downtime *Downtime `json:"downtime,omitempty"`
 	// Term is that of the Lease; absent without one.
 	Term uint64 `json:"term,omitempty"`

@@ -46,7 +46,7 @@ type Entries struct {
 	// a number of voters is written together with the new target. Read later, it could be newer
 	// than the target, and would be refused.
 	Request *membership.Request
-	// Downtime is the host that is down on purpose, or nil.
+	// Downtime is the host that is in maintenance, or nil.
 	Downtime *membership.Downtime
 	// Controllers are the hosts whose controllers lead or wait to lead, sorted.
 	Controllers []string

@@ -33,7 +33,7 @@ var (
 	votersDesc     = desc("voters", "Voters in the member list.")
 	fitDesc        = desc("voters_fit", "Voters that answer and are not unfit. If they are fewer than suffrage_voters, run suffrage explain HOST.")
 	toleranceDesc  = desc("tolerance", "How many more voters can be lost, counted on fit ones. 0: switch nothing off.")
-	downtimeDesc   = desc("downtime_until_timestamp_seconds", "When the host that is down on purpose should be back, Unix time; absent if none is. Until then no alert is raised about it.", "host")
+	downtimeDesc   = desc("downtime_until_timestamp_seconds", "When the host in maintenance should be back, Unix time; absent if none is. Until then no alert is raised about it.", "host")
 	lastRoundDesc  = desc("last_round_timestamp_seconds", "When the last round ended, Unix time. If it is old while the controller leads, restart the controller.")
 	leadingDesc    = desc("leading", "1 while this controller leads. Exactly one has to lead. If none does for minutes, run suffrage status and read etcd's log.")
 	blockedDesc    = desc("election_blocked", "1 while this controller cannot be elected. The reason is an alarm of etcd, NOSPACE or CORRUPT, or other: its log and /readyz say more.", "reason")

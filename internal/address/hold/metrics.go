@@ -11,9 +11,9 @@ func NewMetrics(reg prometheus.Registerer) (*Metrics, error) {
 		return prometheus.NewGauge(prometheus.GaugeOpts{Namespace: "suffrage", Subsystem: "address", Name: name, Help: help})
 	}
 	m := &Metrics{
-		held:   gauge("held", "1 while this host has the fleet's address. One host must have it. If none does, run suffrage status."),
-		able:   gauge("able", "1 while this host may have the fleet's address. 0: the log of suffrage-address says why not."),
-		others: gauge("others", "1 if a machine outside the fleet answers for the fleet's address. The log of suffrage-address names its MAC address."),
+		held:   gauge("held", "1 while this host has the virtual IP. One host must have it. If none does, run suffrage status."),
+		able:   gauge("able", "1 while this host may have the virtual IP. 0: the log of suffrage-address says why not."),
+		others: gauge("others", "1 if a machine outside the fleet answers for the virtual IP. The log of suffrage-address names its MAC address."),
 	}
 	for _, c := range []prometheus.Collector{m.held, m.able, m.others} {
 		if err := reg.Register(c); err != nil {
