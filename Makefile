@@ -150,7 +150,7 @@ tailscale-test: build
 # real kubectl, which are fetched where there are none: mesh-tests/README.md.
 kube-test:
 	@set -e; kubernetes=$$(mesh-tests/kube.sh); \
-	export SUFFRAGE_KUBE_APISERVER=$$kubernetes/kube-apiserver SUFFRAGE_KUBECTL=$$kubernetes/kubectl; \
+	export SUFFRAGE_KUBE_APISERVER=$$kubernetes/kube-apiserver SUFFRAGE_KUBECTL=$$kubernetes/kubectl SUFFRAGE_KUBE_SCHEDULER=$$kubernetes/kube-scheduler; \
 	$(GOTEST) -count=1 -timeout 20m -parallel 3 -v -run '$(RUN)' ./lease/kubernetes ./membership/kube ./internal/apiserver; \
 	SUFFRAGE_EVERY_VOTER=1 go test -count=1 -p 1 -timeout 20m -v -run $(call only,TestKubernetes) ./internal/endpoint ./cmd/suffrage
 

@@ -21,6 +21,8 @@
 //     Check reads the record again and compares three clocks.
 //   - If somebody else writes or deletes the record, the holder loses the Lease. A restart
 //     loses it too: a Lease belongs to one process.
+//   - Another program can hold a Kubernetes Lease: see [Foreign]. The first rule applies to it
+//     too, with its own duration.
 //   - After a write with an unknown outcome comes a read. The write is sent again only if
 //     the store still has the version that it replaces. So it succeeds at most once.
 //   - The journal is part of the record, so a new holder gets it together with the Lease.

@@ -74,7 +74,7 @@ func (h *Held) Check(ctx context.Context) error {
 		return h.or(fmt.Errorf("lease: check: %w", err))
 	}
 	if cur := h.current(); seen.Version != cur.Version || !seen.Record.Equal(cur.Record) {
-		return h.lose(instead(cur.Record, seen.Record), &seen.Record)
+		return h.lose(instead(cur.Record, seen), &seen.Record)
 	}
 	_, _, err = h.judge() // the read may have taken long
 	return err
@@ -197,7 +197,7 @@ func (h *Held) reread(ctx context.Context) (done bool, err error) {
 		h.accept(seen, w.first)
 		return true, nil
 	}
-	return true, h.lose(instead(cur.Record, seen.Record), &seen.Record)
+	return true, h.lose(instead(cur.Record, seen), &seen.Record)
 }
 
 func (h *Held) accept(s Seen, sent Instant) {

@@ -25,6 +25,36 @@ type Seen struct {
 	// a lower Term into it. It does not help after a restore that set the store's revisions
 	// back.
 	Floor Term
+	// Foreign is set if the last holder was another program. Only a Kubernetes Lease is shared.
+	Foreign *Foreign
+}
+
+// Foreign is a Kubernetes Lease as another program left it. That program may have removed the
+// record, or taken the Lease from the record's holder.
+type Foreign struct {
+	// Holder is its holderIdentity. It is empty if the program has released the Lease.
+	Holder string
+	// Duration is how long a silent holder keeps the Lease. Zero means until it releases it.
+	Duration time.Duration
+	// Unchanged is how long this process has seen the Version. A store that lives longer than one
+	// Run shortens the wait with it.
+	Unchanged time.Duration
+}
+
+// Current returns the record. Its holder is zero if another program has taken the Lease from it.
+func (s Seen) Current() Record {
+	if s.Foreign != nil {
+		s.Record.Holder = Holder{}
+	}
+	return s.Record
+}
+
+// foreignHolder returns the other program that holds the Lease, or "".
+func (s Seen) foreignHolder() string {
+	if s.Foreign == nil {
+		return ""
+	}
+	return s.Foreign.Holder
 }
 
 // Store keeps the record. Both calls return when their context ends.
@@ -57,9 +87,14 @@ var (
 type HeldError struct {
 	Record Record
 	Err    error // why the wait ended
+	// Foreign is the holder if that is another program.
+	Foreign string
 }
 
 func (e *HeldError) Error() string {
+	if e.Foreign != "" {
+		return fmt.Sprintf("lease: held by another program, %q: %v", e.Foreign, e.Err)
+	}
 	return fmt.Sprintf("lease: held by %s since %s for %q, term %d: %v", e.Record.Holder, e.Record.Since.Format(time.RFC3339), e.Record.Purpose, e.Record.Term, e.Err)
 }
 
@@ -83,8 +118,11 @@ func (e *LostError) Error() string {
 func (e *LostError) Unwrap() error { return ErrLost }
 
 // instead tells how the record that was found differs from the holder's own.
-func instead(mine, found Record) string {
+func instead(mine Record, seen Seen) string {
+	found := seen.Record
 	switch h := found.Holder; {
+	case seen.foreignHolder() != "":
+		return fmt.Sprintf("another program took it: %q", seen.foreignHolder())
 	case found.Term == 0:
 		return "the record was deleted"
 	case h == mine.Holder:

@@ -76,26 +76,40 @@ func (c *contender) note(seen Seen, now Instant) {
 		c.since = now
 	}
 	c.seen = seen
-	if h := seen.Record.Holder; h != old.Record.Holder && h != (Holder{}) {
+	if other := seen.foreignHolder(); other != "" {
+		if other != old.foreignHolder() {
+			c.cfg.Log.Info("waiting for the lease", "program", other)
+		}
+	} else if h := seen.Record.Holder; h != old.Record.Holder && h != (Holder{}) {
 		c.cfg.Log.Info("waiting for the lease", "host", h.Host, "term", seen.Record.Term, "op", seen.Record.Purpose)
 	}
 }
 
 // next is the record that has to be written now to get the Lease, or how long to wait.
 func (c *contender) next(now Instant) (Record, time.Duration) {
-	r := c.seen.Record
+	r, unchanged := c.seen.Record, now.atLeast(c.since)
+	if f := c.seen.Foreign; f != nil {
+		unchanged = max(unchanged, f.Unchanged)
+		switch {
+		case f.Holder == "":
+		case f.Duration == 0:
+			return Record{}, c.cfg.Renew.Std()
+		case unchanged < f.Duration:
+			return Record{}, min(f.Duration-unchanged, c.cfg.Renew.Std())
+		}
+	}
 	switch {
 	case r.Holder == c.me:
 		// We wrote this ourselves, but the reply was lost or came late. It may be old: if
 		// somebody deleted the record, others may have had higher Terms since then. So take it
 		// again with a new Term.
 		return taken(c.seen, c.me, c.cfg.Duration, c.purpose, now.Wall), 0
-	case r.Holder == Holder{} && c.seen.Version != "":
+	case r.Holder == Holder{} && r.Term != 0:
 		return taken(c.seen, c.me, c.cfg.Duration, c.purpose, now.Wall), 0
 	}
-	// If there is no record, somebody may have deleted one that was held. Its holder gets the
-	// same time to notice. If somebody edited the duration to less than ours, ours counts.
-	left := max(r.Duration, c.cfg.Duration).Std() - now.atLeast(c.since)
+	// If there is no record, somebody may have deleted or replaced one that was held. Its holder gets
+	// the same time to notice. If somebody edited the duration to less than ours, ours counts.
+	left := max(r.Duration, c.cfg.Duration).Std() - unchanged
 	if left > 0 {
 		return Record{}, min(left, c.cfg.Renew.Std())
 	}
@@ -122,8 +136,8 @@ func (c *contender) gaveUp(why error) error {
 	if c.last != nil {
 		why = errors.Join(why, c.last)
 	}
-	if c.seen.Record.Holder != (Holder{}) {
-		return &HeldError{Record: c.seen.Record, Err: why}
+	if other := c.seen.foreignHolder(); other != "" || c.seen.Record.Holder != (Holder{}) {
+		return &HeldError{Record: c.seen.Record, Err: why, Foreign: other}
 	}
 	if c.since != (Instant{}) {
 		why = fmt.Errorf("there is no record, which is free once it was missing for %v: %w", c.cfg.Duration, why)

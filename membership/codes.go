@@ -58,6 +58,7 @@ const (
 	MemberUnmapped      Code = "member-unmapped"
 	IdentityMismatch    Code = "identity-mismatch"
 	ForeignController   Code = "foreign-controller"
+	LeaseHeld           Code = "lease-held"
 	// About the leader.
 	LeaderRests     Code = "leader-rests"
 	LeaderMovedBack Code = "leader-moved-back"

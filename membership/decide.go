@@ -38,6 +38,9 @@ func Decide(in Inputs) Decision {
 	switch {
 	case in.Open != nil:
 		op := *in.Open
+		if held == nil && in.LeaseTaken() {
+			held = guardLeases(in)
+		}
 		if held == nil {
 			op, d.Step, held = a.operate()
 		}

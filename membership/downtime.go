@@ -141,7 +141,9 @@ func CanGoDown(in Inputs, host, by string) []Refusal {
 	votes := in.View.memberOn(host)
 	held := assess(in).against(change{kind: GoDown, leaves: votes}, planning)
 	if votes == nil {
-		held = only(held, func(r Refusal) bool { return r.Code == DownOnPurpose || r.Code == ClusterReplaced })
+		held = only(held, func(r Refusal) bool {
+			return r.Code == DownOnPurpose || r.Code == ClusterReplaced || r.Code == LeaseHeld
+		})
 	}
 	if in.Open != nil {
 		held = append(held, hold(OperationOpen, "", fmt.Sprintf("operation %s is open: %s", in.Open.ID, in.Open.Title()),

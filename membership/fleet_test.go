@@ -475,6 +475,12 @@ func (f *fleet) apply(line string) error {
 		v.Removals = append(v.Removals, Removal{Host: arg(1), Member: "m-" + arg(1), Operation: arg(2), At: f.in.Now, Term: f.in.Term, Refused: rest(3)})
 	case "foreign": // foreign HOST WHO SIGN
 		v.Foreign = append(v.Foreign, Foreign{Host: arg(1), Who: arg(2), Sign: rest(3)})
+	case "lease": // lease NAMESPACE HOLDER|- [IN]: another program's, and when it expires
+		l := ForeignLease{Namespace: arg(1), Elsewhere: arg(1) != "suffrage", Holder: strings.Trim(arg(2), "-")}
+		if arg(3) != "" {
+			l.Until = f.in.Now.Add(f.in.Now.Sub(ago(arg(3))))
+		}
+		v.Leases = append(v.Leases, l)
 	case "node": // node HOST True|False|Unknown|untold [REASON]: the Ready condition of its Node
 		f.host(arg(1)).Node = &Node{}
 		if arg(2) != "untold" {

@@ -108,6 +108,7 @@ func (a *assessment) warnings() []string {
 	}
 	out = append(out, a.certificates()...)
 	out = append(out, a.in.reboots()...)
+	out = append(out, a.in.leaseWarnings()...)
 	out = append(out, a.manyWanted()...)
 	out = append(out, warnUncompared(a.in)...)
 	out = append(out, a.withoutAgents()...)

@@ -44,6 +44,8 @@ type View struct {
 	Removals []Removal `json:"removals,omitempty"`
 	// Foreign are signs of another program that changes members.
 	Foreign []Foreign `json:"foreign,omitempty"`
+	// Leases are the Kubernetes Leases named fleet-regrade that other programs use.
+	Leases []ForeignLease `json:"leases,omitempty"`
 	// Trips are etcd's own round trips, only if no host runs an agent.
 	Trips *Trips `json:"trips,omitempty"`
 	// Data is the last comparison of the voters' data; absent if nobody compares.

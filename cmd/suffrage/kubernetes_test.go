@@ -80,6 +80,19 @@ func tryKubernetesSwap(t *testing.T) (disturbed error) {
 		t.Errorf("h4 is %s, and its Node says nothing any more", got)
 	}
 
+	// Another program creates or replaces the Lease. The owner is told who has it.
+	leases := "/apis/coordination.k8s.io/v1/namespaces/" + s.Kubernetes.Namespace + "/leases"
+	const foreign = `{"metadata":{"name":"fleet-regrade"},"spec":{"holderIdentity":"playbook"}}`
+	if !server.Create(t, leases, foreign) {
+		server.Patch(t, leases+"/fleet-regrade", `{"spec":{"holderIdentity":"playbook","leaseDurationSeconds":null}}`)
+	}
+	for _, command := range [][]string{{"status"}, {"host", "down", "h5"}} {
+		if said, _ := f.run("h1", command...); !strings.Contains(said, "lease-held") || !strings.Contains(said, `"playbook"`) {
+			t.Errorf("%v does not name the holder of the Lease:\n%s", command, said)
+		}
+	}
+	server.Patch(t, leases+"/fleet-regrade", `{"spec":{"holderIdentity":null}}`)
+
 	judge := f.watchWrites()
 	r, refused := f.swappedUnder(server)
 	judge()

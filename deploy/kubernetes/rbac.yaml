@@ -14,11 +14,11 @@ metadata:
   name: suffrage
   namespace: suffrage
 rules:
-  # The one Lease: read (a list of that name tells etcd's revision too), written.
+  # The one Lease is written here. The ClusterRole reads it.
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
     resourceNames: [fleet-regrade]
-    verbs: [list, patch]
+    verbs: [patch]
   # Made once. Kubernetes cannot tie this to a name, since there is none yet.
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
@@ -48,6 +48,12 @@ rules:
   - apiGroups: [""]
     resources: [nodes]
     verbs: [list, patch]
+  # The Lease is read by a list of its name, which tells etcd's revision too. Another program may
+  # have a Lease of that name in another namespace.
+  - apiGroups: [coordination.k8s.io]
+    resources: [leases]
+    resourceNames: [fleet-regrade]
+    verbs: [list]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding

@@ -23,6 +23,7 @@ import (
 	"suffrage/internal/identity"
 	"suffrage/internal/settings"
 	"suffrage/internal/text"
+	"suffrage/lease/kubernetes"
 	"suffrage/membership/etcd"
 	"suffrage/membership/kube"
 )
@@ -42,6 +43,7 @@ type Client struct {
 	// Progress gets warnings and slow waits. It is nil in daemons.
 	Progress Progress
 
+	sharedLease     *kubernetes.Store // nil unless the Lease is in Kubernetes
 	closeKubernetes func()
 	splitCheck      sync.Once  // a command warns of a split once
 	mu              sync.Mutex // guards holder: the web UI serves requests in parallel

@@ -37,7 +37,7 @@ func (f *Client) openLease() error {
 	if err != nil {
 		return err
 	}
-	f.Lease, f.Nodes = etcd.Lease{Store: store, Key: store.EtcdKey()}, nodes
+	f.Lease, f.sharedLease, f.Nodes = etcd.SharedLease(store, store.EtcdKey(), f.KV), store, nodes
 	f.closeKubernetes = func() { store.Close(); nodes.Close() }
 	return nil
 }

@@ -8,6 +8,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"golang.org/x/sync/errgroup"
 
+	"suffrage/lease/kubernetes"
 	"suffrage/membership"
 	"suffrage/membership/control"
 	"suffrage/membership/etcd"
@@ -18,11 +19,12 @@ import (
 // etcd. Only a leader writes.
 type store struct {
 	kv            clientv3.KV
-	nodes         *kube.Nodes      // nil: marks are in etcd only
-	removesByNode bool             // removals are asked for on Nodes
-	leader        *etcd.Leadership // nil: read only
-	compare       *etcd.Comparer   // of the voters' data, for a leader
-	timeout       time.Duration    // of one call
+	nodes         *kube.Nodes       // nil: marks are in etcd only
+	sharedLease   *kubernetes.Store // nil: no other program can use the Lease
+	removesByNode bool              // removals are asked for on Nodes
+	leader        *etcd.Leadership  // nil: read only
+	compare       *etcd.Comparer    // of the voters' data, for a leader
+	timeout       time.Duration     // of one call
 	observe       func(context.Context) membership.View
 }
 
@@ -56,6 +58,10 @@ func (b store) Read(ctx context.Context) (e control.Entries, err error) {
 		return err
 	})
 	all.Go(func() (err error) {
+		e.Leases, err = b.foreignLeases(ctx)
+		return err
+	})
+	all.Go(func() (err error) {
 		e.LeaderMoves, err = etcd.LeaderMoves(ctx, b.kv)
 		return err
 	})
@@ -79,6 +85,17 @@ func (b store) removals(ctx context.Context) ([]membership.Removal, error) {
 		return b.nodes.Removals(ctx)
 	}
 	return etcd.Removals(ctx, b.kv)
+}
+
+func (b store) foreignLeases(ctx context.Context) (all []membership.ForeignLease, err error) {
+	if b.sharedLease == nil {
+		return nil, nil
+	}
+	uses, err := b.sharedLease.Uses(ctx)
+	for _, u := range uses {
+		all = append(all, membership.ForeignLease(u))
+	}
+	return all, err
 }
 
 func (b store) Membership(ctx context.Context, v *membership.View) error {
@@ -168,7 +185,7 @@ func (b store) compareData(ctx context.Context, v *membership.View) error {
 const RecentOperations = 50
 
 func (f *Client) newStore(l *etcd.Leadership) store {
-	return store{kv: f.KV, nodes: f.Nodes, removesByNode: f.Settings.Distro().RemovesByNode, leader: l, compare: etcd.NewComparer(f.Settings.Etcd), timeout: f.CallTimeout(), observe: f.ViewEtcd}
+	return store{kv: f.KV, nodes: f.Nodes, sharedLease: f.sharedLease, removesByNode: f.Settings.Distro().RemovesByNode, leader: l, compare: etcd.NewComparer(f.Settings.Etcd), timeout: f.CallTimeout(), observe: f.ViewEtcd}
 }
 
 // ReadMarks merges the marks in etcd with those on Nodes. After an error it returns those that it could

@@ -92,6 +92,7 @@ var refusalSentences = map[membership.Code]string{
 	membership.MemberUnmapped:        "a voter does not match the host list",
 	membership.IdentityMismatch:      "several hosts claim one member",
 	membership.ForeignController:     "another controller manages the members",
+	membership.LeaseHeld:             "another program holds the Lease",
 	membership.LeaderRests:           "the leader has moved recently",
 	membership.LeaderMovedBack:       "somebody moved the leader back",
 	membership.DownOnPurpose:         "HOST is in maintenance",

@@ -54,18 +54,36 @@ func TestDeployedRules(t *testing.T) {
 			settle(t, s, st, *less, errForbidden)
 		}
 	}
-	if verbs != 3 {
-		t.Errorf("%d verbs in the rules, want list, patch and create", verbs)
+	if verbs != 2 {
+		t.Errorf("%d verbs in the rules, want patch and create", verbs)
 	}
 	settle(t, s, st, role, nil) // it was the verb each time
 
-	// Nothing else: no other Lease, no other namespace.
+	// Nothing else: no other Lease, and in other namespaces only a list of that name.
 	for _, other := range []string{
 		leases(ns), leases(ns) + "/other", leases("kube-system") + "/" + lease.Name, "/api/v1/namespaces/" + ns + "/secrets", "/api/v1/pods",
 	} {
 		if code := s.As(t, user, other); code != 403 {
 			t.Errorf("%s may read %s: %d", user, other, code)
 		}
+	}
+
+	// The ClusterRole reads the Lease, also another program's in another namespace.
+	s.Create(t, leases("kube-system"), `{"metadata":{"name":"fleet-regrade"},"spec":{"holderIdentity":"playbook"}}`)
+	want := []kubernetes.Use{{Namespace: "kube-system", Elsewhere: true, Holder: "playbook"}}
+	if uses, err := st.Uses(patient(t)); err != nil || !slices.Equal(uses, want) {
+		t.Errorf("other programs use %v (%v), want %v", uses, err, want)
+	}
+	s.Delete(t, "/apis/rbac.authorization.k8s.io/v1/clusterrolebindings/suffrage")
+	settle(t, s, st, role, errForbidden)
+
+	// Released versions deployed the list in the Role. That still works, for this namespace alone.
+	role.Rules[0].Verbs = append(role.Rules[0].Verbs, "list")
+	settle(t, s, st, role, nil)
+	s.Patch(t, path(ns), `{"spec":{"holderIdentity":"script","leaseDurationSeconds":null}}`)
+	want = []kubernetes.Use{{Namespace: ns, Holder: "script"}}
+	if uses, err := st.Uses(patient(t)); err != nil || !slices.Equal(uses, want) {
+		t.Errorf("with the released rules, other programs use %v (%v), want %v", uses, err, want)
 	}
 }
 

@@ -1,11 +1,9 @@
 // Package kubernetes keeps the Lease in a coordination.k8s.io Lease named
 // fleet-regrade, in a namespace of the owner's choice.
 //
-// The record is one annotation, in the JSON form that etcd's key has, so that
-// the journal cannot go without it. The fields of the spec say the same to those
-// who look with kubectl, and nothing is read from them: who clears
-// holderIdentity by hand ends the holder's Lease, as with any other write, and
-// the next one still waits for the whole duration.
+// The record is one annotation, in the JSON form that etcd's key has. The spec says
+// the same to other programs, so they can share the Lease in the ordinary way. A
+// holderIdentity that is not the record's belongs to such a program: see foreign.go.
 //
 // The version is resourceVersion, which with etcd behind the API server is the
 // mod revision of the Lease's key there, and the Floor is the resourceVersion of
@@ -18,6 +16,7 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
+	"sync"
 	"time"
 
 	coordination "k8s.io/api/coordination/v1"
@@ -37,6 +36,10 @@ const Annotation = "suffrage.io/lease"
 type Store struct {
 	api       *apiserver.Client
 	namespace string
+
+	mu      sync.Mutex
+	version lease.Version // the newest that another program wrote
+	since   time.Time     // when Get first saw it
 }
 
 // EtcdKey is where the API server keeps the Lease in its etcd. The mod revision
@@ -49,9 +52,7 @@ func (s *Store) EtcdKey() string { return "/registry/leases/" + s.namespace + "/
 // Get reads from the store behind the API server, not from its cache: a list
 // that names no version is that, as of the revision that it carries.
 func (s *Store) Get(ctx context.Context) (lease.Seen, error) {
-	var list coordination.LeaseList
-	err := s.api.Verb("GET").Namespace(s.namespace).Resource("leases").
-		Param("fieldSelector", "metadata.name="+lease.Name).Do(ctx).Into(&list)
+	list, err := s.list(ctx, s.namespace)
 	if err != nil {
 		return lease.Seen{}, s.failed("read", err)
 	}
@@ -70,19 +71,38 @@ func (s *Store) Get(ctx context.Context) (lease.Seen, error) {
 		return lease.Seen{}, s.failed("read", fmt.Errorf("the API server answered with Lease %.50q, version %.50q", l.Name, l.ResourceVersion))
 	}
 	seen.Version = lease.Version(l.ResourceVersion)
-	if seen.Record, err = decode(l.Annotations); err != nil {
-		return lease.Seen{}, fmt.Errorf("%w: Lease %s/%s: annotation %s: %w: look with 'kubectl -n %[2]s get lease %[3]s -o yaml'; deleting the Lease also deletes the journal of an operation under way",
+	if seen.Record, err = decode(l); err != nil {
+		return lease.Seen{}, fmt.Errorf("%w: Lease %s/%s: annotation %s: %w: look with 'kubectl -n %[2]s get lease %[3]s -o yaml'; if no newer Suffrage wrote it, delete the Lease",
 			lease.ErrUnreadable, s.namespace, lease.Name, Annotation, err)
+	}
+	if isForeign(l, seen.Record) {
+		seen.Foreign = &lease.Foreign{Holder: holderOf(l), Duration: durationOf(l), Unchanged: s.unchanged(seen.Version)}
 	}
 	return seen, nil
 }
 
-func decode(annotations map[string]string) (lease.Record, error) {
-	text, ok := annotations[Annotation]
+// list reads the Leases of that name in a namespace, or in all of them.
+func (s *Store) list(ctx context.Context, namespace string) (list coordination.LeaseList, err error) {
+	err = s.api.Verb("GET").NamespaceIfScoped(namespace, namespace != meta.NamespaceAll).Resource("leases").
+		Param("fieldSelector", "metadata.name="+lease.Name).Do(ctx).Into(&list)
+	return list, err
+}
+
+// decode returns the record, which is zero if another program created or replaced the Lease.
+func decode(l coordination.Lease) (lease.Record, error) {
+	text, ok := l.Annotations[Annotation]
 	if !ok {
-		return lease.Record{}, errors.New("there is none")
+		return lease.Record{}, nil
 	}
 	return lease.Decode([]byte(text))
+}
+
+// identity is the holderIdentity of a holder, in the form of client-go's leader election.
+func identity(h lease.Holder) string {
+	if h == (lease.Holder{}) {
+		return ""
+	}
+	return h.Host + "_" + h.Instance
 }
 
 // Put creates the Lease, or patches it where its resourceVersion is still old.
@@ -133,7 +153,7 @@ func object(r lease.Record, old lease.Version, now time.Time) ([]byte, error) {
 	}
 	var holder any
 	if r.Holder != (lease.Holder{}) {
-		holder = r.Holder.Host + "_" + r.Holder.Instance // as client-go's leader election has it
+		holder = identity(r.Holder)
 	}
 	return json.Marshal(map[string]any{
 		"apiVersion": "coordination.k8s.io/v1",

@@ -72,6 +72,17 @@ func (m *Memory) Edit(change func(*lease.Record)) {
 	m.seen.Version = lease.Version(strconv.FormatInt(m.rev, 10))
 }
 
+// Share is another program writing the Lease. With replace it drops the record.
+func (m *Memory) Share(f lease.Foreign, replace bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.rev++
+	m.seen.Foreign, m.seen.Version = &f, lease.Version(strconv.FormatInt(m.rev, 10))
+	if replace {
+		m.seen.Record = lease.Record{}
+	}
+}
+
 // Garble is somebody writing something else in its place.
 func (m *Memory) Garble() {
 	m.mu.Lock()

@@ -44,7 +44,7 @@ var errNothing = errors.New("control: nothing to do")
 // of an ended operation. A request that still waits does not need the Lease.
 func (l *Loop) wanted(in membership.Inputs, d membership.Decision) string {
 	switch {
-	case l.Acting == nil:
+	case l.Acting == nil, in.LeaseTaken(): // waiting for another program would stop the rounds
 		return ""
 	case leaderMove(d) != nil:
 		return leaderMove(d).String()

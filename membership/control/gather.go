@@ -36,6 +36,8 @@ type Entries struct {
 	Say func(*membership.Policy)
 	// Foreign are signs of other programs that change the members.
 	Foreign []membership.Foreign
+	// Leases are the Kubernetes Leases named fleet-regrade that other programs use.
+	Leases []membership.ForeignLease
 	// Removals are the requests to remove members. Operations are the newest ones that have
 	// ended.
 	Removals   []membership.Removal
@@ -196,7 +198,7 @@ func (g *Gatherer) Gather(ctx context.Context) (membership.Inputs, error) {
 	}
 	slices.SortFunc(view.Hosts, func(a, b membership.Host) int { return strings.Compare(a.Name, b.Name) })
 	view.MergeZones()
-	view.Removals, view.Foreign = entries.Removals, entries.Foreign
+	view.Removals, view.Foreign, view.Leases = entries.Removals, entries.Foreign, entries.Leases
 	in := membership.Inputs{Version: membership.InputsVersion, Now: now.UTC(), Policy: g.policy(view), View: view,
 		Operations: entries.Operations, LeaderMoves: entries.LeaderMoves, Downtime: entries.Downtime, Controllers: entries.Controllers, Previous: g.previous}
 	if entries.Say != nil {

@@ -37,7 +37,7 @@ func (l Lease) Right(term lease.Term) Right {
 		if err != nil {
 			return clientv3.Cmp{}, err
 		}
-		if r := seen.Record; r.Term != term || r.Holder == (lease.Holder{}) {
+		if r := seen.Current(); r.Term != term || r.Holder == (lease.Holder{}) {
 			return clientv3.Cmp{}, fmt.Errorf("%w: term %d is over; the record has term %d, holder %q", lease.ErrLost, term, r.Term, r.Holder.Host)
 		}
 		return l.same(seen)

@@ -130,7 +130,7 @@ func (r *Remover) act(ctx context.Context, l Leadership, a annotated) error {
 	if err != nil {
 		return err
 	}
-	why := a.outdated(held.Record, time.Now())
+	why := a.outdated(held.Current(), time.Now())
 	may, err := a.judge(held.Record)
 	if err != nil {
 		return err
@@ -173,7 +173,7 @@ func (r *Remover) claim(ctx context.Context, l Leadership, a *annotated) error {
 	if err != nil {
 		return err
 	}
-	if why := a.outdated(held.Record, time.Now()); why != "" {
+	if why := a.outdated(held.Current(), time.Now()); why != "" {
 		return errors.New(why) // the next look refuses it
 	}
 	same, err := r.Lease.same(held)

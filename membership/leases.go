@@ -1,0 +1,62 @@
+package membership
+
+import (
+	"fmt"
+	"slices"
+	"time"
+)
+
+// ForeignLease is a Kubernetes Lease named fleet-regrade that another program holds, or has in
+// another namespace.
+type ForeignLease struct {
+	Namespace string `json:"namespace"`
+	// Elsewhere: Suffrage's own Lease is in another namespace, so that program does not see it.
+	Elsewhere bool `json:"elsewhere,omitempty"`
+	// Holder is its holderIdentity; absent if it is free.
+	Holder string `json:"holder,omitempty"`
+	// Until is when it expires, by the holder's clock; absent if it has no duration.
+	Until time.Time `json:"until,omitzero"`
+}
+
+// isHeld compares two hosts' clocks, which is safe here. Before Suffrage takes an expired Lease, it
+// also has to see it unchanged for the whole duration.
+func (l ForeignLease) isHeld(now time.Time) bool {
+	return l.Holder != "" && (l.Until.IsZero() || now.Before(l.Until))
+}
+
+func (l ForeignLease) name() string { return l.Namespace + "/fleet-regrade" }
+
+// LeaseTaken reports whether another program holds Suffrage's own Lease.
+func (in Inputs) LeaseTaken() bool {
+	return slices.ContainsFunc(in.View.Leases, func(l ForeignLease) bool { return !l.Elsewhere && l.isHeld(in.Now) })
+}
+
+// guardLeases requires that no other program holds a Lease of that name, in any namespace.
+func guardLeases(in Inputs) []Refusal {
+	var out []Refusal
+	for _, l := range in.View.Leases {
+		if !l.isHeld(in.Now) {
+			continue
+		}
+		until := "until it releases it"
+		if !l.Until.IsZero() {
+			until = "until " + stamp(l.Until)
+		}
+		out = append(out, hold(LeaseHeld, "", fmt.Sprintf("another program, %q, holds the Lease %s %s", l.Holder, l.name(), until),
+			fmt.Sprintf(`wait; if that program is gone: kubectl -n %s patch lease fleet-regrade -p '{"spec":{"holderIdentity":null}}'`, l.Namespace)))
+	}
+	return out
+}
+
+func (in Inputs) leaseWarnings() []string {
+	var out []string
+	for _, l := range in.View.Leases {
+		switch {
+		case l.Elsewhere:
+			out = append(out, fmt.Sprintf("another program uses the Lease %s, so it does not wait for Suffrage: give it Suffrage's namespace (docs/kubernetes.md#share-the-lease)", l.name()))
+		case !l.isHeld(in.Now):
+			out = append(out, fmt.Sprintf("%q did not release the Lease %s, which expired at %s: Suffrage can take it once it has seen no renewal for the Lease's duration", l.Holder, l.name(), stamp(l.Until)))
+		}
+	}
+	return out
+}
