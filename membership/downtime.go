@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -185,6 +186,7 @@ func Returning(in Inputs, host string) []Refusal {
 	if why := in.View.unusable(); why != "" {
 		return []Refusal{in.View.unread(why)}
 	}
+	d := in.Downtime
 	in.Downtime = nil
 	a := assess(in)
 	held := only(a.against(change{kind: GoDown}, planning), func(r Refusal) bool {
@@ -198,7 +200,7 @@ func Returning(in Inputs, host string) []Refusal {
 			r.Subject = host
 			held = append(held, *r)
 		}
-		if r := h.notReady(); r != nil {
+		if r := cmp.Or(h.notReady(), h.staleNode(d)); r != nil {
 			held = append(held, *r)
 		}
 	}

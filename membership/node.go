@@ -14,6 +14,8 @@ type Node struct {
 	EtcdIsVoter *Condition `json:"etcd_is_voter,omitempty"`
 	// Kubelet is the version of the kubelet that runs. With K3s it is that of K3s.
 	Kubelet string `json:"kubelet,omitempty"`
+	// BootID is the boot in which the kubelet last reported.
+	BootID string `json:"boot_id,omitempty"`
 	// ControlPlane: Kubernetes' API server runs there.
 	ControlPlane bool `json:"control_plane,omitempty"`
 }
@@ -49,6 +51,15 @@ func (h *Host) notReady() *Refusal {
 		return nil
 	}
 	return new(hold(HostNotReady, h.Name, fmt.Sprintf("its Node is not Ready: %s", h.Node.Ready), "kubectl describe node "+h.Name))
+}
+
+// staleNode refuses a host that has rebooted during its maintenance, while its Node is of the boot
+// before. Kubernetes calls such a Node Ready for another 50 s, even if no kubelet starts.
+func (h *Host) staleNode(d *Downtime) *Refusal {
+	if d == nil || d.Host != h.Name || d.Boot == "" || h.Node == nil || h.Node.BootID != d.Boot || !h.Reachable || h.Facts.System.BootID == d.Boot {
+		return nil
+	}
+	return new(hold(HostNotReady, h.Name, "its kubelet has not reported since the reboot", "kubectl describe node "+h.Name))
 }
 
 // runsKubelet reports whether the host's K3s server runs a kubelet. Such a server must not step

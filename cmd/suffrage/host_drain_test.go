@@ -100,6 +100,20 @@ func TestKubernetesDrain(t *testing.T) {
 		t.Errorf("%v are left", left)
 	}
 	is("down", true, true)
+
+	// The Lease is in etcd, and the Node's readiness counts all the same.
+	ready := func(status string) {
+		s.Patch(t, "/api/v1/nodes/h2/status", `{"status":{"conditions":[{"type":"Ready","status":"`+status+`"}]}}`)
+	}
+	ready("False")
+	ctx, stop = context.WithCancel(t.Context())
+	waits := overheard{want: "its Node is not Ready: False", now: make(chan bool, 1)}
+	go func() { <-waits.now; stop() }()
+	if _, code := c.run(ctx, &waits, "host", "up", "h2"); code != exitFailed {
+		t.Errorf("host up while the Node is not Ready: exit %d: %s", code, waits.said.String())
+	}
+	is("not Ready", true, true)
+	ready("True")
 	c.is(exitOK, "h2 is healthy", "host", "up", "h2")
 	is("up", false, false)
 }

@@ -200,6 +200,7 @@ func WaitHealthy(ctx context.Context, f *fleet.Client, progress fleet.Progress, 
 				d = in.Downtime
 			}
 		}
+		f.AddMaintenanceNode(ctx, &in)
 		lacks, key := firstHealthProblem(in, host, d)
 		if lacks == "" && d != nil && isProgramRunning(ctx, f, *d) {
 			lacks, key = "the program of its downtime still runs there: "+d.Task, "program"

@@ -3,10 +3,12 @@ package fleet
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"suffrage/internal/config"
 	"suffrage/internal/settings"
+	"suffrage/internal/text"
 	"suffrage/membership"
 	"suffrage/membership/control"
 	"suffrage/membership/etcd"
@@ -18,6 +20,7 @@ func (f *Client) Maintainer(tell Progress) *control.Maintainer {
 	return &control.Maintainer{
 		Look: func(ctx context.Context) (membership.Inputs, error) {
 			l, err := f.State(ctx)
+			f.AddMaintenanceNode(ctx, &l.Inputs)
 			return l.Inputs, err
 		},
 		Hold: func(ctx context.Context, purpose string, do func(context.Context, *control.Operator) error) error {
@@ -26,6 +29,29 @@ func (f *Client) Maintainer(tell Progress) *control.Maintainer {
 		Place:     etcd.Place{KV: f.KV, Lease: f.Lease},
 		Workloads: f.Workloads(DefaultDrain(f.Settings)),
 		Tell:      func(line string) { tell.Printf("%s", line) },
+	}
+}
+
+// AddMaintenanceNode adds the Node of the host in maintenance. If the Lease is in etcd, the inputs have
+// no Nodes, and the host would count as healthy although no pod can run there.
+func (f *Client) AddMaintenanceNode(ctx context.Context, in *membership.Inputs) {
+	if in.Downtime == nil || f.Nodes != nil || f.Settings.Kubernetes.Kubeconfig == "" {
+		return
+	}
+	i := slices.IndexFunc(in.View.Hosts, func(h membership.Host) bool { return h.Name == in.Downtime.Host })
+	if i < 0 {
+		return
+	}
+	h := &in.View.Hosts[i]
+	ctx, cancel := context.WithTimeout(ctx, f.CallTimeout())
+	defer cancel()
+	nodes, done, err := f.openNodes()
+	if err == nil {
+		defer done()
+		h.Node, err = nodes.State(ctx, h.Name)
+	}
+	if err != nil {
+		h.Node = &membership.Node{Ready: &membership.Condition{Status: "Unknown", Reason: text.Line(err.Error())}}
 	}
 }
 
@@ -59,7 +85,7 @@ type workloads struct {
 
 // Drain is control.Workloads'.
 func (w workloads) Drain(ctx context.Context, host, downtime string, tell func(string)) error {
-	nodes, done, err := w.openNodes()
+	nodes, done, err := w.f.openNodes()
 	if err != nil {
 		return &kube.DrainError{Host: host, Err: err}
 	}
@@ -69,7 +95,7 @@ func (w workloads) Drain(ctx context.Context, host, downtime string, tell func(s
 
 // Uncordon is control.Workloads'.
 func (w workloads) Uncordon(ctx context.Context, host, downtime string) error {
-	nodes, done, err := w.openNodes()
+	nodes, done, err := w.f.openNodes()
 	if err != nil {
 		return err
 	}
@@ -77,12 +103,12 @@ func (w workloads) Uncordon(ctx context.Context, host, downtime string) error {
 	return nodes.Uncordon(ctx, host, downtime)
 }
 
-// openNodes gives the Nodes that have them. The fleet has none open if its Lease is in etcd.
-func (w workloads) openNodes() (nodes *kube.Nodes, done func(), err error) {
-	if w.f.Nodes != nil {
-		return w.f.Nodes, func() {}, nil
+// openNodes returns a client for the Nodes. The fleet has none open if its Lease is in etcd.
+func (f *Client) openNodes() (nodes *kube.Nodes, done func(), err error) {
+	if f.Nodes != nil {
+		return f.Nodes, func() {}, nil
 	}
-	server, err := w.f.Settings.Kubernetes.Server()
+	server, err := f.Settings.Kubernetes.Server()
 	if err != nil {
 		return nil, nil, err
 	}

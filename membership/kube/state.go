@@ -1,6 +1,9 @@
 package kube
 
 import (
+	"context"
+	"errors"
+
 	meta "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"suffrage/internal/text"
@@ -20,6 +23,7 @@ type whole struct {
 		Conditions []condition `json:"conditions"`
 		NodeInfo   struct {
 			KubeletVersion string `json:"kubeletVersion"`
+			BootID         string `json:"bootID"`
 		} `json:"nodeInfo"`
 	} `json:"status"`
 }
@@ -31,10 +35,23 @@ type condition struct {
 	LastTransitionTime meta.Time `json:"lastTransitionTime"`
 }
 
+// State reads what one Node says of itself. It returns nil if the host has no Node.
+func (n *Nodes) State(ctx context.Context, host string) (*membership.Node, error) {
+	w, err := node[whole](ctx, n, wholly, host)
+	if errors.Is(err, errNoNode) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	return new(w.state()), nil
+}
+
 // state is what a Node says of itself. A status in another word than Kubernetes' is
 // Unknown, as Kubernetes means by it: nobody can tell.
 func (w whole) state() (n membership.Node) {
 	n.Kubelet = text.Cut(text.Line(w.Status.NodeInfo.KubeletVersion), maxWord)
+	n.BootID = text.Cut(text.Line(w.Status.NodeInfo.BootID), maxWord)
 	_, n.ControlPlane = w.Labels[k3sControlPlane]
 	for _, c := range w.Status.Conditions {
 		said := &membership.Condition{Status: c.Status, Reason: text.Cut(text.Line(c.Reason), maxWord), Since: c.LastTransitionTime.UTC()}
