@@ -82,23 +82,35 @@ func (l Link) there() (set, others []netlink.Addr, err error) {
 		return nil, nil, err
 	}
 	for _, a := range all {
-		ip, _ := netip.AddrFromSlice(a.IP)
-		if !slices.ContainsFunc(l.Addresses, func(p netip.Prefix) bool { return p.Addr() == ip.Unmap() }) {
-			continue
-		}
-		// An address from DHCP has a lifetime too, and in some networks the prefix /32 or /128. But Set's is
-		// deprecated all the time, and in IPv6 it has the flag of Set.
-		flags := unix.IFA_F_DEPRECATED
-		if ip.Is6() {
-			flags |= unix.IFA_F_NODAD
-		}
-		if length, bits := a.Mask.Size(); length == bits && a.Flags&flags == flags && a.Flags&unix.IFA_F_PERMANENT == 0 {
+		switch {
+		case !l.isVirtual(ipOf(a)):
+		case addedBySet(a):
 			set = append(set, a)
-		} else {
+		default:
 			others = append(others, a)
 		}
 	}
 	return set, others, nil
+}
+
+func ipOf(a netlink.Addr) netip.Addr {
+	ip, _ := netip.AddrFromSlice(a.IP)
+	return ip.Unmap()
+}
+
+func (l Link) isVirtual(ip netip.Addr) bool {
+	return slices.ContainsFunc(l.Addresses, func(p netip.Prefix) bool { return p.Addr() == ip })
+}
+
+// addedBySet reports whether an address looks like one of Set's. An address from DHCP has a lifetime too, and in some
+// networks the prefix /32 or /128. But Set's is deprecated all the time, and in IPv6 it has the flag of Set.
+func addedBySet(a netlink.Addr) bool {
+	flags := unix.IFA_F_DEPRECATED
+	if ipOf(a).Is6() {
+		flags |= unix.IFA_F_NODAD
+	}
+	length, bits := a.Mask.Size()
+	return length == bits && a.Flags&flags == flags && a.Flags&unix.IFA_F_PERMANENT == 0
 }
 
 // free is an error if this host has one of the addresses from elsewhere.
@@ -156,13 +168,21 @@ func (l Link) find(p netip.Prefix) (netlink.Link, error) {
 	} else if on, err = l.inNetwork(p); err != nil {
 		return nil, err
 	}
-	if a := on.Attrs(); a.Flags&net.FlagBroadcast == 0 || a.RawFlags&unix.IFF_NOARP != 0 || len(a.HardwareAddr) == 0 {
-		return nil, fmt.Errorf("%s is no Ethernet or Wi-Fi interface, so %s cannot move to this host. %s", a.Name, p.Addr(), elsewhere)
+	if !hasNeighbours(on) {
+		return nil, fmt.Errorf("%s is no Ethernet or Wi-Fi interface, so %s cannot move to this host. %s", on.Attrs().Name, p.Addr(), elsewhere)
 	}
 	return on, nil
 }
 
-// inNetwork gives the one interface with an address in the network of p.
+// hasNeighbours reports whether an interface speaks ARP and NDP.
+func hasNeighbours(on netlink.Link) bool {
+	a := on.Attrs()
+	return a.Flags&net.FlagBroadcast != 0 && a.RawFlags&unix.IFF_NOARP == 0 && len(a.HardwareAddr) > 0
+}
+
+// inNetwork chooses among the interfaces with an address in the network of p. The one that has p now keeps it.
+// Otherwise one that is up and speaks ARP comes first: kube-proxy, for example, puts the addresses of load balancers
+// on kube-ipvs0, which does neither.
 func (l Link) inNetwork(p netip.Prefix) (netlink.Link, error) {
 	all, err := addresses()
 	if err != nil {
@@ -170,26 +190,38 @@ func (l Link) inNetwork(p netip.Prefix) (netlink.Link, error) {
 	}
 	var on []int
 	for _, a := range all {
-		ip, _ := netip.AddrFromSlice(a.IP)
-		own := func(other netip.Prefix) bool { return other.Addr() == ip.Unmap() }
-		if p.Contains(ip.Unmap()) && !slices.ContainsFunc(l.Addresses, own) && !slices.Contains(on, a.LinkIndex) {
+		if ip := ipOf(a); p.Contains(ip) && !l.isVirtual(ip) && !slices.Contains(on, a.LinkIndex) {
 			on = append(on, a.LinkIndex)
 		}
 	}
-	var links []netlink.Link
-	var names []string
+	for _, a := range all {
+		if ipOf(a) == p.Addr() && addedBySet(a) && slices.Contains(on, a.LinkIndex) {
+			return netlink.LinkByIndex(a.LinkIndex)
+		}
+	}
+	var links, usable []netlink.Link
 	for _, i := range on {
 		link, err := netlink.LinkByIndex(i)
 		if err != nil {
 			return nil, err
 		}
-		links, names = append(links, link), append(names, link.Attrs().Name)
+		links = append(links, link)
+		if link.Attrs().Flags&net.FlagUp != 0 && hasNeighbours(link) {
+			usable = append(usable, link)
+		}
+	}
+	if len(usable) > 0 {
+		links = usable
 	}
 	switch len(links) {
 	case 0:
 		return nil, fmt.Errorf("this host has no address in %s, the network of %s: check its cable or its Wi-Fi. If it belongs to another network, the address cannot move to it. %s", p.Masked(), p.Addr(), elsewhere)
 	case 1:
 		return links[0], nil
+	}
+	var names []string
+	for _, link := range links {
+		names = append(names, link.Attrs().Name)
 	}
 	return nil, fmt.Errorf("%s have addresses in %s, the network of %s: name one in address.interface", strings.Join(names, " and "), p.Masked(), p.Addr())
 }

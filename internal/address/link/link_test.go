@@ -110,6 +110,46 @@ func TestLink(t *testing.T) {
 	}
 }
 
+// A second interface gets an address in the same network.
+func TestSecondInterface(t *testing.T) {
+	if os.Geteuid() != 0 {
+		t.Skip("only root can make network namespaces")
+	}
+	here, _ := hosts(t)
+	l := Link{Addresses: []netip.Prefix{netip.MustParsePrefix("10.9.0.9/24"), netip.MustParsePrefix("fd09::9/64")}}
+	polltest.Until(t, time.Minute, "the cable is in", func() bool { return l.Check() == nil })
+	must := func(errs ...error) {
+		t.Helper()
+		if err := errors.Join(errs...); err != nil {
+			t.Fatal(err)
+		}
+	}
+	cable, err := here.LinkByName("cable")
+	must(err)
+	wantOnCable := func(why string) {
+		t.Helper()
+		err := errors.Join(l.Check(), l.Set(time.Minute))
+		got, _, _ := l.there()
+		if err != nil || len(got) != 2 || got[0].LinkIndex != cable.Attrs().Index || got[1].LinkIndex != cable.Attrs().Index {
+			t.Fatalf("%s: %v, %v; want both addresses on the cable", why, got, err)
+		}
+	}
+	second := &netlink.Veth{LinkAttrs: netlink.LinkAttrs{Name: "second"}, PeerName: "peer"}
+	must(here.LinkAdd(second))
+	for _, a := range []string{"10.9.0.240", "fd09::240"} {
+		must(here.AddrAdd(second, address(netip.MustParseAddr(a))))
+	}
+	wantOnCable("the second interface is down")
+	must(l.Remove(), here.LinkSetARPOff(second), here.LinkSetUp(second))
+	wantOnCable("the second interface has no ARP")
+	must(here.LinkSetARPOn(second))
+	wantOnCable("the cable has the addresses already")
+	must(l.Remove())
+	if err := l.Check(); err == nil || !strings.Contains(err.Error(), "name one in address.interface") {
+		t.Errorf("two equal interfaces, and none is in use: %v", err)
+	}
+}
+
 // TestBusy has addresses come and go all the time, as on a host whose containers start and stop.
 func TestBusy(t *testing.T) {
 	if os.Geteuid() != 0 {
