@@ -109,6 +109,12 @@ func RunAgent(ctx context.Context, path string, log *slog.Logger) error {
 			return fleetlock.Run(ctx, s.Agent.Fleetlock, fleetlock.Handler(FleetLock{s.Path, log}, log))
 		})
 	}
+	group.Go(func() error { // suffrage-address may not read K3s's settings
+		if text := setup.NewStandby(s, roster).NodeIPWarning(ctx); text != "" {
+			log.Warn(text)
+		}
+		return nil
+	})
 	if s.Endpoint.Kubernetes != "" {
 		group.Go(func() error { return forwardKubernetes(ctx, s, log) })
 	}

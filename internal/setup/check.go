@@ -150,6 +150,9 @@ func addressWarnings(ctx context.Context, s settings.Settings, roster *identity.
 	if err := on.Check(); err != nil {
 		out = append(out, err.Error())
 	}
+	if text := NewStandby(s, roster).NodeIPWarning(ctx); text != "" {
+		out = append(out, text)
+	}
 	if !slices.Contains(s.Address.Serves, distro.APIServerPort) {
 		return out
 	}

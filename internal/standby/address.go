@@ -1,8 +1,18 @@
 package standby
 
 import (
+	"context"
+	"errors"
+	"io/fs"
+	"maps"
 	"net"
 	"net/netip"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"suffrage/internal/distro"
+	"suffrage/membership/host"
 )
 
 // address looks from which address connections to the other hosts leave. Peers of etcd
@@ -36,4 +46,66 @@ func Source(to netip.Addr) (netip.Addr, error) {
 	}
 	defer c.Close()
 	return c.LocalAddr().(*net.UDPAddr).AddrPort().Addr().Unmap(), nil
+}
+
+// InstalledK3s reads the settings of K3s's server and of its agent, as far as they are installed. The one that runs
+// comes first. It also finds a K3s that uses Suffrage's etcd or an external one.
+func (h Host) InstalledK3s(ctx context.Context) (all []host.Settings, err error) {
+	server, agent, dir := distro.K3s.ServerUnit, distro.K3s.Paths.AgentUnit, distro.K3s.Paths.ConfigDir
+	if h.K3s != nil {
+		server, agent, dir = h.serverName(), h.K3s.AgentUnit, h.K3s.ConfigDir
+	}
+	for _, name := range []string{server, agent} {
+		if !host.SystemdUnit.MatchString(name) {
+			continue
+		}
+		u, err := h.k3sUnit(ctx, host.Systemd{Name: name, Data: h.Data})
+		if err != nil {
+			return nil, err
+		}
+		if len(u.Program) == 0 {
+			continue
+		}
+		s, err := u.Settings(dir)
+		if errors.Is(err, fs.ErrPermission) { // K3s's installer lets only root read the variables
+			u.EnvironmentFiles = []string{}
+			s, err = u.Settings(dir)
+		}
+		switch file := s.Last("config").Value; {
+		case file == filepath.Join(h.Data, agentFile) && len(all) > 0: // each start copies the server's settings there
+			maps.Copy(s, all[0])
+		case file != "":
+			s, err = u.Settings(file + ".d")
+		}
+		switch {
+		case err != nil:
+			return nil, err
+		case u.Running:
+			all = slices.Insert(all, 0, s)
+		default:
+			all = append(all, s)
+		}
+	}
+	return all, nil
+}
+
+// NodeIPWarning warns about a K3s that could take the virtual IP for its own address, or returns "". Without node-ip,
+// K3s takes the first address of the default route's interface at each start. With flannel-iface it does not start
+// while that interface has two IPv4 addresses (K3s: pkg/util/net.go).
+//
+// It is no Check, because a fleet without node-ip works until K3s starts at a bad moment.
+func (h Host) NodeIPWarning(ctx context.Context) string {
+	if !h.Address {
+		return ""
+	}
+	all, err := h.InstalledK3s(ctx)
+	if err != nil || len(all) == 0 || all[0].Last("node-ip").Value != "" {
+		return ""
+	}
+	dir := distro.K3s.Paths.ConfigDir
+	if h.K3s != nil {
+		dir = h.K3s.ConfigDir
+	}
+	return "address: K3s on " + h.Entry.Name + " has no node-ip, so at a start it may take the virtual IP for its own address. Set node-ip in " +
+		strings.TrimSuffix(dir, ".d") + " to the InternalIP of its Node, or to both with dual-stack. K3s need not restart"
 }

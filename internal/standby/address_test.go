@@ -1,0 +1,47 @@
+package standby
+
+import (
+	"io/fs"
+	"strings"
+	"testing"
+)
+
+func TestNodeIPWarning(t *testing.T) {
+	const config = "/etc/rancher/k3s/config.yaml"
+	unit := func(r *rig, name, text string) { r.put(dropInDir+"/"+name, "[Service]\n"+text+"\n") }
+	for _, tt := range []struct {
+		why    string
+		change func(*rig)
+		warns  bool
+	}{
+		{"no node-ip", func(*rig) {}, true},
+		{"K3s uses Suffrage's etcd", func(r *rig) { r.K3s, r.Unit = nil, memberUnit }, true},
+		{"no virtual IP", func(r *rig) { r.Address = false }, false},
+		{"no K3s", func(r *rig) { r.Host = newRig(t).Host; r.Address = true }, false},
+		{"no systemd", func(r *rig) { r.systemd.err = fs.ErrNotExist }, false},
+		{"node-ip in a drop-in", func(r *rig) { r.put(config+".d/ip.yaml", "node-ip: 100.64.0.4\n") }, false},
+		{"node-ip as a flag", func(r *rig) { unit(r, "k3s.service", "ExecStart=k3s server -i 100.64.0.4") }, false},
+		{"only the server has it, and the agent runs", func(r *rig) {
+			unit(r, "k3s.service", "ExecStart=k3s server -i 100.64.0.4")
+			r.systemd.running["k3s-agent.service"] = true
+		}, true},
+		{"the agent gets the server's settings at its next start", func(r *rig) {
+			unit(r, "k3s.service", "ExecStart=k3s server -i 100.64.0.4")
+			unit(r, "k3s-agent.service", "ExecStart=k3s agent\nEnvironment=K3S_CONFIG_FILE="+r.Data+"/"+agentFile)
+			r.systemd.running["k3s-agent.service"] = true
+		}, false},
+		{"the agent runs with a file of its own", func(r *rig) {
+			unit(r, "k3s-agent.service", "ExecStart=k3s agent\nEnvironment=K3S_CONFIG_FILE=/etc/agent.yaml")
+			r.put("/etc/agent.yaml", "node-ip: [100.64.0.4]\n")
+			r.systemd.running["k3s-agent.service"] = true
+		}, false},
+	} {
+		r := k3sRig(t)
+		r.Address = true
+		r.put(config, "token: secret\n")
+		tt.change(r)
+		if got := r.NodeIPWarning(t.Context()); (got != "") != tt.warns || tt.warns && !strings.Contains(got, "Set node-ip in "+config+" ") {
+			t.Errorf("%s: %q; want a warning: %v", tt.why, got, tt.warns)
+		}
+	}
+}
