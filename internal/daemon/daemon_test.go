@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -11,6 +12,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -94,16 +97,28 @@ func TestAPIServers(t *testing.T) {
 		}
 		fmt.Fprintf(&text, "- {name: %s, address: 10.0.0.%d, fingerprint: %q}\n", name, i+1, key.Fingerprint())
 	}
-	servers := apiServers(s)
+	port, failure := uint16(6443), error(fs.ErrPermission)
+	servers := apiServers(s, func(*identity.Roster) (uint16, error) { return port, failure })
 	if got := servers(); got != nil {
 		t.Errorf("without a roster: %v", got)
 	}
 	if err := os.WriteFile(filepath.Join(s.Dir, "roster.yaml"), []byte(text.String()), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	if got := servers(); !slices.Equal(got, []string{"10.0.0.2:6443", "10.0.0.3:6443", "10.0.0.1:6443"}) {
-		t.Errorf("%v", got)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		want := func(why, port string) {
+			t.Helper()
+			if got := servers(); !slices.Equal(got, []string{"10.0.0.2:" + port, "10.0.0.3:" + port, "10.0.0.1:" + port}) {
+				t.Errorf("%s: %v, want port %s", why, got, port)
+			}
+			time.Sleep(portInterval)
+		}
+		want("K3s's settings were never read", "6443")
+		port, failure = 7443, nil
+		want("K3s has another port", "7443")
+		port, failure = 6443, context.DeadlineExceeded
+		want("systemd does not answer", "7443")
+	})
 }
 
 func TestOwnerOfADatastore(t *testing.T) {

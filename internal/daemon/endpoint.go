@@ -8,18 +8,19 @@ import (
 	"net/netip"
 	"path/filepath"
 	"slices"
+	"time"
 
 	"github.com/coreos/go-systemd/v22/activation"
 	"github.com/prometheus/client_golang/prometheus"
 
 	"suffrage/internal/config"
-	"suffrage/internal/distro"
 	"suffrage/internal/endpoint"
 	"suffrage/internal/forward"
 	"suffrage/internal/identity"
 	"suffrage/internal/poll"
 	"suffrage/internal/ready"
 	"suffrage/internal/settings"
+	"suffrage/internal/setup"
 )
 
 // newEndpoint returns the datastore endpoint, or nil if none is configured.
@@ -52,10 +53,15 @@ func newEndpoint(s settings.Settings, roster *identity.Roster, reg prometheus.Re
 // forwardKubernetes connects this host's clients of Kubernetes to an API server that answers. While another
 // program has the address, it waits.
 func forwardKubernetes(ctx context.Context, s settings.Settings, log *slog.Logger) error {
+	servers := apiServers(s, func(roster *identity.Roster) (uint16, error) {
+		ctx, cancel := context.WithTimeout(ctx, portTimeout)
+		defer cancel()
+		return setup.APIServerPort(ctx, s, roster)
+	})
 	for said := false; ctx.Err() == nil; {
 		l, err := net.Listen("tcp", s.Endpoint.Kubernetes)
 		if err == nil {
-			return (&forward.Forward{Servers: apiServers(s), Ready: ready.Client{K3s: s.K3s.DataDir}, Log: log}).Run(ctx, l)
+			return (&forward.Forward{Servers: servers, Ready: ready.Client{K3s: s.K3s.DataDir}, Log: log}).Run(ctx, l)
 		}
 		if !said {
 			log.Warn("endpoint.kubernetes: cannot listen, trying again; choose an address that no other program uses", "err", err)
@@ -66,20 +72,32 @@ func forwardKubernetes(ctx context.Context, s settings.Settings, log *slog.Logge
 	return nil
 }
 
+// K3s may be installed after the agent has started, so its port is read again and again. No API server is checked
+// meanwhile, so the timeout is short.
+const portInterval, portTimeout = time.Minute, 2 * time.Second
+
 // apiServers are where an API server may run: first this host, then those after it, so that not all hosts choose the
-// same one.
-func apiServers(s settings.Settings) func() []string {
+// same one. If readPort fails, the last port stays.
+func apiServers(s settings.Settings, readPort func(*identity.Roster) (uint16, error)) func() []string {
 	var last []string
+	var port uint16
+	var read time.Time
 	return func() []string {
 		roster, err := s.HostList().Load()
 		if err != nil {
 			return last
 		}
+		if time.Since(read) >= portInterval {
+			if now, err := readPort(roster); err == nil || port == 0 {
+				port = now
+			}
+			read = time.Now()
+		}
 		hosts := roster.Hosts()
 		self := max(0, slices.IndexFunc(hosts, func(h identity.RosterHost) bool { return h.Name == s.Host }))
 		last = nil
 		for i := range hosts {
-			last = append(last, netip.AddrPortFrom(hosts[(self+i)%len(hosts)].Address, distro.APIServerPort).String())
+			last = append(last, netip.AddrPortFrom(hosts[(self+i)%len(hosts)].Address, port).String())
 		}
 		return last
 	}

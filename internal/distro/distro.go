@@ -70,7 +70,7 @@ func (p Paths) EtcdTLS() (ca, cert, key string) {
 	return filepath.Join(dir, "server-ca.crt"), filepath.Join(dir, "client.crt"), filepath.Join(dir, "client.key")
 }
 
-// APIServerPort is the port of K3s's API servers.
+// APIServerPort is the default port of K3s's API servers.
 const APIServerPort = 6443
 
 // NoVotes explains why Suffrage changes no member of an external etcd.

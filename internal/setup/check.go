@@ -21,7 +21,6 @@ import (
 	"suffrage/internal/address/link"
 	"suffrage/internal/agent"
 	"suffrage/internal/config"
-	"suffrage/internal/distro"
 	"suffrage/internal/founding"
 	"suffrage/internal/identity"
 	"suffrage/internal/settings"
@@ -153,12 +152,13 @@ func addressWarnings(ctx context.Context, s settings.Settings, roster *identity.
 	if text := NewStandby(s, roster).NodeIPWarning(ctx); text != "" {
 		out = append(out, text)
 	}
-	if !slices.Contains(s.Address.Serves, distro.APIServerPort) {
+	port, _ := APIServerPort(ctx, s, roster) // standby check reports unreadable settings
+	if !slices.Contains(s.Address.Serves, int(port)) {
 		return out
 	}
 	servers := map[string]string{}
 	for _, h := range roster.Hosts() {
-		servers[h.Name] = netip.AddrPortFrom(h.Address, distro.APIServerPort).String()
+		servers[h.Name] = netip.AddrPortFrom(h.Address, port).String()
 	}
 	for _, p := range on.Addresses {
 		if lack := serversLackingSAN(ctx, servers, p.Addr()); len(lack) > 0 {
