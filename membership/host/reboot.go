@@ -3,19 +3,55 @@ package host
 import (
 	"context"
 	"fmt"
+	"slices"
+	"strings"
+
+	godbus "github.com/godbus/dbus/v5"
 )
 
-// Reboot has systemd-logind reboot this host. It returns once logind has begun. logind refuses while
-// another program forbids it, as a package manager does in the middle of an upgrade.
-func Reboot(ctx context.Context) error {
-	bus, err := dial(ctx, systemBus)
+const logindManager = "org.freedesktop.login1.Manager"
+
+// Reboot has systemd-logind reboot this host. It returns once logind has begun. It refuses while
+// another program blocks a shutdown, as a package manager does in the middle of an upgrade.
+//
+// It does not wait for that program. The guards allowed the reboot for this moment, and a
+// minute later another voter may be down.
+func Reboot(ctx context.Context) error { return reboot(ctx, systemBus) }
+
+func reboot(ctx context.Context, address string) error {
+	bus, err := dial(ctx, address)
 	if err != nil {
 		return fmt.Errorf("host: reboot: system bus: %w", err)
 	}
 	defer bus.Close()
 	logind := bus.Object("org.freedesktop.login1", "/org/freedesktop/login1")
-	if err := logind.CallWithContext(ctx, "org.freedesktop.login1.Manager.Reboot", 0, false).Err; err != nil {
+	if err := checkInhibitors(ctx, logind); err != nil {
+		return fmt.Errorf("host: reboot: %w", err)
+	}
+	if err := logind.CallWithContext(ctx, logindManager+".Reboot", 0, false).Err; err != nil {
 		return fmt.Errorf("host: reboot: logind: %w (if the permission is missing: sudo suffrage standby prepare, with agent.reboot: true in the settings)", err)
+	}
+	return nil
+}
+
+// inhibitor is one of logind's locks (org.freedesktop.login1(5): a(ssssuu)).
+type inhibitor struct {
+	What, Who, Why, Mode string
+	UID, PID             uint32
+}
+
+// checkInhibitors names a program that blocks a shutdown. With K3s the agent is root, and before
+// systemd 257 logind lets root pass such locks. Even RebootWithFlags ignores those of the caller's own
+// user, and a package manager is root too. The property BlockInhibited would not name the program.
+func checkInhibitors(ctx context.Context, logind godbus.BusObject) error {
+	var all []inhibitor
+	if err := logind.CallWithContext(ctx, logindManager+".ListInhibitors", 0).Store(&all); err != nil {
+		return fmt.Errorf("logind: list inhibitors: %w", err)
+	}
+	for _, i := range all {
+		if i.Mode != "delay" && slices.Contains(strings.Split(i.What, ":"), "shutdown") {
+			return fmt.Errorf("%.40q (PID %d) blocks it: %.60q; try again when it has finished: systemd-inhibit --list", i.Who, i.PID, i.Why)
+		}
 	}
 	return nil
 }
