@@ -36,6 +36,11 @@ func ReadReboots(root string) (r Reboots) {
 			r.Needed = because(packages)
 		}
 	}
+	if r.Needed == "" {
+		if release := pendingKernel(root); release != "" {
+			r.Needed = "kernel " + release
+		}
+	}
 	settings := ""
 	files, _ := filepath.Glob(filepath.Join(root, "etc/apt/apt.conf.d/*")) // sorted, as apt reads them
 	for _, f := range files {
