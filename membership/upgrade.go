@@ -1,7 +1,6 @@
 package membership
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -75,6 +74,8 @@ func (u Upgrade) Reached(v View, host string) bool {
 // CanUpgrade says why the fleet cannot go to a version, host by host; nothing means that it can. It
 // holds before the first host, and again after each with what runs then.
 //
+// The version may be one with which no vote can move: the way to a safe one may lead through it.
+//
 // The name of a K3s, or of a Suffrage that runs etcd, does not tell which etcd it brings. So that
 // etcd is judged once the first host reports it.
 func CanUpgrade(in Inputs, to Upgrade) []Refusal {
@@ -131,31 +132,33 @@ func (u Upgrade) unreported(host string) Refusal {
 // upgradeEtcd compares a version of etcd with what the members run. etcd refuses to go back to an
 // older minor version, and members work together only with the next one.
 func (in Inputs) upgradeEtcd(to Upgrade) (held []Refusal) {
-	if why := unsafe(to.Version); why != "" {
-		held = append(held, owner(UnsafeVersion, "", fmt.Sprintf("etcd %s: %s", cmp.Or(to.Version, "of an unknown version"), why), "choose a safe version (docs/etcd.md#unsafe-versions)"))
-	}
 	for _, m := range in.View.Members {
 		if m.Version == "" {
 			held = append(held, to.unreported(m.Label()))
 		}
 		held = append(held, to.from(m.Label(), m.Version, serverMinors)...)
 		if minorOf(to.Version) > minorOf(lastRepair) {
-			held = append(held, m.comesBack("etcd "+lastRepair)...)
+			held = append(held, in.comesBack(m, "etcd "+lastRepair)...)
 		}
 	}
 	return held
 }
 
-// lastRepair is the etcd that has to run before 3.6. The first of safeK3s brings it, and K3s 1.34
-// brings 3.6.
-const lastRepair = "3.5.26"
+// lastRepair is the etcd that has to run before 3.6. lastRepairK3s brings it, and the next minor
+// version of K3s brings 3.6.
+const lastRepair, lastRepairK3s = "3.5.26", "v1.33.7+k3s3"
 
-// comesBack refuses to go to etcd 3.6 from a version after which removed members come back.
-func (m Member) comesBack(first string) []Refusal {
+// comesBack refuses to take a member to etcd 3.6 from a version after which removed members come back.
+func (in Inputs) comesBack(m Member, first string) []Refusal {
 	if !older(m.Version, lastRepair) {
 		return nil
 	}
-	return []Refusal{owner(UnsafeVersion, m.Label(), fmt.Sprintf("it runs etcd %s, and if 3.6 follows, removed members can come back", m.Version), "first upgrade every host to "+first)}
+	next := "first upgrade every host to " + first
+	// A rollout to that version would be refused as a downgrade of such a member.
+	if slices.ContainsFunc(in.View.Members, func(o Member) bool { return older(lastRepair, o.Version) }) {
+		next = "first upgrade " + m.Label() + " by hand to " + first
+	}
+	return []Refusal{owner(UnsafeVersion, m.Label(), fmt.Sprintf("it runs etcd %s, and if 3.6 follows, removed members can come back (etcd-io/etcd#20995)", m.Version), next)}
 }
 
 // upgradeK3s compares a version of K3s with what the hosts run. API servers work together only with
@@ -164,12 +167,9 @@ func (m Member) comesBack(first string) []Refusal {
 func (in Inputs) upgradeK3s(to Upgrade) (held []Refusal) {
 	v := in.View
 	ours := in.Policy.Distro().Embedded // else K3s uses an etcd that it does not bring
-	if first := SafeK3s(to.Version); first != "" && ours {
-		held = append(held, owner(UnsafeVersion, "", fmt.Sprintf("with the etcd of K3s %s, votes cannot be moved safely", to.Version), "choose "+first+" or later"))
-	}
-	if minorOf(to.Version) > minorOf(safeK3s[0]) && ours {
+	if minorOf(to.Version) > minorOf(lastRepairK3s) && ours {
 		for _, m := range v.Members {
-			held = append(held, m.comesBack("K3s "+safeK3s[0])...)
+			held = append(held, in.comesBack(m, "K3s "+lastRepairK3s)...)
 		}
 	}
 	var servers, agents []Host
