@@ -88,8 +88,12 @@ func readK3s(u host.K3sUnit, dirs distro.Paths) (*localK3s, error) {
 	if err != nil {
 		return nil, fmt.Errorf("look at K3s's etcd: %w: run this with sudo", err)
 	}
-	if all := (host.Systemd{K3s: true}).Faults(u.Program); len(all) > 0 {
-		k.refused = all[0]
+	command, err := u.Command()
+	if err != nil {
+		return nil, err
+	}
+	if k.refused = (host.Systemd{K3s: true}).Takes(command); !slices.Contains(command, host.K3sServer) {
+		k.refused = errors.New("its command line hides K3s's flags: let ExecStart= run 'k3s server' without a shell or script, and run: systemctl daemon-reload")
 	}
 	if s.Last("token").Value+s.Last("token-file").Value == "" {
 		k.join.TokenFile = filepath.Join(dirs.DataDir, "server", "token")

@@ -80,7 +80,10 @@ func (f *files) File(_ context.Context, u host.Systemd) (out host.UnitFile, err 
 	if honours < 2 {
 		out.Unsafe = errors.New("it ignores the fence")
 	} else if u.K3s {
-		out.Unsafe = u.Takes(out.Program)
+		var command []string
+		if command, out.Unsafe = (host.K3sUnit{Name: u.Name, UnitFile: out, Root: f.root}).Command(); out.Unsafe == nil {
+			out.Unsafe = u.Takes(command)
+		}
 	}
 	return out, nil
 }

@@ -41,11 +41,15 @@ func (h Host) k3sSettings(ctx context.Context) []Check {
 	if err != nil {
 		return []Check{wrong(name, h.from(err.Error()), "correct that file")}
 	}
-	var out []Check
-	if len(u.Program) > 0 && !slices.Contains(u.Program, "server") {
-		out = append(out, wrong(name, h.serverName()+" does not start a server: "+strings.Join(u.Program, " "), "install K3s as a server (INSTALL_K3S_EXEC=server) as well as as an agent"))
+	command, err := u.Command()
+	if err != nil {
+		return []Check{unknown(name, err)}
 	}
-	for _, e := range h.server().Faults(u.Program) {
+	var out []Check
+	if len(command) > 0 && !slices.Contains(command, host.K3sServer) {
+		out = append(out, wrong(name, h.serverName()+" does not start a server with flags that Suffrage can read", "let its ExecStart= run 'k3s server' without a shell or script"))
+	}
+	for _, e := range h.server().Faults(command) {
 		out = append(out, wrong(name, "the command line of "+h.serverName()+" has "+e.Found, e.Help))
 	}
 	if at := s.Last("config"); at.Variable != "" && filepath.Clean(at.Value) != h.k3sFile() {
@@ -65,13 +69,18 @@ func (h Host) k3sSettings(ctx context.Context) []Check {
 	return []Check{ok(name, "it would join as "+h.Entry.Name+" with node-ip "+h.Entry.Address.String())}
 }
 
-// ClusterWide reads the cluster-wide settings that K3s's server would start with.
-func (h Host) ClusterWide(ctx context.Context) (map[string]string, error) {
+// K3sServerSettings reads the settings that K3s's server would start with.
+func (h Host) K3sServerSettings(ctx context.Context) (host.Settings, error) {
 	u, err := h.k3sUnit(ctx, h.server())
 	if err != nil {
 		return nil, err
 	}
-	s, err := u.Settings(h.K3s.ConfigDir)
+	return u.Settings(h.K3s.ConfigDir)
+}
+
+// ClusterWide reads the cluster-wide settings that K3s's server would start with.
+func (h Host) ClusterWide(ctx context.Context) (map[string]string, error) {
+	s, err := h.K3sServerSettings(ctx)
 	if err != nil {
 		return nil, err
 	}

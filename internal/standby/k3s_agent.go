@@ -25,7 +25,11 @@ func (h Host) WriteAgentSettings(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("standby: settings of K3s's agent: %w", err)
 	}
-	text, err := u.AgentSettings(h.K3s.ConfigDir, func(variable string) bool { return os.Getenv(variable) != "" }, agent.Program)
+	command, err := agent.Command()
+	if err != nil {
+		return fmt.Errorf("standby: settings of K3s's agent: %w", err)
+	}
+	text, err := u.AgentSettings(h.K3s.ConfigDir, func(variable string) bool { return os.Getenv(variable) != "" }, command)
 	if err != nil {
 		return fmt.Errorf("standby: %w", err)
 	}

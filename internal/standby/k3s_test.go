@@ -96,6 +96,18 @@ func TestK3sCheck(t *testing.T) {
 		{"a data directory that K3s was not told", func(r *rig) { r.K3s.DataDir = "/data/k3s" }, "k3s ", Wrong, "is /var/lib/rancher/k3s by K3s itself"},
 		{"no etcd, on the command line", command("server --disable-etcd"), "k3s ", Wrong, "--disable-etcd"},
 		{"and the unit says so too", command("server --disable-etcd"), "unit k3s.service", Wrong, "--disable-etcd"},
+		{"cluster-init in a variable", func(r *rig) {
+			command("server $FLAGS")(r)
+			r.put(dropInDir+"/k3s.service.env", "FLAGS='--disable traefik --cluster-init'\n")
+		}, "k3s ", Wrong, "--cluster-init"},
+		{"variables that cannot be read", func(r *rig) {
+			command("server $FLAGS")(r)
+			r.must(os.MkdirAll(r.at("/etc/default/k3s"), 0o755))
+		}, "unit k3s.service", Unknown, "/etc/default/k3s"},
+		{"a script hides the flags", func(r *rig) {
+			r.put(dropInDir+"/k3s.service", "[Service]\nExecStart=/opt/start.sh\n")
+			r.must(r.systemd.Reload(t.Context()))
+		}, "k3s ", Wrong, "flags that Suffrage can read"},
 		{"a data directory on the command line", command("server -d /data/k3s"), "k3s ", Wrong, "--data-dir /data/k3s"},
 		{"another name", config("token: x\nnode-ip: 100.64.0.4\nnode-name: h9\n"), "k3s ", Wrong, "node-name is h9"},
 		{"no token", config("node-ip: 100.64.0.4\n"), "k3s ", Missing, "no token"},

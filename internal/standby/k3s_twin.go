@@ -8,6 +8,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"suffrage/membership/host"
 )
 
 // A host runs K3s's server while it has a vote, and K3s's agent otherwise. K3s's installer lays down
@@ -82,7 +84,10 @@ func twin(file, name, role string) (string, error) {
 		return "", fmt.Errorf("standby: %s starts no K3s", name)
 	}
 	command := []string{args[0], role}
-	if role == "server" { // the agent reads its settings from a file that has the server's
+	if role == host.K3sServer && !slices.ContainsFunc(args, func(word string) bool { return strings.Trim(word, `'"`) == host.K3sAgent }) {
+		return "", fmt.Errorf("standby: %s hides the word agent in a variable or script", name)
+	}
+	if role == host.K3sServer { // the agent reads its settings from a file that has the server's
 		command = append(command, serverFlags(args[1:])...)
 	}
 	unit := strings.TrimSuffix(path.Base(name), ".service")

@@ -127,3 +127,13 @@ func TestAgentOutlastsServer(t *testing.T) {
 		}
 	}
 }
+
+// "k3s server $ARGS" would get the word agent, and ignore all flags behind it.
+func TestK3sTwinNeedsTheRole(t *testing.T) {
+	r := k3sRig(t)
+	r.must(os.Remove(r.at(dropInDir + "/k3s.service")))
+	r.put(dropInDir+"/k3s-agent.service", k3sFrom("k3s-agent.service", "$ARGS"))
+	if got := r.k3sTwin(); got.of != "" {
+		t.Errorf("it makes:\n%s", got.content)
+	}
+}

@@ -50,11 +50,7 @@ func (h Host) wants(ctx context.Context) (out []wanted, err error) {
 
 // k3sWants are those of K3s's server (pkg/etcd and pkg/cli/server of K3s 1.36).
 func (h Host) k3sWants(ctx context.Context) (out []wanted, err error) {
-	u, err := h.k3sUnit(ctx, h.server())
-	if err != nil {
-		return nil, err
-	}
-	s, err := u.Settings(h.K3s.ConfigDir)
+	s, err := h.K3sServerSettings(ctx)
 	if err != nil {
 		return nil, err
 	}

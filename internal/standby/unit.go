@@ -108,6 +108,8 @@ func (h Host) unit(ctx context.Context, u unit, files bool) Check {
 			return wrong(name, "its files are newer than what systemd has loaded", "systemctl daemon-reload")
 		case u.guarded && unfit:
 			return wrong(name, "its command line has "+line.Found, line.Help)
+		case u.guarded && errors.As(f.Unsafe, new(*fs.PathError)): // a file of its environment
+			return unknown(name, f.Unsafe)
 		case u.guarded && f.Unsafe != nil:
 			return wrong(name, f.Unsafe.Error(), prepares)
 		case u.boots && f.Enabled != "enabled":

@@ -95,6 +95,7 @@ type properties struct {
 	assertions []assertion
 	conditions []execStart
 	starts     []execStart
+	variables  UnitFile // only its environment; withVariables reads it
 }
 
 // execStart is one of systemd's (org.freedesktop.systemd1(5): a(sasbttttuii)).
@@ -105,16 +106,6 @@ type execStart struct {
 	Began, BeganMono, Ended, EMon uint64
 	PID                           uint32
 	Code, Status                  int32
-}
-
-// hasSwitch reports whether the command line turns on a switch of K3s.
-func (p properties) hasSwitch(flag string) bool {
-	return slices.ContainsFunc(p.starts, func(e execStart) bool {
-		s := Settings{}
-		s.Add(e.Args)
-		on, err := s.On(flag)
-		return err == nil && on
-	})
 }
 
 // assertion is one of systemd's (org.freedesktop.systemd1(5): a(sbbsi)).

@@ -30,7 +30,7 @@ func (u Systemd) Faults(args []string) (out []*CommandLineError) {
 	s := Settings{}
 	s.Add(args)
 	const reload = ", then run: systemctl daemon-reload (K3s need not restart)"
-	remove := "take it out of the unit" + reload
+	remove := "take it out of the unit or its variables" + reload
 	for _, f := range []string{"cluster-init", "disable-etcd"} {
 		on, err := s.On(f)
 		switch {

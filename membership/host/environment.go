@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"path/filepath"
+	"slices"
 	"strings"
 )
 
@@ -26,15 +27,21 @@ func (u K3sUnit) environment() (environment, error) {
 		name := strings.TrimSuffix(u.Name, ".service")
 		files = []string{"/etc/default/" + name, "/etc/sysconfig/" + name, "/etc/systemd/system/" + u.Name + ".env"}
 	}
-	for _, file := range files {
-		text, err := readSmall(u.at(file))
-		if errors.Is(err, fs.ErrNotExist) {
-			continue
+	for _, pattern := range files {
+		paths, _ := filepath.Glob(u.at(pattern))
+		if len(paths) == 0 {
+			paths = []string{u.at(pattern)} // reading it gives the reason
 		}
-		if err != nil {
-			return nil, fmt.Errorf("host: the environment of %s: %s: %w", u.Name, file, err)
+		for _, path := range paths {
+			text, err := readSmall(path)
+			if errors.Is(err, fs.ErrNotExist) && !slices.Contains(u.RequiredFiles, pattern) {
+				continue
+			}
+			if err != nil {
+				return nil, fmt.Errorf("host: the environment of %s: %s: %w", u.Name, pattern, err)
+			}
+			e.add(string(text), filepath.Join("/", strings.TrimPrefix(path, u.at("/"))))
 		}
-		e.add(string(text), file)
 	}
 	return e, nil
 }
@@ -151,11 +158,11 @@ func (u K3sUnit) Settings(dir string, without ...string) (Settings, error) {
 	if err != nil {
 		return nil, err
 	}
-	s.Add(u.Program)
 	e, err := u.environment()
 	if err != nil {
 		return nil, err
 	}
+	s.Add(e.expand(u.Program))
 	for flag, variable := range variables {
 		if v, is := e[variable]; is && len(s[flag]) == 0 {
 			s[flag] = []Setting{v}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 )
 
@@ -58,11 +59,15 @@ type Systemd struct {
 // permission, or it ignores the fence. It changes nothing.
 func (u Systemd) Check(ctx context.Context) error {
 	return u.with(ctx, "look at", func(c *connection) error {
-		p, err := c.properties(ctx)
+		p, err := u.properties(ctx, c)
 		if err != nil {
 			return err
 		}
-		if err := u.safe(p); err != nil {
+		if err := u.honours(p); err != nil {
+			return err
+		}
+		// A flag in a variable refuses only starts. An upgrade of Suffrage must not cost such a host its agent.
+		if err := u.takes(p); err != nil && slices.ContainsFunc(p.starts, func(s execStart) bool { return u.Takes(s.Args) != nil }) {
 			return err
 		}
 		// A reference ends with the connection and asks for the right to act on
@@ -74,7 +79,7 @@ func (u Systemd) Check(ctx context.Context) error {
 // Start is Unit's.
 func (u Systemd) Start(ctx context.Context) error {
 	return u.with(ctx, "start", func(c *connection) error {
-		p, err := c.properties(ctx)
+		p, err := u.properties(ctx, c)
 		if err != nil {
 			return err
 		}
@@ -137,7 +142,7 @@ func (u Systemd) stop(ctx context.Context, c *connection) error {
 // StartAgain is a Restarter's, for K3s's unit.
 func (u Systemd) StartAgain(ctx context.Context) error {
 	return u.with(ctx, "restart", func(c *connection) error {
-		was, err := c.properties(ctx)
+		was, err := u.properties(ctx, c)
 		if err != nil {
 			return err
 		}
@@ -160,11 +165,40 @@ func (u Systemd) StartAgain(ctx context.Context) error {
 // State is Unit's. Starts stays 0: systemd does not count those that were asked for.
 func (u Systemd) State(ctx context.Context) (s UnitState, err error) {
 	err = u.with(ctx, "state of", func(c *connection) error {
-		p, err := c.properties(ctx)
-		s = UnitState{Running: p.running(), Invocation: p.invocation, EtcdOnly: u.K3s && p.hasSwitch(disableAPI), NoKubelet: u.K3s && p.hasSwitch(disableAgent)}
+		p, err := u.properties(ctx, c)
+		s = UnitState{Running: p.running(), Invocation: p.invocation, EtcdOnly: u.hasSwitch(p, disableAPI), NoKubelet: u.hasSwitch(p, disableAgent)}
 		return err
 	})
 	return s, err
+}
+
+// properties reads the variables only for K3s, whose command line matters.
+func (u Systemd) properties(ctx context.Context, c *connection) (properties, error) {
+	if u.K3s {
+		return c.withVariables(ctx)
+	}
+	return c.properties(ctx)
+}
+
+// command expands one ExecStart= of the unit.
+func (u Systemd) command(p properties, s execStart) ([]string, error) {
+	p.variables.Program = s.Args
+	return K3sUnit{Name: u.Name, UnitFile: p.variables}.Command()
+}
+
+// hasSwitch reports whether the command line turns on a switch of K3s. If its variables cannot be
+// read, only the written flags count: the state of a voter must stay known.
+func (u Systemd) hasSwitch(p properties, flag string) bool {
+	return u.K3s && slices.ContainsFunc(p.starts, func(e execStart) bool {
+		args, err := u.command(p, e)
+		if err != nil {
+			args = e.Args
+		}
+		s := Settings{}
+		s.Add(args)
+		on, err := s.On(flag)
+		return err == nil && on
+	})
 }
 
 // safe gives nil for a unit that starts where it may and not where it must not.
@@ -181,7 +215,11 @@ func (u Systemd) takes(p properties) error {
 		return nil
 	}
 	for _, s := range p.starts {
-		if err := u.Takes(s.Args); err != nil {
+		args, err := u.command(p, s)
+		if err == nil {
+			err = u.Takes(args)
+		}
+		if err != nil {
 			return err
 		}
 	}

@@ -26,11 +26,13 @@ type UnitFile struct {
 	PID     uint32
 	// Started is when that process started; zero if systemd does not say.
 	Started time.Time
-	// Program is what it starts.
+	// Program is what it starts, as written. K3sUnit.Command expands its variables.
 	Program []string
 	// Environment are its own variables, as NAME=VALUE, and EnvironmentFiles the files that
 	// have more; nil where systemd does not say.
 	Environment, EnvironmentFiles []string
+	// RequiredFiles are the EnvironmentFiles without which it does not start.
+	RequiredFiles []string
 	// Unsafe is why an agent would not run it: masked, stale, it ignores the
 	// fence, or a *CommandLineError. Nil where that cannot be asked: of a unit that is not loaded.
 	Unsafe error
@@ -52,7 +54,7 @@ func (u Systemd) File(ctx context.Context) (f UnitFile, err error) {
 		if f.Loaded != "loaded" && f.Loaded != "masked" {
 			return nil
 		}
-		p, err := c.properties(ctx)
+		p, err := c.withVariables(ctx)
 		if err != nil {
 			return err
 		}
@@ -65,14 +67,19 @@ func (u Systemd) File(ctx context.Context) (f UnitFile, err error) {
 				f.Started = time.UnixMicro(int64(at))
 			}
 		}
-		f.Environment, f.EnvironmentFiles, err = c.environment(ctx)
-		return err
+		f.Environment, f.EnvironmentFiles, f.RequiredFiles = p.variables.Environment, p.variables.EnvironmentFiles, p.variables.RequiredFiles
+		return nil
 	})
 	return f, err
 }
 
-// environment is what systemd gives the unit as variables, and the files with more of them.
-func (c *connection) environment(ctx context.Context) (own, files []string, err error) {
+// withVariables returns the unit's properties with its variables, and the files with more of them.
+func (c *connection) withVariables(ctx context.Context) (properties, error) {
+	p, err := c.properties(ctx)
+	if err != nil {
+		return p, err
+	}
+	var own []string
 	var named []struct {
 		Path     string
 		Optional bool
@@ -80,20 +87,23 @@ func (c *connection) environment(ctx context.Context) (own, files []string, err 
 	for name, to := range map[string]any{"Environment": &own, "EnvironmentFiles": &named} {
 		v, err := c.GetServicePropertyContext(ctx, c.name, name)
 		if _, unknown := errors.AsType[godbus.Error](err); unknown {
-			return nil, nil, nil
+			return p, nil
 		}
 		if err == nil {
 			err = godbus.Store([]any{v.Value.Value()}, to)
 		}
 		if err != nil {
-			return nil, nil, fmt.Errorf("property %s: %w", name, err)
+			return p, fmt.Errorf("property %s: %w", name, err)
 		}
 	}
-	files = []string{}
+	p.variables = UnitFile{Environment: own, EnvironmentFiles: []string{}}
 	for _, f := range named {
-		files = append(files, f.Path)
+		p.variables.EnvironmentFiles = append(p.variables.EnvironmentFiles, f.Path)
+		if !f.Optional {
+			p.variables.RequiredFiles = append(p.variables.RequiredFiles, f.Path)
+		}
 	}
-	return own, files, nil
+	return p, nil
 }
 
 // Reload has systemd read all files of units again. Like the two below it is no

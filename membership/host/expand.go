@@ -1,0 +1,80 @@
+package host
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// Command returns the command line that K3s gets. systemd reports ExecStart= as it is written, and
+// expands its variables only at the start ("Command lines" in systemd.service(5)). The result may
+// contain secrets.
+func (u K3sUnit) Command() ([]string, error) {
+	if !slices.ContainsFunc(u.Program, func(word string) bool { return strings.Contains(word, "$") }) {
+		return u.Program, nil
+	}
+	e, err := u.environment()
+	if err != nil {
+		return nil, err
+	}
+	return e.expand(u.Program), nil
+}
+
+// inWord matches what systemd replaces within a word: $$ and ${NAME}.
+var inWord = regexp.MustCompile(`\$\$|\$\{[^}:]*\}`)
+
+// expand replaces the variables in a command line. $NAME counts only as a whole word, and becomes
+// any number of words. ${NAME} stays within its word. A variable that is not set is empty.
+func (e environment) expand(words []string) (out []string) {
+	for _, word := range words {
+		if name, is := strings.CutPrefix(word, "$"); is && !strings.HasPrefix(name, "{") && !strings.HasPrefix(name, "$") {
+			out = append(out, splitWords(e[name].Value)...)
+			continue
+		}
+		out = append(out, inWord.ReplaceAllStringFunc(word, func(match string) string {
+			if match == "$$" {
+				return "$"
+			}
+			return e[match[2:len(match)-1]].Value
+		}))
+	}
+	return out
+}
+
+// splitWords splits a variable's value at white space. Quotes and backslashes keep a word together,
+// and are removed.
+func splitWords(value string) (out []string) {
+	var word []byte
+	quote, begun := byte(0), false
+	for i := 0; i < len(value); i++ {
+		switch c := value[i]; {
+		case c == '\\':
+			if i++; i < len(value) {
+				word = append(word, value[i])
+			}
+		case quote != 0 && c == quote:
+			quote = 0
+		case quote == 0 && (c == '"' || c == '\''):
+			quote = c
+		case quote == 0 && strings.IndexByte(" \t\r\n", c) >= 0:
+			if begun {
+				out = append(out, string(word))
+			}
+			word, begun = nil, false
+			continue
+		default:
+			word = append(word, c)
+		}
+		begun = true
+	}
+	if begun {
+		out = append(out, string(word))
+	}
+	return out
+}
+
+// K3s's subcommands that run a node.
+const (
+	K3sServer = "server"
+	K3sAgent  = "agent"
+)

@@ -1,0 +1,54 @@
+package host
+
+import (
+	"errors"
+	"io/fs"
+	"slices"
+	"strings"
+	"testing"
+)
+
+func TestCommandExpandsVariables(t *testing.T) {
+	files := map[string]string{
+		"/etc/k3s.d/1.env": "FLAGS=--cluster-init\nDIR=/one\n",
+		"/etc/k3s.d/2.env": "FLAGS=\"--disable traefik  --node-label='room=the attic' a\\ b ''\"\n",
+	}
+	for _, tt := range []struct{ written, want []string }{
+		{[]string{"$FLAGS"}, []string{"--disable", "traefik", "--node-label=room=the attic", "a b", ""}}, // the later file counts
+		{[]string{"--data-dir=${DIR}/k3s"}, []string{"--data-dir=/one/k3s"}},                             // a file counts more than Environment=
+		{[]string{"$OWN", "${OWN}"}, []string{"-t", "x", "-t x"}},
+		{[]string{"$UNSET", "${UNSET}"}, []string{""}},
+		{[]string{"--token=a$DIR", "$${DIR}", "${DIR"}, []string{"--token=a$DIR", "${DIR}", "${DIR"}},
+	} {
+		u := unitWith(t, files, tt.written...)
+		u.Environment, u.EnvironmentFiles = []string{"OWN=-t x", "DIR=/own"}, []string{"/etc/k3s.d/*.env", "/etc/none"}
+		if got, err := u.Command(); err != nil || !slices.Equal(got, tt.want) {
+			t.Errorf("%q: %q, %v, want %q", tt.written, got, err, tt.want)
+		}
+	}
+}
+
+// systemd does not start a unit that lacks a file without "-".
+func TestCommandNeedsItsFiles(t *testing.T) {
+	u := unitWith(t, nil, "k3s", "server", "$FLAGS")
+	u.EnvironmentFiles = []string{"/etc/k3s.env"}
+	u.RequiredFiles = u.EnvironmentFiles
+	if _, err := u.Command(); !errors.Is(err, fs.ErrNotExist) || !strings.Contains(err.Error(), "/etc/k3s.env") {
+		t.Errorf("without its file: %v", err)
+	}
+}
+
+// The unit's rules and its state use the expanded command line.
+func TestUnitSeesFlagsInVariables(t *testing.T) {
+	u := Systemd{Name: "k3s.service", K3s: true, DataDir: "/data"}
+	with := func(flags string) properties {
+		return properties{starts: []execStart{{Args: []string{"k3s", "server", "--data-dir=${DIR}", "$FLAGS"}}},
+			variables: UnitFile{Environment: []string{"DIR=/data", "FLAGS=" + flags}, EnvironmentFiles: []string{}}}
+	}
+	if p := with("--disable-agent"); u.takes(p) != nil || !u.hasSwitch(p, disableAgent) || u.hasSwitch(p, disableAPI) {
+		t.Errorf("--disable-agent: %v", u.takes(p))
+	}
+	if err := u.takes(with("--cluster-init")); err == nil || !strings.Contains(err.Error(), "--cluster-init") {
+		t.Errorf("--cluster-init: %v", err)
+	}
+}
