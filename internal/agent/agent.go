@@ -63,8 +63,9 @@ type Options struct {
 	// K3sStarted tells when the K3s started that runs on this host. The time is zero if none does.
 	// It is there if K3s is.
 	K3sStarted func(context.Context) (time.Time, error)
-	// K3sSettings reads the cluster-wide settings of K3s's server. It may be nil.
-	K3sSettings func(context.Context) (map[string]string, error)
+	// K3sSettings reads the settings of K3s's server. It may be nil. The agent reports only
+	// what is not secret.
+	K3sSettings func(context.Context) (host.Settings, error)
 	// Certificates are the paths of the certificates with which this host and its clients
 	// connect to etcd. It is empty if etcd asks for none.
 	Certificates []string

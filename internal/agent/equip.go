@@ -206,7 +206,8 @@ func (a *Agent) readK3s(ctx context.Context, _ time.Duration) error {
 	if a.o.K3sSettings != nil {
 		settings, unread := a.o.K3sSettings(ctx)
 		if unread == nil { // otherwise the last known ones count, and a standby is not prepared
-			a.store.tell(func(f *fitness.Facts) { f.K3sSettings = settings })
+			a.store.tell(func(f *fitness.Facts) { f.K3sSettings = settings.ClusterWide() })
+			a.member.configuredElection.Store(int64(settings.ElectionTimeout()))
 		}
 		err = errors.Join(err, unread)
 	}

@@ -7,7 +7,10 @@ import (
 	"testing"
 	"time"
 
+	"suffrage/fitness"
 	"suffrage/internal/poll/polltest"
+	"suffrage/membership/host"
+	"suffrage/probes"
 )
 
 // The report has the version of K3s while it can be read. After that it has none, not the old
@@ -24,7 +27,7 @@ func TestTellsK3s(t *testing.T) {
 	}
 	began := time.Now().Add(-time.Hour)
 	o.K3sStarted = func(context.Context) (time.Time, error) { return began, nil }
-	o.K3sSettings = func(context.Context) (map[string]string, error) { return map[string]string{}, nil }
+	o.K3sSettings = func(context.Context) (host.Settings, error) { return host.Settings{}, nil }
 	f.start(o)
 	f.start(f.options("h1"))
 	c := f.client("h1")
@@ -48,4 +51,25 @@ func TestTellsK3s(t *testing.T) {
 	if v := told("h1"); v != "" {
 		t.Errorf("of a host without K3s: %q", v)
 	}
+}
+
+// K3s's etcd has no metric for its election timeout, so the one from etcd-arg is reported.
+func TestTellsElectionTimeoutOfK3s(t *testing.T) {
+	w := newWatched()
+	a := &Agent{store: w.store, member: w.member, o: Options{
+		K3s:        func(context.Context) (string, error) { return "v1.36.3+k3s1", nil },
+		K3sStarted: func(context.Context) (time.Time, error) { return time.Time{}, nil },
+		K3sSettings: func(context.Context) (host.Settings, error) {
+			return host.Settings{"etcd-arg": {{Value: "election-timeout=2500"}}}, nil
+		},
+	}}
+	if err := a.readK3s(t.Context(), 0); err != nil {
+		t.Fatal(err)
+	}
+	w.note(probes.EtcdMetrics{}, 1, time.Now())
+	w.store.tell(func(f *fitness.Facts) {
+		if got := f.Member.ElectionTimeout.Std(); got != 2500*time.Millisecond {
+			t.Errorf("the election timeout is %v", got)
+		}
+	})
 }

@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net/http"
@@ -33,6 +34,9 @@ type member struct {
 	heard   int64         // when the page was read last
 	pages   []page        // of the newest window, oldest first
 	first   int64         // when the first page of this process was read
+
+	// configuredElection is the election timeout from K3s's etcd-arg, or 0. K3s's metrics lack it.
+	configuredElection atomic.Int64
 
 	// last is when the member started and when it last answered. Unlike started, it outlasts a long
 	// outage.
@@ -80,7 +84,7 @@ func (m *member) absent(now int64) {
 // note records when the member started, by the store's clock. The page has that time by the
 // wall clock. So note uses the member's age, which stays right when somebody sets the clock.
 func (m *member) note(got probes.EtcdMetrics, now int64, wall time.Time) {
-	f := fitness.MemberFacts{ElectionTimeout: got.ElectionTimeout}
+	f := fitness.MemberFacts{ElectionTimeout: cmp.Or(got.ElectionTimeout, fitness.Duration(m.configuredElection.Load()))}
 	if got.Started > 0 {
 		age := wall.UnixMicro() - int64(got.Started*1e6)
 		if began := now - max(0, age); m.started == 0 {

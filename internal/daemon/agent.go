@@ -65,7 +65,7 @@ func RunAgent(ctx context.Context, path string, log *slog.Logger) error {
 		o.Lacks = setup.NewStandby(s, roster).Lacks
 		if s.Distro().Embedded && host.SystemdUnit.MatchString(s.Agent.Unit) {
 			here := setup.NewStandby(s, roster)
-			o.K3s, o.K3sStarted, o.K3sSettings = here.K3sVersion(), here.K3sStarted, here.ClusterWide
+			o.K3s, o.K3sStarted, o.K3sSettings = here.K3sVersion(), here.K3sStarted, here.K3sServerSettings
 		}
 	}
 	if keeper != nil {

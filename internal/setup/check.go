@@ -53,6 +53,7 @@ func CheckConfig(ctx context.Context, path string) (settings.Settings, view.Conf
 			check.Warnings = append(check.Warnings, createWarnings(s, roster)...)
 		}
 		check.Warnings = append(check.Warnings, addressWarnings(ctx, s, roster)...)
+		check.Warnings = append(check.Warnings, electionWarnings(ctx, NewStandby(s, roster), s.Member.ElectionTimeout.Std())...)
 		for _, e := range problems {
 			check.Problems = append(check.Problems, e.Error())
 		}
@@ -126,6 +127,18 @@ func createWarnings(s settings.Settings, roster *identity.Roster) (why []string)
 		}
 	}
 	return why
+}
+
+// electionWarnings warns if K3s's elections take longer than Suffrage's own timeouts assume.
+func electionWarnings(ctx context.Context, h standby.Host, assumed time.Duration) []string {
+	if h.K3s == nil || h.Socket != nil {
+		return nil
+	}
+	k3s, _ := h.K3sServerSettings(ctx) // standby check reports settings that cannot be read
+	if set := k3s.ElectionTimeout(); set > assumed {
+		return []string{fmt.Sprintf("K3s's etcd-arg sets an election timeout of %v, so Suffrage may time out during an election: raise member.election_timeout from %v to %[1]v", set, assumed)}
+	}
+	return nil
 }
 
 // splitErrors takes joined errors apart.

@@ -19,7 +19,11 @@ func (g *Gatherer) policy(v membership.View) membership.Policy {
 		if t == nil || t.report.Facts.Member == nil {
 			continue
 		}
-		if e := t.report.Facts.Member.ElectionTimeout; e > 0 && (shortest == 0 || e < shortest) {
+		e := t.report.Facts.Member.ElectionTimeout
+		if e == 0 && p.Distro().Embedded { // K3s's voters report one only if etcd-arg sets it
+			e = g.Policy.Limits.ElectionTimeout
+		}
+		if e > 0 && (shortest == 0 || e < shortest) {
 			shortest = e
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 )
 
 func TestCommandExpandsVariables(t *testing.T) {
@@ -50,5 +51,24 @@ func TestUnitSeesFlagsInVariables(t *testing.T) {
 	}
 	if err := u.takes(with("--cluster-init")); err == nil || !strings.Contains(err.Error(), "--cluster-init") {
 		t.Errorf("--cluster-init: %v", err)
+	}
+}
+
+func TestElectionTimeout(t *testing.T) {
+	for _, tt := range []struct {
+		config, flags string
+		want          time.Duration
+	}{
+		{"etcd-arg: [heartbeat-interval=100]", "", 0},
+		{"etcd-arg: [election-timeout=1000]", "", time.Second},
+		{"etcd-arg: [election-timeout=1000]", "--etcd-arg --election-timeout=10000", 10 * time.Second},
+		{"etcd-arg: election-timeout=soon", "", 0},
+		{"etcd-arg: election-timeout=99999999", "", 0}, // etcd does not start with it
+	} {
+		u := unitWith(t, map[string]string{"/etc/rancher/k3s/config.yaml": tt.config}, "k3s", "server", "$FLAGS")
+		u.Environment = []string{"FLAGS=" + tt.flags}
+		if s, err := u.Settings(configDir); err != nil || s.ElectionTimeout() != tt.want {
+			t.Errorf("%+v: %v, %v", tt, s.ElectionTimeout(), err)
+		}
 	}
 }

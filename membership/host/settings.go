@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"go.yaml.in/yaml/v3"
 	"golang.org/x/sys/unix"
@@ -214,4 +215,19 @@ func (s Settings) Port() string {
 		}
 	}
 	return ""
+}
+
+// maxElectionMillis is the longest election timeout with which etcd starts.
+const maxElectionMillis = 50_000
+
+// ElectionTimeout returns the election timeout that etcd-arg sets, or 0. K3s splits each argument at
+// the first "=", and the last one counts (ToConfigFile in pkg/daemons/executor).
+func (s Settings) ElectionTimeout() (timeout time.Duration) {
+	for _, arg := range s["etcd-arg"] {
+		key, value, _ := strings.Cut(strings.TrimLeft(arg.Value, "-"), "=")
+		if ms, err := strconv.Atoi(value); key == "election-timeout" && err == nil && ms > 0 && ms <= maxElectionMillis {
+			timeout = time.Duration(ms) * time.Millisecond
+		}
+	}
+	return timeout
 }
