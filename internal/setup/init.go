@@ -40,6 +40,11 @@ func (e *installer) initFleet(ctx context.Context) (*view.InitResult, error) {
 	}
 	list, err := e.s.HostList().LoadList()
 	if errors.Is(err, fs.ErrNotExist) {
+		if !e.s.Distro().Embedded {
+			if err := e.explainOwnEtcd(ctx); err != nil {
+				return nil, err
+			}
+		}
 		if list, err = e.createFleet(ctx, cmp.Or(e.Voters, 1)); err != nil || e.DryRun {
 			return nil, err
 		}

@@ -52,7 +52,8 @@ type installer struct {
 	summary   strings.Builder // the text for stdout
 	hasConfig bool            // it exists
 	s         settings.Settings
-	uid, gid  int       // of the user that the services run as
+	uid, gid  int // of the user that the services run as
+	finder    k3sFinder
 	k3s       *localK3s // nil: K3s runs no etcd here, and no agent
 }
 
@@ -63,7 +64,7 @@ const (
 )
 
 func newInstaller(ctx context.Context, o Options) (*installer, error) {
-	e := &installer{Options: o}
+	e := &installer{Options: o, finder: k3sFinder{systemd: standby.Bus("")}}
 	if os.Geteuid() != 0 && !e.DryRun {
 		return nil, config.Invalid(fmt.Errorf("only root can set up a host: sudo %s", o.Command))
 	}
@@ -81,7 +82,7 @@ func newInstaller(ctx context.Context, o Options) (*installer, error) {
 		return nil, config.Invalid(fmt.Errorf("%s has flavour: %s, and this command is for a fleet whose etcd Suffrage or K3s runs: see docs/your-etcd.md", e.Config, e.s.Flavour))
 	}
 	if !e.hasConfig || e.s.Distro().Embedded {
-		if e.k3s, err = findK3s(ctx); err != nil {
+		if e.k3s, err = e.findK3s(ctx); err != nil {
 			return nil, err
 		}
 	}
@@ -248,7 +249,7 @@ func renderSettings(command string, s settings.Settings) string {
 	text := fmt.Sprintf("# Written by '%s'. 'suffrage config example' prints every setting.\nhost: %s\n", command, s.Host)
 	switch {
 	case s.Distro().Embedded:
-		text += renderK3sSettings(s.K3s)
+		text += renderK3sSettings(s.Agent.Unit, s.K3s)
 	case s.Agent.Unit != "":
 		text += "agent:\n  unit: " + s.Agent.Unit + "\n"
 	}

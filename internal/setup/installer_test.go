@@ -253,8 +253,8 @@ func TestInitRefusesAnExistingFleet(t *testing.T) {
 // The settings that init and join write on a host with K3s are correct, and say where K3s is.
 func TestK3sSettings(t *testing.T) {
 	usual := distro.K3s.Paths
-	for _, dirs := range []distro.Paths{usual, {DataDir: "/data/k3s", ConfigDir: "/etc/k3s.yaml.d", AgentUnit: usual.AgentUnit}} {
-		k := &localK3s{dirs: dirs}
+	for _, dirs := range []distro.Paths{usual, {DataDir: "/data/k3s", ConfigDir: "/etc/k3s.yaml.d", AgentUnit: "k3s.service"}} {
+		k := &localK3s{dirs: dirs, serverUnit: "k3s-server.service"}
 		was := settings.Default()
 		was.Host, was.Data = "h1", t.TempDir()
 		file := filepath.Join(t.TempDir(), "suffrage.yaml")
@@ -263,7 +263,7 @@ func TestK3sSettings(t *testing.T) {
 			t.Fatal(err)
 		}
 		s, err := settings.Read(file)
-		if err != nil || s.Host != "h1" || s.Flavour != "k3s" || s.K3s != dirs || s.Agent.Unit != distro.K3s.ServerUnit {
+		if err != nil || s.Host != "h1" || s.Flavour != "k3s" || s.K3s != dirs || s.Agent.Unit != k.serverUnit {
 			t.Errorf("%s: %+v, %v", text, s.K3s, err)
 		}
 		if err := s.Validate(); err != nil {

@@ -31,37 +31,23 @@ import (
 	"suffrage/membership/host"
 )
 
-// findK3s looks for K3s, nil where none runs. One whose server keeps its data elsewhere than in an etcd of
-// its own is none, too: Suffrage can run an etcd for it.
-func findK3s(ctx context.Context) (*localK3s, error) {
-	defaults := distro.K3s.Paths
-	for _, name := range []string{distro.K3s.ServerUnit, defaults.AgentUnit} {
-		bus := standby.Bus("")
-		f, err := bus.File(ctx, host.Systemd{Name: name, Data: settings.Default().Data})
-		if err != nil {
-			if _, missing := os.Lstat("/etc/systemd/system/" + name); missing != nil {
-				continue // no systemd, and no K3s
-			}
-			return nil, err
-		}
-		if !f.Running {
-			continue
-		}
-		k, err := readK3s(host.K3sUnit{Name: name, UnitFile: f}, defaults)
-		if err != nil || !k.server && name == distro.K3s.ServerUnit {
-			return nil, err
-		}
-		if k.server {
-			err = k.readMembers(ctx)
-		}
-		return k, err
+// findK3s returns the K3s that runs here, or nil. A server without an etcd of its own also gives nil:
+// Suffrage can run an etcd for it.
+func (e *installer) findK3s(ctx context.Context) (*localK3s, error) {
+	k, err := e.finder.find(ctx)
+	switch {
+	case err != nil, k == nil, k.role == host.K3sServer && !k.server:
+		return nil, err
+	case k.server:
+		return k, k.readMembers(ctx)
 	}
-	return nil, nil
+	return k, nil
 }
 
 // readK3s reads the settings that K3s has from its owner.
-func readK3s(u host.K3sUnit, dirs distro.Paths) (*localK3s, error) {
-	s, err := u.Settings(distro.K3s.Paths.ConfigDir)
+func readK3s(u host.K3sUnit, role string) (*localK3s, error) {
+	dirs := distro.K3s.Paths
+	s, err := u.Settings(dirs.ConfigDir)
 	if err != nil {
 		return nil, err
 	}
@@ -72,17 +58,19 @@ func readK3s(u host.K3sUnit, dirs distro.Paths) (*localK3s, error) {
 		}
 	}
 	dirs.DataDir = filepath.Clean(cmp.Or(s.Last("data-dir").Value, dirs.DataDir))
-	k := &localK3s{unit: u.Name, dirs: dirs, port: cmp.Or(s.Port(), host.K3sPort)}
+	k := &localK3s{role: role, unit: u.Name, dirs: dirs, port: cmp.Or(s.Port(), host.K3sPort)}
+	k.serverUnit, k.dirs.AgentUnit = unitsFor(u.Name, role)
 	name, err := os.Hostname()
 	if err != nil {
 		return nil, err
 	}
 	k.node = strings.ToLower(cmp.Or(s.Last("node-name").Value, name))
-	if u.Name != distro.K3s.ServerUnit {
+	if role != host.K3sServer {
 		return k, nil
 	}
-	_, err = os.Stat(k.nameFile())
+	_, err = os.Stat(filepath.Join(u.Root, k.nameFile()))
 	if k.server = err == nil; errors.Is(err, fs.ErrNotExist) {
+		k.sqlite = s.Last("datastore-endpoint").Value+s.Last("server").Value == ""
 		return k, nil
 	}
 	if err != nil {
@@ -104,15 +92,18 @@ func readK3s(u host.K3sUnit, dirs distro.Paths) (*localK3s, error) {
 
 // localK3s is the K3s that runs on this host, as its owner installed it.
 type localK3s struct {
-	server  bool // it is a server, and runs etcd
-	unit    string
-	dirs    distro.Paths
-	node    string     // its Node's name
-	address netip.Addr // of a server's etcd
-	others  []string   // addresses of the other servers' etcd
-	port    string     // where servers take others in
-	alone   bool       // its settings name no other server
-	join    standby.K3s
+	server     bool   // it is a server, and runs etcd
+	sqlite     bool   // it is a server, and keeps its data in SQLite
+	role       string // host.K3sServer or host.K3sAgent
+	unit       string // the one that runs
+	serverUnit string // runs K3s's server, now or once this host gets a vote
+	dirs       distro.Paths
+	node       string     // its Node's name
+	address    netip.Addr // of a server's etcd
+	others     []string   // addresses of the other servers' etcd
+	port       string     // where servers take others in
+	alone      bool       // its settings name no other server
+	join       standby.K3s
 	// refused is what a removed server would do by its command line, which only the owner can change.
 	refused error
 }
@@ -161,7 +152,7 @@ func (k *localK3s) readMembers(ctx context.Context) error {
 		return errors.New("K3s has not given this server its vote yet: run the same command again in a minute")
 	}
 	if err != nil {
-		return fmt.Errorf("K3s's etcd does not answer on this host: %w: see 'journalctl -u k3s', then run the same command again", err)
+		return fmt.Errorf("K3s's etcd does not answer on this host: %w: see 'journalctl -u %s', then run the same command again", err, k.unit)
 	}
 	for _, m := range list.Members {
 		for _, peer := range m.PeerURLs[:min(1, len(m.PeerURLs))] {
@@ -179,7 +170,7 @@ func (k *localK3s) readMembers(ctx context.Context) error {
 		}
 	}
 	if !k.address.IsValid() {
-		return fmt.Errorf("K3s's etcd on this host is no member of its cluster: see 'journalctl -u k3s'")
+		return fmt.Errorf("K3s's etcd on this host is no member of its cluster: see 'journalctl -u %s'", k.unit)
 	}
 	if k.alone && len(k.others) > 0 {
 		k.join.Server = "https://" + net.JoinHostPort(k.others[0], k.port)
@@ -199,7 +190,7 @@ func (k *localK3s) serverAddress(given string) (addressChoice, error) {
 func (k *localK3s) applyTo(was settings.Settings) settings.Settings {
 	s := settings.DefaultFor(distro.K3s)
 	s.Path, s.Host, s.Dir, s.Data = was.Path, was.Host, was.Dir, was.Data
-	s.K3s, s.Agent.Unit = k.dirs, distro.K3s.ServerUnit
+	s.K3s, s.Agent.Unit = k.dirs, k.serverUnit
 	return s
 }
 
@@ -227,14 +218,17 @@ func (k *localK3s) clusterID() (string, error) {
 }
 
 // renderK3sSettings are what Suffrage's file has to say where K3s runs.
-func renderK3sSettings(dirs distro.Paths) string {
-	text := "flavour: " + distro.K3s.Name + "\nagent:\n  unit: " + distro.K3s.ServerUnit + "\n"
+func renderK3sSettings(serverUnit string, dirs distro.Paths) string {
+	text := "flavour: " + distro.K3s.Name + "\nagent:\n  unit: " + serverUnit + "\n"
 	usual, changed := distro.K3s.Paths, ""
 	if dirs.DataDir != usual.DataDir {
 		changed += "  data_dir: " + dirs.DataDir + "\n"
 	}
 	if dirs.ConfigDir != usual.ConfigDir {
 		changed += "  config_dir: " + dirs.ConfigDir + "\n"
+	}
+	if dirs.AgentUnit != usual.AgentUnit {
+		changed += "  agent_unit: " + dirs.AgentUnit + "\n"
 	}
 	if changed != "" {
 		text += "k3s:\n" + changed

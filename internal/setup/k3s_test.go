@@ -1,7 +1,14 @@
 package setup
 
 import (
+	"cmp"
 	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -19,7 +26,77 @@ type services struct {
 
 func (s services) File(_ context.Context, u host.Systemd) (host.UnitFile, error) {
 	command, running := s.commands[u.Name]
-	return host.UnitFile{Running: running, Program: strings.Fields(command)}, nil
+	return host.UnitFile{Running: running, PID: 1, Program: strings.Fields(command)}, nil
+}
+
+func (s services) ActiveServices(context.Context) ([]string, error) {
+	return slices.Collect(maps.Keys(s.commands)), nil
+}
+
+// finderWith is a host with these services and files.
+func finderWith(t *testing.T, commands, files map[string]string) k3sFinder {
+	t.Helper()
+	root := t.TempDir()
+	for path, text := range files {
+		path = filepath.Join(root, path)
+		if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, []byte(text), 0o600)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return k3sFinder{services{commands: commands}, root}
+}
+
+const memberNameFile = "/var/lib/rancher/k3s/server/db/etcd/name"
+
+func TestFindK3s(t *testing.T) {
+	for _, tt := range []struct{ unit, command, want, refused string }{
+		{"k3s.service", "/usr/local/bin/k3s server", "server k3s.service k3s-agent.service", ""},
+		{"k3s-agent.service", "/usr/local/bin/k3s agent", "agent k3s.service k3s-agent.service", ""},
+		{"k3s-node.service", "/usr/local/bin/k3s agent --server https://10.0.0.1:6443", "agent k3s.service k3s-node.service", ""},
+		{"k3s.service", "/usr/local/bin/k3s agent", "agent k3s-server.service k3s.service", ""},
+		{"k3s-server.service", "/usr/bin/k3s server $OPTS", "server k3s-server.service k3s-agent.service", ""},
+		{"cluster.service", "/opt/bin/k3s $ARGS", "server cluster.service k3s-agent.service", "--cluster-init"},
+		{"k3s.service", "/opt/start.sh", "server k3s.service k3s-agent.service", "without a shell or script"},
+		{"k3s-backup.service", "/usr/local/bin/k3s etcd-snapshot save", "", ""},
+	} {
+		k, err := finderWith(t, map[string]string{tt.unit: tt.command, "a.service": "/usr/bin/minio server"},
+			map[string]string{memberNameFile: "h1-5e1f0a2b", "/etc/default/cluster": "ARGS=server --cluster-init"}).find(t.Context())
+		got, refused := "", ""
+		if k != nil {
+			got = k.role + " " + k.serverUnit + " " + k.dirs.AgentUnit
+		}
+		if k != nil && k.refused != nil {
+			refused = k.refused.Error()
+		}
+		if err != nil || got != tt.want || !strings.Contains(refused, tt.refused) || (refused == "") != (tt.refused == "") {
+			t.Errorf("%+v: %q, refused %q, %v", tt, got, refused, err)
+		}
+	}
+}
+
+// init does not plan an etcd of its own beside K3s without saying so.
+func TestInitBesideK3s(t *testing.T) {
+	for _, tt := range []struct {
+		command, file   string
+		config, refuses bool
+		says            string
+	}{
+		{command: "/usr/sbin/sshd"},
+		{command: "k3s server", says: "SQLite"},
+		{command: "k3s server --datastore-endpoint https://127.0.0.1:2379", says: "docs/endpoint.md"},
+		{command: "k3s server", file: memberNameFile, config: true, says: "does not have flavour: k3s"},
+		{command: "/opt/start.sh", file: "/etc/rancher/k3s/k3s.yaml", says: "files of K3s"},
+		{command: "/opt/start.sh", file: memberNameFile, refuses: true, says: "K3s has an etcd on h1"},
+	} {
+		var said strings.Builder
+		e := newTestInstaller(t, Options{DryRun: true, Address: "100.64.0.1", Progress: func(line string) { said.WriteString(line + " ") }})
+		e.hasConfig, e.finder = tt.config, finderWith(t, map[string]string{"cluster.service": tt.command}, map[string]string{cmp.Or(tt.file, "/none"): ""})
+		_, err := e.initFleet(t.Context())
+		got := strings.Join(strings.Fields(fmt.Sprint(said.String(), err)), " ")
+		if (err != nil) != tt.refuses || !strings.Contains(got, tt.says) || tt.says == "" && strings.Contains(got, "separate etcd") {
+			t.Errorf("%+v: %s", tt, got)
+		}
+	}
 }
 
 func TestElectionWarnings(t *testing.T) {

@@ -118,6 +118,11 @@ func (b Bus) File(ctx context.Context, u host.Systemd) (host.UnitFile, error) {
 	return u.File(ctx)
 }
 
+// ActiveServices names all services that run or are starting.
+func (b Bus) ActiveServices(ctx context.Context) ([]string, error) {
+	return host.Systemd{Bus: string(b)}.ActiveServices(ctx)
+}
+
 // Reload is Systemd's.
 func (b Bus) Reload(ctx context.Context) error {
 	return host.Systemd{Name: agentUnit, Bus: string(b)}.Reload(ctx)

@@ -64,9 +64,13 @@ func (h Host) Untouched(ctx context.Context) (is bool, swapped error) {
 
 // installed is the file of a unit that Prepare did not make.
 func (h Host) installed(unit string) string {
-	for _, dir := range []string{dropInDir, packaged.unitDir, "/lib/systemd/system"} {
-		if _, err := os.Lstat(h.at(path.Join(dir, unit))); err == nil {
-			return path.Join(dir, unit)
+	for _, dir := range []string{dropInDir, byHand.unitDir, packaged.unitDir, "/lib/systemd/system"} {
+		file := path.Join(dir, unit)
+		if text, _ := readSmall(h.at(file)); dir == byHand.unitDir && strings.HasPrefix(string(text), twinHead) {
+			continue
+		}
+		if _, err := os.Lstat(h.at(file)); err == nil {
+			return file
 		}
 	}
 	return ""

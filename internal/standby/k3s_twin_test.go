@@ -117,7 +117,7 @@ func TestAgentOutlastsServer(t *testing.T) {
 		var before []string
 		for _, s := range r.shipped() {
 			for line := range strings.Lines(s.content) {
-				if units, ok := strings.CutPrefix(line, "Before="); ok && s.of == agentUnit {
+				if units, ok := strings.CutPrefix(line, "Before="); ok && strings.Contains(s.path, agentUnit) {
 					before = append(before, strings.Fields(units)...)
 				}
 			}
@@ -135,5 +135,32 @@ func TestK3sTwinNeedsTheRole(t *testing.T) {
 	r.put(dropInDir+"/k3s-agent.service", k3sFrom("k3s-agent.service", "$ARGS"))
 	if got := r.k3sTwin(); got.of != "" {
 		t.Errorf("it makes:\n%s", got.content)
+	}
+}
+
+// Some installers run K3s's agent as k3s.service, and put it beside Suffrage's own units.
+func TestK3sUnitsWithOtherNames(t *testing.T) {
+	if os.Geteuid() != 0 {
+		t.Skip("SKIPPED: what K3s has is root's")
+	}
+	r := k3sRig(t)
+	for _, unit := range []string{"k3s.service", "k3s-agent.service"} {
+		r.must(os.Remove(r.at(dropInDir + "/" + unit)))
+	}
+	r.Unit, r.K3s.AgentUnit = "k3s-server.service", "k3s.service"
+	r.put(byHand.unitDir+"/k3s.service", "[Service]\nExecStart=/usr/local/bin/k3s agent\n")
+	r.must(r.systemd.Reload(t.Context()))
+	r.systemd.running["k3s.service"] = true
+	r.prepare()
+	for name, c := range r.amiss() {
+		t.Errorf("%s: %v", name, c)
+	}
+	for unit, want := range map[string]string{r.Unit: "k3s server", agentUnit: "Before=" + r.Unit, controllerUnit: "WantedBy=" + r.Unit} {
+		if text, _, _ := r.systemd.text(unit); !strings.Contains(text, want) {
+			t.Errorf("%s lacks %q", unit, want)
+		}
+	}
+	if is, swapped := r.Untouched(t.Context()); !is || swapped != nil {
+		t.Errorf("untouched %t, %v", is, swapped)
 	}
 }

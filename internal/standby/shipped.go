@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"suffrage/deploy"
+	"suffrage/internal/distro"
 )
 
 // Names of the units, and where they say that everything is written.
@@ -110,20 +111,18 @@ func (h Host) shipped() []shipped {
 	if twin := h.k3sTwin(); twin.of != "" {
 		out = append(out, twin)
 	}
+	if name := h.serverName(); name != distro.K3s.ServerUnit {
+		out = append(out, shipped{"", path.Join(dropInDir, agentUnit+".d", "suffrage-order.conf"), "# At a shutdown the agent stops after K3s's server.\n[Unit]\nBefore=" + name + "\n", false})
+	}
 	if s := h.K3s.joins(); s != "" {
 		out = append(out, shipped{"", path.Join(dropInDir, h.serverName()+".d", "suffrage-join.conf"), s, false})
 	}
 	for _, d := range []struct{ unit, from string }{
 		{agentUnit, agentUnit}, {controllerUnit, controllerUnit}, {h.serverName(), "k3s.service"}, {h.K3s.AgentUnit, "k3s-agent.service"}, {addressUnit, addressUnit},
 	} {
-		if d.unit == "" || d.unit == addressUnit && !h.Address {
-			continue
+		if d.unit != "" && (d.unit != addressUnit || h.Address) {
+			out = append(out, shipped{d.unit, path.Join(dropInDir, d.unit+".d", "suffrage.conf"), put.Replace(carried("k3s/" + d.from + ".d/suffrage.conf")), false})
 		}
-		content := put.Replace(carried("k3s/" + d.from + ".d/suffrage.conf"))
-		if d.unit == agentUnit && h.serverName() != "k3s.service" { // the agent's unit knows only the usual name
-			content += "# At a shutdown the agent stops after the server.\n[Unit]\nBefore=" + h.serverName() + "\n"
-		}
-		out = append(out, shipped{d.unit, path.Join(dropInDir, d.unit+".d", "suffrage.conf"), content, false})
 	}
 	return out
 }

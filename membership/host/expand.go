@@ -1,6 +1,7 @@
 package host
 
 import (
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -78,3 +79,26 @@ const (
 	K3sServer = "server"
 	K3sAgent  = "agent"
 )
+
+// K3sRole returns K3sServer or K3sAgent for a command line that starts K3s. It returns "" for any
+// other, also for a shell that starts K3s: nobody can tell which flags K3s gets from that.
+func K3sRole(command []string) string {
+	program := slices.IndexFunc(command, func(word string) bool {
+		return strings.HasPrefix(filepath.Base(word), "k3s") && !strings.ContainsAny(word, " \t\n")
+	})
+	if program < 0 {
+		return ""
+	}
+	// Only flags and their values may stand before the subcommand: "k3s --data-dir /data server".
+	for i := program + 1; i < len(command); i++ {
+		switch word := command[i]; {
+		case word == K3sServer, word == K3sAgent:
+			return word
+		case word == "--data-dir", word == "-d":
+			i++
+		case !strings.HasPrefix(word, "-"):
+			return ""
+		}
+	}
+	return ""
+}

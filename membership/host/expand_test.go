@@ -72,3 +72,19 @@ func TestElectionTimeout(t *testing.T) {
 		}
 	}
 }
+
+func TestK3sRole(t *testing.T) {
+	for command, want := range map[string]string{
+		"/usr/local/bin/k3s|server|--node-name|agent": K3sServer,
+		"/opt/bin/k3s-arm64|--debug|-d|/data|agent":   K3sAgent,
+		"/usr/bin/nice|-n|5|/usr/bin/k3s|server":      K3sServer,
+		"/bin/sh|-c|k3s server --cluster-init":        "",
+		"/usr/local/bin/k3s-start.sh":                 "",
+		"/usr/bin/k3s|kubectl|logs|server":            "",
+		"/usr/bin/minio|server":                       "",
+	} {
+		if got := K3sRole(strings.Split(command, "|")); got != want {
+			t.Errorf("%s: %q, want %q", command, got, want)
+		}
+	}
+}

@@ -106,6 +106,19 @@ func (c *connection) withVariables(ctx context.Context) (properties, error) {
 	return p, nil
 }
 
+// ActiveServices names all services that run or are starting. It does not use Name.
+func (u Systemd) ActiveServices(ctx context.Context) (names []string, err error) {
+	u.Name = "services"
+	err = u.with(ctx, "list", func(c *connection) error {
+		units, err := c.ListUnitsByPatternsContext(ctx, []string{"active", "activating", "reloading"}, []string{"*.service"})
+		for _, unit := range units {
+			names = append(names, unit.Name)
+		}
+		return err
+	})
+	return names, err
+}
+
 // Reload has systemd read all files of units again. Like the two below it is no
 // order's: only root may, from the command line.
 func (u Systemd) Reload(ctx context.Context) error {
