@@ -66,7 +66,7 @@ func newK3sServer(ctx context.Context, s settings.Settings) (agent.Server, error
 	if err != nil {
 		return nil, config.Invalid(err)
 	}
-	k := &host.K3s{Config: s.K3s.ConfigDir}
+	k := &host.K3s{Config: s.K3s.ConfigDir, DataDir: s.K3s.DataDir}
 	if self, ok := roster.ByName(s.Host); ok {
 		k.Address = self.Address.String()
 	}

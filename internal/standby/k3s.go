@@ -41,22 +41,13 @@ func (h Host) k3sSettings(ctx context.Context) []Check {
 	if err != nil {
 		return []Check{wrong(name, h.from(err.Error()), "correct that file")}
 	}
-	command, err := u.Command()
+	obstacles, err := u.Obstacles(ctx, h.K3s.ConfigDir, h.K3s.DataDir, !h.serves())
 	if err != nil {
 		return []Check{unknown(name, err)}
 	}
 	var out []Check
-	if len(command) > 0 && !slices.Contains(command, host.K3sServer) {
-		out = append(out, wrong(name, h.serverName()+" does not start a server with flags that Suffrage can read", "let its ExecStart= run 'k3s server' without a shell or script"))
-	}
-	for _, e := range h.server().Faults(command) {
-		out = append(out, wrong(name, "the command line of "+h.serverName()+" has "+e.Found, e.Help))
-	}
-	if at := s.Last("config"); at.Variable != "" && filepath.Clean(at.Value) != h.k3sFile() {
-		out = append(out, wrong(name, fmt.Sprintf("%s in %s is %s, and by k3s.config_dir it is %s", at.Variable, at.From, at.Value, h.k3sFile()), "correct k3s.config_dir in "+h.Config+", or take it out of "+at.From))
-	}
-	if flag, by := s.Overriding(h.at(h.K3s.ConfigDir)); flag != "" {
-		out = append(out, wrong(name, fmt.Sprintf("%s sets %s, and its name is behind that of the file in which Suffrage writes it: K3s goes by the last one", h.from(by.From), flag), "take it out of that file"))
+	for _, o := range obstacles {
+		out = append(out, wrong(name, h.from(o.Found), o.Help))
 	}
 	out = append(out, h.k3sServer(s)...)
 	out = append(out, h.k3sAddress(ctx, s)...)

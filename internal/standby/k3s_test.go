@@ -3,6 +3,7 @@ package standby
 import (
 	"context"
 	"errors"
+	"net/http/httptest"
 	"net/netip"
 	"os"
 	"strings"
@@ -168,10 +169,22 @@ func TestK3sCheck(t *testing.T) {
 	r.put("/etc/rancher/k3s/config.yaml.d/10-ip.yaml", "node-ip: 100.64.0.4\nserver: https://100.64.0.1:6443\n")
 	r.put("/etc/rancher/k3s/config.yaml.d/99-suffrage.yaml", "server: https://100.64.0.2:6443\ncluster-init: false\n")
 	r.put("/etc/rancher/k3s/config.yaml.d/local.yaml", "node-label: [a=b]\n")
-	command("server --server https://100.64.0.3:6443 --node-ip 100.64.0.9 --data-dir=/var/lib/rancher/k3s/ --flannel-backend none")(r)
+	server := httptest.NewServer(nil)
+	defer server.Close()
+	command("server --server " + server.URL + " --node-ip 100.64.0.9 --data-dir=/var/lib/rancher/k3s/ --flannel-backend none")(r)
 	r.put("/etc/default/k3s", "K3S_TOKEN=x\nhttps_proxy=http://proxy.lan:3128\nNO_PROXY=10.0.0.0/8\nno_proxy=100.64.0.0/10\n")
 	if got := r.amiss(); len(got) > 0 {
 		t.Errorf("a drop-in counts, and so does the environment: %v", got)
+	}
+
+	// The order to start refuses a --server that does not answer. A server with a datastore does not need it.
+	server.Close()
+	if c := r.amiss()["k3s "]; c.State != Wrong || !strings.Contains(c.Found, "--server, which does not answer") {
+		t.Errorf("its --server is gone: %+v", c)
+	}
+	r.must(os.MkdirAll(r.at(r.Datastore), 0o700))
+	if got := r.k3sSettings(t.Context()); !Ready(got) {
+		t.Errorf("a server whose --server is gone: %v", got)
 	}
 
 	// All that is amiss is said at once.

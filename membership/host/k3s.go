@@ -6,12 +6,9 @@ import (
 	"fmt"
 	"maps"
 	"net"
-	"net/netip"
 	"net/url"
 	"os"
-	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
 	"suffrage/membership"
@@ -26,6 +23,8 @@ type K3s struct {
 	// Config is where K3s reads settings beside config.yaml, in the order of names:
 	// /etc/rancher/k3s/config.yaml.d.
 	Config string
+	// DataDir is K3s's data directory. If it is empty, the command line may name any.
+	DataDir string
 	// Address is this host's, by which K3s fixes the peer URL of its etcd unless the owner has set
 	// node-ip. Empty: the owner has to set it.
 	Address string
@@ -49,12 +48,17 @@ func (s *Server) flavour() string {
 	return "a member of Suffrage runs here (flavour) and needs an ID"
 }
 
+// unit returns the server's unit. Without one it has no command line and no variables.
+func (k *K3s) unit(ctx context.Context) (K3sUnit, error) {
+	if k.Server == nil {
+		return K3sUnit{UnitFile: UnitFile{EnvironmentFiles: []string{}}}, nil
+	}
+	return k.Server(ctx)
+}
+
 // read reads the settings of K3s's server, without the files named.
 func (k *K3s) read(ctx context.Context, without ...string) (Settings, error) {
-	if k.Server == nil {
-		return ReadSettings(k.Config, without...)
-	}
-	u, err := k.Server(ctx)
+	u, err := k.unit(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -133,32 +137,20 @@ func (k *K3s) point(ctx context.Context, f files, joins, server string) error {
 	return files{path: k.Config, point: f.point}.replace(k3sFile, []byte(text))
 }
 
-// heeded refuses where K3s would not go by what point writes: it would join
-// elsewhere, or make a cluster of its own.
-func (k *K3s) heeded(ctx context.Context, peers map[string]string) error {
+// checkStart refuses a start with which K3s would join elsewhere, not at all, or make a cluster of its own.
+func (k *K3s) checkStart(ctx context.Context, joins bool) error {
 	if k == nil {
 		return nil
 	}
-	s, err := k.read(ctx)
+	u, err := k.unit(ctx)
 	if err != nil {
 		return err
 	}
-	if flag, by := s.Overriding(k.Config); flag != "" {
-		return refusal(membership.NotQualified, "%s sets %s and overrides %s: remove it from that file", by.From, flag, k3sFile)
+	all, err := u.Obstacles(ctx, k.Config, k.DataDir, joins)
+	if len(all) > 0 {
+		return refusal(membership.NotQualified, "%s: %s", all[0].Found, all[0].Help)
 	}
-	if at := s.Last("config"); at.Variable != "" && filepath.Clean(at.Value) != strings.TrimSuffix(k.Config, ".d") {
-		return refusal(membership.NotQualified, "%s in %s makes K3s read %s, but k3s.config_dir is %s: correct one of them", at.Variable, at.From, at.Value, k.Config)
-	}
-	// K3s's installer leaves --server in the unit. A name may lead to any server; an address
-	// is that of one.
-	if by := s.Last("server"); by.From == CommandLine {
-		at := hostOf(by.Value)
-		_, isAddress := netip.ParseAddr(at)
-		if isAddress == nil && !slices.ContainsFunc(slices.Collect(maps.Values(peers)), func(peer string) bool { return hostOf(peer) == at }) {
-			return refusal(membership.NotQualified, "the command line of K3s has --server %s, which is not a fit server that stays: remove it from the unit, then run: systemctl daemon-reload", by.Value)
-		}
-	}
-	return nil
+	return err
 }
 
 // makeRoom readies this host for its server. The agent ends while the fence is

@@ -3,6 +3,7 @@ package host
 import (
 	"context"
 	"errors"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
@@ -151,13 +152,18 @@ func TestK3sPort(t *testing.T) {
 
 // K3s's installer leaves --server in the unit, and writes it anew with each upgrade.
 func TestK3sJoinsAsItsUnitSays(t *testing.T) {
+	answers, gone := httptest.NewServer(nil), httptest.NewServer(nil)
+	defer answers.Close()
+	gone.Close()
 	for _, tt := range []struct {
 		command, environment string
 		want                 Outcome
 	}{
-		{"--server https://127.0.0.1:6443", "", Done},
-		{"--server https://k3s.lan:6443", "", Done},
-		{"--server https://10.9.9.9:6443", "", Refused},
+		{"--server " + answers.URL, "", Done}, // the outgoing server or a load balancer, which are not among the peers
+		{"--server " + gone.URL, "", Refused},
+		{"--server h1", "", Refused},
+		{"$FLAGS", "FLAGS=--server " + gone.URL, Refused},
+		{"$FLAGS", "FLAGS=--cluster-init", Refused},
 		{"", "K3S_CONFIG_FILE=/etc/mine.yaml", Refused},
 	} {
 		m := newK3s(t)

@@ -125,7 +125,7 @@ func (s *Server) start(ctx context.Context, o Order) error {
 	}
 	at, err := s.o.K3s.server(ctx, s.o.Host, o.Peers)
 	if err == nil {
-		err = s.o.K3s.heeded(ctx, o.Peers)
+		err = s.o.K3s.checkStart(ctx, !has)
 	}
 	if err != nil {
 		return err

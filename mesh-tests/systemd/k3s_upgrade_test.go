@@ -67,11 +67,12 @@ func TestK3sUpgrade(t *testing.T) {
 	h.put("/usr/local/bin/k3s", k3sProgram)
 	h.run("chmod", "0755", "/usr/local/bin/k3s")
 	h.put(config, owners)
+	inUnit := "https://" + h.address + ":7400" // --server has to answer, so Suffrage's agent stands in for it
 	install := func(role string) error {
 		if role == "agent" {
 			return h.installK3s(role, "K3S_TOKEN='secret'\nK3S_URL='"+other+"'\n")
 		}
-		return h.installK3s(role, "K3S_TOKEN='secret'\n", "--server", other, "--flannel-iface", "eth0")
+		return h.installK3s(role, "K3S_TOKEN='secret'\n", "--server", inUnit, "--flannel-iface", "eth0")
 	}
 	h.must(install("server"))
 	h.run("mkdir", "-p", datastore+"/member/wal")
@@ -97,7 +98,7 @@ func TestK3sUpgrade(t *testing.T) {
 			t.Errorf("%s was changed:\n%s", config, now)
 		}
 	}
-	says("server", "cluster-cidr", "--server "+other)
+	says("server", "cluster-cidr", "--server "+inUnit)
 
 	order := host.Order{Verb: membership.Retire, Term: 1, Operation: "op1", Peers: map[string]string{"h2-0a1b2c3d": "https://10.0.0.2:2380"}}
 	f.order("h1", order)
