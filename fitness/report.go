@@ -169,6 +169,9 @@ type ServerFacts struct {
 	Stepped bool `json:"stepped,omitempty"`
 	// Kubelet: the K3s server runs a kubelet, because disable-agent is not set.
 	Kubelet bool `json:"kubelet,omitempty"`
+	// JoinError is the last error in K3s's log since Suffrage started the server. It is absent once
+	// the server runs as a member.
+	JoinError string `json:"join_error,omitempty"`
 }
 
 // Barred reports whether there is a fence, proven or not. Neither lets a voter start again. To

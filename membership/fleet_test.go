@@ -629,6 +629,8 @@ func (f *fleet) server(host string, words []string) {
 			s.Grade, s.Stepped = fitness.Grade(w), w == "etcd-only"
 		case "own": // by K3s's own settings
 			s.Stepped = false
+		case "unauthorized":
+			s.JoinError = "failed to validate token: not authorized"
 		case "untold":
 			s.Grade, s.Stepped = "", false
 		case "none", "mute":

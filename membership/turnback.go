@@ -85,6 +85,18 @@ func (m *motion) heldFor(c Code, subject string) time.Duration {
 // its etcd can find out.
 const peerPort = "is port 2380 open to and from every voter? Its etcd's log says more"
 
+// joinHint says why the incoming server may have failed. K3s checks its token and settings before it
+// adds its member, so the peer port matters only after that.
+func (m *motion) joinHint(s *fitness.ServerFacts) string {
+	switch {
+	case s != nil && s.JoinError != "":
+		return "K3s logged: " + s.JoinError
+	case m.byItself() && (m.incoming == nil || s != nil && !s.Running):
+		return "read K3s's log " + onHost(m.op.In, "journalctl -u 'k3s*'")
+	}
+	return peerPort
+}
+
 // learnerFailed says why the operation gives up its learner, if it should. That is cheap, because
 // a learner has no vote, and nothing should be under way while a voter does not answer. The
 // learner's progress does not count: its applied index stands still until it has the whole
@@ -94,11 +106,11 @@ func (m *motion) learnerFailed() string {
 	s := m.serverOf(m.op.In)
 	switch {
 	case s != nil && !s.Running && joined > min(startTime, stall.Std()):
-		return fmt.Sprintf("the etcd of %s did not start within %s: %s", m.op.In, min(startTime, stall.Std()), peerPort)
+		return fmt.Sprintf("the etcd of %s did not start within %s: %s", m.op.In, min(startTime, stall.Std()), m.joinHint(s))
 	case joined > stall.Std() && m.incoming == nil:
-		return fmt.Sprintf("%s did not join within %s: %s", m.op.In, stall, peerPort)
+		return fmt.Sprintf("%s did not join within %s: %s", m.op.In, stall, m.joinHint(s))
 	case joined > stall.Std():
-		return fmt.Sprintf("%s did not catch up within %s (controller.stall_time): %s", m.op.In, stall, peerPort)
+		return fmt.Sprintf("%s did not catch up within %s (controller.stall_time): %s", m.op.In, stall, m.joinHint(s))
 	case s == nil && joined > startTime && m.silentFor(m.op.In) > startTime:
 		return fmt.Sprintf("the agent of %s has not answered for %s", m.op.In, startTime)
 	}

@@ -199,7 +199,7 @@ func factsReason(f *fitness.Facts, now int64) string {
 			}
 			texts = append(texts, n.Operation, n.File, n.Hash)
 		}
-		texts = append(texts, s.Member)
+		texts = append(texts, s.Member, s.JoinError)
 	}
 	if len(f.K3sSettings) > 1000 {
 		return fmt.Sprintf("%d settings of K3s", len(f.K3sSettings))

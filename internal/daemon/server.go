@@ -75,7 +75,7 @@ func newK3sServer(ctx context.Context, s settings.Settings) (agent.Server, error
 		return nil, fmt.Errorf("agent.unit: %w", err)
 	}
 	if u, is := unit.(host.Systemd); is {
-		k.Server = u.K3sUnit
+		k.Server, k.Log = u.K3sUnit, u.Log
 	}
 	if s.K3s.AgentUnit != "" {
 		if k.Agent, err = openUnit(ctx, s, host.Systemd{Name: s.K3s.AgentUnit, Behind: true}); err != nil {

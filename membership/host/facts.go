@@ -60,6 +60,9 @@ func (s *Server) Facts(ctx context.Context) (fitness.ServerFacts, error) {
 	}
 	out.Term = t.Term
 	if s.o.K3s != nil && out.Role == Voter {
+		if !out.Running || out.Member == "" { // it has not joined yet, or it has exited
+			out.JoinError = s.joinError(ctx, r.At, unit)
+		}
 		out.Kubelet = s.o.K3s.runsKubelet(unit)
 		if g, err := s.grade(unit); err == nil { // else it is not known, and all the rest is
 			out.Grade, out.Stepped = g.told(), g.set == fitness.EtcdOnly && g.own == fitness.Full

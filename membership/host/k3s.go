@@ -34,6 +34,8 @@ type K3s struct {
 	// Server is the server's unit, whose environment and command line K3s reads too; nil
 	// where only files count.
 	Server func(context.Context) (K3sUnit, error)
+	// Log reads what the server has logged since a time. It may be nil.
+	Log func(ctx context.Context, since time.Time) (string, error)
 }
 
 // k3sFile is the one file of settings that is written here. Its name comes behind those

@@ -41,6 +41,8 @@ type Server struct {
 	files files
 
 	mu sync.Mutex // held while an order is carried out
+
+	joinWatch joinWatch
 }
 
 // New makes Data where it is missing.

@@ -72,7 +72,7 @@ func (s Settings) read(file string) error {
 		return nil
 	}
 	for pair := range slices.Chunk(doc.Content[0].Content, 2) {
-		name, adds := strings.CutSuffix(text(pair[0]), "+")
+		name, adds := strings.CutSuffix(flagValue(pair[0]), "+")
 		value := pair[1]
 		if value.Kind == yaml.AliasNode {
 			value = value.Alias
@@ -83,7 +83,7 @@ func (s Settings) read(file string) error {
 		}
 		var values []Setting
 		for _, v := range list {
-			values = append(values, Setting{Value: text(v), From: file})
+			values = append(values, Setting{Value: flagValue(v), From: file})
 		}
 		name = long(name)
 		if adds {
@@ -94,9 +94,9 @@ func (s Settings) read(file string) error {
 	return nil
 }
 
-// text is a value as K3s makes a flag's of it. K3s reads YAML 1.1, where yes without
+// flagValue is a value as K3s makes a flag's of it. K3s reads YAML 1.1, where yes without
 // quotes is true and a date is text.
-func text(n *yaml.Node) string {
+func flagValue(n *yaml.Node) string {
 	var on bool
 	var value any
 	switch tag := n.ShortTag(); {

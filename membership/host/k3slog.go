@@ -1,0 +1,124 @@
+package host
+
+import (
+	"context"
+	"fmt"
+	"os/exec"
+	"regexp"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"suffrage/internal/text"
+)
+
+const (
+	// joinWatchTime is how long after an order to start the agent looks for K3s's errors.
+	joinWatchTime = time.Hour
+	// logInterval is the time between two reads of the log of one process.
+	logInterval = 10 * time.Second
+	// logTimeout keeps a slow journal from delaying the server's facts.
+	logTimeout = 2 * time.Second
+	// maxJoinError is in bytes. The text goes into the operation's record.
+	maxJoinError = 240
+)
+
+// Log returns the newest lines that the unit has logged since a time.
+func (u Systemd) Log(ctx context.Context, since time.Time) (string, error) {
+	out, err := exec.CommandContext(ctx, "journalctl", "--quiet", "--output=cat", "--lines=500",
+		"--unit="+u.Name, fmt.Sprintf("--since=@%d", since.Unix())).Output()
+	if err != nil {
+		return "", fmt.Errorf("host: read the log of %s: %w", u.Name, err)
+	}
+	return string(out), nil
+}
+
+// joinWatch caches K3s's last error, because Facts runs several times a second.
+type joinWatch struct {
+	mu          sync.Mutex
+	since, read time.Time
+	unit        UnitState
+	text        string
+}
+
+// joinError returns the last error that K3s has logged since the order to start, without secrets.
+// It is empty if there is none, or if the log cannot be read.
+func (s *Server) joinError(ctx context.Context, since time.Time, unit UnitState) string {
+	k, w := s.o.K3s, &s.joinWatch
+	if k.Log == nil || time.Since(since) > joinWatchTime {
+		return ""
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.since.Equal(since) && w.unit == unit && time.Since(w.read) < logInterval {
+		return w.text
+	}
+	w.since, w.unit, w.read, w.text = since, unit, time.Now(), ""
+	ctx, cancel := context.WithTimeout(ctx, logTimeout)
+	defer cancel()
+	settings, err := k.read(ctx)
+	if err != nil {
+		return "" // its secrets are unknown
+	}
+	if log, err := k.Log(ctx, since); err == nil {
+		w.text = clipMiddle(text.Line(settings.redact(lastError(log))), maxJoinError)
+	}
+	return w.text
+}
+
+// errorLine matches an error of K3s itself, which logs with logrus. The embedded etcd and Kubernetes
+// have other formats.
+var errorLine = regexp.MustCompile(`(?m)\blevel=(fatal|error) msg=("(?:[^"\\\n]|\\.)*"|\S+)`)
+
+// lastError returns the last fatal message in a log, or else the last error.
+func lastError(log string) string {
+	level, message := "", ""
+	for _, m := range errorLine.FindAllStringSubmatch(log, -1) {
+		if m[1] == "fatal" || level != "fatal" {
+			level, message = m[1], m[2]
+		}
+	}
+	if unquoted, err := strconv.Unquote(message); err == nil {
+		message = unquoted
+	}
+	return strings.Join(strings.Fields(message), " ")
+}
+
+// secretForms match a full token of K3s, a key of Tailscale, and the password in a URL.
+var secretForms = regexp.MustCompile(`K10[0-9a-f]{64}\S*|\btskey-\S+|joinKey=[^\s,]+|[^\s/:]+:[^\s/]+@`)
+
+// redact removes K3s's secrets from a message.
+func (s Settings) redact(message string) string {
+	const hidden = "[secret]"
+	for _, flag := range []string{"token", "agent-token", "vpn-auth", "etcd-s3-secret-key", "etcd-s3-session-token"} {
+		for _, v := range s[flag] {
+			secrets := []string{v.Value}
+			if _, password, is := strings.Cut(v.Value, "::server:"); is {
+				secrets = append(secrets, password)
+			}
+			for _, secret := range secrets {
+				if secret != "" {
+					message = strings.ReplaceAll(message, secret, hidden)
+				}
+			}
+		}
+	}
+	for _, flag := range []string{"token-file", "agent-token-file", "vpn-auth-file"} {
+		data, _ := readSmall(s.Last(flag).Value) // what root cannot read, K3s cannot log
+		if secret := strings.TrimSpace(string(data)); secret != "" {
+			message = strings.ReplaceAll(message, secret, hidden)
+		}
+	}
+	return secretForms.ReplaceAllLiteralString(message, hidden)
+}
+
+// clipMiddle shortens a chain of errors. Its end has the cause.
+func clipMiddle(s string, most int) string {
+	if len(s) <= most {
+		return s
+	}
+	const gap = "…"
+	head := text.Cut(s, most/4)
+	return head + gap + strings.ToValidUTF8(s[len(s)-(most-len(head)-len(gap)):], "")
+}

@@ -1,0 +1,63 @@
+package host
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"suffrage/membership"
+)
+
+func TestLastError(t *testing.T) {
+	const at = `time="2026-01-02T03:04:05Z" `
+	for log, want := range map[string]string{
+		at + `level=info msg="Starting k3s"`:                                          "",
+		`{"level":"error","msg":"of etcd"}`:                                           "",
+		at + "level=error msg=one\n" + at + `level=error msg="two \"quoted\"\nwords"`: `two "quoted" words`,
+		at + "level=fatal msg=\"the cause\"\n" + at + "level=error msg=later":         "the cause",
+	} {
+		if got := lastError(log); got != want {
+			t.Errorf("%s: %q, want %q", log, got, want)
+		}
+	}
+}
+
+func TestRedact(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "token")
+	if err := os.WriteFile(file, []byte("hunter2\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	s := Settings{"token": {{Value: "K10ab::server:hunter1"}, {}}, "token-file": {{Value: file}}}
+	got := s.redact("hunter1 hunter2 K10" + strings.Repeat("a", 64) + "::node:hunter3 joinKey=hunter4 https://me:hunter5@10.0.0.1:6443/cacerts")
+	if strings.Contains(got, "hunter") || !strings.HasSuffix(got, "10.0.0.1:6443/cacerts") {
+		t.Error(got)
+	}
+}
+
+// After an order to start, the facts have K3s's error. A standby has none.
+func TestK3sJoinError(t *testing.T) {
+	m := newK3s(t)
+	m.config("10.yaml", "token: hunter2\n")
+	s, reads := m.server(), 0
+	s.o.K3s.Log = func(context.Context, time.Time) (string, error) {
+		reads++
+		return `level=fatal msg="starting kubernetes: ` + strings.Repeat("preparing server: ", 20) + `hunter2 is not authorized"`, nil
+	}
+	if f := factsOf(t, s); f.JoinError != "" {
+		t.Errorf("before the order: %q", f.JoinError)
+	}
+	give(t, s, m.as(order(membership.StartMember, 1, "op", "")))
+	for range 2 {
+		got := factsOf(t, s).JoinError
+		if !strings.HasPrefix(got, "starting kubernetes") || !strings.HasSuffix(got, "[secret] is not authorized") || len(got) > maxJoinError || reads != 1 {
+			t.Errorf("after %d reads: %q", reads, got)
+		}
+	}
+	give(t, s, order(membership.Retire, 1, "op", ""))
+	if f := factsOf(t, s); f.JoinError != "" {
+		t.Errorf("after the undo: %q", f.JoinError)
+	}
+}
