@@ -23,7 +23,7 @@ func Copy(ctx context.Context, dataDir, host, dir string) (Saved, error) {
 	fail := func(err error) (Saved, error) {
 		return Saved{}, fmt.Errorf("snapshots: copy %s: %w", from, err)
 	}
-	if !isLabel(host) {
+	if !isHostName(host) {
 		return fail(fmt.Errorf("host %q: want its name in the roster", host))
 	}
 	src, err := os.Open(from)

@@ -23,7 +23,7 @@ type Name struct {
 	// Time is when the save began, in UTC, to the second: all writes that were
 	// acknowledged before it are in the snapshot, if the voter was up to date.
 	Time time.Time
-	// Host is the voter's host, a DNS label: it cannot hold the separator.
+	// Host is the voter's host, a DNS name: it cannot hold the separator.
 	Host string
 	// Revision is the newest one in the snapshot.
 	Revision int64
@@ -46,8 +46,8 @@ func ParseName(s string) (Name, error) {
 	if err != nil {
 		return bad("the time is not like " + timeLayout)
 	}
-	if !isLabel(parts[1]) {
-		return bad("the host is not a DNS label")
+	if !isHostName(parts[1]) {
+		return bad("the host is not a DNS name")
 	}
 	rev, err := strconv.ParseInt(parts[2], 10, 64)
 	if err != nil || rev < 1 {
@@ -68,5 +68,7 @@ func isPartial(s string) bool {
 	return ok && err == nil
 }
 
-// isLabel is the roster's rule for host names.
-var isLabel = regexp.MustCompile(`^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$`).MatchString
+// isHostName is the roster's rule for host names.
+func isHostName(s string) bool { return len(s) <= 63 && dnsName.MatchString(s) }
+
+var dnsName = regexp.MustCompile(`^[a-z0-9]([a-z0-9-]*[a-z0-9])?(\.[a-z0-9]([a-z0-9-]*[a-z0-9])?)*$`)

@@ -121,7 +121,7 @@ func newIdentityInitCmd() *cobra.Command {
 		},
 	}
 	f.dirFlag(cmd, "directory for host.key")
-	cmd.Flags().StringVar(&name, "host", "", "this host's name, a DNS label (with K3s its node name)")
+	cmd.Flags().StringVar(&name, "host", "", "this host's DNS name (with K3s its node name)")
 	cmd.Flags().StringVar(&address, "address", "", "IP address at which the other hosts reach this one")
 	cmd.Flags().Uint16Var(&port, "port", identity.DefaultPort, "TLS port of this host's agent")
 	return cmd

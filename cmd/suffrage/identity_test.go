@@ -108,7 +108,7 @@ func TestIdentityRefuses(t *testing.T) {
 	}{
 		{"a second key", []string{"init", "--dir", dir, "--host", "h1", "--address", "100.64.0.1"}, "a key is never overwritten"},
 		{"no name", []string{"init", "--dir", dir, "--address", "100.64.0.1"}, "add --host NAME and --address IP"},
-		{"a bad name", []string{"init", "--dir", dir, "--host", "h1.lan", "--address", "100.64.0.1"}, `allowed: the name without its domain: "h1"`},
+		{"a bad name", []string{"init", "--dir", dir, "--host", "h1_lan", "--address", "100.64.0.1"}, "allowed: a DNS name"},
 		{"a bad address", []string{"init", "--dir", dir, "--host", "h1", "--address", "h1.lan"}, "identity: --address: "},
 		{"show without a key", []string{"show", "--dir", t.TempDir()}, "'suffrage identity init' makes one"},
 		{"request without a roster", []string{"request", "--dir", dir}, "roster.yaml: file does not exist"},

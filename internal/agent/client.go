@@ -119,7 +119,7 @@ func target(h identity.RosterHost) string {
 
 // dial connects to the host that target named.
 func (c *Client) dial(ctx context.Context, _, addr string) (net.Conn, error) {
-	name, _, _ := strings.Cut(addr, ".")
+	name := addr[:max(0, strings.LastIndex(addr, "."))] // the name may have dots, the key has none
 	h, ok := c.roster().ByName(name)
 	if !ok || target(h) != addr {
 		return nil, errors.New("the roster changed meanwhile: try again")

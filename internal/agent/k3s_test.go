@@ -73,3 +73,12 @@ func TestTellsElectionTimeoutOfK3s(t *testing.T) {
 		}
 	})
 }
+
+// A host has the name of its Node, which may have a domain.
+func TestPullFromNameWithDomain(t *testing.T) {
+	f := newTestFleet(t, "h1", "h1.home.example")
+	f.start(f.options("h1.home.example"))
+	if r, err := f.client("h1").Pull(t.Context(), "h1.home.example", 0); err != nil || r.Host != "h1.home.example" {
+		t.Errorf("the report of %q: %v", r.Host, err)
+	}
+}

@@ -85,7 +85,7 @@ func MissingNames(cert *x509.Certificate, host RosterHost) []string {
 	var missing []string
 	names, addresses := requiredNames(host)
 	for _, name := range names {
-		if cert.VerifyHostname(name) != nil {
+		if !slices.Contains(cert.DNSNames, name) && cert.VerifyHostname(name) != nil { // a name may look like an address
 			missing = append(missing, name)
 		}
 	}

@@ -23,7 +23,7 @@ const (
 
 // RosterHost is one host of the fleet, as every other host knows it.
 type RosterHost struct {
-	Name        string      `yaml:"name" json:"name"`               // a DNS label: 1 to 63 of a-z, 0-9 and -, not first or last
+	Name        string      `yaml:"name" json:"name"`               // a DNS name in lower case, of at most 63 characters
 	Address     netip.Addr  `yaml:"address" json:"address"`         // the mesh address; where to look, never proof of who it is
 	Port        uint16      `yaml:"port,omitempty" json:"port"`     // of the agent; 0 in a file means DefaultPort
 	Fingerprint Fingerprint `yaml:"fingerprint" json:"fingerprint"` // of the host's key
@@ -47,11 +47,8 @@ func (h RosterHost) Validate() error {
 	bad := func(key, found, allowed string) {
 		errs = append(errs, config.Problem{Key: key, Found: found, Allowed: allowed})
 	}
-	if !label.MatchString(h.Name) {
-		allowed := "a DNS label: 1 to 63 of a-z, 0-9 and - (not first or last)"
-		if first, _, domain := strings.Cut(h.Name, "."); domain && label.MatchString(first) {
-			allowed = fmt.Sprintf("the name without its domain: %q", first)
-		}
+	if len(h.Name) > maxName || !dnsName.MatchString(h.Name) {
+		const allowed = "a DNS name: 1 to 63 of a-z, 0-9, - and . (each part begins and ends with a letter or digit)"
 		bad("name", orNone(fmt.Sprintf("%q", text.Clip(h.Name, maxShown)), h.Name == ""), allowed)
 	}
 	switch a := h.Address; {
@@ -70,7 +67,11 @@ func (h RosterHost) Validate() error {
 	return errors.Join(errs...)
 }
 
-var label = regexp.MustCompile(`^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$`)
+// A host may have any name with which a kubelet can register its Node. The kubelet also puts that
+// name into the label kubernetes.io/hostname, which limits its length.
+const maxName = 63
+
+var dnsName = regexp.MustCompile(`^[a-z0-9]([a-z0-9-]*[a-z0-9])?(\.[a-z0-9]([a-z0-9-]*[a-z0-9])?)*$`)
 
 func orNone(s string, none bool) string {
 	if none {

@@ -77,7 +77,7 @@ func TestAddressAsPeopleCopyIt(t *testing.T) {
 
 func TestParseRosterRefuses(t *testing.T) {
 	p := func(i int) string { return printOf(i).String() }
-	const name = `allowed: a DNS label: 1 to 63 of a-z, 0-9 and - (not first or last)`
+	const name = `allowed: a DNS name: 1 to 63 of a-z, 0-9, - and . (each part begins and ends with a letter or digit)`
 	const address = `allowed: one IP address of the mesh (100.64.0.1, fd7a::1)`
 	for _, tt := range []struct {
 		name, in string
@@ -93,9 +93,9 @@ func TestParseRosterRefuses(t *testing.T) {
 		{"fields left out", "hosts:\n- name: h1\n", []string{
 			`r.yaml:2: hosts[0].address: found no address; ` + address,
 			`r.yaml:2: hosts[0].fingerprint: found no fingerprint; allowed: SHA256: and 43 characters, as 'suffrage identity show' prints it on the host`}},
-		{"names that DNS does not take", "hosts:\n- {name: h_1, address: 100.64.0.1, fingerprint: " + p(1) + "}\n- {name: a.b, address: 100.64.0.2, fingerprint: " + p(2) + "}\n- {name: -a, address: 100.64.0.3, fingerprint: " + p(3) + "}\n- {name: '', address: 100.64.0.4, fingerprint: " + p(4) + "}\n- {name: " + strings.Repeat("a", 64) + ", address: 100.64.0.5, fingerprint: " + p(5) + "}\n", []string{
+		{"names that DNS does not take", "hosts:\n- {name: h_1, address: 100.64.0.1, fingerprint: " + p(1) + "}\n- {name: a..b, address: 100.64.0.2, fingerprint: " + p(2) + "}\n- {name: -a, address: 100.64.0.3, fingerprint: " + p(3) + "}\n- {name: '', address: 100.64.0.4, fingerprint: " + p(4) + "}\n- {name: " + strings.Repeat("a", 64) + ", address: 100.64.0.5, fingerprint: " + p(5) + "}\n", []string{
 			`r.yaml:2: hosts[0].name: found "h_1"; ` + name,
-			`r.yaml:3: hosts[1].name: found "a.b"; allowed: the name without its domain: "a"`,
+			`r.yaml:3: hosts[1].name: found "a..b"; ` + name,
 			`r.yaml:4: hosts[2].name: found "-a"; ` + name,
 			`r.yaml:5: hosts[3].name: found nothing; ` + name,
 			`r.yaml:6: hosts[4].name: found "` + strings.Repeat("a", 64) + `"; ` + name}},

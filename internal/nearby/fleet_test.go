@@ -54,9 +54,9 @@ func TestParse(t *testing.T) {
 		{"no address", "no address", func(m *dns.Msg) { m.Answer = append(m.Answer[:2:2], m.Answer[3]) }},
 		{"an address of many hosts", "belongs to one host", func(m *dns.Msg) { m.Answer[2].(*dns.A).A = net.IPv4(224, 0, 0, 1) }},
 		{"no name", "name", func(m *dns.Msg) { txt(m, key) }},
-		{"a name that acts on a terminal", "a DNS label", func(m *dns.Msg) { txt(m, "host=\x1b[2J", key) }},
-		{"a name that goes on as a command", "a DNS label", func(m *dns.Msg) { txt(m, "host=h1; reboot", key) }},
-		{"a long name", "a DNS label", func(m *dns.Msg) { txt(m, "host="+strings.Repeat("a", 200), key) }},
+		{"a name that acts on a terminal", "a DNS name", func(m *dns.Msg) { txt(m, "host=\x1b[2J", key) }},
+		{"a name that goes on as a command", "a DNS name", func(m *dns.Msg) { txt(m, "host=h1; reboot", key) }},
+		{"a long name", "a DNS name", func(m *dns.Msg) { txt(m, "host="+strings.Repeat("a", 200), key) }},
 		{"no key", "no fingerprint", func(m *dns.Msg) { txt(m, "host=h1") }},
 		{"a wrong key", "is no fingerprint", func(m *dns.Msg) { txt(m, "host=h1", "fingerprint=SHA256:x") }},
 	} {

@@ -166,11 +166,9 @@ func (e *installer) chooseName() error {
 	case e.s.Host != "":
 	case e.k3s != nil && e.k3s.server && given != "" && given != e.k3s.node:
 		return fmt.Errorf("K3s calls this host %s, and --name says %s: leave --name out", e.k3s.node, given)
-	case e.k3s != nil && e.k3s.server && strings.Contains(e.k3s.node, "."):
-		return fmt.Errorf("K3s calls this host %s, and names in Suffrage have no dots: set node-name in K3s's settings. For that this server must leave K3s's cluster and join again", e.k3s.node)
 	case given != "":
 		e.s.Host = given
-	case e.k3s != nil && !strings.Contains(e.k3s.node, "."):
+	case e.k3s != nil:
 		e.s.Host = e.k3s.node
 	default:
 		full, err := os.Hostname()

@@ -301,7 +301,8 @@ func TestK3sName(t *testing.T) {
 		{localK3s{server: true, node: "h1"}, "", "h1", ""},
 		{localK3s{server: true, node: "h1"}, "h1", "h1", ""},
 		{localK3s{server: true, node: "h1"}, "h9", "", "leave --name out"},
-		{localK3s{server: true, node: "h1.lan"}, "", "", "names in Suffrage have no dots"},
+		{localK3s{server: true, node: "h1.lan"}, "", "h1.lan", ""},
+		{localK3s{node: "h4.lan"}, "", "h4.lan", ""},
 		{localK3s{node: "attic"}, "", "attic", ""},
 		{localK3s{node: "attic"}, "h4", "h4", ""}, // perhaps of a fleet with an etcd of its own
 	} {

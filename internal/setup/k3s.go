@@ -60,11 +60,9 @@ func readK3s(u host.K3sUnit, role string) (*localK3s, error) {
 	dirs.DataDir = filepath.Clean(cmp.Or(s.Last("data-dir").Value, dirs.DataDir))
 	k := &localK3s{role: role, unit: u.Name, dirs: dirs, port: cmp.Or(s.Port(), host.K3sPort)}
 	k.serverUnit, k.dirs.AgentUnit = unitsFor(u.Name, role)
-	name, err := os.Hostname()
-	if err != nil {
+	if k.node, err = u.NodeName(s); err != nil {
 		return nil, err
 	}
-	k.node = strings.ToLower(cmp.Or(s.Last("node-name").Value, name))
 	if role != host.K3sServer {
 		return k, nil
 	}

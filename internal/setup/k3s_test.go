@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"suffrage/internal/distro"
+	"suffrage/internal/identity"
 	"suffrage/internal/standby"
 	"suffrage/membership/host"
 )
@@ -37,6 +38,7 @@ func (s services) ActiveServices(context.Context) ([]string, error) {
 func finderWith(t *testing.T, commands, files map[string]string) k3sFinder {
 	t.Helper()
 	root := t.TempDir()
+	files["/proc/sys/kernel/hostname"] = "h1\n"
 	for path, text := range files {
 		path = filepath.Join(root, path)
 		if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, []byte(text), 0o600)); err != nil {
@@ -105,6 +107,23 @@ func TestElectionWarnings(t *testing.T) {
 			Systemd: services{commands: map[string]string{"k3s.service": "k3s server " + flags}}}
 		if got := electionWarnings(t.Context(), h, 5*time.Second); len(got) != want {
 			t.Errorf("%q: %q", flags, got)
+		}
+	}
+}
+
+// A fleet's key, host list and certificate work with any name of a Node.
+func TestFleetWithNodeNames(t *testing.T) {
+	for _, name := range []string{"h1.home.example", "192.0.2.7"} {
+		e := newTestInstaller(t, Options{Address: "100.64.0.1"})
+		e.s.Host = name
+		list, err := e.createFleet(t.Context(), 1)
+		if err != nil {
+			t.Fatal(err)
+		}
+		e.s.Complete()
+		cert, err := identity.LoadCertificate(filepath.Join(e.s.Dir, "host.crt"))
+		if _, _, problems := checkIdentity(e.s); err != nil || len(problems) > 0 || len(identity.MissingNames(cert, list.Hosts[0])) > 0 {
+			t.Errorf("%s: %v, %v", name, problems, err)
 		}
 	}
 }

@@ -50,6 +50,7 @@ func (h Host) k3sSettings(ctx context.Context) []Check {
 		out = append(out, wrong(name, h.from(o.Found), o.Help))
 	}
 	out = append(out, h.k3sServer(s)...)
+	out = append(out, h.k3sNode(u, s)...)
 	out = append(out, h.k3sAddress(ctx, s)...)
 	out = append(out, h.k3sJoins(s)...)
 	out = append(out, h.k3sAgent(ctx)...)
@@ -118,13 +119,25 @@ func (h Host) k3sServer(s host.Settings) (out []Check) {
 	if data.From != host.CommandLine && filepath.Clean(data.Value) != filepath.Clean(h.K3s.DataDir) {
 		out = append(out, wrong(name, fmt.Sprintf("its data directory is %s by %s, and k3s.data_dir is %s", data.Value, h.from(data.From), h.K3s.DataDir), "correct k3s.data_dir in "+h.Config+", or set data-dir in "+h.k3sFile()))
 	}
-	if nodeName := s.Last("node-name").Value; nodeName != "" && nodeName != h.Entry.Name {
-		out = append(out, wrong(name, fmt.Sprintf("node-name is %s, the roster's is %s", nodeName, h.Entry.Name), "one name everywhere, and it never changes"))
-	}
 	if s.Last("datastore-endpoint").Value != "" {
 		out = append(out, wrong(name, "datastore-endpoint is set: then K3s runs no etcd", "flavour: etcd, or take it out"))
 	}
 	return out
+}
+
+// k3sNode checks that K3s's Node has this host's name. Suffrage finds the Node only by that name.
+func (h Host) k3sNode(u host.K3sUnit, s host.Settings) []Check {
+	const name = "k3s"
+	switch node, err := u.NodeName(s); {
+	case errors.Is(err, fs.ErrPermission):
+		return []Check{unknown(name, err)}
+	case err != nil:
+		return []Check{wrong(name, h.from(err.Error()), "correct K3s's settings, or start K3s")}
+	case node != h.Entry.Name:
+		return []Check{wrong(name, fmt.Sprintf("K3s's node-name is %s, and the host list has %s", node, h.Entry.Name),
+			"if the Node is called "+h.Entry.Name+", set that as node-name in "+h.k3sFile()+"; otherwise let this host leave the fleet and join as "+node)}
+	}
+	return nil
 }
 
 // tailnets are where Tailscale's addresses lie (tailscale.com/kb/1015 and 1121).

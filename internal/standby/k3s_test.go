@@ -111,6 +111,11 @@ func TestK3sCheck(t *testing.T) {
 		}, "k3s ", Wrong, "flags that Suffrage can read"},
 		{"a data directory on the command line", command("server -d /data/k3s"), "k3s ", Wrong, "--data-dir /data/k3s"},
 		{"another name", config("token: x\nnode-ip: 100.64.0.4\nnode-name: h9\n"), "k3s ", Wrong, "node-name is h9"},
+		{"a hostname with a domain", func(r *rig) { r.put("/proc/sys/kernel/hostname", "h4.lan\n") }, "k3s ", Wrong, "node-name is h4.lan"},
+		{"a suffix", func(r *rig) {
+			command("server --with-node-id")(r)
+			r.put("/etc/rancher/node/id", "5e1f0a2b\n")
+		}, "k3s ", Wrong, "node-name is h4-5e1f0a2b"},
 		{"no token", config("node-ip: 100.64.0.4\n"), "k3s ", Missing, "no token"},
 		{"only the token that K3s made up", func(r *rig) {
 			config("node-ip: 100.64.0.4\n")(r)

@@ -39,7 +39,8 @@ func (o Order) String() string {
 var (
 	operationForm = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._:-]{0,63}$`)
 	memberForm    = regexp.MustCompile(`^[0-9a-f]{1,16}$`)
-	labelForm     = regexp.MustCompile(`^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$`)
+	// peerForm fits a host's name, and K3s's name of a member, which has a suffix.
+	peerForm = regexp.MustCompile(`^[a-z0-9]([a-z0-9.-]{0,126}[a-z0-9])?$`)
 )
 
 // DecodeOrder reads exactly one order: no other key, nothing behind it.
@@ -83,7 +84,7 @@ func (o Order) Validate() error {
 		return bad("member %.40q: want an ID in hexadecimal", o.Member)
 	}
 	for name, peer := range o.Peers {
-		if !labelForm.MatchString(name) || !peerURL(peer) {
+		if !peerForm.MatchString(name) || !peerURL(peer) {
 			return bad("peer %.80q at %.200q: want a host's name and https://address:port", name, peer)
 		}
 	}

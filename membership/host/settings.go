@@ -134,7 +134,7 @@ func long(name string) string {
 }
 
 // switches take no value but one behind "=".
-var switches = []string{"cluster-init", "disable-etcd", disableAPI, disableAgent, "disable-controller-manager", "disable-scheduler"}
+var switches = []string{"cluster-init", "disable-etcd", disableAPI, disableAgent, "disable-controller-manager", "disable-scheduler", "with-node-id"}
 
 // Add adds what a unit's command line says, which K3s reads after all files.
 func (s Settings) Add(args []string) {

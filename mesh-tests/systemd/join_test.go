@@ -237,3 +237,29 @@ func TestInitAdopts(t *testing.T) {
 		t.Errorf("etcd was restarted: process %s, before %s", now, pid)
 	}
 }
+
+// A Node's name may have a domain, so a host's may too.
+func TestNamesWithDomain(t *testing.T) {
+	const domain = ".home.example"
+	f := unset(t, "h1", "h2", "h3")
+	h1 := f.hosts["h1"]
+	lines := says[struct{ Next []string }](h1, "suffrage", "init", "--voters", "3", "--name", "h1"+domain).Next
+	for i, name := range []string{"h2", "h3"} {
+		f.hosts[name].run(append(strings.Fields(strings.TrimPrefix(lines[i], "sudo ")), "--name", name+domain)...)
+	}
+	eventually(t, "all vote", func() bool {
+		out, err := h1.try("suffrage", "status")
+		return err == nil && strings.HasPrefix(out, "healthy: 3 of 3 voters answer")
+	})
+	for _, c := range []struct{ command, want string }{
+		{"explain h2" + domain, "h2" + domain},
+		{"snapshot save", "_h1" + domain + "_"},
+		{"snapshot list", "_h1" + domain + "_"},
+		{"host down h2" + domain + " --wait 2m", "you may switch h2" + domain + " off"},
+		{"host up h2" + domain, "h2" + domain + " is healthy"},
+	} {
+		if out := h1.run(strings.Fields("suffrage " + c.command)...); !strings.Contains(out, c.want) {
+			t.Errorf("%s does not say %q: %s", c.command, c.want, out)
+		}
+	}
+}
