@@ -57,7 +57,7 @@ func ListedIn(dataDir string) (own Listed, others []Listed, err error) {
 // etcd reads its members from the database when it starts. Its log may hold member updates
 // from before, which it applies once more to what it has in memory. So members that were
 // updated within the newest 10,000 writes may look for each other at the old addresses
-// until their next snapshot.
+// until their next snapshot, or until a newer member update.
 func Readdress(dataDir string, members []Listed) error {
 	return inDatabase(dataDir, true, func(b *bbolt.Bucket) error {
 		for _, l := range members {

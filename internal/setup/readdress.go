@@ -19,6 +19,7 @@ import (
 	"suffrage/internal/fleet"
 	"suffrage/internal/identity"
 	"suffrage/internal/member"
+	"suffrage/internal/poll"
 	"suffrage/internal/settings"
 	"suffrage/membership"
 	"suffrage/membership/control"
@@ -89,7 +90,13 @@ func readdressVoter(ctx context.Context, s settings.Settings, unchanged bool, re
 		if err := register(ctx); err != nil {
 			return err
 		}
-		return rewritePeerURLs(ctx, f, nil)
+		if err := rewritePeerURLs(ctx, f, nil); err != nil {
+			return err
+		}
+		if err := logPeerURL(ctx, s.Path, progress); err != nil {
+			progress.Printf("warning: other voters may still look for %s at an earlier address: %v; check with: suffrage status", s.Host, err)
+		}
+		return nil
 	}
 	own, err := member.IdentityOf(s.Member.DataDir)
 	if err != nil {
@@ -196,6 +203,40 @@ func rewritePeerURLs(ctx context.Context, f *fleet.Client, o *control.Operator) 
 		return err
 	}
 	return member.Readdress(m.DataDir, moved)
+}
+
+// quorumTimeout is how long a moved voter waits for the other voters to start.
+const quorumTimeout = time.Minute
+
+// logPeerURL repeats this member's new address as a member update, once there is a quorum. At each start
+// etcd replays the member updates in its log, so an earlier one would override the rewritten datastore.
+func logPeerURL(ctx context.Context, path string, progress fleet.Progress) error {
+	f, err := fleet.Open(path, nil) // with the new addresses
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	m, err := f.Settings.MemberConfig()
+	if err != nil {
+		return err
+	}
+	own, err := member.IdentityOf(m.DataDir)
+	if err != nil {
+		return err
+	}
+	id, err := strconv.ParseUint(own.Member, 16, 64)
+	if err != nil {
+		return err
+	}
+	defer progress.IfSlow(fmt.Sprintf("Waiting for a quorum at the new addresses (timeout %s)", quorumTimeout))()
+	ctx, cancel := context.WithTimeout(ctx, quorumTimeout)
+	defer cancel()
+	return f.Explain(poll.Until(ctx, time.Second, func() error { // etcd drops an update while it applies another host's
+		ctx, cancel := context.WithTimeout(ctx, f.CallTimeout())
+		defer cancel()
+		_, err := f.KV.MemberUpdate(ctx, id, []string{m.AdvertisePeer})
+		return err
+	}))
 }
 
 // RewriteDatastore writes the roster's addresses into a stopped datastore, in a fleet without a signed

@@ -109,6 +109,11 @@ func TestNewAddresses(t *testing.T) {
 	}
 	all.Wait()
 	healthy("the new addresses of all")
+	// etcd's log has the earlier moves of h2 and h3. Their addresses must not come back.
+	eventually(t, "every member is listed at its host's address", func() bool {
+		out, err := h1.try("suffrage", "status", "-o", "json")
+		return err == nil && !strings.Contains(out, "member-unmapped") && !strings.Contains(out, mesh+"102") && !strings.Contains(out, mesh+"103")
+	})
 	if now := cluster(); now != was {
 		t.Errorf("it is cluster %s, and was %s", now, was)
 	}
