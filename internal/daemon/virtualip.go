@@ -97,13 +97,14 @@ func holdVirtualIP(ctx context.Context, s settings.Settings, client *clientv3.Cl
 			return errors.New("this host is about to sleep")
 		}
 		if losesAPIServer(s) {
-			return errors.New("this host's K3s is etcd-only, or about to become so")
+			return hold.Planned("this host's K3s is etcd-only, or about to become so")
 		}
 		return checks.Err()
 	}
 	holder := hold.New(address.New(s.Host, rand.Text(), ips, address.TimingFor(s.Member.ElectionTimeout.Std())), hold.Options{
 		Store:   etcd.Address{KV: client, Host: s.Host},
 		Link:    on,
+		Freed:   etcd.AddressFreed(ctx, client),
 		Healthy: healthy,
 		Clock:   func() time.Duration { return lease.SystemClock().Boot },
 		Metrics: metrics,

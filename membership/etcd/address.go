@@ -4,10 +4,12 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"suffrage/internal/address"
+	"suffrage/internal/poll"
 )
 
 // addressKey stores which host holds the virtual IP. Older controllers ignore this key.
@@ -49,6 +51,25 @@ func (a Address) Write(ctx context.Context, r address.Record, revision int64) (s
 	}
 	seen, down, err = a.reply(t)
 	return seen, done, down, err
+}
+
+// AddressFreed tells whenever a host gives the virtual IP away, until ctx ends. It may miss one.
+// A client repeats a lost SYN after a second, so the next host should have the address by then.
+func AddressFreed(ctx context.Context, w clientv3.Watcher) <-chan struct{} {
+	freed := make(chan struct{}, 1)
+	go func() {
+		for again := true; again; again = poll.Sleep(ctx, time.Second) {
+			for changes := range w.Watch(ctx, addressKey) {
+				for _, e := range changes.Events {
+					var r address.Record
+					if json.Unmarshal(e.Kv.Value, &r) == nil && r.Gone && len(freed) == 0 {
+						freed <- struct{}{}
+					}
+				}
+			}
+		}
+	}()
+	return freed
 }
 
 func (a Address) reply(t *clientv3.TxnResponse) (seen address.Seen, down bool, err error) {

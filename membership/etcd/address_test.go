@@ -38,4 +38,10 @@ func testAddress(t *testing.T, cl *clientv3.Client) {
 	if _, down, err := h2.Read(ctx); err != nil || down {
 		t.Errorf("another host is down: %v, %v", down, err)
 	}
+	freed, seen := etcd.AddressFreed(ctx, cl), again
+	for record.Gone = true; len(freed) == 0; time.Sleep(10 * time.Millisecond) { // the watch may begin after a write
+		if seen, _, _, err = h1.Write(ctx, record, seen.Revision); err != nil {
+			t.Fatalf("nobody was told that the address is free: %v", err)
+		}
+	}
 }

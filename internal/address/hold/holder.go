@@ -44,12 +44,18 @@ type Link interface {
 	Others(ctx context.Context) (net.HardwareAddr, error)
 	// Announce tells the neighbours that the addresses are here.
 	Announce() error
+	// Connections says for each open connection to the addresses how long it has been idle.
+	Connections() ([]time.Duration, error)
+	// Reset ends these connections.
+	Reset() error
 }
 
 // Options are what a Holder needs.
 type Options struct {
 	Store Store
 	Link  Link
+	// Freed tells that a holder has given the address away. Without it, the next look finds that out.
+	Freed <-chan struct{}
 	// Healthy is nil if this host serves what the address is for.
 	Healthy func() error
 	// Clock is the boot clock.
@@ -117,15 +123,16 @@ func (h *Holder) Run(ctx context.Context) error {
 		select {
 		case <-ctx.Done():
 		case <-time.After(wait):
+		case <-h.o.Freed:
 		case h.holding <- h.holds():
 		}
 		set(h.o.Metrics.able, unable == nil)
 		set(h.o.Metrics.held, h.until > h.o.Clock())
 	}
-	end, cancel := context.WithTimeout(context.WithoutCancel(ctx), 3*round)
+	end, cancel := context.WithTimeout(context.WithoutCancel(ctx), finishTime+3*round)
 	defer cancel()
 	for h.holds() && end.Err() == nil {
-		poll.Sleep(end, h.step(end, errors.New("this service stops")))
+		poll.Sleep(end, h.step(end, Planned("this service stops")))
 	}
 	return h.remove()
 }
@@ -153,7 +160,7 @@ func (h *Holder) holds() bool {
 func (h *Holder) able() error {
 	switch {
 	case h.down:
-		return errors.New("this host is down on purpose")
+		return Planned("this host is down on purpose")
 	case h.refusals >= failures && h.o.Clock()-h.refusedAt < refusedTime:
 		return h.refused
 	}
@@ -198,7 +205,7 @@ func (h *Holder) step(ctx context.Context, unable error) time.Duration {
 		}
 	case address.GiveAway:
 		h.say(slog.LevelInfo, "this host gives the address away", "reason", unable)
-		if err := h.remove(); err != nil {
+		if err := h.release(ctx, unable); err != nil {
 			h.say(slog.LevelWarn, "cannot remove the address, so others wait until the kernel does", "err", err)
 			return look
 		}

@@ -426,6 +426,16 @@ func (m *machine) Others(context.Context) (net.HardwareAddr, error) {
 }
 func (m *machine) Announce() error { return nil }
 
+// Connections has clients come and go at random.
+func (m *machine) Connections() ([]time.Duration, error) {
+	if m.w.chance(30) {
+		return nil, m.refuses("connections")
+	}
+	return []time.Duration{m.w.ms(1100)}, nil
+}
+
+func (m *machine) Reset() error { return m.refuses("reset") }
+
 func (m *machine) Read(ctx context.Context) (address.Seen, bool, error) {
 	seen, _, down, err := m.call(ctx, func() bool { return false })
 	return seen, down, err

@@ -21,7 +21,7 @@ func TestLink(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Skip("only root can make network namespaces")
 	}
-	here, there := hosts(t)
+	here, there, _ := hosts(t)
 	l := Link{Addresses: []netip.Prefix{netip.MustParsePrefix("10.9.0.9/24"), netip.MustParsePrefix("fd09::9/64")}}
 	polltest.Until(t, time.Minute, "both can be asked for", func() bool { // IPv6 needs a second after the cable is in
 		_, err := l.Others(t.Context())
@@ -115,7 +115,7 @@ func TestSecondInterface(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Skip("only root can make network namespaces")
 	}
-	here, _ := hosts(t)
+	here, _, _ := hosts(t)
 	l := Link{Addresses: []netip.Prefix{netip.MustParsePrefix("10.9.0.9/24"), netip.MustParsePrefix("fd09::9/64")}}
 	polltest.Until(t, time.Minute, "the cable is in", func() bool { return l.Check() == nil })
 	must := func(errs ...error) {
@@ -155,7 +155,7 @@ func TestBusy(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Skip("only root can make network namespaces")
 	}
-	here, _ := hosts(t)
+	here, _, _ := hosts(t)
 	lo, err := here.LinkByName("lo")
 	if err != nil {
 		t.Fatal(err)
@@ -198,7 +198,7 @@ func TestBusy(t *testing.T) {
 }
 
 // hosts puts this test's thread on a host of its own, and gives that and its neighbour.
-func hosts(t *testing.T) (here, there *netlink.Handle) {
+func hosts(t *testing.T) (here, there *netlink.Handle, other netns.NsHandle) {
 	runtime.LockOSThread() // and never unlocked, so that the thread ends with the test
 	other, err := netns.New()
 	if err != nil {
@@ -236,5 +236,5 @@ func hosts(t *testing.T) (here, there *netlink.Handle) {
 			t.Fatal(err)
 		}
 	}
-	return handles["1"], handles["2"]
+	return handles["1"], handles["2"], other
 }
