@@ -240,7 +240,10 @@ func (c *collector) addSecret(flag string) {
 		c.add(flag, Value{File: secret}, err == nil)
 	}
 	if flag != membership.TokenKey {
-		c.fixIfOnCommandLine(flag, c.settings.Last(flag), c.settings.Last(flag+"-file"))
+		c.fixIfOnCommandLine(flag, c.settings.Last(flag))
+	}
+	if flag != membership.TokenKey || len(secret) > 0 { // a carried token is a file, which overrides --token
+		c.fixIfOnCommandLine(flag, c.settings.Last(flag+"-file"))
 	}
 }
 
@@ -327,6 +330,9 @@ func (c *collector) fixLaterDropIns(dir string) error {
 		if filepath.Base(file) > carriedFile {
 			err = errors.Join(err, later.read(file))
 		}
+	}
+	if _, known := c.Items[membership.TokenKey]; known && later.Last("token-file").Value != "" {
+		c.fixed = append(c.fixed, membership.TokenKey)
 	}
 	for flag := range later {
 		flag = strings.TrimSuffix(flag, "-file")

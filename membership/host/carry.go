@@ -78,15 +78,32 @@ func (k *K3s) fetchSettings(ctx context.Context, f files, self string, o Order) 
 	}
 	own.macKey = macKey
 	plan := membership.PlanCarry(own.Facts(), servers)
+	// No digest says whether two tokens differ, so only this host can find that out.
+	if token, sent := wanted[membership.TokenKey]; samePassword(own.Items[membership.TokenKey], token) {
+		plan.Carry = slices.DeleteFunc(plan.Carry, func(key string) bool { return key == membership.TokenKey })
+	} else if sent && slices.Contains(own.fixed, membership.TokenKey) {
+		plan.Blocked = append(plan.Blocked, "token-file")
+	}
 	if r := plan.Refusal(self); r != nil {
 		return nil, refusal(r.Code, "%s: %s", r.Detail, r.Next)
 	}
-	if samePassword(own.Items[membership.TokenKey], wanted[membership.TokenKey]) {
-		plan.Carry = slices.DeleteFunc(plan.Carry, func(key string) bool { return key == membership.TokenKey })
-	}
-	d := newDelivery(filepath.Join(k.Config, carriedDir), plan.Carry, wanted, settings)
+	d := newDelivery(filepath.Join(k.Config, carriedDir), append(plan.Carry, strayCredentials(wanted, settings)...), wanted, settings)
 	d.operation = o.Operation
 	return d, nil
+}
+
+// strayCredentials returns the S3 flags that only the host's AWS variables set. K3s would mix them
+// with the servers' credentials, or use them where the servers use none.
+func strayCredentials(wanted map[string]Item, own Settings) (flags []string) {
+	if _, s3 := wanted["etcd-s3"]; !s3 {
+		return nil
+	}
+	for flag := range own {
+		if _, sent := wanted[flag]; !sent && strings.HasPrefix(own.Last(flag).Variable, "AWS_") {
+			flags = append(flags, flag)
+		}
+	}
+	return flags
 }
 
 // valid reports whether a sender's collector could have made this item. So no sender can set a key
@@ -142,7 +159,8 @@ func checkSize(items map[string]Item) error {
 }
 
 // tokenPrefix is what K3s's long form of a token has before the password (parseToken in pkg/clientaccess).
-var tokenPrefix = regexp.MustCompile(`^K10[0-9a-f]*::server:`)
+// A server ignores the user in it.
+var tokenPrefix = regexp.MustCompile(`^K10[0-9a-f]*::(server|node):`)
 
 // samePassword reports whether two tokens differ at most in their form.
 func samePassword(a, b Item) bool {

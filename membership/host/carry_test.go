@@ -174,6 +174,48 @@ func TestEtcdOnlyServersResetNothing(t *testing.T) {
 	}
 }
 
+func TestOwnAWSVariablesDoNotCount(t *testing.T) {
+	for server, want := range map[string]string{
+		"etcd-s3: true\netcd-s3-access-key: a\netcd-s3-secret-key: b": "a b ",
+		"etcd-s3: true":    "  ",
+		"disable: traefik": "x y z", // they are for something else
+	} {
+		for _, own := range []string{"", server} {
+			in := newIncoming(t, newK3sFiles(t, "config.yaml", server).bundle())
+			in.put("config.yaml", own).environment = []string{"AWS_ACCESS_KEY_ID=x", "AWS_SECRET_ACCESS_KEY=y", "AWS_SESSION_TOKEN=z"}
+			give(t, in.server(), in.start())
+			s, err := in.unit().Settings(in.path("config.yaml.d"))
+			in.must(err)
+			if got := s.Last("etcd-s3-access-key").Value + " " + s.Last("etcd-s3-secret-key").Value + " " + s.Last(s3SessionFlag).Value; got != want {
+				t.Errorf("the servers have %q, the host has %q: its credentials are %q, want %q", server, own, got, want)
+			}
+		}
+	}
+}
+
+func TestTokenFileThatOverridesTheCarriedOne(t *testing.T) {
+	sent := newK3sFiles(t, "config.yaml", "token: hunter2").bundle()
+	for _, onCommandLine := range []bool{true, false} {
+		host := func(token string) *incoming {
+			in := newIncoming(t, sent)
+			if onCommandLine {
+				in.flags = "--token-file " + in.path("token")
+			} else {
+				in.put("config.yaml.d/zz.yaml", "token-file: ROOT/token")
+			}
+			if token != "" {
+				in.put("token", token)
+			}
+			return in
+		}
+		host("hunter3").refuses("the agents' token", "override them: token-file")
+		for _, token := range []string{"hunter2\n", "K10ab::node:hunter2", ""} { // the agent may not see the file
+			in := host(token)
+			give(t, in.server(), in.start())
+		}
+	}
+}
+
 // refuses checks that the order changes nothing, and that its answer has no secret.
 func (in *incoming) refuses(why, want string) {
 	in.t.Helper()
