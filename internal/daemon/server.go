@@ -16,6 +16,7 @@ import (
 	"suffrage/internal/member"
 	"suffrage/internal/ready"
 	"suffrage/internal/settings"
+	"suffrage/lease"
 	"suffrage/membership"
 	"suffrage/membership/host"
 	"suffrage/snapshots"
@@ -69,7 +70,9 @@ func newK3sServer(ctx context.Context, s settings.Settings, log *slog.Logger) (a
 		return nil, config.Invalid(err)
 	}
 	k := &host.K3s{Config: s.K3s.ConfigDir, DataDir: s.K3s.DataDir, Probe: ready.Client{K3s: s.K3s.DataDir},
-		BeforeStepDown: func(ctx context.Context, k3s host.Settings) error { return prepareStepDown(ctx, s, k3s, log) }}
+		BeforeStepDown: func(ctx context.Context, k3s host.Settings, term uint64) error {
+			return prepareStepDown(ctx, s, k3s, lease.Term(term), log)
+		}}
 	if self, ok := roster.ByName(s.Host); ok {
 		k.Address = self.Address.String()
 	}

@@ -13,9 +13,12 @@ import (
 	"sync"
 	"time"
 
+	clientv3 "go.etcd.io/etcd/client/v3"
+
 	"suffrage/internal/fleet"
 	"suffrage/internal/poll"
 	"suffrage/internal/settings"
+	"suffrage/lease"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
 	"suffrage/membership/host"
@@ -23,7 +26,7 @@ import (
 
 const (
 	// virtualIPTime is how long the agent waits for the virtual IP to leave. The address service looks
-	// every second, and gives it away once the settings say etcd-only.
+	// every second. Once the settings say etcd-only, it gives requests two seconds to finish.
 	virtualIPTime = 5 * time.Second
 	// kubeProxyTime is how long the nodes get to apply a change of a Service. kube-proxy writes its rules
 	// at most once a second.
@@ -31,33 +34,58 @@ const (
 	// clientsTime limits all waiting for clients, and stepDownTime that and the last check together. A
 	// controller, also the next holder of the Lease, expects an order to take effect within 30 s or never.
 	clientsTime, stepDownTime = 20 * time.Second, 27 * time.Second
+	// leaseTime limits the last look at the Lease.
+	leaseTime = 2 * time.Second
 )
 
 // prepareStepDown takes the virtual IP and the Service kubernetes away from this host's API server, as
-// far as that works. It takes seconds, so it ends with a new check that etcd can spare the voter.
-func prepareStepDown(ctx context.Context, s settings.Settings, k3s host.Settings, log *slog.Logger) error {
+// far as that works. It takes seconds, so it ends with a new check that etcd can spare the voter, and that
+// the order's sender still holds the Lease.
+func prepareStepDown(ctx context.Context, s settings.Settings, k3s host.Settings, term lease.Term, log *slog.Logger) error {
 	s = s.Refreshed()
 	roster, err := s.HostList().Load()
 	if err != nil {
 		return err
 	}
+	f, unopened := fleet.New(s, nil, roster, nil)
+	right := etcd.Right(func(context.Context) (clientv3.Cmp, error) { return clientv3.Cmp{}, unopened })
+	if unopened == nil {
+		defer f.Close()
+		right = f.Lease.Right(term)
+	}
 	// K3s must stop before its API server puts itself back into the Service, so the check has to be quick.
 	var recheck *etcd.Recheck
 	defer func() { recheck.Close() }()
 	moveClients := func(ctx context.Context) {
-		var connecting sync.WaitGroup
-		defer connecting.Wait()
-		connecting.Go(func() {
+		var beside sync.WaitGroup
+		defer beside.Wait()
+		beside.Go(func() {
 			recheck = etcd.NewObserver(s.Etcd, etcd.Options{HostOf: fleet.HostOf(roster), ReadOnly: true}).PrepareRecheck(ctx)
 		})
-		awaitVirtualIP(ctx, s)
+		beside.Go(func() { _, _ = right(ctx) }) // opens the connection
+		beside.Go(func() { awaitVirtualIP(ctx, s) })
 		if err := leaveService(ctx, s, k3s); err != nil {
 			log.Warn("pods may still be sent to this API server after it stops", "err", err)
 		}
 	}
 	return moveThenCheck(ctx, moveClients, func(ctx context.Context) error {
-		return checkSpare(recheck.Members(ctx), s.Host)
+		held := make(chan error, 1)
+		go func() { held <- checkLease(ctx, right, log) }()
+		return cmp.Or(checkSpare(recheck.Members(ctx), s.Host), <-held)
 	})
+}
+
+// checkLease fails if the sender of an order has lost the Lease: the next holder may be stopping another
+// voter. A Lease that cannot be read stops nothing, because a starved API server is a reason to step down.
+func checkLease(ctx context.Context, right etcd.Right, log *slog.Logger) error {
+	ctx, cancel := context.WithTimeout(ctx, leaseTime)
+	defer cancel()
+	_, err := right(ctx)
+	if err != nil && !errors.Is(err, lease.ErrLost) {
+		log.Warn("stepping down without a last look at the Lease", "err", err)
+		return nil
+	}
+	return err
 }
 
 // moveThenCheck returns the result of the check. It fails if the restart would come too late.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"testing"
@@ -11,7 +12,9 @@ import (
 	"time"
 
 	"suffrage/internal/settings"
+	"suffrage/lease"
 	"suffrage/membership"
+	"suffrage/membership/etcd"
 )
 
 func TestVirtualIPLeavesAServerThatStepsDown(t *testing.T) {
@@ -69,6 +72,43 @@ func TestCheckSpare(t *testing.T) {
 				t.Errorf("without an answer from h1: %s, want %s", got, want)
 			}
 		}
+	}
+}
+
+// seenLease is a store that answers with one record. Without a record it hangs.
+type seenLease struct {
+	lease.Store
+	seen lease.Seen
+}
+
+func (l seenLease) Get(ctx context.Context) (lease.Seen, error) {
+	if l.seen.Version == "" {
+		<-ctx.Done()
+	}
+	return l.seen, ctx.Err()
+}
+
+func TestStepDownEndsWithTheLease(t *testing.T) {
+	held := func(term lease.Term) lease.Record {
+		return lease.Record{Term: term, Holder: lease.Holder{Host: "h2", Instance: "a"}}
+	}
+	for _, tc := range []struct {
+		name  string
+		seen  lease.Seen
+		stops bool
+	}{
+		{"the sender holds it", lease.Seen{Version: "9", Record: held(7)}, false},
+		{"the sender has released it", lease.Seen{Version: "9", Record: lease.Record{Term: 7}}, true},
+		{"another controller holds it", lease.Seen{Version: "9", Record: held(8)}, true},
+		{"another program holds it", lease.Seen{Version: "9", Record: held(7), Foreign: &lease.Foreign{Holder: "script"}}, true},
+		{"the API server hangs", lease.Seen{}, false},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			right := etcd.Lease{Store: seenLease{seen: tc.seen}}.Right(7)
+			if err := checkLease(t.Context(), right, slog.New(slog.DiscardHandler)); (err != nil) != tc.stops {
+				t.Errorf("%s: %v", tc.name, err)
+			}
+		})
 	}
 }
 

@@ -101,7 +101,10 @@ func TestClientsLeaveBeforeTheRestart(t *testing.T) {
 	m, s, _ := newChecked(t)
 	m.config("06-nat.yaml", "node-external-ip: 203.0.113.4,2001:db8::4\n")
 	starts, calls, failure := m.starts, 0, errors.New("h2 does not answer")
-	s.o.K3s.BeforeStepDown = func(_ context.Context, settings Settings) error {
+	s.o.K3s.BeforeStepDown = func(_ context.Context, settings Settings, term uint64) error {
+		if term != 2 {
+			t.Errorf("it would check the Lease for term %d", term)
+		}
 		if !settings.Advertises(netip.MustParseAddr("203.0.113.4")) || settings.Advertises(netip.MustParseAddr("203.0.113.44")) {
 			t.Errorf("the external address is not found in %v", settings)
 		}

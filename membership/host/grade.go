@@ -219,7 +219,7 @@ func (s *Server) regrade(ctx context.Context, o Order) error {
 	if prepare := s.o.K3s.BeforeStepDown; prepare != nil && g.runs == fitness.Full {
 		settings, err := s.o.K3s.read(ctx)
 		if err == nil {
-			err = prepare(ctx, settings)
+			err = prepare(ctx, settings, o.Term)
 		}
 		if err != nil {
 			return failure(membership.GradeNotProven, "K3s on %s was not restarted: %w", s.o.Host, err)

@@ -38,8 +38,9 @@ type K3s struct {
 	Log func(ctx context.Context, since time.Time) (string, error)
 	// Probe asks the server's API server and kubelet. It may be nil.
 	Probe Prober
-	// BeforeStepDown moves the clients of the API server away. If it fails, K3s does not restart. It may be nil.
-	BeforeStepDown func(context.Context, Settings) error
+	// BeforeStepDown moves the clients of the API server away. It gets the order's term. If it fails, K3s
+	// does not restart. It may be nil.
+	BeforeStepDown func(ctx context.Context, k3s Settings, term uint64) error
 	// Fetch gets the settings of another server for an operation. It may be nil.
 	Fetch func(ctx context.Context, host, operation string) (Bundle, error)
 }
