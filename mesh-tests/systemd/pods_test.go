@@ -53,8 +53,8 @@ func (b baseline) check(what string, change func()) {
 	t := b.t
 	t.Helper()
 	seen := b.measure(what, change)
-	if got, limit := len(seen.writes().failed()), len(b.restart.writes().failed()); got > limit {
-		t.Errorf("%s: %d writes failed, and only %d in a plain restart", what, got, limit)
+	if got, limit := len(seen.failed()), len(b.restart.failed()); got > limit {
+		t.Errorf("%s: %d requests failed, and only %d in a plain restart", what, got, limit)
 	}
 	if n := len(seen.ofKind("service").failed()); n > 0 {
 		t.Errorf("%s: %d requests to a Service failed", what, n)

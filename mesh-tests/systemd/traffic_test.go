@@ -2,6 +2,7 @@ package systemd
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -16,8 +17,10 @@ type request struct {
 	failure    string
 }
 
+const clock = "15:04:05.000"
+
 func (r request) String() string {
-	return fmt.Sprintf("%s %s on %s, %s: %s", r.began.Format("15:04:05.000"), r.kind, r.host, r.took.Round(time.Millisecond), r.failure)
+	return fmt.Sprintf("%s %s on %s, %s: %s", r.began.UTC().Format(clock), r.kind, r.host, r.took.Round(time.Millisecond), r.failure)
 }
 
 // requestKinds are what each client pod sends, one request of a kind at a time.
@@ -58,9 +61,42 @@ func (c cluster) measure(what string, change func()) traffic {
 	c.awaitKubelets()
 	c.awaitQuiet()
 	seen := c.trafficSince(began)
-	c.t.Logf("%s:%s", what, seen)
+	c.t.Logf("%s:%s\n  meanwhile:\n    %s", what, seen, strings.Join(c.eventsSince(began), "\n    "))
 	return seen
 }
+
+// events matches the log lines that tell why a request failed or hung.
+const events = `starts to transfer leadership|became leader at|Stopping k3s|Stopped k3s|this host (has|gives|lost) the address|` +
+	`cannot reset|pods may still be sent|without a last look`
+
+// eventsSince lists the steps of operations, and the moves of etcd's leader and of the virtual IP, oldest first.
+func (c cluster) eventsSince(since time.Time) (lines []string) {
+	c.t.Helper()
+	add := func(at time.Time, text string) {
+		if at.After(since) {
+			lines = append(lines, at.UTC().Format(clock)+" "+text)
+		}
+	}
+	for _, op := range c.operations() {
+		for _, step := range op.Steps {
+			add(step.Begun, "step "+step.Name)
+		}
+	}
+	for name, m := range c.hosts {
+		// journalctl fails if no line matches.
+		out, _ := m.try("journalctl", "--quiet", "--output=short-unix", fmt.Sprint("--since=@", since.Unix()), "--grep", events)
+		for line := range strings.Lines(out) {
+			stamp, text, _ := strings.Cut(strings.TrimSpace(line), " ")
+			if seconds, err := strconv.ParseFloat(stamp, 64); err == nil {
+				add(time.UnixMicro(int64(seconds*1e6)), fmt.Sprintf("%s: %.160s", name, eventText.FindString(text)))
+			}
+		}
+	}
+	slices.Sort(lines)
+	return lines
+}
+
+var eventText = regexp.MustCompile("(" + events + ").*")
 
 // awaitQuiet waits until each pod has sent 15 requests of each kind in a row without a failure.
 // So no earlier request still hangs.
