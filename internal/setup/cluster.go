@@ -119,6 +119,13 @@ func memberLocations(s settings.Settings, m member.Config, roster *identity.Rost
 	return out
 }
 
+// JoinsRestored reports whether this host is a first voter that made no cluster and got no order. In a
+// restored fleet it gets its vote by itself.
+func JoinsRestored(s settings.Settings) bool {
+	here, err := s.Standing()
+	return err == nil && s.IsFirstVoter() && len(s.Member.InitialCluster) == 0 && here.Record == nil && here.Role == ""
+}
+
 // CheckPeerURL refuses a first member that the settings give two peer URLs.
 func CheckPeerURL(m member.Config) error {
 	if self := m.InitialCluster[m.Name]; self != "" && self != m.AdvertisePeer {

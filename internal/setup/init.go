@@ -56,6 +56,9 @@ func (e *installer) initFleet(ctx context.Context) (*view.InitResult, error) {
 	if err := e.checkSameOptions(list); err != nil {
 		return nil, err
 	}
+	if err := e.checkSameAuthority(); err != nil {
+		return nil, err
+	}
 	if e.DryRun {
 		fmt.Fprintf(&e.summary, "%s is in a fleet already: it would only print a line for the next host\n", e.s.Host)
 		return nil, nil
@@ -67,7 +70,7 @@ func (e *installer) initFleet(ctx context.Context) (*view.InitResult, error) {
 		if err := e.grantKubernetesAccess(ctx); err != nil {
 			return nil, err
 		}
-		if list.Number == 1 { // no host has joined, so the fleet is new
+		if list.Number == 1 && !e.restoring { // no host has joined, so the fleet is new
 			e.enableDrain(ctx)
 		}
 	}
@@ -78,6 +81,20 @@ func (e *installer) initFleet(ctx context.Context) (*view.InitResult, error) {
 		return nil, err
 	}
 	return e.inviteHosts(ctx, list)
+}
+
+// checkSameAuthority refuses an --authority that init could only ignore, because the fleet exists. The
+// folder of an interrupted adoption passes.
+func (e *installer) checkSameAuthority() error {
+	if e.AuthorityDir == "" {
+		return nil
+	}
+	given, err1 := identity.LoadCertificate(filepath.Join(e.AuthorityDir, "ca.crt"))
+	own, err2 := identity.LoadCertificate(filepath.Join(e.s.AuthorityDir(), "ca.crt"))
+	if err1 == nil && (err2 == nil && own.Equal(given) || e.DryRun && errors.Is(err2, fs.ErrPermission)) {
+		return nil
+	}
+	return fmt.Errorf("nothing was changed: %s is in a fleet already, and --authority only adopts one that was set up by hand\n  → If the fleet has lost its CA, see docs/recovery.md", e.s.Host)
 }
 
 // enableDrain turns drains on, unless the owner has already chosen.
@@ -318,6 +335,8 @@ func (e *installer) inviteHosts(ctx context.Context, list *identity.List) (*view
 	fmt.Fprintf(w, "%s is ready. %s\n", b.Host, movesNothing)
 	if e.k3s != nil && b.Missing > 0 {
 		fmt.Fprintf(w, "K3s has %s. Type one line on each, within %d minutes:\n\n", moreServers(b.Missing), int(admission.InvitationTime.Minutes()))
+	} else if b.Missing > 0 && e.restoring {
+		fmt.Fprintf(w, "It votes alone until %s joined. Type one line on each, within %d minutes:\n\n", moreHosts(b.Missing), int(admission.InvitationTime.Minutes()))
 	} else if b.Missing > 0 {
 		fmt.Fprintf(w, "Etcd starts when %s joined. Type one line on each, within %d minutes:\n\n", moreHosts(b.Missing), int(admission.InvitationTime.Minutes()))
 	} else {

@@ -13,9 +13,12 @@ import (
 	"os/exec"
 	"os/user"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
+
+	"go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"suffrage/deploy"
 	"suffrage/internal/config"
@@ -43,6 +46,8 @@ type Options struct {
 	AuthorityDir string
 	// ConfirmFleet approves the fleet's key when Join has no code.
 	ConfirmFleet func(at netip.Addr, key identity.Fingerprint) error
+
+	restoring bool // the caller is Restore
 }
 
 // installer sets up this host for Init or Join. Each step keeps what is already there, so a second run
@@ -80,6 +85,11 @@ func newInstaller(ctx context.Context, o Options) (*installer, error) {
 	}
 	if !e.s.Distro().MovesVotes {
 		return nil, config.Invalid(fmt.Errorf("%s has flavour: %s, and this command is for a fleet whose etcd Suffrage or K3s runs: see docs/your-etcd.md", e.Config, e.s.Flavour))
+	}
+	if !e.restoring {
+		if err := checkNoRestore(e.s); err != nil {
+			return nil, err
+		}
 	}
 	if !e.hasConfig || e.s.Distro().Embedded {
 		if e.k3s, err = e.findK3s(ctx); err != nil {
@@ -372,6 +382,10 @@ func (e *installer) waitVoters(ctx context.Context) error {
 			if len(m.ClientURLs) == 0 && !m.IsLearner {
 				return "the etcd of " + m.Name + " has not started yet"
 			}
+		}
+		votes := slices.ContainsFunc(list.Members, func(m *etcdserverpb.Member) bool { return m.Name == s.Host && !m.IsLearner })
+		if !votes && JoinsRestored(s) {
+			return s.Host + " has no vote yet (journalctl -u suffrage-member says more)"
 		}
 		return ""
 	})

@@ -48,6 +48,8 @@ type Verified struct {
 	Facts   *snapshots.Facts `json:"facts"`
 	// Drill is null without --drill.
 	Drill *snapshots.Drilled `json:"drill"`
+	// Bundle is what a bundle has beside its snapshot.
+	Bundle *BundleContent `json:"bundle,omitempty"`
 }
 
 // PrintVerified writes the facts of an intact snapshot.
@@ -63,6 +65,9 @@ func PrintVerified(w io.Writer, v Verified) {
 		{"  hash", fmt.Sprintf("%d (etcdctl endpoint hashkv --rev %d)", f.HashKV, f.Revision)},
 		{"  schema", version},
 	})
+	if v.Bundle != nil {
+		v.Bundle.print(w)
+	}
 	if d := v.Drill; d != nil {
 		fmt.Fprintf(w, "ok: etcd started from it in %.1f s and has the same keys, revision and hash; it was stopped and removed\n", float64(d.Serving)/1000)
 	}

@@ -1,0 +1,221 @@
+package setup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"syscall"
+
+	"suffrage/internal/bundle"
+	"suffrage/internal/config"
+	"suffrage/internal/durable"
+	"suffrage/internal/fleet"
+	"suffrage/internal/settings"
+	"suffrage/membership/etcd"
+	"suffrage/snapshots"
+)
+
+// recipientsFile has the public keys for this host's bundles.
+func recipientsFile(s settings.Settings) string { return filepath.Join(s.Dir, "backup-recipients") }
+
+// ChangeRecipients adds and removes public keys for this host's bundles, and returns all of them.
+func ChangeRecipients(s settings.Settings, add, remove []string) (bundle.Recipients, error) {
+	path := recipientsFile(s)
+	keys, err := bundle.LoadRecipients(path)
+	if err != nil || len(add)+len(remove) == 0 {
+		return keys, err
+	}
+	for _, key := range remove {
+		if !slices.Contains(keys, key) {
+			return nil, config.Invalid(fmt.Errorf("%s does not have that key; to list its keys: sudo suffrage snapshot key", s.Host))
+		}
+	}
+	keys = slices.DeleteFunc(append(keys, add...), func(key string) bool { return slices.Contains(remove, key) })
+	keys = slices.Compact(slices.Sorted(slices.Values(keys)))
+	return keys, keys.Save(path)
+}
+
+// BundleWriter has all of a bundle but the snapshot.
+type BundleWriter struct {
+	f     *fleet.Client
+	path  string
+	to    bundle.Recipients
+	files map[string][]byte
+}
+
+// NewBundleWriter reads this host's files. It fails early, before a snapshot is taken for nothing.
+func NewBundleWriter(f *fleet.Client, path string) (*BundleWriter, error) {
+	s := f.Settings
+	if !s.Distro().MovesVotes {
+		return nil, config.Invalid(s.Distro().ErrNoMember)
+	}
+	if info, err := os.Stat(filepath.Dir(path)); path == "" || err != nil || !info.IsDir() {
+		return nil, config.Invalid(fmt.Errorf("--bundle %q: name a new file in a directory that exists", path))
+	}
+	if pathExists(path) {
+		return nil, fmt.Errorf("%s exists, and a bundle replaces no file: choose another name", path)
+	}
+	files, err := bundleFiles(s)
+	if errors.Is(err, fs.ErrPermission) {
+		return nil, config.Invalid(fmt.Errorf("%w: put sudo before the command", err))
+	}
+	if err != nil {
+		return nil, err
+	}
+	to, err := bundle.LoadRecipients(recipientsFile(s))
+	if err != nil {
+		return nil, err
+	}
+	if len(to) == 0 {
+		return nil, fmt.Errorf("%s has no public key to encrypt a bundle for\n  → To make a key pair: sudo suffrage snapshot key --new\n  → If you have one: sudo suffrage snapshot key --add age1…", s.Host)
+	}
+	if files[bundle.CAKey] == nil {
+		f.Progress.Printf("note: %s does not have the CA, so the bundle lacks it. A restore makes a new one.", s.Host)
+	}
+	return &BundleWriter{f, path, to, files}, nil
+}
+
+func bundleFiles(s settings.Settings) (map[string][]byte, error) {
+	from := s.HostList()
+	required := map[string]string{bundle.Settings: s.Path, bundle.HostList: from.List}
+	if from.Path() == from.Roster {
+		required = map[string]string{bundle.Settings: s.Path, bundle.Roster: from.Roster}
+	}
+	if s.Distro().Embedded {
+		required[bundle.K3sToken] = k3sTokenFile(s)
+	}
+	paths := map[string]string{bundle.CACert: from.Authority, bundle.CAKey: filepath.Join(s.AuthorityDir(), "ca.key")}
+	for name, path := range required {
+		paths[name] = path
+	}
+	files := map[string][]byte{}
+	for name, path := range paths {
+		data, err := os.ReadFile(path)
+		switch {
+		case err == nil:
+			files[name] = data
+		case required[name] != "" || !errors.Is(err, fs.ErrNotExist):
+			return nil, fmt.Errorf("collect the files of the bundle on %s: %w", s.Host, err)
+		}
+	}
+	return files, nil
+}
+
+// Save writes the bundle with a verified snapshot. The file gets its name when it is complete.
+func (b *BundleWriter) Save(ctx context.Context, saved snapshots.Saved) error {
+	defer b.f.Progress.IfSlow("Encrypting the bundle")()
+	s := b.f.Settings
+	snapshot, err := os.Open(saved.Path)
+	if err != nil {
+		return err
+	}
+	defer snapshot.Close()
+	c := bundle.Content{Files: b.files, Manifest: bundle.Manifest{Time: saved.Time, Host: s.Host, Flavour: s.Flavour, ClusterID: saved.ClusterID}}
+	if err := writeWhole(b.path, func(w io.Writer) error { return bundle.Write(w, b.to, c, contextReader{ctx, snapshot}, saved.Size) }); err != nil {
+		return fmt.Errorf("write the bundle %s: %w", b.path, err)
+	}
+	err = b.f.Call(ctx, func(ctx context.Context) error {
+		return etcd.NoteBundleSaved(ctx, b.f.KV, etcd.Bundle{At: saved.Time, Host: s.Host, Keys: b.to.Digest()})
+	})
+	if err != nil {
+		b.f.Progress.Printf("note: the bundle is complete, but status will not know of it: %v", err)
+	}
+	return nil
+}
+
+// writeWhole fills PATH.partial and renames it. It reuses what a killed run left.
+func writeWhole(path string, fill func(io.Writer) error) error {
+	partial := path + ".partial"
+	f, err := os.OpenFile(partial, os.O_WRONLY|os.O_CREATE|syscall.O_NOFOLLOW, 0o600)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	if err := syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); errors.Is(err, syscall.EWOULDBLOCK) {
+		return errors.New("another command is writing it")
+	}
+	for _, step := range []func() error{
+		func() error { return f.Truncate(0) },
+		func() error { return fill(f) },
+		f.Sync,
+		func() error { return durable.Rename(partial, path) },
+	} {
+		if err := step(); err != nil {
+			return errors.Join(err, os.Remove(partial))
+		}
+	}
+	return durable.Sync(filepath.Dir(path))
+}
+
+// Unpack copies the snapshot in a bundle, or a bare snapshot, to a new file. key is only called for a
+// bundle. The content is nil for a bare snapshot. The caller verifies the copy.
+func Unpack(ctx context.Context, from, to string, key func() (bundle.Key, error)) (c *bundle.Content, err error) {
+	f, err := os.OpenFile(from, os.O_RDONLY|syscall.O_NONBLOCK, 0)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	info, err := f.Stat()
+	if err != nil {
+		return nil, err
+	}
+	if !info.Mode().IsRegular() {
+		return nil, fmt.Errorf("%s is not a regular file", from)
+	}
+	if err := snapshots.Room(filepath.Dir(to), info.Size()); err != nil {
+		return nil, err
+	}
+	err = writeWhole(to, func(w io.Writer) error {
+		if !bundle.Is(f) {
+			_, err := io.Copy(w, contextReader{ctx, f})
+			return err
+		}
+		k, err := key()
+		if err != nil {
+			return err
+		}
+		content, err := bundle.Read(contextReader{ctx, f}, k, w)
+		c = &content
+		return err
+	})
+	switch {
+	case ctx.Err() != nil:
+		return nil, context.Cause(ctx)
+	case errors.Is(err, bundle.ErrWrongKey):
+		return nil, fmt.Errorf("%s: %w: use the private key that 'suffrage snapshot key --new' printed for it", from, err)
+	case errors.Is(err, bundle.ErrDamaged):
+		return nil, fmt.Errorf("%s: %w: copy it again, or use an older one", from, err)
+	}
+	return c, err
+}
+
+// NoteDecrypted ends the reminder in status. It does nothing on a machine that is in no fleet.
+func NoteDecrypted(ctx context.Context, path string, m bundle.Manifest) error {
+	if !pathExists(path) {
+		return nil
+	}
+	f, err := fleet.Open(path, nil)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	return f.Call(ctx, func(ctx context.Context) error { return etcd.NoteBundleDecrypted(ctx, f.KV, m.Keys) })
+}
+
+// contextReader ends when its context does.
+type contextReader struct {
+	ctx context.Context
+	r   io.Reader
+}
+
+func (r contextReader) Read(p []byte) (int, error) {
+	if r.ctx.Err() != nil {
+		return 0, context.Cause(r.ctx)
+	}
+	return r.r.Read(p)
+}

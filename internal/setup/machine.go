@@ -1,0 +1,169 @@
+package setup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"suffrage/internal/admission"
+	"suffrage/internal/config"
+	"suffrage/internal/durable"
+	"suffrage/internal/fleet"
+	"suffrage/internal/settings"
+	"suffrage/internal/standby"
+	"suffrage/membership/host"
+)
+
+// machine is this host when its fleet is lost. Unlike installer it needs no working etcd.
+type machine struct {
+	s          settings.Settings
+	hasConfig  bool
+	progress   fleet.Progress
+	finder     k3sFinder
+	systemctl  func(ctx context.Context, args ...string) error
+	hasAddress func(netip.Addr) bool
+}
+
+func openMachine(o Options) (machine, error) {
+	m := machine{progress: o.Progress, finder: k3sFinder{systemd: standby.Bus("")}, systemctl: systemctl, hasAddress: settings.HasAddress}
+	if os.Geteuid() != 0 {
+		return m, config.Invalid(fmt.Errorf("only root can set up a host: sudo %s", o.Command))
+	}
+	var err error
+	m.s, err = settings.Read(o.Config)
+	switch m.hasConfig = !errors.Is(err, fs.ErrNotExist); {
+	case !m.hasConfig:
+		m.s = settings.Default()
+		m.s.Path = o.Config
+	case err != nil:
+		return m, config.Invalid(err)
+	case !m.s.Distro().MovesVotes:
+		return m, config.Invalid(m.s.Distro().ErrNoMember)
+	}
+	m.s.Complete()
+	return m, nil
+}
+
+// serverUnit runs etcd.
+func (m *machine) serverUnit() string {
+	if m.s.Distro().Embedded {
+		return cmp.Or(m.s.Agent.Unit, m.s.Distro().ServerUnit)
+	}
+	return m.s.Distro().ServerUnit
+}
+
+// k3sAgentUnit is empty without K3s.
+func (m *machine) k3sAgentUnit() string {
+	if m.s.Distro().Embedded {
+		return m.s.K3s.AgentUnit
+	}
+	return ""
+}
+
+// checkNoQuorum refuses while this host's etcd runs and has a quorum.
+func (m *machine) checkNoQuorum(ctx context.Context) error {
+	here, err := m.s.Standing()
+	if err != nil || !here.Running {
+		return err
+	}
+	defer m.progress.IfSlow("Checking whether this host's etcd has a quorum")()
+	cfg := m.s.Etcd
+	if cfg.Endpoints = []string{"https://127.0.0.1:2379"}; !m.s.Distro().Embedded {
+		member, err := m.s.MemberConfig()
+		if err != nil {
+			return err
+		}
+		cfg.Endpoints = []string{cmp.Or(member.AdvertiseClient, member.ListenClient)}
+	}
+	client, err := cfg.Client()
+	if err != nil {
+		return fmt.Errorf("etcd runs on this host, and cannot be asked: %w; stop it: sudo systemctl stop %s", err, m.serverUnit())
+	}
+	defer client.Close()
+	call, cancel := context.WithTimeout(ctx, cfg.Timeout.Std()+m.s.Member.ElectionTimeout.Std())
+	defer cancel()
+	if _, err := client.Get(call, "/suffrage/"); err != nil {
+		return context.Cause(ctx)
+	}
+	return fmt.Errorf("etcd runs on this host and has its quorum, so nothing is lost\n  → To see the fleet: sudo suffrage status\n  → To replace its data all the same, first run on every voter: sudo systemctl stop %s", m.serverUnit())
+}
+
+// stopServices stops and disables Suffrage's services and more units.
+func (m *machine) stopServices(ctx context.Context, more ...string) error {
+	return m.onUnits(ctx, []string{"disable", "--quiet", "--now"}, append([]string{"suffrage-controller.service", "suffrage-agent.service", authorityUnit}, more...)...)
+}
+
+// restartVirtualIP makes its service use the new certificates, if it runs.
+func (m *machine) restartVirtualIP(ctx context.Context) error {
+	return m.onUnits(ctx, []string{"try-restart"}, "suffrage-address.service")
+}
+
+// onUnits runs systemctl for each of the units that exists.
+func (m *machine) onUnits(ctx context.Context, args []string, units ...string) error {
+	for _, unit := range units {
+		if unit == "" {
+			continue
+		}
+		file, err := m.finder.systemd.File(ctx, host.Systemd{Name: unit})
+		if err == nil && file.Loaded == "loaded" {
+			err = m.systemctl(ctx, append(slices.Clone(args), unit)...)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// moveFleetAside renames the datastore and all that ties this host to its fleet. Settings, snapshots
+// and the certificate of the local endpoint stay. The host list goes last, so a second run knows
+// whether the first one finished.
+func (m *machine) moveFleetAside(keepFence bool) error {
+	if _, err := host.PutAside(m.s.Member.DataDir); err != nil {
+		return err
+	}
+	paths := authorityDirs(m.s)
+	for dir, names := range map[string][]string{
+		m.s.Dir:                {"host.crt", "ca.crt", "host.key", "roster.yaml"},
+		m.s.Data:               {"cluster.json", "role.json", "join.json", "starts.json", "term.json"},
+		standby.Kept(m.s.Data): {"host.crt", "ca.crt", admission.KubeconfigFile},
+	} {
+		for _, name := range names {
+			paths = append(paths, filepath.Join(dir, name))
+		}
+	}
+	if !keepFence {
+		paths = append(paths, filepath.Join(m.s.Data, "fence.json"))
+	}
+	return renameAside(append(paths, m.s.HostList().List)...)
+}
+
+// renameAside renames each path that exists to PATH.replaced-TIME. It removes links.
+func renameAside(paths ...string) error {
+	suffix := ".replaced-" + time.Now().UTC().Format("20060102T150405Z")
+	for _, path := range paths {
+		info, err := os.Lstat(path)
+		switch {
+		case errors.Is(err, fs.ErrNotExist):
+			continue
+		case err == nil && info.Mode()&fs.ModeSymlink != 0:
+			err = os.Remove(path)
+		case err == nil:
+			err = durable.Rename(path, path+suffix)
+		}
+		if err == nil {
+			err = durable.Sync(filepath.Dir(path))
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}

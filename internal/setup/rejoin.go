@@ -1,0 +1,156 @@
+package setup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"os"
+	"path/filepath"
+
+	"suffrage/internal/admission"
+	"suffrage/internal/config"
+	"suffrage/internal/durable"
+	"suffrage/internal/identity"
+	"suffrage/internal/view"
+	"suffrage/membership/host"
+)
+
+// Rejoin is Join for a host of a fleet that was restored elsewhere. First it moves the old datastore and
+// keys aside, and points K3s at the new fleet. It continues an interrupted run.
+func Rejoin(ctx context.Context, o Options, address, invitation string, confirm func(phrase string) error) (*view.JoinResult, string, error) {
+	code, err := admission.ParseCode(invitation)
+	if err != nil {
+		return nil, "", config.Invalid(err)
+	}
+	at, err := parseAuthorityAddress(address)
+	if err != nil {
+		return nil, "", config.Invalid(err)
+	}
+	m, err := openMachine(o)
+	if err == nil {
+		err = checkNoRestore(m.s)
+	}
+	if err != nil {
+		return nil, "", err
+	}
+	// The marker says that the owner has confirmed, and that the move may be half done.
+	marker := filepath.Join(m.s.Dir, "rejoin")
+	if !pathExists(marker) && m.inOtherFleet(code) {
+		if err := m.checkRejoin(ctx, at, code); err != nil {
+			return nil, "", fmt.Errorf("nothing was changed: %w", err)
+		}
+		o.Progress.Printf("%s leaves its old fleet. Its datastore and keys are moved aside, and kept.", m.s.Host)
+		if err := confirm("the old fleet of " + m.s.Host + " is gone"); err != nil {
+			return nil, "", err
+		}
+		if err := durable.WriteFile(marker, nil, 0o600); err != nil {
+			return nil, "", err
+		}
+	}
+	if pathExists(marker) {
+		if err := m.leaveLostFleet(ctx, at.Addr()); err != nil {
+			return nil, "", fmt.Errorf("%w; to continue, run the same command again", err)
+		}
+		if err := errors.Join(os.Remove(marker), durable.Sync(m.s.Dir)); err != nil {
+			return nil, "", err
+		}
+	}
+	if m.s.Distro().Embedded && host.Fenced(m.s.Data) == nil {
+		if err := m.startK3s(ctx); err != nil {
+			return nil, "", err
+		}
+	}
+	result, summary, err := Join(ctx, o, address, invitation)
+	if err == nil {
+		err = m.restartVirtualIP(ctx)
+	}
+	return result, summary, err
+}
+
+// inOtherFleet reports whether this host has a host list that is not of the fleet that made the code.
+func (m *machine) inOtherFleet(code admission.Code) bool {
+	from := m.s.HostList()
+	if !pathExists(from.Path()) {
+		return false
+	}
+	ca, err := identity.LoadCertificate(from.Authority)
+	if err != nil {
+		return true
+	}
+	key, err := identity.FingerprintOf(ca.PublicKey)
+	return err != nil || !code.Fits(key)
+}
+
+// checkRejoin refuses unless the new fleet answers, and this host is no part of a quorum.
+func (m *machine) checkRejoin(ctx context.Context, at netip.AddrPort, code admission.Code) error {
+	key, err := identity.GenerateKey()
+	if err != nil {
+		return err
+	}
+	switch fleet, err := (admission.Newcomer{Key: key, Authority: at}).Fleet(ctx); {
+	case err != nil:
+		return fmt.Errorf("the fleet at %s: %w: is the address right, and does suffrage-authority run there?", at, err)
+	case !code.Fits(fleet):
+		return fmt.Errorf("the fleet at %s did not make this code: copy the line again", at)
+	}
+	if m.s.Distro().Embedded {
+		u, server, err := m.k3sJoins(ctx, at.Addr())
+		if err != nil {
+			return err
+		}
+		given, err := u.Settings(m.s.K3s.ConfigDir)
+		if err != nil {
+			return err
+		}
+		if old := given.Last("server"); old.From == host.CommandLine && old.Value != server {
+			return fmt.Errorf("%s joins at %.80s: change its --server to %s, and run: sudo systemctl daemon-reload", u.Name, old.Value, server)
+		}
+	}
+	return m.checkNoQuorum(ctx)
+}
+
+// k3sJoins returns the unit of K3s's present role, and the URL of the server at an address.
+func (m *machine) k3sJoins(ctx context.Context, at netip.Addr) (u host.K3sUnit, server string, err error) {
+	name := m.serverUnit()
+	if host.Fenced(m.s.Data) != nil {
+		name = m.k3sAgentUnit()
+	}
+	if u, err = m.k3sUnit(ctx, name); err != nil {
+		return u, "", err
+	}
+	k, err := readK3s(u, host.K3sAgent)
+	if err != nil {
+		return u, "", err
+	}
+	return u, "https://" + net.JoinHostPort(at.String(), k.port), nil
+}
+
+// leaveLostFleet makes this a host of no fleet. K3s keeps its role.
+func (m *machine) leaveLostFleet(ctx context.Context, first netip.Addr) error {
+	defer m.progress.IfSlow("Stopping the services of the old fleet")()
+	if err := m.stopServices(ctx, m.serverUnit()); err != nil {
+		return err
+	}
+	if !m.s.Distro().Embedded {
+		return m.moveFleetAside(false)
+	}
+	u, server, err := m.k3sJoins(ctx, first)
+	if err != nil {
+		return err
+	}
+	agent := u.Name != m.serverUnit()
+	k3s := host.K3s{Config: m.s.K3s.ConfigDir, Server: func(context.Context) (host.K3sUnit, error) { return u, nil }}
+	if roster, err := m.s.HostList().Load(); err == nil { // otherwise an earlier run has done this
+		self, _ := roster.ByName(m.s.Host)
+		k3s.Address = self.Address.String()
+		if err := k3s.PointAt(ctx, server, agent); err != nil {
+			return err
+		}
+	}
+	if err := m.moveFleetAside(agent); err != nil || !agent {
+		return err
+	}
+	return m.systemctl(ctx, "restart", u.Name)
+}

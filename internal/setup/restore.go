@@ -1,0 +1,283 @@
+package setup
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+
+	"suffrage/internal/bundle"
+	"suffrage/internal/durable"
+	"suffrage/internal/founding"
+	"suffrage/internal/settings"
+	"suffrage/internal/text"
+	"suffrage/internal/view"
+)
+
+// RestoreOptions are the operator's choices for Restore.
+type RestoreOptions struct {
+	Options
+	// From is a bundle, a snapshot, founding.Own or founding.Latest.
+	From string
+	// Bump raises the revision of Suffrage's own etcd. 0 is the default.
+	Bump int64
+	// Key is asked for the private key if From is a bundle.
+	Key func() (bundle.Key, error)
+	// Confirm makes the operator type the phrase.
+	Confirm func(phrase string) error
+}
+
+// restoreState is a confirmed restore. It is on the disk before anything changes, and until all is done.
+type restoreState struct {
+	From    string `json:"from"`
+	Host    string `json:"host"`
+	Address string `json:"address,omitempty"`
+	Voters  int    `json:"voters,omitempty"`
+	Bump    int64  `json:"bump,omitempty"`
+	// K3sUnit runs K3s's server. It is empty if Suffrage runs etcd.
+	K3sUnit string `json:"k3s_unit,omitempty"`
+	// Gone are the other members of the old cluster. Places are all addresses at which one might run.
+	Gone   []string         `json:"gone"`
+	Places []founding.Place `json:"places"`
+	// Bundle is nil for a bare snapshot. Recipients are the public keys of the key that opened it.
+	Bundle     *bundle.Content   `json:"bundle,omitempty"`
+	Recipients bundle.Recipients `json:"recipients,omitempty"`
+	// Done are the steps that are complete.
+	Done []string `json:"done"`
+}
+
+// restorer makes a new fleet from the data of a lost one.
+type restorer struct {
+	RestoreOptions
+	machine
+	state restoreState
+	// installer reads this host as init does.
+	installer func(context.Context, Options) (*installer, error)
+}
+
+// restoreDir is root's working directory for a restore.
+func restoreDir(s settings.Settings) string { return s.Data + "-restore" }
+
+func restoreFile(s settings.Settings) string { return filepath.Join(restoreDir(s), "restore.json") }
+
+func (r *restorer) snapshot() string { return filepath.Join(restoreDir(r.s), "snapshot.db") }
+
+// Restore makes this host the first of a new fleet, with the data of a lost one. The host may be fresh,
+// or the survivor of that fleet. Nothing changes before the confirmation. It continues an interrupted
+// run. The results are as for Init.
+func Restore(ctx context.Context, o RestoreOptions) (*view.RestoreResult, string, error) {
+	m, err := openMachine(o.Options)
+	if err != nil {
+		return nil, "", err
+	}
+	o.restoring = true
+	r := &restorer{RestoreOptions: o, machine: m, installer: newInstaller}
+	unlock, err := r.lock()
+	if err != nil {
+		return nil, "", err
+	}
+	defer unlock()
+	if err := r.begin(ctx); err != nil || r.DryRun {
+		return nil, "", err
+	}
+	if err := r.run(ctx, r.steps()); err != nil {
+		return nil, "", err
+	}
+	return r.finish(ctx)
+}
+
+// lock keeps a second restore out. unlock removes the working directory, unless a restore is open.
+func (r *restorer) lock() (unlock func(), err error) {
+	dir := restoreDir(r.s)
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return nil, err
+	}
+	f, err := os.Open(dir)
+	if err != nil {
+		return nil, err
+	}
+	if err := syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err != nil {
+		f.Close()
+		return nil, fmt.Errorf("another restore runs on this host: wait until it has ended (%w)", err)
+	}
+	return func() {
+		if !pathExists(restoreFile(r.s)) {
+			_ = os.RemoveAll(dir) // the next restore tries again
+		}
+		f.Close()
+	}, nil
+}
+
+// begin loads an interrupted restore, or plans a new one and has it confirmed.
+func (r *restorer) begin(ctx context.Context) (err error) {
+	if r.From != founding.Own && r.From != founding.Latest {
+		if r.From, err = filepath.Abs(r.From); err != nil {
+			return err
+		}
+	}
+	open, err := loadRestore(r.s)
+	switch {
+	case err != nil:
+		return err
+	case open != nil && !open.fits(r.RestoreOptions):
+		return open.errUnfinished(r.s)
+	case open != nil:
+		r.state = *open
+		r.Progress.Printf("This continues the interrupted restore from %s.", text.Line(r.From))
+		return r.applyState(ctx)
+	}
+	preview, err := r.plan(ctx)
+	if err != nil {
+		return fmt.Errorf("nothing was changed: %w", err)
+	}
+	r.Progress.Printf("%s", preview)
+	if r.DryRun {
+		return nil
+	}
+	if err := r.Confirm(r.phrase()); err != nil {
+		return err
+	}
+	if err := r.checkOldClusterGone(ctx); err != nil { // the confirmation may have taken long
+		return fmt.Errorf("nothing was changed: %w", err)
+	}
+	if err := r.save(); err != nil {
+		return err
+	}
+	return durable.Sync(filepath.Dir(restoreDir(r.s)))
+}
+
+func (r *restorer) phrase() string {
+	if len(r.state.Gone) == 0 {
+		return "restore on " + r.state.Host
+	}
+	return "restore on " + r.state.Host + "; etcd is dead on " + strings.Join(r.state.Gone, ",")
+}
+
+// fits reports whether a command asks for this restore, and for nothing else.
+func (s *restoreState) fits(o RestoreOptions) bool {
+	return o.From == s.From && (o.Name == "" || o.Name == s.Host) && (o.Address == "" || o.Address == s.Address) &&
+		(o.Voters == 0 || o.Voters == s.Voters) && (o.Bump == 0 || o.Bump == s.Bump)
+}
+
+func (s *restoreState) errUnfinished(at settings.Settings) error {
+	return fmt.Errorf("nothing was changed: a restore on %s is not complete\n  → To continue it: sudo suffrage init --from %s\n  → To restore other data, first run: sudo rm -r %s",
+		s.Host, text.ShellQuote(text.Line(s.From)), restoreDir(at))
+}
+
+// loadRestore returns the open restore, or nil.
+func loadRestore(s settings.Settings) (*restoreState, error) {
+	data, err := os.ReadFile(restoreFile(s))
+	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission) { // a dry run needs no root
+		return nil, nil
+	}
+	var state restoreState
+	if err == nil {
+		err = json.Unmarshal(data, &state)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("read the interrupted restore: %w; to start again: sudo rm -r %s", err, restoreDir(s))
+	}
+	return &state, nil
+}
+
+// CanRestore reports whether Restore is the way to reset this host: the caller is root, and init made the
+// fleet or a restore is open.
+func CanRestore(path string) bool {
+	s, err := settings.Read(path)
+	return err == nil && os.Geteuid() == 0 && (pathExists(s.HostList().List) || pathExists(restoreFile(s)))
+}
+
+// checkNoRestore keeps init and join from making an empty cluster of a half restored host.
+func checkNoRestore(s settings.Settings) error {
+	open, err := loadRestore(s)
+	if open != nil {
+		return open.errUnfinished(s)
+	}
+	return err
+}
+
+func (r *restorer) save() error {
+	data, err := json.Marshal(r.state)
+	if err != nil {
+		return err
+	}
+	return durable.WriteFile(restoreFile(r.s), data, 0o600)
+}
+
+// applyState gives the settings what the plan has found.
+func (r *restorer) applyState(ctx context.Context) error {
+	r.s.Host = r.state.Host
+	r.Name, r.Address, r.Voters = r.state.Host, r.state.Address, r.state.Voters
+	if r.state.K3sUnit != "" {
+		return r.useK3sUnit(ctx, r.state.K3sUnit)
+	}
+	return nil
+}
+
+// restoreStep can be repeated until it is recorded as done. Later it must not run again, because clients
+// may have written to the new cluster.
+type restoreStep struct {
+	name, says string
+	do         func(context.Context) error
+}
+
+func (r *restorer) run(ctx context.Context, steps []restoreStep) error {
+	for i, step := range steps {
+		if slices.Contains(r.state.Done, step.name) {
+			continue
+		}
+		r.Progress.Printf("%d/%d %s", i+1, len(steps), step.says)
+		err := step.do(ctx)
+		if err == nil {
+			r.state.Done = append(r.state.Done, step.name)
+			err = r.save()
+		}
+		if err != nil {
+			return fmt.Errorf("the restore on %s is not complete: %w\n  → To continue: sudo suffrage init --from %s", r.s.Host, err, text.ShellQuote(text.Line(r.From)))
+		}
+	}
+	return nil
+}
+
+// finish starts the fleet as init does, and ends the restore.
+func (r *restorer) finish(ctx context.Context) (*view.RestoreResult, string, error) {
+	e, err := r.installer(ctx, r.Options)
+	if err != nil {
+		return nil, "", err
+	}
+	e.summary.WriteString(r.describeResult(e))
+	result, err := e.initFleet(ctx)
+	if err == nil {
+		err = r.restartVirtualIP(ctx)
+	}
+	if err != nil {
+		return nil, "", err
+	}
+	return &view.RestoreResult{InitResult: *result, Gone: r.state.Gone}, e.summary.String(), errors.Join(os.Remove(restoreFile(r.s)), durable.Sync(restoreDir(r.s)))
+}
+
+// describeResult is what the operator has to know beside the join lines.
+func (r *restorer) describeResult(e *installer) string {
+	gone := strings.Join(r.state.Gone, ", ")
+	lines := []string{"The data are restored. Restart etcd's clients: the fleet has a new CA. To bring back a host of the old fleet, add --aside to its join line."}
+	if e.k3s != nil {
+		lines = []string{
+			"The data are restored. Restart operators and other clients of the API server: their caches are wrong.",
+			fmt.Sprintf("A new server first installs K3s with --server %s and the token in %s. On a host of the old fleet, add --aside to the join line.", e.k3s.url(), k3sTokenFile(r.s)),
+		}
+		if gone != "" {
+			lines = append(lines, "KEEP OFF: "+gone+". They still have K3s's certificates, and together they would form the old cluster again. Reinstall them, or start one at a time and join it with --aside before you start the next.")
+		}
+	}
+	var w strings.Builder
+	for _, line := range lines {
+		fmt.Fprintf(&w, "%s\n\n", view.Wrap(line, ""))
+	}
+	return w.String()
+}

@@ -1,0 +1,262 @@
+package setup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"net/url"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"suffrage/internal/bundle"
+	"suffrage/internal/config"
+	"suffrage/internal/distro"
+	"suffrage/internal/founding"
+	"suffrage/internal/identity"
+	"suffrage/internal/text"
+	"suffrage/internal/view"
+	"suffrage/membership/etcd"
+	"suffrage/membership/host"
+	"suffrage/snapshots"
+)
+
+// plan reads the data to their end, checks everything that could refuse the restore, and describes it.
+// It writes only in the working directory.
+func (r *restorer) plan(ctx context.Context) (preview string, err error) {
+	r.state = restoreState{From: r.From, Bump: r.Bump}
+	if from := r.s.HostList(); pathExists(from.Roster) && !pathExists(from.List) {
+		return "", fmt.Errorf("%s is in a fleet that was set up by hand: see docs/recovery.md#a-fleet-that-was-set-up-by-hand", r.s.Host)
+	}
+	if r.From == founding.Own && !r.hasConfig {
+		if err := r.findK3sServer(ctx); err != nil {
+			return "", fmt.Errorf("this host has no data of its own: name a bundle or a snapshot with --from (%w)", err)
+		}
+	}
+	if err := r.checkNoQuorum(ctx); err != nil {
+		return "", err
+	}
+	facts, err := r.stage(ctx)
+	if err != nil {
+		return "", err
+	}
+	origin, err := snapshots.ReadOrigin(ctx, r.snapshot())
+	if err != nil {
+		return "", err
+	}
+	if err := r.chooseHost(ctx, origin); err != nil {
+		return "", err
+	}
+	if err := r.findOldHosts(origin); err != nil {
+		return "", err
+	}
+	if err := snapshots.Room(r.s.Member.DataDir, facts.Size); err != nil {
+		return "", err
+	}
+	if err := r.checkOldClusterGone(ctx); err != nil {
+		return "", err
+	}
+	return r.describePlan(facts), r.applyState(ctx)
+}
+
+// stage puts a verified snapshot into the working directory.
+func (r *restorer) stage(ctx context.Context) (snapshots.Facts, error) {
+	from := r.From
+	switch from {
+	case founding.Own:
+		if err := host.Fenced(r.s.Data); err != nil {
+			return snapshots.Facts{}, fmt.Errorf("%s has no vote, so it has no current data: run this on a voter, or name a bundle or a snapshot with --from", r.s.Host)
+		}
+		return r.copyOwn(ctx)
+	case founding.Latest:
+		newest, err := snapshots.Latest(r.s.Snapshots.Dir)
+		if err != nil {
+			return snapshots.Facts{}, err
+		}
+		from = newest.Path
+		r.Progress.Printf("The newest snapshot on this host is %s.", filepath.Base(from))
+	}
+	if err := os.RemoveAll(r.snapshot()); err != nil {
+		return snapshots.Facts{}, err
+	}
+	stop := func() bool { return false }
+	defer func() { stop() }()
+	var err error
+	r.state.Bundle, err = Unpack(ctx, from, r.snapshot(), func() (bundle.Key, error) {
+		key, err := r.Key()
+		r.state.Recipients, stop = key.Recipients(), r.Progress.IfSlow("Decrypting the bundle")
+		return key, err
+	})
+	if err != nil {
+		return snapshots.Facts{}, err
+	}
+	if b := r.state.Bundle; b != nil {
+		delete(b.Files, bundle.CAKey) // the new fleet has its own, so this one never reaches the disk
+	}
+	defer r.Progress.IfSlow("Verifying the snapshot")()
+	facts, err := snapshots.Verify(ctx, r.snapshot())
+	if errors.Is(err, snapshots.ErrBad) {
+		err = errors.New(strings.Replace(err.Error(), r.snapshot(), from, 1) + "; copy it again, or use an older one")
+	}
+	return facts, err
+}
+
+// copyOwn makes the snapshot from this host's datastore. Without a quorum etcd does not change that,
+// so the plan can read it while etcd runs.
+func (r *restorer) copyOwn(ctx context.Context) (snapshots.Facts, error) {
+	defer r.Progress.IfSlow("Copying and verifying this host's datastore")()
+	saved, err := snapshots.Copy(ctx, r.s.Member.DataDir, "own", filepath.Join(restoreDir(r.s), "copy"))
+	if err != nil {
+		return snapshots.Facts{}, fmt.Errorf("%w\n  → To use this host's newest snapshot: sudo suffrage init --from latest", err)
+	}
+	return saved.Facts, os.Rename(saved.Path, r.snapshot())
+}
+
+// chooseHost decides who runs etcd, and this host's name and address.
+func (r *restorer) chooseHost(ctx context.Context, origin snapshots.Origin) error {
+	k3s := origin.K3s || r.s.Distro().Embedded
+	if b := r.state.Bundle; b != nil {
+		k3s = b.Flavour == distro.K3s.Name
+	}
+	if r.hasConfig && k3s != r.s.Distro().Embedded {
+		return fmt.Errorf("%s has flavour: %s, and these data are of another flavour: move that file away, then run the same command again", r.Config, r.s.Flavour)
+	}
+	if k3s {
+		return r.planK3s(ctx, origin)
+	}
+	e, err := r.installer(ctx, r.Options)
+	if err != nil {
+		return err
+	}
+	if e.k3s != nil {
+		return fmt.Errorf("K3s runs on this host, and these data are of an etcd that Suffrage ran: stop %s first", e.k3s.unit)
+	}
+	given := r.Address
+	if _, self, ok := r.s.ListEntry(); ok && given == "" && r.hasAddress(self.Address) {
+		given = self.Address.String()
+	}
+	at, err := detectAddress(e.s, given)
+	if err != nil {
+		return err
+	}
+	if !r.hasAddress(at.address) || !text.IsHostName(e.s.Host) {
+		return config.Invalid(fmt.Errorf("this host cannot be %.70q at %s: choose with --name and --address", e.s.Host, at.address))
+	}
+	r.state.Host, r.state.Address, r.state.Voters = e.s.Host, at.address.String(), cmp.Or(r.Voters, oddVoters(origin))
+	return e.checkEtcdPorts(at.address)
+}
+
+// oddVoters is how many voters the old cluster meant to have. It had an even number only in passing.
+func oddVoters(origin snapshots.Origin) int {
+	n := len(slices.DeleteFunc(slices.Clone(origin.Members), func(m snapshots.Member) bool { return m.Learner }))
+	if n <= 1 {
+		return 1
+	}
+	return min(7, max(3, n-1+n%2))
+}
+
+// findOldHosts lists the old members, and all other old hosts: one of them may have got a vote after
+// the snapshot.
+func (r *restorer) findOldHosts(origin snapshots.Origin) error {
+	var hosts []identity.RosterHost
+	if b := r.state.Bundle; b != nil && b.Files[bundle.HostList] != nil {
+		list, err := identity.ParseListBy(b.Files[bundle.HostList], b.Files[bundle.CACert])
+		if err != nil {
+			return fmt.Errorf("the host list in the bundle: %w", err)
+		}
+		hosts = list.Hosts
+	}
+	if list, err := r.s.HostList().LoadList(); err == nil {
+		hosts = slices.Concat(list.Hosts, hosts)
+	}
+	if len(origin.Members) > identity.MaxHosts {
+		return fmt.Errorf("the snapshot lists %d members, which no cluster has", len(origin.Members))
+	}
+	add := func(p founding.Place) bool {
+		if r.hasAddress(addressOf(p.Peer)) {
+			return false
+		}
+		if !slices.Contains(r.state.Places, p) {
+			r.state.Places = append(r.state.Places, p)
+		}
+		return true
+	}
+	for _, m := range origin.Members {
+		p := founding.Place{Host: text.Cut(text.Line(m.Name), 80), Peer: cmp.Or(m.PeerURLs...), Client: cmp.Or(m.ClientURLs...)}
+		if i := strings.LastIndexByte(p.Host, '-'); r.state.K3sUnit != "" && i > 0 {
+			p.Host = p.Host[:i] // K3s appends a random suffix
+		}
+		p.Host = cmp.Or(p.Host, addressOf(p.Peer).String()) // a member that never started has no name
+		if add(p) {
+			r.state.Gone = append(r.state.Gone, p.Host)
+		}
+	}
+	for _, h := range hosts {
+		at := func(port uint16) string { return "https://" + netip.AddrPortFrom(h.Address, port).String() }
+		add(founding.Place{Host: h.Name, Peer: at(2380), Client: at(2379)})
+	}
+	slices.Sort(r.state.Gone)
+	return nil
+}
+
+func addressOf(rawURL string) (a netip.Addr) {
+	if u, err := url.Parse(rawURL); err == nil {
+		a, _ = netip.ParseAddr(u.Hostname())
+	}
+	return a
+}
+
+// look connects to the etcd ports of the old hosts. It has no certificate, so whatever listens counts.
+func (r *restorer) look() founding.Look {
+	cfg := etcd.DefaultConfig()
+	cfg.Timeout = r.s.Etcd.Timeout
+	return founding.Look{Etcd: cfg, Standing: func(context.Context, string) (host.Standing, error) {
+		return host.Standing{}, errors.New("the new fleet has no key for the old agents")
+	}}
+}
+
+// checkOldClusterGone refuses while an old member answers.
+func (r *restorer) checkOldClusterGone(ctx context.Context) error {
+	defer r.Progress.IfSlow("Waiting for the old hosts")()
+	var alive []string
+	for _, seen := range r.look().Ask(ctx, r.state.Places) {
+		if seen.Etcd != "" {
+			alive = append(alive, seen.Host)
+		}
+	}
+	if len(alive) > 0 {
+		return fmt.Errorf("%s: etcd answers on %s, so there would be two clusters\n  → If most voters run, nothing is lost. Look there: sudo suffrage status\n  → Otherwise stop it there: sudo systemctl disable --now suffrage-controller %s",
+			founding.ClusterAlive, strings.Join(slices.Compact(slices.Sorted(slices.Values(alive))), ", "), r.serverUnit())
+	}
+	return cmp.Or(context.Cause(ctx), r.checkNoQuorum(ctx))
+}
+
+func (r *restorer) describePlan(facts snapshots.Facts) string {
+	source, lost := text.Line(r.From), "Everything written after that is lost."
+	if b := r.state.Bundle; b != nil {
+		source += ", saved " + view.Ago(b.Time, time.Now())
+	}
+	if r.From == founding.Own {
+		source, lost = "its own datastore", "Writes that this host had not applied yet are lost."
+	}
+	lines := []string{fmt.Sprintf("This makes a NEW fleet on %s from %s (revision %d, %d keys). %s", r.state.Host, source, facts.Revision, facts.Keys, lost)}
+	if r.state.K3sUnit != "" {
+		lines = append(lines, "K3s stops, restores the data itself, and starts as the only server.")
+	} else {
+		lines = append(lines, fmt.Sprintf("It gets a new CA, a new cluster ID and %s. This host is at %s.", text.Count(r.state.Voters, "voter"), r.state.Address))
+	}
+	if pathExists(r.s.Member.DataDir) || pathExists(r.s.HostList().List) {
+		lines = append(lines, "This host's old datastore and keys are moved aside, and kept.")
+	}
+	if len(r.state.Gone) > 0 {
+		lines = append(lines, "NOT ANSWERING: "+strings.Join(r.state.Gone, ", ")+". Check them yourself. If etcd runs there behind a broken network, there will be two clusters with different data.")
+	}
+	for i, line := range lines {
+		lines[i] = view.Wrap(line, "")
+	}
+	return strings.Join(lines, "\n")
+}
