@@ -62,7 +62,16 @@ func startMember(ctx context.Context, s settings.Settings, m member.Config, log 
 		}
 	}
 	if join == nil {
-		if err := createFirstCluster(ctx, s, &m, log); err != nil {
+		peers, err := joinRestored(ctx, s, log)
+		if start.Join = peers != nil; start.Join {
+			m.InitialCluster = peers
+		} else if err == nil {
+			err = createFirstCluster(ctx, s, &m, log)
+		}
+		if setup.JoinsRestored(s) {
+			start.Ready = func() { go promoteSelf(ctx, s, log) }
+		}
+		if err != nil {
 			if ctx.Err() != nil { // stopped as told, while it waited
 				return nil
 			}
@@ -111,6 +120,9 @@ func createFirstCluster(ctx context.Context, s settings.Settings, m *member.Conf
 		return nil
 	}
 	if started, err := host.Started(s.Data); started || err != nil {
+		return err
+	}
+	if record, err := host.ClusterRecord(s.Data); err != nil || record != nil && record.By == host.ByReset {
 		return err
 	}
 	last := ""
