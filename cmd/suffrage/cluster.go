@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -239,11 +240,15 @@ func refusedFounding(c *cobra.Command, p founding.Plan) error {
 func newClusterResetCmd() *cobra.Command {
 	var o founding.ResetOptions
 	c := &cobra.Command{
-		Use:   "reset --from FILE|latest|own",
+		Use:   "reset [--from FILE|latest|own]",
 		Short: "Replace a lost cluster by a new one on this host",
 		Long: `Use this if the quorum is lost for good or the data are damaged. It makes a NEW
 cluster with this host as its only member. Everything written after the snapshot
 is lost. docs/recovery.md describes the whole recovery.
+
+In a fleet that 'suffrage init' made, run it with sudo on a surviving voter, also
+with K3s. It then does the whole job like 'suffrage init --from own', and prints the
+lines for the other hosts. The rest of this text is for a fleet set up by hand.
 
 --from  FILE    a snapshot (suffrage snapshot list)
         latest  the newest snapshot on this host
@@ -267,7 +272,7 @@ Run it as the user that runs the member and the agent: sudo -u suffrage.
 
 Exit codes: 0 done; 1 refused or not done, with the reason; 2 wrong arguments or
 settings, or not confirmed.`,
-		Example: `  sudo -u suffrage suffrage cluster reset --from latest
+		Example: `  sudo suffrage cluster reset
   sudo -u suffrage suffrage cluster reset --from latest --aside
   sudo -u suffrage suffrage cluster reset --from own --confirm 'reset to h3; etcd is dead on h1,h2'`,
 		Args: cobra.NoArgs,
@@ -277,22 +282,31 @@ settings, or not confirmed.`,
 	p.StringVar(&o.From, "from", "", "snapshot file, latest or own")
 	p.BoolVar(&o.Aside, "aside", false, "move an existing datastore aside; it is kept")
 	p.Int64Var(&o.Bump, "bump-revision", snapshots.DefaultBump, "how much to raise the revision; must exceed the changes since the snapshot")
+	keyFlag(c)
 	confirmFlag(c)
 	return c
 }
 
 func resetCluster(c *cobra.Command, o founding.ResetOptions) error {
-	if o.From == "" {
-		return config.Invalid(errors.New("choose the data for the new cluster: --from FILE, latest or own; suffrage snapshot list shows the files"))
-	}
-	if o.From != founding.Latest && o.From != founding.Own {
-		o.From = resolveSnapshot(c, o.From)
-	}
 	if o.Bump < 1 {
 		return config.Invalid(fmt.Errorf("--bump-revision %d: it must be at least 1, or clients with a cache keep old data", o.Bump))
 	}
 	if o.Bump > 1<<60 { // snapshots.Restore refuses it too, when the datastore is aside already
 		return config.Invalid(fmt.Errorf("--bump-revision %d: it must be at most %d", o.Bump, int64(1<<60)))
+	}
+	switch {
+	case setup.CanRestore(configPath(c)):
+		r := setup.RestoreOptions{From: cmp.Or(o.From, founding.Own)}
+		if c.Flags().Changed("bump-revision") {
+			r.Bump = o.Bump
+		}
+		return restoreFleet(c, r)
+	case o.From == "":
+		return config.Invalid(errors.New("choose the data for the new cluster: --from FILE, latest or own; suffrage snapshot list shows the files\n  → In a fleet that init made, root needs no flag: sudo suffrage cluster reset"))
+	case c.Flags().Changed("key") || isBundle(o.From):
+		return config.Invalid(errors.New("to restore a bundle, run: sudo suffrage init --from FILE"))
+	case o.From != founding.Latest && o.From != founding.Own:
+		o.From = resolveSnapshot(c, o.From)
 	}
 	f, _, agents, err := setup.OpenFounder(configPath(c), c.CommandPath())
 	if err != nil {

@@ -13,7 +13,9 @@ import (
 	"github.com/spf13/pflag"
 
 	"suffrage/internal/admission"
+	"suffrage/internal/bundle"
 	"suffrage/internal/config"
+	"suffrage/internal/founding"
 	"suffrage/internal/identity"
 	"suffrage/internal/nearby"
 	"suffrage/internal/settings"
@@ -24,6 +26,7 @@ import (
 
 func newInitCmd() *cobra.Command {
 	var voters int
+	var from string
 	var o setup.Options
 	c := &cobra.Command{
 		Use:   "init",
@@ -45,11 +48,16 @@ on a signed list of hosts replaces the roster, and new hosts join with one line.
 does not restart. Copy the folder with the CA's ca.key and ca.crt to this host,
 and name it with --authority.
 
+With --from the new fleet gets the data of a lost one: from a bundle, a snapshot, this
+host's "latest" snapshot, or its "own" datastore. It refuses while an old member
+answers, and you confirm that the silent ones are gone. It gets a new CA, and as many
+voters as before. If K3s ran etcd, install K3s first, and do not start it.
+
 Run it again to continue after an interruption, or to get a new line for the next host.
 
 Exit codes: 0 done; 1 something failed, with what to do; 2 wrong options or
-settings, or not root.`,
-		Example: "  sudo suffrage init\n  sudo suffrage init --authority ./authority\n  sudo suffrage init --voters 3\n  suffrage init --dry-run",
+settings, not root, or not confirmed.`,
+		Example: "  sudo suffrage init\n  sudo suffrage init --from fleet.age --key backup.key\n  sudo suffrage init --authority ./authority\n  sudo suffrage init --voters 3\n  suffrage init --dry-run",
 		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			if voters < 1 || voters > 7 || voters%2 == 0 {
@@ -58,13 +66,37 @@ settings, or not root.`,
 			if c.Flags().Changed("voters") {
 				o.Voters = voters
 			}
+			switch given := c.Flags().Changed; {
+			case given("from") && (from == "" || given("authority")):
+				return config.Invalid(errors.New("--from needs a file, and makes a new CA: leave --authority out"))
+			case given("from"):
+				return restoreFleet(c, setup.RestoreOptions{Options: o, From: from})
+			case given("key") || given("confirm"):
+				return config.Invalid(errors.New("--key and --confirm are for a restore: add --from FILE"))
+			}
 			return install(c, o, setup.Init)
 		},
 	}
 	installFlags(c, &o)
 	c.Flags().IntVar(&voters, "voters", 1, "how many hosts vote from the start: 1, 3, 5 or 7")
 	c.Flags().StringVar(&o.AuthorityDir, "authority", "", "folder with ca.key and ca.crt, to adopt a fleet that was set up by hand (default: dir of the settings)")
+	c.Flags().StringVar(&from, "from", "", "restore a lost fleet from a bundle, a snapshot, latest or own")
+	keyFlag(c)
+	confirmFlag(c)
 	return c
+}
+
+// restoreFleet is init --from, and root's cluster reset.
+func restoreFleet(c *cobra.Command, r setup.RestoreOptions) error {
+	if r.From != founding.Own && r.From != founding.Latest {
+		r.From = resolveSnapshot(c, r.From)
+	}
+	r.Key = func() (bundle.Key, error) { return privateKey(c) }
+	r.Confirm = func(phrase string) error { return confirmText(c, phrase) }
+	return install(c, r.Options, func(ctx context.Context, o setup.Options) (*view.RestoreResult, string, error) {
+		r.Options = o
+		return setup.Restore(ctx, r)
+	})
 }
 
 func installFlags(c *cobra.Command, o *setup.Options) {
@@ -145,6 +177,7 @@ To stop Suffrage and keep etcd, run this instead:
 }
 
 func newJoinCmd() *cobra.Command {
+	var aside bool
 	var o setup.Options
 	c := &cobra.Command{
 		Use:   "join [ADDRESS [CODE]]",
@@ -164,6 +197,9 @@ host's key, and waits until you confirm that with 'sudo suffrage host admit' the
 If K3s runs the fleet's etcd, K3s must already run here, as a server or an agent of the
 same cluster. It does not restart, and your K3s files stay as they are.
 
+After a restore, --aside brings in a host of the old fleet. It stops the old services,
+and moves the datastore and the keys aside. K3s restarts, and joins the restored server.
+
 Without an ADDRESS it changes nothing. It lists the fleets that announce themselves on
 the local network (authority.announce in the settings), with the command to type next.
 
@@ -177,7 +213,16 @@ something failed, with what to do; 2 wrong arguments or settings, or not root.`,
 			return nil
 		},
 		RunE: func(c *cobra.Command, args []string) error {
-			if len(args) == 0 {
+			switch {
+			case aside && (len(args) < 2 || o.DryRun):
+				return config.Invalid(errors.New("--aside needs ADDRESS and CODE, and has no dry run: it asks before it changes anything"))
+			case aside:
+				return install(c, o, func(ctx context.Context, o setup.Options) (*view.JoinResult, string, error) {
+					return setup.Rejoin(ctx, o, args[0], args[1], func(phrase string) error { return confirmText(c, phrase) })
+				})
+			case c.Flags().Changed("confirm"):
+				return config.Invalid(errors.New("--confirm is only for --aside"))
+			case len(args) == 0:
 				return listNearby(c)
 			}
 			o.ConfirmFleet = func(at netip.Addr, key identity.Fingerprint) error {
@@ -199,6 +244,8 @@ something failed, with what to do; 2 wrong arguments or settings, or not root.`,
 	}
 	installFlags(c, &o)
 	c.Flags().String("fingerprint", "", "the fleet's key, for a script that joins without a code; else you are asked")
+	c.Flags().BoolVar(&aside, "aside", false, "first move the files of a lost fleet aside; they are kept")
+	confirmFlag(c)
 	return c
 }
 

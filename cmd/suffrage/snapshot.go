@@ -6,18 +6,16 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
 
-	"suffrage/internal/config"
 	"suffrage/internal/fleet"
 	"suffrage/internal/settings"
+	"suffrage/internal/setup"
 	"suffrage/internal/view"
 	"suffrage/membership/etcd"
 	"suffrage/snapshots"
@@ -37,12 +35,12 @@ After a lost quorum see docs/recovery.md.`,
   suffrage snapshot verify --drill FILE
   suffrage snapshot restore FILE --to /var/lib/suffrage/etcd`,
 	}
-	c.AddCommand(newSnapshotSaveCmd(), newSnapshotListCmd(), newSnapshotVerifyCmd(), newSnapshotRestoreCmd(), newSnapshotScratchCmd())
+	c.AddCommand(newSnapshotSaveCmd(), newSnapshotKeyCmd(), newSnapshotListCmd(), newSnapshotVerifyCmd(), newSnapshotRestoreCmd(), newSnapshotScratchCmd())
 	return c
 }
 
 func newSnapshotSaveCmd() *cobra.Command {
-	var from, dir string
+	var from, dir, bundlePath string
 	c := &cobra.Command{
 		Use:   "save",
 		Short: "Save a snapshot of one voter on this host",
@@ -53,9 +51,14 @@ so.
 
 The copy loads the voter's disk, so prefer a voter that is not the leader.
 
+--bundle also writes one encrypted file with the snapshot, the CA, the host list, the
+settings and K3s's token. 'sudo suffrage init --from FILE' makes a fleet from it. It
+needs root, and a key: see suffrage snapshot key.
+
 Exit codes: 0 saved and verified; 1 not saved, with the reason; 2 wrong arguments
 or settings, or the host is not in the roster.`,
 		Example: `  suffrage snapshot save                          # of this host's own member
+  sudo suffrage snapshot save --bundle /mnt/backup/fleet.age
   suffrage snapshot save --from h2 --dir /mnt/backup
   suffrage snapshot save --from h2 -o json | jq -r .path`,
 		Args: cobra.NoArgs,
@@ -67,16 +70,27 @@ or settings, or the host is not in the roster.`,
 				return err
 			}
 			dir = cmp.Or(dir, f.Settings.Snapshots.Dir)
+			var bundle *setup.BundleWriter
+			var err error
+			if c.Flags().Changed("bundle") {
+				if bundle, err = setup.NewBundleWriter(f, bundlePath); err != nil {
+					return err
+				}
+			}
 			s, err := saveSnapshot(c, f, hosts[0], dir)
+			if err == nil && bundle != nil {
+				err = bundle.Save(c.Context(), s)
+			}
 			if err != nil {
 				return err
 			}
-			return printResultf(c, s, "%s\nsaved from %s (member %s) and verified in %.1f s: revision %d, %d keys, %s\n",
-				s.Path, s.Host, s.Member, float64(s.Took)/1000, s.Revision, s.Keys, view.Bytes(s.Size))
+			return printResultf(c, view.SavedSnapshot{Saved: s, Bundle: bundlePath}, "%s\nsaved from %s (member %s) and verified in %.1f s: revision %d, %d keys, %s\n",
+				cmp.Or(bundlePath, s.Path), s.Host, s.Member, float64(s.Took)/1000, s.Revision, s.Keys, view.Bytes(s.Size))
 		}),
 	}
 	c.Flags().StringVar(&from, "from", "", "host of the voter to copy (default: this host)")
 	c.Flags().StringVar(&dir, "dir", "", "directory for the snapshot (default: snapshots under data)")
+	c.Flags().StringVar(&bundlePath, "bundle", "", "also write an encrypted backup of the whole fleet to this file")
 	_ = c.RegisterFlagCompletionFunc("from", func(c *cobra.Command, _ []string, s string) ([]string, cobra.ShellCompDirective) {
 		return completeHosts(c, nil, s)
 	})
@@ -193,9 +207,12 @@ func newSnapshotVerifyCmd() *cobra.Command {
 	var drill bool
 	c := &cobra.Command{
 		Use:   "verify FILE",
-		Short: "Check that a snapshot is intact",
+		Short: "Check that a snapshot or a bundle is intact",
 		Long: `Reads the whole snapshot and checks its SHA-256, every page and key, and the
 revision in its name. FILE is a path, or a name from suffrage snapshot list.
+
+A bundle is first decrypted into TMPDIR, with a key that is not stored. On a host of
+its fleet that ends the reminder in status.
 
 --drill also restores it to a temporary directory (TMPDIR), starts an etcd there
 that only you can reach, and compares keys, revision and hash. Then it removes
@@ -208,7 +225,11 @@ arguments.`,
   suffrage snapshot verify --drill FILE -o json`,
 		Args: exactArgs("FILE"),
 		RunE: func(c *cobra.Command, args []string) error {
-			v, err := verifySnapshot(c, resolveSnapshot(c, args[0]), drill)
+			path, verify := resolveSnapshot(c, args[0]), verifySnapshot
+			if isBundle(path) {
+				verify = verifyBundle
+			}
+			v, err := verify(c, path, drill)
 			if errors.Is(err, fs.ErrNotExist) {
 				return fmt.Errorf("%w; suffrage snapshot list shows the snapshots on this host", err)
 			}
@@ -226,6 +247,7 @@ arguments.`,
 		},
 	}
 	c.Flags().BoolVar(&drill, "drill", false, "also start a temporary etcd from it")
+	keyFlag(c)
 	return c
 }
 
@@ -294,122 +316,4 @@ func newSnapshotScratchCmd() *cobra.Command {
 			return snapshots.Scratch(c.Context(), c.InOrStdin(), c.OutOrStdout())
 		},
 	}
-}
-
-type restoreFlags struct {
-	to, name, peerURL, token string
-	cluster                  map[string]string
-	bump                     int64
-}
-
-func newSnapshotRestoreCmd() *cobra.Command {
-	var r restoreFlags
-	c := &cobra.Command{
-		Use:   "restore FILE --to DIR",
-		Short: "Create a new etcd data directory from a snapshot",
-		Long: `After a lost quorum, use suffrage cluster reset instead: it also checks that the
-old cluster is dead. This command only creates a data directory, for example for
-an etcd that Suffrage does not run. It starts nothing.
-
-The new member is alone in a new cluster. Its name and peer URL come from this
-host's settings. To restore several members at once, run the command on each with
-the same FILE, --initial-cluster, --bump-revision and --token.
-
-First stop every member of the old cluster and move its datastore aside, or there
-will be two clusters. Run the command as the user that runs etcd.
-
-The revision is raised, so that API servers and other clients with a cache read
-everything again.
-
-Exit codes: 0 restored; 1 not restored, with the reason, and DIR does not exist; 2
-wrong arguments or settings, or the host is not in the roster.`,
-		Example: `  suffrage snapshot restore FILE --to /var/lib/suffrage/etcd
-  suffrage snapshot restore FILE --to /var/lib/suffrage/etcd --name h1 \
-      --initial-cluster h1=https://10.0.0.1:2380,h2=https://10.0.0.2:2380`,
-		Args: exactArgs("FILE"),
-		RunE: func(c *cobra.Command, args []string) error {
-			o, err := r.options(c)
-			if err != nil {
-				return config.Invalid(err)
-			}
-			defer noteSlow(c, "Restoring the snapshot")()
-			out, err := snapshots.Restore(c.Context(), resolveSnapshot(c, args[0]), o)
-			switch {
-			case errors.Is(err, fs.ErrNotExist):
-				return fmt.Errorf("%w; suffrage snapshot list shows the snapshots on this host", err)
-			case err != nil:
-				return err
-			}
-			return printResult(c, out, func(w io.Writer) { view.PrintRestored(w, out) })
-		},
-	}
-	p := c.Flags()
-	p.StringVar(&r.to, "to", "", "new data directory; it must not exist")
-	p.StringVar(&r.name, "name", "", "name of the member's host (default: this host)")
-	p.StringVar(&r.peerURL, "peer-url", "", "peer URL of the member (default: member.advertise_peer)")
-	p.StringToStringVar(&r.cluster, "initial-cluster", nil, "all members of the new cluster, NAME=PEER-URL,… (default: only this one)")
-	p.Int64Var(&r.bump, "bump-revision", snapshots.DefaultBump, "how much to raise the revision; must exceed the changes since the snapshot")
-	p.StringVar(&r.token, "token", "", "text that makes the IDs differ from another restore of the same file; equal for all members")
-	return c
-}
-
-// options fills in from the settings what was not given, and checks the names.
-func (r restoreFlags) options(c *cobra.Command) (snapshots.RestoreOptions, error) {
-	o := snapshots.RestoreOptions{Name: r.name, Cluster: map[string]string{}, Token: r.token, Bump: r.bump}
-	if r.to == "" {
-		return o, errors.New("add --to DIR for the new datastore; DIR must not exist")
-	}
-	if r.bump < 1 {
-		return o, fmt.Errorf("--bump-revision %d: it must be at least 1, or clients with a cache keep old data", r.bump)
-	}
-	var err error
-	if o.Dir, err = filepath.Abs(r.to); err != nil {
-		return o, err
-	}
-	maps.Copy(o.Cluster, r.cluster)
-	given := r.name != "" && (r.peerURL != "" || r.cluster[r.name] != "")
-	s, err := settings.Load(configPath(c))
-	switch {
-	case given && errors.Is(err, fs.ErrNotExist):
-		// A machine that has no settings yet, in the middle of a disaster.
-		fmt.Fprintf(c.ErrOrStderr(), "note: there is no %s, so the names are not checked against a roster\n", configPath(c))
-	case err != nil:
-		return o, err
-	default:
-		if err := r.fromSettings(&o, s); err != nil {
-			return o, err
-		}
-	}
-	if was := o.Cluster[o.Name]; r.peerURL != "" && was != "" && was != r.peerURL {
-		return o, fmt.Errorf("--initial-cluster gives %s the peer URL %s, --peer-url says %s", o.Name, was, r.peerURL)
-	}
-	if r.peerURL != "" {
-		o.Cluster[o.Name] = r.peerURL
-	}
-	return o, nil
-}
-
-func (r restoreFlags) fromSettings(o *snapshots.RestoreOptions, s settings.Settings) error {
-	roster, err := s.HostList().Load()
-	if err != nil {
-		return err
-	}
-	o.Name = cmp.Or(o.Name, s.Host)
-	for _, name := range append([]string{o.Name}, slices.Sorted(maps.Keys(o.Cluster))...) {
-		if err := s.CheckHost(roster, name); err != nil {
-			return err
-		}
-	}
-	if r.peerURL != "" || o.Cluster[o.Name] != "" {
-		return nil
-	}
-	if o.Name != s.Host {
-		return fmt.Errorf("%s is another host: add --peer-url https://ADDRESS:2380", o.Name)
-	}
-	m, err := s.MemberConfig()
-	if err != nil {
-		return err
-	}
-	o.Cluster[o.Name] = m.AdvertisePeer
-	return nil
 }

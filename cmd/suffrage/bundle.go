@@ -1,0 +1,155 @@
+package main
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/term"
+
+	"suffrage/internal/bundle"
+	"suffrage/internal/config"
+	"suffrage/internal/settings"
+	"suffrage/internal/setup"
+	"suffrage/internal/view"
+)
+
+func newSnapshotKeyCmd() *cobra.Command {
+	var fresh bool
+	var add, remove []string
+	c := &cobra.Command{
+		Use:   "key",
+		Short: "Show or set the public keys for backup bundles",
+		Long: `Bundles are encrypted with age, for the public keys on the host that saves them.
+Without a flag this lists them. They never enter etcd, so add them on each host
+that saves bundles.
+
+--new makes a key pair, keeps the public key and prints the private one, once.
+Store that outside the fleet: without it no bundle can be restored. To keep it
+off the hosts altogether, run age-keygen elsewhere and use --add.
+
+Exit codes: 0 done; 1 not done, with the reason; 2 wrong arguments or settings,
+or not root.`,
+		Example: "  sudo suffrage snapshot key --new\n  ssh h1 sudo suffrage snapshot key --new > backup.key\n  sudo suffrage snapshot key --add age1…",
+		Args:    cobra.NoArgs,
+		RunE: func(c *cobra.Command, _ []string) error {
+			if (fresh || len(add)+len(remove) > 0) && os.Geteuid() != 0 {
+				return config.Invalid(errors.New("only root chooses who can read backups: put sudo before the command"))
+			}
+			s, err := settings.Load(configPath(c))
+			if err != nil {
+				return err
+			}
+			var keys view.BundleKeys
+			public := ""
+			if fresh {
+				if keys.Private, public, err = bundle.NewKey(); err != nil {
+					return err
+				}
+				add = append(add, public)
+			}
+			all, err := setup.ChangeRecipients(s, add, remove)
+			if err != nil {
+				return err
+			}
+			keys.Public = append([]string{}, all...) // never null
+			return printResult(c, keys, func(w io.Writer) {
+				switch {
+				case fresh:
+					fmt.Fprintf(w, "# public key: %s\n%s\n", public, keys.Private)
+					fmt.Fprintf(c.ErrOrStderr(), "Store this private key outside the fleet. %s keeps only the public one.\nNext: sudo suffrage snapshot save --bundle FILE\n", s.Host)
+				case len(all) == 0:
+					fmt.Fprintf(w, "%s has no key. To make one: sudo suffrage snapshot key --new\n", s.Host)
+				default:
+					fmt.Fprintln(w, strings.Join(all, "\n"))
+				}
+			})
+		},
+	}
+	c.Flags().BoolVar(&fresh, "new", false, "make a key pair, and print the private key")
+	c.Flags().StringSliceVar(&add, "add", nil, "public key to add")
+	c.Flags().StringSliceVar(&remove, "remove", nil, "public key to remove")
+	return c
+}
+
+func keyFlag(c *cobra.Command) {
+	c.Flags().String("key", "", "file with the bundle's private key, or - for stdin (default: ask)")
+}
+
+// privateKey reads the key of a bundle from --key, or from the terminal without showing it.
+func privateKey(c *cobra.Command) (bundle.Key, error) {
+	in := c.InOrStdin()
+	switch path := c.Flag("key").Value.String(); {
+	case path != "" && path != "-":
+		f, err := os.Open(path)
+		if err != nil {
+			return bundle.Key{}, config.Invalid(fmt.Errorf("--key: cannot open that file: %w", errors.Unwrap(err))) // the path may be the key itself
+		}
+		defer f.Close()
+		in = f
+	case atTerminal(c):
+		fd := int(in.(*os.File).Fd())
+		if state, err := term.GetState(fd); err == nil {
+			defer term.Restore(fd, state) // also after Ctrl-C
+		}
+		fmt.Fprint(c.ErrOrStderr(), "Paste the private key (AGE-SECRET-KEY-…): ")
+		in = bytes.NewBufferString(readUntilCancelled(c, func() string {
+			typed, _ := term.ReadPassword(fd)
+			return string(typed)
+		}))
+		fmt.Fprintln(c.ErrOrStderr())
+	case path == "":
+		return bundle.Key{}, config.Invalid(errors.New("a bundle needs its private key, and there is no terminal: add --key FILE"))
+	}
+	key, err := bundle.ReadKey(in)
+	if err != nil {
+		return key, config.Invalid(err)
+	}
+	return key, nil
+}
+
+func isBundle(path string) bool {
+	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
+		return false
+	}
+	f, err := os.Open(path)
+	if err != nil {
+		return false
+	}
+	defer f.Close()
+	return bundle.Is(f)
+}
+
+// verifyBundle decrypts a bundle into a temporary directory, and verifies its snapshot.
+func verifyBundle(c *cobra.Command, path string, drill bool) (view.Verified, error) {
+	fail := func(err error) (view.Verified, error) { return view.Verified{Path: path, Problem: err.Error()}, err }
+	key, err := privateKey(c)
+	if err != nil {
+		return fail(err)
+	}
+	dir, err := os.MkdirTemp("", "suffrage-bundle-")
+	if err != nil {
+		return fail(err)
+	}
+	defer os.RemoveAll(dir)
+	snapshot, stop := filepath.Join(dir, "snapshot.db"), noteSlow(c, "Decrypting the bundle")
+	content, err := setup.Unpack(c.Context(), path, snapshot, func() (bundle.Key, error) { return key, nil })
+	stop()
+	if err != nil {
+		return fail(err)
+	}
+	v, err := verifySnapshot(c, snapshot, drill)
+	if v.Path = path; err != nil || content == nil {
+		return v, err
+	}
+	v.Bundle = view.NewBundleContent(*content)
+	if err := setup.NoteDecrypted(c.Context(), configPath(c), content.Manifest); err != nil {
+		progressOf(c).Printf("note: status will still remind you: %v", err)
+	}
+	return v, nil
+}
