@@ -15,7 +15,7 @@ const holdTimeout = time.Hour
 // refusals with a fixed end (a cooldown, a quarantine), those that the owner caused, and those of
 // an operation, which ends by itself.
 var lasting = map[Code]string{
-	MembershipUnknown:   "bring the voters back; if most are gone for good: suffrage cluster reset (docs/recovery.md, with K3s docs/k3s-recovery.md)",
+	MembershipUnknown:   "bring the voters back; if most are gone for good: sudo suffrage cluster reset (docs/recovery.md)",
 	SamplesMissing:      "suffrage explain HOST; then on HOST: journalctl -u suffrage-agent",
 	NoCandidate:         "repair HOST, or allow another host: suffrage host eligible NAME",
 	HostNotReady:        "kubectl describe node HOST",

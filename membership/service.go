@@ -240,15 +240,15 @@ func (in Inputs) bringBack(s *Service) string {
 	if len(s.expired) > 0 {
 		return in.renew(slices.Sorted(slices.Values(s.expired))...)
 	}
-	unit, page := "suffrage-member", "recovery.md"
+	unit := "suffrage-member"
 	if in.Policy.Distro().Embedded {
-		unit, page = "k3s", "k3s-recovery.md"
+		unit = "k3s"
 	}
 	where := names(each(s.Silent, func(x Silence) string { return x.Voter }))
 	if len(s.Silent) == 0 {
 		where = "each host that votes"
 	}
-	gone := "a majority is gone for good: docs/" + page
+	gone := "a majority is gone for good, run on a surviving voter: sudo suffrage cluster reset (docs/recovery.md)"
 	if s.State == ServiceEdge {
 		gone = "it is gone for good: suffrage remove-dead " + s.Silent[0].Voter
 	}
