@@ -6,8 +6,8 @@
 //
 // What it does is taken from K3s's source around v1.33 (pkg/etcd,
 // pkg/configfilearg, pkg/executor/embed) and kept line by line by the tests of
-// the package above. What it has not: SQLite and external datastores, snapshots
-// and cluster-reset, kubelet, controller manager, scheduler and networks,
+// the package above. What it has not: SQLite and external datastores, snapshots,
+// a reset without one, kubelet, controller manager, scheduler and networks,
 // certificates of users (the administrator has a token). What servers
 // say to each other while one joins is its own, but for /cacerts and /db/info.
 package main
@@ -48,6 +48,9 @@ func run(log *slog.Logger) error {
 	}
 	if o.Agent {
 		return runAgent(ctx, o, log)
+	}
+	if o.Reset {
+		return reset(o)
 	}
 	s, err := newServer(ctx, o, log)
 	if err != nil {

@@ -27,6 +27,8 @@ type Options struct {
 	ExposeMetrics    bool
 	ETCDArgs         []string
 	Kubeconfig       string
+	Reset            bool
+	RestorePath      string
 
 	// Unknown are keys of the configuration files that are no flags.
 	Unknown []string
@@ -103,6 +105,8 @@ func (o *Options) flags(env func(string) string) *pflag.FlagSet {
 	f.BoolVar(&o.ExposeMetrics, "etcd-expose-metrics", false, "etcd's metrics also on the node's address")
 	f.StringArrayVar(&o.ETCDArgs, "etcd-arg", nil, "key=value for etcd")
 	f.StringVarP(&o.Kubeconfig, "write-kubeconfig", "o", "", "where the administrator's kubeconfig is written too")
+	f.BoolVar(&o.Reset, "cluster-reset", false, "restore a snapshot, and end")
+	f.StringVar(&o.RestorePath, "cluster-reset-restore-path", "", "the snapshot")
 	// There is neither here.
 	f.Bool("disable-controller-manager", false, "")
 	f.Bool("disable-scheduler", false, "")

@@ -1,0 +1,269 @@
+package systemd
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"suffrage/membership/etcd"
+	"suffrage/mesh-tests/k3s"
+)
+
+var joinLines = regexp.MustCompile(`sudo suffrage join \S+ \S+`)
+
+// enter types a line that has to succeed, and returns all that it printed.
+func (m *machine) enter(line string) string {
+	m.t.Helper()
+	out, err := m.typing("/", "exec 2>&1; "+line)
+	m.t.Log(out)
+	m.must(err)
+	return out
+}
+
+// refuses types a line that has to fail for a reason.
+func (m *machine) refuses(line, reason string) {
+	m.t.Helper()
+	if out := m.refused(line); !strings.Contains(out, reason) {
+		m.t.Fatalf("%s does not say %q: %s", m.name, reason, out)
+	}
+}
+
+// killedAtEachStep types a restore again and again, and kills it whenever it begins one more step.
+func (m *machine) killedAtEachStep(line string) {
+	m.t.Helper()
+	const script = `exec 3< <(exec LINE 2>&1); pid=$!
+		while read -r said <&3; do echo "$said"; case $said in STEP/*) kill -KILL $pid; cat <&3 >/dev/null; exit 0;; esac; done; exit 1`
+	for step, last := 1, false; !last; step++ {
+		out, err := m.try("bash", "-c", strings.NewReplacer("LINE", strings.TrimPrefix(line, "sudo "), "STEP", fmt.Sprint(step)).Replace(script))
+		if err != nil {
+			m.t.Fatalf("%s did not reach step %d: %s", m.name, step, out)
+		}
+		last = strings.Contains(out, fmt.Sprintf("%d/%d ", step, step))
+	}
+}
+
+// etcdClient connects to the host's etcd with the certificates that it has now.
+func (m *machine) etcdClient(files ...string) *clientv3.Client {
+	m.t.Helper()
+	dir, c := m.t.TempDir(), etcd.DefaultConfig()
+	for i, to := range []*string{&c.CA, &c.Cert, &c.Key} {
+		*to = filepath.Join(dir, filepath.Base(files[i]))
+		m.must(os.WriteFile(*to, []byte(m.run("cat", files[i])), 0o600))
+	}
+	c.Endpoints = []string{"https://" + m.address + ":2379"}
+	client, err := c.Client()
+	m.must(err)
+	m.t.Cleanup(func() { client.Close() })
+	return client
+}
+
+var (
+	ownTLS = []string{"/etc/suffrage/ca.crt", "/etc/suffrage/host.crt", "/etc/suffrage/host.key"}
+	k3sTLS = []string{"/var/lib/rancher/k3s/server/tls/etcd/server-ca.crt", "/var/lib/rancher/k3s/server/tls/etcd/client.crt", "/var/lib/rancher/k3s/server/tls/etcd/client.key"}
+)
+
+// numberedWrites writes the keys 1, 2, … until stop, and counts those that etcd acknowledged.
+func numberedWrites(t *testing.T, client *clientv3.Client) (acknowledged *atomic.Int64, stop func()) {
+	t.Helper()
+	acknowledged = new(atomic.Int64)
+	ctx, cancel := context.WithCancel(t.Context())
+	var writer sync.WaitGroup
+	writer.Go(func() {
+		for ; ctx.Err() == nil; pause() {
+			if _, err := client.Put(ctx, fmt.Sprintf("/numbered/%09d", acknowledged.Load()+1), "x"); err == nil {
+				acknowledged.Add(1)
+			}
+		}
+	})
+	stop = func() { cancel(); writer.Wait() }
+	t.Cleanup(stop)
+	eventually(t, "clients write", func() bool { return acknowledged.Load() > 10 })
+	return acknowledged, stop
+}
+
+// hasWrites checks that the keys 1 to n are there, and returns the cluster's ID.
+func hasWrites(t *testing.T, client *clientv3.Client, n int64) uint64 {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), lasting)
+	defer cancel()
+	got, err := client.Get(ctx, "/numbered/", clientv3.WithRange(fmt.Sprintf("/numbered/%09d", n+1)), clientv3.WithCountOnly())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got.Count != n {
+		t.Errorf("%d of %d acknowledged writes are there", got.Count, n)
+	}
+	return got.Header.ClusterId
+}
+
+// switchOff takes the power away.
+func (m *machine) switchOff() {
+	m.t.Helper()
+	groups := cgroups()
+	group := filepath.Join(groups[len(groups)-1], name(m.name))
+	killCgroup(group)
+	eventually(m.t, m.name+" is off", m.down)
+	removeCgroup(group)
+}
+
+func (m *machine) waitHealthy(voters int) (status string) {
+	m.t.Helper()
+	defer func() { m.t.Log(status) }()
+	eventually(m.t, "the fleet of "+m.name+" is healthy", func() bool {
+		status, _ = m.try("suffrage", "status")
+		answer := map[int]string{1: "the only voter answers", 2: "2 of 2 voters answer", 3: "healthy: 3 of 3 voters answer"}[voters]
+		return strings.Contains(status, answer) && strings.Contains(status, "controller on") && !strings.Contains(status, "cluster-replaced")
+	})
+	return status
+}
+
+// saveBundle follows the hints from status to a decrypted bundle, and brings it and its key to another host.
+func (m *machine) saveBundle(to *machine) {
+	m.t.Helper()
+	const save = "sudo suffrage snapshot save --bundle /root/fleet.age"
+	m.enter(hint(m.t, m.refused(save), `sudo suffrage snapshot key --new`) + " > /root/backup.key")
+	m.enter(save)
+	m.enter("sudo suffrage snapshot verify /root/fleet.age --key - < /root/backup.key")
+	for _, file := range []string{"fleet.age", "backup.key"} {
+		to.receive(m.inside("/root/"+file), file)
+	}
+}
+
+const restoreLine = "sudo suffrage init --from /root/fleet.age --key /root/backup.key"
+
+func threeVoters(f *fleet) {
+	lines := joinLines.FindAllString(f.hosts["h1"].enter("sudo suffrage init --voters 3"), -1)
+	f.hosts["h2"].enter(lines[0])
+	f.hosts["h3"].enter(lines[1])
+}
+
+// TestAllHostsLost restores a bundle on fresh machines with other addresses, and wakes an old host.
+func TestAllHostsLost(t *testing.T) {
+	f := unset(t, "h1", "h2", "h3", "h4", "h5", "h6")
+	h1, h3, h4 := f.hosts["h1"], f.hosts["h3"], f.hosts["h4"]
+	threeVoters(f)
+	old := h1.etcdClient(ownTLS...)
+	acknowledged, stop := numberedWrites(t, old)
+	before := acknowledged.Load()
+	oldID := hasWrites(t, old, before)
+	h1.saveBundle(h4)
+
+	files := h4.left()
+	h4.refuses(restoreLine, "etcd answers on h1, h2, h3")
+	for _, name := range []string{"h1", "h2", "h3"} {
+		f.hosts[name].switchOff()
+	}
+	stop()
+	h4.run("sh", "-c", "cd /root && head -c -9 fleet.age > cut.age && echo AGE-SECRET-KEY-1GFPYYSJZGFPYYSJZGFPYYSJZGFPYYSJZGFPYYSJZGFPYYSJZGFPQ4EGAEX > other.key")
+	h4.refuses(strings.Replace(restoreLine, "fleet.age", "cut.age", 1), "damaged or incomplete")
+	h4.refuses(strings.Replace(restoreLine, "backup.key", "other.key", 1), "the key does not fit")
+	h4.refuses(restoreLine+" --confirm yes", "etcd is dead on h1,h2,h3")
+	if now := h4.left(); len(now) != len(files) {
+		t.Errorf("refusals changed h4 from\n%s\nto\n%s", files, now)
+	}
+
+	h4.killedAtEachStep(h4.confirmed(restoreLine))
+	lines := joinLines.FindAllString(h4.enter(hint(t, h4.refused("sudo suffrage init"), `sudo suffrage init --from \S+`)), -1)
+	if len(lines) != 2 {
+		t.Fatalf("lines for two more voters: %q", lines)
+	}
+	f.hosts["h5"].enter(lines[0])
+	f.hosts["h6"].enter(lines[1])
+	h4.waitHealthy(3)
+	restored := f.hosts["h6"].etcdClient(ownTLS...)
+	if hasWrites(t, restored, before) == oldID {
+		t.Error("the new cluster has the old ID")
+	}
+	h4.refuses(restoreLine, "nothing is lost")
+
+	h3.power()
+	h3.refuses("sudo suffrage status --exit-code", "QUORUM LOST")
+	stale := h3.etcdClient(ownTLS...)
+	stale.SetEndpoints("https://" + h4.address + ":2379")
+	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+	defer cancel()
+	if _, err := stale.Put(ctx, "/stale", ""); err == nil {
+		t.Error("the old h3 wrote to the new cluster")
+	}
+	if status := h4.waitHealthy(3); strings.Contains(status, "h3") {
+		t.Errorf("the new fleet knows h3: %s", status)
+	}
+}
+
+// TestOneSurvivor loses two of three voters, one of them with the CA. A new machine and a repaired one
+// take their places.
+func TestOneSurvivor(t *testing.T) {
+	f := unset(t, "h1", "h2", "h3", "h4")
+	h2, h3 := f.hosts["h2"], f.hosts["h3"]
+	threeVoters(f)
+	acknowledged, stop := numberedWrites(t, h3.etcdClient(ownTLS...))
+	h3.refuses("sudo suffrage cluster reset", "nothing is lost")
+	f.hosts["h1"].switchOff()
+	h2.switchOff()
+	reset := hint(t, strings.Join(strings.Fields(h3.refused("sudo suffrage status --exit-code")), " "), `sudo suffrage cluster reset`)
+	stop()
+
+	reset = h3.confirmed(reset)
+	h3.killedAtEachStep(reset)
+	lines := joinLines.FindAllString(h3.enter(reset), -1)
+	if len(lines) != 2 {
+		t.Fatalf("lines for two more voters: %q", lines)
+	}
+	f.hosts["h4"].enter(lines[0])
+	h2.power()
+	h2.enter(h2.confirmed(lines[1] + " --aside"))
+	h3.waitHealthy(3)
+	hasWrites(t, h2.etcdClient(ownTLS...), acknowledged.Load()) // h3 acknowledged them, so it had them all
+	h2.run("sh", "-c", "test -s /var/lib/suffrage/etcd.removed-*/member/snap/db")
+}
+
+// TestK3sRestore loses the only server and restores its bundle on a fresh one. Then a second server joins
+// and is lost, which ends the quorum. K3S_BIN names a K3s to use instead of the stand-in.
+func TestK3sRestore(t *testing.T) {
+	h1 := bootK3s(t, "h1").hosts["h1"]
+	h1.enter("sudo suffrage init")
+	acknowledged, stop := numberedWrites(t, h1.etcdClient(k3sTLS...))
+	before := acknowledged.Load()
+
+	// K3s is installed, has no token, and has never run.
+	h2 := boot(t, "h2", mesh+"12", h1.binds...)
+	h2.run("bash", "-c", words+"cd "+source+"\n"+strings.Join(byHand, "\n"))
+	h1.saveBundle(h2)
+	h2.refuses(restoreLine, "install K3s")
+	h2.put("/usr/local/bin/k3s", h1.run("cat", "/usr/local/bin/k3s"))
+	h2.put("/etc/systemd/system/k3s.service", h1.run("cat", "/etc/systemd/system/k3s.service"))
+	h2.put("/etc/rancher/k3s/config.yaml", strings.ReplaceAll(h1.run("cat", "/etc/rancher/k3s/config.yaml"), h1.address, h2.address))
+	h2.run("sh", "-c", "chmod 0755 /usr/local/bin/k3s && systemctl daemon-reload")
+	h2.refuses(restoreLine, "etcd answers on h1")
+	stop()
+	h1.run("systemctl", "disable", "--now", "k3s")
+
+	restore := h2.confirmed(restoreLine)
+	h2.killedAtEachStep(restore)
+	said := h2.enter(restore)
+	hint(t, said, "KEEP OFF: h1")
+	h2.waitHealthy(1)
+	hasWrites(t, h2.etcdClient(k3sTLS...), before)
+
+	if os.Getenv(k3s.Variable) == "" { // the stand-in made new CAs, which K3s takes from the datastore
+		h1.run("rm", "-r", "/var/lib/rancher/k3s/server/tls")
+	}
+	h1.enter(h1.confirmed(joinLines.FindString(said) + " --aside"))
+	h2.waitHealthy(2)
+
+	acknowledged, stop = numberedWrites(t, h1.etcdClient(k3sTLS...))
+	h2.switchOff()
+	stop()
+	h1.enter(h1.confirmed("sudo suffrage cluster reset"))
+	h1.waitHealthy(1)
+	hasWrites(t, h1.etcdClient(k3sTLS...), max(before, acknowledged.Load()))
+}
