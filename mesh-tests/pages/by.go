@@ -36,7 +36,6 @@ var byPage = map[string]string{
 	"docs/install.md":       Install,
 	"docs/endpoint.md":      Hosts,
 	"docs/recovery.md":      Hosts,
-	"docs/k3s-recovery.md":  Hosts,
 	"docs/observability.md": Hosts,
 	"docs/page.md":          Hosts,
 	"docs/kubernetes.md":    Kubernetes,
@@ -95,10 +94,8 @@ var byCommand = map[string]string{
 	"suffrage observe --endpoints https://10.0.0.1:2379 --cacert ca.crt --cert client.crt --key client.key":                                                                                                          Run,
 	"suffrage observe --endpoints http://127.0.0.1:2379 --for 10s":                                                                                                                                                   Run,
 	"sudo suffrage observe --endpoints https://127.0.0.1:2379 --cacert /etc/kubernetes/pki/etcd/ca.crt --cert /etc/kubernetes/pki/etcd/healthcheck-client.crt --key /etc/kubernetes/pki/etcd/healthcheck-client.key": Run,
-	"k3s server --cluster-reset":                                   noK3s,
-	"k3s server --cluster-reset --cluster-reset-restore-path=FILE": noK3s,
-	"sudo ./suffrage observe --k3s":                                noK3s,
-	"sudo suffrage observe --k3s":                                  noK3s,
+	"sudo ./suffrage observe --k3s": noK3s,
+	"sudo suffrage observe --k3s":   noK3s,
 
 	// The fleet that the tutorial's commands are given to.
 	"./suffrage demo --dir /tmp/fleet --until stopped --slow h3=0s --stall-time 10s --mode dry-run": "newOwnersFleet",
@@ -123,11 +120,14 @@ var byCommand = map[string]string{
 	"etcdctl defrag --endpoints URL":           noEtcdctl,
 
 	// What makes a fleet.
-	"sudo suffrage init --voters 3":   "TestOneLineAHost",
-	"sudo suffrage init":              "TestK3sOneLineAHost",
-	"sudo suffrage host invite":       "TestOneLineAHost",
-	"sudo suffrage leave":             "TestK3sOneLineAHost",
-	"sudo suffrage cluster readdress": "TestNewAddresses",
+	"sudo suffrage init --voters 3":                  "TestOneLineAHost",
+	"sudo suffrage init":                             "TestK3sOneLineAHost",
+	"sudo suffrage host invite":                      "TestOneLineAHost",
+	"sudo suffrage leave":                            "TestK3sOneLineAHost",
+	"sudo suffrage cluster readdress":                "TestNewAddresses",
+	"sudo suffrage snapshot key --new":               "TestAllHostsLost",
+	"sudo suffrage snapshot save --bundle fleet.age": "TestAllHostsLost",
+	"sudo suffrage snapshot verify fleet.age":        "TestAllHostsLost",
 
 	// What changes the host.
 	"sudo suffrage standby prepare":                                   putsInPlace + " TestStandby",

@@ -53,7 +53,6 @@ func TestPages(t *testing.T) {
 	f.runbooks()
 	f.curl()
 	f.recovery()
-	f.k3sRecovery()
 }
 
 // of gives the commands of a page that are typed here.
@@ -288,45 +287,4 @@ func (f *fleet) votes(want ...string) {
 		slices.Sort(voters)
 		return slices.Equal(voters, want)
 	})
-}
-
-// k3sRecovery types what docs/k3s-recovery.md has beside K3s's own two commands: h3 is
-// the server that is chosen.
-func (f *fleet) k3sRecovery() {
-	const db, settings = "/var/lib/rancher/k3s/server/db", "/etc/rancher/k3s/config.yaml.d"
-	f.each(f.voters, func(m *machine) error {
-		m.run("mkdir", "-p", db+"/etcd", settings)
-		m.put(settings+"/99-suffrage.yaml", "server: https://100.64.0.1:6443\n")
-		m.put(settings+"/99-suffrage-grade.yaml", "disable-apiserver: true\n")
-		return nil
-	})
-	id, newest, begun := "", "", false
-	for _, command := range f.of("docs/k3s-recovery.md") {
-		hosts := []string{"h3"}
-		switch {
-		case strings.HasPrefix(command, "systemctl disable"), strings.HasSuffix(command, " suffrage-controller"):
-			hosts = f.voters
-		case strings.HasPrefix(command, "mv "):
-			hosts = []string{"h1", "h2"}
-		case command == "systemctl enable --now k3s" && begun: // the chosen one first
-			hosts = []string{"h1", "h2"}
-		case command == "systemctl enable --now k3s":
-			begun = true
-		}
-		command = strings.NewReplacer("accept ID", "accept "+id, "--drill FILE", "--drill "+newest).Replace(command)
-		said := ""
-		for _, h := range hosts {
-			said = f.typed(h, "/", command)
-		}
-		if strings.HasSuffix(command, " snapshot save") {
-			newest, _, _ = strings.Cut(said, "\n")
-		}
-		if m := regexp.MustCompile(`"cluster_id": "([0-9a-f]+)"`).FindStringSubmatch(said); m != nil {
-			id = m[1]
-		}
-	}
-	f.typed("h3", "/", "test -d "+db+" && test -d "+db+".before-reset && ! ls "+settings+"/99-suffrage* && systemctl -q is-active k3s suffrage-controller")
-	for _, h := range []string{"h1", "h2"} {
-		f.typed(h, "/", "test ! -e "+db+" && test -d "+db+".before-reset && systemctl -q is-active k3s && systemctl -q is-enabled k3s suffrage-controller")
-	}
 }
