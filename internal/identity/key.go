@@ -23,7 +23,7 @@
 //     request asks for beyond that is not signed.
 //
 // Weak points, admitted: the Authority cannot revoke. With its key, a certificate is good until it
-// expires (see docs/install.md for what to do when a key is lost).
+// expires (see docs/authority.md for what to do when a key is lost).
 package identity
 
 import (

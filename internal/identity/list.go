@@ -9,13 +9,14 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
+	"maps"
 	"net/netip"
 	"slices"
 	"strings"
 )
 
 const (
-	// MaxList bounds a signed list, in bytes. One of MaxHosts hosts has under 256 KiB.
+	// MaxList bounds a signed list, in bytes.
 	MaxList = 512 << 10
 
 	// listHead begins a signed list, and what is signed. A certificate never begins so.
@@ -23,35 +24,84 @@ const (
 )
 
 // List is the list of hosts that the fleet's authority signed. Of two lists the one with the higher
-// number counts.
+// number counts. Its JSON fields are added, never renamed: hosts of other versions read them.
 type List struct {
-	Number uint64
-	Hosts  []RosterHost
+	Number uint64       `json:"number"`
+	Hosts  []RosterHost `json:"hosts"`
 	// Authority is where the process listens that signs lists and admits hosts.
-	Authority netip.AddrPort
+	Authority netip.AddrPort `json:"authority,omitzero"`
 	// Voters is how many hosts make the fleet's first cluster, and First who they are so far. The
 	// cluster is made once they are that many. Both are empty in a fleet that was set up by hand.
-	Voters int
-	First  []string
+	Voters int      `json:"voters,omitempty"`
+	First  []string `json:"first,omitempty"`
 	// Removed are the keys of hosts that were taken out. Agents still tell them this list, so that they
 	// learn it and stand down.
-	Removed []Fingerprint
+	Removed []Fingerprint `json:"removed,omitempty"`
 	// CA is what ca.crt is to be on all hosts, once the authority was replaced or is being replaced. Empty: it
 	// stays as it is.
-	CA string
+	CA string `json:"ca,omitempty"`
+	// Roots are the hosts' root keys, by name. A host that joined with an older version may have none.
+	Roots map[string]Root `json:"roots,omitempty"`
+	// Copies is nil in a fleet of an older version, until its owner has chosen.
+	Copies *Copies `json:"copies,omitempty"`
+	// Retiring are the CAs that must be replaced. An entry goes when no host and no etcd trusts its CA.
+	Retiring []Retiring `json:"retiring,omitempty"`
 
 	text []byte // as it was signed
 }
 
-// listBody is a list's JSON. Fields are added, never renamed: hosts of other versions read it.
-type listBody struct {
-	Number    uint64         `json:"number"`
-	Hosts     []RosterHost   `json:"hosts"`
-	Authority netip.AddrPort `json:"authority,omitzero"`
-	Voters    int            `json:"voters,omitempty"`
-	First     []string       `json:"first,omitempty"`
-	Removed   []Fingerprint  `json:"removed,omitempty"`
-	CA        string         `json:"ca,omitempty"`
+// Copies are the encrypted copies of the CA.
+type Copies struct {
+	// Want is how many hosts besides the CA's should have one.
+	Want int `json:"want"`
+	// Chosen is true if the owner named the hosts. The CA then adds none.
+	Chosen bool `json:"chosen,omitempty"`
+	// Sealed has the copy for each host's root key. The CA's own host has one too.
+	Sealed map[string][]byte `json:"sealed,omitempty"`
+	// Digest changes when the content of the copies does.
+	Digest string `json:"digest,omitempty"`
+}
+
+// Retiring is a CA that must be replaced.
+type Retiring struct {
+	CA Fingerprint `json:"ca"`
+	// Host is a removed host that has a certificate, a token or a copy of that CA. It is empty if the
+	// owner asked for the replacement.
+	Host string `json:"host,omitempty"`
+}
+
+// Signer is the host on which the CA runs.
+func (l *List) Signer() RosterHost {
+	h, _ := l.Roster().ByAddress(l.Authority.Addr())
+	return h
+}
+
+// Holders are the other hosts that can take the CA over, sorted.
+func (l *List) Holders() []string {
+	if l.Copies == nil {
+		return nil
+	}
+	signer := l.Signer().Name
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(l.Copies.Sealed)), func(name string) bool { return name == signer })
+}
+
+// Exposed are the removed hosts that keep some power until the CA is replaced, sorted.
+func (l *List) Exposed() (hosts []string) {
+	for _, r := range l.Retiring {
+		if r.Host != "" {
+			hosts = append(hosts, r.Host)
+		}
+	}
+	slices.Sort(hosts)
+	return slices.Compact(hosts)
+}
+
+// Retires reports whether a list says that a CA is being replaced. It checks no signature, because the
+// old CA may not know the new one. So the answer may only keep a CA from signing.
+func Retires(text []byte, ca Fingerprint) bool {
+	_, body, _ := bytes.Cut(text, []byte("\n"))
+	var l List
+	return json.Unmarshal(body, &l) == nil && slices.ContainsFunc(l.Retiring, func(r Retiring) bool { return r.CA == ca })
 }
 
 // ErrList is why a text is no list of this fleet.
@@ -70,12 +120,15 @@ func (a *Authority) SignList(l List) (*List, error) {
 		return nil, fmt.Errorf("identity: sign the list of hosts: %w", err)
 	}
 	l.Hosts = roster.Hosts()
-	body, err := json.Marshal(listBody{l.Number, l.Hosts, l.Authority, l.Voters, l.First, l.Removed, l.CA})
+	body, err := json.Marshal(l)
 	if err != nil {
 		return nil, fmt.Errorf("identity: sign the list of hosts: %w", err)
 	}
 	signature := ed25519.Sign(a.key.private, append([]byte(listHead), body...))
 	l.text = slices.Concat([]byte(listHead), []byte(base64.StdEncoding.EncodeToString(signature)), []byte("\n"), body, []byte("\n"))
+	if len(l.text) > MaxList {
+		return nil, fmt.Errorf("identity: sign the list of hosts: it is larger than %d KiB, so no host would take it", MaxList>>10)
+	}
 	return &l, nil
 }
 
@@ -101,7 +154,7 @@ func ParseList(text []byte, authorities []ed25519.PublicKey) (*List, error) {
 	if !slices.ContainsFunc(authorities, func(k ed25519.PublicKey) bool { return ed25519.Verify(k, signed, signature) }) {
 		return nil, fmt.Errorf("%w: no authority of ca.crt signed it", ErrList)
 	}
-	var b listBody
+	var b List
 	if err := json.Unmarshal(body, &b); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrList, err)
 	}
@@ -112,7 +165,8 @@ func ParseList(text []byte, authorities []ed25519.PublicKey) (*List, error) {
 	if err := checkCA(b.CA); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrList, err)
 	}
-	return &List{b.Number, roster.Hosts(), b.Authority, b.Voters, b.First, b.Removed, b.CA, slices.Clone(text)}, nil
+	b.Hosts, b.text = roster.Hosts(), slices.Clone(text)
+	return &b, nil
 }
 
 // checkCA refuses what would leave a host without an authority.

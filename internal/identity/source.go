@@ -124,7 +124,7 @@ func (s Source) Listed(host string, key *Key) error {
 		return nil // no list, or one that Load complains about
 	}
 	if self, ok := l.Roster().ByName(host); !ok || self.Fingerprint != key.Fingerprint() {
-		return fmt.Errorf("%w: list %d does not have %s with its key: to clean up run 'sudo suffrage leave'; to bring the host back run 'sudo suffrage host invite' on the fleet's first host", ErrRemoved, l.Number, host)
+		return fmt.Errorf("%w: list %d does not have %s with its key: to clean up run 'sudo suffrage leave'; to bring the host back run 'sudo suffrage host invite' on a voter", ErrRemoved, l.Number, host)
 	}
 	return nil
 }
