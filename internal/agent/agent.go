@@ -34,6 +34,8 @@ type Options struct {
 	// Roster is where the agent reads the hosts of the fleet. It uses a changed file within
 	// seconds. If the file is bad, it logs that and keeps the previous roster.
 	Roster identity.Source
+	// RootKey is the path of the public half of this host's root key.
+	RootKey string
 	// Software is the version that its reports name.
 	Software string
 	Log      *slog.Logger
@@ -105,6 +107,8 @@ type Agent struct {
 	member    *member
 	orders    *orders
 	calls     callCounts
+	newList   chan struct{} // a list was taken
+	renewing  sync.Mutex
 	looking   sync.Mutex // held while the server's state is read and reported
 
 	// These belong to the schedule's goroutine.
@@ -144,7 +148,7 @@ func New(o Options) (*Agent, error) {
 		return nil, fmt.Errorf("agent: %w", err)
 	}
 	a := &Agent{
-		o: o, log: o.Log, instance: rand.Text(),
+		o: o, log: o.Log, instance: rand.Text(), newList: make(chan struct{}, 1),
 		store:    newStore(bootClock()),
 		schedule: &schedule{slot: o.Config.Period.Std() / slots},
 		roster:   roster,

@@ -151,6 +151,8 @@ func (a *Agent) renew(ctx context.Context) {
 	if a.o.Renew == nil {
 		return
 	}
+	a.renewing.Lock()
+	defer a.renewing.Unlock()
 	ctx, cancel := context.WithTimeout(ctx, runTimeout*4/5) // the rest is for reading certificates
 	defer cancel()
 	var now *fitness.Renewal

@@ -10,6 +10,7 @@ import (
 	"io/fs"
 	"net/http"
 	"net/url"
+	"os"
 	"strconv"
 	"strings"
 	"time"
@@ -86,11 +87,28 @@ func (a *Agent) serveNewList(w http.ResponseWriter, req *http.Request) {
 	w.WriteHeader(http.StatusNoContent)
 }
 
+// serveRoot answers GET /v1/root with the public half of this host's root key.
+func (a *Agent) serveRoot(w http.ResponseWriter, req *http.Request) {
+	if !a.mayList(w, req) {
+		return
+	}
+	text, err := os.ReadFile(a.o.RootKey)
+	if err != nil {
+		http.Error(w, "it has no root key: run there: sudo suffrage standby prepare", http.StatusConflict)
+		return
+	}
+	_, _ = w.Write(text) // a reader that went away asks again
+}
+
 // takeList keeps a newer list. The next look at the roster uses it.
 func (a *Agent) takeList(text []byte) error {
 	taken, err := a.o.Roster.Accept(text)
 	if taken {
 		a.log.Info("a newer list of hosts is kept")
+		select {
+		case a.newList <- struct{}{}:
+		default:
+		}
 	}
 	return err
 }
@@ -124,12 +142,16 @@ func (a *Agent) spread(ctx context.Context) {
 	for _, h := range a.roster.Load().Hosts() {
 		ask(h)
 	}
-	for n := 0; ; n++ {
+	for n := -1; ; {
 		select {
 		case <-ctx.Done():
 			return
+		case <-a.newList: // it may have another CA
+			a.renew(ctx)
+			continue
 		case <-tick.C:
 		}
+		n++
 		hosts := a.roster.Load().Hosts()
 		ask(hosts[n%len(hosts)])
 	}
@@ -138,17 +160,40 @@ func (a *Agent) spread(ctx context.Context) {
 // List asks a host's agent for a signed list whose number is above after. The text is nil if
 // the agent has none. Agents of older versions have none.
 func (c *Client) List(ctx context.Context, name string, after uint64) (text []byte, err error) {
-	return c.list(ctx, name, http.MethodGet, url.Values{"after": {strconv.FormatUint(after, 10)}}, nil)
+	return c.list(ctx, name, http.MethodGet, "/v1/list", url.Values{"after": {strconv.FormatUint(after, 10)}}, nil)
 }
 
 // SendList sends a signed list to a host's agent. An agent of an older version does not take
 // it, which is no error.
 func (c *Client) SendList(ctx context.Context, name string, text []byte) error {
-	_, err := c.list(ctx, name, http.MethodPost, nil, text)
+	_, err := c.list(ctx, name, http.MethodPost, "/v1/list", nil, text)
 	return err
 }
 
-func (c *Client) list(ctx context.Context, name, method string, q url.Values, body []byte) ([]byte, error) {
+// Root asks a host's agent for the public half of the host's root key. The error fits behind the host's name.
+func (c *Client) Root(ctx context.Context, name string) (identity.Root, error) {
+	text, err := c.list(ctx, name, http.MethodGet, "/v1/root", nil, nil)
+	refused, answered := errors.AsType[*statusError](err)
+	switch {
+	case answered:
+		return identity.Root{}, errors.New(refused.text)
+	case err != nil:
+		return identity.Root{}, errors.New("its agent does not answer")
+	case text == nil:
+		return identity.Root{}, errors.New("its agent is too old: upgrade Suffrage there")
+	}
+	return identity.ParseRoot(bytes.TrimSpace(text))
+}
+
+// HasRemoved reports whether a host's agent knows this client's key as that of a removed host. Any
+// other unknown key fails in the handshake.
+func (c *Client) HasRemoved(ctx context.Context, name string) bool {
+	_, err := c.list(ctx, name, http.MethodGet, "/v1/standing", nil, nil)
+	refused, answered := errors.AsType[*statusError](err)
+	return answered && refused.code == http.StatusForbidden
+}
+
+func (c *Client) list(ctx context.Context, name, method, path string, q url.Values, body []byte) ([]byte, error) {
 	h, ok := c.roster().ByName(name)
 	if !ok {
 		return nil, fmt.Errorf("agent: list of hosts of %s: the roster has no host of that name", name)
@@ -156,7 +201,7 @@ func (c *Client) list(ctx context.Context, name, method string, q url.Values, bo
 	fail := func(err error) error {
 		return fmt.Errorf("agent: list of hosts of %s at %s: %w", h.Name, h.AddrPort(), err)
 	}
-	u := url.URL{Scheme: "https", Host: target(h), Path: "/v1/list", RawQuery: q.Encode()}
+	u := url.URL{Scheme: "https", Host: target(h), Path: path, RawQuery: q.Encode()}
 	req, err := http.NewRequestWithContext(ctx, method, u.String(), bytes.NewReader(body))
 	if err != nil {
 		return nil, fail(err)
