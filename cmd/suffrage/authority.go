@@ -1,11 +1,11 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"os"
 	"path/filepath"
-	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -20,138 +20,6 @@ import (
 	"suffrage/internal/view"
 )
 
-func newHostInviteCmd() *cobra.Command {
-	return &cobra.Command{
-		Use:   "invite",
-		Short: "Print the line to type on a new host",
-		Long: `The line has a code that works for one host and 15 minutes. Run this on the host
-on which 'suffrage init' was typed.`,
-		Example: "  sudo suffrage host invite",
-		Args:    cobra.NoArgs,
-		RunE: func(c *cobra.Command, _ []string) error {
-			var i admission.Invited
-			if err := askAuthority(c, "invite", admission.OwnerRequest{}, &i); err != nil {
-				return err
-			}
-			return printResult(c, i, func(w io.Writer) {
-				fmt.Fprintf(c.ErrOrStderr(), "Type this on the new host within %d minutes:\n", int(admission.InvitationTime.Minutes()))
-				fmt.Fprintln(w, view.JoinCommand(i))
-			})
-		},
-	}
-}
-
-func newHostPendingCmd() *cobra.Command {
-	return &cobra.Command{
-		Use:     "pending",
-		Short:   "Show open invitations, and hosts that ask without one",
-		Example: "  sudo suffrage host pending",
-		Args:    cobra.NoArgs,
-		RunE: func(c *cobra.Command, _ []string) error {
-			var open admission.Open
-			if err := askAuthority(c, "pending", admission.OwnerRequest{}, &open); err != nil {
-				return err
-			}
-			return printResult(c, open, func(w io.Writer) { view.PrintPending(w, open) })
-		},
-	}
-}
-
-func newHostAdmitCmd() *cobra.Command {
-	c := &cobra.Command{
-		Use:   "admit HOST",
-		Short: "Let in a host that asks without a code",
-		Long: `First run 'sudo suffrage join ADDRESS' on HOST. It shows its key and waits. Confirm here
-if this command shows the same key.`,
-		Example: "  sudo suffrage host admit h4",
-		Args:    exactArgs("HOST"),
-		RunE:    func(c *cobra.Command, args []string) error { return admitHost(c, args[0]) },
-	}
-	c.Flags().String("fingerprint", "", "the key that HOST shows, for a script; else you are asked")
-	return c
-}
-
-func admitHost(c *cobra.Command, name string) error {
-	var open admission.Open
-	if err := askAuthority(c, "pending", admission.OwnerRequest{}, &open); err != nil {
-		return err
-	}
-	w := admission.OwnerRequest{Host: name}
-	if given, _ := c.Flags().GetString("fingerprint"); given != "" {
-		f, err := identity.ParseFingerprint(given)
-		if err != nil {
-			return config.Invalid(err)
-		}
-		w.Fingerprint = f
-	} else {
-		i := slices.IndexFunc(open.Asking, func(a admission.Asking) bool { return a.Host.Name == name })
-		if i < 0 {
-			return fmt.Errorf("no host named %s asks to join: run 'sudo suffrage join ADDRESS' there", name)
-		}
-		w.Fingerprint = open.Asking[i].Host.Fingerprint
-		if !atTerminal(c) {
-			return config.Invalid(fmt.Errorf("nobody is at a terminal to compare the key: add --fingerprint %s if %s shows the same", w.Fingerprint, name))
-		}
-		if err := promptYes(c, fmt.Sprintf("%s at %s asks with the key %s\nDoes it show the same key there?", name, open.Asking[i].Host.Address, w.Fingerprint)); err != nil {
-			return err
-		}
-	}
-	var h identity.RosterHost
-	if err := askAuthority(c, "admit", w, &h); err != nil {
-		return err
-	}
-	return printResultf(c, h, "%s may join, and continues by itself within seconds\n", h.Name)
-}
-
-func newHostCancelCmd() *cobra.Command {
-	return &cobra.Command{
-		Use:     "cancel INVITATION",
-		Short:   "Take an invitation back",
-		Long:    "INVITATION is an ID from 'suffrage host pending'. To refuse a host that asks to join,\ngive its name instead. A host that has joined stays in the fleet.",
-		Example: "  sudo suffrage host cancel 4f0c1a",
-		Args:    exactArgs("INVITATION"),
-		RunE: func(c *cobra.Command, args []string) error {
-			var said admission.OwnerRequest
-			if err := askAuthority(c, "cancel", admission.OwnerRequest{Host: args[0]}, &said); err != nil {
-				return err
-			}
-			return printResultf(c, said, "%s is cancelled\n", args[0])
-		},
-	}
-}
-
-func newHostRemoveCmd() *cobra.Command {
-	return &cobra.Command{
-		Use:   "remove HOST",
-		Short: "Take a host out of the fleet",
-		Long: `Takes the host off the signed list and sends the new list to all hosts. They refuse its
-next connection. A host with a vote is refused: move its vote away first.
-
-Its etcd certificate stays valid until it expires, because etcd cannot revoke one. If
-somebody else may have its key, see docs/install.md#if-a-file-leaks.
-
-Run this on the host on which 'suffrage init' was typed. On the removed host, 'sudo
-suffrage leave' restores what was there before.`,
-		Example:           "  sudo suffrage host remove h4",
-		Args:              exactArgs("HOST"),
-		ValidArgsFunction: completeHosts,
-		RunE:              func(c *cobra.Command, args []string) error { return removeHost(c, args[0]) },
-	}
-}
-
-func removeHost(c *cobra.Command, name string) error {
-	said, err := setup.RemoveHost(c.Context(), configPath(c), progressOf(c), name)
-	if err != nil {
-		return err
-	}
-	return printResultf(c, said, "%s is out of the fleet, and no other host accepts its connections\n", name)
-}
-
-// askAuthority sends a request to the CA on this host.
-func askAuthority(c *cobra.Command, name string, w admission.OwnerRequest, into any) error {
-	return setup.CallAuthority(c.Context(), configPath(c), progressOf(c), name, w, into)
-}
-
 func newAuthorityCmd() *cobra.Command {
 	var dir string
 	var validity time.Duration
@@ -159,14 +27,14 @@ func newAuthorityCmd() *cobra.Command {
 		Use:   "authority",
 		Short: "Run the certificate authority (CA), which lets new hosts into the fleet",
 		Long: `The certificate authority (CA) has the fleet's secret key. It runs as
-suffrage-authority.service on the host on which 'suffrage init' was typed.
+suffrage-authority.service on one host, and two others keep a copy.
 
 New hosts connect to port 7404 and prove that they have a valid code. The CA signs
 their certificate and the new list of hosts, and sends the list to all hosts. Hosts
 renew their certificates here when a third to a half of the time is left.
 
-You may stop it and take its folder offline. Hosts that want to join or to renew their
-certificate then wait until it runs again. 'suffrage status' says when that is urgent.
+You may stop it. Hosts that want to join or to renew their certificate then wait
+until it runs again. 'suffrage status' says when that is urgent.
 
 With authority.announce in the settings it announces the fleet on the local network,
 where 'suffrage join' without an address lists it.
@@ -186,7 +54,7 @@ reason; 2 wrong options.`,
 			return daemon.RunAuthority(c.Context(), path, dir, validity, newLog(c))
 		},
 	}
-	c.AddCommand(newAuthorityReplaceCmd())
+	c.AddCommand(newAuthorityCopiesCmd(), newAuthorityTakeCmd(), newAuthorityReplaceCmd(), newAuthorityResetCmd())
 	c.Flags().DurationVar(&validity, "validity", identity.DefaultValidity, "how long the certificates that it signs are valid, 1h to 87600h")
 	c.Flags().StringVar(&dir, "dir", settings.Default().AuthorityDir(), "folder with the key, the signed list and the invitations")
 	return c
@@ -197,7 +65,7 @@ func newAuthorityReplaceCmd() *cobra.Command {
 		Use:   "replace",
 		Short: "Replace the certificate authority (CA), while all hosts stay connected",
 		Long: `Do this if somebody else may have the key of the certificate authority (CA), or the key of
-a host that you have removed. Run it on the host on which 'suffrage init' was typed.
+a host that you have removed. Run it on a voter, or on the CA's host.
 
 It makes a new CA and has all hosts trust both. All hosts renew their
 certificates, and then the old CA is removed. Meanwhile etcd restarts twice on
@@ -250,6 +118,93 @@ func removeHostFirst(c *cobra.Command) error {
 		fmt.Fprintf(c.ErrOrStderr(), "%s is not in the fleet\n", name)
 		return nil
 	}
-	_, err = setup.RemoveHost(c.Context(), configPath(c), progressOf(c), name)
+	_, err = setup.RemoveHost(c.Context(), configPath(c), progressOf(c), name, false)
 	return err
+}
+
+func newAuthorityCopiesCmd() *cobra.Command {
+	c := &cobra.Command{
+		Use:   "copies [HOST...]",
+		Short: "Choose the hosts that keep a copy of the CA",
+		Long: `A host with a copy can take the certificate authority (CA) over. Only root there
+can open the copy. Without HOST the CA chooses two hosts, voters first, and fills
+the place of one that is removed. Run this on the CA's host.
+
+In a fleet from an older version, it also lets root on every voter invite and
+remove hosts. With --none no host keeps a copy, so the CA's folder can go offline.
+
+Exit codes: 0 done; 1 not done, with the reason; 2 wrong arguments or settings.`,
+		Example:           "  sudo suffrage authority copies\n  sudo suffrage authority copies h2 h5",
+		ValidArgsFunction: completeHosts,
+	}
+	none := c.Flags().Bool("none", false, "keep no copies")
+	c.RunE = func(c *cobra.Command, args []string) error {
+		if *none && len(args) > 0 {
+			return config.Invalid(errors.New("give hosts or --none, not both"))
+		}
+		copied, err := setup.ChooseCopies(c.Context(), configPath(c), progressOf(c), args, *none)
+		if err != nil {
+			return err
+		}
+		return printResult(c, copied, func(w io.Writer) { view.PrintCopies(w, copied) })
+	}
+	return c
+}
+
+func newAuthorityTakeCmd() *cobra.Command {
+	return &cobra.Command{
+		Use:   "take",
+		Short: "Move the CA to this host, from its copy",
+		Long: `Run this on a host that has a copy of the certificate authority (CA). It counts
+only after a compare-and-swap in etcd, so etcd needs a quorum. The former CA signs
+no more lists, and its open invitations end. For a host that is gone for good,
+'sudo suffrage host replace HOST' does this too.
+
+Exit codes: 0 the CA runs here; 1 it does not, with the reason; 2 wrong settings.`,
+		Example: "  sudo suffrage authority take",
+		Args:    cobra.NoArgs,
+		RunE: func(c *cobra.Command, _ []string) error {
+			l, err := setup.TakeAuthority(c.Context(), configPath(c), progressOf(c))
+			if err != nil {
+				return err
+			}
+			taken := admission.Copied{Host: l.Signer().Name, Holders: append([]string{}, l.Holders()...)}
+			return printResult(c, taken, func(w io.Writer) { view.PrintCopies(w, taken) })
+		},
+	}
+}
+
+func newAuthorityResetCmd() *cobra.Command {
+	c := &cobra.Command{
+		Use:   "reset [ADDRESS KEY]",
+		Short: "Make a new CA, if the old one and all its copies are lost",
+		Long: `Run this on one voter. After a typed confirmation it makes a new certificate
+authority (CA), and prints the line for each other host. No data are lost.
+
+With Suffrage's etcd it restarts this host's member. If the fleet cannot spare a
+voter, writes pause for some seconds. So do one host after the other.
+
+Exit codes: 0 this host trusts the new CA; 1 refused or interrupted, with the
+reason; 2 wrong arguments or settings, or not confirmed.`,
+		Example: "  sudo suffrage authority reset",
+		Args: func(c *cobra.Command, args []string) error {
+			if len(args) == 0 {
+				return nil
+			}
+			return exactArgs("ADDRESS", "KEY")(c, args)
+		},
+		RunE: withFleet(func(c *cobra.Command, f *fleet.Client, args []string) error {
+			a := &setup.ResetAuthority{}
+			if len(args) > 0 {
+				a.At, a.Key = args[0], args[1]
+			}
+			r, err := perform(c, f, a)
+			if err != nil {
+				return err
+			}
+			return printResult(c, r, r.Print)
+		}),
+	}
+	confirmFlag(c)
+	return onAnyHost(c)
 }

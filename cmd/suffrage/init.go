@@ -190,8 +190,8 @@ This host sends the code only to the fleet that made it. It gets its certificate
 the signed list of hosts, installs the services and starts them. It gets a vote only if
 the fleet still waits for its first voters ('suffrage init --voters 3').
 
-Without a CODE you compare two keys. First this command shows the fleet's key. On the
-fleet's first host, 'sudo suffrage host pending' must show the same. Then it shows this
+Without a CODE you compare two keys. First this command shows the fleet's key. On a
+voter, 'sudo suffrage host pending' must show the same. Then it shows this
 host's key, and waits until you confirm that with 'sudo suffrage host admit' there.
 
 If K3s runs the fleet's etcd, K3s must already run here, as a server or an agent of the
@@ -233,9 +233,9 @@ something failed, with what to do; 2 wrong arguments or settings, or not root.`,
 					return nil
 				}
 				if !atTerminal(c) {
-					return config.Invalid(fmt.Errorf("nothing was sent: nobody is at a terminal to compare the fleet's key: add --fingerprint %s if 'sudo suffrage host pending' shows the same on the fleet's first host", key))
+					return config.Invalid(fmt.Errorf("nothing was sent: nobody is at a terminal to compare the fleet's key: add --fingerprint %s if 'sudo suffrage host pending' shows the same on a voter", key))
 				}
-				return promptYes(c, "Does 'sudo suffrage host pending' show the same key on the fleet's first host?")
+				return promptYes(c, "Does 'sudo suffrage host pending' show the same key on a voter?")
 			}
 			return install(c, o, func(ctx context.Context, o setup.Options) (*view.JoinResult, string, error) {
 				return setup.Join(ctx, o, args[0], args[1:]...)
@@ -258,7 +258,7 @@ func listNearby(c *cobra.Command) error {
 	found, err := nearby.Look(c.Context(), lookFor)
 	stop()
 	if err != nil {
-		return fmt.Errorf("%w: run 'sudo suffrage host invite' on the fleet's first host, then type here the line that it prints", err)
+		return fmt.Errorf("%w: run 'sudo suffrage host invite' on a voter, then type here the line that it prints", err)
 	}
 	fleets := []view.NearbyFleet{}
 	for _, f := range found {
@@ -275,7 +275,7 @@ func listNearby(c *cobra.Command) error {
 	})
 	if err == nil && len(fleets) == 0 {
 		return fmt.Errorf(`no fleet announces itself on the local network
-On the fleet's first host run 'sudo suffrage host invite', then type here the line that it prints.
+On a voter run 'sudo suffrage host invite', then type here the line that it prints.
 Or have it announced: set authority.announce: true in %s there, then run 'sudo systemctl restart suffrage-authority'`, settings.DefaultPath)
 	}
 	return err

@@ -134,6 +134,11 @@ reason; 2 wrong arguments or settings.`,
 		RunE: withStandby(func(c *cobra.Command, h standby.Host) error {
 			defer noteSlow(c, "Installing, and checking what is missing")()
 			did, err := h.Prepare(c.Context(), dry)
+			if err == nil {
+				var more []string
+				more, err = setup.PrepareRootKey(configPath(c), dry)
+				did = append(did, more...)
+			}
 			out := view.StandbyDone{Host: h.Entry.Name, DryRun: dry, Did: did}
 			if err == nil && !dry {
 				out.Lacks = slices.DeleteFunc(h.Check(c.Context()), func(k standby.Check) bool { return k.State == standby.OK })

@@ -47,6 +47,10 @@ another voter; 6 with --exit-code, a quorum answers but writes fail.`,
 			stop()
 		}
 		s := view.NewStatus(f.Settings, l)
+		s.SetAuthority(f.Authority(c.Context(), func(host string) bool {
+			h, _ := l.Inputs.View.HostNamed(host)
+			return h.Reachable
+		}))
 		if err := printResult(c, s, s.Print); err != nil {
 			return err
 		}

@@ -27,6 +27,8 @@ type Newcomer struct {
 	Software, Etcd string
 	// K3s is Request.K3s.
 	K3s string
+	// Root is the public half of this host's root key. Only Join and Ask need it.
+	Root *identity.Root
 
 	founded bool // Request.Founded
 }
@@ -91,6 +93,15 @@ func (n Newcomer) ask(ctx context.Context, route, secret string, accept func(ide
 	if err != nil {
 		return nil, err
 	}
+	var a Answer
+	if err := n.post(ctx, route, body, accept, &a); err != nil {
+		return nil, err
+	}
+	return &a, nil
+}
+
+// post sends one request to the CA. The error is a *Refused if the CA refuses.
+func (n Newcomer) post(ctx context.Context, route string, body []byte, accept func(identity.Fingerprint) bool, into any) error {
 	transport := &http.Transport{Protocols: new(http.Protocols), DisableCompression: true, MaxResponseHeaderBytes: 16 << 10,
 		DialTLSContext: func(ctx context.Context, _, _ string) (net.Conn, error) { return n.dial(ctx, accept) }}
 	transport.Protocols.SetHTTP2(true)
@@ -99,28 +110,31 @@ func (n Newcomer) ask(ctx context.Context, route, secret string, accept func(ide
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, "https://authority"+route, bytes.NewReader(body))
 	if err != nil {
-		return nil, err
+		return err
+	}
+	if n.Root != nil {
+		text, _ := n.Root.MarshalText() // never fails
+		req.Header.Set(rootHeader, string(text))
 	}
 	resp, err := transport.RoundTrip(req)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	defer resp.Body.Close()
 	said, err := readAll(resp.Body, maxAnswer)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	if resp.StatusCode != http.StatusOK {
 		var r Refused
 		if json.Unmarshal(said, &r) != nil || r.Reason == "" {
-			return nil, &Refused{Malformed, fmt.Sprintf("the authority answers %d: install the same version of Suffrage on both hosts", resp.StatusCode)}
+			return &Refused{Malformed, fmt.Sprintf("the authority answers %d: install the same version of Suffrage on both hosts", resp.StatusCode)}
 		}
 		r.Text = text.Clip(r.Text, 500)
-		return nil, &r
+		return &r
 	}
-	var a Answer
-	if err := json.Unmarshal(said, &a); err != nil {
-		return nil, &Refused{Malformed, "the authority's answer cannot be read: install the same version of Suffrage on both hosts"}
+	if err := json.Unmarshal(said, into); err != nil {
+		return &Refused{Malformed, "the authority's answer cannot be read: install the same version of Suffrage on both hosts"}
 	}
-	return &a, nil
+	return nil
 }

@@ -1,8 +1,8 @@
 package admission
 
 import (
-	"cmp"
 	"context"
+	"encoding/hex"
 	"time"
 
 	"suffrage/internal/identity"
@@ -10,41 +10,63 @@ import (
 
 // Kubernetes gives hosts access to the API server of a fleet whose etcd K3s runs.
 type Kubernetes interface {
+	// Refresh renews the CA's own token if that is due, and follows a change of K3s's CA.
+	Refresh(ctx context.Context, validity time.Duration) error
 	// Cluster names the cluster, as Request.K3s does.
 	Cluster() (string, error)
-	// Issue makes a kubeconfig that is good for this long.
-	Issue(ctx context.Context, validity time.Duration) ([]byte, error)
+	// Issue makes a kubeconfig for the host with this TokenID. A standby's may only read.
+	Issue(ctx context.Context, id, host string, validity time.Duration) ([]byte, error)
+	// Revoke invalidates the tokens of one host, and RevokeAll every token that was ever made.
+	Revoke(ctx context.Context, id string) error
+	RevokeAll(ctx context.Context, validity time.Duration) error
 }
 
+// kubernetesTime bounds a few calls of the API server.
+const kubernetesTime = 15 * time.Second
+
+// TokenID names a host's tokens. A reinstalled host of the same name has another one.
+func TokenID(key identity.Fingerprint) string { return hex.EncodeToString(key[:10]) }
+
 // access makes the kubeconfig of a new host, which has to be in the cluster of K3s that the fleet is.
-func (s *Server) access(ctx context.Context, r Request) (string, error) {
+func (s *Server) access(ctx context.Context, r Request, h identity.RosterHost) (string, error) {
 	if s.kubernetes == nil {
 		return "", nil
 	}
 	cluster, err := s.kubernetes.Cluster()
+	if err == nil && r.K3s != cluster { // K3s may have rotated its CA
+		ctx, cancel := context.WithTimeout(ctx, kubernetesTime)
+		defer cancel()
+		if err := s.kubernetes.Refresh(ctx, s.validity); err != nil {
+			return "", s.noToken(err)
+		}
+		cluster, err = s.kubernetes.Cluster()
+	}
 	switch {
 	case err != nil:
 		return "", err
 	case r.K3s == "":
 		return "", &Refused{OtherK3s, "K3s runs this fleet's etcd, and no K3s runs on this host: install K3s here, as an agent or a server of the same cluster, then run the same command again"}
 	case r.K3s != cluster:
-		return "", &Refused{OtherK3s, "K3s on this host belongs to another cluster than the fleet's: compare the address with the line that 'sudo suffrage host invite' printed"}
+		return "", &Refused{OtherK3s, "K3s on this host belongs to another cluster than the fleet's: compare the address with the line that 'sudo suffrage host invite' printed; if K3s's CA was rotated, restart K3s here"}
 	}
-	return s.issue(ctx)
+	return s.issue(ctx, h)
 }
 
-// issue makes a kubeconfig that outlasts the host's certificate, with which it is renewed.
-func (s *Server) issue(ctx context.Context) (string, error) {
+// issue makes a host's kubeconfig.
+func (s *Server) issue(ctx context.Context, h identity.RosterHost) (string, error) {
 	if s.kubernetes == nil {
 		return "", nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, 15*time.Second)
+	ctx, cancel := context.WithTimeout(ctx, kubernetesTime)
 	defer cancel()
-	validity := cmp.Or(s.validity, identity.DefaultValidity)
-	text, err := s.kubernetes.Issue(ctx, validity)
+	text, err := s.kubernetes.Issue(ctx, TokenID(h.Fingerprint), h.Name, s.validity)
 	if err != nil {
-		s.log.Error("a host got no access to K3s's API server", "err", err)
-		return "", &Refused{Failed, "the authority cannot make a token at K3s's API server: run 'sudo suffrage init' on the fleet's first host, then the same command here again"}
+		return "", s.noToken(err)
 	}
 	return string(text), nil
+}
+
+func (s *Server) noToken(err error) error {
+	s.log.Error("a host got no access to K3s's API server", "err", err)
+	return &Refused{Failed, "the authority cannot make a token at K3s's API server: run 'sudo suffrage init' on " + s.List().Signer().Name + ", or 'sudo suffrage authority take' on a server with a copy; then run the same command again"}
 }

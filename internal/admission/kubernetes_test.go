@@ -1,10 +1,12 @@
 package admission
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -13,10 +15,24 @@ import (
 )
 
 // cluster is a Kubernetes by its name, with an API server that is there or not.
-type cluster struct{ err error }
+type cluster struct {
+	err error
+	// rotated is its name after the next Refresh.
+	name, rotated string
+	revoked       []string
+}
 
-func (*cluster) Cluster() (string, error) { return "ours", nil }
-func (c *cluster) Issue(_ context.Context, validity time.Duration) ([]byte, error) {
+func (c *cluster) Cluster() (string, error) { return c.name, nil }
+func (c *cluster) Refresh(context.Context, time.Duration) error {
+	c.name = cmp.Or(c.rotated, c.name)
+	return nil
+}
+func (c *cluster) Revoke(_ context.Context, id string) error {
+	c.revoked = append(c.revoked, id)
+	return nil
+}
+func (c *cluster) RevokeAll(ctx context.Context, _ time.Duration) error { return c.Revoke(ctx, "all") }
+func (c *cluster) Issue(_ context.Context, _, _ string, validity time.Duration) ([]byte, error) {
 	return []byte("good for " + validity.String()), c.err
 }
 
@@ -24,7 +40,7 @@ func (c *cluster) Issue(_ context.Context, validity time.Duration) ([]byte, erro
 // with their certificate.
 func TestKubernetes(t *testing.T) {
 	r := newRig(t)
-	kube := &cluster{}
+	kube := &cluster{name: "ours"}
 	r.kubernetes = kube
 	r.run(t)
 	code := func() Code {
@@ -70,5 +86,23 @@ func TestKubernetes(t *testing.T) {
 	}
 	if info, err := os.Stat(file); err != nil || info.Mode().Perm() != 0o600 {
 		t.Errorf("%v, %v", info, err)
+	}
+}
+
+// TestTokensFollow: a host joins after K3s rotated its CA, and removal and replacement revoke tokens.
+func TestTokensFollow(t *testing.T) {
+	r := newRig(t)
+	kube := &cluster{name: "old", rotated: "new"}
+	r.kubernetes = kube
+	h2 := r.newcomer(2)
+	if _, err := r.access(t.Context(), Request{K3s: "new"}, h2.Host); err != nil {
+		t.Errorf("after rotate-ca: %v", err)
+	}
+	r.must(r.sign(t.Context(), func(l *identity.List) (bool, error) { return Add(l, h2.Host) }))
+	r.must(r.takeOut(t.Context(), "h2", true))
+	_, err := r.replace(t.Context(), OwnerRequest{})
+	r.must(err)
+	if want := []string{TokenID(h2.Host.Fingerprint), "all"}; !slices.Equal(kube.revoked, want) || len(r.List().Retiring) > 0 {
+		t.Errorf("revoked %v, want %v; retiring %v", kube.revoked, want, r.List().Retiring)
 	}
 }

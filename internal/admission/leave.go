@@ -19,19 +19,36 @@ func (s *Server) leave(ctx context.Context, r Request, h identity.RosterHost) (*
 	if i < 0 {
 		return &Answer{}, nil
 	}
-	name := s.list.Hosts[i].Name
+	if err := s.takeOut(ctx, s.list.Hosts[i].Name, r.Founded); err != nil {
+		return nil, &Refused{Failed, err.Error()}
+	}
+	return &Answer{}, nil
+}
+
+// takeOut takes a host off the list and revokes its codes and its token. What else it has lasts until the
+// CA is replaced, and the list says so.
+func (s *Server) takeOut(ctx context.Context, name string, founded bool) error {
+	var removed identity.RosterHost
 	err := s.sign(ctx, func(l *identity.List) (bool, error) {
-		if err := Remove(l, name, r.Founded); err != nil {
-			return false, &Refused{Failed, err.Error()}
+		removed, _ = l.Roster().ByName(name)
+		if err := Remove(l, name, founded); err != nil {
+			return false, err
 		}
+		retire(l, s.authority.Key().Fingerprint(), name)
+		s.addCopies(ctx, l)
 		return true, nil
 	})
 	if err != nil {
-		return nil, err
+		return err
 	}
-	s.log.Info("a host has left", "host", name)
-	s.store.Revoke(h.Fingerprint)
-	return &Answer{}, s.saveStore()
+	s.log.Info("a host is out of the fleet", "host", name)
+	if s.kubernetes != nil {
+		if err := s.kubernetes.Revoke(ctx, TokenID(removed.Fingerprint)); err != nil {
+			s.log.Warn("the host's Kubernetes token works until the CA is replaced", "host", name, "err", err)
+		}
+	}
+	s.store.Revoke(removed.Fingerprint)
+	return s.saveStore()
 }
 
 // Leave takes this host off the list of the fleet that signs it. founded: the fleet's first cluster was made.

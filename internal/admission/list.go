@@ -2,6 +2,7 @@ package admission
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 
 	"suffrage/internal/identity"
@@ -17,9 +18,9 @@ func Add(l *identity.List, h identity.RosterHost) (changed bool, err error) {
 		case o.Fingerprint == h.Fingerprint:
 			return false, fmt.Errorf("this host is in the fleet already, as %s at %s: to give it another name or address, first take it out: sudo suffrage host remove %s", o.Name, o.AddrPort(), o.Name)
 		case o.Name == h.Name:
-			return false, fmt.Errorf("the fleet has a host %s already, at %s: choose another name with --name, or take that host out: sudo suffrage host remove %s", o.Name, o.Address, o.Name)
+			return false, fmt.Errorf("the fleet has a host %s already, at %s: choose another name with --name; if that host is gone or was reinstalled, run on a voter: sudo suffrage host replace %s", o.Name, o.Address, o.Name)
 		case o.Address == h.Address:
-			return false, fmt.Errorf("the address %s belongs to host %s: choose another one with --address, or take that host out: sudo suffrage host remove %s", o.Address, o.Name, o.Name)
+			return false, fmt.Errorf("the address %s belongs to host %s: choose another one with --address; if that host is gone or was reinstalled, run on a voter: sudo suffrage host replace %s", o.Address, o.Name, o.Name)
 		}
 	}
 	if len(l.Hosts) >= identity.MaxHosts {
@@ -41,15 +42,30 @@ func Remove(l *identity.List, name string, founded bool) error {
 	case i < 0:
 		return fmt.Errorf("the fleet has no host %s: sudo suffrage host list", name)
 	case l.Hosts[i].Address == l.Authority.Addr():
-		return fmt.Errorf("%s has the fleet's authority, which signs the list of hosts, so it cannot be taken out", name)
+		return fmt.Errorf("%s has the fleet's certificate authority (CA), so it cannot be taken out: %s", name, HowToMove(l))
 	}
 	l.Removed = append(slices.Clone(l.Removed), l.Hosts[i].Fingerprint)
 	l.Removed = l.Removed[max(0, len(l.Removed)-identity.MaxHosts):]
 	l.Hosts = slices.Delete(slices.Clone(l.Hosts), i, i+1)
+	l.Roots = maps.Clone(l.Roots)
+	delete(l.Roots, name)
+	if l.Copies != nil {
+		setHolders(l, slices.DeleteFunc(l.Holders(), func(n string) bool { return n == name }))
+	}
 	if founded {
 		l.Voters, l.First = 0, nil
 	} else {
 		l.First = slices.DeleteFunc(slices.Clone(l.First), func(n string) bool { return n == name })
 	}
 	return nil
+}
+
+// retire notes that a CA must be replaced. host is the removed host that is the reason, or empty.
+func retire(l *identity.List, ca identity.Fingerprint, host string) (changed bool) {
+	r := identity.Retiring{CA: ca, Host: host}
+	if slices.Contains(l.Retiring, r) {
+		return false
+	}
+	l.Retiring = append(slices.Clone(l.Retiring[max(0, len(l.Retiring)-identity.MaxHosts):]), r)
+	return true
 }

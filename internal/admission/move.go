@@ -17,7 +17,8 @@ func (s *Server) Move(w http.ResponseWriter, req *http.Request) { s.answer(w, re
 func (s *Server) move(ctx context.Context, r Request, h identity.RosterHost) (*Answer, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	err := s.sign(ctx, func(l *identity.List) (bool, error) { return Readdress(l, h) })
+	// After a change of subnet etcd has no quorum until its voters have moved.
+	err := s.signList(ctx, evenWithoutEtcd, func(l *identity.List) (bool, error) { return Readdress(l, h) })
 	if err != nil {
 		return nil, err
 	}
@@ -56,7 +57,12 @@ func (n Newcomer) Move(ctx context.Context, fleet identity.Source) (*Answer, err
 	return n.ask(ctx, "/v1/move", "", fleet.Signs)
 }
 
-// MoveAuthority does the same on the host with the authority's folder, while the authority cannot run, since its
+// Fetch gets the list and ca.crt from a CA that this host does not trust yet. n.Host is its entry as it is.
+func (n Newcomer) Fetch(ctx context.Context, ca identity.Fingerprint) (*Answer, error) {
+	return n.ask(ctx, "/v1/move", "", func(got identity.Fingerprint) bool { return got == ca })
+}
+
+// MoveAuthority does what Move does on the host with the authority's folder, while the authority cannot run, since its
 // address is gone.
 func MoveAuthority(dir string, key *identity.Key, h identity.RosterHost, newest *identity.List) (*Answer, error) {
 	authority, err := identity.LoadAuthority(dir)

@@ -11,6 +11,8 @@ import (
 	"net/http"
 	"net/netip"
 	"path/filepath"
+	"slices"
+	"strings"
 	"syscall"
 	"time"
 
@@ -46,39 +48,102 @@ type OwnerRequest struct {
 	Founded bool `json:"founded,omitempty"`
 	// Etcd is where the etcd of each voter serves clients, by host.
 	Etcd map[string]netip.AddrPort `json:"etcd,omitempty"`
+	// Continue: the replacement of the CA was begun, so begin no other one.
+	Continue bool `json:"continue,omitempty"`
+	// Holders are to keep copies of the CA. Without names the CA chooses two, unless None is set.
+	Holders []string `json:"holders,omitempty"`
+	None    bool     `json:"none,omitempty"`
+}
+
+// obey carries out one command of the owner. Only root on the CA's host may choose the copies.
+func (s *Server) obey(req *http.Request, local bool) (any, error) {
+	routes := map[string]func(context.Context, OwnerRequest) (any, error){
+		"POST /invite": s.invite, "POST /pending": s.pending, "POST /admit": s.admit,
+		"POST /cancel": s.cancel, "POST /remove": s.remove, "POST /replace": s.replace,
+	}
+	if local {
+		routes["POST /copies"] = s.copies
+	}
+	do := routes[req.Method+" /"+req.PathValue("verb")]
+	if do == nil {
+		return nil, fmt.Errorf("the CA takes no such command from here: run it on %s, with the same version of Suffrage", s.List().Signer().Name)
+	}
+	var w OwnerRequest
+	text, err := readAll(req.Body, maxRequest)
+	if err == nil && len(text) > 0 {
+		err = strict.JSON(text, maxRequest, &w)
+	}
+	if err != nil {
+		return nil, err
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return do(req.Context(), w)
 }
 
 // Owner answers the commands of the owner, on the Socket.
 func (s *Server) Owner() http.Handler {
 	mux := http.NewServeMux()
-	handle := func(route string, do func(context.Context, OwnerRequest) (any, error)) {
-		mux.HandleFunc(route, func(w http.ResponseWriter, req *http.Request) {
-			var wish OwnerRequest
-			text, err := readAll(req.Body, maxRequest)
-			if err == nil && len(text) > 0 {
-				err = strict.JSON(text, maxRequest, &wish)
-			}
-			var said any
-			if err == nil {
-				s.mu.Lock()
-				defer s.mu.Unlock()
-				said, err = do(req.Context(), wish)
-			}
-			if err != nil {
-				http.Error(w, err.Error(), http.StatusConflict)
-				return
-			}
-			w.Header().Set("Content-Type", "application/json")
-			_ = json.NewEncoder(w).Encode(said)
-		})
-	}
-	handle("POST /invite", s.invite)
-	handle("POST /pending", s.pending)
-	handle("POST /admit", s.admit)
-	handle("POST /cancel", s.cancel)
-	handle("POST /remove", s.remove)
-	handle("POST /replace", s.replace)
+	mux.HandleFunc("POST /{verb}", func(w http.ResponseWriter, req *http.Request) {
+		said, err := s.obey(req, true)
+		if err != nil {
+			http.Error(w, err.Error(), http.StatusConflict)
+			return
+		}
+		w.Header().Set("Content-Type", "application/json")
+		_ = json.NewEncoder(w).Encode(said)
+	})
 	return mux
+}
+
+// remoteOwner answers POST /v1/owner/VERB from root on another voter. Its root key proves who it is.
+func (s *Server) remoteOwner(w http.ResponseWriter, req *http.Request) {
+	if err := s.checkRoot(req); err != nil {
+		refuse(w, http.StatusForbidden, &Refused{NotOwner, err.Error()})
+		return
+	}
+	said, err := s.obey(req, false)
+	if err != nil {
+		refuse(w, http.StatusConflict, &Refused{Failed, err.Error()})
+		return
+	}
+	w.Header().Set("Content-Type", "application/json")
+	_ = json.NewEncoder(w).Encode(said)
+}
+
+func (s *Server) checkRoot(req *http.Request) error {
+	key, err := identity.PeerKey(*req.TLS)
+	if err != nil {
+		return err
+	}
+	l := s.List()
+	i := slices.IndexFunc(l.Hosts, func(h identity.RosterHost) bool { return l.Roots[h.Name].Key == key })
+	if i < 0 {
+		return errors.New("the CA does not know this host's root key: run on the CA's host: sudo suffrage authority copies")
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	switch voters, err := s.voters(req.Context(), s.list); {
+	case err != nil:
+		return fmt.Errorf("the CA cannot tell whether %s is a voter: %w: run the same command on %s", l.Hosts[i].Name, err, l.Signer().Name)
+	case !slices.Contains(voters, l.Hosts[i].Name):
+		return fmt.Errorf("%s is no voter: run the same command on one of %s", l.Hosts[i].Name, strings.Join(voters, ", "))
+	}
+	s.log.Info("a command from another host", "from", l.Hosts[i].Name, "verb", fmt.Sprintf("%.20s", req.PathValue("verb")))
+	return nil
+}
+
+// RemoteCommand is Command on another host than the CA's. root is that host's root key.
+func RemoteCommand(ctx context.Context, root *identity.Key, fleet identity.Source, name string, w OwnerRequest, into any) error {
+	l, err := fleet.LoadList()
+	if err != nil {
+		return err
+	}
+	body, err := json.Marshal(w)
+	if err != nil {
+		return err
+	}
+	return Newcomer{Key: root, Authority: l.Authority}.post(ctx, "/v1/owner/"+name, body, fleet.Signs, into)
 }
 
 func (s *Server) invite(context.Context, OwnerRequest) (any, error) {
@@ -119,16 +184,7 @@ func (s *Server) cancel(_ context.Context, w OwnerRequest) (any, error) {
 }
 
 func (s *Server) remove(ctx context.Context, w OwnerRequest) (any, error) {
-	var removed identity.RosterHost
-	err := s.sign(ctx, func(l *identity.List) (bool, error) {
-		removed, _ = s.list.Roster().ByName(w.Host)
-		return true, Remove(l, w.Host, w.Founded)
-	})
-	if err != nil {
-		return nil, err
-	}
-	s.store.Revoke(removed.Fingerprint)
-	return w, s.saveStore()
+	return w, s.takeOut(ctx, w.Host, w.Founded)
 }
 
 // ErrNoAuthority means that no authority runs on this host.

@@ -14,16 +14,16 @@ func (s *Server) Renew(w http.ResponseWriter, req *http.Request) { s.answer(w, r
 
 func (s *Server) renew(ctx context.Context, r Request, h identity.RosterHost) (*Answer, error) {
 	s.mu.Lock()
-	authority, roster := s.authority, s.list.Roster()
+	authority, list := s.authority, s.list
 	s.mu.Unlock()
-	certificate, err := authority.Sign([]byte(r.Certificate), roster, s.validity)
+	certificate, err := authority.Sign([]byte(r.Certificate), list.Roster(), s.validity)
 	if _, ok := errors.AsType[*identity.RequestRefusedError](err); ok { // which would tell a stranger about the list
 		return nil, &Refused{NotListed, "the authority's list of hosts does not have this host with this name, address and key"}
 	}
 	if err != nil {
 		return nil, err
 	}
-	kubeconfig, err := s.issue(ctx)
+	kubeconfig, err := s.issue(ctx, h)
 	if err != nil {
 		return nil, err
 	}

@@ -22,6 +22,8 @@ type Renewal struct {
 	Fleet identity.Source
 	// Dir has host.crt and ca.crt. They have to be links into Kept, since the agent cannot write in Dir.
 	Dir, Kept string
+	// NeedsToken reports whether the host needs a new Kubernetes token before its certificate is due. It may be nil.
+	NeedsToken func(ctx context.Context, now time.Time) bool
 }
 
 // Renew asks the authority for a new certificate if it is time for one, and takes a new ca.crt from the signed list.
@@ -44,7 +46,7 @@ func (r Renewal) Renew(ctx context.Context, now time.Time) (renews bool, err err
 	if err := r.trust(list); err != nil {
 		return true, err
 	}
-	if err == nil && now.Before(identity.RenewAt(cert)) && r.fits(cert, self, now) == nil {
+	if err == nil && now.Before(identity.RenewAt(cert)) && r.fits(cert, self, now) == nil && (r.NeedsToken == nil || !r.NeedsToken(ctx, now)) {
 		return true, nil
 	}
 	if mayNot != nil {
@@ -123,7 +125,7 @@ func (r Renewal) ask(ctx context.Context, list *identity.List, self identity.Ros
 		at = h.Name
 	}
 	if errors.Is(err, ErrNoAnswer) {
-		return fmt.Errorf("the fleet's authority on %s does not answer: run there: sudo systemctl start suffrage-authority", at)
+		return NoAnswer(list)
 	}
 	if err != nil {
 		return fmt.Errorf("the fleet's authority on %s gives no new certificate: %w", at, err)
@@ -141,6 +143,22 @@ func (r Renewal) ask(ctx context.Context, list *identity.List, self identity.Ros
 		}
 	}
 	return durable.WriteFile(filepath.Join(r.Kept, "host.crt"), []byte(answer.Certificate), 0o644)
+}
+
+// Renewed reports whether the host.crt in dir is from the only CA of the fleet's newest list.
+func Renewed(dir string, fleet identity.Source) bool {
+	l, listErr := fleet.LoadList()
+	cert, certErr := identity.LoadCertificate(filepath.Join(dir, "host.crt"))
+	if listErr != nil || certErr != nil {
+		return false
+	}
+	ca, err := identity.ParseCertificate([]byte(l.CA))
+	return err == nil && cert.CheckSignatureFrom(ca) == nil
+}
+
+// NoAnswer says what to do about a CA that does not answer.
+func NoAnswer(l *identity.List) error {
+	return fmt.Errorf("the fleet's authority on %s does not answer: run there: sudo systemctl start suffrage-authority", l.Signer().Name)
 }
 
 // KubeconfigFile is where a host keeps Answer.Kubeconfig, in Kept, and the authority its own, in its folder.

@@ -16,7 +16,7 @@ import (
 func TestReplace(t *testing.T) {
 	r := newRig(t)
 	h2 := r.renewing(t, 2)
-	var restarted atomic.Bool
+	var restarted, forgot atomic.Bool
 	shows := func(by *identity.Authority) bool {
 		cert, err := identity.LoadCertificate(h2.Dir + "/host.crt")
 		if err != nil {
@@ -32,16 +32,19 @@ func TestReplace(t *testing.T) {
 		if host != "h2" {
 			return voter{} // it has no vote
 		}
-		return voter{runs: true, trusts: restarted.Load(), shows: shows(by)}
+		return voter{runs: true, trusts: restarted.Load(), shows: shows(by), others: !forgot.Load()}
 	}
+	r.etcdAt = map[netip.Addr]netip.AddrPort{hostN(2).Address: netip.MustParseAddrPort("127.0.0.1:2479")}
 	r.run(t)
-	old := r.authority.Key().Fingerprint()
+	begun := false
+	old := r.Fingerprint()
 	step := func(want Replacement, trusted int) {
 		t.Helper()
 		var got Replacement
-		if err := r.command(t, "replace", OwnerRequest{Etcd: map[string]netip.AddrPort{"h2": netip.MustParseAddrPort("127.0.0.1:2479")}}, &got); err != nil {
+		if err := r.command(t, "replace", OwnerRequest{Continue: begun}, &got); err != nil {
 			t.Fatal(err)
 		}
+		begun = true
 		all, err := identity.LoadAuthorities(r.source.Authority)
 		if err != nil || len(all) != trusted || !reflect.DeepEqual(got, want) {
 			t.Errorf("%+v with %d authorities, %v; want %+v with %d", got, len(all), err, want, trusted)
@@ -52,20 +55,30 @@ func TestReplace(t *testing.T) {
 	}
 	step(Replacement{Restart: []string{"h2"}}, 2)
 	step(Replacement{Restart: []string{"h2"}}, 2)
-	if r.authority.Key().Fingerprint() != old {
+	if r.Fingerprint() != old {
 		t.Error("an authority signs that nobody trusts")
 	}
 	restarted.Store(true)
 	for range 2 {
 		step(Replacement{Waits: []string{"h2: it has not renewed its certificate yet"}}, 2)
 	}
-	if r.authority.Key().Fingerprint() == old {
+	if r.Fingerprint() == old {
 		t.Error("the old authority signs still")
 	}
 	if _, err := h2.Renew(t.Context(), time.Now()); err != nil || !shows(r.authority) {
 		t.Errorf("h2 has no certificate of the new authority: %v", err)
 	}
-	step(Replacement{Done: true}, 1)
+	step(Replacement{Done: true, Restart: []string{"h2"}}, 1)
+	if len(r.List().Retiring) == 0 {
+		t.Error("the replacement counts as complete, and etcd trusts the old authority")
+	}
+	forgot.Store(true)
+	for range 2 {
+		step(Replacement{Done: true}, 1)
+	}
+	if left := r.List().Retiring; len(left) > 0 {
+		t.Errorf("still to be replaced: %v", left)
+	}
 	var i Invited
 	if err := r.command(t, "invite", OwnerRequest{}, &i); err != nil {
 		t.Fatal(err)
@@ -78,9 +91,9 @@ func TestReplace(t *testing.T) {
 		t.Errorf("a host that joins now: %v", err)
 	}
 
-	key, number := r.authority.Key().Fingerprint(), r.List().Number
+	key, number := r.Fingerprint(), r.List().Number
 	r.open()
-	if r.authority.Key().Fingerprint() != key || r.List().Number != number {
-		t.Errorf("after a restart: the key %s, list %d", r.authority.Key().Fingerprint(), r.List().Number)
+	if r.Fingerprint() != key || r.List().Number != number {
+		t.Errorf("after a restart: the key %s, list %d", r.Fingerprint(), r.List().Number)
 	}
 }

@@ -14,6 +14,8 @@ import (
 	"golang.org/x/net/netutil"
 	"golang.org/x/sync/errgroup"
 
+	"suffrage/internal/identity"
+	"suffrage/internal/poll"
 	"suffrage/internal/serve"
 )
 
@@ -21,7 +23,13 @@ import (
 const maxConnections = 64
 
 // Run serves new hosts at the list's address, and the owner's commands on the socket, until the context ends.
+// It returns ErrTakenOver once another host has the CA.
 func (s *Server) Run(ctx context.Context) error {
+	parent, stop := context.WithCancelCause(ctx)
+	defer stop(nil)
+	s.mu.Lock()
+	s.stop = stop
+	s.mu.Unlock()
 	at := s.List().Authority.String()
 	public, err := net.Listen("tcp", at)
 	if err != nil {
@@ -34,15 +42,68 @@ func (s *Server) Run(ctx context.Context) error {
 		return errors.Join(fmt.Errorf("admission: listen on %s: %w", path, err), public.Close())
 	}
 	s.log.Info("the authority is ready", "listen", at, "list", s.List().Number, "hosts", len(s.List().Hosts), "key", s.authority.Key().Fingerprint())
-	group, ctx := errgroup.WithContext(ctx)
-	group.Go(func() error { return s.begin(ctx) })
+	group, ctx := errgroup.WithContext(parent)
+	group.Go(func() error { s.keepUp(ctx); return nil })
 	group.Go(func() error {
 		return serve.HTTP(ctx, "admission", s.public(), netutil.LimitListener(public, maxConnections))
 	})
 	group.Go(func() error {
 		return serve.HTTP(ctx, "admission", &http.Server{Handler: s.Owner(), ReadTimeout: 10 * time.Second}, private)
 	})
-	return group.Wait()
+	err = group.Wait()
+	if errors.Is(context.Cause(parent), ErrTakenOver) {
+		return ErrTakenOver
+	}
+	return err
+}
+
+// The CA does its upkeep seldom, and sooner after a failure. It looks often whether a replacement can continue.
+const (
+	upkeepEvery   = 10 * time.Minute
+	retryEvery    = 30 * time.Second
+	continueEvery = 5 * time.Second
+)
+
+func (s *Server) keepUp(ctx context.Context) {
+	var due time.Time
+	for failed := ""; ; {
+		if !time.Now().Before(due) {
+			err := s.upkeep(ctx)
+			if due = time.Now().Add(retryEvery); err == nil {
+				due, failed = time.Now().Add(upkeepEvery), ""
+			} else if ctx.Err() == nil && err.Error() != failed {
+				failed = err.Error()
+				s.log.Warn("the CA's upkeep failed; it tries again", "err", err)
+			}
+		}
+		s.continueReplacement(ctx)
+		if !poll.Sleep(ctx, continueEvery) {
+			return
+		}
+	}
+}
+
+// upkeep renews the CA's token, keeps the copies current, and brings all hosts the list. It also notices a takeover.
+func (s *Server) upkeep(ctx context.Context) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	var refreshErr error
+	if s.kubernetes != nil {
+		call, cancel := context.WithTimeout(ctx, kubernetesTime)
+		refreshErr = s.kubernetes.Refresh(call, s.validity)
+		cancel()
+	}
+	err := s.sign(ctx, func(l *identity.List) (bool, error) {
+		old := !s.authority.Signed(l) || s.copiesOutdated(l)
+		if l.CA != "" {
+			old, l.CA = old || l.CA != string(s.ca), string(s.ca)
+		}
+		return old, nil
+	})
+	if err == nil {
+		s.send(ctx, s.list)
+	}
+	return errors.Join(refreshErr, err)
 }
 
 // public is the server for strangers.
@@ -52,6 +113,7 @@ func (s *Server) public() *http.Server {
 	mux.HandleFunc("POST /v1/renew", s.Renew)
 	mux.HandleFunc("POST /v1/leave", s.Leave)
 	mux.HandleFunc("POST /v1/move", s.Move)
+	mux.HandleFunc("POST /v1/owner/{verb}", s.remoteOwner)
 	srv := &http.Server{
 		Handler:           mux,
 		TLSConfig:         &tls.Config{GetConfigForClient: s.tls, MinVersion: tls.VersionTLS13},

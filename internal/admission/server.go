@@ -4,24 +4,20 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
-	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
 	"log/slog"
-	"net/http"
 	"net/netip"
 	"os"
 	"path/filepath"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"suffrage/internal/durable"
 	"suffrage/internal/identity"
-	"suffrage/internal/strict"
 )
 
 // Agents are those of the fleet's hosts.
@@ -29,13 +25,9 @@ type Agents interface {
 	// List gives a signed list whose number is above after, or nil.
 	List(ctx context.Context, host string, after uint64) ([]byte, error)
 	SendList(ctx context.Context, host string, text []byte) error
+	// Root asks for the public half of the host's root key.
+	Root(ctx context.Context, host string) (identity.Root, error)
 }
-
-// agentTime is how long the authority waits for agents. One that is away gets the list from another one.
-const agentTime = 3 * time.Second
-
-// maxClock is how far a new host's clock may be off.
-const maxClock = time.Minute
 
 // Server is the fleet's authority at work. It has a folder of its own, which no other process can read.
 type Server struct {
@@ -46,6 +38,8 @@ type Server struct {
 	agents         Agents
 	agentsOf       func(*identity.Key) Agents
 	voterOf        func(ctx context.Context, host string, at netip.AddrPort, by *identity.Authority) voter
+	registerOf     func(own *identity.Authority, l *identity.List) Register
+	etcdAt         map[netip.Addr]netip.AddrPort
 	kubernetes     Kubernetes // nil: K3s does not run the fleet's etcd
 	validity       time.Duration
 	software, etcd string
@@ -53,6 +47,8 @@ type Server struct {
 	tries          tries
 	known          atomic.Pointer[identity.Roster] // of list, for the client of the agents
 	showing        atomic.Pointer[tls.Config]      // with the authority's key
+	signed         atomic.Pointer[identity.List]   // list, for those who must not wait for mu
+	stop           context.CancelCauseFunc         // ends Run
 
 	mu    sync.Mutex // held while the list, the store or the authority changes
 	list  *identity.List
@@ -66,6 +62,10 @@ type Options struct {
 	// Agents makes the client of the agents. It has the authority's key, and looks up hosts in the roster
 	// that the function gives.
 	Agents func(key *identity.Key, roster func() *identity.Roster) Agents
+	// Register makes the client of the fleet's datastore.
+	Register func(own *identity.Authority, l *identity.List) Register
+	// EtcdAt is where a host's etcd serves clients, if that is not the usual port.
+	EtcdAt map[netip.Addr]netip.AddrPort
 	// Kubernetes is nil unless K3s runs the fleet's etcd.
 	Kubernetes Kubernetes
 	// Validity is how long the certificates that it signs are good; 0 is identity.DefaultValidity.
@@ -86,7 +86,8 @@ func New(o Options) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &Server{dir: o.Dir, source: ListIn(o.Dir), kubernetes: o.Kubernetes, validity: o.Validity, software: o.Software, etcd: o.Etcd, log: o.Log}
+	s := &Server{dir: o.Dir, source: ListIn(o.Dir), registerOf: o.Register, etcdAt: o.EtcdAt, kubernetes: o.Kubernetes,
+		validity: cmp.Or(o.Validity, identity.DefaultValidity), software: o.Software, etcd: o.Etcd, log: o.Log, stop: func(error) {}}
 	if s.ca, err = os.ReadFile(s.source.Authority); err != nil {
 		return nil, err
 	}
@@ -111,11 +112,7 @@ func (s *Server) become(a *identity.Authority) {
 }
 
 // List is the list that was signed last.
-func (s *Server) List() *identity.List {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.list
-}
+func (s *Server) List() *identity.List { return s.signed.Load() }
 
 // Fingerprint is that of the fleet's key.
 func (s *Server) Fingerprint() identity.Fingerprint {
@@ -126,6 +123,7 @@ func (s *Server) Fingerprint() identity.Fingerprint {
 
 func (s *Server) take(l *identity.List) {
 	s.list = l
+	s.signed.Store(l)
 	s.known.Store(l.Roster())
 }
 
@@ -157,244 +155,4 @@ func (s *Server) saveStore() error {
 		return fmt.Errorf("admission: keep the invitations: %w", err)
 	}
 	return nil
-}
-
-// sign changes the list and sends it to all hosts. First it asks them for a higher number: this folder may
-// come from a backup, and a list with an old number would reach nobody.
-func (s *Server) sign(ctx context.Context, change func(*identity.List) (bool, error)) error {
-	if err := s.catchUp(ctx); err != nil {
-		return err
-	}
-	next := *s.list
-	changed, err := change(&next)
-	if err != nil || !changed {
-		return err
-	}
-	next.Number++
-	signed, err := s.authority.SignList(next)
-	if err != nil {
-		return err
-	}
-	if err := s.source.Write(signed); err != nil {
-		return err
-	}
-	before := s.list
-	s.take(signed)
-	s.log.Info("signed a new list of hosts", "number", signed.Number, "hosts", len(signed.Hosts))
-	to := signed
-	if len(before.Hosts) > len(signed.Hosts) { // the host that is taken out learns it too
-		to = before
-	}
-	s.known.Store(to.Roster())
-	defer s.known.Store(signed.Roster())
-	s.send(ctx, to)
-	return nil
-}
-
-// begin brings all hosts the list: of a fleet that was set up by hand it is the first one. A new authority signs the
-// one of the old authority anew.
-func (s *Server) begin(ctx context.Context) error {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	err := s.sign(ctx, func(l *identity.List) (bool, error) {
-		old := !s.authority.Signed(l)
-		if l.CA != "" {
-			old, l.CA = old || l.CA != string(s.ca), string(s.ca)
-		}
-		return old, nil
-	})
-	if err == nil {
-		s.send(ctx, s.list)
-	}
-	return err
-}
-
-// send sends the list to all hosts of another one.
-func (s *Server) send(ctx context.Context, to *identity.List) {
-	text := s.list.Text()
-	each(ctx, to, func(ctx context.Context, host string) {
-		if err := s.agents.SendList(ctx, host, text); err != nil {
-			s.log.Info("a host did not take the list; it will ask another one for it", "host", host, "err", err)
-		}
-	})
-}
-
-// catchUp takes the highest list that any host has.
-func (s *Server) catchUp(ctx context.Context) error {
-	var mu sync.Mutex
-	highest, number := s.list, s.list.Number
-	each(ctx, s.list, func(ctx context.Context, host string) {
-		text, err := s.agents.List(ctx, host, number)
-		if err != nil || text == nil {
-			return
-		}
-		l, err := s.source.Parse(text)
-		if err != nil {
-			s.log.Warn("a host has a list that this authority did not sign", "host", host, "err", err)
-			return
-		}
-		mu.Lock()
-		defer mu.Unlock()
-		if l.Number > highest.Number {
-			highest = l
-		}
-	})
-	if highest == s.list {
-		return nil
-	}
-	s.log.Warn("the hosts have a newer list than this authority", "number", highest.Number, "had", number)
-	if err := s.source.Write(highest); err != nil {
-		return err
-	}
-	s.take(highest)
-	return nil
-}
-
-// each does something with the agent of every host of a list, all at once.
-func each(ctx context.Context, l *identity.List, do func(ctx context.Context, host string)) {
-	ctx, cancel := context.WithTimeout(ctx, agentTime)
-	defer cancel()
-	var all sync.WaitGroup
-	for _, h := range l.Hosts {
-		all.Go(func() { do(ctx, h.Name) })
-	}
-	all.Wait()
-}
-
-// Join answers POST /v1/join, from anybody.
-func (s *Server) Join(w http.ResponseWriter, req *http.Request) { s.answer(w, req, s.join) }
-
-func (s *Server) answer(w http.ResponseWriter, req *http.Request, do func(context.Context, Request, identity.RosterHost) (*Answer, error)) {
-	from, _ := netip.ParseAddrPort(req.RemoteAddr)
-	if !s.tries.allow(from.Addr().Unmap(), time.Now()) {
-		refuse(w, http.StatusTooManyRequests, &Refused{Busy, "too many tries from this address: wait a minute, then run the same command again"})
-		return
-	}
-	var a *Answer
-	asked, h, err := read(req)
-	if err == nil {
-		a, err = do(req.Context(), asked, h)
-	} else {
-		err = &Refused{Malformed, "the authority does not understand the request: install the same version of Suffrage on both hosts"}
-	}
-	if err == nil {
-		w.Header().Set("Content-Type", "application/json")
-		_ = json.NewEncoder(w).Encode(a) // a host that went away runs the command again
-		return
-	}
-	r, ok := errors.AsType[*Refused](err)
-	switch {
-	case !ok:
-		s.log.Error("the request of a host failed", "from", from, "err", err)
-		r = &Refused{Failed, "the authority could not do it; its journal has the reason: journalctl -u suffrage-authority"}
-	case r.Reason == Waits:
-	default:
-		s.log.Warn("the request of a host was refused", "from", from, "reason", r.Reason)
-	}
-	refuse(w, http.StatusForbidden, r)
-}
-
-func refuse(w http.ResponseWriter, status int, r *Refused) {
-	w.Header().Set("Content-Type", "application/json")
-	w.WriteHeader(status)
-	_ = json.NewEncoder(w).Encode(r)
-}
-
-// join lets one host in. Until its code is checked or its owner has confirmed it, it is told nothing.
-func (s *Server) join(ctx context.Context, r Request, h identity.RosterHost) (*Answer, error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	now := time.Now()
-	if err := s.entitled(r, h, now); err != nil {
-		return nil, err
-	}
-	if r.Etcd != s.etcd {
-		return nil, &Refused{OtherEtcd, fmt.Sprintf("the fleet has suffrage %s with etcd %s, and this host has suffrage %s with etcd %s: install the fleet's version here, then run the same command again", s.software, s.etcd, r.Software, r.Etcd)}
-	}
-	if off := r.Now.Sub(now).Round(time.Second); off.Abs() > maxClock {
-		return nil, &Refused{OtherClock, fmt.Sprintf("this host's clock is %s: set it (timedatectl set-ntp true), then run the same command again", aside(off))}
-	}
-	kubeconfig, err := s.access(ctx, r)
-	if err != nil {
-		return nil, err
-	}
-	err = s.sign(ctx, func(l *identity.List) (bool, error) {
-		changed, err := Add(l, h)
-		if err != nil {
-			return false, &Refused{Taken, err.Error()}
-		}
-		return changed, nil
-	})
-	if err != nil {
-		return nil, err
-	}
-	certificate, err := s.authority.Sign([]byte(r.Certificate), s.list.Roster(), s.validity)
-	if err != nil {
-		return nil, err
-	}
-	s.log.Info("a host is let in", "host", h.Name, "address", h.Address, "key", h.Fingerprint)
-	return &Answer{List: string(s.list.Text()), Authority: string(s.ca), Certificate: string(certificate), Kubeconfig: kubeconfig}, nil
-}
-
-// aside is how far a clock is off, in words.
-func aside(off time.Duration) string {
-	if off < 0 {
-		return fmt.Sprintf("%s slow", -off)
-	}
-	return fmt.Sprintf("%s fast", off)
-}
-
-// read reads a request. The connection has to be made with the key that the certificate is asked for.
-func read(req *http.Request) (r Request, h identity.RosterHost, err error) {
-	text, err := readAll(req.Body, maxRequest)
-	if err != nil {
-		return r, h, err
-	}
-	if err := strict.JSON(text, maxRequest, &r); err != nil {
-		return r, h, err
-	}
-	if h, err = identity.RequestedBy([]byte(r.Certificate)); err != nil {
-		return r, h, err
-	}
-	h.Port = cmp.Or(r.Port, h.Port)
-	if req.TLS == nil {
-		return r, h, errors.New("without TLS")
-	}
-	if key, err := identity.PeerKey(*req.TLS); err != nil || key != h.Fingerprint {
-		return r, h, errors.New("it shows another key than it asks a certificate for")
-	}
-	return r, h, nil
-}
-
-// entitled says why a host may not enter: its code is wrong, or its owner has not confirmed it.
-func (s *Server) entitled(r Request, h identity.RosterHost, now time.Time) error {
-	if r.Secret == "" {
-		admitted, err := s.store.Ask(h, now)
-		switch {
-		case err != nil:
-			return &Refused{Busy, err.Error()}
-		case !admitted:
-			return &Refused{Waits, "the owner has not confirmed this host yet"}
-		}
-		return nil
-	}
-	var secret [16]byte
-	if b, err := hex.DecodeString(r.Secret); err != nil || copy(secret[:], b) != len(secret) || len(b) != len(secret) {
-		return &Refused{WrongCode, ErrWrongCode.Error()}
-	}
-	store := &s.store
-	if slices.ContainsFunc(s.list.Hosts, func(o identity.RosterHost) bool { return o.Fingerprint == h.Fingerprint }) {
-		// The line may have been typed on the wrong host, so the code stays good for another one.
-		store = &Store{Invitations: slices.Clone(store.Invitations)}
-	}
-	err := store.Use(secret, h, now)
-	switch {
-	case errors.Is(err, ErrWrongCode):
-		return &Refused{WrongCode, err.Error()}
-	case errors.Is(err, ErrLateCode):
-		return &Refused{LateCode, err.Error()}
-	case errors.Is(err, ErrUsedCode):
-		return &Refused{UsedCode, err.Error()}
-	}
-	return errors.Join(err, s.saveStore())
 }

@@ -26,12 +26,24 @@ import (
 type hosts struct {
 	mu   sync.Mutex
 	have map[string][]byte
+	// roots are the root keys that they tell. While cut is set, nobody reaches them.
+	roots map[string]identity.Root
+	cut   bool
+}
+
+func (h *hosts) Root(_ context.Context, name string) (identity.Root, error) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if root, ok := h.roots[name]; ok {
+		return root, nil
+	}
+	return identity.Root{}, errors.New("its agent is too old")
 }
 
 func (h *hosts) List(_ context.Context, name string, after uint64) ([]byte, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if text := h.have[name]; text != nil && !strings.Contains(string(text), fmt.Sprintf(`"number":%d,`, after)) {
+	if text := h.have[name]; text != nil && !h.cut && !strings.Contains(string(text), fmt.Sprintf(`"number":%d,`, after)) {
 		return text, nil
 	}
 	return nil, nil
@@ -40,7 +52,9 @@ func (h *hosts) List(_ context.Context, name string, after uint64) ([]byte, erro
 func (h *hosts) SendList(_ context.Context, name string, text []byte) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.have[name] = text
+	if !h.cut {
+		h.have[name] = text
+	}
 	return nil
 }
 
@@ -49,12 +63,13 @@ type rig struct {
 	dir    string
 	at     netip.AddrPort
 	agents *hosts
+	etcd   *register
 	*Server
 }
 
 func newRig(t testing.TB) *rig {
 	t.Helper()
-	r := &rig{t: t, dir: t.TempDir(), agents: &hosts{have: map[string][]byte{}}}
+	r := &rig{t: t, dir: t.TempDir(), agents: &hosts{have: map[string][]byte{}, roots: map[string]identity.Root{}}, etcd: &register{}}
 	authority, err := identity.NewAuthority(r.dir)
 	if err != nil {
 		t.Fatal(err)
@@ -81,11 +96,15 @@ func newRig(t testing.TB) *rig {
 func (r *rig) open() {
 	r.t.Helper()
 	var err error
-	r.Server, err = New(Options{Dir: r.dir, Software: "1.0", Etcd: "3.7.3", Log: slog.New(slog.DiscardHandler),
-		Agents: func(*identity.Key, func() *identity.Roster) Agents { return r.agents }})
-	if err != nil {
+	if r.Server, err = New(r.options(r.dir)); err != nil {
 		r.t.Fatal(err)
 	}
+}
+
+func (r *rig) options(dir string) Options {
+	return Options{Dir: dir, Software: "1.0", Etcd: "3.7.3", Log: slog.New(slog.DiscardHandler),
+		Agents:   func(*identity.Key, func() *identity.Roster) Agents { return r.agents },
+		Register: func(*identity.Authority, *identity.List) Register { return r.etcd }}
 }
 
 func (r *rig) run(t *testing.T) {

@@ -12,14 +12,16 @@ import (
 	"suffrage/internal/identity"
 )
 
-// etcdPort is where the etcd of a listed host serves clients, unless the members say otherwise.
-const etcdPort = 2379
+// EtcdPort is where the etcd of a listed host serves clients, unless the members say otherwise.
+const EtcdPort = 2379
 
 // voter is what a host's etcd makes of an authority.
 type voter struct {
 	runs   bool
 	trusts bool // it accepts certificates of that authority
 	shows  bool // its own certificate is of that authority
+	// others: it trusts more than one CA. Go's TLS names each to its clients.
+	others bool
 	err    error
 }
 
@@ -38,9 +40,12 @@ func voterOf(ctx context.Context, _ string, at netip.AddrPort, by *identity.Auth
 	}
 	defer conn.Close()
 	err = tls.Client(conn, &tls.Config{
-		Certificates: []tls.Certificate{own},
-		MinVersion:   tls.VersionTLS12,
-		MaxVersion:   tls.VersionTLS12, // TLS 1.3 would say only later that the certificate is refused
+		GetClientCertificate: func(asked *tls.CertificateRequestInfo) (*tls.Certificate, error) {
+			v.others = len(asked.AcceptableCAs) > 1
+			return &own, nil
+		},
+		MinVersion: tls.VersionTLS12,
+		MaxVersion: tls.VersionTLS12, // TLS 1.3 would say only later that the certificate is refused
 		// Only who signed its certificate matters.
 		InsecureSkipVerify: true,
 		VerifyConnection: func(s tls.ConnectionState) error {

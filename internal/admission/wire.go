@@ -2,6 +2,8 @@ package admission
 
 import (
 	"time"
+
+	"suffrage/internal/identity"
 )
 
 // DefaultPort is where the authority listens for hosts. 7401 to 7403, 7405 and 7406 are those of metrics, the page and FleetLock,
@@ -31,7 +33,12 @@ type Request struct {
 	K3s string `json:"k3s,omitempty"`
 	// Founded is OwnerRequest.Founded, of a host that leaves.
 	Founded bool `json:"founded,omitempty"`
+
+	root *identity.Root // from rootHeader
 }
+
+// rootHeader has the public half of a new host's root key. An older CA would refuse it as a field of Request.
+const rootHeader = "Suffrage-Root"
 
 // Answer is what a host gets that is let in. One that renews gets only what it renews.
 type Answer struct {
@@ -59,6 +66,7 @@ const (
 	Taken      Reason = "taken"       // the name, address or key is on the list already
 	Busy       Reason = "busy"        // too many tries
 	NotListed  Reason = "not-listed"  // it asks for a new certificate, and is not on the list like this
+	NotOwner   Reason = "not-owner"   // a command of the owner does not come from root on a voter
 	Malformed  Reason = "malformed"   // no request of this version
 	Failed     Reason = "failed"      // the authority could not do it
 )

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
-	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/runtime"
@@ -18,7 +17,7 @@ var plurals = map[string]string{
 	"Namespace": "namespaces", "ServiceAccount": "serviceaccounts",
 	"Role": "roles", "RoleBinding": "rolebindings", "ClusterRole": "clusterroles", "ClusterRoleBinding": "clusterrolebindings",
 	"ValidatingAdmissionPolicy": "validatingadmissionpolicies", "ValidatingAdmissionPolicyBinding": "validatingadmissionpolicybindings",
-	"FlowSchema": "flowschemas",
+	"FlowSchema": "flowschemas", "Secret": "secrets",
 }
 
 // raw is a client for objects as text.
@@ -91,24 +90,4 @@ func pathOf(o map[string]any) (path []string, name string, err error) {
 		path = append(path, "namespaces", space)
 	}
 	return append(path, plural, name), kind + " " + name, nil
-}
-
-// Token makes a token of a service account that is good for this long, at least ten minutes.
-func Token(ctx context.Context, cfg *rest.Config, namespace, account string, validity time.Duration) (string, error) {
-	c, err := raw(cfg)
-	if err != nil {
-		return "", err
-	}
-	defer c.Close()
-	body := fmt.Appendf(nil, `{"apiVersion":"authentication.k8s.io/v1","kind":"TokenRequest","spec":{"expirationSeconds":%d}}`, int(max(validity, 10*time.Minute).Seconds()))
-	said, err := c.Verb("POST").AbsPath("/api/v1/namespaces", namespace, "serviceaccounts", account, "token").
-		SetHeader("Content-Type", "application/json").Body(body).DoRaw(ctx)
-	if err != nil {
-		return "", c.Failed("make a token of "+namespace+"/"+account, err, "")
-	}
-	var made struct{ Status struct{ Token string } }
-	if err := json.Unmarshal(said, &made); err != nil || made.Status.Token == "" {
-		return "", fmt.Errorf("apiserver: make a token of %s/%s: the answer has none: %w", namespace, account, err)
-	}
-	return made.Status.Token, nil
 }

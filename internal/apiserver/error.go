@@ -49,7 +49,7 @@ func (c *Client) Failed(operation string, err error, help string) error {
 	switch {
 	case apierrors.IsForbidden(err), apierrors.IsInvalid(err) && strings.Contains(err.Error(), "ValidatingAdmissionPolicy"):
 		// The message of the server names user, verb, resource and namespace.
-		help = "Suffrage's permissions in Kubernetes are missing, or older than this version. To renew them, run 'kubectl apply -k deploy/kubernetes', with K3s 'sudo suffrage init' on the first host, or 'kubectl apply -k deploy/kubernetes-k3s' if you set up the fleet by hand"
+		help = "Suffrage's permissions in Kubernetes are missing, or older than this version. To renew them, run 'kubectl apply -k deploy/kubernetes', with K3s 'sudo suffrage init' on a server, or 'kubectl apply -k deploy/kubernetes-k3s' if you set up the fleet by hand"
 	case apierrors.IsUnauthorized(err):
 		help = "the token or certificate of the kubeconfig is not one of this cluster, or ran out"
 	case errors.Is(err, context.DeadlineExceeded):

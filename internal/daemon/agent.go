@@ -60,7 +60,7 @@ func RunAgent(ctx context.Context, path string, log *slog.Logger) error {
 		return err
 	}
 	o := agent.Options{
-		Config: s.Agent, Host: s.Host, Key: key, Roster: s.HostList(),
+		Config: s.Agent, Host: s.Host, Key: key, Roster: s.HostList(), RootKey: setup.PublicRootKey(s),
 		Software: version.This().String(), Log: log, Registry: reg, Server: server, Reboot: rebooter(s), Run: func(ctx context.Context, downtime string) error { return runProgram(ctx, s, downtime) }, Ran: programRan, Standing: s.Standing, Certificates: watchedCertificates(s), Renew: certificateRenewer(s, key),
 	}
 	if server != nil {
@@ -202,6 +202,9 @@ func newSnapshotKeeper(s settings.Settings, roster *identity.Roster, reg prometh
 // certificateRenewer renews this host's certificate if it is time.
 func certificateRenewer(s settings.Settings, key *identity.Key) func(context.Context) (bool, error) {
 	r := admission.Renewal{Host: s.Host, Key: key, Fleet: s.HostList(), Dir: s.Dir, Kept: standby.Kept(s.Data)}
+	if s.Distro().Embedded {
+		r.NeedsToken = (&setup.TokenKeeper{Settings: s, Key: key}).NeedsCA
+	}
 	return func(ctx context.Context) (bool, error) {
 		renews, err := r.Renew(ctx, time.Now())
 		return renews, errors.Join(err, r.Datastore(time.Now()))

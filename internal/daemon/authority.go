@@ -8,37 +8,47 @@ import (
 	"log/slog"
 	"time"
 
-	etcdversion "go.etcd.io/etcd/api/v3/version"
-
 	"suffrage/internal/admission"
-	"suffrage/internal/agent"
 	"suffrage/internal/config"
 	"suffrage/internal/identity"
 	"suffrage/internal/nearby"
 	"suffrage/internal/settings"
 	"suffrage/internal/setup"
-	"suffrage/internal/version"
 )
 
-// RunAuthority runs the CA in dir. The settings file only says whether to announce the fleet.
+// RunAuthority runs the CA in dir. The settings file says where etcd is, and whether to announce the fleet.
 func RunAuthority(ctx context.Context, path, dir string, validity time.Duration, log *slog.Logger) error {
 	if validity < identity.MinValidity || validity > 10*identity.DefaultValidity {
 		return config.Invalid(fmt.Errorf("--validity %s: allowed are 1h to 87600h", validity))
 	}
-	o := admission.Options{
-		Dir: dir, Validity: validity, Software: version.This().String(), Etcd: etcdversion.Version, Log: log,
-		Agents: func(key *identity.Key, roster func() *identity.Roster) admission.Agents {
-			return agent.NewClient(key, roster)
-		},
+	here, err := settings.Read(path)
+	if err != nil { // hosts can join without them, so they do not stop the authority
+		if here = settings.Default(); !errors.Is(err, fs.ErrNotExist) {
+			log.Warn("the settings are not used, so the fleet is not announced; run 'sudo suffrage config check'", "err", err)
+		}
 	}
-	if i := setup.KubeconfigIssuer(dir); i.Readable() {
-		o.Kubernetes = i
+	err = admission.ErrTakenOver
+	if !admission.Inactive(dir) {
+		o := setup.AuthorityOptions(here, dir, log)
+		o.Validity = validity
+		err = serveAuthority(ctx, o, here.Authority.Announce)
 	}
+	if !errors.Is(err, admission.ErrTakenOver) {
+		return err
+	}
+	log.Warn("the CA runs on another host, so this service does nothing; to run it here: sudo suffrage authority take")
+	<-ctx.Done() // systemd would start it again
+	return nil
+}
+
+func serveAuthority(ctx context.Context, o admission.Options, announced bool) error {
 	s, err := admission.New(o)
 	if err != nil {
 		return err
 	}
-	if shouldAnnounce(path, o.Log) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	if announced {
 		go announce(ctx, s, o.Log)
 	}
 	return s.Run(ctx)
@@ -54,15 +64,4 @@ func announce(ctx context.Context, s *admission.Server, log *slog.Logger) {
 	if err != nil {
 		log.Warn("the fleet is not announced on the local network; to let a host join, run 'sudo suffrage host invite'", "err", err)
 	}
-}
-
-// shouldAnnounce reports whether the owner wants the fleet to be announced. Hosts can join without that, so wrong settings
-// do not stop the authority.
-func shouldAnnounce(path string, log *slog.Logger) bool {
-
-	s, err := settings.Read(path)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		log.Warn("authority.announce is not known, so the fleet is not announced; run 'sudo suffrage config check'", "err", err)
-	}
-	return err == nil && s.Authority.Announce
 }

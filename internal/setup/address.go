@@ -189,7 +189,7 @@ func registerAddress(ctx context.Context, s settings.Settings, key *identity.Key
 	self.Address = to
 	var answer *admission.Answer
 	var err error
-	if _, there := os.Stat(filepath.Join(s.AuthorityDir(), "ca.key")); there == nil {
+	if runsAuthority(s, l) {
 		answer, err = admission.MoveAuthority(s.AuthorityDir(), key, self, l)
 	} else {
 		n := admission.Newcomer{Key: key, Host: self, Authority: cmp.Or(authority, l.Authority)}

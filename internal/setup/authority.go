@@ -5,58 +5,89 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"net/netip"
-	"net/url"
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
-	"suffrage/internal/action"
 	"suffrage/internal/admission"
 	"suffrage/internal/durable"
 	"suffrage/internal/fleet"
 	"suffrage/internal/identity"
-	"suffrage/internal/poll"
 	"suffrage/internal/settings"
+	"suffrage/internal/view"
 	"suffrage/membership"
 )
 
-// CallAuthority sends a request to the CA on this host, and decodes the answer.
+// CallAuthority sends a request to the CA, on this host or another one, and decodes the answer.
 func CallAuthority(ctx context.Context, path string, progress fleet.Progress, name string, w admission.OwnerRequest, into any) error {
 	s, err := settings.Load(path)
 	if err != nil {
 		return err
 	}
 	defer progress.IfSlow("Waiting for the authority; it asks all hosts first")()
-	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
-	err = admission.Command(ctx, s.AuthorityDir(), name, w, into)
-	if errors.Is(err, admission.ErrNoAuthority) {
-		if l, lerr := s.HostList().LoadList(); lerr == nil && AuthorityHost(l) != s.Host {
-			return fmt.Errorf("%w: it runs on %s, so run the same command there", err, AuthorityHost(l))
+	l, err := s.HostList().LoadList()
+	if err != nil || l.Signer().Name == s.Host {
+		if err = admission.Command(ctx, s.AuthorityDir(), name, w, into); !errors.Is(err, admission.ErrNoAuthority) {
+			return err
+		}
+		if l != nil && !runsAuthority(s, l) {
+			return fmt.Errorf("%w: put its folder back, or restore it from a copy: sudo suffrage authority take", err)
 		}
 		return fmt.Errorf("%w: sudo systemctl start suffrage-authority; a fleet that was set up by hand has none", err)
+	}
+	if _, known := l.Roots[s.Host]; !known {
+		return fmt.Errorf("%w: it runs on %s, so run the same command there; to allow it on every voter, run there: sudo suffrage authority copies", admission.ErrNoAuthority, l.Signer().Name)
+	}
+	root, err := loadRootKey(s)
+	if err != nil {
+		return err
+	}
+	if err = admission.RemoteCommand(ctx, root, s.HostList(), name, w, into); errors.Is(err, admission.ErrNoAnswer) {
+		return fmt.Errorf("%w\n  → If %s is gone for good: sudo suffrage host replace %[2]s", admission.NoAnswer(l), l.Signer().Name)
 	}
 	return err
 }
 
-// RemoveHost takes a host without a vote off the signed list.
-func RemoveHost(ctx context.Context, path string, progress fleet.Progress, name string) (said admission.OwnerRequest, err error) {
+// RemoveHost takes a host without a vote off the signed list. With rotate it then replaces the CA, if that
+// needs nobody's help.
+func RemoveHost(ctx context.Context, path string, progress fleet.Progress, name string, rotate bool) (r view.HostRemoved, err error) {
+	r = view.HostRemoved{Host: name, Why: "you chose --keep-ca"}
+	if r.Founded, err = takeOffList(ctx, path, progress, name); err != nil {
+		return r, err
+	}
+	f, err := fleet.Open(path, progress)
+	if err != nil {
+		r.Why = err.Error()
+		return r, nil
+	}
+	defer f.Close()
+	if r.K3s = f.Settings.Distro().Embedded; !rotate {
+		return r, nil
+	}
+	if err := rotateUnattended(ctx, f); err != nil {
+		r.Why = err.Error()
+	} else {
+		r.ShutOut, r.Why = true, ""
+	}
+	return r, nil
+}
+
+// takeOffList returns whether the fleet's first cluster was made.
+func takeOffList(ctx context.Context, path string, progress fleet.Progress, name string) (founded bool, err error) {
 	s, _, roster, err := settings.LoadHost(path)
 	if err != nil {
-		return said, err
+		return false, err
 	}
 	if err := s.CheckHost(roster, name); err != nil {
-		return said, err
+		return false, err
 	}
-	founded, err := checkRemovable(ctx, progress, s, name)
-	if err != nil {
-		return said, fmt.Errorf("nothing was changed: %w", err)
+	if founded, err = checkRemovable(ctx, progress, s, name); err != nil {
+		return false, fmt.Errorf("nothing was changed: %w", err)
 	}
-	err = CallAuthority(ctx, path, progress, "remove", admission.OwnerRequest{Host: name, Founded: founded}, &said)
-	return said, err
+	return founded, CallAuthority(ctx, path, progress, "remove", admission.OwnerRequest{Host: name, Founded: founded}, &admission.OwnerRequest{})
 }
 
 // checkRemovable refuses a host with a vote, or that may get one. founded: the fleet's first cluster was made.
@@ -80,7 +111,7 @@ func checkRemovable(ctx context.Context, progress fleet.Progress, s settings.Set
 	case err != nil:
 		return false, fmt.Errorf("whether %s has a vote is not known: %w", name, err)
 	case role == "voter" && isSilent(ctx, s, name):
-		return false, fmt.Errorf("%s is a voter, and its etcd does not answer\n  → If it is gone for good, first run: sudo suffrage remove-dead %[1]s", name)
+		return false, fmt.Errorf("%s is a voter, and its etcd does not answer\n  → If it is gone for good: sudo suffrage host replace %[1]s", name)
 	case role != "":
 		return false, fmt.Errorf("%s is a %s: move its vote away first: suffrage swap %s OTHER", name, role, name)
 	}
@@ -109,111 +140,6 @@ func checkNotInOperation(ctx context.Context, path string, progress fleet.Progre
 		return fmt.Errorf("operation %s is open and changes %s: wait until it has ended: suffrage operations show %s", open.ID, name, open.ID)
 	}
 	return nil
-}
-
-// replaceEvery is how often it looks whether the next step is possible.
-const replaceEvery = 2 * time.Second
-
-// RotateCA replaces the fleet's CA while all hosts stay connected. next is what the operator must still do.
-func RotateCA(ctx context.Context, f *fleet.Client) (r admission.Replacement, next string, err error) {
-	f.CheckSplit(ctx)
-	agents := f.Settings.Distro().OwnMember // they restart etcd, until one cannot
-	tried := map[string]int{}
-	for last := ""; ; {
-		r = admission.Replacement{}
-		members := fleet.Observe(ctx, f.Settings.Etcd, f.Roster()).Members
-		if err := CallAuthority(ctx, f.Settings.Path, f.Progress, "replace", admission.OwnerRequest{Etcd: clientAddresses(members)}, &r); err != nil {
-			return r, "", err
-		}
-		if r.Done {
-			next, err = finishRotation(ctx, f, agents, members)
-			return r, next, err
-		}
-		for _, host := range r.Restart {
-			agents = agents && tried[host] < 2
-		}
-		if agents && len(r.Restart) > 0 && len(r.Waits) == 0 {
-			for _, host := range r.Restart {
-				tried[host]++
-			}
-			if agents, err = restartForRotation(ctx, f, r.Restart...); err != nil {
-				return r, "", fmt.Errorf("%w; to continue, run the same command again", err)
-			} else if agents {
-				continue
-			}
-		}
-		if now := describeRotationWait(r, agents, members); now != last {
-			for line := range strings.Lines(now) {
-				f.Progress.Printf("%s", strings.TrimSuffix(line, "\n"))
-			}
-			last = now
-		}
-		if !poll.Sleep(ctx, replaceEvery) {
-			return r, "", errors.New("stopped before the end; all hosts stay connected. To continue, run the same command again")
-		}
-	}
-}
-
-// finishRotation has every etcd forget the old authority, which takes one more restart.
-func finishRotation(ctx context.Context, f *fleet.Client, agents bool, members []membership.Member) (next string, err error) {
-	if agents {
-		if agents, err = restartForRotation(ctx, f); err != nil {
-			return "", fmt.Errorf("%w; the fleet has its new authority, but etcd trusts the old one too until you run: suffrage rollout restart", err)
-		}
-	}
-	if !agents && f.Settings.Distro().OwnMember {
-		next = " So that etcd forgets the old one too, restart it once more on each voter, one after the other:\n" + restartCommands(members)
-	}
-	return next, nil
-}
-
-// restartForRotation restarts voters through their agents. It returns false if the agents cannot do that.
-func restartForRotation(ctx context.Context, f *fleet.Client, hosts ...string) (bool, error) {
-	err := action.RestartVoters(ctx, f, action.Actor{By: "authority replace", Reason: "requested by " + action.CurrentUser()}, hosts...)
-	if errors.As(err, new(action.AgentError)) {
-		f.Progress.Printf("The agents cannot restart etcd: %v", err)
-		return false, nil
-	}
-	return err == nil, err
-}
-
-// describeRotationWait says what has to happen before the next step.
-func describeRotationWait(r admission.Replacement, agents bool, members []membership.Member) string {
-	var b strings.Builder
-	if len(r.Restart) > 0 && !agents {
-		fmt.Fprintf(&b, "Restart etcd on %s, one after the other. Wait each time until 'suffrage status' says healthy:\n%s\n", strings.Join(r.Restart, ", "), restartCommands(members))
-	}
-	for _, w := range r.Waits {
-		fmt.Fprintf(&b, "Waiting for %s\n", w)
-	}
-	return b.String()
-}
-
-// restartCommands restart one voter by hand. With fewer than three voters, host down would refuse.
-func restartCommands(members []membership.Member) string {
-	const restart = "  sudo systemctl restart suffrage-member"
-	if len(membership.View{Members: members}.Voters()) < 3 {
-		return restart
-	}
-	return "  sudo suffrage host down HOST --no-drain &&\n" + restart + " &&\n  sudo suffrage host up HOST"
-}
-
-// clientAddresses is where the etcd of each member serves clients, by host.
-func clientAddresses(members []membership.Member) map[string]netip.AddrPort {
-	out := map[string]netip.AddrPort{}
-	for _, m := range members {
-		for _, client := range m.ClientURLs {
-			u, err := url.Parse(client)
-			if err != nil {
-				continue
-			}
-			if at, err := netip.ParseAddrPort(u.Host); err == nil && !strings.HasPrefix(u.Host, "127.") {
-				out[m.Host] = at
-			}
-		}
-	}
-	delete(out, "")
-	return out
 }
 
 // IssueDatastoreCert writes the two files, each at once: a client may read them at any

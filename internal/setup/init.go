@@ -63,8 +63,13 @@ func (e *installer) initFleet(ctx context.Context) (*view.InitResult, error) {
 		fmt.Fprintf(&e.summary, "%s is in a fleet already: it would only print a line for the next host\n", e.s.Host)
 		return nil, nil
 	}
-	if _, err := os.Stat(filepath.Join(e.s.AuthorityDir(), "ca.crt")); errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("%s is in a fleet already, whose authority is on %s: to invite a host, run there: sudo suffrage host invite", e.s.Host, AuthorityHost(list))
+	if list.Signer().Name != e.s.Host || !pathExists(e.s.AuthorityDir(), "ca.crt") || admission.Inactive(e.s.AuthorityDir()) {
+		if err := renewRules(ctx, e.s, ""); err != nil {
+			return nil, err
+		} else if isK3sServer(e.s) {
+			e.Progress.Printf("Suffrage's permissions in Kubernetes are up to date.")
+		}
+		return nil, fmt.Errorf("%s is in a fleet already, whose authority is on %s: to invite a host, run: sudo suffrage host invite", e.s.Host, AuthorityHost(list))
 	}
 	if e.s.Distro().Embedded {
 		if err := e.grantKubernetesAccess(ctx); err != nil {
@@ -77,7 +82,7 @@ func (e *installer) initFleet(ctx context.Context) (*view.InitResult, error) {
 	if err := e.startServices(ctx); err != nil {
 		return nil, err
 	}
-	if err := e.startAuthority(ctx); err != nil {
+	if err := startAuthority(ctx); err != nil {
 		return nil, err
 	}
 	return e.inviteHosts(ctx, list)
@@ -168,6 +173,9 @@ func (e *installer) createFleet(ctx context.Context, voters int) (*identity.List
 	first := identity.List{Number: 1, Hosts: []identity.RosterHost{self}, Authority: netip.AddrPortFrom(at.address, admission.DefaultPort)}
 	if !e.s.Distro().Embedded { // whose cluster is there
 		first.Voters, first.First = voters, []string{self.Name}
+	}
+	if first, err = firstList(e.s, first); err != nil {
+		return nil, err
 	}
 	list, err := authority.SignList(first)
 	if err != nil {
@@ -303,14 +311,7 @@ func (e *installer) previewInit(ctx context.Context, voters int) {
 
 // inviteHosts prints a line for each host that is missing among the first voters, or for the next host.
 func (e *installer) inviteHosts(ctx context.Context, list *identity.List) (*view.InitResult, error) {
-	var open admission.Open
-	err := waitReady(ctx, e.Progress, 30*time.Second, func(ctx context.Context) string {
-		if err := admission.Command(ctx, e.s.AuthorityDir(), "pending", admission.OwnerRequest{}, &open); err != nil {
-			return "the authority does not answer yet (journalctl -u suffrage-authority says more)"
-		}
-		return ""
-	})
-	if err != nil {
+	if err := waitAuthority(ctx, e.s, e.Progress); err != nil {
 		return nil, err
 	}
 	hosts, all := list.Founders()

@@ -156,18 +156,28 @@ func (e *installer) checkInstallable() error {
 
 // startAuthority starts the authority, and at every boot. Where no package has brought its unit, that is laid
 // down first.
-func (e *installer) startAuthority(ctx context.Context) error {
-	if exec.CommandContext(ctx, "systemctl", "cat", authorityUnit).Run() != nil {
+func startAuthority(ctx context.Context) error {
+	if !hasAuthorityUnit(ctx) {
 		text, err := deploy.Systemd.ReadFile("systemd/" + authorityUnit)
 		if err != nil {
 			return err
 		}
-		if err := errors.Join(os.MkdirAll(unitDir, 0o755), e.writeFile(filepath.Join(unitDir, authorityUnit), text), systemctl(ctx, "daemon-reload")); err != nil {
+		if err := errors.Join(os.MkdirAll(unitDir, 0o755), durable.WriteFile(filepath.Join(unitDir, authorityUnit), text, 0o644), systemctl(ctx, "daemon-reload")); err != nil {
 			return err
 		}
 	}
 	return systemctl(ctx, "enable", "--quiet", "--now", authorityUnit)
 }
+
+// stopAuthority stops the authority, if its unit exists.
+func stopAuthority(ctx context.Context) error {
+	if !hasAuthorityUnit(ctx) {
+		return nil
+	}
+	return systemctl(ctx, "stop", authorityUnit)
+}
+
+func hasAuthorityUnit(ctx context.Context) bool { return systemctl(ctx, "cat", authorityUnit) == nil }
 
 func systemctl(ctx context.Context, args ...string) error {
 	out, err := exec.CommandContext(ctx, "systemctl", args...).CombinedOutput()

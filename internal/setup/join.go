@@ -120,7 +120,7 @@ func (e *installer) joinWithApproval(ctx context.Context, at netip.AddrPort) (*v
 	if err := e.ConfirmFleet(at.Addr(), fleet); err != nil {
 		return nil, err
 	}
-	e.Progress.Printf("This host has the key %s\nWaiting until you confirm it on the fleet's first host: sudo suffrage host admit %s", n.Key.Fingerprint(), n.Host.Name)
+	e.Progress.Printf("This host has the key %s\nWaiting until you confirm it on a voter: sudo suffrage host admit %s", n.Key.Fingerprint(), n.Host.Name)
 	for {
 		answer, err := n.Ask(ctx, fleet)
 		if r, ok := errors.AsType[*admission.Refused](err); !ok || r.Reason != admission.Waits {
@@ -164,6 +164,11 @@ func (e *installer) newcomer(at netip.AddrPort) (admission.Newcomer, error) {
 	if n.Key, err = e.ensureKey(); err != nil {
 		return n, err
 	}
+	root, err := ensureRootKey(e.s)
+	if err != nil {
+		return n, err
+	}
+	n.Root = &root
 	n.Host, err = e.rosterEntry(n.Key, address)
 	return n, err
 }
@@ -199,7 +204,7 @@ func (e *installer) checkNoOtherFleet(fits func(identity.Fingerprint) bool) erro
 
 // explainRefusal adds what to do next to the reason why a host is not let in.
 func (e *installer) explainRefusal(err error, at netip.AddrPort) error {
-	const again = "on the fleet's first host run 'sudo suffrage host invite', then type here the line that it prints"
+	const again = "on a voter run 'sudo suffrage host invite', then type here the line that it prints"
 	if r, ok := errors.AsType[*admission.Refused](err); ok {
 		switch r.Reason {
 		case admission.WrongCode, admission.LateCode, admission.UsedCode:

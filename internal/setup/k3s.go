@@ -274,22 +274,16 @@ func (e *installer) grantKubernetesAccess(ctx context.Context) error {
 	if err := apiserver.Apply(ctx, admin, rules); err != nil {
 		return fmt.Errorf("give Suffrage its permissions in Kubernetes: %w; then run the same command again", err)
 	}
-	issuer := KubeconfigIssuer(e.s.AuthorityDir())
-	if err := issuer.Begin(ctx, admin, e.k3s.url(), identity.DefaultValidity); err != nil {
+	if err := grantAuthority(ctx, admin, e.s.AuthorityDir(), e.k3s.url()); err != nil {
 		return err
 	}
-	var own []byte
-	for began := time.Now(); ; time.Sleep(200 * time.Millisecond) {
-		if own, err = issuer.Issue(ctx, identity.DefaultValidity); err == nil {
-			break
-		}
-		if time.Since(began) > accessTime || ctx.Err() != nil {
-			return fmt.Errorf("make this host's token in Kubernetes: %w", err)
-		}
-	}
-	// A running authority is another user than root.
-	if err := copyOwner(issuer.File, filepath.Join(e.s.AuthorityDir(), "ca.crt")); err != nil {
+	key, err := identity.LoadKey(e.s.KeyFile())
+	if err != nil {
 		return err
+	}
+	own, err := KubeconfigIssuer(e.s.AuthorityDir()).Issue(ctx, admission.TokenID(key.Fingerprint()), e.s.Host, identity.DefaultValidity)
+	if err != nil {
+		return fmt.Errorf("make this host's token in Kubernetes: %w", err)
 	}
 	return e.saveKubeconfig(own)
 }

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -14,6 +13,7 @@ import (
 
 	"suffrage/deploy"
 	"suffrage/internal/admission"
+	"suffrage/internal/agent"
 	"suffrage/internal/apiserver"
 	"suffrage/internal/config"
 	"suffrage/internal/fleet"
@@ -43,6 +43,9 @@ func Leave(ctx context.Context, path string, dry bool, progress fleet.Progress, 
 	if l.list, err = s.HostList().LoadList(); err != nil {
 		l.list = nil
 	}
+	if l.removed = l.wasRemoved(ctx); l.removed {
+		l.h.EndsCluster = l.h.K3s == nil // its member belongs to no cluster
+	}
 	if err := l.checkMayLeave(ctx); err != nil {
 		return nil, fmt.Errorf("nothing was changed: %w", err)
 	}
@@ -59,7 +62,7 @@ func Leave(ctx context.Context, path string, dry bool, progress fleet.Progress, 
 	if dry {
 		return &view.StandbyDone{Host: s.Host, DryRun: true, Did: slices.Concat(l.previewCleanup(), did)}, nil
 	}
-	if l.h.EndsCluster {
+	if l.h.EndsCluster && !l.removed {
 		if err := confirmEnd(s.Host, s.Data); err != nil {
 			return nil, err
 		}
@@ -90,10 +93,27 @@ type uninstaller struct {
 	s    settings.Settings
 	h    standby.Host
 	list *identity.List // nil: the fleet has a roster that a person writes
+	// removed: the other hosts have taken this one out while it was down.
+	removed bool
+}
+
+// wasRemoved asks the other hosts. If it is true, this host has no vote, because a voter cannot be taken out.
+func (l *uninstaller) wasRemoved(ctx context.Context) bool {
+	key, err := identity.LoadKey(l.s.KeyFile())
+	if err != nil || l.list == nil {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, l.s.Controller.HostTimeout.Std())
+	defer cancel()
+	agents := agent.NewClient(key, l.list.Roster)
+	defer agents.Close()
+	return fleet.WasRemoved(ctx, agents, l.list, l.s.Host)
 }
 
 // hasAuthority reports whether the fleet's authority is on this host.
-func (l *uninstaller) hasAuthority() bool { return l.list != nil && AuthorityHost(l.list) == l.s.Host }
+func (l *uninstaller) hasAuthority() bool {
+	return l.list != nil && !l.removed && AuthorityHost(l.list) == l.s.Host
+}
 
 // isLastMember reports whether this is the fleet's only host now, and its etcd names no other member.
 func (l *uninstaller) isLastMember(ctx context.Context) bool {
@@ -113,7 +133,7 @@ func (l *uninstaller) checkMayLeave(ctx context.Context) error {
 				others = append(others, h.Name)
 			}
 		}
-		return fmt.Errorf("%s has the fleet's authority, which lets hosts in and renews certificates, so it leaves last: first run 'sudo suffrage leave' on %s", l.s.Host, strings.Join(others, ", "))
+		return fmt.Errorf("%s has the fleet's authority, which lets hosts in and renews certificates, so it leaves last: first run 'sudo suffrage leave' on %s; or, %s", l.s.Host, strings.Join(others, ", "), admission.HowToMove(l.list))
 	}
 	if l.h.K3s == nil {
 		return nil
@@ -124,7 +144,7 @@ func (l *uninstaller) checkMayLeave(ctx context.Context) error {
 
 // leaveList asks the authority to take this host off the list, and says what to type there if that fails.
 func (l *uninstaller) leaveList(ctx context.Context) ([]string, error) {
-	if l.list == nil || l.hasAuthority() {
+	if l.list == nil || l.hasAuthority() || l.removed {
 		return nil, nil
 	}
 	self, listed := l.list.Roster().ByName(l.s.Host)
@@ -148,8 +168,11 @@ func (l *uninstaller) leaveList(ctx context.Context) ([]string, error) {
 // writtenFiles are the files in dir that suffrage init and join write. In a fleet that was set up by hand they are
 // the owner's.
 func (l *uninstaller) writtenFiles() (out []string) {
+	if pathExists(rootDir(l.s)) {
+		out = []string{rootKeyFile(l.s), PublicRootKey(l.s), rootDir(l.s)}
+	}
 	if _, err := os.Stat(l.s.HostList().Roster); err == nil || l.list == nil {
-		return nil
+		return out
 	}
 	for _, name := range []string{"host.key", "host.crt", "ca.crt"} {
 		out = append(out, filepath.Join(l.s.Dir, name))
@@ -164,7 +187,7 @@ func (l *uninstaller) writtenFiles() (out []string) {
 }
 
 func (l *uninstaller) previewCleanup() (out []string) {
-	if l.list != nil && !l.hasAuthority() {
+	if l.list != nil && !l.hasAuthority() && !l.removed {
 		out = append(out, "take "+l.s.Host+" off the fleet's list")
 	}
 	if l.hasAuthority() {
@@ -194,18 +217,20 @@ func (l *uninstaller) removeFiles(context.Context) (did []string, err error) {
 	return did, nil
 }
 
-// stopAuthority stops the authority of a fleet that has no other host.
+// stopAuthority stops the authority of a fleet that has no other host, or a former one.
 func (l *uninstaller) stopAuthority(ctx context.Context) ([]string, error) {
 	dir := l.s.AuthorityDir()
 	real, err := filepath.EvalSymlinks(dir) // systemd keeps it where only root can enter
-	if !l.hasAuthority() || errors.Is(err, fs.ErrNotExist) {
+	if l.list == nil || errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
 	if err != nil {
 		return nil, err
 	}
-	if out, err := exec.CommandContext(ctx, "systemctl", "disable", "--quiet", "--now", authorityUnit).CombinedOutput(); err != nil {
-		return nil, fmt.Errorf("stop the fleet's authority: %w: %s", err, out)
+	if hasAuthorityUnit(ctx) { // a takeover may have failed before that
+		if err := systemctl(ctx, "disable", "--quiet", "--now", authorityUnit); err != nil {
+			return nil, err
+		}
 	}
 	aside := dir + ".removed-" + time.Now().UTC().Format("20060102T150405Z")
 	if err := os.Rename(real, aside); err != nil {

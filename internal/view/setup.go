@@ -223,8 +223,8 @@ type ConfigCheck struct {
 // JoinCommand is what to type on a new host.
 func JoinCommand(i admission.Invited) string {
 	at := i.Authority
-	if a, err := netip.ParseAddrPort(at); err == nil && a.Port() == admission.DefaultPort {
-		at = a.Addr().String()
+	if a, err := netip.ParseAddrPort(at); err == nil {
+		at = AuthorityAddress(a)
 	}
 	return fmt.Sprintf("sudo suffrage join %s %s", at, i.Code)
 }

@@ -44,8 +44,10 @@ type Status struct {
 	// StandbysDown are more hosts in maintenance. They have no vote, and have passed the lock on.
 	StandbysDown []membership.Downtime `json:"standbys_down,omitempty"`
 	// Address is who has the virtual IP, if the settings have one.
-	Address  *address.Shown      `json:"address,omitempty"`
-	Decision membership.Decision `json:"decision"`
+	Address *address.Shown `json:"address,omitempty"`
+	// Authority is where the CA and its copies are, if the fleet has a signed host list.
+	Authority *fleet.Authority    `json:"authority,omitempty"`
+	Decision  membership.Decision `json:"decision"`
 
 	filling   []string // those warnings that come first
 	unjudged  bool     // no host runs an agent
@@ -135,6 +137,7 @@ func (s Status) Print(w io.Writer) {
 		printLeadership(w, s.Decision, now)
 	}
 	s.printController(w, now)
+	s.printAuthority(w)
 	s.printAddress(w, now)
 	if lines := relayedPaths(s.Hosts, now); len(lines) > 0 {
 		fmt.Fprintf(w, "\npaths:\n  %s\n", strings.Join(lines, "\n  "))

@@ -1,0 +1,152 @@
+package main
+
+import (
+	"fmt"
+	"io"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"suffrage/internal/admission"
+	"suffrage/internal/config"
+	"suffrage/internal/identity"
+	"suffrage/internal/setup"
+	"suffrage/internal/view"
+)
+
+func newHostInviteCmd() *cobra.Command {
+	return &cobra.Command{
+		Use:   "invite",
+		Short: "Print the line to type on a new host",
+		Long: `The line has a code that works for one host and 15 minutes. Run this on a
+voter, or on the CA's host.`,
+		Example: "  sudo suffrage host invite",
+		Args:    cobra.NoArgs,
+		RunE: func(c *cobra.Command, _ []string) error {
+			var i admission.Invited
+			if err := askAuthority(c, "invite", admission.OwnerRequest{}, &i); err != nil {
+				return err
+			}
+			return printResult(c, i, func(w io.Writer) {
+				fmt.Fprintf(c.ErrOrStderr(), "Type this on the new host within %d minutes:\n", int(admission.InvitationTime.Minutes()))
+				fmt.Fprintln(w, view.JoinCommand(i))
+			})
+		},
+	}
+}
+
+func newHostPendingCmd() *cobra.Command {
+	return &cobra.Command{
+		Use:     "pending",
+		Short:   "Show open invitations, and hosts that ask without one",
+		Example: "  sudo suffrage host pending",
+		Args:    cobra.NoArgs,
+		RunE: func(c *cobra.Command, _ []string) error {
+			var open admission.Open
+			if err := askAuthority(c, "pending", admission.OwnerRequest{}, &open); err != nil {
+				return err
+			}
+			return printResult(c, open, func(w io.Writer) { view.PrintPending(w, open) })
+		},
+	}
+}
+
+func newHostAdmitCmd() *cobra.Command {
+	c := &cobra.Command{
+		Use:   "admit HOST",
+		Short: "Let in a host that asks without a code",
+		Long: `First run 'sudo suffrage join ADDRESS' on HOST. It shows its key and waits. Confirm here
+if this command shows the same key.`,
+		Example: "  sudo suffrage host admit h4",
+		Args:    exactArgs("HOST"),
+		RunE:    func(c *cobra.Command, args []string) error { return admitHost(c, args[0]) },
+	}
+	c.Flags().String("fingerprint", "", "the key that HOST shows, for a script; else you are asked")
+	return c
+}
+
+func admitHost(c *cobra.Command, name string) error {
+	var open admission.Open
+	if err := askAuthority(c, "pending", admission.OwnerRequest{}, &open); err != nil {
+		return err
+	}
+	w := admission.OwnerRequest{Host: name}
+	if given, _ := c.Flags().GetString("fingerprint"); given != "" {
+		f, err := identity.ParseFingerprint(given)
+		if err != nil {
+			return config.Invalid(err)
+		}
+		w.Fingerprint = f
+	} else {
+		i := slices.IndexFunc(open.Asking, func(a admission.Asking) bool { return a.Host.Name == name })
+		if i < 0 {
+			return fmt.Errorf("no host named %s asks to join: run 'sudo suffrage join ADDRESS' there", name)
+		}
+		w.Fingerprint = open.Asking[i].Host.Fingerprint
+		if !atTerminal(c) {
+			return config.Invalid(fmt.Errorf("nobody is at a terminal to compare the key: add --fingerprint %s if %s shows the same", w.Fingerprint, name))
+		}
+		if err := promptYes(c, fmt.Sprintf("%s at %s asks with the key %s\nDoes it show the same key there?", name, open.Asking[i].Host.Address, w.Fingerprint)); err != nil {
+			return err
+		}
+	}
+	var h identity.RosterHost
+	if err := askAuthority(c, "admit", w, &h); err != nil {
+		return err
+	}
+	return printResultf(c, h, "%s may join, and continues by itself within seconds\n", h.Name)
+}
+
+func newHostCancelCmd() *cobra.Command {
+	return &cobra.Command{
+		Use:     "cancel INVITATION",
+		Short:   "Take an invitation back",
+		Long:    "INVITATION is an ID from 'suffrage host pending'. To refuse a host that asks to join,\ngive its name instead. A host that has joined stays in the fleet.",
+		Example: "  sudo suffrage host cancel 4f0c1a",
+		Args:    exactArgs("INVITATION"),
+		RunE: func(c *cobra.Command, args []string) error {
+			var said admission.OwnerRequest
+			if err := askAuthority(c, "cancel", admission.OwnerRequest{Host: args[0]}, &said); err != nil {
+				return err
+			}
+			return printResultf(c, said, "%s is cancelled\n", args[0])
+		},
+	}
+}
+
+func newHostRemoveCmd() *cobra.Command {
+	c := &cobra.Command{
+		Use:   "remove HOST",
+		Short: "Take a host out of the fleet",
+		Long: `Takes the host off the signed list and sends the new list to all hosts. A host
+with a vote is refused: move its vote away first.
+
+It then replaces the certificate authority (CA), because etcd cannot revoke a
+certificate. With Suffrage's etcd, each voter restarts twice for that, one at a
+time. If a host is down, or fewer than three vote, it leaves that to 'sudo
+suffrage authority replace', and status reminds you.
+
+Run this on a voter, or on the CA's host. On the removed host, 'sudo suffrage
+leave' restores what was there before.
+
+Exit codes: 0 the host is off the list; 1 it is not, with the reason; 2 wrong
+arguments or settings.`,
+		Example:           "  sudo suffrage host remove h4\n  sudo suffrage host remove h5 --keep-ca",
+		Args:              exactArgs("HOST"),
+		ValidArgsFunction: completeHosts,
+	}
+	keep := c.Flags().Bool("keep-ca", false, "do not replace the CA now, as when more hosts follow")
+	c.RunE = func(c *cobra.Command, args []string) error {
+		r, err := setup.RemoveHost(c.Context(), configPath(c), progressOf(c), args[0], !*keep)
+		if err != nil {
+			return err
+		}
+		return printResult(c, r, r.Print)
+	}
+	return c
+}
+
+// askAuthority sends a request to the CA.
+func askAuthority(c *cobra.Command, name string, w admission.OwnerRequest, into any) error {
+	return setup.CallAuthority(c.Context(), configPath(c), progressOf(c), name, w, into)
+}

@@ -1,0 +1,94 @@
+package fleet
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"suffrage/internal/admission"
+	"suffrage/internal/agent"
+	"suffrage/internal/identity"
+)
+
+// Authority is where the fleet's certificate authority (CA) and its copies are.
+type Authority struct {
+	// Host runs the CA. Answers is false if its service does not, and Alive if its agent does not.
+	Host    string `json:"host"`
+	Answers bool   `json:"answers"`
+	Alive   bool   `json:"agent"`
+	// Holders have a copy. Missing says for each of them why it could not use the copy now, if so.
+	Holders []string          `json:"copies"`
+	Missing map[string]string `json:"missing,omitempty"`
+	// Want is how many copies there should be. Chosen is true if the owner has named the holders, or none.
+	Want   int  `json:"wanted_copies"`
+	Chosen bool `json:"chosen,omitempty"`
+	// Retiring is true while the CA must be replaced. Exposed are removed hosts that keep power until then.
+	Retiring bool     `json:"retiring,omitempty"`
+	Exposed  []string `json:"exposed,omitempty"`
+	// Outdated is true on a host that the fleet has removed. The other fields are then what it last knew.
+	Outdated bool `json:"outdated,omitempty"`
+}
+
+// Authority asks the CA and the holders of its copies, except on hosts that are not reachable. It returns nil
+// in a fleet without a signed list.
+func (f *Client) Authority(ctx context.Context, reachable func(host string) bool) *Authority {
+	l, err := f.Settings.HostList().LoadList()
+	if err != nil || f.Key == nil {
+		return nil
+	}
+	a := &Authority{Host: l.Signer().Name, Holders: append([]string{}, l.Holders()...), Missing: map[string]string{},
+		Want: admission.DefaultCopies, Retiring: len(l.Retiring) > 0, Exposed: l.Exposed()}
+	if l.Copies != nil {
+		a.Want, a.Chosen = l.Copies.Want, l.Copies.Chosen
+	}
+	a.Want = min(a.Want, len(l.Hosts)-1)
+	ctx, cancel := context.WithTimeout(ctx, f.Settings.Controller.HostTimeout.Std())
+	defer cancel()
+	var mu sync.Mutex
+	var asked sync.WaitGroup
+	if a.Alive = reachable(a.Host); a.Alive {
+		asked.Go(func() {
+			key, err := admission.Newcomer{Key: f.Key, Authority: l.Authority}.Fleet(ctx)
+			a.Answers = err == nil && f.Settings.HostList().Signs(key)
+		})
+	}
+	if !slices.ContainsFunc(l.Hosts, func(h identity.RosterHost) bool { return h.Name != f.Settings.Host && reachable(h.Name) }) {
+		asked.Go(func() { a.Outdated = WasRemoved(ctx, f.Agents, l, f.Settings.Host) })
+	}
+	for _, host := range a.Holders {
+		asked.Go(func() {
+			why := "its agent does not answer"
+			if reachable(host) {
+				root, err := f.Agents.Root(ctx, host)
+				if err == nil && root == l.Roots[host] {
+					return
+				}
+				if why = "it has another root key, so let it join again"; err != nil {
+					why = err.Error()
+				}
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			a.Missing[host] = why
+		})
+	}
+	asked.Wait()
+	return a
+}
+
+// WasRemoved reports whether most other hosts of an old list have removed this one. A host that was down while
+// the CA was replaced cannot verify their list.
+func WasRemoved(ctx context.Context, agents *agent.Client, l *identity.List, self string) bool {
+	var asked sync.WaitGroup
+	var removed atomic.Int32
+	for _, h := range l.Hosts {
+		asked.Go(func() {
+			if h.Name != self && agents.HasRemoved(ctx, h.Name) {
+				removed.Add(1)
+			}
+		})
+	}
+	asked.Wait()
+	return 2*int(removed.Load()) > len(l.Hosts)-1
+}

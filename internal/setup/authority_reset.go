@@ -1,0 +1,175 @@
+package setup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"suffrage/internal/action"
+	"suffrage/internal/admission"
+	"suffrage/internal/config"
+	"suffrage/internal/durable"
+	"suffrage/internal/fleet"
+	"suffrage/internal/identity"
+	"suffrage/internal/settings"
+	"suffrage/internal/view"
+	"suffrage/membership"
+)
+
+// ResetAuthority gives a fleet that has lost its CA a new one. Root runs it on each host. The data stay.
+type ResetAuthority struct {
+	// At and Key name the new CA. They are empty on the host that makes it.
+	At, Key string
+
+	list  *identity.List
+	fresh *identity.List // signed by the new CA, if that exists already
+}
+
+// Plan refuses while the old CA or a copy of it can be used.
+func (a *ResetAuthority) Plan(ctx context.Context, f *fleet.Client, _ action.StateFunc) (p action.Preview, err error) {
+	s, l, err := loadAsRoot(f.Settings.Path, "authority reset")
+	if err != nil {
+		return p, err
+	}
+	if a.list = l; a.At != "" {
+		return p, a.fetch(ctx, f)
+	}
+	if _, _, begun := admission.Resetting(s.AuthorityDir()); begun {
+		return p, nil
+	}
+	if s.Distro().Embedded && !isK3sServer(s) {
+		return p, fmt.Errorf("nothing was changed: %s is no K3s server, and the new CA needs one's permissions: begin on a server", s.Host)
+	}
+	defer f.Progress.IfSlow("Looking for the old CA and its copies")()
+	state := f.Authority(ctx, func(string) bool { return true })
+	switch usable := slices.DeleteFunc(l.Holders(), func(h string) bool { return state.Missing[h] != "" }); {
+	case state.Answers, runsAuthority(s, l):
+		return p, fmt.Errorf("nothing was changed: the CA on %s is not lost\n  → To replace it all the same: sudo suffrage authority replace", state.Host)
+	case len(usable) > 0:
+		return p, fmt.Errorf("nothing was changed: %s has a copy of the CA\n  → Run there: sudo suffrage authority take", usable[0])
+	}
+	p.Report = fmt.Sprintf("This makes a new certificate authority (CA) on %s. The one on %s does not answer,\nand cannot be used again. No data are lost.\n", s.Host, state.Host)
+	if s.Distro().OwnMember {
+		p.Report += "etcd restarts on each voter. If a voter is missing, writes pause meanwhile.\n"
+	}
+	p.Phrase = "the CA on " + state.Host + " is lost"
+	return p, nil
+}
+
+// fetch gets the new CA's list. The key that root typed is the only reason to trust it.
+func (a *ResetAuthority) fetch(ctx context.Context, f *fleet.Client) error {
+	at, err := parseAuthorityAddress(a.At)
+	if err != nil {
+		return config.Invalid(err)
+	}
+	key, err := identity.ParseFingerprint(a.Key)
+	if err != nil {
+		return config.Invalid(err)
+	}
+	self, _ := a.list.Roster().ByName(f.Settings.Host)
+	defer f.Progress.IfSlow("Waiting for the new CA at " + at.String())()
+	answer, err := admission.Newcomer{Key: f.Key, Host: self, Authority: at}.Fetch(ctx, key)
+	if err != nil {
+		return fmt.Errorf("nothing was changed: %s: %w: compare the line with what 'sudo suffrage authority reset' printed", at, err)
+	}
+	a.fresh, err = identity.ParseListBy([]byte(answer.List), []byte(answer.Authority))
+	if err == nil && a.fresh.CA == "" {
+		err = fmt.Errorf("nothing was changed: the CA at %s is not from 'sudo suffrage authority reset'", at)
+	}
+	return err
+}
+
+// Apply has this host trust the new CA beside the old one. The CA does the rest once all hosts do.
+func (a *ResetAuthority) Apply(ctx context.Context, f *fleet.Client) (r view.AuthorityReset, err error) {
+	s := f.Settings
+	if _, err := ensureRootKey(s); err != nil {
+		return r, err
+	}
+	if a.At == "" {
+		if r.Line, err = a.create(ctx, f); err != nil {
+			return r, err
+		}
+	}
+	if err := trustList(s, a.fresh); err != nil {
+		return r, err
+	}
+	if err := restartOwnEtcd(ctx, f); err != nil {
+		return r, fmt.Errorf("%w; to continue, run the same command again", err)
+	}
+	r.Host, r.Authority = s.Host, a.fresh.Signer().Name
+	for _, h := range a.fresh.Hosts {
+		if h.Name != s.Host && a.At == "" {
+			r.Others = append(r.Others, h.Name)
+		}
+	}
+	return r, nil
+}
+
+// create makes the CA and starts it. It returns the line for the other hosts.
+func (a *ResetAuthority) create(ctx context.Context, f *fleet.Client) (line string, err error) {
+	s := f.Settings
+	trusted, err := identity.LoadAuthorities(s.HostList().Authority)
+	if err != nil {
+		return "", err
+	}
+	if err := stopAuthority(ctx); err != nil {
+		return "", err
+	}
+	list, own, err := admission.Reset(s.AuthorityDir(), s.Host, a.list, trusted)
+	if err != nil {
+		return "", err
+	}
+	if err := renewRules(ctx, s, s.AuthorityDir()); err != nil {
+		return "", err
+	}
+	if err := startAuthority(ctx); err != nil {
+		return "", err
+	}
+	a.fresh = list
+	return fmt.Sprintf("sudo suffrage authority reset %s %s", view.AuthorityAddress(list.Authority), own.Key().Fingerprint()), waitAuthority(ctx, s, f.Progress)
+}
+
+// trustList writes ca.crt as a list has it, and then the list. The old list stays valid in between.
+func trustList(s settings.Settings, l *identity.List) error {
+	file, err := filepath.EvalSymlinks(s.HostList().Authority)
+	if err != nil {
+		return err
+	}
+	if err := durable.WriteFile(file, []byte(l.CA), 0o644); err != nil {
+		return err
+	}
+	return s.HostList().Write(l)
+}
+
+// restartOwnEtcd has this host's member read ca.crt again. It takes the maintenance lock if the fleet can spare
+// a voter. Otherwise there is no way without a pause, because no new voter could connect.
+func restartOwnEtcd(ctx context.Context, f *fleet.Client) error {
+	s := f.Settings
+	if !s.Distro().OwnMember || systemctl(ctx, "is-active", "--quiet", s.Distro().ServerUnit) != nil {
+		return nil
+	}
+	actor := action.Actor{By: "authority reset", Reason: "requested by " + action.CurrentUser()}
+	if canSpareVoter(f.ViewEtcd(ctx)) {
+		if err := action.RestartVoters(ctx, f, actor, s.Host); !errors.As(err, new(action.AgentError)) {
+			return err
+		}
+	}
+	f.Progress.Printf("Restarting etcd on %s", s.Host)
+	if err := systemctl(ctx, "restart", s.Distro().ServerUnit); err != nil {
+		return err
+	}
+	return waitReady(ctx, f.Progress, 2*time.Minute, func(ctx context.Context) string {
+		if v := f.ViewEtcd(ctx); v.Error != "" || v.Leader() == "" {
+			return "etcd has no leader yet"
+		}
+		return ""
+	})
+}
+
+// canSpareVoter reports whether there are at least three voters, and all answer.
+func canSpareVoter(v membership.View) bool {
+	return len(v.Voters()) >= 3 && !slices.ContainsFunc(v.Voters(), func(m membership.Member) bool { return !m.Responding })
+}

@@ -1,0 +1,194 @@
+package setup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"net/url"
+	"strings"
+	"time"
+
+	"suffrage/internal/action"
+	"suffrage/internal/admission"
+	"suffrage/internal/fleet"
+	"suffrage/internal/poll"
+	"suffrage/membership"
+)
+
+const (
+	// replaceEvery is how often a rotation looks whether the next step is possible.
+	replaceEvery = time.Second
+	// unattendedWait is how long a rotation that nobody asked for waits for one host.
+	unattendedWait = 2 * time.Minute
+)
+
+// RotateCA replaces the fleet's CA while all hosts stay connected. next is what the operator must still do.
+func RotateCA(ctx context.Context, f *fleet.Client) (r admission.Replacement, next string, err error) {
+	return rotate(ctx, f, false)
+}
+
+// rotateUnattended replaces the CA after a removal. It begins only if it can end without the operator.
+func rotateUnattended(ctx context.Context, f *fleet.Client) error {
+	state, err := f.Inspect(ctx)
+	if err != nil {
+		return err
+	}
+	v := state.Inputs.View
+	for _, h := range v.Hosts {
+		if !h.Reachable {
+			return fmt.Errorf("the agent of %s does not answer", h.Name)
+		}
+	}
+	switch {
+	case v.Error != "":
+		return errors.New(v.Error)
+	case f.Settings.Distro().OwnMember && !canSpareVoter(v):
+		return errors.New("each voter must restart etcd, and that pauses it unless three voters answer")
+	}
+	f.Progress.Printf("Replacing the CA, which shuts removed hosts out.")
+	_, _, err = rotate(ctx, f, true)
+	return err
+}
+
+func rotate(ctx context.Context, f *fleet.Client, unattended bool) (r admission.Replacement, next string, err error) {
+	f.CheckSplit(ctx)
+	if err := prepareRotation(ctx, f); err != nil {
+		return r, "", err
+	}
+	type restart struct {
+		host   string
+		forget bool
+	}
+	agents := f.Settings.Distro().OwnMember // they restart etcd, until one cannot
+	tried, last, since := map[restart]int{}, "", time.Now()
+	for begun := false; ; begun = true {
+		wasDone := r.Done
+		r = admission.Replacement{}
+		members := fleet.Observe(ctx, f.Settings.Etcd, f.Roster()).Members
+		if err := CallAuthority(ctx, f.Settings.Path, f.Progress, "replace", admission.OwnerRequest{Etcd: clientAddresses(members), Continue: begun}, &r); err != nil {
+			return r, "", err
+		}
+		if r.Done && !r.Blocked() {
+			return r, "", waitForToken(ctx, f)
+		}
+		if wasDone && !r.Done { // one more replacement has begun
+			clear(tried)
+		}
+		for _, host := range r.Restart {
+			agents = agents && tried[restart{host, r.Done}] < 2
+		}
+		if agents && len(r.Restart) > 0 && len(r.Waits) == 0 {
+			for _, host := range r.Restart {
+				tried[restart{host, r.Done}]++
+			}
+			if agents, err = restartForRotation(ctx, f, r.Restart...); err != nil {
+				return r, "", fmt.Errorf("%w; to continue, run the same command again", err)
+			} else if agents {
+				continue
+			}
+		}
+		now := describeRotationWait(r, agents, members)
+		if now != last {
+			since = time.Now()
+		}
+		switch byHand := !agents && len(r.Restart) > 0; {
+		case unattended && byHand:
+			return r, "", errors.New("the agents cannot restart etcd")
+		case unattended && time.Since(since) > unattendedWait:
+			return r, "", errors.New(strings.Join(r.Waits, "; "))
+		case r.Done && byHand:
+			return r, " So that etcd forgets the old one too, restart it once more on each voter, one after the other:\n" + restartCommands(members), nil
+		}
+		if now != last {
+			for line := range strings.Lines(now) {
+				f.Progress.Printf("%s", strings.TrimSuffix(line, "\n"))
+			}
+			last = now
+		}
+		if !poll.Sleep(ctx, replaceEvery) {
+			return r, "", errors.New("stopped before the end; all hosts stay connected. To continue, run the same command again")
+		}
+	}
+}
+
+// prepareRotation ends what an interrupted run left. With K3s it refuses during an operation, whose controller
+// would lose its token for some seconds.
+func prepareRotation(ctx context.Context, f *fleet.Client) error {
+	if f.Settings.Distro().OwnMember {
+		if f.ViewEtcd(ctx).Error != "" {
+			return nil // the owner may be restarting etcd by hand
+		}
+		return action.FinishMaintenance(ctx, f, rotationActor())
+	}
+	if open, err := f.OpenOperation(ctx); err == nil && open != nil { // an interrupted run may have left no token
+		return fmt.Errorf("operation %s is open: wait until it has ended: suffrage operations show %[1]s", open.ID)
+	}
+	return renewRules(ctx, f.Settings, "")
+}
+
+// waitForToken waits until this host has the Kubernetes token that comes with its new certificate.
+func waitForToken(ctx context.Context, f *fleet.Client) error {
+	if !f.Settings.Distro().Embedded {
+		return nil
+	}
+	return waitReady(ctx, f.Progress, unattendedWait, func(context.Context) string {
+		if !admission.Renewed(f.Settings.Dir, f.Settings.HostList()) {
+			return "this host has not renewed its certificate and token yet"
+		}
+		return ""
+	})
+}
+
+func rotationActor() action.Actor {
+	return action.Actor{By: "authority replace", Reason: "requested by " + action.CurrentUser()}
+}
+
+// restartForRotation restarts voters through their agents. It returns false if the agents cannot do that.
+func restartForRotation(ctx context.Context, f *fleet.Client, hosts ...string) (bool, error) {
+	err := action.RestartVoters(ctx, f, rotationActor(), hosts...)
+	if errors.As(err, new(action.AgentError)) {
+		f.Progress.Printf("The agents cannot restart etcd: %v", err)
+		return false, nil
+	}
+	return err == nil, err
+}
+
+// describeRotationWait says what has to happen before the next step.
+func describeRotationWait(r admission.Replacement, agents bool, members []membership.Member) string {
+	var b strings.Builder
+	if len(r.Restart) > 0 && !agents {
+		fmt.Fprintf(&b, "Restart etcd on %s, one after the other. Wait each time until 'suffrage status' says healthy:\n%s\n", strings.Join(r.Restart, ", "), restartCommands(members))
+	}
+	for _, w := range r.Waits {
+		fmt.Fprintf(&b, "Waiting for %s\n", w)
+	}
+	return b.String()
+}
+
+// restartCommands restart one voter by hand. With fewer than three voters, host down would refuse.
+func restartCommands(members []membership.Member) string {
+	const restart = "  sudo systemctl restart suffrage-member"
+	if len(membership.View{Members: members}.Voters()) < 3 {
+		return restart
+	}
+	return "  sudo suffrage host down HOST --no-drain &&\n" + restart + " &&\n  sudo suffrage host up HOST"
+}
+
+// clientAddresses is where the etcd of each member serves clients, by host.
+func clientAddresses(members []membership.Member) map[string]netip.AddrPort {
+	out := map[string]netip.AddrPort{}
+	for _, m := range members {
+		for _, client := range m.ClientURLs {
+			u, err := url.Parse(client)
+			if err != nil {
+				continue
+			}
+			if at, err := netip.ParseAddrPort(u.Host); err == nil && !strings.HasPrefix(u.Host, "127.") {
+				out[m.Host] = at
+			}
+		}
+	}
+	delete(out, "")
+	return out
+}

@@ -1,0 +1,114 @@
+package setup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"suffrage/internal/admission"
+	"suffrage/internal/config"
+	"suffrage/internal/fleet"
+	"suffrage/internal/identity"
+	"suffrage/internal/settings"
+)
+
+// loadAsRoot reads the settings and the signed list for a command that only root may run.
+func loadAsRoot(path, command string) (settings.Settings, *identity.List, error) {
+	if os.Geteuid() != 0 {
+		return settings.Settings{}, nil, config.Invalid(fmt.Errorf("only root may do that: sudo suffrage %s", command))
+	}
+	s, _, _, err := settings.LoadHost(path)
+	if err != nil {
+		return s, nil, err
+	}
+	if !pathExists(s.HostList().List) {
+		return s, nil, errors.New("nothing was changed: this fleet was set up by hand, so it has no signed host list: see docs/install.md#by-hand")
+	}
+	l, err := s.HostList().LoadList()
+	return s, l, err
+}
+
+// runsAuthority reports whether this host has the fleet's CA, ready to run.
+func runsAuthority(s settings.Settings, l *identity.List) bool {
+	return l.Signer().Name == s.Host && pathExists(s.AuthorityDir(), "ca.key") && !admission.Inactive(s.AuthorityDir())
+}
+
+// ChooseCopies has the CA on this host give copies to these hosts. Without names it chooses two, or none.
+func ChooseCopies(ctx context.Context, path string, progress fleet.Progress, holders []string, none bool) (c admission.Copied, err error) {
+	s, l, err := loadAsRoot(path, "authority copies")
+	if err != nil {
+		return c, err
+	}
+	if l.Signer().Name != s.Host {
+		return c, fmt.Errorf("nothing was changed: the CA runs on %s, so run the same command there", l.Signer().Name)
+	}
+	if _, err := ensureRootKey(s); err != nil {
+		return c, err
+	}
+	if err := renewRules(ctx, s, s.AuthorityDir()); err != nil {
+		return c, err
+	}
+	err = CallAuthority(ctx, path, progress, "copies", admission.OwnerRequest{Holders: holders, None: none}, &c)
+	return c, err
+}
+
+// TakeAuthority moves the CA to this host, from its copy. It continues an interrupted takeover.
+func TakeAuthority(ctx context.Context, path string, progress fleet.Progress) (*identity.List, error) {
+	s, l, err := loadAsRoot(path, "authority take")
+	if err != nil {
+		return nil, err
+	}
+	if !runsAuthority(s, l) {
+		if l, err = takeOver(ctx, s, l, progress); err != nil {
+			return nil, err
+		}
+	}
+	if err := startAuthority(ctx); err != nil {
+		return nil, err
+	}
+	return l, waitAuthority(ctx, s, progress)
+}
+
+func takeOver(ctx context.Context, s settings.Settings, l *identity.List, progress fleet.Progress) (*identity.List, error) {
+	if l.Copies == nil || l.Copies.Sealed[s.Host] == nil {
+		return nil, fmt.Errorf("nothing was changed: %w", noCopyHere(s.Host, l))
+	}
+	root, err := loadRootKey(s)
+	if err != nil {
+		return nil, err
+	}
+	defer progress.IfSlow("Asking all hosts and etcd for the newest host list")()
+	if err := stopAuthority(ctx); err != nil { // a former CA idles here
+		return nil, err
+	}
+	dir := s.AuthorityDir()
+	t := admission.Takeover{Options: AuthorityOptions(s, dir, slog.New(slog.DiscardHandler)), Host: s.Host, Root: root, Fleet: s.HostList(),
+		Unpacked: func() error { return renewRules(ctx, s, dir) }}
+	if l, err = t.Take(ctx); err != nil {
+		return nil, fmt.Errorf("%s has not taken the CA over: %w", s.Host, err)
+	}
+	_, err = s.HostList().Accept(l.Text()) // also if this host's agent is down
+	return l, err
+}
+
+// noCopyHere says where the CA can be taken over instead.
+func noCopyHere(host string, l *identity.List) error {
+	if holders := slices.DeleteFunc(l.Holders(), func(h string) bool { return h == host }); len(holders) > 0 {
+		return fmt.Errorf("%s has no copy of the CA\n  → Run on %s: sudo suffrage authority take", host, strings.Join(holders, " or "))
+	}
+	return fmt.Errorf("no host has a copy of the CA\n  → If %s still has it, run there: sudo suffrage authority copies\n  → If it is lost, make a new one: sudo suffrage authority reset", l.Signer().Name)
+}
+
+func waitAuthority(ctx context.Context, s settings.Settings, progress fleet.Progress) error {
+	return waitReady(ctx, progress, 30*time.Second, func(ctx context.Context) string {
+		if err := admission.Command(ctx, s.AuthorityDir(), "pending", admission.OwnerRequest{}, &admission.Open{}); err != nil {
+			return "the authority does not answer yet (journalctl -u suffrage-authority says more)"
+		}
+		return ""
+	})
+}

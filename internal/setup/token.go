@@ -1,0 +1,126 @@
+package setup
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"time"
+
+	"k8s.io/client-go/rest"
+
+	"suffrage/deploy"
+	"suffrage/internal/admission"
+	"suffrage/internal/apiserver"
+	"suffrage/internal/durable"
+	"suffrage/internal/identity"
+	"suffrage/internal/poll"
+	"suffrage/internal/settings"
+	"suffrage/internal/standby"
+	"suffrage/membership/host"
+)
+
+// TokenKeeper keeps the Kubernetes token of a K3s host valid, and fit for the host's role.
+type TokenKeeper struct {
+	Settings settings.Settings
+	Key      *identity.Key
+	checked  time.Time // when the token last passed the checks that are made seldom
+}
+
+// tokenCheckEvery is how often a host asks the API server whether its token works.
+const tokenCheckEvery = 5 * time.Minute
+
+// NeedsCA reports whether the host must ask the CA for a new token. A server makes its own with K3s's
+// administrator, so a swap works while the CA is offline.
+func (k *TokenKeeper) NeedsCA(ctx context.Context, now time.Time) bool {
+	s := k.Settings
+	cfg, err := s.Kubernetes.Server()
+	if err != nil || s.Kubernetes.Kubeconfig != hostKubeconfig(s) {
+		return false // it is the owner's
+	}
+	claims, server := apiserver.ClaimsOf(cfg.BearerToken), isK3sServer(s)
+	due := claims.Due(now) || server && claims.Account == apiserver.StandbyAccount
+	if !due && now.Sub(k.checked).Abs() >= tokenCheckEvery {
+		k.checked = now
+		due = !server && claims.Account == apiserver.ServerAccount && claims.Bound || hasOtherCA(s, cfg) || apiserver.Rejected(ctx, cfg)
+	}
+	return due && (!server || k.issueOwn(ctx) != nil)
+}
+
+// hasOtherCA reports whether K3s on this host has another CA than the kubeconfig, as after k3s certificate rotate-ca.
+func hasOtherCA(s settings.Settings, cfg *rest.Config) bool {
+	ca, err := os.ReadFile(filepath.Join(s.K3s.DataDir, "agent", "server-ca.crt"))
+	return err == nil && !bytes.Equal(ca, cfg.CAData)
+}
+
+func (k *TokenKeeper) issueOwn(ctx context.Context) error {
+	admin, err := anyServerAsAdmin(k.Settings)
+	if err != nil {
+		return err
+	}
+	text, err := apiserver.IssueAsAdmin(ctx, admin, k.Settings.Kubernetes.Namespace, admission.TokenID(k.Key.Fingerprint()), identity.DefaultValidity)
+	if err != nil {
+		return err
+	}
+	return durable.WriteFile(hostKubeconfig(k.Settings), text, 0o600)
+}
+
+func hostKubeconfig(s settings.Settings) string {
+	return filepath.Join(standby.Kept(s.Data), admission.KubeconfigFile)
+}
+
+func adminKubeconfig(s settings.Settings) string {
+	return filepath.Join(s.K3s.DataDir, "server", "cred", "admin.kubeconfig")
+}
+
+// isK3sServer reports whether K3s runs here as a server, or is about to.
+func isK3sServer(s settings.Settings) bool {
+	return s.Distro().Embedded && host.Fenced(s.Data) == nil && pathExists(adminKubeconfig(s))
+}
+
+// anyServerAsAdmin also works on a server without an API server of its own.
+func anyServerAsAdmin(s settings.Settings) (*rest.Config, error) {
+	return s.Kubernetes.AsAdmin(adminKubeconfig(s))
+}
+
+// renewRules brings Suffrage's permissions in Kubernetes up to this version. It does nothing on a host
+// that is no K3s server. With dir it also gives the CA in that folder a new token.
+func renewRules(ctx context.Context, s settings.Settings, dir string) error {
+	if !isK3sServer(s) {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, accessTime)
+	defer cancel()
+	admin, adminErr := anyServerAsAdmin(s)
+	rules, err := deploy.K3s()
+	if err = errors.Join(adminErr, err); err == nil {
+		err = apiserver.Apply(ctx, admin, rules)
+	}
+	if err != nil {
+		return fmt.Errorf("renew Suffrage's permissions in Kubernetes: %w; then run the same command again", err)
+	}
+	if dir == "" {
+		return nil
+	}
+	return grantAuthority(ctx, admin, dir, admin.Host)
+}
+
+// grantAuthority gives the CA in dir a token, and waits until the API server knows its permissions.
+func grantAuthority(ctx context.Context, admin *rest.Config, dir, server string) error {
+	ctx, cancel := context.WithTimeout(ctx, accessTime)
+	defer cancel()
+	issuer := KubeconfigIssuer(dir)
+	if err := issuer.Begin(ctx, admin, server, identity.DefaultValidity); err != nil {
+		return err
+	}
+	if err := copyOwner(issuer.File, dir); err != nil { // a running authority is another user than root
+		return err
+	}
+	return poll.Until(ctx, 200*time.Millisecond, func() error {
+		_, _, loadErr := issuer.Load(ctx)
+		_, err := issuer.Voters(ctx)
+		return errors.Join(loadErr, err)
+	})
+}

@@ -1,0 +1,31 @@
+package view
+
+import (
+	"strings"
+	"testing"
+
+	"suffrage/internal/fleet"
+)
+
+func TestAuthorityWarnings(t *testing.T) {
+	for name, c := range map[string]struct {
+		change func(*fleet.Authority)
+		want   string
+	}{
+		"whole":          {func(*fleet.Authority) {}, ""},
+		"an older fleet": {func(a *fleet.Authority) { a.Holders = nil }, "0 of 2 other hosts have a copy of the CA; run on h1: sudo suffrage authority copies"},
+		"offline":        {func(a *fleet.Authority) { a.Holders, a.Want, a.Chosen, a.Answers = nil, 0, true, false }, ""},
+		"stopped":        {func(a *fleet.Authority) { a.Answers = false }, "run on h1: sudo suffrage authority take"},
+		"a lost copy":    {func(a *fleet.Authority) { a.Missing = map[string]string{"h3": "why"} }, "copy on h3 is missing: why"},
+		"maintenance":    {func(a *fleet.Authority) { a.Missing = map[string]string{"h2": "why"} }, ""},
+		"a lost host":    {func(a *fleet.Authority) { a.Alive = false }, "run on h2 or h3: sudo suffrage host replace h1"},
+		"the only CA":    {func(a *fleet.Authority) { a.Alive, a.Holders = false, nil }, "sudo suffrage authority reset"},
+		"a removal":      {func(a *fleet.Authority) { a.Retiring, a.Exposed = true, []string{"h4"} }, "removed h4 can use"},
+	} {
+		a := fleet.Authority{Host: "h1", Answers: true, Alive: true, Holders: []string{"h2", "h3"}, Want: 2}
+		c.change(&a)
+		if got := strings.Join(authorityWarnings(a, func(host string) bool { return host == "h2" }), "\n"); !strings.Contains(got, c.want) || c.want == "" && got != "" {
+			t.Errorf("%s: %q, want %q", name, got, c.want)
+		}
+	}
+}
