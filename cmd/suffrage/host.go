@@ -20,7 +20,7 @@ func newHostCmd() *cobra.Command {
 		Use:   "host",
 		Short: "Add, remove, mark or reboot hosts",
 		Long: `To add a host, use invite, or pending and admit. To take one out, use remove.
-For maintenance, use reboot, or down and up.
+For a dead one, use replace. For maintenance, use reboot, or down and up.
 
 Marks say which hosts may vote. They are stored in etcd with who set them, when
 and why. They move nothing by themselves:
@@ -37,7 +37,7 @@ careful mark wins: docs/kubernetes.md.`,
   suffrage host reboot h2
   sudo suffrage host invite`,
 	}
-	c.AddCommand(newHostListCmd(), newHostInviteCmd(), newHostPendingCmd(), newHostAdmitCmd(), newHostCancelCmd(), newHostRemoveCmd(), onAnyHost(newHostDownCmd()), onAnyHost(newHostUpCmd()), newHostRebootCmd())
+	c.AddCommand(newHostListCmd(), newHostInviteCmd(), newHostPendingCmd(), newHostAdmitCmd(), newHostCancelCmd(), newHostRemoveCmd(), newHostReplaceCmd(), onAnyHost(newHostDownCmd()), onAnyHost(newHostUpCmd()), newHostRebootCmd())
 	for _, m := range action.MarkKinds {
 		c.AddCommand(onAnyHost(newMarkCmd(m)))
 	}

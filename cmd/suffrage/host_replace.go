@@ -1,0 +1,41 @@
+package main
+
+import (
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"suffrage/internal/action"
+	"suffrage/internal/fleet"
+	"suffrage/internal/setup"
+)
+
+func newHostReplaceCmd() *cobra.Command {
+	c := &cobra.Command{
+		Use:   "replace HOST",
+		Short: "Replace a host that is dead or was reinstalled",
+		Long: `Run this on a voter. It shows its steps and wants "replace HOST" typed. It takes
+the certificate authority (CA) over if HOST had it, removes HOST's member and key,
+gives the vote to an eligible standby, and replaces the CA. The mode is active
+meanwhile. A majority of the voters must answer.
+
+Without such a standby it prints the line for a new host. Run the same command
+again when that has joined, or after an interruption, and it continues.
+
+Exit codes: 0 done, or the line was printed; 1 refused or interrupted, with the
+reason; 2 wrong arguments or settings, or not confirmed.`,
+		Example:           "  sudo suffrage host replace h1\n  sudo suffrage host replace h1 --confirm \"replace h1\"",
+		Args:              exactArgs("HOST"),
+		ValidArgsFunction: completeHosts,
+		RunE: withActor(func(c *cobra.Command, f *fleet.Client, actor action.Actor, args []string) error {
+			r, err := perform(c, f, &setup.ReplaceHost{Actor: actor, Host: strings.ToLower(args[0])})
+			if err != nil {
+				return err
+			}
+			return printResult(c, r, r.Print)
+		}),
+	}
+	actorFlags(c)
+	confirmFlag(c)
+	return c
+}
