@@ -30,7 +30,7 @@ func (in Inputs) renew(hosts ...string) string {
 	case h != nil && h.Facts.Renewal != nil && h.Facts.Renewal.Failed != "":
 		return "the agent of " + h.Name + " should renew it, but " + h.Facts.Renewal.Failed
 	case h != nil && h.Facts.Renewal != nil:
-		return "start the authority and the agent of " + names(hosts) + ", which renews it (docs/install.md#renewal)"
+		return "start the authority and the agent of " + names(hosts) + ", which renews it (docs/authority.md)"
 	}
 	return "renew the etcd certificate of " + names(hosts) + " (docs/install.md#by-hand)"
 }
