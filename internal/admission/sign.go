@@ -82,7 +82,7 @@ func unshared(err error) error {
 	return &Refused{Failed, fmt.Sprintf("the CA signs only while etcd works, because another host could have taken it over: %v; run: sudo suffrage status", err)}
 }
 
-// founding reports whether the first cluster still waits for its voters. Nobody can take over without it.
+// founding reports whether the first cluster still waits for its voters. Nobody may take over until then.
 func founding(l *identity.List) bool { return len(l.First) < l.Voters }
 
 // contested reports whether another host could take the CA over.

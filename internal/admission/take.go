@@ -82,6 +82,9 @@ func (t Takeover) Take(ctx context.Context) (*identity.List, error) {
 			l = newer
 			continue
 		}
+		if founding(l) && l.Signer().Name != t.Host { // the CA signs without etcd until then
+			return nil, fmt.Errorf("only %d of the fleet's %d first voters have joined: let the others join first", len(l.First), l.Voters)
+		}
 		stored, version, err := s.load(ctx)
 		if err != nil {
 			return nil, fmt.Errorf("the takeover counts only after a compare-and-swap in etcd: %w", err)
