@@ -99,7 +99,11 @@ func TestOneLineAHost(t *testing.T) {
 		t.Errorf("a voter is taken out: %v", err)
 	}
 	old := f.as(h4) // which a thief may have copied
-	h1.run("suffrage", "host", "remove", "h4")
+	connect := h4.stolen()
+	hint(t, f.hosts["h2"].run("suffrage", "host", "remove", "h4"), "The old h4 is shut out")
+	if connect(h1) == nil {
+		t.Error("etcd accepts the certificate of h4")
+	}
 	for _, name := range []string{"h1", "h2", "h3"} {
 		eventually(t, name+" refuses h4", func() bool {
 			_, err := old.Pull(t.Context(), name, 0)

@@ -218,6 +218,18 @@ func TestK3sOneLineAHost(t *testing.T) {
 		t.Log(h4.run(strings.Fields("suffrage " + command)...))
 	}
 
+	// A standby's token only reads. The CA moves by a compare-and-swap in Kubernetes, and a new CA ends all tokens.
+	old := h4.token()
+	if read, write := old.may("GET", "/api/v1/nodes"), old.may("PATCH", "/api/v1/nodes/h1"); !read || write {
+		t.Errorf("a standby reads Nodes: %t, and writes them: %t", read, write)
+	}
+	hint(t, h4.refused("sudo suffrage host invite"), "h4 is no voter")
+	hint(t, h2.run("suffrage", "authority", "take"), "CA on h2, with a copy on h1, h3")
+	h1.run("suffrage", "authority", "replace", "--yes")
+	eventually(t, "the old token has ended", func() bool { return !old.may("GET", "/api/v1/nodes") })
+	eventually(t, "h4 has a new token", func() bool { return h4.token().may("GET", "/api/v1/nodes") })
+	h1.run("suffrage", "authority", "take")
+
 	f.k3sVote(h4)
 	process["h4"] = h4.show("k3s-agent", "MainPID")
 
@@ -353,6 +365,7 @@ func (f *fleet) k3sVote(m *machine) {
 		}
 		return member != 0
 	})
+	eventually(t, m.name+" has a server's token", func() bool { return m.token().may("PATCH", "/api/v1/nodes/h1") })
 	if would := m.run("suffrage", "leave", "--dry-run"); !strings.Contains(would, "k3s.service, which runs K3s here") {
 		t.Errorf("%s would leave without the unit of its server:\n%s", m.name, would)
 	}

@@ -61,6 +61,15 @@ func assemble(t *testing.T, host, address string, more ...string) *machine {
 	}
 	m := &machine{t: t, name: host, address: address, dir: filepath.Join(lab.dir, host), binds: more}
 	t.Cleanup(m.destroy)
+	m.newDisk()
+	m.network()
+	return m
+}
+
+// newDisk mounts a freshly installed system.
+func (m *machine) newDisk() {
+	m.t.Helper()
+	host := m.name
 	for _, d := range []string{"up/etc/systemd/system", "up/var/log/journal", "work", "root"} {
 		m.must(os.MkdirAll(filepath.Join(m.dir, d), 0o755))
 	}
@@ -73,8 +82,6 @@ func assemble(t *testing.T, host, address string, more ...string) *machine {
 		m.must(os.Symlink("/dev/null", filepath.Join(m.dir, "up/etc/systemd/system", u)))
 	}
 	m.outside("mount", "-t", "overlay", "-o", fmt.Sprintf("lowerdir=%s,upperdir=%s/up,workdir=%s/work", lab.root, m.dir, m.dir), name(host), filepath.Join(m.dir, "root"))
-	m.network()
-	return m
 }
 
 // network gives the host a link to a bridge that leads nowhere else.

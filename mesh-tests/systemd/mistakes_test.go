@@ -32,11 +32,12 @@ func (m *machine) confirmed(line string) string {
 	return line + " " + hint(m.t, m.refused(line), `--confirm "[^"]+"`)
 }
 
+const joinLine = `sudo suffrage join \S+ \S+`
+
 // TestHintsLeadOut makes ordinary mistakes, and then types only what Suffrage prints.
 func TestHintsLeadOut(t *testing.T) {
 	f := unset(t, "h1", "h2", "h3")
 	h1, h2, h3 := f.hosts["h1"], f.hosts["h2"], f.hosts["h3"]
-	const joinLine = `sudo suffrage join \S+ \S+`
 	typed := func(m *machine, line string) string {
 		t.Helper()
 		out, err := m.typing("/", line)
@@ -71,16 +72,5 @@ func TestHintsLeadOut(t *testing.T) {
 	typed(h2, lines[0])
 	typed(h3, lines[1])
 	h1.refused("sudo suffrage leave --confirm 'end the fleet of h1'")
-
-	// A voter is reinstalled.
-	h3.run("systemctl", "stop", agentUnit, controllerUnit, memberUnit)
-	h3.run("sh", "-c", "rm -rf /etc/suffrage/* /var/lib/suffrage /var/lib/suffrage-standby")
-	line := hint(t, typed(h1, "sudo suffrage host invite"), joinLine)
-	remove := hint(t, h3.refused(line), `sudo suffrage host remove h3`)
-	removeDead := hint(t, h1.refused(remove), `sudo suffrage remove-dead h3`)
-	typed(h1, "sudo "+hint(t, h1.refused(removeDead), `suffrage mode active`)+" --yes")
-	typed(h1, h1.confirmed(removeDead))
-	typed(h1, remove)
-	typed(h1, hint(t, typed(h3, line), `sudo suffrage host eligible h3`))
-	hint(t, h1.run("suffrage", "status"), `suffrage target 3`) // which takes a window and a cooldown
+	h1.waitHealthy(3)
 }
