@@ -11,6 +11,7 @@ import (
 	"slices"
 	"syscall"
 
+	"suffrage/internal/admission"
 	"suffrage/internal/bundle"
 	"suffrage/internal/config"
 	"suffrage/internal/durable"
@@ -75,7 +76,7 @@ func NewBundleWriter(f *fleet.Client, path string) (*BundleWriter, error) {
 		return nil, fmt.Errorf("%s has no public key to encrypt a bundle for\n  → To make a key pair: sudo suffrage snapshot key --new\n  → If you have one: sudo suffrage snapshot key --add age1…", s.Host)
 	}
 	if files[bundle.CAKey] == nil {
-		f.Progress.Printf("note: %s does not have the CA, so the bundle lacks it. A restore makes a new one.", s.Host)
+		f.Progress.Printf("note: %s has no copy of the CA, so the bundle lacks it. A restore makes a new one.", s.Host)
 	}
 	return &BundleWriter{f, path, to, files}, nil
 }
@@ -89,7 +90,7 @@ func bundleFiles(s settings.Settings) (map[string][]byte, error) {
 	if s.Distro().Embedded {
 		required[bundle.K3sToken] = k3sTokenFile(s)
 	}
-	paths := map[string]string{bundle.CACert: from.Authority, bundle.CAKey: filepath.Join(s.AuthorityDir(), "ca.key")}
+	paths := map[string]string{bundle.CACert: from.Authority}
 	for name, path := range required {
 		paths[name] = path
 	}
@@ -103,7 +104,34 @@ func bundleFiles(s settings.Settings) (map[string][]byte, error) {
 			return nil, fmt.Errorf("collect the files of the bundle on %s: %w", s.Host, err)
 		}
 	}
-	return files, nil
+	key, err := authorityKey(s)
+	if key != nil {
+		files[bundle.CAKey] = key
+	}
+	return files, err
+}
+
+// authorityKey is ca.key from the CA's folder, or from this host's copy. It is nil if the host has neither.
+func authorityKey(s settings.Settings) ([]byte, error) {
+	l, err := s.HostList().LoadList()
+	switch {
+	case err != nil:
+		return nil, nil // the fleet was set up by hand
+	case l.Copies != nil && l.Copies.Sealed[s.Host] != nil:
+		root, err := loadRootKey(s)
+		if err != nil {
+			return nil, err
+		}
+		secrets, err := admission.OpenCopy(l, s.Host, root)
+		return []byte(secrets.Key), err
+	case l.Signer().Name != s.Host:
+		return nil, nil
+	}
+	key, err := os.ReadFile(filepath.Join(s.AuthorityDir(), "ca.key"))
+	if errors.Is(err, fs.ErrNotExist) { // it is offline
+		return nil, nil
+	}
+	return key, err
 }
 
 // Save writes the bundle with a verified snapshot. The file gets its name when it is complete.
