@@ -234,6 +234,9 @@ func TestInitAdopts(t *testing.T) {
 	if _, err := h1.as("status"); err != nil {
 		t.Error(err)
 	}
+	hint(t, h1.enter(h1.statusHint("sudo suffrage authority copies")), "CA on h1, with a copy on h2, h5")
+	h2.enter("sudo suffrage authority take")
+	h1.enter("sudo suffrage host invite")
 	if now := h1.show(memberUnit, "MainPID"); now != pid {
 		t.Errorf("etcd was restarted: process %s, before %s", now, pid)
 	}

@@ -18,7 +18,7 @@ import (
 	"suffrage/mesh-tests/k3s"
 )
 
-var joinLines = regexp.MustCompile(`sudo suffrage join \S+ \S+`)
+var joinLines = regexp.MustCompile(joinLine)
 
 // enter types a line that has to succeed, and returns all that it printed.
 func (m *machine) enter(line string) string {
