@@ -1,0 +1,69 @@
+package setup
+
+import (
+	"errors"
+	"io"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"suffrage/internal/founding"
+)
+
+func TestBundleAppearsWholeOrNotAtAll(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "fleet.age")
+	write := func(text string, err error) error {
+		return writeWhole(path, func(w io.Writer) error {
+			if _, failed := io.WriteString(w, text); failed != nil || pathExists(path) && text != "second" {
+				t.Errorf("it has its name before it is complete: %v", failed)
+			}
+			return err
+		})
+	}
+	if write("half", errKilled) == nil || pathExists(path) || pathExists(path+".partial") {
+		t.Error("a failed write left a file")
+	}
+	must(t, os.WriteFile(path+".partial", []byte("what a killed run left"), 0o600), write("whole", nil))
+	err := write("second", nil)
+	if got, _ := os.ReadFile(path); string(got) != "whole" || err == nil {
+		t.Errorf("the file has %q; the second write: %v", got, err)
+	}
+}
+
+// join --aside may be killed after any rename.
+func TestMoveAsideContinues(t *testing.T) {
+	f := newLostFleet(t, "etcd")
+	for _, moved := range []string{"", "data/etcd", "data-authority", "etc/ca.crt", "etc/host.crt", "etc/host.key", "data/fleet/hosts.signed"} {
+		path := f.newSurvivor()
+		root, m := filepath.Dir(filepath.Dir(path)), f.restorer(path, founding.Own).machine
+		files := len(digests(t, path))
+		if moved != "" {
+			must(t, renameAside(filepath.Join(root, moved)))
+		}
+		must(t, m.leaveLostFleet(t.Context(), netip.Addr{}))
+		e := installer{s: m.s}
+		if err := errors.Join(e.checkNewFleet(), e.checkNoOtherFleet(nil)); err != nil {
+			t.Errorf("killed after %q, the host is not fresh: %v", moved, err)
+		}
+		if now := len(digests(t, path)); now != files {
+			t.Errorf("killed after %q, it has %d of %d files", moved, now, files)
+		}
+	}
+}
+
+func TestRestoreFromBareSnapshot(t *testing.T) {
+	f := newLostFleet(t, "etcd")
+	f.h2.Close()
+	bare, _ := filepath.Glob(filepath.Join(filepath.Dir(f.bundle), "*.db"))
+	r := f.restorer(f.newHost(""), bare[0])
+	r.Key, r.Voters = nil, 5
+	must(t, r.restore(t.Context(), "", new([]string)))
+	here, err1 := r.s.Standing()
+	list, err2 := r.s.HostList().LoadList()
+	must(t, err1, err2)
+	if !here.Datastore || list.Voters != 5 || strings.Join(r.state.Gone, ",") != "h2,h3" {
+		t.Errorf("%+v with %d voters, without %v", here, list.Voters, r.state.Gone)
+	}
+}
