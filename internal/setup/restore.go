@@ -130,7 +130,10 @@ func (r *restorer) begin(ctx context.Context) (err error) {
 	case open != nil:
 		r.state = *open
 		r.Progress.Printf("This continues the interrupted restore from %s.", text.Line(r.From))
-		return r.applyState(ctx)
+		if err := r.applyState(ctx); err != nil || len(open.Done) > 0 {
+			return err
+		}
+		return r.checkOldClusterGone(ctx) // it may be back, and this host may still be a part of it
 	}
 	preview, err := r.plan(ctx)
 	if err != nil {

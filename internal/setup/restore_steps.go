@@ -45,9 +45,6 @@ func (r *restorer) steps() []restoreStep {
 }
 
 func (r *restorer) stopOld(ctx context.Context) error {
-	if err := r.checkOldClusterGone(ctx); err != nil {
-		return err
-	}
 	return r.stopServices(ctx, r.serverUnit(), r.k3sAgentUnit())
 }
 
