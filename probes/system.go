@@ -13,6 +13,7 @@ import (
 	"github.com/shirou/gopsutil/v3/common"
 	"github.com/shirou/gopsutil/v3/cpu"
 	"github.com/shirou/gopsutil/v3/host"
+	"golang.org/x/sys/unix"
 )
 
 // System is what the machine and its kernel say of themselves.
@@ -35,16 +36,30 @@ func ReadSystem(ctx context.Context, root string) (System, error) {
 	kernel, kerr := host.KernelVersionWithContext(ctx)
 	guest, role, gerr := host.VirtualizationWithContext(ctx)
 	booted, berr := host.BootTimeWithContext(ctx)
-	id, ierr := os.ReadFile(filepath.Join(root, "proc/sys/kernel/random/boot_id"))
+	id, ierr := os.ReadFile(filepath.Join(root, bootIDFile))
 	if err := errors.Join(err, kerr, gerr, berr, ierr); err != nil {
 		return System{}, fmt.Errorf("probes: system: %w", err)
 	}
-	s := System{OS: strings.TrimSpace(name + " " + version), Kernel: kernel, Booted: time.Unix(int64(booted), 0), BootID: strings.TrimSpace(string(id))}
+	s := System{OS: strings.TrimSpace(name + " " + version), Kernel: kernel, Booted: time.Unix(int64(booted), 0), BootID: strings.TrimSpace(string(id)) + containerBoot(root)}
 	if role == "guest" {
 		s.Guest = cmp.Or(guest, "virtual")
 	}
 	return s, nil
 }
+
+// containerBoot tells the boots of a container apart where the kernel's ID does not. A container's manager
+// mounts its own ID over the kernel's, but systemd 252 gives a sandboxed service a new /proc without that mount.
+// systemd writes /run/systemd/container once in each boot.
+func containerBoot(root string) string {
+	var id unix.Statfs_t
+	mark, err := os.Stat(filepath.Join(root, "run/systemd/container"))
+	if err != nil || unix.Statfs(filepath.Join(root, bootIDFile), &id) != nil || id.Type != unix.PROC_SUPER_MAGIC {
+		return ""
+	}
+	return fmt.Sprintf("+%d", mark.ModTime().UnixMicro())
+}
+
+const bootIDFile = "proc/sys/kernel/random/boot_id"
 
 // Steal measures how much of its processors' time the machine below kept for others.
 //

@@ -1,10 +1,13 @@
 package probes_test
 
 import (
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 	"time"
+
+	"golang.org/x/sys/unix"
 
 	"suffrage/probes"
 )
@@ -16,6 +19,29 @@ func TestReadSystem(t *testing.T) {
 	}
 	if s.Kernel == "" || s.OS == "" || s.Booted.After(time.Now()) || s.Booted.Year() < 2000 {
 		t.Errorf("%+v", s)
+	}
+}
+
+// The kernel's ID is the same in each boot of a container.
+func TestBootOfAContainer(t *testing.T) {
+	root := t.TempDir()
+	put(t, root, "run/systemd/container = systemd-nspawn")
+	if err := os.Symlink("/proc", filepath.Join(root, "proc")); err != nil {
+		t.Fatal(err)
+	}
+	var ids []string
+	for _, booted := range []int64{1000, 1000, 2000} {
+		err := os.Chtimes(filepath.Join(root, "run/systemd/container"), time.Time{}, time.Unix(booted, 0))
+		s, unread := probes.ReadSystem(t.Context(), root)
+		if err != nil || unread != nil {
+			t.Fatal(err, unread)
+		}
+		ids = append(ids, s.BootID)
+	}
+	var id unix.Statfs_t // these tests may run in a container that has its own ID
+	own := unix.Statfs("/proc/sys/kernel/random/boot_id", &id) == nil && id.Type != unix.PROC_SUPER_MAGIC
+	if ids[0] != ids[1] || (ids[1] == ids[2]) != own {
+		t.Errorf("two starts of the agent, and one after a reboot: %q", ids)
 	}
 }
 
