@@ -44,11 +44,21 @@ const MaxSize = 1 << 20
 // Decode reads data, the content of the named file, into the struct that into points to. The file
 // name is used in errors only. After an error into may be filled in part and must not be used.
 func Decode(file string, data []byte, into any) error {
+	return decode(file, data, into, map[string]int{})
+}
+
+// DecodeKeys is Decode, and also returns the line of each dotted key that the file has.
+func DecodeKeys(file string, data []byte, into any) (lines map[string]int, err error) {
+	lines = map[string]int{}
+	return lines, decode(file, data, into, lines)
+}
+
+func decode(file string, data []byte, into any, lines map[string]int) error {
 	v := reflect.ValueOf(into)
 	if v.Kind() != reflect.Pointer || v.IsNil() || v.Elem().Kind() != reflect.Struct {
 		panic(fmt.Sprintf("config: Decode into %T, want a pointer to a struct", into))
 	}
-	w := &walk{file: file, lines: map[string]int{}}
+	w := &walk{file: file, lines: lines}
 	data = text.UTF8(data)
 	root, err := parse(file, data)
 	if root != nil {
@@ -72,14 +82,15 @@ func Decode(file string, data []byte, into any) error {
 
 // Load reads the file at path with Decode. A missing file gives an error that is fs.ErrNotExist.
 func Load(path string, into any) error {
-	data, err := read(path)
+	data, err := ReadFile(path)
 	if err != nil {
 		return err
 	}
 	return Decode(path, data, into)
 }
 
-func read(path string) ([]byte, error) {
+// ReadFile reads a regular file, up to one byte more than MaxSize.
+func ReadFile(path string) ([]byte, error) {
 	// Without O_NONBLOCK, opening a named pipe waits for a writer that may never come.
 	f, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK, 0)
 	if errors.Is(err, fs.ErrNotExist) {
