@@ -84,6 +84,23 @@ type Facts struct {
 	Endpoint *EndpointFacts `json:"endpoint,omitempty"`
 	// ShuttingDown: the host is about to shut down, reboot or sleep.
 	ShuttingDown bool `json:"shutting_down,omitempty"`
+	// Settings are absent if the agent is too old for shared settings.
+	Settings *SettingsFacts `json:"settings,omitempty"`
+}
+
+// SettingsFacts describe the settings with which a host's services would start now. Keys and values are
+// written as for `suffrage config set`.
+type SettingsFacts struct {
+	// Fleet are the shared settings that the host has accepted.
+	Fleet map[string]string `json:"fleet,omitempty"`
+	// Own are the shared settings that its own file sets. They win.
+	Own map[string]string `json:"own,omitempty"`
+	// Granted are the powers that its own file grants, such as reboots.
+	Granted map[string]string `json:"granted,omitempty"`
+	// Pending are the keys that have changed since its agent started.
+	Pending []string `json:"pending,omitempty"`
+	// Problems are settings that it cannot use, with the reason.
+	Problems []string `json:"problems,omitempty"`
 }
 
 // K3sCarry describes the cluster-wide settings and manifests of a K3s server, without their values.
@@ -282,6 +299,8 @@ type MemberFacts struct {
 	Started int64 `json:"started"`
 	// ElectionTimeout is the one that it runs with.
 	ElectionTimeout Duration `json:"election_timeout,omitempty"`
+	// Heartbeat is the one that it runs with. Only Suffrage's own etcd reports it.
+	Heartbeat Duration `json:"heartbeat,omitempty"`
 	// Note is why some of this is missing.
 	Note string `json:"note,omitempty"`
 }

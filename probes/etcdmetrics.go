@@ -35,8 +35,8 @@ type EtcdMetrics struct {
 	// Started is when the member's process began, in seconds since 1970 by its
 	// host's clock; 0 when the page does not tell.
 	Started float64
-	// ElectionTimeout is told by a member that Suffrage runs; 0 elsewhere.
-	ElectionTimeout fitness.Duration
+	// ElectionTimeout and Heartbeat are told by a member that Suffrage runs; 0 elsewhere.
+	ElectionTimeout, Heartbeat fitness.Duration
 	// Version is etcd's, such as "3.7.3"; empty when the page does not tell.
 	Version string
 }
@@ -49,6 +49,7 @@ const (
 	commitMetric    = "etcd_disk_backend_commit_duration_seconds"
 	startedMetric   = "process_start_time_seconds"
 	electionMetric  = "suffrage_member_election_timeout_seconds"
+	heartbeatMetric = "suffrage_member_heartbeat_seconds"
 	versionMetric   = "etcd_server_version"
 	tripMetric      = "etcd_network_peer_round_trip_time_seconds"
 	wantedAtTheMost = 4096 // lines
@@ -58,7 +59,7 @@ const (
 // the few metrics that are wanted are looked at, which is what makes reading a
 // page of some megabytes cheap.
 func ParseEtcdMetrics(r io.Reader) (EtcdMetrics, error) {
-	families, err := wanted(r, walFsyncMetric, commitMetric, startedMetric, electionMetric, versionMetric)
+	families, err := wanted(r, walFsyncMetric, commitMetric, startedMetric, electionMetric, heartbeatMetric, versionMetric)
 	if err != nil {
 		return EtcdMetrics{}, err
 	}
@@ -71,6 +72,7 @@ func ParseEtcdMetrics(r io.Reader) (EtcdMetrics, error) {
 	}
 	m.Started = gauge(families[startedMetric], 1<<40)
 	m.ElectionTimeout = fitness.Duration(gauge(families[electionMetric], 3600) * float64(time.Second))
+	m.Heartbeat = fitness.Duration(gauge(families[heartbeatMetric], 3600) * float64(time.Second))
 	if f := families[versionMetric]; f != nil && len(f.Metric) > 0 {
 		for _, l := range f.Metric[0].GetLabel() {
 			if l.GetName() == "server_version" && len(l.GetValue()) <= 64 {

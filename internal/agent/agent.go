@@ -85,6 +85,8 @@ type Options struct {
 	Endpoint func() *fitness.EndpointFacts
 	// ShuttingDown tells whether this host is about to shut down. Nil: nobody knows.
 	ShuttingDown func() bool
+	// Settings follows this host's settings. It may be nil.
+	Settings Settings
 	// Delegate carries out a call of a host without etcd's certificates. Nil: the agent takes none.
 	Delegate func(context.Context, Call) (result any, err error)
 }
@@ -345,6 +347,9 @@ func (a *Agent) Report(after uint64) fitness.Report {
 	}
 	if a.o.Endpoint != nil {
 		r.Facts.Endpoint = a.o.Endpoint()
+	}
+	if a.o.Settings != nil {
+		r.Facts.Settings = a.o.Settings.Facts()
 	}
 	r.Facts.ShuttingDown = a.o.ShuttingDown != nil && a.o.ShuttingDown()
 	return r

@@ -84,7 +84,7 @@ func (m *member) absent(now int64) {
 // note records when the member started, by the store's clock. The page has that time by the
 // wall clock. So note uses the member's age, which stays right when somebody sets the clock.
 func (m *member) note(got probes.EtcdMetrics, now int64, wall time.Time) {
-	f := fitness.MemberFacts{ElectionTimeout: cmp.Or(got.ElectionTimeout, fitness.Duration(m.configuredElection.Load()))}
+	f := fitness.MemberFacts{ElectionTimeout: cmp.Or(got.ElectionTimeout, fitness.Duration(m.configuredElection.Load())), Heartbeat: got.Heartbeat}
 	if got.Started > 0 {
 		age := wall.UnixMicro() - int64(got.Started*1e6)
 		if began := now - max(0, age); m.started == 0 {

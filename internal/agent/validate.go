@@ -77,7 +77,7 @@ func validate(r *fitness.Report, host string, roster *identity.Roster, after uin
 		}
 		seen[name] = true
 	}
-	if reason := cmp.Or(factsReason(&r.Facts, r.Now), absencesReason(r.Absences, r.Now+slack)); reason != "" {
+	if reason := cmp.Or(factsReason(&r.Facts, r.Now), settingsReason(r.Facts.Settings), absencesReason(r.Absences, r.Now+slack)); reason != "" {
 		return bad("%s", reason)
 	}
 	return nil
