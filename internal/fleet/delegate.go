@@ -24,6 +24,7 @@ import (
 const (
 	CallState       = "state"
 	CallTask        = "task"
+	CallSettings    = "settings"
 	CallMark        = "mark"
 	CallDown        = "down"
 	CallUp          = "up"
@@ -69,7 +70,7 @@ func (f *Client) Delegate(ctx context.Context, verb, host string, args, result a
 
 // delegate tries the voters in the order of their answers. It passes over those that trust refuses.
 func (f *Client) delegate(ctx context.Context, verb string, args, result any, trust func(voter string) error) error {
-	reads := verb == CallState || verb == CallTask
+	reads := verb == CallState || verb == CallTask || verb == CallSettings
 	var errs []error
 	for voter := range f.answeringVoters(ctx) {
 		if err := trust(voter); err != nil {

@@ -1,5 +1,6 @@
 # The settings of one host. The agent, the member and the controller read this file.
-# It shows every key with its default. Keep only the keys that you change.
+# It shows every key with its default. Keep only the keys that you change: a key in this
+# file wins over the fleet's shared settings (`suffrage config show`).
 # A duration is a number with a unit: 250ms, 3s, 5m. Sizes are in bytes.
 
 # This host's name in the roster (with K3s its node name). Required.
@@ -41,8 +42,8 @@ agent:
   # The systemd unit that runs this host's etcd: suffrage-member.service. It can also be
   # the path of a socket. Empty: the agent refuses all orders for etcd.
   unit: ""
-  # Lets `suffrage host reboot` reboot this host. If you turn it on, run `suffrage standby
-  # prepare`, which gives the agent permission, and restart the agent.
+  # Lets `suffrage host reboot` reboot this host. The agent also needs a permission, so
+  # turn it on with `sudo suffrage config set --local agent.reboot true`.
   reboot: false
   # Where the agent answers systems that update themselves and ask before they reboot, by
   # the FleetLock protocol. It has no authentication, so only loopback addresses are
@@ -173,8 +174,8 @@ endpoint:
   # port 6443 of a host that answers. Empty: no endpoint.
   kubernetes: ""
 
-# An address that moves to another host if its host fails. suffrage-address.service needs it, on
-# every host that may have it. In short: address: 192.168.50.10/24
+# An address that moves to another host if its host fails. Set it with `sudo suffrage config
+# set --local`, on every host that may have it. In short: address: 192.168.50.10/24
 address:
   # One or more IP addresses, each with the prefix of its network. The prefix only finds the
   # interface. Empty: none.
@@ -219,11 +220,10 @@ snapshots:
 authority:
   # Announce the fleet on the local network (mDNS, 5353/udp), so that `suffrage join`
   # without an address lists it. Everybody there can read the first host's name, the
-  # CA's address and the fleet's fingerprint. To apply a change, restart
-  # suffrage-authority.
+  # CA's address and the fleet's fingerprint.
   announce: false
 
-# Reboots by themselves, for hosts that need one after an update. Set this on all voters.
+# Reboots by themselves, for hosts that need one after an update.
 maintenance:
   # Such as "Sun 03:00-05:00" or "Mon-Fri 22:00-02:00". Empty: only you reboot hosts.
   window: ""

@@ -35,16 +35,30 @@ func Load(path string) (Settings, error) {
 	return s, nil
 }
 
-// Read reads and validates a settings file. It parses the file twice if the flavour has other defaults.
+// Read reads and validates a settings file, and adds the shared settings that the file does not set.
 func Read(path string) (Settings, error) {
+	data, err := config.ReadFile(path)
+	if err != nil {
+		s := Default()
+		s.Path = path
+		return s, err
+	}
+	return Parse(path, data)
+}
+
+// Parse is Read for the content of a file. It parses twice if the flavour has other defaults.
+func Parse(path string, data []byte) (Settings, error) {
 	s := Default()
-	err := config.Load(path, &s)
+	lines, err := config.DecodeKeys(path, data, &s)
 	if s.Distro().Embedded {
 		s = DefaultFor(s.Distro())
-		err = config.Load(path, &s)
+		lines, err = config.DecodeKeys(path, data, &s)
 	}
 	s.Path = path
 	s.normalize()
+	if err == nil {
+		s.applyShared(lines)
+	}
 	return s, err
 }
 

@@ -1,6 +1,7 @@
-// Package settings loads, completes and validates the settings file of a host.
+// Package settings loads, completes and validates the settings of a host. A value comes from the host's own
+// file, or else from its copy of the fleet's shared settings, or else it is the default.
 //
-// Settings are data. Their methods read local state at most: they open no connection and start no service.
+// Settings are data. Their methods touch local files at most: they open no connection and start no service.
 package settings
 
 import (
@@ -63,6 +64,8 @@ type Settings struct {
 	Path string `yaml:"-"`
 	// listed: the file names no etcd, so the endpoints are the hosts of the signed list.
 	listed bool
+	// source is nil unless the settings are from a file.
+	source *source
 }
 
 // Controller is the section "controller": timing and policy.
