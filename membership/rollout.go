@@ -16,7 +16,8 @@ type Work string
 const (
 	// RebootHost reboots the host.
 	RebootHost Work = "reboot"
-	// RestartEtcd restarts the host's etcd. Hosts without a vote have none.
+	// RestartEtcd restarts the host's etcd, if it has one. Then it restarts the agent and the controller, if
+	// their settings have changed.
 	RestartEtcd Work = "restart"
 	// RunProgram runs a program that the host's owner has put there.
 	RunProgram Work = "run"
@@ -24,18 +25,44 @@ const (
 
 // Unable says what a host's settings lack for the work. If they lack nothing, or nobody knows, it is "".
 func (w Work) Unable(h Host) string {
-	lacks := ""
 	switch {
 	case !h.Reachable:
 	case w == RebootHost && h.Facts.System.NoReboot:
-		lacks = "agent.reboot is not true"
+		return fmt.Sprintf("agent.reboot is not true in the settings of %s: run there: %s", h.Name, AllowReboots)
 	case w == RestartEtcd && h.Facts.Server == nil && h.Facts.ServerError == "":
-		lacks = "agent.unit is not set"
+		return fmt.Sprintf("agent.unit is not set in the settings of %s: for the command that sets it, run there: sudo suffrage standby check", h.Name)
 	}
-	if lacks == "" {
+	return ""
+}
+
+// AllowReboots is the command with which a host's root lets Suffrage reboot that host.
+const AllowReboots = "sudo suffrage config set --local agent.reboot true"
+
+// RestartsEtcd reports whether the rollout restarts an etcd on the host.
+func (r Rollout) RestartsEtcd(in Inputs, host string) bool {
+	return r.Work == RestartEtcd && in.Policy.Distro().MovesVotes && in.View.memberOn(host) != nil
+}
+
+// Unable is Work.Unable, except that an agent needs no permission to restart itself.
+func (r Rollout) Unable(in Inputs, h Host) string {
+	if r.Work == RestartEtcd && !r.RestartsEtcd(in, h.Name) {
 		return ""
 	}
-	return fmt.Sprintf("%s in the settings of %s: set it, and run there: sudo suffrage standby prepare && sudo systemctl restart suffrage-agent", lacks, h.Name)
+	return r.Work.Unable(h)
+}
+
+// hasOldSettings reports whether the host's settings have changed since its agent started.
+func (h Host) hasOldSettings() bool {
+	return h.Facts.Settings != nil && len(h.Facts.Settings.Pending) > 0
+}
+
+// hasOldController reports whether a controller may lead that can restart only etcd. It would stop
+// at a host without one.
+func (in Inputs) hasOldController() bool {
+	return slices.ContainsFunc(in.Controllers, func(name string) bool {
+		h := in.View.host(name)
+		return h != nil && h.Reachable && h.Facts.Settings == nil
+	})
 }
 
 // RolloutState is how far a rollout is.
@@ -158,7 +185,7 @@ func NewRollout(in Inputs, r Rollout) Rollout {
 	r.ID = "rollout-" + strings.ToLower(in.Now.UTC().Format("20060102t150405"))
 	r.Begun, r.Moved, r.State = in.Now, in.Now, RolloutRuns
 	for _, h := range in.View.Hosts {
-		if r.Work != RestartEtcd || in.View.memberOn(h.Name) != nil {
+		if r.Work != RestartEtcd || r.RestartsEtcd(in, h.Name) || h.hasOldSettings() && !in.hasOldController() {
 			r.Hosts = append(r.Hosts, RolloutHost{Host: h.Name, State: HostWaits})
 		}
 	}

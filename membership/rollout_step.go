@@ -28,16 +28,17 @@ func Saver(in Inputs) (host string) {
 type Move string
 
 const (
-	MoveWait  Move = "wait"  // nothing now
-	MoveSkip  Move = "skip"  // the host has nothing to do
-	MovePass  Move = "pass"  // the host cannot take part, and the rollout goes on without it
-	MoveBegin Move = "begin" // the host goes down and gets its order
-	MoveOrder Move = "order" // the host may not have its order, and gets it again
-	MoveBack  Move = "back"  // the host is healthy: its downtime ends, and its soak begins
-	MoveIll   Move = "ill"   // a host that was back is not healthy: its soak will begin again
-	MoveDone  Move = "done"  // the next host may come
-	MoveStop  Move = "stop"  // the rollout stops
-	MoveEnd   Move = "end"   // all hosts are done
+	MoveWait   Move = "wait"   // nothing now
+	MoveSkip   Move = "skip"   // the host has nothing to do
+	MovePass   Move = "pass"   // the host cannot take part, and the rollout goes on without it
+	MoveBegin  Move = "begin"  // the host goes down and gets its order
+	MoveOrder  Move = "order"  // the host may not have its order, and gets it again
+	MoveReload Move = "reload" // the host's agent and controller restart with their new settings
+	MoveBack   Move = "back"   // the host is healthy: its downtime ends, and its soak begins
+	MoveIll    Move = "ill"    // a host that was back is not healthy: its soak will begin again
+	MoveDone   Move = "done"   // the next host may come
+	MoveStop   Move = "stop"   // the rollout stops
+	MoveEnd    Move = "end"    // all hosts are done
 )
 
 // RolloutStep is a Move, the host that it concerns, and the reason.
@@ -96,6 +97,11 @@ func (r Rollout) Next(in Inputs, ran Ran) RolloutStep {
 	held := unwell(in, h.Host)
 	if lacks == "" && len(held) > 0 {
 		lacks, figures = waiting(held[0]), held[0].String()
+	}
+	if lacks == "" && h.State == HostWorks && r.Work == RestartEtcd && in.View.host(h.Host).hasOldSettings() {
+		if lacks = "its agent still has its old settings"; !over {
+			return step(MoveReload, lacks)
+		}
 	}
 	switch {
 	case lacks != "" && over:
@@ -192,7 +198,7 @@ func (r Rollout) begin(in Inputs) RolloutStep {
 			return step(MoveStop, held[0].String())
 		}
 	}
-	lacks := r.Work.Unable(*h)
+	lacks := r.Unable(in, *h)
 	if !h.Reachable {
 		lacks = "its agent does not answer"
 	}

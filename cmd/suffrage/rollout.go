@@ -33,10 +33,14 @@ a day: it continues from there.`,
   suffrage rollout status`,
 	}
 	c.AddCommand(
-		newRolloutWorkCmd(membership.RebootHost, "Reboot all hosts, one after the other", `Each host needs 'agent: {reboot: true}' in its settings. After that change, run
-'sudo suffrage standby prepare' there, and restart suffrage-agent.`, `  suffrage rollout reboot --when-required --reason "new kernel"`),
-		newRolloutWorkCmd(membership.RestartEtcd, "Restart etcd on all voters, one after the other", `Use this after an upgrade of Suffrage, whose package does not restart etcd. With K3s
-it restarts the K3s server.`, `  suffrage rollout restart --to suffrage=0.3.0`),
+		newRolloutWorkCmd(membership.RebootHost, "Reboot all hosts, one after the other", `Each host's root must allow it once, there:
+  `+membership.AllowReboots, `  suffrage rollout reboot --when-required --reason "new kernel"`),
+		newRolloutWorkCmd(membership.RestartEtcd, "Restart etcd and apply changed settings, host by host", `Restarts etcd on each voter, or with K3s the K3s server. On each host whose settings
+have changed, also without a vote, it then restarts the agent and the controller. An
+etcd that somebody else runs does not restart.
+
+Use it after 'suffrage config set', and after an upgrade of Suffrage, whose package
+does not restart etcd.`, `  suffrage rollout restart --to suffrage=0.3.0`),
 		newRolloutWorkCmd(membership.RunProgram, "Run a program of yours on all hosts, one after the other", `The program is /etc/suffrage-run/NAME on each host. Only root may be able to write it.
 It runs as root and without arguments, in suffrage-run@NAME.service. It may restart
 Suffrage, K3s and the network, but it must not reboot the host.`, `  suffrage rollout run upgrade-packages --for 30m`),

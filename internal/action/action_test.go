@@ -3,6 +3,7 @@ package action
 import (
 	"context"
 	"errors"
+	"os"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -84,7 +85,12 @@ func TestRolloutIsRefusedAtOnce(t *testing.T) {
 			t.Errorf("%s: %#v", tt.why, refusal)
 		}
 		in.Policy.Flavour = membership.External
-		if err := checkRollout(t.Context(), &fleet.Client{}, in, membership.Rollout{Work: membership.RestartEtcd}); err == nil || !strings.Contains(err.Error(), "suffrage rollout run NAME") {
+		external := &fleet.Client{Settings: settings.Settings{Flavour: membership.External, Dir: t.TempDir()}}
+		if err := os.WriteFile(external.Settings.KeyFile(), nil, 0o600); err != nil { // so it has agents
+			t.Fatal(err)
+		}
+		restart := StartRollout{Rollout: membership.Rollout{Work: membership.RestartEtcd}}
+		if _, err := restart.Plan(t.Context(), external, func(context.Context) (fleet.State, error) { return fleet.State{Inputs: in}, nil }); err == nil || !strings.Contains(err.Error(), "suffrage rollout run NAME") {
 			t.Errorf("somebody else runs etcd: %v", err)
 		}
 	}

@@ -36,6 +36,9 @@ func (a *StartRollout) Plan(ctx context.Context, f *fleet.Client, read StateFunc
 	}
 	a.Rollout.By, a.Rollout.Reason = a.By, a.Reason
 	r := membership.NewRollout(state.Inputs, a.Rollout)
+	if len(r.Hosts) == 0 && r.Work == membership.RestartEtcd && !f.Settings.Distro().MovesVotes {
+		return p, errors.New("nothing was begun: no agent has to restart, and Suffrage does not run etcd here (flavour: external); restart etcd with a program of yours: suffrage rollout run NAME")
+	}
 	if err := r.Validate(); err != nil {
 		return p, config.Invalid(fmt.Errorf("suffrage rollout %s: %w", r.Work, err))
 	}
@@ -74,9 +77,6 @@ func (a *StartRollout) Apply(ctx context.Context, f *fleet.Client) (*membership.
 
 // checkRollout refuses what would stop at the first host anyway.
 func checkRollout(ctx context.Context, f *fleet.Client, in membership.Inputs, r membership.Rollout) error {
-	if r.Work == membership.RestartEtcd && !in.Policy.Distro().MovesVotes {
-		return errors.New("nothing was begun: Suffrage does not run etcd here (flavour: external); restart it with a program of yours: suffrage rollout run NAME")
-	}
 	if r.To != nil {
 		if held := membership.CanUpgrade(in, *r.To); len(held) > 0 {
 			return Refuse(held, in.Now, "nothing was begun: the fleet cannot go to %s now", r.To)
@@ -95,7 +95,7 @@ func checkRollout(ctx context.Context, f *fleet.Client, in membership.Inputs, r 
 				return Refuse(held, in.Now, "nothing was begun: the fleet cannot do without %s", host)
 			}
 		}
-		if unable := r.Work.Unable(there); unable != "" && votes {
+		if unable := r.Unable(in, there); unable != "" && votes {
 			lacks = append(lacks, unable)
 		}
 		if r.Work != membership.RunProgram {

@@ -55,12 +55,16 @@ func RunAgent(ctx context.Context, path string, log *slog.Logger) error {
 	if err != nil {
 		return err
 	}
+	follower := newSettingsFollower(s, log)
+	if server != nil {
+		server = refreshingServer{server, follower}
+	}
 	keeper, err := newSnapshotKeeper(s, roster, reg, log)
 	if err != nil {
 		return err
 	}
 	o := agent.Options{
-		Config: s.Agent, Host: s.Host, Key: key, Roster: s.HostList(), RootKey: setup.PublicRootKey(s),
+		Config: s.Agent, Host: s.Host, Key: key, Roster: s.HostList(), RootKey: setup.PublicRootKey(s), Settings: follower,
 		Software: version.This().String(), Log: log, Registry: reg, Server: server, Reboot: rebooter(s), Run: func(ctx context.Context, downtime string) error { return runProgram(ctx, s, downtime) }, Ran: programRan, Standing: s.Standing, Certificates: watchedCertificates(s), Renew: certificateRenewer(s, key),
 	}
 	if server != nil {
@@ -99,6 +103,7 @@ func RunAgent(ctx context.Context, path string, log *slog.Logger) error {
 	agent.ReleaseCode()
 	group, ctx := errgroup.WithContext(ctx)
 	group.Go(func() error { return a.Run(ctx) })
+	group.Go(func() error { return follower.Run(ctx) })
 	group.Go(func() error { return followAddress(ctx, s, key, log, false) })
 	if keeper != nil {
 		group.Go(func() error { return keeper.Run(ctx) })

@@ -99,6 +99,7 @@ func serveController(parent context.Context, f *fleet.Client, log *slog.Logger) 
 	group.Go(func() error {
 		return serveHTTP(ctx, listener, controllerHandler(loop, reg, f.Settings.Controller.Round.Std()))
 	})
+	group.Go(func() error { return followSettings(ctx, f, log) })
 	who := etcd.Candidate{Host: f.Settings.Host, Instance: rand.Text()}
 	if f.Settings.Distro().OwnMember { // K3s acts on removals itself
 		group.Go(func() error { return f.Remover(who, log).Run(ctx) })

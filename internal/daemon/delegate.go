@@ -28,8 +28,11 @@ func (d Delegate) Serve(ctx context.Context, c agent.Call) (any, error) {
 		return nil, err
 	}
 	defer f.Close()
-	if c.Verb == fleet.CallState {
+	switch c.Verb {
+	case fleet.CallState:
 		return shareState(ctx, f)
+	case fleet.CallSettings:
+		return f.SharedSettings(ctx)
 	}
 	result, err := d.serve(ctx, f, c)
 	d.Log.Info("a call of another host", "verb", fmt.Sprintf("%.40s", c.Verb), "from", c.From, "err", err)

@@ -168,8 +168,13 @@ func newRollouts(f *fleet.Client, l etcd.Leadership, loop *control.Loop, log *sl
 		Workloads: func(r membership.Rollout) control.Workloads {
 			return f.Workloads(fleet.DrainOptions{Disabled: r.NoDrain, DeleteEmptyDirData: r.DeleteEmptyDirData, Timeout: max(f.Settings.Kubernetes.DrainTimeout.Std(), r.For.Std()/2)})
 		},
-		Store:   etcd.Rollouts{KV: f.KV, Leads: l},
-		Ran:     f.Agents.Ran,
+		Store: etcd.Rollouts{KV: f.KV, Leads: l},
+		Ran:   f.Agents.Ran,
+		Reload: func(ctx context.Context, host, downtime string) error {
+			ctx, cancel := context.WithTimeout(ctx, 2*f.CallTimeout())
+			defer cancel()
+			return f.Agents.Reload(ctx, host, downtime)
+		},
 		Publish: loop.Rollout.Store,
 		Due: func(last *membership.Rollout) *membership.Rollout {
 			s := loop.Last()

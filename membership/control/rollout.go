@@ -20,6 +20,8 @@ type Rollouts struct {
 	Store     RolloutStore
 	// Ran asks a host how the newest run of a program went.
 	Ran func(ctx context.Context, host, program string) (membership.Ran, error)
+	// Reload has the agent and the controller of a host in maintenance restart, if their settings have changed.
+	Reload func(ctx context.Context, host, downtime string) error
 	// Due gives a rollout that begins by itself, in a maintenance window, or nil.
 	// last is the stored one, or nil.
 	Due func(last *membership.Rollout) *membership.Rollout
@@ -153,6 +155,12 @@ func (c *Rollouts) carryOut(ctx context.Context, r membership.Rollout, in member
 		case err != nil:
 			s = membership.RolloutStep{Do: membership.MoveStop, Host: s.Host, Why: err.Error(), Again: true}
 		}
+	case s.Do == membership.MoveReload:
+		if d := in.DowntimeOf(s.Host); d == nil {
+			s = membership.RolloutStep{Do: membership.MoveStop, Host: s.Host, Why: "somebody ended the maintenance of " + s.Host + " before its agent restarted", Again: true}
+		} else if err := c.Reload(ctx, s.Host, d.ID()); err != nil { // the next round tries again
+			s.Why = err.Error()
+		}
 	case s.Do == membership.MoveBack || s.Do == membership.MoveSkip || s.Do == membership.MovePass:
 		if d := in.DowntimeOf(s.Host); d != nil && d.By == r.ID {
 			m := *c.Maintainer
@@ -177,7 +185,9 @@ func (c *Rollouts) begin(ctx context.Context, r membership.Rollout, host string)
 		var err error
 		switch r.Work {
 		case membership.RestartEtcd:
-			err = o.Restart(ctx, host, d.Member, d.ID())
+			if r.RestartsEtcd(in, host) {
+				err = o.Restart(ctx, host, d.Member, d.ID())
+			}
 		case membership.RunProgram:
 			err = o.Hosts.Order(ctx, host, Order{Verb: membership.Run, Term: o.Journal.Term(), Operation: d.ID()})
 		default:
