@@ -187,6 +187,8 @@ type JoinResult struct {
 	// Votes: it is one of the first voters. Missing is how many of these have not joined yet.
 	Votes   bool `json:"votes"`
 	Missing int  `json:"missing,omitempty"`
+	// Offers are powers that other hosts grant. This host has not taken them.
+	Offers []Offer `json:"offers,omitempty"`
 }
 
 // NearbyFleet is a fleet that `suffrage join` without an address lists.

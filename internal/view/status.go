@@ -88,6 +88,7 @@ func NewStatus(cfg settings.Settings, l fleet.State) Status {
 	if r := l.Rollout; r != nil && r.Unfinished(l.Inputs.Now) {
 		s.Decision.Warnings = append(slices.Clone(s.Decision.Warnings), RolloutSummary(*r)+": suffrage rollout status")
 	}
+	s.Decision.Warnings = slices.Concat(s.Decision.Warnings, SettingsWarnings(cfg, v))
 	verdicts := map[string]fitness.Verdict{}
 	for _, d := range l.Decision.Verdicts {
 		verdicts[d.Host] = d
