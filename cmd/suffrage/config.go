@@ -14,15 +14,13 @@ import (
 func newConfigCmd() *cobra.Command {
 	c := &cobra.Command{
 		Use:     "config",
-		Short:   "Check the settings file, or print an example",
-		Example: "  suffrage config example\n  suffrage config check",
+		Short:   "Show, change and check settings",
+		Example: "  suffrage config show\n  suffrage config set member.quota 4GiB\n  suffrage config check",
 	}
-	c.AddCommand(&cobra.Command{
+	c.AddCommand(newConfigShowCmd(), newConfigSetCmd(), newConfigUnsetCmd(), &cobra.Command{
 		Use:   "example",
 		Short: "Print a settings file with every key, its default and meaning",
-		Example: `  suffrage config example > /etc/suffrage/suffrage.yaml
-  $EDITOR /etc/suffrage/suffrage.yaml
-  suffrage config check`,
+		Example: "  suffrage config example | less",
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			var keys map[string]any // those of the file

@@ -45,6 +45,8 @@ var answers = []struct {
 	{"`cluster create`, `reset`", founding.Plan{}},
 	{"`cluster readdress`", "`members` (ID to new peer URL)"},
 	{"`config check`", view.ConfigCheck{}},
+	{"`config set`, `unset`", view.SettingsChanged{}},
+	{"`config show`", view.SharedSettings{}},
 	{"`demo --until led`", DemoLed{}},
 	{"`demo --until swap`", DemoSwap{}},
 	{"`explain`", view.Explanation{}},

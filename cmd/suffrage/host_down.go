@@ -149,7 +149,8 @@ func newHostRebootCmd() *cobra.Command {
 		Use:   "reboot HOST",
 		Short: "Reboot a host, if the fleet can do without it, and wait until it is healthy",
 		Long: `Does what 'suffrage host down' does, reboots the host, and then does what
-'suffrage host up' does. The settings of the host must allow it: agent.reboot.
+'suffrage host up' does. The host's root must allow it once, there:
+  sudo suffrage config set --local agent.reboot true
 
 On the host itself the command ends with the reboot. Then run 'suffrage host up HOST'
 afterwards. After Ctrl-C the host stays marked as down, and that command continues.

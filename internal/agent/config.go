@@ -48,8 +48,8 @@ type Config struct {
 	// it is empty, the agent controls no server and refuses all orders.
 	Unit string `yaml:"unit"`
 	// Reboot allows `suffrage host reboot` to reboot this host. The agent does it only while
-	// etcd says that this host is down on purpose. After you turn it on, run `suffrage standby
-	// prepare`, which gives the agent permission, and restart the agent.
+	// etcd says that this host is down on purpose. The agent also needs a permission, which
+	// `suffrage config set --local` gives it.
 	Reboot bool `yaml:"reboot"`
 	// Fleetlock is where the agent answers systems that update themselves and ask before they
 	// reboot, such as Fedora CoreOS with Zincati. They speak the FleetLock protocol, which has no

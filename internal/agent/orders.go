@@ -92,7 +92,7 @@ func (s *orders) give(o host.Order, after, by string) (*job, host.Result) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if o.Verb == membership.Reboot && s.reboot == nil {
-		return nil, host.Refuse(host.NoReboot, "the settings of this host do not allow it: set agent.reboot to true, and run there: sudo suffrage standby prepare && sudo systemctl restart suffrage-agent")
+		return nil, host.Refuse(host.NoReboot, "the settings of this host do not allow it: run there: %s", membership.AllowReboots)
 	}
 	if o.Verb == membership.Run && s.program == nil {
 		return nil, host.Refuse(host.NoRun, "the agent of this host runs no programs of its owner")

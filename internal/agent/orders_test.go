@@ -270,7 +270,7 @@ func TestRebootOrder(t *testing.T) {
 	if err := c.Order(t.Context(), "h2", reboot); err != nil || <-asked != "down-1" {
 		t.Error(err)
 	}
-	for name, why := range map[string]string{"h2": "h2 is not down on purpose", "h3": "set agent.reboot to true, and run there: sudo suffrage standby prepare"} {
+	for name, why := range map[string]string{"h2": "h2 is not down on purpose", "h3": "run there: sudo suffrage config set --local agent.reboot true"} {
 		reboot.Operation = "down-2"
 		err := c.Order(t.Context(), name, reboot)
 		if e, ok := errors.AsType[*host.OrderError](err); !ok || e.Result.Code != host.NoReboot || e.Result.Outcome != host.Refused || !strings.Contains(err.Error(), why) {

@@ -116,7 +116,7 @@ func (h Host) disk(ctx context.Context) Check {
 	free, need := int64(min(usage.Free, 1<<62)), 2*h.Quota
 	found := fmt.Sprintf("%s free in %s, twice the quota is %s", fitness.Figure(free).Text("B"), dir, fitness.Figure(need).Text("B"))
 	if free < need {
-		return missing(name, found, "free space there, or a lower member.quota on every host")
+		return missing(name, found, "free space there, or lower the quota: suffrage config set member.quota SIZE")
 	}
 	fsync, err := h.fsync(ctx)
 	if err != nil {

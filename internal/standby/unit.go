@@ -160,7 +160,7 @@ func (h Host) orders(ctx context.Context) []Check {
 	const name = "orders"
 	switch {
 	case h.Unit == "":
-		return []Check{missing(name, "agent.unit is not set, so the agent takes no orders", "agent: {unit: "+h.serverName()+"} in "+h.Config+", then: systemctl restart suffrage-agent")}
+		return []Check{missing(name, "agent.unit is not set, so the agent takes no orders", "sudo suffrage config set --local agent.unit "+h.serverName())}
 	case !h.systemd():
 		return []Check{ok(name, "through the socket "+h.Unit)}
 	case h.K3s != nil:

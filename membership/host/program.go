@@ -34,7 +34,7 @@ func (p Program) lacks() string {
 	for _, path := range []string{programs, filepath.Join(programs, p.Name)} {
 		f, err := os.Stat(filepath.Join("/", p.Root, path))
 		if errors.Is(err, fs.ErrNotExist) {
-			return fmt.Sprintf("there is no %s/%s", programs, p.Name)
+			return fmt.Sprintf("there is no %s/%s: run there: sudo install -D %[2]s %[1]s/%[2]s", programs, p.Name)
 		}
 		if err != nil {
 			return err.Error()

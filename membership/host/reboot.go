@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	godbus "github.com/godbus/dbus/v5"
+
+	"suffrage/membership"
 )
 
 const logindManager = "org.freedesktop.login1.Manager"
@@ -29,7 +31,7 @@ func reboot(ctx context.Context, address string) error {
 		return fmt.Errorf("host: reboot: %w", err)
 	}
 	if err := logind.CallWithContext(ctx, logindManager+".Reboot", 0, false).Err; err != nil {
-		return fmt.Errorf("host: reboot: logind: %w (if the permission is missing: sudo suffrage standby prepare, with agent.reboot: true in the settings)", err)
+		return fmt.Errorf("host: reboot: logind: %w (if the permission is missing, run there: %s)", err, membership.AllowReboots)
 	}
 	return nil
 }

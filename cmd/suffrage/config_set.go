@@ -1,0 +1,144 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"suffrage/internal/action"
+	"suffrage/internal/config"
+	"suffrage/internal/distro"
+	"suffrage/internal/fleet"
+	"suffrage/internal/settings"
+	"suffrage/internal/setup"
+	"suffrage/internal/view"
+)
+
+func newConfigShowCmd() *cobra.Command {
+	return onAnyHost(&cobra.Command{
+		Use:   "show",
+		Short: "Show the fleet's shared settings, and where hosts differ",
+		Long: `Lists every setting that the fleet can share, with its value and its bounds. Then
+it names the hosts that differ or need a restart. If etcd does not answer, it
+shows this host's copy. It changes nothing.`,
+		Example: "  suffrage config show\n  suffrage config show -o json | jq .settings",
+		Args:    cobra.NoArgs,
+		RunE: func(c *cobra.Command, _ []string) error {
+			return useState(c, func(f *fleet.Client, l fleet.State) error {
+				var values *map[string]string
+				if l.Inputs.View.Error == "" {
+					stored, err := f.SharedSettings(c.Context())
+					if err != nil {
+						return err
+					}
+					values = &stored.Values
+				}
+				s := view.NewSharedSettings(f.Settings, values, l.Inputs.View)
+				return printResult(c, s, s.Print)
+			})
+		},
+	})
+}
+
+func newConfigSetCmd() *cobra.Command {
+	c := &cobra.Command{
+		Use:   "set KEY VALUE [KEY VALUE]...",
+		Short: "Change a setting for the whole fleet, or for this host",
+		Long: `Stores shared settings in etcd. Every host copies them, also one that joins later.
+'suffrage config show' lists the keys, and 'suffrage rollout restart' applies the
+change. A key in a host's own file wins.
+
+With --local, root changes any key in this host's own file. Comments stay. The
+command also installs the permissions that the setting needs, and restarts the agent
+and the controller, but not etcd. If it is interrupted, run it again. Reboots, the
+virtual IP and all else that gives power over a host can only be set this way.
+
+Write a list with commas, and a size as 512MiB or 4GiB.`,
+		Example: `  suffrage config set member.quota 4GiB --reason "the database grows"
+  suffrage config set snapshots.at 00:00,08:00,16:00 snapshots.keep 9
+  sudo suffrage config set --local agent.reboot true`,
+		Args: func(c *cobra.Command, args []string) error {
+			if len(args) == 0 || len(args)%2 != 0 {
+				return fmt.Errorf("each key needs one value; usage: %s", c.UseLine())
+			}
+			return nil
+		},
+		ValidArgsFunction: func(c *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective) {
+			if len(args)%2 != 0 {
+				return nil, cobra.ShellCompDirectiveNoFileComp
+			}
+			return completeSettings(c, args, typed)
+		},
+		RunE: func(c *cobra.Command, args []string) error {
+			change := settings.Change{Set: map[string]string{}}
+			for pair := range slices.Chunk(args, 2) {
+				change.Set[pair[0]] = pair[1]
+			}
+			return changeSettings(c, change)
+		},
+	}
+	settingsFlags(c)
+	return c
+}
+
+func newConfigUnsetCmd() *cobra.Command {
+	c := &cobra.Command{
+		Use:   "unset KEY...",
+		Short: "Remove a setting from the fleet, or from this host's file",
+		Long: `Removes shared settings, so that their defaults count. 'suffrage rollout restart'
+applies the change.
+
+With --local, root removes keys or whole sections from this host's own file, so that
+the fleet's values count. The command also takes back the permissions that they
+needed, and restarts the agent and the controller, but not etcd.`,
+		Example:           "  suffrage config unset maintenance.window\n  sudo suffrage config unset --local address",
+		Args:              cobra.MinimumNArgs(1),
+		ValidArgsFunction: completeSettings,
+		RunE: func(c *cobra.Command, args []string) error {
+			return changeSettings(c, settings.Change{Unset: args})
+		},
+	}
+	settingsFlags(c)
+	return c
+}
+
+func settingsFlags(c *cobra.Command) {
+	c.Flags().Bool("local", false, "change this host's own file, as root")
+	actorFlags(c)
+}
+
+func completeSettings(c *cobra.Command, _ []string, _ string) ([]string, cobra.ShellCompDirective) {
+	if local, _ := c.Flags().GetBool("local"); local {
+		return slices.Sorted(maps.Keys(settings.Defaults(distro.Etcd))), cobra.ShellCompDirectiveNoFileComp
+	}
+	return settings.SharedKeys(), cobra.ShellCompDirectiveNoFileComp
+}
+
+func changeSettings(c *cobra.Command, change settings.Change) error {
+	if local, _ := c.Flags().GetBool("local"); local {
+		if c.Flags().Changed("reason") || c.Flags().Changed("by") {
+			return config.Invalid(errors.New("--local writes no history, so it takes neither --reason nor --by"))
+		}
+		done, err := setup.ChangeLocal(c.Context(), configPath(c), change, progressOf(c))
+		if err != nil {
+			done.PrintLocal(c.ErrOrStderr())
+			return err
+		}
+		return printResult(c, done, done.PrintLocal)
+	}
+	change, err := change.ForFleet() // before anything is opened
+	if err != nil {
+		return config.Invalid(fmt.Errorf("nothing was changed: %w", err))
+	}
+	return useFleetAs(c, nil, func(f *fleet.Client, actor action.Actor) error {
+		done, err := action.ChangeSettings(c.Context(), f, actor, change)
+		if err != nil {
+			return err
+		}
+		return printResult(c, done, func(w io.Writer) { done.Print(w, f.Settings) })
+	})
+}

@@ -1,0 +1,66 @@
+package action
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+
+	"suffrage/internal/agent"
+	"suffrage/internal/config"
+	"suffrage/internal/fleet"
+	"suffrage/internal/settings"
+	"suffrage/internal/view"
+	"suffrage/membership/etcd"
+)
+
+// ChangeSettings changes shared settings in one write, and has all agents copy them. It restarts nothing.
+// The change is the result of ForFleet.
+func ChangeSettings(ctx context.Context, f *fleet.Client, actor Actor, change settings.Change) (r view.SettingsChanged, err error) {
+	var refused error
+	call, cancel := f.WithTimeout(ctx)
+	err = etcd.UpdateSettings(call, f.KV, actor.historyEntry(""), func(values map[string]string) error {
+		old := maps.Clone(values)
+		if refused = change.ApplyShared(f.Settings.Distro(), values); refused == nil && values[settings.KeyQuota] != old[settings.KeyQuota] {
+			refused = f.Usage(call).CheckQuota(values)
+		}
+		r = view.SettingsChanged{Set: change.Set, Unset: change.Unset, Changed: !maps.Equal(old, values)}
+		return refused
+	})
+	cancel()
+	switch {
+	case refused != nil:
+		return r, config.Invalid(fmt.Errorf("nothing was changed: %w", refused))
+	case errors.Is(err, rpctypes.ErrNoSpace):
+		return r, fmt.Errorf("nothing was changed, because etcd's database is full: to change one host, run there: %s", change.LocalCommand())
+	case err != nil:
+		return r, f.Explain(err)
+	}
+	r.Hosts = notifyAgents(ctx, f)
+	return r, nil
+}
+
+// notifyAgents has each agent copy the shared settings now. One that misses this does it within a minute.
+func notifyAgents(ctx context.Context, f *fleet.Client) []view.HostSettings {
+	ctx, cancel := context.WithTimeout(ctx, f.CallTimeout())
+	defer cancel()
+	defer f.Progress.IfSlow("Waiting for the agents")()
+	roster := slices.Clone(f.Roster().Hosts())
+	hosts := make([]view.HostSettings, len(roster))
+	var all sync.WaitGroup
+	for i, h := range roster {
+		all.Go(func() {
+			facts, err := f.Agents.RefreshSettings(ctx, h.Name)
+			hosts[i] = view.HostSettings{Host: h.Name, Settings: facts}
+			if err != nil && !errors.Is(err, agent.ErrOldAgent) {
+				hosts[i].Error = err.Error()
+			}
+		})
+	}
+	all.Wait()
+	return hosts
+}

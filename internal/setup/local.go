@@ -1,0 +1,202 @@
+package setup
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"suffrage/internal/config"
+	"suffrage/internal/durable"
+	"suffrage/internal/fleet"
+	"suffrage/internal/settings"
+	"suffrage/internal/standby"
+	"suffrage/internal/view"
+)
+
+// ChangeLocal changes this host's own settings file, gives or takes the permissions that go with it, and restarts
+// Suffrage's services. It never restarts etcd. Every run does all steps, so a second run completes an interrupted one.
+func ChangeLocal(ctx context.Context, path string, change settings.Change, progress fleet.Progress) (view.SettingsChanged, error) {
+	if os.Geteuid() != 0 {
+		return view.SettingsChanged{}, config.Invalid(fmt.Errorf("only root can change this host's settings: %s", change.LocalCommand()))
+	}
+	l := localChange{path: path, Change: change, systemctl: systemctl, host: LoadStandby}
+	stop := progress.IfSlow("Changing this host's settings, and restarting its services")
+	s, err := l.run(ctx)
+	stop()
+	if err == nil && systemctl(ctx, "is-enabled", "--quiet", agentUnit) == nil {
+		err = waitReady(ctx, progress, time.Minute, (&installer{Options: Options{Config: path}}).probeAgent)
+	}
+	if err == nil && change.Touches("address") {
+		roster, _ := s.HostList().Load() // without one there are no servers to check
+		l.result.Warnings = append(l.result.Warnings, addressWarnings(ctx, s, roster)...)
+	}
+	return l.result, err
+}
+
+const (
+	agentUnit      = "suffrage-agent.service"
+	controllerUnit = "suffrage-controller.service"
+	addressUnit    = "suffrage-address.service"
+)
+
+// localChange is one run of ChangeLocal.
+type localChange struct {
+	settings.Change
+	path      string
+	systemctl func(ctx context.Context, args ...string) error
+	host      func(path string) (standby.Host, error)
+	result    view.SettingsChanged
+}
+
+func (l *localChange) run(ctx context.Context) (settings.Settings, error) {
+	l.result = view.SettingsChanged{Set: l.Set, Unset: l.Unset}
+	unlock, err := lockDirectory(filepath.Dir(l.path))
+	if err != nil {
+		return settings.Settings{}, err
+	}
+	defer unlock()
+	s, err := l.edit(ctx)
+	if err != nil {
+		return s, err
+	}
+	if err := l.permit(ctx, s); err != nil {
+		return s, err
+	}
+	if l.Touches("member") && s.Distro().OwnMember {
+		l.result.Warnings = append(l.result.Warnings, "a running etcd keeps its old settings\n  → suffrage rollout restart")
+	}
+	return s, l.restart(ctx, s)
+}
+
+// edit writes the file, unless the services could not start with it.
+func (l *localChange) edit(ctx context.Context) (settings.Settings, error) {
+	file, err := filepath.EvalSymlinks(l.path)
+	if err != nil {
+		return settings.Settings{}, config.Invalid(fmt.Errorf("this host has no settings: %w: run sudo suffrage init, or join", err))
+	}
+	old, err := config.ReadFile(file)
+	if err != nil {
+		return settings.Settings{}, err
+	}
+	data, s, err := l.ApplyLocal(l.path, old)
+	if err == nil {
+		s.Complete()
+		err = l.check(ctx, s)
+	}
+	if err != nil {
+		return s, config.Invalid(fmt.Errorf("nothing was changed: %w", err))
+	}
+	info, err := os.Stat(file)
+	if err != nil {
+		return s, err
+	}
+	owner := info.Sys().(*syscall.Stat_t)
+	uid, mode := int(owner.Uid), info.Mode().Perm()
+	if l.Touches("address") && len(s.Address.IP) > 0 { // its service reads only a file that nobody else can write
+		if mode &^= 0o022; uid != os.Geteuid() {
+			uid, mode = os.Geteuid(), mode|0o040 // the former owner reads it through its group
+		}
+	}
+	if l.result.Changed = !bytes.Equal(data, old); !l.result.Changed && uid == int(owner.Uid) && mode == info.Mode().Perm() {
+		return s, nil
+	}
+	w := durable.Writer{Prepare: func(temp *os.File) error { return temp.Chown(uid, int(owner.Gid)) }}
+	if err := w.WriteFile(file, data, mode); err != nil {
+		return s, fmt.Errorf("nothing was changed: write %s: %w", file, err)
+	}
+	l.result.Did = append(l.result.Did, "write "+l.path)
+	return s, nil
+}
+
+// check finds what Validate leaves to each service.
+func (l *localChange) check(ctx context.Context, s settings.Settings) error {
+	errs := []error{s.CheckVirtualIP()}
+	if l.Touches("member") {
+		errs = append(errs, checkMember(s))
+	}
+	if l.Touches("etcd") {
+		errs = append(errs, config.Under("etcd", s.Etcd.Validate()))
+	}
+	if l.Touches("address.ip") {
+		if why := NewStandby(s, nil).NodeIPWarning(ctx); why != "" {
+			errs = append(errs, errors.New(why))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// permit installs the rules, units and drop-ins that the settings need, and removes the rules that they do not.
+func (l *localChange) permit(ctx context.Context, s settings.Settings) error {
+	if !l.Touches("agent.reboot", "agent.unit", "address") {
+		return nil
+	}
+	h, err := l.host(l.path)
+	if err != nil {
+		return err
+	}
+	if l.Touches("address") && len(s.Address.IP) == 0 && l.systemctl(ctx, "cat", addressUnit) == nil {
+		if err := l.command(ctx, "disable", "--now", addressUnit); err != nil { // first, while it may still stop its target
+			return err
+		}
+	}
+	removed, err := h.Revoke()
+	l.result.Did = append(l.result.Did, removed...)
+	if err != nil {
+		return err
+	}
+	did, err := h.Prepare(ctx, false)
+	l.result.Did = append(l.result.Did, did...)
+	return err
+}
+
+func (l *localChange) restart(ctx context.Context, s settings.Settings) error {
+	units := []string{agentUnit, controllerUnit}
+	if l.Touches("authority") {
+		units = append(units, authorityUnit)
+	}
+	for _, unit := range units {
+		if l.systemctl(ctx, "cat", unit) != nil {
+			continue // this host does not have it
+		}
+		if err := l.command(ctx, "try-restart", unit); err != nil {
+			return err
+		}
+	}
+	if !l.Touches("address") || len(s.Address.IP) == 0 {
+		return nil
+	}
+	if err := l.command(ctx, "enable", addressUnit); err != nil {
+		return err
+	}
+	return l.command(ctx, "restart", addressUnit)
+}
+
+// command runs systemctl and notes it.
+func (l *localChange) command(ctx context.Context, args ...string) error {
+	err := l.systemctl(ctx, args...)
+	if err == nil {
+		l.result.Did = append(l.result.Did, "systemctl "+strings.Join(args, " "))
+	}
+	return err
+}
+
+// lockDirectory keeps two edits apart. The kernel ends the lock with the process.
+func lockDirectory(dir string) (unlock func(), err error) {
+	f, err := os.Open(dir)
+	if err != nil {
+		return nil, config.Invalid(fmt.Errorf("this host has no settings: %w: run sudo suffrage init, or join", err))
+	}
+	if err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
+		f.Close()
+		return nil, fmt.Errorf("nothing was changed: another command is changing the settings in %s (%w): wait for its end", dir, err)
+	}
+	return func() { f.Close() }, nil
+}
