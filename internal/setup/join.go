@@ -235,6 +235,9 @@ func (e *installer) finishJoin(ctx context.Context, a *admission.Answer) (*view.
 	if err := e.saveIdentity(list, []byte(a.Authority), []byte(a.Certificate)); err != nil {
 		return nil, err
 	}
+	if !slices.Contains(list.First, e.s.Host) { // or there may be no etcd yet
+		e.copySharedSettings(ctx)
+	}
 	if err := e.startServices(ctx); err != nil {
 		return nil, err
 	}
@@ -262,6 +265,8 @@ func (e *installer) finishJoin(ctx context.Context, a *admission.Answer) (*view.
 	default:
 		fmt.Fprintf(w, "It has no vote. To allow it one: sudo suffrage host eligible %s\n", j.Host)
 	}
+	j.Offers = e.findOffers(ctx)
+	view.PrintOffers(w, j.Offers)
 	return &j, nil
 }
 

@@ -1,0 +1,58 @@
+package setup
+
+import (
+	"context"
+	"math"
+	"slices"
+	"sync"
+	"time"
+
+	"suffrage/internal/fleet"
+	"suffrage/internal/poll"
+	"suffrage/internal/view"
+)
+
+// admitTime is how long a new host waits for others to read the list that has it.
+const admitTime = 10 * time.Second
+
+// copySharedSettings gives a new host the shared settings before its services start. If that fails, its agent
+// copies them later, and always before its etcd starts.
+func (e *installer) copySharedSettings(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, admitTime)
+	defer cancel()
+	defer e.Progress.IfSlow("Waiting for the fleet's shared settings")()
+	f, err := fleet.OpenOrDelegate(e.Config, nil)
+	if err == nil {
+		defer f.Close()
+		err = poll.Until(ctx, time.Second, func() error { return f.CopySettings(ctx) })
+	}
+	if err != nil {
+		e.Progress.Printf("This host gets the fleet's shared settings later: %v", err)
+	}
+}
+
+// findOffers asks the other hosts which powers they grant. It takes none.
+func (e *installer) findOffers(ctx context.Context) []view.Offer {
+	f, err := fleet.OpenOrDelegate(e.Config, nil)
+	if err != nil {
+		return nil // offers are a courtesy, and the agent has just started with these files
+	}
+	defer f.Close()
+	ctx, cancel := context.WithTimeout(ctx, admitTime/2)
+	defer cancel()
+	defer e.Progress.IfSlow("Asking the other hosts what they allow")()
+	roster := slices.Clone(f.Roster().Hosts())
+	hosts := make([]view.HostSettings, len(roster))
+	var all sync.WaitGroup
+	for i, h := range roster {
+		all.Go(func() {
+			_ = poll.Until(ctx, 300*time.Millisecond, func() error { // a silent host offers nothing
+				report, err := f.Agents.Pull(ctx, h.Name, math.MaxInt64) // no samples
+				hosts[i] = view.HostSettings{Host: h.Name, Settings: report.Facts.Settings}
+				return err
+			})
+		})
+	}
+	all.Wait()
+	return view.Offers(hosts, f.Settings.Facts(f.Settings).Granted)
+}
