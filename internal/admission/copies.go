@@ -138,7 +138,7 @@ func (s *Server) addCopies(ctx context.Context, l *identity.List) (changed bool)
 		return false
 	}
 	candidates := l.First
-	if !founding(s.list) {
+	if !s.list.Founding() {
 		candidates, _ = s.voters(ctx, l) // if etcd does not answer, nothing is signed
 	}
 	if s.kubernetes == nil {

@@ -14,8 +14,8 @@ type Kubernetes interface {
 	Refresh(ctx context.Context, validity time.Duration) error
 	// Cluster names the cluster, as Request.K3s does.
 	Cluster() (string, error)
-	// Issue makes a kubeconfig for the host with this TokenID. A standby's may only read.
-	Issue(ctx context.Context, id, host string, validity time.Duration) ([]byte, error)
+	// Issue makes a kubeconfig for the host with this TokenID. With readOnly, a standby's may only read.
+	Issue(ctx context.Context, id, host string, readOnly bool, validity time.Duration) ([]byte, error)
 	// Revoke invalidates the tokens of one host, and RevokeAll every token that was ever made.
 	Revoke(ctx context.Context, id string) error
 	RevokeAll(ctx context.Context, validity time.Duration) error
@@ -49,17 +49,18 @@ func (s *Server) access(ctx context.Context, r Request, h identity.RosterHost) (
 	case r.K3s != cluster:
 		return "", &Refused{OtherK3s, "K3s on this host belongs to another cluster than the fleet's: compare the address with the line that 'sudo suffrage host invite' printed; if K3s's CA was rotated, restart K3s here"}
 	}
-	return s.issue(ctx, h)
+	return s.issue(ctx, h, r.root != nil)
 }
 
-// issue makes a host's kubeconfig.
-func (s *Server) issue(ctx context.Context, h identity.RosterHost) (string, error) {
+// issue makes a host's kubeconfig. A host without a root key may run an older version, which would not
+// change a standby's token when it gets a vote.
+func (s *Server) issue(ctx context.Context, h identity.RosterHost, hasRoot bool) (string, error) {
 	if s.kubernetes == nil {
 		return "", nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, kubernetesTime)
 	defer cancel()
-	text, err := s.kubernetes.Issue(ctx, TokenID(h.Fingerprint), h.Name, s.validity)
+	text, err := s.kubernetes.Issue(ctx, TokenID(h.Fingerprint), h.Name, hasRoot, s.validity)
 	if err != nil {
 		return "", s.noToken(err)
 	}

@@ -32,7 +32,7 @@ func (c *cluster) Revoke(_ context.Context, id string) error {
 	return nil
 }
 func (c *cluster) RevokeAll(ctx context.Context, _ time.Duration) error { return c.Revoke(ctx, "all") }
-func (c *cluster) Issue(_ context.Context, _, _ string, validity time.Duration) ([]byte, error) {
+func (c *cluster) Issue(_ context.Context, _, _ string, _ bool, validity time.Duration) ([]byte, error) {
 	return []byte("good for " + validity.String()), c.err
 }
 

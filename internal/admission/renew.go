@@ -23,7 +23,8 @@ func (s *Server) renew(ctx context.Context, r Request, h identity.RosterHost) (*
 	if err != nil {
 		return nil, err
 	}
-	kubeconfig, err := s.issue(ctx, h)
+	_, hasRoot := list.Roots[h.Name]
+	kubeconfig, err := s.issue(ctx, h, hasRoot)
 	if err != nil {
 		return nil, err
 	}

@@ -122,6 +122,10 @@ func (s *Server) introduce(ctx context.Context, w OwnerRequest, next *identity.A
 	}
 	reset := next == s.authority
 	if !reset { // from here on the new one signs, and the old one's key is of no more use
+		s.store = Store{} // a removed voter may have made invitations
+		if err := s.saveStore(); err != nil {
+			return Replacement{}, err
+		}
 		if err := os.Rename(filepath.Join(s.nextDir(), "ca.key"), filepath.Join(s.dir, "ca.key")); err != nil {
 			return Replacement{}, err
 		}
@@ -167,7 +171,8 @@ func (s *Server) verify(ctx context.Context, w OwnerRequest) (Replacement, error
 		return r, nil
 	}
 	return r, s.sign(ctx, func(l *identity.List) (bool, error) {
-		l.Retiring = slices.DeleteFunc(slices.Clone(l.Retiring), s.isFormer)
+		l.Retiring, l.Handover = slices.DeleteFunc(slices.Clone(l.Retiring), s.isFormer), nil
+		s.addCopies(ctx, l) // another host may have got a vote meanwhile
 		return true, nil
 	})
 }
@@ -183,7 +188,9 @@ func (s *Server) trust(ctx context.Context, stays *identity.Authority, all []*x5
 	}
 	return s.sign(ctx, func(l *identity.List) (bool, error) {
 		changed := l.CA != string(ca) || !s.authority.Signed(l)
-		l.CA = string(ca)
+		if l.CA = string(ca); stays != s.authority {
+			l.Handover = s.authority.HandOver(stays)
+		}
 		for _, c := range all {
 			if key, err := identity.FingerprintOf(c.PublicKey); err == nil && key != stays.Key().Fingerprint() {
 				changed = retire(l, key, "") || changed

@@ -63,7 +63,7 @@ func (s *Server) signList(ctx context.Context, needs quorum, edit change) error 
 		if changed, err := edit(&next); err != nil || !changed {
 			return err
 		}
-		if !shared && !founding(s.list) && contested(&next) { // the first copies
+		if !shared && !s.list.Founding() && contested(&next) { // the first copies
 			shared = true
 			continue
 		}
@@ -82,11 +82,8 @@ func unshared(err error) error {
 	return &Refused{Failed, fmt.Sprintf("the CA signs only while etcd works, because another host could have taken it over: %v; run: sudo suffrage status", err)}
 }
 
-// founding reports whether the first cluster still waits for its voters. Nobody may take over until then.
-func founding(l *identity.List) bool { return len(l.First) < l.Voters }
-
-// contested reports whether another host could take the CA over.
-func contested(l *identity.List) bool { return len(l.Holders()) > 0 && !founding(l) }
+// contested reports whether another host could take the CA over. Nobody may until the first voters have joined.
+func contested(l *identity.List) bool { return len(l.Holders()) > 0 && !l.Founding() }
 
 // commit signs the next list. A shared one leaves this process only through the Register. done is
 // false if the Register has changed meanwhile.
@@ -125,7 +122,7 @@ func (s *Server) commit(ctx context.Context, next identity.List, shared bool, ve
 }
 
 // load reads the Register. Every host can write etcd, and a restored one has the list of another fleet.
-// So a text that this CA cannot verify counts as none, unless it says that this CA is being replaced.
+// So a text that this CA cannot verify counts as none, unless this CA's successor signed it.
 func (s *Server) load(ctx context.Context) (l *identity.List, version string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, registerTime)
 	defer cancel()
@@ -133,14 +130,14 @@ func (s *Server) load(ctx context.Context) (l *identity.List, version string, er
 	if err != nil {
 		return nil, "", err
 	}
-	if l, err = s.source.Parse(text); err != nil && identity.Retires(text, s.authority.Key().Fingerprint()) {
+	if l, err = s.source.Parse(text); err != nil && s.authority.HandedOver(text) {
 		return nil, "", fmt.Errorf("%w, and replaces it: sudo suffrage status on a voter names that host", ErrTakenOver)
 	}
 	return l, version, nil
 }
 
 func (s *Server) voters(ctx context.Context, l *identity.List) ([]string, error) {
-	if founding(l) {
+	if l.Founding() {
 		return l.First, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, registerTime)

@@ -74,7 +74,7 @@ func (t Takeover) Take(ctx context.Context) (*identity.List, error) {
 		return nil, err
 	}
 	for range 5 { // each newer list has its own copy
-		s, err := t.unpack(l)
+		s, pending, err := t.unpack(l)
 		if err != nil {
 			return nil, err
 		}
@@ -82,8 +82,8 @@ func (t Takeover) Take(ctx context.Context) (*identity.List, error) {
 			l = newer
 			continue
 		}
-		if founding(l) && l.Signer().Name != t.Host { // the CA signs without etcd until then
-			return nil, fmt.Errorf("only %d of the fleet's %d first voters have joined: let the others join first", len(l.First), l.Voters)
+		if l.Founding() && l.Signer().Name != t.Host { // the CA signs without etcd until then
+			return nil, fmt.Errorf("only %d of the fleet's %d first voters have joined: let the others join first; if %s is gone, run: sudo suffrage authority reset", len(l.First), l.Voters, l.Signer().Name)
 		}
 		stored, version, err := s.load(ctx)
 		if err != nil {
@@ -92,6 +92,12 @@ func (t Takeover) Take(ctx context.Context) (*identity.List, error) {
 		if stored != nil && stored.Number > l.Number {
 			l = stored
 			continue
+		}
+		if pending { // the next CA's key is in no copy, so that replacement begins again
+			s.ca = identity.EncodeCertificates(s.authority.Certificate())
+			if err := writeOwned(t.Dir, "ca.crt", s.ca); err != nil {
+				return nil, err
+			}
 		}
 		if l.Signer().Name != t.Host {
 			if done, err := s.commit(ctx, t.claim(s), true, version); err != nil {
@@ -116,15 +122,15 @@ func (t Takeover) claim(s *Server) identity.List {
 }
 
 // unpack makes an inactive CA folder from this host's copy in a list.
-func (t Takeover) unpack(l *identity.List) (*Server, error) {
+func (t Takeover) unpack(l *identity.List) (s *Server, pending bool, err error) {
 	secrets, err := OpenCopy(l, t.Host, t.Root)
 	if err != nil {
-		return nil, err
+		return nil, false, err
 	}
 	ca := []byte(l.CA)
 	if l.CA == "" {
 		if ca, err = os.ReadFile(t.Fleet.Authority); err != nil {
-			return nil, err
+			return nil, false, err
 		}
 	}
 	files := map[string]string{"ca.key": secrets.Key, "ca.crt": string(ca), "hosts.signed": string(l.Text())}
@@ -132,19 +138,15 @@ func (t Takeover) unpack(l *identity.List) (*Server, error) {
 		files[KubeconfigFile] = secrets.Kubeconfig
 	}
 	if err := writeInactive(t.Dir, files); err != nil {
-		return nil, err
+		return nil, false, err
 	}
 	if t.Unpacked != nil {
 		if err := t.Unpacked(); err != nil {
-			return nil, err
+			return nil, false, err
 		}
 	}
-	s, err := New(t.Options)
-	if err == nil && secrets.Pending { // the next CA's key stayed on the other host
-		s.ca = identity.EncodeCertificates(s.authority.Certificate())
-		err = writeOwned(t.Dir, "ca.crt", s.ca)
-	}
-	return s, err
+	s, err = New(t.Options)
+	return s, secrets.Pending, err
 }
 
 // writeInactive replaces the content of a CA's folder.

@@ -313,12 +313,38 @@ func TestTakeoverDuringReplacement(t *testing.T) {
 	}
 }
 
+// TestTakeoverAfterUnsentList: only etcd has the first list of the new CA.
+func TestTakeoverAfterUnsentList(t *testing.T) {
+	f := newFleet(t)
+	f.choose(OwnerRequest{})
+	etcd := voter{runs: true}
+	f.voterOf = func(context.Context, string, netip.AddrPort, *identity.Authority) voter { return etcd }
+	_, err := f.replace(t.Context(), OwnerRequest{})
+	f.must(err)
+	f.takeover("h2")
+	_, err = f.invite(t.Context(), OwnerRequest{})
+	f.must(err)
+	etcd.trusts, f.agents.cut = true, true
+	_, err = f.replace(t.Context(), OwnerRequest{})
+	f.must(err)
+	if len(f.store.Invitations) > 0 {
+		t.Error("an invitation outlives its CA")
+	}
+	if h2 := f.takeOver("h2"); h2.Fingerprint() != f.Fingerprint() {
+		t.Error("h2 has the old CA")
+	}
+}
+
 // TestForeignListInEtcd: any host can write the key, and a restored snapshot brings another fleet's.
 func TestForeignListInEtcd(t *testing.T) {
 	f, other := newFleet(t), newFleet(t)
 	f.choose(OwnerRequest{})
 	other.choose(OwnerRequest{})
-	for i, text := range [][]byte{[]byte("junk"), other.List().Text(), f.etcd.stored[0]} {
+	other.voterOf = func(context.Context, string, netip.AddrPort, *identity.Authority) voter { return voter{runs: true} }
+	_, err := other.replace(t.Context(), OwnerRequest{}) // so its list has a handover
+	f.must(err)
+	forged := fmt.Appendf(nil, "x\n"+`{"retiring":[{"ca":%q}],"handover":{}}`, f.Fingerprint())
+	for i, text := range [][]byte{forged, other.List().Text(), f.etcd.stored[0]} {
 		f.etcd.stored = append(f.etcd.stored, text)
 		f.must(f.add(f.Server, byte(5+i)))
 	}
@@ -328,7 +354,7 @@ func TestForeignListInEtcd(t *testing.T) {
 	h2.voterOf = func(context.Context, string, netip.AddrPort, *identity.Authority) voter {
 		return voter{runs: true, trusts: true, shows: true, others: true}
 	}
-	_, err := h2.replace(t.Context(), OwnerRequest{})
+	_, err = h2.replace(t.Context(), OwnerRequest{})
 	f.must(err)
 	if err := f.add(f.Server, 9); err == nil {
 		t.Error("the old CA overwrote the new one's list")

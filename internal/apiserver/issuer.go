@@ -122,8 +122,8 @@ func (i Issuer) Refresh(ctx context.Context, validity time.Duration) error {
 	return nil
 }
 
-// Issue makes a kubeconfig for a host. Its token is bound to the Secret of id. Only a server's may write.
-func (i Issuer) Issue(ctx context.Context, id, host string, validity time.Duration) ([]byte, error) {
+// Issue makes a kubeconfig for a host. Its token is bound to the Secret of id. With readOnly, only a server's may write.
+func (i Issuer) Issue(ctx context.Context, id, host string, readOnly bool, validity time.Duration) ([]byte, error) {
 	s, err := i.open()
 	if err != nil {
 		return nil, err
@@ -139,7 +139,7 @@ func (i Issuer) Issue(ctx context.Context, id, host string, validity time.Durati
 		account, secret = ServerAccount, ""
 	case err != nil:
 		return nil, err
-	case slices.Contains(servers, host):
+	case !readOnly || slices.Contains(servers, host):
 		account = ServerAccount
 	}
 	token, err := s.token(ctx, account, secret, validity)

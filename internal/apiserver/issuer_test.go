@@ -72,7 +72,7 @@ func TestIssuer(t *testing.T) {
 	})
 	issue := func(id, host string) []byte {
 		t.Helper()
-		text, err := i.Issue(ctx, id, host, time.Hour)
+		text, err := i.Issue(ctx, id, host, true, time.Hour)
 		must(err)
 		return text
 	}

@@ -46,6 +46,8 @@ type List struct {
 	Copies *Copies `json:"copies,omitempty"`
 	// Retiring are the CAs that must be replaced. An entry goes when no host and no etcd trusts its CA.
 	Retiring []Retiring `json:"retiring,omitempty"`
+	// Handover is set during a replacement. A former CA that missed it can verify this, but not the list.
+	Handover *Handover `json:"handover,omitempty"`
 
 	text []byte // as it was signed
 }
@@ -96,12 +98,33 @@ func (l *List) Exposed() (hosts []string) {
 	return slices.Compact(hosts)
 }
 
-// Retires reports whether a list says that a CA is being replaced. It checks no signature, because the
-// old CA may not know the new one. So the answer may only keep a CA from signing.
-func Retires(text []byte, ca Fingerprint) bool {
+// Founding reports whether the fleet still waits for its first voters.
+func (l *List) Founding() bool { return len(l.First) < l.Voters }
+
+// Handover is the next CA's public key, signed by the CA that it replaces.
+type Handover struct {
+	Next      ed25519.PublicKey `json:"next"`
+	Signature []byte            `json:"signature"`
+}
+
+const handoverHead = "suffrage-handover-1 "
+
+// HandOver names the next CA.
+func (a *Authority) HandOver(next *Authority) *Handover {
+	public := next.key.private.Public().(ed25519.PublicKey)
+	return &Handover{public, ed25519.Sign(a.key.private, append([]byte(handoverHead), public...))}
+}
+
+// HandedOver reports whether a list is of a CA to which this one's key has handed over, perhaps on another host.
+func (a *Authority) HandedOver(text []byte) bool {
 	_, body, _ := bytes.Cut(text, []byte("\n"))
 	var l List
-	return json.Unmarshal(body, &l) == nil && slices.ContainsFunc(l.Retiring, func(r Retiring) bool { return r.CA == ca })
+	if json.Unmarshal(body, &l) != nil || l.Handover == nil ||
+		!ed25519.Verify(a.key.private.Public().(ed25519.PublicKey), append([]byte(handoverHead), l.Handover.Next...), l.Handover.Signature) {
+		return false
+	}
+	_, err := ParseList(text, []ed25519.PublicKey{l.Handover.Next})
+	return err == nil
 }
 
 // ErrList is why a text is no list of this fleet.

@@ -281,7 +281,7 @@ func (e *installer) grantKubernetesAccess(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	own, err := KubeconfigIssuer(e.s.AuthorityDir()).Issue(ctx, admission.TokenID(key.Fingerprint()), e.s.Host, identity.DefaultValidity)
+	own, err := KubeconfigIssuer(e.s.AuthorityDir()).Issue(ctx, admission.TokenID(key.Fingerprint()), e.s.Host, false, identity.DefaultValidity)
 	if err != nil {
 		return fmt.Errorf("make this host's token in Kubernetes: %w", err)
 	}

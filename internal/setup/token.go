@@ -44,9 +44,15 @@ func (k *TokenKeeper) NeedsCA(ctx context.Context, now time.Time) bool {
 	due := claims.Due(now) || server && claims.Account == apiserver.StandbyAccount
 	if !due && now.Sub(k.checked).Abs() >= tokenCheckEvery {
 		k.checked = now
-		due = !server && claims.Account == apiserver.ServerAccount && claims.Bound || hasOtherCA(s, cfg) || apiserver.Rejected(ctx, cfg)
+		due = !server && claims.Account == apiserver.ServerAccount && claims.Bound && hasListedRoot(s) || hasOtherCA(s, cfg) || apiserver.Rejected(ctx, cfg)
 	}
 	return due && (!server || k.issueOwn(ctx) != nil)
+}
+
+// hasListedRoot reports whether the CA knows this host's root key. Only then it gives a standby's token.
+func hasListedRoot(s settings.Settings) bool {
+	l, err := s.HostList().LoadList()
+	return err == nil && !l.Roots[s.Host].Key.IsZero()
 }
 
 // hasOtherCA reports whether K3s on this host has another CA than the kubeconfig, as after k3s certificate rotate-ca.
