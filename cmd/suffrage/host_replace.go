@@ -22,8 +22,8 @@ meanwhile. A majority of the voters must answer.
 Without such a standby it prints the line for a new host. Run the same command
 again when that has joined, or after an interruption, and it continues.
 
-Exit codes: 0 done, or the line was printed; 1 refused or interrupted, with the
-reason; 2 wrong arguments or settings, or not confirmed.`,
+Exit codes: 0 done, or the line was printed; 1 refused, interrupted, or the CA
+was not replaced, with the reason; 2 wrong arguments or settings, or not confirmed.`,
 		Example:           "  sudo suffrage host replace h1\n  sudo suffrage host replace h1 --confirm \"replace h1\"",
 		Args:              exactArgs("HOST"),
 		ValidArgsFunction: completeHosts,
@@ -32,7 +32,10 @@ reason; 2 wrong arguments or settings, or not confirmed.`,
 			if err != nil {
 				return err
 			}
-			return printResult(c, r, r.Print)
+			if err := printResult(c, r, r.Print); err != nil || r.ShutOut || r.Next != "" {
+				return err
+			}
+			return &exitError{code: exitFailed}
 		}),
 	}
 	actorFlags(c)

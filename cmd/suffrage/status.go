@@ -47,10 +47,7 @@ another voter; 6 with --exit-code, a quorum answers but writes fail.`,
 			stop()
 		}
 		s := view.NewStatus(f.Settings, l)
-		s.SetAuthority(f.Authority(c.Context(), func(host string) bool {
-			h, _ := l.Inputs.View.HostNamed(host)
-			return h.Reachable
-		}))
+		s.SetAuthority(f.Authority(c.Context(), l.Inputs.View))
 		if err := printResult(c, s, s.Print); err != nil {
 			return err
 		}

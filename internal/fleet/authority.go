@@ -9,6 +9,7 @@ import (
 	"suffrage/internal/admission"
 	"suffrage/internal/agent"
 	"suffrage/internal/identity"
+	"suffrage/membership"
 )
 
 // Authority is where the fleet's certificate authority (CA) and its copies are.
@@ -30,9 +31,13 @@ type Authority struct {
 	Outdated bool `json:"outdated,omitempty"`
 }
 
-// Authority asks the CA and the holders of its copies, except on hosts that are not reachable. It returns nil
-// in a fleet without a signed list.
-func (f *Client) Authority(ctx context.Context, reachable func(host string) bool) *Authority {
+// Authority asks the CA and the holders of its copies, except on hosts that the view has as unreachable. It
+// returns nil in a fleet without a signed list.
+func (f *Client) Authority(ctx context.Context, v membership.View) *Authority {
+	reachable := func(host string) bool {
+		h, known := v.HostNamed(host)
+		return h.Reachable || !known
+	}
 	l, err := f.Settings.HostList().LoadList()
 	if err != nil || f.Key == nil {
 		return nil
@@ -42,7 +47,12 @@ func (f *Client) Authority(ctx context.Context, reachable func(host string) bool
 	if l.Copies != nil {
 		a.Want, a.Chosen = l.Copies.Want, l.Copies.Chosen
 	}
-	a.Want = min(a.Want, len(l.Hosts)-1)
+	if a.Want = min(a.Want, len(l.Hosts)-1); f.Settings.Distro().Embedded && !a.Chosen { // the CA chooses only servers
+		a.Want = min(a.Want, len(slices.DeleteFunc(slices.Clone(v.Voters()), func(m membership.Member) bool { return m.Host == a.Host })))
+	}
+	if l.Founding() && !reachable(a.Host) { // no takeover without etcd
+		a.Holders = []string{}
+	}
 	ctx, cancel := context.WithTimeout(ctx, f.Settings.Controller.HostTimeout.Std())
 	defer cancel()
 	var mu sync.Mutex

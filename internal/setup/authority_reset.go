@@ -44,11 +44,11 @@ func (a *ResetAuthority) Plan(ctx context.Context, f *fleet.Client, _ action.Sta
 		return p, fmt.Errorf("nothing was changed: %s is no K3s server, and the new CA needs one's permissions: begin on a server", s.Host)
 	}
 	defer f.Progress.IfSlow("Looking for the old CA and its copies")()
-	state := f.Authority(ctx, func(string) bool { return true })
+	state := f.Authority(ctx, membership.View{})
 	switch usable := slices.DeleteFunc(l.Holders(), func(h string) bool { return state.Missing[h] != "" }); {
 	case state.Answers, runsAuthority(s, l):
 		return p, fmt.Errorf("nothing was changed: the CA on %s is not lost\n  → To replace it all the same: sudo suffrage authority replace", state.Host)
-	case len(usable) > 0:
+	case len(usable) > 0 && !l.Founding():
 		return p, fmt.Errorf("nothing was changed: %s has a copy of the CA\n  → Run there: sudo suffrage authority take", usable[0])
 	}
 	p.Report = fmt.Sprintf("This makes a new certificate authority (CA) on %s. The one on %s does not answer,\nand cannot be used again. No data are lost.\n", s.Host, state.Host)
@@ -96,7 +96,7 @@ func (a *ResetAuthority) Apply(ctx context.Context, f *fleet.Client) (r view.Aut
 	if err := trustList(s, a.fresh); err != nil {
 		return r, err
 	}
-	if err := restartOwnEtcd(ctx, f); err != nil {
+	if err := restartOwnEtcd(ctx, f, a.fresh); err != nil {
 		return r, fmt.Errorf("%w; to continue, run the same command again", err)
 	}
 	r.Host, r.Authority = s.Host, a.fresh.Signer().Name
@@ -146,12 +146,17 @@ func trustList(s settings.Settings, l *identity.List) error {
 
 // restartOwnEtcd has this host's member read ca.crt again. It takes the maintenance lock if the fleet can spare
 // a voter. Otherwise there is no way without a pause, because no new voter could connect.
-func restartOwnEtcd(ctx context.Context, f *fleet.Client) error {
+func restartOwnEtcd(ctx context.Context, f *fleet.Client, l *identity.List) error {
 	s := f.Settings
-	if !s.Distro().OwnMember || systemctl(ctx, "is-active", "--quiet", s.Distro().ServerUnit) != nil {
+	if !s.Distro().OwnMember || l.Founding() || systemctl(ctx, "is-active", "--quiet", s.Distro().ServerUnit) != nil {
 		return nil
 	}
 	actor := action.Actor{By: "authority reset", Reason: "requested by " + action.CurrentUser()}
+	if f.ViewEtcd(ctx).Error == "" {
+		if err := action.FinishMaintenance(ctx, f, actor); err != nil { // the same command may run on another voter
+			return err
+		}
+	}
 	if canSpareVoter(f.ViewEtcd(ctx)) {
 		if err := action.RestartVoters(ctx, f, actor, s.Host); !errors.As(err, new(action.AgentError)) {
 			return err

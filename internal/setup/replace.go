@@ -32,6 +32,9 @@ func (a *ReplaceHost) Plan(ctx context.Context, f *fleet.Client, read action.Sta
 	if err != nil {
 		return p, err
 	}
+	if l.Founding() {
+		return p, fmt.Errorf("nothing was changed: the fleet still waits for its first voters\n  → To take a host out: sudo suffrage host remove %s", a.Host)
+	}
 	state, err := read(ctx)
 	if err != nil {
 		return p, err
@@ -46,11 +49,14 @@ func (a *ReplaceHost) Plan(ctx context.Context, f *fleet.Client, read action.Sta
 	}
 	h, listed := in.View.HostNamed(a.Host)
 	m, hasMember := memberOf(in.View, a.Host)
-	begun := slices.Contains(l.Exposed(), a.Host) || a.formerMode(mode) != "" || !listed && wantedVoters(in, a.Host) > len(in.View.Voters())
+	short := wantedVoters(in, a.Host) > len(in.View.Voters())
+	begun := slices.Contains(l.Exposed(), a.Host) || !listed && (short || a.formerMode(mode) != "")
 	switch a.dead = listed && !h.Reachable && !m.Responding && a.Host != s.Host; {
 	case a.dead:
 	case begun:
 		return p, nil
+	case a.formerMode(mode) != "":
+		return p, fmt.Errorf("%s answers again, so it is not replaced\n  → To end the interrupted replacement: sudo suffrage mode %s", a.Host, a.formerMode(mode))
 	case !listed:
 		return p, f.CheckHosts([]string{a.Host})
 	case hasMember && !m.Responding:
@@ -74,14 +80,14 @@ func (a *ReplaceHost) Plan(ctx context.Context, f *fleet.Client, read action.Sta
 		steps = append(steps, "save a snapshot, and remove its member "+m.ID)
 	}
 	steps = append(steps, "take its key off the host list")
-	if hasMember {
+	if hasMember || short {
 		steps = append(steps, "give its vote to a standby, or print the line for a new host")
 	}
 	if steps = append(steps, "replace the CA"); s.Distro().OwnMember {
 		steps[len(steps)-1] += ", which restarts etcd on one voter after the other"
 	}
 	p.Report = fmt.Sprintf("%s does not answer. This will:\n- %s\n", a.Host, strings.Join(steps, "\n- "))
-	if hasMember && in.Policy.Mode != membership.Active {
+	if (hasMember || short) && in.Policy.Mode != membership.Active {
 		p.Report += fmt.Sprintf("The mode is active meanwhile, and %s again afterwards.\n", in.Policy.Mode)
 	}
 	if s.Distro().JoinsItself && hasMember {
@@ -272,14 +278,17 @@ func (a *ReplaceHost) giveVote(ctx context.Context, f *fleet.Client, r *view.Hos
 }
 
 // wantedVoters is the number of voters before the host's member was removed as dead. It is 0 if that was not
-// done, or if the fleet has had that number again since.
+// done, if the fleet has had that number again since, or if the owner has asked for another one.
 func wantedVoters(in membership.Inputs, host string) int {
 	most := 0
 	for _, op := range in.Operations { // the newest first
 		if op.Change() == membership.RemoveDead && op.Out == host && op.Outcome == membership.Completed {
-			if want := (len(op.MembersAfter) + 1) | 1; most < want {
+			if want := (len(op.MembersAfter) + 1) | 1; most < want && (in.Request == nil || in.Request.Target == 0 || in.Request.Target == want) {
 				return want
 			}
+			return 0
+		}
+		if op.Change() == membership.Shrink {
 			return 0
 		}
 		most = max(most, len(op.MembersAfter))

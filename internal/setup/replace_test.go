@@ -15,12 +15,13 @@ func TestWantedVoters(t *testing.T) {
 		newestFirst []membership.Operation
 		want        int
 	}{
-		"a standby":              {nil, 0},
-		"one of three":           {[]membership.Operation{ended("h1", true, 2)}, 3},
-		"the second of five":     {[]membership.Operation{ended("h1", true, 3), ended("h2", true, 4)}, 5},
-		"another host":           {[]membership.Operation{ended("h2", true, 2)}, 0},
-		"swapped out":            {[]membership.Operation{ended("h1", false, 3)}, 0},
-		"replaced, then reduced": {[]membership.Operation{ended("h5", false, 3), ended("", false, 5), ended("h1", true, 4)}, 0},
+		"a standby":           {nil, 0},
+		"one of three":        {[]membership.Operation{ended("h1", true, 2)}, 3},
+		"the second of five":  {[]membership.Operation{ended("h1", true, 3), ended("h2", true, 4)}, 5},
+		"another host":        {[]membership.Operation{ended("h2", true, 2)}, 0},
+		"the owner shrank it": {[]membership.Operation{ended("h5", false, 3), ended("h1", true, 4)}, 0},
+		"swapped out":         {[]membership.Operation{ended("h1", false, 3)}, 0},
+		"replaced before":     {[]membership.Operation{ended("h5", true, 4), ended("", false, 5), ended("h1", true, 4)}, 0},
 	} {
 		if got := wantedVoters(membership.Inputs{Operations: c.newestFirst}, "h1"); got != c.want {
 			t.Errorf("%s: %d voters, want %d", name, got, c.want)

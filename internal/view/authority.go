@@ -124,7 +124,7 @@ type HostRemoved struct {
 func (r HostRemoved) Print(w io.Writer) {
 	left := "Its etcd certificate and any copy of the CA still work"
 	if r.K3s {
-		left = "Any copy of the CA and any token from an older version still work"
+		left = "Any copy of the CA still works, and perhaps a Kubernetes token"
 	}
 	if r.ShutOut {
 		fmt.Fprintln(w, wrapOn(w, "The old "+r.Host+" is shut out. The CA is new, so nothing that it got from Suffrage works.", ""))
