@@ -30,6 +30,7 @@ controller:
   soak: 3s
   stall_time: 5s
   session_ttl: 15s
+  lease: {duration: 27s, renew: 1s}
   limits: {election_timeout: 3s, wal_fsync: 500ms, backend_commit: 1s, storage_quota: 268435456, memory_used_max: 1}
 `
 
