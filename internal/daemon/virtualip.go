@@ -79,6 +79,10 @@ func holdVirtualIP(ctx context.Context, s settings.Settings, client *clientv3.Cl
 		}
 	}()
 	go followFleet(ctx, s, client, key, cancel)
+	go func() { // a restart moves the address, so only its timing causes one
+		defer cancel()
+		_ = followAgent(ctx, s, func(now settings.Settings) bool { return now.Member.ElectionTimeout != s.Member.ElectionTimeout })
+	}()
 	on := link.Link{Addresses: s.Address.Addresses(), Interface: s.Address.Interface}
 	checks := hold.NewChecks(on.Check, s.Address.Serves, ready.Client{K3s: s.K3s.DataDir}, s.Member.ElectionTimeout.Std())
 	go checks.Run(ctx)
