@@ -8,7 +8,10 @@ import (
 	"time"
 
 	bolt "go.etcd.io/bbolt"
+	"go.etcd.io/etcd/api/v3/mvccpb"
+	"go.etcd.io/etcd/server/v3/storage/mvcc"
 	"go.etcd.io/etcd/server/v3/storage/schema"
+	"google.golang.org/protobuf/proto"
 )
 
 // Origin is what a snapshot says about the cluster that it was taken from.
@@ -18,6 +21,8 @@ type Origin struct {
 	K3s bool
 	// Bootstrap are the keys under which K3s keeps its CAs. Their names follow from its token.
 	Bootstrap []string
+	// Settings are the fleet's shared settings as etcd stores them, or nil.
+	Settings []byte
 }
 
 // Member is one entry of etcd's member list.
@@ -46,6 +51,13 @@ func ReadOrigin(ctx context.Context, path string) (o Origin, err error) {
 				if strings.HasPrefix(key, "/bootstrap/") {
 					o.Bootstrap = append(o.Bootstrap, key)
 				}
+			}
+			if rev, ok := live["/suffrage/settings"]; ok {
+				var kv mvccpb.KeyValue
+				if err := proto.Unmarshal(tx.Bucket(schema.Key.Name()).Get(mvcc.RevToBytes(rev, mvcc.NewRevBytes())), &kv); err != nil {
+					return err
+				}
+				o.Settings = kv.Value
 			}
 			members := tx.Bucket(schema.Members.Name())
 			if members == nil {

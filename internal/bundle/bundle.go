@@ -24,12 +24,13 @@ import (
 
 // Names of the files in a bundle. Readers keep those that they do not know.
 const (
-	Settings = "suffrage.yaml"
-	HostList = "hosts.signed"
-	Roster   = "roster.yaml"
-	CACert   = "ca.crt"
-	CAKey    = "ca.key"
-	K3sToken = "k3s-token"
+	Settings       = "suffrage.yaml"
+	SharedSettings = "shared-settings.json"
+	HostList       = "hosts.signed"
+	Roster         = "roster.yaml"
+	CACert         = "ca.crt"
+	CAKey          = "ca.key"
+	K3sToken       = "k3s-token"
 
 	manifestName = "manifest.json"
 	snapshotName = "snapshot.db"

@@ -63,6 +63,9 @@ func TestRestoreFromBareSnapshot(t *testing.T) {
 	here, err1 := r.s.Standing()
 	list, err2 := r.s.HostList().LoadList()
 	must(t, err1, err2)
+	if quota := f.restorer(r.Config, "").s.Member.Quota; quota != 3<<30 {
+		t.Errorf("etcd would start with a quota of %d", quota)
+	}
 	if !here.Datastore || list.Voters != 5 || strings.Join(r.state.Gone, ",") != "h2,h3" {
 		t.Errorf("%+v with %d voters, without %v", here, list.Voters, r.state.Gone)
 	}

@@ -48,6 +48,8 @@ type restoreState struct {
 	// Bundle is nil for a bare snapshot. Recipients are the public keys of the key that opened it.
 	Bundle     *bundle.Content   `json:"bundle,omitempty"`
 	Recipients bundle.Recipients `json:"recipients,omitempty"`
+	// Shared is the copy of the shared settings with which etcd starts. It has the quota.
+	Shared []byte `json:"shared,omitempty"`
 	// Done are the steps that are complete.
 	Done []string `json:"done"`
 }

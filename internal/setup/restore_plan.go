@@ -48,6 +48,10 @@ func (r *restorer) plan(ctx context.Context) (preview string, err error) {
 	if err != nil {
 		return "", err
 	}
+	r.state.Shared = origin.Settings
+	if b := r.state.Bundle; b != nil && b.Files[bundle.SharedSettings] != nil {
+		r.state.Shared = b.Files[bundle.SharedSettings] // those that its host had accepted
+	}
 	if err := r.chooseHost(ctx, origin); err != nil {
 		return "", err
 	}

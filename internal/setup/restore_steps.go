@@ -2,6 +2,7 @@ package setup
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io/fs"
 	"os"
@@ -64,6 +65,11 @@ var portable = map[string][]string{
 func (r *restorer) restoreSettings(context.Context) error {
 	if err := os.MkdirAll(r.s.Dir, 0o755); err != nil {
 		return err
+	}
+	if path := r.s.SharedFile(); r.state.Shared != nil && !pathExists(path) { // reading it checks each value
+		if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o755), durable.WriteFile(path, r.state.Shared, 0o644)); err != nil {
+			return err
+		}
 	}
 	var old []byte
 	if b := r.state.Bundle; b != nil {

@@ -16,6 +16,11 @@ import (
 	"strings"
 	"testing"
 
+	"go.etcd.io/bbolt"
+	"go.etcd.io/etcd/api/v3/mvccpb"
+	"go.etcd.io/etcd/server/v3/storage/mvcc"
+	"google.golang.org/protobuf/proto"
+
 	"suffrage/internal/bundle"
 	"suffrage/internal/founding"
 	"suffrage/internal/member"
@@ -55,6 +60,7 @@ func newLostFleet(t *testing.T, flavour string) *lostFleet {
 	f := &lostFleet{t: t, h2: h2, bundle: filepath.Join(dir, "fleet.age"), key: newBundleKey(t),
 		members: map[string]string{"h1": "http://127.0.0.1:1", "h2": "http://" + h2.Addr().String(), "h3": "http://127.0.0.3:1"}}
 	must(t, member.Create(filepath.Join(dir, "etcd"), "h1", f.members, "old"))
+	putKey(t, filepath.Join(dir, "etcd"), "/suffrage/settings", `{"values":{"member.quota":"3GiB"}}`)
 	saved, err := snapshots.Copy(t.Context(), filepath.Join(dir, "etcd"), "h1", dir)
 	must(t, err)
 	snapshot, err := os.ReadFile(saved.Path)
@@ -63,6 +69,16 @@ func newLostFleet(t *testing.T, flavour string) *lostFleet {
 	must(t, err, bundle.Write(&file, f.key.Recipients(), c, bytes.NewReader(snapshot), saved.Size))
 	must(t, os.WriteFile(f.bundle, file.Bytes(), 0o600))
 	return f
+}
+
+// putKey writes the first key of a stopped datastore.
+func putKey(t *testing.T, datastore, key, value string) {
+	db, err1 := bbolt.Open(filepath.Join(datastore, "member", "snap", "db"), 0o600, nil)
+	entry, err2 := proto.Marshal(&mvccpb.KeyValue{Key: []byte(key), Value: []byte(value), CreateRevision: 2, ModRevision: 2, Version: 1})
+	must(t, err1, err2)
+	must(t, db.Update(func(tx *bbolt.Tx) error {
+		return tx.Bucket([]byte("key")).Put(mvcc.RevToBytes(mvcc.Revision{Main: 2}, mvcc.NewRevBytes()), entry)
+	}), db.Close())
 }
 
 // newHost returns the settings file of a host whose files are in a folder of the test.
@@ -100,8 +116,6 @@ func (f *lostFleet) restorer(path, from string) *restorer {
 	}
 	return r
 }
-
-var errKilled = errors.New("killed")
 
 // restore runs all steps but those that need systemd. It dies after the step killAfter, before that is
 // recorded.
