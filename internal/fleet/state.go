@@ -271,6 +271,9 @@ func MemberRole(ctx context.Context, s settings.Settings) (string, error) {
 	if err != nil {
 		return "", err
 	}
+	if _, listed := roster.ByName(s.Host); !listed && s.RosterFile() == s.HostList().List {
+		return "", nil // a voter cannot be removed from the signed list, and etcd may refuse this host now
+	}
 	if len(s.Etcd.Endpoints) == 0 {
 		return "", errors.New("etcd.endpoints are not set, so there is nobody to ask")
 	}
