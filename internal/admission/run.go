@@ -95,6 +95,9 @@ func (s *Server) upkeep(ctx context.Context) error {
 	}
 	err := s.sign(ctx, func(l *identity.List) (bool, error) {
 		old := !s.authority.Signed(l) || s.copiesOutdated(l)
+		if s.kubernetes != nil { // a host may have become a server
+			old = s.addCopies(ctx, l) || old
+		}
 		if l.CA != "" {
 			old, l.CA = old || l.CA != string(s.ca), string(s.ca)
 		}

@@ -156,6 +156,9 @@ func (a *ReplaceHost) replace(ctx context.Context, f *fleet.Client, r *view.Host
 		r.ShutOut = err == nil
 		return err
 	}
+	if err := waitForNodes(ctx, f); err != nil {
+		return err
+	}
 	if err := rotateUnattended(ctx, f); err != nil {
 		r.Why = err.Error()
 		return ctx.Err()
@@ -272,9 +275,26 @@ func (a *ReplaceHost) giveVote(ctx context.Context, f *fleet.Client, r *view.Hos
 	if _, err := grow.Plan(ctx, f, f.State); err != nil {
 		return err
 	}
-	_, err = grow.Apply(ctx, f)
 	r.Voters, r.Unmarked = want, nil
+	_, err = grow.Apply(ctx, f)
 	return err
+}
+
+// waitForNodes waits until K3s has marked the Node of each voter as a server's. Only then the new voter gets a
+// copy of the CA.
+func waitForNodes(ctx context.Context, f *fleet.Client) error {
+	if !f.Settings.Distro().Embedded || f.Nodes == nil {
+		return nil
+	}
+	_ = waitReady(ctx, f.Progress, 3*time.Minute, func(ctx context.Context) string { // the CA adds a missing copy later
+		for _, m := range f.ViewEtcd(ctx).Voters() {
+			if member, err := f.Nodes.Member(ctx, m.Host); m.Host != "" && (err != nil || member == "") {
+				return "K3s on " + m.Host + " has not marked its Node as a server's yet"
+			}
+		}
+		return ""
+	})
+	return ctx.Err()
 }
 
 // wantedVoters is the number of voters before the host's member was removed as dead. It is 0 if that was not

@@ -310,6 +310,10 @@ func TestPodsFirstHostLost(t *testing.T) {
 		return err
 	})
 	h4.checkWhole()
+	c.await("the Node of h4 is ready", func() error {
+		_, err := h2.try("k3s", "kubectl", "wait", "--for=condition=Ready", "node/h4")
+		return err
+	})
 	eventually(t, "the token of h1 has ended", func() bool { return !old.may("GET", "/api/v1/nodes") })
 	stop()
 	if hasWrites(t, h4.k3sEtcd(), acknowledged.Load()) != id {
