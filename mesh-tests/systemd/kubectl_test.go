@@ -111,6 +111,11 @@ func (c cluster) watchReady(deployment string) (fewest func() int) {
 		for {
 			if out, err := c.kubectl("get", "deployment", deployment, "-o", "jsonpath={.status.readyReplicas}"); err == nil {
 				n, _ := strconv.Atoi(out) // none is an empty text
+				if n < min(lowest, webReplicas-1) {
+					// A Node whose kubelet is silent for too long loses its pods without any eviction.
+					why, _ := c.kubectl("get", "nodes,pods", "-o", "wide")
+					c.t.Logf("%s: %d pods of %s are ready:\n%s", time.Now().UTC().Format(clock), n, deployment, why)
+				}
 				lowest = min(lowest, n)
 			}
 			select {

@@ -66,7 +66,7 @@ func (c cluster) measure(what string, change func()) traffic {
 }
 
 // events matches the log lines that tell why a request failed or hung.
-const events = `starts to transfer leadership|became leader at|Stopping k3s|Stopped k3s|this host (has|gives|lost) the address|` +
+const events = `starts to transfer leadership|became leader at|Stopping k3s|Stopped k3s|Started kubelet|this host (has|gives|lost) the address|` +
 	`cannot reset|pods may still be sent|without a last look`
 
 // eventsSince lists the steps of operations, and the moves of etcd's leader and of the virtual IP, oldest first.
