@@ -15,6 +15,7 @@ import (
 	"suffrage/internal/fleet"
 	"suffrage/internal/view"
 	"suffrage/membership"
+	"suffrage/membership/etcd"
 )
 
 func newStatusCmd() *cobra.Command {
@@ -41,12 +42,15 @@ another voter; 6 with --exit-code, a quorum answers but writes fail.`,
 		if err != nil {
 			return err
 		}
+		var backup *etcd.Bundle
 		if q := membership.ServiceOf(l.Inputs).State; q != membership.ServiceLost && q != membership.ServiceUnknown && !f.Delegates() {
 			stop := noteSlow(c, "Waiting for the host with the virtual IP")
 			l.Address = f.VirtualIP(c.Context())
 			stop()
+			backup = f.Bundle(c.Context())
 		}
 		s := view.NewStatus(f.Settings, l)
+		s.Backup = backup
 		s.SetAuthority(f.Authority(c.Context(), l.Inputs.View))
 		if err := printResult(c, s, s.Print); err != nil {
 			return err

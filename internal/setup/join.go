@@ -182,7 +182,7 @@ func (e *installer) checkNoOtherFleet(fits func(identity.Fingerprint) bool) erro
 			return err
 		}
 		if f, err := identity.FingerprintOf(ca.PublicKey); err != nil || !fits(f) {
-			return fmt.Errorf("%s is already in another fleet. To take it out, run here: sudo suffrage leave", e.s.Host)
+			return fmt.Errorf("%s is already in another fleet. To take it out, run here: sudo suffrage leave\n  → If that fleet is lost, add --aside to this line", e.s.Host)
 		}
 		return nil
 	}
@@ -235,7 +235,8 @@ func (e *installer) finishJoin(ctx context.Context, a *admission.Answer) (*view.
 	if err := e.saveIdentity(list, []byte(a.Authority), []byte(a.Certificate)); err != nil {
 		return nil, err
 	}
-	if !slices.Contains(list.First, e.s.Host) { // or there may be no etcd yet
+	running := !slices.Contains(list.First, e.s.Host) || hasCluster(ctx, list)
+	if running {
 		e.copySharedSettings(ctx)
 	}
 	if err := e.startServices(ctx); err != nil {
@@ -260,6 +261,8 @@ func (e *installer) finishJoin(ctx context.Context, a *admission.Answer) (*view.
 		fmt.Fprintf(w, "K3s keeps running, and its votes stay as they are.\n%s\n", movesNothing)
 	case j.Votes && all:
 		fmt.Fprintf(w, "%s vote.\n%s\nTo see the fleet: sudo suffrage status\n", strings.Join(list.First, ", "), movesNothing)
+	case j.Votes && running:
+		fmt.Fprintf(w, "It gets its vote when %s joined.\n", moreHosts(j.Missing))
 	case j.Votes:
 		fmt.Fprintf(w, "Etcd starts when %s joined.\n", moreHosts(j.Missing))
 	default:

@@ -8,6 +8,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"time"
 
 	"suffrage/internal/admission"
 	"suffrage/internal/config"
@@ -67,6 +68,13 @@ func Rejoin(ctx context.Context, o Options, address, invitation string, confirm 
 		err = m.restartVirtualIP(ctx)
 	}
 	return result, summary, err
+}
+
+// hasCluster reports whether the fleet's etcd runs before all first voters have started, as it does after a
+// restore.
+func hasCluster(ctx context.Context, l *identity.List) bool {
+	conn, err := (&net.Dialer{Timeout: 2 * time.Second}).DialContext(ctx, "tcp", netip.AddrPortFrom(l.Authority.Addr(), 2379).String())
+	return err == nil && conn.Close() == nil
 }
 
 // inOtherFleet reports whether this host has a host list that is not of the fleet that made the code.

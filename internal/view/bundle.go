@@ -47,15 +47,15 @@ func (b BundleContent) print(w io.Writer) {
 	fmt.Fprintln(w, Wrap(text.Line(fmt.Sprintf("decrypted: saved on %s at %s, with %s", b.Host, Timestamp(b.Time), strings.Join(b.Files, ", "))), ""))
 }
 
-// BackupReminder is what status says until the owner has decrypted a bundle. It is empty afterwards.
-func BackupReminder(b *etcd.Bundle) string {
+// printBackupReminder writes one line until the owner has decrypted a bundle.
+func printBackupReminder(w io.Writer, b *etcd.Bundle) {
 	switch {
 	case b == nil || b.Decrypted:
-		return ""
 	case b.At.IsZero():
-		return "no backup yet: sudo suffrage snapshot save --bundle FILE"
+		fmt.Fprintln(w, "no backup yet: sudo suffrage snapshot save --bundle FILE")
+	default:
+		fmt.Fprintln(w, "no backup was decrypted yet: sudo suffrage snapshot verify FILE")
 	}
-	return "no backup was decrypted yet: sudo suffrage snapshot verify FILE"
 }
 
 // RestoreResult is what `suffrage init --from -o json` prints.

@@ -43,6 +43,8 @@ type Status struct {
 	Downtime *membership.Downtime `json:"downtime,omitempty"`
 	// StandbysDown are more hosts in maintenance. They have no vote, and have passed the lock on.
 	StandbysDown []membership.Downtime `json:"standbys_down,omitempty"`
+	// Backup is the newest bundle, in a fleet that init made. Its time is zero if there is none.
+	Backup *etcd.Bundle `json:"backup,omitempty"`
 	// Address is who has the virtual IP, if the settings have one.
 	Address *address.Shown `json:"address,omitempty"`
 	// Authority is where the CA and its copies are, if the fleet has a signed host list.
@@ -140,6 +142,7 @@ func (s Status) Print(w io.Writer) {
 	s.printController(w, now)
 	s.printAuthority(w)
 	s.printAddress(w, now)
+	printBackupReminder(w, s.Backup)
 	if lines := relayedPaths(s.Hosts, now); len(lines) > 0 {
 		fmt.Fprintf(w, "\npaths:\n  %s\n", strings.Join(lines, "\n  "))
 	}

@@ -129,10 +129,16 @@ func (m *machine) waitHealthy(voters int) (status string) {
 // saveBundle follows the hints from status to a decrypted bundle, and brings it and its key to another host.
 func (m *machine) saveBundle(to *machine) {
 	m.t.Helper()
-	const save = "sudo suffrage snapshot save --bundle /root/fleet.age"
+	reminder := func(pattern string) string {
+		return strings.Replace(hint(m.t, m.run("suffrage", "status"), pattern), "FILE", "/root/fleet.age", 1)
+	}
+	save := reminder(`sudo suffrage snapshot save .*`)
 	m.enter(hint(m.t, m.refused(save), `sudo suffrage snapshot key --new`) + " > /root/backup.key")
 	m.enter(save)
-	m.enter("sudo suffrage snapshot verify /root/fleet.age --key - < /root/backup.key")
+	m.enter(reminder(`sudo suffrage snapshot verify .*`) + " --key - < /root/backup.key")
+	if status := m.run("suffrage", "status"); strings.Contains(status, "no backup") {
+		m.t.Errorf("the reminder stays: %s", status)
+	}
 	for _, file := range []string{"fleet.age", "backup.key"} {
 		to.receive(m.inside("/root/"+file), file)
 	}
@@ -151,6 +157,7 @@ func TestAllHostsLost(t *testing.T) {
 	f := unset(t, "h1", "h2", "h3", "h4", "h5", "h6")
 	h1, h3, h4 := f.hosts["h1"], f.hosts["h3"], f.hosts["h4"]
 	threeVoters(f)
+	h1.enter("sudo suffrage config set member.quota 3GiB")
 	old := h1.etcdClient(ownTLS...)
 	acknowledged, stop := numberedWrites(t, old)
 	before := acknowledged.Load()
@@ -179,6 +186,12 @@ func TestAllHostsLost(t *testing.T) {
 	f.hosts["h5"].enter(lines[0])
 	f.hosts["h6"].enter(lines[1])
 	h4.waitHealthy(3)
+	for _, name := range []string{"h4", "h5", "h6"} { // from their first start on
+		const metric = `exec 3<>/dev/tcp/127.0.0.1/2381; printf 'GET /metrics HTTP/1.0\r\n\r\n' >&3; grep '^etcd_server_quota_backend_bytes ' <&3`
+		if quota := f.hosts[name].run("bash", "-c", metric); !strings.Contains(quota, "3.221225472e+09") {
+			t.Errorf("%s runs with %s", name, quota)
+		}
+	}
 	restored := f.hosts["h6"].etcdClient(ownTLS...)
 	if hasWrites(t, restored, before) == oldID {
 		t.Error("the new cluster has the old ID")
