@@ -302,7 +302,7 @@ func resetCluster(c *cobra.Command, o founding.ResetOptions) error {
 		}
 		return restoreFleet(c, r)
 	case o.From == "":
-		return config.Invalid(errors.New("choose the data for the new cluster: --from FILE, latest or own; suffrage snapshot list shows the files\n  → In a fleet that init made, root needs no flag: sudo suffrage cluster reset"))
+		return config.Invalid(errors.New("choose the data for the new cluster: --from FILE, latest or own; suffrage snapshot list shows the files\n  → In a fleet that init made, root needs no flag\n  → Otherwise see docs/recovery.md#a-fleet-that-was-set-up-by-hand"))
 	case c.Flags().Changed("key") || isBundle(o.From):
 		return config.Invalid(errors.New("to restore a bundle, run: sudo suffrage init --from FILE"))
 	case o.From != founding.Latest && o.From != founding.Own:

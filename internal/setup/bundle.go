@@ -90,7 +90,7 @@ func bundleFiles(s settings.Settings) (map[string][]byte, error) {
 	if s.Distro().Embedded {
 		required[bundle.K3sToken] = k3sTokenFile(s)
 	}
-	paths := map[string]string{bundle.CACert: from.Authority, bundle.SharedSettings: s.SharedFile()}
+	paths := map[string]string{bundle.CACert: from.Authority, bundle.SharedSettings: s.SharedFile(), bundle.K3sToken: k3sTokenFile(s)}
 	for name, path := range required {
 		paths[name] = path
 	}

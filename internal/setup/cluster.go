@@ -123,7 +123,7 @@ func memberLocations(s settings.Settings, m member.Config, roster *identity.Rost
 // restored fleet it gets its vote by itself.
 func JoinsRestored(s settings.Settings) bool {
 	here, err := s.Standing()
-	return err == nil && s.IsFirstVoter() && len(s.Member.InitialCluster) == 0 && here.Record == nil && here.Role == ""
+	return err == nil && s.IsFirstVoter() && here.Record == nil && here.Role == ""
 }
 
 // CheckPeerURL refuses a first member that the settings give two peer URLs.

@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"syscall"
 	"time"
 
 	"suffrage/internal/admission"
@@ -95,6 +96,26 @@ func (m *machine) checkNoQuorum(ctx context.Context) error {
 	return fmt.Errorf("etcd runs on this host and has its quorum, so nothing is lost\n  → To see the fleet: sudo suffrage status\n  → To replace its data all the same, first run on every voter: sudo systemctl stop %s", m.serverUnit())
 }
 
+// checkEndpoints refuses settings that name the members of the old fleet, and not the first of the new one.
+func (m *machine) checkEndpoints(first netip.Addr) error {
+	written, _ := settings.Read(m.s.Path) // a missing file names none
+	all := written.Etcd.Endpoints
+	if len(all) == 0 || slices.ContainsFunc(all, func(u string) bool { return addressOf(u) == first }) {
+		return nil
+	}
+	return fmt.Errorf("etcd.endpoints in %s lacks %s: remove that key, then run the same command again", m.s.Path, first)
+}
+
+// checkLinks refuses a link by which the services' user could make root give it another directory.
+func (m *machine) checkLinks() error {
+	for _, path := range []string{m.s.Member.DataDir, standby.Kept(m.s.Data)} {
+		if info, err := os.Lstat(path); err == nil && info.Mode()&fs.ModeSymlink != 0 && info.Sys().(*syscall.Stat_t).Uid != 0 {
+			return fmt.Errorf("%s is a link that root did not make: if it is right, run: sudo chown -h root %[1]s", path)
+		}
+	}
+	return nil
+}
+
 // stopServices stops and disables Suffrage's services and more units.
 func (m *machine) stopServices(ctx context.Context, more ...string) error {
 	return m.onUnits(ctx, []string{"disable", "--quiet", "--now"}, append([]string{"suffrage-controller.service", "suffrage-agent.service", authorityUnit}, more...)...)
@@ -126,12 +147,15 @@ func (m *machine) onUnits(ctx context.Context, args []string, units ...string) e
 // and the certificate of the local endpoint stay. The host list goes last, so a second run knows
 // whether the first one finished.
 func (m *machine) moveFleetAside(keepFence bool) error {
+	if err := m.checkLinks(); err != nil { // the services have stopped, so that stays true
+		return err
+	}
 	if _, err := host.PutAside(m.s.Member.DataDir); err != nil {
 		return err
 	}
 	paths := authorityDirs(m.s)
 	for dir, names := range map[string][]string{
-		m.s.Dir:                {"host.crt", "ca.crt", "host.key", "roster.yaml"},
+		m.s.Dir:                {"host.crt", "ca.crt", "host.key"},
 		m.s.Data:               {"cluster.json", "role.json", "join.json", "starts.json", "term.json"},
 		standby.Kept(m.s.Data): {"host.crt", "ca.crt", admission.KubeconfigFile},
 	} {
@@ -142,7 +166,7 @@ func (m *machine) moveFleetAside(keepFence bool) error {
 	if !keepFence {
 		paths = append(paths, filepath.Join(m.s.Data, "fence.json"))
 	}
-	return renameAside(append(paths, m.s.HostList().List)...)
+	return renameAside(append(paths, m.s.HostList().Roster, m.s.HostList().List)...)
 }
 
 // renameAside renames each path that exists to PATH.replaced-TIME. It removes links.

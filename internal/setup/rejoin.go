@@ -1,18 +1,16 @@
 package setup
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"net"
 	"net/netip"
-	"os"
 	"path/filepath"
 	"time"
 
 	"suffrage/internal/admission"
 	"suffrage/internal/config"
-	"suffrage/internal/durable"
 	"suffrage/internal/identity"
 	"suffrage/internal/view"
 	"suffrage/membership/host"
@@ -36,9 +34,10 @@ func Rejoin(ctx context.Context, o Options, address, invitation string, confirm 
 	if err != nil {
 		return nil, "", err
 	}
-	// The marker says that the owner has confirmed, and that the move may be half done.
-	marker := filepath.Join(m.s.Dir, "rejoin")
-	if !pathExists(marker) && m.inOtherFleet(code) {
+	if !m.hasConfig && pathExists(m.s.K3s.Datastore()) {
+		return nil, "", fmt.Errorf("nothing was changed: this host was in no fleet, so --aside cannot move K3s's data\n  → If they are of the old cluster: stop K3s, move %s aside, and start it with the new --server\n  → Then leave --aside out", filepath.Dir(m.s.K3s.Datastore()))
+	}
+	if m.inOtherFleet(code) { // also while the move is half done: the host list goes last
 		if err := m.checkRejoin(ctx, at, code); err != nil {
 			return nil, "", fmt.Errorf("nothing was changed: %w", err)
 		}
@@ -46,16 +45,8 @@ func Rejoin(ctx context.Context, o Options, address, invitation string, confirm 
 		if err := confirm("the old fleet of " + m.s.Host + " is gone"); err != nil {
 			return nil, "", err
 		}
-		if err := durable.WriteFile(marker, nil, 0o600); err != nil {
-			return nil, "", err
-		}
-	}
-	if pathExists(marker) {
 		if err := m.leaveLostFleet(ctx, at.Addr()); err != nil {
 			return nil, "", fmt.Errorf("%w; to continue, run the same command again", err)
-		}
-		if err := errors.Join(os.Remove(marker), durable.Sync(m.s.Dir)); err != nil {
-			return nil, "", err
 		}
 	}
 	if m.s.Distro().Embedded && host.Fenced(m.s.Data) == nil {
@@ -116,7 +107,7 @@ func (m *machine) checkRejoin(ctx context.Context, at netip.AddrPort, code admis
 			return fmt.Errorf("%s joins at %.80s: change its --server to %s, and run: sudo systemctl daemon-reload", u.Name, old.Value, server)
 		}
 	}
-	return m.checkNoQuorum(ctx)
+	return cmp.Or(m.checkEndpoints(at.Addr()), m.checkLinks(), m.checkNoQuorum(ctx))
 }
 
 // k3sJoins returns the unit of K3s's present role, and the URL of the server at an address.
@@ -150,15 +141,22 @@ func (m *machine) leaveLostFleet(ctx context.Context, first netip.Addr) error {
 	}
 	agent := u.Name != m.serverUnit()
 	k3s := host.K3s{Config: m.s.K3s.ConfigDir, Server: func(context.Context) (host.K3sUnit, error) { return u, nil }}
-	if roster, err := m.s.HostList().Load(); err == nil { // otherwise an earlier run has done this
+	given, err := u.Settings(m.s.K3s.ConfigDir)
+	if err != nil {
+		return err
+	}
+	k3s.Address = given.Last("node-ip").Value // an interrupted run may have written it
+	if roster, err := m.s.HostList().Load(); err == nil {
 		self, _ := roster.ByName(m.s.Host)
 		k3s.Address = self.Address.String()
-		if err := k3s.PointAt(ctx, server, agent); err != nil {
+	}
+	if err := k3s.PointAt(ctx, server, agent); err != nil {
+		return err
+	}
+	if agent {
+		if err := m.systemctl(ctx, "restart", "--no-block", u.Name); err != nil {
 			return err
 		}
 	}
-	if err := m.moveFleetAside(agent); err != nil || !agent {
-		return err
-	}
-	return m.systemctl(ctx, "restart", u.Name)
+	return m.moveFleetAside(agent)
 }

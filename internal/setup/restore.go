@@ -42,9 +42,11 @@ type restoreState struct {
 	Bump    int64  `json:"bump,omitempty"`
 	// K3sUnit runs K3s's server. It is empty if Suffrage runs etcd.
 	K3sUnit string `json:"k3s_unit,omitempty"`
-	// Gone are the other members of the old cluster. Places are all addresses at which one might run.
-	Gone   []string         `json:"gone"`
-	Places []founding.Place `json:"places"`
+	// Members are the other members in the snapshot. Gone adds the hosts that may have got a vote since.
+	// Places are the addresses of all of them.
+	Members []string         `json:"members"`
+	Gone    []string         `json:"gone"`
+	Places  []founding.Place `json:"places"`
 	// Bundle is nil for a bare snapshot. Recipients are the public keys of the key that opened it.
 	Bundle     *bundle.Content   `json:"bundle,omitempty"`
 	Recipients bundle.Recipients `json:"recipients,omitempty"`
@@ -132,10 +134,13 @@ func (r *restorer) begin(ctx context.Context) (err error) {
 	case open != nil:
 		r.state = *open
 		r.Progress.Printf("This continues the interrupted restore from %s.", text.Line(r.From))
-		if err := r.applyState(ctx); err != nil || len(open.Done) > 0 {
+		if err := r.applyState(ctx); err != nil || slices.Contains(open.Done, "start") {
 			return err
 		}
-		return r.checkOldClusterGone(ctx) // it may be back, and this host may still be a part of it
+		if err := r.checkOldClusterGone(ctx); err != nil {
+			return fmt.Errorf("%w\n  → To cancel the restore, see docs/recovery.md#cancel-a-restore", err)
+		}
+		return nil
 	}
 	preview, err := r.plan(ctx)
 	if err != nil {
@@ -273,11 +278,11 @@ func (r *restorer) describeResult(e *installer) string {
 	lines := []string{"The data are restored. Restart etcd's clients: the fleet has a new CA. To bring back a host of the old fleet, add --aside to its join line."}
 	if e.k3s != nil {
 		lines = []string{
-			"The data are restored. Restart operators and other clients of the API server: their caches are wrong.",
+			"The data are restored. Restart operators and other clients of the API server: their caches are wrong. Uncordon Nodes that were in maintenance.",
 			fmt.Sprintf("A new server first installs K3s with --server %s and the token in %s. On a host of the old fleet, add --aside to the join line.", e.k3s.url(), k3sTokenFile(r.s)),
 		}
 		if gone != "" {
-			lines = append(lines, "KEEP OFF: "+gone+". They still have K3s's certificates, and together they would form the old cluster again. Reinstall them, or start one at a time and join it with --aside before you start the next.")
+			lines = append(lines, "KEEP OFF: "+gone+". Each that was a server still has K3s's certificates and data, and they would form the old cluster again. Reinstall them, or disable K3s there before they are on the network, and join them with --aside.")
 		}
 	}
 	var w strings.Builder

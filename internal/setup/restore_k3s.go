@@ -22,6 +22,7 @@ import (
 	"suffrage/internal/config"
 	"suffrage/internal/distro"
 	"suffrage/internal/durable"
+	"suffrage/internal/founding"
 	"suffrage/internal/settings"
 	"suffrage/internal/text"
 	"suffrage/membership/host"
@@ -114,6 +115,9 @@ func (r *restorer) planK3s(ctx context.Context, origin snapshots.Origin) error {
 	if err != nil {
 		return err
 	}
+	if len(origin.Bootstrap) == 0 && r.state.Bundle == nil && r.From != founding.Own {
+		return errors.New("K3s runs etcd on this host, and that snapshot is not of K3s: name another file")
+	}
 	sum := sha256.Sum256([]byte(k3sPassword(token))) // storageKey in K3s's pkg/cluster
 	if len(origin.Bootstrap) > 0 && !slices.Contains(origin.Bootstrap, fmt.Sprintf("/bootstrap/%x", sum[:6])) {
 		return errors.New("K3s's token on this host does not fit the snapshot: set the token of that time in K3s's settings")
@@ -181,8 +185,8 @@ func (r *restorer) restoreK3s(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, k3sRestoreTimeout)
 	defer cancel()
-	// K3s refuses a reset while it has a server to join.
-	cmd := exec.CommandContext(ctx, command[0], append(command[1:], "--cluster-reset", "--cluster-reset-restore-path="+r.snapshot(), "--server=")...)
+	// K3s refuses a reset while it has a server to join. With etcd-s3 it would look for the file there.
+	cmd := exec.CommandContext(ctx, command[0], append(command[1:], "--cluster-reset", "--cluster-reset-restore-path="+r.snapshot(), "--server=", "--etcd-s3=false")...)
 	cmd.Env = slices.Concat([]string{"PATH=" + os.Getenv("PATH")}, env, []string{"K3S_TOKEN=" + token})
 	return runLogged(cmd, filepath.Join(restoreDir(r.s), "k3s.log"))
 }
@@ -246,7 +250,7 @@ func (r *restorer) renewKubernetesAccess(ctx context.Context) error {
 		return err
 	}
 	old = slices.DeleteFunc(old, func(o map[string]any) bool { return o["kind"] != "ServiceAccount" })
-	for _, name := range r.state.Gone {
+	for _, name := range r.state.Members {
 		if text.IsHostName(name) {
 			old = append(old, map[string]any{"apiVersion": "v1", "kind": "Secret", "metadata": map[string]any{"namespace": "kube-system", "name": name + ".node-password.k3s"}})
 		}

@@ -151,7 +151,7 @@ func (r *restorer) chooseHost(ctx context.Context, origin snapshots.Origin) erro
 		return config.Invalid(fmt.Errorf("this host cannot be %.70q at %s: choose with --name and --address", e.s.Host, at.address))
 	}
 	r.state.Host, r.state.Address, r.state.Voters = e.s.Host, at.address.String(), cmp.Or(r.Voters, oddVoters(origin))
-	return e.checkEtcdPorts(at.address)
+	return cmp.Or(r.checkEndpoints(at.address), r.checkLinks(), e.checkEtcdPorts(at.address))
 }
 
 // oddVoters is how many voters the old cluster meant to have. It had an even number only in passing.
@@ -180,6 +180,7 @@ func (r *restorer) findOldHosts(origin snapshots.Origin) error {
 	if len(origin.Members) > identity.MaxHosts {
 		return fmt.Errorf("the snapshot lists %d members, which no cluster has", len(origin.Members))
 	}
+	own := r.From == founding.Own
 	add := func(p founding.Place) bool {
 		if r.hasAddress(addressOf(p.Peer)) {
 			return false
@@ -195,15 +196,18 @@ func (r *restorer) findOldHosts(origin snapshots.Origin) error {
 			p.Host = p.Host[:i] // K3s appends a random suffix
 		}
 		p.Host = cmp.Or(p.Host, addressOf(p.Peer).String()) // a member that never started has no name
-		if add(p) {
-			r.state.Gone = append(r.state.Gone, p.Host)
+		if add(p) && !(own && p.Host == r.state.Host) {     // this host may have had another address
+			r.state.Members = append(r.state.Members, p.Host)
 		}
 	}
+	r.state.Gone = slices.Clone(r.state.Members)
 	for _, h := range hosts {
 		at := func(port uint16) string { return "https://" + netip.AddrPortFrom(h.Address, port).String() }
-		add(founding.Place{Host: h.Name, Peer: at(2380), Client: at(2379)})
+		if add(founding.Place{Host: h.Name, Peer: at(2380), Client: at(2379)}) && !own {
+			r.state.Gone = append(r.state.Gone, h.Name)
+		}
 	}
-	slices.Sort(r.state.Gone)
+	r.state.Gone = slices.Compact(slices.Sorted(slices.Values(r.state.Gone)))
 	return nil
 }
 
@@ -236,7 +240,10 @@ func (r *restorer) checkOldClusterGone(ctx context.Context) error {
 		return fmt.Errorf("%s: etcd answers on %s, so there would be two clusters\n  → If most voters run, nothing is lost. Look there: sudo suffrage status\n  → Otherwise stop it there: sudo systemctl disable --now suffrage-controller %s",
 			founding.ClusterAlive, strings.Join(slices.Compact(slices.Sorted(slices.Values(alive))), ", "), r.serverUnit())
 	}
-	return cmp.Or(context.Cause(ctx), r.checkNoQuorum(ctx))
+	if ctx.Err() != nil || len(r.state.Done) > 0 { // then what runs here is the new cluster
+		return context.Cause(ctx)
+	}
+	return r.checkNoQuorum(ctx)
 }
 
 func (r *restorer) describePlan(facts snapshots.Facts) string {

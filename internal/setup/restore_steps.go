@@ -52,13 +52,12 @@ func (r *restorer) stopOld(ctx context.Context) error {
 // portable are the settings that a restore takes from a bundle. The others describe the old machine, or
 // give power over it. Only this host's root decides those.
 var portable = map[string][]string{
-	"agent":       {"period", "ping_timeout"},
-	"member":      {"heartbeat", "election_timeout", "quota"},
-	"etcd":        {"timeout"},
-	"controller":  {"mode", "round", "host_timeout", "session_ttl", "target", "maximum", "stall_time", "soak", "regrade_headroom", "lease", "limits"},
-	"kubernetes":  {"no_drain", "delete_emptydir_data", "drain_wait_for", "drain_timeout"},
-	"snapshots":   {"at", "jitter", "keep"},
-	"maintenance": {"window", "time_zone"},
+	"agent":      {"period", "ping_timeout"},
+	"member":     {"heartbeat", "election_timeout", "quota"},
+	"etcd":       {"timeout"},
+	"controller": {"mode", "round", "host_timeout", "session_ttl", "target", "maximum", "stall_time", "soak", "regrade_headroom", "lease", "limits"},
+	"kubernetes": {"no_drain", "delete_emptydir_data", "drain_wait_for", "drain_timeout"},
+	"snapshots":  {"at", "jitter", "keep"},
 }
 
 // restoreSettings gives a host without settings those of the bundle, and the owner's public key.
@@ -77,7 +76,14 @@ func (r *restorer) restoreSettings(context.Context) error {
 		if err := durable.WriteFile(r.Config+".from-bundle", old, 0o600); err != nil {
 			return err
 		}
-		r.Progress.Printf("%s", view.Wrap("The virtual IP, reboots, ports and paths are not restored. The old settings are in "+r.Config+".from-bundle.", "    "))
+		r.Progress.Printf("%s", view.Wrap("The bundle sets no virtual IP, reboots, ports or paths. Compare with "+r.Config+".from-bundle.", "    "))
+		if token := b.Files[bundle.K3sToken]; token != nil && r.state.K3sUnit == "" {
+			path := filepath.Join(r.s.Dir, "k3s-token.from-bundle")
+			if err := durable.WriteFile(path, token, 0o600); err != nil {
+				return err
+			}
+			r.Progress.Printf("    K3s needs the token in %s to read these data.", path)
+		}
 		if _, err := ChangeRecipients(r.s, r.state.Recipients, nil); err != nil {
 			return err
 		}

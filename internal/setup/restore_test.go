@@ -232,6 +232,12 @@ func TestRefusedRestoreChangesNothing(t *testing.T) {
 		k3s := newLostFleet(t, "k3s")
 		r.From, r.Key = k3s.bundle, k3s.restorer(path, "").Key
 	})
+	refused("lacks 127.0.0.1", func(r *restorer) { r.s.Path = f.newHost("etcd: {endpoints: ['https://127.0.0.2:2379']}") })
+	if os.Geteuid() == 0 {
+		link := filepath.Join(t.TempDir(), "etcd")
+		must(t, os.Symlink(t.TempDir(), link), os.Lchown(link, 1, 1))
+		refused("a link that root did not make", func(r *restorer) { r.s.Member.DataDir = link })
+	}
 	refused("cannot be", func(r *restorer) { r.Address = "127.0.0.9" })
 	refused("restore on h1; etcd is dead on h2,h3", func(r *restorer) { r.Confirm = func(phrase string) error { return errors.New(phrase) } })
 	refused("etcd answers on h2", func(r *restorer) { // it comes back while the owner types
@@ -241,6 +247,22 @@ func TestRefusedRestoreChangesNothing(t *testing.T) {
 			return err
 		}
 	})
+}
+
+// h4 was a standby when the bundle was saved, and may have got a vote later.
+func TestEveryOldHostIsNamed(t *testing.T) {
+	f := newLostFleet(t, "etcd")
+	r := f.restorer(f.newHost(""), f.bundle)
+	e := newTestInstaller(t, Options{Address: "127.0.0.4"})
+	e.s.Host = "h4"
+	list, err1 := e.createFleet(t.Context(), 1)
+	ca, err2 := os.ReadFile(e.s.HostList().Authority)
+	must(t, err1, err2)
+	r.state = restoreState{Host: "h1", Bundle: &bundle.Content{Files: map[string][]byte{bundle.HostList: list.Text(), bundle.CACert: ca}}}
+	must(t, r.findOldHosts(snapshots.Origin{Members: []snapshots.Member{{Name: "h2", PeerURLs: []string{f.members["h2"]}}}}))
+	if got := r.phrase(); got != "restore on h1; etcd is dead on h2,h4" {
+		t.Error(got)
+	}
 }
 
 func TestBundleGrantsNoPower(t *testing.T) {

@@ -107,9 +107,10 @@ func (o *Options) flags(env func(string) string) *pflag.FlagSet {
 	f.StringVarP(&o.Kubeconfig, "write-kubeconfig", "o", "", "where the administrator's kubeconfig is written too")
 	f.BoolVar(&o.Reset, "cluster-reset", false, "restore a snapshot, and end")
 	f.StringVar(&o.RestorePath, "cluster-reset-restore-path", "", "the snapshot")
-	// There is neither here.
+	// None of these is here.
 	f.Bool("disable-controller-manager", false, "")
 	f.Bool("disable-scheduler", false, "")
+	f.Bool("etcd-s3", false, "")
 	return f
 }
 
