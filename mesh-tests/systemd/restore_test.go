@@ -3,16 +3,21 @@ package systemd
 import (
 	"context"
 	"fmt"
+	"net"
 	"os"
 	"path/filepath"
 	"regexp"
+	"runtime"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/vishvananda/netns"
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.uber.org/zap"
+	"google.golang.org/grpc"
 
 	"suffrage/membership/etcd"
 	"suffrage/mesh-tests/k3s"
@@ -60,10 +65,30 @@ func (m *machine) etcdClient(files ...string) *clientv3.Client {
 		m.must(os.WriteFile(*to, []byte(m.run("cat", files[i])), 0o600))
 	}
 	c.Endpoints = []string{"https://" + m.address + ":2379"}
-	client, err := c.Client()
+	trust, err := c.TLS()
+	m.must(err)
+	client, err := clientv3.New(clientv3.Config{Endpoints: c.Endpoints, TLS: trust, Logger: zap.NewNop(), DialOptions: []grpc.DialOption{grpc.WithContextDialer(m.dial)}})
 	m.must(err)
 	m.t.Cleanup(func() { client.Close() })
 	return client
+}
+
+// dial connects from the host's own network.
+func (m *machine) dial(ctx context.Context, address string) (conn net.Conn, err error) {
+	var thread sync.WaitGroup
+	thread.Go(func() {
+		runtime.LockOSThread() // the thread ends with this goroutine
+		var ns netns.NsHandle
+		if ns, err = netns.GetFromName(name(m.name)); err != nil {
+			return
+		}
+		defer ns.Close()
+		if err = netns.Set(ns); err == nil {
+			conn, err = (&net.Dialer{}).DialContext(ctx, "tcp", address)
+		}
+	})
+	thread.Wait()
+	return conn, err
 }
 
 var (
