@@ -34,6 +34,9 @@ func RunMember(ctx context.Context, path string, log *slog.Logger) error {
 	if err != nil {
 		return config.Invalid(err)
 	}
+	if m.Quota = s.StartQuota(); m.Quota != s.Member.Quota {
+		log.Warn("the database is larger than member.quota, so etcd gets more; raise it with suffrage config set", "host", s.Host, "quota", m.Quota)
+	}
 	if err := config.Under("member", m.Validate()); err != nil {
 		return config.Invalid(fmt.Errorf("%s: %w", path, err))
 	}

@@ -66,6 +66,10 @@ func (s Settings) SaveShared(stored map[string]string, u Usage) error {
 		next, err := now.withGroup(group, stored)
 		if err == nil && next.Member.Quota < before.Member.Quota {
 			err = u.CheckQuota(stored)
+		} else if err == nil && next.Member.Quota < now.Member.Quota { // the database may outgrow it before etcd restarts
+			if outgrown := u.CheckQuota(stored); errors.As(outgrown, new(config.Problem)) {
+				err, before, kept = outgrown, now, nil
+			}
 		}
 		if err == nil {
 			err = u.checkKeep(before.Snapshots.Keep, next.Snapshots.Keep)
@@ -119,6 +123,39 @@ func (u Usage) CheckQuota(values map[string]string) error {
 	if err != nil {
 		return err
 	}
+	return u.checkRoom(s)
+}
+
+// CheckLowered refuses a lower quota that is too small, and a lower number of snapshots that deletes some.
+func (u Usage) CheckLowered(before, next Settings) error {
+	if next.Member.Quota < before.Member.Quota {
+		if err := u.checkRoom(next); err != nil {
+			return err
+		}
+	}
+	return u.checkKeep(before.Snapshots.Keep, min(before.Snapshots.Keep, next.Snapshots.Keep))
+}
+
+// DatabaseSize returns the size of this host's database file, or 0. The settings must be complete.
+func (s Settings) DatabaseSize() int64 {
+	info, err := os.Stat(filepath.Join(s.Member.DataDir, "member", "snap", "db"))
+	if err != nil {
+		return 0
+	}
+	return info.Size()
+}
+
+// StartQuota returns the quota with which etcd starts. The database may have grown beyond a shared quota while
+// etcd ran with a larger one, and etcd would then stop all writes. A quota in the host's own file always counts.
+func (s Settings) StartQuota() int64 {
+	const fileSlack = 64 << 20 // the file of a full database is a little larger than its quota
+	if size := s.DatabaseSize(); !s.writes(KeyQuota) && size > s.Member.Quota+min(fileSlack, s.Member.Quota/4) {
+		return min(size+size/4, 100<<30) // the most that a member accepts
+	}
+	return s.Member.Quota
+}
+
+func (u Usage) checkRoom(s Settings) error {
 	size, err := u.Database()
 	if err != nil {
 		return fmt.Errorf("%s: the database's size is unknown: %w", KeyQuota, err)

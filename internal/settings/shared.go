@@ -159,7 +159,7 @@ func blank(d distro.Distro) Settings {
 
 // withGroup returns the settings with the values of one group, except those that the host's own file has.
 func (s Settings) withGroup(group []string, values map[string]string) (Settings, error) {
-	took := map[string]bool{}
+	took, own := map[string]bool{}, s.Member
 	for _, key := range group {
 		value, set := values[key]
 		if !set || s.overrides(key) {
@@ -184,6 +184,9 @@ func (s Settings) withGroup(group []string, values map[string]string) (Settings,
 	m, d := s.Member, s.Distro()
 	if (took[KeyHeartbeat] || took[KeyElection]) && d.OwnMember && m.ElectionTimeout < 5*m.Heartbeat {
 		errs.Add(KeyElection, m.ElectionTimeout.String(), fmt.Sprintf("at least 5 times member.heartbeat (%s)", m.Heartbeat))
+	}
+	if (took[KeyHeartbeat] || took[KeyElection]) && d.OwnMember && own.ElectionTimeout < 5*own.Heartbeat { // any host can remove them
+		errs.Add(KeyElection, own.ElectionTimeout.String(), "at least 5 times member.heartbeat, also without the shared settings")
 	}
 	if took[KeyElection] && m.ElectionTimeout.Std() < d.ElectionTimeout { // Suffrage's timeouts must outlast K3s's elections
 		errs.Add(KeyElection, m.ElectionTimeout.String(), fmt.Sprintf("at least %s with flavour %s", d.ElectionTimeout, d.Name))

@@ -79,6 +79,7 @@ func TestSharedSettings(t *testing.T) {
 		{why: "a bad value spoils only its group", stored: "agent.period 1ms controller.soak 1m", key: "controller.soak", want: "1m0s", problem: "agent.period"},
 		{why: "etcd would not start", stored: "member.heartbeat 500ms", key: "member.heartbeat", want: "100ms", problem: "5 times"},
 		{why: "nor with the own file", own: "member: {election_timeout: 600ms}", stored: "member.heartbeat 200ms", key: "member.heartbeat", want: "100ms", problem: "its own file"},
+		{why: "the own file would depend on it", own: "member: {heartbeat: 300ms}", stored: "member.election_timeout 3s", key: "member.election_timeout", want: "1s", problem: "without the shared"},
 		{why: "K3s elects more slowly", own: "flavour: k3s", stored: "member.election_timeout 1s", key: "member.election_timeout", want: "5s", problem: "at least 5s"},
 		{why: "no snapshots", stored: "snapshots.at ,", key: "snapshots.at", want: "00:00,12:00", problem: "found nothing"},
 		{why: "new snapshots push out the old", stored: "snapshots.at 01:00,02:00,03:00", key: "snapshots.at", want: "00:00,12:00", problem: "two days"},
@@ -158,4 +159,24 @@ func FuzzShared(f *testing.F) {
 		}
 		check(h.starts())
 	})
+}
+
+// The database grows while etcd still runs with its earlier quota.
+func TestOutgrownQuota(t *testing.T) {
+	for own, want := range map[string]int64{"": 625 << 20, "member: {quota: 1048576}": 1 << 20} {
+		h := newSharingHost(t, own)
+		s := h.copies("member.quota 128MiB")
+		s.Complete()
+		db := filepath.Join(s.Member.DataDir, "member/snap/db")
+		if err := errors.Join(os.MkdirAll(filepath.Dir(db), 0o700), os.WriteFile(db, nil, 0o600), os.Truncate(db, 500<<20)); err != nil {
+			t.Fatal(err)
+		}
+		if got := s.StartQuota(); got != want {
+			t.Errorf("%q: etcd starts with %d, want %d", own, got, want)
+		}
+		err := s.SaveShared(map[string]string{KeyQuota: "128MiB"}, Usage{Database: func() (int64, error) { return 500 << 20, nil }})
+		if next := h.starts(); err != nil || len(next.Facts(s).Fleet) > 0 {
+			t.Errorf("%q: the copy keeps the quota: %v", own, err)
+		}
+	}
 }
