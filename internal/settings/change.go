@@ -84,10 +84,13 @@ var fixedKeys = []string{"host", "dir", "data", "flavour", "member.name", "membe
 
 // ApplyLocal returns the content of a host's own file after the change, and the settings that it gives.
 func (c Change) ApplyLocal(path string, data []byte) ([]byte, Settings, error) {
-	for _, key := range fixedKeys {
-		if c.Touches(key) {
-			return nil, Settings{}, fmt.Errorf("%s cannot change while the host is in a fleet", key)
-		}
+	before, _ := Parse(path, data) // the change may correct a mistake
+	if c.Set[KeyWindow] != "" {
+		c.Set = maps.Clone(c.Set)
+		c.Set["maintenance.reboot"] = RebootWhenRequired
+	}
+	if slices.Contains(c.Unset, KeyWindow) { // its other keys need a window
+		c.Unset = append(slices.Clone(c.Unset), "maintenance")
 	}
 	for _, key := range c.Keys() {
 		var value *string
@@ -100,6 +103,12 @@ func (c Change) ApplyLocal(path string, data []byte) ([]byte, Settings, error) {
 		}
 	}
 	s, err := Parse(path, data)
+	old, now := config.Values(&before), config.Values(&s)
+	for _, key := range fixedKeys {
+		if old[key] != now[key] {
+			return nil, s, fmt.Errorf("%s cannot change while the host is in a fleet", key)
+		}
+	}
 	return data, s, err
 }
 

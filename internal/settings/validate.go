@@ -277,6 +277,9 @@ func covers(a, b netip.Addr) bool {
 	return a.IsUnspecified() && (a.Is6() || b.Is4())
 }
 
+// CheckPorts reports listeners that share a port.
+func (s Settings) CheckPorts() error { return new(listenerCheck(s)).Validate() }
+
 // CheckListeners reports listeners in a settings file that share a port.
 func CheckListeners(path string) error {
 	l := listenerCheck(Default())

@@ -5,8 +5,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
+	"io/fs"
 	"os"
+	"os/user"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"syscall"
 	"time"
@@ -27,7 +31,7 @@ func ChangeLocal(ctx context.Context, path string, change settings.Change, progr
 	if os.Geteuid() != 0 {
 		return view.SettingsChanged{}, config.Invalid(fmt.Errorf("only root can change this host's settings: %s", change.LocalCommand()))
 	}
-	l := localChange{path: path, Change: change, systemctl: systemctl, host: LoadStandby}
+	l := localChange{path: path, rules: "/etc/polkit-1/rules.d", Change: change, systemctl: systemctl, host: LoadStandby}
 	stop := progress.IfSlow("Changing this host's settings, and restarting its services")
 	s, err := l.run(ctx)
 	stop()
@@ -51,6 +55,7 @@ const (
 type localChange struct {
 	settings.Change
 	path      string
+	rules     string // polkit's directory
 	systemctl func(ctx context.Context, args ...string) error
 	host      func(path string) (standby.Host, error)
 	result    view.SettingsChanged
@@ -78,47 +83,73 @@ func (l *localChange) run(ctx context.Context) (settings.Settings, error) {
 
 // edit writes the file, unless the services could not start with it.
 func (l *localChange) edit(ctx context.Context) (settings.Settings, error) {
-	file, err := filepath.EvalSymlinks(l.path)
+	old, info, err := readOwnFile(l.path)
 	if err != nil {
-		return settings.Settings{}, config.Invalid(fmt.Errorf("this host has no settings: %w: run sudo suffrage init, or join", err))
-	}
-	old, err := config.ReadFile(file)
-	if err != nil {
-		return settings.Settings{}, err
+		return settings.Settings{}, config.Invalid(fmt.Errorf("nothing was changed: %w", err))
 	}
 	data, s, err := l.ApplyLocal(l.path, old)
 	if err == nil {
 		s.Complete()
-		err = l.check(ctx, s)
+		err = l.check(ctx, old, s)
 	}
 	if err != nil {
 		return s, config.Invalid(fmt.Errorf("nothing was changed: %w", err))
 	}
-	info, err := os.Stat(file)
-	if err != nil {
-		return s, err
-	}
 	owner := info.Sys().(*syscall.Stat_t)
-	uid, mode := int(owner.Uid), info.Mode().Perm()
-	if l.Touches("address") && len(s.Address.IP) > 0 { // its service reads only a file that nobody else can write
+	uid, gid, mode := int(owner.Uid), int(owner.Gid), info.Mode().Perm()
+	if l.Set["address.ip"] != "" { // its service reads only a file that nobody else can write
 		if mode &^= 0o022; uid != os.Geteuid() {
+			if former, err := user.LookupId(strconv.Itoa(uid)); err == nil {
+				gid, _ = strconv.Atoi(former.Gid) // on Linux it is a number
+			}
 			uid, mode = os.Geteuid(), mode|0o040 // the former owner reads it through its group
 		}
 	}
 	if l.result.Changed = !bytes.Equal(data, old); !l.result.Changed && uid == int(owner.Uid) && mode == info.Mode().Perm() {
 		return s, nil
 	}
-	w := durable.Writer{Prepare: func(temp *os.File) error { return temp.Chown(uid, int(owner.Gid)) }}
-	if err := w.WriteFile(file, data, mode); err != nil {
-		return s, fmt.Errorf("nothing was changed: write %s: %w", file, err)
+	w := durable.Writer{Prepare: func(temp *os.File) error { return temp.Chown(uid, gid) }}
+	if err := w.WriteFile(l.path, data, mode); err != nil {
+		return s, fmt.Errorf("nothing was changed: write %s: %w", l.path, err)
 	}
 	l.result.Did = append(l.result.Did, "write "+l.path)
 	return s, nil
 }
 
+// readOwnFile follows no link, because the services' user may own the directory.
+func readOwnFile(path string) ([]byte, fs.FileInfo, error) {
+	f, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NOFOLLOW|syscall.O_NONBLOCK, 0)
+	if errors.Is(err, syscall.ELOOP) {
+		return nil, nil, fmt.Errorf("%s is a link: name the file itself with --config", path)
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	defer f.Close()
+	info, err := f.Stat()
+	if err != nil {
+		return nil, nil, err
+	}
+	data, err := io.ReadAll(io.LimitReader(f, config.MaxSize+1))
+	return data, info, err
+}
+
 // check finds what Validate leaves to each service.
-func (l *localChange) check(ctx context.Context, s settings.Settings) error {
+func (l *localChange) check(ctx context.Context, old []byte, s settings.Settings) error {
 	errs := []error{s.CheckVirtualIP()}
+	if before, err := settings.Parse(l.path, old); err == nil {
+		if before.Complete(); before.CheckPorts() == nil {
+			errs = append(errs, s.CheckPorts())
+		}
+		if len(l.Unset) > 0 { // any host may have chosen the shared value that counts from now on
+			usage := settings.Usage{Database: func() (int64, error) { return s.DatabaseSize(), nil }, Snapshots: (&fleet.Client{Settings: s}).Usage(ctx).Snapshots}
+			errs = append(errs, usage.CheckLowered(before, s))
+		}
+	}
+	needsRule := l.Set["agent.reboot"] == "true" || strings.HasSuffix(l.Set["agent.unit"], ".service")
+	if needsRule && !s.Distro().Embedded && !pathExists(l.rules) { // beside K3s the agent is root
+		errs = append(errs, errors.New("the permission needs polkit: apt-get install --no-install-recommends polkitd, then run the same command again"))
+	}
 	if l.Touches("member") {
 		errs = append(errs, checkMember(s))
 	}

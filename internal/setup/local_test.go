@@ -59,7 +59,7 @@ func (m *mortalHost) change(t *testing.T, c settings.Change, killAt int) (killed
 			killed = r != nil
 		}
 	}()
-	l := localChange{Change: c, path: m.path, systemctl: m.systemctl, host: func(path string) (standby.Host, error) {
+	l := localChange{Change: c, path: m.path, rules: m.root, systemctl: m.systemctl, host: func(path string) (standby.Host, error) {
 		h, err := LoadStandby(path)
 		h.Root, h.Systemd = m.root, m
 		return h, errors.Join(err, m.step())
@@ -103,6 +103,45 @@ func TestLocalChangeDiesAnywhere(t *testing.T) {
 					t.Errorf("killed at step %d: %s has old settings", killAt, unit)
 				}
 			}
+		}
+	}
+}
+
+func TestLocalChangeIsChecked(t *testing.T) {
+	set := func(key, value string) settings.Change { return settings.Change{Set: map[string]string{key: value}} }
+	unset := func(key string) settings.Change { return settings.Change{Unset: []string{key}} }
+	const window = "maintenance: {window: 03:00-05:00, reboot: when-required}"
+	for _, tt := range []struct {
+		own    string
+		change settings.Change
+		want   string
+	}{
+		{"member: {quota: 8589934592}", unset("member.quota"), "a quarter more than the database"},
+		{"", set("agent.reboot", "true"), "needs polkit"},
+		{"", set("controller.metrics", "127.0.0.1:7403"), "listens too"},
+		{"", set("member.data_dir", "/elsewhere"), "cannot change"},
+		{"link", set("agent.zone", "attic"), "is a link"},
+		{"member: {metrics: 'http://127.0.0.1:1'}", unset("member"), ""},
+		{window, unset("maintenance.window"), ""},
+		{"flavour: etcd", set("maintenance.window", "03:00-05:00"), ""},
+	} {
+		dir := t.TempDir()
+		l := localChange{Change: tt.change, path: filepath.Join(dir, "suffrage.yaml"), rules: filepath.Join(dir, "none")}
+		own, db := tt.own, filepath.Join(dir, "etcd/member/snap/db")
+		if !strings.Contains(own, "maintenance") && !strings.Contains(own, "flavour") {
+			own += "\nflavour: external" // which needs no roster
+		}
+		err := errors.Join(os.WriteFile(l.path, fmt.Appendf(nil, "host: h1\ndir: %s\ndata: %[1]s\n%s\n", dir, own), 0o644),
+			os.MkdirAll(filepath.Dir(db), 0o700), os.WriteFile(db, nil, 0o600), os.Truncate(db, 5<<30)) // it is sparse
+		if tt.own == "link" {
+			err = errors.Join(err, os.Symlink(l.path, l.path+".link"))
+			l.path += ".link"
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := l.edit(t.Context()); (err == nil) != (tt.want == "") || err != nil && !strings.Contains(err.Error(), tt.want) {
+			t.Errorf("%s: %v, want %q", tt.change.LocalCommand(), err, tt.want)
 		}
 	}
 }

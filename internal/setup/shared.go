@@ -16,7 +16,7 @@ import (
 const admitTime = 10 * time.Second
 
 // copySharedSettings gives a new host the shared settings before its services start. If that fails, its agent
-// copies them later, and always before its etcd starts.
+// copies them later, and tries again before an order starts its etcd.
 func (e *installer) copySharedSettings(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, admitTime)
 	defer cancel()
