@@ -35,7 +35,9 @@ shows this host's copy. It changes nothing.`,
 					if err != nil {
 						return err
 					}
-					values = &stored.Values
+					if !stored.Unreadable {
+						values = &stored.Values
+					}
 				}
 				s := view.NewSharedSettings(f.Settings, values, l.Inputs.View)
 				return printResult(c, s, s.Print)
@@ -52,7 +54,7 @@ func newConfigSetCmd() *cobra.Command {
 'suffrage config show' lists the keys, and 'suffrage rollout restart' applies the
 change. A key in a host's own file wins.
 
-With --local, root changes any key in this host's own file. Comments stay. The
+With --local, root changes a key in this host's own file. Comments stay. The
 command also installs the permissions that the setting needs, and restarts the agent
 and the controller, but not etcd. If it is interrupted, run it again. Reboots, the
 virtual IP and all else that gives power over a host can only be set this way.

@@ -17,7 +17,7 @@ import (
 type SharedSettings struct {
 	// Settings are all keys that the fleet can share.
 	Settings []SharedSetting `json:"settings"`
-	// Copy: etcd does not answer, so the values are from this host's copy.
+	// Copy: the values in etcd cannot be read, so these are from this host's copy.
 	Copy  bool           `json:"copy,omitempty"`
 	Hosts []HostSettings `json:"hosts"`
 	// Warnings are differences between hosts and pending restarts.
@@ -72,7 +72,7 @@ func (s SharedSettings) Print(w io.Writer) {
 		fmt.Fprintf(w, "\n%s\n", Wrap(line, ""))
 	}
 	if s.Copy {
-		fmt.Fprintln(w, "\nwarning: etcd does not answer, so this is this host's copy")
+		fmt.Fprintln(w, "\nwarning: the values in etcd cannot be read, so this is this host's copy")
 	}
 	printWarnings(w, membership.Decision{Warnings: s.Warnings})
 }

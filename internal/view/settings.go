@@ -135,12 +135,16 @@ func difference(hosts []HostSettings, key string, defaults map[string]string) st
 	default:
 		line += "\n  the fleet has " + fleet + ", but a host's own file wins"
 	}
+	if strings.HasPrefix(key, "maintenance.") { // its keys need each other
+		key = "maintenance"
+	}
 	return line + "\n  → on " + strings.Join(own, ", ") + ": sudo suffrage config unset --local " + key
 }
 
 // pendingRestarts names the hosts whose agent or etcd runs with other settings than it would start with.
 func pendingRestarts(cfg settings.Settings, v membership.View, defaults map[string]string) []string {
-	pending, units := hostGroups{}, "suffrage-agent"
+	pending := hostGroups{}
+	var members []string
 	for _, h := range v.Hosts {
 		if !h.Reachable || h.Facts.Settings == nil {
 			continue
@@ -148,7 +152,7 @@ func pendingRestarts(cfg settings.Settings, v membership.View, defaults map[stri
 		keys := slices.Clone(h.Facts.Settings.Pending)
 		if cfg.Distro().OwnMember {
 			if stale := staleMemberKeys(v, h, defaults); len(stale) > 0 {
-				keys, units = append(keys, stale...), "suffrage-agent suffrage-member"
+				keys, members = append(keys, stale...), append(members, h.Name)
 			}
 		}
 		if slices.Sort(keys); len(keys) > 0 {
@@ -160,7 +164,10 @@ func pendingRestarts(cfg settings.Settings, v membership.View, defaults map[stri
 	}
 	next := "suffrage rollout restart"
 	if n := len(v.Voters()); n == 1 || n == 2 {
-		next = "a rollout needs three voters, so run there: sudo systemctl try-restart " + units
+		next = "a rollout needs three voters, so run there: sudo systemctl restart suffrage-agent"
+		if len(members) > 0 {
+			next += "\n  → on " + strings.Join(members, ", ") + ", which stops etcd meanwhile: sudo systemctl restart suffrage-member"
+		}
 	}
 	return []string{"restart pending " + strings.Join(pending.lines("on %s for %s"), "; ") + "\n  → " + next}
 }

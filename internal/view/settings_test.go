@@ -29,7 +29,7 @@ func TestSettingsWarnings(t *testing.T) {
 		{"an agent", nil, func(h *membership.Host, _ *membership.View) { h.Facts.Settings.Pending = []string{"agent.zone"} },
 			"restart pending on h3 for agent.zone\n  → suffrage rollout restart"},
 		{"a member", nil, func(_ *membership.Host, v *membership.View) { v.Members[2].Quota = 1 << 30 }, "restart pending on h3 for member.quota"},
-		{"one voter", nil, func(_ *membership.Host, v *membership.View) { v.Members = v.Members[2:]; v.Members[0].Quota = 1 << 30 }, "try-restart suffrage-agent suffrage-member"},
+		{"one voter", nil, func(_ *membership.Host, v *membership.View) { v.Members = v.Members[2:]; v.Members[0].Quota = 1 << 30 }, "on h3, which stops etcd meanwhile: sudo systemctl restart suffrage-member"},
 		{"a problem", nil, func(h *membership.Host, _ *membership.View) { h.Facts.Settings.Problems = []string{"no room"} }, "h3: no room"},
 		{"one has the virtual IP", nil, func(h *membership.Host, v *membership.View) {
 			h.Facts.Settings.Granted, v.Hosts[0].Facts.Settings.Granted = values{"address.ip": "192.0.2.9/24"}, values{"address.ip": ""}
