@@ -1,6 +1,7 @@
 package setup
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -13,6 +14,9 @@ import (
 	"strconv"
 	"strings"
 	"syscall"
+	"time"
+
+	"go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"suffrage/internal/agent"
 	"suffrage/internal/config"
@@ -132,4 +136,33 @@ func CheckPeerURL(m member.Config) error {
 		return fmt.Errorf("member.initial_cluster gives %s the peer URL %s, member.advertise_peer is %s: they must be equal", m.Name, self, m.AdvertisePeer)
 	}
 	return nil
+}
+
+// waitVoters waits until etcd answers, and all its voters have started.
+func (e *installer) waitVoters(ctx context.Context) error {
+	return waitReady(ctx, e.Progress, 2*time.Minute, func(ctx context.Context) string {
+		ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
+		defer cancel()
+		s := e.s
+		s.Complete() // the list is there by now
+		client, err := s.Etcd.Client()
+		if err != nil {
+			return err.Error()
+		}
+		defer client.Close()
+		list, err := client.MemberList(ctx)
+		if err != nil {
+			return "etcd does not answer yet (journalctl -u suffrage-member says more)"
+		}
+		for _, m := range list.Members {
+			if len(m.ClientURLs) == 0 && !m.IsLearner {
+				return "the etcd of " + m.Name + " has not started yet"
+			}
+		}
+		votes := slices.ContainsFunc(list.Members, func(m *etcdserverpb.Member) bool { return m.Name == s.Host && !m.IsLearner })
+		if !votes && JoinsRestored(s) {
+			return s.Host + " has no vote yet (journalctl -u suffrage-member says more)"
+		}
+		return ""
+	})
 }

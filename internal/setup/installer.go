@@ -13,12 +13,9 @@ import (
 	"os/exec"
 	"os/user"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
-
-	"go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"suffrage/deploy"
 	"suffrage/internal/config"
@@ -370,33 +367,4 @@ func (e *installer) reportK3sProblems(ctx context.Context) {
 			e.Progress.Printf("For you to decide: %s. To change it: %s", k.Found, k.Help)
 		}
 	}
-}
-
-// waitVoters waits until etcd answers, and all its voters have started.
-func (e *installer) waitVoters(ctx context.Context) error {
-	return waitReady(ctx, e.Progress, 2*time.Minute, func(ctx context.Context) string {
-		ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
-		defer cancel()
-		s := e.s
-		s.Complete() // the list is there by now
-		client, err := s.Etcd.Client()
-		if err != nil {
-			return err.Error()
-		}
-		defer client.Close()
-		list, err := client.MemberList(ctx)
-		if err != nil {
-			return "etcd does not answer yet (journalctl -u suffrage-member says more)"
-		}
-		for _, m := range list.Members {
-			if len(m.ClientURLs) == 0 && !m.IsLearner {
-				return "the etcd of " + m.Name + " has not started yet"
-			}
-		}
-		votes := slices.ContainsFunc(list.Members, func(m *etcdserverpb.Member) bool { return m.Name == s.Host && !m.IsLearner })
-		if !votes && JoinsRestored(s) {
-			return s.Host + " has no vote yet (journalctl -u suffrage-member says more)"
-		}
-		return ""
-	})
 }
