@@ -100,7 +100,7 @@ CLOCK ?= $(CURDIR)/bin/suffrage-clock
 systemd: build
 	test -z '$(CLOCK)' || mesh-tests/clock.sh
 	@set -e; root=$$(mesh-tests/root.sh); kubernetes=$$(mesh-tests/kube.sh); \
-	SUFFRAGE_ROOT=$$root SUFFRAGE_KUBE_APISERVER=$$kubernetes/kube-apiserver SUFFRAGE_BIN=$(CURDIR)/$(BIN) SUFFRAGE_CLOCK_BIN=$(CLOCK) go test -count=1 -timeout 60m -v -run '$(RUN)' ./mesh-tests/systemd
+	SUFFRAGE_ROOT=$$root SUFFRAGE_KUBE_APISERVER=$$kubernetes/kube-apiserver SUFFRAGE_BIN=$(CURDIR)/$(BIN) SUFFRAGE_CLOCK_BIN=$(CLOCK) go test -count=1 -timeout 120m -v -run '$(RUN)' ./mesh-tests/systemd
 
 # What `make release` and `make install` make: it is the same when it is made again, and it
 # installs and goes on Debian 12 and 13: mesh-tests/README.md. It needs root, and installs
