@@ -18,10 +18,10 @@ func newConfigCmd() *cobra.Command {
 		Example: "  suffrage config show\n  suffrage config set member.quota 4GiB\n  suffrage config check",
 	}
 	c.AddCommand(newConfigShowCmd(), newConfigSetCmd(), newConfigUnsetCmd(), &cobra.Command{
-		Use:   "example",
-		Short: "Print a settings file with every key, its default and meaning",
+		Use:     "example",
+		Short:   "Print a settings file with every key, its default and meaning",
 		Example: "  suffrage config example | less",
-		Args: cobra.NoArgs,
+		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			var keys map[string]any // those of the file
 			if err := yaml.Unmarshal([]byte(settings.Example), &keys); err != nil {

@@ -18,7 +18,6 @@ import (
 	"suffrage/internal/founding"
 	"suffrage/internal/identity"
 	"suffrage/internal/nearby"
-	"suffrage/internal/settings"
 	"suffrage/internal/setup"
 	"suffrage/internal/text"
 	"suffrage/internal/view"
@@ -274,9 +273,9 @@ func listNearby(c *cobra.Command) error {
 		}
 	})
 	if err == nil && len(fleets) == 0 {
-		return fmt.Errorf(`no fleet announces itself on the local network
+		return errors.New(`no fleet announces itself on the local network
 On a voter run 'sudo suffrage host invite', then type here the line that it prints.
-Or have it announced: set authority.announce: true in %s there, then run 'sudo systemctl restart suffrage-authority'`, settings.DefaultPath)
+Or have it announced: on the CA's host run 'sudo suffrage config set --local authority.announce true'`)
 	}
 	return err
 }

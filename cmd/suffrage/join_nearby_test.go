@@ -94,7 +94,7 @@ func TestJoinListsFleets(t *testing.T) {
 
 	stop := serve("host: h1\n")
 	out, errs, code := join("-o", "json")
-	if code != exitFailed || out != "[]\n" || !strings.Contains(errs, "sudo suffrage host invite") || !strings.Contains(errs, "authority.announce: true") {
+	if code != exitFailed || out != "[]\n" || !strings.Contains(errs, "sudo suffrage host invite") || !strings.Contains(errs, "authority.announce true") {
 		t.Errorf("not announced: code %d, %s%s", code, out, errs)
 	}
 	stop()
