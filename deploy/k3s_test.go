@@ -24,7 +24,7 @@ func TestK3s(t *testing.T) {
 			}
 		}
 	}
-	if all[0]["kind"] != "Namespace" || kinds["ServiceAccount"] != 2 || kinds["FlowSchema"] != 1 {
+	if all[0]["kind"] != "Namespace" || kinds["ServiceAccount"] != 3 || kinds["FlowSchema"] != 1 {
 		t.Errorf("first %v, in all %v", all[0]["kind"], kinds)
 	}
 	object := map[string]any{"a": []any{map[string]any{"b": "c"}}}
