@@ -23,6 +23,7 @@ var waits = []string{
 	"mode", "mode dry-run", "pause", "resume", "clear-quarantine h1", "history", "operations list", "operations show x", "operations withdraw h1", "operations stop x",
 	"swap h1 h2", "regrade h1 full", "target", "target 5", "remove-dead h1", "snapshot save", "cluster accept 1", "cluster cancel-downgrade", "lead h1", "host witness h1", "host unwitness h1", "host down h1", "host reboot h1",
 	"versions", "rollout reboot", "rollout restart", "rollout run x", "rollout status", "rollout stop",
+	"config show", "config set snapshots.keep 7", "config unset snapshots.keep",
 }
 
 // saysItself are those that do not: what they do is done at once, goes on for as long as
@@ -51,6 +52,11 @@ var saysItself = map[string]string{
 	"host remove":        "it says so while it asks etcd and the authority",
 	"authority":          "it logs",
 	"authority replace":  "it says which host it waits for",
+	"authority copies":   "it says so while the authority is at work",
+	"authority take":     "it says so while it asks the hosts and etcd",
+	"authority reset":    "it says what it waits for",
+	"host replace":       "it reports each step",
+	"snapshot key":       "files of this host",
 	"address":            "it logs",
 	"agent":              "it logs",
 	"controller":         "it logs",
