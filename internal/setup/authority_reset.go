@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"slices"
 	"time"
@@ -15,6 +16,7 @@ import (
 	"suffrage/internal/fleet"
 	"suffrage/internal/identity"
 	"suffrage/internal/settings"
+	"suffrage/internal/standby"
 	"suffrage/internal/view"
 	"suffrage/membership"
 )
@@ -24,14 +26,18 @@ type ResetAuthority struct {
 	// At and Key name the new CA. They are empty on the host that makes it.
 	At, Key string
 
-	list  *identity.List
-	fresh *identity.List // signed by the new CA, if that exists already
+	caFile string
+	list   *identity.List
+	fresh  *identity.List // signed by the new CA, if that exists already
 }
 
 // Plan refuses while the old CA or a copy of it can be used.
 func (a *ResetAuthority) Plan(ctx context.Context, f *fleet.Client, _ action.StateFunc) (p action.Preview, err error) {
 	s, l, err := loadAsRoot(f.Settings.Path, "authority reset")
 	if err != nil {
+		return p, err
+	}
+	if a.caFile, err = ownCAFile(s); err != nil {
 		return p, err
 	}
 	if a.list = l; a.At != "" {
@@ -93,7 +99,10 @@ func (a *ResetAuthority) Apply(ctx context.Context, f *fleet.Client) (r view.Aut
 			return r, err
 		}
 	}
-	if err := trustList(s, a.fresh); err != nil {
+	if err := durable.WriteFile(a.caFile, []byte(a.fresh.CA), 0o644); err != nil { // the old list stays valid
+		return r, err
+	}
+	if err := s.HostList().Write(a.fresh); err != nil {
 		return r, err
 	}
 	if err := restartOwnEtcd(ctx, f, a.fresh); err != nil {
@@ -132,16 +141,17 @@ func (a *ResetAuthority) create(ctx context.Context, f *fleet.Client) (line stri
 	return fmt.Sprintf("sudo suffrage authority reset %s %s", view.AuthorityAddress(list.Authority), own.Key().Fingerprint()), waitAuthority(ctx, s, f.Progress)
 }
 
-// trustList writes ca.crt as a list has it, and then the list. The old list stays valid in between.
-func trustList(s settings.Settings, l *identity.List) error {
-	file, err := filepath.EvalSymlinks(s.HostList().Authority)
-	if err != nil {
-		return err
+// ownCAFile is where root may write ca.crt. It follows only Suffrage's own link, because the services' user
+// could point another one at any file.
+func ownCAFile(s settings.Settings) (string, error) {
+	file, kept := s.HostList().Authority, filepath.Join(standby.Kept(s.Data), "ca.crt")
+	switch to, err := os.Readlink(file); {
+	case err != nil:
+		return file, nil
+	case to == kept:
+		return kept, nil
 	}
-	if err := durable.WriteFile(file, []byte(l.CA), 0o644); err != nil {
-		return err
-	}
-	return s.HostList().Write(l)
+	return "", fmt.Errorf("nothing was changed: %s on %s is a link that Suffrage did not make\n  → Replace it with the certificate itself, then run the same command again", file, s.Host)
 }
 
 // restartOwnEtcd has this host's member read ca.crt again. It takes the maintenance lock if the fleet can spare
