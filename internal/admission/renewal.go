@@ -120,10 +120,7 @@ func (r Renewal) fits(cert *x509.Certificate, self identity.RosterHost, now time
 func (r Renewal) ask(ctx context.Context, list *identity.List, self identity.RosterHost, now time.Time) error {
 	n := Newcomer{Key: r.Key, Host: self, Authority: list.Authority}
 	answer, err := n.ask(ctx, "/v1/renew", "", r.Fleet.Signs)
-	at := list.Authority.String()
-	if h, ok := list.Roster().ByAddress(list.Authority.Addr()); ok {
-		at = h.Name
-	}
+	at := list.Signer().Name
 	if errors.Is(err, ErrNoAnswer) {
 		return NoAnswer(list)
 	}

@@ -59,7 +59,7 @@ func announce(ctx context.Context, s *admission.Server, log *slog.Logger) {
 	log.Info("the fleet is announced on the local network")
 	err := nearby.Announce(ctx, func() nearby.Fleet {
 		l := s.List()
-		return nearby.Fleet{Host: setup.AuthorityHost(l), Authority: l.Authority, Fingerprint: s.Fingerprint()}
+		return nearby.Fleet{Host: l.Signer().Name, Authority: l.Authority, Fingerprint: s.Fingerprint()}
 	})
 	if err != nil {
 		log.Warn("the fleet is not announced on the local network; to let a host join, run 'sudo suffrage host invite'", "err", err)

@@ -69,7 +69,7 @@ func (e *installer) initFleet(ctx context.Context) (*view.InitResult, error) {
 		} else if isK3sServer(e.s) {
 			e.Progress.Printf("Suffrage's permissions in Kubernetes are up to date.")
 		}
-		return nil, fmt.Errorf("%s is in a fleet already, whose authority is on %s: to invite a host, run: sudo suffrage host invite", e.s.Host, AuthorityHost(list))
+		return nil, fmt.Errorf("%s is in a fleet already, whose authority is on %s: to invite a host, run: sudo suffrage host invite", e.s.Host, list.Signer().Name)
 	}
 	if e.s.Distro().Embedded {
 		if err := e.grantKubernetesAccess(ctx); err != nil {
@@ -118,14 +118,6 @@ func (e *installer) enableDrain(ctx context.Context) {
 	if err != nil {
 		e.Progress.Printf("warning: servers will not be drained before a swap: %v; to turn that on: suffrage mode dry-run --drain", err)
 	}
-}
-
-// AuthorityHost is the host that has the fleet's authority.
-func AuthorityHost(l *identity.List) string {
-	if h, ok := l.Roster().ByAddress(l.Authority.Addr()); ok {
-		return h.Name
-	}
-	return l.Authority.Addr().String()
 }
 
 // movesNothing is true also if somebody gives the command again in active mode.

@@ -112,7 +112,7 @@ func (l *uninstaller) wasRemoved(ctx context.Context) bool {
 
 // hasAuthority reports whether the fleet's authority is on this host.
 func (l *uninstaller) hasAuthority() bool {
-	return l.list != nil && !l.removed && AuthorityHost(l.list) == l.s.Host
+	return l.list != nil && !l.removed && l.list.Signer().Name == l.s.Host
 }
 
 // isLastMember reports whether this is the fleet's only host now, and its etcd names no other member.
@@ -160,7 +160,7 @@ func (l *uninstaller) leaveList(ctx context.Context) ([]string, error) {
 		err = admission.Newcomer{Key: key, Host: self, Authority: l.list.Authority}.Leave(ctx, l.s.HostList(), founded)
 	}
 	if err != nil {
-		return []string{fmt.Sprintf("still on the fleet's list (%v): run on %s: sudo suffrage host remove %s", err, AuthorityHost(l.list), l.s.Host)}, nil
+		return []string{fmt.Sprintf("still on the fleet's list (%v): run on %s: sudo suffrage host remove %s", err, l.list.Signer().Name, l.s.Host)}, nil
 	}
 	return []string{"take " + l.s.Host + " off the fleet's list"}, nil
 }

@@ -58,7 +58,7 @@ func Readdress(ctx context.Context, s settings.Settings, given, authorityAddress
 			return fmt.Errorf("nothing was changed: %w", err)
 		}
 		units := []string{"restart", "suffrage-agent.service", "suffrage-controller.service"}
-		if l, _, _ := s.ListEntry(); l != nil && AuthorityHost(l) == s.Host {
+		if l, _, _ := s.ListEntry(); l != nil && l.Signer().Name == s.Host {
 			units = append(units, "suffrage-authority.service")
 			if to != self.Address {
 				progress.Printf("If other hosts have new addresses too, run on each: sudo suffrage cluster readdress --authority %s", to)
