@@ -12,6 +12,34 @@ import (
 	"suffrage/internal/poll/polltest"
 )
 
+// leave stops a host's etcd on this answer, so only a key that the list has removed may get it.
+func TestHasRemoved(t *testing.T) {
+	f := newTestFleet(t, "h1", "h2", "h3", "h4")
+	dir := t.TempDir()
+	authority, err := identity.NewAuthority(dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	o := f.options("h1")
+	o.Roster.Authority, o.Roster.List = filepath.Join(dir, "ca.crt"), filepath.Join(dir, "hosts.signed")
+	l, err := authority.SignList(identity.List{Number: 1, Hosts: []identity.RosterHost{f.hosts["h1"], f.hosts["h2"]}, Removed: []identity.Fingerprint{f.hosts["h3"].Fingerprint}})
+	if err == nil {
+		err = o.Roster.Write(l)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	f.start(o)
+	roster := f.load()
+	for name, want := range map[string]bool{"h2": false, "h3": true, "h4": false} { // listed, removed, unknown
+		c := NewClient(f.options(name).Key, func() *identity.Roster { return roster })
+		defer c.Close()
+		if got := c.HasRemoved(t.Context(), "h1"); got != want {
+			t.Errorf("h1 has removed %s: %t, want %t", name, got, want)
+		}
+	}
+}
+
 // The authority sends a list to one agent. An agent that was away gets it from there. A host
 // that is not in the list is refused.
 func TestListSpreads(t *testing.T) {
