@@ -194,7 +194,7 @@ func TestCopies(t *testing.T) {
 	}
 }
 
-// TestTakeover: the former CA signs nothing, whatever it can reach when it comes back.
+// TestTakeover: the former CA comes back and signs nothing, with or without agents and etcd.
 func TestTakeover(t *testing.T) {
 	for _, c := range []struct {
 		name         string

@@ -4,7 +4,7 @@
 // snapshot last. Both directions stream, and hold only the small files in memory. Without Suffrage,
 // "age -d -i KEY FILE | tar x" unpacks it.
 //
-// A weakness: age does not say who wrote a file. Whoever has the public key can make a bundle.
+// A weakness: age does not say who wrote a file. Anybody with the public key can make a bundle.
 package bundle
 
 import (

@@ -64,8 +64,8 @@ func (k Key) Recipients() (r Recipients) {
 // Recipients are the public keys for which a host encrypts.
 type Recipients []string
 
-// LoadRecipients reads a file with one public key a line. A missing file has none. Whoever can
-// write the file gets every secret of the fleet, so it must belong to root or to the caller.
+// LoadRecipients reads a file with one public key a line. A missing file has none. A user who can
+// write the file gets every secret of the fleet. So it must belong to root or to the caller.
 func LoadRecipients(path string) (Recipients, error) {
 	f, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK|syscall.O_NOFOLLOW, 0)
 	if errors.Is(err, fs.ErrNotExist) {

@@ -132,7 +132,7 @@ func TestGrantsAreAClosedList(t *testing.T) {
 	}
 }
 
-// Whatever etcd or the copy holds, the host starts, and only shared keys change.
+// The host starts with any content in etcd or the copy, and only shared keys change.
 func FuzzShared(f *testing.F) {
 	f.Add(`{"values":{"member.quota":"64MiB","snapshots.at":"01:00","data":"/"}}`)
 	f.Add(`{"values":{"member.election_timeout":"10s","controller.limits.memory_used_max":".nan"}}`)

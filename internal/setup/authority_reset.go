@@ -53,7 +53,7 @@ func (a *ResetAuthority) Plan(ctx context.Context, f *fleet.Client, _ action.Sta
 	state := f.Authority(ctx, membership.View{})
 	switch usable := slices.DeleteFunc(l.Holders(), func(h string) bool { return state.Missing[h] != "" }); {
 	case state.Answers, runsAuthority(s, l):
-		return p, fmt.Errorf("nothing was changed: the CA on %s is not lost\n  → To replace it all the same: sudo suffrage authority replace", state.Host)
+		return p, fmt.Errorf("nothing was changed: the CA on %s is not lost\n  → To replace it anyway: sudo suffrage authority replace", state.Host)
 	case len(usable) > 0 && !l.Founding():
 		return p, fmt.Errorf("nothing was changed: %s has a copy of the CA\n  → Run there: sudo suffrage authority take", usable[0])
 	}

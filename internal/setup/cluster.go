@@ -144,7 +144,7 @@ func (e *installer) waitVoters(ctx context.Context) error {
 		ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 		defer cancel()
 		s := e.s
-		s.Complete() // the list is there by now
+		s.Complete() // the list names the endpoints
 		client, err := s.Etcd.Client()
 		if err != nil {
 			return err.Error()

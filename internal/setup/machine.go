@@ -93,7 +93,7 @@ func (m *machine) checkNoQuorum(ctx context.Context) error {
 	if _, err := client.Get(call, "/suffrage/"); err != nil {
 		return context.Cause(ctx)
 	}
-	return fmt.Errorf("etcd runs on this host and has its quorum, so nothing is lost\n  → To see the fleet: sudo suffrage status\n  → To replace its data all the same, first run on every voter: sudo systemctl stop %s", m.serverUnit())
+	return fmt.Errorf("etcd runs on this host and has its quorum, so nothing is lost\n  → To see the fleet: sudo suffrage status\n  → To replace its data anyway, first run on every voter: sudo systemctl stop %s", m.serverUnit())
 }
 
 // checkEndpoints refuses settings that name the members of the old fleet, and not the first of the new one.

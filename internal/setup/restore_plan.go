@@ -218,7 +218,7 @@ func addressOf(rawURL string) (a netip.Addr) {
 	return a
 }
 
-// look connects to the etcd ports of the old hosts. It has no certificate, so whatever listens counts.
+// look connects to the etcd ports of the old hosts. It has no certificate, so any listener counts as etcd.
 func (r *restorer) look() founding.Look {
 	cfg := etcd.DefaultConfig()
 	cfg.Timeout = r.s.Etcd.Timeout

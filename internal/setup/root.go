@@ -26,7 +26,7 @@ func ensureRootKey(s settings.Settings) (identity.Root, error) {
 	if err := os.MkdirAll(rootDir(s), 0o755); err != nil {
 		return identity.Root{}, err
 	}
-	if err := os.Chmod(rootDir(s), 0o755); err != nil { // whatever the umask
+	if err := os.Chmod(rootDir(s), 0o755); err != nil { // the umask may have hidden it from the agent
 		return identity.Root{}, err
 	}
 	key, err := identity.LoadKey(rootKeyFile(s))
