@@ -7,9 +7,18 @@ import (
 	"suffrage/fitness"
 )
 
-// nearlyFull is the share of its quota at which a database gets a warning. At the quota every
-// write fails, and the owner needs some time to make room.
-const nearlyFull = 0.8
+// A database gets a warning at nearlyFull of its quota, or at half of it if it grows so fast that it is
+// full within soonFull. At the quota every write fails, and the owner needs some time to make room.
+const (
+	nearlyFull = 0.8
+	soonFull   = 7 * 24 * time.Hour
+)
+
+// defaultQuota is etcd's. The file of a full database may be larger by up to fileSlack.
+const (
+	defaultQuota = 2 << 30
+	fileSlack    = 64 << 20
+)
 
 // Filling warns of voters whose database or disk is nearly full. The decision has the same
 // warnings, and `suffrage status` begins with them.
@@ -17,14 +26,7 @@ func Filling(in Inputs) []string { return assess(in).filling() }
 
 // filling is Filling for one assessment.
 func (a *assessment) filling() []string {
-	var out []string
-	for _, m := range responding(a.in.View) {
-		if m.Quota <= 0 || float64(m.DBSize) < nearlyFull*float64(m.Quota) {
-			continue
-		}
-		out = append(out, fmt.Sprintf("the database of %s has reached %d %% of its quota, and at 100 %% every write fails: %s (docs/refusals.md#alarm); it has %s of %s, and %s are in use%s",
-			m.Label(), 100*m.DBSize/m.Quota, m.spaceAdvice(), size64(m.DBSize), size64(m.Quota), size64(m.DBInUse), a.in.growth(m)))
-	}
+	out := a.in.View.SpaceWarnings()
 	for _, v := range a.voters {
 		if h := a.hosts[v]; h.Reachable && h.Facts.Disk != "" && h.Facts.DiskFree < 2*logRoom {
 			next := "free some space there"
@@ -37,13 +39,53 @@ func (a *assessment) filling() []string {
 	return out
 }
 
+// SpaceWarnings name the voters whose database is nearly full, with the remedy.
+func (v View) SpaceWarnings() []string {
+	var out []string
+	for _, m := range responding(v) {
+		quota, assumed := m.LikelyQuota(), ""
+		g := v.Growth(m)
+		soon := g != nil && g.FullIn != nil && g.FullIn.Std() < soonFull && m.DBInUse >= quota/2
+		if quota <= 0 || !soon && !m.NearlyFull() {
+			continue
+		}
+		if m.Quota == 0 {
+			assumed = " (etcd's default)"
+		}
+		text := fmt.Sprintf("the database of %s has reached %d %% of its quota, and at 100 %% every write fails: %s (docs/database.md); it has %s of %s%s, and %s are in use",
+			m.Label(), 100*m.DBSize/quota, m.spaceAdvice(), size64(m.DBSize), size64(quota), assumed, size64(m.DBInUse))
+		if g != nil {
+			text += "; " + g.String()
+		}
+		out = append(out, text)
+	}
+	return out
+}
+
+// LikelyQuota is the member's quota. Before 3.6 etcd does not report it. Then it is etcd's default, or 0
+// if the database is too large for that.
+func (m Member) LikelyQuota() int64 {
+	if m.Quota == 0 && m.DBSize <= defaultQuota+fileSlack {
+		return defaultQuota
+	}
+	return m.Quota
+}
+
+// NearlyFull reports whether the member's database file has reached four fifths of its quota.
+func (m Member) NearlyFull() bool {
+	return m.LikelyQuota() > 0 && float64(m.DBSize) >= nearlyFull*float64(m.LikelyQuota())
+}
+
 // spaceAdvice says how to make room in the member's database.
 func (m Member) spaceAdvice() string {
 	if m.DBInUse > 0 && m.DBInUse < m.DBSize*3/4 {
-		return "defragment it: etcdctl defrag"
+		return "defragment it: suffrage db defrag"
 	}
-	return "raise the quota, or delete keys and compact"
+	return "see what fills it: suffrage db status"
 }
+
+// repairAdvice is the way out of the alarm NOSPACE.
+const repairAdvice = "make room and clear the alarm: suffrage db repair"
 
 // operationRoom is the space for an operation's own records. Each step and each renewal of the
 // Lease stores the journal again. This allows for 256 writes of 8 KiB.
@@ -67,21 +109,44 @@ func guardDatabaseRoom(in Inputs) []Refusal {
 	return out
 }
 
-// growth says how fast a database grows, and when it is full at that rate.
-func (in Inputs) growth(m Member) string {
-	if in.View.Data == nil || len(in.View.Data.Sizes) == 0 {
-		return ""
+// Growth is how the part of a database that is in use has changed.
+type Growth struct {
+	// Bytes were added during Over. They are negative if the database has shrunk.
+	Bytes int64            `json:"bytes"`
+	Over  fitness.Duration `json:"over"`
+	// FullIn is the time until the quota is reached at that rate, at most ten years. It is null if the
+	// database does not grow, or if its quota is unknown.
+	FullIn *fitness.Duration `json:"full_in"`
+}
+
+// Growth compares the member's database with the oldest size that a controller recorded. It returns nil
+// if there is none that is an hour old.
+func (v View) Growth(m Member) *Growth {
+	const longest = 10 * 365 * 24 * time.Hour
+	if v.Data == nil || len(v.Data.Sizes) == 0 || m.DBInUse == 0 {
+		return nil
 	}
-	first := in.View.Data.Sizes[0]
-	grown, took := m.DBInUse-first.InUse, in.Now.Sub(first.At)
-	switch {
-	case took < time.Hour:
-		return ""
-	case grown <= 0:
-		return fmt.Sprintf("; it has not grown for %s", hours(took))
+	first := v.Data.Sizes[0]
+	g := Growth{Bytes: m.DBInUse - first.InUse, Over: fitness.Duration(v.At.Sub(first.At))}
+	if g.Over.Std() < time.Hour {
+		return nil
 	}
-	left := time.Duration(float64(m.Quota-m.DBInUse) / float64(grown) * float64(took))
-	return fmt.Sprintf("; it grew by %s in %s, and at that rate it is full in %s", size64(grown), hours(took), hours(left))
+	if quota := m.LikelyQuota(); g.Bytes > 0 && quota > 0 {
+		left := float64(max(0, quota-m.DBInUse)) / float64(g.Bytes) * float64(g.Over)
+		g.FullIn = new(fitness.Duration(min(left, float64(longest))))
+	}
+	return &g
+}
+
+func (g Growth) String() string {
+	if g.Bytes <= 0 {
+		return "it has not grown for " + hours(g.Over.Std())
+	}
+	text := fmt.Sprintf("it grew by %s in %s", size64(g.Bytes), hours(g.Over.Std()))
+	if g.FullIn != nil {
+		text += ", and at that rate it is full in " + hours(g.FullIn.Std())
+	}
+	return text
 }
 
 // hours is a long duration in words.

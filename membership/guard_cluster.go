@@ -128,7 +128,7 @@ func guardAlarms(in Inputs) []Refusal {
 	}
 	for kind, members := range named {
 		// The member in a CORRUPT alarm may be the wrong one: no host is named.
-		next := "compact and defragment, or raise the quota; then: etcdctl alarm disarm"
+		next := repairAdvice
 		if kind != "NOSPACE" {
 			next = "change no members; compare hashes to find the damaged one (docs/refusals.md#alarm)"
 		}

@@ -113,16 +113,15 @@ const (
 // WriteFailure says why etcd refuses writes even with a quorum, and what to do. Both are empty
 // if the members report no such cause. Reads still work, so they prove nothing.
 func (v View) WriteFailure() (why, next string) {
-	const makeRoom = "compact and defragment, or raise the quota; then: etcdctl alarm disarm (docs/refusals.md#alarm)"
 	if a := find(v.Alarms, func(a Alarm) bool { return a.Kind != "NOSPACE" }); a != nil {
 		return "etcd raised the alarm " + a.Kind, "change no members; compare hashes to find the damaged one (docs/refusals.md#alarm)"
 	}
 	if len(v.Alarms) > 0 {
-		return "the database reached its quota (alarm NOSPACE)", makeRoom
+		return "the database reached its quota (alarm NOSPACE)", repairAdvice
 	}
 	// One full member is enough: the next write raises the alarm for all.
 	if m := find(v.Members, func(m Member) bool { return m.Responding && m.Quota > 0 && m.DBSize >= m.Quota-writeOverhead }); m != nil {
-		return "the database of " + m.Label() + " reached its quota", makeRoom
+		return "the database of " + m.Label() + " reached its quota", repairAdvice
 	}
 	overloaded := func(m Member) bool { return m.AppliedIndex > 0 && m.RaftIndex > m.AppliedIndex+maxUnapplied }
 	if voters := responding(v); len(voters) > 0 && count(voters, overloaded) == len(voters) {

@@ -156,7 +156,7 @@ func explainEtcd(err error, host string) (what, next string) {
 	switch {
 	case is(rpctypes.ErrNoSpace):
 		return "it refuses writes: its database is at the quota (NOSPACE)",
-			"compact and defragment each member, then disarm: etcdctl compact, etcdctl defrag, etcdctl alarm disarm"
+			"make room and clear the alarm: suffrage db repair"
 	case is(rpctypes.ErrCorrupt):
 		return "it refuses requests: a CORRUPT alarm is set", "find the damaged member first: etcdctl endpoint hashkv"
 	case is(rpctypes.ErrNoLeader, rpctypes.ErrNotLeader, rpctypes.ErrLeaderChanged):
