@@ -39,7 +39,9 @@ func report(o Options, first, last etcd.Observation, by map[string]*measured, da
 	var view membership.View
 	last.Fill(&view)
 	view.Data = data
-	r.WritesFail, _ = view.WriteFailure()
+	if r.WritesFail, _ = view.WriteFailure(); r.WritesFail == "" {
+		r.Warnings = view.SpaceWarnings()
+	}
 	leader, top := view.Leader(), uint64(0)
 	for _, m := range last.Members {
 		top = max(top, m.RaftIndex)

@@ -35,6 +35,8 @@ type Report struct {
 	Strays []string `json:"strays,omitempty"`
 	// WritesFail is why etcd refuses writes even with a quorum.
 	WritesFail string `json:"writes_fail,omitempty"`
+	// Warnings name the databases that are nearly full.
+	Warnings []string `json:"warnings,omitempty"`
 	// LeaderChanges is by how much the Raft term grew meanwhile.
 	LeaderChanges uint64 `json:"leader_changes"`
 	// Refusals are those of a swap now.

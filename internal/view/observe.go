@@ -22,6 +22,12 @@ func PrintObservation(w io.Writer, r observe.Report) {
 		first = "A stray etcd answers at " + strings.Join(r.Strays, ", ") + ". " + first
 	}
 	fmt.Fprintln(w, Wrap(first, ""))
+	for _, warning := range r.Warnings {
+		fmt.Fprintln(w, Wrap("warning: "+warning, ""))
+	}
+	if r.WritesFail != "" || len(r.Warnings) > 0 {
+		fmt.Fprintln(w, "  → suffrage db status and db repair take the same flags to reach etcd")
+	}
 	fmt.Fprintln(w)
 	Table(w, memberRows(r))
 	fmt.Fprintln(w)
