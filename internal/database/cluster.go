@@ -1,0 +1,111 @@
+// Package database looks into etcd's database, and repairs a full one. It talks to each member directly, and
+// needs neither a controller nor the Lease, because a full database accepts no write.
+package database
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"suffrage/membership"
+	"suffrage/membership/etcd"
+)
+
+// Cluster is an etcd cluster as one observation found it. Close it after use.
+type Cluster struct {
+	View membership.View
+	// Timeout bounds one ordinary call.
+	Timeout time.Duration
+	// Progress gets lines for a person who waits.
+	Progress func(line string)
+
+	// members are those that can be called: the followers, then the leader, then the learners.
+	members []member
+}
+
+// member is a connection to one member.
+type member struct {
+	membership.Member
+	*clientv3.Client
+	config etcd.Config
+}
+
+// Open prepares a connection to each member that answered. The view is the observation's, with what else is known.
+func Open(cfg etcd.Config, ob etcd.Observation, v membership.View, timeout time.Duration, progress func(string)) (*Cluster, error) {
+	if len(ob.Clusters) > 1 || len(ob.Members) == 0 {
+		return nil, errors.New(ob.Error + ": see suffrage status, or suffrage observe")
+	}
+	c := &Cluster{View: v, Timeout: timeout, Progress: progress}
+	for _, m := range v.Members {
+		url := ob.Reached[m.ID]
+		if url == "" {
+			continue
+		}
+		if slices.Contains(ob.Shared, url) {
+			c.Close()
+			return nil, fmt.Errorf("%s leads to several members, as a load balancer does: run this where the members' own addresses can be reached", url)
+		}
+		cfg.Endpoints = []string{url}
+		client, err := cfg.Client()
+		if err != nil {
+			c.Close()
+			return nil, err
+		}
+		c.members = append(c.members, member{m, client, cfg})
+	}
+	if len(c.members) == 0 {
+		return nil, errors.New("no member of etcd answers: see suffrage status, or suffrage observe")
+	}
+	rank := func(m member) int {
+		return slices.Index([]bool{m.Learner, !m.Responding, m.ID == v.Leader(), true}, true)
+	}
+	slices.SortStableFunc(c.members, func(a, b member) int { return rank(b) - rank(a) })
+	return c, nil
+}
+
+// Close closes all connections.
+func (c *Cluster) Close() {
+	for _, m := range c.members {
+		_ = m.Close() // it only repeats that its context has ended
+	}
+}
+
+func (c *Cluster) printf(format string, args ...any) {
+	if c.Progress != nil {
+		c.Progress(fmt.Sprintf(format, args...))
+	}
+}
+
+// voters are the voters that answered through a quorum.
+func (c *Cluster) voters() []member {
+	return slices.DeleteFunc(slices.Clone(c.members), func(m member) bool { return m.Learner || !m.Responding })
+}
+
+// call runs one call within a timeout. Its error names the member.
+func (m member) call(ctx context.Context, timeout time.Duration, what string, do func(context.Context) error) error {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	switch err := do(ctx); {
+	case err == nil:
+		return nil
+	case errors.Is(ctx.Err(), context.DeadlineExceeded):
+		return fmt.Errorf("%s on %s: no answer within %v", what, m.Label(), timeout)
+	default:
+		return fmt.Errorf("%s on %s: %w", what, m.Label(), err)
+	}
+}
+
+// status reads the member's present state, and checks that the same member answers.
+func (m member) status(ctx context.Context, timeout time.Duration) (s *clientv3.StatusResponse, err error) {
+	err = m.call(ctx, timeout, "read the status", func(ctx context.Context) error {
+		if s, err = m.Status(ctx, m.config.Endpoints[0]); err == nil && etcd.ID(s.Header.GetMemberId()) != m.ID {
+			return etcd.ErrOtherMember
+		}
+		return err
+	})
+	return s, err
+}

@@ -1,0 +1,160 @@
+package database
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"suffrage/fitness"
+	"suffrage/membership"
+)
+
+// Plan is what a repair would do.
+type Plan struct {
+	// Full is set if etcd refuses writes. Otherwise the repair only compacts: a defragmentation then has to
+	// wait for its turn, as suffrage db defrag does.
+	Full bool `json:"full"`
+	// The compaction drops the revisions from DropFrom to below DropTo. Both are 0 if there is room already.
+	DropFrom int64 `json:"drop_from"`
+	DropTo   int64 `json:"drop_to"`
+	// Absent are the members that do not answer.
+	Absent []string `json:"absent"`
+}
+
+// ErrNotFull means that there is nothing to repair.
+var ErrNotFull = errors.New("the database is not full")
+
+// Plan changes nothing.
+func (c *Cluster) Plan(ctx context.Context) (Plan, error) {
+	v, p := c.View, Plan{Absent: []string{}}
+	if v.Error != "" || len(c.voters()) == 0 {
+		return p, errors.New("a repair needs a quorum, and there is none: start the voters that do not answer (docs/recovery.md)")
+	}
+	if slices.ContainsFunc(v.Alarms, func(a membership.Alarm) bool { return a.Kind != "NOSPACE" }) {
+		why, next := v.WriteFailure()
+		return p, fmt.Errorf("%s, and a repair would not help: %s", why, next)
+	}
+	p.Full = len(v.Alarms) > 0
+	nearlyFull := false
+	for _, m := range v.Members {
+		if !m.Responding {
+			p.Absent = append(p.Absent, m.Label())
+		}
+		p.Full = p.Full || m.Quota > 0 && m.DBSize+writeOverhead >= m.Quota
+		nearlyFull = nearlyFull || m.NearlyFull()
+	}
+	if !p.Full && !nearlyFull {
+		return p, ErrNotFull
+	}
+	if p.Full {
+		lacking, err := c.lacking(ctx)
+		if err != nil {
+			return p, err
+		}
+		if len(lacking) == 0 {
+			return p, nil // the quota was raised, so the history can stay
+		}
+	}
+	var err error
+	p.DropFrom, p.DropTo, err = c.history(ctx)
+	return p, err
+}
+
+// writeOverhead is what etcd adds to each write when it checks the quota (server/storage/quota.go).
+const writeOverhead = 256
+
+// checkKey is never written.
+const checkKey = "/suffrage/check"
+
+// history returns the oldest revision that can be read, and the present one.
+func (c *Cluster) history(ctx context.Context) (oldest, present int64, err error) {
+	m := c.voters()[0]
+	read := func(revision int64) (r *clientv3.GetResponse, err error) {
+		err = m.call(ctx, c.Timeout, "read the history", func(ctx context.Context) error {
+			r, err = m.Get(ctx, checkKey, clientv3.WithCountOnly(), clientv3.WithRev(revision))
+			return err
+		})
+		return r, err
+	}
+	r, err := read(0)
+	if err != nil {
+		return 0, 0, err
+	}
+	oldest, present = 1, r.Header.Revision
+	for readable := present; oldest < readable; {
+		middle := oldest + (readable-oldest)/2
+		if _, err := read(middle); errors.Is(err, rpctypes.ErrCompacted) {
+			oldest = middle + 1
+		} else if err != nil {
+			return 0, 0, err
+		} else {
+			readable = middle
+		}
+	}
+	return oldest, present, nil
+}
+
+// refresh reads the members' present sizes. It fails if one has stopped answering.
+func (c *Cluster) refresh(ctx context.Context) error {
+	for i := range c.members {
+		if m := &c.members[i]; m.Responding {
+			s, err := m.status(ctx, c.Timeout)
+			if err != nil {
+				return err
+			}
+			m.DBSize, m.DBInUse, m.Quota = s.DbSize, s.DbSizeInUse, s.DbSizeQuota
+		}
+	}
+	return nil
+}
+
+// lacking names the members without room. A twentieth of the quota must be free, or the next writes would
+// raise the alarm again.
+func (c *Cluster) lacking(ctx context.Context) (ids []string, err error) {
+	if err := c.refresh(ctx); err != nil {
+		return nil, err
+	}
+	for _, m := range c.members {
+		room := !m.Responding || m.Quota < 0 || m.DBSize <= m.Quota-m.Quota/20
+		if m.Responding && m.Quota == 0 {
+			if room, err = c.probeRoom(ctx, m); err != nil {
+				return nil, err
+			}
+		}
+		if !room {
+			ids = append(ids, m.ID)
+		}
+	}
+	return ids, nil
+}
+
+// probeRoom asks an etcd that does not report its quota whether 1 MiB fits. etcd checks the quota before it
+// rejects the empty key (quotaKVServer in server/etcdserver/api/v3rpc), so nothing is written.
+func (c *Cluster) probeRoom(ctx context.Context, m member) (bool, error) {
+	if m.Learner { // it takes no put
+		return true, nil
+	}
+	err := m.call(ctx, c.Timeout, "check for room", func(ctx context.Context) error {
+		_, err := m.Put(ctx, "", string(make([]byte, 1<<20)))
+		return unless(err, rpctypes.ErrEmptyKey)
+	})
+	return err == nil, unless(err, rpctypes.ErrNoSpace)
+}
+
+// obstacle says why a member must not be defragmented, or returns "".
+func obstacle(m membership.Member, h membership.Host) string {
+	const logRoom = 128 << 20 // etcd's next log files
+	if m.Learner {
+		return "etcd does not defragment a learner"
+	}
+	if need := m.DBInUse + logRoom; h.Reachable && h.Facts.Disk != "" && h.Facts.DiskFree < need {
+		return fmt.Sprintf("its disk has %s free, and the copy needs %s", size(h.Facts.DiskFree), size(need))
+	}
+	return membership.DefragUnsafe(m.Version)
+}
+
+func size(n int64) string { return fitness.Figure(n).Text("B") }
