@@ -47,6 +47,8 @@ var answers = []struct {
 	{"`config check`", view.ConfigCheck{}},
 	{"`config set`, `unset`", view.SettingsChanged{}},
 	{"`config show`", view.SharedSettings{}},
+	{"`db repair`", view.Repair{}},
+	{"`db status`", view.Database{}},
 	{"`demo --until led`", DemoLed{}},
 	{"`demo --until swap`", DemoSwap{}},
 	{"`explain`", view.Explanation{}},

@@ -140,7 +140,7 @@ file that you wrote is wrong.`,
 		}
 	}
 	add("look", onAnyHost(newStatusCmd()), newTopCmd(), onAnyHost(newExplainCmd()), newVersionsCmd(), onAnyHost(newPlanCmd()), newQualifyCmd(), newObserveCmd(), newOperationsCmd(), newHistoryCmd(), newDemoCmd(), newDecideCmd(), newReplayCmd(), newReportCmd())
-	add("say", newHostCmd(), newModeCmd(), newLeadCmd(), newPauseCmd(), newResumeCmd(), newSwapCmd(), newRegradeCmd(), newTargetCmd(), newRemoveDeadCmd(), newRolloutCmd(), newClearQuarantineCmd(), newSnapshotCmd(), newClusterCmd())
+	add("say", newHostCmd(), newModeCmd(), newLeadCmd(), newPauseCmd(), newResumeCmd(), newSwapCmd(), newRegradeCmd(), newTargetCmd(), newRemoveDeadCmd(), newRolloutCmd(), newClearQuarantineCmd(), newSnapshotCmd(), newDBCmd(), newClusterCmd())
 	add("run", newInitCmd(), newJoinCmd(), newLeaveCmd(), newAgentCmd(), newControllerCmd(), newMemberCmd(), newAddressCmd(), newAuthorityCmd(), newStandbyCmd(), newIdentityCmd(), newConfigCmd(), newManCmd(), newVersionCmd())
 	root.SetHelpCommand(newHelpCmd())
 	root.SetHelpCommandGroupID("look")
@@ -238,7 +238,7 @@ func printOverview(root *cobra.Command) {
 	w, program := root.OutOrStdout(), root.DisplayName()
 	intro, _, _ := strings.Cut(root.Long, "\n\n")
 	fmt.Fprintf(w, "%s\n\n", view.Wrap(strings.ReplaceAll(intro, "\n", " "), ""))
-	for name := range strings.FieldsSeq("demo observe init join status top explain mode host swap rollout snapshot") {
+	for name := range strings.FieldsSeq("demo observe init join status top explain mode host swap rollout snapshot db") {
 		c, _, _ := root.Find([]string{name})
 		fmt.Fprintf(w, "  %s %-9s %s\n", program, name, c.Short)
 	}

@@ -36,7 +36,7 @@ func ChangeSettings(ctx context.Context, f *fleet.Client, actor Actor, change se
 	case refused != nil:
 		return r, config.Invalid(fmt.Errorf("nothing was changed: %w", refused))
 	case errors.Is(err, rpctypes.ErrNoSpace):
-		return r, fmt.Errorf("nothing was changed, because etcd's database is full: to change one host, run there: %s", change.LocalCommand())
+		return r, fmt.Errorf("nothing was changed, because etcd's database is full: run suffrage db repair, or to change one host, run there: %s", change.LocalCommand())
 	case err != nil:
 		return r, f.Explain(err)
 	}

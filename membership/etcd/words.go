@@ -121,3 +121,12 @@ func policyWords(old, next Policy) (out []Word) {
 	}
 	return out
 }
+
+// SaveWord stores a word for a change that needed no write of its own.
+func SaveWord(ctx context.Context, kv clientv3.KV, w Word) error {
+	writes, err := keep(ctx, kv, nil, w)
+	if err == nil {
+		_, err = kv.Txn(ctx).Then(writes...).Commit()
+	}
+	return err
+}

@@ -40,6 +40,7 @@ var byPage = map[string]string{
 	"docs/page.md":          Hosts,
 	"docs/kubernetes.md":    Kubernetes,
 	"docs/rollout.md":       Rollouts,
+	"docs/database.md":      "TestFullDatabase",
 	"docs/settings.md":      "TestSettingsAreKeptOnce",
 
 	"deploy/examples/three-plus-two/README.md": Kubernetes,
@@ -117,7 +118,6 @@ var byCommand = map[string]string{
 	"curl -s http://ADDRESS:7402/livez":        Run,
 	"systemctl enable --now systemd-timesyncd": no + "the booted hosts share one clock, and have no such package",
 	"etcdctl member list":                      noEtcdctl,
-	"etcdctl defrag --endpoints URL":           noEtcdctl,
 
 	// What makes a fleet.
 	"sudo suffrage init --voters 3":                  "TestOneLineAHost",

@@ -1,0 +1,66 @@
+package action
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"suffrage/internal/database"
+	"suffrage/internal/fleet"
+	"suffrage/internal/view"
+	"suffrage/membership/etcd"
+)
+
+// RepairDatabase makes room in a full database and clears its alarm. Call Plan before Apply.
+//
+// It runs in the caller's process. No controller can act while etcd refuses writes, so it overlaps no
+// operation and no rollout.
+type RepairDatabase struct {
+	Actor
+	// SnapshotDir gets a snapshot first, unless it is empty.
+	SnapshotDir string
+	// Record adds the repair to the fleet's history.
+	Record bool
+	plan   database.Plan
+}
+
+// Plan reads no state, because that needs the Lease.
+func (a *RepairDatabase) Plan(ctx context.Context, f *fleet.Client, _ StateFunc) (p Preview, err error) {
+	c, err := f.Database(ctx, false)
+	if err != nil {
+		return p, err
+	}
+	defer c.Close()
+	if a.plan, err = c.Plan(ctx); errors.Is(err, database.ErrNotFull) {
+		return p, ErrNothingToDo
+	} else if err != nil {
+		return p, fmt.Errorf("nothing was changed: %w", err)
+	}
+	return Preview{Report: view.RepairPlan(a.plan, a.SnapshotDir), Question: "No key is deleted."}, nil
+}
+
+// Apply returns no error if the keys themselves fill the quota. The result then shows them.
+func (a *RepairDatabase) Apply(ctx context.Context, f *fleet.Client) (r view.Repair, err error) {
+	c, err := f.Database(ctx, true)
+	if err != nil {
+		return r, err
+	}
+	defer c.Close()
+	done, err := c.Repair(ctx, database.Repair{Plan: a.plan, By: a.By, SnapshotDir: a.SnapshotDir})
+	if errors.Is(err, database.ErrNoSnapshot) {
+		return r, fmt.Errorf("nothing was changed, because %w; choose another place with --snapshot-dir, or add --no-snapshot", err)
+	} else if err != nil {
+		return r, fmt.Errorf("the repair stopped: %w; to continue, run the same command again", err)
+	}
+	var prefixes []database.Prefix
+	if !done.Writable {
+		if prefixes, err = c.Prefixes(ctx, 10); err != nil {
+			f.Progress.Printf("warning: %v", err)
+		}
+	} else if a.Record {
+		if err := f.Call(ctx, func(ctx context.Context) error { return etcd.SaveWord(ctx, f.KV, a.historyEntry("db repair")) }); err != nil {
+			f.Progress.Printf("warning: the history does not show this repair: %v", err)
+		}
+	}
+	return view.NewRepair(f.Settings, done, prefixes), nil
+}

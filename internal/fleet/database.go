@@ -1,0 +1,28 @@
+package fleet
+
+import (
+	"context"
+
+	"suffrage/internal/database"
+	"suffrage/membership"
+	"suffrage/membership/etcd"
+)
+
+// Database observes etcd and connects to each member. It needs neither the Lease nor an API server, because
+// a full database stops both. With disks, it also asks the agents for their free space.
+func (f *Client) Database(ctx context.Context, disks bool) (*database.Cluster, error) {
+	defer f.Progress.IfSlow("Waiting for etcd")()
+	var v membership.View
+	ob := etcd.NewObserver(f.Settings.Etcd, etcd.Options{HostOf: f.hostOf, ReadOnly: true}).Observe(ctx)
+	ob.Fill(&v)
+	if ob.Error == "" {
+		call, cancel := context.WithTimeout(ctx, f.CallTimeout())
+		v.Data, _ = etcd.LoadData(call, f.KV) // else the growth is unknown
+		cancel()
+	}
+	if ob.Error == "" && disks && f.Key != nil {
+		in, _ := f.NewGatherer(nil).Gather(ctx) // else the free space is unknown
+		v.Hosts = in.View.Hosts
+	}
+	return database.Open(f.Settings.Etcd, ob, v, f.CallTimeout(), f.Progress)
+}
