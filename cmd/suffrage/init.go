@@ -42,6 +42,9 @@ start. There is never a cluster of two, which would stop when either host is los
 On a K3s server no vote moves, and K3s does not restart. Suffrage gets its permissions
 in Kubernetes. Your K3s files stay as they are.
 
+With --for-k3s this host also gets the datastore endpoint, and a drop-in for K3s. A K3s
+server that you install afterwards keeps its data in the fleet's etcd.
+
 If you set up the fleet by hand, with a roster.yaml, this command adopts it. From then
 on a signed list of hosts replaces the roster, and new hosts join with one line. Etcd
 does not restart. Copy the folder with the CA's ca.key and ca.crt to this host,
@@ -56,7 +59,7 @@ Run it again to continue after an interruption, or to get a new line for the nex
 
 Exit codes: 0 done; 1 something failed, with what to do; 2 wrong options or
 settings, not root, or not confirmed.`,
-		Example: "  sudo suffrage init\n  sudo suffrage init --from fleet.age --key backup.key\n  sudo suffrage init --authority ./authority\n  sudo suffrage init --voters 3\n  suffrage init --dry-run",
+		Example: "  sudo suffrage init\n  sudo suffrage init --from fleet.age --key backup.key\n  sudo suffrage init --authority ./authority\n  sudo suffrage init --voters 3\n  sudo suffrage init --voters 3 --for-k3s\n  suffrage init --dry-run",
 		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			if voters < 1 || voters > 7 || voters%2 == 0 {
@@ -68,6 +71,8 @@ settings, not root, or not confirmed.`,
 			switch given := c.Flags().Changed; {
 			case given("from") && (from == "" || given("authority")):
 				return config.Invalid(errors.New("--from needs a file, and makes a new CA: leave --authority out"))
+			case given("from") && o.ForK3s:
+				return config.Invalid(errors.New("restore first, without --for-k3s; then run: sudo suffrage init --for-k3s"))
 			case given("from"):
 				return restoreFleet(c, setup.RestoreOptions{Options: o, From: from})
 			case given("key") || given("confirm"):
@@ -101,6 +106,7 @@ func restoreFleet(c *cobra.Command, r setup.RestoreOptions) error {
 func installFlags(c *cobra.Command, o *setup.Options) {
 	c.Flags().StringVar(&o.Name, "name", "", "this host's name in the fleet (default: its host name)")
 	c.Flags().BoolVar(&o.DryRun, "dry-run", false, "say what it would do, and do nothing")
+	c.Flags().BoolVar(&o.ForK3s, "for-k3s", false, "a new K3s server on this host will keep its data in the fleet's etcd")
 	c.Flags().StringVar(&o.Address, "address", "", "address at which the other hosts reach this one (default: detected)")
 }
 

@@ -41,7 +41,7 @@ func (e *installer) initFleet(ctx context.Context) (*view.InitResult, error) {
 	}
 	list, err := e.s.HostList().LoadList()
 	if errors.Is(err, fs.ErrNotExist) {
-		if !e.s.Distro().Embedded {
+		if !e.s.Distro().Embedded && !e.ForK3s {
 			if err := e.explainOwnEtcd(ctx); err != nil {
 				return nil, err
 			}
@@ -293,7 +293,7 @@ func (e *installer) previewInit(ctx context.Context, voters int) {
 	} else {
 		lines = append(lines, "install the services", "start the agent, the controller, the member and the authority, in dry-run")
 	}
-	for _, line := range lines {
+	for _, line := range append(lines, e.previewDatastore()...) {
 		fmt.Fprintln(w, line)
 	}
 	if voters > 1 {
@@ -321,11 +321,15 @@ func (e *installer) inviteHosts(ctx context.Context, list *identity.List) (*view
 		if err := admission.Command(ctx, e.s.AuthorityDir(), "invite", admission.OwnerRequest{}, &i); err != nil {
 			return nil, err
 		}
-		b.Next = append(b.Next, view.JoinCommand(i))
+		line := view.JoinCommand(i)
+		if e.ForK3s {
+			line += " " + forK3sFlag
+		}
+		b.Next = append(b.Next, line)
 	}
 	e.reportK3sProblems(ctx)
 	w := &e.summary
-	fmt.Fprintf(w, "%s is ready. %s\n", b.Host, movesNothing)
+	fmt.Fprintf(w, "%s is ready. %s\n%s", b.Host, movesNothing, e.describeK3sInstall())
 	if e.k3s != nil && b.Missing > 0 {
 		fmt.Fprintf(w, "K3s has %s. Type one line on each, within %d minutes:\n\n", moreServers(b.Missing), int(admission.InvitationTime.Minutes()))
 	} else if b.Missing > 0 && e.restoring {

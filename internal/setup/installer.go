@@ -39,6 +39,8 @@ type Options struct {
 	Progress      fleet.Progress
 	// Voters is the number of first voters for Init. 0 means that the operator did not choose.
 	Voters int
+	// ForK3s sets up the datastore endpoint and K3s's drop-in, for a K3s server that is not installed yet.
+	ForK3s bool
 	// AuthorityDir has the CA of a fleet that Init adopts.
 	AuthorityDir string
 	// ConfirmFleet approves the fleet's key when Join has no code.
@@ -99,6 +101,11 @@ func newInstaller(ctx context.Context, o Options) (*installer, error) {
 	if err := e.chooseName(); err != nil {
 		return nil, config.Invalid(err)
 	}
+	if e.ForK3s {
+		if err := e.checkNewK3s(ctx); err != nil {
+			return nil, err
+		}
+	}
 	if err := e.checkInstallable(); err != nil {
 		return nil, err
 	}
@@ -151,19 +158,20 @@ func (e *installer) checkInstallable() error {
 	return nil
 }
 
-// startAuthority starts the authority, and at every boot. Where no package has brought its unit, that is laid
-// down first.
-func startAuthority(ctx context.Context) error {
-	if !hasAuthorityUnit(ctx) {
-		text, err := deploy.Systemd.ReadFile("systemd/" + authorityUnit)
+func startAuthority(ctx context.Context) error { return enableUnit(ctx, authorityUnit) }
+
+// enableUnit starts one of Suffrage's units, now and at every boot. It writes the unit if no package has.
+func enableUnit(ctx context.Context, unit string) error {
+	if systemctl(ctx, "cat", unit) != nil {
+		text, err := deploy.Systemd.ReadFile("systemd/" + unit)
 		if err != nil {
 			return err
 		}
-		if err := errors.Join(os.MkdirAll(unitDir, 0o755), durable.WriteFile(filepath.Join(unitDir, authorityUnit), text, 0o644), systemctl(ctx, "daemon-reload")); err != nil {
+		if err := errors.Join(os.MkdirAll(unitDir, 0o755), durable.WriteFile(filepath.Join(unitDir, unit), text, 0o644), systemctl(ctx, "daemon-reload")); err != nil {
 			return err
 		}
 	}
-	return systemctl(ctx, "enable", "--quiet", "--now", authorityUnit)
+	return systemctl(ctx, "enable", "--quiet", "--now", unit)
 }
 
 // stopAuthority stops the authority, if its unit exists.
@@ -285,6 +293,9 @@ func (e *installer) saveIdentity(list *identity.List, authority, certificate []b
 	}
 	if !e.hasConfig {
 		e.allowOrders()
+		if e.ForK3s {
+			e.s.Endpoint.Listen = endpointAddress
+		}
 		if err := e.writeFile(e.Config, []byte(renderSettings(e.Command, e.s))); err != nil {
 			return err
 		}
@@ -300,6 +311,9 @@ func renderSettings(command string, s settings.Settings) string {
 		text += renderK3sSettings(s.Agent.Unit, s.K3s)
 	case s.Agent.Unit != "":
 		text += "agent:\n  unit: " + s.Agent.Unit + "\n"
+	}
+	if s.Endpoint.Listen == endpointAddress {
+		text += "endpoint:\n  listen: " + endpointAddress + "\n"
 	}
 	return text
 }
@@ -344,6 +358,11 @@ func (e *installer) startServices(ctx context.Context, units ...string) error {
 	}
 	if _, err := h.Prepare(ctx, false); err != nil {
 		return err
+	}
+	if e.ForK3s {
+		if err := serveDatastore(ctx, e.Config); err != nil {
+			return err
+		}
 	}
 	all := append([]string{"suffrage-agent.service", "suffrage-controller.service"}, units...)
 	if h.Founder && host.Fenced(e.s.Data) == nil { // its vote may have moved away since

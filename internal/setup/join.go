@@ -70,7 +70,7 @@ func (e *installer) previewJoin(ctx context.Context, at netip.AddrPort) error {
 	}
 	w := &e.summary
 	fmt.Fprintln(w, "would:")
-	for _, line := range lines {
+	for _, line := range append(lines, e.previewDatastore()...) {
 		fmt.Fprintln(w, line)
 	}
 	return nil
@@ -268,6 +268,7 @@ func (e *installer) finishJoin(ctx context.Context, a *admission.Answer) (*view.
 	default:
 		fmt.Fprintf(w, "It has no vote. To allow it one: sudo suffrage host eligible %s\n", j.Host)
 	}
+	w.WriteString(e.describeK3sInstall())
 	j.Offers = e.findOffers(ctx)
 	view.PrintOffers(w, j.Offers)
 	return &j, nil

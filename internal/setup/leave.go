@@ -74,6 +74,7 @@ func Leave(ctx context.Context, path string, dry bool, progress fleet.Progress, 
 	out := view.StandbyDone{Host: s.Host}
 	for _, do := range []func(context.Context) ([]string, error){
 		l.leaveList, l.stopAuthority,
+		func(ctx context.Context) ([]string, error) { return stopServingDatastore(ctx, s) },
 		func(ctx context.Context) ([]string, error) {
 			return l.h.Remove(ctx, false, role)
 		},
@@ -136,7 +137,7 @@ func (l *uninstaller) checkMayLeave(ctx context.Context) error {
 		return fmt.Errorf("%s has the fleet's authority, which lets hosts in and renews certificates, so it leaves last: first run 'sudo suffrage leave' on %s; or, %s", l.s.Host, strings.Join(others, ", "), admission.HowToMove(l.list))
 	}
 	if l.h.K3s == nil {
-		return nil
+		return checkDatastoreUnused(ctx, l.s)
 	}
 	l.h.K3s.Stays = true
 	return l.h.CheckRoleSettled(ctx)
@@ -195,6 +196,9 @@ func (l *uninstaller) previewCleanup() (out []string) {
 		if l.h.K3s != nil {
 			out = append(out, "delete Suffrage's rules and its Lease in Kubernetes")
 		}
+	}
+	if pathExists(datastoreDropInFile(l.s)) {
+		out = append(out, "remove "+datastoreDropInFile(l.s)+", and K3s's certificate for the endpoint")
 	}
 	for _, file := range l.writtenFiles() {
 		out = append(out, "remove "+file)

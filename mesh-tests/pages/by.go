@@ -121,6 +121,7 @@ var byCommand = map[string]string{
 
 	// What makes a fleet.
 	"sudo suffrage init --voters 3":                  "TestOneLineAHost",
+	"sudo suffrage init --voters 3 --for-k3s":        "TestNewK3s",
 	"sudo suffrage init":                             "TestK3sOneLineAHost",
 	"sudo suffrage host invite":                      "TestOneLineAHost",
 	"sudo suffrage leave":                            "TestK3sOneLineAHost",
