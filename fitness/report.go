@@ -80,12 +80,27 @@ type Facts struct {
 	K3sCarry *K3sCarry `json:"k3s_carry,omitempty"`
 	// ScheduledSnapshot is the next one of the host's schedule.
 	ScheduledSnapshot *ScheduledSnapshot `json:"scheduled_snapshot,omitempty"`
+	// Backup is absent if the host has no key for bundles, and no scheduled snapshot has failed.
+	Backup *BackupFacts `json:"backup,omitempty"`
 	// Endpoint is the state of the host's datastore endpoint.
 	Endpoint *EndpointFacts `json:"endpoint,omitempty"`
 	// ShuttingDown: the host is about to shut down, reboot or sleep.
 	ShuttingDown bool `json:"shutting_down,omitempty"`
 	// Settings are absent if the agent is too old for shared settings.
 	Settings *SettingsFacts `json:"settings,omitempty"`
+}
+
+// BackupFacts describe the scheduled backups of one host.
+type BackupFacts struct {
+	// HasKey: the host has a public key to encrypt bundles for.
+	HasKey bool `json:"has_key"`
+	// Sent is when it saved the newest snapshot that has a copy elsewhere. Places are where.
+	Sent   int64    `json:"sent,omitempty"`
+	Places []string `json:"places,omitempty"`
+	// Proven is when etcd last started from its snapshot, and the copy was read back.
+	Proven int64 `json:"proven,omitempty"`
+	// Failed is why its newest snapshot, copy or proof failed.
+	Failed string `json:"failed,omitempty"`
 }
 
 // SettingsFacts describe the settings with which a host's services would start now. Keys and values are

@@ -81,6 +81,8 @@ type Options struct {
 	// Snapshots tells when this host saves its next scheduled snapshot, and whether it is
 	// saving one now. The time is zero if the host has no schedule. Nil means the same.
 	Snapshots func() (next time.Time, saving bool)
+	// Backups sends this host's bundles, and keeps those of others. It may be nil.
+	Backups Backups
 	// Endpoint gives the state of this host's datastore endpoint. Nil: it has none.
 	Endpoint func() *fitness.EndpointFacts
 	// ShuttingDown tells whether this host is about to shut down. Nil: nobody knows.
@@ -344,6 +346,9 @@ func (a *Agent) Report(after uint64) fitness.Report {
 			// The schedule follows the wall clock. The clock of a report is never set.
 			r.Facts.ScheduledSnapshot = &fitness.ScheduledSnapshot{Next: r.Now + time.Until(next).Microseconds(), Running: saving}
 		}
+	}
+	if a.o.Backups != nil {
+		r.Facts.Backup = a.o.Backups.Facts()
 	}
 	if a.o.Endpoint != nil {
 		r.Facts.Endpoint = a.o.Endpoint()

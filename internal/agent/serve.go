@@ -36,6 +36,7 @@ func (a *Agent) serveAPI(ctx context.Context) error {
 	mux.HandleFunc("GET /v1/k3s-settings", a.serveK3sBundle)
 	mux.HandleFunc("GET /v1/root", a.serveRoot)
 	mux.HandleFunc("POST /v1/settings", a.requireHost(a.serveSettings))
+	mux.HandleFunc(BackupPath, a.serveBackups)
 	mux.HandleFunc("GET /v1/list", a.serveList)
 	mux.HandleFunc("POST /v1/list", a.serveNewList)
 	srv := &http.Server{

@@ -221,6 +221,12 @@ func factsReason(f *fitness.Facts, now int64) string {
 		}
 		texts = append(texts, c.Fixed...)
 	}
+	if b := f.Backup; b != nil {
+		if len(b.Places) > MaxPeers {
+			return fmt.Sprintf("its backup is in %d places", len(b.Places))
+		}
+		texts = append(append(texts, b.Failed), b.Places...)
+	}
 	if f.Renewal != nil {
 		texts = append(texts, f.Renewal.Failed)
 	}
