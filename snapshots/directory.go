@@ -32,7 +32,7 @@ const (
 	StateSaved = "saved"
 	// StateVerified: it was read to its end now, and is whole.
 	StateVerified = "verified"
-	// StateForeign: a .db file that this package did not name, not read now.
+	// StateForeign: a snapshot or bundle that this package did not name, not read now.
 	StateForeign = "foreign"
 	// StateBad: Problem says why it is no snapshot.
 	StateBad = "bad"
@@ -50,6 +50,8 @@ type File struct {
 	Size     int64  `json:"size_bytes"`
 	State    string `json:"state"`
 	Problem  string `json:"problem,omitempty"`
+	// Place is the directory, host or bucket that has it; absent for this host's own snapshots.
+	Place string `json:"place,omitempty"`
 }
 
 // Name is the file's name without the directory.
@@ -83,7 +85,15 @@ func list(dir string) ([]File, error) {
 	}
 	var out []File
 	for _, e := range entries {
-		if !strings.HasSuffix(e.Name(), suffix) || e.IsDir() {
+		if e.IsDir() || strings.HasSuffix(e.Name(), partial) {
+			continue
+		}
+		path := filepath.Join(dir, e.Name())
+		kind := KindOf(path)
+		if kind == KindZip && isOtherArchive(path) {
+			kind = KindUnknown
+		}
+		if kind == KindUnknown && !strings.HasSuffix(e.Name(), suffix) {
 			continue
 		}
 		info, err := e.Info()
@@ -93,7 +103,7 @@ func list(dir string) ([]File, error) {
 		if err != nil {
 			return nil, fmt.Errorf("snapshots: list: %w", err)
 		}
-		out = append(out, look(dir, info))
+		out = append(out, look(dir, info, kind))
 	}
 	slices.SortFunc(out, func(a, b File) int {
 		return cmp.Or(b.Time.Compare(a.Time), cmp.Compare(b.Revision, a.Revision), cmp.Compare(a.Path, b.Path))
@@ -101,21 +111,24 @@ func list(dir string) ([]File, error) {
 	return out, nil
 }
 
-func look(dir string, info fs.FileInfo) File {
+func look(dir string, info fs.FileInfo, kind Kind) File {
 	f := File{Path: filepath.Join(dir, info.Name()), Time: info.ModTime().UTC().Truncate(time.Second), Size: info.Size(), State: StateForeign}
-	if n, err := ParseName(info.Name()); err == nil {
+	if n, err := ParseName(info.Name()); err == nil && kind != KindBundle {
 		f.Time, f.Host, f.Revision, f.State = n.Time, n.Host, n.Revision, StateSaved
 	}
 	if !info.Mode().IsRegular() {
 		f.State, f.Problem = StateBad, "it is not a regular file"
-	} else if why := badSize(info.Size()); why != "" {
+	} else if why := badSize(info.Size()); why != "" && kind != KindZip && kind != KindBundle {
 		f.State, f.Problem = StateBad, why
 	}
 	return f
 }
 
-// Check reads the file to its end and gives it with its new state.
+// Check reads the file to its end and gives it with its new state. A bundle needs its key, and stays as it is.
 func (f File) Check(ctx context.Context) (File, error) {
+	if KindOf(f.Path) == KindBundle {
+		return f, nil
+	}
 	facts, err := Verify(ctx, f.Path)
 	damage := (*badFile)(nil)
 	switch {

@@ -11,6 +11,9 @@
 //	Restore   a new data directory with a raised revision
 //	Drill     start a scratch etcd from a snapshot and compare
 //
+// A file is known by its content: a database, or K3s's zip archive of one. Package backup
+// sends encrypted copies to each Destination.
+//
 // It holds to this:
 //
 //   - A snapshot comes from the voter that was named. Status on the same

@@ -56,10 +56,15 @@ type Running struct {
 // output. The scratch datastore is in the directory for temporary files
 // (TMPDIR), which needs room for the database and 128 MiB.
 func Drill(ctx context.Context, path string, command func() *exec.Cmd) (Drilled, error) {
+	return withDatabase(ctx, path, os.TempDir(), func(path string) (Drilled, error) { return DrillIn(ctx, os.TempDir(), path, command) })
+}
+
+// DrillIn is Drill of an unpacked snapshot, with the scratch datastore in dir. TMPDIR may be in memory.
+func DrillIn(ctx context.Context, dir, path string, command func() *exec.Cmd) (Drilled, error) {
 	began := time.Now()
 	ctx, cancel := context.WithTimeoutCause(ctx, drillLongest, fmt.Errorf("a drill may take %v", drillLongest))
 	defer cancel()
-	facts, err := Verify(ctx, path)
+	facts, err := verify(ctx, path)
 	if err != nil {
 		return Drilled{}, err
 	}
@@ -70,12 +75,12 @@ func Drill(ctx context.Context, path string, command func() *exec.Cmd) (Drilled,
 		}
 		return d, fmt.Errorf("%w: %s: %w", ErrDrill, path, err)
 	}
-	s, err := startScratch(ctx, path, facts.Size, command)
+	s, err := startScratch(ctx, dir, path, facts.Size, command)
 	if err != nil {
 		return fail(err)
 	}
 	d.Serving = time.Since(began).Milliseconds()
-	d.Running, err = ask(ctx, s.endpoint(), facts.Revision)
+	d.Running, err = s.ask(ctx, facts.Revision)
 	if err := errors.Join(err, s.stop()); err != nil {
 		return fail(err)
 	}
@@ -133,6 +138,15 @@ func ask(ctx context.Context, endpoint string, revision int64) (Running, error) 
 	return out, nil
 }
 
+// ScratchCommand is this program as the process that a drill runs.
+func ScratchCommand() *exec.Cmd {
+	path, err := os.Executable()
+	if err != nil {
+		path = os.Args[0]
+	}
+	return exec.Command(path, "snapshot", "scratch")
+}
+
 // scratch is the process that runs etcd.
 type scratch struct {
 	dir     string
@@ -142,17 +156,25 @@ type scratch struct {
 	unwatch func() bool
 }
 
-func (s *scratch) endpoint() string { return "unix://" + filepath.Join(s.dir, "client") }
+// ask reaches the socket through the open directory, because a socket's path has at most 107 bytes.
+func (s *scratch) ask(ctx context.Context, revision int64) (Running, error) {
+	dir, err := os.Open(s.dir)
+	if err != nil {
+		return Running{}, err
+	}
+	defer dir.Close()
+	return ask(ctx, fmt.Sprintf("unix:///proc/self/fd/%d/client", dir.Fd()), revision)
+}
 
-func startScratch(ctx context.Context, path string, size int64, command func() *exec.Cmd) (*scratch, error) {
+func startScratch(ctx context.Context, parent, path string, size int64, command func() *exec.Cmd) (*scratch, error) {
 	file, err := filepath.Abs(path)
 	if err != nil {
 		return nil, err
 	}
-	if err := needFree(os.TempDir(), size, "the scratch datastore"); err != nil {
+	if err := needFree(parent, size, "the scratch datastore"); err != nil {
 		return nil, err
 	}
-	dir, err := os.MkdirTemp("", "suffrage-drill-")
+	dir, err := os.MkdirTemp(parent, "suffrage-drill-")
 	if err != nil {
 		return nil, err
 	}
@@ -183,6 +205,8 @@ func (s *scratch) start(ctx context.Context, file string) (err error) {
 	if err := s.cmd.Start(); err != nil {
 		return err
 	}
+	// If memory runs out, the kernel should end this process and not the voter. It may refuse the hint.
+	_ = os.WriteFile(fmt.Sprintf("/proc/%d/oom_score_adj", s.cmd.Process.Pid), []byte("1000"), 0)
 	s.unwatch = context.AfterFunc(ctx, func() { _ = s.cmd.Process.Kill() })
 	if _, err := s.in.Write(append(order, '\n')); err != nil {
 		return fmt.Errorf("tell the scratch process: %w", err)

@@ -111,9 +111,15 @@ type Routine struct {
 
 // Run saves and prunes once.
 func (r Routine) Run(ctx context.Context) error {
+	_, err := r.Save(ctx)
+	return err
+}
+
+// Save is Run, and returns the snapshot.
+func (r Routine) Save(ctx context.Context) (Saved, error) {
 	src, err := r.Source(ctx)
 	if errors.Is(err, ErrNoVote) {
-		return err
+		return Saved{}, err
 	}
 	var s Saved
 	if err == nil {
@@ -121,7 +127,7 @@ func (r Routine) Run(ctx context.Context) error {
 	}
 	r.Metrics.saved(s, err)
 	if err != nil {
-		return err
+		return Saved{}, err
 	}
 	r.Log.Info("snapshot saved", "host", s.Host, "member", s.Member, "rev", s.Revision, "path", s.Path, "bytes", s.Size, "ms", s.Took)
 	var held []string
@@ -142,5 +148,5 @@ func (r Routine) Run(ctx context.Context) error {
 	if err != nil {
 		r.Log.Warn("snapshots not pruned", "host", s.Host, "err", err)
 	}
-	return nil
+	return s, nil
 }

@@ -69,7 +69,11 @@ func Restore(ctx context.Context, path string, o RestoreOptions) (Restored, erro
 	if err := o.check(); err != nil {
 		return Restored{}, fmt.Errorf("snapshots: restore: %w", err)
 	}
-	facts, err := Verify(ctx, path)
+	return withDatabase(ctx, path, filepath.Dir(o.Dir), func(path string) (Restored, error) { return o.verifyAndRestore(ctx, path) })
+}
+
+func (o RestoreOptions) verifyAndRestore(ctx context.Context, path string) (Restored, error) {
+	facts, err := verify(ctx, path)
 	if err != nil {
 		return Restored{}, err
 	}

@@ -16,8 +16,6 @@ import (
 // Config says when snapshots are taken on every voter, and how many stay.
 type Config struct {
 	// Dir is where they are; each host has its own. Empty: snapshots under data.
-	// On the disk of the datastore it shares that disk's fate: copy snapshots
-	// elsewhere too.
 	Dir string `yaml:"dir"`
 	// At are times of day in UTC, "HH:MM", at most 24. UTC since a day on which
 	// the clock is put back has no second midnight there. An empty list turns
@@ -30,6 +28,10 @@ type Config struct {
 	// Keep is how many stay in Dir, 1 to 1000, besides those that an open
 	// operation holds.
 	Keep int `yaml:"keep"`
+	// S3 is where bundles go besides another host: https://SERVER/BUCKET/FOLDER. Empty: nowhere.
+	S3 string `yaml:"s3"`
+	// S3Region is the bucket's region. Empty: the server is asked.
+	S3Region string `yaml:"s3_region"`
 }
 
 // DefaultConfig is K3s's: midnight and noon, five kept.
@@ -61,6 +63,9 @@ func (c Config) Validate() error {
 	}
 	if c.Keep < 1 || c.Keep > 1000 {
 		errs.Add("keep", strconv.Itoa(c.Keep), "1 to 1000")
+	}
+	if _, err := ParseBucket(c.S3); c.S3 != "" && err != nil {
+		errs.Add("s3", "another text", bucketForm) // it may have a password in it
 	}
 	return errors.Join(errs...)
 }

@@ -28,7 +28,12 @@ type Facts struct {
 // then every page and every key of the database, and that its name, where it is
 // one of ours, tells the revision that it holds. An error wraps ErrBad when the
 // file is at fault, and names the file and what is wrong with it.
+// A zip archive is unpacked into TMPDIR, and the facts are those of its content.
 func Verify(ctx context.Context, path string) (Facts, error) {
+	return withDatabase(ctx, path, os.TempDir(), func(path string) (Facts, error) { return verify(ctx, path) })
+}
+
+func verify(ctx context.Context, path string) (Facts, error) {
 	size, sum, err := checkHash(ctx, path)
 	if err != nil {
 		return Facts{}, err

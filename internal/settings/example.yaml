@@ -206,15 +206,20 @@ kubernetes:
 
 # The agent of every voter saves snapshots, if etcd.endpoints are set.
 snapshots:
-  # Empty: snapshots under data. Copy the snapshots to another machine too.
+  # Empty: snapshots under data. The copies of other hosts are there too.
   dir: ""
   # Times of day in UTC, at most 24. An empty list turns the schedule off.
   at: ["00:00", "12:00"]
   # Longest random delay, so that not all voters save at once. At most half the shortest
   # interval.
   jitter: 10m
-  # Number of snapshots to keep, 1 to 1000.
+  # Number of snapshots to keep here, on other hosts and in S3, 1 to 1000.
   keep: 5
+  # A bucket for the encrypted bundles: https://SERVER/BUCKET/FOLDER. It needs the secrets
+  # s3_access_key and s3_secret_key. Empty: they go only to another host.
+  s3: ""
+  # The bucket's region. Empty: the server is asked.
+  s3_region: ""
 
 # Only on the host that has the certificate authority (CA), where you ran `suffrage init`.
 authority:
