@@ -32,14 +32,15 @@ func (s Secrets) Redact(text string) string {
 // partsOf returns a URL and what may be a token in it. Some services put theirs in the place of the host.
 func partsOf(raw string) []string {
 	var parts []string
+	var password string // of any length
 	if u, err := url.Parse(raw); err == nil {
-		password, _ := u.User.Password()
-		parts = append(strings.Split(u.Path, "/"), u.User.Username(), password, u.Hostname())
+		password, _ = u.User.Password()
+		parts = append(strings.Split(u.Path, "/"), u.User.Username(), u.Hostname())
 		for _, values := range u.Query() {
 			parts = append(parts, values...)
 		}
 	} else {
 		parts = strings.FieldsFunc(raw, func(r rune) bool { return strings.ContainsRune(":/@?&=", r) })
 	}
-	return append(slices.DeleteFunc(parts, func(part string) bool { return len(part) < minPart }), raw)
+	return append(slices.DeleteFunc(parts, func(part string) bool { return len(part) < minPart }), raw, password)
 }
