@@ -1,0 +1,173 @@
+package event
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"suffrage/membership"
+)
+
+// The kinds of problems. Unlike an event, a problem lasts. Hosts store and exchange these values.
+const (
+	QuorumLost      Kind = "QuorumLost"
+	WritesFail      Kind = "WritesFail"
+	StateUnreadable Kind = "StateUnreadable"
+	VoterGone       Kind = "VoterGone"
+	SpaceLow        Kind = "SpaceLow"
+	OwnerNeeded     Kind = "OwnerNeeded"
+	BackupFailed    Kind = "BackupFailed"
+	RenewalFailed   Kind = "RenewalFailed"
+)
+
+// Notice is a problem or an event in words for the owner. Its ID is the same on every host.
+type Notice struct {
+	ID
+	// Title has only Suffrage's own words and names of hosts. Text may quote others. Next has the command to type.
+	Title, Text, Next string
+}
+
+// Findings are what one round has to tell the owner.
+type Findings struct {
+	Problems []Notice
+	// News are the operations and rollouts that ended lately.
+	News []Notice
+
+	known  []Kind   // the round would show a problem of these kinds
+	silent []string // hosts that told nothing about themselves
+}
+
+// RulesOut reports whether the round shows that a problem is absent. Without a quorum most problems cannot be seen.
+func (f Findings) RulesOut(id ID) bool {
+	hostsOwn := id.Kind == BackupFailed || id.Kind == RenewalFailed
+	return slices.Contains(f.known, id.Kind) && !(hostsOwn && slices.Contains(f.silent, id.Key)) &&
+		!slices.ContainsFunc(f.Problems, func(p Notice) bool { return p.ID == id })
+}
+
+func (f *Findings) add(kind Kind, key, title, text, next string) {
+	f.Problems = append(f.Problems, Notice{ID{kind, key}, title, text, next})
+}
+
+// Unreadable returns the findings of a host that has no round at all.
+func Unreadable(why string) (f Findings) {
+	f.add(StateUnreadable, "", "the state of the fleet cannot be read", why, "suffrage status")
+	return f
+}
+
+// Findings returns the round's problems, without those that only follow from another one.
+func (r Round) Findings() Findings {
+	in, service := r.Inputs, membership.ServiceOf(r.Inputs)
+	f := Findings{known: []Kind{StateUnreadable, QuorumLost}}
+	switch {
+	case service.State == membership.ServiceLost:
+		f.add(QuorumLost, "", "etcd has no quorum, and writes fail", service.Text, service.Next)
+		return f
+	case service.State == membership.ServiceUnknown && in.View.Unanswered: // there is no etcd yet
+		return Findings{}
+	case service.State == membership.ServiceUnknown:
+		return Unreadable(service.Text)
+	case in.View.Error != "": // etcd answers, but the API server may not
+		f.Problems = Unreadable(in.View.Error).Problems
+	}
+	f.known = append(f.known, WritesFail, VoterGone, BackupFailed, RenewalFailed)
+	if service.State == membership.ServiceReadOnly {
+		f.add(WritesFail, "", "etcd refuses writes", service.Text, service.Next)
+	} else {
+		f.addSpace(r)
+	}
+	f.addVoters(r, service)
+	f.addHosts(in)
+	if in.View.Error == "" {
+		f.addWaits(r, service)
+		f.addNews(r)
+	}
+	return f
+}
+
+func (f *Findings) addSpace(r Round) {
+	f.known = append(f.known, SpaceLow)
+	if len(r.Decision.Warnings) == 0 { // they include those of Filling, which is costly
+		return
+	}
+	if filling := membership.Filling(r.Inputs); len(filling) > 0 {
+		f.add(SpaceLow, "", "etcd is running out of space", filling[0], "suffrage db status")
+	}
+}
+
+func (f *Findings) addVoters(r Round, service membership.Service) {
+	for _, s := range service.Silent {
+		if !s.OnPurpose {
+			next := fmt.Sprintf("bring %s back; if it is gone for good: suffrage remove-dead %[1]s", s.Voter)
+			if !r.Inputs.Policy.Distro().MovesVotes {
+				next = fmt.Sprintf("bring %s back, then: suffrage status", s.Voter)
+			} else if service.State == membership.ServiceEdge {
+				next = service.Next
+			}
+			f.add(VoterGone, s.Voter, "voter "+s.Voter+" does not answer", service.Text, next)
+		}
+	}
+}
+
+// expiresSoon is how long before its expiry a voter's certificate should have been renewed, by anybody.
+const expiresSoon = 14 * 24 * time.Hour
+
+func (f *Findings) addHosts(in membership.Inputs) {
+	for _, h := range in.View.Hosts {
+		if !h.Reachable {
+			f.silent = append(f.silent, h.Name)
+			continue
+		}
+		if b := h.Facts.Backup; b != nil && b.Failed != "" {
+			f.add(BackupFailed, h.Name, "the backup of "+h.Name+" failed", "The backup failed: "+b.Failed, "repair that, then on "+h.Name+": sudo suffrage snapshot backup")
+		}
+		title, expires := "the certificate of "+h.Name+" is not renewed", time.UnixMicro(h.Facts.CertificateExpires).UTC()
+		switch renewal := h.Facts.Renewal; {
+		case renewal != nil && renewal.Failed != "":
+			f.add(RenewalFailed, h.Name, title, "The renewal failed: "+renewal.Failed, "on "+h.Name+": journalctl -u suffrage-agent")
+		case h.Facts.CertificateExpires != 0 && expires.Sub(in.Now) < expiresSoon && in.View.Role(h.Name) != "standby":
+			f.add(RenewalFailed, h.Name, title, "It is valid until "+expires.Format(time.DateOnly)+".", "to see how to renew it: suffrage status")
+		}
+	}
+}
+
+// addWaits adds one problem for each refusal code that only the owner can lift, and one for a plan that the mode forbids.
+func (f *Findings) addWaits(r Round, service membership.Service) {
+	if r.Open() == nil { // an open operation hides the other refusals
+		f.known = append(f.known, OwnerNeeded)
+	}
+	if d := r.Decision; d.Plan != nil && d.Mode != membership.Active {
+		f.add(OwnerNeeded, "plan", "a plan waits for you", Summary(d)+": "+d.Plan.Why, "read it: suffrage plan; then allow it: suffrage mode active")
+	}
+	said := []membership.Code{membership.AlarmRaised, membership.DatabaseFull} // as WritesFail and SpaceLow
+	for _, refusal := range r.Decision.Refusals {
+		gone := slices.ContainsFunc(service.Silent, func(s membership.Silence) bool { return s.Voter == refusal.Subject && !s.OnPurpose })
+		if refusal.Kind != membership.Owner || gone || slices.Contains(said, refusal.Code) {
+			continue
+		}
+		said = append(said, refusal.Code)
+		if !strings.Contains(refusal.Next, "suffrage ") {
+			refusal.Next += "; then: suffrage plan"
+		}
+		f.add(OwnerNeeded, string(refusal.Code), "a refusal waits for you: "+string(refusal.Code), refusal.String(), refusal.Next)
+	}
+}
+
+// newsAge is how long an ended operation is news. It outlasts the reboot of the only host that sends.
+const newsAge = time.Hour
+
+func (f *Findings) addNews(r Round) {
+	for _, e := range r.Recorded(r.Inputs.Now.Add(-newsAge)) {
+		i := slices.IndexFunc(r.Inputs.Operations, func(op membership.Operation) bool { return op.ID+"end" == e.Key })
+		switch {
+		case e.Kind == RolloutEnded && e.Warning:
+			f.News = append(f.News, Notice{e.ID, "a rollout stopped", e.Text, "suffrage rollout status"})
+		case e.Kind == OperationEnded && i >= 0 && (e.Warning || !r.Inputs.Operations[i].Change().Regrades()):
+			op := r.Inputs.Operations[i]
+			if op.Why != "" {
+				e.Text += ". Its reason: " + op.Why
+			}
+			f.News = append(f.News, Notice{e.ID, op.Title() + " " + string(op.Outcome), e.Text, "suffrage operations show " + op.ID})
+		}
+	}
+}

@@ -1,0 +1,114 @@
+package event
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"suffrage/fitness"
+	"suffrage/membership"
+)
+
+func healthyRound() Round {
+	r := roundAt(0)
+	for i := range r.Inputs.View.Members {
+		r.Inputs.View.Members[i].Responding = true
+	}
+	for i := range r.Inputs.View.Hosts {
+		r.Inputs.View.Hosts[i].Reachable = true
+	}
+	return r
+}
+
+func TestFindings(t *testing.T) {
+	type view = membership.View
+	refuse := func(r *Round, code membership.Code, kind membership.RefusalKind, subject string) {
+		r.Decision.Refusals = append(r.Decision.Refusals, membership.Refusal{Code: code, Kind: kind, Subject: subject, Next: "repair " + subject})
+	}
+	ended := func(r *Round, op membership.Operation, at int) {
+		op.ID, op.Ended = fmt.Sprint("op", len(r.Inputs.Operations)), minute(at)
+		r.Inputs.Operations = append(r.Inputs.Operations, op)
+	}
+	for name, c := range map[string]struct {
+		change func(*Round, *view)
+		want   []string // of each notice: its kind, its key, and a part of its next step
+	}{
+		"healthy": {func(*Round, *view) {}, nil},
+		"no etcd yet": {func(_ *Round, v *view) {
+			v.Members, v.Unanswered, v.Error, v.Hosts[0].Datastore = nil, true, "refused", new(false)
+		}, nil},
+		"a lost quorum hides its symptoms": {func(r *Round, v *view) {
+			v.Members[0].Responding, v.Members[1].Responding, v.Error = false, false, "timeout"
+			refuse(r, membership.VoterDown, membership.Owner, "h1")
+		}, []string{"QuorumLost||sudo suffrage cluster reset"}},
+		"a full database": {func(r *Round, v *view) {
+			v.Alarms = []membership.Alarm{{Kind: "NOSPACE"}}
+			refuse(r, membership.AlarmRaised, membership.Owner, "NOSPACE")
+		}, []string{"WritesFail||suffrage db repair"}},
+		"a filling database": {func(r *Round, v *view) {
+			v.Members[0].DBSize, v.Members[0].Quota, r.Decision.Warnings = 900<<20, 1<<30, []string{"it fills"}
+		}, []string{"SpaceLow||suffrage db status"}},
+		"a voter is gone": {func(r *Round, v *view) {
+			v.Members[2].Responding = false
+			refuse(r, membership.VoterDown, membership.Owner, "h3")
+		}, []string{"VoterGone|h3|suffrage remove-dead h3"}},
+		"maintenance": {func(r *Round, v *view) {
+			v.Members[2].Responding, r.Inputs.Downtime = false, &membership.Downtime{Host: "h3", Until: minute(10)}
+		}, nil},
+		"the API server is away": {func(_ *Round, v *view) { v.Error, v.Members[2].Responding = "refused", false },
+			[]string{"StateUnreadable||suffrage status", "VoterGone|h3|remove-dead"}},
+		"refusals": {func(r *Round, _ *view) {
+			refuse(r, membership.NotHeld, membership.Hold, "h3")
+			refuse(r, membership.NotQualified, membership.Owner, "h4")
+			refuse(r, membership.NotQualified, membership.Owner, "h5")
+		}, []string{"OwnerNeeded|not-qualified|repair h4; then: suffrage plan"}},
+		"a plan in dry-run": {func(r *Round, _ *view) { r.Decision = decision("plan"); r.Decision.Mode = membership.DryRun },
+			[]string{"OwnerNeeded|plan|suffrage mode active"}},
+		"a plan in active mode": {func(r *Round, _ *view) { r.Decision = decision("plan"); r.Decision.Mode = membership.Active }, nil},
+		"certificates": {func(_ *Round, v *view) {
+			v.Hosts[0].Facts.Renewal = &fitness.Renewal{Failed: "no answer"}
+			v.Hosts[1].Facts.CertificateExpires, v.Hosts[3].Facts.CertificateExpires = minute(60).UnixMicro(), minute(60).UnixMicro()
+		}, []string{"RenewalFailed|h1|journalctl", "RenewalFailed|h2|suffrage status"}},
+		"backups": {func(_ *Round, v *view) {
+			v.Hosts[0].Facts.Backup, v.Hosts[1].Facts.Backup = &fitness.BackupFacts{Failed: "the disk is full"}, &fitness.BackupFacts{}
+		}, []string{"BackupFailed|h1|on h1: sudo suffrage snapshot backup"}},
+		"operations": {func(r *Round, _ *view) {
+			ended(r, membership.Operation{Out: "h3", In: "h4", Outcome: membership.Completed}, -70)
+			ended(r, membership.Operation{Regrade: "h1", To: fitness.EtcdOnly, Outcome: membership.Completed}, -3)
+			ended(r, membership.Operation{Out: "h3", In: "h4", Outcome: membership.Undone}, -2)
+			ended(r, membership.Operation{In: "h4", Outcome: membership.Completed}, -1)
+		}, []string{"OperationEnded|op2end|suffrage operations show op2", "OperationEnded|op3end|show op3"}},
+		"a stopped rollout": {func(r *Round, _ *view) {
+			r.Rollout = &membership.Rollout{State: membership.RolloutStopped, Ended: minute(0)}
+		}, []string{"RolloutEnded|" + keyAt("", minute(0)) + "|suffrage rollout status"}},
+	} {
+		r := healthyRound()
+		c.change(&r, &r.Inputs.View)
+		f := r.Findings()
+		if got := append(f.Problems, f.News...); !slices.EqualFunc(got, c.want, func(n Notice, want string) bool {
+			next, is := strings.CutPrefix(want, string(n.Kind)+"|"+n.Key+"|")
+			return is && strings.Contains(n.Next, next) && !f.RulesOut(n.ID)
+		}) {
+			t.Errorf("%s:\ngot  %q\nwant %q", name, got, c.want)
+		}
+	}
+}
+
+func TestWhatIsNotSeenIsNotOver(t *testing.T) {
+	silent, busy, lost := healthyRound(), healthyRound(), healthyRound()
+	silent.Inputs.View.Hosts[3].Reachable = false
+	busy.Inputs.Open = &membership.Operation{}
+	lost.Inputs.View.Members = []membership.Member{{ID: "h1"}}
+	for id, f := range map[ID]Findings{
+		{RenewalFailed, "h4"}: silent.Findings(),
+		{BackupFailed, "h4"}:  silent.Findings(),
+		{OwnerNeeded, "plan"}: busy.Findings(),
+		{VoterGone, "h3"}:     lost.Findings(),
+		{QuorumLost, ""}:      Unreadable("no server answers"),
+	} {
+		if f.RulesOut(id) || !healthyRound().Findings().RulesOut(id) {
+			t.Errorf("%v: only a healthy round may rule it out", id)
+		}
+	}
+}
