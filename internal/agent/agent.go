@@ -87,6 +87,8 @@ type Options struct {
 	Endpoint func() *fitness.EndpointFacts
 	// ShuttingDown tells whether this host is about to shut down. Nil: nobody knows.
 	ShuttingDown func() bool
+	// Notify returns what this host knows about notifications, for the other hosts. It may be nil.
+	Notify func() any
 	// Settings follows this host's settings. It may be nil.
 	Settings Settings
 	// Delegate carries out a call of a host without etcd's certificates. Nil: the agent takes none.

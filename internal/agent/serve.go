@@ -37,6 +37,7 @@ func (a *Agent) serveAPI(ctx context.Context) error {
 	mux.HandleFunc("GET /v1/root", a.serveRoot)
 	mux.HandleFunc("POST /v1/settings", a.requireHost(a.serveSettings))
 	mux.HandleFunc(BackupPath, a.serveBackups)
+	mux.HandleFunc("GET /v1/notify", a.requireHost(a.serveNotify))
 	mux.HandleFunc("GET /v1/list", a.serveList)
 	mux.HandleFunc("POST /v1/list", a.serveNewList)
 	srv := &http.Server{

@@ -95,6 +95,8 @@ func RunAgent(ctx context.Context, path string, log *slog.Logger) error {
 	shutdown := &power.Watcher{Event: power.Shutdown, Why: why, Log: log}
 	sleep := &power.Watcher{Event: power.Sleep, Why: why, Log: log}
 	o.ShuttingDown = func() bool { return shutdown.Pending() || sleep.Pending() }
+	notifier := newNotifier(s, key, s.Agent.Dir, log)
+	o.Notify = func() any { return notifier.Status() }
 	a, err := agent.New(o)
 	if err != nil {
 		return err
@@ -104,6 +106,7 @@ func RunAgent(ctx context.Context, path string, log *slog.Logger) error {
 	group, ctx := errgroup.WithContext(ctx)
 	group.Go(func() error { return a.Run(ctx) })
 	group.Go(func() error { return follower.Run(ctx) })
+	group.Go(func() error { return notifier.Run(ctx) })
 	group.Go(func() error { return followAddress(ctx, s, key, log, false) })
 	if keeper != nil {
 		group.Go(func() error { return keeper.Run(ctx) })

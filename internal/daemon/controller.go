@@ -100,6 +100,9 @@ func serveController(parent context.Context, f *fleet.Client, log *slog.Logger) 
 		return serveHTTP(ctx, listener, controllerHandler(loop, reg, f.Settings.Controller.Round.Std()))
 	})
 	group.Go(func() error { return followSettings(ctx, f, log) })
+	if f.Settings.Agentless() {
+		group.Go(func() error { return newNotifier(f.Settings, nil, f.Settings.RecordsDir(), log).Run(ctx) })
+	}
 	who := etcd.Candidate{Host: f.Settings.Host, Instance: rand.Text()}
 	if f.Settings.Distro().OwnMember { // K3s acts on removals itself
 		group.Go(func() error { return f.Remover(who, log).Run(ctx) })

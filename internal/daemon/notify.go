@@ -1,0 +1,167 @@
+package daemon
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"maps"
+	"path/filepath"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"suffrage/internal/agent"
+	"suffrage/internal/config"
+	"suffrage/internal/event"
+	"suffrage/internal/fleet"
+	"suffrage/internal/identity"
+	"suffrage/internal/notify"
+	"suffrage/internal/secret"
+	"suffrage/internal/settings"
+	"suffrage/internal/view"
+	"suffrage/membership/control"
+)
+
+// newNotifier returns a notifier that keeps its file in dir. Agents run it. In a fleet without agents the controllers
+// do, and key is nil.
+func newNotifier(s settings.Settings, key *identity.Key, dir string, log *slog.Logger) *notify.Notifier {
+	return notify.New(notify.Options{Host: s.Host, Dir: s.Dir, File: filepath.Join(dir, "notified.json"),
+		Step: notify.StepFor(s.Policy().Window()), Fleet: newNotifyFleet(s, key), Log: log})
+}
+
+// reopenAfter is how long a notifier keeps a client. A new one has the current hosts and certificates.
+const reopenAfter = 5 * time.Minute
+
+// notifyFleet is notify.Fleet.
+type notifyFleet struct {
+	settings settings.Settings
+	agents   *agent.Client // nil without agents
+	roster   atomic.Pointer[identity.Roster]
+
+	client   *fleet.Client // nil while it rests
+	gatherer *control.Gatherer
+	opened   time.Time
+}
+
+func newNotifyFleet(s settings.Settings, key *identity.Key) *notifyFleet {
+	n := &notifyFleet{settings: s}
+	if key != nil {
+		n.agents = agent.NewClient(key, n.roster.Load)
+	}
+	return n
+}
+
+func (n *notifyFleet) Peers(ctx context.Context) (answers map[string]notify.Status, alone bool) {
+	if n.agents == nil {
+		return nil, false
+	}
+	if roster, err := n.settings.HostList().Load(); err == nil { // the agent logs a bad one
+		n.roster.Store(roster)
+	}
+	ctx, cancel := context.WithTimeout(ctx, n.settings.Controller.HostTimeout.Std())
+	defer cancel()
+	answers = map[string]notify.Status{}
+	var mu sync.Mutex
+	var asked sync.WaitGroup
+	for _, h := range n.roster.Load().Hosts() {
+		if h.Name == n.settings.Host {
+			continue
+		}
+		asked.Go(func() {
+			var status notify.Status
+			if n.agents.Notify(ctx, h.Name, &status) == nil {
+				mu.Lock()
+				defer mu.Unlock()
+				answers[h.Name] = status
+			}
+		})
+	}
+	asked.Wait()
+	return answers, len(answers) == 0 && n.roster.Load().Len() > 1
+}
+
+func (n *notifyFleet) Look(ctx context.Context) event.Findings {
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	defer cancel()
+	l, err := n.state(ctx)
+	if err != nil {
+		n.Rest()
+		return event.Unreadable(err.Error())
+	}
+	return event.Round{Inputs: l.Inputs, Decision: l.Decision, Rollout: l.Rollout}.Findings()
+}
+
+func (n *notifyFleet) state(ctx context.Context) (_ fleet.State, err error) {
+	if time.Since(n.opened) > reopenAfter {
+		n.Rest()
+	}
+	if n.client == nil {
+		if n.client, err = fleet.OpenOrDelegate(n.settings.Path, nil); err != nil {
+			return fleet.State{}, err
+		}
+		n.opened = time.Now()
+	}
+	if n.client.Delegates() {
+		return n.client.State(ctx)
+	}
+	if n.gatherer == nil {
+		n.gatherer = n.client.NewGatherer(nil)
+	}
+	return n.client.StateFrom(ctx, n.gatherer)
+}
+
+func (n *notifyFleet) Rest() {
+	if n.client != nil {
+		_ = n.client.Close() // it has only read
+	}
+	n.client, n.gatherer = nil, nil
+}
+
+// SendTestNotification sends a message to each URL of this host, and finds the other hosts that have it.
+func SendTestNotification(ctx context.Context, path string, progress fleet.Progress) ([]view.NotifyResult, error) {
+	s, err := settings.Load(path)
+	var key *identity.Key
+	if err == nil && !s.Agentless() {
+		s, key, _, err = settings.LoadHost(path)
+	}
+	if err != nil {
+		return nil, err
+	}
+	secrets, err := secret.Load(s.Dir)
+	if err != nil {
+		return nil, config.Invalid(err)
+	}
+	if len(secrets.Notify) == 0 {
+		return nil, config.Invalid(fmt.Errorf("%s has no URL for notifications (docs/notify.md). To set one:\n  sudo suffrage config set --local notify -", s.Host))
+	}
+	defer progress.IfSlow("Waiting for the services (timeout 30s)")()
+	results := make([]view.NotifyResult, len(secrets.Notify))
+	var sent sync.WaitGroup
+	for i, u := range secrets.Notify {
+		service := notify.NewService(u)
+		results[i] = view.NotifyResult{URL: i + 1, Service: service.Name()}
+		sent.Go(func() {
+			if err := service.Send(ctx, notify.TestMessage(s.Host)); err != nil {
+				results[i].Error = err.Error()
+			}
+		})
+	}
+	sent.Wait()
+	if key == nil {
+		return results, ctx.Err()
+	}
+	hosts := newNotifyFleet(s, key)
+	defer hosts.agents.Close()
+	answers, _ := hosts.Peers(ctx)
+	for i, u := range secrets.Notify {
+		id := notify.Fingerprint(u)
+		results[i].Hosts = []string{s.Host}
+		for _, name := range slices.Sorted(maps.Keys(answers)) {
+			if _, has := answers[name][id]; has {
+				results[i].Hosts = append(results[i].Hosts, name)
+			}
+		}
+	}
+	return results, ctx.Err()
+}
