@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 
+	"suffrage/internal/event"
+	"suffrage/internal/notify"
 	"suffrage/membership"
 )
 
@@ -34,6 +36,10 @@ type controller struct {
 	leaderMoves []membership.LeaderMove
 	changes     int
 	history     []state
+
+	tracker  notify.Tracker
+	ledger   notify.Ledger
+	messages int
 }
 
 // state is who votes and leads from a time on.
@@ -84,6 +90,7 @@ func (c *controller) round(t int) (wait int, err error) {
 	}
 	d := membership.Decide(in)
 	c.remember(d, t)
+	c.notify(event.Round{Inputs: in, Decision: d}, t)
 	if n := len(c.operations); n > 0 {
 		c.operations[n-1], _ = membership.Measured(in, c.operations[n-1])
 	}
@@ -124,6 +131,17 @@ func (c *controller) remember(d membership.Decision, t int) {
 		c.logf(t, "%s", d)
 	}
 	c.previous, c.leaderKey = previous, leaderKey
+}
+
+// notify counts and logs the messages that the owner gets.
+func (c *controller) notify(r event.Round, t int) {
+	c.tracker.Step = notify.StepFor(c.policy.Window())
+	c.tracker.Take(&c.ledger, r.Findings(), clock(t), false)
+	for _, e := range c.ledger.Queue() {
+		e.Delivered = true
+		c.messages++
+		c.logf(t, "message: %s (resolved: %t)", e.Title, !e.Ended.IsZero())
+	}
 }
 
 func (c *controller) logf(t int, format string, args ...any) {

@@ -62,7 +62,7 @@ type expectation struct {
 	in, out, notLeader []int
 	within             int
 	// These are upper limits.
-	swaps, leaderMoves, changes int
+	swaps, leaderMoves, changes, messages int
 }
 
 func parseFleet(file, text string, lib *library) (*fleet, error) {
@@ -108,7 +108,7 @@ func (f *fleet) parseLine(kind string, words []string, lib *library) error {
 		}
 		set = func(key, value string) error { return f.hosts[len(f.hosts)-1].set(key, value, lib) }
 	case "expect":
-		f.expects = append(f.expects, expectation{timeout: never, within: never, swaps: never, leaderMoves: never, changes: never})
+		f.expects = append(f.expects, expectation{timeout: never, within: never, swaps: never, leaderMoves: never, changes: never, messages: never})
 		set = func(key, value string) error { return f.expects[len(f.expects)-1].set(key, value, f) }
 	default:
 		return fmt.Errorf("%s: a line begins with fleet, host or expect", kind)
@@ -191,8 +191,10 @@ func (e *expectation) set(key, value string, f *fleet) (err error) {
 		e.leaderMoves, err = parseNumber(value, 0)
 	case "changes":
 		e.changes, err = parseNumber(value, 0)
+	case "messages":
+		e.messages, err = parseNumber(value, 0)
 	default:
-		err = errors.New("unknown key; use timeout, placement, in, out, not_leader, within, swaps, leader_moves or changes")
+		err = errors.New("unknown key; use timeout, placement, in, out, not_leader, within, swaps, leader_moves, changes or messages")
 	}
 	return err
 }

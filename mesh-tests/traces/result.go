@@ -17,6 +17,7 @@ type result struct {
 	// right is the time until the expected hosts voted and led; 0 if no move is expected.
 	right                                 int
 	swaps, needless, leaderMoves, changes int
+	messages                              int
 	misses                                []string
 	log                                   string
 }
@@ -26,7 +27,7 @@ func measure(w *world, calm int, verbose bool) result {
 	c := &controller{cluster: newCluster(w), calm: calm, verbose: verbose}
 	moved, err := c.run()
 	r := result{world: w, moved: moved, unmoved: w.replay(w.firstVoters(), false), last: c.raft, best: w.bestFixed(),
-		leaderMoves: len(c.leaderMoves), changes: c.changes, log: c.log.String()}
+		leaderMoves: len(c.leaderMoves), changes: c.changes, messages: c.messages, log: c.log.String()}
 	r.fixed = w.replay(r.best, true)
 	if err != nil {
 		r.missf("%v", err)
@@ -71,6 +72,7 @@ func (r *result) checkCounts(e expectation) {
 	}
 	check("swaps", r.swaps, e.swaps)
 	check("leader moves", r.leaderMoves, e.leaderMoves)
+	check("messages to the owner", r.messages, e.messages)
 	check("changes of decision a day", r.changes*day/max(day, r.end), e.changes)
 }
 

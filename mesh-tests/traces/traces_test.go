@@ -52,6 +52,7 @@ func TestMissesFail(t *testing.T) {
 	for expect, want := range map[string]string{
 		"expect out=h2":           "wrong voters or leader",
 		"expect out=h1 within=5m": "expected within 5m",
+		"expect messages=0":       "messages to the owner: 1, expected at most 0",
 		"expect swaps=0":          "swaps: 1, expected at most 0",
 		"":                        "1 of 1 (0 allowed): a fixed choice is clearly better",
 	} {
