@@ -13,6 +13,7 @@ import (
 	"suffrage/internal/config"
 	"suffrage/internal/distro"
 	"suffrage/internal/fleet"
+	"suffrage/internal/secret"
 	"suffrage/internal/settings"
 	"suffrage/internal/setup"
 	"suffrage/internal/view"
@@ -59,10 +60,15 @@ command also installs the permissions that the setting needs, and restarts the a
 and the controller, but not etcd. If it is interrupted, run it again. Reboots, the
 virtual IP and all else that gives power over a host can only be set this way.
 
+The secrets notify, s3_access_key and s3_secret_key need --local too. They go into
+secrets.yaml beside the host's key, and nothing restarts. Give - as the value: the
+command then asks for it or reads stdin, so it stays out of the shell's history.
+
 Write a list with commas, and a size as 512MiB or 4GiB.`,
 		Example: `  suffrage config set member.quota 4GiB --reason "the database grows"
   suffrage config set snapshots.at 00:00,08:00,16:00 snapshots.keep 9
-  sudo suffrage config set --local agent.reboot true`,
+  sudo suffrage config set --local agent.reboot true
+  sudo suffrage config set --local notify -`,
 		Args: func(c *cobra.Command, args []string) error {
 			if len(args) == 0 || len(args)%2 != 0 {
 				return fmt.Errorf("each key needs one value; usage: %s", c.UseLine())
@@ -115,16 +121,20 @@ func settingsFlags(c *cobra.Command) {
 
 func completeSettings(c *cobra.Command, _ []string, _ string) ([]string, cobra.ShellCompDirective) {
 	if local, _ := c.Flags().GetBool("local"); local {
-		return slices.Sorted(maps.Keys(settings.Defaults(distro.Etcd))), cobra.ShellCompDirectiveNoFileComp
+		return append(slices.Sorted(maps.Keys(settings.Defaults(distro.Etcd))), secret.Keys...), cobra.ShellCompDirectiveNoFileComp
 	}
 	return settings.SharedKeys(), cobra.ShellCompDirectiveNoFileComp
 }
 
 func changeSettings(c *cobra.Command, change settings.Change) error {
-	if local, _ := c.Flags().GetBool("local"); local {
-		if c.Flags().Changed("reason") || c.Flags().Changed("by") {
-			return config.Invalid(errors.New("--local writes no history, so it takes neither --reason nor --by"))
-		}
+	local, _ := c.Flags().GetBool("local")
+	if local && (c.Flags().Changed("reason") || c.Flags().Changed("by")) {
+		return config.Invalid(errors.New("--local writes no history, so it takes neither --reason nor --by"))
+	}
+	if setup.IsSecretChange(change) {
+		return changeSecrets(c, change, local)
+	}
+	if local {
 		done, err := setup.ChangeLocal(c.Context(), configPath(c), change, progressOf(c))
 		if err != nil {
 			done.PrintLocal(c.ErrOrStderr())

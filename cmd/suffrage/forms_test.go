@@ -73,6 +73,7 @@ var answers = []struct {
 	{"`join` without an address", []view.NearbyFleet{}},
 	{"`lead`", membership.LeaderMove{}},
 	{"`mode`", view.Mode{}},
+	{"`notify test`", []view.NotifyResult{}},
 	{"`observe`", observe.Report{}},
 	{"`operations list`", []view.OperationRecord{}},
 	{"`operations show`", view.OperationRecord{}},

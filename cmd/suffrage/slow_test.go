@@ -56,6 +56,7 @@ var saysItself = map[string]string{
 	"authority take":     "it says so while it asks the hosts and etcd",
 	"authority reset":    "it says what it waits for",
 	"host replace":       "it reports each step",
+	"notify test":        "it says so while it waits for the services",
 	"snapshot key":       "files of this host",
 	"address":            "it logs",
 	"agent":              "it logs",

@@ -41,6 +41,7 @@ var byPage = map[string]string{
 	"docs/kubernetes.md":    Kubernetes,
 	"docs/rollout.md":       Rollouts,
 	"docs/database.md":      "TestFullDatabase",
+	"docs/notify.md":        "TestNotifyCommands",
 	"docs/settings.md":      "TestSettingsAreKeptOnce",
 
 	"deploy/examples/three-plus-two/README.md": Kubernetes,
