@@ -17,8 +17,8 @@ type Shown struct {
 	Silent bool `json:"silent,omitempty"`
 }
 
-// Looker finds out who has the address, for people. A host that has it writes the record every second. So the record
-// changes from one look to the next, and the clocks of two hosts are not compared.
+// Looker finds out who has the address, for people. The holder's record changes from one look to the next, or
+// it has a heartbeat. So the clocks of two hosts are not compared.
 type Looker struct {
 	revision int64
 	changed  time.Time // the first look at this revision
@@ -28,10 +28,15 @@ type Looker struct {
 
 // Look takes the record as it is now. known is false until a second look can tell.
 func (l *Looker) Look(seen Seen, now time.Time) (s Shown, known bool) {
-	r := seen.Record
+	r := seen.Record.Challenged()
 	if l.last.IsZero() || seen.Revision != l.revision {
 		l.renewed = !l.last.IsZero() && now.Sub(l.last) < r.Wait.Std()
 		l.revision, l.changed = seen.Revision, now
+	}
+	if seen.Record.Quiet() {
+		if l.renewed = !seen.Silent; l.renewed {
+			l.changed = now
+		}
 	}
 	l.last = now
 	s.IP = r.Addresses

@@ -31,7 +31,7 @@ func TestLooker(t *testing.T) {
 		} {
 			now := begin.Add(look.at)
 			r := Record{Host: "h1", Gone: look.gone, Since: begin.Add(off), Renewed: now.Add(off), Wait: fitness.Duration(7 * time.Second)}
-			s, known := l.Look(Seen{r, look.revision}, now)
+			s, known := l.Look(Seen{Record: r, Revision: look.revision}, now)
 			got := s.Host
 			if !known {
 				got = "?"
@@ -44,5 +44,16 @@ func TestLooker(t *testing.T) {
 	var l Looker
 	if s, known := l.Look(Seen{}, begin); s.Host != "" || !known {
 		t.Errorf("no host has begun yet: %v, %v", s, known)
+	}
+	quiet := Seen{Record: Record{Host: "h1", Wait: forever, QuietWait: fitness.Duration(7 * time.Second)}, Revision: 5}
+	if s, known := l.Look(quiet, begin); s.Host != "h1" || !known {
+		t.Errorf("a quiet record with a heartbeat: %v, %v", s, known)
+	}
+	quiet.Silent = true
+	if s, known := l.Look(quiet, begin.Add(time.Second)); known {
+		t.Errorf("its heartbeat is missing: %v", s)
+	}
+	if s, known := l.Look(quiet, begin.Add(7*time.Second)); s.Host != "" || !known {
+		t.Errorf("its heartbeat stays away: %v, %v", s, known)
 	}
 }

@@ -1,6 +1,7 @@
 package address
 
 import (
+	"errors"
 	"net/netip"
 	"time"
 
@@ -23,17 +24,38 @@ type Record struct {
 	Renewed time.Time `json:"renewed"`
 	// Wait is how long others let the record rest before they take the address.
 	Wait fitness.Duration `json:"wait"`
+	// QuietWait is set only in a quiet record. It becomes Wait when a host challenges the record.
+	QuietWait fitness.Duration `json:"quiet_wait,omitempty"`
 }
+
+// forever is the Wait of a quiet record.
+const forever = fitness.Duration(100 * 365 * 24 * time.Hour)
+
+// Quiet reports whether the holder renews the record without writing it.
+func (r Record) Quiet() bool { return r.QuietWait != 0 }
+
+// Challenged returns the record with its real Wait. Its holder must write it again in that time.
+func (r Record) Challenged() Record {
+	if r.Quiet() {
+		r.Wait, r.QuietWait = r.QuietWait, 0
+	}
+	return r
+}
+
+// ErrFull means that etcd refuses writes. The refused write may have been applied, but it is not pending.
+var ErrFull = errors.New("the database is full")
 
 // Seen is the record as somebody read it. Revision is 0 if there is none.
 type Seen struct {
 	Record   Record
 	Revision int64
+	// Silent: the record is quiet, and its holder's heartbeat is missing.
+	Silent bool
 }
 
 // Timing says how long a silent holder keeps the address.
 type Timing struct {
-	// Keep counts from when the holder sent its last confirmed write.
+	// Keep counts from when the holder sent its last confirmed renewal.
 	Keep time.Duration
 	// Wait counts from when another host saw that write.
 	Wait time.Duration
@@ -69,6 +91,12 @@ const (
 	// Claim writes a record where there is none. Somebody may have deleted that of a holder, so
 	// the address is free only after Wait.
 	Claim
+	// Confirm reads the record, which can renew it.
+	Confirm
+	// Challenge writes the real Wait into the quiet record of a silent holder.
+	Challenge
+	// Delete deletes the process's own record, because the database is full.
+	Delete
 )
 
 // State is what one process knows. Its times are those of the boot clock.
@@ -80,8 +108,12 @@ type State struct {
 	seen  Seen
 	since time.Duration // when seen was first seen
 	known bool          // anything was seen
-	sent  time.Duration // when the last confirmed write of this process's record was sent
-	holds bool          // that write made this process the holder
+	sent  time.Duration // when the last confirmed renewal was sent
+	holds bool          // that renewal made this process the holder
+	quiet bool          // this process may write a quiet record
+	full  bool          // etcd refused the last write, and has not answered since
+	// released is the revision at which this process gave the address away. That write may still arrive.
+	released int64
 }
 
 // New is the state of a process that has seen nothing yet.
@@ -94,9 +126,43 @@ func (s *State) Saw(now time.Duration, seen Seen) {
 	if !s.known || seen.Revision != s.seen.Revision {
 		s.since = now
 	}
-	s.known, s.seen = true, seen
-	s.holds = s.holds && s.mine()
+	s.known, s.seen, s.full = true, seen, false
+	// While Keep lasts, no other process can have taken the address.
+	s.holds = s.holds && (s.mine() || seen.Record.Host == "" && now < s.Until())
 }
+
+// Read is Saw for a read that can renew the record, and takes when it was sent. It reports whether it did.
+func (s *State) Read(now, sent time.Duration, seen Seen) bool {
+	s.Saw(now, seen)
+	if !s.readRenews() {
+		return false
+	}
+	s.holds, s.sent = true, sent
+	return true
+}
+
+// readRenews reports whether others must write and then wait before they can take the address.
+func (s *State) readRenews() bool {
+	if s.seen.Revision == 0 {
+		return s.holds
+	}
+	return s.mine() && s.seen.Record.Quiet() && s.seen.Revision != s.released
+}
+
+// Deleted takes a confirmed delete of this process's record, and when it was sent.
+func (s *State) Deleted(now, sent time.Duration) {
+	s.Saw(now, Seen{})
+	s.holds, s.sent = true, sent
+}
+
+// Refused takes that a write failed with ErrFull. The next renewal does without a write.
+func (s *State) Refused() { s.full = true }
+
+// Released takes that the address was removed, before the record says so.
+func (s *State) Released() { s.holds, s.released = false, s.seen.Revision }
+
+// AllowQuiet says whether all hosts can challenge a quiet record.
+func (s *State) AllowQuiet(all bool) { s.quiet = all }
 
 // Wrote takes a write that etcd confirmed, and when it was sent.
 func (s *State) Wrote(now, sent time.Duration, seen Seen) {
@@ -140,20 +206,29 @@ func (s *State) Left(now time.Duration) time.Duration {
 // purpose. at is the time of day, for people.
 func (s *State) Next(now time.Duration, able bool, at time.Time) (Step, Record) {
 	own := Record{Host: s.host, Process: s.process, Addresses: s.addresses, Since: at, Renewed: at, Wait: fitness.Duration(s.timing.Wait)}
+	holder := s.mine() || s.holds
 	switch {
-	case !s.known:
+	case !s.known, !able && !holder:
 		return Look, Record{}
-	case s.mine() && able:
-		own = s.seen.Record
-		own.Renewed = at
-		return Renew, own
-	case s.mine():
+	case !able:
 		own.Gone = true
 		return GiveAway, own
-	case !able:
-		return Look, Record{}
-	case s.seen.Revision == 0:
+	case s.readRenews() && (s.full || s.quiet && s.mine()):
+		return Confirm, Record{}
+	case s.mine() && s.full:
+		return Delete, Record{}
+	case s.seen.Revision == 0: // the holder too: a late write could find no record again, after another host's turn
 		return Claim, Record{Since: at, Renewed: at, Addresses: s.addresses, Wait: fitness.Duration(s.timing.Wait)}
+	case holder:
+		if s.mine() {
+			own.Since = s.seen.Record.Since
+		}
+		if s.quiet {
+			own.Wait, own.QuietWait = forever, own.Wait
+		}
+		return Renew, own
+	case s.seen.Silent:
+		return Challenge, s.seen.Record.Challenged()
 	case s.Left(now) > 0:
 		return Look, Record{}
 	}

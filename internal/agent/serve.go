@@ -34,6 +34,7 @@ func (a *Agent) serveAPI(ctx context.Context) error {
 	mux.HandleFunc("GET /v1/ran", a.requireHost(a.serveRan))
 	mux.HandleFunc("POST /v1/delegate/{verb}", a.serveCall)
 	mux.HandleFunc("GET /v1/k3s-settings", a.serveK3sBundle)
+	mux.HandleFunc("GET /v1/address", a.requireHost(a.serveAddress))
 	mux.HandleFunc("GET /v1/root", a.serveRoot)
 	mux.HandleFunc("POST /v1/settings", a.requireHost(a.serveSettings))
 	mux.HandleFunc(BackupPath, a.serveBackups)

@@ -11,6 +11,7 @@ import (
 	"net/netip"
 	"os"
 	"slices"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -21,6 +22,7 @@ import (
 	"suffrage/internal/address"
 	"suffrage/internal/address/hold"
 	"suffrage/internal/address/link"
+	"suffrage/internal/agent"
 	"suffrage/internal/config"
 	"suffrage/internal/identity"
 	"suffrage/internal/poll"
@@ -105,11 +107,16 @@ func holdVirtualIP(ctx context.Context, s settings.Settings, client *clientv3.Cl
 		}
 		return checks.Err()
 	}
+	var quiet atomic.Bool
+	if key != nil { // without agents nobody knows which hosts there are
+		go followVersions(ctx, s, key, &quiet, log)
+	}
 	holder := hold.New(address.New(s.Host, rand.Text(), ips, address.TimingFor(s.Member.ElectionTimeout.Std())), hold.Options{
-		Store:   etcd.Address{KV: client, Host: s.Host},
+		Store:   etcd.Address{KV: client, Lease: client, Host: s.Host, Heartbeat: new(atomic.Int64)},
 		Link:    on,
 		Freed:   etcd.AddressFreed(ctx, client),
 		Healthy: healthy,
+		Quiet:   quiet.Load,
 		Clock:   func() time.Duration { return lease.SystemClock().Boot },
 		Metrics: metrics,
 		Target:  target,
@@ -130,6 +137,44 @@ func followFleet(ctx context.Context, s settings.Settings, client *clientv3.Clie
 		if now := s.Refreshed().Etcd.Endpoints; !slices.Equal(now, client.Endpoints()) {
 			client.SetEndpoints(now...)
 		}
+	}
+}
+
+// versionsInterval is the time between two questions to each agent.
+const versionsInterval = 10 * time.Second
+
+// followVersions sets quiet while all listed hosts can challenge a quiet record. An older host cannot, so it
+// would be slow to take over. A host that does not answer counts as it last answered, and as older at first.
+func followVersions(ctx context.Context, s settings.Settings, key *identity.Key, quiet *atomic.Bool, log *slog.Logger) {
+	var roster atomic.Pointer[identity.Roster]
+	agents := agent.NewClient(key, roster.Load)
+	defer agents.Close()
+	knows, said := map[string]bool{}, []string(nil)
+	for again := true; again; again = poll.Sleep(ctx, versionsInterval) {
+		list, err := s.HostList().Load()
+		if err != nil {
+			continue
+		}
+		roster.Store(list)
+		var older []string
+		for _, h := range list.Hosts() {
+			if h.Name == s.Host {
+				continue
+			}
+			ask, cancel := context.WithTimeout(ctx, 3*time.Second)
+			if is, err := agents.KnowsQuietAddress(ask, h); err == nil {
+				knows[h.Name] = is
+			}
+			cancel()
+			if !knows[h.Name] {
+				older = append(older, h.Name)
+			}
+		}
+		quiet.Store(len(older) == 0)
+		if len(older) > 0 && !slices.Equal(older, said) {
+			log.Info("the holder writes to etcd every second, because hosts run an older Suffrage or do not answer", "hosts", older)
+		}
+		said = older
 	}
 }
 

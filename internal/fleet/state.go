@@ -239,7 +239,7 @@ func (f *Client) VirtualIP(ctx context.Context) *address.Shown {
 	}
 	for end := time.Now().Add(3 * time.Second); ctx.Err() == nil; {
 		reads, cancel := context.WithTimeout(ctx, f.Settings.Etcd.Timeout.Std())
-		seen, _, err := etcd.Address{KV: f.KV}.Read(reads)
+		seen, _, err := etcd.Address{KV: f.KV, Lease: f.KV}.Read(reads)
 		cancel()
 		if err != nil {
 			return nil

@@ -3,9 +3,12 @@ package etcd
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"suffrage/internal/address"
@@ -19,6 +22,51 @@ const addressKey = "/suffrage/address"
 type Address struct {
 	KV   clientv3.KV
 	Host string
+	// Lease is for heartbeats. Without it, the holder of a quiet record counts as silent.
+	Lease clientv3.Lease
+	// Heartbeat is the ID of the lease that Beat keeps alive, or 0. Only a process that calls Beat needs one.
+	Heartbeat *atomic.Int64
+}
+
+const (
+	// heartbeatTTL is the TTL of the lease of a quiet record, in seconds. It outlasts a defragmentation. When the
+	// lease expires the record goes with it, so even a host that cannot challenge takes over in the end.
+	heartbeatTTL = 15 * 60
+	// maxHeartbeatAge is in seconds. The holder beats once a second.
+	maxHeartbeatAge = 2
+)
+
+// Beat keeps the heartbeat's lease alive, which adds no revision and works while the database is full.
+func (a Address) Beat(ctx context.Context) error {
+	if id := a.Heartbeat.Load(); id != 0 {
+		_, err := a.Lease.KeepAliveOnce(ctx, clientv3.LeaseID(id))
+		if !errors.Is(err, rpctypes.ErrLeaseNotFound) {
+			return err
+		}
+		a.Heartbeat.CompareAndSwap(id, 0)
+	}
+	granted, err := a.Lease.Grant(ctx, heartbeatTTL)
+	if err == nil {
+		a.Heartbeat.CompareAndSwap(0, int64(granted.ID))
+	}
+	return err
+}
+
+// heartbeat is this process's lease, or 0.
+func (a Address) heartbeat() int64 {
+	if a.Heartbeat == nil {
+		return 0
+	}
+	return a.Heartbeat.Load()
+}
+
+// beats reports whether a lease was just kept alive. etcd rounds the remaining time down, so the age is at
+// least 1. It is less if a new leader has extended the lease, and that says nothing about the holder.
+func (a Address) beats(ctx context.Context, lease int64) bool {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second) // on a slow link the read has used up ctx
+	defer cancel()
+	l, err := a.Lease.TimeToLive(ctx, clientv3.LeaseID(lease))
+	return err == nil && l.TTL > 0 && l.TTL < l.GrantedTTL && l.GrantedTTL-l.TTL <= maxHeartbeatAge
 }
 
 // Read gives the record through a quorum, and whether this host is down on purpose.
@@ -27,20 +75,47 @@ func (a Address) Read(ctx context.Context) (seen address.Seen, down bool, err er
 	if err != nil {
 		return address.Seen{}, false, fmt.Errorf("etcd: read %s: %w", addressKey, err)
 	}
-	return a.reply(t)
+	if seen, down, err = a.reply(t); err == nil && seen.Record.Quiet() {
+		lease := t.Responses[0].GetResponseRange().Kvs[0].Lease
+		seen.Silent = lease == 0 || a.Lease == nil || lease != a.heartbeat() && !a.beats(ctx, lease)
+	}
+	return seen, down, err
 }
 
 var addressReads = []clientv3.Op{clientv3.OpGet(addressKey), clientv3.OpGet(downtimeKey)}
 
 // Write replaces the record if it still has this revision; 0 stands for none. It gives what is there
-// afterwards.
+// afterwards. A record stays quiet only if there is a heartbeat.
 func (a Address) Write(ctx context.Context, r address.Record, revision int64) (seen address.Seen, done, down bool, err error) {
+	var lease int64
+	if r.Quiet() {
+		lease = a.heartbeat()
+	}
+	if lease == 0 {
+		r = r.Challenged()
+	}
 	value, err := json.Marshal(r)
 	if err != nil {
 		return seen, false, false, fmt.Errorf("etcd: write %s: %w", addressKey, err)
 	}
+	seen, done, down, err = a.change(ctx, clientv3.OpPut(addressKey, string(value), clientv3.WithLease(clientv3.LeaseID(lease))), revision)
+	switch {
+	case errors.Is(err, rpctypes.ErrLeaseNotFound):
+		a.Heartbeat.CompareAndSwap(lease, 0)
+	case errors.Is(err, rpctypes.ErrNoSpace):
+		err = fmt.Errorf("%w: %w", address.ErrFull, err)
+	}
+	return seen, done, down, err
+}
+
+// Delete deletes the record if it still has this revision. It gives what is there afterwards.
+func (a Address) Delete(ctx context.Context, revision int64) (seen address.Seen, done, down bool, err error) {
+	return a.change(ctx, clientv3.OpDelete(addressKey), revision)
+}
+
+func (a Address) change(ctx context.Context, op clientv3.Op, revision int64) (seen address.Seen, done, down bool, err error) {
 	t, err := a.KV.Txn(ctx).If(clientv3.Compare(clientv3.ModRevision(addressKey), "=", revision)).
-		Then(append([]clientv3.Op{clientv3.OpPut(addressKey, string(value))}, addressReads...)...).
+		Then(append([]clientv3.Op{op}, addressReads...)...).
 		Else(addressReads...).Commit()
 	if err != nil {
 		return seen, false, false, fmt.Errorf("etcd: write %s: %w", addressKey, err)

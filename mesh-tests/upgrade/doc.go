@@ -5,6 +5,7 @@
 //     exported names of the packages that other programs import.
 //   - decisions_test.go: recorded inputs are decided as before. Where the released answer
 //     was wrong, the table mended says so.
+//   - address_test.go: hosts of both versions share the virtual IP.
 //   - fleet_test.go: a fleet moves from the released version to this one, and back.
 //     watch_test.go judges what its clients and controllers did meanwhile, answers_test.go
 //     what the commands say of what was stored.

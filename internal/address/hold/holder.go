@@ -26,14 +26,6 @@ import (
 	"suffrage/internal/poll"
 )
 
-// Store has the shared record.
-type Store interface {
-	// Read goes through a quorum. down: this host is down on purpose.
-	Read(ctx context.Context) (seen address.Seen, down bool, err error)
-	// Write replaces the record if it still has this revision. Otherwise it gives what is there.
-	Write(ctx context.Context, r address.Record, revision int64) (seen address.Seen, done, down bool, err error)
-}
-
 // Link is this host's network.
 type Link interface {
 	// Set gives the addresses a lifetime in whole seconds. It adds those that are missing.
@@ -58,6 +50,8 @@ type Options struct {
 	Freed <-chan struct{}
 	// Healthy is nil if this host serves what the address is for.
 	Healthy func() error
+	// Quiet reports whether all hosts can challenge a quiet record. Nil: they cannot.
+	Quiet func() bool
 	// Clock is the boot clock.
 	Clock   func() time.Duration
 	Metrics *Metrics
@@ -190,6 +184,7 @@ func (h *Holder) released(ctx context.Context, unable error) error {
 
 // step does what is next, and says how long to wait after it.
 func (h *Holder) step(ctx context.Context, unable error) time.Duration {
+	h.state.AllowQuiet(h.quiet())
 	next, record := h.state.Next(h.o.Clock(), unable == nil, time.Now().UTC().Truncate(time.Second))
 	switch next {
 	case address.Look:
@@ -209,52 +204,26 @@ func (h *Holder) step(ctx context.Context, unable error) time.Duration {
 			h.say(slog.LevelWarn, "cannot remove the address, so others wait until the kernel does", "err", err)
 			return look
 		}
+		if h.state.Released(); h.state.Seen().Revision == 0 {
+			return soon
+		}
 	}
-	done, err := h.write(ctx, record)
+	renewed, err := h.send(ctx, next, record)
 	if next != address.GiveAway {
 		h.settle(ctx)
 	}
 	switch {
-	case err != nil:
-		return look
-	case done && next == address.Renew:
+	case renewed:
+		if h.quiet() || h.state.Seen().Record.Quiet() {
+			go h.beat(ctx) // it waits for etcd's leader, and must not delay a renewal
+		}
 		return round
+	case err == nil, errors.Is(err, address.ErrFull) && next != address.GiveAway && h.holds():
+		return soon
+	case next == address.Challenge:
+		h.look(ctx) // the heartbeat may be back
 	}
-	return soon
-}
-
-func (h *Holder) look(ctx context.Context) {
-	try, cancel := context.WithTimeout(ctx, round)
-	defer cancel()
-	seen, down, err := h.o.Store.Read(try)
-	if err != nil {
-		if !errors.Is(err, context.Canceled) {
-			h.say(slog.LevelWarn, "cannot read who has the address", "err", err)
-		}
-		return
-	}
-	h.down = down
-	h.state.Saw(h.o.Clock(), seen)
-}
-
-func (h *Holder) write(ctx context.Context, r address.Record) (done bool, err error) {
-	ctx, cancel := context.WithTimeout(ctx, round)
-	defer cancel()
-	sent := h.o.Clock()
-	seen, done, down, err := h.o.Store.Write(ctx, r, h.state.Seen().Revision)
-	if err != nil {
-		if !errors.Is(err, context.Canceled) {
-			h.say(slog.LevelWarn, "cannot write who has the address", "err", err)
-		}
-		return false, err
-	}
-	h.down = down
-	if done {
-		h.state.Wrote(h.o.Clock(), sent, seen)
-	} else {
-		h.state.Saw(h.o.Clock(), seen)
-	}
-	return done, nil
+	return look
 }
 
 // alone reports whether nobody answers for the address.

@@ -32,7 +32,8 @@ var (
 // TestModel lets three hosts compete for the address in a simulated minute, once a seed. Their
 // processes freeze, crash, stop and start again, and become unhealthy. Requests to etcd and its
 // answers are lost, also one way only and for long, and a write may arrive long after its sender gave
-// up. Somebody deletes the record. The kernels remove the address up to a second late, and the
+// up. Somebody deletes the record. The database fills up and is repaired. Heartbeats are misjudged. In every
+// second run a process may be of an older release, whatever the others believe. The kernels remove the address up to a second late, and the
 // hosts' clocks differ and run at different speeds.
 //
 // The address is never on two hosts. Once the trouble ends, exactly one has it, and keeps it. All the time
@@ -45,13 +46,13 @@ func TestModel(t *testing.T) {
 	var turns int
 	for seed := first; seed <= last; seed++ {
 		synctest.Test(t, func(t *testing.T) {
-			w := &world{t: t, seed: seed, rng: rand.New(rand.NewPCG(seed, 0))}
+			w := &world{t: t, seed: seed, rng: rand.New(rand.NewPCG(seed, 0)), mixed: seed%2 == 0}
 			w.run()
 			turns += len(w.had)
 		})
 	}
 	t.Logf("the address was added %d times", turns)
-	if n := int(last - first + 1); n >= 100 && turns < 3*n {
+	if n := int(last - first + 1); n >= 100 && turns < 2*n {
 		t.Error("the model hardly does anything")
 	}
 }
@@ -142,13 +143,17 @@ const (
 type world struct {
 	t    *testing.T
 	seed uint64
+	// mixed: some processes are of an older release.
+	mixed bool
 
 	mu    sync.Mutex
 	rng   *rand.Rand
 	seen  address.Seen
 	down  string
 	calm  bool
-	had   []span // of hosts that had the address, and lost it
+	full  bool      // etcd refuses writes
+	beat  time.Time // the last heartbeat
+	had   []span    // of hosts that had the address, and lost it
 	hosts []*machine
 }
 
@@ -177,20 +182,25 @@ func (w *world) run() {
 	var all sync.WaitGroup
 	for i := range 3 {
 		m := &machine{w: w, name: fmt.Sprintf("h%d", i+1), ahead: w.ms(1e9), fast: 1 + float64(w.n(21)-10)/1000, refused: map[string]bool{}}
+		m.older = m.mayBeOlder()
 		w.hosts = append(w.hosts, m)
 		all.Go(func() { m.run(ctx) })
 		all.Go(m.suffer)
 	}
 	time.Sleep(trouble)
 	w.mu.Lock()
-	w.calm, w.down = true, ""
+	w.calm, w.down, w.full = true, "", false
 	w.mu.Unlock()
 	time.Sleep(rest)
 	held := w.held()
 	if len(held) != 1 {
 		w.t.Errorf("seed %d: %d hosts have the address after %v without trouble: %+v", w.seed, len(held), rest, w.seen)
 	}
+	revision := w.revision()
 	time.Sleep(steady)
+	if writes := w.revision() != revision; writes != w.mixed {
+		w.t.Errorf("seed %d: the holder writes: %t; older hosts: %t", w.seed, writes, w.mixed)
+	}
 	if now := w.held(); !slices.Equal(held, now) {
 		w.t.Errorf("seed %d: without a reason the address moved from %v to %v", w.seed, held, now)
 	}
@@ -239,6 +249,7 @@ type machine struct {
 	frozen      time.Time // until then
 	late        time.Time // when the process last called the kernel
 	dead, ill   bool
+	older       bool      // its next process is of an older release
 	deaf, mute  time.Time // until then no answers arrive, and no requests leave
 	stop        context.CancelFunc
 	generations int
@@ -252,7 +263,7 @@ func (m *machine) run(ctx context.Context) {
 		m.mu.Lock()
 		m.generations++
 		m.dead, m.stop = false, stop
-		process := fmt.Sprint(m.generations)
+		process, older := fmt.Sprint(m.generations), m.older
 		m.mu.Unlock()
 		metrics, err := NewMetrics(prometheus.NewRegistry())
 		if err != nil {
@@ -261,11 +272,15 @@ func (m *machine) run(ctx context.Context) {
 		checks := NewChecks(m.check, nil, ready.Client{}, time.Second)
 		go checks.Run(alive)
 		h := New(address.New(m.name, process, nil, address.TimingFor(time.Second)),
-			Options{Store: m, Link: m, Healthy: checks.Err, Clock: m.clock, Metrics: metrics, Log: slog.New(slog.NewTextHandler(&m.log, &slog.HandlerOptions{ReplaceAttr: timeless}))})
+			Options{Store: m, Link: m, Healthy: checks.Err, Quiet: m.w.allowsQuiet, Clock: m.clock, Metrics: metrics, Log: slog.New(slog.NewTextHandler(&m.log, &slog.HandlerOptions{ReplaceAttr: timeless}))})
 		ended := make(chan struct{})
 		go func() {
 			defer close(ended) // also if the process crashes: see gate
-			_ = h.Run(alive)
+			if older {
+				m.runReleased(alive, process, checks.Err)
+			} else {
+				_ = h.Run(alive)
+			}
 		}()
 		<-ended
 		stop()
@@ -279,7 +294,7 @@ func (m *machine) suffer() {
 	for {
 		time.Sleep(w.ms(15_000))
 		for_ := time.Now().Add(w.ms(20_000))
-		what, host := w.n(9), w.hosts[w.n(3)].name
+		what, host, older := w.n(11), w.hosts[w.n(3)].name, m.mayBeOlder()
 		w.mu.Lock()
 		if w.calm {
 			w.mu.Unlock()
@@ -295,6 +310,8 @@ func (m *machine) suffer() {
 			w.down = host
 		case 2:
 			w.down = ""
+		case 9, 10:
+			w.full = !w.full
 		}
 		w.mu.Unlock()
 		m.mu.Lock()
@@ -313,6 +330,7 @@ func (m *machine) suffer() {
 			m.ill = !m.ill
 		}
 		stop := m.stop
+		m.older = older
 		m.mu.Unlock()
 		if what == 2 && stop != nil {
 			stop()
@@ -435,61 +453,3 @@ func (m *machine) Connections() ([]time.Duration, error) {
 }
 
 func (m *machine) Reset() error { return m.refuses("reset") }
-
-func (m *machine) Read(ctx context.Context) (address.Seen, bool, error) {
-	seen, _, down, err := m.call(ctx, func() bool { return false })
-	return seen, down, err
-}
-
-func (m *machine) Write(ctx context.Context, r address.Record, revision int64) (address.Seen, bool, bool, error) {
-	return m.call(ctx, func() bool {
-		if m.w.seen.Revision != revision {
-			return false
-		}
-		m.w.seen = address.Seen{Record: r, Revision: int64(time.Since(time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC)))}
-		return true
-	})
-}
-
-// call is one request to etcd. It may arrive after its sender gave up.
-func (m *machine) call(ctx context.Context, do func() bool) (address.Seen, bool, bool, error) {
-	m.gate()
-	way := func() time.Duration {
-		if m.w.chance(5) && !m.w.quiet() {
-			return m.w.ms(7000)
-		}
-		return 1 + m.w.ms(30)
-	}
-	there, back := way(), way()
-	m.mu.Lock()
-	mute := m.mute.After(time.Now())
-	m.mu.Unlock()
-	type reply struct {
-		seen       address.Seen
-		done, down bool
-	}
-	answer := make(chan reply, 1)
-	if !mute {
-		go func() {
-			time.Sleep(there)
-			m.w.mu.Lock()
-			r := reply{done: do(), down: m.w.down == m.name}
-			r.seen = m.w.seen
-			m.w.mu.Unlock()
-			time.Sleep(back)
-			m.mu.Lock()
-			defer m.mu.Unlock()
-			if !m.deaf.After(time.Now()) {
-				answer <- r
-			}
-		}()
-	}
-	select {
-	case r := <-answer:
-		m.gate()
-		return r.seen, r.done, r.down, nil
-	case <-ctx.Done():
-		m.gate()
-		return address.Seen{}, false, false, ctx.Err()
-	}
-}
