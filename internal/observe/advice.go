@@ -37,6 +37,9 @@ func advise(r membership.Refusal, ob etcd.Observation) membership.Refusal {
 		if away := r.Code == membership.VoterNotResponding || r.Code == membership.VoterDown; away && ob.Error == "" && ob.Reached[m.ID] == "" {
 			r.Detail = "it could not be reached from here: " + m.Error
 			next = "if it runs, add its address to --endpoints, or run this on its own host; else start it"
+			if isLocalOnly(m) {
+				next = localOnlyAdvice
+			}
 		}
 	}
 	if next != "" {

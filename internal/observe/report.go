@@ -49,6 +49,10 @@ type Report struct {
 type Member struct {
 	ID   string `json:"id"`
 	Name string `json:"name"`
+	// Alias stands for a name that several members have. It is the member's peer address, or else its ID.
+	Alias string `json:"alias,omitempty"`
+	// LocalOnly: it was not reached, and advertises only addresses such as localhost to clients.
+	LocalOnly bool `json:"local_only,omitempty"`
 	// Role is "voter", "learner" or "unstarted". Leader: it leads.
 	Role   string `json:"role"`
 	Leader bool   `json:"leader"`
@@ -77,7 +81,7 @@ type Member struct {
 
 // Label is the member in few words.
 func (m Member) Label() string {
-	return cmp.Or(m.Name, m.ID)
+	return cmp.Or(m.Alias, m.Name, m.ID)
 }
 
 // RoundTrip has seconds. P99 is null below 100 samples.

@@ -43,11 +43,11 @@ func Run(ctx context.Context, o Options) (Report, error) {
 		return Report{}, err
 	}
 	observer := etcd.NewObserver(o.Etcd, etcd.Options{ReadOnly: true})
-	first := observer.Observe(ctx)
+	first := clarify(observer.Observe(ctx))
 	if others := elsewhere(first); len(others) > 0 {
 		o.Etcd.Endpoints = slices.Compact(slices.Sorted(slices.Values(append(others, o.Etcd.Endpoints...))))
 		observer = etcd.NewObserver(o.Etcd, etcd.Options{ReadOnly: true})
-		first = observer.Observe(ctx)
+		first = clarify(observer.Observe(ctx))
 	}
 	if err := ctx.Err(); err != nil {
 		return Report{}, err
@@ -70,7 +70,7 @@ func Run(ctx context.Context, o Options) (Report, error) {
 	if ctx, err = o.login(context.WithoutCancel(outside)); err != nil { // the first login may have ended
 		return Report{}, err
 	}
-	last := observer.Observe(ctx)
+	last := clarify(observer.Observe(ctx))
 	if len(first.Clusters) > len(last.Clusters) {
 		last = first // a cluster that went silent still has its data, and may come back
 	}

@@ -144,7 +144,7 @@ func printObservedRefusals(w io.Writer, refusals []membership.Refusal) {
 
 // describeHealth says whether the cluster works.
 func describeHealth(r observe.Report) string {
-	voters, answer, learners := 0, 0, 0
+	voters, answer, learners, localOnly := 0, 0, 0, 0
 	for _, m := range r.Members {
 		switch {
 		case m.Role == "learner":
@@ -152,6 +152,8 @@ func describeHealth(r observe.Report) string {
 			continue
 		case m.Responding:
 			answer++
+		case m.LocalOnly:
+			localOnly++
 		}
 		voters++
 	}
@@ -165,6 +167,10 @@ func describeHealth(r observe.Report) string {
 		return line + fmt.Sprintf("NO QUORUM. No voter answers a read that needs %d of %d voters, so etcd takes no writes. The tables show what one member has stored.", membership.Quorum(voters), voters)
 	case r.WritesFail != "":
 		line = fmt.Sprintf("WRITES FAIL: %s. %s%d of %s answer here", r.WritesFail, line, answer, text.Count(voters, "voter"))
+	case answer > 0 && localOnly > 0:
+		line += fmt.Sprintf("the quorum works. %d of %d voters cannot be asked from here, because of a client URL such as localhost", localOnly, voters)
+	case answer > 0 && answer < membership.Quorum(voters):
+		line += fmt.Sprintf("the quorum works, but only %d of %d voters can be reached from here", answer, voters)
 	case answer < voters:
 		line += fmt.Sprintf("%d of %s answer here", answer, text.Count(voters, "voter"))
 	case voters == 1:
@@ -271,6 +277,7 @@ func tableNotes(r observe.Report) []string {
 			out = append(out, text)
 		}
 	}
+	say(slices.ContainsFunc(r.Members, func(m observe.Member) bool { return m.Alias != "" }), "Members with the same name are shown by their peer address or ID.")
 	say(silent, `"!": it does not answer, or not through a quorum.`)
 	say(few, `"only N": etcd wrote N times in this time, and a p99 needs 100. Observe for longer (--for 10m).`)
 	say(unsure, `"?": etcd counts in steps, and the limit is within one. Only a probe on that disk can tell.`)

@@ -82,3 +82,16 @@ func TestShortNames(t *testing.T) {
 		}
 	}
 }
+
+// One voter that answers through a quorum proves that the quorum works.
+func TestQuorumBehindOneVoter(t *testing.T) {
+	for localOnly, want := range map[bool]string{
+		true:  "the quorum works. 2 of 3 voters cannot be asked from here, because of a client URL such as localhost",
+		false: "the quorum works, but only 1 of 3 voters can be reached from here",
+	} {
+		r := observe.Report{Members: []observe.Member{{Responding: true}, {LocalOnly: localOnly}, {LocalOnly: localOnly}}}
+		if got := describeHealth(r); !strings.Contains(got, want) {
+			t.Errorf("%s, want %s", got, want)
+		}
+	}
+}

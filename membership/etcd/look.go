@@ -37,7 +37,7 @@ func (o *Observer) look(ctx context.Context, t *tls.Config, m *pb.Member, d *sha
 	}
 	if !l.member.Started() {
 		l.member.Error = "it was added but has never started"
-		l.trouble = &Trouble{Subject: l.label(), What: l.member.Error, Next: "start it, or remove it again: etcdctl member remove " + l.member.ID}
+		l.trouble = &Trouble{Subject: l.label(), Member: l.member.ID, What: l.member.Error, Next: "start it, or remove it again: etcdctl member remove " + l.member.ID}
 		return l
 	}
 	ctx, cancel := within(ctx, o.memberTimeout())
@@ -51,7 +51,7 @@ func (o *Observer) look(ctx context.Context, t *tls.Config, m *pb.Member, d *sha
 	l.status(s)
 	if got := ID(s.Header.GetClusterId()); got != cluster {
 		l.member.Error = fmt.Sprintf("it belongs to cluster %s, the list to cluster %s", got, cluster)
-		l.trouble = &Trouble{Subject: l.label(), What: l.member.Error, Next: "stop the member of the wrong cluster before anything else"}
+		l.trouble = &Trouble{Subject: l.label(), Member: l.member.ID, What: l.member.Error, Next: "stop the member of the wrong cluster before anything else"}
 		return l
 	}
 	if m.IsLearner {
@@ -69,6 +69,7 @@ func (o *Observer) look(ctx context.Context, t *tls.Config, m *pb.Member, d *sha
 		// Reads tell whether a quorum stands behind it.
 		l.alarms = append(l.alarms, membership.Alarm{Member: l.member.ID, Kind: alarm.String()})
 		t := trouble(l.label(), c.Endpoint, err)
+		t.Member = l.member.ID
 		l.trouble = &t
 		err = readCheck(ctx, c)
 	}
@@ -102,7 +103,7 @@ func (l look) failed(err error) look {
 		what = "it answers Status, but not a request through a quorum: " + what
 	}
 	l.member.Error = what
-	l.trouble = &Trouble{Subject: l.label(), What: what, Next: next}
+	l.trouble = &Trouble{Subject: l.label(), Member: l.member.ID, What: what, Next: next}
 	return l
 }
 

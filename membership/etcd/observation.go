@@ -55,6 +55,8 @@ type Trouble struct {
 	Subject string `json:"subject"`
 	What    string `json:"what"`
 	Next    string `json:"next"`
+	// Member is the ID of the member that Subject names, or "". Two members can have the same name.
+	Member string `json:"-"`
 }
 
 func (t Trouble) String() string { return t.Subject + ": " + t.What }
