@@ -22,6 +22,7 @@ import (
 	"suffrage/internal/observe"
 	"suffrage/internal/page"
 	"suffrage/internal/report"
+	"suffrage/internal/support"
 	"suffrage/internal/view"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
@@ -84,6 +85,7 @@ var answers = []struct {
 	{"`qualify`", []view.Qualified{}},
 	{"`replay`, a line", Replayed{}},
 	{"`report`", report.Report{}},
+	{"`report --support`", support.Archive{}},
 	{"`snapshot key`", view.BundleKeys{}},
 	{"`snapshot list`", []snapshots.File{}},
 	{"`snapshot restore`", snapshots.Restored{}},

@@ -137,7 +137,7 @@ func readInputs(c *cobra.Command, file string) (membership.Inputs, error) {
 }
 
 func newReportCmd() *cobra.Command {
-	var from, to string
+	var from, to, archive string
 	c := &cobra.Command{
 		Use:   "report [DIRECTORY|FILE...]",
 		Short: "Summarize weeks of decisions and measurements",
@@ -152,13 +152,21 @@ host's.
 --from and --to take a day, a time (2026-11-01T15:04, UTC) or an age (12h, 30d,
 6w). -o html writes one page that needs no other file.
 
+--support writes an archive for a bug report instead: this host's status,
+decisions, history, versions, settings and logs, without secrets. It works without
+a quorum, and lists what is missing.
+
 Exit codes: 0 reported; 1 not done, with the reason; 2 wrong arguments or
 settings, or a line could not be read. The other lines still count.`,
 		Example: `  suffrage report
   suffrage report --from 6w -o html > report.html
+  sudo suffrage report --support support.tar.gz
   suffrage report --from 2026-11-01 --to 2026-11-15 h1/decisions h2/decisions h3/decisions -o html > report.html`,
 		Annotations: map[string]string{moreForms: "table html"},
 		RunE: func(c *cobra.Command, args []string) error {
+			if c.Flags().Changed("support") {
+				return writeSupport(c, archive, args)
+			}
 			now := time.Now()
 			until, err := parseTime("to", to, now)
 			if err != nil {
@@ -193,6 +201,7 @@ settings, or a line could not be read. The other lines still count.`,
 	}
 	c.Flags().StringVar(&from, "from", "30d", "start of the period: a day, a time or an age")
 	c.Flags().StringVar(&to, "to", "0h", "end of the period: a day, a time or an age")
+	c.Flags().StringVar(&archive, "support", "", "write an archive for a bug report to this new file (tar.gz)")
 	return c
 }
 
