@@ -1,0 +1,21 @@
+// Package backup takes each scheduled snapshot off its host as an encrypted bundle, and proves the copies.
+//
+//	Worker  sends a bundle to one other host and to the bucket, prunes and proves
+//	Store   keeps the bundles of other hosts
+//	Peer    is another host's Store, over the agents' mutual TLS
+//	S3      is a bucket
+//
+// These are its rules:
+//
+//   - It runs in the agent, and needs no further privilege. So a scheduled bundle lacks the CA's key, which only
+//     root can read. A restore makes a new CA anyway.
+//   - A copy counts only after it was read back and had the SHA-256 of what was sent.
+//   - A copy is removed only when as many newer ones count as are to be kept. Hosts and the bucket count
+//     separately. The order is that of sending, so a wrong clock removes nothing.
+//   - The Worker removes only what it has a receipt for, and writes the receipt before it sends.
+//   - Everything streams, through a temporary file. Transfers are slowed down, because etcd shares the disk
+//     and the link.
+//
+// A weakness: no host has the private key, so the proof cannot decrypt. `suffrage status` reminds the owner to
+// do that once.
+package backup

@@ -1,0 +1,190 @@
+package backup
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"time"
+
+	"golang.org/x/time/rate"
+
+	"suffrage/snapshots"
+)
+
+// transferTime bounds one transfer. It allows for a link of 64 KiB/s.
+func transferTime(size int64) time.Duration {
+	return 2*time.Minute + time.Duration(size>>16)*time.Second
+}
+
+func (w *Worker) bundleName() string {
+	s := w.state.Snapshot
+	return snapshots.Name{Time: s.Time, Host: w.Host, Revision: s.Revision}.Bundle()
+}
+
+// send gives the newest snapshot the copies that it lacks: one on a host, and one in the bucket.
+func (w *Worker) send(ctx context.Context, places []Place) error {
+	if len(places) == 0 {
+		return errors.New("there is nowhere to send it: add a host, or set snapshots.s3")
+	}
+	have := w.state.placesOf(w.bundleName())
+	var file *os.File
+	var sealed receipt
+	var failed []error
+	for _, bucket := range []bool{false, true} {
+		if slices.ContainsFunc(have, func(name string) bool { return IsURL(name) == bucket }) {
+			continue
+		}
+		var errs []error
+		for _, p := range places {
+			if IsURL(p.Name) != bucket || ctx.Err() != nil {
+				continue
+			}
+			var err error
+			if file == nil {
+				if file, sealed, err = w.seal(ctx); err != nil {
+					return fmt.Errorf("no bundle was made: %w", err)
+				}
+				defer file.Close()
+			}
+			if err = w.sendTo(ctx, p, file, sealed); err == nil {
+				errs = nil
+				break
+			}
+			w.Log.Warn("bundle not sent", "to", p.Name, "err", describe(err))
+			errs = append(errs, fmt.Errorf("not sent to %s: %w", p.Name, err))
+		}
+		failed = append(failed, errs...)
+	}
+	if len(have) == 0 && len(w.state.placesOf(w.bundleName())) > 0 {
+		w.Sent(ctx, *w.state.Snapshot)
+	}
+	return errors.Join(append(failed, ctx.Err())...)
+}
+
+// seal writes the bundle to a file without a name, so a crash leaves nothing.
+func (w *Worker) seal(ctx context.Context) (*os.File, receipt, error) {
+	if err := snapshots.Room(w.Dir, w.state.Snapshot.Size); err != nil {
+		return nil, receipt{}, fmt.Errorf("%s has no room for it: free space there", w.Dir)
+	}
+	f, err := os.CreateTemp(w.Dir, "bundle-*.partial")
+	if err != nil {
+		return nil, receipt{}, err
+	}
+	sum := sha256.New()
+	if err = os.Remove(f.Name()); err == nil {
+		err = w.Seal(ctx, *w.state.Snapshot, io.MultiWriter(newGentleWriter(f), sum))
+	}
+	size, seekErr := f.Seek(0, io.SeekCurrent)
+	if err := errors.Join(err, seekErr); err != nil {
+		f.Close()
+		return nil, receipt{}, err
+	}
+	return f, receipt{Name: w.bundleName(), Size: size, SHA256: hex.EncodeToString(sum.Sum(nil))}, nil
+}
+
+func (w *Worker) sendTo(ctx context.Context, p Place, file *os.File, sealed receipt) error {
+	sealed.Place = p.Name
+	r := w.state.add(sealed)
+	if err := w.state.save(w.Dir); err != nil {
+		return fmt.Errorf("write its receipt: %w", err)
+	}
+	putCtx, cancel := context.WithTimeout(ctx, transferTime(r.Size))
+	defer cancel()
+	if err := p.Put(putCtx, r.Name, pacedFile{file, w.newPace(putCtx)}, r.Size); err != nil {
+		return err
+	}
+	if err := w.readBack(ctx, p, r); err != nil {
+		return fmt.Errorf("read it back: %w", err)
+	}
+	if !r.Intact {
+		r.Read = time.Time{} // it never counted, so no copy was lost
+		return errors.New("what was read back differs from what was sent")
+	}
+	w.Log.Info("bundle sent and read back", "to", p.Name, "name", r.Name, "bytes", r.Size)
+	return nil
+}
+
+// prune removes expired copies. What it cannot remove now it tries again next time. If all places are known,
+// it forgets the copies in others.
+func (w *Worker) prune(ctx context.Context, places []Place, allKnown bool) {
+	if allKnown {
+		w.state.Copies = slices.DeleteFunc(w.state.Copies, func(r receipt) bool { return find(places, r.Place) == nil })
+	}
+	failed := map[string]bool{}
+	for _, r := range w.state.expired(w.Keep) {
+		p := find(places, r.Place)
+		if p == nil || failed[r.Place] {
+			continue
+		}
+		ctx, cancel := context.WithTimeout(ctx, transferTime(0))
+		err := p.Remove(ctx, r.Name)
+		cancel()
+		if failed[r.Place] = err != nil; err != nil {
+			w.Log.Warn("old bundle not removed", "from", r.Place, "name", r.Name, "err", describe(err))
+			continue
+		}
+		w.state.Copies = slices.DeleteFunc(w.state.Copies, func(other receipt) bool { return other == r })
+	}
+}
+
+func find(places []Place, name string) *Place {
+	if i := slices.IndexFunc(places, func(p Place) bool { return p.Name == name }); i >= 0 {
+		return &places[i]
+	}
+	return nil
+}
+
+// pace waits until n more bytes may pass.
+type pace func(n int) error
+
+func (w *Worker) newPace(ctx context.Context) pace {
+	const burst = 256 << 10
+	limiter := rate.NewLimiter(rate.Inf, burst)
+	if w.Rate > 0 {
+		limiter.SetLimit(rate.Limit(w.Rate))
+	}
+	return func(n int) (err error) {
+		for ; n > 0 && err == nil; n -= burst {
+			err = limiter.WaitN(ctx, min(n, burst))
+		}
+		return err
+	}
+}
+
+func (p pace) Write(b []byte) (int, error) { return len(b), p(len(b)) }
+
+type pacedFile struct {
+	file io.ReaderAt
+	pace pace
+}
+
+func (f pacedFile) ReadAt(b []byte, at int64) (int, error) {
+	if err := f.pace(len(b)); err != nil {
+		return 0, err
+	}
+	return f.file.ReadAt(b, at)
+}
+
+// gentleWriter leaves room for etcd's log, and syncs often: one large flush would stall etcd's own.
+type gentleWriter struct {
+	file     *os.File
+	sparing  io.Writer
+	unsynced int
+}
+
+func newGentleWriter(f *os.File) io.Writer {
+	return &gentleWriter{file: f, sparing: snapshots.Sparing(f)}
+}
+
+func (g *gentleWriter) Write(b []byte) (int, error) {
+	n, err := g.sparing.Write(b)
+	if g.unsynced += n; err == nil && g.unsynced >= 8<<20 {
+		g.unsynced, err = 0, g.file.Sync()
+	}
+	return n, err
+}
