@@ -17,6 +17,7 @@ import (
 	"suffrage/internal/settings"
 	"suffrage/internal/setup"
 	"suffrage/internal/view"
+	"suffrage/snapshots"
 )
 
 func newSnapshotKeyCmd() *cobra.Command {
@@ -26,8 +27,8 @@ func newSnapshotKeyCmd() *cobra.Command {
 		Use:   "key",
 		Short: "Show or set the public keys for backup bundles",
 		Long: `Bundles are encrypted with age, for the public keys on the host that saves them.
-Without a flag this lists them. They never enter etcd, so add them on each host
-that saves bundles.
+Without a flag this lists them. They never enter etcd, so add them on each voter.
+A host with a key sends each scheduled snapshot away as a bundle.
 
 --new makes a key pair, keeps the public key and prints the private one, once.
 Store that outside the fleet: without it no bundle can be restored. To keep it
@@ -62,7 +63,7 @@ or not root.`,
 				switch {
 				case fresh:
 					fmt.Fprintf(w, "# public key: %s\n%s\n", public, keys.Private)
-					fmt.Fprintf(c.ErrOrStderr(), "Store this private key outside the fleet. %s keeps only the public one.\nNext: sudo suffrage snapshot save --bundle FILE\n", s.Host)
+					fmt.Fprintf(c.ErrOrStderr(), "Store this private key outside the fleet. %s keeps only the public one,\nand from now on sends each scheduled snapshot to another host.\nNext: sudo suffrage snapshot save --bundle FILE\n", s.Host)
 				case len(all) == 0:
 					fmt.Fprintf(w, "%s has no key. To make one: sudo suffrage snapshot key --new\n", s.Host)
 				default:
@@ -113,33 +114,18 @@ func privateKey(c *cobra.Command) (bundle.Key, error) {
 	return key, nil
 }
 
-func isBundle(path string) bool {
-	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
-		return false
-	}
-	f, err := os.Open(path)
-	if err != nil {
-		return false
-	}
-	defer f.Close()
-	return bundle.Is(f)
-}
+func isBundle(path string) bool { return snapshots.KindOf(path) == snapshots.KindBundle }
 
-// verifyBundle decrypts a bundle into a temporary directory, and verifies its snapshot.
-func verifyBundle(c *cobra.Command, path string, drill bool) (view.Verified, error) {
+// unpackAndVerify downloads and decrypts a backup into a temporary directory, and verifies its snapshot.
+func unpackAndVerify(c *cobra.Command, path string, drill bool) (view.Verified, error) {
 	fail := func(err error) (view.Verified, error) { return view.Verified{Path: path, Problem: err.Error()}, err }
-	key, err := privateKey(c)
-	if err != nil {
-		return fail(err)
-	}
 	dir, err := os.MkdirTemp("", "suffrage-bundle-")
 	if err != nil {
 		return fail(err)
 	}
 	defer os.RemoveAll(dir)
-	snapshot, stop := filepath.Join(dir, "snapshot.db"), noteSlow(c, "Decrypting the bundle")
-	content, err := setup.Unpack(c.Context(), path, snapshot, func() (bundle.Key, error) { return key, nil })
-	stop()
+	snapshot := filepath.Join(dir, "snapshot.db")
+	content, err := setup.Unpack(c.Context(), configPath(c), progressOf(c), path, snapshot, func() (bundle.Key, error) { return privateKey(c) })
 	if err != nil {
 		return fail(err)
 	}

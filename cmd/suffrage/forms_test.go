@@ -87,6 +87,7 @@ var answers = []struct {
 	{"`report`", report.Report{}},
 	{"`report --support`", support.Archive{}},
 	{"`snapshot key`", view.BundleKeys{}},
+	{"`snapshot backup`", view.Backup{}},
 	{"`snapshot list`", []snapshots.File{}},
 	{"`snapshot restore`", snapshots.Restored{}},
 	{"`snapshot save`", view.SavedSnapshot{}},

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"os"
@@ -14,6 +15,7 @@ import (
 
 	"suffrage/internal/address/hold"
 	"suffrage/internal/agent"
+	"suffrage/internal/backup"
 	"suffrage/internal/endpoint"
 	"suffrage/membership/control"
 	"suffrage/snapshots"
@@ -49,7 +51,7 @@ func TestMetricsPage(t *testing.T) {
 	})
 	section("Scheduled snapshots", func(r *names) error {
 		_, err := snapshots.NewMetrics(r)
-		return err
+		return errors.Join(err, backup.RegisterMetrics(r, nil))
 	})
 	section("Datastore endpoint", func(r *names) error {
 		_, err := endpoint.NewMetrics(r)

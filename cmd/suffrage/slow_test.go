@@ -36,6 +36,7 @@ var saysItself = map[string]string{
 	"replay":             "a line each",
 	"report":             "it counts what it has read",
 	"snapshot list":      "it says so while it reads files to their end",
+	"snapshot backup":    "it says so while the agent is at work",
 	"snapshot verify":    "it says so while it reads, or drills",
 	"snapshot restore":   "it says so while it copies",
 	"cluster create":     "TestFleetFromCreateToReset",

@@ -7,7 +7,6 @@ import (
 	"io"
 	"io/fs"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"time"
 
@@ -26,8 +25,8 @@ func newSnapshotCmd() *cobra.Command {
 		Use:   "snapshot",
 		Short: "Save, check and restore snapshots of etcd",
 		Long: `A snapshot is a copy of one voter's datastore, in one file named
-TIME_HOST_REVISION.db. It holds every secret of the cluster. Guard it, and keep a
-copy on another machine.
+TIME_HOST_REVISION.db. It holds every secret of the cluster. Guard it. With a key
+(suffrage snapshot key) each scheduled one also leaves its host, encrypted.
 
 After a lost quorum see docs/recovery.md.`,
 		Example: `  suffrage snapshot save --from h2
@@ -35,7 +34,7 @@ After a lost quorum see docs/recovery.md.`,
   suffrage snapshot verify --drill FILE
   suffrage snapshot restore FILE --to /var/lib/suffrage/etcd`,
 	}
-	c.AddCommand(newSnapshotSaveCmd(), newSnapshotKeyCmd(), newSnapshotListCmd(), newSnapshotVerifyCmd(), newSnapshotRestoreCmd(), newSnapshotScratchCmd())
+	c.AddCommand(newSnapshotSaveCmd(), newSnapshotKeyCmd(), newSnapshotBackupCmd(), newSnapshotListCmd(), newSnapshotVerifyCmd(), newSnapshotRestoreCmd(), newSnapshotScratchCmd())
 	return c
 }
 
@@ -147,69 +146,14 @@ func (t *transfer) end() {
 	}
 }
 
-func newSnapshotListCmd() *cobra.Command {
-	var dir string
-	var verify bool
-	c := &cobra.Command{
-		Use:   "list",
-		Short: "List the snapshots on this host, newest first",
-		Long: `The column CHECKED shows whether a file is intact:
-  when saved  it was intact when it was saved, and was not read now
-  now         it is intact; --verify has just read all of it
-  no          Suffrage did not name this file, and did not read it now
-  BAD         it is damaged or incomplete; the reason is below the table
-
-Exit codes: 0 listed; 1 the directory could not be read, or --verify found a bad
-file; 2 wrong arguments or settings.`,
-		Example: `  suffrage snapshot list
-  suffrage snapshot list --dir /mnt/backup --verify
-  suffrage snapshot list -o json | jq -r '.[0].path'`,
-		Args: cobra.NoArgs,
-		RunE: func(c *cobra.Command, _ []string) error {
-			if dir == "" {
-				s, err := settings.Load(configPath(c))
-				if err != nil {
-					return err
-				}
-				dir = s.Snapshots.Dir
-			}
-			files, err := snapshots.List(dir)
-			if err != nil {
-				return err
-			}
-			if verify {
-				defer noteSlow(c, fmt.Sprintf("Reading %d files", len(files)))()
-			}
-			bad := 0
-			for i, f := range files {
-				if verify {
-					if files[i], err = f.Check(c.Context()); err != nil {
-						return err
-					}
-				}
-				if files[i].State == snapshots.StateBad {
-					bad++
-				}
-			}
-			err = printResult(c, append([]snapshots.File{}, files...), func(w io.Writer) { view.PrintSnapshots(w, dir, files) }) // never null
-			if err == nil && verify && bad > 0 {
-				err = &exitError{code: exitFailed}
-			}
-			return err
-		},
-	}
-	c.Flags().StringVar(&dir, "dir", "", "directory to list (default: snapshots under data)")
-	c.Flags().BoolVar(&verify, "verify", false, "read every file and check it")
-	return c
-}
-
 func newSnapshotVerifyCmd() *cobra.Command {
 	var drill bool
 	c := &cobra.Command{
 		Use:   "verify FILE",
 		Short: "Check that a snapshot or a bundle is intact",
 		Long: `Reads the whole snapshot and checks its SHA-256, every page and key, and the
-revision in its name. FILE is a path, or a name from suffrage snapshot list.
+revision in its name. FILE is a path, a name from suffrage snapshot list, HOST:NAME,
+or a URL in a bucket. It may be zipped, as K3s does it.
 
 A bundle is first decrypted into TMPDIR, with a key that is not stored. On a host of
 its fleet that ends the reminder in status.
@@ -226,8 +170,8 @@ arguments.`,
 		Args: exactArgs("FILE"),
 		RunE: func(c *cobra.Command, args []string) error {
 			path, verify := resolveSnapshot(c, args[0]), verifySnapshot
-			if isBundle(path) {
-				verify = verifyBundle
+			if isBundle(path) || setup.IsRemote(path) {
+				verify = unpackAndVerify
 			}
 			v, err := verify(c, path, drill)
 			if errors.Is(err, fs.ErrNotExist) {
@@ -264,11 +208,7 @@ func resolveSnapshot(c *cobra.Command, file string) string {
 	if err != nil {
 		return file
 	}
-	saved := filepath.Join(s.Snapshots.Dir, file)
-	if _, err := os.Stat(saved); err != nil {
-		return file
-	}
-	return saved
+	return cmp.Or(setup.FindSnapshot(c.Context(), s, file), file)
 }
 
 func verifySnapshot(c *cobra.Command, path string, drill bool) (view.Verified, error) {
@@ -277,7 +217,7 @@ func verifySnapshot(c *cobra.Command, path string, drill bool) (view.Verified, e
 	if drill {
 		defer noteSlow(c, "Starting a temporary etcd from the snapshot (timeout 10 min)")()
 		var d snapshots.Drilled
-		d, err = snapshots.Drill(c.Context(), path, scratchCommand)
+		d, err = snapshots.Drill(c.Context(), path, snapshots.ScratchCommand)
 		if d.Snapshot.Size > 0 {
 			v.Facts = &d.Snapshot
 		}
@@ -295,15 +235,6 @@ func verifySnapshot(c *cobra.Command, path string, drill bool) (view.Verified, e
 		v.Problem = err.Error()
 	}
 	return v, err
-}
-
-// scratchCommand is this program as the process that a drill runs.
-func scratchCommand() *exec.Cmd {
-	path, err := os.Executable()
-	if err != nil {
-		path = os.Args[0]
-	}
-	return exec.Command(path, "snapshot", "scratch")
 }
 
 func newSnapshotScratchCmd() *cobra.Command {

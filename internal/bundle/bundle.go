@@ -43,7 +43,6 @@ const (
 	maxFiles = 32
 	// maxHeader bounds what age may read before it has found a key.
 	maxHeader = 1 << 20
-	magic     = "age-encryption.org/"
 )
 
 // Manifest says where a bundle comes from.
@@ -70,13 +69,6 @@ var (
 	ErrWrongKey = errors.New("the key does not fit this bundle")
 	ErrDamaged  = errors.New("the bundle is damaged or incomplete")
 )
-
-// Is reports whether a file begins like a bundle.
-func Is(r io.ReaderAt) bool {
-	head := make([]byte, len(magic))
-	_, err := r.ReadAt(head, 0)
-	return err == nil && string(head) == magic
-}
 
 // Write encrypts c and a snapshot of this size for the public keys.
 func Write(w io.Writer, to Recipients, c Content, snapshot io.Reader, size int64) error {

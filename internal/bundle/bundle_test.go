@@ -41,7 +41,7 @@ func written(t testing.TB, to Recipients, snapshot string) []byte {
 func TestEachRecipientAndNobodyElseReads(t *testing.T) {
 	a, b := newKey(t), newKey(t)
 	file := written(t, append(a.Recipients(), b.Recipients()...), "the data")
-	if !Is(bytes.NewReader(file)) || bytes.Contains(file, []byte("secret")) {
+	if !bytes.HasPrefix(file, []byte("age-encryption.org/")) || bytes.Contains(file, []byte("secret")) {
 		t.Fatalf("that is not encrypted: %q", file)
 	}
 	for _, key := range []Key{a, b} {

@@ -6,7 +6,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
 	"path/filepath"
 	"time"
@@ -18,7 +17,6 @@ import (
 	"suffrage/internal/action"
 	"suffrage/internal/admission"
 	"suffrage/internal/agent"
-	"suffrage/internal/config"
 	"suffrage/internal/fleet"
 	"suffrage/internal/fleetlock"
 	"suffrage/internal/identity"
@@ -31,7 +29,6 @@ import (
 	"suffrage/membership"
 	"suffrage/membership/etcd"
 	"suffrage/membership/host"
-	"suffrage/snapshots"
 )
 
 // RunAgent measures this host and carries out orders until the context ends.
@@ -59,7 +56,7 @@ func RunAgent(ctx context.Context, path string, log *slog.Logger) error {
 	if server != nil {
 		server = refreshingServer{server, follower}
 	}
-	keeper, err := newSnapshotKeeper(s, roster, reg, log)
+	backups, keeper, err := newBackups(s, key, roster, reg, log)
 	if err != nil {
 		return err
 	}
@@ -81,6 +78,7 @@ func RunAgent(ctx context.Context, path string, log *slog.Logger) error {
 	if s.Distro().Embedded { // in other fleets every host has a certificate
 		o.Delegate = Delegate{s.Path, log}.Serve
 	}
+	o.Backups = backups
 	if keeper != nil {
 		o.Snapshots = keeper.State
 	}
@@ -110,6 +108,9 @@ func RunAgent(ctx context.Context, path string, log *slog.Logger) error {
 	group.Go(func() error { return followAddress(ctx, s, key, log, false) })
 	if keeper != nil {
 		group.Go(func() error { return keeper.Run(ctx) })
+	}
+	if backups.Worker != nil {
+		group.Go(func() error { return backups.Worker.Run(ctx) })
 	}
 	handOver := func() {
 		if len(s.Etcd.Endpoints) > 0 && !s.LacksEtcdCertificates() {
@@ -180,31 +181,6 @@ func heldSnapshots(ctx context.Context, s settings.Settings) ([]string, error) {
 		return host.Held(s.Snapshots.Dir)
 	}
 	return host.Held(s.Snapshots.Dir, open.ID)
-}
-
-// newSnapshotKeeper returns nil if no snapshots are scheduled. It first removes unfinished saves, which can be large.
-func newSnapshotKeeper(s settings.Settings, roster *identity.Roster, reg prometheus.Registerer, log *slog.Logger) (*snapshots.Keeper, error) {
-	snapshots.Tidy(s.Snapshots.Dir)
-	metrics, err := snapshots.NewMetrics(reg)
-	if err != nil {
-		return nil, fmt.Errorf("agent: metrics: %w", err)
-	}
-	if len(s.Etcd.Endpoints) == 0 || len(s.Snapshots.At) == 0 {
-		return nil, nil
-	}
-	if err := config.Under("etcd", s.Etcd.Validate()); err != nil {
-		return nil, config.Invalid(err)
-	}
-	routine := snapshots.Routine{
-		Dir: s.Snapshots.Dir, Keep: s.Snapshots.Keep, Metrics: metrics, Log: log,
-		Held: func(ctx context.Context) ([]string, error) { return heldSnapshots(ctx, s) },
-		Source: func(ctx context.Context) (snapshots.Source, error) {
-			s := s.Refreshed()
-			look := fleet.Observe(ctx, s.Etcd, roster)
-			return snapshots.SourceOf(look, s.Etcd, s.Host)
-		},
-	}
-	return &snapshots.Keeper{Host: s.Host, Schedule: s.Snapshots.Schedule(), Save: routine.Run, Log: log}, nil
 }
 
 // certificateRenewer renews this host's certificate if it is time.

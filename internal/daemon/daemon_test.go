@@ -31,7 +31,7 @@ func TestAgentRemovesUnfinishedSnapshots(t *testing.T) {
 	if err := os.WriteFile(left, make([]byte, 1<<20), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := newSnapshotKeeper(s, nil, prometheus.NewRegistry(), slog.New(slog.DiscardHandler)); err != nil {
+	if _, _, err := newBackups(s, nil, nil, prometheus.NewRegistry(), slog.New(slog.DiscardHandler)); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := os.Stat(left); !errors.Is(err, fs.ErrNotExist) {

@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"syscall"
 
 	"suffrage/internal/admission"
@@ -61,7 +62,10 @@ func NewBundleWriter(f *fleet.Client, path string) (*BundleWriter, error) {
 	if pathExists(path) {
 		return nil, fmt.Errorf("%s exists, and a bundle replaces no file: choose another name", path)
 	}
-	files, err := bundleFiles(s)
+	files, err := bundleFiles(s, false)
+	if err == nil {
+		err = addAuthorityKey(s, files)
+	}
 	if errors.Is(err, fs.ErrPermission) {
 		return nil, config.Invalid(fmt.Errorf("%w: put sudo before the command", err))
 	}
@@ -81,7 +85,9 @@ func NewBundleWriter(f *fleet.Client, path string) (*BundleWriter, error) {
 	return &BundleWriter{f, path, to, files}, nil
 }
 
-func bundleFiles(s settings.Settings) (map[string][]byte, error) {
+// bundleFiles reads all small files but the CA's key. The services' user may not read the token of a K3s
+// that is only a client of etcd: with skipDenied that is no error.
+func bundleFiles(s settings.Settings, skipDenied bool) (map[string][]byte, error) {
 	from := s.HostList()
 	required := map[string]string{bundle.Settings: s.Path, bundle.HostList: from.List}
 	if from.Path() == from.Roster {
@@ -100,15 +106,19 @@ func bundleFiles(s settings.Settings) (map[string][]byte, error) {
 		switch {
 		case err == nil:
 			files[name] = data
-		case required[name] != "" || !errors.Is(err, fs.ErrNotExist):
+		case required[name] != "" || !errors.Is(err, fs.ErrNotExist) && !(skipDenied && errors.Is(err, fs.ErrPermission)):
 			return nil, fmt.Errorf("collect the files of the bundle on %s: %w", s.Host, err)
 		}
 	}
+	return files, nil
+}
+
+func addAuthorityKey(s settings.Settings, files map[string][]byte) error {
 	key, err := authorityKey(s)
 	if key != nil {
 		files[bundle.CAKey] = key
 	}
-	return files, err
+	return err
 }
 
 // authorityKey is ca.key from the CA's folder, or from this host's copy. It is nil if the host has neither.
@@ -138,22 +148,39 @@ func authorityKey(s settings.Settings) ([]byte, error) {
 func (b *BundleWriter) Save(ctx context.Context, saved snapshots.Saved) error {
 	defer b.f.Progress.IfSlow("Encrypting the bundle")()
 	s := b.f.Settings
-	snapshot, err := os.Open(saved.Path)
-	if err != nil {
-		return err
-	}
-	defer snapshot.Close()
-	c := bundle.Content{Files: b.files, Manifest: bundle.Manifest{Time: saved.Time, Host: s.Host, Flavour: s.Flavour, ClusterID: saved.ClusterID}}
-	if err := writeWhole(b.path, func(w io.Writer) error { return bundle.Write(w, b.to, c, contextReader{ctx, snapshot}, saved.Size) }); err != nil {
+	if err := writeWhole(b.path, func(w io.Writer) error { return writeBundle(ctx, w, s, b.to, b.files, saved) }); err != nil {
 		return fmt.Errorf("write the bundle %s: %w", b.path, err)
 	}
-	err = b.f.Call(ctx, func(ctx context.Context) error {
+	err := b.f.Call(ctx, func(ctx context.Context) error {
 		return etcd.NoteBundleSaved(ctx, b.f.KV, etcd.Bundle{At: saved.Time, Host: s.Host, Keys: b.to.Digest()})
 	})
 	if err != nil {
 		b.f.Progress.Printf("note: the bundle is complete, but status will not know of it: %v", err)
 	}
 	return nil
+}
+
+// WriteScheduledBundle writes a bundle of what the agent can read. That is all that a restore needs.
+func WriteScheduledBundle(ctx context.Context, s settings.Settings, saved snapshots.Saved, w io.Writer) error {
+	to, err := bundle.LoadRecipients(recipientsFile(s))
+	if err != nil {
+		return err
+	}
+	files, err := bundleFiles(s, true)
+	if err != nil {
+		return err
+	}
+	return writeBundle(ctx, w, s, to, files, saved)
+}
+
+func writeBundle(ctx context.Context, w io.Writer, s settings.Settings, to bundle.Recipients, files map[string][]byte, saved snapshots.Saved) error {
+	snapshot, err := os.Open(saved.Path)
+	if err != nil {
+		return err
+	}
+	defer snapshot.Close()
+	c := bundle.Content{Files: files, Manifest: bundle.Manifest{Time: saved.Time, Host: s.Host, Flavour: s.Flavour, ClusterID: saved.ClusterID}}
+	return bundle.Write(w, to, c, contextReader{ctx, snapshot}, saved.Size)
 }
 
 // writeWhole fills PATH.partial and renames it. It reuses what a killed run left.
@@ -180,10 +207,22 @@ func writeWhole(path string, fill func(io.Writer) error) error {
 	return durable.Sync(filepath.Dir(path))
 }
 
-// Unpack copies the snapshot in a bundle, or a bare snapshot, to a new file. key is only called for a
-// bundle. The content is nil for a bare snapshot. The caller verifies the copy.
-func Unpack(ctx context.Context, from, to string, key func() (bundle.Key, error)) (c *bundle.Content, err error) {
-	f, err := os.OpenFile(from, os.O_RDONLY|syscall.O_NONBLOCK, 0)
+// Unpack copies the snapshot in a bundle or a zip archive, or a bare snapshot, to a new file. from may be on
+// another host or in a bucket. key is only called for a bundle, and only a bundle has a content. The caller
+// verifies the copy.
+func Unpack(ctx context.Context, config string, progress fleet.Progress, from, to string, key func() (bundle.Key, error)) (c *bundle.Content, err error) {
+	path := from
+	if IsRemote(from) {
+		path = to + ".download"
+		_ = os.Remove(path) // of a run that was killed
+		defer os.Remove(path)
+		stop := progress.IfSlow("Downloading the backup")
+		err := fetch(ctx, config, from, path)
+		if stop(); err != nil {
+			return nil, err
+		}
+	}
+	f, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK, 0)
 	if err != nil {
 		return nil, err
 	}
@@ -199,7 +238,11 @@ func Unpack(ctx context.Context, from, to string, key func() (bundle.Key, error)
 		return nil, err
 	}
 	err = writeWhole(to, func(w io.Writer) error {
-		if !bundle.Is(f) {
+		switch kind := snapshots.KindOf(path); {
+		case kind == snapshots.KindZip:
+			defer progress.IfSlow("Unpacking the snapshot")()
+			return snapshots.Unzip(ctx, path, w, filepath.Dir(to))
+		case kind != snapshots.KindBundle:
 			_, err := io.Copy(w, contextReader{ctx, f})
 			return err
 		}
@@ -207,6 +250,7 @@ func Unpack(ctx context.Context, from, to string, key func() (bundle.Key, error)
 		if err != nil {
 			return err
 		}
+		defer progress.IfSlow("Decrypting the bundle")()
 		content, err := bundle.Read(contextReader{ctx, f}, k, w)
 		c = &content
 		return err
@@ -214,6 +258,8 @@ func Unpack(ctx context.Context, from, to string, key func() (bundle.Key, error)
 	switch {
 	case ctx.Err() != nil:
 		return nil, context.Cause(ctx)
+	case errors.Is(err, snapshots.ErrBad):
+		return nil, errors.New(strings.Replace(err.Error(), path, from, 1))
 	case errors.Is(err, bundle.ErrWrongKey):
 		return nil, fmt.Errorf("%s: %w: use the private key that 'suffrage snapshot key --new' printed for it", from, err)
 	case errors.Is(err, bundle.ErrDamaged):

@@ -1,6 +1,8 @@
 package setup
 
 import (
+	"archive/zip"
+	"bytes"
 	"errors"
 	"io"
 	"net/netip"
@@ -57,6 +59,14 @@ func TestRestoreFromBareSnapshot(t *testing.T) {
 	f := newLostFleet(t, "etcd")
 	f.h2.Close()
 	bare, _ := filepath.Glob(filepath.Join(filepath.Dir(f.bundle), "*.db"))
+	var archive bytes.Buffer // as K3s compresses it
+	zipper := zip.NewWriter(&archive)
+	data, err1 := os.ReadFile(bare[0])
+	entry, err2 := zipper.Create("etcd-snapshot-h1-1766577600")
+	must(t, err1, err2)
+	_, err := entry.Write(data)
+	must(t, err, zipper.Close(), os.WriteFile(bare[0]+".zip", archive.Bytes(), 0o600))
+	must(t, f.restorer(f.newHost(""), bare[0]+".zip").restore(t.Context(), "", new([]string)))
 	r := f.restorer(f.newHost(""), bare[0])
 	r.Key, r.Voters = nil, 5
 	must(t, r.restore(t.Context(), "", new([]string)))

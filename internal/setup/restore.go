@@ -23,7 +23,7 @@ import (
 // RestoreOptions are the operator's choices for Restore.
 type RestoreOptions struct {
 	Options
-	// From is a bundle, a snapshot, founding.Own or founding.Latest.
+	// From is a bundle or a snapshot, here or elsewhere (IsRemote), or founding.Own or founding.Latest.
 	From string
 	// Bump raises the revision of Suffrage's own etcd. 0 is the default.
 	Bump int64
@@ -120,7 +120,7 @@ func (r *restorer) lock() (unlock func(), err error) {
 
 // begin loads an interrupted restore, or plans a new one and has it confirmed.
 func (r *restorer) begin(ctx context.Context) (err error) {
-	if r.From != founding.Own && r.From != founding.Latest {
+	if r.From != founding.Own && r.From != founding.Latest && !IsRemote(r.From) {
 		if r.From, err = filepath.Abs(r.From); err != nil {
 			return err
 		}

@@ -87,12 +87,10 @@ func (r *restorer) stage(ctx context.Context) (snapshots.Facts, error) {
 	if err := os.RemoveAll(r.snapshot()); err != nil {
 		return snapshots.Facts{}, err
 	}
-	stop := func() bool { return false }
-	defer func() { stop() }()
 	var err error
-	r.state.Bundle, err = Unpack(ctx, from, r.snapshot(), func() (bundle.Key, error) {
+	r.state.Bundle, err = Unpack(ctx, r.Config, r.Progress, from, r.snapshot(), func() (bundle.Key, error) {
 		key, err := r.Key()
-		r.state.Recipients, stop = key.Recipients(), r.Progress.IfSlow("Decrypting the bundle")
+		r.state.Recipients = key.Recipients()
 		return key, err
 	})
 	if err != nil {

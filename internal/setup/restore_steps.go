@@ -76,7 +76,7 @@ func (r *restorer) restoreSettings(context.Context) error {
 		if err := durable.WriteFile(r.Config+".from-bundle", old, 0o600); err != nil {
 			return err
 		}
-		r.Progress.Printf("%s", view.Wrap("The bundle sets no virtual IP, reboots, ports or paths. Compare with "+r.Config+".from-bundle.", "    "))
+		r.Progress.Printf("%s", view.Wrap("The bundle sets no virtual IP, reboots, bucket, ports or paths. Compare with "+r.Config+".from-bundle.", "    "))
 		if token := b.Files[bundle.K3sToken]; token != nil && r.state.K3sUnit == "" {
 			path := filepath.Join(r.s.Dir, "k3s-token.from-bundle")
 			if err := durable.WriteFile(path, token, 0o600); err != nil {

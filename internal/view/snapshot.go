@@ -11,15 +11,29 @@ import (
 	"strings"
 	"time"
 
+	"suffrage/internal/text"
 	"suffrage/snapshots"
 )
 
-// PrintSnapshots writes a table of the snapshots in a directory.
+// PrintSnapshots writes a table for each place. The first one is dir.
 func PrintSnapshots(w io.Writer, dir string, files []snapshots.File) {
-	if len(files) == 0 {
+	place := func(f snapshots.File) string { return cmp.Or(f.Place, dir) }
+	if len(files) == 0 || files[0].Place != "" && !strings.Contains(dir, "://") {
 		fmt.Fprintf(w, "no snapshots in %s; take one: suffrage snapshot save\n", dir)
-		return
 	}
+	for len(files) > 0 {
+		n := 1
+		for n < len(files) && place(files[n]) == place(files[0]) {
+			n++
+		}
+		printPlace(w, place(files[0]), files[:n])
+		if files = files[n:]; len(files) > 0 {
+			fmt.Fprintln(w)
+		}
+	}
+}
+
+func printPlace(w io.Writer, place string, files []snapshots.File) {
 	checked := map[string]string{snapshots.StateSaved: "when saved", snapshots.StateVerified: "now", snapshots.StateForeign: "no", snapshots.StateBad: "BAD"}
 	rows := [][]string{{"TIME (UTC)", "AGE", "HOST", "REVISION", "SIZE", "CHECKED", "FILE"}}
 	for _, f := range files {
@@ -28,9 +42,10 @@ func PrintSnapshots(w io.Writer, dir string, files []snapshots.File) {
 		if f.Revision == 0 {
 			rev = "-"
 		}
-		rows = append(rows, []string{f.Time.Format("2006-01-02 15:04:05"), formatAge(time.Since(f.Time)), host, rev, Bytes(f.Size), checked[f.State], f.Name()})
+		name := text.Line(strings.TrimPrefix(f.Name(), place+":"))
+		rows = append(rows, []string{f.Time.Format("2006-01-02 15:04:05"), formatAge(time.Since(f.Time)), host, rev, Bytes(f.Size), checked[f.State], name})
 	}
-	fmt.Fprintf(w, "%s:\n", dir)
+	fmt.Fprintf(w, "%s:\n", place)
 	Table(w, rows)
 	for _, f := range files {
 		if f.Problem != "" {
@@ -89,7 +104,6 @@ func PrintRestored(w io.Writer, r snapshots.Restored) {
 		steps = slices.Insert(steps, 1, "restore the same file on the other hosts with --token "+r.Token+" and the same --initial-cluster and --bump-revision")
 	}
 	for i, s := range steps {
-		text := Wrap(s, "     ")
-		fmt.Fprintf(w, "  %d. %s\n", i+1, strings.TrimPrefix(text, "     "))
+		fmt.Fprintf(w, "  %d. %s\n", i+1, strings.TrimPrefix(Wrap(s, "     "), "     "))
 	}
 }

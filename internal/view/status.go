@@ -44,6 +44,8 @@ type Status struct {
 	StandbysDown []membership.Downtime `json:"standbys_down,omitempty"`
 	// Backup is the newest bundle, in a fleet that init made. Its time is zero if there is none.
 	Backup *etcd.Bundle `json:"backup,omitempty"`
+	// Backups are those of each host that answers and has a key, or a failure.
+	Backups []Backup `json:"backups,omitempty"`
 	// Address is who has the virtual IP, if the settings have one.
 	Address *address.Shown `json:"address,omitempty"`
 	// Authority is where the CA and its copies are, if the fleet has a signed host list.
@@ -90,6 +92,7 @@ func NewStatus(cfg settings.Settings, l fleet.State) Status {
 		s.Decision.Warnings = append(slices.Clone(s.Decision.Warnings), RolloutSummary(*r)+": suffrage rollout status")
 	}
 	s.Decision.Warnings = slices.Concat(s.Decision.Warnings, SettingsWarnings(cfg, v))
+	s.Backups = backupsOf(v.Hosts)
 	verdicts := map[string]fitness.Verdict{}
 	for _, d := range l.Decision.Verdicts {
 		verdicts[d.Host] = d
@@ -141,7 +144,7 @@ func (s Status) Print(w io.Writer) {
 	s.printController(w, now)
 	s.printAuthority(w)
 	s.printAddress(w, now)
-	printBackupReminder(w, s.Backup)
+	s.printBackups(w, now)
 	if lines := relayedPaths(s.Hosts, now); len(lines) > 0 {
 		fmt.Fprintf(w, "\npaths:\n  %s\n", strings.Join(lines, "\n  "))
 	}

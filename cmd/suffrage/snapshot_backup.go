@@ -1,0 +1,43 @@
+package main
+
+import (
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"suffrage/internal/settings"
+	"suffrage/internal/setup"
+)
+
+func newSnapshotBackupCmd() *cobra.Command {
+	return &cobra.Command{
+		Use:   "backup",
+		Short: "Send a backup off this host now, and prove it",
+		Long: `Has this host's agent do now what it does on schedule. It saves a snapshot, and sends
+it as an encrypted bundle to another host and to the bucket in snapshots.s3. Then it
+starts a temporary etcd from the snapshot, and reads every copy back.
+
+The host needs a key: see suffrage snapshot key.
+
+Exit codes: 0 sent and proven; 1 something failed, with the reason; 2 wrong
+arguments or settings.`,
+		Example: "  sudo suffrage snapshot backup",
+		Args:    cobra.NoArgs,
+		RunE: func(c *cobra.Command, _ []string) error {
+			s, err := settings.Load(configPath(c))
+			if err != nil {
+				return err
+			}
+			stop := noteSlow(c, "Waiting for the agent to save, send and prove the backup")
+			b, err := setup.BackUpNow(c.Context(), s)
+			stop()
+			if err == nil {
+				err = printResult(c, b, b.Print)
+			}
+			if err == nil && b.Failed != "" {
+				return fmt.Errorf("the backup of %s failed: %s\n  → To try again: sudo suffrage snapshot backup", b.Host, b.Failed)
+			}
+			return err
+		},
+	}
+}

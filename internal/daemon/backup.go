@@ -1,0 +1,161 @@
+package daemon
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"suffrage/internal/agent"
+	"suffrage/internal/backup"
+	"suffrage/internal/config"
+	"suffrage/internal/fleet"
+	"suffrage/internal/identity"
+	"suffrage/internal/settings"
+	"suffrage/internal/setup"
+	"suffrage/membership/etcd"
+	"suffrage/snapshots"
+)
+
+// backupRate limits each transfer of a bundle, in bytes per second.
+const backupRate = 10 << 20
+
+// backupHost connects package backup to this host.
+type backupHost struct {
+	s      settings.Settings
+	roster func() *identity.Roster
+	agents *agent.Client
+	log    *slog.Logger
+}
+
+// newBackups returns the agent's part in backups. The keeper is nil if no snapshots are scheduled. It first
+// removes unfinished saves, which can be large.
+func newBackups(s settings.Settings, key *identity.Key, first *identity.Roster, reg prometheus.Registerer, log *slog.Logger) (backup.Server, *snapshots.Keeper, error) {
+	snapshots.Tidy(s.Snapshots.Dir)
+	server := backup.Server{Host: s.Host, Store: backup.NewStore(s.Snapshots.Dir)}
+	metrics, err := snapshots.NewMetrics(reg)
+	if err != nil {
+		return server, nil, fmt.Errorf("agent: metrics: %w", err)
+	}
+	if len(s.Etcd.Endpoints) == 0 {
+		return server, nil, backup.RegisterMetrics(reg, server.Facts)
+	}
+	b := backupHost{s: s, log: log, roster: func() *identity.Roster { // the agent lives longer than a roster
+		if roster, err := s.HostList().Load(); err == nil {
+			return roster
+		}
+		return first
+	}}
+	b.agents = agent.NewClient(key, b.roster)
+	routine := snapshots.Routine{
+		Dir: s.Snapshots.Dir, Keep: s.Snapshots.Keep, Metrics: metrics, Log: log, Source: b.source,
+		Held: func(ctx context.Context) ([]string, error) { return heldSnapshots(ctx, s) },
+	}
+	server.Worker = backup.NewWorker(backup.Options{
+		Host: s.Host, Dir: s.Snapshots.Dir, Keep: s.Snapshots.Keep, Rate: backupRate, Log: log,
+		Save: routine.Save, HasKey: b.hasKey, Seal: b.seal, Places: b.places, Sent: b.noteSent,
+		Drill: func(ctx context.Context, dir, path string) error {
+			_, err := snapshots.DrillIn(ctx, dir, path, snapshots.ScratchCommand)
+			return err
+		},
+	})
+	if err := backup.RegisterMetrics(reg, server.Facts); err != nil || len(s.Snapshots.At) == 0 {
+		return server, nil, err
+	}
+	if err := config.Under("etcd", s.Etcd.Validate()); err != nil {
+		return server, nil, config.Invalid(err)
+	}
+	return server, &snapshots.Keeper{Host: s.Host, Schedule: s.Snapshots.Schedule(), Save: server.Worker.Scheduled, Log: log}, nil
+}
+
+// hasKey is also true if the keys cannot be read, so that the backup fails and says why.
+func (b backupHost) hasKey() bool {
+	keys, err := setup.ChangeRecipients(b.s, nil, nil)
+	return b.s.Distro().MovesVotes && (len(keys) > 0 || err != nil)
+}
+
+// source is this host's voter. Votes move and keys do not. So a host with a key and no vote takes another
+// voter, unless one of those has a key itself.
+func (b backupHost) source(ctx context.Context) (snapshots.Source, error) {
+	s := b.s.Refreshed()
+	if s.LacksEtcdCertificates() {
+		return snapshots.Source{}, fmt.Errorf("%w: %s is no K3s server", snapshots.ErrNoVote, s.Host)
+	}
+	look := fleet.Observe(ctx, s.Etcd, b.roster())
+	src, err := snapshots.SourceOf(look, s.Etcd, s.Host)
+	if len(look.Members) == 0 && s.Distro().MovesVotes {
+		if here, unknown := s.Standing(); unknown == nil && (!here.Datastore || here.Fence != "") {
+			return src, fmt.Errorf("%w, and reaches no voter", snapshots.ErrNoVote) // a standby may be away
+		}
+	}
+	if !errors.Is(err, snapshots.ErrNoVote) || !b.hasKey() {
+		return src, err
+	}
+	var other *snapshots.Source
+	for _, m := range look.Members {
+		voter, noSource := snapshots.SourceOf(look, s.Etcd, m.Host)
+		if noSource != nil {
+			continue
+		}
+		if b.makesBackups(ctx, m.Host) {
+			return src, err
+		}
+		other = &voter
+	}
+	if other == nil {
+		return src, err
+	}
+	return *other, nil
+}
+
+func (b backupHost) makesBackups(ctx context.Context, host string) bool {
+	ctx, cancel := context.WithTimeout(ctx, b.s.Controller.HostTimeout.Std())
+	defer cancel()
+	r, err := b.agents.Pull(ctx, host, math.MaxUint64) // no samples
+	return err == nil && r.Facts.Backup != nil && r.Facts.Backup.HasKey
+}
+
+func (b backupHost) seal(ctx context.Context, saved snapshots.Saved, w io.Writer) error {
+	return setup.WriteScheduledBundle(ctx, b.s, saved, w)
+}
+
+// places begins with the host whose name follows this one's, so each host keeps the copies of one other.
+func (b backupHost) places() (places []backup.Place, err error) {
+	hosts := slices.SortedFunc(slices.Values(b.roster().Hosts()), func(x, y identity.RosterHost) int { return strings.Compare(x.Name, y.Name) })
+	self := slices.IndexFunc(hosts, func(h identity.RosterHost) bool { return h.Name == b.s.Host })
+	for _, h := range slices.Concat(hosts[self+1:], hosts[:max(0, self)]) {
+		places = append(places, backup.Place{Name: h.Name, Destination: backup.Peer{Agents: b.agents, Host: h.Name}})
+	}
+	s, err := settings.Read(b.s.Path) // a new bucket needs no restart
+	if err != nil || s.Snapshots.S3 == "" {
+		return places, err
+	}
+	bucket, err := backup.OpenS3(s.Snapshots.S3, s.Snapshots.S3Region, s.Dir)
+	if err != nil {
+		return places, err
+	}
+	return append(places, bucket), nil
+}
+
+// noteSent feeds the reminder in status to decrypt a bundle.
+func (b backupHost) noteSent(ctx context.Context, saved snapshots.Saved) {
+	ctx, cancel := context.WithTimeout(ctx, b.s.Etcd.Timeout.Std())
+	defer cancel()
+	keys, err := setup.ChangeRecipients(b.s, nil, nil)
+	client, noClient := b.s.Refreshed().Etcd.Client()
+	if noClient == nil {
+		defer client.Close()
+	}
+	if err = errors.Join(err, noClient); err == nil {
+		err = etcd.NoteBundleSaved(ctx, client, etcd.Bundle{At: saved.Time, Host: b.s.Host, Keys: keys.Digest()})
+	}
+	if err != nil {
+		b.log.Info("the bundle is sent, but etcd has no record of it", "err", err)
+	}
+}

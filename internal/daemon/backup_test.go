@@ -1,0 +1,82 @@
+package daemon
+
+import (
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"sync"
+	"testing"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"suffrage/fitness"
+	"suffrage/internal/agent"
+	"suffrage/internal/bundle"
+	"suffrage/internal/identity"
+	"suffrage/internal/member/membertest"
+	"suffrage/internal/settings"
+	"suffrage/internal/setup"
+	"suffrage/snapshots"
+)
+
+type hasKey struct{ agent.Backups }
+
+func (hasKey) Facts() *fitness.BackupFacts { return &fitness.BackupFacts{HasKey: true} }
+
+// The only host with a key has lost its vote. Backups go on, until a voter has a key.
+func TestStandbyBacksUpForVotersWithoutKey(t *testing.T) {
+	must := func(errs ...error) {
+		t.Helper()
+		if err := errors.Join(errs...); err != nil {
+			t.Fatal(err)
+		}
+	}
+	m, dir := membertest.New(t, membertest.Options{Size: 1}).Members[0], t.TempDir()
+	keys, entries := map[string]*identity.Key{}, "hosts:\n"
+	for name, address := range map[string]string{"h1": fmt.Sprint(m.Address), "h2": "127.0.79.9"} {
+		key, err1 := identity.GenerateKey()
+		l, err2 := net.Listen("tcp", address+":0")
+		must(err1, err2)
+		at := l.Addr().(*net.TCPAddr).AddrPort()
+		must(l.Close())
+		keys[name], entries = key, entries+identity.RosterHost{Name: name, Address: at.Addr(), Port: at.Port(), Fingerprint: key.Fingerprint()}.Entry()
+	}
+	path := filepath.Join(dir, "suffrage.yaml")
+	must(os.WriteFile(dir+"/roster.yaml", []byte(entries), 0o644), keys["h2"].Save(dir+"/host.key"),
+		os.WriteFile(path, fmt.Appendf(nil, "host: h2\ndir: %s\ndata: %[1]s/data\netcd: {endpoints: [%q], timeout: 20s}\n", dir, m.Config.AdvertiseClient), 0o644))
+	s, key, roster, err := settings.LoadHost(path)
+	must(err)
+	s.Controller.HostTimeout = s.Etcd.Timeout
+	b := backupHost{s: s, roster: func() *identity.Roster { return roster }}
+	b.agents = agent.NewClient(key, b.roster)
+	defer b.agents.Close()
+
+	if _, err := b.source(t.Context()); !errors.Is(err, snapshots.ErrNoVote) {
+		t.Errorf("without a key: %v", err)
+	}
+	_, public, err := bundle.NewKey()
+	must(err)
+	_, err = setup.ChangeRecipients(s, []string{public}, nil)
+	must(err)
+	if src, err := b.source(t.Context()); err != nil || src.Host != "h1" {
+		t.Errorf("with the only key: %+v, %v", src, err)
+	}
+
+	metrics := httptest.NewServer(http.NotFoundHandler())
+	defer metrics.Close()
+	c := agent.DefaultConfig()
+	c.Metrics, c.Dir, c.MemberMetrics, c.TailscaleSocket = "127.0.0.1:0", dir+"/probes", metrics.URL+"/metrics", dir+"/none"
+	voter, err := agent.New(agent.Options{Config: c, Host: "h1", Key: keys["h1"], Roster: s.HostList(), Log: slog.New(slog.DiscardHandler), Registry: prometheus.NewRegistry(), Backups: hasKey{}})
+	must(err)
+	var running sync.WaitGroup
+	running.Go(func() { _ = voter.Run(t.Context()) })
+	t.Cleanup(running.Wait)
+	if _, err := b.source(t.Context()); !errors.Is(err, snapshots.ErrNoVote) {
+		t.Errorf("beside a voter with a key: %v", err)
+	}
+}

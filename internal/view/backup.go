@@ -1,0 +1,103 @@
+package view
+
+import (
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"suffrage/fitness"
+	"suffrage/internal/text"
+	"suffrage/membership"
+)
+
+// Backup is the state of one host's scheduled backups. `suffrage snapshot backup -o json` prints it.
+type Backup struct {
+	Host string `json:"host"`
+	// Sent is when it saved the newest snapshot that has a copy elsewhere. Places are where.
+	Sent   time.Time `json:"sent,omitzero"`
+	Places []string  `json:"places,omitempty"`
+	// Proven is when etcd last started from its snapshot, and the copy was read back.
+	Proven time.Time `json:"proven,omitzero"`
+	// Failed is why its newest snapshot, copy or proof failed.
+	Failed string `json:"failed,omitempty"`
+}
+
+// The ages from which status warns. The schedule runs at least daily, and the proof weekly.
+const (
+	sentOverdue   = 2 * 24 * time.Hour
+	provenOverdue = 9 * 24 * time.Hour
+)
+
+// NewBackup makes an agent's facts fit to be shown.
+func NewBackup(host string, f fitness.BackupFacts) Backup {
+	at := func(micros int64) (t time.Time) {
+		if micros > 0 && micros < 1<<57 { // JSON has no year above 9999
+			t = time.UnixMicro(micros).UTC()
+		}
+		return t
+	}
+	b := Backup{Host: host, Sent: at(f.Sent), Proven: at(f.Proven), Failed: text.Line(f.Failed)}
+	for _, place := range f.Places {
+		b.Places = append(b.Places, text.Line(place))
+	}
+	return b
+}
+
+func backupsOf(hosts []membership.Host) (all []Backup) {
+	for _, h := range hosts {
+		if h.Reachable && h.Facts.Backup != nil {
+			all = append(all, NewBackup(h.Name, *h.Facts.Backup))
+		}
+	}
+	return all
+}
+
+// Print writes the result of `suffrage snapshot backup`.
+func (b Backup) Print(w io.Writer) {
+	if !b.Sent.IsZero() {
+		fmt.Fprintln(w, Wrap(b.describe(time.Now()), ""))
+	} else if b.Failed == "" {
+		fmt.Fprintln(w, Wrap(b.Host+" saved a snapshot. To send it, it needs a key: sudo suffrage snapshot key --new", ""))
+	}
+}
+
+func (b Backup) describe(now time.Time) string {
+	proof := "not proven yet"
+	if !b.Proven.IsZero() {
+		proof = "proven " + formatAge(now.Sub(b.Proven)) + " ago"
+	}
+	return fmt.Sprintf("backup: %s old, %s; %s sent it to %s", formatAge(now.Sub(b.Sent)), proof, b.Host, strings.Join(b.Places, " and "))
+}
+
+// printBackups writes the fleet's newest backup, its newest proof, and what is wrong.
+func (s Status) printBackups(w io.Writer, now time.Time) {
+	say := func(format string, args ...any) { fmt.Fprintln(w, wrapOn(w, fmt.Sprintf(format, args...), "")) }
+	var newest, proven Backup
+	for _, b := range s.Backups {
+		if b.Sent.After(newest.Sent) {
+			newest = b
+		}
+		if b.Proven.After(proven.Proven) {
+			proven = b
+		}
+	}
+	if newest.Proven = proven.Proven; !newest.Sent.IsZero() {
+		say("%s", newest.describe(now))
+	}
+	failed := false
+	for _, b := range s.Backups {
+		if b.Failed != "" {
+			failed = true
+			say("BACKUP FAILED on %s: %s", b.Host, b.Failed)
+			say("→ To try again, run on %s: sudo suffrage snapshot backup", b.Host)
+		}
+	}
+	switch {
+	case !failed && !newest.Sent.IsZero() && (now.Sub(newest.Sent) > sentOverdue || !newest.Proven.IsZero() && now.Sub(newest.Proven) > provenOverdue):
+		say("BACKUP OVERDUE: run on a voter: sudo suffrage snapshot backup")
+	case len(s.Backups) == 0 && s.Backup != nil && s.Backup.Decrypted:
+		say("backups are not sent, because no host reports a key. Run on each voter: sudo suffrage snapshot key --add age1…")
+	}
+	printBackupReminder(w, s.Backup)
+}
