@@ -62,6 +62,8 @@ test slow:
 fleet:
 	@set -e; ansible=$$(mesh-tests/conda.sh ansible ansible-playbook ansible-core); \
 	SUFFRAGE_ANSIBLE=$$ansible/ansible-playbook SUFFRAGE_FLEET=1 go test -count=1 -timeout 40m -v -run $(call only,TestFleet|TestSwap|TestDocs) ./cmd/suffrage
+	@set -e; s3=$$(mesh-tests/conda.sh seaweedfs weed seaweedfs); \
+	SUFFRAGE_WEED=$$s3/weed go test -count=1 -v -run $(call only,TestS3Server) ./internal/backup
 
 # The model cluster: SEEDS runs in which things go wrong, and every pair of
 # faults of a swap and of each way back. A seed that fails prints how to run it
@@ -99,8 +101,8 @@ CLOCK ?= $(CURDIR)/bin/suffrage-clock
 # CLOCK= leaves out TestCertificatesRenew, and a program that takes some minutes once.
 systemd: build
 	test -z '$(CLOCK)' || mesh-tests/clock.sh
-	@set -e; root=$$(mesh-tests/root.sh); kubernetes=$$(mesh-tests/kube.sh); \
-	SUFFRAGE_ROOT=$$root SUFFRAGE_KUBE_APISERVER=$$kubernetes/kube-apiserver SUFFRAGE_BIN=$(CURDIR)/$(BIN) SUFFRAGE_CLOCK_BIN=$(CLOCK) go test -count=1 -timeout 120m -v -run '$(RUN)' ./mesh-tests/systemd
+	@set -e; root=$$(mesh-tests/root.sh); kubernetes=$$(mesh-tests/kube.sh); s3=$$(mesh-tests/conda.sh seaweedfs weed seaweedfs); \
+	SUFFRAGE_ROOT=$$root SUFFRAGE_WEED=$$s3/weed SUFFRAGE_KUBE_APISERVER=$$kubernetes/kube-apiserver SUFFRAGE_BIN=$(CURDIR)/$(BIN) SUFFRAGE_CLOCK_BIN=$(CLOCK) go test -count=1 -timeout 120m -v -run '$(RUN)' ./mesh-tests/systemd
 
 # What `make release` and `make install` make: it is the same when it is made again, and it
 # installs and goes on Debian 12 and 13: mesh-tests/README.md. It needs root, and installs

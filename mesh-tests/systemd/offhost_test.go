@@ -1,0 +1,79 @@
+package systemd
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"suffrage/internal/backup/s3test"
+	"suffrage/internal/poll/polltest"
+	"suffrage/snapshots"
+)
+
+// TestBackupsLeaveTheHost has the sandboxed agent send a scheduled bundle to another host and to a real S3 server,
+// and prove it. Then a survivor restores one copy, and a fresh machine the other.
+func TestBackupsLeaveTheHost(t *testing.T) {
+	weed := s3test.Program(t, "make systemd")
+	f := unset(t, "h1", "h2", "h3", "h4")
+	h1, h2, h3, h4 := f.hosts["h1"], f.hosts["h2"], f.hosts["h3"], f.hosts["h4"]
+	h4.receive(weed, "weed")
+	h4.put("/root/s3/s3.json", s3test.Users)
+	args, server := s3test.Args(h4.address, "/root/s3")
+	h4.run(append([]string{"systemd-run", "/root/weed"}, args...)...)
+	bucket := "http://" + server + "/" + s3test.Bucket + "/fleet"
+	threeVoters(f)
+	s3test.CreateBucket(t, server, h4.dial)
+	acknowledged, stop := numberedWrites(t, h1.etcdClient(ownTLS...))
+	stop()
+
+	h1.refuses("sudo suffrage snapshot backup", "snapshot key --new")
+	h1.enter("sudo suffrage snapshot key --new > /root/backup.key")
+	setSecrets := func(m *machine, key string) {
+		m.put("/root/secrets.yaml", fmt.Sprintf("s3_access_key: %s\ns3_secret_key: %s\n", s3test.AccessKey, key))
+		m.run("install", "-D", "-m", "0640", "-g", "suffrage", "/root/secrets.yaml", "/etc/suffrage/secrets.yaml")
+	}
+	setSecrets(h1, "wrong-key")
+	h1.put("/etc/suffrage/suffrage.yaml", h1.run("cat", "/etc/suffrage/suffrage.yaml")+fmt.Sprintf("snapshots: {s3: %q, jitter: 0s, at: [%q]}\n",
+		bucket, time.Now().UTC().Add(75*time.Second).Format("15:04")))
+	h1.run("systemctl", "restart", "suffrage-agent")
+	status := func() string {
+		out, _ := h3.try("suffrage", "status")
+		return strings.Join(strings.Fields(out), " ")
+	}
+	polltest.Until(t, 3*lasting, "the bucket refuses the scheduled bundle", func() bool { return strings.Contains(status(), "BACKUP FAILED on h1: not sent to "+bucket) })
+	failed := status()
+	t.Log(failed)
+	hint(t, failed, `proven \d+ \w+ ago; h1 sent it to h2`)
+	setSecrets(h1, s3test.SecretKey)
+	h1.enter(hint(t, failed, "sudo suffrage snapshot backup"))
+	if now := status(); strings.Contains(now, "FAILED") || !strings.Contains(now, "sent it to h2 and "+bucket) {
+		t.Errorf("status: %s", now)
+	}
+	if said := failed + h1.run("journalctl", "-u", "suffrage-agent"); strings.Contains(said, s3test.AccessKey) || strings.Contains(said, "wrong-key") {
+		t.Errorf("credentials are in: %s", said)
+	}
+
+	h1.enter("sudo suffrage snapshot list")
+	copies := map[string]string{}
+	for _, file := range says[[]snapshots.File](h1, "suffrage", "snapshot", "list", "--verify") {
+		copies[file.Place] = file.Path
+	}
+	for _, m := range []*machine{h3, h4} {
+		m.receive(h1.inside("/root/backup.key"), "backup.key")
+	}
+	h1.enter("sudo suffrage snapshot verify --key /root/backup.key " + copies[bucket])
+	h1.switchOff()
+	h2.run("systemctl", "stop", "suffrage-member")
+	h3.enter(h3.confirmed("sudo suffrage init --voters 1 --key /root/backup.key --from " + copies["h2"]))
+	hasWrites(t, h3.etcdClient(ownTLS...), acknowledged.Load())
+
+	h2.switchOff()
+	h3.switchOff()
+	h4.refuses("sudo suffrage init --from "+copies["h2"], "Copy the file from there")
+	h4.refuses("sudo suffrage snapshot list --dir "+bucket, "/etc/suffrage/secrets.yaml")
+	setSecrets(h4, s3test.SecretKey)
+	name := hint(t, h4.enter("sudo suffrage snapshot list --dir "+bucket), `\S+\.age`)
+	h4.enter(h4.confirmed("sudo suffrage init --voters 1 --key /root/backup.key --from " + bucket + "/" + name))
+	hasWrites(t, h4.etcdClient(ownTLS...), acknowledged.Load())
+}
