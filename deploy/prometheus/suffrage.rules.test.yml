@@ -405,6 +405,35 @@ tests:
               summary: "A scheduled snapshot on h2 failed within the day"
               description: "The snapshots from before are still there."
               runbook_url: file:///usr/local/share/doc/suffrage/runbooks/SuffrageSnapshotFailed.md
+  # The proof of h1 is 9 days old at 6h. h1 fails from 2h to 5h, and then is gone. h2 has no key.
+  - name: SuffrageBackupUnproven
+    interval: 5m
+    input_series:
+      - series: 'suffrage_backup_proven_timestamp_seconds{host="h1"}'
+        values: '-756000x62'
+      - series: 'suffrage_backup_proven_timestamp_seconds{host="h2"}'
+        values: '0x100'
+      - series: 'suffrage_backup_failing{host="h1"}'
+        values: '0x24 1x35 0'
+    alert_rule_test:
+      - {eval_time: 150m, alertname: SuffrageBackupUnproven}
+      - eval_time: 4h
+        alertname: SuffrageBackupUnproven
+        exp_alerts:
+          - exp_labels: {severity: "warning"}
+            exp_annotations:
+              summary: "The fleet's backup fails"
+              description: "The older copies are still there."
+              runbook_url: file:///usr/local/share/doc/suffrage/runbooks/SuffrageBackupUnproven.md
+      - {eval_time: 6h, alertname: SuffrageBackupUnproven}
+      - eval_time: 8h
+        alertname: SuffrageBackupUnproven
+        exp_alerts:
+          - exp_labels: {severity: "warning"}
+            exp_annotations:
+              summary: "The fleet's backup was last proven 9d 2h 0m 0s ago"
+              description: "The older copies are still there."
+              runbook_url: file:///usr/local/share/doc/suffrage/runbooks/SuffrageBackupUnproven.md
   # Nobody leads at first, and a candidate tells of the alarm; then one leads and tells of it.
   - name: SuffrageWritesFail
     interval: 1m

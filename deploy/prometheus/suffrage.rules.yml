@@ -282,3 +282,15 @@ groups:
           summary: "A scheduled snapshot on {{ $labels.host }} failed within the day{{ with $labels.fleet }} (fleet {{ . }}){{ end }}"
           description: "The snapshots from before are still there."
           runbook_url: file:///usr/local/share/doc/suffrage/runbooks/SuffrageSnapshotFailed.md
+
+      # The proof of a host that is gone counts, and ages.
+      - alert: SuffrageBackupUnproven
+        expr: |
+          time() - max by (fleet) (max_over_time(suffrage_backup_proven_timestamp_seconds[14d]) != 0) > 9 * 86400
+          or max by (fleet) (suffrage_backup_failing) == 1
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "The fleet's backup {{ if gt $value 1.0 }}was last proven {{ $value | humanizeDuration }} ago{{ else }}fails{{ end }}{{ with $labels.fleet }} (fleet {{ . }}){{ end }}"
+          description: "The older copies are still there."
+          runbook_url: file:///usr/local/share/doc/suffrage/runbooks/SuffrageBackupUnproven.md
