@@ -127,6 +127,7 @@ var byCommand = map[string]string{
 	"sudo suffrage host invite":                      "TestOneLineAHost",
 	"sudo suffrage leave":                            "TestK3sOneLineAHost",
 	"sudo suffrage cluster readdress":                "TestNewAddresses",
+	"sudo suffrage snapshot backup":                  "TestBackupsLeaveTheHost",
 	"sudo suffrage snapshot key --new":               "TestAllHostsLost",
 	"sudo suffrage snapshot save --bundle fleet.age": "TestAllHostsLost",
 	"sudo suffrage snapshot verify fleet.age":        "TestAllHostsLost",
