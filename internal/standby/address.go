@@ -110,6 +110,20 @@ func (h Host) NodeIPWarning(ctx context.Context) string {
 		strings.TrimSuffix(dir, ".d") + " to the InternalIP of its Node, or to both with dual-stack. K3s need not restart"
 }
 
+// nodeIPHelp names the node-ip that puts the mesh address first. A dual-stack K3s does not start without its address
+// of the other family, so that stays. The role in deploy/ansible reads this text.
+func (h Host) nodeIPHelp(s host.Settings) string {
+	all := []string{h.Entry.Address.String()}
+	for _, v := range s["node-ip"] {
+		for word := range strings.SplitSeq(v.Value, ",") {
+			if a, err := netip.ParseAddr(strings.TrimSpace(word)); err == nil && a.Is4() != h.Entry.Address.Is4() {
+				all = append(all, a.String())
+			}
+		}
+	}
+	return "node-ip: " + strings.Join(all, ",") + " in " + h.k3sFile()
+}
+
 // requireNodeIP refuses to set up the virtual IP beside a K3s without node-ip. A host on which it is
 // set up already only gets the warning.
 func (h Host) requireNodeIP(ctx context.Context, files []action) error {

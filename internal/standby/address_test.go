@@ -59,3 +59,17 @@ func TestVirtualIPRequiresNodeIP(t *testing.T) {
 		t.Errorf("a virtual IP that runs: %v", err)
 	}
 }
+
+func TestNodeIPHelpKeepsDualStack(t *testing.T) {
+	for given, want := range map[string]string{
+		"10.0.0.4":            "100.64.0.4",
+		"10.0.0.4,fd00::4":    "100.64.0.4,fd00::4",
+		"[fd00::4, 10.0.0.4]": "100.64.0.4,fd00::4",
+	} {
+		r := k3sRig(t)
+		r.put("/etc/rancher/k3s/config.yaml", "token: x\nnode-ip: "+given+"\n")
+		if got := r.amiss()["k3s "].Help; got != "node-ip: "+want+" in /etc/rancher/k3s/config.yaml" {
+			t.Errorf("node-ip %s: the help is %q, want %s", given, got, want)
+		}
+	}
+}

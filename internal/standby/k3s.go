@@ -128,7 +128,7 @@ func (h Host) k3sAddress(ctx context.Context, s host.Settings) []Check {
 		return []Check{wrong(name, "vpn-auth is set: with it this K3s gives its etcd the VPN's address in place of node-ip "+address+" (k3s-io/k3s#14515)",
 			"let this host leave the fleet, and join with --address and its address in the VPN")}
 	case !vpn && ip != "" && ip != address:
-		return []Check{wrong(name, fmt.Sprintf("node-ip is %s, the mesh address %s", ip, address), "node-ip: "+address+" in "+h.k3sFile())}
+		return []Check{wrong(name, fmt.Sprintf("node-ip is %s, the mesh address %s", ip, address), h.nodeIPHelp(s))}
 	}
 	return nil
 }
