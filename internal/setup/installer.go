@@ -305,6 +305,9 @@ func (e *installer) saveIdentity(list *identity.List, authority, certificate []b
 
 // renderSettings are the settings that a command writes where there are none.
 func renderSettings(command string, s settings.Settings) string {
+	if strings.HasPrefix(command, "suffrage join ") {
+		command = "suffrage join" // its code stays out of the file
+	}
 	text := fmt.Sprintf("# Written by '%s'. 'suffrage config example' prints every setting.\nhost: %s\n", command, s.Host)
 	switch {
 	case s.Distro().Embedded:
