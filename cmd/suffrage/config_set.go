@@ -86,11 +86,35 @@ Write a list with commas, and a size as 512MiB or 4GiB.`,
 			for pair := range slices.Chunk(args, 2) {
 				change.Set[pair[0]] = pair[1]
 			}
+			if dry, _ := c.Flags().GetBool("dry-run"); dry {
+				return previewSettings(c, change)
+			}
 			return changeSettings(c, change)
 		},
 	}
 	settingsFlags(c)
+	c.Flags().Bool("dry-run", false, "only check shared settings, and say whether they would change")
 	return c
+}
+
+func previewSettings(c *cobra.Command, change settings.Change) error {
+	if local, _ := c.Flags().GetBool("local"); local {
+		return config.Invalid(errors.New("--dry-run is only for shared settings: leave --local out"))
+	}
+	change, err := change.ForFleet()
+	if err != nil {
+		return config.Invalid(fmt.Errorf("it would be refused: %w", err))
+	}
+	return useFleet(c, func(f *fleet.Client) error {
+		would, err := action.PreviewSettings(c.Context(), f, change)
+		switch {
+		case err != nil:
+			return err
+		case would.Changed:
+			return printResultf(c, would, "the fleet's settings would change\n")
+		}
+		return printResultf(c, would, "the fleet has these settings already\n")
+	})
 }
 
 func newConfigUnsetCmd() *cobra.Command {

@@ -45,6 +45,10 @@ func TestSharedSettingsInOtherFlavours(t *testing.T) {
 		})
 	}
 	all.Wait()
+	h1.is(exitOK, "already", "config", "set", "--dry-run", "controller.soak", "60s")
+	h1.is(exitOK, "would change", "config", "set", "--dry-run", "controller.soak", "2m")
+	h1.is(exitUsage, "controller.round", "config", "set", "--dry-run", "agent.period", "1m")
+	h1.is(exitUsage, "leave --local out", "config", "set", "--dry-run", "--local", "agent.reboot", "true")
 	const stored = `{"newer":1,"values":{"agent.period":"10s","controller.round":"10s","controller.soak":"1m0s","member.quota":"1GiB","newer.key":"x"}}`
 	if got, err := f.KV.Get(t.Context(), "/suffrage/settings"); err != nil || string(got.Kvs[0].Value) != stored {
 		t.Errorf("etcd has %v, %v", got, err)

@@ -24,11 +24,7 @@ func ChangeSettings(ctx context.Context, f *fleet.Client, actor Actor, change se
 	var refused error
 	call, cancel := f.WithTimeout(ctx)
 	err = etcd.UpdateSettings(call, f.KV, actor.historyEntry(""), func(values map[string]string) error {
-		old := maps.Clone(values)
-		if refused = change.ApplyShared(f.Settings.Distro(), values); refused == nil && values[settings.KeyQuota] != old[settings.KeyQuota] {
-			refused = f.Usage(call).CheckQuota(values)
-		}
-		r = view.SettingsChanged{Set: change.Set, Unset: change.Unset, Changed: !maps.Equal(old, values)}
+		r, refused = applySettings(call, f, change, values)
 		return refused
 	})
 	cancel()
@@ -42,6 +38,32 @@ func ChangeSettings(ctx context.Context, f *fleet.Client, actor Actor, change se
 	}
 	r.Hosts = notifyAgents(ctx, f)
 	return r, nil
+}
+
+// PreviewSettings is ChangeSettings without the write.
+func PreviewSettings(ctx context.Context, f *fleet.Client, change settings.Change) (r view.SettingsChanged, err error) {
+	stored, err := f.SharedSettings(ctx)
+	if err != nil {
+		return r, err
+	}
+	values := map[string]string{}
+	maps.Copy(values, stored.Values)
+	ctx, cancel := f.WithTimeout(ctx)
+	defer cancel()
+	if r, err = applySettings(ctx, f, change, values); err != nil {
+		return r, config.Invalid(fmt.Errorf("it would be refused: %w", err))
+	}
+	return r, nil
+}
+
+// applySettings changes the values, or says why the fleet cannot have them.
+func applySettings(ctx context.Context, f *fleet.Client, change settings.Change, values map[string]string) (view.SettingsChanged, error) {
+	old := maps.Clone(values)
+	err := change.ApplyShared(f.Settings.Distro(), values)
+	if err == nil && values[settings.KeyQuota] != old[settings.KeyQuota] {
+		err = f.Usage(ctx).CheckQuota(values)
+	}
+	return view.SettingsChanged{Set: change.Set, Unset: change.Unset, Changed: !maps.Equal(old, values)}, err
 }
 
 // notifyAgents has each agent copy the shared settings now. One that misses this does it within a minute.
