@@ -17,7 +17,7 @@ GOTEST             := $(if $(RACE),CGO_ENABLED=1 )go test $(RACE)
 RUN  ?= .
 only  = '$(if $(filter .,$(RUN)),$(1),$(RUN))'
 
-.PHONY: install release package-test demo test slow fleet sim traces mutants compat systemd prometheus page-test mesh tailscale-test kube-test k3s-test upgrade-test build lint govulncheck bench bench-swap fuzz clean
+.PHONY: install release package-test ansible-test demo test slow fleet sim traces mutants compat systemd prometheus page-test mesh tailscale-test kube-test k3s-test upgrade-test build lint govulncheck bench bench-swap fuzz clean
 
 build:
 	@test -e $(BIN) || echo "Compiling. The first time takes about 2 minutes."
@@ -116,6 +116,14 @@ package-test: build release
 	  root=$$(SUITE=$$suite mesh-tests/root.sh); \
 	  SUFFRAGE_ROOT=$$root go test -count=1 -timeout 20m -v -run $(call only,TestPackage) ./mesh-tests/systemd; \
 	done
+
+# The role in deploy/ansible on booted hosts, and ansible-lint. It needs what package-test and
+# kube-test need. Ansible is fetched where there is none.
+ansible-test: build release
+	@set -e; ansible=$$(mesh-tests/conda.sh ansible-lint ansible-lint ansible-lint); kubernetes=$$(mesh-tests/kube.sh); \
+	root=$$(mesh-tests/root-with.sh python "python3 python3-apt"); \
+	SUFFRAGE_ANSIBLE_DIR=$$ansible SUFFRAGE_PACKAGES=$(CURDIR)/bin/release SUFFRAGE_ROOT=$$root SUFFRAGE_BIN=$(CURDIR)/$(BIN) \
+	  SUFFRAGE_KUBE_APISERVER=$$kubernetes/kube-apiserver go test -count=1 -timeout 20m -v -run $(call only,TestAnsible) ./mesh-tests/systemd
 
 # The dashboards and the alert rules, in a real Prometheus that scrapes the demo's
 # fleet: mesh-tests/README.md. Debian's package is fetched where there is none. A host

@@ -42,6 +42,7 @@ var byPage = map[string]string{
 	"docs/rollout.md":       Rollouts,
 	"docs/database.md":      "TestFullDatabase",
 	"docs/notify.md":        "TestNotifyCommands",
+	"docs/ansible.md":       "TestAnsibleK3s",
 	"docs/settings.md":      "TestSettingsAreKeptOnce",
 
 	"deploy/examples/three-plus-two/README.md": Kubernetes,
@@ -60,6 +61,7 @@ var byCommand = map[string]string{
 	"make test":         Stage,
 	"make bench":        Stage,
 	"make package-test": Stage,
+	"make ansible-test": Stage,
 	"make release":      Packages,
 	"scp bin/release/suffrage_*_amd64.deb h1:":    Packages,
 	"sudo apt-get install ./suffrage_*_amd64.deb": Packages,

@@ -1,0 +1,3 @@
+suffrage_group: suffrage
+suffrage_marks: []
+suffrage_settings: {}

@@ -1,0 +1,19 @@
+# Check mode does not install the package, and an older program may lack --dry-run.
+- name: Run config set  # noqa: run-once[task]
+  ansible.builtin.command:
+    argv: "{{ ['suffrage', 'config', 'set', '-o', 'json', '--by', 'ansible'] + (['--dry-run'] if ansible_check_mode else [])
+      + ['--'] + suffrage_pairs }}"
+  vars:
+    suffrage_pairs: "{{ suffrage_settings.items() | map('map', 'string') | map('list') | flatten }}"
+  delegate_to: "{{ suffrage_admin }}"
+  run_once: true
+  when: suffrage_has_fleet and not (ansible_check_mode and hostvars[suffrage_admin].suffrage_copy.changed | default(false))
+  check_mode: false
+  register: suffrage_set
+  changed_when: suffrage_set.rc == 0 and (suffrage_set.stdout | from_json).changed
+
+- name: Say how to apply them  # noqa: run-once[task] no-handler
+  ansible.builtin.debug:
+    msg: "To apply the settings, run on a voter: sudo suffrage rollout restart"
+  run_once: true
+  when: suffrage_set is changed

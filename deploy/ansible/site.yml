@@ -1,0 +1,7 @@
+# See docs/ansible.md.
+- name: Set up Suffrage
+  hosts: "{{ suffrage_group | default('suffrage') }}"
+  gather_facts: false
+  become: true
+  roles:
+    - suffrage
