@@ -1,0 +1,120 @@
+package scope
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/protobuf/proto"
+)
+
+// maxDepth bounds messages within messages. A nested transaction takes two levels.
+const maxDepth = 40
+
+// Filter decodes a request into m, checks it, and returns it encoded anew. So etcd gets exactly what was
+// checked, and no field that only a newer etcd knows.
+func (p Prefix) Filter(data []byte, m proto.Message) ([]byte, error) {
+	if err := (proto.UnmarshalOptions{DiscardUnknown: true, RecursionLimit: maxDepth}).Unmarshal(data, m); err != nil {
+		return nil, fmt.Errorf("the request cannot be read: %w", err)
+	}
+	if r, ok := m.(*pb.LeaseGrantRequest); ok && r.ID == 0 {
+		r.ID = p.newLease()
+	}
+	// etcdctl endpoint health reads this key to prove a quorum. Counting a key of the client does that too.
+	if r, ok := m.(*pb.RangeRequest); ok && string(r.Key) == "health" && len(r.RangeEnd) == 0 {
+		r.Key, r.CountOnly = []byte(p.text), true
+	}
+	if err := p.check(m); err != nil {
+		return nil, err
+	}
+	return proto.Marshal(m)
+}
+
+// OwnLeases removes the leases of other owners from a list.
+func (p Prefix) OwnLeases(list *pb.LeaseLeasesResponse) {
+	list.Leases = slices.DeleteFunc(list.Leases, func(l *pb.LeaseStatus) bool { return !p.ownsLease(l.ID) })
+}
+
+func (p Prefix) check(m proto.Message) error {
+	switch r := m.(type) {
+	case *pb.RangeRequest:
+		return p.checkKeys(r.Key, r.RangeEnd)
+	case *pb.DeleteRangeRequest:
+		return p.checkKeys(r.Key, r.RangeEnd)
+	case *pb.PutRequest:
+		if err := p.checkKeys(r.Key, nil); err != nil || r.Lease == 0 {
+			return err
+		}
+		return p.checkLease(r.Lease)
+	case *pb.TxnRequest:
+		return p.checkTxn(r)
+	case *pb.WatchRequest:
+		if create := r.GetCreateRequest(); create != nil {
+			return p.checkKeys(create.Key, create.RangeEnd)
+		}
+		return nil // the others concern only watches of the same stream
+	case *pb.LeaseGrantRequest:
+		if !p.ownsLease(r.ID) {
+			return errors.New("a client cannot choose the ID of a lease: leave it out")
+		}
+		return nil
+	case *pb.LeaseRevokeRequest:
+		return p.checkLease(r.ID)
+	case *pb.LeaseKeepAliveRequest:
+		return p.checkLease(r.ID)
+	case *pb.LeaseTimeToLiveRequest:
+		return p.checkLease(r.ID)
+	case *pb.AlarmRequest:
+		if r.Action != pb.AlarmRequest_GET {
+			return errors.New("a client can only list alarms")
+		}
+		return nil
+	case *pb.LeaseLeasesRequest, *pb.MemberListRequest, *pb.StatusRequest:
+		return nil
+	}
+	return errors.New("a client cannot make this kind of request")
+}
+
+// checkTxn checks the comparisons too, because their result tells about a key.
+func (p Prefix) checkTxn(t *pb.TxnRequest) error {
+	for _, c := range t.Compare {
+		if err := p.checkKeys(c.Key, c.RangeEnd); err != nil {
+			return err
+		}
+	}
+	for _, op := range slices.Concat(t.Success, t.Failure) {
+		var inner proto.Message
+		switch r := op.Request.(type) {
+		case *pb.RequestOp_RequestRange:
+			inner = r.RequestRange
+		case *pb.RequestOp_RequestPut:
+			inner = r.RequestPut
+		case *pb.RequestOp_RequestDeleteRange:
+			inner = r.RequestDeleteRange
+		case *pb.RequestOp_RequestTxn:
+			inner = r.RequestTxn
+		}
+		if err := p.check(inner); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (p Prefix) checkKeys(key, end []byte) error {
+	switch {
+	case p.covers(key, end):
+		return nil
+	case len(end) == 0:
+		return fmt.Errorf("key %.80q is outside the prefix %s", key, p)
+	}
+	return fmt.Errorf("the keys from %.80q to %.80q are not all under the prefix %s", key, end, p)
+}
+
+func (p Prefix) checkLease(id int64) error {
+	if !p.ownsLease(id) {
+		return fmt.Errorf("lease %x does not belong to the prefix %s", id, p)
+	}
+	return nil
+}
