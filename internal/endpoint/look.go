@@ -108,14 +108,14 @@ func (e *Endpoint) connect(to string) (*voter, error) {
 	}
 	again := backoff.DefaultConfig
 	again.BaseDelay, again.MaxDelay = 100*time.Millisecond, time.Second
-	conn, err := grpc.NewClient("passthrough:///"+u.Host,
+	conn, err := grpc.NewClient("passthrough:///"+u.Host, append(e.o.Etcd.LoginOptions(),
 		grpc.WithTransportCredentials(creds),
 		grpc.WithDisableServiceConfig(), grpc.WithIdleTimeout(0), grpc.WithNoProxy(),
 		grpc.WithConnectParams(grpc.ConnectParams{Backoff: again, MinConnectTimeout: e.o.Etcd.Timeout.Std()}),
 		// The looks find a silent voter sooner; etcd wants no pings more often than
 		// every 5 s.
 		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: 10 * time.Second, Timeout: 5 * time.Second}),
-		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxAnswer), grpc.MaxCallSendMsgSize(maxAnswer)))
+		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxAnswer), grpc.MaxCallSendMsgSize(maxAnswer)))...)
 	if err != nil {
 		return nil, fmt.Errorf("endpoint: connect to %s: %w", to, err)
 	}

@@ -121,6 +121,7 @@ func split(at time.Time, all []rival) Observation {
 // Split names the clusters if more than one answers, and otherwise returns "". It is cheaper
 // than Observe, because it asks only the endpoints.
 func (o *Observer) Split(ctx context.Context) string {
+	ctx = o.cfg.WithLogin(ctx)
 	t, err := o.cfg.TLS()
 	if err != nil {
 		return "" // the caller's own request fails with this error

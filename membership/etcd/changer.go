@@ -121,6 +121,7 @@ func find(members []membership.Member, id string) (m membership.Member, listed b
 
 // call makes one change through the leader.
 func (c *Changer) call(ctx context.Context, s scene, change func(context.Context, *Conn) error) error {
+	ctx = c.cfg.WithLogin(ctx)
 	t, err := c.cfg.TLS()
 	if err != nil {
 		return s.reject(ErrNotSent, err.Error(), true)

@@ -218,7 +218,7 @@ func (c *Comparer) hashes(ctx context.Context, t *tls.Config, voters []membershi
 
 // on calls one voter on a connection of its own. now is the revision it is at.
 func (c *Comparer) on(ctx context.Context, t *tls.Config, m membership.Member, call func(ctx context.Context, conn *Conn, now int64) error) error {
-	ctx, cancel := within(ctx, c.o.cfg.Timeout.Std())
+	ctx, cancel := within(c.o.cfg.WithLogin(ctx), c.o.cfg.Timeout.Std())
 	defer cancel()
 	id, err := strconv.ParseUint(m.ID, 16, 64)
 	if err != nil {

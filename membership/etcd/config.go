@@ -36,6 +36,9 @@ type Config struct {
 	// They are read again for every observation, so a renewed one is used at once.
 	Cert string `yaml:"cert"`
 	Key  string `yaml:"key"`
+	// User is a user of etcd's authentication, and PasswordFile holds its password; both or neither.
+	User         string `yaml:"user"`
+	PasswordFile string `yaml:"password_file"`
 	// Timeout is for one request to a member, 100ms to 1m. Too low and a slow
 	// member looks dead; too high and a round with a dead member outlasts the
 	// sample period.
@@ -71,6 +74,9 @@ func (c Config) Validate() error {
 	}
 	if (c.Cert == "") != (c.Key == "") {
 		errs = append(errs, config.Problem{Key: "cert", Found: "only one of cert and key", Allowed: "both, or neither"})
+	}
+	if (c.User == "") != (c.PasswordFile == "") {
+		errs = append(errs, config.Problem{Key: "user", Found: "only one of user and password_file", Allowed: "both, or neither"})
 	}
 	for i, page := range c.Metrics {
 		if u, err := url.Parse(page); err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || u.User != nil {
@@ -142,8 +148,13 @@ func (c Config) Client() (*clientv3.Client, error) {
 	if _, err := c.TLS(); err != nil {
 		return nil, err
 	}
+	if c.User != "" {
+		if _, err := (account{c.User, c.PasswordFile}).password(); err != nil {
+			return nil, err
+		}
+	}
 	// Voters are reached directly, whatever HTTPS_PROXY says.
-	dial := []grpc.DialOption{grpc.WithNoProxy()}
+	dial := append(c.LoginOptions(), grpc.WithNoProxy())
 	if len(c.Endpoints) > 0 && strings.HasPrefix(c.Endpoints[0], "https:") { // the client goes by the first
 		dial = append(dial, grpc.WithTransportCredentials(c.Credentials()))
 	}

@@ -9,6 +9,7 @@ import (
 	"net"
 	"os"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -42,6 +43,8 @@ type Conn struct {
 	member uint64 // the only one that may answer Ping; 0 for any
 	// timeout limits each request; 0 leaves that to the caller.
 	timeout time.Duration
+	// account is from the context of a request: see Config.WithLogin.
+	account atomic.Pointer[account]
 }
 
 // Dial prepares a connection; it is made by the first call. t is used for https.
@@ -75,6 +78,12 @@ func (c *Conn) invoke(ctx context.Context, method string, req, reply any, cc *gr
 		var cancel context.CancelFunc
 		ctx, cancel = within(ctx, c.timeout)
 		defer cancel()
+	}
+	if a, ok := ctx.Value(accountKey{}).(*account); ok {
+		c.account.Store(a)
+	}
+	if a := c.account.Load(); a != nil {
+		return a.invoke(ctx, method, req, reply, cc, send, opts...)
 	}
 	return send(ctx, method, req, reply, cc, opts...)
 }

@@ -23,7 +23,7 @@ func Endpoint(s string) (string, error) {
 		return "", errors.New("https://ADDRESS:PORT, or http://ADDRESS:PORT where etcd has no TLS")
 	}
 	if strings.Contains(host, "@") {
-		return "", errors.New("an address without user and password (`suffrage observe` has --user)")
+		return "", errors.New("an address without user and password (use etcd.user, or --user of `suffrage observe`)")
 	}
 	host, path, _ := strings.Cut(host, "/")
 	name, port, err := net.SplitHostPort(host)

@@ -169,7 +169,9 @@ func explainEtcd(err error, host string) (what, next string) {
 		return "it is a learner, and learners do not serve this", "name a voter as endpoint"
 	case is(rpctypes.ErrUserEmpty):
 		return "etcd's authentication is on, and nobody is logged in",
-			"log in: with https:// by a client certificate whose common name is a user of etcd; with `suffrage observe` also by --user NAME"
+			"log in: with https:// by a client certificate whose common name is a user of etcd; or set etcd.user and etcd.password_file; with `suffrage observe` use --user NAME"
+	case strings.Contains(text, wrongPassword):
+		return text, "correct etcd.user or that file"
 	case isAuthRefusal(err):
 		return "etcd's authentication refuses this user", "use a client certificate whose common name is an etcd user that may read"
 	case status.Code(err) == codes.Unimplemented, strings.Contains(text, "unexpected HTTP status"), strings.Contains(text, "unexpected content-type"), strings.Contains(text, "HTTP/1"):

@@ -52,6 +52,7 @@ func NewObserver(cfg Config, o Options) *Observer {
 // caller must be able to show and judge a cluster that is half gone.
 func (o *Observer) Observe(ctx context.Context) Observation {
 	ob := Observation{At: time.Now().UTC(), Reached: map[string]string{}}
+	ctx = o.cfg.WithLogin(ctx)
 	t, err := o.cfg.TLS()
 	if err != nil {
 		what, next := Explain(err, "")

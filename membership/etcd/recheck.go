@@ -23,7 +23,7 @@ func (o *Observer) PrepareRecheck(ctx context.Context) *Recheck {
 	ob := o.Observe(ctx)
 	r := &Recheck{members: ob.Members, conns: make([]*Conn, len(ob.Members))}
 	t, _ := o.cfg.TLS() // without it Observe has found no members
-	ctx, cancel := within(ctx, o.cfg.Timeout.Std())
+	ctx, cancel := within(o.cfg.WithLogin(ctx), o.cfg.Timeout.Std())
 	defer cancel()
 	var all sync.WaitGroup
 	for i, m := range ob.Members {
