@@ -29,7 +29,7 @@ func newEndpoint(s settings.Settings, roster *identity.Roster, reg prometheus.Re
 	if err != nil {
 		return nil, fmt.Errorf("agent: metrics: %w", err)
 	}
-	if s.Endpoint.Listen == "" {
+	if s.Endpoint.Listen == "" && s.Endpoint.ClientPort == 0 {
 		return nil, nil
 	}
 	if err := config.Under("etcd", s.Etcd.Validate()); err != nil {
@@ -39,7 +39,7 @@ func newEndpoint(s settings.Settings, roster *identity.Roster, reg prometheus.Re
 		log.Warn(unnamed)
 	}
 	self, _ := roster.ByName(s.Host)
-	o := endpoint.Options{Config: s.Endpoint, Address: self.Address, Etcd: s.Etcd, Metrics: metrics, Log: log}
+	o := endpoint.Options{Config: s.Endpoint, Host: s.Host, Address: self.Address, Etcd: s.Etcd, Metrics: metrics, Log: log}
 	if s.Etcd.Cert != "" { // where etcd asks for one, the endpoint does
 		at := func(name string) string { return filepath.Join(s.Dir, name) }
 		o.TLS = endpoint.TLS{CA: at("ca.crt"), Cert: at("host.crt"), Key: s.KeyFile(), Client: at(settings.DatastoreCert)}

@@ -5,6 +5,7 @@ import (
 	"net"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"google.golang.org/grpc/credentials"
 )
@@ -15,7 +16,8 @@ import (
 // room for 256 there, a process that opens them without end kept out nearly every client.
 type connLimiter struct {
 	credentials.TransportCredentials
-	e *Endpoint
+	e      *Endpoint
+	inside atomic.Int64 // each port has its own limit, so clients with a prefix cannot crowd out an API server
 
 	mu      sync.Mutex
 	outside []*visitor // the oldest first
@@ -32,9 +34,10 @@ func (d *connLimiter) ServerHandshake(c net.Conn) (net.Conn, credentials.AuthInf
 	if err != nil {
 		return nil, nil, err
 	}
-	v.gone = sync.OnceFunc(func() { d.e.clients.Add(-1); d.e.o.Metrics.connections.Dec() })
+	v.gone = sync.OnceFunc(func() { d.inside.Add(-1); d.e.clients.Add(-1); d.e.o.Metrics.connections.Dec() })
 	d.e.o.Metrics.connections.Inc()
-	if d.e.clients.Add(1) > maxConnections {
+	d.e.clients.Add(1)
+	if d.inside.Add(1) > maxConnections {
 		d.e.o.Metrics.refused.Inc()
 		return nil, nil, errors.New("endpoint: too many connections") // gRPC closes it
 	}

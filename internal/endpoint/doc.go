@@ -29,7 +29,11 @@
 //     authority. They may do what a datastore's client needs (method.go is the
 //     whole list), and write no key under /suffrage/: who votes is not theirs to
 //     change.
-//   - Connections, streams, sizes and times are bounded. It changes nothing in etcd.
+//   - A second port serves the clients of `suffrage client add`, also from other
+//     machines, over gRPC and JSON. etcd lists their keys, so no CA signs them and no
+//     member trusts them. Package scope confines each to its prefix.
+//   - Connections, streams, sizes and times are bounded. Its only write of its own
+//     lists that second port for clients to discover.
 //
 // Its weakness is that restarting the agent restarts it: what is under way ends
 // first, but until the new one listens, clients are refused. Where systemd holds the

@@ -51,6 +51,7 @@ const (
 // Options are what an Endpoint is made of.
 type Options struct {
 	Config Config
+	Host   string
 	// Address is this host's in the mesh, by which its own voter is known.
 	Address netip.Addr
 	// Etcd is how voters are reached; its endpoints are where they are looked for
@@ -70,7 +71,8 @@ type Endpoint struct {
 	route   atomic.Pointer[route]
 	kicked  chan struct{} // a look is wanted now
 	clients atomic.Int64
-	trouble atomic.Pointer[string] // why it does not listen
+	ports   []*port
+	grants  *grants
 
 	mu         sync.Mutex
 	old        []*voter // left, and perhaps not gone yet
@@ -83,7 +85,13 @@ func New(o Options) (*Endpoint, error) {
 	if err := errors.Join(o.Config.Validate(), o.Etcd.Validate()); err != nil {
 		return nil, fmt.Errorf("endpoint: configuration: %w", err)
 	}
-	e := &Endpoint{o: o, kicked: make(chan struct{}, 1)}
+	e := &Endpoint{o: o, kicked: make(chan struct{}, 1), grants: newGrants()}
+	if o.Config.Listen != "" {
+		e.ports = append(e.ports, &port{setting: "endpoint.listen", address: o.Config.Listen, socket: o.Socket, serve: e.serveDatastore})
+	}
+	if o.Config.ClientPort != 0 {
+		e.ports = append(e.ports, &port{setting: "endpoint.client_port", address: e.clientAddress(), serve: e.serveClients})
+	}
 	e.route.Store(&route{next: make(chan struct{})})
 	return e, nil
 }
@@ -99,53 +107,81 @@ func (e *Endpoint) Run(ctx context.Context) error {
 		all.Wait()
 		e.cutAll()
 	}()
-	l, err := e.o.Socket, error(nil)
+	var listeners sync.WaitGroup
+	for _, p := range e.ports {
+		listeners.Go(func() { e.listen(ctx, p) })
+	}
+	listeners.Wait()
+	return nil
+}
+
+// port is an address at which the endpoint serves.
+type port struct {
+	setting, address string
+	socket           net.Listener // nil: the endpoint listens itself
+	serve            func(context.Context, net.Listener) error
+	trouble          atomic.Pointer[string] // why it does not listen; nil before the first try
+}
+
+func (e *Endpoint) listen(ctx context.Context, p *port) {
+	l, err := p.socket, error(nil)
 	for {
 		if l == nil {
-			l, err = net.Listen("tcp", e.o.Config.Listen)
+			l, err = net.Listen("tcp", p.address)
 		}
 		if err == nil {
-			e.listens(nil)
-			err = e.serve(ctx, l)
+			e.listens(p, nil)
+			err = p.serve(ctx, l)
 			l = nil
 		}
 		if ctx.Err() != nil {
-			return nil
+			return
 		}
-		e.listens(fmt.Errorf("endpoint: listen on %s: %w: does a member, or K3s's own etcd, listen there (endpoint.listen)?", e.o.Config.Listen, err))
+		e.listens(p, fmt.Errorf("endpoint: listen on %s: %w: does a member, or K3s's own etcd, listen there (%s)?", p.address, err, p.setting))
 		if !poll.Sleep(ctx, 5*time.Second) {
-			return nil
+			return
 		}
 	}
 }
 
-// listens notes whether it does.
-func (e *Endpoint) listens(err error) {
+// listens notes whether a port does. The metric is 1 while all do.
+func (e *Endpoint) listens(p *port, err error) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
 	trouble := ""
 	if err != nil {
 		trouble = text.Clip(err.Error(), maxText)
 	}
-	was := e.trouble.Swap(&trouble)
+	was := p.trouble.Swap(&trouble)
 	switch {
 	case err == nil:
-		e.o.Metrics.listening.Set(1)
-		e.o.Log.Info("datastore endpoint listens", "listen", e.o.Config.Listen)
+		e.o.Log.Info("datastore endpoint listens", "listen", p.address)
 	case was == nil || *was != trouble:
-		e.o.Metrics.listening.Set(0)
 		e.o.Log.Error("datastore endpoint does not listen", "err", err)
 	}
+	listening := 1.0
+	for _, p := range e.ports {
+		if t := p.trouble.Load(); t == nil || *t != "" {
+			listening = 0
+		}
+	}
+	e.o.Metrics.listening.Set(listening)
+}
+
+func (e *Endpoint) serveDatastore(ctx context.Context, l net.Listener) error {
+	return e.serve(ctx, l, grpc.UnknownServiceHandler(e.lead), grpc.ConnectionTimeout(handshake),
+		grpc.Creds(&connLimiter{TransportCredentials: e.o.TLS.inward(e.refused), e: e}))
 }
 
 // serve serves until the context ends: then watches end at once, and the rest
 // within Grace.
-func (e *Endpoint) serve(ctx context.Context, l net.Listener) error {
-	s := grpc.NewServer(
-		grpc.UnknownServiceHandler(e.lead), grpc.ForceServerCodecV2(frames{}), grpc.Creds(&connLimiter{TransportCredentials: e.o.TLS.inward(e.refused), e: e}),
+func (e *Endpoint) serve(ctx context.Context, l net.Listener, options ...grpc.ServerOption) error {
+	s := grpc.NewServer(append(options,
+		grpc.ForceServerCodecV2(frames{}), grpc.WaitForHandlers(true),
 		grpc.MaxRecvMsgSize(maxRequest), grpc.MaxSendMsgSize(maxAnswer),
 		grpc.MaxConcurrentStreams(maxStreams), grpc.MaxHeaderListSize(maxHeaders),
-		grpc.ConnectionTimeout(handshake), grpc.WaitForHandlers(true),
 		grpc.KeepaliveParams(keepalive.ServerParameters{Time: time.Minute, Timeout: 20 * time.Second}),
-		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: 5 * time.Second, PermitWithoutStream: true}))
+		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: 5 * time.Second, PermitWithoutStream: true}))...)
 	done := make(chan error, 1)
 	go func() { done <- s.Serve(visitors{l}) }()
 	select {
@@ -226,8 +262,10 @@ func (e *Endpoint) Facts() *fitness.EndpointFacts {
 	} else if r.err != nil {
 		f.Error = r.err.Error()
 	}
-	if t := e.trouble.Load(); t != nil && *t != "" {
-		f.Error = *t
+	for _, p := range e.ports {
+		if t := p.trouble.Load(); t != nil && *t != "" {
+			f.Error = *t
+		}
 	}
 	e.mu.Lock()
 	e.old = slices.DeleteFunc(e.old, (*voter).gone)

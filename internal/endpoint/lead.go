@@ -16,7 +16,7 @@ import (
 
 var errEnds = errors.New("the agent ends")
 
-// lead is the handler of every request.
+// lead is the handler of every request to endpoint.listen.
 func (e *Endpoint) lead(_ any, s grpc.ServerStream) error {
 	method, _ := grpc.MethodFromServerStream(s)
 	k, ok := methods[method]
@@ -24,6 +24,11 @@ func (e *Endpoint) lead(_ any, s grpc.ServerStream) error {
 		e.o.Metrics.requests.WithLabelValues("refused").Inc()
 		return status.Errorf(codes.PermissionDenied, "suffrage endpoint: %s is not for clients of the datastore: ask a voter itself, with a certificate of the fleet", method)
 	}
+	return e.forward(method, k, s)
+}
+
+// forward sends a request to a voter, and the answers back.
+func (e *Endpoint) forward(method string, k kind, s grpc.ServerStream) error {
 	first := &frame{}
 	if k != endless {
 		if err := s.RecvMsg(first); err != nil {

@@ -1,6 +1,9 @@
 package endpoint
 
-import pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+import (
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/protobuf/proto"
+)
 
 // kind is how a method is led.
 type kind int
@@ -12,7 +15,7 @@ const (
 	endless                 // both ways for as long as both like
 )
 
-// methods are all that a client may call: what an API server and K3s use of etcd.
+// methods are all that the datastore's client may call: what an API server and K3s use of etcd.
 // Clients that want the members, alarms, users or a snapshot go to a voter, with a
 // certificate of the fleet.
 var methods = map[string]kind{
@@ -29,4 +32,29 @@ var methods = map[string]kind{
 	pb.Lease_LeaseTimeToLive_FullMethodName: read,
 	pb.Lease_LeaseLeases_FullMethodName:     read,
 	pb.Maintenance_Status_FullMethodName:    read,
+}
+
+// clientMethod is a method for clients with a prefix.
+type clientMethod struct {
+	kind              kind
+	request, response proto.Message
+	paths             []string // in the JSON API
+}
+
+// clientMethods are all that such a client may call. Compact is missing, because it drops the history of all keys.
+var clientMethods = map[string]clientMethod{
+	pb.KV_Range_FullMethodName:              {read, &pb.RangeRequest{}, &pb.RangeResponse{}, []string{"/v3/kv/range"}},
+	pb.KV_RangeStream_FullMethodName:        {pages, &pb.RangeRequest{}, &pb.RangeStreamResponse{}, nil},
+	pb.KV_Put_FullMethodName:                {write, &pb.PutRequest{}, &pb.PutResponse{}, []string{"/v3/kv/put"}},
+	pb.KV_DeleteRange_FullMethodName:        {write, &pb.DeleteRangeRequest{}, &pb.DeleteRangeResponse{}, []string{"/v3/kv/deleterange"}},
+	pb.KV_Txn_FullMethodName:                {write, &pb.TxnRequest{}, &pb.TxnResponse{}, []string{"/v3/kv/txn"}},
+	pb.Watch_Watch_FullMethodName:           {endless, &pb.WatchRequest{}, &pb.WatchResponse{}, []string{"/v3/watch"}},
+	pb.Lease_LeaseGrant_FullMethodName:      {write, &pb.LeaseGrantRequest{}, &pb.LeaseGrantResponse{}, []string{"/v3/lease/grant"}},
+	pb.Lease_LeaseRevoke_FullMethodName:     {write, &pb.LeaseRevokeRequest{}, &pb.LeaseRevokeResponse{}, []string{"/v3/lease/revoke", "/v3/kv/lease/revoke"}},
+	pb.Lease_LeaseKeepAlive_FullMethodName:  {endless, &pb.LeaseKeepAliveRequest{}, &pb.LeaseKeepAliveResponse{}, []string{"/v3/lease/keepalive"}},
+	pb.Lease_LeaseTimeToLive_FullMethodName: {read, &pb.LeaseTimeToLiveRequest{}, &pb.LeaseTimeToLiveResponse{}, []string{"/v3/lease/timetolive", "/v3/kv/lease/timetolive"}},
+	pb.Lease_LeaseLeases_FullMethodName:     {read, &pb.LeaseLeasesRequest{}, &pb.LeaseLeasesResponse{}, []string{"/v3/lease/leases", "/v3/kv/lease/leases"}},
+	pb.Cluster_MemberList_FullMethodName:    {read, &pb.MemberListRequest{}, &pb.MemberListResponse{}, []string{"/v3/cluster/member/list"}},
+	pb.Maintenance_Status_FullMethodName:    {read, &pb.StatusRequest{}, &pb.StatusResponse{}, []string{"/v3/maintenance/status"}},
+	pb.Maintenance_Alarm_FullMethodName:     {read, &pb.AlarmRequest{}, &pb.AlarmResponse{}, []string{"/v3/maintenance/alarm"}},
 }

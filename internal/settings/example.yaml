@@ -87,6 +87,9 @@ etcd:
   ca: ""
   cert: ""
   key: ""
+  # If etcd's authentication is on: a user, and the file with its password.
+  user: ""
+  password_file: ""
   # Timeout for one request to a member, 100ms to 1m.
   timeout: 2s
   # Only without agents: the members' metrics pages, such as
@@ -170,7 +173,10 @@ endpoint:
   # The address for the clients, such as 127.0.0.1:2379. It must be a loopback address
   # that no etcd uses. Empty: no endpoint.
   listen: ""
-  # The same for clients of Kubernetes, such as 127.0.0.1:16443. They reach an API server at
+  # The port on this host's own address for clients of `suffrage client add`, such as
+  # 2479. Other machines can connect. 0: none.
+  client_port: 0
+  # An address for clients of Kubernetes, such as 127.0.0.1:16443. They reach an API server at
   # port 6443 of a host that answers. Empty: no endpoint.
   kubernetes: ""
 

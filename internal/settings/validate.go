@@ -126,6 +126,9 @@ func (s Settings) validateFlavour() error {
 	if s.Endpoint.Listen != "" {
 		errs.Add("endpoint.listen", s.Endpoint.Listen, "none with flavour "+s.Flavour+", whose servers use the etcd within them")
 	}
+	if p := s.Endpoint.ClientPort; p != 0 {
+		errs.Add("endpoint.client_port", strconv.Itoa(p), "0 with flavour "+s.Flavour+", whose hosts lose their access to etcd with their vote")
+	}
 	return errors.Join(errs...)
 }
 
@@ -241,6 +244,7 @@ func (s Settings) listeners() []listener {
 	}
 	return append(all,
 		listener{"endpoint.listen", s.Endpoint.Listen},
+		listener{"endpoint.client_port", ":" + strconv.Itoa(s.Endpoint.ClientPort)},
 		listener{"endpoint.kubernetes", s.Endpoint.Kubernetes},
 		listener{"agent.fleetlock", s.Agent.Fleetlock})
 }
