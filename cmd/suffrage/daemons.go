@@ -23,6 +23,8 @@ The settings turn on more:
   etcd.endpoints   on a voter, saves snapshots at the times in snapshots.at
   endpoint.listen  connects etcd clients on this host, such as a Kubernetes API
                    server, to a voter (docs/endpoint.md)
+  endpoint.client_port
+                   serves the clients of suffrage client add
   endpoint.kubernetes
                    connects clients of Kubernetes on this host to an API server that
                    answers

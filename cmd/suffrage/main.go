@@ -140,7 +140,7 @@ file that you wrote is wrong.`,
 		}
 	}
 	add("look", onAnyHost(newStatusCmd()), newTopCmd(), onAnyHost(newExplainCmd()), newVersionsCmd(), onAnyHost(newPlanCmd()), newQualifyCmd(), newObserveCmd(), newOperationsCmd(), newHistoryCmd(), newDemoCmd(), newDecideCmd(), newReplayCmd(), newReportCmd())
-	add("say", newHostCmd(), newModeCmd(), newLeadCmd(), newPauseCmd(), newResumeCmd(), newSwapCmd(), newRegradeCmd(), newTargetCmd(), newRemoveDeadCmd(), newRolloutCmd(), newClearQuarantineCmd(), newSnapshotCmd(), newDBCmd(), newClusterCmd())
+	add("say", newHostCmd(), newModeCmd(), newLeadCmd(), newPauseCmd(), newResumeCmd(), newSwapCmd(), newRegradeCmd(), newTargetCmd(), newRemoveDeadCmd(), newRolloutCmd(), newClearQuarantineCmd(), newSnapshotCmd(), newDBCmd(), newClusterCmd(), newClientCmd())
 	add("run", newInitCmd(), newJoinCmd(), newLeaveCmd(), newAgentCmd(), newControllerCmd(), newMemberCmd(), newAddressCmd(), newAuthorityCmd(), newStandbyCmd(), newIdentityCmd(), newConfigCmd(), newNotifyCmd(), newManCmd(), newVersionCmd())
 	root.SetHelpCommand(newHelpCmd())
 	root.SetHelpCommandGroupID("look")

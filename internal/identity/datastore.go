@@ -24,6 +24,14 @@ func Datastore(key *Key, host string, validity time.Duration) ([]byte, error) {
 	return issueDatastore(key.private.Public(), key, "datastore client of "+host, validity)
 }
 
+// ClientCertificate issues such a certificate for a client with a key prefix. Endpoints know its key from etcd.
+func ClientCertificate(key *Key, name string, validity time.Duration) ([]byte, error) {
+	if validity < MinValidity || validity > authorityValidity {
+		return nil, fmt.Errorf("validity %s: allowed: %s to %s", validity, MinValidity, authorityValidity)
+	}
+	return issueDatastore(key.private.Public(), key, name, validity)
+}
+
 // RenewDatastore issues such a certificate anew, for the same key and as long. The host's own key signs it, since
 // only root can read the client's.
 func RenewDatastore(old *x509.Certificate, own *Key) ([]byte, error) {

@@ -1,0 +1,81 @@
+package action
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"suffrage/internal/fleet"
+	"suffrage/internal/identity"
+	"suffrage/internal/member/membertest"
+	"suffrage/internal/settings"
+	"suffrage/membership/etcd"
+)
+
+func TestLifeOfAClient(t *testing.T) {
+	must := func(_ any, err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	ctx, s := t.Context(), settings.Default()
+	s.Host, s.Dir, s.Etcd.Endpoints = "h1", t.TempDir(), membertest.New(t, membertest.Options{Size: 1}).Endpoints()
+	replaceCA := func() {
+		dir := t.TempDir()
+		must(identity.NewAuthority(dir))
+		must(nil, os.Rename(filepath.Join(dir, "ca.crt"), filepath.Join(s.Dir, "ca.crt")))
+	}
+	replaceCA()
+	f, err := fleet.New(s, nil, nil, nil)
+	must(nil, err)
+	defer f.Close()
+	must(nil, etcd.AnnounceEndpoint(ctx, clientv3.RetryKVClient(f.KV), etcd.ClientEndpoint{Host: "h1", URL: "https://10.0.0.1:2479"}, 0))
+	listed := func() string {
+		list, err := ListClients(ctx, f)
+		must(nil, err)
+		var out strings.Builder
+		list.Print(&out)
+		return out.String()
+	}
+	app := NewClient{Name: "app", Prefix: "/app/", Dir: filepath.Join(t.TempDir(), "new"), Validity: time.Hour}
+	first, err := AddClient(ctx, f, Actor{}, app)
+	must(nil, err)
+
+	for want, n := range map[string]NewClient{
+		"small letters":              {"../a", "/a/", t.TempDir(), time.Hour},
+		"keys of Suffrage":           {"b", "/", t.TempDir(), time.Hour},
+		"validity":                   {"b", "/b/", t.TempDir(), 0},
+		"this host's own files":      {"b", "/b/", s.Dir, time.Hour},
+		"is not the key of a client": {"b", "/b/", app.Dir, time.Hour},
+		"suffrage client remove app": {"app", "/app/", t.TempDir(), time.Hour},
+	} {
+		if _, err := AddClient(ctx, f, Actor{}, n); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%+v: %v, want %q", n, err, want)
+		}
+	}
+
+	replaceCA()
+	if got := listed(); !strings.Contains(got, "its ca.crt is old") {
+		t.Errorf("after the CA was replaced:\n%s", got)
+	}
+	renewed, err := AddClient(ctx, f, Actor{}, app)
+	if got := listed(); err != nil || renewed.Client.Fingerprint != first.Client.Fingerprint || strings.Contains(got, "old") {
+		t.Errorf("renewed: %+v, %v\n%s", renewed, err, got)
+	}
+
+	must(RemoveClient(ctx, f, Actor{}, "app"))
+	if _, err := AddClient(ctx, f, Actor{}, app); err == nil {
+		t.Error("a removed key got its access back")
+	}
+	if _, err := RemoveClient(ctx, f, Actor{}, "app"); err == nil || !strings.Contains(err.Error(), "there is no client") {
+		t.Errorf("removed twice: %v", err)
+	}
+	if history, err := etcd.Words(ctx, f.KV, 10); err != nil || len(history) != 3 || history[0].What != "client remove app" {
+		t.Errorf("history: %+v, %v", history, err)
+	}
+}
