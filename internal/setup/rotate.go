@@ -25,7 +25,25 @@ const (
 
 // RotateCA replaces the fleet's CA while all hosts stay connected. next is what the operator must still do.
 func RotateCA(ctx context.Context, f *fleet.Client) (r admission.Replacement, next string, err error) {
-	return rotate(ctx, f, false)
+	clients := clientNames(ctx, f)
+	if r, next, err = rotate(ctx, f, false); err == nil && clients != "" {
+		next += "\nThese clients need the new ca.crt before they can connect again: " + clients +
+			"\n  → now, for each: suffrage client add NAME --prefix PREFIX --dir DIR"
+	}
+	return r, next, err
+}
+
+// clientNames lists the clients, which have their own copies of ca.crt. Without etcd it knows none.
+func clientNames(ctx context.Context, f *fleet.Client) string {
+	if f.Settings.Distro().Embedded {
+		return ""
+	}
+	list, _ := action.ListClients(ctx, f)
+	var names []string
+	for _, c := range list.Clients {
+		names = append(names, c.Name)
+	}
+	return strings.Join(names, ", ")
 }
 
 // rotateUnattended replaces the CA after a removal. It begins only if it can end without the operator.
@@ -45,6 +63,9 @@ func rotateUnattended(ctx context.Context, f *fleet.Client) error {
 		return errors.New(v.Error)
 	case f.Settings.Distro().OwnMember && !canSpareVoter(v):
 		return errors.New("each voter must restart etcd, and that pauses it unless three voters answer")
+	}
+	if clients := clientNames(ctx, f); clients != "" {
+		return fmt.Errorf("these clients would need a new ca.crt at once: %s", clients)
 	}
 	f.Progress.Printf("Replacing the CA, which shuts removed hosts out.")
 	_, _, err = rotate(ctx, f, true)
