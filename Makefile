@@ -146,7 +146,7 @@ page-test: build
 mesh: build
 	test -z '$(CLOCK)' || mesh-tests/clock.sh
 	kubernetes=$$(mesh-tests/kube.sh) && export SUFFRAGE_KUBE_APISERVER=$$kubernetes/kube-apiserver; \
-	SUFFRAGE_BIN=$(CURDIR)/$(BIN) SUFFRAGE_CLOCK_BIN=$(CLOCK) \
+	SUFFRAGE_PATRONI=$$(mesh-tests/patroni.sh) SUFFRAGE_BIN=$(CURDIR)/$(BIN) SUFFRAGE_CLOCK_BIN=$(CLOCK) \
 	  SUFFRAGE_MESH_RUNS=$(CURDIR)/bin/mesh-runs.jsonl SUFFRAGE_TRACES='$(abspath $(TRACES))' \
 	  go test -count=1 -timeout 60m -v -run '$(RUN)' ./mesh-tests/scenarios
 

@@ -49,6 +49,8 @@ type Plan struct {
 	// Endpoints has every host serve a datastore endpoint. The lab holds its address, as
 	// suffrage-endpoint.socket does.
 	Endpoints bool
+	// ClientHosts serve clients with a prefix, at port 2479.
+	ClientHosts []string
 	// Address is the section "address" of the settings. With one, all hosts are on a LAN. Enable
 	// starts the service.
 	Address map[string]any

@@ -2,6 +2,7 @@ package lab
 
 import (
 	"cmp"
+	"slices"
 	"time"
 
 	"suffrage/fitness"
@@ -56,6 +57,9 @@ func (p Plan) settings(f *demo.Fleet, h demo.Host) (any, error) {
 		},
 		"endpoint":  section{"listen": endpoint},
 		"snapshots": section{"at": []string{}}, // none comes between by the hour of the day
+	}
+	if slices.Contains(p.ClientHosts, h.Name) {
+		s["endpoint"] = section{"listen": endpoint, "client_port": 2479}
 	}
 	if p.Address != nil { // the released version does not know it
 		s["address"] = p.Address
