@@ -143,7 +143,6 @@ var byCommand = map[string]string{
 	"sudo systemctl enable --now suffrage-agent":                      fromHost,
 	"sudo systemctl enable --now suffrage-member suffrage-controller": fromHost,
 	"sudo systemctl try-restart suffrage-member":                      putsInPlace,
-	"sudo systemctl restart suffrage-agent":                           putsInPlace,
 	"ln -s suffrage /usr/local/bin/kubectl-suffrage":                  putsInPlace,
 	"ln -s suffrage /usr/local/bin/kubectl_complete-suffrage":         putsInPlace,
 	"for u in agent member controller; do\ninstall -D -m 0644 tailscale.conf /etc/systemd/system/suffrage-$u.service.d/tailscale.conf\ndone": putsInPlace,
