@@ -42,6 +42,8 @@ type Plan struct {
 	// StallTime is controller.stall_time of the settings, 0 for 15 s; Soak is
 	// controller.soak, 0 for 3 s.
 	StallTime, Soak fitness.Duration
+	// Quota is member.quota of the settings, 0 for 256 MiB.
+	Quota int64
 	// Clocks are by how much those of hosts are off. They need ClockProgram, which
 	// mesh-tests/clock.sh builds.
 	Clocks       map[string]time.Duration

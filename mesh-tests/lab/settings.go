@@ -48,7 +48,7 @@ func (p Plan) settings(f *demo.Fleet, h demo.Host) (any, error) {
 		"agent": section{
 			"zone": h.Zone, "unit": h.Path(demo.UnitSocket), "period": cmp.Or(p.Period, Period).String(), "ping_timeout": pingTimeout,
 		},
-		"member": section{"initial_cluster": f.InitialCluster(), "quota": quota},
+		"member": section{"initial_cluster": f.InitialCluster(), "quota": cmp.Or(p.Quota, quota)},
 		"etcd":   section{"endpoints": f.ClientURLs()},
 		"controller": section{
 			"mode": cmp.Or(p.Mode, membership.Active), "round": "500ms", "soak": cmp.Or(p.Soak, soak), "stall_time": cmp.Or(p.StallTime, stallTime),
