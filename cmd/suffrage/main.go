@@ -238,7 +238,7 @@ func printOverview(root *cobra.Command) {
 	w, program := root.OutOrStdout(), root.DisplayName()
 	intro, _, _ := strings.Cut(root.Long, "\n\n")
 	fmt.Fprintf(w, "%s\n\n", view.Wrap(strings.ReplaceAll(intro, "\n", " "), ""))
-	for name := range strings.FieldsSeq("demo observe init join status top explain mode host swap rollout snapshot db") {
+	for name := range strings.FieldsSeq("demo observe init join status top explain mode host swap rollout snapshot") {
 		c, _, _ := root.Find([]string{name})
 		fmt.Fprintf(w, "  %s %-9s %s\n", program, name, c.Short)
 	}
