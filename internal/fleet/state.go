@@ -202,9 +202,13 @@ func (c observer) Observe(ctx context.Context) (v membership.View) {
 	return v
 }
 
-// Observe queries all members of etcd once. It writes nothing.
+// Observe queries all members of etcd once. It writes nothing. Without a roster, hosts have their members' names.
 func Observe(ctx context.Context, cfg etcd.Config, roster *identity.Roster) etcd.Observation {
-	return etcd.NewObserver(cfg, etcd.Options{HostOf: HostOf(roster), ReadOnly: true}).Observe(ctx)
+	ob := etcd.NewObserver(cfg, etcd.Options{HostOf: HostOf(roster), ReadOnly: true}).Observe(ctx)
+	if roster == nil {
+		etcd.NameHosts(&membership.View{Members: ob.Members})
+	}
+	return ob
 }
 
 // ViewEtcd observes etcd once, and writes nothing.
