@@ -34,6 +34,8 @@ type Report struct {
 type Facts struct {
 	// Zone is the failure domain.
 	Zone string `json:"zone,omitempty"`
+	// Defrag: the host's Suffrage knows rollouts that defragment etcd.
+	Defrag bool `json:"defrag,omitempty"`
 	// Link is the network device that leads to the other hosts.
 	Link Link `json:"link"`
 	// Paths are how an overlay network reaches each peer.

@@ -263,13 +263,16 @@ func LeadAway(in Inputs, host, by string) *LeaderMove {
 	return m
 }
 
-// ClientsOf are the hosts whose datastore endpoints still lead clients to the host that goes down.
+// ClientsOf are the hosts whose datastore endpoints still lead clients to the host that goes down. Its
+// own clients count only if it defragments: they keep running then.
 func ClientsOf(in Inputs) []string {
 	d := in.Downtime
 	if d == nil || d.Member == "" {
 		return nil
 	}
-	return in.View.hostsThat(func(h Host) bool { return h.Name != d.Host && h.Reachable && h.leadsTo(d.Member) })
+	return in.View.hostsThat(func(h Host) bool {
+		return (h.Name != d.Host || d.Task == string(Defragment)) && h.Reachable && h.leadsTo(d.Member)
+	})
 }
 
 // Returning says what a host that was down still lacks: what would keep the next host from going

@@ -142,6 +142,8 @@ type Policy struct {
 	// Drain: with K3s, pods leave a host before it loses its API server. They have DrainTimeout for that.
 	Drain        bool             `json:"drain,omitempty"`
 	DrainTimeout fitness.Duration `json:"drain_timeout,omitempty"`
+	// Defrag: mode active defragments etcd by itself.
+	Defrag bool `json:"defrag,omitempty"`
 	// Paused: nothing new is started.
 	Paused *Say `json:"paused,omitempty"`
 	// Maintenance is when hosts that need a reboot get one; absent if only the owner reboots them.

@@ -21,6 +21,8 @@ const (
 	RestartEtcd Work = "restart"
 	// RunProgram runs a program that the host's owner has put there.
 	RunProgram Work = "run"
+	// Defragment shrinks the database file of the host's voter.
+	Defragment Work = "defrag"
 )
 
 // Unable says what a host's settings lack for the work. If they lack nothing, or nobody knows, it is "".
@@ -85,6 +87,10 @@ type Rollout struct {
 	To *Upgrade `json:"to,omitempty"`
 	// WhenRequired: hosts that need no reboot are passed over.
 	WhenRequired bool `json:"when_required,omitempty"`
+	// Automatic: the controller began this defragmentation by itself.
+	Automatic bool `json:"automatic,omitempty"`
+	// AllowPause lets a voter defragment although no other host can serve its clients.
+	AllowPause bool `json:"allow_pause,omitempty"`
 	// NoDrain leaves the pods on the hosts. DeleteEmptyDirData evicts pods although they lose data.
 	NoDrain            bool   `json:"no_drain,omitempty"`
 	DeleteEmptyDirData bool   `json:"delete_emptydir_data,omitempty"`
@@ -136,6 +142,11 @@ type RolloutHost struct {
 	Given bool `json:"given,omitempty"`
 	// Back is since when it is healthy again.
 	Back time.Time `json:"back,omitzero"`
+	// SizeBefore and SizeAfter are those of its database file around a defragmentation, in bytes.
+	SizeBefore int64 `json:"size_before,omitempty"`
+	SizeAfter  int64 `json:"size_after,omitempty"`
+	// Failed is why etcd did not confirm the defragmentation.
+	Failed string `json:"failed,omitempty"`
 }
 
 // Ran is what a host knows of the owner's program there.
@@ -168,7 +179,7 @@ func (r Rollout) Validate() error {
 	switch {
 	case r.ID == "" || r.By == "" || r.Begun.IsZero() || len(r.Hosts) == 0:
 		return errors.New("id, by, begun and hosts are needed")
-	case !slices.Contains([]Work{RebootHost, RestartEtcd, RunProgram}, r.Work):
+	case !slices.Contains([]Work{RebootHost, RestartEtcd, RunProgram, Defragment}, r.Work):
 		return fmt.Errorf("unknown work %.40q", r.Work)
 	case (r.Work == RunProgram) != IsProgram(r.Program):
 		return fmt.Errorf("program %.60q: the name has 1 to 40 lowercase letters, digits and hyphens, and only run has one", r.Program)
@@ -185,11 +196,22 @@ func NewRollout(in Inputs, r Rollout) Rollout {
 	r.ID = "rollout-" + strings.ToLower(in.Now.UTC().Format("20060102t150405"))
 	r.Begun, r.Moved, r.State = in.Now, in.Now, RolloutRuns
 	for _, h := range in.View.Hosts {
-		if r.Work != RestartEtcd || r.RestartsEtcd(in, h.Name) || h.hasOldSettings() && !in.hasOldController() {
+		if r.visits(in, h) {
 			r.Hosts = append(r.Hosts, RolloutHost{Host: h.Name, State: HostWaits})
 		}
 	}
 	return r
+}
+
+// visits reports whether the rollout has something to do on a host.
+func (r Rollout) visits(in Inputs, h Host) bool {
+	switch r.Work {
+	case RestartEtcd:
+		return r.RestartsEtcd(in, h.Name) || h.hasOldSettings() && !in.hasOldController()
+	case Defragment:
+		return in.View.memberOn(h.Name) != nil
+	}
+	return true
 }
 
 // GoesOn reports whether the command that began the rollout can continue it: it stopped in the last day. A
@@ -215,6 +237,7 @@ func (r Rollout) Continue(newer Rollout) Rollout {
 	r.State, r.Why, r.StopBy, r.Ended, r.Moved = RolloutRuns, "", "", time.Time{}, now
 	r.By, r.Reason, r.For, r.Soak, r.Until = newer.By, newer.Reason, newer.For, newer.Soak, newer.Until
 	r.NoDrain, r.DeleteEmptyDirData = newer.NoDrain, newer.DeleteEmptyDirData
+	r.Automatic, r.AllowPause = newer.Automatic, newer.AllowPause
 	r.Hosts = slices.Clone(r.Hosts)
 	for i := range r.Hosts {
 		switch h := &r.Hosts[i]; h.State {
@@ -233,8 +256,11 @@ func (r Rollout) Continue(newer Rollout) Rollout {
 	return r
 }
 
-// String is "rollout reboot" or "rollout run NAME".
+// String is the command: "rollout reboot", "rollout run NAME" or "db defrag".
 func (r Rollout) String() string {
+	if r.Work == Defragment {
+		return "db defrag"
+	}
 	return strings.TrimSpace("rollout " + string(r.Work) + " " + r.Program)
 }
 

@@ -48,6 +48,8 @@ type RolloutStep struct {
 	Why  string
 	// Again: the host did not do its work, and has to begin anew.
 	Again bool
+	// Size is that of the host's database file, when its defragmentation begins and when it is back.
+	Size int64
 }
 
 const (
@@ -111,7 +113,13 @@ func (r Rollout) Next(in Inputs, ran Ran) RolloutStep {
 	case lacks != "":
 		return step(MoveWait, lacks)
 	case !back:
-		return step(MoveBack, "it is healthy")
+		s := step(MoveBack, "it is healthy")
+		if m := in.View.memberOn(h.Host); m != nil && r.Work == Defragment {
+			s.Size = m.DBSize
+		}
+		return s
+	case h.defragFailed():
+		return RolloutStep{Do: MoveStop, Host: h.Host, Why: h.Host + " is healthy, but did not defragment: " + h.Failed, Again: true}
 	case in.Now.Sub(h.Back) < r.Soak.Std():
 		return step(MoveWait, fmt.Sprintf("%s is healthy, and must stay so for %s", h.Host, r.Soak))
 	case r.To != nil:
@@ -147,6 +155,9 @@ func (r Rollout) upgraded(in Inputs, h RolloutHost) RolloutStep {
 func (r Rollout) undone(in Inputs, h RolloutHost, ran Ran) string {
 	there := in.View.host(h.Host)
 	switch {
+	case r.Work == Defragment && !h.Given:
+		return "it has not defragmented yet"
+	case r.Work == Defragment: // that needs no agent
 	case there == nil || !there.Reachable:
 		return "its agent does not answer"
 	case r.Work == RebootHost && (there.Facts.System.BootID == "" || there.Facts.System.BootID == h.Before):
@@ -182,6 +193,8 @@ func (r Rollout) begin(in Inputs) RolloutStep {
 	switch {
 	case h == nil:
 		return step(MoveSkip, "it has left the fleet")
+	case r.Work == Defragment:
+		return r.beginDefrag(in, next.Host)
 	case r.WhenRequired && h.Reachable && h.Facts.System.NeedsReboot == "":
 		return skip("it needs no reboot")
 	case !r.Until.IsZero() && in.Now.After(r.Until):
@@ -276,6 +289,7 @@ func (r Rollout) Done(s RolloutStep, now time.Time, before string, given bool) R
 	case MoveBegin:
 		if h.State != HostWorks {
 			h.State, h.Before, h.Back = HostWorks, before, time.Time{}
+			h.SizeBefore, h.SizeAfter, h.Failed = s.Size, 0, ""
 		}
 		h.Begun, h.Given, r.Moved = now, given, now
 	case MoveOrder:
@@ -284,7 +298,7 @@ func (r Rollout) Done(s RolloutStep, now time.Time, before string, given bool) R
 		}
 		h.Given, r.Moved = given, now
 	case MoveBack:
-		h.State, h.Back, r.Moved = HostSoaks, now, now
+		h.State, h.Back, h.SizeAfter, r.Moved = HostSoaks, now, s.Size, now
 	case MoveIll:
 		h.Begun, h.Back, r.Moved = now, time.Time{}, now
 	case MoveDone:

@@ -342,7 +342,7 @@ func (a *Agent) others() []identity.RosterHost {
 func (a *Agent) Report(after uint64) fitness.Report {
 	r := a.store.report(after)
 	r.Host, r.Instance, r.Software, r.Period = a.o.Host, a.instance, a.o.Software, a.o.Config.Period
-	r.Facts.Zone = a.o.Config.Zone
+	r.Facts.Zone, r.Facts.Defrag = a.o.Config.Zone, true
 	if a.o.Snapshots != nil {
 		if next, saving := a.o.Snapshots(); !next.IsZero() {
 			// The schedule follows the wall clock. The clock of a report is never set.

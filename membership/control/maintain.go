@@ -21,6 +21,8 @@ type Maintainer struct {
 	Place Place
 	// Workloads is nil if no pods are to be moved away.
 	Workloads Workloads
+	// Refusals replaces membership.CanGoDown, if it is set.
+	Refusals func(in membership.Inputs, host string) []membership.Refusal
 	// Tell gets progress.
 	Tell func(string)
 }
@@ -85,7 +87,7 @@ func (m *Maintainer) Down(ctx context.Context, want membership.Downtime, length 
 	host, by := want.Host, want.By
 	in, err := m.Look(ctx)
 	if err == nil {
-		err = mayGoDown(in, host, by)
+		err = m.mayGoDown(in, host, by)
 	}
 	if err != nil {
 		return none, err
@@ -94,7 +96,7 @@ func (m *Maintainer) Down(ctx context.Context, want membership.Downtime, length 
 	err = m.Hold(ctx, "host down "+host, func(ctx context.Context, o *Operator) error {
 		in, err := m.Look(ctx)
 		if err == nil {
-			err = mayGoDown(in, host, by)
+			err = m.mayGoDown(in, host, by)
 		}
 		if err == nil {
 			err = m.LeadAway(ctx, o, in, host, by)
@@ -165,8 +167,14 @@ func (m *Maintainer) End(ctx context.Context, d membership.Downtime, by, reason 
 	return m.Place.EndDowntime(ctx, d, by, reason)
 }
 
-func mayGoDown(in membership.Inputs, host, by string) error {
-	if held := membership.CanGoDown(in, host, by); len(held) > 0 {
+func (m *Maintainer) mayGoDown(in membership.Inputs, host, by string) error {
+	var held []membership.Refusal
+	if m.Refusals != nil {
+		held = m.Refusals(in, host)
+	} else {
+		held = membership.CanGoDown(in, host, by)
+	}
+	if len(held) > 0 {
 		return &NeededError{host, held, in.Now}
 	}
 	return nil
@@ -195,7 +203,7 @@ func (m *Maintainer) clear(ctx context.Context, o *Operator, host, by string) (m
 		if err != nil {
 			return in, err
 		}
-		if err = mayGoDown(in, host, by); err == nil {
+		if err = m.mayGoDown(in, host, by); err == nil {
 			err = m.LeadAway(ctx, o, in, host, by)
 		}
 		on := strings.Join(membership.ClientsOf(in), ", ")

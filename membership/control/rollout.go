@@ -22,8 +22,9 @@ type Rollouts struct {
 	Ran func(ctx context.Context, host, program string) (membership.Ran, error)
 	// Reload has the agent and the controller of a host in maintenance restart, if their settings have changed.
 	Reload func(ctx context.Context, host, downtime string) error
-	// Due gives a rollout that begins by itself, in a maintenance window, or nil.
-	// last is the stored one, or nil.
+	// Defragment defragments one member, and returns when that is done.
+	Defragment func(context.Context, membership.Member) error
+	// Due gives a rollout that begins by itself, or nil. last is the stored one, or nil.
 	Due func(last *membership.Rollout) *membership.Rollout
 	// Publish gets the stored rollout in every round; it may be nil.
 	Publish func(*membership.Rollout)
@@ -46,7 +47,7 @@ type RolloutStore interface {
 func (c *Rollouts) Run(ctx context.Context) error {
 	said := ""
 	for {
-		pause, did, err := c.round(ctx)
+		pause, did, err := c.Step(ctx)
 		switch {
 		case ctx.Err() != nil:
 			return ctx.Err()
@@ -63,8 +64,8 @@ func (c *Rollouts) Run(ctx context.Context) error {
 	}
 }
 
-// round takes one step. It says how long to wait before the next one, and what it did.
-func (c *Rollouts) round(ctx context.Context) (time.Duration, string, error) {
+// Step takes one step. It says how long to wait before the next one, and what it did.
+func (c *Rollouts) Step(ctx context.Context) (time.Duration, string, error) {
 	r, err := c.Store.Load(ctx)
 	if err != nil {
 		return c.Idle, "", err
@@ -96,7 +97,7 @@ func (c *Rollouts) start(ctx context.Context, last *membership.Rollout) error {
 	if r == nil {
 		return nil
 	}
-	c.Log.Info("a rollout begins in the maintenance window", "rollout", r.String())
+	c.Log.Info("a rollout begins by itself", "rollout", r.String(), "by", r.By)
 	return c.Store.Begin(ctx, *r)
 }
 
@@ -180,7 +181,10 @@ func (c *Rollouts) begin(ctx context.Context, r membership.Rollout, host string)
 		want.Reason += ": " + r.Reason
 	}
 	m := *c.Maintainer
-	m.Workloads = c.Workloads(r)
+	m.Workloads, m.Refusals = c.Workloads(r), r.Refusals
+	if r.Work == membership.Defragment {
+		return c.defragment(ctx, &m, r, want)
+	}
 	_, err = m.Down(ctx, want, r.For.Std(), func(ctx context.Context, o *Operator, in membership.Inputs, d membership.Downtime) error {
 		var err error
 		switch r.Work {

@@ -1,0 +1,199 @@
+package membership
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"suffrage/fitness"
+)
+
+// A member that defragments keeps its vote, but serves no request until it has copied its database.
+
+// defragInterval is the shortest time between two automatic defragmentations. A database can be
+// fragmented again after each compaction, and then more of them gain nothing.
+const defragInterval = 24 * time.Hour
+
+// CanDefragment says why a defragmentation cannot begin or continue now.
+func (r Rollout) CanDefragment(in Inputs) []Refusal {
+	if why := in.View.unusable(); why != "" {
+		return []Refusal{in.View.unread(why)}
+	}
+	held := in.oldForDefrag()
+	if h := in.View.host(Saver(in)); r.Automatic && h != nil && h.Facts.ScheduledSnapshot == nil {
+		held = append(held, owner(DiskSpace, h.Name, "it has no snapshot schedule, so nothing would delete the daily snapshots", "set snapshots.at, or run: suffrage db defrag"))
+	}
+	for _, host := range r.Left() {
+		held = append(held, in.defragLacks(host)...)
+	}
+	if next := r.next(in); len(held) == 0 && next != nil && r.Current() == nil {
+		return r.Refusals(in, next.Host)
+	}
+	return settle(held, in)
+}
+
+// oldForDefrag names the hosts that may not know this work. Their controllers and commands could not
+// read the stored rollout. Without agents none is stored.
+func (in Inputs) oldForDefrag() (held []Refusal) {
+	for _, h := range in.View.Hosts {
+		switch {
+		case in.View.Trips != nil:
+		case h.Reachable && !h.Facts.Defrag:
+			held = append(held, owner(VersionSkew, h.Name, "its Suffrage is too old to defragment", "upgrade Suffrage there; to see what runs: suffrage versions"))
+		case !h.Reachable && slices.Contains(in.Controllers, h.Name):
+			held = append(held, hold(VersionSkew, h.Name, "its agent does not answer, so its controller may be too old to defragment", onHost(h.Name, agentStatus)))
+		}
+	}
+	return held
+}
+
+// defragLacks says what a voter's etcd or disk lacks. Without agents nobody sees the disk.
+func (in Inputs) defragLacks(host string) (held []Refusal) {
+	m, h := in.View.memberOn(host), in.View.host(host)
+	if m == nil || h == nil || !m.Responding {
+		return nil // the guards report it
+	}
+	if why := DefragUnsafe(m.Version); why != "" {
+		next := "upgrade etcd on " + host
+		if in.Policy.Distro().Embedded {
+			next = "upgrade K3s on " + host + "; K3s also defragments when it starts: suffrage rollout restart"
+		}
+		held = append(held, owner(UnsafeVersion, host, why, next))
+	}
+	switch need := m.DBInUse + m.DBInUse/10 + logRoom; {
+	case !h.Reachable:
+	case h.Facts.Disk == "":
+		held = append(held, hold(DiskSpace, host, "its free disk space is unknown", explain(host)))
+	case h.Facts.DiskFree < need:
+		held = append(held, owner(DiskSpace, host, fmt.Sprintf("its disk has %s free, but a copy of the database and the log need %s", size64(h.Facts.DiskFree), size64(need)),
+			"free some disk space on "+host).with("disk_free", h.Facts.DiskFree, need, "B"))
+	}
+	return held
+}
+
+// Refusals say why the rollout cannot take a host down now. For a defragmentation the host itself must
+// be healthy too.
+func (r Rollout) Refusals(in Inputs, host string) []Refusal {
+	held := CanGoDown(in, host, r.ID)
+	if r.Work != Defragment || in.View.unusable() != "" {
+		return held
+	}
+	held = only(held, func(f Refusal) bool {
+		// A member that was silent only because it defragmented has not restarted. To wait for the
+		// comparison of a big database would cost a quarter of an hour for each.
+		defragmented := slices.ContainsFunc(r.Hosts, func(h RolloutHost) bool { return h.Host == f.Subject && h.State == HostDone })
+		return !(f.Code == DataUncompared && defragmented) && !(f.Code == NoTolerance && r.AllowPause)
+	})
+	for i := range held {
+		if held[i].Code == NoTolerance {
+			held[i].Next = "to let clients wait while it defragments: suffrage db defrag --allow-pause"
+		}
+	}
+	if len(held) == 0 {
+		held = unwell(in, host)
+	}
+	// etcd would wait for the end of the snapshot, and serve nothing meanwhile.
+	if h := in.View.host(host); h != nil && h.Reachable && h.Facts.ScheduledSnapshot != nil && h.Facts.ScheduledSnapshot.Running {
+		held = append(held, hold(SnapshotDue, host, "it is saving its scheduled snapshot", "wait until it is saved"))
+	}
+	return settle(append(held, in.defragLacks(host)...), in)
+}
+
+// barsDefrag reports whether a refusal is about defragmentation, and waiting does not lift it.
+func barsDefrag(f Refusal) bool {
+	return f.Kind == Owner && slices.Contains([]Code{NoTolerance, UnsafeVersion, VersionSkew, DiskSpace}, f.Code)
+}
+
+// beginDefrag decides whether a host defragments now.
+func (r Rollout) beginDefrag(in Inputs, host string) RolloutStep {
+	m := in.View.memberOn(host)
+	switch {
+	case m == nil:
+		return RolloutStep{Do: MoveSkip, Host: host, Why: "it has lost its vote"}
+	case r.Automatic && !in.defragsItself():
+		return RolloutStep{Do: MoveStop, Host: host, Why: "it began by itself, but that is off or paused now: suffrage mode"}
+	}
+	held := r.Refusals(in, host)
+	if never := find(held, barsDefrag); never != nil {
+		return RolloutStep{Do: MoveStop, Host: host, Why: never.String() + "; " + never.Next}
+	}
+	if len(held) > 0 {
+		return r.Hindered(in.Now, host, waiting(held[0]))
+	}
+	return RolloutStep{Do: MoveBegin, Host: host, Size: m.DBSize}
+}
+
+// Defragmenting is the rollout right before a member gets the request. From then on no controller sends
+// it again, because it may be what crashed the member.
+func (r Rollout) Defragmenting(host string) Rollout {
+	r = r.Defragmented(host, "no controller saw its end")
+	r.Why = host + " defragments"
+	return r
+}
+
+// Defragmented is the rollout after the member's answer. failed is "" for a success.
+func (r Rollout) Defragmented(host, failed string) Rollout {
+	r.Hosts = slices.Clone(r.Hosts)
+	h := find(r.Hosts, func(h RolloutHost) bool { return h.Host == host })
+	h.Given, h.Failed = true, failed
+	return r
+}
+
+// defragFailed reports whether a host that is back has not defragmented. Without an answer, a smaller
+// file proves that it has.
+func (h RolloutHost) defragFailed() bool { return h.Failed != "" && h.SizeAfter >= h.SizeBefore }
+
+// defragsItself reports whether the controller may begin a defragmentation.
+func (in Inputs) defragsItself() bool {
+	return in.Policy.Defrag && in.Policy.Mode == Active && OnlyByHand(in) == ""
+}
+
+// Fragmentation describes the first voter that is worth defragmenting, or returns "".
+func Fragmentation(v View) string {
+	m := find(responding(v), func(m Member) bool { return Fragmented(m.DBSize, m.DBInUse) })
+	if m == nil {
+		return ""
+	}
+	return fmt.Sprintf("the database of %s uses %s of its %s", m.Label(), size64(m.DBInUse), size64(m.DBSize))
+}
+
+// automaticDefrag has all voters, because their files are about equal. Otherwise one that is just below
+// the limit would wait for a day.
+func automaticDefrag(in Inputs) Rollout {
+	return NewRollout(in, Rollout{
+		Work: Defragment, Automatic: true, NoDrain: true, By: ByController, Reason: Fragmentation(in.View),
+		For: fitness.Duration(15 * time.Minute), Soak: fitness.Duration(time.Minute),
+	})
+}
+
+// DueDefrag is the defragmentation that the controller begins by itself now, or nil. last is the stored
+// rollout, or nil.
+func DueDefrag(in Inputs, last *Rollout) *Rollout {
+	if !in.defragsItself() || in.Request != nil || Fragmentation(in.View) == "" {
+		return nil
+	}
+	// The stored rollout must stay while the owner can continue it, and while its window is open.
+	if last != nil && (last.GoesOn(in.Now) || in.Now.Before(last.Until) || last.Work == Defragment && in.Now.Sub(last.Ended) < defragInterval) {
+		return nil
+	}
+	r := automaticDefrag(in)
+	if len(r.CanDefragment(in)) > 0 {
+		return nil
+	}
+	return &r
+}
+
+// warnDefrag says that mode active would defragment, or what the owner must do before it can.
+func warnDefrag(in Inputs) []string {
+	why := Fragmentation(in.View)
+	if !in.Policy.Defrag || why == "" || in.View.unusable() != "" {
+		return nil
+	}
+	if f := find(automaticDefrag(in).CanDefragment(in), barsDefrag); f != nil {
+		return []string{fmt.Sprintf("%s, but Suffrage cannot defragment it: %s; %s", why, f, f.Next)}
+	}
+	if in.Policy.Mode != Active {
+		return []string{why + ", so mode active would defragment etcd; to do it now: suffrage db defrag"}
+	}
+	return nil
+}
