@@ -83,6 +83,25 @@ func testMarks(t *testing.T, cl *clientv3.Client) {
 	}
 }
 
+// A new fleet's default never replaces the owner's choice.
+func testEnableDefrag(t *testing.T, cl *clientv3.Client, l etcd.Leadership) {
+	ctx := patient(t)
+	for _, want := range []bool{true, false} {
+		if err := etcd.EnableDefrag(ctx, cl, l, time.Now()); err != nil {
+			t.Fatal(err)
+		}
+		if p, err := etcd.LoadPolicy(ctx, cl); err != nil || p.Defrag == nil || p.Defrag.Value != want {
+			t.Errorf("got %+v, %v; want %t", p.Defrag, err, want)
+		}
+		if _, err := etcd.UpdatePolicy(ctx, cl, func(p etcd.Policy) (etcd.Policy, error) {
+			p.Defrag = &etcd.Said[bool]{By: "anna", At: time.Now()}
+			return p, nil
+		}); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
 func testElection(t *testing.T, c *membertest.Cluster) {
 	ctx := patient(t)
 	one, two := clientOf(t, c), clientOf(t, c)
@@ -125,6 +144,7 @@ func testElection(t *testing.T, c *membertest.Cluster) {
 	if err := etcd.SaveRecord(ctx, one, p1.l, record); err != nil {
 		t.Fatal(err)
 	}
+	testEnableDefrag(t, one, p1.l)
 	// The lease of the first ends under it, as if it had been frozen for long.
 	leases, err := one.Leases(ctx)
 	if err != nil {

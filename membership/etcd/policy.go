@@ -42,6 +42,8 @@ type Policy struct {
 	Placement *Said[membership.Placement] `json:"-"`
 	// Drain: pods leave a K3s server before it loses its API server. It has its own key.
 	Drain *Said[bool] `json:"-"`
+	// Defrag: mode active defragments etcd by itself. It has its own key.
+	Defrag *Said[bool] `json:"-"`
 }
 
 // Validate says what cannot be.
@@ -70,23 +72,23 @@ func (p Policy) Fill(to *membership.Policy) {
 		to.Placement = p.Placement.Value
 	}
 	to.Drain = p.Drain != nil && p.Drain.Value
+	to.Defrag = p.Defrag != nil && p.Defrag.Value && to.Distro().MovesVotes
 	to.Paused, to.Stop = p.Paused, p.Stop
 }
 
 // LoadPolicy gives the zero Policy where nothing was said. With an error nobody
 // knows what the owner wants: change nothing.
 func LoadPolicy(ctx context.Context, kv clientv3.KV) (Policy, error) {
-	read, err := kv.Txn(ctx).Then(clientv3.OpGet(policyKey), clientv3.OpGet(leadModeKey), clientv3.OpGet(placementKey), clientv3.OpGet(drainKey)).Commit()
+	read, err := kv.Txn(ctx).Then(clientv3.OpGet(policyKey), clientv3.OpGet(leadModeKey), clientv3.OpGet(placementKey), clientv3.OpGet(drainKey), clientv3.OpGet(defragKey)).Commit()
 	if err != nil {
 		return Policy{}, fmt.Errorf("etcd: read %s: %w", policyKey, err)
 	}
 	said, lead := read.Responses[0].GetResponseRange().Kvs, read.Responses[1].GetResponseRange().Kvs
-	if len(said) == 0 {
-		return Policy{}, nil
-	}
-	p, err := readPolicy(said[0].Value)
-	if err != nil {
-		return Policy{}, fmt.Errorf("etcd: read %s: %w: %s", policyKey, err, sayAgain)
+	var p Policy
+	if len(said) > 0 {
+		if p, err = readPolicy(said[0].Value); err != nil {
+			return Policy{}, fmt.Errorf("etcd: read %s: %w: %s", policyKey, err, sayAgain)
+		}
 	}
 	if len(lead) > 0 {
 		leadMode(lead[0].Value, &p)
@@ -96,6 +98,9 @@ func LoadPolicy(ctx context.Context, kv clientv3.KV) (Policy, error) {
 	}
 	if drain := read.Responses[3].GetResponseRange().Kvs; len(drain) > 0 {
 		p.Drain = readSaid[bool](drain[0].Value)
+	}
+	if defrag := read.Responses[4].GetResponseRange().Kvs; len(defrag) > 0 {
+		p.Defrag = readSaid[bool](defrag[0].Value)
 	}
 	return p, nil
 }
@@ -115,13 +120,13 @@ func readPolicy(data []byte) (p Policy, err error) {
 // the write was sent leaves it unknown whether it was done.
 func UpdatePolicy(ctx context.Context, kv clientv3.KV, change func(Policy) (Policy, error)) (Policy, error) {
 	var next Policy
-	err := compareAndSwap(ctx, kv, nil, []string{policyKey, leadModeKey, placementKey, drainKey}, func(values [][]byte) ([]clientv3.Op, error) {
+	err := compareAndSwap(ctx, kv, nil, []string{policyKey, leadModeKey, placementKey, drainKey, defragKey}, func(values [][]byte) ([]clientv3.Op, error) {
 		old, err := readPolicy(values[0])
 		if err != nil { // this is how the owner repairs it
 			old = Policy{}
 		}
 		leadMode(values[1], &old)
-		old.Placement, old.Drain = readPlacement(values[2]), readSaid[bool](values[3])
+		old.Placement, old.Drain, old.Defrag = readPlacement(values[2]), readSaid[bool](values[3]), readSaid[bool](values[4])
 		if next, err = change(old); err != nil {
 			return nil, err
 		}
@@ -140,7 +145,11 @@ func UpdatePolicy(ctx context.Context, kv clientv3.KV, change func(Policy) (Poli
 		if err != nil {
 			return nil, err
 		}
-		return keep(ctx, kv, slices.Concat(writes, placement, drain), policyWords(old, next)...)
+		defrag, err := putSaid(defragKey, values[4], old.Defrag, next.Defrag)
+		if err != nil {
+			return nil, err
+		}
+		return keep(ctx, kv, slices.Concat(writes, placement, drain, defrag), policyWords(old, next)...)
 	})
 	if err != nil {
 		return Policy{}, lookWith(err, "suffrage mode")

@@ -1,8 +1,10 @@
 package etcd
 
 import (
+	"context"
 	"encoding/json"
 	"slices"
+	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
@@ -13,6 +15,7 @@ import (
 const (
 	placementKey = "/suffrage/placement"
 	drainKey     = "/suffrage/drain"
+	defragKey    = "/suffrage/defrag"
 )
 
 // readSaid returns nil for a value that is absent or unreadable. Then the default applies.
@@ -31,6 +34,16 @@ func readPlacement(data []byte) *Said[membership.Placement] {
 		return p
 	}
 	return nil
+}
+
+// EnableDefrag turns automatic defragmentation on for a new fleet, unless the owner has chosen already.
+func EnableDefrag(ctx context.Context, kv clientv3.KV, l Leadership, now time.Time) error {
+	return guardedUpdate(ctx, kv, l.Right(), defragKey, func(stored []byte) ([]clientv3.Op, error) {
+		if stored != nil {
+			return nil, nil
+		}
+		return putSaid(defragKey, nil, nil, &Said[bool]{Value: true, By: membership.ByController, At: now, Reason: "a new fleet"})
+	})
 }
 
 // putSaid writes next if it is a new statement.

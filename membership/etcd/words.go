@@ -106,6 +106,9 @@ func policyWords(old, next Policy) (out []Word) {
 	if d := next.Drain; d != nil && d != old.Drain {
 		out = append(out, Word{d.At, d.By, fmt.Sprintf("drain %t", d.Value), d.Reason})
 	}
+	if d := next.Defrag; d != nil && d != old.Defrag {
+		out = append(out, Word{d.At, d.By, fmt.Sprintf("defrag %t", d.Value), d.Reason})
+	}
 	if p := next.Paused; p != nil && p != old.Paused {
 		what := "resume"
 		if p.Value {
