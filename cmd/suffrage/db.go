@@ -22,7 +22,7 @@ show what fills it, give free space back, and repair a full one. They work for
 Suffrage's etcd, for K3s's and for any other. See docs/database.md.`,
 		Example: "  suffrage db status\n  suffrage db repair",
 	}
-	c.AddCommand(newDBStatusCmd(), newDBRepairCmd())
+	c.AddCommand(newDBStatusCmd(), newDBDefragCmd(), newDBRepairCmd())
 	return c
 }
 

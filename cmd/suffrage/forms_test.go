@@ -51,6 +51,7 @@ var answers = []struct {
 	{"`config check`", view.ConfigCheck{}},
 	{"`config set`, `unset`", view.SettingsChanged{}},
 	{"`config show`", view.SharedSettings{}},
+	{"`db defrag`, `rollout`", membership.Rollout{}},
 	{"`db repair`", view.Repair{}},
 	{"`db status`", view.Database{}},
 	{"`demo --until led`", DemoLed{}},

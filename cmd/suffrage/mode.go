@@ -20,7 +20,7 @@ import (
 
 func newModeCmd() *cobra.Command {
 	var placement membership.Placement
-	var drain bool
+	var drain, defrag bool
 	c := &cobra.Command{
 		Use:   "mode [dry-run|lead|active]",
 		Short: "Show or set what Suffrage may change",
@@ -41,6 +41,9 @@ long the present versions have run in dry-run, and which hosts are not ready.
 With K3s, --drain moves a server's pods away before it loses its vote or steps
 down. That is on for new fleets. --drain=false leaves the pods running.
 
+--defrag lets mode active defragment etcd, at most once a day. That is on for new
+fleets. With --defrag=false only suffrage db defrag does it.
+
 dry-run stops an open operation at once, perhaps with an extra voter or a fenced
 host. The operation continues when the mode is active again. To let it end first,
 run suffrage pause.
@@ -59,6 +62,8 @@ settings, or not confirmed.`,
 			switch {
 			case c.Flags().Changed("drain") && len(args) == 0:
 				return config.Invalid(errors.New("--drain needs a mode, for example: suffrage mode dry-run --drain"))
+			case c.Flags().Changed("defrag") && len(args) == 0:
+				return config.Invalid(errors.New("--defrag needs a mode, for example: suffrage mode dry-run --defrag"))
 			case !c.Flags().Changed("placement"):
 			case !slices.Contains(membership.Placements, placement):
 				return config.Invalid(fmt.Errorf("--placement %.40q: allowed are %s and %s", placement, membership.PlaceByLimits, membership.PlaceBest))
@@ -74,6 +79,9 @@ settings, or not confirmed.`,
 				set := action.SetMode{Actor: actor, Mode: args[0], Placement: placement}
 				if c.Flags().Changed("drain") {
 					set.Drain = &drain
+				}
+				if c.Flags().Changed("defrag") {
+					set.Defrag = &defrag
 				}
 				p, err = perform(c, f, set)
 			} else {
@@ -91,6 +99,7 @@ settings, or not confirmed.`,
 	}
 	c.Flags().Bool("yes", false, "do not ask for confirmation")
 	c.Flags().BoolVar(&drain, "drain", false, "with K3s: drain a server before it changes (default: unchanged)")
+	c.Flags().BoolVar(&defrag, "defrag", false, "let mode active defragment etcd (default: unchanged)")
 	c.Flags().StringVar((*string)(&placement), "placement", "", "how eagerly votes move: limits or best (default: unchanged)")
 	_ = c.RegisterFlagCompletionFunc("placement", // fails only for a flag that does not exist
 		cobra.FixedCompletions([]string{string(membership.PlaceByLimits), string(membership.PlaceBest)}, cobra.ShellCompDirectiveNoFileComp))

@@ -81,9 +81,7 @@ settings, or not confirmed.`,
 			return useFleetAs(c, nil, func(f *fleet.Client, s action.Actor) error {
 				pods := drainOptions(c, f.Settings, 0)
 				r.NoDrain, r.DeleteEmptyDirData = pods.Disabled || work == membership.RestartEtcd, pods.DeleteEmptyDirData
-				ended, err := perform(c, f, &action.StartRollout{Actor: s, Rollout: r, Save: func(from string) (snapshots.Saved, error) {
-					return saveSnapshot(c, f, from, f.Settings.Snapshots.Dir)
-				}})
+				ended, err := perform(c, f, &action.StartRollout{Actor: s, Rollout: r, Save: snapshotSaver(c, f)})
 				if err != nil {
 					return err
 				}
@@ -103,14 +101,24 @@ settings, or not confirmed.`,
 		}
 		c.Flags().StringVar(&to, "to", "", text)
 	}
-	c.Flags().DurationVar(&length, "for", workTime(work), "how long one host may take, 1m to 24h")
-	c.Flags().DurationVar(&soak, "soak", soakTime, "how long a host must be healthy before the next one, 0 to 24h")
+	paceFlags(c, work, &length, &soak)
 	if work != membership.RestartEtcd { // pods survive that
 		drainFlags(c)
 	}
 	actorFlags(c)
 	c.Flags().Bool("yes", false, "do not ask for confirmation")
 	return c
+}
+
+// paceFlags adds --for and --soak.
+func paceFlags(c *cobra.Command, work membership.Work, length, soak *time.Duration) {
+	c.Flags().DurationVar(length, "for", workTime(work), "how long one host may take, 1m to 24h")
+	c.Flags().DurationVar(soak, "soak", soakTime, "how long a host must be healthy before the next one, 0 to 24h")
+}
+
+// snapshotSaver saves a rollout's snapshot on this host.
+func snapshotSaver(c *cobra.Command, f *fleet.Client) func(from string) (snapshots.Saved, error) {
+	return func(from string) (snapshots.Saved, error) { return saveSnapshot(c, f, from, f.Settings.Snapshots.Dir) }
 }
 
 // soakTime is how long a host must be healthy before the next one.
@@ -199,7 +207,9 @@ func continueCommand(r membership.Rollout) string {
 	}
 	add(r.For.Std() != workTime(r.Work), "--for "+r.For.String())
 	add(r.Soak.Std() != soakTime, "--soak "+r.Soak.String())
-	add(r.NoDrain && r.Work != membership.RestartEtcd, "--no-drain")
-	add(r.DeleteEmptyDirData && r.Work != membership.RestartEtcd, "--delete-emptydir-data")
+	drains := r.Work != membership.RestartEtcd && r.Work != membership.Defragment
+	add(r.NoDrain && drains, "--no-drain")
+	add(r.DeleteEmptyDirData && drains, "--delete-emptydir-data")
+	add(r.AllowPause, "--allow-pause")
 	return text
 }

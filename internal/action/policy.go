@@ -34,12 +34,13 @@ func updatePolicy(ctx context.Context, f *fleet.Client, change func(*etcd.Policy
 	return p, f.Explain(err)
 }
 
-// SetMode sets what Suffrage may change. An empty Placement and a nil Drain keep the stored values.
+// SetMode sets what Suffrage may change. An empty Placement and a nil Drain or Defrag keep the stored values.
 type SetMode struct {
 	Actor
 	Mode      string
 	Placement membership.Placement
 	Drain     *bool
+	Defrag    *bool
 }
 
 // Plan asks for a confirmation unless the mode is dry-run.
@@ -49,6 +50,8 @@ func (a SetMode) Plan(ctx context.Context, f *fleet.Client, read StateFunc) (p P
 		err = config.Invalid(fmt.Errorf("%s; for its leader: suffrage mode %s", distro.NoVotes, membership.LeadOnly))
 	case a.Drain != nil && !f.Settings.Distro().Embedded:
 		err = config.Invalid(errors.New("only K3s's embedded etcd needs drains, because other swaps restart nothing in Kubernetes: leave --drain out"))
+	case a.Defrag != nil && !f.Settings.Distro().MovesVotes:
+		err = config.Invalid(errors.New("an external etcd has no mode active, so nothing defragments it automatically; run this from a timer: suffrage db defrag --when-required --yes"))
 	case a.Mode == membership.Active:
 		var w strings.Builder
 		err = a.previewActive(ctx, f, read, &w)
@@ -69,6 +72,9 @@ func (a SetMode) Apply(ctx context.Context, f *fleet.Client) (etcd.Policy, error
 		}
 		if a.Drain != nil {
 			p.Drain = &etcd.Said[bool]{Value: *a.Drain, By: s.By, At: s.At, Reason: s.Reason}
+		}
+		if a.Defrag != nil {
+			p.Defrag = &etcd.Said[bool]{Value: *a.Defrag, By: s.By, At: s.At, Reason: s.Reason}
 		}
 	})
 }

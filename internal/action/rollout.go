@@ -57,22 +57,35 @@ func (a *StartRollout) Plan(ctx context.Context, f *fleet.Client, read StateFunc
 // Apply stores the rollout, and returns it once it is done or has stopped.
 func (a *StartRollout) Apply(ctx context.Context, f *fleet.Client) (*membership.Rollout, error) {
 	if !f.Settings.Distro().MovesVotes {
-		saved, err := a.Save(a.saver)
-		if err != nil {
-			return nil, fmt.Errorf("nothing was begun, because there is no snapshot: %w", err)
+		if err := a.saveHere(); err != nil {
+			return nil, err
 		}
-		a.Rollout.Snapshot = saved.Path
 	}
 	call, cancel := f.WithTimeout(ctx)
 	r, err := etcd.BeginRollout(call, f.KV, nil, a.Rollout, a.historyEntry(a.Rollout.String()))
 	cancel()
 	if errors.As(err, new(*etcd.RolloutRunsError)) {
-		return nil, fmt.Errorf("nothing was begun: %w; wait for its end, or: suffrage rollout stop", err)
+		return nil, explainRunning(err)
 	}
 	if err != nil {
 		return nil, f.Explain(err)
 	}
 	return followRollout(ctx, f, r.ID)
+}
+
+// saveHere saves the first snapshot on this host.
+func (a *StartRollout) saveHere() error {
+	saved, err := a.Save(a.saver)
+	if err != nil {
+		return fmt.Errorf("nothing was begun, because there is no snapshot: %w", err)
+	}
+	a.Rollout.Snapshot = saved.Path
+	return nil
+}
+
+// explainRunning adds the next step to an etcd.RolloutRunsError.
+func explainRunning(err error) error {
+	return fmt.Errorf("nothing was begun: %w; wait for its end, or: suffrage rollout stop", err)
 }
 
 // checkRollout refuses what would stop at the first host anyway.

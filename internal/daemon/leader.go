@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -163,6 +164,7 @@ func recordDryRun(ctx context.Context, f *fleet.Client, l etcd.Leadership, group
 
 // newRollouts carries out rollouts while this controller leads.
 func newRollouts(f *fleet.Client, l etcd.Leadership, loop *control.Loop, log *slog.Logger) *control.Rollouts {
+	dueDefrag := watchFragmentation(log)
 	return &control.Rollouts{
 		Maintainer: f.Maintainer(func(text string) { log.Info("rollout", "step", text) }),
 		Workloads: func(r membership.Rollout) control.Workloads {
@@ -175,13 +177,14 @@ func newRollouts(f *fleet.Client, l etcd.Leadership, loop *control.Loop, log *sl
 			defer cancel()
 			return f.Agents.Reload(ctx, host, downtime)
 		},
-		Publish: loop.Rollout.Store,
+		Defragment: f.Defragment,
+		Publish:    loop.Rollout.Store,
 		Due: func(last *membership.Rollout) *membership.Rollout {
 			s := loop.Last()
 			if s == nil {
 				return nil
 			}
-			return dueRollout(f.Settings.Maintenance, s.Inputs, last, fleet.DefaultDrain(f.Settings))
+			return cmp.Or(dueRollout(f.Settings.Maintenance, s.Inputs, last, fleet.DefaultDrain(f.Settings)), dueDefrag(s.Inputs, last))
 		},
 		Round: f.Settings.Controller.Round.Std(),
 		Idle:  max(f.Settings.Controller.Round.Std(), 5*time.Second),
@@ -189,12 +192,30 @@ func newRollouts(f *fleet.Client, l etcd.Leadership, loop *control.Loop, log *sl
 	}
 }
 
+// watchFragmentation returns membership.DueDefrag. In the other modes it logs what mode active would do, at most
+// once a day.
+func watchFragmentation(log *slog.Logger) func(membership.Inputs, *membership.Rollout) *membership.Rollout {
+	var said time.Time
+	return func(in membership.Inputs, last *membership.Rollout) *membership.Rollout {
+		if in.Policy.Mode == membership.Active {
+			return membership.DueDefrag(in, last)
+		}
+		in.Policy.Mode = membership.Active
+		if r := membership.DueDefrag(in, last); r != nil && in.Now.Sub(said) >= 24*time.Hour {
+			log.Info("mode active would defragment etcd", "why", r.Reason)
+			said = in.Now
+		}
+		return nil
+	}
+}
+
 // dueRollout is the rollout that the window begins, or nil. Each window begins one. A host may say that it needs a
 // reboot also after it, and must not reboot all the time. The owner may still want to continue another rollout.
+// A defragmentation does not count, because it could fail every day.
 func dueRollout(m settings.Maintenance, in membership.Inputs, last *membership.Rollout, pods fleet.DrainOptions) *membership.Rollout {
 	until, open := m.Open(in.Now)
 	if !open || membership.OnlyByHand(in) != "" || !membership.RebootsWanted(in) ||
-		last != nil && (last.Until.Equal(until) || last.GoesOn(in.Now)) {
+		last != nil && (last.Until.Equal(until) || last.GoesOn(in.Now) && last.Work != membership.Defragment) {
 		return nil
 	}
 	r := membership.NewRollout(in, membership.Rollout{

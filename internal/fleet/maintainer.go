@@ -35,6 +35,17 @@ func (f *Client) Maintainer(tell Progress) *control.Maintainer {
 	}
 }
 
+// Defragment defragments one member. The caller must have taken it out of service. Meanwhile this client sends
+// its requests to the other members: this one would accept them, and let them wait.
+func (f *Client) Defragment(ctx context.Context, m membership.Member) error {
+	all := f.Settings.Etcd.Endpoints
+	if others := slices.DeleteFunc(slices.Clone(all), func(e string) bool { return slices.Contains(m.ClientURLs, e) }); len(others) > 0 {
+		f.KV.SetEndpoints(others...)
+		defer f.KV.SetEndpoints(all...)
+	}
+	return etcd.Defragment(ctx, f.Settings.Etcd, m)
+}
+
 // AddMaintenanceNode adds the Node of the host in maintenance. If the Lease is in etcd, the inputs have
 // no Nodes, and the host would count as healthy although no pod can run there.
 func (f *Client) AddMaintenanceNode(ctx context.Context, in *membership.Inputs) {

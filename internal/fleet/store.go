@@ -136,6 +136,11 @@ func (b store) Membership(ctx context.Context, v *membership.View) error {
 	if !changed {
 		return nil
 	}
+	if old.ClusterID == "" { // no controller has led here before, so the fleet is new
+		if err := etcd.EnableDefrag(ctx, b.kv, *b.leader, v.At); err != nil {
+			return err
+		}
+	}
 	return etcd.SaveRecord(ctx, b.kv, *b.leader, next)
 }
 

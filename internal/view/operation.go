@@ -199,12 +199,19 @@ func PrintRollout(w io.Writer, r membership.Rollout) {
 	fmt.Fprintln(w, Wrap(RolloutSummary(r), ""))
 	fmt.Fprintf(w, "begun %s by %s\n\n", Timestamp(r.Begun), r.By)
 	rows := [][]string{{"HOST", "STATE", "SINCE"}}
+	if r.Work == membership.Defragment {
+		rows[0] = append(rows[0], "BEFORE", "AFTER")
+	}
 	for _, h := range r.Hosts {
 		at := ""
 		if since := cmp.Or(h.Back, h.Begun); !since.IsZero() && h.State != membership.HostWaits {
 			at = Ago(since, time.Now())
 		}
-		rows = append(rows, []string{h.Host, string(h.State), at})
+		row := []string{h.Host, string(h.State), at}
+		if r.Work == membership.Defragment {
+			row = append(row, knownSize(h.SizeBefore), knownSize(h.SizeAfter))
+		}
+		rows = append(rows, row)
 	}
 	Table(w, rows)
 }

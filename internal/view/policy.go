@@ -26,6 +26,8 @@ type Mode struct {
 	Placement membership.Placement `json:"placement"`
 	// Drain: pods leave a server before it loses its vote or steps down; absent without K3s.
 	Drain *bool `json:"drain,omitempty"`
+	// Defrag: mode active defragments etcd by itself; absent for an external etcd.
+	Defrag *bool `json:"defrag,omitempty"`
 }
 
 // NewMode returns the mode in effect. The stored policy overrides the settings.
@@ -36,6 +38,9 @@ func NewMode(f *fleet.Client, p etcd.Policy) Mode {
 	}
 	if f.Settings.Distro().Embedded {
 		m.Drain = new(p.Drain != nil && p.Drain.Value)
+	}
+	if f.Settings.Distro().MovesVotes {
+		m.Defrag = new(p.Defrag != nil && p.Defrag.Value)
 	}
 	if p.Mode != nil {
 		m.Mode, m.From, m.By, m.At, m.Reason = p.Mode.Value, "owner", p.Mode.By, p.Mode.At, p.Mode.Reason
@@ -57,6 +62,13 @@ func (m Mode) Print(w io.Writer) {
 		fmt.Fprintln(w, "drain on: pods leave a server before it loses its vote or steps down")
 	default:
 		fmt.Fprintln(w, "drain off: pods stay on a server that loses its vote or steps down")
+	}
+	switch {
+	case m.Defrag == nil:
+	case *m.Defrag:
+		fmt.Fprintln(w, "defrag on: mode active defragments etcd when that is worth it")
+	default:
+		fmt.Fprintln(w, "defrag off: only suffrage db defrag defragments etcd")
 	}
 	if m.Paused {
 		fmt.Fprintln(w, "paused: no new operation starts; to continue, run: suffrage resume")
