@@ -17,7 +17,7 @@ GOTEST             := $(if $(RACE),CGO_ENABLED=1 )go test $(RACE)
 RUN  ?= .
 only  = '$(if $(filter .,$(RUN)),$(1),$(RUN))'
 
-.PHONY: install release package-test ansible-test demo test slow fleet sim traces mutants compat systemd prometheus page-test mesh tailscale-test kube-test k3s-test upgrade-test build lint govulncheck bench bench-swap fuzz clean
+.PHONY: install release package-test ansible-test demo test slow fleet sim traces mutants compat systemd prometheus page-test mesh tailscale-test kube-test k3s-test upgrade-test build lint govulncheck bench bench-swap bench-defrag fuzz clean
 
 build:
 	@test -e $(BIN) || echo "Compiling. The first time takes about 2 minutes."
@@ -202,6 +202,14 @@ bench:
 # of it: two election timeouts, two sizes of the database, some minutes.
 bench-swap:
 	SUFFRAGE_BENCH_SWAP=1 go test -count=1 -timeout 40m -v -run 'TestSwapCost|TestLeadCost' ./cmd/suffrage
+
+# What clients see while MB megabytes are defragmented, beside etcdctl: a quarter of an hour.
+# With K3S_BIN it also measures K3s, which needs root.
+MB ?= 1000
+bench-defrag: build
+	@set -e; etcd=$$(mesh-tests/conda.sh etcd etcdctl etcd); \
+	SUFFRAGE_ETCDCTL=$$etcd/etcdctl SUFFRAGE_BENCH_DEFRAG=$(MB) SUFFRAGE_BIN=$(CURDIR)/$(BIN) \
+	  go test -count=1 -p 1 -timeout 60m -v -run TestDefragCost ./cmd/suffrage $(if $(K3S_BIN),./mesh-tests/k3s)
 
 # Each fuzz target for so many inputs. A number, not a time: where a time ends
 # while an input runs, Go 1.26 now and then calls that a failure, "context

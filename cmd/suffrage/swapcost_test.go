@@ -19,6 +19,7 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/demo"
+	"suffrage/internal/settings"
 	"suffrage/lease"
 	"suffrage/membership"
 	"suffrage/membership/host"
@@ -124,8 +125,10 @@ func startCostFleet(t *testing.T, program string, election time.Duration, change
 		c(&o)
 	}
 	made := make(chan *demo.Fleet, 5)
+	configure := o.Configure
 	o.Configure = func(fleet *demo.Fleet, h demo.Host) (any, error) {
-		s, err := demo.HostSettings(fleet, h, o)
+		given, err := configure(fleet, h)
+		s := given.(settings.Settings)
 		e := fitness.Duration(election)
 		s.Member.ElectionTimeout, s.Member.Heartbeat = e, e/10
 		s.Controller.Limits.ElectionTimeout = e
