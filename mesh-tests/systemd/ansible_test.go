@@ -18,10 +18,7 @@ import (
 	"suffrage/membership/host"
 )
 
-const (
-	allChanged = "h1 changed, h2 changed, h3 changed, h4 changed"
-	allFailed  = "h1 failed, h2 failed, h3 failed, h4 failed"
-)
+const allChanged = "h1 changed, h2 changed, h3 changed, h4 changed"
 
 func TestAnsibleLint(t *testing.T) {
 	cmd := exec.Command(ansibleProgram(t, "ansible-lint"), "--offline", "--strict", "--profile", "production")
@@ -145,7 +142,8 @@ func TestAnsibleFoundsOnce(t *testing.T) {
 	if diff := cmp.Diff(fresh, h1.left()); diff != "" {
 		t.Errorf("check mode changed:\n%s", diff)
 	}
-	hint(t, p.want(allFailed, "-e", "suffrage_flavour=k3s"), "No K3s server runs etcd on h1")
+	said := p.want("h1 failed, h2 changed, h3 changed, h4 changed", "-e", "suffrage_flavour=k3s") // they get only the package
+	hint(t, said, "No K3s server runs etcd on h1")
 	p.want(allChanged)
 	p.checkReady()
 	p.wantNoChange("h4 changed", "--check", "--limit=h4", "-e", `{"suffrage_settings": {"snapshots.keep": 9}}`)
@@ -174,7 +172,7 @@ func TestAnsibleFoundsOnce(t *testing.T) {
 	for _, name := range p.names[1:] {
 		p.hosts[name].switchOff()
 	}
-	hint(t, p.want(allFailed), "h2, h3, h4 could have a fleet already")
+	hint(t, p.want("h1 failed, h2 failed, h3 failed, h4 failed"), "h2, h3, h4 could have a fleet already")
 	if got := h1.run("sh", "-c", "find /etc/suffrage /var/lib/suffrage* -name ca.crt -o -name hosts.signed -o -name wal; true"); got != "" {
 		t.Errorf("h1 has %s", got)
 	}
