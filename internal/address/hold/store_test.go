@@ -42,6 +42,33 @@ func TestFullDatabase(t *testing.T) {
 	}
 }
 
+// A defragmentation blocks the holder's only member for longer than Keep. The address comes back before the disarm.
+func TestLongDefragmentation(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := calmMachine(t)
+		w := m.w
+		w.hosts = []*machine{m}
+		ctx, cancel := context.WithCancel(t.Context())
+		var all sync.WaitGroup
+		all.Go(func() { m.run(ctx) })
+		time.Sleep(rest)
+		w.mu.Lock()
+		w.full = true
+		w.mu.Unlock()
+		m.mu.Lock()
+		m.deaf = time.Now().Add(20 * time.Second)
+		m.mu.Unlock()
+		for _, want := range []int{0, 1} {
+			if time.Sleep(15 * time.Second); len(w.held()) != want {
+				t.Errorf("%v, want %d holders", w.held(), want)
+			}
+		}
+		cancel()
+		all.Wait()
+		time.Sleep(time.Second) // what is still on its way
+	})
+}
+
 // allowsQuiet is right only once the trouble has ended.
 func (w *world) allowsQuiet() bool { return !w.mixed || !w.quiet() && w.chance(80) }
 
