@@ -24,7 +24,8 @@ func writeSupport(c *cobra.Command, file string, args []string) error {
 		flags = []string{"--config", configPath(c)}
 	}
 	s, err := settings.Load(configPath(c)) // if they are wrong, the archive says so
-	h := support.Host{Dir: s.Dir, Records: s.RecordsDir(), Run: func(ctx context.Context, args []string, stdout io.Writer) error {
+	h := support.Host{Dir: s.Dir, Records: s.RecordsDir(), SecretFiles: []string{s.Etcd.PasswordFile}}
+	h.Run = func(ctx context.Context, args []string, stdout io.Writer) error {
 		var notes strings.Builder
 		if code := runAs(ctx, "suffrage", append(args, flags...), stdout, &notes); code != exitOK {
 			if _, why, said := strings.Cut(notes.String(), "suffrage: "); said { // progress comes before it
@@ -33,7 +34,7 @@ func writeSupport(c *cobra.Command, file string, args []string) error {
 			return fmt.Errorf("it ended with exit code %d", code)
 		}
 		return nil
-	}}
+	}
 	if err == nil {
 		h.Settings = config.Values(&s)
 	}

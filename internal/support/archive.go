@@ -14,6 +14,7 @@ import (
 	"io"
 	"os"
 	"strconv"
+	"strings"
 	"time"
 
 	"suffrage/internal/durable"
@@ -48,8 +49,12 @@ func printGaps(w io.Writer, gaps []Gap) {
 	if len(gaps) > 0 {
 		fmt.Fprintln(w, "\nMissing or incomplete:")
 	}
-	for _, g := range gaps {
-		fmt.Fprintln(w, text.Wrap(80, g.Part+": "+g.Why, "  "))
+	var parts []string // those with the same reason share a line
+	for i, g := range gaps {
+		if parts = append(parts, g.Part); i+1 == len(gaps) || gaps[i+1].Why != g.Why {
+			fmt.Fprintln(w, text.Wrap(80, strings.Join(parts, ", ")+": "+g.Why, "  "))
+			parts = nil
+		}
 	}
 }
 
@@ -59,7 +64,8 @@ const (
 	// maxWhy bounds the reason for a gap, in bytes.
 	maxWhy = 300
 	intro  = `Collected by 'suffrage report --support' at %s.
-Secrets are replaced by %s. The logs of K3s and of rollout programs are left out.
+Secrets are replaced by %s.
+The logs of K3s and of rollout programs are left out.
 `
 )
 

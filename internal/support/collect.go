@@ -124,7 +124,7 @@ func readLogs(ctx context.Context, unknown error) (parts []part) {
 		}
 	}
 	if len(parts) == 0 {
-		return []part{{name: "logs", err: errors.New("the journal shows none to this user: run this with sudo")}}
+		return []part{{name: "logs", err: errors.New("the journal has none, or only root may read them")}}
 	}
 	return parts
 }
