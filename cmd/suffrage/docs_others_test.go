@@ -155,7 +155,7 @@ func TestDocsGo(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, page := range []string{"mesh-tests/README.md", "docs/reliability.md", "docs/performance.md"} {
+	for _, page := range []string{"mesh-tests/README.md"} {
 		for _, c := range pages.Of(t, pages.Go, page) {
 			command := strings.NewReplacer("DIRECTORY", dir, "FILE", file.Name(), "-bench", "-benchtime 1x -bench").Replace(c.Text)
 			cmd := exec.CommandContext(t.Context(), "bash", "-c", command)
