@@ -77,3 +77,18 @@ func TestBackupsLeaveTheHost(t *testing.T) {
 	h4.enter(h4.confirmed("sudo suffrage init --voters 1 --key /root/backup.key --from " + bucket + "/" + name))
 	hasWrites(t, h4.etcdClient(ownTLS...), acknowledged.Load())
 }
+
+// backsUpBesideK3s checks that a server's agent can send a bundle with the token, and finds K3s's own snapshots.
+// The server has /root/backup.key.
+func (m *machine) backsUpBesideK3s(to *machine) {
+	m.t.Helper()
+	m.enter("sudo suffrage snapshot backup")
+	files := says[[]snapshots.File](m, "suffrage", "snapshot", "list")
+	sent := files[len(files)-1]
+	if said := m.enter("sudo suffrage snapshot verify --key /root/backup.key " + sent.Path); sent.Place != to.name || !strings.Contains(said, "k3s-token") {
+		m.t.Errorf("the copy is %+v", sent)
+	}
+	const own = "etcd-snapshot-h2-1766577600"
+	m.run("install", "-D", files[0].Path, "/var/lib/rancher/k3s/server/db/snapshots/"+own)
+	m.enter("sudo suffrage snapshot verify " + hint(m.t, m.enter("sudo suffrage snapshot list"), own))
+}

@@ -297,6 +297,7 @@ func TestK3sRestore(t *testing.T) {
 	}
 	h1.enter(h1.confirmed(joinLines.FindString(said) + " --aside"))
 	h2.waitHealthy(2)
+	h2.backsUpBesideK3s(h1)
 
 	acknowledged, stop = numberedWrites(t, h1.etcdClient(k3sTLS...))
 	h2.switchOff()
