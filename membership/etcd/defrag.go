@@ -21,6 +21,7 @@ func Defragment(ctx context.Context, cfg Config, m membership.Member) error {
 	if err != nil {
 		return fmt.Errorf("etcd: member ID %q: %w", m.ID, err)
 	}
+	ctx = cfg.WithLogin(ctx)
 	o, listed := NewObserver(cfg, Options{}), &pb.Member{ID: id, ClientURLs: m.ClientURLs}
 	shared := o.newSharedEndpoints(ctx, t, []*pb.Member{listed})
 	defer shared.close()
