@@ -2,6 +2,7 @@ package daemon
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"net"
@@ -40,9 +41,12 @@ func newEndpoint(s settings.Settings, roster *identity.Roster, reg prometheus.Re
 	}
 	self, _ := roster.ByName(s.Host)
 	o := endpoint.Options{Config: s.Endpoint, Host: s.Host, Address: self.Address, Etcd: s.Etcd, Metrics: metrics, Log: log}
-	if s.Etcd.Cert != "" { // where etcd asks for one, the endpoint does
+	if s.Etcd.Cert != "" || s.Etcd.User != "" { // where etcd asks who calls, the endpoint does
 		at := func(name string) string { return filepath.Join(s.Dir, name) }
 		o.TLS = endpoint.TLS{CA: at("ca.crt"), Cert: at("host.crt"), Key: s.KeyFile(), Client: at(settings.DatastoreCert)}
+	}
+	if s.Endpoint.ClientPort != 0 && o.TLS.Cert == "" {
+		return nil, config.Invalid(errors.New("endpoint.client_port needs an etcd with certificates or a password login: sudo suffrage config unset --local endpoint.client_port"))
 	}
 	if o.Socket, err = activatedSocket(s.Endpoint.Listen); err != nil {
 		return nil, err
