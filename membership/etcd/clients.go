@@ -9,6 +9,7 @@ import (
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
@@ -107,6 +108,9 @@ func RemoveClient(ctx context.Context, kv clientv3.KV, name string, entry Word) 
 		c = readClient(name, stored)
 		return keep(ctx, kv, []clientv3.Op{clientv3.OpDelete(key)}, entry)
 	})
+	if errors.Is(err, rpctypes.ErrNoSpace) { // a full database allows the delete, but no history
+		_, err = kv.Delete(ctx, key)
+	}
 	return c, lookWith(err, "suffrage client list")
 }
 
