@@ -64,9 +64,12 @@ func AddClient(ctx context.Context, f *fleet.Client, actor Actor, n NewClient) (
 	if sameDir(n.Dir, f.Settings.Dir) {
 		return r, config.Invalid(fmt.Errorf("%s has this host's own files: choose another --dir", n.Dir))
 	}
+	if old, err := identity.LoadAuthorities(r.CAFile); isNew && err == nil && !slices.EqualFunc(old, authorities, (*x509.Certificate).Equal) {
+		return r, config.Invalid(fmt.Errorf("%s exists, and is not the fleet's: choose another --dir", r.CAFile))
+	}
 	r.Client = etcd.Client{Name: n.Name, Prefix: n.Prefix, Fingerprint: key.Fingerprint().String(), CA: newest,
 		NotAfter: time.Now().Add(n.Validity).UTC().Truncate(time.Second)}
-	err = os.MkdirAll(n.Dir, 0o700)
+	err = os.MkdirAll(n.Dir, 0o755) // the client's user must reach the files
 	if err == nil {
 		err = errors.Join(durable.WriteFile(r.CAFile, identity.EncodeCertificates(authorities...), 0o644), durable.WriteFile(r.CertFile, cert, 0o644))
 	}

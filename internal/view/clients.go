@@ -42,8 +42,9 @@ func (a ClientAdded) Print(w io.Writer) {
 
 // PrintNotes says what was done and what to do next.
 func (a ClientAdded) PrintNotes(w io.Writer) {
-	fmt.Fprintln(w, text.Wrap(Width, fmt.Sprintf("Client %s may use the keys under %s until %s. Give its three files to the user that runs it, and keep client.key secret.",
+	fmt.Fprintln(w, text.Wrap(Width, fmt.Sprintf("Client %s may use the keys under %s until %s. Keep its key secret, and give it to the user that runs the client:",
 		a.Client.Name, a.Client.Prefix, a.Client.NotAfter.Format(time.DateOnly)), ""))
+	fmt.Fprintf(w, "  → sudo chown USER %s\n", text.ShellQuote(a.KeyFile))
 	if len(a.Endpoints) == 1 {
 		fmt.Fprintf(w, "warning: only %s serves clients, so they fail while it is down\n  → on another host: %s\n", a.Endpoints[0].Host, ServeClients)
 	}
