@@ -25,7 +25,10 @@ const (
 
 // RotateCA replaces the fleet's CA while all hosts stay connected. next is what the operator must still do.
 func RotateCA(ctx context.Context, f *fleet.Client) (r admission.Replacement, next string, err error) {
-	clients := clientNames(ctx, f)
+	clients, _ := clientNames(ctx, f) // the operator asked for it, also without etcd
+	if clients != "" {
+		f.Progress.Printf("warning: these clients cannot connect again until they get the new ca.crt: %s\n  → as soon as %s has it, for each: suffrage client add", clients, f.Settings.Etcd.CA)
+	}
 	if r, next, err = rotate(ctx, f, false); err == nil && clients != "" {
 		next += "\nThese clients need the new ca.crt before they can connect again: " + clients +
 			"\n  → now, for each: suffrage client add NAME --prefix PREFIX --dir DIR"
@@ -33,17 +36,19 @@ func RotateCA(ctx context.Context, f *fleet.Client) (r admission.Replacement, ne
 	return r, next, err
 }
 
-// clientNames lists the clients, which have their own copies of ca.crt. Without etcd it knows none.
-func clientNames(ctx context.Context, f *fleet.Client) string {
+// clientNames lists the clients that have not expired. They have their own copies of ca.crt.
+func clientNames(ctx context.Context, f *fleet.Client) (string, error) {
 	if f.Settings.Distro().Embedded {
-		return ""
+		return "", nil
 	}
-	list, _ := action.ListClients(ctx, f)
+	list, err := action.ListClients(ctx, f)
 	var names []string
 	for _, c := range list.Clients {
-		names = append(names, c.Name)
+		if time.Now().Before(c.NotAfter) {
+			names = append(names, c.Name)
+		}
 	}
-	return strings.Join(names, ", ")
+	return strings.Join(names, ", "), err
 }
 
 // rotateUnattended replaces the CA after a removal. It begins only if it can end without the operator.
@@ -64,7 +69,9 @@ func rotateUnattended(ctx context.Context, f *fleet.Client) error {
 	case f.Settings.Distro().OwnMember && !canSpareVoter(v):
 		return errors.New("each voter must restart etcd, and that pauses it unless three voters answer")
 	}
-	if clients := clientNames(ctx, f); clients != "" {
+	if clients, err := clientNames(ctx, f); err != nil {
+		return err
+	} else if clients != "" {
 		return fmt.Errorf("these clients would need a new ca.crt at once: %s", clients)
 	}
 	f.Progress.Printf("Replacing the CA, which shuts removed hosts out.")
