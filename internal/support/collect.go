@@ -27,6 +27,8 @@ type Host struct {
 	Dir, Records string
 	// Settings are the effective values by key. The file is not used, because its comments may hold anything.
 	Settings map[string]string
+	// SettingsErr is why they cannot be read. Then nobody knows where the secrets are.
+	SettingsErr error
 	// SecretFiles each hold one secret, such as a password. Empty names are ignored.
 	SecretFiles []string
 	// K3s is nil without K3s. K3sUnits may have its token in their environment.
@@ -108,7 +110,7 @@ func Write(ctx context.Context, file string, h Host) (Archive, error) {
 // readLogs returns the journal of each service that has one. unknown is why this host's secrets could not be read.
 func readLogs(ctx context.Context, unknown error) (parts []part) {
 	if unknown != nil {
-		return []part{{name: "logs", err: fmt.Errorf("run this with sudo; without this host's secrets they cannot be filtered: %w", unknown)}}
+		return []part{{name: "logs", err: fmt.Errorf("run this with sudo and correct settings; without this host's secrets they cannot be filtered: %w", unknown)}}
 	}
 	if _, err := exec.LookPath("journalctl"); err != nil {
 		return []part{{name: "logs", err: errors.New("this host has no journalctl")}}

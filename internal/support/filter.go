@@ -74,7 +74,7 @@ func hideRequests(log string) string { return requestField.ReplaceAllString(log,
 func (h Host) filter(ctx context.Context) (hide func(string) string, err error) {
 	own, err := secret.Load(h.Dir)
 	values, files, k3sErr := h.k3sSecrets(ctx)
-	err = cmp.Or(err, k3sErr)
+	err = cmp.Or(h.SettingsErr, err, k3sErr)
 	for _, file := range slices.Concat(files, h.SecretFiles) {
 		data, readErr := config.ReadFile(file)
 		if file != "" && !errors.Is(readErr, fs.ErrNotExist) {
