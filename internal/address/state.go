@@ -95,7 +95,7 @@ const (
 	Confirm
 	// Challenge writes the real Wait into the quiet record of a silent holder.
 	Challenge
-	// Delete deletes the process's own record, because the database is full.
+	// Delete deletes the holder's own record or a claim, because the database is full.
 	Delete
 )
 
@@ -215,7 +215,7 @@ func (s *State) Next(now time.Duration, able bool, at time.Time) (Step, Record) 
 		return GiveAway, own
 	case s.readRenews() && (s.full || s.quiet && s.mine()):
 		return Confirm, Record{}
-	case s.mine() && s.full:
+	case holder && s.full:
 		return Delete, Record{}
 	case s.seen.Revision == 0: // the holder too: a late write could find no record again, after another host's turn
 		return Claim, Record{Since: at, Renewed: at, Addresses: s.addresses, Wait: fitness.Duration(s.timing.Wait)}

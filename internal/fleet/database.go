@@ -26,3 +26,9 @@ func (f *Client) Database(ctx context.Context, disks bool) (*database.Cluster, e
 	}
 	return database.Open(f.Settings.Etcd, ob, v, f.CallTimeout(), f.Progress)
 }
+
+// isFull reports whether etcd refuses writes.
+func (f *Client) isFull(ctx context.Context) bool {
+	why, _ := f.ViewEtcd(ctx).WriteFailure()
+	return why != ""
+}

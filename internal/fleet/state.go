@@ -248,6 +248,9 @@ func (f *Client) VirtualIP(ctx context.Context) *address.Shown {
 		if err != nil {
 			return nil
 		}
+		if seen.Revision == 0 && f.isFull(ctx) { // a holder deletes its record then
+			return nil
+		}
 		if seen.Revision == 0 { // no host has begun yet
 			for _, p := range f.Settings.Address.Addresses() {
 				seen.Record.Addresses = append(seen.Record.Addresses, p.Addr())
