@@ -17,16 +17,34 @@ const rolloutKey = "/suffrage/rollout"
 // maxRollout bounds the value, in bytes: 256 hosts take less than 64 KiB.
 const maxRollout = 1 << 20
 
+// storedRollout shows a finished defragmentation to older releases as a restart. They reject unknown work, and
+// could then begin no rollout.
+type storedRollout struct {
+	membership.Rollout
+	Defrag bool `json:"defrag,omitempty"`
+}
+
+func encodeRollout(r membership.Rollout) ([]byte, error) {
+	s := storedRollout{Rollout: r}
+	if r.Work == membership.Defragment && r.State == membership.RolloutDone {
+		s.Work, s.Defrag = membership.RestartEtcd, true
+	}
+	return json.Marshal(s)
+}
+
 // readRollout takes keys that it does not know: a newer version must not stop an older one.
 func readRollout(data []byte) (*membership.Rollout, error) {
 	if len(data) > maxRollout {
 		return nil, fmt.Errorf("%d bytes; at most %d", len(data), maxRollout)
 	}
-	r := &membership.Rollout{}
-	if err := json.Unmarshal(data, r); err != nil {
+	var s storedRollout
+	if err := json.Unmarshal(data, &s); err != nil {
 		return nil, err
 	}
-	return r, r.Validate()
+	if s.Defrag {
+		s.Work = membership.Defragment
+	}
+	return &s.Rollout, s.Validate()
 }
 
 // LoadRollout gives nil if there was never one.
@@ -58,7 +76,7 @@ func ChangeRollout(ctx context.Context, kv clientv3.KV, right Right, next func(*
 		if err != nil {
 			return nil, err
 		}
-		value, err = json.Marshal(r)
+		value, err = encodeRollout(*r)
 		if err != nil {
 			return nil, fmt.Errorf("etcd: write %s: %w", rolloutKey, err)
 		}
