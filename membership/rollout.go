@@ -238,6 +238,9 @@ func (r Rollout) Continue(newer Rollout) Rollout {
 	r.By, r.Reason, r.For, r.Soak, r.Until = newer.By, newer.Reason, newer.For, newer.Soak, newer.Until
 	r.NoDrain, r.DeleteEmptyDirData = newer.NoDrain, newer.DeleteEmptyDirData
 	r.Automatic, r.AllowPause = newer.Automatic, newer.AllowPause
+	if r.Work == Defragment { // the first one may be a day old
+		r.Snapshot = newer.Snapshot
+	}
 	r.Hosts = slices.Clone(r.Hosts)
 	for i := range r.Hosts {
 		switch h := &r.Hosts[i]; h.State {
