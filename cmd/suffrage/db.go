@@ -44,7 +44,7 @@ With --k3s or --endpoints it needs no settings file.`,
 				return config.Invalid(fmt.Errorf("--top %d: allowed are 0 to 1000", top))
 			}
 			return target.use(c, func(f *fleet.Client) error {
-				cluster, err := f.Database(c.Context(), false)
+				cluster, err := f.Database(c.Context())
 				if err != nil {
 					return err
 				}

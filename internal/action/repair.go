@@ -13,8 +13,7 @@ import (
 
 // RepairDatabase makes room in a full database and clears its alarm. Call Plan before Apply.
 //
-// It runs in the caller's process. No controller can act while etcd refuses writes, so it overlaps no
-// operation and no rollout.
+// It runs in the caller's process. No controller can begin a step while etcd refuses writes.
 type RepairDatabase struct {
 	Actor
 	// SnapshotDir gets a snapshot first, unless it is empty.
@@ -26,7 +25,7 @@ type RepairDatabase struct {
 
 // Plan reads no state, because that needs the Lease.
 func (a *RepairDatabase) Plan(ctx context.Context, f *fleet.Client, _ StateFunc) (p Preview, err error) {
-	c, err := f.Database(ctx, false)
+	c, err := f.Database(ctx)
 	if err != nil {
 		return p, err
 	}
@@ -36,12 +35,12 @@ func (a *RepairDatabase) Plan(ctx context.Context, f *fleet.Client, _ StateFunc)
 	} else if err != nil {
 		return p, fmt.Errorf("nothing was changed: %w", err)
 	}
-	return Preview{Report: view.RepairPlan(a.plan, a.SnapshotDir), Question: "No key is deleted."}, nil
+	return Preview{Report: view.RepairPlan(a.plan, a.SnapshotDir, f.Key != nil), Question: "No key is deleted."}, nil
 }
 
 // Apply returns no error if the keys themselves fill the quota. The result then shows them.
 func (a *RepairDatabase) Apply(ctx context.Context, f *fleet.Client) (r view.Repair, err error) {
-	c, err := f.Database(ctx, true)
+	c, err := f.Database(ctx)
 	if err != nil {
 		return r, err
 	}

@@ -20,6 +20,8 @@ type Cluster struct {
 	View membership.View
 	// Timeout bounds one ordinary call.
 	Timeout time.Duration
+	// Inputs returns what the agents and the fleet know now. It is nil without agents.
+	Inputs func(context.Context) membership.Inputs
 	// Progress gets lines for a person who waits.
 	Progress func(line string)
 

@@ -135,7 +135,7 @@ func (l *lock) renew(ctx context.Context) error {
 
 // hold runs do with the lock. do calls renew before each step that must not overlap another repair's.
 func (l *lock) hold(ctx context.Context, waiting func(who string), do func() error) error {
-	renewing, stop := context.WithCancel(ctx)
+	renewing, stop := context.WithCancel(context.WithoutCancel(ctx))
 	var renewer sync.WaitGroup
 	defer func() {
 		stop()
@@ -149,7 +149,7 @@ func (l *lock) hold(ctx context.Context, waiting func(who string), do func() err
 		return err
 	}
 	renewer.Go(func() {
-		for poll.Sleep(renewing, renewEvery) && !errors.Is(l.renew(ctx), errLockLost) {
+		for poll.Sleep(renewing, renewEvery) && !errors.Is(l.renew(context.WithoutCancel(ctx)), errLockLost) {
 		}
 	})
 	return do()

@@ -11,6 +11,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"suffrage/membership"
 	"suffrage/snapshots"
 )
 
@@ -143,6 +144,14 @@ func (c *Cluster) compact(ctx context.Context, revision int64) error {
 // defragment goes through the members that lack room or can gain a quarter, the leader last. A member keeps voting meanwhile, but
 // serves nothing. So all must answer before the next one starts.
 func (c *Cluster) defragment(ctx context.Context, l *lock, obstacles map[string]string) error {
+	if c.Inputs != nil { // after the snapshot, which has taken space
+		in := c.Inputs(ctx)
+		c.View.Hosts = in.View.Hosts
+		if d := in.Downtime; d != nil && d.Task == string(membership.Defragment) && !d.Overdue(in.Now) &&
+			!slices.ContainsFunc(c.voters(), func(m member) bool { return m.ID == d.Member }) {
+			return fmt.Errorf("%s still defragments for a rollout: wait until it answers", d.Host)
+		}
+	}
 	for i := range c.members {
 		lacking, err := c.lacking(ctx)
 		if err != nil {
@@ -160,7 +169,8 @@ func (c *Cluster) defragment(ctx context.Context, l *lock, obstacles map[string]
 		if err := l.renew(ctx); err != nil {
 			return err
 		}
-		err = m.call(ctx, slowCall, "defragment", func(ctx context.Context) error {
+		// etcd would go on after Ctrl-C, so the lock must stay until the end.
+		err = m.call(context.WithoutCancel(ctx), slowCall, "defragment", func(ctx context.Context) error {
 			_, err := m.Defragment(ctx, m.config.Endpoints[0])
 			return err
 		})
@@ -195,7 +205,7 @@ func (c *Cluster) disarm(ctx context.Context) error {
 		err = m.call(ctx, c.Timeout, "write", func(ctx context.Context) error {
 			// etcd treats this as a write, although the put never happens.
 			_, err := m.Txn(ctx).If(clientv3.Compare(clientv3.Version(checkKey), "<", 0)).Then(clientv3.OpPut(checkKey, "")).Commit()
-			return err
+			return unless(err, rpctypes.ErrAuthOldRevision) // the lock outdates a JWT, and etcd checks the quota first
 		})
 	}
 	return err

@@ -9,8 +9,8 @@ import (
 )
 
 // Database observes etcd and connects to each member. It needs neither the Lease nor an API server, because
-// a full database stops both. With disks, it also asks the agents for their free space.
-func (f *Client) Database(ctx context.Context, disks bool) (*database.Cluster, error) {
+// a full database stops both.
+func (f *Client) Database(ctx context.Context) (*database.Cluster, error) {
 	defer f.Progress.IfSlow("Waiting for etcd")()
 	var v membership.View
 	ob := etcd.NewObserver(f.Settings.Etcd, etcd.Options{HostOf: f.hostOf, ReadOnly: true}).Observe(ctx)
@@ -20,11 +20,14 @@ func (f *Client) Database(ctx context.Context, disks bool) (*database.Cluster, e
 		v.Data, _ = etcd.LoadData(call, f.KV) // else the growth is unknown
 		cancel()
 	}
-	if ob.Error == "" && disks && f.Key != nil {
-		in, _ := f.NewGatherer(nil).Gather(ctx) // else the free space is unknown
-		v.Hosts = in.View.Hosts
+	c, err := database.Open(f.Settings.Etcd, ob, v, f.CallTimeout(), f.Progress)
+	if err == nil && f.Key != nil {
+		c.Inputs = func(ctx context.Context) membership.Inputs {
+			in, _ := f.NewGatherer(nil).Gather(ctx) // else the free space is unknown
+			return in
+		}
 	}
-	return database.Open(f.Settings.Etcd, ob, v, f.CallTimeout(), f.Progress)
+	return c, err
 }
 
 // isFull reports whether etcd refuses writes.
