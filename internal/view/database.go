@@ -68,13 +68,26 @@ func ReadDatabase(ctx context.Context, cfg settings.Settings, c *database.Cluste
 	case d.WritesFail != "":
 		d.Next = append(d.Next, next)
 	case membership.Fragmented(fullest.DBSize, fullest.DBInUse), fullest.NearlyFull() && fullest.DBInUse < fullest.DBSize*3/4:
-		d.Next = append(d.Next, "give the free part back: suffrage db defrag")
+		d.Next = append(d.Next, defragAdvice(cfg))
 	case fullest.NearlyFull() && d.Overhead > fullest.DBInUse/2:
 		d.Next = append(d.Next, "drop the older revisions: suffrage db repair")
-	case len(c.View.SpaceWarnings()) > 0:
+	case len(c.View.SpaceWarnings()) == 0:
+	case top == 0:
+		d.Next = append(d.Next, "see what fills it: run this without --top 0")
+	case d.Overhead > fullest.DBInUse/2:
+		d.Next = append(d.Next, "older revisions fill it: find out who writes so often, or let etcd compact sooner")
+	default:
 		d.Next = append(d.Next, "delete keys that nobody needs, or raise the quota "+raiseQuota(cfg, fullest.DBSize, fullest.Quota, false))
 	}
 	return d, nil
+}
+
+func defragAdvice(cfg settings.Settings) string {
+	const advice = "give the free part back: suffrage db defrag"
+	if cfg.Path == "" {
+		return advice + " (it needs a settings file: docs/your-etcd.md)"
+	}
+	return advice
 }
 
 func liveBytes(prefixes []database.Prefix) (n int64) {
@@ -146,20 +159,21 @@ func raiseQuota(cfg settings.Settings, size, quota int64, full bool) string {
 	for next < size+size/4 {
 		next *= 2
 	}
+	const pace = "one %s after the other. Wait each time until all answer again (suffrage db status --top 0)"
 	switch d := cfg.Distro(); {
 	case d.OwnMember && full:
-		return fmt.Sprintf("on one voter after the other:\n    sudo suffrage config set --local %s %s\n    sudo systemctl restart %s", settings.KeyQuota, config.Size(next), d.ServerUnit)
+		return fmt.Sprintf("on "+pace+":\n    sudo suffrage config set --local %s %s\n    sudo systemctl restart %s", "voter", settings.KeyQuota, config.Size(next), d.ServerUnit)
 	case d.OwnMember:
 		return fmt.Sprintf("for the fleet:\n    suffrage config set %s %s\n    suffrage rollout restart", settings.KeyQuota, config.Size(next))
 	case d.Embedded:
-		return fmt.Sprintf("on one server after the other:\n    sudo mkdir -p %[2]s\n    echo 'etcd-arg+: [quota-backend-bytes=%[1]d]' |\n      sudo tee %[2]s/quota.yaml\n    sudo systemctl restart --no-block %[3]s",
+		return fmt.Sprintf("on "+pace, "server") + fmt.Sprintf(":\n    sudo mkdir -p %[2]s\n    echo 'etcd-arg+: [quota-backend-bytes=%[1]d]' |\n      sudo tee %[2]s/quota.yaml\n    sudo systemctl restart --no-block %[3]s",
 			next, text.ShellQuote(cfg.K3s.ConfigDir), d.ServerUnit)
 	}
-	return fmt.Sprintf("of one member after the other. Restart its etcd with:\n    --quota-backend-bytes=%d", next)
+	return fmt.Sprintf("of "+pace+". Restart its etcd with:\n    --quota-backend-bytes=%d", "member", next)
 }
 
 // RepairPlan says what a repair will do.
-func RepairPlan(p database.Plan, snapshotDir string) string {
+func RepairPlan(p database.Plan, snapshotDir string, agents bool) string {
 	var steps []string
 	if p.DropTo > 0 && snapshotDir != "" {
 		steps = append(steps, "Save a snapshot in "+snapshotDir+".")
@@ -181,10 +195,17 @@ func RepairPlan(p database.Plan, snapshotDir string) string {
 	for i, step := range steps {
 		fmt.Fprintf(&b, "%d.%s\n", i+1, Wrap(step, "   ")[2:])
 	}
+	if p.Full && p.DropTo > 0 && !agents {
+		fmt.Fprintln(&b, Wrap("Without agents Suffrage cannot see the disks. Check with df that each host has room for a second copy of its database.", ""))
+	}
 	if p.Full && len(p.Absent) > 0 {
-		fmt.Fprintln(&b, Wrap("warning: "+strings.Join(p.Absent, ", ")+" does not answer. It may raise the alarm again when it is back. Then repeat this command.", ""))
+		fmt.Fprintln(&b, Wrap("warning: "+absentMembers(p), ""))
 	}
 	return b.String() + "\n"
+}
+
+func absentMembers(p database.Plan) string {
+	return "no answer from " + strings.Join(p.Absent, ", ") + ", which may raise the alarm again. Repeat this command when it is back, or on its own host if it runs."
 }
 
 // Repair is what `suffrage db repair -o json` prints.
@@ -210,9 +231,21 @@ func NewRepair(cfg settings.Settings, done database.Repaired, prefixes []databas
 	}
 	switch {
 	case !done.Writable:
-		r.Next = append(r.Next, "delete keys that nobody needs, or raise the quota "+raiseQuota(cfg, size, quota, true), "then: suffrage db repair")
+		if len(done.Plan.Absent) > 0 {
+			r.Next = append(r.Next, "first start "+strings.Join(done.Plan.Absent, ", ")+", or a restart can cost the quorum")
+		}
+		remedy, again := "delete keys that nobody needs, or raise the quota ", "then: suffrage db repair"
+		if slices.ContainsFunc(done.Members, func(m database.RepairedMember) bool { return !m.Room && m.Obstacle != "" }) {
+			remedy = "or raise the quota " // a deletion would not shrink the file
+		}
+		if cfg.Path == "" {
+			again += ", with the same flags"
+		}
+		r.Next = append(r.Next, remedy+raiseQuota(cfg, size, quota, true), again)
 	case !done.Plan.Full:
-		r.Next = append(r.Next, "give the free part back: suffrage db defrag")
+		r.Next = append(r.Next, defragAdvice(cfg))
+	case len(done.Plan.Absent) > 0:
+		r.Next = append(r.Next, absentMembers(done.Plan))
 	case cfg.Distro().OwnMember && done.Plan.DropTo == 0 && quota > 0:
 		r.Next = append(r.Next, fmt.Sprintf("if you raised the quota, give it to later voters too:\n    suffrage config set %s %s", settings.KeyQuota, config.Size(quota)))
 	}
