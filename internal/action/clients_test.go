@@ -24,7 +24,7 @@ func TestLifeOfAClient(t *testing.T) {
 		}
 	}
 	ctx, s := t.Context(), settings.Default()
-	s.Host, s.Dir, s.Etcd.Endpoints = "h1", t.TempDir(), membertest.New(t, membertest.Options{Size: 1}).Endpoints()
+	s.Host, s.Dir, s.Etcd.Endpoints = "h1", t.TempDir(), membertest.New(t, membertest.Options{Size: 1, Quota: 4 << 20}).Endpoints()
 	replaceCA := func() {
 		dir := t.TempDir()
 		must(identity.NewAuthority(dir))
@@ -46,9 +46,12 @@ func TestLifeOfAClient(t *testing.T) {
 	first, err := AddClient(ctx, f, Actor{}, app)
 	must(nil, err)
 
+	foreign := t.TempDir()
+	must(identity.NewAuthority(foreign))
 	for want, n := range map[string]NewClient{
 		"small letters":              {"../a", "/a/", t.TempDir(), time.Hour},
 		"keys of Suffrage":           {"b", "/", t.TempDir(), time.Hour},
+		"is not the fleet's":         {"b", "/b/", foreign, time.Hour},
 		"validity":                   {"b", "/b/", t.TempDir(), 0},
 		"this host's own files":      {"b", "/b/", s.Dir, time.Hour},
 		"is not the key of a client": {"b", "/b/", app.Dir, time.Hour},
@@ -77,5 +80,12 @@ func TestLifeOfAClient(t *testing.T) {
 	}
 	if history, err := etcd.Words(ctx, f.KV, 10); err != nil || len(history) != 3 || history[0].What != "client remove app" {
 		t.Errorf("history: %+v, %v", history, err)
+	}
+
+	// A client that has filled the database can be removed.
+	must(AddClient(ctx, f, Actor{}, NewClient{"greedy", "/greedy/", t.TempDir(), time.Hour}))
+	membertest.Fill(t, f.KV)
+	if must(RemoveClient(ctx, f, Actor{}, "greedy")); strings.Contains(listed(), "greedy") {
+		t.Error("it is still listed")
 	}
 }
