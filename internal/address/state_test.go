@@ -94,3 +94,14 @@ func TestReleaseThatIsPending(t *testing.T) {
 		t.Errorf("step %d, want a write", next)
 	}
 }
+
+// The database fills again between a claim and the holder's next write.
+func TestClaimWhileFull(t *testing.T) {
+	s := New("h1", "a", nil, TimingFor(time.Second))
+	s.Wrote(0, 0, Seen{Record: Record{Host: "h1", Process: "a"}, Revision: 5})
+	s.Saw(time.Second, Seen{Revision: 7})
+	s.Refused()
+	if next, _ := s.Next(time.Second, true, time.Time{}); next != Delete {
+		t.Errorf("step %d, want a delete", next)
+	}
+}
