@@ -1,6 +1,7 @@
 package etcd_test
 
 import (
+	"bytes"
 	"errors"
 	"sync"
 	"sync/atomic"
@@ -59,6 +60,13 @@ func testRollout(t *testing.T, cl *clientv3.Client) {
 	if r, err := etcd.BeginRollout(ctx, cl, nil, ask(membership.RebootHost, "ben")); err != nil || r.Hosts[0].State != membership.HostWaits {
 		t.Errorf("after two days it begins anew: %+v, %v", r, err)
 	}
+	// Older releases know no defragmentation, and must be able to replace a finished one.
+	change(func(r *membership.Rollout) { r.Work, r.State = membership.Defragment, membership.RolloutDone })
+	stored, err := cl.Get(ctx, "/suffrage/rollout")
+	if r, _ := etcd.LoadRollout(ctx, cl); err != nil || r.Work != membership.Defragment || !bytes.Contains(stored.Kvs[0].Value, []byte(`"work":"restart"`)) {
+		t.Errorf("a finished defragmentation: %+v, stored as %v, %v", r, stored, err)
+	}
+	change(func(r *membership.Rollout) { r.Work, r.State = membership.RebootHost, membership.RolloutRuns })
 	change(func(r *membership.Rollout) { r.State, r.Ended = membership.RolloutStopped, now })
 	if _, err := etcd.BeginRollout(ctx, cl, nil, ask(membership.RunProgram, "ben")); err == nil {
 		t.Error("a program without a name is taken")
