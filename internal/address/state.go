@@ -1,7 +1,6 @@
 package address
 
 import (
-	"errors"
 	"net/netip"
 	"time"
 
@@ -43,7 +42,11 @@ func (r Record) Challenged() Record {
 }
 
 // ErrFull means that etcd refuses writes. The refused write may have been applied, but it is not pending.
-var ErrFull = errors.New("the database is full")
+const ErrFull = constantError("the database is full")
+
+type constantError string
+
+func (e constantError) Error() string { return string(e) }
 
 // Seen is the record as somebody read it. Revision is 0 if there is none.
 type Seen struct {
