@@ -56,6 +56,7 @@ func TestFleet(t *testing.T) {
 
 	hostFaults(t, f, s, clock)
 	fires(t, s, "SuffrageSnapshotFailed", "host", "h1")
+	fires(t, s, "SuffrageBackupUnproven", "severity", "warning")
 	restore() // a swap saves one too
 	controllerFaults(t, f, s, clock)
 	seen(t, s, began)
