@@ -53,6 +53,7 @@ type Status struct {
 	Decision  membership.Decision `json:"decision"`
 
 	filling   []string // those warnings that come first
+	outdated  []string // those of them that an alarm has made true
 	unjudged  bool     // no host runs an agent
 	measuring string   // how far the first samples are, empty once there are enough
 }
@@ -85,6 +86,9 @@ func NewStatus(cfg settings.Settings, l fleet.State) Status {
 	v := l.Inputs.View
 	s := Status{At: l.Inputs.Now, Host: cfg.Host, ClusterID: v.ClusterID, Mode: l.Decision.Mode, Voters: l.Decision.Voters, Target: l.Inputs.Policy.Target,
 		FitVoters: l.Decision.FitVoters, Tolerance: l.Decision.Tolerance, Quorum: membership.ServiceOf(l.Inputs), Controller: l.Controller, ControllerNote: l.ControllerNote, Request: l.Inputs.Request, Downtime: l.Inputs.Downtime, StandbysDown: l.Inputs.StandbysDown, Address: l.Address, Decision: l.Decision, filling: membership.Filling(l.Inputs), unjudged: v.Trips != nil, measuring: samplingProgress(l)}
+	if len(v.Alarms) > 0 {
+		s.outdated = v.SpaceWarnings()
+	}
 	if cfg.Distro().OwnMember && cfg.AddressLost() {
 		s.Decision.Warnings = append(slices.Clone(s.Decision.Warnings), cfg.Host+" has lost its address: restore it, or run here: sudo suffrage cluster readdress")
 	}
@@ -192,7 +196,9 @@ func (s Status) printService(w io.Writer, now time.Time) {
 		fmt.Fprintln(w, wrapOn(w, "→ "+s.Quorum.Next, "  "))
 	}
 	for _, text := range s.filling {
-		fmt.Fprintln(w, wrapOn(w, text, ""))
+		if !slices.Contains(s.outdated, text) {
+			fmt.Fprintln(w, wrapOn(w, text, ""))
+		}
 	}
 	fmt.Fprintln(w)
 }
