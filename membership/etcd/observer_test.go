@@ -197,7 +197,7 @@ func TestNoSpace(t *testing.T) {
 		if readOnly {
 			continue
 		}
-		if len(ob.Troubles) != 1 || !strings.Contains(ob.Troubles[0].What, "NOSPACE") || !strings.Contains(ob.Troubles[0].Next, "disarm") {
+		if len(ob.Troubles) != 1 || !strings.Contains(ob.Troubles[0].What, "NOSPACE") || !strings.Contains(ob.Troubles[0].Next, "suffrage db repair") {
 			t.Errorf("troubles: %v", ob.Troubles)
 		}
 	}
