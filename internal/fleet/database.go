@@ -30,8 +30,10 @@ func (f *Client) Database(ctx context.Context) (*database.Cluster, error) {
 	return c, err
 }
 
-// isFull reports whether etcd refuses writes.
+// isFull reports whether etcd has raised an alarm.
 func (f *Client) isFull(ctx context.Context) bool {
-	why, _ := f.ViewEtcd(ctx).WriteFailure()
-	return why != ""
+	ctx, cancel := context.WithTimeout(ctx, f.Settings.Etcd.Timeout.Std())
+	defer cancel()
+	list, err := f.KV.AlarmList(ctx)
+	return err == nil && len(list.Alarms) > 0
 }
