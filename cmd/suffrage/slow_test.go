@@ -24,6 +24,7 @@ var waits = []string{
 	"swap h1 h2", "regrade h1 full", "target", "target 5", "remove-dead h1", "snapshot save", "cluster accept 1", "cluster cancel-downgrade", "lead h1", "host witness h1", "host unwitness h1", "host down h1", "host reboot h1",
 	"versions", "rollout reboot", "rollout restart", "rollout run x", "rollout status", "rollout stop", "db defrag",
 	"config show", "config set snapshots.keep 7", "config unset snapshots.keep", "db status", "db repair",
+	"client add a --prefix /a/", "client list", "client remove a",
 }
 
 // saysItself are those that do not: what they do is done at once, goes on for as long as
