@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"path/filepath"
 
 	"github.com/spf13/cobra"
 
@@ -93,7 +94,9 @@ or settings, or not confirmed.`,
 			return target.use(c, func(f *fleet.Client) error {
 				a := &action.RepairDatabase{Actor: actor, Record: !target.given()}
 				if !noSnapshot {
-					a.SnapshotDir = cmp.Or(dir, f.Settings.Snapshots.Dir, ".")
+					if a.SnapshotDir, err = filepath.Abs(cmp.Or(dir, f.Settings.Snapshots.Dir, ".")); err != nil {
+						return err
+					}
 				}
 				r, err := perform(c, f, a)
 				if errors.Is(err, action.ErrNothingToDo) {
