@@ -66,6 +66,10 @@ func TestK3sRaiseQuota(t *testing.T) {
 	h1 := f.hosts["h1"]
 	for _, name := range []string{"h1", "h2", "h3"} {
 		f.hosts[name].enter("mkdir -p /etc/rancher/k3s/config.yaml.d && echo 'etcd-arg+: [quota-backend-bytes=33554432]' > /etc/rancher/k3s/config.yaml.d/own.yaml && systemctl restart k3s")
+		eventually(t, "etcd serves on "+name, func() bool {
+			out, _ := f.hosts[name].try("suffrage", "db", "status", "--k3s", "--top", "0")
+			return strings.Count(out, " %\n") == 3
+		})
 	}
 	for i, line := range joinLines.FindAllString(h1.enter("sudo suffrage init"), 2) {
 		f.hosts[fmt.Sprint("h", i+2)].enter(line)
