@@ -88,6 +88,9 @@ func (f *etcdFlags) use(c *cobra.Command, use func(*fleet.Client) error) error {
 	if s.Etcd, err = f.config(); err != nil {
 		return err
 	}
+	if _, err := s.Etcd.TLS(); err != nil { // the fleet would point to its settings file
+		return config.Invalid(fmt.Errorf("%w; check --cacert, --cert and --key", err))
+	}
 	user, password, err := readLogin(c, f.user)
 	if err != nil {
 		return err
