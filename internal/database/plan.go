@@ -151,7 +151,7 @@ func obstacle(m membership.Member, h membership.Host) string {
 	if m.Learner {
 		return "etcd does not defragment a learner"
 	}
-	if need := m.DBInUse + logRoom; h.Reachable && h.Facts.Disk != "" && h.Facts.DiskFree < need {
+	if need := m.DBInUse + m.DBInUse/10 + logRoom; h.Reachable && h.Facts.Disk != "" && h.Facts.DiskFree < need {
 		return fmt.Sprintf("its disk has %s free, and the copy needs %s", size(h.Facts.DiskFree), size(need))
 	}
 	return membership.DefragUnsafe(m.Version)

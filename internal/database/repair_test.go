@@ -210,7 +210,7 @@ func TestObstacle(t *testing.T) {
 		h membership.Host
 	}{
 		"":               {membership.Member{Version: "3.6.5", DBInUse: 1 << 30}, disk(2 << 30)},
-		"the copy needs": {membership.Member{Version: "3.6.5", DBInUse: 1 << 30}, disk(1 << 30)},
+		"the copy needs": {membership.Member{Version: "3.6.5", DBInUse: 1 << 30}, disk(1200 << 20)},
 		"#20271":         {m: membership.Member{Version: "3.5.21"}},
 		"learner":        {m: membership.Member{Version: "3.7.3", Learner: true}},
 	} {
