@@ -226,7 +226,7 @@ func TestGrantsFollowTheList(t *testing.T) {
 	})
 }
 
-// Whatever decodeJSON accepts is a request that the filter can read.
+// The filter can read every request that decodeJSON accepts.
 func FuzzDecodeJSON(f *testing.F) {
 	f.Add([]byte(`{"compare":[{"target":"CREATE","create_revision":0,"key":"YQ=="}],"success":[{"request_txn":{}}]} {}`))
 	f.Fuzz(func(t *testing.T, body []byte) {

@@ -104,7 +104,7 @@ func TestNextSenderWaitsForADelivery(t *testing.T) {
 				return sendTimeout
 			}
 		})
-		<-begun // h1 yields by now
+		<-begun // h1 has yielded
 		w.hosts["h4"].on()
 		w.expect(time.Hour, full)
 	})

@@ -4,7 +4,7 @@
 // an owner too: the upper bits of a lease's ID come from the prefix. Every endpoint knows the owner
 // without storing it, and clients with the same prefix share their leases.
 //
-// Whatever Filter does not know, it refuses.
+// Filter refuses unknown requests.
 package scope
 
 import (

@@ -1,7 +1,7 @@
 // Package support collects what a bug report needs from one host, without its secrets.
 //
 // Three rules keep secrets out. It collects only what it knows by name, and never copies a settings or
-// key file. Every text passes a filter that hides this host's secrets and whatever looks like one. And
+// key file. Every text passes a filter that hides this host's secrets and text that looks like one. And
 // logs stay out if this host's secrets cannot be read.
 package support
 

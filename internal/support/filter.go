@@ -42,7 +42,7 @@ var base64Run = regexp.MustCompile(`[A-Za-z0-9+/]{48,}`)
 // escape is one of JSON or of a quoted log value, such as \n. Quotes are left to the forms.
 var escape = regexp.MustCompile(`\\(?:u[0-9a-f]{4}|[^"])`)
 
-// hideForms hides whatever looks like a secret. It looks between escapes, because the n of \n is no part of a word.
+// hideForms hides text that looks like a secret. It looks between escapes, because the n of \n is no part of a word.
 func hideForms(s string) string {
 	var out strings.Builder
 	from := 0
