@@ -9,8 +9,8 @@ import (
 )
 
 // regradeIn is a step down of h3 with h2 in trouble from the first order on, for so
-// long. That order is lost, or its giver stands still with it until all is over.
-func regradeIn(t *testing.T, trouble func(h *Host), lasts time.Duration, lost bool) {
+// long. That order is lost, or its giver stands still with it until all is over. It returns the outcome.
+func regradeIn(t *testing.T, trouble func(h *Host), lasts time.Duration, lost bool) map[string]int {
 	t.Helper()
 	s := newSim(1, 3, 2)
 	regrading[0].begin(s)
@@ -66,6 +66,7 @@ func regradeIn(t *testing.T, trouble func(h *Host), lasts time.Duration, lost bo
 	if why := s.unhealthy(); len(s.History) != 1 || !begun || why != "" {
 		t.Fatalf("begun %t, ended %v: %s\n%s", begun, s.outcomes(), why, s.Trace(60))
 	}
+	return s.outcomes()
 }
 
 var troubles = []func(h *Host){func(h *Host) { h.Gone = true }, func(h *Host) { h.Frozen = true }, func(h *Host) { h.Agent = false }}
@@ -83,8 +84,10 @@ func TestRegradeWaits(t *testing.T) {
 // The order is on its way in a controller that stands still, another one turns back
 // without having restarted anything, and then the order comes.
 func TestRegradeComesLate(t *testing.T) {
-	for _, trouble := range troubles {
-		regradeIn(t, trouble, 2*time.Minute, false)
+	for _, trouble := range troubles[:2] { // a silent agent holds back no restart
+		if got := regradeIn(t, trouble, 4*time.Minute, false); got["undone"] != 1 {
+			t.Errorf("ended %v, want undone", got)
+		}
 	}
 }
 
