@@ -18,7 +18,7 @@ func large(more ...string) Inputs {
 	return f.inputs()
 }
 
-// BenchmarkDecide has its goal in docs/performance.md.
+// BenchmarkDecide decides for 1000 hosts.
 func BenchmarkDecide(b *testing.B) { benchmarkDecide(b, large()) }
 
 // BenchmarkDecideBest adds a full record to every reading, and the placement best.

@@ -92,8 +92,7 @@ func played(w io.Writer, days, every int) (n int) {
 	return n
 }
 
-// BenchmarkMonth reads a month of five hosts and writes its page:
-// docs/performance.md has what it took.
+// BenchmarkMonth reads a month of five hosts and writes its page.
 func BenchmarkMonth(b *testing.B) {
 	path := filepath.Join(b.TempDir(), "month.jsonl")
 	out, err := os.Create(path)
