@@ -69,12 +69,15 @@ func readK3s(u host.K3sUnit, role string) (*localK3s, error) {
 		return k, nil
 	}
 	_, err = os.Stat(filepath.Join(u.Root, k.nameFile()))
-	if k.server = err == nil; errors.Is(err, fs.ErrNotExist) {
-		k.sqlite = s.Last("datastore-endpoint").Value+s.Last("server").Value == ""
-		return k, nil
-	}
-	if err != nil {
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("look at K3s's etcd: %w: run this with sudo", err)
+	}
+	// Some releases write the name on every server (k3s-io/k3s#13728).
+	endpoint := s.Last("datastore-endpoint").Value
+	hasOtherStore := endpoint != "" || pathExists(u.Root, dirs.DataDir, "server", "db", "state.db")
+	if k.server = err == nil && (!hasOtherStore || pathExists(u.Root, dirs.Datastore(), "member")); !k.server {
+		k.sqlite = endpoint+s.Last("server").Value == ""
+		return k, nil
 	}
 	command, err := u.Command()
 	if err != nil {

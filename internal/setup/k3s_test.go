@@ -76,6 +76,24 @@ func TestFindK3s(t *testing.T) {
 	}
 }
 
+func TestNameFileAloneIsNoEtcd(t *testing.T) {
+	const db = "/var/lib/rancher/k3s/server/db/"
+	for _, tt := range []struct {
+		flags, file  string
+		etcd, sqlite bool
+	}{
+		{"", db + "state.db", false, true},
+		{" --datastore-endpoint https://127.0.0.1:2379", "/none", false, false},
+		{" --datastore-endpoint https://127.0.0.1:2379", db + "etcd/member/wal/0.wal", true, false},
+		{" --server https://10.0.0.1:6443", "/none", true, false}, // it is joining
+	} {
+		k, err := finderWith(t, map[string]string{"k3s.service": "k3s server" + tt.flags}, map[string]string{memberNameFile: "h1-5e1f0a2b", tt.file: ""}).find(t.Context())
+		if err != nil || k.server != tt.etcd || k.sqlite != tt.sqlite {
+			t.Errorf("%+v: %+v, %v", tt, k, err)
+		}
+	}
+}
+
 // init does not plan an etcd of its own beside K3s without saying so.
 func TestInitBesideK3s(t *testing.T) {
 	for _, tt := range []struct {
