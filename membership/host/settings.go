@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"math"
 	"net/netip"
 	"os"
 	"path/filepath"
@@ -234,14 +235,22 @@ func (s Settings) Advertises(addr netip.Addr) bool {
 // maxElectionMillis is the longest election timeout with which etcd starts.
 const maxElectionMillis = 50_000
 
-// ElectionTimeout returns the election timeout that etcd-arg sets, or 0. K3s splits each argument at
+// ElectionTimeout returns the election timeout that etcd-arg sets, or 0.
+func (s Settings) ElectionTimeout() time.Duration {
+	return time.Duration(s.etcdNumber("election-timeout", maxElectionMillis)) * time.Millisecond
+}
+
+// Quota returns the quota in bytes that etcd-arg sets, or 0.
+func (s Settings) Quota() int64 { return s.etcdNumber("quota-backend-bytes", math.MaxInt64) }
+
+// etcdNumber returns a number from 1 to most that etcd-arg sets, or 0. K3s splits each argument at
 // the first "=", and the last one counts (ToConfigFile in pkg/daemons/executor).
-func (s Settings) ElectionTimeout() (timeout time.Duration) {
+func (s Settings) etcdNumber(name string, most int64) (number int64) {
 	for _, arg := range s["etcd-arg"] {
 		key, value, _ := strings.Cut(strings.TrimLeft(arg.Value, "-"), "=")
-		if ms, err := strconv.Atoi(value); key == "election-timeout" && err == nil && ms > 0 && ms <= maxElectionMillis {
-			timeout = time.Duration(ms) * time.Millisecond
+		if n, err := strconv.ParseInt(value, 10, 64); key == name && err == nil && n > 0 && n <= most {
+			number = n
 		}
 	}
-	return timeout
+	return number
 }
