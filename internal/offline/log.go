@@ -1,0 +1,92 @@
+// Package offline makes snapshots of datastores whose servers have stopped. It works on copies, with an
+// etcd that has no listener, and never changes the original.
+package offline
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"path/filepath"
+
+	"go.etcd.io/etcd/server/v3/storage/wal"
+	"go.etcd.io/etcd/server/v3/storage/wal/walpb"
+	"go.uber.org/zap"
+	"go.uber.org/zap/zapcore"
+)
+
+// Position is the last entry of a member's Raft log.
+type Position struct {
+	Term  uint64 `json:"term"`
+	Index uint64 `json:"index"`
+}
+
+// Compare orders logs as Raft's elections do. The greater one is more recent.
+func (p Position) Compare(o Position) int {
+	return cmp.Or(cmp.Compare(p.Term, o.Term), cmp.Compare(p.Index, o.Index))
+}
+
+// quiet is a logger with which etcd panics where it would end the process.
+func quiet() *zap.Logger { return zap.NewNop().WithOptions(zap.WithFatalHook(zapcore.WriteThenPanic)) }
+
+// catch turns a panic of etcd into an error.
+func catch(err *error) {
+	if r := recover(); r != nil {
+		*err = fmt.Errorf("etcd: %v", r)
+	}
+}
+
+func walDir(dataDir string) string { return filepath.Join(dataDir, "member", "wal") }
+
+// newestSnapshot is where etcd begins to read its log.
+func newestSnapshot(dataDir string) (*walpb.Snapshot, error) {
+	all, err := wal.ValidSnapshotEntries(quiet(), walDir(dataDir))
+	if err != nil || len(all) == 0 {
+		return &walpb.Snapshot{}, err
+	}
+	return all[len(all)-1], nil
+}
+
+// LastEntry reads the end of the log in a stopped member's data directory.
+func LastEntry(dataDir string) (p Position, err error) {
+	defer catch(&err)
+	from, err := newestSnapshot(dataDir)
+	if err != nil {
+		return p, fmt.Errorf("read etcd's log in %s: %w", dataDir, err)
+	}
+	w, err := wal.OpenForRead(quiet(), walDir(dataDir), from)
+	if err != nil {
+		return p, fmt.Errorf("read etcd's log in %s: %w", dataDir, err)
+	}
+	defer w.Close()
+	_, _, entries, err := w.ReadAll()
+	if err != nil {
+		return p, fmt.Errorf("read etcd's log in %s: %w", dataDir, err)
+	}
+	if n := len(entries); n > 0 {
+		return Position{entries[n-1].GetTerm(), entries[n-1].GetIndex()}, nil
+	}
+	return Position{from.GetTerm(), from.GetIndex()}, nil
+}
+
+// commitAll marks the whole log as committed, as the member would after it won an election. etcd stores
+// its commit index late, and a forced new cluster drops all later entries, also acknowledged ones.
+func commitAll(dataDir string) (err error) {
+	defer catch(&err)
+	if !wal.Repair(quiet(), walDir(dataDir)) { // a crash may have cut the last record
+		return errors.New("etcd's log is damaged")
+	}
+	from, err := newestSnapshot(dataDir)
+	if err != nil {
+		return err
+	}
+	w, err := wal.Open(quiet(), walDir(dataDir), from)
+	if err != nil {
+		return err
+	}
+	_, state, entries, err := w.ReadAll()
+	if n := len(entries); err == nil && n > 0 {
+		state.Commit, state.Term = new(entries[n-1].GetIndex()), new(max(state.GetTerm(), entries[n-1].GetTerm()))
+		err = w.Save(state, nil)
+	}
+	return errors.Join(err, w.Close()) // which flushes
+}

@@ -1,0 +1,127 @@
+package offline
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"github.com/coreos/go-semver/semver"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/version"
+	"go.etcd.io/etcd/server/v3/embed"
+	"go.etcd.io/etcd/server/v3/etcdserver"
+	"go.etcd.io/etcd/server/v3/storage/backend"
+	"go.etcd.io/etcd/server/v3/storage/schema"
+
+	"suffrage/internal/durable"
+	"suffrage/snapshots"
+)
+
+// Take writes a snapshot with every entry in the log of a stopped member. The member's database alone
+// can lack the last acknowledged writes. With forK3s, etcd 3.6 can read the snapshot.
+func Take(ctx context.Context, dataDir, to string, forK3s bool) error {
+	return withCopy(ctx, to, func(dir string) error {
+		if err := os.CopyFS(filepath.Join(dir, "member"), os.DirFS(filepath.Join(dataDir, "member"))); err != nil {
+			return err
+		}
+		if err := commitAll(dir); err != nil {
+			return err
+		}
+		if err := runEtcd(ctx, dir, func(*etcdserver.EtcdServer) error { return nil }); err != nil || !forK3s {
+			return err
+		}
+		return downgrade(dir)
+	})
+}
+
+// Merge writes a snapshot with the keys of another one, and with those that kine has listed. Each of
+// kine's keys gets a higher revision than any that kine gave out.
+func Merge(ctx context.Context, snapshot string, kine *pb.RangeResponse, to string) error {
+	return withCopy(ctx, to, func(dir string) error {
+		o := snapshots.RestoreOptions{Dir: dir, Name: "copy", Cluster: map[string]string{"copy": embed.DefaultInitialAdvertisePeerURLs}, Bump: kine.GetHeader().GetRevision() + 1}
+		if _, err := snapshots.Restore(ctx, snapshot, o); err != nil {
+			return err
+		}
+		return runEtcd(ctx, dir, func(s *etcdserver.EtcdServer) error {
+			leases := map[int64]int64{0: 0} // kine has the time to live in place of a lease's ID
+			for _, kv := range kine.Kvs {
+				if _, granted := leases[kv.Lease]; !granted {
+					lease, err := s.LeaseGrant(ctx, &pb.LeaseGrantRequest{TTL: kv.Lease})
+					if err != nil {
+						return fmt.Errorf("grant a lease for %.100q: %w", kv.Key, err)
+					}
+					leases[kv.Lease] = lease.ID
+				}
+				if _, err := s.Put(ctx, &pb.PutRequest{Key: kv.Key, Value: kv.Value, Lease: leases[kv.Lease]}); err != nil {
+					return fmt.Errorf("write %.100q: %w", kv.Key, err)
+				}
+			}
+			return nil
+		})
+	})
+}
+
+// withCopy has build make a data directory, and saves that as a verified snapshot.
+func withCopy(ctx context.Context, to string, build func(dir string) error) error {
+	work := to + ".copy"
+	if err := errors.Join(os.RemoveAll(work), os.Mkdir(work, 0o700)); err != nil {
+		return err
+	}
+	defer os.RemoveAll(work)
+	dir := filepath.Join(work, "data")
+	if err := build(dir); err != nil {
+		return fmt.Errorf("make a snapshot from a copy: %w", err)
+	}
+	saved, err := snapshots.Copy(ctx, dir, "copy", filepath.Join(work, "saved"))
+	if err != nil {
+		return err
+	}
+	if err := os.Rename(saved.Path, to); err != nil {
+		return err
+	}
+	return durable.Sync(filepath.Dir(to))
+}
+
+// runEtcd runs a copy as a cluster of one member. It calls use when the whole log is applied.
+func runEtcd(ctx context.Context, dir string, use func(*etcdserver.EtcdServer) error) (err error) {
+	defer catch(&err)
+	c := embed.NewConfig()
+	c.Dir, c.ForceNewCluster = dir, true
+	c.ListenPeerUrls, c.ListenClientUrls = nil, nil
+	c.TickMs, c.ElectionMs = 20, 200
+	c.UnsafeNoFsync = true // the snapshot is synced
+	c.QuotaBackendBytes, c.MaxRequestBytes = 100<<30, 64<<20
+	c.ZapLoggerBuilder = embed.NewZapLoggerBuilder(quiet())
+	e, err := embed.StartEtcd(c)
+	if err != nil {
+		return err
+	}
+	defer e.Close()
+	select {
+	case <-e.Server.ReadyNotify(): // it has applied an entry of its own, which follows all others
+		return use(e.Server)
+	case <-e.Server.StopNotify():
+		return errors.New("etcd stopped by itself")
+	case <-ctx.Done():
+		e.Server.HardStop() // Close waits for a member that is ready or stopped
+		return context.Cause(ctx)
+	}
+}
+
+// noLog stands for the log, which a snapshot does not have.
+type noLog struct{}
+
+func (noLog) MinimalEtcdVersion() *semver.Version { return nil }
+
+// downgrade does to a stopped database what etcd's downgrade call does to a running one. etcd 3.6
+// refuses a newer schema, and a newer version of the cluster.
+func downgrade(dir string) (err error) {
+	defer catch(&err)
+	be := backend.NewDefaultBackend(quiet(), filepath.Join(dir, "member", "snap", "db"))
+	if err = schema.Migrate(quiet(), be.BatchTx(), noLog{}, version.V3_6); err == nil {
+		schema.NewMembershipBackend(quiet(), be).MustSaveClusterVersionToBackend(&version.V3_6)
+	}
+	return errors.Join(err, be.Close())
+}
