@@ -14,6 +14,9 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
+// K3sKey exists in an etcd that K3s runs.
+const K3sKey = "k3s/apiaddresses"
+
 // Origin is what a snapshot says about the cluster that it was taken from.
 type Origin struct {
 	Members []Member
@@ -46,7 +49,7 @@ func ReadOrigin(ctx context.Context, path string) (o Origin, err error) {
 			if err != nil {
 				return err
 			}
-			_, o.K3s = live["k3s/apiaddresses"]
+			_, o.K3s = live[K3sKey]
 			for key := range live {
 				if strings.HasPrefix(key, "/bootstrap/") {
 					o.Bootstrap = append(o.Bootstrap, key)

@@ -27,10 +27,10 @@ import (
 )
 
 func newClusterCmd() *cobra.Command {
-	c := &cobra.Command{Use: "cluster", Short: "Create or repair an etcd cluster that Suffrage runs", Example: `  suffrage cluster create
+	c := &cobra.Command{Use: "cluster", Short: "Create or repair Suffrage's etcd, or move K3s onto it", Example: `  suffrage cluster create
   suffrage cluster reset --from latest
   suffrage cluster accept 8e9e05c52164694d`}
-	c.AddCommand(newClusterCreateCmd(), newClusterResetCmd(), newClusterReaddressCmd(), newClusterCancelDowngradeCmd())
+	c.AddCommand(newClusterCreateCmd(), newClusterResetCmd(), newClusterReaddressCmd(), newClusterCancelDowngradeCmd(), newClusterAdoptCmd(), newClusterReleaseCmd())
 	c.AddCommand(&cobra.Command{
 		Use:   "accept CLUSTER-ID",
 		Short: "Accept the new cluster after a restore or reset",

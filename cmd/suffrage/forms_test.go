@@ -45,6 +45,7 @@ var answers = []struct {
 	{"`client list`", view.ClientList{}},
 	{"`client remove`", etcd.Client{}},
 	{"`cluster accept`", "`cluster_id`, `voters` (IDs)"},
+	{"`cluster adopt`, `release`", view.MoveResult{}},
 	{"`cluster cancel-downgrade`", "`cluster_version`"},
 	{"`cluster create`, `reset`", founding.Plan{}},
 	{"`cluster readdress`", "`members` (ID to new peer URL)"},

@@ -132,6 +132,9 @@ reason; 2 wrong arguments or settings.`,
 		Example: "  suffrage standby prepare --dry-run\n  sudo suffrage standby prepare",
 		Args:    cobra.NoArgs,
 		RunE: withStandby(func(c *cobra.Command, h standby.Host) error {
+			if err := setup.CheckNoMove(configPath(c)); err != nil {
+				return err
+			}
 			defer noteSlow(c, "Installing, and checking what is missing")()
 			did, err := h.Prepare(c.Context(), dry)
 			if err == nil {
@@ -179,6 +182,9 @@ with the reason; 2 wrong arguments or settings.`,
 		Args:    cobra.NoArgs,
 		RunE: withStandby(func(c *cobra.Command, h standby.Host) error {
 			s, err := settings.Load(configPath(c))
+			if err == nil {
+				err = setup.CheckNoMove(configPath(c))
+			}
 			if err != nil {
 				return err
 			}

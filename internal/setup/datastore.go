@@ -53,7 +53,7 @@ func (e *installer) checkNewK3s(ctx context.Context) error {
 	case k != nil && k.role == host.K3sAgent:
 		return fmt.Errorf("nothing was changed: K3s runs on %s as an agent, which needs no datastore\n  → Leave %s out", e.s.Host, forK3sFlag)
 	case k != nil, e.s.Distro().Embedded, pathExists(root, dataDir, "server", "db"):
-		return fmt.Errorf("nothing was changed: K3s on %s has data already, and %s is for a new K3s\n  → Leave %[2]s out", e.s.Host, forK3sFlag)
+		return fmt.Errorf("nothing was changed: K3s on %s has data already, and %s is for a new K3s\n  → Leave %[2]s out. To move its data afterwards, see docs/adopt.md", e.s.Host, forK3sFlag)
 	}
 	return nil
 }
@@ -183,5 +183,5 @@ func checkDatastoreUnused(ctx context.Context, s settings.Settings) error {
 	if k, err := (k3sFinder{systemd: standby.Bus("")}).find(ctx); err != nil || k == nil && !pathExists(k3sTokenFile(s)) {
 		return err
 	}
-	return fmt.Errorf("K3s on %s keeps its data in the fleet's etcd, and would lose them\n  → First uninstall K3s here: sudo k3s-uninstall.sh", s.Host)
+	return fmt.Errorf("K3s on %s keeps its data in the fleet's etcd, and would lose them\n  → To give K3s its data back: sudo suffrage cluster release\n  → Or first uninstall K3s here: sudo k3s-uninstall.sh", s.Host)
 }

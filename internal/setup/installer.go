@@ -4,6 +4,7 @@ package setup
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -86,7 +87,7 @@ func newInstaller(ctx context.Context, o Options) (*installer, error) {
 		return nil, config.Invalid(fmt.Errorf("%s has flavour: %s, and this command is for a fleet whose etcd Suffrage or K3s runs: see docs/your-etcd.md", e.Config, e.s.Flavour))
 	}
 	if !e.restoring {
-		if err := checkNoRestore(e.s); err != nil {
+		if err := cmp.Or(checkNoRestore(e.s), checkNoMove(e.s)); err != nil {
 			return nil, err
 		}
 	}

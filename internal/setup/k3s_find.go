@@ -109,7 +109,7 @@ func (e *installer) explainOwnEtcd(ctx context.Context) error {
 	case k != nil && (k.server || k.role == host.K3sAgent):
 		note = fmt.Sprintf("K3s runs here as %s, but %s does not have flavour: k3s.%s To manage K3s's etcd, move that file away and run init on a K3s server.", k.unit, e.Config, own)
 	case k != nil && k.sqlite:
-		note = fmt.Sprintf("K3s runs here as %s, and keeps its data in SQLite.%s To manage K3s's data instead, first move it to etcd: start K3s once with --cluster-init.", k.unit, own)
+		note = fmt.Sprintf("K3s runs here as %s, and keeps its data in SQLite.%s To move K3s's data there afterwards, run: sudo suffrage cluster adopt", k.unit, own)
 	case k != nil:
 		note = fmt.Sprintf("K3s runs here as %s, without an etcd of its own.%s To let K3s use it, see docs/endpoint.md.", k.unit, own)
 	case !e.hasConfig && pathExists(root, usual.Datastore(), "name"):

@@ -35,6 +35,9 @@ func Leave(ctx context.Context, path string, dry bool, progress fleet.Progress, 
 		return nil, err
 	}
 	s, err := settings.Load(path)
+	if err == nil {
+		err = checkNoMove(s)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -218,7 +221,7 @@ func (l *uninstaller) removeFiles(context.Context) (did []string, err error) {
 	if l.list != nil {
 		_ = os.Remove(l.s.Data) // if nothing is in it
 	}
-	return did, nil
+	return did, os.RemoveAll(moveDir(l.s)) // the last move has finished
 }
 
 // stopAuthority stops the authority of a fleet that has no other host, or a former one.

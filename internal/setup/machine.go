@@ -153,7 +153,7 @@ func (m *machine) moveFleetAside(keepFence bool) error {
 	if _, err := host.PutAside(m.s.Member.DataDir); err != nil {
 		return err
 	}
-	paths := authorityDirs(m.s)
+	paths := append(authorityDirs(m.s), moveDir(m.s))
 	for dir, names := range map[string][]string{
 		m.s.Dir:                {"host.crt", "ca.crt", "host.key"},
 		m.s.Data:               {"cluster.json", "role.json", "join.json", "starts.json", "term.json"},

@@ -77,6 +77,9 @@ func (r *restorer) snapshot() string { return filepath.Join(restoreDir(r.s), "sn
 // run. The results are as for Init.
 func Restore(ctx context.Context, o RestoreOptions) (*view.RestoreResult, string, error) {
 	m, err := openMachine(o.Options)
+	if err == nil {
+		err = checkNoMove(m.s)
+	}
 	if err != nil {
 		return nil, "", err
 	}

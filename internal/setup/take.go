@@ -60,6 +60,9 @@ func ChooseCopies(ctx context.Context, path string, progress fleet.Progress, hol
 // TakeAuthority moves the CA to this host, from its copy. It continues an interrupted takeover.
 func TakeAuthority(ctx context.Context, path string, progress fleet.Progress) (*identity.List, error) {
 	s, l, err := loadAsRoot(path, "authority take")
+	if err == nil && !isMoveDecided(s) { // a decided move may need the CA to finish
+		err = checkNoMove(s)
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -1,0 +1,104 @@
+package apiserver
+
+import (
+	"context"
+	"encoding/json"
+	"slices"
+
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/client-go/rest"
+)
+
+// get reads one object into a struct that has the fields of interest.
+func get(ctx context.Context, cfg *rest.Config, path, accept string, into any) error {
+	c, err := raw(cfg)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	body, err := c.Verb("GET").AbsPath(path).SetHeader("Accept", "application/json"+accept).Do(ctx).Raw()
+	if err != nil {
+		return c.Failed("read "+path, err, "")
+	}
+	return json.Unmarshal(body, into)
+}
+
+// Version returns the release of the API server, such as v1.36.3+k3s1.
+func Version(ctx context.Context, cfg *rest.Config) (string, error) {
+	var v struct{ GitVersion string }
+	err := get(ctx, cfg, "/version", "", &v)
+	return v.GitVersion, err
+}
+
+// Addresses returns those of all API servers that run.
+func Addresses(ctx context.Context, cfg *rest.Config) (all []string, err error) {
+	var slice struct {
+		Endpoints []struct{ Addresses []string }
+	}
+	err = get(ctx, cfg, "/apis/discovery.k8s.io/v1/namespaces/default/endpointslices/kubernetes", "", &slice)
+	for _, e := range slice.Endpoints {
+		all = append(all, e.Addresses...)
+	}
+	return all, err
+}
+
+// NodeIP returns the first internal address of a Node, or "".
+func NodeIP(ctx context.Context, cfg *rest.Config, name string) (string, error) {
+	var node struct {
+		Status struct {
+			Addresses []struct{ Type, Address string }
+		}
+	}
+	err := get(ctx, cfg, "/api/v1/nodes/"+name, "", &node)
+	for _, a := range node.Status.Addresses {
+		if a.Type == "InternalIP" {
+			return a.Address, err
+		}
+	}
+	return "", err
+}
+
+// ForgetEmbeddedEtcd takes K3s's etcd off all Nodes, and off the records of its snapshots. Without that etcd
+// nobody removes its finalizers, so none of them could be deleted.
+func ForgetEmbeddedEtcd(ctx context.Context, cfg *rest.Config) error {
+	const ofNodes, ofSnapshots = "wrangler.cattle.io/managed-etcd-controller", "wrangler.cattle.io/managed-etcd-snapshots-controller"
+	// The status of a Node includes its metadata.
+	err := patchFinalized(ctx, cfg, "/api/v1/nodes", "status", ofNodes, types.StrategicMergePatchType,
+		`{"metadata": {"$deleteFromPrimitiveList/finalizers": ["`+ofNodes+`"], "labels": {"node-role.kubernetes.io/etcd": null},
+		"annotations": {"etcd.k3s.cattle.io/node-name": null, "etcd.k3s.cattle.io/node-address": null}},
+		"status": {"conditions": [{"type": "EtcdIsVoter", "$patch": "delete"}]}}`)
+	if err != nil {
+		return err
+	}
+	return patchFinalized(ctx, cfg, "/apis/k3s.cattle.io/v1/etcdsnapshotfiles", "", ofSnapshots, types.MergePatchType, `{"metadata": {"finalizers": null}}`)
+}
+
+// patchFinalized patches those objects of a collection that have the finalizer.
+func patchFinalized(ctx context.Context, cfg *rest.Config, path, subresource, finalizer string, kind types.PatchType, patch string) error {
+	var list struct {
+		Items []struct {
+			Metadata struct {
+				Name       string
+				Finalizers []string
+			}
+		}
+	}
+	if err := get(ctx, cfg, path, ";as=PartialObjectMetadataList;g=meta.k8s.io;v=v1", &list); err != nil {
+		return err
+	}
+	c, err := raw(cfg)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	for _, o := range list.Items {
+		if !slices.Contains(o.Metadata.Finalizers, finalizer) {
+			continue
+		}
+		err := c.Verb("PATCH").AbsPath(path, o.Metadata.Name, subresource).SetHeader("Content-Type", string(kind)).Body([]byte(patch)).Do(ctx).Error()
+		if err != nil {
+			return c.Failed("write "+path+"/"+o.Metadata.Name, err, "")
+		}
+	}
+	return nil
+}

@@ -1,0 +1,73 @@
+package standby
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+
+	"suffrage/membership/host"
+)
+
+// k3sDropIns tie K3s's role to the fence, and let Suffrage's services run as root.
+var k3sDropIns = []string{"suffrage.conf", "suffrage-order.conf", startDropIn}
+
+// ForgetK3s undoes what Prepare did for K3s's embedded etcd, before the host gets Suffrage's own. K3s
+// stays a server or an agent, as after Remove. The rest of the host stays prepared.
+func (h Host) ForgetK3s(ctx context.Context, server bool) error {
+	unlock, err := h.lock()
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	m, err := h.manifest()
+	if err != nil || m == nil {
+		return err
+	}
+	role := k3sRole{unit: h.K3s.AgentUnit, other: h.serverName()}
+	if server {
+		role.unit, role.other = role.other, role.unit
+	}
+	role.moved = h.installed(role.other) != ""
+	todo, err := h.handOverAgent(ctx, role)
+	if err != nil {
+		return fmt.Errorf("standby: %w", err)
+	}
+	if role.other != "" {
+		todo = append(todo, h.disable(role.other, ""))
+	}
+	var kept []change
+	for _, c := range m.Changes {
+		switch {
+		case c.Kind == enabledUnit && (c.Path == role.unit || c.Path == role.other):
+		case c.Kind == wroteFile && c.Path == path.Join(byHand.unitDir, role.unit): // it runs K3s, and is the owner's now
+		case c.Kind == wroteFile && (c.Path == path.Join(byHand.unitDir, role.other) || slices.Contains(k3sDropIns, filepath.Base(c.Path))):
+			todo = append(todo, h.restore(c)...)
+		default:
+			kept = append(kept, c)
+		}
+	}
+	for _, a := range todo {
+		if err := a.do(ctx); err != nil {
+			return fmt.Errorf("standby: %s: %w", a.say, err)
+		}
+	}
+	m.Changes = kept
+	// The settings of K3s's agent may have its token, and the data directory gets another owner.
+	if err := errors.Join(h.Systemd.Reload(ctx), os.RemoveAll(h.at(filepath.Join(h.Data, agentFile)))); err != nil {
+		return err
+	}
+	return h.save(m)
+}
+
+// DisableMember keeps Suffrage's own etcd from starting at boot, before K3s runs etcd on this host.
+func (h Host) DisableMember(ctx context.Context) error {
+	f, err := h.Systemd.File(ctx, host.Systemd{Name: memberUnit})
+	if err != nil || f.Enabled != "enabled" {
+		return err
+	}
+	return h.Systemd.Enable(ctx, memberUnit, false)
+}
