@@ -171,7 +171,8 @@ k3s-test: build
 	@set -e; if [ -n "$(K3S_BIN)" ]; then \
 	  K3S_BIN='$(K3S_BIN)' SUFFRAGE_BIN=$(CURDIR)/$(BIN) go test -count=1 -timeout 40m -v -run '$(RUN)' ./mesh-tests/k3s; \
 	  root=$$(mesh-tests/pods.sh); \
-	  K3S_BIN='$(K3S_BIN)' SUFFRAGE_BIN=$(CURDIR)/$(BIN) SUFFRAGE_ROOT=$$root go test -count=1 -timeout 120m -v -run $(call only,TestPods) ./mesh-tests/systemd; exit; \
+	  K3S_BIN='$(K3S_BIN)' SUFFRAGE_BIN=$(CURDIR)/$(BIN) SUFFRAGE_ROOT=$$root go test -count=1 -timeout 120m -v -run $(call only,TestPods) ./mesh-tests/systemd; \
+	  K3S_BIN='$(K3S_BIN)' SUFFRAGE_BIN=$(CURDIR)/$(BIN) SUFFRAGE_ROOT=$$root go test -count=1 -timeout 20m -v -run 'TestNewK3s|TestAdoptSQLite' ./mesh-tests/systemd; exit; \
 	fi; \
 	kubernetes=$$(mesh-tests/kube.sh); \
 	SUFFRAGE_KUBE_APISERVER=$$kubernetes/kube-apiserver SUFFRAGE_BIN=$(CURDIR)/$(BIN) go test -count=1 -timeout 20m -v -run '$(RUN)' ./mesh-tests/k3s/...
