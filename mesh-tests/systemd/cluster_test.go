@@ -84,7 +84,10 @@ func bootCluster(t *testing.T) cluster {
 	h1 := c.hosts["h1"]
 	h1.run("cp", "/etc/rancher/k3s/k3s.yaml", adminConfig)
 	c.awaitPods()
-	h1.run(c.kubectlAt("h1", "delete", "pods", "-l", "app=web")...) // they all began on the first host
+	c.await("the pods are deleted", func() error { // they all began on the first host
+		_, err := c.kubectl("delete", "pods", "-l", "app=web")
+		return err
+	})
 	c.awaitPods()
 	c.installSuffrage()
 	c.awaitQuiet()
