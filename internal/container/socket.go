@@ -1,0 +1,92 @@
+package container
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"net"
+	"os"
+	"path/filepath"
+	"sync"
+	"syscall"
+	"time"
+)
+
+// socket is a listener that may not be open yet. A full or read-only volume must not keep a voter down.
+type socket struct {
+	path string
+
+	mu       sync.Mutex
+	listener net.Listener
+	lock     *os.File
+	closed   bool
+}
+
+// listen fails only for a wrong set-up: a missing volume, or a second container. After any other error
+// Accept tries again.
+func listen(path string, log *slog.Logger) (*socket, error) {
+	s, data := &socket{path: path}, filepath.Dir(filepath.Dir(path))
+	if _, err := os.Stat(data); errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf("this container has no %s, where the fence is: mount the same volume there in both containers (docs/docker.md)", data)
+	}
+	switch _, err := s.open(); {
+	case errors.Is(err, syscall.EWOULDBLOCK):
+		return nil, fmt.Errorf("another container uses %s (%w): stop it, or give each host its own volumes", path, err)
+	case err != nil:
+		log.Warn("Suffrage cannot reach this container until the volume can be written", "volume", data, "err", err)
+	}
+	return s, nil
+}
+
+// open replaces the socket of a manager that was killed, but not that of one that runs.
+func (s *socket) open() (net.Listener, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.closed {
+		return nil, net.ErrClosed
+	}
+	if s.listener != nil {
+		return s.listener, nil
+	}
+	if err := os.MkdirAll(filepath.Dir(s.path), 0o700); err != nil {
+		return nil, err
+	}
+	lock, err := os.OpenFile(s.path+".lock", os.O_RDWR|os.O_CREATE, 0o600)
+	if err != nil {
+		return nil, err
+	}
+	if err = syscall.Flock(int(lock.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err == nil {
+		_ = os.Remove(s.path) // Listen reports what is in the way
+		s.listener, err = net.Listen("unix", s.path)
+	}
+	if err != nil {
+		lock.Close()
+		return nil, err
+	}
+	s.lock = lock
+	return s.listener, nil
+}
+
+func (s *socket) Accept() (net.Conn, error) {
+	for ; ; time.Sleep(time.Second) {
+		switch l, err := s.open(); {
+		case err == nil:
+			return l.Accept()
+		case errors.Is(err, net.ErrClosed):
+			return nil, err
+		}
+	}
+}
+
+func (s *socket) Close() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	wasOpen := s.listener != nil && !s.closed
+	if s.closed = true; !wasOpen {
+		return nil
+	}
+	return errors.Join(s.listener.Close(), s.lock.Close())
+}
+
+func (s *socket) Addr() net.Addr { return &net.UnixAddr{Name: s.path, Net: "unix"} }
