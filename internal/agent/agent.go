@@ -43,6 +43,8 @@ type Options struct {
 	Registry *prometheus.Registry
 	// Root is the directory above procfs and sysfs. Empty means "/".
 	Root string
+	// Machine is where etcd runs. Nil means the agent's own.
+	Machine Machine
 	// Server is the host's etcd server, if the agent controls it. If it is nil, the agent
 	// refuses all orders for it.
 	Server Server
@@ -149,6 +151,9 @@ func New(o Options) (*Agent, error) {
 		return nil, errors.New("agent: configuration: dir: no directory for the disk probes")
 	}
 	o.Root = cmp.Or(o.Root, "/")
+	if o.Machine == nil {
+		o.Machine = localMachine(o.Root)
+	}
 	roster, err := identity.Follow(o.Roster, o.Host, o.Key)
 	if err != nil {
 		return nil, fmt.Errorf("agent: %w", err)

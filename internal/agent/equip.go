@@ -30,8 +30,8 @@ func (a *Agent) equip() {
 	pressure, cpu := r.ring(fitness.CPUPressure, ""), probes.NewCPUPressure(a.o.Root)
 	a.stability = probes.NewStability(a.o.Root, c.Dir, a.member.restarts)
 	a.steady = []*worker{
-		newWorker(r.probe("memory"), func(_ context.Context, late time.Duration) error {
-			m, err := probes.ReadMemory(a.o.Root)
+		newWorker(r.probe("memory"), func(ctx context.Context, late time.Duration) error {
+			m, err := a.o.Machine.Memory(ctx)
 			if err == nil {
 				r.tell(func(f *fitness.Facts) { f.MemoryTotal = m.Total })
 			}
@@ -127,14 +127,14 @@ func (a *Agent) note(g *ring, value float64, late time.Duration, err error) {
 
 // readLink finds the network device that leads to the other hosts. Since is when this agent
 // first saw that device with that class.
-func (a *Agent) readLink(context.Context, time.Duration) error {
+func (a *Agent) readLink(ctx context.Context, _ time.Duration) error {
 	link := fitness.Link{Class: fitness.UnknownLink}
 	device, err := probes.DeviceOf(a.self().Address)
 	if err == nil {
-		link, err = probes.ReadLink(a.o.Root, device)
+		link, err = a.o.Machine.Link(ctx, device)
 	}
 	if err != nil {
-		link.Note = clip(err.Error())
+		link.Class, link.Note = cmp.Or(link.Class, fitness.UnknownLink), clip(err.Error())
 	}
 	link.Since = a.store.now()
 	a.store.tell(func(f *fitness.Facts) {
