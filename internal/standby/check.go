@@ -82,7 +82,9 @@ func (h Host) Check(ctx context.Context) []Check {
 	} else {
 		out = append(append(out, h.version(ctx)), h.k3sSettings(ctx)...)
 	}
-	out = append(out, h.namespaces())
+	if !h.inContainer() {
+		out = append(out, h.namespaces())
+	}
 	out = append(out, h.directories()...)
 	out = append(out, h.units(ctx)...)
 	if h.External {

@@ -182,5 +182,8 @@ func (h Host) runs(ctx context.Context) (bool, uint32, error) {
 		return s.Running, 0, err
 	}
 	f, err := h.Systemd.File(ctx, h.server())
+	if h.inContainer() {
+		f.PID = 0 // it is that of another namespace
+	}
 	return f.Running, f.PID, err
 }

@@ -92,6 +92,10 @@ func (h Host) k3sProgram(ctx context.Context) (path string, info fs.FileInfo, er
 
 // k3sRelease runs the K3s of the server's unit, which root would too, to ask for its version.
 func (h Host) k3sRelease(ctx context.Context) (path string, r release, err error) {
+	if c, is := h.Systemd.(Container); is {
+		r, err = containerRelease(ctx, c)
+		return containerK3s, r, err
+	}
 	if path, _, err = h.k3sProgram(ctx); err != nil {
 		return path, r, err
 	}
@@ -104,6 +108,15 @@ func (h Host) k3sRelease(ctx context.Context) (path string, r release, err error
 // runs. K3s brings its etcd with it, so the controller compares it with the voters'.
 // The program is asked again only once its file has changed. One goroutine uses it.
 func (h Host) K3sVersion() func(context.Context) (string, error) {
+	if c, is := h.Systemd.(Container); is {
+		return func(ctx context.Context) (string, error) {
+			r, err := containerRelease(ctx, c)
+			if err != nil {
+				return "", fmt.Errorf("standby: version of K3s: %w", err)
+			}
+			return r.String(), nil
+		}
+	}
 	seen, version := "", ""
 	return func(ctx context.Context) (string, error) {
 		path, info, err := h.k3sProgram(ctx)
@@ -148,6 +161,10 @@ func (h Host) asked(ctx context.Context, path string) (r release, err error) {
 	if err != nil {
 		return r, fmt.Errorf("%s --version: %w", path, err)
 	}
+	return parseRelease(path, said)
+}
+
+func parseRelease(path string, said []byte) (r release, err error) {
 	m := k3sVersion.FindSubmatch(said)
 	if m == nil {
 		return r, fmt.Errorf("%s is %w: %.60q", path, errNoK3s, said)

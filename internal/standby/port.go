@@ -116,6 +116,8 @@ func (h Host) port(w wanted, listening []listener, running bool, pid uint32, err
 	}
 	mine, err := h.holds(pid, listening[i].inode)
 	switch {
+	case h.inContainer(): // it cannot see the processes of K3s
+		return ok(name, "in use, and the server runs")
 	case pid == 0, errors.Is(err, fs.ErrPermission), errors.Is(err, fs.ErrNotExist):
 		return ok(name, "in use, and the server runs (which process it is, root could tell)")
 	case err != nil:

@@ -26,6 +26,9 @@ func (h Host) Remove(ctx context.Context, dry bool, votes func(context.Context) 
 	if os.Geteuid() != 0 && h.Root == "" {
 		return nil, errors.New("standby: only root can take away what prepare laid down: sudo suffrage standby remove")
 	}
+	if h.inContainer() {
+		return nil, errLeaveContainer
+	}
 	m, err := h.manifest()
 	if err != nil || m == nil {
 		return nil, err

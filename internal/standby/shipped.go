@@ -72,6 +72,9 @@ type shipped struct {
 
 // shipped are all files of this host, those of one unit together.
 func (h Host) shipped() []shipped {
+	if h.inContainer() {
+		return nil
+	}
 	ours := []string{agentUnit, memberUnit, controllerUnit}
 	switch {
 	case h.Alone:
