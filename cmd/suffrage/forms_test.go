@@ -52,6 +52,7 @@ var answers = []struct {
 	{"`config check`", view.ConfigCheck{}},
 	{"`config set`, `unset`", view.SettingsChanged{}},
 	{"`config show`", view.SharedSettings{}},
+	{"`container install`", "`path`"},
 	{"`db defrag`, `rollout`", membership.Rollout{}},
 	{"`db repair`", view.Repair{}},
 	{"`db status`", view.Database{}},

@@ -17,6 +17,7 @@ import (
 
 	"suffrage/internal/action"
 	"suffrage/internal/config"
+	"suffrage/internal/container"
 	"suffrage/internal/daemon"
 	"suffrage/internal/settings"
 	"suffrage/internal/version"
@@ -24,6 +25,10 @@ import (
 )
 
 func main() {
+	if err := container.EnterNetwork(); err != nil {
+		fmt.Fprintln(os.Stderr, "suffrage:", err)
+		os.Exit(exitFailed)
+	}
 	name, args := invocation(os.Args[0], os.Args[1:])
 	os.Exit(runAs(untilSignal(), name, args, os.Stdout, os.Stderr))
 }
@@ -141,7 +146,7 @@ file that you wrote is wrong.`,
 	}
 	add("look", onAnyHost(newStatusCmd()), newTopCmd(), onAnyHost(newExplainCmd()), newVersionsCmd(), onAnyHost(newPlanCmd()), newQualifyCmd(), newObserveCmd(), newOperationsCmd(), newHistoryCmd(), newDemoCmd(), newDecideCmd(), newReplayCmd(), newReportCmd())
 	add("say", newHostCmd(), newModeCmd(), newLeadCmd(), newPauseCmd(), newResumeCmd(), newSwapCmd(), newRegradeCmd(), newTargetCmd(), newRemoveDeadCmd(), newRolloutCmd(), newClearQuarantineCmd(), newSnapshotCmd(), newDBCmd(), newClusterCmd(), newClientCmd())
-	add("run", newInitCmd(), newJoinCmd(), newLeaveCmd(), newAgentCmd(), newControllerCmd(), newMemberCmd(), newAddressCmd(), newAuthorityCmd(), newStandbyCmd(), newIdentityCmd(), newConfigCmd(), newNotifyCmd(), newManCmd(), newVersionCmd())
+	add("run", newInitCmd(), newJoinCmd(), newLeaveCmd(), newAgentCmd(), newControllerCmd(), newMemberCmd(), newAddressCmd(), newAuthorityCmd(), newStandbyCmd(), newContainerCmd(), newIdentityCmd(), newConfigCmd(), newNotifyCmd(), newManCmd(), newVersionCmd())
 	root.SetHelpCommand(newHelpCmd())
 	root.SetHelpCommandGroupID("look")
 	root.SetCompletionCommandGroupID("run")

@@ -17,6 +17,7 @@ import (
 	"suffrage/internal/action"
 	"suffrage/internal/admission"
 	"suffrage/internal/agent"
+	"suffrage/internal/container"
 	"suffrage/internal/fleet"
 	"suffrage/internal/fleetlock"
 	"suffrage/internal/identity"
@@ -79,6 +80,9 @@ func RunAgent(ctx context.Context, path string, log *slog.Logger) error {
 		o.Delegate = Delegate{s.Path, log}.Serve
 	}
 	o.Backups = backups
+	if container.Inside() {
+		o.Machine = container.Here
+	}
 	if keeper != nil {
 		o.Snapshots = keeper.State
 	}

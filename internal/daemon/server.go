@@ -11,6 +11,7 @@ import (
 	"suffrage/fitness"
 	"suffrage/internal/agent"
 	"suffrage/internal/config"
+	"suffrage/internal/container"
 	"suffrage/internal/fleet"
 	"suffrage/internal/identity"
 	"suffrage/internal/member"
@@ -58,9 +59,18 @@ func openUnit(ctx context.Context, s settings.Settings, u host.Systemd) (host.Un
 		return host.Socket(u.Name), nil
 	}
 	u.Data = s.Data
+	if container.Inside() { // K3s's container may be down, and the agent has to report that
+		return container.Here.Unit(u), nil
+	}
 	ctx, cancel := context.WithTimeout(ctx, unitTime)
 	defer cancel()
 	return u, u.Check(ctx)
+}
+
+// k3sUnit is a unit that knows how it starts K3s, and what K3s has logged.
+type k3sUnit interface {
+	K3sUnit(ctx context.Context) (host.K3sUnit, error)
+	Log(ctx context.Context, since time.Time) (string, error)
 }
 
 // newK3sServer is this host's K3s server for its agent.
@@ -80,7 +90,7 @@ func newK3sServer(ctx context.Context, s settings.Settings, log *slog.Logger) (a
 	if err != nil {
 		return nil, fmt.Errorf("agent.unit: %w", err)
 	}
-	if u, is := unit.(host.Systemd); is {
+	if u, is := unit.(k3sUnit); is {
 		k.Server, k.Log = u.K3sUnit, u.Log
 		k.Fetch = func(ctx context.Context, from, operation string) (host.Bundle, error) {
 			return fetchK3sBundle(ctx, s, from, operation)

@@ -244,7 +244,7 @@ func LoadStandby(path string) (standby.Host, error) {
 func NewStandby(s settings.Settings, roster *identity.Roster) standby.Host {
 	h := standby.Host{
 		Software: version.This().String(), Dir: s.Dir, Data: s.Data, Records: s.RecordsDir(), Datastore: s.Member.DataDir, Quota: s.Member.Quota, Unit: s.Agent.Unit, Reboot: s.Agent.Reboot, Address: len(s.Address.IP) > 0,
-		Systemd: standby.Bus(""), Identity: founding.Identity, Now: time.Now, Synchronised: standby.Synchronised,
+		Systemd: localManager(), Identity: founding.Identity, Now: time.Now, Synchronised: standby.Synchronised,
 		Source: standby.Source,
 	}
 	h.Quota = cmp.Or(h.Quota, 2<<30) // etcd's own

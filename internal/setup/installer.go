@@ -20,6 +20,7 @@ import (
 
 	"suffrage/deploy"
 	"suffrage/internal/config"
+	"suffrage/internal/container"
 	"suffrage/internal/distro"
 	"suffrage/internal/durable"
 	"suffrage/internal/fleet"
@@ -69,9 +70,12 @@ const (
 )
 
 func newInstaller(ctx context.Context, o Options) (*installer, error) {
-	e := &installer{Options: o, finder: k3sFinder{systemd: standby.Bus("")}}
+	e := &installer{Options: o, finder: k3sFinder{systemd: localManager()}}
 	if os.Geteuid() != 0 && !e.DryRun {
 		return nil, config.Invalid(fmt.Errorf("only root can set up a host: sudo %s", o.Command))
+	}
+	if e.ForK3s && container.Inside() {
+		return nil, config.Invalid(errContainerForK3s)
 	}
 	var err error
 	if e.s, err = settings.Read(e.Config); errors.Is(err, fs.ErrNotExist) {
@@ -186,6 +190,9 @@ func stopAuthority(ctx context.Context) error {
 func hasAuthorityUnit(ctx context.Context) bool { return systemctl(ctx, "cat", authorityUnit) == nil }
 
 func systemctl(ctx context.Context, args ...string) error {
+	if container.Inside() {
+		return container.Here.Systemctl(ctx, args...)
+	}
 	out, err := exec.CommandContext(ctx, "systemctl", args...).CombinedOutput()
 	if err != nil {
 		return fmt.Errorf("systemctl %s: %w: %s; correct that, then run the same command again", strings.Join(args, " "), err, bytes.TrimSpace(out))

@@ -22,6 +22,7 @@ import (
 	"suffrage/internal/admission"
 	"suffrage/internal/apiserver"
 	"suffrage/internal/config"
+	"suffrage/internal/container"
 	"suffrage/internal/distro"
 	"suffrage/internal/durable"
 	"suffrage/internal/identity"
@@ -36,6 +37,8 @@ import (
 func (e *installer) findK3s(ctx context.Context) (*localK3s, error) {
 	k, err := e.finder.find(ctx)
 	switch {
+	case err == nil && container.Inside() && (k == nil || k.role == host.K3sServer && !k.server):
+		return nil, errContainerWithoutEtcd
 	case err != nil, k == nil, k.role == host.K3sServer && !k.server:
 		return nil, err
 	case k.server:

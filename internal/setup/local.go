@@ -18,6 +18,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"suffrage/internal/config"
+	"suffrage/internal/container"
 	"suffrage/internal/durable"
 	"suffrage/internal/fleet"
 	"suffrage/internal/settings"
@@ -136,6 +137,9 @@ func readOwnFile(path string) ([]byte, fs.FileInfo, error) {
 
 // check finds what Validate leaves to each service.
 func (l *localChange) check(ctx context.Context, old []byte, s settings.Settings) error {
+	if container.Inside() && (l.Touches("agent.reboot") && s.Agent.Reboot || l.Touches("address") && len(s.Address.IP) > 0) {
+		return errContainerGrant
+	}
 	errs := []error{s.CheckVirtualIP()}
 	if before, err := settings.Parse(l.path, old); err == nil {
 		if before.Complete(); before.CheckPorts() == nil {

@@ -17,7 +17,6 @@ import (
 	"suffrage/internal/backup"
 	"suffrage/internal/identity"
 	"suffrage/internal/settings"
-	"suffrage/internal/standby"
 	"suffrage/internal/text"
 	"suffrage/internal/view"
 	"suffrage/snapshots"
@@ -51,7 +50,7 @@ func localPlaces(ctx context.Context, s settings.Settings) []string {
 func k3sSnapshotDir(ctx context.Context, s settings.Settings) string {
 	ctx, cancel := context.WithTimeout(ctx, listTimeout)
 	defer cancel()
-	dir, m := filepath.Join(s.K3s.DataDir, "server", "db", "snapshots"), machine{s: s, finder: k3sFinder{systemd: standby.Bus("")}}
+	dir, m := filepath.Join(s.K3s.DataDir, "server", "db", "snapshots"), machine{s: s, finder: k3sFinder{systemd: localManager()}}
 	if u, err := m.k3sUnit(ctx, m.serverUnit()); err == nil {
 		if given, err := u.Settings(s.K3s.ConfigDir); err == nil {
 			dir = cmp.Or(given.Last("etcd-snapshot-dir").Value, dir)

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"suffrage/internal/container"
 	"suffrage/internal/fleet"
 	"suffrage/internal/poll"
 	"suffrage/internal/view"
@@ -33,6 +34,9 @@ func (e *installer) copySharedSettings(ctx context.Context) {
 
 // findOffers asks the other hosts which powers they grant. It takes none.
 func (e *installer) findOffers(ctx context.Context) []view.Offer {
+	if container.Inside() {
+		return nil // it can take none of them
+	}
 	f, err := fleet.OpenOrDelegate(e.Config, nil)
 	if err != nil {
 		return nil // offers are a courtesy, and the agent has just started with these files

@@ -1,0 +1,87 @@
+package main
+
+import (
+	"fmt"
+	"io"
+	"os"
+
+	"github.com/spf13/cobra"
+
+	"suffrage/internal/container"
+)
+
+func newContainerCmd() *cobra.Command {
+	c := &cobra.Command{
+		Use:     "container",
+		Short:   "Run K3s and Suffrage in containers, without systemd",
+		Long:    "The Compose file of docs/docker.md runs these commands.",
+		Example: "  suffrage container k3s /bin/k3s server --cluster-init",
+	}
+	c.AddCommand(newContainerK3sCmd(), newContainerServicesCmd(), newContainerInstallCmd())
+	return c
+}
+
+// withContainer gives the body of a command the options of a manager.
+func withContainer(run func(*cobra.Command, container.Options, []string) error) runFunc {
+	return func(c *cobra.Command, args []string) error {
+		program, err := os.Executable()
+		if err != nil {
+			return err
+		}
+		return run(c, container.Options{Data: container.Data, Program: program, Output: os.Stderr, Log: newLog(c)}, args)
+	}
+}
+
+func newContainerK3sCmd() *cobra.Command {
+	c := &cobra.Command{
+		Use:   "k3s PROGRAM server [FLAG...]",
+		Short: "Run K3s as a server, or as an agent while this host is fenced",
+		Long: `This is the entry point of K3s's container. It reads the fence before every
+start of K3s. Without the fence it runs the given command line. With the fence
+it runs K3s's agent, with the settings of the server.
+
+It restarts K3s when that exits. It also starts and stops K3s for Suffrage's
+agent, and tells it the container's memory limit.`,
+		Example: "  suffrage container k3s /bin/k3s server --cluster-init",
+		Args:    cobra.MinimumNArgs(1),
+		RunE: withContainer(func(c *cobra.Command, o container.Options, command []string) error {
+			return container.RunK3s(c.Context(), o, command)
+		}),
+	}
+	c.Flags().SetInterspersed(false) // the other flags are K3s's
+	return c
+}
+
+func newContainerServicesCmd() *cobra.Command {
+	return &cobra.Command{
+		Use:   "services",
+		Short: "Run Suffrage's services beside K3s's container",
+		Long: `This is the main process of Suffrage's container. After suffrage init or join it
+runs the agent, the controller and, on one host, the certificate authority. They
+run in the network namespace of K3s's container.
+
+Exit codes: 0 stopped normally; 1 it could not start, or K3s's container has a
+new network namespace, which it enters at its next start.`,
+		Example: "  suffrage container services",
+		Args:    cobra.NoArgs,
+		RunE: withContainer(func(c *cobra.Command, o container.Options, _ []string) error {
+			return container.RunServices(c.Context(), o)
+		}),
+	}
+}
+
+func newContainerInstallCmd() *cobra.Command {
+	return &cobra.Command{
+		Use:     "install DIR",
+		Short:   "Copy this program to a volume of K3s's container",
+		Example: "  suffrage container install /opt/suffrage",
+		Args:    cobra.ExactArgs(1),
+		RunE: withContainer(func(c *cobra.Command, o container.Options, args []string) error {
+			path, err := container.Install(o.Program, args[0])
+			if err != nil {
+				return err
+			}
+			return printResult(c, map[string]string{"path": path}, func(w io.Writer) { fmt.Fprintln(w, "wrote", path) })
+		}),
+	}
+}
