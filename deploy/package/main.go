@@ -1,5 +1,6 @@
 // This program makes a release of the commit that is checked out: for each kind of
-// processor a .deb, an .rpm and a .tar.gz, and SHA256SUMS of them all. `make release` runs it.
+// processor a .deb, an .rpm, a .tar.gz and an OCI image, and SHA256SUMS of them all.
+// `make release` runs it.
 //
 // It is a module of its own, so that nfpm and what that needs stay out of the product's go.mod.
 //
@@ -107,7 +108,7 @@ func release(out string, archs []string) error {
 			return err
 		}
 		name := filepath.Join(out, fmt.Sprintf("suffrage_%s_%s", c.name(), arch))
-		if err := errors.Join(c.archive(program, name+".tar.gz"), c.packages(arch, root, name)); err != nil {
+		if err := errors.Join(c.archive(program, name+".tar.gz"), c.packages(arch, root, name), c.image(arch, program, name+".oci.tar")); err != nil {
 			return err
 		}
 	}
@@ -153,6 +154,16 @@ func checkOut(tree string) (c commit, err error) {
 func (c commit) compile(arch, program string) error {
 	env := []string{"CGO_ENABLED=0", "GOOS=linux", "GOARCH=" + arch, "GOAMD64=v1", "GOARM64=v8.0", "GOFLAGS=", "GOEXPERIMENT=", "GOFIPS140=off", "GOWORK=off"}
 	_, err := run(c.tree, env, "go", "build", "-trimpath", "-buildvcs=true", "-ldflags=-s -w", "-o", program, "./cmd/suffrage")
+	return err
+}
+
+// image makes the OCI image. Its packer is in the product's module, because tests use it too.
+func (c commit) image(arch, program, name string) error {
+	name, err := filepath.Abs(name)
+	if err == nil {
+		_, err = run(c.tree, nil, "go", "run", "./deploy/image", "-program", program, "-arch", arch,
+			"-version", c.name(), "-created", strconv.FormatInt(c.at.Unix(), 10), "-out", name)
+	}
 	return err
 }
 

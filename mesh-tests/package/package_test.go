@@ -86,8 +86,8 @@ func TestSameBytes(t *testing.T) {
 		}
 		compared++
 	}
-	if compared != 3 {
-		t.Errorf("%d files were compared, want a .deb, an .rpm and a .tar.gz", compared)
+	if compared != 4 {
+		t.Errorf("%d files were compared, want a .deb, an .rpm, a .tar.gz and an image", compared)
 	}
 	run(t, first, "sha256sum", "--check", "--strict", "SHA256SUMS")
 }
