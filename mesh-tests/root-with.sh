@@ -14,7 +14,10 @@ if [ ! -e "$root/etc/os-release" ]; then
   cp -a "$base" "$work/root"
   DEBIAN_FRONTEND=noninteractive chroot "$work/root" sh -ec "
     apt-get update -q
+    printf '#!/bin/sh\nexit 101\n' >/usr/sbin/policy-rc.d # no service starts on this machine
+    chmod +x /usr/sbin/policy-rc.d
     apt-get install -y -q --no-install-recommends $packages
+    rm /usr/sbin/policy-rc.d
     $script
     apt-get distclean || apt-get clean" >"$work/log" 2>&1 || { tail -20 "$work/log" >&2; exit 1; }
   mv "$work/root" "$root"
