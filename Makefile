@@ -101,8 +101,8 @@ CLOCK ?= $(CURDIR)/bin/suffrage-clock
 # CLOCK= leaves out TestCertificatesRenew, and a program that takes some minutes once.
 systemd: build
 	test -z '$(CLOCK)' || mesh-tests/clock.sh
-	@set -e; root=$$(mesh-tests/root.sh); kubernetes=$$(mesh-tests/kube.sh); s3=$$(mesh-tests/conda.sh seaweedfs weed seaweedfs); \
-	SUFFRAGE_ROOT=$$root SUFFRAGE_WEED=$$s3/weed SUFFRAGE_KUBE_APISERVER=$$kubernetes/kube-apiserver SUFFRAGE_BIN=$(CURDIR)/$(BIN) SUFFRAGE_CLOCK_BIN=$(CLOCK) go test -count=1 -timeout 120m -v -run '$(RUN)' ./mesh-tests/systemd
+	@set -e; root=$$(mesh-tests/root.sh); kubernetes=$$(mesh-tests/kube.sh); docker=$$(mesh-tests/docker.sh); s3=$$(mesh-tests/conda.sh seaweedfs weed seaweedfs); \
+	SUFFRAGE_ROOT=$$root SUFFRAGE_DOCKER_ROOT=$$docker SUFFRAGE_WEED=$$s3/weed SUFFRAGE_KUBE_APISERVER=$$kubernetes/kube-apiserver SUFFRAGE_BIN=$(CURDIR)/$(BIN) SUFFRAGE_CLOCK_BIN=$(CLOCK) go test -count=1 -timeout 120m -v -run '$(RUN)' ./mesh-tests/systemd
 
 # What `make release` and `make install` make: it is the same when it is made again, and it
 # installs and goes on Debian 12 and 13: mesh-tests/README.md. It needs root, and installs

@@ -43,6 +43,7 @@ var byPage = map[string]string{
 	"docs/database.md":      "TestFullDatabase",
 	"docs/notify.md":        "TestNotifyCommands",
 	"docs/ansible.md":       "TestAnsibleK3s",
+	"docs/docker.md":        "TestContainerVoter",
 	"docs/settings.md":      "TestSettingsAreKeptOnce",
 
 	"deploy/examples/three-plus-two/README.md": Kubernetes,

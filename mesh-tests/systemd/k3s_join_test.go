@@ -33,30 +33,7 @@ systemd-notify --ready; exec DIR/k3s "$@"
 // instead of the stand-in.
 func bootK3s(t *testing.T, names ...string) *fleet {
 	t.Helper()
-	if lab.why != "" {
-		t.Skip("SKIPPED: " + lab.why)
-	}
-	api := os.Getenv(kubetest.Variable)
-	if api == "" {
-		t.Skip("SKIPPED: " + kubetest.Variable + " is not set: run make systemd")
-	}
-	program, real := os.Getenv(k3s.Variable), true
-	if program == "" {
-		var err error
-		if program, err = k3s.Build(); err != nil {
-			t.Fatal(err)
-		}
-		real = false
-	}
-	dir := filepath.Join(lab.dir, "k3s")
-	if err := os.MkdirAll(dir, 0o755); err != nil {
-		t.Fatal(err)
-	}
-	for name, from := range map[string]string{"k3s": program, "kube-apiserver": api} {
-		if out, err := exec.Command("cp", from, filepath.Join(dir, name)).CombinedOutput(); err != nil {
-			t.Fatalf("%v: %s", err, out)
-		}
-	}
+	dir, real := copyK3s(t), os.Getenv(k3s.Variable) != ""
 	f := &fleet{t: t, names: names, hosts: map[string]*machine{}}
 	for i, name := range names {
 		m := boot(t, name, fmt.Sprintf("%s%d", mesh, i+11), dir)
@@ -96,6 +73,35 @@ func bootK3s(t *testing.T, names ...string) *fleet {
 		}
 	}
 	return f
+}
+
+// copyK3s returns a directory for the hosts with K3s, or its stand-in, and the API server.
+func copyK3s(t *testing.T) string {
+	t.Helper()
+	if lab.why != "" {
+		t.Skip("SKIPPED: " + lab.why)
+	}
+	api := os.Getenv(kubetest.Variable)
+	if api == "" {
+		t.Skip("SKIPPED: " + kubetest.Variable + " is not set: run make systemd")
+	}
+	program := os.Getenv(k3s.Variable)
+	if program == "" {
+		var err error
+		if program, err = k3s.Build(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	dir := filepath.Join(lab.dir, "k3s")
+	if err := os.MkdirAll(dir, 0o755); err != nil {
+		t.Fatal(err)
+	}
+	for name, from := range map[string]string{"k3s": program, "kube-apiserver": api} {
+		if out, err := exec.Command("cp", from, filepath.Join(dir, name)).CombinedOutput(); err != nil {
+			t.Fatalf("%v: %s", err, out)
+		}
+	}
+	return dir
 }
 
 // installK3s runs K3s's installer as the owner of this host does, also for an upgrade.

@@ -23,6 +23,7 @@ type machine struct {
 	name    string
 	address string // on the mesh, "" without a network
 	dir     string
+	root    string // what its disk is made of
 	binds   []string
 	kubelet bool // it may run containers
 
@@ -56,10 +57,16 @@ func boot(t *testing.T, host, address string, more ...string) *machine {
 // assemble makes a host that is still off.
 func assemble(t *testing.T, host, address string, more ...string) *machine {
 	t.Helper()
+	return assembleFrom(t, lab.root, host, address, more...)
+}
+
+// assembleFrom is assemble with another root than the lab's.
+func assembleFrom(t *testing.T, root, host, address string, more ...string) *machine {
+	t.Helper()
 	if lab.why != "" {
 		t.Skip("SKIPPED: " + lab.why)
 	}
-	m := &machine{t: t, name: host, address: address, dir: filepath.Join(lab.dir, host), binds: more}
+	m := &machine{t: t, name: host, address: address, dir: filepath.Join(lab.dir, host), root: root, binds: more}
 	t.Cleanup(m.destroy)
 	m.newDisk()
 	m.network()
@@ -81,7 +88,7 @@ func (m *machine) newDisk() {
 	for _, u := range []string{"getty.target", "console-getty.service", "e2scrub_all.timer", "apt-daily.timer", "apt-daily-upgrade.timer", "dpkg-db-backup.timer"} {
 		m.must(os.Symlink("/dev/null", filepath.Join(m.dir, "up/etc/systemd/system", u)))
 	}
-	m.outside("mount", "-t", "overlay", "-o", fmt.Sprintf("lowerdir=%s,upperdir=%s/up,workdir=%s/work", lab.root, m.dir, m.dir), name(host), filepath.Join(m.dir, "root"))
+	m.outside("mount", "-t", "overlay", "-o", fmt.Sprintf("lowerdir=%s,upperdir=%s/up,workdir=%s/work", m.root, m.dir, m.dir), name(host), filepath.Join(m.dir, "root"))
 }
 
 // network gives the host a link to a bridge that leads nowhere else.

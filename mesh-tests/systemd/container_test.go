@@ -1,0 +1,183 @@
+package systemd
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"suffrage/fitness"
+	"suffrage/internal/poll/polltest"
+	"suffrage/internal/standby"
+	"suffrage/mesh-tests/k3s"
+)
+
+// containerSettings make windows of 10 seconds. The limits allow for four hosts on one busy machine.
+const containerSettings = "config set --local agent.period 100ms agent.ping_timeout 2s controller.round 1s controller.soak 3s controller.stall_time 40s " +
+	"controller.lease.duration 45s controller.lease.renew 3s controller.limits.wal_fsync 1s controller.limits.backend_commit 2s " +
+	"controller.limits.storage_quota 268435456 controller.limits.memory_used_max 1"
+
+// containerFleet has the servers c1 and c2 in containers, the native server h1, and the native agent h2.
+type containerFleet struct {
+	cluster
+	c1, c2 project
+}
+
+// TestContainerVoter has the first K3s server of a cluster run in a container. It founds the fleet, steps down
+// and up with its memory limit, and gives its vote to a native host. Its fence holds however Docker starts it
+// again. Then it gets the vote back.
+func TestContainerVoter(t *testing.T) {
+	if os.Getenv(k3s.Variable) != "" {
+		t.Skip("SKIPPED: K3s's agent needs containerd; this test has the stand-in")
+	}
+	f := bootContainers(t)
+	f.enter()
+	c1 := f.c1
+
+	server := c1.k3s()["server"]
+	c1.sh("docker compose up -d --no-deps --force-recreate install suffrage")
+	if now := c1.k3s()["server"]; now != server || now == "" {
+		t.Errorf("K3s was process %q, and after an upgrade of Suffrage it is %q", server, now)
+	}
+
+	c1.limitMemory(usedMemory + 100)
+	f.await("c1 begins to step down", func() error {
+		if len(f.operations()) == 0 {
+			return errors.New(f.suffrage("plan"))
+		}
+		return nil
+	})
+	c1.limitMemory(8 << 10) // or a swap would follow
+	down := f.awaitOperation(0)
+	if down.Regrade != "c1" || down.To != fitness.EtcdOnly {
+		t.Fatalf("c1 lacks memory: %s", down.Title())
+	}
+	f.backdate(down, 6*time.Hour) // a server stays etcd-only for so long
+	up := f.awaitOperation(1)
+	if up.Regrade != "c1" || up.To != fitness.Full {
+		t.Fatalf("c1 has enough memory: %s", up.Title())
+	}
+	f.backdate(up, time.Hour) // ends the cooldown
+
+	f.operate("swap", "c1", "h2")
+	f.suffrage("mode", "dry-run", "--yes") // c2 restarts with Docker, and keeps its vote
+	f.wantRole("the swap", "agent", "c2", "h1", "h2")
+	for _, restart := range []struct{ what, script string }{
+		{"restart: always", `kill -9 $(docker inspect -f '{{.State.Pid}}' c1-k3s-1); until [ $(docker inspect -f '{{.RestartCount}}' c1-k3s-1) = 1 ]; do sleep 0.1; done`},
+		{"a restart of Docker", "docker stop c1-k3s-1; systemctl restart lab-docker"},
+		{"compose up", "docker compose down; docker compose up -d"},
+	} {
+		c1.sh(restart.script)
+		f.wantRole(restart.what, "agent", "c2", "h1", "h2")
+		if log := c1.sh("docker compose logs k3s"); strings.Contains(log[strings.LastIndex(log, "K3s runs as an agent")+1:], "unit=k3s.service") {
+			t.Errorf("after %s the server started:\n%s", restart.what, log)
+		}
+	}
+
+	f.suffrage("mode", "active", "--yes")
+	f.suffrage("clear-quarantine", "c1") // it has just lost its vote
+	f.operate("swap", "h2", "c1")
+	f.wantRole("the swap back", "server", "c1", "c2", "h1")
+	t.Log(f.c2.sh(inSuffrage + "suffrage explain c1"))
+}
+
+// bootContainers starts K3s on all four hosts. Only c1 and h1 have an API server.
+func bootContainers(t *testing.T) containerFleet {
+	programs := copyK3s(t)
+	d := bootDocker(t, "d1", mesh+"13", programs)
+	f := containerFleet{cluster: cluster{&fleet{t: t, names: []string{"h1", "h2"}, voters: []string{"h1"}, hosts: map[string]*machine{}}}}
+	f.c1 = d.compose("c1", mesh+"21", "", "--cluster-init")
+	first := "https://" + f.c1.address + ":6443"
+	for i, name := range f.names {
+		m := boot(t, name, fmt.Sprintf("%s%d", mesh, i+11), programs)
+		f.hosts[name] = m
+		m.run("bash", "-c", words+"cd "+source+"\n"+strings.Join(byHand, "\n"))
+		m.put("/usr/local/bin/k3s", strings.ReplaceAll(k3sStandIn, "DIR", programs))
+		m.run("chmod", "0755", "/usr/local/bin/k3s")
+		m.put(k3sConfig, "node-ip: "+m.address+"\n")
+	}
+	h1, h2 := f.hosts["h1"], f.hosts["h2"]
+	h1.must(h1.installK3s("server", "K3S_TOKEN='secret'\n", "--server", first))
+	h2.must(h2.installK3s("agent", "K3S_TOKEN='secret'\nK3S_URL='"+first+"'\n"))
+	f.c2 = d.compose("c2", d.address, first, "--disable-apiserver")
+	f.await("K3s has three voters", func() error { return f.checkVoters("c1", "c2", "h1") })
+	return f
+}
+
+// enter runs init on c1 and join on the others, and makes the fleet active.
+func (f containerFleet) enter() {
+	t := f.t
+	f.await("init", func() error {
+		said, err := f.c1.try(inSuffrage + "suffrage init")
+		t.Log(said)
+		return err
+	})
+	invite := func() string {
+		return regexp.MustCompile(`suffrage join .*`).FindString(f.c1.sh(inSuffrage + "suffrage host invite"))
+	}
+	t.Log(f.c2.sh(inSuffrage + invite()))
+	// The stand-in has no kubelet. K3s's agent would not start with this key before Suffrage filters it.
+	const noKubelet = "disable-agent: true\n"
+	for _, m := range f.hosts {
+		m.run(strings.Fields(invite())...)
+		m.put(k3sConfig, m.run("cat", k3sConfig)+noKubelet)
+		m.run(strings.Fields("suffrage " + containerSettings)...)
+	}
+	for _, p := range []project{f.c1, f.c2} {
+		p.sh("echo '" + noKubelet + "' >/srv/docker/volumes/" + p.name + "_k3s-settings/_data/k3s/config.yaml")
+		p.sh(inSuffrage + "suffrage " + containerSettings)
+	}
+	f.suffrage("host", "eligible", "c1", "c2", "h1", "h2")
+	f.suffrage("mode", "active", "--yes")
+	if _, err := f.c2.try(inSuffrage + "suffrage leave"); err == nil || !strings.Contains(err.Error(), "docs/docker.md") {
+		t.Errorf("leave in a container: %v", err)
+	}
+}
+
+// checkVoters compares the members of etcd with these hosts, in the order of their names.
+func (f containerFleet) checkVoters(want ...string) error {
+	out, err := f.hosts["h1"].try("suffrage", "observe", "--k3s", "--for", "1s", "-o", "json")
+	var seen struct{ Members []struct{ Name, Role string } }
+	if err := errors.Join(err, json.Unmarshal([]byte(out), &seen)); err != nil {
+		return err
+	}
+	var got []string
+	for _, m := range seen.Members {
+		name, _, _ := strings.Cut(m.Name, "-")
+		if m.Role != "voter" {
+			name += " as " + m.Role
+		}
+		got = append(got, name)
+	}
+	if slices.Sort(got); !slices.Equal(got, want) {
+		return fmt.Errorf("the members are %q, want %q", got, want)
+	}
+	return nil
+}
+
+// wantRole waits until c1 runs K3s in this role only, and lacks nothing. Its agent has to reach the others.
+func (f containerFleet) wantRole(after, role string, voters ...string) {
+	f.t.Helper()
+	polltest.Every(f.t, time.Second, 2*lasting, "c1 runs K3s's "+role+" after "+after, func() error {
+		if runs := f.c1.k3s(); len(runs) != 1 || runs[role] == "" {
+			return fmt.Errorf("it runs %v", runs)
+		}
+		out, err := f.c1.try(inSuffrage + "suffrage standby check -o json")
+		var got struct{ Checks []standby.Check }
+		if json.Unmarshal([]byte(out), &got) != nil {
+			return fmt.Errorf("%v: %s", err, out)
+		}
+		for _, c := range got.Checks {
+			// The disk is this machine's. The time is known only from pings, so it shows that they arrive.
+			if c.State != standby.OK && c.Name != "disk" || c.Name == "time" && !strings.Contains(c.Found, "pings") {
+				return errors.New(c.String())
+			}
+		}
+		return f.checkVoters(voters...)
+	})
+}
