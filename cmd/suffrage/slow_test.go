@@ -43,6 +43,8 @@ var saysItself = map[string]string{
 	"cluster create":     "TestFleetFromCreateToReset",
 	"cluster reset":      "TestFleetFromCreateToReset",
 	"cluster readdress":  "files of this host",
+	"cluster adopt":      "it says each step, and what it waits for",
+	"cluster release":    "it says each step, and what it waits for",
 	"init":               "it says what it waits for",
 	"join":               "it says what it waits for",
 	"leave":              "it says so while it asks etcd whether the host votes",
