@@ -247,7 +247,7 @@ func NewStandby(s settings.Settings, roster *identity.Roster) standby.Host {
 		Systemd: localManager(), Identity: founding.Identity, Now: time.Now, Synchronised: standby.Synchronised,
 		Source: standby.Source,
 	}
-	h.Quota = cmp.Or(h.Quota, 2<<30) // etcd's own
+	h.Quota = cmp.Or(h.Quota, etcdQuota)
 	for _, entry := range roster.Hosts() {
 		if entry.Name == s.Host {
 			h.Entry = entry
