@@ -7,7 +7,7 @@
 //	State   what one process knows; Next says what it does now
 //
 // The holder renews its record every second. Each renewal that etcd confirmed lets it keep
-// the address until Keep after it sent that renewal, and no longer. The kernel enforces this: the
+// the address for Keep, counted from when it sent that renewal. The kernel enforces this: the
 // address has a lifetime there, which ends by then (package hold).
 //
 // Another process takes the address only with a write that succeeds if the record is still the one

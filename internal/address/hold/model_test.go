@@ -33,8 +33,8 @@ var (
 // processes freeze, crash, stop and start again, and become unhealthy. Requests to etcd and its
 // answers are lost, also one way only and for long, and a write may arrive long after its sender gave
 // up. Somebody deletes the record. The database fills up and is repaired. Heartbeats are misjudged. In every
-// second run a process may be of an older release, whatever the others believe. The kernels remove the address up to a second late, and the
-// hosts' clocks differ and run at different speeds.
+// second run a process may be of an older release, and the others may not know that. The kernels remove
+// the address up to a second late, and the hosts' clocks differ and run at different speeds.
 //
 // The address is never on two hosts. Once the trouble ends, exactly one has it, and keeps it. All the time
 // a kernel now and then refuses a call, but never the same call twice in a row.
