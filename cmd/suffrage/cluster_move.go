@@ -14,7 +14,7 @@ const moveHelp = `
 
 Run it on every host of the fleet at the same time. The host with the certificate
 authority (CA) waits for all others, shows the plan, and asks you to confirm it.
-Nothing changes before that.
+Before that only the CA stops. It starts again when the command ends.
 
 It fences and stops every K3s server before it copies the data. Pods keep running,
 and the Kubernetes API is away for about a minute. The old datastore is kept.
