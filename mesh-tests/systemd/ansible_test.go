@@ -2,6 +2,7 @@ package systemd
 
 import (
 	"context"
+	"errors"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -11,6 +12,7 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
 	"suffrage/internal/poll/polltest"
 	"suffrage/membership"
@@ -109,7 +111,15 @@ func (f *fleet) swapK3s(out, in *machine) {
 		return err
 	})
 	eventually(t, in.name+" votes", func() bool { return h2.k3sVoters()[in.name] != 0 })
-	member := h2.k3sVoters()[out.name]
+	member, leader := h2.k3sVoters()[out.name], out.k3sEtcd()
+	polltest.NoError(t, lasting, out.name+" does not lead, so its removal causes no election", func() error {
+		ctx, cancel := context.WithTimeout(t.Context(), lasting/4)
+		defer cancel()
+		if _, err := leader.MoveLeader(ctx, h2.k3sVoters()["h2"]); !errors.Is(err, rpctypes.ErrNotLeader) {
+			return err
+		}
+		return nil
+	})
 	give(out, host.Order{Verb: membership.Fence, Member: etcd.ID(member)})
 	client := h2.k3sEtcd()
 	polltest.Every(t, time.Second, lasting, out.name+" is removed", func() error {

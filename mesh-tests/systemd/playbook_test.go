@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"suffrage/internal/poll/polltest"
 	"suffrage/mesh-tests/pages"
 )
 
@@ -157,8 +158,12 @@ func (p *playbook) footprint() (all string) {
 	for _, name := range p.names {
 		all += p.hosts[name].run("systemctl", "show", "-p", "Id,MainPID", "k3s", "k3s-agent", memberUnit, agentUnit, "suffrage-authority")
 	}
-	h2 := p.hosts["h2"]
-	return all + h2.run("suffrage", "host", "list", "-o", "json") + h2.run("suffrage", "history", "-o", "json")
+	var stored string
+	polltest.Every(p.t, time.Second, lasting, "etcd and the API server answer", func() (err error) {
+		stored, err = p.hosts["h2"].try("sh", "-c", "suffrage host list -o json && suffrage history -o json")
+		return err
+	})
+	return all + stored
 }
 
 // wantNoChange does not take Ansible's word for it.
