@@ -65,9 +65,6 @@ func Install(program, dir string) (path string, err error) {
 	path = filepath.Join(dir, "suffrage")
 	content, err := os.ReadFile(program)
 	if err == nil {
-		_, err = os.Stat(dir) // or the error would name a temporary file
-	}
-	if err == nil {
 		err = durable.WriteFile(path, content, 0o755)
 	}
 	if err != nil {

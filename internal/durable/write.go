@@ -5,6 +5,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"syscall"
 	"time"
 )
 
@@ -37,7 +38,7 @@ func (w Writer) WriteFile(path string, data []byte, mode fs.FileMode) error {
 	w.Before("create " + name)
 	temp, err := os.CreateTemp(dir, tempPattern)
 	if err != nil {
-		return err
+		return withTargetPath(path, err)
 	}
 	w.Before("fill " + name)
 	if _, err = temp.Write(data); err == nil && w.Prepare != nil {
@@ -54,10 +55,18 @@ func (w Writer) WriteFile(path string, data []byte, mode fs.FileMode) error {
 	}
 	_ = os.Remove(temp.Name()) // after a rename it is gone already
 	if err != nil {
-		return err
+		return withTargetPath(path, err)
 	}
 	w.Before("sync directory")
 	return Sync(dir)
+}
+
+// withTargetPath puts the path in place of the temporary file's, which the user has never seen.
+func withTargetPath(path string, err error) error {
+	if errno, ok := errors.AsType[syscall.Errno](err); ok {
+		return &fs.PathError{Op: "write", Path: path, Err: errno}
+	}
+	return err
 }
 
 // removeStale removes what killed writers left. A younger file may belong to a writer on a slow disk.

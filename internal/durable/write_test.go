@@ -5,6 +5,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"syscall"
 	"testing"
 	"time"
 )
@@ -38,6 +39,15 @@ func TestWriteRemovesStaleFiles(t *testing.T) {
 		}
 		if _, err := os.Stat(name); (err != nil) != (name == ".suffrage-new-1") {
 			t.Errorf("%s, %s old: %v", name, age, err)
+		}
+	}
+}
+
+func TestErrorsNameTheTarget(t *testing.T) {
+	dir := t.TempDir()
+	for path, want := range map[string]error{filepath.Join(dir, "missing", "a"): syscall.ENOENT, dir: syscall.EEXIST} {
+		if err := (Writer{Exclusive: true}).WriteFile(path, nil, 0o600); !errors.Is(err, want) || err.Error() != "write "+path+": "+want.Error() {
+			t.Errorf("%s: %v", path, err)
 		}
 	}
 }

@@ -111,7 +111,7 @@ func (l *localChange) edit(ctx context.Context) (settings.Settings, error) {
 	}
 	w := durable.Writer{Prepare: func(temp *os.File) error { return temp.Chown(uid, gid) }}
 	if err := w.WriteFile(l.path, data, mode); err != nil {
-		return s, fmt.Errorf("nothing was changed: write %s: %w", l.path, err)
+		return s, fmt.Errorf("nothing was changed: %w", err)
 	}
 	l.result.Did = append(l.result.Did, "write "+l.path)
 	return s, nil

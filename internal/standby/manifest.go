@@ -181,7 +181,7 @@ func replace(path string, content []byte, f former) error {
 		return errors.Join(temp.Chown(f.UID, f.GID), os.Chtimes(temp.Name(), time.Time{}, f.Modified)) // a zero time changes nothing
 	}}
 	if err := w.WriteFile(path, content, f.Mode); err != nil {
-		return fmt.Errorf("standby: write %s: %w", path, err)
+		return fmt.Errorf("standby: %w", err)
 	}
 	return nil
 }

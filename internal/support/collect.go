@@ -97,11 +97,11 @@ func Write(ctx context.Context, file string, h Host) (Archive, error) {
 	}
 	parts = slices.Concat(parts, []part{{name: "settings.txt", data: settings.String()}}, logs, readRecords(h.Records))
 	data, r, err := pack(parts, hide, time.Now())
-	if err == nil {
-		err = save(file, data)
-	}
 	if err != nil {
-		return Archive{}, fmt.Errorf("write %s: %w: choose another place", file, err)
+		return Archive{}, err
+	}
+	if err := save(file, data); err != nil {
+		return Archive{}, fmt.Errorf("%w: choose another place", err)
 	}
 	r.File = file
 	return r, nil

@@ -51,7 +51,7 @@ func (d files) write(name string, v any) error {
 func (d files) replace(name string, data []byte) error {
 	w := durable.Writer{Before: d.point}
 	if err := w.WriteFile(d.file(name), data, 0o600); err != nil {
-		return fmt.Errorf("host: write %s: %w", d.file(name), err)
+		return fmt.Errorf("host: %w", err)
 	}
 	return nil
 }
