@@ -19,6 +19,7 @@ import (
 	"suffrage/internal/durable"
 	"suffrage/internal/identity"
 	"suffrage/internal/settings"
+	"suffrage/internal/standby"
 )
 
 // detectAddress finds the address at which other hosts reach this one. An overlay network's goes first, since it
@@ -205,9 +206,15 @@ func registerAddress(ctx context.Context, s settings.Settings, key *identity.Key
 	if err != nil {
 		return err
 	}
-	certificate := filepath.Join(s.Dir, "host.crt")
-	if link, err := filepath.EvalSymlinks(certificate); err == nil {
-		certificate = link
+	return errors.Join(durable.WriteFile(certificateFile(s), []byte(answer.Certificate), 0o644), s.HostList().Write(list))
+}
+
+// certificateFile returns where root writes this host's certificate. It follows no other link than
+// Suffrage's own, because the services' user may own the directory.
+func certificateFile(s settings.Settings) string {
+	file, kept := filepath.Join(s.Dir, "host.crt"), filepath.Join(standby.Kept(s.Data), "host.crt")
+	if to, _ := os.Readlink(file); to == kept {
+		return kept
 	}
-	return errors.Join(durable.WriteFile(certificate, []byte(answer.Certificate), 0o644), s.HostList().Write(list))
+	return file
 }

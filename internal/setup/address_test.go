@@ -11,7 +11,9 @@ import (
 	"net"
 	"net/http/httptest"
 	"net/netip"
+	"os"
 	"os/exec"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -104,5 +106,22 @@ func TestUnnamedAddress(t *testing.T) {
 	}
 	if got := serversLackingSAN(t.Context(), servers, shared); !slices.Equal(got, []string{"h2"}) {
 		t.Errorf("%v lack the address, want h2", got)
+	}
+}
+
+func TestCertificateFollowsNoForeignLink(t *testing.T) {
+	data := t.TempDir()
+	for to, followed := range map[string]bool{filepath.Join(data, "fleet", "host.crt"): true, filepath.Join(data, "shadow"): false} {
+		s := settings.Settings{Dir: t.TempDir(), Data: data}
+		want := filepath.Join(s.Dir, "host.crt")
+		if err := os.Symlink(to, want); err != nil {
+			t.Fatal(err)
+		}
+		if followed {
+			want = to
+		}
+		if got := certificateFile(s); got != want {
+			t.Errorf("a link to %s: it writes %s, want %s", to, got, want)
+		}
 	}
 }
