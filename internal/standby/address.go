@@ -99,7 +99,7 @@ func (h Host) NodeIPWarning(ctx context.Context) string {
 		return ""
 	}
 	all, err := h.InstalledK3s(ctx)
-	if err != nil || len(all) == 0 || all[0].Last("node-ip").Value != "" || usesVPN(all[0]) {
+	if err != nil || len(all) == 0 || all[0].Last("node-ip").Value != "" || all[0].UsesVPN() {
 		return ""
 	}
 	dir := distro.K3s.Paths.ConfigDir

@@ -1,6 +1,7 @@
 package standby
 
 import (
+	"fmt"
 	"io/fs"
 	"strings"
 	"testing"
@@ -71,5 +72,13 @@ func TestNodeIPHelpKeepsDualStack(t *testing.T) {
 		if got := r.amiss()["k3s "].Help; got != "node-ip: "+want+" in /etc/rancher/k3s/config.yaml" {
 			t.Errorf("node-ip %s: the help is %q, want %s", given, got, want)
 		}
+	}
+}
+
+func TestDualStackNeedsNodeIP(t *testing.T) {
+	r := k3sRig(t)
+	r.put("/etc/rancher/k3s/config.yaml", "token: x\ncluster-cidr: 10.42.0.0/16,fd00::/56\n")
+	if got := fmt.Sprint(r.k3sSettings(t.Context())); !strings.Contains(got, "K3s is dual-stack and has no node-ip") {
+		t.Errorf("the checks are %s", got)
 	}
 }

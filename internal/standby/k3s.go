@@ -122,20 +122,18 @@ func (h Host) k3sAddress(ctx context.Context, s host.Settings) []Check {
 	if all := s["node-ip"]; len(all) > 0 {
 		ip, _, _ = strings.Cut(all[0].Value, ",") // of several the first is the peers'
 	}
-	vpn := usesVPN(s) && h.etcdInVPN(ctx) // K3s then replaces node-ip with the VPN's address
+	vpn := s.UsesVPN() && h.etcdInVPN(ctx) // K3s then replaces node-ip with the VPN's address
 	switch {
 	case vpn && !slices.ContainsFunc(tailnets, func(p netip.Prefix) bool { return p.Contains(h.Entry.Address) }):
 		return []Check{wrong(name, "vpn-auth is set: with it this K3s gives its etcd the VPN's address in place of node-ip "+address+" (k3s-io/k3s#14515)",
 			"let this host leave the fleet, and join with --address and its address in the VPN")}
+	case ip == "" && s.NeedsTwoAddresses() && !h.serves():
+		return []Check{missing(name, "K3s is dual-stack and has no node-ip, so its etcd may get another address than "+address,
+			"set node-ip in "+h.k3sFile()+" to "+address+" and this host's address of the other family")}
 	case !vpn && ip != "" && ip != address:
 		return []Check{wrong(name, fmt.Sprintf("node-ip is %s, the mesh address %s", ip, address), h.nodeIPHelp(s))}
 	}
 	return nil
-}
-
-// usesVPN reports whether K3s starts a VPN, and takes its Node's address from that.
-func usesVPN(s host.Settings) bool {
-	return s.Last("vpn-auth").Value+s.Last("vpn-auth-file").Value != ""
 }
 
 // k3sJoins looks at what a server needs to join the others instead of founding a cluster.

@@ -76,6 +76,9 @@ func (k *K3s) fetchSettings(ctx context.Context, f files, self string, o Order) 
 	if err := errors.Join(unread, err); err != nil {
 		return nil, err
 	}
+	if networks := wanted["cluster-cidr"].Values; len(networks) > 0 && settings.needsTwoAddresses(networks[0].Text) && len(settings["node-ip"]) == 0 && k.Address != "" {
+		return nil, refusal(membership.NotQualified, "K3s is dual-stack, and has no node-ip on %s: set it to %s and the host's address of the other family", self, k.Address)
+	}
 	own.macKey = macKey
 	plan := membership.PlanCarry(own.Facts(), servers)
 	// No digest says whether two tokens differ, so only this host can find that out.

@@ -24,11 +24,12 @@ type incoming struct {
 	*k3sFiles
 	machine *machine
 	sent    map[string]Bundle
+	address string // for K3s.Address
 }
 
 func newIncoming(t *testing.T, servers ...Bundle) *incoming {
 	m := newK3s(t)
-	in := &incoming{&k3sFiles{t: t, root: filepath.Dir(m.data)}, m, map[string]Bundle{}}
+	in := &incoming{&k3sFiles{t: t, root: filepath.Dir(m.data)}, m, map[string]Bundle{}, ""}
 	for i, b := range servers {
 		in.sent[fmt.Sprint("h", i+1)] = b
 	}
@@ -37,7 +38,7 @@ func newIncoming(t *testing.T, servers ...Bundle) *incoming {
 
 func (in *incoming) server() *Server {
 	s := in.machine.server()
-	s.o.K3s.DataDir = in.path("k3s")
+	s.o.K3s.DataDir, s.o.K3s.Address = in.path("k3s"), in.address
 	s.o.K3s.Server = func(context.Context) (K3sUnit, error) { return in.unit(), nil }
 	s.o.K3s.Fetch = func(_ context.Context, from, _ string) (Bundle, error) {
 		text, err := json.Marshal(in.sent[from])
@@ -246,6 +247,34 @@ func TestCarryRefusals(t *testing.T) {
 	newIncoming(t, sent, newK3sFiles(t, "config.yaml", "agent-token: hunter5").bundle()).refuses("servers disagree", "disagree on: agent-token (h1 and h2)")
 	newIncoming(t, newK3sFiles(t, "config.yaml", "newer: hunter5").bundle()).refuses("an unknown key", "cannot carry: newer")
 	newIncoming(t, Bundle{}).refuses("no answer", "no settings")
+}
+
+// A dual-stack K3s exits if node-ip has one address (k3s-io/k3s#5918), so Suffrage never writes that.
+func TestDualStackGetsNoSingleAddress(t *testing.T) {
+	in := newIncoming(t, fullServer(t).bundle())
+	in.address = "10.0.0.4"
+	in.refuses("no node-ip", "K3s is dual-stack")
+	give(t, in.server(), in.retire()) // the swap is undone
+	if got := settings(t, in.machine); strings.Contains(got, "node-ip") {
+		t.Errorf("K3s's agent reads %q", got)
+	}
+
+	in = newIncoming(t, fullServer(t).bundle())
+	in.address = "10.0.0.4"
+	in.put("config.yaml", "node-ip: 10.0.0.4,fd00::4")
+	give(t, in.server(), in.start())
+}
+
+// The Node's address stays the same when the host loses its vote.
+func TestAgentKeepsTheServersAddress(t *testing.T) {
+	in := newIncoming(t)
+	in.address = "10.0.0.4"
+	for _, o := range []Order{in.start(), in.retire()} {
+		give(t, in.server(), o)
+		if got := settings(t, in.machine); !strings.HasSuffix(got, "node-ip: 10.0.0.4\n") {
+			t.Errorf("after %s K3s reads %q", o.Verb, got)
+		}
+	}
 }
 
 func TestReceiverRefusesWhatNoSenderMakes(t *testing.T) {

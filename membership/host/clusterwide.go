@@ -74,6 +74,19 @@ func (s Settings) ClusterWide() map[string]string {
 	return out
 }
 
+// NeedsTwoAddresses reports whether K3s exits if node-ip has only one. That is so with dual-stack,
+// unless a VPN gives the addresses.
+func (s Settings) NeedsTwoAddresses() bool { return s.needsTwoAddresses(s.canonical("cluster-cidr")) }
+
+func (s Settings) needsTwoAddresses(podNetworks string) bool {
+	return strings.Contains(podNetworks, ".") && strings.Contains(podNetworks, ":") && !s.UsesVPN()
+}
+
+// UsesVPN reports whether K3s starts a VPN, and takes its Node's address from that.
+func (s Settings) UsesVPN() bool {
+	return s.Last("vpn-auth").Value+s.Last("vpn-auth-file").Value != ""
+}
+
 // canonical returns a flag's value so that all spellings of it are equal.
 func (s Settings) canonical(flag string) string {
 	if !slices.Contains(listFlags, flag) {

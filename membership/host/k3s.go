@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/url"
 	"os"
+	"path/filepath"
 	"slices"
 	"time"
 
@@ -136,7 +137,10 @@ func (k *K3s) point(ctx context.Context, f files, joins, server string) error {
 	if err != nil {
 		return err
 	}
-	if len(s["node-ip"]) == 0 && k.Address != "" {
+	// Only a server needs the address, and an agent keeps it. An agent's settings do not show dual-stack.
+	earlier, _ := ReadSettings(k.Config) // read has checked them
+	needed := joins == serverJoins && !s.NeedsTwoAddresses() || filepath.Base(earlier.Last("node-ip").From) == k3sFile
+	if len(s["node-ip"]) == 0 && k.Address != "" && needed {
 		joins += "node-ip: " + k.Address + "\n"
 	}
 	if err := os.MkdirAll(k.Config, 0o755); err != nil {
