@@ -10,6 +10,7 @@
   when: suffrage_has_fleet and not (ansible_check_mode and hostvars[suffrage_admin].suffrage_copy.changed | default(false))
   check_mode: false
   register: suffrage_set
+  until: suffrage_set is succeeded  # etcd may be electing
   changed_when: suffrage_set.rc == 0 and (suffrage_set.stdout | from_json).changed
 
 - name: Say how to apply them  # noqa: run-once[task] no-handler
