@@ -83,7 +83,11 @@ func TestContainerVoter(t *testing.T) {
 	f.suffrage("clear-quarantine", "c1") // it has just lost its vote
 	f.operate("swap", "h2", "c1")
 	f.wantRole("the swap back", "server", "c1", "c2", "h1")
-	t.Log(f.c2.sh(inSuffrage + "suffrage explain c1"))
+	f.await("explain", func() error { // h2's API server has just gone
+		said, err := f.c2.try(inSuffrage + "suffrage explain c1")
+		t.Log(said)
+		return err
+	})
 }
 
 // bootContainers starts K3s on all four hosts. Only c1 and h1 have an API server.
