@@ -53,7 +53,7 @@ func (s SQLite) List(ctx context.Context, dir string) (*pb.RangeResponse, error)
 		defer close(ended)
 		cancel(errors.Join(errors.New("K3s ended"), runWithoutNetwork(cmd)))
 	}()
-	list, err := listKine(ctx, filepath.Join(dir, "server", "kine.sock"))
+	list, err := listKine(ctx, dir)
 	if err != nil {
 		err = fmt.Errorf("read a copy of K3s's SQLite (its log is %s): %w", log.Name(), errors.Join(context.Cause(ctx), err))
 	}
@@ -119,20 +119,25 @@ func runWithoutNetwork(cmd *exec.Cmd) error {
 const kineTimeout = 10 * time.Minute
 
 // listKine uses one request, because kine's versions differ in how they continue a list.
-func listKine(ctx context.Context, socket string) (list *pb.RangeResponse, err error) {
+func listKine(ctx context.Context, dataDir string) (list *pb.RangeResponse, err error) {
 	ctx, cancel := context.WithTimeout(ctx, kineTimeout)
 	defer cancel()
 	err = poll.Until(ctx, 200*time.Millisecond, func() error {
-		conn, err := grpc.NewClient("unix://"+socket, grpc.WithTransportCredentials(insecure.NewCredentials()))
-		if err != nil {
-			return err
-		}
-		defer conn.Close()
-		list, err = pb.NewKVClient(conn).Range(ctx, &pb.RangeRequest{Key: []byte("/"), RangeEnd: []byte("0")}, grpc.MaxCallRecvMsgSize(math.MaxInt32))
+		list, err = AskKine(ctx, dataDir, &pb.RangeRequest{Key: []byte("/"), RangeEnd: []byte("0")})
 		return err
 	})
 	if err == nil && (list.More || int64(len(list.Kvs)) != list.Count || list.GetHeader().GetRevision() < 1) {
 		err = fmt.Errorf("kine listed %d of %d keys, at revision %d", len(list.Kvs), list.Count, list.GetHeader().GetRevision())
 	}
 	return list, err
+}
+
+// AskKine reads from the K3s server that runs with SQLite in a data directory.
+func AskKine(ctx context.Context, dataDir string, r *pb.RangeRequest) (*pb.RangeResponse, error) {
+	conn, err := grpc.NewClient("unix://"+filepath.Join(dataDir, "server", "kine.sock"), grpc.WithTransportCredentials(insecure.NewCredentials()))
+	if err != nil {
+		return nil, err
+	}
+	defer conn.Close()
+	return pb.NewKVClient(conn).Range(ctx, r, grpc.MaxCallRecvMsgSize(math.MaxInt32))
 }

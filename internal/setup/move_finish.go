@@ -78,22 +78,27 @@ func (m *mover) startNewEtcd(ctx context.Context, v survey) error {
 	if v.Store == "" {
 		return nil
 	}
-	cfg := s.Etcd
-	cfg.Endpoints, cfg.Cert, cfg.Key = []string{"https://" + s.Endpoint.Listen}, filepath.Join(s.Dir, settings.DatastoreCert), filepath.Join(s.Dir, settings.DatastoreKey)
 	return m.retry(ctx, "the datastore endpoint does not answer yet (journalctl -u suffrage-agent says more)", func(ctx context.Context) error {
-		client, err := cfg.Client()
-		if err != nil {
-			return err
-		}
-		defer client.Close()
-		ctx, cancel := context.WithTimeout(ctx, cfg.Timeout.Std())
-		defer cancel()
-		r, err := client.Get(ctx, "/bootstrap/", clientv3.WithPrefix(), clientv3.WithCountOnly())
+		r, err := getAsK3s(ctx, s, "/bootstrap/", clientv3.WithPrefix(), clientv3.WithCountOnly())
 		if err == nil && r.Count == 0 {
 			err = errors.New("the endpoint has no data of K3s")
 		}
 		return err
 	})
+}
+
+// getAsK3s reads through this host's datastore endpoint, with K3s's certificate.
+func getAsK3s(ctx context.Context, s settings.Settings, key string, opts ...clientv3.OpOption) (*clientv3.GetResponse, error) {
+	cfg := s.Etcd
+	cfg.Endpoints, cfg.Cert, cfg.Key = []string{"https://" + s.Endpoint.Listen}, filepath.Join(s.Dir, settings.DatastoreCert), filepath.Join(s.Dir, settings.DatastoreKey)
+	client, err := cfg.Client()
+	if err != nil {
+		return nil, err
+	}
+	defer client.Close()
+	ctx, cancel := context.WithTimeout(ctx, cfg.Timeout.Std())
+	defer cancel()
+	return client.Get(ctx, key, opts...)
 }
 
 // forgetOldCluster deletes the locks of the old members, and the keys of the other flavour.

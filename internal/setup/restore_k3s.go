@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"os"
@@ -12,7 +11,6 @@ import (
 	"path/filepath"
 	"runtime"
 	"slices"
-	"strings"
 	"syscall"
 	"time"
 
@@ -118,8 +116,7 @@ func (r *restorer) planK3s(ctx context.Context, origin snapshots.Origin) error {
 	if len(origin.Bootstrap) == 0 && r.state.Bundle == nil && r.From != founding.Own {
 		return errors.New("K3s runs etcd on this host, and that snapshot is not of K3s: name another file")
 	}
-	sum := sha256.Sum256([]byte(k3sPassword(token))) // storageKey in K3s's pkg/cluster
-	if len(origin.Bootstrap) > 0 && !slices.Contains(origin.Bootstrap, fmt.Sprintf("/bootstrap/%x", sum[:6])) {
+	if len(origin.Bootstrap) > 0 && !slices.Contains(origin.Bootstrap, bootstrapKey(token)) {
 		return errors.New("K3s's token on this host does not fit the snapshot: set the token of that time in K3s's settings")
 	}
 	return nil
@@ -127,17 +124,8 @@ func (r *restorer) planK3s(ctx context.Context, origin snapshots.Origin) error {
 
 // k3sToken returns the token of the data. K3s's settings may have no other, because K3s starts with them.
 func (r *restorer) k3sToken(given host.Settings) (string, error) {
-	read := func(path string) string {
-		data, _ := os.ReadFile(path) // a token that is missing is reported below
-		return string(bytes.TrimSpace(data))
-	}
-	set := given.Last("token")
-	if file := given.Last("token-file"); file.Value == k3sTokenFile(r.s) {
-		set = host.Setting{}
-	} else if file.Value != "" {
-		set = host.Setting{Value: read(file.Value), From: file.Value}
-	}
-	token := cmp.Or(set.Value, read(k3sTokenFile(r.s)))
+	set := configuredToken(given, k3sTokenFile(r.s))
+	token := cmp.Or(set.Value, readToken(k3sTokenFile(r.s)))
 	if b := r.state.Bundle; b != nil {
 		token = string(bytes.TrimSpace(b.Files[bundle.K3sToken]))
 	}
@@ -148,14 +136,6 @@ func (r *restorer) k3sToken(given host.Settings) (string, error) {
 		return "", fmt.Errorf("K3s has another token in %s than the bundle: take it out there, then run the same command again", set.From)
 	}
 	return token, nil
-}
-
-// k3sPassword is the secret part of a token, which may have the form K10HASH::server:PASSWORD.
-func k3sPassword(token string) string {
-	if _, rest, full := strings.Cut(token, "::"); full && strings.HasPrefix(token, "K10") {
-		_, token, _ = strings.Cut(rest, ":")
-	}
-	return token
 }
 
 // restoreK3s runs K3s's own restore, with the command line and the variables of its unit.

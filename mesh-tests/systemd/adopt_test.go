@@ -13,9 +13,11 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
 
+	"suffrage/internal/poll/polltest"
 	"suffrage/mesh-tests/k3s"
 	"suffrage/snapshots"
 )
@@ -86,6 +88,32 @@ func (m *machine) moveWithKills(args ...string) {
 	}
 }
 
+// refusesMove waits until a move is refused for a reason. It may first be refused for another, or find
+// the plan unconfirmed, because a shared setting needs some seconds to reach the host.
+func (m *machine) refusesMove(direction, why string) {
+	m.t.Helper()
+	polltest.Every(m.t, time.Second, lasting, direction+" is refused: "+why, func() error {
+		_, err := m.try("suffrage", "cluster", direction, "--confirm", "nothing")
+		if err != nil && strings.Contains(strings.Join(strings.Fields(err.Error()), " "), why) {
+			m.t.Log(err)
+			return nil
+		}
+		return fmt.Errorf("it said: %w", err)
+	})
+}
+
+// refusesBrokenK3s changes the files of a running K3s so that it would not start again, and repairs them.
+func (m *machine) refusesBrokenK3s(direction string) {
+	m.t.Helper()
+	const dropIn, passwd = k3sConfig + ".d/zz-token.yaml", "/var/lib/rancher/k3s/server/cred/passwd"
+	m.put("/root/token", "before-the-rotation\n")
+	m.put(dropIn, "token-file: /root/token\n")
+	m.refusesMove(direction, "its token from /root/token does not match")
+	m.run("sh", "-c", "rm "+dropIn+" && cp -p "+passwd+" /root/passwd && echo x,y,y, >>"+passwd)
+	m.refusesMove(direction, "newer than the datastore's "+passwd+" →")
+	m.run("cp", "-p", "/root/passwd", passwd)
+}
+
 // TestAdoptSQLite moves a K3s server from SQLite to Suffrage's etcd, on to its embedded etcd, and back to
 // Suffrage's. It undoes the first two moves once, the first after a reboot. It kills each move in every step.
 // At last another host restores it.
@@ -125,6 +153,7 @@ func TestAdoptSQLite(t *testing.T) {
 		want, revision = slices.Collect(strings.Lines(m.run("k3s", "kubectl", "get", "secrets", "-o", secrets))), next
 	}
 	check("sqlite")
+	m.refusesBrokenK3s("adopt")
 	f.interruptMove("h1", "Starting and checking", func() {
 		m.reboot()
 		if _, err := m.try("systemctl", "start", "k3s"); err == nil {
@@ -140,6 +169,10 @@ func TestAdoptSQLite(t *testing.T) {
 	m.moveWithKills("adopt", "--confirm", "adopt K3s on h1")
 	check("adopted")
 	m.run("test", "!", "-e", "/var/lib/rancher/k3s/server/db/state.db")
+	m.refusesBrokenK3s("release")
+	m.run("suffrage", "config", "set", "member.quota", "4GiB")
+	m.refusesMove("release", "would fall from 4GiB to 2GiB")
+	m.put(k3sConfig+".d/50-quota.yaml", "etcd-arg: [quota-backend-bytes=8589934592]\n")
 	f.interruptMove("h1", "Changing settings", func() {}, "release", "--confirm", "release K3s on h1")
 	check("release-undone")
 	m.moveWithKills("release", "--confirm", "release K3s on h1")
@@ -147,6 +180,21 @@ func TestAdoptSQLite(t *testing.T) {
 	m.run("suffrage", "cluster", "release") // a second run changes nothing
 
 	// Now the services run as root, and K3s has an etcd.
+	m.refusesMove("adopt", "would fall from 8GiB to 4GiB")
+	m.run("suffrage", "config", "set", "member.quota", "8GiB")
+	m.refusesBrokenK3s("adopt")
+	m.run("suffrage", "config", "set", "maintenance.window", "Sun 03:00-04:00")
+	m.refusesMove("adopt", "without a drain")
+	m.run("suffrage", "config", "unset", "maintenance.window")
+	m.refusesMove("adopt", "adopt K3s on h1")
+	alarm := func(action pb.AlarmRequest_AlarmAction) {
+		r := &pb.AlarmRequest{Action: action, Alarm: pb.AlarmType_NOSPACE, MemberID: m.k3sVoters()["h1"]}
+		_, err := pb.NewMaintenanceClient(m.k3sEtcd().ActiveConnection()).Alarm(t.Context(), r)
+		m.must(err)
+	}
+	alarm(pb.AlarmRequest_ACTIVATE)
+	m.refusesMove("adopt", "etcd has an alarm")
+	alarm(pb.AlarmRequest_DEACTIVATE)
 	m.run("sh", "-c", "echo generic+http://127.0.0.1:9/ | suffrage config set --local notify -")
 	m.moveWithKills("adopt", "--confirm", "adopt K3s on h1")
 	check("adopted-again")
