@@ -46,7 +46,7 @@ func MovePlan(p *move.Plan) string {
 	for _, line := range lines {
 		fmt.Fprintln(&w, Wrap(line, "  "))
 	}
-	fmt.Fprintf(&w, "The Kubernetes API will be away for about %d seconds.", int(p.Pause().Seconds()))
+	fmt.Fprintf(&w, "The Kubernetes API, and any virtual IP, will be away for about %d seconds.", int(p.Pause().Seconds()))
 	for _, note := range notes {
 		w.WriteString("\n" + Wrap(note, ""))
 	}
