@@ -65,6 +65,9 @@ func (s *Service) Check() error {
 	})
 }
 
+// recipientKeys are the parameters that take a list, by service.
+var recipientKeys = map[string][]string{"smtp": {"to", "toaddresses"}, "telegram": {"chats", "channels"}, "matrix": {"room", "rooms"}}
+
 // locate does not use the router's Locate, which hides why a URL is wrong.
 func (s *Service) locate() (types.Service, *url.URL, error) {
 	if s.Name() == "unknown" {
@@ -73,6 +76,11 @@ func (s *Service) locate() (types.Service, *url.URL, error) {
 	u, err := url.Parse(s.url.Reveal())
 	if err != nil {
 		return nil, nil, errors.New("it is no URL: write special characters as %XX")
+	}
+	for key, values := range u.Query() { // if one of them failed, each retry would reach the others again
+		if slices.Contains(recipientKeys[s.Name()], strings.ToLower(key)) && strings.Contains(strings.Join(values, ","), ",") {
+			return nil, nil, errors.New("it has several recipients: give each its own URL")
+		}
 	}
 	service, err := new(router.ServiceRouter).NewService(s.Name())
 	if custom, is := service.(types.CustomURLService); is && u.Scheme != s.Name() {

@@ -136,6 +136,7 @@ func TestErrorsHideTheURL(t *testing.T) {
 		"smtp://zq:zq1@" + mails + "/?from=zq@example.test&to=zq@example.test":   "550",
 		"smtp://zq:zq@" + mails + "/?to=zq@example.test":                         "fromAddress",
 		"ntfy://" + server.Listener.Addr().String() + "/zq?priority=zq-priority": "accepted values",
+		"smtp://" + mails + "/?from=zq@example.test&to=zq@a.test,zq@b.test":      "several recipients",
 		"ntfy://zq:%zq@127.0.0.1/zq":                                             "no URL",
 		server.URL + "/zq":                                                       "generic+",
 		"zq":                                                                     "ntfy, ",
