@@ -228,6 +228,20 @@ func TestS3Credentials(t *testing.T) {
 	}
 }
 
+// Amazon and Backblaze answer so for a bucket with Object Lock.
+func TestS3ObjectLock(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
+		if req.Header.Get("Content-MD5") != "ndTkYSaMgDT1yFZOFVxnpg==" { // of x
+			w.WriteHeader(http.StatusBadRequest)
+			fmt.Fprint(w, "<Error><Code>InvalidRequest</Code><Message>Content-MD5 OR x-amz-checksum- HTTP header is required</Message></Error>")
+		}
+	}))
+	defer server.Close()
+	p, err := OpenS3(server.URL+"/bucket", "eu", secrets(t, "my-access", "my-secret"))
+	must(t, err)
+	must(t, put(t, p, nameOf("h1", 1), "x"))
+}
+
 func TestS3Server(t *testing.T) {
 	program, dir := s3test.Program(t, "make fleet"), t.TempDir()
 	must(t, os.WriteFile(dir+"/s3.json", []byte(s3test.Users), 0o600))

@@ -55,9 +55,16 @@ func OpenS3(url, region, dir string) (Place, error) {
 
 func (s *S3) key(name string) string { return path.Join(s.bucket.Folder, name) }
 
-// Put streams one part after the other.
+// smallestPart is S3's limit. It allows 10,000 parts.
+const smallestPart = 5 << 20
+
+// Put streams one part after the other. A bucket with Object Lock demands a checksum before each part.
+// Only such a bucket gets it, because a part then leaves in one burst, however slowly r reads.
 func (s *S3) Put(ctx context.Context, name string, r io.ReaderAt, size int64) error {
 	_, err := s.client.PutObject(ctx, s.bucket.Name, s.key(name), io.NewSectionReader(r, 0, size), size, minio.PutObjectOptions{NumThreads: 1})
+	if strings.Contains(strings.ToLower(minio.ToErrorResponse(err).Message), "content-md5") {
+		_, err = s.client.PutObject(ctx, s.bucket.Name, s.key(name), io.NewSectionReader(r, 0, size), size, minio.PutObjectOptions{PartSize: smallestPart, SendContentMd5: true})
+	}
 	return s.explain(err)
 }
 
