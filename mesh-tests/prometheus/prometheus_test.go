@@ -103,6 +103,7 @@ func hostFaults(t *testing.T, f *fleet, s *server, clock string) {
 	const sound, wrong = "a sound value", "a wrong value"
 	f.command(t, "host", "eligible", "h5", "--reason", sound)
 	for _, now := range [][2]string{{sound, wrong}, {wrong, sound}} {
+		holds(t, s, "h2 is back, so that its next absence shows", `count(suffrage_voter_up == 1) == 3`)
 		membertest.Damage(t, filepath.Join(f.dir, "h2", "data", "etcd"), now[0], now[1])
 		thaw := f.freeze(t, "member", "h2")
 		holds(t, s, "h2 is away", `suffrage_voter_up{host="h2"} == 0`)
