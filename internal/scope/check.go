@@ -18,17 +18,31 @@ func (p Prefix) Filter(data []byte, m proto.Message) ([]byte, error) {
 	if err := (proto.UnmarshalOptions{DiscardUnknown: true, RecursionLimit: maxDepth}).Unmarshal(data, m); err != nil {
 		return nil, fmt.Errorf("the request cannot be read: %w", err)
 	}
-	if r, ok := m.(*pb.LeaseGrantRequest); ok && r.ID == 0 {
-		r.ID = p.newLease()
-	}
-	// etcdctl endpoint health reads this key to prove a quorum. Counting a key of the client does that too.
-	if r, ok := m.(*pb.RangeRequest); ok && string(r.Key) == "health" && len(r.RangeEnd) == 0 {
-		r.Key, r.CountOnly = []byte(p.text), true
-	}
+	p.adapt(m)
 	if err := p.check(m); err != nil {
 		return nil, err
 	}
 	return proto.Marshal(m)
+}
+
+// adapt brings requests under the prefix that common clients cannot be told to make otherwise.
+func (p Prefix) adapt(m proto.Message) {
+	switch r := m.(type) {
+	case *pb.LeaseGrantRequest:
+		if r.ID == 0 {
+			r.ID = p.newLease()
+		}
+	case *pb.RangeRequest:
+		// etcdctl endpoint health reads this key to prove a quorum. Counting a key of the client does that too.
+		if string(r.Key) == "health" && len(r.RangeEnd) == 0 {
+			r.Key, r.CountOnly = []byte(p.text), true
+		}
+		p.narrow(&r.Key, &r.RangeEnd)
+	case *pb.WatchRequest:
+		if create := r.GetCreateRequest(); create != nil {
+			p.narrow(&create.Key, &create.RangeEnd)
+		}
+	}
 }
 
 // OwnLeases removes the leases of other owners from a list.

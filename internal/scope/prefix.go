@@ -50,8 +50,21 @@ func (p Prefix) covers(key, end []byte) bool {
 	if p.text == "" || !bytes.HasPrefix(key, []byte(p.text)) {
 		return false
 	}
-	after := p.text[:len(p.text)-1] + "0" // '0' follows '/'
-	return len(end) == 0 || string(end) != "\x00" && string(end) <= after
+	return len(end) == 0 || string(end) != "\x00" && string(end) <= rangeEnd(p.text)
+}
+
+// narrow turns the range of /app into that of the prefix /app/. Traefik and APISIX read their keys so.
+func (p Prefix) narrow(key, end *[]byte) {
+	if bare := strings.TrimSuffix(p.text, "/"); bare != "" && string(*key) == bare && string(*end) == rangeEnd(bare) {
+		*key, *end = []byte(p.text), []byte(rangeEnd(p.text))
+	}
+}
+
+// rangeEnd returns the first key after all that begin with an ASCII text.
+func rangeEnd(text string) string {
+	end := []byte(text)
+	end[len(end)-1]++
+	return string(end)
 }
 
 // leaseTag is the upper half of the prefix's lease IDs. It is positive, so 0 is nobody's lease. A lease

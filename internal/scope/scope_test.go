@@ -87,7 +87,9 @@ func requests() []request {
 		{"the whole prefix", get("/app/", "/app0"), true},
 		{"a part", get("/app/a", "/app/b"), true},
 		{"a name that begins alike", get("/apple/a", ""), false},
-		{"the prefix without its slash", get("/app", "/apq"), false},
+		{"the prefix without its slash", get("/app", "/apq"), true},
+		{"more than that", get("/app", "/apr"), false},
+		{"a delete without the slash", del("/app", "/apq"), false},
 		{"one key too many", get("/app/", "/app0\x00"), false},
 		{"everything from a key on", get("/app/a", "\x00"), false},
 		{"everything", get("\x00", "\x00"), false},
@@ -159,6 +161,15 @@ func TestEtcdGetsWhatWasChecked(t *testing.T) {
 	} {
 		if got, err := app.Filter(c.data, &pb.RangeRequest{}); err != nil || !bytes.Equal(got, c.want) {
 			t.Errorf("%s: %q, %v; want %q", why, got, err, c.want)
+		}
+	}
+}
+
+// Traefik reads and watches "traefik", and must not see "traefik2/".
+func TestPrefixWithoutItsSlashIsNarrowed(t *testing.T) {
+	for sent, want := range map[proto.Message]proto.Message{get("/app", "/apq"): get("/app/", "/app0"), watch("/app", "/apq"): watch("/app/", "/app0")} {
+		if data, err := app.Filter(encode(t, sent), sent); err != nil || string(data) != string(encode(t, want)) {
+			t.Errorf("etcd gets %q, want %v: %v", data, want, err)
 		}
 	}
 }
