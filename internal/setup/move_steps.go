@@ -181,8 +181,18 @@ func (m *mover) stopK3s(ctx context.Context, v survey) error {
 	return m.onUnits(ctx, []string{"stop"}, v.Unit)
 }
 
+// memberStopTime is how long Suffrage's etcd may take to stop. Its leader would wait for up to three
+// election timeouts for a voter that is stopping too. A kill loses no acknowledged write.
+const memberStopTime = 2 * time.Second
+
 func (m *mover) stopSuffrage(ctx context.Context) error {
-	return errors.Join(m.onSocket(ctx, "stop"), m.onUnits(ctx, []string{"stop"}, addressUnit, agentUnit, memberUnit))
+	err := errors.Join(m.onSocket(ctx, "stop"), m.onUnits(ctx, []string{"stop"}, addressUnit, agentUnit))
+	kill := time.AfterFunc(memberStopTime, func() { _ = m.systemctl(ctx, "kill", "--signal=KILL", memberUnit) }) // it may have ended
+	err = errors.Join(err, m.onUnits(ctx, []string{"stop"}, memberUnit))
+	if !kill.Stop() {
+		_ = m.systemctl(ctx, "reset-failed", memberUnit) // the kill is no fault
+	}
+	return err
 }
 
 // onSocket runs systemctl for the endpoint's socket, if this host uses it.
