@@ -31,10 +31,9 @@ func fillWithKeys(t *testing.T, client *clientv3.Client) {
 // other, and repairs again.
 func (f *fleet) raiseQuota(h1 *machine, client *clientv3.Client) (said string) {
 	f.t.Helper()
-	for i := 0; i < 10 && !strings.Contains(said, "There is still no room"); i++ { // the first repairs still find free pages
+	for err := error(nil); err == nil; f.t.Log(said) { // the first repairs still find free pages
 		fillWithKeys(f.t, client)
-		said, _ = h1.typing("/", "exec 2>&1; "+h1.statusHint(`suffrage db repair`)+" --yes")
-		f.t.Log(said)
+		said, err = h1.typing("/", "exec 2>&1; "+h1.statusHint(`suffrage db repair`)+" --yes")
 	}
 	commands := regexp.MustCompile(`(?m)(^    .*\n)+`).FindString(said)
 	if !strings.Contains(said, "/app/blobs/") || commands == "" {
