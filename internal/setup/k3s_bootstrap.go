@@ -24,17 +24,9 @@ import (
 // K3s keeps its CAs and credentials in one key of its datastore, encrypted with its token. A server
 // reads that record at each start (pkg/cluster in K3s's source).
 
-// k3sPassword is the secret part of a token, which may have the form K10HASH::server:PASSWORD.
-func k3sPassword(token string) string {
-	if _, rest, full := strings.Cut(token, "::"); full && strings.HasPrefix(token, "K10") {
-		_, token, _ = strings.Cut(rest, ":")
-	}
-	return token
-}
-
 // bootstrapKey returns the key of the record that a token opens.
 func bootstrapKey(token string) string {
-	sum := sha256.Sum256([]byte(k3sPassword(token)))
+	sum := sha256.Sum256([]byte(host.K3sPassword(token)))
 	return fmt.Sprintf("/bootstrap/%x", sum[:6])
 }
 
@@ -92,7 +84,7 @@ func checkK3sRestarts(name, dataDir string, given host.Settings, get func(key st
 	if sealed == nil {
 		return fmt.Errorf("K3s on %s would not start again: its token from %s does not match the datastore\n  → Set the current token there, and restart K3s", name, token.From)
 	}
-	record, err := openBootstrap(k3sPassword(token.Value), sealed)
+	record, err := openBootstrap(host.K3sPassword(token.Value), sealed)
 	if err != nil {
 		return fmt.Errorf("read K3s's bootstrap data on %s: %w", name, err)
 	}

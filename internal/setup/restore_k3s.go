@@ -132,7 +132,7 @@ func (r *restorer) k3sToken(given host.Settings) (string, error) {
 	switch {
 	case token == "":
 		return "", errors.New("a snapshot of K3s needs the token of that time: set it in K3s's settings, then run the same command again")
-	case set.Value != "" && k3sPassword(set.Value) != k3sPassword(token):
+	case set.Value != "" && host.K3sPassword(set.Value) != host.K3sPassword(token):
 		return "", fmt.Errorf("K3s has another token in %s than the bundle: take it out there, then run the same command again", set.From)
 	}
 	return token, nil
@@ -175,7 +175,7 @@ func (r *restorer) restoreK3s(ctx context.Context) error {
 func (r *restorer) installK3sToken(token string) error {
 	path := k3sTokenFile(r.s)
 	dir := filepath.Dir(path)
-	if old, err := os.ReadFile(path); err == nil && k3sPassword(string(bytes.TrimSpace(old))) != k3sPassword(token) {
+	if old, err := os.ReadFile(path); err == nil && host.K3sPassword(string(bytes.TrimSpace(old))) != host.K3sPassword(token) {
 		if err := renameAside(filepath.Join(dir, "tls"), filepath.Join(dir, "cred"), path); err != nil {
 			return err
 		}

@@ -163,12 +163,15 @@ func checkSize(items map[string]Item) error {
 
 // tokenPrefix is what K3s's long form of a token has before the password (parseToken in pkg/clientaccess).
 // A server ignores the user in it.
-var tokenPrefix = regexp.MustCompile(`^K10[0-9a-f]*::(server|node):`)
+var tokenPrefix = regexp.MustCompile(`^K10[0-9a-f]*::[^:]*:`)
+
+// K3sPassword is the secret part of a token, which may have the form K10HASH::USER:PASSWORD.
+func K3sPassword(token string) string { return tokenPrefix.ReplaceAllString(token, "") }
 
 // samePassword reports whether two tokens differ at most in their form.
 func samePassword(a, b Item) bool {
 	return len(a.Values) > 0 && len(b.Values) > 0 &&
-		slices.Equal(tokenPrefix.ReplaceAll(a.Values[0].File, nil), tokenPrefix.ReplaceAll(b.Values[0].File, nil))
+		K3sPassword(string(a.Values[0].File)) == K3sPassword(string(b.Values[0].File))
 }
 
 // newDelivery gives the keys their wanted values. own are the host's settings, and dir gets the files.
