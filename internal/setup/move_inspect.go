@@ -26,6 +26,9 @@ import (
 // oldestMovable is the first K3s with etcd 3.6. Suffrage's etcd can be downgraded to no older one.
 const oldestMovable = "1.34"
 
+// inspectTime bounds the questions to K3s and etcd before a move.
+const inspectTime = time.Minute
+
 // inspect returns what the coordinator needs for its plan, or why this host cannot move.
 func (m *mover) inspect(ctx context.Context) (f move.Facts, err error) {
 	d := m.run.Direction
@@ -33,7 +36,7 @@ func (m *mover) inspect(ctx context.Context) (f move.Facts, err error) {
 		return f, errMoved
 	}
 	defer m.progress.IfSlow("Checking K3s and etcd on this host")()
-	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	ctx, cancel := context.WithTimeout(ctx, inspectTime)
 	defer cancel()
 	v, err := m.survey(ctx)
 	if err != nil {

@@ -83,6 +83,8 @@ func (v survey) units() []string {
 
 // saveSurvey stores how to go back. It refuses if the host has changed since the plan.
 func (m *mover) saveSurvey(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, inspectTime)
+	defer cancel()
 	v, err := m.survey(ctx)
 	if err != nil {
 		return err
@@ -90,7 +92,12 @@ func (m *mover) saveSurvey(ctx context.Context) error {
 	if p := m.plan(); (v.Store != "") != slices.Contains(p.Servers, m.s.Host) || (v.Datastore != "") != slices.Contains(p.Voters, m.s.Host) {
 		return errors.New("its role has changed since the plan was made")
 	}
-	if v.Datastore != "" { // the confirmation may have taken long
+	if v.Store != "" { // the confirmation may have taken long
+		if err := m.inspectRestart(ctx, v); err != nil {
+			return err
+		}
+	}
+	if v.Datastore != "" {
 		if _, err := m.inspectEtcd(ctx); err != nil {
 			return err
 		}

@@ -154,6 +154,7 @@ func TestAdoptSQLite(t *testing.T) {
 	}
 	check("sqlite")
 	m.refusesBrokenK3s("adopt")
+	f.interruptMove("h1", "Noting this host", func() { m.refusesBrokenK3s("adopt") }, "adopt", "--confirm", "adopt K3s on h1")
 	f.interruptMove("h1", "Starting and checking", func() {
 		m.reboot()
 		if _, err := m.try("systemctl", "start", "k3s"); err == nil {
