@@ -4,7 +4,9 @@ import (
 	"context"
 	"encoding/json"
 	"slices"
+	"strings"
 
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/rest"
 )
@@ -40,6 +42,26 @@ func Addresses(ctx context.Context, cfg *rest.Config) (all []string, err error) 
 		all = append(all, e.Addresses...)
 	}
 	return all, err
+}
+
+// HasFleet reports whether a fleet's CA has access to the cluster, and has given a host its token.
+func HasFleet(ctx context.Context, admin *rest.Config, namespace string) (bool, error) {
+	var secrets struct {
+		Items []struct{ Metadata struct{ Name string } }
+	}
+	path := "/api/v1/namespaces/" + namespace
+	err := get(ctx, admin, path+"/serviceaccounts/"+authorityAccount, "", new(struct{}))
+	if apierrors.IsNotFound(err) { // leave deletes it at once, and the Secrets go later
+		return false, nil
+	} else if err == nil {
+		err = get(ctx, admin, path+"/secrets", ";as=PartialObjectMetadataList;g=meta.k8s.io;v=v1", &secrets)
+	}
+	for _, s := range secrets.Items {
+		if strings.HasPrefix(s.Metadata.Name, secretOf("")) {
+			return true, nil
+		}
+	}
+	return false, err
 }
 
 // NodeIP returns the first internal address of a Node, or "".

@@ -1,6 +1,7 @@
 package setup
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -9,6 +10,7 @@ import (
 	"strings"
 
 	"suffrage/internal/admission"
+	"suffrage/internal/apiserver"
 	"suffrage/internal/config"
 	"suffrage/internal/identity"
 	"suffrage/internal/settings"
@@ -62,6 +64,29 @@ func (e *installer) checkNewFleet() error {
 	}
 	if !resumes && pathExists(e.s.Dir, "host.crt") {
 		return e.refuseExistingFleet(e.s.Dir + " has this host's certificate from that fleet")
+	}
+	return nil
+}
+
+// checkK3sHasNoFleet refuses a second fleet on one K3s. Each would move the same votes by its own host list.
+// A restore brings the objects of the old fleet, which is gone.
+func (e *installer) checkK3sHasNoFleet(ctx context.Context) error {
+	if !e.s.Distro().Embedded || e.restoring {
+		return nil
+	}
+	admin, err := adminConfig(e.s.K3s)
+	if err != nil {
+		return nil // grantKubernetesAccess explains that
+	}
+	ctx, cancel := context.WithTimeout(ctx, accessTime)
+	defer cancel()
+	namespace := apiserver.DefaultConfig().Namespace
+	switch has, err := apiserver.HasFleet(ctx, admin, namespace); {
+	case err != nil:
+		return fmt.Errorf("nothing was changed: the API server on %s does not answer: %w\n  → When K3s is up, run the same command again", e.s.Host, err)
+	case has:
+		return fmt.Errorf("nothing was changed: the K3s cluster of %s has a fleet already\n  → To join it, run on one of its voters: sudo suffrage host invite\n"+
+			"  → If you reinstalled this host, see %s\n  → If that fleet is gone for good: sudo k3s kubectl delete namespace %s", e.s.Host, reinstalledPage, namespace)
 	}
 	return nil
 }

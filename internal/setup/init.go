@@ -138,6 +138,9 @@ func (e *installer) createFleet(ctx context.Context, voters int) (*identity.List
 	if err := e.checkNewFleet(); err != nil {
 		return nil, err
 	}
+	if err := e.checkK3sHasNoFleet(ctx); err != nil {
+		return nil, err
+	}
 	at, err := e.chooseAddress()
 	if err != nil {
 		return nil, err

@@ -178,6 +178,8 @@ func TestK3sOneLineAHost(t *testing.T) {
 	if len(first.Next) != 2 {
 		t.Fatalf("lines for the other servers: %q", first.Next)
 	}
+	// Without its files h1 is like any other server with an API server.
+	hint(t, h1.refused(`unshare -m sh -c 'for d in /etc/suffrage /var/lib/suffrage /var/lib/private; do mount -t tmpfs none $d; done; suffrage init'`), "has a fleet already")
 	join(h2, first.Next[0])
 	join(f.hosts["h3"], first.Next[1])
 	join(h4, says[begun](h1, "suffrage", "init").Next[0])
@@ -285,6 +287,7 @@ func TestK3sOneLineAHost(t *testing.T) {
 		}
 	}
 	same()
+	h1.run("suffrage", "init", "--dry-run") // K3s has no fleet any more
 	if said := h1.run("suffrage", "observe", "--k3s", "--for", "2s"); strings.Count(said, "voter") < 2 {
 		t.Errorf("K3s's etcd: %s", said)
 	}
