@@ -154,8 +154,15 @@ func TestAnsibleFoundsOnce(t *testing.T) {
 	}
 	said := p.want("h1 failed, h2 changed, h3 changed, h4 changed", "-e", "suffrage_flavour=k3s") // they get only the package
 	hint(t, said, "No K3s server runs etcd on h1")
-	p.want(allChanged)
+	forK3s := filepath.Join(p.dir, "for-k3s.yml")
+	h1.must(os.WriteFile(forK3s, []byte("suffrage: {hosts: {h1: {suffrage_for_k3s: true}, h2: {suffrage_for_k3s: true}}}"), 0o644))
+	p.want(allChanged, "-i", forK3s)
 	p.checkReady()
+	for name, m := range p.hosts {
+		if _, err := m.try("test", "-e", datastoreDropIn); (err == nil) != (m == h1 || m == h2) {
+			t.Errorf("K3s's drop-in on %s: %v", name, err)
+		}
+	}
 	p.wantNoChange("h4 changed", "--check", "--limit=h4", "-e", `{"suffrage_settings": {"snapshots.keep": 9}}`)
 
 	h2.run("suffrage", "mode", "active", "--yes")

@@ -23,6 +23,10 @@ argument_specs:
       suffrage_address:
         description: The address with which this host joins. Without it Suffrage chooses.
         type: str
+      suffrage_for_k3s:
+        description: A new K3s server on this host will keep its data in Suffrage's etcd. Only init and join read it.
+        type: bool
+        default: false
       suffrage_marks:
         description: This host's marks. Others stay as they are.
         type: list

@@ -18,6 +18,7 @@
       ansible.builtin.shell: >-
         suffrage init
         {% if suffrage_flavour == 'etcd' %} --voters {{ suffrage_first_voters | length }} {% endif %}
+        --for-k3s={{ hostvars[suffrage_first].suffrage_for_k3s | default(false) | bool }}
         --address {{ hostvars[suffrage_first].suffrage_address | default('') | quote }}
         >/dev/null
       changed_when: true

@@ -14,6 +14,7 @@
           - join
           - "{{ (suffrage_invite.stdout | from_json).authority }}"
           - "{{ (suffrage_invite.stdout | from_json).code }}"
+          - --for-k3s={{ suffrage_for_k3s | bool }}
           - --address={{ suffrage_address | default('') }}
       changed_when: true
       no_log: true
