@@ -1,6 +1,9 @@
 package fitness
 
-import "strings"
+import (
+	"strings"
+	"time"
+)
 
 // ReportVersion is the version of the Report that this build writes and reads.
 const ReportVersion = 1
@@ -104,6 +107,9 @@ type BackupFacts struct {
 	// Failed is why its newest snapshot, copy or proof failed.
 	Failed string `json:"failed,omitempty"`
 }
+
+// BackupOverdue is the age from which the fleet's newest backup is a problem. The schedule runs at least daily.
+const BackupOverdue = 2 * 24 * time.Hour
 
 // SettingsFacts describe the settings with which a host's services would start now. Keys and values are
 // written as for `suffrage config set`.

@@ -15,7 +15,6 @@ import (
 	"suffrage/internal/fleet"
 	"suffrage/internal/view"
 	"suffrage/membership"
-	"suffrage/membership/etcd"
 )
 
 func newStatusCmd() *cobra.Command {
@@ -42,15 +41,13 @@ another voter; 6 with --exit-code, a quorum answers but writes fail.`,
 		if err != nil {
 			return err
 		}
-		var backup *etcd.Bundle
-		if q := membership.ServiceOf(l.Inputs).State; q != membership.ServiceLost && q != membership.ServiceUnknown && !f.Delegates() {
+		if f.CanRead(l) {
 			stop := noteSlow(c, "Waiting for the host with the virtual IP")
 			l.Address = f.VirtualIP(c.Context())
 			stop()
-			backup = f.Bundle(c.Context())
 		}
 		s := view.NewStatus(f.Settings, l)
-		s.Backup = backup
+		s.Backup = f.Bundle(c.Context(), l)
 		s.SetAuthority(f.Authority(c.Context(), l.Inputs.View))
 		if err := printResult(c, s, s.Print); err != nil {
 			return err

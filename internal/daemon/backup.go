@@ -143,7 +143,7 @@ func (b backupHost) places() (places []backup.Place, err error) {
 	return append(places, bucket), nil
 }
 
-// noteSent feeds the reminder in status to decrypt a bundle.
+// noteSent feeds the reminders to decrypt a bundle, and that backups have stopped. The record outlives this host.
 func (b backupHost) noteSent(ctx context.Context, saved snapshots.Saved) {
 	ctx, cancel := context.WithTimeout(ctx, b.s.Etcd.Timeout.Std())
 	defer cancel()
@@ -153,7 +153,11 @@ func (b backupHost) noteSent(ctx context.Context, saved snapshots.Saved) {
 		defer client.Close()
 	}
 	if err = errors.Join(err, noClient); err == nil {
-		err = etcd.NoteBundleSaved(ctx, client, etcd.Bundle{At: saved.Time, Host: b.s.Host, Keys: keys.Digest()})
+		record := etcd.Bundle{At: saved.Time, Host: b.s.Host, Keys: keys.Digest()}
+		if len(b.s.Snapshots.At) > 0 {
+			record.Sent = saved.Time
+		}
+		err = etcd.NoteBundleSaved(ctx, client, record)
 	}
 	if err != nil {
 		b.log.Info("the bundle is sent, but etcd has no record of it", "err", err)

@@ -89,7 +89,11 @@ func (n *notifyFleet) Look(ctx context.Context) event.Findings {
 		n.Rest()
 		return event.Unreadable(err.Error())
 	}
-	return event.Round{Inputs: l.Inputs, Decision: l.Decision, Rollout: l.Rollout}.Findings()
+	r := event.Round{Inputs: l.Inputs, Decision: l.Decision, Rollout: l.Rollout}
+	if b := n.client.Bundle(ctx, l); b != nil {
+		r.BackupSent = &b.Sent
+	}
+	return r.Findings()
 }
 
 func (n *notifyFleet) state(ctx context.Context) (_ fleet.State, err error) {

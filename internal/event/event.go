@@ -71,6 +71,9 @@ type Round struct {
 	Decision membership.Decision
 	// Rollout is the newest rollout. It is nil if there is none, or if it could not be read.
 	Rollout *membership.Rollout
+	// BackupSent is the time of the fleet's newest scheduled bundle. It is zero if there is none, and nil if that
+	// is unknown.
+	BackupSent *time.Time
 }
 
 // State is a round together with what must be remembered of earlier rounds. The zero value is the

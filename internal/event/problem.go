@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"suffrage/fitness"
 	"suffrage/membership"
 )
 
@@ -78,6 +79,7 @@ func (r Round) Findings() Findings {
 	}
 	f.addVoters(r, service)
 	f.addHosts(in)
+	f.addStoppedBackups(r)
 	if in.View.Error == "" {
 		f.addWaits(r, service)
 		f.addNews(r)
@@ -128,6 +130,24 @@ func (f *Findings) addHosts(in membership.Inputs) {
 		case h.Facts.CertificateExpires != 0 && expires.Sub(in.Now) < expiresSoon && in.View.Role(h.Name) != "standby":
 			f.add(RenewalFailed, h.Name, title, "It is valid until "+expires.Format(time.DateOnly)+".", "to see how to renew it: suffrage status")
 		}
+	}
+}
+
+// addStoppedBackups covers the case in which no host reports a failure, because those with a key are gone.
+func (f *Findings) addStoppedBackups(r Round) {
+	if r.BackupSent == nil || slices.ContainsFunc(f.Problems, func(p Notice) bool { return p.Kind == BackupFailed }) {
+		f.silent = append(f.silent, "") // the key of this problem
+		return
+	}
+	newest := *r.BackupSent
+	for _, h := range r.Inputs.View.Hosts {
+		if b := h.Facts.Backup; h.Reachable && b != nil && b.Sent > newest.UnixMicro() {
+			newest = time.UnixMicro(b.Sent)
+		}
+	}
+	if !r.BackupSent.IsZero() && r.Inputs.Now.Sub(newest) > fitness.BackupOverdue {
+		f.add(BackupFailed, "", "backups have stopped", "The last scheduled one is from "+newest.UTC().Format(time.DateOnly)+".",
+			"on a voter: sudo suffrage snapshot key --add age1…; then: sudo suffrage snapshot backup")
 	}
 }
 

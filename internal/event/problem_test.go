@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"suffrage/fitness"
 	"suffrage/membership"
@@ -12,6 +13,7 @@ import (
 
 func healthyRound() Round {
 	r := roundAt(0)
+	r.BackupSent = new(minute(-60))
 	for i := range r.Inputs.View.Members {
 		r.Inputs.View.Members[i].Responding = true
 	}
@@ -73,6 +75,16 @@ func TestFindings(t *testing.T) {
 		"backups": {func(_ *Round, v *view) {
 			v.Hosts[0].Facts.Backup, v.Hosts[1].Facts.Backup = &fitness.BackupFacts{Failed: "the disk is full"}, &fitness.BackupFacts{}
 		}, []string{"BackupFailed|h1|on h1: sudo suffrage snapshot backup"}},
+		"the only host with a key is gone": {func(r *Round, v *view) {
+			r.BackupSent, v.Hosts[3].Reachable = new(minute(-3*24*60)), false
+		}, []string{"BackupFailed||on a voter: sudo suffrage snapshot key --add"}},
+		"etcd missed the newest backup": {func(r *Round, v *view) {
+			r.BackupSent, v.Hosts[0].Facts.Backup = new(minute(-3*24*60)), &fitness.BackupFacts{Sent: minute(-60).UnixMicro()}
+		}, nil},
+		"a failure explains an old backup": {func(r *Round, v *view) {
+			r.BackupSent, v.Hosts[0].Facts.Backup = new(minute(-3*24*60)), &fitness.BackupFacts{Failed: "no room"}
+		}, []string{"BackupFailed|h1|on h1"}},
+		"no scheduled backups": {func(r *Round, _ *view) { r.BackupSent = new(time.Time) }, nil},
 		"operations": {func(r *Round, _ *view) {
 			ended(r, membership.Operation{Out: "h3", In: "h4", Outcome: membership.Completed}, -70)
 			ended(r, membership.Operation{Regrade: "h1", To: fitness.EtcdOnly, Outcome: membership.Completed}, -3)
@@ -97,12 +109,13 @@ func TestFindings(t *testing.T) {
 
 func TestWhatIsNotSeenIsNotOver(t *testing.T) {
 	silent, busy, lost := healthyRound(), healthyRound(), healthyRound()
-	silent.Inputs.View.Hosts[3].Reachable = false
+	silent.Inputs.View.Hosts[3].Reachable, silent.BackupSent = false, nil
 	busy.Inputs.Open = &membership.Operation{}
 	lost.Inputs.View.Members = []membership.Member{{ID: "h1"}}
 	for id, f := range map[ID]Findings{
 		{RenewalFailed, "h4"}: silent.Findings(),
 		{BackupFailed, "h4"}:  silent.Findings(),
+		{BackupFailed, ""}:    silent.Findings(),
 		{OwnerNeeded, "plan"}: busy.Findings(),
 		{VoterGone, "h3"}:     lost.Findings(),
 		{QuorumLost, ""}:      Unreadable("no server answers"),

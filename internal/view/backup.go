@@ -23,11 +23,8 @@ type Backup struct {
 	Failed string `json:"failed,omitempty"`
 }
 
-// The ages from which status warns. The schedule runs at least daily, and the proof weekly.
-const (
-	sentOverdue   = 2 * 24 * time.Hour
-	provenOverdue = 9 * 24 * time.Hour
-)
+// provenOverdue is the age of the weekly proof from which status warns.
+const provenOverdue = 9 * 24 * time.Hour
 
 // NewBackup makes an agent's facts fit to be shown.
 func NewBackup(host string, f fitness.BackupFacts) Backup {
@@ -94,9 +91,9 @@ func (s Status) printBackups(w io.Writer, now time.Time) {
 		}
 	}
 	switch {
-	case !failed && !newest.Sent.IsZero() && (now.Sub(newest.Sent) > sentOverdue || !newest.Proven.IsZero() && now.Sub(newest.Proven) > provenOverdue):
+	case !failed && !newest.Sent.IsZero() && (now.Sub(newest.Sent) > fitness.BackupOverdue || !newest.Proven.IsZero() && now.Sub(newest.Proven) > provenOverdue):
 		say("BACKUP OVERDUE: run on a voter: sudo suffrage snapshot backup")
-	case len(s.Backups) == 0 && s.Backup != nil && s.Backup.Decrypted:
+	case len(s.Backups) == 0 && s.Backup != nil && (s.Backup.Decrypted || !s.Backup.Sent.IsZero()):
 		say("backups are not sent, because no host reports a key. Run on each voter: sudo suffrage snapshot key --add age1…")
 	}
 	printBackupReminder(w, s.Backup)

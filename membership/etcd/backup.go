@@ -12,23 +12,29 @@ import (
 // Each fact about backup bundles has its own key, so no writer reads first.
 const (
 	bundleSavedKey  = "/suffrage/bundle/saved"
+	bundleSentKey   = "/suffrage/bundle/sent"
 	bundleOpenedKey = "/suffrage/bundle/opened/" // and the digest of the public keys
 )
 
-// Bundle is the newest backup bundle. It only feeds a reminder, and grants nothing.
+// Bundle is the newest backup bundle. It only feeds reminders, and grants nothing.
 type Bundle struct {
 	// At is when it was saved, and Host where.
 	At   time.Time `json:"at"`
 	Host string    `json:"host"`
 	// Keys is a digest of the public keys that it is encrypted for.
 	Keys string `json:"keys"`
+	// Sent is the At of the newest bundle from a host with a schedule. More are due after it.
+	Sent time.Time `json:"sent,omitzero"`
 	// Decrypted: the owner has decrypted a bundle for these keys.
 	Decrypted bool `json:"decrypted"`
 }
 
-// NoteBundleSaved records the newest bundle.
+// NoteBundleSaved records the newest bundle. A zero Sent keeps the stored one.
 func NoteBundleSaved(ctx context.Context, kv clientv3.KV, b Bundle) error {
 	writes, err := put(bundleSavedKey, bundleSavedKey, b)
+	if !b.Sent.IsZero() {
+		writes = append(writes, clientv3.OpPut(bundleSentKey, b.Sent.UTC().Format(time.RFC3339)))
+	}
 	if err == nil {
 		_, err = kv.Txn(ctx).Then(writes...).Commit()
 	}
@@ -50,6 +56,13 @@ func LoadBundle(ctx context.Context, kv clientv3.KV) (Bundle, error) {
 		return b, nil
 	})
 	if err != nil || b.At.IsZero() {
+		return Bundle{}, err
+	}
+	b.Sent, err = get(ctx, kv, bundleSentKey, "", func(data []byte) (time.Time, error) {
+		t, _ := time.Parse(time.RFC3339, string(data))
+		return t, nil
+	})
+	if err != nil {
 		return Bundle{}, err
 	}
 	g, err := kv.Get(ctx, bundleOpenedKey+b.Keys, clientv3.WithCountOnly())

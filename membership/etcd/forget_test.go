@@ -60,3 +60,15 @@ func TestBundleIsDecryptedPerKey(t *testing.T) {
 		}
 	}
 }
+
+func TestBundleByHandKeepsTheLastScheduled(t *testing.T) {
+	client, ctx, sent := newRig(t, 1).client(), t.Context(), time.Unix(1e9, 0)
+	for _, saved := range []Bundle{{At: sent, Sent: sent}, {At: sent.Add(time.Hour)}} {
+		if err := NoteBundleSaved(ctx, client, saved); err != nil {
+			t.Fatal(err)
+		}
+		if b, err := LoadBundle(ctx, client); err != nil || !b.At.Equal(saved.At) || !b.Sent.Equal(sent) {
+			t.Errorf("after %+v: %+v, %v", saved, b, err)
+		}
+	}
+}
