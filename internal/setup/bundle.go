@@ -32,6 +32,9 @@ func ChangeRecipients(s settings.Settings, add, remove []string) (bundle.Recipie
 	if err != nil || len(add)+len(remove) == 0 {
 		return keys, err
 	}
+	if len(add) > 0 && !s.Distro().MovesVotes {
+		return nil, config.Invalid(s.Distro().ErrNoMember)
+	}
 	for _, key := range remove {
 		if !slices.Contains(keys, key) {
 			return nil, config.Invalid(fmt.Errorf("%s does not have that key; to list its keys: sudo suffrage snapshot key", s.Host))

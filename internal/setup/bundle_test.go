@@ -11,7 +11,10 @@ import (
 	"strings"
 	"testing"
 
+	"suffrage/internal/bundle"
+	"suffrage/internal/distro"
 	"suffrage/internal/founding"
+	"suffrage/internal/settings"
 )
 
 func TestBundleAppearsWholeOrNotAtAll(t *testing.T) {
@@ -78,5 +81,15 @@ func TestRestoreFromBareSnapshot(t *testing.T) {
 	}
 	if !here.Datastore || list.Voters != 5 || strings.Join(r.state.Gone, ",") != "h2,h3" {
 		t.Errorf("%+v with %d voters, without %v", here, list.Voters, r.state.Gone)
+	}
+}
+
+func TestForeignEtcdGetsNoBackupKey(t *testing.T) {
+	s := settings.Settings{Flavour: distro.External.Name, Dir: t.TempDir()}
+	_, public, _ := bundle.NewKey()
+	_, keyErr := ChangeRecipients(s, []string{public}, nil)
+	_, backupErr := BackUpNow(t.Context(), s)
+	if want := s.Distro().ErrNoMember; !errors.Is(keyErr, want) || !errors.Is(backupErr, want) || pathExists(recipientsFile(s)) {
+		t.Errorf("a new key: %v; a backup: %v", keyErr, backupErr)
 	}
 }

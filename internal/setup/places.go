@@ -15,6 +15,7 @@ import (
 
 	"suffrage/internal/agent"
 	"suffrage/internal/backup"
+	"suffrage/internal/config"
 	"suffrage/internal/identity"
 	"suffrage/internal/settings"
 	"suffrage/internal/text"
@@ -213,6 +214,9 @@ func FindSnapshot(ctx context.Context, s settings.Settings, name string) string 
 
 // BackUpNow has this host's agent save, send and prove a backup.
 func BackUpNow(ctx context.Context, s settings.Settings) (view.Backup, error) {
+	if !s.Distro().MovesVotes {
+		return view.Backup{}, config.Invalid(s.Distro().ErrNoMember)
+	}
 	agents, _, err := openAgents(s.Path)
 	if err != nil {
 		return view.Backup{}, err
