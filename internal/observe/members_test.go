@@ -74,3 +74,13 @@ func TestMembersThatAdvertiseLocalhost(t *testing.T) {
 		}
 	}
 }
+
+func TestFillingIsAWarning(t *testing.T) {
+	for size, warnings := range map[int64]int{100 << 20: 0, 950 << 20: 1} {
+		ob := etcd.Observation{At: time.Now(), ClusterID: "c", Members: []membership.Member{
+			{ID: "a1", Name: "h1", Responding: true, Leader: "a1", Version: "3.6.16", DBSize: size, DBInUse: size, Quota: 1 << 30}}}
+		if r := report(Options{}, ob, ob, nil, nil); len(r.Warnings) != warnings || r.WritesFail != "" {
+			t.Errorf("%d MiB of 1 GiB: warnings %q, writes fail: %q", size>>20, r.Warnings, r.WritesFail)
+		}
+	}
+}
