@@ -140,14 +140,14 @@ var byCommand = map[string]string{
 	// What changes the host.
 	"sudo suffrage config set --local address.ip 192.168.50.10/24 address.serves 6443": "TestSettingsAreKeptOnce",
 
-	"sudo suffrage standby prepare":                                   putsInPlace + " TestStandby",
-	"sudo suffrage standby check":                                     putsInPlace + " TestStandby",
-	"systemctl daemon-reload":                                         putsInPlace,
-	"sudo systemctl enable --now suffrage-agent":                      fromHost,
-	"sudo systemctl enable --now suffrage-member suffrage-controller": fromHost,
-	"sudo systemctl try-restart suffrage-member":                      putsInPlace,
-	"ln -s suffrage /usr/local/bin/kubectl-suffrage":                  putsInPlace,
-	"ln -s suffrage /usr/local/bin/kubectl_complete-suffrage":         putsInPlace,
+	"sudo suffrage standby prepare":                                    putsInPlace + " TestStandby",
+	"sudo suffrage standby check":                                      putsInPlace + " TestStandby",
+	"systemctl daemon-reload":                                          putsInPlace,
+	"sudo systemctl enable --now suffrage-agent":                       fromHost,
+	"sudo systemctl enable --now suffrage-member suffrage-controller":  fromHost,
+	"sudo systemctl try-restart suffrage-member":                       putsInPlace,
+	"ln -s $(which suffrage) /usr/local/bin/kubectl-suffrage":          putsInPlace,
+	"ln -s $(which suffrage) /usr/local/bin/kubectl_complete-suffrage": putsInPlace,
 	"for u in agent member controller; do\ninstall -D -m 0644 tailscale.conf /etc/systemd/system/suffrage-$u.service.d/tailscale.conf\ndone": putsInPlace,
 
 	"promtool check config /etc/prometheus/prometheus.yml": "TestPromtool",
