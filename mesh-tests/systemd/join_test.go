@@ -158,6 +158,17 @@ func TestOneLineAHost(t *testing.T) {
 	if out := h1.run("suffrage", "host", "list"); strings.Contains(out, "h4") {
 		t.Errorf("h4 left, and the fleet has: %s", out)
 	}
+
+	// A new CA would lock clients out, so a removal leaves that to the owner.
+	h1.run("suffrage", "config", "set", "--local", "endpoint.client_port", "2479")
+	eventually(t, "h1 serves a client", func() bool {
+		_, err := h1.try("suffrage", "client", "add", "patroni", "--prefix", "/service/", "--dir", "/root/patroni")
+		return err == nil
+	})
+	h4.enter(says[begun](h1, "suffrage", "init").Next[0])
+	hint(t, h1.run("suffrage", "host", "remove", "h4"), `(?s)ca.crt\s+at\s+once:\s+patroni.*authority replace`)
+	h1.run("cmp", "/root/patroni/ca.crt", "/etc/suffrage/ca.crt")
+
 	h1.run("test", "!", "-e", "/etc/suffrage/roster.yaml")
 	if _, err := h1.as("identity", "show"); err != nil {
 		t.Error(err)
