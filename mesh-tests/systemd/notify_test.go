@@ -3,6 +3,12 @@ package systemd
 import (
 	"strings"
 	"testing"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"suffrage/internal/poll/polltest"
+	"suffrage/membership/etcd"
 )
 
 // TestNotifyFromTheSandbox has the agent's unit read root's secrets, look up a name and deliver. The agent's own
@@ -16,10 +22,29 @@ func TestNotifyFromTheSandbox(t *testing.T) {
 	if mode := strings.TrimSpace(h1.run("stat", "-c", "%U:%G %a", "/etc/suffrage/secrets.yaml")); mode != "root:suffrage 640" {
 		t.Errorf("secrets.yaml is %s", mode)
 	}
-	for _, step := range [][2]string{{"stop", "etcd has no quorum"}, {"start", "resolved: etcd has no quorum"}} {
-		h1.run("systemctl", step[0], "suffrage-member")
-		eventually(t, "the agent sends: "+step[1], func() bool {
-			return strings.Contains(h1.run("journalctl", "-u", "suffrage-agent"), `msg="notification sent" host=h1 notify=1 title="Suffrage: `+step[1])
+	sent := func(title string) {
+		t.Helper()
+		polltest.Every(t, time.Second, 4*lasting, "the agent sends: "+title, func() error {
+			_, err := h1.try("journalctl", "-q", "-u", "suffrage-agent", "-g", `msg="notification sent" host=h1 notify=1 title="Suffrage: `+title)
+			return err
 		})
 	}
+	h1.run("systemctl", "stop", "suffrage-member")
+	sent("etcd has no quorum")
+	h1.run("systemctl", "start", "suffrage-member")
+	sent("resolved: etcd has no quorum")
+
+	// A host that is gone sent the last backup.
+	client := h1.etcdClient(ownTLS...)
+	old := time.Now().Add(-3 * 24 * time.Hour)
+	h1.must(etcd.NoteBundleSaved(t.Context(), client, etcd.Bundle{At: old, Host: "h9", Sent: old}))
+	list, err := client.MemberList(t.Context())
+	h1.must(err)
+	_, err = pb.NewMaintenanceClient(client.ActiveConnection()).Alarm(t.Context(), &pb.AlarmRequest{Action: pb.AlarmRequest_ACTIVATE, Alarm: pb.AlarmType_NOSPACE, MemberID: list.Members[0].ID})
+	h1.must(err)
+	sent("etcd refuses writes")
+	h1.run("suffrage", "db", "repair", "--yes")
+	sent("resolved: etcd refuses writes")
+	sent("backups have stopped")
+	hint(t, h1.run("suffrage", "status"), "backups are not sent")
 }

@@ -50,6 +50,9 @@ func TestBackupsLeaveTheHost(t *testing.T) {
 	if now := status(); strings.Contains(now, "FAILED") || !strings.Contains(now, "sent it to h2 and "+bucket) {
 		t.Errorf("status: %s", now)
 	}
+	if b := says[struct{ Backup struct{ Sent time.Time } }](h3, "suffrage", "status").Backup; b.Sent.IsZero() {
+		t.Error("etcd does not know that backups are due, so nobody would notice their end")
+	}
 	if said := failed + h1.run("journalctl", "-u", "suffrage-agent"); strings.Contains(said, s3test.AccessKey) || strings.Contains(said, "wrong-key") {
 		t.Errorf("credentials are in: %s", said)
 	}
