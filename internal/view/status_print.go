@@ -1,0 +1,308 @@
+package view
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"suffrage/fitness"
+	"suffrage/internal/fleet"
+	"suffrage/membership"
+)
+
+// Print writes whether etcd serves, what is wrong, the decision and the hosts, in this order.
+func (s Status) Print(w io.Writer) {
+	now := s.At
+	s.printService(w, now)
+	s.printDecision(w, now)
+	l := s.Decision.Leadership
+	another := l != nil && (l.Move != nil || len(l.Refusals) > 0)
+	if another {
+		printLeadership(w, s.Decision, now)
+	}
+	s.printRequest(w, now)
+	rows := [][]string{{"HOST", "ROLE", "MARK", "VERDICT", "SINCE", "ZONE"}}
+	for _, h := range s.Hosts {
+		rows = append(rows, []string{h.Host, roleWithGrade(h.Role, h.Grade), s.mark(h), s.state(h), s.since(h, now), cmp.Or(h.Zone, "-")})
+	}
+	Table(w, withoutZones(rows))
+	s.printReasons(w)
+	fmt.Fprintln(w)
+	if !another {
+		printLeadership(w, s.Decision, now)
+	}
+	s.printController(w, now)
+	s.printAuthority(w)
+	s.printAddress(w, now)
+	s.printBackups(w, now)
+	if lines := relayedPaths(s.Hosts, now); len(lines) > 0 {
+		fmt.Fprintf(w, "\npaths:\n  %s\n", strings.Join(lines, "\n  "))
+	}
+	s.printWarnings(w)
+}
+
+// printWarnings leaves out those that came first.
+func (s Status) printWarnings(w io.Writer) {
+	later := s.Decision
+	later.Warnings = slices.DeleteFunc(slices.Clone(later.Warnings), func(t string) bool { return slices.Contains(s.filling, t) })
+	printWarnings(w, later)
+}
+
+// printService says whether etcd serves, which voters do not answer, and what to do now.
+func (s Status) printService(w io.Writer, now time.Time) {
+	word := map[string]string{membership.ServiceSafe: "healthy: ", membership.ServiceEdge: "AT RISK: ",
+		membership.ServiceReadOnly: "WRITES FAIL: ", membership.ServiceLost: "QUORUM LOST: "}[s.Quorum.State]
+	line := word + s.Quorum.Line()
+	if s.Leader != "" && s.Quorum.State != membership.ServiceLost {
+		line += "; " + s.Leader + " leads"
+	}
+	if s.Voters > 0 && s.Voters != s.Target && !s.unjudged && s.Mode != membership.UnknownMode {
+		line += fmt.Sprintf("; target: %d voters", s.Target)
+	}
+	fmt.Fprintln(w, wrapOn(w, line, ""))
+	for _, x := range s.Quorum.Silent {
+		text := x.Voter + " does not answer"
+		if !x.Since.IsZero() {
+			text += " (" + formatSince(x.Since, now) + ")"
+		}
+		if x.Error != "" {
+			text += ": " + x.Error
+		}
+		fmt.Fprintln(w, wrapOn(w, text, "  "))
+	}
+	for _, d := range s.maintenance().Downtimes() {
+		overdue := func(r membership.Refusal) bool {
+			return r.Code == membership.DownOnPurpose && r.Subject == d.Host && !s.isRedundant(r)
+		}
+		if s.silence(d.Host).Voter == "" && !slices.ContainsFunc(s.Decision.Refusals, overdue) {
+			fmt.Fprintln(w, wrapOn(w, fmt.Sprintf("%s is %s; when it runs again: %s", d.Host, d, d.BackUp()), "  "))
+		}
+	}
+	if s.Quorum.Next != "" {
+		fmt.Fprintln(w, wrapOn(w, "→ "+s.Quorum.Next, "  "))
+	}
+	for _, text := range s.filling {
+		if !slices.Contains(s.outdated, text) {
+			fmt.Fprintln(w, wrapOn(w, text, ""))
+		}
+	}
+	fmt.Fprintln(w)
+}
+
+// printDecision leaves out what was said before: that nothing is decided without a quorum,
+// and which voters do not answer.
+func (s Status) printDecision(w io.Writer, now time.Time) {
+	if s.Quorum.State == membership.ServiceLost || s.Quorum.State == membership.ServiceUnknown {
+		return
+	}
+	defer fmt.Fprintln(w)
+	if s.measuring != "" {
+		fmt.Fprintln(w, wrapOn(w, s.measuring, ""))
+		return
+	}
+	d := s.Decision
+	d.Refusals = nil
+	for _, r := range s.Decision.Refusals {
+		if r.Code == membership.MembershipUnknown { // it points here
+			r.Next = "docs/refusals.md#membership-unknown"
+		}
+		if !s.isRedundant(r) {
+			d.Refusals = append(d.Refusals, r)
+		}
+	}
+	if d.Kind == membership.Refused && len(d.Refusals) == 0 {
+		fmt.Fprintln(w, s.waitingFor())
+		printPlacement(w, d)
+		return
+	}
+	PrintHeadline(w, d, now)
+}
+
+// printController says who decides, and what it may do.
+func (s Status) printController(w io.Writer, now time.Time) {
+	mode := "mode " + s.Mode
+	if s.Mode == membership.DryRun {
+		mode += " (nothing is changed)"
+	}
+	if s.Controller == nil {
+		fmt.Fprintln(w, wrapOn(w, mode+"; controller: "+s.ControllerNote, ""))
+		return
+	}
+	fmt.Fprintf(w, "%s; controller on %s %s\n", mode, s.Controller.Host, formatSince(s.Controller.Since, now))
+}
+
+// printAddress says who has the virtual IP, and what to do if nobody does.
+func (s Status) printAddress(w io.Writer, now time.Time) {
+	switch {
+	case s.Address == nil:
+	case s.Address.Host == "" || s.Address.Silent:
+		fmt.Fprintf(w, "\nwarning: %s\n  → on each host that may have it: journalctl -u suffrage-address\n", s.Address)
+	default:
+		fmt.Fprintf(w, "%s %s\n", s.Address, formatSince(s.Address.Since, now))
+	}
+}
+
+// maintenance returns inputs with only the downtimes.
+func (s Status) maintenance() membership.Inputs {
+	return membership.Inputs{Downtime: s.Downtime, StandbysDown: s.StandbysDown}
+}
+
+// state is a host's in a word.
+func (s Status) state(h HostStatus) string {
+	if s.maintenance().DowntimeOf(h.Host) != nil {
+		return "down on purpose"
+	}
+	if s.measuring != "" && h.State == fitness.StatusUnknown.String() {
+		return "measuring"
+	}
+	return h.State
+}
+
+// mark is a host's in a word: without etcd "unmanaged" would be a guess.
+func (s Status) mark(h HostStatus) string {
+	if s.etcdUnreadable() {
+		return "not known"
+	}
+	return h.Mark.String()
+}
+
+// withoutZones leaves the last column out where no host has a zone.
+func withoutZones(rows [][]string) [][]string {
+	last := len(rows[0]) - 1
+	if slices.ContainsFunc(rows[1:], func(r []string) bool { return r[last] != "-" }) {
+		return rows
+	}
+	for i := range rows {
+		rows[i] = rows[i][:last]
+	}
+	return rows
+}
+
+// since is for how long a host's state has lasted, as far as anybody saw it.
+func (s Status) since(h HostStatus, now time.Time) string {
+	if d := s.maintenance().DowntimeOf(h.Host); d != nil {
+		return Ago(d.Since, now)
+	}
+	if h.State != membership.Down {
+		return cmp.Or(verdictAge(h.Verdict, now), "-")
+	}
+	if x := s.silence(h.Host); !x.Since.IsZero() {
+		return Ago(x.Since, now)
+	}
+	return "-"
+}
+
+func (s Status) silence(host string) membership.Silence {
+	i := slices.IndexFunc(s.Quorum.Silent, func(x membership.Silence) bool { return x.Voter == host })
+	if i < 0 {
+		return membership.Silence{}
+	}
+	return s.Quorum.Silent[i]
+}
+
+// printRequest is what the owner asks for and is not done yet.
+func (s Status) printRequest(w io.Writer, now time.Time) {
+	if s.Request != nil {
+		fmt.Fprintf(w, "request: %s, %s\n", s.Request, Ago(s.Request.At, now))
+	}
+}
+
+// printReasons says of each host that is not simply fit why.
+func (s Status) printReasons(w io.Writer) {
+	if s.unjudged {
+		return
+	}
+	for _, h := range s.Hosts {
+		if s.maintenance().DowntimeOf(h.Host) != nil {
+			continue
+		}
+		if len(h.Verdict.Reasons) > 0 && !s.isExplained(h) {
+			fmt.Fprintln(w, wrapOn(w, h.Host+" is "+h.Verdict.String(), ""))
+		}
+		if !h.Agent {
+			fmt.Fprintln(w, wrapOn(w, "the agent of "+h.Host+" does not answer: "+h.Error, ""))
+		}
+	}
+}
+
+// isRedundant reports whether a refusal only repeats which host does not answer, or is down on purpose.
+func (s Status) isRedundant(r membership.Refusal) bool {
+	switch r.Code {
+	case membership.VoterDown, membership.VoterNotResponding:
+		return s.silence(r.Subject).Voter != ""
+	case membership.DownOnPurpose:
+		return r.Kind == membership.Hold || r.Next == s.Quorum.Next
+	}
+	return false
+}
+
+// waitingFor is what a decision waits for that was told before.
+func (s Status) waitingFor() string {
+	all := s.maintenance().Downtimes()
+	if len(all) == 0 || slices.ContainsFunc(s.Quorum.Silent, func(x membership.Silence) bool { return !x.OnPurpose }) {
+		return "no vote moves until all voters answer"
+	}
+	d := all[0]
+	if slices.ContainsFunc(s.Hosts, func(h HostStatus) bool { return h.Host == d.Host && h.Role == "standby" }) {
+		return s.Decision.SteadyText()
+	}
+	return "no vote moves until " + d.Host + " is back"
+}
+
+// etcdUnreadable: what is in etcd, members and marks, is not known.
+func (s Status) etcdUnreadable() bool {
+	return slices.ContainsFunc(s.Decision.Refusals, func(r membership.Refusal) bool {
+		return r.Code == membership.MembershipUnknown || r.Code == membership.ManyClusters
+	})
+}
+
+// isExplained: the decision says why a host is what it is, or there are no samples yet.
+func (s Status) isExplained(h HostStatus) bool {
+	why := h.Verdict.String()
+	return s.state(h) == "measuring" || s.Decision.OnlyShared(h.Verdict) || s.Decision.Plan != nil && strings.Contains(s.Decision.Plan.Why, why) ||
+		slices.ContainsFunc(s.Decision.Refusals, func(r membership.Refusal) bool { return strings.Contains(r.Detail, why) })
+}
+
+// samplingProgress says how far the first samples are where nothing else holds a decision back.
+func samplingProgress(l fleet.State) string {
+	if l.Decision.Kind != membership.Refused || slices.ContainsFunc(l.Decision.Refusals, func(r membership.Refusal) bool { return r.Code != membership.SamplesMissing }) {
+		return ""
+	}
+	least, most := fitness.WindowSize, 0
+	for _, r := range l.Inputs.Readings {
+		if r.Signal.Spec().Warning == "" {
+			least, most = min(least, r.Count), max(most, r.Count)
+		}
+	}
+	if least == 0 && most > 0 || least == fitness.WindowSize { // something else is missing
+		return ""
+	}
+	left := time.Duration(fitness.WindowSize-least) * l.Inputs.Policy.Period.Std()
+	return fmt.Sprintf("measuring: %d of %d samples, %s to go; until then no host is judged", least, fitness.WindowSize, formatMinutes(left))
+}
+
+// roleWithGrade is a role, with the grade where that is not a whole server.
+func roleWithGrade(role string, g fitness.Grade) string {
+	if g == fitness.EtcdOnly {
+		return role + ", " + string(g)
+	}
+	return role
+}
+
+// verdictAge says since when a verdict stands: as far as the samples reach back, so that one
+// that they are full of may be older. It is empty where that is not known.
+func verdictAge(v fitness.Verdict, now time.Time) string {
+	switch text := Ago(v.Since, now); {
+	case v.Since.IsZero():
+		return ""
+	case v.Whole && now.Sub(v.Since) < time.Hour:
+		return "over " + text
+	case v.Whole:
+		return "before " + text
+	default:
+		return text
+	}
+}
