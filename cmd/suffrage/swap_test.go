@@ -123,12 +123,12 @@ func swapInDemo(t *testing.T, program string, meanwhile func(*ownersFleet)) (Dem
 	if err := ahead(cmd.Start); err != nil {
 		t.Fatal(err)
 	}
-	ended := make(chan error, 1)
-	go func() { ended <- cmd.Wait() }()
+	running, ended := context.WithCancel(context.Background()) // the clients end with it, also while a command below hangs
+	go func() { _ = cmd.Wait(); ended() }()
 	var watched func()
 	for {
 		select {
-		case <-ended:
+		case <-running.Done():
 			t.Log(said.String())
 			if watched != nil {
 				watched()
@@ -143,7 +143,7 @@ func swapInDemo(t *testing.T, program string, meanwhile func(*ownersFleet)) (Dem
 		}
 		if _, code := f.run("h1", "host", "list"); code == exitOK {
 			if watched == nil {
-				watched = f.watched(history.JudgeOutlived) // the demo ends by itself
+				watched = f.watched(running, history.JudgeOutlived) // the demo ends by itself
 			}
 			meanwhile(f)
 		}
@@ -154,13 +154,13 @@ func swapInDemo(t *testing.T, program string, meanwhile func(*ownersFleet)) (Dem
 // judges whether anything acknowledged was lost. A failure keeps the recording.
 func (f *ownersFleet) watchWrites() (judge func()) {
 	f.t.Helper()
-	return f.watched(history.Judge)
+	return f.watched(context.Background(), history.Judge)
 }
 
-func (f *ownersFleet) watched(judge func(testing.TB, history.History, history.Writes, string)) func() {
+func (f *ownersFleet) watched(ctx context.Context, judge func(testing.TB, history.History, history.Writes, string)) func() {
 	f.t.Helper()
 	clients := &history.Clients{Client: f.client(), Prefix: "/history/"}
-	ctx, stop := context.WithCancel(context.Background())
+	ctx, stop := context.WithCancel(ctx)
 	var h history.History
 	var seen history.Writes
 	ended := make(chan struct{})
