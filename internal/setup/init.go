@@ -19,6 +19,7 @@ import (
 	"suffrage/internal/fleet"
 	"suffrage/internal/identity"
 	"suffrage/internal/view"
+	"suffrage/membership"
 	"suffrage/membership/etcd"
 )
 
@@ -76,7 +77,7 @@ func (e *installer) initFleet(ctx context.Context) (*view.InitResult, error) {
 			return nil, err
 		}
 		if list.Number == 1 && !e.restoring { // no host has joined, so the fleet is new
-			e.enableDrain(ctx)
+			e.setFirstPolicy(ctx)
 		}
 	}
 	if err := e.startServices(ctx); err != nil {
@@ -102,21 +103,30 @@ func (e *installer) checkSameAuthority() error {
 	return fmt.Errorf("nothing was changed: %s is in a fleet already, and --authority only adopts one that was set up by hand\n  → If the fleet has lost its CA, see docs/recovery.md", e.s.Host)
 }
 
-// enableDrain turns drains on, unless the owner has already chosen.
-func (e *installer) enableDrain(ctx context.Context) {
-	f, err := fleet.Open(e.Config, e.Progress)
+// setFirstPolicy turns drains on, unless the owner has already chosen. K3s's etcd keeps the mode of an earlier
+// fleet, so a mode that is older than the CA becomes dry-run.
+func (e *installer) setFirstPolicy(ctx context.Context) {
+	ca, err := os.Stat(filepath.Join(e.s.AuthorityDir(), "ca.crt"))
+	var f *fleet.Client
+	if err == nil {
+		f, err = fleet.Open(e.Config, e.Progress)
+	}
 	if err == nil {
 		defer f.Close()
 		err = f.Call(ctx, func(ctx context.Context) error {
 			_, err := etcd.UpdatePolicy(ctx, f.KV, func(p etcd.Policy) (etcd.Policy, error) {
-				p.Drain = cmp.Or(p.Drain, &etcd.Said[bool]{Value: true, By: "init on " + e.s.Host, At: time.Now().UTC()})
+				by, now := "init on "+e.s.Host, time.Now().UTC()
+				p.Drain = cmp.Or(p.Drain, &etcd.Said[bool]{Value: true, By: by, At: now})
+				if p.Mode != nil && p.Mode.At.Before(ca.ModTime()) {
+					p.Mode = &etcd.Said[string]{Value: membership.DryRun, By: by, At: now}
+				}
 				return p, nil
 			})
 			return err
 		})
 	}
 	if err != nil {
-		e.Progress.Printf("warning: servers will not be drained before a swap: %v; to turn that on: suffrage mode dry-run --drain", err)
+		e.Progress.Printf("warning: the mode and the drain before a swap were not set: %v; to set them: suffrage mode dry-run --drain", err)
 	}
 }
 

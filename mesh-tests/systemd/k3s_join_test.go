@@ -317,6 +317,7 @@ func TestRealK3s(t *testing.T) {
 		return says[struct{ Voters int }](h1, "suffrage", "status").Voters == 3
 	})
 	t.Log(h1.run("suffrage", "status"))
+	h1.run("suffrage", "mode", "lead", "--yes")
 	for _, name := range []string{"h3", "h2", "h1"} {
 		m := f.hosts[name]
 		if said := m.run("suffrage", "leave"); strings.Contains(said, "still ") {
@@ -325,6 +326,18 @@ func TestRealK3s(t *testing.T) {
 		if now := m.show("k3s", "MainPID"); now != process[name] || m.owners() != owners[name] {
 			t.Errorf("K3s on %s was process %s and is %s, or its owner's files changed", name, process[name], now)
 		}
+	}
+
+	// A new fleet has to wait until the old namespace is gone. This K3s has no controller that would remove it.
+	t.Log(h1.refused("sudo suffrage init"))
+	h1.run("sh", "-c", `k3s kubectl -n suffrage delete secrets,configmaps,leases --all &&
+		echo '{"metadata": {"name": "suffrage"}}' | k3s kubectl replace --raw /api/v1/namespaces/suffrage/finalize -f -`)
+	h1.run("suffrage", "init")
+	mode := func() string { return says[struct{ Mode string }](h1, "suffrage", "mode").Mode }
+	first := mode()
+	h1.run("suffrage", "mode", "lead", "--yes")
+	if h1.run("suffrage", "init"); first != "dry-run" || mode() != "lead" {
+		t.Errorf("the new fleet began in mode %s; after mode lead and a second init it has %s", first, mode())
 	}
 }
 
