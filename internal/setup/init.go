@@ -77,7 +77,9 @@ func (e *installer) initFleet(ctx context.Context) (*view.InitResult, error) {
 			return nil, err
 		}
 		if list.Number == 1 && !e.restoring { // no host has joined, so the fleet is new
-			e.setFirstPolicy(ctx)
+			if err := e.setFirstPolicy(ctx); err != nil { // the controller could start in active mode
+				return nil, fmt.Errorf("set the first mode on %s: %w\n  → When etcd accepts writes, run the same command again", e.s.Host, err)
+			}
 		}
 	}
 	if err := e.startServices(ctx); err != nil {
@@ -105,29 +107,27 @@ func (e *installer) checkSameAuthority() error {
 
 // setFirstPolicy turns drains on, unless the owner has already chosen. K3s's etcd keeps the mode of an earlier
 // fleet, so a mode that is older than the CA becomes dry-run.
-func (e *installer) setFirstPolicy(ctx context.Context) {
+func (e *installer) setFirstPolicy(ctx context.Context) error {
 	ca, err := os.Stat(filepath.Join(e.s.AuthorityDir(), "ca.crt"))
-	var f *fleet.Client
-	if err == nil {
-		f, err = fleet.Open(e.Config, e.Progress)
-	}
-	if err == nil {
-		defer f.Close()
-		err = f.Call(ctx, func(ctx context.Context) error {
-			_, err := etcd.UpdatePolicy(ctx, f.KV, func(p etcd.Policy) (etcd.Policy, error) {
-				by, now := "init on "+e.s.Host, time.Now().UTC()
-				p.Drain = cmp.Or(p.Drain, &etcd.Said[bool]{Value: true, By: by, At: now})
-				if p.Mode != nil && p.Mode.At.Before(ca.ModTime()) {
-					p.Mode = &etcd.Said[string]{Value: membership.DryRun, By: by, At: now}
-				}
-				return p, nil
-			})
-			return err
-		})
-	}
 	if err != nil {
-		e.Progress.Printf("warning: the mode and the drain before a swap were not set: %v; to set them: suffrage mode dry-run --drain", err)
+		return err
 	}
+	f, err := fleet.Open(e.Config, e.Progress)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	return f.Call(ctx, func(ctx context.Context) error {
+		_, err := etcd.UpdatePolicy(ctx, f.KV, func(p etcd.Policy) (etcd.Policy, error) {
+			by, now := "init on "+e.s.Host, time.Now().UTC()
+			p.Drain = cmp.Or(p.Drain, &etcd.Said[bool]{Value: true, By: by, At: now})
+			if p.Mode != nil && p.Mode.At.Before(ca.ModTime()) {
+				p.Mode = &etcd.Said[string]{Value: membership.DryRun, By: by, At: now}
+			}
+			return p, nil
+		})
+		return err
+	})
 }
 
 // movesNothing is true also if somebody gives the command again in active mode.

@@ -174,6 +174,15 @@ func TestK3sOneLineAHost(t *testing.T) {
 			}
 		}
 	}
+	// A mode that init cannot read could be active, so it starts no controller.
+	const file = "/etc/suffrage/suffrage.yaml"
+	h1.run("suffrage", "init")
+	h1.run("systemctl", "stop", controllerUnit)
+	h1.run("sh", "-c", "cp "+file+" /tmp/own.yaml && echo 'etcd: {endpoints: [\"https://127.0.0.1:9\"]}' >>"+file)
+	if hint(t, h1.refused("sudo suffrage init"), "set the first mode on h1"); h1.show(controllerUnit, "ActiveState") == "active" {
+		t.Error("the controller runs before the mode is known")
+	}
+	h1.run("sh", "-c", "cat /tmp/own.yaml >"+file+" && rm /tmp/own.yaml")
 	first := says[begun](h1, "suffrage", "init")
 	if len(first.Next) != 2 {
 		t.Fatalf("lines for the other servers: %q", first.Next)
