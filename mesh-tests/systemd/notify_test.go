@@ -22,17 +22,17 @@ func TestNotifyFromTheSandbox(t *testing.T) {
 	if mode := strings.TrimSpace(h1.run("stat", "-c", "%U:%G %a", "/etc/suffrage/secrets.yaml")); mode != "root:suffrage 640" {
 		t.Errorf("secrets.yaml is %s", mode)
 	}
-	sent := func(title string) {
+	sent := func(title string, patience time.Duration) {
 		t.Helper()
-		polltest.Every(t, time.Second, 4*lasting, "the agent sends: "+title, func() error {
+		polltest.Every(t, time.Second, patience, "the agent sends: "+title, func() error {
 			_, err := h1.try("journalctl", "-q", "-u", "suffrage-agent", "-g", `msg="notification sent" host=h1 notify=1 title="Suffrage: `+title)
 			return err
 		})
 	}
 	h1.run("systemctl", "stop", "suffrage-member")
-	sent("etcd has no quorum")
+	sent("etcd has no quorum", lasting)
 	h1.run("systemctl", "start", "suffrage-member")
-	sent("resolved: etcd has no quorum")
+	sent("resolved: etcd has no quorum", lasting)
 
 	// A host that is gone sent the last backup.
 	client := h1.etcdClient(ownTLS...)
@@ -42,9 +42,9 @@ func TestNotifyFromTheSandbox(t *testing.T) {
 	h1.must(err)
 	_, err = pb.NewMaintenanceClient(client.ActiveConnection()).Alarm(t.Context(), &pb.AlarmRequest{Action: pb.AlarmRequest_ACTIVATE, Alarm: pb.AlarmType_NOSPACE, MemberID: list.Members[0].ID})
 	h1.must(err)
-	sent("etcd refuses writes")
+	sent("etcd refuses writes", lasting)
 	h1.run("suffrage", "db", "repair", "--yes")
-	sent("resolved: etcd refuses writes")
-	sent("backups have stopped")
+	sent("resolved: etcd refuses writes", lasting)
+	sent("backups have stopped", 4*lasting) // this problem must last two minutes
 	hint(t, h1.run("suffrage", "status"), "backups are not sent")
 }
