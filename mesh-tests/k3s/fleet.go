@@ -178,7 +178,8 @@ func (f *Fleet) Configure(h *Host, role string) {
 	f.t.Helper()
 	text := fmt.Sprintf("node-name: %s\nnode-ip: %s\ndata-dir: %s\ntoken: %s\n", h.Name, h.Address, h.DataDir(), Token)
 	if h.Command != "agent" { // which does not start with what it does not know
-		text += "write-kubeconfig: " + h.written() + "\n" + f.o.Config
+		// The double has no kubelet either. Its settings must say so, or Suffrage waits for one.
+		text += "disable-agent: true\nwrite-kubeconfig: " + h.written() + "\n" + f.o.Config
 	}
 	text += role
 	for line := range strings.Lines(Bare) {

@@ -47,7 +47,7 @@ func TestRegrade(t *testing.T) {
 	}
 	beside(t)
 	// Two API servers, and a third voter without one by its owner's settings.
-	f := &fleet{k3s.Empty(t, k3s.Options{Env: k3s.Steady, Config: "disable-agent: true\n"}), t}
+	f := &fleet{k3s.Empty(t, k3s.Options{Env: k3s.Steady}), t}
 	etcdOnly := "disable-apiserver: true\ndisable-controller-manager: true\ndisable-scheduler: true\n"
 	for _, name := range []string{"h1", "h2", "h3"} {
 		h := f.Add(name)

@@ -204,7 +204,7 @@ func TestSwap(t *testing.T) {
 	}
 	beside(t)
 	// With K3s's own election timeout, by which a busy machine is well enough.
-	f := &fleet{k3s.New(t, k3s.Options{Split: true, Env: k3s.Steady, Config: "disable-agent: true\n"}), t}
+	f := &fleet{k3s.New(t, k3s.Options{Split: true, Env: k3s.Steady}), t}
 	f.Add("h4")
 	s := run(f, nil)
 	for _, h := range []string{"h1", "h2", "h3", "h4"} {

@@ -18,7 +18,7 @@ func TestSwapDrains(t *testing.T) {
 	if os.Getenv(program) == "" {
 		t.Skipf("SKIPPED: %s is not set: 'make k3s-test' builds it and runs this test", program)
 	}
-	f := &fleet{k3s.New(t, k3s.Options{Split: true, Env: k3s.Steady, Config: "disable-agent: true\n"}), t}
+	f := &fleet{k3s.New(t, k3s.Options{Split: true, Env: k3s.Steady}), t}
 	f.Add("h4")
 	s := run(f, nil)
 	for _, args := range []string{"host eligible h1 h2 h3 h4", "mode active --drain --yes"} {
