@@ -147,7 +147,9 @@ func (s *suffrage) process(d demo.Host, what string) {
 func (s *suffrage) says(args ...string) (string, error) {
 	command := append(slices.Clone(s.Host("h1").Enter), os.Getenv(program))
 	command = append(append(command, args...), "--config", s.files.Hosts[0].Path(demo.ConfigFile))
-	cmd := exec.CommandContext(s.t.Context(), command[0], command[1:]...)
+	ctx, cancel := context.WithTimeout(s.t.Context(), k3s.Long) // so that the test fails with what it waits for
+	defer cancel()
+	cmd := exec.CommandContext(ctx, command[0], command[1:]...)
 	var notes strings.Builder // that it waits, too
 	cmd.Stderr = &notes
 	out, err := cmd.Output()
