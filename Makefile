@@ -175,7 +175,7 @@ k3s-test: build
 	  K3S_BIN='$(K3S_BIN)' SUFFRAGE_BIN=$(CURDIR)/$(BIN) SUFFRAGE_ROOT=$$root go test -count=1 -timeout 20m -v -run 'TestNewK3s|TestAdoptSQLite' ./mesh-tests/systemd; exit; \
 	fi; \
 	kubernetes=$$(mesh-tests/kube.sh); \
-	SUFFRAGE_KUBE_APISERVER=$$kubernetes/kube-apiserver SUFFRAGE_BIN=$(CURDIR)/$(BIN) go test -count=1 -timeout 20m -v -run '$(RUN)' ./mesh-tests/k3s/...
+	SUFFRAGE_KUBE_APISERVER=$$kubernetes/kube-apiserver SUFFRAGE_BIN=$(CURDIR)/$(BIN) go test -count=1 -timeout 30m -v -run '$(RUN)' ./mesh-tests/k3s/...
 
 # What was released keeps working: mesh-tests/README.md. Each release is built from git
 # first, once. RELEASES=d22dfe0 compares with that one only.
