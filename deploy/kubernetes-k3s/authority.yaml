@@ -53,7 +53,7 @@ subjects:
     name: suffrage-authority-spare
     namespace: suffrage
 ---
-# A host that is no K3s server runs no controller, so it only reads.
+# A host that is no K3s server only reads, and its controller stays out of the election.
 apiVersion: v1
 kind: ServiceAccount
 metadata:

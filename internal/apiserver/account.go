@@ -107,6 +107,12 @@ func (c Claims) Due(now time.Time) bool {
 	return !c.Expires.IsZero() && now.After(c.Expires.Add(-c.Expires.Sub(c.Issued)/3))
 }
 
+// ReadOnly reports whether the kubeconfig has a standby's token now.
+func (c Config) ReadOnly() bool {
+	cfg, err := c.Server()
+	return err == nil && ClaimsOf(cfg.BearerToken).Account == StandbyAccount
+}
+
 // Rejected reports whether an API server refuses the credentials. It is false if none answers.
 func Rejected(ctx context.Context, cfg *rest.Config) bool {
 	c, err := raw(cfg)

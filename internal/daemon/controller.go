@@ -113,6 +113,7 @@ func serveController(parent context.Context, f *fleet.Client, log *slog.Logger) 
 		if err := standing.wait(ctx); err != nil {
 			return err
 		}
+		group.Go(func() error { return standing.watch(ctx) })
 		who := etcd.Candidate{Host: who.Host, Instance: who.Instance, Stands: reportCandidacy(ctx, f, loop, log)}
 		return etcd.Lead(ctx, f.KV, who, f.Settings.SessionTTL().Std(), func(ctx context.Context, l etcd.Leadership) error {
 			log.Info("leading", "instance", l.Instance)

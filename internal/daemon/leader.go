@@ -27,14 +27,20 @@ import (
 // election.
 const askEvery = 5 * time.Second
 
+// errStandby ends the controller of a former K3s server. It still reaches etcd, so it could win the
+// election. But it could not take the Lease, and would keep out the controllers that can.
+var errStandby = errors.New("this host is a standby, and its Kubernetes token only reads: a server's controller has to lead")
+
 // candidacy is when a controller stands for election: once the API server that it asks
 // answers, or where nobody else stands. The election is in etcd, which answers where
 // that API server does not, and a leader that gives way (control.ErrAway) to a
 // controller that reaches none either would be given way to in turn, without end.
+// With a standby's token it never stands.
 type candidacy struct {
-	answers func(ctx context.Context) error // nil: there is no API server to ask
-	leads   func(ctx context.Context) error // etcd.ErrNoLeader where nobody stands
-	log     *slog.Logger
+	readOnly func() bool
+	answers  func(ctx context.Context) error // nil: there is no API server to ask
+	leads    func(ctx context.Context) error // etcd.ErrNoLeader where nobody stands
+	log      *slog.Logger
 }
 
 func newCandidacy(f *fleet.Client, log *slog.Logger) candidacy {
@@ -50,6 +56,7 @@ func newCandidacy(f *fleet.Client, log *slog.Logger) candidacy {
 		return err
 	})}
 	if f.Nodes != nil {
+		c.readOnly = f.Settings.Kubernetes.ReadOnly
 		c.answers = bounded(func(ctx context.Context) error { return f.Nodes.Answers(ctx, f.Settings.Host) })
 	}
 	return c
@@ -58,16 +65,28 @@ func newCandidacy(f *fleet.Client, log *slog.Logger) candidacy {
 // wait returns once the controller is to stand, or with the context's error.
 func (c candidacy) wait(ctx context.Context) error {
 	for said := false; c.answers != nil; {
-		err := c.answers(ctx)
-		if !apiserver.Away(err) || errors.Is(c.leads(ctx), etcd.ErrNoLeader) {
-			return ctx.Err()
+		err := errStandby
+		if !c.readOnly() {
+			if err = c.answers(ctx); !apiserver.Away(err) || errors.Is(c.leads(ctx), etcd.ErrNoLeader) {
+				return ctx.Err()
+			}
 		}
 		if !said {
-			c.log.Warn("not standing for election: another controller leads, and the API server does not answer this one", "err", err)
+			c.log.Warn("not standing for election", "err", err)
 			said = true
 		}
 		if !poll.Sleep(ctx, askEvery) {
 			return ctx.Err()
+		}
+	}
+	return nil
+}
+
+// watch ends a controller that stands or leads, once its token only reads.
+func (c candidacy) watch(ctx context.Context) error {
+	for c.answers != nil && poll.Sleep(ctx, askEvery) {
+		if c.readOnly() {
+			return errStandby
 		}
 	}
 	return nil

@@ -62,7 +62,7 @@ func TestCandidacy(t *testing.T) {
 		t.Run(tc.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				var said strings.Builder
-				c := candidacy{leads: nobody(tc.nobody), log: slog.New(slog.NewTextHandler(&said, nil))}
+				c := candidacy{readOnly: func() bool { return false }, leads: nobody(tc.nobody), log: slog.New(slog.NewTextHandler(&said, nil))}
 				if tc.api {
 					c.answers = answers(tc.answers)
 				}
@@ -83,6 +83,25 @@ func TestCandidacy(t *testing.T) {
 			})
 		})
 	}
+}
+
+// A former server stands only while it has a server's token, even if nobody else does.
+func TestStandbyStaysOutOfTheElection(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		began := time.Now()
+		c := candidacy{
+			readOnly: func() bool { return time.Since(began) < time.Hour || time.Since(began) >= 2*time.Hour },
+			answers:  func(context.Context) error { return nil },
+			leads:    func(context.Context) error { return etcd.ErrNoLeader },
+			log:      slog.New(slog.DiscardHandler),
+		}
+		if err := c.wait(t.Context()); err != nil || time.Since(began) != time.Hour {
+			t.Errorf("it stood after %s (%v), and had a server's token after an hour", time.Since(began), err)
+		}
+		if err := c.watch(t.Context()); !errors.Is(err, errStandby) || time.Since(began) != 2*time.Hour {
+			t.Errorf("it ended after %s (%v), and had a standby's token after two hours", time.Since(began), err)
+		}
+	})
 }
 
 func TestMaintenanceWindow(t *testing.T) {

@@ -397,6 +397,13 @@ func (f *fleet) k3sVote(m *machine) {
 		return member != 0
 	})
 	eventually(t, m.name+" has a server's token", func() bool { return m.token().may("PATCH", "/api/v1/nodes/h1") })
+	stands := func(want bool) func() bool {
+		return func() bool {
+			hosts, err := etcd.Controllers(t.Context(), client)
+			return err == nil && slices.Contains(hosts, m.name) == want
+		}
+	}
+	eventually(t, "the controller on "+m.name+" stands for election", stands(true))
 	if would := m.run("suffrage", "leave", "--dry-run"); !strings.Contains(would, "k3s.service, which runs K3s here") {
 		t.Errorf("%s would leave without the unit of its server:\n%s", m.name, would)
 	}
@@ -414,4 +421,12 @@ func (f *fleet) k3sVote(m *machine) {
 		// The server's unit may have failed: a removed etcd panics if somebody asks for its status.
 		return m.show("k3s-agent", "ActiveState") == "active" && slices.Contains([]string{"inactive", "failed"}, m.show("k3s", "ActiveState"))
 	})
+
+	// Its controller still reaches etcd. If it led with a standby's token, no vote would move again.
+	if !m.token().send("PATCH", "/api/v1/nodes/"+m.name, `{"metadata": {"labels": {"node-role.kubernetes.io/etcd": null}}}`) {
+		t.Fatalf("the Node %s keeps its role", m.name)
+	}
+	m.run("systemctl", "restart", agentUnit) // it would check its token within five minutes
+	eventually(t, m.name+" has a standby's token", func() bool { return !m.token().may("PATCH", "/api/v1/nodes/h1") })
+	eventually(t, "the controller on "+m.name+" has left the election", stands(false))
 }

@@ -274,9 +274,12 @@ func (m *machine) token() hostToken {
 }
 
 // may reports whether the API server allows a request. A patch changes nothing.
-func (k hostToken) may(method, path string) bool {
+func (k hostToken) may(method, path string) bool { return k.send(method, path, "{}") }
+
+// send reports whether a request succeeded.
+func (k hostToken) send(method, path, body string) bool {
 	k.t.Helper()
-	req, err := http.NewRequestWithContext(k.t.Context(), method, k.server+path, strings.NewReader("{}"))
+	req, err := http.NewRequestWithContext(k.t.Context(), method, k.server+path, strings.NewReader(body))
 	if err != nil {
 		k.t.Fatal(err)
 	}
