@@ -31,7 +31,7 @@ func (e *Error) Error() string {
 func (e *Error) Unwrap() error { return e.Err }
 
 // Away reports whether an error of a call is that nobody answered it, or a server that
-// cannot serve now. One that says no is there, and says the same to everybody.
+// cannot serve now. One that says no is there.
 func Away(err error) bool {
 	e := (*Error)(nil)
 	if !errors.As(err, &e) || errors.Is(e.Err, context.Canceled) {
@@ -42,6 +42,9 @@ func Away(err error) bool {
 	}
 	return errors.As(e.Err, new(*url.Error)) || errors.Is(e.Err, context.DeadlineExceeded)
 }
+
+// Unusable is Away, or a rejected token. Each host has its own, so another one may fare better.
+func Unusable(err error) bool { return Away(err) || apierrors.IsUnauthorized(err) }
 
 // Failed says what was done when err came. help is used where the error itself
 // does not say what would.

@@ -47,8 +47,12 @@ func TestAway(t *testing.T) {
 		{http.StatusInternalServerError, true}, {http.StatusServiceUnavailable, true}, {http.StatusGatewayTimeout, true},
 	} {
 		code = tc.code
-		if err := ask(t.Context()); Away(err) != tc.away {
+		err := ask(t.Context())
+		if Away(err) != tc.away {
 			t.Errorf("%d is away %t: %v", tc.code, !tc.away, err)
+		}
+		if want := tc.away || tc.code == http.StatusUnauthorized; Unusable(err) != want {
+			t.Errorf("%d is unusable %t: %v", tc.code, !want, err)
 		}
 	}
 	ended, cancel := context.WithCancel(t.Context())

@@ -32,7 +32,7 @@ const askEvery = 5 * time.Second
 var errStandby = errors.New("this host is a standby, and its Kubernetes token only reads: a server's controller has to lead")
 
 // candidacy is when a controller stands for election: once the API server that it asks
-// answers, or where nobody else stands. The election is in etcd, which answers where
+// accepts it, or where nobody else stands. The election is in etcd, which answers where
 // that API server does not, and a leader that gives way (control.ErrAway) to a
 // controller that reaches none either would be given way to in turn, without end.
 // With a standby's token it never stands.
@@ -67,7 +67,7 @@ func (c candidacy) wait(ctx context.Context) error {
 	for said := false; c.answers != nil; {
 		err := errStandby
 		if !c.readOnly() {
-			if err = c.answers(ctx); !apiserver.Away(err) || errors.Is(c.leads(ctx), etcd.ErrNoLeader) {
+			if err = c.answers(ctx); !apiserver.Unusable(err) || errors.Is(c.leads(ctx), etcd.ErrNoLeader) {
 				return ctx.Err()
 			}
 		}

@@ -52,7 +52,7 @@ func (f *Client) Acting(log *slog.Logger) *control.Acting {
 	cfg.ElectionTimeout, cfg.Log = f.Settings.Member.ElectionTimeout, log
 	return &control.Acting{
 		Host: f.Settings.Host,
-		Away: apiserver.Away,
+		Away: apiserver.Unusable,
 		Pace: pace,
 		Peek: func(ctx context.Context) (*membership.Operation, error) {
 			ctx, cancel := context.WithTimeout(ctx, f.CallTimeout())

@@ -23,7 +23,7 @@ type Acting struct {
 	// never restarts its server: another controller has to lead first.
 	Host string
 	// Away reports whether an error of the Book means that the API server of this controller
-	// does not answer. It is nil if the controller uses no API server.
+	// does not answer, or rejects its token. It is nil if the controller uses no API server.
 	Away func(error) bool
 	// Pace is the longest pause between two rounds while the Lease is held.
 	Pace time.Duration

@@ -15,7 +15,7 @@ const awayTime = time.Minute
 // ErrAway ends a leader whose API server does not answer, as on a host whose K3s is etcd-only.
 // The leader cannot read the owner's marks then, so it decides nothing. But its election is in
 // etcd, which still works. So it would keep out a controller that can do better.
-var ErrAway = errors.New("control: the API server has not answered this controller for a minute; another controller has to lead")
+var ErrAway = errors.New("control: the API server has not served this controller for a minute; another controller has to lead")
 
 // giveWay ends a leader if its API server does not answer and another controller waits. The
 // caller makes sure that it does not lead again at once, and that two controllers without an
