@@ -184,7 +184,7 @@ func TestProgressNamesTheRealWait(t *testing.T) {
 		if err := lease.Create(ctx, f.Lease, s.Controller.Lease.Duration); err != nil {
 			return err
 		}
-		expect("next round")
+		expect("the controller on h1")
 		return f.WithLease(ctx, "host down h2", nil, func(context.Context, *control.Operator) error {
 			expect("h1 has it (host down h2)")
 			return done

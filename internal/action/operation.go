@@ -296,17 +296,17 @@ func (w *follower) report(text string) {
 func describeStartDelay(ctx context.Context, f *fleet.Client) string {
 	ctx, cancel := context.WithTimeout(ctx, f.CallTimeout())
 	defer cancel()
-	_, leaderErr := etcd.Leader(ctx, f.KV)
+	leader, leaderErr := etcd.Leader(ctx, f.KV)
 	seen, err := f.Lease.Get(ctx)
 	switch r := seen.Record; {
 	case errors.Is(leaderErr, etcd.ErrNoLeader):
 		return "waiting for a controller: none leads; run: suffrage status"
-	case err != nil:
+	case err != nil || leaderErr != nil:
 		return ""
 	case seen.Version == "":
 		return fmt.Sprintf("waiting for the Lease: its first holder must wait %v", f.Settings.Controller.Lease.Duration)
 	case r.Holder.Host != "":
 		return fmt.Sprintf("waiting for the Lease: %s has it (%s); if that host is down, another controller takes it after %v", r.Holder.Host, r.Purpose, r.Duration)
 	}
-	return "waiting for the leading controller's next round"
+	return fmt.Sprintf("waiting for the controller on %s; if this lasts, see its log there: journalctl -u suffrage-controller", leader.Host)
 }
