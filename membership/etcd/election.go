@@ -128,7 +128,8 @@ func stand(ctx context.Context, client *clientv3.Client, prefix string, who Cand
 	who.Stands(nil)
 	e := concurrency.NewElection(s, prefix)
 	l := Leadership{Host: who.Host, Instance: who.Instance, Since: time.Now().UTC()}
-	if err := e.Campaign(alive, l.value()); err != nil {
+	// The wait is a watch. A member that is cut off from the others would keep it open and silent.
+	if err := e.Campaign(clientv3.WithRequireLeader(alive), l.value()); err != nil {
 		return false, lost(ctx, s, fmt.Errorf("etcd: wait for leadership: %w", err))
 	}
 	l.key, l.rev = e.Key(), e.Rev()

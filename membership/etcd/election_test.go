@@ -13,6 +13,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"suffrage/internal/member/membertest"
+	"suffrage/internal/poll/polltest"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
 )
@@ -130,6 +131,31 @@ func TestCandidateStays(t *testing.T) {
 		late.untilLeads()
 		late.end()
 	})
+}
+
+// A candidate watches its predecessor's key at one member. If that member is cut off from the
+// others, it never tells of the deletion, while the candidate's lease is renewed elsewhere.
+func TestCandidateLeavesACutOffMember(t *testing.T) {
+	t.Parallel()
+	c, cutOff := membertest.New(t, membertest.Options{}), membertest.New(t, membertest.Options{})
+	split := clientOf(t, c)
+	own := split.Watcher
+	split.Watcher = clientOf(t, cutOff).Watcher
+	t.Cleanup(func() { split.Watcher = own })
+	first := stand(t, clientOf(t, c), "h1", short)
+	first.untilLeads()
+	second := stand(t, split, "h2", short)
+	polltest.Until(t, membertest.Patience, "both stand", func() bool {
+		hosts, _ := etcd.Controllers(t.Context(), split)
+		return len(hosts) == 2
+	})
+	for _, m := range cutOff.Members[1:] {
+		m.Signal(syscall.SIGKILL)
+		_, _ = m.Wait()
+	}
+	first.end()
+	second.untilLeads()
+	second.end()
 }
 
 // A voter freezes right before renewals are due. Whoever they go to, no candidate loses
