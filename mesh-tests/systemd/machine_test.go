@@ -2,6 +2,7 @@ package systemd
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -270,8 +271,11 @@ func (m *machine) put(path, content string) {
 func (m *machine) try(args ...string) (string, error) { return m.feed("", args...) }
 
 func (m *machine) feed(in string, args ...string) (string, error) {
-	cmd := exec.Command("nsenter", append([]string{"-t", strconv.Itoa(m.leader), "-a", "--"}, args...)...)
-	cmd.Dir = "/"
+	// A command that hangs fails its test, with the journals. go test's own timeout would lose them.
+	ctx, cancel := context.WithTimeout(context.Background(), 15*time.Minute)
+	defer cancel()
+	cmd := exec.CommandContext(ctx, "nsenter", append([]string{"-t", strconv.Itoa(m.leader), "-a", "--"}, args...)...)
+	cmd.Dir, cmd.WaitDelay = "/", time.Minute
 	cmd.Env = []string{"PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin", "LANG=C.UTF-8", "SYSTEMD_COLORS=0"}
 	cmd.Stdin = strings.NewReader(in)
 	var out, errs bytes.Buffer
