@@ -32,7 +32,7 @@ type AgentError struct{ error }
 
 // Begin returns once the host may be switched off.
 func (a Maintenance) Begin(ctx context.Context, f *fleet.Client) (membership.Downtime, error) {
-	if !f.Delegates() {
+	if !f.DelegatesMaintenance() {
 		return a.takeDown(ctx, f, "", nil)
 	}
 	r, err := delegate(ctx, f, fleet.CallDown, a.Host, Delegated{By: a.By, Reason: a.Reason, For: a.For, Wait: a.Wait, Drain: a.Drain})
@@ -145,7 +145,7 @@ func checkInFleet(in membership.Inputs, host string) error {
 
 // EndMaintenance waits until the host is healthy and ends its downtime. It returns that downtime, or nil.
 func EndMaintenance(ctx context.Context, f *fleet.Client, actor Actor, host string) (*membership.Downtime, error) {
-	if f.Delegates() {
+	if f.DelegatesMaintenance() {
 		r, err := delegate(ctx, f, fleet.CallUp, host, Delegated{By: actor.By, Reason: actor.Reason})
 		return r.Downtime, err
 	}
@@ -161,7 +161,7 @@ func EndMaintenance(ctx context.Context, f *fleet.Client, actor Actor, host stri
 
 // AbandonMaintenance is EndMaintenance without the wait. The Node stays cordoned unless the agent answers.
 func AbandonMaintenance(ctx context.Context, f *fleet.Client, actor Actor, host string) (d *membership.Downtime, err error) {
-	if f.Delegates() {
+	if f.DelegatesMaintenance() {
 		r, err := delegate(ctx, f, fleet.CallUp, host, Delegated{By: actor.By, Reason: actor.Reason, Gone: true})
 		return r.Downtime, err
 	}

@@ -35,7 +35,7 @@ func (u FleetLock) Down(ctx context.Context) error {
 		return err
 	}
 	defer f.Close()
-	if !f.Delegates() {
+	if !f.DelegatesMaintenance() {
 		return beginUpdate(ctx, f, f.Settings.Host, fleet.DefaultDrain(f.Settings), tell)
 	}
 	f.Progress = tell
@@ -77,7 +77,7 @@ func (u FleetLock) Up(ctx context.Context) error {
 		return err
 	}
 	defer f.Close()
-	if f.Delegates() {
+	if f.DelegatesMaintenance() {
 		return delegateUpdate(ctx, f, fleet.CallSteadyState)
 	}
 	return endUpdate(ctx, f, f.Settings.Host)

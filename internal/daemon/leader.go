@@ -56,7 +56,7 @@ func newCandidacy(f *fleet.Client, log *slog.Logger) candidacy {
 		return err
 	})}
 	if f.Nodes != nil {
-		c.readOnly = f.Settings.Kubernetes.ReadOnly
+		c.readOnly = f.ReadOnly
 		c.answers = bounded(func(ctx context.Context) error { return f.Nodes.Answers(ctx, f.Settings.Host) })
 	}
 	return c

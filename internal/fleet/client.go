@@ -153,7 +153,7 @@ type UnavailableError struct{ error }
 
 // Explain adds the likely cause and the next step to an error from etcd. It returns nil for nil.
 func (f *Client) Explain(err error) error {
-	if _, ok := errors.AsType[*apiserver.Error](err); ok || err == nil {
+	if _, ok := errors.AsType[*apiserver.Error](err); ok || err == nil || errors.Is(err, errReadOnly) {
 		return err // it says all
 	}
 	if errors.Is(err, context.DeadlineExceeded) || status.Code(err) == codes.DeadlineExceeded {

@@ -59,6 +59,12 @@ func OpenOrDelegate(path string, progress Progress) (*Client, error) {
 // Delegates reports whether this client reaches etcd only through the agent of a voter.
 func (f *Client) Delegates() bool { return f.delegates }
 
+// ReadOnly reports whether this host has a standby's token, which cannot take the Lease or cordon a Node.
+func (f *Client) ReadOnly() bool { return f.Nodes != nil && f.Settings.Kubernetes.ReadOnly() }
+
+// DelegatesMaintenance is also true on a former server, which still reaches etcd.
+func (f *Client) DelegatesMaintenance() bool { return f.Delegates() || f.ReadOnly() }
+
 // Delegate has the agent of a voter carry out a call about a host, which has to be this one. The
 // result is decoded also if the call fails there.
 func (f *Client) Delegate(ctx context.Context, verb, host string, args, result any) error {

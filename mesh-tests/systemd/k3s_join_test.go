@@ -429,4 +429,9 @@ func (f *fleet) k3sVote(m *machine) {
 	m.run("systemctl", "restart", agentUnit) // it would check its token within five minutes
 	eventually(t, m.name+" has a standby's token", func() bool { return !m.token().may("PATCH", "/api/v1/nodes/h1") })
 	eventually(t, "the controller on "+m.name+" has left the election", stands(false))
+
+	// A server takes the Lease for it.
+	for _, command := range []string{"down", "up"} {
+		t.Log(m.run("suffrage", "host", command, m.name))
+	}
 }
