@@ -20,7 +20,7 @@ func (a *assessment) certificates() (out []string) {
 			what = "host.crt or datastore.crt"
 		}
 		switch {
-		case k3s && !a.listed[h.Name]: // a former K3s server still has its certificate, but nothing uses it
+		case k3s && !a.listed[h.Name]: // a former K3s server can do without its certificate
 			continue
 		case k3s:
 			next = "restart K3s there before that to renew it"

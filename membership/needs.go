@@ -126,7 +126,7 @@ func (a *assessment) unarmed(host, so string) *Refusal {
 
 func needCertificate(a *assessment, h *Host, _ vacancy) *Refusal {
 	why := a.in.expired(h)
-	if why == "" {
+	if why == "" || a.in.Policy.Distro().Embedded { // K3s renews it when its server starts, and only then
 		return nil
 	}
 	return new(owner(NotQualified, "", why, a.in.renew(h.Name)))
