@@ -2,6 +2,7 @@ package settings
 
 import (
 	"cmp"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -12,6 +13,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"suffrage/internal/admission"
 	"suffrage/internal/config"
@@ -137,13 +139,16 @@ func (s *Settings) completeK3s() {
 }
 
 // LacksEtcdCertificates reports whether K3s has given this host no certificates for etcd. Only its
-// servers get them.
+// servers get them. A former server has them until they expire, because nothing renews them there.
 func (s Settings) LacksEtcdCertificates() bool {
 	if _, cert, _ := s.K3s.EtcdTLS(); !s.Distro().Embedded || s.Etcd.Cert != cert {
 		return false
 	}
-	_, err := os.Stat(s.Etcd.Cert)
-	return errors.Is(err, fs.ErrNotExist)
+	if _, err := os.Stat(s.Etcd.Cert); err != nil || host.Fenced(s.Data) == nil {
+		return errors.Is(err, fs.ErrNotExist)
+	}
+	own, err := tls.LoadX509KeyPair(s.Etcd.Cert, s.Etcd.Key)
+	return err == nil && time.Now().After(own.Leaf.NotAfter)
 }
 
 // Refreshed returns the settings with the etcd endpoints of the current host list.
