@@ -75,7 +75,7 @@ const (
 	agentLog         = "journalctl -u suffrage-agent"
 	whoVotes         = "to see who votes: suffrage status"
 	forElection      = "wait a few seconds for an election"
-	secondController = "run a second one on another host: sudo systemctl enable --now suffrage-controller"
+	secondController = "run a second one on another voter: sudo systemctl enable --now suffrage-controller"
 )
 
 // onHost is a command that runs on a host.
