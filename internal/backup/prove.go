@@ -40,7 +40,7 @@ func (w *Worker) prove(ctx context.Context, places []Place, began time.Time, for
 			continue
 		}
 		if r.Intact && r.Read.Before(since) {
-			if err := w.readBack(ctx, *p, r); err != nil {
+			if _, err := w.readBack(ctx, *p, r); err != nil {
 				unreachable[r.Place], errs = true, append(errs, fmt.Errorf("the copies at %s were not read back: %w", r.Place, err))
 			}
 		}
@@ -55,6 +55,34 @@ func (w *Worker) prove(ctx context.Context, places []Place, began time.Time, for
 	return errors.Join(errs...)
 }
 
+// readOld reads back the copies of a former voter once a week. Only damage is an error: the owner may
+// have deleted them, and a standby may be away.
+func (w *Worker) readOld(ctx context.Context) error {
+	due := func(r receipt) bool { return r.Intact && time.Since(r.Read).Abs() >= proofInterval }
+	if !slices.ContainsFunc(w.state.Copies, due) {
+		return nil
+	}
+	places, _ := w.Places() // the others wait for the next attempt
+	var errs []error
+	for _, p := range places {
+		for i := range w.state.Copies {
+			r := &w.state.Copies[i]
+			if r.Place != p.Name || !due(*r) {
+				continue
+			}
+			found, err := w.readBack(ctx, p, r)
+			if err != nil {
+				w.Log.Warn("old bundles not read back", "from", p.Name, "err", describe(err))
+				break
+			}
+			if found && !r.Intact {
+				errs = append(errs, fmt.Errorf("the old copy %s at %s is damaged", r.Name, r.Place))
+			}
+		}
+	}
+	return errors.Join(errs...)
+}
+
 // drill works beside the snapshots, because /tmp may be in memory.
 func (w *Worker) drill(ctx context.Context) error {
 	if err := os.MkdirAll(w.scratchDir(), 0o700); err != nil {
@@ -65,7 +93,7 @@ func (w *Worker) drill(ctx context.Context) error {
 }
 
 // readBack compares a copy with its receipt, and notes the result there. After an error nothing is known.
-func (w *Worker) readBack(ctx context.Context, p Place, r *receipt) error {
+func (w *Worker) readBack(ctx context.Context, p Place, r *receipt) (found bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, transferTime(r.Size))
 	defer cancel()
 	sum := sha256.New()
@@ -75,8 +103,8 @@ func (w *Worker) readBack(ctx context.Context, p Place, r *receipt) error {
 		_, err = io.Copy(io.MultiWriter(sum, w.newPace(ctx)), io.LimitReader(body, r.Size+1))
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return err
+		return false, err
 	}
 	r.Read, r.Intact = time.Now(), hex.EncodeToString(sum.Sum(nil)) == r.SHA256
-	return nil
+	return err == nil, nil
 }

@@ -98,7 +98,7 @@ func (w *Worker) sendTo(ctx context.Context, p Place, file *os.File, sealed rece
 	if err := p.Put(putCtx, r.Name, pacedFile{file, w.newPace(putCtx)}, r.Size); err != nil {
 		return err
 	}
-	if err := w.readBack(ctx, p, r); err != nil {
+	if _, err := w.readBack(ctx, p, r); err != nil {
 		return fmt.Errorf("read it back: %w", err)
 	}
 	if !r.Intact {

@@ -204,11 +204,16 @@ func (w *Worker) Now(ctx context.Context) (*fitness.BackupFacts, error) {
 
 // attempt does what is still to do for the newest snapshot, and reports whether nothing is left.
 func (w *Worker) attempt(ctx context.Context, prove bool) (done bool) {
+	defer w.commit()
 	if !w.HasKey() {
 		w.state.Snapshot, w.state.Failed = nil, ""
+		return true
 	}
-	defer w.commit()
 	if w.state.Snapshot == nil {
+		if err := w.readOld(ctx); err != nil { // it is reported until the next scheduled time
+			w.state.Failed = describe(err)
+			w.Log.Error("backup failed", "err", w.state.Failed)
+		}
 		return true
 	}
 	began := time.Now()

@@ -231,6 +231,27 @@ func TestProofFindsDamage(t *testing.T) {
 	})
 }
 
+func TestFormerVoterReadsItsCopiesBack(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLab(t)
+		l.pass(1.5)
+		names, facts := l.h2.names(), l.Facts()
+		l.saveErr, l.bucket.before, l.h2.reads, l.bucket.reads = snapshots.ErrNoVote, fails, 0, 0
+		delete(l.h2.files, names[0])
+		l.h2.files[names[1]][0]++
+		l.pass(6) // the oldest copy is due, and its owner has deleted it
+		l.failed("")
+		l.pass(0.5)
+		l.failed("the old copy " + names[1] + " at h2 is damaged")
+		l.bucket.before = works
+		l.pass(0.5)
+		l.failed("")
+		if l.h2.reads != keep || l.bucket.reads != keep || len(l.bucket.files) != keep || l.Facts().Proven != facts.Proven {
+			t.Errorf("%d and %d reads, want each copy once; the bucket has %v; facts %+v", l.h2.reads, l.bucket.reads, l.bucket.names(), l.Facts())
+		}
+	})
+}
+
 // The agent dies before and after each call of a destination. Its successor has only the disk.
 func TestCrashAtEveryCall(t *testing.T) {
 	for at, crashed := 1, true; crashed; at++ {
