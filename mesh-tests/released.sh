@@ -16,6 +16,7 @@ packages= # empty means every package of the program outside internal
 case $release in
   6d1e44e) commit=6d1e44e91c7a1d5adbeba08b0efb011a1e666ca8 packages='fitness membership probes lease snapshots' ;;
   d22dfe0) commit=d22dfe0b787490dec4d7bf05506119fe7e1685fa ;;
+  5d503ab9) commit=5d503ab9a7d8d3c1d4e4d4d416b2e3a5c07681dd ;;
   *) echo "released.sh: '$release' is not a release. See RELEASES in the Makefile." >&2; exit 2 ;;
 esac
 keep=$PWD/mesh-tests/upgrade/testdata/keep.go

@@ -21,7 +21,7 @@ import (
 // "simulated: WHAT WAS DECIDED", and what is decided now. The pattern is looked for in that
 // text. An entry that no longer changes anything fails the test: delete it.
 //
-// An entry holds for one release, because line numbers differ between them. If both releases
+// An entry holds for one release, because line numbers differ between them. If several releases
 // were wrong, add an entry for each.
 var mended = [...]struct{ release, pattern, reason string }{
 	{first, `^simulated: .*new-voter-unfit`, "the old voter was removed though the newcomer had become unfit for a vote"},

@@ -16,6 +16,7 @@ const here = "../.."
 const (
 	first  = "6d1e44e"
 	second = "d22dfe0"
+	third  = "5d503ab9"
 )
 
 // release is the one that this run compares with. make upgrade-test runs once for each.
@@ -28,7 +29,7 @@ func released(t *testing.T) string {
 	if dir == "" {
 		t.Skip("SKIPPED, nothing was proven: SUFFRAGE_RELEASED is not set: make upgrade-test")
 	}
-	if release != first && release != second {
+	if release != first && release != second && release != third {
 		t.Fatalf("SUFFRAGE_RELEASE=%q is not a release: run make upgrade-test", release)
 	}
 	return dir
