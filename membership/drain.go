@@ -36,7 +36,7 @@ func (in Inputs) drains(host string) bool {
 	return in.Policy.Drain && in.Policy.Distro().Embedded && in.View.host(host).runsKubelet()
 }
 
-// addWorkloads adds the drain to a plan, and names the pods that need the host to be a server.
+// addWorkloads adds the drain to a plan, and names the pods that need the host.
 func (in Inputs) addWorkloads(p *Plan) {
 	host := p.LosesAPIServer()
 	if in.drains(host) {
@@ -45,9 +45,7 @@ func (in Inputs) addWorkloads(p *Plan) {
 			p.Steps[i].Number = i + 1
 		}
 	}
-	if h := in.View.host(host); h != nil && h.Node != nil && h.Node.ControlPlanePods != "" {
-		p.Why += fmt.Sprintf("; these pods select control-plane nodes and would lose %s: %s", host, h.Node.ControlPlanePods)
-	}
+	p.Why += in.podsClause(host)
 }
 
 func (o Operation) drainedHost() string { return losesAPIServer(o.Change(), o.Out, o.Regrade) }

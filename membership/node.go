@@ -23,6 +23,9 @@ type Node struct {
 	// ControlPlanePods names its pods that select control-plane nodes. They are read only if a plan
 	// takes its API server.
 	ControlPlanePods string `json:"control_plane_pods,omitempty"`
+	// PinnedPods names its pods that may have no other Node to run on. They are read only if a plan
+	// drains the host.
+	PinnedPods string `json:"pinned_pods,omitempty"`
 	// StaleEtcdRole: it has K3s's role etcd, but names no member.
 	StaleEtcdRole bool `json:"stale_etcd_role,omitempty"`
 	// Upgrade is the unfinished pod of system-upgrade-controller there. It is read only before a host

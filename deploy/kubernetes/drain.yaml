@@ -1,4 +1,4 @@
-# What `suffrage host down` needs to move a host's pods away, and nothing more: with one of
+# What Suffrage needs to move a host's pods away, and nothing more: with one of
 # these verbs less a test fails. To keep these permissions from Suffrage, leave this file out,
 # and take hosts down with --no-drain.
 apiVersion: rbac.authorization.k8s.io/v1
@@ -13,6 +13,11 @@ rules:
   - apiGroups: [""]
     resources: [pods/eviction]
     verbs: [create]
+  # A volume says which Nodes can mount it. Without this, a host that loses its vote keeps all
+  # pods that have a volume claim.
+  - apiGroups: [""]
+    resources: [persistentvolumes]
+    verbs: [list]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding

@@ -94,6 +94,13 @@ func (b store) ControlPlanePods(ctx context.Context, host string) (string, error
 	return b.nodes.ControlPlanePods(ctx, host)
 }
 
+// PinnedPods is control.PinnedPodBook's.
+func (b store) PinnedPods(ctx context.Context, host string) (string, error) {
+	ctx, cancel := context.WithTimeout(ctx, b.timeout)
+	defer cancel()
+	return b.nodes.PinnedPods(ctx, host)
+}
+
 func (b store) foreignLeases(ctx context.Context) (all []membership.ForeignLease, err error) {
 	if b.sharedLease == nil {
 		return nil, nil

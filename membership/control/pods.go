@@ -3,6 +3,7 @@ package control
 import (
 	"context"
 	"slices"
+	"sync"
 	"time"
 
 	"suffrage/membership"
@@ -14,13 +15,33 @@ type PodBook interface {
 	ControlPlanePods(ctx context.Context, host string) (string, error)
 }
 
+// PinnedPodBook is a Book that can tell which pods have to stay on their host.
+type PinnedPodBook interface {
+	// PinnedPods names the pods on a host that can run nowhere else.
+	PinnedPods(ctx context.Context, host string) (string, error)
+}
+
 // podsMaxAge is how long a host's list of pods is used.
 const podsMaxAge = time.Minute
 
-// podList is the last answer of a PodBook.
+// podList is the last answer of the Book about the pods of a host.
 type podList struct {
-	host, names string
-	read        time.Time
+	host, controlPlane, pinned string
+	read                       time.Time
+}
+
+// readPods asks the Book's two questions side by side. A list that cannot be read is empty.
+func (g *Gatherer) readPods(ctx context.Context, h membership.Host, drains bool) podList {
+	list := podList{host: h.Name, read: time.Now()}
+	var both sync.WaitGroup
+	if book, ok := g.Book.(PodBook); ok && h.Node.ControlPlane {
+		both.Go(func() { list.controlPlane, _ = book.ControlPlanePods(ctx, h.Name) })
+	}
+	if book, ok := g.Book.(PinnedPodBook); ok && drains {
+		both.Go(func() { list.pinned, _ = book.PinnedPods(ctx, h.Name) })
+	}
+	both.Wait()
+	return list
 }
 
 // Decide is membership.Decide with the pods that a plan concerns, which it adds to the inputs. Listing
@@ -28,24 +49,22 @@ type podList struct {
 // be read, the plan names none.
 func (g *Gatherer) Decide(ctx context.Context, in *membership.Inputs) membership.Decision {
 	d := membership.Decide(*in)
-	book, ok := g.Book.(PodBook)
-	if !ok || d.Plan == nil || !in.Policy.Distro().Embedded {
+	if d.Plan == nil || !in.Policy.Distro().Embedded {
 		return d
 	}
 	host := d.Plan.LosesAPIServer()
-	i := slices.IndexFunc(in.View.Hosts, func(h membership.Host) bool { return h.Name == host && h.Node != nil && h.Node.ControlPlane })
+	i := slices.IndexFunc(in.View.Hosts, func(h membership.Host) bool { return h.Name == host && h.Node != nil })
 	if i < 0 {
 		return d
 	}
 	if g.pods.host != host || time.Since(g.pods.read) > podsMaxAge {
-		names, _ := book.ControlPlanePods(ctx, host)
-		g.pods = podList{host, names, time.Now()}
+		g.pods = g.readPods(ctx, in.View.Hosts[i], in.Policy.Drain)
 	}
-	if g.pods.names == "" {
+	if g.pods.controlPlane == "" && g.pods.pinned == "" {
 		return d
 	}
 	node := *in.View.Hosts[i].Node
-	node.ControlPlanePods = g.pods.names
+	node.ControlPlanePods, node.PinnedPods = g.pods.controlPlane, g.pods.pinned
 	in.View.Hosts = slices.Clone(in.View.Hosts) // the caller may share them
 	in.View.Hosts[i].Node = &node
 	return membership.Decide(*in)

@@ -15,6 +15,7 @@ import (
 
 	"suffrage/internal/apiserver"
 	"suffrage/internal/text"
+	"suffrage/membership"
 )
 
 // Drainer moves a host's pods away before maintenance or a change of its K3s, by the rules of kubectl drain.
@@ -23,7 +24,8 @@ type Drainer struct {
 	// DeleteEmptyDirData allows it to evict pods that lose data in emptyDir volumes.
 	DeleteEmptyDirData bool
 	// HostStaysUp leaves K3s's own pods alone. Most of them have one replica, so evicting one would
-	// interrupt its Service. It also does not wait for pods that are stuck terminating.
+	// interrupt its Service. It also leaves the pods that can run nowhere else, and does not wait for
+	// pods that are stuck terminating.
 	HostStaysUp bool
 	// WaitFor is a label selector, or empty. No pod is evicted until the pods that match have finished.
 	WaitFor string
@@ -82,9 +84,27 @@ func (d Drainer) drain(ctx context.Context, host, downtime string, tell func(str
 	if err != nil {
 		return err
 	}
+	var pinned []core.Pod
 	if d.HostStaysUp {
-		all = slices.DeleteFunc(all, belongsToK3s)
+		if pinned, all, err = d.splitPinned(ctx, host, slices.DeleteFunc(all, belongsToK3s)); err != nil {
+			return err
+		}
 	}
+	if len(pinned) > 0 {
+		tell(fmt.Sprintf("Leaving %s on %s that may have no other host: %s", pods(len(pinned)), host, some(namesOf(pinned))))
+	}
+	if err := d.evictAll(ctx, host, all, timeout, tell); err != nil {
+		return err
+	}
+	if len(pinned) > 0 && downtime == membership.CordonEtcdOnly {
+		// This cordon would last for hours, and a pinned pod that is replaced could not start.
+		return d.Uncordon(ctx, host, downtime)
+	}
+	return nil
+}
+
+// evictAll evicts those of the pods that have to move, and waits until they have ended.
+func (d Drainer) evictAll(ctx context.Context, host string, all []core.Pod, timeout *time.Timer, tell func(string)) error {
 	left, err := toMove(all, d.DeleteEmptyDirData)
 	if err != nil || len(left) == 0 {
 		return err

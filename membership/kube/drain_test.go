@@ -210,6 +210,21 @@ func TestDrain(t *testing.T) {
 	}
 	s.Delete(t, system+"/helper-pod-1?gracePeriodSeconds=0")
 
+	// A host that stays up keeps the pod with a local volume. Telling it from the other one takes a permission.
+	for name, affinity := range map[string]string{
+		"local":  `,"nodeAffinity":{"required":{"nodeSelectorTerms":[{"matchFields":[{"key":"metadata.name","operator":"In","values":["h2"]}]}]}}`,
+		"shared": "",
+	} {
+		s.Create(t, "/api/v1/persistentvolumes", `{"metadata":{"name":"`+name+`"},"spec":{"capacity":{"storage":"1Gi"},"accessModes":["ReadWriteOnce"],
+			"hostPath":{"path":"/data"},"claimRef":{"namespace":"default","name":"`+name+`"}`+affinity+`}}`)
+		s.Pod(t, "h2", name, kubetest.ByReplicaSet, `{"name":"v","persistentVolumeClaim":{"claimName":"`+name+`"}}`)
+	}
+	says(drain(patient(t), "h2", "down-6", kube.Drainer{HostStaysUp: true}), "1 pod still ending: default/shared")
+	if _, ended := s.Kubelet(t); !slices.Equal(ended, []string{"shared"}) {
+		t.Errorf("%v were evicted", ended)
+	}
+	s.Delete(t, kubetest.Pods+"/local?gracePeriodSeconds=0")
+
 	// Its owner cordoned h3. There is no h9.
 	for _, host := range []string{"h3", "h9"} {
 		if err := errors.Join(drain(patient(t), host, "down-6", all), n.Uncordon(patient(t), host, "down-6")); err != nil {
@@ -229,7 +244,7 @@ func TestDrain(t *testing.T) {
 	// With one verb less it says what to do.
 	path := "/apis/rbac.authorization.k8s.io/v1/clusterroles/suffrage-drain"
 	var role rbac.ClusterRole
-	if err := json.Unmarshal(s.Get(t, path), &role); err != nil || len(role.Rules) != 2 {
+	if err := json.Unmarshal(s.Get(t, path), &role); err != nil || len(role.Rules) != 3 {
 		t.Fatal(role.Rules, err)
 	}
 	for i, want := range []string{`cannot list resource "pods"`, `cannot create resource "pods/eviction"`} {

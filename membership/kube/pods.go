@@ -44,13 +44,14 @@ func selectsControlPlane(spec core.PodSpec) bool {
 			return true
 		}
 	}
-	if spec.Affinity == nil || spec.Affinity.NodeAffinity == nil || spec.Affinity.NodeAffinity.RequiredDuringSchedulingIgnoredDuringExecution == nil {
+	required := requiredNodes(spec)
+	if required == nil {
 		return false
 	}
 	needsRole := func(r core.NodeSelectorRequirement) bool {
 		return isRole(r.Key) && (r.Operator == core.NodeSelectorOpIn || r.Operator == core.NodeSelectorOpExists)
 	}
-	terms := spec.Affinity.NodeAffinity.RequiredDuringSchedulingIgnoredDuringExecution.NodeSelectorTerms
+	terms := required.NodeSelectorTerms
 	return !slices.ContainsFunc(terms, func(t core.NodeSelectorTerm) bool { return !slices.ContainsFunc(t.MatchExpressions, needsRole) })
 }
 
@@ -66,16 +67,22 @@ func finished(p core.Pod) bool {
 	return p.Status.Phase == core.PodSucceeded || p.Status.Phase == core.PodFailed
 }
 
-// toMove are the pods that have to end before the host does, by the rules of kubectl drain. Pods that go
-// down and come back with the host stay: those of DaemonSets and the static ones. So do those that have
-// finished. The error names the pods that a person has to decide about.
+// drainIgnores reports whether every drain leaves a pod alone. Static pods and those of DaemonSets go
+// down and come back with the host, and nothing runs in a finished pod.
+func drainIgnores(p core.Pod) bool {
+	owner := meta.GetControllerOfNoCopy(&p)
+	_, static := p.Annotations[core.MirrorPodAnnotationKey]
+	return static || finished(p) || owner != nil && owner.Kind == "DaemonSet"
+}
+
+// toMove returns the pods that have to end before the host does, by the rules of kubectl drain. The
+// error names the pods that a person has to decide about.
 func toMove(all []core.Pod, deleteLocal bool) (out []leaving, err error) {
 	var alone, local []string
 	for _, p := range all {
 		owner := meta.GetControllerOfNoCopy(&p)
-		_, static := p.Annotations[core.MirrorPodAnnotationKey]
 		switch {
-		case static, finished(p), owner != nil && owner.Kind == "DaemonSet":
+		case drainIgnores(p):
 			continue
 		case p.DeletionTimestamp != nil: // somebody has decided already
 		case owner == nil:

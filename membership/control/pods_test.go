@@ -1,0 +1,28 @@
+package control
+
+import (
+	"context"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"suffrage/membership"
+)
+
+func (*armed) PinnedPods(context.Context, string) (string, error) { return "shop/db-0", nil }
+
+func TestOperationNamesPinnedPods(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := &armed{testFleet: newTestFleet(period, 3, 2), k3s: true, pods: &slowPods{take: time.Hour}}
+		f.do(func() { f.slow["h3"] = time.Now() })
+		ctx, cancel := context.WithTimeout(t.Context(), 2*window+whole+10*time.Minute)
+		defer cancel()
+		f.runFor(ctx, membership.Active, "h1")
+		synctest.Wait()
+
+		if len(f.ended) == 0 || !strings.Contains(f.ended[0].Why, "so they stay on h3: shop/db-0") {
+			t.Errorf("the operations are %+v", f.ended)
+		}
+	})
+}
