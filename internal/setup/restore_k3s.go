@@ -166,7 +166,8 @@ func (r *restorer) restoreK3s(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, k3sRestoreTimeout)
 	defer cancel()
 	// K3s refuses a reset while it has a server to join. With etcd-s3 it would look for the file there.
-	cmd := exec.CommandContext(ctx, command[0], append(command[1:], "--cluster-reset", "--cluster-reset-restore-path="+r.snapshot(), "--server=", "--etcd-s3=false")...)
+	noServer := "--" + given.Spelling("server") + "="
+	cmd := exec.CommandContext(ctx, command[0], append(command[1:], "--cluster-reset", "--cluster-reset-restore-path="+r.snapshot(), noServer, "--etcd-s3=false")...)
 	cmd.Env = slices.Concat([]string{"PATH=" + os.Getenv("PATH")}, env, []string{"K3S_TOKEN=" + token})
 	return runLogged(cmd, filepath.Join(restoreDir(r.s), "k3s.log"))
 }

@@ -3,6 +3,7 @@ package standby
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io/fs"
 	"maps"
 	"net"
@@ -111,7 +112,8 @@ func (h Host) NodeIPWarning(ctx context.Context) string {
 }
 
 // nodeIPHelp names the node-ip that puts the mesh address first. A dual-stack K3s does not start without its address
-// of the other family, so that stays. The role in deploy/ansible reads this text.
+// of the other family, so that stays. It names the place that has node-ip now, because K3s would add a value in another
+// place to it, and then not start.
 func (h Host) nodeIPHelp(s host.Settings) string {
 	all := []string{h.Entry.Address.String()}
 	for _, v := range s["node-ip"] {
@@ -121,7 +123,18 @@ func (h Host) nodeIPHelp(s host.Settings) string {
 			}
 		}
 	}
-	return "node-ip: " + strings.Join(all, ",") + " in " + h.k3sFile()
+	want, first, last := strings.Join(all, ","), s["node-ip"][0], s.Last("node-ip")
+	switch {
+	case last.From == host.CommandLine:
+		unit, then := h.serverName(), "systemctl daemon-reload"
+		if h.k3sTwin().of == unit { // Prepare copies the flags from the agent's unit
+			unit, then = h.K3s.AgentUnit, prepares
+		}
+		return fmt.Sprintf("set --node-ip %s in %s, and in no file of K3s's, then run: %s", want, unit, then)
+	case first.From != last.From || first.Alias != "":
+		return fmt.Sprintf("set node-ip to %s in %s, and nowhere else", want, h.from(last.From))
+	}
+	return "node-ip: " + want + " in " + h.from(first.From) // the role in deploy/ansible reads this form
 }
 
 // requireNodeIP refuses to set up the virtual IP beside a K3s without node-ip. A host on which it is

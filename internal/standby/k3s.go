@@ -46,7 +46,7 @@ func (h Host) k3sSettings(ctx context.Context) []Check {
 	}
 	var out []Check
 	for _, o := range obstacles {
-		out = append(out, wrong(name, h.from(o.Found), o.Help))
+		out = append(out, wrong(name, h.from(o.Found), h.from(o.Help)))
 	}
 	out = append(out, h.k3sServer(s)...)
 	out = append(out, h.k3sNode(u, s)...)

@@ -63,6 +63,9 @@ func (h Host) k3sAgent(ctx context.Context) []Check {
 	default:
 		return []Check{wrong(name, fmt.Sprintf("%s in %s has K3s's agent read %s, and not the settings that Suffrage writes for it", at.Variable, at.From, at.Value), "take it out of "+at.From)}
 	}
+	if conflicts := u.Conflicts(s); len(conflicts) > 0 {
+		return []Check{wrong(name, h.from(conflicts[0].Found), h.from(conflicts[0].Help))}
+	}
 	own, err := host.ServersOwn(h.at(h.K3s.ConfigDir))
 	if err != nil {
 		return []Check{unknown(name, err)}

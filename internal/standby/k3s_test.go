@@ -86,6 +86,13 @@ func TestK3sCheck(t *testing.T) {
 			r.must(errors.Join(os.Chmod(r.at("/etc/suffrage"), 0o750), os.Chown(r.at("/etc/suffrage"), 4711, 4711)))
 		}, "directory /etc/suffrage", Wrong, "cannot read what is in it"},
 		{"another node-ip", config("token: x\nnode-ip: [10.0.0.4]\n"), "k3s ", Wrong, "node-ip is 10.0.0.4"},
+		{"node-ip in a file and in the unit", command("server --node-ip 100.64.0.9"), "k3s ", Wrong, "k3s.service would not start"},
+		{"both names of a flag", command("server -t secret"), "k3s ", Wrong, "rejects -t in k3s.service"},
+		{"both names of a flag, for an agent that reads the server's files", func(r *rig) {
+			r.put(dropInDir+"/k3s-agent.service", "[Service]\nExecStart=/usr/local/bin/k3s agent -t secret\n")
+			r.must(os.Remove(r.at(dropInDir + "/k3s-agent.service.d/suffrage.conf")))
+			r.must(r.systemd.Reload(t.Context()))
+		}, "k3s ", Wrong, "rejects -t in k3s-agent.service"},
 		{"neither true nor false", config("token: x\nnode-ip: 100.64.0.4\ncluster-init: maybe\n"), "k3s ", Wrong, "want true or false"},
 		{"a drop-in behind Suffrage's", func(r *rig) { r.put("/etc/rancher/k3s/config.yaml.d/own.yaml", "server: https://100.64.0.1:6443\n") }, "k3s ", Wrong, "/etc/rancher/k3s/config.yaml.d/own.yaml sets server"},
 		{"no etcd", config("token: x\nnode-ip: 100.64.0.4\ndisable-etcd: on\n"), "k3s ", Wrong, "disable-etcd is set in /etc/rancher/k3s/config.yaml"},
@@ -174,7 +181,7 @@ func TestK3sCheck(t *testing.T) {
 	r.put("/etc/rancher/k3s/config.yaml.d/local.yaml", "node-label: [a=b]\n")
 	server := httptest.NewServer(nil)
 	defer server.Close()
-	command("server --server " + server.URL + " --node-ip 100.64.0.9 --data-dir=/var/lib/rancher/k3s/ --flannel-backend none")(r)
+	command("server --server " + server.URL + " --node-ip fd00::4 --data-dir=/var/lib/rancher/k3s/ --flannel-backend none")(r)
 	r.put("/etc/default/k3s", "K3S_TOKEN=x\nhttps_proxy=http://proxy.lan:3128\nNO_PROXY=10.0.0.0/8\nno_proxy=100.64.0.0/10\n")
 	if got := r.amiss(); len(got) > 0 {
 		t.Errorf("a drop-in counts, and so does the environment: %v", got)

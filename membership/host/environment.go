@@ -20,7 +20,7 @@ func (u K3sUnit) environment() (environment, error) {
 	e := environment{}
 	for _, v := range u.Environment {
 		name, value, _ := strings.Cut(v, "=")
-		e[name] = Setting{value, u.Name, name}
+		e[name] = Setting{Value: value, From: u.Name, Variable: name}
 	}
 	files := u.EnvironmentFiles
 	if files == nil { // not known: those of K3s's installer
@@ -65,7 +65,7 @@ func (e environment) add(text, file string) {
 		if assigned {
 			var value string
 			value, text = envValue(text)
-			e[name] = Setting{value, file, name}
+			e[name] = Setting{Value: value, From: file, Variable: name}
 		}
 	}
 }

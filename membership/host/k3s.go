@@ -125,7 +125,7 @@ func hostOf(peer string) string {
 // that only its server knows: of what a server does not know K3s says so and goes on
 // (ValidFlags in pkg/configfilearg).
 const (
-	agentJoins = "server: %s\n"
+	agentJoins = "%s: %s\n"
 	// serverJoins says --cluster-init is off, or a server that was removed could come up
 	// as a new cluster of one.
 	serverJoins = agentJoins + "cluster-init: false\n"
@@ -146,7 +146,7 @@ func (k *K3s) point(ctx context.Context, f files, joins, server string) error {
 	if err := os.MkdirAll(k.Config, 0o755); err != nil {
 		return fmt.Errorf("host: make K3s's directory of settings: %w", err)
 	}
-	text := fmt.Sprintf("# Written by Suffrage at %s. It goes before what other files say.\n"+joins, time.Now().UTC().Format(time.RFC3339), server)
+	text := fmt.Sprintf("# Written by Suffrage at %s. It goes before what other files say.\n"+joins, time.Now().UTC().Format(time.RFC3339), s.Spelling("server"), server)
 	return files{path: k.Config, point: f.point}.replace(k3sFile, []byte(text))
 }
 

@@ -47,7 +47,7 @@ func ServersOwn(dir string) (out []string, err error) {
 // has in dir, in its environment and on its command line all that the agent knows. The
 // agent joins where Suffrage has written it down. has reports whether the agent's own
 // environment has a variable, which then counts. program is the agent's command line: what that
-// and the server's both have, K3s would otherwise get twice.
+// and the server's both have, K3s would otherwise get twice. The file has no conflict with it.
 func (u K3sUnit) AgentSettings(dir string, has func(variable string) bool, program []string) ([]byte, error) {
 	s, err := u.Settings(dir, carriedFile)
 	if err != nil {
@@ -67,8 +67,12 @@ func (u K3sUnit) AgentSettings(dir string, has func(variable string) bool, progr
 			if v.From == CommandLine && len(own[flag]) > 0 {
 				continue
 			}
+			if _, _, clash := sameFamily(append([]Setting{v}, own[flag]...)); flag == "node-ip" && clash && len(own[flag]) > 0 {
+				continue
+			}
 			if (v.Variable == "" || !has(v.Variable)) && !(flag == "node-label" && serverLabel.MatchString(v.Value)) {
-				out[flag] = append(out[flag], v.Value)
+				key := own.Spelling(flag)
+				out[key] = append(out[key], v.Value)
 			}
 		}
 	}

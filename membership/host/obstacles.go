@@ -32,6 +32,7 @@ func (u K3sUnit) Obstacles(ctx context.Context, configDir, dataDir string, joins
 	for _, e := range (Systemd{DataDir: dataDir, Config: configDir}).Faults(command) {
 		out = append(out, Obstacle{"the command line of " + u.Name + " has " + e.Found, e.Help})
 	}
+	out = append(out, u.Conflicts(s)...)
 	if at, want := s.Last("config"), strings.TrimSuffix(configDir, ".d"); at.Variable != "" && filepath.Clean(at.Value) != want {
 		out = append(out, Obstacle{fmt.Sprintf("%s in %s is %s, and by k3s.config_dir it is %s", at.Variable, at.From, at.Value, want), "correct k3s.config_dir, or take it out of " + at.From})
 	}

@@ -23,8 +23,8 @@ import (
 type Settings map[string][]Setting
 
 // Setting is one value, and the file that has it or CommandLine. Variable is the one that
-// has it there; empty for a flag.
-type Setting struct{ Value, From, Variable string }
+// has it there; empty for a flag. Alias is the flag's short name, if the owner used that.
+type Setting struct{ Value, From, Variable, Alias string }
 
 // CommandLine is where a Setting is from that no file has.
 const CommandLine = "the command line"
@@ -93,13 +93,13 @@ func (s Settings) read(file string) error {
 		}
 		var values []Setting
 		for _, v := range list {
-			values = append(values, Setting{Value: flagValue(v), From: file})
+			values = append(values, Setting{Value: flagValue(v), From: file, Alias: alias(name)})
 		}
-		name = long(name)
-		if adds {
-			values = append(s[name], values...)
+		kept := s[long(name)]
+		if !adds { // to K3s, the short and the long name are different keys
+			kept = slices.DeleteFunc(kept, func(v Setting) bool { return v.Alias == alias(name) })
 		}
-		s[name] = values
+		s[long(name)] = append(kept, values...)
 	}
 	return nil
 }
@@ -143,6 +143,14 @@ func long(name string) string {
 	return name
 }
 
+// alias returns a flag's name if it is a short one, or "".
+func alias(name string) string {
+	if long(name) == name {
+		return ""
+	}
+	return name
+}
+
 // switches take no value but one behind "=".
 var switches = []string{"cluster-init", "disable-etcd", disableAPI, disableAgent, "disable-controller-manager", "disable-scheduler", "with-node-id"}
 
@@ -165,8 +173,7 @@ func (s Settings) Add(args []string) {
 			i++
 			value = args[i]
 		}
-		name = long(name)
-		s[name] = append(s[name], Setting{Value: value, From: CommandLine})
+		s[long(name)] = append(s[long(name)], Setting{Value: value, From: CommandLine, Alias: alias(name)})
 	}
 }
 

@@ -9,14 +9,18 @@
 - name: Make an eligible host ready for a vote
   when: suffrage_in_fleet and 'eligible' in suffrage_marks and suffrage_check.rc != 0
   block:
-    # The check's help has the right value, and the path of K3s's settings.
+    # The check's help has the right value, and the file with the wrong one. The pattern matches
+    # only config.yaml and the drop-ins that this one overrides. K3s would add this value to a
+    # --node-ip in its unit, and not start. There the next task fails, and names the unit.
     - name: Set K3s's node-ip to the mesh address
       ansible.builtin.copy:
         content: "# Written by Ansible for Suffrage.\nnode-ip: {{ item[0] }}\n"
         dest: "{{ item[1] }}.d/90-suffrage-node-ip.yaml"
         mode: "0644"
       loop: "{{ (suffrage_check.stdout | from_json).checks | map(attribute='help', default='') | join('\n')
-        | regex_findall('^node-ip: ([^ ]+) in (/.+)$', multiline=true) }}"
+        | regex_findall(suffrage_node_ip_help, multiline=true) }}"
+      vars:
+        suffrage_node_ip_help: '^node-ip: ([^ ]+) in (/(?:(?![.]d/).)+)(?:[.]d/(?:[0-8][^/\n]*|90-suffrage-node-ip[.]yaml))?$'
       register: suffrage_node_ip
 
     # A new agent needs some seconds to compare clocks.
