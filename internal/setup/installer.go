@@ -358,8 +358,9 @@ func (e *installer) writeFile(path string, data []byte) error {
 	return durable.WriteFile(path, data, 0o644)
 }
 
-// startServices installs and starts the units. Only a first voter starts etcd. Other hosts are fenced.
-func (e *installer) startServices(ctx context.Context, units ...string) error {
+// startServices installs the units, and starts them now and at every boot. Only a first voter starts etcd.
+// Other hosts are fenced.
+func (e *installer) startServices(ctx context.Context) error {
 	h, err := LoadStandby(e.Config)
 	if err != nil {
 		return err
@@ -375,11 +376,12 @@ func (e *installer) startServices(ctx context.Context, units ...string) error {
 			return err
 		}
 	}
-	all := append([]string{"suffrage-agent.service", "suffrage-controller.service"}, units...)
+	all := []string{agentUnit, controllerUnit}
 	if h.Founder && host.Fenced(e.s.Data) == nil { // its vote may have moved away since
 		all = append(all, distro.Etcd.ServerUnit)
 	}
-	return systemctl(ctx, append([]string{"start"}, all...)...)
+	// Prepare enables the controller only once on a host, and a restore or join --aside has disabled it.
+	return systemctl(ctx, append([]string{"enable", "--quiet", "--now"}, all...)...)
 }
 
 // reportK3sProblems says what K3s still lacks on this host before it can be given a vote, and what only the owner can decide.

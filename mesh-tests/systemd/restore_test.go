@@ -262,6 +262,11 @@ func TestOneSurvivor(t *testing.T) {
 	h3.waitHealthy(3)
 	hasWrites(t, h2.etcdClient(ownTLS...), acknowledged.Load()) // h3 acknowledged them, so it had them all
 	h2.run("sh", "-c", "test -s /var/lib/suffrage/etcd.removed-*/member/snap/db")
+	for _, m := range []*machine{h2, h3} { // the next boot has to start all that runs now
+		for _, unit := range []string{agentUnit, controllerUnit, memberUnit} {
+			m.run("systemctl", "is-enabled", unit)
+		}
+	}
 }
 
 // TestK3sRestore loses the only server and restores its bundle on a fresh one. Then a second server joins
