@@ -67,9 +67,9 @@ func TestStatusWithoutQuorum(t *testing.T) {
 			}
 		}
 	}
-	is(membership.ServiceSafe, exitOK)
+	is(membership.ServiceSafe, exitOK, "NO CONTROLLER: 3 of 3 voters answer", "sudo systemctl enable --now suffrage-controller")
 	c.Members[1].Signal(syscall.SIGSTOP)
-	is(membership.ServiceEdge, exitEdge, "AT RISK: 2 of 3 voters answer, and losing one stops all writes", "h2 does not answer", "→ on h2: systemctl status suffrage-member")
+	is(membership.ServiceEdge, exitEdge, "NO CONTROLLER, AT RISK: 2 of 3 voters answer, and losing one stops all writes", "h2 does not answer", "→ on h2: systemctl status suffrage-member")
 	c.Members[2].Signal(syscall.SIGSTOP)
 	is(membership.ServiceLost, exitLost, "QUORUM LOST: nothing can be written: 1 of 3 voters answers, and 2 must", "h3 does not answer", "docs/recovery.md")
 	c.Members[0].Signal(syscall.SIGKILL)

@@ -81,7 +81,7 @@ func controllerWarning(s fleet.State) string {
 	if s.Controller != nil {
 		return ""
 	}
-	return fmt.Sprintf("No controller leads (%s), so nothing happens yet.\n  → on a voter's host: systemctl start suffrage-controller\n\n", s.ControllerNote)
+	return fmt.Sprintf("No controller leads (%s), so nothing happens yet.\n  → %s\n\n", s.ControllerNote, fleet.StartControllers)
 }
 
 // CurrentUser returns user@host. Under sudo it names the invoking user.

@@ -89,7 +89,7 @@ func (n *notifyFleet) Look(ctx context.Context) event.Findings {
 		n.Rest()
 		return event.Unreadable(err.Error())
 	}
-	r := event.Round{Inputs: l.Inputs, Decision: l.Decision, Rollout: l.Rollout}
+	r := event.Round{Inputs: l.Inputs, Decision: l.Decision, Rollout: l.Rollout, NoController: l.LacksController()}
 	if b := n.client.Bundle(ctx, l); b != nil {
 		r.BackupSent = &b.Sent
 	}

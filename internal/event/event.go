@@ -74,6 +74,8 @@ type Round struct {
 	// BackupSent is the time of the fleet's newest scheduled bundle. It is zero if there is none, and nil if that
 	// is unknown.
 	BackupSent *time.Time
+	// NoController is true if etcd says that no controller leads.
+	NoController bool
 }
 
 // State is a round together with what must be remembered of earlier rounds. The zero value is the

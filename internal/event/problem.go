@@ -16,6 +16,7 @@ const (
 	WritesFail      Kind = "WritesFail"
 	StateUnreadable Kind = "StateUnreadable"
 	VoterGone       Kind = "VoterGone"
+	ControllerGone  Kind = "ControllerGone"
 	SpaceLow        Kind = "SpaceLow"
 	OwnerNeeded     Kind = "OwnerNeeded"
 	BackupFailed    Kind = "BackupFailed"
@@ -76,6 +77,7 @@ func (r Round) Findings() Findings {
 		f.add(WritesFail, "", "etcd refuses writes", service.Text, service.Next)
 	} else {
 		f.addSpace(r)
+		f.addController(r) // an election needs writes
 	}
 	f.addVoters(r, service)
 	f.addHosts(in)
@@ -94,6 +96,16 @@ func (f *Findings) addSpace(r Round) {
 	}
 	if filling := membership.Filling(r.Inputs); len(filling) > 0 {
 		f.add(SpaceLow, "", "etcd is running out of space", filling[0], "suffrage db status")
+	}
+}
+
+func (f *Findings) addController(r Round) {
+	if r.Inputs.View.Error == "" {
+		f.known = append(f.known, ControllerGone)
+	}
+	if r.NoController {
+		f.add(ControllerGone, "", "no controller runs", "etcd works, but neither a vote nor the leader moves.",
+			"on each voter: sudo systemctl enable --now suffrage-controller")
 	}
 }
 

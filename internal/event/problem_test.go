@@ -55,6 +55,11 @@ func TestFindings(t *testing.T) {
 			v.Members[2].Responding = false
 			refuse(r, membership.VoterDown, membership.Owner, "h3")
 		}, []string{"VoterGone|h3|suffrage remove-dead h3"}},
+		"no controller": {func(r *Round, _ *view) { r.NoController = true },
+			[]string{"ControllerGone||sudo systemctl enable --now suffrage-controller"}},
+		"a full database elects no controller": {func(r *Round, v *view) {
+			r.NoController, v.Alarms = true, []membership.Alarm{{Kind: "NOSPACE"}}
+		}, []string{"WritesFail||suffrage db repair"}},
 		"maintenance": {func(r *Round, v *view) {
 			v.Members[2].Responding, r.Inputs.Downtime = false, &membership.Downtime{Host: "h3", Until: minute(10)}
 		}, nil},
@@ -118,6 +123,7 @@ func TestWhatIsNotSeenIsNotOver(t *testing.T) {
 		{BackupFailed, ""}:    silent.Findings(),
 		{OwnerNeeded, "plan"}: busy.Findings(),
 		{VoterGone, "h3"}:     lost.Findings(),
+		{ControllerGone, ""}:  lost.Findings(),
 		{QuorumLost, ""}:      Unreadable("no server answers"),
 	} {
 		if f.RulesOut(id) || !healthyRound().Findings().RulesOut(id) {

@@ -39,6 +39,15 @@ type State struct {
 	Series func(host string) []fitness.Series
 }
 
+// noneLeads is the ControllerNote if etcd says that no controller leads. Servers send it to K3s agents.
+const noneLeads = "none leads"
+
+// StartControllers is the next step if no controller leads.
+const StartControllers = "on each voter: sudo systemctl enable --now suffrage-controller"
+
+// LacksController reports whether etcd says that no controller leads. It is false if that is unknown.
+func (l State) LacksController() bool { return l.ControllerNote == noneLeads }
+
 // State reads the fleet and decides. It needs no controller. Without a quorum it returns what is known.
 func (f *Client) State(ctx context.Context) (State, error) {
 	if f.Delegates() {
@@ -109,7 +118,7 @@ func (f *Client) StateFrom(ctx context.Context, g *control.Gatherer) (State, err
 	case err == nil:
 		l.Controller, l.ControllerNote = &leader, ""
 	case errors.Is(err, etcd.ErrNoLeader):
-		l.ControllerNote = "none leads"
+		l.ControllerNote = noneLeads
 	case l.ControllerNote == "":
 		l.ControllerNote = err.Error()
 	}

@@ -21,6 +21,7 @@ var timing = map[event.Kind]struct{ lasts, absent int }{
 	event.QuorumLost:      {1, 1}, // longer than an election, or a stall of Wi-Fi
 	event.WritesFail:      {1, 1},
 	event.VoterGone:       {5, 1}, // longer than a reboot
+	event.ControllerGone:  {5, 1},
 	event.StateUnreadable: {5, 1},
 	event.SpaceLow:        {5, 1},
 	event.OwnerNeeded:     {30, 10}, // the owner may be at work right now

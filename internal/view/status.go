@@ -53,6 +53,8 @@ type Status struct {
 	outdated  []string // those of them that an alarm has made true
 	unjudged  bool     // no host runs an agent
 	measuring string   // how far the first samples are, empty once there are enough
+
+	noController bool // none leads, although one could be elected
 }
 
 // HostStatus is one host.
@@ -83,6 +85,7 @@ func NewStatus(cfg settings.Settings, l fleet.State) Status {
 	v := l.Inputs.View
 	s := Status{At: l.Inputs.Now, Host: cfg.Host, ClusterID: v.ClusterID, Mode: l.Decision.Mode, Voters: l.Decision.Voters, Target: l.Inputs.Policy.Target,
 		FitVoters: l.Decision.FitVoters, Tolerance: l.Decision.Tolerance, Quorum: membership.ServiceOf(l.Inputs), Controller: l.Controller, ControllerNote: l.ControllerNote, Request: l.Inputs.Request, Downtime: l.Inputs.Downtime, StandbysDown: l.Inputs.StandbysDown, Address: l.Address, Decision: l.Decision, filling: membership.Filling(l.Inputs), unjudged: v.Trips != nil, measuring: samplingProgress(l)}
+	s.noController = l.LacksController() && s.Quorum.State != membership.ServiceReadOnly // an election needs writes
 	if len(v.Alarms) > 0 {
 		s.outdated = v.SpaceWarnings()
 	}

@@ -53,9 +53,7 @@ func (s Status) printWarnings(w io.Writer) {
 
 // printService says whether etcd serves, which voters do not answer, and what to do now.
 func (s Status) printService(w io.Writer, now time.Time) {
-	word := map[string]string{membership.ServiceSafe: "healthy: ", membership.ServiceEdge: "AT RISK: ",
-		membership.ServiceReadOnly: "WRITES FAIL: ", membership.ServiceLost: "QUORUM LOST: "}[s.Quorum.State]
-	line := word + s.Quorum.Line()
+	line := s.label() + s.Quorum.Line()
 	if s.Leader != "" && s.Quorum.State != membership.ServiceLost {
 		line += "; " + s.Leader + " leads"
 	}
@@ -84,12 +82,35 @@ func (s Status) printService(w io.Writer, now time.Time) {
 	if s.Quorum.Next != "" {
 		fmt.Fprintln(w, wrapOn(w, "→ "+s.Quorum.Next, "  "))
 	}
+	if s.noController {
+		fmt.Fprintln(w, wrapOn(w, "no controller runs, so neither a vote nor the leader moves", "  "))
+		fmt.Fprintln(w, wrapOn(w, "→ "+fleet.StartControllers, "  "))
+	}
 	for _, text := range s.filling {
 		if !slices.Contains(s.outdated, text) {
 			fmt.Fprintln(w, wrapOn(w, text, ""))
 		}
 	}
 	fmt.Fprintln(w)
+}
+
+// label begins the first line.
+func (s Status) label() string {
+	switch state := s.Quorum.State; {
+	case state == membership.ServiceLost:
+		return "QUORUM LOST: "
+	case state == membership.ServiceReadOnly:
+		return "WRITES FAIL: "
+	case state == membership.ServiceEdge && s.noController:
+		return "NO CONTROLLER, AT RISK: "
+	case state == membership.ServiceEdge:
+		return "AT RISK: "
+	case s.noController:
+		return "NO CONTROLLER: "
+	case state == membership.ServiceSafe:
+		return "healthy: "
+	}
+	return ""
 }
 
 // printDecision leaves out what was said before: that nothing is decided without a quorum,
