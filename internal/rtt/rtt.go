@@ -1,0 +1,90 @@
+// Package rtt makes timeouts grow with the measured round trip between hosts.
+//
+// A timeout has two parts. Its base is the time that the work may take on a LAN. To that comes a
+// number of round trips. The round trip is the slowest one that this process has measured to any
+// host, because even a call to a local server waits for a distant quorum. On a LAN it is 0, so
+// every timeout is its base.
+//
+// Do not use this package for a time that a safety argument relies on, such as the end of a Lease.
+package rtt
+
+import (
+	"context"
+	"net"
+	"net/netip"
+	"sync"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// Max is the longest round trip that counts. So a very slow host cannot make others wait for ever.
+const Max = time.Second
+
+const (
+	// resolution leaves out the round trips of a LAN.
+	resolution = 10 * time.Millisecond
+	// maxAge is how long a measurement counts. Its host may have left the fleet.
+	maxAge = 10 * time.Minute
+)
+
+type measurement struct {
+	roundTrip time.Duration
+	at        time.Time
+}
+
+// measured has the newest measurement of each host. It belongs to the process, as the network does.
+var measured = struct {
+	sync.Mutex
+	hosts map[netip.Addr]measurement
+}{hosts: map[netip.Addr]measurement{}}
+
+// Record replaces the round trip to a host.
+func Record(host netip.Addr, roundTrip time.Duration) {
+	measured.Lock()
+	defer measured.Unlock()
+	measured.hosts[host.Unmap()] = measurement{min(roundTrip, Max).Truncate(resolution), time.Now()}
+}
+
+// Slowest returns the longest round trip to any host, or 0 if none was measured.
+func Slowest() (slowest time.Duration) {
+	measured.Lock()
+	defer measured.Unlock()
+	for host, m := range measured.hosts {
+		if time.Since(m.at) > maxAge {
+			delete(measured.hosts, host)
+			continue
+		}
+		slowest = max(slowest, m.roundTrip)
+	}
+	return slowest
+}
+
+// Dial opens a TCP connection to another host, records the round trip and reports Progress.
+func Dial(ctx context.Context, address string) (net.Conn, error) {
+	conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
+	if err != nil {
+		return nil, err
+	}
+	tcp := conn.(*net.TCPConn)
+	if peer, ok := tcp.RemoteAddr().(*net.TCPAddr); ok {
+		Record(peer.AddrPort().Addr(), kernelRoundTrip(tcp))
+	}
+	Progress(ctx)
+	return conn, nil
+}
+
+// kernelRoundTrip is 0 if the kernel does not tell it. Unlike the time that connecting took, it
+// includes neither a lost packet nor a wait for the processor.
+func kernelRoundTrip(conn *net.TCPConn) (roundTrip time.Duration) {
+	raw, err := conn.SyscallConn()
+	if err != nil {
+		return 0
+	}
+	_ = raw.Control(func(fd uintptr) {
+		if info, err := unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO); err == nil {
+			roundTrip = time.Duration(info.Rtt) * time.Microsecond
+		}
+	})
+	return roundTrip
+}
