@@ -10,6 +10,7 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/poll"
+	"suffrage/internal/rtt"
 	"suffrage/membership"
 )
 
@@ -227,16 +228,16 @@ func (o *Operator) finish(ctx context.Context, in membership.Inputs, d membershi
 	return o.save(ctx, in.Open, nil)
 }
 
-// recordTime is the timeout for recording an ended operation. If it fails, a later round tries
-// again.
-const recordTime = 10 * time.Second
+// These limit the recording of an ended operation. It takes four calls, and two more for each
+// renewal of the Lease that comes between. If it fails, a later round tries again.
+const recordTime, recordTrips = 10 * time.Second, 8 * rtt.Quorum
 
 func (o *Operator) record(ctx context.Context, ended membership.Operation) error {
 	if err := o.Journal.Check(ctx); err != nil {
 		return err
 	}
 	o.point("before record")
-	recording, cancel := context.WithTimeout(ctx, recordTime)
+	recording, cancel := rtt.WithTimeout(ctx, recordTime, recordTrips)
 	defer cancel()
 	err := o.History.Record(recording, o.Journal.Term(), ended)
 	o.point("after record")
