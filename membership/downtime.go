@@ -232,7 +232,7 @@ func CanGoDown(in Inputs, host, by string) []Refusal {
 		in.Downtime, in.StandbysDown = nil, in.Downtimes()
 	}
 	votes := in.View.memberOn(host)
-	held := assess(in).against(change{kind: GoDown, leaves: votes}, planning)
+	held := assess(in).against(change{kind: GoDown, leaves: votes}, planning|stopping)
 	if votes == nil {
 		held = only(held, func(r Refusal) bool {
 			return r.Code == DownOnPurpose || r.Code == ClusterReplaced || r.Code == LeaseHeld
@@ -284,7 +284,7 @@ func Returning(in Inputs, host string) []Refusal {
 	d := in.DowntimeOf(host)
 	in.Downtime, in.StandbysDown = nil, nil
 	a := assess(in)
-	held := only(a.against(change{kind: GoDown}, planning), func(r Refusal) bool {
+	held := only(a.against(change{kind: GoDown}, planning|stopping), func(r Refusal) bool {
 		return r.Code == NoLeader || slices.Contains(strings.Split(r.Subject, ","), host)
 	})
 	if h := a.hosts[host]; h != nil {

@@ -18,6 +18,8 @@ type guard struct {
 // shown while no change is due.
 type when struct {
 	idle, swap, grow, shrink, removeDead, stepDown, stepUp, lead, hostDown phase
+	// stop holds for every kind of change that stops a voter, so that none of them can forget a guard.
+	stop phase
 }
 
 // phase is a point in a change at which conditions are checked, or a set of them.
@@ -27,9 +29,10 @@ const (
 	planning phase = 1 << iota // before planning
 	starting                   // before an operation's snapshot, its new member, or its restart
 	giving                     // before the newcomer gets its vote
-	voting                     // before a vote is taken away, and before a voter restarts
+	voting                     // before a vote is taken away
 	removing                   // before the old voter is removed, in addition to voting
 	unasked                    // before an automatic change; if the owner asked for it, there is only a warning
+	stopping                   // before a voter goes down or restarts, each time
 
 	untilStart = planning | starting
 	untilVote  = untilStart | giving
@@ -49,41 +52,41 @@ var clusterGuards = []guard{
 			stepDown: untilStart, stepUp: untilStart, lead: planning, hostDown: planning}},
 	{[]Code{IdentityMismatch}, "each member belongs to one host", seen(guardOneMember),
 		when{idle: planning, swap: untilVote | voting, grow: untilVote | voting, shrink: untilStart | voting,
-			stepDown: untilStart | voting, stepUp: untilStart | voting, lead: planning, hostDown: planning}},
+			stepDown: untilStart, stepUp: untilStart, lead: planning, stop: stopping}},
 	{[]Code{NoLeader}, "all voters that answer name one voter as leader", seen(guardLeader),
 		when{idle: planning, swap: untilVote | voting, grow: untilVote | voting, shrink: untilStart | voting, removeDead: untilStart | voting,
-			stepDown: untilStart | voting, stepUp: untilStart | voting, lead: planning, hostDown: planning}},
+			stepDown: untilStart, stepUp: untilStart, lead: planning, stop: stopping}},
 	{[]Code{AlarmRaised}, "etcd raises no alarm", seen(guardAlarms),
 		when{idle: planning, swap: untilVote | voting, grow: untilVote | voting, shrink: untilStart | voting, removeDead: untilStart | voting,
-			stepDown: untilStart | voting, stepUp: untilStart | voting, lead: planning, hostDown: planning}},
+			stepDown: untilStart, stepUp: untilStart, lead: planning, stop: stopping}},
 	{[]Code{DatabaseFull}, "every voter's database has room for the operation's records", seen(guardDatabaseRoom),
 		when{idle: planning, swap: planning, grow: planning, shrink: planning, stepDown: planning, stepUp: planning}},
 	{[]Code{StaleRemoval}, "no removal is left over from another operation", seen(guardRemovals),
 		when{idle: planning, swap: untilVote | exempt(voting), grow: untilVote | exempt(voting), shrink: untilStart | exempt(voting), removeDead: untilStart | exempt(voting),
-			stepDown: untilStart | exempt(voting), stepUp: untilStart | exempt(voting), hostDown: exempt(planning)}},
+			stepDown: untilStart, stepUp: untilStart, stop: exempt(stopping)}},
 	{[]Code{UnstartedMember}, "every voter has started once", seen(guardVoters),
 		when{idle: planning, swap: untilVote | exempt(voting), grow: untilVote | exempt(voting), shrink: untilStart | exempt(voting),
-			stepDown: untilStart | exempt(voting), stepUp: untilStart | exempt(voting), lead: planning, hostDown: exempt(planning)}},
+			stepDown: untilStart, stepUp: untilStart, lead: planning, stop: exempt(stopping)}},
 	{[]Code{VoterNotResponding, VoterDown, DownOnPurpose}, "the etcd of every voter answers", seen(guardVoters),
 		when{idle: planning, swap: untilVote | exempt(voting), grow: untilVote | exempt(voting), shrink: untilStart | exempt(voting),
-			stepDown: untilStart | exempt(voting), stepUp: untilStart | exempt(voting), lead: planning, hostDown: exempt(planning)}},
+			stepDown: untilStart, stepUp: untilStart, lead: planning, stop: exempt(stopping)}},
 	{[]Code{VoterNotResponding, VoterDown, DownOnPurpose}, "a quorum of the voters answers", seen(guardQuorum), when{removeDead: exempt(starting | voting)}},
 	{[]Code{VoterLagging, VoterUnhealthy}, "every voter is level and reports no error", seen(guardVoters),
 		when{idle: planning, swap: exempt(untilVote | voting), grow: untilVote | exempt(voting), shrink: exempt(untilStart | voting),
-			stepDown: exempt(untilStart | voting), stepUp: untilStart | exempt(voting), hostDown: exempt(planning)}},
+			stepDown: exempt(untilStart), stepUp: untilStart, stop: exempt(stopping)}},
 	{[]Code{MembershipDisagrees}, "every voter lists the same members", seen(guardOpinions),
 		when{idle: planning, swap: untilVote | exempt(voting), grow: untilVote | exempt(voting), shrink: untilStart | exempt(voting),
-			stepDown: untilStart | exempt(voting), stepUp: untilStart | exempt(voting), hostDown: exempt(planning)}},
+			stepDown: untilStart, stepUp: untilStart, stop: exempt(stopping)}},
 	{[]Code{DowngradeOpen}, "no etcd downgrade is open", seen(guardDowngrade),
-		when{idle: planning, swap: untilVote | voting, grow: untilVote | voting, shrink: untilStart | voting,
-			stepDown: untilStart | voting, stepUp: untilStart | voting}},
+		when{idle: planning, swap: untilVote | voting | stopping, grow: untilVote | voting, shrink: untilStart | voting | stopping,
+			stepDown: untilStart | stopping, stepUp: untilStart | stopping}},
 	{[]Code{UnsafeVersion, VersionSkew}, "every voter runs the same safe version of etcd", guardVersions,
 		when{idle: planning, swap: exempt(untilStart | removing), grow: untilStart, shrink: exempt(untilStart | removing),
 			stepDown: untilStart, stepUp: untilStart}},
 	{[]Code{UnsafeVersion}, "with an older K3s, no Node has the role etcd without a member", seen(guardStaleRoles), when{swap: untilStart, grow: untilStart}},
 	{[]Code{DataDiffers}, "all voters store the same data", guardData,
 		when{idle: planning, swap: exempt(untilStart | removing), grow: untilStart, shrink: exempt(untilStart | removing),
-			stepDown: untilStart, stepUp: untilStart, hostDown: exempt(planning)}},
+			stepDown: untilStart, stepUp: untilStart, stop: exempt(stopping)}},
 	{[]Code{DataUncompared}, "the data of every voter were compared since it came back", seen(guardCompared),
 		when{swap: exempt(unasked), grow: exempt(unasked), shrink: exempt(unasked), hostDown: exempt(planning)}},
 	{[]Code{LearnerPresent}, "no learner is there", seen(guardLearners),
@@ -92,9 +95,10 @@ var clusterGuards = []guard{
 	{[]Code{BelowMinimum}, "three voters or more", seen(guardCount),
 		when{swap: untilStart, stepDown: untilStart, stepUp: untilStart}},
 	{[]Code{BelowMinimum}, "three voters or more, or the one that the owner asked for", seen(guardFew), when{idle: planning}},
-	{[]Code{NoTolerance}, "the other voters are a quorum", guardRest, when{hostDown: planning}},
-	{[]Code{NoTolerance, HostNotReady}, "with K3s, another host runs an API server", guardOtherAPIServer, when{hostDown: planning}},
-	{[]Code{VoterNotResponding}, "system-upgrade-controller upgrades no voter", seen(guardUpgrades), when{hostDown: exempt(planning)}},
+	{[]Code{NoTolerance}, "the other voters are a quorum", guardRest, when{stop: stopping}},
+	{[]Code{NoTolerance, HostNotReady}, "with K3s, another host runs an API server", guardOtherAPIServer, when{stop: stopping}},
+	{[]Code{VoterNotResponding}, "system-upgrade-controller upgrades no voter", seen(guardUpgrades),
+		when{swap: exempt(untilStart), shrink: exempt(untilStart), stepDown: untilStart, stepUp: untilStart, stop: exempt(stopping)}},
 	{[]Code{TooManyVoters}, "no more voters than can be judged", seen(guardCount),
 		when{idle: planning, swap: untilStart, grow: untilStart, shrink: untilStart, stepDown: untilStart, stepUp: untilStart}},
 	{[]Code{BelowTarget, ExtraVoter, EvenTarget}, "as many voters as the target, which is odd", seen(guardCount),
@@ -107,15 +111,15 @@ var clusterGuards = []guard{
 		when{idle: planning, swap: planning, grow: planning, shrink: planning, removeDead: planning,
 			stepDown: planning, stepUp: planning, lead: planning, hostDown: planning}},
 	{[]Code{MemberUnmapped}, "every voter is on a host of its own", seen(guardHosts),
-		when{idle: planning, swap: untilStart, grow: untilStart, shrink: untilStart, stepDown: untilStart, stepUp: untilStart, hostDown: planning}},
+		when{idle: planning, swap: untilStart, grow: untilStart, shrink: untilStart, stepDown: untilStart, stepUp: untilStart, stop: stopping}},
 	{[]Code{VoterNotResponding, VoterDown, DownOnPurpose}, "the agent of every voter answers", seen(guardAgents),
 		when{idle: planning, swap: untilStart, grow: untilStart, shrink: untilStart, stepDown: untilStart, stepUp: untilStart}},
-	{[]Code{VoterNotResponding, VoterDown, DownOnPurpose}, "where agents run, the agent of every other voter answers", guardOtherAgents, when{hostDown: exempt(planning)}},
+	{[]Code{VoterNotResponding, VoterDown, DownOnPurpose}, "where agents run, the agent of every other voter answers", guardOtherAgents, when{stop: exempt(stopping)}},
 	{[]Code{VoterNotResponding}, "no voter is shutting down", seen(guardShutdown),
-		when{swap: untilStart, grow: untilStart, shrink: untilStart, stepDown: untilStart, stepUp: untilStart, hostDown: exempt(planning)}},
+		when{swap: untilStart, grow: untilStart, shrink: untilStart, stepDown: untilStart, stepUp: untilStart, stop: exempt(stopping)}},
 	{[]Code{PairUnreachable}, "all voters reach each other", guardPairs,
 		when{idle: planning, swap: untilStart | exempt(removing), grow: untilStart, shrink: untilStart | exempt(removing),
-			stepDown: untilStart, stepUp: untilStart, hostDown: exempt(planning)}},
+			stepDown: untilStart, stepUp: untilStart, stop: exempt(stopping)}},
 }
 
 // gradeGuards are about K3s's servers. If they refuse a step down, another voter may still be
@@ -138,7 +142,7 @@ var fleetGuards = []guard{
 	{[]Code{Paused}, "the owner has not paused Suffrage", guardPaused,
 		when{swap: planning, grow: planning, shrink: planning, removeDead: planning, stepDown: planning, stepUp: planning, lead: planning}},
 	{[]Code{DownOnPurpose}, "no host that votes is down on purpose", guardDowntime,
-		when{idle: planning, swap: untilStart, grow: untilStart, shrink: untilStart, stepDown: untilStart, stepUp: untilStart, hostDown: planning}},
+		when{idle: planning, swap: untilStart, grow: untilStart, shrink: untilStart, stepDown: untilStart, stepUp: untilStart, stop: stopping}},
 	{[]Code{SnapshotDue}, "no voter is about to save its scheduled snapshot", guardSnapshots,
 		when{swap: planning, grow: planning, shrink: planning, stepDown: planning, stepUp: planning}},
 	{[]Code{CooldownRunning}, "the cooldown after the last change is over", guardCooldown,
@@ -176,21 +180,21 @@ func (w when) phases(k ChangeKind) phase {
 	case NoChange:
 		return w.idle
 	case Swap:
-		return w.swap
+		return w.swap | w.stop
 	case Grow:
 		return w.grow
 	case Shrink:
-		return w.shrink
+		return w.shrink | w.stop
 	case RemoveDead:
 		return w.removeDead
 	case StepDown:
-		return w.stepDown
+		return w.stepDown | w.stop
 	case StepUp:
-		return w.stepUp
+		return w.stepUp | w.stop
 	case Lead:
 		return w.lead
 	case GoDown:
-		return w.hostDown
+		return w.hostDown | w.stop
 	}
 	return 0
 }
@@ -207,7 +211,7 @@ func (a *assessment) ask(table []guard, c change, at phase) []Refusal {
 		if phases&(at|exempt(at)) == 0 {
 			continue
 		}
-		c.spares = phases&exempt(at) != 0 && c.leaves != nil
+		c.spares = phases&at == 0 && c.leaves != nil
 		for _, r := range g.find(a, c) {
 			if slices.Contains(g.codes, r.Code) && !c.spared(r) {
 				out = append(out, r)

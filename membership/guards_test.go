@@ -48,9 +48,10 @@ Each kind of change has its own conditions. A letter says when a condition is ch
 | ` + "`p`" + ` | before planning |
 | ` + "`s`" + ` | before the snapshot, the new member or the restart |
 | ` + "`g`" + ` | before the new member gets its vote |
-| ` + "`v`" + ` | before a vote is taken away, or a voter restarts |
+| ` + "`v`" + ` | before a vote is taken away |
 | ` + "`r`" + ` | before the old voter is removed |
 | ` + "`a`" + ` | before planning an automatic change; if you ask for the change, you get a warning |
+| ` + "`x`" + ` | each time before a voter goes down or restarts |
 
 A capital letter exempts the voter that loses its vote or restarts. The column "nothing" is what ` + "`suffrage plan`" + ` reports while
 no change is due.
@@ -72,7 +73,7 @@ var columns = []ChangeKind{NoChange, Swap, Grow, Shrink, RemoveDead, StepDown, S
 
 // letters formats phases as a cell of the page.
 func letters(p phase) (cell string) {
-	for i, letter := range strings.Split("psgvra", "") {
+	for i, letter := range strings.Split("psgvrax", "") {
 		if p&exempt(1<<i) != 0 {
 			cell += strings.ToUpper(letter)
 		} else if p&(1<<i) != 0 {

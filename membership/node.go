@@ -28,8 +28,8 @@ type Node struct {
 	PinnedPods string `json:"pinned_pods,omitempty"`
 	// StaleEtcdRole: it has K3s's role etcd, but names no member.
 	StaleEtcdRole bool `json:"stale_etcd_role,omitempty"`
-	// Upgrade is the unfinished pod of system-upgrade-controller there. It is read only before a host
-	// goes down.
+	// Upgrade is the unfinished pod of system-upgrade-controller there. It is read only before an operation
+	// begins, and before a voter is stopped.
 	Upgrade string `json:"upgrade,omitempty"`
 }
 

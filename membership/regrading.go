@@ -99,13 +99,13 @@ func (m *motion) restarting() (host, member string) {
 	return m.op.Out, m.op.OutMember
 }
 
-// restart orders the server to restart with a grade. That stops the voter's etcd, so all others
-// must be healthy, and it must not lead. Exception: its process is down already.
+// restart orders the server to restart with a grade. That stops the voter's etcd, so it needs the
+// same guards as a host that goes down, and it must not lead. Exception: its process is down already.
 func (m *motion) restart(step string, to fitness.Grade, s *fitness.ServerFacts, why string) (*Act, []Refusal) {
 	host, member := m.restarting()
 	x := m.inputs.View.member(member)
 	if s.Running || x != nil && x.Responding {
-		if held := m.checkVotersExcept(member); len(held) > 0 {
+		if held := m.fleet.against(change{kind: m.op.Change(), leaves: x}, stopping); len(held) > 0 {
 			return nil, held
 		}
 		if m.leader == host {
@@ -122,16 +122,15 @@ func (m *motion) restart(step string, to fitness.Grade, s *fitness.ServerFacts, 
 
 // revive restarts an etcd-only server whose kubelet K3s sends to the host's own stopped API server. By
 // the time that the first order has settled, the other API servers have dropped that address. It
-// returns nil if no restart is needed, or none is safe now.
-func (m *motion) revive(step string, s *fitness.ServerFacts) *Act {
+// returns nothing if no restart is needed, and the refusals if none is safe now.
+func (m *motion) revive(step string, s *fitness.ServerFacts) (*Act, []Refusal) {
 	_, member := m.restarting()
 	x := m.inputs.View.member(member)
 	stuck := s.Grade == fitness.EtcdOnly && s.Checks != nil && s.Checks.Misrouted && x != nil && x.Responding // until its etcd answers, K3s knows no other address
 	if !stuck || s.Barred() || m.settling() || len(m.voters) < 3 {
-		return nil
+		return nil, nil
 	}
-	act, _ := m.restart(step, fitness.EtcdOnly, s, "its kubelet reaches no API server until K3s restarts once more")
-	return act
+	return m.restart(step, fitness.EtcdOnly, s, "its kubelet reaches no API server until K3s restarts once more")
 }
 
 // unsteady says what is wrong with the server after its restart: first with its member, then with its
@@ -159,11 +158,12 @@ func (m *motion) regradedWell(s *fitness.ServerFacts) (*Act, []Refusal) {
 	const step = "soak"
 	if held := m.unsteady(s); len(held) > 0 {
 		m.op.SoakedSince = time.Time{}
-		if act := m.revive(regradeStep, s); act != nil {
+		act, against := m.revive(regradeStep, s)
+		if act != nil {
 			return act, nil
 		}
 		m.op.at(step, m.inputs.Now)
-		return nil, held
+		return nil, append(held, against...)
 	}
 	if m.op.SoakedSince.IsZero() {
 		m.op.SoakedSince = m.inputs.Now
@@ -185,10 +185,11 @@ func (m *motion) regradedBack(step string, s *fitness.ServerFacts) (*Act, []Refu
 		return m.wait(step, earlierOrder), nil
 	}
 	if held := m.unsteady(s); len(held) > 0 && m.since(m.op.began(step)) < 2*m.inputs.Policy.StallTime.Std() {
-		if act := m.revive(step, s); act != nil {
+		act, against := m.revive(step, s)
+		if act != nil {
 			return act, nil
 		}
-		return nil, held
+		return nil, append(held, against...)
 	}
 	if m.op.Change() == StepUp && (m.inputs.View.host(m.op.Regrade).uncheckedKubelet() || unserving(s) != "") {
 		return m.finish(Undone, m.op.TurnedBack+"; if its Node does not become Ready, restart K3s there")

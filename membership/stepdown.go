@@ -80,7 +80,11 @@ func (m *motion) stepDown() (*Act, []Refusal) {
 		m.op.at("step-down", m.inputs.Now)
 		return nil, []Refusal{hold(NoRemovalActor, m.op.Out, "no other voter has an API server that is ready", "wait until one has; meanwhile "+m.op.Out+" keeps its vote")}
 	}
-	return m.restart(regradeStep, fitness.EtcdOnly, s, "its API server must stop before its member is removed")
+	act, held := m.restart(regradeStep, fitness.EtcdOnly, s, "its API server must stop before its member is removed")
+	if len(held) > 0 && m.heldFor(held[0].Code, held[0].Subject) > maxExtraVoterTime && !m.outgoingLags() {
+		return m.turn(fmt.Sprintf("%s could not be restarted within %s: %s", m.op.Out, maxExtraVoterTime, held[0]))
+	}
+	return act, held
 }
 
 // regradePending reports whether an earlier order may still take effect. An order to regrade that
@@ -109,7 +113,8 @@ func (m *motion) reviveOutgoing() *Act {
 	if !m.op.steppedDown() || s == nil || m.since(m.op.began(regradeStep)) > m.serveTime() {
 		return nil
 	}
-	return m.revive(regradeStep, s)
+	act, _ := m.revive(regradeStep, s)
+	return act
 }
 
 // stepUp makes the outgoing server full again, if the operation has stepped it down and is undone.

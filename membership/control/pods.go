@@ -48,7 +48,7 @@ func (g *Gatherer) readPods(ctx context.Context, h membership.Host, drains bool)
 // pods is expensive, so it reads only those of the host that would lose its API server. If they cannot
 // be read, the plan names none.
 func (g *Gatherer) Decide(ctx context.Context, in *membership.Inputs) membership.Decision {
-	d := membership.Decide(*in)
+	d := g.decideWithUpgrades(ctx, in)
 	if d.Plan == nil || !in.Policy.Distro().Embedded {
 		return d
 	}

@@ -49,8 +49,17 @@ func (k *checker) restarted(h *Host, o control.Order) {
 		k.fail("%s is restarted, one of %d voters", h.Name, n)
 	}
 	for _, v := range c.Voters() {
-		if v != m && !c.answers(v) && !c.Host(v.Host).brokeAt.After(by.Spared) {
+		switch other := c.Host(v.Host); {
+		case v == m:
+		case !c.answers(v) && !other.brokeAt.After(by.Spared):
 			k.fail("%s is restarted while %s is not well", h.Name, v.ID)
+		case !other.Reachable() && !other.brokeAt.After(by.ViewAt):
+			k.fail("%s is restarted while the agent of %s is silent", h.Name, v.Host)
+		}
+		for _, w := range c.Voters() {
+			if v != m && w != m && v != w && c.cut[v.Host+w.Host] && !k.cutAt.After(by.ViewAt) && h.answersAt.Before(by.ViewAt) {
+				k.fail("%s is restarted while %s and %s do not see each other", h.Name, v.Host, w.Host)
+			}
 		}
 	}
 	if c.Leader == m.ID && !c.elected.After(by.Spared) {

@@ -50,6 +50,7 @@ var mutants = []struct {
 	{"15", "a stopped operation leaves its removal armed", "operate.go", "case m.requested(m.op.Out) != nil: //", "case false: //"},
 	{"15", "an operation that somebody else ended leaves its fence", "operate.go", "case x != nil && m.canUnfence(x.Host):", "case false:"},
 	{"3", "a voter is restarted on an old look", "control/operator.go", "if err := o.Members.Spare(ctx, a.Member); err != nil {", "if err := error(nil); err != nil {"},
+	{"3", "a restart asks less than a host that goes down", "regrading.go", "leaves: x}, stopping)", "leaves: x}, voting)"},
 	{"6", "a leader is restarted", "regrading.go", "if m.leader == host {", "if false {"},
 	{"11", "a regrade from before is left to come", "regrading.go", "back && s.Term < m.op.Term:", "false:"},
 	{"12", "a regrade counts when its settings are written", "memtest/host.go", "if h.Running && h.runs != h.settings {", "if false {"},
@@ -57,8 +58,8 @@ var mutants = []struct {
 	{"15", "a number of voters holds a due step up back", "target.go", "if up := a.dueUp(); up != nil && n >= 3 {", "if up := a.dueUp(); false {"},
 	{"16", "a host starts as a member of no cluster", "control/operator.go", "Operation: op.ID, Member: a.Member}", "Operation: op.ID, Member: \"new\"}"},
 
-	{"18", "a host goes down beside a silent voter", "guards.go", "hostDown: exempt(planning)}},\n\t{[]Code{VoterNotResponding, VoterDown, DownOnPurpose}, \"a quorum", `}}, {[]Code{VoterNotResponding, VoterDown, DownOnPurpose}, "a quorum`},
-	{"18", "a vote moves while a host goes down", "guards.go", "guardDowntime,\n", "guardDowntime, when{idle: planning, hostDown: planning}}, //"},
+	{"18", "a host goes down beside a silent voter", "guards.go", "stop: exempt(stopping)}},\n\t{[]Code{VoterNotResponding, VoterDown, DownOnPurpose}, \"a quorum", `}}, {[]Code{VoterNotResponding, VoterDown, DownOnPurpose}, "a quorum`},
+	{"18", "a vote moves while a host goes down", "guards.go", "guardDowntime,\n", "guardDowntime, when{idle: planning, stop: stopping}}, //"},
 	{"18", "a host goes down beside an operation", "downtime.go", "if in.Open != nil {", "if false {"},
 	{"18", "two persons take the same host down", "downtime.go", "case own != nil && own.By != by:", "case false:"},
 	{"18", "two hosts go down at once", "downtime.go", "if a.in.View.memberOn(d.Host) != nil || c.kind == NoChange || c.kind == GoDown && locks {",

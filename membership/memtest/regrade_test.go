@@ -84,7 +84,7 @@ func TestRegradeWaits(t *testing.T) {
 // The order is on its way in a controller that stands still, another one turns back
 // without having restarted anything, and then the order comes.
 func TestRegradeComesLate(t *testing.T) {
-	for _, trouble := range troubles[:2] { // a silent agent holds back no restart
+	for _, trouble := range troubles {
 		if got := regradeIn(t, trouble, 4*time.Minute, false); got["undone"] != 1 {
 			t.Errorf("ended %v, want undone", got)
 		}
