@@ -36,3 +36,36 @@ func DefragUnsafe(etcdVersion string) (reason string) {
 	}
 	return ""
 }
+
+// CanRepair says why a member of a full database must not be defragmented now: another voter is about to
+// go away, or is away for a time.
+//
+// It asks the guards for stopping a voter. But nothing else can be done while etcd refuses writes, so only
+// the refusals count that end by themselves. A dead voter, for one, can be removed only after the repair.
+func CanRepair(in Inputs, m Member) []Refusal {
+	if why := in.View.unusable(); why != "" {
+		return []Refusal{in.View.unread(why)}
+	}
+	if d := in.Downtime; d != nil && (d.Host == m.Host || in.View.isBack(*d)) {
+		in.Downtime = nil
+	}
+	held := assess(in).against(change{kind: GoDown, leaves: &m}, stopping)
+	return settle(only(held, func(r Refusal) bool {
+		switch r.Code {
+		case DownOnPurpose:
+			return r.Kind == Hold && in.View.memberOn(r.Subject) != nil
+		case PairUnreachable:
+			return true
+		case VoterNotResponding: // the owner has confirmed a plan that names the silent members
+			return in.View.answers(r.Subject)
+		}
+		return false
+	}), in)
+}
+
+// isBack reports whether a host's maintenance is over in fact. A full database cannot record its end.
+func (v View) isBack(d Downtime) bool {
+	h := v.host(d.Host)
+	rebooted := h != nil && h.Reachable && d.Boot != "" && h.Facts.System.BootID != d.Boot
+	return v.answers(d.Host) && (rebooted || d.Task == string(Defragment))
+}

@@ -66,7 +66,7 @@ With --k3s or --endpoints it needs no settings file.`,
 func newDBRepairCmd() *cobra.Command {
 	var target etcdFlags
 	var dir string
-	var noSnapshot bool
+	var noSnapshot, force bool
 	c := &cobra.Command{
 		Use:   "repair",
 		Short: "Make room in a full database, and clear the alarm NOSPACE",
@@ -75,6 +75,8 @@ It clears the alarm only if every member has room. It deletes no key. If the key
 themselves fill the quota, it shows them and says how to raise the quota.
 
 If the database is nearly full but still accepts writes, it only drops the history.
+
+It stops while another voter is in maintenance, shuts down or is cut off.
 
 It needs a quorum, but no controller. A second repair waits for the first. If it is
 interrupted, run it again. With --k3s or --endpoints it needs no settings file.
@@ -92,7 +94,7 @@ or settings, or not confirmed.`,
 				return config.Invalid(errors.New("give --snapshot-dir or --no-snapshot, not both"))
 			}
 			return target.use(c, func(f *fleet.Client) error {
-				a := &action.RepairDatabase{Actor: actor, Record: !target.given()}
+				a := &action.RepairDatabase{Actor: actor, Record: !target.given(), Force: force}
 				if !noSnapshot {
 					if a.SnapshotDir, err = filepath.Abs(cmp.Or(dir, f.Settings.Snapshots.Dir, ".")); err != nil {
 						return err
@@ -114,6 +116,7 @@ or settings, or not confirmed.`,
 	}
 	c.Flags().StringVar(&dir, "snapshot-dir", "", "directory for the snapshot (default: snapshots.dir, or else the current one)")
 	c.Flags().BoolVar(&noSnapshot, "no-snapshot", false, "save no snapshot first")
+	c.Flags().BoolVar(&force, "force", false, "defragment even while another voter is in maintenance")
 	c.Flags().Bool("yes", false, "do not ask for confirmation")
 	actorFlags(c)
 	target.add(c)

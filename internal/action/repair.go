@@ -20,7 +20,9 @@ type RepairDatabase struct {
 	SnapshotDir string
 	// Record adds the repair to the fleet's history.
 	Record bool
-	plan   database.Plan
+	// Force defragments even while another voter is in maintenance, shuts down or is cut off.
+	Force bool
+	plan  database.Plan
 }
 
 // Plan reads no state, because that needs the Lease.
@@ -45,9 +47,11 @@ func (a *RepairDatabase) Apply(ctx context.Context, f *fleet.Client) (r view.Rep
 		return r, err
 	}
 	defer c.Close()
-	done, err := c.Repair(ctx, database.Repair{Plan: a.plan, By: a.By, SnapshotDir: a.SnapshotDir})
+	done, err := c.Repair(ctx, database.Repair{Plan: a.plan, By: a.By, SnapshotDir: a.SnapshotDir, Force: a.Force})
 	if errors.Is(err, database.ErrNoSnapshot) {
 		return r, fmt.Errorf("nothing was changed, because %w; choose another place with --snapshot-dir, or add --no-snapshot", err)
+	} else if errors.Is(err, database.ErrUnsafe) {
+		return r, fmt.Errorf("the repair stopped, because %w; run the same command again when that is over, or add --force", err)
 	} else if err != nil {
 		return r, fmt.Errorf("the repair stopped: %w; to continue, run the same command again", err)
 	}

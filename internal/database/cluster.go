@@ -20,8 +20,8 @@ type Cluster struct {
 	View membership.View
 	// Timeout bounds one ordinary call.
 	Timeout time.Duration
-	// Inputs returns what the agents and the fleet know now. It is nil without agents.
-	Inputs func(context.Context) membership.Inputs
+	// Inputs returns what the agents know now, and which host is in maintenance. It may be nil.
+	Inputs func(context.Context) (membership.Inputs, error)
 	// Progress gets lines for a person who waits.
 	Progress func(line string)
 

@@ -23,6 +23,8 @@ type Repair struct {
 	By string
 	// SnapshotDir gets a snapshot before any history is dropped. If it is empty, none is saved.
 	SnapshotDir string
+	// Force defragments even while another voter is in maintenance, shuts down or is cut off.
+	Force bool
 }
 
 // Repaired is what a repair did.
@@ -80,7 +82,7 @@ func (c *Cluster) repair(ctx context.Context, r Repair, l *lock, done *Repaired)
 			return err
 		}
 		if r.Plan.Full {
-			if err := c.defragment(ctx, l, obstacles); err != nil {
+			if err := c.defragment(ctx, l, r.Force, obstacles); err != nil {
 				return err
 			}
 		}
@@ -143,15 +145,7 @@ func (c *Cluster) compact(ctx context.Context, revision int64) error {
 
 // defragment goes through the members that lack room or can gain a quarter, the leader last. A member keeps voting meanwhile, but
 // serves nothing. So all must answer before the next one starts.
-func (c *Cluster) defragment(ctx context.Context, l *lock, obstacles map[string]string) error {
-	if c.Inputs != nil { // after the snapshot, which has taken space
-		in := c.Inputs(ctx)
-		c.View.Hosts = in.View.Hosts
-		if d := in.Downtime; d != nil && d.Task == string(membership.Defragment) && !d.Overdue(in.Now) &&
-			!slices.ContainsFunc(c.voters(), func(m member) bool { return m.ID == d.Member }) {
-			return fmt.Errorf("%s still defragments for a rollout: wait until it answers", d.Host)
-		}
-	}
+func (c *Cluster) defragment(ctx context.Context, l *lock, force bool, obstacles map[string]string) error {
 	for i := range c.members {
 		lacking, err := c.lacking(ctx)
 		if err != nil {
@@ -161,9 +155,16 @@ func (c *Cluster) defragment(ctx context.Context, l *lock, obstacles map[string]
 		if !m.Responding || !slices.Contains(lacking, m.ID) && m.DBInUse > m.DBSize*3/4 {
 			continue
 		}
-		h, _ := c.View.HostNamed(m.Host)
+		in, err := c.look(ctx) // each time, because the snapshot takes space and a defragmentation takes minutes
+		if err != nil {
+			return err
+		}
+		h, _ := in.View.HostNamed(m.Host)
 		if obstacles[m.ID] = obstacle(m.Member, h); obstacles[m.ID] != "" {
 			continue
+		}
+		if held := membership.CanRepair(in, m.Member); len(held) > 0 && !force {
+			return fmt.Errorf("%w to defragment %s: %s", ErrUnsafe, m.Label(), held[0])
 		}
 		c.printf("Defragmenting %s (%s, of which %s are in use)", m.Label(), size(m.DBSize), size(m.DBInUse))
 		if err := l.renew(ctx); err != nil {
@@ -179,6 +180,19 @@ func (c *Cluster) defragment(ctx context.Context, l *lock, obstacles map[string]
 		}
 	}
 	return nil
+}
+
+// ErrUnsafe is wrapped by the error of a repair that stopped because of another voter.
+var ErrUnsafe = errors.New("it is not safe")
+
+// look returns the present state of the hosts, with the members that the repair began with.
+func (c *Cluster) look(ctx context.Context) (in membership.Inputs, err error) {
+	if c.Inputs != nil {
+		in, err = c.Inputs(ctx)
+	}
+	in.Now, in.View.Members = time.Now(), c.View.Members
+	in.View.Error = "" // with K3s, a full database may stop the API server that has the marks
+	return in, err
 }
 
 // disarm clears every NOSPACE alarm, also those of absent or former members, and proves that writes pass.

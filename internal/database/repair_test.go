@@ -201,6 +201,29 @@ func TestRepair(t *testing.T) {
 	}
 }
 
+func TestRepairStopsForMaintenance(t *testing.T) {
+	c := newTestCluster(t)
+	c.fill(history)
+	db := c.open(3)
+	db.Inputs = func(context.Context) (membership.Inputs, error) {
+		return membership.Inputs{Downtime: &membership.Downtime{Host: "h2", By: "anna", Since: time.Now(), Until: time.Now().Add(time.Hour)}}, nil
+	}
+	db.Progress = func(line string) {
+		if strings.HasPrefix(line, "Defragmenting") && !strings.HasPrefix(line, "Defragmenting h2") {
+			t.Errorf("while h2 is in maintenance: %s", line)
+		}
+	}
+	p, err := db.Plan(t.Context())
+	c.must(err)
+	if _, err := db.Repair(t.Context(), Repair{Plan: p}); !errors.Is(err, ErrUnsafe) || !strings.Contains(err.Error(), "(h2)") || !c.alarmed() {
+		t.Fatalf("got %v, want a refusal that names h2", err)
+	}
+	db.Progress = nil
+	if done, err := db.Repair(t.Context(), Repair{Plan: p, Force: true}); err != nil || !done.Writable {
+		t.Fatalf("with force: %+v: %v", done, err)
+	}
+}
+
 func TestObstacle(t *testing.T) {
 	disk := func(free int64) membership.Host {
 		return membership.Host{Reachable: true, Facts: fitness.Facts{Disk: "sda", DiskFree: free}}

@@ -21,13 +21,25 @@ func (f *Client) Database(ctx context.Context) (*database.Cluster, error) {
 		cancel()
 	}
 	c, err := database.Open(f.Settings.Etcd, ob, v, f.CallTimeout(), f.Progress)
-	if err == nil && f.Key != nil {
-		c.Inputs = func(ctx context.Context) membership.Inputs {
-			in, _ := f.NewGatherer(nil).Gather(ctx) // else the free space is unknown
-			return in
-		}
+	if err == nil {
+		c.Inputs = f.repairInputs
 	}
 	return c, err
+}
+
+// repairInputs asks the agents, and reads from etcd itself which host is in maintenance. A gathering leaves
+// that out if the API server does not answer.
+func (f *Client) repairInputs(ctx context.Context) (in membership.Inputs, err error) {
+	if f.Key != nil {
+		if in, err = f.NewGatherer(nil).Gather(ctx); err != nil {
+			return in, err
+		}
+	}
+	err = f.Call(ctx, func(ctx context.Context) (err error) {
+		in.Downtime, in.StandbysDown, err = etcd.LoadDowntimes(ctx, f.KV)
+		return err
+	})
+	return in, err
 }
 
 // isFull reports whether etcd has raised an alarm.
