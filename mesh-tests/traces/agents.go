@@ -51,7 +51,7 @@ func (c *cluster) addProbes(i int) {
 	add(fitness.Memory, i, func(int) float64 { return float64(c.available(i, server.Running, server.Stepped)) * mib })
 	add(fitness.Stability, i, func(int) float64 { return 0 })
 	for j, peer := range c.hosts {
-		if both := c.hosts[i].pause == 0 && peer.pause == 0; j > i || j < i && !both {
+		if both := !c.hosts[i].pauses() && !peer.pauses(); j > i || j < i && !both {
 			p := add(fitness.RTT, j, func(t int) float64 { return c.delay(i, t) + c.delay(j, t) })
 			p.Peer, p.both = peer.name, both
 		}

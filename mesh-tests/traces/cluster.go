@@ -26,6 +26,7 @@ type cluster struct {
 	nodes    []node
 	removals []membership.Removal
 	lastID   int
+	drained  string // the last operation whose drain has ended
 
 	votersSince    int
 	membersChanged time.Time
@@ -50,7 +51,10 @@ func newCluster(w *world) *cluster {
 	c := &cluster{world: w, raft: w.firstVoters(), nodes: make([]node, len(w.hosts)), lastID: 100000}
 	c.policy = membership.Policy{Mode: membership.Active, Placement: w.placement, Flavour: w.flavour,
 		Target: w.voters, Maximum: w.voters + 1, Period: seconds(period), StallTime: seconds(5 * minute), Soak: seconds(30),
-		RegradeHeadroom: int64(w.headroom) * mib, Limits: fitness.DefaultLimits()}
+		Limits: fitness.DefaultLimits()}
+	if d := w.distro(); d.Embedded {
+		c.policy.RegradeHeadroom, c.policy.Drain, c.policy.DrainTimeout = d.RegradeHeadroom, true, seconds(5*minute)
+	}
 	c.policy.Limits.ElectionTimeout = seconds(w.timeout)
 	for i := range c.nodes {
 		n := &c.nodes[i]
@@ -80,8 +84,7 @@ func (c *cluster) start(n *node, t int) {
 	c.addMember(n, t)
 	n.server, n.started = fitness.ServerFacts{Role: "voter", Running: true, Datastore: true, Member: n.member, Term: leaseTerm}, t
 	if c.flavour == membership.K3s {
-		// Only servers without a kubelet are regraded.
-		n.server.Grade, n.server.Kubelet = fitness.Full, c.headroom == 0
+		n.server.Grade, n.server.Kubelet, n.server.Checks = fitness.Full, true, &fitness.ServerChecks{}
 	}
 }
 
@@ -117,6 +120,8 @@ func (c *cluster) apply(a membership.Act, operation string, t int) error {
 		return fmt.Errorf("the step %q names no host", a)
 	}
 	switch n := &c.nodes[host]; a.Verb {
+	case membership.Drain:
+		c.drained = operation
 	case membership.SaveSnapshot:
 		n.server.Snapshots = []fitness.SnapshotFacts{{Operation: operation, File: operation + ".db", Size: databaseSize * mib}}
 	case membership.AddLearner:
@@ -206,6 +211,9 @@ func (c *cluster) viewHost(host, t int) membership.Host {
 			MemoryTotal: int64(c.hosts[host].memory.total) * mib, Server: new(n.server)}}
 	if n.server.Running {
 		h.Facts.Member = &fitness.MemberFacts{Started: micros(n.started), ElectionTimeout: seconds(c.timeout)}
+	}
+	if c.flavour == membership.K3s {
+		h.Node = &membership.Node{Kubelet: "model", ControlPlane: n.server.Running && !n.server.Stepped}
 	}
 	if n.silent {
 		h.Error = "timeout"

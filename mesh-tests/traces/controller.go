@@ -40,6 +40,38 @@ type controller struct {
 	tracker  notify.Tracker
 	ledger   notify.Ledger
 	messages int
+
+	tally tally
+	last  membership.Decision
+	// advised: the last decision told the owner which hosts to keep awake, or had no reason to.
+	advised bool
+}
+
+// tally has the seconds that a run spent in each state that the owner minds.
+type tally struct {
+	noQuorum  int // most voters sleep
+	unadvised int // a voter sleeps, and the decision does not say which hosts to keep awake
+	unfit     int // the decision counts a voter as not fit
+	refused   int
+}
+
+// count adds one second to the tally.
+func (c *controller) count(t int) {
+	add := func(seconds *int, holds bool) {
+		if holds {
+			*seconds++
+		}
+	}
+	add(&c.tally.noQuorum, !c.quorumAwake(&c.raft, t))
+	add(&c.tally.unadvised, !c.advised)
+	add(&c.tally.unfit, c.last.FitVoters < c.last.Voters)
+	add(&c.tally.refused, c.last.Kind == membership.Refused)
+}
+
+// advises reports whether a decision has the advice that a sleeping voter calls for.
+func (c *controller) advises(d membership.Decision, t int) bool {
+	asleep := slices.ContainsFunc(c.raft.voters, func(v int) bool { return c.pauseLeft(v, t) > 0 })
+	return !asleep || d.Voters == 0 || slices.ContainsFunc(d.Warnings, func(w string) bool { return strings.Contains(w, " awake for ") })
 }
 
 // state is who votes and leads from a time on.
@@ -71,6 +103,7 @@ func (c *controller) run() (score, error) {
 			c.history = append(c.history, state{c.raft, t})
 		}
 		s.add(c.world, &c.raft, t)
+		c.count(t)
 	}
 	return s, nil
 }
@@ -84,11 +117,12 @@ func (c *controller) round(t int) (wait int, err error) {
 		}
 	}
 	in := membership.Inputs{Version: 1, Now: clock(t), Policy: c.policy, View: c.view(t), Readings: c.readings(t),
-		Operations: newest(c.operations, keptOperations), Open: c.open, Term: leaseTerm, Previous: c.previous}
+		Operations: newest(c.operations, keptOperations), Open: c.open, Drained: c.drained, Term: leaseTerm, Previous: c.previous}
 	if i := slices.IndexFunc(c.leaderMoves, func(m membership.LeaderMove) bool { return m.At.After(clock(t - day)) }); i >= 0 {
 		in.LeaderMoves = c.leaderMoves[i:]
 	}
 	d := membership.Decide(in)
+	c.last, c.advised = d, c.advises(d, t)
 	c.remember(d, t)
 	c.notify(event.Round{Inputs: in, Decision: d}, t)
 	if n := len(c.operations); n > 0 {

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"suffrage/internal/distro"
 	"suffrage/membership"
 	"suffrage/mesh-tests/traces/series"
 )
@@ -31,7 +32,6 @@ type fleet struct {
 	hosts      []host
 	voters     int
 	flavour    string
-	headroom   int // MiB
 	timeouts   []int
 	placements []membership.Placement
 	seed, days int
@@ -46,12 +46,29 @@ type host struct {
 	memory          memory
 	// The host sleeps or stalls for pause seconds in every pauseEvery.
 	pause, pauseEvery int
+	// A laptop sleeps every night. During its office hours it has the link officeLink.
+	night, office daily
+	officeLink    *profile
 }
+
+// daily is a time of each day. The first one begins at from. The zero value is no time.
+type daily struct{ from, length int }
+
+// left is for how many more seconds it lasts.
+func (d daily) left(t int) int {
+	if d.length == 0 || t < d.from {
+		return 0
+	}
+	return max(0, d.length-(t-d.from)%day)
+}
+
+// pauses reports whether the host is ever away.
+func (h *host) pauses() bool { return h.pause+h.night.length+h.office.length > 0 }
 
 // memory is a host's total memory and what is available while it is a K3s server, in MiB.
 type memory struct{ total, onServer int }
 
-var memories = map[string]memory{"2GB": {1848, 435}, "4GB": {3815, 1517}, "4GB-bare": {3815, 2209}, "8GB": {7800, 5502}}
+var memories = map[string]memory{"2GB": {1848, 435}, "4GB": {3815, 1517}, "4GB-bare": {3815, 2209}, "8GB": {7800, 5502}, "16GB": {15800, 13502}}
 
 // expectation is an "expect" line. Numbers that it does not give are never.
 type expectation struct {
@@ -63,10 +80,12 @@ type expectation struct {
 	within             int
 	// These are upper limits.
 	swaps, leaderMoves, changes, messages int
+	// These are upper limits for the parts of a tally: two in seconds, and two in percent of the run.
+	noQuorum, unadvised, unfit, refused int
 }
 
 func parseFleet(file, text string, lib *library) (*fleet, error) {
-	f := &fleet{name: file, text: text, voters: 3, seed: 1, days: 2, timeouts: []int{1, 5},
+	f := &fleet{name: file, text: text, voters: 3, seed: 1, days: 2,
 		placements: []membership.Placement{membership.PlaceByLimits, membership.PlaceBest}}
 	for i, line := range strings.Split(text, "\n") {
 		line, _, _ = strings.Cut(line, "#")
@@ -79,12 +98,24 @@ func parseFleet(file, text string, lib *library) (*fleet, error) {
 	if len(f.hosts) < f.voters {
 		return nil, fmt.Errorf("%s: %d voters need as many host lines, found %d", file, f.voters, len(f.hosts))
 	}
+	if f.timeouts == nil {
+		f.timeouts = []int{1, 5}
+		if d := f.distro(); d.Embedded {
+			f.timeouts = []int{int(d.ElectionTimeout.Seconds())}
+		}
+	}
 	for _, e := range f.expects {
 		if e.timeout != never && !slices.Contains(f.timeouts, e.timeout) || e.placement != "" && !slices.Contains(f.placements, e.placement) {
 			return nil, fmt.Errorf("%s: an expect line applies to no run; add its timeout and placement to the fleet line", file)
 		}
 	}
 	return f, nil
+}
+
+// distro has the settings that the fleet's flavour ships with.
+func (f *fleet) distro() distro.Distro {
+	d, _ := distro.Lookup(f.flavour) // set accepts only known flavours
+	return d
 }
 
 func (f *fleet) parseLine(kind string, words []string, lib *library) error {
@@ -108,7 +139,8 @@ func (f *fleet) parseLine(kind string, words []string, lib *library) error {
 		}
 		set = func(key, value string) error { return f.hosts[len(f.hosts)-1].set(key, value, lib) }
 	case "expect":
-		f.expects = append(f.expects, expectation{timeout: never, within: never, swaps: never, leaderMoves: never, changes: never, messages: never})
+		f.expects = append(f.expects, expectation{timeout: never, within: never, swaps: never, leaderMoves: never, changes: never, messages: never,
+			noQuorum: never, unadvised: never, unfit: never, refused: never})
 		set = func(key, value string) error { return f.expects[len(f.expects)-1].set(key, value, f) }
 	default:
 		return fmt.Errorf("%s: a line begins with fleet, host or expect", kind)
@@ -129,8 +161,6 @@ func (f *fleet) set(key, value string) (err error) {
 		err = checkOneOf(value, "3", "5", "7")
 	case "flavour":
 		f.flavour, err = value, checkOneOf(value, membership.K3s)
-	case "regrade_headroom":
-		f.headroom, err = parseNumber(value, 0)
 	case "timeout":
 		f.timeouts, err = parseList(value, parseSeconds)
 	case "placement":
@@ -140,7 +170,7 @@ func (f *fleet) set(key, value string) (err error) {
 	case "days":
 		f.days, err = parseNumber(value, 1)
 	default:
-		err = errors.New("unknown key; use voters, flavour, regrade_headroom, timeout, placement, seed or days")
+		err = errors.New("unknown key; use voters, flavour, timeout, placement, seed or days")
 	}
 	return err
 }
@@ -158,7 +188,13 @@ func (h *host) set(key, value string, lib *library) (err error) {
 		}
 		h.laterDisk, err = lib.disk(name)
 	case "memory":
-		h.memory, err = memories[value], checkOneOf(value, "2GB", "4GB", "4GB-bare", "8GB")
+		h.memory, err = memories[value], checkOneOf(value, "2GB", "4GB", "4GB-bare", "8GB", "16GB")
+	case "sleep":
+		h.night, err = parseDaily(value)
+	case "leave":
+		if h.office, err = parseDaily(value); err == nil {
+			h.officeLink, err = lib.link("wifi-far")
+		}
 	case "pause":
 		times, err := parseList(strings.Replace(value, "/", ",", 1), parseSeconds)
 		if err != nil || len(times) != 2 || times[0] >= times[1] {
@@ -166,7 +202,7 @@ func (h *host) set(key, value string, lib *library) (err error) {
 		}
 		h.pause, h.pauseEvery = times[0], times[1]
 	default:
-		err = errors.New("unknown key; use link, disk, later_disk, memory or pause")
+		err = errors.New("unknown key; use link, disk, later_disk, memory, sleep, leave or pause")
 	}
 	return err
 }
@@ -193,8 +229,16 @@ func (e *expectation) set(key, value string, f *fleet) (err error) {
 		e.changes, err = parseNumber(value, 0)
 	case "messages":
 		e.messages, err = parseNumber(value, 0)
+	case "no_quorum":
+		e.noQuorum, err = parseSeconds(value)
+	case "unadvised":
+		e.unadvised, err = parseSeconds(value)
+	case "unfit":
+		e.unfit, err = parseNumber(strings.TrimSuffix(value, "%"), 0)
+	case "refused":
+		e.refused, err = parseNumber(strings.TrimSuffix(value, "%"), 0)
 	default:
-		err = errors.New("unknown key; use timeout, placement, in, out, not_leader, within, swaps, leader_moves, changes or messages")
+		err = errors.New("unknown key; use timeout, placement, in, out, not_leader, within, swaps, leader_moves, changes, messages, no_quorum, unadvised, unfit or refused")
 	}
 	return err
 }
@@ -237,6 +281,14 @@ func parseSeconds(value string) (int, error) {
 	return int(d / time.Second), nil
 }
 
+func parseDaily(value string) (daily, error) {
+	times, err := parseList(strings.Replace(value, "@", ",", 1), parseSeconds)
+	if err != nil || len(times) != 2 || times[0] >= day {
+		return daily{}, fmt.Errorf("found %q; write a length of less than a day and its first start, such as 8h@3h", value)
+	}
+	return daily{from: times[1], length: times[0]}, nil
+}
+
 func parseList[T any](value string, parse func(string) (T, error)) ([]T, error) {
 	var out []T
 	for word := range strings.SplitSeq(value, ",") {
@@ -251,6 +303,7 @@ func parseList[T any](value string, parse func(string) (T, error)) ([]T, error) 
 
 // randomFleet returns the file of the nth random fleet. A third of its links, disks and memory sizes
 // are good ones, and the others are drawn from all. Otherwise few fleets would have anything to gain.
+// Every sixth host sleeps at night.
 func randomFleet(n, days int) string {
 	rng := rand.New(rand.NewPCG(uint64(n), 0))
 	draw := func(good string, all ...string) string {
@@ -263,11 +316,15 @@ func randomFleet(n, days int) string {
 	if hosts > 5 && rng.IntN(3) == 0 {
 		voters = 5
 	}
-	text := fmt.Sprintf("fleet voters=%d timeout=%ds placement=best seed=%d days=%d%s\n",
-		voters, 1+4*rng.IntN(2), n, days, []string{"", " flavour=k3s"}[rng.IntN(2)])
+	flavour := []string{"timeout=1s", "timeout=5s", "flavour=k3s", "flavour=k3s"}[rng.IntN(4)]
+	text := fmt.Sprintf("fleet voters=%d %s placement=best seed=%d days=%d\n", voters, flavour, n, days)
 	for i := range hosts {
-		text += fmt.Sprintf("host h%d link=%s disk=%s memory=%s\n", i+1,
+		text += fmt.Sprintf("host h%d link=%s disk=%s memory=%s", i+1,
 			draw("lan", series.Links()...), draw("ssd", series.Disks()...), draw("8GB", "2GB", "4GB", "4GB-bare", "8GB"))
+		if rng.IntN(6) == 0 {
+			text += fmt.Sprintf(" sleep=8h@%dh", 2+rng.IntN(12))
+		}
+		text += "\n"
 	}
 	return text
 }

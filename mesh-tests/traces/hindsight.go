@@ -3,8 +3,6 @@ package main
 import (
 	"math"
 	"slices"
-
-	"suffrage/membership"
 )
 
 // This file judges by the ground truth. It uses none of the product's rules, or a mistake in them
@@ -60,19 +58,15 @@ func (w *world) replay(r raft, keepLeader bool) (s score) {
 	return s
 }
 
-// bestFixed returns the allowed voters and the leader with the fastest writes on the last day.
+// bestFixed returns the voters and the leader with the fastest writes on the last day. Any safe host
+// may get a vote. An unsafe one keeps its vote only if there are too few safe hosts.
 func (w *world) bestFixed() (best raft) {
 	const step = 31 // shares no factor with the number of voters, so each of them is a client
 	least, first := math.Inf(1), w.firstVoters().voters
-	misses := w.findMisses()
+	fewestUnsafe := max(0, w.voters-len(w.hosts)+w.countUnsafe(w.subset(1<<len(w.hosts)-1)))
 	for set := range 1 << len(w.hosts) {
-		var voters []int
-		for h := range w.hosts {
-			if set&(1<<h) != 0 {
-				voters = append(voters, h)
-			}
-		}
-		if len(voters) != w.voters || !misses.allowSwaps(without(voters, first...), without(first, voters...), voters) {
+		voters := w.subset(set)
+		if len(voters) != w.voters || w.countUnsafe(voters) > fewestUnsafe || w.countUnsafe(without(voters, first...)) > 0 {
 			continue
 		}
 		for _, leader := range voters {
@@ -88,89 +82,29 @@ func (w *world) bestFixed() (best raft) {
 	return best
 }
 
-// limitSet is a set of limits that a host misses.
-type limitSet uint8
+// subset returns the hosts whose bits are set.
+func (w *world) subset(bits int) (hosts []int) {
+	for h := range w.hosts {
+		if bits&(1<<h) != 0 {
+			hosts = append(hosts, h)
+		}
+	}
+	return hosts
+}
 
-const (
-	candidateRTT limitSet = 1 << iota
-	voterRTT
-	walFsync
-	backendCommit
-	enoughMemory
-	safeMemory
-	stability
-)
+// countUnsafe counts the hosts that sleep or stall, or have no room for a second copy of the database
+// beside their server.
+func (w *world) countUnsafe(hosts []int) (n int) {
+	for _, h := range hosts {
+		if w.hosts[h].pauses() || w.available(h, true, false) < 2*databaseSize {
+			n++
+		}
+	}
+	return n
+}
 
 // memoryLimit is in MiB.
 const memoryLimit = 2048
-
-// limitMisses has the limits that each host and each pair misses.
-type limitMisses struct {
-	eager bool
-	host  [maxHosts]limitSet
-	pair  [maxHosts][maxHosts]limitSet
-}
-
-func (s limitSet) when(missed bool) limitSet {
-	if missed {
-		return s
-	}
-	return 0
-}
-
-func (w *world) findMisses() *limitMisses {
-	m := &limitMisses{eager: w.placement == membership.PlaceBest}
-	for i, h := range w.hosts {
-		available := w.available(i, true, false)
-		m.host[i] = walFsync.when(w.isOftenOver(0.010, func(t int) float64 { return w.fsync(forWAL, i, t) })) |
-			backendCommit.when(w.isOftenOver(0.025, func(t int) float64 { return w.commit(i, t) })) |
-			enoughMemory.when(available < memoryLimit) |
-			safeMemory.when(available < max(2*databaseSize, 256, h.memory.total/10)) |
-			stability.when(h.pause > 0 && (h.pauseEvery <= day/3 || h.pause >= hour))
-		for j := range i {
-			rtt := func(t int) float64 { return w.linkDelay(i, t) + w.linkDelay(j, t) }
-			m.pair[i][j] = candidateRTT.when(w.isOftenOver(float64(w.timeout)/20, rtt)) | voterRTT.when(w.isOftenOver(float64(w.timeout)/10, rtt))
-			m.pair[j][i] = m.pair[i][j]
-		}
-	}
-	return m
-}
-
-// isOftenOver reports whether the p99 is over a limit in a quarter of the last day's windows.
-func (w *world) isOftenOver(limit float64, measure func(t int) float64) bool {
-	windows, bad := 0, 0
-	for from := max(0, w.end-day); from < w.end; from += window {
-		over := 0
-		for t := from; t < from+window; t += period {
-			if measure(t) > limit {
-				over++
-			}
-		}
-		if windows++; over > 1 {
-			bad++
-		}
-	}
-	return 4*bad >= windows
-}
-
-// allowSwaps reports whether each incoming host may replace another one of the outgoing hosts.
-func (m *limitMisses) allowSwaps(in, out, destination []int) bool {
-	return len(in) == 0 || slices.ContainsFunc(out, func(o int) bool {
-		return m.allowSwap(in[0], o, destination) && m.allowSwaps(in[1:], without(out, o), destination)
-	})
-}
-
-func (m *limitMisses) allowSwap(in, out int, destination []int) bool {
-	incoming, outgoing := m.host[in], m.host[out]
-	for _, v := range without(destination, in) {
-		incoming |= m.pair[in][v]
-		outgoing |= m.pair[out][v]
-	}
-	if !m.eager {
-		return incoming == 0 && outgoing&^candidateRTT != 0
-	}
-	return incoming&(safeMemory|stability) == 0 && incoming&^outgoing == 0
-}
 
 // isNeedless reports whether the incoming host of a swap is not even 5 % better than the outgoing
 // one in any signal. Memory above the limit is no advantage.
@@ -178,7 +112,8 @@ func (w *world) isNeedless(in, out, t int) bool {
 	signals := func(i int) []float64 {
 		h, disk := w.hosts[i], w.diskAt(i, t)
 		return []float64{h.link.mean, h.link.p99, disk.mean, disk.p99,
-			float64(max(0, memoryLimit-w.available(i, true, false))), float64(h.pause) / float64(max(1, h.pauseEvery))}
+			float64(max(0, memoryLimit-w.available(i, true, false))), float64(h.pause) / float64(max(1, h.pauseEvery)),
+			float64(h.night.length + h.office.length)}
 	}
 	return slices.EqualFunc(signals(in), signals(out), func(x, y float64) bool { return x >= 0.95*y })
 }

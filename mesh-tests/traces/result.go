@@ -18,6 +18,7 @@ type result struct {
 	right                                 int
 	swaps, needless, leaderMoves, changes int
 	messages                              int
+	tally                                 tally
 	misses                                []string
 	log                                   string
 }
@@ -27,7 +28,7 @@ func measure(w *world, calm int, verbose bool) result {
 	c := &controller{cluster: newCluster(w), calm: calm, verbose: verbose}
 	moved, err := c.run()
 	r := result{world: w, moved: moved, unmoved: w.replay(w.firstVoters(), false), last: c.raft, best: w.bestFixed(),
-		leaderMoves: len(c.leaderMoves), changes: c.changes, messages: c.messages, log: c.log.String()}
+		leaderMoves: len(c.leaderMoves), changes: c.changes, messages: c.messages, tally: c.tally, log: c.log.String()}
 	r.fixed = w.replay(r.best, true)
 	if err != nil {
 		r.missf("%v", err)
@@ -74,6 +75,10 @@ func (r *result) checkCounts(e expectation) {
 	check("leader moves", r.leaderMoves, e.leaderMoves)
 	check("messages to the owner", r.messages, e.messages)
 	check("changes of decision a day", r.changes*day/max(day, r.end), e.changes)
+	check("seconds without a quorum", r.tally.noQuorum, e.noQuorum)
+	check("seconds without advice", r.tally.unadvised, e.unadvised)
+	check("percent of the time with an unfit voter", 100*r.tally.unfit/r.end, e.unfit)
+	check("percent of the time with a refusal", 100*r.tally.refused/r.end, e.refused)
 }
 
 func (r *result) checkMove(e expectation, history []state) {
@@ -109,17 +114,19 @@ var criteria = []struct {
 }{
 	{"a fixed choice is clearly better on the last day", 5, func(r result) bool {
 		ours, fixed := r.moved.lastDay.mean(), r.fixed.lastDay.mean()
-		return fixed <= ours/2 && fixed <= ours-3
+		stalls, fixedStalls := r.moved.lastDay.stallTime(), r.fixed.lastDay.stallTime()
+		return fixed <= ours/2 && fixed <= ours-3 && fixedStalls <= stalls+hour || fixedStalls <= stalls/2 && fixedStalls <= stalls-hour
 	}},
 	{`the last day is worse than with "never move"`, 0, func(r result) bool {
 		ours, unmoved := r.moved.lastDay.mean(), r.unmoved.lastDay.mean()
-		return ours > 1.05*unmoved && ours > unmoved+1
+		safer := r.countUnsafe(r.last.voters) < r.countUnsafe(r.firstVoters().voters)
+		return ours > 1.05*unmoved && ours > unmoved+1 && !safer
 	}},
 	{"more than two needless moves a week", 0, func(r result) bool { return r.per(week, r.needless) > 2 }},
 }
 
-const heading = `             right       a week:     a day:  mean write, ms     stall, s a day
-run     seed after swaps needl. lead changes  ours never fixed  ours never fixed
+const heading = `             right       a week:     a day:  mean write, ms     stall, s a day  % of time
+run     seed after swaps needl. lead changes  ours never fixed  ours never fixed unfit ref.
 `
 
 func (r result) print(out io.Writer) {
@@ -133,10 +140,10 @@ func (r result) print(out io.Writer) {
 		right = fmt.Sprintf("%.0fm", float64(r.right)/minute)
 	}
 	run := fmt.Sprintf("%ds %s", r.timeout, r.placement)
-	fmt.Fprintf(out, "%s%-9s%3d %5s %5d %6.0f %4.0f %7.0f %5.1f %5.1f %5.1f %5.0f %5.0f %5.0f\n", r.log, run, r.seed, right, r.swaps,
+	fmt.Fprintf(out, "%s%-9s%3d %5s %5d %6.0f %4.0f %7.0f %5.1f %5.1f %5.1f %5.0f %5.0f %5.0f %5.0f %4.0f\n", r.log, run, r.seed, right, r.swaps,
 		r.per(week, r.needless), r.per(week, r.leaderMoves), r.per(day, r.changes),
 		r.moved.all.mean(), r.unmoved.all.mean(), r.fixed.all.mean(),
-		r.moved.all.stallTime(), r.unmoved.all.stallTime(), r.fixed.all.stallTime())
+		r.moved.all.stallTime(), r.unmoved.all.stallTime(), r.fixed.all.stallTime(), r.per(100, r.tally.unfit), r.per(100, r.tally.refused))
 	for _, miss := range r.misses {
 		fmt.Fprintln(out, "  MISS:", miss)
 	}

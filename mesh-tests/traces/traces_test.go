@@ -42,7 +42,7 @@ func TestSwapIsMeasured(t *testing.T) {
 }
 
 func TestRegrade(t *testing.T) {
-	c := &controller{cluster: newCluster(testWorld(t, "fleet flavour=k3s regrade_headroom=1536", "memory=4GB", "", "")), calm: calmRound, verbose: true}
+	c := &controller{cluster: newCluster(testWorld(t, "fleet flavour=k3s", "memory=4GB", "", "")), calm: calmRound, verbose: true}
 	if _, err := c.run(); err != nil || len(c.operations) != 1 || c.operations[0].Failed() || !c.nodes[0].server.Stepped {
 		t.Errorf("h1 did not become etcd-only: %v\n%s", err, &c.log)
 	}
@@ -54,6 +54,8 @@ func TestMissesFail(t *testing.T) {
 		"expect out=h1 within=5m": "expected within 5m",
 		"expect messages=0":       "messages to the owner: 1, expected at most 0",
 		"expect swaps=0":          "swaps: 1, expected at most 0",
+		"expect unfit=0%":         "with an unfit voter",
+		"expect refused=0%":       "with a refusal",
 		"":                        "1 of 1 (0 allowed): a fixed choice is clearly better",
 	} {
 		r := measure(testWorld(t, expect, "disk=hdd", "", "", ""), calmRound, false)
@@ -75,24 +77,40 @@ func TestAbsentLeaderStallsUntilElection(t *testing.T) {
 	}
 }
 
+func TestLaptopSleepsAndLeaves(t *testing.T) {
+	w := testWorld(t, "", "sleep=8h@2h leave=9h@12h", "sleep=8h@9h", "")
+	for at, want := range map[int]int{hour: 0, 3 * hour: 7 * hour, 11 * hour: 0, 12 * hour: commute, 14 * hour: 0, 21*hour - 1: 1, day + 9*hour: hour} {
+		if got := w.pauseLeft(0, at); got != want {
+			t.Errorf("after %s it is away for another %s, want %s", seconds(at), seconds(got), seconds(want))
+		}
+	}
+	if home, office := w.linkDelay(0, 11*hour), w.linkDelay(0, 14*hour); home > 0.01 || office < 0.05 {
+		t.Errorf("its link takes %f s at home and %f s in the office", home, office)
+	}
+	w.end = 11 * hour
+	if got := measure(w, calmRound, false).tally.noQuorum; got != hour {
+		t.Errorf("no quorum for %s, want an hour", seconds(got))
+	}
+}
+
 func TestHindsight(t *testing.T) {
 	for _, c := range []struct {
-		out, in           string
-		allowed, needless bool
+		out, in          string
+		chosen, needless bool
 	}{
 		{"link=lte", "", true, false},
-		{"link=lte", "link=lte", true, true},
-		{"link=lte", "disk=hdd", false, false},
-		{"disk=hdd", "disk=zfs-hdd", true, false},
-		{"disk=hdd", "memory=2GB", false, false},
-		{"disk=hdd memory=2GB", "memory=2GB", true, false},
+		{"link=lte", "disk=hdd", true, false},
+		{"link=lte", "memory=2GB", true, false},
+		{"link=lte", "sleep=8h@3h", false, false},
+		{"sleep=8h@3h", "link=lte", true, false},
 		{"pause=10m/1h", "pause=10m/1h", false, true},
-		{"memory=4GB", "", true, true},
+		{"memory=4GB", "link=lte", false, true},
 	} {
 		w := testWorld(t, "", c.out, "", "", c.in)
-		allowed, needless := w.findMisses().allowSwap(3, 0, []int{1, 2, 3}), w.isNeedless(3, 0, 0)
-		if allowed != c.allowed || needless != c.needless {
-			t.Errorf("got allowed %t and needless %t, want %+v", allowed, needless, c)
+		voters := w.bestFixed().voters
+		chosen, needless := slices.Equal(voters, []int{1, 2, 3}), w.isNeedless(3, 0, 0)
+		if chosen != c.chosen || needless != c.needless {
+			t.Errorf("got the voters %v and needless %t, want %+v", voters, needless, c)
 		}
 	}
 }
@@ -134,6 +152,7 @@ func TestFleetErrors(t *testing.T) {
 		"host h1":             "f.txt:2: host:",
 		"host h2 link=modem":  "f.txt:2: link:",
 		"host h2 pause=1h/1m": "f.txt:2: pause:",
+		"host h2 sleep=8h":    "f.txt:2: sleep:",
 		"fleet timeout=1":     "f.txt:2: timeout:",
 		"expect in=h9":        "f.txt:2: in:",
 		"":                    "f.txt: 3 voters need",

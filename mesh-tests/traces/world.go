@@ -94,18 +94,34 @@ func (w *world) random(use, host, t, n int) int {
 	return int(x >> 32 * uint64(n) >> 32)
 }
 
+// commute is how long a laptop is closed on its way to the office, and again on its way back.
+const commute = 30 * minute
+
 // pauseLeft is for how many more seconds a host sleeps or stalls.
 func (w *world) pauseLeft(host, t int) int {
 	h := &w.hosts[host]
-	if h.pause == 0 {
+	if !h.pauses() {
 		return 0
 	}
-	return max(0, h.pause-(t+w.pauseOffset[host])%h.pauseEvery)
+	left := h.night.left(t)
+	if h.pause > 0 {
+		left = max(left, h.pause-(t+w.pauseOffset[host])%h.pauseEvery)
+	}
+	if out := h.office.left(t); out <= commute {
+		left = max(left, out)
+	} else {
+		left = max(left, out+commute-h.office.length)
+	}
+	return left
 }
 
 // linkDelay is the part of a round trip that a host's link causes.
 func (w *world) linkDelay(host, t int) float64 {
-	values := w.hosts[host].link.values
+	h := &w.hosts[host]
+	values := h.link.values
+	if h.office.left(t) > 0 {
+		values = h.officeLink.values
+	}
 	return values[uint32(t+w.linkOffset[host])%uint32(len(values))]
 }
 
@@ -169,6 +185,17 @@ func (w *world) firstVoters() raft {
 		r.voters = append(r.voters, i)
 	}
 	return r
+}
+
+// quorumAwake reports whether most voters neither sleep nor stall.
+func (w *world) quorumAwake(r *raft, t int) bool {
+	awake := 0
+	for _, v := range r.voters {
+		if w.pauseLeft(v, t) == 0 {
+			awake++
+		}
+	}
+	return awake > len(r.voters)/2
 }
 
 // elect lets one second pass, and reports whether a new leader was elected. Any voter may win.
