@@ -431,6 +431,8 @@ func (f *fleet) apply(line string) error {
 		f.in.Open.Snapshot = nil
 	case "failed": // failed VERB HOST ERROR: the newest act failed
 		f.in.Failed = &Failure{Operation: f.in.Open.ID, Verb: Verb(arg(1)), Host: arg(2), Error: rest(3)}
+	case "unanswered": // unanswered VERB HOST: the newest act ended without an answer
+		f.in.Failed = &Failure{Operation: f.in.Open.ID, Verb: Verb(arg(1)), Host: arg(2), Error: "no answer", Unknown: true}
 	case "drains": // drains HOST: drains are on, and the host runs a kubelet
 		f.in.Policy.Drain, f.in.Policy.DrainTimeout = true, fitness.Duration(10*time.Minute)
 		f.host(arg(1)).Node = &Node{Kubelet: "v1.36.4+k3s1", ControlPlane: true, ControlPlanePods: rest(2)}

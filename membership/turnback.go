@@ -107,7 +107,7 @@ func (m *motion) learnerFailed() string {
 	joined, stall := m.since(m.op.began("join")), m.inputs.Policy.StallTime
 	s := m.serverOf(m.op.In)
 	switch {
-	case s != nil && !s.Running && joined > min(startTime, stall.Std()):
+	case s != nil && !s.Running && joined > min(startTime, stall.Std()) && !m.startUnderWay():
 		return fmt.Sprintf("the etcd of %s did not start within %s: %s", m.op.In, min(startTime, stall.Std()), m.joinHint(s))
 	case joined > stall.Std() && m.incoming == nil:
 		return fmt.Sprintf("%s did not join within %s: %s", m.op.In, stall, m.joinHint(s))
@@ -141,6 +141,9 @@ func (m *motion) turn(why string) (*Act, []Refusal) {
 func (m *motion) back() (*Act, []Refusal) {
 	m.op.at(turnBack, m.inputs.Now)
 	m.op.Asked, m.op.SoakedSince = time.Time{}, time.Time{}
+	if m.startMayCome() {
+		return m.wait(turnBack, earlierOrder), nil
+	}
 	fenced := "remove"
 	if m.op.Change() == RemoveDead {
 		fenced = fenceOrdered

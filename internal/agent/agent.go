@@ -173,7 +173,7 @@ func New(o Options) (*Agent, error) {
 	a.file = newRecordFile(o, a.store)
 	a.file.load()
 	a.equip()
-	a.orders = &orders{server: o.Server, reboot: o.Reboot, program: o.Run, instance: a.instance, log: o.Log, excuse: a.excuseOrder, after: a.afterOrder}
+	a.orders = &orders{server: o.Server, reboot: o.Reboot, program: o.Run, instance: a.instance, now: bootClock(), log: o.Log, excuse: a.excuseOrder, after: a.afterOrder}
 	o.Registry.MustRegister(collector{a.store})
 	if err := a.listen(); err != nil {
 		return nil, err

@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
+	"time"
 
 	"suffrage/internal/identity"
 	"suffrage/membership/host"
@@ -45,8 +46,13 @@ func (c *Client) Order(ctx context.Context, name string, o host.Order) error {
 	if err != nil {
 		return fail(err)
 	}
+	query := url.Values{"after": {last.Last}}
+	if !o.Deadline.IsZero() {
+		// The agent counts from its answer above, which was earlier. So its deadline is never later than this one.
+		query.Set("within", time.Until(o.Deadline).Truncate(time.Millisecond).String())
+	}
 	var r host.Result
-	if err := c.talk(ctx, h, http.MethodPost, "/v1/order", url.Values{"after": {last.Last}}, body, &r); err != nil {
+	if err := c.talk(ctx, h, http.MethodPost, "/v1/order", query, body, &r); err != nil {
 		if status, ok := errors.AsType[*statusError](err); ok {
 			return fail(status)
 		}

@@ -3,11 +3,15 @@ package agent
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
 	"net/http"
+	"net/url"
 	"reflect"
+	"strconv"
+	"strings"
 	"sync"
 	"time"
 
@@ -32,6 +36,8 @@ const (
 	// answerTime is how long one request may wait for the end of an order. It is below the
 	// server's own timeout for an answer.
 	answerTime = 45 * time.Second
+	// defaultDeadline is for an order without a deadline. Older controllers send none, and count on this one.
+	defaultDeadline = 30 * time.Second
 )
 
 // orders takes orders, one at a time. An order goes on even if its sender goes away. If the
@@ -39,11 +45,13 @@ const (
 //
 // Each order names the newest order of which its sender knew. If others were carried out since
 // then, it is late and refused. It may have waited in a frozen process or on a dead connection.
+// It is also late after its deadline.
 type orders struct {
 	server   Server
 	reboot   func(ctx context.Context, downtime string) error
 	program  func(ctx context.Context, downtime string) error
 	instance string
+	now      clock
 	log      *slog.Logger
 	// excuse is called before an order, and the function that it returns with the result.
 	excuse func(membership.Verb) func(host.Result)
@@ -64,6 +72,31 @@ type job struct {
 	result host.Result // set before done is closed
 }
 
+// envelope is what comes with an order.
+type envelope struct {
+	by       string // the host that sent it
+	after    string // the newest order of which the sender knew
+	deadline int64  // by the clock of orders
+}
+
+// readEnvelope reads the query of an order. Its "after" is an answer of last. The deadline counts from that
+// answer, so it includes the time that the order spent on its way.
+func (s *orders) readEnvelope(by string, query url.Values) (e envelope, err error) {
+	from, within := s.now(), defaultDeadline
+	after, stamp, stamped := strings.Cut(query.Get("after"), "@")
+	if stamped {
+		if from, err = strconv.ParseInt(stamp, 10, 64); err != nil {
+			return e, fmt.Errorf("after=%.80q: want the answer to GET /v1/order", query.Get("after"))
+		}
+	}
+	if query.Has("within") {
+		if within, err = time.ParseDuration(query.Get("within")); err != nil {
+			return e, fmt.Errorf("within=%.80q: want a duration such as 25s", query.Get("within"))
+		}
+	}
+	return envelope{by, after, min(from, s.now()) + min(within, orderTime).Microseconds()}, nil
+}
+
 // open accepts orders until the context ends. The function that it returns waits for the last
 // one.
 func (s *orders) open(ctx context.Context) (wait func()) {
@@ -78,17 +111,17 @@ func (s *orders) open(ctx context.Context) (wait func()) {
 	}
 }
 
-// last names the newest order that was begun.
+// last names the newest order that was begun, and the present time. Senders of all versions return it unread.
 func (s *orders) last() string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.name()
+	return fmt.Sprintf("%s@%d", s.name(), s.now())
 }
 
 func (s *orders) name() string { return fmt.Sprintf("%s-%d", s.instance, s.begun) }
 
 // give begins an order, or finds the same one under way.
-func (s *orders) give(o host.Order, after, by string) (*job, host.Result) {
+func (s *orders) give(o host.Order, e envelope) (*job, host.Result) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if o.Verb == membership.Reboot && s.reboot == nil {
@@ -113,14 +146,14 @@ func (s *orders) give(o host.Order, after, by string) (*job, host.Result) {
 			return nil, host.Refuse(host.OrderUnderWay, "this host carries out another order (%s): give it again when that has ended", s.job.order)
 		}
 	}
-	if after != s.name() {
-		return nil, host.Refuse(host.LateOrder, "it was given after order %.80q, and %q was begun since: look, and decide again", after, s.name())
+	if e.after != s.name() {
+		return nil, host.Refuse(host.LateOrder, "it was given after order %.80q, and %q was begun since: look, and decide again", e.after, s.name())
 	}
 	s.begun++
 	j := &job{order: o, done: make(chan struct{})}
 	s.job = j
-	ctx := s.ctx
-	s.running.Go(func() { s.carryOut(ctx, j, by) })
+	ctx := host.WithEnvelope(s.ctx, host.Envelope{Sender: e.by, Expired: func() bool { return s.now() >= e.deadline }})
+	s.running.Go(func() { s.carryOut(ctx, j, e.by) })
 	return j, host.Result{}
 }
 
@@ -174,7 +207,7 @@ func (a *Agent) serveLast(w http.ResponseWriter, req *http.Request) {
 	a.write(w, orderState{a.orders.last()})
 }
 
-// serveOrder answers POST /v1/order?after=NAME with an order as its body.
+// serveOrder answers POST /v1/order?after=NAME&within=DURATION with an order as its body.
 func (a *Agent) serveOrder(w http.ResponseWriter, req *http.Request) {
 	by, err := identity.PeerName(*req.TLS, a.roster.Load())
 	if err != nil {
@@ -187,11 +220,12 @@ func (a *Agent) serveOrder(w http.ResponseWriter, req *http.Request) {
 		return
 	}
 	o, err := host.DecodeOrder(body)
-	if err != nil {
+	e, unread := a.orders.readEnvelope(by, req.URL.Query())
+	if err := errors.Join(err, unread); err != nil {
 		a.write(w, host.Refuse(host.BadOrder, "%s", clip(err.Error())))
 		return
 	}
-	j, refused := a.orders.give(o, req.URL.Query().Get("after"), by)
+	j, refused := a.orders.give(o, e)
 	if j == nil {
 		a.write(w, refused)
 		return

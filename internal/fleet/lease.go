@@ -7,7 +7,6 @@ import (
 	"log/slog"
 	"time"
 
-	"suffrage/internal/agent"
 	"suffrage/internal/apiserver"
 	"suffrage/internal/settings"
 	"suffrage/lease"
@@ -15,7 +14,6 @@ import (
 	"suffrage/membership"
 	"suffrage/membership/control"
 	"suffrage/membership/etcd"
-	"suffrage/membership/host"
 	"suffrage/membership/kube"
 )
 
@@ -131,23 +129,4 @@ func (f *Client) removals(journal etcd.Journal, term lease.Term) control.Removal
 func (f *Client) Remover(who etcd.Candidate, log *slog.Logger) *etcd.Remover {
 	changer := etcd.NewChanger(f.Settings.Etcd, f.Settings.Member.ElectionTimeout.Std())
 	return &etcd.Remover{Client: f.KV, Lease: f.Lease, Changer: changer, Who: who, TTL: max(changer.Most()+5*time.Second, f.Settings.SessionTTL().Std()), HostOf: f.hostOf, Log: log}
-}
-
-// Orders carries the controller's orders to agents.
-type Orders struct{ Agents *agent.Client }
-
-// Order sends one order. The error wraps control.ErrUnknown if the agent may still carry it out.
-func (o Orders) Order(ctx context.Context, name string, order control.Order) error {
-	err := o.Agents.Order(ctx, name, host.Order(order))
-	if mayStillRun(order.Verb, err) {
-		return fmt.Errorf("%w: %w", control.ErrUnknown, err)
-	}
-	return err
-}
-
-// mayStillRun reports whether an order may still be carried out. The controller that led before may have
-// ordered the same snapshot.
-func mayStillRun(v membership.Verb, err error) bool {
-	refused, is := errors.AsType[*host.OrderError](err)
-	return errors.Is(err, agent.ErrUnknown) || is && v == membership.SaveSnapshot && refused.Result.Code == host.OrderUnderWay
 }

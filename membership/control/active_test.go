@@ -282,6 +282,11 @@ func TestLoopRegrades(t *testing.T) {
 				t.Fatalf("%v, operation %+v", err, f.open)
 			}
 			want := Order{Verb: membership.Regrade, Term: 7, Operation: f.open.ID, Member: f.open.Member, To: fitness.EtcdOnly}
+			if len(f.order) > 0 && !f.order[0].Deadline.IsZero() {
+				want.Deadline = f.order[0].Deadline
+			} else {
+				t.Error("no order has a deadline")
+			}
 			if len(f.order) == 0 || !reflect.DeepEqual(f.order[0], want) {
 				t.Errorf("orders %+v, want %+v first", f.order, want)
 			}

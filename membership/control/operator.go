@@ -65,6 +65,8 @@ type Order struct {
 	WatchesKubelet bool `json:"watches_kubelet,omitempty"`
 	// SettingsFrom are the hosts whose K3s settings StartMember fetches first.
 	SettingsFrom []string `json:"settings_from,omitempty"`
+	// Deadline is when the order expires, by the controller's clock. If it is zero, the agent allows 30 seconds.
+	Deadline time.Time `json:"-"`
 }
 
 // Removals keeps the annotations that request removals. It writes a request only while the
@@ -250,6 +252,7 @@ func (o *Operator) record(ctx context.Context, ended membership.Operation) error
 func (o *Operator) do(ctx context.Context, in membership.Inputs, d membership.Decision) error {
 	op, a := *d.Operation, *d.Step
 	order := Order{Verb: a.Verb, Term: o.Journal.Term(), Operation: op.ID, Member: a.Member}
+	order.Deadline = in.OrderDeadline(a.Verb)
 	switch a.Verb {
 	case membership.Drain:
 		return o.drain(ctx, op, a.Host)

@@ -9,6 +9,7 @@
 //   - Every verb can be repeated and may die between any two system calls: given
 //     again it ends where it would have ended. Files are replaced whole, and are
 //     on the disk before the next thing is done.
+//   - After an order's deadline no fence is set or lifted, and no server is stopped or restarted.
 //   - A refusal comes before any effect, and has a code.
 //   - The fence is the first thing written and the last thing removed. It is
 //     honoured by `suffrage member` itself and by the unit that starts it. A

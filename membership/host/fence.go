@@ -182,6 +182,9 @@ func (s *Server) putFence(ctx context.Context, o Order) (fence, error) {
 		}
 		f = fence{Operation: o.Operation, Term: o.Term, Member: o.Member, At: time.Now().UTC(), Starts: n.Count}
 	}
+	if err := checkDeadline(ctx, Refused); err != nil {
+		return f, err
+	}
 	return f, s.files.write(fenceFile, f)
 }
 
@@ -192,6 +195,9 @@ func (s *Server) liftFence(ctx context.Context) error {
 		return err
 	}
 	defer unlock()
+	if err := checkDeadline(ctx, Failed); err != nil {
+		return err
+	}
 	return s.files.remove(fenceFile)
 }
 

@@ -205,6 +205,9 @@ func (s *Server) regrade(ctx context.Context, o Order) error {
 		// Older controllers give this order. An operation may still undo its own step up.
 		return refusal(membership.NoGrades, "%s runs a kubelet, and this controller does not check that it starts again: upgrade Suffrage on all hosts", s.o.Host)
 	}
+	if err := checkDeadline(ctx, Refused); err != nil {
+		return err
+	}
 	if err := s.files.write(gradeFile, before{g.runs, u.Starts, u.Invocation, o.Operation, time.Now().UTC()}); err != nil {
 		return err
 	}
@@ -224,6 +227,9 @@ func (s *Server) regrade(ctx context.Context, o Order) error {
 		if err != nil {
 			return failure(membership.GradeNotProven, "K3s on %s was not restarted: %w", s.o.Host, err)
 		}
+	}
+	if err := checkDeadline(ctx, Failed); err != nil {
+		return err
 	}
 	s.files.at("restart", "unit")
 	if err := unit.StartAgain(ctx); err != nil {

@@ -6,6 +6,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"suffrage/fitness"
 	"suffrage/internal/strict"
@@ -37,6 +38,9 @@ type Order struct {
 	// SettingsFrom are the hosts whose K3s settings StartMember fetches first. Older agents refuse
 	// an order that has any.
 	SettingsFrom []string `json:"settings_from,omitempty"`
+	// Deadline is when the order expires, by the sender's clock. The agent gets it as a duration, beside the
+	// order. If it is zero, the agent allows 30 seconds.
+	Deadline time.Time `json:"-"`
 }
 
 func (o Order) String() string {

@@ -65,6 +65,9 @@ func (p Program) Run(ctx context.Context) error {
 	case ran.Runs:
 		return fmt.Errorf("%s or a child of it still runs: see systemctl status %s", p.Name, p.unit().Name)
 	}
+	if err := checkDeadline(ctx, Refused); err != nil {
+		return err
+	}
 	u := p.unit()
 	return u.with(ctx, "start", func(c *connection) error {
 		// A unit that has ended well counts as active, and a start would do nothing.

@@ -30,6 +30,9 @@ func reboot(ctx context.Context, address string) error {
 	if err := checkInhibitors(ctx, logind); err != nil {
 		return fmt.Errorf("host: reboot: %w", err)
 	}
+	if err := checkDeadline(ctx, Refused); err != nil {
+		return err
+	}
 	if err := logind.CallWithContext(ctx, logindManager+".Reboot", 0, false).Err; err != nil {
 		return fmt.Errorf("host: reboot: logind: %w (if the permission is missing, run there: %s)", err, membership.AllowReboots)
 	}

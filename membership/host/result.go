@@ -25,7 +25,7 @@ const (
 const (
 	// StaleTerm: a newer holder of the Lease has spoken to this host.
 	StaleTerm membership.Code = "stale-term"
-	// LateOrder: another order was begun since this one was made.
+	// LateOrder: its deadline has passed, or another order was begun since this one was made.
 	LateOrder membership.Code = "late-order"
 	// OrderUnderWay: one order at a time.
 	OrderUnderWay membership.Code = "order-under-way"

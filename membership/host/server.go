@@ -65,7 +65,10 @@ func (s *Server) Order(ctx context.Context, o Order) Result {
 		return Refuse(OrderUnderWay, "this host is carrying out another order: try again when that has ended")
 	}
 	defer s.mu.Unlock()
-	err := s.accept(o.Term)
+	err := checkDeadline(ctx, Refused)
+	if err == nil {
+		err = s.accept(o.Term)
+	}
 	if err == nil {
 		err = s.do(ctx, o)
 	}
@@ -134,6 +137,9 @@ func (s *Server) start(ctx context.Context, o Order) error {
 		return err
 	}
 	carried, err := s.o.K3s.fetchSettings(ctx, s.files, s.o.Host, o)
+	if err == nil {
+		err = checkDeadline(ctx, Refused)
+	}
 	if err != nil {
 		return err
 	}
@@ -184,6 +190,9 @@ func (s *Server) restart(ctx context.Context) error {
 			return err
 		}
 	}
+	if err := checkDeadline(ctx, Failed); err != nil {
+		return err
+	}
 	s.files.at("restart", "unit")
 	return unit.StartAgain(ctx)
 }
@@ -211,6 +220,9 @@ func (s *Server) retire(ctx context.Context, o Order) error {
 		}
 	}
 	if err := s.fence(ctx, o); err != nil {
+		return err
+	}
+	if err := checkDeadline(ctx, Failed); err != nil {
 		return err
 	}
 	s.files.at("stop", "unit")

@@ -51,7 +51,7 @@ func (s *Sim) chaosFor(rounds int) {
 	}
 	delay := func() time.Duration { return time.Duration(1+s.rng.Intn(20)) * time.Second }
 	for _, p := range s.Controllers {
-		p.fate, p.delay = fates, delay
+		p.fate, p.delay, p.slow = fates, delay, true
 	}
 	s.Actor.fate, s.Actor.delay = fates, delay
 	for range rounds {

@@ -46,6 +46,7 @@ type Controller struct {
 	states   map[string]state
 	fate     func(late bool) fate
 	delay    func() time.Duration
+	slow     bool   // some of its late orders take minutes
 	failing  string // the host of its newest order, where that failed
 	stall    func() // the process may stand still with an order on its way
 	decide   func(in membership.Inputs, record bool) membership.Decision

@@ -29,6 +29,7 @@ type Host struct {
 	Mark     membership.Mark
 	stopping bool // it is shutting down
 	bootID   string
+	orders   int // how many its agent has begun
 
 	// What it is like: since when it has been bad or good.
 	Bad       bool
@@ -185,6 +186,7 @@ func (c *Cluster) order(h *Host, o control.Order) error {
 	if h.Ails == readOnly {
 		return fmt.Errorf("agent on %s: read-only file system", h.Name)
 	}
+	h.orders++
 	var steps []func() error
 	do := func(what string, f func()) {
 		steps = append(steps, func() error { return c.write(h, what, f) })

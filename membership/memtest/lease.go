@@ -102,6 +102,10 @@ func (p *Controller) Check(context.Context) error {
 // call carries out one call as fate wills. Nothing is sent after the context has
 // ended, nor before anybody checked.
 func (p *Controller) call(name string, late bool, do func() error) error {
+	return p.callWithDelay(name, late, p.delay, do)
+}
+
+func (p *Controller) callWithDelay(name string, late bool, delay func() time.Duration, do func() error) error {
 	if name != "journal" && p.c.Now.After(p.deadline) {
 		return context.DeadlineExceeded
 	}
@@ -115,7 +119,7 @@ func (p *Controller) call(name string, late bool, do func() error) error {
 		return errors.New(name + ": connection refused")
 	case fateLate:
 		p.c.Logf("%s: %s is sent", p.id(), name)
-		p.c.late = append(p.c.late, lateCall{p.c.Now.Add(p.delay()), p.id() + " " + name, func() {
+		p.c.late = append(p.c.late, lateCall{p.c.Now.Add(delay()), p.id() + " " + name, func() {
 			if err := do(); err != nil {
 				p.c.Logf("  and is refused: %v", err)
 			}
@@ -189,11 +193,33 @@ func (p *Controller) order(_ context.Context, host string, o control.Order) erro
 	if p.cannot[host] {
 		return fmt.Errorf("agent on %s: no route", host)
 	}
-	return p.call(string(o.Verb)+" on "+host, true, func() error {
-		p.stall()
+	sent, before, deadline := p.c.Now, h.orders, o.Deadline.Add(-p.Offset)
+	return p.callWithDelay(string(o.Verb)+" on "+host, true, p.orderDelay, func() error {
+		if !p.c.Now.Before(deadline) {
+			return fmt.Errorf("agent on %s: the deadline has passed", host)
+		}
+		// An agent carries out one order at a time, and refuses one that another has overtaken. The
+		// controller must not need that during the first seconds.
+		if p.c.Now.Sub(sent) > lateTime+roundTime && h.orders != before {
+			return fmt.Errorf("agent on %s: a newer order has begun", host)
+		}
+		p.stall() // as with an older agent, which knows no deadline: only the Term stops this order
 		p.c.check.ordered(h, o, by)
 		return p.c.order(h, o)
 	})
+}
+
+// lateTime is the longest delay of a call to etcd.
+const lateTime = 20 * time.Second
+
+// orderDelay is how late an order comes. A slow controller stretches the longest quarter of its delays to
+// between 40 seconds and more than three minutes.
+func (p *Controller) orderDelay() time.Duration {
+	delay := p.delay()
+	if over := delay - lateTime*3/4; p.slow && over > 0 {
+		return 40 * over
+	}
+	return delay
 }
 
 func (p *Controller) Request(_ context.Context, term uint64, r membership.Removal) error {

@@ -33,6 +33,8 @@ var mutants = []struct {
 	{"8", "a fence that no start has proven is not lifted", "../fitness/report.go", "return s.Fenced || s.Unproven", "return s.Fenced"},
 	{"8", "a server that joins by itself is left with a silent agent", "turnback.go", "return nil, m.unproven(FenceNotProven, m.op.In, \"its server may still", "return m.finish(Undone, m.op.TurnedBack) // (\""},
 	{"8", "a start from before is left to come", "turnback.go", "if started && s.Term < m.op.Term {", "if false {"},
+	{"8", "a swap ends while its start is under way", "turnback.go", "if m.startMayCome() {", "if false {"},
+	{"8", "an order outlives the controller's wait", "deadline.go", "joinCallTime = joinOrderTime + callTime", "joinCallTime = callTime"},
 	{"8", "a vote that the quorum needs is fenced", "removal.go", "(s.Fenced || m.ofTwo())", "s.Fenced"},
 	{"9", "a datastore is deleted", "memtest/host.go", "c.check.setAside(h)\n\t\t\t\th.Aside, h.Data = append(h.Aside, h.Data), \"\"", "c.check.setAside(h)\n\t\t\t\th.Data = \"\""},
 	{"9", "a voter's host is retired", "removal.go", "m.do(Fence, step, m.op.Out", "m.do(Retire, step, m.op.Out"},

@@ -1,0 +1,40 @@
+package host
+
+import (
+	"context"
+	"errors"
+)
+
+// Envelope is what the agent knows about an order that it has received.
+type Envelope struct {
+	// Sender is the host whose key sent the order.
+	Sender string
+	// Expired reports whether the order's deadline has passed. That does not end the order's context: a stop
+	// or a start that has begun must finish. A context's own deadline would also stand still while the machine
+	// sleeps.
+	Expired func() bool
+}
+
+type envelopeKey struct{}
+
+// WithEnvelope returns the context for one order.
+func WithEnvelope(ctx context.Context, e Envelope) context.Context {
+	return context.WithValue(ctx, envelopeKey{}, e)
+}
+
+// envelopeOf is zero if the context has none.
+func envelopeOf(ctx context.Context) Envelope {
+	e, _ := ctx.Value(envelopeKey{}).(Envelope)
+	return e
+}
+
+var errDeadline = errors.New("its deadline has passed, because this host or its network was too slow; its sender decides again")
+
+// checkDeadline comes right before each change that the order's sender may no longer expect. outcome is
+// Refused if the order has changed nothing so far, and otherwise Failed.
+func checkDeadline(ctx context.Context, outcome Outcome) error {
+	if expired := envelopeOf(ctx).Expired; expired != nil && expired() {
+		return &coded{outcome, LateOrder, errDeadline}
+	}
+	return nil
+}
