@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -37,15 +38,31 @@ func guardedUpdate(ctx context.Context, kv clientv3.KV, right Right, key string,
 
 // compareAndSwap makes one change: next gets what the keys hold now (nil where there is
 // none) and gives the writes, none when nothing is to be done. They are made only if no key
-// has changed and the right, if there is one, still stands. Otherwise it starts again, at
+// has changed and the right, if there is one, still stands. Otherwise it tries again, at
 // most five times.
+//
+// Each renewal of the Lease outdates its right. On a slow link, reading and writing take longer
+// than the time between two renewals. So the right is asked for last, and if only the right was
+// outdated, the same writes are sent again at once.
 func compareAndSwap(ctx context.Context, kv clientv3.KV, right Right, keys []string, next func(values [][]byte) ([]clientv3.Op, error)) error {
 	what := strings.Join(keys, " and ")
-	var reads []clientv3.Op
+	var reads, writes []clientv3.Op
 	for _, key := range keys {
 		reads = append(reads, clientv3.OpGet(key))
 	}
+	t, err := kv.Txn(ctx).Then(reads...).Commit()
+	if err != nil {
+		return fmt.Errorf("etcd: read %s: %w", what, err)
+	}
+	var planned []int64 // the revisions from which the writes were made
 	for range 5 {
+		values, revisions := valuesOf(t)
+		if !slices.Equal(revisions, planned) {
+			if writes, err = next(values); err != nil {
+				return err
+			}
+			planned = revisions
+		}
 		var conditions []clientv3.Cmp
 		if right != nil {
 			held, err := right(ctx)
@@ -54,25 +71,13 @@ func compareAndSwap(ctx context.Context, kv clientv3.KV, right Right, keys []str
 			}
 			conditions = append(conditions, held)
 		}
-		read, err := kv.Txn(ctx).Then(reads...).Commit()
-		if err != nil {
-			return fmt.Errorf("etcd: read %s: %w", what, err)
+		if len(writes) == 0 {
+			return nil
 		}
-		values := make([][]byte, len(keys))
 		for i, key := range keys {
-			var rev int64 // 0 where there is none
-			if found := read.Responses[i].GetResponseRange().Kvs; len(found) > 0 {
-				// An empty value is there all the same.
-				values[i], rev = append([]byte{}, found[0].Value...), found[0].ModRevision
-			}
-			conditions = append(conditions, clientv3.Compare(clientv3.ModRevision(key), "=", rev))
+			conditions = append(conditions, clientv3.Compare(clientv3.ModRevision(key), "=", revisions[i]))
 		}
-		writes, err := next(values)
-		if err != nil || len(writes) == 0 {
-			return err
-		}
-		t, err := kv.Txn(ctx).If(conditions...).Then(writes...).Commit()
-		if err != nil {
+		if t, err = kv.Txn(ctx).If(conditions...).Then(writes...).Else(reads...).Commit(); err != nil {
 			return fmt.Errorf("etcd: write %s: %w: %w", what, err, errUnsure)
 		}
 		if t.Succeeded {
@@ -80,4 +85,16 @@ func compareAndSwap(ctx context.Context, kv clientv3.KV, right Right, keys []str
 		}
 	}
 	return fmt.Errorf("etcd: write %s: %w", what, ErrConflict)
+}
+
+// valuesOf returns what a transaction has read of single keys. A missing key has nil and revision 0.
+func valuesOf(t *clientv3.TxnResponse) (values [][]byte, revisions []int64) {
+	values, revisions = make([][]byte, len(t.Responses)), make([]int64, len(t.Responses))
+	for i, r := range t.Responses {
+		if found := r.GetResponseRange().Kvs; len(found) > 0 {
+			// An empty value is there all the same.
+			values[i], revisions[i] = append([]byte{}, found[0].Value...), found[0].ModRevision
+		}
+	}
+	return values, revisions
 }
