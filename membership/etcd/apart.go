@@ -41,7 +41,7 @@ type rival struct {
 // still are, they belong to two clusters. A member that is cut off or was removed has no
 // quorum, and does not count.
 func (o *Observer) apart(ctx context.Context, t *tls.Config, all []asked) []rival {
-	ctx, cancel := within(ctx, o.memberTimeout())
+	ctx, cancel := o.withMemberTimeout(ctx)
 	defer cancel()
 	for {
 		all = slices.DeleteFunc(slices.Clone(all), func(a asked) bool { return a.err != nil || a.reign.leader == 0 })
@@ -52,7 +52,8 @@ func (o *Observer) apart(ctx context.Context, t *tls.Config, all []asked) []riva
 		for i, a := range all {
 			endpoints[i] = a.endpoint
 		}
-		answers, again := o.askAll(ctx, endpoints, t), make([]asked, len(all))
+		open := o.connect(ctx, t, endpoints)
+		answers, again := open.askAll(ctx, endpoints), make([]asked, len(all))
 		var same []asked
 		for range all {
 			a := <-answers
@@ -61,6 +62,7 @@ func (o *Observer) apart(ctx context.Context, t *tls.Config, all []asked) []riva
 				same = append(same, a)
 			}
 		}
+		open.close()
 		if differ(same) {
 			return o.rivals(same)
 		}
@@ -126,7 +128,9 @@ func (o *Observer) Split(ctx context.Context) string {
 	if err != nil {
 		return "" // the caller's own request fails with this error
 	}
-	_, rest := o.list(ctx, t, &Observation{})
+	open := o.connect(ctx, t, o.cfg.Endpoints)
+	defer open.close()
+	_, rest := o.list(ctx, open, &Observation{})
 	if many := o.apart(ctx, t, rest()); many != nil {
 		return split(time.Time{}, many).Error
 	}

@@ -11,6 +11,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
+	"suffrage/internal/rtt"
 	"suffrage/membership"
 	"suffrage/membership/control"
 )
@@ -52,7 +53,7 @@ func NewChanger(cfg Config, electionTimeout time.Duration) *Changer {
 
 // Most is how long after it was sent a change may still be made: 5 s + 2·E, and
 // a second for its way. With the looks before and after, a change takes at most
-// this and five times Config.Timeout.
+// this and five times Config.Timeout on a LAN.
 func (c *Changer) Most() time.Duration { return c.most }
 
 // scene is the cluster right before a change.
@@ -132,14 +133,14 @@ func (c *Changer) call(ctx context.Context, s scene, change func(context.Context
 	}
 	// Status proves that the connection stands and leads to the right member. So
 	// what fails before it was never sent, and what fails after it is unknown.
-	first, cancel := within(ctx, c.cfg.Timeout.Std())
+	first, cancel := rtt.WithTimeout(ctx, c.cfg.Timeout.Std(), rtt.Connect+rtt.Request)
 	conn, _, err := statusOf(first, t, s.Reached[s.leader.ID], id)
 	cancel()
 	if err != nil {
 		return s.reject(ErrNotSent, err.Error(), true)
 	}
 	defer conn.Close()
-	ctx, cancel = within(ctx, c.most)
+	ctx, cancel = context.WithTimeout(ctx, c.most) // others rely on Most, so a slow link adds nothing
 	defer cancel()
 	c.point("before " + s.op)
 	err = conn.fail(s.op, change(ctx, conn))

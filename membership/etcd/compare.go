@@ -13,6 +13,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
+	"suffrage/internal/rtt"
 	"suffrage/membership"
 )
 
@@ -218,7 +219,7 @@ func (c *Comparer) hashes(ctx context.Context, t *tls.Config, voters []membershi
 
 // on calls one voter on a connection of its own. now is the revision it is at.
 func (c *Comparer) on(ctx context.Context, t *tls.Config, m membership.Member, call func(ctx context.Context, conn *Conn, now int64) error) error {
-	ctx, cancel := within(c.o.cfg.WithLogin(ctx), c.o.cfg.Timeout.Std())
+	ctx, cancel := rtt.WithTimeout(c.o.cfg.WithLogin(ctx), c.o.cfg.Timeout.Std(), rtt.Connect+rtt.Quorum)
 	defer cancel()
 	id, err := strconv.ParseUint(m.ID, 16, 64)
 	if err != nil {
@@ -227,7 +228,7 @@ func (c *Comparer) on(ctx context.Context, t *tls.Config, m membership.Member, c
 	listed := &pb.Member{ID: id, ClientURLs: m.ClientURLs}
 	d := c.o.newSharedEndpoints(ctx, t, []*pb.Member{listed})
 	defer d.close()
-	conn, s, err := c.o.reach(ctx, t, listed, d)
+	conn, s, err := c.o.reach(ctx, t, nil, listed, d)
 	if err != nil {
 		return err
 	}

@@ -18,6 +18,7 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/config"
+	"suffrage/internal/rtt"
 	"suffrage/internal/text"
 )
 
@@ -39,9 +40,9 @@ type Config struct {
 	// User is a user of etcd's authentication, and PasswordFile holds its password; both or neither.
 	User         string `yaml:"user"`
 	PasswordFile string `yaml:"password_file"`
-	// Timeout is for one request to a member, 100ms to 1m. Too low and a slow
-	// member looks dead; too high and a round with a dead member outlasts the
-	// sample period.
+	// Timeout is for one request to a member on a LAN, 100ms to 1m. Slow links add their round
+	// trips to it. If it is too low, a busy member looks dead. If it is too high, a round with
+	// a dead member outlasts the sample period.
 	Timeout fitness.Duration `yaml:"timeout"`
 	// Metrics are the members' metrics pages, such as http://10.0.0.1:2381/metrics, where
 	// their client URLs serve none. Only a fleet without agents uses them. Each page says
@@ -154,13 +155,14 @@ func (c Config) Client() (*clientv3.Client, error) {
 		}
 	}
 	// Voters are reached directly, whatever HTTPS_PROXY says.
-	dial := append(c.LoginOptions(), grpc.WithNoProxy())
+	dial := append(c.LoginOptions(), grpc.WithNoProxy(), grpc.WithContextDialer(dialer(c.Timeout.Std())))
 	if len(c.Endpoints) > 0 && strings.HasPrefix(c.Endpoints[0], "https:") { // the client goes by the first
 		dial = append(dial, grpc.WithTransportCredentials(c.Credentials()))
 	}
 	cl, err := clientv3.New(clientv3.Config{
-		Endpoints:   c.Endpoints,
-		DialTimeout: c.Timeout.Std(),
+		Endpoints: c.Endpoints,
+		// It limits only the first renewal of a session, which a follower passes on to the leader.
+		DialTimeout: c.Timeout.Std() + rtt.Quorum.Longest(),
 		// Without these a client stays with a frozen member for minutes.
 		DialKeepAliveTime:    keepAlive,
 		DialKeepAliveTimeout: c.Timeout.Std(),

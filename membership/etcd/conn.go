@@ -18,6 +18,8 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/status"
+
+	"suffrage/internal/rtt"
 )
 
 // stage is how far a connection came. A frozen process still accepts.
@@ -41,8 +43,10 @@ type Conn struct {
 	err  error // why the connection failed, with its type kept
 
 	member uint64 // the only one that may answer Ping; 0 for any
-	// timeout limits each request; 0 leaves that to the caller.
+	// timeout limits each request on a LAN; 0 leaves that to the caller.
 	timeout time.Duration
+	// shared: it belongs to the connections of an observation, and only they close it.
+	shared bool
 	// account is from the context of a request: see Config.WithLogin.
 	account atomic.Pointer[account]
 }
@@ -73,10 +77,15 @@ func Dial(endpoint string, t *tls.Config) (*Conn, error) {
 }
 
 // invoke sends one request within the connection's timeout.
-func (c *Conn) invoke(ctx context.Context, method string, req, reply any, cc *grpc.ClientConn, send grpc.UnaryInvoker, opts ...grpc.CallOption) error {
+func (c *Conn) invoke(ctx context.Context, method string, req, reply any, cc *grpc.ClientConn, send grpc.UnaryInvoker, opts ...grpc.CallOption) (err error) {
+	defer func() {
+		if err == nil {
+			rtt.Progress(ctx)
+		}
+	}()
 	if c.timeout > 0 {
 		var cancel context.CancelFunc
-		ctx, cancel = within(ctx, c.timeout)
+		ctx, cancel = rtt.WithTimeout(ctx, c.timeout, rtt.Connect+rtt.Quorum)
 		defer cancel()
 	}
 	if a, ok := ctx.Value(accountKey{}).(*account); ok {
@@ -89,7 +98,7 @@ func (c *Conn) invoke(ctx context.Context, method string, req, reply any, cc *gr
 }
 
 func (c *Conn) dial(ctx context.Context, addr, name string, secure bool, t *tls.Config) (net.Conn, error) {
-	nc, err := (&net.Dialer{}).DialContext(ctx, "tcp", addr)
+	nc, err := rtt.Dial(ctx, addr)
 	if err != nil {
 		return nil, err
 	}
@@ -123,8 +132,20 @@ func (c *Conn) note(err error) {
 	}
 }
 
+// broken reports whether the connection could not be made, or has ended.
+func (c *Conn) broken() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.err != nil
+}
+
 // Close ends the connection and everything that waits on it.
-func (c *Conn) Close() error { return c.grpc.Close() }
+func (c *Conn) Close() error {
+	if c.shared {
+		return nil
+	}
+	return c.grpc.Close()
+}
 
 func (c *Conn) kv() pb.KVClient                   { return pb.NewKVClient(c.grpc) }
 func (c *Conn) cluster() pb.ClusterClient         { return pb.NewClusterClient(c.grpc) }

@@ -25,7 +25,7 @@ func Defragment(ctx context.Context, cfg Config, m membership.Member) error {
 	o, listed := NewObserver(cfg, Options{}), &pb.Member{ID: id, ClientURLs: m.ClientURLs}
 	shared := o.newSharedEndpoints(ctx, t, []*pb.Member{listed})
 	defer shared.close()
-	conn, _, err := o.reach(ctx, t, listed, shared)
+	conn, _, err := o.reach(ctx, t, nil, listed, shared)
 	if err != nil {
 		return err
 	}

@@ -13,6 +13,7 @@ import (
 	"go.etcd.io/etcd/client/v3/concurrency"
 
 	"suffrage/internal/poll"
+	"suffrage/internal/rtt"
 	"suffrage/internal/strict"
 )
 
@@ -164,7 +165,7 @@ func session(ctx context.Context, client *clientv3.Client, ttl time.Duration) (*
 
 // leave revokes the lease, which deletes the election key.
 func leave(s *concurrency.Session) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(s.Ctx()), giveUp)
+	ctx, cancel := rtt.WithTimeout(context.WithoutCancel(s.Ctx()), giveUp, rtt.Quorum)
 	defer cancel()
 	s.Orphan()
 	_, _ = s.Client().Revoke(ctx, s.Lease()) // else it ends with its TTL

@@ -10,6 +10,8 @@ import (
 	"sync"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"suffrage/internal/rtt"
 )
 
 // atOnce is how many connections are made to an endpoint at once to find out who is there.
@@ -102,7 +104,7 @@ func (o *Observer) newSharedEndpoints(ctx context.Context, t *tls.Config, member
 	for _, m := range members {
 		d.wanted = append(d.wanted, m.ID)
 	}
-	d.ctx, d.cancel = within(ctx, o.cfg.Timeout.Std())
+	d.ctx, d.cancel = rtt.WithTimeout(ctx, o.cfg.Timeout.Std(), 3*(rtt.Connect+rtt.Request)) // dialMembers connects several times
 	return d
 }
 

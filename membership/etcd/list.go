@@ -1,18 +1,21 @@
 package etcd
 
 import (
+	"cmp"
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"net/url"
 	"os"
 	"slices"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"suffrage/internal/rtt"
 )
 
 // asked is what one configured endpoint said of the membership.
@@ -31,37 +34,32 @@ type asked struct {
 // store, then through a quorum. The second list is the member's own once more, after a
 // read through a quorum has brought it up to date: etcd 3.4 has no other. A learner
 // serves neither and is never used for lists.
-func (o *Observer) ask(ctx context.Context, endpoint string, t *tls.Config) (a asked) {
-	a.endpoint = endpoint
-	c, err := Dial(endpoint, t)
-	if err != nil {
-		a.err = err
+func (open *connection) ask(ctx context.Context) (a asked) {
+	if a.err = open.dialErr; a.err != nil {
 		return a
 	}
-	defer c.Close()
-	c.timeout = o.cfg.Timeout.Std()
+	c := open.conn
 	own, err := c.cluster().MemberList(ctx, &pb.MemberListRequest{})
 	if err != nil {
 		a.err = c.fail("member list", err)
 		return a
 	}
 	a.own, a.reign.cluster, a.id = own.Members, own.Header.GetClusterId(), own.Header.GetMemberId()
-	if a.err = readCheck(ctx, c); a.err != nil {
-		return a
-	}
-	list, err := c.cluster().MemberList(ctx, &pb.MemberListRequest{})
-	if err != nil {
-		a.err = c.fail("member list", err)
-		return a
-	}
-	if n := len(list.Members); n == 0 || n > maxMembers {
-		a.err = fmt.Errorf("etcd: member list of %s has %d members; 1 to %d are expected", endpoint, n, maxMembers)
+	if a.err = open.waitRead(ctx); a.err != nil {
 		return a
 	}
 	// Only after that read: a member that was cut off names its old leader until then.
-	s, err := c.maintenance().Status(ctx, &pb.StatusRequest{})
-	if err != nil {
-		a.err = c.fail("status", err)
+	var s *pb.StatusResponse
+	var statusErr error
+	var asking sync.WaitGroup
+	asking.Go(func() { s, statusErr = c.maintenance().Status(ctx, &pb.StatusRequest{}) })
+	list, err := c.cluster().MemberList(ctx, &pb.MemberListRequest{})
+	asking.Wait()
+	if a.err = cmp.Or(c.fail("member list", err), c.fail("status", statusErr)); a.err != nil {
+		return a
+	}
+	if n := len(list.Members); n == 0 || n > maxMembers {
+		a.err = fmt.Errorf("etcd: member list of %s has %d members; 1 to %d are expected", c.Endpoint, n, maxMembers)
 		return a
 	}
 	a.quorum, a.reign.leader, a.reign.term = list.Members, s.Leader, s.RaftTerm
@@ -73,12 +71,12 @@ func (o *Observer) ask(ctx context.Context, endpoint string, t *tls.Config) (a a
 }
 
 // askAll asks endpoints at once, and gives the answers as they come.
-func (o *Observer) askAll(ctx context.Context, endpoints []string, t *tls.Config) <-chan asked {
+func (all connections) askAll(ctx context.Context, endpoints []string) <-chan asked {
 	answers := make(chan asked, len(endpoints))
 	for i, e := range endpoints {
 		go func() {
-			a := o.ask(ctx, e, t)
-			a.place = i
+			a := all[e].ask(ctx)
+			a.place, a.endpoint = i, e
 			answers <- a
 		}()
 	}
@@ -89,10 +87,10 @@ func (o *Observer) askAll(ctx context.Context, endpoints []string, t *tls.Config
 // quorum: any such list of one cluster is right. Without one it gives what some
 // member has in its own store, and says why. rest waits for all the answers: whether
 // they are of one cluster is for apart to say.
-func (o *Observer) list(ctx context.Context, t *tls.Config, ob *Observation) (members []*pb.Member, rest func() []asked) {
-	ctx, cancel := context.WithTimeout(ctx, o.memberTimeout())
+func (o *Observer) list(ctx context.Context, open connections, ob *Observation) (members []*pb.Member, rest func() []asked) {
+	ctx, cancel := o.withMemberTimeout(ctx)
 	left := len(o.cfg.Endpoints)
-	answers, all := o.askAll(ctx, o.cfg.Endpoints, t), make([]asked, left)
+	answers, all := open.askAll(ctx, o.cfg.Endpoints), make([]asked, left)
 	next := func() asked {
 		a := <-answers
 		left--
@@ -126,7 +124,7 @@ func (o *Observer) list(ctx context.Context, t *tls.Config, ob *Observation) (me
 			}
 		}
 	}
-	ob.Error, ob.Unanswered = listError(o.cfg.Timeout.Std(), troubles), !slices.ContainsFunc(all, asked.answered)
+	ob.Error, ob.Unanswered = listError(o.cfg.Timeout.Std()+(rtt.Connect+rtt.Quorum).Duration(), troubles), !slices.ContainsFunc(all, asked.answered)
 	ob.Troubles = append(ob.Troubles, troubles...)
 	return members, rest
 }
@@ -172,14 +170,8 @@ func trouble(subject, endpoint string, err error) Trouble {
 	return Trouble{Subject: subject, What: what, Next: next}
 }
 
-// memberTimeout limits a series of requests to one member. With the handshakes it takes about ten
-// round trips, which is over 2 s between Wi-Fi and LTE. Each request has Config.Timeout, so only
+// withMemberTimeout limits a series of requests to one member. Each request has Config.Timeout, so only
 // a member that keeps answering gets the extra time.
-func (o *Observer) memberTimeout() time.Duration { return 2 * o.cfg.Timeout.Std() }
-
-// within bounds the time of one member; the parent's own end counts too.
-func within(ctx context.Context, d time.Duration) (context.Context, context.CancelFunc) {
-	return context.WithTimeoutCause(ctx, d, errNoAnswer)
+func (o *Observer) withMemberTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
+	return rtt.WithTimeout(ctx, 2*o.cfg.Timeout.Std(), rtt.Connect+rtt.Quorum)
 }
-
-var errNoAnswer = errors.New("no answer in time")

@@ -8,6 +8,8 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc/metadata"
+
+	"suffrage/internal/rtt"
 )
 
 // Login logs in with a name and a password. In the context that it gives, an Observer's
@@ -27,7 +29,7 @@ func Login(ctx context.Context, cfg Config, name, password string) (context.Cont
 		if err != nil {
 			return nil, err
 		}
-		once, cancel := within(ctx, cfg.Timeout.Std())
+		once, cancel := rtt.WithTimeout(ctx, cfg.Timeout.Std(), rtt.Connect+rtt.Quorum)
 		r, err := pb.NewAuthClient(c.grpc).Authenticate(once, &pb.AuthenticateRequest{Name: name, Password: password})
 		cancel()
 		err = c.fail("login", err)

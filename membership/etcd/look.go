@@ -29,7 +29,7 @@ var errUnreached = errors.New("etcd: it has no client URL")
 const checkKey = "/suffrage/check"
 
 // look asks one member for everything.
-func (o *Observer) look(ctx context.Context, t *tls.Config, m *pb.Member, d *sharedEndpoints, cluster string) look {
+func (o *Observer) look(ctx context.Context, t *tls.Config, open connections, m *pb.Member, d *sharedEndpoints, cluster string) look {
 	l := look{member: membership.Member{ID: ID(m.ID), Name: m.Name, Host: o.hostOfMember(m.PeerURLs),
 		PeerURLs: m.PeerURLs, ClientURLs: m.ClientURLs, Learner: m.IsLearner}}
 	if !slices.ContainsFunc(m.ClientURLs, func(u string) bool { return o.hostOfMember([]string{u}) == l.member.Host }) {
@@ -40,9 +40,9 @@ func (o *Observer) look(ctx context.Context, t *tls.Config, m *pb.Member, d *sha
 		l.trouble = &Trouble{Subject: l.label(), Member: l.member.ID, What: l.member.Error, Next: "start it, or remove it again: etcdctl member remove " + l.member.ID}
 		return l
 	}
-	ctx, cancel := within(ctx, o.memberTimeout())
+	ctx, cancel := o.withMemberTimeout(ctx)
 	defer cancel()
-	c, s, err := o.reach(ctx, t, m, d)
+	c, s, err := o.reach(ctx, t, open, m, d)
 	if err != nil {
 		return l.failed(err)
 	}
@@ -60,10 +60,12 @@ func (o *Observer) look(ctx context.Context, t *tls.Config, m *pb.Member, d *sha
 		l.member.Responding = true
 		return l
 	}
+	checked := make(chan error, 1)
+	go func() { checked <- o.check(ctx, open, c) }()
 	if err := l.opine(ctx, c); err != nil {
 		return l.failed(err)
 	}
-	err = o.check(ctx, c)
+	err = <-checked
 	if alarm := alarmOf(err); alarm != pb.AlarmType_NONE {
 		// It answered: what is wrong is the cluster's, and has a name of its own.
 		// Reads tell whether a quorum stands behind it.
@@ -71,7 +73,7 @@ func (o *Observer) look(ctx context.Context, t *tls.Config, m *pb.Member, d *sha
 		t := trouble(l.label(), c.Endpoint, err)
 		t.Member = l.member.ID
 		l.trouble = &t
-		err = readCheck(ctx, c)
+		err = open.readCheck(ctx, c)
 	}
 	if err != nil {
 		return l.failed(err)
@@ -123,15 +125,28 @@ func openStatus(ctx context.Context, t *tls.Config, url string) (*Conn, *pb.Stat
 
 // statusOf is openStatus of one member, and fails where another one answers.
 func statusOf(ctx context.Context, t *tls.Config, url string, id uint64) (*Conn, *pb.StatusResponse, error) {
-	c, s, err := openStatus(ctx, t, url)
+	c, err := Dial(url, t)
 	if err != nil {
 		return nil, nil, err
 	}
-	if got := s.Header.GetMemberId(); got != id {
+	s, err := c.statusOf(ctx, id)
+	if err != nil {
 		c.Close()
-		return nil, nil, fmt.Errorf("member %s answers at %s, not %s: its client URL leads to the wrong process", ID(got), url, ID(id))
+		return nil, nil, err
 	}
 	return c, s, nil
+}
+
+// statusOf fails if another member answers.
+func (c *Conn) statusOf(ctx context.Context, id uint64) (*pb.StatusResponse, error) {
+	s, err := c.maintenance().Status(ctx, &pb.StatusRequest{})
+	if err != nil {
+		return nil, c.fail("status", err)
+	}
+	if got := s.Header.GetMemberId(); got != id {
+		return nil, fmt.Errorf("member %s answers at %s, not %s: its client URL leads to the wrong process", ID(got), c.Endpoint, ID(id))
+	}
+	return s, nil
 }
 
 func (l *look) status(s *pb.StatusResponse) {
@@ -164,9 +179,9 @@ func (l *look) opine(ctx context.Context, c *Conn) error {
 	return nil
 }
 
-func (o *Observer) check(ctx context.Context, c *Conn) error {
+func (o *Observer) check(ctx context.Context, open connections, c *Conn) error {
 	if o.readOnly {
-		return readCheck(ctx, c)
+		return open.readCheck(ctx, c)
 	}
 	return writeCheck(ctx, c)
 }

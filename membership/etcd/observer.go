@@ -11,6 +11,7 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
+	"suffrage/internal/rtt"
 	"suffrage/membership"
 )
 
@@ -47,7 +48,7 @@ func NewObserver(cfg Config, o Options) *Observer {
 	return &Observer{cfg: cfg, hostOf: o.HostOf, readOnly: o.ReadOnly, seen: map[string]responding{}}
 }
 
-// Observe looks once. It takes at most four timeouts, and longer
+// Observe looks once. On a LAN it takes at most four timeouts, and longer
 // where two clusters answer. Whatever goes wrong is in the Observation: the
 // caller must be able to show and judge a cluster that is half gone.
 func (o *Observer) Observe(ctx context.Context) Observation {
@@ -60,13 +61,15 @@ func (o *Observer) Observe(ctx context.Context) Observation {
 		ob.Troubles = []Trouble{{Subject: "certificates", What: what, Next: next}}
 		return ob
 	}
-	listed, rest := o.list(ctx, t, &ob)
-	looks := o.lookAll(ctx, t, listed, &ob)
+	open := o.connect(ctx, t, o.cfg.Endpoints)
+	defer open.close()
+	listed, rest := o.list(ctx, open, &ob)
+	looks := o.lookAll(ctx, t, open, listed, &ob)
 	answers := rest()
 	if many := o.apart(ctx, t, answers); many != nil {
 		ob, looks = split(ob.At, many), nil
 		for _, r := range many {
-			looks = append(looks, o.lookAll(ctx, t, r.members, &Observation{ClusterID: r.ID})...)
+			looks = append(looks, o.lookAll(ctx, t, nil, r.members, &Observation{ClusterID: r.ID})...)
 		}
 	}
 	for _, l := range looks {
@@ -81,11 +84,11 @@ func (o *Observer) Observe(ctx context.Context) Observation {
 }
 
 // lookAll looks at the members of one cluster at once.
-func (o *Observer) lookAll(ctx context.Context, t *tls.Config, members []*pb.Member, ob *Observation) []look {
+func (o *Observer) lookAll(ctx context.Context, t *tls.Config, open connections, members []*pb.Member, ob *Observation) []look {
 	d, looks := o.newSharedEndpoints(ctx, t, members), make([]look, len(members))
 	var wg sync.WaitGroup
 	for i, m := range members {
-		wg.Go(func() { looks[i] = o.look(ctx, t, m, d, ob.ClusterID) })
+		wg.Go(func() { looks[i] = o.look(ctx, t, open, m, d, ob.ClusterID) })
 	}
 	wg.Wait()
 	d.close()
@@ -145,29 +148,30 @@ const maxURLs = 4
 // reach connects to a member at each of its URLs at once and keeps the first
 // connection that the right member answers on. Where none does, or not soon, it also
 // tries the endpoints that may lead there.
-func (o *Observer) reach(ctx context.Context, t *tls.Config, m *pb.Member, d *sharedEndpoints) (*Conn, *pb.StatusResponse, error) {
+func (o *Observer) reach(ctx context.Context, t *tls.Config, open connections, m *pb.Member, d *sharedEndpoints) (*Conn, *pb.StatusResponse, error) {
 	type answer struct {
 		place int
 		reached
 		err error
 	}
-	ctx, cancel := within(ctx, o.cfg.Timeout.Std())
+	ctx, cancel := rtt.WithTimeout(ctx, o.cfg.Timeout.Std(), rtt.Connect+rtt.Request)
 	defer cancel()
 	urls := m.ClientURLs[:min(len(m.ClientURLs), maxURLs)]
 	answers := make(chan answer, len(urls)+1)
 	for i, u := range urls {
 		go func() {
 			a := answer{place: i}
-			a.conn, a.s, a.err = statusOf(ctx, t, u, m.ID)
+			a.conn, a.s, a.err = open.statusOf(ctx, t, u, m.ID)
 			answers <- a
 		}()
 	}
 	failed, left := make(chan struct{}), len(urls)
 	go func() {
+		soon, stop := rtt.WithTimeout(ctx, o.cfg.Timeout.Std()/4, rtt.Connect+rtt.Request)
+		defer stop()
 		select {
 		case <-failed:
-		case <-time.After(o.cfg.Timeout.Std() / 4):
-		case <-ctx.Done():
+		case <-soon.Done():
 		}
 		a := answer{place: len(urls)}
 		a.reached, a.err = d.to(ctx, m.ID)
@@ -196,6 +200,8 @@ func (o *Observer) reach(ctx context.Context, t *tls.Config, m *pb.Member, d *sh
 	if won == nil {
 		return nil, nil, first.err
 	}
-	won.conn.timeout = o.cfg.Timeout.Std()
+	if !won.conn.shared { // a shared one has it, and may be in use
+		won.conn.timeout = o.cfg.Timeout.Std()
+	}
 	return won.conn, won.s, nil
 }

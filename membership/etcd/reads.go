@@ -5,6 +5,8 @@ import (
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"suffrage/internal/rtt"
 )
 
 // patientReads bounds how often a read is begun again before it may take as long
@@ -26,7 +28,7 @@ type reads struct {
 func (r reads) Get(ctx context.Context, key string, opts ...clientv3.OpOption) (*clientv3.GetResponse, error) {
 	patience := r.try
 	for range patientReads {
-		try, cancel := context.WithTimeout(ctx, patience)
+		try, cancel := rtt.WithTimeout(ctx, patience, rtt.Connect+rtt.Quorum)
 		got, err := r.KV.Get(try, key, opts...)
 		gaveUp := try.Err() != nil && ctx.Err() == nil
 		cancel()

@@ -8,6 +8,7 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
+	"suffrage/internal/rtt"
 	"suffrage/membership"
 )
 
@@ -23,7 +24,7 @@ func (o *Observer) PrepareRecheck(ctx context.Context) *Recheck {
 	ob := o.Observe(ctx)
 	r := &Recheck{members: ob.Members, conns: make([]*Conn, len(ob.Members))}
 	t, _ := o.cfg.TLS() // without it Observe has found no members
-	ctx, cancel := within(o.cfg.WithLogin(ctx), o.cfg.Timeout.Std())
+	ctx, cancel := rtt.WithTimeout(o.cfg.WithLogin(ctx), o.cfg.Timeout.Std(), rtt.Connect+rtt.Request)
 	defer cancel()
 	var all sync.WaitGroup
 	for i, m := range ob.Members {

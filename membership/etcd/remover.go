@@ -11,6 +11,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"suffrage/internal/rtt"
 	"suffrage/lease"
 	"suffrage/membership"
 	"suffrage/membership/control"
@@ -118,7 +119,7 @@ func (r *Remover) round(ctx context.Context, l Leadership) error {
 
 // brief bounds reads and writes of keys.
 func (r *Remover) brief(ctx context.Context) (context.Context, context.CancelFunc) {
-	return context.WithTimeout(ctx, r.Changer.Most())
+	return rtt.WithTimeout(ctx, r.Changer.Most(), 2*rtt.Quorum)
 }
 
 // act judges one request and carries it out, or refuses it. An error means that

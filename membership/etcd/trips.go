@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"suffrage/fitness"
+	"suffrage/internal/rtt"
 	"suffrage/membership"
 	"suffrage/probes"
 )
@@ -85,7 +86,7 @@ func (t *Trips) Fill(ctx context.Context, v *membership.View) {
 
 // read gives the pages of the members that respond, and why one tells nothing.
 func (t *Trips) read(ctx context.Context, members []membership.Member) (map[string]map[string]probes.Histogram, []string) {
-	ctx, cancel := context.WithTimeout(ctx, t.Config.Timeout.Std())
+	ctx, cancel := rtt.WithTimeout(ctx, t.Config.Timeout.Std(), 3*(rtt.Connect+rtt.Request)) // a long page, at several URLs
 	defer cancel()
 	var mu sync.Mutex
 	got, errs := map[string]map[string]probes.Histogram{}, []string(nil)
