@@ -1,6 +1,7 @@
 package lease
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -8,6 +9,7 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/config"
+	"suffrage/internal/rtt"
 )
 
 const (
@@ -24,8 +26,8 @@ type Config struct {
 	// after its controller died.
 	Duration fitness.Duration `yaml:"duration"`
 	// Renew is how often the holder renews the Lease, and how often others look at it. It is
-	// also the timeout of one call to the store. It is 100ms to a third of Duration. Each
-	// renewal writes the whole record with its journal.
+	// also the timeout of one call to the store on a LAN. It is 100ms to a third of Duration.
+	// Each renewal writes the whole record with its journal.
 	Renew fitness.Duration `yaml:"renew"`
 	// ElectionTimeout is E, as the members have it.
 	ElectionTimeout fitness.Duration `yaml:"-"`
@@ -46,6 +48,19 @@ func (c Config) Margin() time.Duration { return 5*time.Second + 2*c.ElectionTime
 
 // Stop is how long a holder goes on after it sent its last good renewal: Duration − Margin.
 func (c Config) Stop() time.Duration { return c.Duration.Std() - c.Margin() }
+
+// callTrips is what a slow link adds to a call. Writing a Lease in Kubernetes may take three: the
+// copy of the journal, the search for an API server, and the write itself.
+const callTrips = rtt.Connect + 3*rtt.Quorum
+
+// withCallTimeout limits one call to the store. On a slow link it allows more than Renew, but only
+// as much as Duration has to spare: see the worst case in Validate, in which two calls time out.
+func (c Config) withCallTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
+	spare := c.Stop() - 4*c.ElectionTimeout.Std() - 3*c.Renew.Std()
+	ctx, cancelLongest := context.WithTimeout(ctx, c.Renew.Std()+spare/2)
+	ctx, cancel := rtt.WithTimeout(ctx, c.Renew.Std(), callTrips)
+	return ctx, func() { cancel(); cancelLongest() }
+}
 
 // Validate gives every problem with its key.
 func (c Config) Validate() error {

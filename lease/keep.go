@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"suffrage/internal/poll"
+	"suffrage/internal/rtt"
 )
 
 // judge tells by the clocks of this host whether the Lease is still ours, and how long it stays
@@ -96,7 +97,7 @@ func (h *Held) keep() {
 // release gives the Lease back. Its Term and its journal stay in the record. ctx may have ended
 // already, since lead has returned.
 func (h *Held) release(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 2*h.cfg.Renew.Std())
+	ctx, cancel := rtt.WithTimeout(context.WithoutCancel(ctx), 2*h.cfg.Renew.Std(), 2*callTrips)
 	defer cancel()
 	if err := h.put(ctx, func(r Record) Record { return r.released(h.cfg.Clock().Wall) }); err != nil {
 		return fmt.Errorf("lease: release: %w", err)

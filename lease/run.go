@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"log/slog"
 	"sync"
-	"time"
 )
 
 // Run waits for the Lease, takes it and calls lead once. lead's context ends when ctx ends or
@@ -31,7 +30,7 @@ func Run(ctx context.Context, cfg Config, store Store, holder Holder, purpose st
 	if cfg.Log == nil {
 		cfg.Log = slog.New(slog.DiscardHandler)
 	}
-	c := &contender{cfg: cfg, store: bounded{store, cfg.Renew.Std()}, me: holder, purpose: purpose}
+	c := &contender{cfg: cfg, store: bounded{store, cfg}, me: holder, purpose: purpose}
 	first := taken(Seen{}, holder, cfg.Duration, purpose, cfg.Clock().Wall)
 	if err := first.Validate(); err != nil || holder == (Holder{}) {
 		return errors.Join(errors.New("lease: holder needs a host and an instance, at most 256 bytes each, and so the purpose"), err)
@@ -66,17 +65,17 @@ func (h *Held) run(ctx context.Context, lead func(context.Context, *Held) error)
 // bounded gives each call to the store its own timeout.
 type bounded struct {
 	Store
-	most time.Duration
+	cfg Config
 }
 
 func (b bounded) Get(ctx context.Context) (Seen, error) {
-	ctx, cancel := context.WithTimeout(ctx, b.most)
+	ctx, cancel := b.cfg.withCallTimeout(ctx)
 	defer cancel()
 	return b.Store.Get(ctx)
 }
 
 func (b bounded) Put(ctx context.Context, r Record, old Version) (Version, error) {
-	ctx, cancel := context.WithTimeout(ctx, b.most)
+	ctx, cancel := b.cfg.withCallTimeout(ctx)
 	defer cancel()
 	return b.Store.Put(ctx, r, old)
 }
