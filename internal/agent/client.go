@@ -17,6 +17,7 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/identity"
+	"suffrage/internal/rtt"
 )
 
 // maxReport is the most bytes that a report may have, unpacked. The largest correct one has 64 peers
@@ -85,13 +86,14 @@ func (c *Client) pull(ctx context.Context, h identity.RosterHost, after uint64) 
 		return r, err
 	}
 	defer resp.Body.Close()
+	answer := progressReader{ctx, resp.Body}
 	if resp.StatusCode != http.StatusOK {
 		b, _ := io.ReadAll(io.LimitReader(resp.Body, maxText))
 		return r, fmt.Errorf("it answers %d: %s", resp.StatusCode, clip(strings.TrimSpace(string(b))))
 	}
-	body := &io.LimitedReader{R: resp.Body, N: maxReport + 1}
+	body := &io.LimitedReader{R: answer, N: maxReport + 1}
 	if resp.Header.Get("Content-Encoding") == "gzip" {
-		if body.R, err = gzip.NewReader(io.LimitReader(resp.Body, maxReport)); err != nil {
+		if body.R, err = gzip.NewReader(io.LimitReader(answer, maxReport)); err != nil {
 			return r, fmt.Errorf("unpack its answer: %w", err)
 		}
 	}
@@ -110,6 +112,20 @@ func (c *Client) pull(ctx context.Context, h identity.RosterHost, after uint64) 
 	return r, nil
 }
 
+// progressReader extends the caller's timeout while a long answer arrives over a slow link.
+type progressReader struct {
+	ctx context.Context
+	r   io.Reader
+}
+
+func (p progressReader) Read(b []byte) (int, error) {
+	n, err := p.r.Read(b)
+	if n > 0 {
+		rtt.Progress(p.ctx)
+	}
+	return n, err
+}
+
 // target is a name for a host with its key and port. If one of these changes, the transport
 // makes a new connection. Nothing listens to this name: dial finds the address.
 func target(h identity.RosterHost) string {
@@ -124,7 +140,7 @@ func (c *Client) dial(ctx context.Context, _, addr string) (net.Conn, error) {
 	if !ok || target(h) != addr {
 		return nil, errors.New("the roster changed meanwhile: try again")
 	}
-	raw, err := (&net.Dialer{}).DialContext(ctx, "tcp", h.AddrPort().String())
+	raw, err := rtt.Dial(ctx, h.AddrPort().String())
 	if err != nil {
 		return nil, err
 	}

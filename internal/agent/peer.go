@@ -13,6 +13,7 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/identity"
+	"suffrage/internal/rtt"
 	"suffrage/probes"
 )
 
@@ -66,6 +67,7 @@ func (p *peer) leave() {
 func (p *peer) take(o probes.Outcome) {
 	late := max(o.Late, p.overdue())
 	if !o.Lost() {
+		rtt.Record(p.host.Address, o.RTT) // for the timeouts of this agent's own calls
 		p.store.sample(p.rtt, o.RTT.Seconds(), late, fitness.Measured, "")
 		p.store.sample(p.clock, o.Offset.Seconds(), late, fitness.Measured, "")
 		if p.away.CompareAndSwap(true, false) {

@@ -7,15 +7,20 @@
 package apiserver
 
 import (
+	"context"
 	"fmt"
+	"net"
 	"net/http"
 	"net/url"
+	"time"
 
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/runtime/serializer"
 	utilnet "k8s.io/apimachinery/pkg/util/net"
 	"k8s.io/client-go/rest"
+
+	"suffrage/internal/rtt"
 )
 
 // maxAnswer bounds an answer, in bytes: an object has at most 256 KiB of
@@ -49,6 +54,9 @@ func New(cfg *rest.Config, group schema.GroupVersion, scheme *runtime.Scheme) (*
 	if own.Proxy == nil { // the kubeconfig names none, and HTTPS_PROXY is not for hosts of the fleet
 		own.Proxy = func(*http.Request) (*url.URL, error) { return nil, nil }
 	}
+	if own.Dial == nil {
+		own.Dial = dial
+	}
 	own.Wrap(func(rt http.RoundTripper) http.RoundTripper { return bounded{rt} })
 	httpClient, err := rest.HTTPClientFor(own)
 	if err != nil {
@@ -59,6 +67,15 @@ func New(cfg *rest.Config, group schema.GroupVersion, scheme *runtime.Scheme) (*
 		return nil, fmt.Errorf("apiserver: client for %s: %w", cfg.Host, err)
 	}
 	return &Client{rest: c, http: httpClient, host: cfg.Host}, nil
+}
+
+// dialTimeout ends a connection attempt that its request no longer waits for.
+const dialTimeout = 30 * time.Second
+
+func dial(ctx context.Context, _, address string) (net.Conn, error) {
+	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+	defer cancel()
+	return rtt.Dial(ctx, address)
 }
 
 // Close closes the connections.

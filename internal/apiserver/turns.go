@@ -1,7 +1,6 @@
 package apiserver
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -9,9 +8,11 @@ import (
 	"net/http"
 	"sync"
 	"time"
+
+	"suffrage/internal/rtt"
 )
 
-// readyTime is how long servers have to say that they are ready.
+// readyTime is how long servers have to say that they are ready, on a LAN. Each reads from etcd for that.
 const readyTime = 3 * time.Second
 
 // errNoServer means that no host runs an API server that is ready.
@@ -61,7 +62,7 @@ func (t *turns) keep(was, is string) {
 // token can: it says what is wrong.
 func (t *turns) ready(req *http.Request) string {
 	servers := t.servers()
-	ctx, cancel := context.WithTimeout(req.Context(), readyTime)
+	ctx, cancel := rtt.WithTimeout(req.Context(), readyTime, rtt.Connect+rtt.Quorum)
 	defer cancel()
 	found := make(chan string, len(servers))
 	for _, s := range servers {

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"log/slog"
 	"path/filepath"
+	"sync"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -153,7 +154,7 @@ func openOperation(ctx context.Context, s settings.Settings) (*membership.Operat
 		return nil, err
 	}
 	defer f.Close()
-	ctx, cancel := context.WithTimeout(ctx, s.Etcd.Timeout.Std())
+	ctx, cancel := f.Limit(ctx)
 	defer cancel()
 	open, _, err := f.Lease.Open(ctx)
 	return open, err
@@ -161,18 +162,23 @@ func openOperation(ctx context.Context, s settings.Settings) (*membership.Operat
 
 // openOperationAndMark also reads etcd's mark of the incoming host.
 func openOperationAndMark(ctx context.Context, s settings.Settings) (open *membership.Operation, incoming membership.Mark, err error) {
-	if open, err = openOperation(ctx, s); err != nil || open == nil {
-		return nil, incoming, err
-	}
-	client, err := s.Refreshed().Etcd.Client()
+	f, err := fleet.New(s.Refreshed(), nil, nil, nil)
 	if err != nil {
 		return nil, incoming, err
 	}
-	defer client.Close()
-	ctx, cancel := context.WithTimeout(ctx, s.Etcd.Timeout.Std())
+	defer f.Close()
+	ctx, cancel := f.Limit(ctx)
 	defer cancel()
-	marks, err := etcd.Marks(ctx, client)
-	return open, marks[open.In], err
+	var marks map[string]membership.Mark
+	var marksErr error
+	var reading sync.WaitGroup
+	reading.Go(func() { marks, marksErr = etcd.Marks(ctx, f.KV) })
+	open, _, err = f.Lease.Open(ctx)
+	reading.Wait()
+	if err != nil || open == nil {
+		return nil, incoming, err
+	}
+	return open, marks[open.In], marksErr
 }
 
 // heldSnapshots are those of the open operation: they are not pruned.

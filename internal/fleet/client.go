@@ -21,6 +21,7 @@ import (
 	"suffrage/internal/apiserver"
 	"suffrage/internal/config"
 	"suffrage/internal/identity"
+	"suffrage/internal/rtt"
 	"suffrage/internal/settings"
 	"suffrage/internal/text"
 	"suffrage/lease/kubernetes"
@@ -125,19 +126,28 @@ func (p Progress) IfSlow(line string) (stop func() bool) {
 // SlowAfter is how long a wait lasts before it is reported.
 const SlowAfter = 2 * time.Second
 
-// CallTimeout bounds one read or write of marks and records. A write forwarded
-// to a leader that froze waits for etcd's own request timeout (5 s + 2·E);
-// longer than that nothing is to be expected.
-func (f *Client) CallTimeout() time.Duration {
+// callTrips is what a slow link adds to a few reads or writes.
+const callTrips = rtt.Connect + 4*rtt.Quorum
+
+// requestTimeout is etcd's own, 5 s + 2·E. A write that was forwarded to a frozen leader waits that long.
+func (f *Client) requestTimeout() time.Duration {
 	return 5*time.Second + 2*f.Settings.Member.ElectionTimeout.Std()
 }
 
-// WithTimeout bounds a few reads or writes by CallTimeout, and reports a slow etcd. Cancel the context
+// CallTimeout bounds a few reads or writes, by the round trips that were measured so far.
+func (f *Client) CallTimeout() time.Duration { return f.requestTimeout() + callTrips.Duration() }
+
+// Limit bounds a few reads or writes by CallTimeout. Round trips that they measure count too.
+func (f *Client) Limit(ctx context.Context) (context.Context, context.CancelFunc) {
+	return rtt.WithTimeout(ctx, f.requestTimeout(), callTrips)
+}
+
+// WithTimeout is Limit for a command: it reports a slow etcd. Cancel the context
 // before waiting for anything else.
 func (f *Client) WithTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
 	f.CheckSplit(ctx)
-	ctx, cancel := context.WithTimeout(ctx, f.CallTimeout())
-	stop := f.Progress.IfSlow(fmt.Sprintf("Waiting for etcd (timeout %v)", f.CallTimeout()))
+	ctx, cancel := f.Limit(ctx)
+	stop := f.Progress.IfSlow(fmt.Sprintf("Waiting for etcd (timeout %v)", f.CallTimeout().Round(time.Second)))
 	return ctx, func() { stop(); cancel() }
 }
 
