@@ -6,10 +6,13 @@ import (
 	"fmt"
 	"slices"
 
+	"golang.org/x/sync/errgroup"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/rest"
+
+	"suffrage/internal/rtt"
 )
 
 // plurals are the kinds that Apply knows, as they stand in an address.
@@ -25,6 +28,27 @@ func raw(cfg *rest.Config) (*Client, error) {
 	return New(cfg, schema.GroupVersion{Version: "v1"}, runtime.NewScheme())
 }
 
+// waveOf orders objects for Apply. A namespace comes before what is in it. A binding comes after
+// what it binds, so that no account gets a permission before the policy that limits it.
+func waveOf(o map[string]any) int {
+	switch o["kind"] {
+	case "Namespace":
+		return 0
+	case "ValidatingAdmissionPolicyBinding":
+		return 2
+	case "RoleBinding", "ClusterRoleBinding":
+		return 3
+	}
+	return 1
+}
+
+const (
+	waves = 4
+	// maxApplying is how many objects Apply writes side by side. Each write takes several round
+	// trips between the voters.
+	maxApplying = 16
+)
+
 // Apply makes objects, or changes those that are there: the server merges them by its server-side
 // apply, so that what others have set beside these fields stays.
 func Apply(ctx context.Context, cfg *rest.Config, objects []map[string]any) error {
@@ -33,21 +57,36 @@ func Apply(ctx context.Context, cfg *rest.Config, objects []map[string]any) erro
 		return err
 	}
 	defer c.Close()
-	for _, o := range objects {
-		path, name, err := pathOf(o)
-		if err != nil {
-			return err
+	for wave := range waves {
+		var applying errgroup.Group
+		applying.SetLimit(maxApplying)
+		for _, o := range objects {
+			if waveOf(o) == wave {
+				applying.Go(func() error { return c.apply(ctx, o) })
+			}
 		}
-		text, err := json.Marshal(o) // JSON is YAML
-		if err != nil {
+		if err := applying.Wait(); err != nil {
 			return err
-		}
-		err = c.Verb("PATCH").AbsPath(path...).Param("fieldManager", "suffrage").Param("force", "true").
-			SetHeader("Content-Type", "application/apply-patch+yaml").Body(text).Do(ctx).Error()
-		if err != nil {
-			return c.Failed("write "+name, err, "")
 		}
 	}
+	return nil
+}
+
+func (c *Client) apply(ctx context.Context, o map[string]any) error {
+	path, name, err := pathOf(o)
+	if err != nil {
+		return err
+	}
+	text, err := json.Marshal(o) // JSON is YAML
+	if err != nil {
+		return err
+	}
+	err = c.Verb("PATCH").AbsPath(path...).Param("fieldManager", "suffrage").Param("force", "true").
+		SetHeader("Content-Type", "application/apply-patch+yaml").Body(text).Do(ctx).Error()
+	if err != nil {
+		return c.Failed("write "+name, err, "")
+	}
+	rtt.Progress(ctx)
 	return nil
 }
 

@@ -17,6 +17,7 @@ import (
 	"suffrage/internal/durable"
 	"suffrage/internal/identity"
 	"suffrage/internal/poll"
+	"suffrage/internal/rtt"
 	"suffrage/internal/settings"
 	"suffrage/internal/standby"
 	"suffrage/membership/host"
@@ -97,7 +98,7 @@ func renewRules(ctx context.Context, s settings.Settings, dir string) error {
 	if !isK3sServer(s) {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, accessTime)
+	ctx, cancel := rtt.WithTimeout(ctx, accessTime, 8*rtt.Quorum)
 	defer cancel()
 	admin, adminErr := anyServerAsAdmin(s)
 	rules, err := deploy.K3s()
@@ -115,7 +116,7 @@ func renewRules(ctx context.Context, s settings.Settings, dir string) error {
 
 // grantAuthority gives the CA in dir a token, and waits until the API server knows its permissions.
 func grantAuthority(ctx context.Context, admin *rest.Config, dir, server string) error {
-	ctx, cancel := context.WithTimeout(ctx, accessTime)
+	ctx, cancel := rtt.WithTimeout(ctx, accessTime, 8*rtt.Quorum)
 	defer cancel()
 	issuer := KubeconfigIssuer(dir)
 	if err := issuer.Begin(ctx, admin, server, identity.DefaultValidity); err != nil {
