@@ -67,7 +67,9 @@ func (a *Agent) equip() {
 		a.now = append(a.now, a.prepared())
 	}
 	if len(a.o.Certificates) > 0 {
-		a.now = append(a.now, newWorker(r.probe("certificate"), a.readCertificates))
+		w := newWorker(r.probe("certificate"), a.watchCertificates)
+		w.timeout, w.patience = renewTime+runTimeout, renewTime+runTimeout
+		a.now = append(a.now, w)
 	}
 	if a.o.K3s != nil {
 		a.now = append(a.now, newWorker(r.probe("k3s"), a.readK3s))
@@ -146,6 +148,10 @@ func (a *Agent) readLink(ctx context.Context, _ time.Duration) error {
 	return err
 }
 
+// renewTime limits one renewal. It is long, because on slow links the CA takes many round trips
+// to make a Kubernetes token. A CA that is silent ends the renewal much sooner.
+const renewTime = 2 * time.Minute
+
 // renew renews the host's certificate if it is time. If that fails, the report says why.
 func (a *Agent) renew(ctx context.Context) {
 	if a.o.Renew == nil {
@@ -153,7 +159,7 @@ func (a *Agent) renew(ctx context.Context) {
 	}
 	a.renewing.Lock()
 	defer a.renewing.Unlock()
-	ctx, cancel := context.WithTimeout(ctx, runTimeout*4/5) // the rest is for reading certificates
+	ctx, cancel := context.WithTimeout(ctx, renewTime)
 	defer cancel()
 	var now *fitness.Renewal
 	if renews, err := a.o.Renew(ctx); renews {
@@ -169,10 +175,16 @@ func (a *Agent) renew(ctx context.Context) {
 	}
 }
 
+// watchCertificates renews the host's certificate if it is time, and reports the expiry.
+func (a *Agent) watchCertificates(ctx context.Context, _ time.Duration) error {
+	_ = a.readCertificates() // the report must not wait for a slow CA; the second read gives the error
+	a.renew(ctx)
+	return a.readCertificates()
+}
+
 // readCertificates reports when the first certificate expires. A host that never voted may have
 // none.
-func (a *Agent) readCertificates(ctx context.Context, _ time.Duration) error {
-	a.renew(ctx)
+func (a *Agent) readCertificates() error {
 	var first int64
 	for _, path := range a.o.Certificates {
 		cert, err := identity.LoadCertificate(path)

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// runTimeout is the timeout for a probe's run. A disk probe cannot be stopped. worker.patience
+// runTimeout is the usual timeout for a probe's run. A disk probe cannot be stopped. worker.patience
 // is how long it may take.
 const runTimeout = 5 * time.Second
 
@@ -20,6 +20,8 @@ type worker struct {
 	hung func(sofar, late time.Duration)
 	// patience is how long a run may take before the report calls the probe broken.
 	patience time.Duration
+	// timeout ends the context of a run.
+	timeout time.Duration
 
 	ask   chan time.Duration
 	begun atomic.Int64 // when the present run began, in nanoseconds since start; 0: there is none
@@ -28,7 +30,7 @@ type worker struct {
 
 func newWorker(p *probe, run func(context.Context, time.Duration) error) *worker {
 	// start lies a second back, so that no run begins at 0.
-	return &worker{probe: p, run: run, patience: runTimeout, ask: make(chan time.Duration, 1), start: time.Now().Add(-time.Second)}
+	return &worker{probe: p, run: run, patience: runTimeout, timeout: runTimeout, ask: make(chan time.Duration, 1), start: time.Now().Add(-time.Second)}
 }
 
 // tick asks for a run, or reports the one that still goes on. It never blocks. Only the
@@ -59,7 +61,7 @@ func (w *worker) loop(ctx context.Context, ended func(took time.Duration, err er
 		case <-ctx.Done():
 			return
 		case late := <-w.ask:
-			runCtx, cancel := context.WithTimeout(ctx, runTimeout)
+			runCtx, cancel := context.WithTimeout(ctx, w.timeout)
 			begun := time.Now()
 			err := w.run(runCtx, late)
 			cancel()
