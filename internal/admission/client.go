@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"suffrage/internal/identity"
+	"suffrage/internal/rtt"
 	"suffrage/internal/text"
 )
 
@@ -65,7 +66,9 @@ func (n Newcomer) Ask(ctx context.Context, fleet identity.Fingerprint) (*Answer,
 }
 
 func (n Newcomer) dial(ctx context.Context, accept func(identity.Fingerprint) bool) (*tls.Conn, error) {
-	raw, err := (&net.Dialer{Timeout: 5 * time.Second}).DialContext(ctx, "tcp", n.Authority.String())
+	dialing, stop := context.WithTimeout(ctx, 5*time.Second)
+	defer stop()
+	raw, err := rtt.Dial(dialing, n.Authority.String())
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrNoAnswer, err)
 	}
@@ -100,13 +103,18 @@ func (n Newcomer) ask(ctx context.Context, route, secret string, accept func(ide
 	return &a, nil
 }
 
+// answerTime limits a request to the CA. The CA signs one list at a time, so on slow links the last of
+// several hosts waits for minutes. Each of its steps has a timeout, and pings find a CA that is gone.
+const answerTime = 5 * time.Minute
+
 // post sends one request to the CA. The error is a *Refused if the CA refuses.
 func (n Newcomer) post(ctx context.Context, route string, body []byte, accept func(identity.Fingerprint) bool, into any) error {
 	transport := &http.Transport{Protocols: new(http.Protocols), DisableCompression: true, MaxResponseHeaderBytes: 16 << 10,
+		HTTP2:          &http.HTTP2Config{SendPingTimeout: 5 * time.Second, PingTimeout: 15 * time.Second},
 		DialTLSContext: func(ctx context.Context, _, _ string) (net.Conn, error) { return n.dial(ctx, accept) }}
 	transport.Protocols.SetHTTP2(true)
 	defer transport.CloseIdleConnections()
-	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
+	ctx, cancel := context.WithTimeout(ctx, answerTime)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, "https://authority"+route, bytes.NewReader(body))
 	if err != nil {

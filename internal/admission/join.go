@@ -31,7 +31,9 @@ func (s *Server) answer(w http.ResponseWriter, req *http.Request, do func(contex
 	var a *Answer
 	asked, h, err := read(req)
 	if err == nil {
+		resume := pauseWriteTimeout(w)
 		a, err = do(req.Context(), asked, h)
+		resume()
 	} else {
 		err = &Refused{Malformed, "the authority does not understand the request: install the same version of Suffrage on both hosts"}
 	}
@@ -60,10 +62,11 @@ func refuse(w http.ResponseWriter, status int, r *Refused) {
 
 // join lets one host in. Until its code is checked or its owner has confirmed it, it is told nothing.
 func (s *Server) join(ctx context.Context, r Request, h identity.RosterHost) (*Answer, error) {
+	now := time.Now() // the wait for other hosts must not count against this one's clock or code
 	s.mu.Lock()
-	defer s.mu.Unlock()
-	now := time.Now()
-	if err := s.entitled(r, h, now); err != nil {
+	err := s.entitled(r, h, now)
+	s.mu.Unlock()
+	if err != nil {
 		return nil, err
 	}
 	if r.Etcd != s.etcd {
@@ -72,8 +75,13 @@ func (s *Server) join(ctx context.Context, r Request, h identity.RosterHost) (*A
 	if off := r.Now.Sub(now).Round(time.Second); off.Abs() > maxClock {
 		return nil, &Refused{OtherClock, fmt.Sprintf("this host's clock is %s: set it (timedatectl set-ntp true), then run the same command again", aside(off))}
 	}
-	kubeconfig, err := s.access(ctx, r, h)
+	kubeconfig, err := s.access(ctx, r, h) // side by side with other hosts
 	if err != nil {
+		return nil, err
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if err := s.entitled(r, h, now); err != nil { // the owner may have cancelled it meanwhile
 		return nil, err
 	}
 	err = s.sign(ctx, func(l *identity.List) (bool, error) {

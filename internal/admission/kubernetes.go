@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"suffrage/internal/identity"
+	"suffrage/internal/rtt"
 )
 
 // Kubernetes gives hosts access to the API server of a fleet whose etcd K3s runs.
@@ -21,8 +22,13 @@ type Kubernetes interface {
 	RevokeAll(ctx context.Context, validity time.Duration) error
 }
 
-// kubernetesTime bounds a few calls of the API server.
+// kubernetesTime bounds a few calls of the API server on a LAN.
 const kubernetesTime = 15 * time.Second
+
+// withKubernetesTimeout bounds a few calls of the API server.
+func withKubernetesTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
+	return rtt.WithTimeout(ctx, kubernetesTime, rtt.Connect+5*rtt.Quorum)
+}
 
 // TokenID names a host's tokens. A reinstalled host of the same name has another one.
 func TokenID(key identity.Fingerprint) string { return hex.EncodeToString(key[:10]) }
@@ -34,9 +40,7 @@ func (s *Server) access(ctx context.Context, r Request, h identity.RosterHost) (
 	}
 	cluster, err := s.kubernetes.Cluster()
 	if err == nil && r.K3s != cluster { // K3s may have rotated its CA
-		ctx, cancel := context.WithTimeout(ctx, kubernetesTime)
-		defer cancel()
-		if err := s.kubernetes.Refresh(ctx, s.validity); err != nil {
+		if err := s.refreshKubernetes(ctx); err != nil {
 			return "", s.noToken(err)
 		}
 		cluster, err = s.kubernetes.Cluster()
@@ -52,13 +56,22 @@ func (s *Server) access(ctx context.Context, r Request, h identity.RosterHost) (
 	return s.issue(ctx, h, r.root != nil)
 }
 
+// refreshKubernetes takes the lock, because a replacement of the CA writes the same kubeconfig.
+func (s *Server) refreshKubernetes(ctx context.Context) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	ctx, cancel := withKubernetesTimeout(ctx)
+	defer cancel()
+	return s.kubernetes.Refresh(ctx, s.validity)
+}
+
 // issue makes a host's kubeconfig. A host without a root key may run an older version, which would not
 // change a standby's token when it gets a vote.
 func (s *Server) issue(ctx context.Context, h identity.RosterHost, hasRoot bool) (string, error) {
 	if s.kubernetes == nil {
 		return "", nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, kubernetesTime)
+	ctx, cancel := withKubernetesTimeout(ctx)
 	defer cancel()
 	text, err := s.kubernetes.Issue(ctx, TokenID(h.Fingerprint), h.Name, hasRoot, s.validity)
 	if err != nil {

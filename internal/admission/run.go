@@ -89,7 +89,7 @@ func (s *Server) upkeep(ctx context.Context) error {
 	defer s.mu.Unlock()
 	var refreshErr error
 	if s.kubernetes != nil {
-		call, cancel := context.WithTimeout(ctx, kubernetesTime)
+		call, cancel := withKubernetesTimeout(ctx)
 		refreshErr = s.kubernetes.Refresh(call, s.validity)
 		cancel()
 	}
@@ -109,6 +109,16 @@ func (s *Server) upkeep(ctx context.Context) error {
 	return errors.Join(refreshErr, err)
 }
 
+// writeTime is how long a host may take to read an answer.
+const writeTime = 30 * time.Second
+
+// pauseWriteTimeout keeps the CA's own work from counting against writeTime.
+func pauseWriteTimeout(w http.ResponseWriter) (resume func()) {
+	stream := http.NewResponseController(w)
+	_ = stream.SetWriteDeadline(time.Time{}) // HTTP/2 supports it
+	return func() { _ = stream.SetWriteDeadline(time.Now().Add(writeTime)) }
+}
+
 // public is the server for strangers.
 func (s *Server) public() *http.Server {
 	mux := http.NewServeMux()
@@ -124,7 +134,7 @@ func (s *Server) public() *http.Server {
 		HTTP2:             &http.HTTP2Config{MaxConcurrentStreams: 4},
 		ReadHeaderTimeout: 5 * time.Second, // of the TLS handshake too
 		ReadTimeout:       5 * time.Second,
-		WriteTimeout:      30 * time.Second,
+		WriteTimeout:      writeTime,
 		IdleTimeout:       10 * time.Second,
 		MaxHeaderBytes:    4 << 10,
 		ErrorLog:          slog.NewLogLogger(s.log.Handler(), slog.LevelDebug), // a stranger could fill the journal

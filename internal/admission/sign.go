@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"suffrage/internal/identity"
+	"suffrage/internal/rtt"
 )
 
 // Register is the fleet's datastore, as the CA sees it.
@@ -21,10 +22,11 @@ type Register interface {
 }
 
 const (
-	// agentTime is how long the CA waits for agents. One that is away gets the list from another one.
+	// agentTime is how long the CA waits for agents on a LAN. One that is away gets the list from another one.
 	agentTime = 3 * time.Second
-	// registerTime bounds one call of the Register.
-	registerTime = 5 * time.Second
+	// registerTime bounds one call of the Register on a LAN. It connects, finds a server and calls it.
+	registerTime  = 5 * time.Second
+	registerTrips = rtt.Connect + 2*rtt.Quorum
 )
 
 // ErrTakenOver means that the CA runs on another host.
@@ -97,7 +99,7 @@ func (s *Server) commit(ctx context.Context, next identity.List, shared bool, ve
 		return false, err
 	}
 	if shared {
-		ctx, cancel := context.WithTimeout(ctx, registerTime)
+		ctx, cancel := rtt.WithTimeout(ctx, registerTime, registerTrips)
 		defer cancel()
 		if swapped, err := s.registerOf(s.authority, s.list).Swap(ctx, version, signed.Text()); err != nil {
 			return false, unshared(err) // if it was stored after all, the next load finds it
@@ -124,7 +126,7 @@ func (s *Server) commit(ctx context.Context, next identity.List, shared bool, ve
 // load reads the Register. Every host can write etcd, and a restored one has the list of another fleet.
 // So a text that this CA cannot verify counts as none, unless this CA's successor signed it.
 func (s *Server) load(ctx context.Context) (l *identity.List, version string, err error) {
-	ctx, cancel := context.WithTimeout(ctx, registerTime)
+	ctx, cancel := rtt.WithTimeout(ctx, registerTime, registerTrips)
 	defer cancel()
 	text, version, err := s.registerOf(s.authority, s.list).Load(ctx)
 	if err != nil {
@@ -140,7 +142,7 @@ func (s *Server) voters(ctx context.Context, l *identity.List) ([]string, error)
 	if l.Founding() {
 		return l.First, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, registerTime)
+	ctx, cancel := rtt.WithTimeout(ctx, registerTime, registerTrips)
 	defer cancel()
 	return s.registerOf(s.authority, l).Voters(ctx)
 }
@@ -200,7 +202,7 @@ func (s *Server) send(ctx context.Context, to *identity.List) {
 
 // each does something with the agent of every host of a list, all at once.
 func each(ctx context.Context, l *identity.List, do func(ctx context.Context, host string)) {
-	ctx, cancel := context.WithTimeout(ctx, agentTime)
+	ctx, cancel := rtt.WithTimeout(ctx, agentTime, rtt.Connect+rtt.Request)
 	defer cancel()
 	var all sync.WaitGroup
 	for _, h := range l.Hosts {

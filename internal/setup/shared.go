@@ -10,6 +10,7 @@ import (
 	"suffrage/internal/container"
 	"suffrage/internal/fleet"
 	"suffrage/internal/poll"
+	"suffrage/internal/rtt"
 	"suffrage/internal/view"
 )
 
@@ -19,7 +20,7 @@ const admitTime = 10 * time.Second
 // copySharedSettings gives a new host the shared settings before its services start. If that fails, its agent
 // copies them later, and tries again before an order starts its etcd.
 func (e *installer) copySharedSettings(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, admitTime)
+	ctx, cancel := rtt.WithTimeout(ctx, admitTime, 4*(rtt.Connect+rtt.Quorum))
 	defer cancel()
 	defer e.Progress.IfSlow("Waiting for the fleet's shared settings")()
 	f, err := fleet.OpenOrDelegate(e.Config, nil)
@@ -42,7 +43,7 @@ func (e *installer) findOffers(ctx context.Context) []view.Offer {
 		return nil // offers are a courtesy, and the agent has just started with these files
 	}
 	defer f.Close()
-	ctx, cancel := context.WithTimeout(ctx, admitTime/2)
+	ctx, cancel := rtt.WithTimeout(ctx, admitTime/2, rtt.Connect+rtt.Request)
 	defer cancel()
 	defer e.Progress.IfSlow("Asking the other hosts what they allow")()
 	roster := slices.Clone(f.Roster().Hosts())
