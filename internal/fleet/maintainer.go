@@ -128,7 +128,8 @@ func (w workloads) Drain(ctx context.Context, host, downtime string, tell func(s
 		return &kube.DrainError{Host: host, Err: err}
 	}
 	defer done()
-	return kube.Drainer{Nodes: nodes, DeleteEmptyDirData: w.opts.DeleteEmptyDirData, HostStaysUp: w.opts.HostStaysUp,
+	listed, _ := w.f.Roster().ByName(host)
+	return kube.Drainer{Nodes: nodes, Address: listed.Address, DeleteEmptyDirData: w.opts.DeleteEmptyDirData, HostStaysUp: w.opts.HostStaysUp,
 		WaitFor: w.f.Settings.Kubernetes.DrainWaitFor, Timeout: w.opts.Timeout}.Drain(ctx, host, downtime, tell)
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/netip"
 	"slices"
 	"strings"
 	"time"
@@ -21,6 +22,8 @@ import (
 // Drainer moves a host's pods away before maintenance or a change of its K3s, by the rules of kubectl drain.
 type Drainer struct {
 	*Nodes
+	// Address is the host's, if it is known. It shows whether the host's Node has another name.
+	Address netip.Addr
 	// DeleteEmptyDirData allows it to evict pods that lose data in emptyDir volumes.
 	DeleteEmptyDirData bool
 	// HostStaysUp leaves K3s's own pods alone. Most of them have one replica, so evicting one would
@@ -60,10 +63,13 @@ func (e *DrainError) Unwrap() error { return e.Err }
 // Node is marked with the downtime, by which any process can undo the cordon: see Uncordon. An error is a
 // DrainError.
 func (d Drainer) Drain(ctx context.Context, host, downtime string, tell func(string)) error {
-	switch err := d.drain(ctx, host, downtime, tell); {
-	case errors.Is(err, errNoNode):
-		tell(host + " has no Node in Kubernetes, so no pods are moved away")
-	case err != nil:
+	err := d.drain(ctx, host, downtime, tell)
+	if errors.Is(err, errNoNode) {
+		if err = d.checkNoOtherName(ctx, host); err == nil {
+			tell(host + " has no Node in Kubernetes, so no pods are moved away")
+		}
+	}
+	if err != nil {
 		return &DrainError{host, err}
 	}
 	return nil

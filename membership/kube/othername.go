@@ -1,0 +1,42 @@
+package kube
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	core "k8s.io/api/core/v1"
+	meta "k8s.io/apimachinery/pkg/apis/meta/v1"
+)
+
+// addressedNode is a Node with its addresses.
+type addressedNode struct {
+	meta.PartialObjectMetadata
+	Status struct {
+		Addresses []core.NodeAddress `json:"addresses"`
+	} `json:"status"`
+}
+
+// checkNoOtherName refuses a host without a Node of its name, if a Node of another name seems to run
+// there. It does not drain that Node, because a guess could evict the pods of another host.
+func (d Drainer) checkNoOtherName(ctx context.Context, host string) error {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	nodes, err := pages[addressedNode](ctx, d.Nodes, query{kind: "Nodes", form: wholly, size: pageWhole})
+	if err != nil {
+		return err
+	}
+	own := core.NodeAddress{Type: core.NodeInternalIP, Address: d.Address.String()}
+	for _, node := range nodes {
+		sign := "its name with another domain"
+		if slices.Contains(node.Status.Addresses, own) {
+			sign = "its address"
+		} else if !strings.HasPrefix(node.Name, host+".") && !strings.HasPrefix(host, node.Name+".") {
+			continue
+		}
+		return fmt.Errorf("no Node is called %s, but Node %s has %s, and Suffrage drains only a Node with the host's name: "+
+			"run 'kubectl drain --ignore-daemonsets %[2]s', then this command with --no-drain, and afterwards 'kubectl uncordon %[2]s'", host, node.Name, sign)
+	}
+	return nil
+}
