@@ -81,6 +81,11 @@ func (h Host) Check(ctx context.Context) []Check {
 		out = append(out, h.program(), h.user())
 	} else {
 		out = append(append(out, h.version(ctx)), h.k3sSettings(ctx)...)
+		if err := h.CheckTwin(); errors.Is(err, fs.ErrPermission) {
+			out = append(out, unknown("k3s", err))
+		} else if err != nil {
+			out = append(out, wrong("k3s", h.from(err.Error()), "correct that, then run: "+prepares))
+		}
 	}
 	if !h.inContainer() {
 		out = append(out, h.namespaces())

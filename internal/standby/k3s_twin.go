@@ -114,10 +114,11 @@ func (h Host) twin(name, role string) (string, error) {
 	}
 	start := starts[len(starts)-1] // a drop-in replaces the earlier ones
 	args := wordsOf(strings.TrimPrefix(start, "ExecStart="))
-	if len(args) < 2 {
-		return "", fmt.Errorf("%s hides K3s's flags: %s", name, runK3sItself)
+	launcher := launcherOf(args)
+	if launcher == nil {
+		return "", fmt.Errorf("%s hides K3s's flags: %s", name, runK3sItself(role))
 	}
-	command, unit := []string{args[0], role}, strings.TrimSuffix(path.Base(name), ".service")
+	command, unit := append(launcher, role), strings.TrimSuffix(path.Base(name), ".service")
 	if role == host.K3sServer && !slices.ContainsFunc(args, isAgent) {
 		var err error
 		if args, err = h.expandRole(name, strings.ReplaceAll(text, "%N", unit), args); err != nil {
@@ -128,11 +129,37 @@ func (h Host) twin(name, role string) (string, error) {
 		command = append(command, serverFlags(args[1:])...)
 	}
 	at := strings.LastIndex(text, start)
-	out := execStart.ReplaceAllString(text[:at], "") + startsOnlyWith(args[0]) + "ExecStart=" + strings.Join(command, " ") + text[at+len(start):]
+	out := execStart.ReplaceAllString(text[:at], "") + startsOnlyWith(launcher[max(0, slices.IndexFunc(launcher, isK3s))]) + "ExecStart=" + strings.Join(command, " ") + text[at+len(start):]
 	return twinHead + name + ".\n" + strings.ReplaceAll(out, "%N", unit), nil
 }
 
-const runK3sItself = "let ExecStart= run 'k3s agent' without a shell or script, and run: systemctl daemon-reload"
+// runK3sItself is the help for a unit from which Prepare cannot make the unit of this role.
+func runK3sItself(twinRole string) string {
+	role := host.K3sAgent
+	if twinRole == host.K3sAgent {
+		role = host.K3sServer
+	}
+	return "let ExecStart= run 'k3s " + role + "' without a shell or script, and run: systemctl daemon-reload"
+}
+
+// launcherOf returns the words of a command line that come before K3s's role: the program, what
+// wraps it, and its global flags. It returns nil if the line does not show them, as with a shell.
+func launcherOf(args []string) []string {
+	program := slices.IndexFunc(args, isK3s)
+	role := slices.IndexFunc(args, func(word string) bool { return isAgent(word) || unquote(word) == host.K3sServer })
+	variable := slices.IndexFunc(args, func(word string) bool { return strings.HasPrefix(unquote(word), "$") })
+	switch {
+	case role == 1, program >= 0 && role > program:
+		return slices.Clone(args[:role])
+	case role < 0 && program >= 0 && variable > program: // the variable has the role
+		return slices.Clone(args[:variable])
+	}
+	return nil
+}
+
+func isK3s(word string) bool { return host.K3sRole([]string{unquote(word), host.K3sAgent}) != "" }
+
+func unquote(word string) string { return strings.Trim(word, `'"`) }
 
 // plainWord needs no quotes in a unit. secretFlag is a flag of K3s's agent whose value is a secret.
 var (
@@ -173,7 +200,7 @@ func (h Host) expandRole(name, text string, args []string) ([]string, error) {
 		}
 		return slices.Concat(args[:i], words, args[i+1:]), nil
 	}
-	return nil, fmt.Errorf("%s hides K3s's flags: %s", name, runK3sItself)
+	return nil, fmt.Errorf("%s hides K3s's flags: %s", name, runK3sItself(host.K3sServer))
 }
 
 // startsOnlyWith ends the restarts of a unit once K3s's program is gone. k3s-uninstall.sh does not know
@@ -185,7 +212,7 @@ func startsOnlyWith(program string) string {
 	return "ExecCondition=test -x " + program + "\n"
 }
 
-func isAgent(word string) bool { return strings.Trim(word, `'"`) == host.K3sAgent }
+func isAgent(word string) bool { return unquote(word) == host.K3sAgent }
 
 // serverFlags are the flags of K3s's agent that its server needs too. Where the server joins,
 // Suffrage writes down when it gives this host a vote.
@@ -194,7 +221,7 @@ func serverFlags(args []string) (out []string) {
 		args = args[i+1:]
 	}
 	for i := 0; i < len(args); i++ {
-		switch flag, _, given := strings.Cut(strings.Trim(args[i], `'"`), "="); flag {
+		switch flag, _, given := strings.Cut(unquote(args[i]), "="); flag {
 		case "--server", "-s":
 			if !given {
 				i++

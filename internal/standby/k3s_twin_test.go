@@ -59,6 +59,33 @@ func TestK3sTwin(t *testing.T) {
 	}
 }
 
+// The other unit starts K3s as the owner's does. If that cannot be seen, no command writes one.
+func TestTwinStartsK3s(t *testing.T) {
+	for start, want := range map[string]string{
+		"/bin/sh -c 'exec /usr/local/bin/k3s server --node-ip=`cat /etc/address`'": "",
+		"/bin/bash /opt/start.sh server":                                           "",
+		"/opt/k3s-start.sh now":                                                    "",
+		"/usr/bin/nice -n -5 /usr/local/bin/k3s server --disable traefik":          "/usr/bin/nice -n -5 /usr/local/bin/k3s agent",
+		"/usr/local/bin/k3s -d /data server":                                       "/usr/local/bin/k3s -d /data agent",
+		"/usr/local/bin/k3s $COMMAND":                                              "/usr/local/bin/k3s agent",
+	} {
+		r := k3sRig(t)
+		r.must(os.Remove(r.at(dropInDir + "/k3s-agent.service")))
+		r.put(dropInDir+"/k3s.service", "[Service]\nExecStart="+start+"\n")
+		_, err := r.Prepare(t.Context(), true)
+		if want != "" {
+			if got := r.k3sTwin().content; err != nil || !strings.HasSuffix(got, "test -x /usr/local/bin/k3s\nExecStart="+want+"\n") {
+				t.Errorf("%s: %v\n%s", start, err, got)
+			}
+			continue
+		}
+		const refusal = "k3s.service hides K3s's flags: let ExecStart= run 'k3s server'"
+		if err == nil || !strings.Contains(err.Error(), refusal) || !strings.Contains(r.amiss()["k3s "].Found, refusal) {
+			t.Errorf("%s: prepare says %v, and the check %v", start, err, r.amiss()["k3s "])
+		}
+	}
+}
+
 // A host leaves as it came: K3s goes on in its role, and what Suffrage wrote is gone.
 func TestK3sStays(t *testing.T) {
 	if os.Geteuid() != 0 {

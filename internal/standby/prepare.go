@@ -86,6 +86,9 @@ func (h Host) plan(ctx context.Context) ([]action, error) {
 	if c := h.namespaces(); c.State != OK && !h.inContainer() { // before units are laid down that could not start
 		return nil, fmt.Errorf("standby: prepare: %s: %s", c.Found, c.Help)
 	}
+	if err := h.CheckTwin(); err != nil {
+		return nil, fmt.Errorf("standby: prepare: %w", err)
+	}
 	todo, err := h.planData(uid, gid)
 	if err != nil {
 		return nil, err
