@@ -14,8 +14,8 @@ import (
 const (
 	ServiceSafe    = "safe"    // one more voter can be lost
 	ServiceEdge    = "edge"    // etcd serves, and losing one more voter stops all writes
-	ServiceLost    = "lost"    // too few voters answer: nothing can be written
-	ServiceUnknown = "unknown" // there is no etcd yet, or it could not be asked
+	ServiceLost    = "lost"    // the hosts that answer show that there is no quorum
+	ServiceUnknown = "unknown" // too few hosts answer to tell, or there is no etcd yet
 
 	ServiceReadOnly = "read-only" // a quorum answers, but etcd refuses writes
 )
@@ -38,6 +38,7 @@ type Service struct {
 	Silent    []Silence `json:"silent"`
 
 	line    string
+	unseen  bool
 	expired []string // of the silent ones, those whose certificate expired
 }
 
@@ -61,10 +62,11 @@ func ServiceOf(in Inputs) Service {
 		s.unlisted(in)
 		return s
 	}
-	lost := serving < s.Needed
+	quorum := v.QuorumState()
+	serves := quorum == QuorumServing
 	for _, m := range voters {
 		// Without a quorum no voter serves. A voter that reported its Raft term still runs.
-		if m.Responding || lost && m.RaftTerm > 0 {
+		if m.Responding || !serves && m.RaftTerm > 0 {
 			s.Answering = append(s.Answering, m.Label())
 			continue
 		}
@@ -73,11 +75,16 @@ func ServiceOf(in Inputs) Service {
 	slices.Sort(s.Answering)
 	slices.SortFunc(s.Silent, func(a, b Silence) int { return strings.Compare(a.Voter, b.Voter) })
 	switch {
-	case lost:
+	case quorum == QuorumUnknown:
+		s.unseen = true
+		s.Next = in.findOut(&s)
+	case quorum == QuorumLost:
 		s.State, s.Next = ServiceLost, in.bringBack(&s)
 		if len(s.Answering) >= s.Needed {
 			s.Next = "wait a few seconds for an election; if there is none, the voters do not reach each other at port 2380: docs/runbooks/SuffrageNoQuorum.md"
 		}
+	case serving < s.Needed: // others answer the voters that serve, but not this host
+		s.State, s.Next = ServiceEdge, "repair this host's network; to see all voters, "+statusElsewhere
 	case s.CanLose > 0:
 		s.State = ServiceSafe
 	default:
@@ -87,7 +94,7 @@ func ServiceOf(in Inputs) Service {
 		}
 	}
 	s.line = s.count()
-	if why, next := v.WriteFailure(); why != "" && !lost {
+	if why, next := v.WriteFailure(); why != "" && serves {
 		if len(s.Silent) > 0 {
 			next += "; also, " + in.bringBack(&s)
 		}
@@ -133,6 +140,13 @@ func (v View) WriteFailure() (why, next string) {
 // Line says in one line whether etcd serves and what it can lose, without names.
 func (s Service) Line() string { return s.line }
 
+// Unseen reports whether the state is unknown because too little of etcd answers this host. Then the quorum
+// may be lost, or this host may be cut off.
+func (s Service) Unseen() bool { return s.unseen }
+
+// cannotTell begins the line of an unseen Service.
+const cannotTell = "cannot tell from this host whether etcd works: "
+
 // tell makes the text: the line as a sentence, and who does not answer.
 func (s *Service) tell() {
 	s.Text = strings.TrimSpace(strings.ToUpper(s.line[:1]) + s.line[1:] + ". " + s.missing())
@@ -151,6 +165,12 @@ func (s *Service) count() string {
 	switch {
 	case s.State == ServiceReadOnly:
 		return answer
+	case s.unseen && n >= s.Needed:
+		return cannotTell + answer + ", but no request through a quorum succeeds"
+	case s.unseen:
+		return fmt.Sprintf("%s%s, and %d must", cannotTell, answer, s.Needed)
+	case s.State == ServiceEdge && n < s.Needed:
+		return "etcd works, but only " + answer + " this host"
 	case s.State == ServiceLost && n >= s.Needed:
 		return "nothing can be written: " + answer + ", and there is no leader"
 	case s.State == ServiceLost:
@@ -167,7 +187,7 @@ func (s *Service) count() string {
 // a datastore.
 func (s *Service) unlisted(in Inputs) {
 	v := in.View
-	for _, name := range v.hostsThat(func(h Host) bool { return v.Unanswered && h.Datastore != nil && *h.Datastore }) {
+	for _, name := range v.hostsThat(func(h Host) bool { return v.Unanswered && h.hasDatastore() }) {
 		s.silent(in, name, time.Time{}, "no etcd answers there")
 	}
 	switch {
@@ -176,6 +196,9 @@ func (s *Service) unlisted(in Inputs) {
 		s.line, s.Next = r.Detail, r.Next
 	case v.founding():
 		s.line, s.Next = "there is no etcd yet", "choose the first voters: suffrage qualify"
+	case v.Unanswered && v.QuorumState() == QuorumUnknown:
+		s.unseen, s.line = true, cannotTell+"no etcd answers, at any of the endpoints in the settings"
+		s.Next = in.findOut(s)
 	case v.Unanswered:
 		s.State, s.line = ServiceLost, "no etcd answers, at any of the endpoints in the settings"
 		s.Next = in.bringBack(s)
@@ -223,13 +246,23 @@ func (s Service) Word(v fitness.Verdict) string {
 	switch {
 	case slices.ContainsFunc(s.Silent, func(x Silence) bool { return x.Voter == v.Host }):
 		return Down
-	case s.State == ServiceLost && len(s.Answering)+len(s.Silent) == 0:
+	case (s.State == ServiceLost || s.unseen) && len(s.Answering)+len(s.Silent) == 0:
 		return fitness.StatusUnknown.String()
 	}
 	return v.Status.String()
 }
 
 func names(hosts []string) string { return cmp.Or(strings.Join(hosts, ", "), "none") }
+
+const statusElsewhere = "run on another host: suffrage status"
+
+// findOut names both causes of an unseen Service, each with its command.
+func (in Inputs) findOut(s *Service) string {
+	if len(s.expired) > 0 {
+		return in.bringBack(s)
+	}
+	return "if this host is cut off, the others may still work, so first " + statusElsewhere + "; if the voters are down, " + in.bringBack(s)
+}
 
 // bringBack is what to do about voters that do not answer.
 func (in Inputs) bringBack(s *Service) string {
@@ -258,5 +291,5 @@ func (in Inputs) bringBack(s *Service) string {
 // datastore.
 func (v View) founding() bool {
 	told := slices.ContainsFunc(v.Hosts, func(h Host) bool { return h.Datastore != nil })
-	return v.Unanswered && told && !slices.ContainsFunc(v.Hosts, func(h Host) bool { return h.Datastore != nil && *h.Datastore })
+	return v.Unanswered && told && !slices.ContainsFunc(v.Hosts, Host.hasDatastore)
 }

@@ -17,7 +17,7 @@ func TestServiceKnowsExpiredCertificates(t *testing.T) {
 		in.View.Hosts = append(in.View.Hosts, h)
 	}
 	s := ServiceOf(in)
-	if s.State != ServiceLost || len(s.Silent) != 3 {
+	if !s.Unseen() || len(s.Silent) != 3 {
 		t.Fatalf("got %+v", s)
 	}
 	for _, x := range s.Silent {

@@ -12,13 +12,20 @@ import (
 func TestService(t *testing.T) {
 	now := time.Date(2026, 3, 2, 12, 0, 0, 0, time.UTC)
 	// One letter stands for one voter. a: it answers. r: it runs but does not serve. s: it is
-	// silent. l: it is a learner that answers.
+	// silent. l: it is a learner that answers. x: its agent says that it is stopped. t: it names a
+	// leader, and its read times out.
 	view := func(letters, err string) View {
 		v := View{Error: err}
 		for i, letter := range letters {
 			m := Member{ID: fmt.Sprint(i + 1), Name: fmt.Sprintf("h%d", i+1), Learner: letter == 'l', Responding: letter == 'a' || letter == 'l'}
-			if letter != 's' {
+			if m.Host = m.Name; letter != 's' && letter != 'x' {
 				m.RaftTerm = 7
+			}
+			if letter == 't' {
+				m.Leader = "1"
+			}
+			if letter == 'x' {
+				v.Hosts = append(v.Hosts, Host{Name: m.Host, Reachable: true, Facts: fitness.Facts{Server: &fitness.ServerFacts{}}})
 			}
 			v.Members = append(v.Members, m)
 		}
@@ -42,6 +49,9 @@ func TestService(t *testing.T) {
 		v.Unanswered, v.Error = true, "nothing listens"
 		for i, d := range has {
 			v.Hosts = append(v.Hosts, Host{Name: fmt.Sprintf("h%d", i+1), Datastore: d})
+			if d != nil {
+				v.Hosts[i].EtcdRuns = &no
+			}
 		}
 		return v
 	}
@@ -58,16 +68,21 @@ func TestService(t *testing.T) {
 		{"a learner counts for nothing", Inputs{View: view("aal", "")}, ServiceEdge, 0, "2 of 2 voters answer, and losing one stops all writes."},
 		{"one is silent", Inputs{View: view("aas", ""), Previous: seen}, ServiceEdge, 0, "Not answering: h3 (since 2026-03-02T11:00:00Z)."},
 		{"one runs and is cut off", Inputs{View: view("aar", "")}, ServiceEdge, 0, "Not answering: h3."},
-		{"two are silent", Inputs{View: view("rss", "no quorum"), Previous: seen}, ServiceLost, 0, "Nothing can be written: 1 of 3 voters answers, and 2 must. Not answering: h2, h3 (since"},
+		{"two are silent", Inputs{View: view("rss", "no quorum")}, ServiceUnknown, 0, "Cannot tell from this host whether etcd works: 1 of 3 voters answers, and 2 must."},
+		{"the silent ones are still a majority", Inputs{View: view("rxsss", "no quorum")}, ServiceUnknown, 0, "Cannot tell"},
+		{"reads are slow", Inputs{View: view("ttt", "no quorum")}, ServiceUnknown, 0, "no request through a quorum succeeds"},
+		{"the only one in reach serves", Inputs{View: view("ass", "")}, ServiceEdge, 0, "Etcd works, but only 1 of 3 voters answers this host."},
+		{"one is stopped, one silent", Inputs{View: view("rxs", "no quorum"), Previous: seen}, ServiceLost, 0, "Nothing can be written: 1 of 3 voters answers, and 2 must. Not answering: h2, h3 (since"},
 		{"no space", alarm(view("aaa", ""), "NOSPACE"), ServiceReadOnly, 1, "(alarm NOSPACE); 3 of 3 voters answer."},
 		{"corrupt, one silent", alarm(view("aas", ""), "CORRUPT"), ServiceReadOnly, 0, "CORRUPT; 2 of 3 voters answer. Not answering: h3."},
-		{"no space and no quorum", alarm(view("rss", "no quorum"), "NOSPACE"), ServiceLost, 0, "Nothing can be written"},
+		{"no space and no quorum", alarm(view("rxs", "no quorum"), "NOSPACE"), ServiceLost, 0, "Nothing can be written"},
 		{"full before the alarm", Inputs{View: full}, ServiceReadOnly, 1, "The database of h2 reached its quota"},
 		{"all are overloaded", overloaded(3), ServiceReadOnly, 1, "over 5000 entries"},
 		{"one is overloaded", overloaded(1), ServiceSafe, 1, "can lose 1"},
 		{"no leader", Inputs{View: view("rrr", "no quorum")}, ServiceLost, 0, "3 of 3 voters answer, and there is no leader."},
 		{"only marks could not be read", Inputs{View: view("aaa", "the owner's marks could not be read")}, ServiceSafe, 1, "3 of 3 voters answer, can lose 1."},
-		{"nothing answers", Inputs{View: hosts(View{})}, ServiceLost, 0, "No etcd answers"},
+		{"nothing answers", Inputs{View: hosts(View{})}, ServiceUnknown, 0, "Cannot tell from this host whether etcd works: no etcd answers"},
+		{"a stopped voter is cut off", Inputs{View: hosts(View{}, &yes, nil, nil)}, ServiceUnknown, 0, "Cannot tell"},
 		{"nothing answers, and agents tell who voted", Inputs{View: hosts(View{}, &yes, nil, &no)}, ServiceLost, 0, "Not answering: h1."},
 		{"nothing was made yet", Inputs{View: hosts(View{}, &no, nil, &no)}, ServiceUnknown, 0, "There is no etcd yet."},
 		{"it answers and refuses", Inputs{View: View{Error: "it requires a client certificate"}}, ServiceUnknown, 0, "client certificate"},
@@ -77,7 +92,10 @@ func TestService(t *testing.T) {
 		if s.State != c.state || s.CanLose != c.canLose || !strings.Contains(s.Text, c.text) || (s.Next == "") != (s.State == ServiceSafe) {
 			t.Errorf("%s: %+v; want %s, %d, %q", c.name, s, c.state, c.canLose, c.text)
 		}
-		if strings.Contains(s.Next, "suffrage status") {
+		if s.Unseen() != strings.HasPrefix(s.Text, "Cannot tell") || s.Unseen() && !(strings.Contains(s.Next, statusElsewhere) && strings.Contains(s.Next, "cluster reset")) {
+			t.Errorf("%s: both cases need their commands: %s", c.name, s.Next)
+		}
+		if strings.Contains(strings.Replace(s.Next, statusElsewhere, "", 1), "suffrage status") {
 			t.Errorf("%s: status would point to itself: %s", c.name, s.Next)
 		}
 	}
@@ -93,6 +111,7 @@ func TestServiceWord(t *testing.T) {
 		{Service{State: ServiceSafe}, "fit"},
 		{Service{State: ServiceEdge, Silent: []Silence{{Voter: "h1"}}}, Down},
 		{Service{State: ServiceLost}, "unknown"},
+		{Service{State: ServiceUnknown, unseen: true}, "unknown"},
 		{Service{State: ServiceLost, Answering: []string{"h1"}}, "fit"},
 	} {
 		if got := c.s.Word(fit); got != c.want {

@@ -155,8 +155,10 @@ type Host struct {
 	Software string        `json:"software,omitempty"`
 	Facts    fitness.Facts `json:"facts"`
 	// Datastore: there is a datastore with which an etcd could start. Agents are asked for this
-	// only while no etcd answers.
+	// only while no voter serves.
 	Datastore *bool `json:"datastore,omitempty"`
+	// EtcdRuns: a process has that datastore open. Agents are asked for this at the same time.
+	EtcdRuns *bool `json:"etcd_runs,omitempty"`
 	// Node is what Kubernetes says about the host.
 	Node *Node `json:"node,omitempty"`
 	// Absences are those of the last two days, without maintenance and Suffrage's own restarts.

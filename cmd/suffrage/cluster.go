@@ -94,14 +94,15 @@ it. If most voters still answer, it tells them the new address instead: do one h
 the other. Votes and data stay as they are.
 
 A voter that still serves is in maintenance meanwhile, as with 'suffrage host down'. The
-command refuses if the fleet cannot do without that voter.
+command refuses if the fleet cannot do without that voter. If this host cannot tell
+whether etcd works, you confirm that the other voters are off or have moved too.
 
 In a fleet without a signed list, first correct the roster, the settings and the
 certificates. Then run this on every host while its member is stopped.
 
 Exit codes: 0 written, or nothing to write; 1 nothing was changed, because the member
 runs, it was refused, a host was not found, or the CA does not answer; 2 wrong
-options or settings, or not root.`,
+options or settings, not root, or not confirmed.`,
 		Example: "  sudo suffrage cluster readdress\n  sudo suffrage cluster readdress --authority 10.2.0.1",
 		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
@@ -113,7 +114,8 @@ options or settings, or not root.`,
 				if os.Geteuid() != 0 {
 					return config.Invalid(fmt.Errorf("only root can move a host: sudo %s", c.CommandPath()))
 				}
-				to, err := setup.Readdress(c.Context(), s, c.Flag("address").Value.String(), c.Flag("authority").Value.String(), progressOf(c))
+				confirm := func(phrase string) error { return confirmText(c, phrase) }
+				to, err := setup.Readdress(c.Context(), s, c.Flag("address").Value.String(), c.Flag("authority").Value.String(), progressOf(c), confirm)
 				if err != nil {
 					return err
 				}
@@ -139,6 +141,7 @@ options or settings, or not root.`,
 	}
 	c.Flags().String("address", "", "this host's new address (default: detected)")
 	c.Flags().String("authority", "", "new address of the host with the CA, if that has moved too")
+	confirmFlag(c)
 	return c
 }
 

@@ -88,6 +88,10 @@ func TestFleetTellsItsOwner(t *testing.T) {
 
 	members(func(name string) error { return f.units[name].Stop(f.ctx) }, "h1", "h3")
 	f.eventually("the lost quorum is reported", func() bool { return box.count(lost) > 0 })
+	f.eventually("the agents show the loss to status", func() bool {
+		out, _, code := f.suffrage("h2", "status", "--exit-code")
+		return code == exitLost && strings.HasPrefix(out, "QUORUM LOST: ")
+	})
 	ledger := func(name string) string {
 		data, _ := os.ReadFile(filepath.Join(f.settings[name].Data, "agent", "notified.json"))
 		return string(data)

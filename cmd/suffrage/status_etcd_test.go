@@ -46,7 +46,7 @@ func TestStatusWithoutQuorum(t *testing.T) {
 				t.Errorf("%s: it begins without %q:\n%s", state, want, out)
 			}
 		}
-		if got != code || strings.Contains(out, "suffrage status") {
+		if got != code || strings.Count(strings.Join(strings.Fields(out), " "), "suffrage status") != strings.Count(paragraph, "on another host: suffrage status") {
 			t.Errorf("%s: exit %d, want %d, and never a pointer to itself:\n%s", state, got, code, out)
 		}
 		if _, got := status(); got != exitOK {
@@ -57,7 +57,7 @@ func TestStatusWithoutQuorum(t *testing.T) {
 		if err := json.Unmarshal([]byte(text), &s); err != nil || s.Quorum.State != state {
 			t.Errorf("want %s: %v\n%s", state, err, text)
 		}
-		if lost := state == membership.ServiceLost; lost && (s.Mode != membership.UnknownMode || !strings.Contains(out, "mode unknown;")) {
+		if unread := state == membership.ServiceUnknown; unread && (s.Mode != membership.UnknownMode || !strings.Contains(out, "mode unknown;")) {
 			t.Errorf("without a quorum the mode is %q:\n%s", s.Mode, out)
 		}
 		for _, h := range s.Hosts {
@@ -71,12 +71,14 @@ func TestStatusWithoutQuorum(t *testing.T) {
 	c.Members[1].Signal(syscall.SIGSTOP)
 	is(membership.ServiceEdge, exitEdge, "NO CONTROLLER, AT RISK: 2 of 3 voters answer, and losing one stops all writes", "h2 does not answer", "→ on h2: systemctl status suffrage-member")
 	c.Members[2].Signal(syscall.SIGSTOP)
-	is(membership.ServiceLost, exitLost, "QUORUM LOST: nothing can be written: 1 of 3 voters answers, and 2 must", "h3 does not answer", "docs/recovery.md")
+	// No agent says what became of the silent ones, so they may serve behind a broken network.
+	const unknown = "UNKNOWN: cannot tell from this host whether etcd works: "
+	is(membership.ServiceUnknown, exitFailed, unknown+"1 of 3 voters answers, and 2 must", "h3 does not answer", "if this host is cut off", "docs/recovery.md")
 	c.Members[0].Signal(syscall.SIGKILL)
 	if _, err := c.Members[0].Wait(); err == nil {
 		t.Error("killed, it ended well")
 	}
-	is(membership.ServiceLost, exitLost, "QUORUM LOST: no etcd answers", "systemctl status suffrage-member")
+	is(membership.ServiceUnknown, exitFailed, unknown+"no etcd answers", "systemctl status suffrage-member")
 	c.Members[1].Signal(syscall.SIGCONT)
 	c.Members[2].Signal(syscall.SIGCONT)
 	c.Members[1].WaitServing()

@@ -123,7 +123,7 @@ func TestSupportHasNoSecret(t *testing.T) {
 	c.Members[0].Signal(syscall.SIGKILL)
 	_, _ = c.Members[0].Wait()
 	must(os.WriteFile(o.settings, []byte(quick), 0o600))
-	if r := collect("QUORUM LOST"); !slices.ContainsFunc(r.Missing, func(g support.Gap) bool { return g.Part == "history.txt" }) {
+	if r := collect("UNKNOWN: cannot tell"); !slices.ContainsFunc(r.Missing, func(g support.Gap) bool { return g.Part == "history.txt" }) {
 		t.Errorf("without a quorum: %+v", r.Missing)
 	}
 }

@@ -65,6 +65,9 @@ func (r Round) Findings() Findings {
 	case service.State == membership.ServiceLost:
 		f.add(QuorumLost, "", "etcd has no quorum, and writes fail", service.Text, service.Next)
 		return f
+	case service.Unseen(): // as urgent, because a lone survivor sees this
+		f.add(QuorumLost, "", "etcd has no quorum, or the sender is cut off", service.Text, service.Next)
+		return f
 	case service.State == membership.ServiceUnknown && in.View.Unanswered: // there is no etcd yet
 		return Findings{}
 	case service.State == membership.ServiceUnknown:

@@ -41,9 +41,12 @@ func TestFindings(t *testing.T) {
 			v.Members, v.Unanswered, v.Error, v.Hosts[0].Datastore = nil, true, "refused", new(false)
 		}, nil},
 		"a lost quorum hides its symptoms": {func(r *Round, v *view) {
-			v.Members[0].Responding, v.Members[1].Responding, v.Error = false, false, "timeout"
+			v.Members = []membership.Member{{ID: "1", Host: "h1"}, {ID: "2", Host: "h2"}, {ID: "3", Host: "h3", RaftTerm: 7}}
+			v.Hosts[0].EtcdRuns, v.Error = new(false), "timeout"
 			refuse(r, membership.VoterDown, membership.Owner, "h1")
 		}, []string{"QuorumLost||sudo suffrage cluster reset"}},
+		"no voter is in reach": {func(_ *Round, v *view) { v.Members, v.Unanswered, v.Error = nil, true, "timeout" },
+			[]string{"QuorumLost||if this host is cut off"}},
 		"a full database": {func(r *Round, v *view) {
 			v.Alarms = []membership.Alarm{{Kind: "NOSPACE"}}
 			refuse(r, membership.AlarmRaised, membership.Owner, "NOSPACE")

@@ -159,9 +159,10 @@ func (f *Client) Gather(ctx context.Context, g *control.Gatherer) (membership.In
 	if err != nil || in.View.Error == "" {
 		return in, err
 	}
-	if len(in.View.Members) == 0 {
+	if len(in.View.Members) == 0 || in.View.QuorumState() == membership.QuorumUnknown {
 		f.findDatastores(ctx, in.View.Hosts)
-	} else if in.Previous == nil {
+	}
+	if len(in.View.Members) > 0 && in.Previous == nil {
 		// A voter that still runs has what a controller wrote while there was a quorum.
 		ctx, cancel := context.WithTimeout(ctx, f.Settings.Etcd.Timeout.Std())
 		defer cancel()
@@ -170,7 +171,7 @@ func (f *Client) Gather(ctx context.Context, g *control.Gatherer) (membership.In
 	return in, ctx.Err()
 }
 
-// findDatastores asks the agents that answered whether an etcd could start on their hosts.
+// findDatastores asks the agents that answered whether an etcd could start on their hosts, and whether one runs.
 func (f *Client) findDatastores(ctx context.Context, hosts []membership.Host) {
 	ctx, cancel := context.WithTimeout(ctx, f.Settings.Controller.HostTimeout.Std())
 	defer cancel()
@@ -181,6 +182,9 @@ func (f *Client) findDatastores(ctx context.Context, hosts []membership.Host) {
 				if s, err := f.Agents.Standing(ctx, h.Name); err == nil {
 					there := s.Datastore && s.Fence == ""
 					h.Datastore = &there
+					if f.Settings.Distro().MovesVotes { // otherwise the agent may not know where etcd keeps its data
+						h.EtcdRuns = &s.Running
+					}
 				}
 			})
 		}

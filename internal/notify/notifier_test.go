@@ -15,6 +15,7 @@ import (
 
 const (
 	lost     = "etcd has no quorum, and writes fail"
+	unseen   = "etcd has no quorum, or the sender is cut off"
 	full     = "etcd refuses writes"
 	resolved = "resolved: "
 )
@@ -65,12 +66,12 @@ func TestLostQuorumWithAnySender(t *testing.T) {
 			first.off()
 			w.expect(10*time.Minute, gone(first.name))
 			second.off()
-			w.expect(3*time.Minute, lost)
+			w.expect(3*time.Minute, unseen)
 			w.hosts[survivor].off()
 			w.hosts[survivor].on()
 			w.expect(3 * time.Hour) // neither again, nor is the voter back
 			second.on()
-			w.expect(10*time.Minute, resolved+lost)
+			w.expect(10*time.Minute, resolved+unseen)
 			first.on() // with an old ledger
 			w.expect(time.Hour, resolved+gone(first.name))
 		})
@@ -161,11 +162,11 @@ func TestHostThatIsCutOffSaysSo(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, "a", "a", "a", "a")
 		w.set(func() { w.hosts["h4"].cut = true })
-		if got := w.expect(time.Hour, lost); !strings.Contains(got[0].body, "h4 reaches no other host") {
+		if got := w.expect(time.Hour, unseen); !strings.Contains(got[0].body, "h4 reaches no other host") {
 			t.Errorf("got %s", got[0].body)
 		}
 		w.set(func() { w.hosts["h4"].cut = false })
-		w.expect(time.Hour, resolved+lost)
+		w.expect(time.Hour, resolved+unseen)
 	})
 }
 

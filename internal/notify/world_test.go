@@ -109,8 +109,13 @@ func (h *host) Look(context.Context) event.Findings {
 	defer h.mu.Unlock()
 	h.looks++
 	in := membership.Inputs{Now: time.Now(), Operations: h.operations, View: membership.View{Alarms: h.alarms}}
+	running := slices.DeleteFunc(slices.Clone(voters), func(name string) bool { return !h.reaches(h.hosts[name]) || h.hosts[name].etcdDown })
 	for _, name := range voters {
-		in.View.Members = append(in.View.Members, membership.Member{ID: name, Host: name, Responding: h.reaches(h.hosts[name]) && !h.hosts[name].etcdDown})
+		runs := slices.Contains(running, name)
+		in.View.Members = append(in.View.Members, membership.Member{ID: name, Host: name, Responding: runs && len(running) > 1})
+		if h.reaches(h.hosts[name]) {
+			in.View.Hosts = append(in.View.Hosts, membership.Host{Name: name, EtcdRuns: &runs})
+		}
 	}
 	return event.Round{Inputs: in}.Findings()
 }

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"suffrage/internal/action"
@@ -15,6 +16,7 @@ import (
 	"suffrage/internal/durable"
 	"suffrage/internal/fleet"
 	"suffrage/internal/identity"
+	"suffrage/internal/poll"
 	"suffrage/internal/settings"
 	"suffrage/internal/standby"
 	"suffrage/internal/view"
@@ -29,10 +31,44 @@ type ResetAuthority struct {
 	caFile string
 	list   *identity.List
 	fresh  *identity.List // signed by the new CA, if that exists already
+	// othersOff: the operator has confirmed that the other voters are off.
+	othersOff bool
 }
 
 // Plan refuses while the old CA or a copy of it can be used.
 func (a *ResetAuthority) Plan(ctx context.Context, f *fleet.Client, _ action.StateFunc) (p action.Preview, err error) {
+	if p, err = a.planCA(ctx, f); err != nil || !runsOwnEtcd(ctx, f.Settings, a.list) {
+		return p, err
+	}
+	if a.othersOff = isQuorumUnknown(awaitQuorum(ctx, f)); a.othersOff {
+		p.Report += f.Settings.Host + " cannot tell whether etcd works, and has to restart it. If this host is only\ncut off, repair its network first.\n"
+		p.Phrase = strings.TrimPrefix(p.Phrase+"; the other voters are off", "; ")
+	}
+	return p, nil
+}
+
+// awaitQuorum returns the first view in which etcd serves, or the last one. An interrupted run may just have
+// restarted this host's member, so one failed read decides nothing.
+func awaitQuorum(ctx context.Context, f *fleet.Client) membership.View {
+	defer f.Progress.IfSlow("Waiting for a quorum")()
+	for end := time.Now().Add(4 * f.CallTimeout()); ; {
+		v := f.ViewEtcd(ctx)
+		if v.QuorumState() == membership.QuorumServing || time.Now().After(end) || !poll.Sleep(ctx, time.Second) {
+			return v
+		}
+	}
+}
+
+// isQuorumUnknown reports whether other voters may serve without this host seeing it.
+func isQuorumUnknown(v membership.View) bool {
+	return v.QuorumState() == membership.QuorumUnknown && len(v.Voters()) != 1
+}
+
+func runsOwnEtcd(ctx context.Context, s settings.Settings, l *identity.List) bool {
+	return s.Distro().OwnMember && !l.Founding() && systemctl(ctx, "is-active", "--quiet", s.Distro().ServerUnit) == nil
+}
+
+func (a *ResetAuthority) planCA(ctx context.Context, f *fleet.Client) (p action.Preview, err error) {
 	s, l, err := loadAsRoot(f.Settings.Path, "authority reset")
 	if err != nil {
 		return p, err
@@ -105,7 +141,7 @@ func (a *ResetAuthority) Apply(ctx context.Context, f *fleet.Client) (r view.Aut
 	if err := s.HostList().Write(a.fresh); err != nil {
 		return r, err
 	}
-	if err := restartOwnEtcd(ctx, f, a.fresh); err != nil {
+	if err := a.restartOwnEtcd(ctx, f); err != nil {
 		return r, fmt.Errorf("%w; to continue, run the same command again", err)
 	}
 	r.Host, r.Authority = s.Host, a.fresh.Signer().Name
@@ -156,18 +192,23 @@ func ownCAFile(s settings.Settings) (string, error) {
 
 // restartOwnEtcd has this host's member read ca.crt again. It takes the maintenance lock if the fleet can spare
 // a voter. Otherwise there is no way without a pause, because no new voter could connect.
-func restartOwnEtcd(ctx context.Context, f *fleet.Client, l *identity.List) error {
+func (a *ResetAuthority) restartOwnEtcd(ctx context.Context, f *fleet.Client) error {
 	s := f.Settings
-	if !s.Distro().OwnMember || l.Founding() || systemctl(ctx, "is-active", "--quiet", s.Distro().ServerUnit) != nil {
+	if !runsOwnEtcd(ctx, s, a.fresh) {
 		return nil
 	}
 	actor := action.Actor{By: "authority reset", Reason: "requested by " + action.CurrentUser()}
-	if f.ViewEtcd(ctx).Error == "" {
+	v := awaitQuorum(ctx, f)
+	if v.QuorumState() == membership.QuorumServing {
 		if err := action.FinishMaintenance(ctx, f, actor); err != nil { // the same command may run on another voter
 			return err
 		}
+		v = awaitQuorum(ctx, f)
 	}
-	if canSpareVoter(f.ViewEtcd(ctx)) {
+	if isQuorumUnknown(v) && !a.othersOff {
+		return fmt.Errorf("etcd on %s was not restarted: this host cannot tell whether the other voters serve", s.Host)
+	}
+	if canSpareVoter(v) {
 		if err := action.RestartVoters(ctx, f, actor, s.Host); !errors.As(err, new(action.AgentError)) {
 			return err
 		}

@@ -18,9 +18,11 @@ import (
 	"suffrage/internal/config"
 	"suffrage/internal/fleet"
 	"suffrage/internal/identity"
+	"suffrage/internal/member"
 	"suffrage/internal/settings"
 	"suffrage/internal/standby"
 	"suffrage/internal/view"
+	"suffrage/membership"
 	"suffrage/membership/kube"
 )
 
@@ -125,7 +127,19 @@ func (l *uninstaller) isLastMember(ctx context.Context) bool {
 	if err != nil || !l.hasAuthority() || len(list.Hosts) > 1 || l.h.K3s != nil {
 		return false
 	}
-	return len(fleet.Observe(ctx, l.s.Etcd, list.Roster()).Members) <= 1
+	return isOnlyMember(fleet.Observe(ctx, l.s.Etcd, list.Roster()).Members, l.s.Member.DataDir)
+}
+
+// isOnlyMember reads the datastore if etcd listed no member, because silence does not show that there are no others.
+func isOnlyMember(listed []membership.Member, dataDir string) bool {
+	if len(listed) > 0 {
+		return len(listed) == 1
+	}
+	if has, err := member.HasDatastore(dataDir); err == nil && !has {
+		return true
+	}
+	_, others, err := member.ListedIn(dataDir)
+	return err == nil && len(others) == 0
 }
 
 // checkMayLeave refuses a host without which others could not go on.

@@ -20,6 +20,7 @@ import (
 	"suffrage/internal/fleet"
 	"suffrage/internal/settings"
 	"suffrage/internal/standby"
+	"suffrage/membership"
 	"suffrage/membership/host"
 )
 
@@ -72,7 +73,8 @@ func (m *machine) k3sAgentUnit() string {
 	return ""
 }
 
-// checkNoQuorum refuses while this host's etcd runs and has a quorum.
+// checkNoQuorum refuses while this host's etcd runs, and it or another voter of its cluster serves. Silence
+// proves nothing, so the caller also needs the owner's typed confirmation.
 func (m *machine) checkNoQuorum(ctx context.Context) error {
 	here, err := m.s.Standing()
 	if err != nil || !here.Running {
@@ -87,14 +89,12 @@ func (m *machine) checkNoQuorum(ctx context.Context) error {
 		}
 		cfg.Endpoints = []string{cmp.Or(member.AdvertiseClient, member.ListenClient)}
 	}
-	client, err := cfg.Client()
-	if err != nil {
+	if _, err := cfg.TLS(); err != nil {
 		return fmt.Errorf("etcd runs on this host, and cannot be asked: %w; stop it: sudo systemctl stop %s", err, m.serverUnit())
 	}
-	defer client.Close()
-	call, cancel := context.WithTimeout(ctx, cfg.Timeout.Std()+m.s.Member.ElectionTimeout.Std())
-	defer cancel()
-	if _, err := client.Get(call, "/suffrage/"); err != nil {
+	cfg.Timeout += m.s.Member.ElectionTimeout // an election is no loss
+	var v membership.View
+	if fleet.Observe(ctx, cfg, nil).Fill(&v); v.Error != "" && v.QuorumState() != membership.QuorumServing {
 		return context.Cause(ctx)
 	}
 	return fmt.Errorf("etcd runs on this host and has its quorum, so nothing is lost\n  → To see the fleet: sudo suffrage status\n  → To replace its data anyway, first run on every voter: sudo systemctl stop %s", m.serverUnit())

@@ -21,13 +21,15 @@ import (
 	"suffrage/internal/member"
 	"suffrage/internal/poll"
 	"suffrage/internal/settings"
+	"suffrage/internal/view"
 	"suffrage/membership"
 	"suffrage/membership/control"
 )
 
 // Readdress moves this host to its new address in a fleet with a signed list, and returns that address.
 // It detects the address if given is empty. authorityAddress is needed if the CA's host has moved too.
-func Readdress(ctx context.Context, s settings.Settings, given, authorityAddress string, progress fleet.Progress) (to netip.Addr, err error) {
+// confirm makes the operator type a phrase.
+func Readdress(ctx context.Context, s settings.Settings, given, authorityAddress string, progress fleet.Progress, confirm func(phrase string) error) (to netip.Addr, err error) {
 	key, err := identity.LoadKey(s.KeyFile())
 	if err != nil {
 		return to, config.Invalid(err)
@@ -69,23 +71,22 @@ func Readdress(ctx context.Context, s settings.Settings, given, authorityAddress
 	if !here.Datastore {
 		return to, register(ctx)
 	}
-	return to, readdressVoter(ctx, s, to == self.Address, register, progress)
+	return to, readdressVoter(ctx, s, to == self.Address, register, progress, confirm)
 }
 
 // readdressVoter calls register, which changes the host list, and then moves this host's member. With a
 // quorum both happen under the Lease, and a serving voter is in maintenance until it serves again.
 // unchanged means that the host list has the right address already.
-func readdressVoter(ctx context.Context, s settings.Settings, unchanged bool, register func(context.Context) error, progress fleet.Progress) error {
+func readdressVoter(ctx context.Context, s settings.Settings, unchanged bool, register func(context.Context) error, progress fleet.Progress, confirm func(string) error) error {
 	f, err := fleet.Open(s.Path, progress)
 	if err != nil {
 		return err
 	}
 	defer f.Close()
-	state, err := f.Inspect(ctx)
+	v, err := viewForReaddress(ctx, f.Inspect, progress, confirm)
 	if err != nil {
 		return err
 	}
-	v := state.Inputs.View
 	if v.Error != "" { // nobody can take the Lease without a quorum
 		if err := register(ctx); err != nil {
 			return err
@@ -152,6 +153,28 @@ func readdressVoter(ctx context.Context, s settings.Settings, unchanged bool, re
 	}
 	defer moved.Close()
 	return errors.Join(moveErr, action.FinishMaintenance(ctx, moved, actor))
+}
+
+// viewForReaddress returns a view with an Error only if etcd may stop without the Lease and the guards: the
+// quorum is lost, or the operator has confirmed that.
+func viewForReaddress(ctx context.Context, read action.StateFunc, progress fleet.Progress, confirm func(string) error) (membership.View, error) {
+	for confirmed := false; ; confirmed = true { // voters may come back while the operator types
+		state, err := read(ctx)
+		v := state.Inputs.View
+		switch quorum := v.QuorumState(); {
+		case err != nil, v.Error == "":
+			return v, err
+		case quorum == membership.QuorumServing:
+			return v, fmt.Errorf("nothing was changed: etcd works, but %s\n  → Run the same command again", v.Error)
+		case quorum == membership.QuorumLost, confirmed, len(v.Hosts) == 1:
+			return v, nil
+		}
+		progress.Printf("%s", view.Wrap("This host cannot tell whether etcd works. If it is only cut off, repair its network first. "+
+			"Go on only if the other voters are off, or have new addresses too.", ""))
+		if err := confirm("the other voters are off or have moved"); err != nil {
+			return v, err
+		}
+	}
 }
 
 // rewritePeerURLs stops this host's etcd, writes the new addresses into its datastore and starts it again,

@@ -164,7 +164,7 @@ func describeHealth(r observe.Report) string {
 	case r.Error != "" && answer > 0:
 		return line + r.Error + "."
 	case r.Error != "":
-		return line + fmt.Sprintf("NO QUORUM. No voter answers a read that needs %d of %d voters, so etcd takes no writes. The tables show what one member has stored.", membership.Quorum(voters), voters)
+		return line + fmt.Sprintf("NO QUORUM in reach. No voter answers a read that needs %d of %d voters. Either etcd takes no writes, or this host is cut off. The tables show what one member has stored.", membership.Quorum(voters), voters)
 	case r.WritesFail != "":
 		line = fmt.Sprintf("WRITES FAIL: %s. %s%d of %s answer here", r.WritesFail, line, answer, text.Count(voters, "voter"))
 	case answer > 0 && localOnly > 0:

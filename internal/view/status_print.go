@@ -99,6 +99,8 @@ func (s Status) label() string {
 	switch state := s.Quorum.State; {
 	case state == membership.ServiceLost:
 		return "QUORUM LOST: "
+	case s.Quorum.Unseen():
+		return "UNKNOWN: "
 	case state == membership.ServiceReadOnly:
 		return "WRITES FAIL: "
 	case state == membership.ServiceEdge && s.noController:

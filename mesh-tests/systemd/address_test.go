@@ -98,14 +98,18 @@ func TestNewAddresses(t *testing.T) {
 	for i, name := range []string{"h1", "h2", "h3"} {
 		f.hosts[name].readdress(mesh + []string{"201", "202", "203"}[i])
 	}
+	const moved = "the other voters are off or have moved"
+	h1.refuses("sudo suffrage cluster readdress", moved)
 	var all sync.WaitGroup
-	all.Go(func() { t.Log(h1.try("suffrage", "cluster", "readdress")) })
+	all.Go(func() { t.Log(h1.try("suffrage", "cluster", "readdress", "--confirm", moved)) })
 	eventually(t, "the authority is at its new address", func() bool {
 		out, _ := h1.try("journalctl", "-q", "-u", authorityUnit, "-g", "the authority is ready.*"+h1.address)
 		return out != ""
 	})
 	for _, name := range []string{"h2", "h3"} {
-		all.Go(func() { t.Log(f.hosts[name].try("suffrage", "cluster", "readdress", "--authority", h1.address)) })
+		all.Go(func() {
+			t.Log(f.hosts[name].try("suffrage", "cluster", "readdress", "--authority", h1.address, "--confirm", moved))
+		})
 	}
 	all.Wait()
 	healthy("the new addresses of all")

@@ -224,7 +224,7 @@ func TestAllHostsLost(t *testing.T) {
 	h4.refuses(restoreLine, "nothing is lost")
 
 	h3.power()
-	h3.refuses("sudo suffrage status --exit-code", "QUORUM LOST")
+	h3.refuses("sudo suffrage status --exit-code", "UNKNOWN: cannot tell")
 	stale := h3.etcdClient(ownTLS...)
 	stale.SetEndpoints("https://" + h4.address + ":2379")
 	ctx, cancel := context.WithTimeout(t.Context(), time.Second)

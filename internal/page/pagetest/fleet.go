@@ -136,10 +136,14 @@ func (f Fleet) view(now time.Time) membership.View {
 			h.Facts.Server.Role, h.Facts.Server.Running, h.Facts.Server.Datastore = "voter", true, true
 			h.Facts.Member = &fitness.MemberFacts{Started: day.UnixMicro(), ElectionTimeout: fitness.Duration(time.Second)}
 			v.Members = append(v.Members, membership.Member{ID: id(i), Name: h.Name, Host: h.Name, PeerURLs: []string{"https://" + h.Address + ":2380"},
-				ClientURLs: []string{"https://" + h.Address + ":2379"}, Responding: (f.Error == "" || i == 1) && h.Name != f.Down, Since: day, Leader: id(2), RaftTerm: 7, RaftIndex: 90210,
+				ClientURLs: []string{"https://" + h.Address + ":2379"}, Responding: f.Error == "" && h.Name != f.Down, Since: day, Leader: id(2), RaftTerm: 7, RaftIndex: 90210,
 				AppliedIndex: 90210, Version: "3.7.3", DBSize: 21 << 20, DBInUse: 17 << 20, Quota: 2 << 30, Opinion: list})
-			if m := &v.Members[len(v.Members)-1]; !m.Responding {
+			switch m := &v.Members[len(v.Members)-1]; {
+			case f.Error != "" && i == 1: // it is the only one that runs
+				m.Leader = ""
+			case !m.Responding:
 				m.Error, m.RaftTerm = "no answer within 2s", 0
+				h.Facts.Server.Running = f.Error == ""
 			}
 		}
 		v.Hosts = append(v.Hosts, h)
