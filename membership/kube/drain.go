@@ -111,7 +111,7 @@ func (d Drainer) drain(ctx context.Context, host, downtime string, tell func(str
 
 // evictAll evicts those of the pods that have to move, and waits until they have ended.
 func (d Drainer) evictAll(ctx context.Context, host string, all []core.Pod, timeout *time.Timer, tell func(string)) error {
-	left, err := toMove(all, d.DeleteEmptyDirData)
+	left, err := d.toMove(all)
 	if err != nil || len(left) == 0 {
 		return err
 	}

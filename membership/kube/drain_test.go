@@ -198,11 +198,10 @@ func TestDrain(t *testing.T) {
 	}
 	is("h2", false, "")
 
-	// K3s's own pods block maintenance, and no swap. Here one also selects control-plane nodes.
+	// K3s's own pods block neither maintenance nor a swap. Here one also selects control-plane nodes.
 	const system = "/api/v1/namespaces/kube-system/pods"
 	s.Create(t, system, `{"metadata":{"name":"helper-pod-1"},"spec":{"nodeName":"h2","nodeSelector":{"node-role.kubernetes.io/control-plane":"true"},"containers":[{"name":"c","image":"i"}]}}`)
-	says(drain(patient(t), "h2", "down-6", all), "kube-system/helper-pod-1")
-	if err := errors.Join(drain(patient(t), "h2", "down-6", kube.Drainer{HostStaysUp: true}), n.Uncordon(patient(t), "h2", "down-6")); err != nil {
+	if err := errors.Join(drain(patient(t), "h2", "down-6", all), drain(patient(t), "h2", "down-6", kube.Drainer{HostStaysUp: true}), n.Uncordon(patient(t), "h2", "down-6")); err != nil {
 		t.Error(err)
 	}
 	if names, err := n.ControlPlanePods(patient(t), "h2"); names != "kube-system/helper-pod-1" || err != nil {

@@ -76,18 +76,22 @@ func drainIgnores(p core.Pod) bool {
 }
 
 // toMove returns the pods that have to end before the host does, by the rules of kubectl drain. The
-// error names the pods that a person has to decide about.
-func toMove(all []core.Pod, deleteLocal bool) (out []leaving, err error) {
+// error names the pods that a person has to decide about. K3s's own pods are never among those: their
+// emptyDir volumes have only temporary files.
+func (d Drainer) toMove(all []core.Pod) (out []leaving, err error) {
 	var alone, local []string
 	for _, p := range all {
 		owner := meta.GetControllerOfNoCopy(&p)
 		switch {
 		case drainIgnores(p):
 			continue
+		case belongsToK3s(p) && owner == nil: // a helper that makes or deletes a volume on this host
+			continue
+		case belongsToK3s(p):
 		case p.DeletionTimestamp != nil: // somebody has decided already
 		case owner == nil:
 			alone = append(alone, nameOf(p))
-		case !deleteLocal && hasLocal(p):
+		case !d.DeleteEmptyDirData && hasLocal(p):
 			local = append(local, nameOf(p))
 		}
 		out = append(out, leaving{Pod: p})
@@ -97,7 +101,11 @@ func toMove(all []core.Pod, deleteLocal bool) (out []leaving, err error) {
 		errs = append(errs, errors.New("no controller would start these pods again, so delete them yourself: "+some(alone)))
 	}
 	if len(local) > 0 {
-		errs = append(errs, errors.New("these pods would lose the data in their emptyDir volumes, so allow it with kubernetes.delete_emptydir_data in the settings, or for maintenance with --delete-emptydir-data: "+some(local)))
+		remedy := "allow it this once with --delete-emptydir-data"
+		if d.HostStaysUp { // an operation has no flags
+			remedy = "move them yourself, or allow it for all pods and drains with the setting kubernetes.delete_emptydir_data"
+		}
+		errs = append(errs, errors.New("these pods would lose the data in their emptyDir volumes, so "+remedy+": "+some(local)))
 	}
 	return out, errors.Join(errs...)
 }

@@ -65,6 +65,10 @@ func TestToMove(t *testing.T) {
 	static, ending := alone, alone
 	static.Annotations = map[string]string{core.MirrorPodAnnotationKey: "x"}
 	ending.DeletionTimestamp = &meta.Time{}
+	metrics, usersMetrics := by("ReplicaSet"), by("ReplicaSet")
+	metrics.Namespace, metrics.Labels = meta.NamespaceSystem, map[string]string{"k8s-app": "metrics-server"}
+	usersMetrics.Labels = metrics.Labels
+	helper := meta.ObjectMeta{Namespace: meta.NamespaceSystem, Name: "helper-pod-create-pvc-1"}
 	local := core.PodSpec{Volumes: []core.Volume{{Name: "tmp", VolumeSource: core.VolumeSource{EmptyDir: &core.EmptyDirVolumeSource{}}}}}
 	for _, tt := range []struct {
 		why         string
@@ -80,9 +84,12 @@ func TestToMove(t *testing.T) {
 		{"nobody would start it again", core.Pod{ObjectMeta: alone}, true, true, "delete them yourself: default/p"},
 		{"somebody has deleted it", core.Pod{ObjectMeta: ending, Spec: local}, false, true, ""},
 		{"its data would be lost", core.Pod{ObjectMeta: by("StatefulSet"), Spec: local}, false, true, "--delete-emptydir-data: default/p"},
+		{"K3s's own pod has only temporary files", core.Pod{ObjectMeta: metrics, Spec: local}, false, true, ""},
+		{"a user's pod looks like it", core.Pod{ObjectMeta: usersMetrics, Spec: local}, false, true, "--delete-emptydir-data: default/p"},
+		{"K3s's helper has no controller", core.Pod{ObjectMeta: helper}, false, false, ""},
 		{"its data may be lost", core.Pod{ObjectMeta: by("StatefulSet"), Spec: local}, true, true, ""},
 	} {
-		moves, err := toMove([]core.Pod{tt.pod}, tt.deleteLocal)
+		moves, err := Drainer{DeleteEmptyDirData: tt.deleteLocal}.toMove([]core.Pod{tt.pod})
 		if (len(moves) == 1) != tt.moves || (err != nil) != (tt.refused != "") || err != nil && !strings.Contains(err.Error(), tt.refused) {
 			t.Errorf("%s: moves %t, %v; want %t and %q", tt.why, len(moves) == 1, err, tt.moves, tt.refused)
 		}
