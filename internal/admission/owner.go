@@ -46,7 +46,7 @@ type OwnerRequest struct {
 	Fingerprint identity.Fingerprint `json:"fingerprint,omitzero"`
 	// Founded: the fleet's first cluster was made.
 	Founded bool `json:"founded,omitempty"`
-	// Etcd is where the etcd of each voter serves clients, by host.
+	// Etcd is where the etcd of each voter serves clients, by host. Under PeerKey it has where that etcd serves its peers.
 	Etcd map[string]netip.AddrPort `json:"etcd,omitempty"`
 	// Continue: the replacement of the CA was begun, so begin no other one.
 	Continue bool `json:"continue,omitempty"`
@@ -54,6 +54,9 @@ type OwnerRequest struct {
 	Holders []string `json:"holders,omitempty"`
 	None    bool     `json:"none,omitempty"`
 }
+
+// PeerKey is the key in OwnerRequest.Etcd for a host's peer address. An older CA ignores it, but would refuse a new field.
+func PeerKey(host string) string { return host + "/peer" }
 
 // obey carries out one command of the owner. Only root on the CA's host may choose the copies.
 func (s *Server) obey(req *http.Request, local bool) (any, error) {

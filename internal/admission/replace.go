@@ -1,13 +1,11 @@
 package admission
 
 import (
-	"cmp"
 	"context"
 	"crypto/x509"
 	"errors"
 	"fmt"
 	"io/fs"
-	"net/netip"
 	"os"
 	"path/filepath"
 	"slices"
@@ -216,7 +214,7 @@ func (s *Server) missing(ctx context.Context, w OwnerRequest, by *identity.Autho
 		if s.kubernetes != nil {
 			return // K3s's etcd has authorities of its own
 		}
-		v := s.voterOf(ctx, name, cmp.Or(w.Etcd[name], s.etcdAt[h.Address], netip.AddrPortFrom(h.Address, EtcdPort)), by)
+		v := s.probeEtcd(ctx, w, h, by)
 		switch restart, waits := judge(v); {
 		case v.err != nil:
 			found <- Replacement{Waits: []string{name + ": its etcd does not answer: " + v.err.Error()}}

@@ -1,6 +1,7 @@
 package admission
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -12,8 +13,11 @@ import (
 	"suffrage/internal/identity"
 )
 
-// EtcdPort is where the etcd of a listed host serves clients, unless the members say otherwise.
-const EtcdPort = 2379
+// The etcd of a listed host serves clients and peers on these ports, unless the members say otherwise.
+const (
+	EtcdPort = 2379
+	peerPort = 2380
+)
 
 // voter is what a host's etcd makes of an authority.
 type voter struct {
@@ -25,7 +29,26 @@ type voter struct {
 	err    error
 }
 
-// voterOf connects to a host's etcd with a certificate of the authority, and sends nothing.
+// probeEtcd judges a host's etcd by both of its ports. The peer port reads ca.crt when the process starts, and the
+// client port only when the member has joined. So a member that joined while the file changed has two versions of it.
+func (s *Server) probeEtcd(ctx context.Context, w OwnerRequest, h identity.RosterHost, by *identity.Authority) voter {
+	clientAt := cmp.Or(w.Etcd[h.Name], s.etcdAt[h.Address], netip.AddrPortFrom(h.Address, EtcdPort))
+	peerAt := cmp.Or(w.Etcd[PeerKey(h.Name)], netip.AddrPortFrom(h.Address, peerPort))
+	probed := make(chan voter, 1)
+	go func() { probed <- s.voterOf(ctx, h.Name, peerAt, by) }()
+	client, peer := s.voterOf(ctx, h.Name, clientAt, by), <-probed
+	switch {
+	case client.err != nil || peer.err != nil:
+		return voter{err: cmp.Or(client.err, peer.err)}
+	case !peer.runs:
+		return client
+	case !client.runs:
+		return peer
+	}
+	return voter{runs: true, trusts: client.trusts && peer.trusts, shows: client.shows && peer.shows, others: client.others || peer.others}
+}
+
+// voterOf connects to one port of a host's etcd with a certificate of the authority, and sends nothing.
 func voterOf(ctx context.Context, _ string, at netip.AddrPort, by *identity.Authority) (v voter) {
 	own, err := by.Client()
 	if err != nil {

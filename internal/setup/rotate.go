@@ -23,6 +23,8 @@ const (
 	unattendedWait = 2 * time.Minute
 )
 
+var errRotationStopped = errors.New("stopped before the end; all hosts stay connected. To continue, run the same command again")
+
 // RotateCA replaces the fleet's CA while all hosts stay connected. next is what the operator must still do.
 func RotateCA(ctx context.Context, f *fleet.Client) (r admission.Replacement, next string, err error) {
 	clients, _ := clientNames(ctx, f) // the operator asked for it, also without etcd
@@ -93,8 +95,14 @@ func rotate(ctx context.Context, f *fleet.Client, unattended bool) (r admission.
 	for begun := false; ; begun = true {
 		wasDone := r.Done
 		r = admission.Replacement{}
-		members := fleet.Observe(ctx, f.Settings.Etcd, f.Roster()).Members
-		if err := CallAuthority(ctx, f.Settings.Path, f.Progress, "replace", admission.OwnerRequest{Etcd: clientAddresses(members), Continue: begun}, &r); err != nil {
+		ob := fleet.Observe(ctx, f.Settings.Etcd, f.Roster())
+		if begun && ob.Error == "" {
+			if err := waitForOperation(ctx, f, unattended); err != nil {
+				return r, "", err
+			}
+		}
+		members := ob.Members
+		if err := CallAuthority(ctx, f.Settings.Path, f.Progress, "replace", admission.OwnerRequest{Etcd: etcdAddresses(members), Continue: begun}, &r); err != nil {
 			return r, "", err
 		}
 		if r.Done && !r.Blocked() {
@@ -135,24 +143,50 @@ func rotate(ctx context.Context, f *fleet.Client, unattended bool) (r admission.
 			last = now
 		}
 		if !poll.Sleep(ctx, replaceEvery) {
-			return r, "", errors.New("stopped before the end; all hosts stay connected. To continue, run the same command again")
+			return r, "", errRotationStopped
 		}
 	}
 }
 
-// prepareRotation ends what an interrupted run left. With K3s it refuses during an operation, whose controller
-// would lose its token for some seconds.
+// prepareRotation refuses during an operation, and ends what an interrupted run left. Suffrage's etcd could not restart
+// its voters then. With K3s the operation's controller would lose its token for some seconds.
 func prepareRotation(ctx context.Context, f *fleet.Client) error {
-	if f.Settings.Distro().OwnMember {
-		if f.ViewEtcd(ctx).Error != "" {
-			return nil // the owner may be restarting etcd by hand
-		}
+	own := f.Settings.Distro().OwnMember
+	if own && f.ViewEtcd(ctx).Error != "" {
+		return nil // the owner may be restarting etcd by hand
+	}
+	switch open, err := f.OpenOperation(ctx); {
+	case err != nil && own: // with K3s an interrupted run may have left no token
+		return fmt.Errorf("cannot tell whether an operation is open: %w", err)
+	case err == nil && open != nil:
+		return errOperationOpen(open)
+	case own:
 		return action.FinishMaintenance(ctx, f, rotationActor())
 	}
-	if open, err := f.OpenOperation(ctx); err == nil && open != nil { // an interrupted run may have left no token
-		return fmt.Errorf("operation %s is open: wait until it has ended: suffrage operations show %[1]s", open.ID)
-	}
 	return renewRules(ctx, f.Settings, "")
+}
+
+func errOperationOpen(open *membership.Operation) error {
+	return fmt.Errorf("operation %s is open: wait until it has ended: suffrage operations show %[1]s", open.ID)
+}
+
+// waitForOperation waits while an operation is open. One may have started in the same moment as the rotation, or may
+// replace a dead voter. An unreadable journal is no reason to wait: the rotation itself restarts etcd and ends tokens.
+func waitForOperation(ctx context.Context, f *fleet.Client, unattended bool) error {
+	for said := false; ; said = true {
+		open, err := f.OpenOperation(ctx)
+		switch {
+		case err != nil || open == nil:
+			return nil
+		case unattended:
+			return errOperationOpen(open)
+		case !said:
+			f.Progress.Printf("Waiting until operation %s has ended", open.ID)
+		}
+		if !poll.Sleep(ctx, replaceEvery) {
+			return errRotationStopped
+		}
+	}
 }
 
 // waitForToken waits until this host has the Kubernetes token that comes with its new certificate.
@@ -203,20 +237,25 @@ func restartCommands(members []membership.Member) string {
 	return "  sudo suffrage host down HOST --no-drain &&\n" + restart + " &&\n  sudo suffrage host up HOST"
 }
 
-// clientAddresses is where the etcd of each member serves clients, by host.
-func clientAddresses(members []membership.Member) map[string]netip.AddrPort {
+// etcdAddresses is where the etcd of each member serves clients and peers, as admission.OwnerRequest has it.
+func etcdAddresses(members []membership.Member) map[string]netip.AddrPort {
 	out := map[string]netip.AddrPort{}
-	for _, m := range members {
-		for _, client := range m.ClientURLs {
-			u, err := url.Parse(client)
+	add := func(key string, urls []string) {
+		for _, text := range urls {
+			u, err := url.Parse(text)
 			if err != nil {
 				continue
 			}
 			if at, err := netip.ParseAddrPort(u.Host); err == nil && !strings.HasPrefix(u.Host, "127.") {
-				out[m.Host] = at
+				out[key] = at
 			}
 		}
 	}
-	delete(out, "")
+	for _, m := range members {
+		if m.Host != "" {
+			add(m.Host, m.ClientURLs)
+			add(admission.PeerKey(m.Host), m.PeerURLs)
+		}
+	}
 	return out
 }
