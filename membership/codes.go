@@ -59,6 +59,8 @@ const (
 	IdentityMismatch    Code = "identity-mismatch"
 	ForeignController   Code = "foreign-controller"
 	LeaseHeld           Code = "lease-held"
+	// ReplacingCA: the fleet's certificate authority is being replaced.
+	ReplacingCA Code = "replacing-ca"
 	// About the leader.
 	LeaderRests     Code = "leader-rests"
 	LeaderMovedBack Code = "leader-moved-back"

@@ -143,6 +143,8 @@ var fleetGuards = []guard{
 		when{swap: planning, grow: planning, shrink: planning, removeDead: planning, stepDown: planning, stepUp: planning, lead: planning}},
 	{[]Code{DownOnPurpose}, "no host that votes is down on purpose", guardDowntime,
 		when{idle: planning, swap: untilStart, grow: untilStart, shrink: untilStart, stepDown: untilStart, stepUp: untilStart, stop: stopping}},
+	{[]Code{ReplacingCA}, "the fleet's CA is not being replaced", guardRotation,
+		when{swap: planning, grow: planning, shrink: planning, stepDown: planning, stepUp: planning}},
 	{[]Code{SnapshotDue}, "no voter is about to save its scheduled snapshot", guardSnapshots,
 		when{swap: planning, grow: planning, shrink: planning, stepDown: planning, stepUp: planning}},
 	{[]Code{CooldownRunning}, "the cooldown after the last change is over", guardCooldown,

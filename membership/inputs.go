@@ -47,6 +47,8 @@ type Inputs struct {
 	Downtime *Downtime `json:"downtime,omitempty"`
 	// StandbysDown are more hosts in maintenance. They have no vote, and have passed the lock on.
 	StandbysDown []Downtime `json:"standbys_down,omitempty"`
+	// ReplacingCA: the fleet's certificate authority is being replaced.
+	ReplacingCA bool `json:"replacing_ca,omitempty"`
 	// Term is that of the Lease; absent without one.
 	Term uint64 `json:"term,omitempty"`
 	// Controllers are the hosts whose controllers lead or wait to lead, sorted; absent if

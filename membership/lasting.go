@@ -26,6 +26,7 @@ var lasting = map[Code]string{
 	PairUnreachable:     "repair the network or the firewalls between HOST",
 	VersionSkew:         "finish the upgrade: all voters must run the same version",
 	DowngradeOpen:       "finish the downgrade, or cancel it: suffrage cluster cancel-downgrade",
+	ReplacingCA:         "finish the replacement: sudo suffrage authority replace",
 	LeaseHeld:           "if the program that holds the Lease is gone, release it (docs/refusals.md#lease-held)",
 	LearnerPresent:      "see the log of etcd on HOST; if nobody will promote it: etcdctl member remove ID",
 	ManyUnfit:           "find out what they share, and repair that; to move one vote anyway: suffrage swap OUT IN",

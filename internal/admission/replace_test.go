@@ -26,7 +26,7 @@ func TestReplace(t *testing.T) {
 		return cert.CheckSignatureFrom(by.Certificate()) == nil
 	}
 	r.voterOf = func(_ context.Context, host string, at netip.AddrPort, by *identity.Authority) voter {
-		if host == "h2" && at.Port() != 2479 {
+		if host == "h2" && at.Port() != 2479 && at.Port() != peerPort {
 			t.Errorf("the etcd of h2 is asked at %s", at)
 		}
 		if host != "h2" {
@@ -53,6 +53,9 @@ func TestReplace(t *testing.T) {
 			t.Errorf("the hosts get another ca.crt: %s", l.CA)
 		}
 	}
+	if r.List().Replacing() {
+		t.Error("operations are refused before the replacement has begun")
+	}
 	step(Replacement{Restart: []string{"h2"}}, 2)
 	step(Replacement{Restart: []string{"h2"}}, 2)
 	if r.Fingerprint() != old {
@@ -69,14 +72,14 @@ func TestReplace(t *testing.T) {
 		t.Errorf("h2 has no certificate of the new authority: %v", err)
 	}
 	step(Replacement{Done: true, Restart: []string{"h2"}}, 1)
-	if len(r.List().Retiring) == 0 {
+	if len(r.List().Retiring) == 0 || !r.List().Replacing() {
 		t.Error("the replacement counts as complete, and etcd trusts the old authority")
 	}
 	forgot.Store(true)
 	for range 2 {
 		step(Replacement{Done: true}, 1)
 	}
-	if left := r.List().Retiring; len(left) > 0 {
+	if left := r.List().Retiring; len(left) > 0 || r.List().Replacing() {
 		t.Errorf("still to be replaced: %v", left)
 	}
 	var i Invited

@@ -87,6 +87,12 @@ func (f *Client) Authority(ctx context.Context, v membership.View) *Authority {
 	return a
 }
 
+// isReplacingCA reads this host's list each time. The CA sends it before the replacement's first step.
+func (f *Client) isReplacingCA() bool {
+	l, err := f.Settings.HostList().LoadList()
+	return err == nil && l.Replacing()
+}
+
 // WasRemoved reports whether most other hosts of an old list have removed this one. A host that was down while
 // the CA was replaced cannot verify their list.
 func WasRemoved(ctx context.Context, agents *agent.Client, l *identity.List, self string) bool {

@@ -98,6 +98,9 @@ func (l *List) Exposed() (hosts []string) {
 	return slices.Compact(hosts)
 }
 
+// Replacing reports whether a replacement of the CA has begun, and is not complete.
+func (l *List) Replacing() bool { return l.Handover != nil || len(authorityKeys([]byte(l.CA))) > 1 }
+
 // Founding reports whether the fleet still waits for its first voters.
 func (l *List) Founding() bool { return len(l.First) < l.Voters }
 

@@ -52,6 +52,7 @@ var refusalSentences = map[membership.Code]string{
 	membership.ManyUnfit:             "several voters have the same trouble",
 	membership.DiskSpace:             "HOST has too little disk space",
 	membership.CooldownRunning:       "the last change was too recent",
+	membership.ReplacingCA:           "the CA is being replaced",
 	membership.SnapshotDue:           "a snapshot is due on HOST",
 	membership.OnlyController:        "the only controller runs on HOST",
 	membership.HostNotReady:          "HOST has not been Ready for long enough",

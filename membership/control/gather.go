@@ -80,6 +80,8 @@ type Gatherer struct {
 	Book    Book
 	Hosts   func() []Roster
 	Policy  membership.Policy
+	// ReplacingCA reports whether the fleet's CA is being replaced. It may be nil.
+	ReplacingCA func() bool
 	// HostTimeout is the timeout for the report of one host. A host that hangs delays no other.
 	HostTimeout time.Duration
 
@@ -204,6 +206,7 @@ func (g *Gatherer) Gather(ctx context.Context) (membership.Inputs, error) {
 	view.Removals, view.Foreign, view.Leases = entries.Removals, entries.Foreign, entries.Leases
 	in := membership.Inputs{Version: membership.InputsVersion, Now: now.UTC(), Policy: g.policy(view), View: view,
 		Operations: entries.Operations, LeaderMoves: entries.LeaderMoves, Downtime: entries.Downtime, StandbysDown: entries.StandbysDown, Controllers: entries.Controllers, Previous: g.previous}
+	in.ReplacingCA = g.ReplacingCA != nil && g.ReplacingCA()
 	if entries.Say != nil {
 		entries.Say(&in.Policy)
 	}
