@@ -68,6 +68,8 @@ type Facts struct {
 	// Member is the host's etcd.
 	Member *MemberFacts  `json:"member,omitempty"`
 	Probes []ProbeStatus `json:"probes"`
+	// CertificateErrors are those between the host's etcd and other members. Only Suffrage's own etcd reports them.
+	CertificateErrors []CertificateError `json:"certificate_errors,omitempty"`
 	// Server is the state of the etcd that the agent controls.
 	Server *ServerFacts `json:"server,omitempty"`
 	// ServerError is why that state is unknown.
@@ -176,6 +178,11 @@ type EndpointFacts struct {
 	Clients int `json:"clients"`
 	// Error is why it does not listen, or reaches no voter.
 	Error string `json:"error,omitempty"`
+	// Handshake is why the TLS handshakes of a client fail; absent if none has failed lately.
+	Handshake string `json:"handshake,omitempty"`
+	// FormerCA: a client trusts only a CA that was replaced. It can connect until the host's last
+	// certificate of that CA expires.
+	FormerCA bool `json:"former_ca,omitempty"`
 }
 
 // Renewal is how the renewal of a host's certificate goes.

@@ -39,6 +39,8 @@ type EtcdMetrics struct {
 	ElectionTimeout, Heartbeat fitness.Duration
 	// Version is etcd's, such as "3.7.3"; empty when the page does not tell.
 	Version string
+	// CertificateErrors are told by a member that Suffrage runs.
+	CertificateErrors []fitness.CertificateError
 }
 
 // ErrNotEtcd says that a metrics page is not that of an etcd member.
@@ -50,6 +52,7 @@ const (
 	startedMetric   = "process_start_time_seconds"
 	electionMetric  = "suffrage_member_election_timeout_seconds"
 	heartbeatMetric = "suffrage_member_heartbeat_seconds"
+	peerErrorMetric = "suffrage_member_peer_certificate_error"
 	versionMetric   = "etcd_server_version"
 	tripMetric      = "etcd_network_peer_round_trip_time_seconds"
 	wantedAtTheMost = 4096 // lines
@@ -59,7 +62,7 @@ const (
 // the few metrics that are wanted are looked at, which is what makes reading a
 // page of some megabytes cheap.
 func ParseEtcdMetrics(r io.Reader) (EtcdMetrics, error) {
-	families, err := wanted(r, walFsyncMetric, commitMetric, startedMetric, electionMetric, heartbeatMetric, versionMetric)
+	families, err := wanted(r, walFsyncMetric, commitMetric, startedMetric, electionMetric, heartbeatMetric, versionMetric, peerErrorMetric)
 	if err != nil {
 		return EtcdMetrics{}, err
 	}
@@ -80,7 +83,26 @@ func ParseEtcdMetrics(r io.Reader) (EtcdMetrics, error) {
 			}
 		}
 	}
+	m.CertificateErrors = certificateErrors(families[peerErrorMetric])
 	return m, nil
+}
+
+func certificateErrors(f *dto.MetricFamily) (out []fitness.CertificateError) {
+	for _, m := range f.GetMetric() {
+		var e fitness.CertificateError
+		for _, l := range m.GetLabel() {
+			switch l.GetName() {
+			case "peer":
+				e.Peer = l.GetValue()
+			case "rejected_by":
+				e.ByPeer = l.GetValue() == "peer"
+			}
+		}
+		if e.Peer != "" && len(e.Peer) <= 16 && len(out) < fitness.MaxCertificateErrors {
+			out = append(out, e)
+		}
+	}
+	return out
 }
 
 // ParsePeerTrips reads a member's round trips with the others from its metrics page, by

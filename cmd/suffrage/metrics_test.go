@@ -63,8 +63,8 @@ func TestMetricsPage(t *testing.T) {
 	})
 	section("Member", func(r *names) error {
 		// etcd serves the default registry; what a member adds stands in one file.
-		for _, m := range regexp.MustCompile(`"(suffrage_member_\w+)",\s+"([^"]+)"`).FindAllStringSubmatch(contentOf(t, "../../internal/member/metrics.go"), -1) {
-			r.rows[m[1]] = " | " + m[2]
+		for _, m := range regexp.MustCompile(`"(suffrage_member_\w+)",\s+"([^"]+)"(?:,\s+\[\]string\{([^}]+)\})?`).FindAllStringSubmatch(contentOf(t, "../../internal/member/metrics.go"), -1) {
+			r.rows[m[1]] = strings.ReplaceAll(m[3], `"`, "") + " | " + m[2]
 		}
 		return nil
 	})

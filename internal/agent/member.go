@@ -78,7 +78,7 @@ func (m *member) absent(now int64) {
 	if now-m.heard > m.window.Microseconds() {
 		m.started = 0
 	}
-	m.store.tell(func(f *fitness.Facts) { f.Member = nil })
+	m.store.tell(func(f *fitness.Facts) { f.Member, f.CertificateErrors = nil, nil })
 }
 
 // note records when the member started, by the store's clock. The page has that time by the
@@ -106,7 +106,7 @@ func (m *member) note(got probes.EtcdMetrics, now int64, wall time.Time) {
 	case f.ElectionTimeout == 0:
 		f.Note = "its metrics do not tell its election timeout"
 	}
-	m.store.tell(func(facts *fitness.Facts) { facts.Member = &f })
+	m.store.tell(func(facts *fitness.Facts) { facts.Member, facts.CertificateErrors = &f, got.CertificateErrors })
 }
 
 // histograms compares the page with the oldest one of the newest window. Until there are pages

@@ -189,6 +189,12 @@ func factsReason(f *fitness.Facts, now int64) string {
 	if f.Member != nil {
 		texts = append(texts, f.Member.Note)
 	}
+	if len(f.CertificateErrors) > fitness.MaxCertificateErrors {
+		return fmt.Sprintf("%d certificate errors", len(f.CertificateErrors))
+	}
+	for _, e := range f.CertificateErrors {
+		texts = append(texts, e.Peer)
+	}
 	if s := f.Server; s != nil {
 		if s.Starts < 0 || len(s.Snapshots) > host.MaxSnapshots {
 			return fmt.Sprintf("its etcd server has %d starts and %d snapshots", s.Starts, len(s.Snapshots))
@@ -240,7 +246,7 @@ func factsReason(f *fitness.Facts, now int64) string {
 		if e.Clients < 0 || len(e.On) > maxOn {
 			return fmt.Sprintf("its endpoint has %d clients, on %d members", e.Clients, len(e.On))
 		}
-		texts = append(append(texts, e.Reads, e.Writes, e.Error), e.On...)
+		texts = append(append(texts, e.Reads, e.Writes, e.Error, e.Handshake), e.On...)
 	}
 	for _, p := range f.Paths {
 		if p.Since < 0 || p.Since > now+slack {

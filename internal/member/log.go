@@ -17,6 +17,7 @@ type logCore struct {
 	log    *slog.Logger
 	fields []zapcore.Field
 	stop   *stopReason
+	peers  *peerErrors
 }
 
 // stopReason keeps the first error that it is given.
@@ -57,6 +58,9 @@ func (c *logCore) Write(e zapcore.Entry, fields []zapcore.Field) error {
 	enc := zapcore.NewMapObjectEncoder()
 	for _, f := range append(c.fields, fields...) {
 		f.AddTo(enc)
+	}
+	if e.Message == unhealthyPeer {
+		c.peers.note(fmt.Sprint(enc.Fields["remote-peer-id"]), fmt.Sprint(enc.Fields["error"]))
 	}
 	attrs := make([]slog.Attr, 0, len(enc.Fields))
 	for k, v := range enc.Fields {

@@ -6,9 +6,13 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// registerTiming adds what etcd's page lacks. etcd serves the default registry,
+var peerErrorDesc = prometheus.NewDesc("suffrage_member_peer_certificate_error",
+	"1 while TLS with another member fails because of a certificate. The labels have its ID, and who rejects: self or peer. Run suffrage status.",
+	[]string{"peer", "rejected_by"}, nil)
+
+// registerMetrics adds what etcd's page lacks. etcd serves the default registry,
 // so that is the Registerer to pass. unregister takes them out again.
-func registerTiming(r prometheus.Registerer, c Config) (unregister func(), err error) {
+func registerMetrics(r prometheus.Registerer, c Config, peers *peerErrors) (unregister func(), err error) {
 	gauge := func(name, help string, v float64) prometheus.Collector {
 		return prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, func() float64 { return v })
 	}
@@ -17,6 +21,7 @@ func registerTiming(r prometheus.Registerer, c Config) (unregister func(), err e
 			"The member's election timeout. If members differ, make member.election_timeout equal.", c.ElectionTimeout.Seconds()),
 		gauge("suffrage_member_heartbeat_seconds",
 			"The member's heartbeat. Make it equal too.", c.Heartbeat.Seconds()),
+		peers,
 	}
 	var done []prometheus.Collector
 	unregister = func() {

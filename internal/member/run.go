@@ -66,13 +66,14 @@ func (s Start) Run(ctx context.Context, c Config) error {
 			return err
 		}
 	}
-	unregister, err := registerTiming(s.Registerer, c)
+	peers := &peerErrors{}
+	unregister, err := registerMetrics(s.Registerer, c, peers)
 	if err != nil {
 		return err
 	}
 	defer unregister()
 	var stop stopReason
-	cfg, err := etcdConfig(c, &logCore{log: s.Log, stop: &stop})
+	cfg, err := etcdConfig(c, &logCore{log: s.Log, stop: &stop, peers: peers})
 	if err != nil {
 		return err
 	}
