@@ -232,7 +232,8 @@ func newIdentityDatastoreCmd() *cobra.Command {
 		Short: "Issue a certificate for clients of this host's datastore endpoint",
 		Long: `K3s or a Kubernetes API server on this host needs this certificate to use the
 datastore endpoint (endpoint.listen). The command creates DIR/datastore.key and
-DIR/datastore.crt, and prints the flags for K3s.
+DIR/datastore.crt, and prints the flags for K3s. The client verifies the endpoint
+with DIR/datastore-ca.crt, which keeps working when the fleet's CA is replaced.
 
 The certificate works only with the endpoint of this host. It allows reading and
 writing all keys, but not changing members.
@@ -258,7 +259,10 @@ refused.`,
 			if err != nil {
 				return err
 			}
-			cert, key, ca := f.path(settings.DatastoreCert), f.path(settings.DatastoreKey), f.path("ca.crt")
+			if err := setup.IssueEndpointTrust(f.dir, f.kept(), own, host); err != nil {
+				return err
+			}
+			cert, key, ca := f.path(settings.DatastoreCert), f.path(settings.DatastoreKey), f.path(identity.EndpointTrustFile)
 			fmt.Fprintf(cmd.ErrOrStderr(), "issued for clients on %s, valid until %s; %s\n", host.Name, until.Format(time.RFC3339), f.renewer())
 			return printResultf(cmd, map[string]any{"host": host.Name, "certificate_file": cert, "key": key, "ca": ca, "not_after": until}, "--datastore-cafile=%s\n--datastore-certfile=%s\n--datastore-keyfile=%s\n", ca, cert, key)
 		},

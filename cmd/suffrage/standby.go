@@ -137,10 +137,12 @@ reason; 2 wrong arguments or settings.`,
 			}
 			defer noteSlow(c, "Installing, and checking what is missing")()
 			did, err := h.Prepare(c.Context(), dry)
-			if err == nil {
-				var more []string
-				more, err = setup.PrepareRootKey(configPath(c), dry)
-				did = append(did, more...)
+			for _, prepare := range []func(string, bool) ([]string, error){setup.PrepareRootKey, setup.PrepareEndpointTrust} {
+				if err == nil {
+					var more []string
+					more, err = prepare(configPath(c), dry)
+					did = append(did, more...)
+				}
 			}
 			out := view.StandbyDone{Host: h.Entry.Name, DryRun: dry, Did: did}
 			if err == nil && !dry {

@@ -1,6 +1,7 @@
 package admission
 
 import (
+	"bytes"
 	"context"
 	"crypto/x509"
 	"errors"
@@ -8,6 +9,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"suffrage/internal/durable"
@@ -43,7 +45,7 @@ func (r Renewal) Renew(ctx context.Context, now time.Time) (renews bool, err err
 	if !listed || errors.Is(err, fs.ErrNotExist) || !ours {
 		return false, nil
 	}
-	if err := r.trust(list); err != nil {
+	if err := errors.Join(r.trust(list), r.refreshEndpointTrust(self)); err != nil {
 		return true, err
 	}
 	if err == nil && now.Before(identity.RenewAt(cert)) && r.fits(cert, self, now) == nil && (r.NeedsToken == nil || !r.NeedsToken(ctx, now)) {
@@ -102,6 +104,35 @@ func (r Renewal) trust(list *identity.List) error {
 	return durable.WriteFile(filepath.Join(r.Kept, "ca.crt"), []byte(list.CA), 0o644)
 }
 
+// refreshEndpointTrust keeps the fleet's CAs current in the file that clients of the datastore endpoint trust.
+func (r Renewal) refreshEndpointTrust(self identity.RosterHost) error {
+	if ours, err := r.mayReplace(identity.EndpointTrustFile); err != nil || !ours {
+		return nil // the host has no such file, or it is the owner's
+	}
+	file := filepath.Join(r.Kept, identity.EndpointTrustFile)
+	current, _ := os.ReadFile(file) // without it the endpoint's certificate is new
+	ca, err := os.ReadFile(r.Fleet.Authority)
+	if err != nil {
+		return err
+	}
+	text, err := identity.EndpointTrust(current, r.Key, self, ca)
+	if err != nil || bytes.Equal(text, current) {
+		return err
+	}
+	return durable.WriteFile(file, text, 0o644)
+}
+
+// keepFormer keeps host.crt if the next one is from another CA. An API server that runs may trust only the old CA.
+func (r Renewal) keepFormer(next *x509.Certificate, now time.Time) error {
+	old, err := identity.LoadCertificate(filepath.Join(r.Dir, "host.crt"))
+	if err != nil || bytes.Equal(old.AuthorityKeyId, next.AuthorityKeyId) {
+		return nil
+	}
+	file := filepath.Join(r.Kept, identity.FormerCertificatesFile)
+	others := slices.DeleteFunc(identity.FormerCertificates(file, now), old.Equal)
+	return durable.WriteFile(file, identity.EncodeCertificates(slices.Insert(others, 0, old)...), 0o644)
+}
+
 // fits says why peers would refuse a certificate, now or once the authority was replaced: the new one is the first
 // in ca.crt.
 func (r Renewal) fits(cert *x509.Certificate, self identity.RosterHost, now time.Time) error {
@@ -138,6 +169,9 @@ func (r Renewal) ask(ctx context.Context, list *identity.List, self identity.Ros
 		if err := durable.WriteFile(filepath.Join(r.Kept, KubeconfigFile), []byte(answer.Kubeconfig), 0o600); err != nil {
 			return err
 		}
+	}
+	if err := r.keepFormer(cert, now); err != nil {
+		return err
 	}
 	return durable.WriteFile(filepath.Join(r.Kept, "host.crt"), []byte(answer.Certificate), 0o644)
 }

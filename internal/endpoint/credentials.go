@@ -22,21 +22,19 @@ type TLS struct {
 	// Client is the certificate of `suffrage identity datastore`, which may not be
 	// there: then only the fleet's own may come in.
 	Client string
+	// Own is the identity.EndpointTrustFile, and Former the identity.FormerCertificatesFile. Both may be missing.
+	Own, Former string
 }
 
-// inward is what a client on this host meets; without files there is no TLS. A
-// client that is not let in hears little of why, so refused is told.
-func (f TLS) inward(refused func(error)) credentials.TransportCredentials {
-	if f.Cert == "" {
+// inward is what a client on this host meets; without files there is no TLS.
+func (e *Endpoint) inward() credentials.TransportCredentials {
+	if e.o.TLS.Cert == "" {
 		return insecure.NewCredentials()
 	}
-	return credentials.NewTLS(&tls.Config{
-		MinVersion:         tls.VersionTLS12,
-		NextProtos:         []string{"h2"},
-		GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) { return f.server(refused) },
-	})
+	return datastoreTLS{credentials.NewTLS(nil), e}
 }
 
+// server tells refused why a client is not let in, because the client hears little of that.
 func (f TLS) server(refused func(error)) (*tls.Config, error) {
 	pair, fleet, err := f.files()
 	if err != nil {

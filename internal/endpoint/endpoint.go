@@ -73,6 +73,7 @@ type Endpoint struct {
 	clients atomic.Int64
 	ports   []*port
 	grants  *grants
+	offers  offers
 
 	mu         sync.Mutex
 	old        []*voter // left, and perhaps not gone yet
@@ -170,7 +171,7 @@ func (e *Endpoint) listens(p *port, err error) {
 
 func (e *Endpoint) serveDatastore(ctx context.Context, l net.Listener) error {
 	return e.serve(ctx, l, grpc.UnknownServiceHandler(e.lead), grpc.ConnectionTimeout(handshake),
-		grpc.Creds(&connLimiter{TransportCredentials: e.o.TLS.inward(e.refused), e: e}))
+		grpc.Creds(&connLimiter{TransportCredentials: e.inward(), e: e}))
 }
 
 // serve serves until the context ends: then watches end at once, and the rest
@@ -257,6 +258,7 @@ func (e *Endpoint) leadsTo() (out []*voter) {
 func (e *Endpoint) Facts() *fitness.EndpointFacts {
 	r := e.route.Load()
 	f := &fitness.EndpointFacts{Clients: int(e.clients.Load())}
+	f.Handshake, f.FormerCA = e.offers.report()
 	if r.reads != nil {
 		f.Reads, f.Writes = etcd.ID(r.reads.id), etcd.ID(r.writes.id)
 	} else if r.err != nil {

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"suffrage/internal/admission"
-	"suffrage/internal/durable"
 	"suffrage/internal/fleet"
 	"suffrage/internal/identity"
 	"suffrage/internal/settings"
@@ -172,14 +171,7 @@ func IssueDatastoreCert(dir, kept, host string, validity time.Duration, anew boo
 	if err != nil {
 		return until, err
 	}
-	certPath := filepath.Join(dir, settings.DatastoreCert)
-	if kept == "" {
-		err = durable.WriteFile(certPath, text, 0o644)
-	} else if err = durable.WriteFile(filepath.Join(kept, settings.DatastoreCert), text, 0o644); err == nil {
-		_ = os.Remove(certPath + ".new") // what an interruption left
-		err = errors.Join(os.Symlink(filepath.Join(kept, settings.DatastoreCert), certPath+".new"), os.Rename(certPath+".new", certPath))
-	}
-	if err != nil {
+	if err := writeRenewable(dir, kept, settings.DatastoreCert, text); err != nil {
 		return until, fmt.Errorf("identity: issue for the datastore: %w", err)
 	}
 	return cert.NotAfter.UTC(), nil

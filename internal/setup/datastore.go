@@ -91,6 +91,9 @@ func serveDatastore(ctx context.Context, path string) error {
 			return err
 		}
 	}
+	if err := ensureEndpointTrust(s); err != nil {
+		return err
+	}
 	if s.Endpoint.Listen == endpointAddress && systemctl(ctx, "is-active", "--quiet", endpointSocket) != nil {
 		if err := systemctl(ctx, "stop", agentUnit); err != nil { // a socket starts before its service
 			return err
@@ -112,7 +115,7 @@ datastore-endpoint: %q
 datastore-cafile: %q
 datastore-certfile: %q
 datastore-keyfile: %q
-`, "https://"+s.Endpoint.Listen, filepath.Join(s.Dir, "ca.crt"), filepath.Join(s.Dir, settings.DatastoreCert), filepath.Join(s.Dir, settings.DatastoreKey))
+`, "https://"+s.Endpoint.Listen, filepath.Join(s.Dir, identity.EndpointTrustFile), filepath.Join(s.Dir, settings.DatastoreCert), filepath.Join(s.Dir, settings.DatastoreKey))
 }
 
 // editSettings sets keys in a settings file.
@@ -162,7 +165,8 @@ func stopServingDatastore(ctx context.Context, s settings.Settings) (did []strin
 	if !pathExists(datastoreDropInFile(s)) {
 		return did, nil
 	}
-	files := []string{filepath.Join(unitDir, endpointSocket), filepath.Join(s.Dir, settings.DatastoreCert), filepath.Join(s.Dir, settings.DatastoreKey), datastoreDropInFile(s)}
+	files := []string{filepath.Join(unitDir, endpointSocket), filepath.Join(s.Dir, settings.DatastoreCert), filepath.Join(s.Dir, settings.DatastoreKey),
+		filepath.Join(s.Dir, identity.EndpointTrustFile), datastoreDropInFile(s)}
 	for _, file := range files {
 		if !pathExists(file) {
 			continue

@@ -8,13 +8,14 @@ import (
 	"path/filepath"
 
 	"suffrage/internal/durable"
+	"suffrage/internal/identity"
 )
 
 // Kept is the folder in which the agent keeps the fleet's files, which it renews.
 func Kept(data string) string { return filepath.Join(data, fleet) }
 
 // renewable are files that are links from the host's directory to Kept, since no service can write in the former.
-var renewable = []string{"host.crt", "ca.crt", "datastore.crt"}
+var renewable = []string{"host.crt", "ca.crt", "datastore.crt", identity.EndpointTrustFile}
 
 // planCertificates has the agent renew certificates. Only a fleet with a signed list has somebody to ask.
 func (h Host) planCertificates(uid, gid int) (out []action) {

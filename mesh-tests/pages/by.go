@@ -152,9 +152,9 @@ var byCommand = map[string]string{
 
 	"promtool check config /etc/prometheus/prometheus.yml": "TestPromtool",
 	"ssh -L 7403:127.0.0.1:7403 h1":                        no + "the hosts here have no ssh server; the page behind it is what make page-test looks at",
-	"k3s server --token=SECRET --datastore-endpoint=https://127.0.0.1:2379 --datastore-cafile=/etc/suffrage/ca.crt --datastore-certfile=/etc/suffrage/datastore.crt --datastore-keyfile=/etc/suffrage/datastore.key": noK3s,
-	"export ETCDCTL_ENDPOINTS=https://100.64.0.1:2379,https://100.64.0.2:2379,https://100.64.0.3:2379":                                                                                                               noEtcdctl,
-	"export ETCDCTL_CACERT=/etc/suffrage/ca.crt ETCDCTL_CERT=/etc/suffrage/host.crt ETCDCTL_KEY=/etc/suffrage/host.key":                                                                                              noEtcdctl,
+	"k3s server --token=SECRET --datastore-endpoint=https://127.0.0.1:2379 --datastore-cafile=/etc/suffrage/datastore-ca.crt --datastore-certfile=/etc/suffrage/datastore.crt --datastore-keyfile=/etc/suffrage/datastore.key": noK3s,
+	"export ETCDCTL_ENDPOINTS=https://100.64.0.1:2379,https://100.64.0.2:2379,https://100.64.0.3:2379":                                                                                                                         noEtcdctl,
+	"export ETCDCTL_CACERT=/etc/suffrage/ca.crt ETCDCTL_CERT=/etc/suffrage/host.crt ETCDCTL_KEY=/etc/suffrage/host.key":                                                                                                        noEtcdctl,
 	"etcdctl endpoint status --cluster -w table": noEtcdctl,
 }
 
