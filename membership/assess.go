@@ -27,6 +27,8 @@ type assessment struct {
 
 	history []Operation       // those that have ended, oldest first
 	outages []fitness.Absence // of the whole fleet
+	// shortfalls are the voters that miss the memory limit, which was accepted: see acceptShortfalls.
+	shortfalls []string
 
 	// aim sets these.
 	troubles map[string][]fitness.Reading // voter → the readings that make it unfit, the worst first
@@ -119,6 +121,7 @@ func assess(in Inputs) *assessment {
 	a.history = slices.SortedFunc(slices.Values(in.Operations), func(x, y Operation) int {
 		return cmp.Or(x.Ended.Compare(y.Ended), cmp.Compare(x.ID, y.ID))
 	})
+	a.acceptShortfalls()
 	a.excuses = a.findExcused()
 	a.blame, a.now = a.find(fitness.Whole), a.find(0)
 	a.shaky = fitness.Find(fitness.Fleet{Voters: without(a.voters, a.excuses), Slow: a.wavers, Fast: a.fast})

@@ -27,6 +27,7 @@ func Begin(in Inputs, p Plan, term uint64, by, inPeer string) Operation {
 	if p.Goal != nil {
 		op.Figures = slices.Concat(p.Figures, p.Goal.figures())
 	}
+	op.Figures = append(slices.Clip(op.Figures), a.acceptedFigures(p)...)
 	if !p.Change().Gives() {
 		op.InPeer = ""
 	}

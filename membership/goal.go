@@ -34,11 +34,15 @@ const (
 	goalPartial   = goalPrefix + "partial"
 	goalBest      = goalPrefix + "best"
 	goalTolerates = goalPrefix + "tolerates_"
+	goalAccepted  = goalPrefix + "accepted_memory" // see acceptedFigures
 )
+
+// goalDatum is one stored fact of a goal. The host may be empty.
+func goalDatum(name, host string) Datum { return Datum{Name: name, Value: 1, Unit: "1", Peer: host} }
 
 // figures returns the goal as an operation stores it.
 func (g Goal) figures() (out []Datum) {
-	add := func(name, host string) { out = append(out, Datum{Name: name, Value: 1, Unit: "1", Peer: host}) }
+	add := func(name, host string) { out = append(out, goalDatum(name, host)) }
 	for _, host := range g.Voters {
 		add(goalVoter, host)
 	}

@@ -22,9 +22,14 @@ func other(g fitness.Grade) fitness.Grade {
 
 func (a *assessment) memory(host string) fitness.Reading { return *a.reading(host, fitness.Memory) }
 
-// roomy is the available memory that a host needs before its server steps up.
+// roomy is the available memory that a host needs before its server steps up. As a full server it must not
+// be under pressure again. It must also meet the limit now, unless its shortfall was accepted.
 func (a *assessment) roomy(host string) fitness.Figure {
-	return a.memory(host).Limit.Voter + fitness.Figure(a.in.Policy.RegradeHeadroom)
+	need := a.leastMemory(host) + fitness.Figure(a.in.Policy.RegradeHeadroom)
+	if a.accepted(host) {
+		return need
+	}
+	return max(need, a.memory(host).Limit.Voter)
 }
 
 // regraded returns the operation that gave a host its grade, or nil if none is known or somebody
@@ -62,14 +67,40 @@ func guardGrades(a *assessment, c change) []Refusal {
 	}
 	var out []Refusal
 	for _, v := range a.voters {
-		if a.hosts[v].Grade() == fitness.EtcdOnly && a.hosts[v].server().Stepped {
+		if a.hosts[v].steppedDown() {
 			out = append(out, a.notFull(v))
 		}
 		if r := a.hosts[v].notReady(); r != nil {
 			out = append(out, *r)
 		}
 	}
+	return append(out, a.lacksFullServers(c)...)
+}
+
+// lacksFullServers refuses to replace a voter that has stepped down, unless two other voters are full
+// servers. Otherwise the swap would depend on one API server. It names the voters that are etcd-only by
+// K3s's own settings, because guardGrades names the others.
+func (a *assessment) lacksFullServers(c change) (out []Refusal) {
+	if c.kind != Swap || c.leaves == nil || !a.hosts[c.leaves.Host].steppedDown() {
+		return nil
+	}
+	others := without(a.voters, []string{c.leaves.Host})
+	if count(others, func(v string) bool { return a.hosts[v].Grade() != fitness.EtcdOnly }) >= 2 {
+		return nil
+	}
+	for _, v := range others {
+		if h := a.hosts[v]; h.Grade() == fitness.EtcdOnly && !h.steppedDown() {
+			out = append(out, owner(GradeNotFull, v, "K3s's own settings make it etcd-only, and a swap of "+c.leaves.Host+" needs two full servers",
+				"suffrage regrade "+c.leaves.Host+" full"))
+		}
+	}
 	return out
+}
+
+// steppedDown reports whether Suffrage has made the host's server etcd-only.
+func (h *Host) steppedDown() bool {
+	s := h.server()
+	return s != nil && s.Grade == fitness.EtcdOnly && s.Stepped
 }
 
 // notFull says why a voter is etcd-only, and what makes it full again.

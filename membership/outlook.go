@@ -59,8 +59,8 @@ func (d Decision) OnlyShared(v fitness.Verdict) bool {
 // sharedPrefix starts the warning about a Shared signal.
 const sharedPrefix = "all hosts miss "
 
-// SharedNotes are the warnings about Shared signals. They explain why unfit voters stay, so views
-// show them beside the decision.
+// SharedNotes are the warnings about Shared signals, and about memory that was accepted. They explain why
+// voters that miss a limit stay, so views show them beside the decision.
 func (d Decision) SharedNotes() []string { return only(slices.Clone(d.Warnings), isSharedNote) }
 
 // OtherWarnings are the warnings without the SharedNotes.
@@ -68,4 +68,6 @@ func (d Decision) OtherWarnings() []string {
 	return slices.DeleteFunc(slices.Clone(d.Warnings), isSharedNote)
 }
 
-func isSharedNote(warning string) bool { return strings.HasPrefix(warning, sharedPrefix) }
+func isSharedNote(warning string) bool {
+	return strings.HasPrefix(warning, sharedPrefix) || strings.HasPrefix(warning, acceptedPrefix)
+}

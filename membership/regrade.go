@@ -10,8 +10,8 @@ import (
 )
 
 // called returns the change that the measurements require. A server with enough memory steps up. A
-// server that lacks only memory steps down, because that keeps its vote and its data. Everything
-// else needs a swap. So does a server whose step down is refused.
+// server whose only problem is memory pressure steps down, because that keeps its vote and its data.
+// Everything else needs a swap. So does a server whose step down is refused.
 func (a *assessment) called() wish {
 	var held []Refusal
 	for _, p := range a.dueRegrades() {
@@ -46,7 +46,7 @@ func (a *assessment) dueRegrades() []*Plan {
 		op := a.regraded(v)
 		rested := op != nil && op.By == ByController && !a.in.Now.Before(op.Ended.Add(regradeRest))
 		switch {
-		case s.Grade == fitness.Full && a.shortOfMemoryOnly(v) && !a.lastFull(v) && a.undrainable(v) == nil && !a.hosts[v].uncheckedKubelet():
+		case s.Grade == fitness.Full && a.underPressure(v) && a.shortOfMemoryOnly(v) && !a.lastFull(v) && a.undrainable(v) == nil && !a.hosts[v].uncheckedKubelet():
 			why := fmt.Sprintf("%s is unfit: %s; as etcd-only it needs less and keeps its vote", v, describe([]fitness.Reading{r}, 1))
 			down = append(down, a.regradePlan(v, fitness.EtcdOnly, why, data([]fitness.Reading{r})))
 		case s.Grade == fitness.EtcdOnly && s.Stepped && rested && a.hasRoom(v):

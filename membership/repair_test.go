@@ -27,11 +27,7 @@ func TestCanRepair(t *testing.T) {
 		"downtime h4 1m": "",
 	} {
 		f := newFleet(3, 2)
-		for _, line := range append(strings.FieldsFunc(changes, func(c rune) bool { return c == ';' }), "alarm NOSPACE h1") {
-			if err := f.apply(line); err != nil {
-				t.Fatal(err)
-			}
-		}
+		f.mustApply(t, changes+"; alarm NOSPACE h1")
 		held := each(CanRepair(f.inputs(), *f.member("h3")), func(r Refusal) string { return string(r.Code) + "(" + r.Subject + ")" })
 		if got := strings.Join(held, " "); got != want {
 			t.Errorf("%s: got %q, want %q", changes, got, want)

@@ -129,9 +129,9 @@ controller:
   stall_time: 5m
   # How long all voters must be healthy before a swap removes the old one.
   soak: 30s
-  # Only with flavour k3s, where the default is 1.5 GiB. If a voter is short of memory
-  # for a whole window (limits), Suffrage makes it etcd-only. It makes it full again if
-  # this many bytes more than the limit are available for a window. If the value is less
+  # Only with flavour k3s, where the default is 1.5 GiB. If a voter has less than safe
+  # memory for a whole window (docs/k3s.md), Suffrage makes it etcd-only. It makes it
+  # full again if this many bytes more are available for a window. If the value is less
   # than etcd-only saves, the voter changes back and forth. 0: no automatic changes.
   regrade_headroom: 0
   # Where controllers keep their shared lock, the Lease: etcd or kubernetes. It must be

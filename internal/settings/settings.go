@@ -98,8 +98,8 @@ type Controller struct {
 	// Soak is how long all voters, the newcomer among them, have to be well
 	// before the old one goes.
 	Soak fitness.Duration `yaml:"soak"`
-	// RegradeHeadroom is the memory, in bytes, that has to be available above the
-	// memory floor for a whole window before a K3s server that was stepped down to
+	// RegradeHeadroom is the memory, in bytes, that has to be available above
+	// safe memory for a whole window before a K3s server that was stepped down to
 	// etcd-only steps back up. It has to be more than stepping down frees, or the
 	// server would step up and down in turns: a K3s server takes 1606 MB, an agent 275
 	// (K3s's resource profiling). 0: no server changes its grade by itself.

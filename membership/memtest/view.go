@@ -126,7 +126,7 @@ func (p *Controller) readings(now time.Time) []fitness.Reading {
 			}
 			if r.Signal == fitness.Memory {
 				if r.Figure = 6 << 30; bad {
-					r.Figure = 1 << 30
+					r.Figure = 512 << 20 // less than is safe
 				}
 			}
 			if r.Signal == fitness.RTT || r.Signal == fitness.WALFsync {

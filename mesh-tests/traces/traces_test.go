@@ -42,7 +42,9 @@ func TestSwapIsMeasured(t *testing.T) {
 }
 
 func TestRegrade(t *testing.T) {
-	c := &controller{cluster: newCluster(testWorld(t, "fleet flavour=k3s", "memory=4GB", "", "")), calm: calmRound, verbose: true}
+	w := testWorld(t, "fleet flavour=k3s", "memory=4GB", "", "")
+	w.hosts[0].memory.onServer = 200 // less than is safe
+	c := &controller{cluster: newCluster(w), calm: calmRound, verbose: true}
 	if _, err := c.run(); err != nil || len(c.operations) != 1 || c.operations[0].Failed() || !c.nodes[0].server.Stepped {
 		t.Errorf("h1 did not become etcd-only: %v\n%s", err, &c.log)
 	}

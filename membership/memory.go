@@ -1,0 +1,95 @@
+package membership
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"suffrage/fitness"
+)
+
+// The memory limit asks for room for a database as large as its quota. A host with 4 GB misses it as a K3s
+// server, although it runs well. So a host may get a vote with less, and that shortfall is accepted: it is no
+// reason for a swap or a step down later.
+
+// leastMemory is the available memory below which a voter is under pressure. That is safe memory, or the
+// limit if the owner has set one. Safe memory grows with the host's total, which in a container is the
+// container's limit.
+func (a *assessment) leastMemory(host string) fitness.Figure {
+	set, usual := a.in.Policy.Limits, fitness.DefaultLimits()
+	if set.StorageQuota != usual.StorageQuota || set.MemoryUsedMax != usual.MemoryUsedMax {
+		return a.memory(host).Limit.Voter
+	}
+	return a.safeMemory(host)
+}
+
+// underPressure reports whether a voter has had less than its least memory for a whole window. The reading
+// alone cannot tell: a voter that always misses the limit has missed it for long at its first dip.
+func (a *assessment) underPressure(host string) bool {
+	r, least := a.reading(host, fitness.Memory), a.leastMemory(host)
+	lasts := least == r.Limit.Voter || r.DecidedBy == fitness.ByRecord || recordOf(r).Recent < least
+	return over(r, fitness.Whole) && r.Figure < least && lasts
+}
+
+// accepted reports whether a voter got its vote with less memory than the limit.
+func (a *assessment) accepted(voter string) bool {
+	tolerates := func(op Operation) bool { return slices.Contains(op.goal().Tolerated, fitness.Memory) }
+	if op := a.in.Open; op != nil && op.In == voter {
+		return tolerates(*op)
+	}
+	for _, op := range slices.Backward(a.history) {
+		switch {
+		case op.In == voter && op.Outcome != Undone:
+			return tolerates(op)
+		case slices.Contains(op.Figures, goalDatum(goalAccepted, voter)):
+			return true
+		}
+	}
+	return false
+}
+
+// acceptShortfalls replaces the memory readings of the voters whose shortfall was accepted. All later
+// judgements then see them as fit while their memory is safe.
+func (a *assessment) acceptShortfalls() {
+	for _, v := range a.voters {
+		r := a.memory(v)
+		switch {
+		case r.Band != fitness.Over || !a.accepted(v) || a.underPressure(v):
+			continue
+		case r.Figure >= a.leastMemory(v):
+			r.Band = fitness.Under
+			a.shortfalls = append(a.shortfalls, v)
+		default: // the pressure is new
+			r.Held = min(r.Held, fitness.WindowSize)
+		}
+		a.of(v).own[slices.Index(fitness.HostSignals[:], fitness.Memory)] = &r
+	}
+}
+
+// acceptedFigures are what an operation stores about accepted shortfalls. It accepts that of its new voter,
+// also if the owner chose that host. It repeats those of the other voters, because only the newest
+// operations are read.
+func (a *assessment) acceptedFigures(p Plan) (out []Datum) {
+	planned := p.Goal != nil && slices.Contains(p.Goal.Tolerated, fitness.Memory)
+	if a.hosts[p.In] != nil && !planned {
+		if has := a.memoryAsVoter(p.In); has >= a.leastMemory(p.In) && has < a.memory(p.In).Limit.Voter {
+			out = append(out, goalDatum(goalTolerates+string(fitness.Memory), ""))
+		}
+	}
+	for _, v := range only(slices.Clone(a.voters), a.accepted) {
+		out = append(out, goalDatum(goalAccepted, v))
+	}
+	return out
+}
+
+// acceptedPrefix starts the note about accepted shortfalls.
+const acceptedPrefix = "memory is below the limit but safe on "
+
+// acceptedNotes say once that voters miss the memory limit, and what would end that.
+func (a *assessment) acceptedNotes() []string {
+	if len(a.shortfalls) == 0 {
+		return nil
+	}
+	return []string{fmt.Sprintf(acceptedPrefix+"%s, which is no reason to move a vote; for a wider margin, add memory or run less there",
+		strings.Join(a.shortfalls, ", "))}
+}
