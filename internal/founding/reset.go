@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"suffrage/internal/offline"
 	"suffrage/membership"
 	"suffrage/membership/host"
 	"suffrage/snapshots"
@@ -123,7 +124,7 @@ func (f Founder) Reset(ctx context.Context, p Plan, o ResetOptions, step func(st
 	}
 	if p.From == Own {
 		step("copying this host's datastore to " + f.Snapshots + ", and reading it to its end")
-		saved, err := snapshots.Copy(ctx, f.Datastore, f.Host, f.Snapshots)
+		saved, err := offline.Rescue(ctx, f.Datastore, f.Host, f.Snapshots, step)
 		if err != nil {
 			return p, fmt.Errorf("%w; nothing was moved: begin with a snapshot: --from latest", err)
 		}

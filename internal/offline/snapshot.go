@@ -23,17 +23,26 @@ import (
 // can lack the last acknowledged writes. With forK3s, etcd 3.6 can read the snapshot.
 func Take(ctx context.Context, dataDir, to string, forK3s bool) error {
 	return withCopy(ctx, to, func(dir string) error {
-		if err := os.CopyFS(filepath.Join(dir, "member"), os.DirFS(filepath.Join(dataDir, "member"))); err != nil {
+		if err := copyMember(dataDir, dir); err != nil {
 			return err
 		}
-		if err := commitAll(dir); err != nil {
-			return err
-		}
-		if err := runEtcd(ctx, dir, func(*etcdserver.EtcdServer) error { return nil }); err != nil || !forK3s {
+		if err := replay(ctx, dir); err != nil || !forK3s {
 			return err
 		}
 		return downgrade(dir)
 	})
+}
+
+func copyMember(dataDir, to string) error {
+	return os.CopyFS(filepath.Join(to, "member"), os.DirFS(filepath.Join(dataDir, "member")))
+}
+
+// replay applies the whole log of a copy to its database. Afterwards the copy lists only one member.
+func replay(ctx context.Context, dir string) error {
+	if err := commitAll(dir); err != nil {
+		return err
+	}
+	return runEtcd(ctx, dir, func(*etcdserver.EtcdServer) error { return nil })
 }
 
 // Merge writes a snapshot with the keys of another one, and with those that kine has listed. Each of

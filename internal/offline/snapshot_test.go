@@ -8,11 +8,9 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	"go.etcd.io/etcd/server/v3/embed"
 	"go.etcd.io/etcd/server/v3/etcdserver"
-	"go.etcd.io/etcd/server/v3/storage/wal"
-	"go.etcd.io/raft/v3/raftpb"
-	"google.golang.org/protobuf/proto"
 
 	"suffrage/internal/member"
+	"suffrage/internal/member/membertest"
 	"suffrage/snapshots"
 )
 
@@ -30,17 +28,7 @@ func killedMember(t *testing.T) string {
 	if err := member.Create(dir, "h1", map[string]string{"h1": "unix://h1:1", "h2": "unix://h2:1", "h3": "unix://h3:1"}, "test"); err != nil {
 		t.Fatal(err)
 	}
-	last := must(LastEntry(dir))
-	w := must(wal.Open(quiet(), walDir(dir), must(newestSnapshot(dir))))
-	defer w.Close()
-	_, state, _, err := w.ReadAll()
-	if err == nil {
-		put := must(proto.Marshal(&pb.InternalRaftRequest{Header: &pb.RequestHeader{ID: 1}, Put: &pb.PutRequest{Key: []byte("last"), Value: []byte("write")}}))
-		err = w.Save(state, []*raftpb.Entry{{Term: new(last.Term), Index: new(last.Index + 1), Data: put}})
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	membertest.PutInLog(t, dir, "last", "write")
 	return dir
 }
 

@@ -18,6 +18,7 @@ import (
 	"suffrage/internal/distro"
 	"suffrage/internal/founding"
 	"suffrage/internal/identity"
+	"suffrage/internal/offline"
 	"suffrage/internal/text"
 	"suffrage/internal/view"
 	"suffrage/membership/etcd"
@@ -75,7 +76,7 @@ func (r *restorer) stage(ctx context.Context) (snapshots.Facts, error) {
 		if err := host.Fenced(r.s.Data); err != nil {
 			return snapshots.Facts{}, fmt.Errorf("%s has no vote, so it has no current data: run this on a voter, or name a bundle or a snapshot with --from", r.s.Host)
 		}
-		return r.copyOwn(ctx)
+		return r.copyOwn(ctx, snapshots.Copy) // etcd may still run, and a replay would drop the other members
 	case founding.Latest:
 		newest, err := snapshots.Latest(r.s.Snapshots.Dir)
 		if err != nil {
@@ -107,11 +108,19 @@ func (r *restorer) stage(ctx context.Context) (snapshots.Facts, error) {
 	return facts, err
 }
 
-// copyOwn makes the snapshot from this host's datastore. Without a quorum etcd does not change that,
-// so the plan can read it while etcd runs.
-func (r *restorer) copyOwn(ctx context.Context) (snapshots.Facts, error) {
+// rescueOwn replaces the plan's snapshot with one that also has the writes in the log of the stopped etcd.
+func (r *restorer) rescueOwn(ctx context.Context) error {
+	_, err := r.copyOwn(ctx, func(ctx context.Context, dataDir, host, dir string) (snapshots.Saved, error) {
+		return offline.Rescue(ctx, dataDir, host, dir, func(warning string) { r.Progress.Printf("%s", view.Wrap(warning, "")) })
+	})
+	return err
+}
+
+// copyOwn makes the snapshot from this host's datastore. Without a quorum etcd does not change its database,
+// so the plan can read that while etcd runs.
+func (r *restorer) copyOwn(ctx context.Context, save func(ctx context.Context, dataDir, host, dir string) (snapshots.Saved, error)) (snapshots.Facts, error) {
 	defer r.Progress.IfSlow("Copying and verifying this host's datastore")()
-	saved, err := snapshots.Copy(ctx, r.s.Member.DataDir, "own", filepath.Join(restoreDir(r.s), "copy"))
+	saved, err := save(ctx, r.s.Member.DataDir, "own", filepath.Join(restoreDir(r.s), "copy"))
 	if err != nil {
 		return snapshots.Facts{}, fmt.Errorf("%w\n  → To use this host's newest snapshot: sudo suffrage init --from latest", err)
 	}
@@ -250,7 +259,7 @@ func (r *restorer) describePlan(facts snapshots.Facts) string {
 		source += ", saved " + view.Ago(b.Time, time.Now())
 	}
 	if r.From == founding.Own {
-		source, lost = "its own datastore", "Writes that this host had not applied yet are lost."
+		source, lost = "its own datastore", "Writes that never reached this host are lost."
 	}
 	lines := []string{fmt.Sprintf("This makes a NEW fleet on %s from %s (revision %d, %d keys). %s", r.state.Host, source, facts.Revision, facts.Keys, lost)}
 	if r.state.K3sUnit != "" {

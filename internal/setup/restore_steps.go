@@ -28,10 +28,7 @@ import (
 func (r *restorer) steps() []restoreStep {
 	steps := []restoreStep{{"stop", "Stopping the services", r.stopOld}}
 	if r.From == founding.Own {
-		steps = append(steps, restoreStep{"copy", "Copying the stopped datastore", func(ctx context.Context) error {
-			_, err := r.copyOwn(ctx)
-			return err
-		}})
+		steps = append(steps, restoreStep{"copy", "Copying the stopped datastore", r.rescueOwn})
 	}
 	steps = append(steps,
 		restoreStep{"aside", "Moving the files of the old fleet aside", func(context.Context) error { return r.moveFleetAside(false) }},

@@ -1,0 +1,46 @@
+package offline
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"go.etcd.io/etcd/api/v3/version"
+	"go.etcd.io/etcd/server/v3/storage/backend"
+	"go.etcd.io/etcd/server/v3/storage/schema"
+)
+
+func TestRescueKeepsTheLogAndTheVersion(t *testing.T) {
+	dir, out := killedMember(t), t.TempDir()
+	be := backend.NewDefaultBackend(quiet(), filepath.Join(dir, "member", "snap", "db"))
+	schema.NewMembershipBackend(quiet(), be).MustSaveClusterVersionToBackend(&version.V3_6)
+	if err := be.Close(); err != nil {
+		t.Fatal(err)
+	}
+	saved := must(Rescue(t.Context(), dir, "h1", out, func(warning string) { t.Error(warning) }))
+	if saved.StorageVersion != "3.6.0" {
+		t.Errorf("the schema is %q, which etcd 3.6 refuses", saved.StorageVersion)
+	}
+	if got := read(t, saved.Path)["last"]; string(got.GetValue()) != "write" {
+		t.Errorf("the last write is %v", got)
+	}
+	if left := must(filepath.Glob(filepath.Join(out, "*.copy"))); len(left) > 0 {
+		t.Errorf("it left %v", left)
+	}
+}
+
+func TestRescueWarnsOfADamagedLog(t *testing.T) {
+	dir, warning := killedMember(t), ""
+	for _, file := range must(filepath.Glob(filepath.Join(walDir(dir), "*.wal"))) {
+		if err := os.WriteFile(file, []byte("\x04\x00\x00\x00\x00\x00\x00\x00junk and more junk"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if _, err := Rescue(t.Context(), dir, "h1", t.TempDir(), func(w string) { warning = w }); err != nil {
+		t.Fatal(err)
+	}
+	if !strings.Contains(warning, "last writes may be missing") {
+		t.Errorf("the warning is %q", warning)
+	}
+}
