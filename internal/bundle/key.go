@@ -95,13 +95,26 @@ func LoadRecipients(path string) (Recipients, error) {
 	return r, nil
 }
 
-// Save replaces the file.
+// Save replaces the file. It refuses keys for which no bundle could be written.
 func (r Recipients) Save(path string) error {
-	if _, err := r.parse(); err != nil {
+	if err := r.tryEncrypt(); err != nil {
 		return err
 	}
 	lines := append([]string{"# Public keys for backup bundles. To change them: suffrage snapshot key"}, r...)
 	return durable.WriteFile(path, []byte(strings.Join(lines, "\n")+"\n"), 0o644)
+}
+
+// tryEncrypt finds what parsing does not: age refuses some keys, and some combinations.
+func (r Recipients) tryEncrypt() error {
+	recipients, err := r.parse()
+	if err != nil || len(recipients) == 0 {
+		return err
+	}
+	if _, err := age.Encrypt(io.Discard, recipients...); err != nil {
+		return fmt.Errorf("no key was changed, because age cannot encrypt for these keys: %w\n"+
+			"  → To switch between classic and post-quantum keys, use --add and --remove in one command", err)
+	}
+	return nil
 }
 
 // Digest names this set of keys, and does not reveal them.
