@@ -56,6 +56,8 @@ type Saved struct {
 	Host      string    `json:"host"`
 	Member    string    `json:"member"`
 	ClusterID string    `json:"cluster_id"`
+	// NoQuorum is true if the voter had no leader. Its data may then be much older than the time of the save.
+	NoQuorum bool `json:"no_quorum,omitempty"`
 	Facts
 	// Took is the time from the first call to the new name, in milliseconds.
 	Took int64 `json:"took_ms"`
@@ -107,7 +109,7 @@ func (s saver) save(ctx context.Context, src Source, dir string) (Saved, error) 
 	if err != nil {
 		return fail(err)
 	}
-	out := Saved{Time: at, Host: src.Host, Member: src.Member, ClusterID: v.cluster}
+	out := Saved{Time: at, Host: src.Host, Member: src.Member, ClusterID: v.cluster, NoQuorum: v.leaderless}
 	out.Path, out.Facts, err = written(ctx, dir, Name{Time: at, Host: src.Host}, v.revision, func(w io.Writer) error { return s.fetch(ctx, v, w) })
 	if err != nil {
 		return fail(err)
@@ -224,6 +226,7 @@ type voter struct {
 	cluster     string
 	size        int64 // of the database on its disk
 	revision    int64
+	leaderless  bool
 	maintenance pb.MaintenanceClient
 	close       func() error
 }
@@ -256,6 +259,7 @@ func openVoter(ctx context.Context, src Source) (*voter, error) {
 		return nil, err
 	}
 	v.cluster, v.size, v.revision = etcd.ID(s.Header.GetClusterId()), s.DbSize, s.Header.GetRevision()
+	v.leaderless = s.Leader == 0
 	return v, nil
 }
 

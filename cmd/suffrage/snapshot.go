@@ -114,6 +114,9 @@ func saveSnapshot(c *cobra.Command, f *fleet.Client, from, dir string) (snapshot
 	p := &transfer{w: w, terminal: terminal}
 	s, err := snapshots.Save(c.Context(), src, dir, p.say)
 	p.end()
+	if s.NoQuorum && ob.Error == "" {
+		fmt.Fprintln(c.ErrOrStderr(), view.Wrap("note: "+from+" has no leader, so its data may be old; to copy another voter, add --from HOST", ""))
+	}
 	if call := (*etcd.CallError)(nil); errors.As(err, &call) && c.Context().Err() == nil {
 		what, next := etcd.Explain(err, call.Endpoint)
 		return s, fmt.Errorf("nothing was saved from %s (%s): %s; %s", from, call.Endpoint, what, next)

@@ -60,7 +60,7 @@ func (w *Worker) send(ctx context.Context, places []Place) error {
 		}
 		failed = append(failed, errs...)
 	}
-	if len(have) == 0 && len(w.state.placesOf(w.bundleName())) > 0 {
+	if len(have) == 0 && len(w.state.placesOf(w.bundleName())) > 0 && !w.state.Snapshot.NoQuorum {
 		w.Sent(ctx, *w.state.Snapshot)
 	}
 	return errors.Join(append(failed, ctx.Err())...)

@@ -53,7 +53,7 @@ type Options struct {
 	// Places returns the other hosts in the order to try them, and the bucket. With an error it returns
 	// those that it knows.
 	Places func() ([]Place, error)
-	// Sent hears of a bundle that has got a copy.
+	// Sent hears of a bundle that has got a copy, unless its voter had no quorum.
 	Sent func(context.Context, snapshots.Saved)
 	// Drill starts etcd from a snapshot, with its datastore in dir.
 	Drill func(ctx context.Context, dir, path string) error
@@ -100,6 +100,9 @@ func (w *Worker) Facts() *fitness.BackupFacts {
 func (w *Worker) publish() {
 	s := &w.state
 	f := fitness.BackupFacts{Failed: cmp.Or(s.NotSaved, s.Failed)}
+	if f.Failed == "" && s.Snapshot != nil && s.Snapshot.NoQuorum {
+		f.Failed = s.Snapshot.Host + " had no quorum, so the newest bundle may have old data"
+	}
 	if name, err := snapshots.ParseBundleName(s.newest()); err == nil {
 		f.Sent, f.Places = name.Time.UnixMicro(), s.placesOf(s.newest())
 	}
@@ -187,7 +190,7 @@ func (w *Worker) Now(ctx context.Context) (*fitness.BackupFacts, error) {
 		w.commit()
 		return nil, fmt.Errorf("%s has no public key to encrypt a bundle for. To make one: sudo suffrage snapshot key --new", w.Host)
 	}
-	if s.Failed == "" || s.NotSaved != "" || s.Snapshot == nil || time.Since(s.Snapshot.Time).Abs() > reuseFor {
+	if s.Failed == "" || s.NotSaved != "" || s.Snapshot == nil || s.Snapshot.NoQuorum || time.Since(s.Snapshot.Time).Abs() > reuseFor {
 		saved, err := w.Save(ctx)
 		if ctx.Err() != nil {
 			return nil, ctx.Err()

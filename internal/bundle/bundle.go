@@ -56,6 +56,8 @@ type Manifest struct {
 	ClusterID string `json:"cluster_id"`
 	// Keys is a digest of the public keys that it is encrypted for.
 	Keys string `json:"keys"`
+	// NoQuorum is true if the voter had no quorum. The data may then be much older than Time.
+	NoQuorum bool `json:"no_quorum,omitempty"`
 }
 
 // Content is a bundle without its snapshot.

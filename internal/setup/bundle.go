@@ -154,6 +154,9 @@ func (b *BundleWriter) Save(ctx context.Context, saved snapshots.Saved) error {
 	if err := writeWhole(b.path, func(w io.Writer) error { return writeBundle(ctx, w, s, b.to, b.files, saved) }); err != nil {
 		return fmt.Errorf("write the bundle %s: %w", b.path, err)
 	}
+	if saved.NoQuorum { // status must not count it as a current backup
+		return nil
+	}
 	err := b.f.Call(ctx, func(ctx context.Context) error {
 		return etcd.NoteBundleSaved(ctx, b.f.KV, etcd.Bundle{At: saved.Time, Host: s.Host, Keys: b.to.Digest()})
 	})
@@ -182,7 +185,8 @@ func writeBundle(ctx context.Context, w io.Writer, s settings.Settings, to bundl
 		return err
 	}
 	defer snapshot.Close()
-	c := bundle.Content{Files: files, Manifest: bundle.Manifest{Time: saved.Time, Host: s.Host, Flavour: s.Flavour, ClusterID: saved.ClusterID}}
+	manifest := bundle.Manifest{Time: saved.Time, Host: s.Host, Flavour: s.Flavour, ClusterID: saved.ClusterID, NoQuorum: saved.NoQuorum}
+	c := bundle.Content{Files: files, Manifest: manifest}
 	return bundle.Write(w, to, c, contextReader{ctx, snapshot}, saved.Size)
 }
 

@@ -1,6 +1,9 @@
 package setup
 
 import (
+	"bytes"
+	"os"
+	"strings"
 	"testing"
 
 	"suffrage/internal/founding"
@@ -18,5 +21,26 @@ func TestRestoreFromOwnKeepsWritesInTheLog(t *testing.T) {
 	must(t, err)
 	if restored.Keys != 1 {
 		t.Errorf("the new cluster has %d keys, want the one from the log", restored.Keys)
+	}
+}
+
+func TestRestoreWarnsOfABundleWithoutQuorum(t *testing.T) {
+	f := newLostFleet(t, "etcd")
+	f.h2.Close()
+	old := f.restorer(f.newSurvivor(), founding.Own).s
+	saved, err := snapshots.Copy(t.Context(), old.Member.DataDir, "h1", t.TempDir())
+	saved.NoQuorum = true
+	var file bytes.Buffer
+	must(t, err, writeBundle(t.Context(), &file, old, f.key.Recipients(), nil, saved))
+	must(t, os.WriteFile(f.bundle, file.Bytes(), 0o600))
+
+	r, said := f.restorer(f.newHost(""), f.bundle), ""
+	r.Progress, r.DryRun = func(line string) { said += line }, true
+	unlock, err := r.lock()
+	must(t, err)
+	defer unlock()
+	must(t, r.begin(t.Context()))
+	if !strings.Contains(said, "its voter had no quorum") {
+		t.Errorf("the plan has no warning:\n%s", said)
 	}
 }

@@ -262,6 +262,9 @@ func (r *restorer) describePlan(facts snapshots.Facts) string {
 		source, lost = "its own datastore", "Writes that never reached this host are lost."
 	}
 	lines := []string{fmt.Sprintf("This makes a NEW fleet on %s from %s (revision %d, %d keys). %s", r.state.Host, source, facts.Revision, facts.Keys, lost)}
+	if b := r.state.Bundle; b != nil && b.NoQuorum {
+		lines = append(lines, view.NoQuorumWarning)
+	}
 	if r.state.K3sUnit != "" {
 		lines = append(lines, "K3s stops, restores the data itself, and starts as the only server.")
 	} else {

@@ -1,0 +1,33 @@
+package backup
+
+import (
+	"context"
+	"testing"
+	"testing/synctest"
+
+	"suffrage/snapshots"
+)
+
+func TestBundleWithoutQuorumIsSentAndReported(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l, noQuorum, counted := newLab(t), true, 0
+		save := l.Save
+		l.Save = func(ctx context.Context) (snapshots.Saved, error) {
+			saved, err := save(ctx)
+			saved.NoQuorum = noQuorum
+			return saved, err
+		}
+		l.Sent = func(context.Context, snapshots.Saved) { counted++ }
+		l.pass(0.5)
+		l.failed("h1 had no quorum")
+		if len(l.h2.files) != 1 || counted != 0 {
+			t.Errorf("h2 has %v, and %d count as current; want one that does not count", l.h2.names(), counted)
+		}
+		noQuorum = false
+		l.pass(0.5)
+		l.failed("")
+		if counted != 1 {
+			t.Errorf("with a quorum %d bundles count, want 1", counted)
+		}
+	})
+}
