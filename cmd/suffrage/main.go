@@ -25,7 +25,7 @@ import (
 )
 
 func main() {
-	if err := container.EnterNetwork(); err != nil {
+	if err := cmp.Or(container.EnterNetwork(), container.TrustPublicCAs()); err != nil {
 		fmt.Fprintln(os.Stderr, "suffrage:", err)
 		os.Exit(exitFailed)
 	}
