@@ -59,7 +59,8 @@ func RunK3s(ctx context.Context, o Options, command []string) error {
 		return err
 	}
 	defer log.close()
-	e, env := entryPoint{o, command}, os.Environ()
+	command, env := adaptCommand(command)
+	e := entryPoint{o, command}
 	agent := &service{name: distro.K3s.Paths.AgentUnit, command: []string{command[0], host.K3sAgent}, output: o.Output, log: o.Log,
 		env:     append(slices.Clone(env), "K3S_CONFIG_FILE="+filepath.Join(o.Data, "k3s-agent.yaml")),
 		allowed: e.checkFenced, beforeStart: e.writeAgentSettings}
