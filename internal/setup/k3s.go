@@ -35,6 +35,11 @@ import (
 // findK3s returns the K3s that runs here, or nil. A server without an etcd of its own also gives nil:
 // Suffrage can run an etcd for it.
 func (e *installer) findK3s(ctx context.Context) (*localK3s, error) {
+	if container.Inside() && !e.hasConfig {
+		if err := waitReady(ctx, e.Progress, containerStartTimeout, e.whyK3sIsNotReady); err != nil {
+			return nil, err
+		}
+	}
 	k, err := e.finder.find(ctx)
 	switch {
 	case err == nil && container.Inside() && (k == nil || k.role == host.K3sServer && !k.server):
