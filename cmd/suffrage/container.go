@@ -14,10 +14,10 @@ func newContainerCmd() *cobra.Command {
 	c := &cobra.Command{
 		Use:     "container",
 		Short:   "Run K3s and Suffrage in containers, without systemd",
-		Long:    "The Compose file of docs/docker.md runs these commands.",
+		Long:    "You run setup once on each host. The file that it writes runs the other commands.\nSee docs/docker.md.",
 		Example: "  suffrage container k3s /bin/k3s server --cluster-init",
 	}
-	c.AddCommand(newContainerK3sCmd(), newContainerServicesCmd(), newContainerInstallCmd())
+	c.AddCommand(newContainerSetupCmd(), newContainerK3sCmd(), newContainerServicesCmd(), newContainerInstallCmd())
 	return c
 }
 
@@ -41,7 +41,10 @@ start of K3s. Without the fence it runs the given command line. With the fence
 it runs K3s's agent, with the settings of the server.
 
 It restarts K3s when that exits. It also starts and stops K3s for Suffrage's
-agent, and tells it the container's memory limit.`,
+agent, and tells it the container's memory limit.
+
+K3s gets the value of --server as K3S_URL, so that a swap can name another
+server. SUFFRAGE_NODE_NAME is the Node's name, unless K3s's settings have one.`,
 		Example: "  suffrage container k3s /bin/k3s server --cluster-init",
 		Args:    cobra.MinimumNArgs(1),
 		RunE: withContainer(func(c *cobra.Command, o container.Options, command []string) error {

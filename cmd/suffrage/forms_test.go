@@ -17,6 +17,7 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/admission"
+	"suffrage/internal/compose"
 	"suffrage/internal/founding"
 	"suffrage/internal/identity"
 	"suffrage/internal/observe"
@@ -53,6 +54,7 @@ var answers = []struct {
 	{"`config set`, `unset`", view.SettingsChanged{}},
 	{"`config show`", view.SharedSettings{}},
 	{"`container install`", "`path`"},
+	{"`container setup`", compose.Result{}},
 	{"`db defrag`, `rollout`", membership.Rollout{}},
 	{"`db repair`", view.Repair{}},
 	{"`db status`", view.Database{}},

@@ -28,9 +28,9 @@ type containerFleet struct {
 	c1, c2 project
 }
 
-// TestContainerVoter has the first K3s server of a cluster run in a container. It founds the fleet, steps down
-// and up with its memory limit, and gives its vote to a native host. Its fence holds however Docker starts it
-// again. Then it gets the vote back.
+// TestContainerVoter has the first K3s server of a cluster run from an ordinary Compose file, and the second from
+// the example. The first gets Suffrage, founds the fleet, steps down and up with its memory limit, and gives its vote
+// to a native host. Its fence holds however Docker starts it again. Then it gets the vote back.
 func TestContainerVoter(t *testing.T) {
 	if os.Getenv(k3s.Variable) != "" {
 		t.Skip("SKIPPED: K3s's agent needs containerd; this test has the stand-in")
@@ -39,6 +39,9 @@ func TestContainerVoter(t *testing.T) {
 	f.enter()
 	c1 := f.c1
 
+	// From here on Suffrage's container lacks the files that stand in for K3s's cgroup.
+	c1.d.put(c1.dir()+"/lab.yaml", "services: {suffrage: {volumes: [./empty:/sys/fs/cgroup:ro]}}")
+	c1.d.put(c1.dir()+"/.env", "COMPOSE_FILE=docker-compose.yml:docker-compose.override.yml:lab.yaml")
 	server := c1.k3s()["server"]
 	c1.sh("docker compose up -d --no-deps --force-recreate install suffrage")
 	if now := c1.k3s()["server"]; now != server || now == "" {
@@ -68,13 +71,13 @@ func TestContainerVoter(t *testing.T) {
 	f.suffrage("mode", "dry-run", "--yes") // c2 restarts with Docker, and keeps its vote
 	f.wantRole("the swap", "agent", "c2", "h1", "h2")
 	for _, restart := range []struct{ what, script string }{
-		{"restart: always", `kill -9 $(docker inspect -f '{{.State.Pid}}' c1-k3s-1); until [ $(docker inspect -f '{{.RestartCount}}' c1-k3s-1) = 1 ]; do sleep 0.1; done`},
-		{"a restart of Docker", "docker stop c1-k3s-1; systemctl restart lab-docker"},
+		{"restart: always", `kill -9 $(docker inspect -f '{{.State.Pid}}' c1-server-1); until [ $(docker inspect -f '{{.RestartCount}}' c1-server-1) = 1 ]; do sleep 0.1; done`},
+		{"a restart of Docker", "docker stop c1-server-1; systemctl restart lab-docker"},
 		{"compose up", "docker compose down; docker compose up -d"},
 	} {
 		c1.sh(restart.script)
 		f.wantRole(restart.what, "agent", "c2", "h1", "h2")
-		if log := c1.sh("docker compose logs k3s"); strings.Contains(log[strings.LastIndex(log, "K3s runs as an agent")+1:], "unit=k3s.service") {
+		if log := c1.sh("docker compose logs server"); strings.Contains(log[strings.LastIndex(log, "K3s runs as an agent")+1:], "unit=k3s.service") {
 			t.Errorf("after %s the server started:\n%s", restart.what, log)
 		}
 	}
@@ -95,7 +98,7 @@ func bootContainers(t *testing.T) containerFleet {
 	programs := copyK3s(t)
 	d := bootDocker(t, "d1", mesh+"13", programs)
 	f := containerFleet{cluster: cluster{&fleet{t: t, names: []string{"h1", "h2"}, voters: []string{"h1"}, hosts: map[string]*machine{}}}}
-	f.c1 = d.compose("c1", mesh+"21", "", "--cluster-init")
+	f.c1 = d.ordinaryCompose("c1", mesh+"21", "--cluster-init")
 	first := "https://" + f.c1.address + ":6443"
 	for i, name := range f.names {
 		m := boot(t, name, fmt.Sprintf("%s%d", mesh, i+11), programs)
@@ -116,11 +119,8 @@ func bootContainers(t *testing.T) containerFleet {
 // enter runs init on c1 and join on the others, and makes the fleet active.
 func (f containerFleet) enter() {
 	t := f.t
-	f.await("init", func() error {
-		said, err := f.c1.try(inSuffrage + "suffrage init")
-		t.Log(said)
-		return err
-	})
+	f.addSuffrageToFirst()
+	t.Log(f.c1.sh(inSuffrage + "suffrage init"))
 	invite := func() string {
 		return regexp.MustCompile(`suffrage join .*`).FindString(f.c1.sh(inSuffrage + "suffrage host invite"))
 	}
@@ -132,8 +132,8 @@ func (f containerFleet) enter() {
 		m.put(k3sConfig, m.run("cat", k3sConfig)+noKubelet)
 		m.run(strings.Fields("suffrage " + containerSettings)...)
 	}
-	for _, p := range []project{f.c1, f.c2} {
-		p.sh("echo '" + noKubelet + "' >/srv/docker/volumes/" + p.name + "_k3s-settings/_data/k3s/config.yaml")
+	for p, rancher := range map[project]string{f.c1: "suffrage/rancher", f.c2: "/srv/docker/volumes/c2_k3s-settings/_data"} {
+		p.sh("echo '" + noKubelet + "' >>" + rancher + "/k3s/config.yaml")
 		p.sh(inSuffrage + "suffrage " + containerSettings)
 	}
 	f.suffrage("host", "eligible", "c1", "c2", "h1", "h2")
@@ -141,6 +141,22 @@ func (f containerFleet) enter() {
 	if _, err := f.c2.try(inSuffrage + "suffrage leave"); err == nil || !strings.Contains(err.Error(), "docs/docker.md") {
 		t.Errorf("leave in a container: %v", err)
 	}
+}
+
+// addSuffrageToFirst replaces c1's container, whose own layer has the Node's password and the owner's settings.
+func (f containerFleet) addSuffrageToFirst() {
+	c1 := f.c1
+	c1.sh("mkdir -p own/k3s; echo 'kubelet-arg: [max-pods=99]' >own/k3s/config.yaml; docker compose cp own/. server:/etc/rancher")
+	const kept = "cat docker-compose.yml; for f in node/password k3s/config.yaml; do docker compose cp server:/etc/rancher/$f - 2>/dev/null | tar -xO; done"
+	before, container := c1.sh(kept), c1.sh("docker compose ps -q server")
+	c1.addSuffrage()
+	if c1.sh("docker compose ps -q server") == container {
+		f.t.Fatal("Compose has not replaced K3s's container")
+	}
+	if after := c1.sh(kept); after != before {
+		f.t.Fatalf("the owner's files were:\n%s\nand are:\n%s", before, after)
+	}
+	c1.sh("docker compose pull install suffrage")
 }
 
 // checkVoters compares the members of etcd with these hosts, in the order of their names.

@@ -50,7 +50,8 @@ func bootDocker(t *testing.T, host, address, programs string) dockerHost {
 	}
 	d.sh("/root", "docker load -i suffrage_*_amd64.oci.tar")
 	d.put("/root/k3s/bin/k3s", strings.NewReplacer("DIR", programs, "systemd-notify --ready; ", "").Replace(k3sStandIn))
-	d.sh("/root/k3s", `chmod +x bin/k3s; mkdir -m 1777 tmp; cp --parents -L /bin/sh $(ldd /bin/sh | grep -o '/[^ ]*') .; tar -c . | docker import - rancher/k3s:test`)
+	d.sh("/root/k3s", `chmod +x bin/k3s; mkdir -m 1777 tmp; cp --parents -L /bin/sh $(ldd /bin/sh | grep -o '/[^ ]*') .; tar -c . |
+		docker import -c 'ENTRYPOINT ["/bin/k3s"]' - rancher/k3s:test`)
 	d.sh("/", "docker network create -d macvlan -o parent=eth0 --subnet "+mesh+"0/24 --gateway "+mesh+"254 mesh")
 	return d
 }
@@ -64,10 +65,11 @@ func (d dockerHost) sh(dir, script string) string {
 	return d.run(shellArgs(dir, script)...)
 }
 
-// project is one copy of the Compose example.
+// project is a Compose project with one K3s server.
 type project struct {
 	d             dockerHost
 	name, address string
+	service       string // runs K3s
 }
 
 // labOverride fits the example to the lab. The lab has no memory controller, so K3s's container gets files in
@@ -95,7 +97,7 @@ networks:
 // compose starts the example. With another address than the host's, it gets its own network namespace.
 func (d dockerHost) compose(name, address, server, flags string) project {
 	d.t.Helper()
-	p := project{d, name, address}
+	p := d.newProject(name, address, "k3s")
 	files := "compose.yaml:lab.yaml"
 	d.put(p.dir()+"/lab.yaml", strings.ReplaceAll(labOverride, "PROGRAMS", d.programs))
 	if address != d.address {
@@ -103,13 +105,62 @@ func (d dockerHost) compose(name, address, server, flags string) project {
 		d.put(p.dir()+"/network.yaml", ownNetwork)
 	}
 	d.put(p.dir()+"/.env", fmt.Sprintf("COMPOSE_FILE=%s\nK3S_VERSION=test\nK3S_TOKEN=secret\nNODE_NAME=%s\nNODE_IP=%s\nK3S_URL=%s\nK3S_FLAGS=%s\n", files, name, address, server, flags))
+	p.sh("cp " + source + "/deploy/examples/docker/compose.yaml .; docker compose up -d")
+	return p
+}
+
+// ordinaryFile is an owner's Compose file, which knows nothing of Suffrage. It has no volume for /etc/rancher. The last
+// two volumes are the lab's, as in labOverride.
+const ordinaryFile = `services:
+  server:
+    image: "rancher/k3s:${K3S_VERSION:-test}"
+    command: server FLAGS
+    restart: always
+    tmpfs: [/run, /var/run]
+    environment:
+    - K3S_TOKEN=secret
+    NETWORK
+    volumes:
+    - k3s-server:/var/lib/rancher/k3s
+    - ./cgroup:/sys/fs/cgroup:ro
+    - PROGRAMS:PROGRAMS:ro
+volumes:
+  k3s-server: {}
+`
+
+// ordinaryCompose starts a K3s server without Suffrage. With the host's address it uses the host's network. Only its
+// first container has the name as its hostname, as it would have a container's ID.
+func (d dockerHost) ordinaryCompose(name, address, flags string) project {
+	d.t.Helper()
+	p := d.newProject(name, address, "server")
+	file, network := ordinaryFile, "network_mode: host"
+	if address != d.address {
+		file += "networks:\n  mesh: {external: true}\n"
+		network = "networks: {mesh: {ipv4_address: " + address + "}}"
+	}
+	fill := strings.NewReplacer("NETWORK", network, "PROGRAMS", d.programs, "FLAGS", "--node-ip "+address+" "+flags)
+	d.put(p.dir()+"/docker-compose.yml", fill.Replace(file))
+	p.sh("echo 'services: {server: {hostname: " + name + "}}' | docker compose -f docker-compose.yml -f - up -d")
+	return p
+}
+
+// addSuffrage types the two commands of docs/docker.md. They replace K3s's container, and do not wait for K3s.
+func (p project) addSuffrage() {
+	p.d.t.Helper()
+	p.d.t.Log(p.sh("docker compose cp " + p.service + `:/etc - | docker run --rm -i -v "$PWD:/compose" localhost/suffrage container setup`))
+	p.sh("docker compose up -d")
+}
+
+// newProject makes the project's folder, with the files that stand in for its cgroup.
+func (d dockerHost) newProject(name, address, service string) project {
+	d.t.Helper()
+	p := project{d, name, address, service}
 	d.put(p.dir()+"/cgroup/memory.current", fmt.Sprint(usedMemory<<20))
 	d.put(p.dir()+"/cgroup/memory.stat", "")
 	p.limitMemory(8 << 10)
-	p.sh("cp " + source + "/deploy/examples/docker/compose.yaml .; docker compose up -d")
 	d.t.Cleanup(func() {
 		if d.t.Failed() {
-			logs, _ := p.try("docker compose ps -a; docker compose logs --tail 25 suffrage; docker compose logs k3s | grep -v '{\"level\\|| [IWE][0-9]' | tail -40")
+			logs, _ := p.try("docker compose ps -a; docker compose logs --tail 25 suffrage; docker compose logs " + service + " | grep -v '{\"level\\|| [IWE][0-9]' | tail -40")
 			d.t.Logf("the containers of %s:\n%s", name, logs)
 		}
 	})
@@ -140,7 +191,7 @@ func (p project) limitMemory(mib int) {
 
 // k3s returns the process IDs of K3s in its container, by role.
 func (p project) k3s() map[string]string {
-	out, _ := p.try(`docker compose exec -T k3s /bin/sh -c 'for p in /proc/[0-9]*; do read -r c <$p/cmdline; echo "${p#/proc/} $c"; done'`)
+	out, _ := p.try("docker compose exec -T " + p.service + ` /bin/sh -c 'for p in /proc/[0-9]*; do read -r c <$p/cmdline; echo "${p#/proc/} $c"; done'`)
 	roles := map[string]string{}
 	for line := range strings.Lines(out) {
 		pid, command, _ := strings.Cut(line, " ")

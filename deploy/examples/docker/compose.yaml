@@ -1,5 +1,5 @@
-# A K3s server with Suffrage beside it. docs/docker.md explains it.
-# If you have a Compose file already, keep your volumes and flags, and add what is marked "Suffrage".
+# A new K3s server with Suffrage beside it. docs/docker.md explains it.
+# If your server runs already, keep your own file, and use 'suffrage container setup'.
 services:
   k3s:
     image: rancher/k3s:${K3S_VERSION:?set it in .env, for example to v1.36.3-k3s1}
@@ -10,7 +10,7 @@ services:
     command: server --node-ip ${NODE_IP:?set it in .env} ${K3S_FLAGS:-}
     environment:
       K3S_TOKEN: ${K3S_TOKEN:?set it in .env}
-      # Suffrage: https://ADDRESS:6443 on all servers but the first. Do not use --server, which a swap cannot override.
+      # https://ADDRESS:6443 on all servers but the first.
       K3S_URL: ${K3S_URL:-}
     # Remove this line if Tailscale runs in this container.
     network_mode: host
@@ -37,6 +37,7 @@ services:
   # Suffrage: copies the entry point into its volume, and exits.
   install:
     image: localhost/suffrage
+    pull_policy: never
     command: container install /opt/suffrage
     network_mode: none
     volumes:
@@ -45,6 +46,7 @@ services:
   # Suffrage: the agent, the controller and, on one host, the certificate authority.
   suffrage:
     image: localhost/suffrage
+    pull_policy: never
     # If Tailscale runs in K3s's container, replace this line with the next one. Suffrage then enters
     # that container's network by itself. With service:k3s, Docker may not start it after a boot.
     network_mode: host
@@ -52,12 +54,13 @@ services:
     cap_drop: [ALL]
     restart: always
     security_opt: [no-new-privileges]
+    working_dir: /backups
     volumes_from: [k3s]
     volumes:
       # The keys of the certificate authority are not in K3s's container.
       - keys:/var/lib
-      # For connections to services outside the fleet.
-      - /etc/ssl/certs:/etc/ssl/certs:ro
+      # A folder, because 'docker compose down --volumes' deletes named volumes.
+      - ./suffrage/backups:/backups
 
 volumes:
   k3s-data:

@@ -1,0 +1,125 @@
+package compose
+
+import (
+	"archive/tar"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path"
+	"regexp"
+	"strings"
+	"syscall"
+
+	"go.yaml.in/yaml/v3"
+)
+
+const (
+	rancherDir = "/etc/rancher"
+	// maxArchive limits all of /etc, in bytes.
+	maxArchive = 256 << 20
+)
+
+var validHostname = regexp.MustCompile(`^[a-zA-Z0-9._-]{1,253}$`)
+
+// etcArchive is what Setup keeps of a container's /etc.
+type etcArchive struct {
+	hostname string
+	rancher  []entry // a folder comes before its files
+}
+
+// entry is a file, a folder or a link.
+type entry struct {
+	*tar.Header
+	path    string // in the container
+	content []byte
+}
+
+func readEtc(r io.Reader) (*etcArchive, error) {
+	etc, archive := &etcArchive{}, tar.NewReader(io.LimitReader(r, maxArchive))
+	for {
+		h, err := archive.Next()
+		if errors.Is(err, io.EOF) {
+			break
+		}
+		if err == nil {
+			err = etc.add(h, archive)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("read the archive of the container's /etc: %w", err)
+		}
+	}
+	if !validHostname.MatchString(etc.hostname) {
+		return nil, errors.New("the input is no archive of the container's /etc")
+	}
+	return etc, nil
+}
+
+func (etc *etcArchive) add(h *tar.Header, r io.Reader) (err error) {
+	e := entry{Header: h, path: path.Join("/", h.Name)}
+	if e.path != "/etc/hostname" && !isWithin(e.path, rancherDir) {
+		return nil
+	}
+	if h.Size > maxFile {
+		return fmt.Errorf("%.80s is larger than %d MiB", e.path, maxFile>>20)
+	}
+	if e.content, err = io.ReadAll(r); e.path == "/etc/hostname" {
+		etc.hostname = strings.TrimSpace(string(e.content))
+	} else {
+		etc.rancher = append(etc.rancher, e)
+	}
+	return err
+}
+
+// dataDir returns the data-dir in K3s's settings files, or "".
+func (etc *etcArchive) dataDir() (dir string) {
+	for _, e := range etc.rancher { // by name, so the drop-ins come last
+		var settings struct {
+			DataDir string `yaml:"data-dir"`
+		}
+		if strings.HasPrefix(e.path, rancherDir+"/k3s/config.yaml") && yaml.Unmarshal(e.content, &settings) == nil && settings.DataDir != "" {
+			dir = settings.DataDir
+		}
+	}
+	return dir
+}
+
+// saveRancher copies /etc/rancher to a folder. It leaves out what the service mounts there, which stays where it is.
+func (etc *etcArchive) saveRancher(dir string, s service) error {
+	if err := os.MkdirAll(dir, 0o755); err != nil {
+		return err
+	}
+	root, err := os.OpenRoot(dir) // no link leads out of it
+	if err != nil {
+		return err
+	}
+	defer root.Close()
+	for _, e := range etc.rancher {
+		if s.mountOf(e.path) != nil {
+			continue
+		}
+		if err := e.save(root); err != nil {
+			return err
+		}
+	}
+	syscall.Sync() // the only other copy goes with the container
+	return nil
+}
+
+func (e entry) save(root *os.Root) error {
+	name, mode := "."+strings.TrimPrefix(e.path, rancherDir), fs.FileMode(e.Mode).Perm()
+	if e.Typeflag == tar.TypeDir {
+		return root.MkdirAll(name, mode)
+	}
+	if err := root.Remove(name); err != nil && !errors.Is(err, fs.ErrNotExist) { // of an interrupted run
+		return err
+	}
+	switch e.Typeflag {
+	case tar.TypeReg:
+		return root.WriteFile(name, e.content, mode)
+	case tar.TypeSymlink:
+		return root.Symlink(e.Linkname, name)
+	}
+	return fmt.Errorf("%.80s is neither a file, a folder nor a symbolic link: remove it in the container", e.path)
+}

@@ -1,0 +1,94 @@
+package compose
+
+import (
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+
+	"go.yaml.in/yaml/v3"
+)
+
+// service has the keys of a Compose service on which the override depends.
+type service struct {
+	Image           string
+	Build, Extends  any
+	Entrypoint      words
+	Command         words
+	Hostname        string
+	NetworkMode     string `yaml:"network_mode"`
+	StopGracePeriod string `yaml:"stop_grace_period"`
+	Profiles        []string
+	Volumes         []mount
+}
+
+// hasStockImage reports whether the image is K3s's own, whose entry point and volumes are known.
+func (s service) hasStockImage() bool {
+	return s.Build == nil && strings.Contains(s.Image, "rancher/k3s")
+}
+
+// startsK3sDirectly reports whether the Compose file names K3s itself as the entry point.
+func (s service) startsK3sDirectly() bool {
+	return len(s.Entrypoint) > 0 && len(s.Entrypoint) <= 2 && path.Base(s.Entrypoint[0]) == "k3s"
+}
+
+// args are what K3s gets, unless a script is in between.
+func (s service) args() []string {
+	if s.startsK3sDirectly() {
+		return slices.Concat(s.Entrypoint[1:], s.Command)
+	}
+	return s.Command
+}
+
+// role is K3s's first argument, or "".
+func (s service) role() string {
+	if args := s.args(); len(args) > 0 {
+		return args[0]
+	}
+	return ""
+}
+
+// mountOf returns the innermost mount that has this path, or nil.
+func (s service) mountOf(file string) (found *mount) {
+	for _, m := range s.Volumes {
+		if isWithin(file, m.Target) && (found == nil || len(m.Target) >= len(found.Target)) {
+			found = &m
+		}
+	}
+	return found
+}
+
+func isWithin(file, dir string) bool { return strings.HasPrefix(path.Clean(file)+"/", dir+"/") }
+
+// words is a command line, which Compose takes as a string or a list.
+type words []string
+
+func (w *words) UnmarshalYAML(n *yaml.Node) error {
+	if n.Kind != yaml.ScalarNode {
+		return n.Decode((*[]string)(w))
+	}
+	*w = strings.Fields(strings.NewReplacer(`"`, "", "'", "").Replace(n.Value))
+	return nil
+}
+
+// mount is an item of a service's volumes.
+type mount struct {
+	Target   string
+	ReadOnly bool `yaml:"read_only"`
+}
+
+// defaultValue is the part of a variable that can have colons, as in ${DATA:-./data}.
+var defaultValue = regexp.MustCompile(`(\$\{\w+)[^}]*`)
+
+func (m *mount) UnmarshalYAML(n *yaml.Node) (err error) {
+	if n.Kind == yaml.ScalarNode { // [SOURCE:]TARGET[:OPTIONS]
+		parts := strings.Split(defaultValue.ReplaceAllString(n.Value, "$1"), ":")
+		m.Target = parts[min(1, len(parts)-1)]
+		m.ReadOnly = len(parts) > 2 && slices.Contains(strings.Split(parts[2], ","), "ro")
+	} else {
+		type longForm mount
+		err = n.Decode((*longForm)(m))
+	}
+	m.Target = path.Clean(m.Target)
+	return err
+}
