@@ -12,6 +12,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"suffrage/internal/config"
+	"suffrage/internal/container"
 	"suffrage/internal/fleet"
 	"suffrage/internal/settings"
 	"suffrage/internal/setup"
@@ -69,6 +71,9 @@ or settings, or the host is not in the roster.`,
 				return err
 			}
 			dir = cmp.Or(dir, f.Settings.Snapshots.Dir)
+			if err := container.CheckKept(dir); err != nil && !c.Flags().Changed("bundle") {
+				return config.Invalid(err)
+			}
 			var bundle *setup.BundleWriter
 			var err error
 			if c.Flags().Changed("bundle") {

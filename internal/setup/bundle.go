@@ -15,6 +15,7 @@ import (
 	"suffrage/internal/admission"
 	"suffrage/internal/bundle"
 	"suffrage/internal/config"
+	"suffrage/internal/container"
 	"suffrage/internal/durable"
 	"suffrage/internal/fleet"
 	"suffrage/internal/settings"
@@ -61,6 +62,9 @@ func NewBundleWriter(f *fleet.Client, path string) (*BundleWriter, error) {
 	}
 	if info, err := os.Stat(filepath.Dir(path)); path == "" || err != nil || !info.IsDir() {
 		return nil, config.Invalid(fmt.Errorf("--bundle %q: name a new file in a directory that exists", path))
+	}
+	if err := container.CheckKept(filepath.Dir(path)); err != nil {
+		return nil, config.Invalid(err)
 	}
 	if pathExists(path) {
 		return nil, fmt.Errorf("%s exists, and a bundle replaces no file: choose another name", path)
