@@ -1,12 +1,16 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"os"
+	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
+	"suffrage/internal/config"
 	"suffrage/internal/container"
 )
 
@@ -17,7 +21,7 @@ func newContainerCmd() *cobra.Command {
 		Long:    "You run setup once on each host. The file that it writes runs the other commands.\nSee docs/docker.md.",
 		Example: "  suffrage container k3s /bin/k3s server --cluster-init",
 	}
-	c.AddCommand(newContainerSetupCmd(), newContainerK3sCmd(), newContainerServicesCmd(), newContainerInstallCmd())
+	c.AddCommand(newContainerSetupCmd(), newContainerServiceCmd(), newContainerK3sCmd(), newContainerServicesCmd(), newContainerInstallCmd())
 	return c
 }
 
@@ -71,6 +75,44 @@ new network namespace, which it enters at its next start.`,
 			return container.RunServices(c.Context(), o)
 		}),
 	}
+}
+
+func newContainerServiceCmd() *cobra.Command {
+	var now bool
+	c := &cobra.Command{
+		Use:   "service start|stop|restart|enable|disable SERVICE...",
+		Short: "Start or stop a service in the containers, as systemctl does",
+		Long: `The services are k3s, k3s-agent, suffrage-agent, suffrage-controller and
+suffrage-authority. Their containers keep running, and so do the pods. The fence
+still decides whether K3s may start as a server.
+
+This does not check the quorum. Before you stop a voter, run suffrage host down.`,
+		Example: "  suffrage container service restart k3s",
+		Args:    cobra.MinimumNArgs(2),
+		RunE: func(c *cobra.Command, args []string) error {
+			if !slices.Contains([]string{"start", "stop", "restart", "enable", "disable"}, args[0]) {
+				return config.Invalid(fmt.Errorf("%.40q is unknown; usage: %s", args[0], c.UseLine()))
+			}
+			if !container.Inside() {
+				return config.Invalid(errors.New("this is no container of Suffrage: use systemctl"))
+			}
+			line, services := []string{args[0]}, []string{}
+			if now {
+				line = append(line, "--now")
+			}
+			for _, name := range args[1:] {
+				services = append(services, strings.TrimSuffix(name, ".service")+".service")
+			}
+			stop := noteSlow(c, "Waiting for "+strings.Join(args[1:], ", "))
+			err := container.Here.Systemctl(c.Context(), append(line, services...)...)
+			if stop(); err != nil {
+				return err
+			}
+			return printResultf(c, map[string][]string{"services": services}, "done: %s\n", strings.Join(args, " "))
+		},
+	}
+	c.Flags().BoolVar(&now, "now", false, "with enable or disable, also start or stop it")
+	return c
 }
 
 func newContainerInstallCmd() *cobra.Command {

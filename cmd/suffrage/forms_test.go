@@ -54,6 +54,7 @@ var answers = []struct {
 	{"`config set`, `unset`", view.SettingsChanged{}},
 	{"`config show`", view.SharedSettings{}},
 	{"`container install`", "`path`"},
+	{"`container service`", "`services`"},
 	{"`container setup`", compose.Result{}},
 	{"`db defrag`, `rollout`", membership.Rollout{}},
 	{"`db repair`", view.Repair{}},

@@ -48,7 +48,7 @@ func runAs(ctx context.Context, name string, args []string, stdout, stderr io.Wr
 	root := newRoot()
 	setDisplayName(root, name)
 	root.SetArgs(args)
-	answer, errs := &safeWriter{Writer: stdout}, &safeWriter{Writer: stderr}
+	answer, errs := &safeWriter{Writer: stdout}, &safeWriter{Writer: stderr, translates: container.Inside()}
 	root.SetOut(answer)
 	root.SetErr(errs)
 	c, err := root.ExecuteContextC(ctx)
@@ -64,6 +64,7 @@ func runAs(ctx context.Context, name string, args []string, stdout, stderr io.Wr
 	if err != nil && !errors.As(err, new(*exitError)) {
 		fmt.Fprintf(errs, "%s: %v\n", name, err)
 	}
+	printNote(answer, errs)
 	return exitCode(err)
 }
 
@@ -131,6 +132,7 @@ file that you wrote is wrong.`,
 		if forms := strings.Fields(c.Annotations[moreForms]); o != "text" && o != "json" && !slices.Contains(forms, o) {
 			return config.Invalid(fmt.Errorf("--output %q: allowed are %s and json", o, strings.Join(append([]string{"text"}, forms...), ", ")))
 		}
+		translateAnswer(c)
 		if c.Flags().Changed("config") && !slices.Contains(withoutSettings, strings.TrimPrefix(c.CommandPath(), root.Name()+" ")) {
 			_, err := settings.Load(configPath(c))
 			return err

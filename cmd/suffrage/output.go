@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"log/slog"
@@ -12,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
+	"suffrage/internal/container"
 	"suffrage/internal/text"
 	"suffrage/internal/view"
 )
@@ -62,6 +64,10 @@ type safeWriter struct {
 	mu   sync.Mutex // the log and a command write at once
 	rest []byte     // the beginning of a character
 	err  error
+
+	// translates is set if the text is for people, who need the commands in it for a container.
+	translates bool
+	note       string // goes after all translated text
 }
 
 func (c *safeWriter) Write(p []byte) (int, error) {
@@ -69,11 +75,35 @@ func (c *safeWriter) Write(p []byte) (int, error) {
 	defer c.mu.Unlock()
 	whole, rest := text.Whole(append(c.rest, p...))
 	c.rest = append([]byte(nil), rest...)
-	_, err := io.WriteString(c.Writer, text.Lines(string(whole)))
+	said := text.Lines(string(whole))
+	if c.translates {
+		said = container.Translate(said)
+		c.note = cmp.Or(c.note, container.OtherHostNote(said))
+	}
+	_, err := io.WriteString(c.Writer, said)
 	if err != nil && c.err == nil {
 		c.err = fmt.Errorf("the answer could not be written: %w", err)
 	}
 	return len(p), err
+}
+
+// translateAnswer has a command in a container print commands for Docker. Other formats than text stay as they are,
+// and so does what only describes commands.
+func translateAnswer(c *cobra.Command) {
+	name, _, _ := strings.Cut(strings.TrimPrefix(c.CommandPath(), c.Root().CommandPath()+" "), " ")
+	format, _ := c.Flags().GetString("output")
+	if w, is := c.OutOrStdout().(*safeWriter); is && format == "text" && name != "man" && slices.Contains(container.Commands, name) {
+		w.translates = container.Inside()
+	}
+}
+
+// printNote ends the output of a command that has printed a command for another host.
+func printNote(answer, errs *safeWriter) {
+	errs.mu.Lock()
+	defer errs.mu.Unlock()
+	if note := cmp.Or(answer.note, errs.note); note != "" {
+		fmt.Fprintln(errs.Writer, note)
+	}
 }
 
 // terminalOf gives the writer for a line that is written over, and whether it is a terminal.

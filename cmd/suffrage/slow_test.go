@@ -69,6 +69,7 @@ var saysItself = map[string]string{
 	"container k3s":      "it logs",
 	"container services": "it logs",
 	"container install":  "files of this host",
+	"container service":  "files of this host",
 	"container setup":    "files of this host",
 	"identity init":      "files of this host",
 	"identity show":      "files of this host",

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"suffrage/internal/container"
 	"suffrage/internal/text"
 )
 
@@ -19,7 +20,7 @@ func newMessage(title string, lines ...string) Message {
 	var body []string
 	for _, line := range lines {
 		if line != "" {
-			body = append(body, plain(line))
+			body = append(body, plain(container.Translate(line)))
 		}
 	}
 	return Message{"Suffrage: " + headerSafe(title), strings.Join(body, "\n")}
