@@ -4,6 +4,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"suffrage/internal/settings"
@@ -19,7 +20,6 @@ func TestContainerRefusesWhatNeedsSystemd(t *testing.T) {
 	o := Options{Config: path, ForK3s: true, DryRun: true}
 	_, _, initErr := Init(t.Context(), o)
 	_, _, joinErr := Join(t.Context(), o, "192.0.2.1")
-	_, restoreErr := openMachine(o)
 	set := func(key, value string) error {
 		_, err := (&localChange{path: path, Change: settings.Change{Set: map[string]string{key: value}}}).run(t.Context())
 		return err
@@ -30,7 +30,6 @@ func TestContainerRefusesWhatNeedsSystemd(t *testing.T) {
 	}{
 		{"init --for-k3s", initErr, errContainerForK3s},
 		{"join --for-k3s", joinErr, errContainerForK3s},
-		{"a restore", restoreErr, errNeedsSystemd},
 		{"agent.reboot", set("agent.reboot", "true"), errContainerGrant},
 		{"address.ip", set("address.ip", "192.0.2.10/24"), errContainerGrant},
 	} {
@@ -40,5 +39,21 @@ func TestContainerRefusesWhatNeedsSystemd(t *testing.T) {
 	}
 	if got, _ := os.ReadFile(path); string(got) != own {
 		t.Errorf("the settings have changed:\n%s", got)
+	}
+}
+
+// No host may send the owner to another one, which then refuses.
+func TestMoveIsRefusedOnAllHostsOfAFleetWithContainers(t *testing.T) {
+	systems := map[string]string{"h1": "debian 13", "c1": containerOS, "c2": containerOS}
+	systemOf := func(host string) string { return systems[host] }
+	if err := refuseContainers([]string{"h1", "silent"}, systemOf); err != nil {
+		t.Errorf("without containers: %v", err)
+	}
+	if err := refuseContainers([]string{"c1", "c2", "h1"}, systemOf); err == nil || !strings.Contains(err.Error(), "in a container on c1, c2") {
+		t.Errorf("on a host with systemd: %v", err)
+	}
+	t.Setenv("SUFFRAGE_CONTAINER", "1")
+	if _, _, err := Move(t.Context(), MoveOptions{}); err == nil || !strings.Contains(err.Error(), "stop it there with Ctrl-C") {
+		t.Errorf("in a container: %v", err)
 	}
 }

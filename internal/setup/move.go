@@ -14,6 +14,7 @@ import (
 	"sync"
 
 	"suffrage/internal/config"
+	"suffrage/internal/container"
 	"suffrage/internal/durable"
 	"suffrage/internal/identity"
 	"suffrage/internal/move"
@@ -57,6 +58,9 @@ var errMoved = errors.New("the move is complete")
 // Move does this host's part in moving K3s's data to Suffrage's etcd, or back. All hosts of the fleet
 // must call it. It continues an interrupted run. The results are as for Init.
 func Move(ctx context.Context, o MoveOptions) (*view.MoveResult, string, error) {
+	if container.Inside() {
+		return nil, "", errMoveWithContainers("this host")
+	}
 	machine, err := openMachine(o.Options)
 	if err != nil {
 		return nil, "", err
@@ -76,6 +80,11 @@ func Move(ctx context.Context, o MoveOptions) (*view.MoveResult, string, error) 
 	defer unlock()
 	if m.run, err = m.newRun(o, list); err != nil {
 		return nil, "", err
+	}
+	if !m.run.State.Open() && !o.Undo {
+		if err := m.checkNoContainers(ctx); err != nil {
+			return nil, "", err
+		}
 	}
 	disconnect, err := m.connect(ctx, list)
 	if err != nil {
