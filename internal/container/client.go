@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"net"
 	"net/http"
 	"net/url"
@@ -18,7 +17,6 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/distro"
-	"suffrage/internal/durable"
 	"suffrage/membership/host"
 	"suffrage/probes"
 )
@@ -69,15 +67,20 @@ func (e fencedError) Unwrap() error { return host.ErrFenced }
 
 // call sends one request, and decodes the answer.
 func (c Client) call(ctx context.Context, socket, method, path string, answer any) error {
-	timeout, who := readTimeout, "the entry point of K3s's container"
+	timeout := readTimeout
 	if method == http.MethodPost {
 		timeout = changeTimeout
 	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	return c.callWithoutTimeout(ctx, socket, method, path, answer)
+}
+
+func (c Client) callWithoutTimeout(ctx context.Context, socket, method, path string, answer any) error {
+	who := "the entry point of K3s's container"
 	if socket == servicesSocket {
 		who = "Suffrage's container"
 	}
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, method, "http://localhost"+path, nil)
 	if err != nil {
 		return err
@@ -97,7 +100,7 @@ func (c Client) call(ctx context.Context, socket, method, path string, answer an
 	var f failure
 	switch {
 	case body.Decode(&f) != nil:
-		return fmt.Errorf("%s answers %s: to upgrade it, run: docker compose up -d --force-recreate", who, resp.Status)
+		return fmt.Errorf("%s answers %s: to upgrade it, which restarts K3s, run: docker compose up -d --force-recreate", who, resp.Status)
 	case f.Fenced:
 		return fencedError(f.Error)
 	}
@@ -145,6 +148,11 @@ func (c Client) status(ctx context.Context, unit string) (s unitStatus, err erro
 }
 
 func (c Client) tell(ctx context.Context, unit, verb string) error {
+	if unit == distro.K3s.ServerUnit && verb != stop { // a server that runs must also start with its container
+		if err := c.Enable(ctx, unit, true); err != nil {
+			return err
+		}
+	}
 	return c.callUnit(ctx, http.MethodPost, unit, "/"+verb, new(any))
 }
 
@@ -157,19 +165,17 @@ func (c Client) ActiveServices(context.Context) ([]string, error) { return slice
 // Reload does nothing, because a container has no unit files.
 func (c Client) Reload(context.Context) error { return nil }
 
-// Enable makes one of Suffrage's services start with its container, or not.
+// Enable makes a service start with its container, or not. For K3s's agent only the fence decides that.
 func (c Client) Enable(_ context.Context, unit string, on bool) error {
-	file := enabledFile(c.data, unit)
 	switch {
-	case ownUnits[unit] == "":
-		return fmt.Errorf("%s cannot be enabled or disabled in a container: use a host with systemd", unit)
-	case on:
-		return durable.WriteFile(file, nil, 0o600)
+	case ownUnits[unit] != "":
+		return setFlagFile(enabledFile(c.data, unit), on)
+	case unit == distro.K3s.ServerUnit:
+		return setFlagFile(disabledFile(c.data), !on)
+	case unit == distro.K3s.Paths.AgentUnit:
+		return nil
 	}
-	if err := os.Remove(file); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	return durable.Sync(filepath.Dir(file))
+	return fmt.Errorf("%s cannot be enabled or disabled in a container: use a host with systemd", unit)
 }
 
 // File describes a service as systemd would. Its PID is that in the service's own container.
@@ -190,7 +196,7 @@ func (c Client) File(ctx context.Context, u host.Systemd) (host.UnitFile, error)
 	}
 	f := unitFile(s.Command, s.Environment)
 	f.Running, f.PID, f.Started = s.PID != 0, uint32(s.PID), s.Started
-	if ownUnits[u.Name] != "" && !exists(enabledFile(c.data, u.Name)) {
+	if ownUnits[u.Name] != "" && !exists(enabledFile(c.data, u.Name)) || u.Name == distro.K3s.ServerUnit && exists(disabledFile(c.data)) {
 		f.Enabled = "disabled"
 	}
 	if u.K3s {

@@ -14,6 +14,7 @@
 //   - The entry point reads the fence before every start: its own first one, an ordered one, and a
 //     restart. K3s's server starts only without the fence, and K3s's agent only with it. So it does not
 //     matter who starts the container.
+//   - While K3s restores a snapshot, its server does not start.
 //   - A process that runs already goes on behind the fence.
 //   - K3s starts without Suffrage's container.
 //   - The entry point outlives upgrades of Suffrage's container. So both sides ignore unknown JSON fields.
@@ -24,4 +25,5 @@
 //	network.sock             hands out K3s's network namespace
 //	NAME.sock.lock           keeps a second container from taking the socket
 //	UNIT.enabled             this service of Suffrage starts with its container
+//	k3s.service.disabled     K3s's server does not start with its container, because a restore is open
 package container

@@ -73,8 +73,13 @@ func RunK3s(ctx context.Context, o Options, command []string) error {
 	if err := host.Fenced(o.Data); err != nil {
 		o.Log.Info("this host has no vote, so K3s runs as an agent", "err", err)
 		first = agent
+	} else if exists(disabledFile(o.Data)) {
+		o.Log.Warn("K3s does not start, because a restore has disabled it: run that command again",
+			"to_cancel", Exec+" suffrage container service start k3s")
+		first = nil
 	}
 	m := &manager{socket: stateFile(o.Data, k3sSocket), log: o.Log, services: []*service{server, agent}, startsNow: func(s *service) bool { return s == first }}
+	serveRestore(m, server, agent)
 	var version atomic.Pointer[string] // it changes only with the image
 	m.route("GET /version", func(r *http.Request) (any, error) {
 		if version.Load() == nil {

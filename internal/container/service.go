@@ -46,7 +46,7 @@ type service struct {
 }
 
 type request struct {
-	verb string
+	job  func(manager context.Context) error
 	done chan error
 }
 
@@ -69,7 +69,12 @@ func (s *service) newest() process {
 
 // do returns when the verb is done. Once it has begun, it goes on even if the context ends.
 func (s *service) do(ctx context.Context, verb string) error {
-	q := request{verb, make(chan error, 1)}
+	return s.send(ctx, func(manager context.Context) error { return s.handle(manager, verb) })
+}
+
+// send has the run method do a job, so that jobs never overlap.
+func (s *service) send(ctx context.Context, job func(manager context.Context) error) error {
+	q := request{job, make(chan error, 1)}
 	select {
 	case s.requests <- q:
 		return <-q.done
@@ -94,7 +99,7 @@ func (s *service) run(ctx context.Context, startNow bool) {
 				s.log.Warn("not started", "unit", s.name, "err", err)
 			}
 		case q := <-s.requests:
-			q.done <- s.handle(ctx, q.verb)
+			q.done <- q.job(ctx)
 		}
 	}
 }
