@@ -255,9 +255,8 @@ lines for the other hosts. The rest of this text is for a fleet set up by hand.
 
 --from  FILE    a snapshot (suffrage snapshot list)
         latest  the newest snapshot on this host
-        own     this host's own datastore, copied and verified first. After a
-                crash it may lack the last writes: if the member still runs, use
-                suffrage snapshot save instead
+        own     this host's own datastore, with every write in etcd's log. It is
+                copied and verified first
 
 --aside moves an old datastore aside. Nothing is deleted, and no member is
 started. The revision is raised, so that API servers and other clients with a
