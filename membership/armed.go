@@ -38,7 +38,7 @@ func guardSaver(a *assessment, c change) []Refusal {
 		h := a.hosts[v]
 		return !h.Reachable || h.Facts.Server != nil || h.Facts.ServerError != "" // a silent agent may be able to
 	}
-	if a.in.Policy.Mode != Active || len(stay) == 0 || slices.ContainsFunc(stay, mayBe) {
+	if !a.in.MayAct() || len(stay) == 0 || slices.ContainsFunc(stay, mayBe) {
 		return nil
 	}
 	return []Refusal{owner(SnapshotFailed, "", fmt.Sprintf("every change begins with a snapshot, but no agent of the remaining voters (%s) can save one", strings.Join(stay, ", ")),

@@ -27,6 +27,7 @@ func Decide(in Inputs) Decision {
 	}
 	d := Decision{At: in.Now, Mode: in.knownMode(), Voters: len(in.View.Voters()), Warnings: a.warnings(), Shared: a.shared,
 		Verdicts: make([]fitness.Verdict, 0, len(a.names))} // never null in JSON
+	d.Permitted = in.View.Error == "" && in.permitted()
 	for _, name := range a.names {
 		d.Verdicts = append(d.Verdicts, a.verdict(name))
 	}

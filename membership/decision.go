@@ -32,6 +32,8 @@ type Decision struct {
 	Since time.Time `json:"since"`
 	// Mode is that of the Policy, or "unknown" while etcd cannot be read.
 	Mode string `json:"mode"`
+	// Permitted: the request or its operation is carried out in every mode, because the owner confirmed that.
+	Permitted bool `json:"permitted,omitempty"`
 	// Plan is what would be done.
 	Plan *Plan `json:"plan,omitempty"`
 	// Step is the next step of the open operation. Operation is that operation, as it has to be

@@ -115,7 +115,7 @@ func needServer(a *assessment, h *Host, _ vacancy) *Refusal {
 // reports, so it needs no orders. If the agent does not answer, another refusal says so.
 func (a *assessment) unarmed(host, so string) *Refusal {
 	h := a.hosts[host]
-	if !(a.in.Policy.Mode == Active && h.Reachable && h.Facts.Server == nil) {
+	if !(a.in.MayAct() && h.Reachable && h.Facts.Server == nil) {
 		return nil
 	}
 	if why := h.Facts.ServerError; why != "" {

@@ -31,6 +31,9 @@ type Request struct {
 	By      string        `json:"by"`
 	At      time.Time     `json:"at"`
 	Reason  string        `json:"reason,omitempty"`
+	// Permitted: the owner confirmed a command that makes this change in every mode. Other requests wait
+	// for mode active.
+	Permitted bool `json:"permitted,omitempty"`
 }
 
 // RequestTime is the timeout for a request. A forgotten request must not take effect later, when
@@ -89,7 +92,7 @@ func (r Request) Displaces(there Request) bool {
 // Same reports whether both are one request, made at one time.
 func (r Request) Same(o Request) bool {
 	at := r.At.Equal(o.At)
-	r.At, o.At = time.Time{}, time.Time{}
+	r.At, o.At, r.Permitted = time.Time{}, time.Time{}, o.Permitted // the permission is stored apart
 	return at && r == o
 }
 

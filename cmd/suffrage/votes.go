@@ -265,7 +265,7 @@ func showTarget(c *cobra.Command, f *fleet.Client, l fleet.State) error {
 	switch {
 	case l.Inputs.Open != nil:
 		fmt.Fprintf(w, "operation %s (%s) is open, %s: suffrage operations show %[1]s\n", l.Inputs.Open.ID, l.Inputs.Open.Title(), view.OperationStep(*l.Inputs.Open))
-	case s.Request != nil && l.Decision.Mode != membership.Active && l.Decision.Mode != membership.UnknownMode:
+	case s.Request != nil && !l.Decision.MayAct() && l.Decision.Mode != membership.UnknownMode:
 		fmt.Fprintf(w, "the mode is %s; first run: suffrage mode %s\n", l.Decision.Mode, membership.Active)
 	case s.Request != nil:
 		view.PrintHeadline(w, l.Decision, l.Decision.At)

@@ -51,7 +51,7 @@ func (a *Operation) Plan(ctx context.Context, f *fleet.Client, read StateFunc) (
 	if d.Kind != membership.Planned {
 		return p, refuseRequest(*q, d)
 	}
-	if p.Plan = d.Plan; d.Mode != membership.Active {
+	if p.Plan = d.Plan; !d.MayAct() {
 		return p, &RefusedError{modeError(d), d}
 	}
 	for _, s := range d.Plan.Steps {
@@ -224,9 +224,18 @@ func (w *follower) reportWait(ctx context.Context) error {
 		}
 		w.report("no controller started it, so the request was cancelled")
 	case waited > quietWait:
-		w.report(describeStartDelay(ctx, w.f))
+		w.reportStartDelay(ctx)
 	}
 	return nil
+}
+
+// reportStartDelay says why no controller has started the request, although it could.
+func (w *follower) reportStartDelay(ctx context.Context) {
+	why := describeStartDelay(ctx, w.f)
+	if why != "" && w.request.Permitted && time.Since(w.request.At) > quietWait {
+		why += "; an older controller starts this only in mode active: upgrade it (suffrage versions), or run: suffrage mode active"
+	}
+	w.report(why)
 }
 
 // findOperation looks for the operation that the request became. The request is read

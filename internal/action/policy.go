@@ -145,7 +145,8 @@ func (a StopOperation) Apply(ctx context.Context, f *fleet.Client) (StopResult, 
 	if q, err := etcd.LoadRequest(ctx, f.KV); err == nil && q != nil && q.Change() == membership.Resize {
 		r.Notes = fmt.Sprintf("the next operation starts after the cooldown, for this request: %s; %s\n", q, pendingRequestHint(*q))
 	}
-	if policy.Mode != nil && policy.Mode.Value != membership.Active {
+	open, _, _ := f.Lease.Open(ctx) // only for the note
+	if policy.Mode != nil && policy.Mode.Value != membership.Active && (open == nil || !open.Permitted()) {
 		r.Notes += "the mode is " + policy.Mode.Value + ": the controller does this after suffrage mode active\n"
 	}
 	return r, nil

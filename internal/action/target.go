@@ -89,7 +89,7 @@ func planTarget(w io.Writer, in membership.Inputs, q membership.Request) (change
 		return false, refuseRequest(q, rejected)
 	case open == nil && d.Voters == q.Target:
 		return false, nil
-	case d.Mode != membership.Active:
+	case !d.MayAct():
 		return false, &RefusedError{modeError(d), d}
 	}
 	switch {
@@ -202,8 +202,8 @@ func (w *targetFollower) reportWait(ctx context.Context) error {
 	if key := mode + d.Key(); key != w.waits {
 		w.waits = key
 		w.report(describeWait(d))
-	} else if d.Plan != nil && d.Mode == membership.Active {
-		w.report(describeStartDelay(ctx, w.f))
+	} else if d.Plan != nil && d.MayAct() {
+		w.reportStartDelay(ctx)
 	}
 	return nil
 }
@@ -233,7 +233,7 @@ func (w *targetFollower) interruptedError() error {
 // describeWait is what a number of voters that is not reached yet waits for.
 func describeWait(d membership.Decision) string {
 	switch {
-	case d.Mode != membership.Active && d.Mode != membership.UnknownMode:
+	case !d.MayAct() && d.Mode != membership.UnknownMode:
 		return fmt.Sprintf("waiting, because the mode is %s; run: suffrage mode %s", d.Mode, membership.Active)
 	case d.Plan != nil:
 		return "next: " + d.Plan.String() + "; a controller starts it in its next round"

@@ -171,7 +171,7 @@ func (f *Findings) addWaits(r Round, service membership.Service) {
 	if r.Open() == nil { // an open operation hides the other refusals
 		f.known = append(f.known, OwnerNeeded)
 	}
-	if d := r.Decision; d.Plan != nil && d.Mode != membership.Active {
+	if d := r.Decision; d.Plan != nil && !d.MayAct() {
 		f.add(OwnerNeeded, "plan", "a plan waits for you", Summary(d)+": "+d.Plan.Why, "read it: suffrage plan; then allow it: suffrage mode active")
 	}
 	said := []membership.Code{membership.AlarmRaised, membership.DatabaseFull} // as WritesFail and SpaceLow

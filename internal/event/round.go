@@ -12,7 +12,7 @@ import (
 func Summary(d membership.Decision) string {
 	key := strings.ReplaceAll(d.Key(), "()", "")
 	switch {
-	case d.Plan != nil && d.Mode != membership.Active:
+	case d.Plan != nil && !d.MayAct():
 		return "would " + d.Plan.String() + " (" + d.Mode + ")"
 	case d.Plan != nil:
 		return d.Plan.String()

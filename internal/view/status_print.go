@@ -147,7 +147,9 @@ func (s Status) printDecision(w io.Writer, now time.Time) {
 // printController says who decides, and what it may do.
 func (s Status) printController(w io.Writer, now time.Time) {
 	mode := "mode " + s.Mode
-	if s.Mode == membership.DryRun {
+	if s.Decision.Permitted && s.Mode != membership.Active {
+		mode += " (only the confirmed change is made)"
+	} else if s.Mode == membership.DryRun {
 		mode += " (nothing is changed)"
 	}
 	if s.Controller == nil {

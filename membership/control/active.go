@@ -49,7 +49,7 @@ func (l *Loop) wanted(in membership.Inputs, d membership.Decision) string {
 		return ""
 	case leaderMove(d) != nil:
 		return leaderMove(d).String()
-	case in.Policy.Mode != membership.Active:
+	case !in.MayAct():
 		return ""
 	case in.Open != nil:
 		return "operation " + in.Open.ID

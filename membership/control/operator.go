@@ -133,7 +133,7 @@ func (o *Operator) Act(ctx context.Context, in membership.Inputs, d membership.D
 	switch {
 	case leaderMove(d) != nil:
 		return o.MoveLeader(ctx, *leaderMove(d))
-	case d.Mode != membership.Active:
+	case !d.MayAct():
 		return nil
 	case d.Operation == nil:
 		return o.begin(ctx, in, d)

@@ -19,7 +19,7 @@ type UpgradeBook interface {
 func (g *Gatherer) decideWithUpgrades(ctx context.Context, in *membership.Inputs) membership.Decision {
 	d := membership.Decide(*in)
 	book, ok := g.Book.(UpgradeBook)
-	begins := d.Plan != nil && d.Mode == membership.Active
+	begins := d.Plan != nil && d.MayAct()
 	restarts := d.Step != nil && d.Step.Verb == membership.Regrade
 	if !ok || !in.Policy.Distro().Embedded || !begins && !restarts {
 		return d

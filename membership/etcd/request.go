@@ -10,7 +10,12 @@ import (
 	"suffrage/membership"
 )
 
-const requestKey = "/suffrage/request"
+const (
+	requestKey = "/suffrage/request"
+	// permissionKey names the request that is Permitted. Older controllers reject a request with a new
+	// field. They ignore this key, so with them the request waits for mode active.
+	permissionKey = "/suffrage/permission"
+)
 
 // RequestedError is why a request was not put: there is one already.
 type RequestedError struct{ There membership.Request }
@@ -21,10 +26,39 @@ func (e *RequestedError) Error() string {
 
 // LoadRequest gives nil where there is none.
 func LoadRequest(ctx context.Context, kv clientv3.KV) (*membership.Request, error) {
-	return get(ctx, kv, requestKey, unknownVersion, func(data []byte) (*membership.Request, error) {
-		r, err := readRequest(data)
-		return &r, err
-	})
+	read, err := kv.Txn(ctx).Then(clientv3.OpGet(requestKey), clientv3.OpGet(permissionKey)).Commit()
+	if err != nil {
+		return nil, fmt.Errorf("etcd: read %s: %w", requestKey, err)
+	}
+	request, permission := read.Responses[0].GetResponseRange().Kvs, read.Responses[1].GetResponseRange().Kvs
+	if len(request) == 0 {
+		return nil, nil
+	}
+	r, err := readRequest(request[0].Value)
+	if err != nil {
+		return nil, fmt.Errorf("etcd: read %s: %w: %s", requestKey, err, unknownVersion)
+	}
+	if len(permission) > 0 { // an older version may have left that of an earlier request
+		p := readSaid[string](permission[0].Value)
+		r.Permitted = p != nil && p.Value == r.Command() && p.By == r.By && p.At.Equal(r.At)
+	}
+	return &r, nil
+}
+
+// putRequest returns the writes of a request and its permission.
+func putRequest(r membership.Request) (writes []clientv3.Op, err error) {
+	if r.Permitted {
+		if writes, err = put(permissionKey, permissionKey, Said[string]{Value: r.Command(), By: r.By, At: r.At}); err != nil {
+			return nil, err
+		}
+	}
+	r.Permitted = false
+	request, err := put(requestKey, requestKey, r)
+	return append(writes, request...), err
+}
+
+func deleteRequest() []clientv3.Op {
+	return []clientv3.Op{clientv3.OpDelete(requestKey), clientv3.OpDelete(permissionKey)}
 }
 
 func readRequest(data []byte) (r membership.Request, err error) {
@@ -54,7 +88,7 @@ func PutRequest(ctx context.Context, kv clientv3.KV, r membership.Request) error
 				return nil, &RequestedError{there}
 			}
 		}
-		writes, err := put(requestKey, requestKey, r)
+		writes, err := putRequest(r)
 		if err != nil {
 			return nil, err
 		}
@@ -76,6 +110,6 @@ func ClearRequest(ctx context.Context, kv clientv3.KV, right Right, r membership
 		if !there.Same(r) {
 			return nil, nil
 		}
-		return []clientv3.Op{clientv3.OpDelete(requestKey)}, nil
+		return deleteRequest(), nil
 	})
 }

@@ -17,13 +17,13 @@ import (
 // stays.
 func SetTarget(ctx context.Context, kv clientv3.KV, q membership.Request, ask bool) error {
 	n := Said[int]{Value: q.Target, By: q.By, At: q.At, Reason: q.Reason}
-	request := []clientv3.Op{clientv3.OpDelete(requestKey)}
+	request := deleteRequest()
 	if ask {
 		if err := q.Validate(); err != nil {
 			return fmt.Errorf("etcd: request: %w", err)
 		}
 		var err error
-		if request, err = put(requestKey, requestKey, q); err != nil {
+		if request, err = putRequest(q); err != nil {
 			return err
 		}
 	}
