@@ -28,6 +28,9 @@ func Begin(in Inputs, p Plan, term uint64, by, inPeer string) Operation {
 		op.Figures = slices.Concat(p.Figures, p.Goal.figures())
 	}
 	op.Figures = append(slices.Clip(op.Figures), a.acceptedFigures(p)...)
+	if q := in.Request; q != nil && q.Permitted {
+		op.Figures = append(slices.Clone(op.Figures), Datum{Name: permittedFigure, Value: 1, Unit: "1"})
+	}
 	if !p.Change().Gives() {
 		op.InPeer = ""
 	}

@@ -41,7 +41,7 @@ type Inputs struct {
 	LeaderMoves []LeaderMove `json:"leader_moves,omitempty"`
 	// Open is the operation under way.
 	Open *Operation `json:"open,omitempty"`
-	// Request is what the owner asked for, in mode active. Nothing else is planned meanwhile.
+	// Request is what the owner asked for, in mode active or with its own permission. Nothing else is planned meanwhile.
 	Request *Request `json:"request,omitempty"`
 	// Downtime is the host that is in maintenance.
 	Downtime *Downtime `json:"downtime,omitempty"`

@@ -90,7 +90,7 @@ func (a *assessment) warnings() []string {
 	}
 	// In active mode an open operation lifts its own fences. An operation that was stopped while
 	// the agent was silent could not. A fence beside a requested removal is still needed.
-	seen := a.in.Open != nil && a.in.Policy.Mode == Active
+	seen := a.in.Open != nil && a.in.MayAct()
 	for _, v := range a.voters {
 		if s := a.hosts[v].Facts.Server; !seen && s != nil && s.Barred() && !slices.ContainsFunc(a.in.View.Removals, func(r Removal) bool { return r.Host == v }) {
 			out = append(out, v+" votes but is fenced, so its etcd cannot start again once it stops: remove its fence.json (docs/protocol.md#the-fence)")

@@ -16,8 +16,8 @@ func newHostReplaceCmd() *cobra.Command {
 		Short: "Replace a host that is dead or was reinstalled",
 		Long: `Run this on a voter. It shows its steps and wants "replace HOST" typed. It takes
 the certificate authority (CA) over if HOST had it, removes HOST's member and key,
-gives the vote to an eligible standby, and replaces the CA. The mode is active
-meanwhile. A majority of the voters must answer.
+gives the vote to an eligible standby, and replaces the CA. It works in every
+mode, and does not change the mode. A majority of the voters must answer.
 
 Without such a standby it prints the line for a new host. Run the same command
 again when that has joined, or after an interruption, and it continues.

@@ -15,7 +15,7 @@ func Headline(d membership.Decision) string {
 		text := d.SteadyText()
 		return strings.ToUpper(text[:1]) + text[1:]
 	case membership.Planned:
-		if d.Mode == membership.Active {
+		if d.MayAct() {
 			return "About to " + d.Plan.String()
 		}
 		return "Would " + d.Plan.String()

@@ -24,6 +24,8 @@ type ReplaceHost struct {
 
 	dead   bool   // the host on the list is the one that is gone
 	member string // its member, as the owner confirmed it
+	// permitted: the mode is not active, so the requests carry their own permission.
+	permitted bool
 }
 
 // Plan refuses a host that answers. It needs no confirmation once the host is off the list.
@@ -47,6 +49,7 @@ func (a *ReplaceHost) Plan(ctx context.Context, f *fleet.Client, read action.Sta
 	if err != nil {
 		return p, err
 	}
+	a.permitted = in.Policy.Mode != membership.Active
 	h, listed := in.View.HostNamed(a.Host)
 	m, hasMember := memberOf(in.View, a.Host)
 	short := wantedVoters(in, a.Host) > len(in.View.Voters())
@@ -87,8 +90,8 @@ func (a *ReplaceHost) Plan(ctx context.Context, f *fleet.Client, read action.Sta
 		steps[len(steps)-1] += ", which restarts etcd on one voter after the other"
 	}
 	p.Report = fmt.Sprintf("%s does not answer. This will:\n- %s\n", a.Host, strings.Join(steps, "\n- "))
-	if (hasMember || short) && in.Policy.Mode != membership.Active {
-		p.Report += fmt.Sprintf("The mode is active meanwhile, and %s again afterwards.\n", in.Policy.Mode)
+	if (hasMember || short) && a.permitted {
+		p.Report += fmt.Sprintf("The mode stays %s. The controller makes only these changes.\n", in.Policy.Mode)
 	}
 	if s.Distro().JoinsItself && hasMember {
 		p.Report += fmt.Sprintf("Never start the old %s again: its K3s has the cluster's token, and would join.\n", a.Host)
@@ -97,7 +100,7 @@ func (a *ReplaceHost) Plan(ctx context.Context, f *fleet.Client, read action.Sta
 	return p, nil
 }
 
-// checkRemoval asks the guards, as they will answer in mode active.
+// checkRemoval asks the guards, as the controller will.
 func (a *ReplaceHost) checkRemoval(in membership.Inputs) error {
 	if a.isUnderWay(in) {
 		return nil
@@ -105,7 +108,7 @@ func (a *ReplaceHost) checkRemoval(in membership.Inputs) error {
 	if in.Open != nil {
 		return fmt.Errorf("nothing was changed: operation %s is open\n  → If it waits for %s: sudo suffrage operations stop %[1]s", in.Open.ID, a.Host)
 	}
-	in.Policy.Mode, in.Request = membership.Active, new(a.removal())
+	in.Request = new(a.removal())
 	in.Request.Member = a.member
 	if d := membership.Decide(in); d.Kind != membership.Planned {
 		return action.Refuse(d.Refusals, d.At, "nothing was changed: the member of %s cannot be removed now", a.Host)
@@ -114,7 +117,7 @@ func (a *ReplaceHost) checkRemoval(in membership.Inputs) error {
 }
 
 func (a *ReplaceHost) removal() membership.Request {
-	return membership.Request{Dead: a.Host, By: a.By, At: time.Now().UTC(), Reason: a.Reason}
+	return membership.Request{Dead: a.Host, By: a.By, At: time.Now().UTC(), Reason: a.Reason, Permitted: a.permitted}
 }
 
 // isUnderWay reports whether an earlier run has requested the removal.
@@ -128,9 +131,6 @@ func (a *ReplaceHost) Apply(ctx context.Context, f *fleet.Client) (r view.HostRe
 	err = a.replace(ctx, f, &r)
 	if err == nil {
 		return r, nil
-	}
-	if mode, _ := readMode(context.WithoutCancel(ctx), f); a.formerMode(mode) != "" {
-		f.Progress.Printf("The mode stays active until the replacement is complete.")
 	}
 	return r, fmt.Errorf("%w\n  → To continue: sudo suffrage host replace %s", err, a.Host)
 }
@@ -197,9 +197,6 @@ func (a *ReplaceHost) shutOut(ctx context.Context, f *fleet.Client) error {
 func (a *ReplaceHost) removeMember(ctx context.Context, f *fleet.Client) error {
 	if a.member == "" {
 		return nil
-	}
-	if err := a.borrowMode(ctx, f); err != nil {
-		return err
 	}
 	var in membership.Inputs
 	err := waitReady(ctx, f.Progress, 10*time.Minute, func(ctx context.Context) string {
@@ -268,10 +265,7 @@ func (a *ReplaceHost) giveVote(ctx context.Context, f *fleet.Client, r *view.Hos
 		r.Next = view.JoinCommand(i)
 		return err
 	}
-	if err := a.borrowMode(ctx, f); err != nil {
-		return err
-	}
-	grow := &action.SetTarget{Request: membership.Request{Target: want, By: a.By, At: time.Now().UTC(), Reason: a.Reason}}
+	grow := &action.SetTarget{Request: membership.Request{Target: want, By: a.By, At: time.Now().UTC(), Reason: a.Reason, Permitted: a.permitted}}
 	if _, err := grow.Plan(ctx, f, f.State); err != nil {
 		return err
 	}
@@ -324,20 +318,11 @@ func memberOf(v membership.View, host string) (membership.Member, bool) {
 	return v.Members[i], true
 }
 
-// borrowedFrom begins the reason of a mode that this replacement has set. The former mode follows it.
+// borrowedFrom begins the reason with which older versions set mode active for a replacement. The former
+// mode follows it.
 func (a *ReplaceHost) borrowedFrom() string { return "for host replace " + a.Host + "; afterwards " }
 
-// borrowMode sets mode active, without which the controller changes no member.
-func (a *ReplaceHost) borrowMode(ctx context.Context, f *fleet.Client) error {
-	mode, err := readMode(ctx, f)
-	if err != nil || mode.Mode == membership.Active {
-		return err
-	}
-	_, err = action.SetMode{Actor: action.Actor{By: a.By, Reason: a.borrowedFrom() + mode.Mode}, Mode: membership.Active}.Apply(ctx, f)
-	return err
-}
-
-// formerMode is the mode to return to. It is "" if none was borrowed, or if the owner has set one since.
+// formerMode is the mode to return to after an older version's interrupted run. Otherwise it is "".
 func (a *ReplaceHost) formerMode(now view.Mode) string {
 	if mode, ok := strings.CutPrefix(now.Reason, a.borrowedFrom()); ok && slices.Contains(membership.Modes, mode) {
 		return mode

@@ -213,9 +213,9 @@ func (g *Gatherer) Gather(ctx context.Context) (membership.Inputs, error) {
 	if !in.Policy.Distro().MovesVotes && in.Policy.Mode == membership.Active {
 		in.Policy.Mode = membership.LeadOnly // the owner set this while Suffrage still ran the members
 	}
-	// In dry-run nobody would carry out the request. And if the cluster cannot be seen for a
-	// moment, that is no reason to refuse it.
-	if in.Policy.Mode == membership.Active && view.Error == "" {
+	// In dry-run nobody would carry out a request without its own permission. And if the cluster
+	// cannot be seen for a moment, that is no reason to refuse it.
+	if q := entries.Request; q != nil && (in.Policy.Mode == membership.Active || q.Permitted) && view.Error == "" {
 		in.Request = entries.Request
 	}
 	if view.Error == "" {

@@ -1,0 +1,64 @@
+package control
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"suffrage/membership"
+)
+
+// In each case h3 is unfit, so mode active would swap it.
+func TestDryRunCarriesOutOnlyAPermittedRequest(t *testing.T) {
+	for name, c := range map[string]struct {
+		request membership.Request
+		begun   bool
+	}{
+		"plain":                  {membership.Request{Out: "h3", In: "h5"}, false},
+		"permitted":              {membership.Request{Out: "h3", In: "h5", Permitted: true}, true},
+		"permitted, but refused": {membership.Request{Out: "h4", In: "h5", Permitted: true}, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				f := &armed{testFleet: newTestFleet(period, 3, 2)}
+				f.do(func() { f.slow["h3"] = time.Now() })
+				asks := time.AfterFunc(2*window+whole, func() {
+					c.request.By, c.request.At = "anna", time.Now()
+					f.do(func() { f.request = &c.request })
+				})
+				defer asks.Stop()
+				_ = f.run(t, membership.DryRun, "h1") // it ends with its deadline
+				if (f.request == nil) != c.request.Permitted {
+					t.Errorf("the request is %v: only a permitted one is taken up", f.request)
+				}
+				if (f.open != nil) != c.begun || (len(f.order) > 0) != c.begun {
+					t.Fatalf("operation %+v, %d orders", f.open, len(f.order))
+				}
+				if !c.begun {
+					return
+				}
+				f.order = nil
+				_ = f.run(t, membership.DryRun, "h2") // another controller, and the request is gone
+				if !f.open.Permitted() || f.open.In != "h5" || len(f.order) == 0 {
+					t.Errorf("the next controller gave %d orders for %+v", len(f.order), f.open)
+				}
+			})
+		})
+	}
+}
+
+func TestPermissionDoesNotCoverAnotherOperation(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := &armed{testFleet: newTestFleet(period, 3, 2)}
+		f.do(func() { f.slow["h3"] = time.Now() })
+		_ = f.run(t, membership.Active, "h1")
+		if f.open == nil {
+			t.Fatal("mode active began no swap")
+		}
+		f.taken.Store(0)
+		f.request = &membership.Request{Target: 5, By: "anna", At: time.Now(), Permitted: true}
+		if _ = f.run(t, membership.DryRun, "h1"); f.taken.Load() > 0 {
+			t.Error("dry-run continued the swap")
+		}
+	})
+}
