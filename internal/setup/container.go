@@ -3,6 +3,7 @@ package setup
 import (
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	"suffrage/internal/apiserver"
@@ -23,6 +24,17 @@ func localManager() hostManager {
 		return container.Here
 	}
 	return standby.Bus("")
+}
+
+// checkEntryPointRestores refuses in a container whose entry point could not keep K3s down during a restore.
+func checkEntryPointRestores(ctx context.Context) error {
+	if !container.Inside() {
+		return nil
+	}
+	if err := container.Here.CheckCanRestore(ctx); err != nil {
+		return fmt.Errorf("nothing was changed: %w", err)
+	}
+	return nil
 }
 
 // containerStartTimeout is how long init and join wait for K3s. They follow 'docker compose up', which does not wait.

@@ -29,7 +29,7 @@ func Rejoin(ctx context.Context, o Options, address, invitation string, confirm 
 	}
 	m, err := openMachine(o)
 	if err == nil {
-		err = cmp.Or(checkNoRestore(m.s), checkNoMove(m.s))
+		err = cmp.Or(checkNoRestore(m.s), checkNoMove(m.s), checkEntryPointRestores(ctx))
 	}
 	if err != nil {
 		return nil, "", err

@@ -1,6 +1,7 @@
 package setup
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -13,6 +14,7 @@ import (
 	"syscall"
 
 	"suffrage/internal/bundle"
+	"suffrage/internal/container"
 	"suffrage/internal/durable"
 	"suffrage/internal/founding"
 	"suffrage/internal/settings"
@@ -66,7 +68,12 @@ type restorer struct {
 }
 
 // restoreDir is root's working directory for a restore.
-func restoreDir(s settings.Settings) string { return s.Data + "-restore" }
+func restoreDir(s settings.Settings) string {
+	if container.Inside() { // K3s's container has to read the snapshot, and only root uses these volumes
+		return filepath.Join(s.Data, "restore")
+	}
+	return s.Data + "-restore"
+}
 
 func restoreFile(s settings.Settings) string { return filepath.Join(restoreDir(s), "restore.json") }
 
@@ -78,7 +85,7 @@ func (r *restorer) snapshot() string { return filepath.Join(restoreDir(r.s), "sn
 func Restore(ctx context.Context, o RestoreOptions) (*view.RestoreResult, string, error) {
 	m, err := openMachine(o.Options)
 	if err == nil {
-		err = checkNoMove(m.s)
+		err = cmp.Or(checkNoMove(m.s), checkEntryPointRestores(ctx))
 	}
 	if err != nil {
 		return nil, "", err

@@ -18,6 +18,7 @@ import (
 	"suffrage/internal/apiserver"
 	"suffrage/internal/bundle"
 	"suffrage/internal/config"
+	"suffrage/internal/container"
 	"suffrage/internal/distro"
 	"suffrage/internal/durable"
 	"suffrage/internal/founding"
@@ -167,9 +168,14 @@ func (r *restorer) restoreK3s(ctx context.Context) error {
 	defer cancel()
 	// K3s refuses a reset while it has a server to join. With etcd-s3 it would look for the file there.
 	noServer := "--" + given.Spelling("server") + "="
-	cmd := exec.CommandContext(ctx, command[0], append(command[1:], "--cluster-reset", "--cluster-reset-restore-path="+r.snapshot(), noServer, "--etcd-s3=false")...)
+	flags := []string{"--cluster-reset", "--cluster-reset-restore-path=" + r.snapshot(), noServer, "--etcd-s3=false"}
+	log := filepath.Join(restoreDir(r.s), "k3s.log")
+	if container.Inside() {
+		return explainK3sExit(container.Here.RestoreK3s(ctx, flags, token, log), log)
+	}
+	cmd := exec.CommandContext(ctx, command[0], append(command[1:], flags...)...)
 	cmd.Env = slices.Concat([]string{"PATH=" + os.Getenv("PATH")}, env, []string{"K3S_TOKEN=" + token})
-	return runLogged(cmd, filepath.Join(restoreDir(r.s), "k3s.log"))
+	return runLogged(cmd, log)
 }
 
 // installK3sToken writes the token. If K3s has run with another one, that cluster's secrets go aside.
@@ -197,13 +203,18 @@ func runLogged(cmd *exec.Cmd, path string) error {
 	cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = log, log, &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Setpgid: true}
 	runtime.LockOSThread() // the signal comes when the starting thread ends
 	defer runtime.UnlockOSThread()
-	if err := cmd.Run(); err != nil {
-		said, _ := os.ReadFile(path)
-		said = bytes.TrimSpace(said)
-		last := string(said[bytes.LastIndexByte(said, '\n')+1:])
-		return fmt.Errorf("K3s ended with %w: %s (its log is %s)", err, text.Cut(text.Line(last), 400), path)
+	return explainK3sExit(cmd.Run(), path)
+}
+
+// explainK3sExit adds the last line of K3s's log to an error. It returns nil for nil.
+func explainK3sExit(err error, log string) error {
+	if err == nil {
+		return nil
 	}
-	return nil
+	said, _ := os.ReadFile(log)
+	said = bytes.TrimSpace(said)
+	last := string(said[bytes.LastIndexByte(said, '\n')+1:])
+	return fmt.Errorf("K3s ended with %w: %s (its log is %s)", err, text.Cut(text.Line(last), 400), log)
 }
 
 // startK3s starts the server, and waits until it has its vote.

@@ -15,6 +15,7 @@ import (
 
 	"suffrage/internal/bundle"
 	"suffrage/internal/config"
+	"suffrage/internal/container"
 	"suffrage/internal/distro"
 	"suffrage/internal/founding"
 	"suffrage/internal/identity"
@@ -138,6 +139,9 @@ func (r *restorer) chooseHost(ctx context.Context, origin snapshots.Origin) erro
 	}
 	if k3s {
 		return r.planK3s(ctx, origin)
+	}
+	if container.Inside() {
+		return errors.New("these data are of an etcd that Suffrage ran, and a container cannot run that: restore them on a host with systemd")
 	}
 	e, err := r.installer(ctx, r.Options)
 	if err != nil {
