@@ -58,6 +58,10 @@ func RunAgent(ctx context.Context, path string, log *slog.Logger) error {
 	if server != nil {
 		server = refreshingServer{server, follower}
 	}
+	nodeKeeper := newNodeKeeper(s, log)
+	if server != nil && s.Distro().Embedded {
+		server = nodeKeepingServer{server, nodeKeeper}
+	}
 	backups, keeper, err := newBackups(s, key, roster, reg, log)
 	if err != nil {
 		return err
@@ -110,6 +114,7 @@ func RunAgent(ctx context.Context, path string, log *slog.Logger) error {
 	group.Go(func() error { return a.Run(ctx) })
 	group.Go(func() error { return follower.Run(ctx) })
 	group.Go(func() error { return notifier.Run(ctx) })
+	group.Go(func() error { nodeKeeper.Run(ctx); return nil })
 	group.Go(func() error { return followAddress(ctx, s, key, log, false) })
 	if keeper != nil {
 		group.Go(func() error { return keeper.Run(ctx) })

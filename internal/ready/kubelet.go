@@ -63,9 +63,25 @@ func (c Client) NodeLease(ctx context.Context) (renewed string, err error) {
 	case answer.StatusCode != http.StatusOK:
 		return "", fmt.Errorf("the request for its Lease gets %s", answer.Status)
 	}
-	var lease struct{ Spec struct{ RenewTime string } }
-	err = json.Unmarshal(body, &lease)
-	return lease.Spec.RenewTime, err
+	renewed, byKubelet, err := ParseNodeLease(body)
+	if err == nil && !byKubelet {
+		return "", errors.New("it has not renewed its Node's Lease, so Suffrage does that meanwhile")
+	}
+	return renewed, err
+}
+
+// RenewedAnnotation is on a Node's Lease. It has the renewTime that Suffrage wrote last.
+const RenewedAnnotation = "suffrage.io/renewed"
+
+// ParseNodeLease returns the renewTime in the JSON of a Node's Lease, and whether the kubelet wrote it.
+func ParseNodeLease(text []byte) (renewed string, byKubelet bool, err error) {
+	var lease struct {
+		Metadata struct{ Annotations map[string]string }
+		Spec     struct{ RenewTime string }
+	}
+	err = json.Unmarshal(text, &lease)
+	own, marked := lease.Metadata.Annotations[RenewedAnnotation]
+	return lease.Spec.RenewTime, !marked || own != lease.Spec.RenewTime, err
 }
 
 // serverOf returns the address in a kubeconfig that K3s wrote.

@@ -77,3 +77,16 @@ func TestNodeLease(t *testing.T) {
 		t.Errorf("before K3s has written its files: %v", err)
 	}
 }
+
+// The kubelet keeps the annotation when it renews the Lease.
+func TestOwnRenewalIsNoSignOfTheKubelet(t *testing.T) {
+	for renewTime, byKubelet := range map[string]bool{"12:00:00": false, "12:00:10": true} {
+		server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			fmt.Fprintf(w, `{"metadata":{"annotations":{%q:"12:00:00"}},"spec":{"renewTime":%q}}`, RenewedAnnotation, renewTime)
+		}))
+		if renewed, err := (Client{K3s: kubeletFiles(t, server)}).NodeLease(t.Context()); (err == nil) != byKubelet {
+			t.Errorf("renewed at %s: %q, %v", renewTime, renewed, err)
+		}
+		server.Close()
+	}
+}

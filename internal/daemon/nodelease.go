@@ -1,0 +1,34 @@
+package daemon
+
+import (
+	"context"
+	"log/slog"
+
+	"suffrage/internal/agent"
+	"suffrage/internal/nodelease"
+	"suffrage/internal/settings"
+	"suffrage/membership"
+	"suffrage/membership/host"
+)
+
+// newNodeKeeper returns what keeps this host's Node Ready while an order restarts its K3s.
+func newNodeKeeper(s settings.Settings, log *slog.Logger) *nodelease.Keeper {
+	return nodelease.NewKeeper(func() (nodelease.Lease, error) { return nodelease.Open(s.Kubernetes, s.K3s.DataDir) }, log)
+}
+
+// nodeKeepingServer tells the Keeper of the orders that stop K3s's kubelet.
+type nodeKeepingServer struct {
+	agent.Server
+	keeper *nodelease.Keeper
+}
+
+func (s nodeKeepingServer) Order(ctx context.Context, o host.Order) (r host.Result) {
+	if o.Verb != membership.StartMember && o.Verb != membership.Regrade && o.Verb != membership.Retire {
+		return s.Server.Order(ctx, o)
+	}
+	s.keeper.Cover(func() bool {
+		r = s.Server.Order(ctx, o)
+		return r.Outcome != host.Refused
+	})
+	return r
+}
