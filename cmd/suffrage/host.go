@@ -73,18 +73,18 @@ func newMarkCmd(m action.MarkKind) *cobra.Command {
 		Example:           fmt.Sprintf("  suffrage host %s h4 h5 --reason \"new SSD\"", m.Verb),
 		Args:              cobra.MinimumNArgs(1),
 		ValidArgsFunction: completeHosts,
-		RunE: markHosts(func(c *cobra.Command, f *fleet.Client, actor action.Actor, host string, w io.Writer) (membership.Mark, error) {
-			r, err := action.SetMark{Actor: actor, Host: host, Kind: m}.Apply(c.Context(), f)
-			if err != nil {
-				return r.Mark, err
+		RunE: markHosts(func(c *cobra.Command, f *fleet.Client, actor action.Actor, hosts []string, w io.Writer) (marks []membership.Mark, err error) {
+			results, err := action.SetMark{Actor: actor, Kind: m}.ApplyTo(c.Context(), f, hosts)
+			for i, r := range results {
+				fmt.Fprintf(w, "%s is %s, set by %s\n", hosts[i], r.Mark, actor.By)
+				if r.NodeErr != nil {
+					fmt.Fprintln(c.ErrOrStderr(), r.NodeErr)
+				} else if r.NodeNote != "" {
+					fmt.Fprintln(w, r.NodeNote)
+				}
+				marks = append(marks, r.Mark)
 			}
-			fmt.Fprintf(w, "%s is %s, set by %s\n", host, r.Mark, actor.By)
-			if r.NodeErr != nil {
-				fmt.Fprintln(c.ErrOrStderr(), r.NodeErr)
-			} else if r.NodeNote != "" {
-				fmt.Fprintln(w, r.NodeNote)
-			}
-			return r.Mark, nil
+			return marks, err
 		}),
 	}
 	actorFlags(c)
@@ -134,38 +134,41 @@ the host is not in the roster.`,
 		Example:           `  suffrage clear-quarantine h4 --reason "opened port 2380"`,
 		Args:              cobra.MinimumNArgs(1),
 		ValidArgsFunction: completeHosts,
-		RunE: markHosts(func(c *cobra.Command, f *fleet.Client, s action.Actor, host string, w io.Writer) (membership.Mark, error) {
-			mark, err := action.ClearQuarantine(c.Context(), f, s, host)
-			if err != nil {
-				return mark, err
+		RunE: markHosts(func(c *cobra.Command, f *fleet.Client, s action.Actor, hosts []string, w io.Writer) (marks []membership.Mark, err error) {
+			for _, host := range hosts {
+				mark, err := action.ClearQuarantine(c.Context(), f, s, host)
+				if err != nil {
+					return marks, err
+				}
+				fmt.Fprintf(w, "%s can be tried again, requested by %s\n", host, s.By)
+				fmt.Fprintln(w, "its record is forgiven: earlier absences and time over the limits do not count")
+				if !mark.IsEligible() {
+					fmt.Fprintf(w, "it is %s; to allow it a vote, run: suffrage host eligible %s\n", mark.Word(), host)
+				}
+				marks = append(marks, mark)
 			}
-			fmt.Fprintf(w, "%s can be tried again, requested by %s\n", host, s.By)
-			fmt.Fprintln(w, "its record is forgiven: earlier absences and time over the limits do not count")
-			if !mark.IsEligible() {
-				fmt.Fprintf(w, "it is %s; to allow it a vote, run: suffrage host eligible %s\n", mark.Word(), host)
-			}
-			return mark, nil
+			return marks, nil
 		}),
 	}
 	actorFlags(c)
 	return c
 }
 
-// markHosts calls mark for each argument, after it has checked all names. The JSON is an object for one
-// host, and a list for several.
-func markHosts(mark func(c *cobra.Command, f *fleet.Client, actor action.Actor, host string, w io.Writer) (membership.Mark, error)) runFunc {
+// markHosts calls mark after it has checked all names. After an error, mark returns the marks of the
+// first hosts, which it has set. The JSON is an object for one host, and a list for several.
+func markHosts(mark func(c *cobra.Command, f *fleet.Client, actor action.Actor, hosts []string, w io.Writer) ([]membership.Mark, error)) runFunc {
 	return func(c *cobra.Command, hosts []string) error {
 		return useFleetAs(c, hosts, func(f *fleet.Client, actor action.Actor) error {
-			var marks []view.HostMark
 			var lines strings.Builder
-			for i, host := range hosts {
-				m, err := mark(c, f, actor, host, &lines)
-				if err != nil && i > 0 {
-					return fmt.Errorf("marked %s, but failed at %s: %w", strings.Join(hosts[:i], ", "), host, err)
-				} else if err != nil {
-					return err
-				}
-				marks = append(marks, view.NewHostMark(f, host, m))
+			set, err := mark(c, f, actor, hosts, &lines)
+			if n := len(set); err != nil && n > 0 {
+				return fmt.Errorf("marked %s, but failed at %s: %w", strings.Join(hosts[:n], ", "), hosts[n], err)
+			} else if err != nil {
+				return err
+			}
+			var marks []view.HostMark
+			for i, m := range set {
+				marks = append(marks, view.NewHostMark(f, hosts[i], m))
 			}
 			if len(marks) == 1 {
 				return printResultf(c, marks[0], "%s", &lines)

@@ -44,7 +44,7 @@ func (a SetMark) Plan(ctx context.Context, f *fleet.Client, read StateFunc) (q P
 	if err != nil {
 		return q, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, f.CallTimeout())
+	ctx, cancel := f.Limit(ctx)
 	defer cancel()
 	said, err := etcd.Marks(ctx, f.KV) // the state may be older than the newest mark
 	if err != nil {
@@ -52,8 +52,9 @@ func (a SetMark) Plan(ctx context.Context, f *fleet.Client, read StateFunc) (q P
 	}
 	now, next := said[host], said[host]
 	m.set(&next, membership.Say{By: a.By, At: l.Inputs.Now})
-	without, _, nodeErr := mergeNodeMark(ctx, f, host, now)
-	with, note, _ := mergeNodeMark(ctx, f, host, next)
+	onNodes, nodeErr := nodeMarks(ctx, f)
+	without, _ := mergeNodeMark(host, now, onNodes)
+	with, note := mergeNodeMark(host, next, onNodes)
 	becomes := fmt.Sprintf("%s is %s, and becomes %s: %s.", host, now.Word(), next.Word(), m.Summary)
 	if now.Word() == next.Word() {
 		becomes = fmt.Sprintf("%s is %s, and stays so: %s.", host, now.Word(), m.Summary)
@@ -79,15 +80,43 @@ type MarkResult struct {
 }
 
 // Apply stores the mark, even if the API server does not answer.
-func (a SetMark) Apply(ctx context.Context, f *fleet.Client) (r MarkResult, err error) {
-	if f.Delegates() {
-		d, err := delegate(ctx, f, fleet.CallMark, a.Host, Delegated{By: a.By, Reason: a.Reason, Mark: a.Kind.Verb})
-		return MarkResult{Mark: d.Mark, NodeNote: d.NodeNote}, err
+func (a SetMark) Apply(ctx context.Context, f *fleet.Client) (MarkResult, error) {
+	results, err := a.ApplyTo(ctx, f, []string{a.Host})
+	if err != nil {
+		return MarkResult{}, err
 	}
+	return results[0], nil
+}
+
+// ApplyTo is Apply for several hosts instead of a.Host. After an error the results are those of the
+// first hosts, which have their mark.
+func (a SetMark) ApplyTo(ctx context.Context, f *fleet.Client, hosts []string) (results []MarkResult, err error) {
+	store, most := a.store, etcd.MaxMarkUpdates
+	if f.Delegates() {
+		store, most = a.delegate, 1
+	}
+	for some := range slices.Chunk(hosts, most) {
+		stored, err := store(ctx, f, some)
+		if err != nil {
+			return results, err
+		}
+		results = append(results, stored...)
+	}
+	return results, nil
+}
+
+func (a SetMark) delegate(ctx context.Context, f *fleet.Client, hosts []string) ([]MarkResult, error) {
+	d, err := delegate(ctx, f, fleet.CallMark, hosts[0], Delegated{By: a.By, Reason: a.Reason, Mark: a.Kind.Verb})
+	return []MarkResult{{Mark: d.Mark, NodeNote: d.NodeNote}}, err
+}
+
+// store marks hosts in one transaction, and reads their Nodes meanwhile.
+func (a SetMark) store(ctx context.Context, f *fleet.Client, hosts []string) ([]MarkResult, error) {
 	kept := fmt.Errorf("nothing was changed: %s is marked ineligible, and cannot change that itself: run this on a K3s server", a.Host)
 	ctx, cancel := f.WithTimeout(ctx)
 	defer cancel()
-	r.Mark, err = etcd.UpdateMark(ctx, f.KV, a.Host, func(m membership.Mark) (membership.Mark, error) {
+	readNodes := fleet.Begin(func() (map[string]membership.Mark, error) { return nodeMarks(ctx, f) })
+	marks, err := etcd.UpdateMarks(ctx, f.KV, hosts, func(m membership.Mark) (membership.Mark, error) {
 		if a.keepIneligible && m.Eligible != nil && !m.Eligible.Value {
 			return m, kept
 		}
@@ -95,12 +124,18 @@ func (a SetMark) Apply(ctx context.Context, f *fleet.Client) (r MarkResult, err 
 		return m, nil
 	})
 	if errors.Is(err, kept) {
-		return r, kept
+		return nil, kept
 	}
-	if err == nil {
-		_, r.NodeNote, r.NodeErr = mergeNodeMark(ctx, f, a.Host, r.Mark)
+	if err != nil {
+		return nil, f.Explain(err)
 	}
-	return r, f.Explain(err)
+	onNodes, nodeErr := readNodes()
+	results := make([]MarkResult, len(hosts))
+	for i, host := range hosts {
+		_, note := mergeNodeMark(host, marks[host], onNodes)
+		results[i] = MarkResult{Mark: marks[host], NodeNote: note, NodeErr: nodeErr}
+	}
+	return results, nil
 }
 
 // ClearQuarantine ends a host's quarantine and forgives its record.
@@ -124,19 +159,28 @@ func ClearQuarantine(ctx context.Context, f *fleet.Client, actor Actor, host str
 	return mark, f.Explain(err)
 }
 
-// mergeNodeMark merges a stored mark with the annotations of the host's Node. note is set if they change it.
-func mergeNodeMark(ctx context.Context, f *fleet.Client, host string, said membership.Mark) (both membership.Mark, note string, err error) {
+// nodeMarks reads the marks that are annotations of Nodes, by host.
+func nodeMarks(ctx context.Context, f *fleet.Client) (map[string]membership.Mark, error) {
 	if f.Nodes == nil {
-		return said, "", nil
+		return nil, nil
 	}
 	on, err := f.Nodes.Look(ctx)
 	if err != nil {
-		return said, "", fmt.Errorf("what its Node says cannot be read: %w", f.Explain(err))
+		return nil, fmt.Errorf("what its Node says cannot be read: %w", f.Explain(err))
 	}
-	if both = said.And(on.Marks[host]); both.Word() != said.Word() {
+	return on.Marks, nil
+}
+
+// mergeNodeMark merges a stored mark with the annotations of the host's Node. note is set if they change it.
+func mergeNodeMark(host string, said membership.Mark, onNodes map[string]membership.Mark) (both membership.Mark, note string) {
+	onNode, marked := onNodes[host]
+	if !marked {
+		return said, ""
+	}
+	if both = said.And(onNode); both.Word() != said.Word() {
 		note = fmt.Sprintf("its Node has annotations too, and with them it is %s: kubectl describe node %s", both.Word(), host)
 	}
-	return both, note, nil
+	return both, note
 }
 
 // withMark are inputs in which a host has a mark.

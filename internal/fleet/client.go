@@ -96,6 +96,13 @@ func (f *Client) Close() error {
 	return f.KV.Close()
 }
 
+// Begin starts a read, so that it runs side by side with others. The result waits for its end.
+func Begin[T any](read func() (T, error)) (result func() (T, error)) {
+	result = sync.OnceValues(read)
+	go result()
+	return result
+}
+
 // Progress receives lines for a person who waits. A nil Progress discards them.
 type Progress func(line string)
 
@@ -142,13 +149,13 @@ func (f *Client) Limit(ctx context.Context) (context.Context, context.CancelFunc
 	return rtt.WithTimeout(ctx, f.requestTimeout(), callTrips)
 }
 
-// WithTimeout is Limit for a command: it reports a slow etcd. Cancel the context
-// before waiting for anything else.
+// WithTimeout is Limit for a command: it reports a slow etcd. It checks for a split side by side
+// with the calls, and warns when the context is cancelled. Cancel it before waiting for anything else.
 func (f *Client) WithTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
-	f.CheckSplit(ctx)
+	warn := f.beginSplitCheck(ctx)
 	ctx, cancel := f.Limit(ctx)
 	stop := f.Progress.IfSlow(fmt.Sprintf("Waiting for etcd (timeout %v)", f.CallTimeout().Round(time.Second)))
-	return ctx, func() { stop(); cancel() }
+	return ctx, func() { stop(); cancel(); warn() }
 }
 
 // Call runs a few reads or writes within CallTimeout, and explains their error.
@@ -181,17 +188,26 @@ func (f *Client) Explain(err error) error {
 
 // CheckSplit warns if several clusters answer, because the client then uses any one of them.
 // A silent endpoint delays the command by at most the default timeout.
-func (f *Client) CheckSplit(ctx context.Context) {
+func (f *Client) CheckSplit(ctx context.Context) { f.beginSplitCheck(ctx)() }
+
+// beginSplitCheck returns a function that waits for the check and warns. Only a client's first call checks.
+func (f *Client) beginSplitCheck(ctx context.Context) (warn func()) {
+	warn = func() {}
 	if f.Progress == nil {
-		return
+		return warn
 	}
 	f.splitCheck.Do(func() {
 		cfg := f.Settings.Etcd
 		cfg.Timeout = min(cfg.Timeout, etcd.DefaultConfig().Timeout)
-		if split := etcd.NewObserver(cfg, etcd.Options{HostOf: f.hostOf, ReadOnly: true}).Split(ctx); split != "" {
-			f.warnSplit(split)
-		}
+		found := make(chan string, 1)
+		go func() { found <- etcd.NewObserver(cfg, etcd.Options{HostOf: f.hostOf, ReadOnly: true}).Split(ctx) }()
+		warn = sync.OnceFunc(func() {
+			if split := <-found; split != "" {
+				f.warnSplit(split)
+			}
+		})
 	})
+	return warn
 }
 
 func (f *Client) warnSplit(split string) {

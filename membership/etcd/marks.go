@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -66,35 +67,55 @@ func Marks(ctx context.Context, kv clientv3.KV) (map[string]membership.Mark, err
 // exists. An error that came after the write was sent leaves it unknown whether
 // it was done: read the marks again.
 func UpdateMark(ctx context.Context, kv clientv3.KV, host string, change func(membership.Mark) (membership.Mark, error)) (membership.Mark, error) {
-	var next membership.Mark
-	keys, what := []string{hostsPrefix + host + markSuffix, hostsPrefix + host + witnessSuffix}, "mark of "+host
+	marks, err := UpdateMarks(ctx, kv, []string{host}, change)
+	return marks[host], err
+}
+
+// MaxMarkUpdates is how many hosts UpdateMarks takes. etcd allows 128 changes in one transaction.
+const MaxMarkUpdates = 20
+
+// UpdateMarks is UpdateMark for several hosts, in one transaction. It returns the new marks by host.
+func UpdateMarks(ctx context.Context, kv clientv3.KV, hosts []string, change func(membership.Mark) (membership.Mark, error)) (map[string]membership.Mark, error) {
+	hosts = slices.Compact(slices.Sorted(slices.Values(hosts))) // a transaction may write a key only once
+	var keys []string
+	for _, host := range hosts {
+		keys = append(keys, hostsPrefix+host+markSuffix, hostsPrefix+host+witnessSuffix)
+	}
+	marks := map[string]membership.Mark{}
 	err := compareAndSwap(ctx, kv, nil, keys, func(values [][]byte) ([]clientv3.Op, error) {
-		var old membership.Mark
-		if strict.JSON(values[0], maxMark, &old) != nil { // this is how the owner repairs it
-			old = membership.Mark{}
-		}
-		old.Witness = readWitness(values[1])
-		var err error
-		if next, err = change(old); err != nil {
-			return nil, err
-		}
 		var writes []clientv3.Op
-		if next.Witness != old.Witness {
-			writes, err = put(keys[1], what, next.Witness)
-		} else {
-			mark := next
-			mark.Witness = nil
-			writes, err = put(keys[0], what, mark)
+		var words []Word
+		for i, host := range hosts {
+			var old membership.Mark
+			if strict.JSON(values[2*i], maxMark, &old) != nil { // this is how the owner repairs it
+				old = membership.Mark{}
+			}
+			old.Witness = readWitness(values[2*i+1])
+			next, err := change(old)
+			if err != nil {
+				return nil, err
+			}
+			write, err := putMark(host, old, next)
+			if err != nil {
+				return nil, err
+			}
+			marks[host], writes, words = next, append(writes, write...), append(words, markWords(host, old, next)...)
 		}
-		if err != nil {
-			return nil, err
-		}
-		return keep(ctx, kv, writes, markWords(host, old, next)...)
+		return keep(ctx, kv, writes, words...)
 	})
 	if err != nil {
-		return membership.Mark{}, lookWith(err, "suffrage host list")
+		return nil, lookWith(err, "suffrage host list")
 	}
-	return next, nil
+	return marks, nil
+}
+
+// putMark writes the one of a host's two keys that has changed.
+func putMark(host string, old, next membership.Mark) ([]clientv3.Op, error) {
+	if next.Witness != old.Witness {
+		return put(hostsPrefix+host+witnessSuffix, "mark of "+host, next.Witness)
+	}
+	next.Witness = nil
+	return put(hostsPrefix+host+markSuffix, "mark of "+host, next)
 }
 
 // put writes what a person said, which has to stay short enough to be read.

@@ -43,7 +43,7 @@ func keep(ctx context.Context, kv clientv3.KV, writes []clientv3.Op, words ...Wo
 			return nil, fmt.Errorf("etcd: write %s: %w", wordsPrefix, err)
 		}
 		// The number tells words of one second apart: the revision grows with each.
-		key := fmt.Sprintf("%s%s-%016x-%d", wordsPrefix, w.At.UTC().Format("20060102t150405"), kept.Header.Revision, i)
+		key := fmt.Sprintf("%s%s-%016x-%02d", wordsPrefix, w.At.UTC().Format("20060102t150405"), kept.Header.Revision, i)
 		writes = append(writes, clientv3.OpPut(key, string(value)))
 	}
 	// etcd takes 128 changes in one transaction; what is left goes next time.
