@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
+	"suffrage/internal/address"
 	"suffrage/internal/config"
 	"suffrage/internal/fleet"
 	"suffrage/internal/view"
@@ -35,19 +36,22 @@ another voter; 6 with --exit-code, a quorum answers but writes fail.`,
 	}
 	tell := c.Flags().Bool("exit-code", false, "exit with 4, 5 or 6 if etcd fails or is at risk")
 	c.RunE = withFleet(func(c *cobra.Command, f *fleet.Client, _ []string) error {
+		ctx, cancel := f.Preload(c.Context())
+		defer cancel()
+		virtualIP := fleet.Begin(func() (*address.Shown, error) { return f.VirtualIP(ctx), nil })
 		stop := f.ReportSlowGather()
-		l, err := f.State(c.Context()) // the output itself warns of a split
+		l, err := f.State(ctx) // the output itself warns of a split
 		stop()
 		if err != nil {
 			return err
 		}
 		if f.CanRead(l) {
 			stop := noteSlow(c, "Waiting for the host with the virtual IP")
-			l.Address = f.VirtualIP(c.Context())
+			l.Address, _ = virtualIP()
 			stop()
 		}
 		s := view.NewStatus(f.Settings, l)
-		s.Backup = f.Bundle(c.Context(), l)
+		s.Backup = f.Bundle(ctx, l)
 		s.SetAuthority(f.Authority(c.Context(), l.Inputs.View))
 		if err := printResult(c, s, s.Print); err != nil {
 			return err

@@ -13,7 +13,7 @@ func (f *Client) Bundle(ctx context.Context, l State) *etcd.Bundle {
 	if _, _, listed := f.Settings.ListEntry(); !listed || !f.CanRead(l) {
 		return nil
 	}
-	ctx, cancel := f.WithTimeout(ctx)
+	ctx, cancel := f.Limit(ctx)
 	defer cancel()
 	b, err := etcd.LoadBundle(ctx, f.KV)
 	if err != nil {

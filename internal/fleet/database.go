@@ -16,7 +16,7 @@ func (f *Client) Database(ctx context.Context) (*database.Cluster, error) {
 	ob := etcd.NewObserver(f.Settings.Etcd, etcd.Options{HostOf: f.hostOf, ReadOnly: true}).Observe(ctx)
 	ob.Fill(&v)
 	if ob.Error == "" {
-		call, cancel := context.WithTimeout(ctx, f.CallTimeout())
+		call, cancel := f.Limit(ctx)
 		v.Data, _ = etcd.LoadData(call, f.KV) // else the growth is unknown
 		cancel()
 	}
@@ -44,7 +44,7 @@ func (f *Client) repairInputs(ctx context.Context) (in membership.Inputs, err er
 
 // isFull reports whether etcd has raised an alarm.
 func (f *Client) isFull(ctx context.Context) bool {
-	ctx, cancel := context.WithTimeout(ctx, f.Settings.Etcd.Timeout.Std())
+	ctx, cancel := f.Settings.WithEtcdTimeout(ctx)
 	defer cancel()
 	list, err := f.KV.AlarmList(ctx)
 	return err == nil && len(list.Alarms) > 0

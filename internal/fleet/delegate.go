@@ -104,7 +104,7 @@ func (f *Client) delegate(ctx context.Context, verb string, args, result any, tr
 // answeringVoters yields each other host whose agent reports a datastore and no fence.
 func (f *Client) answeringVoters(ctx context.Context) iter.Seq[string] {
 	return func(yield func(string) bool) {
-		ctx, cancel := context.WithTimeout(ctx, f.Settings.Controller.HostTimeout.Std())
+		ctx, cancel := f.Settings.WithHostTimeout(ctx)
 		defer cancel()
 		others := slices.DeleteFunc(slices.Clone(f.Roster().Hosts()), func(h identity.RosterHost) bool { return h.Name == f.Settings.Host })
 		answers := make(chan string, len(others))

@@ -53,7 +53,7 @@ func (f *Client) Acting(log *slog.Logger) *control.Acting {
 		Away: apiserver.Unusable,
 		Pace: pace,
 		Peek: func(ctx context.Context) (*membership.Operation, error) {
-			ctx, cancel := context.WithTimeout(ctx, f.CallTimeout())
+			ctx, cancel := f.Limit(ctx)
 			defer cancel()
 			open, _, err := f.Lease.Open(ctx)
 			return open, err

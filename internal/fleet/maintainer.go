@@ -57,7 +57,7 @@ func (f *Client) AddMaintenanceNode(ctx context.Context, in *membership.Inputs) 
 		return
 	}
 	h := &in.View.Hosts[i]
-	ctx, cancel := context.WithTimeout(ctx, f.CallTimeout())
+	ctx, cancel := f.Limit(ctx)
 	defer cancel()
 	nodes, done, err := f.openNodes()
 	if err == nil {
@@ -74,7 +74,7 @@ func (f *Client) addUpgrades(ctx context.Context, v membership.View) {
 	if f.Nodes == nil || v.Error != "" {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, f.CallTimeout())
+	ctx, cancel := f.Limit(ctx)
 	defer cancel()
 	pods, _ := f.Nodes.Upgrades(ctx) // a fleet that never drains may lack the permission
 	for _, h := range v.Hosts {

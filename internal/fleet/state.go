@@ -15,7 +15,9 @@ import (
 	"suffrage/internal/config"
 	"suffrage/internal/identity"
 	"suffrage/internal/poll"
+	"suffrage/internal/rtt"
 	"suffrage/internal/settings"
+	"suffrage/lease"
 	"suffrage/membership"
 	"suffrage/membership/control"
 	"suffrage/membership/etcd"
@@ -79,16 +81,26 @@ func (f *Client) ReportSlowGather() (stop func() bool) {
 
 // StateFrom is State with a reused gatherer, which pulls only new samples.
 func (f *Client) StateFrom(ctx context.Context, g *control.Gatherer) (State, error) {
+	ctx, stop := f.Preload(ctx)
+	defer stop()
+	var record lease.Record
+	readOpen := Begin(func() (open *membership.Operation, err error) {
+		ctx, cancel := f.Limit(ctx)
+		defer cancel()
+		open, record, err = f.Lease.Open(ctx)
+		return open, err
+	})
 	in, err := f.Gather(ctx, g)
 	if err != nil {
 		return State{}, err
 	}
 	if in.View.Error == "" {
-		// There is a quorum, and yet the member that the client picks may be one that
-		// gives up after its own timeout: time enough to try the next.
-		reads, cancel := context.WithTimeout(ctx, 2*f.CallTimeout())
-		defer cancel()
-		open, record, err := f.Lease.Open(reads)
+		open, err := readOpen()
+		if err != nil { // there is a quorum, but the client may have picked a member that is cut off
+			reads, cancel := f.Limit(ctx)
+			defer cancel()
+			open, record, err = f.Lease.Open(reads)
+		}
 		if err != nil {
 			return State{}, f.Explain(err)
 		}
@@ -97,11 +109,11 @@ func (f *Client) StateFrom(ctx context.Context, g *control.Gatherer) (State, err
 	d := g.Decide(ctx, &in)
 	l := State{Inputs: in, Decision: d, Series: g.Series}
 	if in.View.Error == "" {
-		reads, cancel := context.WithTimeout(ctx, f.CallTimeout())
+		reads, cancel := f.Limit(ctx)
 		defer cancel()
 		l.Rollout, _ = etcd.LoadRollout(reads, f.KV)
 	}
-	patience := f.CallTimeout()
+	patience := f.requestTimeout()
 	if in.View.Error != "" {
 		// Where it is only the API server that is away, etcd answers at once.
 		l.ControllerNote, patience = "not known without etcd", f.Settings.Etcd.Timeout.Std()
@@ -112,7 +124,7 @@ func (f *Client) StateFrom(ctx context.Context, g *control.Gatherer) (State, err
 			return l, nil
 		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := rtt.WithTimeout(ctx, patience, rtt.Quorum)
 	defer cancel()
 	switch leader, err := etcd.Leader(ctx, f.KV); {
 	case err == nil:
@@ -123,6 +135,15 @@ func (f *Client) StateFrom(ctx context.Context, g *control.Gatherer) (State, err
 		l.ControllerNote = err.Error()
 	}
 	return l, nil
+}
+
+// Preload reads in one step what State, Bundle and others need from etcd. They use it in the returned
+// context. Cancel that after one look, because its values never change.
+func (f *Client) Preload(ctx context.Context) (context.Context, context.CancelFunc) {
+	if f.Delegates() {
+		return context.WithCancel(ctx)
+	}
+	return etcd.Preload(ctx, f.KV)
 }
 
 // NewGatherer returns a gatherer. It writes to etcd only if l is set.
@@ -142,6 +163,7 @@ func (f *Client) NewGatherer(l *etcd.Leadership) *control.Gatherer {
 		Book:        f.newStore(l),
 		Hosts:       f.hosts,
 		Policy:      f.Settings.Policy(),
+		ReplacingCA: f.isReplacingCA,
 		HostTimeout: f.Settings.Controller.HostTimeout.Std(),
 	}
 }
@@ -149,6 +171,8 @@ func (f *Client) NewGatherer(l *etcd.Leadership) *control.Gatherer {
 // Gather collects inputs for display. Without a quorum it finds out which hosts have a datastore, and
 // since when voters are silent.
 func (f *Client) Gather(ctx context.Context, g *control.Gatherer) (membership.Inputs, error) {
+	ctx, stop := f.Preload(ctx)
+	defer stop()
 	began := time.Now()
 	in, err := g.Gather(ctx)
 	for i := range in.View.Members { // what this very look saw first may have begun long ago
@@ -164,7 +188,7 @@ func (f *Client) Gather(ctx context.Context, g *control.Gatherer) (membership.In
 	}
 	if len(in.View.Members) > 0 && in.Previous == nil {
 		// A voter that still runs has what a controller wrote while there was a quorum.
-		ctx, cancel := context.WithTimeout(ctx, f.Settings.Etcd.Timeout.Std())
+		ctx, cancel := rtt.WithTimeout(ctx, f.Settings.Etcd.Timeout.Std(), rtt.Connect+rtt.Request)
 		defer cancel()
 		in.Previous, _ = etcd.LoadPrevious(ctx, f.KV, clientv3.WithSerializable()) // else nobody knows
 	}
@@ -173,7 +197,7 @@ func (f *Client) Gather(ctx context.Context, g *control.Gatherer) (membership.In
 
 // findDatastores asks the agents that answered whether an etcd could start on their hosts, and whether one runs.
 func (f *Client) findDatastores(ctx context.Context, hosts []membership.Host) {
-	ctx, cancel := context.WithTimeout(ctx, f.Settings.Controller.HostTimeout.Std())
+	ctx, cancel := f.Settings.WithHostTimeout(ctx)
 	defer cancel()
 	var asked sync.WaitGroup
 	for i := range hosts {
@@ -251,11 +275,11 @@ func (f *Client) OpenOperation(ctx context.Context) (op *membership.Operation, e
 // VirtualIP returns the holder of the virtual IP. The first call takes up to a second, or three if the
 // holder is silent. It returns nil if no IP is configured or etcd does not answer.
 func (f *Client) VirtualIP(ctx context.Context) *address.Shown {
-	if len(f.Settings.Address.IP) == 0 {
+	if len(f.Settings.Address.IP) == 0 || f.Delegates() {
 		return nil
 	}
 	for end := time.Now().Add(3 * time.Second); ctx.Err() == nil; {
-		reads, cancel := context.WithTimeout(ctx, f.Settings.Etcd.Timeout.Std())
+		reads, cancel := f.Settings.WithEtcdTimeout(ctx)
 		seen, _, err := etcd.Address{KV: f.KV, Lease: f.KV}.Read(reads)
 		cancel()
 		if err != nil {
@@ -285,7 +309,7 @@ const memberListTimeout = 15 * time.Second
 
 // MemberRole returns this host's role in etcd, or "" if it is not a member.
 func MemberRole(ctx context.Context, s settings.Settings) (string, error) {
-	ctx, cancel := context.WithTimeout(ctx, memberListTimeout)
+	ctx, cancel := rtt.WithTimeout(ctx, memberListTimeout, callTrips)
 	defer cancel()
 	roster, err := s.HostList().Load()
 	if err != nil {

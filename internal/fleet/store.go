@@ -8,6 +8,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"golang.org/x/sync/errgroup"
 
+	"suffrage/internal/rtt"
 	"suffrage/lease/kubernetes"
 	"suffrage/membership"
 	"suffrage/membership/control"
@@ -24,15 +25,16 @@ type store struct {
 	removesByNode bool              // removals are asked for on Nodes
 	leader        *etcd.Leadership  // nil: read only
 	compare       *etcd.Comparer    // of the voters' data, for a leader
-	timeout       time.Duration     // of one call
+	timeout       time.Duration     // of one call on a LAN
 	observe       func(context.Context) membership.View
 }
 
-// Read asks for everything side by side. With a distant leader each read takes two of its
-// round trips, and one after the other they would take longer than a call may.
+// Read asks for everything side by side. On a slow link each read takes up to five round trips.
 func (b store) Read(ctx context.Context) (e control.Entries, err error) {
-	ctx, cancel := context.WithTimeout(ctx, b.timeout)
+	ctx, cancel := rtt.WithTimeout(ctx, b.timeout, callTrips)
 	defer cancel()
+	ctx, stop := etcd.Preload(ctx, b.kv)
+	defer stop()
 	var all errgroup.Group
 	all.Go(func() (err error) {
 		e.Controllers, err = etcd.Controllers(ctx, b.kv)
@@ -89,14 +91,14 @@ func (b store) removals(ctx context.Context) ([]membership.Removal, error) {
 
 // ControlPlanePods is control.PodBook's.
 func (b store) ControlPlanePods(ctx context.Context, host string) (string, error) {
-	ctx, cancel := context.WithTimeout(ctx, b.timeout)
+	ctx, cancel := rtt.WithTimeout(ctx, b.timeout, callTrips)
 	defer cancel()
 	return b.nodes.ControlPlanePods(ctx, host)
 }
 
 // PinnedPods is control.PinnedPodBook's.
 func (b store) PinnedPods(ctx context.Context, host string) (string, error) {
-	ctx, cancel := context.WithTimeout(ctx, b.timeout)
+	ctx, cancel := rtt.WithTimeout(ctx, b.timeout, callTrips)
 	defer cancel()
 	return b.nodes.PinnedPods(ctx, host)
 }
@@ -113,7 +115,7 @@ func (b store) foreignLeases(ctx context.Context) (all []membership.ForeignLease
 }
 
 func (b store) Membership(ctx context.Context, v *membership.View) error {
-	ctx, cancel := context.WithTimeout(ctx, b.timeout)
+	ctx, cancel := rtt.WithTimeout(ctx, b.timeout, callTrips)
 	defer cancel()
 	old, err := etcd.LoadCheckedRecord(ctx, b.kv, b.leader, *v, b.observe)
 	if err != nil {
@@ -152,7 +154,7 @@ func (b store) Membership(ctx context.Context, v *membership.View) error {
 }
 
 func (b store) Previous(ctx context.Context) (*membership.Previous, error) {
-	ctx, cancel := context.WithTimeout(ctx, b.timeout)
+	ctx, cancel := rtt.WithTimeout(ctx, b.timeout, callTrips)
 	defer cancel()
 	return etcd.LoadPrevious(ctx, b.kv)
 }
@@ -161,7 +163,7 @@ func (b store) Remember(ctx context.Context, p membership.Previous) error {
 	if b.leader == nil {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, b.timeout)
+	ctx, cancel := rtt.WithTimeout(ctx, b.timeout, callTrips)
 	defer cancel()
 	return etcd.SavePrevious(ctx, b.kv, *b.leader, p)
 }
@@ -169,7 +171,7 @@ func (b store) Remember(ctx context.Context, p membership.Previous) error {
 var _ control.SpellBook = store{}
 
 func (b store) Spells(ctx context.Context) (saved, ended []control.Spell, err error) {
-	ctx, cancel := context.WithTimeout(ctx, b.timeout)
+	ctx, cancel := rtt.WithTimeout(ctx, b.timeout, callTrips)
 	defer cancel()
 	if saved, err = etcd.LoadSpells(ctx, b.kv); err == nil && b.leader != nil {
 		ended, err = etcd.EndedMaintenance(ctx, b.kv)
@@ -181,7 +183,7 @@ func (b store) SaveSpells(ctx context.Context, all []control.Spell) error {
 	if b.leader == nil {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, b.timeout)
+	ctx, cancel := rtt.WithTimeout(ctx, b.timeout, callTrips)
 	defer cancel()
 	return etcd.SaveSpells(ctx, b.kv, *b.leader, all)
 }
@@ -204,17 +206,19 @@ func (b store) compareData(ctx context.Context, v *membership.View) error {
 const RecentOperations = 50
 
 func (f *Client) newStore(l *etcd.Leadership) store {
-	return store{kv: f.KV, nodes: f.Nodes, sharedLease: f.sharedLease, removesByNode: f.Settings.Distro().RemovesByNode, leader: l, compare: etcd.NewComparer(f.Settings.Etcd), timeout: f.CallTimeout(), observe: f.ViewEtcd}
+	return store{kv: f.KV, nodes: f.Nodes, sharedLease: f.sharedLease, removesByNode: f.Settings.Distro().RemovesByNode, leader: l, compare: etcd.NewComparer(f.Settings.Etcd), timeout: f.requestTimeout(), observe: f.ViewEtcd}
 }
 
 // ReadMarks merges the marks in etcd with those on Nodes. After an error it returns those that it could
 // read.
 func ReadMarks(ctx context.Context, kv clientv3.KV, nodes *kube.Nodes) (kube.Look, error) {
-	said, err := etcd.Marks(ctx, kv)
+	readStored := Begin(func() (map[string]membership.Mark, error) { return etcd.Marks(ctx, kv) })
 	if nodes == nil {
+		said, err := readStored()
 		return kube.Look{Marks: said}, err
 	}
 	look, onErr := nodes.Look(ctx)
+	said, err := readStored()
 	all := map[string]membership.Mark{}
 	for host, m := range look.Marks {
 		all[host] = said[host].And(m)

@@ -4,6 +4,8 @@ import (
 	"context"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+
+	"suffrage/internal/rtt"
 )
 
 // Upgrades is control.UpgradeBook's.
@@ -11,7 +13,7 @@ func (b store) Upgrades(ctx context.Context) (map[string]string, error) {
 	if b.nodes == nil {
 		return nil, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, b.timeout)
+	ctx, cancel := rtt.WithTimeout(ctx, b.timeout, callTrips)
 	defer cancel()
 	pods, err := b.nodes.Upgrades(ctx)
 	if apierrors.IsForbidden(err) { // a fleet that never drains may lack the permission

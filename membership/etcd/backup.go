@@ -65,10 +65,12 @@ func LoadBundle(ctx context.Context, kv clientv3.KV) (Bundle, error) {
 	if err != nil {
 		return Bundle{}, err
 	}
-	g, err := kv.Get(ctx, bundleOpenedKey+b.Keys, clientv3.WithCountOnly())
+	g, err := kv.Get(ctx, bundleOpenedKey, clientv3.WithPrefix(), clientv3.WithKeysOnly()) // all, so that Preload can read them
 	if err != nil {
 		return Bundle{}, fmt.Errorf("etcd: read %s: %w", bundleOpenedKey, err)
 	}
-	b.Decrypted = g.Count > 0
+	for _, opened := range g.Kvs {
+		b.Decrypted = b.Decrypted || string(opened.Key) == bundleOpenedKey+b.Keys
+	}
 	return b, nil
 }

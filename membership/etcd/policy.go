@@ -79,7 +79,7 @@ func (p Policy) Fill(to *membership.Policy) {
 // LoadPolicy gives the zero Policy where nothing was said. With an error nobody
 // knows what the owner wants: change nothing.
 func LoadPolicy(ctx context.Context, kv clientv3.KV) (Policy, error) {
-	read, err := kv.Txn(ctx).Then(clientv3.OpGet(policyKey), clientv3.OpGet(leadModeKey), clientv3.OpGet(placementKey), clientv3.OpGet(drainKey), clientv3.OpGet(defragKey)).Commit()
+	read, err := readKeys(ctx, kv, clientv3.OpGet(policyKey), clientv3.OpGet(leadModeKey), clientv3.OpGet(placementKey), clientv3.OpGet(drainKey), clientv3.OpGet(defragKey))
 	if err != nil {
 		return Policy{}, fmt.Errorf("etcd: read %s: %w", policyKey, err)
 	}

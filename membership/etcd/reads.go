@@ -2,6 +2,7 @@ package etcd
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -26,16 +27,31 @@ type reads struct {
 }
 
 func (r reads) Get(ctx context.Context, key string, opts ...clientv3.OpOption) (*clientv3.GetResponse, error) {
-	patience := r.try
+	if t := preloaded(ctx, clientv3.OpGet(key, opts...)); t != nil {
+		return (*clientv3.GetResponse)(t.Responses[0].GetResponseRange()), nil
+	}
+	return retryRead(ctx, r.try, func(ctx context.Context) (*clientv3.GetResponse, error) { return r.KV.Get(ctx, key, opts...) })
+}
+
+// Do treats a transaction that only reads as a read.
+func (r reads) Do(ctx context.Context, op clientv3.Op) (clientv3.OpResponse, error) {
+	_, then, otherwise := op.Txn()
+	if !op.IsTxn() || slices.ContainsFunc(slices.Concat(then, otherwise), func(op clientv3.Op) bool { return !op.IsGet() }) {
+		return r.KV.Do(ctx, op)
+	}
+	return retryRead(ctx, r.try, func(ctx context.Context) (clientv3.OpResponse, error) { return r.KV.Do(ctx, op) })
+}
+
+func retryRead[T any](ctx context.Context, timeout time.Duration, read func(context.Context) (T, error)) (T, error) {
 	for range patientReads {
-		try, cancel := rtt.WithTimeout(ctx, patience, rtt.Connect+rtt.Quorum)
-		got, err := r.KV.Get(try, key, opts...)
+		try, cancel := rtt.WithTimeout(ctx, timeout, rtt.Connect+rtt.Quorum)
+		got, err := read(try)
 		gaveUp := try.Err() != nil && ctx.Err() == nil
 		cancel()
 		if err == nil || !gaveUp {
 			return got, err
 		}
-		patience *= 2
+		timeout *= 2
 	}
-	return r.KV.Get(ctx, key, opts...)
+	return read(ctx)
 }

@@ -50,7 +50,7 @@ func compareAndSwap(ctx context.Context, kv clientv3.KV, right Right, keys []str
 	for _, key := range keys {
 		reads = append(reads, clientv3.OpGet(key))
 	}
-	t, err := kv.Txn(ctx).Then(reads...).Commit()
+	t, err := readKeys(ctx, kv, reads...)
 	if err != nil {
 		return fmt.Errorf("etcd: read %s: %w", what, err)
 	}

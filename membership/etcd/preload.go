@@ -1,0 +1,89 @@
+package etcd
+
+import (
+	"context"
+	"reflect"
+	"slices"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
+)
+
+// preloadedReads are the reads of a look at the fleet, exactly as their functions make them.
+var preloadedReads = []clientv3.Op{
+	clientv3.OpGet(electionPrefix+"/", clientv3.WithPrefix()),
+	clientv3.OpGet(electionPrefix+"/", clientv3.WithFirstCreate()...),
+	clientv3.OpGet(hostsPrefix, clientv3.WithPrefix(), clientv3.WithLimit(maxMarks)),
+	clientv3.OpGet(hostsPrefix, clientv3.WithPrefix(), clientv3.WithLimit(2*maxMarks)),
+	clientv3.OpGet(standbysDownPrefix, clientv3.WithPrefix(), clientv3.WithLimit(maxMarks)),
+	clientv3.OpGet(bundleOpenedKey, clientv3.WithPrefix(), clientv3.WithKeysOnly()),
+	clientv3.OpGet(bundleSavedKey), clientv3.OpGet(bundleSentKey),
+	clientv3.OpGet(requestKey), clientv3.OpGet(policyKey), clientv3.OpGet(leadModeKey),
+	clientv3.OpGet(placementKey), clientv3.OpGet(drainKey), clientv3.OpGet(defragKey),
+	clientv3.OpGet(recordKey), clientv3.OpGet(raftIndexKey), clientv3.OpGet(dataKey),
+	clientv3.OpGet(downtimeKey), clientv3.OpGet(leaderMovesKey), clientv3.OpGet(rolloutKey),
+	clientv3.OpGet(previousKey), clientv3.OpGet(spellsKey), clientv3.OpGet(journalKey),
+}
+
+// Preload begins to read what a look at the fleet needs, in one transaction. A client of Config.Client
+// answers those reads from it, if they are made in the returned context. One after the other they
+// would take up to five round trips each. Cancel the context when the look is over: its values
+// never change. A context that has them already keeps them.
+func Preload(ctx context.Context, kv clientv3.KV) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancel(ctx)
+	if ctx.Value(preloadKey{}) != nil {
+		return ctx, cancel
+	}
+	p := &preload{done: make(chan struct{})}
+	go func() {
+		defer close(p.done)
+		if r, err := kv.Do(ctx, clientv3.OpTxn(nil, preloadedReads, nil)); err == nil {
+			p.read = r.Txn()
+		}
+	}()
+	return context.WithValue(ctx, preloadKey{}, p), cancel
+}
+
+type preloadKey struct{}
+
+type preload struct {
+	done chan struct{}
+	read *clientv3.TxnResponse // nil if the transaction failed
+}
+
+// preloaded answers reads from the context's Preload. It returns nil if one of them is not there,
+// or the transaction failed. The caller then asks etcd, which also gives it the right error.
+func preloaded(ctx context.Context, ops ...clientv3.Op) *clientv3.TxnResponse {
+	p, ok := ctx.Value(preloadKey{}).(*preload)
+	if !ok {
+		return nil
+	}
+	places := make([]int, len(ops))
+	for i, op := range ops {
+		places[i] = slices.IndexFunc(preloadedReads, func(read clientv3.Op) bool { return reflect.DeepEqual(read, op) })
+		if places[i] < 0 {
+			return nil
+		}
+	}
+	select {
+	case <-p.done:
+	case <-ctx.Done():
+		return nil
+	}
+	if p.read == nil {
+		return nil
+	}
+	responses := make([]*pb.ResponseOp, len(ops))
+	for i, place := range places {
+		responses[i] = p.read.Responses[place]
+	}
+	return &clientv3.TxnResponse{Header: p.read.Header, Succeeded: true, Responses: responses}
+}
+
+// readKeys reads several keys at one revision.
+func readKeys(ctx context.Context, kv clientv3.KV, ops ...clientv3.Op) (*clientv3.TxnResponse, error) {
+	if t := preloaded(ctx, ops...); t != nil {
+		return t, nil
+	}
+	return kv.Txn(ctx).Then(ops...).Commit()
+}
