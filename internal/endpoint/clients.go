@@ -19,6 +19,7 @@ import (
 	"google.golang.org/grpc/peer"
 
 	"suffrage/internal/identity"
+	"suffrage/internal/rtt"
 	"suffrage/membership/etcd"
 )
 
@@ -72,7 +73,7 @@ func (e *Endpoint) grantOf(ctx context.Context, client tls.ConnectionState) (*gr
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, e.o.Etcd.Timeout.Std())
+	ctx, cancel := rtt.WithTimeout(ctx, e.o.Etcd.Timeout.Std(), rtt.Quorum)
 	defer cancel()
 	return e.grants.find(ctx, fingerprint.String())
 }

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc"
 
 	"suffrage/internal/poll"
+	"suffrage/internal/rtt"
 	"suffrage/internal/scope"
 	"suffrage/membership/etcd"
 )
@@ -176,7 +177,7 @@ func renewLease(ctx context.Context, conn *grpc.ClientConn, id int64) (alive boo
 
 // call makes a request of the endpoint's own, once and within etcd.timeout.
 func (e *Endpoint) call(ctx context.Context, do func(context.Context, *grpc.ClientConn) error) error {
-	ctx, cancel := context.WithTimeout(ctx, e.o.Etcd.Timeout.Std())
+	ctx, cancel := rtt.WithTimeout(ctx, e.o.Etcd.Timeout.Std(), rtt.Quorum)
 	defer cancel()
 	for {
 		r := e.route.Load()

@@ -12,10 +12,12 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/backoff"
+	"google.golang.org/grpc/connectivity"
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/keepalive"
 
+	"suffrage/internal/rtt"
 	"suffrage/membership/etcd"
 )
 
@@ -44,11 +46,11 @@ func (s sight) member(id uint64) *pb.Member {
 // proves that it is worth being led to; what it says then of removals is at least
 // as new.
 func (e *Endpoint) look(ctx context.Context, v *voter) sight {
-	ctx, cancel := context.WithTimeout(ctx, e.o.Etcd.Timeout.Std())
+	ctx, cancel := rtt.WithTimeout(ctx, e.o.Etcd.Timeout.Std(), rtt.Connect+2*rtt.Request+rtt.Quorum)
 	defer cancel()
 	s := sight{voter: v}
 	s.err = func() error {
-		status, err := pb.NewMaintenanceClient(v.conn).Status(ctx, &pb.StatusRequest{})
+		status, err := e.statusOf(ctx, v)
 		if err != nil {
 			return err
 		}
@@ -74,6 +76,18 @@ func (e *Endpoint) look(ctx context.Context, v *voter) sight {
 		return err
 	}()
 	return s
+}
+
+// statusOf allows only the round trips that it needs. So slow links elsewhere in the fleet hardly delay
+// the move away from a voter that has frozen.
+func (e *Endpoint) statusOf(ctx context.Context, v *voter) (*pb.StatusResponse, error) {
+	trips := rtt.Request
+	if v.conn.GetState() != connectivity.Ready {
+		trips += rtt.Connect
+	}
+	ctx, cancel := rtt.WithTimeout(ctx, e.o.Etcd.Timeout.Std(), trips)
+	defer cancel()
+	return pb.NewMaintenanceClient(v.conn).Status(ctx, &pb.StatusRequest{})
 }
 
 func label(m *pb.Member) string {
@@ -110,8 +124,8 @@ func (e *Endpoint) connect(to string) (*voter, error) {
 	again.BaseDelay, again.MaxDelay = 100*time.Millisecond, time.Second
 	conn, err := grpc.NewClient("passthrough:///"+u.Host, append(e.o.Etcd.LoginOptions(),
 		grpc.WithTransportCredentials(creds),
-		grpc.WithDisableServiceConfig(), grpc.WithIdleTimeout(0), grpc.WithNoProxy(),
-		grpc.WithConnectParams(grpc.ConnectParams{Backoff: again, MinConnectTimeout: e.o.Etcd.Timeout.Std()}),
+		grpc.WithDisableServiceConfig(), grpc.WithIdleTimeout(0), grpc.WithNoProxy(), grpc.WithContextDialer(rtt.Dial),
+		grpc.WithConnectParams(grpc.ConnectParams{Backoff: again, MinConnectTimeout: e.o.Etcd.Timeout.Std() + rtt.Connect.Duration()}),
 		// The looks find a silent voter sooner; etcd wants no pings more often than
 		// every 5 s.
 		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: 10 * time.Second, Timeout: 5 * time.Second}),
