@@ -12,6 +12,7 @@ import (
 
 	"suffrage/internal/config"
 	"suffrage/internal/fleet"
+	"suffrage/internal/rtt"
 	"suffrage/internal/settings"
 	"suffrage/internal/setup"
 	"suffrage/internal/standby"
@@ -73,7 +74,7 @@ func newStandbyAgentSettingsCmd() *cobra.Command {
 			if h.K3s == nil {
 				return config.Invalid(errors.New("flavour is not k3s, so no agent of K3s runs here"))
 			}
-			ctx, cancel := context.WithTimeout(c.Context(), 20*time.Second)
+			ctx, cancel := rtt.WithTimeout(c.Context(), 20*time.Second, 2*(rtt.Connect+rtt.Quorum))
 			defer cancel()
 			return h.WriteAgentSettings(ctx)
 		}),
@@ -95,7 +96,7 @@ func newStandbyBeforeStartCmd() *cobra.Command {
 			if h.K3s == nil {
 				return nil
 			}
-			ctx, cancel := context.WithTimeout(c.Context(), 20*time.Second)
+			ctx, cancel := rtt.WithTimeout(c.Context(), 20*time.Second, 2*(rtt.Connect+rtt.Quorum))
 			defer cancel()
 			return h.BeforeStart(ctx)
 		},

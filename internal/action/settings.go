@@ -68,7 +68,7 @@ func applySettings(ctx context.Context, f *fleet.Client, change settings.Change,
 
 // notifyAgents has each agent copy the shared settings now. One that misses this does it within a minute.
 func notifyAgents(ctx context.Context, f *fleet.Client) []view.HostSettings {
-	ctx, cancel := context.WithTimeout(ctx, f.CallTimeout())
+	ctx, cancel := f.Limit(ctx)
 	defer cancel()
 	defer f.Progress.IfSlow("Waiting for the agents")()
 	roster := slices.Clone(f.Roster().Hosts())

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"suffrage/internal/identity"
+	"suffrage/internal/rtt"
 )
 
 // listEvery is how often an agent asks another one for a newer list of hosts. It asks them in
@@ -122,7 +123,7 @@ func (a *Agent) spread(ctx context.Context) {
 		if h.Name == a.o.Host || !a.o.Roster.Takes() {
 			return
 		}
-		ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
+		ctx, cancel := rtt.WithTimeout(ctx, 5*time.Second, rtt.Connect+rtt.Request)
 		defer cancel()
 		var number uint64
 		if l, err := a.o.Roster.LoadList(); err == nil {

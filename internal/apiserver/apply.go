@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"slices"
 
 	"golang.org/x/sync/errgroup"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -44,9 +43,9 @@ func waveOf(o map[string]any) int {
 
 const (
 	waves = 4
-	// maxApplying is how many objects Apply writes side by side. Each write takes several round
+	// maxWrites is how many objects are written side by side. Each write takes several round
 	// trips between the voters.
-	maxApplying = 16
+	maxWrites = 16
 )
 
 // Apply makes objects, or changes those that are there: the server merges them by its server-side
@@ -58,21 +57,26 @@ func Apply(ctx context.Context, cfg *rest.Config, objects []map[string]any) erro
 	}
 	defer c.Close()
 	for wave := range waves {
-		var applying errgroup.Group
-		applying.SetLimit(maxApplying)
-		for _, o := range objects {
-			if waveOf(o) == wave {
-				applying.Go(func() error { return c.apply(ctx, o) })
-			}
-		}
-		if err := applying.Wait(); err != nil {
+		if err := eachOfWave(objects, wave, func(o map[string]any) error { return c.applyObject(ctx, o) }); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (c *Client) apply(ctx context.Context, o map[string]any) error {
+// eachOfWave calls do for the objects of one wave, side by side.
+func eachOfWave(objects []map[string]any, wave int, do func(map[string]any) error) error {
+	var all errgroup.Group
+	all.SetLimit(maxWrites)
+	for _, o := range objects {
+		if waveOf(o) == wave {
+			all.Go(func() error { return do(o) })
+		}
+	}
+	return all.Wait()
+}
+
+func (c *Client) applyObject(ctx context.Context, o map[string]any) error {
 	path, name, err := pathOf(o)
 	if err != nil {
 		return err
@@ -90,7 +94,7 @@ func (c *Client) apply(ctx context.Context, o map[string]any) error {
 	return nil
 }
 
-// Delete deletes objects, the last one first. One that is not there, or a namespace that is being
+// Delete deletes objects, the last wave first. One that is not there, or a namespace that is being
 // deleted, is no error.
 func Delete(ctx context.Context, cfg *rest.Config, objects []map[string]any) error {
 	c, err := raw(cfg)
@@ -98,14 +102,21 @@ func Delete(ctx context.Context, cfg *rest.Config, objects []map[string]any) err
 		return err
 	}
 	defer c.Close()
-	for _, o := range slices.Backward(objects) {
-		path, name, err := pathOf(o)
-		if err != nil {
+	for wave := waves - 1; wave >= 0; wave-- {
+		if err := eachOfWave(objects, wave, func(o map[string]any) error { return c.deleteObject(ctx, o) }); err != nil {
 			return err
 		}
-		if err := c.Verb("DELETE").AbsPath(path...).Do(ctx).Error(); err != nil && !apierrors.IsNotFound(err) && !apierrors.IsConflict(err) {
-			return c.Failed("delete "+name, err, "")
-		}
+	}
+	return nil
+}
+
+func (c *Client) deleteObject(ctx context.Context, o map[string]any) error {
+	path, name, err := pathOf(o)
+	if err != nil {
+		return err
+	}
+	if err := c.Verb("DELETE").AbsPath(path...).Do(ctx).Error(); err != nil && !apierrors.IsNotFound(err) && !apierrors.IsConflict(err) {
+		return c.Failed("delete "+name, err, "")
 	}
 	return nil
 }

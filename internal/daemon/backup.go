@@ -17,6 +17,7 @@ import (
 	"suffrage/internal/config"
 	"suffrage/internal/fleet"
 	"suffrage/internal/identity"
+	"suffrage/internal/rtt"
 	"suffrage/internal/settings"
 	"suffrage/internal/setup"
 	"suffrage/membership/etcd"
@@ -115,7 +116,7 @@ func (b backupHost) source(ctx context.Context) (snapshots.Source, error) {
 }
 
 func (b backupHost) makesBackups(ctx context.Context, host string) bool {
-	ctx, cancel := context.WithTimeout(ctx, b.s.Controller.HostTimeout.Std())
+	ctx, cancel := b.s.WithHostTimeout(ctx)
 	defer cancel()
 	r, err := b.agents.Pull(ctx, host, math.MaxUint64) // no samples
 	return err == nil && r.Facts.Backup != nil && r.Facts.Backup.HasKey
@@ -145,7 +146,7 @@ func (b backupHost) places() (places []backup.Place, err error) {
 
 // noteSent feeds the reminders to decrypt a bundle, and that backups have stopped. The record outlives this host.
 func (b backupHost) noteSent(ctx context.Context, saved snapshots.Saved) {
-	ctx, cancel := context.WithTimeout(ctx, b.s.Etcd.Timeout.Std())
+	ctx, cancel := rtt.WithTimeout(ctx, b.s.Etcd.Timeout.Std(), rtt.Connect+3*rtt.Quorum)
 	defer cancel()
 	keys, err := setup.ChangeRecipients(b.s, nil, nil)
 	client, noClient := b.s.Refreshed().Etcd.Client()

@@ -252,7 +252,7 @@ type pageSource struct {
 func (p *pageSource) Look(ctx context.Context) (fleet.State, error) {
 	l, err := p.look(ctx)
 	if err == nil {
-		ctx, cancel := context.WithTimeout(ctx, p.fleet.Settings.Etcd.Timeout.Std())
+		ctx, cancel := p.fleet.Settings.WithEtcdTimeout(ctx)
 		defer cancel()
 		l.Address = p.fleet.VirtualIP(ctx)
 	}

@@ -46,7 +46,7 @@ func (d Delegate) serve(ctx context.Context, f *fleet.Client, c agent.Call) (any
 		if err := json.Unmarshal(c.Args, &downtime); err != nil {
 			return nil, err
 		}
-		ctx, cancel := context.WithTimeout(ctx, f.CallTimeout())
+		ctx, cancel := f.Limit(ctx)
 		defer cancel()
 		return fleet.ReadTask(ctx, f.KV, c.From, downtime)
 	case fleet.CallMark, fleet.CallDown, fleet.CallUp:

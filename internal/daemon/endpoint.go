@@ -20,6 +20,7 @@ import (
 	"suffrage/internal/identity"
 	"suffrage/internal/poll"
 	"suffrage/internal/ready"
+	"suffrage/internal/rtt"
 	"suffrage/internal/settings"
 	"suffrage/internal/setup"
 	"suffrage/internal/standby"
@@ -60,7 +61,7 @@ func newEndpoint(s settings.Settings, roster *identity.Roster, reg prometheus.Re
 // program has the address, it waits.
 func forwardKubernetes(ctx context.Context, s settings.Settings, log *slog.Logger) error {
 	servers := apiServers(s, func(roster *identity.Roster) (uint16, error) {
-		ctx, cancel := context.WithTimeout(ctx, portTimeout)
+		ctx, cancel := rtt.WithTimeout(ctx, portTimeout, rtt.Connect+rtt.Request)
 		defer cancel()
 		return setup.APIServerPort(ctx, s, roster)
 	})

@@ -58,7 +58,7 @@ func beginUpdate(ctx context.Context, f *fleet.Client, host string, drain fleet.
 	m.Workloads = f.Workloads(drain)
 	_, err := m.Down(ctx, membership.Downtime{Host: host, By: byUpdater, Reason: "it updates itself"}, updateTime, nil)
 	if err != nil { // it will not reboot now, although an earlier answer may have let it
-		reading, cancel := context.WithTimeout(context.WithoutCancel(ctx), f.CallTimeout())
+		reading, cancel := f.Limit(context.WithoutCancel(ctx))
 		defer cancel()
 		if d, _ := etcd.LoadDowntime(reading, f.KV); d != nil && d.Host == host && d.By == byUpdater {
 			err = errors.Join(err, m.Undo(ctx, *d))
@@ -85,7 +85,7 @@ func (u FleetLock) Up(ctx context.Context) error {
 
 // endUpdate ends the maintenance that beginUpdate began, once the host is healthy.
 func endUpdate(ctx context.Context, f *fleet.Client, host string) error {
-	asking, cancel := context.WithTimeout(ctx, f.CallTimeout())
+	asking, cancel := f.Limit(ctx)
 	defer cancel()
 	lock, standbys, err := etcd.LoadDowntimes(asking, f.KV)
 	if err != nil {

@@ -46,7 +46,7 @@ type candidacy struct {
 func newCandidacy(f *fleet.Client, log *slog.Logger) candidacy {
 	bounded := func(ask func(ctx context.Context) error) func(ctx context.Context) error {
 		return func(ctx context.Context) error {
-			ctx, cancel := context.WithTimeout(ctx, f.CallTimeout())
+			ctx, cancel := f.Limit(ctx)
 			defer cancel()
 			return ask(ctx)
 		}
@@ -158,7 +158,7 @@ func (t *dryRunTimer) count(in membership.Inputs) (due map[string]time.Duration)
 func recordDryRun(ctx context.Context, f *fleet.Client, l etcd.Leadership, group *errgroup.Group, log *slog.Logger) func(membership.Inputs) {
 	background := func(write func(context.Context)) {
 		group.Go(func() error {
-			ctx, cancel := context.WithTimeout(ctx, f.CallTimeout())
+			ctx, cancel := f.Limit(ctx)
 			defer cancel()
 			write(ctx)
 			return nil

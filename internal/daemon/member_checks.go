@@ -16,6 +16,7 @@ import (
 	"suffrage/internal/identity"
 	"suffrage/internal/member"
 	"suffrage/internal/poll"
+	"suffrage/internal/rtt"
 	"suffrage/internal/settings"
 	"suffrage/internal/setup"
 	"suffrage/membership"
@@ -189,7 +190,7 @@ func checkNotReplaced(ctx context.Context, s settings.Settings, dataDir string, 
 // fetchClusterRecords are the clusters that the other hosts have on record, nil for none, of all
 // that answer within two seconds.
 func fetchClusterRecords(ctx context.Context, s settings.Settings, agents *agent.Client, roster *identity.Roster) map[string]*host.Cluster {
-	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
+	ctx, cancel := rtt.WithTimeout(ctx, 2*time.Second, rtt.Connect+rtt.Request)
 	defer cancel()
 	var mu sync.Mutex
 	var asked sync.WaitGroup

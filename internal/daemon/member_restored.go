@@ -44,7 +44,7 @@ func tryJoinRestored(ctx context.Context, f *fleet.Client) (map[string]string, e
 		return nil, nil
 	}
 	standing := func(name string) (host.Standing, error) {
-		ctx, cancel := context.WithTimeout(ctx, s.Controller.HostTimeout.Std())
+		ctx, cancel := s.WithHostTimeout(ctx)
 		defer cancel()
 		st, err := f.Agents.Standing(ctx, name)
 		if err != nil {

@@ -59,7 +59,7 @@ func (n *notifyFleet) Peers(ctx context.Context) (answers map[string]notify.Stat
 	if roster, err := n.settings.HostList().Load(); err == nil { // the agent logs a bad one
 		n.roster.Store(roster)
 	}
-	ctx, cancel := context.WithTimeout(ctx, n.settings.Controller.HostTimeout.Std())
+	ctx, cancel := n.settings.WithHostTimeout(ctx)
 	defer cancel()
 	answers = map[string]notify.Status{}
 	var mu sync.Mutex

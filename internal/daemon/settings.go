@@ -167,7 +167,7 @@ type refreshingServer struct {
 
 func (s refreshingServer) Order(ctx context.Context, o host.Order) host.Result {
 	if started := s.settings.started; started.Distro().OwnMember && (o.Verb == membership.StartMember || o.Verb == membership.Restart) {
-		refresh, cancel := context.WithTimeout(ctx, started.Etcd.Timeout.Std())
+		refresh, cancel := started.WithEtcdTimeout(ctx)
 		_ = s.settings.Refresh(refresh) // the old copy serves
 		cancel()
 		if _, err := s.settings.read(); err != nil {

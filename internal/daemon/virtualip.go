@@ -28,6 +28,7 @@ import (
 	"suffrage/internal/poll"
 	"suffrage/internal/power"
 	"suffrage/internal/ready"
+	"suffrage/internal/rtt"
 	"suffrage/internal/settings"
 	"suffrage/lease"
 	"suffrage/membership/etcd"
@@ -161,7 +162,7 @@ func followVersions(ctx context.Context, s settings.Settings, key *identity.Key,
 			if h.Name == s.Host {
 				continue
 			}
-			ask, cancel := context.WithTimeout(ctx, 3*time.Second)
+			ask, cancel := rtt.WithTimeout(ctx, 3*time.Second, rtt.Connect+rtt.Request)
 			if is, err := agents.KnowsQuietAddress(ask, h); err == nil {
 				knows[h.Name] = is
 			}

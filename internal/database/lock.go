@@ -14,6 +14,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
 	"suffrage/internal/poll"
+	"suffrage/internal/rtt"
 	"suffrage/internal/text"
 )
 
@@ -140,7 +141,7 @@ func (l *lock) hold(ctx context.Context, waiting func(who string), do func() err
 	defer func() {
 		stop()
 		renewer.Wait()
-		release, cancel := context.WithTimeout(context.WithoutCancel(ctx), 2*renewEvery)
+		release, cancel := rtt.WithTimeout(context.WithoutCancel(ctx), 2*renewEvery, 2*rtt.Quorum)
 		defer cancel()
 		own, _, _ := l.list(release) // if this fails, the next repair deletes the role
 		_ = l.removeAll(release, own)

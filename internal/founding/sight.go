@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/url"
 	"strings"
 	"sync"
@@ -15,6 +14,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"suffrage/internal/rtt"
 	"suffrage/membership/etcd"
 	"suffrage/membership/host"
 )
@@ -81,7 +81,7 @@ func (l Look) ask(ctx context.Context, p Place) Seen {
 	s := Seen{Host: p.Host}
 	var asking sync.WaitGroup
 	asking.Go(func() {
-		ctx, cancel := context.WithTimeout(ctx, l.Etcd.Timeout.Std())
+		ctx, cancel := rtt.WithTimeout(ctx, l.Etcd.Timeout.Std(), rtt.Connect+rtt.Request)
 		defer cancel()
 		if st, err := l.Standing(ctx, p.Host); err != nil {
 			s.Silence = err.Error()
@@ -114,9 +114,9 @@ func (l Look) answers(ctx context.Context, at string) string {
 	if err != nil {
 		return ""
 	}
-	ctx, cancel := context.WithTimeout(ctx, l.Etcd.Timeout.Std())
+	ctx, cancel := rtt.WithTimeout(ctx, l.Etcd.Timeout.Std(), rtt.Connect+rtt.Request)
 	defer cancel()
-	raw, err := (&net.Dialer{}).DialContext(ctx, "tcp", u.Host)
+	raw, err := rtt.Dial(ctx, u.Host)
 	if err != nil {
 		return ""
 	}
@@ -152,7 +152,7 @@ func (l Look) started(ctx context.Context, at string) Started {
 		return NotKnown
 	}
 	defer client.Close()
-	ctx, cancel := context.WithTimeout(ctx, l.Etcd.Timeout.Std())
+	ctx, cancel := rtt.WithTimeout(ctx, l.Etcd.Timeout.Std(), rtt.Connect+rtt.Request)
 	defer cancel()
 	list, err := client.MemberList(ctx, clientv3.WithSerializable())
 	if err != nil {

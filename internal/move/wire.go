@@ -17,6 +17,7 @@ import (
 
 	"suffrage/internal/durable"
 	"suffrage/internal/identity"
+	"suffrage/internal/rtt"
 	"suffrage/internal/serve"
 	"suffrage/internal/text"
 )
@@ -151,7 +152,7 @@ func (c *Client) Close() { c.transport.CloseIdleConnections() }
 
 // Post sends a report.
 func (c *Client) Post(ctx context.Context, r Report) (v View, err error) {
-	ctx, cancel := context.WithTimeout(ctx, postTimeout)
+	ctx, cancel := rtt.WithTimeout(ctx, postTimeout, rtt.Connect+rtt.Request)
 	defer cancel()
 	body, err := json.Marshal(r)
 	if err != nil {

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"suffrage/fitness"
+	"suffrage/internal/rtt"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
 	"suffrage/probes"
@@ -156,7 +157,7 @@ func (o Options) readAgain(ctx context.Context, p *pages) []etcd.Trouble {
 }
 
 func (o Options) read(ctx context.Context, page string) (m probes.EtcdMetrics, id string, err error) {
-	ctx, cancel := context.WithTimeout(ctx, pageTimeout)
+	ctx, cancel := rtt.WithTimeout(ctx, pageTimeout, 2*(rtt.Connect+rtt.Request))
 	defer cancel()
 	body, id, err := o.Etcd.Page(ctx, page)
 	if err != nil {

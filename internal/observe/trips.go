@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"suffrage/fitness"
+	"suffrage/internal/rtt"
 	"suffrage/membership/etcd"
 )
 
@@ -25,7 +26,7 @@ func (o Options) trips(ctx context.Context, id, url string, shared bool, end tim
 		if !shared {
 			return etcd.Dial(url, t)
 		}
-		ctx, cancel := context.WithTimeout(ctx, o.Etcd.Timeout.Std())
+		ctx, cancel := rtt.WithTimeout(ctx, o.Etcd.Timeout.Std(), rtt.Connect+rtt.Request)
 		defer cancel()
 		return etcd.DialMember(ctx, url, t, id)
 	}
@@ -63,7 +64,7 @@ func (o Options) trips(ctx context.Context, id, url string, shared bool, end tim
 }
 
 func (o Options) ping(ctx context.Context, c *etcd.Conn) error {
-	ctx, cancel := context.WithTimeout(ctx, o.Etcd.Timeout.Std())
+	ctx, cancel := rtt.WithTimeout(ctx, o.Etcd.Timeout.Std(), rtt.Connect+rtt.Request)
 	defer cancel()
 	return c.Ping(ctx)
 }

@@ -10,6 +10,8 @@ import (
 	"net/http"
 	"path/filepath"
 	"time"
+
+	"suffrage/internal/rtt"
 )
 
 // Client asks servers. The zero Client asks as anybody could.
@@ -23,7 +25,7 @@ type Client struct {
 // answer comes. Each request has a connection of its own, as a new client would.
 func (c Client) client() *http.Client {
 	return &http.Client{
-		Timeout:       2 * time.Second,
+		Timeout:       2*time.Second + (rtt.Connect + rtt.Request).Duration(),
 		Transport:     &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true, GetClientCertificate: c.certificate}, DisableKeepAlives: true},
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
@@ -45,8 +47,8 @@ func (c Client) certificate(asked *tls.CertificateRequestInfo) (*tls.Certificate
 	return &tls.Certificate{}, nil // this process may not read it, or K3s does not run here
 }
 
-// Ask gives nil if the server at an address and port answers within two seconds, with anything but an error of
-// its own. A missing password or certificate is no such error. It asks for /readyz, where a Kubernetes API
+// Ask gives nil if the server at an address and port answers in time, with anything but an error of
+// its own. On a LAN it has two seconds. A missing password or certificate is no such error. It asks for /readyz, where a Kubernetes API
 // server says whether it is ready.
 func (c Client) Ask(ctx context.Context, at string) error {
 	status, err := c.get(ctx, "https://"+at)

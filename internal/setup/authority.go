@@ -25,7 +25,7 @@ func CallAuthority(ctx context.Context, path string, progress fleet.Progress, na
 		return err
 	}
 	defer progress.IfSlow("Waiting for the authority; it asks all hosts first")()
-	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	ctx, cancel := context.WithTimeout(ctx, 5*time.Minute) // on slow links the CA needs minutes to revoke all tokens
 	defer cancel()
 	l, err := s.HostList().LoadList()
 	if err != nil || l.Signer().Name == s.Host {

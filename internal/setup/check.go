@@ -23,6 +23,7 @@ import (
 	"suffrage/internal/config"
 	"suffrage/internal/founding"
 	"suffrage/internal/identity"
+	"suffrage/internal/rtt"
 	"suffrage/internal/settings"
 	"suffrage/internal/standby"
 	"suffrage/internal/version"
@@ -196,7 +197,7 @@ func certificateAt(ctx context.Context, at string) *x509.Certificate {
 // serversLackingSAN are the K3s servers whose certificate does not name an address. Servers that do not answer, and
 // those of others, are left out.
 func serversLackingSAN(ctx context.Context, servers map[string]string, a netip.Addr) (out []string) {
-	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
+	ctx, cancel := rtt.WithTimeout(ctx, 2*time.Second, rtt.Connect)
 	defer cancel()
 	var mu sync.Mutex
 	var all sync.WaitGroup
@@ -280,7 +281,7 @@ func NewStandby(s settings.Settings, roster *identity.Roster) standby.Host {
 
 // serverFacts returns the facts of the servers whose agents answer, by host.
 func serverFacts(ctx context.Context, s settings.Settings, key *identity.Key, roster *identity.Roster) map[string]fitness.Facts {
-	ctx, cancel := context.WithTimeout(ctx, s.Controller.HostTimeout.Std())
+	ctx, cancel := s.WithHostTimeout(ctx)
 	defer cancel()
 	agents := agent.NewClient(key, func() *identity.Roster { return roster })
 	defer agents.Close()

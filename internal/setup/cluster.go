@@ -23,6 +23,7 @@ import (
 	"suffrage/internal/founding"
 	"suffrage/internal/identity"
 	"suffrage/internal/member"
+	"suffrage/internal/rtt"
 	"suffrage/internal/settings"
 	"suffrage/membership/etcd"
 )
@@ -141,7 +142,7 @@ func CheckPeerURL(m member.Config) error {
 // waitVoters waits until etcd answers, and all its voters have started.
 func (e *installer) waitVoters(ctx context.Context) error {
 	return waitReady(ctx, e.Progress, 2*time.Minute, func(ctx context.Context) string {
-		ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
+		ctx, cancel := rtt.WithTimeout(ctx, 5*time.Second, rtt.Connect+2*rtt.Quorum)
 		defer cancel()
 		s := e.s
 		s.Complete() // the list names the endpoints

@@ -19,6 +19,7 @@ import (
 	"suffrage/internal/fleet"
 	"suffrage/internal/identity"
 	"suffrage/internal/member"
+	"suffrage/internal/rtt"
 	"suffrage/internal/settings"
 	"suffrage/internal/standby"
 	"suffrage/internal/view"
@@ -109,7 +110,7 @@ func (l *uninstaller) wasRemoved(ctx context.Context) bool {
 	if err != nil || l.list == nil {
 		return false
 	}
-	ctx, cancel := context.WithTimeout(ctx, l.s.Controller.HostTimeout.Std())
+	ctx, cancel := l.s.WithHostTimeout(ctx)
 	defer cancel()
 	agents := agent.NewClient(key, l.list.Roster)
 	defer agents.Close()
@@ -171,7 +172,7 @@ func (l *uninstaller) leaveList(ctx context.Context) ([]string, error) {
 	}
 	key, err := identity.LoadKey(l.s.KeyFile())
 	if err == nil {
-		ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
+		ctx, cancel := rtt.WithTimeout(ctx, 30*time.Second, 10*rtt.Quorum)
 		defer cancel()
 		here, serr := l.s.Standing()
 		founded := serr != nil || l.list.Voters == 0 || here.Record != nil
@@ -276,7 +277,7 @@ func (l *uninstaller) revokeKubernetesAccess(ctx context.Context) ([]string, err
 	if l.h.K3s == nil || !l.hasAuthority() {
 		return nil, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
+	ctx, cancel := rtt.WithTimeout(ctx, 30*time.Second, 10*rtt.Quorum)
 	defer cancel()
 	err := func() error {
 		admin, err := adminConfig(l.s.K3s)

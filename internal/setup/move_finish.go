@@ -17,6 +17,7 @@ import (
 	"suffrage/internal/fleet"
 	"suffrage/internal/identity"
 	"suffrage/internal/move"
+	"suffrage/internal/rtt"
 	"suffrage/internal/settings"
 	"suffrage/internal/standby"
 	"suffrage/membership"
@@ -32,7 +33,7 @@ const moveTimeout = 10 * time.Minute
 func (m *mover) retry(ctx context.Context, what string, try func(context.Context) error) error {
 	var last error
 	err := waitReady(ctx, m.progress, moveTimeout, func(ctx context.Context) string {
-		ctx, cancel := context.WithTimeout(ctx, accessTime)
+		ctx, cancel := rtt.WithTimeout(ctx, accessTime, 8*rtt.Quorum)
 		defer cancel()
 		if last = try(ctx); last != nil {
 			return what
@@ -96,7 +97,7 @@ func getAsK3s(ctx context.Context, s settings.Settings, key string, opts ...clie
 		return nil, err
 	}
 	defer client.Close()
-	ctx, cancel := context.WithTimeout(ctx, cfg.Timeout.Std())
+	ctx, cancel := rtt.WithTimeout(ctx, cfg.Timeout.Std(), rtt.Connect+rtt.Quorum)
 	defer cancel()
 	return client.Get(ctx, key, opts...)
 }

@@ -20,6 +20,7 @@ import (
 	"suffrage/internal/identity"
 	"suffrage/internal/member"
 	"suffrage/internal/poll"
+	"suffrage/internal/rtt"
 	"suffrage/internal/settings"
 	"suffrage/internal/view"
 	"suffrage/membership"
@@ -262,7 +263,7 @@ func logPeerURL(ctx context.Context, path string, progress fleet.Progress) error
 	defer cancel()
 	return f.Explain(poll.Until(ctx, time.Second, func() error {
 		return f.WithLease(ctx, "readdress "+f.Settings.Host, nil, func(ctx context.Context, o *control.Operator) error {
-			ctx, cancel := context.WithTimeout(ctx, f.CallTimeout())
+			ctx, cancel := f.Limit(ctx)
 			defer cancel()
 			return updatePeerURL(ctx, f, o, own.Member, m.AdvertisePeer)
 		})
@@ -308,7 +309,7 @@ func probeOtherAgents(ctx context.Context, s settings.Settings, others []member.
 	silent := ""
 	for _, o := range others {
 		host := cmp.Or(strings.Join(HostsAt(o.PeerURLs, roster), ""), o.Name)
-		ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
+		ctx, cancel := rtt.WithTimeout(ctx, 3*time.Second, rtt.Connect+rtt.Request)
 		if _, err := agents.Standing(ctx, host); err != nil {
 			silent += " " + host
 		}

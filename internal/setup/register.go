@@ -19,6 +19,7 @@ import (
 	"suffrage/internal/agent"
 	"suffrage/internal/fleet"
 	"suffrage/internal/identity"
+	"suffrage/internal/rtt"
 	"suffrage/internal/settings"
 	"suffrage/internal/version"
 )
@@ -68,7 +69,7 @@ func (r etcdRegister) use(call func(*clientv3.Client) error) error {
 	if err != nil {
 		return err
 	}
-	cfg := clientv3.Config{Logger: zap.NewNop(), DialOptions: []grpc.DialOption{grpc.WithNoProxy()},
+	cfg := clientv3.Config{Logger: zap.NewNop(), DialOptions: []grpc.DialOption{grpc.WithNoProxy(), grpc.WithContextDialer(rtt.Dial)},
 		TLS: &tls.Config{MinVersion: tls.VersionTLS12, Certificates: []tls.Certificate{cert}, RootCAs: x509.NewCertPool()}}
 	for _, c := range trusted {
 		cfg.TLS.RootCAs.AddCert(c)

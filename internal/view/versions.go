@@ -58,7 +58,7 @@ func ReadVersions(ctx context.Context, f *fleet.Client) (Versions, error) {
 		recorded = newestInputs(f.Settings.RecordsDir())
 	}
 	v := versionsOf(in, recorded)
-	ctx, cancel := context.WithTimeout(ctx, f.Settings.Etcd.Timeout.Std())
+	ctx, cancel := f.Settings.WithEtcdTimeout(ctx)
 	defer cancel()
 	// One member is enough, also without a quorum.
 	tried, err := etcd.DryRuns(ctx, f.KV, clientv3.WithSerializable())

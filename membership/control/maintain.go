@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"suffrage/internal/poll"
+	"suffrage/internal/rtt"
 	"suffrage/membership"
 )
 
@@ -149,7 +150,7 @@ func (m *Maintainer) Down(ctx context.Context, want membership.Downtime, length 
 
 // Undo frees the place of a host that stays on, also after ctx has ended and if its Node stays cordoned.
 func (m *Maintainer) Undo(ctx context.Context, d membership.Downtime) error {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), undoTime)
+	ctx, cancel := rtt.WithTimeout(context.WithoutCancel(ctx), undoTime, 6*rtt.Quorum)
 	defer cancel()
 	if m.Workloads != nil && m.Workloads.Uncordon(ctx, d.Host, d.ID()) != nil { // the next downtime undoes it too
 		m.Tell(fmt.Sprintf("the Node of %s may still be cordoned: kubectl uncordon %[1]s", d.Host))

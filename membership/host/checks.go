@@ -10,6 +10,7 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/ready"
+	"suffrage/internal/rtt"
 	"suffrage/internal/text"
 )
 
@@ -58,7 +59,7 @@ func (s *Server) check(ctx context.Context, unit UnitState) *fitness.ServerCheck
 	if time.Since(w.checked) < checkInterval {
 		return new(w.result)
 	}
-	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
+	ctx, cancel := rtt.WithTimeout(ctx, checkTimeout, rtt.Request)
 	defer cancel()
 	api := errors.New("K3s does not run")
 	var kubelet error

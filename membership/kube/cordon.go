@@ -8,6 +8,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	meta "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"suffrage/internal/rtt"
 	"suffrage/membership"
 )
 
@@ -35,7 +36,7 @@ func (n *Nodes) cordon(ctx context.Context, host, downtime string) error {
 // Uncordon undoes the cordon of a downtime, and of earlier ones that nobody undid. It leaves alone a Node
 // that somebody else has cordoned.
 func (n *Nodes) Uncordon(ctx context.Context, host, downtime string) error {
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	ctx, cancel := rtt.WithTimeout(ctx, callTimeout, rtt.Connect+2*rtt.Quorum)
 	defer cancel()
 	err := n.schedule(ctx, host, func(node accepting) (mark any, unschedulable, change bool) {
 		mine := node.Annotations[Cordoned]

@@ -15,6 +15,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"suffrage/internal/apiserver"
+	"suffrage/internal/rtt"
 	"suffrage/internal/text"
 	"suffrage/membership"
 )
@@ -153,7 +154,7 @@ func (d Drainer) await(ctx context.Context, timeout *time.Timer, tell func(strin
 
 // begin cordons the Node, and reports whether the host is off. Then its pods cannot end.
 func (d Drainer) begin(ctx context.Context, host, downtime string) (off bool, err error) {
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	ctx, cancel := rtt.WithTimeout(ctx, callTimeout, rtt.Connect+2*rtt.Quorum)
 	defer cancel()
 	if err := d.cordon(ctx, host, downtime); err != nil {
 		return false, err
@@ -165,7 +166,7 @@ func (d Drainer) begin(ctx context.Context, host, downtime string) (off bool, er
 
 // awaited names the unfinished pods that match WaitFor.
 func (d Drainer) awaited(ctx context.Context, host string) (string, error) {
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	ctx, cancel := rtt.WithTimeout(ctx, callTimeout, rtt.Connect+2*rtt.Quorum)
 	defer cancel()
 	q := on(host, metadataOnly, page)
 	q.fields, q.labels = q.fields+",status.phase!=Succeeded,status.phase!=Failed", d.WaitFor
@@ -184,7 +185,7 @@ type leaving struct {
 
 // pass asks for the end of the pods that are there and do not end yet. It gives those that are still there.
 func (d Drainer) pass(ctx context.Context, host string, left []leaving) (still []leaving, err error) {
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	ctx, cancel := rtt.WithTimeout(ctx, callTimeout, rtt.Connect+2*rtt.Quorum)
 	defer cancel()
 	there, err := pages[meta.PartialObjectMetadata](ctx, d.Nodes, on(host, metadataOnly, page))
 	if err != nil {

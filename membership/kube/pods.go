@@ -12,6 +12,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	meta "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"suffrage/internal/rtt"
 	"suffrage/internal/text"
 )
 
@@ -24,7 +25,7 @@ func on(host, form string, size int) query {
 }
 
 func (n *Nodes) podsOn(ctx context.Context, host string) ([]core.Pod, error) {
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	ctx, cancel := rtt.WithTimeout(ctx, callTimeout, rtt.Connect+2*rtt.Quorum)
 	defer cancel()
 	return pages[core.Pod](ctx, n, on(host, wholly, pagePods))
 }

@@ -13,6 +13,7 @@ import (
 	meta "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"suffrage/internal/event"
+	"suffrage/internal/rtt"
 	"suffrage/membership"
 )
 
@@ -154,7 +155,7 @@ func (w *Writer) pass(ctx context.Context) error {
 	if desired == nil {
 		return nil
 	}
-	read, cancel := context.WithTimeout(ctx, callTimeout)
+	read, cancel := rtt.WithTimeout(ctx, callTimeout, rtt.Connect+2*rtt.Quorum)
 	nodes, err := w.Nodes.all(read)
 	cancel()
 	w.note("Nodes", err)
@@ -179,7 +180,7 @@ func (w *Writer) annotate(ctx context.Context, nodes []meta.PartialObjectMetadat
 		if old.stands(node) && old.key == want.key && want.at.Sub(old.at) < refresh {
 			continue
 		}
-		call, cancel := context.WithTimeout(ctx, callTimeout)
+		call, cancel := rtt.WithTimeout(ctx, callTimeout, rtt.Connect+2*rtt.Quorum)
 		err := w.Nodes.annotate(call, node.Name, want)
 		cancel()
 		switch {
@@ -217,7 +218,7 @@ func (w *Writer) emit(ctx context.Context, nodes []meta.PartialObjectMetadata) e
 		if !ok || late {
 			continue
 		}
-		call, cancel := context.WithTimeout(ctx, callTimeout)
+		call, cancel := rtt.WithTimeout(ctx, callTimeout, rtt.Connect+2*rtt.Quorum)
 		err := w.Nodes.emit(call, w.series, node, w.Host, e)
 		cancel()
 		if err == nil {
