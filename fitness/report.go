@@ -218,6 +218,8 @@ type ServerFacts struct {
 	Member string `json:"member,omitempty"`
 	// Term is the highest term of the lease that the host has seen.
 	Term uint64 `json:"term"`
+	// ChecksOrders: the agent checks each order against the Lease and its deadline. Older agents do not.
+	ChecksOrders bool `json:"checks_orders,omitempty"`
 	// Snapshots are those that were saved for operations and verified.
 	Snapshots []SnapshotFacts `json:"snapshots,omitempty"`
 	// Grade is how much of a K3s server runs here, or would run after its next start. It is

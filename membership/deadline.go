@@ -1,6 +1,10 @@
 package membership
 
-import "time"
+import (
+	"time"
+
+	"suffrage/fitness"
+)
 
 // An order has a deadline, after which its agent changes nothing more. The controller waits a little
 // longer before it concludes that the order had no effect, because the host's report may be some seconds old.
@@ -35,4 +39,10 @@ func (m *motion) startMayCome() bool {
 	s := m.serverOf(m.op.In)
 	newestOrder := m.op.Called.Before(m.op.left("join"))
 	return m.started() && newestOrder && s != nil && s.AtRest() && m.inputs.Now.Sub(m.op.Called) < joinCallTime
+}
+
+// startsExpired reports whether every order to start the incoming host's server has expired. So an undo also ends
+// if that host cannot read the Lease, and refuses the order that would cancel them.
+func (m *motion) startsExpired(s *fitness.ServerFacts) bool {
+	return s.ChecksOrders && m.since(m.op.left("join")) > joinCallTime
 }

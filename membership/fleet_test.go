@@ -678,6 +678,8 @@ func (f *fleet) server(host string, words []string) {
 			s.Datastore = w == "datastore"
 		case "voter", "standby":
 			s.Role = w
+		case "checks-orders":
+			s.ChecksOrders = true
 		case "ordered": // its agent has seen the operation's Term
 			s.Term = 1
 		case "full", "etcd-only":

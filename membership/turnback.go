@@ -185,7 +185,7 @@ func (m *motion) back() (*Act, []Refusal) {
 		if act := m.settled(m.op.In, turnBack); act != nil {
 			return act, nil
 		}
-		if started && s.Term < m.op.Term {
+		if started && s.Term < m.op.Term && !m.startsExpired(s) {
 			return m.do(Retire, turnBack, m.op.In, "", "this cancels older orders to start it"), nil
 		}
 	}

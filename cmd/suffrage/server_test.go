@@ -23,6 +23,7 @@ import (
 	"suffrage/internal/fleet"
 	"suffrage/internal/identity"
 	"suffrage/internal/settings"
+	"suffrage/lease/leasetest"
 	"suffrage/membership"
 	"suffrage/membership/control"
 	"suffrage/membership/etcd"
@@ -183,7 +184,23 @@ func (f *ordered) facts(name string) *fitness.ServerFacts {
 	return r.Facts.Server
 }
 
+// give holds the Lease as h1, writes an operation about the host, and sends the order.
 func (f *ordered) give(name string, o control.Order) error {
+	client, err := f.settings["h1"].Etcd.Client()
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	ctx, cancel := context.WithTimeout(f.ctx, time.Minute)
+	defer cancel()
+	if err := leasetest.Hold(ctx, etcd.OwnLease(client), "h1", o.Term, membership.Operation{ID: o.Operation, In: name}); err != nil {
+		return err
+	}
+	return f.send(name, o)
+}
+
+// send sends an order with h1's key, and writes nothing.
+func (f *ordered) send(name string, o control.Order) error {
 	ctx, cancel := context.WithTimeout(f.ctx, time.Minute)
 	defer cancel()
 	return fleet.Orders{Agents: f.client}.Order(ctx, name, o)
@@ -291,6 +308,15 @@ func TestOrdersOnRealProcesses(t *testing.T) {
 	err := f.give("h4", control.Order{Verb: membership.SaveSnapshot, Term: 1, Operation: "op1"})
 	if e, ok := errors.AsType[*host.OrderError](err); !ok || e.Result.Code != membership.SnapshotFailed || !strings.Contains(err.Error(), "no vote") {
 		t.Errorf("a snapshot of a standby: %v", err)
+	}
+
+	// A host's key alone retires no voter, and a made-up term blocks no later order.
+	err = f.send("h1", control.Order{Verb: membership.Retire, Term: 1 << 60, Operation: "op1"})
+	if e, ok := errors.AsType[*host.OrderError](err); !ok || e.Result.Code != host.NotAuthorized {
+		t.Errorf("an order without the Lease: %v", err)
+	}
+	if s := f.facts("h1"); !s.Running || s.Barred() || s.Term != 1 {
+		t.Errorf("it changed h1: %+v", s)
 	}
 
 	// It joins.

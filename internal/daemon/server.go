@@ -45,8 +45,15 @@ func newServer(ctx context.Context, s settings.Settings, log *slog.Logger) (agen
 	}
 	return host.New(host.Options{
 		Host: s.Host, Data: s.Data, Datastore: m.DataDir, Snapshots: s.Snapshots.Dir, Peer: m.AdvertisePeer,
-		Unit: unit, Save: func(ctx context.Context) (fitness.SnapshotFacts, error) { return saveOwnSnapshot(ctx, s) }, Member: memberIn, Renew: certificateRenewer(s, key),
+		Fleet: newLeaseReader(ctx, s), Unit: unit, Save: func(ctx context.Context) (fitness.SnapshotFacts, error) { return saveOwnSnapshot(ctx, s) }, Member: memberIn, Renew: certificateRenewer(s, key),
 	})
+}
+
+// newLeaseReader closes its connections when the context ends.
+func newLeaseReader(ctx context.Context, s settings.Settings) *fleet.LeaseReader {
+	r := &fleet.LeaseReader{Settings: s}
+	context.AfterFunc(ctx, r.Close)
+	return r
 }
 
 // unitTime is how long systemd may take to tell what it has loaded.
@@ -103,7 +110,7 @@ func newK3sServer(ctx context.Context, s settings.Settings, log *slog.Logger) (a
 	}
 	return host.New(host.Options{
 		Host: s.Host, Data: s.Data, Datastore: s.Member.DataDir, Snapshots: s.Snapshots.Dir, Peer: settings.PeerURL(roster, s.Host),
-		Unit: unit, K3s: k, Save: func(ctx context.Context) (fitness.SnapshotFacts, error) { return saveOwnSnapshot(ctx, s) }, Member: memberIn,
+		Fleet: newLeaseReader(ctx, s), Unit: unit, K3s: k, Save: func(ctx context.Context) (fitness.SnapshotFacts, error) { return saveOwnSnapshot(ctx, s) }, Member: memberIn,
 	})
 }
 

@@ -47,7 +47,7 @@ type Store struct {
 // depend on the Lease. Kubernetes does not promise the layout, and has not changed
 // it since there are Leases; with another --etcd-prefix than /registry, which is
 // kube-apiserver's default and K3s's, there is nothing at the key.
-func (s *Store) EtcdKey() string { return "/registry/leases/" + s.namespace + "/" + lease.Name }
+func (s *Store) EtcdKey() string { return StoredKey(s.namespace) }
 
 // Get reads from the store behind the API server, not from its cache: a list
 // that names no version is that, as of the revision that it carries.

@@ -10,13 +10,8 @@ import (
 // The deadline passes right after an order has begun. No fence is set or lifted, and no server starts or
 // stops. The same order succeeds when it is given again.
 func TestDeadlinePassesDuringAnOrder(t *testing.T) {
-	voter := func(t *testing.T) *machine {
-		m := newK3s(t)
-		give(t, m.server(), m.as(order(membership.StartMember, 1, "op", "")))
-		return m
-	}
 	fenced := func(t *testing.T) *machine {
-		m := voter(t)
+		m := newK3sVoter(t)
 		give(t, m.server(), order(membership.Fence, 1, "op", "aa"))
 		return m
 	}
@@ -27,9 +22,9 @@ func TestDeadlinePassesDuringAnOrder(t *testing.T) {
 		{newK3s, order(membership.StartMember, 2, "op", "")},
 		{fenced, order(membership.Unfence, 2, "op", "aa")},
 		{fenced, order(membership.Retire, 2, "op", "aa")},
-		{voter, order(membership.Fence, 2, "op", "aa")},
-		{voter, order(membership.Restart, 2, "op", "aa")},
-		{voter, Order{Verb: membership.Regrade, Term: 2, Operation: "op", To: fitness.EtcdOnly, WatchesKubelet: true}},
+		{newK3sVoter, order(membership.Fence, 2, "op", "aa")},
+		{newK3sVoter, order(membership.Restart, 2, "op", "aa")},
+		{newK3sVoter, Order{Verb: membership.Regrade, Term: 2, Operation: "op", To: fitness.EtcdOnly, WatchesKubelet: true}},
 	} {
 		t.Run(string(tt.o.Verb), func(t *testing.T) {
 			m := tt.host(t)

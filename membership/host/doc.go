@@ -6,6 +6,8 @@
 //
 //   - Every order carries the Term of the Lease and its operation. An order with
 //     a lower Term than the highest seen is refused, also after a reboot.
+//   - The host reads the Lease itself. The sender must hold it with that Term, and
+//     the journal must call for the order (authorize.go).
 //   - Every verb can be repeated and may die between any two system calls: given
 //     again it ends where it would have ended. Files are replaced whole, and are
 //     on the disk before the next thing is done.

@@ -58,7 +58,7 @@ func (s *Server) Facts(ctx context.Context) (fitness.ServerFacts, error) {
 	if _, err := s.files.read(termFile, &t); err != nil {
 		return out, err
 	}
-	out.Term = t.Term
+	out.Term, out.ChecksOrders = t.Term, s.o.Fleet != nil
 	if s.o.K3s != nil && out.Role == Voter {
 		if !out.Running || out.Member == "" { // it has not joined yet, or it has exited
 			out.JoinError = s.joinError(ctx, r.At, unit)

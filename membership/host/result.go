@@ -27,6 +27,10 @@ const (
 	StaleTerm membership.Code = "stale-term"
 	// LateOrder: its deadline has passed, or another order was begun since this one was made.
 	LateOrder membership.Code = "late-order"
+	// NotAuthorized: the Lease, the journal or the host list does not call for it.
+	NotAuthorized membership.Code = "not-authorized"
+	// LeaseUnreadable: the host cannot read the Lease, so it cannot check the order.
+	LeaseUnreadable membership.Code = "lease-unreadable"
 	// OrderUnderWay: one order at a time.
 	OrderUnderWay membership.Code = "order-under-way"
 	// NoServer: the agent there does not run an etcd server (agent.unit).

@@ -23,6 +23,8 @@ type Options struct {
 	// refused. Empty: it is not compared.
 	Peer string
 	Unit Unit
+	// Fleet is what orders are checked against. If it is nil, the caller answers for them.
+	Fleet Fleet
 	// Member reads the ID of the member that the datastore in a directory belongs to;
 	// nil: it is not told.
 	Member func(datastore string) (string, error)
@@ -65,19 +67,30 @@ func (s *Server) Order(ctx context.Context, o Order) Result {
 		return Refuse(OrderUnderWay, "this host is carrying out another order: try again when that has ended")
 	}
 	defer s.mu.Unlock()
-	err := checkDeadline(ctx, Refused)
-	if err == nil {
-		err = s.accept(o.Term)
-	}
-	if err == nil {
-		err = s.do(ctx, o)
-	}
+	err := s.checkAndDo(ctx, o)
 	r := resultOf(err)
 	r.Term = o.Term
 	if lower, ok := errors.AsType[*LowerTermError](err); ok {
 		r.Term = lower.Seen
 	}
 	return r
+}
+
+func (s *Server) checkAndDo(ctx context.Context, o Order) error {
+	confirmed, err := s.authorize(ctx, o)
+	if err != nil {
+		return err
+	}
+	if o.Peers, err = s.listedPeers(o); err != nil {
+		return err
+	}
+	if err := checkDeadline(ctx, Refused); err != nil {
+		return err
+	}
+	if err := s.accept(o.Term, confirmed); err != nil {
+		return err
+	}
+	return s.do(ctx, o)
 }
 
 func (s *Server) do(ctx context.Context, o Order) error {

@@ -19,8 +19,8 @@ func (e *LowerTermError) Error() string {
 }
 
 // accept refuses a lower Term, and has a higher one on the disk before anything
-// is done under it.
-func (s *Server) accept(got uint64) error {
+// is done under it. It stores only a Term that the Lease has confirmed.
+func (s *Server) accept(got uint64, confirmed bool) error {
 	var t term
 	if _, err := s.files.read(termFile, &t); err != nil {
 		return err
@@ -28,7 +28,7 @@ func (s *Server) accept(got uint64) error {
 	switch {
 	case got < t.Term:
 		return &coded{Refused, StaleTerm, &LowerTermError{Seen: t.Term, Got: got}}
-	case got == t.Term:
+	case got == t.Term, !confirmed:
 		return nil
 	}
 	return s.files.write(termFile, term{got})

@@ -32,7 +32,7 @@ var mutants = []struct {
 	{"8", "the fence stays on a host that keeps its vote", "turnback.go", "case s != nil && s.Barred():", "case false:"},
 	{"8", "a fence that no start has proven is not lifted", "../fitness/report.go", "return s.Fenced || s.Unproven", "return s.Fenced"},
 	{"8", "a server that joins by itself is left with a silent agent", "turnback.go", "return nil, m.unproven(FenceNotProven, m.op.In, \"its server may still", "return m.finish(Undone, m.op.TurnedBack) // (\""},
-	{"8", "a start from before is left to come", "turnback.go", "if started && s.Term < m.op.Term {", "if false {"},
+	{"8", "a start from before is left to come", "turnback.go", "if started && s.Term < m.op.Term && !m.startsExpired(s) {", "if false {"},
 	{"8", "a swap ends while its start is under way", "turnback.go", "if m.startMayCome() {", "if false {"},
 	{"8", "an order outlives the controller's wait", "deadline.go", "joinCallTime = joinOrderTime + callTime", "joinCallTime = callTime"},
 	{"8", "a vote that the quorum needs is fenced", "removal.go", "(s.Fenced || m.ofTwo())", "s.Fenced"},

@@ -100,10 +100,12 @@ func (f *fleet) swapK3s(out, in *machine) {
 	}
 	give := func(m *machine, o host.Order) {
 		t.Helper()
-		ctx, cancel := context.WithTimeout(t.Context(), lasting)
-		defer cancel()
 		o.Term, o.Operation = 1, "op1"
-		m.must(agents.Order(ctx, m.name, o))
+		apiServer := in
+		if o.Verb == membership.StartMember {
+			apiServer = out
+		}
+		m.orderUnderLease(agents, h2.name, h2.leaseAt(apiServer), o)
 	}
 	give(in, host.Order{Verb: membership.StartMember, Peers: peers})
 	polltest.Every(t, time.Second, 2*lasting, in.name+" has an API server", func() error {

@@ -234,14 +234,10 @@ func (f *fleet) becomes(name, what string, is func(fitness.ServerFacts) bool) {
 	})
 }
 
-// order gives one over mutual TLS, as the controller does.
+// order gives one as a controller on the first host does.
 func (f *fleet) order(name string, o host.Order) {
 	f.t.Helper()
-	ctx, cancel := context.WithTimeout(f.t.Context(), lasting)
-	defer cancel()
-	if err := f.client.Order(ctx, name, o); err != nil {
-		f.t.Fatal(err)
-	}
+	f.hosts[name].orderUnderLease(f.client, f.names[0], etcd.OwnLease(f.etcd), o)
 }
 
 // learner has etcd list a host, and makes the order that starts it.

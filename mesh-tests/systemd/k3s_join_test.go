@@ -362,11 +362,11 @@ func (f *fleet) k3sVote(m *machine) {
 	}
 	give := func() {
 		t.Helper()
-		ctx, cancel := context.WithTimeout(t.Context(), lasting)
-		defer cancel()
-		if err := agents.Order(ctx, m.name, order); err != nil {
-			t.Fatal(err)
-		}
+		m.orderUnderLease(agents, first.name, first.leaseAt(first), order)
+	}
+	// The token of a standby reads the Lease, so the key of a listed host is not enough.
+	if err := agents.Order(t.Context(), m.name, order); err == nil || !strings.Contains(err.Error(), "refused") || strings.Contains(err.Error(), string(host.LeaseUnreadable)) {
+		t.Fatalf("an order without the Lease: %v", err)
 	}
 	give()
 

@@ -64,7 +64,7 @@ ExecStart=/usr/local/bin/k3s \
 func TestK3sUpgrade(t *testing.T) {
 	f := bootFleet(t, []string{"h1"}, nil)
 	h := f.hosts["h1"]
-	const config, datastore, other = "/etc/rancher/k3s/config.yaml", "/var/lib/rancher/k3s/server/db/etcd", "https://10.0.0.2:6443"
+	const config, datastore, other = "/etc/rancher/k3s/config.yaml", "/var/lib/rancher/k3s/server/db/etcd", "https://" + absentServer + ":6443"
 	owners := "node-ip: " + h.address + "\ncluster-cidr: 10.9.0.0/16\ndisable: [traefik]\ntls-san: [k3s.lan]\netcd-s3-secret-key: hidden\nnode-label: [room=attic]\n"
 	h.put("/usr/local/bin/k3s", k3sProgram)
 	h.run("chmod", "0755", "/usr/local/bin/k3s")
@@ -102,8 +102,8 @@ func TestK3sUpgrade(t *testing.T) {
 	}
 	says("server", "cluster-cidr", "--server "+inUnit)
 
-	order := host.Order{Verb: membership.Retire, Term: 1, Operation: "op1", Peers: map[string]string{"h2-0a1b2c3d": "https://10.0.0.2:2380"}}
-	f.order("h1", order)
+	order := host.Order{Verb: membership.Retire, Term: 1, Operation: "op1", Peers: map[string]string{"h2-0a1b2c3d": "https://" + absentServer + ":2380"}}
+	f.orderWithoutCluster(order)
 	agents := []string{"token secret", "room=attic", "- eth0", "- " + h.address, "- " + other}
 	says("agent", agents...)
 	h.upgradeK3s("k3s-agent")
@@ -127,7 +127,7 @@ func TestK3sUpgrade(t *testing.T) {
 
 	order.Verb, order.Term, order.Operation = membership.StartMember, 2, "op2"
 	order.Peers["h1"] = "https://" + h.address + ":2380"
-	f.order("h1", order)
+	f.orderWithoutCluster(order)
 	says("server", "cluster-cidr: 10.9.0.0/16", "disable: [traefik]", "tls-san", "etcd-s3-secret-key: hidden", "token secret")
 	h.upgradeK3s("k3s")
 	says("server", "token secret", "--server "+inUnit)

@@ -247,8 +247,8 @@ func TestK3sStandby(t *testing.T) {
 		t.Errorf("the controller was started at %s, on a host that was never a server", got)
 	}
 	f.asHost()
-	f.order("h1", host.Order{Verb: membership.StartMember, Term: 1, Operation: "op1",
-		Peers: map[string]string{"h1": "https://" + h.address + ":2380", "h2-0a1b2c3d": "https://10.0.0.2:2380"}})
+	f.orderWithoutCluster(host.Order{Verb: membership.StartMember, Term: 1, Operation: "op1",
+		Peers: map[string]string{"h1": "https://" + h.address + ":2380", "h2-0a1b2c3d": "https://" + absentServer + ":2380"}})
 	eventually(t, "the controller starts with K3s's server", func() bool {
 		return h.show("k3s.service", "ActiveState") == "active" && h.show(controllerUnit, started) != "0"
 	})

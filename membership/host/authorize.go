@@ -1,0 +1,157 @@
+package host
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"net/netip"
+	"slices"
+
+	"suffrage/lease"
+	"suffrage/membership"
+)
+
+// Fleet is what a Server reads for itself, because a host's key alone must not start or stop a server.
+type Fleet interface {
+	// Lease returns the Lease's record, as a quorum has it now.
+	Lease(ctx context.Context) (lease.Record, error)
+	// Members returns the peer URL of each member that a quorum of etcd lists, by its ID.
+	Members(ctx context.Context) (map[string]string, error)
+	// Addresses returns the address of each host on the host list.
+	Addresses() ([]netip.Addr, error)
+}
+
+// authorize refuses an order that the Lease and the journal do not call for. It returns whether the Lease has
+// confirmed the order's term. Only such a term is stored: a made-up one would block all later orders.
+//
+// Two orders need no confirmation, because they only protect the quorum. A member that etcd has removed may be
+// fenced. And while the Lease cannot be read, a voter may be unfenced for the operation that fenced it.
+func (s *Server) authorize(ctx context.Context, o Order) (confirmed bool, err error) {
+	if s.o.Fleet == nil {
+		return true, nil
+	}
+	record, unread := s.o.Fleet.Lease(ctx)
+	if unread != nil {
+		err = refusal(LeaseUnreadable, "%s cannot read the Lease (run there: sudo suffrage config check): %w", s.o.Host, unread)
+	} else if uint64(record.Term) > o.Term {
+		err = &coded{Refused, StaleTerm, &LowerTermError{Seen: uint64(record.Term), Got: o.Term}}
+	} else if why := checkRecord(record, o, envelopeOf(ctx).Sender, s.o.Host); why != nil {
+		err = refusal(NotAuthorized, "%w; to see who may act: suffrage status", why)
+	}
+	switch {
+	case err == nil:
+		return true, nil
+	case o.Verb == membership.Fence && s.isRemoved(ctx):
+		return false, nil
+	case o.Verb == membership.Unfence && unread != nil && s.isVoterFencedBy(o.Operation):
+		return false, nil
+	}
+	return false, err
+}
+
+// checkRecord says why the Lease's record does not call for an order from sender to self, or returns nil.
+func checkRecord(r lease.Record, o Order, sender, self string) error {
+	switch {
+	case r.Holder.Host == "":
+		return fmt.Errorf("%s sent it, but nobody holds the Lease", sender)
+	case r.Holder.Host != sender || uint64(r.Term) != o.Term:
+		return fmt.Errorf("%s sent it with term %d, but %s holds the Lease with term %d", sender, o.Term, r.Holder.Host, r.Term)
+	case o.Verb == membership.SaveSnapshot: // a rollout orders one too
+		return nil
+	}
+	op, err := openOperation(r)
+	switch {
+	case err != nil:
+		return err
+	case o.Verb == membership.Restart && op != nil:
+		return fmt.Errorf("no voter restarts while operation %s is open", op.ID)
+	case o.Verb == membership.Restart: // maintenance has no journal
+		return nil
+	case op == nil || op.ID != o.Operation:
+		return fmt.Errorf("the journal has no operation %s", o.Operation)
+	case !slices.Contains(receivers(*op, o.Verb), self):
+		return fmt.Errorf("operation %s (%s) does not call for %s on %s", op.ID, op.Title(), o.Verb, self)
+	}
+	return nil
+}
+
+// openOperation reads the journal, and returns nil if it is empty. It ignores the fields of newer controllers.
+func openOperation(r lease.Record) (op *membership.Operation, err error) {
+	if len(r.Journal) == 0 {
+		return nil, nil
+	}
+	if err := json.Unmarshal(r.Journal, &op); err != nil {
+		return nil, fmt.Errorf("the journal in the Lease is unreadable: %w", err)
+	}
+	return op, nil
+}
+
+// receivers returns the hosts to which an operation may give an order.
+func receivers(op membership.Operation, v membership.Verb) []string {
+	switch v {
+	case membership.StartMember:
+		if op.TurnedBack == "" {
+			return []string{op.In}
+		}
+	case membership.Fence, membership.Retire:
+		return []string{op.Out, op.In}
+	case membership.Regrade:
+		return []string{op.Out, op.Regrade}
+	case membership.Unfence:
+		return op.About()
+	}
+	return nil
+}
+
+// isRemoved reports whether a quorum of etcd says that the member of this host's datastore is gone.
+func (s *Server) isRemoved(ctx context.Context) bool {
+	if s.o.Member == nil {
+		return false
+	}
+	id, err := s.o.Member(s.o.Datastore)
+	if err != nil || id == "" {
+		return false
+	}
+	members, err := s.o.Fleet.Members(ctx)
+	_, listed := members[id]
+	return err == nil && !listed
+}
+
+// isVoterFencedBy is false for a retired host, and for one that knows that its member was removed. Without its
+// fence, K3s would join again there.
+func (s *Server) isVoterFencedBy(operation string) bool {
+	var f fence
+	_, fenceErr := s.files.read(fenceFile, &f)
+	r, roleErr := s.role()
+	return errors.Join(fenceErr, roleErr) == nil && f.Operation == operation && r.Role == Voter && s.hasOwnData()
+}
+
+// hasOwnData reports whether the server would start as the member that it was.
+func (s *Server) hasOwnData() bool { return hasLog(s.o.Datastore) && !buried(s.o.Datastore) }
+
+// listedPeers returns the order's peers that are at addresses on the host list. So no order can send a server,
+// and K3s's token, to a stranger. K3s joins at any one of its peers, but etcd needs them all.
+func (s *Server) listedPeers(o Order) (map[string]string, error) {
+	if s.o.Fleet == nil || len(o.Peers) == 0 {
+		return o.Peers, nil
+	}
+	listed, err := s.o.Fleet.Addresses()
+	if err != nil {
+		return nil, err
+	}
+	peers := maps.Clone(o.Peers)
+	for _, name := range slices.Sorted(maps.Keys(o.Peers)) {
+		at, err := netip.ParseAddr(hostOf(o.Peers[name]))
+		switch {
+		case name == s.o.Host: // start compares it with this host's settings
+		case err == nil && slices.Contains(listed, at.Unmap()):
+		case s.o.K3s != nil:
+			delete(peers, name)
+		default:
+			return nil, refusal(NotAuthorized, "the host list of %s has no host at %s, the peer URL of %s; compare it: suffrage host list", s.o.Host, o.Peers[name], name)
+		}
+	}
+	return peers, nil
+}
