@@ -15,6 +15,7 @@ import (
 	"google.golang.org/grpc"
 
 	"suffrage/internal/poll"
+	"suffrage/internal/rtt"
 	"suffrage/internal/text"
 	"suffrage/membership/etcd"
 )
@@ -243,7 +244,7 @@ func openVoter(ctx context.Context, src Source) (*voter, error) {
 	}
 	// The bare connection: Status and Snapshot go over one, and nothing retries.
 	v := &voter{endpoint: endpoint, maintenance: pb.NewMaintenanceClient(client.ActiveConnection()), close: client.Close}
-	status, cancel := context.WithTimeout(ctx, src.Etcd.Timeout.Std())
+	status, cancel := rtt.WithTimeout(ctx, src.Etcd.Timeout.Std(), rtt.Connect+rtt.Request)
 	defer cancel()
 	s, err := v.maintenance.Status(status, &pb.StatusRequest{}, grpc.WaitForReady(true))
 	switch {
@@ -275,7 +276,7 @@ func ping(ctx context.Context, cfg etcd.Config) error {
 		return err
 	}
 	defer c.Close()
-	ctx, cancel := context.WithTimeout(ctx, cfg.Timeout.Std())
+	ctx, cancel := rtt.WithTimeout(ctx, cfg.Timeout.Std(), rtt.Connect+rtt.Request)
 	defer cancel()
 	return c.Ping(ctx)
 }

@@ -187,7 +187,7 @@ type follower struct {
 
 // poll reads the operation once. It returns an error if the request will not start one.
 func (w *follower) poll(parent context.Context) (membership.Operation, error) {
-	ctx, cancel := context.WithTimeout(parent, w.f.CallTimeout())
+	ctx, cancel := w.f.Limit(parent)
 	defer cancel()
 	if w.id == "" {
 		gone, err := w.findOperation(ctx)
@@ -303,7 +303,7 @@ func (w *follower) report(text string) {
 
 // describeStartDelay says why no controller has started an allowed request. It returns "" if that is unknown.
 func describeStartDelay(ctx context.Context, f *fleet.Client) string {
-	ctx, cancel := context.WithTimeout(ctx, f.CallTimeout())
+	ctx, cancel := f.Limit(ctx)
 	defer cancel()
 	leader, leaderErr := etcd.Leader(ctx, f.KV)
 	seen, err := f.Lease.Get(ctx)

@@ -134,7 +134,7 @@ func followTarget(ctx context.Context, f *fleet.Client, q membership.Request, en
 
 // poll reports progress once. over is true when the target is reached.
 func (w *targetFollower) poll(ctx context.Context) (over bool, err error) {
-	reads, cancel := context.WithTimeout(ctx, w.f.CallTimeout())
+	reads, cancel := w.f.Limit(ctx)
 	defer cancel()
 	// The request is read first: what is open then was begun before it went.
 	there, err := etcd.LoadRequest(reads, w.f.KV)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"suffrage/fitness"
+	"suffrage/internal/rtt"
 	"suffrage/membership"
 )
 
@@ -82,7 +83,8 @@ type Gatherer struct {
 	Policy  membership.Policy
 	// ReplacingCA reports whether the fleet's CA is being replaced. It may be nil.
 	ReplacingCA func() bool
-	// HostTimeout is the timeout for the report of one host. A host that hangs delays no other.
+	// HostTimeout is the timeout for the report of one host on a LAN. On slow links it grows with
+	// the round trip, and while the report is arriving. A host that hangs delays no other.
 	HostTimeout time.Duration
 
 	// mu guards reports and the series in it. Series reads them while a round writes them.
@@ -136,7 +138,7 @@ func (g *Gatherer) Gather(ctx context.Context) (membership.Inputs, error) {
 			after = t.last
 		}
 		wg.Go(func() {
-			pullCtx, cancel := context.WithTimeout(ctx, g.HostTimeout)
+			pullCtx, cancel := rtt.WithTimeout(ctx, g.HostTimeout, rtt.Connect+rtt.Request)
 			defer cancel()
 			r, err := g.Agents.Pull(pullCtx, h.Name, after)
 			results[i] = pulled{h, r, err, time.Now()}
