@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	meta "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
@@ -105,9 +106,23 @@ type Requester struct {
 
 var _ control.Removals = (*Requester)(nil)
 
-// Request is control.Removals'. K3s calls it success where no member has the name
-// and the address that are on the Node, so both are compared first.
-func (q *Requester) Request(ctx context.Context, term uint64, r membership.Removal) error {
+// requestAttempts bounds how often a request is written on a Node that others keep changing.
+const requestAttempts = 5
+
+// Request is control.Removals'. The server has just restarted, so K3s and its kubelet often write the Node
+// meanwhile. After such a conflict nothing was written, and the request begins again with all its checks.
+func (q *Requester) Request(ctx context.Context, term uint64, r membership.Removal) (err error) {
+	for range requestAttempts {
+		if err = q.requestOnce(ctx, term, r); !apierrors.IsConflict(err) {
+			break
+		}
+	}
+	return err
+}
+
+// requestOnce compares the member with the name and the address on the Node first, because K3s reports
+// success if no member has them.
+func (q *Requester) requestOnce(ctx context.Context, term uint64, r membership.Removal) error {
 	fail := func(err error) error { return fmt.Errorf("kube: request removal of %s: %w", r.Host, err) }
 	switch {
 	case term != q.Term:

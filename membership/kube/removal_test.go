@@ -27,6 +27,46 @@ func patch(annotations map[string]any) string {
 	return string(b)
 }
 
+// K3s writes the Node while the request is checked. The request is repeated at once, but only under the Lease.
+func TestRemovalAfterAConflict(t *testing.T) {
+	t.Parallel()
+	const user = "system:serviceaccount:suffrage:suffrage"
+	s := kubetest.New(t, user)
+	forK3s(t, s)
+	s.Create(t, nodes, server("h3", "h3-0a1b2c3d", "10.0.0.3"))
+	n, err := kube.New(s.Config(user))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(n.Close)
+	until(t, func() error { _, err := n.Removals(patient(t)); return err })
+
+	lost := errors.New("the Lease was lost")
+	for i, tt := range []struct {
+		conflicts int
+		then      error
+		requested bool
+	}{{1, lost, false}, {100, nil, false}, {2, nil, true}} {
+		checks := 0
+		q := &kube.Requester{Nodes: n, Term: 7,
+			Check: func(context.Context) error {
+				if checks++; checks > tt.conflicts {
+					return tt.then
+				}
+				s.Patch(t, nodes+"/h3", patch(map[string]any{"example.com/written": fmt.Sprint(i, checks)}))
+				return nil
+			},
+			Members: func(context.Context) ([]membership.Member, error) {
+				return []membership.Member{{ID: "ab", Name: "h3-0a1b2c3d", PeerURLs: []string{"https://10.0.0.3:2380"}}}, nil
+			}}
+		err := q.Request(patient(t), 7, membership.Removal{Host: "h3", Member: "ab", Operation: "op1"})
+		all, unread := n.Removals(patient(t))
+		if unread != nil || (err == nil) != tt.requested || (len(all) == 1) != tt.requested || tt.then != nil && !errors.Is(err, tt.then) {
+			t.Errorf("%+v: %v; the Nodes have %+v (%v)", tt, err, all, unread)
+		}
+	}
+}
+
 // K3s is asked for a removal on its Node, under the rules of deploy/kubernetes-k3s:
 // what it would take for something else is found before, and nothing of a request
 // is left behind.
