@@ -65,8 +65,8 @@ func Decide(in Inputs) Decision {
 			d.Warnings = append(d.Warnings, each(own, Refusal.String)...)
 		}
 		if d.Plan != nil && len(held) == 0 {
-			d.Plan.Why += a.takesAway(d.Plan)
-			in.addWorkloads(d.Plan)
+			d.Plan.Why += a.takesAway(d.Plan) + in.podsClause(d.Plan.LosesAPIServer())
+			a.orderSteps(d.Plan)
 		}
 	}
 	if p := d.Plan; p != nil && p.Goal == nil {

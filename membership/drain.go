@@ -36,18 +36,6 @@ func (in Inputs) drains(host string) bool {
 	return in.Policy.Drain && in.Policy.Distro().Embedded && in.View.host(host).runsKubelet()
 }
 
-// addWorkloads adds the drain to a plan, and names the pods that need the host.
-func (in Inputs) addWorkloads(p *Plan) {
-	host := p.LosesAPIServer()
-	if in.drains(host) {
-		p.Steps = slices.Insert(p.Steps, 1, Step{Name: drainStep, Text: fmt.Sprintf("cordon %s and evict its pods, within %s", host, in.Policy.DrainTimeout)})
-		for i := range p.Steps {
-			p.Steps[i].Number = i + 1
-		}
-	}
-	p.Why += in.podsClause(host)
-}
-
 func (o Operation) drainedHost() string { return losesAPIServer(o.Change(), o.Out, o.Regrade) }
 
 func (o Operation) stepsDownForMemory() bool { return o.Change() == StepDown && o.By == ByController }

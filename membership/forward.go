@@ -34,9 +34,8 @@ func (m *motion) forth() (*Act, []Refusal) {
 	switch {
 	case m.op.Snapshot == nil:
 		return m.snapshot()
-	case m.gives() && m.incoming == nil && m.outgoingLeads() && m.op.began("step-down").IsZero():
-		// A new member catches up from the leader, so an outgoing leader hands over first. This is
-		// tried once: it hands over again before it is removed.
+	case m.gives() && m.incoming == nil && m.outgoingLeads() && m.op.began("step-down").IsZero() && m.fleet.handsOverFirst(*m.op):
+		// This is tried once: it hands over again before it is removed.
 		if held := m.startHeld("snapshot"); len(held) > 0 {
 			return nil, held
 		}
@@ -316,31 +315,6 @@ func (m *motion) behind() []Refusal {
 	}
 	return []Refusal{hold(VoterLagging, m.op.In, fmt.Sprintf("it is %d entries behind, limit %d", lag, maxLagVoting), m.until("has caught up")).
 		with("raft_lag", int64(min(lag, 1<<62)), maxLagVoting, "1")}
-}
-
-// hand moves leadership from a host to the fittest voter that stays. The new voter comes last,
-// because it is the least proven.
-func (m *motion) hand(step, from string) (*Act, []Refusal) {
-	heirs := only(slices.Clone(m.voters), func(v string) bool {
-		return v != from && v != m.op.Out && !m.inputs.View.damaged(v) && m.inputs.View.answers(v)
-	})
-	if len(heirs) == 0 {
-		return nil, []Refusal{hold(LeaderNotMoved, from, "it must hand over leadership, but no other voter answers", "wait until another voter answers")}
-	}
-	rank := map[fitness.Status]int{fitness.Fit: 0, fitness.Marginal: 1, fitness.StatusUnknown: 2, fitness.Unfit: 3}
-	// K3s's loop beside the leader may do nothing without an API server.
-	bare := func(v string) bool { return m.inputs.View.host(v).Grade() == fitness.EtcdOnly }
-	witness := func(v string) bool { return m.inputs.View.host(v).Mark.IsWitness() }
-	stays := func(v string) bool { return slices.Contains(m.op.Destination(), v) }
-	to := slices.MinFunc(heirs, func(x, y string) int {
-		return cmp.Or(
-			first(!witness(x), !witness(y)),
-			first(!bare(x), !bare(y)),
-			first(stays(x), stays(y)),
-			cmp.Compare(rank[m.fleet.judge(x, *m.op).Status], rank[m.fleet.judge(y, *m.op).Status]),
-			first(x != m.op.In, y != m.op.In))
-	})
-	return m.do(MoveLeader, step, to, m.inputs.View.memberOn(to).ID, "a handover is faster than an election"), nil
 }
 
 func (m *motion) finish(o Outcome, why string) (*Act, []Refusal) {

@@ -123,6 +123,10 @@ type outlook interface {
 	lacks(host string, place vacancy, at phase) *Refusal
 	// judge is the verdict on a host beside the voters that stay.
 	judge(host string, op Operation) fitness.Verdict
+	// heir is the voter that takes over leadership from a host, or "".
+	heir(from string, op Operation) string
+	// handsOverFirst reports whether an outgoing leader hands over before the new member joins.
+	handsOverFirst(op Operation) bool
 	// tolerable reports whether a reading may miss its limit.
 	tolerable(r fitness.Reading, tolerated []fitness.Signal) bool
 	// own gives the readings that concern the host alone. The next call overwrites them.

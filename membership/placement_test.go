@@ -51,13 +51,15 @@ func (f *fleet) applyPlacement(w []string) error {
 		for _, host := range w[3:] {
 			f.host(host).Facts.MemoryTotal, f.series[reading{fitness.Memory, host, ""}] = size(w[1]), "300x"+w[2]
 		}
-	case "soaking": // the planned swap has reached its soak
+	case "opened", "soaking": // the planned swap has its snapshot, or has reached its soak
 		in := f.inputs()
 		p, series := Decide(in).Plan, f.series
 		f.series = map[reading]string{} // open would make the outgoing voter slow
 		f.open(p.Out, p.In)
 		f.series, f.in.Open.Figures = series, Begin(in, *p, 1, ByController, "").Figures
-		f.joined(p.In, false, f.in.Now)
+		if w[0] == "soaking" {
+			f.joined(p.In, false, f.in.Now)
+		}
 	case "swapped": // swapped AGO: the planned swap was completed, and its new voter leads
 		in := f.inputs()
 		op := Begin(in, *Decide(in).Plan, uint64(len(in.Operations)+1), ByController, "")

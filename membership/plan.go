@@ -84,6 +84,28 @@ func steps(kind ChangeKind, out, in string) []Step {
 	return steps
 }
 
+// orderSteps completes the steps of a plan, and puts them in the order in which they would run now.
+func (a *assessment) orderSteps(p *Plan) {
+	index := func(name string) int { return slices.IndexFunc(p.Steps, func(s Step) bool { return s.Name == name }) }
+	op := Operation{Out: p.Out, In: p.In}
+	if p.Goal != nil {
+		op.Figures = p.Goal.figures()
+	}
+	if host := p.LosesAPIServer(); a.in.drains(host) {
+		text := fmt.Sprintf("cordon %s and evict its pods, within %s", host, a.in.Policy.DrainTimeout)
+		p.Steps = slices.Insert(p.Steps, 1, Step{Name: drainStep, Text: text})
+	}
+	if p.Change() == Swap && a.leader == p.Out && a.handsOverFirst(op) {
+		i := index("step-down")
+		handOver := p.Steps[i]
+		p.Steps = slices.Delete(p.Steps, i, i+1)
+		p.Steps = slices.Insert(p.Steps, index("join"), handOver)
+	}
+	for i := range p.Steps {
+		p.Steps[i].Number = i + 1
+	}
+}
+
 // hurried are the steps of growing to two voters, or of shrinking from them: there is no soak, and the
 // voter that goes is fenced after its removal, which needs its vote.
 func hurried(all []Step, out string) []Step {
