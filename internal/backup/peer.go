@@ -12,6 +12,7 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/agent"
+	"suffrage/internal/rtt"
 	"suffrage/snapshots"
 )
 
@@ -29,7 +30,21 @@ type Peer struct {
 
 // Put stores a copy.
 func (p Peer) Put(ctx context.Context, name string, r io.ReaderAt, size int64) error {
+	if err := p.reach(ctx); err != nil {
+		return err
+	}
 	return p.call(ctx, http.MethodPut, copiesPath+name, io.NewSectionReader(r, 0, size), size, new(any))
+}
+
+// reachTime is how long a host on a LAN may take to answer at all.
+const reachTime = 10 * time.Second
+
+// reach finds out soon that a host is switched off. A transfer would wait minutes for it, before the next host is tried.
+func (p Peer) reach(ctx context.Context) error {
+	ctx, cancel := rtt.WithTimeout(ctx, reachTime, rtt.Connect+rtt.Request)
+	defer cancel()
+	_, err := p.List(ctx)
+	return err
 }
 
 // Remove deletes a copy of this host's.
