@@ -11,6 +11,7 @@ import (
 
 	"suffrage/internal/config"
 	"suffrage/internal/settings"
+	"suffrage/internal/setup"
 	"suffrage/internal/support"
 )
 
@@ -24,7 +25,7 @@ func writeSupport(c *cobra.Command, file string, args []string) error {
 		flags = []string{"--config", configPath(c)}
 	}
 	s, err := settings.Load(configPath(c)) // if they are wrong, the archive says so
-	h := support.Host{Dir: s.Dir, Records: s.RecordsDir(), SecretFiles: []string{s.Etcd.PasswordFile}, SettingsErr: err}
+	h := support.Host{Dir: s.Dir, Kept: setup.InheritFiles(s).Kept, Records: s.RecordsDir(), SecretFiles: []string{s.Etcd.PasswordFile}, SettingsErr: err}
 	h.Run = func(ctx context.Context, args []string, stdout io.Writer) error {
 		var notes strings.Builder
 		if code := runAs(ctx, "suffrage", append(args, flags...), stdout, &notes); code != exitOK {

@@ -91,6 +91,8 @@ type Options struct {
 	ShuttingDown func() bool
 	// Notify returns what this host knows about notifications, for the other hosts. It may be nil.
 	Notify func() any
+	// Inheritance returns what this host gives to a new voter, or why that host gets nothing. It may be nil.
+	Inheritance func(ctx context.Context, to string) (any, error)
 	// Settings follows this host's settings. It may be nil.
 	Settings Settings
 	// Delegate carries out a call of a host without etcd's certificates. Nil: the agent takes none.

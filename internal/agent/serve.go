@@ -39,6 +39,7 @@ func (a *Agent) serveAPI(ctx context.Context) error {
 	mux.HandleFunc("POST /v1/settings", a.requireHost(a.serveSettings))
 	mux.HandleFunc(BackupPath, a.serveBackups)
 	mux.HandleFunc("GET /v1/notify", a.requireHost(a.serveNotify))
+	mux.HandleFunc("GET /v1/inheritance", a.serveInheritance)
 	mux.HandleFunc("GET /v1/list", a.serveList)
 	mux.HandleFunc("POST /v1/list", a.serveNewList)
 	srv := &http.Server{

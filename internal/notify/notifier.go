@@ -29,6 +29,7 @@ import (
 
 	"suffrage/internal/durable"
 	"suffrage/internal/event"
+	"suffrage/internal/inherit"
 	"suffrage/internal/poll"
 	"suffrage/internal/secret"
 )
@@ -77,9 +78,11 @@ type Options struct {
 	Host string
 	// Dir has the host's secrets. File keeps the ledgers across restarts.
 	Dir, File string
-	Step      Step
-	Fleet     Fleet
-	Log       *slog.Logger
+	// Kept has the URLs that the host has inherited with its vote. It may be empty.
+	Kept  string
+	Step  Step
+	Fleet Fleet
+	Log   *slog.Logger
 }
 
 // Notifier is one host's part. It does nothing while the host has no URL.
@@ -208,13 +211,13 @@ func (n *Notifier) deliver(ctx context.Context, due []*channel) {
 
 // loadURLs follows the secrets. If they are unreadable, the known URLs stay. It reports false if it knows none then.
 func (n *Notifier) loadURLs() bool {
-	secrets, err := secret.Load(n.Dir)
+	urls, err := inherit.Files{Dir: n.Dir, Kept: n.Kept}.URLs()
 	if n.warn("the URLs for notifications are unreadable", err); err != nil {
 		return len(n.channels) > 0
 	}
 	old := n.channels
 	n.channels = nil
-	for i, u := range secrets.Notify {
+	for i, u := range urls {
 		same := func(c *channel) bool { return c.url.Reveal() == u.Reveal() }
 		if slices.ContainsFunc(n.channels, same) {
 			continue

@@ -32,10 +32,10 @@ var Keys = []string{KeyNotify, KeyS3AccessKey, KeyS3SecretKey}
 // MaxSize bounds the file and each value, in bytes.
 const MaxSize = 32 << 10
 
-const (
-	maxURLs = 8
-	hidden  = "[hidden]"
-)
+// MaxURLs bounds the URLs for notifications.
+const MaxURLs = 8
+
+const hidden = "[hidden]"
 
 // Value is one secret. It prints and marshals as "[hidden]".
 type Value struct{ plain *string } // a pointer, because fmt prints private fields without asking their methods
@@ -111,14 +111,14 @@ func read(path string) (stored, []byte, error) {
 	}
 	file, ok := parse(data)
 	if !ok {
-		return stored{}, nil, fmt.Errorf("%s is invalid: %s takes a list of up to %d URLs, and other keys take one value: correct it, or delete it and set the secrets again", path, KeyNotify, maxURLs)
+		return stored{}, nil, fmt.Errorf("%s is invalid: %s takes a list of up to %d URLs, and other keys take one value: correct it, or delete it and set the secrets again", path, KeyNotify, MaxURLs)
 	}
 	return file, data, nil
 }
 
 // parse drops YAML's error, which quotes values. It ignores the keys of newer versions.
 func parse(data []byte) (file stored, ok bool) {
-	ok = len(data) <= MaxSize && yaml.Unmarshal(data, &file) == nil && len(file.Notify) <= maxURLs
+	ok = len(data) <= MaxSize && yaml.Unmarshal(data, &file) == nil && len(file.Notify) <= MaxURLs
 	return file, ok
 }
 
@@ -154,7 +154,7 @@ func Change(dir string, values map[string]string, gid int) (changed bool, err er
 	}
 	data, err := yaml.Marshal(all)
 	if _, ok := parse(data); err != nil || !ok {
-		return false, fmt.Errorf("at most %d URLs and %d KiB of secrets are allowed", maxURLs, MaxSize>>10)
+		return false, fmt.Errorf("at most %d URLs and %d KiB of secrets are allowed", MaxURLs, MaxSize>>10)
 	}
 	w := durable.Writer{Prepare: func(temp *os.File) error { return temp.Chown(-1, gid) }}
 	return !bytes.Equal(data, old), w.WriteFile(path, data, 0o640)

@@ -32,7 +32,7 @@ func TestChangeKeepsOtherKeys(t *testing.T) {
 	if err != nil || len(s.Notify) != 2 || s.Notify[1].Reveal() != "b://2" || s.S3AccessKey.Reveal() != "0123" || s.S3SecretKey.IsSet() || !strings.Contains(string(data), "newer: kept") {
 		t.Errorf("%v\n%s", err, data)
 	}
-	if _, err := Change(dir, map[string]string{KeyNotify: strings.Repeat("a://1 ", maxURLs+1)}, -1); err == nil {
+	if _, err := Change(dir, map[string]string{KeyNotify: strings.Repeat("a://1 ", MaxURLs+1)}, -1); err == nil {
 		t.Error("it took too many URLs")
 	}
 	if _, err := Change(dir, map[string]string{KeyNotify: "", KeyS3AccessKey: "", "newer": ""}, -1); err != nil {
@@ -80,7 +80,7 @@ func TestRedact(t *testing.T) {
 func FuzzParse(f *testing.F) {
 	f.Add("notify: [ntfy://a/b]\ns3_secret_key: c")
 	f.Fuzz(func(t *testing.T, content string) {
-		if file, ok := parse([]byte(content)); ok && len(file.Notify) > maxURLs {
+		if file, ok := parse([]byte(content)); ok && len(file.Notify) > MaxURLs {
 			t.Errorf("%d URLs", len(file.Notify))
 		}
 	})

@@ -24,12 +24,16 @@ import (
 )
 
 // recipientsFile has the public keys for this host's bundles.
-func recipientsFile(s settings.Settings) string { return filepath.Join(s.Dir, "backup-recipients") }
+func recipientsFile(s settings.Settings) string { return InheritFiles(s).Recipients() }
 
 // ChangeRecipients adds and removes public keys for this host's bundles, and returns all of them.
 func ChangeRecipients(s settings.Settings, add, remove []string) (bundle.Recipients, error) {
-	path := recipientsFile(s)
-	keys, err := bundle.LoadRecipients(path)
+	files := InheritFiles(s)
+	// Root may list the agent's file. It encrypts for those keys only after it has made the file its own.
+	if keys, err := files.InheritedRecipients(); len(add)+len(remove) == 0 && (err != nil || len(keys) > 0) {
+		return keys, err
+	}
+	keys, err := bundle.LoadRecipients(files.Recipients())
 	if err != nil || len(add)+len(remove) == 0 {
 		return keys, err
 	}
@@ -43,7 +47,7 @@ func ChangeRecipients(s settings.Settings, add, remove []string) (bundle.Recipie
 	}
 	keys = slices.DeleteFunc(append(keys, add...), func(key string) bool { return slices.Contains(remove, key) })
 	keys = slices.Compact(slices.Sorted(slices.Values(keys)))
-	return keys, keys.Save(path)
+	return keys, keys.Save(files.OwnRecipients())
 }
 
 // BundleWriter has all of a bundle but the snapshot.

@@ -118,20 +118,9 @@ func (r etcdRegister) Swap(ctx context.Context, version string, text []byte) (sw
 }
 
 func (r etcdRegister) Voters(ctx context.Context) (names []string, err error) {
-	hostOf := fleet.HostOf(r.list.Roster())
 	err = r.use(func(c *clientv3.Client) error {
-		list, err := c.MemberList(ctx)
-		if err != nil {
-			return err
-		}
-		for _, m := range list.Members {
-			for _, peer := range m.PeerURLs {
-				if u, err := url.Parse(peer); err == nil && !m.IsLearner && hostOf(u.Hostname()) != "" {
-					names = append(names, hostOf(u.Hostname()))
-				}
-			}
-		}
-		return nil
+		names, err = fleet.VoterHosts(ctx, c, r.list.Roster())
+		return err
 	})
 	return names, err
 }

@@ -12,9 +12,11 @@ import (
 	"syscall"
 
 	"suffrage/internal/config"
+	"suffrage/internal/inherit"
 	"suffrage/internal/notify"
 	"suffrage/internal/secret"
 	"suffrage/internal/settings"
+	"suffrage/internal/standby"
 	"suffrage/internal/view"
 )
 
@@ -65,7 +67,21 @@ func ChangeSecrets(path string, change settings.Change) (view.SettingsChanged, e
 	if done.Changed {
 		done.Did = []string{"write " + secret.File(s.Dir)}
 	}
+	if _, named := values[secret.KeyNotify]; named { // otherwise they would count again after an unset
+		had, err := InheritFiles(s).ForgetURLs()
+		if err != nil {
+			return done, fmt.Errorf("delete the URLs that %s has inherited: %w", s.Host, err)
+		}
+		if had {
+			done.Changed, done.Did = true, append(done.Did, "delete the URLs that this host has inherited")
+		}
+	}
 	return done, nil
+}
+
+// InheritFiles is where this host has its backup keys and notification URLs.
+func InheritFiles(s settings.Settings) inherit.Files {
+	return inherit.Files{Dir: s.Dir, Kept: standby.Kept(s.Data)}
 }
 
 func checkSecrets(values map[string]string) error {

@@ -25,6 +25,8 @@ import (
 type Host struct {
 	// Dir has the host's key and secrets, Records the recorded decisions.
 	Dir, Records string
+	// Kept has the secrets that the host has inherited.
+	Kept string
 	// Settings are the effective values by key. The file is not used, because its comments may hold anything.
 	Settings map[string]string
 	// SettingsErr is why they cannot be read. Then nobody knows where the secrets are.

@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"suffrage/internal/config"
+	"suffrage/internal/inherit"
 	"suffrage/internal/secret"
 	"suffrage/membership/host"
 )
@@ -73,6 +74,9 @@ func hideRequests(log string) string { return requestField.ReplaceAllString(log,
 // filter returns a function that hides secrets. It works even with an error, which says that some are unknown.
 func (h Host) filter(ctx context.Context) (hide func(string) string, err error) {
 	own, err := secret.Load(h.Dir)
+	if err == nil {
+		own.Notify, err = inherit.Files{Dir: h.Dir, Kept: h.Kept}.URLs()
+	}
 	values, files, k3sErr := h.k3sSecrets(ctx)
 	err = cmp.Or(h.SettingsErr, err, k3sErr)
 	for _, file := range slices.Concat(files, h.SecretFiles) {

@@ -1,0 +1,46 @@
+package daemon
+
+import (
+	"context"
+	"log/slog"
+
+	"suffrage/internal/agent"
+	"suffrage/internal/fleet"
+	"suffrage/internal/identity"
+	"suffrage/internal/inherit"
+	"suffrage/internal/settings"
+	"suffrage/internal/setup"
+	"suffrage/membership/host"
+)
+
+// newHeir returns this host's part in passing backup keys and notification URLs on to new voters.
+func newHeir(s settings.Settings, key *identity.Key, log *slog.Logger) *inherit.Heir {
+	return &inherit.Heir{
+		Files: setup.InheritFiles(s), Host: s.Host, Log: log,
+		Fenced: func() bool { return host.Fenced(s.Data) != nil },
+		Voters: func(ctx context.Context) ([]string, error) { return voterHosts(ctx, s.Refreshed()) },
+		Ask: func(ctx context.Context, name string) (v inherit.Values, err error) {
+			roster, err := s.HostList().Load()
+			if err != nil {
+				return v, err
+			}
+			agents := agent.NewClient(key, func() *identity.Roster { return roster })
+			defer agents.Close()
+			err = agents.Inheritance(ctx, name, &v)
+			return v, err
+		},
+	}
+}
+
+func voterHosts(ctx context.Context, s settings.Settings) ([]string, error) {
+	roster, err := s.HostList().Load()
+	if err != nil {
+		return nil, err
+	}
+	client, err := s.Etcd.Client()
+	if err != nil {
+		return nil, err
+	}
+	defer client.Close()
+	return fleet.VoterHosts(ctx, client, roster)
+}
