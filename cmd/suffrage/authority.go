@@ -152,7 +152,8 @@ Exit codes: 0 done; 1 not done, with the reason; 2 wrong arguments or settings.`
 }
 
 func newAuthorityTakeCmd() *cobra.Command {
-	return &cobra.Command{
+	var ifSuccessor bool
+	c := &cobra.Command{
 		Use:   "take",
 		Short: "Move the CA to this host, from its copy",
 		Long: `Run this on a host that has a copy of the certificate authority (CA). It counts
@@ -160,11 +161,18 @@ only after a compare-and-swap in etcd, so etcd needs a quorum. The former CA sig
 no more lists, and its open invitations end. For a host that is gone for good,
 'sudo suffrage host replace HOST' does this too.
 
+When the CA's host loses its vote, the CA names a voter as its successor. That host
+runs this command by itself, with --if-successor.
+
 Exit codes: 0 the CA runs here; 1 it does not, with the reason; 2 wrong settings.`,
 		Example: "  sudo suffrage authority take",
 		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			l, err := setup.TakeAuthority(c.Context(), configPath(c), progressOf(c))
+			take := setup.TakeAuthority
+			if ifSuccessor {
+				take = setup.TakeAuthorityIfSuccessor
+			}
+			l, err := take(c.Context(), configPath(c), progressOf(c))
 			if err != nil {
 				return err
 			}
@@ -172,6 +180,8 @@ Exit codes: 0 the CA runs here; 1 it does not, with the reason; 2 wrong settings
 			return printResult(c, taken, func(w io.Writer) { view.PrintCopies(w, taken) })
 		},
 	}
+	c.Flags().BoolVar(&ifSuccessor, "if-successor", false, "refuse unless the CA has named this host as its successor")
+	return c
 }
 
 func newAuthorityResetCmd() *cobra.Command {

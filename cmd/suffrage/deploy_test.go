@@ -109,7 +109,7 @@ func TestDeployedCapabilities(t *testing.T) {
 		switch filepath.Base(f) {
 		case "suffrage-address.service":
 			want = "CAP_NET_ADMIN CAP_NET_RAW"
-		case "suffrage-run@.service": // root's own programs
+		case "suffrage-run@.service", "suffrage-handover.service": // root's own programs, and a command of root
 			continue
 		}
 		if !strings.Contains(contentOf(t, f), "\nCapabilityBoundingSet="+want+"\n") {

@@ -1,6 +1,7 @@
 package admission
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -85,7 +86,8 @@ func (s *Server) seal(l *identity.List) error {
 	if l.Copies == nil {
 		return nil
 	}
-	holders, copies := l.Holders(), identity.Copies{Want: l.Copies.Want, Chosen: l.Copies.Chosen}
+	holders, copies := l.Holders(), *l.Copies
+	copies.Sealed, copies.Digest = nil, ""
 	signer := l.Signer().Name
 	l.Copies = &copies
 	if len(holders) == 0 {
@@ -106,9 +108,17 @@ func (s *Server) seal(l *identity.List) error {
 	return nil
 }
 
-// setHolders names the hosts for which seal encrypts.
+// setHolders names the hosts for which seal encrypts. The other holders become former ones.
 func setHolders(l *identity.List, names []string) {
-	copies := *l.Copies
+	copies, roster := *l.Copies, l.Roster()
+	copies.Former = slices.DeleteFunc(slices.Concat(copies.Former, l.Holders()), func(name string) bool {
+		_, listed := roster.ByName(name)
+		return !listed || slices.Contains(names, name)
+	})
+	slices.Sort(copies.Former)
+	if copies.Successor != l.Signer().Name && !slices.Contains(names, copies.Successor) {
+		copies.Successor = ""
+	}
 	copies.Sealed = map[string][]byte{}
 	for _, name := range names {
 		copies.Sealed[name] = nil
@@ -186,10 +196,12 @@ func (s *Server) copies(ctx context.Context, w OwnerRequest) (any, error) {
 				return false, fmt.Errorf("nothing was changed: %s cannot keep a copy: %s", name, rootless[name])
 			}
 		}
-		l.Copies = &identity.Copies{Want: len(names), Chosen: true}
+		copies := *cmp.Or(l.Copies, &identity.Copies{})
+		copies.Want, copies.Chosen, copies.Successor = len(names), true, ""
 		if len(names) == 0 && !w.None {
-			l.Copies = &identity.Copies{Want: DefaultCopies}
+			copies.Want, copies.Chosen = DefaultCopies, false
 		}
+		l.Copies = &copies
 		setHolders(l, names)
 		roots := l.Roots
 		l.Roots = maps.Clone(roots)

@@ -46,7 +46,7 @@ type OwnerRequest struct {
 	Fingerprint identity.Fingerprint `json:"fingerprint,omitzero"`
 	// Founded: the fleet's first cluster was made.
 	Founded bool `json:"founded,omitempty"`
-	// Etcd is where the etcd of each voter serves clients, by host. Under PeerKey it has where that etcd serves its peers.
+	// Etcd is where the etcd of each voter serves clients, by host. HOST/peer is where it serves its peers.
 	Etcd map[string]netip.AddrPort `json:"etcd,omitempty"`
 	// Continue: the replacement of the CA was begun, so begin no other one.
 	Continue bool `json:"continue,omitempty"`

@@ -170,6 +170,10 @@ func (s *Server) verify(ctx context.Context, w OwnerRequest) (Replacement, error
 	}
 	return r, s.sign(ctx, func(l *identity.List) (bool, error) {
 		l.Retiring, l.Handover = slices.DeleteFunc(slices.Clone(l.Retiring), s.isFormer), nil
+		if l.Copies != nil { // their old copies are worthless now
+			l.Copies = new(*l.Copies)
+			l.Copies.Former = nil
+		}
 		s.addCopies(ctx, l) // another host may have got a vote meanwhile
 		return true, nil
 	})

@@ -44,6 +44,7 @@ func (s *Server) Run(ctx context.Context) error {
 	s.log.Info("the authority is ready", "listen", at, "list", s.List().Number, "hosts", len(s.List().Hosts), "key", s.authority.Key().Fingerprint())
 	group, ctx := errgroup.WithContext(parent)
 	group.Go(func() error { s.keepUp(ctx); return nil })
+	group.Go(func() error { s.keepFollowing(ctx); return nil })
 	group.Go(func() error {
 		return serve.HTTP(ctx, "admission", s.public(), netutil.LimitListener(public, maxConnections))
 	})

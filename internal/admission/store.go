@@ -70,14 +70,23 @@ func (b *Store) Forget(now time.Time) {
 // Invite adds an invitation for a code.
 func (b *Store) Invite(c Code, now time.Time) (Invitation, error) {
 	b.Forget(now)
-	open := func(i Invitation) bool { return i.Host == nil && now.Before(i.Until) }
-	if n := len(slices.DeleteFunc(slices.Clone(b.Invitations), func(i Invitation) bool { return !open(i) })); n >= maxInvitations {
+	if b.countOpen(now) >= maxInvitations {
 		return Invitation{}, ErrTooMany
 	}
 	secret := hash(c.Secret)
 	i := Invitation{ID: secret[:6], Secret: secret, Until: now.Add(InvitationTime)}
 	b.Invitations = append(b.Invitations, i)
 	return i, nil
+}
+
+// countOpen counts the invitations that a new host could use now.
+func (b *Store) countOpen(now time.Time) (n int) {
+	for _, i := range b.Invitations {
+		if i.Host == nil && now.Before(i.Until) {
+			n++
+		}
+	}
+	return n
 }
 
 // Use lets a host in by the secret of its code, or says why not. The first host that uses a code may use

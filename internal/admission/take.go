@@ -65,7 +65,12 @@ type Takeover struct {
 	Fleet identity.Source
 	// Unpacked runs when the copy is in the folder, before anything uses it. It may be nil.
 	Unpacked func() error
+	// IfSuccessor takes the CA only if it has named this host itself. Otherwise Take returns ErrNotSuccessor.
+	IfSuccessor bool
 }
+
+// ErrNotSuccessor means that the CA has not named this host as its successor.
+var ErrNotSuccessor = errors.New("the CA has not named this host as its successor")
 
 // Take returns the list that names this host. It continues an interrupted takeover.
 func (t Takeover) Take(ctx context.Context) (*identity.List, error) {
@@ -93,6 +98,10 @@ func (t Takeover) Take(ctx context.Context) (*identity.List, error) {
 			l = stored
 			continue
 		}
+		// The agent starts this takeover, and it can write the list and ca.crt. It cannot sign with the copy's key.
+		if t.IfSuccessor && (l.Successor() != t.Host || !s.authority.Signed(l)) {
+			return nil, ErrNotSuccessor
+		}
 		if pending { // the next CA's key is in no copy, so that replacement begins again
 			s.ca = identity.EncodeCertificates(s.authority.Certificate())
 			if err := writeOwned(t.Dir, "ca.crt", s.ca); err != nil {
@@ -117,6 +126,10 @@ func (t Takeover) claim(s *Server) identity.List {
 	next.Authority, next.Number = netip.AddrPortFrom(self.Address, next.Authority.Port()), next.Number+takeoverStep
 	if next.CA != "" {
 		next.CA = string(s.ca)
+	}
+	if next.Successor() != t.Host { // the owner has chosen another host
+		next.Copies = new(*next.Copies)
+		next.Copies.Successor = ""
 	}
 	return next
 }

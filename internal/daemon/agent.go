@@ -104,6 +104,8 @@ func RunAgent(ctx context.Context, path string, log *slog.Logger) error {
 	o.ShuttingDown = func() bool { return shutdown.Pending() || sleep.Pending() }
 	notifier := newNotifier(s, key, s.Agent.Dir, log)
 	o.Notify = func() any { return notifier.Status() }
+	heir := newHeir(s, key, log)
+	o.Inheritance = func(ctx context.Context, to string) (any, error) { return heir.Give(ctx, to) }
 	a, err := agent.New(o)
 	if err != nil {
 		return err
@@ -116,6 +118,10 @@ func RunAgent(ctx context.Context, path string, log *slog.Logger) error {
 	group.Go(func() error { return notifier.Run(ctx) })
 	group.Go(func() error { nodeKeeper.Run(ctx); return nil })
 	group.Go(func() error { return followAddress(ctx, s, key, log, false) })
+	group.Go(func() error { followAuthority(ctx, s, log); return nil })
+	if server != nil { // only then can this host get a vote
+		group.Go(func() error { heir.Run(ctx); return nil })
+	}
 	if keeper != nil {
 		group.Go(func() error { return keeper.Run(ctx) })
 	}

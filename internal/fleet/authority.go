@@ -21,6 +21,10 @@ type Authority struct {
 	// Holders have a copy. Missing says for each of them why it could not use the copy now, if so.
 	Holders []string          `json:"copies"`
 	Missing map[string]string `json:"missing,omitempty"`
+	// Former had a copy. It works until the CA is replaced.
+	Former []string `json:"former_holders,omitempty"`
+	// Successor is the voter that is taking the CA over, because Host has no vote.
+	Successor string `json:"successor,omitempty"`
 	// Want is how many copies there should be. Chosen is true if the owner has named the holders, or none.
 	Want   int  `json:"wanted_copies"`
 	Chosen bool `json:"chosen,omitempty"`
@@ -45,7 +49,7 @@ func (f *Client) Authority(ctx context.Context, v membership.View) *Authority {
 	a := &Authority{Host: l.Signer().Name, Holders: append([]string{}, l.Holders()...), Missing: map[string]string{},
 		Want: admission.DefaultCopies, Retiring: len(l.Retiring) > 0, Exposed: l.Exposed()}
 	if l.Copies != nil {
-		a.Want, a.Chosen = l.Copies.Want, l.Copies.Chosen
+		a.Want, a.Chosen, a.Former, a.Successor = l.Copies.Want, l.Copies.Chosen, l.Copies.Former, l.Copies.Successor
 	}
 	if a.Want = min(a.Want, len(l.Hosts)-1); f.Settings.Distro().Embedded && !a.Chosen { // the CA chooses only servers
 		a.Want = min(a.Want, len(slices.DeleteFunc(slices.Clone(v.Voters()), func(m membership.Member) bool { return m.Host == a.Host })))

@@ -62,6 +62,11 @@ type Copies struct {
 	Sealed map[string][]byte `json:"sealed,omitempty"`
 	// Digest changes when the content of the copies does.
 	Digest string `json:"digest,omitempty"`
+	// Former are listed hosts that had a copy of this CA. An older list still gives them its key.
+	Former []string `json:"former,omitempty"`
+	// Successor is the holder that is to take the CA over, because the CA's host has no vote. It stays until the CA
+	// runs there.
+	Successor string `json:"successor,omitempty"`
 }
 
 // Retiring is a CA that must be replaced.
@@ -85,6 +90,14 @@ func (l *List) Holders() []string {
 	}
 	signer := l.Signer().Name
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(l.Copies.Sealed)), func(name string) bool { return name == signer })
+}
+
+// Successor is the host that is to take the CA over, or "".
+func (l *List) Successor() string {
+	if l.Copies == nil {
+		return ""
+	}
+	return l.Copies.Successor
 }
 
 // Exposed are the removed hosts that keep some power until the CA is replaced, sorted.

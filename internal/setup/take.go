@@ -59,7 +59,19 @@ func ChooseCopies(ctx context.Context, path string, progress fleet.Progress, hol
 
 // TakeAuthority moves the CA to this host, from its copy. It continues an interrupted takeover.
 func TakeAuthority(ctx context.Context, path string, progress fleet.Progress) (*identity.List, error) {
+	return takeAuthority(ctx, path, progress, false)
+}
+
+// TakeAuthorityIfSuccessor is TakeAuthority for a host that the CA has named as its successor. It refuses on any other.
+func TakeAuthorityIfSuccessor(ctx context.Context, path string, progress fleet.Progress) (*identity.List, error) {
+	return takeAuthority(ctx, path, progress, true)
+}
+
+func takeAuthority(ctx context.Context, path string, progress fleet.Progress, ifSuccessor bool) (*identity.List, error) {
 	s, l, err := loadAsRoot(path, "authority take")
+	if err == nil && ifSuccessor && l.Successor() != s.Host {
+		err = fmt.Errorf("nothing was changed: %w", admission.ErrNotSuccessor)
+	}
 	if err == nil && !isMoveDecided(s) { // a decided move may need the CA to finish
 		err = checkNoMove(s)
 	}
@@ -67,7 +79,7 @@ func TakeAuthority(ctx context.Context, path string, progress fleet.Progress) (*
 		return nil, err
 	}
 	if !runsAuthority(s, l) {
-		if l, err = takeOver(ctx, s, l, progress); err != nil {
+		if l, err = takeOver(ctx, s, l, progress, ifSuccessor); err != nil {
 			return nil, err
 		}
 	}
@@ -77,7 +89,7 @@ func TakeAuthority(ctx context.Context, path string, progress fleet.Progress) (*
 	return l, waitAuthority(ctx, s, progress)
 }
 
-func takeOver(ctx context.Context, s settings.Settings, l *identity.List, progress fleet.Progress) (*identity.List, error) {
+func takeOver(ctx context.Context, s settings.Settings, l *identity.List, progress fleet.Progress, ifSuccessor bool) (*identity.List, error) {
 	if l.Copies == nil || l.Copies.Sealed[s.Host] == nil {
 		return nil, fmt.Errorf("nothing was changed: %w", noCopyHere(s.Host, l))
 	}
@@ -91,11 +103,13 @@ func takeOver(ctx context.Context, s settings.Settings, l *identity.List, progre
 	}
 	dir := s.AuthorityDir()
 	t := admission.Takeover{Options: AuthorityOptions(s, dir, slog.New(slog.DiscardHandler)), Host: s.Host, Root: root, Fleet: s.HostList(),
-		Unpacked: func() error { return renewRules(ctx, s, dir) }}
+		IfSuccessor: ifSuccessor, Unpacked: func() error { return renewRules(ctx, s, dir) }}
 	if l, err = t.Take(ctx); err != nil {
 		return nil, fmt.Errorf("%s has not taken the CA over: %w", s.Host, err)
 	}
-	_, err = s.HostList().Accept(l.Text()) // also if this host's agent is down
+	if !ifSuccessor { // this host's agent may be down
+		_, err = s.HostList().Accept(l.Text())
+	}
 	return l, err
 }
 

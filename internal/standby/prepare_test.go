@@ -167,7 +167,7 @@ func TestPackageTakesOver(t *testing.T) {
 	r := newRig(t)
 	r.put(byHand.unitDir+"/"+controllerUnit, "[Unit]\nDescription=of last year\n")
 	r.prepare()
-	for _, unit := range []string{agentUnit, memberUnit, controllerUnit, programUnit} {
+	for _, unit := range []string{agentUnit, memberUnit, controllerUnit, programUnit, HandoverUnit} {
 		r.must(os.Remove(r.at(byHand.unitDir + "/" + unit)))
 	}
 	installPackage(r)

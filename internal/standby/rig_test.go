@@ -73,7 +73,7 @@ func installPackage(r *rig) *rig {
 	r.t.Helper()
 	r.must(os.MkdirAll(r.at("/usr/bin"), 0o755))
 	r.must(os.Rename(r.at(byHand.program), r.at(packaged.program)))
-	for _, unit := range []string{agentUnit, memberUnit, controllerUnit, programUnit} {
+	for _, unit := range []string{agentUnit, memberUnit, controllerUnit, programUnit, HandoverUnit} {
 		r.put(packaged.unitDir+"/"+unit, strings.ReplaceAll(carried(unit), byHand.program, packaged.program))
 	}
 	r.put(packaged.rules, carried("suffrage.rules"))

@@ -23,6 +23,9 @@ const (
 	shippedConfig = "/etc/suffrage/suffrage.yaml"
 )
 
+// HandoverUnit takes the CA over as root. The agent starts it.
+const HandoverUnit = "suffrage-handover.service"
+
 // decisions is the folder of data that is the controller's.
 const decisions = "decisions"
 
@@ -106,6 +109,8 @@ func (h Host) shipped() []shipped {
 	if h.External {
 		return out
 	}
+	handover := strings.ReplaceAll(carried(HandoverUnit), byHand.program, at.program)
+	out = append(out, shipped{agentUnit, path.Join(at.unitDir, HandoverUnit), handover, at == packaged})
 	if h.K3s == nil {
 		return append(out, shipped{"", at.rules, carried("suffrage.rules"), at == packaged})
 	}

@@ -22,12 +22,32 @@ func (s *Status) SetAuthority(a *fleet.Authority) {
 		s.Quorum.Next = "the fleet has removed this host, and works without it; to clean up here: sudo suffrage leave"
 		return
 	}
-	s.Decision.Warnings = slices.Concat(s.Decision.Warnings, authorityWarnings(*a, func(host string) bool { return s.maintenance().DowntimeOf(host) != nil }))
+	inMaintenance := func(host string) bool { return s.maintenance().DowntimeOf(host) != nil }
+	s.Decision.Warnings = slices.Concat(s.Decision.Warnings, s.handoverWarnings(*a), authorityWarnings(*a, inMaintenance))
 	for _, h := range s.Hosts { // one command does all for a host whose agent is gone too
 		if rest, ok := strings.CutSuffix(s.Quorum.Next, "suffrage remove-dead "+h.Host); ok && !h.Agent {
 			s.Quorum.Next = rest + "sudo suffrage host replace " + h.Host
 		}
 	}
+}
+
+// handoverWarnings tell of a CA that should have followed the votes, and has not yet.
+func (s *Status) handoverWarnings(a fleet.Authority) []string {
+	if a.Successor != "" && a.Successor != a.Host {
+		return []string{fmt.Sprintf("the CA is moving from %s to %s; if that takes more than some minutes, run on %[2]s: sudo suffrage authority take", a.Host, a.Successor)}
+	}
+	var able []string
+	standby := false
+	for _, h := range s.Hosts {
+		standby = standby || h.Host == a.Host && h.Role == "standby"
+		if (h.Role == "voter" || h.Role == "leader") && slices.Contains(a.Holders, h.Host) && a.Missing[h.Host] == "" {
+			able = append(able, h.Host)
+		}
+	}
+	if !standby || a.Chosen || s.Voters < 3 || len(able) == 0 {
+		return nil
+	}
+	return []string{fmt.Sprintf("the CA is on %s, which has no vote; to move it now, run on %s: sudo suffrage authority take", a.Host, strings.Join(able, " or "))}
 }
 
 func authorityWarnings(a fleet.Authority, inMaintenance func(host string) bool) (out []string) {
@@ -60,7 +80,11 @@ func authorityWarnings(a fleet.Authority, inMaintenance func(host string) bool) 
 
 func (s Status) printAuthority(w io.Writer) {
 	if a := s.Authority; a != nil && !a.Outdated {
-		fmt.Fprintln(w, wrapOn(w, DescribeAuthority(a.Host, a.Holders), ""))
+		line := DescribeAuthority(a.Host, a.Holders)
+		if len(a.Former) > 0 {
+			line += "; former holders: " + strings.Join(a.Former, ", ")
+		}
+		fmt.Fprintln(w, wrapOn(w, line, ""))
 	}
 }
 
