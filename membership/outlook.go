@@ -40,8 +40,14 @@ func (o Outlook) same(other Outlook) bool {
 func BestCommand(mode string) string { return "suffrage mode " + mode + " --placement best" }
 
 // SteadyText puts a steady decision into words. It says "nothing needs doing" only if all voters
-// are fit and the leader stays.
+// are fit, the leader stays, and the placement "best" would gain nothing.
 func (d Decision) SteadyText() string {
+	switch {
+	case d.WithBest != nil && d.WithBest.Gain() != "":
+		return "no vote moves, but --placement best would make writes faster"
+	case d.WithBest != nil:
+		return "no vote moves, but --placement best would choose better voters"
+	}
 	if d.FitVoters < d.Voters || len(d.Shared) > 0 || d.Leadership != nil && d.Leadership.Move != nil {
 		return "no vote moves"
 	}

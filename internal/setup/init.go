@@ -343,6 +343,9 @@ func (e *installer) inviteHosts(ctx context.Context, list *identity.List) (*view
 	e.reportK3sProblems(ctx)
 	w := &e.summary
 	fmt.Fprintf(w, "%s is ready. %s\n%s", b.Host, movesNothing, e.describeK3sInstall())
+	if !e.restoring { // the backup has the owner's choice
+		e.explainPlacements(ctx, w, list)
+	}
 	if e.k3s != nil && b.Missing > 0 {
 		fmt.Fprintf(w, "K3s has %s. Type one line on each, within %d minutes:\n\n", moreServers(b.Missing), int(admission.InvitationTime.Minutes()))
 	} else if b.Missing > 0 && e.restoring {

@@ -68,31 +68,6 @@ func PrintHeadline(w io.Writer, d membership.Decision, now time.Time) {
 	printPlacement(w, d)
 }
 
-// printPlacement shows the limits that no move would meet, where the swaps lead, and what the
-// placement "best" would gain.
-func printPlacement(w io.Writer, d membership.Decision) {
-	show := func(prefix string, to *membership.Destination) {
-		clauses := to.Clauses()
-		if n := len(clauses); len(to.Swaps) > 0 { // the number of swaps and the next one share a line
-			clauses = append(clauses[:n-2], strings.Join(clauses[n-2:], "; "))
-		}
-		fmt.Fprintln(w, wrapOn(w, prefix+clauses[0], ""))
-		for _, c := range clauses[1:] {
-			fmt.Fprintln(w, wrapOn(w, c, "  "))
-		}
-	}
-	for _, note := range d.SharedNotes() {
-		fmt.Fprintln(w, wrapOn(w, note, ""))
-	}
-	if d.Destination != nil {
-		show("", d.Destination)
-	}
-	if d.WithBest != nil {
-		show("with --placement best, ", d.WithBest)
-		fmt.Fprintln(w, wrapOn(w, "→ "+membership.BestCommand(d.Mode), "  "))
-	}
-}
-
 // printLeadership says what writes take, whether another voter should lead, and why it does
 // not yet.
 func printLeadership(w io.Writer, d membership.Decision, now time.Time) {
@@ -170,6 +145,7 @@ func PrintActivePreview(w io.Writer, in membership.Inputs, placement membership.
 	d := membership.Decide(in)
 	fmt.Fprintf(w, "In mode active, with placement %s:\n", in.Policy.Placement)
 	PrintHeadline(w, d, in.Now)
+	printOtherPlacement(w, in, d)
 	printLeadership(w, d, in.Now)
 	printWarnings(w, d)
 	fmt.Fprintln(w)

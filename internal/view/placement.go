@@ -1,0 +1,88 @@
+package view
+
+import (
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"suffrage/fitness"
+	"suffrage/membership"
+)
+
+// printPlacement shows the limits that no move would meet, and where the swaps lead. If the
+// placement "best" would gain more, it shows the outcome of both placements.
+func printPlacement(w io.Writer, d membership.Decision) {
+	for _, note := range d.SharedNotes() {
+		fmt.Fprintln(w, wrapOn(w, note, ""))
+	}
+	switch {
+	case d.WithBest != nil:
+		printOutcomes(w, d)
+	case d.Destination != nil:
+		printDestination(w, "", d.Destination)
+	}
+}
+
+// printOutcomes shows both placements, and the command for "best". The decision must have WithBest.
+func printOutcomes(w io.Writer, d membership.Decision) {
+	printLimitsOutcome(w, d)
+	printDestination(w, "with --placement best, ", d.WithBest)
+	fmt.Fprintln(w, wrapOn(w, "→ "+membership.BestCommand(d.Mode), "  "))
+}
+
+// printLimitsOutcome shows where the placement "limits" leads. The decision must have WithBest.
+func printLimitsOutcome(w io.Writer, d membership.Decision) {
+	const prefix = "with --placement limits, "
+	if d.Destination != nil {
+		printDestination(w, prefix, d.Destination)
+		return
+	}
+	line := prefix + "votes stay"
+	if now := d.WithBest.Before.Write; now > 0 {
+		line += "; by their records a write takes " + now.Text("s")
+	}
+	fmt.Fprintln(w, wrapOn(w, line, ""))
+}
+
+func printDestination(w io.Writer, prefix string, to *membership.Destination) {
+	clauses := to.Clauses()
+	if n := len(clauses); len(to.Swaps) > 0 { // the number of swaps and the next one share a line
+		clauses = append(clauses[:n-2], strings.Join(clauses[n-2:], "; "))
+	}
+	fmt.Fprintln(w, wrapOn(w, prefix+clauses[0], ""))
+	for _, c := range clauses[1:] {
+		fmt.Fprintln(w, wrapOn(w, c, "  "))
+	}
+}
+
+// printOtherPlacement completes the preview of mode active, whose decision is d. A decision under
+// "limits" has both outcomes already, unless the hosts are still being measured.
+func printOtherPlacement(w io.Writer, in membership.Inputs, d membership.Decision) {
+	lacksSamples := slices.ContainsFunc(d.Refusals, func(r membership.Refusal) bool { return r.Code == membership.SamplesMissing })
+	switch {
+	case in.Policy.Placement == membership.PlaceBest:
+		in.Policy.Placement = membership.PlaceByLimits
+		if other := membership.Decide(in); other.WithBest != nil {
+			printLimitsOutcome(w, other)
+			fmt.Fprintln(w, wrapOn(w, "→ suffrage mode active --placement limits", "  "))
+		}
+	case lacksSamples && d.WithBest == nil:
+		PrintPlacementChoice(w, in.Policy.Limits, d)
+	}
+}
+
+// PrintPlacementChoice explains the two placements to an owner who has not chosen yet. It shows their
+// outcomes if the decision has them. That takes standbys, and a window of samples.
+func PrintPlacementChoice(w io.Writer, limits fitness.Limits, d membership.Decision) {
+	d.Mode = membership.Active
+	choice := fmt.Sprintf("With --placement limits, the default, a vote moves only when its host misses a limit, such as %s for a "+
+		"round trip. With --placement best, it also moves when writes would get clearly faster.", limits.For(fitness.RTT, 0).Voter.Text("s"))
+	if d.WithBest != nil {
+		fmt.Fprintln(w, wrapOn(w, choice, ""))
+		printOutcomes(w, d)
+		return
+	}
+	fmt.Fprintln(w, wrapOn(w, choice+" Once the hosts are measured, suffrage status shows both write times if they differ.", ""))
+	fmt.Fprintln(w, wrapOn(w, "→ "+membership.BestCommand(d.Mode), "  "))
+}
