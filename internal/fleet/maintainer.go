@@ -23,7 +23,7 @@ func (f *Client) Maintainer(tell Progress) *control.Maintainer {
 		Look: func(ctx context.Context) (membership.Inputs, error) {
 			l, err := f.State(ctx)
 			f.AddMaintenanceNode(ctx, &l.Inputs)
-			f.addUpgrades(ctx, l.Inputs.View)
+			f.addUpgrades(ctx, &l.Inputs.View)
 			return l.Inputs, err
 		},
 		Hold: func(ctx context.Context, purpose string, do func(context.Context, *control.Operator) error) error {
@@ -69,14 +69,17 @@ func (f *Client) AddMaintenanceNode(ctx context.Context, in *membership.Inputs) 
 	}
 }
 
-// addUpgrades notes on which Nodes system-upgrade-controller is at work.
-func (f *Client) addUpgrades(ctx context.Context, v membership.View) {
+// addUpgrades notes on which Nodes system-upgrade-controller is at work. If that cannot be read, the view
+// gets an Error: another voter may be about to restart.
+func (f *Client) addUpgrades(ctx context.Context, v *membership.View) {
 	if f.Nodes == nil || v.Error != "" {
 		return
 	}
-	ctx, cancel := f.Limit(ctx)
-	defer cancel()
-	pods, _ := f.Nodes.Upgrades(ctx) // a fleet that never drains may lack the permission
+	pods, err := f.newStore(nil).Upgrades(ctx)
+	if err != nil {
+		v.Error = "the pods of system-upgrade-controller could not be read: " + text.Line(err.Error())
+		return
+	}
 	for _, h := range v.Hosts {
 		if h.Node != nil {
 			h.Node.Upgrade = pods[h.Name]
