@@ -26,7 +26,7 @@ func (e *RequestedError) Error() string {
 
 // LoadRequest gives nil where there is none.
 func LoadRequest(ctx context.Context, kv clientv3.KV) (*membership.Request, error) {
-	read, err := kv.Txn(ctx).Then(clientv3.OpGet(requestKey), clientv3.OpGet(permissionKey)).Commit()
+	read, err := readKeys(ctx, kv, clientv3.OpGet(requestKey), clientv3.OpGet(permissionKey))
 	if err != nil {
 		return nil, fmt.Errorf("etcd: read %s: %w", requestKey, err)
 	}
