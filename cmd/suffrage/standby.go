@@ -25,7 +25,7 @@ func newStandbyCmd() *cobra.Command {
 		Short:   "Prepare this host for a vote, and check what is missing",
 		Example: "  sudo suffrage standby prepare\n  sudo suffrage standby check",
 	}
-	c.AddCommand(newStandbyCheckCmd(), newStandbyPrepareCmd(), newStandbyRemoveCmd(), newStandbyAgentSettingsCmd(), newStandbyBeforeStartCmd())
+	c.AddCommand(newStandbyCheckCmd(), newStandbyPrepareCmd(), newStandbyRemoveCmd(), newStandbyAgentSettingsCmd(), newStandbyBeforeStartCmd(), newStandbyNotReplacedCmd())
 	return c
 }
 
@@ -100,6 +100,18 @@ func newStandbyBeforeStartCmd() *cobra.Command {
 			defer cancel()
 			return h.BeforeStart(ctx)
 		},
+	}
+}
+
+// newStandbyNotReplacedCmd is what the unit of K3s's server runs before every start. It fails for no other
+// reason, because a mistake in the settings must not stop a voter.
+func newStandbyNotReplacedCmd() *cobra.Command {
+	return &cobra.Command{
+		Use:    "not-replaced",
+		Short:  "Refuse a start of a K3s server whose cluster a restore has replaced",
+		Hidden: true,
+		Args:   cobra.NoArgs,
+		RunE:   func(c *cobra.Command, _ []string) error { return fleet.CheckNotReplaced(c.Context(), configPath(c)) },
 	}
 }
 

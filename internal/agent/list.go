@@ -25,13 +25,13 @@ import (
 const listEvery = 30 * time.Second
 
 // letForLists also lets the fleet's authority connect, and removed hosts, which have to learn
-// that they were removed. These may only ask for lists. Every other route requires that the
-// peer is in the roster.
+// that they were removed. These may only ask for lists. Hosts of a fleet that this host has
+// replaced may only ask about that. Every other route requires that the peer is in the roster.
 func (a *Agent) letForLists(c *tls.Config) {
 	isHost := c.VerifyConnection
 	c.VerifyConnection = func(state tls.ConnectionState) error {
 		err := isHost(state)
-		if err != nil && state.NegotiatedProtocol == "h2" && (a.o.Roster.IsAuthority(state) || a.o.Roster.WasRemoved(state)) {
+		if err != nil && state.NegotiatedProtocol == "h2" && (a.o.Roster.IsAuthority(state) || a.o.Roster.WasRemoved(state) || a.o.Roster.ReplacementFor(state) != nil) {
 			return nil
 		}
 		return err
@@ -130,6 +130,9 @@ func (a *Agent) spread(ctx context.Context) {
 			number = l.Number
 		}
 		text, err := client.List(ctx, h.Name, number)
+		if errors.As(err, new(*identity.WrongKeyError)) {
+			a.learnReplacement(ctx, h)
+		}
 		if err != nil || text == nil { // a host that is away is asked again, and its pings show it
 			return
 		}

@@ -119,7 +119,7 @@ func (r *rig) kill(unit string) {
 func TestFenceChoosesTheRole(t *testing.T) {
 	r := newRig(t)
 	stop := r.startK3s()
-	r.wantCalls("k3s server")
+	r.wantCalls("suffrage standby not-replaced", "k3s server")
 	s, err := host.New(host.Options{Host: "h1", Data: r.dir, Datastore: filepath.Join(r.dir, "data/server/db/etcd"), Snapshots: filepath.Join(r.dir, "snapshots"),
 		Unit: r.server, K3s: &host.K3s{Config: filepath.Join(r.dir, "config.yaml.d"), Agent: r.agent}})
 	r.must(err)
@@ -132,7 +132,7 @@ func TestFenceChoosesTheRole(t *testing.T) {
 		t.Error("K3s's agent started beside the server")
 	}
 	r.kill("k3s.service")
-	r.wantCalls("k3s server")
+	r.wantCalls("suffrage standby not-replaced", "k3s server")
 
 	order(host.Order{Verb: membership.Fence, Member: "aa"})
 	err = r.server.StartAgain(t.Context())
@@ -165,7 +165,7 @@ func TestNoRestartBehindTheFence(t *testing.T) {
 		}
 	}), nil))
 	stop := r.startK3s()
-	r.wantCalls("k3s server")
+	r.wantCalls("suffrage standby not-replaced", "k3s server")
 	r.write("fence.json", "{}")
 	r.kill("k3s.service")
 	<-refused
@@ -199,7 +199,7 @@ func TestK3sStartsWithoutItsSockets(t *testing.T) {
 	ended := make(chan error, 1)
 	go func() { ended <- RunK3s(ctx, r.o, r.command()) }()
 	defer func() { cancel(); r.must(<-ended) }()
-	r.wantCalls("k3s server")
+	r.wantCalls("suffrage standby not-replaced", "k3s server")
 	r.must(os.Remove(filepath.Join(r.dir, "container")))
 	polltest.Until(t, time.Minute, "both sockets answer", func() bool {
 		s, _ := r.server.State(ctx)
@@ -284,5 +284,14 @@ func TestNestCgroups(t *testing.T) {
 		if got, _ := os.ReadFile(filepath.Join(r.dir, "sys/fs/cgroup", name)); string(got) != want {
 			t.Errorf("%s has %q, want %q", name, got, want)
 		}
+	}
+}
+
+func TestReplacedServerDoesNotStart(t *testing.T) {
+	r := newRig(t)
+	r.write("refuse", "")
+	r.startK3s()
+	if err := r.server.Start(t.Context()); err == nil || !strings.Contains(err.Error(), "not-replaced") {
+		t.Errorf("the start gave %v", err)
 	}
 }

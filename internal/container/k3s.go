@@ -118,12 +118,19 @@ func (e entryPoint) checkFenced() error {
 // inFleet is false until init or join has run. Until then K3s starts as its owner says.
 func inFleet(data string) bool { return exists(data, "fleet", "hosts.signed") }
 
-// checkJoins keeps a server without a datastore from starting a second cluster.
+// checkJoins keeps a server from starting a second cluster: a new one, or one that a restore has replaced.
 func (e entryPoint) checkJoins(ctx context.Context) error {
-	if !inFleet(e.Data) || e.hasDatastore() {
+	if !inFleet(e.Data) {
 		return nil
 	}
-	return e.hook(ctx, "standby", "before-start")
+	if !e.hasDatastore() {
+		return e.hook(ctx, "standby", "before-start")
+	}
+	err := e.hook(ctx, "standby", "not-replaced")
+	if exit, ok := errors.AsType[*exec.ExitError](err); ok && exit.ExitCode() == 1 { // no other failure stops a voter
+		return err
+	}
+	return nil
 }
 
 // hasDatastore does not read Suffrage's settings, because a mistake there must not stop a voter.

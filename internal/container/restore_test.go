@@ -29,7 +29,7 @@ func TestRestoreThroughTheEntryPoint(t *testing.T) {
 		return r.client.RestoreK3s(ctx, []string{flag}, "a&b", log)
 	}
 	stop := r.startK3s()
-	r.wantCalls("k3s server")
+	r.wantCalls("suffrage standby not-replaced", "k3s server")
 	r.must(r.client.CheckCanRestore(t.Context()))
 	if err := restore(t.Context(), "--cluster-reset"); err == nil || !strings.Contains(err.Error(), "stop it first") {
 		t.Errorf("a restore beside the server: %v", err)
@@ -57,8 +57,8 @@ func TestRestoreThroughTheEntryPoint(t *testing.T) {
 	r.wantCalls("k3s restores with a&b")
 
 	r.must(r.server.Start(t.Context()))
-	r.wantCalls("k3s server")
+	r.wantCalls("suffrage standby not-replaced", "k3s server")
 	stop()
 	r.startK3s()
-	r.wantCalls("suffrage lead --away", "k3s server")
+	r.wantCalls("suffrage lead --away", "suffrage standby not-replaced", "k3s server")
 }

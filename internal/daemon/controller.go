@@ -169,6 +169,7 @@ func runAsLeader(ctx context.Context, f *fleet.Client, l etcd.Leadership, loop *
 		nodes.Rollout = loop.Rollout.Load
 		group.Go(func() error { return nodes.Run(ctx) })
 	}
+	group.Go(func() error { watchOldFleet(ctx, f, l, loop, log); return nil })
 	dryRun := recordDryRun(ctx, f, l, group, log)
 	loop.Publish = func(in membership.Inputs, d membership.Decision) {
 		history.Take(event.Round{Inputs: in, Decision: d, Rollout: loop.Rollout.Load()})

@@ -79,5 +79,6 @@ func shareState(ctx context.Context, f *fleet.Client) (*fleet.SharedState, error
 	if q := membership.ServiceOf(l.Inputs).State; q != membership.ServiceLost && q != membership.ServiceUnknown {
 		l.Address = f.VirtualIP(ctx)
 	}
-	return &fleet.SharedState{Inputs: l.Inputs, Controller: l.Controller, ControllerNote: l.ControllerNote, Rollout: l.Rollout, Address: l.Address}, nil
+	return &fleet.SharedState{Inputs: l.Inputs, Controller: l.Controller, ControllerNote: l.ControllerNote, Rollout: l.Rollout, Address: l.Address,
+		OtherCluster: l.OtherCluster}, nil
 }

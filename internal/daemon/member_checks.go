@@ -13,6 +13,7 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/agent"
+	"suffrage/internal/fleet"
 	"suffrage/internal/identity"
 	"suffrage/internal/member"
 	"suffrage/internal/poll"
@@ -150,6 +151,8 @@ func checkNotReplaced(ctx context.Context, s settings.Settings, dataDir string, 
 	if err != nil {
 		return nil // a member needs neither key nor roster
 	}
+	restored := make(chan error, 1) // a restore gives the host a new key, so it answers in another way
+	go func() { restored <- fleet.CheckNotReplaced(ctx, s.Path) }()
 	agents := agent.NewClient(key, func() *identity.Roster { return roster })
 	defer agents.Close()
 	begun := map[string]string{} // by hosts that are at a reset of this cluster: what was said of it last
@@ -179,6 +182,9 @@ func checkNotReplaced(ctx context.Context, s settings.Settings, dataDir string, 
 			}
 		}
 		if len(begun) == 0 {
+			if err := <-restored; err != nil {
+				return FencedError{err}
+			}
 			return nil
 		}
 		if !poll.Sleep(ctx, resetPollInterval) {

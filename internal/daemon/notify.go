@@ -90,6 +90,9 @@ func (n *notifyFleet) Look(ctx context.Context) event.Findings {
 		return event.Unreadable(err.Error())
 	}
 	r := event.Round{Inputs: l.Inputs, Decision: l.Decision, Rollout: l.Rollout, NoController: l.LacksController()}
+	if o := l.OtherCluster; o != nil {
+		r.OtherCluster = &event.Notice{Text: o.Text, Next: o.Next}
+	}
 	if b := n.client.Bundle(ctx, l); b != nil {
 		r.BackupSent = &b.Sent
 	}

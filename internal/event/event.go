@@ -76,6 +76,8 @@ type Round struct {
 	BackupSent *time.Time
 	// NoController is true if etcd says that no controller leads.
 	NoController bool
+	// OtherCluster has the Text and the Next about a cluster on the other side of a restore. It is nil if there is none.
+	OtherCluster *Notice
 }
 
 // State is a round together with what must be remembered of earlier rounds. The zero value is the

@@ -17,6 +17,7 @@ const (
 	StateUnreadable Kind = "StateUnreadable"
 	VoterGone       Kind = "VoterGone"
 	ControllerGone  Kind = "ControllerGone"
+	TwoClusters     Kind = "TwoClusters"
 	SpaceLow        Kind = "SpaceLow"
 	OwnerNeeded     Kind = "OwnerNeeded"
 	BackupFailed    Kind = "BackupFailed"
@@ -61,6 +62,15 @@ func Unreadable(why string) (f Findings) {
 func (r Round) Findings() Findings {
 	in, service := r.Inputs, membership.ServiceOf(r.Inputs)
 	f := Findings{known: []Kind{StateUnreadable, QuorumLost}}
+	if o := r.OtherCluster; o != nil {
+		f.add(TwoClusters, "", "there are two clusters after a restore", o.Text, o.Next)
+		if in.View.Error != "" { // the advice for a lost quorum could make a third cluster
+			return Findings{Problems: f.Problems}
+		}
+	}
+	if in.View.Error == "" {
+		f.known = append(f.known, TwoClusters)
+	}
 	switch {
 	case service.State == membership.ServiceLost:
 		f.add(QuorumLost, "", "etcd has no quorum, and writes fail", service.Text, service.Next)

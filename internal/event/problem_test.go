@@ -63,6 +63,10 @@ func TestFindings(t *testing.T) {
 		"a full database elects no controller": {func(r *Round, v *view) {
 			r.NoController, v.Alarms = true, []membership.Alarm{{Kind: "NOSPACE"}}
 		}, []string{"WritesFail||suffrage db repair"}},
+		"two clusters": {func(r *Round, _ *view) { r.OtherCluster = &Notice{Next: "stop h9"} }, []string{"TwoClusters||stop h9"}},
+		"a replaced cluster is not to be reset": {func(r *Round, v *view) {
+			r.OtherCluster, v.Members, v.Unanswered, v.Error = &Notice{Next: "--aside"}, nil, true, "timeout"
+		}, []string{"TwoClusters||--aside"}},
 		"maintenance": {func(r *Round, v *view) {
 			v.Members[2].Responding, r.Inputs.Downtime = false, &membership.Downtime{Host: "h3", Until: minute(10)}
 		}, nil},

@@ -39,6 +39,7 @@ type SharedState struct {
 	ControllerNote string              `json:"controller_note,omitempty"`
 	Rollout        *membership.Rollout `json:"rollout,omitempty"`
 	Address        *address.Shown      `json:"address,omitempty"`
+	OtherCluster   *OtherCluster       `json:"other_cluster,omitempty"`
 }
 
 // OpenOrDelegate is Open for callers that also work without etcd's certificates. If this host has
@@ -139,7 +140,8 @@ func (f *Client) delegatedState(ctx context.Context) (State, error) {
 	if err != nil {
 		return State{}, fmt.Errorf("the state from a server is unreadable: %w: run the same version of Suffrage on all hosts", err)
 	}
-	return State{Inputs: s.Inputs, Decision: membership.Decide(s.Inputs), Controller: s.Controller, ControllerNote: s.ControllerNote, Rollout: s.Rollout, Address: s.Address}, nil
+	return State{Inputs: s.Inputs, Decision: membership.Decide(s.Inputs), Controller: s.Controller, ControllerNote: s.ControllerNote, Rollout: s.Rollout, Address: s.Address,
+		OtherCluster: s.OtherCluster}, nil
 }
 
 // delegatedTask is DowntimeTask without etcd's certificates. Any host can claim to be a voter. So only

@@ -35,6 +35,8 @@ type State struct {
 	Rollout *membership.Rollout
 	// Address is the holder of the virtual IP. Client.VirtualIP reads it separately, because that takes a second.
 	Address *address.Shown
+	// OtherCluster is set if this cluster was replaced by a restore, or if the one that it replaced runs.
+	OtherCluster *OtherCluster
 	// Leads is set if this is a round of the leading controller itself.
 	Leads bool
 	// Series returns copies of a host's samples, or nil.
@@ -107,7 +109,7 @@ func (f *Client) StateFrom(ctx context.Context, g *control.Gatherer) (State, err
 		in.Open, in.Term = open, uint64(record.Term)
 	}
 	d := g.Decide(ctx, &in)
-	l := State{Inputs: in, Decision: d, Series: g.Series}
+	l := State{Inputs: in, Decision: d, Series: g.Series, OtherCluster: f.otherCluster(ctx, in.View)}
 	if in.View.Error == "" {
 		reads, cancel := f.Limit(ctx)
 		defer cancel()

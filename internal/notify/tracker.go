@@ -20,6 +20,7 @@ func (s Step) times(n int) time.Duration { return time.Duration(s) * time.Durati
 var timing = map[event.Kind]struct{ lasts, absent int }{
 	event.QuorumLost:      {1, 1}, // longer than an election, or a stall of Wi-Fi
 	event.WritesFail:      {1, 1},
+	event.TwoClusters:     {1, 1},
 	event.VoterGone:       {5, 1}, // longer than a reboot
 	event.ControllerGone:  {5, 1},
 	event.StateUnreadable: {5, 1},

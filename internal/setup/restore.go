@@ -17,6 +17,7 @@ import (
 	"suffrage/internal/container"
 	"suffrage/internal/durable"
 	"suffrage/internal/founding"
+	"suffrage/internal/identity"
 	"suffrage/internal/settings"
 	"suffrage/internal/text"
 	"suffrage/internal/view"
@@ -54,6 +55,8 @@ type restoreState struct {
 	Recipients bundle.Recipients `json:"recipients,omitempty"`
 	// Shared is the copy of the shared settings with which etcd starts. It has the quota.
 	Shared []byte `json:"shared,omitempty"`
+	// Former lets the old hosts verify that their cluster was replaced. It is nil if this host was not one of them.
+	Former *identity.FormerFleet `json:"former,omitempty"`
 	// Done are the steps that are complete.
 	Done []string `json:"done"`
 }
@@ -166,6 +169,7 @@ func (r *restorer) begin(ctx context.Context) (err error) {
 	if err := r.checkOldClusterGone(ctx); err != nil { // the confirmation may have taken long
 		return fmt.Errorf("nothing was changed: %w", err)
 	}
+	r.state.Former = signReplacement(r.s)
 	if err := r.save(); err != nil {
 		return err
 	}
@@ -269,6 +273,9 @@ func (r *restorer) run(ctx context.Context, steps []restoreStep) error {
 func (r *restorer) finish(ctx context.Context) (*view.RestoreResult, string, error) {
 	e, err := r.installer(ctx, r.Options)
 	if err != nil {
+		return nil, "", err
+	}
+	if err := r.publishReplacement(); err != nil {
 		return nil, "", err
 	}
 	e.summary.WriteString(r.describeResult(e))

@@ -257,6 +257,9 @@ func (r *restorer) forgetOldFleet(ctx context.Context, f *fleet.Client) error {
 	if err := etcd.ForgetOldFleet(ctx, f.KV, f.Lease); err != nil {
 		return err
 	}
+	if err := r.watchOldHosts(ctx, f); err != nil {
+		return err
+	}
 	if b := r.state.Bundle; b != nil {
 		if err := etcd.NoteBundleSaved(ctx, f.KV, etcd.Bundle{At: b.Time, Host: b.Host, Keys: b.Keys}); err != nil {
 			return err

@@ -33,6 +33,8 @@ type Status struct {
 	// Controller is the one that leads, or null. Then ControllerNote is why.
 	Controller     *etcd.Leadership `json:"controller"`
 	ControllerNote string           `json:"controller_note,omitempty"`
+	// OtherCluster is set if a restore has replaced this cluster, or if the cluster that this one replaced runs.
+	OtherCluster *fleet.OtherCluster `json:"other_cluster,omitempty"`
 	// Request is what the owner asked for and is not done yet.
 	Request *membership.Request `json:"request,omitempty"`
 	// Downtime is the host that is in maintenance.
@@ -86,6 +88,9 @@ func NewStatus(cfg settings.Settings, l fleet.State) Status {
 	s := Status{At: l.Inputs.Now, Host: cfg.Host, ClusterID: v.ClusterID, Mode: l.Decision.Mode, Voters: l.Decision.Voters, Target: l.Inputs.Policy.Target,
 		FitVoters: l.Decision.FitVoters, Tolerance: l.Decision.Tolerance, Quorum: membership.ServiceOf(l.Inputs), Controller: l.Controller, ControllerNote: l.ControllerNote, Request: l.Inputs.Request, Downtime: l.Inputs.Downtime, StandbysDown: l.Inputs.StandbysDown, Address: l.Address, Decision: l.Decision, filling: membership.Filling(l.Inputs), unjudged: v.Trips != nil, measuring: samplingProgress(l)}
 	s.noController = l.LacksController() && s.Quorum.State != membership.ServiceReadOnly // an election needs writes
+	if s.OtherCluster = l.OtherCluster; s.OtherCluster != nil && s.OtherCluster.Newer {
+		s.Quorum.Next = "" // nobody should repair or reset a cluster before choosing between the two
+	}
 	if len(v.Alarms) > 0 {
 		s.outdated = v.SpaceWarnings()
 	}

@@ -53,6 +53,7 @@ func (s Status) printWarnings(w io.Writer) {
 
 // printService says whether etcd serves, which voters do not answer, and what to do now.
 func (s Status) printService(w io.Writer, now time.Time) {
+	s.printOtherCluster(w)
 	line := s.label() + s.Quorum.Line()
 	if s.Leader != "" && s.Quorum.State != membership.ServiceLost {
 		line += "; " + s.Leader + " leads"
@@ -94,7 +95,20 @@ func (s Status) printService(w io.Writer, now time.Time) {
 	fmt.Fprintln(w)
 }
 
-// label begins the first line.
+// printOtherCluster comes first, because "healthy" would hide that two clusters take writes.
+func (s Status) printOtherCluster(w io.Writer) {
+	o := s.OtherCluster
+	if o == nil {
+		return
+	}
+	label := "OLD CLUSTER RUNS: "
+	if o.Newer {
+		label = "REPLACED: "
+	}
+	fmt.Fprintf(w, "%s\n%s\n\n", wrapOn(w, label+o.Text, ""), wrapOn(w, "→ "+o.Next, "  "))
+}
+
+// label begins the line about etcd.
 func (s Status) label() string {
 	switch state := s.Quorum.State; {
 	case state == membership.ServiceLost:

@@ -232,8 +232,9 @@ func TestAllHostsLost(t *testing.T) {
 	if _, err := stale.Put(ctx, "/stale", ""); err == nil {
 		t.Error("the old h3 wrote to the new cluster")
 	}
-	if status := h4.waitHealthy(3); strings.Contains(status, "h3") {
-		t.Errorf("the new fleet knows h3: %s", status)
+	h4.statusHint(`^OLD CLUSTER RUNS: etcd runs on h3 `) // h4 was no host of the old fleet, so it cannot tell h3
+	if _, rest, _ := strings.Cut(h4.waitHealthy(3), "healthy: "); strings.Contains(rest, "h3") {
+		t.Errorf("h3 is in the new fleet: %s", rest)
 	}
 }
 

@@ -1,0 +1,95 @@
+package daemon
+
+import (
+	"context"
+	"log/slog"
+	"net/url"
+	"slices"
+	"sync"
+	"time"
+
+	"suffrage/internal/fleet"
+	"suffrage/internal/poll"
+	"suffrage/internal/rtt"
+	"suffrage/membership"
+	"suffrage/membership/control"
+	"suffrage/membership/etcd"
+)
+
+// oldFleetInterval is the time between two looks at the hosts of a fleet that this one has replaced.
+const oldFleetInterval = 10 * time.Second
+
+// watchOldFleet records on which hosts the cluster still runs that a restore has replaced. The leading
+// controller does this, so that no command has to wait for hosts that are off.
+func watchOldFleet(ctx context.Context, f *fleet.Client, l etcd.Leadership, loop *control.Loop, log *slog.Logger) {
+	for poll.Sleep(ctx, oldFleetInterval) {
+		round := loop.Last()
+		if round == nil || round.Inputs.View.Error != "" {
+			continue
+		}
+		over, err := checkOldFleet(ctx, f, l, round.Inputs.View, log)
+		if err != nil && ctx.Err() == nil {
+			log.Warn("the hosts of the old fleet were not checked", "err", err)
+		}
+		if over {
+			return
+		}
+	}
+}
+
+// checkOldFleet looks once. over is true if there is nothing to watch any more.
+func checkOldFleet(ctx context.Context, f *fleet.Client, l etcd.Leadership, v membership.View, log *slog.Logger) (over bool, err error) {
+	reads, cancel := f.Limit(ctx)
+	defer cancel()
+	old, err := etcd.LoadOldFleet(reads, f.KV)
+	if err != nil || len(old.Hosts) == 0 {
+		return err == nil, err
+	}
+	recorded, err := etcd.OldHostsRunning(reads, f.KV)
+	if err != nil {
+		return false, err
+	}
+	if len(recorded) == 0 && time.Now().After(old.Until) {
+		return true, nil
+	}
+	running := runningOldHosts(ctx, old.Hosts, v)
+	if slices.Equal(running, recorded) {
+		return false, nil
+	}
+	log.Warn("the old hosts on which etcd runs have changed", "hosts", running)
+	write, cancel := f.Limit(ctx)
+	defer cancel()
+	return false, etcd.SaveOldHostsRunning(write, f.KV, l, running)
+}
+
+// runningOldHosts returns the old hosts whose peer port accepts a connection, sorted. This fleet has no
+// certificate for them, so it can find out no more.
+func runningOldHosts(ctx context.Context, hosts []etcd.OldHost, v membership.View) (running []string) {
+	ctx, cancel := rtt.WithTimeout(ctx, 3*time.Second, rtt.Connect)
+	defer cancel()
+	var mu sync.Mutex
+	var asked sync.WaitGroup
+	for _, h := range hosts {
+		peer, err := url.Parse(h.Peer)
+		if err != nil || isInFleet(v, h.Peer, peer.Hostname()) {
+			continue
+		}
+		asked.Go(func() {
+			if conn, err := rtt.Dial(ctx, peer.Host); err == nil {
+				conn.Close()
+				mu.Lock()
+				defer mu.Unlock()
+				running = append(running, h.Name)
+			}
+		})
+	}
+	asked.Wait()
+	slices.Sort(running)
+	return slices.Compact(running)
+}
+
+// isInFleet reports whether a host or a member of the new fleet has an old host's address.
+func isInFleet(v membership.View, peerURL, address string) bool {
+	return slices.ContainsFunc(v.Hosts, func(h membership.Host) bool { return h.Address == address }) ||
+		slices.ContainsFunc(v.Members, func(m membership.Member) bool { return slices.Contains(m.PeerURLs, peerURL) })
+}

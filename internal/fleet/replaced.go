@@ -1,0 +1,119 @@
+package fleet
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"suffrage/internal/agent"
+	"suffrage/internal/identity"
+	"suffrage/internal/rtt"
+	"suffrage/internal/settings"
+	"suffrage/internal/text"
+	"suffrage/membership"
+	"suffrage/membership/etcd"
+)
+
+// OtherCluster is the cluster on the other side of a restore. Both may take writes.
+type OtherCluster struct {
+	// Newer is true if it has replaced this cluster, and false if this cluster has replaced it.
+	Newer bool `json:"newer"`
+	// Hosts are where it is known to run.
+	Hosts []string `json:"hosts"`
+	// Text says what happened. Next is what to do.
+	Text string `json:"text"`
+	Next string `json:"next"`
+}
+
+const oldHostsPage = "docs/recovery.md#when-old-voters-return"
+
+// newerCluster describes the cluster that has replaced this host's. A host of the roster has signed r.
+func newerCluster(s settings.Settings, roster *identity.Roster, r identity.Replacement) *OtherCluster {
+	by, _ := r.Signer(roster)
+	return &OtherCluster{Newer: true, Hosts: []string{by.Name},
+		Text: fmt.Sprintf("%s replaced this cluster with a new one at %s; what is written here does not reach it", by.Name, r.At.Format("2006-01-02 15:04 UTC")),
+		Next: fmt.Sprintf("to join the new cluster, run on %s: sudo suffrage host invite; then type its line here, with --aside; "+
+			"to keep the old one, switch the new fleet off, and run on each old host: sudo rm -f %s (%s)", by.Name, text.ShellQuote(s.HostList().ReplacedFile()), oldHostsPage)}
+}
+
+// olderCluster describes the cluster that this one has replaced. It returns nil if that runs nowhere.
+func olderCluster(s settings.Settings, hosts []string) *OtherCluster {
+	if len(hosts) == 0 {
+		return nil
+	}
+	names := text.Line(strings.Join(hosts, ", "))
+	return &OtherCluster{Hosts: hosts,
+		Text: fmt.Sprintf("etcd runs on %s of the fleet that this one replaced; if most of its voters run, both clusters take writes", names),
+		Next: fmt.Sprintf("on %s: sudo systemctl disable --now %s; then join each with --aside (%s)", names, s.Distro().ServerUnit, oldHostsPage)}
+}
+
+// otherCluster returns nil if none is known.
+func (f *Client) otherCluster(ctx context.Context, v membership.View) *OtherCluster {
+	roster := f.Roster()
+	if r := f.Settings.HostList().KeptReplacement(roster); r != nil {
+		return newerCluster(f.Settings, roster, *r)
+	}
+	if v.Error != "" {
+		return nil
+	}
+	ctx, cancel := f.Limit(ctx)
+	defer cancel()
+	hosts, _ := etcd.OldHostsRunning(ctx, f.KV) // the rest of the state is of use without it
+	return olderCluster(f.Settings, hosts)
+}
+
+// CheckNotReplaced refuses the start of this host's etcd if a restore has replaced its cluster. Exception: a
+// cluster that still serves keeps its voters, because it may have writes that the new one lacks. Whatever
+// cannot be found out allows the start.
+func CheckNotReplaced(ctx context.Context, path string) error {
+	s, key, roster, err := settings.LoadHost(path)
+	if err != nil {
+		return nil
+	}
+	here, err := s.Standing()
+	if _, _, listed := s.ListEntry(); err != nil || !listed || !here.Datastore {
+		return nil
+	}
+	r := s.HostList().KeptReplacement(roster)
+	if r == nil {
+		r = askForReplacement(ctx, s, key, roster)
+	}
+	if r == nil {
+		return nil
+	}
+	var v membership.View
+	if Observe(ctx, s.Etcd, roster).Fill(&v); clusterServes(v, here.Cluster) {
+		return nil
+	}
+	other := newerCluster(s, roster, *r)
+	return fmt.Errorf("%s: etcd on %s does not start, and keeps its data: %s\n  → %s", membership.ClusterReplaced, s.Host, other.Text, other.Next)
+}
+
+// clusterServes compares IDs, because K3s's old servers can read the new cluster too.
+func clusterServes(v membership.View, id string) bool {
+	return v.ClusterID == id && v.QuorumState() == membership.QuorumServing ||
+		slices.ContainsFunc(v.Clusters, func(c membership.Cluster) bool { return c.ID == id })
+}
+
+// askForReplacement asks all other hosts at once. It returns nil if none proves a replacement in time.
+func askForReplacement(ctx context.Context, s settings.Settings, key *identity.Key, roster *identity.Roster) (found *identity.Replacement) {
+	ctx, cancel := rtt.WithTimeout(ctx, 2*time.Second, rtt.Connect+rtt.Request)
+	defer cancel()
+	var first sync.Once
+	var asked sync.WaitGroup
+	for _, h := range roster.Hosts() {
+		if h.Name == s.Host {
+			continue
+		}
+		asked.Go(func() {
+			if r := agent.FetchReplacement(ctx, key, roster, h); r != nil {
+				first.Do(func() { found = r; cancel() })
+			}
+		})
+	}
+	asked.Wait()
+	return found
+}
