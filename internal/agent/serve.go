@@ -40,6 +40,7 @@ func (a *Agent) serveAPI(ctx context.Context) error {
 	mux.HandleFunc(BackupPath, a.serveBackups)
 	mux.HandleFunc("GET /v1/notify", a.requireHost(a.serveNotify))
 	mux.HandleFunc("GET /v1/inheritance", a.serveInheritance)
+	mux.HandleFunc("GET "+replacementPath, a.serveReplacement)
 	mux.HandleFunc("GET /v1/list", a.serveList)
 	mux.HandleFunc("POST /v1/list", a.serveNewList)
 	srv := &http.Server{
