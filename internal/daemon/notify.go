@@ -17,8 +17,8 @@ import (
 	"suffrage/internal/fleet"
 	"suffrage/internal/identity"
 	"suffrage/internal/notify"
-	"suffrage/internal/secret"
 	"suffrage/internal/settings"
+	"suffrage/internal/setup"
 	"suffrage/internal/view"
 	"suffrage/membership/control"
 )
@@ -26,7 +26,7 @@ import (
 // newNotifier returns a notifier that keeps its file in dir. Agents run it. In a fleet without agents the controllers
 // do, and key is nil.
 func newNotifier(s settings.Settings, key *identity.Key, dir string, log *slog.Logger) *notify.Notifier {
-	return notify.New(notify.Options{Host: s.Host, Dir: s.Dir, File: filepath.Join(dir, "notified.json"),
+	return notify.New(notify.Options{Host: s.Host, Dir: s.Dir, Kept: setup.InheritFiles(s).Kept, File: filepath.Join(dir, "notified.json"),
 		Step: notify.StepFor(s.Policy().Window()), Fleet: newNotifyFleet(s, key), Log: log})
 }
 
@@ -135,17 +135,17 @@ func SendTestNotification(ctx context.Context, path string, progress fleet.Progr
 	if err != nil {
 		return nil, err
 	}
-	secrets, err := secret.Load(s.Dir)
+	urls, err := setup.InheritFiles(s).URLs()
 	if err != nil {
 		return nil, config.Invalid(err)
 	}
-	if len(secrets.Notify) == 0 {
+	if len(urls) == 0 {
 		return nil, config.Invalid(fmt.Errorf("%s has no URL for notifications (docs/notify.md). To set one:\n  sudo suffrage config set --local notify -", s.Host))
 	}
 	defer progress.IfSlow("Waiting for the services (timeout 30s)")()
-	results := make([]view.NotifyResult, len(secrets.Notify))
+	results := make([]view.NotifyResult, len(urls))
 	var sent sync.WaitGroup
-	for i, u := range secrets.Notify {
+	for i, u := range urls {
 		service := notify.NewService(u)
 		results[i] = view.NotifyResult{URL: i + 1, Service: service.Name()}
 		sent.Go(func() {
@@ -161,7 +161,7 @@ func SendTestNotification(ctx context.Context, path string, progress fleet.Progr
 	hosts := newNotifyFleet(s, key)
 	defer hosts.agents.Close()
 	answers, _ := hosts.Peers(ctx)
-	for i, u := range secrets.Notify {
+	for i, u := range urls {
 		id := notify.Fingerprint(u)
 		results[i].Hosts = []string{s.Host}
 		for _, name := range slices.Sorted(maps.Keys(answers)) {

@@ -21,7 +21,7 @@ type Authority struct {
 	// Holders have a copy. Missing says for each of them why it could not use the copy now, if so.
 	Holders []string          `json:"copies"`
 	Missing map[string]string `json:"missing,omitempty"`
-	// Former had a copy. It works until the CA is replaced.
+	// Former are hosts whose old copy works until the CA is replaced.
 	Former []string `json:"former_holders,omitempty"`
 	// Successor is the voter that is taking the CA over, because Host has no vote.
 	Successor string `json:"successor,omitempty"`
