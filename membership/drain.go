@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// drainStep is the step in which pods leave a host. It comes first, so a failed drain leaves nothing to
-// undo but the cordon.
+// drainStep is the step in which pods leave a host. In a swap it comes after the soak, so a new voter that
+// fails has moved no pod.
 const drainStep = "drain"
 
 // CordonEtcdOnly marks the Node of a host that stepped down for lack of memory. That cordon outlasts
@@ -62,15 +62,23 @@ func (o Operation) Uncordon(outcome Outcome) (host, mark string) {
 	return "", ""
 }
 
-// needsDrain reports whether the drain is wanted and not done. An operation that has begun another step
-// does not come back to it.
+// needsDrain reports whether the drain is wanted and not done. Only a controller's memory says that it is
+// done, so the next one drains again. That is quick, because the pods have left.
+//
+// A step down does not come back to its drain once it has begun another step. A voter that loses its vote is
+// drained until it is restarted or fenced. Exception: its K3s is down, so no kubelet would end the pods.
+// Or it lags when the time is over: an undo needs its vote, so the swap goes on.
 func (m *motion) needsDrain() bool {
 	passed := slices.ContainsFunc(m.op.Steps, func(s StepRecord) bool { return s.Name != drainStep })
+	if !m.op.Change().Regrades() {
+		passed = m.op.steppedDown() || !m.op.began("remove").IsZero() || m.outgoing == nil || !m.outgoing.Responding ||
+			m.drainOverdue() && m.outgoingLags()
+	}
 	return !passed && m.inputs.Drained != m.op.ID && m.inputs.drains(m.op.drainedHost())
 }
 
-// drain evicts pods only while the guards allow the change. After a refusal the pods get their whole
-// timeout again, unless the operation has already run for that long.
+// drain begins a step down. It evicts pods only while the guards allow the change. After a refusal the pods get
+// their whole timeout again, unless the operation has already run for that long.
 func (m *motion) drain() (*Act, []Refusal) {
 	if held := m.startHeld(drainStep); len(held) > 0 {
 		return nil, held
@@ -79,20 +87,40 @@ func (m *motion) drain() (*Act, []Refusal) {
 	if _, byPods := m.op.drainDelay(); s.Note != "" && !byPods && m.since(m.op.Begun) <= m.inputs.Policy.DrainTimeout.Std() {
 		s.Begun, s.Note = m.inputs.Now, ""
 	}
-	return m.do(Drain, drainStep, m.op.drainedHost(), "", "its pods move to other hosts first"), nil
+	return m.evict(), nil
+}
+
+// drainOutgoing drains the voter that leaves, after the soak. If the operation comes back from another step, the
+// pods get their whole timeout again. That includes an operation that an older controller began with the drain.
+func (m *motion) drainOutgoing() *Act {
+	if !m.op.left(drainStep).IsZero() {
+		s := m.op.at(drainStep, m.inputs.Now)
+		s.Begun, s.Note = m.inputs.Now, ""
+	}
+	return m.evict()
+}
+
+func (m *motion) evict() *Act {
+	return m.do(Drain, drainStep, m.op.drainedHost(), "", "its pods move to other hosts first")
 }
 
 // drainDelay returns what delayed the drain last, and whether that was the drain itself and no refusal.
 func (o Operation) drainDelay() (why string, byPods bool) {
-	return strings.CutPrefix(o.noted(), fmt.Sprintf("%s %s: ", Drain, o.drainedHost()))
+	return strings.CutPrefix(cmp.Or(o.step(drainStep).Note, o.noted()), fmt.Sprintf("%s %s: ", Drain, o.drainedHost()))
+}
+
+// drainOverdue reports whether the drain is the present step, and its time is over.
+func (m *motion) drainOverdue() bool {
+	s := m.op.step(drainStep)
+	return s.Ended.IsZero() && m.since(s.Begun) > m.inputs.Policy.DrainTimeout.Std()
 }
 
 // drainFailed says why the drain is given up, if it is.
 func (m *motion) drainFailed() string {
-	s, timeout := m.op.step(drainStep), m.inputs.Policy.DrainTimeout
-	if !s.Ended.IsZero() || m.inputs.Drained == m.op.ID || m.since(s.Begun) <= timeout.Std() {
+	if !m.drainOverdue() || !m.needsDrain() {
 		return ""
 	}
+	timeout := m.inputs.Policy.DrainTimeout
 	why, byPods := m.op.drainDelay()
 	if !byPods { // undrainable must not count it
 		return fmt.Sprintf("nothing could be changed within %s: %s", timeout, why)

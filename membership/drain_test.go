@@ -18,7 +18,7 @@ func TestDrainTimeoutAfterARefusal(t *testing.T) {
 		{"drain h3: 1 pod still ending: shop/db-0", 9 * time.Minute, false},
 	} {
 		f := newFleet(3, 2)
-		for _, line := range []string{"open h3 h4", "grades", "drains h3", "draining 9m", "delayed " + tt.note} {
+		for _, line := range []string{"regrading h3 etcd-only", "by anna", "checks *", "drains h3", "draining 9m", "delayed " + tt.note} {
 			if err := f.apply(line); err != nil {
 				t.Fatal(err)
 			}
@@ -27,6 +27,18 @@ func TestDrainTimeoutAfterARefusal(t *testing.T) {
 		d := Decide(f.inputs())
 		if d.Step == nil || d.Step.Verb != Drain || d.Operation.began(drainStep).Equal(f.in.Now) != tt.again {
 			t.Errorf("%+v: the drain began at %s:\n%s", tt, d.Operation.began(drainStep), d)
+		}
+	}
+}
+
+// The timeout starts again whenever a swap comes back to its drain, but not while it stays there.
+func TestDrainTimeoutAfterTheSoak(t *testing.T) {
+	for steps, again := range map[string]bool{"step drain 9m": false, "step drain 9m; step soak 1m": true} {
+		f := newFleet(3, 2)
+		f.mustApply(t, "soaked-swap h3 h4; drains h3; "+steps)
+		d := Decide(f.inputs())
+		if d.Step == nil || d.Step.Verb != Drain || d.Operation.began(drainStep).Equal(f.in.Now) != again {
+			t.Errorf("%s: the drain began at %s:\n%s", steps, d.Operation.began(drainStep), d)
 		}
 	}
 }

@@ -25,9 +25,6 @@ const startTime = 30 * time.Second
 
 // forth returns the next act of an operation that goes on as planned.
 func (m *motion) forth() (*Act, []Refusal) {
-	if m.needsDrain() {
-		return m.drain()
-	}
 	if act := m.fromSound(); act != nil {
 		return act, nil
 	}
@@ -189,6 +186,9 @@ func (m *motion) replace() (*Act, []Refusal) {
 		// The operation is undone if the soak keeps failing, or never begins, and the old voter can
 		// still serve. If the operation was delayed at the removal, the time starts again.
 		patience := max(maxExtraVoterTime, 2*m.inputs.Policy.Soak.Std())
+		if !m.op.began(drainStep).IsZero() {
+			patience += m.inputs.Policy.DrainTimeout.Std()
+		}
 		lasts := len(others) == 0 && m.heldFor(held[0].Code, held[0].Subject) > patience
 		broke := slices.MaxFunc([]time.Time{m.op.began("soak"), m.op.left("remove")}, time.Time.Compare)
 		oldServes := m.outgoing != nil && m.outgoing.Responding && !m.outgoingLags()
@@ -222,6 +222,8 @@ func (m *motion) replace() (*Act, []Refusal) {
 		return m.finish(Completed, m.op.In+" votes and is healthy")
 	}
 	switch {
+	case m.needsDrain():
+		return m.drainOutgoing(), nil
 	case !m.outgoingLeads():
 		return m.stepDown()
 	case m.op.Change() == RemoveDead:

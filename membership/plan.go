@@ -93,7 +93,7 @@ func (a *assessment) orderSteps(p *Plan) {
 	}
 	if host := p.LosesAPIServer(); a.in.drains(host) {
 		text := fmt.Sprintf("cordon %s and evict its pods, within %s", host, a.in.Policy.DrainTimeout)
-		p.Steps = slices.Insert(p.Steps, 1, Step{Name: drainStep, Text: text})
+		p.Steps = slices.Insert(p.Steps, index("step-down"), Step{Name: drainStep, Text: text})
 	}
 	if p.Change() == Swap && a.leader == p.Out && a.handsOverFirst(op) {
 		i := index("step-down")

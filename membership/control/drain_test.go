@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"suffrage/fitness"
 	"suffrage/membership"
 )
 
@@ -45,17 +46,20 @@ func TestLoopDrains(t *testing.T) {
 		ordered bool
 		reason  string
 	}{
-		{"the snapshot follows the drain", time.Minute, []string{"drain h3", "drain h3", "uncordon h3"}, true,
-			"nothing could be changed"}, // these agents save no snapshot
-		{"a pod that stays undoes the swap", time.Hour, []string{"drain h3", "drain h3", "cancelled", "uncordon h3"}, false,
+		{"the restart follows the drain", time.Minute, []string{"drain h3", "drain h3"}, true, ""},
+		{"a pod that stays undoes the step down", time.Hour, []string{"drain h3", "drain h3", "cancelled", "uncordon h3"}, false,
 			"the drain did not finish within 2m0s: 1 pod cannot be evicted yet: shop/db-0"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				pods := &slowPods{take: tc.take}
-				f := &armed{testFleet: newTestFleet(period, 3, 2), k3s: true, pods: pods}
-				f.do(func() { f.slow["h3"] = time.Now() })
-				ctx, cancel := context.WithTimeout(t.Context(), 2*window+whole+4*time.Minute)
+				f := &armed{testFleet: newTestFleet(period, 3, 2), k3s: true, checked: true, pods: pods}
+				time.AfterFunc(window+whole, func() { // everything has been measured by then
+					f.do(func() {
+						f.request = &membership.Request{Regrade: "h3", To: fitness.EtcdOnly, By: "anna", At: time.Now()}
+					})
+				})
+				ctx, cancel := context.WithTimeout(t.Context(), window+whole+150*time.Second)
 				defer cancel()
 				f.runFor(ctx, membership.Active, "h1")
 				synctest.Wait()
@@ -63,7 +67,10 @@ func TestLoopDrains(t *testing.T) {
 				if !slices.Equal(pods.calls, tc.calls) || (len(f.order) > 0) != tc.ordered {
 					t.Fatalf("calls %q and %d orders, want %q", pods.calls, len(f.order), tc.calls)
 				}
-				op := f.ended[0]
+				op := f.open
+				if op == nil {
+					op = &f.ended[0]
+				}
 				if !strings.HasPrefix(op.TurnedBack, tc.reason) || !strings.Contains(op.Why, "would lose h3: kube-system/kube-vip") {
 					t.Errorf("undone because %q, want %q; begun because %q", op.TurnedBack, tc.reason, op.Why)
 				}

@@ -3,6 +3,7 @@ package k3s_test
 import (
 	"context"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 
@@ -46,15 +47,19 @@ func TestSwapDrains(t *testing.T) {
 	}
 
 	op := s.swap("h3", "h4")
-	if op.Outcome != membership.Undone || !strings.Contains(op.TurnedBack, "default/db-0") || op.InMember != "" {
-		t.Fatalf("the swap is %s because %q, and added member %q", op.Outcome, op.TurnedBack, op.InMember)
+	if op.Outcome != membership.Undone || !strings.Contains(op.TurnedBack, "default/db-0") || !slices.Equal(op.MembersAfter, op.MembersBefore) {
+		t.Fatalf("the swap is %s because %q, and left the members %q", op.Outcome, op.TurnedBack, op.MembersAfter)
 	}
 	wantUncordoned()
 	said, _ := s.says("operations", "show", op.ID)
 	t.Log(said)
 
 	k.do("DELETE", pods+"/db-0", `{"gracePeriodSeconds":0}`)
-	if op = s.swap("h3", "h4"); op.Outcome != membership.Completed || op.Steps[0].Name != "drain" {
+	op = s.swap("h3", "h4") // h4 is not in quarantine, because the pod was to blame
+	place := func(step string) int {
+		return slices.IndexFunc(op.Steps, func(r membership.StepRecord) bool { return r.Name == step })
+	}
+	if op.Outcome != membership.Completed || place("drain") < place("soak") || place("drain") > place("remove") {
 		t.Fatalf("the swap is %s because %q, after %+v", op.Outcome, op.TurnedBack, op.Steps)
 	}
 	wantUncordoned()
