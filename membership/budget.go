@@ -41,6 +41,7 @@ func (a *assessment) quarantined(host string) (until time.Time, why string) {
 	for _, op := range a.remembered(host) {
 		switch {
 		case op.In == host && op.Failed() && op.Called.IsZero(): // the host got no order
+		case op.In == host && op.Failed() && op.excusesNewcomer():
 		case op.In == host && op.Failed():
 			until, why = op.Ended.Add(resting(failures)), "the last swap to it failed"
 			failures++
@@ -62,12 +63,12 @@ func resting(failures int) time.Duration {
 }
 
 // guardFruitless delays the next automatic swap after several operations in a row could change
-// nothing, for instance because no voter can save a snapshot. Each further one doubles the
-// delay, up to a day.
+// nothing, for instance because no voter can save a snapshot, or a server does not send K3s's
+// settings. Each further one doubles the delay, up to a day.
 func guardFruitless(a *assessment, _ change) []Refusal {
 	n, last := 0, Operation{}
 	for _, op := range a.history {
-		if n++; op.Outcome != Undone || !op.Called.IsZero() {
+		if n++; op.Outcome != Undone || !op.Called.IsZero() && !op.lackedSettings() {
 			n = 0
 		}
 		last = op

@@ -31,7 +31,10 @@ func smallVoter(t *testing.T) *fleet {
 // mustApply applies script lines that semicolons separate.
 func (f *fleet) mustApply(t *testing.T, lines string) {
 	t.Helper()
-	for _, line := range strings.FieldsFunc(lines, func(c rune) bool { return c == ';' }) {
+	for _, line := range strings.Split(lines, ";") {
+		if strings.TrimSpace(line) == "" {
+			continue
+		}
 		if err := f.apply(line); err != nil {
 			t.Fatal(err)
 		}

@@ -108,7 +108,7 @@ func (m *motion) learnerFailed() string {
 	s := m.serverOf(m.op.In)
 	switch {
 	case s != nil && !s.Running && joined > min(startTime, stall.Std()) && !m.startUnderWay():
-		return fmt.Sprintf("the etcd of %s did not start within %s: %s", m.op.In, min(startTime, stall.Std()), m.joinHint(s))
+		return m.startFailure(min(startTime, stall.Std()))
 	case joined > stall.Std() && m.incoming == nil:
 		return fmt.Sprintf("%s did not join within %s: %s", m.op.In, stall, m.joinHint(s))
 	case joined > stall.Std():

@@ -64,6 +64,10 @@ func TestK3sBundleGoesOnlyToTheIncomingHost(t *testing.T) {
 		if err == nil || !strings.Contains(err.Error(), "it answers "+tt.want) || len(b.Items) > 0 {
 			t.Fatalf("%s: %d items, %v", tt.why, len(b.Items), err)
 		}
+		// Controllers of every version find the server to blame by these words.
+		if !strings.Contains(err.Error(), "get K3s's settings from host h1 ") {
+			t.Errorf("%s: the error does not name the server: %v", tt.why, err)
+		}
 		public = append(public, err.Error())
 	}
 
