@@ -7,16 +7,19 @@ import (
 	"testing"
 )
 
-// The drop-in asks Suffrage only if the datastore is gone or removed, and only a refusal stops the start.
+// The drop-in asks about a new cluster only if the datastore is gone or removed, and always about a replaced
+// one. Only a refusal stops the start.
 func TestStartDropIn(t *testing.T) {
 	for _, tt := range []struct {
 		files    []string
 		suffrage string
 		starts   bool
 	}{
-		{[]string{"member/wal/0.wal"}, "exit 1", true},
-		{[]string{"member/wal/0.wal", "tombstone"}, "exit 1", false},
-		{nil, "exit 1", false},
+		{[]string{"member/wal/0.wal"}, "test $2 != before-start", true},
+		{[]string{"member/wal/0.wal", "tombstone"}, "test $2 != before-start", false},
+		{nil, "test $2 != before-start", false},
+		{[]string{"member/wal/0.wal"}, "test $2 != not-replaced", false},
+		{[]string{"member/wal/0.wal"}, "exit 127", true},
 		{nil, "exit 0", true},
 		{nil, "exit 2", true}, // an older Suffrage lacks the command
 	} {
@@ -26,8 +29,13 @@ func TestStartDropIn(t *testing.T) {
 		}
 		r.put("/suffrage", "#!/bin/sh\n"+tt.suffrage+"\n")
 		r.must(os.Chmod(r.at("/suffrage"), 0o755))
-		_, script, _ := strings.Cut(strings.TrimSpace(carried("k3s/start.conf")), "/bin/sh -c ")
-		script = strings.NewReplacer("$$", "$", r.Datastore, r.at(r.Datastore), byHand.program, r.at("/suffrage")).Replace(strings.Trim(script, "'"))
+		script := "true"
+		for line := range strings.Lines(carried("k3s/start.conf")) {
+			if command, ok := strings.CutPrefix(line, "ExecStartPre=/bin/sh -c "); ok {
+				script += " && (" + strings.Trim(command, "'\n") + ")"
+			}
+		}
+		script = strings.NewReplacer("$$", "$", r.Datastore, r.at(r.Datastore), byHand.program, r.at("/suffrage")).Replace(script)
 		if out, err := exec.Command("sh", "-c", script).CombinedOutput(); (err == nil) != tt.starts {
 			t.Errorf("%+v: %v %s", tt, err, out)
 		}
