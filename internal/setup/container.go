@@ -80,5 +80,4 @@ var (
 	errContainerForK3s = errors.New("nothing was changed: " + forK3sFlag + " needs a host with systemd, and this is a container\n" +
 		"  → Start K3s with --cluster-init or --server, and leave " + forK3sFlag + " out (docs/docker.md)")
 	errContainerGrant = errors.New("a container can neither reboot its host nor hold the virtual IP: set that only on hosts with systemd")
-	errNeedsSystemd   = errors.New("nothing was changed: this command needs a host with systemd, and this is a container: see docs/docker.md")
 )

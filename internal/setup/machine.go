@@ -15,7 +15,6 @@ import (
 
 	"suffrage/internal/admission"
 	"suffrage/internal/config"
-	"suffrage/internal/container"
 	"suffrage/internal/durable"
 	"suffrage/internal/fleet"
 	"suffrage/internal/settings"
@@ -35,10 +34,7 @@ type machine struct {
 }
 
 func openMachine(o Options) (machine, error) {
-	m := machine{progress: o.Progress, finder: k3sFinder{systemd: standby.Bus("")}, systemctl: systemctl, hasAddress: settings.HasAddress}
-	if container.Inside() {
-		return m, errNeedsSystemd
-	}
+	m := machine{progress: o.Progress, finder: k3sFinder{systemd: localManager()}, systemctl: systemctl, hasAddress: settings.HasAddress}
 	if os.Geteuid() != 0 {
 		return m, config.Invalid(fmt.Errorf("only root can set up a host: sudo %s", o.Command))
 	}
