@@ -39,6 +39,7 @@ another voter; 6 with --exit-code, a quorum answers but writes fail.`,
 		ctx, cancel := f.Preload(c.Context())
 		defer cancel()
 		virtualIP := fleet.Begin(func() (*address.Shown, error) { return f.VirtualIP(ctx), nil })
+		authority := f.BeginAuthority(ctx)
 		stop := f.ReportSlowGather()
 		l, err := f.State(ctx) // the output itself warns of a split
 		stop()
@@ -52,7 +53,7 @@ another voter; 6 with --exit-code, a quorum answers but writes fail.`,
 		}
 		s := view.NewStatus(f.Settings, l)
 		s.Backup = f.Bundle(ctx, l)
-		s.SetAuthority(f.Authority(c.Context(), l.Inputs.View))
+		s.SetAuthority(authority(l.Inputs.View))
 		if err := printResult(c, s, s.Print); err != nil {
 			return err
 		}

@@ -38,13 +38,40 @@ type Authority struct {
 // Authority asks the CA and the holders of its copies, except on hosts that the view has as unreachable. It
 // returns nil in a fleet without a signed list.
 func (f *Client) Authority(ctx context.Context, v membership.View) *Authority {
+	return f.BeginAuthority(ctx)(v)
+}
+
+// BeginAuthority is Authority for a caller that has no view yet. It asks at once, side by side with
+// the caller's look. The result does not wait for hosts that the view has as unreachable.
+func (f *Client) BeginAuthority(ctx context.Context) (result func(membership.View) *Authority) {
+	l, err := f.Settings.HostList().LoadList()
+	if err != nil || f.Key == nil {
+		return func(membership.View) *Authority { return nil }
+	}
+	asking, cancel := f.Settings.WithHostTimeout(ctx)
+	asked := authorityQuestions{roots: map[string]func() (identity.Root, error){}}
+	asked.key = Begin(func() (identity.Fingerprint, error) {
+		return admission.Newcomer{Key: f.Key, Authority: l.Authority}.Fleet(asking)
+	})
+	for _, host := range l.Holders() {
+		asked.roots[host] = Begin(func() (identity.Root, error) { return f.Agents.Root(asking, host) })
+	}
+	return func(v membership.View) *Authority {
+		defer cancel()
+		return f.authority(ctx, l, v, asked)
+	}
+}
+
+// authorityQuestions wait for the CA's key, and for the root key of each host with a copy.
+type authorityQuestions struct {
+	key   func() (identity.Fingerprint, error)
+	roots map[string]func() (identity.Root, error)
+}
+
+func (f *Client) authority(ctx context.Context, l *identity.List, v membership.View, asked authorityQuestions) *Authority {
 	reachable := func(host string) bool {
 		h, known := v.HostNamed(host)
 		return h.Reachable || !known
-	}
-	l, err := f.Settings.HostList().LoadList()
-	if err != nil || f.Key == nil {
-		return nil
 	}
 	a := &Authority{Host: l.Signer().Name, Holders: append([]string{}, l.Holders()...), Missing: map[string]string{},
 		Want: admission.DefaultCopies, Retiring: len(l.Retiring) > 0, Exposed: l.Exposed()}
@@ -57,37 +84,24 @@ func (f *Client) Authority(ctx context.Context, v membership.View) *Authority {
 	if l.Founding() && !reachable(a.Host) { // no takeover without etcd
 		a.Holders = []string{}
 	}
-	ctx, cancel := context.WithTimeout(ctx, f.Settings.Controller.HostTimeout.Std())
-	defer cancel()
-	var mu sync.Mutex
-	var asked sync.WaitGroup
-	if a.Alive = reachable(a.Host); a.Alive {
-		asked.Go(func() {
-			key, err := admission.Newcomer{Key: f.Key, Authority: l.Authority}.Fleet(ctx)
-			a.Answers = err == nil && f.Settings.HostList().Signs(key)
-		})
-	}
 	if !slices.ContainsFunc(l.Hosts, func(h identity.RosterHost) bool { return h.Name != f.Settings.Host && reachable(h.Name) }) {
-		asked.Go(func() { a.Outdated = WasRemoved(ctx, f.Agents, l, f.Settings.Host) })
+		ctx, cancel := f.Settings.WithHostTimeout(ctx)
+		defer cancel()
+		a.Outdated = WasRemoved(ctx, f.Agents, l, f.Settings.Host)
+	}
+	if a.Alive = reachable(a.Host); a.Alive {
+		key, err := asked.key()
+		a.Answers = err == nil && f.Settings.HostList().Signs(key)
 	}
 	for _, host := range a.Holders {
-		asked.Go(func() {
-			why := "its agent does not answer"
-			if reachable(host) {
-				root, err := f.Agents.Root(ctx, host)
-				if err == nil && root == l.Roots[host] {
-					return
-				}
-				if why = "it has another root key, so let it join again"; err != nil {
-					why = err.Error()
-				}
-			}
-			mu.Lock()
-			defer mu.Unlock()
-			a.Missing[host] = why
-		})
+		if !reachable(host) {
+			a.Missing[host] = "its agent does not answer"
+		} else if root, err := asked.roots[host](); err != nil {
+			a.Missing[host] = err.Error()
+		} else if root != l.Roots[host] {
+			a.Missing[host] = "it has another root key, so let it join again"
+		}
 	}
-	asked.Wait()
 	return a
 }
 
