@@ -105,7 +105,9 @@ func (s *Server) remoteOwner(w http.ResponseWriter, req *http.Request) {
 		refuse(w, http.StatusForbidden, &Refused{NotOwner, err.Error()})
 		return
 	}
+	resume := pauseWriteTimeout(w)
 	said, err := s.obey(req, false)
+	resume()
 	if err != nil {
 		refuse(w, http.StatusConflict, &Refused{Failed, err.Error()})
 		return

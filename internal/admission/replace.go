@@ -12,6 +12,7 @@ import (
 
 	"suffrage/internal/durable"
 	"suffrage/internal/identity"
+	"suffrage/internal/rtt"
 )
 
 // Replacement is how far the fleet is on its way to a new certificate authority (CA).
@@ -112,7 +113,7 @@ func (s *Server) introduce(ctx context.Context, w OwnerRequest, next *identity.A
 		return r, nil
 	}
 	if s.kubernetes != nil { // each host gets a new token with its new certificate
-		ctx, cancel := context.WithTimeout(ctx, kubernetesTime)
+		ctx, cancel := rtt.WithTimeout(ctx, kubernetesTime, 20*rtt.Quorum)
 		defer cancel()
 		if err := s.kubernetes.RevokeAll(ctx, s.validity); err != nil {
 			return Replacement{}, fmt.Errorf("revoke the old Kubernetes tokens: %w", err)

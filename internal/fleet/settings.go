@@ -8,6 +8,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"suffrage/internal/rtt"
 	"suffrage/internal/settings"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
@@ -24,7 +25,7 @@ type StoredSettings struct {
 // SharedSettings reads the shared settings from etcd, or through a voter's agent.
 func (f *Client) SharedSettings(ctx context.Context) (s StoredSettings, err error) {
 	if f.Delegates() {
-		ctx, cancel := context.WithTimeout(ctx, 2*f.CallTimeout())
+		ctx, cancel := rtt.WithTimeout(ctx, 2*f.requestTimeout(), 2*callTrips)
 		defer cancel()
 		err = f.Delegate(ctx, CallSettings, f.Settings.Host, nil, &s)
 		return s, err

@@ -8,6 +8,8 @@ import (
 
 	core "k8s.io/api/core/v1"
 	meta "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"suffrage/internal/rtt"
 )
 
 // addressedNode is a Node with its addresses.
@@ -21,7 +23,7 @@ type addressedNode struct {
 // checkNoOtherName refuses a host without a Node of its name, if a Node of another name seems to run
 // there. It does not drain that Node, because a guess could evict the pods of another host.
 func (d Drainer) checkNoOtherName(ctx context.Context, host string) error {
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	ctx, cancel := rtt.WithTimeout(ctx, callTimeout, rtt.Connect+2*rtt.Quorum)
 	defer cancel()
 	nodes, err := pages[addressedNode](ctx, d.Nodes, query{kind: "Nodes", form: wholly, size: pageWhole})
 	if err != nil {

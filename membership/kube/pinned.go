@@ -8,6 +8,8 @@ import (
 	meta "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/selection"
+
+	"suffrage/internal/rtt"
 )
 
 // PinnedPods names the pods that a drain leaves on a host that stays up, because they can run
@@ -27,7 +29,7 @@ func (n *Nodes) splitPinned(ctx context.Context, host string, all []core.Pod) (p
 	if !slices.ContainsFunc(all, isEvictable) {
 		return nil, all, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	ctx, cancel := rtt.WithTimeout(ctx, callTimeout, rtt.Connect+2*rtt.Quorum)
 	defer cancel()
 	nodes, err := pages[schedulingNode](ctx, n, query{kind: "Nodes", form: wholly, size: pageWhole})
 	if err != nil {
