@@ -90,7 +90,7 @@ etcd:
   # If etcd's authentication is on: a user, and the file with its password.
   user: ""
   password_file: ""
-  # Timeout for one request to a member, 100ms to 1m.
+  # Timeout for one request to a member, 100ms to 1m. Slow links add their round trips.
   timeout: 2s
   # Only without agents: the members' metrics pages, such as
   # http://10.0.0.1:2381/metrics, if their client URLs serve none.
@@ -112,7 +112,8 @@ controller:
     writes: false
   # Time between two rounds: 1 to 20 sample periods, at least 50ms.
   round: 3s
-  # Timeout for one agent, 100ms to 1m. If it is too short, slow hosts seem to be down.
+  # Timeout for one agent, 100ms to 1m. Slow links add their round trips. If it is too
+  # short, busy hosts seem to be down.
   host_timeout: 2s
   # How long a controller that stopped answering stays the leader of the controllers.
   # Suffrage uses more if etcd.timeout or member.election_timeout need it;
@@ -141,8 +142,8 @@ controller:
     # How long the Lease is valid without a renewal: whole seconds, at most 10m, more
     # than 5s + 6 election timeouts + 3 times renew.
     duration: 1m
-    # Time between renewals, and the timeout of one: at least 100ms, less than a third
-    # of duration.
+    # Time between renewals, and the timeout of one on a LAN: at least 100ms, less than
+    # a third of duration.
     renew: 5s
   # Directory for the inputs of changed decisions, at most 200 files. Empty: decisions
   # under data.

@@ -79,8 +79,8 @@ type Controller struct {
 	Page Page `yaml:"page"`
 	// Round is the time between two rounds; one to twenty sample periods.
 	Round fitness.Duration `yaml:"round"`
-	// HostTimeout bounds the pull of one agent. Too low and a slow host seems
-	// away; too high and one that is away delays the round.
+	// HostTimeout bounds the pull of one agent on a LAN. Slow links add their round trips. If it is
+	// too low, a busy host seems away. If it is too high, one that is away delays the round.
 	HostTimeout fitness.Duration `yaml:"host_timeout"`
 	// SessionTTL is how long leadership outlives its holder, in whole seconds. With
 	// less than etcd.MinTTL a voter that freezes would cost the controller its
