@@ -66,6 +66,7 @@ func Decide(in Inputs) Decision {
 		}
 		if d.Plan != nil && len(held) == 0 {
 			d.Plan.Why += a.takesAway(d.Plan) + in.podsClause(d.Plan.LosesAPIServer())
+			d.Plan.Notes = in.workloadNotes(*d.Plan)
 			a.orderSteps(d.Plan)
 		}
 	}

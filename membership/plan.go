@@ -28,6 +28,8 @@ type Plan struct {
 	Figures []Datum `json:"figures"`
 	// Steps are what would be done, in order.
 	Steps []Step `json:"steps"`
+	// Notes say what pods and kubectl will see.
+	Notes []string `json:"notes,omitempty"`
 	// Ranked are at most 20 candidates, the best first. If the plan only removes a vote, they are
 	// the voters that may go, the first to go first.
 	Ranked []string `json:"ranked"`

@@ -1,6 +1,11 @@
 package membership
 
-import "fmt"
+import (
+	"fmt"
+	"strings"
+
+	"suffrage/fitness"
+)
 
 // podsClause continues a plan's reason. It names the pods that need the host that loses its API server.
 func (in Inputs) podsClause(host string) (clause string) {
@@ -15,4 +20,21 @@ func (in Inputs) podsClause(host string) (clause string) {
 		clause += fmt.Sprintf("; these pods select control-plane nodes and would lose %s: %s", host, pods)
 	}
 	return clause
+}
+
+// workloadNotes say what pods and kubectl see of a plan. With an etcd outside Kubernetes they see nothing.
+func (in Inputs) workloadNotes(p Plan) (notes []string) {
+	if !in.Policy.Distro().Embedded || p.Dead {
+		return nil
+	}
+	restarted := only([]string{p.In, p.Out, p.Regrade}, func(host string) bool { return in.View.host(host).runsKubelet() })
+	if len(restarted) > 0 {
+		notes = append(notes, fmt.Sprintf("K3s restarts on %s. On slow links a host then has no kubelet for minutes. Its pods keep running "+
+			"and stay in their Services, but none starts or restarts there (docs/k3s.md#while-k3s-restarts).", strings.Join(restarted, " and then on ")))
+	}
+	if h := in.View.host(p.LosesAPIServer()); h != nil && h.Grade() != fitness.EtcdOnly {
+		notes = append(notes, fmt.Sprintf("%s stops its API server, so a kubeconfig that points to %[1]s stops working. "+
+			"Use an address that lasts (docs/k3s.md#an-address-for-kubectl).", h.Name))
+	}
+	return notes
 }

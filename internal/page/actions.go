@@ -37,6 +37,7 @@ func (a Actions) Ask(ctx context.Context, o Order) (q Question, err error) {
 		for _, s := range p.Plan.Steps {
 			q.Lines = append(q.Lines, fmt.Sprintf("%d %s: %s", s.Number, s.Name, s.Text))
 		}
+		q.Lines = append(q.Lines, p.Plan.Notes...)
 		return q, nil
 	}
 	if refusal, ok := errors.AsType[*action.RefusedError](err); ok {

@@ -19,9 +19,7 @@ func PrintDecision(w io.Writer, d membership.Decision, now time.Time) {
 		return
 	}
 	fmt.Fprintf(w, "\nsteps (%s: none is taken):\n", d.Mode)
-	for _, s := range d.Plan.Steps {
-		fmt.Fprintf(w, "%2d  %s\n", s.Number, s.Text)
-	}
+	printStepsAndNotes(w, d.Plan)
 	switch {
 	case len(d.Plan.Ranked) == 0:
 		return
@@ -113,10 +111,17 @@ func PrintRefusals(w io.Writer, refusals []membership.Refusal, now time.Time) {
 // PrintSteps writes a plan with its reason and steps.
 func PrintSteps(w io.Writer, p *membership.Plan) {
 	fmt.Fprintf(w, "%s, because\n%s\n\nsteps:\n", p, Wrap(p.Why, "  "))
+	printStepsAndNotes(w, p)
+	fmt.Fprintln(w)
+}
+
+func printStepsAndNotes(w io.Writer, p *membership.Plan) {
 	for _, s := range p.Steps {
 		fmt.Fprintf(w, "%2d  %s\n", s.Number, s.Text)
 	}
-	fmt.Fprintln(w)
+	for _, note := range p.Notes {
+		fmt.Fprintf(w, "\n%s\n", wrapOn(w, note, ""))
+	}
 }
 
 // Summary is a decision on one line.
@@ -151,6 +156,9 @@ func PrintActivePreview(w io.Writer, in membership.Inputs, placement membership.
 	fmt.Fprintln(w)
 	if in.Policy.Drain && in.Policy.Distro().Embedded {
 		fmt.Fprint(w, "Suffrage evicts a server's pods before it loses its vote or steps down.\nTo leave them running: suffrage mode active --drain=false\n\n")
+	}
+	if in.Policy.Distro().Embedded {
+		fmt.Fprint(w, "A kubeconfig that points to one server stops working when that server loses its\nvote. Use an address that lasts: docs/k3s.md#an-address-for-kubectl\n\n")
 	}
 	if missing := membership.Unarmed(in); len(missing) > 0 {
 		fmt.Fprintln(w, "These hosts cannot be changed yet:")

@@ -1,0 +1,38 @@
+package membership
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestPlanSaysWhatWorkloadsSee(t *testing.T) {
+	const slowDisk = "wal_fsync h3 300x30ms"
+	for _, tt := range []struct {
+		why         string
+		lines, want []string
+	}{
+		{"a swap", []string{"grades", "drains h3", "drains h4", slowDisk}, []string{"K3s restarts on h4 and then on h3.", "a kubeconfig that points to h3 stops working"}},
+		{"a step down", []string{"grades 1GiB", "drains h3", "memory h3 300x500MiB"}, []string{"K3s restarts on h3.", "points to h3"}},
+		{"no kubelets", []string{"grades", slowDisk}, []string{"points to h3"}},
+		{"etcd runs outside Kubernetes", []string{"drains h3", slowDisk}, nil},
+	} {
+		f := newFleet(3, 1)
+		for _, line := range tt.lines {
+			if err := f.apply(line); err != nil {
+				t.Fatal(err)
+			}
+		}
+		d := Decide(f.inputs())
+		if d.Plan == nil {
+			t.Fatalf("%s: %s", tt.why, d)
+		}
+		if len(d.Plan.Notes) != len(tt.want) {
+			t.Fatalf("%s: the notes are %q", tt.why, d.Plan.Notes)
+		}
+		for i, want := range tt.want {
+			if !strings.Contains(d.Plan.Notes[i], want) {
+				t.Errorf("%s: %q lacks %q", tt.why, d.Plan.Notes[i], want)
+			}
+		}
+	}
+}
