@@ -220,6 +220,11 @@ type ServerFacts struct {
 	Term uint64 `json:"term"`
 	// ChecksOrders: the agent checks each order against the Lease and its deadline. Older agents do not.
 	ChecksOrders bool `json:"checks_orders,omitempty"`
+	// CanStoreSwap: once this voter has stored a swap, its server does not start as a new member. Older agents
+	// cannot store one.
+	CanStoreSwap bool `json:"can_store_swap,omitempty"`
+	// StoredSwap is the ID of the operation that it has stored.
+	StoredSwap string `json:"stored_swap,omitempty"`
 	// Snapshots are those that were saved for operations and verified.
 	Snapshots []SnapshotFacts `json:"snapshots,omitempty"`
 	// Grade is how much of a K3s server runs here, or would run after its next start. It is

@@ -14,6 +14,8 @@ const (
 	Drain Verb = "drain"
 	// SaveSnapshot: the host saves and verifies a snapshot for the operation.
 	SaveSnapshot Verb = "save-snapshot"
+	// StoreSwap: the outgoing host stores the swap. From then on it starts no server but its present member.
+	StoreSwap Verb = "store-swap"
 	// AddLearner: etcd adds the host's peer URL as a learner.
 	AddLearner Verb = "add-learner"
 	// StartMember: the host clears its fence, writes its role and the members to

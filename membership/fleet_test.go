@@ -431,6 +431,8 @@ func (f *fleet) apply(line string) error {
 		f.in.Open.Snapshot = nil
 	case "failed": // failed VERB HOST ERROR: the newest act failed
 		f.in.Failed = &Failure{Operation: f.in.Open.ID, Verb: Verb(arg(1)), Host: arg(2), Error: rest(3)}
+	case "swap-stored": // the journal says that the outgoing host has stored the swap
+		f.in.Open.Figures = append(f.in.Open.Figures, Datum{Name: swapStoredFigure, Value: 1, Unit: "1", Peer: f.in.Open.Out})
 	case "unanswered": // unanswered VERB HOST: the newest act ended without an answer
 		f.in.Failed = &Failure{Operation: f.in.Open.ID, Verb: Verb(arg(1)), Host: arg(2), Error: "no answer", Unknown: true}
 	case "drains": // drains HOST: drains are on, and the host runs a kubelet
@@ -678,6 +680,10 @@ func (f *fleet) server(host string, words []string) {
 			s.Datastore = w == "datastore"
 		case "voter", "standby":
 			s.Role = w
+		case "can-store":
+			s.CanStoreSwap = true
+		case "stored":
+			s.CanStoreSwap, s.StoredSwap = true, f.in.Open.ID
 		case "checks-orders":
 			s.ChecksOrders = true
 		case "ordered": // its agent has seen the operation's Term

@@ -26,6 +26,7 @@ func (a *assessment) operate() (Operation, *Act, []Refusal) {
 	m.resume()
 	m.find()
 	m.learn()
+	m.recordStoredSwap()
 	odd := m.foreign()
 	act, held := (*Act)(nil), odd
 	stop, x := m.inputs.Policy.Stop, m.trapped()
@@ -277,6 +278,9 @@ func (m *motion) next() (*Act, []Refusal) {
 	if m.op.TurnedBack != "" {
 		return m.back()
 	}
+	if act := m.storeSwap(); act != nil {
+		return act, nil
+	}
 	return m.forth()
 }
 
@@ -296,7 +300,7 @@ func (m *motion) do(v Verb, step, host, member, why string) *Act {
 		late = m.byItself() // after its fence is lifted, a removed server joins again
 	case Retire:
 		late = m.started() && host == m.op.In && m.incoming == nil // it may have added itself just before
-	case Drain, SaveSnapshot, Promote, MoveLeader, Finish, Wait:
+	case Drain, SaveSnapshot, StoreSwap, Promote, MoveLeader, Finish, Wait:
 		late = false
 	}
 	if late {

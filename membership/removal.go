@@ -44,7 +44,7 @@ func (m *motion) remove() (*Act, []Refusal) {
 		return m.announced(step), nil
 	case asked != nil:
 		return m.wait(step, "the removal is requested"), nil
-	case s == nil && m.op.Change() != RemoveDead: // the owner has confirmed that a dead voter is gone
+	case s == nil && m.op.Change() != RemoveDead && !m.outgoingSleeps(): // the owner has confirmed that a dead voter is gone
 		return nil, m.unproven(FenceNotProven, m.op.Out, "its etcd could start again after its removal")
 	case s != nil && m.mayCome(m.op.Unfenced): // the fence may be an earlier one
 		return m.wait(step, "an earlier order to unfence it may still take effect"), nil

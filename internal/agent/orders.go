@@ -27,6 +27,8 @@ type Server interface {
 	Order(ctx context.Context, o host.Order) host.Result
 	// Facts gives the state of the server. An error means that it is unknown.
 	Facts(ctx context.Context) (fitness.ServerFacts, error)
+	// FinishSwap completes a swap that has ended without this host, if there is one.
+	FinishSwap(ctx context.Context) (retired bool, err error)
 }
 
 const (
@@ -103,6 +105,9 @@ func (s *orders) open(ctx context.Context) (wait func()) {
 	s.mu.Lock()
 	s.ctx = ctx
 	s.mu.Unlock()
+	if s.server != nil {
+		s.running.Go(func() { s.finishSwaps(ctx) })
+	}
 	return func() {
 		s.mu.Lock()
 		s.ctx = nil

@@ -111,7 +111,7 @@ func (r *store) keepPeers(peers map[string]*peer) {
 // excuseOrder keeps the restarts that an order causes out of the record. Call done when the order
 // has ended.
 func (a *Agent) excuseOrder(verb membership.Verb) (done func(host.Result)) {
-	if verb == membership.SaveSnapshot {
+	if verb == membership.SaveSnapshot || verb == membership.StoreSwap {
 		return func(host.Result) {}
 	}
 	previous := a.store.setOrderedUntil(a.store.now() + orderTime.Microseconds())

@@ -205,7 +205,7 @@ func factsReason(f *fitness.Facts, now int64) string {
 			}
 			texts = append(texts, n.Operation, n.File, n.Hash)
 		}
-		texts = append(texts, s.Member, s.JoinError)
+		texts = append(texts, s.Member, s.JoinError, s.StoredSwap)
 		if c := s.Checks; c != nil {
 			texts = append(texts, c.APIServer, c.Kubelet)
 		}

@@ -17,6 +17,7 @@ import (
 	"suffrage/internal/member"
 	"suffrage/internal/ready"
 	"suffrage/internal/settings"
+	"suffrage/internal/standby"
 	"suffrage/lease"
 	"suffrage/membership"
 	"suffrage/membership/host"
@@ -45,7 +46,8 @@ func newServer(ctx context.Context, s settings.Settings, log *slog.Logger) (agen
 	}
 	return host.New(host.Options{
 		Host: s.Host, Data: s.Data, Datastore: m.DataDir, Snapshots: s.Snapshots.Dir, Peer: m.AdvertisePeer,
-		Fleet: newLeaseReader(ctx, s), Unit: unit, Save: func(ctx context.Context) (fitness.SnapshotFacts, error) { return saveOwnSnapshot(ctx, s) }, Member: memberIn, Renew: certificateRenewer(s, key),
+		ChecksStarts: func(context.Context) bool { return true }, // a member of Suffrage joins only by an order
+		Fleet:        newLeaseReader(ctx, s), Unit: unit, Save: func(ctx context.Context) (fitness.SnapshotFacts, error) { return saveOwnSnapshot(ctx, s) }, Member: memberIn, Renew: certificateRenewer(s, key),
 	})
 }
 
@@ -110,8 +112,23 @@ func newK3sServer(ctx context.Context, s settings.Settings, log *slog.Logger) (a
 	}
 	return host.New(host.Options{
 		Host: s.Host, Data: s.Data, Datastore: s.Member.DataDir, Snapshots: s.Snapshots.Dir, Peer: settings.PeerURL(roster, s.Host),
-		Fleet: newLeaseReader(ctx, s), Unit: unit, K3s: k, Save: func(ctx context.Context) (fitness.SnapshotFacts, error) { return saveOwnSnapshot(ctx, s) }, Member: memberIn,
+		ChecksStarts: func(ctx context.Context) bool { return checksK3sStarts(ctx, s, k) },
+		Fleet:        newLeaseReader(ctx, s), Unit: unit, K3s: k, Save: func(ctx context.Context) (fitness.SnapshotFacts, error) { return saveOwnSnapshot(ctx, s) }, Member: memberIn,
 	})
+}
+
+// checksK3sStarts reports whether "suffrage standby before-start" runs before K3s's server starts without a
+// datastore. A drop-in of its unit does that, or the entry point of its container in a fleet with a signed list.
+func checksK3sStarts(ctx context.Context, s settings.Settings, k *host.K3s) bool {
+	if container.Inside() {
+		_, err := s.HostList().LoadList()
+		return err == nil
+	}
+	if k.Server == nil {
+		return false
+	}
+	u, err := k.Server(ctx)
+	return err == nil && standby.ChecksStart(u)
 }
 
 // fetchK3sBundle gets the settings of another K3s server.

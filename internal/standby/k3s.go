@@ -140,7 +140,7 @@ func (h Host) k3sAddress(ctx context.Context, s host.Settings) []Check {
 func (h Host) k3sJoins(u host.K3sUnit, s host.Settings) []Check {
 	out := h.k3sToken(s)
 	// A first server has nobody to join, until Suffrage takes its vote in a swap.
-	if h.serves() && s.Last("server").Value == "" && !checksStart(u) && !h.inContainer() {
+	if h.serves() && s.Last("server").Value == "" && !ChecksStart(u) && !h.inContainer() {
 		out = append(out, missing("k3s", "it is a server and names no other one: if its member were removed while it is away, it would come back as a cluster of its own (k3s-io/k3s#13623)",
 			prepares+"; or "+h.nameServer(s)))
 	}

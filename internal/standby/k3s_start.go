@@ -19,7 +19,8 @@ import (
 // startDropIn is the drop-in of K3s's server that calls BeforeStart.
 const startDropIn = "suffrage-start.conf"
 
-// BeforeStart refuses a start with which K3s's server would found a second cluster.
+// BeforeStart refuses a start with which K3s's server would found a second cluster. While a swap takes
+// this host's vote, it also refuses one with which the server would join again.
 //
 // It moves the datastore of a removed member aside. K3s would do that too, but only after it has
 // tried to reach its server. If that one does not answer, K3s then starts a new cluster (Register and
@@ -29,6 +30,9 @@ func (h Host) BeforeStart(ctx context.Context) error {
 	removed := err == nil
 	if wal, err := os.Stat(h.at(filepath.Join(h.Datastore, "member", "wal"))); err == nil && wal.IsDir() && !removed {
 		return nil
+	}
+	if err := host.CheckStoredSwap(h.at(h.Data)); err != nil {
+		return fmt.Errorf("K3s on %s has no usable datastore: %w", h.Entry.Name, err)
 	}
 	s, err := h.K3sServerSettings(ctx)
 	if err != nil {
@@ -49,7 +53,7 @@ func (h Host) BeforeStart(ctx context.Context) error {
 	return err
 }
 
-// checksStart reports whether systemd calls BeforeStart for this unit.
-func checksStart(u host.K3sUnit) bool {
+// ChecksStart reports whether systemd calls BeforeStart for this unit.
+func ChecksStart(u host.K3sUnit) bool {
 	return slices.ContainsFunc(u.DropIns, func(file string) bool { return path.Base(file) == startDropIn })
 }

@@ -45,8 +45,8 @@ type Hosts interface {
 	Order(ctx context.Context, host string, o Order) error
 }
 
-// Order is an order to an agent. Its verb is SaveSnapshot, StartMember, Fence, Unfence, Retire,
-// Regrade or Restart.
+// Order is an order to an agent. Its verb is SaveSnapshot, StoreSwap, StartMember, Fence, Unfence,
+// Retire, Regrade or Restart.
 type Order struct {
 	Verb      membership.Verb `json:"verb"`
 	Term      uint64          `json:"term"`
@@ -295,7 +295,7 @@ func (o *Operator) do(ctx context.Context, in membership.Inputs, d membership.De
 			return err
 		}
 		return o.Removals.Demote(ctx, a.Host) // it starts without an API server now
-	case membership.SaveSnapshot, membership.Fence, membership.Unfence:
+	case membership.SaveSnapshot, membership.StoreSwap, membership.Fence, membership.Unfence:
 		return o.Hosts.Order(ctx, a.Host, order)
 	}
 	panic("control: no such verb: " + string(a.Verb))

@@ -95,6 +95,8 @@ func receivers(op membership.Operation, v membership.Verb) []string {
 		if op.TurnedBack == "" {
 			return []string{op.In}
 		}
+	case membership.StoreSwap:
+		return []string{op.Out}
 	case membership.Fence, membership.Retire:
 		return []string{op.Out, op.In}
 	case membership.Regrade:

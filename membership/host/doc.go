@@ -27,6 +27,7 @@
 //
 //	role.json    what this host is: voter or standby, and as which member
 //	fence.json   no start is possible while it exists, whatever is in it
+//	swap.json    the swap that takes this host's vote: no new member starts
 //	term.json    the highest Term seen
 //	cluster.json the cluster that was made on this host, and whether it is complete
 //	join.json    the members to join, for the next start without a datastore

@@ -59,6 +59,13 @@ func (s *Server) Facts(ctx context.Context) (fitness.ServerFacts, error) {
 		return out, err
 	}
 	out.Term, out.ChecksOrders = t.Term, s.o.Fleet != nil
+	if out.Role == Voter {
+		var swap storedSwap
+		if _, err := s.files.read(swapFile, &swap); err != nil {
+			return out, err
+		}
+		out.CanStoreSwap, out.StoredSwap = s.checksStarts(ctx, startCheckAge), swap.Operation
+	}
 	if s.o.K3s != nil && out.Role == Voter {
 		if !out.Running || out.Member == "" { // it has not joined yet, or it has exited
 			out.JoinError = s.joinError(ctx, r.At, unit)

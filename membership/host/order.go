@@ -16,8 +16,8 @@ import (
 // MaxOrder bounds an order's JSON, in bytes: the largest honest one has 4 KiB.
 const MaxOrder = 64 << 10
 
-// Order is one verb for the etcd server of one host: SaveSnapshot, StartMember,
-// Fence, Unfence, Retire, Regrade or Restart. Reboot and Run are for the host
+// Order is one verb for the etcd server of one host: SaveSnapshot, StoreSwap,
+// StartMember, Fence, Unfence, Retire, Regrade or Restart. Reboot and Run are for the host
 // itself, and their Operation is the ID of the downtime.
 type Order struct {
 	Verb membership.Verb `json:"verb"`
@@ -72,7 +72,8 @@ func (o Order) Validate() error {
 		return bad("%s with the grade %.40q: %s or %s for %s, none for any other", o.Verb, o.To, fitness.Full, fitness.EtcdOnly, membership.Regrade)
 	}
 	switch o.Verb {
-	case membership.SaveSnapshot, membership.Fence, membership.Unfence, membership.Regrade, membership.Restart, membership.Reboot, membership.Run:
+	case membership.SaveSnapshot, membership.StoreSwap, membership.Fence, membership.Unfence, membership.Regrade,
+		membership.Restart, membership.Reboot, membership.Run:
 		if len(o.Peers) > 0 {
 			return bad("%s has no peers", o.Verb)
 		}

@@ -25,6 +25,9 @@ type Options struct {
 	Unit Unit
 	// Fleet is what orders are checked against. If it is nil, the caller answers for them.
 	Fleet Fleet
+	// ChecksStarts reports whether the server never joins again or founds a cluster by itself once a swap is
+	// stored. If it is nil, the host stores no swap.
+	ChecksStarts func(context.Context) bool
 	// Member reads the ID of the member that the datastore in a directory belongs to;
 	// nil: it is not told.
 	Member func(datastore string) (string, error)
@@ -46,6 +49,7 @@ type Server struct {
 
 	joinWatch  joinWatch
 	checkWatch checkWatch
+	startCheck startCheck
 }
 
 // New makes Data where it is missing.
@@ -97,6 +101,8 @@ func (s *Server) do(ctx context.Context, o Order) error {
 	switch o.Verb {
 	case membership.SaveSnapshot:
 		return s.snapshot(ctx, o)
+	case membership.StoreSwap:
+		return s.storeSwap(ctx, o)
 	case membership.StartMember:
 		return s.start(ctx, o)
 	case membership.Fence:
@@ -154,6 +160,9 @@ func (s *Server) start(ctx context.Context, o Order) error {
 		err = checkDeadline(ctx, Refused)
 	}
 	if err != nil {
+		return err
+	}
+	if err := s.files.remove(swapFile); err != nil { // of the swap that took its last vote
 		return err
 	}
 	// The role first: with the members to join written, a host that has no fence
@@ -263,10 +272,13 @@ func (s *Server) retire(ctx context.Context, o Order) error {
 	if err := errors.Join(s.o.K3s.removeCarried(s.files), s.o.K3s.startAgent(ctx, s.files, at)); err != nil {
 		return err
 	}
-	if r.Role == Standby && r.Member == "" && r.Operation == o.Operation {
-		return nil
+	if r.Role != Standby || r.Member != "" || r.Operation != o.Operation {
+		if err := s.files.write(roleFile, role{Role: Standby, Operation: o.Operation, At: time.Now().UTC()}); err != nil {
+			return err
+		}
 	}
-	return s.files.write(roleFile, role{Role: Standby, Operation: o.Operation, At: time.Now().UTC()})
+	// Until here FinishSwap needs it, to go on after a crash.
+	return s.files.remove(swapFile)
 }
 
 // whose is the member that the datastore was of, as far as anybody said.

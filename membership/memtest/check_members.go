@@ -111,11 +111,14 @@ func (k *checker) requested(r membership.Removal, by *Caller) {
 		return // too late: the removal controller refuses it
 	}
 	h, kind := c.Host(r.Host), op.Change()
-	k.outlives(h, op)
 	silent := !h.tells() || slices.Contains(op.Unable, h.Name) || h.mendedAt.After(by.ViewAt) || by.Blind[h.Name]
+	asleep := h.swap == op.ID && silent && (h.answersAt.IsZero() || !h.answersAt.Before(by.ViewAt) || by.Blind[h.Name])
+	if !asleep {
+		k.outlives(h, op)
+	}
 	if last := kind == membership.Shrink && len(c.Voters()) == 2; last && h.Fenced && !k.foreign {
 		k.fail("removal of %s is asked for, which needs its vote, and it is fenced", r.Host)
-	} else if !h.Fenced && !last && !(kind == membership.RemoveDead && silent) {
+	} else if !h.Fenced && !last && !asleep && !(kind == membership.RemoveDead && silent) {
 		k.fail("removal of %s is asked for and it is not fenced", r.Host)
 	} else if h.Mark.IsPinned() && !h.Mark.Pinned.At.After(by.ViewAt) {
 		k.fail("removal of %s is asked for and it is pinned", r.Host)
@@ -187,7 +190,9 @@ func (k *checker) removing(m *Member, by *Caller) {
 		if by.Name != "actor" {
 			k.fail("%s is removed by a call and not by request", m.ID)
 		}
-		if !h.Fenced && op.Change() != membership.RemoveDead && !(op.Change() == membership.Shrink && len(c.Voters()) == 2) {
+		if h.unfenced = !h.Fenced && h.swap == op.ID; h.unfenced {
+			h.leftover = true
+		} else if !h.Fenced && op.Change() != membership.RemoveDead && !(op.Change() == membership.Shrink && len(c.Voters()) == 2) {
 			k.fail("%s is removed and its host is not fenced", m.ID)
 		}
 		if n := c.Member(op.InMember); op.Change().Gives() && (n == nil || n.Learner) && !k.foreign {

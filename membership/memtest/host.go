@@ -50,7 +50,7 @@ type Host struct {
 	// Of K3s: when its API server last stopped, and whether it sends its kubelet there.
 	apiStoppedAt time.Time
 	misrouted    bool
-	older        bool // its agent reports no checks
+	older        bool // its agent reports no checks, and stores no swap
 
 	// On disk.
 	Role       string
@@ -66,6 +66,8 @@ type Host struct {
 	stopped    bool // it votes, and an operation that was stopped has left it fenced
 	stores     int  // ever made
 	joining    string
+	swap       string        // the operation that it has stored
+	unfenced   bool          // a swap removed its member without a fence, and it has not retired yet
 	startedBy  string        // the operation that made it a server
 	settings   fitness.Grade // of K3s, at its next start
 	stepped    bool          // by what Suffrage wrote
@@ -141,15 +143,31 @@ func (c *Cluster) supervise(h *Host) {
 		c.Logf("etcd on %s exits: removed", h.Name)
 		h.Running = false
 	}
+	c.finishSwap(h)
 	if !h.Running && h.Role == "voter" && !h.Broken {
 		c.start(h)
 	}
+}
+
+// finishSwap is what an agent does once the swap that it has stored has ended.
+func (c *Cluster) finishSwap(h *Host) {
+	if op := c.Lease.Open; h.swap == "" || !h.Reachable() || h.Ails != "" || !c.Serves() || op != nil && op.ID == h.swap {
+		return
+	}
+	if !c.Removed[h.Data] {
+		h.swap = ""
+		return
+	}
+	c.Logf("%s retires itself", h.Name)
+	_ = c.order(h, control.Order{Verb: membership.Retire, Term: h.Seen, Operation: h.swap}) // it tries again
 }
 
 // start is what the unit does. On the data of a removed member it exits at once.
 func (c *Cluster) start(h *Host) {
 	switch {
 	case h.Fenced || h.joining == "" && h.Data == "" && c.k3s == nil:
+		return
+	case h.swap != "" && c.k3s != nil && (h.Data == "" || h.buriedAs == h.Data):
 		return
 	case c.Removed[h.Data] && !h.Gone:
 		c.check.rejoins(h)
@@ -219,6 +237,8 @@ func (c *Cluster) order(h *Host, o control.Order) error {
 		do("snapshot", func() {
 			h.Snapshots = append(h.Snapshots, fitness.SnapshotFacts{Operation: o.Operation, File: o.Operation + ".db", Revision: int64(c.Index), Size: 1 << 20, Hash: "abc"})
 		})
+	case membership.StoreSwap:
+		do("swap", func() { h.swap = o.Operation })
 	case membership.StartMember:
 		if (o.Member == "") != (c.k3s != nil) {
 			return fmt.Errorf("agent on %s: the order names the member %q", h.Name, o.Member)
@@ -227,7 +247,7 @@ func (c *Cluster) order(h *Host, o control.Order) error {
 		if h.Data != "" && h.Data != o.Member && !again {
 			return fmt.Errorf("agent on %s: a datastore lies there", h.Name)
 		}
-		do("join", func() { h.joining, h.stepped = o.Member, false })
+		do("join", func() { h.joining, h.stepped, h.swap, h.unfenced = o.Member, false, "", false })
 		if c.k3s != nil { // a new server is a whole one
 			do("settings", func() { h.settings = fitness.Full })
 		}
@@ -262,6 +282,7 @@ func (c *Cluster) order(h *Host, o control.Order) error {
 			h.joining = ""
 		})
 		do("role", func() {
+			h.swap, h.unfenced = "", false
 			if h.Role, h.leftover = "standby", false; h.stepped {
 				h.settings, h.stepped = fitness.Full, false
 			}
@@ -364,5 +385,5 @@ func (h *Host) allFacts() fitness.Facts {
 	}
 	return fitness.Facts{Link: fitness.Link{Class: fitness.Wired}, MemoryTotal: 8 << 30, DiskFree: free, Disk: "ext4", CertificateExpires: ends,
 		Server: &fitness.ServerFacts{Role: h.Role, Fenced: h.Fenced && !h.unproven, Unproven: h.Fenced && h.unproven, Running: h.Running, Starts: h.starts, Datastore: h.Data != "", Member: h.Data, Term: h.Seen, Snapshots: h.Snapshots,
-			Grade: grade, Stepped: h.stepped}}
+			Grade: grade, Stepped: h.stepped, CanStoreSwap: !h.older, StoredSwap: h.swap}}
 }

@@ -101,6 +101,9 @@ func (k *k3s) step(c *Cluster) {
 
 // join is what a server does that has no datastore.
 func (k *k3s) join(c *Cluster, h *Host) {
+	if h.unfenced {
+		c.check.fail("%s was removed in its sleep, and joins again", h.Name)
+	}
 	if c.add(Peer(h.Name), k.by(c, h)) != nil {
 		return
 	}

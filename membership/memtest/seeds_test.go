@@ -56,7 +56,9 @@ var failedOnce = map[int64]string{
 // failedOnceInK3s are the same for K3s.
 var failedOnceInK3s = map[int64]string{
 	5158: "K3s promoted the learner that a stopped operation had left",
-	163:  "nothing: a shrink is undone there, which few seeds have",
+	183:  "nothing: a shrink is undone there, which few seeds have",
+	227:  "nothing: the same, in case the draws of that seed change",
+	140:  "nothing: a host is removed in its sleep there, and retires itself",
 }
 
 // simulate runs one seed and gives what it found, and how its operations ended.

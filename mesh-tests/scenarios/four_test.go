@@ -114,42 +114,21 @@ func TestNewVoterLosesPower(t *testing.T) {
 	f.well("h1", "h2", "h3")
 }
 
-// The host that is to go is frozen while four vote, its agent too. All that stay
-// answer, but nobody can say that its etcd will not start again once it is removed:
-// nothing is removed, and the owner is told what there is to do. Then it is thawed,
-// and its etcd ends by itself. That is the only one that may be away then: it goes.
+// The outgoing host is frozen while four vote, its agent too, as a laptop that falls asleep. It has stored the
+// swap, so it is removed and the swap ends. After its thaw it becomes a standby by itself.
 func TestOutgoingFailsAtFour(t *testing.T) {
 	f := begin(t, four)
-	var meanwhile standing
-	var told membership.Refusal
-	done := f.during(fourVote, func(membership.Operation) error {
-		if err := f.Node("h3").Freeze(); err != nil {
-			return err
-		}
-		err := f.decided("the owner is told that no fence is proven on h3", func(d membership.Decision) bool {
-			i := slices.IndexFunc(d.Refusals, func(r membership.Refusal) bool {
-				return r.Code == membership.FenceNotProven && r.Subject == "h3" && r.Kind == membership.Owner
-			})
-			if i >= 0 {
-				told = d.Refusals[i]
-			}
-			return i >= 0
-		})
-		return errors.Join(err, f.stands(&meanwhile), f.Node("h3").Thaw(), f.Node("h3").DisableMember(t.Context()))
-	})
+	done := f.during(fourVote, func(membership.Operation) error { return f.Node("h3").Freeze() })
 	op := f.ask("h3", "h4")
 	if !done() {
 		t.Fatal("it was over before h3 could be frozen")
 	}
 	f.fault("h3 was frozen while four voted", nil)
-	f.fault("then its etcd was stopped", nil)
-	f.allFour(meanwhile)
-	if want := "bring h3 or its agent back; if it is gone for good: suffrage operations stop " + op.ID; !strings.HasPrefix(told.Next, want) {
-		f.fail("the owner is told %q, not %q", told.Next, want)
-	}
 	if op.Outcome != membership.Completed {
 		f.fail("%s %s", op.Outcome, op.TurnedBack)
 	}
+	f.ended("h3 is thawed", f.Node("h3").Thaw())
+	f.wait("h3 is a standby", f.Node("h3").AtRest)
 	f.well(f.after(op)...)
 }
 

@@ -1,0 +1,59 @@
+package membership
+
+import (
+	"slices"
+	"time"
+)
+
+// A laptop may fall asleep in the middle of its swap. Nobody can fence it then, and while it is a fourth voter the
+// cluster can lose no other one. So the outgoing host stores the swap before the join. From then on it starts no
+// server that would join again or found a cluster, and it can be removed without a fence.
+
+// swapStoredFigure is among an operation's figures while its outgoing host has stored the swap. The journal has to
+// keep that, because a host that sleeps reports nothing. Older versions ignore it, and wait for the host.
+const swapStoredFigure = goalPrefix + "stored_by"
+
+// asleepTime is how long the outgoing host must be silent before it is removed without a fence. After a short
+// gap it is better to wait: a host that answers can stop its API server first.
+const asleepTime = 30 * time.Second
+
+func isSwapStoredFigure(d Datum) bool { return d.Name == swapStoredFigure }
+
+// swapStored reports whether the outgoing host had stored the swap when it last answered.
+func (o Operation) swapStored() bool { return slices.ContainsFunc(o.Figures, isSwapStoredFigure) }
+
+// recordStoredSwap copies what the outgoing host reports into the journal.
+func (m *motion) recordStoredSwap() {
+	s := m.inputs.View.host(m.op.Out).server()
+	if s == nil || m.gone() {
+		return
+	}
+	stored := s.CanStoreSwap && s.StoredSwap == m.op.ID
+	if stored == m.op.swapStored() {
+		return
+	}
+	m.op.Figures = slices.DeleteFunc(slices.Clone(m.op.Figures), isSwapStoredFigure)
+	if stored {
+		m.op.Figures = append(m.op.Figures, Datum{Name: swapStoredFigure, Value: 1, Unit: "1", Peer: m.op.Out})
+	}
+}
+
+// storeSwap returns the order to store the swap, or nil if none is due. A host that keeps failing at it must not
+// hold up its own replacement, so after a while the swap goes on without it.
+func (m *motion) storeSwap() *Act {
+	s := m.serverOf(m.op.Out)
+	keepsFailing := m.failed(StoreSwap, m.op.Out) && m.since(m.op.began("snapshot")) > callTime
+	if m.op.Change() != Swap || m.op.Snapshot != nil || m.op.swapStored() {
+		return nil
+	}
+	if s == nil || !s.CanStoreSwap || keepsFailing {
+		return nil
+	}
+	return m.do(StoreSwap, "snapshot", m.op.Out, m.op.OutMember, "then it can be removed even if it falls asleep")
+}
+
+// outgoingSleeps reports whether the outgoing host may be removed without a fence: it has stored the swap, and
+// neither its agent nor its etcd answers.
+func (m *motion) outgoingSleeps() bool {
+	return m.op.swapStored() && m.silentFor(m.op.Out) > asleepTime && !m.outgoing.Responding && m.since(m.outgoing.Since) > asleepTime
+}

@@ -1,0 +1,76 @@
+package host
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"suffrage/membership"
+)
+
+// withStoredSwap is a K3s voter that has stored the swap "op".
+func withStoredSwap(t *testing.T) (*machine, *Server, *testFleet) {
+	t.Helper()
+	m, f := newK3sVoter(t), heldByH1(h4Leaves)
+	s := m.serverIn(f)
+	s.o.ChecksStarts = func(context.Context) bool { return true }
+	if r := send(t, s, "h1", order(membership.StoreSwap, 5, "op", "aa")); r.Outcome != Done {
+		t.Fatalf("%+v", r)
+	}
+	if facts := factsOf(t, s); !facts.CanStoreSwap || facts.StoredSwap != "op" || facts.Barred() || CheckStoredSwap(m.data) == nil {
+		t.Fatalf("%+v", facts)
+	}
+	return m, s, f
+}
+
+func TestSwapIsStoredOnlyIfStartsCheckIt(t *testing.T) {
+	m := newK3sVoter(t)
+	s := m.serverIn(heldByH1(h4Leaves))
+	s.o.ChecksStarts = func(context.Context) bool { return false }
+	r := send(t, s, "h1", order(membership.StoreSwap, 5, "op", "aa"))
+	if facts := factsOf(t, s); r.Outcome != Refused || facts.CanStoreSwap || CheckStoredSwap(m.data) != nil {
+		t.Errorf("%+v; %+v", r, facts)
+	}
+}
+
+func TestFinishSwap(t *testing.T) {
+	removed := func(f *testFleet) { f.record.Journal, f.removed = nil, true }
+	for _, tt := range []struct {
+		why             string
+		change          func(*machine, *Server, *testFleet)
+		stored, retired bool
+	}{
+		{"the swap is open", func(_ *machine, _ *Server, f *testFleet) { f.removed = true }, true, false},
+		{"the swap was undone", func(_ *machine, _ *Server, f *testFleet) { f.record.Journal = nil }, false, false},
+		{"the member was removed", func(_ *machine, _ *Server, f *testFleet) { removed(f) }, false, true},
+		{"K3s has noticed that", func(m *machine, _ *Server, f *testFleet) { removed(f); m.leaveTombstone(); m.running = false }, false, true},
+		{"the Lease cannot be read", func(_ *machine, _ *Server, f *testFleet) { removed(f); f.noLease = errNoAnswer }, true, false},
+		{"the Lease has lost its record", func(_ *machine, _ *Server, f *testFleet) { removed(f); f.record.Term = 0 }, true, false},
+		{"etcd lists no members", func(_ *machine, _ *Server, f *testFleet) { removed(f); f.noQuorum = errNoAnswer }, true, false},
+		{"a restore has made it another member", func(_ *machine, s *Server, f *testFleet) {
+			removed(f)
+			s.o.Member = func(string) (string, error) { return "11", nil }
+		}, false, false},
+	} {
+		m, s, f := withStoredSwap(t)
+		tt.change(m, s, f)
+		retired, err := s.FinishSwap(t.Context())
+		facts, stored := factsOf(t, s), CheckStoredSwap(m.data) != nil
+		if retired != tt.retired || stored != tt.stored || facts.AtRest() != tt.retired || facts.Running == tt.retired {
+			t.Errorf("%s: retired %t (%v), stored %t: %+v", tt.why, retired, err, stored, facts)
+		}
+		joins, _ := os.ReadFile(filepath.Join(s.o.K3s.Config, k3sFile))
+		if tt.retired && (!m.agent.running || !strings.Contains(string(joins), "server: https://127.0.0.1:6443")) {
+			t.Errorf("%s: K3s's agent runs: %t, with %s", tt.why, m.agent.running, joins)
+		}
+	}
+}
+
+func TestRetiredHostCanGetAVoteAgain(t *testing.T) {
+	m, s, _ := withStoredSwap(t)
+	if r := send(t, s, "h1", m.as(order(membership.Retire, 5, "op", "aa"))); r.Outcome != Done || CheckStoredSwap(m.data) != nil {
+		t.Errorf("%+v; %v", r, CheckStoredSwap(m.data))
+	}
+}

@@ -1,0 +1,72 @@
+package memtest
+
+import (
+	"fmt"
+	"testing"
+)
+
+// sleepsAtFour lets the outgoing host h3 fall asleep as soon as four vote, and wakes it after 60 rounds. It returns
+// how many voted just before that.
+func sleepsAtFour(t *testing.T, s *Sim, boots bool) (voters int) {
+	t.Helper()
+	h, wakes := s.Host("h3"), 0
+	endsWith(t, s, "map[completed:1]", func(round int) {
+		switch {
+		case wakes == 0 && len(s.Voters()) == 4:
+			s.broke(h, "it falls asleep")
+			h.Gone, wakes = true, round+60
+		case wakes == 0:
+		case round == wakes:
+			voters = len(s.Voters())
+			s.mend(h, 1)
+			h.Agent = !boots
+		case boots && round > wakes && round < wakes+5: // its server restarts again and again before its agent runs
+			h.Running = false
+		case round == wakes+5:
+			s.mend(h, 1)
+		}
+	})
+	if why := s.unhealthy(); why != "" || !h.rests() || h.swap != "" {
+		t.Errorf("%s; h3: %s, stored swap %q\n%s", why, h, h.swap, s.Trace(60))
+	}
+	return voters
+}
+
+func TestEverySleeperIsRemoved(t *testing.T) {
+	for _, k3s := range []bool{false, true} {
+		for _, boots := range []bool{false, true} {
+			t.Run(fmt.Sprintf("k3s %t, boots %t", k3s, boots), func(t *testing.T) {
+				s := newSim(1, 3, 1)
+				if k3s {
+					s.asK3s()
+				}
+				if voters := sleepsAtFour(t, s, boots); voters != 3 {
+					t.Errorf("%d voted while h3 slept\n%s", voters, s.Trace(60))
+				}
+			})
+		}
+	}
+}
+
+func TestEverySleeperWithAnOlderAgentIsAwaited(t *testing.T) {
+	s := newSim(1, 3, 1)
+	s.asK3s()
+	s.Host("h3").older = true
+	if voters := sleepsAtFour(t, s, false); voters != 4 {
+		t.Errorf("%d voted while h3 slept\n%s", voters, s.Trace(60))
+	}
+}
+
+func TestUndoneSwapIsForgotten(t *testing.T) {
+	s := newSim(1, 3, 1)
+	h, stored := s.Host("h3"), false
+	endsWith(t, s, "map[undone:1]", func(int) {
+		if h.swap != "" && !stored {
+			stored = true
+			pinned(s)
+		}
+	})
+	if !stored || h.swap != "" {
+		t.Errorf("h3 stored a swap: %t; now it has %q", stored, h.swap)
+	}
+}
