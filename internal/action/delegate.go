@@ -87,6 +87,7 @@ func (d Delegated) mark(ctx context.Context, f *fleet.Client, actor Actor, host 
 	if d.Mark != "eligible" && d.Mark != "ineligible" {
 		return DelegatedResult{}, fmt.Errorf("nothing was changed: %s is no K3s server, so it can only mark itself eligible or ineligible: run this on a server", host)
 	}
+	actor.By = membership.ByHostItself(actor.By, host)
 	kind := MarkKinds[slices.IndexFunc(MarkKinds, func(k MarkKind) bool { return k.Verb == d.Mark })]
 	r, err := SetMark{Actor: actor, Host: host, Kind: kind, keepIneligible: d.Mark == "eligible"}.Apply(ctx, f)
 	return DelegatedResult{Mark: r.Mark, NodeNote: r.NodeNote}, err

@@ -98,6 +98,7 @@ func (r Round) Findings() Findings {
 	if in.View.Error == "" {
 		f.addWaits(r, service)
 		f.addNews(r)
+		f.addSelfMarks(r)
 	}
 	return f
 }

@@ -267,6 +267,10 @@ func (e *installer) finishJoin(ctx context.Context, a *admission.Answer) (*view.
 		fmt.Fprintf(w, "Etcd starts when %s joined.\n", moreHosts(j.Missing))
 	default:
 		fmt.Fprintf(w, "It has no vote. To allow it one: sudo suffrage host eligible %s\n", j.Host)
+		if e.s.Distro().Embedded {
+			fmt.Fprintf(w, "Root here can do that too, and so get K3s's token. If it runs untrusted pods,\n"+
+				"such as CI jobs, forbid that: sudo suffrage host ineligible %s\n", j.Host)
+		}
 	}
 	w.WriteString(e.describeK3sInstall())
 	j.Offers = e.findOffers(ctx)
