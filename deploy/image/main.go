@@ -20,6 +20,9 @@ import (
 // repository is the image's name. With localhost in it, Docker never pulls somebody else's image instead.
 const repository = "localhost/suffrage"
 
+// osRelease names the system that the agent reports.
+const osRelease = "ID=container\n"
+
 // image is what an image is made of.
 type image struct {
 	program       []byte
@@ -61,7 +64,7 @@ func (i image) archive() ([]byte, error) {
 	layer, err := i.tar([]file{
 		{"etc/", 0o755, nil},
 		{"etc/group", 0o644, []byte("root:x:0:\n")},
-		{"etc/os-release", 0o644, []byte("ID=container\n")}, // suffrage explain shows it
+		{"etc/os-release", 0o644, []byte(osRelease)},
 		{"etc/passwd", 0o644, []byte("root:x:0:0:root:/:\n")},
 		{"tmp/", 0o1777, nil},
 		{"usr/", 0o755, nil},

@@ -5,10 +5,16 @@ import (
 	"bytes"
 	"compress/gzip"
 	"encoding/json"
+	"errors"
 	"io"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
+
+	"suffrage/internal/container"
+	"suffrage/probes"
 )
 
 func untar(t *testing.T, archive []byte) map[string][]byte {
@@ -81,5 +87,18 @@ func TestIndexLeadsToTheProgram(t *testing.T) {
 	}
 	if got := untar(t, layer)[config.Config.Entrypoint[0][1:]]; string(got) != "program" {
 		t.Errorf("the entry point is %q", got)
+	}
+}
+
+// By this name 'cluster adopt' on other hosts knows that a host is a container.
+func TestAgentInTheImageReportsAContainer(t *testing.T) {
+	root := t.TempDir()
+	err := errors.Join(os.Symlink("/proc", filepath.Join(root, "proc")), os.Mkdir(filepath.Join(root, "etc"), 0o755),
+		os.WriteFile(filepath.Join(root, "etc/os-release"), []byte(osRelease), 0o644))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if s, err := probes.ReadSystem(t.Context(), root); err != nil || s.OS != container.OS {
+		t.Errorf("the system is %q, want %q: %v", s.OS, container.OS, err)
 	}
 }

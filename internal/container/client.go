@@ -33,6 +33,9 @@ const (
 // Data is the data directory in both containers.
 const Data = "/var/lib/suffrage"
 
+// OS is the operating system that an agent in Suffrage's image reports.
+const OS = "container"
+
 // Inside reports whether this process runs in one of the two containers.
 func Inside() bool { return os.Getenv(variable) != "" }
 

@@ -41,7 +41,7 @@ func RunServices(ctx context.Context, o Options) error {
 		m.services = append(m.services, &service{name: name, command: []string{o.Program, command}, env: os.Environ(), output: o.Output, log: o.Log})
 	}
 	if !inFleet(o.Data) {
-		o.Log.Info("this host is in no fleet yet: run suffrage init or suffrage join in this container")
+		o.Log.Info("this host is in no fleet yet: paste a join line, or on the first server run: suffrage init")
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)

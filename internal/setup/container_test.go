@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"suffrage/internal/container"
 	"suffrage/internal/settings"
 )
 
@@ -44,7 +45,7 @@ func TestContainerRefusesWhatNeedsSystemd(t *testing.T) {
 
 // No host may send the owner to another one, which then refuses.
 func TestMoveIsRefusedOnAllHostsOfAFleetWithContainers(t *testing.T) {
-	systems := map[string]string{"h1": "debian 13", "c1": containerOS, "c2": containerOS}
+	systems := map[string]string{"h1": "debian 13", "c1": container.OS, "c2": container.OS}
 	systemOf := func(host string) string { return systems[host] }
 	if err := refuseContainers([]string{"h1", "silent"}, systemOf); err != nil {
 		t.Errorf("without containers: %v", err)

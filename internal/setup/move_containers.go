@@ -8,11 +8,9 @@ import (
 	"strings"
 	"sync"
 
+	"suffrage/internal/container"
 	"suffrage/internal/fleet"
 )
-
-// containerOS is the operating system that an agent in Suffrage's image reports.
-const containerOS = "container"
 
 // errMoveWithContainers is the same on all hosts, so that none sends the owner to another.
 func errMoveWithContainers(hosts ...string) error {
@@ -49,7 +47,7 @@ func refuseContainers(hosts []string, systemOf func(host string) string) error {
 	var all sync.WaitGroup
 	for i, host := range hosts {
 		all.Go(func() {
-			if systemOf(host) == containerOS {
+			if systemOf(host) == container.OS {
 				found[i] = host
 			}
 		})
