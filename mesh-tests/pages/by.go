@@ -137,6 +137,13 @@ var byCommand = map[string]string{
 	"sudo suffrage snapshot save --bundle fleet.age": "TestAllHostsLost",
 	"sudo suffrage snapshot verify fleet.age":        "TestAllHostsLost",
 
+	// A lost quorum in Docker.
+	"docker compose exec suffrage suffrage snapshot key --new > backup.key":  "TestContainerRestore",
+	"docker compose exec suffrage suffrage snapshot save --bundle fleet.age": "TestContainerRestore",
+	"docker compose exec suffrage suffrage cluster reset":                    "TestContainerRestore",
+	"docker compose exec suffrage suffrage container service stop k3s":       "TestContainerRestore",
+	"docker compose exec suffrage suffrage init --from fleet.age":            "TestContainerRestore",
+
 	// What changes the host.
 	"sudo suffrage config set --local address.ip 192.168.50.10/24 address.serves 6443": "TestSettingsAreKeptOnce",
 
