@@ -3,6 +3,7 @@ package daemon
 import (
 	"context"
 	"log/slog"
+	"slices"
 
 	"suffrage/internal/agent"
 	"suffrage/internal/nodelease"
@@ -16,14 +17,17 @@ func newNodeKeeper(s settings.Settings, log *slog.Logger) *nodelease.Keeper {
 	return nodelease.NewKeeper(func() (nodelease.Lease, error) { return nodelease.Open(s.Kubernetes, s.K3s.DataDir) }, log)
 }
 
-// nodeKeepingServer tells the Keeper of the orders that stop K3s's kubelet.
+// stopsKubelet has the orders that stop K3s's kubelet for a time.
+var stopsKubelet = []membership.Verb{membership.StartMember, membership.Regrade, membership.Retire, membership.Restart}
+
+// nodeKeepingServer tells the Keeper of those orders.
 type nodeKeepingServer struct {
 	agent.Server
 	keeper *nodelease.Keeper
 }
 
 func (s nodeKeepingServer) Order(ctx context.Context, o host.Order) (r host.Result) {
-	if o.Verb != membership.StartMember && o.Verb != membership.Regrade && o.Verb != membership.Retire {
+	if !slices.Contains(stopsKubelet, o.Verb) {
 		return s.Server.Order(ctx, o)
 	}
 	s.keeper.Cover(func() bool {
