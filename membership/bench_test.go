@@ -19,13 +19,28 @@ func large(more ...string) Inputs {
 }
 
 // BenchmarkDecide decides for 1000 hosts.
-func BenchmarkDecide(b *testing.B) { benchmarkDecide(b, large()) }
+func BenchmarkDecide(b *testing.B) { benchmarkDecide(b, large(), maxRanked) }
 
 // BenchmarkDecideBest adds a full record to every reading, and the placement best.
-func BenchmarkDecideBest(b *testing.B) { benchmarkDecide(b, large("days", "best")) }
+func BenchmarkDecideBest(b *testing.B) { benchmarkDecide(b, large("days", "best"), maxRanked) }
 
-func benchmarkDecide(b *testing.B, in Inputs) {
-	if d := Decide(in); d.Kind != Planned || len(d.Plan.Ranked) != maxRanked {
+// BenchmarkDecideFiveSlow has five voters that are all slow, which makes the search its largest.
+func BenchmarkDecideFiveSlow(b *testing.B) {
+	for _, placement := range Placements {
+		f := newFleet(5, 995)
+		for _, line := range []string{"rtt h1 * 300x150ms", "rtt h2 * 300x160ms", "rtt h3 * 300x170ms", "rtt h4 * 300x180ms", "rtt h5 * 300x190ms", "days", string(placement)} {
+			if err := f.apply(line); err != nil {
+				b.Fatal(err)
+			}
+		}
+		in := f.inputs()
+		// Round trips are known among 16 standbys, and four of them get the other votes.
+		b.Run(string(placement), func(b *testing.B) { benchmarkDecide(b, in, 12) })
+	}
+}
+
+func benchmarkDecide(b *testing.B, in Inputs, ranked int) {
+	if d := Decide(in); d.Kind != Planned || len(d.Plan.Ranked) != ranked {
 		b.Fatal(d)
 	}
 	b.ReportAllocs()

@@ -29,15 +29,8 @@ type vacancy struct {
 	tolerated []fitness.Signal
 }
 
-func (v *vacancy) tolerate(s fitness.Signal) {
-	if !slices.Contains(v.tolerated, s) {
-		v.tolerated = append(v.tolerated, s)
-	}
-}
-
-func (v vacancy) toleratesSlowness() bool {
-	return slices.ContainsFunc(v.tolerated, func(s fitness.Signal) bool { return s.Spec().Slows() })
-}
+// slowSignals are those that the expected cost stands for.
+var slowSignals = []fitness.Signal{fitness.RTT, fitness.WALFsync, fitness.BackendCommit}
 
 func (a *assessment) vacancy(k ChangeKind, s fitness.Suspect) vacancy {
 	staying := without(a.voters, []string{s.Host})

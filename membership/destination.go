@@ -12,8 +12,12 @@ import (
 // This file chooses the destination: the hosts that should vote.
 //
 // choose tries every way to replace some voters by as many candidates. A set of voters is possible if
-// each of its swaps pays (weigh) and the swaps have a safe order (order). Of the possible sets, prefer
-// picks one. gain.go says what "clearly better" means.
+// its swaps have a safe order, and it is a gain or a repair:
+//
+//   - A gain clearly lowers the expected cost (cost.go). With the placement "best", any safe host will do.
+//   - A repair replaces unfit voters by fit hosts, and does not raise the expected cost.
+//
+// Of the possible sets, prefer picks one.
 
 // route is a destination and the swaps that lead to it.
 type route struct {
@@ -21,6 +25,9 @@ type route struct {
 	// core are the voters of the destination against which round trips are judged.
 	core  []string
 	cost  WriteCost
+	price price
+	// gains: the route is a gain. Otherwise each of its swaps has to be a repair.
+	gains bool
 	moves []move
 	// waits is what the first swap's candidate still lacks, or nil.
 	waits *Refusal
@@ -33,15 +40,10 @@ type move struct {
 	standing fitness.Standing
 	// cured is the trouble of Out that In does not have, or nil.
 	cured *fitness.Reading
-	// gained is the signal in which In is clearly faster, if the placement moves votes for that.
-	gained fitness.Signal
 }
 
 // forLimits reports whether the swap ends trouble that has lasted for a whole window.
 func (m move) forLimits() bool { return over(m.cured, fitness.Whole) }
-
-// due reports whether the swap may be the next one.
-func (m move) due() bool { return m.forLimits() || m.gained != "" }
 
 // search is the choice of a destination under one placement.
 type search struct {
@@ -52,10 +54,14 @@ type search struct {
 	present WriteCost
 	// leavers are the voters that may lose their vote, the first to go first.
 	leavers []string
+	// pool are the candidates that are tried.
+	pool      []string
+	estimates map[[2]string]estimate
 }
 
 func (a *assessment) search(p Placement) *search {
-	s := &search{assessment: a, best: p == PlaceBest}
+	s := &search{assessment: a, best: p == PlaceBest, estimates: map[[2]string]estimate{}}
+	s.present = s.costBy(a.voters, a.voters, s.time)
 	if g := a.unfinished(); g != nil && (s.best || !g.Best) {
 		s.begun = g.Voters
 	}
@@ -71,8 +77,11 @@ func (s *search) leaving(voter string) bool {
 	return s.begun != nil && !slices.Contains(s.begun, voter)
 }
 
-// endsDanger reports whether a swap replaces a voter whose etcd may stop.
-func (s *search) endsDanger(m move) bool { return m.cured != nil && s.endangers(m.cured) }
+// onTheWay reports whether a route is a part of the begun one.
+func (s *search) onTheWay(r *route) bool {
+	return s.begun != nil && len(without(r.voters, slices.Concat(s.voters, s.begun))) == 0 &&
+		!slices.ContainsFunc(s.voters, func(v string) bool { return !s.leaving(v) && !slices.Contains(r.voters, v) })
+}
 
 func (s *search) keepsZones(r *route) bool {
 	return s.zoneTolerance(r.voters) >= s.zoneTolerance(s.voters)
@@ -83,28 +92,24 @@ func (s *search) choose() *route {
 	if len(s.leavers) == 0 {
 		return nil
 	}
-	// Leave out the hosts that could gain nothing in any set. In a settled fleet these are all.
-	pool := s.shortlist()
-	all := slices.Concat(s.voters, pool)
-	mayPay := func(out, in string) bool { return s.cure(out, in, all) != nil || s.gain(out, in, all) != "" }
-	s.leavers = only(s.leavers, func(out string) bool {
-		return slices.ContainsFunc(pool, func(in string) bool { return mayPay(out, in) })
-	})
-	if len(s.leavers) == 0 {
-		return nil
-	}
+	s.pool = s.shortlist()
 	slices.SortFunc(s.leavers, s.leavesFirst)
-	s.present = s.cost(s.voters, s.voters)
-
 	var routes []*route
-	for n := 1; n <= min(len(s.leavers), len(pool)); n++ {
-		for _, ins := range subsets(pool, n) {
-			for _, outs := range subsets(s.leavers, n) {
+	var ready *route // the first one that keeps the zones and can start now
+	for n := min(len(s.leavers), len(s.pool)); n > 0; n-- {
+		for _, outs := range subsets(s.leavers, n) {
+			for _, ins := range subsets(s.pool, n) {
 				r := s.outline(outs, ins)
+				if ready != nil && s.outdoes(ready, r, n) {
+					continue
+				}
 				moves := s.paying(r, outs, ins)
 				if r.moves = s.order(r, s.voters, moves, map[string]bool{}); r.moves != nil {
 					r.waits = s.lacks(r.moves[0].In, r.moves[0].place, planning)
 					routes = append(routes, r)
+					if ready == nil && r.waits == nil && s.keepsZones(r) {
+						ready = r
+					}
 				} else if moves != nil && !s.keepsZones(r) && s.crowded == nil {
 					s.crowded = r.voters
 				}
@@ -113,6 +118,26 @@ func (s *search) choose() *route {
 	}
 	return s.prefer(routes)
 }
+
+// outdoes reports whether prefer would take a ready route before another with so many swaps. Most of
+// the search's time goes into the swaps, so such a route is dropped before they are weighed.
+func (s *search) outdoes(ready, r *route, swaps int) bool {
+	switch {
+	case slices.Equal(r.voters, s.begun):
+		return false
+	case s.best:
+		return !r.savesAsMuchAs(ready)
+	}
+	return swaps < ready.cures()
+}
+
+// savesAsMuchAs counts costs within a fifth as equal, so that noise adds no swap to a route.
+func (r *route) savesAsMuchAs(o *route) bool {
+	return o.price.saving()-r.price.saving() <= max(noise, o.cost.mean()/5)
+}
+
+// cures counts the swaps that end a voter's trouble.
+func (r *route) cures() int { return count(r.moves, func(m move) bool { return m.cured != nil }) }
 
 // prefer picks the best route. The first difference decides.
 func (s *search) prefer(routes []*route) *route {
@@ -128,21 +153,17 @@ func (s *search) prefer(routes []*route) *route {
 		most := slices.Max(each(routes, score))
 		keep(func(r *route) bool { return score(r) == most })
 	}
-	keep(func(r *route) bool { return s.keepsZones(r) || s.endsDanger(r.moves[0]) })
+	keep(func(r *route) bool {
+		return s.keepsZones(r) || r.moves[0].cured != nil && s.endangers(r.moves[0].cured)
+	})
 	keep(func(r *route) bool { return r.waits == nil })
 	keep(func(r *route) bool { return slices.Equal(r.voters, s.begun) })
 	if s.best {
-		keepMost(func(r *route) int { return count(r.moves, s.endsDanger) })
+		top := slices.MaxFunc(routes, func(x, y *route) int { return cmp.Compare(x.price.saving(), y.price.saving()) })
+		keep(func(r *route) bool { return r.savesAsMuchAs(top) })
 		keep(s.keepsZones)
-		for _, took := range []func(*route) fitness.Figure{
-			func(r *route) fitness.Figure { return r.cost.Write },
-			func(r *route) fitness.Figure { return r.cost.Degraded },
-		} {
-			least := slices.Min(each(routes, took))
-			keep(func(r *route) bool { return !slower(took(r), least) })
-		}
 	}
-	keepMost(func(r *route) int { return count(r.moves, func(m move) bool { return m.cured != nil }) })
+	keepMost((*route).cures)
 	keepMost(func(r *route) int { return len(r.core) })
 	return slices.MinFunc(routes, func(x, y *route) int {
 		return cmp.Or(cmp.Compare(len(x.moves), len(y.moves)), slices.CompareFunc(x.moves, y.moves, s.movesFirst))
@@ -163,12 +184,19 @@ func (s *search) outline(outs, ins []string) *route {
 	if len(distant) > Tolerance(n, n) {
 		distant = nil
 	}
-	r.core, r.cost = without(r.voters, slices.Concat(distant, s.knownSlow())), s.cost(r.voters, r.voters)
+	r.core, r.cost = without(r.voters, slices.Concat(distant, s.knownSlow())), s.costBy(r.voters, r.voters, s.time)
+	r.price = s.appraise(r, outs, ins)
+	// A destination that was begun is finished as long as it saves anything.
+	pays := r.price.pays() || s.onTheWay(r) && slower(r.price.before, r.price.doubted)
+	r.gains = pays && r.price.windows >= fitness.FewWindows && count(outs, s.mayGain) == len(outs)
 	return r
 }
 
 // paying returns the swaps between the outs and the ins that pay on a route, the most urgent first.
 func (s *search) paying(r *route, outs, ins []string) (moves []move) {
+	if !r.gains && slices.ContainsFunc(outs, func(out string) bool { return len(s.troubles[out]) == 0 }) {
+		return nil
+	}
 	for _, in := range ins {
 		before := len(moves)
 		for _, out := range outs {
@@ -188,27 +216,13 @@ func (s *search) paying(r *route, outs, ins []string) (moves []move) {
 // not pay.
 func (s *search) weigh(r *route, out, in string) (move, *Refusal) {
 	m := move{Exchange: Exchange{out, in}, place: vacancy{kind: Swap, Suspect: s.suspect(out), beside: without(r.core, []string{in})}}
-	if objection := cmp.Or(s.admit(&m), s.worseThanOutgoing(in, m.place)); objection != nil {
+	m.cured = find(s.troubles[out], func(t fitness.Reading) bool { return s.cures(&t, in, m.place.beside) })
+	objection := s.admit(r, &m)
+	if objection == nil && !r.gains {
+		objection = cmp.Or(s.worseThanOutgoing(in, m.place), s.againstRepair(r, m))
+	}
+	if objection != nil {
 		return m, objection
-	}
-	if m.cured = s.cure(out, in, m.place.beside); r.cost.clearlyBelow(s.present) {
-		m.gained = s.gain(out, in, m.place.beside)
-	}
-	next := "repair " + out + ", or add a better host; to swap anyway: suffrage swap " + out + " " + in
-	switch record := s.reading(in, fitness.WALFsync).Record; {
-	case m.cured == nil && m.gained == "":
-		return m, new(hold(NoCandidate, in, "by their records it is not clearly better", next))
-	case s.rescues(m) || record == nil: // one window cannot tell what writes take
-	case r.cost.above(s.present, record.Windows), m.place.toleratesSlowness() && !r.cost.clearlyBelow(s.present):
-		// If one flaw could be traded for another without faster writes, the vote would circle.
-		return m, new(owner(NoCandidate, in, fmt.Sprintf("a write would take %s instead of %s, and after a failure %s instead of %s",
-			r.cost.Write.Text("s"), s.present.Write.Text("s"), r.cost.Degraded.Text("s"), s.present.Degraded.Text("s")), next))
-	case s.everyLink(m, unsteady) && s.gambles(r, m, clearFactor):
-		return m, new(hold(NoCandidate, in, "its link has slow spells, and writes would not get clearly faster", next))
-	case s.everyLink(m, unproven) && s.gambles(r, m, earlyFactor):
-		day := roughly(fitness.DayWindows * s.in.Policy.Window())
-		return m, new(hold(NotHeld, in, "its link has been measured for less than "+day+", and may slow writes at other hours",
-			"wait until then; to swap now: suffrage swap "+out+" "+in))
 	}
 	m.place.zones = s.zones(without(r.voters, []string{in}))
 	m.standing = s.standing(in, m.place)
@@ -218,47 +232,42 @@ func (s *search) weigh(r *route, out, in string) (move, *Refusal) {
 	return m, nil
 }
 
-// rescues reports whether a swap is worth slower writes: it ends a danger. Exception: a disk that is
-// slow but does not stall is not traded for a doubtful link.
-func (s *search) rescues(m move) bool {
-	doubtful := func(link fitness.Record) bool { return unproven(link) || unsteady(link) }
-	return s.endsDanger(m) && (m.cured.Signal != fitness.WALFsync || s.stalls(m.cured) || !s.everyLink(m, doubtful))
-}
-
-// gambles reports whether a doubtful link may slow writes for good. Neither writes nor round trips get
-// faster by the margin, and the vote could not return to a host with such a disk or memory.
-func (s *search) gambles(r *route, m move, margin fitness.Figure) bool {
-	final := slices.ContainsFunc(s.troubles[m.Out], func(t fitness.Reading) bool { return t.Signal != fitness.RTT })
-	faster := func(was, is *fitness.Reading) bool { // a shorter record can be one burst of an equal link
-		return recordOf(was).Windows >= fitness.HourWindows && margin*typical(is) <= expected(was)
+// againstRepair says why a swap to a fit candidate repairs nothing, or costs too much.
+func (s *search) againstRepair(r *route, m move) *Refusal {
+	swap := "suffrage swap " + m.Out + " " + m.In
+	next := "repair " + m.Out + ", or add a better host; to swap anyway: " + swap
+	switch p := r.price; {
+	case m.cured == nil:
+		return new(hold(NoCandidate, m.In, "by their records it is not clearly better", next))
+	case s.reading(m.In, fitness.WALFsync).Record == nil: // one window cannot tell what writes take
+	case slower(p.after, p.before):
+		return new(owner(NoCandidate, m.In, fmt.Sprintf("a write would take %s instead of %s, and after a failure %s instead of %s",
+			r.cost.Write.Text("s"), s.present.Write.Text("s"), r.cost.Degraded.Text("s"), s.present.Degraded.Text("s")), next))
+	case m.cured.Signal != fitness.RTT && slower(p.doubted, p.before):
+		day := roughly(fitness.DayWindows * s.in.Policy.Window())
+		return new(hold(NotHeld, m.In, "its link has been measured for less than "+day+", and may slow writes at other hours", "wait until then; to swap now: "+swap))
 	}
-	return final && !s.leaving(m.Out) && margin*r.cost.Write > s.present.Write && !s.anyReadings(fitness.RTT, m.Out, m.In, m.place.beside, faster)
-}
-
-// everyLink reports whether a test holds for the records of all the candidate's links in the
-// destination. If it fails for one, the other hosts are the cause.
-func (s *search) everyLink(m move, test func(fitness.Record) bool) bool {
-	return len(m.place.beside) > 0 && !slices.ContainsFunc(m.place.beside, func(v string) bool {
-		record := s.pair(m.In, v).Record
-		return record == nil || !test(*record)
-	})
+	return nil
 }
 
 // admit says why a candidate is not good enough for a place, or notes the limits that it may miss
 // there. It does not ask for whole windows: only the next swap needs them (needFit).
-func (s *search) admit(m *move) *Refusal {
+func (s *search) admit(to *route, m *move) *Refusal {
 	if s.longAbsences(m.In) > s.longAbsences(m.Out) && !s.mayFail(m.Out) {
 		return new(hold(NoCandidate, m.In, "its record has an absence of "+roughly(fitness.HourWindows*s.in.Policy.Window())+" or more", forgive(m.In)))
 	}
+	if s.best && to.gains {
+		m.place.tolerated = slices.Clone(slowSignals)
+	}
 	for _, r := range s.evidence(m.In, m.place.beside) {
-		short := likelyShortfall(&r)
 		switch {
 		case r.Signal.Spec().Recorded() && recordOf(&r).Windows == 0:
 			return new(hold(SamplesMissing, m.In, "its "+string(r.Signal)+" is not measured yet", windowsFull))
-		case short == 0:
+		case likelyShortfall(&r) == 0, s.tolerable(r, m.place.tolerated), s.best && r.Signal == fitness.Memory:
 		case r.Peer != "" && calmAgain(&r) && calmAgain(s.counterpart(&r, m.Out)): // the peer was the cause
-		case s.best && r.Signal != fitness.Stability && short <= provenShortfall(s.counterpart(&r, m.Out)):
-			m.place.tolerate(r.Signal)
+		case s.best && !to.gains && r.Signal != fitness.Stability:
+			return new(hold(NoCandidate, m.In, fmt.Sprintf("it misses the limit for %s, and is no clear gain: the expected cost would be %s instead of %s",
+				r.Signal, to.price.doubted.Text("s"), to.price.before.Text("s")), forgive(m.In)))
 		default:
 			return new(hold(NoCandidate, m.In, "its "+string(r.Signal)+" misses the limit again and again", forgive(m.In)))
 		}
@@ -267,28 +276,9 @@ func (s *search) admit(m *move) *Refusal {
 	if has := s.memoryAsVoter(m.In); has < s.safeMemory(m.In) {
 		return new(owner(NoCandidate, m.In, fmt.Sprintf("as a voter it would have %s of memory available, and needs %s", has.Text("B"), s.safeMemory(m.In).Text("B")), "free some memory on "+m.In))
 	} else if has < s.memory(m.In).Limit.Voter {
-		m.place.tolerate(fitness.Memory)
+		m.place.tolerated = append(m.place.tolerated, fitness.Memory)
 	}
 	return nil
-}
-
-// cure returns the worst trouble of a voter that a candidate would end, or nil.
-func (s *search) cure(out, in string, towards []string) *fitness.Reading {
-	return find(s.troubles[out], func(t fitness.Reading) bool { return s.cures(&t, in, towards) })
-}
-
-// gain returns the signal in which a candidate is so much faster that a voter's vote may move, or "".
-func (s *search) gain(out, in string, towards []string) fitness.Signal {
-	if !s.mayGain(out) {
-		return ""
-	}
-	proven := s.leaving(out) && slices.Contains(s.begun, in)
-	for _, signal := range []fitness.Signal{fitness.RTT, fitness.WALFsync} {
-		if s.anyReadings(signal, out, in, towards, func(was, is *fitness.Reading) bool { return gains(was, is, proven) }) {
-			return signal
-		}
-	}
-	return ""
 }
 
 // order returns swaps that lead from the given voters to the route's, or nil if there is no safe order.
@@ -299,7 +289,7 @@ func (s *search) order(r *route, from []string, moves []move, tried map[string]b
 		next := slices.Sorted(slices.Values(append(without(from, []string{m.Out}), m.In)))
 		key, first, last := strings.Join(next, " "), slices.Equal(from, s.voters), slices.Equal(next, r.voters)
 		safe := s.zoneTolerance(next) >= s.zoneTolerance(from) || first && last && m.forLimits()
-		if tried[key] || !safe || first && !m.due() {
+		if tried[key] || !safe || first && !r.gains && !m.forLimits() {
 			continue
 		}
 		if tried[key] = true; last {

@@ -14,10 +14,6 @@ const (
 	clearGain   = fitness.Figure(0.003)
 )
 
-// earlyFactor replaces clearFactor for a gain within the limits until the records span a day. The
-// mean round trip of one measured Wi-Fi changes up to eightfold between hours.
-const earlyFactor = 10
-
 func clearlyBetter(x, than fitness.Figure) bool { return clearFactor*x <= than && than-x >= clearGain }
 
 // noise is the difference of two times, in seconds, that means nothing.
@@ -25,29 +21,6 @@ const noise = 0.001
 
 // slower reports whether a time is longer than another by more than noise, and by 5 %.
 func slower(x, than fitness.Figure) bool { return x > 1.05*than && x > than+noise }
-
-// gains reports whether a candidate's link or disk is clearly and lastingly faster than a voter's. If
-// the gain was proven before, it only has to hold.
-func gains(voter, candidate *fitness.Reading, proven bool) bool {
-	windows := min(recordOf(voter).Windows, recordOf(candidate).Windows)
-	was, is := typical(voter), typical(candidate)
-	return windows >= fitness.FewWindows && clearlyBetter(is, was) && (proven || windows >= fitness.DayWindows || earlyFactor*is <= was)
-}
-
-// localTrip is the longest mean round trip of a wired local network, in seconds, also on busy hosts.
-const localTrip = 0.005
-
-// unproven reports whether a link may be much slower at other hours: it is not local, and its record
-// is shorter than a day.
-func unproven(link fitness.Record) bool {
-	return link.Windows < fitness.DayWindows && link.Typical > localTrip
-}
-
-// unsteady reports whether a link is not local, and misses its limit in over 5 % of its windows. A sound
-// cable does in 1 %. The typical time leaves out the worst windows, so it flatters such a link.
-func unsteady(link fitness.Record) bool {
-	return 20*link.Over > link.Windows && link.Typical > localTrip
-}
 
 // relieves reports whether a candidate's p99 is clearly better than that of a voter in trouble. Either
 // the whole record shows it, or the trouble has lasted twice as long as any of the candidate's. So
@@ -103,12 +76,7 @@ func (a *assessment) endangers(trouble *fitness.Reading) bool {
 	case fitness.Memory:
 		return cmp.Or(trouble.Least, trouble.Figure) < a.safeMemory(trouble.Host)
 	}
-	return trouble.Signal == fitness.WALFsync && (trouble.P50 >= heartbeat || a.stalls(trouble))
-}
-
-// stalls reports whether a disk's p99 reaches the election timeout.
-func (a *assessment) stalls(fsync *fitness.Reading) bool {
-	return recordOf(fsync).Recent >= a.electionTimeout()
+	return trouble.Signal == fitness.WALFsync && (trouble.P50 >= heartbeat || recordOf(trouble).Recent >= a.electionTimeout())
 }
 
 // heartbeat is etcd's default interval, in seconds. A disk on which most fsyncs take longer is failing:
@@ -125,7 +93,7 @@ func (a *assessment) mayFail(voter string) bool {
 }
 
 // cures reports whether a host is clearly better than a voter in the signal of that voter's trouble.
-// Round trips are compared towards the given hosts.
+// For round trips it is enough that it is better towards one of the given hosts.
 func (a *assessment) cures(trouble *fitness.Reading, host string, towards []string) bool {
 	switch trouble.Signal {
 	case fitness.Stability:
@@ -135,48 +103,11 @@ func (a *assessment) cures(trouble *fitness.Reading, host string, towards []stri
 		has := a.memoryAsVoter(host)
 		return has >= clearFactor*trouble.Figure || has >= max(1.25*trouble.Figure, a.memory(host).Limit.Voter)
 	}
-	return a.anyReadings(trouble.Signal, trouble.Host, host, towards, func(was, is *fitness.Reading) bool {
-		return likelyShortfall(is) == 0 && relieves(trouble, was, is)
-	})
-}
-
-// anyReadings reports whether a test holds for two hosts' readings of a signal. For round trips it is
-// enough that it holds towards one of the given hosts.
-func (a *assessment) anyReadings(s fitness.Signal, x, y string, towards []string, test func(x, y *fitness.Reading) bool) bool {
-	if s != fitness.RTT {
-		return test(a.reading(x, s), a.reading(y, s))
+	better := func(was, is *fitness.Reading) bool { return likelyShortfall(is) == 0 && relieves(trouble, was, is) }
+	if trouble.Signal != fitness.RTT {
+		return better(trouble, a.reading(host, trouble.Signal))
 	}
 	return slices.ContainsFunc(towards, func(v string) bool {
-		return v != x && v != y && a.measured(y, v) && test(a.pair(x, v), a.pair(y, v))
+		return v != trouble.Host && v != host && a.measured(host, v) && better(a.pair(trouble.Host, v), a.pair(host, v))
 	})
-}
-
-// cost is what writes take with these voters and the best of the given leaders. It is the zero value
-// if a part is unknown.
-func (a *assessment) cost(voters, leaders []string) (c WriteCost) {
-	fsync := func(v string) fitness.Figure { return expected(a.reading(v, fitness.WALFsync)) }
-	trip := func(x, y string) fitness.Figure { return expected(a.pair(x, y)) }
-	c = WriteCost{fitness.Inf, fitness.Inf}
-	for _, leader := range leaders {
-		if len(leaders) == 1 || !a.witness(leader) {
-			c.Write = min(c.Write, fitness.MeanWrite(voters, leader, 0, fsync, trip))
-			c.Degraded = min(c.Degraded, fitness.MeanWrite(voters, leader, Tolerance(len(voters), len(voters)), fsync, trip))
-		}
-	}
-	if c.Degraded == fitness.Inf {
-		return WriteCost{}
-	}
-	return c
-}
-
-// clearlyBelow reports whether writes are clearly faster than with other voters.
-func (c WriteCost) clearlyBelow(o WriteCost) bool {
-	return c != WriteCost{} && (clearlyBetter(c.Write, o.Write) || clearlyBetter(c.Degraded, o.Degraded))
-}
-
-// above reports whether writes are slower than with other voters, or clearly slower after a failure.
-// Records of less than a day may show the other voters at their worst, so then every millisecond counts.
-func (c WriteCost) above(o WriteCost, windows int) bool {
-	early := windows < fitness.DayWindows && c.Write > o.Write+noise
-	return o != WriteCost{} && (early || slower(c.Write, o.Write) || clearlyBetter(o.Degraded, c.Degraded))
 }

@@ -137,18 +137,6 @@ func shortfall(r *fitness.Reading, f fitness.Figure) int {
 // bothLimits is the shortfall of a figure that makes a voter unfit.
 const bothLimits = 2
 
-// provenShortfall is how many limits a host misses for certain, not just in one window.
-func provenShortfall(r *fitness.Reading) int {
-	switch rec := recordOf(r); {
-	case over(r, fitness.Whole):
-		return bothLimits
-	case rec.Windows < fitness.FewWindows:
-		return 0
-	default:
-		return shortfall(r, rec.Tail)
-	}
-}
-
 // likelyShortfall is how many limits a candidate misses now, or again and again. While its window
 // fills, as after each swap, the record speaks for it.
 func likelyShortfall(r *fitness.Reading) int {

@@ -183,10 +183,13 @@ func shown(ranked []fitness.Standing) []string {
 
 // noCandidate says what each eligible host lacks for the vote, or that no host is eligible.
 func (a *assessment) noCandidate(out vacancy) []Refusal {
+	if a.route == nil && out.kind == Swap && a.in.Policy.Placement == PlaceBest { // weigh knows the figure that decided
+		out.tolerated = append(slices.Clone(slowSignals), fitness.Memory)
+	}
 	fit, lacks := a.ranked(out)
 	if len(fit) > 0 && a.route == nil { // so the swap does not pay
 		s := a.search(a.in.Policy.Placement)
-		s.present = a.cost(a.voters, a.voters)
+		s.pool = s.shortlist()
 		for _, in := range fit[:min(len(fit), maxRanked)] {
 			_, r := s.weigh(s.outline([]string{out.Host}, []string{in.Host}), out.Host, in.Host)
 			later := hold(NotHeld, in.Host, "it would end only trouble that has not lasted for a whole window", fmt.Sprintf("wait until that has lasted for %d checks", fitness.Whole))

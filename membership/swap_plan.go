@@ -24,7 +24,7 @@ func (a *assessment) plan(r *route) *Plan {
 			why = append(why, "either end of the pair may be the slow one, so this one moves first, and the other is checked after the cooldown")
 		}
 	} else {
-		why, figures = a.explainGain(m)
+		why, figures = a.explainGain(r)
 	}
 	why = append(why, a.introduce(m.standing, m.place))
 	ranked, _ := a.ranked(m.place)
@@ -37,7 +37,7 @@ func (a *assessment) plan(r *route) *Plan {
 // one keeps its destination. Otherwise one bad window of a later candidate would end the way.
 func (a *assessment) goal(r *route, m move) *Goal {
 	voters, s := r.voters, a.search(a.in.Policy.Placement)
-	if !slices.ContainsFunc(r.moves, func(m move) bool { return !s.leaving(m.Out) || !slices.Contains(s.begun, m.In) }) {
+	if s.onTheWay(r) {
 		voters = s.begun
 	}
 	return &Goal{Voters: voters, Beside: m.place.beside, Tolerated: m.place.tolerated, Gain: !m.forLimits(),
@@ -45,18 +45,15 @@ func (a *assessment) goal(r *route, m move) *Goal {
 }
 
 // explainGain gives the figures for which a vote moves within the limits.
-func (a *assessment) explainGain(m move) (why []string, figures []Datum) {
-	a.anyReadings(m.gained, m.Out, m.In, m.place.beside, func(was, is *fitness.Reading) bool {
-		what := string(m.gained)
-		if was.Peer != "" {
-			what += " to " + was.Peer
-		}
-		recorded := time.Duration(min(recordOf(was).Windows, recordOf(is).Windows)) * a.in.Policy.Window()
-		why = []string{fmt.Sprintf("%s is clearly faster: over %s, its %s took %s, that of %s %s", m.In, roughly(recorded), what, typical(is).Text("s"), m.Out, typical(was).Text("s"))}
-		figures = []Datum{{Name: string(m.gained) + "_typical", Value: typical(was), Limit: new(clearFactor * typical(is)), Unit: "s", Peer: was.Peer}}
-		return gains(was, is, true)
-	})
-	if m.gained == fitness.RTT && a.hosts[m.Out].Facts.Zone == "" {
+func (a *assessment) explainGain(r *route) (why []string, figures []Datum) {
+	m, p := r.moves[0], r.price
+	why = []string{fmt.Sprintf("the best voters are %s: by the records of %s, the expected cost of a write falls from %s to %s",
+		strings.Join(r.voters, " "), roughly(time.Duration(p.windows)*a.in.Policy.Window()), p.before.Text("s"), p.after.Text("s"))}
+	figures = []Datum{{Name: "expected_cost", Value: p.before, Limit: &p.after, Unit: "s"}}
+	distant := func(v string) bool {
+		return v != m.Out && clearlyBetter(a.predict(m.In, v).time, a.predict(m.Out, v).time)
+	}
+	if a.hosts[m.Out].Facts.Zone == "" && slices.ContainsFunc(m.place.beside, distant) {
 		why = append(why, fmt.Sprintf("if %s is distant on purpose: suffrage host pin %[1]s, or suffrage host witness %[1]s", m.Out))
 	}
 	return why, figures
@@ -65,8 +62,12 @@ func (a *assessment) explainGain(m move) (why []string, figures []Datum) {
 // introduce describes the host that gets a vote.
 func (a *assessment) introduce(s fitness.Standing, place vacancy) string {
 	text := s.Host + " is fit"
-	if place.tolerated != nil {
-		text = s.Host + " is the best choice, although as a voter it misses the limit for " + strings.Join(each(place.tolerated, func(s fitness.Signal) string { return string(s) }), " and ")
+	missed := only(slices.Clone(place.tolerated), func(signal fitness.Signal) bool {
+		misses := func(r fitness.Reading) bool { return r.Signal == signal && likelyShortfall(&r) > 0 }
+		return signal == fitness.Memory || slices.ContainsFunc(a.evidence(s.Host, place.beside), misses)
+	})
+	if len(missed) > 0 {
+		text = s.Host + " is the best choice, although as a voter it misses the limit for " + strings.Join(each(missed, func(s fitness.Signal) string { return string(s) }), " and ")
 	} else if s.WAL == 0 { // between one voter and three, nobody waits for a window
 		text = s.Host + " has missed no limit so far"
 	}
@@ -95,7 +96,7 @@ func (a *assessment) destinations() (chosen, withBest *Destination) {
 		chosen = describe(a.route)
 	}
 	if a.in.Policy.Placement != PlaceBest {
-		if r := a.routeUnder(PlaceBest); r != nil && (chosen == nil || r.cost.clearlyBelow(chosen.After)) {
+		if r := a.routeUnder(PlaceBest); r != nil && (chosen == nil || clearlyBetter(r.cost.mean(), chosen.After.mean())) {
 			withBest = describe(r)
 		}
 	}

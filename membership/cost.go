@@ -1,0 +1,176 @@
+package membership
+
+import (
+	"slices"
+
+	"suffrage/fitness"
+)
+
+// This file computes the expected cost of a set of voters: the mean time of a write, in seconds. It
+// includes the writes after a failure, and the time for which voters are away.
+
+// failureShare is the share of the time in which as many voters are taken to be down as may fail.
+const failureShare = 0.05
+
+// mean is the time of a write over good and bad times.
+func (c WriteCost) mean() fitness.Figure { return c.Write + failureShare*(c.Degraded-c.Write) }
+
+// cost is what writes take with these voters and the best of the given leaders. It is the zero value
+// if a part is unknown.
+func (a *assessment) cost(voters, leaders []string) WriteCost {
+	return a.costBy(voters, leaders, func(host, peer string) fitness.Figure { return a.predict(host, peer).time })
+}
+
+// costBy is cost with the given times for round trips, and for fsyncs if the peer is "".
+func (a *assessment) costBy(voters, leaders []string, trip func(host, peer string) fitness.Figure) WriteCost {
+	fsync := func(v string) fitness.Figure { return trip(v, "") }
+	c := WriteCost{fitness.Inf, fitness.Inf}
+	for _, leader := range leaders {
+		if len(leaders) == 1 || !a.witness(leader) {
+			c.Write = min(c.Write, fitness.MeanWrite(voters, leader, 0, fsync, trip))
+			c.Degraded = min(c.Degraded, fitness.MeanWrite(voters, leader, Tolerance(len(voters), len(voters)), fsync, trip))
+		}
+	}
+	if c.Degraded == fitness.Inf {
+		return WriteCost{}
+	}
+	return c
+}
+
+// estimate is how long a round trip or an fsync will take, and how many recorded windows say so.
+type estimate struct {
+	time    fitness.Figure
+	windows int
+}
+
+// predict estimates the round trip between a host and a peer, or the host's fsync if the peer is "".
+func (a *assessment) predict(host, peer string) estimate {
+	r := a.reading(host, fitness.WALFsync)
+	if peer != "" {
+		if r = a.pair(host, peer); recordOf(r).Windows == 0 { // the peer remembers a host that is away
+			r = a.pair(peer, host)
+		}
+	}
+	e := estimate{expected(r), recordOf(r).Windows}
+	switch {
+	case peer == "" && e.windows == 0 && !a.hosts[host].Reachable: // its disk gets the benefit of the doubt
+		e.time = 0
+	case over(r, 0) && r.P50 < fitness.Inf && (!a.isVoter(host) || peer != "" && !a.isVoter(peer)): // a standby's new trouble counts at once
+		e.time = max(e.time, r.P50)
+	}
+	return e
+}
+
+// estimate is predict with a cache, because hundreds of routes share a few links.
+func (s *search) estimate(host, peer string) estimate {
+	e, known := s.estimates[[2]string{host, peer}]
+	if !known {
+		e = s.predict(host, peer)
+		s.estimates[[2]string{host, peer}] = e
+	}
+	return e
+}
+
+func (s *search) time(host, peer string) fitness.Figure { return s.estimate(host, peer).time }
+
+// localTrip is the longest mean round trip of a wired local network, in seconds, also on busy hosts.
+const localTrip = 0.005
+
+// doubt is how much slower a candidate's link may be at other hours. The mean round trip of one measured
+// Wi-Fi changes up to eightfold within a day. So until the record spans a day, all beyond a local round
+// trip counts five times. Only the fastest link counts, because the peer may be the slow end of another.
+func (s *search) doubt(candidate string) fitness.Figure {
+	fastest := estimate{time: fitness.Inf}
+	for _, peer := range slices.Concat(s.voters, s.pool) {
+		if e := s.estimate(candidate, peer); peer != candidate && e.time < fastest.time {
+			fastest = e
+		}
+	}
+	if fastest.windows >= fitness.DayWindows {
+		return 0
+	}
+	return 4 * max(0, fastest.time-localTrip)
+}
+
+// timeAway is what a host's absences add to the expected cost: while it is away, a write counts as a second.
+func (a *assessment) timeAway(host string) (cost fitness.Figure) {
+	for _, x := range a.absences(host) {
+		cost += fitness.Figure(x.To.Sub(x.From)) / fitness.Figure(fitness.RecordSize*a.in.Policy.Window())
+	}
+	return min(cost, 1)
+}
+
+// risk is the timeAway of a voter that is unfit for its absences. A voter whose etcd may stop counts as
+// always away. Single absences cost nothing, or each reboot would move a vote.
+func (a *assessment) risk(voter string) (cost fitness.Figure) {
+	for _, t := range a.troubles[voter] {
+		switch {
+		case !t.Whole() || !a.endangers(&t):
+		case t.Signal == fitness.Stability && t.DecidedBy == fitness.ByRecord:
+			cost = a.timeAway(voter)
+		default:
+			return 1
+		}
+	}
+	return cost
+}
+
+// price compares the expected cost of the present voters with that of a route's.
+type price struct {
+	// The time away of the voters that stay is the same before and after, so it is left out.
+	before, after fitness.Figure
+	// doubted is after, with the doubt about the new voters' links.
+	doubted fitness.Figure
+	// windows is the length of the shortest record behind these figures. It is 0 if writes are unknown.
+	windows int
+}
+
+func (p price) saving() fitness.Figure { return p.before - p.doubted }
+
+// pays reports whether the saving is worth a swap by itself. Records of a day need a smaller margin.
+func (p price) pays() bool {
+	lasting := p.windows >= fitness.DayWindows && 1.5*p.doubted <= p.before && p.saving() >= 2*noise
+	return lasting || clearlyBetter(p.doubted, p.before)
+}
+
+// appraise prices the route on which the ins replace the outs.
+func (s *search) appraise(r *route, outs, ins []string) (p price) {
+	if s.present != (WriteCost{}) && r.cost != (WriteCost{}) {
+		p = price{s.present.mean(), r.cost.mean(), r.cost.mean(), min(s.recorded(outs, s.voters), s.recorded(ins, r.voters))}
+		doubts := map[string]fitness.Figure{}
+		for _, in := range ins {
+			if d := s.doubt(in); d > 0 {
+				doubts[in] = d
+			}
+		}
+		if len(doubts) > 0 {
+			p.doubted = s.costBy(r.voters, r.voters, func(host, peer string) fitness.Figure {
+				if peer == "" {
+					return s.time(host, "")
+				}
+				return s.time(host, peer) + max(doubts[host], doubts[peer])
+			}).mean()
+		}
+	}
+	var was, is fitness.Figure
+	for i := range outs {
+		was, is = was+s.risk(outs[i]), is+s.timeAway(ins[i])
+	}
+	if was > 0 {
+		p.before, p.after, p.doubted = p.before+was, p.after+is, p.doubted+is
+	}
+	return p
+}
+
+// recorded is the length of the shortest record of the links between some hosts and the voters.
+func (s *search) recorded(hosts, voters []string) int {
+	windows := fitness.RecordSize
+	for _, h := range hosts {
+		for _, v := range voters {
+			if v != h {
+				windows = min(windows, s.estimate(h, v).windows)
+			}
+		}
+	}
+	return windows
+}
