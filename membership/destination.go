@@ -254,7 +254,7 @@ func (s *search) againstRepair(r *route, m move) *Refusal {
 // there. It does not ask for whole windows: only the next swap needs them (needFit).
 func (s *search) admit(to *route, m *move) *Refusal {
 	if s.longAbsences(m.In) > s.longAbsences(m.Out) && !s.mayFail(m.Out) {
-		return new(hold(NoCandidate, m.In, "its record has an absence of "+roughly(fitness.HourWindows*s.in.Policy.Window())+" or more", forgive(m.In)))
+		return new(hold(NoCandidate, m.In, "its record has an absence of "+roughly(s.hour())+" or more", forgive(m.In)))
 	}
 	if s.best && to.gains {
 		m.place.tolerated = slices.Clone(slowSignals)
@@ -273,8 +273,8 @@ func (s *search) admit(to *route, m *move) *Refusal {
 		}
 	}
 	// The server that it will run takes memory. That may be too much for the limit, but not for safety.
-	if has := s.memoryAsVoter(m.In); has < s.safeMemory(m.In) {
-		return new(owner(NoCandidate, m.In, fmt.Sprintf("as a voter it would have %s of memory available, and needs %s", has.Text("B"), s.safeMemory(m.In).Text("B")), "free some memory on "+m.In))
+	if has := s.memoryAsVoter(m.In); has < s.leastMemory(m.In) {
+		return new(owner(NoCandidate, m.In, fmt.Sprintf("as a voter it would have %s of memory available, and needs %s", has.Text("B"), s.leastMemory(m.In).Text("B")), "free some memory on "+m.In))
 	} else if has < s.memory(m.In).Limit.Voter {
 		m.place.tolerated = append(m.place.tolerated, fitness.Memory)
 	}

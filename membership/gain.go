@@ -97,8 +97,8 @@ func (a *assessment) mayFail(voter string) bool {
 func (a *assessment) cures(trouble *fitness.Reading, host string, towards []string) bool {
 	switch trouble.Signal {
 	case fitness.Stability:
-		return a.reading(host, fitness.Stability).Band != fitness.Over &&
-			(trouble.DecidedBy != fitness.ByRecord || clearFactor*len(a.absences(host)) <= len(a.absences(trouble.Host)))
+		rarer := clearFactor*len(a.absences(host)) <= len(a.absences(trouble.Host)) || a.longAbsences(host) < a.longAbsences(trouble.Host)
+		return a.reading(host, fitness.Stability).Band != fitness.Over && (trouble.DecidedBy != fitness.ByRecord || rarer)
 	case fitness.Memory: // a quarter more is enough if that meets the limit
 		has := a.memoryAsVoter(host)
 		return has >= clearFactor*trouble.Figure || has >= max(1.25*trouble.Figure, a.memory(host).Limit.Voter)

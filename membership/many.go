@@ -18,7 +18,7 @@ func guardMany(a *assessment, _ change) []Refusal {
 	if len(a.voters) < 3 {
 		return nil
 	}
-	if n := len(a.blame.Links); n > tolerance && a.route == nil {
+	if n := len(a.blame.Links); n > tolerance && a.route == nil && !slices.Contains(a.shared, fitness.RTT) {
 		r := a.many(a.blame.MaybeLinks, n, tolerance, fitness.RTT, Owner, lasting[ManyUnfit])
 		if a.crowded != nil {
 			r.Detail += "; " + strings.Join(a.crowded, " ") + " would be faster, but would survive the loss of fewer zones"

@@ -3,6 +3,7 @@ package membership
 import (
 	"encoding/json"
 	"fmt"
+	"maps"
 	"reflect"
 	"slices"
 	"strings"
@@ -41,12 +42,17 @@ func (f *fleet) applyPlacement(w []string) error {
 				f.records[k] = strings.Join(w[3:], " ")
 			}
 		}
-	case "absent": // absent HOST FOR AGO...
-		h := f.host(w[1])
+	case "absent", "unready": // absent HOST FOR AGO...
+		h, cause := f.host(w[1]), map[string]fitness.Cause{"absent": fitness.Stalled, "unready": fitness.NotReady}[w[0]]
 		for _, ago := range w[3:] {
 			to := f.in.Now.Add(-span(ago))
-			h.Absences = append(h.Absences, fitness.Absence{From: to.Add(-span(w[2])), To: to, Cause: fitness.Stalled})
+			h.Absences = append(h.Absences, fitness.Absence{From: to.Add(-span(w[2])), To: to, Cause: cause})
 		}
+	case "asleep": // asleep HOST: for an hour, and only the other hosts remember it
+		for _, line := range []string{"silent " + w[1] + " 1h", "agent " + w[1] + " 1h", "rtt " + w[1] + " * 300xlost"} {
+			f.apply(line)
+		}
+		maps.DeleteFunc(f.series, func(k reading, _ string) bool { return k.host == w[1] })
 	case "ram": // ram TOTAL AVAILABLE HOST...
 		for _, host := range w[3:] {
 			f.host(host).Facts.MemoryTotal, f.series[reading{fitness.Memory, host, ""}] = size(w[1]), "300x"+w[2]

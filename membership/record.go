@@ -2,8 +2,7 @@ package membership
 
 import (
 	"fmt"
-	"slices"
-	"time"
+	"math"
 
 	"suffrage/fitness"
 )
@@ -12,12 +11,17 @@ import (
 // window, until the signal has been calm for an hour. An unknown reading stays unknown.
 func withRecord(r *fitness.Reading) *fitness.Reading {
 	rec := r.Record
-	if rec == nil || !rec.Often() || r.Band == fitness.Unknown || over(r, fitness.Whole) {
+	if rec == nil || r.Band == fitness.Unknown {
 		return r
 	}
-	lasts := r.Band == fitness.Over && rec.Streak >= fitness.FewWindows
-	recurs := rec.Repeated() && rec.Calm < fitness.HourWindows
-	if !lasts && !recurs {
+	lasts := r.Band == fitness.Over && rec.Streak >= fitness.FewWindows && rec.Often()
+	recurs := repeated(r) && rec.Calm < fitness.HourWindows
+	switch {
+	case unlucky(r):
+		counted := *r
+		counted.Band = fitness.Between
+		return &counted
+	case over(r, fitness.Whole) || !lasts && !recurs:
 		return r
 	}
 	counted := *r
@@ -26,69 +30,33 @@ func withRecord(r *fitness.Reading) *fitness.Reading {
 	return &counted
 }
 
+// soundDisk reports whether a disk's p99 over all recorded samples may be within the limit. Two samples
+// decide a window, so a disk exactly at the limit misses it in 26 % of its windows. A slower disk shows
+// by three standard deviations more than that, or by a quarter of its windows at twice the limit.
+func soundDisk(r *fitness.Reading) bool {
+	const byChance = 0.26
+	rec := r.Record
+	if r.Signal != fitness.WALFsync && r.Signal != fitness.BackendCommit || rec == nil || rec.Windows < fitness.FewWindows {
+		return false
+	}
+	usual := byChance * float64(rec.Windows)
+	return float64(rec.Over) <= usual+3*math.Sqrt(usual*(1-byChance)) && rec.Tail < clearFactor*r.Limit.Voter
+}
+
+// unlucky reports whether a few slow samples have put the window of a sound disk over the limit.
+func unlucky(r *fitness.Reading) bool {
+	return r.Band == fitness.Over && soundDisk(r) && r.Probe == nil &&
+		r.P50 < r.Limit.Voter && r.Figure < heartbeat && r.Record.Streak < fitness.FewWindows
+}
+
+// repeated reports whether a signal misses its limit again and again.
+func repeated(r *fitness.Reading) bool {
+	return r.Record != nil && r.Record.Repeated() && !soundDisk(r)
+}
+
 // calmAgain reports whether a reading had repeated trouble, but has been fine for an hour.
 func calmAgain(r *fitness.Reading) bool {
-	return r.Band == fitness.Under && r.Record != nil && r.Record.Repeated()
-}
-
-// manyAbsences within a day make a host unfit. An update with a reboot and a restart causes two.
-const manyAbsences = 3
-
-// overlaps reports whether one of the absences shares a moment with x.
-func overlaps(absences []fitness.Absence, x fitness.Absence) bool {
-	return slices.ContainsFunc(absences, func(y fitness.Absence) bool { return !x.From.After(y.To) && !y.From.After(x.To) })
-}
-
-// findOutages returns the absences that all hosts share, such as power cuts. Silent hosts cannot tell.
-func (a *assessment) findOutages() (outages []fitness.Absence) {
-	seen := false
-	for _, name := range a.names {
-		switch h := a.hosts[name]; {
-		case !h.Reachable:
-		case !seen:
-			outages, seen = slices.Clone(h.Absences), true
-		case len(outages) == 0:
-			return nil
-		default:
-			outages = only(outages, func(x fitness.Absence) bool { return overlaps(h.Absences, x) })
-		}
-	}
-	return outages
-}
-
-// absences returns a host's own absences, without the outages of the whole fleet.
-func (a *assessment) absences(host string) []fitness.Absence {
-	return slices.DeleteFunc(slices.Clone(a.hosts[host].Absences), func(x fitness.Absence) bool { return overlaps(a.outages, x) })
-}
-
-// longAbsences counts a host's absences of an hour or more. Two are a habit, such as sleeping at night.
-func (a *assessment) longAbsences(host string) int {
-	return count(a.absences(host), func(x fitness.Absence) bool { return x.To.Sub(x.From) >= fitness.HourWindows*a.in.Policy.Window() })
-}
-
-// forgive is the next step for a host whose record speaks against it.
-func forgive(host string) string {
-	return "suffrage explain " + host + "; if it was repaired: suffrage clear-quarantine " + host
-}
-
-// instability returns the stability reading of a host that is absent again and again, or nil.
-func (a *assessment) instability(h *Host) *fitness.Reading {
-	if len(h.Absences) == 0 {
-		return nil
-	}
-	own := a.absences(h.Name)
-	today := count(own, func(x fitness.Absence) bool { return a.in.Now.Sub(x.To) < fitness.DayWindows*a.in.Policy.Window() })
-	if today < manyAbsences && a.longAbsences(h.Name) < 2 {
-		return nil
-	}
-	r := &fitness.Reading{Signal: fitness.Stability, Host: h.Name, Band: fitness.Over, Held: fitness.Whole, Count: fitness.WindowSize,
-		Figure: fitness.Figure(len(own)), DecidedBy: fitness.ByRecord, Since: a.in.Now}
-	var total time.Duration
-	for _, x := range own {
-		r.Since, total = earlier(r.Since, x.From), total+x.To.Sub(x.From)
-	}
-	r.Note = fmt.Sprintf("absent %d times since %s, for %s in all", len(own), stamp(r.Since), roughly(total))
-	return r
+	return r.Band == fitness.Under && repeated(r)
 }
 
 // recordOf returns the record of a reading. The window stands in for it if the agent is older and has
@@ -141,7 +109,7 @@ const bothLimits = 2
 // fills, as after each swap, the record speaks for it.
 func likelyShortfall(r *fitness.Reading) int {
 	switch {
-	case r.Band == fitness.Over || r.Record != nil && r.Record.Repeated():
+	case r.Band == fitness.Over || repeated(r):
 		return bothLimits
 	case r.Band == fitness.Between:
 		return 1

@@ -100,6 +100,7 @@ func (a *assessment) warnings() []string {
 		out = append(out, w)
 	}
 	out = append(out, a.sharedWarnings()...)
+	out = append(out, a.awakeAdvice()...)
 	out = append(out, a.acceptedNotes()...)
 	out = append(out, a.filling()...)
 	for _, h := range a.in.View.Hosts {

@@ -8,19 +8,54 @@ import (
 )
 
 // findShared returns the signals of disk and memory whose limit a voter misses while all other hosts are
-// about as bad. Slow links that all voters share are guardMany's.
+// about as bad. It adds the round trips if all links have slow spells.
 func (a *assessment) findShared() []fitness.Signal {
 	var shared []fitness.Signal
 	for _, s := range fitness.HostSignals {
-		troubled := only(each(a.voters, func(v string) *fitness.Reading { return a.reading(v, s) }), func(r *fitness.Reading) bool { return over(r, 0) })
+		troubled := a.votersOver(s)
 		standsOut := func(t *fitness.Reading) bool {
-			return a.endangers(t) || slices.ContainsFunc(a.names, func(h string) bool { return !a.sharesTrouble(h, t) })
+			return a.endangers(t) || slices.ContainsFunc(a.names, func(h string) bool { return !a.sharesTrouble(h, t) && !a.isNoAlternative(h, s) })
 		}
 		if len(troubled) > 0 && len(a.names) > 1 && !slices.ContainsFunc(troubled, standsOut) {
 			shared = append(shared, s)
 		}
 	}
+	if a.allLinksSpike() {
+		shared = append(shared, fitness.RTT)
+	}
 	return shared
+}
+
+// votersOver returns the voters' readings of a host signal that are over the limit.
+func (a *assessment) votersOver(s fitness.Signal) []*fitness.Reading {
+	return only(each(a.voters, func(v string) *fitness.Reading { return a.reading(v, s) }), func(r *fitness.Reading) bool { return over(r, 0) })
+}
+
+// allLinksSpike reports whether a voter's link is over its limit, and that is usual for all links, as on
+// Starlink. Links that are slow most of the time have a cause to repair, so guardMany reports them.
+func (a *assessment) allLinksSpike() bool {
+	troubled := func(v string) bool {
+		return slices.ContainsFunc(a.troubles[v], func(t fitness.Reading) bool { return t.Signal == fitness.RTT })
+	}
+	standsOut := func(r fitness.Reading) bool {
+		rec := r.Record
+		return r.Signal == fitness.RTT && (rec == nil || shortfall(&r, rec.Tail) == 0 || max(rec.Typical, r.P50) > r.Limit.Voter || cutOff(&r))
+	}
+	return a.route == nil && slices.ContainsFunc(a.voters, troubled) && !slices.ContainsFunc(a.in.Readings, standsOut)
+}
+
+// isNoAlternative reports whether it does not matter that a host meets a limit. Under "best" that is a
+// host which lost its vote to the present voters. For memory, which is safe below the limit too, it is
+// another voter, as long as there are standbys to compare with.
+func (a *assessment) isNoAlternative(host string, s fitness.Signal) bool {
+	if a.route != nil {
+		return false
+	}
+	if a.isVoter(host) {
+		return s == fitness.Memory && len(a.candidates()) > 0
+	}
+	replaced := func(op Operation) bool { return op.Out == host && op.Outcome == Completed && op.goal().Best }
+	return a.in.Policy.Placement == PlaceBest && slices.ContainsFunc(a.history, replaced)
 }
 
 // sharesTrouble reports whether a host misses the limit of a voter's trouble too, in a tenth of its
@@ -48,6 +83,14 @@ func (a *assessment) onlyShared(voter string) bool {
 // sharedWarnings say once for each shared signal that moving a vote would not help.
 func (a *assessment) sharedWarnings() []string {
 	return each(a.shared, func(s fitness.Signal) string {
-		return fmt.Sprintf(sharedPrefix+"the limit for %s (%s) as voters, so no move would help with that", s, a.reading(a.voters[0], s).Limit.Voter.Text(s.Unit()))
+		limit := a.in.Policy.Limits.For(s, a.hosts[a.voters[0]].Facts.MemoryTotal).Voter
+		text := fmt.Sprintf(sharedPrefix+"the limit for %s (%s) as voters", s, limit.Text(s.Unit()))
+		if s != fitness.RTT {
+			trouble := a.votersOver(s)[0]
+			if others := only(slices.Clone(a.names), func(h string) bool { return !a.sharesTrouble(h, trouble) }); len(others) > 0 {
+				return text + " except " + inWords(others) + ", and no move would help with that"
+			}
+		}
+		return text + ", so no move would help with that"
 	})
 }

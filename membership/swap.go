@@ -20,7 +20,6 @@ func (a *assessment) aim() {
 		})
 		a.troubles[v] = bad
 	}
-	a.shared = a.findShared()
 	var g Goal
 	if op := a.in.Open; op != nil {
 		g = op.goal()
@@ -28,6 +27,7 @@ func (a *assessment) aim() {
 	} else if a.route = a.routeUnder(a.in.Policy.Placement); a.route != nil {
 		g = Goal{Voters: a.route.voters, Beside: a.route.core}
 	}
+	a.shared = a.findShared()
 	if g.Voters != nil && len(without(a.voters, g.Voters)) > 1 {
 		a.core = only(slices.Clone(g.Beside), func(h string) bool { return a.hosts[h] != nil })
 	}

@@ -86,7 +86,12 @@ func (a *assessment) destinations() (chosen, withBest *Destination) {
 	if op := a.in.Open; op != nil {
 		return a.underWay(*op), nil
 	}
-	if len(a.voters) < 3 || len(a.voters) != a.in.Policy.Target || slices.ContainsFunc(a.voters, a.away) {
+	// The other hosts remember their links to a voter that sleeps. Without that, nothing is known of it.
+	unknown := func(v string) bool {
+		recorded := func(peer string) bool { return a.pair(peer, v).Record != nil }
+		return a.away(v) && (a.in.isDown(v) || !slices.ContainsFunc(a.voters, recorded))
+	}
+	if len(a.voters) < 3 || len(a.voters) != a.in.Policy.Target || slices.ContainsFunc(a.voters, unknown) {
 		return nil, nil // no vote moves by itself
 	}
 	describe := func(r *route) *Destination {
@@ -101,6 +106,35 @@ func (a *assessment) destinations() (chosen, withBest *Destination) {
 		}
 	}
 	return chosen, withBest
+}
+
+// awakeAdvice tells the owner how to let the votes move while a voter is away.
+func (a *assessment) awakeAdvice() []string {
+	away := only(slices.Clone(a.voters), a.away)
+	if len(away) == 0 || a.troubles == nil || a.in.Open != nil || a.in.Request != nil {
+		return nil
+	}
+	to, withBest := a.destinations()
+	first := ""
+	if to == nil {
+		to, first = withBest, "run "+BestCommand(Active)+", and "
+	}
+	if to == nil {
+		return nil
+	}
+	awake := only(slices.Clone(a.voters), func(v string) bool { return a.away(v) || !slices.Contains(to.Voters, v) })
+	takes := to.Takes.Std() + fitness.FewWindows*a.in.Policy.Window() // the windows fill again first
+	return []string{fmt.Sprintf("no vote moves without %s; to get the voters %s, %skeep %s awake for %s",
+		inWords(away), strings.Join(to.Voters, " "), first, inWords(awake), roughly(takes))}
+}
+
+// inWords is "h1, h2 and h3".
+func inWords(hosts []string) string {
+	last := len(hosts) - 1
+	if last == 0 {
+		return hosts[0]
+	}
+	return strings.Join(hosts[:last], ", ") + " and " + hosts[last]
 }
 
 // underWay returns the destination of an open swap, or nil.

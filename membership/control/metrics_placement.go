@@ -42,7 +42,7 @@ func collectPlacement(gauge gauge, in membership.Inputs, d membership.Decision) 
 	if placement != membership.PlaceBest {
 		collectDestination(gauge, string(membership.PlaceBest), cmp.Or(d.WithBest, d.Destination))
 	}
-	for _, s := range fitness.HostSignals {
+	for _, s := range append(fitness.HostSignals[:], fitness.RTT) {
 		gauge(sharedDesc, oneIf(slices.Contains(d.Shared, s)), string(s))
 	}
 	if l := d.Leadership; l != nil {

@@ -171,6 +171,14 @@ func (g *Gatherer) excused(in membership.Inputs) map[string][]fitness.Span {
 	return out
 }
 
+// duringOperation reports whether an operation was open at a time, or had ended within a window. An
+// operation restarts servers, and any Node that talks to them may become not Ready.
+func (g *Gatherer) duringOperation(in membership.Inputs, at time.Time) bool {
+	return slices.ContainsFunc(g.spells.all, func(s Spell) bool {
+		return s.Kind == InOperation && !at.Before(s.From) && !at.After(s.end(in.Now).Add(in.Policy.Window()))
+	})
+}
+
 // absences returns the absences of a host that count.
 func (g *Gatherer) absences(in membership.Inputs, host string, excused []fitness.Span) []fitness.Absence {
 	var all []fitness.Absence
@@ -181,7 +189,7 @@ func (g *Gatherer) absences(in membership.Inputs, host string, excused []fitness
 	for _, s := range g.spells.all {
 		switch {
 		case s.Host != host:
-		case s.Kind == NodeNotReady:
+		case s.Kind == NodeNotReady && !g.duringOperation(in, s.From):
 			all = append(all, fitness.Absence{From: s.From, To: s.end(in.Now), Cause: fitness.NotReady})
 		case s.Kind == InOperation:
 			excused = append(excused, fitness.Span{From: s.From, To: s.end(in.Now).Add(in.Policy.Window())})

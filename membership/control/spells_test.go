@@ -118,3 +118,17 @@ func TestSpellsAreBounded(t *testing.T) {
 		t.Errorf("%d old spells remain", len(s.all))
 	}
 }
+
+func TestOperationExcusesOtherNodes(t *testing.T) {
+	now := time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
+	ago := func(minutes time.Duration) time.Time { return now.Add(-minutes * time.Minute) }
+	g := &Gatherer{spells: spells{all: []Spell{
+		{"h1", InOperation, ago(60), ago(55)},
+		{"h5", NodeNotReady, ago(58), ago(57)},
+		{"h5", NodeNotReady, ago(20), ago(19)},
+	}}}
+	in := membership.Inputs{Now: now, Policy: membership.Policy{Period: fitness.Duration(3 * time.Second)}}
+	if got := g.absences(in, "h5", nil); len(got) != 1 || !got[0].From.Equal(ago(20)) {
+		t.Errorf("got %v, want only the absence after the operation", got)
+	}
+}

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"suffrage/fitness"
 	"suffrage/internal/event"
 	"suffrage/internal/notify"
 	"suffrage/membership"
@@ -42,16 +43,15 @@ type controller struct {
 	messages int
 
 	tally tally
-	last  membership.Decision
-	// advised: the last decision told the owner which hosts to keep awake, or had no reason to.
-	advised bool
+	// These say for which parts of the tally the last decision counts.
+	unadvised, unfit, refused bool
 }
 
 // tally has the seconds that a run spent in each state that the owner minds.
 type tally struct {
 	noQuorum  int // most voters sleep
 	unadvised int // a voter sleeps, and the decision does not say which hosts to keep awake
-	unfit     int // the decision counts a voter as not fit
+	unfit     int // the verdict on a voter is unfit
 	refused   int
 }
 
@@ -63,15 +63,18 @@ func (c *controller) count(t int) {
 		}
 	}
 	add(&c.tally.noQuorum, !c.quorumAwake(&c.raft, t))
-	add(&c.tally.unadvised, !c.advised)
-	add(&c.tally.unfit, c.last.FitVoters < c.last.Voters)
-	add(&c.tally.refused, c.last.Kind == membership.Refused)
+	add(&c.tally.unadvised, c.unadvised)
+	add(&c.tally.unfit, c.unfit)
+	add(&c.tally.refused, c.refused)
 }
 
-// advises reports whether a decision has the advice that a sleeping voter calls for.
-func (c *controller) advises(d membership.Decision, t int) bool {
+// classify notes for which parts of the tally a decision counts. Without a quorum it has no voters.
+func (c *controller) classify(d membership.Decision, t int) {
 	asleep := slices.ContainsFunc(c.raft.voters, func(v int) bool { return c.pauseLeft(v, t) > 0 })
-	return !asleep || d.Voters == 0 || slices.ContainsFunc(d.Warnings, func(w string) bool { return strings.Contains(w, " awake for ") })
+	advice := slices.ContainsFunc(d.Warnings, func(w string) bool { return strings.Contains(w, " awake for ") })
+	c.unadvised = asleep && d.Voters > 0 && !advice
+	c.unfit = slices.ContainsFunc(d.Verdicts, func(v fitness.Verdict) bool { return v.Status == fitness.Unfit && c.votes(c.index(v.Host)) })
+	c.refused = d.Kind == membership.Refused
 }
 
 // state is who votes and leads from a time on.
@@ -122,7 +125,7 @@ func (c *controller) round(t int) (wait int, err error) {
 		in.LeaderMoves = c.leaderMoves[i:]
 	}
 	d := membership.Decide(in)
-	c.last, c.advised = d, c.advises(d, t)
+	c.classify(d, t)
 	c.remember(d, t)
 	c.notify(event.Round{Inputs: in, Decision: d}, t)
 	if n := len(c.operations); n > 0 {

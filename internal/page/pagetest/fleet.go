@@ -124,7 +124,7 @@ func (f Fleet) view(now time.Time) membership.View {
 		}
 		if f.Laptops > 0 && i <= f.Voters {
 			h.Mark.Pinned = nil
-			h.Absences = []fitness.Absence{{From: now.Add(-9 * time.Hour), To: now.Add(-8 * time.Hour), Cause: fitness.Stalled}}
+			h.Absences = []fitness.Absence{{From: now.Add(-8*time.Hour - 40*time.Minute), To: now.Add(-8 * time.Hour), Cause: fitness.Stalled}}
 		}
 		if h.Name == f.Stepped {
 			h.Facts.Server.Grade, h.Facts.Server.Stepped = fitness.EtcdOnly, true
