@@ -97,7 +97,7 @@ func (in Inputs) problem() problem {
 	case in.View.At.IsZero():
 		return problem{"view/at", "", time}
 	case in.Failed != nil:
-		return word("failed/verb", in.Failed.Verb, SaveSnapshot, AddLearner, StartMember, Promote, MoveLeader, Fence, Unfence,
+		return word("failed/verb", in.Failed.Verb, Drain, SaveSnapshot, StoreSwap, AddLearner, StartMember, Promote, MoveLeader, Fence, Unfence,
 			AnnounceRemoval, RequestRemoval, WithdrawRemoval, RemoveMember, Retire, Regrade, Finish, Wait)
 	}
 	return problem{}

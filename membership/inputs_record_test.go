@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"bytes"
 	"testing"
 	"time"
 
@@ -29,6 +30,21 @@ func TestImpossibleRecordsInInputs(t *testing.T) {
 	} {
 		if p := (Host{Name: "h1", Absences: all}).problem(); p.key != key {
 			t.Errorf("got %+v, want %q", p, key)
+		}
+	}
+}
+
+// A drain reports what it waits for as a failed act, so most rounds of a drain record one.
+func TestInputsWithAFailedActCanBeRead(t *testing.T) {
+	for _, verb := range []Verb{Drain, StoreSwap} {
+		f := newFleet(3, 2)
+		f.mustApply(t, "open h3 h4; failed "+string(verb)+" h3 it has to wait")
+		var file bytes.Buffer
+		if err := WriteInputs(&file, f.inputs()); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := ReadInputs(file.Bytes()); err != nil {
+			t.Error(err)
 		}
 	}
 }
