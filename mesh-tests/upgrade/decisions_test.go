@@ -45,6 +45,18 @@ var mended = [...]struct{ release, pattern, reason string }{
 	{second, `→ refused (membership-unknown|many-clusters)`, "the mode of the settings file was reported while the stored one could not be read"},
 	{first, `cluster\.txt:(55|69) →`, "etcd 3.5.25 and 3.6.9 were refused without a fault in their membership changes"},
 	{second, `(cluster\.txt:(55|69)|upgrade\.txt:(46|126|158)) →`, "etcd 3.5.21, 3.5.25 and 3.6.9 were refused without a fault in their membership changes"},
+	{first, `/(marks\.txt:24|request\.txt:29|time\.txt:142) →`, "the plan showed the leader's move at another step than the one at which it runs"},
+	{second, `/(leader\.txt:351|marks\.txt:24|request\.txt:29|time\.txt:142) →`, "the plan showed the leader's move at another step than the one at which it runs"},
+	{third, `/(blame\.txt:163|destination\.txt:(259|303)|kinds\.txt:107|leader\.txt:351|marks\.txt:24|request\.txt:29|time\.txt:142) →`, "the plan showed the leader's move at another step than the one at which it runs"},
+	{first, `/(node\.txt:69|regrade\.txt:(5|56|87|97|217|290)) →`, "a server stepped down, or stayed down, although its memory was safe"},
+	{second, `/(node\.txt:69|regrade\.txt:(5|56|87|97|217|290)) →`, "a server stepped down, or stayed down, although its memory was safe"},
+	{third, `/(drain\.txt:175|kubelet\.txt:45|node\.txt:69|regrade\.txt:(5|56|87|97|143|166|179|219|292)) →`, "a server stepped down, or stayed down, although its memory was safe"},
+	{third, `/destination\.txt:269 →`, "a voter was unfit for the memory with which it had got its vote"},
+	{third, `/drain\.txt:(2|30|39|52|127|151) →`, "pods were evicted before the new voter had joined"},
+	{third, `/kubelet\.txt:96 →`, "the refusal did not say why a second restart waits"},
+	{first, `/k3s\.txt:113 →`, "an undo went on while the order to start the new server could still take effect"},
+	{second, `/k3s\.txt:113 →`, "an undo went on while the order to start the new server could still take effect"},
+	{third, `/k3s\.txt:124 →`, "an undo went on while the order to start the new server could still take effect"},
 }
 
 // texts may be worded better at any time. Figures and reasons only explain an answer.
