@@ -7,7 +7,7 @@ import (
 	"suffrage/membership"
 )
 
-// Every order to start K3s on the incoming host is delayed, as by a slow network. The swap is undone
+// The incoming host takes long over its order to start K3s, and shows nothing of it. The swap is undone
 // meanwhile. However long the delay is, the server must not join after the swap has ended.
 func TestEveryLateStart(t *testing.T) {
 	for delay := 30 * time.Second; delay <= 4*time.Minute; delay += 10 * time.Second {

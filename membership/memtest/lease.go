@@ -194,7 +194,14 @@ func (p *Controller) order(_ context.Context, host string, o control.Order) erro
 		return fmt.Errorf("agent on %s: no route", host)
 	}
 	sent, before, deadline := p.c.Now, h.orders, o.Deadline.Add(-p.Offset)
-	return p.callWithDelay(string(o.Verb)+" on "+host, true, p.orderDelay, func() error {
+	delay := func() time.Duration {
+		d := p.orderDelay()
+		if d > lateTime && o.Verb == membership.StartMember && h.Reachable() { // it has begun, and fetches K3s's settings
+			h.Seen = max(h.Seen, o.Term)
+		}
+		return d
+	}
+	return p.callWithDelay(string(o.Verb)+" on "+host, true, delay, func() error {
 		if !p.c.Now.Before(deadline) {
 			return fmt.Errorf("agent on %s: the deadline has passed", host)
 		}
