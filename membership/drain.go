@@ -66,13 +66,13 @@ func (o Operation) Uncordon(outcome Outcome) (host, mark string) {
 // done, so the next one drains again. That is quick, because the pods have left.
 //
 // A step down does not come back to its drain once it has begun another step. A voter that loses its vote is
-// drained until it is restarted or fenced. Exception: its K3s is down, so no kubelet would end the pods.
-// Or it lags when the time is over: an undo needs its vote, so the swap goes on.
+// drained until it is restarted or fenced. Exception: its K3s has been down for a while, so no kubelet would
+// end the pods. Or it is unhealthy when the time is over: an undo needs its vote, so the swap goes on.
 func (m *motion) needsDrain() bool {
 	passed := slices.ContainsFunc(m.op.Steps, func(s StepRecord) bool { return s.Name != drainStep })
 	if !m.op.Change().Regrades() {
-		passed = m.op.steppedDown() || !m.op.began("remove").IsZero() || m.outgoing == nil || !m.outgoing.Responding ||
-			m.drainOverdue() && m.outgoingLags()
+		down := m.outgoing == nil || !m.outgoing.Responding && m.since(m.outgoing.Since) > startTime
+		passed = m.op.steppedDown() || !m.op.began("remove").IsZero() || down || m.drainOverdue() && m.outgoingLags()
 	}
 	return !passed && m.inputs.Drained != m.op.ID && m.inputs.drains(m.op.drainedHost())
 }
