@@ -137,7 +137,7 @@ type Policy struct {
 	StallTime fitness.Duration `json:"stall_time"`
 	// Soak is how long all voters must be healthy before the old one goes.
 	Soak fitness.Duration `json:"soak,omitempty"`
-	// RegradeHeadroom is the memory, above the floor, that an etcd-only server needs to become
+	// RegradeHeadroom is the memory, above safe memory, that an etcd-only server needs to become
 	// full again, in bytes. It has to be more than the change to etcd-only frees. If it is absent,
 	// no server changes its grade by itself.
 	RegradeHeadroom int64 `json:"regrade_headroom,omitempty"`
