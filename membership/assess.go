@@ -40,6 +40,8 @@ type assessment struct {
 	core    []string
 	ranking []string // see promising
 
+	estimates map[[2]string]estimate // a cache: hundreds of routes share a few links
+
 	read     map[string]*readings
 	standbys map[[2]string]*fitness.Reading // round trips between two hosts without a vote
 	blame    fitness.Blame                  // for what has been slow for a whole window: changes rest on it
@@ -82,7 +84,8 @@ func (b both) worst() (f fitness.Figure) {
 func assess(in Inputs) *assessment {
 	n := len(in.View.Hosts)
 	a := &assessment{in: in, names: make([]string, 0, n), hosts: make(map[string]*Host, n), rank: map[string]int{},
-		member: map[string]string{}, listed: map[string]bool{}, standbys: map[[2]string]*fitness.Reading{}, read: make(map[string]*readings, n)}
+		member: map[string]string{}, listed: map[string]bool{}, standbys: map[[2]string]*fitness.Reading{}, read: make(map[string]*readings, n),
+		estimates: map[[2]string]estimate{}}
 	all := make([]readings, n)
 	for i := range in.View.Hosts {
 		h := &in.View.Hosts[i]

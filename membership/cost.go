@@ -18,12 +18,13 @@ func (c WriteCost) mean() fitness.Figure { return c.Write + failureShare*(c.Degr
 // cost is what writes take with these voters and the best of the given leaders. It is the zero value
 // if a part is unknown.
 func (a *assessment) cost(voters, leaders []string) WriteCost {
-	return a.costBy(voters, leaders, func(host, peer string) fitness.Figure { return a.predict(host, peer).time })
+	return a.doubtedCost(voters, leaders, nil)
 }
 
-// costBy is cost with the given times for round trips, and for fsyncs if the peer is "".
-func (a *assessment) costBy(voters, leaders []string, trip func(host, peer string) fitness.Figure) WriteCost {
-	fsync := func(v string) fitness.Figure { return trip(v, "") }
+// doubtedCost is cost with each round trip lengthened by the larger doubt of its two hosts.
+func (a *assessment) doubtedCost(voters, leaders []string, doubts map[string]fitness.Figure) WriteCost {
+	fsync := func(v string) fitness.Figure { return a.estimate(v, "").time }
+	trip := func(x, y string) fitness.Figure { return a.estimate(x, y).time + max(doubts[x], doubts[y]) }
 	c := WriteCost{fitness.Inf, fitness.Inf}
 	for _, leader := range leaders {
 		if len(leaders) == 1 || !a.witness(leader) {
@@ -43,8 +44,11 @@ type estimate struct {
 	windows int
 }
 
-// predict estimates the round trip between a host and a peer, or the host's fsync if the peer is "".
-func (a *assessment) predict(host, peer string) estimate {
+// estimate predicts the round trip between a host and a peer, or the host's fsync if the peer is "".
+func (a *assessment) estimate(host, peer string) estimate {
+	if e, known := a.estimates[[2]string{host, peer}]; known {
+		return e
+	}
 	r := a.reading(host, fitness.WALFsync)
 	if peer != "" {
 		if r = a.pair(host, peer); recordOf(r).Windows == 0 { // the peer remembers a host that is away
@@ -58,20 +62,9 @@ func (a *assessment) predict(host, peer string) estimate {
 	case over(r, 0) && r.P50 < fitness.Inf && (!a.isVoter(host) || peer != "" && !a.isVoter(peer)): // a standby's new trouble counts at once
 		e.time = max(e.time, r.P50)
 	}
+	a.estimates[[2]string{host, peer}] = e
 	return e
 }
-
-// estimate is predict with a cache, because hundreds of routes share a few links.
-func (s *search) estimate(host, peer string) estimate {
-	e, known := s.estimates[[2]string{host, peer}]
-	if !known {
-		e = s.predict(host, peer)
-		s.estimates[[2]string{host, peer}] = e
-	}
-	return e
-}
-
-func (s *search) time(host, peer string) fitness.Figure { return s.estimate(host, peer).time }
 
 // localTrip is the longest mean round trip of a wired local network, in seconds, also on busy hosts.
 const localTrip = 0.005
@@ -144,12 +137,7 @@ func (s *search) appraise(r *route, outs, ins []string) (p price) {
 			}
 		}
 		if len(doubts) > 0 {
-			p.doubted = s.costBy(r.voters, r.voters, func(host, peer string) fitness.Figure {
-				if peer == "" {
-					return s.time(host, "")
-				}
-				return s.time(host, peer) + max(doubts[host], doubts[peer])
-			}).mean()
+			p.doubted = s.doubtedCost(r.voters, r.voters, doubts).mean()
 		}
 	}
 	var was, is fitness.Figure

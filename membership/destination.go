@@ -55,13 +55,11 @@ type search struct {
 	// leavers are the voters that may lose their vote, the first to go first.
 	leavers []string
 	// pool are the candidates that are tried.
-	pool      []string
-	estimates map[[2]string]estimate
+	pool []string
 }
 
 func (a *assessment) search(p Placement) *search {
-	s := &search{assessment: a, best: p == PlaceBest, estimates: map[[2]string]estimate{}}
-	s.present = s.costBy(a.voters, a.voters, s.time)
+	s := &search{assessment: a, best: p == PlaceBest, present: a.cost(a.voters, a.voters)}
 	if g := a.unfinished(); g != nil && (s.best || !g.Best) {
 		s.begun = g.Voters
 	}
@@ -184,7 +182,7 @@ func (s *search) outline(outs, ins []string) *route {
 	if len(distant) > Tolerance(n, n) {
 		distant = nil
 	}
-	r.core, r.cost = without(r.voters, slices.Concat(distant, s.knownSlow())), s.costBy(r.voters, r.voters, s.time)
+	r.core, r.cost = without(r.voters, slices.Concat(distant, s.knownSlow())), s.cost(r.voters, r.voters)
 	r.price = s.appraise(r, outs, ins)
 	// A destination that was begun is finished as long as it saves anything.
 	pays := r.price.pays() || s.onTheWay(r) && slower(r.price.before, r.price.doubted)
@@ -263,6 +261,8 @@ func (s *search) admit(to *route, m *move) *Refusal {
 		switch {
 		case r.Signal.Spec().Recorded() && recordOf(&r).Windows == 0:
 			return new(hold(SamplesMissing, m.In, "its "+string(r.Signal)+" is not measured yet", windowsFull))
+		case r.Peer != "" && typical(&r) > s.electionTimeout()/2:
+			return new(hold(NoCandidate, m.In, "its round trip to "+r.Peer+" takes over half the election timeout", forgive(m.In)))
 		case likelyShortfall(&r) == 0, s.tolerable(r, m.place.tolerated), s.best && r.Signal == fitness.Memory:
 		case r.Peer != "" && calmAgain(&r) && calmAgain(s.counterpart(&r, m.Out)): // the peer was the cause
 		case s.best && !to.gains && r.Signal != fitness.Stability:

@@ -51,7 +51,7 @@ func (a *assessment) explainGain(r *route) (why []string, figures []Datum) {
 		strings.Join(r.voters, " "), roughly(time.Duration(p.windows)*a.in.Policy.Window()), p.before.Text("s"), p.after.Text("s"))}
 	figures = []Datum{{Name: "expected_cost", Value: p.before, Limit: &p.after, Unit: "s"}}
 	distant := func(v string) bool {
-		return v != m.Out && clearlyBetter(a.predict(m.In, v).time, a.predict(m.Out, v).time)
+		return v != m.Out && clearlyBetter(a.estimate(m.In, v).time, a.estimate(m.Out, v).time)
 	}
 	if a.hosts[m.Out].Facts.Zone == "" && slices.ContainsFunc(m.place.beside, distant) {
 		why = append(why, fmt.Sprintf("if %s is distant on purpose: suffrage host pin %[1]s, or suffrage host witness %[1]s", m.Out))
