@@ -85,10 +85,23 @@ func (m *motion) reasonToRegradeBack() string {
 	return ""
 }
 
+// A starting API server reads some hundred objects one after the other, and each read waits for the quorum.
+// With voters 330 ms apart that takes up to 166 s, or 500 round trips.
+const (
+	apiServerRoundTrips = 600
+	// maxRoundTrip, in seconds, bounds the wait if pings were lost.
+	maxRoundTrip = 1
+)
+
 // serveTime is the timeout for the start of an API server and a kubelet. Even with a short stall time,
-// it leaves room for a second restart.
+// it leaves room for a second restart. It grows with the round trips between the voters.
 func (m *motion) serveTime() time.Duration {
-	return max(m.inputs.Policy.StallTime.Std(), 2*time.Minute)
+	timeout := max(m.inputs.Policy.StallTime.Std(), 2*time.Minute)
+	if worst := m.op.WorstBefore; worst != nil {
+		reads := time.Duration(apiServerRoundTrips*min(*worst, maxRoundTrip)) * time.Second
+		timeout = max(timeout, time.Minute+reads)
+	}
+	return timeout
 }
 
 // restarting returns the host whose grade the operation changes, and the ID of its member.
