@@ -523,6 +523,8 @@ func (f *fleet) apply(line string) error {
 		f.host(arg(1)).Facts.CertificateExpires = f.in.Now.Add(f.in.Now.Sub(ago(arg(2)))).UnixMicro()
 	case "renews": // renews HOST [WHY NOT]: it renews its certificate itself
 		f.host(arg(1)).Facts.Renewal = &fitness.Renewal{Failed: rest(2)}
+	case "replacing-ca":
+		f.in.ReplacingCA = true
 	case "saves": // saves HOST IN [now]: its next scheduled snapshot
 		next := f.in.Now.Add(f.in.Now.Sub(ago(arg(2))))
 		f.host(arg(1)).Facts.ScheduledSnapshot = &fitness.ScheduledSnapshot{Next: next.UnixMicro(), Running: arg(3) == "now"}
