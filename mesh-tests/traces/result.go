@@ -43,8 +43,10 @@ func measure(w *world, calm int, verbose bool) result {
 		}
 		r.swaps++
 		// If a vote goes back although no disk has changed, one of the two swaps was needless.
+		// Nobody could know that a host sleeps before its first night, so a vote may go back for that.
 		at := int(op.Begun.Unix() - epoch)
 		lost, returns := lostVote[op.In]
+		returns = returns && w.hosts[w.index(op.Out)].night.length == 0
 		if returns && (lost < w.onset()) == (at < w.onset()) || w.isNeedless(w.index(op.In), w.index(op.Out), at) {
 			r.needless++
 		}
