@@ -2,7 +2,9 @@ package systemd
 
 import (
 	"errors"
+	"math/rand/v2"
 	"os"
+	"sync"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -12,17 +14,25 @@ import (
 // Not every kernel has netem, so the frames pass through this process.
 func (m *machine) delay(oneWay time.Duration) (end func()) {
 	m.t.Helper()
+	return m.impair(oneWay, 0)
+}
+
+// impair is delay on a link that also loses a share of the frames.
+func (m *machine) impair(oneWay time.Duration, loss float64) (end func()) {
+	m.t.Helper()
 	link, bridge := name(m.name), name(m.name+"b")
 	m.outside("ip", "link", "add", bridge, "up", "type", "bridge")
 	near, far := m.openTAP(name(m.name+"n"), bridge), m.openTAP(name(m.name+"f"), name(""))
-	go relay(near, far, oneWay)
-	go relay(far, near, oneWay)
+	go relay(near, far, oneWay, loss)
+	go relay(far, near, oneWay, loss)
 	m.outside("ip", "link", "set", link, "master", bridge)
-	return func() {
+	end = sync.OnceFunc(func() {
 		m.outside("ip", "link", "set", link, "master", name(""))
 		m.must(errors.Join(near.Close(), far.Close()))
 		m.outside("ip", "link", "del", bridge)
-	}
+	})
+	m.t.Cleanup(end)
+	return end
 }
 
 // openTAP adds a device to a bridge. The device ends when the file is closed.
@@ -38,7 +48,7 @@ func (m *machine) openTAP(device, bridge string) *os.File {
 	return os.NewFile(uintptr(fd), device)
 }
 
-func relay(from, to *os.File, delay time.Duration) {
+func relay(from, to *os.File, delay time.Duration, loss float64) {
 	type frame struct {
 		due  time.Time
 		data []byte
@@ -57,6 +67,8 @@ func relay(from, to *os.File, delay time.Duration) {
 		if err != nil {
 			return
 		}
-		held <- frame{time.Now().Add(delay), data[:n]}
+		if rand.Float64() >= loss {
+			held <- frame{time.Now().Add(delay), data[:n]}
+		}
 	}
 }
