@@ -98,6 +98,9 @@ func (m *machine) checkWhole() {
 	if !strings.Contains(status, "mode dry-run") || strings.Contains(status, "suffrage authority") || !regexp.MustCompile(`CA on h\d, with a copy on h\d, h\d`).MatchString(status) {
 		m.t.Errorf("%s: %s", m.name, status)
 	}
+	if history := m.run("suffrage", "history"); strings.Contains(history, "mode active") {
+		m.t.Errorf("the replacement changed the mode: %s", history)
+	}
 }
 
 // killAt types a line, and kills its command when it prints a text.
