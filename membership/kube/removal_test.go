@@ -303,8 +303,13 @@ func TestRemovalThatIsLate(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(n.Close)
+	taken := false
 	q := &kube.Requester{Nodes: n, Term: 7,
 		Check: func(context.Context) error { // another holder writes, right after this one has asked the Lease
+			if taken {
+				return errors.New("the Lease was lost")
+			}
+			taken = true
 			s.Patch(t, nodes+"/h3", patch(map[string]any{"example.com/x": "y"}))
 			return nil
 		},
