@@ -62,7 +62,7 @@ func checkVolumes(name string, s service, etc *etcArchive) error {
 	// K3s's image declares a volume for the usual folder, and Compose gives that to the new container.
 	if s.mountOf(data) == nil && !(s.hasStockImage() && isWithin(data, usual.DataDir)) {
 		return fmt.Errorf("the service %s has no volume for %.80s, so a new container would lose K3s's data\n"+
-			"  → Stop it, copy the data out with 'docker compose cp', and mount them there.", name, data)
+			"  → Stop it, copy the data out with 'docker compose cp', and mount them there", name, data)
 	}
 	if m := s.mountOf(usual.ConfigDir); m != nil && m.ReadOnly {
 		return fmt.Errorf("the service %s mounts %.80s read-only, and Suffrage writes to %s: make that mount writable", name, m.Target, usual.ConfigDir)

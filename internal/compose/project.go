@@ -82,7 +82,7 @@ func (p *project) findFiles() (err error) {
 	if base < 0 {
 		return fmt.Errorf("%s has no compose.yaml or docker-compose.yml\n"+
 			"  → Run this in the project's folder, with -v \"$PWD:%[1]s\".\n"+
-			"  → If the file has another name, add COMPOSE_FILE=NAME to .env.", p.dir)
+			"  → If the file has another name, add COMPOSE_FILE=NAME to .env", p.dir)
 	}
 	p.files = []string{baseFiles[base]}
 	if i := slices.IndexFunc(overrideFiles, exists); i >= 0 {

@@ -37,7 +37,7 @@ func checkOnVolume(mounts, dir string) error {
 		kept = Data
 	}
 	return fmt.Errorf("nothing was saved: %s is on no volume, so the next upgrade would delete the backup\n"+
-		"  → Save it in %s. Then copy it to this host:\n    docker compose cp suffrage:%[2]s/FILE .", dir, kept)
+		"  → Save it in %s. Then copy it to this host:\n    docker compose cp suffrage:%[2]s/FILE FILE", dir, kept)
 }
 
 // isOnVolume looks for the innermost mount of a folder, in the text of /proc/self/mountinfo.
