@@ -93,7 +93,7 @@ func (f *fleet) orderWithoutCluster(o host.Order) {
 	roster := h.run("cat", rosterFile)
 	defer overwrite(rosterFile, roster)
 	defer overwrite(kubeconfigFile, kubeconfig)
-	overwrite(rosterFile, roster+"  - {name: h2, address: "+absentServer+", fingerprint: 'SHA256:"+strings.Repeat("A", 43)+"'}\n")
+	overwrite(rosterFile, roster+"  - {name: h2, address: "+absentServer+", fingerprint: 'SHA256:B"+strings.Repeat("A", 42)+"'}\n")
 	overwrite(kubeconfigFile, strings.Replace(kubeconfig, `"https://127.0.0.1:6443"`, `"`+api.URL+`", insecure-skip-tls-verify: true`, 1))
 
 	ctx, cancel := context.WithTimeout(f.t.Context(), lasting)
