@@ -170,8 +170,9 @@ kube-test:
 k3s-test: build
 	@set -e; if [ -n "$(K3S_BIN)" ]; then \
 	  K3S_BIN='$(K3S_BIN)' SUFFRAGE_BIN=$(CURDIR)/$(BIN) go test -count=1 -timeout 40m -v -run '$(RUN)' ./mesh-tests/k3s; \
-	  root=$$(mesh-tests/pods.sh); \
-	  K3S_BIN='$(K3S_BIN)' SUFFRAGE_BIN=$(CURDIR)/$(BIN) SUFFRAGE_ROOT=$$root go test -count=1 -timeout 120m -v -run $(call only,TestPods) ./mesh-tests/systemd; \
+	  root=$$(mesh-tests/pods.sh); docker=$$(mesh-tests/docker.sh); kubernetes=$$(mesh-tests/kube.sh); \
+	  K3S_BIN='$(K3S_BIN)' SUFFRAGE_BIN=$(CURDIR)/$(BIN) SUFFRAGE_ROOT=$$root SUFFRAGE_DOCKER_ROOT=$$docker SUFFRAGE_KUBE_APISERVER=$$kubernetes/kube-apiserver \
+	    go test -count=1 -timeout 180m -v -run $(call only,TestPods) ./mesh-tests/systemd; \
 	  K3S_BIN='$(K3S_BIN)' SUFFRAGE_BIN=$(CURDIR)/$(BIN) SUFFRAGE_ROOT=$$root go test -count=1 -timeout 20m -v -run 'TestNewK3s|TestAdoptSQLite' ./mesh-tests/systemd; exit; \
 	fi; \
 	kubernetes=$$(mesh-tests/kube.sh); \

@@ -142,7 +142,7 @@ func (c cluster) installSuffrage() {
 		m := c.hosts[name]
 		m.run("bash", "-c", words+"cd "+source+"\n"+strings.Join(byHand, "\n"))
 		m.reportMemory(6 << 10)
-		m.put("/etc/systemd/system/"+agentUnit+".d/memory.conf", "[Service]\nBindReadOnlyPaths=/var/lib/meminfo:/proc/meminfo\n")
+		m.put("/etc/systemd/system/"+agentUnit+".d/memory.conf", meminfoDropIn)
 		line := "suffrage init"
 		if m != h1 {
 			line = regexp.MustCompile(`suffrage join .*`).FindString(h1.run("suffrage", "host", "invite"))

@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"strings"
 	"testing"
 	"testing/fstest"
 )
@@ -59,16 +60,16 @@ END
 }
 
 // bootNode boots a host that can run a kubelet, with the image of makePodImage.
-func bootNode(t *testing.T, host, address, image string) *machine {
+func bootNode(t *testing.T, host, address, image string, more ...string) *machine {
 	t.Helper()
-	m := assemble(t, host, address)
+	m := assemble(t, host, address, more...)
 	m.kubelet = true
 	// The overlays of containerd cannot be on the host's own overlay.
 	lib := filepath.Join(m.dir, "root/var/lib")
 	m.outside("mount", "-t", "tmpfs", "-o", "mode=0755", name(host), lib)
 	m.outside("cp", "-a", filepath.Join(lab.root, "var/lib")+"/.", lib)
 	// K3s needs a default route. No host has this address.
-	m.outside("ip", "-n", name(host), "route", "add", "default", "via", podsMesh+"254")
+	m.outside("ip", "-n", name(host), "route", "add", "default", "via", address[:strings.LastIndex(address, ".")]+".254")
 	for path, content := range kubeletFiles {
 		m.put(path, content)
 	}

@@ -237,13 +237,22 @@ func (c cluster) backdate(op membership.Operation, by time.Duration) {
 	m.must(err)
 }
 
-// reportMemory sets the available memory that the host's agent reads, in MiB of 8 GiB. The file is
-// mounted, so it is written in place and in one length.
+// meminfoDropIn has the agent read the file of writeMeminfo.
+const meminfoDropIn = "[Service]\nBindReadOnlyPaths=/var/lib/meminfo:/proc/meminfo\n"
+
+// reportMemory sets the available memory that the host's agent reads, in MiB of 8 GiB.
 func (m *machine) reportMemory(mib int) {
 	m.t.Helper()
+	m.must(m.writeMeminfo(8<<10, mib))
+}
+
+// writeMeminfo takes MiB. The file is mounted, so it is written in place and in one length.
+func (m *machine) writeMeminfo(total, available int) error {
 	f, err := os.OpenFile(filepath.Join(m.dir, "root/var/lib/meminfo"), os.O_WRONLY|os.O_CREATE, 0o644)
-	m.must(err)
+	if err != nil {
+		return err
+	}
 	defer f.Close()
-	_, err = fmt.Fprintf(f, "MemTotal: %10d kB\nMemFree: %10d kB\nMemAvailable: %10d kB\n", 8<<20, mib<<10, mib<<10)
-	m.must(err)
+	_, err = fmt.Fprintf(f, "MemTotal: %10d kB\nMemFree: %10d kB\nMemAvailable: %10d kB\n", total<<10, available<<10, available<<10)
+	return err
 }

@@ -1,6 +1,7 @@
 package systemd
 
 import (
+	"cmp"
 	"fmt"
 	"regexp"
 	"slices"
@@ -130,6 +131,16 @@ func (t traffic) ofKind(kinds ...string) traffic {
 func (t traffic) writes() traffic { return t.ofKind("write", "write-new") }
 
 func (t traffic) failed() traffic { return t.where(func(r request) bool { return r.failure != "" }) }
+
+// median is the middle time of the requests that succeeded.
+func (t traffic) median() time.Duration {
+	done := t.where(func(r request) bool { return r.failure == "" })
+	if len(done) == 0 {
+		return 0
+	}
+	slices.SortFunc(done, func(a, b request) int { return cmp.Compare(a.took, b.took) })
+	return done[len(done)/2].took
+}
 
 func (t traffic) longest() (took time.Duration) {
 	for _, r := range t {

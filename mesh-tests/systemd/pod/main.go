@@ -39,7 +39,9 @@ func main() {
 		service := os.Getenv("KUBERNETES_SERVICE_HOST")
 		go repeat("write", writer("write", service, true))
 		go repeat("write-new", writer("write-new", service, false))
-		go repeat("virtual-ip", writer("virtual-ip", os.Getenv("VIRTUAL_IP")+":6443", false))
+		if ip := os.Getenv("VIRTUAL_IP"); ip != "" {
+			go repeat("virtual-ip", writer("virtual-ip", ip+":6443", false))
+		}
 		go repeat("service", readWeb)
 	}
 	stop := make(chan os.Signal, 1)

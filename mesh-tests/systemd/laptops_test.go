@@ -1,0 +1,235 @@
+package systemd
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"suffrage/internal/poll/polltest"
+	"suffrage/membership"
+)
+
+// TestPodsLaptops has three slow laptops give their votes to three wired hosts, with the documented commands.
+// Only the sample period and the cooldown differ from the defaults, and with SUFFRAGE_DEFAULT_TIMES=1 nothing does.
+// Then the laptops are switched off for good. The stand-in for K3s shows all of this but the pods.
+func TestPodsLaptops(t *testing.T) {
+	f := bootLaptopFleet(t)
+	l1 := f.laptops[0]
+	for _, p := range f.laptops {
+		f.addSuffrage(p)
+	}
+	for i, p := range f.laptops { // two laptops are 310 to 330 ms apart
+		p.d.delay(time.Duration(75+5*i) * time.Millisecond)
+	}
+	f.formFleet()
+	messages := f.listenForMessages()
+	l1.sh(inSuffrage + "suffrage snapshot key --new >backup.key")
+	h1 := f.hosts["h1"]
+	h1.receive(l1.d.inside(l1.dir()+"/backup.key"), "backup.key")
+	f.shortenTimes()
+
+	client := f.etcdClient()
+	acknowledged, stopWrites := numberedWrites(t, client)
+	var podsBefore map[string]podState
+	if f.runsPods() {
+		f.awaitPods()
+		podsBefore = f.pods()
+	}
+	t.Log(l1.sh(inSuffrage + "suffrage host eligible l1 l2 l3 h1 h2 h3"))
+	began := time.Now()
+	t.Log(l1.sh(inSuffrage + "suffrage mode active --placement best --yes"))
+	swaps := f.awaitThreeSwaps()
+	moved := time.Now()
+	t.Logf("all votes had moved %s after mode active", moved.Sub(began).Round(time.Second))
+	f.awaitWiredCA()
+	t.Log(h1.run("suffrage", "status"))
+	if f.runsPods() {
+		f.checkPodsStayed(podsBefore)
+		f.logWrites(began, swaps[0].Begun, moved)
+	}
+
+	stopWrites()
+	for _, p := range f.laptops {
+		p.d.switchOff()
+	}
+	hasWrites(t, h1.k3sEtcd(), acknowledged.Load())
+	h4 := f.bootWired("h4", mesh+"14", h1.address)
+	h4.enter(hint(t, h1.enter("sudo suffrage host invite"), joinLine))
+	hint(t, h1.enter("sudo suffrage status"), `h4\s+standby`)
+	h1.enter("sudo suffrage snapshot backup")
+	h1.enter("sudo suffrage snapshot verify --key /root/backup.key " + hint(t, h1.enter("sudo suffrage snapshot list"), `h\d:\S+\.age`))
+	before := messages.Load()
+	if h1.enter("sudo suffrage notify test"); messages.Load() == before {
+		t.Error("the test message of h1 did not arrive")
+	}
+}
+
+// addSuffrage follows docs/docker.md on one laptop, and waits until its K3s serves again.
+func (f *laptopFleet) addSuffrage(p project) {
+	f.t.Helper()
+	p.addSuffrage()
+	f.await(p.name+" serves again", func() error {
+		_, err := f.kubectlAt(p.address, "", "get", "--raw=/readyz")
+		return err
+	})
+}
+
+// formFleet runs init on l1, and then all five joins at once. No command gets a second try.
+func (f *laptopFleet) formFleet() {
+	t, l1 := f.t, f.laptops[0]
+	began, joinCommand := time.Now(), regexp.MustCompile(`suffrage join \S+ \S+`)
+	said := l1.sh(inSuffrage + "suffrage init 2>&1")
+	t.Logf("init took %s:\n%s", time.Since(began).Round(time.Second), said)
+	lines := joinCommand.FindAllString(said, -1)
+	if len(lines) != 2 {
+		t.Fatalf("init printed the lines %q for two other servers", lines)
+	}
+	joins := []func() (string, error){}
+	for i, p := range f.laptops[1:] {
+		joins = append(joins, func() (string, error) { return p.try(inSuffrage + lines[i]) })
+	}
+	for _, name := range f.names {
+		line := joinCommand.FindString(l1.sh(inSuffrage + "suffrage host invite"))
+		joins = append(joins, func() (string, error) { return f.hosts[name].try(strings.Fields(line)...) })
+	}
+	began, failures := time.Now(), make(chan error)
+	for _, join := range joins {
+		go func() {
+			_, err := join()
+			failures <- err
+		}()
+	}
+	var err error
+	for range joins {
+		err = errors.Join(err, <-failures)
+	}
+	l1.d.must(err)
+	t.Logf("the joins took %s", time.Since(began).Round(time.Second))
+	if !f.runsPods() { // K3s's agent would not start with this key before Suffrage filters it
+		for _, m := range f.hosts {
+			m.put(k3sConfig, m.run("cat", k3sConfig)+standInHasNoKubelet)
+		}
+	}
+}
+
+// shortenTimes makes a window last 20 seconds. The cooldown is the stall time and one window.
+func (f *laptopFleet) shortenTimes() {
+	if os.Getenv("SUFFRAGE_DEFAULT_TIMES") != "" {
+		return
+	}
+	const command = "suffrage config set --local agent.period 200ms controller.stall_time 1m"
+	for _, p := range f.laptops {
+		p.sh(inSuffrage + command)
+	}
+	for _, m := range f.hosts {
+		m.run(strings.Fields(command)...)
+	}
+}
+
+// listenForMessages sets a webhook on l1 alone, and counts what arrives. It listens on the lab's own bridge.
+func (f *laptopFleet) listenForMessages() *atomic.Int64 {
+	l1, count := f.laptops[0], new(atomic.Int64)
+	listener, err := net.Listen("tcp", mesh+"1:0")
+	l1.d.must(err)
+	server := &http.Server{Handler: http.HandlerFunc(func(http.ResponseWriter, *http.Request) { count.Add(1) }), ReadHeaderTimeout: lasting}
+	go server.Serve(listener)
+	f.t.Cleanup(func() { server.Close() })
+	l1.sh("echo generic+http://" + listener.Addr().String() + "/hook | docker compose exec -T suffrage suffrage config set --local notify -")
+	return count
+}
+
+// awaitThreeSwaps waits until the controller has moved each laptop's vote, and returns the swaps, oldest first.
+// Any other operation, or one that is undone, fails the test.
+func (f *laptopFleet) awaitThreeSwaps() (swaps []membership.Operation) {
+	t := f.t
+	for len(swaps) < len(f.laptops) {
+		var op membership.Operation
+		reader := f.hosts["h1"]
+		polltest.Every(t, 10*time.Second, 30*time.Minute, "a swap ends", func() error {
+			all, err := f.listOperations()
+			if err != nil {
+				return err
+			}
+			if len(all) == len(swaps) || all[len(all)-len(swaps)-1].Open() {
+				plan, err := reader.try("suffrage", "plan")
+				return errors.Join(errors.New(plan), err)
+			}
+			op = all[len(all)-len(swaps)-1]
+			return nil
+		})
+		story, _ := f.laptops[0].try(inSuffrage + "suffrage operations show " + op.ID)
+		t.Log(story)
+		if op.Outcome != membership.Completed || op.By != membership.ByController || !slices.Contains(f.names, op.In) || slices.Contains(f.names, op.Out) {
+			t.Fatalf("%s by %s has the outcome %s", op.Title(), op.By, op.Outcome)
+		}
+		swaps = append(swaps, op)
+	}
+	return swaps
+}
+
+// listOperations lists all operations, the newest first. A former server can read them too.
+func (f *laptopFleet) listOperations() (all []membership.Operation, err error) {
+	out, err := f.laptops[0].try(inSuffrage + "suffrage operations list -o json")
+	if err != nil {
+		return nil, err
+	}
+	return all, json.Unmarshal([]byte(out), &all)
+}
+
+// awaitWiredCA waits until no laptop has the CA or one of its copies.
+func (f *laptopFleet) awaitWiredCA() {
+	f.await("the CA is on the wired hosts", func() error {
+		out, err := f.hosts["h1"].try("suffrage", "status", "-o", "json")
+		var status struct {
+			Authority struct {
+				Host   string
+				Copies []string
+			}
+		}
+		if err := errors.Join(err, json.Unmarshal([]byte(out), &status)); err != nil {
+			return err
+		}
+		holders := append(status.Authority.Copies, status.Authority.Host)
+		if slices.Sort(holders); !slices.Equal(holders, f.names) {
+			return fmt.Errorf("it is on %v", holders)
+		}
+		return nil
+	})
+}
+
+// checkPodsStayed checks that the pinned pod and all pods of wired hosts still have their first container.
+func (f *laptopFleet) checkPodsStayed(before map[string]podState) {
+	now := f.pods()
+	for name, was := range before {
+		if (strings.HasPrefix(name, "pinned-") || slices.Contains(f.names, was.Node)) && now[name] != was {
+			f.t.Errorf("the pod %s was %+v, and is %+v", name, was, now[name])
+		}
+	}
+}
+
+// logWrites gives the figures of docs/k3s.md: what the pods on wired hosts saw before, during and after the swaps.
+func (f *laptopFleet) logWrites(began, firstSwap, moved time.Time) {
+	var seen traffic
+	between := func(from, to time.Time) traffic {
+		return seen.where(func(r request) bool { return r.began.After(from) && r.began.Before(to) })
+	}
+	f.await("the pods write after the last swap", func() error {
+		seen = f.trafficSince(began.Add(-time.Minute))
+		if n := len(between(moved, time.Now()).ofKind("write")); n < 200 {
+			return fmt.Errorf("%d writes", n)
+		}
+		return nil
+	})
+	f.t.Logf("the median write of a pod took %s before the swaps, and %s after them",
+		between(time.Time{}, firstSwap).ofKind("write").median(), between(moved, time.Now()).ofKind("write").median())
+	f.t.Logf("during the swaps:%s", between(firstSwap, moved))
+}
