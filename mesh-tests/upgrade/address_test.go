@@ -39,11 +39,13 @@ func TestVirtualIPWithReleasedHosts(t *testing.T) {
 	defer f.watchVirtualIP()()
 	h1, h2, h3 := f.Node("h1"), f.Node("h2"), f.Node("h3")
 
+	needsWrites := release == second // its hosts take the address from a quiet holder
+
 	f.install(h1, f.new, "agent")
 	f.do(h1.Enable("address"))
 	f.waitHolder(h1)
 	f.do(h2.Enable("address"))
-	f.waitWrites(true)
+	f.waitWrites(needsWrites)
 	f.alarm(h1)
 
 	f.install(h2, f.new, "agent", "address")
@@ -63,7 +65,7 @@ func TestVirtualIPWithReleasedHosts(t *testing.T) {
 	f.install(h3, f.new, "address")
 	f.waitWrites(false)
 	f.install(h3, f.old, "agent")
-	f.waitWrites(true)
+	f.waitWrites(needsWrites)
 }
 
 // install restarts services of a host with another program.
