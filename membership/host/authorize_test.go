@@ -203,3 +203,17 @@ func TestServersJoinOnlyListedHosts(t *testing.T) {
 		}
 	}
 }
+
+func TestStartIsCheckedAgainAfterTheSettingsCame(t *testing.T) {
+	m, f := newK3s(t), heldByH1(h4Joins)
+	s := m.serverIn(f)
+	s.o.K3s.Fetch = func(context.Context, string, string) (Bundle, error) {
+		f.record.Journal = nil // the owner stops the operation
+		return Bundle{}, nil
+	}
+	o := m.as(order(membership.StartMember, 5, "op", ""))
+	o.SettingsFrom = []string{"h1"}
+	if got := send(t, s, "h1", o); got.Code != NotAuthorized || Fenced(m.data) == nil {
+		t.Errorf("the result is %+v, and the fence: %v", got, Fenced(m.data))
+	}
+}

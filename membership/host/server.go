@@ -156,6 +156,9 @@ func (s *Server) start(ctx context.Context, o Order) error {
 		return err
 	}
 	carried, err := s.o.K3s.fetchSettings(ctx, s.files, s.o.Host, o)
+	if err == nil && len(o.SettingsFrom) > 0 { // fetching can take a minute, in which the operation may end
+		_, err = s.authorize(ctx, o)
+	}
 	if err == nil {
 		err = checkDeadline(ctx, Refused)
 	}
