@@ -42,6 +42,9 @@ func (a *assessment) operate() (Operation, *Act, []Refusal) {
 		act, held = m.do(Unfence, "remove", x.Host, x.ID, "it votes, so it must be able to start: "+m.takenOver(held)), nil
 	case x != nil && stopped:
 		act, held = m.wait("remove", "the requested removal of "+x.Host+" may still happen"), nil
+	case stopped && m.op.swapStored() && !m.op.began("remove").IsZero() && m.settling():
+		// A sleeper has no fence, and it forgets the stored swap once the operation has ended.
+		act, held = m.wait("remove", "the requested removal of "+m.op.Out+" may still happen"), nil
 	case stopped:
 		act, held = m.finish(Stopped, "stopped by "+stop.By)
 	}

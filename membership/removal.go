@@ -36,6 +36,10 @@ func (m *motion) remove() (*Act, []Refusal) {
 	case asked != nil && s != nil && !fenced:
 		m.op.Asked = time.Time{}
 		return m.do(WithdrawRemoval, step, m.op.Out, m.op.OutMember, "its fence is gone"), nil
+	case asked != nil && asked.Refused != "" && m.outgoingSleeps():
+		// An undo would wait for the host to wake up, and four would vote all night.
+		m.op.Asked = time.Time{}
+		return m.do(WithdrawRemoval, step, m.op.Out, m.op.OutMember, "it was refused, and is requested again: "+asked.Refused), nil
 	case asked != nil && asked.Refused != "":
 		return m.turn("the removal of " + m.op.Out + " was refused: " + asked.Refused)
 	case !m.op.Asked.IsZero() && m.since(m.op.Asked) > actionTime:
