@@ -33,7 +33,8 @@ const (
 	kubeProxyTime = 1500 * time.Millisecond
 	// clientsTime limits all waiting for clients, and stepDownTime that and the last check together. A
 	// controller, also the next holder of the Lease, expects an order to take effect within 30 s or never.
-	clientsTime, stepDownTime = 20 * time.Second, 27 * time.Second
+	// An order may have only 20 s, so the waiting leaves 5 s of them for the checks.
+	clientsTime, stepDownTime = 15 * time.Second, 27 * time.Second
 	// leaseTime limits the last look at the Lease.
 	leaseTime = 2 * time.Second
 )

@@ -122,7 +122,7 @@ func TestStepDownIsCheckedLastAndNeverLate(t *testing.T) {
 	}{
 		{"clients that do not move are no reason to refuse", time.Second, nil, "<nil>"},
 		{"a voter fails meanwhile", time.Second, silent, silent.Error()},
-		{"a good answer comes too late", 10 * time.Second, nil, "its clients and etcd took more than 27s"},
+		{"a good answer comes too late", 13 * time.Second, nil, "its clients and etcd took more than 27s"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			var state error
