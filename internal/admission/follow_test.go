@@ -141,3 +141,19 @@ func TestOnlyTheCANamesItsSuccessor(t *testing.T) {
 		t.Error("it takes the CA over by a list of another CA")
 	}
 }
+
+func TestHandoverTrustsNoOtherCA(t *testing.T) {
+	f := newLaptops(t)
+	f.vote("h2 h3 h4")
+	take := f.takeover("h4")
+	other, err := identity.NewAuthority(t.TempDir())
+	f.must(err)
+	f.must(os.WriteFile(take.Fleet.Authority, slices.Concat(f.ca, identity.EncodeCertificates(other.Certificate())), 0o644))
+	take.IfSuccessor = true
+	_, err = take.Take(t.Context())
+	f.must(err)
+	trusted, err := identity.LoadAuthorities(take.Dir + "/ca.crt")
+	if err != nil || len(trusted) != 1 || trusted[0].Equal(other.Certificate()) {
+		t.Errorf("the new CA trusts %d certificates: %v", len(trusted), err)
+	}
+}

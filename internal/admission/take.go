@@ -29,6 +29,12 @@ func Inactive(dir string) bool {
 	return err == nil
 }
 
+// Active reports whether a folder has a CA that may run.
+func Active(dir string) bool {
+	_, err := os.Stat(filepath.Join(dir, "ca.key"))
+	return err == nil && !Inactive(dir)
+}
+
 func deactivate(dir string) error {
 	return writeOwned(dir, inactiveFile, []byte("To run the CA here: sudo suffrage authority take\n"))
 }
@@ -152,6 +158,15 @@ func (t Takeover) unpack(l *identity.List) (s *Server, pending bool, err error) 
 	}
 	if err := writeInactive(t.Dir, files); err != nil {
 		return nil, false, err
+	}
+	if t.IfSuccessor && l.CA == "" { // the agent can write ca.crt, and the CA would trust lists of any signer in it
+		own, err := identity.LoadAuthority(t.Dir)
+		if err == nil {
+			err = writeOwned(t.Dir, "ca.crt", identity.EncodeCertificates(own.Certificate()))
+		}
+		if err != nil {
+			return nil, false, err
+		}
 	}
 	if t.Unpacked != nil {
 		if err := t.Unpacked(); err != nil {

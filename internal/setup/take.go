@@ -35,7 +35,7 @@ func loadAsRoot(path, command string) (settings.Settings, *identity.List, error)
 
 // runsAuthority reports whether this host has the fleet's CA, ready to run.
 func runsAuthority(s settings.Settings, l *identity.List) bool {
-	return l.Signer().Name == s.Host && pathExists(s.AuthorityDir(), "ca.key") && !admission.Inactive(s.AuthorityDir())
+	return l.Signer().Name == s.Host && admission.Active(s.AuthorityDir())
 }
 
 // ChooseCopies has the CA on this host give copies to these hosts. Without names it chooses two, or none.
@@ -78,7 +78,8 @@ func takeAuthority(ctx context.Context, path string, progress fleet.Progress, if
 	if err != nil {
 		return nil, err
 	}
-	if !runsAuthority(s, l) {
+	// The agent starts a handover, and its list may be old or forged. So that never touches a CA that works here.
+	if !runsAuthority(s, l) && !(ifSuccessor && admission.Active(s.AuthorityDir())) {
 		if l, err = takeOver(ctx, s, l, progress, ifSuccessor); err != nil {
 			return nil, err
 		}
