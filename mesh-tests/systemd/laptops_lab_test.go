@@ -136,7 +136,7 @@ func (f *laptopFleet) bootWired(name, address, server string) *machine {
 	m := bootNode(f.t, name, address, f.podImage, f.programs)
 	f.hosts[name] = m
 	if f.runsPods() {
-		m.run("ln", "-s", f.programs+"/k3s", "/usr/local/bin/k3s")
+		m.run("install", f.programs+"/k3s", "/usr/local/bin/k3s")
 	} else {
 		m.put("/usr/local/bin/k3s", strings.ReplaceAll(k3sStandIn, "DIR", f.programs))
 		m.run("chmod", "0755", "/usr/local/bin/k3s")

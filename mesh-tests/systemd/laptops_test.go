@@ -121,12 +121,15 @@ func (f *laptopFleet) formFleet() {
 	}
 }
 
-// shortenTimes makes a window last 20 seconds. The cooldown is the stall time and one window.
+// shortenTimes shortens the window, and the cooldown, which is the stall time and one window.
 func (f *laptopFleet) shortenTimes() {
 	if os.Getenv("SUFFRAGE_DEFAULT_TIMES") != "" {
 		return
 	}
-	const command = "suffrage config set --local agent.period 200ms controller.stall_time 1m"
+	command := "suffrage config set --local agent.period 200ms controller.stall_time 1m"
+	if f.runsPods() { // six K3s leave little processor time, and a server needs minutes to start
+		command = "suffrage config set --local agent.period 600ms controller.stall_time 3m"
+	}
 	for _, p := range f.laptops {
 		p.sh(inSuffrage + command)
 	}
