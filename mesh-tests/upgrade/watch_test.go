@@ -21,6 +21,8 @@ func (f *fleet) watch() (judge func()) {
 	f.t.Helper()
 	ctx, end := context.WithCancel(context.Background())
 	var all sync.WaitGroup
+	stop := func() { end(); all.Wait() }
+	f.t.Cleanup(stop) // a test that fails does not reach the judge
 	var judges []func()
 	// As an API server does on a voter's host and on a standby's, which restart too.
 	for _, host := range []string{"h1", "h3"} {
@@ -45,8 +47,7 @@ func (f *fleet) watch() (judge func()) {
 	all.Go(func() { f.watchLeading(ctx) })
 	return func() {
 		f.t.Helper()
-		end()
-		all.Wait()
+		stop()
 		for _, judge := range judges {
 			judge()
 		}
