@@ -137,6 +137,10 @@ var byCommand = map[string]string{
 	"sudo suffrage snapshot save --bundle fleet.age": "TestAllHostsLost",
 	"sudo suffrage snapshot verify fleet.age":        "TestAllHostsLost",
 
+	// The laptops give their votes away.
+	"docker compose exec suffrage suffrage host eligible l1 l2 l3 h1 h2 h3": "TestPodsLaptops",
+	"docker compose exec suffrage suffrage mode active --placement best":    "TestPodsLaptops",
+
 	// A lost quorum in Docker.
 	"docker compose exec suffrage suffrage snapshot key --new > backup.key":  "TestContainerRestore",
 	"docker compose exec suffrage suffrage snapshot save --bundle fleet.age": "TestContainerRestore",

@@ -16,6 +16,7 @@ import (
 
 	"suffrage/internal/poll/polltest"
 	"suffrage/membership"
+	"suffrage/mesh-tests/pages"
 )
 
 // TestPodsLaptops has three slow laptops give their votes to three wired hosts, with the documented commands.
@@ -44,9 +45,7 @@ func TestPodsLaptops(t *testing.T) {
 		f.awaitPods()
 		podsBefore = f.pods()
 	}
-	t.Log(l1.sh(inSuffrage + "suffrage host eligible l1 l2 l3 h1 h2 h3"))
-	began := time.Now()
-	t.Log(l1.sh(inSuffrage + "suffrage mode active --placement best --yes"))
+	began := f.allowMoves()
 	swaps := f.awaitThreeSwaps()
 	moved := time.Now()
 	t.Logf("all votes had moved %s after mode active", moved.Sub(began).Round(time.Second))
@@ -65,8 +64,9 @@ func TestPodsLaptops(t *testing.T) {
 	h4 := f.bootWired("h4", mesh+"14", h1.address)
 	h4.enter(hint(t, h1.enter("sudo suffrage host invite"), joinLine))
 	hint(t, h1.enter("sudo suffrage status"), `h4\s+standby`)
-	h1.enter("sudo suffrage snapshot backup")
-	h1.enter("sudo suffrage snapshot verify --key /root/backup.key " + hint(t, h1.enter("sudo suffrage snapshot list"), `h\d:\S+\.age`))
+	holder := strings.TrimPrefix(hint(t, h1.enter("sudo suffrage snapshot backup"), `sent it to h\d`), "sent it to ")
+	bundle := hint(t, h1.enter("sudo suffrage snapshot list"), `\S+_h1_\d+\.age`)
+	h1.enter("sudo suffrage snapshot verify --key /root/backup.key " + holder + ":" + bundle)
 	before := messages.Load()
 	if h1.enter("sudo suffrage notify test"); messages.Load() == before {
 		t.Error("the test message of h1 did not arrive")
@@ -119,6 +119,15 @@ func (f *laptopFleet) formFleet() {
 			m.put(k3sConfig, m.run("cat", k3sConfig)+standInHasNoKubelet)
 		}
 	}
+}
+
+// allowMoves types the last two commands of docs/docker.md, and returns when the mode became active.
+func (f *laptopFleet) allowMoves() (began time.Time) {
+	for _, c := range pages.Of(f.t, "TestPodsLaptops", "docs/docker.md") {
+		began = time.Now()
+		f.t.Log(f.laptops[0].sh(strings.Replace(c.Text, "mode active", "mode active --yes", 1)))
+	}
+	return began
 }
 
 // shortenTimes shortens the window, and the cooldown, which is the stall time and one window.
