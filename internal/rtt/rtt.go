@@ -66,16 +66,20 @@ func Dial(ctx context.Context, address string) (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	tcp := conn.(*net.TCPConn)
-	if peer, ok := tcp.RemoteAddr().(*net.TCPAddr); ok {
-		Record(peer.AddrPort().Addr(), kernelRoundTrip(tcp))
-	}
+	measure(conn.(*net.TCPConn))
 	Progress(ctx)
 	return conn, nil
 }
 
+func measure(conn *net.TCPConn) {
+	if peer, ok := conn.RemoteAddr().(*net.TCPAddr); ok {
+		Record(peer.AddrPort().Addr(), kernelRoundTrip(conn))
+	}
+}
+
 // kernelRoundTrip is 0 if the kernel does not tell it. Unlike the time that connecting took, it
-// includes neither a lost packet nor a wait for the processor.
+// includes neither a lost packet nor a wait for the processor. It is the least of the last minutes,
+// because the average includes delayed acknowledgements.
 func kernelRoundTrip(conn *net.TCPConn) (roundTrip time.Duration) {
 	raw, err := conn.SyscallConn()
 	if err != nil {
@@ -83,7 +87,7 @@ func kernelRoundTrip(conn *net.TCPConn) (roundTrip time.Duration) {
 	}
 	_ = raw.Control(func(fd uintptr) {
 		if info, err := unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO); err == nil {
-			roundTrip = time.Duration(info.Rtt) * time.Microsecond
+			roundTrip = time.Duration(min(info.Rtt, info.Min_rtt)) * time.Microsecond
 		}
 	})
 	return roundTrip
