@@ -31,7 +31,8 @@
 //     those of the boot clock, which goes on while a host is suspended.
 //   - Safety does not depend on etcd's leases. Their time starts anew with each new leader of etcd, and a
 //     person can revoke one. The heartbeat is a lease, but only decides when to challenge.
-//   - A deleted record lets nobody take the address before Wait.
+//   - A deleted record lets nobody take the address before Wait. Others cannot read the holder's Wait
+//     then, so Keep must be the same on all hosts, and does not grow on a slow link.
 //   - A host without a quorum of etcd cannot renew, so it holds the address for at most Keep.
 //   - A holder that gives the address away removes it first and says so in the record. Then nobody
 //     waits.

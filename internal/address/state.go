@@ -174,6 +174,9 @@ func (s *State) Wrote(now, sent time.Duration, seen Seen) {
 	s.sent = sent
 }
 
+// Keep is how long one renewal lasts.
+func (s *State) Keep() time.Duration { return s.timing.Keep }
+
 // Seen is the newest record.
 func (s *State) Seen() Seen { return s.seen }
 

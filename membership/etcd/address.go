@@ -13,6 +13,7 @@ import (
 
 	"suffrage/internal/address"
 	"suffrage/internal/poll"
+	"suffrage/internal/rtt"
 )
 
 // addressKey stores which host holds the virtual IP. Older controllers ignore this key.
@@ -34,6 +35,8 @@ const (
 	heartbeatTTL = 15 * 60
 	// maxHeartbeatAge is in seconds. The holder beats once a second.
 	maxHeartbeatAge = 2
+	// heartbeatTrips is how much older it may be on a slow link, where the holder's beats come unevenly.
+	heartbeatTrips rtt.Trips = 4
 )
 
 // Beat keeps the heartbeat's lease alive, which adds no revision and works while the database is full.
@@ -63,10 +66,11 @@ func (a Address) heartbeat() int64 {
 // beats reports whether a lease was just kept alive. etcd rounds the remaining time down, so the age is at
 // least 1. It is less if a new leader has extended the lease, and that says nothing about the holder.
 func (a Address) beats(ctx context.Context, lease int64) bool {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second) // on a slow link the read has used up ctx
+	ctx, cancel := rtt.WithTimeout(context.WithoutCancel(ctx), time.Second, rtt.Quorum) // on a slow link the read has used up ctx
 	defer cancel()
 	l, err := a.Lease.TimeToLive(ctx, clientv3.LeaseID(lease))
-	return err == nil && l.TTL > 0 && l.TTL < l.GrantedTTL && l.GrantedTTL-l.TTL <= maxHeartbeatAge
+	maxAge := maxHeartbeatAge + int64(heartbeatTrips.Duration()/time.Second)
+	return err == nil && l.TTL > 0 && l.TTL < l.GrantedTTL && l.GrantedTTL-l.TTL <= maxAge
 }
 
 // Read gives the record through a quorum, and whether this host is down on purpose.

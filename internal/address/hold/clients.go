@@ -43,7 +43,7 @@ func (h *Holder) release(ctx context.Context, why error) error {
 			return nil
 		}
 		// A client has connected in between, and only a host with the address can answer it.
-		h.settle(ctx)
+		h.setLifetime()
 	}
 	return h.remove()
 }

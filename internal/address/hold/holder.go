@@ -61,7 +61,7 @@ type Options struct {
 }
 
 const (
-	// round is the time between two renewals, and the timeout of one.
+	// round is the time between two renewals, and between two tries of an unanswered write.
 	round = time.Second
 	// look is the time between two looks at the record of another host, and before a write that
 	// failed is tried again. soon is the time until the next step where nothing has to be waited for.
@@ -82,7 +82,8 @@ type Holder struct {
 	o     Options
 	state *address.State
 	// holding tells HandOver between two steps whether this process is the holder.
-	holding chan bool
+	holding  chan bool
+	requests requests
 
 	until  time.Duration // until when the kernel may have the address; 0: it was removed
 	rounds int           // renewals since the address was added
@@ -99,7 +100,7 @@ type Holder struct {
 
 // New makes one that has seen nothing yet.
 func New(s *address.State, o Options) *Holder {
-	return &Holder{o: o, state: s, holding: make(chan bool), said: map[string]time.Duration{}}
+	return &Holder{o: o, state: s, holding: make(chan bool), requests: requests{answers: make(chan *request)}, said: map[string]time.Duration{}}
 }
 
 // Run holds the address whenever this host may, until ctx ends. Then it gives the address away.
@@ -113,7 +114,7 @@ func (h *Holder) Run(ctx context.Context) error {
 			h.removeLate()
 		}
 		unable := h.able()
-		wait := h.step(ctx, h.released(ctx, unable))
+		wait := h.requests.pause(h.step(ctx, h.released(ctx, unable)))
 		select {
 		case <-ctx.Done():
 		case <-time.After(wait):
@@ -123,10 +124,11 @@ func (h *Holder) Run(ctx context.Context) error {
 		set(h.o.Metrics.able, unable == nil)
 		set(h.o.Metrics.held, h.until > h.o.Clock())
 	}
+	h.requests.drop(len(h.requests.open)) // they have ended with ctx
 	end, cancel := context.WithTimeout(context.WithoutCancel(ctx), finishTime+3*round)
 	defer cancel()
 	for h.holds() && end.Err() == nil {
-		poll.Sleep(end, h.step(end, Planned("this service stops")))
+		poll.Sleep(end, h.requests.pause(h.step(end, Planned("this service stops"))))
 	}
 	return h.remove()
 }
@@ -186,16 +188,17 @@ func (h *Holder) released(ctx context.Context, unable error) error {
 func (h *Holder) step(ctx context.Context, unable error) time.Duration {
 	h.state.AllowQuiet(h.quiet())
 	next, record := h.state.Next(h.o.Clock(), unable == nil, time.Now().UTC().Truncate(time.Second))
+	h.requests.keepOnly(next, h.state.Seen().Revision)
 	switch next {
 	case address.Look:
 		if unable != nil {
 			h.say(slog.LevelInfo, "this host cannot have the address now", "reason", unable)
 		}
 		set(h.o.Metrics.others, false)
-		h.look(ctx)
+		_, _ = h.send(ctx, next, record) // it logs an error
 		return look
 	case address.Take:
-		if !h.alone(ctx) {
+		if first := len(h.requests.open) == 0; first && !h.alone(ctx) {
 			return look
 		}
 	case address.GiveAway:
@@ -217,10 +220,10 @@ func (h *Holder) step(ctx context.Context, unable error) time.Duration {
 		if h.quiet() || h.state.Seen().Record.Quiet() {
 			go h.beat(ctx) // it waits for etcd's leader, and must not delay a renewal
 		}
-		return round
+		return h.requests.untilNextTry()
 	case err == nil, errors.Is(err, address.ErrFull) && next != address.GiveAway && h.holds():
 		return soon
-	case next == address.Challenge:
+	case next == address.Challenge && !errors.Is(err, errPending):
 		h.look(ctx) // the heartbeat may be back
 	}
 	return look
@@ -246,8 +249,23 @@ func (h *Holder) alone(ctx context.Context) bool {
 	return err == nil && who == nil
 }
 
-// settle has the kernel do what the state says.
+// settle has the kernel do what the state says, and tells of a renewal.
 func (h *Holder) settle(ctx context.Context) {
+	before := h.until
+	anew := h.o.Clock() >= before
+	if !h.setLifetime() || h.until == before {
+		return
+	}
+	if anew {
+		h.rounds = 0
+		clear(h.said)
+		h.o.Log.Info("this host has the address")
+	}
+	h.tell(ctx)
+}
+
+// setLifetime adds or removes the address, as the state says. It reports whether the kernel took it.
+func (h *Holder) setLifetime() bool {
 	until := h.state.Until()
 	// The kernel counts whole seconds. With less than late to spare, each renewal could be too late.
 	lifetime := (until - h.o.Clock() - late).Truncate(time.Second)
@@ -256,27 +274,21 @@ func (h *Holder) settle(ctx context.Context) {
 			h.say(slog.LevelWarn, "this host lost the address")
 			h.removeLate()
 		}
-		return
+		return false
 	}
-	anew := h.o.Clock() >= h.until
 	err := h.o.Link.Set(lifetime)
 	if h.o.Clock()+lifetime > until { // after an error too: it may have added one of several
 		h.removeLate()
 		h.say(slog.LevelWarn, "this process stood still while it renewed the address, so it removes the address")
-		return
+		return false
 	}
 	if err != nil {
 		h.refusals++
 		h.refused, h.refusedAt = err, h.o.Clock()
-		return
+		return false
 	}
 	h.until, h.refusals = until, 0
-	if anew {
-		h.rounds = 0
-		clear(h.said)
-		h.o.Log.Info("this host has the address")
-	}
-	h.tell(ctx)
+	return true
 }
 
 func (h *Holder) remove() (err error) {

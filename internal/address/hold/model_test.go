@@ -33,8 +33,9 @@ var (
 // processes freeze, crash, stop and start again, and become unhealthy. Requests to etcd and its
 // answers are lost, also one way only and for long, and a write may arrive long after its sender gave
 // up. Somebody deletes the record. The database fills up and is repaired. Heartbeats are misjudged. In every
-// second run a process may be of an older release, and the others may not know that. The kernels remove
-// the address up to a second late, and the hosts' clocks differ and run at different speeds.
+// second run a process may be of an older release, and the others may not know that. In every third run
+// slow links are part of the trouble. The kernels remove the address up to a second late, and the hosts'
+// clocks differ and run at different speeds.
 //
 // The address is never on two hosts. Once the trouble ends, exactly one has it, and keeps it. All the time
 // a kernel now and then refuses a call, but never the same call twice in a row.
@@ -47,6 +48,9 @@ func TestModel(t *testing.T) {
 	for seed := first; seed <= last; seed++ {
 		synctest.Test(t, func(t *testing.T) {
 			w := &world{t: t, seed: seed, rng: rand.New(rand.NewPCG(seed, 0)), mixed: seed%2 == 0}
+			if seed%3 == 0 {
+				w.roundTrip = slowLink
+			}
 			w.run()
 			turns += len(w.had)
 		})
@@ -145,6 +149,9 @@ type world struct {
 	seed uint64
 	// mixed: some processes are of an older release.
 	mixed bool
+	// roundTrip is the distance between all voters. With lossy, 1 % of the packets are lost.
+	roundTrip time.Duration
+	lossy     bool
 
 	mu    sync.Mutex
 	rng   *rand.Rand
@@ -189,7 +196,7 @@ func (w *world) run() {
 	}
 	time.Sleep(trouble)
 	w.mu.Lock()
-	w.calm, w.down, w.full = true, "", false
+	w.calm, w.down, w.full, w.roundTrip = true, "", false, 0
 	w.mu.Unlock()
 	time.Sleep(rest)
 	held := w.held()
@@ -243,6 +250,7 @@ type machine struct {
 	name  string
 	ahead time.Duration // its boot clock
 	fast  float64
+	sound bool // its kernel refuses nothing, and removes the address on time
 
 	mu          sync.Mutex
 	from, to    time.Time // when the kernel has the address
@@ -381,7 +389,7 @@ func (m *machine) check() error {
 
 // refuses reports whether the kernel refuses a call.
 func (m *machine) refuses(call string) error {
-	is := m.w.chance(20)
+	is := m.w.chance(20) && !m.sound
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if is = is && !m.refused[call]; is {
@@ -399,6 +407,9 @@ func (m *machine) Set(lifetime time.Duration) error {
 		return err
 	}
 	delay := m.w.ms(1100)
+	if m.sound {
+		delay = 0
+	}
 	now := time.Now()
 	m.mu.Lock()
 	defer m.mu.Unlock()

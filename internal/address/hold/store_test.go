@@ -79,13 +79,13 @@ func (w *world) revision() int64 {
 }
 
 func (m *machine) Read(ctx context.Context) (address.Seen, bool, error) {
-	seen, _, down, err := m.call(ctx, func() (bool, error) { return false, nil })
+	seen, _, down, err := m.call(ctx, true, func() (bool, error) { return false, nil })
 	return seen, down, err
 }
 
 // Write may be applied although it is refused: etcd does that with the write that fills the database.
 func (m *machine) Write(ctx context.Context, r address.Record, revision int64) (address.Seen, bool, bool, error) {
-	return m.call(ctx, func() (done bool, err error) {
+	return m.call(ctx, false, func() (done bool, err error) {
 		w := m.w
 		if w.full {
 			if err = address.ErrFull; w.calm || w.rng.IntN(20) > 0 {
@@ -100,7 +100,7 @@ func (m *machine) Write(ctx context.Context, r address.Record, revision int64) (
 }
 
 func (m *machine) Delete(ctx context.Context, revision int64) (address.Seen, bool, bool, error) {
-	return m.call(ctx, func() (done bool, _ error) {
+	return m.call(ctx, false, func() (done bool, _ error) {
 		if done = m.w.seen.Revision == revision; done {
 			m.w.seen = address.Seen{}
 		}
@@ -109,7 +109,7 @@ func (m *machine) Delete(ctx context.Context, revision int64) (address.Seen, boo
 }
 
 func (m *machine) Beat(ctx context.Context) error {
-	_, _, _, err := m.call(ctx, func() (bool, error) {
+	_, _, _, err := m.call(ctx, false, func() (bool, error) {
 		m.w.beat = time.Now()
 		return true, nil
 	})
@@ -117,7 +117,7 @@ func (m *machine) Beat(ctx context.Context) error {
 }
 
 // call is one request to etcd. It may arrive after its sender gave up.
-func (m *machine) call(ctx context.Context, do func() (bool, error)) (address.Seen, bool, bool, error) {
+func (m *machine) call(ctx context.Context, reads bool, do func() (bool, error)) (address.Seen, bool, bool, error) {
 	m.gate()
 	way := func() time.Duration {
 		if m.w.chance(5) && !m.w.quiet() {
@@ -125,7 +125,8 @@ func (m *machine) call(ctx context.Context, do func() (bool, error)) (address.Se
 		}
 		return 1 + m.w.ms(30)
 	}
-	there, back, misjudged := way(), way(), m.w.chance(2) && !m.w.quiet()
+	took := m.w.callTime(reads)
+	there, back, misjudged := way()+took*2/3, way()+took/3, m.w.chance(2) && !m.w.quiet()
 	m.mu.Lock()
 	mute := m.mute.After(time.Now())
 	m.mu.Unlock()
@@ -142,7 +143,7 @@ func (m *machine) call(ctx context.Context, do func() (bool, error)) (address.Se
 			r := reply{down: m.w.down == m.name}
 			r.done, r.err = do()
 			r.seen = m.w.seen
-			r.seen.Silent = r.seen.Record.Quiet() && (time.Since(m.w.beat) > 2*time.Second) != misjudged
+			r.seen.Silent = r.seen.Record.Quiet() && (time.Since(m.w.beat) > 2*time.Second+4*m.w.roundTrip) != misjudged
 			m.w.mu.Unlock()
 			time.Sleep(back)
 			m.mu.Lock()
