@@ -145,7 +145,7 @@ controller may move the leader again.
 
 --away is for a unit that stops etcd on this host (ExecStop=). If this host leads,
 the best other voter becomes the leader. This works in the modes lead and active. It
-tries once, for 2 seconds, and always ends with 0.
+tries once, for 2 seconds or longer on slow links, and always ends with 0.
 
 Exit codes: 0 HOST leads; 1 it was refused or not done, with the reason; 2 wrong
 arguments or settings.`,

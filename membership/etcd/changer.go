@@ -254,6 +254,23 @@ func (c *Changer) MoveLeader(ctx context.Context, to string) error {
 	if err != nil {
 		return err
 	}
+	return c.moveLeader(ctx, s, to)
+}
+
+// PrepareMoveLeader is the look of MoveLeader, for a caller that chooses the next leader meanwhile.
+// Call the result at once: it acts on what was seen.
+func (c *Changer) PrepareMoveLeader(ctx context.Context) (move func(to string) error, err error) {
+	s, err := c.look(ctx, "move leader", "to another voter")
+	if err != nil {
+		return nil, err
+	}
+	return func(to string) error {
+		s.subject = to
+		return c.moveLeader(ctx, s, to)
+	}, nil
+}
+
+func (c *Changer) moveLeader(ctx context.Context, s scene, to string) error {
 	m, listed := find(s.Members, to)
 	number, bad := strconv.ParseUint(to, 16, 64)
 	switch {
