@@ -157,7 +157,8 @@ func (s *orders) give(o host.Order, e envelope) (*job, host.Result) {
 	s.begun++
 	j := &job{order: o, done: make(chan struct{})}
 	s.job = j
-	ctx := host.WithEnvelope(s.ctx, host.Envelope{Sender: e.by, Expired: func() bool { return s.now() >= e.deadline }})
+	left := func() time.Duration { return time.Duration(e.deadline-s.now()) * time.Microsecond }
+	ctx := host.WithEnvelope(s.ctx, host.Envelope{Sender: e.by, Expired: func() bool { return left() <= 0 }, Left: left})
 	s.running.Go(func() { s.carryOut(ctx, j, e.by) })
 	return j, host.Result{}
 }

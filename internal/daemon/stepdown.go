@@ -17,6 +17,7 @@ import (
 
 	"suffrage/internal/fleet"
 	"suffrage/internal/poll"
+	"suffrage/internal/rtt"
 	"suffrage/internal/settings"
 	"suffrage/lease"
 	"suffrage/membership"
@@ -33,10 +34,11 @@ const (
 	kubeProxyTime = 1500 * time.Millisecond
 	// clientsTime limits all waiting for clients, and stepDownTime that and the last check together. A
 	// controller, also the next holder of the Lease, expects an order to take effect within 30 s or never.
-	// An order may have only 20 s, so the waiting leaves 5 s of them for the checks.
 	clientsTime, stepDownTime = 15 * time.Second, 27 * time.Second
-	// leaseTime limits the last look at the Lease.
+	// leaseTime limits the last look at the Lease on a LAN.
 	leaseTime = 2 * time.Second
+	// checksTime is what the waiting leaves of the order's time for the last checks, on a LAN.
+	checksTime = leaseTime + time.Second
 )
 
 // prepareStepDown takes the virtual IP and the Service kubernetes away from this host's API server, as
@@ -57,15 +59,15 @@ func prepareStepDown(ctx context.Context, s settings.Settings, k3s host.Settings
 	// K3s must stop before its API server puts itself back into the Service, so the check has to be quick.
 	var recheck *etcd.Recheck
 	defer func() { recheck.Close() }()
-	moveClients := func(ctx context.Context) {
+	moveClients := func(moving context.Context) {
 		var beside sync.WaitGroup
 		defer beside.Wait()
-		beside.Go(func() {
+		beside.Go(func() { // the check needs it, so it goes on when the clients' time is over
 			recheck = etcd.NewObserver(s.Etcd, etcd.Options{HostOf: fleet.HostOf(roster), ReadOnly: true}).PrepareRecheck(ctx)
 		})
-		beside.Go(func() { _, _ = right(ctx) }) // opens the connection
-		beside.Go(func() { awaitVirtualIP(ctx, s) })
-		if err := leaveService(ctx, s, k3s); err != nil {
+		beside.Go(func() { _, _ = right(moving) }) // opens the connection
+		beside.Go(func() { awaitVirtualIP(moving, s) })
+		if err := leaveService(moving, s, k3s); err != nil {
 			log.Warn("pods may still be sent to this API server after it stops", "err", err)
 		}
 	}
@@ -79,7 +81,7 @@ func prepareStepDown(ctx context.Context, s settings.Settings, k3s host.Settings
 // checkLease fails if the sender of an order has lost the Lease: the next holder may be stopping another
 // voter. A Lease that cannot be read stops nothing, because a starved API server is a reason to step down.
 func checkLease(ctx context.Context, right etcd.Right, log *slog.Logger) error {
-	ctx, cancel := context.WithTimeout(ctx, leaseTime)
+	ctx, cancel := rtt.WithTimeout(ctx, leaseTime, rtt.Quorum)
 	defer cancel()
 	_, err := right(ctx)
 	if err != nil && !errors.Is(err, lease.ErrLost) {
@@ -93,7 +95,11 @@ func checkLease(ctx context.Context, right etcd.Right, log *slog.Logger) error {
 func moveThenCheck(ctx context.Context, move func(context.Context), check func(context.Context) error) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, stepDownTime, fmt.Errorf("its clients and etcd took more than %s", stepDownTime))
 	defer cancel()
-	moving, stop := context.WithTimeout(ctx, clientsTime)
+	limit := clientsTime
+	if left, known := host.TimeLeft(ctx); known {
+		limit = min(limit, left-checksTime-rtt.Quorum.Duration())
+	}
+	moving, stop := context.WithTimeout(ctx, limit)
 	defer stop()
 	move(moving)
 	err := check(ctx)

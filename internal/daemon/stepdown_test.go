@@ -5,16 +5,22 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"suffrage/internal/poll"
+	"suffrage/internal/rtt"
 	"suffrage/internal/settings"
 	"suffrage/lease"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
+	"suffrage/membership/host"
 )
 
 func TestVirtualIPLeavesAServerThatStepsDown(t *testing.T) {
@@ -110,6 +116,43 @@ func TestStepDownEndsWithTheLease(t *testing.T) {
 			}
 		})
 	}
+}
+
+// slowLinks has this process measure round trips of 600 ms, until the test ends.
+func slowLinks(t *testing.T) {
+	laptop := netip.MustParseAddr("192.0.2.1")
+	rtt.Record(laptop, 600*time.Millisecond)
+	t.Cleanup(func() { rtt.Record(laptop, 0) })
+}
+
+func TestStepDownReadsTheLeaseOnSlowLinks(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		slowLinks(t)
+		lost := func(ctx context.Context) (clientv3.Cmp, error) {
+			if !poll.Sleep(ctx, 3*time.Second) { // five round trips
+				return clientv3.Cmp{}, ctx.Err()
+			}
+			return clientv3.Cmp{}, lease.ErrLost
+		}
+		if err := checkLease(t.Context(), lost, slog.New(slog.DiscardHandler)); !errors.Is(err, lease.ErrLost) {
+			t.Errorf("the step-down goes on although the Lease is lost: %v", err)
+		}
+	})
+}
+
+// A starved API server neither leaves the Service nor shows the Lease. That must not use up the order's time.
+func TestStepDownOnSlowLinksMeetsTheDeadline(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		slowLinks(t)
+		deadline := time.Now().Add(17 * time.Second) // what is left when the order has arrived and was checked
+		ctx := host.WithEnvelope(t.Context(), host.Envelope{Left: func() time.Duration { return time.Until(deadline) }})
+		err := moveThenCheck(ctx, func(ctx context.Context) { <-ctx.Done() }, func(ctx context.Context) error {
+			return checkLease(ctx, etcd.Lease{Store: seenLease{}}.Right(7), slog.New(slog.DiscardHandler))
+		})
+		if late := time.Since(deadline); err != nil || late >= 0 {
+			t.Errorf("the restart comes %v after the deadline: %v", late, err)
+		}
+	})
 }
 
 func TestStepDownIsCheckedLastAndNeverLate(t *testing.T) {

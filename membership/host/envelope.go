@@ -3,6 +3,7 @@ package host
 import (
 	"context"
 	"errors"
+	"time"
 )
 
 // Envelope is what the agent knows about an order that it has received.
@@ -13,6 +14,8 @@ type Envelope struct {
 	// or a start that has begun must finish. A context's own deadline would also stand still while the machine
 	// sleeps.
 	Expired func() bool
+	// Left is the time until that deadline. It may be nil.
+	Left func() time.Duration
 }
 
 type envelopeKey struct{}
@@ -26,6 +29,14 @@ func WithEnvelope(ctx context.Context, e Envelope) context.Context {
 func envelopeOf(ctx context.Context) Envelope {
 	e, _ := ctx.Value(envelopeKey{}).(Envelope)
 	return e
+}
+
+// TimeLeft returns the time until the deadline of the context's order, if it has one.
+func TimeLeft(ctx context.Context) (left time.Duration, known bool) {
+	if e := envelopeOf(ctx); e.Left != nil {
+		return e.Left(), true
+	}
+	return 0, false
 }
 
 var errDeadline = errors.New("its deadline has passed, because this host or its network was too slow; its sender decides again")
