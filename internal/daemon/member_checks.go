@@ -82,7 +82,7 @@ func CheckDatastoreOwner(s settings.Settings, m member.Config, log *slog.Logger)
 	return nil
 }
 
-// compareTimeout is how long a start may wait for the comparison of its data. One voter
+// compareTimeout is how long a start may wait for the comparison of its data, on a LAN. One voter
 // that does not answer takes a third of it.
 const compareTimeout = 3 * time.Second
 
@@ -106,7 +106,7 @@ func verifyData(ctx context.Context, s settings.Settings, dataDir string, log *s
 	if file.Size() > 4*etcd.SmallDatabase { // free pages count here
 		return later(fmt.Sprintf("the database has %d MiB", file.Size()>>20))
 	}
-	ctx, cancel := context.WithTimeout(ctx, compareTimeout)
+	ctx, cancel := rtt.WithTimeout(ctx, compareTimeout, rtt.Connect+2*rtt.Quorum)
 	defer cancel()
 	own, err := snapshots.ReadStopped(ctx, db, 0)
 	if err != nil {

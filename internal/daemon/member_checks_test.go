@@ -1,0 +1,48 @@
+package daemon
+
+import (
+	"log/slog"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"suffrage/fitness"
+	"suffrage/internal/member"
+	"suffrage/internal/member/membertest"
+	"suffrage/internal/settings"
+)
+
+// On slow links the other voters need longer than compareTimeout, and a damaged member must still not start.
+func TestDataAreComparedOnSlowLinks(t *testing.T) {
+	if testing.Short() {
+		t.Skip("starts etcd")
+	}
+	c := membertest.New(t, membertest.Options{Set: func(c *member.Config) {
+		c.ElectionTimeout = fitness.Duration(10 * time.Second) // a slow voter causes no election
+	}})
+	s := settings.Default()
+	s.Etcd.Endpoints = c.Endpoints()
+	client, err := s.Etcd.Client()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+	if _, err := client.Put(t.Context(), "key", "value"); err != nil {
+		t.Fatal(err)
+	}
+	stopped, slow := c.Members[0], c.Members[1]
+	stopped.Signal(syscall.SIGTERM)
+	if log, err := stopped.Wait(); err != nil {
+		t.Fatal(err, log)
+	}
+
+	slowLinks(t)
+	slow.Signal(syscall.SIGSTOP)
+	time.AfterFunc(compareTimeout+200*time.Millisecond, func() { slow.Signal(syscall.SIGCONT) })
+	var log strings.Builder
+	err = verifyData(t.Context(), s, stopped.Config.DataDir, slog.New(slog.NewTextHandler(&log, nil)))
+	if err != nil || !strings.Contains(log.String(), "data are the same") {
+		t.Errorf("%v\n%s", err, &log)
+	}
+}
