@@ -2,6 +2,7 @@ package agent
 
 import (
 	"bytes"
+	"compress/gzip"
 	"context"
 	"encoding/json"
 	"errors"
@@ -96,6 +97,13 @@ func (a *Agent) serveCall(w http.ResponseWriter, req *http.Request) {
 
 	var mu sync.Mutex // progress may come from timers, also after the end
 	ended, stream := false, http.NewResponseController(w)
+	lines, flush := json.NewEncoder(w), func() error { return nil }
+	if req.Header.Get("Accept-Encoding") == "gzip" { // a new connection carries only 14 kB in its first round trip
+		w.Header().Set("Content-Encoding", "gzip")
+		packer := gzip.NewWriter(w)
+		defer packer.Close()
+		lines, flush = json.NewEncoder(packer), packer.Flush
+	}
 	send := func(line callLine) {
 		mu.Lock()
 		defer mu.Unlock()
@@ -105,7 +113,8 @@ func (a *Agent) serveCall(w http.ResponseWriter, req *http.Request) {
 		ended = line.Done
 		// A caller that is gone ends the request's context, so errors need no handling.
 		_ = stream.SetWriteDeadline(time.Now().Add(lineTime))
-		_ = json.NewEncoder(w).Encode(line)
+		_ = lines.Encode(line)
+		_ = flush()
 		_ = stream.Flush()
 		_ = stream.SetWriteDeadline(time.Time{}) // a drain can take long
 	}
@@ -138,6 +147,7 @@ func (c *Client) Delegate(ctx context.Context, name, verb string, args, result a
 		return err
 	}
 	req.GetBody = nil // never send it twice
+	req.Header.Set("Accept-Encoding", "gzip")
 	resp, err := c.transport.RoundTrip(req)
 	if err != nil {
 		return fmt.Errorf("%s: %w", name, c.explain(ctx, err, h))
@@ -150,7 +160,13 @@ func (c *Client) Delegate(ctx context.Context, name, verb string, args, result a
 		why, _ := io.ReadAll(io.LimitReader(resp.Body, maxText))
 		return fmt.Errorf("%s: %w: %s", name, ErrNotDelegated, clip(string(bytes.TrimSpace(why))))
 	}
-	for lines := json.NewDecoder(io.LimitReader(resp.Body, maxAnswer)); ; {
+	answer := io.LimitReader(resp.Body, maxAnswer)
+	if resp.Header.Get("Content-Encoding") == "gzip" { // older agents do not compress
+		if answer, err = gzip.NewReader(answer); err != nil {
+			return fmt.Errorf("%s: its answer broke off: %w", name, err)
+		}
+	}
+	for lines := json.NewDecoder(io.LimitReader(answer, maxAnswer)); ; {
 		var line callLine
 		if err := lines.Decode(&line); err != nil {
 			return fmt.Errorf("%s: its answer broke off: %w", name, err)

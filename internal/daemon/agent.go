@@ -81,8 +81,9 @@ func RunAgent(ctx context.Context, path string, log *slog.Logger) error {
 			}
 		}
 	}
+	var pool etcd.Pool
 	if s.Distro().Embedded { // in other fleets every host has a certificate
-		o.Delegate = Delegate{s.Path, log}.Serve
+		o.Delegate = Delegate{s.Path, log, &pool}.Serve
 	}
 	o.Backups = backups
 	if container.Inside() {
@@ -121,6 +122,9 @@ func RunAgent(ctx context.Context, path string, log *slog.Logger) error {
 	group.Go(func() error { followAuthority(ctx, s, log); return nil })
 	if server != nil { // only then can this host get a vote
 		group.Go(func() error { heir.Run(ctx); return nil })
+	}
+	if o.Delegate != nil {
+		group.Go(func() error { keepPool(ctx, s, &pool); return nil })
 	}
 	if keeper != nil {
 		group.Go(func() error { return keeper.Run(ctx) })

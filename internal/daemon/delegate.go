@@ -6,12 +6,19 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"time"
 
 	"suffrage/internal/action"
+	"suffrage/internal/address"
 	"suffrage/internal/agent"
 	"suffrage/internal/fleet"
 	"suffrage/internal/fleetlock"
+	"suffrage/internal/poll"
+	"suffrage/internal/rtt"
+	"suffrage/internal/settings"
 	"suffrage/membership"
+	"suffrage/membership/etcd"
+	"suffrage/membership/host"
 )
 
 // Delegate carries out the calls of hosts without etcd's certificates. The list of calls is closed.
@@ -19,6 +26,27 @@ import (
 type Delegate struct {
 	Config string // path of the settings file
 	Log    *slog.Logger
+	Pool   *etcd.Pool // may be nil
+}
+
+const (
+	// poolRoundTrip is the shortest round trip at which open connections are worth keeping.
+	poolRoundTrip = 50 * time.Millisecond
+	// poolInterval is the time between two checks of those connections.
+	poolInterval = 10 * time.Second
+)
+
+// keepPool keeps a server connected to etcd's members while links are slow. A caller has spent three
+// round trips to get here, and would otherwise wait three more for those connections.
+func keepPool(ctx context.Context, s settings.Settings, pool *etcd.Pool) {
+	defer pool.Close()
+	for poll.Sleep(ctx, poolInterval) {
+		if rtt.Slowest() < poolRoundTrip || s.LacksEtcdCertificates() || host.Fenced(s.Data) != nil {
+			pool.Close()
+			continue
+		}
+		pool.Refresh(ctx, s.Refreshed().Etcd)
+	}
 }
 
 // Serve carries out one call for the host that sent it.
@@ -30,6 +58,7 @@ func (d Delegate) Serve(ctx context.Context, c agent.Call) (any, error) {
 	defer f.Close()
 	switch c.Verb {
 	case fleet.CallState:
+		f.Pool = d.Pool
 		return shareState(ctx, f)
 	case fleet.CallSettings:
 		return f.SharedSettings(ctx)
@@ -72,12 +101,15 @@ func (d Delegate) serve(ctx context.Context, f *fleet.Client, c agent.Call) (any
 func isLater(err error) (bool, error) { return errors.As(err, new(*fleetlock.Later)), err }
 
 func shareState(ctx context.Context, f *fleet.Client) (*fleet.SharedState, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	virtualIP := fleet.Begin(func() (*address.Shown, error) { return f.VirtualIP(ctx), nil })
 	l, err := f.State(ctx)
 	if err != nil {
 		return nil, err
 	}
 	if q := membership.ServiceOf(l.Inputs).State; q != membership.ServiceLost && q != membership.ServiceUnknown {
-		l.Address = f.VirtualIP(ctx)
+		l.Address, _ = virtualIP()
 	}
 	return &fleet.SharedState{Inputs: l.Inputs, Controller: l.Controller, ControllerNote: l.ControllerNote, Rollout: l.Rollout, Address: l.Address,
 		OtherCluster: l.OtherCluster}, nil

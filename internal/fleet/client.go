@@ -43,6 +43,8 @@ type Client struct {
 	Nodes *kube.Nodes
 	// Progress gets warnings and slow waits. It is nil in daemons.
 	Progress Progress
+	// Pool has open connections to etcd for State. It is usually nil.
+	Pool *etcd.Pool
 
 	sharedLease     *kubernetes.Store // nil unless the Lease is in Kubernetes
 	closeKubernetes func()

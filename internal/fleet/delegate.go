@@ -7,10 +7,13 @@ import (
 	"fmt"
 	"iter"
 	"slices"
+	"sync"
+	"time"
 
 	"suffrage/internal/address"
 	"suffrage/internal/agent"
 	"suffrage/internal/identity"
+	"suffrage/internal/poll"
 	"suffrage/internal/settings"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
@@ -72,20 +75,19 @@ func (f *Client) Delegate(ctx context.Context, verb, host string, args, result a
 	if host != f.Settings.Host {
 		return fmt.Errorf("nothing was changed: %s is no K3s server, so it can act only for itself: run this on %s or on a server", f.Settings.Host, host)
 	}
-	return f.delegate(ctx, verb, args, result, func(string) error { return nil })
+	return f.delegate(ctx, verb, func(voter string) error { return f.callAgent(ctx, voter, verb, args, result) })
 }
 
-// delegate tries the voters in the order of their answers. It passes over those that trust refuses.
-func (f *Client) delegate(ctx context.Context, verb string, args, result any, trust func(voter string) error) error {
+func (f *Client) callAgent(ctx context.Context, name, verb string, args, result any) error {
+	return f.Agents.Delegate(ctx, name, verb, args, result, func(line string) { f.Progress.Printf("%s", line) })
+}
+
+// delegate tries the voters in the order of their answers.
+func (f *Client) delegate(ctx context.Context, verb string, call func(voter string) error) error {
 	reads := verb == CallState || verb == CallTask || verb == CallSettings
 	var errs []error
 	for voter := range f.answeringVoters(ctx) {
-		if err := trust(voter); err != nil {
-			errs = append(errs, err)
-			continue
-		}
-		err := f.Agents.Delegate(ctx, voter, verb, args, result, func(line string) { f.Progress.Printf("%s", line) })
-		switch {
+		switch err := call(voter); {
 		case err == nil:
 			return nil
 		case errors.Is(err, agent.ErrNotDelegated), reads && ctx.Err() == nil:
@@ -107,7 +109,7 @@ func (f *Client) answeringVoters(ctx context.Context) iter.Seq[string] {
 	return func(yield func(string) bool) {
 		ctx, cancel := f.Settings.WithHostTimeout(ctx)
 		defer cancel()
-		others := slices.DeleteFunc(slices.Clone(f.Roster().Hosts()), func(h identity.RosterHost) bool { return h.Name == f.Settings.Host })
+		others := f.otherHosts()
 		answers := make(chan string, len(others))
 		for _, h := range others {
 			go func() {
@@ -126,14 +128,61 @@ func (f *Client) answeringVoters(ctx context.Context) iter.Seq[string] {
 	}
 }
 
+func (f *Client) otherHosts() []identity.RosterHost {
+	return slices.DeleteFunc(slices.Clone(f.Roster().Hosts()), func(h identity.RosterHost) bool { return h.Name == f.Settings.Host })
+}
+
+// askEarlyAfter is longer than finding a voter takes on a LAN.
+const askEarlyAfter = 100 * time.Millisecond
+
+// fetchState gets the state from a voter. On slow links it does not spend a round trip on finding one:
+// it asks all hosts meanwhile, and cancels all calls but that of the first voter.
+func (f *Client) fetchState(ctx context.Context) (s SharedState, err error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	fetch := func(ctx context.Context, name string) (s SharedState, err error) {
+		err = f.callAgent(ctx, name, CallState, nil, &s)
+		return s, err
+	}
+	type earlyCall struct {
+		result func() (SharedState, error)
+		cancel func()
+	}
+	early := map[string]earlyCall{}
+	for _, h := range f.otherHosts() {
+		ctx, cancel := context.WithCancel(ctx)
+		result := sync.OnceValues(func() (SharedState, error) { return fetch(ctx, h.Name) })
+		early[h.Name] = earlyCall{result, cancel}
+		go func() {
+			if poll.Sleep(ctx, askEarlyAfter) {
+				_, _ = result()
+			}
+		}()
+	}
+	err = f.delegate(ctx, CallState, func(voter string) (err error) {
+		first, isFirst := early[voter]
+		delete(early, voter)
+		for _, other := range early {
+			other.cancel()
+		}
+		if clear(early); isFirst {
+			s, err = first.result()
+		} else {
+			s, err = fetch(ctx, voter)
+		}
+		return err
+	})
+	return s, err
+}
+
 // delegatedState is the state as a voter sees it. The decision is this program's own.
 func (f *Client) delegatedState(ctx context.Context) (State, error) {
-	var s SharedState
-	if err := f.Delegate(ctx, CallState, f.Settings.Host, nil, &s); err != nil {
+	s, err := f.fetchState(ctx)
+	if err != nil {
 		return State{}, err
 	}
 	var known bytes.Buffer // without the keys of a newer version, which ReadInputs refuses
-	err := membership.WriteInputs(&known, s.Inputs)
+	err = membership.WriteInputs(&known, s.Inputs)
 	if err == nil {
 		s.Inputs, err = membership.ReadInputs(known.Bytes())
 	}
@@ -157,12 +206,15 @@ func delegatedTask(ctx context.Context, path, downtime string) (task string, err
 		return "", err
 	}
 	defer done()
-	err = f.delegate(ctx, CallTask, downtime, &task, func(voter string) error {
+	err = f.delegate(ctx, CallTask, func(voter string) error {
 		node, err := nodes.State(ctx, voter)
 		if err == nil && (node == nil || !node.ControlPlane) {
 			err = fmt.Errorf("%s: its Node has no role control-plane", voter)
 		}
-		return err
+		if err != nil {
+			return err
+		}
+		return f.callAgent(ctx, voter, CallTask, downtime, &task)
 	})
 	return task, err
 }

@@ -154,6 +154,7 @@ func (f *Client) NewGatherer(l *etcd.Leadership) *control.Gatherer {
 		HostOf: f.hostOf,
 		// A command that only looks must not even append to etcd's log.
 		ReadOnly: l == nil,
+		Pool:     f.Pool,
 	}), nil}
 	var agents control.Agents = f.Agents
 	if f.Settings.Agentless() {
@@ -275,12 +276,14 @@ func (f *Client) OpenOperation(ctx context.Context) (op *membership.Operation, e
 }
 
 // VirtualIP returns the holder of the virtual IP. The first call takes up to a second, or three if the
-// holder is silent. It returns nil if no IP is configured or etcd does not answer.
+// holder is silent, on a LAN. It returns nil if no IP is configured or etcd does not answer.
 func (f *Client) VirtualIP(ctx context.Context) *address.Shown {
 	if len(f.Settings.Address.IP) == 0 || f.Delegates() {
 		return nil
 	}
-	for end := time.Now().Add(3 * time.Second); ctx.Err() == nil; {
+	patience, stop := rtt.WithTimeout(ctx, 3*time.Second, rtt.Connect+2*rtt.Quorum)
+	defer stop()
+	for ctx.Err() == nil {
 		reads, cancel := f.Settings.WithEtcdTimeout(ctx)
 		seen, _, err := etcd.Address{KV: f.KV, Lease: f.KV}.Read(reads)
 		cancel()
@@ -298,7 +301,7 @@ func (f *Client) VirtualIP(ctx context.Context) *address.Shown {
 		f.mu.Lock()
 		shown, known := f.holder.Look(seen, time.Now())
 		f.mu.Unlock()
-		if shown.Silent = !known; known || time.Now().After(end) {
+		if shown.Silent = !known; known || patience.Err() != nil {
 			return &shown
 		}
 		poll.Sleep(ctx, 200*time.Millisecond)

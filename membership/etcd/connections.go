@@ -21,6 +21,7 @@ type connections map[string]*connection
 type connection struct {
 	conn    *Conn // nil after dialErr
 	dialErr error
+	pooled  bool // conn stays open after the observation
 
 	read    chan struct{} // closed once readErr is set
 	readErr error
@@ -33,12 +34,14 @@ func (o *Observer) connect(ctx context.Context, t *tls.Config, endpoints []strin
 		if all[endpoint] != nil {
 			continue
 		}
-		c := &connection{read: make(chan struct{})}
+		c := &connection{conn: o.pool.get(endpoint), read: make(chan struct{})}
 		all[endpoint] = c
-		if c.conn, c.dialErr = Dial(endpoint, t); c.dialErr != nil {
+		if c.pooled = c.conn != nil; !c.pooled {
+			c.conn, c.dialErr = dialShared(endpoint, t, o.cfg.Timeout.Std())
+		}
+		if c.dialErr != nil {
 			continue
 		}
-		c.conn.timeout, c.conn.shared = o.cfg.Timeout.Std(), true
 		go func() {
 			defer close(c.read)
 			c.readErr = readCheck(ctx, c.conn)
@@ -47,9 +50,18 @@ func (o *Observer) connect(ctx context.Context, t *tls.Config, endpoints []strin
 	return all
 }
 
+// dialShared prepares a connection that its users' Close leaves open.
+func dialShared(endpoint string, t *tls.Config, timeout time.Duration) (*Conn, error) {
+	conn, err := Dial(endpoint, t)
+	if err == nil {
+		conn.timeout, conn.shared = timeout, true
+	}
+	return conn, err
+}
+
 func (all connections) close() {
 	for _, c := range all {
-		if c.conn != nil {
+		if c.conn != nil && !c.pooled {
 			c.conn.grpc.Close()
 		}
 	}
@@ -110,6 +122,6 @@ func dialer(timeout time.Duration) func(context.Context, string) (net.Conn, erro
 		_ = raw.Control(func(fd uintptr) { // without the option, gRPC's keepalive ends the connection
 			_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, int(limit.Milliseconds()))
 		})
-		return struct{ net.Conn }{conn}, nil // gRPC overwrites the option on a *net.TCPConn
+		return rtt.Watch(conn.(*net.TCPConn)), nil // gRPC would overwrite the option on a plain *net.TCPConn
 	}
 }

@@ -24,6 +24,8 @@ type Options struct {
 	// nothing is appended to etcd's log. The write check is stronger: reads pass
 	// where writes do not (NOSPACE, a stalled disk).
 	ReadOnly bool
+	// Pool has open connections, which save three round trips. Nil: every look connects anew.
+	Pool *Pool
 }
 
 // Observer looks at a cluster, again and again. It remembers since when each
@@ -32,6 +34,7 @@ type Observer struct {
 	cfg      Config
 	hostOf   func(string) string
 	readOnly bool
+	pool     *Pool
 	seen     map[string]responding
 }
 
@@ -45,7 +48,7 @@ func NewObserver(cfg Config, o Options) *Observer {
 	if o.HostOf == nil {
 		o.HostOf = func(string) string { return "" }
 	}
-	return &Observer{cfg: cfg, hostOf: o.HostOf, readOnly: o.ReadOnly, seen: map[string]responding{}}
+	return &Observer{cfg: cfg, hostOf: o.HostOf, readOnly: o.ReadOnly, pool: o.Pool, seen: map[string]responding{}}
 }
 
 // Observe looks once. On a LAN it takes at most four timeouts, and longer
