@@ -21,6 +21,7 @@ import (
 	"suffrage/membership"
 	"suffrage/membership/control"
 	"suffrage/membership/etcd"
+	"suffrage/membership/host"
 )
 
 // askEvery is the time between two looks of a controller that does not stand for
@@ -28,19 +29,19 @@ import (
 const askEvery = 5 * time.Second
 
 // errStandby ends the controller of a former K3s server. It still reaches etcd, so it could win the
-// election. But it could not take the Lease, and would keep out the controllers that can.
-var errStandby = errors.New("this host is a standby, and its Kubernetes token only reads: a server's controller has to lead")
+// election. But with a standby's token it could not take the Lease, and would keep out the controllers that can.
+var errStandby = errors.New("this host is a standby: a server's controller has to lead")
 
 // candidacy is when a controller stands for election: once the API server that it asks
 // accepts it, or where nobody else stands. The election is in etcd, which answers where
 // that API server does not, and a leader that gives way (control.ErrAway) to a
 // controller that reaches none either would be given way to in turn, without end.
-// With a standby's token it never stands.
+// On a standby it never stands.
 type candidacy struct {
-	readOnly func() bool
-	answers  func(ctx context.Context) error // nil: there is no API server to ask
-	leads    func(ctx context.Context) error // etcd.ErrNoLeader where nobody stands
-	log      *slog.Logger
+	isStandby func(ctx context.Context) bool
+	answers   func(ctx context.Context) error // nil: there is no API server to ask
+	leads     func(ctx context.Context) error // etcd.ErrNoLeader where nobody stands
+	log       *slog.Logger
 }
 
 func newCandidacy(f *fleet.Client, log *slog.Logger) candidacy {
@@ -56,17 +57,32 @@ func newCandidacy(f *fleet.Client, log *slog.Logger) candidacy {
 		return err
 	})}
 	if f.Nodes != nil {
-		c.readOnly = f.ReadOnly
+		c.isStandby = func(ctx context.Context) bool { return f.ReadOnly() || hasLostVote(ctx, f) }
 		c.answers = bounded(func(ctx context.Context) error { return f.Nodes.Answers(ctx, f.Settings.Host) })
 	}
 	return c
+}
+
+// hasLostVote reports whether this host is a former server that still has a server's token. It gets a
+// standby's only after minutes, and its owner may switch it off before. An outgoing host is fenced before
+// its swap ends, and its controller may finish that swap.
+func hasLostVote(ctx context.Context, f *fleet.Client) bool {
+	cfg, err := f.Settings.Kubernetes.Server()
+	if err != nil || host.Fenced(f.Settings.Data) == nil {
+		return false
+	}
+	if claims := apiserver.ClaimsOf(cfg.BearerToken); claims.Account != apiserver.ServerAccount || !claims.Bound {
+		return false // such a token stays, so the owner may rely on this controller
+	}
+	open, err := f.OpenOperation(ctx)
+	return err == nil && open == nil
 }
 
 // wait returns once the controller is to stand, or with the context's error.
 func (c candidacy) wait(ctx context.Context) error {
 	for said := false; c.answers != nil; {
 		err := errStandby
-		if !c.readOnly() {
+		if !c.isStandby(ctx) {
 			if err = c.answers(ctx); !apiserver.Unusable(err) || errors.Is(c.leads(ctx), etcd.ErrNoLeader) {
 				return ctx.Err()
 			}
@@ -82,10 +98,10 @@ func (c candidacy) wait(ctx context.Context) error {
 	return nil
 }
 
-// watch ends a controller that stands or leads, once its token only reads.
+// watch ends a controller that stands or leads, once its host is a standby.
 func (c candidacy) watch(ctx context.Context) error {
 	for c.answers != nil && poll.Sleep(ctx, askEvery) {
-		if c.readOnly() {
+		if c.isStandby(ctx) {
 			return errStandby
 		}
 	}

@@ -62,7 +62,7 @@ func TestCandidacy(t *testing.T) {
 		t.Run(tc.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				var said strings.Builder
-				c := candidacy{readOnly: func() bool { return false }, leads: nobody(tc.nobody), log: slog.New(slog.NewTextHandler(&said, nil))}
+				c := candidacy{isStandby: func(context.Context) bool { return false }, leads: nobody(tc.nobody), log: slog.New(slog.NewTextHandler(&said, nil))}
 				if tc.api {
 					c.answers = answers(tc.answers)
 				}
@@ -90,10 +90,10 @@ func TestStandbyStaysOutOfTheElection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		began := time.Now()
 		c := candidacy{
-			readOnly: func() bool { return time.Since(began) < time.Hour || time.Since(began) >= 2*time.Hour },
-			answers:  func(context.Context) error { return nil },
-			leads:    func(context.Context) error { return etcd.ErrNoLeader },
-			log:      slog.New(slog.DiscardHandler),
+			isStandby: func(context.Context) bool { return time.Since(began) < time.Hour || time.Since(began) >= 2*time.Hour },
+			answers:   func(context.Context) error { return nil },
+			leads:     func(context.Context) error { return etcd.ErrNoLeader },
+			log:       slog.New(slog.DiscardHandler),
 		}
 		if err := c.wait(t.Context()); err != nil || time.Since(began) != time.Hour {
 			t.Errorf("it stood after %s (%v), and had a server's token after an hour", time.Since(began), err)
