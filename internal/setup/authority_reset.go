@@ -37,14 +37,22 @@ type ResetAuthority struct {
 
 // Plan refuses while the old CA or a copy of it can be used.
 func (a *ResetAuthority) Plan(ctx context.Context, f *fleet.Client, _ action.StateFunc) (p action.Preview, err error) {
-	if p, err = a.planCA(ctx, f); err != nil || !runsOwnEtcd(ctx, f.Settings, a.list) {
+	if p, err = a.planCA(ctx, f); err != nil {
 		return p, err
+	}
+	return a.planRestart(ctx, f, p), nil
+}
+
+// planRestart adds a confirmation to the preview if this host has to restart an etcd whose quorum it cannot see.
+func (a *ResetAuthority) planRestart(ctx context.Context, f *fleet.Client, p action.Preview) action.Preview {
+	if !runsOwnEtcd(ctx, f.Settings, a.list) {
+		return p
 	}
 	if a.othersOff = isQuorumUnknown(awaitQuorum(ctx, f)); a.othersOff {
 		p.Report += f.Settings.Host + " cannot tell whether etcd works, and has to restart it. If this host is only\ncut off, repair its network first.\n"
 		p.Phrase = strings.TrimPrefix(p.Phrase+"; the other voters are off", "; ")
 	}
-	return p, nil
+	return p
 }
 
 // awaitQuorum returns the first view in which etcd serves, or the last one. An interrupted run may just have
