@@ -37,6 +37,8 @@ type Config struct {
 	// Servers are the addresses of all hosts that may have an API server. Nil: only the one
 	// that the kubeconfig names is asked.
 	Servers func() []string `yaml:"-"`
+	// Ready is a result of FindReady. Reads try that server first, which saves the search for one.
+	Ready string `yaml:"-"`
 }
 
 // DefaultConfig is the namespace of deploy/kubernetes.
@@ -77,7 +79,9 @@ func (c Config) Server() (*rest.Config, error) {
 		return nil, fmt.Errorf("apiserver: kubeconfig %s: %w", c.Kubeconfig, err)
 	}
 	if c.Servers != nil {
-		cfg.Wrap(func(rt http.RoundTripper) http.RoundTripper { return &turns{RoundTripper: rt, servers: c.Servers} })
+		cfg.Wrap(func(rt http.RoundTripper) http.RoundTripper {
+			return &turns{RoundTripper: rt, servers: c.Servers, hint: c.Ready}
+		})
 	}
 	if cfg.BearerToken != "" {
 		cfg.Wrap(func(rt http.RoundTripper) http.RoundTripper { return &renewing{RoundTripper: rt, file: c.Kubeconfig} })

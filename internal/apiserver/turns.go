@@ -1,6 +1,7 @@
 package apiserver
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -23,6 +24,8 @@ var errNoServer = errors.New("no host has an API server that is ready")
 type turns struct {
 	http.RoundTripper
 	servers func() []string // addresses, without a port
+	// hint was ready a short time ago. Only reads try it, and search for another server if it fails.
+	hint string
 
 	mu   sync.Mutex
 	last string
@@ -32,6 +35,17 @@ func (t *turns) RoundTrip(req *http.Request) (*http.Response, error) {
 	t.mu.Lock()
 	at := t.last
 	t.mu.Unlock()
+	if at == "" && t.hint != "" && req.Method == http.MethodGet {
+		resp, err := t.RoundTripper.RoundTrip(to(req, t.hint))
+		switch {
+		case err != nil:
+		case resp.StatusCode >= http.StatusInternalServerError:
+			resp.Body.Close()
+		default:
+			t.keep("", t.hint)
+			return resp, nil
+		}
+	}
 	if at == "" {
 		if at = t.ready(req); at == "" {
 			return nil, errNoServer
@@ -47,6 +61,31 @@ func (t *turns) RoundTrip(req *http.Request) (*http.Response, error) {
 		t.keep(at, "")
 	}
 	return resp, nil
+}
+
+// FindReady returns the address and port of one of Servers that is ready, or "". It prefers Ready.
+func (c Config) FindReady(ctx context.Context) string {
+	t := &turns{servers: c.Servers, hint: c.Ready}
+	c.Servers = nil
+	cfg, err := c.Server()
+	if err != nil || t.servers == nil {
+		return ""
+	}
+	cfg.Wrap(func(rt http.RoundTripper) http.RoundTripper {
+		t.RoundTripper = rt
+		return t
+	})
+	client, err := raw(cfg)
+	if err != nil {
+		return ""
+	}
+	defer client.Close()
+	ctx, cancel := rtt.WithTimeout(ctx, 2*readyTime, 2*(rtt.Connect+rtt.Quorum))
+	defer cancel()
+	if _, err := client.Verb("GET").AbsPath("/readyz").DoRaw(ctx); err != nil {
+		return ""
+	}
+	return t.last
 }
 
 // keep changes which server is used, unless somebody else did meanwhile.

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"net/http"
 	"net/http/httptest"
+	"os"
+	"path/filepath"
 	"sync"
 	"testing"
 )
@@ -53,5 +55,46 @@ func TestTurns(t *testing.T) {
 		if got, code := ask(); got != tt.want || code != tt.code {
 			t.Errorf("%+v: %s %d", tt, got, code)
 		}
+	}
+}
+
+// The search for a server costs a read through the quorum.
+func TestReadsSkipTheSearchWithAHint(t *testing.T) {
+	for _, tt := range []struct {
+		method   string
+		hinted   int
+		want     string
+		searches bool
+	}{
+		{http.MethodGet, 200, "10.0.0.2:6443", false},
+		{http.MethodGet, 503, "10.0.0.1:6443", true},
+		{http.MethodGet, 0, "10.0.0.1:6443", true},
+		{http.MethodPatch, 200, "10.0.0.1:6443", true},
+	} {
+		s, searched := &servers{}, false
+		s.codes.Store("10.0.0.1", 200)
+		s.codes.Store("10.0.0.2", tt.hinted)
+		rt := &turns{RoundTripper: s, hint: "10.0.0.2:6443", servers: func() []string { searched = true; return []string{"10.0.0.1"} }}
+		resp, err := rt.RoundTrip(httptest.NewRequest(tt.method, "https://10.0.0.9:6443/x", nil))
+		if err != nil || resp.Request.URL.Host != tt.want || searched != tt.searches {
+			t.Errorf("%+v: searched %t: %v, %v", tt, searched, resp, err)
+		}
+	}
+}
+
+func TestFindReady(t *testing.T) {
+	api := httptest.NewTLSServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	defer api.Close()
+	c := Config{Kubeconfig: filepath.Join(t.TempDir(), "kubeconfig"), Servers: func() []string { return []string{"127.0.0.2", "127.0.0.1"} }}
+	text := "current-context: k3s\nclusters: [{name: k3s, cluster: {insecure-skip-tls-verify: true, server: " + api.URL + "}}]\ncontexts: [{name: k3s, context: {cluster: k3s}}]\n"
+	if err := os.WriteFile(c.Kubeconfig, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if c.Ready = c.FindReady(t.Context()); c.Ready != api.Listener.Addr().String() {
+		t.Errorf("it finds %q", c.Ready)
+	}
+	api.Close()
+	if got := c.FindReady(t.Context()); got != "" {
+		t.Errorf("it finds %q, which has stopped", got)
 	}
 }

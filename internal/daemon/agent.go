@@ -81,9 +81,9 @@ func RunAgent(ctx context.Context, path string, log *slog.Logger) error {
 			}
 		}
 	}
-	var pool etcd.Pool
+	var warm warmState
 	if s.Distro().Embedded { // in other fleets every host has a certificate
-		o.Delegate = Delegate{s.Path, log, &pool}.Serve
+		o.Delegate = Delegate{s.Path, log, &warm}.Serve
 	}
 	o.Backups = backups
 	if container.Inside() {
@@ -124,7 +124,7 @@ func RunAgent(ctx context.Context, path string, log *slog.Logger) error {
 		group.Go(func() error { heir.Run(ctx); return nil })
 	}
 	if o.Delegate != nil {
-		group.Go(func() error { keepPool(ctx, s, &pool); return nil })
+		group.Go(func() error { warm.run(ctx, s); return nil })
 	}
 	if keeper != nil {
 		group.Go(func() error { return keeper.Run(ctx) })

@@ -6,19 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"time"
 
 	"suffrage/internal/action"
 	"suffrage/internal/address"
 	"suffrage/internal/agent"
 	"suffrage/internal/fleet"
 	"suffrage/internal/fleetlock"
-	"suffrage/internal/poll"
-	"suffrage/internal/rtt"
-	"suffrage/internal/settings"
 	"suffrage/membership"
-	"suffrage/membership/etcd"
-	"suffrage/membership/host"
 )
 
 // Delegate carries out the calls of hosts without etcd's certificates. The list of calls is closed.
@@ -26,39 +20,18 @@ import (
 type Delegate struct {
 	Config string // path of the settings file
 	Log    *slog.Logger
-	Pool   *etcd.Pool // may be nil
-}
-
-const (
-	// poolRoundTrip is the shortest round trip at which open connections are worth keeping.
-	poolRoundTrip = 50 * time.Millisecond
-	// poolInterval is the time between two checks of those connections.
-	poolInterval = 10 * time.Second
-)
-
-// keepPool keeps a server connected to etcd's members while links are slow. A caller has spent three
-// round trips to get here, and would otherwise wait three more for those connections.
-func keepPool(ctx context.Context, s settings.Settings, pool *etcd.Pool) {
-	defer pool.Close()
-	for poll.Sleep(ctx, poolInterval) {
-		if rtt.Slowest() < poolRoundTrip || s.LacksEtcdCertificates() || host.Fenced(s.Data) != nil {
-			pool.Close()
-			continue
-		}
-		pool.Refresh(ctx, s.Refreshed().Etcd)
-	}
+	warm   *warmState // may be nil
 }
 
 // Serve carries out one call for the host that sent it.
 func (d Delegate) Serve(ctx context.Context, c agent.Call) (any, error) {
-	f, err := fleet.Open(d.Config, c.Tell)
+	f, err := d.open(c)
 	if err != nil {
 		return nil, err
 	}
 	defer f.Close()
 	switch c.Verb {
 	case fleet.CallState:
-		f.Pool = d.Pool
 		return shareState(ctx, f)
 	case fleet.CallSettings:
 		return f.SharedSettings(ctx)
@@ -66,6 +39,13 @@ func (d Delegate) Serve(ctx context.Context, c agent.Call) (any, error) {
 	result, err := d.serve(ctx, f, c)
 	d.Log.Info("a call of another host", "verb", fmt.Sprintf("%.40s", c.Verb), "from", c.From, "err", err)
 	return result, err
+}
+
+func (d Delegate) open(c agent.Call) (*fleet.Client, error) {
+	if c.Verb == fleet.CallState && d.warm != nil {
+		return d.warm.open(d.Config, c.Tell)
+	}
+	return fleet.Open(d.Config, c.Tell)
 }
 
 func (d Delegate) serve(ctx context.Context, f *fleet.Client, c agent.Call) (any, error) {
