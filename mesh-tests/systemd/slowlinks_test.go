@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"suffrage/internal/view"
 	"suffrage/membership"
 )
 
@@ -19,10 +20,10 @@ import (
 const slowDelay, slowLoss = 150 * time.Millisecond, 0.005
 
 // busySettings shorten the windows, the soak and the cooldown, and allow for many hosts on one disk. Every
-// timeout for a call keeps its default.
+// timeout for a call keeps its default. Each step takes over 20 s here, so the stall time must be minutes.
 const busySettings = `agent: {period: 250ms}
 controller:
-  stall_time: 60s
+  stall_time: 3m
   soak: 10s
   limits: {wal_fsync: 500ms, backend_commit: 1s, storage_quota: 268435456, memory_used_max: 1}
 `
@@ -40,10 +41,15 @@ func TestSlowLinks(t *testing.T) {
 	f.joinTogether(f.names[3:], h1.invite(3))
 	cluster{fleet: f}.configure(busySettings)
 	h2.timed("suffrage host eligible " + strings.Join(f.names, " "))
+	f.each(f.names[:3], func(m *machine) error {
+		_, err := m.tryTimed("suffrage config set --local address.ip " + mesh + "99/24")
+		return err
+	})
 	f.checkReadOnlyCommands(h2)
 	f.hosts["h4"].checkRenewal()
 	h2.timed("suffrage snapshot key --new")
 	h2.timed("suffrage snapshot backup")
+	f.checkVirtualIP(h2)
 
 	h2.timed("suffrage mode active --placement best --yes")
 	first := h2.awaitSwap("a swap begins", func(op membership.Operation) bool { return op.Open() })
@@ -54,7 +60,8 @@ func TestSlowLinks(t *testing.T) {
 	}
 	h2.timed("suffrage host eligible " + first.In)
 	h2.timed("suffrage clear-quarantine " + first.In)
-	second := h2.awaitSwap("the next swap ends", func(op membership.Operation) bool { return op.ID != first.ID && !op.Open() })
+	next := h2.awaitSwap("the next swap begins", func(op membership.Operation) bool { return op.ID != first.ID })
+	second := h2.awaitSwap("it ends", func(op membership.Operation) bool { return op.ID == next.ID && !op.Open() })
 	if t.Log(h2.run("suffrage", "operations", "show", second.ID)); second.Outcome != membership.Completed {
 		t.Error("the second swap did not complete")
 	}
@@ -84,10 +91,12 @@ func TestSlowLinksBesideK3s(t *testing.T) {
 		programs = append(programs, "/root/released")
 	}
 	h1.logStatusTimes("600 ms apart", programs)
+	f.hosts["h4"].logStatusTimes("600 ms apart", programs[:1])
 	for _, heal := range heals {
 		heal()
 	}
 	h1.logStatusTimes("on a LAN", programs)
+	f.hosts["h4"].logStatusTimes("on a LAN", programs[:1])
 }
 
 // timed runs a command that has to succeed, and logs how long it took.
@@ -153,6 +162,20 @@ func (f *fleet) checkReadOnlyCommands(m *machine) {
 	all.Wait()
 }
 
+// checkVirtualIP waits until status names a holder that renews, and logs what each host did with the address.
+func (f *fleet) checkVirtualIP(m *machine) {
+	f.t.Helper()
+	cluster{fleet: f}.await("a host has the virtual IP", func() error {
+		if a := says[view.Status](m, "suffrage", "status").Address; a == nil || a.Host == "" || a.Silent {
+			return fmt.Errorf("%v", a)
+		}
+		return nil
+	})
+	for _, name := range f.names[:3] {
+		f.t.Logf("%s:\n%s", name, f.hosts[name].run("journalctl", "--unit", "suffrage-address", "--output", "cat"))
+	}
+}
+
 // checkRenewal spoils the certificate of a standby, so that its agent asks the CA for a new one.
 func (m *machine) checkRenewal() {
 	m.t.Helper()
@@ -196,5 +219,5 @@ func (m *machine) logStatusTimes(links string, programs []string) {
 			took[program] = append(took[program], time.Since(began).Round(10*time.Millisecond))
 		}
 	}
-	m.t.Logf("status %s: %v", links, took)
+	m.t.Logf("%s: status %s: %v", m.name, links, took)
 }
