@@ -37,8 +37,7 @@ type assessment struct {
 	crowded  []string                     // better voters that only the zones rule out
 	// core is that of the destination, if several voters have to go. Its hosts and the standbys are
 	// judged against it.
-	core    []string
-	ranking []string // see promising
+	core []string
 
 	estimates map[[2]string]estimate // a cache: hundreds of routes share a few links
 

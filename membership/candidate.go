@@ -106,35 +106,20 @@ func (a *assessment) worseThanOutgoing(host string, out vacancy) *Refusal {
 // promising returns all candidates for a shortlist: first those of the previous plan and of an unfinished
 // destination, then those that miss the fewest limits, then by rank.
 func (a *assessment) promising() []string {
-	if a.ranking != nil {
-		return a.ranking
-	}
-	type entry struct {
-		misses   int
-		paired   bool
-		standing fitness.Standing
-	}
-	place, chosen := a.vacancy(Swap, fitness.Suspect{}), []string{a.previousSwap().In}
-	if g := a.unfinished(); g != nil {
-		chosen = append(chosen, g.Voters...)
-	}
-	paired := map[string]bool{} // only these can be part of a destination with several new voters
-	for pair := range a.standbys {
+	place, chosen := a.vacancy(Swap, fitness.Suspect{}), append(a.unfinished().Voters, a.previousSwap().In)
+	misses, paired := map[string]int{}, map[string]bool{}
+	for pair := range a.standbys { // only these can be part of a destination with several new voters
 		paired[pair[0]] = len(a.blame.Hosts) > 1
 	}
-	entries := each(a.candidates(), func(host string) *entry {
-		e := &entry{-1, paired[host], a.standing(host, place)}
-		if !slices.Contains(chosen, host) {
-			read, misses := a.of(host), func(r *fitness.Reading) bool { return r == nil || likelyShortfall(r) > 0 }
-			e.misses = a.longAbsences(host) + count(read.own[:], misses) + count(place.beside, func(v string) bool { return misses(read.pings[a.rank[v]].out) })
-		}
-		return e
+	for _, host := range without(a.candidates(), chosen) {
+		missed := count(a.evidence(host, place.beside), func(r fitness.Reading) bool { return recordOf(&r).Windows == 0 || likelyShortfall(&r) > 0 })
+		misses[host] = 1 + missed + a.longAbsences(host)
+	}
+	ranked := each(a.candidates(), func(host string) fitness.Standing { return a.standing(host, place) })
+	slices.SortFunc(ranked, func(x, y fitness.Standing) int {
+		return cmp.Or(misses[x.Host]-misses[y.Host], first(paired[x.Host], paired[y.Host]), a.compare(x, y))
 	})
-	slices.SortFunc(entries, func(x, y *entry) int {
-		return cmp.Or(cmp.Compare(x.misses, y.misses), first(x.paired, y.paired), a.compare(x.standing, y.standing))
-	})
-	a.ranking = each(entries, func(e *entry) string { return e.standing.Host })
-	return a.ranking
+	return each(ranked, func(s fitness.Standing) string { return s.Host })
 }
 
 func (a *assessment) standing(host string, out vacancy) fitness.Standing {

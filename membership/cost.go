@@ -110,6 +110,7 @@ func (a *assessment) risk(voter string) (cost fitness.Figure) {
 
 // price compares the expected cost of the present voters with that of a route's.
 type price struct {
+	cost WriteCost // with the route's voters
 	// The time away of the voters that stay is the same before and after, so it is left out.
 	before, after fitness.Figure
 	// doubted is after, with the doubt about the new voters' links.
@@ -126,18 +127,14 @@ func (p price) pays() bool {
 	return lasting || clearlyBetter(p.doubted, p.before)
 }
 
-// appraise prices the route on which the ins replace the outs.
-func (s *search) appraise(r *route, outs, ins []string) (p price) {
-	if s.present != (WriteCost{}) && r.cost != (WriteCost{}) {
-		p = price{s.present.mean(), r.cost.mean(), r.cost.mean(), min(s.recorded(outs, s.voters), s.recorded(ins, r.voters))}
-		doubts := map[string]fitness.Figure{}
-		for _, in := range ins {
-			if d := s.doubt(in); d > 0 {
-				doubts[in] = d
-			}
-		}
-		if len(doubts) > 0 {
-			p.doubted = s.doubtedCost(r.voters, r.voters, doubts).mean()
+// appraise prices the voters that result if the ins replace the outs.
+func (s *search) appraise(voters, outs, ins []string) price {
+	p := price{cost: s.cost(voters, voters)}
+	if s.present != (WriteCost{}) && p.cost != (WriteCost{}) {
+		p.before, p.after, p.doubted = s.present.mean(), p.cost.mean(), s.doubtedCost(voters, voters, s.doubts).mean()
+		p.windows = fitness.RecordSize
+		for _, link := range slices.Concat(subsets(s.voters, 2), subsets(voters, 2)) {
+			p.windows = min(p.windows, s.estimate(link[0], link[1]).windows)
 		}
 	}
 	var was, is fitness.Figure
@@ -148,17 +145,4 @@ func (s *search) appraise(r *route, outs, ins []string) (p price) {
 		p.before, p.after, p.doubted = p.before+was, p.after+is, p.doubted+is
 	}
 	return p
-}
-
-// recorded is the length of the shortest record of the links between some hosts and the voters.
-func (s *search) recorded(hosts, voters []string) int {
-	windows := fitness.RecordSize
-	for _, h := range hosts {
-		for _, v := range voters {
-			if v != h {
-				windows = min(windows, s.estimate(h, v).windows)
-			}
-		}
-	}
-	return windows
 }

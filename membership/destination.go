@@ -22,10 +22,11 @@ import (
 // route is a destination and the swaps that lead to it.
 type route struct {
 	voters []string // sorted
+	// partOf is the begun destination, if this route is a part of the way there.
+	partOf []string
 	// core are the voters of the destination against which round trips are judged.
-	core  []string
-	cost  WriteCost
-	price price
+	core []string
+	price
 	// gains: the route is a gain. Otherwise each of its swaps has to be a repair.
 	gains bool
 	moves []move
@@ -54,88 +55,53 @@ type search struct {
 	present WriteCost
 	// leavers are the voters that may lose their vote, the first to go first.
 	leavers []string
-	// pool are the candidates that are tried.
-	pool []string
+	// pool are the candidates that are tried, and doubts the doubts about their links.
+	pool   []string
+	doubts map[string]fitness.Figure
 }
 
-func (a *assessment) search(p Placement) *search {
-	s := &search{assessment: a, best: p == PlaceBest, present: a.cost(a.voters, a.voters)}
-	if g := a.unfinished(); g != nil && (s.best || !g.Best) {
+// newSearch finds the voters that may go and the candidates for their votes.
+func (a *assessment) newSearch(p Placement) *search {
+	s := &search{assessment: a, best: p == PlaceBest, present: a.cost(a.voters, a.voters), doubts: map[string]fitness.Figure{}}
+	if g := a.unfinished(); s.best || !g.Best {
 		s.begun = g.Voters
 	}
 	s.leavers = only(slices.Clone(a.voters), func(v string) bool { return (len(a.troubles[v]) > 0 || s.mayGain(v)) && a.forbidden(v) == nil })
+	slices.SortFunc(s.leavers, s.leavesFirst)
+	s.pool = s.shortlist()
+	for _, candidate := range s.pool {
+		s.doubts[candidate] = s.doubt(candidate)
+	}
 	return s
 }
 
-// mayGain reports whether a voter may lose its vote for a gain within the limits.
-func (s *search) mayGain(voter string) bool { return !s.witness(voter) && (s.best || s.leaving(voter)) }
-
-// leaving reports whether the begun destination has no place for a voter.
-func (s *search) leaving(voter string) bool {
-	return s.begun != nil && !slices.Contains(s.begun, voter)
-}
-
-// onTheWay reports whether a route is a part of the begun one.
-func (s *search) onTheWay(r *route) bool {
-	return s.begun != nil && len(without(r.voters, slices.Concat(s.voters, s.begun))) == 0 &&
-		!slices.ContainsFunc(s.voters, func(v string) bool { return !s.leaving(v) && !slices.Contains(r.voters, v) })
+// mayGain reports whether a voter may lose its vote for a gain: under "best", or to finish the begun destination.
+func (s *search) mayGain(voter string) bool {
+	return !s.witness(voter) && (s.best || s.begun != nil && !slices.Contains(s.begun, voter))
 }
 
 func (s *search) keepsZones(r *route) bool {
 	return s.zoneTolerance(r.voters) >= s.zoneTolerance(s.voters)
 }
 
-// choose returns the best route, or nil if the present voters should stay.
-func (s *search) choose() *route {
-	if len(s.leavers) == 0 {
+// choose returns the best route under a placement, or nil if the present voters should stay.
+func (a *assessment) choose(p Placement) *route {
+	if !a.in.Policy.Distro().MovesVotes {
 		return nil
 	}
-	s.pool = s.shortlist()
-	slices.SortFunc(s.leavers, s.leavesFirst)
+	s := a.newSearch(p)
 	var routes []*route
-	var ready *route // the first one that keeps the zones and can start now
 	for n := min(len(s.leavers), len(s.pool)); n > 0; n-- {
 		for _, outs := range subsets(s.leavers, n) {
 			for _, ins := range subsets(s.pool, n) {
-				r := s.outline(outs, ins)
-				if ready != nil && s.outdoes(ready, r, n) {
-					continue
-				}
-				moves := s.paying(r, outs, ins)
-				if r.moves = s.order(r, s.voters, moves, map[string]bool{}); r.moves != nil {
-					r.waits = s.lacks(r.moves[0].In, r.moves[0].place, planning)
+				if r := s.outline(outs, ins); s.findSwaps(r, outs, ins) {
 					routes = append(routes, r)
-					if ready == nil && r.waits == nil && s.keepsZones(r) {
-						ready = r
-					}
-				} else if moves != nil && !s.keepsZones(r) && s.crowded == nil {
-					s.crowded = r.voters
 				}
 			}
 		}
 	}
 	return s.prefer(routes)
 }
-
-// outdoes reports whether prefer would take a ready route before another with so many swaps. Most of
-// the search's time goes into the swaps, so such a route is dropped before they are weighed.
-func (s *search) outdoes(ready, r *route, swaps int) bool {
-	switch {
-	case slices.Equal(r.voters, s.begun):
-		return false
-	case s.best:
-		return !r.savesAsMuchAs(ready)
-	}
-	return swaps < ready.cures()
-}
-
-// savesAsMuchAs counts costs within a fifth as equal, so that noise adds no swap to a route.
-func (r *route) savesAsMuchAs(o *route) bool {
-	return o.price.saving()-r.price.saving() <= max(noise, o.cost.mean()/5)
-}
-
-// cures counts the swaps that end a voter's trouble.
-func (r *route) cures() int { return count(r.moves, func(m move) bool { return m.cured != nil }) }
 
 // prefer picks the best route. The first difference decides.
 func (s *search) prefer(routes []*route) *route {
@@ -147,24 +113,19 @@ func (s *search) prefer(routes []*route) *route {
 			routes = only(routes, wanted)
 		}
 	}
-	keepMost := func(score func(*route) int) {
-		most := slices.Max(each(routes, score))
-		keep(func(r *route) bool { return score(r) == most })
-	}
 	keep(func(r *route) bool {
 		return s.keepsZones(r) || r.moves[0].cured != nil && s.endangers(r.moves[0].cured)
 	})
 	keep(func(r *route) bool { return r.waits == nil })
 	keep(func(r *route) bool { return slices.Equal(r.voters, s.begun) })
-	if s.best {
-		top := slices.MaxFunc(routes, func(x, y *route) int { return cmp.Compare(x.price.saving(), y.price.saving()) })
-		keep(func(r *route) bool { return r.savesAsMuchAs(top) })
+	if s.best { // costs within a fifth count as equal, so that noise adds no swap to a route
+		top := slices.MaxFunc(routes, func(x, y *route) int { return cmp.Compare(x.saving(), y.saving()) })
+		keep(func(r *route) bool { return top.saving()-r.saving() <= max(noise, top.cost.mean()/5) })
 		keep(s.keepsZones)
 	}
-	keepMost((*route).cures)
-	keepMost(func(r *route) int { return len(r.core) })
+	cures := func(r *route) int { return count(r.moves, func(m move) bool { return m.cured != nil }) }
 	return slices.MinFunc(routes, func(x, y *route) int {
-		return cmp.Or(cmp.Compare(len(x.moves), len(y.moves)), slices.CompareFunc(x.moves, y.moves, s.movesFirst))
+		return cmp.Or(cures(y)-cures(x), len(y.core)-len(x.core), len(x.moves)-len(y.moves), slices.CompareFunc(x.moves, y.moves, s.movesFirst))
 	})
 }
 
@@ -182,66 +143,77 @@ func (s *search) outline(outs, ins []string) *route {
 	if len(distant) > Tolerance(n, n) {
 		distant = nil
 	}
-	r.core, r.cost = without(r.voters, slices.Concat(distant, s.knownSlow())), s.cost(r.voters, r.voters)
-	r.price = s.appraise(r, outs, ins)
-	// A destination that was begun is finished as long as it saves anything.
-	pays := r.price.pays() || s.onTheWay(r) && slower(r.price.before, r.price.doubted)
-	r.gains = pays && r.price.windows >= fitness.FewWindows && count(outs, s.mayGain) == len(outs)
+	r.core, r.price = without(r.voters, slices.Concat(distant, s.knownSlow())), s.appraise(r.voters, outs, ins)
+	pays := r.pays()
+	if len(without(ins, s.begun)) == 0 && len(without(outs, s.begun)) == len(outs) {
+		// A destination that was begun is finished as long as it saves anything.
+		r.partOf, pays = s.begun, pays || slower(r.before, r.doubted)
+	}
+	r.gains = pays && r.windows >= fitness.FewWindows && count(outs, s.mayGain) == len(outs)
 	return r
 }
 
-// paying returns the swaps between the outs and the ins that pay on a route, the most urgent first.
-func (s *search) paying(r *route, outs, ins []string) (moves []move) {
+// findSwaps gives a route its swaps, and reports whether they all pay and have a safe order.
+func (s *search) findSwaps(r *route, outs, ins []string) bool {
 	if !r.gains && slices.ContainsFunc(outs, func(out string) bool { return len(s.troubles[out]) == 0 }) {
-		return nil
+		return false
 	}
+	var moves []move
 	for _, in := range ins {
-		before := len(moves)
-		for _, out := range outs {
-			if m, objection := s.weigh(r, out, in); objection == nil {
-				moves = append(moves, m)
-			}
+		paying, _ := s.weigh(r, outs, in)
+		if paying == nil {
+			return false
 		}
-		if len(moves) == before {
-			return nil
-		}
+		moves = append(moves, paying...)
 	}
 	slices.SortFunc(moves, s.movesFirst)
-	return moves
+	if r.moves = s.order(r, s.voters, moves, map[string]bool{}); r.moves != nil {
+		r.waits = s.lacks(r.moves[0].In, r.moves[0].place, planning)
+	} else if s.crowded == nil && !s.keepsZones(r) {
+		s.crowded = r.voters
+	}
+	return r.moves != nil
 }
 
-// weigh returns the swap in which a candidate takes a voter's place on a route, or says why that does
-// not pay.
-func (s *search) weigh(r *route, out, in string) (move, *Refusal) {
-	m := move{Exchange: Exchange{out, in}, place: vacancy{kind: Swap, Suspect: s.suspect(out), beside: without(r.core, []string{in})}}
-	m.cured = find(s.troubles[out], func(t fitness.Reading) bool { return s.cures(&t, in, m.place.beside) })
-	objection := s.admit(r, &m)
-	if objection == nil && !r.gains {
-		objection = cmp.Or(s.worseThanOutgoing(in, m.place), s.againstRepair(r, m))
+// weigh returns the swaps that pay, of those in which a candidate replaces one of the outs on a route.
+// If there is none, it says why.
+func (s *search) weigh(r *route, outs []string, in string) (paying []move, objection *Refusal) {
+	place := vacancy{kind: Swap, beside: without(r.core, []string{in}), zones: s.zones(without(r.voters, []string{in}))}
+	if objection = s.admit(r, in, &place); objection != nil {
+		return nil, objection
 	}
-	if objection != nil {
-		return m, objection
+	standing := s.standing(in, place)
+	if slices.Contains(place.tolerated, fitness.Memory) {
+		standing.Headroom = s.memoryAsVoter(in) - s.memory(in).Limit.Voter
 	}
-	m.place.zones = s.zones(without(r.voters, []string{in}))
-	m.standing = s.standing(in, m.place)
-	if slices.Contains(m.place.tolerated, fitness.Memory) {
-		m.standing.Headroom = s.memoryAsVoter(in) - s.memory(in).Limit.Voter
+	for _, out := range outs {
+		place.Suspect = s.suspect(out)
+		cured := find(s.troubles[out], func(t fitness.Reading) bool { return s.cures(&t, in, place.beside) })
+		m := move{Exchange{out, in}, place, standing, cured}
+		if objection = s.againstSwap(r, m); objection == nil {
+			paying = append(paying, m)
+		}
 	}
-	return m, nil
+	return paying, objection
 }
 
-// againstRepair says why a swap to a fit candidate repairs nothing, or costs too much.
-func (s *search) againstRepair(r *route, m move) *Refusal {
+// againstSwap says why a swap to an admitted candidate does not pay, or returns nil.
+func (s *search) againstSwap(r *route, m move) *Refusal {
 	swap := "suffrage swap " + m.Out + " " + m.In
 	next := "repair " + m.Out + ", or add a better host; to swap anyway: " + swap
-	switch p := r.price; {
+	switch slow := s.worseThanOutgoing(m.In, m.place); {
+	case s.longAbsences(m.In) > s.longAbsences(m.Out) && !s.mayFail(m.Out):
+		return new(hold(NoCandidate, m.In, "its record has an absence of "+roughly(s.hour())+" or more", forgive(m.In)))
+	case r.gains:
+	case slow != nil:
+		return slow
 	case m.cured == nil:
 		return new(hold(NoCandidate, m.In, "by their records it is not clearly better", next))
 	case s.reading(m.In, fitness.WALFsync).Record == nil: // one window cannot tell what writes take
-	case slower(p.after, p.before):
+	case slower(r.after, r.before):
 		return new(owner(NoCandidate, m.In, fmt.Sprintf("a write would take %s instead of %s, and after a failure %s instead of %s",
 			r.cost.Write.Text("s"), s.present.Write.Text("s"), r.cost.Degraded.Text("s"), s.present.Degraded.Text("s")), next))
-	case m.cured.Signal != fitness.RTT && slower(p.doubted, p.before):
+	case m.cured.Signal != fitness.RTT && slower(r.doubted, r.before):
 		day := roughly(fitness.DayWindows * s.in.Policy.Window())
 		return new(hold(NotHeld, m.In, "its link has been measured for less than "+day+", and may slow writes at other hours", "wait until then; to swap now: "+swap))
 	}
@@ -250,35 +222,38 @@ func (s *search) againstRepair(r *route, m move) *Refusal {
 
 // admit says why a candidate is not good enough for a place, or notes the limits that it may miss
 // there. It does not ask for whole windows: only the next swap needs them (needFit).
-func (s *search) admit(to *route, m *move) *Refusal {
-	if s.longAbsences(m.In) > s.longAbsences(m.Out) && !s.mayFail(m.Out) {
-		return new(hold(NoCandidate, m.In, "its record has an absence of "+roughly(s.hour())+" or more", forgive(m.In)))
-	}
+func (s *search) admit(to *route, in string, place *vacancy) *Refusal {
+	refuse := func(why string) *Refusal { return new(hold(NoCandidate, in, why, forgive(in))) }
 	if s.best && to.gains {
-		m.place.tolerated = slices.Clone(slowSignals)
+		place.tolerated = slices.Clone(slowSignals)
 	}
-	for _, r := range s.evidence(m.In, m.place.beside) {
+	for _, r := range s.evidence(in, place.beside) {
 		switch {
 		case r.Signal.Spec().Recorded() && recordOf(&r).Windows == 0:
-			return new(hold(SamplesMissing, m.In, "its "+string(r.Signal)+" is not measured yet", windowsFull))
-		case r.Peer != "" && typical(&r) > s.electionTimeout()/2:
-			return new(hold(NoCandidate, m.In, "its round trip to "+r.Peer+" takes over half the election timeout", forgive(m.In)))
-		case likelyShortfall(&r) == 0, s.tolerable(r, m.place.tolerated), s.best && r.Signal == fitness.Memory:
-		case r.Peer != "" && calmAgain(&r) && calmAgain(s.counterpart(&r, m.Out)): // the peer was the cause
+			return new(hold(SamplesMissing, in, "its "+string(r.Signal)+" is not measured yet", windowsFull))
+		case r.Peer != "" && expected(&r) > s.electionTimeout()/2:
+			return refuse("its round trip to " + r.Peer + " takes over half the election timeout")
+		case likelyShortfall(&r) == 0, s.tolerable(r, place.tolerated), s.best && r.Signal == fitness.Memory, s.peerWasTheCause(&r):
 		case s.best && !to.gains && r.Signal != fitness.Stability:
-			return new(hold(NoCandidate, m.In, fmt.Sprintf("it misses the limit for %s, and is no clear gain: the expected cost would be %s instead of %s",
-				r.Signal, to.price.doubted.Text("s"), to.price.before.Text("s")), forgive(m.In)))
+			return refuse(fmt.Sprintf("it misses the limit for %s, and is no clear gain: the expected cost would be %s instead of %s",
+				r.Signal, to.doubted.Text("s"), to.before.Text("s")))
 		default:
-			return new(hold(NoCandidate, m.In, "its "+string(r.Signal)+" misses the limit again and again", forgive(m.In)))
+			return refuse("its " + string(r.Signal) + " misses the limit again and again")
 		}
 	}
 	// The server that it will run takes memory. That may be too much for the limit, but not for safety.
-	if has := s.memoryAsVoter(m.In); has < s.leastMemory(m.In) {
-		return new(owner(NoCandidate, m.In, fmt.Sprintf("as a voter it would have %s of memory available, and needs %s", has.Text("B"), s.leastMemory(m.In).Text("B")), "free some memory on "+m.In))
-	} else if has < s.memory(m.In).Limit.Voter {
-		m.place.tolerated = append(m.place.tolerated, fitness.Memory)
+	if has, needs := s.memoryAsVoter(in), s.leastMemory(in); has < needs {
+		return new(owner(NoCandidate, in, fmt.Sprintf("as a voter it would have %s of memory available, and needs %s", has.Text("B"), needs.Text("B")), "free some memory on "+in))
+	} else if has < s.memory(in).Limit.Voter {
+		place.tolerated = append(place.tolerated, fitness.Memory)
 	}
 	return nil
+}
+
+// peerWasTheCause reports whether a link's repeated trouble has ended, and a voter had the same towards that peer.
+func (a *assessment) peerWasTheCause(link *fitness.Reading) bool {
+	calmAgain := func(r *fitness.Reading) bool { return r.Band == fitness.Under && repeated(r) }
+	return link.Peer != "" && calmAgain(link) && slices.ContainsFunc(a.voters, func(v string) bool { return calmAgain(a.pair(v, link.Peer)) })
 }
 
 // order returns swaps that lead from the given voters to the route's, or nil if there is no safe order.
@@ -317,7 +292,7 @@ func (s *search) movesFirst(x, y move) int {
 func (s *search) shortlist() (pool []string) {
 	size := max(3, 11-len(s.voters))
 	names := s.candidates()
-	if len(names) > size {
+	if len(names) > size && len(s.leavers) > 0 {
 		names = s.promising()
 	}
 	for _, name := range names {

@@ -7,8 +7,8 @@ import (
 	"suffrage/fitness"
 )
 
-// withRecord returns the reading as it counts. Repeated trouble counts as over the limit for a whole
-// window, until the signal has been calm for an hour. An unknown reading stays unknown.
+// withRecord returns the reading as it counts. Repeated trouble counts as over the limit for a whole window,
+// until the signal has been calm for an hour. A few slow samples of a sound disk do not count.
 func withRecord(r *fitness.Reading) *fitness.Reading {
 	rec := r.Record
 	if rec == nil || r.Band == fitness.Unknown {
@@ -17,17 +17,15 @@ func withRecord(r *fitness.Reading) *fitness.Reading {
 	lasts := r.Band == fitness.Over && rec.Streak >= fitness.FewWindows && rec.Often()
 	recurs := repeated(r) && rec.Calm < fitness.HourWindows
 	switch {
-	case unlucky(r):
-		counted := *r
-		counted.Band = fitness.Between
-		return &counted
-	case over(r, fitness.Whole) || !lasts && !recurs:
-		return r
+	case r.Band == fitness.Over && soundDisk(r) && r.Probe == nil && r.P50 < r.Limit.Voter && r.Figure < heartbeat && rec.Streak < fitness.FewWindows:
+		r = new(*r)
+		r.Band = fitness.Between
+	case (lasts || recurs) && !over(r, fitness.Whole):
+		r = new(*r)
+		r.Band, r.Held, r.Figure, r.DecidedBy = fitness.Over, fitness.Whole, rec.Tail, fitness.ByRecord
+		r.Note = fmt.Sprintf("in %d of the last %d windows", rec.Over, rec.Windows)
 	}
-	counted := *r
-	counted.Band, counted.Held, counted.Figure, counted.DecidedBy = fitness.Over, fitness.Whole, rec.Tail, fitness.ByRecord
-	counted.Note = fmt.Sprintf("in %d of the last %d windows", rec.Over, rec.Windows)
-	return &counted
+	return r
 }
 
 // soundDisk reports whether a disk's p99 over all recorded samples may be within the limit. Two samples
@@ -43,20 +41,9 @@ func soundDisk(r *fitness.Reading) bool {
 	return float64(rec.Over) <= usual+3*math.Sqrt(usual*(1-byChance)) && rec.Tail < clearFactor*r.Limit.Voter
 }
 
-// unlucky reports whether a few slow samples have put the window of a sound disk over the limit.
-func unlucky(r *fitness.Reading) bool {
-	return r.Band == fitness.Over && soundDisk(r) && r.Probe == nil &&
-		r.P50 < r.Limit.Voter && r.Figure < heartbeat && r.Record.Streak < fitness.FewWindows
-}
-
 // repeated reports whether a signal misses its limit again and again.
 func repeated(r *fitness.Reading) bool {
 	return r.Record != nil && r.Record.Repeated() && !soundDisk(r)
-}
-
-// calmAgain reports whether a reading had repeated trouble, but has been fine for an hour.
-func calmAgain(r *fitness.Reading) bool {
-	return r.Band == fitness.Under && repeated(r)
 }
 
 // recordOf returns the record of a reading. The window stands in for it if the agent is older and has
@@ -75,26 +62,19 @@ func recordOf(r *fitness.Reading) fitness.Record {
 	return rec
 }
 
-// typical is how long a measurement takes by the record, or Inf if that is unknown. Exception: a link
-// or disk was repaired, so that even its p99 stays far below the recorded mean.
-func typical(r *fitness.Reading) fitness.Figure {
+// expected is how long a measurement will take, or Inf if that is unknown. It is the recorded mean, unless
+// new trouble lasts, or a repair has brought even the p99 far below that mean.
+func expected(r *fitness.Reading) fitness.Figure {
 	switch rec := recordOf(r); {
 	case rec.Windows == 0:
 		return fitness.Inf
+	case over(r, fitness.Whole) && 2*rec.Streak > rec.Over && r.P50 < fitness.Inf:
+		return max(rec.Typical, r.P50)
 	case r.Band == fitness.Under && r.Whole() && 4*r.Figure < rec.Typical:
 		return r.P50
 	default:
 		return rec.Typical
 	}
-}
-
-// expected is how long a measurement will take: the typical time, or that of new trouble that lasts.
-// Trouble that comes and goes is part of the typical time.
-func expected(r *fitness.Reading) fitness.Figure {
-	if rec := recordOf(r); over(r, fitness.Whole) && 2*rec.Streak > rec.Over && r.P50 < fitness.Inf {
-		return max(typical(r), r.P50)
-	}
-	return typical(r)
 }
 
 // shortfall is how many of its two limits a figure misses.

@@ -24,21 +24,13 @@ func (a *assessment) aim() {
 	if op := a.in.Open; op != nil {
 		g = op.goal()
 		g.Beside = append(g.Beside, op.In)
-	} else if a.route = a.routeUnder(a.in.Policy.Placement); a.route != nil {
+	} else if a.route = a.choose(a.in.Policy.Placement); a.route != nil {
 		g = Goal{Voters: a.route.voters, Beside: a.route.core}
 	}
 	a.shared = a.findShared()
 	if g.Voters != nil && len(without(a.voters, g.Voters)) > 1 {
 		a.core = only(slices.Clone(g.Beside), func(h string) bool { return a.hosts[h] != nil })
 	}
-}
-
-// routeUnder returns the route that a placement chooses, or nil.
-func (a *assessment) routeUnder(p Placement) *route {
-	if !a.in.Policy.Distro().MovesVotes {
-		return nil
-	}
-	return a.search(p).choose()
 }
 
 // swap returns the next swap towards the destination, or says why there is none. No plan and no refusal
@@ -188,10 +180,9 @@ func (a *assessment) noCandidate(out vacancy) []Refusal {
 	}
 	fit, lacks := a.ranked(out)
 	if len(fit) > 0 && a.route == nil { // so the swap does not pay
-		s := a.search(a.in.Policy.Placement)
-		s.pool = s.shortlist()
+		s, outs := a.newSearch(a.in.Policy.Placement), []string{out.Host}
 		for _, in := range fit[:min(len(fit), maxRanked)] {
-			_, r := s.weigh(s.outline([]string{out.Host}, []string{in.Host}), out.Host, in.Host)
+			_, r := s.weigh(s.outline(outs, []string{in.Host}), outs, in.Host)
 			later := hold(NotHeld, in.Host, "it would end only trouble that has not lasted for a whole window", fmt.Sprintf("wait until that has lasted for %d checks", fitness.Whole))
 			lacks = append(lacks, out.refuses(*cmp.Or(r, &later)))
 		}

@@ -36,12 +36,12 @@ func (a *assessment) plan(r *route) *Plan {
 // goal is what an operation has to know about its swap on a route. A route that is a part of the begun
 // one keeps its destination. Otherwise one bad window of a later candidate would end the way.
 func (a *assessment) goal(r *route, m move) *Goal {
-	voters, s := r.voters, a.search(a.in.Policy.Placement)
-	if s.onTheWay(r) {
-		voters = s.begun
-	}
-	return &Goal{Voters: voters, Beside: m.place.beside, Tolerated: m.place.tolerated, Gain: !m.forLimits(),
+	g := &Goal{Voters: r.voters, Beside: m.place.beside, Tolerated: m.place.tolerated, Gain: !m.forLimits(),
 		Partial: len(r.moves) > 1 || len(r.core) < len(r.voters), Best: a.in.Policy.Placement == PlaceBest}
+	if r.partOf != nil {
+		g.Voters = r.partOf
+	}
+	return g
 }
 
 // explainGain gives the figures for which a vote moves within the limits.
@@ -101,7 +101,7 @@ func (a *assessment) destinations() (chosen, withBest *Destination) {
 		chosen = describe(a.route)
 	}
 	if a.in.Policy.Placement != PlaceBest {
-		if r := a.routeUnder(PlaceBest); r != nil && (chosen == nil || clearlyBetter(r.cost.mean(), chosen.After.mean())) {
+		if r := a.choose(PlaceBest); r != nil && (chosen == nil || clearlyBetter(r.cost.mean(), chosen.After.mean())) {
 			withBest = describe(r)
 		}
 	}
