@@ -385,8 +385,8 @@ func guardLeaderMoves(a *assessment, _ change) []Refusal {
 	slices.SortFunc(moves, func(x, y LeaderMove) int { return cmp.Or(x.At.Compare(y.At), cmp.Compare(x.To, y.To)) })
 	last := moves[len(moves)-1]
 	if m := a.in.View.memberOn(last.To); last.Error == "" && last.From == a.leader && m != nil && m.Responding && !m.Since.After(last.At) {
-		return []Refusal{owner(LeaderMovedBack, last.From, fmt.Sprintf("Suffrage moved the leader from %s to %s at %s, and somebody moved it back; Suffrage leaves it alone for a day",
-			last.From, last.To, stamp(last.At)), "find out who moved it; to move it again: suffrage lead "+last.To)}
+		return []Refusal{owner(LeaderMovedBack, last.From, fmt.Sprintf("Suffrage moved the leader from %s to %s at %s, and somebody or an election moved it back; Suffrage leaves it alone for a day",
+			last.From, last.To, stamp(last.At)), "see etcd's log for what moved it; to move it again: suffrage lead "+last.To)}
 	}
 	if len(moves) >= leaderMoves {
 		return []Refusal{hold(LeaderRests, a.leader, fmt.Sprintf("the leader was moved %d times within a day", len(moves)),
