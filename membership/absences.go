@@ -14,7 +14,9 @@ const manyAbsences = 3
 // hour is an hour with the default period, and shrinks with it.
 func (a *assessment) hour() time.Duration { return fitness.HourWindows * a.in.Policy.Window() }
 
-func (a *assessment) isLong(x fitness.Absence) bool { return x.To.Sub(x.From) >= a.hour() }
+func length(x fitness.Absence) time.Duration { return x.To.Sub(x.From) }
+
+func (a *assessment) isLong(x fitness.Absence) bool { return length(x) >= a.hour() }
 
 // isNight reports whether a host slept for an hour or more.
 func (a *assessment) isNight(x fitness.Absence) bool {
@@ -24,7 +26,7 @@ func (a *assessment) isNight(x fitness.Absence) bool {
 // shares reports whether one of the absences overlaps x. A night is shared only by an absence that is half
 // as long, and not by a Node that is not Ready for a minute when the servers wake up.
 func (a *assessment) shares(absences []fitness.Absence, x fitness.Absence) bool {
-	dwarfs := func(x, y fitness.Absence) bool { return a.isNight(x) && x.To.Sub(x.From) > 2*y.To.Sub(y.From) }
+	dwarfs := func(x, y fitness.Absence) bool { return a.isNight(x) && length(x) > 2*length(y) }
 	return slices.ContainsFunc(absences, func(y fitness.Absence) bool { return overlap(x, y) && !dwarfs(x, y) && !dwarfs(y, x) })
 }
 
@@ -93,13 +95,12 @@ func (a *assessment) instability(h *Host) *fitness.Reading {
 	}
 	r := &fitness.Reading{Signal: fitness.Stability, Host: h.Name, Band: fitness.Over, Held: fitness.Whole, Count: fitness.WindowSize,
 		Figure: fitness.Figure(len(own)), DecidedBy: fitness.ByRecord, Since: a.in.Now}
-	var total time.Duration
 	for _, x := range own {
-		r.Since, total = earlier(r.Since, x.From), total+x.To.Sub(x.From)
+		r.Since = earlier(r.Since, x.From)
 	}
-	r.Note = fmt.Sprintf("absent %d times since %s, for %s in all", len(own), stamp(r.Since), roughly(total))
+	r.Note = fmt.Sprintf("absent %d times since %s, for %s in all", len(own), stamp(r.Since), roughly(sum(own, length)))
 	if len(own) == 1 {
-		r.Note = fmt.Sprintf("it slept or hung for %s from %s on, while a standby stayed up", roughly(total), stamp(r.Since))
+		r.Note = fmt.Sprintf("it slept or hung for %s from %s on, while a standby stayed up", roughly(length(own[0])), stamp(r.Since))
 	}
 	return r
 }
@@ -115,5 +116,5 @@ func (a *assessment) recentNotReady(host string, own []fitness.Absence) *fitness
 	}
 	held := 1 + int(max(0, a.in.Now.Sub(x.To))/a.in.Policy.Period.Std())
 	return &fitness.Reading{Signal: fitness.Stability, Host: host, Band: fitness.Over, Held: held, Count: fitness.WindowSize, Figure: 1,
-		DecidedBy: fitness.ByRecord, Since: x.From, Note: "its Node was not Ready for " + roughly(x.To.Sub(x.From))}
+		DecidedBy: fitness.ByRecord, Since: x.From, Note: "its Node was not Ready for " + roughly(length(*x))}
 }

@@ -18,13 +18,8 @@ func (c WriteCost) mean() fitness.Figure { return c.Write + failureShare*(c.Degr
 // cost is what writes take with these voters and the best of the given leaders. It is the zero value
 // if a part is unknown.
 func (a *assessment) cost(voters, leaders []string) WriteCost {
-	return a.doubtedCost(voters, leaders, nil)
-}
-
-// doubtedCost is cost with each round trip lengthened by the larger doubt of its two hosts.
-func (a *assessment) doubtedCost(voters, leaders []string, doubts map[string]fitness.Figure) WriteCost {
 	fsync := func(v string) fitness.Figure { return a.estimate(v, "").time }
-	trip := func(x, y string) fitness.Figure { return a.estimate(x, y).time + max(doubts[x], doubts[y]) }
+	trip := func(x, y string) fitness.Figure { return a.estimate(x, y).time }
 	c := WriteCost{fitness.Inf, fitness.Inf}
 	for _, leader := range leaders {
 		if len(leaders) == 1 || !a.witness(leader) {
@@ -69,9 +64,9 @@ func (a *assessment) estimate(host, peer string) estimate {
 // localTrip is the longest mean round trip of a wired local network, in seconds, also on busy hosts.
 const localTrip = 0.005
 
-// doubt is how much slower a candidate's link may be at other hours. The mean round trip of one measured
-// Wi-Fi changes up to eightfold within a day. So until the record spans a day, all beyond a local round
-// trip counts five times. Only the fastest link counts, because the peer may be the slow end of another.
+// doubt is what a candidate's link may add to the expected cost at other hours, until its record spans a day.
+// The mean round trip of one measured Wi-Fi changes up to eightfold within a day. Only the fastest link
+// counts, because the peer may be the slow end of another.
 func (s *search) doubt(candidate string) fitness.Figure {
 	fastest := estimate{time: fitness.Inf}
 	for _, peer := range slices.Concat(s.voters, s.pool) {
@@ -82,15 +77,12 @@ func (s *search) doubt(candidate string) fitness.Figure {
 	if fastest.windows >= fitness.DayWindows {
 		return 0
 	}
-	return 4 * max(0, fastest.time-localTrip)
+	return 2 * max(0, fastest.time-localTrip)
 }
 
 // timeAway is what a host's absences add to the expected cost: while it is away, a write counts as a second.
-func (a *assessment) timeAway(host string) (cost fitness.Figure) {
-	for _, x := range a.absences(host) {
-		cost += fitness.Figure(x.To.Sub(x.From)) / fitness.Figure(fitness.RecordSize*a.in.Policy.Window())
-	}
-	return min(cost, 1)
+func (a *assessment) timeAway(host string) fitness.Figure {
+	return min(1, fitness.Figure(sum(a.absences(host), length))/fitness.Figure(fitness.RecordSize*a.in.Policy.Window()))
 }
 
 // risk is the timeAway of a voter that is unfit for its absences. A voter whose etcd may stop counts as
@@ -113,36 +105,31 @@ type price struct {
 	cost WriteCost // with the route's voters
 	// The time away of the voters that stay is the same before and after, so it is left out.
 	before, after fitness.Figure
-	// doubted is after, with the doubt about the new voters' links.
-	doubted fitness.Figure
+	doubt         fitness.Figure // about the new voters' links
 	// windows is the length of the shortest record behind these figures. It is 0 if writes are unknown.
 	windows int
 }
 
-func (p price) saving() fitness.Figure { return p.before - p.doubted }
+func (p price) doubted() fitness.Figure { return p.after + p.doubt }
+func (p price) saving() fitness.Figure  { return p.before - p.doubted() }
 
 // pays reports whether the saving is worth a swap by itself. Records of a day need a smaller margin.
 func (p price) pays() bool {
-	lasting := p.windows >= fitness.DayWindows && 1.5*p.doubted <= p.before && p.saving() >= 2*noise
-	return lasting || clearlyBetter(p.doubted, p.before)
+	lasting := p.windows >= fitness.DayWindows && 1.5*p.doubted() <= p.before && p.saving() >= 2*noise
+	return lasting || clearlyBetter(p.doubted(), p.before)
 }
 
 // appraise prices the voters that result if the ins replace the outs.
 func (s *search) appraise(voters, outs, ins []string) price {
 	p := price{cost: s.cost(voters, voters)}
 	if s.present != (WriteCost{}) && p.cost != (WriteCost{}) {
-		p.before, p.after, p.doubted = s.present.mean(), p.cost.mean(), s.doubtedCost(voters, voters, s.doubts).mean()
-		p.windows = fitness.RecordSize
+		p.before, p.after, p.doubt, p.windows = s.present.mean(), p.cost.mean(), sum(ins, s.doubt), fitness.RecordSize
 		for _, link := range slices.Concat(subsets(s.voters, 2), subsets(voters, 2)) {
 			p.windows = min(p.windows, s.estimate(link[0], link[1]).windows)
 		}
 	}
-	var was, is fitness.Figure
-	for i := range outs {
-		was, is = was+s.risk(outs[i]), is+s.timeAway(ins[i])
-	}
-	if was > 0 {
-		p.before, p.after, p.doubted = p.before+was, p.after+is, p.doubted+is
+	if risk := sum(outs, s.risk); risk > 0 {
+		p.before, p.after = p.before+risk, p.after+sum(ins, s.timeAway)
 	}
 	return p
 }

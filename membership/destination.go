@@ -55,23 +55,18 @@ type search struct {
 	present WriteCost
 	// leavers are the voters that may lose their vote, the first to go first.
 	leavers []string
-	// pool are the candidates that are tried, and doubts the doubts about their links.
-	pool   []string
-	doubts map[string]fitness.Figure
+	pool    []string // the candidates that are tried
 }
 
 // newSearch finds the voters that may go and the candidates for their votes.
 func (a *assessment) newSearch(p Placement) *search {
-	s := &search{assessment: a, best: p == PlaceBest, present: a.cost(a.voters, a.voters), doubts: map[string]fitness.Figure{}}
+	s := &search{assessment: a, best: p == PlaceBest, present: a.cost(a.voters, a.voters)}
 	if g := a.unfinished(); s.best || !g.Best {
 		s.begun = g.Voters
 	}
 	s.leavers = only(slices.Clone(a.voters), func(v string) bool { return (len(a.troubles[v]) > 0 || s.mayGain(v)) && a.forbidden(v) == nil })
 	slices.SortFunc(s.leavers, s.leavesFirst)
 	s.pool = s.shortlist()
-	for _, candidate := range s.pool {
-		s.doubts[candidate] = s.doubt(candidate)
-	}
 	return s
 }
 
@@ -147,7 +142,7 @@ func (s *search) outline(outs, ins []string) *route {
 	pays := r.pays()
 	if len(without(ins, s.begun)) == 0 && len(without(outs, s.begun)) == len(outs) {
 		// A destination that was begun is finished as long as it saves anything.
-		r.partOf, pays = s.begun, pays || slower(r.before, r.doubted)
+		r.partOf, pays = s.begun, pays || slower(r.before, r.doubted())
 	}
 	r.gains = pays && r.windows >= fitness.FewWindows && count(outs, s.mayGain) == len(outs)
 	return r
@@ -213,7 +208,7 @@ func (s *search) againstSwap(r *route, m move) *Refusal {
 	case slower(r.after, r.before):
 		return new(owner(NoCandidate, m.In, fmt.Sprintf("a write would take %s instead of %s, and after a failure %s instead of %s",
 			r.cost.Write.Text("s"), s.present.Write.Text("s"), r.cost.Degraded.Text("s"), s.present.Degraded.Text("s")), next))
-	case m.cured.Signal != fitness.RTT && slower(r.doubted, r.before):
+	case m.cured.Signal != fitness.RTT && slower(r.doubted(), r.before):
 		day := roughly(fitness.DayWindows * s.in.Policy.Window())
 		return new(hold(NotHeld, m.In, "its link has been measured for less than "+day+", and may slow writes at other hours", "wait until then; to swap now: "+swap))
 	}
@@ -236,7 +231,7 @@ func (s *search) admit(to *route, in string, place *vacancy) *Refusal {
 		case likelyShortfall(&r) == 0, s.tolerable(r, place.tolerated), s.best && r.Signal == fitness.Memory, s.peerWasTheCause(&r):
 		case s.best && !to.gains && r.Signal != fitness.Stability:
 			return refuse(fmt.Sprintf("it misses the limit for %s, and is no clear gain: the expected cost would be %s instead of %s",
-				r.Signal, to.doubted.Text("s"), to.before.Text("s")))
+				r.Signal, to.doubted().Text("s"), to.before.Text("s")))
 		default:
 			return refuse("its " + string(r.Signal) + " misses the limit again and again")
 		}

@@ -27,6 +27,14 @@ func count[T any](list []T, matches func(T) bool) int {
 	return n
 }
 
+// sum adds up a number of each item.
+func sum[T any, N ~int64 | ~float64](list []T, of func(T) N) (total N) {
+	for _, x := range list {
+		total += of(x)
+	}
+	return total
+}
+
 // each calls a function for each item and returns the results.
 func each[T, R any](list []T, of func(T) R) []R {
 	var out []R
