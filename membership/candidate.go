@@ -69,14 +69,10 @@ func (v vacancy) crowd(zone string) int {
 
 // stand returns what a host is ranked by, or why it cannot take the suspect's vote.
 func (a *assessment) stand(host string, out vacancy) (fitness.Standing, *Refusal) {
-	r := a.lacks(host, out, planning)
-	if r == nil && out.kind != Grow {
-		r = a.worseThanOutgoing(host, out)
+	if r := cmp.Or(a.lacks(host, out, planning), a.worseThanOutgoing(host, out)); r != nil {
+		return fitness.Standing{}, new(out.refuses(*r))
 	}
-	if r == nil {
-		return a.standing(host, out), nil
-	}
-	return fitness.Standing{}, new(out.refuses(*r))
+	return a.standing(host, out), nil
 }
 
 // refuses adds to a candidate's refusal which vote it cannot get.

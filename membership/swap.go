@@ -3,6 +3,7 @@ package membership
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -71,26 +72,8 @@ func (a *assessment) suspect(voter string) fitness.Suspect {
 	return fitness.Suspect{Host: voter, By: "order"}
 }
 
-// leading is the extra weight of the etcd leader, because every write waits for it. It equals a
-// voter that is 64 times as far over its limit.
-const leading = 3
-
-// leavesFirst orders the voters that lose their vote: a certain suspect, then the one with more slow
-// pairs, then the worse one. That of the previous plan weighs one more, so that changing figures do not
-// change the decision.
+// leavesFirst orders the voters that lose their vote. Among equals a follower goes first, so that the leader moves once.
 func (a *assessment) leavesFirst(x, y string) int {
-	certain := func(v string) bool { return a.suspect(v).By != "order" }
-	stood := a.previousSwap().Out
-	weight := func(v string) int {
-		w := a.weight(v)
-		if v == a.leader && certain(v) {
-			w += leading
-		}
-		if v == stood {
-			w++
-		}
-		return w
-	}
 	worstWithout := func(v string) (worst fitness.Figure) {
 		for _, pair := range subsets(without(a.clear, []string{v}), 2) {
 			worst = max(worst, a.with(pair[0], pair[1]).worst())
@@ -98,32 +81,30 @@ func (a *assessment) leavesFirst(x, y string) int {
 		return worst
 	}
 	return cmp.Or(
-		first(certain(x), certain(y)),
+		first(a.suspect(x).By != "order", a.suspect(y).By != "order"),
 		cmp.Compare(a.suspect(y).Clears, a.suspect(x).Clears),
-		cmp.Compare(weight(y), weight(x)),
-		first(x == stood, y == stood),
+		cmp.Compare(a.weight(y), a.weight(x)),
 		first(x != a.leader, y != a.leader),
 		cmp.Compare(worstWithout(x), worstWithout(y)),
 		cmp.Compare(x, y),
 	)
 }
 
-// weight is how far a voter has been over its limits for a whole window, in factors of four.
+// weight is how far a voter has been past its limits for a whole window, in factors of four.
 // Pairs with another slow voter do not count.
-func (a *assessment) weight(voter string) int {
-	most := 0
-	for _, r := range only(a.evidence(voter, a.clear), func(r fitness.Reading) bool { return over(&r, fitness.Whole) }) {
-		f, limit := r.Figure, r.Limit.Voter
-		if r.Signal == fitness.Memory { // the less the worse
-			f, limit = limit, f
+func (a *assessment) weight(voter string) (w float64) {
+	for _, r := range a.evidence(voter, a.clear) {
+		if over(&r, fitness.Whole) && r.Limit.Voter > 0 {
+			w = max(w, min(8, math.Floor(math.Abs(math.Log2(float64(r.Figure/r.Limit.Voter)))/2)))
 		}
-		n := 0
-		for limit > 0 && f >= 4*limit && n < 8 {
-			f, n = f/4, n+1
-		}
-		most = max(most, n)
 	}
-	return most
+	if voter == a.leader && a.suspect(voter).By != "order" { // every write waits for it
+		w += 3
+	}
+	if voter == a.previousSwap().Out { // it yields only to two more, so that changing figures do not change the plan
+		w += 1.5
+	}
+	return w
 }
 
 // first puts what is true before what is false.
