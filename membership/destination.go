@@ -22,8 +22,9 @@ import (
 // route is a destination and the swaps that lead to it.
 type route struct {
 	voters []string // sorted
-	// partOf is the begun destination, if this route is a part of the way there.
-	partOf []string
+	// leadsTo are the voters, or the begun destination if the route is a part of the way there. Otherwise
+	// one bad window of a later candidate would end that way.
+	leadsTo []string
 	// core are the voters of the destination against which round trips are judged.
 	core []string
 	price
@@ -138,11 +139,11 @@ func (s *search) outline(outs, ins []string) *route {
 	if len(distant) > Tolerance(n, n) {
 		distant = nil
 	}
-	r.core, r.price = without(r.voters, slices.Concat(distant, s.knownSlow())), s.appraise(r.voters, outs, ins)
+	r.leadsTo, r.core, r.price = r.voters, without(r.voters, slices.Concat(distant, s.knownSlow())), s.appraise(r.voters, outs, ins)
 	pays := r.pays()
 	if len(without(ins, s.begun)) == 0 && len(without(outs, s.begun)) == len(outs) {
 		// A destination that was begun is finished as long as it saves anything.
-		r.partOf, pays = s.begun, pays || slower(r.before, r.doubted())
+		r.leadsTo, pays = s.begun, pays || slower(r.before, r.doubted())
 	}
 	r.gains = pays && r.windows >= fitness.FewWindows && count(outs, s.mayGain) == len(outs)
 	return r

@@ -37,7 +37,8 @@ func (a *assessment) aim() {
 // swap returns the next swap towards the destination, or says why there is none. No plan and no refusal
 // means that none is due.
 func (a *assessment) swap() (*Plan, []Refusal) {
-	switch r := a.route; {
+	r := a.route
+	switch {
 	case r == nil:
 	case r.waits == nil:
 		return a.plan(r), nil // an unfit voter that cannot move does not delay another
@@ -45,21 +46,21 @@ func (a *assessment) swap() (*Plan, []Refusal) {
 		return nil, []Refusal{r.moves[0].place.refuses(*r.waits)}
 	}
 	var refusals []Refusal
-	var stuck []fitness.Suspect
+	var stuck *fitness.Suspect // the first that may go, unless a later one may fail
 	for _, s := range a.blame.Suspects {
-		if !slices.ContainsFunc(a.troubles[s.Host], func(t fitness.Reading) bool { return t.Whole() && !slices.Contains(a.shared, t.Signal) }) {
-			continue
-		}
-		if r := a.forbidden(s.Host); r != nil {
-			refusals = append(refusals, a.blamed(*r))
-		} else {
-			stuck = append(stuck, s)
+		due := slices.ContainsFunc(a.troubles[s.Host], func(t fitness.Reading) bool { return t.Whole() && !slices.Contains(a.shared, t.Signal) })
+		if stays := a.forbidden(s.Host); due && stays != nil {
+			stays.Detail += "; it is unfit: "
+			refusals = append(refusals, stays.about(a.violations(stays.Subject), 3))
+		} else if due && (stuck == nil || a.mayFail(s.Host) && !a.mayFail(stuck.Host)) {
+			stuck = &s
 		}
 	}
-	if a.route != nil { // one swap waits for its candidate: say what each of them lacks
-		refusals = append(refusals, a.noCandidate(a.route.moves[0].place)...)
-	} else if len(stuck) > 0 {
-		refusals = append(refusals, a.noCandidate(a.vacancy(Swap, *cmp.Or(find(stuck, func(s fitness.Suspect) bool { return a.mayFail(s.Host) }), &stuck[0])))...)
+	if r != nil { // one swap waits for its candidate: say what each of them lacks
+		_, lacks := a.ranked(r.moves[0].place)
+		refusals = append(refusals, lacks...)
+	} else if stuck != nil {
+		refusals = append(refusals, a.noCandidate(*stuck)...)
 	}
 	return nil, refusals
 }
@@ -154,32 +155,25 @@ func shown(ranked []fitness.Standing) []string {
 	return each(ranked[:min(len(ranked), maxRanked)], fitness.Standing.String)
 }
 
-// noCandidate says what each eligible host lacks for the vote, or that no host is eligible.
-func (a *assessment) noCandidate(out vacancy) []Refusal {
-	if a.route == nil && out.kind == Swap && a.in.Policy.Placement == PlaceBest { // weigh knows the figure that decided
-		out.tolerated = append(slices.Clone(slowSignals), fitness.Memory)
+// noCandidate says why no eligible host can take a suspect's vote, or that no host is eligible.
+func (a *assessment) noCandidate(out fitness.Suspect) []Refusal {
+	if len(a.candidates()) == 0 {
+		return []Refusal{owner(NoCandidate, "", fmt.Sprintf("no standby is eligible to replace %s; %[1]s is unfit: ", out.Host), markAHost).about(a.violations(out.Host), 3)}
 	}
-	fit, lacks := a.ranked(out)
-	if len(fit) > 0 && a.route == nil { // so the swap does not pay
-		s, outs := a.newSearch(a.in.Policy.Placement), []string{out.Host}
-		for _, in := range fit[:min(len(fit), maxRanked)] {
-			_, r := s.weigh(s.outline(outs, []string{in.Host}), outs, in.Host)
-			later := hold(NotHeld, in.Host, "it would end only trouble that has not lasted for a whole window", fmt.Sprintf("wait until that has lasted for %d checks", fitness.Whole))
-			lacks = append(lacks, out.refuses(*cmp.Or(r, &later)))
-		}
-		return lacks
+	s, place, outs := a.newSearch(a.in.Policy.Placement), a.vacancy(Swap, out), []string{out.Host}
+	if s.best { // weigh knows the figure that decided
+		place.tolerated = append(slices.Clone(slowSignals), fitness.Memory)
 	}
-	switch mark := "mark a host: suffrage host eligible HOST"; {
-	case len(lacks) > 0:
-	case out.kind == Grow:
-		lacks = append(lacks, owner(NoCandidate, "", "no standby is eligible to become a voter", mark))
-	default:
-		bad := a.violations(out.Host)
-		lacks = append(lacks, owner(NoCandidate, "", fmt.Sprintf("no standby is eligible to replace %s; %[1]s is unfit: ", out.Host),
-			mark).about(bad, 3))
+	fit, lacks := a.ranked(place)
+	for _, in := range fit[:min(len(fit), maxRanked)] { // their swaps do not pay
+		_, r := s.weigh(s.outline(outs, []string{in.Host}), outs, in.Host)
+		later := hold(NotHeld, in.Host, "it would end only trouble that has not lasted for a whole window", fmt.Sprintf("wait until that has lasted for %d checks", fitness.Whole))
+		lacks = append(lacks, place.refuses(*cmp.Or(r, &later)))
 	}
 	return lacks
 }
+
+const markAHost = "mark a host: suffrage host eligible HOST"
 
 // forbidden says why a voter may not lose its vote: the owner's marks, or nobody could fence it.
 func (a *assessment) forbidden(out string) *Refusal {
@@ -208,12 +202,6 @@ func (a *assessment) forbidden(out string) *Refusal {
 func (a *assessment) runsElse(host string) bool {
 	s := a.hosts[host].server()
 	return s != nil && !s.Running && a.in.View.answers(host)
-}
-
-// blamed adds why the voter should lose its vote.
-func (a *assessment) blamed(r Refusal) Refusal {
-	r.Detail += "; it is unfit: "
-	return r.about(a.violations(r.Subject), 3)
 }
 
 // guardCooldown waits after every change of membership and every operation, whatever its outcome.

@@ -33,15 +33,10 @@ func (a *assessment) plan(r *route) *Plan {
 		Steps: a.withStepDown(Swap, m.Out, steps(Swap, m.Out, m.In)), Ranked: shown(ranked), Goal: a.goal(r, m)}
 }
 
-// goal is what an operation has to know about its swap on a route. A route that is a part of the begun
-// one keeps its destination. Otherwise one bad window of a later candidate would end the way.
+// goal is what an operation has to know about its swap on a route.
 func (a *assessment) goal(r *route, m move) *Goal {
-	g := &Goal{Voters: r.voters, Beside: m.place.beside, Tolerated: m.place.tolerated, Gain: !m.forLimits(),
+	return &Goal{Voters: r.leadsTo, Beside: m.place.beside, Tolerated: m.place.tolerated, Gain: !m.forLimits(),
 		Partial: len(r.moves) > 1 || len(r.core) < len(r.voters), Best: a.in.Policy.Placement == PlaceBest}
-	if r.partOf != nil {
-		g.Voters = r.partOf
-	}
-	return g
 }
 
 // explainGain gives the figures for which a vote moves within the limits.

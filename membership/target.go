@@ -106,7 +106,9 @@ func (a *assessment) grow() (*Plan, []Refusal) {
 	ranked, lacks := a.ranked(place)
 	switch {
 	case len(ranked) == 0:
-		lacks = a.noCandidate(place)
+		if len(lacks) == 0 {
+			lacks = []Refusal{owner(NoCandidate, "", "no standby is eligible to become a voter", markAHost)}
+		}
 		if n%2 == 0 && n > 3 {
 			for i := range lacks {
 				lacks[i].Next += fmt.Sprintf("; or go back to an odd number: suffrage target %d", n-1)
