@@ -17,7 +17,6 @@ func (a *assessment) candidates() []string {
 // vacancy is the place that a suspect would leave. When the fleet grows, nobody leaves, and the
 // suspect has no name.
 type vacancy struct {
-	kind ChangeKind
 	fitness.Suspect
 	// beside are the voters that a candidate is judged beside: those that stay, without those that
 	// are certainly to blame. A slow pair with a slow voter says nothing about the candidate.
@@ -34,7 +33,7 @@ var slowSignals = []fitness.Signal{fitness.RTT, fitness.WALFsync, fitness.Backen
 
 func (a *assessment) vacancy(k ChangeKind, s fitness.Suspect) vacancy {
 	staying := without(a.voters, []string{s.Host})
-	v := vacancy{kind: k, Suspect: s, beside: without(staying, a.knownSlow()), zones: a.zones(staying)}
+	v := vacancy{Suspect: s, beside: without(staying, a.knownSlow()), zones: a.zones(staying)}
 	if k == Grow || s.By == byRequest {
 		v.beside = without(v.beside, a.witnessed())
 	}
@@ -78,7 +77,7 @@ func (a *assessment) stand(host string, out vacancy) (fitness.Standing, *Refusal
 // refuses adds to a candidate's refusal which vote it cannot get.
 func (v vacancy) refuses(r Refusal) Refusal {
 	take := "take the vote of " + v.Host
-	if v.kind == Grow {
+	if v.Host == "" {
 		take = "get a vote"
 	}
 	r.Detail = "cannot " + take + ": " + r.Detail

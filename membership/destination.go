@@ -174,7 +174,7 @@ func (s *search) findSwaps(r *route, outs, ins []string) bool {
 // weigh returns the swaps that pay, of those in which a candidate replaces one of the outs on a route.
 // If there is none, it says why.
 func (s *search) weigh(r *route, outs []string, in string) (paying []move, objection *Refusal) {
-	place := vacancy{kind: Swap, beside: without(r.core, []string{in}), zones: s.zones(without(r.voters, []string{in}))}
+	place := vacancy{beside: without(r.core, []string{in}), zones: s.zones(without(r.voters, []string{in}))}
 	if objection = s.admit(r, in, &place); objection != nil {
 		return nil, objection
 	}
@@ -293,7 +293,7 @@ func (s *search) shortlist() (pool []string) {
 	}
 	for _, name := range names {
 		suits := func(out string) bool {
-			return s.disqualifies(name, vacancy{kind: Swap, Suspect: fitness.Suspect{Host: out}}) == nil
+			return s.disqualifies(name, vacancy{Suspect: fitness.Suspect{Host: out}}) == nil
 		}
 		if len(pool) < size && slices.ContainsFunc(s.leavers, suits) {
 			pool = append(pool, name)
