@@ -95,7 +95,7 @@ var refusalSentences = map[membership.Code]string{
 	membership.ForeignController:     "another controller manages the members",
 	membership.LeaseHeld:             "another program holds the Lease",
 	membership.LeaderRests:           "the leader has moved recently",
-	membership.LeaderMovedBack:       "somebody moved the leader back",
+	membership.LeaderMovedBack:       "the leader went back",
 	membership.DownOnPurpose:         "HOST is in maintenance",
 	membership.OperationOpen:         "an operation is in progress",
 	membership.Paused:                "Suffrage is paused",
