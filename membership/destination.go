@@ -203,6 +203,8 @@ func (s *search) againstSwap(r *route, m move) *Refusal {
 	case r.gains:
 	case slow != nil:
 		return slow
+	case m.cured == nil && s.best && r.windows > 0 && r.windows < fitness.FewWindows:
+		return new(hold(NotHeld, m.In, "the records are too short to compare them", "wait for longer records; to swap now: "+swap))
 	case m.cured == nil:
 		return new(hold(NoCandidate, m.In, "by their records it is not clearly better", next))
 	case s.reading(m.In, fitness.WALFsync).Record == nil: // one window cannot tell what writes take
