@@ -50,25 +50,39 @@ func TestLookWithPoolMakesNoConnection(t *testing.T) {
 	connections := countConnections(l, strings.TrimPrefix(m.Config.ListenClient, "http://"))
 	var pool etcd.Pool
 	defer pool.Close()
-	look := func(when string, want int32) {
+	// look returns the number of connections that it has made.
+	look := func() int32 {
 		t.Helper()
+		before := connections.Load()
 		ob := etcd.NewObserver(cfg, etcd.Options{ReadOnly: true, Pool: &pool}).Observe(t.Context())
-		if ob.Error != "" || !ob.Members[0].Responding || connections.Load() != want {
-			t.Fatalf("%s: %d connections, want %d: %+v", when, connections.Load(), want, ob)
+		if ob.Error != "" || !ob.Members[0].Responding {
+			t.Fatalf("the member was not seen: %+v", ob)
 		}
+		return connections.Load() - before
 	}
 
-	look("with an empty pool", 1)
-	pool.Refresh(t.Context(), cfg)
-	look("with a connection", 2)
-	pool.Refresh(t.Context(), cfg)
-	look("with the same connection", 2)
+	if made := look(); made != 1 {
+		t.Fatalf("a look with an empty pool made %d connections, want 1", made)
+	}
+	for range 2 {
+		pool.Refresh(t.Context(), cfg)
+		look()
+	}
+	if made := connections.Load() - 1; made != 1 {
+		t.Fatalf("two refreshes and two looks made %d connections, want 1", made)
+	}
 
 	m.Signal(syscall.SIGTERM)
 	_, _ = m.Wait() // the next start shows what matters
 	m.Start(false, false)
 	m.WaitServing()
-	look("after the member's restart", 3)
+	// gRPC connects again by itself if it saw etcd's goodbye before the end of the connection. Otherwise
+	// the look makes a connection of its own.
+	if made := look(); made != 1 {
+		t.Fatalf("a look after the member's restart made %d connections, want 1", made)
+	}
 	pool.Refresh(t.Context(), cfg)
-	look("with a new connection", 4)
+	if made := look(); made != 0 {
+		t.Fatalf("a look after the next refresh made %d connections, want none", made)
+	}
 }
