@@ -205,10 +205,7 @@ func (s *Server) trust(ctx context.Context, stays *identity.Authority, all []*x5
 
 // missing asks all agents whether they trust an authority, and judges each etcd that runs.
 func (s *Server) missing(ctx context.Context, w OwnerRequest, by *identity.Authority, judge func(voter) (restart, waits bool)) Replacement {
-	agents, list := s.agents, s.list
-	if by != s.authority {
-		agents = s.agentsOf(by.Key())
-	}
+	agents, list := s.agentsOf(by.Key()), s.list
 	found := make(chan Replacement, len(list.Hosts))
 	each(ctx, list, func(ctx context.Context, name string) {
 		h, _ := list.Roster().ByName(name)

@@ -52,6 +52,9 @@ func (s *Server) Run(ctx context.Context) error {
 		return serve.HTTP(ctx, "admission", &http.Server{Handler: s.Owner(), ReadTimeout: 10 * time.Second}, private)
 	})
 	err = group.Wait()
+	s.mu.Lock()
+	s.closeClients()
+	s.mu.Unlock()
 	if errors.Is(context.Cause(parent), ErrTakenOver) {
 		return ErrTakenOver
 	}

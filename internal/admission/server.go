@@ -12,6 +12,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -27,6 +28,8 @@ type Agents interface {
 	SendList(ctx context.Context, host string, text []byte) error
 	// Root asks for the public half of the host's root key.
 	Root(ctx context.Context, host string) (identity.Root, error)
+	// Close ends the connections.
+	Close()
 }
 
 // Server is the fleet's authority at work. It has a folder of its own, which no other process can read.
@@ -35,8 +38,9 @@ type Server struct {
 	authority      *identity.Authority
 	ca             []byte // ca.crt; it has two authorities while one replaces the other
 	source         identity.Source
-	agents         Agents
-	agentsOf       func(*identity.Key) Agents
+	agents         Agents // with the key of authority
+	clients        map[identity.Fingerprint]Agents
+	newClient      func(*identity.Key) Agents
 	voterOf        func(ctx context.Context, host string, at netip.AddrPort, by *identity.Authority) voter
 	registerOf     func(own *identity.Authority, l *identity.List) Register
 	etcdAt         map[netip.Addr]netip.AddrPort
@@ -99,7 +103,8 @@ func New(o Options) (*Server, error) {
 	if err := s.loadStore(); err != nil {
 		return nil, err
 	}
-	s.agentsOf = func(key *identity.Key) Agents { return o.Agents(key, s.known.Load) }
+	s.clients = map[identity.Fingerprint]Agents{}
+	s.newClient = func(key *identity.Key) Agents { return o.Agents(key, s.known.Load) }
 	s.voterOf = voterOf
 	s.become(authority)
 	return s, nil
@@ -109,6 +114,26 @@ func New(o Options) (*Server, error) {
 func (s *Server) become(a *identity.Authority) {
 	s.authority, s.agents = a, s.agentsOf(a.Key())
 	s.showing.Store(identity.JoinServerTLS(a.Key()))
+	s.closeClients(a.Key().Fingerprint())
+}
+
+// agentsOf returns the one client with this key. An agent limits the connections from each host, so a new client
+// for each poll would soon lock the CA's host out.
+func (s *Server) agentsOf(key *identity.Key) Agents {
+	if s.clients[key.Fingerprint()] == nil {
+		s.clients[key.Fingerprint()] = s.newClient(key)
+	}
+	return s.clients[key.Fingerprint()]
+}
+
+// closeClients closes all clients of the agents, except those with these keys.
+func (s *Server) closeClients(except ...identity.Fingerprint) {
+	for key, client := range s.clients {
+		if !slices.Contains(except, key) {
+			client.Close()
+			delete(s.clients, key)
+		}
+	}
 }
 
 // List is the list that was signed last.

@@ -58,6 +58,8 @@ func (h *hosts) SendList(_ context.Context, name string, text []byte) error {
 	return nil
 }
 
+func (h *hosts) Close() {}
+
 type rig struct {
 	t      testing.TB
 	dir    string

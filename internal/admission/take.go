@@ -89,6 +89,7 @@ func (t Takeover) Take(ctx context.Context) (*identity.List, error) {
 		if err != nil {
 			return nil, err
 		}
+		defer s.closeClients()
 		if newer := s.askAgents(ctx); newer != s.list { // before etcd, which may refuse the old copy
 			l = newer
 			continue
