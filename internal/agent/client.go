@@ -24,18 +24,23 @@ import (
 // with full series and a full record, and less than 9 MiB.
 const maxReport = 12 << 20
 
+// dialTime limits a new connection. Go's transport goes on dialling after its request has ended. Without a limit,
+// each poll of a frozen agent would leave one more connection in its handshake.
+const dialTime = 30 * time.Second
+
 // Client gets reports from agents. It keeps one HTTP/2 connection to each host open. Several
 // goroutines may use it, and a call to one host waits for no other.
 type Client struct {
 	key       *identity.Key
 	roster    func() *identity.Roster
 	transport *http.Transport
+	dialTime  time.Duration
 }
 
 // NewClient makes a client that uses the key. It asks roster for the hosts at each call. Close
 // it when done.
 func NewClient(key *identity.Key, roster func() *identity.Roster) *Client {
-	c := &Client{key: key, roster: roster}
+	c := &Client{key: key, roster: roster, dialTime: dialTime}
 	c.transport = &http.Transport{
 		DialTLSContext:         c.dial,
 		Protocols:              new(http.Protocols),
@@ -140,6 +145,8 @@ func (c *Client) dial(ctx context.Context, _, addr string) (net.Conn, error) {
 	if !ok || target(h) != addr {
 		return nil, errors.New("the roster changed meanwhile: try again")
 	}
+	ctx, cancel := context.WithTimeout(ctx, c.dialTime)
+	defer cancel()
 	raw, err := rtt.Dial(ctx, h.AddrPort().String())
 	if err != nil {
 		return nil, err
