@@ -17,7 +17,7 @@ GOTEST             := $(if $(RACE),CGO_ENABLED=1 )go test $(RACE)
 RUN  ?= .
 only  = '$(if $(filter .,$(RUN)),$(1),$(RUN))'
 
-.PHONY: install release package-test ansible-test demo test slow fleet sim traces mutants compat systemd prometheus page-test mesh tailscale-test kube-test k3s-test upgrade-test build lint govulncheck bench bench-swap bench-defrag fuzz clean
+.PHONY: install release package-test ansible-test demo test slow fleet sim traces mutants compat systemd prometheus page-test mesh tailscale-test kube-test k3s-test upgrade-test build lab lint govulncheck bench bench-swap bench-defrag fuzz clean
 
 build:
 	@test -e $(BIN) || echo "Compiling. The first time takes about 2 minutes."
@@ -93,16 +93,18 @@ compat: build
 	SUFFRAGE_BIN=$(CURDIR)/$(BIN) SUFFRAGE_ETCD_34=$$e34 SUFFRAGE_ETCD_35=$$e35 SUFFRAGE_ETCD_36=$$e36 \
 	  $(GOTEST) -count=1 -timeout 10m -v -run '$(RUN)' ./mesh-tests/compat
 
-# Suffrage for hosts whose clocks are off.
-CLOCK ?= $(CURDIR)/bin/suffrage-clock
+# The lab program has scripted samples, and a clock that can be moved. The clock takes some
+# minutes to compile, once. CLOCK= leaves it out, and the tests that need it.
+LAB   := $(CURDIR)/bin/suffrage-lab
+CLOCK ?= $(LAB)
+lab:
+	mesh-tests/lab.sh $(if $(CLOCK),,--no-clock)
 
 # Booted hosts, each with systemd as its first process: mesh-tests/README.md. It
 # needs root, and installs with apt what is missing. SUITE=bookworm is Debian 12.
-# CLOCK= leaves out TestCertificatesRenew, and a program that takes some minutes once.
-systemd: build
-	test -z '$(CLOCK)' || mesh-tests/clock.sh
+systemd: build lab
 	@set -e; root=$$(mesh-tests/root.sh); kubernetes=$$(mesh-tests/kube.sh); docker=$$(mesh-tests/docker.sh); s3=$$(mesh-tests/conda.sh seaweedfs weed seaweedfs); \
-	SUFFRAGE_ROOT=$$root SUFFRAGE_DOCKER_ROOT=$$docker SUFFRAGE_WEED=$$s3/weed SUFFRAGE_KUBE_APISERVER=$$kubernetes/kube-apiserver SUFFRAGE_BIN=$(CURDIR)/$(BIN) SUFFRAGE_CLOCK_BIN=$(CLOCK) go test -count=1 -timeout 120m -v -run '$(RUN)' ./mesh-tests/systemd
+	SUFFRAGE_ROOT=$$root SUFFRAGE_DOCKER_ROOT=$$docker SUFFRAGE_WEED=$$s3/weed SUFFRAGE_KUBE_APISERVER=$$kubernetes/kube-apiserver SUFFRAGE_BIN=$(CURDIR)/$(BIN) SUFFRAGE_LAB_BIN=$(LAB) SUFFRAGE_CLOCK_BIN=$(CLOCK) go test -count=1 -timeout 120m -v -run '$(RUN)' ./mesh-tests/systemd
 
 # What `make release` and `make install` make: it is the same when it is made again, and it
 # installs and goes on Debian 12 and 13: mesh-tests/README.md. It needs root, and installs
@@ -129,7 +131,7 @@ ansible-test: build release
 # fleet: mesh-tests/README.md. Debian's package is fetched where there is none. A host
 # whose clock is off needs a program of its own, some minutes once.
 prometheus: build
-	@set -e; folder=$$(mesh-tests/prometheus.sh); clock=$$(mesh-tests/clock.sh); \
+	@set -e; folder=$$(mesh-tests/prometheus.sh); clock=$$(mesh-tests/lab.sh); \
 	SUFFRAGE_PROMETHEUS=$$folder SUFFRAGE_BIN=$(CURDIR)/$(BIN) SUFFRAGE_CLOCK_BIN=$$clock go test -count=1 -timeout 10m -v -run '$(RUN)' ./mesh-tests/prometheus
 
 # The page in a real Chromium, of fleets that are made up and of the demo's:
@@ -140,13 +142,11 @@ page-test: build
 
 # Hosts with networks and disks of their own, and what is done to them:
 # mesh-tests/README.md. It needs root. What came of each run is added to
-# bin/mesh-runs.jsonl. Hosts whose clocks are off need a program of their own, some
-# minutes once; CLOCK= leaves it and TestClocks out. Without a Kubernetes API server, its test
-# is skipped. TestLaptops replays the series in TRACES=DIR, or generated ones.
-mesh: build
-	test -z '$(CLOCK)' || mesh-tests/clock.sh
+# bin/mesh-runs.jsonl. Without a Kubernetes API server, its test is skipped.
+# TestLaptops replays the series in TRACES=DIR, or generated ones.
+mesh: build lab
 	kubernetes=$$(mesh-tests/kube.sh) && export SUFFRAGE_KUBE_APISERVER=$$kubernetes/kube-apiserver; \
-	SUFFRAGE_PATRONI=$$(mesh-tests/patroni.sh) SUFFRAGE_BIN=$(CURDIR)/$(BIN) SUFFRAGE_CLOCK_BIN=$(CLOCK) \
+	SUFFRAGE_PATRONI=$$(mesh-tests/patroni.sh) SUFFRAGE_BIN=$(CURDIR)/$(BIN) SUFFRAGE_LAB_BIN=$(LAB) SUFFRAGE_CLOCK_BIN=$(CLOCK) \
 	  SUFFRAGE_MESH_RUNS=$(CURDIR)/bin/mesh-runs.jsonl SUFFRAGE_TRACES='$(abspath $(TRACES))' \
 	  go test -count=1 -timeout 60m -v -run '$(RUN)' ./mesh-tests/scenarios
 

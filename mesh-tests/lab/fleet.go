@@ -45,7 +45,7 @@ type Plan struct {
 	// Quota is member.quota of the settings, 0 for 256 MiB.
 	Quota int64
 	// Clocks are by how much those of hosts are off. They need ClockProgram, which
-	// mesh-tests/clock.sh builds.
+	// mesh-tests/lab.sh builds.
 	Clocks       map[string]time.Duration
 	ClockProgram string
 	// Endpoints has every host serve a datastore endpoint. The lab holds its address, as

@@ -8,7 +8,7 @@
 //
 //	SUFFRAGE_PROMETHEUS   the folder of prometheus and promtool
 //	SUFFRAGE_BIN          suffrage itself
-//	SUFFRAGE_CLOCK_BIN    suffrage with a clock that can be set: mesh-tests/clock.sh
+//	SUFFRAGE_CLOCK_BIN    suffrage with a clock that can be set: mesh-tests/lab.sh
 //
 // The rules are as deployed, but for how long something has to hold: nobody would
 // wait for hours. That is what promtool's tests are for.

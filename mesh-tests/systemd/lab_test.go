@@ -9,6 +9,9 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"suffrage/mesh-tests/apart"
+	"suffrage/mesh-tests/scripted"
 )
 
 // names of everything that a run makes outside its directory begin with this and
@@ -23,6 +26,8 @@ var lab struct {
 	root, program string // what they are made of: SUFFRAGE_ROOT, SUFFRAGE_BIN
 	dir           string
 	why           string // why there is none
+
+	script *scripted.File // nil in a test that runs alone
 }
 
 func TestMain(m *testing.M) {
@@ -31,7 +36,9 @@ func TestMain(m *testing.M) {
 		fmt.Fprintln(os.Stderr, "SKIPPED, all of it:", lab.why)
 		os.Exit(m.Run())
 	}
-	sweep()
+	if !apart.Inside() {
+		sweep()
+	}
 	lab.dir = filepath.Join(filepath.Dir(lab.root), name(""))
 	code := 1
 	if err := release(); err != nil {
@@ -45,6 +52,11 @@ func TestMain(m *testing.M) {
 
 // release lays out what the pages install from.
 func release() error {
+	if apart.Inside() {
+		if err := prepareApart(); err != nil {
+			return err
+		}
+	}
 	dir := filepath.Join(lab.dir, "release")
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -89,6 +90,9 @@ func (m *machine) newDisk() {
 	for _, u := range []string{"getty.target", "console-getty.service", "e2scrub_all.timer", "apt-daily.timer", "apt-daily-upgrade.timer", "dpkg-db-backup.timer"} {
 		m.must(os.Symlink("/dev/null", filepath.Join(m.dir, "up/etc/systemd/system", u)))
 	}
+	if lab.script != nil {
+		m.followScript()
+	}
 	m.outside("mount", "-t", "overlay", "-o", fmt.Sprintf("lowerdir=%s,upperdir=%s/up,workdir=%s/work", m.root, m.dir, m.dir), name(host), filepath.Join(m.dir, "root"))
 }
 
@@ -100,7 +104,7 @@ func (m *machine) network() {
 	if m.address == "" {
 		return
 	}
-	if _, err := os.Stat("/sys/class/net/" + name("")); err != nil {
+	if _, err := net.InterfaceByName(name("")); err != nil {
 		m.outside("ip", "link", "add", name(""), "type", "bridge")
 		m.outside("ip", "addr", "add", m.address[:strings.LastIndex(m.address, ".")]+".1/24", "dev", name(""))
 		m.outside("ip", "link", "set", name(""), "up")

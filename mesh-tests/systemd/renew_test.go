@@ -16,7 +16,7 @@ import (
 
 const (
 	authorityUnit = "suffrage-authority.service"
-	clockFile     = "/run/clock" // of mesh-tests/clock.sh
+	clockFile     = "/run/clock" // of mesh-tests/lab.sh
 	ownCert       = "/etc/suffrage/host.crt"
 )
 

@@ -1,0 +1,69 @@
+package systemd
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"syscall"
+	"testing"
+
+	"suffrage/mesh-tests/apart"
+	"suffrage/mesh-tests/scripted"
+)
+
+// scriptDir is the directory of the script, below source.
+const scriptDir = "samples"
+
+// ranBeside runs a test beside others: in a process with a network of its own, with the lab program, and with
+// scripted samples. It returns false in that process. A test that is not about measuring begins with
+//
+//	if ranBeside(t) {
+//		return
+//	}
+func ranBeside(t *testing.T) bool {
+	t.Helper()
+	if apart.Inside() {
+		return false
+	}
+	if lab.why != "" {
+		t.Skip("SKIPPED: " + lab.why)
+	}
+	program := os.Getenv(scripted.ProgramVariable)
+	if program == "" {
+		t.Skip("SKIPPED: " + scripted.ProgramVariable + " is not set: run make systemd")
+	}
+	apart.Run(t, func(cmd *exec.Cmd) {
+		cmd.SysProcAttr.Unshareflags = syscall.CLONE_NEWNS | syscall.CLONE_NEWNET
+	})
+	return true
+}
+
+// prepareApart prepares the namespaces that ranBeside made, and the script.
+func prepareApart() (err error) {
+	lab.program = os.Getenv(scripted.ProgramVariable)
+	if err := errors.Join(os.MkdirAll("/run/netns", 0o755), syscall.Mount("netns", "/run/netns", "tmpfs", 0, "")); err != nil {
+		return fmt.Errorf("mount /run/netns: %w", err)
+	}
+	if out, err := exec.Command("ip", "link", "set", "lo", "up").CombinedOutput(); err != nil {
+		return fmt.Errorf("set lo up: %w: %s", err, out)
+	}
+	lab.script, err = scripted.Create(filepath.Join(lab.dir, "release", scriptDir), scripted.Script{})
+	return err
+}
+
+// followScript gives all units of a host the path of the script.
+func (m *machine) followScript() {
+	m.t.Helper()
+	path := filepath.Join(source, scriptDir, scripted.FileName)
+	m.must(m.write("up/etc/systemd/system.conf.d/samples.conf", "[Manager]\nDefaultEnvironment="+scripted.Variable+"="+path+"\n"))
+}
+
+// script changes what the agents of a test that runs beside others report.
+func script(t *testing.T, edit func(*scripted.Script)) {
+	t.Helper()
+	if err := lab.script.Change(edit); err != nil {
+		t.Fatal(err)
+	}
+}
