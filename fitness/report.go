@@ -189,6 +189,8 @@ type EndpointFacts struct {
 type Renewal struct {
 	// Failed is why the last attempt failed, with what to do; absent if none did.
 	Failed string `json:"failed,omitempty"`
+	// UnknownCA is true if other hosts have a newer host list, and this host does not know the CA that signed it.
+	UnknownCA bool `json:"unknown_ca,omitempty"`
 }
 
 // ScheduledSnapshot is the next snapshot of a host's schedule.

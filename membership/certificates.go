@@ -12,6 +12,9 @@ func (a *assessment) certificates() (out []string) {
 	for i := range a.in.View.Hosts {
 		h := &a.in.View.Hosts[i]
 		at, renewal := h.Facts.CertificateExpires, h.Facts.Renewal
+		if renewal != nil && renewal.UnknownCA && (k3s || !a.listed[h.Name]) { // join refuses a host with Suffrage's etcd
+			out = append(out, h.Name+" does not know the fleet's new CA, and takes no host list; run this on a voter, and type its line on "+h.Name+": sudo suffrage host invite")
+		}
 		if at == 0 || at >= a.in.Now.Add(certificateMargin).UnixMicro() {
 			continue
 		}

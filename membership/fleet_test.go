@@ -523,6 +523,8 @@ func (f *fleet) apply(line string) error {
 		f.host(arg(1)).Facts.CertificateExpires = f.in.Now.Add(f.in.Now.Sub(ago(arg(2)))).UnixMicro()
 	case "renews": // renews HOST [WHY NOT]: it renews its certificate itself
 		f.host(arg(1)).Facts.Renewal = &fitness.Renewal{Failed: rest(2)}
+	case "unknown-ca": // unknown-ca HOST: it cannot verify the host list of the others
+		f.host(arg(1)).Facts.Renewal = &fitness.Renewal{UnknownCA: true}
 	case "replacing-ca":
 		f.in.ReplacingCA = true
 	case "saves": // saves HOST IN [now]: its next scheduled snapshot

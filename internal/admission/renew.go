@@ -12,6 +12,16 @@ import (
 // and key.
 func (s *Server) Renew(w http.ResponseWriter, req *http.Request) { s.answer(w, req, s.renew) }
 
+// IsListed asks the fleet that made the code whether it lists this host with its name, address and key. The
+// code is not sent, and the list does not change.
+func (n Newcomer) IsListed(ctx context.Context, c Code) (bool, error) {
+	_, err := n.ask(ctx, "/v1/renew", "", c.Fits)
+	if r, ok := errors.AsType[*Refused](err); ok && r.Reason == NotListed {
+		return false, nil
+	}
+	return err == nil, err
+}
+
 func (s *Server) renew(ctx context.Context, r Request, h identity.RosterHost) (*Answer, error) {
 	s.mu.Lock()
 	authority, list := s.authority, s.list

@@ -170,7 +170,8 @@ func (s *Server) verify(ctx context.Context, w OwnerRequest) (Replacement, error
 		return r, nil
 	}
 	return r, s.sign(ctx, func(l *identity.List) (bool, error) {
-		l.Retiring, l.Handover = slices.DeleteFunc(slices.Clone(l.Retiring), s.isFormer), nil
+		l.Retiring = slices.DeleteFunc(slices.Clone(l.Retiring), s.isFormer)
+		l.CompleteHandover()
 		if l.Copies != nil { // their old copies are worthless now
 			l.Copies = new(*l.Copies)
 			l.Copies.Former = nil

@@ -13,6 +13,7 @@ import (
 	"os"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -118,8 +119,10 @@ type Agent struct {
 	orders    *orders
 	calls     callCounts
 	newList   chan struct{} // a list was taken
-	renewing  sync.Mutex
-	looking   sync.Mutex // held while the server's state is read and reported
+	// stuckAt is the number of the list that this host had when it could not verify a newer one, or 0.
+	stuckAt  atomic.Uint64
+	renewing sync.Mutex
+	looking  sync.Mutex // held while the server's state is read and reported
 
 	// These belong to the schedule's goroutine.
 	disks   [2]*worker // wal_fsync, commit

@@ -163,7 +163,7 @@ func (a *Agent) renew(ctx context.Context) {
 	defer cancel()
 	var now *fitness.Renewal
 	if renews, err := a.o.Renew(ctx); renews {
-		now = &fitness.Renewal{}
+		now = &fitness.Renewal{UnknownCA: a.missesNewCA()}
 		if err != nil {
 			now.Failed = clip(err.Error())
 		}

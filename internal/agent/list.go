@@ -114,6 +114,16 @@ func (a *Agent) takeList(text []byte) error {
 	return err
 }
 
+// missesNewCA reports whether this host is still at a list after which it was offered one of an unknown CA.
+func (a *Agent) missesNewCA() bool {
+	stuckAt := a.stuckAt.Load()
+	if stuckAt == 0 {
+		return false
+	}
+	l, err := a.o.Roster.LoadList()
+	return err == nil && l.Number == stuckAt
+}
+
 // spread asks the other hosts for newer lists: all of them once, then one after the other.
 func (a *Agent) spread(ctx context.Context) {
 	client := NewClient(a.o.Key, a.roster.Load)
@@ -136,7 +146,10 @@ func (a *Agent) spread(ctx context.Context) {
 		if err != nil || text == nil { // a host that is away is asked again, and its pings show it
 			return
 		}
-		if err := a.takeList(text); err != nil && err.Error() != bad {
+		if err = a.takeList(text); errors.Is(err, identity.ErrUnknownSigner) {
+			a.stuckAt.Store(number)
+		}
+		if err != nil && err.Error() != bad {
 			bad = err.Error()
 			a.log.Warn("a newer list of hosts is not taken", "from", h.Name, "err", err)
 		}

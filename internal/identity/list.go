@@ -48,6 +48,9 @@ type List struct {
 	Retiring []Retiring `json:"retiring,omitempty"`
 	// Handover is set during a replacement. A former CA that missed it can verify this, but not the list.
 	Handover *Handover `json:"handover,omitempty"`
+	// Handovers are those of completed replacements, the oldest first. They lead a host that missed some from its
+	// own ca.crt to the CA that signed this list.
+	Handovers []Handover `json:"handovers,omitempty"`
 
 	text []byte // as it was signed
 }
@@ -117,34 +120,11 @@ func (l *List) Replacing() bool { return l.Handover != nil || len(authorityKeys(
 // Founding reports whether the fleet still waits for its first voters.
 func (l *List) Founding() bool { return len(l.First) < l.Voters }
 
-// Handover is the next CA's public key, signed by the CA that it replaces.
-type Handover struct {
-	Next      ed25519.PublicKey `json:"next"`
-	Signature []byte            `json:"signature"`
-}
-
-const handoverHead = "suffrage-handover-1 "
-
-// HandOver names the next CA.
-func (a *Authority) HandOver(next *Authority) *Handover {
-	public := next.key.private.Public().(ed25519.PublicKey)
-	return &Handover{public, ed25519.Sign(a.key.private, append([]byte(handoverHead), public...))}
-}
-
-// HandedOver reports whether a list is of a CA to which this one's key has handed over, perhaps on another host.
-func (a *Authority) HandedOver(text []byte) bool {
-	_, body, _ := bytes.Cut(text, []byte("\n"))
-	var l List
-	if json.Unmarshal(body, &l) != nil || l.Handover == nil ||
-		!ed25519.Verify(a.key.private.Public().(ed25519.PublicKey), append([]byte(handoverHead), l.Handover.Next...), l.Handover.Signature) {
-		return false
-	}
-	_, err := ParseList(text, []ed25519.PublicKey{l.Handover.Next})
-	return err == nil
-}
-
 // ErrList is why a text is no list of this fleet.
 var ErrList = errors.New("identity: not a signed list of this fleet")
+
+// ErrUnknownSigner is the ErrList of a list whose CA this host does not trust.
+var ErrUnknownSigner = fmt.Errorf("%w: no authority of ca.crt signed it", ErrList)
 
 // SignList signs a list. It refuses what cannot stand in a roster.
 func (a *Authority) SignList(l List) (*List, error) {
@@ -173,7 +153,7 @@ func (a *Authority) SignList(l List) (*List, error) {
 
 // Signed reports whether this authority signed a list, and not the one before it.
 func (a *Authority) Signed(l *List) bool {
-	_, err := ParseList(l.text, []ed25519.PublicKey{a.key.private.Public().(ed25519.PublicKey)})
+	_, err := ParseList(l.text, []ed25519.PublicKey{a.publicKey()})
 	return err == nil
 }
 
@@ -191,7 +171,7 @@ func ParseList(text []byte, authorities []ed25519.PublicKey) (*List, error) {
 	body = bytes.TrimSuffix(body, []byte("\n"))
 	signed := append([]byte(listHead), body...)
 	if !slices.ContainsFunc(authorities, func(k ed25519.PublicKey) bool { return ed25519.Verify(k, signed, signature) }) {
-		return nil, fmt.Errorf("%w: no authority of ca.crt signed it", ErrList)
+		return nil, ErrUnknownSigner
 	}
 	var b List
 	if err := json.Unmarshal(body, &b); err != nil {

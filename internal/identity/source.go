@@ -1,6 +1,7 @@
 package identity
 
 import (
+	"crypto/ed25519"
 	"crypto/tls"
 	"errors"
 	"fmt"
@@ -59,13 +60,16 @@ func (s Source) LoadList() (*List, error) {
 	if err != nil {
 		return nil, fmt.Errorf("identity: read the signed list of hosts: %w", err)
 	}
-	return s.parse(s.List, text)
+	return s.parse(s.List, text, parseListOrSuccessor)
 }
 
-// Parse reads a list that this fleet's authority signed.
-func (s Source) Parse(text []byte) (*List, error) { return s.parse("the list that was offered", text) }
+const offeredList = "the list that was offered"
 
-func (s Source) parse(name string, text []byte) (*List, error) {
+// Parse reads a list that a CA of ca.crt signed. Unlike Accept it follows no handovers, because a CA that was
+// replaced must not continue the lists of its successor.
+func (s Source) Parse(text []byte) (*List, error) { return s.parse(offeredList, text, ParseList) }
+
+func (s Source) parse(name string, text []byte, verify func([]byte, []ed25519.PublicKey) (*List, error)) (*List, error) {
 	ca, err := readPEMFile(s.Authority)
 	if errors.Is(err, fs.ErrNotExist) { // a list that cannot be checked is an error, and not a missing list
 		return nil, fmt.Errorf("identity: check the signed list of hosts: there is no %s: copy it from another host", s.Authority)
@@ -73,7 +77,7 @@ func (s Source) parse(name string, text []byte) (*List, error) {
 	if err != nil {
 		return nil, fmt.Errorf("identity: check the signed list of hosts: %w", err)
 	}
-	l, err := ParseList(text, authorityKeys(ca))
+	l, err := verify(text, authorityKeys(ca))
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w: copy the file from another host", name, err)
 	}
@@ -90,11 +94,11 @@ func (s Source) Takes() bool {
 var ErrRemoved = errors.New("identity: this host was taken out of the fleet")
 
 // Accept keeps a list if its signature is valid and its number is higher than that of the list on disk. An
-// older or equal list is no error.
+// older or equal list is no error. The signer may be a successor of the CA in ca.crt, and the list then has the new ca.crt.
 func (s Source) Accept(text []byte) (taken bool, err error) {
 	accepting.Lock()
 	defer accepting.Unlock()
-	l, err := s.Parse(text)
+	l, err := s.parse(offeredList, text, parseListOrSuccessor)
 	if err != nil {
 		return false, err
 	}

@@ -16,6 +16,7 @@ import (
 	"suffrage/internal/admission"
 	"suffrage/internal/config"
 	"suffrage/internal/identity"
+	"suffrage/internal/member"
 	"suffrage/internal/poll"
 	"suffrage/internal/standby"
 	"suffrage/internal/text"
@@ -77,7 +78,7 @@ func (e *installer) previewJoin(ctx context.Context, at netip.AddrPort) error {
 }
 
 func (e *installer) joinWithCode(ctx context.Context, at netip.AddrPort, code admission.Code) (*view.JoinResult, error) {
-	if err := e.checkNoOtherFleet(code.Fits); err != nil {
+	if err := e.checkMayJoin(ctx, at, code); err != nil {
 		return nil, err
 	}
 	n, err := e.newcomer(at)
@@ -95,6 +96,41 @@ func (e *installer) joinWithCode(ctx context.Context, at netip.AddrPort, code ad
 		return nil, e.explainRefusal(err, at)
 	}
 	return e.finishJoin(ctx, answer)
+}
+
+// checkMayJoin is checkNoOtherFleet, except for a host that missed a replacement of its fleet's CA. That host does not
+// know the CA that made the code, but the CA still lists the host's key.
+func (e *installer) checkMayJoin(ctx context.Context, at netip.AddrPort, code admission.Code) error {
+	refusal := e.checkNoOtherFleet(code.Fits)
+	if refusal == nil {
+		return nil
+	}
+	key, keyErr := identity.LoadKey(e.s.KeyFile())
+	list, listErr := e.s.HostList().LoadList()
+	if keyErr != nil || listErr != nil {
+		return refusal
+	}
+	self, _ := list.Roster().ByName(e.s.Host)
+	if self.Fingerprint != key.Fingerprint() {
+		return refusal
+	}
+	switch listed, err := (admission.Newcomer{Key: key, Host: self, Authority: at}).IsListed(ctx, code); {
+	case err != nil:
+		return e.explainRefusal(err, at)
+	case !listed:
+		return refusal
+	}
+	if e.s.Distro().OwnMember { // its etcd would need a restart, and the others may not trust the new CA yet
+		if has, err := member.HasDatastore(e.s.Member.DataDir); err != nil {
+			return err
+		} else if has {
+			return fmt.Errorf("nothing was changed: %s has an etcd member, and does not know the fleet's new CA\n"+
+				"  → After 'authority reset': type its line here\n"+
+				"  → If this host was set back to an old image: switch it off, and run on a voter: sudo suffrage host replace %[1]s", e.s.Host)
+		}
+	}
+	e.Progress.Printf("The fleet has replaced its CA, and still lists %s. It gets new certificates.", e.s.Host)
+	return nil
 }
 
 // confirmEvery is how often a host without a code asks whether its owner has confirmed it.

@@ -186,6 +186,7 @@ func TestFirstHostLost(t *testing.T) {
 	connect := h1.stolen()
 	h1.must(connect(h2))
 	list := h1.run("cat", "/var/lib/suffrage-authority/hosts.signed")
+	h1.run("systemctl", "disable", "--quiet", agentUnit) // so that its CA comes back with the old list
 
 	h1.switchOff()
 	line := h2.statusHint(replaceLine)
@@ -214,7 +215,13 @@ func TestFirstHostLost(t *testing.T) {
 	if now := h1.run("cat", "/var/lib/suffrage-authority/hosts.signed"); now != list {
 		t.Errorf("the old CA has signed: %s", now)
 	}
-	h1.enter(h1.statusHint("sudo suffrage leave"))
+	line = h1.statusHint("sudo suffrage leave")
+	h1.run("systemctl", "start", agentUnit)
+	eventually(t, "h1 verifies the new CA's list, and learns that it was removed", func() bool {
+		_, err := h1.try("suffrage", "status")
+		return err != nil && strings.Contains(err.Error(), "taken out of the fleet")
+	})
+	h1.enter(line)
 	h1.run("sh", "-c", "test -s /var/lib/suffrage.removed-*/etcd/member/snap/db")
 	h1.enter(hint(t, h3.enter("sudo suffrage host invite"), joinLine))
 	h2.checkWhole()
