@@ -89,13 +89,15 @@ func (s *service) run(ctx context.Context, startNow bool) {
 	if startNow {
 		s.retry = time.After(0)
 	}
+	logged := "" // a start may fail for days, and its reason would fill Docker's log
 	for ctx.Err() == nil {
 		select {
 		case <-ctx.Done():
 		case <-s.exited:
-			s.exited, s.retry = nil, time.After(restartDelay)
+			s.exited, s.retry, logged = nil, time.After(restartDelay), ""
 		case <-s.retry:
-			if err := s.start(ctx); err != nil {
+			if err := s.start(ctx); err != nil && err.Error() != logged {
+				logged = err.Error()
 				s.log.Warn("not started", "unit", s.name, "err", err)
 			}
 		case q := <-s.requests:

@@ -1,0 +1,30 @@
+package container
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"strings"
+	"testing"
+	"testing/synctest"
+)
+
+func TestEachReasonIsLoggedOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		var log strings.Builder
+		reasons := []string{"replaced", "replaced", "replaced", "full", "full"}
+		s := &service{log: slog.New(slog.NewTextHandler(&log, nil)), beforeStart: func(context.Context) error {
+			err := errors.New(reasons[0])
+			if reasons = reasons[1:]; len(reasons) == 0 {
+				cancel()
+			}
+			return err
+		}}
+		s.run(ctx, true)
+		if got := log.String(); strings.Count(got, "err=replaced") != 1 || strings.Count(got, "err=full") != 1 {
+			t.Errorf("five failed starts with two reasons logged:\n%s", got)
+		}
+	})
+}
