@@ -60,7 +60,15 @@ func TestContainerRestore(t *testing.T) {
 	wantPinned(true)
 
 	c2.sh("docker compose up -d")
-	c2.waitStarted()
+	polltest.Every(t, time.Second, lasting, "c2 knows that its cluster was replaced", func() error {
+		if log := c2.sh("docker compose logs server"); !strings.Contains(log, "cluster-replaced") {
+			return errors.New(log)
+		}
+		return nil
+	})
+	if pid := c2.k3s()["server"]; pid != "" {
+		t.Errorf("the old voter c2 runs K3s's server as process %s", pid)
+	}
 	t.Log(c2.sh(c2.confirmed(hint(t, said, containerJoin) + " --aside")))
 	c1.waitVoters(2)
 
