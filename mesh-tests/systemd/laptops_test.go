@@ -1,6 +1,7 @@
 package systemd
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -13,6 +14,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"suffrage/internal/poll/polltest"
 	"suffrage/membership"
@@ -45,10 +48,14 @@ func TestPodsLaptops(t *testing.T) {
 		f.awaitPods()
 		podsBefore = f.pods()
 	}
+	term := f.raftTerm(client)
 	began := f.allowMoves()
 	swaps := f.awaitThreeSwaps()
 	moved := time.Now()
 	t.Logf("all votes had moved %s after mode active", moved.Sub(began).Round(time.Second))
+	if moves := f.raftTerm(client) - term; moves != 1 {
+		t.Errorf("etcd's leader changed %d times, want once", moves)
+	}
 	f.awaitWiredCA()
 	t.Log(h1.run("suffrage", "status"))
 	if f.runsPods() {
@@ -64,6 +71,7 @@ func TestPodsLaptops(t *testing.T) {
 	h4 := f.bootWired("h4", mesh+"14", h1.address)
 	h4.enter(hint(t, h1.enter("sudo suffrage host invite"), joinLine))
 	hint(t, h1.enter("sudo suffrage status"), `h4\s+standby`)
+	h4.checkRenewal()
 	holder := strings.TrimPrefix(hint(t, h1.enter("sudo suffrage snapshot backup"), `sent it to h\d`), "sent it to ")
 	bundle := hint(t, h1.enter("sudo suffrage snapshot list"), `\S+_h1_\d+\.age`)
 	h1.enter("sudo suffrage snapshot verify --key /root/backup.key " + holder + ":" + bundle)
@@ -195,6 +203,20 @@ func (f *laptopFleet) listOperations() (all []membership.Operation, err error) {
 		return nil, err
 	}
 	return all, json.Unmarshal([]byte(out), &all)
+}
+
+// raftTerm returns a number that grows by one with each new leader.
+func (f *laptopFleet) raftTerm(client *clientv3.Client) (term uint64) {
+	f.await("etcd answers", func() error {
+		ctx, cancel := context.WithTimeout(f.t.Context(), lasting)
+		defer cancel()
+		got, err := client.Get(ctx, "/")
+		if err == nil {
+			term = got.Header.RaftTerm
+		}
+		return err
+	})
+	return term
 }
 
 // awaitWiredCA waits until no laptop has the CA or one of its copies.
