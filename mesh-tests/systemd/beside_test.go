@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"syscall"
 	"testing"
 
@@ -46,8 +47,11 @@ func prepareApart() (err error) {
 	if err := errors.Join(os.MkdirAll("/run/netns", 0o755), syscall.Mount("netns", "/run/netns", "tmpfs", 0, "")); err != nil {
 		return fmt.Errorf("mount /run/netns: %w", err)
 	}
-	if out, err := exec.Command("ip", "link", "set", "lo", "up").CombinedOutput(); err != nil {
-		return fmt.Errorf("set lo up: %w: %s", err, out)
+	// systemd-nspawn gives a host the /sys of this network, and the agent looks for its eth0 there.
+	for _, command := range []string{"link set lo up", "link add eth0 type veth peer name eth1"} {
+		if out, err := exec.Command("ip", strings.Fields(command)...).CombinedOutput(); err != nil {
+			return fmt.Errorf("ip %s: %w: %s", command, err, out)
+		}
 	}
 	lab.script, err = scripted.Create(filepath.Join(lab.dir, "release", scriptDir), scripted.Script{})
 	return err
