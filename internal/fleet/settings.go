@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io/fs"
 	"path/filepath"
+	"sync"
 
 	"golang.org/x/sys/unix"
 
@@ -54,31 +55,50 @@ func (f *Client) CopySettings(ctx context.Context) error {
 
 // Usage measures the database and this host's snapshots on demand.
 func (f *Client) Usage(ctx context.Context) settings.Usage {
+	members := sync.OnceValues(func() ([]membership.Member, error) { return f.readMembers(ctx) })
 	return settings.Usage{
-		Database:  func() (int64, error) { return f.databaseSize(ctx) },
+		Database: func() (int64, error) {
+			all, err := members()
+			if err != nil {
+				return 0, err
+			}
+			return largestDatabase(all)
+		},
+		Quota: func() int64 {
+			all, _ := members() // Database reports the error
+			return smallestQuota(all)
+		},
 		Snapshots: func() (int, int64, error) { return snapshotUsage(f.Settings.Snapshots.Dir) },
 	}
 }
 
-// databaseSize returns the size of the largest member's database.
-func (f *Client) databaseSize(ctx context.Context) (size int64, err error) {
-	var v membership.View
-	if f.Delegates() {
-		state, err := f.State(ctx)
-		if err != nil {
-			return 0, err
-		}
-		v = state.Inputs.View
-	} else {
-		v = f.ViewEtcd(ctx)
+// readMembers asks etcd's members, directly or through a voter's agent.
+func (f *Client) readMembers(ctx context.Context) ([]membership.Member, error) {
+	if !f.Delegates() {
+		return f.ViewEtcd(ctx).Members, nil
 	}
-	for _, m := range v.Members {
+	state, err := f.State(ctx)
+	return state.Inputs.View.Members, err
+}
+
+func largestDatabase(members []membership.Member) (size int64, err error) {
+	for _, m := range members {
 		size = max(size, m.DBSize)
 	}
 	if size == 0 {
 		return 0, errors.New("no voter answers")
 	}
 	return size, nil
+}
+
+// smallestQuota returns 0 if no member reports its quota.
+func smallestQuota(members []membership.Member) (quota int64) {
+	for _, m := range members {
+		if m.Quota > 0 && (quota == 0 || m.Quota < quota) {
+			quota = m.Quota
+		}
+	}
+	return quota
 }
 
 func snapshotUsage(dir string) (count int, free int64, err error) {

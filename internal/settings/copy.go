@@ -48,6 +48,8 @@ func (s Settings) readCopy() (c sharedCopy) {
 type Usage struct {
 	// Database returns the size of etcd's database in bytes.
 	Database func() (int64, error)
+	// Quota returns the smallest quota with which a member runs, or 0 if no member reports one.
+	Quota func() int64
 	// Snapshots returns how many snapshots this host has, and the free bytes beside them.
 	Snapshots func() (count int, free int64, err error)
 }
@@ -65,10 +67,11 @@ func (s Settings) SaveShared(stored map[string]string, u Usage) error {
 		}
 		next, err := now.withGroup(group, stored)
 		if err == nil && next.Member.Quota < before.Member.Quota {
-			err = u.CheckQuota(stored)
+			err = u.checkUnusedQuota(next)
 		} else if err == nil && next.Member.Quota < now.Member.Quota { // the database may outgrow it before etcd restarts
-			if outgrown := u.CheckQuota(stored); errors.As(outgrown, new(config.Problem)) {
-				err, before, kept = outgrown, now, nil
+			if outgrown := u.checkUnusedQuota(next); errors.As(outgrown, new(config.Problem)) {
+				err = outgrown
+				before, kept = now.withRunningQuota(u.Quota())
 			}
 		}
 		if err == nil {
@@ -124,6 +127,26 @@ func (u Usage) CheckQuota(values map[string]string) error {
 		return err
 	}
 	return u.checkRoom(s)
+}
+
+// checkUnusedQuota checks the room in a quota that no member runs with yet. A quota that is in use needs no check:
+// it already limits the whole cluster, and the owner expects it to hold when the database fills.
+func (u Usage) checkUnusedQuota(next Settings) error {
+	if running := u.Quota(); running > 0 && running <= next.Member.Quota {
+		return nil
+	}
+	return u.checkRoom(next)
+}
+
+// withRunningQuota returns the settings and the shared values that keep etcd's present quota. If that is unknown or
+// out of bounds, they have the default.
+func (s Settings) withRunningQuota(quota int64) (Settings, map[string]string) {
+	values := map[string]string{KeyQuota: config.Size(quota)}
+	next, err := s.withGroup([]string{KeyQuota}, values)
+	if err != nil || quota == s.Member.Quota {
+		return s, nil
+	}
+	return next, values
 }
 
 // CheckLowered refuses a lower quota that is too small, and a lower number of snapshots that deletes some.

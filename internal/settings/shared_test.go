@@ -55,6 +55,7 @@ func (h sharingHost) copiesAll(stored map[string]string) Settings {
 	h.Helper()
 	err := h.starts().SaveShared(stored, Usage{
 		Database:  func() (int64, error) { return 100 << 20, nil },
+		Quota:     func() int64 { return 2 << 30 },
 		Snapshots: func() (int, int64, error) { return 8, 3 << 30, nil },
 	})
 	if err != nil {
@@ -174,9 +175,40 @@ func TestOutgrownQuota(t *testing.T) {
 		if got := s.StartQuota(); got != want {
 			t.Errorf("%q: etcd starts with %d, want %d", own, got, want)
 		}
-		err := s.SaveShared(map[string]string{KeyQuota: "128MiB"}, Usage{Database: func() (int64, error) { return 500 << 20, nil }})
+		err := s.SaveShared(map[string]string{KeyQuota: "128MiB"}, databaseOf(500<<20, 2<<30))
 		if next := h.starts(); err != nil || len(next.Facts(s).Fleet) > 0 {
 			t.Errorf("%q: the copy keeps the quota: %v", own, err)
+		}
+	}
+}
+
+func databaseOf(size, quota int64) Usage {
+	return Usage{Database: func() (int64, error) { return size, nil }, Quota: func() int64 { return quota }}
+}
+
+// The database has 120 MiB, which is more than four fifths of the shared quota.
+func TestQuotaOfAFillingDatabase(t *testing.T) {
+	for _, tt := range []struct {
+		why, before string
+		running     int64
+		want        string
+	}{
+		{"etcd runs with it", "member.quota 128MiB", 128 << 20, "128MiB"},
+		{"the host is new, or was off", "", 128 << 20, "128MiB"},
+		{"etcd still runs with an earlier one", "member.quota 128MiB", 256 << 20, "256MiB"},
+		{"etcd reports none", "member.quota 128MiB", 0, "2GiB"},
+	} {
+		h := newSharingHost(t, "")
+		h.copies(tt.before)
+		for range 2 { // the second copy starts from the first
+			if err := h.starts().SaveShared(map[string]string{KeyQuota: "128MiB"}, databaseOf(120<<20, tt.running)); err != nil {
+				t.Fatal(err)
+			}
+			s := h.starts()
+			got, problems := s.Values()[KeyQuota], s.Facts(s).Problems
+			if got != tt.want || (len(problems) == 0) != (got == "128MiB") {
+				t.Errorf("%s: etcd would start with %s, want %s; problems: %q", tt.why, got, tt.want, problems)
+			}
 		}
 	}
 }
