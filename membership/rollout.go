@@ -85,6 +85,8 @@ type Rollout struct {
 	Program string `json:"program,omitempty"`
 	// To is the version that the fleet gets, if the owner named one.
 	To *Upgrade `json:"to,omitempty"`
+	// Only has the hosts that the owner named for a restart, sorted. It is empty for the whole fleet.
+	Only []string `json:"only,omitempty"`
 	// WhenRequired: hosts that need no reboot are passed over.
 	WhenRequired bool `json:"when_required,omitempty"`
 	// Automatic: the controller began this defragmentation by itself.
@@ -205,6 +207,9 @@ func NewRollout(in Inputs, r Rollout) Rollout {
 
 // visits reports whether the rollout has something to do on a host.
 func (r Rollout) visits(in Inputs, h Host) bool {
+	if len(r.Only) > 0 && !slices.Contains(r.Only, h.Name) {
+		return false
+	}
 	switch r.Work {
 	case RestartEtcd:
 		return r.RestartsEtcd(in, h.Name) || h.hasOldSettings() && !in.hasOldController()
@@ -228,6 +233,9 @@ func (r Rollout) Continues(other Rollout) bool {
 		}
 		return *u
 	}
+	if len(r.Only) > 0 && !slices.Equal(r.Only, other.Only) { // the earlier one would visit other hosts
+		return false
+	}
 	return other.GoesOn(r.Begun) && r.Until.IsZero() && r.Work == other.Work && r.Program == other.Program && r.WhenRequired == other.WhenRequired && to(r.To) == to(other.To)
 }
 
@@ -237,7 +245,7 @@ func (r Rollout) Continue(newer Rollout) Rollout {
 	r.State, r.Why, r.StopBy, r.Ended, r.Moved = RolloutRuns, "", "", time.Time{}, now
 	r.By, r.Reason, r.For, r.Soak, r.Until = newer.By, newer.Reason, newer.For, newer.Soak, newer.Until
 	r.NoDrain, r.DeleteEmptyDirData = newer.NoDrain, newer.DeleteEmptyDirData
-	r.Automatic, r.AllowPause = newer.Automatic, newer.AllowPause
+	r.Automatic, r.AllowPause, r.Only = newer.Automatic, newer.AllowPause, newer.Only
 	if r.Work == Defragment { // the first one may be a day old
 		r.Snapshot = newer.Snapshot
 	}

@@ -2,6 +2,7 @@ package membership
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -48,5 +49,28 @@ func TestRestartAppliesSettings(t *testing.T) {
 		if got := strings.TrimSpace(fmt.Sprintln(w.worked, w.r.State, w.r.Why)); got != tt.want {
 			t.Errorf("%s: got %s, want %s", tt.why, got, tt.want)
 		}
+	}
+}
+
+func TestRestartOfNamedHosts(t *testing.T) {
+	w := newRolling(t, Rollout{Work: RestartEtcd, Only: []string{"h3"}})
+	if got := w.r.Left(); !slices.Equal(got, []string{"h3"}) {
+		t.Fatalf("it visits %v", got)
+	}
+	one, all := w.r, w.r
+	all.Only, all.Hosts = nil, nil
+	all = NewRollout(w.inputs(), all)
+	stopped := func(r Rollout) Rollout {
+		r.State, r.Ended = RolloutStopped, r.Begun
+		return r
+	}
+	if one.Continues(stopped(all)) {
+		t.Error("the restart of h3 continues a restart of all voters")
+	}
+	if !one.Continues(stopped(one)) || !all.Continues(stopped(one)) {
+		t.Error("a stopped restart of h3 cannot be continued")
+	}
+	if r := stopped(one).Continue(all); len(r.Hosts) != 3 || len(r.Only) > 0 {
+		t.Errorf("continued for all voters, it visits %v, and names %v", r.Left(), r.Only)
 	}
 }

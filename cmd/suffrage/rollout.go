@@ -2,6 +2,8 @@ package main
 
 import (
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -40,7 +42,8 @@ have changed, also without a vote, it then restarts the agent and the controller
 etcd that somebody else runs does not restart.
 
 Use it after 'suffrage config set', and after an upgrade of Suffrage, whose package
-does not restart etcd.`, `  suffrage rollout restart --to suffrage=0.3.0`),
+does not restart etcd. If you name hosts, only these restart. That is enough for a
+host that was off while the settings changed.`, "  suffrage rollout restart --to suffrage=0.3.0\n  suffrage rollout restart h3"),
 		newRolloutWorkCmd(membership.RunProgram, "Run a program of yours on all hosts, one after the other", `The program is /etc/suffrage-run/NAME on each host. Only root may be able to write it.
 It runs as root and without arguments, in suffrage-run@NAME.service. It may restart
 Suffrage, K3s and the network, but it must not reboot the host.`, `  suffrage rollout run upgrade-packages --for 30m`),
@@ -69,6 +72,8 @@ settings, or not confirmed.`,
 			r := membership.Rollout{Work: work, For: fitness.Duration(length), Soak: fitness.Duration(soak)}
 			if work == membership.RunProgram {
 				r.Program = args[0]
+			} else {
+				r.Only = sortedHosts(args)
 			}
 			r.WhenRequired, _ = c.Flags().GetBool("when-required")
 			if to != "" {
@@ -78,7 +83,7 @@ settings, or not confirmed.`,
 				}
 				r.To = &u
 			}
-			return useFleetAs(c, nil, func(f *fleet.Client, s action.Actor) error {
+			return useFleetAs(c, r.Only, func(f *fleet.Client, s action.Actor) error {
 				pods := drainOptions(c, f.Settings, 0)
 				r.NoDrain, r.DeleteEmptyDirData = pods.Disabled || work == membership.RestartEtcd, pods.DeleteEmptyDirData
 				ended, err := perform(c, f, &action.StartRollout{Actor: s, Rollout: r, Save: snapshotSaver(c, f)})
@@ -91,6 +96,9 @@ settings, or not confirmed.`,
 	}
 	if work == membership.RunProgram {
 		c.Use, c.Args = "run NAME", exactArgs("NAME")
+	}
+	if work == membership.RestartEtcd {
+		c.Use, c.Args, c.ValidArgsFunction = "restart [HOST...]", cobra.ArbitraryArgs, completeHosts
 	}
 	if work == membership.RebootHost {
 		c.Flags().Bool("when-required", false, "pass over hosts that need no reboot")
@@ -108,6 +116,15 @@ settings, or not confirmed.`,
 	actorFlags(c)
 	c.Flags().Bool("yes", false, "do not ask for confirmation")
 	return c
+}
+
+// sortedHosts returns each name once, in lower case.
+func sortedHosts(args []string) (hosts []string) {
+	for _, name := range args {
+		hosts = append(hosts, strings.ToLower(name))
+	}
+	slices.Sort(hosts)
+	return slices.Compact(hosts)
 }
 
 // paceFlags adds --for and --soak.
@@ -201,6 +218,7 @@ func continueCommand(r membership.Rollout) string {
 			text += " " + flag
 		}
 	}
+	add(len(r.Only) > 0, strings.Join(r.Only, " "))
 	add(r.WhenRequired, "--when-required")
 	if r.To != nil {
 		add(true, "--to "+r.To.What+"="+r.To.Version)

@@ -22,6 +22,7 @@ func TestRolloutToContinue(t *testing.T) {
 		{"suffrage rollout reboot --when-required", membership.Rollout{Work: membership.RebootHost, WhenRequired: true, For: minutes(15), Soak: minutes(1)}},
 		{"suffrage db defrag --allow-pause", membership.Rollout{Work: membership.Defragment, NoDrain: true, AllowPause: true, For: minutes(15), Soak: minutes(1)}},
 		{"suffrage rollout restart", membership.Rollout{Work: membership.RestartEtcd, NoDrain: true, For: minutes(15), Soak: minutes(1)}},
+		{"suffrage rollout restart h2 h3", membership.Rollout{Work: membership.RestartEtcd, Only: []string{"h2", "h3"}, For: minutes(15), Soak: minutes(1)}},
 		{"suffrage rollout run upgrade-k3s --to k3s=v1.36.4+k3s1 --for 30m0s --soak 2m0s --delete-emptydir-data",
 			membership.Rollout{Work: membership.RunProgram, Program: "upgrade-k3s", To: &upgrade, For: minutes(30), Soak: minutes(2), DeleteEmptyDirData: true}},
 	} {

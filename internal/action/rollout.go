@@ -39,11 +39,17 @@ func (a *StartRollout) Plan(ctx context.Context, f *fleet.Client, read StateFunc
 	if len(r.Hosts) == 0 && r.Work == membership.RestartEtcd && !f.Settings.Distro().MovesVotes {
 		return p, errors.New("nothing was begun: no agent has to restart, and Suffrage does not run etcd here (flavour: external); restart etcd with a program of yours: suffrage rollout run NAME")
 	}
+	if len(r.Hosts) == 0 && len(r.Only) > 0 {
+		return p, fmt.Errorf("nothing was begun: on %s no etcd runs, and no agent has to restart", strings.Join(r.Only, ", "))
+	}
 	if err := r.Validate(); err != nil {
 		return p, config.Invalid(fmt.Errorf("suffrage rollout %s: %w", r.Work, err))
 	}
 	a.Rollout, a.saver = r, membership.Saver(state.Inputs)
 	p.Question = fmt.Sprintf("%s will go through %d hosts, one after the other.", r, len(r.Hosts))
+	if len(r.Only) > 0 {
+		p.Question = fmt.Sprintf("%s will go through only %s.", r, strings.Join(r.Left(), ", "))
+	}
 	if last := state.Rollout; last != nil && r.Continues(*last) {
 		r = last.Continue(r)
 		p.Question = fmt.Sprintf("%s continues where it stopped, with %s.", a.Rollout, strings.Join(r.Left(), ", "))

@@ -77,7 +77,7 @@ func (l *localChange) run(ctx context.Context) (settings.Settings, error) {
 		return s, err
 	}
 	if l.Touches("member") && s.Distro().OwnMember {
-		l.result.Warnings = append(l.result.Warnings, "a running etcd keeps its old settings\n  → suffrage rollout restart\n  → with a full database: sudo systemctl restart "+s.Distro().ServerUnit)
+		l.result.Warnings = append(l.result.Warnings, "a running etcd keeps its old settings\n  → suffrage rollout restart "+s.Host+"\n  → with a full database: sudo systemctl restart "+s.Distro().ServerUnit)
 	}
 	return s, l.restart(ctx, s)
 }

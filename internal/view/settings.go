@@ -144,7 +144,7 @@ func difference(hosts []HostSettings, key string, defaults map[string]string) st
 // pendingRestarts names the hosts whose agent or etcd runs with other settings than it would start with.
 func pendingRestarts(cfg settings.Settings, v membership.View, defaults map[string]string) []string {
 	pending := hostGroups{}
-	var members []string
+	var hosts, members []string
 	for _, h := range v.Hosts {
 		if !h.Reachable || h.Facts.Settings == nil {
 			continue
@@ -157,12 +157,16 @@ func pendingRestarts(cfg settings.Settings, v membership.View, defaults map[stri
 		}
 		if slices.Sort(keys); len(keys) > 0 {
 			pending.add(strings.Join(slices.Compact(keys), ", "), h.Name)
+			hosts = append(hosts, h.Name)
 		}
 	}
 	if len(pending) == 0 {
 		return nil
 	}
 	next := "suffrage rollout restart"
+	if slices.ContainsFunc(v.Voters(), func(m membership.Member) bool { return !slices.Contains(hosts, m.Host) }) {
+		next += " " + strings.Join(hosts, " ") // without names it would restart every voter
+	}
 	if n := len(v.Voters()); n == 1 || n == 2 {
 		next = "a rollout needs three voters, so run there: sudo systemctl restart suffrage-agent"
 		if len(members) > 0 {

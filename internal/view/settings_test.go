@@ -27,8 +27,9 @@ func TestSettingsWarnings(t *testing.T) {
 			"a host's own file wins\n  → on h3: sudo suffrage config unset --local controller.soak"},
 		{"files differ", nil, func(h *membership.Host, _ *membership.View) { h.Facts.Settings.Own = values{"agent.period": "2s"} }, "suffrage config set agent.period VALUE"},
 		{"an agent", nil, func(h *membership.Host, _ *membership.View) { h.Facts.Settings.Pending = []string{"agent.zone"} },
-			"restart pending on h3 for agent.zone\n  → suffrage rollout restart"},
-		{"a member", nil, func(_ *membership.Host, v *membership.View) { v.Members[2].Quota = 1 << 30 }, "restart pending on h3 for member.quota"},
+			"restart pending on h3 for agent.zone\n  → suffrage rollout restart h3"},
+		{"a member", nil, func(_ *membership.Host, v *membership.View) { v.Members[2].Quota = 1 << 30 }, "restart pending on h3 for member.quota\n  → suffrage rollout restart h3"},
+		{"all voters", values{"member.quota": "1GiB"}, func(*membership.Host, *membership.View) {}, "h1, h2, h3 for member.quota\n  → suffrage rollout restart\n"},
 		{"one voter", nil, func(_ *membership.Host, v *membership.View) { v.Members = v.Members[2:]; v.Members[0].Quota = 1 << 30 }, "on h3, which stops etcd meanwhile: sudo systemctl restart suffrage-member"},
 		{"a problem", nil, func(h *membership.Host, _ *membership.View) { h.Facts.Settings.Problems = []string{"no room"} }, "h3: no room"},
 		{"one has the virtual IP", nil, func(h *membership.Host, v *membership.View) {
@@ -41,7 +42,7 @@ func TestSettingsWarnings(t *testing.T) {
 			v.Hosts = append(v.Hosts, membership.Host{Name: name, Reachable: true, Facts: fitness.Facts{Settings: &fitness.SettingsFacts{Fleet: tt.fleet}}})
 		}
 		tt.h3(&v.Hosts[2], &v)
-		if got := strings.Join(SettingsWarnings(settings.Default(), v), "\n"); !strings.Contains(got, tt.want) || (got == "") != (tt.want == "") {
+		if got := strings.Join(SettingsWarnings(settings.Default(), v), "\n"); !strings.Contains(got+"\n", tt.want) || (got == "") != (tt.want == "") {
 			t.Errorf("%s: got %q, want %q", tt.why, got, tt.want)
 		}
 	}
