@@ -34,6 +34,7 @@ type channel struct {
 
 	alone      bool
 	sends      bool
+	succeeds   bool // it is the sender, or will be if the silent hosts stay silent
 	delivers   bool
 	failures   int // in a row
 	retryAt    time.Time
@@ -58,21 +59,22 @@ func (s Share) rank() (rank int) {
 
 // elect merges the ledgers of the hosts with this URL, and reports whether this host is the sender.
 func (c *channel) elect(host string, peers map[string]*peer, alone bool) bool {
-	own, sends := c.share().rank(), true
+	own, sends, succeeds := c.share().rank(), true, true
 	if !alone {
 		c.ledger = slices.DeleteFunc(c.ledger, Entry.isDoubtful) // if the problem is real, the sender finds it again
 	}
 	for name, p := range peers {
 		if other, has := p.status[c.id]; has {
 			c.ledger.merge(other.Ledger)
-			sends = sends && (own < other.rank() || own == other.rank() && host < name)
+			better := own < other.rank() || own == other.rank() && host < name
+			sends, succeeds = sends && better, succeeds && (better || !p.answered)
 		}
 	}
 	c.ledger.trim(time.Now())
-	if !sends || c.alone && !alone { // after a reconnect its own etcd may need a moment more
+	if !succeeds || c.alone && !alone { // after a reconnect its own etcd may need a moment more
 		c.tracker = Tracker{Step: c.tracker.Step}
 	}
-	c.alone, c.sends = alone, sends
+	c.alone, c.sends, c.succeeds = alone, sends, succeeds
 	return sends
 }
 

@@ -140,10 +140,15 @@ func (n *Notifier) Status() Status {
 // Run works until the context ends.
 func (n *Notifier) Run(ctx context.Context) error {
 	defer n.Fleet.Rest()
-	for n.round(ctx); poll.Sleep(ctx, n.Step.times(1)/roundsPerStep); {
+	period := n.Step.times(1) / roundsPerStep
+	for {
+		began := time.Now()
 		n.round(ctx)
+		// Without a quorum a round waits for timeouts. That must not delay the next one too.
+		if !poll.Sleep(ctx, max(period-time.Since(began), period/3)) {
+			return nil
+		}
 	}
-	return nil
 }
 
 func (n *Notifier) round(ctx context.Context) {
@@ -156,13 +161,18 @@ func (n *Notifier) round(ctx context.Context) {
 		return p.missed >= maxMissed
 	})
 	own := n.elect(ctx, n.channels)
-	if len(own) == 0 {
+	// The sender may have died with the quorum. Its successor already counts how long that has lasted.
+	watching := slices.DeleteFunc(slices.Clone(n.channels), func(c *channel) bool { return c.sends || !c.succeeds })
+	if len(own)+len(watching) == 0 {
 		n.Fleet.Rest()
 		return
 	}
 	findings := n.Fleet.Look(ctx)
 	if ctx.Err() != nil {
 		return
+	}
+	for _, c := range watching {
+		c.tracker.watch(findings.Problems, time.Now())
 	}
 	for _, c := range own {
 		c.take(findings)

@@ -78,6 +78,22 @@ func TestLostQuorumWithAnySender(t *testing.T) {
 	}
 }
 
+// The clock is synctest's. docs/notify.md promises a minute, and the rounds add up to half of one.
+func TestLostQuorumDoesNotWaitForADeadSender(t *testing.T) {
+	for _, survivor := range voters {
+		synctest.Test(t, func(t *testing.T) {
+			w := newWorld(t, "a", "a", "a")
+			for _, name := range voters {
+				if name != survivor {
+					w.hosts[name].off()
+				}
+			}
+			w.expect(55 * time.Second)
+			w.expect(30*time.Second, unseen)
+		})
+	}
+}
+
 func TestLostQuorumWhileAgentsRun(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, "a", "a", "a", "a")

@@ -55,11 +55,19 @@ func (t *Tracker) Take(l *Ledger, f event.Findings, now time.Time, alone bool) {
 	l.trim(now)
 }
 
-func (t *Tracker) open(l *Ledger, problems []event.Notice, now time.Time, alone bool) {
+// watch notes since when each problem has lasted. It adds no message.
+func (t *Tracker) watch(problems []event.Notice, now time.Time) {
 	present := map[event.ID]time.Time{}
 	for _, p := range problems {
-		since := sinceWhen(t.present, p.ID, now)
-		present[p.ID] = since
+		present[p.ID] = sinceWhen(t.present, p.ID, now)
+	}
+	t.present = present
+}
+
+func (t *Tracker) open(l *Ledger, problems []event.Notice, now time.Time, alone bool) {
+	t.watch(problems, now)
+	for _, p := range problems {
+		since := t.present[p.ID]
 		old := l.find(p.ID)
 		if now.Sub(since) < t.Step.times(timing[p.Kind].lasts) || old != nil && old.isOpen() || l.countOpen() >= maxEntries/2 {
 			continue
@@ -71,7 +79,6 @@ func (t *Tracker) open(l *Ledger, problems []event.Notice, now time.Time, alone 
 		}
 		l.put(e, now)
 	}
-	t.present = present
 }
 
 func (t *Tracker) close(l *Ledger, f event.Findings, now time.Time) {
@@ -94,7 +101,7 @@ func (t *Tracker) close(l *Ledger, f event.Findings, now time.Time) {
 		}
 	}
 	for _, e := range over {
-		if e.Next, e.Unconfirmed = "suffrage status", false; e.Delivered { // otherwise one message has to tell it all
+		if e.Next, e.Unconfirmed = "sudo suffrage status", false; e.Delivered { // otherwise one message has to tell it all
 			e.Text = ""
 		}
 		l.put(e, now)
