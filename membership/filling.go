@@ -30,7 +30,7 @@ func (a *assessment) filling() []string {
 	for _, v := range a.voters {
 		if h := a.hosts[v]; h.Reachable && h.Facts.Disk != "" && h.Facts.DiskFree < 2*logRoom {
 			next := "free some space there"
-			if a.in.Open == nil { // an open operation would refuse the swap
+			if a.in.Open == nil && a.in.View.answers(v) { // otherwise the swap would be refused
 				next += ", or take its vote: " + a.in.swapOut(v, "STANDBY")
 			}
 			out = append(out, fmt.Sprintf("the disk of %s has %s free, and its etcd stops if its next log file of 64 MiB does not fit: %s", v, size64(h.Facts.DiskFree), next))
@@ -85,7 +85,7 @@ func (m Member) spaceAdvice() string {
 }
 
 // repairAdvice is the way out of the alarm NOSPACE.
-const repairAdvice = "make room and clear the alarm: suffrage db repair"
+const repairAdvice = "make room and clear the alarm: sudo suffrage db repair"
 
 // operationRoom is the space for an operation's own records. Each step and each renewal of the
 // Lease stores the journal again. This allows for 256 writes of 8 KiB.

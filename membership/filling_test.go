@@ -32,3 +32,16 @@ func TestSpaceWarnings(t *testing.T) {
 		}
 	}
 }
+
+// A full disk stops etcd, and a voter whose etcd is down cannot be swapped.
+func TestFullDiskAdvisesASwapOnlyWhileEtcdRuns(t *testing.T) {
+	for _, runs := range []bool{true, false} {
+		f := newFleet(3, 1)
+		f.host("h3").Facts.Disk, f.host("h3").Facts.DiskFree = "sda", 1<<20
+		f.member("h3").Responding = runs
+		got := strings.Join(Filling(f.inputs()), "\n")
+		if !strings.Contains(got, "free some space there") || strings.Contains(got, "suffrage swap h3") != runs {
+			t.Errorf("etcd runs: %t: %s", runs, got)
+		}
+	}
+}

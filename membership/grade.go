@@ -105,7 +105,7 @@ func (h *Host) steppedDown() bool {
 
 // notFull says why a voter is etcd-only, and what makes it full again.
 func (a *assessment) notFull(host string) Refusal {
-	op, up, wait := a.regraded(host), "suffrage regrade "+host+" full", "wait, or: "
+	op, up, wait := a.regraded(host), a.in.Open.stopped()+"suffrage regrade "+host+" full", "wait, or: "
 	if grow := "suffrage target 3; then: "; len(a.voters) < 3 {
 		up, wait = grow+up, "it waits for a third voter: "
 	}

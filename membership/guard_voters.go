@@ -26,7 +26,7 @@ func guardVoters(in Inputs) []Refusal {
 				"start its etcd, or remove it: etcdctl member remove "+m.ID))
 		case !m.Responding:
 			out = append(out, silent(in, m.Label(), "its etcd", m.Error, m.Since,
-				fmt.Sprintf("bring %s back; %s (docs/refusals.md#voter-down)", m.Label(), gone(in.Open, m.Label()))))
+				fmt.Sprintf("bring %s back; %s (docs/refusals.md#voter-down)", m.Label(), in.ifGone(m.Label()))))
 		case lag > maxLag:
 			out = append(out, hold(VoterLagging, m.Label(), fmt.Sprintf("it is %d entries behind the newest voter, limit %d", lag, maxLag), "wait until "+m.Label()+" has caught up").
 				with("raft_lag", int64(min(lag, 1<<62)), maxLag, "1"))
@@ -65,10 +65,17 @@ func silent(in Inputs, host, what, err string, since time.Time, next string) Ref
 	return hold(VoterNotResponding, host, what+" does not answer: "+err, wait)
 }
 
-// gone is the next step if a voter will not come back. It stops an open operation first: that
-// might wait for the voter forever, and nothing else can start meanwhile.
-func gone(open *Operation, host string) string {
-	return "if it is gone for good: " + open.stopped() + "suffrage remove-dead " + host
+// ifGone is the next step if a voter will not come back. It stops an open operation first: that
+// might wait for the voter forever, and nothing else can start meanwhile. A pin would refuse the removal too.
+func (in Inputs) ifGone(host string) string {
+	first := in.Open.stopped()
+	if m := find(in.View.Members, func(m Member) bool { return m.Label() == host }); m != nil && !m.Started() {
+		return "if it is gone for good: " + first + "etcdctl member remove " + m.ID // remove-dead refuses such a member
+	}
+	if h := in.View.host(host); h != nil && h.Mark.IsPinned() {
+		first += "suffrage host unpin " + host + ", then: "
+	}
+	return "if it is gone for good: " + first + "suffrage remove-dead " + host
 }
 
 // stopped is the command that has to come first if an operation is open.

@@ -44,6 +44,9 @@ func (r *Refusal) outlast(in Inputs) {
 	case in.Open != nil: // an open operation would refuse the swap
 		next, _, _ = strings.Cut(next, ", or take its vote")
 	}
+	if m := find(in.View.Members, func(m Member) bool { return m.Label() == r.Subject }); m != nil {
+		next = strings.Replace(next, "member remove ID", "member remove "+m.ID, 1)
+	}
 	next = strings.Replace(next, "suffrage swap HOST IN", in.swapOut("HOST", "IN"), 1)
 	r.Kind, r.Next = Owner, strings.ReplaceAll(next, "HOST", cmp.Or(strings.ReplaceAll(r.Subject, ",", " and "), "a host without a vote"))
 }

@@ -89,8 +89,9 @@ func (m *motion) untold(host string) string {
 func (m *motion) unproven(c Code, host, so string) []Refusal {
 	r := hold(c, host, m.untold(host)+", so "+so, onHost(host, agentStatus))
 	if max(m.silentFor(host), m.heldFor(c, host)) > m.inputs.Policy.Window() {
-		r.Kind, r.Next = Owner, "bring "+host+" or its agent back; "+gone(m.op, host)
-		if host != m.op.Regrade && !slices.Contains(m.voters, host) { // it has no vote
+		r.Kind, r.Next = Owner, "bring "+host+" or its agent back; "+m.inputs.ifGone(host)
+		noVote := host != m.op.Regrade && !slices.Contains(m.voters, host)
+		if noVote || m.inputs.View.answers(host) { // remove-dead would refuse
 			r.Next = "bring " + host + " or its agent back; if it is gone for good: suffrage operations stop " + m.op.ID
 		}
 	}

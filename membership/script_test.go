@@ -26,33 +26,9 @@ import (
 // RUNS are samples, three seconds apart. The last one is taken now: "297x20ms 3xlost".
 func TestDecide(t *testing.T) {
 	datadriven.Walk(t, "testdata/decide", func(t *testing.T, path string) {
-		var f *fleet
-		var d Decision
+		var s scriptState
 		datadriven.RunTest(t, path, func(t *testing.T, c *datadriven.TestData) string {
-			switch c.Cmd {
-			case "decide":
-				voters, standbys := 3, 2
-				c.MaybeScanArgs(t, "voters", &voters)
-				c.MaybeScanArgs(t, "standbys", &standbys)
-				f = newFleet(voters, standbys)
-			case "again":
-				var after string
-				c.ScanArgs(t, "after", &after)
-				later, err := time.ParseDuration(after)
-				if err != nil {
-					t.Fatal(err)
-				}
-				f.in.Now, f.in.Previous = f.in.Now.Add(later), d.Remember()
-				f.in.View.At = f.in.Now
-			default:
-				c.Fatalf(t, "no such command: %s", c.Cmd)
-			}
-			for line := range strings.Lines(c.Input) {
-				if err := f.apply(line); err != nil {
-					c.Fatalf(t, "%v", err)
-				}
-			}
-			d = Decide(f.inputs())
+			f, d := s.run(t, c)
 			if c.HasArg("qualify") {
 				return qualifying(f.inputs())
 			}
@@ -79,6 +55,53 @@ func TestDecide(t *testing.T) {
 				return showStep(d) + showCordon(d, c)
 			}
 			return show(d, c)
+		})
+	})
+}
+
+// scriptState is the state between two commands of a script.
+type scriptState struct {
+	fleet    *fleet
+	decision Decision
+}
+
+// run applies one command, and decides.
+func (s *scriptState) run(t *testing.T, c *datadriven.TestData) (*fleet, Decision) {
+	switch c.Cmd {
+	case "decide":
+		voters, standbys := 3, 2
+		c.MaybeScanArgs(t, "voters", &voters)
+		c.MaybeScanArgs(t, "standbys", &standbys)
+		s.fleet = newFleet(voters, standbys)
+	case "again":
+		var after string
+		c.ScanArgs(t, "after", &after)
+		later, err := time.ParseDuration(after)
+		if err != nil {
+			t.Fatal(err)
+		}
+		s.fleet.in.Now, s.fleet.in.Previous = s.fleet.in.Now.Add(later), s.decision.Remember()
+		s.fleet.in.View.At = s.fleet.in.Now
+	default:
+		c.Fatalf(t, "no such command: %s", c.Cmd)
+	}
+	for line := range strings.Lines(c.Input) {
+		if err := s.fleet.apply(line); err != nil {
+			c.Fatalf(t, "%v", err)
+		}
+	}
+	s.decision = Decide(s.fleet.inputs())
+	return s.fleet, s.decision
+}
+
+// EachSituation calls visit with the inputs of each command of all scripts. It is for tests outside this package.
+func EachSituation(t *testing.T, visit func(t *testing.T, where string, in Inputs)) {
+	datadriven.Walk(t, "testdata/decide", func(t *testing.T, path string) {
+		var s scriptState
+		datadriven.RunTest(t, path, func(t *testing.T, c *datadriven.TestData) string {
+			f, _ := s.run(t, c)
+			visit(t, c.Pos, f.inputs())
+			return c.Expected
 		})
 	})
 }

@@ -89,6 +89,9 @@ func ServiceOf(in Inputs) Service {
 		s.State = ServiceSafe
 	default:
 		s.State, s.Next = ServiceEdge, "give other hosts a vote: suffrage target 3"
+		if !in.Policy.Distro().MovesVotes {
+			s.Next = "add members to etcd, until three vote"
+		}
 		if len(s.Silent) > 0 {
 			s.Next = in.bringBack(&s)
 		}
@@ -272,19 +275,40 @@ func (in Inputs) bringBack(s *Service) string {
 	if len(s.expired) > 0 {
 		return in.renew(slices.Sorted(slices.Values(s.expired))...)
 	}
-	unit := "suffrage-member"
-	if in.Policy.Distro().Embedded {
-		unit = "k3s"
-	}
 	where := names(each(s.Silent, func(x Silence) string { return x.Voter }))
 	if len(s.Silent) == 0 {
 		where = "each host that votes"
 	}
-	gone := "a majority is gone for good, run on a surviving voter: sudo suffrage cluster reset (docs/recovery.md)"
-	if s.State == ServiceEdge {
-		gone = "it is gone for good: suffrage remove-dead " + s.Silent[0].Voter
+	if !in.Policy.Distro().MovesVotes {
+		return "start etcd on " + where
 	}
-	return fmt.Sprintf("on %s: systemctl status %s; if %s", where, unit, gone)
+	look := onHost(where, "systemctl status "+in.serverUnit())
+	if s.State != ServiceEdge && s.State != ServiceSafe {
+		return look + "; if a majority is gone for good, run on a surviving voter: sudo suffrage cluster reset (docs/recovery.md)"
+	}
+	if lost := find(s.Silent, func(x Silence) bool { return !x.OnPurpose }); lost != nil {
+		return look + "; " + in.ifGone(lost.Voter)
+	}
+	return look
+}
+
+// BringBack is the next step for one voter that does not answer, while etcd serves.
+func BringBack(in Inputs, s Service, voter string) string {
+	if len(s.Answering) < s.Needed { // the others reach that voter, but this host does not
+		return s.Next
+	}
+	s.State = ServiceEdge
+	s.Silent = only(slices.Clone(s.Silent), func(x Silence) bool { return x.Voter == voter })
+	s.expired = only(slices.Clone(s.expired), func(host string) bool { return host == voter })
+	return in.bringBack(&s)
+}
+
+// serverUnit is the unit that runs a voter's etcd.
+func (in Inputs) serverUnit() string {
+	if in.Policy.Distro().Embedded {
+		return "k3s"
+	}
+	return "suffrage-member"
 }
 
 // founding reports whether there is no etcd yet: none answers, and no agent reports a

@@ -14,6 +14,7 @@ import (
 
 	"suffrage/internal/action"
 	"suffrage/internal/config"
+	"suffrage/internal/event"
 	"suffrage/internal/fleet"
 	"suffrage/internal/view"
 	"suffrage/membership"
@@ -57,10 +58,22 @@ func newRequest(c *cobra.Command, q membership.Request) (membership.Request, err
 		return q, err
 	}
 	q.By, q.At, q.Reason = actor.By, time.Now().UTC(), actor.Reason
+	q.Permitted = wantsAnyMode(c)
 	if err := q.Validate(); err != nil {
 		return q, config.Invalid(fmt.Errorf("suffrage %s: %w", c.Name(), err))
 	}
 	return q, nil
+}
+
+// requestFlags adds the flags of a command that requests a change from the controller.
+func requestFlags(c *cobra.Command) {
+	actorFlags(c)
+	c.Flags().Bool(event.AnyMode, false, "make this change also in dry-run or lead; the mode stays")
+}
+
+func wantsAnyMode(c *cobra.Command) bool {
+	wanted, _ := c.Flags().GetBool(event.AnyMode) // requestFlags has added it
+	return wanted
 }
 
 // runRequest performs a request and follows its operation to the end.

@@ -22,7 +22,7 @@ func newSwapCmd() *cobra.Command {
 		Use:   "swap OUT IN",
 		Short: "Move the vote of host OUT to host IN",
 		Long: `Use this to take a vote from a host, even if nothing is wrong with it. The mode
-must be active.
+must be active, unless you add --any-mode.
 
 The command shows the steps, or why the swap is refused, and asks. The controller
 then makes the swap, and the command reports each step. Ctrl-C ends only the
@@ -45,7 +45,7 @@ confirmed.`,
 			return runRequest(c, args, q)
 		},
 	}
-	actorFlags(c)
+	requestFlags(c)
 	c.Flags().Bool("yes", false, "do not ask for confirmation")
 	return c
 }
@@ -90,7 +90,7 @@ roster, or not confirmed.`,
 			return runRequest(c, args[:1], q)
 		},
 	}
-	actorFlags(c)
+	requestFlags(c)
 	c.Flags().Bool("yes", false, "do not ask for confirmation")
 	return c
 }
@@ -104,7 +104,7 @@ the quorum. Suffrage never does this by itself. Afterwards run suffrage target 3
 to give another host the vote.
 
 The dead member must not answer. A majority of the voters must answer and have a
-leader. The mode must be active.
+leader. The mode must be active, unless you add --any-mode.
 
 The command shows the member and wants "remove HOST MEMBER" typed exactly. In a
 script, give the same text with --confirm. The controller then saves a snapshot
@@ -123,10 +123,12 @@ confirmed.`,
 			if err != nil {
 				return err
 			}
-			return runRequest(c, args, membership.Request{Dead: strings.ToLower(args[0]), By: actor.By, At: time.Now().UTC(), Reason: actor.Reason})
+			q := membership.Request{Dead: strings.ToLower(args[0]), By: actor.By, At: time.Now().UTC(), Reason: actor.Reason}
+			q.Permitted = wantsAnyMode(c)
+			return runRequest(c, args, q)
 		},
 	}
-	actorFlags(c)
+	requestFlags(c)
 	c.Flags().String("confirm", "", `confirm with the text "remove HOST MEMBER", for scripts`)
 	return c
 }
@@ -186,7 +188,7 @@ and the progress.
 With N (1, 3, 5 or 7) it shows the next step, or what delays it, and asks. The
 controller then adds or removes voters one at a time, with a cooldown between
 them. The best candidates get a vote first, and the worst voters lose theirs
-first. The mode must be active.
+first. The mode must be active, unless you add --any-mode.
 
 One voter tolerates no failure, so you must type what will happen. Between one and
 three the fleet does not stay at two, which would stop when either is lost: the second
@@ -232,7 +234,7 @@ confirmed.`,
 			})
 		},
 	}
-	actorFlags(c)
+	requestFlags(c)
 	c.Flags().Bool("yes", false, "do not ask for confirmation")
 	confirmFlag(c)
 	return c

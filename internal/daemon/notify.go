@@ -19,6 +19,7 @@ import (
 	"suffrage/internal/notify"
 	"suffrage/internal/settings"
 	"suffrage/internal/setup"
+	"suffrage/internal/text"
 	"suffrage/internal/view"
 	"suffrage/membership/control"
 )
@@ -90,6 +91,9 @@ func (n *notifyFleet) Look(ctx context.Context) event.Findings {
 		return event.Unreadable(err.Error())
 	}
 	r := event.Round{Inputs: l.Inputs, Decision: l.Decision, Rollout: l.Rollout, NoController: l.LacksController()}
+	if e := n.client.Settings.Etcd; e.Cert != "" {
+		r.EtcdctlFlags = "--cacert " + text.ShellQuote(e.CA) + " --cert " + text.ShellQuote(e.Cert) + " --key " + text.ShellQuote(e.Key)
+	}
 	if o := l.OtherCluster; o != nil {
 		r.OtherCluster = &event.Notice{Text: o.Text, Next: o.Next}
 	}

@@ -78,6 +78,8 @@ type Round struct {
 	NoController bool
 	// OtherCluster has the Text and the Next about a cluster on the other side of a restore. It is nil if there is none.
 	OtherCluster *Notice
+	// EtcdctlFlags name this host's certificate files to etcdctl.
+	EtcdctlFlags string
 }
 
 // State is a round together with what must be remembered of earlier rounds. The zero value is the

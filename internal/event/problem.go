@@ -1,7 +1,6 @@
 package event
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -54,12 +53,20 @@ func (f *Findings) add(kind Kind, key, title, text, next string) {
 
 // Unreadable returns the findings of a host that has no round at all.
 func Unreadable(why string) (f Findings) {
-	f.add(StateUnreadable, "", "the state of the fleet cannot be read", why, "suffrage status")
+	f.add(StateUnreadable, "", "the state of the fleet cannot be read", why, "sudo suffrage status")
 	return f
 }
 
 // Findings returns the round's problems, without those that only follow from another one.
+// Their commands work as printed, in the round's mode.
 func (r Round) Findings() Findings {
+	f := r.find()
+	r.completeCommands(f.Problems)
+	r.completeCommands(f.News)
+	return f
+}
+
+func (r Round) find() Findings {
 	in, service := r.Inputs, membership.ServiceOf(r.Inputs)
 	f := Findings{known: []Kind{StateUnreadable, QuorumLost}}
 	if o := r.OtherCluster; o != nil {
@@ -126,13 +133,7 @@ func (f *Findings) addController(r Round) {
 func (f *Findings) addVoters(r Round, service membership.Service) {
 	for _, s := range service.Silent {
 		if !s.OnPurpose {
-			next := fmt.Sprintf("bring %s back; if it is gone for good: suffrage remove-dead %[1]s", s.Voter)
-			if !r.Inputs.Policy.Distro().MovesVotes {
-				next = fmt.Sprintf("bring %s back, then: suffrage status", s.Voter)
-			} else if service.State == membership.ServiceEdge {
-				next = service.Next
-			}
-			f.add(VoterGone, s.Voter, "voter "+s.Voter+" does not answer", service.Text, next)
+			f.add(VoterGone, s.Voter, "voter "+s.Voter+" does not answer", service.Text, membership.BringBack(r.Inputs, service, s.Voter))
 		}
 	}
 }
@@ -173,7 +174,7 @@ func (f *Findings) addStoppedBackups(r Round) {
 	}
 	if !r.BackupSent.IsZero() && r.Inputs.Now.Sub(newest) > fitness.BackupOverdue {
 		f.add(BackupFailed, "", "backups have stopped", "The last scheduled one is from "+newest.UTC().Format(time.DateOnly)+".",
-			"on a voter: sudo suffrage snapshot key --add age1…; then: sudo suffrage snapshot backup")
+			"on a voter, see whether it has a key: sudo suffrage snapshot key; then: sudo suffrage snapshot backup")
 	}
 }
 

@@ -15,7 +15,8 @@ func healthyRound() Round {
 	r := roundAt(0)
 	r.BackupSent = new(minute(-60))
 	for i := range r.Inputs.View.Members {
-		r.Inputs.View.Members[i].Responding = true
+		m := &r.Inputs.View.Members[i]
+		m.Name, m.Responding = m.Host, true
 	}
 	for i := range r.Inputs.View.Hosts {
 		r.Inputs.View.Hosts[i].Reachable = true
@@ -76,7 +77,7 @@ func TestFindings(t *testing.T) {
 			refuse(r, membership.NotHeld, membership.Hold, "h3")
 			refuse(r, membership.NotQualified, membership.Owner, "h4")
 			refuse(r, membership.NotQualified, membership.Owner, "h5")
-		}, []string{"OwnerNeeded|not-qualified|repair h4; then: suffrage plan"}},
+		}, []string{"OwnerNeeded|not-qualified|repair h4; then: sudo suffrage plan"}},
 		"a plan in dry-run": {func(r *Round, _ *view) { r.Decision = decision("plan"); r.Decision.Mode = membership.DryRun },
 			[]string{"OwnerNeeded|plan|suffrage mode active"}},
 		"a plan in active mode": {func(r *Round, _ *view) { r.Decision = decision("plan"); r.Decision.Mode = membership.Active }, nil},
@@ -89,7 +90,7 @@ func TestFindings(t *testing.T) {
 		}, []string{"BackupFailed|h1|on h1: sudo suffrage snapshot backup"}},
 		"the only host with a key is gone": {func(r *Round, v *view) {
 			r.BackupSent, v.Hosts[3].Reachable = new(minute(-3*24*60)), false
-		}, []string{"BackupFailed||on a voter: sudo suffrage snapshot key --add"}},
+		}, []string{"BackupFailed||sudo suffrage snapshot key; then"}},
 		"etcd missed the newest backup": {func(r *Round, v *view) {
 			r.BackupSent, v.Hosts[0].Facts.Backup = new(minute(-3*24*60)), &fitness.BackupFacts{Sent: minute(-60).UnixMicro()}
 		}, nil},

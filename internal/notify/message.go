@@ -2,6 +2,7 @@ package notify
 
 import (
 	"fmt"
+	"regexp"
 	"strings"
 	"time"
 
@@ -28,7 +29,7 @@ func newMessage(title string, lines ...string) Message {
 
 // TestMessage returns the message of `suffrage notify test`.
 func TestMessage(host string) Message {
-	return newMessage("test from "+host, "Notifications from "+host+" arrive here.", "Next: suffrage status")
+	return newMessage("test from "+host, "Notifications from "+host+" arrive here.", "Next: sudo suffrage status")
 }
 
 func (e Entry) message(host string, step Step) Message {
@@ -54,8 +55,22 @@ func stamp(t time.Time) string { return t.UTC().Format("2006-01-02 15:04 UTC") }
 var markup = strings.NewReplacer("<", "‹", ">", "›", "[", "(", "]", ")", "`", "'", "*", "∗", "@", "＠", `\`, "⧵",
 	"__", "＿＿", "~~", "～～", "||", "‖", "&#", "＆#")
 
+// unitName is a unit in a command, after markup has changed it. It has to stay as it was, or the command fails.
+var unitName = regexp.MustCompile(`journalctl -u (?:'k3s∗'|[\w-]*\w＠[\w-]+)`)
+
+// massMention matches what some chats act on even in the middle of a word.
+var massMention = regexp.MustCompile(`(?i)＠(?:everyone|here)`)
+
 // plain returns one line that every service shows as text.
-func plain(s string) string { return markup.Replace(text.Clip(text.Line(s), maxText+len("Next: …"))) }
+func plain(s string) string {
+	s = markup.Replace(text.Clip(text.Line(s), maxText+len("Next: …")))
+	return unitName.ReplaceAllStringFunc(s, func(command string) string {
+		if massMention.MatchString(command) {
+			return command
+		}
+		return strings.NewReplacer("∗", "*", "＠", "@").Replace(command)
+	})
+}
 
 // headerSafe leaves only ASCII without markup, because shoutrrr copies a title into headers as it is.
 func headerSafe(s string) string {

@@ -224,7 +224,11 @@ func silentSince(in membership.Inputs, host string) (since time.Time) {
 func PrintAfterRemoval(w io.Writer, op membership.Operation, p membership.Policy) {
 	n, target := len(op.MembersAfter), p.Target
 	if n < target {
-		fmt.Fprintf(w, "\n%s\n", Wrap(fmt.Sprintf("%d voters of %d are left. To give another host a vote: suffrage target %d", n, target, max(target, 3)), ""))
+		grow := fmt.Sprintf("suffrage target %d", max(target, 3))
+		if op.Permitted() && p.Mode != membership.Active {
+			grow += " --any-mode"
+		}
+		fmt.Fprintf(w, "\n%d voters of %d are left. To give another host a vote:\n  %s\n", n, target, grow)
 	}
 	back := "If %s comes back, its etcd stops, because it was removed. To let the host vote again, move its datastore aside there (datastore-present)."
 	if p.Distro().JoinsItself {

@@ -61,7 +61,7 @@ func TestFullDatabase(t *testing.T) {
 	}
 	f.fault("the database is full", nil)
 	keys := f.all("/app/")
-	f.wait("status names the repair", func() bool { return says("h3", "→ make room and clear the alarm: suffrage db repair", "status") })
+	f.wait("status names the repair", func() bool { return says("h3", "→ make room and clear the alarm: sudo suffrage db repair", "status") })
 	time.Sleep(10 * time.Second) // longer than the address may stay without a renewal
 	f.wait("the address is still on "+holder, func() bool { return f.serving() == holder })
 	if d := sizes(); d.Prefixes[0].Prefix != "/app/state/" || d.Prefixes[0].Keys != 4 || d.Overhead < 40<<20 {
