@@ -96,6 +96,7 @@ func (o *Options) flags(env func(string) string) *pflag.FlagSet {
 	f.StringVarP(&o.NodeIP, "node-ip", "i", "", "address of the Node")
 	f.StringVarP(&o.Server, "server", "s", env("K3S_URL"), "server to join")
 	f.StringVarP(&o.Token, "token", "t", env("K3S_TOKEN"), "shared secret")
+	f.StringArray("kubelet-arg", nil, "ignored: the double has no kubelet")
 	if o.Agent {
 		return f
 	}
