@@ -38,6 +38,7 @@ edit() {
 
 agent=$PWD/internal/agent
 edit "$agent/equip.go" 's/^(func \(a \*Agent\) )(equip\()/\1real\u\2/'
+edit "$agent/agent.go" 's/^(func \(d \*due\) )(is\()/\1real\u\2/'
 edit "$agent/store.go" 's/^(func \(r \*store\) )((sampleAt|bound|tick|report)\()/\1real\u\2/'
 replace "$agent/lab_script.go" "$added/agent.go"
 

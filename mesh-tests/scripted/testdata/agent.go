@@ -1,4 +1,4 @@
-// mesh-tests/lab.sh adds this file to internal/agent. It renames five methods there, such as equip to
+// mesh-tests/lab.sh adds this file to internal/agent. It renames some methods there, such as equip to
 // realEquip, and this file defines them again. Package scripted says what the result does.
 
 package agent
@@ -16,8 +16,12 @@ import (
 	"suffrage/probes"
 )
 
-// shortestRound is the least time between two runs of a real probe.
-const shortestRound = 500 * time.Millisecond
+const (
+	// shortestRound is the least time between two runs of a real probe.
+	shortestRound = 500 * time.Millisecond
+	// shortestScrape is the least time between two reads of etcd's metrics, or of the host's facts.
+	shortestScrape = 2 * time.Second
+)
 
 // player is nil if the agent has no script. A process has at most one agent.
 var player *scriptPlayer
@@ -65,6 +69,13 @@ func (a *Agent) equip() {
 	for _, disk := range a.disks {
 		disk.patience = time.Hour // the script says how slow the disk is
 	}
+}
+
+func (d *due) is(now time.Time, every time.Duration) bool {
+	if player != nil && every >= scrapeLeast {
+		every = max(every, shortestScrape)
+	}
+	return d.realIs(now, every)
 }
 
 // scriptedMachine has the memory that the script gives it.
