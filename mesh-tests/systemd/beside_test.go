@@ -23,17 +23,12 @@ const scriptDir = "samples"
 //	if ranBeside(t) {
 //		return
 //	}
+//
+// Without a lab program, as in make package-test, the test runs alone and with real probes.
 func ranBeside(t *testing.T) bool {
 	t.Helper()
-	if apart.Inside() {
+	if apart.Inside() || lab.why != "" || os.Getenv(scripted.ProgramVariable) == "" {
 		return false
-	}
-	if lab.why != "" {
-		t.Skip("SKIPPED: " + lab.why)
-	}
-	program := os.Getenv(scripted.ProgramVariable)
-	if program == "" {
-		t.Skip("SKIPPED: " + scripted.ProgramVariable + " is not set: run make systemd")
 	}
 	apart.Run(t, func(cmd *exec.Cmd) {
 		cmd.SysProcAttr.Unshareflags = syscall.CLONE_NEWNS | syscall.CLONE_NEWNET
@@ -57,16 +52,19 @@ func prepareApart() (err error) {
 	return err
 }
 
-// followScript gives all units of a host the path of the script.
+// followScript gives all units of a host the path of the script. With one thread each they waste less time on waking up.
 func (m *machine) followScript() {
 	m.t.Helper()
 	path := filepath.Join(source, scriptDir, scripted.FileName)
-	m.must(m.write("up/etc/systemd/system.conf.d/samples.conf", "[Manager]\nDefaultEnvironment="+scripted.Variable+"="+path+"\n"))
+	m.must(m.write("up/etc/systemd/system.conf.d/samples.conf", "[Manager]\nDefaultEnvironment="+scripted.Variable+"="+path+" GOMAXPROCS=1\n"))
 }
 
 // script changes what the agents of a test that runs beside others report.
 func script(t *testing.T, edit func(*scripted.Script)) {
 	t.Helper()
+	if lab.script == nil {
+		t.Skip("SKIPPED: no lab program follows a script: run make systemd")
+	}
 	if err := lab.script.Change(edit); err != nil {
 		t.Fatal(err)
 	}
