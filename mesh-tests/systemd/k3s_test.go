@@ -92,6 +92,9 @@ func (h *k3sHost) order(v membership.Verb) {
 
 // One of K3s's two units runs at a time, and a boot starts the right one.
 func TestK3sUnits(t *testing.T) {
+	if ranBeside(t) {
+		return
+	}
 	h := newK3sHost(t)
 	h.run("systemctl", "start", "--no-block", "k3s.service")
 	eventually(t, "the server runs", func() bool { return h.runs() == "k3s.service" })
@@ -148,6 +151,9 @@ func TestK3sUnits(t *testing.T) {
 
 // What would let a removed server come back is seen before anything depends on it.
 func TestK3sUnitsThatAreNotSafe(t *testing.T) {
+	if ranBeside(t) {
+		return
+	}
 	h := newK3sHost(t)
 	for _, tt := range []struct{ why, name, was, is, want string }{
 		{"a command line without etcd", "k3s.service", "infinity\"", "infinity\" --disable-etcd", "--disable-etcd"},

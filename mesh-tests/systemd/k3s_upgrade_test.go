@@ -62,6 +62,9 @@ ExecStart=/usr/local/bin/k3s \
 // TestK3sUpgrade has K3s's installer run again between a swap that takes a host's vote and
 // one that gives it back. The owner's settings are where people have them, and stay there.
 func TestK3sUpgrade(t *testing.T) {
+	if ranBeside(t) {
+		return
+	}
 	f := bootFleet(t, []string{"h1"}, nil)
 	h := f.hosts["h1"]
 	const config, datastore, other = "/etc/rancher/k3s/config.yaml", "/var/lib/rancher/k3s/server/db/etcd", "https://" + absentServer + ":6443"

@@ -12,6 +12,9 @@ import (
 // TestOrders gives a standby a vote and takes it away again, by orders over
 // mutual TLS to the agent that systemd runs as a user of no rights.
 func TestOrders(t *testing.T) {
+	if ranBeside(t) {
+		return
+	}
 	f := newFleet(t, []string{"h1"}, []string{"h4"}, "agent:\n  unit: "+memberUnit+"\n  period: 200ms\n  ping_timeout: 2s\n")
 	h4 := f.hosts["h4"]
 	limits(t, h4)

@@ -11,6 +11,9 @@ import (
 
 // TestProgramResults ends a rollout's program in different ways under a real systemd.
 func TestProgramResults(t *testing.T) {
+	if ranBeside(t) {
+		return
+	}
 	m := boot(t, "h1", "")
 	unit, err := deploy.Systemd.ReadFile("systemd/suffrage-run@.service")
 	m.must(err)

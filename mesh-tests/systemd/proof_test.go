@@ -15,6 +15,9 @@ import (
 // TestFenceThatIsNotProven has the unit as it may be found. A fence counts only
 // when systemd has loaded that it refuses a start, whatever the files say.
 func TestFenceThatIsNotProven(t *testing.T) {
+	if ranBeside(t) {
+		return
+	}
 	s := newStandIn(t)
 	fence := s.data + "/fence.json"
 	const whole, dropIn = "/etc/systemd/system/" + unitName, "/etc/systemd/system/" + unitName + ".d/50-other.conf"
@@ -93,6 +96,9 @@ func TestFenceThatIsNotProven(t *testing.T) {
 // TestWhatAConditionDoes is why the fence is two lines: an assertion refuses a start by
 // hand and says so, and only ExecCondition= refuses every restart.
 func TestWhatAConditionDoes(t *testing.T) {
+	if ranBeside(t) {
+		return
+	}
 	s := newStandIn(t)
 	var version int
 	if _, err := fmt.Sscanf(s.run("systemctl", "--version"), "systemd %d", &version); err != nil {

@@ -28,6 +28,9 @@ func (h *k3sHost) started() string {
 // A regrade is one restart, told only once the process is the new one; it outlasts a
 // boot, and behind a fence nothing is stopped.
 func TestK3sRegrade(t *testing.T) {
+	if ranBeside(t) {
+		return
+	}
 	h := newK3sHost(t)
 	h.must(os.WriteFile(filepath.Join(h.data, "config.yaml"), []byte("disable-agent: true\n"), 0o600))
 	h.run("systemctl", "start", "--no-block", "k3s.service")

@@ -36,6 +36,9 @@ const swapPatience = 4 * time.Minute
 // TestSwap is `suffrage swap` on four booted hosts: every process is a unit of
 // deploy/systemd, and every host is changed by its own agent.
 func TestSwap(t *testing.T) {
+	if ranBeside(t) {
+		return
+	}
 	f := newFleet(t, []string{"h1", "h2", "h3"}, []string{"h4"}, swapSettings)
 	f.each(f.names, func(m *machine) error {
 		_, err := m.try("systemctl", "enable", "-q", "--now", agentUnit)

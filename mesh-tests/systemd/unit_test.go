@@ -114,6 +114,9 @@ func (s *standIn) settled() {
 }
 
 func TestStartStopAndRestarts(t *testing.T) {
+	if ranBeside(t) {
+		return
+	}
 	s := newStandIn(t)
 	defer goleak.VerifyNone(t, goleak.IgnoreCurrent()) // a connection ends with its call
 	if got := s.state(); got != (host.UnitState{}) {
@@ -154,6 +157,9 @@ func TestStartStopAndRestarts(t *testing.T) {
 // TestFence fences a unit with Restart=always. What runs goes on behind the fence. Once
 // it has ended, neither a restart, a boot nor another tool starts it again.
 func TestFence(t *testing.T) {
+	if ranBeside(t) {
+		return
+	}
 	s := newStandIn(t)
 	s.must(s.unit.Start(t.Context()))
 	before := s.state()
@@ -231,6 +237,9 @@ func TestFence(t *testing.T) {
 // TestRestartLosesTheRace: the member ends right after the fence is up, and systemd never
 // restarts it.
 func TestRestartLosesTheRace(t *testing.T) {
+	if ranBeside(t) {
+		return
+	}
 	s := newStandIn(t)
 	const runs = 100
 	for i := range runs {
@@ -249,6 +258,9 @@ func TestRestartLosesTheRace(t *testing.T) {
 // A start behind the fence must not wait for the restart that the unit waits for: no
 // assertion would refuse that one.
 func TestFenceBeforeARestart(t *testing.T) {
+	if ranBeside(t) {
+		return
+	}
 	s := newStandIn(t)
 	s.put("/etc/systemd/system/"+unitName+".d/50-slow.conf", "[Service]\nRestartSec=1h\n")
 	s.run("systemctl", "daemon-reload")
