@@ -29,7 +29,7 @@ type member struct {
 	window  time.Duration // of fitness.WindowSize samples
 	wal     *ring
 	commit  *ring
-	starts  atomic.Uint64 // restarts seen, which Stability counts
+	starts  atomic.Uint64 // restarts that no order explains, which Stability counts
 	started int64         // when the member started, in microseconds by the store's clock; 0: unknown
 	heard   int64         // when the page was read last
 	pages   []page        // of the newest window, oldest first
@@ -91,7 +91,9 @@ func (m *member) note(got probes.EtcdMetrics, now int64, wall time.Time) {
 			m.started = began
 		} else if began-m.started > restartSlack.Microseconds() {
 			m.started = began
-			m.starts.Add(1)
+			if !m.store.takeOrderedRestart(now) {
+				m.starts.Add(1)
+			}
 			m.pages = nil
 		}
 		if m.last.seen != 0 && m.started-m.last.started > restartSlack.Microseconds() {

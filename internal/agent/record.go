@@ -17,6 +17,8 @@ type record struct {
 	absences  []fitness.Absence
 	// orderedUntil is the time up to which an order explains that the host or its member stops.
 	orderedUntil int64
+	// restartOrdered is true from an order to restart the member until that restart is seen.
+	restartOrdered bool
 	// urgent asks for an early save.
 	urgent chan struct{}
 }
@@ -101,6 +103,24 @@ func (r *store) setOrderedUntil(until int64) (previous int64) {
 	return previous
 }
 
+// setRestartOrdered returns the previous value.
+func (r *store) setRestartOrdered(ordered bool) (previous bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	previous, r.record.restartOrdered = r.record.restartOrdered, ordered
+	return previous
+}
+
+// takeOrderedRestart reports whether an order explains a restart of the member. One order explains one restart, so a
+// crash right after it counts.
+func (r *store) takeOrderedRestart(now int64) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	ordered := r.record.restartOrdered && now <= r.record.orderedUntil
+	r.record.restartOrdered = false
+	return ordered
+}
+
 // keepPeers drops the summaries of all other peers.
 func (r *store) keepPeers(peers map[string]*peer) {
 	r.mu.Lock()
@@ -108,14 +128,18 @@ func (r *store) keepPeers(peers map[string]*peer) {
 	maps.DeleteFunc(r.record.summaries, func(k seriesKey, _ []fitness.Summary) bool { return k.peer != "" && peers[k.peer] == nil })
 }
 
-// excuseOrder keeps the restarts that an order causes out of the record. Call done when the order
-// has ended.
+// excuseOrder keeps the restarts that an order causes out of the record, and an ordered restart of the member out of
+// the stability signal. Call done when the order has ended.
 func (a *Agent) excuseOrder(verb membership.Verb) (done func(host.Result)) {
 	if verb == membership.SaveSnapshot || verb == membership.StoreSwap {
 		return func(host.Result) {}
 	}
 	previous := a.store.setOrderedUntil(a.store.now() + orderTime.Microseconds())
+	awaited := verb == membership.Restart && a.store.setRestartOrdered(true)
 	return func(r host.Result) {
+		if verb == membership.Restart && r.Outcome == host.Refused && !awaited {
+			a.store.setRestartOrdered(false)
+		}
 		// systemd may still be at work when the order ends.
 		margin := fitness.WindowSize * a.o.Config.Period.Std()
 		if verb == membership.Reboot || verb == membership.Run {
