@@ -129,8 +129,10 @@ suffrage authority replace', and status reminds you.
 Run this on a voter, or on the CA's host. On the removed host, 'sudo suffrage
 leave' restores what was there before.
 
-Exit codes: 0 the host is off the list; 1 it is not, with the reason; 2 wrong
-arguments or settings.`,
+After an interruption, run the same command again, and it continues.
+
+Exit codes: 0 the host is off the list; 1 it is not, or the command was
+interrupted, with the reason; 2 wrong arguments or settings.`,
 		Example:           "  sudo suffrage host remove h4\n  sudo suffrage host remove h5 --keep-ca",
 		Args:              exactArgs("HOST"),
 		ValidArgsFunction: completeHosts,

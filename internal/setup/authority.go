@@ -14,7 +14,6 @@ import (
 	"suffrage/internal/fleet"
 	"suffrage/internal/identity"
 	"suffrage/internal/settings"
-	"suffrage/internal/view"
 	"suffrage/membership"
 )
 
@@ -48,30 +47,6 @@ func CallAuthority(ctx context.Context, path string, progress fleet.Progress, na
 		return fmt.Errorf("%w\n  → If %s is gone for good: sudo suffrage host replace %[2]s", admission.NoAnswer(l), l.Signer().Name)
 	}
 	return err
-}
-
-// RemoveHost takes a host without a vote off the signed list. With rotate it then replaces the CA, if that
-// needs nobody's help.
-func RemoveHost(ctx context.Context, path string, progress fleet.Progress, name string, rotate bool) (r view.HostRemoved, err error) {
-	r = view.HostRemoved{Host: name, Why: "you chose --keep-ca"}
-	if r.Founded, err = takeOffList(ctx, path, progress, name); err != nil {
-		return r, err
-	}
-	f, err := fleet.Open(path, progress)
-	if err != nil {
-		r.Why = err.Error()
-		return r, nil
-	}
-	defer f.Close()
-	if r.K3s = f.Settings.Distro().Embedded; !rotate {
-		return r, nil
-	}
-	if err := rotateUnattended(ctx, f); err != nil {
-		r.Why = err.Error()
-	} else {
-		r.ShutOut, r.Why = true, ""
-	}
-	return r, nil
 }
 
 // takeOffList returns whether the fleet's first cluster was made.

@@ -45,7 +45,7 @@ func Leave(ctx context.Context, path string, dry bool, progress fleet.Progress, 
 		return nil, err
 	}
 	role := func(ctx context.Context) (string, error) { return fleet.MemberRole(ctx, s) }
-	l := uninstaller{s: s, h: h}
+	l := uninstaller{s: s, h: h, progress: progress}
 	if l.list, err = s.HostList().LoadList(); err != nil {
 		l.list = nil
 	}
@@ -101,7 +101,8 @@ type uninstaller struct {
 	h    standby.Host
 	list *identity.List // nil: the fleet has a roster that a person writes
 	// removed: the other hosts have taken this one out while it was down.
-	removed bool
+	removed  bool
+	progress fleet.Progress
 }
 
 // wasRemoved asks the other hosts. If it is true, this host has no vote, because a voter cannot be taken out.
@@ -170,6 +171,7 @@ func (l *uninstaller) leaveList(ctx context.Context) ([]string, error) {
 	if !listed {
 		return nil, nil
 	}
+	l.endMaintenance(ctx)
 	key, err := identity.LoadKey(l.s.KeyFile())
 	if err == nil {
 		ctx, cancel := rtt.WithTimeout(ctx, 30*time.Second, 10*rtt.Quorum)
@@ -182,6 +184,17 @@ func (l *uninstaller) leaveList(ctx context.Context) ([]string, error) {
 		return []string{fmt.Sprintf("still on the fleet's list (%v): run on %s: sudo suffrage host remove %s", err, l.list.Signer().Name, l.s.Host)}, nil
 	}
 	return []string{"take " + l.s.Host + " off the fleet's list"}, nil
+}
+
+// endMaintenance runs while the fleet still accepts this host.
+func (l *uninstaller) endMaintenance(ctx context.Context) {
+	if l.list.Founding() {
+		return
+	}
+	if f, err := fleet.OpenOrDelegate(l.s.Path, l.progress); err == nil {
+		defer f.Close()
+		endMaintenanceOfRemoved(ctx, f, l.s.Host)
+	}
 }
 
 // writtenFiles are the files in dir that suffrage init and join write. In a fleet that was set up by hand they are

@@ -146,6 +146,9 @@ func (a *ReplaceHost) replace(ctx context.Context, f *fleet.Client, r *view.Host
 		return err
 	}
 	defer f.Close()
+	if _, listed := f.Roster().ByName(a.Host); !listed {
+		endMaintenanceOfRemoved(ctx, f, a.Host)
+	}
 	if err := a.giveVote(ctx, f, r); err != nil {
 		return err
 	}

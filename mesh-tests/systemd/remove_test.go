@@ -1,0 +1,61 @@
+package systemd
+
+import (
+	"strings"
+	"testing"
+)
+
+// interruptAt types a line, and presses Ctrl-C when its command prints a text. It returns all that the command printed.
+func (m *machine) interruptAt(line, text string) (string, error) {
+	script := `exec 3< <(exec ` + strings.TrimPrefix(line, "sudo ") + ` 2>&1); pid=$!
+		while read -r said <&3; do echo "$said"; case $said in *"$0"*) kill -INT $pid; cat <&3; break;; esac; done; wait $pid`
+	out, err := m.try("bash", "-c", script, text)
+	m.t.Log(out)
+	return out, err
+}
+
+// TestRemovalWithANewCA removes a host that has a copy of the CA and is in maintenance, with a Ctrl-C on the way.
+// Then a standby comes back from an image that is older than the new CA.
+func TestRemovalWithANewCA(t *testing.T) {
+	f := quickFleet(t, "h1", "h2", "h3", "h4", "h5")
+	h1, h2, h4 := f.hosts["h1"], f.hosts["h2"], f.hosts["h4"]
+	invite := func() string { return hint(t, h1.enter("sudo suffrage host invite"), joinLine) }
+	h4.enter(invite())
+	f.hosts["h5"].enter(invite())
+	h1.enter("sudo suffrage authority copies h2 h5")
+	h4.run("cp", "-a", "/var/lib/suffrage/fleet", "/root/image")
+	h1.enter("sudo suffrage host down h5")
+	f.hosts["h5"].switchOff()
+
+	printed, err := h2.interruptAt("sudo suffrage host remove h5", "Restarting etcd")
+	if err == nil || !strings.Contains(err.Error(), "exit status 1") {
+		t.Errorf("an interrupted removal ends with: %v", err)
+	}
+	hint(t, printed, "The maintenance of h5 has ended")
+	hint(t, h2.enter(hint(t, printed, `sudo suffrage host remove h\d`)), "The old h5 is shut out. The CA is new")
+	status := h2.statusText()
+	for _, wrong := range []string{"h5", "restarts in one sample", "restarted them"} {
+		if strings.Contains(status, wrong) {
+			t.Errorf("status says %q: %s", wrong, status)
+		}
+	}
+
+	restoreImage := func() {
+		h4.run("systemctl", "stop", agentUnit)
+		h4.run("cp", "-a", "/root/image/.", "/var/lib/suffrage/fleet")
+		if _, err := h4.try("suffrage", "mode"); err == nil {
+			t.Fatal("the old image reaches etcd, so this test proves nothing")
+		}
+	}
+	reachesEtcd := func() bool { _, err := h4.try("suffrage", "mode"); return err == nil }
+	restoreImage()
+	h4.run("systemctl", "start", agentUnit)
+	eventually(t, "h4 follows the handover, and renews its certificate", reachesEtcd)
+
+	restoreImage() // its agent stays off, so only the join can help
+	hint(t, h4.enter(invite()), "still lists h4")
+	eventually(t, "h4 has new certificates from its join", reachesEtcd)
+
+	h1.enter("sudo suffrage host down h4")
+	hint(t, h4.enter("sudo suffrage leave"), "The maintenance of h4 has ended")
+}
