@@ -121,10 +121,14 @@ func newHostRemoveCmd() *cobra.Command {
 		Long: `Takes the host off the signed list and sends the new list to all hosts. A host
 with a vote is refused: move its vote away first.
 
-It then replaces the certificate authority (CA), because etcd cannot revoke a
-certificate. With Suffrage's etcd, each voter restarts twice for that, one at a
-time. If a host is down, or fewer than three vote, it leaves that to 'sudo
-suffrage authority replace', and status reminds you.
+It revokes the host's certificates and its Kubernetes token, and tests that each
+voter refuses them. Nothing restarts for that.
+
+A revocation is not enough if the host ever had the certificate authority (CA) or
+a copy, if it joined with an older version, or if an older etcd member runs. The
+command then replaces the CA. With Suffrage's etcd, each voter restarts twice for
+that, one at a time. If a host is down, or fewer than three vote, it leaves that
+to 'sudo suffrage authority replace', and status reminds you.
 
 Run this on a voter, or on the CA's host. On the removed host, 'sudo suffrage
 leave' restores what was there before.
@@ -137,7 +141,7 @@ interrupted, with the reason; 2 wrong arguments or settings.`,
 		Args:              exactArgs("HOST"),
 		ValidArgsFunction: completeHosts,
 	}
-	keep := c.Flags().Bool("keep-ca", false, "do not replace the CA now, as when more hosts follow")
+	keep := c.Flags().Bool("keep-ca", false, "never replace the CA, as when more hosts follow")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		r, err := setup.RemoveHost(c.Context(), configPath(c), progressOf(c), args[0], !*keep)
 		if err != nil {

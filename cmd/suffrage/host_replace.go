@@ -16,14 +16,15 @@ func newHostReplaceCmd() *cobra.Command {
 		Short: "Replace a host that is dead or was reinstalled",
 		Long: `Run this on a voter. It shows its steps and wants "replace HOST" typed. It takes
 the certificate authority (CA) over if HOST had it, removes HOST's member and key,
-gives the vote to an eligible standby, and replaces the CA. It works in every
-mode, and does not change the mode. A majority of the voters must answer.
+and gives the vote to an eligible standby. It revokes HOST's certificates, or
+replaces the CA if that is not enough. It works in every mode, and does not change
+the mode. A majority of the voters must answer.
 
 Without such a standby it prints the line for a new host. Run the same command
 again when that has joined, or after an interruption, and it continues.
 
-Exit codes: 0 done, or the line was printed; 1 refused, interrupted, or the CA
-was not replaced, with the reason; 2 wrong arguments or settings, or not confirmed.`,
+Exit codes: 0 done, or the line was printed; 1 refused, interrupted, or HOST
+is not shut out, with the reason; 2 wrong arguments or settings, or not confirmed.`,
 		Example:           "  sudo suffrage host replace h1\n  sudo suffrage host replace h1 --confirm \"replace h1\"",
 		Args:              exactArgs("HOST"),
 		ValidArgsFunction: completeHosts,

@@ -7,6 +7,7 @@
 //     is, and its certificate.
 //   - Asking: a new host without a code shows its key and waits until the owner admits it.
 //   - Copy: the CA's secrets, encrypted to the root key of one host, its holder. The signed list carries them.
+//   - Revoked: a removed host that members refuse by its serial number, so the CA need not be replaced.
 //
 // The contract:
 //

@@ -25,8 +25,8 @@ func (s *Server) leave(ctx context.Context, r Request, h identity.RosterHost) (*
 	return &Answer{}, nil
 }
 
-// takeOut takes a host off the list and revokes its codes and its token. What else it has lasts until the
-// CA is replaced, and the list says so.
+// takeOut takes a host off the list and revokes its codes and its token. The list says that the CA must be replaced,
+// until checkRevocations finds that this is not needed.
 func (s *Server) takeOut(ctx context.Context, name string, founded bool) error {
 	var removed identity.RosterHost
 	err := s.sign(ctx, func(l *identity.List) (bool, error) {
@@ -34,7 +34,7 @@ func (s *Server) takeOut(ctx context.Context, name string, founded bool) error {
 		if err := Remove(l, name, founded); err != nil {
 			return false, err
 		}
-		retire(l, s.authority.Key().Fingerprint(), name)
+		s.noteRemovedHost(l, removed)
 		s.addCopies(ctx, l)
 		return true, nil
 	})
@@ -44,10 +44,11 @@ func (s *Server) takeOut(ctx context.Context, name string, founded bool) error {
 	s.log.Info("a host is out of the fleet", "host", name)
 	if s.kubernetes != nil {
 		if err := s.kubernetes.Revoke(ctx, TokenID(removed.Fingerprint)); err != nil {
-			s.log.Warn("the host's Kubernetes token works until the CA is replaced", "host", name, "err", err)
+			s.log.Warn("the host's Kubernetes token is not revoked yet", "host", name, "err", err)
 		}
 	}
 	s.store.Revoke(removed.Fingerprint)
+	s.store.CancelBy(name)
 	return s.saveStore()
 }
 

@@ -26,6 +26,7 @@ func Add(l *identity.List, h identity.RosterHost) (changed bool, err error) {
 	if len(l.Hosts) >= identity.MaxHosts {
 		return false, fmt.Errorf("the fleet has %d hosts, and no more are possible", len(l.Hosts))
 	}
+	noteNewHost(l, h)
 	l.Hosts = append(slices.Clone(l.Hosts), h)
 	l.Removed = slices.DeleteFunc(slices.Clone(l.Removed), func(f identity.Fingerprint) bool { return f == h.Fingerprint })
 	if len(l.First) < l.Voters {

@@ -46,6 +46,8 @@ func Readdress(l *identity.List, h identity.RosterHost) (changed bool, err error
 	}
 	l.Hosts = slices.Clone(l.Hosts)
 	l.Hosts[i].Address = h.Address
+	dropRevocable(l, h.Fingerprint) // its certificates name several addresses now
+	exposeRevokedAt(l, h.Address)
 	if l.Authority.Addr() == was.Address {
 		l.Authority = netip.AddrPortFrom(h.Address, l.Authority.Port())
 	}

@@ -53,25 +53,28 @@ type OwnerRequest struct {
 	// Holders are to keep copies of the CA. Without names the CA chooses two, unless None is set.
 	Holders []string `json:"holders,omitempty"`
 	None    bool     `json:"none,omitempty"`
+
+	from string // the voter that sent it; empty on the CA's own host
 }
 
 // PeerKey is the key in OwnerRequest.Etcd for a host's peer address. An older CA ignores it, but would refuse a new field.
 func PeerKey(host string) string { return host + "/peer" }
 
-// obey carries out one command of the owner. Only root on the CA's host may choose the copies.
-func (s *Server) obey(req *http.Request, local bool) (any, error) {
+// obey carries out one command of the owner. from is the voter that sent it, or empty on the CA's own host. Only root there
+// may choose the copies.
+func (s *Server) obey(req *http.Request, from string) (any, error) {
 	routes := map[string]func(context.Context, OwnerRequest) (any, error){
 		"POST /invite": s.invite, "POST /pending": s.pending, "POST /admit": s.admit,
-		"POST /cancel": s.cancel, "POST /remove": s.remove, "POST /replace": s.replace,
+		"POST /cancel": s.cancel, "POST /remove": s.remove, "POST /replace": s.replace, "POST /revocations": s.revocations,
 	}
-	if local {
+	if from == "" {
 		routes["POST /copies"] = s.copies
 	}
 	do := routes[req.Method+" /"+req.PathValue("verb")]
 	if do == nil {
 		return nil, fmt.Errorf("the CA takes no such command from here: run it on %s, with the same version of Suffrage", s.List().Signer().Name)
 	}
-	var w OwnerRequest
+	w := OwnerRequest{from: from}
 	text, err := readAll(req.Body, maxRequest)
 	if err == nil && len(text) > 0 {
 		err = strict.JSON(text, maxRequest, &w)
@@ -88,7 +91,7 @@ func (s *Server) obey(req *http.Request, local bool) (any, error) {
 func (s *Server) Owner() http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("POST /{verb}", func(w http.ResponseWriter, req *http.Request) {
-		said, err := s.obey(req, true)
+		said, err := s.obey(req, "")
 		if err != nil {
 			http.Error(w, err.Error(), http.StatusConflict)
 			return
@@ -101,12 +104,13 @@ func (s *Server) Owner() http.Handler {
 
 // remoteOwner answers POST /v1/owner/VERB from root on another voter. Its root key proves who it is.
 func (s *Server) remoteOwner(w http.ResponseWriter, req *http.Request) {
-	if err := s.checkRoot(req); err != nil {
+	from, err := s.checkRoot(req)
+	if err != nil {
 		refuse(w, http.StatusForbidden, &Refused{NotOwner, err.Error()})
 		return
 	}
 	resume := pauseWriteTimeout(w)
-	said, err := s.obey(req, false)
+	said, err := s.obey(req, from)
 	resume()
 	if err != nil {
 		refuse(w, http.StatusConflict, &Refused{Failed, err.Error()})
@@ -116,26 +120,27 @@ func (s *Server) remoteOwner(w http.ResponseWriter, req *http.Request) {
 	_ = json.NewEncoder(w).Encode(said)
 }
 
-func (s *Server) checkRoot(req *http.Request) error {
+// checkRoot returns the voter whose root key sent the request.
+func (s *Server) checkRoot(req *http.Request) (voter string, err error) {
 	key, err := identity.PeerKey(*req.TLS)
 	if err != nil {
-		return err
+		return "", err
 	}
 	l := s.List()
 	i := slices.IndexFunc(l.Hosts, func(h identity.RosterHost) bool { return l.Roots[h.Name].Key == key })
 	if i < 0 {
-		return errors.New("the CA does not know this host's root key: run on the CA's host: sudo suffrage authority copies")
+		return "", errors.New("the CA does not know this host's root key: run on the CA's host: sudo suffrage authority copies")
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch voters, err := s.voters(req.Context(), s.list); {
 	case err != nil:
-		return fmt.Errorf("the CA cannot tell whether %s is a voter: %w: run the same command on %s", l.Hosts[i].Name, err, l.Signer().Name)
+		return "", fmt.Errorf("the CA cannot tell whether %s is a voter: %w: run the same command on %s", l.Hosts[i].Name, err, l.Signer().Name)
 	case !slices.Contains(voters, l.Hosts[i].Name):
-		return fmt.Errorf("%s is no voter: run the same command on one of %s", l.Hosts[i].Name, strings.Join(voters, ", "))
+		return "", fmt.Errorf("%s is no voter: run the same command on one of %s", l.Hosts[i].Name, strings.Join(voters, ", "))
 	}
 	s.log.Info("a command from another host", "from", l.Hosts[i].Name, "verb", fmt.Sprintf("%.20s", req.PathValue("verb")))
-	return nil
+	return l.Hosts[i].Name, nil
 }
 
 // RemoteCommand is Command on another host than the CA's. root is that host's root key.
@@ -151,12 +156,13 @@ func RemoteCommand(ctx context.Context, root *identity.Key, fleet identity.Sourc
 	return Newcomer{Key: root, Authority: l.Authority}.post(ctx, "/v1/owner/"+name, body, fleet.Signs, into)
 }
 
-func (s *Server) invite(context.Context, OwnerRequest) (any, error) {
+func (s *Server) invite(_ context.Context, w OwnerRequest) (any, error) {
 	c := NewCode(s.authority.Key().Fingerprint())
 	i, err := s.store.Invite(c, time.Now())
 	if err != nil {
 		return nil, err
 	}
+	s.store.noteInviter(i.ID, w.from)
 	if err := s.saveStore(); err != nil {
 		return nil, err
 	}
@@ -178,6 +184,7 @@ func (s *Server) admit(_ context.Context, w OwnerRequest) (any, error) {
 		s.store.Cancel(h.Name)
 		return nil, err
 	}
+	s.store.noteAdmitter(h, w.from)
 	return h, s.saveStore()
 }
 

@@ -31,7 +31,8 @@ func (r *rig) renewing(t testing.TB, i byte) Renewal {
 	if err != nil {
 		t.Fatal(err)
 	}
-	cert, err := r.authority.Sign(csr, r.List().Roster(), 0)
+	// With the usual validity, a renewal within the same second would give the very same certificate.
+	cert, err := r.authority.Sign(csr, r.List().Roster(), identity.DefaultValidity-time.Hour)
 	if err != nil {
 		t.Fatal(err)
 	}

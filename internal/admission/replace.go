@@ -171,6 +171,7 @@ func (s *Server) verify(ctx context.Context, w OwnerRequest) (Replacement, error
 	}
 	return r, s.sign(ctx, func(l *identity.List) (bool, error) {
 		l.Retiring = slices.DeleteFunc(slices.Clone(l.Retiring), s.isFormer)
+		l.Revoked = nil // nobody accepts their CA any more
 		l.CompleteHandover()
 		if l.Copies != nil { // their old copies are worthless now
 			l.Copies = new(*l.Copies)

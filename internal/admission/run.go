@@ -69,7 +69,7 @@ const (
 )
 
 func (s *Server) keepUp(ctx context.Context) {
-	var due time.Time
+	var due, probed time.Time
 	for failed := ""; ; {
 		if !time.Now().Before(due) {
 			err := s.upkeep(ctx)
@@ -81,6 +81,10 @@ func (s *Server) keepUp(ctx context.Context) {
 			}
 		}
 		s.continueReplacement(ctx)
+		if since := time.Since(probed); since > upkeepEvery || since > retryEvery && len(unsettled(s.List())) > 0 {
+			s.watchRevocations(ctx) // seldom, because etcd logs each refused certificate
+			probed = time.Now()
+		}
 		if !poll.Sleep(ctx, continueEvery) {
 			return
 		}

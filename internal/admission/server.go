@@ -42,6 +42,7 @@ type Server struct {
 	clients        map[identity.Fingerprint]Agents
 	newClient      func(*identity.Key) Agents
 	voterOf        func(ctx context.Context, host string, at netip.AddrPort, by *identity.Authority) voter
+	revokesAt      func(ctx context.Context, at netip.AddrPort, by *identity.Authority, key identity.Fingerprint) (bool, error)
 	registerOf     func(own *identity.Authority, l *identity.List) Register
 	etcdAt         map[netip.Addr]netip.AddrPort
 	kubernetes     Kubernetes // nil: K3s does not run the fleet's etcd
@@ -105,7 +106,7 @@ func New(o Options) (*Server, error) {
 	}
 	s.clients = map[identity.Fingerprint]Agents{}
 	s.newClient = func(key *identity.Key) Agents { return o.Agents(key, s.known.Load) }
-	s.voterOf = voterOf
+	s.voterOf, s.revokesAt = voterOf, revokesAt
 	s.become(authority)
 	return s, nil
 }

@@ -94,6 +94,7 @@ func (s *Server) commit(ctx context.Context, next identity.List, shared bool, ve
 	if err := s.seal(&next); err != nil {
 		return false, err
 	}
+	s.updateRevocable(&next)
 	signed, err := s.authority.SignList(next)
 	if err != nil {
 		return false, err

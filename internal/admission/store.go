@@ -31,6 +31,8 @@ type Invitation struct {
 	Until  time.Time `json:"until"`
 	// Host is who used it, nil while nobody has.
 	Host *identity.RosterHost `json:"host,omitempty"`
+	// By is the voter on which it was made, unless that is the CA's host.
+	By string `json:"by,omitempty"`
 }
 
 // Asking is a host without a code.
@@ -40,6 +42,8 @@ type Asking struct {
 	Until time.Time `json:"until"`
 	// Admitted: the owner confirmed its fingerprint.
 	Admitted bool `json:"admitted,omitempty"`
+	// By is the voter on which it was confirmed, unless that is the CA's host.
+	By string `json:"by,omitempty"`
 }
 
 // Store has the open invitations, and the hosts that ask without one.
@@ -158,4 +162,28 @@ func (b *Store) Admit(name string, fingerprint identity.Fingerprint, now time.Ti
 func (b *Store) Revoke(key identity.Fingerprint) {
 	b.Invitations = slices.DeleteFunc(b.Invitations, func(i Invitation) bool { return i.Host != nil && i.Host.Fingerprint == key })
 	b.Asking = slices.DeleteFunc(b.Asking, func(a Asking) bool { return a.Host.Fingerprint == key })
+}
+
+// noteInviter records the voter on which an invitation was made.
+func (b *Store) noteInviter(id, voter string) {
+	for n := range b.Invitations {
+		if b.Invitations[n].ID == id {
+			b.Invitations[n].By = voter
+		}
+	}
+}
+
+// noteAdmitter records the voter on which a host was confirmed.
+func (b *Store) noteAdmitter(h identity.RosterHost, voter string) {
+	for n := range b.Asking {
+		if b.Asking[n].Host == h {
+			b.Asking[n].By = voter
+		}
+	}
+}
+
+// CancelBy drops the invitations and confirmations that were made on a host. A thief may have made them.
+func (b *Store) CancelBy(host string) {
+	b.Invitations = slices.DeleteFunc(b.Invitations, func(i Invitation) bool { return i.By == host })
+	b.Asking = slices.DeleteFunc(b.Asking, func(a Asking) bool { return a.By == host })
 }

@@ -29,11 +29,16 @@ type voter struct {
 	err    error
 }
 
+// etcdPorts are where a host's etcd serves clients and peers.
+func (s *Server) etcdPorts(w OwnerRequest, h identity.RosterHost) (client, peer netip.AddrPort) {
+	return cmp.Or(w.Etcd[h.Name], s.etcdAt[h.Address], netip.AddrPortFrom(h.Address, EtcdPort)),
+		cmp.Or(w.Etcd[PeerKey(h.Name)], netip.AddrPortFrom(h.Address, peerPort))
+}
+
 // probeEtcd judges a host's etcd by both of its ports. The peer port reads ca.crt when the process starts, and the
 // client port only when the member has joined. So a member that joined while the file changed has two versions of it.
 func (s *Server) probeEtcd(ctx context.Context, w OwnerRequest, h identity.RosterHost, by *identity.Authority) voter {
-	clientAt := cmp.Or(w.Etcd[h.Name], s.etcdAt[h.Address], netip.AddrPortFrom(h.Address, EtcdPort))
-	peerAt := cmp.Or(w.Etcd[PeerKey(h.Name)], netip.AddrPortFrom(h.Address, peerPort))
+	clientAt, peerAt := s.etcdPorts(w, h)
 	probed := make(chan voter, 1)
 	go func() { probed <- s.voterOf(ctx, h.Name, peerAt, by) }()
 	client, peer := s.voterOf(ctx, h.Name, clientAt, by), <-probed

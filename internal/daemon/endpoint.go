@@ -46,7 +46,7 @@ func newEndpoint(s settings.Settings, roster *identity.Roster, reg prometheus.Re
 	if s.Etcd.Cert != "" || s.Etcd.User != "" { // where etcd asks who calls, the endpoint does
 		at := func(name string) string { return filepath.Join(s.Dir, name) }
 		o.TLS = endpoint.TLS{CA: at("ca.crt"), Cert: at("host.crt"), Key: s.KeyFile(), Client: at(settings.DatastoreCert),
-			Own: at(identity.EndpointTrustFile), Former: filepath.Join(standby.Kept(s.Data), identity.FormerCertificatesFile)}
+			Own: at(identity.EndpointTrustFile), Former: filepath.Join(standby.Kept(s.Data), identity.FormerCertificatesFile), Hosts: s.HostList()}
 	}
 	if s.Endpoint.ClientPort != 0 && o.TLS.Cert == "" {
 		return nil, config.Invalid(errors.New("endpoint.client_port needs an etcd with certificates or a password login: sudo suffrage config unset --local endpoint.client_port"))

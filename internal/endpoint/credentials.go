@@ -24,6 +24,8 @@ type TLS struct {
 	Client string
 	// Own is the identity.EndpointTrustFile, and Former the identity.FormerCertificatesFile. Both may be missing.
 	Own, Former string
+	// Hosts has the signed host list, if there is one. The hosts that it has removed may not come in.
+	Hosts identity.Source
 }
 
 // inward is what a client on this host meets; without files there is no TLS.
@@ -88,8 +90,11 @@ func (f TLS) admit(chain []*x509.Certificate, fleet *x509.CertPool, now time.Tim
 		between.AddCert(c)
 	}
 	_, bad := chain[0].Verify(x509.VerifyOptions{Roots: fleet, Intermediates: between, CurrentTime: now, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}})
-	if bad == nil {
-		return nil
+	if bad != nil {
+		return errors.Join(err, bad)
 	}
-	return errors.Join(err, bad)
+	if list, err := f.Hosts.LoadList(); err == nil && list.Revokes(chain[0]) {
+		return fmt.Errorf("endpoint: the certificate of %.80s is revoked, because that host was removed from the fleet", chain[0].Subject.CommonName)
+	}
+	return nil
 }

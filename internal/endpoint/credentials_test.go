@@ -191,6 +191,39 @@ func pair(t testing.TB, cert, key string) tls.Certificate {
 	return c
 }
 
+func TestRemovedHostMayNotComeIn(t *testing.T) {
+	f := &fleet{Cluster: membertest.New(t, membertest.Options{Size: 1, TLS: true}), t: t}
+	f.o, f.log = options(t, f.Cluster)
+	dir, hosts := filepath.Dir(f.CA), f.Members[0].Config.Hosts
+	f.o.TLS = TLS{CA: f.CA, Cert: f.Cert, Key: f.Key, Client: filepath.Join(dir, "datastore.crt"), Hosts: hosts}
+	f.start()
+	f.leads("it leads", anywhere)
+	h2 := pair(t, filepath.Join(dir, "h2.crt"), filepath.Join(dir, "h2.key"))
+	if err := f.put(h2); err != nil {
+		t.Fatal("before its removal:", err)
+	}
+
+	ca, err := identity.LoadAuthority(dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	removed, err := identity.FingerprintOf(h2.Leaf.PublicKey)
+	if err != nil {
+		t.Fatal(err)
+	}
+	h1 := identity.RosterHost{Name: "h1", Address: loopback, Fingerprint: newKey(t).Fingerprint()}
+	list, err := ca.SignList(identity.List{Number: 1, Hosts: []identity.RosterHost{h1}, Removed: []identity.Fingerprint{removed}})
+	if err != nil || hosts.Write(list) != nil {
+		t.Fatal("no list:", err)
+	}
+	if f.put(h2) == nil {
+		t.Error("it came in after its removal")
+	}
+	if err := f.put(pair(t, f.Cert, f.Key)); err != nil {
+		t.Error("another host:", err)
+	}
+}
+
 // stranger is a host of another fleet.
 func stranger(t *testing.T) tls.Certificate {
 	t.Helper()

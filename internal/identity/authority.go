@@ -160,13 +160,13 @@ func (a *Authority) Sign(csrPEM []byte, roster *Roster, validity time.Duration) 
 }
 
 func (a *Authority) issue(host RosterHost, public ed25519.PublicKey, from, until time.Time) ([]byte, error) {
-	serial, err := newSerial()
+	key, err := FingerprintOf(public)
 	if err != nil {
 		return nil, err
 	}
 	names, addresses := requiredNames(host)
 	template := &x509.Certificate{
-		SerialNumber:          serial,
+		SerialNumber:          SerialOf(key),
 		Subject:               pkix.Name{CommonName: host.Name},
 		NotBefore:             from,
 		NotAfter:              until,

@@ -32,6 +32,11 @@ func (h Handover) isSignedBy(ca ed25519.PublicKey) bool {
 	return len(h.Next) == ed25519.PublicKeySize && ed25519.Verify(ca, append([]byte(handoverHead), h.Next...), h.Signature)
 }
 
+// Succeeds reports whether the list hands over to this CA, and its former CA signed it.
+func (a *Authority) Succeeds(l *List) bool {
+	return l.Handover != nil && a.publicKey().Equal(l.Handover.Next) && !a.Signed(l)
+}
+
 // CompleteHandover moves the handover of a replacement that has ended to the completed ones.
 func (l *List) CompleteHandover() {
 	l.Handovers, l.Handover = l.lastHandovers(maxHandovers), nil

@@ -22,8 +22,8 @@
 //   - The Authority signs only for a name, a key and an address that the roster holds together; what a
 //     request asks for beyond that is not signed.
 //
-// Weak points, admitted: the Authority cannot revoke. With its key, a certificate is good until it
-// expires (see docs/authority.md for what to do when a key is lost).
+// Weak points, admitted: only a signed list revokes certificates, and only servers check that. Otherwise a
+// certificate is good until it expires (see docs/authority.md for what to do when a key is lost).
 package identity
 
 import (

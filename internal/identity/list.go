@@ -35,7 +35,7 @@ type List struct {
 	Voters int      `json:"voters,omitempty"`
 	First  []string `json:"first,omitempty"`
 	// Removed are the keys of hosts that were taken out. Agents still tell them this list, so that they
-	// learn it and stand down.
+	// learn it and stand down. Members and endpoints refuse their certificates.
 	Removed []Fingerprint `json:"removed,omitempty"`
 	// CA is what ca.crt is to be on all hosts, once the authority was replaced or is being replaced. Empty: it
 	// stays as it is.
@@ -46,6 +46,11 @@ type List struct {
 	Copies *Copies `json:"copies,omitempty"`
 	// Retiring are the CAs that must be replaced. An entry goes when no host and no etcd trusts its CA.
 	Retiring []Retiring `json:"retiring,omitempty"`
+	// Revocable are the keys of listed hosts that a removal can shut out without a new CA. They never had this CA or
+	// a copy, and all their certificates have the serial number SerialOf. An older CA drops this field, which is safe.
+	Revocable []Fingerprint `json:"revocable,omitempty"`
+	// Revoked are the removed hosts that were revocable. Each is also in Retiring while some etcd may accept it.
+	Revoked []Revoked `json:"revoked,omitempty"`
 	// Handover is set during a replacement. A former CA that missed it can verify this, but not the list.
 	Handover *Handover `json:"handover,omitempty"`
 	// Handovers are those of completed replacements, the oldest first. They lead a host that missed some from its

@@ -7,7 +7,7 @@ import (
 )
 
 // RenewAt is when a host renews its certificate: when between a half and a third of its time is left. The
-// serial number, which is random, spreads the hosts over the days between.
+// serial number, which differs between hosts, spreads the hosts over the days between.
 func RenewAt(cert *x509.Certificate) time.Time {
 	life := max(0, cert.NotAfter.Sub(cert.NotBefore.Add(backdate)))
 	const parts = 1000

@@ -14,6 +14,7 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/config"
+	"suffrage/internal/identity"
 )
 
 // Config is one etcd member.
@@ -51,6 +52,8 @@ type Config struct {
 	CA   string `yaml:"ca"`
 	Cert string `yaml:"cert"`
 	Key  string `yaml:"key"`
+	// Hosts is where the signed host list is. The member refuses the hosts that it has removed.
+	Hosts identity.Source `yaml:"-"`
 }
 
 // DefaultConfig has etcd's own defaults and nothing that belongs to one host.

@@ -77,6 +77,15 @@ func (s Start) Run(ctx context.Context, c Config) error {
 	if err != nil {
 		return err
 	}
+	var revoker *revoker
+	if c.Cert != "" && c.Hosts.List != "" {
+		if revoker, err = newRevoker(c.Hosts, s.Log); err != nil { // the CA notices, and asks for its own replacement
+			s.Log.Warn("etcd runs without a revocation list, so it accepts removed hosts until the CA is replaced", "err", err)
+		} else {
+			defer revoker.crl.file.Close()
+			revoker.configure(cfg)
+		}
+	}
 	// While the other first members are not there yet, this waits for quorum
 	// inside etcd, not here: StartEtcd returns before the member has joined.
 	e, err := embed.StartEtcd(cfg)
@@ -87,6 +96,9 @@ func (s Start) Run(ctx context.Context, c Config) error {
 		return fmt.Errorf("member: start etcd on %s: %w", c.DataDir, err)
 	}
 	defer shut(e)
+	if revoker != nil {
+		defer revoker.start(e)()
+	}
 	return s.wait(ctx, e, &stop)
 }
 

@@ -221,7 +221,7 @@ func (s Settings) MemberConfig() (member.Config, error) {
 	if d := s.Distro(); !d.OwnMember {
 		return m, d.ErrNoMember
 	}
-	m.Name = cmp.Or(m.Name, s.Host)
+	m.Name, m.Hosts = cmp.Or(m.Name, s.Host), s.HostList()
 	for _, l := range []struct {
 		to   *string
 		port uint16

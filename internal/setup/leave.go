@@ -44,8 +44,13 @@ func Leave(ctx context.Context, path string, dry bool, progress fleet.Progress, 
 	if err != nil {
 		return nil, err
 	}
-	role := func(ctx context.Context) (string, error) { return fleet.MemberRole(ctx, s) }
 	l := uninstaller{s: s, h: h, progress: progress}
+	role := func(ctx context.Context) (string, error) {
+		if l.unlisted {
+			return "", nil
+		}
+		return fleet.MemberRole(ctx, s)
+	}
 	if l.list, err = s.HostList().LoadList(); err != nil {
 		l.list = nil
 	}
@@ -101,7 +106,9 @@ type uninstaller struct {
 	h    standby.Host
 	list *identity.List // nil: the fleet has a roster that a person writes
 	// removed: the other hosts have taken this one out while it was down.
-	removed  bool
+	removed bool
+	// unlisted: this run has found no vote, and has taken the host off the list. etcd refuses it from then on.
+	unlisted bool
 	progress fleet.Progress
 }
 
@@ -183,6 +190,7 @@ func (l *uninstaller) leaveList(ctx context.Context) ([]string, error) {
 	if err != nil {
 		return []string{fmt.Sprintf("still on the fleet's list (%v): run on %s: sudo suffrage host remove %s", err, l.list.Signer().Name, l.s.Host)}, nil
 	}
+	l.unlisted = true
 	return []string{"take " + l.s.Host + " off the fleet's list"}, nil
 }
 

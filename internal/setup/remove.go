@@ -4,15 +4,22 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
+	"time"
 
 	"suffrage/internal/action"
+	"suffrage/internal/admission"
 	"suffrage/internal/fleet"
+	"suffrage/internal/poll"
 	"suffrage/internal/settings"
 	"suffrage/internal/view"
 )
 
-// RemoveHost takes a host without a vote off the signed list. With rotate it then replaces the CA, if that
-// needs nobody's help. It continues an interrupted run.
+// revocationWait is how long members get to apply a new host list.
+const revocationWait = 10 * time.Second
+
+// RemoveHost takes a host without a vote off the signed list, and shuts it out. Only with rotate may that replace the
+// CA. It continues an interrupted run.
 func RemoveHost(ctx context.Context, path string, progress fleet.Progress, name string, rotate bool) (r view.HostRemoved, err error) {
 	r.Host = name
 	if r.Founded, err = takeOffListOnce(ctx, path, progress, name); err != nil {
@@ -28,17 +35,61 @@ func RemoveHost(ctx context.Context, path string, progress fleet.Progress, name 
 	if r.Founded {
 		endMaintenanceOfRemoved(ctx, f, name)
 	}
-	if !rotate {
-		r.Why = "you chose --keep-ca"
-	} else if err := rotateUnattended(ctx, f); err != nil {
-		r.Why = err.Error()
-	} else {
-		r.ShutOut = true
-	}
+	shutOutRemoved(ctx, f, &r, rotate)
 	if ctx.Err() != nil && !r.ShutOut {
 		return r, fmt.Errorf("stopped: %s is off the host list, but it is not shut out yet\n  → To continue: sudo suffrage host remove %[1]s", name)
 	}
 	return r, nil
+}
+
+// shutOutRemoved sees to it that nothing works that a removed host got from Suffrage, and notes the result in r. It
+// replaces the CA only if a revocation is not enough, and only if that needs nobody's help.
+func shutOutRemoved(ctx context.Context, f *fleet.Client, r *view.HostRemoved, rotate bool) {
+	l, err := f.Settings.HostList().LoadList()
+	if err != nil {
+		r.Why = err.Error()
+		return
+	}
+	reason := r.Host + " cannot be revoked"
+	if l.IsRevoked(r.Host) {
+		switch state, err := waitForRevocations(ctx, f); {
+		case err != nil:
+			r.Why = err.Error()
+			return
+		case len(state.Accepting) > 0:
+			reason = "etcd on " + strings.Join(state.Accepting, ", ") + " runs without the revocation list"
+		case len(state.Unknown) > 0:
+			r.Revoked, r.Why = true, strings.Join(state.Unknown, "; ")
+			return
+		case !state.Retiring || !rotate && !l.Replacing():
+			r.Revoked, r.ShutOut = true, true
+			return
+		default:
+			reason = "that was due already"
+		}
+	}
+	if !rotate {
+		r.Why = "you chose --keep-ca"
+	} else if err := rotateUnattended(ctx, f, reason); err != nil {
+		r.Why = err.Error()
+	} else {
+		r.ShutOut = true
+	}
+}
+
+// waitForRevocations has the CA test the members, until all of them refuse the revoked hosts or their time is up.
+func waitForRevocations(ctx context.Context, f *fleet.Client) (admission.Revocations, error) {
+	request := admission.OwnerRequest{Etcd: etcdAddresses(fleet.Observe(ctx, f.Settings.Etcd, f.Roster()).Members)}
+	for end := time.Now().Add(revocationWait); ; {
+		var state admission.Revocations
+		err := CallAuthority(ctx, f.Settings.Path, f.Progress, "revocations", request, &state)
+		if err != nil || state.Enforced() || time.Now().After(end) {
+			return state, err
+		}
+		if !poll.Sleep(ctx, replaceEvery) {
+			return state, ctx.Err()
+		}
+	}
 }
 
 // takeOffListOnce is takeOffList, unless an earlier run has done that.
@@ -48,7 +99,7 @@ func takeOffListOnce(ctx context.Context, path string, progress fleet.Progress, 
 		return false, err
 	}
 	if l, err := s.HostList().LoadList(); err == nil {
-		if _, listed := l.Roster().ByName(name); !listed && slices.Contains(l.Exposed(), name) {
+		if _, listed := l.Roster().ByName(name); !listed && (slices.Contains(l.Exposed(), name) || l.IsRevoked(name)) {
 			return !l.Founding(), nil
 		}
 	}

@@ -53,7 +53,7 @@ func (a *ReplaceHost) Plan(ctx context.Context, f *fleet.Client, read action.Sta
 	h, listed := in.View.HostNamed(a.Host)
 	m, hasMember := memberOf(in.View, a.Host)
 	short := wantedVoters(in, a.Host) > len(in.View.Voters())
-	begun := slices.Contains(l.Exposed(), a.Host) || !listed && (short || a.formerMode(mode) != "")
+	begun := slices.Contains(l.Exposed(), a.Host) || l.IsRevoked(a.Host) && (!listed || short) || !listed && (short || a.formerMode(mode) != "")
 	switch a.dead = listed && !h.Reachable && !m.Responding && a.Host != s.Host; {
 	case a.dead:
 	case begun:
@@ -86,9 +86,14 @@ func (a *ReplaceHost) Plan(ctx context.Context, f *fleet.Client, read action.Sta
 	if hasMember || short {
 		steps = append(steps, "give its vote to a standby, or print the line for a new host")
 	}
-	if steps = append(steps, "replace the CA"); s.Distro().OwnMember {
-		steps[len(steps)-1] += ", which restarts etcd on one voter after the other"
+	last := "replace the CA"
+	if l.IsRevocable(a.Host) {
+		last = "revoke its certificates\n- if that is not enough, replace the CA"
 	}
+	if s.Distro().OwnMember {
+		last += ", which restarts etcd on one voter after the other"
+	}
+	steps = append(steps, last)
 	p.Report = fmt.Sprintf("%s does not answer. This will:\n- %s\n", a.Host, strings.Join(steps, "\n- "))
 	if (hasMember || short) && a.permitted {
 		p.Report += fmt.Sprintf("The mode stays %s. The controller makes only these changes.\n", in.Policy.Mode)
@@ -156,18 +161,16 @@ func (a *ReplaceHost) replace(ctx context.Context, f *fleet.Client, r *view.Host
 		return err
 	}
 	if l, err := f.Settings.HostList().LoadList(); err != nil || len(l.Retiring) == 0 {
-		r.ShutOut = err == nil
+		r.ShutOut, r.Revoked = err == nil, err == nil && l.IsRevoked(a.Host)
 		return err
 	}
 	if err := waitForNodes(ctx, f); err != nil {
 		return err
 	}
-	if err := rotateUnattended(ctx, f); err != nil {
-		r.Why = err.Error()
-		return ctx.Err()
+	if shutOutRemoved(ctx, f, &r.HostRemoved, true); r.ShutOut {
+		return nil
 	}
-	r.ShutOut = true
-	return nil
+	return ctx.Err()
 }
 
 // shutOut takes the CA, the member and the key from the dead host.

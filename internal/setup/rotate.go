@@ -54,7 +54,7 @@ func clientNames(ctx context.Context, f *fleet.Client) (string, error) {
 }
 
 // rotateUnattended replaces the CA after a removal. It begins only if it can end without the operator.
-func rotateUnattended(ctx context.Context, f *fleet.Client) error {
+func rotateUnattended(ctx context.Context, f *fleet.Client, reason string) error {
 	state, err := f.Inspect(ctx)
 	if err != nil {
 		return err
@@ -76,7 +76,7 @@ func rotateUnattended(ctx context.Context, f *fleet.Client) error {
 	} else if clients != "" {
 		return fmt.Errorf("these clients would need a new ca.crt at once: %s", clients)
 	}
-	f.Progress.Printf("Replacing the CA, which shuts removed hosts out.")
+	f.Progress.Printf("Replacing the CA, because %s.", reason)
 	_, _, err = rotate(ctx, f, true)
 	return err
 }

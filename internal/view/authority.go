@@ -137,9 +137,11 @@ func (r AuthorityReset) Print(w io.Writer) {
 type HostRemoved struct {
 	Host    string `json:"host"`
 	Founded bool   `json:"founded,omitempty"`
-	// ShutOut is true if the CA was replaced, so nothing that the host got from Suffrage works. Otherwise Why says why not.
+	// ShutOut is true if nothing works that the host got from Suffrage. Otherwise Why says why not.
 	ShutOut bool   `json:"shut_out"`
 	Why     string `json:"why,omitempty"`
+	// Revoked is true if the host's certificates are revoked, so the CA was not replaced.
+	Revoked bool `json:"revoked,omitempty"`
 	// K3s is true if K3s runs the fleet's etcd.
 	K3s bool `json:"-"`
 }
@@ -150,9 +152,14 @@ func (r HostRemoved) Print(w io.Writer) {
 	if r.K3s {
 		left = "Any copy of the CA still works, and perhaps a Kubernetes token"
 	}
-	if r.ShutOut {
+	switch {
+	case r.Revoked && r.ShutOut:
+		fmt.Fprintln(w, wrapOn(w, "The old "+r.Host+" is shut out. All that it got from Suffrage is revoked.", ""))
+	case r.Revoked:
+		fmt.Fprintln(w, wrapOn(w, fmt.Sprintf("%s is off the host list, but its revocation is not confirmed: %s. The CA tries again by itself, and status warns until then.", r.Host, r.Why), ""))
+	case r.ShutOut:
 		fmt.Fprintln(w, wrapOn(w, "The old "+r.Host+" is shut out. The CA is new, so nothing that it got from Suffrage works.", ""))
-	} else {
+	default:
 		fmt.Fprintln(w, wrapOn(w, fmt.Sprintf("%s is off the host list, and no agent accepts it. %s, because the CA was not replaced: %s", r.Host, left, r.Why), ""))
 		fmt.Fprintln(w, "  → To finish: sudo suffrage authority replace")
 	}

@@ -99,12 +99,20 @@ func TestOneLineAHost(t *testing.T) {
 		t.Errorf("a voter is taken out: %v", err)
 	}
 	old := f.as(h4) // which a thief may have copied
-	connect := h4.stolen()
-	hint(t, f.hosts["h2"].run("suffrage", "host", "remove", "h4"), "The old h4 is shut out")
-	if connect(h1) == nil {
-		t.Error("etcd accepts the certificate of h4")
+	ask := h4.asksWithStolenKey()
+	h1.must(ask(h1))
+	before := h1.run("cat", "/etc/suffrage/ca.crt") + f.members()
+	hint(t, f.hosts["h2"].run("suffrage", "host", "remove", "h4"), "The old h4 is shut out. .* is revoked")
+	if now := h1.run("cat", "/etc/suffrage/ca.crt") + f.members(); now != before {
+		t.Errorf("the CA was replaced, or etcd has restarted: before\n%s\nnow\n%s", before, now)
+	}
+	if status := h1.statusText(); strings.Contains(status, "authority replace") {
+		t.Errorf("status asks for a new CA: %s", status)
 	}
 	for _, name := range []string{"h1", "h2", "h3"} {
+		if ask(f.hosts[name]) == nil {
+			t.Errorf("the etcd of %s accepts the certificate of h4", name)
+		}
 		eventually(t, name+" refuses h4", func() bool {
 			_, err := old.Pull(t.Context(), name, 0)
 			return err != nil && strings.Contains(err.Error(), "none of the roster's 3 hosts has")
@@ -159,13 +167,14 @@ func TestOneLineAHost(t *testing.T) {
 		t.Errorf("h4 left, and the fleet has: %s", out)
 	}
 
-	// A new CA would lock clients out, so a removal leaves that to the owner.
+	// A new CA would lock clients out, so a removal leaves that to the owner. This h4 has had a copy of the CA.
 	h1.run("suffrage", "config", "set", "--local", "endpoint.client_port", "2479")
 	eventually(t, "h1 serves a client", func() bool {
 		_, err := h1.try("suffrage", "client", "add", "patroni", "--prefix", "/service/", "--dir", "/root/patroni")
 		return err == nil
 	})
 	h4.enter(says[begun](h1, "suffrage", "init").Next[0])
+	h1.run("suffrage", "authority", "copies", "h2", "h4")
 	hint(t, h1.run("suffrage", "host", "remove", "h4"), `(?s)ca.crt\s+at\s+once:\s+patroni.*authority replace`)
 	h1.run("cmp", "/root/patroni/ca.crt", "/etc/suffrage/ca.crt")
 

@@ -1,6 +1,8 @@
 package systemd
 
 import (
+	"crypto/tls"
+	"net/http"
 	"strings"
 	"testing"
 )
@@ -12,6 +14,32 @@ func (m *machine) interruptAt(line, text string) (string, error) {
 	out, err := m.try("bash", "-c", script, text)
 	m.t.Log(out)
 	return out, err
+}
+
+// asksWithStolenKey returns a function that sends a request to a host's etcd, with the key and certificate that m has
+// now. A handshake would not do, because etcd checks its revocation list after that.
+func (m *machine) asksWithStolenKey() func(at *machine) error {
+	m.t.Helper()
+	pair, err := tls.X509KeyPair([]byte(m.run("cat", ownCert)), []byte(m.run("cat", "/etc/suffrage/host.key")))
+	m.must(err)
+	config := &tls.Config{Certificates: []tls.Certificate{pair}, InsecureSkipVerify: true}
+	client := http.Client{Timeout: lasting, Transport: &http.Transport{TLSClientConfig: config, DisableKeepAlives: true}}
+	return func(at *machine) error {
+		resp, err := client.Get("https://" + at.address + ":2379/version")
+		if err != nil {
+			return err
+		}
+		return resp.Body.Close()
+	}
+}
+
+// members are the process IDs of etcd on all hosts.
+func (f *fleet) members() (ids string) {
+	f.t.Helper()
+	for _, name := range f.names {
+		ids += " " + f.hosts[name].show(memberUnit, "MainPID")
+	}
+	return ids
 }
 
 // TestRemovalWithANewCA removes a host that has a copy of the CA and is in maintenance, with a Ctrl-C on the way.
@@ -33,12 +61,14 @@ func TestRemovalWithANewCA(t *testing.T) {
 	}
 	hint(t, printed, "The maintenance of h5 has ended")
 	hint(t, h2.enter(hint(t, printed, `sudo suffrage host remove h\d`)), "The old h5 is shut out. The CA is new")
-	status := h2.statusText()
-	for _, wrong := range []string{"h5", "restarts in one sample", "restarted them"} {
-		if strings.Contains(status, wrong) {
-			t.Errorf("status says %q: %s", wrong, status)
-		}
+	if status := h2.statusText(); strings.Contains(status, "restarts in one sample") {
+		t.Errorf("the ordered restarts count against the voters: %s", status)
 	}
+	// Its controller may have led, and each new leader of etcd has renewed that session.
+	eventually(t, "status no longer names h5", func() bool {
+		status := h2.statusText()
+		return strings.HasPrefix(status, "healthy") && !strings.Contains(status, "h5")
+	})
 
 	restoreImage := func() {
 		h4.run("systemctl", "stop", agentUnit)

@@ -149,6 +149,7 @@ func (c *Cluster) newMember(n int) *Member {
 	if c.tls != nil {
 		scheme = "https"
 		cfg.CA, cfg.Cert, cfg.Key = c.tls.files(n)
+		cfg.Hosts = identity.Source{List: filepath.Join(c.tls.dir, "hosts.signed"), Authority: cfg.CA} // a test may write it
 	}
 	cfg.Name = fmt.Sprintf("h%d", n)
 	cfg.DataDir = filepath.Join(c.t.TempDir(), cfg.Name)
