@@ -18,6 +18,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
+	"google.golang.org/grpc/connectivity"
 
 	"suffrage/internal/identity"
 	"suffrage/internal/member/membertest"
@@ -185,13 +186,15 @@ func TestRevokedHostLosesItsOpenConnections(t *testing.T) {
 	}
 
 	connection := watcher.ActiveConnection()
-	state := connection.GetState()
+	if state := connection.GetState(); state != connectivity.Ready {
+		t.Fatalf("the connection of h3's watch is %s, so this test proves nothing", state)
+	}
 	_, err = owner.Put(ctx, "key", "secret")
 	r.must(err)
 	if got := <-ownWatch; len(got.Events) != 1 {
 		t.Errorf("the watch of h2 has ended: %+v", got)
 	}
-	if state.String() == "READY" && !connection.WaitForStateChange(ctx, state) {
+	if !connection.WaitForStateChange(ctx, connectivity.Ready) {
 		t.Error("the connection of h3's watch stays open")
 	}
 	select {
