@@ -132,11 +132,6 @@ func (f *File) Change(edit func(*Script)) error {
 	return f.write(s)
 }
 
-// Set replaces what one host reports. Host{} makes it fast again.
-func (f *File) Set(name string, h Host) error {
-	return f.Change(func(s *Script) { s.Hosts[name] = h })
-}
-
 // write replaces the file in one step, so that no agent reads half of it.
 func (f *File) write(s Script) error {
 	text, err := json.Marshal(s)
