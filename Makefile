@@ -17,7 +17,7 @@ GOTEST             := $(if $(RACE),CGO_ENABLED=1 )go test $(RACE)
 RUN  ?= .
 only  = '$(if $(filter .,$(RUN)),$(1),$(RUN))'
 
-.PHONY: install release package-test ansible-test demo test slow fleet sim traces mutants compat systemd prometheus page-test mesh tailscale-test kube-test k3s-test upgrade-test build lab lint govulncheck bench bench-swap bench-defrag fuzz clean
+.PHONY: install release release-check package-test ansible-test demo test slow fleet sim traces mutants compat systemd prometheus page-test mesh tailscale-test kube-test k3s-test upgrade-test build lab lint govulncheck bench bench-swap bench-defrag fuzz clean
 
 build:
 	@test -e $(BIN) || echo "Compiling. The first time takes about 2 minutes."
@@ -34,6 +34,14 @@ install: build
 ARCH ?= amd64,arm64
 release:
 	go run -C deploy/package . -out $(CURDIR)/bin/release -arch $(ARCH)
+
+# What has to pass before a tag: all turns of .ci/run, and then the tests of K3s on a real one.
+# It needs root, and takes hours.
+release-check:
+	@test -x '$(K3S_BIN)' || { echo "It needs a real K3s. Run: make release-check K3S_BIN=/usr/local/bin/k3s" >&2; exit 1; }
+	env -u K3S_BIN -u MAKEFLAGS TURN=all bash .ci/run
+	$(MAKE) k3s-test
+	$(MAKE) systemd RUN='TestRealK3s|TestK3sRestore|TestK3sRaiseQuota'
 
 # A fleet of five hosts on this machine: one voter becomes slow, and its vote moves.
 demo: build
@@ -100,11 +108,14 @@ CLOCK ?= $(LAB)
 lab:
 	mesh-tests/lab.sh $(if $(CLOCK),,--no-clock)
 
+# Tests with scripted samples run side by side: one for each core, or PARALLEL=n.
+BESIDE := $(PARALLEL:%=-parallel %)
+
 # Booted hosts, each with systemd as its first process: mesh-tests/README.md. It
 # needs root, and installs with apt what is missing. SUITE=bookworm is Debian 12.
 systemd: build lab
 	@set -e; root=$$(mesh-tests/root.sh); kubernetes=$$(mesh-tests/kube.sh); docker=$$(mesh-tests/docker.sh); s3=$$(mesh-tests/conda.sh seaweedfs weed seaweedfs); \
-	SUFFRAGE_ROOT=$$root SUFFRAGE_DOCKER_ROOT=$$docker SUFFRAGE_WEED=$$s3/weed SUFFRAGE_KUBE_APISERVER=$$kubernetes/kube-apiserver SUFFRAGE_BIN=$(CURDIR)/$(BIN) SUFFRAGE_LAB_BIN=$(LAB) SUFFRAGE_CLOCK_BIN=$(CLOCK) go test -count=1 -timeout 120m -v -run '$(RUN)' ./mesh-tests/systemd
+	SUFFRAGE_ROOT=$$root SUFFRAGE_DOCKER_ROOT=$$docker SUFFRAGE_WEED=$$s3/weed SUFFRAGE_KUBE_APISERVER=$$kubernetes/kube-apiserver SUFFRAGE_BIN=$(CURDIR)/$(BIN) SUFFRAGE_LAB_BIN=$(LAB) SUFFRAGE_CLOCK_BIN=$(CLOCK) go test -count=1 -timeout 120m $(BESIDE) -v -run '$(RUN)' ./mesh-tests/systemd
 
 # What `make release` and `make install` make: it is the same when it is made again, and it
 # installs and goes on Debian 12 and 13: mesh-tests/README.md. It needs root, and installs
@@ -148,7 +159,7 @@ mesh: build lab
 	kubernetes=$$(mesh-tests/kube.sh) && export SUFFRAGE_KUBE_APISERVER=$$kubernetes/kube-apiserver; \
 	SUFFRAGE_PATRONI=$$(mesh-tests/patroni.sh) SUFFRAGE_BIN=$(CURDIR)/$(BIN) SUFFRAGE_LAB_BIN=$(LAB) SUFFRAGE_CLOCK_BIN=$(CLOCK) \
 	  SUFFRAGE_MESH_RUNS=$(CURDIR)/bin/mesh-runs.jsonl SUFFRAGE_TRACES='$(abspath $(TRACES))' \
-	  go test -count=1 -timeout 60m -v -run '$(RUN)' ./mesh-tests/scenarios
+	  go test -count=1 -timeout 60m $(BESIDE) -v -run '$(RUN)' ./mesh-tests/scenarios
 
 # What agents say of the paths of a real Tailscale: mesh-tests/README.md. It needs
 # root; tailscaled is built first where it is not yet, some minutes on two cores.
