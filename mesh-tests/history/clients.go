@@ -1,6 +1,7 @@
 package history
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math/rand"
@@ -29,6 +30,8 @@ type Clients struct {
 	Prefix string
 	// Once has each write tried once, as a Kubernetes API server does.
 	Once bool
+	// Pause lies between two calls of one client. Zero means 30 ms.
+	Pause time.Duration
 
 	mu      sync.Mutex
 	began   time.Time
@@ -105,7 +108,7 @@ func (c *Clients) client(ctx context.Context, number int) {
 		}
 		select {
 		case <-ctx.Done():
-		case <-time.After(pause):
+		case <-time.After(cmp.Or(c.Pause, pause)):
 		}
 	}
 }
