@@ -1,0 +1,84 @@
+package life
+
+import (
+	"regexp"
+	"strings"
+	"unicode/utf8"
+)
+
+// advice is a command that Suffrage has printed for the owner.
+type advice struct {
+	line string
+	// where is the host that the text names, or else eachVoter, aVoter, or empty for the host that printed it.
+	where string
+	// ifLost: it is only for a host that is gone for good. conditional: it has some other condition.
+	ifLost, conditional bool
+}
+
+const eachVoter, aVoter = "each voter", "a voter"
+
+var (
+	// A command begins a line, or follows a colon, an arrow or a quote. It ends with its clause.
+	commandPattern = regexp.MustCompile(`(?:^ *|: |→ |'|&& )((?:sudo )?(?:suffrage|systemctl) [a-z](?:"[^"]*"|[^;,'()"&.:]|[.:]\S)*)`)
+	placeholder    = regexp.MustCompile(`\b(HOST|IN|OUT|FILE|NAME|ID|N|KEY|DIR|PREFIX)\b|…`)
+	wherePattern   = regexp.MustCompile(`\b[Oo]n (?:(h\d)\b[^:;]*|(each|a|another) (?:surviving )?(?:voter|host that votes)):`)
+	hostPattern    = regexp.MustCompile(`\bh\d\b`)
+	conditionWords = regexp.MustCompile(`(?i)\b(if|or|to (take it back|cancel|choose))\b`)
+)
+
+// findAdvice returns the commands in a text that can be typed as they are.
+func findAdvice(text string) (found []advice) {
+	for _, line := range unwrap(text) {
+		end := 0
+		for _, at := range commandPattern.FindAllStringSubmatchIndex(line, -1) {
+			before := line[end:at[2]]
+			clause := before[strings.LastIndexAny(before, ";→")+1:]
+			a := advice{line: strings.TrimSpace(line[at[2]:at[3]]), ifLost: strings.Contains(clause, "for good") || strings.Contains(clause, "is gone") || strings.Contains(clause, "is lost")}
+			if on := wherePattern.FindStringSubmatch(clause); on != nil {
+				a.where = map[string]string{"": on[1], "each": eachVoter, "a": aVoter, "another": aVoter}[on[2]]
+				clause = strings.Replace(clause, on[0], "", 1)
+			} else if named := hostPattern.FindAllString(line[:at[2]], 1); strings.Contains(clause, "there:") && named != nil {
+				a.where = named[0]
+			}
+			a.conditional = !a.ifLost && conditionWords.MatchString(clause) && !strings.Contains(clause, "if it was repaired")
+			if end = at[3]; !placeholder.MatchString(a.line) {
+				found = append(found, a)
+			}
+		}
+	}
+	return found
+}
+
+// unwrap joins the lines that Suffrage has broken at 80 columns.
+func unwrap(text string) (lines []string) {
+	previous := ""
+	for line := range strings.SplitSeq(text, "\n") {
+		words := strings.Fields(line)
+		full := len(words) > 0 && utf8.RuneCountInString(previous+" "+words[0]) > 80
+		wholeCommand := strings.HasPrefix(strings.TrimSpace(previous), "sudo suffrage join ")
+		if full && previous != "" && !wholeCommand && words[0] != "→" && indent(line) >= indent(previous) && utf8.RuneCountInString(previous) <= 80 {
+			lines[len(lines)-1] += " " + strings.TrimSpace(line)
+		} else {
+			lines = append(lines, line)
+		}
+		previous = line
+	}
+	return lines
+}
+
+func indent(line string) int { return len(line) - len(strings.TrimLeft(line, " ")) }
+
+var confirmation = regexp.MustCompile(`no terminal: add (--yes|--confirm "[^"]+")`)
+
+// findConfirmation returns the flag that stands in for the owner's answer at a prompt, if a command asks for one.
+func findConfirmation(text string) string {
+	if found := confirmation.FindStringSubmatch(strings.Join(strings.Fields(text), " ")); found != nil {
+		return " " + found[1]
+	}
+	return ""
+}
+
+// findJoinLines returns the printed lines that let a host join.
+func findJoinLines(text string) []string {
+	return regexp.MustCompile(`sudo suffrage join [0-9.:]+ \S+( --for-k3s)?`).FindAllString(text, -1)
+}

@@ -1,0 +1,47 @@
+package life
+
+import (
+	"slices"
+	"testing"
+)
+
+func TestFindAdvice(t *testing.T) {
+	for _, tt := range []struct {
+		text string
+		want []advice
+	}{
+		{"healthy: 3 of 3 voters answer; suffrage-agent runs, if suffrage status says so", nil},
+		{"suffrage: the agent of h2 is silent", nil},
+		{"mark another host: suffrage host eligible HOST; or stay at three: suffrage target 3",
+			[]advice{{line: "suffrage target 3", conditional: true}}},
+		{"  → on h2: systemctl status suffrage-member; if it is gone for good: sudo\n  suffrage host replace h2\n\nHOST",
+			[]advice{{line: "systemctl status suffrage-member", where: "h2"}, {line: "sudo suffrage host replace h2", ifLost: true}}},
+		{"if a majority is gone for good, run on a surviving voter: sudo suffrage cluster reset (docs/recovery.md)",
+			[]advice{{line: "sudo suffrage cluster reset", where: aVoter, ifLost: true}}},
+		{"  → Run on h2 or h3: sudo suffrage authority take\nnext line", []advice{{line: "sudo suffrage authority take", where: "h2"}}},
+		{"Next: on each voter: sudo systemctl enable --now suffrage-controller",
+			[]advice{{line: "sudo systemctl enable --now suffrage-controller", where: eachVoter}}},
+		{"the agent of h4 may not: run there: sudo suffrage standby prepare. Then wait.",
+			[]advice{{line: "sudo suffrage standby prepare", where: "h4"}}},
+		{"run 'sudo suffrage host invite', then type it", []advice{{line: "sudo suffrage host invite"}}},
+		{`To continue: sudo suffrage init --from /root/fleet.age --by "a, b"`,
+			[]advice{{line: `sudo suffrage init --from /root/fleet.age --by "a, b"`}}},
+		{"  sudo suffrage leave && sudo suffrage init", []advice{{line: "sudo suffrage leave"}, {line: "sudo suffrage init"}}},
+	} {
+		if got := findAdvice(tt.text); !slices.Equal(got, tt.want) {
+			t.Errorf("%q:\n got %+v\nwant %+v", tt.text, got, tt.want)
+		}
+	}
+}
+
+func TestFindConfirmation(t *testing.T) {
+	for text, want := range map[string]string{
+		"needs a confirmation, and there is no terminal: add --yes":                   " --yes",
+		"there is no terminal: add --confirm \"etcd is dead\non h1\" if that is true": ` --confirm "etcd is dead on h1"`,
+		"without --yes it asks": "",
+	} {
+		if got := findConfirmation(text); got != want {
+			t.Errorf("%q: got %q", text, got)
+		}
+	}
+}

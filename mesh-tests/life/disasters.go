@@ -1,0 +1,133 @@
+package life
+
+import (
+	"slices"
+	"time"
+)
+
+// The steps of docs/recovery.md: a loss, and the owner's way back.
+
+// removeDead gives up a voter's member while its host stays in the fleet, as for a damaged datastore.
+func (l *life) removeDead(a args) {
+	h, voters := a.hosts[0], l.status.Voters
+	l.do(h, "sudo systemctl stop suffrage-member")
+	l.checkTruth(l.desk(h))
+	l.inActiveMode(func() {
+		if r := l.command(l.desk(h), "suffrage remove-dead "+h.Name()); !r.ok() && !r.interrupted {
+			l.need(r)
+		}
+		_ = l.awaitIdle()
+	})
+	if s, _ := l.look(); s.role(h.Name()) == "voter" { // it was interrupted before it had asked for anything
+		l.do(h, "sudo systemctl start suffrage-member")
+		return
+	}
+	l.setTarget(voters)
+}
+
+// replace gives up a voter's host. Afterwards that returns with its old disk, or is reinstalled.
+func (l *life) replace(a args) {
+	h := a.hosts[0]
+	l.lose(h)
+	desk, line := l.desk(), "sudo suffrage host replace "+h.Name()
+	l.checkTruth(desk)
+	lines := findJoinLines(l.need(l.complete(desk, line)).printed)
+	waitsForHost := len(lines) > 0
+	if a.word == "returns" {
+		h.SwitchOn()
+		time.Sleep(hold / 3)
+		l.observe(h)
+		l.left(h, l.do(h, "sudo suffrage leave"))
+	} else {
+		l.reinstall(h)
+	}
+	l.need(l.join(h, &lines, "", l.do))
+	if waitsForHost {
+		l.need(l.do(desk, line))
+	}
+}
+
+// reset loses all voters but one, and makes a new fleet there. Then the old hosts return, or only two reinstalled ones.
+func (l *life) reset(a args) {
+	survivor := a.hosts[0]
+	others := slices.DeleteFunc(l.members(), func(h *host) bool { return h == survivor })
+	voters := slices.DeleteFunc(l.withRole("voter"), func(h *host) bool { return h == survivor })
+	kept := l.clients.acknowledged.Load()
+	l.must(within(maxGap, func() error {
+		return failIf(!l.probe(survivor, survivor).reads, "%s does not catch up", survivor.Name())
+	}))
+	l.loseCluster(voters, kept)
+	l.checkTruth(survivor)
+	for _, h := range others {
+		h.member.Store(false)
+	}
+	lines := l.restored(survivor, "sudo suffrage cluster reset")
+	if a.word == "reinstalled" {
+		l.joinReinstalled(others, lines)
+		return
+	}
+	for _, h := range voters {
+		h.SwitchOn()
+	}
+	time.Sleep(hold)
+	l.observe(survivor)
+	if started := slices.DeleteFunc(slices.Clone(voters), func(h *host) bool { return !h.Listens(peerPort) }); len(started) > 0 {
+		l.violate(oneCluster, "the old voters %s can reach %s, and have started their etcd", names(started), survivor.Name())
+		for _, h := range started {
+			l.do(h, "sudo systemctl stop suffrage-member")
+		}
+	}
+	for _, h := range others {
+		l.need(l.join(h, &lines, " --aside", l.do))
+	}
+}
+
+// restore loses all hosts, and brings a bundle to three reinstalled ones.
+func (l *life) restore(args) {
+	const file, key = "/root/fleet.age", "/root/backup.key"
+	desk, old := l.desk(), l.members()
+	kept := l.clients.acknowledged.Load()
+	_, err := desk.sh("rm -f " + file)
+	l.must(err)
+	l.need(l.do(desk, "sudo suffrage snapshot save --bundle "+file))
+	bundle := desk.read(file)
+	l.loseCluster(old, kept)
+	first := old[l.number%len(old)]
+	l.reinstall(first)
+	l.put(first, file, string(bundle), 0o600)
+	l.put(first, key, l.privateKey+"\n", 0o600)
+	lines := l.restored(first, "sudo suffrage init --from "+file+" --key "+key)
+	l.joinReinstalled(slices.DeleteFunc(old, func(h *host) bool { return h == first }), lines)
+}
+
+// loseCluster judges the writes so far, and switches hosts off for good. The writes up to kept have to come back.
+func (l *life) loseCluster(hosts []*host, kept int64) {
+	l.checkWrites()
+	for _, h := range hosts {
+		l.lose(h)
+	}
+	l.clients.allowLoss(kept)
+	l.clients.record()
+}
+
+// restored types a restore, and returns its lines for the other hosts.
+func (l *life) restored(h *host, line string) []string {
+	delete(l.intent, "target")
+	l.regrows = true
+	printed := l.need(l.complete(h, line)).printed
+	for _, other := range l.hosts {
+		other.equipped = other.equipped && !asksForEquipment(printed)
+	}
+	l.joined(h, printed)
+	return findJoinLines(printed)
+}
+
+// joinReinstalled reinstalls the hosts. Two of them join, and the others are spares.
+func (l *life) joinReinstalled(hosts []*host, lines []string) {
+	for _, h := range hosts {
+		l.reinstall(h)
+	}
+	for _, h := range hosts[:2] {
+		l.need(l.join(h, &lines, "", l.do))
+	}
+}

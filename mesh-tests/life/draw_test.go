@@ -1,0 +1,71 @@
+package life
+
+import (
+	"slices"
+	"strings"
+	"testing"
+)
+
+func TestDrawnPlans(t *testing.T) {
+	all := NewCoverage()
+	for seed := range uint64(300) {
+		steps := 1 + int(seed%30)
+		p := Draw(seed, steps, all)
+		if again := Draw(seed, steps, all); again.String() != p.String() {
+			t.Fatalf("seed %d gives\n%s\nand then\n%s", seed, p, again)
+		}
+		if read, err := Parse("drawn", p.String()); err != nil || read.String() != p.String() || len(p.Steps) != steps {
+			t.Fatalf("seed %d, %d steps: %v\n%s", seed, steps, err, p)
+		}
+		if last := p.Steps[steps-1].Kind; last != "restart" && last != "upgrade" {
+			t.Errorf("seed %d ends without a restart:\n%s", seed, p)
+		}
+		away, sinceRestart := false, 0
+		for _, s := range p.Steps {
+			if away && !findKind(s.Kind).is(whileAway) {
+				t.Errorf("seed %d has %s while a host is off:\n%s", seed, s, p)
+			}
+			away = s.Kind == "switch-off" || away && s.Kind != "switch-on"
+			if sinceRestart++; s.Kind == "restart" {
+				sinceRestart = 0
+			}
+			if sinceRestart > maxBetweenRestarts+maxAway+3 {
+				t.Errorf("seed %d goes on without a restart:\n%s", seed, p)
+			}
+		}
+		all.Add(p)
+	}
+	if text := all.String(); strings.Contains(text, "never tried") || len(all.setups) != len(setups) {
+		t.Errorf("%s; set-ups: %v", text, all.setups)
+	}
+}
+
+func TestDrawPrefersUntriedPairs(t *testing.T) {
+	guided, blind := NewCoverage(), NewCoverage()
+	for seed := range uint64(40) {
+		guided.Add(Draw(seed, 20, guided))
+		blind.Add(Draw(seed, 20, NewCoverage()))
+	}
+	if len(guided.pairs) < len(blind.pairs)*11/10 {
+		t.Errorf("with the earlier lives %s, and without them %s", guided, blind)
+	}
+}
+
+func TestCoverage(t *testing.T) {
+	p, err := Parse("a.life", "fleet etcd\npause\ndefrag; at report 1: ctrl-c\npause\ndefrag")
+	if err != nil {
+		t.Fatal(err)
+	}
+	c := NewCoverage()
+	c.Add(p)
+	if got := c.String(); !strings.HasPrefix(got, "3 of ") || !strings.Contains(got, "never tried: mode, mark, lead") {
+		t.Error(got)
+	}
+}
+
+func TestKindsHaveDistinctNames(t *testing.T) {
+	all := slices.Sorted(slices.Values(append(kindNames(), interruptions...)))
+	if len(slices.Compact(slices.Clone(all))) != len(all) {
+		t.Error(all)
+	}
+}

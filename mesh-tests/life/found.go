@@ -1,0 +1,117 @@
+package life
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"time"
+)
+
+// found boots the hosts, and sets the fleet up as docs/install.md says.
+func (l *life) found() {
+	f := l.plan.Fleet
+	for i := range f.hosts() {
+		h := &host{Machine: l.lab.Boot(i + 1)}
+		l.hosts = append(l.hosts, h)
+		l.lab.Install(h.Machine, l.setup.released)
+	}
+	l.openInbox()
+	l.startClients()
+	l.ownOutage = true
+	first := l.hosts[0]
+	lines := findJoinLines(l.need(l.do(first, fmt.Sprint("sudo suffrage init --voters ", f.Voters, l.setup.flags))).printed)
+	first.member.Store(true)
+	l.privateKey = regexp.MustCompile(`AGE-SECRET-KEY-\S+`).FindString(l.need(l.do(first, "sudo suffrage snapshot key --new")).printed)
+	l.publicKey = regexp.MustCompile(`age1\w+`).FindString(l.need(l.do(first, "sudo suffrage snapshot key")).printed)
+	l.equip(first)
+	for _, h := range l.hosts[1 : f.Voters+f.Standbys] {
+		l.need(l.join(h, &lines, "", l.do))
+	}
+	for _, h := range l.hosts[f.Voters : f.Voters+f.Standbys] {
+		l.need(l.do(first, "suffrage host eligible "+h.Name()))
+		l.takeImage(h)
+	}
+	if f.Mode != "dry-run" {
+		l.need(l.do(first, "suffrage mode "+f.Mode+" --yes"))
+	}
+}
+
+// join lets a host join with the next of the printed lines, or else with an invitation.
+func (l *life) join(h *host, lines *[]string, flags string, enter func(*host, string) result) result {
+	if len(*lines) == 0 {
+		invited := l.do(l.desk(h), "sudo suffrage host invite")
+		if *lines = findJoinLines(invited.printed); len(*lines) == 0 {
+			l.refused = true
+			return result{printed: invited.printed, code: 1}
+		}
+	}
+	line := (*lines)[0]
+	*lines = (*lines)[1:]
+	if flags == "" && !strings.HasSuffix(line, l.setup.flags) {
+		flags = l.setup.flags
+	}
+	r := enter(h, line+flags)
+	if r.ok() {
+		l.joined(h, r.printed)
+	}
+	return r
+}
+
+// joined notes that a host has become part of the fleet. The owner sets its notifications and its backup key if the
+// host is new, or if the command has said so.
+func (l *life) joined(h *host, printed string) {
+	h.member.Store(true)
+	h.lost, h.image, l.lastJoin = false, "", time.Now()
+	h.stopAPIServer()
+	l.intent.forget(h.Name())
+	if l.regrows {
+		delete(l.intent, "target")
+	}
+	h.equipped = h.equipped && !asksForEquipment(printed)
+	l.equip(h)
+}
+
+func asksForEquipment(printed string) bool {
+	return strings.Contains(printed, "notify") || strings.Contains(printed, "snapshot key")
+}
+
+func (l *life) equip(h *host) {
+	if !h.equipped {
+		l.need(l.do(h, "sudo suffrage snapshot key --add "+l.publicKey))
+		l.need(l.do(h, "sudo suffrage config set --local notify - <<<"+l.inbox.url))
+		h.equipped = true
+	}
+}
+
+// lose switches a host off, and the owner gives it up.
+func (l *life) lose(h *host) {
+	h.SwitchOff()
+	h.stopAPIServer()
+	h.member.Store(false)
+	h.lost, h.image = true, ""
+}
+
+// reinstall gives a host a new disk with only the package.
+func (l *life) reinstall(h *host) {
+	l.lose(h)
+	h.Wipe()
+	h.SwitchOn()
+	h.equipped = false
+	l.lab.Install(h.Machine, false)
+}
+
+// imaged are the files that differ between two images of a host.
+const imaged = "etc/suffrage etc/systemd/system var/lib/suffrage* var/lib/private"
+
+func (l *life) takeImage(h *host) {
+	h.image = "/root/image.tar"
+	_, err := h.sh("cd / && tar -cf " + h.image + " --ignore-failed-read " + imaged + " || [ $? = 1 ]") // 1: a file changed meanwhile
+	l.must(err)
+}
+
+func (l *life) put(h *host, file, content string, mode os.FileMode) {
+	l.must(os.MkdirAll(filepath.Dir(h.Path(file)), 0o755))
+	l.must(os.WriteFile(h.Path(file), []byte(content), mode))
+}

@@ -1,0 +1,53 @@
+package life
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+)
+
+// countScript prints lines of a subject, what was counted, and the number. Connections are open files too. The
+// subject has the process ID, so that a restart begins a new series.
+const countScript = `for service in agent:7401 controller:7402 member:2381 authority:; do
+  pid=$(systemctl show --value -p MainPID suffrage-${service%:*}); [ "${pid:-0}" != 0 ] || continue
+  subject=suffrage-${service%:*}[$pid]; open=(/proc/$pid/fd/*); echo "$subject descriptors ${#open[@]}"
+  [ -n "${service#*:}" ] && exec 3<>/dev/tcp/127.0.0.1/${service#*:} || continue
+  printf 'GET /metrics HTTP/1.0\r\n\r\n' >&3; timeout 5 sed -n "s/^go_goroutines/$subject goroutines/p" <&3
+done 2>/dev/null
+echo "/var/lib/suffrage files $(find /var/lib/suffrage -type f -not -path '*/decisions/*' 2>/dev/null | wc -l)"`
+
+// bounds has for each count the most that a fleet of six needs, and the rise that is more than noise.
+var bounds = map[string]struct{ most, rise int }{"descriptors": {200, 40}, "goroutines": {1000, 200}, "files": {500, 100}}
+
+// risingSteps is how many steps in a row a count must rise before that is a leak.
+const risingSteps = 4
+
+// growth has the counts since each one last stopped rising, by host and subject.
+type growth map[string][]int
+
+// check takes the output of countScript, and returns what grows without a bound.
+func (g growth) check(host, counted string) (leaks []string) {
+	for line := range strings.Lines(counted) {
+		words := strings.Fields(line)
+		if len(words) != 3 {
+			continue
+		}
+		bound, known := bounds[words[1]]
+		n, err := strconv.Atoi(words[2])
+		if !known || err != nil {
+			continue
+		}
+		key := fmt.Sprintf("the %s of %s on %s", words[1], words[0], host)
+		if series := g[key]; len(series) > 0 && n <= series[len(series)-1] {
+			delete(g, key)
+		}
+		g[key] = append(g[key], n)
+		switch series := g[key]; {
+		case n > bound.most:
+			leaks = append(leaks, fmt.Sprintf("%s are %d, and %d should do", key, n, bound.most))
+		case len(series) > risingSteps && n-series[0] > bound.rise:
+			leaks = append(leaks, fmt.Sprintf("%s rise with each step: %v", key, series))
+		}
+	}
+	return leaks
+}

@@ -1,0 +1,224 @@
+package life
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+)
+
+// property is something that holds throughout a life.
+type property string
+
+const (
+	noWriteLost    property = "1 (no acknowledged write is lost)"
+	quorumKept     property = "2 (no command and no automatic step costs the quorum)"
+	oneCluster     property = "3 (at most one cluster takes writes)"
+	statusTrue     property = "4 (status is true)"
+	adviceWorks    property = "5 (advice works)"
+	nothingUnasked property = "6 (nothing changes unasked)"
+	restartWorks   property = "7 (it survives a restart)"
+	nothingGrows   property = "8 (nothing grows without a bound)"
+)
+
+// judge checks the properties after a step. The step "restart" checks the seventh.
+func (l *life) judge() {
+	if l.away == nil {
+		l.recover(selfRepair)
+	} else if err := l.awaitIdle(); err != nil {
+		l.note("%v", err)
+	}
+	l.checkWrites()
+	l.ownOutage = false
+	l.clients.record()
+	l.checkTruth(l.desk())
+	if standbys := l.withRole("standby"); len(standbys) > 0 {
+		l.checkTruth(standbys[l.number%len(standbys)])
+	}
+	l.checkIntent()
+	l.checkEquipment(l.desk())
+	l.checkGrowth()
+}
+
+func (l *life) checkWrites() {
+	lost, outage := l.clients.judge()
+	if outage != nil && !l.ownOutage {
+		l.violate(quorumKept, "%v", outage)
+	}
+	if lost != nil {
+		l.violate(noWriteLost, "%v", lost)
+	}
+}
+
+// observe probes every etcd that runs, also on hosts that the fleet has given up.
+func (l *life) observe(from *host) (o observation) {
+	voters := *l.clients.voters.Load()
+	clusters := map[uint64][]*host{}
+	var serving []*host
+	probes, clientErrors := make([]probe, len(l.hosts)), make([]error, len(l.hosts))
+	var all sync.WaitGroup
+	for i, h := range l.hosts {
+		if h.Listens(peerPort) && !h.impaired.Load() {
+			all.Go(func() { probes[i] = l.probe(h, h) })
+		}
+		if h.usable() {
+			o.controller = o.controller || h.Listens(controllerPort)
+			all.Go(func() { clientErrors[i] = l.writeAsAPIServer(h) })
+		}
+	}
+	all.Wait()
+	for i, h := range l.hosts {
+		if probes[i].writes {
+			clusters[probes[i].cluster] = append(clusters[probes[i].cluster], h)
+		}
+		if probes[i].reads && slices.Contains(voters, h) {
+			serving = append(serving, h)
+		}
+	}
+	if err := cmp.Or(clientErrors...); err != nil {
+		o.clientError = err.Error()
+	}
+	if len(clusters) > 1 {
+		var each []string
+		for id, hosts := range clusters {
+			each = append(each, fmt.Sprintf("cluster %x on %s", id, names(hosts)))
+		}
+		slices.Sort(each)
+		l.violate(oneCluster, "writes succeed in %s", strings.Join(each, " and in "))
+	}
+	o.voters, o.serving, o.clusters, o.reaches = len(voters), len(serving), len(clusters), l.probe(from, serving...).reads
+	return o
+}
+
+const controllerPort = 7402
+
+// checkTruth compares the status on a host with what clients see. The fleet may change between the two looks, so
+// only a difference that lasts counts.
+func (l *life) checkTruth(h *host) {
+	err := within(maxGap, func() error {
+		r := l.printStatus(h)
+		return checkStatus(r.printed, r.code, l.observe(h))
+	})
+	if err != nil {
+		l.violate(statusTrue, "on %s %v", h.Name(), err)
+	}
+}
+
+// checkIntent compares the mode, marks and shared settings with what the owner last set. It needs a quorum.
+func (l *life) checkIntent() {
+	h := l.desk()
+	s, err1 := ask[status](h, "status")
+	if err1 != nil || s.Leader == "" || !slices.Contains(modes, s.Mode) {
+		return
+	}
+	mode, err2 := ask[struct {
+		Mode, Placement string
+		Paused          bool
+	}](h, "mode")
+	shared, err3 := ask[struct {
+		Copy     bool
+		Settings []struct {
+			Key, Value string
+			Set        bool
+		}
+	}](h, "config show")
+	if err := cmp.Or(err2, err3); err != nil || shared.Copy {
+		l.note("mode, marks and settings cannot be read now: %v", err)
+		return
+	}
+	now := map[string]string{"mode": mode.Mode, "placement": mode.Placement, "paused": fmt.Sprint(mode.Paused), "target": fmt.Sprint(s.Target)}
+	for _, h := range s.Hosts {
+		for key, mark := range map[string]*struct{ Value bool }{"eligible": h.Mark.Eligible, "pinned": h.Mark.Pinned, "witness": h.Mark.Witness} {
+			if known := l.host(h.Host); known != nil && known.member.Load() {
+				now[key+" "+h.Host] = fmt.Sprint(mark != nil && mark.Value)
+			}
+		}
+	}
+	for _, setting := range shared.Settings {
+		if now[setting.Key] = unset; setting.Set {
+			now[setting.Key] = setting.Value
+		}
+	}
+	for _, change := range l.intent.check(now) {
+		l.violate(nothingUnasked, "%s", change)
+	}
+}
+
+// checkEquipment checks that a host still has the backup key and the notification URL that the owner gave it.
+func (l *life) checkEquipment(h *host) {
+	if !h.equipped {
+		return
+	}
+	if r := l.terminal(h, "sudo suffrage snapshot key", nil); !strings.Contains(r.printed, l.publicKey) {
+		l.violate(nothingUnasked, "%s has lost its backup key, and nothing said so: %s", h.Name(), lastLines(r.printed, 3))
+		h.equipped = false
+	}
+	if err := l.sendTestMessage(h); err != nil {
+		l.violate(nothingUnasked, "%s sends no notifications, and nothing said so: %v", h.Name(), err)
+		h.equipped = false
+	}
+	l.equip(h)
+}
+
+func (l *life) sendTestMessage(h *host) error {
+	count := func() int { return strings.Count(l.inbox.text(), "Notifications from "+h.Name()+" arrive here") }
+	before := count()
+	r := l.terminal(h, "sudo suffrage notify test", nil)
+	return failIf(count() == before, "no test message arrives: %s", lastLines(r.printed, 3))
+}
+
+func (l *life) checkGrowth() {
+	for _, h := range l.hosts {
+		if !h.usable() {
+			continue
+		}
+		counted, err := h.sh(countScript)
+		if err != nil {
+			l.note("%s cannot be counted: %v", h.Name(), err)
+		}
+		l.transcribe("%s has:\n%s", h.Name(), counted)
+		for _, leak := range l.growth.check(h.Name(), counted) {
+			l.violate(nothingGrows, "%s", leak)
+		}
+	}
+}
+
+// inbox is the owner's webhook. It has the notifications of the present step.
+type inbox struct {
+	url      string
+	mu       sync.Mutex
+	messages []string
+}
+
+func (l *life) openInbox() {
+	listener, err := net.Listen("tcp", net.JoinHostPort(l.lab.Address, "0"))
+	l.must(err)
+	l.inbox.url = "generic+http://" + listener.Addr().String() + "/hook"
+	server := &http.Server{ReadHeaderTimeout: callTimeout, Handler: http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		body, _ := io.ReadAll(io.LimitReader(r.Body, 64<<10))
+		l.transcribe("notification:\n%s", body)
+		l.inbox.mu.Lock()
+		defer l.inbox.mu.Unlock()
+		if !strings.Contains(string(body), "It lasted from") { // the advice of a resolved problem is void
+			l.inbox.messages = append(l.inbox.messages, string(body))
+		}
+	})}
+	go server.Serve(listener)
+	l.t.Cleanup(func() { server.Close() })
+}
+
+func (in *inbox) text() string {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	return strings.Join(in.messages, "\n\n")
+}
+
+func (in *inbox) clear() {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	in.messages = nil
+}

@@ -1,0 +1,122 @@
+package life
+
+import (
+	"slices"
+	"strings"
+)
+
+// kind is one kind of step.
+type kind struct {
+	// usage is its name and its slots. A slot is VOTER, STANDBY, SPARE, HOST, or words|to|choose|from.
+	usage string
+	// commands are those of suffrage that it types.
+	commands string
+	// reports is about how often its command reports. Zero: it cannot be interrupted.
+	reports int
+	traits  trait
+	// needs says when it can be drawn, beyond having hosts for its slots. effect changes the model. Both may be nil.
+	needs  func(model) bool
+	effect func(m *model, args []string)
+	run    func(*life, args)
+}
+
+type trait int
+
+const (
+	major       trait = 1 << iota // it changes members or keys, so it is drawn more often
+	beside                        // it may run beside another step
+	alone                         // no other step runs beside it
+	whileAway                     // it may be drawn while a host is switched off
+	fault                         // it takes a host away. Beside a command that may cost the quorum
+	outage                        // it stops all writes by itself
+	switchesOff                   // its host stays off after it
+	scheduled                     // the drawing places it by a rule, and not at random
+)
+
+// kinds are the owner's steps, and then what happens to a fleet. init fills the table, because its steps refer to it.
+var kinds []kind
+
+func init() {
+	kinds = []kind{
+		{usage: "mode dry-run|lead|active", commands: "mode", traits: whileAway, run: (*life).setMode},
+		{usage: "pause", commands: "pause, resume", traits: beside | whileAway, run: (*life).pause},
+		{usage: "mark eligible|ineligible|pin|unpin|witness|unwitness HOST", traits: beside | whileAway, run: (*life).mark,
+			commands: "host eligible, host ineligible, host pin, host unpin, host witness, host unwitness"},
+		{usage: "lead VOTER", commands: "lead", traits: beside, run: (*life).lead},
+		{usage: "swap VOTER STANDBY", commands: "swap", reports: 6, traits: major, run: (*life).swap},
+		{usage: "grow", commands: "target", reports: 6, traits: major, run: (*life).grow,
+			needs:  func(m model) bool { return m.voters == 3 && m.standbys >= 2 },
+			effect: func(m *model, _ []string) { m.voters, m.standbys = 5, m.standbys-2 }},
+		{usage: "shrink", commands: "target", reports: 4, traits: major, run: (*life).shrink,
+			needs:  func(m model) bool { return m.voters == 5 },
+			effect: func(m *model, _ []string) { m.voters, m.standbys = 3, m.standbys+2 }},
+		{usage: "keep-snapshots 7|9|default", commands: "config set, config unset", reports: 4, run: (*life).keepSnapshots},
+		{usage: "rollout restart|reboot|run", commands: "rollout restart, rollout reboot, rollout run", reports: 4, run: (*life).rollout},
+		{usage: "defrag", commands: "db defrag", reports: 4, run: (*life).defrag},
+		{usage: "maintain HOST", commands: "host down, host up", reports: 1, traits: beside | whileAway, run: (*life).maintain},
+		{usage: "host-reboot HOST", commands: "host reboot", reports: 2, traits: whileAway, run: (*life).hostReboot},
+		{usage: "backup", commands: "snapshot backup", reports: 1, traits: beside | whileAway, run: (*life).backup},
+		{usage: "join SPARE", commands: "host invite, join", reports: 3, traits: major | whileAway, run: (*life).joinSpare,
+			effect: func(m *model, _ []string) { m.spares, m.standbys = m.spares-1, m.standbys+1 }},
+		{usage: "remove STANDBY", commands: "host remove", reports: 5, traits: major | whileAway, run: (*life).remove, effect: dropStandby},
+		{usage: "leave STANDBY", commands: "leave", reports: 1, run: (*life).leave, effect: dropStandby},
+		{usage: "replace-ca", commands: "authority replace", reports: 6, traits: major | beside | whileAway, run: (*life).replaceCA},
+		{usage: "take-ca VOTER", commands: "authority take", reports: 1, traits: beside | whileAway, run: (*life).takeCA},
+		{usage: "copy-ca", commands: "authority copies", traits: beside, run: (*life).copyCA},
+		{usage: "remove-dead VOTER", commands: "remove-dead", reports: 3, traits: major | alone, run: (*life).removeDead},
+		{usage: "replace VOTER returns|reinstalled", commands: "host replace", reports: 5, traits: major | alone, run: (*life).replace},
+		{usage: "reset VOTER return|reinstalled", commands: "cluster reset", reports: 4, traits: major | alone | outage, run: (*life).reset,
+			effect: func(m *model, args []string) {
+				if args[1] == "reinstalled" {
+					keepThreeHosts(m, nil)
+				}
+			}},
+		{usage: "restore", commands: "init, snapshot save, snapshot key", reports: 4, traits: major | alone | outage, run: (*life).restore, effect: keepThreeHosts},
+		{usage: "upgrade", commands: "rollout restart", reports: 4, traits: scheduled, run: (*life).upgrade},
+
+		{usage: "reboot HOST", traits: fault | beside, run: (*life).reboot},
+		{usage: "power-cut HOST", traits: fault | beside, run: (*life).powerCut},
+		{usage: "crash HOST", traits: fault | beside, run: (*life).crash},
+		{usage: "freeze HOST", traits: fault | beside, run: (*life).freeze},
+		{usage: "cut-link HOST", traits: fault | beside, run: (*life).cutLink},
+		{usage: "slow-link HOST", traits: beside, run: (*life).slowLink},
+		{usage: "blackout", traits: outage | beside, run: (*life).blackout},
+		{usage: "switch-off HOST", traits: fault | switchesOff, run: (*life).switchOff, effect: func(m *model, _ []string) { m.away = true }},
+		{usage: "switch-on", traits: whileAway | scheduled, run: (*life).switchOn, effect: func(m *model, _ []string) { m.away = false }},
+		{usage: "reinstall STANDBY", traits: major, run: (*life).reinstallStandby},
+		{usage: "old-image STANDBY", traits: major, run: (*life).oldImage},
+		{usage: "fill-database", commands: "db repair", reports: 3, traits: outage, run: (*life).fillDatabase},
+		{usage: "restart services|hosts", commands: "notify test", traits: outage | scheduled, run: (*life).restart},
+	}
+}
+
+func dropStandby(m *model, _ []string) { m.standbys, m.spares = m.standbys-1, m.spares+1 }
+
+func keepThreeHosts(m *model, _ []string) {
+	*m = model{voters: 3, spares: m.voters + m.standbys + m.spares - 3}
+}
+
+func (k *kind) name() string    { return strings.Fields(k.usage)[0] }
+func (k *kind) slots() []string { return strings.Fields(k.usage)[1:] }
+func (k *kind) is(t trait) bool { return k.traits&t != 0 }
+
+func (k *kind) fits(m model) bool {
+	unfilled := slices.ContainsFunc(k.slots(), func(slot string) bool { return len(m.choices(slot)) == 0 })
+	return !unfilled && (k.needs == nil || k.needs(m)) && (!m.away || k.is(whileAway))
+}
+
+func isHostSlot(slot string) bool { return slot == strings.ToUpper(slot) }
+
+func findKind(name string) *kind {
+	if i := slices.Index(kindNames(), name); i >= 0 {
+		return &kinds[i]
+	}
+	return nil
+}
+
+func kindNames() (names []string) {
+	for _, k := range kinds {
+		names = append(names, k.name())
+	}
+	return names
+}

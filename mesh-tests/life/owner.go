@@ -1,0 +1,165 @@
+package life
+
+import (
+	"slices"
+	"strings"
+	"time"
+)
+
+// patience is how long the owner repeats a command that is refused: for two windows, a cooldown and an expired Lease.
+const patience = 75 * time.Second
+
+// hint is advice, and the host that printed it.
+type hint struct {
+	advice
+	from *host
+}
+
+func hintsOf(from *host, printed string) (hints []hint) {
+	for _, a := range findAdvice(printed) {
+		hints = append(hints, hint{a, from})
+	}
+	return hints
+}
+
+// enter types a line once, and confirms it if it asks.
+func (l *life) enter(h *host, line string, step *Step) result {
+	if runs(line, "init", "join") {
+		l.must(h.writeSettings())
+	}
+	if runs(line, "rollout restart", "rollout reboot", "rollout run", "db defrag") {
+		line += " --soak 0s"
+	}
+	r := l.terminal(h, line, step)
+	if flag := findConfirmation(r.printed); flag != "" && !r.ok() && !r.interrupted {
+		if r.disturbed {
+			step = nil
+		}
+		r = l.terminal(h, line+flag, step)
+	}
+	l.intent.note(line, r.ok())
+	if !r.ok() {
+		l.hints = append(hintsOf(h, r.printed), l.hints...)
+	}
+	return r
+}
+
+// insist types a line until it succeeds or is disturbed. It follows the advice of its errors. The step's own
+// command may be disturbed, and its first refusal stands while a host is away or another step runs.
+func (l *life) insist(h *host, line string, own bool) (r result) {
+	followed := []string{line}
+	for deadline := time.Now().Add(patience); ; time.Sleep(2 * time.Second) {
+		var step *Step
+		if own && !l.isBeside {
+			step = l.disturbance
+		}
+		l.awaitBoot(h)
+		if r = l.enter(h, line, step); r.ok() || r.disturbed || own && (l.away != nil || l.isBeside) || time.Now().After(deadline) {
+			return r
+		}
+		isNew := func(a hint) bool {
+			return !slices.Contains(followed, a.line) && !a.conditional && l.applies(a) && !runs(a.line, readOnly...)
+		}
+		for hints := hintsOf(h, r.printed); slices.ContainsFunc(hints, isNew); {
+			a := hints[slices.IndexFunc(hints, isNew)]
+			followed = append(followed, a.line)
+			hints, deadline = l.follow(a), time.Now().Add(patience)
+		}
+	}
+}
+
+// do types a line that prepares a step or ends it.
+func (l *life) do(h *host, line string) result {
+	r := l.insist(h, line, false)
+	if !r.ok() {
+		l.note("failed on %s: %s: %s", h.Name(), line, lastLines(r.printed, 3))
+	}
+	return r
+}
+
+// command types the step's own command, which the plan may disturb.
+func (l *life) command(h *host, line string) result {
+	r := l.insist(h, line, true)
+	if r.interrupted {
+		l.awaitBoot(h)
+		l.checkIntent() // now, because the next command may put it right
+	} else if !r.ok() {
+		l.note("refused on %s: %s: %s", h.Name(), line, lastLines(r.printed, 3))
+		l.refused = l.refused || !l.isBeside
+	}
+	return r
+}
+
+// complete is command for a line whose help says to run it again after an interruption.
+func (l *life) complete(h *host, line string) result {
+	r := l.command(h, line)
+	if r.disturbed && !r.ok() {
+		return l.do(h, line)
+	}
+	return r
+}
+
+// need ends the life if a line has failed that the fleet cannot do without.
+func (l *life) need(r result) result {
+	if !r.ok() {
+		l.giveUp(adviceWorks, "the command fails, also after its advice was followed: %s", lastLines(r.printed, 6))
+	}
+	return r
+}
+
+// applies reports whether the owner would type a command. Nobody gives up a host that will return.
+func (l *life) applies(a hint) bool {
+	if runs(a.line, "join", "host down", "status") || strings.Contains(a.line, "systemctl status") {
+		return false // a join needs a machine, which only a step has. The others lead out of nothing
+	}
+	if !a.ifLost {
+		return true
+	}
+	named := hostPattern.FindString(a.line)
+	return named != "" && l.host(named) != nil && l.host(named).lost
+}
+
+// follow types advice where it says. It returns the further advice of an error, or of a command that only reports.
+func (l *life) follow(a hint) (next []hint) {
+	hosts := []*host{a.from}
+	switch named := l.host(a.where); {
+	case named != nil:
+		hosts = []*host{named}
+	case a.where == eachVoter:
+		hosts = l.withRole("voter")
+	case a.where == aVoter || a.from == nil:
+		hosts = []*host{l.desk()}
+	}
+	for _, h := range hosts {
+		r := l.enter(h, a.line, nil)
+		l.note("as advised, on %s: %s: exit code %d", h.Name(), a.line, r.code)
+		if !r.ok() || runs(a.line, readOnly...) {
+			next = append(next, hintsOf(h, r.printed)...)
+		}
+	}
+	return next
+}
+
+// desk returns the voter at which the owner types. It changes from step to step.
+func (l *life) desk(except ...*host) *host {
+	isExcepted := func(h *host) bool { return !h.usable() || slices.Contains(except, h) }
+	for _, among := range [][]*host{*l.clients.voters.Load(), l.hosts} {
+		if hosts := slices.DeleteFunc(slices.Clone(among), isExcepted); len(hosts) > 0 {
+			slices.SortFunc(hosts, func(a, b *host) int { return strings.Compare(a.Name(), b.Name()) })
+			return hosts[l.number%len(hosts)]
+		}
+	}
+	return l.hosts[0]
+}
+
+// awaitBoot waits for a host that reboots.
+func (l *life) awaitBoot(h *host) {
+	if h != l.away {
+		l.must(within(2*time.Minute, func() error { return failIf(!h.Running(), "%s does not come up", h.Name()) }))
+	}
+}
+
+func lastLines(text string, n int) string {
+	lines := strings.Split(strings.TrimSpace(text), "\n")
+	return strings.Join(strings.Fields(strings.Join(lines[max(0, len(lines)-n):], " ")), " ")
+}
