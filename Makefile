@@ -17,7 +17,7 @@ GOTEST             := $(if $(RACE),CGO_ENABLED=1 )go test $(RACE)
 RUN  ?= .
 only  = '$(if $(filter .,$(RUN)),$(1),$(RUN))'
 
-.PHONY: install release release-check package-test ansible-test demo test slow fleet sim traces mutants compat systemd prometheus page-test mesh tailscale-test kube-test k3s-test upgrade-test build lab lint govulncheck bench bench-swap bench-defrag fuzz clean
+.PHONY: install release release-check package-test ansible-test demo test slow fleet sim traces mutants compat systemd life prometheus page-test mesh tailscale-test kube-test k3s-test upgrade-test build lab lint govulncheck bench bench-swap bench-defrag fuzz clean
 
 build:
 	@test -e $(BIN) || echo "Compiling. The first time takes about 2 minutes."
@@ -116,6 +116,21 @@ BESIDE := $(PARALLEL:%=-parallel %)
 systemd: build lab
 	@set -e; root=$$(mesh-tests/root.sh); kubernetes=$$(mesh-tests/kube.sh); docker=$$(mesh-tests/docker.sh); s3=$$(mesh-tests/conda.sh seaweedfs weed seaweedfs); \
 	SUFFRAGE_ROOT=$$root SUFFRAGE_DOCKER_ROOT=$$docker SUFFRAGE_WEED=$$s3/weed SUFFRAGE_KUBE_APISERVER=$$kubernetes/kube-apiserver SUFFRAGE_BIN=$(CURDIR)/$(BIN) SUFFRAGE_LAB_BIN=$(LAB) SUFFRAGE_CLOCK_BIN=$(CLOCK) go test -count=1 -timeout 120m $(BESIDE) -v -run '$(RUN)' ./mesh-tests/systemd
+
+# Random lives of a fleet on booted hosts, judged after each step: mesh-tests/README.md.
+# PLAN=FILE runs stored plans instead. RELEASE=5d503ab9 runs that release in place of
+# this tree. It needs what systemd needs.
+SEED  ?= 1
+LIVES ?= 1
+STEPS ?= 10
+life: CLOCK :=
+life: lab
+	@set -e; root=$$(mesh-tests/root.sh); released=$$(mesh-tests/released.sh $(or $(RELEASE),$(firstword $(RELEASES)))); \
+	SUFFRAGE_ROOT=$$root SUFFRAGE_BIN=$(LAB) SUFFRAGE_RELEASED=$$released \
+	  SUFFRAGE_LIFE_PROGRAM=$(if $(RELEASE),$$released/suffrage,$(LAB)) SUFFRAGE_LIFE_TREE=$(if $(RELEASE),$$released/tree,$(CURDIR)) \
+	  SUFFRAGE_LIFE_SEED='$(SEED)' SUFFRAGE_LIFE_LIVES='$(LIVES)' SUFFRAGE_LIFE_STEPS='$(STEPS)' \
+	  SUFFRAGE_LIFE_PLANS='$(abspath $(foreach plan,$(PLAN),$(or $(wildcard $(plan)),$(plan))))' \
+	  go test -count=1 -timeout 0 -v -run '^TestLife$$' ./mesh-tests/systemd
 
 # What `make release` and `make install` make: it is the same when it is made again, and it
 # installs and goes on Debian 12 and 13: mesh-tests/README.md. It needs root, and installs
