@@ -33,20 +33,14 @@ func (a *assessment) shares(absences []fitness.Absence, x fitness.Absence) bool 
 func overlap(x, y fitness.Absence) bool { return !x.From.After(y.To) && !y.From.After(x.To) }
 
 // findOutages returns the absences that all hosts share, such as power cuts. Silent hosts cannot tell.
-func (a *assessment) findOutages() (outages []fitness.Absence) {
-	seen := false
-	for _, name := range a.names {
-		switch h := a.hosts[name]; {
-		case !h.Reachable:
-		case !seen:
-			outages, seen = slices.Clone(h.Absences), true
-		case len(outages) == 0:
-			return nil
-		default:
-			outages = only(outages, func(x fitness.Absence) bool { return a.shares(h.Absences, x) })
-		}
+func (a *assessment) findOutages() []fitness.Absence {
+	hosts := only(slices.Clone(a.names), func(h string) bool { return a.hosts[h].Reachable })
+	if len(hosts) == 0 {
+		return nil
 	}
-	return outages
+	return only(slices.Clone(a.hosts[hosts[0]].Absences), func(x fitness.Absence) bool {
+		return every(hosts, func(h string) bool { return a.shares(a.hosts[h].Absences, x) })
+	})
 }
 
 // absences returns a host's own absences, without the outages of the whole fleet.
@@ -84,9 +78,6 @@ func forgive(host string) string {
 
 // instability returns the stability reading of a host whose absences make it unfit, or nil.
 func (a *assessment) instability(h *Host) *fitness.Reading {
-	if len(h.Absences) == 0 {
-		return nil
-	}
 	own := a.absences(h.Name)
 	today := count(own, func(x fitness.Absence) bool { return a.in.Now.Sub(x.To) < fitness.DayWindows*a.in.Policy.Window() })
 	sleptAlone := func(x fitness.Absence) bool { return a.sleptAlone(h.Name, x) }

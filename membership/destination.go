@@ -145,7 +145,7 @@ func (s *search) outline(outs, ins []string) *route {
 		// A destination that was begun is finished as long as it saves anything.
 		r.leadsTo, pays = s.begun, pays || slower(r.before, r.doubted())
 	}
-	r.gains = pays && r.windows >= fitness.FewWindows && count(outs, s.mayGain) == len(outs)
+	r.gains = pays && r.windows >= fitness.FewWindows && every(outs, s.mayGain)
 	return r
 }
 

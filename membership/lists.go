@@ -16,6 +16,11 @@ func only[T any](list []T, matches func(T) bool) []T {
 	return slices.DeleteFunc(list, func(x T) bool { return !matches(x) })
 }
 
+// every reports whether all items match.
+func every[T any](list []T, matches func(T) bool) bool {
+	return !slices.ContainsFunc(list, func(x T) bool { return !matches(x) })
+}
+
 // count returns how many items match.
 func count[T any](list []T, matches func(T) bool) int {
 	n := 0

@@ -55,17 +55,11 @@ const oneEvent = time.Minute
 
 // restartedTogether returns the largest group of voters that restarted within a minute, sorted.
 func (a *assessment) restartedTogether() (most []string) {
-	restarted := only(slices.Clone(a.voters), func(v string) bool {
-		r := a.reading(v, fitness.Stability)
-		return r.Band == fitness.Over && r.DecidedBy != fitness.ByRecord
-	})
-	for _, first := range restarted {
-		together := only(slices.Clone(restarted), func(v string) bool {
-			after := a.reading(v, fitness.Stability).Since.Sub(a.reading(first, fitness.Stability).Since)
-			return after >= 0 && after <= oneEvent
-		})
-		if len(together) > len(most) {
-			most = together
+	restarts := only(a.votersOver(fitness.Stability), func(r *fitness.Reading) bool { return r.DecidedBy != fitness.ByRecord })
+	for _, first := range restarts {
+		soonAfter := func(r *fitness.Reading) bool { return !r.Since.Before(first.Since) && r.Since.Sub(first.Since) <= oneEvent }
+		if together := only(slices.Clone(restarts), soonAfter); len(together) > len(most) {
+			most = each(together, func(r *fitness.Reading) string { return r.Host })
 		}
 	}
 	return most
@@ -73,19 +67,17 @@ func (a *assessment) restartedTogether() (most []string) {
 
 // inCommon says what the hosts have in common, if that is known.
 func (a *assessment) inCommon(hosts []string) string {
-	zone, link := a.hosts[hosts[0]].Facts.Zone, a.hosts[hosts[0]].Facts.Link.Class
-	all := func(has func(fitness.Facts) bool) bool {
-		return !slices.ContainsFunc(hosts, func(h string) bool { return !has(a.hosts[h].Facts) })
-	}
+	facts := each(hosts, func(h string) fitness.Facts { return a.hosts[h].Facts })
+	zone, link := facts[0].Zone, facts[0].Link.Class
 	var share []string
-	if zone != "" && all(func(f fitness.Facts) bool { return f.Zone == zone }) {
+	if zone != "" && every(facts, func(f fitness.Facts) bool { return f.Zone == zone }) {
 		share = append(share, "zone "+zone)
 	}
-	if (link == fitness.Wifi || link == fitness.Cellular) && all(func(f fitness.Facts) bool { return f.Link.Class == link }) {
+	if (link == fitness.Wifi || link == fitness.Cellular) && every(facts, func(f fitness.Facts) bool { return f.Link.Class == link }) {
 		share = append(share, string(link)+" links")
 	}
 	relayed := func(p fitness.Path) bool { return p.Kind == "relayed" }
-	if all(func(f fitness.Facts) bool { return slices.ContainsFunc(f.Paths, relayed) }) {
+	if every(facts, func(f fitness.Facts) bool { return slices.ContainsFunc(f.Paths, relayed) }) {
 		share = append(share, "relayed paths")
 	}
 	if len(share) == 0 {

@@ -13,10 +13,10 @@ func (a *assessment) findShared() []fitness.Signal {
 	var shared []fitness.Signal
 	for _, s := range fitness.HostSignals {
 		troubled := a.votersOver(s)
-		standsOut := func(t *fitness.Reading) bool {
-			return a.endangers(t) || slices.ContainsFunc(a.names, func(h string) bool { return !a.sharesTrouble(h, t) && !a.isNoAlternative(h, s) })
+		common := func(t *fitness.Reading) bool {
+			return !a.endangers(t) && every(a.names, func(h string) bool { return a.sharesTrouble(h, t) || a.isNoAlternative(h, s) })
 		}
-		if len(troubled) > 0 && len(a.names) > 1 && !slices.ContainsFunc(troubled, standsOut) {
+		if len(troubled) > 0 && len(a.names) > 1 && every(troubled, common) {
 			shared = append(shared, s)
 		}
 	}
@@ -77,7 +77,7 @@ func (a *assessment) sharesTrouble(host string, trouble *fitness.Reading) bool {
 // onlyShared reports whether a voter has trouble, and all hosts share all of it.
 func (a *assessment) onlyShared(voter string) bool {
 	t := a.troubles[voter]
-	return len(t) > 0 && !slices.ContainsFunc(t, func(r fitness.Reading) bool { return !slices.Contains(a.shared, r.Signal) })
+	return len(t) > 0 && every(t, func(r fitness.Reading) bool { return slices.Contains(a.shared, r.Signal) })
 }
 
 // sharedWarnings say once for each shared signal that moving a vote would not help.
