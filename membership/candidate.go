@@ -98,23 +98,36 @@ func (a *assessment) worseThanOutgoing(host string, out vacancy) *Refusal {
 	return nil
 }
 
-// promising returns all candidates for a shortlist: first those of the previous plan and of an unfinished
-// destination, then those that miss the fewest limits, then by rank.
-func (a *assessment) promising() []string {
-	place, chosen := a.vacancy(Swap, fitness.Suspect{}), append(a.unfinished().Voters, a.previousSwap().In)
+// shortlist returns the best candidates that meet every need of their own. It bounds the search to about 500
+// sets. Those of earlier decisions come first, then those that miss the fewest limits.
+func (s *search) shortlist() (pool []string) {
+	if len(s.leavers) == 0 {
+		return nil
+	}
+	place, begun := s.vacancy(Swap, fitness.Suspect{}), s.unfinished().Voters
 	misses, paired := map[string]int{}, map[string]bool{}
-	for pair := range a.standbys { // only these can be part of a destination with several new voters
-		paired[pair[0]] = len(a.blame.Hosts) > 1
+	for pair := range s.standbys { // only these can be part of a destination with several new voters
+		paired[pair[0]] = len(s.blame.Hosts) > 1
 	}
-	for _, host := range without(a.candidates(), chosen) {
-		missed := count(a.evidence(host, place.beside), func(r fitness.Reading) bool { return recordOf(&r).Windows == 0 || likelyShortfall(&r) > 0 })
-		misses[host] = 1 + missed + a.longAbsences(host)
+	for _, host := range without(s.candidates(), begun) {
+		if !slices.ContainsFunc(s.leavers, func(out string) bool { return s.planned(out, host) }) {
+			missed := func(r fitness.Reading) bool { return recordOf(&r).Windows == 0 || likelyShortfall(&r) > 0 }
+			misses[host] = 1 + count(s.evidence(host, place.beside), missed) + s.longAbsences(host)
+		}
 	}
-	ranked := each(a.candidates(), func(host string) fitness.Standing { return a.standing(host, place) })
+	ranked := each(s.candidates(), func(host string) fitness.Standing { return s.standing(host, place) })
 	slices.SortFunc(ranked, func(x, y fitness.Standing) int {
-		return cmp.Or(misses[x.Host]-misses[y.Host], first(paired[x.Host], paired[y.Host]), a.compare(x, y))
+		return cmp.Or(misses[x.Host]-misses[y.Host], first(paired[x.Host], paired[y.Host]), s.compare(x, y))
 	})
-	return each(ranked, func(s fitness.Standing) string { return s.Host })
+	for _, c := range ranked {
+		suits := func(out string) bool {
+			return s.disqualifies(c.Host, vacancy{Suspect: fitness.Suspect{Host: out}}) == nil
+		}
+		if len(pool) < max(3, 11-len(s.voters)) && slices.ContainsFunc(s.leavers, suits) {
+			pool = append(pool, c.Host)
+		}
+	}
+	return pool
 }
 
 func (a *assessment) standing(host string, out vacancy) fitness.Standing {

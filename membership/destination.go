@@ -66,8 +66,8 @@ func (a *assessment) newSearch(p Placement) *search {
 		s.begun = g.Voters
 	}
 	s.leavers = only(slices.Clone(a.voters), func(v string) bool { return (len(a.troubles[v]) > 0 || s.mayGain(v)) && a.forbidden(v) == nil })
-	slices.SortFunc(s.leavers, s.leavesFirst)
 	s.pool = s.shortlist()
+	slices.SortFunc(s.leavers, s.leavesFirst)
 	return s
 }
 
@@ -283,23 +283,4 @@ func (s *search) movesFirst(x, y move) int {
 		cmp.Compare(slices.Index(s.leavers, x.Out), slices.Index(s.leavers, y.Out)),
 		first(s.planned(x.Out, x.In), s.planned(y.Out, y.In)),
 		s.compare(x.standing, y.standing))
-}
-
-// shortlist returns the candidates that meet every need of their own. It bounds the search to about 500
-// sets. If there are more candidates, it takes those of earlier decisions, then the fittest.
-func (s *search) shortlist() (pool []string) {
-	size := max(3, 11-len(s.voters))
-	names := s.candidates()
-	if len(names) > size && len(s.leavers) > 0 {
-		names = s.promising()
-	}
-	for _, name := range names {
-		suits := func(out string) bool {
-			return s.disqualifies(name, vacancy{Suspect: fitness.Suspect{Host: out}}) == nil
-		}
-		if len(pool) < size && slices.ContainsFunc(s.leavers, suits) {
-			pool = append(pool, name)
-		}
-	}
-	return pool
 }

@@ -57,7 +57,9 @@ const oneEvent = time.Minute
 func (a *assessment) restartedTogether() (most []string) {
 	restarts := only(a.votersOver(fitness.Stability), func(r *fitness.Reading) bool { return r.DecidedBy != fitness.ByRecord })
 	for _, first := range restarts {
-		soonAfter := func(r *fitness.Reading) bool { return !r.Since.Before(first.Since) && r.Since.Sub(first.Since) <= oneEvent }
+		soonAfter := func(r *fitness.Reading) bool {
+			return !r.Since.Before(first.Since) && r.Since.Sub(first.Since) <= oneEvent
+		}
 		if together := only(slices.Clone(restarts), soonAfter); len(together) > len(most) {
 			most = each(together, func(r *fitness.Reading) string { return r.Host })
 		}

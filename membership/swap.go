@@ -3,9 +3,7 @@ package membership
 import (
 	"cmp"
 	"fmt"
-	"math"
 	"slices"
-	"strings"
 	"time"
 
 	"suffrage/fitness"
@@ -46,21 +44,22 @@ func (a *assessment) swap() (*Plan, []Refusal) {
 		return nil, []Refusal{r.moves[0].place.refuses(*r.waits)}
 	}
 	var refusals []Refusal
-	var stuck *fitness.Suspect // the first that may go, unless a later one may fail
+	var stuck []string
 	for _, s := range a.blame.Suspects {
 		due := slices.ContainsFunc(a.troubles[s.Host], func(t fitness.Reading) bool { return t.Whole() && !slices.Contains(a.shared, t.Signal) })
 		if stays := a.forbidden(s.Host); due && stays != nil {
 			stays.Detail += "; it is unfit: "
 			refusals = append(refusals, stays.about(a.violations(stays.Subject), 3))
-		} else if due && (stuck == nil || a.mayFail(s.Host) && !a.mayFail(stuck.Host)) {
-			stuck = &s
+		} else if due {
+			stuck = append(stuck, s.Host)
 		}
 	}
 	if r != nil { // one swap waits for its candidate: say what each of them lacks
 		_, lacks := a.ranked(r.moves[0].place)
 		refusals = append(refusals, lacks...)
 	} else if stuck != nil {
-		refusals = append(refusals, a.noCandidate(*stuck)...)
+		s := a.newSearch(a.in.Policy.Placement)
+		refusals = append(refusals, s.noCandidate(slices.MinFunc(stuck, s.leavesFirst))...)
 	}
 	return nil, refusals
 }
@@ -73,39 +72,26 @@ func (a *assessment) suspect(voter string) fitness.Suspect {
 	return fitness.Suspect{Host: voter, By: "order"}
 }
 
-// leavesFirst orders the voters that lose their vote. Among equals a follower goes first, so that the leader moves once.
-func (a *assessment) leavesFirst(x, y string) int {
-	worstWithout := func(v string) (worst fitness.Figure) {
-		for _, pair := range subsets(without(a.clear, []string{v}), 2) {
-			worst = max(worst, a.with(pair[0], pair[1]).worst())
-		}
-		return worst
+// leavesFirst orders the voters that may lose their vote. The first difference decides.
+func (s *search) leavesFirst(x, y string) int {
+	toBlame := func(v string) bool { return s.suspect(v).By != "order" }
+	planned := func(v string) bool {
+		return slices.ContainsFunc(s.pool, func(in string) bool { return s.planned(v, in) })
+	}
+	costWithout := func(v string) fitness.Figure {
+		rest := without(s.voters, []string{v})
+		return s.cost(rest, rest).mean()
 	}
 	return cmp.Or(
-		first(a.suspect(x).By != "order", a.suspect(y).By != "order"),
-		cmp.Compare(a.suspect(y).Clears, a.suspect(x).Clears),
-		cmp.Compare(a.weight(y), a.weight(x)),
-		first(x != a.leader, y != a.leader),
-		cmp.Compare(worstWithout(x), worstWithout(y)),
+		first(s.mayFail(x), s.mayFail(y)),
+		first(toBlame(x), toBlame(y)),
+		cmp.Compare(s.suspect(y).Clears, s.suspect(x).Clears),
+		first(planned(x), planned(y)),                                   // so that changing figures do not change the plan
+		first(x == s.leader && toBlame(x), y == s.leader && toBlame(y)), // every write waits for it
+		first(slower(costWithout(y), costWithout(x)), slower(costWithout(x), costWithout(y))),
+		first(x != s.leader, y != s.leader), // so that the leader moves once
 		cmp.Compare(x, y),
 	)
-}
-
-// weight is how far a voter has been past its limits for a whole window, in factors of four.
-// Pairs with another slow voter do not count.
-func (a *assessment) weight(voter string) (w float64) {
-	for _, r := range a.evidence(voter, a.clear) {
-		if over(&r, fitness.Whole) && r.Limit.Voter > 0 {
-			w = max(w, min(8, math.Floor(math.Abs(math.Log2(float64(r.Figure/r.Limit.Voter)))/2)))
-		}
-	}
-	if voter == a.leader && a.suspect(voter).By != "order" { // every write waits for it
-		w += 3
-	}
-	if voter == a.previousSwap().Out { // it yields only to two more, so that changing figures do not change the plan
-		w += 1.5
-	}
-	return w
 }
 
 // first puts what is true before what is false.
@@ -119,18 +105,10 @@ func first(a, b bool) int {
 	return 1
 }
 
-// previousSwap returns the hosts of the previous decision's plan, if it had one.
-func (a *assessment) previousSwap() (e Exchange) {
-	if p := a.in.Previous; p != nil {
-		if hosts, planned := strings.CutPrefix(p.Key, string(Planned)+" "); planned {
-			e.Out, e.In, _ = strings.Cut(hosts, ">")
-		}
-	}
-	return e
-}
-
 // planned reports whether the previous decision was this plan.
-func (a *assessment) planned(out, in string) bool { return a.previousSwap() == Exchange{out, in} }
+func (a *assessment) planned(out, in string) bool {
+	return a.in.Previous != nil && a.in.Previous.Key == planKey(out, in)
+}
 
 // ranked returns the candidates that can take a place, best first, and what the others lack.
 func (a *assessment) ranked(place vacancy) (ranked []fitness.Standing, lacks []Refusal) {
@@ -155,16 +133,16 @@ func shown(ranked []fitness.Standing) []string {
 	return each(ranked[:min(len(ranked), maxRanked)], fitness.Standing.String)
 }
 
-// noCandidate says why no eligible host can take a suspect's vote, or that no host is eligible.
-func (a *assessment) noCandidate(out fitness.Suspect) []Refusal {
-	if len(a.candidates()) == 0 {
-		return []Refusal{owner(NoCandidate, "", fmt.Sprintf("no standby is eligible to replace %s; %[1]s is unfit: ", out.Host), markAHost).about(a.violations(out.Host), 3)}
+// noCandidate says why no eligible host can take a voter's vote, or that no host is eligible.
+func (s *search) noCandidate(out string) []Refusal {
+	if len(s.candidates()) == 0 {
+		return []Refusal{owner(NoCandidate, "", fmt.Sprintf("no standby is eligible to replace %s; %[1]s is unfit: ", out), markAHost).about(s.violations(out), 3)}
 	}
-	s, place, outs := a.newSearch(a.in.Policy.Placement), a.vacancy(Swap, out), []string{out.Host}
+	place, outs := s.vacancy(Swap, s.suspect(out)), []string{out}
 	if s.best { // weigh knows the figure that decided
 		place.tolerated = append(slices.Clone(slowSignals), fitness.Memory)
 	}
-	fit, lacks := a.ranked(place)
+	fit, lacks := s.ranked(place)
 	for _, in := range fit[:min(len(fit), maxRanked)] { // their swaps do not pay
 		_, r := s.weigh(s.outline(outs, []string{in.Host}), outs, in.Host)
 		later := hold(NotHeld, in.Host, "it would end only trouble that has not lasted for a whole window", fmt.Sprintf("wait until that has lasted for %d checks", fitness.Whole))
