@@ -119,17 +119,17 @@ func (p price) pays() bool {
 	return lasting || clearlyBetter(p.doubted(), p.before)
 }
 
-// appraise prices the voters that result if the ins replace the outs.
-func (s *search) appraise(voters, outs, ins []string) price {
-	p := price{cost: s.cost(voters, voters)}
+// appraise returns the price of a route.
+func (s *search) appraise(r *route) price {
+	p := price{cost: s.cost(r.voters, r.voters)}
 	if s.present != (WriteCost{}) && p.cost != (WriteCost{}) {
-		p.before, p.after, p.doubt, p.windows = s.present.mean(), p.cost.mean(), sum(ins, s.doubt), fitness.RecordSize
-		for _, link := range slices.Concat(subsets(s.voters, 2), subsets(voters, 2)) {
+		p.before, p.after, p.doubt, p.windows = s.present.mean(), p.cost.mean(), sum(r.ins, s.doubt), fitness.RecordSize
+		for _, link := range slices.Concat(subsets(s.voters, 2), subsets(r.voters, 2)) {
 			p.windows = min(p.windows, s.estimate(link[0], link[1]).windows)
 		}
 	}
-	if risk := sum(outs, s.risk); risk > 0 {
-		p.before, p.after = p.before+risk, p.after+sum(ins, s.timeAway)
+	if risk := sum(r.outs, s.risk); risk > 0 {
+		p.before, p.after = p.before+risk, p.after+sum(r.ins, s.timeAway)
 	}
 	return p
 }

@@ -21,7 +21,8 @@ import (
 
 // route is a destination and the swaps that lead to it.
 type route struct {
-	voters []string // sorted
+	outs, ins []string // the voters that go, and the hosts that get their votes
+	voters    []string // sorted
 	// leadsTo are the voters, or the begun destination if the route is a part of the way there. Otherwise
 	// one bad window of a later candidate would end that way.
 	leadsTo []string
@@ -90,7 +91,7 @@ func (a *assessment) choose(p Placement) *route {
 	for n := min(len(s.leavers), len(s.pool)); n > 0; n-- {
 		for _, outs := range subsets(s.leavers, n) {
 			for _, ins := range subsets(s.pool, n) {
-				if r := s.outline(outs, ins); s.findSwaps(r, outs, ins) {
+				if r := s.outline(outs, ins); s.findSwaps(r) {
 					routes = append(routes, r)
 				}
 			}
@@ -131,7 +132,7 @@ func (s *search) prefer(routes []*route) *route {
 // But the voters that are slow to a quorum must be a minority, or the set is no destination.
 func (s *search) outline(outs, ins []string) *route {
 	staying := without(s.voters, outs)
-	r := &route{voters: slices.Sorted(slices.Values(slices.Concat(staying, ins)))}
+	r := &route{outs: outs, ins: ins, voters: slices.Sorted(slices.Values(slices.Concat(staying, ins)))}
 	n := len(r.voters)
 	distant := only(staying, func(v string) bool {
 		return count(r.voters, func(h string) bool { return h != v && likelyShortfall(s.pair(h, v)) > 0 }) >= Quorum(n)
@@ -139,7 +140,7 @@ func (s *search) outline(outs, ins []string) *route {
 	if len(distant) > Tolerance(n, n) {
 		distant = nil
 	}
-	r.leadsTo, r.core, r.price = r.voters, without(r.voters, slices.Concat(distant, s.knownSlow())), s.appraise(r.voters, outs, ins)
+	r.leadsTo, r.core, r.price = r.voters, without(r.voters, slices.Concat(distant, s.knownSlow())), s.appraise(r)
 	pays := r.pays()
 	if len(without(ins, s.begun)) == 0 && len(without(outs, s.begun)) == len(outs) {
 		// A destination that was begun is finished as long as it saves anything.
@@ -150,13 +151,13 @@ func (s *search) outline(outs, ins []string) *route {
 }
 
 // findSwaps gives a route its swaps, and reports whether they all pay and have a safe order.
-func (s *search) findSwaps(r *route, outs, ins []string) bool {
-	if !r.gains && slices.ContainsFunc(outs, func(out string) bool { return len(s.troubles[out]) == 0 }) {
+func (s *search) findSwaps(r *route) bool {
+	if !r.gains && !every(r.outs, func(out string) bool { return len(s.troubles[out]) > 0 }) {
 		return false
 	}
 	var moves []move
-	for _, in := range ins {
-		paying, _ := s.weigh(r, outs, in)
+	for _, in := range r.ins {
+		paying, _ := s.weigh(r, in)
 		if paying == nil {
 			return false
 		}
@@ -171,18 +172,21 @@ func (s *search) findSwaps(r *route, outs, ins []string) bool {
 	return r.moves != nil
 }
 
-// weigh returns the swaps that pay, of those in which a candidate replaces one of the outs on a route.
+// weigh returns the swaps that pay, of those in which a candidate replaces one of the route's outs.
 // If there is none, it says why.
-func (s *search) weigh(r *route, outs []string, in string) (paying []move, objection *Refusal) {
+func (s *search) weigh(r *route, in string) (paying []move, objection *Refusal) {
 	place := vacancy{beside: without(r.core, []string{in}), zones: s.zones(without(r.voters, []string{in}))}
-	if objection = s.admit(r, in, &place); objection != nil {
+	if s.best && r.gains {
+		place.tolerated = slices.Clone(slowSignals)
+	}
+	if objection = s.againstCandidate(r, in, place); objection != nil {
 		return nil, objection
 	}
 	standing := s.standing(in, place)
-	if slices.Contains(place.tolerated, fitness.Memory) {
-		standing.Headroom = s.memoryAsVoter(in) - s.memory(in).Limit.Voter
+	if spare := s.memoryAsVoter(in) - s.memory(in).Limit.Voter; spare < 0 { // it is safe all the same
+		place.tolerated, standing.Headroom = append(place.tolerated, fitness.Memory), spare
 	}
-	for _, out := range outs {
+	for _, out := range r.outs {
 		place.Suspect = s.suspect(out)
 		cured := find(s.troubles[out], func(t fitness.Reading) bool { return s.cures(&t, in, place.beside) })
 		m := move{Exchange{out, in}, place, standing, cured}
@@ -193,7 +197,7 @@ func (s *search) weigh(r *route, outs []string, in string) (paying []move, objec
 	return paying, objection
 }
 
-// againstSwap says why a swap to an admitted candidate does not pay, or returns nil.
+// againstSwap says why a swap to a good enough candidate does not pay, or returns nil.
 func (s *search) againstSwap(r *route, m move) *Refusal {
 	swap := "suffrage swap " + m.Out + " " + m.In
 	next := "repair " + m.Out + ", or add a better host; to swap anyway: " + swap
@@ -218,13 +222,10 @@ func (s *search) againstSwap(r *route, m move) *Refusal {
 	return nil
 }
 
-// admit says why a candidate is not good enough for a place, or notes the limits that it may miss
-// there. It does not ask for whole windows: only the next swap needs them (needFit).
-func (s *search) admit(to *route, in string, place *vacancy) *Refusal {
+// againstCandidate says why a host is not good enough for a place on a route, or returns nil.
+// It does not ask for whole windows: only the next swap needs them (needFit).
+func (s *search) againstCandidate(to *route, in string, place vacancy) *Refusal {
 	refuse := func(why string) *Refusal { return new(hold(NoCandidate, in, why, forgive(in))) }
-	if s.best && to.gains {
-		place.tolerated = slices.Clone(slowSignals)
-	}
 	for _, r := range s.evidence(in, place.beside) {
 		switch {
 		case r.Signal.Spec().Recorded() && recordOf(&r).Windows == 0:
@@ -242,8 +243,6 @@ func (s *search) admit(to *route, in string, place *vacancy) *Refusal {
 	// The server that it will run takes memory. That may be too much for the limit, but not for safety.
 	if has, needs := s.memoryAsVoter(in), s.leastMemory(in); has < needs {
 		return new(owner(NoCandidate, in, fmt.Sprintf("as a voter it would have %s of memory available, and needs %s", has.Text("B"), needs.Text("B")), "free some memory on "+in))
-	} else if has < s.memory(in).Limit.Voter {
-		place.tolerated = append(place.tolerated, fitness.Memory)
 	}
 	return nil
 }

@@ -138,13 +138,13 @@ func (s *search) noCandidate(out string) []Refusal {
 	if len(s.candidates()) == 0 {
 		return []Refusal{owner(NoCandidate, "", fmt.Sprintf("no standby is eligible to replace %s; %[1]s is unfit: ", out), markAHost).about(s.violations(out), 3)}
 	}
-	place, outs := s.vacancy(Swap, s.suspect(out)), []string{out}
+	place := s.vacancy(Swap, s.suspect(out))
 	if s.best { // weigh knows the figure that decided
 		place.tolerated = append(slices.Clone(slowSignals), fitness.Memory)
 	}
 	fit, lacks := s.ranked(place)
 	for _, in := range fit[:min(len(fit), maxRanked)] { // their swaps do not pay
-		_, r := s.weigh(s.outline(outs, []string{in.Host}), outs, in.Host)
+		_, r := s.weigh(s.outline([]string{out}, []string{in.Host}), in.Host)
 		later := hold(NotHeld, in.Host, "it would end only trouble that has not lasted for a whole window", fmt.Sprintf("wait until that has lasted for %d checks", fitness.Whole))
 		lacks = append(lacks, place.refuses(*cmp.Or(r, &later)))
 	}
