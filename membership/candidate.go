@@ -84,6 +84,37 @@ func (v vacancy) refuses(r Refusal) Refusal {
 	return r
 }
 
+// againstCandidate says why a host is not good enough for a place on a route, or returns nil.
+// It does not ask for whole windows: only the next swap needs them (needFit).
+func (s *search) againstCandidate(to *route, in string, place vacancy) *Refusal {
+	refuse := func(why string) *Refusal { return new(hold(NoCandidate, in, why, forgive(in))) }
+	for _, r := range s.evidence(in, place.beside) {
+		switch {
+		case r.Signal.Spec().Recorded() && recordOf(&r).Windows == 0:
+			return new(hold(SamplesMissing, in, "its "+string(r.Signal)+" is not measured yet", windowsFull))
+		case r.Peer != "" && expected(&r) > s.electionTimeout()/2:
+			return refuse("its round trip to " + r.Peer + " takes over half the election timeout")
+		case likelyShortfall(&r) == 0, s.tolerable(r, place.tolerated), s.best && r.Signal == fitness.Memory, s.peerWasTheCause(&r):
+		case s.best && !to.gains && r.Signal != fitness.Stability:
+			return refuse(fmt.Sprintf("it misses the limit for %s, and is no clear gain: the expected cost would be %s instead of %s",
+				r.Signal, to.doubted().Text("s"), to.before.Text("s")))
+		default:
+			return refuse("its " + string(r.Signal) + " misses the limit again and again")
+		}
+	}
+	// The server that it will run takes memory. That may be too much for the limit, but not for safety.
+	if has, needs := s.memoryAsVoter(in), s.leastMemory(in); has < needs {
+		return new(owner(NoCandidate, in, fmt.Sprintf("as a voter it would have %s of memory available, and needs %s", has.Text("B"), needs.Text("B")), "free some memory on "+in))
+	}
+	return nil
+}
+
+// peerWasTheCause reports whether a link's repeated trouble has ended, and a voter had the same towards that peer.
+func (a *assessment) peerWasTheCause(link *fitness.Reading) bool {
+	calmAgain := func(r *fitness.Reading) bool { return r.Band == fitness.Under && repeated(r) }
+	return link.Peer != "" && calmAgain(link) && slices.ContainsFunc(a.voters, func(v string) bool { return calmAgain(a.pair(v, link.Peer)) })
+}
+
 // worseThanOutgoing checks a candidate's round trips to the voters that it is not judged beside. They may
 // miss the limit, but not be slower than those of the voter that it replaces.
 func (a *assessment) worseThanOutgoing(host string, out vacancy) *Refusal {

@@ -2,7 +2,6 @@ package membership
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"strings"
 
@@ -17,7 +16,8 @@ import (
 //   - A gain clearly lowers the expected cost (cost.go). With the placement "best", any safe host will do.
 //   - A repair replaces unfit voters by fit hosts, and does not raise the expected cost.
 //
-// Of the possible sets, prefer picks one.
+// Each new voter must be good enough (candidate.go), and each swap must pay (gain.go). Of the possible
+// sets, prefer picks one.
 
 // route is a destination and the swaps that lead to it.
 type route struct {
@@ -197,62 +197,6 @@ func (s *search) weigh(r *route, in string) (paying []move, objection *Refusal) 
 	return paying, objection
 }
 
-// againstSwap says why a swap to a good enough candidate does not pay, or returns nil.
-func (s *search) againstSwap(r *route, m move) *Refusal {
-	swap := "suffrage swap " + m.Out + " " + m.In
-	next := "repair " + m.Out + ", or add a better host; to swap anyway: " + swap
-	switch slow := s.worseThanOutgoing(m.In, m.place); {
-	case s.longAbsences(m.In) > s.longAbsences(m.Out) && !s.mayFail(m.Out):
-		return new(hold(NoCandidate, m.In, "its record has an absence of "+roughly(s.hour())+" or more", forgive(m.In)))
-	case r.gains:
-	case slow != nil:
-		return slow
-	case m.cured == nil && s.best && r.windows > 0 && r.windows < fitness.FewWindows:
-		return new(hold(NotHeld, m.In, "the records are too short to compare them", "wait for longer records; to swap now: "+swap))
-	case m.cured == nil:
-		return new(hold(NoCandidate, m.In, "by their records it is not clearly better", next))
-	case s.reading(m.In, fitness.WALFsync).Record == nil: // one window cannot tell what writes take
-	case slower(r.after, r.before):
-		return new(owner(NoCandidate, m.In, fmt.Sprintf("a write would take %s instead of %s, and after a failure %s instead of %s",
-			r.cost.Write.Text("s"), s.present.Write.Text("s"), r.cost.Degraded.Text("s"), s.present.Degraded.Text("s")), next))
-	case m.cured.Signal != fitness.RTT && slower(r.doubted(), r.before):
-		day := roughly(fitness.DayWindows * s.in.Policy.Window())
-		return new(hold(NotHeld, m.In, "its link has been measured for less than "+day+", and may slow writes at other hours", "wait until then; to swap now: "+swap))
-	}
-	return nil
-}
-
-// againstCandidate says why a host is not good enough for a place on a route, or returns nil.
-// It does not ask for whole windows: only the next swap needs them (needFit).
-func (s *search) againstCandidate(to *route, in string, place vacancy) *Refusal {
-	refuse := func(why string) *Refusal { return new(hold(NoCandidate, in, why, forgive(in))) }
-	for _, r := range s.evidence(in, place.beside) {
-		switch {
-		case r.Signal.Spec().Recorded() && recordOf(&r).Windows == 0:
-			return new(hold(SamplesMissing, in, "its "+string(r.Signal)+" is not measured yet", windowsFull))
-		case r.Peer != "" && expected(&r) > s.electionTimeout()/2:
-			return refuse("its round trip to " + r.Peer + " takes over half the election timeout")
-		case likelyShortfall(&r) == 0, s.tolerable(r, place.tolerated), s.best && r.Signal == fitness.Memory, s.peerWasTheCause(&r):
-		case s.best && !to.gains && r.Signal != fitness.Stability:
-			return refuse(fmt.Sprintf("it misses the limit for %s, and is no clear gain: the expected cost would be %s instead of %s",
-				r.Signal, to.doubted().Text("s"), to.before.Text("s")))
-		default:
-			return refuse("its " + string(r.Signal) + " misses the limit again and again")
-		}
-	}
-	// The server that it will run takes memory. That may be too much for the limit, but not for safety.
-	if has, needs := s.memoryAsVoter(in), s.leastMemory(in); has < needs {
-		return new(owner(NoCandidate, in, fmt.Sprintf("as a voter it would have %s of memory available, and needs %s", has.Text("B"), needs.Text("B")), "free some memory on "+in))
-	}
-	return nil
-}
-
-// peerWasTheCause reports whether a link's repeated trouble has ended, and a voter had the same towards that peer.
-func (a *assessment) peerWasTheCause(link *fitness.Reading) bool {
-	calmAgain := func(r *fitness.Reading) bool { return r.Band == fitness.Under && repeated(r) }
-	return link.Peer != "" && calmAgain(link) && slices.ContainsFunc(a.voters, func(v string) bool { return calmAgain(a.pair(v, link.Peer)) })
-}
-
 // order returns swaps that lead from the given voters to the route's, or nil if there is no safe order.
 // Each set on the way must survive the loss of as many zones as the one before. Exception: a single
 // swap that replaces an unfit voter. Its plan warns.
@@ -282,4 +226,26 @@ func (s *search) movesFirst(x, y move) int {
 		cmp.Compare(slices.Index(s.leavers, x.Out), slices.Index(s.leavers, y.Out)),
 		first(s.planned(x.Out, x.In), s.planned(y.Out, y.In)),
 		s.compare(x.standing, y.standing))
+}
+
+// leavesFirst orders the voters that may lose their vote. The first difference decides.
+func (s *search) leavesFirst(x, y string) int {
+	toBlame := func(v string) bool { return s.suspect(v).By != "order" }
+	planned := func(v string) bool {
+		return slices.ContainsFunc(s.pool, func(in string) bool { return s.planned(v, in) })
+	}
+	costWithout := func(v string) fitness.Figure {
+		rest := without(s.voters, []string{v})
+		return s.cost(rest, rest).mean()
+	}
+	return cmp.Or(
+		first(s.mayFail(x), s.mayFail(y)),
+		first(toBlame(x), toBlame(y)),
+		cmp.Compare(s.suspect(y).Clears, s.suspect(x).Clears),
+		first(planned(x), planned(y)),                                   // so that changing figures do not change the plan
+		first(x == s.leader && toBlame(x), y == s.leader && toBlame(y)), // every write waits for it
+		first(slower(costWithout(y), costWithout(x)), slower(costWithout(x), costWithout(y))),
+		first(x != s.leader, y != s.leader), // so that the leader moves once
+		cmp.Compare(x, y),
+	)
 }

@@ -2,6 +2,7 @@ package membership
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 
 	"suffrage/fitness"
@@ -22,6 +23,51 @@ const noise = 0.001
 // slower reports whether a time is longer than another by more than noise, and by 5 %.
 func slower(x, than fitness.Figure) bool { return x > 1.05*than && x > than+noise }
 
+// againstSwap says why a swap to a good enough candidate does not pay, or returns nil.
+func (s *search) againstSwap(r *route, m move) *Refusal {
+	swap := "suffrage swap " + m.Out + " " + m.In
+	next := "repair " + m.Out + ", or add a better host; to swap anyway: " + swap
+	switch slow := s.worseThanOutgoing(m.In, m.place); {
+	case s.longAbsences(m.In) > s.longAbsences(m.Out) && !s.mayFail(m.Out):
+		return new(hold(NoCandidate, m.In, "its record has an absence of "+roughly(s.hour())+" or more", forgive(m.In)))
+	case r.gains:
+	case slow != nil:
+		return slow
+	case m.cured == nil && s.best && r.windows > 0 && r.windows < fitness.FewWindows:
+		return new(hold(NotHeld, m.In, "the records are too short to compare them", "wait for longer records; to swap now: "+swap))
+	case m.cured == nil:
+		return new(hold(NoCandidate, m.In, "by their records it is not clearly better", next))
+	case s.reading(m.In, fitness.WALFsync).Record == nil: // one window cannot tell what writes take
+	case slower(r.after, r.before):
+		return new(owner(NoCandidate, m.In, fmt.Sprintf("a write would take %s instead of %s, and after a failure %s instead of %s",
+			r.cost.Write.Text("s"), s.present.Write.Text("s"), r.cost.Degraded.Text("s"), s.present.Degraded.Text("s")), next))
+	case m.cured.Signal != fitness.RTT && slower(r.doubted(), r.before):
+		day := roughly(fitness.DayWindows * s.in.Policy.Window())
+		return new(hold(NotHeld, m.In, "its link has been measured for less than "+day+", and may slow writes at other hours", "wait until then; to swap now: "+swap))
+	}
+	return nil
+}
+
+// cures reports whether a host is clearly better than a voter in the signal of that voter's trouble.
+// For round trips it is enough that it is better towards one of the given hosts.
+func (a *assessment) cures(trouble *fitness.Reading, host string, towards []string) bool {
+	switch trouble.Signal {
+	case fitness.Stability:
+		rarer := clearFactor*len(a.absences(host)) <= len(a.absences(trouble.Host)) || a.longAbsences(host) < a.longAbsences(trouble.Host)
+		return a.reading(host, fitness.Stability).Band != fitness.Over && (trouble.DecidedBy != fitness.ByRecord || rarer)
+	case fitness.Memory: // a quarter more is enough if that meets the limit
+		has := a.memoryAsVoter(host)
+		return has >= clearFactor*trouble.Figure || has >= max(1.25*trouble.Figure, a.memory(host).Limit.Voter)
+	}
+	better := func(was, is *fitness.Reading) bool { return likelyShortfall(is) == 0 && relieves(trouble, was, is) }
+	if trouble.Signal != fitness.RTT {
+		return better(trouble, a.reading(host, trouble.Signal))
+	}
+	return slices.ContainsFunc(towards, func(v string) bool {
+		return v != trouble.Host && v != host && a.measured(host, v) && better(a.pair(trouble.Host, v), a.pair(host, v))
+	})
+}
+
 // relieves reports whether a candidate's p99 is clearly better than that of a voter in trouble. Either
 // the whole record shows it, or the trouble has lasted twice as long as any of the candidate's. So
 // equal hosts that are slow in turns keep their roles.
@@ -39,33 +85,6 @@ func relieves(trouble, voter, candidate *fitness.Reading) bool {
 		is.Tail = is.Recent
 	}
 	return bad.Streak >= max(1, 2*is.Longest) && better(is.Tail, was.Recent)
-}
-
-// A K3s server with etcd takes 1606 MiB and an agent 275 (docs.k3s.io/reference/resource-profiling).
-// etcd alone takes little more than its database.
-const k3sServerMemory = (1606 - 275) << 20
-
-// memoryAsVoter is the memory that a host has available while it votes.
-func (a *assessment) memoryAsVoter(host string) fitness.Figure {
-	r := a.reading(host, fitness.Memory)
-	available := r.Figure
-	if r.Band == fitness.Unknown {
-		available = recordOf(r).Recent
-	}
-	switch {
-	case a.isVoter(host):
-		return available
-	case a.in.Policy.Distro().Embedded:
-		return max(0, available-k3sServerMemory)
-	}
-	return max(0, available-fitness.Figure(a.database))
-}
-
-// safeMemory is the least memory that a voter needs for the real database, not for its quota: room
-// for a second copy, as in a defragmentation, and for the rest of the host.
-func (a *assessment) safeMemory(host string) fitness.Figure {
-	need := max(2*a.database, 256<<20, a.hosts[host].Facts.MemoryTotal/10)
-	return min(a.memory(host).Limit.Voter, fitness.Figure(need))
 }
 
 // endangers reports whether a voter's trouble may stop its etcd, or cause elections.
@@ -90,24 +109,4 @@ func (a *assessment) electionTimeout() fitness.Figure {
 // mayFail reports whether a voter's disk or memory endangers it.
 func (a *assessment) mayFail(voter string) bool {
 	return slices.ContainsFunc(a.troubles[voter], func(t fitness.Reading) bool { return t.Signal != fitness.Stability && a.endangers(&t) })
-}
-
-// cures reports whether a host is clearly better than a voter in the signal of that voter's trouble.
-// For round trips it is enough that it is better towards one of the given hosts.
-func (a *assessment) cures(trouble *fitness.Reading, host string, towards []string) bool {
-	switch trouble.Signal {
-	case fitness.Stability:
-		rarer := clearFactor*len(a.absences(host)) <= len(a.absences(trouble.Host)) || a.longAbsences(host) < a.longAbsences(trouble.Host)
-		return a.reading(host, fitness.Stability).Band != fitness.Over && (trouble.DecidedBy != fitness.ByRecord || rarer)
-	case fitness.Memory: // a quarter more is enough if that meets the limit
-		has := a.memoryAsVoter(host)
-		return has >= clearFactor*trouble.Figure || has >= max(1.25*trouble.Figure, a.memory(host).Limit.Voter)
-	}
-	better := func(was, is *fitness.Reading) bool { return likelyShortfall(is) == 0 && relieves(trouble, was, is) }
-	if trouble.Signal != fitness.RTT {
-		return better(trouble, a.reading(host, trouble.Signal))
-	}
-	return slices.ContainsFunc(towards, func(v string) bool {
-		return v != trouble.Host && v != host && a.measured(host, v) && better(a.pair(trouble.Host, v), a.pair(host, v))
-	})
 }

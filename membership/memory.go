@@ -12,6 +12,33 @@ import (
 // server, although it runs well. So a host may get a vote with less, and that shortfall is accepted: it is no
 // reason for a swap or a step down later.
 
+// A K3s server with etcd takes 1606 MiB and an agent 275 (docs.k3s.io/reference/resource-profiling).
+// etcd alone takes little more than its database.
+const k3sServerMemory = (1606 - 275) << 20
+
+// memoryAsVoter is the memory that a host has available while it votes.
+func (a *assessment) memoryAsVoter(host string) fitness.Figure {
+	r := a.reading(host, fitness.Memory)
+	available := r.Figure
+	if r.Band == fitness.Unknown {
+		available = recordOf(r).Recent
+	}
+	switch {
+	case a.isVoter(host):
+		return available
+	case a.in.Policy.Distro().Embedded:
+		return max(0, available-k3sServerMemory)
+	}
+	return max(0, available-fitness.Figure(a.database))
+}
+
+// safeMemory is the least memory that a voter needs for the real database, not for its quota: room
+// for a second copy, as in a defragmentation, and for the rest of the host.
+func (a *assessment) safeMemory(host string) fitness.Figure {
+	need := max(2*a.database, 256<<20, a.hosts[host].Facts.MemoryTotal/10)
+	return min(a.memory(host).Limit.Voter, fitness.Figure(need))
+}
+
 // leastMemory is the available memory below which a voter is under pressure. That is safe memory, or the
 // limit if the owner has set one. Safe memory grows with the host's total, which in a container is the
 // container's limit.

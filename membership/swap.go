@@ -72,28 +72,6 @@ func (a *assessment) suspect(voter string) fitness.Suspect {
 	return fitness.Suspect{Host: voter, By: "order"}
 }
 
-// leavesFirst orders the voters that may lose their vote. The first difference decides.
-func (s *search) leavesFirst(x, y string) int {
-	toBlame := func(v string) bool { return s.suspect(v).By != "order" }
-	planned := func(v string) bool {
-		return slices.ContainsFunc(s.pool, func(in string) bool { return s.planned(v, in) })
-	}
-	costWithout := func(v string) fitness.Figure {
-		rest := without(s.voters, []string{v})
-		return s.cost(rest, rest).mean()
-	}
-	return cmp.Or(
-		first(s.mayFail(x), s.mayFail(y)),
-		first(toBlame(x), toBlame(y)),
-		cmp.Compare(s.suspect(y).Clears, s.suspect(x).Clears),
-		first(planned(x), planned(y)),                                   // so that changing figures do not change the plan
-		first(x == s.leader && toBlame(x), y == s.leader && toBlame(y)), // every write waits for it
-		first(slower(costWithout(y), costWithout(x)), slower(costWithout(x), costWithout(y))),
-		first(x != s.leader, y != s.leader), // so that the leader moves once
-		cmp.Compare(x, y),
-	)
-}
-
 // first puts what is true before what is false.
 func first(a, b bool) int {
 	switch {
