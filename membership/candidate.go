@@ -14,16 +14,15 @@ func (a *assessment) candidates() []string {
 	return only(slices.Clone(a.names), func(name string) bool { return a.hosts[name].Mark.IsEligible() && !a.listed[name] })
 }
 
-// vacancy is the place that a suspect would leave. When the fleet grows, nobody leaves, and the
-// suspect has no name.
+// vacancy is the place that a candidate would take.
 type vacancy struct {
-	fitness.Suspect
+	out     string   // the voter that leaves, or "" if the fleet grows
+	staying []string // the other voters
 	// beside are the voters that a candidate is judged beside: those that stay, without those that
-	// are certainly to blame. A slow pair with a slow voter says nothing about the candidate.
+	// are known to be slow. A slow pair with a slow voter says nothing about the candidate.
 	// Beside two slow voters of five, no candidate would be fast to all, and the fleet would keep
 	// both. On the way to a destination, they are the destination's core.
 	beside []string
-	zones  map[string]int // the zones of all that stay
 	// tolerated are the signals whose limit the candidate may miss.
 	tolerated []fitness.Signal
 }
@@ -31,13 +30,10 @@ type vacancy struct {
 // slowSignals are those that the expected cost stands for.
 var slowSignals = []fitness.Signal{fitness.RTT, fitness.WALFsync, fitness.BackendCommit}
 
-func (a *assessment) vacancy(k ChangeKind, s fitness.Suspect) vacancy {
-	staying := without(a.voters, []string{s.Host})
-	v := vacancy{Suspect: s, beside: without(staying, a.knownSlow()), zones: a.zones(staying)}
-	if k == Grow || s.By == byRequest {
-		v.beside = without(v.beside, a.witnessed())
-	}
-	return v
+// vacancy returns the place of a voter among the present ones.
+func (a *assessment) vacancy(out string) vacancy {
+	staying := without(a.voters, []string{out})
+	return vacancy{out: out, staying: staying, beside: without(staying, slices.Concat(a.knownSlow(), a.witnessed()))}
 }
 
 // knownSlow returns the voters that are excused, or certainly were slow within the window.
@@ -53,31 +49,26 @@ func (a *assessment) witnessed() []string {
 	return each(slow, func(s fitness.Suspect) string { return s.Host })
 }
 
-// crowd is the largest number of voters in one zone after a host in the given zone became one. A
-// host without a zone shares it with nobody.
-func (v vacancy) crowd(zone string) int {
-	most := 0
-	if zone != "" {
-		most = v.zones[zone] + 1
-	}
-	for _, n := range v.zones {
+// crowd is the largest number of these hosts in one zone. A host without a zone shares it with nobody.
+func (a *assessment) crowd(hosts []string) (most int) {
+	for _, n := range a.zones(hosts) {
 		most = max(most, n)
 	}
 	return most
 }
 
-// stand returns what a host is ranked by, or why it cannot take the suspect's vote.
-func (a *assessment) stand(host string, out vacancy) (fitness.Standing, *Refusal) {
-	if r := cmp.Or(a.lacks(host, out, planning), a.worseThanOutgoing(host, out)); r != nil {
-		return fitness.Standing{}, new(out.refuses(*r))
+// stand returns what a host is ranked by, or why it cannot take a place.
+func (a *assessment) stand(host string, place vacancy) (fitness.Standing, *Refusal) {
+	if r := cmp.Or(a.lacks(host, place, planning), a.worseThanOutgoing(host, place)); r != nil {
+		return fitness.Standing{}, new(place.refuses(*r))
 	}
-	return a.standing(host, out), nil
+	return a.standing(host, place), nil
 }
 
 // refuses adds to a candidate's refusal which vote it cannot get.
 func (v vacancy) refuses(r Refusal) Refusal {
-	take := "take the vote of " + v.Host
-	if v.Host == "" {
+	take := "take the vote of " + v.out
+	if v.out == "" {
 		take = "get a vote"
 	}
 	r.Detail = "cannot " + take + ": " + r.Detail
@@ -117,13 +108,13 @@ func (a *assessment) peerWasTheCause(link *fitness.Reading) bool {
 
 // worseThanOutgoing checks a candidate's round trips to the voters that it is not judged beside. They may
 // miss the limit, but not be slower than those of the voter that it replaces.
-func (a *assessment) worseThanOutgoing(host string, out vacancy) *Refusal {
+func (a *assessment) worseThanOutgoing(host string, place vacancy) *Refusal {
 	for _, v := range a.voters {
-		if v == out.Host || slices.Contains(out.beside, v) || !a.slow(host, v, 0) {
+		if v == place.out || slices.Contains(place.beside, v) || !a.slow(host, v, 0) {
 			continue
 		}
-		if is, was := expected(a.pair(host, v)), expected(a.pair(out.Host, v)); slower(is, was) {
-			return new(hold(NoCandidate, host, fmt.Sprintf("it is slow too: its round trip to %s takes %s, that of %s %s", v, is.Text("s"), out.Host, was.Text("s")), fitWhole(host)))
+		if is, was := expected(a.pair(host, v)), expected(a.pair(place.out, v)); slower(is, was) {
+			return new(hold(NoCandidate, host, fmt.Sprintf("it is slow too: its round trip to %s takes %s, that of %s %s", v, is.Text("s"), place.out, was.Text("s")), fitWhole(host)))
 		}
 	}
 	return nil
@@ -135,7 +126,7 @@ func (s *search) shortlist() (pool []string) {
 	if len(s.leavers) == 0 {
 		return nil
 	}
-	place, begun := s.vacancy(Swap, fitness.Suspect{}), s.unfinished().Voters
+	place, begun := s.vacancy(""), s.unfinished().Voters
 	misses, paired := map[string]int{}, map[string]bool{}
 	for pair := range s.standbys { // only these can be part of a destination with several new voters
 		paired[pair[0]] = len(s.blame.Hosts) > 1
@@ -151,9 +142,7 @@ func (s *search) shortlist() (pool []string) {
 		return cmp.Or(misses[x.Host]-misses[y.Host], first(paired[x.Host], paired[y.Host]), s.compare(x, y))
 	})
 	for _, c := range ranked {
-		suits := func(out string) bool {
-			return s.disqualifies(c.Host, vacancy{Suspect: fitness.Suspect{Host: out}}) == nil
-		}
+		suits := func(out string) bool { return s.disqualifies(c.Host, vacancy{out: out}) == nil }
 		if len(pool) < max(3, 11-len(s.voters)) && slices.ContainsFunc(s.leavers, suits) {
 			pool = append(pool, c.Host)
 		}
@@ -161,15 +150,15 @@ func (s *search) shortlist() (pool []string) {
 	return pool
 }
 
-func (a *assessment) standing(host string, out vacancy) fitness.Standing {
+func (a *assessment) standing(host string, place vacancy) fitness.Standing {
 	h := a.hosts[host]
-	s := fitness.Standing{Host: host, Link: h.Facts.Link.Class, Crowd: out.crowd(h.Facts.Zone),
+	s := fitness.Standing{Host: host, Link: h.Facts.Link.Class, Crowd: a.crowd(append([]string{host}, place.staying...)),
 		WAL: a.reading(host, fitness.WALFsync).Figure}
 	if memory := a.reading(host, fitness.Memory); memory.Band != fitness.Unknown {
 		s.Headroom = memory.Figure - memory.Limit.Candidate
 	}
-	s.Relayed = slices.ContainsFunc(h.Facts.Paths, func(p fitness.Path) bool { return p.Kind == "relayed" && slices.Contains(out.beside, p.Peer) })
-	for _, v := range out.beside {
+	s.Relayed = slices.ContainsFunc(h.Facts.Paths, func(p fitness.Path) bool { return p.Kind == "relayed" && slices.Contains(place.beside, p.Peer) })
+	for _, v := range place.beside {
 		s.WorstRTT = max(s.WorstRTT, a.with(host, v).worst())
 	}
 	warnings := each(a.of(host).warnings, func(r *fitness.Reading) string { return r.Signal.Spec().Name + " " + r.Figure.Text(r.Signal.Unit()) })

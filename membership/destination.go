@@ -175,7 +175,7 @@ func (s *search) findSwaps(r *route) bool {
 // weigh returns the swaps that pay, of those in which a candidate replaces one of the route's outs.
 // If there is none, it says why.
 func (s *search) weigh(r *route, in string) (paying []move, objection *Refusal) {
-	place := vacancy{beside: without(r.core, []string{in}), zones: s.zones(without(r.voters, []string{in}))}
+	place := vacancy{staying: without(r.voters, []string{in}), beside: without(r.core, []string{in})}
 	if s.best && r.gains {
 		place.tolerated = slices.Clone(slowSignals)
 	}
@@ -187,7 +187,7 @@ func (s *search) weigh(r *route, in string) (paying []move, objection *Refusal) 
 		place.tolerated, standing.Headroom = append(place.tolerated, fitness.Memory), spare
 	}
 	for _, out := range r.outs {
-		place.Suspect = s.suspect(out)
+		place.out = out
 		cured := find(s.troubles[out], func(t fitness.Reading) bool { return s.cures(&t, in, place.beside) })
 		m := move{Exchange{out, in}, place, standing, cured}
 		if objection = s.againstSwap(r, m); objection == nil {

@@ -125,7 +125,7 @@ func (m *motion) newcomerLacks(at phase) *Refusal {
 	if m.inputs.View.host(m.op.In) == nil {
 		return new(owner(NoCandidate, m.op.In, "it was removed from the roster", "add it to the roster again, or: suffrage operations stop "+m.op.ID))
 	}
-	return m.fleet.lacks(m.op.In, vacancy{Suspect: fitness.Suspect{Host: m.op.Out}}, at)
+	return m.fleet.lacks(m.op.In, vacancy{out: m.op.Out}, at)
 }
 
 // promote is the rest of step 3 and step 4.

@@ -39,7 +39,7 @@ func needSettings(a *assessment, h *Host, place vacancy) *Refusal {
 	if s := h.server(); h.Facts.K3sCarry != nil && s != nil && s.Role == "voter" && s.Running {
 		return nil // it got them with the order to start
 	}
-	if plan, carries := a.in.View.PlanCarry(h.Name, place.Host); carries {
+	if plan, carries := a.in.View.PlanCarry(h.Name, place.out); carries {
 		return plan.Refusal(h.Name)
 	}
 	var servers []map[string]string

@@ -94,7 +94,7 @@ func needEvidence(_ *assessment, h *Host, _ vacancy) *Refusal {
 // K3s would begin an upgrade of etcd. It skips voters that do not report their version.
 func needVersion(a *assessment, h *Host, place vacancy) *Refusal {
 	for _, v := range a.voters {
-		if v == place.Host || v == h.Name {
+		if v == place.out || v == h.Name {
 			continue
 		}
 		if s := a.hosts[v].Software; s != "" && h.Software != s {
@@ -198,7 +198,7 @@ func needRest(a *assessment, h *Host, _ vacancy) *Refusal {
 // that stays, even a slow one.
 func needPaths(a *assessment, h *Host, place vacancy) *Refusal {
 	for _, v := range a.voters {
-		if v == place.Host && v != a.leader {
+		if v == place.out && v != a.leader {
 			continue
 		}
 		if r := a.with(h.Name, v).cut(); r != nil {

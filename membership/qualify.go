@@ -45,7 +45,7 @@ func Qualify(in Inputs) []Qualification {
 		case a.isVoter(name):
 			q.Refusal = a.falls(v, voters)
 		default:
-			place := a.vacancy(Grow, fitness.Suspect{})
+			place := a.vacancy("")
 			if a.core != nil {
 				place.beside = a.beside(name)
 			}

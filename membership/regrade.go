@@ -84,7 +84,7 @@ func (a *assessment) hasRoom(host string) bool {
 func (a *assessment) shortOfMemoryOnly(host string) bool {
 	short := a.memory(host)
 	others := func(r *fitness.Reading) bool { return over(r, fitness.Whole) && r.Signal != fitness.Memory }
-	return over(&short, fitness.Whole) && !slices.ContainsFunc(a.of(host).own[:], others) && a.suspected(host).Clears == 0
+	return over(&short, fitness.Whole) && !slices.ContainsFunc(a.of(host).own[:], others) && a.slowPairs(host) == 0
 }
 
 // lastFull reports whether no other voter may run an API server. Then a swap is needed, whose new

@@ -154,7 +154,7 @@ func (a *assessment) asked(q Request) wish {
 	}
 	var standing fitness.Standing
 	var goal *Goal
-	place := a.vacancy(Swap, a.suspected(q.Out))
+	place := a.vacancy(q.Out)
 	// A swap towards the destination is judged against that, whoever asks for it.
 	if r := a.route; r != nil && !slices.Contains(r.voters, q.Out) {
 		if m := find(r.moves, func(m move) bool { return m.In == q.In }); m != nil {
@@ -206,11 +206,7 @@ func rejected(c Code, subject, detail, next string) Refusal {
 	return Refusal{Code: c, Kind: Reject, Subject: subject, Detail: detail, Next: next}
 }
 
-// byRequest says that a voter goes because the owner asked, not because it is unfit.
-const byRequest = "request"
-
-// suspected returns a voter as the one that goes, whether it is to blame or not.
-func (a *assessment) suspected(host string) fitness.Suspect {
-	slow := func(p fitness.Pair) bool { return p.A == host || p.B == host }
-	return fitness.Suspect{Host: host, By: byRequest, Clears: count(a.blame.Pairs, slow)}
+// slowPairs counts the slow pairs of a voter, whether it is to blame for them or not.
+func (a *assessment) slowPairs(host string) int {
+	return count(a.blame.Pairs, func(p fitness.Pair) bool { return p.A == host || p.B == host })
 }

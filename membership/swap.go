@@ -116,7 +116,7 @@ func (s *search) noCandidate(out string) []Refusal {
 	if len(s.candidates()) == 0 {
 		return []Refusal{owner(NoCandidate, "", fmt.Sprintf("no standby is eligible to replace %s; %[1]s is unfit: ", out), markAHost).about(s.violations(out), 3)}
 	}
-	place := s.vacancy(Swap, s.suspect(out))
+	place := s.vacancy(out)
 	if s.best { // weigh knows the figure that decided
 		place.tolerated = append(slices.Clone(slowSignals), fitness.Memory)
 	}

@@ -17,10 +17,10 @@ func (a *assessment) plan(r *route) *Plan {
 	if m.forLimits() {
 		bad := a.violations(m.Out)
 		why, figures = []string{m.Out + " is unfit: " + describe(bad, 3)}, data(bad)
-		switch {
-		case m.place.By == "witnesses":
+		switch by := a.suspect(m.Out).By; {
+		case by == "witnesses":
 			why = append(why, "other hosts find it slow too")
-		case m.place.By == "order" && len(r.moves) == 1:
+		case by == "order" && len(r.moves) == 1:
 			why = append(why, "either end of the pair may be the slow one, so this one moves first, and the other is checked after the cooldown")
 		}
 	} else {

@@ -102,7 +102,7 @@ func (a *assessment) resize(q Request) wish {
 // failures than one fewer, and two voters stop when either is lost. So a second candidate must be ready
 // for the next step. If that one has become unfit meanwhile, the refusal names the way back.
 func (a *assessment) grow() (*Plan, []Refusal) {
-	place, n := a.vacancy(Grow, fitness.Suspect{By: byRequest}), len(a.in.View.Voters())
+	place, n := a.vacancy(""), len(a.in.View.Voters())
 	ranked, lacks := a.ranked(place)
 	switch {
 	case len(ranked) == 0:
@@ -214,13 +214,13 @@ func (a *assessment) shrink() (*Plan, []Refusal) {
 }
 
 func (a *assessment) leaver(v fitness.Verdict) leaver {
-	s := a.suspected(v.Host)
-	place := a.vacancy(Shrink, s)
+	place := a.vacancy(v.Host)
 	bad := map[fitness.Status]int{fitness.Unfit: 3, fitness.StatusUnknown: 2, fitness.Marginal: 1}[v.Status]
 	if a.in.View.damaged(v.Host) {
 		bad = 4
 	}
-	return leaver{verdict: v, bad: bad, left: len(a.blame.Pairs) - s.Clears, crowd: place.crowd(""), zones: len(place.zones),
+	return leaver{verdict: v, bad: bad, left: len(a.blame.Pairs) - a.slowPairs(v.Host),
+		crowd: a.crowd(place.staying), zones: len(a.zones(place.staying)),
 		stood: a.planned(v.Host, ""), leads: v.Host == a.leader, standing: a.standing(v.Host, place)}
 }
 
