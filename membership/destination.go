@@ -236,7 +236,7 @@ func (s *search) leavesFirst(x, y string) int {
 	}
 	costWithout := func(v string) fitness.Figure {
 		rest := without(s.voters, []string{v})
-		return s.cost(rest, rest).mean()
+		return s.cost(rest, rest).mean() + sum(rest, s.risk)
 	}
 	return cmp.Or(
 		first(s.mayFail(x), s.mayFail(y)),
