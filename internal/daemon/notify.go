@@ -31,7 +31,7 @@ func newNotifier(s settings.Settings, key *identity.Key, dir string, log *slog.L
 		Step: notify.StepFor(s.Policy().Window()), Fleet: newNotifyFleet(s, key), Log: log})
 }
 
-// reopenAfter is how long a notifier keeps a client. A new one has the current hosts and certificates.
+// reopenAfter is how long a notifier keeps a client. A new one has the current settings and certificates.
 const reopenAfter = 5 * time.Minute
 
 // notifyFleet is notify.Fleet.
@@ -112,6 +112,9 @@ func (n *notifyFleet) state(ctx context.Context) (_ fleet.State, err error) {
 			return fleet.State{}, err
 		}
 		n.opened = time.Now()
+		if n.roster.Load() != nil { // Peers keeps it current, or a host that has just joined would look unknown
+			n.client.Roster = n.roster.Load
+		}
 	}
 	if n.client.Delegates() {
 		return n.client.State(ctx)
