@@ -212,6 +212,9 @@ func (f *fleet) as(m *machine) *agent.Client {
 // TestInitGoesOn interrupts suffrage init at several moments. Given again it goes on, and in the end there is one
 // cluster of one voter.
 func TestInitGoesOn(t *testing.T) {
+	if ranBeside(t) {
+		return
+	}
 	h1 := unset(t, "h1").hosts["h1"]
 	h1.run("suffrage", "init", "--dry-run")
 	h1.run("test", "!", "-e", "/etc/suffrage/host.key")
@@ -264,6 +267,9 @@ func TestInitAdopts(t *testing.T) {
 
 // A Node's name may have a domain, so a host's may too.
 func TestNamesWithDomain(t *testing.T) {
+	if ranBeside(t) {
+		return
+	}
 	const domain = ".home.example"
 	f := unset(t, "h1", "h2", "h3")
 	h1 := f.hosts["h1"]
