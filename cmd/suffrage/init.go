@@ -202,6 +202,9 @@ host's key, and waits until you confirm that with 'sudo suffrage host admit' the
 If K3s runs the fleet's etcd, K3s must already run here, as a server or an agent of the
 same cluster. It does not restart, and your K3s files stay as they are.
 
+On a host that the fleet still lists, a new line renews its certificates. That helps
+a standby that missed a replacement of the CA.
+
 After a restore, --aside brings in a host of the old fleet. It stops the old services,
 and moves the datastore and the keys aside. K3s restarts, and joins the restored server.
 
