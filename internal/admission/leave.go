@@ -36,7 +36,10 @@ func (s *Server) takeOut(ctx context.Context, name string, founded bool) error {
 		}
 		s.noteRemovedHost(l, removed)
 		s.addCopies(ctx, l)
-		return true, nil
+		// The codes end first. If the list were stored and the rest interrupted, the host could join again.
+		s.store.Revoke(removed.Fingerprint)
+		s.store.CancelBy(name)
+		return true, s.saveStore()
 	})
 	if err != nil {
 		return err
@@ -47,9 +50,7 @@ func (s *Server) takeOut(ctx context.Context, name string, founded bool) error {
 			s.log.Warn("the host's Kubernetes token is not revoked yet", "host", name, "err", err)
 		}
 	}
-	s.store.Revoke(removed.Fingerprint)
-	s.store.CancelBy(name)
-	return s.saveStore()
+	return nil
 }
 
 // Leave takes this host off the list of the fleet that signs it. founded: the fleet's first cluster was made.

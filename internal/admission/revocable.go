@@ -27,12 +27,18 @@ func noteNewHost(l *identity.List, h identity.RosterHost) {
 // exposeRevokedAt asks for a new CA if another host gets the address of a revoked one. Nobody checks the revocation
 // list when connecting to a server, so the old certificate could pose as the new host (docs/etcd.md#revoked-certificates).
 func exposeRevokedAt(l *identity.List, address netip.Addr) {
-	l.Revoked = slices.DeleteFunc(slices.Clone(l.Revoked), func(r identity.Revoked) bool {
+	for _, r := range l.Revoked {
 		if r.Address == address {
-			retire(l, r.CA, r.Host)
+			requireNewCA(l, r.Retiring)
 		}
-		return r.Address == address
-	})
+	}
+}
+
+// requireNewCA records a reason to replace the CA that no revocation settles. Retiring knows hosts only by name, so
+// the revocations of all hosts of that name end with it.
+func requireNewCA(l *identity.List, reason identity.Retiring) {
+	retire(l, reason.CA, reason.Host)
+	l.Revoked = slices.DeleteFunc(slices.Clone(l.Revoked), func(r identity.Revoked) bool { return r.Retiring == reason })
 }
 
 func dropRevocable(l *identity.List, key identity.Fingerprint) {
@@ -48,7 +54,7 @@ func (s *Server) noteRemovedHost(l *identity.List, h identity.RosterHost) {
 	if unsettledNamesake := !retire(l, reason.CA, reason.Host); revocable && !unsettledNamesake {
 		l.Revoked = append(slices.Clone(l.Revoked), identity.Revoked{Retiring: reason, Key: h.Fingerprint, Address: h.Address})
 	} else {
-		l.Revoked = slices.DeleteFunc(slices.Clone(l.Revoked), func(r identity.Revoked) bool { return r.Retiring == reason })
+		requireNewCA(l, reason)
 	}
 }
 

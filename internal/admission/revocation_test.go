@@ -146,6 +146,22 @@ func TestRevocationFollowsTheFleet(t *testing.T) {
 	want("after a new CA", "")
 }
 
+func TestNamesakeSettlesNoAddressThatWasTaken(t *testing.T) {
+	f := newRevokingFleet(t)
+	namesake, successor := f.newcomer(6).Host, f.newcomer(7).Host
+	namesake.Name, successor.Address = "h5", f.host("h5").Address
+	for _, next := range []identity.RosterHost{namesake, successor} {
+		f.removeHost("h5")
+		if got := f.exposed(); got != "" {
+			t.Fatalf("before %s joins at %s: exposed %q", next.Name, next.Address, got)
+		}
+		f.change(func(l *identity.List) (bool, error) { return Add(l, next) })
+	}
+	if got := f.exposed(); got != "h5" {
+		t.Errorf("h7 has the address of the first h5: exposed %q", got)
+	}
+}
+
 func TestRevocationWithK3sEndsOnlyThatToken(t *testing.T) {
 	f := newRevokingFleet(t)
 	kube, id := &cluster{}, TokenID(f.host("h5").Fingerprint)
@@ -165,7 +181,10 @@ func TestRemovalCancelsWhatTheHostLetIn(t *testing.T) {
 	_, inviteErr := f.invite(t.Context(), OwnerRequest{from: "h5"})
 	kept, err := f.invite(t.Context(), OwnerRequest{from: "h2"})
 	f.must(errors.Join(askErr, admitErr, inviteErr, err))
-	f.removeHost("h5")
+	f.etcd.lostAnswer = true // the next run finds the host removed, so this one has to do it all
+	if err := f.takeOut(t.Context(), "h5", true); err == nil {
+		t.Fatal("the removal did not notice the lost answer")
+	}
 	if left := f.store; len(left.Asking) > 0 || len(left.Invitations) != 1 || left.Invitations[0].ID != kept.(Invited).ID {
 		t.Errorf("%+v", left)
 	}
