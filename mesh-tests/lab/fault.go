@@ -1,11 +1,6 @@
 package lab
 
-import (
-	"errors"
-	"time"
-
-	"suffrage/mesh-tests/scripted"
-)
+import "errors"
 
 // Between sets the links between two hosts, in both directions.
 func (f *Fleet) Between(a, b string, l Link) error {
@@ -14,22 +9,7 @@ func (f *Fleet) Between(a, b string, l Link) error {
 
 // OneWay sets the link from one host to another.
 func (f *Fleet) OneWay(from, to string, l Link) error {
-	return errors.Join(f.Network.Set(f.Node(from).Number, f.Node(to).Number, l), f.editScript(func(s *scripted.Script) {
-		h := s.Hosts[from]
-		if h.DelayTo == nil {
-			h.DelayTo = map[string]time.Duration{}
-		}
-		h.DelayTo[to] = l.Delay
-		s.Hosts[from] = h
-	}))
-}
-
-// editScript changes the script, if the fleet has one.
-func (f *Fleet) editScript(edit func(*scripted.Script)) error {
-	if f.Script == nil {
-		return nil
-	}
-	return f.Script.Change(edit)
+	return f.Network.Set(f.Node(from).Number, f.Node(to).Number, l)
 }
 
 // Around sets all links from and to a host, but those with the tests' process.
@@ -55,11 +35,4 @@ func (f *Fleet) Apart(these, others []string) error {
 }
 
 // Heal makes the whole network what it was at first.
-func (f *Fleet) Heal() error {
-	return errors.Join(f.Network.Clear(), f.editScript(func(s *scripted.Script) {
-		for name, h := range s.Hosts {
-			h.DelayTo = nil
-			s.Hosts[name] = h
-		}
-	}))
-}
+func (f *Fleet) Heal() error { return f.Network.Clear() }

@@ -20,7 +20,6 @@ import (
 	leaseetcd "suffrage/lease/etcd"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
-	"suffrage/mesh-tests/scripted"
 )
 
 // Plan says what a fleet is made of.
@@ -49,9 +48,6 @@ type Plan struct {
 	// mesh-tests/lab.sh builds.
 	Clocks       map[string]time.Duration
 	ClockProgram string
-	// Scripted has the agents report scripted samples, which need the lab program as Program. Their round
-	// trips follow the delays of the links. So the limits are the default ones, however busy the machine is.
-	Scripted bool
 	// Endpoints has every host serve a datastore endpoint. The lab holds its address, as
 	// suffrage-endpoint.socket does.
 	Endpoints bool
@@ -66,18 +62,10 @@ type Plan struct {
 
 // program is what a host's commands begin with.
 func (p Plan) program(host string) []string {
-	var env []string
-	program := p.Program
-	if p.Scripted { // with one thread a process wastes less time on waking up
-		env = append(env, scripted.Variable+"="+filepath.Join(p.Dir, scripted.FileName), "GOMAXPROCS=1")
-	}
 	if off := p.Clocks[host]; off != 0 {
-		env, program = append(env, fmt.Sprintf("SUFFRAGE_LAB_CLOCK=%d", int(off.Seconds()))), p.ClockProgram
+		return []string{"env", fmt.Sprintf("SUFFRAGE_LAB_CLOCK=%d", int(off.Seconds())), p.ClockProgram}
 	}
-	if env == nil {
-		return []string{program}
-	}
-	return slices.Concat([]string{"env"}, env, []string{program})
+	return []string{p.Program}
 }
 
 // Fleet is hosts with Suffrage on them.
@@ -87,8 +75,6 @@ type Fleet struct {
 	LAN     *LAN // nil without Plan.Address
 	// Client is one of etcd's, in the tests' process.
 	Client *clientv3.Client
-	// Script is nil without Plan.Scripted.
-	Script *scripted.File
 
 	etcd    etcd.Config // of Client
 	voters  []string
@@ -121,11 +107,6 @@ func NewFleet(ctx context.Context, p Plan) (_ *Fleet, err error) {
 	}
 	if err := d.Write(p.settings); err != nil {
 		return f, err
-	}
-	if p.Scripted {
-		if f.Script, err = scripted.Create(p.Dir, scripted.Script{}); err != nil {
-			return f, err
-		}
 	}
 	if p.Written != nil {
 		if err := p.Written(d); err != nil {

@@ -50,9 +50,6 @@ func Main(m *testing.M) int {
 	return m.Run()
 }
 
-// NewWorld changes a command that runs the tests again, so that they get a World of their own.
-func NewWorld(cmd *exec.Cmd) { cmd.Env = append(cmd.Env, roleVariable+"=", "TMPDIR="+Kept()) }
-
 // Kept is a directory that outlives the World, for recordings.
 func Kept() string { return os.Getenv(keepVariable) }
 

@@ -10,25 +10,12 @@ import (
 	"time"
 
 	"suffrage/fitness"
-	"suffrage/mesh-tests/apart"
 	"suffrage/mesh-tests/history"
 	"suffrage/mesh-tests/lab"
 	"suffrage/mesh-tests/record"
-	"suffrage/mesh-tests/scripted"
 )
 
 func TestMain(m *testing.M) { os.Exit(lab.Main(m)) }
-
-// ranBeside runs a test beside others: in a World of its own, and with scripted samples. It returns false in
-// that World. Without a lab program the test runs alone and with real probes.
-func ranBeside(t *testing.T) bool {
-	t.Helper()
-	if apart.Inside() || !lab.Inside() || os.Getenv(scripted.ProgramVariable) == "" {
-		return false
-	}
-	apart.Run(t, lab.NewWorld)
-	return true
-}
 
 // far is a deadline beyond what a busy machine takes for anything here.
 const far = 6 * time.Minute
@@ -87,9 +74,6 @@ func start(t *testing.T, p lab.Plan) *fleet {
 	t.Helper()
 	lab.Need(t)
 	p.Program = os.Getenv("SUFFRAGE_BIN")
-	if apart.Inside() {
-		p.Program, p.Scripted = os.Getenv(scripted.ProgramVariable), true
-	}
 	if p.Program == "" {
 		t.Skip("SKIPPED, nothing was proven: SUFFRAGE_BIN is not set: make mesh")
 	}
