@@ -11,8 +11,11 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
+	bolt "go.etcd.io/bbolt"
 	"go.etcd.io/etcd/etcdutl/v3/snapshot"
+	"go.etcd.io/etcd/server/v3/storage/schema"
 	"go.uber.org/zap"
 
 	"suffrage/internal/durable"
@@ -61,7 +64,7 @@ type Restored struct {
 }
 
 // Restore verifies a snapshot and makes a new data directory of it, with the
-// revision raised. The directory gets its name when it is complete: an
+// revision raised and without alarms. The directory gets its name when it is complete: an
 // interrupted restore leaves DIR.partial, which the next one refuses to touch.
 // It cannot be cancelled between verifying and the end.
 func Restore(ctx context.Context, path string, o RestoreOptions) (Restored, error) {
@@ -127,9 +130,13 @@ func (o RestoreOptions) restore(ctx context.Context, path string, out Restored) 
 		return err
 	}
 	o.Bump += out.From.Revision - out.From.newest
+	db := filepath.Join(temp, "member", "snap", "db")
 	err := o.build(path, temp, zap.NewNop())
 	if err == nil {
-		err = checkRestored(ctx, filepath.Join(temp, "member", "snap", "db"), out.Revision)
+		err = clearAlarms(db)
+	}
+	if err == nil {
+		err = checkRestored(ctx, db, out.Revision)
 	}
 	if err == nil {
 		err = durable.SyncTree(temp) // etcd synced the files, and not all of their names
@@ -164,6 +171,31 @@ func (o RestoreOptions) build(path, dir string, log *zap.Logger) (err error) {
 		RevisionBump:        uint64(o.Bump),
 		MarkCompacted:       o.Bump > 0,
 	})
+}
+
+// clearAlarms deletes the alarms of the old members. etcdutl keeps them, and the new cluster would refuse
+// every write because of a member that it does not have. If the database is still too large, etcd raises
+// its alarm again.
+func clearAlarms(path string) error {
+	db, err := bolt.Open(path, 0o600, &bolt.Options{Timeout: time.Second})
+	if err != nil {
+		return fmt.Errorf("clear the old alarms: %w", err)
+	}
+	err = db.Update(func(tx *bolt.Tx) error {
+		name := schema.Alarm.Name()
+		if tx.Bucket(name) == nil {
+			return nil
+		}
+		if err := tx.DeleteBucket(name); err != nil {
+			return err
+		}
+		_, err := tx.CreateBucket(name)
+		return err
+	})
+	if err := errors.Join(err, db.Close()); err != nil {
+		return fmt.Errorf("clear the old alarms: %w", err)
+	}
+	return nil
 }
 
 // checkRestored looks at what was made, since etcdutl does not: whether its bump
