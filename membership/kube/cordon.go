@@ -48,6 +48,27 @@ func (n *Nodes) Uncordon(ctx context.Context, host, downtime string) error {
 	return err
 }
 
+// UncordonRestored undoes the cordons that a snapshot brought back, because their maintenance or operation
+// has ended with the old cluster. An etcd-only server keeps its cordon. Exception: the restored host, which is
+// a full server now. It returns the hosts whose Nodes it has uncordoned.
+func (n *Nodes) UncordonRestored(ctx context.Context, restored string) (hosts []string, err error) {
+	nodes, err := n.all(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, node := range nodes {
+		mark := node.Annotations[Cordoned]
+		if mark == "" || mark == membership.CordonEtcdOnly && node.Name != restored {
+			continue
+		}
+		if err := n.Uncordon(ctx, node.Name, mark); err != nil {
+			return hosts, err
+		}
+		hosts = append(hosts, node.Name)
+	}
+	return hosts, nil
+}
+
 // schedule changes whether a Node accepts new pods, if decide says so of the Node as it is.
 func (n *Nodes) schedule(ctx context.Context, host string, decide func(accepting) (mark any, unschedulable, change bool)) error {
 	for range withdrawals {
