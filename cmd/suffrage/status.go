@@ -14,6 +14,7 @@ import (
 	"suffrage/internal/address"
 	"suffrage/internal/config"
 	"suffrage/internal/fleet"
+	"suffrage/internal/setup"
 	"suffrage/internal/view"
 	"suffrage/membership"
 )
@@ -35,7 +36,7 @@ another voter; 6 with --exit-code, a quorum answers but writes fail.`,
 		Args:    cobra.NoArgs,
 	}
 	tell := c.Flags().Bool("exit-code", false, "exit with 4, 5 or 6 if etcd fails or is at risk")
-	c.RunE = withFleet(func(c *cobra.Command, f *fleet.Client, _ []string) error {
+	show := withFleet(func(c *cobra.Command, f *fleet.Client, _ []string) error {
 		ctx, cancel := f.Preload(c.Context())
 		defer cancel()
 		virtualIP := fleet.Begin(func() (*address.Shown, error) { return f.VirtualIP(ctx), nil })
@@ -62,6 +63,12 @@ another voter; 6 with --exit-code, a quorum answers but writes fail.`,
 		}
 		return nil
 	})
+	c.RunE = func(c *cobra.Command, args []string) error {
+		if err := setup.CheckRestoreComplete(configPath(c)); err != nil { // first, because a restore moves the keys aside
+			return err
+		}
+		return show(c, args)
+	}
 	return c
 }
 

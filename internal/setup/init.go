@@ -130,9 +130,6 @@ func (e *installer) setFirstPolicy(ctx context.Context) error {
 	})
 }
 
-// movesNothing is true also if somebody gives the command again in active mode.
-const movesNothing = "Suffrage measures and reports. It moves no vote until you say: suffrage mode active"
-
 func moreHosts(n int) string {
 	if n == 1 {
 		return "1 more host has"
@@ -342,7 +339,7 @@ func (e *installer) inviteHosts(ctx context.Context, list *identity.List) (*view
 	}
 	e.reportK3sProblems(ctx)
 	w := &e.summary
-	fmt.Fprintf(w, "%s is ready. %s\n%s", b.Host, movesNothing, e.describeK3sInstall())
+	fmt.Fprintf(w, "%s is ready.\n%s\n%s", b.Host, describeMode(e.readPolicy(ctx, list)), e.describeK3sInstall())
 	if !e.restoring { // the backup has the owner's choice
 		e.explainPlacements(ctx, w, list)
 	}

@@ -294,9 +294,9 @@ func (e *installer) finishJoin(ctx context.Context, a *admission.Answer) (*view.
 	fmt.Fprintf(w, "%s is in the fleet, which has %s now.\n", j.Host, text.Count(j.Hosts, "host"))
 	switch {
 	case e.s.Distro().Embedded && e.k3s.server:
-		fmt.Fprintf(w, "K3s keeps running, and its votes stay as they are.\n%s\n", movesNothing)
+		fmt.Fprintf(w, "K3s keeps running, and its votes stay as they are.\n%s\n", describeMode(e.readPolicy(ctx, list)))
 	case j.Votes && all:
-		fmt.Fprintf(w, "%s vote.\n%s\nTo see the fleet: sudo suffrage status\n", strings.Join(list.First, ", "), movesNothing)
+		fmt.Fprintf(w, "%s vote.\n%s\nTo see the fleet: sudo suffrage status\n", strings.Join(list.First, ", "), describeMode(e.readPolicy(ctx, list)))
 	case j.Votes && running:
 		fmt.Fprintf(w, "It gets its vote when %s joined.\n", moreHosts(j.Missing))
 	case j.Votes:

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -57,6 +58,8 @@ type restoreState struct {
 	Shared []byte `json:"shared,omitempty"`
 	// Former lets the old hosts verify that their cluster was replaced. It is nil if this host was not one of them.
 	Former *identity.FormerFleet `json:"former,omitempty"`
+	// Maintained are the hosts that were in maintenance, if the restore cannot uncordon their Nodes.
+	Maintained []string `json:"maintained,omitempty"`
 	// Done are the steps that are complete.
 	Done []string `json:"done"`
 }
@@ -217,6 +220,21 @@ func CanRestore(path string) bool {
 	return err == nil && os.Geteuid() == 0 && (pathExists(s.HostList().List) || pathExists(restoreFile(s)))
 }
 
+// CheckRestoreComplete returns an error while a restore on this host has begun and not ended. The host is then
+// in neither fleet, and any other advice would be wrong.
+func CheckRestoreComplete(path string) error {
+	s, err := settings.Read(path)
+	if err != nil { // a fresh host gets its settings only during the restore
+		s = settings.Default()
+	}
+	open, _ := loadRestore(s) // the restore itself explains an unreadable file
+	if open == nil {
+		return nil
+	}
+	return fmt.Errorf("the restore on %s is not complete\n  → If it was interrupted: sudo suffrage init --from %s\n  → To cancel it, see docs/recovery.md#cancel-a-restore",
+		open.Host, text.ShellQuote(text.Line(open.From)))
+}
+
 // checkNoRestore keeps init and join from making an empty cluster of a half restored host.
 func checkNoRestore(s settings.Settings) error {
 	open, err := loadRestore(s)
@@ -295,7 +313,7 @@ func (r *restorer) describeResult(e *installer) string {
 	lines := []string{"The data are restored. Restart etcd's clients: the fleet has a new CA. To bring back a host of the old fleet, add --aside to its join line."}
 	if e.k3s != nil {
 		lines = []string{
-			"The data are restored. Restart operators and other clients of the API server: their caches are wrong. Uncordon Nodes that were in maintenance.",
+			"The data are restored. Restart operators and other clients of the API server: their caches are wrong.",
 			fmt.Sprintf("A new server first installs K3s with --server %s and the token in %s. On a host of the old fleet, add --aside to the join line.", e.k3s.url(), k3sTokenFile(r.s)),
 		}
 		if gone != "" {
@@ -306,5 +324,23 @@ func (r *restorer) describeResult(e *installer) string {
 	for _, line := range lines {
 		fmt.Fprintf(&w, "%s\n\n", view.Wrap(line, ""))
 	}
+	r.describeMissing(&w)
 	return w.String()
+}
+
+// describeMissing says what the restore did not bring back, and how the owner sets it again.
+func (r *restorer) describeMissing(w io.Writer) {
+	say := func(what, command string) { fmt.Fprintf(w, "%s\n  %s\n\n", view.Wrap(what, ""), command) }
+	if urls, _ := InheritFiles(r.s).URLs(); len(urls) == 0 { // unreadable URLs reach nobody either
+		say("No notification is sent: this host has no URL, and backups contain none. Set them on each voter:", "sudo suffrage config set --local notify -")
+	}
+	if b := r.state.Bundle; b != nil {
+		say("A bundle sets no virtual IP, reboots, bucket, ports or paths. Set those that you had with 'config set --local'. The old settings are in:", r.bundleSettingsFile())
+		if b.Files[bundle.K3sToken] != nil && r.state.K3sUnit == "" {
+			say("To read these data, K3s needs the token in:", r.bundleTokenFile())
+		}
+	}
+	if hosts := r.state.Maintained; len(hosts) > 0 {
+		say("The maintenance of "+strings.Join(hosts, ", ")+" has ended. If Kubernetes uses this etcd, run when its API server answers:", "kubectl uncordon "+strings.Join(hosts, " "))
+	}
 }

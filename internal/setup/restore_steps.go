@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -20,7 +21,8 @@ import (
 	"suffrage/internal/fleet"
 	"suffrage/internal/founding"
 	"suffrage/internal/settings"
-	"suffrage/internal/view"
+	"suffrage/internal/text"
+	"suffrage/membership"
 	"suffrage/membership/etcd"
 )
 
@@ -57,6 +59,12 @@ var portable = map[string][]string{
 	"snapshots":  {"at", "jitter", "keep"},
 }
 
+// bundleSettingsFile has the bundle's settings, for the owner to compare.
+func (r *restorer) bundleSettingsFile() string { return r.Config + ".from-bundle" }
+
+// bundleTokenFile has the token of a K3s that was only a client of etcd.
+func (r *restorer) bundleTokenFile() string { return filepath.Join(r.s.Dir, "k3s-token.from-bundle") }
+
 // restoreSettings gives a host without settings those of the bundle, and the owner's public key.
 func (r *restorer) restoreSettings(context.Context) error {
 	if err := os.MkdirAll(r.s.Dir, 0o755); err != nil {
@@ -70,16 +78,13 @@ func (r *restorer) restoreSettings(context.Context) error {
 	var old []byte
 	if b := r.state.Bundle; b != nil {
 		old = b.Files[bundle.Settings]
-		if err := durable.WriteFile(r.Config+".from-bundle", old, 0o600); err != nil {
+		if err := durable.WriteFile(r.bundleSettingsFile(), old, 0o600); err != nil {
 			return err
 		}
-		r.Progress.Printf("%s", view.Wrap("The bundle sets no virtual IP, reboots, bucket, ports or paths. Compare with "+r.Config+".from-bundle.", "    "))
 		if token := b.Files[bundle.K3sToken]; token != nil && r.state.K3sUnit == "" {
-			path := filepath.Join(r.s.Dir, "k3s-token.from-bundle")
-			if err := durable.WriteFile(path, token, 0o600); err != nil {
+			if err := durable.WriteFile(r.bundleTokenFile(), token, 0o600); err != nil {
 				return err
 			}
-			r.Progress.Printf("    K3s needs the token in %s to read these data.", path)
 		}
 		if _, err := ChangeRecipients(r.s, r.state.Recipients, nil); err != nil {
 			return err
@@ -254,6 +259,9 @@ func (r *restorer) acceptCluster(ctx context.Context) error {
 }
 
 func (r *restorer) forgetOldFleet(ctx context.Context, f *fleet.Client) error {
+	if err := r.undoCordons(ctx, f); err != nil {
+		return err
+	}
 	if err := etcd.ForgetOldFleet(ctx, f.KV, f.Lease); err != nil {
 		return err
 	}
@@ -278,4 +286,26 @@ func (r *restorer) forgetOldFleet(ctx context.Context, f *fleet.Client) error {
 		}
 	}
 	return err
+}
+
+// undoCordons uncordons the Nodes that the old fleet had cordoned. Without an API server it notes the hosts in
+// maintenance for the owner, before etcd forgets them.
+func (r *restorer) undoCordons(ctx context.Context, f *fleet.Client) error {
+	if f.Nodes != nil {
+		hosts, err := f.Nodes.UncordonRestored(ctx, r.state.Host)
+		for _, host := range hosts {
+			r.Progress.Printf("    Uncordoned the Node %s.", text.Line(host))
+		}
+		return err
+	}
+	lock, standbys, err := etcd.LoadDowntimes(ctx, f.KV)
+	if err != nil {
+		return ctx.Err() // an unreadable entry must not stop the restore, which deletes it
+	}
+	for _, d := range (membership.Inputs{Downtime: lock, StandbysDown: standbys}).Downtimes() {
+		if text.IsHostName(d.Host) && !slices.Contains(r.state.Maintained, d.Host) {
+			r.state.Maintained = append(r.state.Maintained, d.Host)
+		}
+	}
+	return r.save()
 }

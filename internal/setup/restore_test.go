@@ -156,12 +156,16 @@ func TestRestoreContinuesAfterEachStep(t *testing.T) {
 		for i, name := range names {
 			path, ran := newHost(), []string{}
 			r := f.restorer(path, from)
+			must(t, CheckRestoreComplete(path))
 			oldCA, _ := os.ReadFile(r.s.HostList().Authority)
 			if err := r.restore(t.Context(), name, &ran); !errors.Is(err, errKilled) {
 				t.Fatalf("from %s, until %s: %v", from, name, err)
 			}
 			if checkNoRestore(r.s) == nil {
 				t.Errorf("after %s a plain init would make an empty cluster", name)
+			}
+			if err := CheckRestoreComplete(path); err == nil || !strings.Contains(err.Error(), "sudo suffrage init --from "+from+"\n") {
+				t.Errorf("after %s, status says: %v", name, err)
 			}
 			if err := f.restorer(path, founding.Latest).restore(t.Context(), "", &ran); err == nil || !strings.Contains(err.Error(), "init --from "+from) {
 				t.Errorf("after %s, with other data: %v", name, err)

@@ -53,6 +53,7 @@ func (m *machine) killedAtEachStep(line string) {
 			m.t.Fatalf("%s did not reach step %d: %s", m.name, step, out)
 		}
 		last = strings.Contains(out, fmt.Sprintf("%d/%d ", step, step))
+		m.refuses("sudo suffrage status", "If it was interrupted: sudo suffrage init --from ")
 	}
 }
 
@@ -183,6 +184,7 @@ func TestAllHostsLost(t *testing.T) {
 	h1, h3, h4 := f.hosts["h1"], f.hosts["h3"], f.hosts["h4"]
 	threeVoters(f)
 	h1.enter("sudo suffrage config set member.quota 3GiB")
+	h1.enter("sudo suffrage mode lead --yes")
 	old := h1.etcdClient(ownTLS...)
 	acknowledged, stop := numberedWrites(t, old)
 	before := acknowledged.Load()
@@ -204,7 +206,11 @@ func TestAllHostsLost(t *testing.T) {
 	}
 
 	h4.killedAtEachStep(h4.confirmed(restoreLine))
-	lines := joinLines.FindAllString(h4.enter(hint(t, h4.refused("sudo suffrage init"), `sudo suffrage init --from \S+`)), -1)
+	hint(t, h4.refused("sudo suffrage init"), `sudo suffrage init --from /root/fleet.age`)
+	said := h4.enter(hint(t, h4.refused("sudo suffrage status"), `sudo suffrage init --from \S+`))
+	hint(t, said, "The mode is lead")
+	hint(t, said, "sudo suffrage config set --local notify -")
+	lines := joinLines.FindAllString(said, -1)
 	if len(lines) != 2 {
 		t.Fatalf("lines for two more voters: %q", lines)
 	}
