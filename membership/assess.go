@@ -267,10 +267,12 @@ func (a *assessment) judge(host string, op Operation) fitness.Verdict {
 		beside = without(beside, []string{op.Out})
 	}
 	g := op.goal()
-	if host != op.In || g.Voters == nil {
+	if host != op.In || g.Voters == nil && op.Change() != Grow {
 		return fitness.Judge(host, a.forgiven(host, a.evidence(host, beside)))
 	}
-	beside = only(g.Beside, func(h string) bool { return slices.Contains(beside, h) })
+	if g.Voters != nil {
+		beside = only(g.Beside, func(h string) bool { return slices.Contains(beside, h) })
+	}
 	return fitness.Judge(host, only(a.forgiven(host, a.evidence(host, beside)), func(r fitness.Reading) bool { return !a.tolerable(r, g.Tolerated) }))
 }
 

@@ -128,6 +128,9 @@ type Policy struct {
 	// Target is the number of voters to keep: odd, at least 3, or 1 if the owner asked for that. Only a
 	// Request grows or shrinks the cluster.
 	Target int `json:"target"`
+	// Regrow is the number of voters to which a restored fleet grows as its hosts join. It is absent once the
+	// fleet has them, or the owner has set a target.
+	Regrow int `json:"regrow,omitempty"`
 	// Maximum is the highest number of members at any time. It is above Target, because a swap
 	// adds one for a while.
 	Maximum int `json:"maximum"`

@@ -112,6 +112,7 @@ func (a *assessment) warnings() []string {
 	out = append(out, a.in.reboots()...)
 	out = append(out, a.in.leaseWarnings()...)
 	out = append(out, a.manyWanted()...)
+	out = append(out, RegrowWarnings(a.in)...)
 	out = append(out, warnUncompared(a.in)...)
 	out = append(out, warnBeforeRepair(a.in)...)
 	out = append(out, warnDefrag(a.in)...)

@@ -32,10 +32,11 @@ func KeepsTarget(target int) bool { return possible(target) || target == 9 }
 // setting.
 func MayAsk(target int) bool { return KeepsTarget(target) || target == 1 }
 
-// halfway reports whether the fleet is at two voters on its way to another number. Two voters stop
-// when either is lost, so the next step follows at once: without a cooldown and without a soak.
+// halfway reports whether the fleet must not stay as it is, so that the next step follows at once: without
+// a cooldown and without a whole window. That is so at two voters on the way to another number, because they
+// stop when either is lost. It is also so while a restored fleet gets its voters back.
 func (a *assessment) halfway() bool {
-	return len(a.in.View.Voters()) == 2 && a.in.Request != nil && a.in.Request.Change() == Resize
+	return a.regrowing() || len(a.in.View.Voters()) == 2 && a.in.Request != nil && a.in.Request.Change() == Resize
 }
 
 // manyWanted warns of a target that is too high.
@@ -103,6 +104,9 @@ func (a *assessment) resize(q Request) wish {
 // for the next step. If that one has become unfit meanwhile, the refusal names the way back.
 func (a *assessment) grow() (*Plan, []Refusal) {
 	place, n := a.vacancy(""), len(a.in.View.Voters())
+	if a.regrowing() {
+		place = a.regrowPlace(place)
+	}
 	ranked, lacks := a.ranked(place)
 	switch {
 	case len(ranked) == 0:

@@ -2,6 +2,7 @@ package admission
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -16,7 +17,7 @@ const followEvery = 10 * time.Second
 // keepFollowing moves the CA and its copies to the voters, until the context ends.
 func (s *Server) keepFollowing(ctx context.Context) {
 	for failing := false; ; {
-		err := s.followVotes(ctx)
+		err := errors.Join(s.releaseFirstVoters(ctx), s.followVotes(ctx))
 		if err != nil && !failing && ctx.Err() == nil { // without a quorum it fails every time
 			s.log.Warn("the CA cannot follow the votes; it tries again", "err", err)
 		}

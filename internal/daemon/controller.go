@@ -170,6 +170,9 @@ func runAsLeader(ctx context.Context, f *fleet.Client, l etcd.Leadership, loop *
 		group.Go(func() error { return nodes.Run(ctx) })
 	}
 	group.Go(func() error { watchOldFleet(ctx, f, l, loop, log); return nil })
+	if f.Settings.Distro().OwnMember {
+		group.Go(func() error { regrower{f, l.Right(), log}.run(ctx, loop); return nil })
+	}
 	dryRun := recordDryRun(ctx, f, l, group, log)
 	loop.Publish = func(in membership.Inputs, d membership.Decision) {
 		history.Take(event.Round{Inputs: in, Decision: d, Rollout: loop.Rollout.Load()})

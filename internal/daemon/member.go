@@ -5,11 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"os"
+	"slices"
 	"strings"
 	"time"
 
 	"suffrage/internal/action"
 	"suffrage/internal/config"
+	"suffrage/internal/fleet"
 	"suffrage/internal/member"
 	"suffrage/internal/poll"
 	"suffrage/internal/settings"
@@ -65,14 +68,9 @@ func startMember(ctx context.Context, s settings.Settings, m member.Config, log 
 		}
 	}
 	if join == nil {
-		peers, err := joinRestored(ctx, s, log)
-		if start.Join = peers != nil; start.Join {
-			m.InitialCluster = peers
-		} else if err == nil {
-			err = createFirstCluster(ctx, s, &m, log)
-		}
-		if setup.JoinsRestored(s) {
-			start.Ready = func() { go promoteSelf(ctx, s, log) }
+		err := createFirstCluster(ctx, s, &m, log)
+		if err == nil {
+			err = fenceIfStandby(ctx, s)
 		}
 		if err != nil {
 			if ctx.Err() != nil { // stopped as told, while it waited
@@ -109,6 +107,34 @@ func startMember(ctx context.Context, s settings.Settings, m member.Config, log 
 		log.Warn("this host is now a standby: its member was removed, and its datastore was moved aside", "member", gone.Member, "datastore", m.DataDir+".removed-*")
 	}
 	return err
+}
+
+// fenceIfStandby fences a listed host that has no datastore, no order and no member, and then returns a FencedError.
+// An older version's restore left such hosts without a fence, and their unit would restart for ever.
+func fenceIfStandby(ctx context.Context, s settings.Settings) error {
+	untouched := func() bool {
+		here, err := s.Standing()
+		return err == nil && !here.Datastore && here.Record == nil && here.Role == ""
+	}
+	if _, err := s.HostList().LoadList(); err != nil || s.IsFirstVoter() || len(s.Member.InitialCluster) > 0 || !untouched() {
+		return nil
+	}
+	// Only a quorum can tell a standby from a voter whose disk is not mounted.
+	if role, err := fleet.MemberRole(ctx, s); err != nil || role != "" {
+		return nil // the start then fails for the missing datastore, and is tried again
+	}
+	held, err := host.Prepare(ctx, s.Data, os.Getuid(), os.Getgid())
+	if err != nil {
+		return err
+	}
+	defer held.Close()
+	if !untouched() {
+		return errors.New(s.Host + " got an order just now, and its etcd starts again")
+	}
+	if err := held.PutFence(time.Now()); err != nil {
+		return err
+	}
+	return FencedError{host.Fenced(s.Data)}
 }
 
 // foundEvery is how often a first member looks whether the cluster can be made.
@@ -149,6 +175,10 @@ func tryCreateFirstCluster(ctx context.Context, s settings.Settings, m *member.C
 	l, err := s.HostList().LoadList()
 	if err != nil {
 		return "", err
+	}
+	if !slices.Contains(l.First, s.Host) { // its fleet was restored, and has a cluster already
+		m.InitialCluster = nil
+		return "", nil
 	}
 	hosts, all := l.Founders()
 	if !all {

@@ -79,7 +79,7 @@ func TestRestoreFromBareSnapshot(t *testing.T) {
 	if quota := f.restorer(r.Config, "").s.Member.Quota; quota != 3<<30 {
 		t.Errorf("etcd would start with a quota of %d", quota)
 	}
-	if !here.Datastore || list.Voters != 5 || strings.Join(r.state.Gone, ",") != "h2,h3" {
+	if !here.Datastore || list.Voters != 1 || r.state.Voters != 5 || strings.Join(r.state.Gone, ",") != "h2,h3" {
 		t.Errorf("%+v with %d voters, without %v", here, list.Voters, r.state.Gone)
 	}
 }

@@ -16,8 +16,6 @@ import (
 	"syscall"
 	"time"
 
-	"go.etcd.io/etcd/api/v3/etcdserverpb"
-
 	"suffrage/internal/agent"
 	"suffrage/internal/config"
 	"suffrage/internal/founding"
@@ -124,13 +122,6 @@ func memberLocations(s settings.Settings, m member.Config, roster *identity.Rost
 	return out
 }
 
-// JoinsRestored reports whether this host is a first voter that made no cluster and got no order. In a
-// restored fleet it gets its vote by itself.
-func JoinsRestored(s settings.Settings) bool {
-	here, err := s.Standing()
-	return err == nil && s.IsFirstVoter() && here.Record == nil && here.Role == ""
-}
-
 // CheckPeerURL refuses a first member that the settings give two peer URLs.
 func CheckPeerURL(m member.Config) error {
 	if self := m.InitialCluster[m.Name]; self != "" && self != m.AdvertisePeer {
@@ -159,10 +150,6 @@ func (e *installer) waitVoters(ctx context.Context) error {
 			if len(m.ClientURLs) == 0 && !m.IsLearner {
 				return "the etcd of " + m.Name + " has not started yet"
 			}
-		}
-		votes := slices.ContainsFunc(list.Members, func(m *etcdserverpb.Member) bool { return m.Name == s.Host && !m.IsLearner })
-		if !votes && JoinsRestored(s) {
-			return s.Host + " has no vote yet (journalctl -u suffrage-member says more)"
 		}
 		return ""
 	})

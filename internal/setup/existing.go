@@ -146,8 +146,8 @@ func (e *installer) checkSameOptions(list *identity.List) error {
 				"To change that: sudo suffrage cluster readdress --address "+given.String())
 		}
 	}
-	// The list forgets the number of first voters when a host is removed.
-	if e.Voters == 0 || list.Voters == 0 || e.Voters == list.Voters {
+	// The list forgets the number of first voters when a host is removed. That of a restored fleet has only one.
+	if e.restoring || e.Voters == 0 || list.Voters == 0 || e.Voters == list.Voters {
 		return nil
 	}
 	next := []string{fmt.Sprintf("To change the number of a running fleet: sudo suffrage target %d", e.Voters)}

@@ -326,6 +326,10 @@ func (e *installer) inviteHosts(ctx context.Context, list *identity.List) (*view
 	if e.k3s != nil {
 		b.Missing = e.k3s.countMissing(list)
 	}
+	policy := e.readPolicy(ctx, list)
+	if policy.Regrow > 0 {
+		b.Voters, b.Missing = policy.Regrow, max(0, policy.Regrow-len(list.Hosts))
+	}
 	for range max(1, b.Missing) {
 		var i admission.Invited
 		if err := admission.Command(ctx, e.s.AuthorityDir(), "invite", admission.OwnerRequest{}, &i); err != nil {
@@ -339,14 +343,14 @@ func (e *installer) inviteHosts(ctx context.Context, list *identity.List) (*view
 	}
 	e.reportK3sProblems(ctx)
 	w := &e.summary
-	fmt.Fprintf(w, "%s is ready.\n%s\n%s", b.Host, describeMode(e.readPolicy(ctx, list)), e.describeK3sInstall())
+	fmt.Fprintf(w, "%s is ready.\n%s\n%s", b.Host, describeMode(policy), e.describeK3sInstall())
 	if !e.restoring { // the backup has the owner's choice
 		e.explainPlacements(ctx, w, list)
 	}
 	if e.k3s != nil && b.Missing > 0 {
 		fmt.Fprintf(w, "K3s has %s. Type one line on each, within %d minutes:\n\n", moreServers(b.Missing), int(admission.InvitationTime.Minutes()))
-	} else if b.Missing > 0 && e.restoring {
-		fmt.Fprintf(w, "It votes alone until %s joined. Type one line on each, within %d minutes:\n\n", moreHosts(b.Missing), int(admission.InvitationTime.Minutes()))
+	} else if b.Missing > 0 && (e.restoring || policy.Regrow > 0) {
+		fmt.Fprintf(w, "\n%s\nType one line on each host, within %d minutes:\n\n", describeRegrow(b.Voters), int(admission.InvitationTime.Minutes()))
 	} else if b.Missing > 0 {
 		fmt.Fprintf(w, "Etcd starts when %s joined. Type one line on each, within %d minutes:\n\n", moreHosts(b.Missing), int(admission.InvitationTime.Minutes()))
 	} else {

@@ -292,15 +292,24 @@ func (e *installer) finishJoin(ctx context.Context, a *admission.Answer) (*view.
 	e.reportK3sProblems(ctx)
 	w := &e.summary
 	fmt.Fprintf(w, "%s is in the fleet, which has %s now.\n", j.Host, text.Count(j.Hosts, "host"))
+	here, _ := e.s.Standing() // it only chooses the text
+	regrow := 0
+	if !j.Votes && e.s.Distro().OwnMember {
+		regrow = e.readPolicy(ctx, list).Regrow
+	}
 	switch {
 	case e.s.Distro().Embedded && e.k3s.server:
 		fmt.Fprintf(w, "K3s keeps running, and its votes stay as they are.\n%s\n", describeMode(e.readPolicy(ctx, list)))
+	case j.Votes && running && !here.Datastore:
+		j.Votes = false
+		fmt.Fprintf(w, "It has no vote yet, because an older version has restored this fleet.\n"+
+			"Install this version on all hosts. The controller then gives the votes.\n")
 	case j.Votes && all:
 		fmt.Fprintf(w, "%s vote.\n%s\nTo see the fleet: sudo suffrage status\n", strings.Join(list.First, ", "), describeMode(e.readPolicy(ctx, list)))
-	case j.Votes && running:
-		fmt.Fprintf(w, "It gets its vote when %s joined.\n", moreHosts(j.Missing))
 	case j.Votes:
 		fmt.Fprintf(w, "Etcd starts when %s joined.\n", moreHosts(j.Missing))
+	case regrow > 0:
+		fmt.Fprintf(w, "It has no vote yet.\n%s\nTo follow that: sudo suffrage status\n", describeRegrow(regrow))
 	default:
 		fmt.Fprintf(w, "It has no vote. To allow it one: sudo suffrage host eligible %s\n", j.Host)
 		if e.s.Distro().Embedded {

@@ -73,12 +73,15 @@ type restorer struct {
 	installer func(context.Context, Options) (*installer, error)
 }
 
+// restoreDirSuffix is also in the record of each cluster that a restore has made: see MadeByRestore.
+const restoreDirSuffix = "-restore"
+
 // restoreDir is root's working directory for a restore.
 func restoreDir(s settings.Settings) string {
 	if container.Inside() { // K3s's container has to read the snapshot, and only root uses these volumes
 		return filepath.Join(s.Data, "restore")
 	}
-	return s.Data + "-restore"
+	return s.Data + restoreDirSuffix
 }
 
 func restoreFile(s settings.Settings) string { return filepath.Join(restoreDir(s), "restore.json") }

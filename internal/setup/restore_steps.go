@@ -157,7 +157,7 @@ func (r *restorer) makeIdentity(ctx context.Context) error {
 			return err
 		}
 	}
-	_, err = e.createFleet(ctx, r.state.Voters)
+	_, err = e.createFleet(ctx, 1) // the other hosts join as standbys
 	return err
 }
 
@@ -250,6 +250,9 @@ func (r *restorer) acceptCluster(ctx context.Context) error {
 		err := f.Call(ctx, func(ctx context.Context) error { return r.forgetOldFleet(ctx, f) })
 		if err == nil {
 			_, err = action.AcceptCluster(ctx, f, v.ClusterID)
+		}
+		if err == nil {
+			err = r.startRegrow(ctx, f)
 		}
 		if err != nil {
 			return err.Error()

@@ -182,7 +182,7 @@ func TestRestoreContinuesAfterEachStep(t *testing.T) {
 			list, err2 := r.s.HostList().LoadList()
 			ca, err3 := os.ReadFile(r.s.HostList().Authority)
 			must(t, err1, err2, err3)
-			if !here.Record.Made || here.Cluster != here.Record.ID || here.Cluster == old.Cluster || list.Voters != 3 || bytes.Equal(ca, oldCA) {
+			if !here.Record.Made || here.Cluster != here.Record.ID || here.Cluster == old.Cluster || list.Voters != 1 || r.state.Voters != 3 || !MadeByRestore(here.Record) || bytes.Equal(ca, oldCA) {
 				t.Errorf("from %s, killed after %s: %+v with %d voters, old CA %t", from, name, here, list.Voters, bytes.Equal(ca, oldCA))
 			}
 			if from == founding.Own && (len(here.Aside) != 1 || here.Aside[0].Cluster != old.Cluster) {

@@ -87,6 +87,7 @@ func NewStatus(cfg settings.Settings, l fleet.State) Status {
 	v := l.Inputs.View
 	s := Status{At: l.Inputs.Now, Host: cfg.Host, ClusterID: v.ClusterID, Mode: l.Decision.Mode, Voters: l.Decision.Voters, Target: l.Inputs.Policy.Target,
 		FitVoters: l.Decision.FitVoters, Tolerance: l.Decision.Tolerance, Quorum: membership.ServiceOf(l.Inputs), Controller: l.Controller, ControllerNote: l.ControllerNote, Request: l.Inputs.Request, Downtime: l.Inputs.Downtime, StandbysDown: l.Inputs.StandbysDown, Address: l.Address, Decision: l.Decision, filling: membership.Filling(l.Inputs), unjudged: v.Trips != nil, measuring: samplingProgress(l)}
+	s.filling = append(s.filling, membership.RegrowWarnings(l.Inputs)...)
 	s.noController = l.LacksController() && s.Quorum.State != membership.ServiceReadOnly // an election needs writes
 	if s.OtherCluster = l.OtherCluster; s.OtherCluster != nil && s.OtherCluster.Newer {
 		s.Quorum.Next = "" // nobody should repair or reset a cluster before choosing between the two

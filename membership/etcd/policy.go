@@ -44,6 +44,9 @@ type Policy struct {
 	Drain *Said[bool] `json:"-"`
 	// Defrag: mode active defragments etcd by itself. It has its own key.
 	Defrag *Said[bool] `json:"-"`
+	// Regrow is the number of voters that a restore asked for: see Regrows. It has its own key, and UpdatePolicy
+	// neither reads nor writes it.
+	Regrow *Said[int] `json:"-"`
 }
 
 // Validate says what cannot be.
@@ -68,6 +71,9 @@ func (p Policy) Fill(to *membership.Policy) {
 	if p.Target != nil {
 		to.Target = p.Target.Value
 	}
+	if p.Regrows() {
+		to.Regrow = p.Regrow.Value
+	}
 	if p.Placement != nil {
 		to.Placement = p.Placement.Value
 	}
@@ -79,7 +85,8 @@ func (p Policy) Fill(to *membership.Policy) {
 // LoadPolicy gives the zero Policy where nothing was said. With an error nobody
 // knows what the owner wants: change nothing.
 func LoadPolicy(ctx context.Context, kv clientv3.KV) (Policy, error) {
-	read, err := readKeys(ctx, kv, clientv3.OpGet(policyKey), clientv3.OpGet(leadModeKey), clientv3.OpGet(placementKey), clientv3.OpGet(drainKey), clientv3.OpGet(defragKey))
+	read, err := readKeys(ctx, kv, clientv3.OpGet(policyKey), clientv3.OpGet(leadModeKey), clientv3.OpGet(placementKey),
+		clientv3.OpGet(drainKey), clientv3.OpGet(defragKey), clientv3.OpGet(regrowKey))
 	if err != nil {
 		return Policy{}, fmt.Errorf("etcd: read %s: %w", policyKey, err)
 	}
@@ -101,6 +108,9 @@ func LoadPolicy(ctx context.Context, kv clientv3.KV) (Policy, error) {
 	}
 	if defrag := read.Responses[4].GetResponseRange().Kvs; len(defrag) > 0 {
 		p.Defrag = readSaid[bool](defrag[0].Value)
+	}
+	if regrow := read.Responses[5].GetResponseRange().Kvs; len(regrow) > 0 {
+		p.Regrow = readRegrow(regrow[0].Value)
 	}
 	return p, nil
 }

@@ -107,7 +107,7 @@ func CheckAccepted(ctx context.Context, kv clientv3.KV) error {
 // in maintenance, because its Node may be cordoned, but it loses its task. Unreadable values stay:
 // nobody acts on them.
 func CancelRestoredWork(ctx context.Context, kv clientv3.KV, now time.Time) (notes []string, err error) {
-	err = compareAndSwap(ctx, kv, nil, []string{rolloutKey, requestKey, downtimeKey}, func(values [][]byte) (writes []clientv3.Op, err error) {
+	err = compareAndSwap(ctx, kv, nil, []string{rolloutKey, requestKey, downtimeKey, regrowKey}, func(values [][]byte) (writes []clientv3.Op, err error) {
 		notes = nil
 		if r, err := readRollout(values[0]); err == nil && r.State == membership.RolloutRuns {
 			value, err := json.Marshal(r.Done(membership.StopRestored(), now, "", false))
@@ -120,6 +120,9 @@ func CancelRestoredWork(ctx context.Context, kv clientv3.KV, now time.Time) (not
 		if q, err := readRequest(values[1]); err == nil {
 			writes = append(writes, clientv3.OpDelete(requestKey))
 			notes = append(notes, "cancelled a request; to repeat it: suffrage "+q.Command())
+		}
+		if values[3] != nil { // of an earlier restore
+			writes = append(writes, clientv3.OpDelete(regrowKey))
 		}
 		if d, err := readDowntime(values[2]); err == nil {
 			d.Task = ""

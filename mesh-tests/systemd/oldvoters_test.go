@@ -49,6 +49,7 @@ func TestOldVotersReturn(t *testing.T) {
 		m.enter(m.confirmed(lines[i] + " --aside"))
 		m.run("systemctl", "is-enabled", controllerUnit)
 	}
+	h3.waitRegrown(3)
 	for _, m := range f.hosts {
 		eventually(t, m.name+" knows only the new cluster", func() bool { return strings.HasPrefix(m.statusText(), "healthy: 3 of 3") })
 	}

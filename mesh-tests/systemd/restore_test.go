@@ -216,7 +216,7 @@ func TestAllHostsLost(t *testing.T) {
 	}
 	f.hosts["h5"].enter(lines[0])
 	f.hosts["h6"].enter(lines[1])
-	h4.waitHealthy(3)
+	h4.waitRegrown(3)
 	for _, name := range []string{"h4", "h5", "h6"} { // from their first start on
 		const metric = `exec 3<>/dev/tcp/127.0.0.1/2381; printf 'GET /metrics HTTP/1.0\r\n\r\n' >&3; grep '^etcd_server_quota_backend_bytes ' <&3`
 		if quota := f.hosts[name].run("bash", "-c", metric); !strings.Contains(quota, "3.221225472e+09") {
@@ -266,7 +266,7 @@ func TestOneSurvivor(t *testing.T) {
 	f.hosts["h4"].enter(lines[0])
 	h2.power()
 	h2.enter(h2.confirmed(lines[1] + " --aside"))
-	h3.waitHealthy(3)
+	h3.waitRegrown(3)
 	hasWrites(t, h2.etcdClient(ownTLS...), acknowledged.Load()) // h3 acknowledged them, so it had them all
 	h2.run("sh", "-c", "test -s /var/lib/suffrage/etcd.removed-*/member/snap/db")
 	for _, m := range []*machine{h2, h3} { // the next boot has to start all that runs now

@@ -1,0 +1,129 @@
+package membership
+
+import (
+	"fmt"
+	"slices"
+
+	"suffrage/fitness"
+)
+
+// A restore makes a cluster of one voter, and its other hosts join as standbys. The fleet then regrows: whenever
+// enough hosts have joined, the controller raises the target, with a request that carries its own permission.
+// The owner gave that permission by confirming the restore. It ends when the owner sets a target.
+
+// RegrowStep is what the controller does next for a restored fleet. The zero value means that it waits.
+type RegrowStep struct {
+	// Mark are the hosts without a mark that become eligible. The owner has joined them to get the votes.
+	Mark []string
+	// Target is the number of voters to request, or 0.
+	Target int
+	// Done: the fleet has all its voters.
+	Done bool
+}
+
+// NextRegrow returns the next step towards Policy.Regrow. Its target is the largest odd number that the joined
+// hosts allow.
+func NextRegrow(in Inputs) RegrowStep {
+	p := in.Policy
+	if p.Regrow == 0 || in.View.unusable() != "" || guardIdentity(in) != nil {
+		return RegrowStep{}
+	}
+	n, q := len(in.View.Voters()), in.Request
+	if n >= p.Regrow && p.Target >= p.Regrow {
+		return RegrowStep{Done: in.Open == nil && q == nil}
+	}
+	j := joinedHosts(in)
+	most := min(p.Regrow, p.Maximum-1, j.eligible+len(j.unmarked))
+	most -= 1 - most%2
+	if most < n || q != nil && q.Change() != Resize { // it never takes a vote, and the owner's request comes first
+		return RegrowStep{}
+	}
+	next := RegrowStep{Mark: j.unmarked[:max(0, most-j.eligible)]}
+	// The removal of a dead voter takes the place of the request, which is then made again.
+	if most > p.Target || most == p.Target && most > n && q == nil && in.Open == nil {
+		next.Target = most
+	}
+	return next
+}
+
+// joined sorts the hosts of a restored fleet by whether they can get a vote.
+type joined struct {
+	// eligible counts the members too.
+	eligible int
+	unmarked []string
+	// excluded says why each other host does not count.
+	excluded []string
+}
+
+func joinedHosts(in Inputs) (j joined) {
+	for _, h := range in.View.Hosts {
+		switch {
+		case slices.ContainsFunc(in.View.Members, func(m Member) bool { return m.Host == h.Name }):
+			j.eligible++
+		case h.Mark.Eligible != nil && !h.Mark.IsEligible():
+			j.excluded = append(j.excluded, h.Name+" is marked ineligible")
+		case !h.Reachable:
+			j.excluded = append(j.excluded, h.Name+" does not answer")
+		case h.Facts.Server != nil && h.Facts.Server.Running: // it would refuse the order to start
+			j.excluded = append(j.excluded, "suffrage-member runs on "+h.Name+" without a vote")
+		case h.Mark.IsEligible():
+			j.eligible++
+		default:
+			j.unmarked = append(j.unmarked, h.Name)
+		}
+	}
+	slices.Sort(j.unmarked)
+	slices.Sort(j.excluded)
+	return j
+}
+
+// RegrowWarnings says that a restored fleet lacks voters, and what it waits for. The decision has the same
+// warning, and `suffrage status` begins with it.
+func RegrowWarnings(in Inputs) []string {
+	p, n := in.Policy, len(in.View.Voters())
+	if n >= p.Regrow || in.View.unusable() != "" {
+		return nil
+	}
+	j, next := joinedHosts(in), (n+1)|1
+	has := fmt.Sprintf("the restored fleet has %d of its %d voters", n, p.Regrow)
+	stay := ""
+	if n%2 == 1 {
+		stay = fmt.Sprintf("; to stay at %d: suffrage target %[1]d", n)
+	}
+	missing := next - j.eligible - len(j.unmarked)
+	switch {
+	case next >= p.Maximum:
+		return []string{fmt.Sprintf("%s; to let it grow, raise controller.maximum to %d%s", has, p.Regrow+1, stay)}
+	case missing <= 0:
+		return []string{has + ", and the controller adds the next one"}
+	}
+	hosts := fmt.Sprintf("%d more hosts have", missing)
+	if missing == 1 {
+		hosts = "1 more host has"
+	}
+	why := ""
+	if len(j.excluded) > 0 {
+		why = " (" + some(j.excluded, 3) + ")"
+	}
+	return []string{fmt.Sprintf("%s, and grows to %d when %s joined%s: sudo suffrage host invite%s", has, next, hosts, why, stay)}
+}
+
+// regrowing reports whether the open request is that of a restore.
+func (a *assessment) regrowing() bool {
+	return a.in.Policy.Regrow > 0 && a.in.Request != nil && a.in.Request.Change() == Resize
+}
+
+// regrowPlace is the place of a restored fleet's next voter. Like the first voters of a new fleet it may be slow, or
+// short of memory: three such voters are safer than one. What endangers its etcd still refuses it.
+func (a *assessment) regrowPlace(place vacancy) vacancy {
+	place.beside, place.tolerated = a.voters, append(slices.Clone(slowSignals), fitness.Memory)
+	return place
+}
+
+// regrowFigures store in the operation that its new voter may be slow. acceptedFigures covers its memory.
+func (a *assessment) regrowFigures(p Plan) []Datum {
+	if !a.regrowing() || p.Change() != Grow {
+		return nil
+	}
+	return Goal{Tolerated: slowSignals}.figures()
+}
