@@ -52,8 +52,9 @@ and name it with --authority.
 
 With --from the new fleet gets the data of a lost one: from a bundle, a snapshot, this
 host's "latest" snapshot, or its "own" datastore. It refuses while an old member
-answers, and you confirm that the silent ones are gone. It gets a new CA, and as many
-voters as before. If K3s ran etcd, install K3s first, and do not start it.
+answers, and you confirm that the silent ones are gone. It gets a new CA, and keeps the
+old fleet's mode. As hosts join, the controller gives it as many voters as before, or
+--voters. If K3s ran etcd, install K3s first, and do not start it.
 
 Run it again to continue after an interruption, or to get a new line for the next host.
 
@@ -193,7 +194,8 @@ type the same line again within a day.
 
 This host sends the code only to the fleet that made it. It gets its certificate and
 the signed list of hosts, installs the services and starts them. It gets a vote only if
-the fleet still waits for its first voters ('suffrage init --voters 3').
+the fleet still waits for its first voters ('suffrage init --voters 3'), or was restored
+and still lacks voters.
 
 Without a CODE you compare two keys. First this command shows the fleet's key. On a
 voter, 'sudo suffrage host pending' must show the same. Then it shows this
