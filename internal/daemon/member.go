@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"os"
 	"slices"
 	"strings"
 	"time"
@@ -70,7 +69,7 @@ func startMember(ctx context.Context, s settings.Settings, m member.Config, log 
 	if join == nil {
 		err := createFirstCluster(ctx, s, &m, log)
 		if err == nil {
-			err = fenceIfStandby(ctx, s)
+			err = fenceIfStandby(ctx, s, m.DataDir)
 		}
 		if err != nil {
 			if ctx.Err() != nil { // stopped as told, while it waited
@@ -109,32 +108,20 @@ func startMember(ctx context.Context, s settings.Settings, m member.Config, log 
 	return err
 }
 
-// fenceIfStandby fences a listed host that has no datastore, no order and no member, and then returns a FencedError.
+// fenceIfStandby fences a listed host that has no datastore, no order and no member. The fence then ends this start.
 // An older version's restore left such hosts without a fence, and their unit would restart for ever.
-func fenceIfStandby(ctx context.Context, s settings.Settings) error {
-	untouched := func() bool {
-		here, err := s.Standing()
-		return err == nil && !here.Datastore && here.Record == nil && here.Role == ""
+func fenceIfStandby(ctx context.Context, s settings.Settings, datastore string) error {
+	if here, err := s.Standing(); err != nil || here.Datastore || here.Record != nil || here.Role != "" {
+		return nil
 	}
-	if _, err := s.HostList().LoadList(); err != nil || s.IsFirstVoter() || len(s.Member.InitialCluster) > 0 || !untouched() {
+	if _, err := s.HostList().LoadList(); err != nil || s.IsFirstVoter() || len(s.Member.InitialCluster) > 0 {
 		return nil
 	}
 	// Only a quorum can tell a standby from a voter whose disk is not mounted.
 	if role, err := fleet.MemberRole(ctx, s); err != nil || role != "" {
 		return nil // the start then fails for the missing datastore, and is tried again
 	}
-	held, err := host.Prepare(ctx, s.Data, os.Getuid(), os.Getgid())
-	if err != nil {
-		return err
-	}
-	defer held.Close()
-	if !untouched() {
-		return errors.New(s.Host + " got an order just now, and its etcd starts again")
-	}
-	if err := held.PutFence(time.Now()); err != nil {
-		return err
-	}
-	return FencedError{host.Fenced(s.Data)}
+	return host.FenceUnused(ctx, s.Data, datastore)
 }
 
 // foundEvery is how often a first member looks whether the cluster can be made.

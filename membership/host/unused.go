@@ -1,0 +1,32 @@
+package host
+
+import (
+	"context"
+	"errors"
+	"time"
+)
+
+// FenceUnused puts up a standby's fence on a host that has no datastore and never got an order. The caller must know
+// from a quorum that the host has no member. An order to start may come at any moment, and then lifts the fence.
+func FenceUnused(ctx context.Context, data, datastore string) error {
+	d := files{path: data}
+	unlock, err := d.lock(ctx)
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	var n starts
+	ordered, roleErr := d.read(roleFile, new(role))
+	has, datastoreErr := hasDatastore(datastore)
+	_, startsErr := d.read(startsFile, &n)
+	if err := errors.Join(roleErr, datastoreErr, startsErr); err != nil {
+		return err
+	}
+	if ordered || has {
+		return errors.New("host: this host got an order or a datastore just now, so it is not fenced")
+	}
+	if Fenced(data) != nil {
+		return nil
+	}
+	return d.write(fenceFile, fence{At: time.Now().UTC(), Prepared: true, Starts: n.Count})
+}
