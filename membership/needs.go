@@ -223,10 +223,10 @@ func needFit(a *assessment, h *Host, place vacancy) *Refusal {
 			evidence = append(evidence, *r)
 		}
 	}
-	// With two voters nobody waits for a whole window, which begins anew after the last change. It is enough
+	// Halfway nobody waits for a whole window, which begins anew after the last change. It is enough
 	// that it is measured, and that nothing is over its limit.
 	bad := func(r fitness.Reading) bool {
-		return r.Band == fitness.Over || r.Count == 0 || strings.HasPrefix(r.Note, fitness.ProbeFails)
+		return r.Band == fitness.Over || r.Count == 0 || strings.HasPrefix(r.Note, fitness.ProbeFails) || a.regrowing() && a.showsDanger(r)
 	}
 	if a.halfway() && !slices.ContainsFunc(evidence, bad) {
 		return nil

@@ -120,10 +120,27 @@ func (a *assessment) regrowPlace(place vacancy) vacancy {
 	return place
 }
 
-// regrowFigures store in the operation that its new voter may be slow. acceptedFigures covers its memory.
+// showsDanger reports whether the first samples of a host are a reason to wait for its whole window: its memory is
+// unsafe, or most fsyncs miss the limit. Only a full window tells a slow disk from a failing one.
+func (a *assessment) showsDanger(r fitness.Reading) bool {
+	return r.Signal == fitness.Memory && r.Over > 0 && a.endangers(&r) || r.Signal == fitness.WALFsync && 2*r.Over > r.Count
+}
+
+// lacksMemory reports whether a host would miss the memory limit as a voter, also by its first samples.
+func (a *assessment) lacksMemory(host string) bool {
+	r := a.reading(host, fitness.Memory)
+	return r.Over > 0 || r.Band != fitness.Unknown && a.memoryAsVoter(host) < r.Limit.Voter
+}
+
+// regrowFigures store in the operation which limits its new voter may miss. Memory is among them only if the host
+// lacks some, because that stays accepted after the operation.
 func (a *assessment) regrowFigures(p Plan) []Datum {
 	if !a.regrowing() || p.Change() != Grow {
 		return nil
 	}
-	return Goal{Tolerated: slowSignals}.figures()
+	g := Goal{Tolerated: slices.Clone(slowSignals)}
+	if a.lacksMemory(p.In) {
+		g.Tolerated = append(g.Tolerated, fitness.Memory)
+	}
+	return g.figures()
 }

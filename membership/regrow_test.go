@@ -79,11 +79,13 @@ func TestRestoredFleetGrowsAtOnce(t *testing.T) {
 		refusal Code // "" for a plan
 	}{
 		{"during the cooldown", 1, nil, ""},
-		{"with few samples", 1, []string{"rtt h1 * 2x20ms", "wal_fsync h1 2x2ms", "wal_fsync h2 2x2ms"}, ""},
+		{"with few samples", 1, []string{"rtt h1 * 2x20ms", "wal_fsync h1 2x2ms", "wal_fsync h2 2x2ms", "memory h2 2x6GiB", "memory h3 2x6GiB"}, ""},
 		{"slow hosts", 1, slow, ""},
 		{"a slow third host", 2, slow, ""},
 		{"a failing disk", 1, []string{"wal_fsync h3 300x900ms"}, NoCandidate},
 		{"unsafe memory", 1, []string{"memory h3 300x50MiB"}, NoCandidate},
+		{"a failing disk after few samples", 1, []string{"wal_fsync h3 3x900ms"}, SamplesMissing},
+		{"unsafe memory after few samples", 1, []string{"memory h3 3x50MiB"}, SamplesMissing},
 		{"no samples", 1, []string{"unmeasured wal_fsync h3"}, SamplesMissing},
 		{"no network", 1, []string{"rtt h1 h3 290x20ms 10xlost"}, PairUnreachable},
 		{"a pause", 1, []string{"paused"}, Paused},
@@ -95,6 +97,9 @@ func TestRestoredFleetGrowsAtOnce(t *testing.T) {
 		if (d.Plan != nil) != (tt.refusal == "") || tt.refusal != "" && !refused || !d.MayAct() {
 			t.Errorf("%s: %s, want the refusal %q: %v", tt.name, d.Key(), tt.refusal, d.Refusals)
 		}
+		if d.Plan != nil && strings.Contains(d.Plan.Why, "limit for memory") {
+			t.Errorf("%s: the host has enough memory: %s", tt.name, d.Plan.Why)
+		}
 		if in.Policy.Regrow = 0; Decide(in).Plan != nil {
 			t.Errorf("%s: it is planned without a restore too", tt.name)
 		}
@@ -103,7 +108,7 @@ func TestRestoredFleetGrowsAtOnce(t *testing.T) {
 
 // Otherwise the operation would be undone, and leave two voters.
 func TestSlowVoterOfARestoredFleetStays(t *testing.T) {
-	slow := []string{"rtt h3 * 300x330ms", "wal_fsync h3 300x40ms"}
+	slow := []string{"rtt h3 * 300x330ms", "wal_fsync h3 300x40ms", "memory h3 9x1GiB"}
 	in := restoredFleet(t, 2, 1, append(slow, "mark h3 eligible", "grow to 3 1s")...).inputs()
 	plan := Decide(in).Plan
 	if plan == nil {

@@ -133,6 +133,9 @@ func (a *assessment) grow() (*Plan, []Refusal) {
 	}
 	// The candidate of the previous plan keeps its place while it is fit.
 	best := *cmp.Or(find(ranked, func(s fitness.Standing) bool { return a.planned("", s.Host) }), &ranked[0])
+	if !a.lacksMemory(best.Host) { // introduce names memory whenever it is tolerated
+		place.tolerated = only(place.tolerated, func(s fitness.Signal) bool { return s != fitness.Memory })
+	}
 	todo := steps(Grow, "", best.Host)
 	if n == 1 {
 		todo = hurried(todo, "")
