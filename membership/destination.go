@@ -246,6 +246,7 @@ func (s *search) leavesFirst(x, y string) int {
 		first(x == s.leader && toBlame(x), y == s.leader && toBlame(y)), // every write waits for it
 		first(slower(costWithout(y), costWithout(x)), slower(costWithout(x), costWithout(y))),
 		first(x != s.leader, y != s.leader), // so that the leader moves once
+		cmp.Compare(costWithout(x), costWithout(y)),
 		cmp.Compare(x, y),
 	)
 }
