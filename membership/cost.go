@@ -65,8 +65,9 @@ func (a *assessment) estimate(host, peer string) estimate {
 const localTrip = 0.005
 
 // doubt is what a candidate's link may add to the expected cost at other hours, until its record spans a day.
-// The mean round trip of one measured Wi-Fi changes up to eightfold within a day. Only the fastest link
-// counts, because the peer may be the slow end of another.
+// The mean round trip of one measured Wi-Fi changes up to eightfold within a day. A link is taken to become four
+// times as slow, and to delay half of all writes. Only the fastest link counts, because the peer may be the slow
+// end of another.
 func (s *search) doubt(candidate string) fitness.Figure {
 	fastest := estimate{time: fitness.Inf}
 	for _, peer := range slices.Concat(s.voters, s.pool) {

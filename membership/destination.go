@@ -36,6 +36,9 @@ type route struct {
 	waits *Refusal
 }
 
+// repairs counts the swaps that end a voter's trouble.
+func (r *route) repairs() int { return count(r.moves, func(m move) bool { return m.cured != nil }) }
+
 // move is one swap of a route.
 type move struct {
 	Exchange
@@ -88,7 +91,7 @@ func (a *assessment) choose(p Placement) *route {
 	}
 	s := a.newSearch(p)
 	var routes []*route
-	for n := min(len(s.leavers), len(s.pool)); n > 0; n-- {
+	for n := min(len(s.leavers), len(s.pool)); n > 0 && !s.isDecided(routes, n); n-- {
 		for _, outs := range subsets(s.leavers, n) {
 			for _, ins := range subsets(s.pool, n) {
 				if r := s.outline(outs, ins); s.findSwaps(r) {
@@ -98,6 +101,12 @@ func (a *assessment) choose(p Placement) *route {
 		}
 	}
 	return s.prefer(routes)
+}
+
+// isDecided reports whether prefer would pick one of these routes over any with at most n swaps.
+func (s *search) isDecided(routes []*route, n int) bool {
+	wins := func(r *route) bool { return s.keepsZones(r) && r.waits == nil && r.repairs() > n }
+	return !s.best && s.begun == nil && slices.ContainsFunc(routes, wins)
 }
 
 // prefer picks the best route. The first difference decides.
@@ -120,9 +129,8 @@ func (s *search) prefer(routes []*route) *route {
 		keep(func(r *route) bool { return top.saving()-r.saving() <= max(noise, top.cost.mean()/5) })
 		keep(s.keepsZones)
 	}
-	cures := func(r *route) int { return count(r.moves, func(m move) bool { return m.cured != nil }) }
 	return slices.MinFunc(routes, func(x, y *route) int {
-		return cmp.Or(cures(y)-cures(x), len(y.core)-len(x.core), len(x.moves)-len(y.moves), slices.CompareFunc(x.moves, y.moves, s.movesFirst))
+		return cmp.Or(y.repairs()-x.repairs(), len(y.core)-len(x.core), len(x.moves)-len(y.moves), slices.CompareFunc(x.moves, y.moves, s.movesFirst))
 	})
 }
 
