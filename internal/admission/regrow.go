@@ -19,8 +19,11 @@ func (s *Server) releaseFirstVoters(ctx context.Context) error {
 	s.mu.Lock()
 	l, authority := s.list, s.authority
 	s.mu.Unlock()
+	if s.registerOf == nil || l.Voters <= 1 {
+		return nil
+	}
 	register, ok := s.registerOf(authority, l).(RegrowRegister)
-	if !ok || l.Voters <= 1 {
+	if !ok {
 		return nil
 	}
 	call, cancel := rtt.WithTimeout(ctx, registerTime, registerTrips)
