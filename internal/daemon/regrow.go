@@ -93,11 +93,12 @@ func (r regrower) markEligible(ctx context.Context, hosts []string, say membersh
 }
 
 // adoptOlderRestore continues a restore of an older version that never got all its voters. That version wrote their
-// number into the host list, and let the members add themselves.
+// number into the host list, and let the members add themselves. With three voters or more the restore counts as
+// finished: the owner may have removed the others by hand.
 func (r regrower) adoptOlderRestore(ctx context.Context, in membership.Inputs, list *identity.List) (over bool, err error) {
 	v := in.View
 	shrunk := slices.ContainsFunc(in.Operations, func(op membership.Operation) bool { return op.ClusterID == v.ClusterID && op.Out != "" })
-	if len(v.Voters()) >= list.Voters || len(list.First) == 0 || shrunk {
+	if len(v.Voters()) >= min(3, list.Voters) || len(list.First) == 0 || shrunk {
 		return true, nil
 	}
 	call, cancel := r.f.Settings.WithHostTimeout(ctx)
