@@ -25,7 +25,7 @@ type RegrowStep struct {
 // hosts allow.
 func NextRegrow(in Inputs) RegrowStep {
 	p := in.Policy
-	if p.Regrow == 0 || in.View.unusable() != "" || guardIdentity(in) != nil {
+	if p.Regrow == 0 || p.Paused != nil && p.Paused.Value || in.View.unusable() != "" || guardIdentity(in) != nil {
 		return RegrowStep{}
 	}
 	n, q := len(in.View.Voters()), in.Request
