@@ -3,6 +3,7 @@ package membership
 import (
 	"fmt"
 	"slices"
+	"time"
 
 	"suffrage/fitness"
 )
@@ -11,25 +12,30 @@ import (
 // enough hosts have joined, the controller raises the target, with a request that carries its own permission.
 // The owner gave that permission by confirming the restore. It ends when the owner sets a target.
 
+// regrowTime is how long after a restore a fleet with three voters or more still grows. A host that joins later may
+// be meant for other work.
+const regrowTime = 7 * 24 * time.Hour
+
 // RegrowStep is what the controller does next for a restored fleet. The zero value means that it waits.
 type RegrowStep struct {
 	// Mark are the hosts without a mark that become eligible. The owner has joined them to get the votes.
 	Mark []string
 	// Target is the number of voters to request, or 0.
 	Target int
-	// Done: the fleet has all its voters.
+	// Done: the fleet has all its voters, or the time to get them is over.
 	Done bool
 }
 
 // NextRegrow returns the next step towards Policy.Regrow. Its target is the largest odd number that the joined
 // hosts allow.
-func NextRegrow(in Inputs) RegrowStep {
+func NextRegrow(in Inputs, restored time.Time) RegrowStep {
 	p := in.Policy
 	if p.Regrow == 0 || p.Paused != nil && p.Paused.Value || in.View.unusable() != "" || guardIdentity(in) != nil {
 		return RegrowStep{}
 	}
 	n, q := len(in.View.Voters()), in.Request
-	if n >= p.Regrow && p.Target >= p.Regrow {
+	expired := n >= 3 && n == p.Target && in.Now.Sub(restored) > regrowTime
+	if expired || n >= p.Regrow && p.Target >= p.Regrow {
 		return RegrowStep{Done: in.Open == nil && q == nil}
 	}
 	j := joinedHosts(in)

@@ -57,15 +57,31 @@ func TestNextRegrow(t *testing.T) {
 		{"complete", 5, 1, nil, "{[] 0 true}", ""},
 	} {
 		in := restoredFleet(t, tt.voters, tt.standbys, tt.changes...).inputs()
-		if got := fmt.Sprint(NextRegrow(in)); got != tt.want {
+		if got := fmt.Sprint(NextRegrow(in, in.Now)); got != tt.want {
 			t.Errorf("%s: the next step is %s, want %s", tt.name, got, tt.want)
 		}
 		warnings := strings.Join(only(Decide(in).Warnings, func(w string) bool { return strings.Contains(w, "restored fleet") }), "\n")
 		if !strings.Contains(warnings, tt.warning) || tt.warning == "" && warnings != "" {
 			t.Errorf("%s: it warns %q, want %q", tt.name, warnings, tt.warning)
 		}
-		if in.Policy.Regrow = 0; fmt.Sprint(NextRegrow(in)) != "{[] 0 false}" || RegrowWarnings(in) != nil {
+		if in.Policy.Regrow = 0; fmt.Sprint(NextRegrow(in, in.Now)) != "{[] 0 false}" || RegrowWarnings(in) != nil {
 			t.Errorf("%s: a fleet that was not restored grows", tt.name)
+		}
+	}
+}
+
+func TestRegrowEndsAfterAWeek(t *testing.T) {
+	for _, tt := range []struct {
+		voters, days int
+		want         string
+	}{
+		{3, 6, "{[h4 h5] 5 false}"},
+		{3, 8, "{[] 0 true}"},
+		{1, 8, "{[h2 h3] 3 false}"}, // one voter is never enough
+	} {
+		in := restoredFleet(t, tt.voters, 2).inputs()
+		if got := fmt.Sprint(NextRegrow(in, in.Now.AddDate(0, 0, -tt.days))); got != tt.want {
+			t.Errorf("%d voters after %d days: the next step is %s, want %s", tt.voters, tt.days, got, tt.want)
 		}
 	}
 }

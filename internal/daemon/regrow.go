@@ -64,7 +64,7 @@ func (r regrower) step(ctx context.Context, in membership.Inputs) (over bool, er
 	case list.Voters > 1: // the hosts of an older restore are no standbys until the CA has changed the list
 		return false, nil
 	}
-	next := membership.NextRegrow(in)
+	next := membership.NextRegrow(in, policy.Regrow.At)
 	if next.Done || !policy.Regrows() {
 		return true, r.f.Call(ctx, func(ctx context.Context) error { return etcd.EndRegrow(ctx, r.f.KV, r.right) })
 	}
