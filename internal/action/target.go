@@ -90,7 +90,7 @@ func planTarget(w io.Writer, in membership.Inputs, q membership.Request) (change
 	case open == nil && d.Voters == q.Target:
 		return false, nil
 	case !d.MayAct():
-		return false, &RefusedError{modeError(d), d}
+		return false, &RefusedError{fmt.Errorf("%w; for this change alone: suffrage target %d --any-mode", modeError(d), q.Target), d}
 	}
 	switch {
 	case open != nil:
