@@ -242,19 +242,20 @@ func (s *search) leavesFirst(x, y string) int {
 	planned := func(v string) bool {
 		return slices.ContainsFunc(s.pool, func(in string) bool { return s.planned(v, in) })
 	}
-	costWithout := func(v string) fitness.Figure {
-		rest := without(s.voters, []string{v})
+	costWithout := func(v string, voters []string) fitness.Figure {
+		rest := without(voters, []string{v})
 		return s.cost(rest, rest).mean() + sum(rest, s.risk)
 	}
+	withoutX, withoutY := costWithout(x, s.voters), costWithout(y, s.voters)
 	return cmp.Or(
 		first(s.mayFail(x), s.mayFail(y)),
 		first(toBlame(x), toBlame(y)),
 		cmp.Compare(s.suspect(y).Clears, s.suspect(x).Clears),
 		first(planned(x), planned(y)),                                   // so that changing figures do not change the plan
 		first(x == s.leader && toBlame(x), y == s.leader && toBlame(y)), // every write waits for it
-		first(slower(costWithout(y), costWithout(x)), slower(costWithout(x), costWithout(y))),
+		first(slower(withoutY, withoutX), slower(withoutX, withoutY)),
 		first(x != s.leader, y != s.leader), // so that the leader moves once
-		cmp.Compare(costWithout(x), costWithout(y)),
+		cmp.Compare(costWithout(x, s.clear), costWithout(y, s.clear)),
 		cmp.Compare(x, y),
 	)
 }
