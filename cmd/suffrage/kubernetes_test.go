@@ -144,8 +144,8 @@ func (f *ownersFleet) settings(host string) settings.Settings {
 	return s
 }
 
-// leaseIn moves the Lease: every host's settings are changed, then the
-// controllers are started again.
+// leaseIn moves the Lease as docs/kubernetes.md says. The agents restart too, because they check
+// each order against the Lease.
 func (f *ownersFleet) leaseIn(kubeconfig string) {
 	f.t.Helper()
 	files, err := filepath.Glob(filepath.Join(f.dir, "h*", "suffrage.yaml"))
@@ -164,6 +164,7 @@ func (f *ownersFleet) leaseIn(kubeconfig string) {
 		}
 	}
 	for _, h := range []string{"h1", "h2", "h3", "h4", "h5"} {
+		f.restartAgent(h)
 		if f.process("controller", h) != 0 {
 			f.kill("controller", h, syscall.SIGTERM)
 		}
