@@ -55,7 +55,7 @@ func (s *Server) authorize(ctx context.Context, o Order) (confirmed bool, err er
 func checkRecord(r lease.Record, o Order, sender, self string) error {
 	switch {
 	case r.Holder.Host == "":
-		return fmt.Errorf("%s sent it, but nobody holds the Lease", sender)
+		return fmt.Errorf("%s sent it, but nobody holds the Lease (if you changed lease_store, restart the agent of %s)", sender, self)
 	case r.Holder.Host != sender || uint64(r.Term) != o.Term:
 		return fmt.Errorf("%s sent it with term %d, but %s holds the Lease with term %d", sender, o.Term, r.Holder.Host, r.Term)
 	case o.Verb == membership.SaveSnapshot: // a rollout orders one too
