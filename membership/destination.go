@@ -191,7 +191,7 @@ func (s *search) weigh(r *route, in string) (paying []move, objection *Refusal) 
 		return nil, objection
 	}
 	standing := s.standing(in, place)
-	if spare := s.memoryAsVoter(in) - s.memory(in).Limit.Voter; spare < 0 { // it is safe all the same
+	if spare := s.memoryAsVoter(in) - s.memory(in).Limit.Voter; spare < 0 { // againstCandidate has found it safe
 		place.tolerated, standing.Headroom = append(place.tolerated, fitness.Memory), spare
 	}
 	for _, out := range r.outs {

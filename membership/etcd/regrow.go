@@ -38,8 +38,8 @@ func StartRegrow(ctx context.Context, kv clientv3.KV, r Said[int]) error {
 	})
 }
 
-// AdoptRegrow is StartRegrow for the restore that an older version made at r.At. A target that the owner has set
-// since then stays.
+// AdoptRegrow is StartRegrow for the restore that an older version made at r.At. It keeps a target that the owner
+// set after that restore.
 func AdoptRegrow(ctx context.Context, kv clientv3.KV, right Right, r Said[int]) error {
 	return compareAndSwap(ctx, kv, right, []string{policyKey}, func(values [][]byte) ([]clientv3.Op, error) {
 		if p, err := readPolicy(values[0]); err == nil && p.Target != nil && p.Target.At.After(r.At) {
