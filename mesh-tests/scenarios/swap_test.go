@@ -57,7 +57,7 @@ func (f *fleet) turnsBad(when func(membership.Operation) bool, bad lab.Link, che
 	}
 	f.fault("the newcomer's link turned bad", nil)
 	f.unchanged(op)
-	if !strings.HasPrefix(op.TurnedBack, "h4 has been unfit for ") {
+	if !strings.HasPrefix(op.TurnedBack, fmt.Sprintf("h4 has been unfit for %d seconds", 2*f.window/time.Second)) {
 		f.fail("it turned back for something else: %s", op.TurnedBack)
 	}
 	f.refused("h3", "h4", membership.Quarantine, "h4")
