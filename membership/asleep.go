@@ -55,5 +55,6 @@ func (m *motion) storeSwap() *Act {
 // outgoingSleeps reports whether the outgoing host may be removed without a fence: it has stored the swap, and
 // neither its agent nor its etcd answers.
 func (m *motion) outgoingSleeps() bool {
-	return m.op.swapStored() && m.silentFor(m.op.Out) > asleepTime && !m.outgoing.Responding && m.since(m.outgoing.Since) > asleepTime
+	return m.op.swapStored() && m.silentFor(m.op.Out) > asleepTime &&
+		!m.outgoing.Responding && m.since(m.outgoing.Since) > asleepTime
 }

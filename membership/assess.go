@@ -191,7 +191,9 @@ func (a *assessment) measured(host, peer string) bool { return a.with(host, peer
 func (a *assessment) find(held int) fitness.Blame {
 	own := map[string]bool{}
 	for _, v := range a.voters {
-		own[v] = slices.ContainsFunc(a.of(v).own[:], func(r *fitness.Reading) bool { return over(r, held) && !(a.excused(v) && r.Signal.Spec().Slows()) })
+		own[v] = slices.ContainsFunc(a.of(v).own[:], func(r *fitness.Reading) bool {
+			return over(r, held) && !(a.excused(v) && r.Signal.Spec().Slows())
+		})
 	}
 	others := slices.DeleteFunc(slices.Clone(a.names), func(h string) bool { return a.isVoter(h) || a.excused(h) })
 	return fitness.Find(fitness.Fleet{Voters: a.voters, Others: others, Own: own,
@@ -273,7 +275,8 @@ func (a *assessment) judge(host string, op Operation) fitness.Verdict {
 	if g.Voters != nil {
 		beside = only(g.Beside, func(h string) bool { return slices.Contains(beside, h) })
 	}
-	return fitness.Judge(host, only(a.forgiven(host, a.evidence(host, beside)), func(r fitness.Reading) bool { return !a.tolerable(r, g.Tolerated) }))
+	evidence := a.forgiven(host, a.evidence(host, beside))
+	return fitness.Judge(host, only(evidence, func(r fitness.Reading) bool { return !a.tolerable(r, g.Tolerated) }))
 }
 
 // tolerable reports whether a reading may miss its limit. Memory must still be safe, and pings must arrive.

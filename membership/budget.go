@@ -68,7 +68,10 @@ func resting(failures int) time.Duration {
 func guardFruitless(a *assessment, _ change) []Refusal {
 	n, last := 0, Operation{}
 	for _, op := range a.history {
-		if n++; op.Outcome != Undone || !op.Called.IsZero() && !op.lackedSettings() {
+		changedNothing := op.Outcome == Undone && (op.Called.IsZero() || op.lackedSettings())
+		if changedNothing {
+			n++
+		} else {
 			n = 0
 		}
 		last = op

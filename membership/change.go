@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"cmp"
 	"fmt"
 
 	"suffrage/fitness"
@@ -75,7 +76,7 @@ func (r Request) Change() ChangeKind {
 	if r.Target != 0 {
 		return Resize
 	}
-	return changeOf(r.Out+r.Dead, r.In, r.Dead != "", r.To)
+	return changeOf(cmp.Or(r.Out, r.Dead), r.In, r.Dead != "", r.To)
 }
 
 // String is "swap h3 → h4", "grow by h4", "shrink by h3", "remove dead h3", "clean up h3"

@@ -30,7 +30,8 @@ func (in Inputs) OrderDeadline(v Verb) time.Time {
 // startUnderWay reports whether the incoming host was still working on its order to start when the
 // controller stopped waiting for the answer.
 func (m *motion) startUnderWay() bool {
-	return m.started() && m.failed(StartMember, m.op.In) && m.inputs.Failed.Unknown && m.since(m.op.began("join")) < joinOrderTime
+	unanswered := m.failed(StartMember, m.op.In) && m.inputs.Failed.Unknown
+	return m.started() && unanswered && m.since(m.op.began("join")) < joinOrderTime
 }
 
 // startMayCome reports whether the incoming host may still start a server that joins by itself, although

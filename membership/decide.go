@@ -55,7 +55,8 @@ func Decide(in Inputs) Decision {
 		d.Leadership = a.leadership()
 		w := a.wanted()
 		c := a.change(w)
-		if d.Plan, held = w.plan, w.held; w.kind == Resize {
+		d.Plan, held = w.plan, w.held
+		if w.kind == Resize { // the target is reached or rejected, so there is no change to check
 			break
 		}
 		held = append(held, a.against(c, planning)...)
@@ -109,7 +110,7 @@ func (a *assessment) change(w wish) change {
 	c := change{kind: w.kind}
 	if p := w.plan; p != nil {
 		c.then = "; then: " + p.String()
-		c.leaves = a.in.View.member(p.OutMember + p.Member)
+		c.leaves = a.in.View.member(cmp.Or(p.OutMember, p.Member))
 	}
 	return c
 }

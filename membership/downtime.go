@@ -225,9 +225,9 @@ func CanGoDown(in Inputs, host, by string) []Refusal {
 	}
 	switch own := in.DowntimeOf(host); {
 	case own != nil && own.By != by:
-		in.Downtime, in.StandbysDown = own, nil // that is in the way, with or without the lock
+		in.Downtime, in.StandbysDown = own, nil // another person's maintenance refuses, with or without the lock
 	case own != nil && in.Downtime != nil && in.Downtime.Host == host:
-		in.Downtime = nil // who has the place for this host may take it again
+		in.Downtime = nil // the person who has the lock for this host may take it again
 	case in.lockYields():
 		in.Downtime, in.StandbysDown = nil, in.Downtimes()
 	}

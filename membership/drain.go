@@ -147,7 +147,10 @@ func (a *assessment) undrainable(host string) *Refusal {
 		if op.drainedHost() != host {
 			continue
 		}
-		if failures, last = failures+1, op; !strings.HasPrefix(op.TurnedBack, drainTimedOut) {
+		last = op
+		if strings.HasPrefix(op.TurnedBack, drainTimedOut) {
+			failures++
+		} else {
 			failures = 0
 		}
 	}

@@ -38,9 +38,9 @@ func (in Inputs) renew(hosts ...string) string {
 // expiry warns of what expires soon, or has expired, and what follows.
 func (in Inputs) expiry(at int64, what, follows, next string) string {
 	end := time.UnixMicro(at)
-	if day := end.UTC().Format("2 January 2006"); end.After(in.Now) {
+	day := end.UTC().Format("2 January 2006")
+	if end.After(in.Now) {
 		return fmt.Sprintf("%s expires on %s, and then %s: %s", what, day, follows, next)
-	} else {
-		return fmt.Sprintf("%s expired on %s, so %s: %s", what, day, follows, next)
 	}
+	return fmt.Sprintf("%s expired on %s, so %s: %s", what, day, follows, next)
 }

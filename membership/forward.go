@@ -28,16 +28,17 @@ func (m *motion) forth() (*Act, []Refusal) {
 	if act := m.fromSound(); act != nil {
 		return act, nil
 	}
+	joinIsNext := m.gives() && m.incoming == nil
 	switch {
 	case m.op.Snapshot == nil:
 		return m.snapshot()
-	case m.gives() && m.incoming == nil && m.outgoingLeads() && m.op.began("step-down").IsZero() && m.fleet.handsOverFirst(*m.op):
+	case joinIsNext && m.outgoingLeads() && m.op.began("step-down").IsZero() && m.fleet.handsOverFirst(*m.op):
 		// This is tried once: it hands over again before it is removed.
 		if held := m.startHeld("snapshot"); len(held) > 0 {
 			return nil, held
 		}
 		return m.hand("step-down", m.op.Out)
-	case m.gives() && m.incoming == nil:
+	case joinIsNext:
 		return m.join()
 	case m.incoming != nil && m.incoming.Learner:
 		return m.promote()
@@ -172,47 +173,26 @@ func (m *motion) decisive() []Refusal {
 // outgoingLags reports whether the outgoing voter lags or reports errors. Then the operation cannot
 // rely on it or keep it.
 func (m *motion) outgoingLags() bool {
-	return m.outgoing != nil && slices.ContainsFunc(m.fleet.against(change{kind: m.op.Change()}, giving), func(r Refusal) bool { return r.Subject == m.outgoing.Label() })
+	if m.outgoing == nil {
+		return false
+	}
+	held := m.fleet.against(change{kind: m.op.Change()}, giving)
+	return slices.ContainsFunc(held, func(r Refusal) bool { return r.Subject == m.outgoing.Label() })
 }
 
 // replace is steps 5 to 7, in which both the old and the new voter vote.
 func (m *motion) replace() (*Act, []Refusal) {
-	now := m.inputs.Now
 	// No healthy voter is removed while another voter that stays is unhealthy. The outgoing voter
 	// may be down.
 	others := m.checkVotersExcept(m.op.OutMember)
 	if held := slices.Concat(m.newcomer(), others, m.against(removing)); len(held) > 0 {
-		m.op.at("soak", now)
-		// The operation is undone if the soak keeps failing, or never begins, and the old voter can
-		// still serve. If the operation was delayed at the removal, the time starts again.
-		patience := max(maxExtraVoterTime, 2*m.inputs.Policy.Soak.Std())
-		if !m.op.began(drainStep).IsZero() {
-			patience += m.inputs.Policy.DrainTimeout.Std()
-		}
-		lasts := len(others) == 0 && m.heldFor(held[0].Code, held[0].Subject) > patience
-		broke := slices.MaxFunc([]time.Time{m.op.began("soak"), m.op.left("remove")}, time.Time.Compare)
-		oldServes := m.outgoing != nil && m.outgoing.Responding && !m.outgoingLags()
-		canGoBack := oldServes || m.op.Change() == Grow && lasts
-		if canGoBack && (lasts || !m.op.SoakedSince.IsZero()) && m.since(broke) > patience {
-			return m.turn(fmt.Sprintf("the voters did not stay healthy for a full soak within %s: %s", patience, held[0]))
-		}
-		m.op.SoakedSince, m.op.Asked = time.Time{}, time.Time{}
-		if m.requested(m.op.Out) != nil {
-			return m.do(WithdrawRemoval, "soak", m.op.Out, m.op.OutMember, "it keeps its vote for now: "+held[0].String()), nil
-		}
-		// If it restarted behind its fence, a second voter would be lost.
-		if m.canUnfence(m.op.Out) {
-			return m.do(Unfence, "soak", m.op.Out, m.op.OutMember, "it keeps its vote for now and must be able to start: "+held[0].String()), nil
-		}
-		if act := m.reviveOutgoing(); act != nil {
-			return act, nil
-		}
-		return nil, held
+		return m.interruptSoak(held, len(others) == 0)
 	}
 	if m.op.SoakedSince.IsZero() {
-		m.op.SoakedSince = now
+		m.op.SoakedSince = m.inputs.Now
 	}
-	if soaked, soak := m.since(m.op.SoakedSince), m.inputs.Policy.Soak; soaked < soak.Std() && m.op.Change() != RemoveDead && !m.ofTwo() {
+	soaked, soak := m.since(m.op.SoakedSince), m.inputs.Policy.Soak
+	if soaked < soak.Std() && m.op.Change() != RemoveDead && !m.ofTwo() {
 		if act := m.reviveOutgoing(); act != nil {
 			return act, nil
 		}
@@ -230,6 +210,37 @@ func (m *motion) replace() (*Act, []Refusal) {
 		return nil, []Refusal{deadLeads(*m.outgoing)}
 	}
 	return m.hand("step-down", m.op.Out)
+}
+
+// interruptSoak resets the soak because of refusals. The outgoing voter keeps its vote meanwhile, so its
+// removal is withdrawn and its fence is lifted. If the soak keeps failing, or never begins, the operation is
+// undone, provided that the old voter can still serve.
+func (m *motion) interruptSoak(held []Refusal, othersHealthy bool) (*Act, []Refusal) {
+	m.op.at("soak", m.inputs.Now)
+	timeout := max(maxExtraVoterTime, 2*m.inputs.Policy.Soak.Std())
+	if !m.op.began(drainStep).IsZero() {
+		timeout += m.inputs.Policy.DrainTimeout.Std()
+	}
+	refusalLasts := othersHealthy && m.heldFor(held[0].Code, held[0].Subject) > timeout
+	// If the operation was delayed at the removal, the timeout starts again.
+	waitBegan := slices.MaxFunc([]time.Time{m.op.began("soak"), m.op.left("remove")}, time.Time.Compare)
+	oldServes := m.outgoing != nil && m.outgoing.Responding && !m.outgoingLags()
+	canUndo := oldServes || m.op.Change() == Grow && refusalLasts
+	if canUndo && (refusalLasts || !m.op.SoakedSince.IsZero()) && m.since(waitBegan) > timeout {
+		return m.turn(fmt.Sprintf("the voters did not stay healthy for a full soak within %s: %s", timeout, held[0]))
+	}
+	m.op.SoakedSince, m.op.Asked = time.Time{}, time.Time{}
+	if m.requested(m.op.Out) != nil {
+		return m.do(WithdrawRemoval, "soak", m.op.Out, m.op.OutMember, "it keeps its vote for now: "+held[0].String()), nil
+	}
+	// If it restarted behind its fence, a second voter would be lost.
+	if m.canUnfence(m.op.Out) {
+		return m.do(Unfence, "soak", m.op.Out, m.op.OutMember, "it keeps its vote for now and must be able to start: "+held[0].String()), nil
+	}
+	if act := m.reviveOutgoing(); act != nil {
+		return act, nil
+	}
+	return nil, held
 }
 
 // ofTwo reports whether two voters are on their way to one, or to three. Losing either would stop etcd,

@@ -109,7 +109,7 @@ func guardLearners(in Inputs) []Refusal {
 		r := hold(LearnerPresent, m.Label(), "somebody is adding this learner, and etcd allows only one",
 			"wait until it is promoted or removed")
 		left := slices.IndexFunc(in.Operations, func(o Operation) bool { return o.Outcome == Stopped && o.InMember == m.ID })
-		if left >= 0 && !in.Policy.Distro().JoinsItself { // which promotes it by itself
+		if left >= 0 && !in.Policy.Distro().JoinsItself { // K3s would promote it by itself
 			r = owner(LearnerPresent, m.Label(), fmt.Sprintf("operation %s added this learner and was stopped, so nobody will promote it", in.Operations[left].ID),
 				"etcdctl member remove "+m.ID)
 		}

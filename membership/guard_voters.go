@@ -93,7 +93,10 @@ func awaySince(in Inputs, host string, seen time.Time) time.Time {
 		return seen
 	}
 	for _, p := range in.Previous.Refusals {
-		if t := earlier(p.Since, in.Now); p.Subject == host && dated(p.Code) == VoterNotResponding && (seen.IsZero() || t.Before(seen)) {
+		if p.Subject != host || dated(p.Code) != VoterNotResponding {
+			continue
+		}
+		if t := earlier(p.Since, in.Now); seen.IsZero() || t.Before(seen) {
 			seen = t
 		}
 	}

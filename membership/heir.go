@@ -74,7 +74,7 @@ func (a *assessment) steady(host string) bool {
 }
 
 // handsOverFirst reports whether an outgoing leader hands over before the new member joins. Usually it does,
-// because that member copies the datastore from the leader. It waits if the new member is a better heir than
+// because that member copies the datastore from the leader. It waits if the new member is a better leader than
 // all present voters, unless its own data, disk or memory are in doubt.
 func (a *assessment) handsOverFirst(op Operation) bool {
 	heirs := a.heirs(op.Out, op)

@@ -69,7 +69,9 @@ func (in Inputs) VoterReadings() []fitness.Reading {
 	for _, m := range in.View.Voters() {
 		votes[m.Host] = true
 	}
-	return only(slices.Clone(in.Readings), func(r fitness.Reading) bool { return r.Peer == "" || len(votes) == 0 || votes[r.Host] || votes[r.Peer] })
+	return only(slices.Clone(in.Readings), func(r fitness.Reading) bool {
+		return r.Peer == "" || len(votes) == 0 || votes[r.Host] || votes[r.Peer]
+	})
 }
 
 // Failure is a step that failed.

@@ -107,8 +107,12 @@ func (a *assessment) leadership() *Leadership {
 	now := l.Writes[i]
 	var better []WriteTime
 	for _, w := range l.Writes {
-		ofWitness := a.witness(a.leader) && !a.witness(w.Leader) && w.Most < fitness.Inf
-		if w.Leader != a.leader && (a.faster(now, w) && !a.luckyMinute(now, w.Leader) || ofWitness || a.otherReason(now, w) != "") {
+		if w.Leader == a.leader {
+			continue
+		}
+		faster := a.faster(now, w) && !a.luckyMinute(now, w.Leader)
+		relievesWitness := a.witness(a.leader) && !a.witness(w.Leader) && w.Most < fitness.Inf
+		if faster || relievesWitness || a.otherReason(now, w) != "" {
 			better = append(better, w)
 		}
 	}
@@ -384,7 +388,9 @@ func guardLeaderMoves(a *assessment, _ change) []Refusal {
 	}
 	slices.SortFunc(moves, func(x, y LeaderMove) int { return cmp.Or(x.At.Compare(y.At), cmp.Compare(x.To, y.To)) })
 	last := moves[len(moves)-1]
-	if m := a.in.View.memberOn(last.To); last.Error == "" && last.From == a.leader && m != nil && m.Responding && !m.Since.After(last.At) {
+	m := a.in.View.memberOn(last.To)
+	stayedUp := m != nil && m.Responding && !m.Since.After(last.At)
+	if last.Error == "" && last.From == a.leader && stayedUp {
 		return []Refusal{owner(LeaderMovedBack, last.From, fmt.Sprintf("Suffrage moved the leader from %s to %s at %s, and somebody or an election moved it back; Suffrage leaves it alone for a day",
 			last.From, last.To, stamp(last.At)), "see etcd's log for what moved it; to move it again: suffrage lead "+last.To)}
 	}

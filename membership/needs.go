@@ -24,7 +24,8 @@ type need struct {
 // reason. Measurements have their own rule once the host votes (newcomer in forward.go): samples
 // from before it joined do not count.
 var needs = []need{
-	{[]Code{DownOnPurpose}, "it is not in maintenance", untilStart, needUp}, // no host goes down while an operation is open
+	// No host goes down while an operation is open.
+	{[]Code{DownOnPurpose}, "it is not in maintenance", untilStart, needUp},
 	{[]Code{NoCandidate}, "its agent answers", untilStart | removing, needAgent},
 	{[]Code{NotQualified}, "its own disk, memory and link have been measured", untilStart | removing, needEvidence},
 	{[]Code{VersionSkew}, "it runs the Suffrage, and the K3s, of the voters that stay", untilStart | removing, needVersion},
@@ -32,12 +33,17 @@ var needs = []need{
 	{[]Code{NotQualified}, "in active mode its agent can start and stop its etcd", untilStart | removing, needServer},
 	{[]Code{NotQualified}, "its etcd certificate has not expired", untilStart | removing, needCertificate},
 	{[]Code{DiskSpace}, "it has room for two copies of the database and for etcd's log; after it has joined, for one copy", untilStart | removing, needSpace},
-	{[]Code{HostNotReady}, "its Node has been Ready for a window", planning, needNode},                         // its restart as a server makes it not Ready
-	{[]Code{NotQualified}, "`suffrage standby check` finds nothing missing", untilStart, needPrepared},         // by then its etcd uses what this checks
-	{[]Code{DatastorePresent}, "no old datastore lies where its etcd would take it up", untilStart, needEmpty}, // by then it has its own datastore
+	// Its restart as a server makes its Node not Ready.
+	{[]Code{HostNotReady}, "its Node has been Ready for a window", planning, needNode},
+	// After the start, its etcd uses what this checks.
+	{[]Code{NotQualified}, "`suffrage standby check` finds nothing missing", untilStart, needPrepared},
+	// After the start, it has its own datastore.
+	{[]Code{DatastorePresent}, "no old datastore lies where its etcd would take it up", untilStart, needEmpty},
 	{[]Code{Quarantine}, "it is not in quarantine after a swap", planning, needRest},
-	{[]Code{PairUnreachable}, "it reaches every voter that stays, and the leader", planning, needPaths},                                           // once it votes, guardPairs asks this of all voters
-	{[]Code{SamplesMissing, NoCandidate, NotHeld}, "it has been fit for a whole window, beside the voters of the destination", planning, needFit}, // the last row: see disqualifies
+	// Once it votes, guardPairs requires this of all voters.
+	{[]Code{PairUnreachable}, "it reaches every voter that stays, and the leader", planning, needPaths},
+	// This row must stay the last one: see disqualifies.
+	{[]Code{SamplesMissing, NoCandidate, NotHeld}, "it has been fit for a whole window, beside the voters of the destination", planning, needFit},
 }
 
 // lacks returns the first need that a host does not meet in a phase, or nil.
@@ -223,10 +229,11 @@ func needFit(a *assessment, h *Host, place vacancy) *Refusal {
 			evidence = append(evidence, *r)
 		}
 	}
-	// Halfway nobody waits for a whole window, which begins anew after the last change. It is enough
-	// that it is measured, and that nothing is over its limit.
+	// An urgent resize does not wait for a whole window, which begins anew after the last change. It is
+	// enough that the host is measured, and that nothing is over its limit.
 	bad := func(r fitness.Reading) bool {
-		return r.Band == fitness.Over || r.Count == 0 || strings.HasPrefix(r.Note, fitness.ProbeFails) || a.regrowing() && a.showsDanger(r)
+		unmeasured := r.Count == 0 || strings.HasPrefix(r.Note, fitness.ProbeFails)
+		return r.Band == fitness.Over || unmeasured || a.regrowing() && a.showsDanger(r)
 	}
 	if a.halfway() && !slices.ContainsFunc(evidence, bad) {
 		return nil

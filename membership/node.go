@@ -69,7 +69,11 @@ func (h *Host) notReady() *Refusal {
 // staleNode refuses a host that has rebooted during its maintenance, while its Node is of the boot
 // before. Kubernetes calls such a Node Ready for another 50 s, even if no kubelet starts.
 func (h *Host) staleNode(d *Downtime) *Refusal {
-	if d == nil || d.Host != h.Name || d.Boot == "" || h.Node == nil || h.Node.BootID != d.Boot || !h.Reachable || h.Facts.System.BootID == d.Boot {
+	if d == nil || d.Host != h.Name || d.Boot == "" {
+		return nil
+	}
+	rebooted := h.Reachable && h.Facts.System.BootID != d.Boot
+	if !rebooted || h.Node == nil || h.Node.BootID != d.Boot {
 		return nil
 	}
 	return new(hold(HostNotReady, h.Name, "its kubelet has not reported since the reboot", "kubectl describe node "+h.Name))

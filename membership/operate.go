@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -27,8 +28,8 @@ func (a *assessment) operate() (Operation, *Act, []Refusal) {
 	m.find()
 	m.learn()
 	m.recordStoredSwap()
-	odd := m.foreign()
-	act, held := (*Act)(nil), odd
+	foreign := m.foreign()
+	act, held := (*Act)(nil), foreign
 	stop, x := m.inputs.Policy.Stop, m.trapped()
 	stopped := stop != nil && stop.Operation == m.op.ID
 	switch {
@@ -52,7 +53,7 @@ func (a *assessment) operate() (Operation, *Act, []Refusal) {
 		m.op.note(held[0].String())
 	}
 	if r := m.failing(act); r != nil {
-		held = append(odd, *r)
+		held = append(foreign, *r)
 	}
 	return *m.op, act, held
 }
@@ -60,7 +61,8 @@ func (a *assessment) operate() (Operation, *Act, []Refusal) {
 // failing says that a host's agent failed to carry out an order. The order is repeated, so this
 // refusal stands beside the act.
 func (m *motion) failing(a *Act) *Refusal {
-	if a == nil || !m.failed(a.Verb, a.Host) || !slices.Contains([]Verb{StartMember, Fence, Unfence, Retire, Regrade}, a.Verb) {
+	agentOrders := []Verb{StartMember, Fence, Unfence, Retire, Regrade}
+	if a == nil || !m.failed(a.Verb, a.Host) || !slices.Contains(agentOrders, a.Verb) {
 		return nil
 	}
 	r := hold(OrderFailing, a.Host, fmt.Sprintf("its agent failed to carry out %q: %s", a.Verb, m.inputs.Failed.Error), onHost(a.Host, agentLog)+"; the order is repeated until it succeeds")
@@ -219,7 +221,7 @@ func (m *motion) find() {
 		// A server that joins by itself may have been removed and have joined again.
 		again := m.started() && m.inputs.View.member(m.op.InMember) == nil
 		if (m.op.InMember == "" || again) && m.joins(x) {
-			m.op.InMember, m.op.SoakedSince = x.ID, time.Time{} // the soak was another's
+			m.op.InMember, m.op.SoakedSince = x.ID, time.Time{} // an earlier member's soak does not count
 		}
 	}
 	m.incoming, m.outgoing = m.inputs.View.member(m.op.InMember), m.inputs.View.member(m.op.OutMember)
@@ -228,7 +230,8 @@ func (m *motion) find() {
 // joins reports whether the member is the one that the operation added, but whose add had no
 // answer.
 func (m *motion) joins(x Member) bool {
-	return m.gives() && !m.op.began("join").IsZero() && !slices.Contains(m.op.MembersBefore, x.ID) && slices.Contains(x.PeerURLs, m.op.InPeer)
+	joinBegan := m.gives() && !m.op.began("join").IsZero()
+	return joinBegan && !slices.Contains(m.op.MembersBefore, x.ID) && slices.Contains(x.PeerURLs, m.op.InPeer)
 }
 
 // foreign reports changes by somebody else: a member that this operation neither found nor added,
@@ -338,7 +341,7 @@ func (m *motion) silentFor(host string) time.Duration {
 
 // against gives the guards' refusals of the operation at a moment.
 func (m *motion) against(at phase) []Refusal {
-	leaves := m.inputs.View.member(m.op.OutMember + m.op.Member)
+	leaves := m.inputs.View.member(cmp.Or(m.op.OutMember, m.op.Member))
 	return m.fleet.against(change{kind: m.op.Change(), leaves: leaves}, at)
 }
 

@@ -113,7 +113,8 @@ func (a *assessment) orderSteps(p *Plan) {
 func hurried(all []Step, out string) []Step {
 	all = slices.DeleteFunc(all, func(s Step) bool { return s.Name == "soak" })
 	for i := range all {
-		switch all[i].Number = i + 1; all[i].Name {
+		all[i].Number = i + 1
+		switch all[i].Name {
 		case "remove":
 			all[i].Text = fmt.Sprintf("request the removal of %s, which needs its vote", out)
 		case "clean-up":

@@ -55,8 +55,9 @@ func Qualify(in Inputs) []Qualification {
 			q.Role = "standby" // nobody votes yet
 			q.First = a.isVoter(name) && q.Refusal == nil
 		}
-		if q.Qualifies = q.Refusal == nil; !q.Qualifies {
-			q.Refusal.Since = in.Now // this is the first look
+		q.Qualifies = q.Refusal == nil
+		if !q.Qualifies {
+			q.Refusal.Since = in.Now // no earlier decision tells its age
 		}
 		out = append(out, q)
 	}

@@ -46,7 +46,7 @@ func (a *assessment) dueRegrades() []*Plan {
 		op := a.regraded(v)
 		rested := op != nil && op.By == ByController && !a.in.Now.Before(op.Ended.Add(regradeRest))
 		switch {
-		case s.Grade == fitness.Full && a.underPressure(v) && a.shortOfMemoryOnly(v) && !a.lastFull(v) && a.undrainable(v) == nil && !a.hosts[v].uncheckedKubelet():
+		case s.Grade == fitness.Full && a.shouldStepDown(v):
 			why := fmt.Sprintf("%s is unfit: %s; as etcd-only it needs less and keeps its vote", v, describe([]fitness.Reading{r}, 1))
 			down = append(down, a.regradePlan(v, fitness.EtcdOnly, why, data([]fitness.Reading{r})))
 		case s.Grade == fitness.EtcdOnly && s.Stepped && rested && a.hasRoom(v):
@@ -61,6 +61,15 @@ func (a *assessment) dueRegrades() []*Plan {
 		return cmp.Compare(int64(a.memory(x.Regrade).Figure)>>28, int64(a.memory(y.Regrade).Figure)>>28)
 	})
 	return append(up, down...)
+}
+
+// shouldStepDown reports whether memory pressure is a full server's only problem, and the server can become
+// etcd-only.
+func (a *assessment) shouldStepDown(host string) bool {
+	if !a.underPressure(host) || !a.shortOfMemoryOnly(host) {
+		return false
+	}
+	return !a.lastFull(host) && a.undrainable(host) == nil && !a.hosts[host].uncheckedKubelet()
 }
 
 // dueUp returns the step up that is due, or nil.
@@ -96,7 +105,8 @@ func (a *assessment) lastFull(host string) bool {
 // regradeBarred reports whether automatic regrades leave the host alone: it has no mark, the only
 // controller runs on it, or its last regrade failed recently. Then a swap is planned instead.
 func (a *assessment) regradeBarred(host string) bool {
-	return !a.hosts[host].Mark.IsManaged() || slices.Equal(a.in.Controllers, []string{host}) || a.in.Now.Before(a.regradeFailed(host))
+	onlyController := slices.Equal(a.in.Controllers, []string{host})
+	return !a.hosts[host].Mark.IsManaged() || onlyController || a.in.Now.Before(a.regradeFailed(host))
 }
 
 // regradeFailed is until when a host is left alone after a failed regrade. The time is that of a
@@ -169,7 +179,8 @@ func guardRestart(a *assessment, c change) []Refusal {
 // the time of the last regrade do not matter.
 func (a *assessment) askedRegrade(q Request) wish {
 	w := wish{kind: q.Change(), held: a.old(q)}
-	s, refuse := a.hosts[q.Regrade].server(), func(r Refusal) wish {
+	s := a.hosts[q.Regrade].server()
+	refuse := func(r Refusal) wish {
 		w.held = append(w.held, r)
 		return w
 	}

@@ -139,8 +139,9 @@ func (m *motion) restart(step string, to fitness.Grade, s *fitness.ServerFacts, 
 func (m *motion) revive(step string, s *fitness.ServerFacts) (*Act, []Refusal) {
 	_, member := m.restarting()
 	x := m.inputs.View.member(member)
-	stuck := s.Grade == fitness.EtcdOnly && s.Checks != nil && s.Checks.Misrouted && x != nil && x.Responding // until its etcd answers, K3s knows no other address
-	if !stuck || s.Barred() || m.settling() || len(m.voters) < 3 {
+	misrouted := s.Grade == fitness.EtcdOnly && s.Checks != nil && s.Checks.Misrouted
+	answers := x != nil && x.Responding // until its etcd answers, K3s knows no other address
+	if !misrouted || !answers || s.Barred() || m.settling() || len(m.voters) < 3 {
 		return nil, nil
 	}
 	return m.restart(step, fitness.EtcdOnly, s, "its kubelet reaches no API server until K3s restarts once more")

@@ -40,7 +40,7 @@ func NextRegrow(in Inputs, restored time.Time) RegrowStep {
 	}
 	j := joinedHosts(in)
 	most := min(p.Regrow, p.Maximum-1, j.eligible+len(j.unmarked))
-	most -= 1 - most%2
+	most -= 1 - most%2                                // round down to an odd number
 	if most < n || q != nil && q.Change() != Resize { // it never takes a vote, and the owner's request comes first
 		return RegrowStep{}
 	}
@@ -90,7 +90,8 @@ func RegrowWarnings(in Inputs) []string {
 	if n >= p.Regrow || in.View.unusable() != "" {
 		return nil
 	}
-	j, next := joinedHosts(in), (n+1)|1
+	j := joinedHosts(in)
+	next := (n + 1) | 1 // the next odd number
 	has := fmt.Sprintf("the restored fleet has %d of its %d voters", n, p.Regrow)
 	stay := ""
 	if n%2 == 1 {

@@ -107,16 +107,19 @@ func (m *motion) cleanUp() (*Act, []Refusal) {
 	if act := m.settled(m.op.Out, step); act != nil {
 		return act, nil
 	}
-	if m.serverOf(m.op.Out) == nil && m.op.Change() != RemoveDead && m.since(m.op.began(step)) < m.inputs.Policy.StallTime.Std() {
+	stall := m.inputs.Policy.StallTime.Std()
+	if m.serverOf(m.op.Out) == nil && m.op.Change() != RemoveDead && m.since(m.op.began(step)) < stall {
 		return m.wait(step, m.op.Out+" cannot be cleaned up yet: "+m.untold(m.op.Out)), nil
 	}
 	m.op.at("record", m.inputs.Now)
-	if held := m.checkVotersExcept(""); len(held) > 0 && m.since(m.op.began("record")) < m.inputs.Policy.StallTime.Std() {
+	held := m.checkVotersExcept("")
+	switch {
+	case len(held) == 0:
+		return m.finish(Completed, "the voters are as planned and healthy")
+	case m.since(m.op.began("record")) < stall:
 		return nil, held
-	} else if len(held) > 0 {
-		return m.finish(Completed, "the voters are as planned; "+held[0].String())
 	}
-	return m.finish(Completed, "the voters are as planned and healthy")
+	return m.finish(Completed, "the voters are as planned; "+held[0].String())
 }
 
 // settled stops and fences the etcd of a host that lost its member, moves its datastore aside, and

@@ -50,7 +50,8 @@ func (r Request) String() string {
 	case RemoveDead:
 		what = fmt.Sprintf("remove dead %s (member %s)", r.Dead, r.Member)
 	case Resize:
-		if what = voters(r.Target); r.Keep != "" {
+		what = voters(r.Target)
+		if r.Keep != "" {
 			what += " (" + r.Keep + ")"
 		}
 	}
@@ -79,7 +80,8 @@ func (r Request) Over(d Decision) bool {
 	if r.Change() != Resize {
 		return d.Kind != Planned
 	}
-	return d.Operation == nil && (d.Voters == r.Target || d.Kind == Steady || slices.ContainsFunc(d.Refusals, func(x Refusal) bool { return x.Kind == Reject }))
+	isRejected := slices.ContainsFunc(d.Refusals, func(x Refusal) bool { return x.Kind == Reject })
+	return d.Operation == nil && (d.Voters == r.Target || d.Kind == Steady || isRejected)
 }
 
 // Displaces reports whether the request replaces the one that is there. Only a request for a number
@@ -170,7 +172,8 @@ func (a *assessment) asked(q Request) wish {
 		reject(NoCandidate, q.In, "it is not marked eligible", "suffrage host eligible "+q.In)
 	default:
 		s, r := a.stand(q.In, place)
-		if standing = s; r != nil {
+		standing = s
+		if r != nil {
 			r.Kind = Reject
 			w.held = append(w.held, *r)
 		}

@@ -236,7 +236,9 @@ func (r Rollout) Continues(other Rollout) bool {
 	if len(r.Only) > 0 && !slices.Equal(r.Only, other.Only) { // the earlier one would visit other hosts
 		return false
 	}
-	return other.GoesOn(r.Begun) && r.Until.IsZero() && r.Work == other.Work && r.Program == other.Program && r.WhenRequired == other.WhenRequired && to(r.To) == to(other.To)
+	sameWork := r.Work == other.Work && r.Program == other.Program &&
+		r.WhenRequired == other.WhenRequired && to(r.To) == to(other.To)
+	return sameWork && other.GoesOn(r.Begun) && r.Until.IsZero()
 }
 
 // Continue goes on with the hosts that are not done, as the newer rollout says. Hosts that joined take part.
@@ -254,7 +256,8 @@ func (r Rollout) Continue(newer Rollout) Rollout {
 		switch h := &r.Hosts[i]; h.State {
 		case HostWorks, HostSoaks:
 			h.Begun = now
-			h.Given = h.Given && r.Work == RestartEtcd // the others show whether they did their work; if not, they get the order again
+			// After other work the host shows whether it did it. If not, it gets the order again.
+			h.Given = h.Given && r.Work == RestartEtcd
 		case HostSkipped, HostPassed:
 			h.State, h.Why = HostWaits, ""
 		}

@@ -173,7 +173,10 @@ func DueDefrag(in Inputs, last *Rollout) *Rollout {
 		return nil
 	}
 	// The stored rollout must stay while the owner can continue it, and while its window is open.
-	if last != nil && (last.GoesOn(in.Now) || in.Now.Before(last.Until) || last.Work == Defragment && in.Now.Sub(last.Ended) < defragInterval) {
+	if last != nil && (last.GoesOn(in.Now) || in.Now.Before(last.Until)) {
+		return nil
+	}
+	if last != nil && last.Work == Defragment && in.Now.Sub(last.Ended) < defragInterval {
 		return nil
 	}
 	r := automaticDefrag(in)

@@ -101,7 +101,8 @@ func (r Rollout) Next(in Inputs, ran Ran) RolloutStep {
 		lacks, figures = waiting(held[0]), held[0].String()
 	}
 	if lacks == "" && h.State == HostWorks && r.Work == RestartEtcd && in.View.host(h.Host).hasOldSettings() {
-		if lacks = "its agent still has its old settings"; !over {
+		lacks = "its agent still has its old settings"
+		if !over {
 			return step(MoveReload, lacks)
 		}
 	}
@@ -232,7 +233,10 @@ func (r Rollout) begin(in Inputs) RolloutStep {
 }
 
 // waiting says what is waited for, without the figures that change all the time.
-func waiting(r Refusal) string { r.Detail = r.Next; return r.String() }
+func waiting(r Refusal) string {
+	r.Detail = r.Next
+	return r.String()
+}
 
 // Hindered is the step if the next host cannot begin: wait, and stop after an hour.
 func (r Rollout) Hindered(now time.Time, host, why string) RolloutStep {
@@ -267,7 +271,11 @@ func (r Rollout) next(in Inputs) *RolloutHost {
 	}
 	var best *RolloutHost
 	for i := range r.Hosts {
-		if h := &r.Hosts[i]; h.State == HostWaits && (best == nil || cmp.Or(cmp.Compare(rank(*h), rank(*best)), strings.Compare(h.Host, best.Host)) < 0) {
+		h := &r.Hosts[i]
+		if h.State != HostWaits {
+			continue
+		}
+		if best == nil || cmp.Or(cmp.Compare(rank(*h), rank(*best)), strings.Compare(h.Host, best.Host)) < 0 {
 			best = h
 		}
 	}

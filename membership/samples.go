@@ -56,7 +56,9 @@ func guardSamples(a *assessment, _ change) []Refusal {
 // unmeasured says what is not yet known about a voter, or returns nil. If its trouble is shared, nobody
 // waits to see whether it lasts.
 func (a *assessment) unmeasured(v fitness.Verdict, shared bool) *Refusal {
-	missing := only(a.evidence(v.Host, a.voters), func(r fitness.Reading) bool { return unknown(r) && (r.Peer == "" || a.hosts[r.Peer].Reachable) })
+	missing := only(a.evidence(v.Host, a.voters), func(r fitness.Reading) bool {
+		return unknown(r) && (r.Peer == "" || a.hosts[r.Peer].Reachable)
+	})
 	failing := only(slices.Clone(missing), func(r fitness.Reading) bool { return strings.HasPrefix(r.Note, fitness.ProbeFails) })
 	switch {
 	case len(failing) > 0:
@@ -97,9 +99,11 @@ func (a *assessment) warnings() []string {
 	}
 	// In active mode an open operation lifts its own fences. An operation that was stopped while
 	// the agent was silent could not. A fence beside a requested removal is still needed.
-	seen := a.in.Open != nil && a.in.MayAct()
+	liftsFences := a.in.Open != nil && a.in.MayAct()
 	for _, v := range a.voters {
-		if s := a.hosts[v].Facts.Server; !seen && s != nil && s.Barred() && !slices.ContainsFunc(a.in.View.Removals, func(r Removal) bool { return r.Host == v }) {
+		s := a.hosts[v].Facts.Server
+		leaving := slices.ContainsFunc(a.in.View.Removals, func(r Removal) bool { return r.Host == v })
+		if s != nil && s.Barred() && !liftsFences && !leaving {
 			out = append(out, v+" votes but is fenced, so its etcd cannot start again once it stops: remove its fence.json (docs/reference/protocol.md#the-fence)")
 		}
 	}

@@ -43,7 +43,8 @@ func (o Operation) steppedDown() bool { return o.Out != "" && !o.began(regradeSt
 // server runs.
 func (m *motion) newcomerServes() []Refusal {
 	out, in := m.inputs.View.host(m.op.Out).server(), m.serverOf(m.op.In)
-	if m.op.Change() != Swap || in == nil || in.Checks == nil || m.op.steppedDown() && (out == nil || out.Grade != fitness.Full) {
+	oldStopped := m.op.steppedDown() && (out == nil || out.Grade != fitness.Full)
+	if m.op.Change() != Swap || in == nil || in.Checks == nil || oldStopped {
 		return nil
 	}
 	why := unserving(in)

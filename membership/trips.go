@@ -38,7 +38,9 @@ const ByTrips = "etcd's own round trips"
 func (a *assessment) between(x, y string) (way Trip, known bool) {
 	x, y = a.member[x], a.member[y]
 	for _, t := range a.in.View.Trips.Pairs {
-		if (t.From == x && t.To == y || t.From == y && t.To == x) && (!known || t.Most > way.Most || t.Most == way.Most && t.Least > way.Least) {
+		samePair := t.From == x && t.To == y || t.From == y && t.To == x
+		isSlower := t.Most > way.Most || t.Most == way.Most && t.Least > way.Least
+		if samePair && (!known || isSlower) {
 			way, known = t, true
 		}
 	}

@@ -144,30 +144,13 @@ func (m *motion) back() (*Act, []Refusal) {
 	if m.startMayCome() {
 		return m.wait(turnBack, earlierOrder), nil
 	}
-	fenced := "remove"
-	if m.op.Change() == RemoveDead {
-		fenced = fenceOrdered
+	if act, held := m.undoRemoval(); act != nil || len(held) > 0 {
+		return act, held
 	}
-	if m.op.Change().Takes() {
-		if m.requested(m.op.Out) != nil {
-			return m.do(WithdrawRemoval, turnBack, m.op.Out, m.op.OutMember, "it keeps its vote"), nil
-		}
-		if !m.op.began("remove").IsZero() && m.settling() && !m.failed(Unfence, m.op.Out) {
-			return m.wait(turnBack, earlierOrder), nil
-		}
-		switch s := m.inputs.View.host(m.op.Out).server(); {
-		case s == nil && !m.op.began(fenced).IsZero():
-			return nil, m.unproven(FenceNotProven, m.op.Out, "nobody knows whether it is fenced")
-		case s != nil && s.Barred():
-			return m.do(Unfence, turnBack, m.op.Out, m.op.OutMember, "it keeps its vote"), nil
-		case s != nil && !m.op.began("remove").IsZero() && !slices.Contains(m.op.Unable, m.op.Out) && s.Term < m.op.Term:
-			// An earlier controller's order to fence it may still be on its way. Once the agent
-			// has seen this Term, it refuses that order.
-			return m.do(Unfence, turnBack, m.op.Out, m.op.OutMember, "it keeps its vote, and this cancels older orders to fence it"), nil
-		}
-	}
-	// If the new voter is what forbids the restart of the old one, it goes first.
-	if act, held := m.stepUp(); act != nil || len(held) > 0 && (m.incoming == nil || held[0].Code == GradeNotProven) {
+	act, held := m.stepUp()
+	// The new voter may be what forbids the restart of the old one. Then it is removed first.
+	mustWait := len(held) > 0 && (m.incoming == nil || held[0].Code == GradeNotProven)
+	if act != nil || mustWait {
 		return act, held
 	}
 	if m.incoming != nil {
@@ -193,6 +176,35 @@ func (m *motion) back() (*Act, []Refusal) {
 		return m.wait(turnBack, earlierOrder), nil
 	}
 	return m.finish(Undone, m.op.TurnedBack)
+}
+
+// undoRemoval withdraws the requested removal of the outgoing voter, and then lifts its fence. It returns
+// nothing once both are done, or if there is no outgoing voter.
+func (m *motion) undoRemoval() (*Act, []Refusal) {
+	if !m.op.Change().Takes() {
+		return nil, nil
+	}
+	if m.requested(m.op.Out) != nil {
+		return m.do(WithdrawRemoval, turnBack, m.op.Out, m.op.OutMember, "it keeps its vote"), nil
+	}
+	if !m.op.began("remove").IsZero() && m.settling() && !m.failed(Unfence, m.op.Out) {
+		return m.wait(turnBack, earlierOrder), nil
+	}
+	fenceStep := "remove"
+	if m.op.Change() == RemoveDead {
+		fenceStep = fenceOrdered
+	}
+	switch s := m.inputs.View.host(m.op.Out).server(); {
+	case s == nil && !m.op.began(fenceStep).IsZero():
+		return nil, m.unproven(FenceNotProven, m.op.Out, "nobody knows whether it is fenced")
+	case s != nil && s.Barred():
+		return m.do(Unfence, turnBack, m.op.Out, m.op.OutMember, "it keeps its vote"), nil
+	case s != nil && !m.op.began("remove").IsZero() && !slices.Contains(m.op.Unable, m.op.Out) && s.Term < m.op.Term:
+		// An earlier controller's order to fence it may still be on its way. Once the agent
+		// has seen this Term, it refuses that order.
+		return m.do(Unfence, turnBack, m.op.Out, m.op.OutMember, "it keeps its vote, and this cancels older orders to fence it"), nil
+	}
+	return nil, nil
 }
 
 // giveUp removes the new member. Its host is fenced first if its agent answers, or its etcd would

@@ -81,7 +81,8 @@ func guardStaleRoles(in Inputs) (out []Refusal) {
 		if h.Node == nil || !h.Node.StaleEtcdRole || !in.Policy.Distro().Embedded {
 			continue
 		}
-		if old := find(in.View.Hosts, func(s Host) bool { return in.servesK3s(s) && nextFixed(survivesStaleRole, s.k3s()) != "" }); old != nil {
+		crashes := func(s Host) bool { return in.servesK3s(s) && nextFixed(survivesStaleRole, s.k3s()) != "" }
+		if old := find(in.View.Hosts, crashes); old != nil {
 			out = append(out, owner(UnsafeVersion, h.Name,
 				fmt.Sprintf("its Node has the role etcd but no member, so K3s %s on %s can crash when a server joins (k3s-io/k3s@499e1b564)", old.k3s(), old.Name),
 				"kubectl label node "+h.Name+" node-role.kubernetes.io/etcd-"))

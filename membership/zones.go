@@ -62,7 +62,8 @@ func (a *assessment) zoneWarning(voters []string) string {
 	var zone string
 	var there []string
 	for _, z := range slices.Sorted(maps.Keys(in)) {
-		if z != "" && len(all) > 1 && len(in[z]) > len(there) && len(voters)-len(in[z]) < Quorum(len(voters)) {
+		losesQuorum := len(voters)-len(in[z]) < Quorum(len(voters))
+		if z != "" && len(all) > 1 && len(in[z]) > len(there) && losesQuorum {
 			zone, there = z, in[z]
 		}
 	}
