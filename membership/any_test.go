@@ -45,7 +45,7 @@ func anyFleet(t *rapid.T) Inputs {
 	if one(20) {
 		in.View.Members = append(in.View.Members, Member{ID: "m-new", Host: fmt.Sprintf("h%d", voters+1), Name: "new", Learner: true})
 		for i := range in.View.Members {
-			in.View.Members[i].Opinion = opinion(in.View.Members)
+			in.View.Members[i].Opinion = opinionOf(in.View.Members)
 		}
 	}
 	if one(20) {

@@ -34,13 +34,13 @@ func guardSaver(a *assessment, c change) []Refusal {
 	if c.leaves != nil {
 		stay = without(stay, []string{c.leaves.Host})
 	}
-	mayBe := func(v string) bool {
+	maySave := func(v string) bool {
 		h := a.hosts[v]
 		return !h.Reachable || h.Facts.Server != nil || h.Facts.ServerError != "" // a silent agent may be able to
 	}
-	if !a.in.MayAct() || len(stay) == 0 || slices.ContainsFunc(stay, mayBe) {
+	if !a.in.MayAct() || len(stay) == 0 || slices.ContainsFunc(stay, maySave) {
 		return nil
 	}
 	return []Refusal{owner(SnapshotFailed, "", fmt.Sprintf("every change begins with a snapshot, but no agent of the remaining voters (%s) can save one", strings.Join(stay, ", ")),
-		a.in.Policy.setUnit(stay[0]))}
+		a.in.Policy.setUnitAdvice(stay[0]))}
 }

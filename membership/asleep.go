@@ -17,19 +17,20 @@ const swapStoredFigure = goalPrefix + "stored_by"
 // gap it is better to wait: a host that answers can stop its API server first.
 const asleepTime = 30 * time.Second
 
+// isSwapStoredFigure reports whether a figure records that the outgoing host has stored the swap.
 func isSwapStoredFigure(d Datum) bool { return d.Name == swapStoredFigure }
 
-// swapStored reports whether the outgoing host had stored the swap when it last answered.
-func (o Operation) swapStored() bool { return slices.ContainsFunc(o.Figures, isSwapStoredFigure) }
+// isSwapStored reports whether the outgoing host had stored the swap when it last answered.
+func (o Operation) isSwapStored() bool { return slices.ContainsFunc(o.Figures, isSwapStoredFigure) }
 
 // recordStoredSwap copies what the outgoing host reports into the journal.
-func (m *motion) recordStoredSwap() {
+func (m *stateMachine) recordStoredSwap() {
 	s := m.inputs.View.host(m.op.Out).server()
-	if s == nil || m.gone() {
+	if s == nil || m.isOutgoingRemoved() {
 		return
 	}
 	stored := s.CanStoreSwap && s.StoredSwap == m.op.ID
-	if stored == m.op.swapStored() {
+	if stored == m.op.isSwapStored() {
 		return
 	}
 	m.op.Figures = slices.DeleteFunc(slices.Clone(m.op.Figures), isSwapStoredFigure)
@@ -40,21 +41,21 @@ func (m *motion) recordStoredSwap() {
 
 // storeSwap returns the order to store the swap, or nil if none is due. A host that keeps failing at it must not
 // hold up its own replacement, so after a while the swap goes on without it.
-func (m *motion) storeSwap() *Act {
+func (m *stateMachine) storeSwap() *Act {
 	s := m.serverOf(m.op.Out)
-	keepsFailing := m.failed(StoreSwap, m.op.Out) && m.since(m.op.began("snapshot")) > callTime
-	if m.op.Change() != Swap || m.op.Snapshot != nil || m.op.swapStored() {
+	keepsFailing := m.lastActFailed(StoreSwap, m.op.Out) && m.since(m.op.stepBegan("snapshot")) > callTime
+	if m.op.Change() != Swap || m.op.Snapshot != nil || m.op.isSwapStored() {
 		return nil
 	}
 	if s == nil || !s.CanStoreSwap || keepsFailing {
 		return nil
 	}
-	return m.do(StoreSwap, "snapshot", m.op.Out, m.op.OutMember, "then it can be removed even if it falls asleep")
+	return m.beginAct(StoreSwap, "snapshot", m.op.Out, m.op.OutMember, "then it can be removed even if it falls asleep")
 }
 
 // outgoingSleeps reports whether the outgoing host may be removed without a fence: it has stored the swap, and
 // neither its agent nor its etcd answers.
-func (m *motion) outgoingSleeps() bool {
-	return m.op.swapStored() && m.silentFor(m.op.Out) > asleepTime &&
+func (m *stateMachine) outgoingSleeps() bool {
+	return m.op.isSwapStored() && m.silentFor(m.op.Out) > asleepTime &&
 		!m.outgoing.Responding && m.since(m.outgoing.Since) > asleepTime
 }

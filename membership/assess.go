@@ -7,8 +7,8 @@ import (
 	"suffrage/fitness"
 )
 
-// assessment has the Inputs in order: who votes, and which readings belong to whom. It is built
-// once for each decision, and the rest of the decision only looks things up.
+// assessment is an index of the Inputs: who votes, and which readings belong to whom. It is built once for each
+// decision, and the rest of the decision only looks things up.
 type assessment struct {
 	in     Inputs
 	names  []string // of all hosts, sorted
@@ -19,7 +19,7 @@ type assessment struct {
 	member map[string]string // voter host → member ID
 	listed map[string]bool   // hosts that have a member of any kind
 	leader string            // host that leads
-	// excuses are the hosts that may be slow or silent: see excused.
+	// excuses are the hosts that may be slow or silent: see isExcused.
 	excuses []string
 
 	database int64 // the largest one among the voters, in bytes
@@ -52,16 +52,16 @@ type assessment struct {
 // trips with each voter. A missing one is nil.
 type readings struct {
 	own   [len(fitness.HostSignals)]*fitness.Reading
-	pings [fitness.MaxVoters]both
+	pings [fitness.MaxVoters]pairReadings
 	// warnings are the readings past their limits that never make a host unfit.
 	warnings []*fitness.Reading
 }
 
-// both are the two readings of the pair of a host and a voter: the host's, and the voter's.
-type both struct{ out, back *fitness.Reading }
+// pairReadings are the two readings of the pair of a host and a voter: the host's, and the voter's.
+type pairReadings struct{ out, back *fitness.Reading }
 
-// cut is the direction in which the newest pings were lost, or nil.
-func (b both) cut() *fitness.Reading {
+// cutDirection returns the reading of the direction in which the newest pings were lost, or nil.
+func (b pairReadings) cutDirection() *fitness.Reading {
 	for _, r := range []*fitness.Reading{b.out, b.back} {
 		if cutOff(r) {
 			return r
@@ -70,8 +70,8 @@ func (b both) cut() *fitness.Reading {
 	return nil
 }
 
-// worst is the higher figure of the two.
-func (b both) worst() (f fitness.Figure) {
+// worst returns the higher figure of the two directions.
+func (b pairReadings) worst() (f fitness.Figure) {
 	for _, r := range []*fitness.Reading{b.out, b.back} {
 		if r != nil {
 			f = max(f, r.Figure)
@@ -80,6 +80,7 @@ func (b both) worst() (f fitness.Figure) {
 	return f
 }
 
+// assess indexes the inputs by host, and finds out which voters are to blame for slow links.
 func assess(in Inputs) *assessment {
 	n := len(in.View.Hosts)
 	a := &assessment{in: in, names: make([]string, 0, n), hosts: make(map[string]*Host, n), rank: map[string]int{},
@@ -112,7 +113,7 @@ func assess(in Inputs) *assessment {
 		a.listed[m.Host] = true
 	}
 	for i := range in.Readings {
-		a.place(withRecord(&in.Readings[i], in.Policy))
+		a.indexReading(withRecord(&in.Readings[i], in.Policy))
 	}
 	a.outages = a.findOutages()
 	for i := range in.View.Hosts {
@@ -125,46 +126,46 @@ func assess(in Inputs) *assessment {
 	})
 	a.acceptShortfalls()
 	a.excuses = a.findExcused()
-	a.blame, a.now = a.find(fitness.Whole), a.find(0)
-	a.shaky = fitness.Find(fitness.Fleet{Voters: without(a.voters, a.excuses), Slow: a.wavers, Fast: a.fast})
-	a.blame.Suspects = agree(a.blame.Suspects, a.now.Suspects)
+	a.blame, a.now = a.findBlame(fitness.Whole), a.findBlame(0)
+	a.shaky = fitness.Find(fitness.Fleet{Voters: without(a.voters, a.excuses), Slow: a.isUnsteady, Fast: a.isFast})
+	a.blame.Suspects = correctSuspects(a.blame.Suspects, a.now.Suspects)
 	a.clear = only(without(a.voters, slices.Concat(a.now.Certain, a.excuses)), func(v string) bool { return a.hosts[v].Reachable })
 	return a
 }
 
-func (a *assessment) place(r *fitness.Reading) {
+// indexReading stores a reading under its host, or under its pair of hosts.
+func (a *assessment) indexReading(r *fitness.Reading) {
 	if r.Signal == fitness.RTT {
 		i, toVoter := a.rank[r.Peer]
 		if toVoter {
-			put(&a.of(r.Host).pings[i].out, r)
+			storeOnce(&a.of(r.Host).pings[i].out, r)
 		}
 		if i, ok := a.rank[r.Host]; ok {
-			put(&a.of(r.Peer).pings[i].back, r)
+			storeOnce(&a.of(r.Peer).pings[i].back, r)
 		} else if !toVoter {
 			pair := [2]string{r.Host, r.Peer}
 			kept := a.standbys[pair]
-			put(&kept, r)
+			storeOnce(&kept, r)
 			a.standbys[pair] = kept
 		}
 	} else if i := slices.Index(fitness.HostSignals[:], r.Signal); i >= 0 {
-		put(&a.of(r.Host).own[i], r)
+		storeOnce(&a.of(r.Host).own[i], r)
 	} else if r.Band == fitness.Over && r.Signal.Spec().Ranks {
 		h := a.of(r.Host)
 		h.warnings = append(h.warnings, r)
 	}
 }
 
-// put fills a place once. If the inputs have a reading twice, it counts as unknown: their order
+// storeOnce stores a reading in its slot. If the inputs have a reading twice, it counts as unknown: their order
 // must not choose between the two.
-func put(place **fitness.Reading, r *fitness.Reading) {
-	if *place != nil {
+func storeOnce(slot **fitness.Reading, r *fitness.Reading) {
+	if *slot != nil {
 		r = &fitness.Reading{Signal: r.Signal, Host: r.Host, Peer: r.Peer, Limit: r.Limit, Note: "the inputs have it twice"}
 	}
-	*place = r
+	*slot = r
 }
 
-// of gives the readings of a host. For a host that is not in the view they are empty, and
-// nobody keeps them.
+// of returns the readings of a host. For a host that is not in the view they are empty, and nobody keeps them.
 func (a *assessment) of(host string) *readings {
 	if r := a.read[host]; r != nil {
 		return r
@@ -172,39 +173,39 @@ func (a *assessment) of(host string) *readings {
 	return &readings{}
 }
 
-// with gives the round trips between two hosts.
-func (a *assessment) with(host, peer string) both {
+// with returns the readings of both directions between two hosts.
+func (a *assessment) with(host, peer string) pairReadings {
 	if i, votes := a.rank[peer]; votes {
 		return a.of(host).pings[i]
 	}
 	if i, votes := a.rank[host]; votes {
 		b := a.of(peer).pings[i]
-		return both{b.back, b.out}
+		return pairReadings{b.back, b.out}
 	}
-	return both{a.standbys[[2]string{host, peer}], a.standbys[[2]string{peer, host}]}
+	return pairReadings{a.standbys[[2]string{host, peer}], a.standbys[[2]string{peer, host}]}
 }
 
 // measured reports whether a host has a reading of its round trip to another.
 func (a *assessment) measured(host, peer string) bool { return a.with(host, peer).out != nil }
 
-// find finds who is to blame for what has been over its limit for that many evaluations.
-func (a *assessment) find(held int) fitness.Blame {
+// findBlame finds who is to blame for what has been over its limit for that many evaluations.
+func (a *assessment) findBlame(evaluations int) fitness.Blame {
 	own := map[string]bool{}
 	for _, v := range a.voters {
 		own[v] = slices.ContainsFunc(a.of(v).own[:], func(r *fitness.Reading) bool {
-			return over(r, held) && !(a.excused(v) && r.Signal.Spec().Slows())
+			return over(r, evaluations) && !(a.isExcused(v) && r.Signal.Spec().Slows())
 		})
 	}
-	others := slices.DeleteFunc(slices.Clone(a.names), func(h string) bool { return a.isVoter(h) || a.excused(h) })
+	others := slices.DeleteFunc(slices.Clone(a.names), func(h string) bool { return a.isVoter(h) || a.isExcused(h) })
 	return fitness.Find(fitness.Fleet{Voters: a.voters, Others: others, Own: own,
-		Slow: func(x, y string) bool { return a.slow(x, y, held) && !a.excused(x) && !a.excused(y) }, Fast: a.fast})
+		Slow: func(x, y string) bool { return a.slow(x, y, evaluations) && !a.isExcused(x) && !a.isExcused(y) }, Fast: a.isFast})
 }
 
-// agree corrects the suspects of a whole window by what is slow now. The pairs of one slow
+// correctSuspects corrects the suspects of a whole window by what is slow now. The pairs of one slow
 // voter do not complete their window at the same sample. For a moment only one pair counts, and
 // nothing tells which of its ends is slow. The voter's other pairs, which have been slow for
 // nearly as long, do tell.
-func agree(whole, now []fitness.Suspect) []fitness.Suspect {
+func correctSuspects(whole, now []fitness.Suspect) []fitness.Suspect {
 	var out []fitness.Suspect
 	for _, s := range whole {
 		i := slices.IndexFunc(now, func(n fitness.Suspect) bool { return n.Host == s.Host })
@@ -221,13 +222,13 @@ func agree(whole, now []fitness.Suspect) []fitness.Suspect {
 
 // slow reports whether a host's pair with a voter has been over the voters' limit, in either
 // direction, for that many evaluations.
-func (a *assessment) slow(host, voter string, held int) bool {
+func (a *assessment) slow(host, voter string, evaluations int) bool {
 	b := a.with(host, voter)
-	return over(b.out, held) || over(b.back, held)
+	return over(b.out, evaluations) || over(b.back, evaluations)
 }
 
-// wavers reports whether a pair is measured, but has not been fast for a whole window.
-func (a *assessment) wavers(host, voter string) bool {
+// isUnsteady reports whether a pair is measured, but has not been fast for a whole window.
+func (a *assessment) isUnsteady(host, voter string) bool {
 	b := a.with(host, voter)
 	wavers := func(r *fitness.Reading) bool {
 		return r != nil && r.Band != fitness.Unknown && (r.Band != fitness.Under || !r.Whole())
@@ -235,17 +236,19 @@ func (a *assessment) wavers(host, voter string) bool {
 	return wavers(b.out) || wavers(b.back)
 }
 
-// fast reports whether a host's pair with a voter is measured and not slow.
-func (a *assessment) fast(host, voter string) bool {
+// isFast reports whether a host's pair with a voter is measured and not slow.
+func (a *assessment) isFast(host, voter string) bool {
 	b := a.with(host, voter)
 	known := func(r *fitness.Reading) bool { return r != nil && r.Band != fitness.Unknown }
 	return (known(b.out) || known(b.back)) && !a.slow(host, voter, 0)
 }
 
-func over(r *fitness.Reading, held int) bool {
-	return r != nil && r.Band == fitness.Over && r.Held >= held
+// over reports whether a reading has been over its limit for at least that many evaluations.
+func over(r *fitness.Reading, evaluations int) bool {
+	return r != nil && r.Band == fitness.Over && r.Held >= evaluations
 }
 
+// without returns a copy of a list of hosts without the given ones.
 func without(hosts []string, not []string) []string {
 	return slices.DeleteFunc(slices.Clone(hosts), func(h string) bool { return slices.Contains(not, h) })
 }
@@ -258,9 +261,9 @@ func (a *assessment) verdict(host string) fitness.Verdict {
 	return fitness.Judge(host, a.forgiven(host, a.evidence(host, a.beside(host))))
 }
 
-// judge is the verdict on a host during an operation. It leaves out the outgoing voter: a slow
+// verdictDuring returns the verdict on a host during an operation. It leaves out the outgoing voter: a slow
 // pair with that one says nothing about another host. The new voter is judged by the operation's goal.
-func (a *assessment) judge(host string, op Operation) fitness.Verdict {
+func (a *assessment) verdictDuring(host string, op Operation) fitness.Verdict {
 	beside := a.beside(host)
 	if op.Change() == Grow && host == op.In {
 		beside = without(beside, a.witnessed())
@@ -284,8 +287,8 @@ func (a *assessment) tolerable(r fitness.Reading, tolerated []fitness.Signal) bo
 	return slices.Contains(tolerated, r.Signal) && !a.endangers(&r) && !cutOff(&r)
 }
 
-// own gives the readings that concern the host alone.
-func (a *assessment) own(host string) []fitness.Reading { return a.evidence(host, nil) }
+// ownReadings returns the readings that concern the host alone, without its round trips.
+func (a *assessment) ownReadings(host string) []fitness.Reading { return a.evidence(host, nil) }
 
 // beside returns the hosts against which a host's round trips are judged.
 func (a *assessment) beside(host string) []string {
@@ -298,9 +301,9 @@ func (a *assessment) beside(host string) []string {
 	return a.clear
 }
 
-// worstPair is the worst p99 round trip among the voters. It is nil unless every pair has a
+// worstRoundTrip returns the worst p99 round trip among the voters. It is nil unless every pair has a
 // full window.
-func (a *assessment) worstPair() *fitness.Figure {
+func (a *assessment) worstRoundTrip() *fitness.Figure {
 	var worst *fitness.Figure
 	for i, x := range a.voters {
 		for _, y := range a.voters[i+1:] {

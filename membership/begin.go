@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// Begin is the operation that carries out a plan. The term is the Lease's, so every operation
-// has its own ID. inPeer is the peer URL of the new voter, if there is one.
+// Begin returns a new operation that carries out a plan. The term is the Lease's, so every operation has its
+// own ID. inPeer is the peer URL of the new voter, if there is one.
 //
 // The operation is by the person who asked for it, otherwise by the given name. A request for a
 // number of voters asks only for growing and shrinking, not for a step up or a clean-up on the
@@ -35,7 +35,7 @@ func Begin(in Inputs, p Plan, term uint64, by, inPeer string) Operation {
 		op.InPeer = ""
 	}
 	if !p.Change().Regrades() {
-		op.WorstBefore = a.worstPair()
+		op.WorstBefore = a.worstRoundTrip()
 	}
 	return op
 }
@@ -45,14 +45,14 @@ func (v View) memberIDs() []string {
 	return slices.Sorted(slices.Values(each(v.Members, func(m Member) string { return m.ID })))
 }
 
-// End is the operation as history, once its last act is to finish it. An operation that has
-// already ended stays as it was recorded.
+// End returns the operation as the history stores it, with its outcome and the members at its end. An operation
+// that has already ended stays as it was recorded.
 func End(in Inputs, op Operation, o Outcome) Operation {
 	if !op.Open() {
 		return op
 	}
 	op = *op.clone()
-	op.at("record", in.Now).Ended = in.Now
+	op.enterStep("record", in.Now).Ended = in.Now
 	op.Outcome, op.Ended, op.MembersAfter = o, in.Now, in.View.memberIDs()
 	return op
 }
@@ -63,12 +63,12 @@ func End(in Inputs, op Operation, o Outcome) Operation {
 // window.
 func Measured(in Inputs, op Operation) (measured Operation, ok bool) {
 	waits := op.Outcome == Completed && !op.Change().Regrades() && op.WorstAfter == nil
-	if !waits || in.View.unusable() != "" || in.View.ClusterID != op.ClusterID {
+	if !waits || in.View.whyUnusable() != "" || in.View.ClusterID != op.ClusterID {
 		return op, false
 	}
 	if !slices.Equal(in.View.memberIDs(), op.MembersAfter) {
 		return op, false
 	}
-	op.WorstAfter = assess(in).worstPair()
+	op.WorstAfter = assess(in).worstRoundTrip()
 	return op, op.WorstAfter != nil
 }

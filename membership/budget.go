@@ -15,8 +15,8 @@ const (
 	quarantineMost  = 7 * 24 * time.Hour
 )
 
-// movedBack is how long a host that lost its vote gets no new one.
-const movedBack = time.Hour
+// quarantineAfterRemoval is how long a host that lost its vote gets no new one.
+const quarantineAfterRemoval = time.Hour
 
 // futileSwaps automatic swaps within futileTime that did not lower the worst p99 stop further ones,
 // because something else is slow.
@@ -25,8 +25,8 @@ const (
 	futileTime  = 24 * time.Hour
 )
 
-// remembered returns the operations that ended after the owner last cleared the host, oldest first.
-func (a *assessment) remembered(host string) []Operation {
+// historySinceCleared returns the operations that ended after the owner last cleared the host, oldest first.
+func (a *assessment) historySinceCleared(host string) []Operation {
 	cleared := time.Time{}
 	if c := a.hosts[host].Mark.Cleared; c != nil {
 		cleared = c.At
@@ -34,16 +34,16 @@ func (a *assessment) remembered(host string) []Operation {
 	return only(slices.Clone(a.history), func(op Operation) bool { return op.Ended.After(cleared) })
 }
 
-// quarantined returns until when a host gets no vote, and why: its last swaps failed, or it
+// quarantineEnd returns until when a host gets no vote, and why: its last swaps failed, or it
 // lost its vote within the hour. Operations before the owner cleared the quarantine do not count.
-func (a *assessment) quarantined(host string) (until time.Time, why string) {
+func (a *assessment) quarantineEnd(host string) (until time.Time, why string) {
 	failures := 0
-	for _, op := range a.remembered(host) {
+	for _, op := range a.historySinceCleared(host) {
 		switch {
 		case op.In == host && op.Failed() && op.Called.IsZero(): // the host got no order
 		case op.In == host && op.Failed() && op.excusesNewcomer():
 		case op.In == host && op.Failed():
-			until, why = op.Ended.Add(resting(failures)), "the last swap to it failed"
+			until, why = op.Ended.Add(quarantineTime(failures)), "the last swap to it failed"
 			failures++
 			if op.Change() == Grow {
 				why = "the last attempt to make it a voter failed"
@@ -51,14 +51,15 @@ func (a *assessment) quarantined(host string) (until time.Time, why string) {
 		case op.In == host:
 			failures = 0
 		case op.Out == host && op.Outcome == Completed && op.Change() != RemoveDead: // a repaired host may come back at once
-			until, why = op.Ended.Add(movedBack), "it lost its vote less than an hour ago"
+			until, why = op.Ended.Add(quarantineAfterRemoval), "it lost its vote less than an hour ago"
 		}
 	}
 	return until, why
 }
 
-// resting is the quarantine after failures+1 failures in a row.
-func resting(failures int) time.Duration {
+// quarantineTime returns the length of a quarantine after failures+1 failures in a row. It doubles with each
+// one, up to a week.
+func quarantineTime(failures int) time.Duration {
 	return min(quarantineFirst<<min(failures, 16), quarantineMost)
 }
 
@@ -79,7 +80,7 @@ func guardFruitless(a *assessment, _ change) []Refusal {
 	if n < 2 { // one may be chance
 		return nil
 	}
-	rest := min(resting(n-2), futileTime)
+	rest := min(quarantineTime(n-2), futileTime)
 	// During the cooldown, guardCooldown refuses. An end in the future is from a clock that is ahead.
 	if ago := a.in.Now.Sub(last.Ended); ago < a.in.Policy.Cooldown() || ago >= rest {
 		return nil

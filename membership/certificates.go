@@ -6,8 +6,9 @@ import "time"
 // renews often expire on one day on all hosts.
 const certificateMargin = 30 * 24 * time.Hour
 
-// certificates warns of those that expire soon. One that renews itself gets a warning only if that fails.
-func (a *assessment) certificates() (out []string) {
+// warnCertificates warns of etcd certificates that expire soon, and of hosts that do not know the fleet's new
+// CA. A certificate that renews itself gets a warning only if that fails.
+func (a *assessment) warnCertificates() (out []string) {
 	k3s := a.in.Policy.Distro().Embedded
 	for i := range a.in.View.Hosts {
 		h := &a.in.View.Hosts[i]
@@ -32,10 +33,10 @@ func (a *assessment) certificates() (out []string) {
 		case renewal != nil && h.Facts.Endpoint == nil:
 			continue
 		}
-		if a.in.expired(h) != "" {
-			next = a.in.renew(h.Name)
+		if a.in.describeExpiredCert(h) != "" {
+			next = a.in.renewAdvice(h.Name)
 		}
-		out = append(out, a.in.expiry(at, what+" of "+h.Name, "nothing can connect to etcd with it", next))
+		out = append(out, a.in.expiryWarning(at, what+" of "+h.Name, "nothing can connect to etcd with it", next))
 	}
 	return out
 }

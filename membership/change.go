@@ -42,7 +42,8 @@ func (k ChangeKind) Takes() bool { return k == Swap || k == Shrink || k == Remov
 // Regrades reports whether a server starts again with another grade.
 func (k ChangeKind) Regrades() bool { return k == StepDown || k == StepUp }
 
-// changeOf finds the kind of a change from the names that are set. Nothing else does.
+// changeOf derives the kind of a change from the fields that are set. Plans, operations and requests all use
+// it, so they cannot disagree.
 func changeOf(out, in string, dead bool, to fitness.Grade) ChangeKind {
 	switch {
 	case to == fitness.Full:

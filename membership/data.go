@@ -33,8 +33,8 @@ type MemberHash struct {
 	Hash   string `json:"hash"`
 }
 
-// majority is the hash that more than half of the compared voters have, or "".
-func (d *Data) majority() string {
+// majorityHash returns the hash that more than half of the compared voters have, or "".
+func (d *Data) majorityHash() string {
 	count := map[string]int{}
 	for _, h := range d.Hashes {
 		if count[h.Hash]++; count[h.Hash] >= Quorum(len(d.Hashes)) {
@@ -44,8 +44,8 @@ func (d *Data) majority() string {
 	return ""
 }
 
-// Seen adds what a later look shows: the voters that are back, and a size every six hours. If
-// there is nothing new, it gives d itself.
+// Seen returns the data with what a later view adds: the voters that came back, and a database size every six
+// hours. If there is nothing new, it returns d itself.
 func (d *Data) Seen(v View) *Data {
 	next := *d
 	for _, m := range v.Voters() {
@@ -71,31 +71,31 @@ func (d *Data) Seen(v View) *Data {
 	return &next
 }
 
-// differing are the members whose data differ from the majority's. Without a majority there are
+// damagedMembers returns the members whose data differ from the majority's. Without a majority there are
 // none, because nobody knows whose data are right.
-func (v View) differing() []Member {
-	if v.Data == nil || v.Data.majority() == "" {
+func (v View) damagedMembers() []Member {
+	if v.Data == nil || v.Data.majorityHash() == "" {
 		return nil
 	}
-	wrong := func(h MemberHash) bool { return h.Hash != v.Data.majority() }
+	wrong := func(h MemberHash) bool { return h.Hash != v.Data.majorityHash() }
 	return only(slices.Clone(v.Members), func(m Member) bool {
 		return slices.ContainsFunc(v.Data.Hashes, func(h MemberHash) bool { return h.Member == m.ID && wrong(h) })
 	})
 }
 
-// damaged reports whether the member on a host has other data than the majority.
-func (v View) damaged(host string) bool {
-	return host != "" && slices.ContainsFunc(v.differing(), func(m Member) bool { return m.Host == host })
+// isDamaged reports whether the member on a host has other data than the majority.
+func (v View) isDamaged(host string) bool {
+	return host != "" && slices.ContainsFunc(v.damagedMembers(), func(m Member) bool { return m.Host == host })
 }
 
-// fromSound moves leadership away from a voter with damaged data before a new member joins,
+// moveLeaderOffDamaged moves leadership away from a voter with damaged data before a new member joins,
 // because etcd's leader sends a new member its data. It returns nil if there is nothing to do.
-func (m *motion) fromSound() *Act {
-	joining := m.gives() && (m.incoming == nil || m.incoming.Learner)
-	if !joining || !m.inputs.View.damaged(m.leader) {
+func (m *stateMachine) moveLeaderOffDamaged() *Act {
+	joining := m.givesVote() && (m.incoming == nil || m.incoming.Learner)
+	if !joining || !m.inputs.View.isDamaged(m.leader) {
 		return nil
 	}
-	act, _ := m.hand("snapshot", m.leader) // if nobody else can lead, the guards say so
+	act, _ := m.moveLeaderFrom("snapshot", m.leader) // if nobody else can lead, the guards say so
 	if act != nil {
 		act.Why = "a new member copies its data from the leader, and the data of " + m.leader + " are damaged"
 	}

@@ -6,26 +6,26 @@ import (
 	"strings"
 )
 
-// bury plans the removal of a dead voter that the owner requested, or says what is against it.
+// planRemoveDead plans the removal of a dead voter that the owner requested, or says what is against it.
 // The voters need not be fit: the removal takes away one that serves nothing. But a quorum must
 // answer, because it has to agree on the removal.
-func (a *assessment) bury(q Request) wish {
-	w := wish{kind: RemoveDead, held: a.old(q)}
-	x, on := a.in.View.member(q.Member), ""
+func (a *assessment) planRemoveDead(q Request) wantedChange {
+	w := wantedChange{kind: RemoveDead, refusals: a.checkRequestAge(q)}
+	x, presentID := a.in.View.member(q.Member), ""
 	for _, m := range a.in.View.Members {
 		if m.Host == q.Dead {
-			on = m.ID
+			presentID = m.ID
 		}
 	}
-	reject := func(c Code, detail, next string) wish {
-		w.held = append(w.held, rejected(c, q.Dead, detail, next))
+	reject := func(c Code, detail, next string) wantedChange {
+		w.refusals = append(w.refusals, rejected(c, q.Dead, detail, next))
 		return w
 	}
 	switch {
-	case x == nil && on == "":
+	case x == nil && presentID == "":
 		return reject(NotAVoter, "it is not a member of etcd", whoVotes)
 	case x == nil:
-		return reject(MembershipChanged, fmt.Sprintf("you confirmed member %s, but its member is %s now", q.Member, on), "check it, then ask again: "+q.again())
+		return reject(MembershipChanged, fmt.Sprintf("you confirmed member %s, but its member is %s now", q.Member, presentID), "check it, then ask again: "+q.commandLine())
 	case x.Host != q.Dead:
 		return reject(MembershipChanged, fmt.Sprintf("member %s is on %s", x.ID, x.Label()), whoVotes)
 	case x.Learner:
@@ -36,18 +36,18 @@ func (a *assessment) bury(q Request) wish {
 		return reject(NotDead, "its etcd answers", fmt.Sprintf("to take its vote: suffrage swap %s IN", q.Dead))
 	}
 	if h := a.hosts[q.Dead]; h != nil && h.Mark.IsPinned() {
-		w.held = append(w.held, rejected(Pinned, q.Dead, "pinned by "+h.Mark.Pinned.By, "suffrage host unpin "+q.Dead))
+		w.refusals = append(w.refusals, rejected(Pinned, q.Dead, "pinned by "+h.Mark.Pinned.By, "suffrage host unpin "+q.Dead))
 	}
-	n, good := len(a.in.View.Voters()), responding(a.in.View)
-	if len(good) < Quorum(n) {
-		return reject(BelowMinimum, fmt.Sprintf("%d of %d voters answer, but %d must agree on a removal", len(good), n, Quorum(n)),
+	n, answering := len(a.in.View.Voters()), respondingVoters(a.in.View)
+	if len(answering) < Quorum(n) {
+		return reject(BelowMinimum, fmt.Sprintf("%d of %d voters answer, but %d must agree on a removal", len(answering), n, Quorum(n)),
 			fmt.Sprintf("bring %s back, or restore a snapshot: suffrage snapshot list", q.Dead))
 	}
 	if a.in.View.Leader() == x.ID {
-		w.held = append(w.held, deadLeads(*x))
+		w.refusals = append(w.refusals, deadLeaderRefusal(*x))
 	}
-	stay := slices.Sorted(slices.Values(each(good, Member.Label)))
-	why := q.because(fmt.Sprintf("says that %s is gone for good", q.Dead))
+	stay := slices.Sorted(slices.Values(each(answering, Member.Label)))
+	why := q.describeReason(fmt.Sprintf("says that %s is gone for good", q.Dead))
 	if !x.Since.IsZero() {
 		why += fmt.Sprintf("; its member %s has not answered since %s", x.ID, stamp(x.Since))
 	}
@@ -56,8 +56,8 @@ func (a *assessment) bury(q Request) wish {
 	return w
 }
 
-// deadLeads says that the voters still name a dead member as their leader. They do so for up to
+// deadLeaderRefusal says that the voters still name a dead member as their leader. They do so for up to
 // two election timeouts.
-func deadLeads(x Member) Refusal {
+func deadLeaderRefusal(x Member) Refusal {
 	return hold(NoLeader, "", fmt.Sprintf("the voters still name %s as their leader, but it does not answer", x.Label()), forElection)
 }

@@ -21,52 +21,52 @@ import (
 // While the owner has an open request, only that is planned or refused. Exception: a step up
 // that the request waits for.
 func Decide(in Inputs) Decision {
-	a, held := assess(in), blind(in)
-	if held == nil {
+	a, refusals := assess(in), checkView(in)
+	if refusals == nil {
 		a.aim()
 	}
-	d := Decision{At: in.Now, Mode: in.knownMode(), Voters: len(in.View.Voters()), Warnings: a.warnings(), Shared: a.shared,
+	d := Decision{At: in.Now, Mode: in.knownMode(), Voters: len(in.View.Voters()), Warnings: a.collectWarnings(), Shared: a.shared,
 		Verdicts: make([]fitness.Verdict, 0, len(a.names))} // never null in JSON
-	d.Permitted = in.View.Error == "" && in.permitted()
+	d.Permitted = in.View.Error == "" && in.isPermitted()
 	for _, name := range a.names {
 		d.Verdicts = append(d.Verdicts, a.verdict(name))
 	}
-	if held == nil {
+	if refusals == nil {
 		d.Destination, d.WithBest = a.destinations()
-		d.FitVoters = a.fitVoters(d.Verdicts)
+		d.FitVoters = a.countFitVoters(d.Verdicts)
 		d.Tolerance = Tolerance(d.Voters, d.FitVoters)
 	}
 	switch {
 	case in.Open != nil:
 		op := *in.Open
-		if held == nil && in.LeaseTaken() {
-			held = guardLeases(in)
+		if refusals == nil && in.LeaseTaken() {
+			refusals = guardLeases(in)
 		}
-		if held == nil {
-			op, d.Step, held = a.operate()
+		if refusals == nil {
+			op, d.Step, refusals = a.advanceOperation()
 		}
 		d.Operation = &op // while one is open, nothing else is decided
-	case held == nil && !in.Policy.Distro().MovesVotes: // somebody else changes the votes
-		d.Leadership, held = a.leadership(), a.ask(clusterGuards, change{kind: Lead}, planning)
+	case refusals == nil && !in.Policy.Distro().MovesVotes: // somebody else changes the votes
+		d.Leadership, refusals = a.decideLeadership(), a.checkGuardTable(clusterGuards, change{kind: Lead}, planning)
 		if in.Request != nil {
-			held = []Refusal{rejected(ExternalEtcd, "", "somebody else runs etcd, so Suffrage changes no votes", "add and remove members yourself; to move the leader: suffrage lead HOST")}
+			refusals = []Refusal{rejected(ExternalEtcd, "", "somebody else runs etcd, so Suffrage changes no votes", "add and remove members yourself; to move the leader: suffrage lead HOST")}
 		}
-	case held == nil:
-		d.Leadership = a.leadership()
-		w := a.wanted()
-		c := a.change(w)
-		d.Plan, held = w.plan, w.held
+	case refusals == nil:
+		d.Leadership = a.decideLeadership()
+		w := a.findWantedChange()
+		c := a.changeForGuards(w)
+		d.Plan, refusals = w.plan, w.refusals
 		if w.kind == Resize { // the target is reached or rejected, so there is no change to check
 			break
 		}
-		held = append(held, a.against(c, planning)...)
-		if own := a.against(c, unasked); in.Request == nil {
-			held = append(held, own...)
+		refusals = append(refusals, a.checkGuards(c, planning)...)
+		if own := a.checkGuards(c, automatic); in.Request == nil {
+			refusals = append(refusals, own...)
 		} else if d.Plan != nil {
 			d.Warnings = append(d.Warnings, each(own, Refusal.String)...)
 		}
-		if d.Plan != nil && len(held) == 0 {
-			d.Plan.Why += a.takesAway(d.Plan) + in.podsClause(d.Plan.LosesAPIServer())
+		if d.Plan != nil && len(refusals) == 0 {
+			d.Plan.Why += a.zoneRiskClause(d.Plan) + in.podsClause(d.Plan.LosesAPIServer())
 			d.Plan.Notes = in.workloadNotes(*d.Plan)
 			a.orderSteps(d.Plan)
 		}
@@ -74,39 +74,39 @@ func Decide(in Inputs) Decision {
 	if p := d.Plan; p != nil && p.Goal == nil {
 		d.Destination, d.WithBest = nil, nil // another change comes first, and the fleet will differ after it
 	}
-	d.conclude(held, in)
-	if p := a.returned(); p != nil && !d.concerns(p.Out) {
+	d.conclude(refusals, in)
+	if p := a.planReturnedCleanUp(); p != nil && !d.takesOut(p.Out) {
 		d.Warnings = append(d.Warnings, p.Why)
 	}
 	return d
 }
 
-// wish is a change that is wanted. held has the reasons against this very change. The guards
-// add theirs.
-type wish struct {
+// wantedChange is a change that the owner or the readings call for, with its own refusals. The guards add
+// theirs later.
+type wantedChange struct {
 	// kind is set without a plan too: the owner may ask for something impossible.
-	kind ChangeKind
-	plan *Plan
-	held []Refusal
+	kind     ChangeKind
+	plan     *Plan
+	refusals []Refusal
 }
 
-// wanted is the change that the owner asks for, or else the one that the readings call for.
-func (a *assessment) wanted() wish {
+// findWantedChange returns the change that the owner requests, or else the one that the readings call for.
+func (a *assessment) findWantedChange() wantedChange {
 	q := a.in.Request
-	if p := a.returned(); p != nil && (q == nil || q.Change() == Resize) { // a request for a number of voters may wait for this host
-		return wish{kind: RemoveDead, plan: p}
+	if p := a.planReturnedCleanUp(); p != nil && (q == nil || q.Change() == Resize) { // a request for a number of voters may wait for this host
+		return wantedChange{kind: RemoveDead, plan: p}
 	}
 	if q != nil {
-		return a.requested(*q)
+		return a.planRequest(*q)
 	}
 	if guardMany(a, change{}) != nil {
-		return wish{}
+		return wantedChange{}
 	}
-	return a.called()
+	return a.planAutomaticChange()
 }
 
-// change describes a wish to the guards.
-func (a *assessment) change(w wish) change {
+// changeForGuards describes a wanted change as the guards need it.
+func (a *assessment) changeForGuards(w wantedChange) change {
 	c := change{kind: w.kind}
 	if p := w.plan; p != nil {
 		c.then = "; then: " + p.String()
@@ -117,7 +117,7 @@ func (a *assessment) change(w wish) change {
 
 // conclude sets the kind of the decision, its refusals, and since when it has been the same.
 func (d *Decision) conclude(refusals []Refusal, in Inputs) {
-	d.Refusals = settle(refusals, in)
+	d.Refusals = finalizeRefusals(refusals, in)
 	switch {
 	case d.Step != nil: // a refusal beside it says that a host fails to do it
 		d.Kind = StepNext
@@ -129,21 +129,21 @@ func (d *Decision) conclude(refusals []Refusal, in Inputs) {
 		d.Kind = Steady
 	}
 	d.Since = in.Now
-	if in.Previous != nil && sorted(in.Previous.Key) == sorted(d.Key()) {
+	if in.Previous != nil && sortKeyWords(in.Previous.Key) == sortKeyWords(d.Key()) {
 		d.Since = earlier(in.Previous.Since, in.Now)
 	}
 }
 
-// concerns reports whether the plan or the operation takes a host out.
-func (d Decision) concerns(out string) bool {
+// takesOut reports whether the plan or the operation takes a host out.
+func (d Decision) takesOut(out string) bool {
 	return d.Plan != nil && d.Plan.Out == out || d.Operation != nil && d.Operation.Out == out
 }
 
-// fitVoters counts the voters that answer and may keep their vote. Two voters on one host count
+// countFitVoters counts the voters that answer and may keep their vote. Two voters on one host count
 // as one.
-func (a *assessment) fitVoters(verdicts []fitness.Verdict) int {
+func (a *assessment) countFitVoters(verdicts []fitness.Verdict) int {
 	if a.in.View.Trips != nil { // there are no agents, so nobody measures them
-		return len(responding(a.in.View))
+		return len(respondingVoters(a.in.View))
 	}
 	return count(verdicts, func(v fitness.Verdict) bool {
 		return a.isVoter(v.Host) && a.in.View.answers(v.Host) && (v.Status == fitness.Fit || v.Status == fitness.Marginal)
@@ -172,49 +172,52 @@ func (d Decision) Key() string {
 	return strings.Join(parts, " ")
 }
 
-// sorted is a key in which the order of the refusals does not matter. The order changes when a
-// refusal becomes the owner's and moves to the front.
-func sorted(key string) string {
+// sortKeyWords sorts the words of a decision's key, so that the order of its refusals does not matter. The
+// order changes when a refusal becomes the owner's and moves to the front.
+func sortKeyWords(key string) string {
 	words := strings.Fields(key)
 	slices.Sort(words)
 	return strings.Join(words, " ")
 }
 
+// planKey returns the key of a decision that plans to move a vote, such as "plan h3>h4".
 func planKey(out, in string) string { return string(Planned) + " " + out + ">" + in }
 
-// Remember is what the next decision has to know about this one.
+// Remember returns what the next decision has to know about this one: its key, and since when it and its
+// refusals have lasted.
 func (d Decision) Remember() *Previous {
 	seen := func(r Refusal) RefusalSeen { return RefusalSeen{r.Code, r.Subject, r.Since} }
 	return &Previous{Key: d.Key(), Since: d.Since, Refusals: each(slices.Concat(d.Refusals, d.OfLeader()), seen)}
 }
 
-// settle sorts refusals, drops repeats of a code for one subject, and dates them.
-func settle(refusals []Refusal, in Inputs) []Refusal {
-	sinceWhen := dating(in)
+// finalizeRefusals sorts refusals, drops repeats of a code for one subject, and dates them. Those that have
+// lasted too long become the owner's.
+func finalizeRefusals(refusals []Refusal, in Inputs) []Refusal {
+	sinceWhen := refusalStartTimes(in)
 	sortRefusals(refusals)
-	said := map[RefusalSeen]bool{}
+	seen := map[RefusalSeen]bool{}
 	out := []Refusal{} // never null in JSON
 	for _, r := range refusals {
 		k := RefusalSeen{Code: r.Code, Subject: r.Subject}
-		if said[k] {
+		if seen[k] {
 			continue
 		}
-		said[k] = true
+		seen[k] = true
 		r.Since = sinceWhen(r)
-		r.outlast(in)
+		r.escalateIfLasting(in)
 		out = append(out, r)
 	}
 	sortRefusals(out) // some may have become the owner's
 	return out
 }
 
-// dating gives a function that says since when a refusal has held. If the previous decision did
-// not have the refusal, that is now.
-func dating(in Inputs) func(Refusal) time.Time {
+// refusalStartTimes returns a function that says when a refusal began. If the previous decision did not have
+// the refusal, that is now.
+func refusalStartTimes(in Inputs) func(Refusal) time.Time {
 	since := map[RefusalSeen]time.Time{}
 	if in.Previous != nil {
 		for _, p := range in.Previous.Refusals {
-			k, t := RefusalSeen{Code: dated(p.Code), Subject: p.Subject}, earlier(p.Since, in.Now)
+			k, t := RefusalSeen{Code: codeForAge(p.Code), Subject: p.Subject}, earlier(p.Since, in.Now)
 			if was, both := since[k]; both {
 				t = earlier(was, t)
 			}
@@ -222,16 +225,16 @@ func dating(in Inputs) func(Refusal) time.Time {
 		}
 	}
 	return func(r Refusal) time.Time {
-		if t, before := since[RefusalSeen{Code: dated(r.Code), Subject: r.Subject}]; before {
+		if t, before := since[RefusalSeen{Code: codeForAge(r.Code), Subject: r.Subject}]; before {
 			return t
 		}
 		return in.Now
 	}
 }
 
-// dated is the code under which the age of a refusal is kept. A silent voter gets another code
+// codeForAge returns the code under which the age of a refusal is kept. A silent voter gets another code
 // after a window, because then it is the owner's case. That does not make the refusal younger.
-func dated(c Code) Code {
+func codeForAge(c Code) Code {
 	if c == VoterDown {
 		return VoterNotResponding
 	}
@@ -250,7 +253,7 @@ func sortRefusals(refusals []Refusal) {
 	})
 }
 
-// earlier is the earlier time. With it, no age is negative after a clock was set back.
+// earlier returns the earlier of two times. With it, no age is negative after a clock was set back.
 func earlier(a, b time.Time) time.Time {
 	return slices.MinFunc([]time.Time{b, a}, time.Time.Compare)
 }

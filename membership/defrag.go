@@ -28,10 +28,10 @@ var safeDefrag = []string{"3.4.38", "3.5.23", "3.6.5"}
 
 // DefragUnsafe says why this version of etcd must not be defragmented while it runs, or returns "".
 func DefragUnsafe(etcdVersion string) (reason string) {
-	if semantic(etcdVersion) == "" {
+	if toSemver(etcdVersion) == "" {
 		return fmt.Sprintf("nobody knows whether etcd %.40q defragments safely", etcdVersion)
 	}
-	if fixed := nextFixed(safeDefrag, etcdVersion); fixed != "" {
+	if fixed := nextFixedRelease(safeDefrag, etcdVersion); fixed != "" {
 		return fmt.Sprintf("etcd %s can corrupt its data while it defragments (etcd-io/etcd#20271, fixed in %s)", etcdVersion, fixed)
 	}
 	return ""
@@ -43,17 +43,17 @@ func DefragUnsafe(etcdVersion string) (reason string) {
 // It asks the guards for stopping a voter. But nothing else can be done while etcd refuses writes, so only
 // the refusals count that end by themselves. A dead voter, for one, can be removed only after the repair.
 func CanRepair(in Inputs, m Member) []Refusal {
-	if why := in.View.unusable(); why != "" {
-		return []Refusal{in.View.unread(why)}
+	if why := in.View.whyUnusable(); why != "" {
+		return []Refusal{in.View.unusableRefusal(why)}
 	}
-	if d := in.Downtime; d != nil && (d.Host == m.Host || in.View.isBack(*d)) {
+	if d := in.Downtime; d != nil && (d.Host == m.Host || in.View.isMaintenanceOver(*d)) {
 		in.Downtime = nil
 	}
-	held := assess(in).against(change{kind: GoDown, leaves: &m}, stopping)
-	return settle(only(held, func(r Refusal) bool {
+	refusals := assess(in).checkGuards(change{kind: GoDown, leaves: &m}, stopping)
+	return finalizeRefusals(only(refusals, func(r Refusal) bool {
 		switch r.Code {
 		case DownOnPurpose:
-			return r.Kind == Hold && in.View.memberOn(r.Subject) != nil
+			return r.Kind == Hold && in.View.voterOn(r.Subject) != nil
 		case PairUnreachable:
 			return true
 		case VoterNotResponding: // the owner has confirmed a plan that names the silent members
@@ -63,8 +63,8 @@ func CanRepair(in Inputs, m Member) []Refusal {
 	}), in)
 }
 
-// isBack reports whether a host's maintenance is over in fact. A full database cannot record its end.
-func (v View) isBack(d Downtime) bool {
+// isMaintenanceOver reports whether a host's maintenance is over in fact. A full database cannot record its end.
+func (v View) isMaintenanceOver(d Downtime) bool {
 	h := v.host(d.Host)
 	rebooted := h != nil && h.Reachable && d.Boot != "" && h.Facts.System.BootID != d.Boot
 	return v.answers(d.Host) && (rebooted || d.Task == string(Defragment))

@@ -33,10 +33,11 @@ type Downtime struct {
 	Until time.Time `json:"until"`
 }
 
-// Begin is this downtime from now on, for so long.
+// Begin returns the downtime as it starts now and lasts for the given time. It notes the host's member and boot
+// ID.
 func (d Downtime) Begin(in Inputs, length time.Duration) Downtime {
 	d.Since, d.Until = in.Now, in.Now.Add(length)
-	if m := in.View.memberOn(d.Host); m != nil {
+	if m := in.View.voterOn(d.Host); m != nil {
 		d.Member = m.ID
 	}
 	if h := in.View.host(d.Host); h != nil && h.Reachable {
@@ -45,13 +46,14 @@ func (d Downtime) Begin(in Inputs, length time.Duration) Downtime {
 	return d
 }
 
-// Rebooted reports whether the host has rebooted since the downtime began, if it was to.
+// Rebooted reports whether the host has rebooted since the downtime began. It is always true if the task is not
+// a reboot.
 func (d Downtime) Rebooted(v View) bool {
 	h := v.host(d.Host)
 	return d.Task != string(Reboot) || h != nil && h.Facts.System.BootID != "" && h.Facts.System.BootID != d.Boot
 }
 
-// Validate says what cannot be.
+// Validate returns an error if a required field is missing, or a text is too long or not printable.
 func (d Downtime) Validate() error {
 	for _, s := range []string{d.Host, d.Member, d.By, d.Reason, d.Task, d.Boot} {
 		if len(s) > 500 || strings.ContainsFunc(s, func(c rune) bool { return !unicode.IsPrint(c) }) {
@@ -81,7 +83,7 @@ func (d Downtime) ID() string {
 // Overdue reports whether the host should be back.
 func (d Downtime) Overdue(now time.Time) bool { return !now.Before(d.Until) }
 
-// BackUp is the command for the time after it.
+// BackUp returns the command that ends the maintenance.
 func (d Downtime) BackUp() string { return "suffrage host up " + d.Host }
 
 // standbyLockTime is how long a host without a vote keeps the maintenance lock. A reboot ends sooner,
@@ -110,19 +112,20 @@ func (in Inputs) DowntimeOf(host string) *Downtime {
 // isDown reports whether a host is in maintenance, or about to be.
 func (in Inputs) isDown(host string) bool { return in.DowntimeOf(host) != nil }
 
-// lockYields reports whether the host with the maintenance lock would pass it on.
-func (in Inputs) lockYields() bool {
-	return in.Downtime != nil && in.Downtime.Yields(in.Now) && in.View.memberOn(in.Downtime.Host) == nil
+// canTakeOverLock reports whether the host with the maintenance lock would pass it on.
+func (in Inputs) canTakeOverLock() bool {
+	return in.Downtime != nil && in.Downtime.Yields(in.Now) && in.View.voterOn(in.Downtime.Host) == nil
 }
 
-// absent reports whether a host's agent, or its voter, does not answer.
-func (v View) absent(host string) bool {
-	h, m := v.host(host), v.memberOn(host)
+// isSilent reports whether a host's agent, or its voter, does not answer.
+func (v View) isSilent(host string) bool {
+	h, m := v.host(host), v.voterOn(host)
 	return h != nil && !h.Reachable || m != nil && !m.Responding
 }
 
-// downOnPurpose says so of a host that is. Once it should be back, the owner must act.
-func (in Inputs) downOnPurpose(host string) Refusal {
+// maintenanceRefusal returns the refusal for a host that is in maintenance. Once the host is overdue, the owner
+// must act.
+func (in Inputs) maintenanceRefusal(host string) Refusal {
 	d := in.DowntimeOf(host)
 	if d.Overdue(in.Now) {
 		return owner(DownOnPurpose, d.Host, "its time is over: it was "+d.String(),
@@ -131,35 +134,34 @@ func (in Inputs) downOnPurpose(host string) Refusal {
 	return hold(DownOnPurpose, d.Host, "it is "+d.String(), "when it runs again: "+d.BackUp())
 }
 
-// guardDowntime requires that no voter is in maintenance, although it may still answer. A host
-// without a vote is only reported while nothing else is to be done. It also keeps the place from the
-// next host, and from another person who wants to take down the same one: the first would end the
-// downtime of both.
-func guardDowntime(a *assessment, c change) (held []Refusal) {
+// guardDowntime requires that no voter is in maintenance, although it may still answer. A host without a vote
+// is only reported while nothing else is to be done. But while it has the maintenance lock, no other host may
+// go down. Nor may a second person take down the same host: the first one would end the maintenance of both.
+func guardDowntime(a *assessment, c change) (refusals []Refusal) {
 	for _, d := range a.in.Downtimes() {
 		locks := a.in.Downtime != nil && a.in.Downtime.Host == d.Host
-		if a.in.View.memberOn(d.Host) != nil || c.kind == NoChange || c.kind == GoDown && locks {
-			held = append(held, a.in.downOnPurpose(d.Host))
+		if a.in.View.voterOn(d.Host) != nil || c.kind == NoChange || c.kind == GoDown && locks {
+			refusals = append(refusals, a.in.maintenanceRefusal(d.Host))
 		}
 	}
-	return held
+	return refusals
 }
 
-// needUp keeps a host that is in maintenance from getting a vote.
-func needUp(a *assessment, h *Host, _ vacancy) *Refusal {
+// needNoMaintenance keeps a host that is in maintenance from getting a vote.
+func needNoMaintenance(a *assessment, h *Host, _ vacancy) *Refusal {
 	if !a.in.isDown(h.Name) {
 		return nil
 	}
-	return new(a.in.downOnPurpose(h.Name))
+	return new(a.in.maintenanceRefusal(h.Name))
 }
 
-// guardRest requires that the voters that stay are a quorum.
-func guardRest(a *assessment, c change) []Refusal {
+// guardRemainingQuorum requires that the voters that stay are a quorum.
+func guardRemainingQuorum(a *assessment, c change) []Refusal {
 	n := len(a.in.View.Voters())
 	if c.leaves == nil || !c.leaves.Responding || n-1 >= Quorum(n) {
 		return nil
 	}
-	return []Refusal{owner(NoTolerance, c.leaves.Label(), fmt.Sprintf("without it nothing can be written: %s, and %d must answer", voters(n), Quorum(n)),
+	return []Refusal{owner(NoTolerance, c.leaves.Label(), fmt.Sprintf("without it nothing can be written: %s, and %d must answer", formatVoters(n), Quorum(n)),
 		"give other hosts a vote: suffrage target 3").with("voters", int64(n-1), int64(Quorum(n)), "1")}
 }
 
@@ -170,7 +172,7 @@ func guardOtherAPIServer(a *assessment, c change) []Refusal {
 		return nil
 	}
 	host, next := c.leaves.Host, secondAPIServer
-	var held []Refusal
+	var refusals []Refusal
 	for _, other := range without(a.names, []string{host}) {
 		switch h := a.hosts[other]; {
 		case !a.isVoter(other) && (h.Node == nil || !h.Node.ControlPlane || a.in.isDown(other)): // a server may run without etcd
@@ -182,30 +184,30 @@ func guardOtherAPIServer(a *assessment, c change) []Refusal {
 		default:
 			r := *h.notReady()
 			r.Detail = fmt.Sprintf("its API server must serve while %s is down, but %s", host, r.Detail)
-			held = append(held, r)
+			refusals = append(refusals, r)
 		}
 	}
-	if len(held) > 0 || len(a.voters) < 3 { // guardRest refuses with fewer
-		return held
+	if len(refusals) > 0 || len(a.voters) < 3 { // guardRemainingQuorum refuses with fewer
+		return refusals
 	}
 	return []Refusal{owner(NoTolerance, host, "it runs the only API server", next)}
 }
 
 // guardUpgrades requires that no voter is about to be restarted by system-upgrade-controller, which
 // does not take the maintenance lock.
-func guardUpgrades(in Inputs) (held []Refusal) {
+func guardUpgrades(in Inputs) (refusals []Refusal) {
 	for _, m := range in.View.Voters() {
 		if h := in.View.host(m.Host); h != nil && h.Node != nil && h.Node.Upgrade != "" {
-			held = append(held, hold(VoterNotResponding, h.Name, "system-upgrade-controller is upgrading it, with the pod "+h.Node.Upgrade, "wait until that pod has finished"))
+			refusals = append(refusals, hold(VoterNotResponding, h.Name, "system-upgrade-controller is upgrading it, with the pod "+h.Node.Upgrade, "wait until that pod has finished"))
 		}
 	}
-	return held
+	return refusals
 }
 
 // StillDown names a host that is in maintenance, or a voter that does not answer. While there is one,
 // no other voter may go down.
 func StillDown(in Inputs) string {
-	if in.Downtime != nil && !in.lockYields() {
+	if in.Downtime != nil && !in.canTakeOverLock() {
 		return in.Downtime.Host
 	}
 	for _, m := range in.View.Voters() {
@@ -216,33 +218,33 @@ func StillDown(in Inputs) string {
 	return ""
 }
 
-// CanGoDown says why the fleet cannot do without a host now; nothing means that it can. by is the person
-// who asks. A host without a vote needs only the maintenance lock, an accepted cluster, and that no
-// operation is open.
+// CanGoDown returns the refusals against taking a host down now. Without any, it may go down. by is the person
+// who asks. A host without a vote needs only the maintenance lock, an accepted cluster, and that no operation
+// is open.
 func CanGoDown(in Inputs, host, by string) []Refusal {
-	if why := in.View.unusable(); why != "" {
-		return []Refusal{in.View.unread(why)}
+	if why := in.View.whyUnusable(); why != "" {
+		return []Refusal{in.View.unusableRefusal(why)}
 	}
 	switch own := in.DowntimeOf(host); {
 	case own != nil && own.By != by:
 		in.Downtime, in.StandbysDown = own, nil // another person's maintenance refuses, with or without the lock
 	case own != nil && in.Downtime != nil && in.Downtime.Host == host:
 		in.Downtime = nil // the person who has the lock for this host may take it again
-	case in.lockYields():
+	case in.canTakeOverLock():
 		in.Downtime, in.StandbysDown = nil, in.Downtimes()
 	}
-	votes := in.View.memberOn(host)
-	held := assess(in).against(change{kind: GoDown, leaves: votes}, planning|stopping)
-	if votes == nil {
-		held = only(held, func(r Refusal) bool {
+	voter := in.View.voterOn(host)
+	refusals := assess(in).checkGuards(change{kind: GoDown, leaves: voter}, planning|stopping)
+	if voter == nil {
+		refusals = only(refusals, func(r Refusal) bool {
 			return r.Code == DownOnPurpose || r.Code == ClusterReplaced || r.Code == LeaseHeld
 		})
 	}
 	if in.Open != nil {
-		held = append(held, hold(OperationOpen, "", fmt.Sprintf("operation %s is open: %s", in.Open.ID, in.Open.Title()),
+		refusals = append(refusals, hold(OperationOpen, "", fmt.Sprintf("operation %s is open: %s", in.Open.ID, in.Open.Title()),
 			"wait until it has ended: suffrage operations list"))
 	}
-	return settle(held, in)
+	return finalizeRefusals(refusals, in)
 }
 
 // LeadAway is the leader move that comes before a host goes into maintenance, in every mode; nil if
@@ -250,12 +252,12 @@ func CanGoDown(in Inputs, host, by string) []Refusal {
 // etcd would hand over to any of them.
 func LeadAway(in Inputs, host, by string) *LeaderMove {
 	a := assess(in)
-	if in.View.unusable() != "" || a.leader != host {
+	if in.View.whyUnusable() != "" || a.leader != host {
 		return nil
 	}
-	m := a.leave(func(v string) bool { return a.cannotLead(v, a.mayLeadNow) == nil })
+	m := a.planMoveToFastest(func(v string) bool { return a.checkMayLead(v, a.mayLeadNow) == nil })
 	if m == nil {
-		m = a.leave(in.View.answers)
+		m = a.planMoveToFastest(in.View.answers)
 	}
 	if m != nil {
 		m.By, m.Why = by, host+" goes into maintenance; "+m.Why
@@ -263,41 +265,41 @@ func LeadAway(in Inputs, host, by string) *LeaderMove {
 	return m
 }
 
-// ClientsOf are the hosts whose datastore endpoints still lead clients to the host that goes down. Its
-// own clients count only if it defragments: they keep running then.
+// ClientsOf returns the hosts whose datastore endpoints still send clients to the host that goes down. Its own
+// clients count only if it defragments: they keep running then.
 func ClientsOf(in Inputs) []string {
 	d := in.Downtime
 	if d == nil || d.Member == "" {
 		return nil
 	}
 	return in.View.hostsThat(func(h Host) bool {
-		return (h.Name != d.Host || d.Task == string(Defragment)) && h.Reachable && h.leadsTo(d.Member)
+		return (h.Name != d.Host || d.Task == string(Defragment)) && h.Reachable && h.sendsClientsTo(d.Member)
 	})
 }
 
-// Returning says what a host that was down still lacks: what would keep the next host from going
-// down because of this one. Nothing means that it is back, healthy and level.
+// Returning returns what a host still lacks after its maintenance: the refusals about it that would keep the
+// next host from going down. Without any, it is back, healthy, and has caught up.
 func Returning(in Inputs, host string) []Refusal {
-	if why := in.View.unusable(); why != "" {
-		return []Refusal{in.View.unread(why)}
+	if why := in.View.whyUnusable(); why != "" {
+		return []Refusal{in.View.unusableRefusal(why)}
 	}
 	d := in.DowntimeOf(host)
 	in.Downtime, in.StandbysDown = nil, nil
 	a := assess(in)
-	held := only(a.against(change{kind: GoDown}, planning|stopping), func(r Refusal) bool {
+	refusals := only(a.checkGuards(change{kind: GoDown}, planning|stopping), func(r Refusal) bool {
 		return r.Code == NoLeader || slices.Contains(strings.Split(r.Subject, ","), host)
 	})
 	if h := a.hosts[host]; h != nil {
-		if r := h.shutsDown(); r != nil {
-			held = append(held, *r)
+		if r := h.checkShutdown(); r != nil {
+			refusals = append(refusals, *r)
 		}
 		if r := needAgent(a, h, vacancy{}); r != nil && in.View.Trips == nil {
 			r.Subject = host
-			held = append(held, *r)
+			refusals = append(refusals, *r)
 		}
-		if r := cmp.Or(h.notReady(), h.staleNode(d), a.unservingVoter(h)); r != nil {
-			held = append(held, *r)
+		if r := cmp.Or(h.notReady(), h.checkStaleNode(d), a.checkVoterServes(h)); r != nil {
+			refusals = append(refusals, *r)
 		}
 	}
-	return settle(held, in)
+	return finalizeRefusals(refusals, in)
 }

@@ -19,8 +19,8 @@ const CordonEtcdOnly = "etcd-only"
 // drainTimedOut begins the reason of an operation that was undone because of its drain.
 const drainTimedOut = "the drain did not finish"
 
-// losesAPIServer returns the host that runs on without its API server after a change, or "".
-func losesAPIServer(k ChangeKind, out, regrade string) string {
+// hostLosingAPIServer returns the host that runs on without its API server after a change, or "".
+func hostLosingAPIServer(k ChangeKind, out, regrade string) string {
 	if k == Swap || k == Shrink || k == StepDown {
 		return cmp.Or(out, regrade)
 	}
@@ -28,16 +28,19 @@ func losesAPIServer(k ChangeKind, out, regrade string) string {
 }
 
 // LosesAPIServer returns the host that runs on without its API server after the plan, or "".
-func (p Plan) LosesAPIServer() string { return losesAPIServer(p.Change(), p.Out, p.Regrade) }
+func (p Plan) LosesAPIServer() string { return hostLosingAPIServer(p.Change(), p.Out, p.Regrade) }
 
-// drains reports whether a host is drained before it loses its API server. With an etcd outside
+// shouldDrain reports whether a host is drained before it loses its API server. With an etcd outside
 // Kubernetes nothing restarts, so no host is.
-func (in Inputs) drains(host string) bool {
+func (in Inputs) shouldDrain(host string) bool {
 	return in.Policy.Drain && in.Policy.Distro().Embedded && in.View.host(host).runsKubelet()
 }
 
-func (o Operation) drainedHost() string { return losesAPIServer(o.Change(), o.Out, o.Regrade) }
+// drainedHost returns the host that the operation drains if drains are on, or "".
+func (o Operation) drainedHost() string { return hostLosingAPIServer(o.Change(), o.Out, o.Regrade) }
 
+// stepsDownForMemory reports whether the operation is an automatic step down. Lack of memory is the only reason
+// for one.
 func (o Operation) stepsDownForMemory() bool { return o.Change() == StepDown && o.By == ByController }
 
 // Cordon returns the mark with which the operation cordons a Node.
@@ -56,7 +59,7 @@ func (o Operation) Uncordon(outcome Outcome) (host, mark string) {
 		return "", ""
 	case outcome == Completed && (k == StepUp || k == Swap || k == Shrink):
 		return cmp.Or(o.Out, o.Regrade), CordonEtcdOnly
-	case !o.began(drainStep).IsZero():
+	case !o.stepBegan(drainStep).IsZero():
 		return o.drainedHost(), o.Cordon()
 	}
 	return "", ""
@@ -68,69 +71,70 @@ func (o Operation) Uncordon(outcome Outcome) (host, mark string) {
 // A step down does not come back to its drain once it has begun another step. A voter that loses its vote is
 // drained until it is restarted or fenced. Exception: its K3s has been down for a while, so no kubelet would
 // end the pods. Or it is unhealthy when the time is over: an undo needs its vote, so the swap goes on.
-func (m *motion) needsDrain() bool {
+func (m *stateMachine) needsDrain() bool {
 	passed := slices.ContainsFunc(m.op.Steps, func(s StepRecord) bool { return s.Name != drainStep })
 	if !m.op.Change().Regrades() {
 		down := m.outgoing == nil || !m.outgoing.Responding && m.since(m.outgoing.Since) > startTime
-		passed = m.op.steppedDown() || !m.op.began("remove").IsZero() || down || m.drainOverdue() && m.outgoingLags()
+		passed = m.op.wasStepDownOrdered() || !m.op.stepBegan("remove").IsZero() || down || m.isDrainOverdue() && m.outgoingLags()
 	}
-	return !passed && m.inputs.Drained != m.op.ID && m.inputs.drains(m.op.drainedHost())
+	return !passed && m.inputs.Drained != m.op.ID && m.inputs.shouldDrain(m.op.drainedHost())
 }
 
-// drain begins a step down. It evicts pods only while the guards allow the change. After a refusal the pods get
-// their whole timeout again, unless the operation has already run for that long.
-func (m *motion) drain() (*Act, []Refusal) {
-	if held := m.startHeld(drainStep); len(held) > 0 {
-		return nil, held
+// drainForStepDown drains a host before its step down. It evicts pods only while the guards allow the change.
+// After a refusal the pods get their whole timeout again, unless the operation has already run for that long.
+func (m *stateMachine) drainForStepDown() (*Act, []Refusal) {
+	if refusals := m.checkStartGuards(drainStep); len(refusals) > 0 {
+		return nil, refusals
 	}
-	s := m.op.at(drainStep, m.inputs.Now)
+	s := m.op.enterStep(drainStep, m.inputs.Now)
 	if _, byPods := m.op.drainDelay(); s.Note != "" && !byPods && m.since(m.op.Begun) <= m.inputs.Policy.DrainTimeout.Std() {
 		s.Begun, s.Note = m.inputs.Now, ""
 	}
-	return m.evict(), nil
+	return m.evictPods(), nil
 }
 
 // drainOutgoing drains the voter that leaves, after the soak. If the operation comes back from another step, the
 // pods get their whole timeout again. That includes an operation that an older controller began with the drain.
-func (m *motion) drainOutgoing() *Act {
-	if !m.op.left(drainStep).IsZero() {
-		s := m.op.at(drainStep, m.inputs.Now)
+func (m *stateMachine) drainOutgoing() *Act {
+	if !m.op.stepEnded(drainStep).IsZero() {
+		s := m.op.enterStep(drainStep, m.inputs.Now)
 		s.Begun, s.Note = m.inputs.Now, ""
 	}
-	return m.evict()
+	return m.evictPods()
 }
 
-func (m *motion) evict() *Act {
-	return m.do(Drain, drainStep, m.op.drainedHost(), "", "its pods move to other hosts first")
+// evictPods returns the act that cordons the host's Node and evicts its pods.
+func (m *stateMachine) evictPods() *Act {
+	return m.beginAct(Drain, drainStep, m.op.drainedHost(), "", "its pods move to other hosts first")
 }
 
 // drainDelay returns what delayed the drain last, and whether that was the drain itself and no refusal.
 func (o Operation) drainDelay() (why string, byPods bool) {
-	return strings.CutPrefix(cmp.Or(o.step(drainStep).Note, o.noted()), fmt.Sprintf("%s %s: ", Drain, o.drainedHost()))
+	return strings.CutPrefix(cmp.Or(o.stepRecord(drainStep).Note, o.lastDelay()), fmt.Sprintf("%s %s: ", Drain, o.drainedHost()))
 }
 
-// drainOverdue reports whether the drain is the present step, and its time is over.
-func (m *motion) drainOverdue() bool {
-	s := m.op.step(drainStep)
+// isDrainOverdue reports whether the drain is the present step, and its time is over.
+func (m *stateMachine) isDrainOverdue() bool {
+	s := m.op.stepRecord(drainStep)
 	return s.Ended.IsZero() && m.since(s.Begun) > m.inputs.Policy.DrainTimeout.Std()
 }
 
-// drainFailed says why the drain is given up, if it is.
-func (m *motion) drainFailed() string {
-	if !m.drainOverdue() || !m.needsDrain() {
+// reasonToAbortDrain says why the drain has timed out, or returns "". The operation is undone then.
+func (m *stateMachine) reasonToAbortDrain() string {
+	if !m.isDrainOverdue() || !m.needsDrain() {
 		return ""
 	}
 	timeout := m.inputs.Policy.DrainTimeout
 	why, byPods := m.op.drainDelay()
-	if !byPods { // undrainable must not count it
+	if !byPods { // this must not count as a failed drain
 		return fmt.Sprintf("nothing could be changed within %s: %s", timeout, why)
 	}
 	return fmt.Sprintf("%s within %s: %s", drainTimedOut, timeout, why)
 }
 
 // sinceStart is how long the operation has run, without its drain. That has a timeout of its own.
-func (m *motion) sinceStart() time.Duration {
-	if s := m.op.step(drainStep); !s.Begun.IsZero() {
+func (m *stateMachine) sinceStart() time.Duration {
+	if s := m.op.stepRecord(drainStep); !s.Begun.IsZero() {
 		return m.since(s.Ended)
 	}
 	return m.since(m.op.Begun)
@@ -139,11 +143,11 @@ func (m *motion) sinceStart() time.Duration {
 // undrainable refuses automatic changes of a host whose last drain failed, because each attempt evicts
 // its other pods again. The wait is that of a quarantine, at most a day.
 func (a *assessment) undrainable(host string) *Refusal {
-	if a.in.Request != nil || !a.in.drains(host) {
+	if a.in.Request != nil || !a.in.shouldDrain(host) {
 		return nil
 	}
 	failures, last := 0, Operation{}
-	for _, op := range a.remembered(host) {
+	for _, op := range a.historySinceCleared(host) {
 		if op.drainedHost() != host {
 			continue
 		}
@@ -157,7 +161,7 @@ func (a *assessment) undrainable(host string) *Refusal {
 	if failures == 0 {
 		return nil
 	}
-	retry := last.Ended.Add(min(resting(failures-1), futileTime))
+	retry := last.Ended.Add(min(quarantineTime(failures-1), futileTime))
 	if !a.in.Now.Before(retry) {
 		return nil
 	}

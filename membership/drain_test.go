@@ -25,8 +25,8 @@ func TestDrainTimeoutAfterARefusal(t *testing.T) {
 		}
 		f.in.Open.Begun = f.in.Now.Add(-tt.begun)
 		d := Decide(f.inputs())
-		if d.Step == nil || d.Step.Verb != Drain || d.Operation.began(drainStep).Equal(f.in.Now) != tt.again {
-			t.Errorf("%+v: the drain began at %s:\n%s", tt, d.Operation.began(drainStep), d)
+		if d.Step == nil || d.Step.Verb != Drain || d.Operation.stepBegan(drainStep).Equal(f.in.Now) != tt.again {
+			t.Errorf("%+v: the drain began at %s:\n%s", tt, d.Operation.stepBegan(drainStep), d)
 		}
 	}
 }
@@ -37,8 +37,8 @@ func TestDrainTimeoutAfterTheSoak(t *testing.T) {
 		f := newFleet(3, 2)
 		f.mustApply(t, "soaked-swap h3 h4; drains h3; "+steps)
 		d := Decide(f.inputs())
-		if d.Step == nil || d.Step.Verb != Drain || d.Operation.began(drainStep).Equal(f.in.Now) != again {
-			t.Errorf("%s: the drain began at %s:\n%s", steps, d.Operation.began(drainStep), d)
+		if d.Step == nil || d.Step.Verb != Drain || d.Operation.stepBegan(drainStep).Equal(f.in.Now) != again {
+			t.Errorf("%s: the drain began at %s:\n%s", steps, d.Operation.stepBegan(drainStep), d)
 		}
 	}
 }

@@ -18,7 +18,7 @@ func (a *assessment) evidence(host string, voters []string) []fitness.Reading {
 	out := a.scratch[:0]
 	for i, r := range a.of(host).own {
 		if r == nil {
-			r = new(a.missing(fitness.HostSignals[i], host, ""))
+			r = new(a.missingReading(fitness.HostSignals[i], host, ""))
 		}
 		out = append(out, *r)
 	}
@@ -31,12 +31,12 @@ func (a *assessment) evidence(host string, voters []string) []fitness.Reading {
 	return out
 }
 
-// reading is a host's reading of itself. It is unknown if there is none.
+// reading returns a host's own reading of a signal. It is unknown if there is none.
 func (a *assessment) reading(host string, s fitness.Signal) *fitness.Reading {
 	if r := a.of(host).own[slices.Index(fitness.HostSignals[:], s)]; r != nil {
 		return r
 	}
-	return new(a.missing(s, host, ""))
+	return new(a.missingReading(s, host, ""))
 }
 
 // counterpart is another host's reading of the same signal, and towards the same peer.
@@ -47,7 +47,7 @@ func (a *assessment) counterpart(r *fitness.Reading, host string) *fitness.Readi
 	return a.reading(host, r.Signal)
 }
 
-// pair is the worse of the two readings of a host and a voter.
+// pair returns the worse of the two round-trip readings between a host and a voter.
 //
 // If the host's own reading is unknown, so is the pair, because a dead probe is never fine.
 // Exception: the voter finds the pair slow. So a silent host is judged by the pings that others
@@ -59,9 +59,9 @@ func (a *assessment) pair(host, voter string) *fitness.Reading {
 	b := a.with(host, voter)
 	out := b.out
 	if out == nil {
-		out = new(a.missing(fitness.RTT, host, voter))
+		out = new(a.missingReading(fitness.RTT, host, voter))
 	}
-	if b.back == nil || b.back.Band == fitness.Unknown || !worse(b.back, out) {
+	if b.back == nil || b.back.Band == fitness.Unknown || !isWorse(b.back, out) {
 		return out
 	}
 	turned := *b.back // as seen from the host
@@ -69,10 +69,10 @@ func (a *assessment) pair(host, voter string) *fitness.Reading {
 	return &turned
 }
 
-// worse reports whether reading a is worse than b. The order is over, unknown, between, under.
+// isWorse reports whether reading a is worse than b. The order is over, unknown, between, under.
 // Within the band over, the reading that has held longer is worse. Within the other bands, it
 // is the one that has held shorter. After that the higher figure is worse.
-func worse(a, b *fitness.Reading) bool {
+func isWorse(a, b *fitness.Reading) bool {
 	if x, y := slices.Index(bands, a.Band), slices.Index(bands, b.Band); x != y {
 		return x > y
 	}
@@ -85,7 +85,8 @@ func worse(a, b *fitness.Reading) bool {
 // bands are ordered by how bad they are for a pair, the best first.
 var bands = []fitness.Band{fitness.Under, fitness.Between, fitness.Unknown, fitness.Over}
 
-func (a *assessment) missing(s fitness.Signal, host, peer string) fitness.Reading {
+// missingReading returns an unknown reading in place of one that the inputs lack. Its note says why.
+func (a *assessment) missingReading(s fitness.Signal, host, peer string) fitness.Reading {
 	note := "no samples from " + host
 	if h := a.hosts[host]; h == nil || !h.Reachable {
 		note = "the agent on " + host + " does not answer"
@@ -98,9 +99,11 @@ func (a *assessment) violations(voter string) []fitness.Reading {
 	return only(a.evidence(voter, a.voters), func(r fitness.Reading) bool { return over(&r, fitness.Whole) })
 }
 
-func unknown(r fitness.Reading) bool { return r.Band == fitness.Unknown }
+// isUnknown reports whether a reading cannot be judged, for instance because samples are missing.
+func isUnknown(r fitness.Reading) bool { return r.Band == fitness.Unknown }
 
-func notUnder(r fitness.Reading) bool { return r.Band != fitness.Under }
+// missesCandidateLimit reports whether a reading is unknown, or not good enough for a new voter.
+func missesCandidateLimit(r fitness.Reading) bool { return r.Band != fitness.Under }
 
 // data turns readings into the figures of a refusal or a plan. For an unknown reading, the
 // figure is its number of samples.
@@ -121,7 +124,7 @@ func data(readings []fitness.Reading) []Datum {
 	return out
 }
 
-// describe puts readings into words, the worst first. It shows at most as many as it is told.
+// describe puts at most so many readings into words, the worst first.
 func describe(readings []fitness.Reading, most int) string {
-	return some(each(fitness.Judge("", readings).Reasons, fitness.Reason.String), most)
+	return joinAtMost(each(fitness.Judge("", readings).Reasons, fitness.Reason.String), most)
 }

@@ -62,7 +62,7 @@ func broken(t *testing.T, states ...string) (f *fleet, ok bool) {
 			}
 		}
 	}
-	if len(responding(f.in.View)) < 2 {
+	if len(respondingVoters(f.in.View)) < 2 {
 		f.in.View.Error = "no quorum answers"
 	}
 	if !f.member("h1").Responding {

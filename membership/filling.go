@@ -22,18 +22,18 @@ const (
 
 // Filling warns of voters whose database or disk is nearly full. The decision has the same
 // warnings, and `suffrage status` begins with them.
-func Filling(in Inputs) []string { return assess(in).filling() }
+func Filling(in Inputs) []string { return assess(in).warnFilling() }
 
-// filling is Filling for one assessment.
-func (a *assessment) filling() []string {
+// warnFilling warns of voters whose database or disk is nearly full.
+func (a *assessment) warnFilling() []string {
 	out := a.in.View.SpaceWarnings()
 	for _, v := range a.voters {
 		if h := a.hosts[v]; h.Reachable && h.Facts.Disk != "" && h.Facts.DiskFree < 2*logRoom {
 			next := "free some space there"
 			if a.in.Open == nil && a.in.View.answers(v) { // otherwise the swap would be refused
-				next += ", or take its vote: " + a.in.swapOut(v, "STANDBY")
+				next += ", or take its vote: " + a.in.swapCommand(v, "STANDBY")
 			}
-			out = append(out, fmt.Sprintf("the disk of %s has %s free, and its etcd stops if its next log file of 64 MiB does not fit: %s", v, size64(h.Facts.DiskFree), next))
+			out = append(out, fmt.Sprintf("the disk of %s has %s free, and its etcd stops if its next log file of 64 MiB does not fit: %s", v, formatBytes(h.Facts.DiskFree), next))
 		}
 	}
 	return out
@@ -42,7 +42,7 @@ func (a *assessment) filling() []string {
 // SpaceWarnings name the voters whose database is nearly full, with the remedy.
 func (v View) SpaceWarnings() []string {
 	var out []string
-	for _, m := range responding(v) {
+	for _, m := range respondingVoters(v) {
 		quota, assumed := m.LikelyQuota(), ""
 		g := v.Growth(m)
 		soon := g != nil && g.FullIn != nil && g.FullIn.Std() < soonFull && m.DBInUse >= quota/2
@@ -53,7 +53,7 @@ func (v View) SpaceWarnings() []string {
 			assumed = " (etcd's default)"
 		}
 		text := fmt.Sprintf("the database of %s has reached %d %% of its quota, and at 100 %% every write fails: %s (docs/4-operate/database.md); it has %s of %s%s, and %s are in use",
-			m.Label(), 100*m.DBSize/quota, m.spaceAdvice(), size64(m.DBSize), size64(quota), assumed, size64(m.DBInUse))
+			m.Label(), 100*m.DBSize/quota, m.spaceAdvice(), formatBytes(m.DBSize), formatBytes(quota), assumed, formatBytes(m.DBInUse))
 		if g != nil {
 			text += "; " + g.String()
 		}
@@ -100,9 +100,9 @@ func guardDatabaseRoom(in Inputs) []Refusal {
 		return nil // guardAlarms reports it
 	}
 	var out []Refusal
-	for _, m := range responding(in.View) {
+	for _, m := range respondingVoters(in.View) {
 		if left := max(0, m.Quota-m.DBSize); m.Quota > 0 && left < operationRoom {
-			out = append(out, owner(DatabaseFull, m.Label(), fmt.Sprintf("its database has %d KiB left of %s, but an operation's records need %s", left>>10, size64(m.Quota), size64(operationRoom)),
+			out = append(out, owner(DatabaseFull, m.Label(), fmt.Sprintf("its database has %d KiB left of %s, but an operation's records need %s", left>>10, formatBytes(m.Quota), formatBytes(operationRoom)),
 				m.spaceAdvice()+" (docs/reference/refusals.md#database-full)").with("database_free", left, operationRoom, "B"))
 		}
 	}
@@ -140,21 +140,22 @@ func (v View) Growth(m Member) *Growth {
 
 func (g Growth) String() string {
 	if g.Bytes <= 0 {
-		return "it has not grown for " + hours(g.Over.Std())
+		return "it has not grown for " + formatHoursOrDays(g.Over.Std())
 	}
-	text := fmt.Sprintf("it grew by %s in %s", size64(g.Bytes), hours(g.Over.Std()))
+	text := fmt.Sprintf("it grew by %s in %s", formatBytes(g.Bytes), formatHoursOrDays(g.Over.Std()))
 	if g.FullIn != nil {
-		text += ", and at that rate it is full in " + hours(g.FullIn.Std())
+		text += ", and at that rate it is full in " + formatHoursOrDays(g.FullIn.Std())
 	}
 	return text
 }
 
-// hours is a long duration in words.
-func hours(d time.Duration) string {
+// formatHoursOrDays writes a duration in hours, or in days from two days on.
+func formatHoursOrDays(d time.Duration) string {
 	if d < 48*time.Hour {
 		return fmt.Sprintf("%d h", max(1, int(d.Hours())))
 	}
 	return fmt.Sprintf("%d days", int(d.Hours()/24))
 }
 
-func size64(n int64) string { return fitness.Figure(n).Text("B") }
+// formatBytes writes a size with its unit, such as MiB.
+func formatBytes(n int64) string { return fitness.Figure(n).Text("B") }

@@ -72,7 +72,7 @@ func (f *fleet) addMember(host string) *Member {
 // agree makes every member report the same member list.
 func (f *fleet) agree() {
 	for i := range f.in.View.Members {
-		f.in.View.Members[i].Opinion = opinion(f.in.View.Members)
+		f.in.View.Members[i].Opinion = opinionOf(f.in.View.Members)
 	}
 }
 
@@ -441,7 +441,7 @@ func (f *fleet) apply(line string) error {
 	case "draining": // draining AGO: the open operation began its drain then, and has no other step
 		f.in.Open.Begun, f.in.Open.Steps, f.in.Open.Snapshot = ago(arg(1)), []StepRecord{{Name: drainStep, Begun: ago(arg(1))}}, nil
 	case "delayed": // delayed NOTE: what delayed the present step in the last round
-		f.in.Open.note(rest(1))
+		f.in.Open.noteDelay(rest(1))
 	case "drained": // this controller has finished the drain
 		f.in.Drained = f.in.Open.ID
 	case "undrained": // undrained AGO HOST: a swap was undone then, because its drain failed
@@ -456,7 +456,7 @@ func (f *fleet) apply(line string) error {
 	case "begun": // begun AGO
 		f.in.Open.Begun = ago(arg(1))
 	case "step": // step NAME [AGO]
-		f.in.Open.at(arg(1), ago(arg(2)))
+		f.in.Open.enterStep(arg(1), ago(arg(2)))
 	case "joined": // joined HOST learner|voter [AGO]: what AddLearner and Promote make
 		f.joined(arg(1), arg(2) == "learner", ago(arg(3)))
 	case "forgotten": // the add had no answer
@@ -657,7 +657,7 @@ func (f *fleet) open(out, in string) {
 	f.in.Now = f.in.Now.Add(time.Minute)
 	op.ID = "op"
 	op.Snapshot = &SnapshotRef{Host: "h2", File: "op.db"}
-	op.at("snapshot", op.Begun)
+	op.enterStep("snapshot", op.Begun)
 	f.in.Open = &op
 }
 
@@ -665,7 +665,7 @@ func (f *fleet) joined(host string, learner bool, at time.Time) {
 	m := f.addMember(host)
 	m.ID, m.Learner, m.Since = "m-new", learner, at
 	f.agree()
-	f.in.Open.at("join", at)
+	f.in.Open.enterStep("join", at)
 	f.in.Open.InMember = m.ID
 	f.host(host).Facts.Server = &fitness.ServerFacts{Role: "voter", Running: true, Datastore: true}
 }

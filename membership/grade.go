@@ -8,23 +8,24 @@ import (
 	"suffrage/fitness"
 )
 
-// regradeRest is how long a server stays stepped down. Each step restarts a voter, and this limits
+// minEtcdOnlyTime is how long a server stays stepped down. Each step restarts a voter, and this limits
 // it to four steps down and four up a day.
-const regradeRest = 6 * time.Hour
+const minEtcdOnlyTime = 6 * time.Hour
 
-// other returns the other grade.
-func other(g fitness.Grade) fitness.Grade {
+// oppositeGrade returns etcd-only for full, and full for etcd-only.
+func oppositeGrade(g fitness.Grade) fitness.Grade {
 	if g == fitness.Full {
 		return fitness.EtcdOnly
 	}
 	return fitness.Full
 }
 
+// memory returns a host's reading of its available memory.
 func (a *assessment) memory(host string) fitness.Reading { return *a.reading(host, fitness.Memory) }
 
-// roomy is the available memory that a host needs before its server steps up. As a full server it must not
-// be under pressure again. It must also meet the limit now, unless its shortfall was accepted.
-func (a *assessment) roomy(host string) fitness.Figure {
+// memoryForStepUp returns the available memory that a host needs before its server steps up. As a full server
+// it must not be under pressure again. It must also meet the limit now, unless its shortfall was accepted.
+func (a *assessment) memoryForStepUp(host string) fitness.Figure {
 	need := a.leastMemory(host) + fitness.Figure(a.in.Policy.RegradeHeadroom)
 	if a.accepted(host) {
 		return need
@@ -32,11 +33,11 @@ func (a *assessment) roomy(host string) fitness.Figure {
 	return max(need, a.memory(host).Limit.Voter)
 }
 
-// regraded returns the operation that gave a host its grade, or nil if none is known or somebody
+// lastRegrade returns the operation that gave a host its grade, or nil if none is known or somebody
 // did it by hand.
-func (a *assessment) regraded(host string) *Operation {
+func (a *assessment) lastRegrade(host string) *Operation {
 	ops := only(slices.Clone(a.history), func(op Operation) bool {
-		return (op.Regrade == host || op.Out == host && op.steppedDown()) && op.Outcome != Undone
+		return (op.Regrade == host || op.Out == host && op.wasStepDownOrdered()) && op.Outcome != Undone
 	})
 	if n := len(ops); n > 0 && ops[n-1].Outcome != Stopped && ops[n-1].Regrade == host {
 		return &ops[n-1]
@@ -44,11 +45,11 @@ func (a *assessment) regraded(host string) *Operation {
 	return nil
 }
 
-// leftDown returns the ID of the host's newest operation if that failed after the host's step down.
-func (a *assessment) leftDown(host string) string {
+// failedAfterStepDown returns the ID of the host's newest operation if that failed after the host's step down.
+func (a *assessment) failedAfterStepDown(host string) string {
 	for _, op := range slices.Backward(a.history) {
 		if slices.Contains(op.About(), host) {
-			if op.Out == host && op.steppedDown() && op.Failed() {
+			if op.Out == host && op.wasStepDownOrdered() && op.Failed() {
 				return op.ID
 			}
 			break
@@ -67,21 +68,21 @@ func guardGrades(a *assessment, c change) []Refusal {
 	}
 	var out []Refusal
 	for _, v := range a.voters {
-		if a.hosts[v].steppedDown() {
-			out = append(out, a.notFull(v))
+		if a.hosts[v].isSteppedDown() {
+			out = append(out, a.etcdOnlyRefusal(v))
 		}
 		if r := a.hosts[v].notReady(); r != nil {
 			out = append(out, *r)
 		}
 	}
-	return append(out, a.lacksFullServers(c)...)
+	return append(out, a.checkTwoFullServers(c)...)
 }
 
-// lacksFullServers refuses to replace a voter that has stepped down, unless two other voters are full
+// checkTwoFullServers refuses to replace a voter that has stepped down, unless two other voters are full
 // servers. Otherwise the swap would depend on one API server. It names the voters that are etcd-only by
 // K3s's own settings, because guardGrades names the others.
-func (a *assessment) lacksFullServers(c change) (out []Refusal) {
-	if c.kind != Swap || c.leaves == nil || !a.hosts[c.leaves.Host].steppedDown() {
+func (a *assessment) checkTwoFullServers(c change) (out []Refusal) {
+	if c.kind != Swap || c.leaves == nil || !a.hosts[c.leaves.Host].isSteppedDown() {
 		return nil
 	}
 	others := without(a.voters, []string{c.leaves.Host})
@@ -89,7 +90,7 @@ func (a *assessment) lacksFullServers(c change) (out []Refusal) {
 		return nil
 	}
 	for _, v := range others {
-		if h := a.hosts[v]; h.Grade() == fitness.EtcdOnly && !h.steppedDown() {
+		if h := a.hosts[v]; h.Grade() == fitness.EtcdOnly && !h.isSteppedDown() {
 			out = append(out, owner(GradeNotFull, v, "K3s's own settings make it etcd-only, and a swap of "+c.leaves.Host+" needs two full servers",
 				"suffrage regrade "+c.leaves.Host+" full"))
 		}
@@ -97,21 +98,21 @@ func (a *assessment) lacksFullServers(c change) (out []Refusal) {
 	return out
 }
 
-// steppedDown reports whether Suffrage has made the host's server etcd-only.
-func (h *Host) steppedDown() bool {
+// isSteppedDown reports whether Suffrage has made the host's server etcd-only.
+func (h *Host) isSteppedDown() bool {
 	s := h.server()
 	return s != nil && s.Grade == fitness.EtcdOnly && s.Stepped
 }
 
-// notFull says why a voter is etcd-only, and what makes it full again.
-func (a *assessment) notFull(host string) Refusal {
-	op, up, wait := a.regraded(host), a.in.Open.stopped()+"suffrage regrade "+host+" full", "wait, or: "
+// etcdOnlyRefusal says why a voter is etcd-only, and what makes it full again.
+func (a *assessment) etcdOnlyRefusal(host string) Refusal {
+	op, up, wait := a.lastRegrade(host), a.in.Open.stopFirstAdvice()+"suffrage regrade "+host+" full", "wait, or: "
 	if grow := "suffrage target 3; then: "; len(a.voters) < 3 {
 		up, wait = grow+up, "it waits for a third voter: "
 	}
 	switch {
-	case op == nil && a.leftDown(host) != "":
-		return owner(GradeNotFull, host, "it was to lose its vote, and operation "+a.leftDown(host)+" left it etcd-only", up)
+	case op == nil && a.failedAfterStepDown(host) != "":
+		return owner(GradeNotFull, host, "it was to lose its vote, and operation "+a.failedAfterStepDown(host)+" left it etcd-only", up)
 	case op == nil:
 		return owner(GradeNotFull, host, "it is etcd-only, but no recorded operation made it so", up)
 	case op.By != ByController:
@@ -119,22 +120,23 @@ func (a *assessment) notFull(host string) Refusal {
 	case a.in.Policy.RegradeHeadroom <= 0:
 		return owner(GradeNotFull, host, fmt.Sprintf("the controller made it etcd-only at %s, but automatic regrades are switched off now", stamp(op.Ended)), up)
 	}
-	r, need := a.memory(host), a.roomy(host)
+	r, need := a.memory(host), a.memoryForStepUp(host)
 	now := "an unknown amount is"
 	if r.Band != fitness.Unknown {
 		now = r.Figure.Text("B") + " are"
 	}
-	held := hold(GradeNotFull, host, fmt.Sprintf("it is etcd-only since %s because memory was short; it becomes full again after %s, when %s have been available for %s; %s available now",
-		stamp(op.Ended), stamp(op.Ended.Add(regradeRest)), need.Text("B"), a.in.Policy.holdTime(), now), wait+up+a.orSwap(host))
-	held.Figures = []Datum{{Name: string(fitness.Memory), Value: r.Figure, Limit: &need, Unit: "B", Count: r.Count, Since: r.Since}}
-	if r.Whole() && r.Figure < need && a.in.Now.After(op.Ended.Add(regradeRest)) { // waiting has not helped
-		held.Kind, held.Next = Owner, "free some memory on "+host+", or: "+up+a.orSwap(host)
+	refusal := hold(GradeNotFull, host, fmt.Sprintf("it is etcd-only since %s because memory was short; it becomes full again after %s, when %s have been available for %s; %s available now",
+		stamp(op.Ended), stamp(op.Ended.Add(minEtcdOnlyTime)), need.Text("B"), a.in.Policy.holdTime(), now), wait+up+a.orSwapAdvice(host))
+	refusal.Figures = []Datum{{Name: string(fitness.Memory), Value: r.Figure, Limit: &need, Unit: "B", Count: r.Count, Since: r.Since}}
+	if r.Whole() && r.Figure < need && a.in.Now.After(op.Ended.Add(minEtcdOnlyTime)) { // waiting has not helped
+		refusal.Kind, refusal.Next = Owner, "free some memory on "+host+", or: "+up+a.orSwapAdvice(host)
 	}
-	return held
+	return refusal
 }
 
-// orSwap adds the command for a swap, if the number of voters allows one.
-func (a *assessment) orSwap(host string) string {
+// orSwapAdvice returns the end of an advice, which offers to swap the host out. It is "" if the number of
+// voters allows no swap.
+func (a *assessment) orSwapAdvice(host string) string {
 	if len(a.voters) != a.in.Policy.Target || a.in.Request != nil && a.in.Request.Change() == Resize {
 		return ""
 	}

@@ -13,13 +13,13 @@ import (
 // view in each round.
 const maxViewAge = time.Minute
 
-// blind says why nothing can be decided from these inputs, or returns nil. `suffrage observe`
-// has no hosts and no rounds, so it asks only Guards.
-func blind(in Inputs) []Refusal {
+// checkView refuses if nothing can be decided from the view: it is unusable, too old, or has no hosts.
+// `suffrage observe` has no hosts and no rounds, so it asks only Guards.
+func checkView(in Inputs) []Refusal {
 	next := "see the controller's log: journalctl -u suffrage-controller"
 	switch age := in.Now.Sub(in.View.At); {
-	case in.View.unusable() != "":
-		return []Refusal{in.View.unread(in.View.unusable())}
+	case in.View.whyUnusable() != "":
+		return []Refusal{in.View.unusableRefusal(in.View.whyUnusable())}
 	case age > maxViewAge:
 		return []Refusal{hold(MembershipUnknown, "", fmt.Sprintf("the cluster was last read at %s, %s ago; the limit is %s", stamp(in.View.At), age.Round(time.Second), maxViewAge), next)}
 	case len(in.View.Hosts) == 0:
@@ -28,48 +28,50 @@ func blind(in Inputs) []Refusal {
 	return nil
 }
 
+// guardIdentity refuses if a restore or a reset has made a new cluster that the owner has not accepted.
 func guardIdentity(in Inputs) []Refusal {
 	v := in.View
-	if !v.replaced() {
+	if !v.isClusterReplaced() {
 		return nil
 	}
 	return []Refusal{owner(ClusterReplaced, "", fmt.Sprintf("this is cluster %s, but the recorded one is %s; a restore or a reset made a new cluster", v.ClusterID, v.RecordedClusterID),
 		"check the members; if this is the right cluster: suffrage cluster accept "+v.ClusterID)}
 }
 
-// guardFew says that there are fewer than three voters, unless the owner asked for one.
-func guardFew(in Inputs) []Refusal {
+// guardMinimum refuses with fewer than three voters, unless the owner asked for one.
+func guardMinimum(in Inputs) []Refusal {
 	if in.Policy.Target == 1 && len(in.View.Voters()) == 1 {
 		return nil
 	}
 	return guardCount(in)
 }
 
-// guardCount requires as many voters as there should be.
+// guardCount checks the number of voters against the minimum, the target and the maximum. The target must be
+// odd.
 func guardCount(in Inputs) []Refusal {
 	n, p := len(in.View.Voters()), in.Policy
 	var out []Refusal
-	say := func(c Code, limit int, next, format string, args ...any) {
+	refuse := func(c Code, limit int, next, format string, args ...any) {
 		out = append(out, owner(c, "", fmt.Sprintf(format, args...), next).with("voters", int64(n), int64(limit), "1"))
 	}
 	target := askTarget
 	if n < 3 && p.Target < 3 {
 		target = "suffrage target 3"
-	} else if possible(p.Target) {
+	} else if isValidTarget(p.Target) {
 		target = fmt.Sprintf("suffrage target %d", p.Target)
 	}
 	switch {
 	case n < 3:
-		say(BelowMinimum, 3, target, "%s; with fewer than 3, losing one loses the quorum, so no vote moves", voters(n))
+		refuse(BelowMinimum, 3, target, "%s; with fewer than 3, losing one loses the quorum, so no vote moves", formatVoters(n))
 	case n > fitness.MaxVoters:
-		say(TooManyVoters, fitness.MaxVoters, fmt.Sprintf("remove voters by hand; etcd recommends at most %d; to see their IDs: etcdctl member list", MaxTarget), "%d voters; Suffrage judges at most %d", n, fitness.MaxVoters)
+		refuse(TooManyVoters, fitness.MaxVoters, fmt.Sprintf("remove voters by hand; etcd recommends at most %d; to see their IDs: etcdctl member list", MaxTarget), "%d voters; Suffrage judges at most %d", n, fitness.MaxVoters)
 	case n > p.Target:
-		say(ExtraVoter, p.Target, target, "%s, target %d", voters(n), p.Target)
+		refuse(ExtraVoter, p.Target, target, "%s, target %d", formatVoters(n), p.Target)
 	case n < p.Target:
-		say(BelowTarget, p.Target, target, "%s, target %d", voters(n), p.Target)
+		refuse(BelowTarget, p.Target, target, "%s, target %d", formatVoters(n), p.Target)
 	}
 	if p.Target%2 == 0 {
-		say(EvenTarget, p.Target, askTarget, "the target is %d, but an even number of voters tolerates no more failures than one fewer", p.Target)
+		refuse(EvenTarget, p.Target, askTarget, "the target is %d, but an even number of voters tolerates no more failures than one fewer", p.Target)
 	}
 	if all := len(in.View.Members); all+1 > p.Maximum && n <= p.Target {
 		out = append(out, owner(AtCeiling, "", fmt.Sprintf("a change adds one member to these %d, but the maximum is %d", all, p.Maximum),
@@ -100,6 +102,7 @@ func guardForeign(in Inputs) []Refusal {
 	})
 }
 
+// guardLearners refuses while the cluster has a learner, because etcd allows only one.
 func guardLearners(in Inputs) []Refusal {
 	var out []Refusal
 	for _, m := range in.View.Members {
@@ -138,6 +141,7 @@ func guardAlarms(in Inputs) []Refusal {
 	return out
 }
 
+// guardDowngrade refuses while a downgrade of etcd is open.
 func guardDowngrade(in Inputs) []Refusal {
 	if in.View.Downgrade == "" {
 		return nil

@@ -16,25 +16,25 @@ func guardData(a *assessment, c change) []Refusal {
 	if d == nil {
 		return nil
 	}
-	if d.majority() == "" && in.View.split() {
-		return []Refusal{owner(DataDiffers, "", fmt.Sprintf("the voters store different data at revision %d, and no majority agrees: %s", d.Revision, in.View.hashes()),
+	if d.majorityHash() == "" && in.View.hasDifferingHashes() {
+		return []Refusal{owner(DataDiffers, "", fmt.Sprintf("the voters store different data at revision %d, and no majority agrees: %s", d.Revision, in.View.describeHashes()),
 			"find out which data are right before you change anything; to save this host's: suffrage snapshot save (docs/reference/refusals.md#data-differs)")}
 	}
-	differing := in.View.differing()
-	mends := c.leaves != nil && slices.ContainsFunc(differing, func(m Member) bool { return m.ID == c.leaves.ID })
+	differing := in.View.damagedMembers()
+	removesDamaged := c.leaves != nil && slices.ContainsFunc(differing, func(m Member) bool { return m.ID == c.leaves.ID })
 	var refusals []Refusal
 	for _, m := range differing {
-		if mends && (in.Open == nil || m.ID != in.Open.InMember) {
+		if removesDamaged && (in.Open == nil || m.ID != in.Open.InMember) {
 			continue
 		}
-		refusals = append(refusals, owner(DataDiffers, m.Label(), fmt.Sprintf("its data differ from the majority's at revision %d: %s", d.Revision, in.View.hashes()), in.replace(m)))
+		refusals = append(refusals, owner(DataDiffers, m.Label(), fmt.Sprintf("its data differ from the majority's at revision %d: %s", d.Revision, in.View.describeHashes()), in.replaceDamagedAdvice(m)))
 	}
 	return refusals
 }
 
-// comparing is the timeout for a comparison. Kubernetes compacts every 5 minutes, so a big database
+// comparisonTimeout is the timeout for a comparison. Kubernetes compacts every 5 minutes, so a big database
 // is compared by then.
-const comparing = 15 * time.Minute
+const comparisonTimeout = 15 * time.Minute
 
 // guardCompared requires that all voters have been compared after they last came back, because
 // damage happens while a voter is down.
@@ -49,22 +49,22 @@ func guardCompared(in Inputs) []Refusal {
 		if !back && len(d.Hashes) == 0 {
 			since = d.At
 		}
-		if wait := comparing - in.Now.Sub(since); wait > 0 {
+		if wait := comparisonTimeout - in.Now.Sub(since); wait > 0 {
 			refusals = append(refusals, hold(DataUncompared, m.Label(), "its data have not been compared with the other voters' since "+stamp(since),
-				"wait for the next comparison, until "+stamp(since.Add(comparing))+" at the latest (docs/7-background/swap.md#damaged-data)"))
+				"wait for the next comparison, until "+stamp(since.Add(comparisonTimeout))+" at the latest (docs/7-background/swap.md#damaged-data)"))
 		}
 	}
 	return refusals
 }
 
-// split reports whether two members have different data.
-func (v View) split() bool {
+// hasDifferingHashes reports whether two members have different data.
+func (v View) hasDifferingHashes() bool {
 	hashes := only(slices.Clone(v.Data.Hashes), func(h MemberHash) bool { return v.member(h.Member) != nil })
 	return slices.ContainsFunc(hashes, func(h MemberHash) bool { return h.Hash != hashes[0].Hash })
 }
 
-// hashes is "h1 a1b2c3d4, h2 a1b2c3d4, h3 00c0ffee".
-func (v View) hashes() string {
+// describeHashes lists the hash of each member's data: "h1 a1b2c3d4, h2 a1b2c3d4, h3 00c0ffee".
+func (v View) describeHashes() string {
 	out := each(v.Data.Hashes, func(h MemberHash) string {
 		if m := v.member(h.Member); m != nil {
 			return m.Label() + " " + h.Hash
@@ -75,8 +75,8 @@ func (v View) hashes() string {
 	return strings.Join(out, ", ")
 }
 
-// replace is the next step to replace a damaged voter.
-func (in Inputs) replace(m Member) string {
+// replaceDamagedAdvice tells the owner how to replace a voter whose data are damaged.
+func (in Inputs) replaceDamagedAdvice(m Member) string {
 	const page = " (docs/reference/refusals.md#data-differs)"
 	if len(in.View.Hosts) == 0 {
 		return "move its data directory aside and add it again, after: etcdctl member remove " + m.ID + page
@@ -84,21 +84,21 @@ func (in Inputs) replace(m Member) string {
 	standbys := in.View.hostsThat(func(h Host) bool { return h.Mark.IsEligible() && in.View.Role(h.Name) == "standby" })
 	switch n := len(in.View.Voters()); {
 	case n > 3 && n%2 == 0: // shrinking removes a damaged voter first
-		return fmt.Sprintf("%ssuffrage target %d", in.Open.stopped(), n-1)
+		return fmt.Sprintf("%ssuffrage target %d", in.Open.stopFirstAdvice(), n-1)
 	case len(standbys) > 0:
-		return in.Open.stopped() + in.swapOut(m.Label(), standbys[0])
+		return in.Open.stopFirstAdvice() + in.swapCommand(m.Label(), standbys[0])
 	}
-	return in.Open.stopped() + "stop its etcd, then: suffrage remove-dead " + m.Label() + page
+	return in.Open.stopFirstAdvice() + "stop its etcd, then: suffrage remove-dead " + m.Label() + page
 }
 
-// uncompared is how long the voters' data may go without a comparison before the owner gets a
+// maxUncomparedTime is how long the voters' data may go without a comparison before the owner gets a
 // warning. Kubernetes compacts every 5 minutes, Suffrage's own members every hour.
-const uncompared = 24 * time.Hour
+const maxUncomparedTime = 24 * time.Hour
 
-// warnUncompared says that damaged data would not be noticed.
+// warnUncompared warns if the voters' data have not been compared for a day, because damage would go unnoticed.
 func warnUncompared(in Inputs) []string {
 	d := in.View.Data
-	if d == nil || in.Now.Sub(d.At) < uncompared {
+	if d == nil || in.Now.Sub(d.At) < maxUncomparedTime {
 		return nil
 	}
 	return []string{fmt.Sprintf("the voters' data have not been compared since %s, so damage would go unnoticed (docs/7-background/swap.md#damaged-data)", stamp(d.At))}

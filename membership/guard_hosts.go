@@ -37,9 +37,9 @@ func guardHosts(in Inputs) []Refusal {
 // guardVoters has said so.
 func guardAgents(in Inputs) []Refusal {
 	var out []Refusal
-	for _, m := range responding(in.View) {
+	for _, m := range respondingVoters(in.View) {
 		if h, known := in.View.HostNamed(m.Host); known && !h.Reachable {
-			out = append(out, silent(in, m.Host, "its agent", h.Error, h.Since, onHost(m.Host, agentStatus)+" (docs/reference/refusals.md#voter-down)"))
+			out = append(out, silentVoterRefusal(in, m.Host, "its agent", h.Error, h.Since, onHost(m.Host, agentStatus)+" (docs/reference/refusals.md#voter-down)"))
 		}
 	}
 	return out
@@ -58,15 +58,15 @@ func guardOtherAgents(a *assessment, c change) []Refusal {
 func guardShutdown(in Inputs) []Refusal {
 	var out []Refusal
 	for _, m := range in.View.Voters() {
-		if r := in.View.host(m.Host).shutsDown(); r != nil {
+		if r := in.View.host(m.Host).checkShutdown(); r != nil {
 			out = append(out, *r)
 		}
 	}
 	return out
 }
 
-// shutsDown refuses a host that is shutting down, or returns nil.
-func (h *Host) shutsDown() *Refusal {
+// checkShutdown refuses a host that is shutting down, or returns nil.
+func (h *Host) checkShutdown() *Refusal {
 	if h == nil || !h.Reachable || !h.Facts.ShuttingDown {
 		return nil
 	}
@@ -82,14 +82,14 @@ const lostInARow = 3
 // If that one leaves, the rest could not elect a leader. If the outgoing voter is down, it does not
 // help anyway.
 func guardPairs(a *assessment, c change) []Refusal {
-	if c.spares && !c.leaves.Responding {
+	if c.exemptsLeaver && !c.leaves.Responding {
 		return nil
 	}
 	in := a.in
 	up := map[string]bool{}
-	for _, m := range responding(in.View) {
+	for _, m := range respondingVoters(in.View) {
 		h, _ := in.View.HostNamed(m.Host)
-		up[m.Host] = h.Reachable && !(c.spares && m.Host == c.leaves.Host)
+		up[m.Host] = h.Reachable && !(c.exemptsLeaver && m.Host == c.leaves.Host)
 	}
 	worst := map[string]*fitness.Reading{}
 	for i := range in.Readings {
@@ -104,7 +104,7 @@ func guardPairs(a *assessment, c change) []Refusal {
 	}
 	var out []Refusal
 	for pair, r := range worst {
-		out = append(out, unreachable(pair, r))
+		out = append(out, unreachableRefusal(pair, r))
 	}
 	return out
 }
@@ -114,7 +114,8 @@ func cutOff(r *fitness.Reading) bool {
 	return r != nil && r.Signal == fitness.RTT && r.LostNow >= lostInARow
 }
 
-func unreachable(pair string, r *fitness.Reading) Refusal {
+// unreachableRefusal returns the refusal for a pair of hosts whose newest pings were lost.
+func unreachableRefusal(pair string, r *fitness.Reading) Refusal {
 	ref := hold(PairUnreachable, pair, fmt.Sprintf("the last %d pings from %s to %s were lost", r.LostNow, r.Host, r.Peer),
 		"check the network and the firewalls between them").with("lost_in_a_row", int64(r.LostNow), lostInARow, "1")
 	ref.Figures[0].Peer = r.Peer

@@ -8,8 +8,8 @@ import (
 	"strings"
 )
 
-// unread is the refusal for a view that nothing may be decided from; unusable gives the reason.
-func (v View) unread(why string) Refusal {
+// unusableRefusal returns the refusal for a view from which nothing may be decided, with the given reason.
+func (v View) unusableRefusal(why string) Refusal {
 	if len(v.Clusters) > 1 {
 		return owner(ManyClusters, "", cmp.Or(v.Error, why), "stop etcd on the hosts of the wrong cluster, and move its datastore aside; to see their hosts: suffrage status (docs/reference/refusals.md#many-clusters)")
 	}
@@ -21,16 +21,16 @@ func (v View) unread(why string) Refusal {
 // lost.
 func guardOneMember(in Inputs) []Refusal {
 	on, why := map[string][]string{}, map[string][]string{} // by member ID
-	say := func(id, what string, hosts ...string) {
+	addClaim := func(id, what string, hosts ...string) {
 		on[id] = append(on[id], hosts...)
 		why[id] = append(why[id], what+" "+strings.Join(hosts, " and "))
 	}
 	for _, m := range in.View.Members {
 		if m.Host != "" {
-			say(m.ID, "its peer address is that of", m.Host)
+			addClaim(m.ID, "its peer address is that of", m.Host)
 		}
 		if m.ClientHost != "" {
-			say(m.ID, "its client address is that of", m.ClientHost)
+			addClaim(m.ID, "its client address is that of", m.ClientHost)
 		}
 	}
 	stores := map[string][]string{}
@@ -41,7 +41,7 @@ func guardOneMember(in Inputs) []Refusal {
 	}
 	for id, hosts := range stores {
 		slices.Sort(hosts)
-		say(id, "its datastore is on", hosts...)
+		addClaim(id, "its datastore is on", hosts...)
 	}
 	var out []Refusal
 	for _, id := range slices.Sorted(maps.Keys(on)) {
@@ -53,5 +53,7 @@ func guardOneMember(in Inputs) []Refusal {
 	return out
 }
 
-// replaced reports whether a restore or a reset made a cluster that the owner has not accepted.
-func (v View) replaced() bool { return v.RecordedClusterID != "" && v.RecordedClusterID != v.ClusterID }
+// isClusterReplaced reports whether a restore or a reset made a cluster that the owner has not accepted.
+func (v View) isClusterReplaced() bool {
+	return v.RecordedClusterID != "" && v.RecordedClusterID != v.ClusterID
+}

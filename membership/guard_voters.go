@@ -12,6 +12,7 @@ import (
 // (docs/reference/etcd.md#snapshot-instead-of-log), and it does not back up the others.
 const maxLag = 5000
 
+// guardVoters requires that every voter has started, answers, has caught up, and reports no error.
 func guardVoters(in Inputs) []Refusal {
 	var out []Refusal
 	var top uint64
@@ -25,8 +26,8 @@ func guardVoters(in Inputs) []Refusal {
 			out = append(out, owner(UnstartedMember, m.ID, "the voter at "+strings.Join(m.PeerURLs, ", ")+" has never started, but it counts for the quorum",
 				"start its etcd, or remove it: etcdctl member remove "+m.ID))
 		case !m.Responding:
-			out = append(out, silent(in, m.Label(), "its etcd", m.Error, m.Since,
-				fmt.Sprintf("bring %s back; %s (docs/reference/refusals.md#voter-down)", m.Label(), in.ifGone(m.Label()))))
+			out = append(out, silentVoterRefusal(in, m.Label(), "its etcd", m.Error, m.Since,
+				fmt.Sprintf("bring %s back; %s (docs/reference/refusals.md#voter-down)", m.Label(), in.goneVoterAdvice(m.Label()))))
 		case lag > maxLag:
 			out = append(out, hold(VoterLagging, m.Label(), fmt.Sprintf("it is %d entries behind the newest voter, limit %d", lag, maxLag), "wait until "+m.Label()+" has caught up").
 				with("raft_lag", int64(min(lag, 1<<62)), maxLag, "1"))
@@ -41,23 +42,23 @@ func guardVoters(in Inputs) []Refusal {
 
 // guardQuorum requires that a quorum answers, and else names the voters that do not.
 func guardQuorum(in Inputs) []Refusal {
-	if len(responding(in.View)) >= Quorum(len(in.View.Voters())) {
+	if len(respondingVoters(in.View)) >= Quorum(len(in.View.Voters())) {
 		return nil
 	}
 	return guardVoters(in)
 }
 
-// silent says that a voter's etcd or its agent does not answer. For the first window the voter
+// silentVoterRefusal says that a voter's etcd or its agent does not answer. For the first window the voter
 // may be rebooting, then the owner must act. It is never a reason to swap: adding a member while
 // a voter is down risks the quorum.
-func silent(in Inputs, host, what, err string, since time.Time, next string) Refusal {
+func silentVoterRefusal(in Inputs, host, what, err string, since time.Time, next string) Refusal {
 	if in.isDown(host) {
-		return in.downOnPurpose(host)
+		return in.maintenanceRefusal(host)
 	}
-	since = awaySince(in, host, since)
+	since = silentSince(in, host, since)
 	wait := "wait until " + host + " answers again"
-	if why := in.expired(in.View.host(host)); why != "" && what == "its etcd" {
-		err, next, wait = why, in.renew(host)+thenCheck(host), in.renew(host)
+	if why := in.describeExpiredCert(in.View.host(host)); why != "" && what == "its etcd" {
+		err, next, wait = why, in.renewAdvice(host)+thenCheckAdvice(host), in.renewAdvice(host)
 	}
 	if !since.IsZero() && in.Now.Sub(since) > in.Policy.Window() {
 		return owner(VoterDown, host, fmt.Sprintf("%s has not answered since %s: %s", what, stamp(since), err), next)
@@ -65,10 +66,11 @@ func silent(in Inputs, host, what, err string, since time.Time, next string) Ref
 	return hold(VoterNotResponding, host, what+" does not answer: "+err, wait)
 }
 
-// ifGone is the next step if a voter will not come back. It stops an open operation first: that
-// might wait for the voter forever, and nothing else can start meanwhile. A pin would refuse the removal too.
-func (in Inputs) ifGone(host string) string {
-	first := in.Open.stopped()
+// goneVoterAdvice tells the owner how to remove a voter that will not come back. It stops an open operation
+// first: that might wait for the voter forever, and nothing else can start meanwhile. A pin would refuse the
+// removal too.
+func (in Inputs) goneVoterAdvice(host string) string {
+	first := in.Open.stopFirstAdvice()
 	if m := find(in.View.Members, func(m Member) bool { return m.Label() == host }); m != nil && !m.Started() {
 		return "if it is gone for good: " + first + "etcdctl member remove " + m.ID // remove-dead refuses such a member
 	}
@@ -78,22 +80,23 @@ func (in Inputs) ifGone(host string) string {
 	return "if it is gone for good: " + first + "suffrage remove-dead " + host
 }
 
-// stopped is the command that has to come first if an operation is open.
-func (o *Operation) stopped() string {
+// stopFirstAdvice returns the beginning of an advice: the command that stops the open operation. It is "" if
+// none is open.
+func (o *Operation) stopFirstAdvice() string {
 	if o == nil {
 		return ""
 	}
 	return "suffrage operations stop " + o.ID + ", then: "
 }
 
-// awaySince is since when a voter has been silent: the earlier of what this process saw and what
+// silentSince returns since when a voter has been silent: the earlier of what this process saw and what
 // the previous decision recorded. A command, or a new controller, has seen almost nothing itself.
-func awaySince(in Inputs, host string, seen time.Time) time.Time {
+func silentSince(in Inputs, host string, seen time.Time) time.Time {
 	if in.Previous == nil {
 		return seen
 	}
 	for _, p := range in.Previous.Refusals {
-		if p.Subject != host || dated(p.Code) != VoterNotResponding {
+		if p.Subject != host || codeForAge(p.Code) != VoterNotResponding {
 			continue
 		}
 		if t := earlier(p.Since, in.Now); seen.IsZero() || t.Before(seen) {
@@ -103,12 +106,12 @@ func awaySince(in Inputs, host string, seen time.Time) time.Time {
 	return seen
 }
 
-// guardOpinions requires that every voter lists the same members as the quorum. A voter that
+// guardMemberLists requires that every voter lists the same members as the quorum. A voter that
 // reports no list does not agree.
-func guardOpinions(in Inputs) []Refusal {
+func guardMemberLists(in Inputs) []Refusal {
 	var out []Refusal
-	list := opinion(in.View.Members)
-	for _, m := range responding(in.View) {
+	list := opinionOf(in.View.Members)
+	for _, m := range respondingVoters(in.View) {
 		said := m.Opinion
 		if !slices.IsSorted(said) {
 			said = slices.Sorted(slices.Values(said))
@@ -123,7 +126,7 @@ func guardOpinions(in Inputs) []Refusal {
 
 // guardLeader requires that all voters name the same leader, and that it is a voter.
 func guardLeader(in Inputs) []Refusal {
-	voters, leader := responding(in.View), in.View.Leader()
+	voters, leader := respondingVoters(in.View), in.View.Leader()
 	if len(voters) == 0 || slices.ContainsFunc(in.View.Voters(), func(m Member) bool { return m.ID == leader }) {
 		return nil
 	}
@@ -135,8 +138,8 @@ func guardLeader(in Inputs) []Refusal {
 	return []Refusal{hold(NoLeader, "", what+": "+strings.Join(names, ", "), forElection)}
 }
 
-// responding returns the voters that answer. Do not change the slice.
-func responding(v View) []Member {
+// respondingVoters returns the voters that answer. Do not change the slice.
+func respondingVoters(v View) []Member {
 	voters, silent := v.Voters(), func(m Member) bool { return !m.Responding }
 	if !slices.ContainsFunc(voters, silent) {
 		return voters
@@ -149,8 +152,8 @@ func (v View) answers(host string) bool {
 	return slices.ContainsFunc(v.Members, func(m Member) bool { return m.Host == host && !m.Learner && m.Responding })
 }
 
-// opinion is a member list in the form of Member.Opinion.
-func opinion(members []Member) []string {
+// opinionOf returns the sorted IDs of the members, with a "?" behind a learner's, as in Member.Opinion.
+func opinionOf(members []Member) []string {
 	return slices.Sorted(slices.Values(each(members, func(m Member) string {
 		if m.Learner {
 			return m.ID + "?"
@@ -164,13 +167,13 @@ func opinion(members []Member) []string {
 func guardVersions(a *assessment, c change) []Refusal {
 	in := a.in
 	var out []Refusal
-	voters, why := responding(in.View), ""
-	if c.spares {
+	voters, why := respondingVoters(in.View), ""
+	if c.exemptsLeaver {
 		voters = slices.DeleteFunc(slices.Clone(voters), func(m Member) bool { return m.ID == c.leaves.ID })
 	}
 	for i, m := range voters {
 		if i == 0 || m.Version != voters[i-1].Version {
-			why = unsafe(m.Version)
+			why = whyEtcdUnsafe(m.Version)
 		}
 		if why != "" {
 			next := "upgrade etcd on " + m.Label()

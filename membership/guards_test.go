@@ -19,11 +19,11 @@ func TestGuardsPage(t *testing.T) {
 	b.WriteString("| condition | refuses with | nothing | swap | grow | shrink | remove-dead | step-down | step-up | lead | host-down |\n|" + strings.Repeat(" --- |", 2+len(columns)) + "\n")
 	for _, g := range slices.Concat(clusterGuards, gradeGuards, fleetGuards) {
 		cells := strings.Join(each(columns, func(k ChangeKind) string { return letters(g.when.phases(k)) }), " | ")
-		fmt.Fprintf(&b, "| %s | %s | %s |\n", g.asks, quoted(g.codes), cells)
+		fmt.Fprintf(&b, "| %s | %s | %s |\n", g.condition, quoted(g.codes), cells)
 	}
 	b.WriteString("\n## For the host that gets the vote\n\n| condition | refuses with | when |\n| --- | --- | --- |\n")
 	for _, n := range needs {
-		fmt.Fprintf(&b, "| %s | %s | %s |\n", n.asks, quoted(n.codes), letters(n.when))
+		fmt.Fprintf(&b, "| %s | %s | %s |\n", n.condition, quoted(n.codes), letters(n.when))
 	}
 	if page(t, "reference/conditions.md") == b.String() {
 		return
@@ -86,12 +86,12 @@ func letters(p phase) (cell string) {
 func TestEveryConditionIsChecked(t *testing.T) {
 	for _, g := range slices.Concat(clusterGuards, gradeGuards, fleetGuards) {
 		if g.when == (when{}) {
-			t.Errorf("%s: it is never checked", g.asks)
+			t.Errorf("%s: it is never checked", g.condition)
 		}
 	}
 	for _, n := range needs {
 		if n.when == 0 || n.when&^(untilStart|removing) != 0 {
-			t.Errorf("%s: needs are not checked in phases %q", n.asks, letters(n.when))
+			t.Errorf("%s: needs are not checked in phases %q", n.condition, letters(n.when))
 		}
 	}
 }

@@ -100,7 +100,7 @@ var Modes = []string{DryRun, LeadOnly, Active}
 // pause are stored there, so the Policy has only the values of the settings file.
 const UnknownMode = "unknown"
 
-// knownMode is the mode to report.
+// knownMode returns the policy's mode, or UnknownMode while etcd cannot be read.
 func (in Inputs) knownMode() string {
 	if in.View.Error != "" {
 		return UnknownMode
@@ -213,18 +213,18 @@ func ReadInputs(data []byte) (Inputs, error) {
 	err := strict.JSON(data, MaxInputs, &in, strict.AtMost[Operation](maxOperations), strict.AtMost[Host](maxHosts),
 		strict.AtMost[Member](maxHosts), strict.AtMost[fitness.Reading](maxReadings), strict.AtMost[string](maxTexts))
 	if err != nil || in.Version != InputsVersion {
-		return Inputs{}, notRead("inputs", data, InputsVersion, err)
+		return Inputs{}, decodeError("inputs", data, InputsVersion, err)
 	}
-	if err := in.check(data); err != nil {
+	if err := in.validate(data); err != nil {
 		return Inputs{}, fmt.Errorf("membership: inputs: %w", err)
 	}
 	in.View.MergeZones()
 	return in, nil
 }
 
-// notRead says why a value could not be read. If it is of another version, that is the reason:
+// decodeError says why a value could not be read. If it is of another version, that is the reason:
 // its keys may be unknown here.
-func notRead(what string, data []byte, version int, err error) error {
+func decodeError(what string, data []byte, version int, err error) error {
 	var v struct {
 		Version *int `json:"version"`
 	}

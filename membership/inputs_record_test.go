@@ -28,7 +28,7 @@ func TestImpossibleRecordsInInputs(t *testing.T) {
 		"absences/0/to":    {{From: at, Cause: fitness.Stalled}},
 		"absences/0/cause": {{From: at, To: at, Cause: "nap"}},
 	} {
-		if p := (Host{Name: "h1", Absences: all}).problem(); p.key != key {
+		if p := (Host{Name: "h1", Absences: all}).findProblem(); p.key != key {
 			t.Errorf("got %+v, want %q", p, key)
 		}
 	}

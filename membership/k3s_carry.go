@@ -65,7 +65,7 @@ func PlanCarry(own *fitness.K3sCarry, servers []CarrySource) (p CarryPlan) {
 		want, have := wanted[key], own.Digests[key]
 		flag, _, _ := strings.Cut(key, "=")
 		fixed := slices.Contains(own.Fixed, key) || slices.Contains(own.Fixed, flag)
-		switch hosts := dispute(key, servers); {
+		switch hosts := findDisagreement(key, servers); {
 		case key == invalidKey:
 		case hosts != "":
 			p.Disputed = append(p.Disputed, key+" ("+hosts+")")
@@ -97,8 +97,8 @@ const invalidKey = "a-key-with-an-invalid-name"
 // etcdOnlyKeys make a server etcd-only. A new server is a full one, so it does not lack them.
 var etcdOnlyKeys = []string{"disable-apiserver", "disable-controller-manager", "disable-scheduler"}
 
-// dispute names two servers that disagree on a key. It returns "" if all agree.
-func dispute(key string, servers []CarrySource) string {
+// findDisagreement names two servers that disagree on a key. It returns "" if all agree.
+func findDisagreement(key string, servers []CarrySource) string {
 	optional := key == TokenKey || strings.HasPrefix(key, SANPrefix) || strings.HasPrefix(key, ManifestPrefix)
 	for _, a := range servers {
 		for _, b := range servers {

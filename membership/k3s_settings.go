@@ -42,7 +42,7 @@ func needSettings(a *assessment, h *Host, place vacancy) *Refusal {
 	if plan, carries := a.in.View.PlanCarry(h.Name, place.out); carries {
 		r := plan.Refusal(h.Name)
 		if r != nil {
-			r.Next += thenCheck(h.Name)
+			r.Next += thenCheckAdvice(h.Name)
 		}
 		return r
 	}
@@ -66,5 +66,5 @@ func needSettings(a *assessment, h *Host, place vacancy) *Refusal {
 		return nil
 	}
 	return new(owner(NotQualified, "", "its K3s settings differ from the servers' in: "+strings.Join(keys, ", "),
-		"set these keys in K3s's config.yaml on "+h.Name+" as on the servers (docs/7-background/k3s.md#cluster-wide-settings)"+thenCheck(h.Name)))
+		"set these keys in K3s's config.yaml on "+h.Name+" as on the servers (docs/7-background/k3s.md#cluster-wide-settings)"+thenCheckAdvice(h.Name)))
 }

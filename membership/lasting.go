@@ -33,8 +33,9 @@ var lasting = map[Code]string{
 	NoTolerance:         "repair HOST, or take its vote: suffrage swap HOST IN",
 }
 
-// outlast makes a refusal that has lasted too long the owner's.
-func (r *Refusal) outlast(in Inputs) {
+// escalateIfLasting asks the owner to act on a refusal that has lasted for more than holdTimeout, and replaces
+// its advice.
+func (r *Refusal) escalateIfLasting(in Inputs) {
 	next, known := lasting[r.Code]
 	switch {
 	case !known || r.Kind != Hold || in.Now.Sub(r.Since) <= holdTimeout:
@@ -49,15 +50,15 @@ func (r *Refusal) outlast(in Inputs) {
 	}
 	first, _, _ := strings.Cut(r.Subject, ",")
 	next = strings.NewReplacer("UNIT", in.Policy.etcdUnit(), "FIRST", first).Replace(next)
-	next = strings.Replace(next, "suffrage swap HOST IN", in.swapOut("HOST", "IN"), 1)
+	next = strings.Replace(next, "suffrage swap HOST IN", in.swapCommand("HOST", "IN"), 1)
 	r.Kind, r.Next = Owner, strings.ReplaceAll(next, "HOST", cmp.Or(strings.ReplaceAll(r.Subject, ",", " and "), "a host without a vote"))
 }
 
-// swapOut is the command for a swap. A swap needs as many voters as the target, so it may have to
+// swapCommand returns the command for a swap. A swap needs as many voters as the target, so it may have to
 // set the target first.
-func (in Inputs) swapOut(out, to string) string {
+func (in Inputs) swapCommand(out, to string) string {
 	swap := "suffrage swap " + out + " " + to
-	if n := len(in.View.Voters()); n != in.Policy.Target && possible(n) {
+	if n := len(in.View.Voters()); n != in.Policy.Target && isValidTarget(n) {
 		return fmt.Sprintf("suffrage target %d; then: %s", n, swap)
 	}
 	return swap

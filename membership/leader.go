@@ -78,21 +78,21 @@ const (
 	leadGain   = fitness.Figure(0.010) // seconds
 )
 
-// ClearlyFaster reports whether a leader move is worth it. A write takes the time now with the
-// present leader, and then with the new one.
+// ClearlyFaster reports whether a leader move is worth it. now is the time of a write with the present leader,
+// and then is that with the new one.
 func ClearlyFaster(now, then fitness.Figure) bool {
 	return now >= leadFactor*then && now-then >= leadGain
 }
 
-// leadership says how long writes take, and whether the leader should move. It is nil if
+// decideLeadership says how long writes take, and whether the leader should move. It is nil if
 // nothing is known about that.
-func (a *assessment) leadership() *Leadership {
+func (a *assessment) decideLeadership() *Leadership {
 	l := &Leadership{}
 	if a.in.View.Trips != nil {
 		l.Source = ByTrips
 	}
 	for _, v := range a.voters {
-		l.Writes = append(l.Writes, a.write(v))
+		l.Writes = append(l.Writes, a.recentWriteTime(v))
 	}
 	slices.SortFunc(l.Writes, func(x, y WriteTime) int {
 		return cmp.Or(cmp.Compare(x.Most, y.Most), cmp.Compare(x.Leader, y.Leader))
@@ -110,65 +110,65 @@ func (a *assessment) leadership() *Leadership {
 		if w.Leader == a.leader {
 			continue
 		}
-		faster := a.faster(now, w) && !a.luckyMinute(now, w.Leader)
+		faster := a.isWorthMoving(now, w) && !a.isOnlyBrieflyFaster(now, w.Leader)
 		relievesWitness := a.witness(a.leader) && !a.witness(w.Leader) && w.Most < fitness.Inf
-		if faster || relievesWitness || a.otherReason(now, w) != "" {
+		if faster || relievesWitness || a.lastingReasonToMove(now, w) != "" {
 			better = append(better, w)
 		}
 	}
-	var held []Refusal
+	var refusals []Refusal
 	for _, w := range better {
-		r := a.cannotLead(w.Leader, a.mayLeadDespite)
+		r := a.checkMayLead(w.Leader, a.mayLeadDespite)
 		if r != nil {
-			held = append(held, *r)
+			refusals = append(refusals, *r)
 			continue
 		}
-		l.Move, held = a.leaderMove(now, w, a.otherReason(now, w)), a.againstLead()
+		l.Move, refusals = a.newLeaderMove(now, w, a.lastingReasonToMove(now, w)), a.checkAutomaticLeaderMove()
 		break
 	}
-	if len(held) > 0 {
-		l.Move, l.Refusals = nil, settle(held, a.in)
+	if len(refusals) > 0 {
+		l.Move, l.Refusals = nil, finalizeRefusals(refusals, a.in)
 	}
 	return l
 }
 
-// againstLead gives the guards' refusals of an automatic leader move. If a witness leads, a
+// checkAutomaticLeaderMove returns the guards' refusals of an automatic leader move. If a witness leads, a
 // silent voter does not count: because of that voter the witness had to lead.
-func (a *assessment) againstLead() []Refusal {
+func (a *assessment) checkAutomaticLeaderMove() []Refusal {
 	c := change{kind: Lead}
-	held := append(a.againstMove(), a.against(c, unasked)...)
+	refusals := append(a.checkLeaderMove(), a.checkGuards(c, automatic)...)
 	if a.witness(a.leader) {
-		held = slices.DeleteFunc(held, func(r Refusal) bool { return dated(r.Code) == VoterNotResponding })
+		refusals = slices.DeleteFunc(refusals, func(r Refusal) bool { return codeForAge(r.Code) == VoterNotResponding })
 	}
-	return held
+	return refusals
 }
 
-// againstMove is what the guards have against any leader move. A voter that is in maintenance is left
-// out: the others can do without it.
-func (a *assessment) againstMove() []Refusal {
-	return slices.DeleteFunc(a.against(change{kind: Lead}, planning), func(r Refusal) bool { return r.Code == DownOnPurpose })
+// checkLeaderMove returns the guards' refusals of any leader move. A voter that is in maintenance is left out:
+// the others can do without it.
+func (a *assessment) checkLeaderMove() []Refusal {
+	return slices.DeleteFunc(a.checkGuards(change{kind: Lead}, planning), func(r Refusal) bool { return r.Code == DownOnPurpose })
 }
 
 // LeadTo is the leader move that the owner asks for, with the guards' refusals. How long writes
 // take, and how often the leader moves, is the owner's decision.
 func LeadTo(in Inputs, host, by string) (LeaderMove, []Refusal) {
-	if why := in.View.unusable(); why != "" {
-		return LeaderMove{}, []Refusal{in.View.unread(why)}
+	if why := in.View.whyUnusable(); why != "" {
+		return LeaderMove{}, []Refusal{in.View.unusableRefusal(why)}
 	}
 	a := assess(in)
 	if !a.isVoter(host) {
 		return LeaderMove{}, []Refusal{rejected(NotAVoter, host, "it has no vote, so it cannot lead", whoVotes)}
 	}
-	m := a.leaderMove(a.write(a.leader), a.write(host), "")
+	m := a.newLeaderMove(a.recentWriteTime(a.leader), a.recentWriteTime(host), "")
 	m.By = by
-	held := a.againstMove()
-	if r := a.cannotLead(host, a.mayLeadNow); r != nil {
-		held = append(held, *r)
+	refusals := a.checkLeaderMove()
+	if r := a.checkMayLead(host, a.mayLeadNow); r != nil {
+		refusals = append(refusals, *r)
 	}
 	if in.Open != nil {
-		held = append(held, hold(LeaderRests, a.leader, fmt.Sprintf("operation %s is open, and it moves the leader itself if it has to", in.Open.ID), "wait until it has ended: suffrage operations list"))
+		refusals = append(refusals, hold(LeaderRests, a.leader, fmt.Sprintf("operation %s is open, and it moves the leader itself if it has to", in.Open.ID), "wait until it has ended: suffrage operations list"))
 	}
-	return *m, settle(held, in)
+	return *m, finalizeRefusals(refusals, in)
 }
 
 // LeaveTo is the leader move before a host's etcd is stopped. It goes to the voter with which
@@ -176,33 +176,35 @@ func LeadTo(in Inputs, host, by string) (LeaderMove, []Refusal) {
 // may lead.
 func LeaveTo(in Inputs, host string) *LeaderMove {
 	a := assess(in)
-	if in.Policy.Mode == DryRun || in.View.unusable() != "" || a.leader != host {
+	if in.Policy.Mode == DryRun || in.View.whyUnusable() != "" || a.leader != host {
 		return nil
 	}
-	return a.leave(func(v string) bool {
-		return (in.Open == nil || in.Open.Out != v) && a.cannotLead(v, a.mayLeadNow) == nil
+	return a.planMoveToFastest(func(v string) bool {
+		return (in.Open == nil || in.Open.Out != v) && a.checkMayLead(v, a.mayLeadNow) == nil
 	})
 }
 
-// leave is the move from the present leader to the voter with which writes are fastest, of those that
-// may lead; nil if none may.
-func (a *assessment) leave(may func(voter string) bool) *LeaderMove {
+// planMoveToFastest plans a leader move to the voter with which writes are fastest, among those that may lead.
+// It returns nil if none may.
+func (a *assessment) planMoveToFastest(may func(voter string) bool) *LeaderMove {
 	var best *WriteTime
 	for _, v := range a.voters {
 		if v == a.leader || !may(v) {
 			continue
 		}
-		if w := a.write(v); best == nil || w.Most < best.Most {
+		if w := a.recentWriteTime(v); best == nil || w.Most < best.Most {
 			best = &w
 		}
 	}
 	if best == nil {
 		return nil
 	}
-	return a.leaderMove(a.write(a.leader), *best, "")
+	return a.newLeaderMove(a.recentWriteTime(a.leader), *best, "")
 }
 
-func (a *assessment) leaderMove(now, next WriteTime, reason string) *LeaderMove {
+// newLeaderMove returns an automatic move from one leader to another. It explains the move by their write
+// times, by the given reason, or by both.
+func (a *assessment) newLeaderMove(now, next WriteTime, reason string) *LeaderMove {
 	m := &LeaderMove{From: now.Leader, To: next.Leader, Member: a.member[next.Leader], Before: now.Least, After: next.Most, By: ByController, At: a.in.Now}
 	m.Why = fmt.Sprintf("a write takes %s with %s as the leader, %s with %s", now.Least.Text("s"), m.From, next.Most.Text("s"), m.To)
 	if a.in.View.Trips != nil {
@@ -213,7 +215,7 @@ func (a *assessment) leaderMove(now, next WriteTime, reason string) *LeaderMove 
 	}
 	switch {
 	case reason == "":
-	case a.faster(now, next):
+	case a.isWorthMoving(now, next):
 		m.Why += "; " + reason
 	default: // the times of the last minute did not decide
 		m.Why = reason
@@ -221,21 +223,21 @@ func (a *assessment) leaderMove(now, next WriteTime, reason string) *LeaderMove 
 	return m
 }
 
-// otherReason says why another voter should lead although the last minute does not show it as clearly
+// lastingReasonToMove says why another voter should lead although the last minute does not show it as clearly
 // faster, or returns "". Either the leader has been unfit for a whole window, and the other voter is
 // clearly better in that signal. Or the placement is "best", and the records show a lasting gain.
-func (a *assessment) otherReason(now, next WriteTime) string {
+func (a *assessment) lastingReasonToMove(now, next WriteTime) string {
 	unfit, best := a.suspect(a.leader).By != "order", a.in.Policy.Placement == PlaceBest
 	if !unfit && !best || next.Most > now.Most+leadGain {
 		return ""
 	}
-	was, is := a.writeLedBy(a.leader), a.writeLedBy(next.Leader)
+	was, is := a.usualWriteTime(a.leader), a.usualWriteTime(next.Leader)
 	for _, t := range a.troubles[a.leader] {
 		if unfit && t.Whole() && a.cures(&t, next.Leader, a.voters) && (!slower(is, was) || a.endangers(&t)) {
 			return fmt.Sprintf("%s is unfit: %s", a.leader, describe(a.violations(a.leader), 3))
 		}
 	}
-	if best && a.lastinglyFaster(next.Leader) {
+	if best && a.isLastinglyFaster(next.Leader) {
 		return fmt.Sprintf("over a day and more, a write took %s with %s as the leader, and would have taken %s with %s", was.Text("s"), a.leader, is.Text("s"), next.Leader)
 	}
 	return ""
@@ -245,20 +247,20 @@ func (a *assessment) otherReason(now, next WriteTime) string {
 // one measured Wi-Fi differ by less.
 const lastingLeadFactor = 1.1
 
-// lastinglyFaster reports whether the records of a day show faster writes with a voter as the leader.
-func (a *assessment) lastinglyFaster(voter string) bool {
-	is := a.writeLedBy(voter)
-	return is > 0 && slower(a.writeLedBy(a.leader), lastingLeadFactor*is) && a.knownForADay(voter)
+// isLastinglyFaster reports whether the records of a day show faster writes with a voter as the leader.
+func (a *assessment) isLastinglyFaster(voter string) bool {
+	is := a.usualWriteTime(voter)
+	return is > 0 && slower(a.usualWriteTime(a.leader), lastingLeadFactor*is) && a.isKnownForADay(voter)
 }
 
-// luckyMinute reports whether a voter looks faster only for the moment. By the records of a day, writes
+// isOnlyBrieflyFaster reports whether a voter looks faster only for the moment. By the records of a day, writes
 // are slower with it as the leader than with the present one, both usually and now.
-func (a *assessment) luckyMinute(now WriteTime, voter string) bool {
-	return a.knownForADay(voter) && slower(a.writeLedBy(voter), max(now.Least, a.writeLedBy(a.leader)))
+func (a *assessment) isOnlyBrieflyFaster(now WriteTime, voter string) bool {
+	return a.isKnownForADay(voter) && slower(a.usualWriteTime(voter), max(now.Least, a.usualWriteTime(a.leader)))
 }
 
-// knownForADay reports whether the record of a voter's link to the leader spans a day.
-func (a *assessment) knownForADay(voter string) bool {
+// isKnownForADay reports whether the record of a voter's link to the leader spans a day.
+func (a *assessment) isKnownForADay(voter string) bool {
 	return recordOf(a.pair(voter, a.leader)).Windows >= fitness.DayWindows
 }
 
@@ -271,9 +273,9 @@ func (a *assessment) mayLeadDespite(r fitness.Reading) bool {
 	switch its := a.counterpart(&r, a.leader); {
 	case r.Signal.Spec().Slows() && r.Figure >= a.electionTimeout() && its.Figure < a.electionTimeout():
 		return false
-	case r.Record != nil && !a.endangers(&r) && a.writeLedBy(r.Host) > 0 && ClearlyFaster(a.writeLedBy(a.leader), a.writeLedBy(r.Host)):
+	case r.Record != nil && !a.endangers(&r) && a.usualWriteTime(r.Host) > 0 && ClearlyFaster(a.usualWriteTime(a.leader), a.usualWriteTime(r.Host)):
 		return true
-	case !a.endangers(&r) && a.lastinglyFaster(r.Host):
+	case !a.endangers(&r) && a.isLastinglyFaster(r.Host):
 		return true
 	case likelyShortfall(its) < bothLimits:
 		return false
@@ -286,21 +288,23 @@ func (a *assessment) mayLeadDespite(r fitness.Reading) bool {
 	}
 }
 
-// mayLeadNow is mayLeadDespite for a leader that stops, or that the owner moves. Past trouble does not count then.
+// mayLeadNow reports whether a voter may take over despite a reading, when the leader stops or the owner moves
+// it. Unlike mayLeadDespite it ignores past trouble.
 func (a *assessment) mayLeadNow(r fitness.Reading) bool {
 	return r.DecidedBy == fitness.ByRecord && !cutOff(&r) || a.mayLeadDespite(r)
 }
 
-// writeLedBy is how long a write takes with a leader by the records, or 0 if that is unknown.
-func (a *assessment) writeLedBy(leader string) fitness.Figure {
+// usualWriteTime returns how long a write takes with a leader by the long-term records, or 0 if that is
+// unknown.
+func (a *assessment) usualWriteTime(leader string) fitness.Figure {
 	return a.cost(a.voters, []string{leader}).Write
 }
 
-// write is how long a write takes while a voter leads. An unknown part is 0 in Least and
-// infinite in Most.
-func (a *assessment) write(leader string) WriteTime {
+// recentWriteTime returns how long a write takes while a voter leads, by the newest samples. An unknown part is
+// 0 in Least and infinite in Most.
+func (a *assessment) recentWriteTime(leader string) WriteTime {
 	if a.in.View.Trips != nil {
-		return a.writeByTrips(leader)
+		return a.writeTimeByTrips(leader)
 	}
 	took := func(unknown fitness.Figure, choose func(a, b fitness.Figure) fitness.Figure) fitness.Figure {
 		pick := func(readings ...*fitness.Reading) fitness.Figure {
@@ -333,10 +337,10 @@ func (a *assessment) write(leader string) WriteTime {
 		took(fitness.Inf, func(a, b fitness.Figure) fitness.Figure { return max(a, b) })}
 }
 
-// cannotLead says why a voter must not become the leader, or returns nil. It ignores the readings that
+// checkMayLead says why a voter must not become the leader, or returns nil. It ignores the readings that
 // are acceptable.
-func (a *assessment) cannotLead(host string, acceptable func(fitness.Reading) bool) *Refusal {
-	h, m := a.hosts[host], a.in.View.memberOn(host)
+func (a *assessment) checkMayLead(host string, acceptable func(fitness.Reading) bool) *Refusal {
+	h, m := a.hosts[host], a.in.View.voterOn(host)
 	top := uint64(0)
 	for _, v := range a.in.View.Voters() {
 		top = max(top, v.AppliedIndex)
@@ -348,10 +352,10 @@ func (a *assessment) cannotLead(host string, acceptable func(fitness.Reading) bo
 		return new(hold(VoterNotResponding, host, "its etcd does not answer, so it cannot lead", "wait until "+host+" answers"))
 	case top-m.AppliedIndex > maxLagVoting:
 		return new(hold(VoterLagging, host, fmt.Sprintf("it is %d entries behind, so it cannot lead", top-m.AppliedIndex), "wait until "+host+" has caught up"))
-	case a.in.View.damaged(host):
+	case a.in.View.isDamaged(host):
 		return new(owner(DataDiffers, host, "its data differ from the majority's, so it cannot lead", "choose another voter; to see how to replace this one: suffrage plan (docs/reference/refusals.md#data-differs)"))
 	case a.in.isDown(host):
-		return new(a.in.downOnPurpose(host))
+		return new(a.in.maintenanceRefusal(host))
 	case h.Reachable && h.Facts.ShuttingDown:
 		return new(hold(NoCandidate, host, "it is about to shut down, so it is not made the leader", "wait until "+host+" is back"))
 	case h.Mark.Eligible != nil && !h.Mark.Eligible.Value:
@@ -370,8 +374,8 @@ func (a *assessment) cannotLead(host string, acceptable func(fitness.Reading) bo
 // each further one twice as long. So links that are slow in turns soon move nothing. The limit
 // for a day is the last resort.
 const (
-	leaderDay   = 24 * time.Hour
-	leaderMoves = 6
+	leaderDay      = 24 * time.Hour
+	maxLeaderMoves = 6
 )
 
 // guardLeaderMoves keeps the leader from going back and forth.
@@ -388,19 +392,19 @@ func guardLeaderMoves(a *assessment, _ change) []Refusal {
 	}
 	slices.SortFunc(moves, func(x, y LeaderMove) int { return cmp.Or(x.At.Compare(y.At), cmp.Compare(x.To, y.To)) })
 	last := moves[len(moves)-1]
-	m := a.in.View.memberOn(last.To)
+	m := a.in.View.voterOn(last.To)
 	stayedUp := m != nil && m.Responding && !m.Since.After(last.At)
 	if last.Error == "" && last.From == a.leader && stayedUp {
 		return []Refusal{owner(LeaderMovedBack, last.From, fmt.Sprintf("Suffrage moved the leader from %s to %s at %s, and somebody or an election moved it back; Suffrage leaves it alone for a day",
 			last.From, last.To, stamp(last.At)), "see etcd's log for what moved it; to move it again: suffrage lead "+last.To)}
 	}
-	if len(moves) >= leaderMoves {
+	if len(moves) >= maxLeaderMoves {
 		return []Refusal{hold(LeaderRests, a.leader, fmt.Sprintf("the leader was moved %d times within a day", len(moves)),
-			"wait until "+stamp(moves[len(moves)-leaderMoves].At.Add(leaderDay))+", or: suffrage lead HOST")}
+			"wait until "+stamp(moves[len(moves)-maxLeaderMoves].At.Add(leaderDay))+", or: suffrage lead HOST")}
 	}
 	need := 2 * a.in.Policy.Window() << (len(moves) - 1)
 	r := hold(LeaderRests, a.leader, fmt.Sprintf("the leader moved at %s, so it moves again only if another voter stays faster for %s", stamp(last.At), need), "wait, or: suffrage lead HOST")
-	if since := dating(a.in)(r); a.in.Now.Sub(since) >= need {
+	if since := refusalStartTimes(a.in)(r); a.in.Now.Sub(since) >= need {
 		return nil
 	}
 	return []Refusal{r}

@@ -166,7 +166,7 @@ func TestLeaderWithFluctuatingLinks(t *testing.T) {
 			return 0
 		})
 		d.run(length, 10)
-		if n := len(d.moves); n == 0 || n > leaderMoves {
+		if n := len(d.moves); n == 0 || n > maxLeaderMoves {
 			t.Errorf("seed %d: %d moves in a day", seed, n)
 		}
 		for _, m := range d.moves {
@@ -192,7 +192,7 @@ func TestWriteHeedsEtcdsFsyncs(t *testing.T) {
 			in.Readings[i].Lately = [2]fitness.Figure{0.06, 0.06}
 		}
 	}
-	if w := assess(in).write("h1"); w.Least < 0.06 {
+	if w := assess(in).recentWriteTime("h1"); w.Least < 0.06 {
 		t.Fatalf("%+v: the probe's figure does not count", w)
 	}
 	for i, r := range in.Readings {
@@ -200,7 +200,7 @@ func TestWriteHeedsEtcdsFsyncs(t *testing.T) {
 			in.Readings[i].Histogram = &fitness.Bound{Lo: 0.001, Hi: 0.002}
 		}
 	}
-	if w := assess(in).write("h1"); w.Most >= 0.06 {
+	if w := assess(in).recentWriteTime("h1"); w.Most >= 0.06 {
 		t.Errorf("%+v, though etcd's fsyncs take 2 ms", w)
 	}
 }
@@ -217,10 +217,10 @@ func TestLeaveTo(t *testing.T) {
 		{"dry-run", "h1", func(in *Inputs) { in.Policy.Mode = DryRun }, ""},
 		{"the next best is about to lose its vote", "h1", func(in *Inputs) { in.Open = &Operation{ID: "x", Out: "h2", In: "h4"} }, "h3"},
 		{"the next best shuts down too", "h1", func(in *Inputs) { in.View.host("h2").Facts.ShuttingDown = true }, "h3"},
-		{"the next best does not answer", "h1", func(in *Inputs) { in.View.memberOn("h2").Responding = false }, "h3"},
+		{"the next best does not answer", "h1", func(in *Inputs) { in.View.voterOn("h2").Responding = false }, "h3"},
 		{"the next best is behind", "h1", func(in *Inputs) {
-			in.View.memberOn("h1").AppliedIndex += 2 * maxLagVoting
-			in.View.memberOn("h3").AppliedIndex += 2 * maxLagVoting
+			in.View.voterOn("h1").AppliedIndex += 2 * maxLagVoting
+			in.View.voterOn("h3").AppliedIndex += 2 * maxLagVoting
 		}, "h3"},
 		{"nobody else may lead", "h1", func(in *Inputs) {
 			for i := range in.View.Hosts {

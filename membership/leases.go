@@ -18,8 +18,8 @@ type ForeignLease struct {
 	Until time.Time `json:"until,omitzero"`
 }
 
-// isHeld compares two hosts' clocks, which is safe here. Before Suffrage takes an expired Lease, it
-// also has to see it unchanged for the whole duration.
+// isHeld reports whether the Lease has a holder and has not expired. It compares two hosts' clocks, which is
+// safe here. Before Suffrage takes an expired Lease, it also has to see it unchanged for the whole duration.
 func (l ForeignLease) isHeld(now time.Time) bool {
 	return l.Holder != "" && (l.Until.IsZero() || now.Before(l.Until))
 }
@@ -48,6 +48,8 @@ func guardLeases(in Inputs) []Refusal {
 	return out
 }
 
+// leaseWarnings warns of another program's Lease that is in another namespace, or that expired without being
+// released.
 func (in Inputs) leaseWarnings() []string {
 	var out []string
 	for _, l := range in.View.Leases {

@@ -85,10 +85,10 @@ func FigureKey(s fitness.Signal, host, peer string) string {
 	return strings.TrimRight(string(s)+" "+host+" "+peer, " ")
 }
 
-// timed are the signals that have a p99. A moment has figures only for these.
-var timed = []fitness.Signal{fitness.RTT, fitness.WALFsync, fitness.BackendCommit}
+// timedSignals are the signals that have a p99. A moment has figures only for these.
+var timedSignals = []fitness.Signal{fitness.RTT, fitness.WALFsync, fitness.BackendCommit}
 
-// MomentOf is the moment of one round. The worst figure is the present one.
+// MomentOf summarizes one round as a line of the timeline. The worst figure is the present one.
 func MomentOf(in Inputs, d Decision) Moment {
 	m := Moment{Version: MomentVersion, At: in.Now, Mode: d.Mode, Kind: d.Kind, FitVoters: d.FitVoters, Tolerance: d.Tolerance,
 		Voters: []string{}, Hosts: []MomentHost{}, Limits: in.Policy.Limits, Figures: map[string]Reach{}}
@@ -117,16 +117,16 @@ func MomentOf(in Inputs, d Decision) Moment {
 		m.Hosts = append(m.Hosts, h)
 	}
 	for _, r := range in.VoterReadings() {
-		if r.Band != fitness.Unknown && slices.Contains(timed, r.Signal) {
-			f := rounded(r.Figure)
+		if r.Band != fitness.Unknown && slices.Contains(timedSignals, r.Signal) {
+			f := roundFigure(r.Figure)
 			m.Figures[FigureKey(r.Signal, r.Host, r.Peer)] = Reach{f, f}
 		}
 	}
 	return m
 }
 
-// rounded keeps three digits: no probe is more precise, and lines stay short.
-func rounded(f fitness.Figure) fitness.Figure {
+// roundFigure keeps three digits: no probe is more precise, and lines stay short.
+func roundFigure(f fitness.Figure) fitness.Figure {
 	if math.IsInf(float64(f), 0) || math.IsNaN(float64(f)) {
 		return f
 	}
@@ -166,7 +166,7 @@ func (m Moment) Append(b []byte) ([]byte, error) {
 func ReadMoment(line []byte) (Moment, error) {
 	var m Moment
 	if err := strict.JSON(line, MaxMoment, &m); err != nil || m.Version != MomentVersion {
-		return Moment{}, notRead("moment", line, MomentVersion, err)
+		return Moment{}, decodeError("moment", line, MomentVersion, err)
 	}
 	switch {
 	case m.At.IsZero():

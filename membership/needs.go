@@ -11,21 +11,21 @@ import (
 
 // need is one condition for a host that gets a vote: a row of the table below.
 type need struct {
-	codes []Code
-	asks  string
+	codes     []Code
+	condition string
 	// when has the phases in which it is checked: before planning, before the host joins, and
 	// from then on until the old voter is removed.
-	when phase
-	find func(a *assessment, h *Host, place vacancy) *Refusal
+	when  phase
+	check func(a *assessment, h *Host, place vacancy) *Refusal
 }
 
 // needs are checked in this order, and the first one that is not met is reported. What disqualifies
 // a candidate also stops the change before a vote is taken away, so each row without removing has a
-// reason. Measurements have their own rule once the host votes (newcomer in forward.go): samples
+// reason. Measurements have their own rule once the host votes (checkNewVoter): samples
 // from before it joined do not count.
 var needs = []need{
 	// No host goes down while an operation is open.
-	{[]Code{DownOnPurpose}, "it is not in maintenance", untilStart, needUp},
+	{[]Code{DownOnPurpose}, "it is not in maintenance", untilStart, needNoMaintenance},
 	{[]Code{NoCandidate}, "its agent answers", untilStart | removing, needAgent},
 	{[]Code{NotQualified}, "its own disk, memory and link have been measured", untilStart | removing, needEvidence},
 	{[]Code{VersionSkew}, "it runs the Suffrage, and the K3s, of the voters that stay", untilStart | removing, needVersion},
@@ -38,32 +38,33 @@ var needs = []need{
 	// After the start, its etcd uses what this checks.
 	{[]Code{NotQualified}, "`suffrage standby check` finds nothing missing", untilStart, needPrepared},
 	// After the start, it has its own datastore.
-	{[]Code{DatastorePresent}, "no old datastore lies where its etcd would take it up", untilStart, needEmpty},
-	{[]Code{Quarantine}, "it is not in quarantine after a swap", planning, needRest},
+	{[]Code{DatastorePresent}, "no old datastore lies where its etcd would take it up", untilStart, needNoDatastore},
+	{[]Code{Quarantine}, "it is not in quarantine after a swap", planning, needNoQuarantine},
 	// Once it votes, guardPairs requires this of all voters.
 	{[]Code{PairUnreachable}, "it reaches every voter that stays, and the leader", planning, needPaths},
-	// This row must stay the last one: see disqualifies.
+	// This row must stay the last one: the choice of a destination leaves it out.
 	{[]Code{SamplesMissing, NoCandidate, NotHeld}, "it has been fit for a whole window, beside the voters of the destination", planning, needFit},
 }
 
-// lacks returns the first need that a host does not meet in a phase, or nil.
+// lacks returns the refusal for the first condition for a vote that a host does not meet in a phase, or nil.
 func (a *assessment) lacks(host string, place vacancy, at phase) *Refusal {
-	return a.firstUnmet(needs, host, place, at)
+	return a.firstUnmetNeed(needs, host, place, at)
 }
 
-// disqualifies is lacks before planning, without the need to be fit. The choice of a destination judges
-// fitness itself.
+// disqualifies returns the first refusal of a candidate before planning, without the need to be fit. The choice
+// of a destination judges fitness itself.
 func (a *assessment) disqualifies(host string, place vacancy) *Refusal {
-	return a.firstUnmet(needs[:len(needs)-1], host, place, planning)
+	return a.firstUnmetNeed(needs[:len(needs)-1], host, place, planning)
 }
 
-func (a *assessment) firstUnmet(table []need, host string, place vacancy, at phase) *Refusal {
+// firstUnmetNeed returns the refusal of the first row of a table that a host does not meet in a phase, or nil.
+func (a *assessment) firstUnmetNeed(table []need, host string, place vacancy, at phase) *Refusal {
 	h := a.hosts[host]
 	for _, n := range table {
 		if n.when&at == 0 {
 			continue
 		}
-		if r := n.find(a, h, place); r != nil {
+		if r := n.check(a, h, place); r != nil {
 			r.Subject = cmp.Or(r.Subject, host)
 			return r
 		}
@@ -71,6 +72,7 @@ func (a *assessment) firstUnmet(table []need, host string, place vacancy, at pha
 	return nil
 }
 
+// needAgent requires that the host's agent answers.
 func needAgent(_ *assessment, h *Host, _ vacancy) *Refusal {
 	if h.Reachable {
 		return nil
@@ -93,7 +95,7 @@ func needEvidence(_ *assessment, h *Host, _ vacancy) *Refusal {
 	if len(missing) == 0 {
 		return nil
 	}
-	return new(owner(NotQualified, "", "not measured: "+strings.Join(missing, ", "), explain(h.Name)))
+	return new(owner(NotQualified, "", "not measured: "+strings.Join(missing, ", "), explainAdvice(h.Name)))
 }
 
 // needVersion compares the candidate's versions with the voters'. K3s contains etcd, so a newer
@@ -113,35 +115,39 @@ func needVersion(a *assessment, h *Host, place vacancy) *Refusal {
 	return nil
 }
 
+// needServer requires that the host's agent can start and stop its etcd, if Suffrage may act.
 func needServer(a *assessment, h *Host, _ vacancy) *Refusal {
 	return a.unarmed(h.Name, "it cannot be made a voter")
 }
 
-// unarmed says that in active mode Suffrage cannot change anything on this host. Dry-run only
+// unarmed refuses a host whose agent cannot start and stop an etcd server, if Suffrage may act. Dry-run only
 // reports, so it needs no orders. If the agent does not answer, another refusal says so.
-func (a *assessment) unarmed(host, so string) *Refusal {
+func (a *assessment) unarmed(host, consequence string) *Refusal {
 	h := a.hosts[host]
 	if !(a.in.MayAct() && h.Reachable && h.Facts.Server == nil) {
 		return nil
 	}
 	if why := h.Facts.ServerError; why != "" {
-		return new(hold(NotQualified, host, "its agent cannot read the state of its etcd server, so "+so+": "+why, onHost(host, agentLog)))
+		return new(hold(NotQualified, host, "its agent cannot read the state of its etcd server, so "+consequence+": "+why, onHost(host, agentLog)))
 	}
-	return new(owner(NotQualified, host, "its agent controls no etcd server, so "+so, a.in.Policy.setUnit(host)))
+	return new(owner(NotQualified, host, "its agent controls no etcd server, so "+consequence, a.in.Policy.setUnitAdvice(host)))
 }
 
+// needCertificate requires that the host's etcd certificate has not expired.
 func needCertificate(a *assessment, h *Host, _ vacancy) *Refusal {
-	why := a.in.expired(h)
+	why := a.in.describeExpiredCert(h)
 	if why == "" || a.in.Policy.Distro().Embedded { // K3s renews it when its server starts, and only then
 		return nil
 	}
-	return new(owner(NotQualified, "", why, a.in.renew(h.Name)+thenCheck(h.Name)))
+	return new(owner(NotQualified, "", why, a.in.renewAdvice(h.Name)+thenCheckAdvice(h.Name)))
 }
 
 // logRoom is the space for a voter's write-ahead log. etcd allocates each file of 64 MiB in
 // advance, and stops if it cannot.
 const logRoom = 2 * 64 << 20
 
+// needSpace requires disk space for etcd's log and two copies of the database. Once the host votes, one copy is
+// enough.
 func needSpace(a *assessment, h *Host, _ vacancy) *Refusal {
 	copies := int64(2) // one to receive, and one to work on
 	if a.isVoter(h.Name) {
@@ -169,31 +175,34 @@ func needNode(a *assessment, h *Host, _ vacancy) *Refusal {
 	return new(hold(HostNotReady, "", "its Node has been Ready only since "+stamp(since), "wait until "+stamp(since.Add(window))))
 }
 
+// needPrepared requires that `suffrage standby check` finds nothing missing on the host.
 func needPrepared(_ *assessment, h *Host, _ vacancy) *Refusal {
 	p := h.Facts.Prepared
 	if p == nil || p.Ready {
 		return nil
 	}
-	return new(owner(NotQualified, "", "it is not prepared: "+some(p.Lacks, 3), onHost(h.Name, "sudo suffrage standby check")))
+	return new(owner(NotQualified, "", "it is not prepared: "+joinAtMost(p.Lacks, 3), onHost(h.Name, "sudo suffrage standby check")))
 }
 
-// some joins the first texts, and says how many more there are.
-func some(texts []string, most int) string {
+// joinAtMost joins the first texts, and says how many more there are.
+func joinAtMost(texts []string, most int) string {
 	if more := len(texts) - most; more > 0 {
 		return strings.Join(texts[:most], "; ") + fmt.Sprintf("; and %d more", more)
 	}
 	return strings.Join(texts, "; ")
 }
 
-func needEmpty(_ *assessment, h *Host, _ vacancy) *Refusal {
+// needNoDatastore requires that the host has no old datastore, because its etcd would start with that.
+func needNoDatastore(_ *assessment, h *Host, _ vacancy) *Refusal {
 	if s := h.Facts.Server; s == nil || !s.Datastore {
 		return nil
 	}
 	return new(owner(DatastorePresent, "", "it has an old datastore, and its etcd would start with that", "move that datastore aside; to see how, "+onHost(h.Name, "sudo suffrage standby check")))
 }
 
-func needRest(a *assessment, h *Host, _ vacancy) *Refusal {
-	until, why := a.quarantined(h.Name)
+// needNoQuarantine refuses a host that is in quarantine after a failed swap, or after it lost its vote.
+func needNoQuarantine(a *assessment, h *Host, _ vacancy) *Refusal {
+	until, why := a.quarantineEnd(h.Name)
 	if !a.in.Now.Before(until) {
 		return nil
 	}
@@ -207,22 +216,24 @@ func needPaths(a *assessment, h *Host, place vacancy) *Refusal {
 		if v == place.out && v != a.leader {
 			continue
 		}
-		if r := a.with(h.Name, v).cut(); r != nil {
-			return new(unreachable(h.Name+","+v, r))
+		if r := a.with(h.Name, v).cutDirection(); r != nil {
+			return new(unreachableRefusal(h.Name+","+v, r))
 		}
 	}
 	return nil
 }
 
-// fitWhole is the next step for a candidate that is not fit, or has not been fit for long enough.
+// fitWhole returns the advice for a candidate that is not fit, or has not been fit for long enough.
 func (a *assessment) fitWhole(host string) string {
 	return fmt.Sprintf("wait until %s has been fit for %s", host, a.in.Policy.holdTime())
 }
 
+// needFit requires that the host has been fit for a whole window, beside the voters that it would join. Its
+// link to the leader must be measured too.
 func needFit(a *assessment, h *Host, place vacancy) *Refusal {
 	evidence := a.evidence(h.Name, place.beside)
 	if place.tolerated != nil {
-		evidence = only(evidence, func(r fitness.Reading) bool { return unknown(r) || !a.tolerable(r, place.tolerated) })
+		evidence = only(evidence, func(r fitness.Reading) bool { return isUnknown(r) || !a.tolerable(r, place.tolerated) })
 	}
 	if v := a.leader; v != "" && v != h.Name && !slices.Contains(place.beside, v) {
 		if r := a.pair(h.Name, v); r.Band == fitness.Unknown {
@@ -233,26 +244,26 @@ func needFit(a *assessment, h *Host, place vacancy) *Refusal {
 	// enough that the host is measured, and that nothing is over its limit.
 	bad := func(r fitness.Reading) bool {
 		unmeasured := r.Count == 0 || strings.HasPrefix(r.Note, fitness.ProbeFails)
-		return r.Band == fitness.Over || unmeasured || a.regrowing() && a.showsDanger(r)
+		return r.Band == fitness.Over || unmeasured || a.isRegrowing() && a.showsDanger(r)
 	}
 	if a.halfway() && !slices.ContainsFunc(evidence, bad) {
 		return nil
 	}
 	switch v := fitness.Judge(h.Name, evidence); {
 	case v.Status == fitness.StatusUnknown:
-		return new(hold(SamplesMissing, "", "", windowsFull).about(only(evidence, notUnder), 3))
+		return new(hold(SamplesMissing, "", "", windowsFull).about(only(evidence, missesCandidateLimit), 3))
 	case v.Status != fitness.Fit:
 		r := hold(NoCandidate, "", v.String(), a.fitWhole(h.Name))
-		r.Figures = data(only(evidence, notUnder))
+		r.Figures = data(only(evidence, missesCandidateLimit))
 		if slices.ContainsFunc(v.Reasons, func(r fitness.Reason) bool { return r.Repeated }) {
 			r.Next = forgive(h.Name)
 		}
 		if fitness.Figure(h.Facts.MemoryTotal) <= a.memory(h.Name).Limit.Candidate { // waiting would not help
-			r.Kind, r.Next = Owner, addMemory(h.Name)
+			r.Kind, r.Next = Owner, addMemoryAdvice(h.Name)
 		}
 		return &r
 	case !v.Whole:
-		return new(a.notHeld("", v, a.fitWhole(h.Name)))
+		return new(a.notHeldRefusal("", v, a.fitWhole(h.Name)))
 	}
 	return nil
 }

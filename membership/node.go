@@ -66,9 +66,9 @@ func (h *Host) notReady() *Refusal {
 	return new(hold(HostNotReady, h.Name, fmt.Sprintf("its Node is not Ready: %s", h.Node.Ready), "kubectl describe node "+h.Name))
 }
 
-// staleNode refuses a host that has rebooted during its maintenance, while its Node is of the boot
-// before. Kubernetes calls such a Node Ready for another 50 s, even if no kubelet starts.
-func (h *Host) staleNode(d *Downtime) *Refusal {
+// checkStaleNode refuses a host that has rebooted during its maintenance, until its kubelet reports the new
+// boot. Kubernetes calls such a Node Ready for another 50 s, even if no kubelet starts.
+func (h *Host) checkStaleNode(d *Downtime) *Refusal {
 	if d == nil || d.Host != h.Name || d.Boot == "" {
 		return nil
 	}
@@ -85,17 +85,17 @@ func (h *Host) runsKubelet() bool {
 	return h != nil && (h.Facts.Server != nil && h.Facts.Server.Kubelet || h.Node != nil && h.Node.Kubelet != "")
 }
 
-// uncheckedKubelet reports whether the host's K3s server runs a kubelet that its agent is too old to
+// hasUncheckedKubelet reports whether the host's K3s server runs a kubelet that its agent is too old to
 // check. Such a server must not stay etcd-only: K3s can send the kubelet to the host's own stopped
 // API server, and the pods are evicted.
-func (h *Host) uncheckedKubelet() bool {
+func (h *Host) hasUncheckedKubelet() bool {
 	s := h.server()
 	return s != nil && s.Checks == nil && h.runsKubelet()
 }
 
-// unserving says what does not work on a K3s server, besides etcd. It is empty if all works, or if
+// whyNotServing says what does not work on a K3s server, besides etcd. It is empty if all works, or if
 // the agent is too old to tell.
-func unserving(s *fitness.ServerFacts) string {
+func whyNotServing(s *fitness.ServerFacts) string {
 	switch c := s.Checks; {
 	case c == nil:
 	case c.APIServer != "" && s.Grade != fitness.EtcdOnly:
@@ -106,16 +106,17 @@ func unserving(s *fitness.ServerFacts) string {
 	return ""
 }
 
-// unservingVoter refuses a voter whose API server or kubelet does not work. After a restart of K3s
+// checkVoterServes refuses a voter whose API server or kubelet does not work. After a restart of K3s
 // alone, its Node is still Ready and has the same boot ID.
-func (a *assessment) unservingVoter(h *Host) *Refusal {
+func (a *assessment) checkVoterServes(h *Host) *Refusal {
 	s := h.server()
-	if s == nil || !a.isVoter(h.Name) || unserving(s) == "" {
+	if s == nil || !a.isVoter(h.Name) || whyNotServing(s) == "" {
 		return nil
 	}
-	return new(waitForK3s(h.Name, unserving(s)))
+	return new(notServingRefusal(h.Name, whyNotServing(s)))
 }
 
-func waitForK3s(host, why string) Refusal {
+// notServingRefusal returns the refusal for a host whose API server or kubelet does not work yet.
+func notServingRefusal(host, why string) Refusal {
 	return hold(HostNotReady, host, why, "wait, or see K3s's log "+onHost(host, "journalctl -u 'k3s*'"))
 }

@@ -14,62 +14,62 @@ import (
 // 15 s with K3s's timing. A call that ended without an answer may still take effect until then.
 const callTime = 30 * time.Second
 
-// operate returns the open operation as it has to be written down, and its next act or what holds
-// it up. It decides from the current state, never from what was done before. So a new controller
-// finds the same next act, wherever the last one died.
-func (a *assessment) operate() (Operation, *Act, []Refusal) {
-	m := &motion{fleet: a, inputs: &a.in, voters: a.voters, leader: a.leader, op: a.in.Open.clone()}
+// advanceOperation returns the open operation as the journal has to store it, with its next act or the refusals
+// that delay it. It decides from the current state, never from what was done before. So a new controller finds
+// the same next act, wherever the last one died.
+func (a *assessment) advanceOperation() (Operation, *Act, []Refusal) {
+	m := &stateMachine{fleet: a, inputs: &a.in, voters: a.voters, leader: a.leader, op: a.in.Open.clone()}
 	// It is recorded, but still in the journal: only finishing it is left.
 	if ended := find(a.in.Operations, func(o Operation) bool { return o.ID == m.op.ID }); ended != nil {
 		act, _ := m.finish(ended.Outcome, "it is already recorded")
 		return *ended, act, nil
 	}
-	m.resume()
-	m.find()
-	m.learn()
+	m.restartWaitsInNewTerm()
+	m.findMembers()
+	m.recordFailure()
 	m.recordStoredSwap()
-	foreign := m.foreign()
-	act, held := (*Act)(nil), foreign
-	stop, x := m.inputs.Policy.Stop, m.trapped()
+	foreign := m.checkForeignChanges()
+	act, refusals := (*Act)(nil), foreign
+	stop, fenced := m.inputs.Policy.Stop, m.fencedVoter()
 	stopped := stop != nil && stop.Operation == m.op.ID
 	switch {
-	case held == nil && !stopped:
-		act, held = m.next()
-	case m.requested(m.op.Out) != nil: // an ended operation leaves no requested removal
-		act, held = m.do(WithdrawRemoval, "remove", m.op.Out, m.op.OutMember, m.takenOver(held)), nil
-	case stopped && x != nil && m.failed(Unfence, x.Host) && m.heldFor(OrderFailing, x.Host) > m.inputs.Policy.StallTime.Std():
-		act, held = m.finish(Stopped, "stopped by "+stop.By+"; "+x.Host+" is still fenced")
-	case x != nil && m.canUnfence(x.Host):
-		act, held = m.do(Unfence, "remove", x.Host, x.ID, "it votes, so it must be able to start: "+m.takenOver(held)), nil
-	case x != nil && stopped:
-		act, held = m.wait("remove", "the requested removal of "+x.Host+" may still happen"), nil
-	case stopped && m.op.swapStored() && !m.op.began("remove").IsZero() && m.settling():
+	case refusals == nil && !stopped:
+		act, refusals = m.nextAct()
+	case m.requestedRemoval(m.op.Out) != nil: // an ended operation leaves no requested removal
+		act, refusals = m.beginAct(WithdrawRemoval, "remove", m.op.Out, m.op.OutMember, m.whyInterrupted(refusals)), nil
+	case stopped && fenced != nil && m.lastActFailed(Unfence, fenced.Host) && m.refusedFor(OrderFailing, fenced.Host) > m.inputs.Policy.StallTime.Std():
+		act, refusals = m.finish(Stopped, "stopped by "+stop.By+"; "+fenced.Host+" is still fenced")
+	case fenced != nil && m.canUnfence(fenced.Host):
+		act, refusals = m.beginAct(Unfence, "remove", fenced.Host, fenced.ID, "it votes, so it must be able to start: "+m.whyInterrupted(refusals)), nil
+	case fenced != nil && stopped:
+		act, refusals = m.wait("remove", "the requested removal of "+fenced.Host+" may still happen"), nil
+	case stopped && m.op.isSwapStored() && !m.op.stepBegan("remove").IsZero() && m.hasPendingCall():
 		// A sleeper has no fence, and it forgets the stored swap once the operation has ended.
-		act, held = m.wait("remove", "the requested removal of "+m.op.Out+" may still happen"), nil
+		act, refusals = m.wait("remove", "the requested removal of "+m.op.Out+" may still happen"), nil
 	case stopped:
-		act, held = m.finish(Stopped, "stopped by "+stop.By)
+		act, refusals = m.finish(Stopped, "stopped by "+stop.By)
 	}
-	if len(held) > 0 {
-		m.op.note(held[0].String())
+	if len(refusals) > 0 {
+		m.op.noteDelay(refusals[0].String())
 	}
-	if r := m.failing(act); r != nil {
-		held = append(foreign, *r)
+	if r := m.checkFailedOrder(act); r != nil {
+		refusals = append(foreign, *r)
 	}
-	return *m.op, act, held
+	return *m.op, act, refusals
 }
 
-// failing says that a host's agent failed to carry out an order. The order is repeated, so this
-// refusal stands beside the act.
-func (m *motion) failing(a *Act) *Refusal {
+// checkFailedOrder returns a refusal if the act repeats an order that a host's agent has just failed to carry
+// out. The order is still repeated, so the decision has both the act and this refusal.
+func (m *stateMachine) checkFailedOrder(a *Act) *Refusal {
 	agentOrders := []Verb{StartMember, Fence, Unfence, Retire, Regrade}
-	if a == nil || !m.failed(a.Verb, a.Host) || !slices.Contains(agentOrders, a.Verb) {
+	if a == nil || !m.lastActFailed(a.Verb, a.Host) || !slices.Contains(agentOrders, a.Verb) {
 		return nil
 	}
 	r := hold(OrderFailing, a.Host, fmt.Sprintf("its agent failed to carry out %q: %s", a.Verb, m.inputs.Failed.Error), onHost(a.Host, agentLog)+"; the order is repeated until it succeeds")
-	if m.heldFor(OrderFailing, a.Host) > m.inputs.Policy.Window() {
+	if m.refusedFor(OrderFailing, a.Host) > m.inputs.Policy.Window() {
 		r.Kind = Owner
 	}
-	if a.Verb == Fence && m.op.Change() == RemoveDead && m.byItself() { // see dispensable
+	if a.Verb == Fence && m.op.Change() == RemoveDead && m.joinsItself() { // see canSkipOrder
 		r.Next = "switch " + a.Host + " off; while it runs, its K3s could join again; to see why the order fails, " + onHost(a.Host, agentLog)
 	}
 	return &r
@@ -78,41 +78,43 @@ func (m *motion) failing(a *Act) *Refusal {
 // earlierOrder is why an operation waits before its next change.
 const earlierOrder = "an earlier order may still take effect"
 
-// trapped returns a voter of this operation that is fenced, or nil. Such a voter could not start
+// fencedVoter returns a voter of this operation that is fenced, or nil. Such a voter could not start
 // again once it is down.
-func (m *motion) trapped() *Member {
+func (m *stateMachine) fencedVoter() *Member {
 	for _, x := range []*Member{m.outgoing, m.incoming} {
-		if x != nil && !x.Learner && m.barred(x.Host) {
+		if x != nil && !x.Learner && m.hasFence(x.Host) {
 			return x
 		}
 	}
 	return nil
 }
 
-// barred reports whether a host is fenced. It includes hosts in Unable, because a voter's fence
-// must be lifted whatever else its agent failed to do.
-func (m *motion) barred(host string) bool {
+// hasFence reports whether a host has a fence, proven or not. It includes hosts in Unable, because a voter's
+// fence must be lifted whatever else its agent failed to do.
+func (m *stateMachine) hasFence(host string) bool {
 	s := m.inputs.View.host(host).server()
 	return s != nil && s.Barred()
 }
 
 // canUnfence reports whether the host is fenced and the fence can be lifted safely now. It cannot
 // while an earlier call, perhaps a removal, may still take effect.
-func (m *motion) canUnfence(host string) bool {
-	return m.barred(host) && (!m.settling() || m.failed(Unfence, host))
+func (m *stateMachine) canUnfence(host string) bool {
+	return m.hasFence(host) && (!m.hasPendingCall() || m.lastActFailed(Unfence, host))
 }
 
-// takenOver says why a requested removal is withdrawn.
-func (m *motion) takenOver(held []Refusal) string {
-	if len(held) > 0 {
-		return held[0].String()
+// whyInterrupted says why the operation cannot go on: somebody else changed the members, or the owner stopped
+// it.
+func (m *stateMachine) whyInterrupted(refusals []Refusal) string {
+	if len(refusals) > 0 {
+		return refusals[0].String()
 	}
 	return "stopped by " + m.inputs.Policy.Stop.By
 }
 
-// motion is the open operation during one decision.
-type motion struct {
-	fleet  outlook
+// stateMachine finds the next act of the open operation. It lasts for one decision, and changes only its own
+// copy of the operation.
+type stateMachine struct {
+	fleet  fleetChecks
 	inputs *Inputs
 	voters []string // the hosts that vote
 	leader string   // the one that leads
@@ -121,26 +123,27 @@ type motion struct {
 	incoming, outgoing *Member
 }
 
-// outlook is what an operation has to know about the fleet. Everything else is in the inputs.
-type outlook interface {
-	// against gives the guards' refusals of a change at a moment.
-	against(c change, at phase) []Refusal
-	// lacks is what a host lacks for a vote at a moment, or nil.
+// fleetChecks is what an operation has to know about the fleet. Everything else is in the inputs.
+type fleetChecks interface {
+	// checkGuards returns the guards' refusals of a change in a phase.
+	checkGuards(c change, at phase) []Refusal
+	// lacks returns the first condition for a vote that a host does not meet in a phase, or nil.
 	lacks(host string, place vacancy, at phase) *Refusal
-	// judge is the verdict on a host beside the voters that stay.
-	judge(host string, op Operation) fitness.Verdict
-	// heir is the voter that takes over leadership from a host, or "".
-	heir(from string, op Operation) string
+	// verdictDuring returns the verdict on a host beside the voters that stay.
+	verdictDuring(host string, op Operation) fitness.Verdict
+	// chooseSuccessor returns the voter that takes over leadership from a host, or "".
+	chooseSuccessor(from string, op Operation) string
 	// handsOverFirst reports whether an outgoing leader hands over before the new member joins.
 	handsOverFirst(op Operation) bool
 	// tolerable reports whether a reading may miss its limit.
 	tolerable(r fitness.Reading, tolerated []fitness.Signal) bool
-	// own gives the readings that concern the host alone. The next call overwrites them.
-	own(host string) []fitness.Reading
+	// ownReadings returns the readings that concern the host alone. The next call overwrites them.
+	ownReadings(host string) []fitness.Reading
 }
 
-// resume restarts every wait under a new controller, because its clock is another one.
-func (m *motion) resume() {
+// restartWaitsInNewTerm restarts every wait when a new controller takes over, because its clock may differ from
+// the last one's.
+func (m *stateMachine) restartWaitsInNewTerm() {
 	now := m.inputs.Now
 	if m.op.Term != m.inputs.Term {
 		m.op.Term, m.op.Resumed, m.op.SoakedSince = m.inputs.Term, now, time.Time{}
@@ -152,10 +155,10 @@ func (m *motion) resume() {
 	}
 }
 
-// since is how long ago something was, as this controller saw it. A time far in the future is from
-// a controller whose clock was ahead. A time slightly in the future means that this host's clock
-// was set back, so the wait has just begun.
-func (m *motion) since(t time.Time) time.Duration {
+// since returns how long ago something happened, as this controller saw it. A time far in the future is from a
+// controller whose clock was ahead. A time slightly in the future means that this host's clock was set back, so
+// the wait has just begun.
+func (m *stateMachine) since(t time.Time) time.Duration {
 	now := m.inputs.Now
 	if !t.IsZero() && (m.op.Resumed.After(t) || t.Sub(now) > callTime) {
 		t = m.op.Resumed
@@ -166,40 +169,41 @@ func (m *motion) since(t time.Time) time.Duration {
 	return max(0, now.Sub(t))
 }
 
-// failed reports whether the newest act was this one and had an error.
-func (m *motion) failed(v Verb, host string) bool {
+// lastActFailed reports whether the operation's newest act had this verb and host, and failed.
+func (m *stateMachine) lastActFailed(v Verb, host string) bool {
 	f := m.inputs.Failed
 	return f != nil && f.Operation == m.op.ID && f.Verb == v && f.Host == host
 }
 
-// learn records why the last act failed.
-func (m *motion) learn() {
+// recordFailure notes in the journal why the last act failed. It also lists the hosts that could not save the
+// snapshot, and those whose failing orders the operation can skip.
+func (m *stateMachine) recordFailure() {
 	f := m.inputs.Failed
 	if f == nil || f.Operation != m.op.ID {
 		return
 	}
-	m.op.note(fmt.Sprintf("%s %s: %s", f.Verb, f.Host, f.Error))
+	m.op.noteDelay(fmt.Sprintf("%s %s: %s", f.Verb, f.Host, f.Error))
 	stall := m.inputs.Policy.StallTime.Std()
 	switch {
 	// A snapshot that still runs gets half of the stall time before another voter saves one.
-	case f.Verb == SaveSnapshot && (!f.Unknown || m.since(m.op.began("snapshot")) > stall/2):
+	case f.Verb == SaveSnapshot && (!f.Unknown || m.since(m.op.stepBegan("snapshot")) > stall/2):
 		others := slices.DeleteFunc(m.op.Unsaved, func(h string) bool { return h == f.Host })
 		m.op.Unsaved = append(others, f.Host)
-	case m.heldFor(OrderFailing, f.Host) > startTime && m.dispensable(*f) && !slices.Contains(m.op.Unable, f.Host):
+	case m.refusedFor(OrderFailing, f.Host) > startTime && m.canSkipOrder(*f) && !slices.Contains(m.op.Unable, f.Host):
 		m.op.Unable = append(m.op.Unable, f.Host)
 	}
 }
 
-// dispensable reports whether the operation can go on without this order, as if the agent were
+// canSkipOrder reports whether the operation can go on without this order, as if the agent were
 // silent. An example is a host whose disk is read-only.
-func (m *motion) dispensable(f Failure) bool {
+func (m *stateMachine) canSkipOrder(f Failure) bool {
 	s := m.inputs.View.host(f.Host).server()
 	switch f.Verb {
 	case Fence: // a K3s server would join again without it
-		return !m.byItself() && (f.Host == m.op.In || f.Host == m.op.Out && m.op.Change() == RemoveDead)
+		return !m.joinsItself() && (f.Host == m.op.In || f.Host == m.op.Out && m.op.Change() == RemoveDead)
 	case Retire: // only the end of the operation needs it
-		noVote := f.Host == m.op.In && !m.byItself() || f.Host == m.op.Out && m.gone()
-		return noVote && m.heldFor(OrderFailing, f.Host) > m.inputs.Policy.StallTime.Std()
+		noVote := f.Host == m.op.In && !m.joinsItself() || f.Host == m.op.Out && m.isOutgoingRemoved()
+		return noVote && m.refusedFor(OrderFailing, f.Host) > m.inputs.Policy.StallTime.Std()
 	case Unfence: // there is no fence; the order only showed the Term
 		return f.Host == m.op.Out && s != nil && !s.Barred()
 	}
@@ -208,104 +212,109 @@ func (m *motion) dispensable(f Failure) bool {
 
 // serverOf returns what a host's agent reports about its server, or nil if the agent reports
 // nothing or cannot carry out orders.
-func (m *motion) serverOf(host string) *fitness.ServerFacts {
+func (m *stateMachine) serverOf(host string) *fitness.ServerFacts {
 	if slices.Contains(m.op.Unable, host) {
 		return nil
 	}
 	return m.inputs.View.host(host).server()
 }
 
-// find looks up the two members, and learns the newcomer's ID from the list.
-func (m *motion) find() {
+// findMembers looks up the incoming and the outgoing member. It takes the ID of the incoming one from the
+// member list, because the call that added it may have had no answer.
+func (m *stateMachine) findMembers() {
 	for _, x := range m.inputs.View.Members {
 		// A server that joins by itself may have been removed and have joined again.
-		again := m.started() && m.inputs.View.member(m.op.InMember) == nil
-		if (m.op.InMember == "" || again) && m.joins(x) {
+		again := m.wasSelfJoinOrdered() && m.inputs.View.member(m.op.InMember) == nil
+		if (m.op.InMember == "" || again) && m.isNewMember(x) {
 			m.op.InMember, m.op.SoakedSince = x.ID, time.Time{} // an earlier member's soak does not count
 		}
 	}
 	m.incoming, m.outgoing = m.inputs.View.member(m.op.InMember), m.inputs.View.member(m.op.OutMember)
 }
 
-// joins reports whether the member is the one that the operation added, but whose add had no
-// answer.
-func (m *motion) joins(x Member) bool {
-	joinBegan := m.gives() && !m.op.began("join").IsZero()
+// isNewMember reports whether the operation added this member: it was not there before, and has the incoming
+// host's peer URL.
+func (m *stateMachine) isNewMember(x Member) bool {
+	joinBegan := m.givesVote() && !m.op.stepBegan("join").IsZero()
 	return joinBegan && !slices.Contains(m.op.MembersBefore, x.ID) && slices.Contains(x.PeerURLs, m.op.InPeer)
 }
 
-// foreign reports changes by somebody else: a member that this operation neither found nor added,
-// or another cluster. Then the operation stops and repairs nothing.
-func (m *motion) foreign() []Refusal {
+// checkForeignChanges refuses if somebody else added or removed a member, or replaced the cluster. Then the
+// operation waits for the owner and repairs nothing.
+func (m *stateMachine) checkForeignChanges() []Refusal {
 	v := m.inputs.View
 	if v.ClusterID != m.op.ClusterID {
 		return []Refusal{owner(ClusterReplaced, "", fmt.Sprintf("operation %s belongs to cluster %s, but this is %s", m.op.ID, m.op.ClusterID, v.ClusterID),
 			"check the members, then: suffrage operations stop "+m.op.ID)}
 	}
-	var odd []string
+	var changes []string
 	for _, x := range v.Members {
 		if x.ID != m.op.InMember && !slices.Contains(m.op.MembersBefore, x.ID) {
-			odd = append(odd, x.Label()+" ("+x.ID+") was added")
+			changes = append(changes, x.Label()+" ("+x.ID+") was added")
 		}
 	}
 	for _, id := range m.op.MembersBefore {
 		if m.inputs.View.member(id) == nil && id != m.op.OutMember {
-			odd = append(odd, id+" was removed")
+			changes = append(changes, id+" was removed")
 		}
 	}
-	if m.gone() && m.gives() && (m.incoming == nil || m.incoming.Learner) {
-		odd = append(odd, m.op.OutMember+" was removed, but "+m.op.In+" does not vote yet")
+	if m.isOutgoingRemoved() && m.givesVote() && (m.incoming == nil || m.incoming.Learner) {
+		changes = append(changes, m.op.OutMember+" was removed, but "+m.op.In+" does not vote yet")
 	}
-	if len(odd) == 0 {
+	if len(changes) == 0 {
 		return nil
 	}
-	slices.Sort(odd)
-	return []Refusal{owner(MembershipChanged, "", fmt.Sprintf("somebody else changed the members during operation %s: %s", m.op.ID, strings.Join(odd, ", ")),
+	slices.Sort(changes)
+	return []Refusal{owner(MembershipChanged, "", fmt.Sprintf("somebody else changed the members during operation %s: %s", m.op.ID, strings.Join(changes, ", ")),
 		"check the members, then: suffrage operations stop "+m.op.ID)}
 }
 
-// gone reports whether the outgoing member is removed. From then on the operation cannot be undone.
-func (m *motion) gone() bool { return m.op.Change().Takes() && m.outgoing == nil }
+// isOutgoingRemoved reports whether the outgoing member is removed. From then on the operation cannot be undone.
+func (m *stateMachine) isOutgoingRemoved() bool { return m.op.Change().Takes() && m.outgoing == nil }
 
-func (m *motion) next() (*Act, []Refusal) {
+// nextAct returns the next act of an operation that nobody has interrupted, or the refusals that delay it. It
+// also decides whether the operation goes on or is undone.
+func (m *stateMachine) nextAct() (*Act, []Refusal) {
 	if m.op.TurnedBack == "" {
-		m.op.TurnedBack = m.drainFailed()
+		m.op.TurnedBack = m.reasonToAbortDrain()
 	}
 	if m.op.Change().Regrades() {
-		return m.regrade()
+		return m.nextRegradeAct()
 	}
-	if m.gone() {
+	if m.isOutgoingRemoved() {
 		m.op.TurnedBack = "" // it was being undone, but the removal happened
 		return m.cleanUp()
 	}
 	if m.op.TurnedBack == "" {
-		m.op.TurnedBack = m.reasonToTurn()
+		m.op.TurnedBack = m.reasonToUndo()
 	}
 	if m.op.TurnedBack != "" {
-		return m.back()
+		return m.continueUndo()
 	}
 	if act := m.storeSwap(); act != nil {
 		return act, nil
 	}
-	return m.forth()
+	return m.goForward()
 }
 
-func (m *motion) do(v Verb, step, host, member, why string) *Act {
-	record := m.op.at(step, m.inputs.Now)
+// beginAct returns an act, and enters its step in the journal. If the act can take effect after its call has
+// ended, the journal also gets the time, so that later acts can wait for it.
+func (m *stateMachine) beginAct(v Verb, step, host, member, why string) *Act {
+	record := m.op.enterStep(step, m.inputs.Now)
 	a := &Act{Verb: v, Step: step, Host: host, Member: member, Why: why}
 	late := true // its effect may come after the call has ended
 	switch v {
 	case AddLearner, StartMember:
-		if v == AddLearner || m.byItself() && !m.started() {
+		if v == AddLearner || m.joinsItself() && !m.wasSelfJoinOrdered() {
 			record.Begun = m.inputs.Now // the wait for the new member begins now
 		}
 		a.Peer = m.op.InPeer
 	case Unfence:
 		m.op.Unfenced = m.inputs.Now
 	case RemoveMember:
-		late = m.byItself() // after its fence is lifted, a removed server joins again
+		late = m.joinsItself() // after its fence is lifted, a removed server joins again
 	case Retire:
-		late = m.started() && host == m.op.In && m.incoming == nil // it may have added itself just before
+		late = m.wasSelfJoinOrdered() && host == m.op.In && m.incoming == nil // it may have added itself just before
 	case Drain, SaveSnapshot, StoreSwap, Promote, MoveLeader, Finish, Wait:
 		late = false
 	}
@@ -315,20 +324,21 @@ func (m *motion) do(v Verb, step, host, member, why string) *Act {
 	return a
 }
 
-func (m *motion) wait(step, why string) *Act { return m.do(Wait, step, "", "", why) }
+// wait returns the act that does nothing in this round, and enters its step in the journal.
+func (m *stateMachine) wait(step, why string) *Act { return m.beginAct(Wait, step, "", "", why) }
 
-// settling reports whether an earlier call may still take effect.
-func (m *motion) settling() bool { return m.mayCome(m.op.Called) }
+// hasPendingCall reports whether an earlier call may still take effect.
+func (m *stateMachine) hasPendingCall() bool { return m.mayTakeEffect(m.op.Called) }
 
-// mayCome reports whether a call at that time may still take effect. The time is by this
-// controller's clock (see resume), which may have been set back a little.
-func (m *motion) mayCome(called time.Time) bool {
+// mayTakeEffect reports whether a call at that time may still take effect. The time is by this
+// controller's clock (see restartWaitsInNewTerm), which may have been set back a little.
+func (m *stateMachine) mayTakeEffect(called time.Time) bool {
 	return !called.IsZero() && m.inputs.Now.Sub(called) < callTime
 }
 
-// silentFor is how long a host's agent has not answered, 0 if it answers. A host outside the roster
-// never will.
-func (m *motion) silentFor(host string) time.Duration {
+// silentFor returns how long a host's agent has not answered, or 0 if it answers. A host outside the roster
+// will never answer, so its time exceeds every timeout.
+func (m *stateMachine) silentFor(host string) time.Duration {
 	switch h := m.inputs.View.host(host); {
 	case h == nil:
 		return 1 << 62
@@ -339,19 +349,19 @@ func (m *motion) silentFor(host string) time.Duration {
 	}
 }
 
-// against gives the guards' refusals of the operation at a moment.
-func (m *motion) against(at phase) []Refusal {
+// checkGuards returns the guards' refusals of the operation in a phase.
+func (m *stateMachine) checkGuards(at phase) []Refusal {
 	leaves := m.inputs.View.member(cmp.Or(m.op.OutMember, m.op.Member))
-	return m.fleet.against(change{kind: m.op.Change(), leaves: leaves}, at)
+	return m.fleet.checkGuards(change{kind: m.op.Change(), leaves: leaves}, at)
 }
 
 // checkVotersExcept checks whether a vote may be taken away: every voter but this one must be healthy, even if
 // etcd would accept less.
-func (m *motion) checkVotersExcept(id string) []Refusal {
-	return m.fleet.against(change{kind: m.op.Change(), leaves: m.inputs.View.member(id)}, voting)
+func (m *stateMachine) checkVotersExcept(id string) []Refusal {
+	return m.fleet.checkGuards(change{kind: m.op.Change(), leaves: m.inputs.View.member(id)}, voting)
 }
 
-// requested returns the removal that this operation requested on a host, or nil.
-func (m *motion) requested(host string) *Removal {
+// requestedRemoval returns the removal that this operation requested on a host, or nil.
+func (m *stateMachine) requestedRemoval(host string) *Removal {
 	return find(m.inputs.View.Removals, func(r Removal) bool { return r.Host == host && r.Operation == m.op.ID })
 }

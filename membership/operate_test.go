@@ -93,7 +93,7 @@ func TestNewcomerHasItsTime(t *testing.T) {
 		t.Fatalf("want add-learner:\n%s", d)
 	}
 	f.in.Open = d.Operation
-	f.joined("h4", true, d.Operation.began("join"))
+	f.joined("h4", true, d.Operation.stepBegan("join"))
 	f.server("h4", []string{"stopped"})
 	if d = f.later(d, 5*time.Second); d.Step == nil || d.Step.Verb != StartMember {
 		t.Errorf("want its etcd started:\n%s", d)
@@ -127,7 +127,7 @@ func TestOperationIsWrittenBeforeTheAct(t *testing.T) {
 		if d.Step == nil || d.Step.Verb != AddLearner {
 			t.Fatalf("want add-learner:\n%s", d)
 		}
-		if d.Operation.Called.IsZero() || d.Operation.began("join").IsZero() {
+		if d.Operation.Called.IsZero() || d.Operation.stepBegan("join").IsZero() {
 			t.Fatalf("the intent is not in the operation: %+v", d.Operation)
 		}
 		if len(d.Operation.Steps) != 2 {
@@ -141,7 +141,7 @@ func TestOperationIsWrittenBeforeTheAct(t *testing.T) {
 func TestStepsDoNotGrow(t *testing.T) {
 	op := Operation{}
 	for i := range 100 {
-		op.at([]string{"join", "promote", "soak"}[i%3], testNow.Add(time.Duration(i)*time.Second))
+		op.enterStep([]string{"join", "promote", "soak"}[i%3], testNow.Add(time.Duration(i)*time.Second))
 		open := 0
 		for _, s := range op.Steps {
 			if s.Ended.IsZero() {

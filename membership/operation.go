@@ -92,7 +92,7 @@ type Operation struct {
 	Resumed time.Time `json:"resumed,omitzero"`
 }
 
-// ByController stands where nobody asked for a change: the controller wanted it because of the
+// ByController is the author of a change that nobody requested. The controller began it because of the
 // readings.
 const ByController = "controller"
 
@@ -119,7 +119,7 @@ func (o Operation) Title() string {
 	return Plan{Out: o.Out, In: o.In, Dead: o.Dead, OutMember: o.OutMember, Regrade: o.Regrade, To: o.To}.String()
 }
 
-// About are the hosts that the operation changes.
+// About returns the hosts that the operation changes.
 func (o Operation) About() []string {
 	return slices.DeleteFunc([]string{o.Out, o.In, o.Regrade}, func(h string) bool { return h == "" })
 }
@@ -130,15 +130,15 @@ func (o Operation) Open() bool { return o.Outcome == "" }
 // Failed reports whether it ended without doing what was planned.
 func (o Operation) Failed() bool { return o.Outcome == Undone || o.Outcome == Stopped }
 
-// clone is a copy. Changes to it do not change the original.
+// clone returns a copy whose steps and lists of hosts can change without changing the original.
 func (o Operation) clone() *Operation {
 	o.Steps, o.Unsaved, o.Unable = slices.Clone(o.Steps), slices.Clone(o.Unsaved), slices.Clone(o.Unable)
 	return &o
 }
 
-// at records that a step is under way, and ends the others. If the operation returns to a step,
+// enterStep records that a step is under way, and ends the others. If the operation returns to a step,
 // the step keeps its record. So there are at most as many records as steps.
-func (o *Operation) at(name string, now time.Time) *StepRecord {
+func (o *Operation) enterStep(name string, now time.Time) *StepRecord {
 	for i := range o.Steps {
 		if s := &o.Steps[i]; s.Ended.IsZero() {
 			s.Ended = now
@@ -153,8 +153,8 @@ func (o *Operation) at(name string, now time.Time) *StepRecord {
 	return r
 }
 
-// note records what delays the present step.
-func (o *Operation) note(text string) {
+// noteDelay records what delays the present step.
+func (o *Operation) noteDelay(text string) {
 	for i := range o.Steps {
 		if o.Steps[i].Ended.IsZero() {
 			o.Steps[i].Note = text
@@ -162,8 +162,8 @@ func (o *Operation) note(text string) {
 	}
 }
 
-// noted is what delayed the newest step that was delayed.
-func (o Operation) noted() string {
+// lastDelay returns the note of the newest step that was delayed. Without one it refers to the log.
+func (o Operation) lastDelay() string {
 	for _, s := range slices.Backward(o.Steps) {
 		if s.Note != "" {
 			return s.Note
@@ -172,14 +172,14 @@ func (o Operation) noted() string {
 	return "see the controller's log"
 }
 
-// began is when a step first began. It is zero if the step has not begun.
-func (o Operation) began(name string) time.Time { return o.step(name).Begun }
+// stepBegan returns when a step first began. It is zero if the step has not begun.
+func (o Operation) stepBegan(name string) time.Time { return o.stepRecord(name).Begun }
 
-// left is when a step last ended. It is zero while the step is under way, or if it has not
-// begun.
-func (o Operation) left(name string) time.Time { return o.step(name).Ended }
+// stepEnded returns when a step last ended. It is zero while the step is under way, or if it has not begun.
+func (o Operation) stepEnded(name string) time.Time { return o.stepRecord(name).Ended }
 
-func (o Operation) step(name string) StepRecord {
+// stepRecord returns the record of a step, or the zero value if the step has not begun.
+func (o Operation) stepRecord(name string) StepRecord {
 	i := slices.IndexFunc(o.Steps, func(s StepRecord) bool { return s.Name == name })
 	if i < 0 {
 		return StepRecord{}

@@ -11,9 +11,9 @@ func (o Operation) Permitted() bool {
 	return slices.ContainsFunc(o.Figures, func(d Datum) bool { return d.Name == permittedFigure })
 }
 
-// permitted reports whether the open operation, or else the request, carries its own permission. While
+// isPermitted reports whether the open operation, or else the request, carries its own permission. While
 // there is a request nothing else is planned, so the permission covers nothing else.
-func (in Inputs) permitted() bool {
+func (in Inputs) isPermitted() bool {
 	if in.Open != nil {
 		return in.Open.Permitted()
 	}
@@ -21,7 +21,7 @@ func (in Inputs) permitted() bool {
 }
 
 // MayAct reports whether the controller may carry out a plan or a step now.
-func (in Inputs) MayAct() bool { return in.Policy.Mode == Active || in.permitted() }
+func (in Inputs) MayAct() bool { return in.Policy.Mode == Active || in.isPermitted() }
 
 // MayAct reports whether the controller may carry out the decision's plan or step.
 func (d Decision) MayAct() bool { return d.Mode == Active || d.Permitted }

@@ -93,7 +93,7 @@ func (a *assessment) orderSteps(p *Plan) {
 	if p.Goal != nil {
 		op.Figures = p.Goal.figures()
 	}
-	if host := p.LosesAPIServer(); a.in.drains(host) {
+	if host := p.LosesAPIServer(); a.in.shouldDrain(host) {
 		text := fmt.Sprintf("cordon %s and evict its pods, within %s", host, a.in.Policy.DrainTimeout)
 		p.Steps = slices.Insert(p.Steps, index("step-down"), Step{Name: drainStep, Text: text})
 	}
@@ -108,9 +108,9 @@ func (a *assessment) orderSteps(p *Plan) {
 	}
 }
 
-// hurried are the steps of growing to two voters, or of shrinking from them: there is no soak, and the
-// voter that goes is fenced after its removal, which needs its vote.
-func hurried(all []Step, out string) []Step {
+// stepsAtTwoVoters adapts the steps for growing to two voters, or for shrinking from two. There is no soak. The
+// outgoing voter is fenced only after its removal, because the removal needs its vote.
+func stepsAtTwoVoters(all []Step, out string) []Step {
 	all = slices.DeleteFunc(all, func(s Step) bool { return s.Name == "soak" })
 	for i := range all {
 		all[i].Number = i + 1
@@ -127,12 +127,12 @@ func hurried(all []Step, out string) []Step {
 // takeLease is the text of the first step of every plan.
 const takeLease = "take the shared Lease and check all conditions again"
 
-// turnBack is the step of an operation that is being undone.
-const turnBack = "turn-back"
+// undoStep is the step of an operation that is being undone.
+const undoStep = "turn-back"
 
 // StepNames returns the names of all steps in the order of a swap, then those that a swap does not
 // have. It leaves out taking the Lease, because an operation begins after it.
 func StepNames() []string {
 	names := each(steps(Swap, "out", "in")[1:], func(s Step) string { return s.Name })
-	return append(names, drainStep, regradeStep, turnBack)
+	return append(names, drainStep, regradeStep, undoStep)
 }

@@ -27,23 +27,23 @@ type Qualification struct {
 // limits with full windows. If the member list cannot be read, nobody qualifies. If there is no
 // etcd yet, the best hosts are judged as if they voted.
 func Qualify(in Inputs) []Qualification {
-	founding := in.View.founding()
+	founding := in.View.isFounding()
 	if founding {
-		in = best(in)
+		in = withBestFirstVoters(in)
 	}
 	a := assess(in)
 	a.aim()
 	out := make([]Qualification, 0, len(a.names))
-	unread, voters := in.View.unusable(), guardVoters(in)
+	unread, voters := in.View.whyUnusable(), guardVoters(in)
 	for _, name := range a.names {
 		h, v := a.hosts[name], a.verdict(name)
 		q := Qualification{Host: name, Role: in.View.Role(name), Zone: h.Facts.Zone, Mark: h.Mark.Word(), Status: v.Status}
 		switch {
 		case unread != "":
-			r := in.View.unread(unread)
+			r := in.View.unusableRefusal(unread)
 			q.Refusal, q.Mark = &r, "not known" // the marks are in etcd too
 		case a.isVoter(name):
-			q.Refusal = a.falls(v, voters)
+			q.Refusal = a.checkVoterQualifies(v, voters)
 		default:
 			place := a.vacancy("")
 			if a.core != nil {
@@ -64,15 +64,15 @@ func Qualify(in Inputs) []Qualification {
 	return out
 }
 
-// falls says why a voter is not good enough for its vote, or returns nil.
-func (a *assessment) falls(v fitness.Verdict, said []Refusal) *Refusal {
-	if r := find(said, func(r Refusal) bool { return r.Subject == v.Host }); r != nil {
+// checkVoterQualifies says why a voter is not good enough for its vote, or returns nil.
+func (a *assessment) checkVoterQualifies(v fitness.Verdict, refusals []Refusal) *Refusal {
+	if r := find(refusals, func(r Refusal) bool { return r.Subject == v.Host }); r != nil {
 		return r
 	}
 	if h := a.hosts[v.Host]; !h.Reachable {
 		return new(hold(SamplesMissing, v.Host, "its agent does not answer: "+h.Error, onHost(v.Host, agentStatus)))
 	}
-	if missing := a.unmeasured(v, false); missing != nil {
+	if missing := a.checkVoterSamples(v, false); missing != nil {
 		return missing
 	}
 	if v.Status == fitness.Unfit {
@@ -81,28 +81,28 @@ func (a *assessment) falls(v fitness.Verdict, said []Refusal) *Refusal {
 	return nil
 }
 
-// best gives inputs in which the best hosts for the first voters vote. It begins with all hosts
+// withBestFirstVoters returns inputs in which the best hosts for the first voters vote. It begins with all hosts
 // that were measured. Then it takes out the one that is needed least, until the target is
 // reached.
-func best(in Inputs) Inputs {
+func withBestFirstVoters(in Inputs) Inputs {
 	in.View.Error, in.View.Members = "", nil
 	measured := func(h Host) bool { return h.Reachable && needEvidence(nil, &h, vacancy{}) == nil }
 	for _, name := range in.View.hostsThat(measured) {
 		in.View.Members = append(in.View.Members, Member{ID: name, Name: name, Host: name, Responding: true})
 		if len(in.View.Members) == fitness.MaxVoters {
-			in.View.Members = lessOne(in)
+			in.View.Members = withoutWeakestVoter(in)
 		}
 	}
 	for len(in.View.Members) > max(in.Policy.Target, 1) {
-		in.View.Members = lessOne(in)
+		in.View.Members = withoutWeakestVoter(in)
 	}
 	return in
 }
 
-// lessOne gives the members without the one that would go first if the fleet shrank.
-func lessOne(in Inputs) []Member {
+// withoutWeakestVoter returns the members without the one that would go first if the fleet shrank.
+func withoutWeakestVoter(in Inputs) []Member {
 	a := assess(in)
-	all := each(a.voters, func(host string) leaver { return a.leaver(a.verdict(host)) })
-	goes := slices.MinFunc(all, a.goesFirst).standing.Host
+	all := each(a.voters, func(host string) leaver { return a.newLeaver(a.verdict(host)) })
+	goes := slices.MinFunc(all, a.compareLeavers).standing.Host
 	return slices.DeleteFunc(slices.Clone(in.View.Members), func(m Member) bool { return m.Host == goes })
 }

@@ -13,17 +13,18 @@ const (
 	QuorumLost
 )
 
-// QuorumState is the one answer to "is there a quorum?". View.Error is none: one failed read sets it.
+// QuorumState says whether the quorum serves, is lost, or is unknown. Do not use View.Error for that: one
+// failed read sets it.
 func (v View) QuorumState() QuorumState {
-	if len(responding(v)) > 0 || len(v.Clusters) > 1 {
+	if len(respondingVoters(v)) > 0 || len(v.Clusters) > 1 {
 		return QuorumServing
 	}
 	voters := v.Voters()
 	out := count(voters, v.isOutOfQuorum)
 	rest := len(voters) - out
 	if len(voters) == 0 { // without a member list, every host that does not answer may be a voter
-		out = count(v.Hosts, func(h Host) bool { return h.hasDatastore() && h.etcdStopped() })
-		rest = count(v.Hosts, func(h Host) bool { return !h.etcdStopped() })
+		out = count(v.Hosts, func(h Host) bool { return h.hasDatastore() && h.isEtcdStopped() })
+		rest = count(v.Hosts, func(h Host) bool { return !h.isEtcdStopped() })
 	}
 	if out > 0 && rest <= out {
 		return QuorumLost
@@ -38,11 +39,11 @@ func (v View) isOutOfQuorum(m Member) bool {
 		return m.Leader == ""
 	}
 	h := v.host(m.Host)
-	return h != nil && h.etcdStopped()
+	return h != nil && h.isEtcdStopped()
 }
 
-// etcdStopped reports whether the host's agent says that no etcd runs there.
-func (h Host) etcdStopped() bool {
+// isEtcdStopped reports whether the host's agent says that no etcd runs there.
+func (h Host) isEtcdStopped() bool {
 	if h.EtcdRuns != nil {
 		return !*h.EtcdRuns
 	}
@@ -50,4 +51,6 @@ func (h Host) etcdStopped() bool {
 	return s != nil && !s.Running
 }
 
+// hasDatastore reports whether the host's agent has found a datastore. Agents are asked only while no voter
+// serves.
 func (h Host) hasDatastore() bool { return h.Datastore != nil && *h.Datastore }

@@ -2,8 +2,8 @@ package membership
 
 import "fmt"
 
-// reboots warns about hosts that need a reboot, and about those that would reboot without asking.
-func (in Inputs) reboots() (out []string) {
+// warnReboots warns about hosts that need a reboot, and about those that would reboot without asking.
+func (in Inputs) warnReboots() (out []string) {
 	for _, h := range in.View.Hosts {
 		if !h.Reachable {
 			continue
@@ -30,10 +30,11 @@ func RebootsWanted(in Inputs) bool {
 	return len(in.View.hostsThat(func(h Host) bool { return h.Reachable && h.Facts.System.NeedsReboot != "" })) > 0
 }
 
-// OnlyByHand says why nothing may happen by itself now, or "".
+// OnlyByHand says why no host may reboot automatically now, or returns "". The same reasons stop automatic
+// defragmentation.
 func OnlyByHand(in Inputs) string {
 	switch p := in.Policy; {
-	case in.View.replaced():
+	case in.View.isClusterReplaced():
 		return "no host reboots by itself after a restore: suffrage cluster accept " + in.View.ClusterID
 	case in.knownMode() == UnknownMode:
 		return "no host reboots by itself while etcd cannot be read"

@@ -61,10 +61,12 @@ func (r Refusal) String() string {
 	return fmt.Sprintf("%s(%s): %s", r.Code, r.Subject, r.Detail)
 }
 
+// hold returns a refusal of the kind Hold, which ends by waiting.
 func hold(c Code, subject, detail, next string) Refusal {
 	return Refusal{Code: c, Kind: Hold, Subject: subject, Detail: detail, Next: next}
 }
 
+// owner returns a refusal of the kind Owner, which lasts until a person acts.
 func owner(c Code, subject, detail, next string) Refusal {
 	return Refusal{Code: c, Kind: Owner, Subject: subject, Detail: detail, Next: next}
 }
@@ -81,19 +83,21 @@ const (
 	secondController = "run a second one on another voter: sudo systemctl enable --now suffrage-controller"
 )
 
-// onHost is a command that runs on a host.
+// onHost tells the owner where to run a command: "on h3: COMMAND".
 func onHost(host, command string) string { return "on " + host + ": " + command }
 
-// explain is the next step for a host that is not measured.
-func explain(host string) string {
+// explainAdvice tells the owner how to find out why a host is not measured.
+func explainAdvice(host string) string {
 	return "suffrage explain " + host + "; then " + onHost(host, agentLog)
 }
 
-// thenCheck follows a change that the owner makes by hand on a host.
-func thenCheck(host string) string { return "; then " + onHost(host, "sudo suffrage standby check") }
+// thenCheckAdvice returns the end of an advice: check the standby after a change by hand.
+func thenCheckAdvice(host string) string {
+	return "; then " + onHost(host, "sudo suffrage standby check")
+}
 
-// addMemory is the next step for a host whose memory is below the limit.
-func addMemory(host string) string {
+// addMemoryAdvice tells the owner what to do about a host whose memory is below the limit.
+func addMemoryAdvice(host string) string {
 	return "add memory to " + host + ", or lower controller.limits.storage_quota; to see that limit: suffrage config show"
 }
 
@@ -108,8 +112,8 @@ func (p Policy) etcdUnit() string {
 	return "etcd"
 }
 
-// setUnit is the next step for a host whose agent controls no etcd.
-func (p Policy) setUnit(host string) string {
+// setUnitAdvice returns the command that tells a host's agent which unit runs etcd.
+func (p Policy) setUnitAdvice(host string) string {
 	return onHost(host, "sudo suffrage config set --local agent.unit "+p.etcdUnit()+".service")
 }
 
@@ -120,7 +124,8 @@ func (r Refusal) with(name string, value, limit int64, unit string) Refusal {
 	return r
 }
 
-// voters is a number of voters in words.
-func voters(n int) string { return plural(n, "voter") }
+// formatVoters returns "1 voter" or "3 voters".
+func formatVoters(n int) string { return plural(n, "voter") }
 
+// stamp writes a time in UTC, as in RFC 3339.
 func stamp(t time.Time) string { return t.UTC().Format(time.RFC3339) }

@@ -9,26 +9,26 @@ import (
 	"suffrage/fitness"
 )
 
-// called returns the change that the measurements require. A server with enough memory steps up. A
+// planAutomaticChange returns the change that the measurements require. A server with enough memory steps up. A
 // server whose only problem is memory pressure steps down, because that keeps its vote and its data.
 // Everything else needs a swap. So does a server whose step down is refused.
-func (a *assessment) called() wish {
-	var held []Refusal
+func (a *assessment) planAutomaticChange() wantedChange {
+	var refusals []Refusal
 	for _, p := range a.dueRegrades() {
-		w := wish{kind: p.Change(), plan: p}
-		why := a.ask(gradeGuards, a.change(w), planning)
+		w := wantedChange{kind: p.Change(), plan: p}
+		why := a.checkGuardTable(gradeGuards, a.changeForGuards(w), planning)
 		if len(why) == 0 {
 			return w
 		}
 		if !a.onlyShared(p.Regrade) {
-			held = append(held, why...)
+			refusals = append(refusals, why...)
 		}
 	}
 	plan, why := a.swap()
 	if plan == nil {
-		return wish{held: append(why, held...)}
+		return wantedChange{refusals: append(why, refusals...)}
 	}
-	return wish{kind: Swap, plan: plan, held: why}
+	return wantedChange{kind: Swap, plan: plan, refusals: why}
 }
 
 // dueRegrades returns the regrades whose reason has lasted for a whole window: those to full first,
@@ -40,19 +40,19 @@ func (a *assessment) dueRegrades() []*Plan {
 	var up, down []*Plan
 	for _, v := range a.voters {
 		r, s := a.memory(v), a.hosts[v].server()
-		if s == nil || s.Barred() || a.regradeBarred(v) {
+		if s == nil || s.Barred() || a.isExemptFromRegrade(v) {
 			continue
 		}
-		op := a.regraded(v)
-		rested := op != nil && op.By == ByController && !a.in.Now.Before(op.Ended.Add(regradeRest))
+		op := a.lastRegrade(v)
+		rested := op != nil && op.By == ByController && !a.in.Now.Before(op.Ended.Add(minEtcdOnlyTime))
 		switch {
 		case s.Grade == fitness.Full && a.shouldStepDown(v):
 			why := fmt.Sprintf("%s is unfit: %s; as etcd-only it needs less and keeps its vote", v, describe([]fitness.Reading{r}, 1))
-			down = append(down, a.regradePlan(v, fitness.EtcdOnly, why, data([]fitness.Reading{r})))
-		case s.Grade == fitness.EtcdOnly && s.Stepped && rested && a.hasRoom(v):
-			need := a.roomy(v)
+			down = append(down, a.newRegradePlan(v, fitness.EtcdOnly, why, data([]fitness.Reading{r})))
+		case s.Grade == fitness.EtcdOnly && s.Stepped && rested && a.hasMemoryForStepUp(v):
+			need := a.memoryForStepUp(v)
 			why := fmt.Sprintf("%s is etcd-only since %s, and now has enough memory to be full: %s available, needs %s", v, stamp(op.Ended), r.Figure.Text("B"), need.Text("B"))
-			up = append(up, a.regradePlan(v, fitness.Full, why, []Datum{{Name: string(fitness.Memory), Value: r.Figure, Limit: &need, Unit: "B", Count: r.Count, Since: r.Since}}))
+			up = append(up, a.newRegradePlan(v, fitness.Full, why, []Datum{{Name: string(fitness.Memory), Value: r.Figure, Limit: &need, Unit: "B", Count: r.Count, Since: r.Since}}))
 		}
 	}
 	// The host with the least memory comes first. The figure is rounded, so that noise does not
@@ -66,14 +66,14 @@ func (a *assessment) dueRegrades() []*Plan {
 // shouldStepDown reports whether memory pressure is a full server's only problem, and the server can become
 // etcd-only.
 func (a *assessment) shouldStepDown(host string) bool {
-	if !a.underPressure(host) || !a.shortOfMemoryOnly(host) {
+	if !a.underPressure(host) || !a.isShortOfMemoryOnly(host) {
 		return false
 	}
-	return !a.lastFull(host) && a.undrainable(host) == nil && !a.hosts[host].uncheckedKubelet()
+	return !a.isLastFullServer(host) && a.undrainable(host) == nil && !a.hosts[host].hasUncheckedKubelet()
 }
 
-// dueUp returns the step up that is due, or nil.
-func (a *assessment) dueUp() *Plan {
+// dueStepUp returns the step up that is due, or nil.
+func (a *assessment) dueStepUp() *Plan {
 	for _, p := range a.dueRegrades() {
 		if p.Change() == StepUp {
 			return p
@@ -82,43 +82,43 @@ func (a *assessment) dueUp() *Plan {
 	return nil
 }
 
-// hasRoom reports whether every sample of the window had enough memory for a full server.
-func (a *assessment) hasRoom(host string) bool {
+// hasMemoryForStepUp reports whether every sample of the window had enough memory for a full server.
+func (a *assessment) hasMemoryForStepUp(host string) bool {
 	r := a.memory(host)
-	return r.Band == fitness.Under && r.Whole() && r.Figure >= a.roomy(host)
+	return r.Band == fitness.Under && r.Whole() && r.Figure >= a.memoryForStepUp(host)
 }
 
-// shortOfMemoryOnly reports whether the host has lacked memory for a whole window and has no other
+// isShortOfMemoryOnly reports whether the host has lacked memory for a whole window and has no other
 // problem that a swap would solve.
-func (a *assessment) shortOfMemoryOnly(host string) bool {
+func (a *assessment) isShortOfMemoryOnly(host string) bool {
 	short := a.memory(host)
 	others := func(r *fitness.Reading) bool { return over(r, fitness.Whole) && r.Signal != fitness.Memory }
-	return over(&short, fitness.Whole) && !slices.ContainsFunc(a.of(host).own[:], others) && a.slowPairs(host) == 0
+	return over(&short, fitness.Whole) && !slices.ContainsFunc(a.of(host).own[:], others) && a.countSlowPairs(host) == 0
 }
 
-// lastFull reports whether no other voter may run an API server. Then a swap is needed, whose new
+// isLastFullServer reports whether no other voter may run an API server. Then a swap is needed, whose new
 // voter runs one.
-func (a *assessment) lastFull(host string) bool {
+func (a *assessment) isLastFullServer(host string) bool {
 	return !slices.ContainsFunc(a.voters, func(v string) bool { return v != host && a.hosts[v].Grade() != fitness.EtcdOnly })
 }
 
-// regradeBarred reports whether automatic regrades leave the host alone: it has no mark, the only
+// isExemptFromRegrade reports whether automatic regrades leave the host alone: it has no mark, the only
 // controller runs on it, or its last regrade failed recently. Then a swap is planned instead.
-func (a *assessment) regradeBarred(host string) bool {
+func (a *assessment) isExemptFromRegrade(host string) bool {
 	onlyController := slices.Equal(a.in.Controllers, []string{host})
-	return !a.hosts[host].Mark.IsManaged() || onlyController || a.in.Now.Before(a.regradeFailed(host))
+	return !a.hosts[host].Mark.IsManaged() || onlyController || a.in.Now.Before(a.regradeRetryTime(host))
 }
 
-// regradeFailed is until when a host is left alone after a failed regrade. The time is that of a
+// regradeRetryTime returns until when a host is left alone after a failed regrade. The time is that of a
 // candidate's quarantine.
-func (a *assessment) regradeFailed(host string) (until time.Time) {
+func (a *assessment) regradeRetryTime(host string) (until time.Time) {
 	failures := 0
-	for _, op := range a.remembered(host) {
+	for _, op := range a.historySinceCleared(host) {
 		switch {
 		case op.Regrade != host:
 		case op.Failed() && op.Called.IsZero(): // the host got no order
 		case op.Failed():
-			until, failures = op.Ended.Add(resting(failures)), failures+1
+			until, failures = op.Ended.Add(quarantineTime(failures)), failures+1
 		default:
 			failures = 0
 		}
@@ -126,7 +126,8 @@ func (a *assessment) regradeFailed(host string) (until time.Time) {
 	return until
 }
 
-func (a *assessment) regradePlan(host string, to fitness.Grade, why string, figures []Datum) *Plan {
+// newRegradePlan returns the plan that restarts a host's K3s server with another grade.
+func (a *assessment) newRegradePlan(host string, to fitness.Grade, why string, figures []Datum) *Plan {
 	return &Plan{Regrade: host, To: to, Member: a.member[host], Why: why, Figures: figures, Ranked: []string{}, Steps: []Step{
 		{1, "lease", takeLease},
 		{2, "step-down", fmt.Sprintf("move etcd leadership away from %s, if it leads", host)},
@@ -154,10 +155,10 @@ func guardRestart(a *assessment, c change) []Refusal {
 		if v := a.verdict(other); v.Status == fitness.Unfit {
 			r := hold(NoTolerance, other, fmt.Sprintf("it must serve while %s restarts, but it is %s", host, v), "wait until "+other+" is fit")
 			switch {
-			case a.shortOfMemoryOnly(other): // each would wait for the other
-				r.Kind, r.Next = Owner, addMemory(other)
+			case a.isShortOfMemoryOnly(other): // each would wait for the other
+				r.Kind, r.Next = Owner, addMemoryAdvice(other)
 			case slices.Contains(a.blame.Certain, other), slices.ContainsFunc(a.of(other).own[:], lasts): // waiting does not end its own trouble
-				r.Kind, r.Next = Owner, "repair "+other+", or take its vote: "+a.in.swapOut(other, "IN")
+				r.Kind, r.Next = Owner, "repair "+other+", or take its vote: "+a.in.swapCommand(other, "IN")
 			}
 			out = append(out, r)
 		}
@@ -175,16 +176,16 @@ func guardRestart(a *assessment, c change) []Refusal {
 	return out
 }
 
-// askedRegrade is the regrade that the owner requests, and everything against it. The memory and
-// the time of the last regrade do not matter.
-func (a *assessment) askedRegrade(q Request) wish {
-	w := wish{kind: q.Change(), held: a.old(q)}
+// planRequestedRegrade plans the regrade that the owner requests, or refuses it. The memory and the time of the
+// last regrade do not matter.
+func (a *assessment) planRequestedRegrade(q Request) wantedChange {
+	w := wantedChange{kind: q.Change(), refusals: a.checkRequestAge(q)}
 	s := a.hosts[q.Regrade].server()
-	refuse := func(r Refusal) wish {
-		w.held = append(w.held, r)
+	refuse := func(r Refusal) wantedChange {
+		w.refusals = append(w.refusals, r)
 		return w
 	}
-	reject := func(c Code, detail, next string) wish { return refuse(rejected(c, q.Regrade, detail, next)) }
+	reject := func(c Code, detail, next string) wantedChange { return refuse(rejected(c, q.Regrade, detail, next)) }
 	switch {
 	case !a.in.Policy.Distro().Regrades:
 		return reject(NoGrades, "only K3s servers have grades, and this member already runs etcd alone", "if memory is short, add some, or: suffrage swap "+q.Regrade+" IN")
@@ -199,7 +200,7 @@ func (a *assessment) askedRegrade(q Request) wish {
 		return refuse(hold(GradeNotProven, q.Regrade, "its agent does not report the grade of its K3s server", onHost(q.Regrade, agentLog)))
 	case s.Grade == q.To:
 		return w
-	case q.To == fitness.EtcdOnly && a.hosts[q.Regrade].uncheckedKubelet():
+	case q.To == fitness.EtcdOnly && a.hosts[q.Regrade].hasUncheckedKubelet():
 		return reject(NoGrades, "it runs a kubelet, and its agent is too old to check that it starts again", "upgrade Suffrage on "+q.Regrade+", or: suffrage swap "+q.Regrade+" IN")
 	case s.Barred():
 		return refuse(owner(GradeNotProven, q.Regrade, "it is fenced, so it would not start again", onHost(q.Regrade, "sudo rm /var/lib/suffrage/fence.json (docs/reference/protocol.md#the-fence)")))
@@ -208,6 +209,6 @@ func (a *assessment) askedRegrade(q Request) wish {
 	case slices.Equal(a.in.Controllers, []string{q.Regrade}):
 		return refuse(owner(OnlyController, q.Regrade, "the only controller runs on it, and a controller does not restart its own host's server", secondController))
 	}
-	w.plan = a.regradePlan(q.Regrade, q.To, fmt.Sprintf("%s; it is %s", q.because("asked for it"), s.Grade), data(nil))
+	w.plan = a.newRegradePlan(q.Regrade, q.To, fmt.Sprintf("%s; it is %s", q.describeReason("asked for it"), s.Grade), data(nil))
 	return w
 }

@@ -7,79 +7,79 @@ import (
 	"suffrage/fitness"
 )
 
-// regrade returns the next act of an operation that changes a grade. The member stays. The
+// nextRegradeAct returns the next act of an operation that changes a grade. The member stays. The
 // server restarts once, once more if its kubelet is misrouted, and again if the operation is undone.
 //
 // As in a swap, the journal is written before the order, and the host's agent reports the
 // result. It reports a grade only if K3s's settings and its process agree.
-func (m *motion) regrade() (*Act, []Refusal) {
+func (m *stateMachine) nextRegradeAct() (*Act, []Refusal) {
 	if m.op.TurnedBack == "" {
-		m.op.TurnedBack = m.reasonToRegradeBack()
+		m.op.TurnedBack = m.reasonToUndoRegrade()
 	}
-	step, to, back := regradeStep, m.op.To, m.op.TurnedBack != ""
+	step, to, undoing := regradeStep, m.op.To, m.op.TurnedBack != ""
 	switch {
-	case back && m.op.Called.IsZero():
+	case undoing && m.op.Called.IsZero():
 		return m.finish(Undone, m.op.TurnedBack)
-	case back:
-		step, to, m.op.SoakedSince = turnBack, other(to), time.Time{}
-		m.op.at(step, m.inputs.Now)
+	case undoing:
+		step, to, m.op.SoakedSince = undoStep, oppositeGrade(to), time.Time{}
+		m.op.enterStep(step, m.inputs.Now)
 	case m.op.Called.IsZero():
 		if m.needsDrain() {
-			return m.drain()
+			return m.drainForStepDown()
 		}
-		if held := m.startHeld("step-down"); len(held) > 0 {
-			return nil, held
+		if refusals := m.checkStartGuards("step-down"); len(refusals) > 0 {
+			return nil, refusals
 		}
 	}
 	s := m.serverOf(m.op.Regrade)
 	switch {
 	case s == nil:
 		m.op.SoakedSince = time.Time{}
-		return nil, m.unproven(GradeNotProven, m.op.Regrade, "its grade is not known")
-	case s.Grade != to && m.settling():
+		return nil, m.refuseUnproven(GradeNotProven, m.op.Regrade, "its grade is not known")
+	case s.Grade != to && m.hasPendingCall():
 		return m.wait(step, "its restart was ordered and may still happen"), nil
-	case s.Grade != to && back:
-		return m.restart(step, to, s, m.op.TurnedBack)
+	case s.Grade != to && undoing:
+		return m.restartWithGrade(step, to, s, m.op.TurnedBack)
 	case s.Grade != to:
-		return m.restart(step, to, s, "it keeps its vote, and the other voters serve while it restarts")
-	case back && s.Term < m.op.Term:
+		return m.restartWithGrade(step, to, s, "it keeps its vote, and the other voters serve while it restarts")
+	case undoing && s.Term < m.op.Term:
 		// An order of an earlier controller may still be on its way. Once the agent has seen this
 		// Term, it refuses that order.
-		return m.do(Unfence, step, m.op.Regrade, m.op.Member, "its grade is as before, and this cancels older orders"), nil
-	case back:
-		return m.regradedBack(step, s)
+		return m.beginAct(Unfence, step, m.op.Regrade, m.op.Member, "its grade is as before, and this cancels older orders"), nil
+	case undoing:
+		return m.finishRegradeUndo(step, s)
 	}
-	return m.regradedWell(s)
+	return m.soakRegrade(s)
 }
 
-// reasonToRegradeBack says why a regrade should be undone, if it should.
-func (m *motion) reasonToRegradeBack() string {
+// reasonToUndoRegrade says why a regrade should be undone, or returns "".
+func (m *stateMachine) reasonToUndoRegrade() string {
 	in, host := m.inputs, m.op.Regrade
 	stall := in.Policy.StallTime.Std()
-	mine := m.op.By == ByController
-	r := find(m.fleet.own(host), func(r fitness.Reading) bool { return r.Signal == fitness.Memory })
+	automatic := m.op.By == ByController
+	memory := find(m.fleet.ownReadings(host), func(memory fitness.Reading) bool { return memory.Signal == fitness.Memory })
 	switch p := in.Policy.Paused; {
-	case m.op.Change() == StepDown && in.View.host(host).uncheckedKubelet():
+	case m.op.Change() == StepDown && in.View.host(host).hasUncheckedKubelet():
 		return host + " runs a kubelet, and its agent is too old to check that it starts again"
 	case !m.op.Called.IsZero():
 		s := m.serverOf(host)
 		if s != nil && s.Checks != nil {
-			stall = m.serveTime()
+			stall = m.serveTimeout()
 		}
-		if m.op.SoakedSince.IsZero() && m.since(m.op.began(regradeStep)) > stall && !m.settling() {
+		if m.op.SoakedSince.IsZero() && m.since(m.op.stepBegan(regradeStep)) > stall && !m.hasPendingCall() {
 			why := fmt.Sprintf("%s did not come back as %s within %s", host, m.op.To, stall)
-			if s != nil && unserving(s) != "" {
-				why += ": " + unserving(s)
+			if s != nil && whyNotServing(s) != "" {
+				why += ": " + whyNotServing(s)
 			}
 			return why
 		}
 	case p != nil && p.Value:
 		return fmt.Sprintf("paused by %s before anything was changed", p.By)
 	case m.sinceStart() > stall:
-		return fmt.Sprintf("nothing could be changed within %s: %s", in.Policy.StallTime, m.op.noted())
-	case mine && m.op.Change() == StepDown && r.Band == fitness.Under && r.Whole():
+		return fmt.Sprintf("nothing could be changed within %s: %s", in.Policy.StallTime, m.op.lastDelay())
+	case automatic && m.op.Change() == StepDown && memory.Band == fitness.Under && memory.Whole():
 		return fmt.Sprintf("%s has had enough memory for %s", host, in.Policy.holdTime())
-	case mine && m.op.Change() == StepUp && over(r, 0):
+	case automatic && m.op.Change() == StepUp && over(memory, 0):
 		return fmt.Sprintf("%s is short of memory again", host)
 	}
 	return ""
@@ -93,9 +93,9 @@ const (
 	maxRoundTrip = 1
 )
 
-// serveTime is the timeout for the start of an API server and a kubelet. Even with a short stall time,
+// serveTimeout returns the timeout for the start of an API server and a kubelet. Even with a short stall time,
 // it leaves room for a second restart. It grows with the round trips between the voters.
-func (m *motion) serveTime() time.Duration {
+func (m *stateMachine) serveTimeout() time.Duration {
 	timeout := max(m.inputs.Policy.StallTime.Std(), 2*time.Minute)
 	if worst := m.op.WorstBefore; worst != nil {
 		reads := time.Duration(apiServerRoundTrips*min(*worst, maxRoundTrip)) * time.Second
@@ -104,80 +104,80 @@ func (m *motion) serveTime() time.Duration {
 	return timeout
 }
 
-// restarting returns the host whose grade the operation changes, and the ID of its member.
-func (m *motion) restarting() (host, member string) {
+// serverToRestart returns the host whose grade the operation changes, and the ID of its member.
+func (m *stateMachine) serverToRestart() (host, member string) {
 	if m.op.Change().Regrades() {
 		return m.op.Regrade, m.op.Member
 	}
 	return m.op.Out, m.op.OutMember
 }
 
-// restart orders the server to restart with a grade. That stops the voter's etcd, so it needs the
+// restartWithGrade orders the server to restart with a grade. That stops the voter's etcd, so it needs the
 // same guards as a host that goes down, and it must not lead. Exception: its process is down already.
-func (m *motion) restart(step string, to fitness.Grade, s *fitness.ServerFacts, why string) (*Act, []Refusal) {
-	host, member := m.restarting()
+func (m *stateMachine) restartWithGrade(step string, to fitness.Grade, s *fitness.ServerFacts, why string) (*Act, []Refusal) {
+	host, member := m.serverToRestart()
 	x := m.inputs.View.member(member)
 	if s.Running || x != nil && x.Responding {
-		if held := m.fleet.against(change{kind: m.op.Change(), leaves: x}, stopping); len(held) > 0 {
-			return nil, held
+		if refusals := m.fleet.checkGuards(change{kind: m.op.Change(), leaves: x}, stopping); len(refusals) > 0 {
+			return nil, refusals
 		}
 		if m.leader == host {
 			if step == regradeStep {
 				step = "step-down"
 			}
-			return m.hand(step, host)
+			return m.moveLeaderFrom(step, host)
 		}
 	}
-	act := m.do(Regrade, step, host, member, why)
+	act := m.beginAct(Regrade, step, host, member, why)
 	act.To = to
 	return act, nil
 }
 
-// revive restarts an etcd-only server whose kubelet K3s sends to the host's own stopped API server. By
-// the time that the first order has settled, the other API servers have dropped that address. It
-// returns nothing if no restart is needed, and the refusals if none is safe now.
-func (m *motion) revive(step string, s *fitness.ServerFacts) (*Act, []Refusal) {
-	_, member := m.restarting()
+// reviveKubelet restarts an etcd-only server once more if K3s sends its kubelet to the host's own stopped API
+// server. It waits until the first order cannot take effect any more: by then the other API servers have
+// dropped that address. It returns nothing if no restart is needed, and the refusals if none is safe now.
+func (m *stateMachine) reviveKubelet(step string, s *fitness.ServerFacts) (*Act, []Refusal) {
+	_, member := m.serverToRestart()
 	x := m.inputs.View.member(member)
 	misrouted := s.Grade == fitness.EtcdOnly && s.Checks != nil && s.Checks.Misrouted
 	answers := x != nil && x.Responding // until its etcd answers, K3s knows no other address
-	if !misrouted || !answers || s.Barred() || m.settling() || len(m.voters) < 3 {
+	if !misrouted || !answers || s.Barred() || m.hasPendingCall() || len(m.voters) < 3 {
 		return nil, nil
 	}
-	return m.restart(step, fitness.EtcdOnly, s, "its kubelet reaches no API server until K3s restarts once more")
+	return m.restartWithGrade(step, fitness.EtcdOnly, s, "its kubelet reaches no API server until K3s restarts once more")
 }
 
-// unsteady says what is wrong with the server after its restart: first with its member, then with its
+// checkRestartedServer says what is wrong with the server after its restart: first with its member, then with its
 // API server or its kubelet.
-func (m *motion) unsteady(s *fitness.ServerFacts) []Refusal {
+func (m *stateMachine) checkRestartedServer(s *fitness.ServerFacts) []Refusal {
 	x := m.inputs.View.member(m.op.Member)
-	var held []Refusal
-	for _, guard := range []func(Inputs) []Refusal{guardVoters, guardLeader, guardOpinions} {
+	var refusals []Refusal
+	for _, guard := range []func(Inputs) []Refusal{guardVoters, guardLeader, guardMemberLists} {
 		for _, r := range guard(*m.inputs) {
 			if x == nil || r.Subject == x.Label() || r.Subject == x.ID || r.Code == NoLeader {
-				held = append(held, r)
+				refusals = append(refusals, r)
 			}
 		}
 	}
-	if why := unserving(s); why != "" && len(held) == 0 {
-		held = append(held, waitForK3s(m.op.Regrade, why))
+	if why := whyNotServing(s); why != "" && len(refusals) == 0 {
+		refusals = append(refusals, notServingRefusal(m.op.Regrade, why))
 	}
-	return held
+	return refusals
 }
 
-// regradedWell is the soak: the same member must answer, have caught up, and agree with the others.
-// The API server and the kubelet must work, if the server runs them. Other voters do not matter,
-// because an open operation would keep the owner from repairing them.
-func (m *motion) regradedWell(s *fitness.ServerFacts) (*Act, []Refusal) {
+// soakRegrade completes a regrade once the server has been healthy for the soak. Its member must answer, have
+// caught up, and agree with the others. The API server and the kubelet must work, if the server runs them.
+// Other voters do not matter, because an open operation would keep the owner from repairing them.
+func (m *stateMachine) soakRegrade(s *fitness.ServerFacts) (*Act, []Refusal) {
 	const step = "soak"
-	if held := m.unsteady(s); len(held) > 0 {
+	if refusals := m.checkRestartedServer(s); len(refusals) > 0 {
 		m.op.SoakedSince = time.Time{}
-		act, against := m.revive(regradeStep, s)
+		act, against := m.reviveKubelet(regradeStep, s)
 		if act != nil {
 			return act, nil
 		}
-		m.op.at(step, m.inputs.Now)
-		return nil, append(held, against...)
+		m.op.enterStep(step, m.inputs.Now)
+		return nil, append(refusals, against...)
 	}
 	if m.op.SoakedSince.IsZero() {
 		m.op.SoakedSince = m.inputs.Now
@@ -186,26 +186,26 @@ func (m *motion) regradedWell(s *fitness.ServerFacts) (*Act, []Refusal) {
 	if soaked < soak.Std() {
 		return m.wait(step, fmt.Sprintf("its etcd has been healthy for %s of %s", soaked.Round(time.Second), soak)), nil
 	}
-	if m.settling() {
+	if m.hasPendingCall() {
 		return m.wait(step, earlierOrder), nil
 	}
 	return m.finish(Completed, fmt.Sprintf("%s is %s and healthy", m.op.Regrade, m.op.To))
 }
 
-// regradedBack ends the operation with the old grade. It does not wait forever for a member that
-// does not come back.
-func (m *motion) regradedBack(step string, s *fitness.ServerFacts) (*Act, []Refusal) {
-	if m.settling() {
+// finishRegradeUndo ends an undone regrade once the server is healthy with its old grade. It does not wait
+// forever for a member that does not come back.
+func (m *stateMachine) finishRegradeUndo(step string, s *fitness.ServerFacts) (*Act, []Refusal) {
+	if m.hasPendingCall() {
 		return m.wait(step, earlierOrder), nil
 	}
-	if held := m.unsteady(s); len(held) > 0 && m.since(m.op.began(step)) < 2*m.inputs.Policy.StallTime.Std() {
-		act, against := m.revive(step, s)
+	if refusals := m.checkRestartedServer(s); len(refusals) > 0 && m.since(m.op.stepBegan(step)) < 2*m.inputs.Policy.StallTime.Std() {
+		act, against := m.reviveKubelet(step, s)
 		if act != nil {
 			return act, nil
 		}
-		return nil, append(held, against...)
+		return nil, append(refusals, against...)
 	}
-	if m.op.Change() == StepUp && (m.inputs.View.host(m.op.Regrade).uncheckedKubelet() || unserving(s) != "") {
+	if m.op.Change() == StepUp && (m.inputs.View.host(m.op.Regrade).hasUncheckedKubelet() || whyNotServing(s) != "") {
 		return m.finish(Undone, m.op.TurnedBack+"; if its Node does not become Ready, restart K3s there")
 	}
 	return m.finish(Undone, m.op.TurnedBack)

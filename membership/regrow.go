@@ -30,7 +30,7 @@ type RegrowStep struct {
 // hosts allow.
 func NextRegrow(in Inputs, restored time.Time) RegrowStep {
 	p := in.Policy
-	if p.Regrow == 0 || p.Paused != nil && p.Paused.Value || in.View.unusable() != "" || guardIdentity(in) != nil {
+	if p.Regrow == 0 || p.Paused != nil && p.Paused.Value || in.View.whyUnusable() != "" || guardIdentity(in) != nil {
 		return RegrowStep{}
 	}
 	n, q := len(in.View.Voters()), in.Request
@@ -38,7 +38,7 @@ func NextRegrow(in Inputs, restored time.Time) RegrowStep {
 	if expired || n >= p.Regrow && p.Target >= p.Regrow {
 		return RegrowStep{Done: in.Open == nil && q == nil}
 	}
-	j := joinedHosts(in)
+	j := classifyJoinedHosts(in)
 	most := min(p.Regrow, p.Maximum-1, j.eligible+len(j.unmarked))
 	most -= 1 - most%2                                // round down to an odd number
 	if most < n || q != nil && q.Change() != Resize { // it never takes a vote, and the owner's request comes first
@@ -52,8 +52,8 @@ func NextRegrow(in Inputs, restored time.Time) RegrowStep {
 	return next
 }
 
-// joined sorts the hosts of a restored fleet by whether they can get a vote.
-type joined struct {
+// joinedHosts sorts the hosts of a restored fleet by whether they can get a vote.
+type joinedHosts struct {
 	// eligible counts the members too.
 	eligible int
 	unmarked []string
@@ -61,7 +61,9 @@ type joined struct {
 	excluded []string
 }
 
-func joinedHosts(in Inputs) (j joined) {
+// classifyJoinedHosts finds out which hosts of a restored fleet are eligible, have no mark yet, or cannot get a
+// vote.
+func classifyJoinedHosts(in Inputs) (j joinedHosts) {
 	for _, h := range in.View.Hosts {
 		switch {
 		case slices.ContainsFunc(in.View.Members, func(m Member) bool { return m.Host == h.Name }):
@@ -87,10 +89,10 @@ func joinedHosts(in Inputs) (j joined) {
 // warning, and `suffrage status` begins with it.
 func RegrowWarnings(in Inputs) []string {
 	p, n := in.Policy, len(in.View.Voters())
-	if n >= p.Regrow || in.View.unusable() != "" {
+	if n >= p.Regrow || in.View.whyUnusable() != "" {
 		return nil
 	}
-	j := joinedHosts(in)
+	j := classifyJoinedHosts(in)
 	next := (n + 1) | 1 // the next odd number
 	has := fmt.Sprintf("the restored fleet has %d of its %d voters", n, p.Regrow)
 	stay := ""
@@ -110,19 +112,20 @@ func RegrowWarnings(in Inputs) []string {
 	}
 	why := ""
 	if len(j.excluded) > 0 {
-		why = " (" + some(j.excluded, 3) + ")"
+		why = " (" + joinAtMost(j.excluded, 3) + ")"
 	}
 	return []string{fmt.Sprintf("%s, and grows to %d when %s joined%s: sudo suffrage host invite%s", has, next, hosts, why, stay)}
 }
 
-// regrowing reports whether the open request is that of a restore.
-func (a *assessment) regrowing() bool {
+// isRegrowing reports whether the open request is the one by which a restored fleet gets its voters back.
+func (a *assessment) isRegrowing() bool {
 	return a.in.Policy.Regrow > 0 && a.in.Request != nil && a.in.Request.Change() == Resize
 }
 
-// regrowPlace is the place of a restored fleet's next voter. Like the first voters of a new fleet it may be slow, or
-// short of memory: three such voters are safer than one. What endangers its etcd still refuses it.
-func (a *assessment) regrowPlace(place vacancy) vacancy {
+// relaxForRegrow lowers the conditions for a restored fleet's next voter. Like the first voters of a new fleet
+// it may be slow, or short of memory: three such voters are safer than one. What endangers its etcd still
+// refuses it.
+func (a *assessment) relaxForRegrow(place vacancy) vacancy {
 	place.beside, place.tolerated = a.voters, append(slices.Clone(slowSignals), fitness.Memory)
 	return place
 }
@@ -142,7 +145,7 @@ func (a *assessment) lacksMemory(host string) bool {
 // regrowFigures store in the operation which limits its new voter may miss. Memory is among them only if the host
 // lacks some, because that stays accepted after the operation.
 func (a *assessment) regrowFigures(p Plan) []Datum {
-	if !a.regrowing() || p.Change() != Grow {
+	if !a.isRegrowing() || p.Change() != Grow {
 		return nil
 	}
 	g := Goal{Tolerated: slices.Clone(slowSignals)}

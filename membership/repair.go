@@ -18,7 +18,7 @@ type UnattendedRepair struct {
 
 func (r UnattendedRepair) String() string {
 	text := "etcd's database was full (alarm NOSPACE). " + r.Host + " has cleared the alarm, and deleted no key. " +
-		"The largest file had " + size64(r.Before) + ", and has " + size64(r.Size) + "."
+		"The largest file had " + formatBytes(r.Before) + ", and has " + formatBytes(r.Size) + "."
 	if r.Snapshot != "" {
 		text += " The older revisions are in the snapshot " + r.Snapshot + " there."
 	}
@@ -32,29 +32,29 @@ func (r UnattendedRepair) String() string {
 func WhyNoUnattendedRepair(in Inputs, host string) string {
 	v := in.View
 	switch {
-	case v.unusable() != "":
-		return v.unusable()
+	case v.whyUnusable() != "":
+		return v.whyUnusable()
 	case slices.ContainsFunc(v.Alarms, func(a Alarm) bool { return a.Kind != "NOSPACE" }):
 		why, _ := v.WriteFailure()
 		return why
 	case len(v.Alarms) == 0:
 		return "etcd raises no alarm"
-	case v.replaced():
+	case v.isClusterReplaced():
 		return "the cluster was restored, and is not accepted yet"
-	case !in.defragsItself():
+	case !in.mayDefragAutomatically():
 		return "that needs mode active with automatic defragmentation, and no pause"
-	case v.memberOn(host) == nil:
+	case v.voterOn(host) == nil:
 		return host + " has no vote"
 	}
-	held := only(assess(in).against(change{kind: GoDown}, stopping), func(r Refusal) bool {
-		return r.Code != AlarmRaised && (r.Code != DownOnPurpose || v.memberOn(r.Subject) != nil)
+	refusals := only(assess(in).checkGuards(change{kind: GoDown}, stopping), func(r Refusal) bool {
+		return r.Code != AlarmRaised && (r.Code != DownOnPurpose || v.voterOn(r.Subject) != nil)
 	})
-	held = slices.Concat(held, guardAgents(in), guardLearners(in))
+	refusals = slices.Concat(refusals, guardAgents(in), guardLearners(in))
 	for _, m := range v.Voters() {
-		held = append(held, in.defragLacks(m.Host)...)
+		refusals = append(refusals, in.checkDefragNeeds(m.Host)...)
 	}
-	if held = settle(held, in); len(held) > 0 {
-		return held[0].String()
+	if refusals = finalizeRefusals(refusals, in); len(refusals) > 0 {
+		return refusals[0].String()
 	}
 	if m := find(v.Voters(), func(m Member) bool { return m.Quota == 0 }); m != nil {
 		return "the etcd of " + m.Label() + " does not report its quota"

@@ -50,7 +50,7 @@ func (r Request) String() string {
 	case RemoveDead:
 		what = fmt.Sprintf("remove dead %s (member %s)", r.Dead, r.Member)
 	case Resize:
-		what = voters(r.Target)
+		what = formatVoters(r.Target)
 		if r.Keep != "" {
 			what += " (" + r.Keep + ")"
 		}
@@ -59,10 +59,10 @@ func (r Request) String() string {
 }
 
 // Command is the command for the same request, without the program's name.
-func (r Request) Command() string { return strings.TrimPrefix(r.again(), "suffrage ") }
+func (r Request) Command() string { return strings.TrimPrefix(r.commandLine(), "suffrage ") }
 
-// again is the command for the same request.
-func (r Request) again() string {
+// commandLine returns the command with which the owner can make the same request again.
+func (r Request) commandLine() string {
 	switch r.Change() {
 	case RemoveDead:
 		return "suffrage remove-dead " + r.Dead
@@ -129,25 +129,25 @@ func (r Request) Validate() error {
 	return nil
 }
 
-// requested is the plan for a request, and everything against it.
-func (a *assessment) requested(q Request) wish {
+// planRequest plans the change that the owner requests, or refuses it.
+func (a *assessment) planRequest(q Request) wantedChange {
 	switch q.Change() {
 	case RemoveDead:
-		return a.bury(q)
+		return a.planRemoveDead(q)
 	case Resize:
-		return a.resize(q)
+		return a.planResize(q)
 	case StepUp, StepDown:
-		return a.askedRegrade(q)
+		return a.planRequestedRegrade(q)
 	}
-	return a.asked(q)
+	return a.planRequestedSwap(q)
 }
 
-// asked is the swap that the owner requests, and everything against it. The outgoing voter may
-// be fit: the owner decides.
-func (a *assessment) asked(q Request) wish {
-	w := wish{kind: Swap, held: a.old(q)}
+// planRequestedSwap plans the swap that the owner requests, and lists the refusals about its two hosts. The
+// outgoing voter may be fit: the owner decides.
+func (a *assessment) planRequestedSwap(q Request) wantedChange {
+	w := wantedChange{kind: Swap, refusals: a.checkRequestAge(q)}
 	reject := func(c Code, subject, detail, next string) {
-		w.held = append(w.held, rejected(c, subject, detail, next))
+		w.refusals = append(w.refusals, rejected(c, subject, detail, next))
 	}
 	if !a.isVoter(q.Out) {
 		reject(NotAVoter, q.Out, "it has no vote", whoVotes)
@@ -175,10 +175,10 @@ func (a *assessment) asked(q Request) wish {
 		standing = s
 		if r != nil {
 			r.Kind = Reject
-			w.held = append(w.held, *r)
+			w.refusals = append(w.refusals, *r)
 		}
 	}
-	why := q.because("asked for it")
+	why := q.describeReason("asked for it")
 	if bad := a.violations(q.Out); len(bad) > 0 {
 		why += fmt.Sprintf("; %s is unfit: %s", q.Out, describe(bad, 3))
 	}
@@ -188,16 +188,16 @@ func (a *assessment) asked(q Request) wish {
 	return w
 }
 
-// old refuses a request that no controller took up in time.
-func (a *assessment) old(q Request) []Refusal {
+// checkRequestAge refuses a request that no controller took up in time.
+func (a *assessment) checkRequestAge(q Request) []Refusal {
 	if a.in.Now.Sub(q.At) <= RequestTime {
 		return nil
 	}
-	return []Refusal{rejected(RequestOld, "", fmt.Sprintf("%s at %s, was not started within %s", q, stamp(q.At), RequestTime), "ask again: "+q.again())}
+	return []Refusal{rejected(RequestOld, "", fmt.Sprintf("%s at %s, was not started within %s", q, stamp(q.At), RequestTime), "ask again: "+q.commandLine())}
 }
 
-// because is "anna asked for it: new rack".
-func (r Request) because(what string) string {
+// describeReason says who made the request and why: "anna asked for it: new rack".
+func (r Request) describeReason(what string) string {
 	why := r.By + " " + what
 	if r.Reason != "" {
 		why += ": " + r.Reason
@@ -205,11 +205,12 @@ func (r Request) because(what string) string {
 	return why
 }
 
+// rejected returns a refusal of the kind Reject, which ends the owner's request.
 func rejected(c Code, subject, detail, next string) Refusal {
 	return Refusal{Code: c, Kind: Reject, Subject: subject, Detail: detail, Next: next}
 }
 
-// slowPairs counts the slow pairs of a voter, whether it is to blame for them or not.
-func (a *assessment) slowPairs(host string) int {
+// countSlowPairs counts the slow pairs of a voter, whether it is to blame for them or not.
+func (a *assessment) countSlowPairs(host string) int {
 	return count(a.blame.Pairs, func(p fitness.Pair) bool { return p.A == host || p.B == host })
 }

@@ -134,7 +134,7 @@ func TestRequestedPlanNeedsItsPart(t *testing.T) {
 			dead++
 			never("it is another one", p.OutMember != in.Request.Member || p.Out != in.Request.Dead)
 			never("it answers", slices.ContainsFunc(v.Members, func(m Member) bool { return m.ID == p.OutMember && m.Responding }))
-			never("too few answer to agree", len(responding(v)) < Quorum(n))
+			never("too few answer to agree", len(respondingVoters(v)) < Quorum(n))
 			never("a dead one leads", v.Leader() == p.OutMember)
 		case p.In != "":
 			grown++
@@ -150,7 +150,7 @@ func TestRequestedPlanNeedsItsPart(t *testing.T) {
 			never("there are too few", n-1 < 3 && in.Request.Target != 1 || n <= in.Request.Target || in.Request.Target != in.Policy.Target)
 			never(p.Out+" is unmanaged", !out.Mark.IsManaged())
 		}
-		never("the target is none", !p.Dead && !possible(in.Request.Target) && in.Request.Target != 1)
+		never("the target is none", !p.Dead && !isValidTarget(in.Request.Target) && in.Request.Target != 1)
 	}
 	rapid.Check(t, func(t *rapid.T) {
 		for range 30 { // most fleets have something that forbids the plan

@@ -5,12 +5,12 @@ import (
 	"slices"
 )
 
-// returned plans the clean-up of a host whose member was removed while it was away. K3s continues
+// planReturnedCleanUp plans the clean-up of a host whose member was removed while it was away. K3s continues
 // there without etcd, and its next start would make it a member again. Suffrage's own etcd finds
 // out that it was removed, and ends.
 //
 // The plan is the end of a removal: it is a RemoveDead without a member.
-func (a *assessment) returned() *Plan {
+func (a *assessment) planReturnedCleanUp() *Plan {
 	if !a.in.Policy.Distro().JoinsItself {
 		return nil
 	}

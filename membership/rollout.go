@@ -42,10 +42,11 @@ const AllowReboots = "sudo suffrage config set --local agent.reboot true"
 
 // RestartsEtcd reports whether the rollout restarts an etcd on the host.
 func (r Rollout) RestartsEtcd(in Inputs, host string) bool {
-	return r.Work == RestartEtcd && in.Policy.Distro().MovesVotes && in.View.memberOn(host) != nil
+	return r.Work == RestartEtcd && in.Policy.Distro().MovesVotes && in.View.voterOn(host) != nil
 }
 
-// Unable is Work.Unable, except that an agent needs no permission to restart itself.
+// Unable says what a host's settings lack for this rollout, or returns "". An agent needs no permission to
+// restart only itself.
 func (r Rollout) Unable(in Inputs, h Host) string {
 	if r.Work == RestartEtcd && !r.RestartsEtcd(in, h.Name) {
 		return ""
@@ -176,7 +177,8 @@ const (
 	longestSoak  = 24 * time.Hour
 )
 
-// Validate says what cannot be.
+// Validate returns an error if a required field is missing, the work or its program is invalid, or a time is
+// out of range.
 func (r Rollout) Validate() error {
 	switch {
 	case r.ID == "" || r.By == "" || r.Begun.IsZero() || len(r.Hosts) == 0:
@@ -193,20 +195,20 @@ func (r Rollout) Validate() error {
 	return nil
 }
 
-// NewRollout has all hosts on which there is something to do.
+// NewRollout returns the rollout as it begins now, with an ID and all hosts on which it has something to do.
 func NewRollout(in Inputs, r Rollout) Rollout {
 	r.ID = "rollout-" + strings.ToLower(in.Now.UTC().Format("20060102t150405"))
 	r.Begun, r.Moved, r.State = in.Now, in.Now, RolloutRuns
 	for _, h := range in.View.Hosts {
-		if r.visits(in, h) {
+		if r.hasWorkOn(in, h) {
 			r.Hosts = append(r.Hosts, RolloutHost{Host: h.Name, State: HostWaits})
 		}
 	}
 	return r
 }
 
-// visits reports whether the rollout has something to do on a host.
-func (r Rollout) visits(in Inputs, h Host) bool {
+// hasWorkOn reports whether the rollout has something to do on a host.
+func (r Rollout) hasWorkOn(in Inputs, h Host) bool {
 	if len(r.Only) > 0 && !slices.Contains(r.Only, h.Name) {
 		return false
 	}
@@ -214,7 +216,7 @@ func (r Rollout) visits(in Inputs, h Host) bool {
 	case RestartEtcd:
 		return r.RestartsEtcd(in, h.Name) || h.hasOldSettings() && !in.hasOldController()
 	case Defragment:
-		return in.View.memberOn(h.Name) != nil
+		return in.View.voterOn(h.Name) != nil
 	}
 	return true
 }
@@ -283,7 +285,7 @@ func (r Rollout) Unfinished(now time.Time) bool {
 	return r.State == RolloutRuns || r.StopBy == "" && r.GoesOn(now)
 }
 
-// Task names the work for the host that does it: the agent compares.
+// Task names the work in a host's downtime, such as "run NAME". The host's agent compares it with its order.
 func (r Rollout) Task() string { return strings.TrimSpace(string(r.Work) + " " + r.Program) }
 
 // Current is the host that is under way, or nil.

@@ -16,40 +16,41 @@ const defragInterval = 24 * time.Hour
 
 // CanDefragment says why a defragmentation cannot begin or continue now.
 func (r Rollout) CanDefragment(in Inputs) []Refusal {
-	if why := in.View.unusable(); why != "" {
-		return []Refusal{in.View.unread(why)}
+	if why := in.View.whyUnusable(); why != "" {
+		return []Refusal{in.View.unusableRefusal(why)}
 	}
-	held := in.oldForDefrag()
+	refusals := in.checkDefragSupport()
 	if h := in.View.host(Saver(in)); r.Automatic && h != nil && h.Facts.ScheduledSnapshot == nil {
-		held = append(held, owner(DiskSpace, h.Name, "it has no snapshot schedule, so nothing would delete the daily snapshots", "set snapshots.at, or run: suffrage db defrag"))
+		refusals = append(refusals, owner(DiskSpace, h.Name, "it has no snapshot schedule, so nothing would delete the daily snapshots", "set snapshots.at, or run: suffrage db defrag"))
 	}
 	for _, host := range r.Left() {
-		held = append(held, in.defragLacks(host)...)
+		refusals = append(refusals, in.checkDefragNeeds(host)...)
 	}
-	if next := r.next(in); len(held) == 0 && next != nil && r.Current() == nil {
+	if next := r.nextHost(in); len(refusals) == 0 && next != nil && r.Current() == nil {
 		return r.Refusals(in, next.Host)
 	}
-	return settle(held, in)
+	return finalizeRefusals(refusals, in)
 }
 
-// oldForDefrag names the hosts that may not know this work. Their controllers and commands could not
-// read the stored rollout. Without agents none is stored.
-func (in Inputs) oldForDefrag() (held []Refusal) {
+// checkDefragSupport refuses for each host whose Suffrage may be too old to defragment. Their controllers and
+// commands could not read the stored rollout. Without agents none is stored.
+func (in Inputs) checkDefragSupport() (refusals []Refusal) {
 	for _, h := range in.View.Hosts {
 		switch {
 		case in.View.Trips != nil:
 		case h.Reachable && !h.Facts.Defrag:
-			held = append(held, owner(VersionSkew, h.Name, "its Suffrage is too old to defragment", "upgrade Suffrage there"+whatRuns))
+			refusals = append(refusals, owner(VersionSkew, h.Name, "its Suffrage is too old to defragment", "upgrade Suffrage there"+whatRuns))
 		case !h.Reachable && slices.Contains(in.Controllers, h.Name):
-			held = append(held, hold(VersionSkew, h.Name, "its agent does not answer, so its controller may be too old to defragment", onHost(h.Name, agentStatus)))
+			refusals = append(refusals, hold(VersionSkew, h.Name, "its agent does not answer, so its controller may be too old to defragment", onHost(h.Name, agentStatus)))
 		}
 	}
-	return held
+	return refusals
 }
 
-// defragLacks says what a voter's etcd or disk lacks. Without agents nobody sees the disk.
-func (in Inputs) defragLacks(host string) (held []Refusal) {
-	m, h := in.View.memberOn(host), in.View.host(host)
+// checkDefragNeeds requires that a voter's etcd can defragment safely, and that its disk has room for a copy of
+// the database. Without agents nobody sees the disk.
+func (in Inputs) checkDefragNeeds(host string) (refusals []Refusal) {
+	m, h := in.View.voterOn(host), in.View.host(host)
 	if m == nil || h == nil || !m.Responding {
 		return nil // the guards report it
 	}
@@ -58,80 +59,81 @@ func (in Inputs) defragLacks(host string) (held []Refusal) {
 		if in.Policy.Distro().Embedded {
 			next = "upgrade K3s on " + host + whatRuns
 		}
-		held = append(held, owner(UnsafeVersion, host, why, next))
+		refusals = append(refusals, owner(UnsafeVersion, host, why, next))
 	}
 	switch need := m.DBInUse + m.DBInUse/10 + logRoom; {
 	case !h.Reachable:
 	case h.Facts.Disk == "":
-		held = append(held, hold(DiskSpace, host, "its free disk space is unknown", explain(host)))
+		refusals = append(refusals, hold(DiskSpace, host, "its free disk space is unknown", explainAdvice(host)))
 	case h.Facts.DiskFree < need:
-		held = append(held, owner(DiskSpace, host, fmt.Sprintf("its disk has %s free, but a copy of the database and the log need %s", size64(h.Facts.DiskFree), size64(need)),
+		refusals = append(refusals, owner(DiskSpace, host, fmt.Sprintf("its disk has %s free, but a copy of the database and the log need %s", formatBytes(h.Facts.DiskFree), formatBytes(need)),
 			"free some disk space on "+host+"; to see the sizes: suffrage db status").with("disk_free", h.Facts.DiskFree, need, "B"))
 	}
-	return held
+	return refusals
 }
 
 // Refusals say why the rollout cannot take a host down now. For a defragmentation the host itself must
 // be healthy too.
 func (r Rollout) Refusals(in Inputs, host string) []Refusal {
-	held := CanGoDown(in, host, r.ID)
-	if r.Work != Defragment || in.View.unusable() != "" {
-		return held
+	refusals := CanGoDown(in, host, r.ID)
+	if r.Work != Defragment || in.View.whyUnusable() != "" {
+		return refusals
 	}
-	held = only(held, func(f Refusal) bool {
+	refusals = only(refusals, func(f Refusal) bool {
 		// A member that was silent only because it defragmented has not restarted. To wait for the
 		// comparison of a big database would cost a quarter of an hour for each.
 		defragmented := slices.ContainsFunc(r.Hosts, func(h RolloutHost) bool { return h.Host == f.Subject && h.State == HostDone })
 		return !(f.Code == DataUncompared && defragmented) && !(f.Code == NoTolerance && r.AllowPause)
 	})
-	for i := range held {
-		if held[i].Code == NoTolerance {
-			held[i].Next = "to let clients wait while it defragments: suffrage db defrag --allow-pause"
+	for i := range refusals {
+		if refusals[i].Code == NoTolerance {
+			refusals[i].Next = "to let clients wait while it defragments: suffrage db defrag --allow-pause"
 		}
 	}
-	if len(held) == 0 {
-		held = unwell(in, host)
+	if len(refusals) == 0 {
+		refusals = checkHostIsBack(in, host)
 	}
 	// etcd would wait for the end of the snapshot, and serve nothing meanwhile.
 	if h := in.View.host(host); h != nil && h.Reachable && h.Facts.ScheduledSnapshot != nil && h.Facts.ScheduledSnapshot.Running {
-		held = append(held, hold(SnapshotDue, host, "it is saving its scheduled snapshot", "wait until it is saved"))
+		refusals = append(refusals, hold(SnapshotDue, host, "it is saving its scheduled snapshot", "wait until it is saved"))
 	}
-	return settle(append(held, in.defragLacks(host)...), in)
+	return finalizeRefusals(append(refusals, in.checkDefragNeeds(host)...), in)
 }
 
-// barsDefrag reports whether a refusal is about defragmentation, and waiting does not lift it.
-func barsDefrag(f Refusal) bool {
+// blocksDefrag reports whether a refusal is about defragmentation, and waiting does not lift it.
+func blocksDefrag(f Refusal) bool {
 	return f.Kind == Owner && slices.Contains([]Code{NoTolerance, UnsafeVersion, VersionSkew, DiskSpace}, f.Code)
 }
 
 // beginDefrag decides whether a host defragments now.
 func (r Rollout) beginDefrag(in Inputs, host string) RolloutStep {
-	m := in.View.memberOn(host)
+	m := in.View.voterOn(host)
 	switch {
 	case m == nil:
 		return RolloutStep{Do: MoveSkip, Host: host, Why: "it has lost its vote"}
-	case r.Automatic && !in.defragsItself():
+	case r.Automatic && !in.mayDefragAutomatically():
 		return RolloutStep{Do: MoveStop, Host: host, Why: "it began by itself, but that is off or paused now: suffrage mode"}
 	}
-	held := r.Refusals(in, host)
-	if never := find(held, barsDefrag); never != nil {
+	refusals := r.Refusals(in, host)
+	if never := find(refusals, blocksDefrag); never != nil {
 		return RolloutStep{Do: MoveStop, Host: host, Why: never.String() + "; " + never.Next}
 	}
-	if len(held) > 0 {
-		return r.Hindered(in.Now, host, waiting(held[0]))
+	if len(refusals) > 0 {
+		return r.Hindered(in.Now, host, describeWait(refusals[0]))
 	}
 	return RolloutStep{Do: MoveBegin, Host: host, Size: m.DBSize}
 }
 
-// Defragmenting is the rollout right before a member gets the request. From then on no controller sends
-// it again, because it may be what crashed the member.
+// Defragmenting returns the rollout as it is stored right before a member gets the request to defragment. From
+// then on no controller sends it again, because it may be what crashed the member.
 func (r Rollout) Defragmenting(host string) Rollout {
 	r = r.Defragmented(host, "no controller saw its end")
 	r.Why = host + " defragments"
 	return r
 }
 
-// Defragmented is the rollout after the member's answer. failed is "" for a success.
+// Defragmented returns the rollout with the member's answer to the request to defragment. failed is "" for a
+// success.
 func (r Rollout) Defragmented(host, failed string) Rollout {
 	r.Hosts = slices.Clone(r.Hosts)
 	h := find(r.Hosts, func(h RolloutHost) bool { return h.Host == host })
@@ -139,27 +141,27 @@ func (r Rollout) Defragmented(host, failed string) Rollout {
 	return r
 }
 
-// defragFailed reports whether a host that is back has not defragmented. Without an answer, a smaller
+// hasDefragFailed reports whether a host that is back has not defragmented. Without an answer, a smaller
 // file proves that it has.
-func (h RolloutHost) defragFailed() bool { return h.Failed != "" && h.SizeAfter >= h.SizeBefore }
+func (h RolloutHost) hasDefragFailed() bool { return h.Failed != "" && h.SizeAfter >= h.SizeBefore }
 
-// defragsItself reports whether the controller may begin a defragmentation.
-func (in Inputs) defragsItself() bool {
+// mayDefragAutomatically reports whether the controller may begin a defragmentation.
+func (in Inputs) mayDefragAutomatically() bool {
 	return in.Policy.Defrag && in.Policy.Mode == Active && OnlyByHand(in) == ""
 }
 
 // Fragmentation describes the first voter that is worth defragmenting, or returns "".
 func Fragmentation(v View) string {
-	m := find(responding(v), func(m Member) bool { return Fragmented(m.DBSize, m.DBInUse) })
+	m := find(respondingVoters(v), func(m Member) bool { return Fragmented(m.DBSize, m.DBInUse) })
 	if m == nil {
 		return ""
 	}
-	return fmt.Sprintf("the database of %s uses %s of its %s", m.Label(), size64(m.DBInUse), size64(m.DBSize))
+	return fmt.Sprintf("the database of %s uses %s of its %s", m.Label(), formatBytes(m.DBInUse), formatBytes(m.DBSize))
 }
 
-// automaticDefrag has all voters, because their files are about equal. Otherwise one that is just below
-// the limit would wait for a day.
-func automaticDefrag(in Inputs) Rollout {
+// newAutomaticDefrag returns a rollout that defragments all voters, because their files are about equal.
+// Otherwise one that is just below the limit would wait for a day.
+func newAutomaticDefrag(in Inputs) Rollout {
 	return NewRollout(in, Rollout{
 		Work: Defragment, Automatic: true, NoDrain: true, By: ByController, Reason: Fragmentation(in.View),
 		For: fitness.Duration(15 * time.Minute), Soak: fitness.Duration(time.Minute),
@@ -169,7 +171,7 @@ func automaticDefrag(in Inputs) Rollout {
 // DueDefrag is the defragmentation that the controller begins by itself now, or nil. last is the stored
 // rollout, or nil.
 func DueDefrag(in Inputs, last *Rollout) *Rollout {
-	if !in.defragsItself() || in.Request != nil || Fragmentation(in.View) == "" {
+	if !in.mayDefragAutomatically() || in.Request != nil || Fragmentation(in.View) == "" {
 		return nil
 	}
 	// The stored rollout must stay while the owner can continue it, and while its window is open.
@@ -179,7 +181,7 @@ func DueDefrag(in Inputs, last *Rollout) *Rollout {
 	if last != nil && last.Work == Defragment && in.Now.Sub(last.Ended) < defragInterval {
 		return nil
 	}
-	r := automaticDefrag(in)
+	r := newAutomaticDefrag(in)
 	if len(r.CanDefragment(in)) > 0 {
 		return nil
 	}
@@ -189,10 +191,10 @@ func DueDefrag(in Inputs, last *Rollout) *Rollout {
 // warnDefrag says that mode active would defragment, or what the owner must do before it can.
 func warnDefrag(in Inputs) []string {
 	why := Fragmentation(in.View)
-	if !in.Policy.Defrag || why == "" || in.View.unusable() != "" {
+	if !in.Policy.Defrag || why == "" || in.View.whyUnusable() != "" {
 		return nil
 	}
-	if f := find(automaticDefrag(in).CanDefragment(in), barsDefrag); f != nil {
+	if f := find(newAutomaticDefrag(in).CanDefragment(in), blocksDefrag); f != nil {
 		return []string{fmt.Sprintf("%s, but Suffrage cannot defragment it: %s; %s", why, f, f.Next)}
 	}
 	if in.Policy.Mode != Active {

@@ -14,7 +14,7 @@ func Saver(in Inputs) (host string) {
 	for _, m := range in.View.Voters() {
 		h := in.View.host(m.Host)
 		agent := !in.Policy.Distro().MovesVotes || h != nil && h.Reachable && h.Facts.Server != nil
-		if !m.Responding || !agent || in.View.damaged(m.Host) {
+		if !m.Responding || !agent || in.View.isDamaged(m.Host) {
 			continue
 		}
 		if host = m.Host; m.ID != in.View.Leader() {
@@ -53,11 +53,11 @@ type RolloutStep struct {
 }
 
 const (
-	// orderSign is how long a rollout waits for a sign of an order that may not have been given, or of a host
-	// that it could pass over.
-	orderSign = time.Minute
-	// rolloutPatience is how long a rollout waits until the next host can begin.
-	rolloutPatience = time.Hour
+	// reportTimeout is how long a rollout waits for a host to show that it has its order or its new version, or to
+	// answer before it is passed over.
+	reportTimeout = time.Minute
+	// nextHostTimeout is how long a rollout waits until the next host can begin.
+	nextHostTimeout = time.Hour
 )
 
 // StopRestored is the step for a rollout that came back with a snapshot. The hosts may have done
@@ -68,19 +68,19 @@ func StopRestored() RolloutStep {
 
 // Next decides the next step. ran is what the host under way knows of the program, for run.
 func (r Rollout) Next(in Inputs, ran Ran) RolloutStep {
-	if in.View.replaced() {
+	if in.View.isClusterReplaced() {
 		return StopRestored()
 	}
 	h := r.Current()
 	if h == nil {
-		return r.begin(in)
+		return r.beginNextHost(in)
 	}
 	step := func(do Move, why string) RolloutStep { return RolloutStep{Do: do, Host: h.Host, Why: why} }
-	if in.View.unusable() == "" && in.View.host(h.Host) == nil {
+	if in.View.whyUnusable() == "" && in.View.host(h.Host) == nil {
 		return step(MoveSkip, "it has left the fleet")
 	}
 	back := !h.Back.IsZero()
-	over := !back && !in.Now.Before(h.Begun.Add(r.For.Std()))
+	timedOut := !back && !in.Now.Before(h.Begun.Add(r.For.Std()))
 	lacks, figures := "", ""
 	if h.State == HostWorks {
 		if r.Work == RunProgram && h.Given && ran == (Ran{}) {
@@ -91,23 +91,23 @@ func (r Rollout) Next(in Inputs, ran Ran) RolloutStep {
 			s.Again = true
 			return s
 		}
-		lacks = r.undone(in, *h, ran)
-		if lacks != "" && !h.Given && !over && !ran.Runs && !in.View.absent(h.Host) && in.Now.Sub(r.Moved) > orderSign {
+		lacks = r.remainingWork(in, *h, ran)
+		if lacks != "" && !h.Given && !timedOut && !ran.Runs && !in.View.isSilent(h.Host) && in.Now.Sub(r.Moved) > reportTimeout {
 			return step(MoveOrder, "nobody knows whether it has the order")
 		}
 	}
-	held := unwell(in, h.Host)
-	if lacks == "" && len(held) > 0 {
-		lacks, figures = waiting(held[0]), held[0].String()
+	refusals := checkHostIsBack(in, h.Host)
+	if lacks == "" && len(refusals) > 0 {
+		lacks, figures = describeWait(refusals[0]), refusals[0].String()
 	}
 	if lacks == "" && h.State == HostWorks && r.Work == RestartEtcd && in.View.host(h.Host).hasOldSettings() {
 		lacks = "its agent still has its old settings"
-		if !over {
+		if !timedOut {
 			return step(MoveReload, lacks)
 		}
 	}
 	switch {
-	case lacks != "" && over:
+	case lacks != "" && timedOut:
 		return step(MoveStop, fmt.Sprintf("%s did not come back healthy within %s: %s", h.Host, r.For, cmp.Or(figures, lacks)))
 	case lacks != "" && back:
 		return step(MoveIll, lacks)
@@ -115,45 +115,46 @@ func (r Rollout) Next(in Inputs, ran Ran) RolloutStep {
 		return step(MoveWait, lacks)
 	case !back:
 		s := step(MoveBack, "it is healthy")
-		if m := in.View.memberOn(h.Host); m != nil && r.Work == Defragment {
+		if m := in.View.voterOn(h.Host); m != nil && r.Work == Defragment {
 			s.Size = m.DBSize
 		}
 		return s
-	case h.defragFailed():
+	case h.hasDefragFailed():
 		return RolloutStep{Do: MoveStop, Host: h.Host, Why: h.Host + " is healthy, but did not defragment: " + h.Failed, Again: true}
 	case in.Now.Sub(h.Back) < r.Soak.Std():
 		return step(MoveWait, fmt.Sprintf("%s is healthy, and must stay so for %s", h.Host, r.Soak))
 	case r.To != nil:
-		return r.upgraded(in, *h)
+		return r.verifyUpgrade(in, *h)
 	}
 	return step(MoveDone, "")
 }
 
-// unwell says why a host is not back yet. The next host waits until the data were compared (CanGoDown),
+// checkHostIsBack says why a host is not back yet. The next host waits until the data were compared (CanGoDown),
 // because that can take longer than a host may be away.
-func unwell(in Inputs, host string) []Refusal {
+func checkHostIsBack(in Inputs, host string) []Refusal {
 	return only(Returning(in, host), func(r Refusal) bool { return r.Code != DataUncompared })
 }
 
-// upgraded looks at what a host runs after its work. Agents and Nodes report a new version a little later.
-func (r Rollout) upgraded(in Inputs, h RolloutHost) RolloutStep {
+// verifyUpgrade stops the rollout if a host does not run the new version after its work, or the upgrade cannot
+// go on. It waits a minute first, because agents and Nodes report a new version late.
+func (r Rollout) verifyUpgrade(in Inputs, h RolloutHost) RolloutStep {
 	s := RolloutStep{Do: MoveDone, Host: h.Host}
 	runs := r.To.On(in.View, h.Host) // a host without a vote runs no etcd
-	held := CanUpgrade(in, *r.To)
+	refusals := CanUpgrade(in, *r.To)
 	switch {
 	case runs != "" && !r.To.Reached(in.View, h.Host):
 		s.Do, s.Why, s.Again = MoveStop, fmt.Sprintf("%s has done its work, but it runs %s and not %s", h.Host, runs, r.To), true
-	case len(held) > 0:
-		s.Do, s.Why = MoveStop, held[0].String()
+	case len(refusals) > 0:
+		s.Do, s.Why = MoveStop, refusals[0].String()
 	}
-	if s.Do == MoveStop && in.Now.Sub(h.Back) < r.Soak.Std()+orderSign {
+	if s.Do == MoveStop && in.Now.Sub(h.Back) < r.Soak.Std()+reportTimeout {
 		return RolloutStep{Do: MoveWait, Host: h.Host, Why: s.Why}
 	}
 	return s
 }
 
-// undone says what is left of a host's work.
-func (r Rollout) undone(in Inputs, h RolloutHost, ran Ran) string {
+// remainingWork says what is left of a host's work, or returns "" if it is done.
+func (r Rollout) remainingWork(in Inputs, h RolloutHost, ran Ran) string {
 	there := in.View.host(h.Host)
 	switch {
 	case r.Work == Defragment && !h.Given:
@@ -171,12 +172,13 @@ func (r Rollout) undone(in Inputs, h RolloutHost, ran Ran) string {
 	return ""
 }
 
-// begin looks for the next host, and for what is against it.
-func (r Rollout) begin(in Inputs) RolloutStep {
-	if in.View.unusable() != "" {
-		return RolloutStep{Do: MoveWait, Why: in.View.unusable()}
+// beginNextHost decides the step while no host is under way: the next host begins, waits or is left out, or the
+// rollout ends.
+func (r Rollout) beginNextHost(in Inputs) RolloutStep {
+	if in.View.whyUnusable() != "" {
+		return RolloutStep{Do: MoveWait, Why: in.View.whyUnusable()}
 	}
-	next := r.next(in)
+	next := r.nextHost(in)
 	switch {
 	case next == nil:
 		return RolloutStep{Do: MoveEnd}
@@ -185,8 +187,8 @@ func (r Rollout) begin(in Inputs) RolloutStep {
 	}
 	step := func(do Move, why string) RolloutStep { return RolloutStep{Do: do, Host: next.Host, Why: why} }
 	skip := func(why string) RolloutStep {
-		if held := unwell(in, next.Host); r.tookDown(in, next.Host) && len(held) > 0 { // its work failed, and it may be broken
-			return r.Hindered(in.Now, next.Host, waiting(held[0]))
+		if refusals := checkHostIsBack(in, next.Host); r.tookDown(in, next.Host) && len(refusals) > 0 { // its work failed, and it may be broken
+			return r.Hindered(in.Now, next.Host, describeWait(refusals[0]))
 		}
 		return step(MoveSkip, why)
 	}
@@ -208,40 +210,41 @@ func (r Rollout) begin(in Inputs) RolloutStep {
 		if r.Work != RestartEtcd && r.To.Reached(in.View, next.Host) {
 			return skip("it runs " + r.To.String() + " already")
 		}
-		if held := CanUpgrade(in, *r.To); len(held) > 0 {
-			return step(MoveStop, held[0].String())
+		if refusals := CanUpgrade(in, *r.To); len(refusals) > 0 {
+			return step(MoveStop, refusals[0].String())
 		}
 	}
 	lacks := r.Unable(in, *h)
 	if !h.Reachable {
 		lacks = "its agent does not answer"
 	}
-	switch votes := in.View.memberOn(next.Host) != nil; {
-	case lacks != "" && (votes || !h.Reachable && in.Now.Sub(r.Moved) < orderSign):
+	switch votes := in.View.voterOn(next.Host) != nil; {
+	case lacks != "" && (votes || !h.Reachable && in.Now.Sub(r.Moved) < reportTimeout):
 		return r.Hindered(in.Now, next.Host, lacks)
 	case lacks != "":
 		return step(MovePass, lacks)
 	}
-	held := CanGoDown(in, next.Host, r.ID)
-	if never := find(held, func(r Refusal) bool { return r.Code == NoTolerance }); never != nil {
+	refusals := CanGoDown(in, next.Host, r.ID)
+	if never := find(refusals, func(r Refusal) bool { return r.Code == NoTolerance }); never != nil {
 		return step(MoveStop, never.String()+"; "+never.Next)
 	}
-	if len(held) > 0 {
-		return r.Hindered(in.Now, next.Host, waiting(held[0]))
+	if len(refusals) > 0 {
+		return r.Hindered(in.Now, next.Host, describeWait(refusals[0]))
 	}
 	return step(MoveBegin, "")
 }
 
-// waiting says what is waited for, without the figures that change all the time.
-func waiting(r Refusal) string {
+// describeWait puts a refusal into words by its advice. It leaves out the detail, whose figures change all the
+// time.
+func describeWait(r Refusal) string {
 	r.Detail = r.Next
 	return r.String()
 }
 
 // Hindered is the step if the next host cannot begin: wait, and stop after an hour.
 func (r Rollout) Hindered(now time.Time, host, why string) RolloutStep {
-	if now.Sub(r.Moved) > rolloutPatience {
-		return RolloutStep{Do: MoveStop, Host: host, Why: fmt.Sprintf("%s could not begin for %s: %s", host, rolloutPatience, why)}
+	if now.Sub(r.Moved) > nextHostTimeout {
+		return RolloutStep{Do: MoveStop, Host: host, Why: fmt.Sprintf("%s could not begin for %s: %s", host, nextHostTimeout, why)}
 	}
 	return RolloutStep{Do: MoveWait, Host: host, Why: why}
 }
@@ -251,12 +254,12 @@ func (r Rollout) tookDown(in Inputs, host string) bool {
 	return in.isDown(host) && in.DowntimeOf(host).By == r.ID
 }
 
-// next is the host whose turn it is: hosts without a vote come first and the leader last. For an upgrade
+// nextHost returns the host whose turn it is: hosts without a vote come first and the leader last. For an upgrade
 // of Kubernetes the servers come first, because no kubelet may be newer than its API server. A host on which
 // the work failed is still in maintenance, so it comes before all.
-func (r Rollout) next(in Inputs) *RolloutHost {
+func (r Rollout) nextHost(in Inputs) *RolloutHost {
 	rank := func(h RolloutHost) int {
-		m := in.View.memberOn(h.Host)
+		m := in.View.voterOn(h.Host)
 		switch {
 		case r.tookDown(in, h.Host):
 			return -1

@@ -56,7 +56,7 @@ func (w *rolling) reboot(host string, ticks int) {
 
 func (w *rolling) answers(host string, yes bool) {
 	w.host(host).Reachable = yes
-	if w.in.View.memberOn(host) == nil {
+	if w.in.View.voterOn(host) == nil {
 		return
 	}
 	w.member(host).Responding = yes
@@ -79,7 +79,7 @@ func (w *rolling) step() RolloutStep {
 	in := w.inputs()
 	down := 0
 	for _, h := range in.View.Hosts {
-		if in.View.absent(h.Name) && h.Name != w.off {
+		if in.View.isSilent(h.Name) && h.Name != w.off {
 			down++
 		}
 	}
@@ -140,7 +140,7 @@ func TestRolloutGoesHostByHost(t *testing.T) {
 		t.Errorf("%s: %s; worked on %v: the host without a vote comes first, the leader last", r.State, r.Why, w.worked)
 	}
 	w = newRolling(t, Rollout{Work: RebootHost, To: &Upgrade{K3s, "v1.36.4+k3s1"}})
-	if h := w.r.next(w.inputs()); h.Host != "h2" {
+	if h := w.r.nextHost(w.inputs()); h.Host != "h2" {
 		t.Errorf("%s comes first; for Kubernetes it is a server that does not lead", h.Host)
 	}
 	w = newRolling(t, Rollout{Work: RestartEtcd})

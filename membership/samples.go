@@ -25,8 +25,8 @@ func (p Policy) timeOf(samples int) string { return roughly(time.Duration(sample
 // holdTime says how long a verdict has to last before Suffrage acts on it.
 func (p Policy) holdTime() string { return p.timeOf(fitness.Whole) }
 
-// notHeld says that a verdict has not lasted for long enough.
-func (a *assessment) notHeld(subject string, v fitness.Verdict, next string) Refusal {
+// notHeldRefusal says that a verdict has not lasted for long enough.
+func (a *assessment) notHeldRefusal(subject string, v fitness.Verdict, next string) Refusal {
 	lasted := "for " + a.in.Policy.timeOf(v.Held) + " so far"
 	r := hold(NotHeld, subject, v.Status.String()+" "+lasted, next).with("held", int64(v.Held), fitness.Whole, "1")
 	if len(v.Reasons) > 0 {
@@ -46,27 +46,27 @@ func guardSamples(a *assessment, _ change) []Refusal {
 	many := guardMany(a, change{}) != nil
 	var out []Refusal
 	for _, v := range a.voters {
-		if r := a.unmeasured(a.verdict(v), many || a.onlyShared(v)); r != nil && !a.away(v) {
+		if r := a.checkVoterSamples(a.verdict(v), many || a.onlyShared(v)); r != nil && !a.away(v) {
 			out = append(out, *r)
 		}
 	}
 	return out
 }
 
-// unmeasured says what is not yet known about a voter, or returns nil. If its trouble is shared, nobody
-// waits to see whether it lasts.
-func (a *assessment) unmeasured(v fitness.Verdict, shared bool) *Refusal {
+// checkVoterSamples refuses while a voter's probe fails, its samples are missing, or it has been unfit for less
+// than a whole window. If its trouble is shared, nobody waits to see whether it lasts.
+func (a *assessment) checkVoterSamples(v fitness.Verdict, shared bool) *Refusal {
 	missing := only(a.evidence(v.Host, a.voters), func(r fitness.Reading) bool {
-		return unknown(r) && (r.Peer == "" || a.hosts[r.Peer].Reachable)
+		return isUnknown(r) && (r.Peer == "" || a.hosts[r.Peer].Reachable)
 	})
 	failing := only(slices.Clone(missing), func(r fitness.Reading) bool { return strings.HasPrefix(r.Note, fitness.ProbeFails) })
 	switch {
 	case len(failing) > 0:
-		return new(owner(ProbeFailing, v.Host, "", explain(v.Host)).about(failing, 3))
+		return new(owner(ProbeFailing, v.Host, "", explainAdvice(v.Host)).about(failing, 3))
 	case len(missing) > 0:
 		return new(hold(SamplesMissing, v.Host, "", windowsFull).about(missing, 3))
 	case v.Status == fitness.Unfit && !v.Whole && !shared:
-		return new(a.notHeld(v.Host, v, fmt.Sprintf("wait until %s is fit again or has been unfit for %s", v.Host, a.in.Policy.holdTime())))
+		return new(a.notHeldRefusal(v.Host, v, fmt.Sprintf("wait until %s is fit again or has been unfit for %s", v.Host, a.in.Policy.holdTime())))
 	}
 	return nil
 }
@@ -76,8 +76,8 @@ func (a *assessment) away(host string) bool {
 	return !a.hosts[host].Reachable || !a.in.View.answers(host)
 }
 
-// warnings are what the owner should know. They delay nothing.
-func (a *assessment) warnings() []string {
+// collectWarnings returns all warnings for the owner, sorted. They delay nothing.
+func (a *assessment) collectWarnings() []string {
 	type about struct {
 		signal *fitness.Spec
 		who    string
@@ -113,21 +113,21 @@ func (a *assessment) warnings() []string {
 	out = append(out, a.sharedWarnings()...)
 	out = append(out, a.awakeAdvice()...)
 	out = append(out, a.acceptedNotes()...)
-	out = append(out, a.filling()...)
+	out = append(out, a.warnFilling()...)
 	for _, h := range a.in.View.Hosts {
 		if at := h.Facts.OverlayExpires; at != 0 && at < a.in.Now.Add(keyMargin).UnixMicro() {
-			out = append(out, a.in.expiry(at, "the Tailscale key of "+h.Name, "the host has no network", "log in there again, or disable key expiry"))
+			out = append(out, a.in.expiryWarning(at, "the Tailscale key of "+h.Name, "the host has no network", "log in there again, or disable key expiry"))
 		}
 	}
-	out = append(out, a.certificates()...)
-	out = append(out, a.in.reboots()...)
+	out = append(out, a.warnCertificates()...)
+	out = append(out, a.in.warnReboots()...)
 	out = append(out, a.in.leaseWarnings()...)
-	out = append(out, a.manyWanted()...)
+	out = append(out, a.warnHighTarget()...)
 	out = append(out, RegrowWarnings(a.in)...)
 	out = append(out, warnUncompared(a.in)...)
-	out = append(out, warnBeforeRepair(a.in)...)
+	out = append(out, warnNotReadyForEtcd36(a.in)...)
 	out = append(out, warnDefrag(a.in)...)
-	out = append(out, a.withoutAgents()...)
+	out = append(out, a.warnNoAgents()...)
 	slices.Sort(out)
 	return out
 }

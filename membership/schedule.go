@@ -10,7 +10,7 @@ import (
 // schedule, and its agent reports it.
 func guardSnapshots(a *assessment, c change) []Refusal {
 	margin := a.in.Policy.StallTime + a.in.Policy.Soak
-	var held []Refusal
+	var refusals []Refusal
 	for _, v := range a.voters {
 		h := a.hosts[v]
 		s := h.Facts.ScheduledSnapshot
@@ -25,7 +25,7 @@ func guardSnapshots(a *assessment, c change) []Refusal {
 		case next.Sub(a.in.Now) > margin.Std(), a.halfway():
 			continue
 		}
-		held = append(held, hold(SnapshotDue, v, due+c.then, "wait until it is saved; snapshots.at on "+v+" sets the time"))
+		refusals = append(refusals, hold(SnapshotDue, v, due+c.then, "wait until it is saved; snapshots.at on "+v+" sets the time"))
 	}
-	return held
+	return refusals
 }

@@ -20,8 +20,8 @@ func TestServeTimeGrowsWithTheRoundTrip(t *testing.T) {
 		{"very slow links", new(fitness.Figure(0.625)), 5 * time.Minute, 435 * time.Second},
 		{"lost pings", new(fitness.Inf), 5 * time.Minute, 11 * time.Minute},
 	} {
-		m := motion{inputs: &Inputs{Policy: Policy{StallTime: fitness.Duration(tt.stall)}}, op: &Operation{WorstBefore: tt.worst}}
-		if got := m.serveTime(); got != tt.want {
+		m := stateMachine{inputs: &Inputs{Policy: Policy{StallTime: fitness.Duration(tt.stall)}}, op: &Operation{WorstBefore: tt.worst}}
+		if got := m.serveTimeout(); got != tt.want {
 			t.Errorf("%s: %s, want %s", tt.name, got, tt.want)
 		}
 	}

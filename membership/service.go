@@ -52,14 +52,15 @@ type Silence struct {
 	OnPurpose bool `json:"on_purpose,omitempty"`
 }
 
-// ServiceOf looks only at what etcd answers, not at any measurement.
+// ServiceOf says whether etcd serves, and how many voters it can lose. It looks only at what etcd answers, not
+// at any measurement.
 func ServiceOf(in Inputs) Service {
 	v := in.View
-	voters, serving := v.Voters(), len(responding(v))
+	voters, serving := v.Voters(), len(respondingVoters(v))
 	s := Service{State: ServiceUnknown, Needed: Quorum(len(voters)), CanLose: Tolerance(len(voters), serving), Answering: []string{}, Silent: []Silence{}}
 	if len(voters) == 0 {
 		s.Needed = 0
-		s.unlisted(in)
+		s.describeWithoutMembers(in)
 		return s
 	}
 	quorum := v.QuorumState()
@@ -70,16 +71,16 @@ func ServiceOf(in Inputs) Service {
 			s.Answering = append(s.Answering, m.Label())
 			continue
 		}
-		s.silent(in, m.Label(), m.Since, m.Error)
+		s.addSilentVoter(in, m.Label(), m.Since, m.Error)
 	}
 	slices.Sort(s.Answering)
 	slices.SortFunc(s.Silent, func(a, b Silence) int { return strings.Compare(a.Voter, b.Voter) })
 	switch {
 	case quorum == QuorumUnknown:
 		s.unseen = true
-		s.Next = in.findOut(&s)
+		s.Next = in.unknownQuorumAdvice(&s)
 	case quorum == QuorumLost:
-		s.State, s.Next = ServiceLost, in.bringBack(&s)
+		s.State, s.Next = ServiceLost, in.bringBackAdvice(&s)
 		if len(s.Answering) >= s.Needed {
 			s.Next = "wait a few seconds for an election; if there is none, the voters do not reach each other at port 2380: docs/runbooks/SuffrageNoQuorum.md"
 		}
@@ -93,22 +94,22 @@ func ServiceOf(in Inputs) Service {
 			s.Next = "add members to etcd, until three vote"
 		}
 		if len(s.Silent) > 0 {
-			s.Next = in.bringBack(&s)
+			s.Next = in.bringBackAdvice(&s)
 		}
 	}
-	s.line = s.count()
+	s.line = s.describeCount()
 	if why, next := v.WriteFailure(); why != "" && serves {
 		if len(s.Silent) > 0 {
-			next += "; also, " + in.bringBack(&s)
+			next += "; also, " + in.bringBackAdvice(&s)
 		}
 		s.State, s.Next = ServiceReadOnly, next
-		s.line = why + "; " + s.count()
+		s.line = why + "; " + s.describeCount()
 	}
 	if len(v.Strays) > 0 {
-		s.line += "; a stray etcd runs on " + names(v.Strays)
+		s.line += "; a stray etcd runs on " + joinNames(v.Strays)
 		s.Next = strings.TrimSuffix("find out which etcd has the right data, and stop the other (docs/reference/refusals.md#many-clusters); then "+s.Next, "; then ")
 	}
-	s.tell()
+	s.setText()
 	return s
 }
 
@@ -134,7 +135,7 @@ func (v View) WriteFailure() (why, next string) {
 		return "the database of " + m.Label() + " reached its quota", repairAdvice
 	}
 	overloaded := func(m Member) bool { return m.AppliedIndex > 0 && m.RaftIndex > m.AppliedIndex+maxUnapplied }
-	if voters := responding(v); len(voters) > 0 && count(voters, overloaded) == len(voters) {
+	if voters := respondingVoters(v); len(voters) > 0 && count(voters, overloaded) == len(voters) {
 		return fmt.Sprintf("every voter has over %d entries left to apply", maxUnapplied), "reduce the load on etcd, and check the voters' disks"
 	}
 	return "", ""
@@ -150,13 +151,13 @@ func (s Service) Unseen() bool { return s.unseen }
 // cannotTell begins the line of an unseen Service.
 const cannotTell = "cannot tell from this host whether etcd works: "
 
-// tell makes the text: the line as a sentence, and who does not answer.
-func (s *Service) tell() {
-	s.Text = strings.TrimSpace(strings.ToUpper(s.line[:1]) + s.line[1:] + ". " + s.missing())
+// setText sets Text to the summary line as a sentence, followed by the voters that do not answer.
+func (s *Service) setText() {
+	s.Text = strings.TrimSpace(strings.ToUpper(s.line[:1]) + s.line[1:] + ". " + s.describeSilent())
 }
 
-// count says how many voters answer, and what that means.
-func (s *Service) count() string {
+// describeCount says how many voters answer, and what that means.
+func (s *Service) describeCount() string {
 	n, all := len(s.Answering), len(s.Answering)+len(s.Silent)
 	answer := fmt.Sprintf("%d of %d voters answer", n, all)
 	switch {
@@ -186,45 +187,47 @@ func (s *Service) count() string {
 	return fmt.Sprintf("%s, can lose %d", answer, s.CanLose)
 }
 
-// unlisted describes the service if no member said who votes. The agents know which hosts have
+// describeWithoutMembers describes the service if no member said who votes. The agents know which hosts have
 // a datastore.
-func (s *Service) unlisted(in Inputs) {
+func (s *Service) describeWithoutMembers(in Inputs) {
 	v := in.View
 	for _, name := range v.hostsThat(func(h Host) bool { return v.Unanswered && h.hasDatastore() }) {
-		s.silent(in, name, time.Time{}, "no etcd answers there")
+		s.addSilentVoter(in, name, time.Time{}, "no etcd answers there")
 	}
 	switch {
 	case len(v.Clusters) > 1:
-		r := v.unread("")
+		r := v.unusableRefusal("")
 		s.line, s.Next = r.Detail, r.Next
-	case v.founding():
+	case v.isFounding():
 		s.line, s.Next = "there is no etcd yet", "let the other first voters join; if you set the fleet up by hand, choose them: suffrage qualify"
 	case v.Unanswered && v.QuorumState() == QuorumUnknown:
 		s.unseen, s.line = true, cannotTell+"no etcd answers, at any of the endpoints in the settings"
-		s.Next = in.findOut(s)
+		s.Next = in.unknownQuorumAdvice(s)
 	case v.Unanswered:
 		s.State, s.line = ServiceLost, "no etcd answers, at any of the endpoints in the settings"
-		s.Next = in.bringBack(s)
+		s.Next = in.bringBackAdvice(s)
 	default:
 		s.line, s.Next = "the member list cannot be read: "+v.Error, "docs/reference/refusals.md#membership-unknown"
 	}
-	s.tell()
+	s.setText()
 }
 
-func (s *Service) silent(in Inputs, voter string, since time.Time, why string) {
-	if known := in.expired(in.View.host(voter)); known != "" {
+// addSilentVoter lists a voter that does not answer. Maintenance or an expired certificate explains that better
+// than the error, and replaces it.
+func (s *Service) addSilentVoter(in Inputs, voter string, since time.Time, why string) {
+	if known := in.describeExpiredCert(in.View.host(voter)); known != "" {
 		why = known
 		s.expired = append(s.expired, voter)
 	}
 	onPurpose := in.isDown(voter)
 	if onPurpose {
-		why = strings.TrimPrefix(in.downOnPurpose(voter).Detail, "it is ")
+		why = strings.TrimPrefix(in.maintenanceRefusal(voter).Detail, "it is ")
 	}
-	s.Silent = append(s.Silent, Silence{voter, awaySince(in, voter, since), why, onPurpose})
+	s.Silent = append(s.Silent, Silence{voter, silentSince(in, voter, since), why, onPurpose})
 }
 
-// missing names the voters that do not answer.
-func (s *Service) missing() string {
+// describeSilent names the voters that do not answer.
+func (s *Service) describeSilent() string {
 	var out []string
 	for _, x := range s.Silent {
 		if x.OnPurpose {
@@ -237,7 +240,7 @@ func (s *Service) missing() string {
 	if len(out) == 0 {
 		return ""
 	}
-	return "Not answering: " + names(out) + "."
+	return "Not answering: " + joinNames(out) + "."
 }
 
 // Down is the word for a host whose vote does not answer.
@@ -255,27 +258,29 @@ func (s Service) Word(v fitness.Verdict) string {
 	return v.Status.String()
 }
 
-func names(hosts []string) string { return cmp.Or(strings.Join(hosts, ", "), "none") }
+// joinNames lists hosts with commas, or returns "none".
+func joinNames(hosts []string) string { return cmp.Or(strings.Join(hosts, ", "), "none") }
 
 const statusElsewhere = "run on another host: suffrage status"
 
-// findOut names both causes of an unseen Service, each with its command.
-func (in Inputs) findOut(s *Service) string {
+// unknownQuorumAdvice tells the owner what to do if too little of etcd answers: either this host is cut off, or
+// the voters are down.
+func (in Inputs) unknownQuorumAdvice(s *Service) string {
 	if len(s.expired) > 0 {
-		return in.bringBack(s)
+		return in.bringBackAdvice(s)
 	}
-	return "if this host is cut off, the others may still work, so first " + statusElsewhere + "; if the voters are down, " + in.bringBack(s)
+	return "if this host is cut off, the others may still work, so first " + statusElsewhere + "; if the voters are down, " + in.bringBackAdvice(s)
 }
 
-// bringBack is what to do about voters that do not answer.
-func (in Inputs) bringBack(s *Service) string {
+// bringBackAdvice tells the owner what to do about the voters that do not answer.
+func (in Inputs) bringBackAdvice(s *Service) string {
 	if len(s.Silent) == 1 && s.Silent[0].OnPurpose {
-		return in.downOnPurpose(s.Silent[0].Voter).Next
+		return in.maintenanceRefusal(s.Silent[0].Voter).Next
 	}
 	if len(s.expired) > 0 {
-		return in.renew(slices.Sorted(slices.Values(s.expired))...)
+		return in.renewAdvice(slices.Sorted(slices.Values(s.expired))...)
 	}
-	where := names(each(s.Silent, func(x Silence) string { return x.Voter }))
+	where := joinNames(each(s.Silent, func(x Silence) string { return x.Voter }))
 	if len(s.Silent) == 0 {
 		where = "each host that votes"
 	}
@@ -287,7 +292,7 @@ func (in Inputs) bringBack(s *Service) string {
 		return look + "; if a majority is gone for good, run on a surviving voter: sudo suffrage cluster reset (docs/5-trouble/recovery.md)"
 	}
 	if lost := find(s.Silent, func(x Silence) bool { return !x.OnPurpose }); lost != nil {
-		return look + "; " + in.ifGone(lost.Voter)
+		return look + "; " + in.goneVoterAdvice(lost.Voter)
 	}
 	return look
 }
@@ -300,7 +305,7 @@ func BringBack(in Inputs, s Service, voter string) string {
 	s.State = ServiceEdge
 	s.Silent = only(slices.Clone(s.Silent), func(x Silence) bool { return x.Voter == voter })
 	s.expired = only(slices.Clone(s.expired), func(host string) bool { return host == voter })
-	return in.bringBack(&s)
+	return in.bringBackAdvice(&s)
 }
 
 // serverUnit is the unit that runs a voter's etcd.
@@ -311,9 +316,9 @@ func (in Inputs) serverUnit() string {
 	return "suffrage-member"
 }
 
-// founding reports whether there is no etcd yet: none answers, and no agent reports a
+// isFounding reports whether there is no etcd yet: none answers, and no agent reports a
 // datastore.
-func (v View) founding() bool {
+func (v View) isFounding() bool {
 	told := slices.ContainsFunc(v.Hosts, func(h Host) bool { return h.Datastore != nil })
 	return v.Unanswered && told && !slices.ContainsFunc(v.Hosts, Host.hasDatastore)
 }

@@ -13,12 +13,12 @@ const settingsError = "get K3s's settings from host "
 // settingsNotSent is part of the reason of an operation that was undone because of that error.
 const settingsNotSent = " did not send K3s's settings to "
 
-// startFailure says why the new member's server does not run. If the order to start it has failed, that
+// whyStartFailed says why the new member's server does not run. If the order to start it has failed, that
 // error is the cause, and the server's log has nothing.
-func (m *motion) startFailure(timeout time.Duration) string {
+func (m *stateMachine) whyStartFailed(timeout time.Duration) string {
 	in, s := m.op.In, m.serverOf(m.op.In)
-	why, failed := strings.CutPrefix(m.op.step("join").Note, fmt.Sprintf("%s %s: ", StartMember, in))
-	if !failed || !m.failed(StartMember, in) && !s.AtRest() { // a later order may have succeeded
+	why, failed := strings.CutPrefix(m.op.stepRecord("join").Note, fmt.Sprintf("%s %s: ", StartMember, in))
+	if !failed || !m.lastActFailed(StartMember, in) && !s.AtRest() { // a later order may have succeeded
 		return fmt.Sprintf("the etcd of %s did not start within %s: %s", in, timeout, m.joinHint(s))
 	}
 	_, rest, _ := strings.Cut(why, settingsError)

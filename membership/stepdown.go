@@ -25,7 +25,7 @@ func (in *Inputs) mayStepDown(out string, voters int) bool {
 
 // withStepDown adds the step down to the steps of a swap or of shrinking, if it will be taken.
 func (a *assessment) withStepDown(kind ChangeKind, out string, all []Step) []Step {
-	if !a.in.mayStepDown(out, len(a.voters)) || kind == Shrink && a.lastFull(out) {
+	if !a.in.mayStepDown(out, len(a.voters)) || kind == Shrink && a.isLastFullServer(out) {
 		return all
 	}
 	all = slices.Insert(all, slices.IndexFunc(all, func(s Step) bool { return s.Name == "remove" }),
@@ -36,107 +36,109 @@ func (a *assessment) withStepDown(kind ChangeKind, out string, all []Step) []Ste
 	return all
 }
 
-// steppedDown reports whether the outgoing server was ordered to step down.
-func (o Operation) steppedDown() bool { return o.Out != "" && !o.began(regradeStep).IsZero() }
+// wasStepDownOrdered reports whether the outgoing server was ordered to step down.
+func (o Operation) wasStepDownOrdered() bool {
+	return o.Out != "" && !o.stepBegan(regradeStep).IsZero()
+}
 
-// newcomerServes requires that the new server's API server and kubelet work, as long as the old API
+// checkNewcomerServes requires that the new server's API server and kubelet work, as long as the old API
 // server runs.
-func (m *motion) newcomerServes() []Refusal {
+func (m *stateMachine) checkNewcomerServes() []Refusal {
 	out, in := m.inputs.View.host(m.op.Out).server(), m.serverOf(m.op.In)
-	oldStopped := m.op.steppedDown() && (out == nil || out.Grade != fitness.Full)
+	oldStopped := m.op.wasStepDownOrdered() && (out == nil || out.Grade != fitness.Full)
 	if m.op.Change() != Swap || in == nil || in.Checks == nil || oldStopped {
 		return nil
 	}
-	why := unserving(in)
+	why := whyNotServing(in)
 	if in.Grade == fitness.EtcdOnly && out != nil && out.Grade == fitness.Full {
 		why = "K3s's own settings make it etcd-only, so it cannot replace an API server"
 	}
 	if why == "" {
 		return nil
 	}
-	return []Refusal{hold(HostNotReady, m.op.In, why, m.until("serves"))}
+	return []Refusal{hold(HostNotReady, m.op.In, why, m.waitForNewcomerAdvice("serves"))}
 }
 
-// stepDown makes the outgoing server etcd-only, and then goes on to its removal. It does not wait for
+// stepDownOutgoing makes the outgoing server etcd-only, and then goes on to its removal. It does not wait for
 // the restarted member or its kubelet: the sooner the host runs K3s's agent, the less its pods notice.
-func (m *motion) stepDown() (*Act, []Refusal) {
-	s, begun := m.serverOf(m.op.Out), m.op.steppedDown()
+func (m *stateMachine) stepDownOutgoing() (*Act, []Refusal) {
+	s, begun := m.serverOf(m.op.Out), m.op.wasStepDownOrdered()
 	switch {
 	case m.op.Change() == RemoveDead, s == nil, s.Grade == fitness.EtcdOnly:
-		return m.remove()
-	case s.Barred(), m.requested(m.op.Out) != nil, !m.op.Asked.IsZero(): // it must not start again
-		return m.remove()
+		return m.removeOutgoing()
+	case s.Barred(), m.requestedRemoval(m.op.Out) != nil, !m.op.Asked.IsZero(): // it must not start again
+		return m.removeOutgoing()
 	case !begun && (!m.inputs.mayStepDown(m.op.Out, len(m.voters)) || len(m.otherServers()) == 0):
-		return m.remove()
-	case begun && m.regradePending():
+		return m.removeOutgoing()
+	case begun && m.isRegradePending():
 		return m.wait(regradeStep, "its restart was ordered and may still happen"), nil
 	case !s.Running || !m.outgoing.Responding: // it serves nobody
-		return m.remove()
-	case !begun && !m.op.began("remove").IsZero() && m.settling(): // a removal that was withdrawn may still happen
+		return m.removeOutgoing()
+	case !begun && !m.op.stepBegan("remove").IsZero() && m.hasPendingCall(): // a removal that was withdrawn may still happen
 		return m.wait("step-down", earlierOrder), nil
-	case begun && m.since(m.op.began(regradeStep)) > m.serveTime():
-		return m.turn(fmt.Sprintf("%s did not become etcd-only within %s: %s", m.op.Out, fitness.Duration(m.serveTime()), m.op.noted()))
+	case begun && m.since(m.op.stepBegan(regradeStep)) > m.serveTimeout():
+		return m.beginUndo(fmt.Sprintf("%s did not become etcd-only within %s: %s", m.op.Out, fitness.Duration(m.serveTimeout()), m.op.lastDelay()))
 	}
 	if !slices.ContainsFunc(m.otherServers(), m.servesAPI) {
-		m.op.at("step-down", m.inputs.Now)
+		m.op.enterStep("step-down", m.inputs.Now)
 		return nil, []Refusal{hold(NoRemovalActor, m.op.Out, "no other voter has an API server that is ready", "wait until one has; meanwhile "+m.op.Out+" keeps its vote")}
 	}
-	act, held := m.restart(regradeStep, fitness.EtcdOnly, s, "its API server must stop before its member is removed")
-	if len(held) > 0 && m.heldFor(held[0].Code, held[0].Subject) > maxExtraVoterTime && !m.outgoingLags() {
-		return m.turn(fmt.Sprintf("%s could not be restarted within %s: %s", m.op.Out, maxExtraVoterTime, held[0]))
+	act, refusals := m.restartWithGrade(regradeStep, fitness.EtcdOnly, s, "its API server must stop before its member is removed")
+	if len(refusals) > 0 && m.refusedFor(refusals[0].Code, refusals[0].Subject) > maxExtraVoterTime && !m.outgoingLags() {
+		return m.beginUndo(fmt.Sprintf("%s could not be restarted within %s: %s", m.op.Out, maxExtraVoterTime, refusals[0]))
 	}
-	return act, held
+	return act, refusals
 }
 
-// regradePending reports whether an earlier order may still take effect. An order to regrade that
+// isRegradePending reports whether an earlier order may still take effect. An order to regrade that
 // has surely failed is repeated at once.
-func (m *motion) regradePending() bool {
-	return m.settling() && (!m.failed(Regrade, m.op.Out) || m.inputs.Failed.Unknown)
+func (m *stateMachine) isRegradePending() bool {
+	return m.hasPendingCall() && (!m.lastActFailed(Regrade, m.op.Out) || m.inputs.Failed.Unknown)
 }
 
 // otherServers are the voters that stay and may run an API server.
-func (m *motion) otherServers() []string {
+func (m *stateMachine) otherServers() []string {
 	return only(slices.Clone(m.voters), func(v string) bool {
 		return v != m.op.Out && m.inputs.View.host(v) != nil && m.inputs.View.host(v).Grade() != fitness.EtcdOnly
 	})
 }
 
 // servesAPI reports whether a host's API server is ready. With an older agent, it counts if it runs.
-func (m *motion) servesAPI(host string) bool {
+func (m *stateMachine) servesAPI(host string) bool {
 	s := m.inputs.View.host(host).server()
 	return s != nil && s.Running && (s.Checks == nil || s.Checks.APIServer == "")
 }
 
 // reviveOutgoing gives the outgoing host its kubelet back while its removal is delayed. It returns nil
 // if that is not needed, or not safe now.
-func (m *motion) reviveOutgoing() *Act {
+func (m *stateMachine) reviveOutgoing() *Act {
 	s := m.serverOf(m.op.Out)
-	if !m.op.steppedDown() || s == nil || m.since(m.op.began(regradeStep)) > m.serveTime() {
+	if !m.op.wasStepDownOrdered() || s == nil || m.since(m.op.stepBegan(regradeStep)) > m.serveTimeout() {
 		return nil
 	}
-	act, _ := m.revive(regradeStep, s)
+	act, _ := m.reviveKubelet(regradeStep, s)
 	return act
 }
 
-// stepUp makes the outgoing server full again, if the operation has stepped it down and is undone.
+// undoStepDown makes the outgoing server full again, if the operation has stepped it down and is undone.
 // It returns nothing once the server serves. It gives up waiting for that after twice the stall time.
-func (m *motion) stepUp() (*Act, []Refusal) {
-	if !m.op.steppedDown() {
+func (m *stateMachine) undoStepDown() (*Act, []Refusal) {
+	if !m.op.wasStepDownOrdered() {
 		return nil, nil
 	}
 	s := m.inputs.View.host(m.op.Out).server()
 	switch {
 	case s == nil:
-		return nil, m.unproven(GradeNotProven, m.op.Out, "its grade is not known")
-	case s.Grade != fitness.Full && m.regradePending():
-		return m.wait(turnBack, earlierOrder), nil
+		return nil, m.refuseUnproven(GradeNotProven, m.op.Out, "its grade is not known")
+	case s.Grade != fitness.Full && m.isRegradePending():
+		return m.wait(undoStep, earlierOrder), nil
 	case s.Grade == "" || s.Stepped:
-		return m.restart(turnBack, fitness.Full, s, "it keeps its vote, so it runs its API server again")
+		return m.restartWithGrade(undoStep, fitness.Full, s, "it keeps its vote, so it runs its API server again")
 	case s.Term < m.op.Term && !slices.Contains(m.op.Unable, m.op.Out):
 		// Once the agent has seen this Term, it refuses an earlier controller's order to step down.
-		return m.do(Unfence, turnBack, m.op.Out, m.op.OutMember, "its grade is as before, and this cancels older orders"), nil
-	case unserving(s) != "" && m.since(m.op.began(turnBack)) < 2*m.inputs.Policy.StallTime.Std():
-		return m.wait(turnBack, m.op.Out+" is a full server again, but "+unserving(s)), nil
+		return m.beginAct(Unfence, undoStep, m.op.Out, m.op.OutMember, "its grade is as before, and this cancels older orders"), nil
+	case whyNotServing(s) != "" && m.since(m.op.stepBegan(undoStep)) < 2*m.inputs.Policy.StallTime.Std():
+		return m.wait(undoStep, m.op.Out+" is a full server again, but "+whyNotServing(s)), nil
 	}
 	return nil, nil
 }

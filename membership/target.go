@@ -20,15 +20,15 @@ var (
 	askTarget = fmt.Sprintf("suffrage target N, with an odd N from 3 to %d", MaxTarget)
 )
 
-// possible reports whether this can be the target. An even number tolerates no more failures than
-// one fewer.
-func possible(target int) bool { return target >= 3 && target <= MaxTarget && target%2 == 1 }
+// isValidTarget reports whether a number of voters is odd, and from 3 to MaxTarget. An even number tolerates no
+// more failures than one fewer.
+func isValidTarget(target int) bool { return target >= 3 && target <= MaxTarget && target%2 == 1 }
 
 // KeepsTarget reports whether a recorded target is valid. Earlier releases allowed 9: such a fleet
 // keeps its voters and gets a warning.
-func KeepsTarget(target int) bool { return possible(target) || target == 9 }
+func KeepsTarget(target int) bool { return isValidTarget(target) || target == 9 }
 
-// MayAsk reports whether the owner may ask for so many voters. One is the owner's word alone, never a
+// MayAsk reports whether the owner may request so many voters. Only a request can ask for one voter, never a
 // setting.
 func MayAsk(target int) bool { return KeepsTarget(target) || target == 1 }
 
@@ -36,76 +36,76 @@ func MayAsk(target int) bool { return KeepsTarget(target) || target == 1 }
 // a cooldown and without a whole window. That is so at two voters on the way to another number, because they
 // stop when either is lost. It is also so while a restored fleet gets its voters back.
 func (a *assessment) halfway() bool {
-	return a.regrowing() || len(a.in.View.Voters()) == 2 && a.in.Request != nil && a.in.Request.Change() == Resize
+	return a.isRegrowing() || len(a.in.View.Voters()) == 2 && a.in.Request != nil && a.in.Request.Change() == Resize
 }
 
-// manyWanted warns of a target that is too high.
-func (a *assessment) manyWanted() []string {
+// warnHighTarget warns of a target that is too high.
+func (a *assessment) warnHighTarget() []string {
 	if t := a.in.Policy.Target; t > MaxTarget && KeepsTarget(t) && a.in.Request == nil {
 		return []string{fmt.Sprintf("the target is %d voters, and more than %d make every write slower: suffrage target %[2]d", t, MaxTarget)}
 	}
 	return nil
 }
 
-// impossible says why the owner cannot have the requested number of voters.
-func (a *assessment) impossible(q Request) []Refusal {
+// checkRequestedTarget says why the owner cannot have the requested number of voters.
+func (a *assessment) checkRequestedTarget(q Request) []Refusal {
 	var out []Refusal
 	p, n := a.in.Policy, q.Target
-	say := func(c Code, limit int, next, format string, args ...any) {
+	reject := func(c Code, limit int, next, format string, args ...any) {
 		out = append(out, rejected(c, "", fmt.Sprintf(format, args...), next).with("target", int64(n), int64(limit), "1"))
 	}
 	switch {
 	case n == 1 && p.Distro().JoinsItself:
-		say(BelowMinimum, 3, askTarget, "a target of 1 is too low with K3s: a server must be fenced before its removal, and the last two need each other until then")
+		reject(BelowMinimum, 3, askTarget, "a target of 1 is too low with K3s: a server must be fenced before its removal, and the last two need each other until then")
 	case n != 1 && n < 3:
-		say(BelowMinimum, 3, askTarget, "a target of %d is too low: with fewer than 3 voters, losing one loses the quorum", n)
+		reject(BelowMinimum, 3, askTarget, "a target of %d is too low: with fewer than 3 voters, losing one loses the quorum", n)
 	}
 	if n > MaxTarget {
-		say(TooManyVoters, MaxTarget, askTarget, "a target of %d is too high: etcd recommends at most %d voters", n, MaxTarget)
+		reject(TooManyVoters, MaxTarget, askTarget, "a target of %d is too high: etcd recommends at most %d voters", n, MaxTarget)
 	}
 	if n%2 == 0 {
-		say(EvenTarget, n-1, askTarget, "a target of %d is even: %[1]d voters tolerate no more failures than %d", n, n-1)
+		reject(EvenTarget, n-1, askTarget, "a target of %d is even: %[1]d voters tolerate no more failures than %d", n, n-1)
 	}
 	if n+1 > p.Maximum {
-		say(AtCeiling, p.Maximum-1, fmt.Sprintf("raise controller.maximum to %d or more", n+1), "a target of %d is too high: a swap adds one member, but the maximum is %d", n, p.Maximum)
+		reject(AtCeiling, p.Maximum-1, fmt.Sprintf("raise controller.maximum to %d or more", n+1), "a target of %d is too high: a swap adds one member, but the maximum is %d", n, p.Maximum)
 	}
 	if p.Target != n {
-		say(RequestOld, p.Target, "ask again: "+q.again(), "%d voters were requested at %s, but the target is %d now", n, stamp(q.At), p.Target)
+		reject(RequestOld, p.Target, "ask again: "+q.commandLine(), "%d voters were requested at %s, but the target is %d now", n, stamp(q.At), p.Target)
 	}
 	return out
 }
 
-// resize is the next step to the requested number of voters: one more, or one fewer.
-func (a *assessment) resize(q Request) wish {
+// planResize plans the next change towards the requested number of voters: one more, or one fewer.
+func (a *assessment) planResize(q Request) wantedChange {
 	n := len(a.in.View.Voters())
-	if bad := a.impossible(q); len(bad) > 0 || n == q.Target {
-		return wish{kind: Resize, held: append(a.ask(clusterGuards, change{kind: Grow}, planning), bad...)}
+	if bad := a.checkRequestedTarget(q); len(bad) > 0 || n == q.Target {
+		return wantedChange{kind: Resize, refusals: append(a.checkGuardTable(clusterGuards, change{kind: Grow}, planning), bad...)}
 	}
 	// A due step up comes first, because no vote moves before it is done. With fewer than three
 	// voters it cannot be done.
-	if up := a.dueUp(); up != nil && n >= 3 {
-		return wish{kind: StepUp, plan: up}
+	if up := a.dueStepUp(); up != nil && n >= 3 {
+		return wantedChange{kind: StepUp, plan: up}
 	}
-	w := wish{kind: Grow}
+	w := wantedChange{kind: Grow}
 	if n < q.Target {
-		w.plan, w.held = a.grow()
+		w.plan, w.refusals = a.planGrow()
 	} else {
 		w.kind = Shrink
-		w.plan, w.held = a.shrink()
+		w.plan, w.refusals = a.planShrink()
 	}
 	if w.plan != nil {
-		w.plan.Why = fmt.Sprintf("%s; %s", q.because(fmt.Sprintf("asked for %s instead of %d", voters(q.Target), n)), w.plan.Why)
+		w.plan.Why = fmt.Sprintf("%s; %s", q.describeReason(fmt.Sprintf("asked for %s instead of %d", formatVoters(q.Target), n)), w.plan.Why)
 	}
 	return w
 }
 
-// grow plans a vote for the best candidate, and nobody loses one. An even number tolerates no more
+// planGrow plans a vote for the best candidate, and nobody loses one. An even number tolerates no more
 // failures than one fewer, and two voters stop when either is lost. So a second candidate must be ready
 // for the next step. If that one has become unfit meanwhile, the refusal names the way back.
-func (a *assessment) grow() (*Plan, []Refusal) {
+func (a *assessment) planGrow() (*Plan, []Refusal) {
 	place, n := a.vacancy(""), len(a.in.View.Voters())
-	if a.regrowing() {
-		place = a.regrowPlace(place)
+	if a.isRegrowing() {
+		place = a.relaxForRegrow(place)
 	}
 	ranked, lacks := a.ranked(place)
 	switch {
@@ -120,16 +120,16 @@ func (a *assessment) grow() (*Plan, []Refusal) {
 		}
 		return nil, lacks
 	case len(ranked) == 1 && n%2 == 1:
-		why := fmt.Sprintf("%s tolerate no more failures than %d", voters(n+1), n)
+		why := fmt.Sprintf("%s tolerate no more failures than %d", formatVoters(n+1), n)
 		if n == 1 {
 			why = "two voters stop when either is lost"
 		}
-		only := hold(NoCandidate, "", fmt.Sprintf("only %s is ready for a vote, and %s", ranked[0].Host, why),
+		tooFew := hold(NoCandidate, "", fmt.Sprintf("only %s is ready for a vote, and %s", ranked[0].Host, why),
 			"wait until a second host is ready: suffrage qualify")
 		if len(lacks) == 0 { // there is no other host that could become fit
-			only.Kind, only.Next = Owner, fmt.Sprintf("mark another host: suffrage host eligible HOST; or stay at %s: suffrage target %d", voters(n), n)
+			tooFew.Kind, tooFew.Next = Owner, fmt.Sprintf("mark another host: suffrage host eligible HOST; or stay at %s: suffrage target %d", formatVoters(n), n)
 		}
-		return nil, append(lacks, only)
+		return nil, append(lacks, tooFew)
 	}
 	// The candidate of the previous plan keeps its place while it is fit.
 	best := *cmp.Or(find(ranked, func(s fitness.Standing) bool { return a.planned("", s.Host) }), &ranked[0])
@@ -138,7 +138,7 @@ func (a *assessment) grow() (*Plan, []Refusal) {
 	}
 	todo := steps(Grow, "", best.Host)
 	if n == 1 {
-		todo = hurried(todo, "")
+		todo = stepsAtTwoVoters(todo, "")
 	}
 	return &Plan{In: best.Host, Why: a.introduce(best, place),
 		Figures: data(nil), Steps: todo, Ranked: shown(ranked)}, nil
@@ -146,14 +146,14 @@ func (a *assessment) grow() (*Plan, []Refusal) {
 
 // leaver is a voter that may lose its vote, and what would be left without it.
 type leaver struct {
-	verdict  fitness.Verdict
-	bad      int // how bad its verdict is; damaged data are the worst
-	left     int // slow pairs that would remain
-	stood    bool
-	crowd    int // the largest number of voters that would share a zone
-	zones    int // zones that would have a voter
-	leads    bool
-	standing fitness.Standing
+	verdict    fitness.Verdict
+	severity   int // how bad its verdict is; damaged data are the worst
+	slowPairs  int // slow pairs that would remain
+	wasPlanned bool
+	crowd      int // the largest number of voters that would share a zone
+	zones      int // zones that would have a voter
+	leads      bool
+	standing   fitness.Standing
 }
 
 // Keeper returns the voter that stays if the owner asks for one: a pinned one, or the best. The owner
@@ -161,7 +161,7 @@ type leaver struct {
 // choose by.
 func Keeper(in Inputs) string {
 	a := assess(in)
-	may, kept := a.leavers("")
+	may, kept := a.rankLeavers("")
 	switch {
 	case len(kept) > 0:
 		return kept[0].Subject
@@ -171,8 +171,8 @@ func Keeper(in Inputs) string {
 	return ""
 }
 
-// leavers returns the voters that may go, the first to go first, and why the others stay.
-func (a *assessment) leavers(keep string) (may []leaver, kept []Refusal) {
+// rankLeavers returns the voters that may go, the first to go first, and why the others stay.
+func (a *assessment) rankLeavers(keep string) (may []leaver, kept []Refusal) {
 	for _, host := range a.voters {
 		if host == keep {
 			continue
@@ -181,20 +181,20 @@ func (a *assessment) leavers(keep string) (may []leaver, kept []Refusal) {
 			kept = append(kept, *r)
 			continue
 		}
-		may = append(may, a.leaver(a.verdict(host)))
+		may = append(may, a.newLeaver(a.verdict(host)))
 	}
-	slices.SortFunc(may, a.goesFirst)
+	slices.SortFunc(may, a.compareLeavers)
 	return may, kept
 }
 
-// shrink plans the removal of the vote that leaves the best fleet. On the way to one voter it begins
+// planShrink plans the removal of the vote that leaves the best fleet. On the way to one voter it begins
 // only if two may go, because two voters stop when either is lost.
-func (a *assessment) shrink() (*Plan, []Refusal) {
+func (a *assessment) planShrink() (*Plan, []Refusal) {
 	n, q := len(a.in.View.Voters()), a.in.Request
 	if q.Keep != "" && !a.isVoter(q.Keep) {
-		return nil, []Refusal{rejected(NotAVoter, q.Keep, "it was to keep its vote, and has none", "ask again: "+q.again())}
+		return nil, []Refusal{rejected(NotAVoter, q.Keep, "it was to keep its vote, and has none", "ask again: "+q.commandLine())}
 	}
-	may, kept := a.leavers(q.Keep)
+	may, kept := a.rankLeavers(q.Keep)
 	if last := n == 3 && q.Target == 1; len(may) == 0 || last && len(may) == 1 {
 		for i := range kept {
 			if last { // a forgotten request must not take effect when somebody unpins a host
@@ -206,7 +206,7 @@ func (a *assessment) shrink() (*Plan, []Refusal) {
 	goes, standings := may[0], each(may, func(l leaver) fitness.Standing { return l.standing })
 	out := goes.standing.Host
 	why := out + " ranks last of the voters that may go: " + strings.TrimPrefix(goes.standing.String(), out+": ")
-	if a.in.View.damaged(out) {
+	if a.in.View.isDamaged(out) {
 		why = "the data of " + out + " differ from the majority's"
 	} else if bad := a.violations(out); goes.verdict.Status == fitness.Unfit && len(bad) > 0 {
 		why = fmt.Sprintf("%s is unfit: %s", out, describe(bad, 3))
@@ -215,33 +215,34 @@ func (a *assessment) shrink() (*Plan, []Refusal) {
 	}
 	todo := a.withStepDown(Shrink, out, steps(Shrink, out, ""))
 	if n == 2 {
-		todo = hurried(todo, out)
+		todo = stepsAtTwoVoters(todo, out)
 	}
 	return &Plan{Out: out, OutMember: a.member[out], Why: why, Figures: data(a.violations(out)), Steps: todo, Ranked: shown(standings)}, nil
 }
 
-func (a *assessment) leaver(v fitness.Verdict) leaver {
+// newLeaver collects what decides how soon a voter goes when the fleet shrinks.
+func (a *assessment) newLeaver(v fitness.Verdict) leaver {
 	place := a.vacancy(v.Host)
 	bad := map[fitness.Status]int{fitness.Unfit: 3, fitness.StatusUnknown: 2, fitness.Marginal: 1}[v.Status]
-	if a.in.View.damaged(v.Host) {
+	if a.in.View.isDamaged(v.Host) {
 		bad = 4
 	}
-	return leaver{verdict: v, bad: bad, left: len(a.blame.Pairs) - a.slowPairs(v.Host),
+	return leaver{verdict: v, severity: bad, slowPairs: len(a.blame.Pairs) - a.countSlowPairs(v.Host),
 		crowd: a.crowd(place.staying), zones: len(a.zones(place.staying)),
-		stood: a.planned(v.Host, ""), leads: v.Host == a.leader, standing: a.standing(v.Host, place)}
+		wasPlanned: a.planned(v.Host, ""), leads: v.Host == a.leader, standing: a.standing(v.Host, place)}
 }
 
-// goesFirst orders the voters that may go: damaged, unfit, then unknown ones first; then those
+// compareLeavers orders the voters that may go: damaged, unfit, then unknown ones first; then those
 // whose removal leaves fewer slow pairs; then the previous plan, so that changing figures do not
 // change the decision; then the reverse ranking of candidates, by the zones of those that stay.
 // Among equals the leader is last, because it has to hand over first.
-func (a *assessment) goesFirst(x, y leaver) int {
+func (a *assessment) compareLeavers(x, y leaver) int {
 	xs, ys := x.standing, y.standing
 	xs.Host, ys.Host, xs.Crowd, ys.Crowd = "", "", 0, 0
 	return cmp.Or(
-		cmp.Compare(y.bad, x.bad),
-		cmp.Compare(x.left, y.left),
-		first(x.stood, y.stood),
+		cmp.Compare(y.severity, x.severity),
+		cmp.Compare(x.slowPairs, y.slowPairs),
+		first(x.wasPlanned, y.wasPlanned),
 		cmp.Compare(x.crowd, y.crowd),
 		cmp.Compare(y.zones, x.zones),
 		a.compare(ys, xs),

@@ -33,9 +33,8 @@ const tripFactor = 4
 // ByTrips is the Source of a Leadership that was judged by etcd's own round trips.
 const ByTrips = "etcd's own round trips"
 
-// between is the round trip between the hosts of two voters. The slower of its two directions
-// counts.
-func (a *assessment) between(x, y string) (way Trip, known bool) {
+// tripBetween returns etcd's own round trip between two voters. The slower of its two directions counts.
+func (a *assessment) tripBetween(x, y string) (way Trip, known bool) {
 	x, y = a.member[x], a.member[y]
 	for _, t := range a.in.View.Trips.Pairs {
 		samePair := t.From == x && t.To == y || t.From == y && t.To == x
@@ -47,24 +46,25 @@ func (a *assessment) between(x, y string) (way Trip, known bool) {
 	return way, known
 }
 
-// writeByTrips is write without agents. The time that the disks take is unknown and left out.
-func (a *assessment) writeByTrips(leader string) WriteTime {
+// writeTimeByTrips returns how long a write takes with a leader by etcd's own round trips, for a fleet without
+// agents. The time that the disks take is unknown and left out.
+func (a *assessment) writeTimeByTrips(leader string) WriteTime {
 	none := func(string) fitness.Figure { return 0 }
 	return WriteTime{leader,
 		fitness.Write(a.voters, leader, 0, none, func(x, y string) fitness.Figure {
-			t, _ := a.between(x, y)
+			t, _ := a.tripBetween(x, y)
 			return t.Least
 		}),
 		fitness.Write(a.voters, leader, 0, none, func(x, y string) fitness.Figure {
-			if t, known := a.between(x, y); known {
+			if t, known := a.tripBetween(x, y); known {
 				return t.Most
 			}
 			return fitness.Inf
 		})}
 }
 
-// faster reports whether a write with another leader is worth a leader move.
-func (a *assessment) faster(now, next WriteTime) bool {
+// isWorthMoving reports whether a write with another leader is worth a leader move.
+func (a *assessment) isWorthMoving(now, next WriteTime) bool {
 	return ClearlyFaster(now.Least, next.Most) && (a.in.View.Trips == nil || now.Least >= tripFactor*next.Most)
 }
 
@@ -78,8 +78,8 @@ func guardTrips(a *assessment, _ change) []Refusal {
 		"wait until then; the controller moves the leader")}
 }
 
-// withoutAgents warns the owner of a fleet without agents.
-func (a *assessment) withoutAgents() []string {
+// warnNoAgents warns the owner of a fleet without agents.
+func (a *assessment) warnNoAgents() []string {
 	if a.in.View.Trips == nil {
 		return nil
 	}

@@ -31,16 +31,17 @@ func ParseUpgrade(text string) (Upgrade, error) {
 		u.Version = "v" + u.Version
 	}
 	known := slices.Contains([]string{suffrageProgram, etcdProgram, K3s}, what)
-	if !known || semantic(version) == "" || what == K3s && build(version) == 0 {
+	if !known || toSemver(version) == "" || what == K3s && k3sBuildNumber(version) == 0 {
 		return Upgrade{}, fmt.Errorf("%.60q is no version to go to: write v1.36.4+k3s1 for K3s, etcd=3.6.12 or suffrage=0.3.0", text)
 	}
 	return u, nil
 }
 
 // String is "etcd 3.6.12".
-func (u Upgrade) String() string { return u.title() + " " + u.Version }
+func (u Upgrade) String() string { return u.programName() + " " + u.Version }
 
-func (u Upgrade) title() string {
+// programName returns the name of the upgraded program as people write it.
+func (u Upgrade) programName() string {
 	if u.What == K3s {
 		return "K3s"
 	}
@@ -57,7 +58,7 @@ func (u Upgrade) On(v View, host string) string {
 	case h == nil:
 		return ""
 	case u.What == K3s:
-		return h.k3s()
+		return h.k3sVersion()
 	case u.What == suffrageProgram:
 		return h.Software
 	}
@@ -79,28 +80,28 @@ func (u Upgrade) Reached(v View, host string) bool {
 // The name of a K3s, or of a Suffrage that runs etcd, does not tell which etcd it brings. So that
 // etcd is judged once the first host reports it.
 func CanUpgrade(in Inputs, to Upgrade) []Refusal {
-	if why := in.View.unusable(); why != "" {
-		return []Refusal{in.View.unread(why)}
+	if why := in.View.whyUnusable(); why != "" {
+		return []Refusal{in.View.unusableRefusal(why)}
 	}
-	var held []Refusal
+	var refusals []Refusal
 	switch to.What {
 	case K3s:
-		held = in.upgradeK3s(to)
+		refusals = in.checkK3sUpgrade(to)
 	case suffrageProgram:
 		for _, h := range in.View.Hosts {
-			held = append(held, to.from(h.Name, h.Software, anyMinors)...)
+			refusals = append(refusals, to.checkJumpFrom(h.Name, h.Software, anyMinors)...)
 		}
 	case etcdProgram:
-		held = in.upgradeEtcd(to)
+		refusals = in.checkEtcdUpgrade(to)
 	}
 	if to.What == K3s && in.Policy.Distro().Embedded || to.What == suffrageProgram && in.Policy.Distro().OwnMember {
 		for _, m := range in.View.Members {
 			if to.Reached(in.View, m.Host) {
-				held = append(held, in.upgradeEtcd(Upgrade{etcdProgram, m.Version})...)
+				refusals = append(refusals, in.checkEtcdUpgrade(Upgrade{etcdProgram, m.Version})...)
 			}
 		}
 	}
-	return settle(held, in)
+	return finalizeRefusals(refusals, in)
 }
 
 // How many minor versions an upgrade may be ahead of what runs. The first is for members of etcd, and
@@ -111,109 +112,110 @@ const (
 	anyMinors     = 1 << 20
 )
 
-// from refuses to go to an older version than the one that runs on a host, and too far at once.
-func (u Upgrade) from(host, runs string, most int) []Refusal {
+// checkJumpFrom refuses if the new version is older than the one that a host runs, or too many minor versions
+// ahead.
+func (u Upgrade) checkJumpFrom(host, runs string, most int) []Refusal {
 	now, then := minorOf(runs), minorOf(u.Version)
 	switch {
-	case older(u.Version, runs):
-		return []Refusal{owner(OlderVersion, host, fmt.Sprintf("it runs %s %s, and %s is older", u.title(), runs, u.Version), "choose a newer version"+whatRuns)}
+	case isOlder(u.Version, runs):
+		return []Refusal{owner(OlderVersion, host, fmt.Sprintf("it runs %s %s, and %s is older", u.programName(), runs, u.Version), "choose a newer version"+whatRuns)}
 	case now != 0 && then-now > most:
-		return []Refusal{owner(VersionSkew, host, fmt.Sprintf("it runs %s %s, and %s is %d minor versions ahead, limit %d", u.title(), runs, u.Version, then-now, most),
-			fmt.Sprintf("first upgrade %s to %s %s", host, u.title(), minorText(min(now+most, then-most)))+whatRuns).with("minor_versions", int64(then-now), int64(most), "1")}
+		return []Refusal{owner(VersionSkew, host, fmt.Sprintf("it runs %s %s, and %s is %d minor versions ahead, limit %d", u.programName(), runs, u.Version, then-now, most),
+			fmt.Sprintf("first upgrade %s to %s %s", host, u.programName(), minorText(min(now+most, then-most)))+whatRuns).with("minor_versions", int64(then-now), int64(most), "1")}
 	}
 	return nil
 }
 
-// unreported refuses because a version is unknown.
-func (u Upgrade) unreported(host string) Refusal {
-	return owner(VersionSkew, host, "nobody reports which "+u.title()+" it runs", explain(host))
+// unknownVersionRefusal returns the refusal for a host whose version nobody reports.
+func (u Upgrade) unknownVersionRefusal(host string) Refusal {
+	return owner(VersionSkew, host, "nobody reports which "+u.programName()+" it runs", explainAdvice(host))
 }
 
-// upgradeEtcd compares a version of etcd with what the members run. etcd refuses to go back to an
+// checkEtcdUpgrade compares a version of etcd with what the members run. etcd refuses to go back to an
 // older minor version, and members work together only with the next one.
-func (in Inputs) upgradeEtcd(to Upgrade) (held []Refusal) {
+func (in Inputs) checkEtcdUpgrade(to Upgrade) (refusals []Refusal) {
 	for _, m := range in.View.Members {
 		if m.Version == "" {
-			held = append(held, to.unreported(m.Label()))
+			refusals = append(refusals, to.unknownVersionRefusal(m.Label()))
 		}
-		held = append(held, to.from(m.Label(), m.Version, serverMinors)...)
+		refusals = append(refusals, to.checkJumpFrom(m.Label(), m.Version, serverMinors)...)
 		if minorOf(to.Version) > minorOf(lastRepair) {
-			held = append(held, in.comesBack(m, "etcd "+lastRepair)...)
+			refusals = append(refusals, in.checkReadyForEtcd36(m, "etcd "+lastRepair)...)
 		}
 	}
-	return held
+	return refusals
 }
 
 // lastRepair is the etcd that has to run before 3.6. lastRepairK3s brings it, and the next minor
 // version of K3s brings 3.6.
 const lastRepair, lastRepairK3s = "3.5.26", "v1.33.7+k3s3"
 
-// comesBack refuses to take a member to etcd 3.6 from a version after which removed members come back.
-func (in Inputs) comesBack(m Member, first string) []Refusal {
-	if !older(m.Version, lastRepair) {
+// checkReadyForEtcd36 refuses to take a member to etcd 3.6 from a version after which removed members come back.
+func (in Inputs) checkReadyForEtcd36(m Member, first string) []Refusal {
+	if !isOlder(m.Version, lastRepair) {
 		return nil
 	}
 	next := "first upgrade every host to " + first
 	// A rollout to that version would be refused as a downgrade of such a member.
-	if slices.ContainsFunc(in.View.Members, func(o Member) bool { return older(lastRepair, o.Version) }) {
+	if slices.ContainsFunc(in.View.Members, func(o Member) bool { return isOlder(lastRepair, o.Version) }) {
 		next = "first upgrade " + m.Label() + " by hand to " + first
 	}
 	return []Refusal{owner(UnsafeVersion, m.Label(), fmt.Sprintf("it runs etcd %s, and if 3.6 follows, removed members can come back (etcd-io/etcd#20995)", m.Version), next+whatRuns)}
 }
 
-// upgradeK3s compares a version of K3s with what the hosts run. API servers work together only with
+// checkK3sUpgrade compares a version of K3s with what the hosts run. API servers work together only with
 // the next minor version. Hosts without a vote run a kubelet, which must not be newer than any API
 // server.
-func (in Inputs) upgradeK3s(to Upgrade) (held []Refusal) {
+func (in Inputs) checkK3sUpgrade(to Upgrade) (refusals []Refusal) {
 	v := in.View
 	ours := in.Policy.Distro().Embedded // else K3s uses an etcd that it does not bring
 	if minorOf(to.Version) > minorOf(lastRepairK3s) && ours {
 		for _, m := range v.Members {
-			held = append(held, in.comesBack(m, "K3s "+lastRepairK3s)...)
+			refusals = append(refusals, in.checkReadyForEtcd36(m, "K3s "+lastRepairK3s)...)
 		}
 	}
 	var servers, agents []Host
 	for _, h := range v.Hosts {
-		if in.servesK3s(h) {
+		if in.isK3sServer(h) {
 			servers = append(servers, h)
-		} else if h.k3s() != "" {
+		} else if h.k3sVersion() != "" {
 			agents = append(agents, h)
 		}
 	}
 	if len(servers) == 0 {
-		return append(held, owner(VersionSkew, "", "nobody reports a K3s server", "see docs/4-operate/kubernetes.md for what Suffrage needs to read Nodes"+whatRuns))
+		return append(refusals, owner(VersionSkew, "", "nobody reports a K3s server", "see docs/4-operate/kubernetes.md for what Suffrage needs to read Nodes"+whatRuns))
 	}
 	oldest := servers[0]
 	for _, h := range servers {
-		if h.k3s() == "" {
-			held = append(held, to.unreported(h.Name))
+		if h.k3sVersion() == "" {
+			refusals = append(refusals, to.unknownVersionRefusal(h.Name))
 		}
-		held = append(held, to.from(h.Name, h.k3s(), serverMinors)...)
-		if minorOf(h.k3s()) < minorOf(oldest.k3s()) {
+		refusals = append(refusals, to.checkJumpFrom(h.Name, h.k3sVersion(), serverMinors)...)
+		if minorOf(h.k3sVersion()) < minorOf(oldest.k3sVersion()) {
 			oldest = h
 		}
 	}
 	for _, h := range agents {
-		held = append(held, to.from(h.Name, h.k3s(), kubeletMinors)...)
-		if minorOf(h.k3s()) > minorOf(oldest.k3s()) && oldest.k3s() != "" {
-			held = append(held, owner(VersionSkew, h.Name, fmt.Sprintf("its kubelet runs %s, newer than the API server of %s with %s", h.k3s(), oldest.Name, oldest.k3s()),
+		refusals = append(refusals, to.checkJumpFrom(h.Name, h.k3sVersion(), kubeletMinors)...)
+		if minorOf(h.k3sVersion()) > minorOf(oldest.k3sVersion()) && oldest.k3sVersion() != "" {
+			refusals = append(refusals, owner(VersionSkew, h.Name, fmt.Sprintf("its kubelet runs %s, newer than the API server of %s with %s", h.k3sVersion(), oldest.Name, oldest.k3sVersion()),
 				"upgrade the K3s servers first, beginning with "+oldest.Name+whatRuns))
 		}
 	}
-	return held
+	return refusals
 }
 
-// servesK3s reports whether a host is a K3s server.
-func (in Inputs) servesK3s(h Host) bool {
+// isK3sServer reports whether a host is a K3s server.
+func (in Inputs) isK3sServer(h Host) bool {
 	if in.Policy.Distro().Embedded {
 		return in.View.Role(h.Name) != "standby"
 	}
-	return h.Node != nil && h.Node.ControlPlane && h.k3s() != ""
+	return h.Node != nil && h.Node.ControlPlane && h.k3sVersion() != ""
 }
 
-// k3s is the version of K3s on a host, or "" if nobody reports it. The host's agent knows only what
+// k3sVersion returns the version of K3s on a host, or "" if nobody reports it. The host's agent knows only what
 // a start would run.
-func (h Host) k3s() string {
+func (h Host) k3sVersion() string {
 	if h.Node != nil && strings.Contains(h.Node.Kubelet, "+k3s") {
 		return h.Node.Kubelet
 	}

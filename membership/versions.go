@@ -8,9 +8,9 @@ import (
 	"golang.org/x/mod/semver"
 )
 
-// unsafe says what is wrong with a version of etcd, or returns "". docs/reference/etcd.md#unsafe-versions
+// whyEtcdUnsafe says what is wrong with a version of etcd, or returns "". docs/reference/etcd.md#unsafe-versions
 // lists the faults.
-func unsafe(version string) string {
+func whyEtcdUnsafe(version string) string {
 	var major, minor, patch int
 	if n, err := fmt.Sscanf(version, "%d.%d.%d", &major, &minor, &patch); n != 3 || err != nil {
 		return "nobody knows whether that is safe"
@@ -33,11 +33,11 @@ const (
 	corruptDefrag = "before 3.6.5 a member can corrupt its data if it defragments while it catches up (etcd-io/etcd#20271)"
 )
 
-// warnBeforeRepair names the voters whose etcd can move votes, but must not go straight to 3.6.
-func warnBeforeRepair(in Inputs) []string {
+// warnNotReadyForEtcd36 names the voters whose etcd can move votes, but must not go straight to 3.6.
+func warnNotReadyForEtcd36(in Inputs) []string {
 	var hosts []string
-	for _, m := range responding(in.View) {
-		if older(m.Version, lastRepair) && unsafe(m.Version) == "" {
+	for _, m := range respondingVoters(in.View) {
+		if isOlder(m.Version, lastRepair) && whyEtcdUnsafe(m.Version) == "" {
 			hosts = append(hosts, m.Label())
 		}
 	}
@@ -48,7 +48,7 @@ func warnBeforeRepair(in Inputs) []string {
 	if in.Policy.Distro().Embedded {
 		first, then = "K3s "+lastRepairK3s, minorText(minorOf(lastRepairK3s)+1)
 	}
-	return []string{fmt.Sprintf("etcd on %s is older than %s: upgrade to %s before %s, or removed members can come back (etcd-io/etcd#20995)", names(hosts), lastRepair, first, then)}
+	return []string{fmt.Sprintf("etcd on %s is older than %s: upgrade to %s before %s, or removed members can come back (etcd-io/etcd#20995)", joinNames(hosts), lastRepair, first, then)}
 }
 
 // safeK3s are the first releases of K3s, by minor version, with a safe etcd. Later minor versions
@@ -57,7 +57,7 @@ var safeK3s = []string{"v1.30.12", "v1.31.8", "v1.32.4", "v1.33.0", "v1.34.2"}
 
 // SafeK3s is the release of K3s from which on votes can be moved safely, or "" if this version is
 // safe.
-func SafeK3s(version string) string { return nextFixed(safeK3s, version) }
+func SafeK3s(version string) string { return nextFixedRelease(safeK3s, version) }
 
 // K3sFault says what is wrong with the etcd of a K3s, or returns "" if this version is safe.
 func K3sFault(version string) string {
@@ -81,22 +81,24 @@ func guardStaleRoles(in Inputs) (out []Refusal) {
 		if h.Node == nil || !h.Node.StaleEtcdRole || !in.Policy.Distro().Embedded {
 			continue
 		}
-		crashes := func(s Host) bool { return in.servesK3s(s) && nextFixed(survivesStaleRole, s.k3s()) != "" }
+		crashes := func(s Host) bool {
+			return in.isK3sServer(s) && nextFixedRelease(survivesStaleRole, s.k3sVersion()) != ""
+		}
 		if old := find(in.View.Hosts, crashes); old != nil {
 			out = append(out, owner(UnsafeVersion, h.Name,
-				fmt.Sprintf("its Node has the role etcd but no member, so K3s %s on %s can crash when a server joins (k3s-io/k3s@499e1b564)", old.k3s(), old.Name),
+				fmt.Sprintf("its Node has the role etcd but no member, so K3s %s on %s can crash when a server joins (k3s-io/k3s@499e1b564)", old.k3sVersion(), old.Name),
 				"kubectl label node "+h.Name+" node-role.kubernetes.io/etcd-"))
 		}
 	}
 	return out
 }
 
-// nextFixed is the first of these releases that a version has to go to, or "" if it has their fix.
+// nextFixedRelease returns the first of these releases that a version has to go to, or "" if it has their fix.
 // They are sorted, one for each minor version. Later minor versions have the fix from the start.
-func nextFixed(releases []string, version string) string {
+func nextFixedRelease(releases []string, version string) string {
 	for _, first := range releases {
 		if minorOf(version) <= minorOf(first) {
-			if older(version, first) {
+			if isOlder(version, first) {
 				return first
 			}
 			break
@@ -105,9 +107,9 @@ func nextFixed(releases []string, version string) string {
 	return ""
 }
 
-// semantic is a version as package semver reads it. It is empty if the text is no whole version.
+// toSemver returns a version as package semver reads it. It is empty if the text is no whole version.
 // Suffrage calls itself "0.2.0-dev COMMIT", K3s "v1.36.4+k3s1" and etcd "3.6.7".
-func semantic(version string) string {
+func toSemver(version string) string {
 	version, _, _ = strings.Cut(version, " ")
 	version = "v" + strings.TrimPrefix(version, "v")
 	if semver.Canonical(version)+semver.Build(version) != version {
@@ -116,20 +118,20 @@ func semantic(version string) string {
 	return version
 }
 
-// older reports whether a version is older than another one. It is not if one of them is unknown.
-func older(version, than string) bool {
-	a, b := semantic(version), semantic(than)
+// isOlder reports whether a version is older than another one. It is not if one of them is unknown.
+func isOlder(version, than string) bool {
+	a, b := toSemver(version), toSemver(than)
 	if a == "" || b == "" {
 		return false
 	}
 	if c := semver.Compare(a, b); c != 0 {
 		return c < 0
 	}
-	return build(a) < build(b)
+	return k3sBuildNumber(a) < k3sBuildNumber(b)
 }
 
-// build is K3s's own number behind Kubernetes' version: 3 in v1.33.7+k3s3.
-func build(version string) int {
+// k3sBuildNumber returns K3s's own number behind Kubernetes' version: 3 in v1.33.7+k3s3.
+func k3sBuildNumber(version string) int {
 	n, _ := strconv.Atoi(strings.TrimPrefix(semver.Build(version), "+k3s")) // 0 without one
 	return n
 }
@@ -137,7 +139,7 @@ func build(version string) int {
 // minorOf numbers the minor versions: 1036 is 1.36. It is 0 if the version is unknown.
 func minorOf(version string) int {
 	var major, minor int
-	_, _ = fmt.Sscanf(semver.MajorMinor(semantic(version)), "v%d.%d", &major, &minor)
+	_, _ = fmt.Sscanf(semver.MajorMinor(toSemver(version)), "v%d.%d", &major, &minor)
 	return 1000*major + minor
 }
 

@@ -266,14 +266,14 @@ func (v View) member(id string) *Member {
 	return find(v.Members, func(m Member) bool { return m.ID == id })
 }
 
-// memberOn is the voter on a host, or nil.
-func (v View) memberOn(host string) *Member {
+// voterOn returns the voting member on a host, or nil.
+func (v View) voterOn(host string) *Member {
 	return find(v.Members, func(m Member) bool { return m.Host == host && !m.Learner })
 }
 
-// unusable says why nothing may be decided from the view, or returns "". Either the members
+// whyUnusable says why nothing may be decided from the view, or returns "". Either the members
 // could not be read, or the view contradicts itself.
-func (v View) unusable() string {
+func (v View) whyUnusable() string {
 	if v.Error != "" {
 		return "the membership could not be read: " + v.Error
 	}
@@ -292,7 +292,7 @@ func (v View) unusable() string {
 // Leader is the ID of the leader that all responding voters name. It is empty if they do not
 // agree.
 func (v View) Leader() string {
-	voters := responding(v)
+	voters := respondingVoters(v)
 	if len(voters) == 0 || slices.ContainsFunc(voters, func(m Member) bool { return m.Leader != voters[0].Leader }) {
 		return ""
 	}

@@ -89,6 +89,7 @@ func (w Window) Open(now time.Time) (until time.Time, open bool) {
 	return until, true
 }
 
+// contains reports whether a time is within the window, by the clock of the window's time zone.
 func (w Window) contains(t time.Time) bool {
 	if w.zone != nil {
 		t = t.In(w.zone)

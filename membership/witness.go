@@ -12,21 +12,22 @@ func (a *assessment) witness(host string) bool {
 	return h != nil && h.Mark.IsWitness()
 }
 
-// excused reports whether a host may be slow or silent, and makes no other host look slow. It is a
+// isExcused reports whether a host may be slow or silent, and makes no other host look slow. It is a
 // witness that the others form a quorum without, so nothing waits for it. Or it is in maintenance and
 // does not answer.
-func (a *assessment) excused(host string) bool { return slices.Contains(a.excuses, host) }
+func (a *assessment) isExcused(host string) bool { return slices.Contains(a.excuses, host) }
 
-// findExcused are the hosts that are excused.
+// findExcused returns the hosts that may be slow or silent: those in maintenance that do not answer, and the
+// witnesses while the other voters are a quorum.
 func (a *assessment) findExcused() []string {
 	var out []string
 	for _, d := range a.in.Downtimes() {
-		if a.in.View.absent(d.Host) {
+		if a.in.View.isSilent(d.Host) {
 			out = append(out, d.Host)
 		}
 	}
 	others := 0
-	for _, m := range responding(a.in.View) {
+	for _, m := range respondingVoters(a.in.View) {
 		if !a.witness(m.Host) {
 			others++
 		}
@@ -42,7 +43,7 @@ func (a *assessment) findExcused() []string {
 // forgiven leaves out the readings that an excused witness may fail: it may be slow, but not
 // cut off.
 func (a *assessment) forgiven(host string, readings []fitness.Reading) []fitness.Reading {
-	if !a.excused(host) {
+	if !a.isExcused(host) {
 		return readings
 	}
 	return only(readings, func(r fitness.Reading) bool { return !r.Signal.Spec().Slows() || cutOff(&r) })

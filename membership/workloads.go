@@ -13,7 +13,7 @@ func (in Inputs) podsClause(host string) (clause string) {
 	if h == nil || h.Node == nil {
 		return ""
 	}
-	if pods := h.Node.PinnedPods; pods != "" && in.drains(host) {
+	if pods := h.Node.PinnedPods; pods != "" && in.shouldDrain(host) {
 		clause += fmt.Sprintf("; these pods may have no other host to run on, so they stay on %s: %s", host, pods)
 	}
 	if pods := h.Node.ControlPlanePods; pods != "" {
@@ -34,7 +34,7 @@ func (in Inputs) workloadNotes(p Plan) (notes []string) {
 	}
 	if carry, _ := in.View.PlanCarry(p.In, p.Out); len(carry.Lacking) > 0 {
 		notes = append(notes, fmt.Sprintf("%s will not get these K3s settings, which a server has: %s (docs/7-background/k3s.md#settings-that-stay-on-their-host).",
-			p.In, some(carry.Lacking, 10)))
+			p.In, joinAtMost(carry.Lacking, 10)))
 	}
 	if h := in.View.host(p.LosesAPIServer()); h != nil && h.Grade() != fitness.EtcdOnly {
 		notes = append(notes, fmt.Sprintf("%s stops its API server, so a kubeconfig that points to %[1]s stops working. "+

@@ -74,9 +74,9 @@ func (a *assessment) zoneWarning(voters []string) string {
 	return "losing zone " + zone + " would lose the quorum: " + strings.Join(there, ", ") + " vote there"
 }
 
-// takesAway says what a plan makes worse: afterwards the loss of one zone would lose the
-// quorum.
-func (a *assessment) takesAway(p *Plan) string {
+// zoneRiskClause continues a plan's reason with a warning if the plan makes the quorum depend on one zone.
+// Otherwise it returns "".
+func (a *assessment) zoneRiskClause(p *Plan) string {
 	after := without(a.voters, []string{p.Out})
 	if p.Change().Gives() {
 		after = append(after, p.In)
