@@ -41,6 +41,7 @@ func guardSaver(a *assessment, c change) []Refusal {
 	if !a.in.MayAct() || len(stay) == 0 || slices.ContainsFunc(stay, maySave) {
 		return nil
 	}
-	return []Refusal{owner(SnapshotFailed, "", fmt.Sprintf("every change begins with a snapshot, but no agent of the remaining voters (%s) can save one", strings.Join(stay, ", ")),
+	return []Refusal{owner(SnapshotFailed, "",
+		fmt.Sprintf("every change begins with a snapshot, but no agent of the remaining voters (%s) can save one", strings.Join(stay, ", ")),
 		a.in.Policy.setUnitAdvice(stay[0]))}
 }

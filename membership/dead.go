@@ -25,7 +25,8 @@ func (a *assessment) planRemoveDead(q Request) wantedChange {
 	case x == nil && presentID == "":
 		return reject(NotAVoter, "it is not a member of etcd", whoVotes)
 	case x == nil:
-		return reject(MembershipChanged, fmt.Sprintf("you confirmed member %s, but its member is %s now", q.Member, presentID), "check it, then ask again: "+q.commandLine())
+		return reject(MembershipChanged, fmt.Sprintf("you confirmed member %s, but its member is %s now", q.Member, presentID),
+			"check it, then ask again: "+q.commandLine())
 	case x.Host != q.Dead:
 		return reject(MembershipChanged, fmt.Sprintf("member %s is on %s", x.ID, x.Label()), whoVotes)
 	case x.Learner:

@@ -49,7 +49,8 @@ func Decide(in Inputs) Decision {
 	case refusals == nil && !in.Policy.Distro().MovesVotes: // somebody else changes the votes
 		d.Leadership, refusals = a.decideLeadership(), a.checkGuardTable(clusterGuards, change{kind: Lead}, planning)
 		if in.Request != nil {
-			refusals = []Refusal{rejected(ExternalEtcd, "", "somebody else runs etcd, so Suffrage changes no votes", "add and remove members yourself; to move the leader: suffrage lead HOST")}
+			refusals = []Refusal{rejected(ExternalEtcd, "", "somebody else runs etcd, so Suffrage changes no votes",
+				"add and remove members yourself; to move the leader: suffrage lead HOST")}
 		}
 	case refusals == nil:
 		d.Leadership = a.decideLeadership()

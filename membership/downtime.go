@@ -161,7 +161,8 @@ func guardRemainingQuorum(a *assessment, c change) []Refusal {
 	if c.leaves == nil || !c.leaves.Responding || n-1 >= Quorum(n) {
 		return nil
 	}
-	return []Refusal{owner(NoTolerance, c.leaves.Label(), fmt.Sprintf("without it nothing can be written: %s, and %d must answer", formatVoters(n), Quorum(n)),
+	return []Refusal{owner(NoTolerance, c.leaves.Label(),
+		fmt.Sprintf("without it nothing can be written: %s, and %d must answer", formatVoters(n), Quorum(n)),
 		"give other hosts a vote: suffrage target 3").with("voters", int64(n-1), int64(Quorum(n)), "1")}
 }
 
@@ -198,7 +199,8 @@ func guardOtherAPIServer(a *assessment, c change) []Refusal {
 func guardUpgrades(in Inputs) (refusals []Refusal) {
 	for _, m := range in.View.Voters() {
 		if h := in.View.host(m.Host); h != nil && h.Node != nil && h.Node.Upgrade != "" {
-			refusals = append(refusals, hold(VoterNotResponding, h.Name, "system-upgrade-controller is upgrading it, with the pod "+h.Node.Upgrade, "wait until that pod has finished"))
+			refusals = append(refusals, hold(VoterNotResponding, h.Name,
+				"system-upgrade-controller is upgrading it, with the pod "+h.Node.Upgrade, "wait until that pod has finished"))
 		}
 	}
 	return refusals

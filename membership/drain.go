@@ -165,5 +165,6 @@ func (a *assessment) undrainable(host string) *Refusal {
 	if !a.in.Now.Before(retry) {
 		return nil
 	}
-	return new(owner(DrainFailed, host, last.TurnedBack, fmt.Sprintf("let those pods move, then: suffrage clear-quarantine %s; otherwise Suffrage tries again at %s", host, stamp(retry))))
+	return new(owner(DrainFailed, host, last.TurnedBack,
+		fmt.Sprintf("let those pods move, then: suffrage clear-quarantine %s; otherwise Suffrage tries again at %s", host, stamp(retry))))
 }

@@ -33,7 +33,8 @@ func (a *assessment) warnFilling() []string {
 			if a.in.Open == nil && a.in.View.answers(v) { // otherwise the swap would be refused
 				next += ", or take its vote: " + a.in.swapCommand(v, "STANDBY")
 			}
-			out = append(out, fmt.Sprintf("the disk of %s has %s free, and its etcd stops if its next log file of 64 MiB does not fit: %s", v, formatBytes(h.Facts.DiskFree), next))
+			out = append(out, fmt.Sprintf("the disk of %s has %s free, and its etcd stops if its next log file of 64 MiB does not fit: %s",
+				v, formatBytes(h.Facts.DiskFree), next))
 		}
 	}
 	return out
@@ -102,7 +103,9 @@ func guardDatabaseRoom(in Inputs) []Refusal {
 	var out []Refusal
 	for _, m := range respondingVoters(in.View) {
 		if left := max(0, m.Quota-m.DBSize); m.Quota > 0 && left < operationRoom {
-			out = append(out, owner(DatabaseFull, m.Label(), fmt.Sprintf("its database has %d KiB left of %s, but an operation's records need %s", left>>10, formatBytes(m.Quota), formatBytes(operationRoom)),
+			out = append(out, owner(DatabaseFull, m.Label(),
+				fmt.Sprintf("its database has %d KiB left of %s, but an operation's records need %s",
+					left>>10, formatBytes(m.Quota), formatBytes(operationRoom)),
 				m.spaceAdvice()+" (docs/reference/refusals.md#database-full)").with("database_free", left, operationRoom, "B"))
 		}
 	}

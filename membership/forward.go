@@ -68,7 +68,8 @@ func (m *stateMachine) saveSnapshot() (*Act, []Refusal) {
 		}
 	}
 	if len(savers) == 0 {
-		return nil, []Refusal{hold(SnapshotFailed, "", "no remaining voter can save a snapshot, because none of their agents reports an etcd server", "wait until one does, or see the agents' logs: journalctl -u suffrage-agent")}
+		return nil, []Refusal{hold(SnapshotFailed, "", "no remaining voter can save a snapshot, because none of their agents reports an etcd server",
+			"wait until one does, or see the agents' logs: journalctl -u suffrage-agent")}
 	}
 	best := slices.MinFunc(savers, func(x, y string) int {
 		return cmp.Or(cmp.Compare(slices.Index(m.op.Unsaved, x), slices.Index(m.op.Unsaved, y)), first(x != m.leader, y != m.leader))
@@ -104,7 +105,8 @@ func (m *stateMachine) joinNewMember() (*Act, []Refusal) {
 	if r := m.checkNewcomerNeeds(starting); r != nil {
 		refusals = append(refusals, *r)
 	} else if s == nil {
-		refusals = append(refusals, hold(NoCandidate, m.op.In, m.whyServerUnknown(m.op.In), fmt.Sprintf("%s; if nothing changes within %s, the operation ends", onHost(m.op.In, agentStatus), m.inputs.Policy.StallTime)))
+		refusals = append(refusals, hold(NoCandidate, m.op.In, m.whyServerUnknown(m.op.In),
+			fmt.Sprintf("%s; if nothing changes within %s, the operation ends", onHost(m.op.In, agentStatus), m.inputs.Policy.StallTime)))
 	}
 	if len(refusals) > 0 {
 		return nil, refusals
@@ -167,7 +169,8 @@ func (m *stateMachine) checkCriticalLearner() []Refusal {
 		return nil
 	}
 	if !m.incoming.Responding {
-		return []Refusal{hold(NewVoterNotResponding, m.op.In, "every write will need its vote, but it does not answer: "+m.incoming.Error, "wait until "+m.op.In+" answers; it gets its vote after that")}
+		return []Refusal{hold(NewVoterNotResponding, m.op.In, "every write will need its vote, but it does not answer: "+m.incoming.Error,
+			"wait until "+m.op.In+" answers; it gets its vote after that")}
 	}
 	return m.checkCaughtUp()
 }
@@ -271,12 +274,15 @@ func (m *stateMachine) checkNewVoter() []Refusal {
 		return refusals
 	}
 	if v := m.fleet.verdictDuring(m.op.In, *m.op); v.Status == fitness.Unfit {
-		return []Refusal{hold(NewVoterUnfit, m.op.In, v.String(), fmt.Sprintf("wait until %s is fit; if it stays unfit for %s, the operation is undone", m.op.In, m.inputs.Policy.holdTime()))}
+		return []Refusal{hold(NewVoterUnfit, m.op.In, v.String(),
+			fmt.Sprintf("wait until %s is fit; if it stays unfit for %s, the operation is undone", m.op.In, m.inputs.Policy.holdTime()))}
 	}
 	// Samples from before its vote do not count, and the soak is shorter than a window.
 	for _, r := range m.fleet.ownReadings(m.op.In) {
 		if r.Doomed() && !m.fleet.tolerable(r, m.op.goal().Tolerated) {
-			refusal := hold(NewVoterUnfit, m.op.In, fmt.Sprintf("since it votes, %d of %d samples of %s have violated the limit of %s", r.Over, r.Count, r.Signal, r.Limit.Voter.Text(r.Signal.Unit())),
+			refusal := hold(NewVoterUnfit, m.op.In,
+				fmt.Sprintf("since it votes, %d of %d samples of %s have violated the limit of %s",
+					r.Over, r.Count, r.Signal, r.Limit.Voter.Text(r.Signal.Unit())),
 				m.waitForNewcomerAdvice(fmt.Sprintf("has %d samples that show it is fit", fitness.WindowSize)))
 			refusal.Figures = data([]fitness.Reading{r})
 			return []Refusal{refusal}
@@ -331,7 +337,8 @@ func (m *stateMachine) checkCaughtUp() []Refusal {
 	if lag <= maxLagVoting {
 		return nil
 	}
-	return []Refusal{hold(VoterLagging, m.op.In, fmt.Sprintf("it is %d entries behind, limit %d", lag, maxLagVoting), m.waitForNewcomerAdvice("has caught up")).
+	return []Refusal{hold(VoterLagging, m.op.In,
+		fmt.Sprintf("it is %d entries behind, limit %d", lag, maxLagVoting), m.waitForNewcomerAdvice("has caught up")).
 		with("raft_lag", int64(min(lag, 1<<62)), maxLagVoting, "1")}
 }
 

@@ -118,15 +118,18 @@ func (a *assessment) etcdOnlyRefusal(host string) Refusal {
 	case op.By != ByController:
 		return owner(GradeNotFull, host, fmt.Sprintf("%s made it etcd-only at %s", op.By, stamp(op.Ended)), up)
 	case a.in.Policy.RegradeHeadroom <= 0:
-		return owner(GradeNotFull, host, fmt.Sprintf("the controller made it etcd-only at %s, but automatic regrades are switched off now", stamp(op.Ended)), up)
+		return owner(GradeNotFull, host,
+			fmt.Sprintf("the controller made it etcd-only at %s, but automatic regrades are switched off now", stamp(op.Ended)), up)
 	}
 	r, need := a.memory(host), a.memoryForStepUp(host)
 	now := "an unknown amount is"
 	if r.Band != fitness.Unknown {
 		now = r.Figure.Text("B") + " are"
 	}
-	refusal := hold(GradeNotFull, host, fmt.Sprintf("it is etcd-only since %s because memory was short; it becomes full again after %s, when %s have been available for %s; %s available now",
-		stamp(op.Ended), stamp(op.Ended.Add(minEtcdOnlyTime)), need.Text("B"), a.in.Policy.holdTime(), now), wait+up+a.orSwapAdvice(host))
+	refusal := hold(GradeNotFull, host,
+		fmt.Sprintf("it is etcd-only since %s because memory was short; it becomes full again after %s, when %s have been available for %s; %s available now",
+			stamp(op.Ended), stamp(op.Ended.Add(minEtcdOnlyTime)), need.Text("B"), a.in.Policy.holdTime(), now),
+		wait+up+a.orSwapAdvice(host))
 	refusal.Figures = []Datum{{Name: string(fitness.Memory), Value: r.Figure, Limit: &need, Unit: "B", Count: r.Count, Since: r.Since}}
 	if r.Whole() && r.Figure < need && a.in.Now.After(op.Ended.Add(minEtcdOnlyTime)) { // waiting has not helped
 		refusal.Kind, refusal.Next = Owner, "free some memory on "+host+", or: "+up+a.orSwapAdvice(host)

@@ -21,7 +21,8 @@ func checkView(in Inputs) []Refusal {
 	case in.View.whyUnusable() != "":
 		return []Refusal{in.View.unusableRefusal(in.View.whyUnusable())}
 	case age > maxViewAge:
-		return []Refusal{hold(MembershipUnknown, "", fmt.Sprintf("the cluster was last read at %s, %s ago; the limit is %s", stamp(in.View.At), age.Round(time.Second), maxViewAge), next)}
+		return []Refusal{hold(MembershipUnknown, "",
+			fmt.Sprintf("the cluster was last read at %s, %s ago; the limit is %s", stamp(in.View.At), age.Round(time.Second), maxViewAge), next)}
 	case len(in.View.Hosts) == 0:
 		return []Refusal{hold(MembershipUnknown, "", "no hosts are known", next)}
 	}
@@ -34,7 +35,8 @@ func guardIdentity(in Inputs) []Refusal {
 	if !v.isClusterReplaced() {
 		return nil
 	}
-	return []Refusal{owner(ClusterReplaced, "", fmt.Sprintf("this is cluster %s, but the recorded one is %s; a restore or a reset made a new cluster", v.ClusterID, v.RecordedClusterID),
+	return []Refusal{owner(ClusterReplaced, "",
+		fmt.Sprintf("this is cluster %s, but the recorded one is %s; a restore or a reset made a new cluster", v.ClusterID, v.RecordedClusterID),
 		"check the members; if this is the right cluster: suffrage cluster accept "+v.ClusterID)}
 }
 
@@ -64,7 +66,9 @@ func guardCount(in Inputs) []Refusal {
 	case n < 3:
 		refuse(BelowMinimum, 3, target, "%s; with fewer than 3, losing one loses the quorum, so no vote moves", formatVoters(n))
 	case n > fitness.MaxVoters:
-		refuse(TooManyVoters, fitness.MaxVoters, fmt.Sprintf("remove voters by hand; etcd recommends at most %d; to see their IDs: etcdctl member list", MaxTarget), "%d voters; Suffrage judges at most %d", n, fitness.MaxVoters)
+		refuse(TooManyVoters, fitness.MaxVoters,
+			fmt.Sprintf("remove voters by hand; etcd recommends at most %d; to see their IDs: etcdctl member list", MaxTarget),
+			"%d voters; Suffrage judges at most %d", n, fitness.MaxVoters)
 	case n > p.Target:
 		refuse(ExtraVoter, p.Target, target, "%s, target %d", formatVoters(n), p.Target)
 	case n < p.Target:
@@ -75,7 +79,9 @@ func guardCount(in Inputs) []Refusal {
 	}
 	if all := len(in.View.Members); all+1 > p.Maximum && n <= p.Target {
 		out = append(out, owner(AtCeiling, "", fmt.Sprintf("a change adds one member to these %d, but the maximum is %d", all, p.Maximum),
-			fmt.Sprintf("if you want that many, on each voter: sudo suffrage config set --local controller.maximum %d", max(all, p.Target)+1)).with("members", int64(all), int64(p.Maximum), "1"))
+			fmt.Sprintf("if you want that many, on each voter: sudo suffrage config set --local controller.maximum %d",
+				max(all, p.Target)+1)).
+			with("members", int64(all), int64(p.Maximum), "1"))
 	}
 	return out
 }
@@ -86,7 +92,8 @@ func guardRemovals(in Inputs) []Refusal {
 	var out []Refusal
 	for _, r := range in.View.Removals {
 		if in.Open == nil || r.Operation != in.Open.ID {
-			out = append(out, owner(StaleRemoval, r.Host, fmt.Sprintf("operation %s left a request to remove its member %s, made at %s", r.Operation, r.Member, stamp(r.At)),
+			out = append(out, owner(StaleRemoval, r.Host,
+				fmt.Sprintf("operation %s left a request to remove its member %s, made at %s", r.Operation, r.Member, stamp(r.At)),
 				"suffrage operations withdraw "+r.Host))
 		}
 	}
@@ -113,7 +120,8 @@ func guardLearners(in Inputs) []Refusal {
 			"wait until it is promoted or removed")
 		left := slices.IndexFunc(in.Operations, func(o Operation) bool { return o.Outcome == Stopped && o.InMember == m.ID })
 		if left >= 0 && !in.Policy.Distro().JoinsItself { // K3s would promote it by itself
-			r = owner(LearnerPresent, m.Label(), fmt.Sprintf("operation %s added this learner and was stopped, so nobody will promote it", in.Operations[left].ID),
+			r = owner(LearnerPresent, m.Label(),
+				fmt.Sprintf("operation %s added this learner and was stopped, so nobody will promote it", in.Operations[left].ID),
 				"etcdctl member remove "+m.ID)
 		}
 		out = append(out, r)
@@ -146,5 +154,6 @@ func guardDowngrade(in Inputs) []Refusal {
 	if in.View.Downgrade == "" {
 		return nil
 	}
-	return []Refusal{hold(DowngradeOpen, "", "an etcd downgrade to "+in.View.Downgrade+" is open", "finish it, or: suffrage cluster cancel-downgrade (if Suffrage is not installed: etcdctl downgrade cancel)")}
+	return []Refusal{hold(DowngradeOpen, "", "an etcd downgrade to "+in.View.Downgrade+" is open",
+		"finish it, or: suffrage cluster cancel-downgrade (if Suffrage is not installed: etcdctl downgrade cancel)")}
 }

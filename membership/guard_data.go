@@ -17,7 +17,8 @@ func guardData(a *assessment, c change) []Refusal {
 		return nil
 	}
 	if d.majorityHash() == "" && in.View.hasDifferingHashes() {
-		return []Refusal{owner(DataDiffers, "", fmt.Sprintf("the voters store different data at revision %d, and no majority agrees: %s", d.Revision, in.View.describeHashes()),
+		return []Refusal{owner(DataDiffers, "",
+			fmt.Sprintf("the voters store different data at revision %d, and no majority agrees: %s", d.Revision, in.View.describeHashes()),
 			"find out which data are right before you change anything; to save this host's: suffrage snapshot save (docs/reference/refusals.md#data-differs)")}
 	}
 	differing := in.View.damagedMembers()
@@ -27,7 +28,8 @@ func guardData(a *assessment, c change) []Refusal {
 		if removesDamaged && (in.Open == nil || m.ID != in.Open.InMember) {
 			continue
 		}
-		refusals = append(refusals, owner(DataDiffers, m.Label(), fmt.Sprintf("its data differ from the majority's at revision %d: %s", d.Revision, in.View.describeHashes()), in.replaceDamagedAdvice(m)))
+		refusals = append(refusals, owner(DataDiffers, m.Label(),
+			fmt.Sprintf("its data differ from the majority's at revision %d: %s", d.Revision, in.View.describeHashes()), in.replaceDamagedAdvice(m)))
 	}
 	return refusals
 }

@@ -24,9 +24,11 @@ func guardHosts(in Inputs) []Refusal {
 			unmapped(m, "no host in the roster has its peer address "+strings.Join(m.PeerURLs, ", "),
 				"if its host has a new address, run there: sudo suffrage cluster readdress; if it never joined: sudo suffrage host invite (docs/reference/refusals.md#member-unmapped)")
 		case !known:
-			unmapped(m, fmt.Sprintf("member %s is on host %s, which is not in the roster", m.ID, m.Host), "add the host to the roster, or invite it: sudo suffrage host invite")
+			unmapped(m, fmt.Sprintf("member %s is on host %s, which is not in the roster", m.ID, m.Host),
+				"add the host to the roster, or invite it: sudo suffrage host invite")
 		case twice:
-			unmapped(m, fmt.Sprintf("members %s and %s both vote on it, but a host may have only one vote", first, m.ID), "move one of them to another host; to see both: etcdctl member list")
+			unmapped(m, fmt.Sprintf("members %s and %s both vote on it, but a host may have only one vote", first, m.ID),
+				"move one of them to another host; to see both: etcdctl member list")
 		}
 		on[m.Host] = m.ID
 	}
@@ -39,7 +41,8 @@ func guardAgents(in Inputs) []Refusal {
 	var out []Refusal
 	for _, m := range respondingVoters(in.View) {
 		if h, known := in.View.HostNamed(m.Host); known && !h.Reachable {
-			out = append(out, silentVoterRefusal(in, m.Host, "its agent", h.Error, h.Since, onHost(m.Host, agentStatus)+" (docs/reference/refusals.md#voter-down)"))
+			out = append(out, silentVoterRefusal(in, m.Host, "its agent", h.Error, h.Since,
+				onHost(m.Host, agentStatus)+" (docs/reference/refusals.md#voter-down)"))
 		}
 	}
 	return out

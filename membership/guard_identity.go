@@ -11,7 +11,8 @@ import (
 // unusableRefusal returns the refusal for a view from which nothing may be decided, with the given reason.
 func (v View) unusableRefusal(why string) Refusal {
 	if len(v.Clusters) > 1 {
-		return owner(ManyClusters, "", cmp.Or(v.Error, why), "stop etcd on the hosts of the wrong cluster, and move its datastore aside; to see their hosts: suffrage status (docs/reference/refusals.md#many-clusters)")
+		return owner(ManyClusters, "", cmp.Or(v.Error, why),
+			"stop etcd on the hosts of the wrong cluster, and move its datastore aside; to see their hosts: suffrage status (docs/reference/refusals.md#many-clusters)")
 	}
 	return hold(MembershipUnknown, "", why, "to see which voters answer: suffrage status")
 }
@@ -46,7 +47,8 @@ func guardOneMember(in Inputs) []Refusal {
 	var out []Refusal
 	for _, id := range slices.Sorted(maps.Keys(on)) {
 		if hosts := slices.Compact(slices.Sorted(slices.Values(on[id]))); len(hosts) > 1 {
-			out = append(out, owner(IdentityMismatch, strings.Join(hosts, ","), fmt.Sprintf("member %s belongs to more than one host: %s", id, strings.Join(why[id], ", ")),
+			out = append(out, owner(IdentityMismatch, strings.Join(hosts, ","),
+				fmt.Sprintf("member %s belongs to more than one host: %s", id, strings.Join(why[id], ", ")),
 				"find the copy, stop etcd there, and move its datastore aside; to see the member's address: etcdctl member list (docs/reference/refusals.md#identity-mismatch)"))
 		}
 	}

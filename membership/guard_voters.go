@@ -23,18 +23,21 @@ func guardVoters(in Inputs) []Refusal {
 		lag := top - m.RaftIndex
 		switch {
 		case !m.Started():
-			out = append(out, owner(UnstartedMember, m.ID, "the voter at "+strings.Join(m.PeerURLs, ", ")+" has never started, but it counts for the quorum",
+			out = append(out, owner(UnstartedMember, m.ID,
+				"the voter at "+strings.Join(m.PeerURLs, ", ")+" has never started, but it counts for the quorum",
 				"start its etcd, or remove it: etcdctl member remove "+m.ID))
 		case !m.Responding:
 			out = append(out, silentVoterRefusal(in, m.Label(), "its etcd", m.Error, m.Since,
 				fmt.Sprintf("bring %s back; %s (docs/reference/refusals.md#voter-down)", m.Label(), in.goneVoterAdvice(m.Label()))))
 		case lag > maxLag:
-			out = append(out, hold(VoterLagging, m.Label(), fmt.Sprintf("it is %d entries behind the newest voter, limit %d", lag, maxLag), "wait until "+m.Label()+" has caught up").
+			out = append(out, hold(VoterLagging, m.Label(),
+				fmt.Sprintf("it is %d entries behind the newest voter, limit %d", lag, maxLag), "wait until "+m.Label()+" has caught up").
 				with("raft_lag", int64(min(lag, 1<<62)), maxLag, "1"))
 		}
 		// etcd lists an alarm among every member's errors, but guardAlarms reports it.
 		if m.Responding && len(m.StatusErrors) > 0 && len(in.View.Alarms) == 0 {
-			out = append(out, hold(VoterUnhealthy, m.Label(), "its etcd reports: "+strings.Join(m.StatusErrors, "; "), "see the log of etcd on "+m.Label()))
+			out = append(out, hold(VoterUnhealthy, m.Label(),
+				"its etcd reports: "+strings.Join(m.StatusErrors, "; "), "see the log of etcd on "+m.Label()))
 		}
 	}
 	return out
@@ -117,7 +120,8 @@ func guardMemberLists(in Inputs) []Refusal {
 			said = slices.Sorted(slices.Values(said))
 		}
 		if !slices.Equal(said, list) {
-			out = append(out, hold(MembershipDisagrees, m.Label(), fmt.Sprintf("it lists members [%s], but the quorum lists [%s]", strings.Join(said, " "), strings.Join(list, " ")),
+			out = append(out, hold(MembershipDisagrees, m.Label(),
+				fmt.Sprintf("it lists members [%s], but the quorum lists [%s]", strings.Join(said, " "), strings.Join(list, " ")),
 				"wait until "+m.Label()+" has applied the last change"))
 		}
 	}
@@ -180,10 +184,12 @@ func guardVersions(a *assessment, c change) []Refusal {
 			if in.Policy.Distro().Embedded {
 				next = "upgrade K3s on " + m.Label() + ", which brings a newer etcd (versions: docs/7-background/k3s.md)"
 			}
-			out = append(out, owner(UnsafeVersion, m.Label(), fmt.Sprintf("it runs etcd %s: %s", cmp.Or(m.Version, "of an unknown version"), why), next+whatRuns))
+			out = append(out, owner(UnsafeVersion, m.Label(),
+				fmt.Sprintf("it runs etcd %s: %s", cmp.Or(m.Version, "of an unknown version"), why), next+whatRuns))
 		}
 		if first := voters[0].Version; m.Version != first && m.Version != "" {
-			out = append(out, hold(VersionSkew, m.Label(), fmt.Sprintf("it runs etcd %s, but %s runs %s", m.Version, voters[0].Label(), first), "finish the upgrade: all voters must run the same version"))
+			out = append(out, hold(VersionSkew, m.Label(), fmt.Sprintf("it runs etcd %s, but %s runs %s", m.Version, voters[0].Label(), first),
+				"finish the upgrade: all voters must run the same version"))
 		}
 	}
 	return out

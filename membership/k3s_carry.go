@@ -126,10 +126,12 @@ func (p CarryPlan) Refusal(host string) *Refusal {
 		return new(owner(NotQualified, "", "the K3s servers disagree on: "+strings.Join(p.Disputed, ", "),
 			"make these equal on all servers; K3s's config.yaml.d/suffrage-carried.yaml overrides config.yaml"+page))
 	case len(p.Manual) > 0:
-		return new(owner(NotQualified, "", "it lacks K3s settings of the servers that Suffrage does not know or cannot carry: "+strings.Join(p.Manual, ", "),
+		return new(owner(NotQualified, "",
+			"it lacks K3s settings of the servers that Suffrage does not know or cannot carry: "+strings.Join(p.Manual, ", "),
 			"set these on "+host+" as on the servers, with their files"+page))
 	case len(p.Blocked) > 0:
-		return new(owner(NotQualified, "", "its K3s settings differ from the servers' where Suffrage cannot override them: "+strings.Join(p.Blocked, ", "),
+		return new(owner(NotQualified, "",
+			"its K3s settings differ from the servers' where Suffrage cannot override them: "+strings.Join(p.Blocked, ", "),
 			"on "+host+", remove these from K3s's command line, drop-ins or manifests"+page))
 	}
 	return nil

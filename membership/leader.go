@@ -166,7 +166,9 @@ func LeadTo(in Inputs, host, by string) (LeaderMove, []Refusal) {
 		refusals = append(refusals, *r)
 	}
 	if in.Open != nil {
-		refusals = append(refusals, hold(LeaderRests, a.leader, fmt.Sprintf("operation %s is open, and it moves the leader itself if it has to", in.Open.ID), "wait until it has ended: suffrage operations list"))
+		refusals = append(refusals, hold(LeaderRests, a.leader,
+			fmt.Sprintf("operation %s is open, and it moves the leader itself if it has to", in.Open.ID),
+			"wait until it has ended: suffrage operations list"))
 	}
 	return *m, finalizeRefusals(refusals, in)
 }
@@ -205,7 +207,8 @@ func (a *assessment) planMoveToFastest(may func(voter string) bool) *LeaderMove 
 // newLeaderMove returns an automatic move from one leader to another. It explains the move by their write
 // times, by the given reason, or by both.
 func (a *assessment) newLeaderMove(now, next WriteTime, reason string) *LeaderMove {
-	m := &LeaderMove{From: now.Leader, To: next.Leader, Member: a.member[next.Leader], Before: now.Least, After: next.Most, By: ByController, At: a.in.Now}
+	m := &LeaderMove{From: now.Leader, To: next.Leader, Member: a.member[next.Leader],
+		Before: now.Least, After: next.Most, By: ByController, At: a.in.Now}
 	m.Why = fmt.Sprintf("a write takes %s with %s as the leader, %s with %s", now.Least.Text("s"), m.From, next.Most.Text("s"), m.To)
 	if a.in.View.Trips != nil {
 		m.Why = "by " + ByTrips + ", " + m.Why
@@ -238,7 +241,8 @@ func (a *assessment) lastingReasonToMove(now, next WriteTime) string {
 		}
 	}
 	if best && a.isLastinglyFaster(next.Leader) {
-		return fmt.Sprintf("over a day and more, a write took %s with %s as the leader, and would have taken %s with %s", was.Text("s"), a.leader, is.Text("s"), next.Leader)
+		return fmt.Sprintf("over a day and more, a write took %s with %s as the leader, and would have taken %s with %s",
+			was.Text("s"), a.leader, is.Text("s"), next.Leader)
 	}
 	return ""
 }
@@ -273,7 +277,8 @@ func (a *assessment) mayLeadDespite(r fitness.Reading) bool {
 	switch its := a.counterpart(&r, a.leader); {
 	case r.Signal.Spec().Slows() && r.Figure >= a.electionTimeout() && its.Figure < a.electionTimeout():
 		return false
-	case r.Record != nil && !a.endangers(&r) && a.usualWriteTime(r.Host) > 0 && ClearlyFaster(a.usualWriteTime(a.leader), a.usualWriteTime(r.Host)):
+	case r.Record != nil && !a.endangers(&r) && a.usualWriteTime(r.Host) > 0 &&
+		ClearlyFaster(a.usualWriteTime(a.leader), a.usualWriteTime(r.Host)):
 		return true
 	case !a.endangers(&r) && a.isLastinglyFaster(r.Host):
 		return true
@@ -351,9 +356,11 @@ func (a *assessment) checkMayLead(host string, acceptable func(fitness.Reading) 
 	case m == nil || !m.Responding:
 		return new(hold(VoterNotResponding, host, "its etcd does not answer, so it cannot lead", "wait until "+host+" answers"))
 	case top-m.AppliedIndex > maxLagVoting:
-		return new(hold(VoterLagging, host, fmt.Sprintf("it is %d entries behind, so it cannot lead", top-m.AppliedIndex), "wait until "+host+" has caught up"))
+		return new(hold(VoterLagging, host, fmt.Sprintf("it is %d entries behind, so it cannot lead", top-m.AppliedIndex),
+			"wait until "+host+" has caught up"))
 	case a.in.View.isDamaged(host):
-		return new(owner(DataDiffers, host, "its data differ from the majority's, so it cannot lead", "choose another voter; to see how to replace this one: suffrage plan (docs/reference/refusals.md#data-differs)"))
+		return new(owner(DataDiffers, host, "its data differ from the majority's, so it cannot lead",
+			"choose another voter; to see how to replace this one: suffrage plan (docs/reference/refusals.md#data-differs)"))
 	case a.in.isDown(host):
 		return new(a.in.maintenanceRefusal(host))
 	case h.Reachable && h.Facts.ShuttingDown:
@@ -363,7 +370,8 @@ func (a *assessment) checkMayLead(host string, acceptable func(fitness.Reading) 
 	case a.witness(host) && !a.witness(a.leader):
 		return new(owner(NoCandidate, host, "it is a witness, and leads only if nobody else can", "suffrage host unwitness "+host))
 	case h.Grade() == fitness.EtcdOnly:
-		return new(hold(GradeNotFull, host, "it is etcd-only, and K3s works best if the leader runs an API server", "wait until "+host+" is full again"))
+		return new(hold(GradeNotFull, host, "it is etcd-only, and K3s works best if the leader runs an API server",
+			"wait until "+host+" is full again"))
 	case a.in.View.Trips == nil && v.Status != fitness.Fit && v.Status != fitness.Marginal:
 		return new(hold(NoCandidate, host, "it cannot lead: "+v.String(), "wait until "+host+" is fit"))
 	}
@@ -395,15 +403,19 @@ func guardLeaderMoves(a *assessment, _ change) []Refusal {
 	m := a.in.View.voterOn(last.To)
 	stayedUp := m != nil && m.Responding && !m.Since.After(last.At)
 	if last.Error == "" && last.From == a.leader && stayedUp {
-		return []Refusal{owner(LeaderMovedBack, last.From, fmt.Sprintf("Suffrage moved the leader from %s to %s at %s, and somebody or an election moved it back; Suffrage leaves it alone for a day",
-			last.From, last.To, stamp(last.At)), "see etcd's log for what moved it; to move it again: suffrage lead "+last.To)}
+		return []Refusal{owner(LeaderMovedBack, last.From,
+			fmt.Sprintf("Suffrage moved the leader from %s to %s at %s, and somebody or an election moved it back; Suffrage leaves it alone for a day",
+				last.From, last.To, stamp(last.At)),
+			"see etcd's log for what moved it; to move it again: suffrage lead "+last.To)}
 	}
 	if len(moves) >= maxLeaderMoves {
 		return []Refusal{hold(LeaderRests, a.leader, fmt.Sprintf("the leader was moved %d times within a day", len(moves)),
 			"wait until "+stamp(moves[len(moves)-maxLeaderMoves].At.Add(leaderDay))+", or: suffrage lead HOST")}
 	}
 	need := 2 * a.in.Policy.Window() << (len(moves) - 1)
-	r := hold(LeaderRests, a.leader, fmt.Sprintf("the leader moved at %s, so it moves again only if another voter stays faster for %s", stamp(last.At), need), "wait, or: suffrage lead HOST")
+	r := hold(LeaderRests, a.leader,
+		fmt.Sprintf("the leader moved at %s, so it moves again only if another voter stays faster for %s", stamp(last.At), need),
+		"wait, or: suffrage lead HOST")
 	if since := refusalStartTimes(a.in)(r); a.in.Now.Sub(since) >= need {
 		return nil
 	}

@@ -92,7 +92,8 @@ var timedSignals = []fitness.Signal{fitness.RTT, fitness.WALFsync, fitness.Backe
 func MomentOf(in Inputs, d Decision) Moment {
 	m := Moment{Version: MomentVersion, At: in.Now, Mode: d.Mode, Kind: d.Kind, FitVoters: d.FitVoters, Tolerance: d.Tolerance,
 		Voters: []string{}, Hosts: []MomentHost{}, Limits: in.Policy.Limits, Figures: map[string]Reach{}}
-	m.Outlook = Outlook{At: m.At, Destination: d.Destination, WithBest: d.WithBest, Shared: d.Shared, Placement: cmp.Or(in.Policy.Placement, PlaceByLimits)}
+	m.Outlook = Outlook{At: m.At, Destination: d.Destination, WithBest: d.WithBest,
+		Shared: d.Shared, Placement: cmp.Or(in.Policy.Placement, PlaceByLimits)}
 	if p := d.Plan; p != nil {
 		m.Out, m.In, m.Regrade, m.To = p.Out, p.In, p.Regrade, p.To
 	}

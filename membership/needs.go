@@ -106,10 +106,12 @@ func needVersion(a *assessment, h *Host, place vacancy) *Refusal {
 			continue
 		}
 		if s := a.hosts[v].Software; s != "" && h.Software != s {
-			return new(owner(VersionSkew, "", fmt.Sprintf("it runs suffrage %s, voter %s runs %s", h.Software, v, s), fmt.Sprintf("install the same version on %s and %s", h.Name, v)+whatRuns))
+			return new(owner(VersionSkew, "", fmt.Sprintf("it runs suffrage %s, voter %s runs %s", h.Software, v, s),
+				fmt.Sprintf("install the same version on %s and %s", h.Name, v)+whatRuns))
 		}
 		if theirs := a.hosts[v].Facts.K3s; theirs != "" && h.Facts.K3s != theirs {
-			return new(owner(VersionSkew, "", fmt.Sprintf("it runs K3s %s, voter %s runs %s", cmp.Or(h.Facts.K3s, "of an unknown version"), v, theirs), "install the voters' version of K3s on "+h.Name+whatRuns))
+			return new(owner(VersionSkew, "", fmt.Sprintf("it runs K3s %s, voter %s runs %s", cmp.Or(h.Facts.K3s, "of an unknown version"), v, theirs),
+				"install the voters' version of K3s on "+h.Name+whatRuns))
 		}
 	}
 	return nil
@@ -158,7 +160,9 @@ func needSpace(a *assessment, h *Host, _ vacancy) *Refusal {
 		return nil
 	}
 	free := fitness.Figure(h.Facts.DiskFree)
-	return new(owner(DiskSpace, "", fmt.Sprintf("its disk has %s free, but the database and its log need %s", free.Text("B"), fitness.Figure(need).Text("B")), "free some disk space on "+h.Name+"; then: suffrage qualify "+h.Name).
+	return new(owner(DiskSpace, "",
+		fmt.Sprintf("its disk has %s free, but the database and its log need %s", free.Text("B"), fitness.Figure(need).Text("B")),
+		"free some disk space on "+h.Name+"; then: suffrage qualify "+h.Name).
 		with("disk_free", h.Facts.DiskFree, need, "B"))
 }
 
@@ -197,7 +201,8 @@ func needNoDatastore(_ *assessment, h *Host, _ vacancy) *Refusal {
 	if s := h.Facts.Server; s == nil || !s.Datastore {
 		return nil
 	}
-	return new(owner(DatastorePresent, "", "it has an old datastore, and its etcd would start with that", "move that datastore aside; to see how, "+onHost(h.Name, "sudo suffrage standby check")))
+	return new(owner(DatastorePresent, "", "it has an old datastore, and its etcd would start with that",
+		"move that datastore aside; to see how, "+onHost(h.Name, "sudo suffrage standby check")))
 }
 
 // needNoQuarantine refuses a host that is in quarantine after a failed swap, or after it lost its vote.

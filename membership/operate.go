@@ -37,10 +37,11 @@ func (a *assessment) advanceOperation() (Operation, *Act, []Refusal) {
 		act, refusals = m.nextAct()
 	case m.requestedRemoval(m.op.Out) != nil: // an ended operation leaves no requested removal
 		act, refusals = m.beginAct(WithdrawRemoval, "remove", m.op.Out, m.op.OutMember, m.whyInterrupted(refusals)), nil
-	case stopped && fenced != nil && m.lastActFailed(Unfence, fenced.Host) && m.refusedFor(OrderFailing, fenced.Host) > m.inputs.Policy.StallTime.Std():
+	case stopped && fenced != nil && m.keepsFailingToUnfence(fenced.Host):
 		act, refusals = m.finish(Stopped, "stopped by "+stop.By+"; "+fenced.Host+" is still fenced")
 	case fenced != nil && m.canUnfence(fenced.Host):
-		act, refusals = m.beginAct(Unfence, "remove", fenced.Host, fenced.ID, "it votes, so it must be able to start: "+m.whyInterrupted(refusals)), nil
+		act, refusals = m.beginAct(Unfence, "remove", fenced.Host, fenced.ID,
+			"it votes, so it must be able to start: "+m.whyInterrupted(refusals)), nil
 	case fenced != nil && stopped:
 		act, refusals = m.wait("remove", "the requested removal of "+fenced.Host+" may still happen"), nil
 	case stopped && m.op.isSwapStored() && !m.op.stepBegan("remove").IsZero() && m.hasPendingCall():
@@ -65,7 +66,8 @@ func (m *stateMachine) checkFailedOrder(a *Act) *Refusal {
 	if a == nil || !m.lastActFailed(a.Verb, a.Host) || !slices.Contains(agentOrders, a.Verb) {
 		return nil
 	}
-	r := hold(OrderFailing, a.Host, fmt.Sprintf("its agent failed to carry out %q: %s", a.Verb, m.inputs.Failed.Error), onHost(a.Host, agentLog)+"; the order is repeated until it succeeds")
+	r := hold(OrderFailing, a.Host, fmt.Sprintf("its agent failed to carry out %q: %s", a.Verb, m.inputs.Failed.Error),
+		onHost(a.Host, agentLog)+"; the order is repeated until it succeeds")
 	if m.refusedFor(OrderFailing, a.Host) > m.inputs.Policy.Window() {
 		r.Kind = Owner
 	}
@@ -100,6 +102,11 @@ func (m *stateMachine) hasFence(host string) bool {
 // while an earlier call, perhaps a removal, may still take effect.
 func (m *stateMachine) canUnfence(host string) bool {
 	return m.hasFence(host) && (!m.hasPendingCall() || m.lastActFailed(Unfence, host))
+}
+
+// keepsFailingToUnfence reports whether the order to lift a host's fence has failed for longer than the stall time.
+func (m *stateMachine) keepsFailingToUnfence(host string) bool {
+	return m.lastActFailed(Unfence, host) && m.refusedFor(OrderFailing, host) > m.inputs.Policy.StallTime.Std()
 }
 
 // whyInterrupted says why the operation cannot go on: somebody else changed the members, or the owner stopped
@@ -244,7 +251,8 @@ func (m *stateMachine) isNewMember(x Member) bool {
 func (m *stateMachine) checkForeignChanges() []Refusal {
 	v := m.inputs.View
 	if v.ClusterID != m.op.ClusterID {
-		return []Refusal{owner(ClusterReplaced, "", fmt.Sprintf("operation %s belongs to cluster %s, but this is %s", m.op.ID, m.op.ClusterID, v.ClusterID),
+		return []Refusal{owner(ClusterReplaced, "",
+			fmt.Sprintf("operation %s belongs to cluster %s, but this is %s", m.op.ID, m.op.ClusterID, v.ClusterID),
 			"check the members, then: suffrage operations stop "+m.op.ID)}
 	}
 	var changes []string
@@ -265,7 +273,8 @@ func (m *stateMachine) checkForeignChanges() []Refusal {
 		return nil
 	}
 	slices.Sort(changes)
-	return []Refusal{owner(MembershipChanged, "", fmt.Sprintf("somebody else changed the members during operation %s: %s", m.op.ID, strings.Join(changes, ", ")),
+	return []Refusal{owner(MembershipChanged, "",
+		fmt.Sprintf("somebody else changed the members during operation %s: %s", m.op.ID, strings.Join(changes, ", ")),
 		"check the members, then: suffrage operations stop "+m.op.ID)}
 }
 

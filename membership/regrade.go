@@ -51,8 +51,10 @@ func (a *assessment) dueRegrades() []*Plan {
 			down = append(down, a.newRegradePlan(v, fitness.EtcdOnly, why, data([]fitness.Reading{r})))
 		case s.Grade == fitness.EtcdOnly && s.Stepped && rested && a.hasMemoryForStepUp(v):
 			need := a.memoryForStepUp(v)
-			why := fmt.Sprintf("%s is etcd-only since %s, and now has enough memory to be full: %s available, needs %s", v, stamp(op.Ended), r.Figure.Text("B"), need.Text("B"))
-			up = append(up, a.newRegradePlan(v, fitness.Full, why, []Datum{{Name: string(fitness.Memory), Value: r.Figure, Limit: &need, Unit: "B", Count: r.Count, Since: r.Since}}))
+			why := fmt.Sprintf("%s is etcd-only since %s, and now has enough memory to be full: %s available, needs %s",
+				v, stamp(op.Ended), r.Figure.Text("B"), need.Text("B"))
+			up = append(up, a.newRegradePlan(v, fitness.Full, why,
+				[]Datum{{Name: string(fitness.Memory), Value: r.Figure, Limit: &need, Unit: "B", Count: r.Count, Since: r.Since}}))
 		}
 	}
 	// The host with the least memory comes first. The figure is rounded, so that noise does not
@@ -166,7 +168,8 @@ func guardRestart(a *assessment, c change) []Refusal {
 		case fitness.Full:
 			full++
 		case "":
-			out = append(out, hold(NoRemovalActor, other, fmt.Sprintf("its agent does not report whether it runs an API server, and K3s needs one while %s runs none", host),
+			out = append(out, hold(NoRemovalActor, other,
+				fmt.Sprintf("its agent does not report whether it runs an API server, and K3s needs one while %s runs none", host),
 				onHost(other, agentLog)+"; its Suffrage may be too old"))
 		}
 	}
@@ -188,7 +191,8 @@ func (a *assessment) planRequestedRegrade(q Request) wantedChange {
 	reject := func(c Code, detail, next string) wantedChange { return refuse(rejected(c, q.Regrade, detail, next)) }
 	switch {
 	case !a.in.Policy.Distro().Regrades:
-		return reject(NoGrades, "only K3s servers have grades, and this member already runs etcd alone", "if memory is short, add some, or: suffrage swap "+q.Regrade+" IN")
+		return reject(NoGrades, "only K3s servers have grades, and this member already runs etcd alone",
+			"if memory is short, add some, or: suffrage swap "+q.Regrade+" IN")
 	case !a.isVoter(q.Regrade):
 		return reject(NotAVoter, "it has no vote, and only voters have grades", whoVotes)
 	}
@@ -201,13 +205,16 @@ func (a *assessment) planRequestedRegrade(q Request) wantedChange {
 	case s.Grade == q.To:
 		return w
 	case q.To == fitness.EtcdOnly && a.hosts[q.Regrade].hasUncheckedKubelet():
-		return reject(NoGrades, "it runs a kubelet, and its agent is too old to check that it starts again", "upgrade Suffrage on "+q.Regrade+", or: suffrage swap "+q.Regrade+" IN")
+		return reject(NoGrades, "it runs a kubelet, and its agent is too old to check that it starts again",
+			"upgrade Suffrage on "+q.Regrade+", or: suffrage swap "+q.Regrade+" IN")
 	case s.Barred():
-		return refuse(owner(GradeNotProven, q.Regrade, "it is fenced, so it would not start again", onHost(q.Regrade, "sudo rm /var/lib/suffrage/fence.json (docs/reference/protocol.md#the-fence)")))
+		return refuse(owner(GradeNotProven, q.Regrade, "it is fenced, so it would not start again",
+			onHost(q.Regrade, "sudo rm /var/lib/suffrage/fence.json (docs/reference/protocol.md#the-fence)")))
 	case s.Grade == fitness.EtcdOnly && !s.Stepped:
 		return reject(GradeNotFull, "K3s's own settings make it etcd-only", "remove disable-apiserver from them and restart K3s on "+q.Regrade)
 	case slices.Equal(a.in.Controllers, []string{q.Regrade}):
-		return refuse(owner(OnlyController, q.Regrade, "the only controller runs on it, and a controller does not restart its own host's server", secondController))
+		return refuse(owner(OnlyController, q.Regrade,
+			"the only controller runs on it, and a controller does not restart its own host's server", secondController))
 	}
 	w.plan = a.newRegradePlan(q.Regrade, q.To, fmt.Sprintf("%s; it is %s", q.describeReason("asked for it"), s.Grade), data(nil))
 	return w

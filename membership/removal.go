@@ -62,7 +62,8 @@ func (m *stateMachine) removeOutgoing() (*Act, []Refusal) {
 		// The request goes before the member list is read again.
 		return m.wait(step, "the removal is under way"), nil
 	case !m.op.Asked.IsZero() && m.hasPendingCall():
-		return nil, []Refusal{hold(RemovalRefused, m.op.Out, "its removal was requested twice, but it is still a member", fmt.Sprintf("wait: after %s the operation is undone", removalTimeout))}
+		return nil, []Refusal{hold(RemovalRefused, m.op.Out, "its removal was requested twice, but it is still a member",
+			fmt.Sprintf("wait: after %s the operation is undone", removalTimeout))}
 	}
 	if m.op.Asked.IsZero() {
 		m.op.Asked = m.inputs.Now

@@ -193,7 +193,8 @@ func (a *assessment) checkRequestAge(q Request) []Refusal {
 	if a.in.Now.Sub(q.At) <= RequestTime {
 		return nil
 	}
-	return []Refusal{rejected(RequestOld, "", fmt.Sprintf("%s at %s, was not started within %s", q, stamp(q.At), RequestTime), "ask again: "+q.commandLine())}
+	return []Refusal{rejected(RequestOld, "",
+		fmt.Sprintf("%s at %s, was not started within %s", q, stamp(q.At), RequestTime), "ask again: "+q.commandLine())}
 }
 
 // describeReason says who made the request and why: "anna asked for it: new rack".

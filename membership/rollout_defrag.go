@@ -21,7 +21,8 @@ func (r Rollout) CanDefragment(in Inputs) []Refusal {
 	}
 	refusals := in.checkDefragSupport()
 	if h := in.View.host(Saver(in)); r.Automatic && h != nil && h.Facts.ScheduledSnapshot == nil {
-		refusals = append(refusals, owner(DiskSpace, h.Name, "it has no snapshot schedule, so nothing would delete the daily snapshots", "set snapshots.at, or run: suffrage db defrag"))
+		refusals = append(refusals, owner(DiskSpace, h.Name,
+			"it has no snapshot schedule, so nothing would delete the daily snapshots", "set snapshots.at, or run: suffrage db defrag"))
 	}
 	for _, host := range r.Left() {
 		refusals = append(refusals, in.checkDefragNeeds(host)...)
@@ -41,7 +42,8 @@ func (in Inputs) checkDefragSupport() (refusals []Refusal) {
 		case h.Reachable && !h.Facts.Defrag:
 			refusals = append(refusals, owner(VersionSkew, h.Name, "its Suffrage is too old to defragment", "upgrade Suffrage there"+whatRuns))
 		case !h.Reachable && slices.Contains(in.Controllers, h.Name):
-			refusals = append(refusals, hold(VersionSkew, h.Name, "its agent does not answer, so its controller may be too old to defragment", onHost(h.Name, agentStatus)))
+			refusals = append(refusals, hold(VersionSkew, h.Name,
+				"its agent does not answer, so its controller may be too old to defragment", onHost(h.Name, agentStatus)))
 		}
 	}
 	return refusals
@@ -66,7 +68,8 @@ func (in Inputs) checkDefragNeeds(host string) (refusals []Refusal) {
 	case h.Facts.Disk == "":
 		refusals = append(refusals, hold(DiskSpace, host, "its free disk space is unknown", explainAdvice(host)))
 	case h.Facts.DiskFree < need:
-		refusals = append(refusals, owner(DiskSpace, host, fmt.Sprintf("its disk has %s free, but a copy of the database and the log need %s", formatBytes(h.Facts.DiskFree), formatBytes(need)),
+		refusals = append(refusals, owner(DiskSpace, host,
+			fmt.Sprintf("its disk has %s free, but a copy of the database and the log need %s", formatBytes(h.Facts.DiskFree), formatBytes(need)),
 			"free some disk space on "+host+"; to see the sizes: suffrage db status").with("disk_free", h.Facts.DiskFree, need, "B"))
 	}
 	return refusals

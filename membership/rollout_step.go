@@ -87,7 +87,8 @@ func (r Rollout) Next(in Inputs, ran Ran) RolloutStep {
 			ran = Ran{Run: "gone", Failed: "the host rebooted meanwhile"}
 		}
 		if ran.Run != "" && ran.Run != h.Before && ran.Failed != "" {
-			s := step(MoveStop, fmt.Sprintf("%s failed on %s: %s; the reason is there in: journalctl -u suffrage-run@%[1]s", r.Program, h.Host, ran.Failed))
+			s := step(MoveStop, fmt.Sprintf("%s failed on %s: %s; the reason is there in: journalctl -u suffrage-run@%[1]s",
+				r.Program, h.Host, ran.Failed))
 			s.Again = true
 			return s
 		}

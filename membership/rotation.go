@@ -6,5 +6,6 @@ func guardRotation(a *assessment, c change) []Refusal {
 	if n := len(a.in.View.Voters()); !a.in.ReplacingCA || n < 3 || n%2 == 0 {
 		return nil
 	}
-	return []Refusal{hold(ReplacingCA, "", "the fleet's CA is being replaced"+c.then, "wait until that has ended; if it was interrupted: sudo suffrage authority replace")}
+	return []Refusal{hold(ReplacingCA, "", "the fleet's CA is being replaced"+c.then,
+		"wait until that has ended; if it was interrupted: sudo suffrage authority replace")}
 }

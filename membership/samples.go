@@ -116,7 +116,8 @@ func (a *assessment) collectWarnings() []string {
 	out = append(out, a.warnFilling()...)
 	for _, h := range a.in.View.Hosts {
 		if at := h.Facts.OverlayExpires; at != 0 && at < a.in.Now.Add(keyMargin).UnixMicro() {
-			out = append(out, a.in.expiryWarning(at, "the Tailscale key of "+h.Name, "the host has no network", "log in there again, or disable key expiry"))
+			out = append(out, a.in.expiryWarning(at, "the Tailscale key of "+h.Name,
+				"the host has no network", "log in there again, or disable key expiry"))
 		}
 	}
 	out = append(out, a.warnCertificates()...)

@@ -57,7 +57,8 @@ type Silence struct {
 func ServiceOf(in Inputs) Service {
 	v := in.View
 	voters, serving := v.Voters(), len(respondingVoters(v))
-	s := Service{State: ServiceUnknown, Needed: Quorum(len(voters)), CanLose: Tolerance(len(voters), serving), Answering: []string{}, Silent: []Silence{}}
+	s := Service{State: ServiceUnknown, Needed: Quorum(len(voters)),
+		CanLose: Tolerance(len(voters), serving), Answering: []string{}, Silent: []Silence{}}
 	if len(voters) == 0 {
 		s.Needed = 0
 		s.describeWithoutMembers(in)

@@ -81,7 +81,8 @@ func (m *stateMachine) stepDownOutgoing() (*Act, []Refusal) {
 	}
 	if !slices.ContainsFunc(m.otherServers(), m.servesAPI) {
 		m.op.enterStep("step-down", m.inputs.Now)
-		return nil, []Refusal{hold(NoRemovalActor, m.op.Out, "no other voter has an API server that is ready", "wait until one has; meanwhile "+m.op.Out+" keeps its vote")}
+		return nil, []Refusal{hold(NoRemovalActor, m.op.Out, "no other voter has an API server that is ready",
+			"wait until one has; meanwhile "+m.op.Out+" keeps its vote")}
 	}
 	act, refusals := m.restartWithGrade(regradeStep, fitness.EtcdOnly, s, "its API server must stop before its member is removed")
 	if len(refusals) > 0 && m.refusedFor(refusals[0].Code, refusals[0].Subject) > maxExtraVoterTime && !m.outgoingLags() {

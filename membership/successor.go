@@ -15,7 +15,8 @@ import (
 func (m *stateMachine) moveLeaderFrom(step, from string) (*Act, []Refusal) {
 	to := m.fleet.chooseSuccessor(from, *m.op)
 	if to == "" {
-		return nil, []Refusal{hold(LeaderNotMoved, from, "it must hand over leadership, but no other voter answers", "wait until another voter answers")}
+		return nil, []Refusal{hold(LeaderNotMoved, from,
+			"it must hand over leadership, but no other voter answers", "wait until another voter answers")}
 	}
 	return m.beginAct(MoveLeader, step, to, m.inputs.View.voterOn(to).ID, "a handover is faster than an election"), nil
 }
@@ -72,7 +73,8 @@ func (a *assessment) leaderOrder(hosts []string, from string, op Operation) func
 
 // isLikelyToStayUp reports whether nothing suggests that a host's etcd will stop.
 func (a *assessment) isLikelyToStayUp(host string) bool {
-	return a.hosts[host].checkShutdown() == nil && !slices.ContainsFunc(a.troubles[host], func(t fitness.Reading) bool { return a.endangers(&t) })
+	return a.hosts[host].checkShutdown() == nil &&
+		!slices.ContainsFunc(a.troubles[host], func(t fitness.Reading) bool { return a.endangers(&t) })
 }
 
 // handsOverFirst reports whether an outgoing leader hands over before the new member joins. Usually it does,

@@ -56,7 +56,8 @@ func (a *assessment) checkRequestedTarget(q Request) []Refusal {
 	}
 	switch {
 	case n == 1 && p.Distro().JoinsItself:
-		reject(BelowMinimum, 3, askTarget, "a target of 1 is too low with K3s: a server must be fenced before its removal, and the last two need each other until then")
+		reject(BelowMinimum, 3, askTarget,
+			"a target of 1 is too low with K3s: a server must be fenced before its removal, and the last two need each other until then")
 	case n != 1 && n < 3:
 		reject(BelowMinimum, 3, askTarget, "a target of %d is too low: with fewer than 3 voters, losing one loses the quorum", n)
 	}
@@ -67,10 +68,12 @@ func (a *assessment) checkRequestedTarget(q Request) []Refusal {
 		reject(EvenTarget, n-1, askTarget, "a target of %d is even: %[1]d voters tolerate no more failures than %d", n, n-1)
 	}
 	if n+1 > p.Maximum {
-		reject(AtCeiling, p.Maximum-1, fmt.Sprintf("raise controller.maximum to %d or more", n+1), "a target of %d is too high: a swap adds one member, but the maximum is %d", n, p.Maximum)
+		reject(AtCeiling, p.Maximum-1, fmt.Sprintf("raise controller.maximum to %d or more", n+1),
+			"a target of %d is too high: a swap adds one member, but the maximum is %d", n, p.Maximum)
 	}
 	if p.Target != n {
-		reject(RequestOld, p.Target, "ask again: "+q.commandLine(), "%d voters were requested at %s, but the target is %d now", n, stamp(q.At), p.Target)
+		reject(RequestOld, p.Target, "ask again: "+q.commandLine(),
+			"%d voters were requested at %s, but the target is %d now", n, stamp(q.At), p.Target)
 	}
 	return out
 }
@@ -127,7 +130,8 @@ func (a *assessment) planGrow() (*Plan, []Refusal) {
 		tooFew := hold(NoCandidate, "", fmt.Sprintf("only %s is ready for a vote, and %s", ranked[0].Host, why),
 			"wait until a second host is ready: suffrage qualify")
 		if len(lacks) == 0 { // there is no other host that could become fit
-			tooFew.Kind, tooFew.Next = Owner, fmt.Sprintf("mark another host: suffrage host eligible HOST; or stay at %s: suffrage target %d", formatVoters(n), n)
+			tooFew.Kind = Owner
+			tooFew.Next = fmt.Sprintf("mark another host: suffrage host eligible HOST; or stay at %s: suffrage target %d", formatVoters(n), n)
 		}
 		return nil, append(lacks, tooFew)
 	}

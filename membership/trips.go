@@ -74,7 +74,8 @@ func guardTrips(a *assessment, _ change) []Refusal {
 	if t == nil || t.Watched.Std() >= a.in.Policy.Window() {
 		return nil
 	}
-	return []Refusal{hold(SamplesMissing, a.leader, fmt.Sprintf("etcd's own round trips have been watched for %s of %s", t.Watched.Std().Round(time.Second), a.in.Policy.Window()),
+	return []Refusal{hold(SamplesMissing, a.leader,
+		fmt.Sprintf("etcd's own round trips have been watched for %s of %s", t.Watched.Std().Round(time.Second), a.in.Policy.Window()),
 		"wait until then; the controller moves the leader")}
 }
 

@@ -118,10 +118,13 @@ func (u Upgrade) checkJumpFrom(host, runs string, most int) []Refusal {
 	now, then := minorOf(runs), minorOf(u.Version)
 	switch {
 	case isOlder(u.Version, runs):
-		return []Refusal{owner(OlderVersion, host, fmt.Sprintf("it runs %s %s, and %s is older", u.programName(), runs, u.Version), "choose a newer version"+whatRuns)}
+		return []Refusal{owner(OlderVersion, host,
+			fmt.Sprintf("it runs %s %s, and %s is older", u.programName(), runs, u.Version), "choose a newer version"+whatRuns)}
 	case now != 0 && then-now > most:
-		return []Refusal{owner(VersionSkew, host, fmt.Sprintf("it runs %s %s, and %s is %d minor versions ahead, limit %d", u.programName(), runs, u.Version, then-now, most),
-			fmt.Sprintf("first upgrade %s to %s %s", host, u.programName(), minorText(min(now+most, then-most)))+whatRuns).with("minor_versions", int64(then-now), int64(most), "1")}
+		return []Refusal{owner(VersionSkew, host,
+			fmt.Sprintf("it runs %s %s, and %s is %d minor versions ahead, limit %d", u.programName(), runs, u.Version, then-now, most),
+			fmt.Sprintf("first upgrade %s to %s %s", host, u.programName(), minorText(min(now+most, then-most)))+whatRuns).
+			with("minor_versions", int64(then-now), int64(most), "1")}
 	}
 	return nil
 }
@@ -160,7 +163,8 @@ func (in Inputs) checkReadyForEtcd36(m Member, first string) []Refusal {
 	if slices.ContainsFunc(in.View.Members, func(o Member) bool { return isOlder(lastRepair, o.Version) }) {
 		next = "first upgrade " + m.Label() + " by hand to " + first
 	}
-	return []Refusal{owner(UnsafeVersion, m.Label(), fmt.Sprintf("it runs etcd %s, and if 3.6 follows, removed members can come back (etcd-io/etcd#20995)", m.Version), next+whatRuns)}
+	return []Refusal{owner(UnsafeVersion, m.Label(),
+		fmt.Sprintf("it runs etcd %s, and if 3.6 follows, removed members can come back (etcd-io/etcd#20995)", m.Version), next+whatRuns)}
 }
 
 // checkK3sUpgrade compares a version of K3s with what the hosts run. API servers work together only with
@@ -183,7 +187,8 @@ func (in Inputs) checkK3sUpgrade(to Upgrade) (refusals []Refusal) {
 		}
 	}
 	if len(servers) == 0 {
-		return append(refusals, owner(VersionSkew, "", "nobody reports a K3s server", "see docs/4-operate/kubernetes.md for what Suffrage needs to read Nodes"+whatRuns))
+		return append(refusals, owner(VersionSkew, "", "nobody reports a K3s server",
+			"see docs/4-operate/kubernetes.md for what Suffrage needs to read Nodes"+whatRuns))
 	}
 	oldest := servers[0]
 	for _, h := range servers {
@@ -198,7 +203,8 @@ func (in Inputs) checkK3sUpgrade(to Upgrade) (refusals []Refusal) {
 	for _, h := range agents {
 		refusals = append(refusals, to.checkJumpFrom(h.Name, h.k3sVersion(), kubeletMinors)...)
 		if minorOf(h.k3sVersion()) > minorOf(oldest.k3sVersion()) && oldest.k3sVersion() != "" {
-			refusals = append(refusals, owner(VersionSkew, h.Name, fmt.Sprintf("its kubelet runs %s, newer than the API server of %s with %s", h.k3sVersion(), oldest.Name, oldest.k3sVersion()),
+			refusals = append(refusals, owner(VersionSkew, h.Name,
+				fmt.Sprintf("its kubelet runs %s, newer than the API server of %s with %s", h.k3sVersion(), oldest.Name, oldest.k3sVersion()),
 				"upgrade the K3s servers first, beginning with "+oldest.Name+whatRuns))
 		}
 	}

@@ -48,7 +48,8 @@ func warnNotReadyForEtcd36(in Inputs) []string {
 	if in.Policy.Distro().Embedded {
 		first, then = "K3s "+lastRepairK3s, minorText(minorOf(lastRepairK3s)+1)
 	}
-	return []string{fmt.Sprintf("etcd on %s is older than %s: upgrade to %s before %s, or removed members can come back (etcd-io/etcd#20995)", joinNames(hosts), lastRepair, first, then)}
+	return []string{fmt.Sprintf("etcd on %s is older than %s: upgrade to %s before %s, or removed members can come back (etcd-io/etcd#20995)",
+		joinNames(hosts), lastRepair, first, then)}
 }
 
 // safeK3s are the first releases of K3s, by minor version, with a safe etcd. Later minor versions
@@ -86,7 +87,8 @@ func guardStaleRoles(in Inputs) (out []Refusal) {
 		}
 		if old := find(in.View.Hosts, crashes); old != nil {
 			out = append(out, owner(UnsafeVersion, h.Name,
-				fmt.Sprintf("its Node has the role etcd but no member, so K3s %s on %s can crash when a server joins (k3s-io/k3s@499e1b564)", old.k3sVersion(), old.Name),
+				fmt.Sprintf("its Node has the role etcd but no member, so K3s %s on %s can crash when a server joins (k3s-io/k3s@499e1b564)",
+					old.k3sVersion(), old.Name),
 				"kubectl label node "+h.Name+" node-role.kubernetes.io/etcd-"))
 		}
 	}

@@ -30,7 +30,8 @@ func (in Inputs) workloadNotes(p Plan) (notes []string) {
 	restarted := only([]string{p.In, p.Out, p.Regrade}, func(host string) bool { return in.View.host(host).runsKubelet() })
 	if len(restarted) > 0 {
 		notes = append(notes, fmt.Sprintf("K3s restarts on %s. On slow links a host then has no kubelet for minutes. Its pods keep running "+
-			"and stay in their Services, but none starts or restarts there (docs/7-background/k3s.md#while-k3s-restarts).", strings.Join(restarted, " and then on ")))
+			"and stay in their Services, but none starts or restarts there (docs/7-background/k3s.md#while-k3s-restarts).",
+			strings.Join(restarted, " and then on ")))
 	}
 	if carry, _ := in.View.PlanCarry(p.In, p.Out); len(carry.Lacking) > 0 {
 		notes = append(notes, fmt.Sprintf("%s will not get these K3s settings, which a server has: %s (docs/7-background/k3s.md#settings-that-stay-on-their-host).",
