@@ -21,13 +21,14 @@ type Actor struct {
 	seen   map[string]time.Time
 }
 
+// newActor returns an actor whose calls all succeed at once.
 func newActor(c *Cluster) *Actor {
 	return &Actor{c: c, seen: map[string]time.Time{}, fate: func(bool) fate { return fateDone }, delay: func() time.Duration { return 0 }}
 }
 
-// Step looks at every request once.
+// Step carries out each requested removal that has waited for long enough.
 func (a *Actor) Step() {
-	if a.Absent || a.c.writable() != nil {
+	if a.Absent || a.c.checkWritable() != nil {
 		return
 	}
 	for _, host := range slices.Sorted(maps.Keys(a.c.Removals)) {
@@ -36,7 +37,7 @@ func (a *Actor) Step() {
 			a.seen[host] = a.c.Now
 		}
 		if r.Refused == "" && !r.Held && a.c.Now.Sub(a.seen[host]) >= a.Slow {
-			a.act(*r)
+			a.carryOutRemoval(*r)
 		}
 	}
 	for host := range a.seen {
@@ -46,14 +47,16 @@ func (a *Actor) Step() {
 	}
 }
 
-func (a *Actor) act(r membership.Removal) {
+// carryOutRemoval removes the requested member, or refuses the request. Its call to etcd may fail or arrive
+// late.
+func (a *Actor) carryOutRemoval(r membership.Removal) {
 	c := a.c
 	m := c.Member(r.Member)
 	switch {
 	case c.Removed[r.Member]:
 		return // it is done
 	case c.k3s != nil && (m == nil || len(c.Voters()) == 1):
-		return // no match counts as success, and of a refusal nobody hears
+		return // K3s takes a missing member for a success, and reports no refusal
 	case m == nil || m.Host != r.Host || m.Peer != Peer(r.Host):
 		c.Removals[r.Host].Refused = "no member has that name, address and ID"
 		return
@@ -63,7 +66,7 @@ func (a *Actor) act(r membership.Removal) {
 	case !a.Weak && c.k3s == nil && (c.Lease.Holder == "" || c.Lease.Term != r.Term):
 		c.Removals[r.Host].Refused = "whoever asked does not hold the Lease any more"
 		return
-	case !a.Weak && !a.agrees(m, r):
+	case !a.Weak && !a.isSafeRemoval(m, r):
 		return
 	}
 	by := &Caller{Name: "actor", ViewAt: c.Now, Op: r.Operation, Weak: a.Weak}
@@ -71,14 +74,15 @@ func (a *Actor) act(r membership.Removal) {
 	case fateFails:
 	case fateLate:
 		c.Logf("actor: removal of %s is sent", r.Host)
-		c.late = append(c.late, lateCall{c.Now.Add(a.delay()), "actor: removal of " + r.Host, func() { _ = c.remove(r.Member, by) }})
+		c.late = append(c.late, lateCall{c.Now.Add(a.delay()), "actor: removal of " + r.Host, func() { _ = c.removeMember(r.Member, by) }})
 	default:
-		_ = c.remove(r.Member, by)
+		_ = c.removeMember(r.Member, by)
 	}
 }
 
-// agrees is what a careful actor asks, as control.Removals has it.
-func (a *Actor) agrees(m *Member, r membership.Removal) bool {
+// isSafeRemoval reports whether a careful actor would remove the member now. It checks what control.Removals
+// checks.
+func (a *Actor) isSafeRemoval(m *Member, r membership.Removal) bool {
 	c := a.c
 	op := c.Lease.Open
 	if c.Policy.Mode != membership.Active || op == nil || op.ID != r.Operation || op.TurnedBack != "" || c.Leader == m.ID {

@@ -15,9 +15,9 @@ func endsWith(t *testing.T, s *Sim, want string, script func(round int)) {
 	}()
 	for round := range 100 {
 		script(round)
-		s.pass()
+		s.runRound()
 	}
-	if got := fmt.Sprint(s.outcomes()); got != want {
+	if got := fmt.Sprint(s.countOutcomes()); got != want {
 		t.Errorf("operations ended %s, want %s\n%s", got, want, s.Trace(60))
 	}
 }
@@ -28,26 +28,26 @@ func TestRegradeWithoutItsRestart(t *testing.T) {
 	regrading[0].begin(s)
 	h := s.Host("h3")
 	h.agentLoss = 3
-	endsWith(t, s, "map[completed:1]", func(int) { s.mend(h, 1) })
+	endsWith(t, s, "map[completed:1]", func(int) { s.maybeRepair(h, 1) })
 }
 
 // A swap is undone while its new server has started but not joined, and that host's agent is silent.
 // The server joins much later.
 func TestEveryStepBackWaitsForASilentAgent(t *testing.T) {
 	s := newSim(1, 3, 1)
-	s.asK3s()
+	s.useK3s()
 	h := s.Host("h4")
 	h.Stuck = true
 	endsWith(t, s, "map[undone:1]", func(round int) {
 		switch {
 		case h.Running && h.Agent && h.Stuck:
-			s.broke(h, "its agent dies")
+			s.noteFault(h, "its agent dies")
 			h.Agent = false
 			pinned(s)
 		case round == 50:
 			h.Stuck = false
 		case round == 52:
-			s.mend(h, 1)
+			s.maybeRepair(h, 1)
 		}
 	})
 }

@@ -13,20 +13,20 @@ func sleepsAtFour(t *testing.T, s *Sim, boots bool) (voters int) {
 	endsWith(t, s, "map[completed:1]", func(round int) {
 		switch {
 		case wakes == 0 && len(s.Voters()) == 4:
-			s.broke(h, "it falls asleep")
+			s.noteFault(h, "it falls asleep")
 			h.Gone, wakes = true, round+60
 		case wakes == 0:
 		case round == wakes:
 			voters = len(s.Voters())
-			s.mend(h, 1)
+			s.maybeRepair(h, 1)
 			h.Agent = !boots
 		case boots && round > wakes && round < wakes+5: // its server restarts again and again before its agent runs
 			h.Running = false
 		case round == wakes+5:
-			s.mend(h, 1)
+			s.maybeRepair(h, 1)
 		}
 	})
-	if why := s.unhealthy(); why != "" || !h.rests() || h.swap != "" {
+	if why := s.whyUnhealthy(); why != "" || !h.isAtRest() || h.swap != "" {
 		t.Errorf("%s; h3: %s, stored swap %q\n%s", why, h, h.swap, s.Trace(60))
 	}
 	return voters
@@ -38,7 +38,7 @@ func TestEverySleeperIsRemoved(t *testing.T) {
 			t.Run(fmt.Sprintf("k3s %t, boots %t", k3s, boots), func(t *testing.T) {
 				s := newSim(1, 3, 1)
 				if k3s {
-					s.asK3s()
+					s.useK3s()
 				}
 				if voters := sleepsAtFour(t, s, boots); voters != 3 {
 					t.Errorf("%d voted while h3 slept\n%s", voters, s.Trace(60))
@@ -50,7 +50,7 @@ func TestEverySleeperIsRemoved(t *testing.T) {
 
 func TestEverySleeperWithAnOlderAgentIsAwaited(t *testing.T) {
 	s := newSim(1, 3, 1)
-	s.asK3s()
+	s.useK3s()
 	s.Host("h3").older = true
 	if voters := sleepsAtFour(t, s, false); voters != 4 {
 		t.Errorf("%d voted while h3 slept\n%s", voters, s.Trace(60))

@@ -8,41 +8,40 @@ import (
 	"suffrage/membership"
 )
 
-// cause says what a refusal that calls the owner lacks to be true, or nothing:
-// whoever is called at three in the morning has to find what the text says. p is
-// the controller that said it, at the moment at which it looked.
+// whyUnfounded returns a complaint if a refusal calls the owner although the model shows no cause for it, or
+// "". An owner who is woken at night has to find what the text says. p is the controller that has just decided.
 //
 // A code that nothing in the model can bring about is never true.
 // One that is added to the product needs its cause here.
-func (k *checker) cause(r membership.Refusal, p *Controller) (lacks string) {
+func (k *checker) whyUnfounded(r membership.Refusal, p *Controller) (lacks string) {
 	c := k.c
 	h := c.Host(r.Subject)
-	out := func(h *Host) bool { return !h.tells() || p.cannot[h.Name] }
-	is := false
+	isSilent := func(h *Host) bool { return !h.reportsServer() || p.cannot[h.Name] }
+	hasCause := false
 	switch r.Code {
 	case membership.VoterDown:
-		is = slices.ContainsFunc(c.Voters(), func(m *Member) bool { return m.Host == r.Subject && (out(h) || !c.answers(m)) })
+		hasCause = slices.ContainsFunc(c.Voters(), func(m *Member) bool { return m.Host == r.Subject && (isSilent(h) || !c.answers(m)) })
 	case membership.DownOnPurpose:
-		is = c.Downtime != nil && c.Downtime.Host == r.Subject && !c.Now.Before(c.Downtime.Until)
+		hasCause = c.Downtime != nil && c.Downtime.Host == r.Subject && !c.Now.Before(c.Downtime.Until)
 	case membership.ClusterReplaced:
-		is = c.ID != c.recordedID
+		hasCause = c.ID != c.recordedID
 	case membership.UnstartedMember:
 		m := c.Member(r.Subject)
-		is = m != nil && !m.Learner && !m.Published
+		hasCause = m != nil && !m.Learner && !m.Published
 	case membership.OrderFailing:
-		is = p.failing == r.Subject
+		hasCause = p.failing == r.Subject
 	case membership.FenceNotProven:
 		op := c.Lease.Open
-		is = h != nil && out(h) && op != nil && (op.Out == r.Subject || c.k3s != nil && op.In == r.Subject)
+		hasCause = h != nil && isSilent(h) && op != nil && (op.Out == r.Subject || c.k3s != nil && op.In == r.Subject)
 	case membership.GradeNotFull:
-		is = h != nil && h.settings == fitness.EtcdOnly
+		hasCause = h != nil && h.settings == fitness.EtcdOnly
 	case membership.NoRemovalActor:
-		is = !slices.ContainsFunc(c.Voters(), func(m *Member) bool { return m.Host != r.Subject && c.Host(m.Host).settings != fitness.EtcdOnly })
+		hasCause = !slices.ContainsFunc(c.Voters(), func(m *Member) bool { return m.Host != r.Subject && c.Host(m.Host).settings != fitness.EtcdOnly })
 	case membership.GradeNotProven:
 		op := c.Lease.Open
-		is = h != nil && (out(h) && op != nil && (op.Regrade == r.Subject || op.Out == r.Subject) || h.Fenced)
+		hasCause = h != nil && (isSilent(h) && op != nil && (op.Regrade == r.Subject || op.Out == r.Subject) || h.Fenced)
 	case membership.DatastorePresent:
-		is = h != nil && h.Data != "" && c.Member(h.Data) == nil
+		hasCause = h != nil && h.Data != "" && c.Member(h.Data) == nil
 	case membership.NoCandidate:
 		free := 0
 		for _, h := range c.Hosts {
@@ -51,17 +50,17 @@ func (k *checker) cause(r membership.Refusal, p *Controller) (lacks string) {
 			}
 		}
 		grows := c.Request != nil && c.Request.Target > len(c.Voters())
-		is = free == 0 || grows && free == 1 // to an odd number it takes two
+		hasCause = free == 0 || grows && free == 1 // to an odd number it takes two
 	case membership.LearnerPresent:
 		for _, op := range c.History {
 			m := c.Member(op.InMember)
-			is = is || op.Outcome == membership.Stopped && m != nil && m.Learner && m.Host == r.Subject
+			hasCause = hasCause || op.Outcome == membership.Stopped && m != nil && m.Learner && m.Host == r.Subject
 		}
 	case membership.AlarmRaised:
-		is = c.Alarm == r.Subject
+		hasCause = c.Alarm == r.Subject
 	case membership.StaleRemoval:
 		asked := c.Removals[r.Subject]
-		is = asked != nil && (c.Lease.Open == nil || c.Lease.Open.ID != asked.Operation)
+		hasCause = asked != nil && (c.Lease.Open == nil || c.Lease.Open.ID != asked.Operation)
 	case membership.Futile:
 		n := 0
 		for _, op := range c.History {
@@ -69,11 +68,11 @@ func (k *checker) cause(r membership.Refusal, p *Controller) (lacks string) {
 				n++
 			}
 		}
-		is = n >= 2
+		hasCause = n >= 2
 	case membership.DiskSpace, membership.VersionSkew, membership.NotQualified:
-		is = h != nil && h.Spoilt != ""
+		hasCause = h != nil && h.Spoilt != ""
 	case membership.NoTolerance:
-		is = h != nil && (h.short() || h.Bad)
+		hasCause = h != nil && (h.isShortOfMemory() || h.Bad)
 	case membership.ManyUnfit:
 		slow := 0
 		for _, m := range c.Voters() {
@@ -81,32 +80,31 @@ func (k *checker) cause(r membership.Refusal, p *Controller) (lacks string) {
 				slow++
 			}
 		}
-		is = slow > 1
+		hasCause = slow > 1
 	case membership.MembershipChanged:
 		op := c.Lease.Open
-		is = op != nil && k.foreign && !k.foreignAt.Before(k.opened[op.ID])
-	// Nobody but the owner and somebody else makes another number of voters of
-	// what there was.
+		hasCause = op != nil && k.foreign && !k.foreignAt.Before(k.opened[op.ID])
+	// Suffrage never changes the number of voters by itself.
 	case membership.BelowMinimum:
-		is = k.numbers() && len(c.Voters()) < 3
+		hasCause = k.mayCountDiffer() && len(c.Voters()) < 3
 	case membership.BelowTarget:
-		is = k.numbers() && len(c.Voters()) < c.Policy.Target
+		hasCause = k.mayCountDiffer() && len(c.Voters()) < c.Policy.Target
 	case membership.ExtraVoter:
-		is = k.numbers() && len(c.Voters()) > c.Policy.Target
+		hasCause = k.mayCountDiffer() && len(c.Voters()) > c.Policy.Target
 	case membership.AtCeiling:
-		is = k.numbers() && len(c.Members)+1 > c.Policy.Maximum
+		hasCause = k.mayCountDiffer() && len(c.Members)+1 > c.Policy.Maximum
 	case membership.EvenTarget:
-		is = k.numbers() && c.Policy.Target%2 == 0
+		hasCause = k.mayCountDiffer() && c.Policy.Target%2 == 0
 	}
-	if is {
+	if hasCause {
 		return ""
 	}
 	return fmt.Sprintf("the owner is called without a cause: %s", r)
 }
 
-// numbers: somebody else, the owner, or an operation that the owner stopped made
-// another number of voters, or of those that are wanted, here or before.
-func (k *checker) numbers() bool {
+// mayCountDiffer reports whether the number of voters may differ from the target. Somebody else, the owner or a
+// stopped operation has changed one of them, or voters were missing from the start.
+func (k *checker) mayCountDiffer() bool {
 	stopped := false
 	for _, op := range k.c.History {
 		stopped = stopped || op.Outcome == membership.Stopped
@@ -114,13 +112,14 @@ func (k *checker) numbers() bool {
 	return k.foreign || len(k.owner) > 0 || stopped || k.lost
 }
 
-// lasting says why the cause of a refusal should be gone at the end, once all
-// that went wrong is mended and the controllers have had their time.
-func (k *checker) lasting(r membership.Refusal) (lacks string) {
+// whyShouldHaveEnded returns a complaint if a refusal still calls the owner after all faults are repaired and
+// the controllers have had their time. It returns "" if only a person can remove the cause.
+func (k *checker) whyShouldHaveEnded(r membership.Refusal) (lacks string) {
 	h := k.c.Host(r.Subject)
 	switch r.Code {
 	case membership.MembershipChanged, membership.BelowMinimum, membership.BelowTarget, membership.ExtraVoter, membership.AtCeiling,
-		membership.NoCandidate, membership.Futile, membership.ManyUnfit, membership.GradeNotFull, membership.LearnerPresent: // the owner's own word, or an operation that he stopped
+		membership.NoCandidate, membership.Futile, membership.ManyUnfit, membership.GradeNotFull, membership.LearnerPresent:
+		// The owner caused these, by a request or by stopping an operation.
 		return ""
 	case membership.DatastorePresent:
 		if h.leftover {

@@ -8,23 +8,28 @@ import (
 	"suffrage/membership"
 )
 
-// style is what a run is about: most of the things that can go wrong stay away
-// in most runs, or no operation would ever come far.
-type style struct {
-	crash, freeze, calls, hosts, agents, cuts, owner, target, dead, quality, elections, alarms, power, clocks int // once in so many, 0 for never
-	foreign                                                                                                   bool
-	pressed, ails                                                                                             int
+// faultRates says how often each kind of fault happens in a run. Each run leaves out many kinds, or no
+// operation would get far.
+type faultRates struct {
+	// Each fault happens once in so many chances, or never if its number is 0.
+	crash, freeze, calls, clocks                 int // of controllers
+	hosts, agents, power, quality, pressed, ails int // of hosts
+	cuts, elections, alarms                      int // of the network and etcd
+	owner, target, dead                          int // the owner's commands
+	// foreign says that somebody else changes the members.
+	foreign bool
 }
 
-func (s *Sim) style() style {
+// drawFaultRates chooses the faults of a run. It switches each kind off in half of the runs.
+func (s *Sim) drawFaultRates() faultRates {
 	often := func(n int) int {
-		if s.one(2) {
+		if s.oneIn(2) {
 			return 0
 		}
 		return n
 	}
-	y := style{crash: often(12), freeze: often(40), calls: often(6), hosts: often(60), agents: often(40), cuts: often(60),
-		owner: often(30), target: often(60), dead: often(60), quality: often(60), elections: often(25), alarms: often(250), power: often(40), clocks: often(20), foreign: s.one(12)}
+	y := faultRates{crash: often(12), freeze: often(40), calls: often(6), hosts: often(60), agents: often(40), cuts: often(60),
+		owner: often(30), target: often(60), dead: often(60), quality: often(60), elections: often(25), alarms: often(250), power: often(40), clocks: often(20), foreign: s.oneIn(12)}
 	if s.k3s != nil {
 		y.pressed = often(20)
 	}
@@ -32,15 +37,14 @@ func (s *Sim) style() style {
 	return y
 }
 
-// Chaos makes a simulation in which things go wrong for the given number of
-// rounds.
-func (s *Sim) chaosFor(rounds int) {
-	y := s.style()
-	s.prepare()
-	s.chaos, s.restless = true, true
-	s.point = func(p *Controller, name string) { s.atPoint(y, p, name) }
+// runChaos injects faults for a number of rounds, and then repairs them.
+func (s *Sim) runChaos(rounds int) {
+	y := s.drawFaultRates()
+	s.randomizeFleet()
+	s.chaos, s.peopleActive = true, true
+	s.point = func(p *Controller, name string) { s.maybeCrashOrFreeze(y, p, name) }
 	fates := func(late bool) fate {
-		if !s.chaos || y.calls == 0 || !s.one(y.calls) {
+		if !s.chaos || y.calls == 0 || !s.oneIn(y.calls) {
 			return fateDone
 		}
 		f := []fate{fateFails, fateUnanswered, fateLate}[s.rng.Intn(3)]
@@ -55,135 +59,137 @@ func (s *Sim) chaosFor(rounds int) {
 	}
 	s.Actor.fate, s.Actor.delay = fates, delay
 	for range rounds {
-		s.disturb(y)
-		s.pass()
+		s.injectFaults(y)
+		s.runRound()
 	}
-	s.calm()
+	s.endChaos()
 }
 
-// prepare draws what kind of fleet it is.
-func (s *Sim) prepare() {
+// randomizeFleet draws the hosts' speeds and lasting defects, the leader, and how the actor behaves.
+func (s *Sim) randomizeFleet() {
 	for _, h := range s.Hosts {
 		h.Rate = []uint64{5_000, 60_000, 500_000}[s.rng.Intn(3)]
 		h.Late = time.Duration(s.rng.Intn(15)) * time.Second
 		if !s.votesOn(h) {
-			h.Broken, h.Stuck = s.one(15), s.one(15)
+			h.Broken, h.Stuck = s.oneIn(15), s.oneIn(15)
 		}
-		h.FullDisk = s.one(25)
+		h.FullDisk = s.oneIn(25)
 	}
 	s.Leader = s.Members[s.rng.Intn(len(s.Members))].ID
-	s.Actor.Weak = s.one(4)
+	s.Actor.Weak = s.oneIn(4)
 	s.Actor.Slow = time.Duration(s.rng.Intn(40)) * time.Second
-	s.Actor.Absent = s.one(15)
+	s.Actor.Absent = s.oneIn(15)
 }
 
-// atPoint ends or freezes the controller.
-func (s *Sim) atPoint(y style, p *Controller, name string) {
+// maybeCrashOrFreeze sometimes ends or freezes a controller at one of its crash points. While it is frozen, the
+// rest of the simulation goes on.
+func (s *Sim) maybeCrashOrFreeze(y faultRates, p *Controller, name string) {
 	switch {
 	case !s.chaos:
-	case y.crash > 0 && s.one(y.crash):
+	case y.crash > 0 && s.oneIn(y.crash):
 		s.Logf("%s crashes at %s", p.id(), name)
 		panic(crash{})
-	case y.freeze > 0 && !s.nested && s.one(y.freeze):
+	case y.freeze > 0 && !s.nested && s.oneIn(y.freeze):
 		s.nested = true
 		rounds := 1 + s.rng.Intn(16)
 		s.Logf("%s is frozen for %d rounds at %s", p.id(), rounds, name)
 		for range rounds {
-			s.disturb(y)
-			s.pass()
+			s.injectFaults(y)
+			s.runRound()
 		}
 		s.Logf("%s goes on", p.id())
 		s.nested = false
 	}
 }
 
-func (s *Sim) broke(h *Host, what string) {
-	h.brokeAt = s.soon()
+// noteFault logs a host's fault and records its time, so that the checker can excuse who looked before it.
+func (s *Sim) noteFault(h *Host, what string) {
+	h.brokeAt = s.justAfterNow()
 	s.Logf("%s: %s", h.Name, what)
 }
 
-// disturb lets things go wrong and be mended.
-func (s *Sim) disturb(y style) {
-	happens := func(n int) bool { return n > 0 && s.one(n) }
+// injectFaults repairs some faults and causes new ones, for one round.
+func (s *Sim) injectFaults(y faultRates) {
+	happens := func(n int) bool { return n > 0 && s.oneIn(n) }
 	for _, h := range s.Hosts {
-		s.mend(h, 12)
+		s.maybeRepair(h, 12)
 	}
 	if happens(y.hosts) {
-		h := s.anyHost()
+		h := s.randomHost()
 		switch s.rng.Intn(5) {
 		case 4:
-			s.broke(h, "its etcd lags")
+			s.noteFault(h, "its etcd lags")
 			h.Stuck = true
 		case 0:
-			s.broke(h, "the power goes")
+			s.noteFault(h, "the power goes")
 			s.powerOff(h)
 		case 1:
-			s.broke(h, "gone from the network")
+			s.noteFault(h, "gone from the network")
 			h.Gone = true
 		case 2:
-			s.broke(h, "its etcd is frozen")
+			s.noteFault(h, "its etcd is frozen")
 			h.Frozen = h.Running
 		case 3:
-			s.broke(h, "its etcd is killed")
+			s.noteFault(h, "its etcd is killed")
 			h.Running = false
 		}
 	}
 	if happens(y.agents) {
-		h := s.anyHost()
-		s.broke(h, "its agent dies")
+		h := s.randomHost()
+		s.noteFault(h, "its agent dies")
 		h.Agent = false
 	}
 	if happens(y.ails) {
-		h := s.anyHost()
-		h.Ails = []ailment{readOnly, unasked, mute}[s.rng.Intn(3)]
-		s.broke(h, string(h.Ails))
+		h := s.randomHost()
+		h.Ails = []ailment{readOnly, unprovable, mute}[s.rng.Intn(3)]
+		s.noteFault(h, string(h.Ails))
 		h.Running = h.Running && h.Ails != readOnly
 	}
 	if happens(y.power) {
-		if h, n := s.anyHost(), 1+s.rng.Intn(5); s.k3s != nil && s.one(2) {
+		if h, n := s.randomHost(), 1+s.rng.Intn(5); s.k3s != nil && s.oneIn(2) {
 			h.agentLoss = n
 		} else {
 			h.powerLoss = n
 		}
 	}
 	if happens(y.pressed) {
-		s.presses()
+		s.disturbGrades()
 	}
 	if happens(y.cuts) {
-		s.cutOff()
+		s.disturbNetwork()
 	}
 	if happens(y.owner) {
-		s.ownerSays()
+		s.runOwnerCommand()
 	}
 	if happens(y.target) {
 		q := membership.Request{Target: []int{3, 3, 5, 5, 4, 1}[s.rng.Intn(6)]}
-		if v := s.Voters(); q.Target == 1 && s.one(2) {
+		if v := s.Voters(); q.Target == 1 && s.oneIn(2) {
 			q.Keep = v[s.rng.Intn(len(v))].Host
 		}
-		s.asks(q)
+		s.submitRequest(q)
 	}
 	if happens(y.dead) {
-		s.saysDead()
+		s.declareVoterDead()
 	}
 	if happens(y.quality) {
-		h := s.anyHost()
+		h := s.randomHost()
 		h.Bad, h.BadSince = !h.Bad, s.Now
 		s.Logf("%s: bad is %t", h.Name, h.Bad)
 	}
-	if m := s.Members[s.rng.Intn(len(s.Members))]; happens(y.elections) && s.Leader != "" && !m.Learner && s.alive(m) {
+	if m := s.Members[s.rng.Intn(len(s.Members))]; happens(y.elections) && s.Leader != "" && !m.Learner && s.isAlive(m) {
 		s.Term++
-		s.lead(m.ID)
+		s.setLeader(m.ID)
 	}
 	switch {
-	case s.Alarm != "" && s.one(10):
+	case s.Alarm != "" && s.oneIn(10):
 		s.Alarm = ""
 		s.Logf("alarm disarmed")
 	case s.Alarm == "" && happens(y.alarms):
-		s.Alarm, s.check.alarmAt = "NOSPACE", s.soon()
+		s.Alarm, s.check.alarmAt = "NOSPACE", s.justAfterNow()
 		s.Logf("alarm")
 	}
-	if s.one(30) {
-		s.Actor.Absent = s.one(3)
+	if s.oneIn(30) {
+		s.Actor.Absent = s.oneIn(3)
 	}
 	if happens(y.clocks) {
 		p := s.Controllers[s.rng.Intn(len(s.Controllers))]
@@ -191,52 +197,52 @@ func (s *Sim) disturb(y style) {
 			p.Offset = time.Duration(s.rng.Intn(1200)-600) * time.Second
 		}
 	}
-	if y.foreign && s.one(60) {
-		s.somebodyElse()
+	if y.foreign && s.oneIn(60) {
+		s.changeMembersByHand()
 	}
 }
 
-// mend undoes what went wrong with a host, once in so many.
-func (s *Sim) mend(h *Host, in int) {
+// maybeRepair repairs each fault of a host with a chance of about one in odds.
+func (s *Sim) maybeRepair(h *Host, odds int) {
 	was := *h
-	if h.dark && in > 1 { // its agent, its network and its etcd are of no use
-		in *= 20
+	if h.dark && odds > 1 { // its agent, its network and its etcd are of no use
+		odds *= 20
 	}
-	if !h.Up && s.one(in) && !s.keptOff(h) {
-		s.reinstalls(h)
+	if !h.Up && s.oneIn(odds) && !s.isKeptOff(h) {
+		s.reinstallIfRemoved(h)
 		h.Up, h.Agent, h.dark = true, true, false
 	}
-	if h.Gone && s.one(in) {
+	if h.Gone && s.oneIn(odds) {
 		h.Gone = false
 	}
-	if h.Frozen && s.one(in) {
+	if h.Frozen && s.oneIn(odds) {
 		h.Frozen = false
 	}
-	if h.Stuck && s.one(in) && s.votesOn(h) {
+	if h.Stuck && s.oneIn(odds) && s.votesOn(h) {
 		h.Stuck = false
 	}
-	if !h.Agent && s.one(in/2+1) {
+	if !h.Agent && s.oneIn(odds/2+1) {
 		h.Agent = true
 	}
-	if h.Ails != "" && s.one(4*in-3) { // some for longer than an operation waits
+	if h.Ails != "" && s.oneIn(4*odds-3) { // some for longer than an operation waits
 		h.Ails = ""
 	}
 	if h.Up != was.Up || h.Ails != was.Ails || h.Gone != was.Gone || h.Frozen != was.Frozen || h.Agent != was.Agent {
-		h.mendedAt = s.soon()
+		h.mendedAt = s.justAfterNow()
 		s.Logf("%s: mended", h.Name)
 	}
-	if h.bad != "" && s.one(4*in) {
+	if h.bad != "" && s.oneIn(4*odds) {
 		h.bad = ""
 	}
 }
 
-// presses makes a voter short of memory, or gives it room again, and now and then
-// lets K3s fail with a grade, or the owner ask for one.
-func (s *Sim) presses() {
+// disturbGrades makes a voter short of memory, or frees its memory. Sometimes K3s fails to start with a grade
+// instead, or the owner requests one.
+func (s *Sim) disturbGrades() {
 	h := s.Host(s.Members[s.rng.Intn(len(s.Members))].Host)
-	if op := s.Lease.Open; op != nil && op.Change().Regrades() && s.one(2) {
+	if op := s.Lease.Open; op != nil && op.Change().Regrades() && s.oneIn(2) {
 		h = s.Host(op.Regrade)
-		s.broke(h, "its K3s ends, and does not start with its grade any more")
+		s.noteFault(h, "its K3s ends, and does not start with its grade any more")
 		h.Running, h.bad = false, op.To
 		return
 	}
@@ -245,43 +251,45 @@ func (s *Sim) presses() {
 		h.bad = []fitness.Grade{"", fitness.EtcdOnly, fitness.EtcdOnly}[s.rng.Intn(3)]
 		s.Logf("%s: does not start as %q", h.Name, h.bad)
 	case 1, 2:
-		s.asks(membership.Request{Regrade: h.Name, To: []fitness.Grade{fitness.Full, fitness.EtcdOnly}[s.rng.Intn(2)]})
+		s.submitRequest(membership.Request{Regrade: h.Name, To: []fitness.Grade{fitness.Full, fitness.EtcdOnly}[s.rng.Intn(2)]})
 	default:
 		h.Pressed, h.PressedAt = []int{1, 1, 2, 0}[s.rng.Intn(4)], s.Now
-		if s.one(2) { // it has been so for long, and nobody looked
+		if s.oneIn(2) { // it has been so for long, and nobody looked
 			h.PressedAt = s.Now.Add(-time.Hour)
 		}
 		s.Logf("%s: short of memory %d", h.Name, h.Pressed)
 	}
 }
 
-func (s *Sim) cutOff() {
+// disturbNetwork cuts or repairs a link: from a controller to etcd or to a host, or between two hosts.
+func (s *Sim) disturbNetwork() {
 	p := s.Controllers[s.rng.Intn(len(s.Controllers))]
 	switch s.rng.Intn(4) {
 	case 0:
 		p.Cut = !p.Cut
 		s.Logf("%s: cut off is %t", p.Name, p.Cut)
 	case 1:
-		h := s.anyHost()
+		h := s.randomHost()
 		p.cannot[h.Name] = true
 		s.Logf("%s does not reach %s", p.Name, h.Name)
 	case 2:
 		clear(p.cannot)
 	case 3:
 		clear(s.cut)
-		if s.one(2) {
-			s.cut[s.anyHost().Name+s.anyHost().Name], s.check.cutAt = true, s.soon()
+		if s.oneIn(2) {
+			s.cut[s.randomHost().Name+s.randomHost().Name], s.check.cutAt = true, s.justAfterNow()
 		}
 	}
 }
 
-func (s *Sim) ownerSays() {
-	say := func(v bool) *membership.Say { return &membership.Say{Value: v, By: "owner", At: s.soon()} }
-	h := s.anyHost()
+// runOwnerCommand lets the owner stop the operation, change a host's mark, pause, resume or switch the mode.
+func (s *Sim) runOwnerCommand() {
+	say := func(v bool) *membership.Say { return &membership.Say{Value: v, By: "owner", At: s.justAfterNow()} }
+	h := s.randomHost()
 	switch s.rng.Intn(7) {
 	case 6:
-		if op := s.Lease.Open; op != nil && s.one(3) {
-			s.Policy.Stop = &membership.Stop{Operation: op.ID, By: "owner", At: s.soon()}
+		if op := s.Lease.Open; op != nil && s.oneIn(3) {
+			s.Policy.Stop = &membership.Stop{Operation: op.ID, By: "owner", At: s.justAfterNow()}
 			s.Logf("owner: stop %s", op.ID)
 		}
 	case 0:
@@ -294,50 +302,50 @@ func (s *Sim) ownerSays() {
 		s.Policy.Paused = say(s.Policy.Paused == nil || !s.Policy.Paused.Value)
 		s.Logf("owner: paused %t", s.Policy.Paused.Value)
 	case 4:
-		s.mode(map[string]string{membership.Active: membership.DryRun, membership.DryRun: membership.Active}[s.Policy.Mode])
+		s.setMode(map[string]string{membership.Active: membership.DryRun, membership.DryRun: membership.Active}[s.Policy.Mode])
 	case 5:
 		h.Mark.Cleared = say(true)
 	}
 }
 
-func (s *Sim) mode(m string) {
+// setMode switches the mode, and tells the checker when that happened.
+func (s *Sim) setMode(m string) {
 	if s.Policy.Mode != m {
-		s.Policy.Mode, s.check.modeAt = m, s.soon()
+		s.Policy.Mode, s.check.modeAt = m, s.justAfterNow()
 		s.Logf("owner: mode %s", m)
 	}
 }
 
-// somebodyElse changes the membership by hand.
-func (s *Sim) somebodyElse() {
-	by := &Caller{Name: "somebody", Foreign: true, ViewAt: s.soon()}
+// changeMembersByHand adds, promotes or removes a random member without Suffrage.
+func (s *Sim) changeMembersByHand() {
+	by := &Caller{Name: "somebody", Foreign: true, ViewAt: s.justAfterNow()}
 	m := s.Members[s.rng.Intn(len(s.Members))]
 	switch s.rng.Intn(3) {
 	case 0:
-		_ = s.remove(m.ID, by)
+		_ = s.removeMember(m.ID, by)
 	case 1:
-		_ = s.add(fmt.Sprintf("https://%s:2380", s.anyHost().Name), by)
+		_ = s.addLearner(fmt.Sprintf("https://%s:2380", s.randomHost().Name), by)
 	case 2:
 		if m.Learner {
-			_ = s.promote(m.ID, by)
+			_ = s.promoteLearner(m.ID, by)
 		}
 	}
 }
 
-// calm ends all that goes wrong: everything is mended, and what was broken from
-// the start stays so.
-func (s *Sim) calm() {
+// endChaos stops injecting faults and repairs them. What was broken from the start stays broken.
+func (s *Sim) endChaos() {
 	s.Logf("calm")
-	s.chaos, s.restless, s.Alarm, s.Policy.Paused, s.Request = false, false, "", nil, nil
-	s.mode(membership.Active)
+	s.chaos, s.peopleActive, s.Alarm, s.Policy.Paused, s.Request = false, false, "", nil, nil
+	s.setMode(membership.Active)
 	clear(s.cut)
 	for _, p := range s.Controllers {
 		p.Cut = false
 		clear(p.cannot)
 	}
-	s.Actor.Absent = s.Actor.Absent && s.one(2)
+	s.Actor.Absent = s.Actor.Absent && s.oneIn(2)
 	for _, h := range s.Hosts {
 		h.powerLoss, h.agentLoss, h.Pressed, h.bad = 0, 0, 0, ""
-		s.mend(h, 1)
+		s.maybeRepair(h, 1)
 		if h.leftover && !s.votesOn(h) {
 			s.Logf("%s has been left as it was", h.Name)
 		}

@@ -15,15 +15,14 @@ type Violation string
 
 func (v Violation) Error() string { return string(v) }
 
-// checker holds the model to the invariants of doc.go, at every change. A
-// caller is excused for what broke after it took the view that it decided on,
-// and for nothing else.
+// checker checks the invariants of doc.go at every change of the model. It excuses a caller only for what broke
+// after the view on which that caller decided.
 type checker struct {
 	c       *Cluster
-	voters  int  // there are between operations
+	voters  int  // how many there are between operations
 	foreign bool // somebody else changed the members: their number is not ours
 	ops     map[string]membership.Operation
-	// When somebody else last did, and when each operation's first view was taken.
+	// When somebody else last changed the members, and when each operation's first view was taken.
 	foreignAt time.Time
 	opened    map[string]time.Time
 	alarmAt   time.Time
@@ -40,17 +39,20 @@ type checker struct {
 	ledFrom   map[string]time.Time // host → when a leader move left it
 }
 
-func (k *checker) begin() {
+// reset records the present number of voters, and begins with no operations.
+func (k *checker) reset() {
 	k.voters = len(k.c.Voters())
 	k.ops, k.adds, k.taken = map[string]membership.Operation{}, map[string]string{}, map[string]time.Time{}
 	k.ledFrom = map[string]time.Time{}
 	k.opened, k.votes = map[string]time.Time{}, map[string]time.Time{}
 }
 
+// fail ends the run by panicking with a Violation.
 func (k *checker) fail(format string, args ...any) { panic(Violation(fmt.Sprintf(format, args...))) }
 
-// always holds at every moment.
-func (k *checker) always() {
+// checkState checks the invariants that hold at every moment: the numbers of members and of datastores, and the
+// fences. It also notes since when each member answers.
+func (k *checker) checkState() {
 	c := k.c
 	n, learners := 0, 0
 	for _, m := range c.Members {
@@ -66,7 +68,7 @@ func (k *checker) always() {
 	if learners > 1 {
 		k.fail("%d learners", learners)
 	}
-	k.below()
+	k.checkEtcdOnlyCount()
 	if !k.foreign && (n < k.voters || n > k.voters+1 || n+learners > c.Policy.Maximum) {
 		k.fail("%d voters and %d learners; there were %d, the maximum is %d", n, learners, k.voters, c.Policy.Maximum)
 	}
@@ -91,38 +93,39 @@ func (k *checker) always() {
 	}
 }
 
-// well: it is, or it was when the caller looked.
-func (k *checker) well(m *Member, by *Caller) bool {
+// wasHealthy reports whether a member answers, or broke only after the caller's view.
+func (k *checker) wasHealthy(m *Member, by *Caller) bool {
 	h := k.c.Host(m.Host)
 	return k.c.answers(m) || h.brokeAt.After(by.ViewAt)
 }
 
-// sent: whoever sends anything holds the Lease at that moment, acts in its Term,
-// and is not in dry-run.
-func (k *checker) sent(what string, p *Controller) {
+// checkSender requires that a controller that makes a call holds the Lease, acts in its Term, and is in mode
+// active.
+func (k *checker) checkSender(what string, p *Controller) {
 	if l := k.c.Lease; l.Holder != p.id() || l.Term != p.term {
 		k.fail("%s by %s of term %d; %s holds the Lease, term %d", what, p.id(), p.term, l.Holder, l.Term)
 	}
-	k.acts(what, &Caller{Name: p.id(), ViewAt: p.viewAt})
+	k.checkModeActive(what, &Caller{Name: p.id(), ViewAt: p.viewAt})
 }
 
-func (k *checker) acts(what string, by *Caller) {
+// checkModeActive requires mode active, unless the mode changed after the caller's view.
+func (k *checker) checkModeActive(what string, by *Caller) {
 	if k.c.Policy.Mode != membership.Active && !k.modeAt.After(by.ViewAt) {
 		k.fail("%s in dry-run", what)
 	}
 }
 
-// mine: nobody else has changed the members, as far as the caller could see.
-func (k *checker) mine(what string, by *Caller) {
-	k.acts(what, by)
+// checkMayChange requires mode active, and that the caller could not see somebody else's change of the members.
+func (k *checker) checkMayChange(what string, by *Caller) {
+	k.checkModeActive(what, by)
 	if at, taken := k.taken[by.Op]; taken && by.ViewAt.After(at) {
 		k.fail("%s by operation %s after somebody else changed the members", what, by.Op)
 	}
 }
 
-// foreigner notes somebody else's change of members that were not the open
-// operation's own.
-func (k *checker) foreigner(id string) {
+// noteForeignChange records that somebody else changed a member. Unless that is one of the open operation's two
+// members, the operation must change nothing more.
+func (k *checker) noteForeignChange(id string) {
 	k.foreign, k.foreignAt = true, k.c.Now
 	if op := k.c.Lease.Open; op != nil && id != op.OutMember && id != k.adds[op.ID] {
 		if k.stranger = op.ID + " " + id; !k.taken[op.ID].IsZero() {
@@ -132,7 +135,9 @@ func (k *checker) foreigner(id string) {
 	}
 }
 
-func (k *checker) journaled(op membership.Operation, viewAt time.Time) {
+// checkJournalWrite requires that only one operation is open, that it was allowed to begin, and that its record
+// does not keep growing.
+func (k *checker) checkJournalWrite(op membership.Operation, viewAt time.Time) {
 	if k.opened[op.ID].IsZero() {
 		k.opened[op.ID] = viewAt
 	}
@@ -143,9 +148,9 @@ func (k *checker) journaled(op membership.Operation, viewAt time.Time) {
 		k.fail("operation %s is opened again", op.ID)
 	}
 	if _, known := k.ops[op.ID]; !known {
-		k.isDown(op, viewAt)
+		k.checkNoMaintenance(op, viewAt)
 	}
-	if _, known := k.ops[op.ID]; !known && !k.asked(op) {
+	if _, known := k.ops[op.ID]; !known && !k.isAuthorized(op) {
 		k.fail("operation %s begins, %s, and the owner did not ask for it", op.ID, op.Title())
 	}
 	if len(op.Steps) > 10 {
@@ -154,8 +159,9 @@ func (k *checker) journaled(op membership.Operation, viewAt time.Time) {
 	k.ops[op.ID] = op
 }
 
-// recorded: the host that holds no vote any more is at rest, or it did not answer.
-func (k *checker) recorded(op membership.Operation, by *Caller) {
+// checkOutcome requires that the members and hosts match the outcome of an operation that ends. The host that
+// lost its vote must be at rest, unless it did not answer.
+func (k *checker) checkOutcome(op membership.Operation, by *Caller) {
 	if was, ok := k.c.History[op.ID]; ok {
 		if was.Outcome != op.Outcome {
 			k.fail("operation %s ended %s and then %s", op.ID, was.Outcome, op.Outcome)
@@ -163,24 +169,24 @@ func (k *checker) recorded(op membership.Operation, by *Caller) {
 		return
 	}
 	if op.Change().Regrades() {
-		k.graded(op)
+		k.checkRegradeOutcome(op)
 		return
 	}
-	if op.Outcome == membership.Stopped { // where it is: nothing is left armed
+	if op.Outcome == membership.Stopped { // it must leave no requested removal, and no fenced voter
 		if r := k.c.Removals[op.Out]; r != nil && r.Operation == op.ID {
 			k.fail("operation %s is stopped and the removal of %s is still asked for", op.ID, op.Out)
 		}
 		k.voters = len(k.c.Voters())
-		for _, h := range k.c.Hosts { // the owner sees to it
+		for _, h := range k.c.Hosts { // the owner cleans up the rest
 			votes := slices.ContainsFunc(k.c.Members, func(m *Member) bool { return m.Host == h.Name && !m.Learner })
-			if votes && h.Fenced && (h.Name == op.Out || h.Name == op.In) && h.tells() && h.Ails != readOnly && !h.mendedAt.After(by.ViewAt) && !by.Blind[h.Name] {
+			if votes && h.Fenced && (h.Name == op.Out || h.Name == op.In) && h.wasSeenBy(by) && h.Ails != readOnly {
 				k.fail("operation %s is stopped and %s votes behind its fence", op.ID, h.Name)
 			}
-			h.leftover, h.stopped = h.leftover || !votes && !h.rests(), h.stopped || votes && h.Fenced
+			h.leftover, h.stopped = h.leftover || !votes && !h.isAtRest(), h.stopped || votes && h.Fenced
 		}
 		return
 	}
-	k.steppedUp(op)
+	k.checkStepDownUndone(op)
 	done, gone := k.c.Removed[op.OutMember] || op.Dead && op.OutMember == "", k.c.Member(op.InMember) == nil
 	switch {
 	case k.foreign:
@@ -195,8 +201,8 @@ func (k *checker) recorded(op membership.Operation, by *Caller) {
 	case op.Change() == membership.Grow:
 		k.voters++
 	}
-	if h := k.c.Host(name); h != nil && !h.rests() {
-		if h.tells() && !slices.Contains(op.Unable, name) && !h.mendedAt.After(by.ViewAt) && !by.Blind[name] {
+	if h := k.c.Host(name); h != nil && !h.isAtRest() {
+		if h.wasSeenBy(by) && !slices.Contains(op.Unable, name) {
 			k.fail("operation %s ends %s and %s is not at rest: %s", op.ID, op.Outcome, name, h)
 		}
 		h.leftover = true
@@ -206,8 +212,9 @@ func (k *checker) recorded(op membership.Operation, by *Caller) {
 	}
 }
 
-// decided: what calls the owner is so, and nothing is planned to repair a cluster.
-func (k *checker) decided(p *Controller, in membership.Inputs, d membership.Decision) {
+// checkDecision requires a cause for each refusal that calls the owner. It forbids a plan beside an open
+// operation, and beside a silent voter unless it removes a dead one.
+func (k *checker) checkDecision(p *Controller, in membership.Inputs, d membership.Decision) {
 	for _, m := range k.c.Voters() {
 		if d.Plan != nil && !k.c.answers(m) && d.Plan.Change() != membership.RemoveDead {
 			k.fail("%s is planned while %s does not answer", d.Plan, m.ID)
@@ -217,7 +224,7 @@ func (k *checker) decided(p *Controller, in membership.Inputs, d membership.Deci
 		if r.Kind != membership.Owner {
 			continue
 		}
-		if lacks := k.cause(r, p); lacks != "" {
+		if lacks := k.whyUnfounded(r, p); lacks != "" {
 			k.fail("%s", lacks)
 		}
 	}
@@ -226,8 +233,8 @@ func (k *checker) decided(p *Controller, in membership.Inputs, d membership.Deci
 	}
 }
 
-// kept: whatever a controller records can be read again.
-func (k *checker) kept(in membership.Inputs) {
+// checkInputsReadable requires that the inputs that a controller records can be read again.
+func (k *checker) checkInputsReadable(in membership.Inputs) {
 	var file bytes.Buffer
 	err := membership.WriteInputs(&file, in)
 	if err == nil {
@@ -238,8 +245,10 @@ func (k *checker) kept(in membership.Inputs) {
 	}
 }
 
-func (k *checker) ordered(h *Host, o control.Order, by *Caller) {
-	k.acts(string(o.Verb), by)
+// checkOrder requires that an order goes to a host of its operation, and retires no voter. It also notes who
+// gave it.
+func (k *checker) checkOrder(h *Host, o control.Order, by *Caller) {
+	k.checkModeActive(string(o.Verb), by)
 	k.giver = by
 	if o.Term < h.Seen {
 		return // refused
@@ -263,14 +272,15 @@ func (k *checker) ordered(h *Host, o control.Order, by *Caller) {
 	}
 }
 
-// rejoins: the unit of a removed member was started.
-func (k *checker) rejoins(h *Host) {
+// checkRemovedStart fails if a removed member is started again, unless nobody could clean up its host.
+func (k *checker) checkRemovedStart(h *Host) {
 	if !h.leftover {
 		k.fail("%s was started again on the data of removed member %s", h.Name, h.Data)
 	}
 }
 
-func (k *checker) started(h *Host) {
+// checkStart requires that a server that starts is not fenced, and founds no cluster of its own.
+func (k *checker) checkStart(h *Host) {
 	if h.Fenced {
 		k.fail("%s was started behind its fence", h.Name)
 	}
@@ -279,7 +289,8 @@ func (k *checker) started(h *Host) {
 	}
 }
 
-func (k *checker) setAside(h *Host) {
+// noteSetAside logs it if a voter's datastore is moved aside.
+func (k *checker) noteSetAside(h *Host) {
 	if m := k.c.Member(h.Data); m != nil && !m.Learner {
 		k.c.Logf("datastore of the voter %s set aside", m.ID)
 	}

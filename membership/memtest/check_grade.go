@@ -9,8 +9,8 @@ import (
 	"suffrage/membership/control"
 )
 
-// below: one voter at most is below full, besides the one that is losing its vote.
-func (k *checker) below() {
+// checkEtcdOnlyCount requires that at most one voter is etcd-only, besides the outgoing one.
+func (k *checker) checkEtcdOnlyCount() {
 	var low []string
 	for _, m := range k.c.Voters() {
 		if h, op := k.c.Host(m.Host), k.c.Lease.Open; h.settings == fitness.EtcdOnly && (op == nil || op.Out != h.Name) {
@@ -22,10 +22,11 @@ func (k *checker) below() {
 	}
 }
 
-// restarted: the one voter of a regrade, or the outgoing one, and while it is away all others are well.
-func (k *checker) restarted(h *Host, o control.Order) {
+// checkRestart requires that an operation restarts only its own voter. That voter must not lead, and all others
+// must be healthy.
+func (k *checker) checkRestart(h *Host, o control.Order) {
 	c, by, op := k.c, k.giver, k.ops[o.Operation]
-	k.mine("restart of "+h.Name, by)
+	k.checkMayChange("restart of "+h.Name, by)
 	if op.Regrade != h.Name && (op.Out != h.Name || op.Dead) {
 		k.fail("%s is restarted by operation %s, whose it is not", h.Name, op.ID)
 	}
@@ -43,7 +44,7 @@ func (k *checker) restarted(h *Host, o control.Order) {
 		return // it was away when they did
 	}
 	if op.Change() == membership.Swap && o.To == fitness.EtcdOnly && c.servesAPI(h) {
-		k.replaced(h, c.Host(op.In), by)
+		k.checkAPIServerReplaced(h, c.Host(op.In), by)
 	}
 	if n := len(c.Voters()); n < 3 && !k.foreign {
 		k.fail("%s is restarted, one of %d voters", h.Name, n)
@@ -70,17 +71,17 @@ func (k *checker) restarted(h *Host, o control.Order) {
 	}
 }
 
-// replaced: an API server stops only if the one that replaces it is ready. So there are never
-// fewer than before the swap.
-func (k *checker) replaced(stops, by *Host, caller *Caller) {
+// checkAPIServerReplaced requires that an API server stops only when its replacement is ready. So there are
+// never fewer than before the swap.
+func (k *checker) checkAPIServerReplaced(stops, by *Host, caller *Caller) {
 	if !k.c.servesAPI(by) && !by.older && !by.brokeAt.After(caller.ViewAt) && !k.foreign {
 		k.fail("the API server of %s stops, and that of %s is not ready", stops.Name, by.Name)
 	}
 }
 
-// outlives: the removal of a member is not asked for while its API server runs. Exceptions: the
-// host was down when it was fenced, its agent is older, or it cannot restart.
-func (k *checker) outlives(h *Host, op membership.Operation) {
+// checkAPIServerStopped requires that a member's API server has stopped when its removal is requested.
+// Exceptions: the host was down when it was fenced, its agent is older, or it cannot restart.
+func (k *checker) checkAPIServerStopped(h *Host, op membership.Operation) {
 	if k.c.k3s == nil || op.Dead || h.older || h.fencedDown || k.foreign || len(k.c.Voters()) < 3 {
 		return
 	}
@@ -89,17 +90,17 @@ func (k *checker) outlives(h *Host, op membership.Operation) {
 	}
 }
 
-// steppedUp: after an operation is undone, its outgoing server is as it was.
-func (k *checker) steppedUp(op membership.Operation) {
+// checkStepDownUndone requires that an undone operation has made its outgoing server full again.
+func (k *checker) checkStepDownUndone(op membership.Operation) {
 	regraded := slices.ContainsFunc(op.Steps, func(s membership.StepRecord) bool { return s.Name == "regrade" })
 	if h := k.c.Host(op.Out); regraded && op.Outcome == membership.Undone && (h.settings != fitness.Full || h.Running && h.runs != fitness.Full) {
 		k.fail("operation %s is undone and %s is %s, running as %q", op.ID, h.Name, h.settings, h.runs)
 	}
 }
 
-// graded: an operation ends with the grade that it says, and with the members
-// from before.
-func (k *checker) graded(op membership.Operation) {
+// checkRegradeOutcome requires that a regrade ends with the grade that its outcome implies, and with the same
+// members. A completed one needs a kubelet.
+func (k *checker) checkRegradeOutcome(op membership.Operation) {
 	h := k.c.Host(op.Regrade)
 	want := op.To
 	switch op.Outcome {
@@ -119,9 +120,9 @@ func (k *checker) graded(op membership.Operation) {
 	}
 }
 
-// restedBefore: by itself a server steps up only hours after the controller stepped
-// it down.
-func (k *checker) restedBefore(op membership.Operation) bool {
+// isRegradeDue reports whether the controller may begin this regrade by itself. A step up must come hours after
+// its own step down.
+func (k *checker) isRegradeDue(op membership.Operation) bool {
 	if op.To == fitness.EtcdOnly {
 		return true
 	}

@@ -6,22 +6,23 @@ import (
 	"suffrage/membership"
 )
 
-// added: every voter was well and its agent answered, no alarm, a snapshot.
-func (k *checker) added(id string, by *Caller) {
+// checkAdd requires for a new member that every voter and its agent answered, that no alarm was raised, and
+// that a snapshot was saved. Its host must be eligible.
+func (k *checker) checkAdd(id string, by *Caller) {
 	c, m := k.c, k.c.Member(id)
 	if by.Foreign {
-		// One at the newcomer's address is taken for the newcomer, also in the place of
-		// one that is gone where servers join again by themselves.
+		// A member at the newcomer's address counts as the newcomer. With K3s it also replaces
+		// a newcomer that was removed, because servers join again by themselves.
 		if op := c.Lease.Open; op == nil || m.Peer != op.InPeer || k.adds[op.ID] != "" && !(c.k3s != nil && c.Removed[k.adds[op.ID]]) {
-			k.foreigner(id)
+			k.noteForeignChange(id)
 		} else {
 			k.foreign, k.foreignAt, k.adds[op.ID] = true, c.Now, id
 		}
 		return
 	}
-	k.mine("add", by)
+	k.checkMayChange("add", by)
 	for _, v := range c.Voters() {
-		if h := c.Host(v.Host); !k.well(v, by) || !h.Reachable() && !h.brokeAt.After(by.ViewAt) {
+		if h := c.Host(v.Host); !k.wasHealthy(v, by) || !h.Reachable() && !h.brokeAt.After(by.ViewAt) {
 			k.fail("%s is added while %s is not well", id, v.ID)
 		}
 	}
@@ -38,14 +39,14 @@ func (k *checker) added(id string, by *Caller) {
 			}
 		}
 	}
-	if !k.saved(by.Op) {
+	if !k.hasSnapshot(by.Op) {
 		k.fail("%s is added before a snapshot for operation %s", id, by.Op)
 	}
 	if h := c.Host(m.Host); !h.Mark.IsEligible() && !h.Mark.Eligible.At.After(by.ViewAt) {
 		k.fail("%s is added and not eligible", h.Name)
 	}
-	if k.ops[by.Op].Change() == membership.Grow && k.voters >= k.target(by) && !k.foreign {
-		k.fail("%s is added to %d voters, and %d are asked for", id, k.voters, k.target(by))
+	if k.ops[by.Op].Change() == membership.Grow && k.voters >= k.targetSeenBy(by) && !k.foreign {
+		k.fail("%s is added to %d voters, and %d are asked for", id, k.voters, k.targetSeenBy(by))
 	}
 	// One that somebody else removed before anybody saw it was never there.
 	if before := k.adds[by.Op]; before != "" && !k.foreign && !(by.Weak && k.c.Removed[before]) {
@@ -54,7 +55,8 @@ func (k *checker) added(id string, by *Caller) {
 	k.adds[by.Op] = id
 }
 
-func (k *checker) saved(op string) bool {
+// hasSnapshot reports whether any host has saved a snapshot for the operation.
+func (k *checker) hasSnapshot(op string) bool {
 	return slices.ContainsFunc(k.c.Hosts, func(h *Host) bool {
 		for _, s := range h.Snapshots {
 			if s.Operation == op {
@@ -65,15 +67,15 @@ func (k *checker) saved(op string) bool {
 	})
 }
 
-// promoted: the newcomer counted as down, quorum holds; where it cannot, beside
-// one voter, the newcomer is up and level.
-func (k *checker) promoted(id string, by *Caller) {
+// checkPromotion requires that the quorum holds even if the new voter is down. Beside one voter it cannot, so
+// there the new voter must answer and have caught up.
+func (k *checker) checkPromotion(id string, by *Caller) {
 	k.votes[id] = k.c.Now
 	if by.Foreign {
-		k.foreigner(id)
+		k.noteForeignChange(id)
 		return
 	}
-	k.mine("promote", by)
+	k.checkMayChange("promote", by)
 	if k.adds[by.Op] != id {
 		k.fail("%s is promoted by operation %s, which added %q", id, by.Op, k.adds[by.Op])
 	}
@@ -81,11 +83,11 @@ func (k *checker) promoted(id string, by *Caller) {
 	if k.c.History[by.Op].Outcome == membership.Stopped { // K3s promotes the learner that it left
 		k.voters = len(voters)
 	}
-	if m := k.c.Member(id); len(voters) == 2 && k.level(m, by) {
+	if m := k.c.Member(id); len(voters) == 2 && k.wasCaughtUp(m, by) {
 		good++
 	}
 	for _, v := range voters {
-		if v.ID != id && k.well(v, by) {
+		if v.ID != id && k.wasHealthy(v, by) {
 			good++
 		}
 	}
@@ -97,24 +99,25 @@ func (k *checker) promoted(id string, by *Caller) {
 	}
 }
 
-// level: it answers and is as far as the leader, or did and was when the caller
-// looked.
-func (k *checker) level(m *Member, by *Caller) bool {
-	return k.well(m, by) && (k.c.Index-m.Index <= 1000 || k.c.Host(m.Host).brokeAt.After(by.ViewAt))
+// wasCaughtUp reports whether a member answers and has caught up, or broke only after the caller's view.
+func (k *checker) wasCaughtUp(m *Member, by *Caller) bool {
+	return k.wasHealthy(m, by) && (k.c.Index-m.Index <= 1000 || k.c.Host(m.Host).brokeAt.After(by.ViewAt))
 }
 
-func (k *checker) requested(r membership.Removal, by *Caller) {
-	k.acts("request", by)
+// checkRemovalRequest requires that the outgoing voter is fenced where it can be, is not pinned, and does not
+// lead. The other voters must be healthy, and a new one must have soaked.
+func (k *checker) checkRemovalRequest(r membership.Removal, by *Caller) {
+	k.checkModeActive("request", by)
 	c, op := k.c, k.ops[r.Operation]
 	m, newcomer := c.Member(r.Member), c.Member(op.InMember)
 	if r.Member != op.OutMember || m == nil {
 		return // too late: the removal controller refuses it
 	}
 	h, kind := c.Host(r.Host), op.Change()
-	silent := !h.tells() || slices.Contains(op.Unable, h.Name) || h.mendedAt.After(by.ViewAt) || by.Blind[h.Name]
+	silent := !h.wasSeenBy(by) || slices.Contains(op.Unable, h.Name)
 	asleep := h.swap == op.ID && silent && (h.answersAt.IsZero() || !h.answersAt.Before(by.ViewAt) || by.Blind[h.Name])
 	if !asleep {
-		k.outlives(h, op)
+		k.checkAPIServerStopped(h, op)
 	}
 	if last := kind == membership.Shrink && len(c.Voters()) == 2; last && h.Fenced && !k.foreign {
 		k.fail("removal of %s is asked for, which needs its vote, and it is fenced", r.Host)
@@ -123,15 +126,16 @@ func (k *checker) requested(r membership.Removal, by *Caller) {
 	} else if h.Mark.IsPinned() && !h.Mark.Pinned.At.After(by.ViewAt) {
 		k.fail("removal of %s is asked for and it is pinned", r.Host)
 	}
-	if i := slices.IndexFunc(k.owner, func(q membership.Request) bool { return q.Keep == r.Host && q.Target == k.target(by) }); i >= 0 && i == len(k.owner)-1 && kind == membership.Shrink {
+	keeps := slices.IndexFunc(k.owner, func(q membership.Request) bool { return q.Keep == r.Host && q.Target == k.targetSeenBy(by) })
+	if keeps >= 0 && keeps == len(k.owner)-1 && kind == membership.Shrink {
 		k.fail("removal of %s is asked for, and it is the one to stay", r.Host)
 	}
 	switch n := len(c.Voters()); {
 	case kind.Gives():
 	case kind == membership.RemoveDead && !h.answersAt.IsZero() && h.answersAt.Before(by.ViewAt) && !by.Blind[h.Name]:
 		k.fail("removal of %s is asked for as a dead one and it answers", r.Host)
-	case kind == membership.Shrink && !k.foreign && (n <= 3 && k.target(by) != 1 || n <= k.target(by)):
-		k.fail("removal of %s is asked for with %d voters, and %d are wanted", r.Host, n, k.target(by))
+	case kind == membership.Shrink && !k.foreign && (n <= 3 && k.targetSeenBy(by) != 1 || n <= k.targetSeenBy(by)):
+		k.fail("removal of %s is asked for with %d voters, and %d are wanted", r.Host, n, k.targetSeenBy(by))
 	}
 	if kind.Gives() && (newcomer == nil || newcomer.Learner) {
 		if !k.foreign {
@@ -139,10 +143,10 @@ func (k *checker) requested(r membership.Removal, by *Caller) {
 		}
 		return
 	}
-	if kind.Gives() && c.Host(newcomer.Host).unfitFor(by) && k.well(m, by) {
+	if kind.Gives() && c.Host(newcomer.Host).wasDisqualified(by) && k.wasHealthy(m, by) {
 		k.fail("removal of %s is asked for and the %s of %s is no longer good", r.Host, c.Host(newcomer.Host).Spoilt, op.In)
 	}
-	if kind.Gives() && !k.level(newcomer, by) {
+	if kind.Gives() && !k.wasCaughtUp(newcomer, by) {
 		k.fail("removal of %s is asked for and %s is not level", r.Host, op.In)
 	}
 	if kind.Gives() {
@@ -151,7 +155,7 @@ func (k *checker) requested(r membership.Removal, by *Caller) {
 		}
 	}
 	for _, v := range c.Voters() {
-		if v != m && !k.well(v, by) && kind != membership.RemoveDead {
+		if v != m && !k.wasHealthy(v, by) && kind != membership.RemoveDead {
 			k.fail("removal of %s is asked for and %s is not well", r.Host, v.ID)
 		}
 	}
@@ -160,21 +164,20 @@ func (k *checker) requested(r membership.Removal, by *Caller) {
 	}
 }
 
-// removing: only the two of the operation, never the leader, never below what
-// holds a quorum. A dead one whose agent is silent has no fence but the owner's
-// word.
-func (k *checker) removing(m *Member, by *Caller) {
+// checkRemoval requires that an operation removes only one of its two members, never the leader, and keeps a
+// quorum. A dead voter needs no fence, because the owner has confirmed that it is gone.
+func (k *checker) checkRemoval(m *Member, by *Caller) {
 	c, h := k.c, k.c.Host(m.Host)
 	if by.Foreign {
 		op, before := k.c.Lease.Open, k.stranger
-		k.foreigner(m.ID)
+		k.noteForeignChange(m.ID)
 		if op != nil && before == op.ID+" "+m.ID { // it came and went, and the members are the operation's again
 			delete(k.taken, op.ID)
 		}
 		h.leftover = true
 		return
 	}
-	if by.Name == loop { // K3s gives up a learner by itself, whoever added it
+	if by.Name == k3sCaller { // K3s gives up a learner by itself, whoever added it
 		h.leftover = !h.Fenced
 		if op := c.Lease.Open; op != nil && k.stranger == op.ID+" "+m.ID {
 			delete(k.taken, op.ID)
@@ -182,7 +185,7 @@ func (k *checker) removing(m *Member, by *Caller) {
 		return
 	}
 	if !by.Weak {
-		k.mine("remove", by)
+		k.checkMayChange("remove", by)
 	}
 	op := k.ops[by.Op]
 	switch m.ID {
@@ -203,7 +206,7 @@ func (k *checker) removing(m *Member, by *Caller) {
 			h.leftover = !h.Fenced
 		}
 	case k.adds[by.Op]:
-		if !h.Fenced && len(c.Voters()) != 2 && h.tells() && !slices.Contains(op.Unable, h.Name) && !h.mendedAt.After(by.ViewAt) && !by.Blind[h.Name] {
+		if !h.Fenced && len(c.Voters()) != 2 && h.wasSeenBy(by) && !slices.Contains(op.Unable, h.Name) {
 			k.fail("%s is removed and its host answers and is not fenced", m.ID)
 		}
 		h.leftover = !h.Fenced
@@ -220,9 +223,10 @@ func (k *checker) removing(m *Member, by *Caller) {
 	for _, v := range c.Voters() {
 		if v != m {
 			stay++
-			if k.well(v, by) {
+			if k.wasHealthy(v, by) {
 				good++
-			} else if !by.Weak && !k.votes[m.ID].After(by.ViewAt) && (op.Change() != membership.RemoveDead || m.ID != op.OutMember) { // K3s may promote it while that call is on its way
+			} else if !by.Weak && !k.votes[m.ID].After(by.ViewAt) && (op.Change() != membership.RemoveDead || m.ID != op.OutMember) {
+				// A learner that K3s promoted while the call was on its way is excused.
 				k.fail("%s is removed while %s is not well", m.ID, v.ID)
 			}
 		}
@@ -235,4 +239,5 @@ func (k *checker) removing(m *Member, by *Caller) {
 	}
 }
 
-func (k *checker) removed(m *Member, by *Caller) { k.always() }
+// checkAfterRemoval checks the state again once a member is gone.
+func (k *checker) checkAfterRemoval(m *Member, by *Caller) { k.checkState() }

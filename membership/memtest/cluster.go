@@ -23,7 +23,7 @@ var (
 	ErrLearners  = errors.New("etcdserver: too many learner members in cluster")
 )
 
-// Member is one as etcd lists it, with how far its log reaches.
+// Member is a member as etcd lists it, with the index of its log.
 type Member struct {
 	ID, Host, Peer string
 	Learner        bool
@@ -63,14 +63,14 @@ type Cluster struct {
 	trace           []event
 }
 
-// lateCall is one whose effect comes after its caller has given up.
+// lateCall is a call that takes effect after its caller has given up.
 type lateCall struct {
 	at   time.Time
 	name string
 	do   func()
 }
 
-// New is a healthy cluster: h1 to hN vote, standbys follow.
+// New returns a healthy cluster. The hosts h1 to hN vote, and the standbys have the next numbers.
 func New(voters, standbys int) *Cluster {
 	c := &Cluster{Now: time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC), ID: "c1", recordedID: "c1", Removed: map[string]bool{}, Index: 500_000, Term: 7,
 		Removals: map[string]*membership.Removal{}, asked: map[string]time.Time{}, written: map[string]int{}, History: map[string]membership.Operation{}, cut: map[string]bool{}}
@@ -85,16 +85,16 @@ func New(voters, standbys int) *Cluster {
 			h.stores++
 		}
 	}
-	c.Leader, c.opinion = "m-h1", c.lists()
-	c.check.begin()
+	c.Leader, c.opinion = "m-h1", c.currentOpinion()
+	c.check.reset()
 	return c
 }
 
 // Peer is the peer URL that a host's member has.
 func Peer(host string) string { return "https://" + host + ":2380" }
 
-// soon is right after whatever was looked at now.
-func (c *Cluster) soon() time.Time { return c.Now.Add(time.Millisecond) }
+// justAfterNow returns a time that is later than every view taken so far.
+func (c *Cluster) justAfterNow() time.Time { return c.Now.Add(time.Millisecond) }
 
 // Logf notes an event in the trace.
 func (c *Cluster) Logf(format string, args ...any) {
@@ -147,8 +147,8 @@ func (c *Cluster) Voters() (out []*Member) {
 	return out
 }
 
-// lists is the opinion of a member that has applied everything.
-func (c *Cluster) lists() []string {
+// currentOpinion returns the member list as a member reports it that has applied every change.
+func (c *Cluster) currentOpinion() []string {
 	out := make([]string, 0, len(c.Members))
 	for _, m := range c.Members {
 		id := m.ID
@@ -161,25 +161,25 @@ func (c *Cluster) lists() []string {
 	return out
 }
 
-// alive: its process runs on its own data and the others hear it.
-func (c *Cluster) alive(m *Member) bool {
+// isAlive reports whether a member's process runs on its own data, and the others can reach it.
+func (c *Cluster) isAlive(m *Member) bool {
 	h := c.Host(m.Host)
 	return h.Up && !h.Gone && !h.Frozen && h.Running && h.Data == m.ID
 }
 
-// connected is what etcd's strict check sees: a process that was killed is
-// noticed at once, one that is frozen or whose host vanished is not.
-func (c *Cluster) connected(m *Member) bool {
+// seemsConnected reports whether etcd's strict check counts a member as connected. That check notices a killed
+// process at once, but not a frozen one or a vanished host.
+func (c *Cluster) seemsConnected(m *Member) bool {
 	h := c.Host(m.Host)
-	return c.alive(m) || (h.Gone || h.Frozen) && h.Running && h.Data == m.ID
+	return c.isAlive(m) || (h.Gone || h.Frozen) && h.Running && h.Data == m.ID
 }
 
 // Quorum reports whether more than half of the voters are alive.
-func (c *Cluster) Quorum() bool { return c.aliveVoters() >= membership.Quorum(len(c.Voters())) }
+func (c *Cluster) Quorum() bool { return c.countAliveVoters() >= membership.Quorum(len(c.Voters())) }
 
-func (c *Cluster) aliveVoters() (n int) {
+func (c *Cluster) countAliveVoters() (n int) {
 	for _, m := range c.Members {
-		if !m.Learner && c.alive(m) {
+		if !m.Learner && c.isAlive(m) {
 			n++
 		}
 	}
@@ -189,27 +189,27 @@ func (c *Cluster) aliveVoters() (n int) {
 // Serves reports whether writes and linearizable reads are answered.
 func (c *Cluster) Serves() bool { return c.Leader != "" && c.Quorum() }
 
-// Step lets time pass: late calls land, leaders fall and rise, logs are
-// followed, processes start and exit.
+// Step lets time pass: late calls arrive, leaders are elected, members catch up, and processes start and exit.
 func (c *Cluster) Step(d time.Duration) {
 	c.Now = c.Now.Add(d)
-	c.land()
-	c.elect()
+	c.deliverLateCalls()
+	c.electLeader()
 	if c.Serves() {
 		c.Index += 20
 	}
 	for _, m := range c.Members {
-		c.follow(m, d)
+		c.replicateLog(m, d)
 	}
 	for _, h := range c.Hosts {
-		c.supervise(h)
+		c.superviseUnit(h)
 	}
 	c.k3s.step(c)
-	c.elect()
-	c.check.always()
+	c.electLeader()
+	c.check.checkState()
 }
 
-func (c *Cluster) land() {
+// deliverLateCalls carries out the late calls whose time has come.
+func (c *Cluster) deliverLateCalls() {
 	for i := 0; i < len(c.late); i++ {
 		if l := c.late[i]; !l.at.After(c.Now) {
 			c.late = slices.Delete(c.late, i, i+1)
@@ -220,8 +220,10 @@ func (c *Cluster) land() {
 	}
 }
 
-func (c *Cluster) elect() {
-	if m := c.Member(c.Leader); m == nil || m.Learner || !c.alive(m) || !c.Quorum() {
+// electLeader drops a leader that is gone or has no quorum. After the time of an election, the live voter with
+// the longest log leads.
+func (c *Cluster) electLeader() {
+	if m := c.Member(c.Leader); m == nil || m.Learner || !c.isAlive(m) || !c.Quorum() {
 		if c.Leader != "" {
 			c.Logf("leader %s is gone", c.Leader)
 			c.Leader, c.since = "", c.Now
@@ -232,23 +234,24 @@ func (c *Cluster) elect() {
 	}
 	var best *Member
 	for _, m := range c.Voters() {
-		if c.alive(m) && (best == nil || m.Index > best.Index) {
+		if c.isAlive(m) && (best == nil || m.Index > best.Index) {
 			best = m
 		}
 	}
 	c.Term++
-	c.lead(best.ID)
+	c.setLeader(best.ID)
 }
 
-func (c *Cluster) lead(id string) {
-	c.Leader, c.elected = id, c.soon()
+// setLeader makes a member the leader, and records when.
+func (c *Cluster) setLeader(id string) {
+	c.Leader, c.elected = id, c.justAfterNow()
 	c.Logf("%s leads", id)
 }
 
-// follow moves a log forward. A member far behind takes a while.
-func (c *Cluster) follow(m *Member, d time.Duration) {
+// replicateLog moves a log forward. A member far behind takes a while.
+func (c *Cluster) replicateLog(m *Member, d time.Duration) {
 	h := c.Host(m.Host)
-	if !c.Serves() || !c.alive(m) || h.Stuck {
+	if !c.Serves() || !c.isAlive(m) || h.Stuck {
 		return
 	}
 	m.Index += min(c.Index-m.Index, uint64(d.Seconds()*float64(h.Rate)))
@@ -257,13 +260,13 @@ func (c *Cluster) follow(m *Member, d time.Duration) {
 	}
 }
 
-// add is what AddLearner does once it is committed.
-func (c *Cluster) add(peer string, by *Caller) error {
+// addLearner adds a learner with the peer URL, or fails as etcd would.
+func (c *Cluster) addLearner(peer string, by *Caller) error {
 	host := peer[len("https://") : len(peer)-len(":2380")]
 	id := fmt.Sprintf("m-%s-%d", host, c.Now.Unix())
 	connected := 0
 	for _, m := range c.Voters() {
-		if c.connected(m) {
+		if c.seemsConnected(m) {
 			connected++
 		}
 	}
@@ -286,12 +289,13 @@ func (c *Cluster) add(peer string, by *Caller) error {
 		}
 		return 1
 	})
-	c.changed("add "+id, by)
-	c.check.added(id, by)
+	c.noteMemberChange("add "+id, by)
+	c.check.checkAdd(id, by)
 	return nil
 }
 
-func (c *Cluster) promote(id string, by *Caller) error {
+// promoteLearner gives a learner its vote. Like etcd, it needs only 90 % of the leader's log for that.
+func (c *Cluster) promoteLearner(id string, by *Caller) error {
 	m := c.Member(id)
 	switch {
 	case !c.Serves():
@@ -304,11 +308,12 @@ func (c *Cluster) promote(id string, by *Caller) error {
 		return ErrNotReady
 	}
 	m.Learner = false
-	c.changed("promote "+id, by)
-	c.check.promoted(id, by)
+	c.noteMemberChange("promote "+id, by)
+	c.check.checkPromotion(id, by)
 	return nil
 }
 
+// moveLeader hands leadership to a live voter, or fails as etcd would.
 func (c *Cluster) moveLeader(to string) error {
 	m := c.Member(to)
 	switch {
@@ -316,15 +321,16 @@ func (c *Cluster) moveLeader(to string) error {
 		return ErrNoQuorum
 	case m == nil || m.Learner:
 		return errors.New("etcdserver: bad leader transferee")
-	case !c.alive(m):
+	case !c.isAlive(m):
 		return errors.New("etcdserver: request timed out, leader transfer took too long")
 	}
 	c.Term++
-	c.lead(to)
+	c.setLeader(to)
 	return nil
 }
 
-func (c *Cluster) remove(id string, by *Caller) error {
+// removeMember removes a member, unless etcd's strict check would refuse that.
+func (c *Cluster) removeMember(id string, by *Caller) error {
 	i := slices.IndexFunc(c.Members, func(m *Member) bool { return m.ID == id })
 	switch {
 	case !c.Serves():
@@ -338,28 +344,30 @@ func (c *Cluster) remove(id string, by *Caller) error {
 		for _, x := range c.Voters() {
 			if x != m {
 				stay++
-				if c.connected(x) {
+				if c.seemsConnected(x) {
 					connected++
 				}
 			}
 		}
-		if c.connected(m) && connected < membership.Quorum(stay) { // a target that is down may always go
+		if c.seemsConnected(m) && connected < membership.Quorum(stay) { // a target that is down may always go
 			return ErrUnhealthy
 		}
 	}
-	c.check.removing(m, by)
+	c.check.checkRemoval(m, by)
 	c.Members = slices.Delete(c.Members, i, i+1)
 	c.Removed[id] = true
-	c.changed("remove "+id, by)
-	c.check.removed(m, by)
+	c.noteMemberChange("remove "+id, by)
+	c.check.checkAfterRemoval(m, by)
 	if c.Leader == id {
 		c.Leader, c.since = "", c.Now
 	}
 	return nil
 }
 
-func (c *Cluster) changed(what string, by *Caller) {
-	c.before, c.opinion = c.opinion, c.lists()
+// noteMemberChange records a change of the members. It keeps the old list, which one voter may still report for
+// a moment.
+func (c *Cluster) noteMemberChange(what string, by *Caller) {
+	c.before, c.opinion = c.opinion, c.currentOpinion()
 	c.check.changed, c.Changed = c.Changed, c.Now
 	c.Logf("members: %s by %s", what, by.Name)
 }

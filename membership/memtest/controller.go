@@ -11,6 +11,7 @@ import (
 	"suffrage/membership/control"
 )
 
+// fate is what happens to a call and its answer.
 type fate int
 
 const (
@@ -59,19 +60,20 @@ type Controller struct {
 	hosts   []membership.Host
 }
 
-// state is since when a member or an agent has been what it is.
+// state says whether a member or an agent answers, and since when.
 type state struct {
 	up    bool
 	since time.Time
 }
 
+// newController returns a controller whose calls all succeed at once. It uses the real Decide and Operator.
 func newController(c *Cluster, name string) *Controller {
 	p := &Controller{c: c, Name: name, cannot: map[string]bool{}, states: map[string]state{}, seenRev: -1,
 		fate: func(bool) fate { return fateDone }, delay: func() time.Duration { return 0 }, stall: func() {}}
 	p.operator = control.Operator{Journal: p, Members: p, Hosts: p, Removals: p, History: p, Leaders: leaders{p}, By: membership.ByController, Peer: Peer}
 	p.decide = func(in membership.Inputs, record bool) membership.Decision {
 		if record {
-			c.check.kept(in)
+			c.check.checkInputsReadable(in)
 		}
 		return membership.Decide(in)
 	}
@@ -86,6 +88,7 @@ func (p *Controller) id() string {
 	return p.called
 }
 
+// caller describes the controller to the checker: its operation, and what it could see when it decided.
 func (p *Controller) caller() *Caller {
 	by := &Caller{Name: p.id(), ViewAt: p.viewAt, Spared: p.sparedAt, Blind: maps.Clone(p.cannot)}
 	if o := p.Last.Operation; o != nil {
@@ -97,8 +100,8 @@ func (p *Controller) caller() *Caller {
 // crash is what a Point panics with to end the process there.
 type crash struct{}
 
-// end ends the process; another begins after a while and inherits nothing.
-func (p *Controller) end(after time.Duration, why string) {
+// endProcess ends the controller's process. Another one starts after a while, and inherits nothing.
+func (p *Controller) endProcess(after time.Duration, why string) {
 	p.c.Logf("%s ends: %s", p.id(), why)
 	p.instance, p.called = p.instance+1, ""
 	p.Down, p.holds, p.term, p.previous, p.seenRev = p.c.Now.Add(after), false, 0, nil, -1
@@ -106,7 +109,8 @@ func (p *Controller) end(after time.Duration, why string) {
 	clear(p.states)
 }
 
-// Round is one round of its loop.
+// Round runs one round of the controller's loop. If its process ends meanwhile, the next one starts after the
+// time restart.
 func (p *Controller) Round(restart time.Duration) {
 	now := p.c.Now
 	if p.inside || now.Before(p.Down) || now.Before(p.Frozen) {
@@ -119,19 +123,19 @@ func (p *Controller) Round(restart time.Duration) {
 			if _, ok := r.(crash); !ok {
 				panic(r)
 			}
-			p.end(restart, "crash")
+			p.endProcess(restart, "crash")
 		}
 	}()
-	if !p.lease() {
+	if !p.renewOrTakeLease() {
 		if p.holds {
-			p.end(restart, "the Lease is lost")
+			p.endProcess(restart, "the Lease is lost")
 		}
 		return
 	}
 	if p.Cut || !p.c.Serves() {
-		return // it holds still for a while, and cannot read what is
+		return // it keeps the Lease for a while, but cannot read the cluster
 	}
-	in := p.inputs()
+	in := p.gatherInputs()
 	in.Failed = p.operator.Failed
 	p.rounds++
 	d := p.decide(in, p.rounds%100 == 1) // recording all of them would take too long
@@ -140,19 +144,20 @@ func (p *Controller) Round(restart time.Duration) {
 		p.c.Logf("%s: %s", p.id(), seen.Key)
 	}
 	p.Last, p.previous, p.viewAt = d, seen, now
-	p.c.check.decided(p, in, d)
+	p.c.check.checkDecision(p, in, d)
 	if in.Request != nil && in.Request.Over(d) {
-		p.clear(*p.c.Request)
+		p.clearRequest(*p.c.Request)
 	}
 	if err := p.operator.Act(context.Background(), in, d); err != nil {
 		p.c.Logf("%s: %v", p.id(), err)
 	}
 }
 
-// lease renews or takes it, and reports whether it is held.
-func (p *Controller) lease() bool {
+// renewOrTakeLease renews the Lease, or takes it once it has expired. It reports whether the controller holds
+// it.
+func (p *Controller) renewOrTakeLease() bool {
 	c := p.c
-	if p.Cut || c.writable() != nil {
+	if p.Cut || c.checkWritable() != nil {
 		return p.holds && c.Now.Sub(p.renewed) <= holdTime
 	}
 	l := &c.Lease

@@ -39,24 +39,24 @@ type cachedKind struct {
 func pinned(s *Sim) {
 	h := s.Host(s.Lease.Open.Out)
 	s.Logf("%s is pinned", h.Name)
-	h.Mark.Pinned = &membership.Say{Value: true, By: "owner", At: s.soon()}
+	h.Mark.Pinned = &membership.Say{Value: true, By: "owner", At: s.justAfterNow()}
 }
 
 // dies makes h3 one that etcd will not see again, and its death known.
 func dies(s *Sim, how func(h *Host)) {
 	h := s.Host("h3")
-	h.Bad, h.brokeAt = false, s.soon()
+	h.Bad, h.brokeAt = false, s.justAfterNow()
 	how(h)
 	for range 4 {
-		s.pass()
+		s.runRound()
 	}
-	s.asks(membership.Request{Dead: "h3", Member: "m-h3"})
+	s.submitRequest(membership.Request{Dead: "h3", Member: "m-h3"})
 }
 
 func revives(s *Sim) {
 	h := s.Host("h3")
 	s.Logf("h3 comes back")
-	h.Up, h.Agent, h.Broken, h.mendedAt = true, true, false, s.soon()
+	h.Up, h.Agent, h.Broken, h.mendedAt = true, true, false, s.justAfterNow()
 }
 
 var swapping = kind{"swap", 3, 3, "h3", func(s *Sim) {}, pinned}
@@ -65,32 +65,32 @@ var swapping = kind{"swap", 3, 3, "h3", func(s *Sim) {}, pinned}
 // from four to three, and a dead one out of three, with its machine gone or with
 // an agent that answers.
 var asking = []kind{
-	{"grow", 2, 3, "", func(s *Sim) { s.Host("h2").Bad = false; s.asks(membership.Request{Target: 3}) }, func(s *Sim) {
+	{"grow", 2, 3, "", func(s *Sim) { s.Host("h2").Bad = false; s.submitRequest(membership.Request{Target: 3}) }, func(s *Sim) {
 		h := s.Host(s.Lease.Open.In)
 		s.Logf("%s is no longer eligible", h.Name)
-		h.Mark.Eligible = &membership.Say{By: "owner", At: s.soon()}
+		h.Mark.Eligible = &membership.Say{By: "owner", At: s.justAfterNow()}
 	}},
-	{"grow-from-one", 1, 2, "", func(s *Sim) { s.Host("h1").Bad = false; s.asks(membership.Request{Target: 3}) }, func(s *Sim) {
-		s.asks(membership.Request{Target: 1})
+	{"grow-from-one", 1, 2, "", func(s *Sim) { s.Host("h1").Bad = false; s.submitRequest(membership.Request{Target: 3}) }, func(s *Sim) {
+		s.submitRequest(membership.Request{Target: 1})
 	}},
-	{"shrink", 4, 3, "h4", func(s *Sim) { s.asks(membership.Request{Target: 3}) }, func(s *Sim) {
-		s.asks(membership.Request{Target: 5})
+	{"shrink", 4, 3, "h4", func(s *Sim) { s.submitRequest(membership.Request{Target: 3}) }, func(s *Sim) {
+		s.submitRequest(membership.Request{Target: 5})
 	}},
-	{"shrink-to-two", 3, 2, "h3", func(s *Sim) { s.asks(membership.Request{Target: 1}) }, func(s *Sim) {
+	{"shrink-to-two", 3, 2, "h3", func(s *Sim) { s.submitRequest(membership.Request{Target: 1}) }, func(s *Sim) {
 		s.Host(s.Lease.Open.Out).Bad = false // or a swap takes its vote
-		s.asks(membership.Request{Target: 3})
+		s.submitRequest(membership.Request{Target: 3})
 	}},
-	{"shrink-to-one", 2, 1, "h2", func(s *Sim) { s.asks(membership.Request{Target: 1}) }, func(s *Sim) {
+	{"shrink-to-one", 2, 1, "h2", func(s *Sim) { s.submitRequest(membership.Request{Target: 1}) }, func(s *Sim) {
 		s.Host(s.Lease.Open.Out).Bad = false // or a swap takes its vote
-		s.asks(membership.Request{Target: 3})
+		s.submitRequest(membership.Request{Target: 3})
 	}},
 	{"dead-machine", 3, 2, "h3", func(s *Sim) { dies(s, s.powerOff) }, revives},
 	{"dead-etcd", 3, 2, "h3", func(s *Sim) { dies(s, func(h *Host) { h.Running, h.Broken = false, true }) }, revives},
 	{"dead-silent", 3, 2, "h3", func(s *Sim) { dies(s, func(h *Host) { h.Running, h.Broken = false, true }) }, func(s *Sim) {
 		pinned(s)
 		h := s.Host("h3") // fenced, perhaps, and for a while nobody can lift it
-		h.Agent, h.brokeAt = false, s.soon()
-		s.late = append(s.late, lateCall{s.Now.Add(100 * time.Second), "agent of h3 answers", func() { h.Agent, h.mendedAt = true, s.soon() }})
+		h.Agent, h.brokeAt = false, s.justAfterNow()
+		s.late = append(s.late, lateCall{s.Now.Add(100 * time.Second), "agent of h3 answers", func() { h.Agent, h.mendedAt = true, s.justAfterNow() }})
 	}},
 }
 
@@ -126,7 +126,7 @@ func ran(t *testing.T, k cachedKind, turn string, faults ...fault) *Sim {
 	stays, troubled, mended := s.Host("h2"), false, time.Time{}
 	turned, late := false, false
 	pass := func() {
-		s.pass()
+		s.runRound()
 		if len(s.History) > 0 {
 			s.Request = nil // one operation is enough
 			for _, h := range s.Hosts {
@@ -134,7 +134,7 @@ func ran(t *testing.T, k cachedKind, turn string, faults ...fault) *Sim {
 			}
 		}
 		if stays.Gone && s.Now.After(mended) {
-			s.mend(stays, 1)
+			s.maybeRepair(stays, 1)
 		}
 		op := s.Lease.Open
 		if op != nil && k.cache != nil {
@@ -169,7 +169,7 @@ func ran(t *testing.T, k cachedKind, turn string, faults ...fault) *Sim {
 				s.Logf("frozen at point %d, %s", f.at, name)
 				freeze(12)
 			case f.what == "trouble":
-				s.broke(stays, "gone from the network")
+				s.noteFault(stays, "gone from the network")
 				stays.Gone, troubled, mended = true, true, s.Now.Add(time.Minute)
 			}
 		}
@@ -214,12 +214,12 @@ func ran(t *testing.T, k cachedKind, turn string, faults ...fault) *Sim {
 		revives(s) // a dead one that was kept serves again, and one that was removed comes to nothing
 	}
 	for range 8 { // what was called for may come until here
-		s.pass()
+		s.runRound()
 	}
 	if stays.Gone {
-		s.mend(stays, 1)
-		s.pass()
-		s.pass()
+		s.maybeRepair(stays, 1)
+		s.runRound()
+		s.runRound()
 	}
 	want, back := "map[completed:1]", turned && !late
 	if k.out != "" {
@@ -228,13 +228,13 @@ func ran(t *testing.T, k cachedKind, turn string, faults ...fault) *Sim {
 	if s.Policy.Target = k.after; back {
 		want, s.Policy.Target = "map[undone:1]", k.voters
 	}
-	if got := fmt.Sprint(s.outcomes()); got != want {
+	if got := fmt.Sprint(s.countOutcomes()); got != want {
 		if !troubled || got != "map[undone:1]" {
 			failed("operations ended %v, want %v", got, want)
 		}
 		s.Policy.Target = k.voters
 	}
-	if why := s.unhealthy(); why != "" {
+	if why := s.whyUnhealthy(); why != "" {
 		failed("%s", why)
 	}
 	return s
@@ -246,7 +246,7 @@ func byThemselves() (kinds []kind) {
 		begin := k.begin
 		k.name = "k3s-" + k.name
 		k.begin = func(s *Sim) {
-			s.asK3s()
+			s.useK3s()
 			begin(s)
 		}
 		kinds = append(kinds, k)
@@ -259,26 +259,26 @@ func byThemselves() (kinds []kind) {
 // restart, and after it that K3s does not start so.
 var regrading = []kind{
 	{"k3s-step-down", 3, 3, "", func(s *Sim) {
-		s.asK3s()
+		s.useK3s()
 		h := s.Host("h3")
 		h.Bad, h.Pressed, h.PressedAt = false, 1, s.Now.Add(-time.Hour)
 	}, startsOnly},
 	{"k3s-step-up", 3, 3, "", func(s *Sim) {
-		s.asK3s()
+		s.useK3s()
 		h := s.Host("h3")
 		h.Bad, h.settings, h.runs, h.stepped = false, fitness.EtcdOnly, fitness.EtcdOnly, true
-		s.asks(membership.Request{Regrade: "h3", To: fitness.Full})
+		s.submitRequest(membership.Request{Regrade: "h3", To: fitness.Full})
 	}, startsOnly},
 }
 
 func startsOnly(s *Sim) {
 	if s.Lease.Open.Called.IsZero() {
 		s.Logf("paused")
-		s.Policy.Paused = &membership.Say{Value: true, By: "owner", At: s.soon()}
+		s.Policy.Paused = &membership.Say{Value: true, By: "owner", At: s.justAfterNow()}
 		return
 	}
 	h := s.Host("h3")
-	s.broke(h, "its K3s ends, and does not start with its grade any more")
+	s.noteFault(h, "its K3s ends, and does not start with its grade any more")
 	h.Running, h.bad = false, s.Lease.Open.To
 }
 
@@ -383,7 +383,7 @@ func TestSecondVoterIsLevel(t *testing.T) {
 	for _, stop := range []func(h *Host){func(h *Host) { h.Stuck = true }, func(h *Host) { h.Frozen = true }} {
 		s := newSim(1, 1, 2)
 		s.Host("h1").Bad = false
-		s.asks(membership.Request{Target: 3})
+		s.submitRequest(membership.Request{Target: 3})
 		stopped := false
 		for range 100 {
 			s.Step(time.Second)
@@ -394,9 +394,9 @@ func TestSecondVoterIsLevel(t *testing.T) {
 					stop(s.Host(m.Host))
 				}
 			}
-			s.pass()
+			s.runRound()
 		}
-		if got := fmt.Sprint(s.outcomes()); !stopped || got != "map[undone:1]" || len(s.Voters()) != 1 || !s.Serves() {
+		if got := fmt.Sprint(s.countOutcomes()); !stopped || got != "map[undone:1]" || len(s.Voters()) != 1 || !s.Serves() {
 			t.Errorf("operations ended %s, stopped %t\n%s", got, stopped, s.Trace(60))
 		}
 	}

@@ -13,7 +13,7 @@ func TestEveryLateStart(t *testing.T) {
 	for delay := 30 * time.Second; delay <= 4*time.Minute; delay += 10 * time.Second {
 		t.Run(delay.String(), func(t *testing.T) {
 			s := newSim(1, 3, 1)
-			s.asK3s()
+			s.useK3s()
 			for _, p := range s.Controllers {
 				p.delay = func() time.Duration { return delay }
 				p.fate = func(mayBeLate bool) fate {
@@ -28,7 +28,7 @@ func TestEveryLateStart(t *testing.T) {
 					pinned(s)
 				}
 			})
-			if why := s.unhealthy(); why != "" {
+			if why := s.whyUnhealthy(); why != "" {
 				t.Errorf("%s\n%s", why, s.Trace(60))
 			}
 		})

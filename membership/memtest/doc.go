@@ -25,33 +25,33 @@
 // refusals). mutants_test.go breaks the product in one place each and wants this
 // package to find it.
 //
-//	 1  n, n+1, n voters, within the maximum       always
-//	 2  one operation, one learner                 journaled, always
-//	 3  no add, no restart unless all are well     added, restarted, below
-//	 4  quorum holds after the change              promoted, removing
-//	 5  the newcomer is well, level, has soaked    requested, removing
-//	 6  no leader is removed, none restarted       requested, removing, restarted
-//	 7  a removal counts when the list says so     recorded
-//	 8  no removed host comes back                 started, rejoins, always, recorded
-//	 9  nothing is deleted                         always, ordered
-//	10  a snapshot comes first                     added
-//	11  Lease and Term, at every call              sent, Order, held
-//	12  unknown is looked at, not repeated         added, recorded, unhealthy
-//	13  pins and eligibility                       added, promoted, requested
-//	14  dry-run changes nothing                    acts
-//	15  nothing is repaired by removing            decided, mine, removing, cause
-//	16  no second cluster                          started
-//	17  the leader moves to who answers, not back  led, noted
-//	18  one host is in maintenance, and the rest  takenDown, isDown
+//	 1  n, n+1, n voters, within the maximum       checkState
+//	 2  one operation, one learner                 checkJournalWrite, checkState
+//	 3  no add, no restart unless all are healthy  checkAdd, checkRestart, checkEtcdOnlyCount
+//	 4  quorum holds after the change              checkPromotion, checkRemoval
+//	 5  the new voter has caught up and soaked     checkRemovalRequest, checkRemoval
+//	 6  no leader is removed, none restarted       checkRemovalRequest, checkRemoval, checkRestart
+//	 7  a removal counts when the list says so     checkOutcome
+//	 8  no removed host comes back                 checkStart, checkRemovedStart, checkState, checkOutcome
+//	 9  nothing is deleted                         checkState, checkOrder
+//	10  a snapshot comes first                     checkAdd
+//	11  Lease and Term, at every call              checkSender, Order, checkHolder
+//	12  an unanswered call is checked first        checkAdd, checkOutcome, whyUnhealthy
+//	13  pins and eligibility                       checkAdd, checkPromotion, checkRemovalRequest
+//	14  dry-run changes nothing                    checkModeActive
+//	15  nothing is repaired by removing            checkDecision, checkMayChange, checkRemoval, whyUnfounded
+//	16  no second cluster                          checkStart
+//	17  the leader moves to who answers, not back  checkLeaderMove, checkMoveRecorded
+//	18  one host is in maintenance, and the rest   checkHostDown, checkNoMaintenance
 //	    is a quorum; no vote moves meanwhile
 //	19  maintenance never costs the quorum; work   maintenance_test.go
 //	    is done once; a restore starts none
-//	20  K3s: never fewer ready API servers than    replaced, outlives, steppedUp
+//	20  K3s: never fewer ready API servers than    checkAPIServerReplaced, checkAPIServerStopped, checkStepDownUndone
 //	    before a swap; none outlives its member
 //
-// A regrade keeps the members and ends with the grade that it says and a kubelet (graded);
-// by itself a server steps up hours after it stepped down (restedBefore).
+// A regrade keeps the members, and ends with the right grade and a kubelet (checkRegradeOutcome).
+// An automatic step up comes hours after the step down (isRegradeDue).
 //
-// Of 10 the verification, and of 16 the command that creates a
-// cluster are no part of the model: they have tests where they are.
+// The model does not verify snapshots (10) or create clusters (16). The packages that do so
+// have their own tests.
 package memtest

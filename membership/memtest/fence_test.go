@@ -57,20 +57,20 @@ func aroundTheFence(t *testing.T, at func(*membership.Operation) bool, delay, qu
 	}
 	broken := false
 	for range 300 {
-		s.pass()
+		s.runRound()
 		if op := s.Lease.Open; op != nil && !op.Asked.IsZero() && !broken {
 			broken, h2.Frozen = true, true
-			s.broke(h2, "its etcd is frozen")
+			s.noteFault(h2, "its etcd is frozen")
 		}
 		if late && h2.Frozen && !s.Now.Before(wellAt) {
-			h2.Frozen, s.Actor.Absent, h2.mendedAt = false, false, s.soon()
+			h2.Frozen, s.Actor.Absent, h2.mendedAt = false, false, s.justAfterNow()
 			s.Logf("h2: mended")
 		}
 		if len(s.History) > 0 && s.Lease.Open == nil && len(s.late) == 0 {
 			break
 		}
 	}
-	if got := s.outcomes()["completed"]; got != 1 || !late || s.unhealthy() != "" {
-		t.Fatalf("%s late (%t), well after %s: ended %v; %s\n%s", delay, late, quiet, s.outcomes(), s.unhealthy(), s.Trace(60))
+	if got := s.countOutcomes()["completed"]; got != 1 || !late || s.whyUnhealthy() != "" {
+		t.Fatalf("%s late (%t), well after %s: ended %v; %s\n%s", delay, late, quiet, s.countOutcomes(), s.whyUnhealthy(), s.Trace(60))
 	}
 }

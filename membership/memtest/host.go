@@ -13,7 +13,7 @@ import (
 type Host struct {
 	Name string
 
-	// What is so now, and who cannot reach whom.
+	// Its present state.
 	Up     bool // it has power
 	Agent  bool // its agent runs
 	Gone   bool // nobody reaches it, and no connection was closed
@@ -31,7 +31,7 @@ type Host struct {
 	bootID   string
 	orders   int // how many its agent has begun
 
-	// What it is like: since when it has been bad or good.
+	// Bad means that its links are slow. BadSince is when that last changed.
 	Bad       bool
 	BadSince  time.Time
 	brokeAt   time.Time // the last time that something of the above went wrong
@@ -40,12 +40,12 @@ type Host struct {
 	portAt    time.Time
 	startAt   time.Time
 	powerLoss int           // writes until the power goes, 0 for never
-	agentLoss int           // the same of its agent, which ends then
+	agentLoss int           // writes until its agent ends, 0 for never
 	runs      fitness.Grade // of the process that runs
-	bad       fitness.Grade // it does not start with
+	bad       fitness.Grade // the grade with which K3s does not start
 	// Pressed: it is short of memory, until it runs etcd only (1) or then, too (2).
 	Pressed    int
-	PressedAt  time.Time // since when it has been what it is
+	PressedAt  time.Time // when Pressed last changed
 	regradedAt time.Time
 	// Of K3s: when its API server last stopped, and whether it sends its kubelet there.
 	apiStoppedAt time.Time
@@ -64,7 +64,7 @@ type Host struct {
 	starts     int  // since the fence
 	dark       bool // it has no power for long
 	stopped    bool // it votes, and an operation that was stopped has left it fenced
-	stores     int  // ever made
+	stores     int  // how many datastores it has ever made
 	joining    string
 	swap       string        // the operation that it has stored
 	unfenced   bool          // a swap removed its member without a fence, and it has not retired yet
@@ -81,11 +81,12 @@ type Host struct {
 type ailment string
 
 const (
-	readOnly ailment = "its disk can no longer be written"
-	unasked  ailment = "its unit is not as its files say, so that no fence is proven"
-	mute     ailment = "its agent cannot tell what its server is"
+	readOnly   ailment = "its disk can no longer be written"
+	unprovable ailment = "its unit is not as its files say, so that no fence is proven"
+	mute       ailment = "its agent cannot tell what its server is"
 )
 
+// newHost returns a healthy, eligible and fenced standby.
 func newHost(name string) *Host {
 	yes := &membership.Say{Value: true, By: "owner"}
 	return &Host{Name: name, Up: true, Agent: true, Rate: 100_000, Late: 6 * time.Second, Mark: membership.Mark{Eligible: yes}, Role: "standby", Fenced: true}
@@ -94,25 +95,30 @@ func newHost(name string) *Host {
 // Reachable reports whether its agent answers.
 func (h *Host) Reachable() bool { return h.Up && h.Agent && !h.Gone }
 
-// tells reports whether its agent answers, and tells of its server.
-func (h *Host) tells() bool { return h.Reachable() && h.Ails != mute }
+// reportsServer reports whether the host's agent answers and knows the state of its server.
+func (h *Host) reportsServer() bool { return h.Reachable() && h.Ails != mute }
 
-// rests: it cannot start, and nothing is left of its member but what is aside.
-func (h *Host) rests() bool { return h.Fenced && !h.Running && h.Data == "" && h.Role == "standby" }
+// wasSeenBy reports whether the host reports its server, and the caller's view already had that report.
+func (h *Host) wasSeenBy(by *Caller) bool {
+	return h.reportsServer() && !h.mendedAt.After(by.ViewAt) && !by.Blind[h.Name]
+}
+
+// isAtRest reports whether the host is a fenced standby, without a process or a datastore in place.
+func (h *Host) isAtRest() bool { return h.Fenced && !h.Running && h.Data == "" && h.Role == "standby" }
 
 func (h *Host) String() string {
 	return fmt.Sprintf("fenced %t, running %t, datastore %q, role %s", h.Fenced, h.Running, h.Data, h.Role)
 }
 
-// errPower: the machine went dark in the middle of an order.
+// errPower means that the host lost its power or its agent in the middle of an order.
 var errPower = fmt.Errorf("%w: the host went away", control.ErrUnknown)
 
-// write does one durable thing, unless the power goes before it.
-func (c *Cluster) write(h *Host, what string, do func()) error {
+// writeDurably makes one change on a host's disk, unless the host loses its power or its agent first.
+func (c *Cluster) writeDurably(h *Host, what string, do func()) error {
 	if h.agentLoss > 0 {
 		if h.agentLoss--; h.agentLoss == 0 {
 			c.Logf("the agent of %s ends before %s", h.Name, what)
-			h.Agent, h.brokeAt = false, c.soon()
+			h.Agent, h.brokeAt = false, c.justAfterNow()
 			return errPower
 		}
 	}
@@ -129,13 +135,14 @@ func (c *Cluster) write(h *Host, what string, do func()) error {
 	return nil
 }
 
+// powerOff switches a host off. Only its disk survives.
 func (c *Cluster) powerOff(h *Host) {
-	h.Up, h.Running, h.Frozen, h.brokeAt = false, false, false, c.soon()
+	h.Up, h.Running, h.Frozen, h.brokeAt = false, false, false, c.justAfterNow()
 }
 
-// supervise is the service manager: a unit that is enabled is started, again
-// and again, unless it is fenced; the process of a removed member exits.
-func (c *Cluster) supervise(h *Host) {
+// superviseUnit acts as the host's service manager: it keeps starting a voter's unit unless that is fenced. The
+// process of a removed member exits.
+func (c *Cluster) superviseUnit(h *Host) {
 	if !h.Up {
 		return
 	}
@@ -145,11 +152,12 @@ func (c *Cluster) supervise(h *Host) {
 	}
 	c.finishSwap(h)
 	if !h.Running && h.Role == "voter" && !h.Broken {
-		c.start(h)
+		c.startServer(h)
 	}
 }
 
-// finishSwap is what an agent does once the swap that it has stored has ended.
+// finishSwap lets an agent forget its stored swap once that has ended. If its member was removed, the host
+// retires itself.
 func (c *Cluster) finishSwap(h *Host) {
 	if op := c.Lease.Open; h.swap == "" || !h.Reachable() || h.Ails != "" || !c.Serves() || op != nil && op.ID == h.swap {
 		return
@@ -159,18 +167,19 @@ func (c *Cluster) finishSwap(h *Host) {
 		return
 	}
 	c.Logf("%s retires itself", h.Name)
-	_ = c.order(h, control.Order{Verb: membership.Retire, Term: h.Seen, Operation: h.swap}) // it tries again
+	_ = c.carryOutOrder(h, control.Order{Verb: membership.Retire, Term: h.Seen, Operation: h.swap}) // it tries again
 }
 
-// start is what the unit does. On the data of a removed member it exits at once.
-func (c *Cluster) start(h *Host) {
+// startServer starts a host's server unless a fence or a stored swap forbids that. On the data of a removed
+// member etcd exits at once, while K3s goes on.
+func (c *Cluster) startServer(h *Host) {
 	switch {
 	case h.Fenced || h.joining == "" && h.Data == "" && c.k3s == nil:
 		return
 	case h.swap != "" && c.k3s != nil && (h.Data == "" || h.buriedAs == h.Data):
 		return
 	case c.Removed[h.Data] && !h.Gone:
-		c.check.rejoins(h)
+		c.check.checkRemovedStart(h)
 		if c.k3s == nil {
 			return
 		}
@@ -189,12 +198,12 @@ func (c *Cluster) start(h *Host) {
 	h.Running, h.startAt, h.runs = true, c.Now, h.settings
 	h.misrouted = h.runs == fitness.EtcdOnly && c.Now.Sub(h.apiStoppedAt) < endpointTime
 	h.starts++
-	c.check.started(h)
+	c.check.checkStart(h)
 }
 
-// order is what an agent does for a controller. It refuses a Term below the
-// highest it has seen, which it writes down first.
-func (c *Cluster) order(h *Host, o control.Order) error {
+// carryOutOrder does what an agent does for an order, one durable write at a time. It refuses a Term below the
+// highest one that it has seen, and stores the Term first.
+func (c *Cluster) carryOutOrder(h *Host, o control.Order) error {
 	if !h.Reachable() {
 		return fmt.Errorf("agent on %s does not answer", h.Name)
 	}
@@ -207,7 +216,7 @@ func (c *Cluster) order(h *Host, o control.Order) error {
 	h.orders++
 	var steps []func() error
 	do := func(what string, f func()) {
-		steps = append(steps, func() error { return c.write(h, what, f) })
+		steps = append(steps, func() error { return c.writeDurably(h, what, f) })
 	}
 	do("term", func() { h.Seen = o.Term })
 	fence := func() {
@@ -217,7 +226,7 @@ func (c *Cluster) order(h *Host, o control.Order) error {
 			}
 		})
 		steps = append(steps, func() error {
-			if h.unproven && h.Ails == unasked {
+			if h.unproven && h.Ails == unprovable {
 				return fmt.Errorf("agent on %s: the fence is set, but the unit did not refuse a start", h.Name)
 			}
 			return nil
@@ -248,14 +257,14 @@ func (c *Cluster) order(h *Host, o control.Order) error {
 			return fmt.Errorf("agent on %s: a datastore lies there", h.Name)
 		}
 		do("join", func() { h.joining, h.stepped, h.swap, h.unfenced = o.Member, false, "", false })
-		if c.k3s != nil { // a new server is a whole one
+		if c.k3s != nil { // a new server is a full one
 			do("settings", func() { h.settings = fitness.Full })
 		}
 		do("role", func() { h.Role, h.startedBy = "voter", o.Operation })
 		do("fence", func() { h.Fenced = false })
 		do("start", func() {
 			if !h.Running && !h.Broken {
-				c.start(h)
+				c.startServer(h)
 			}
 		})
 	case membership.Fence:
@@ -270,13 +279,13 @@ func (c *Cluster) order(h *Host, o control.Order) error {
 			break // it runs with it already
 		}
 		do("settings", func() { h.settings, h.stepped = o.To, o.To == fitness.EtcdOnly })
-		do("restart", func() { c.restart(h, o) })
+		do("restart", func() { c.restartServer(h, o) })
 	case membership.Retire:
 		fence()
 		do("stop", func() { h.Running, h.Frozen = false, false })
 		do("aside", func() {
 			if h.Data != "" {
-				c.check.setAside(h)
+				c.check.noteSetAside(h)
 				h.Aside, h.Data = append(h.Aside, h.Data), ""
 			}
 			h.joining = ""
@@ -297,28 +306,30 @@ func (c *Cluster) order(h *Host, o control.Order) error {
 	return nil
 }
 
-// restart ends the process, which is started again and takes a while to answer.
-func (c *Cluster) restart(h *Host, o control.Order) {
-	c.check.restarted(h, o)
+// restartServer stops and starts a host's server, which then takes a while to answer.
+func (c *Cluster) restartServer(h *Host, o control.Order) {
+	c.check.checkRestart(h, o)
 	if h.Running && h.runs == fitness.Full {
 		h.apiStoppedAt = c.Now
 	}
 	h.Running, h.Frozen, h.runs = false, false, ""
-	c.elect() // a leader has ended, however soon it is back
+	c.electLeader() // a leader has ended, however soon it is back
 	h.portAt, h.regradedAt = c.Now.Add(h.Late), c.Now
-	c.start(h)
+	c.startServer(h)
 }
 
-// short reports whether it is short of memory.
-func (h *Host) short() bool { return h.Pressed > 1 || h.Pressed > 0 && h.runs != fitness.EtcdOnly }
+// isShortOfMemory reports whether the host lacks memory with the grade that it runs.
+func (h *Host) isShortOfMemory() bool {
+	return h.Pressed > 1 || h.Pressed > 0 && h.runs != fitness.EtcdOnly
+}
 
-// leavesAfter is how long an endpoint needs to lead its clients off a voter whose
-// removal is asked for. That of h2 hangs and never does.
+// leavesAfter is how long an endpoint needs to move its clients off a voter whose removal is requested. The
+// endpoint of h2 hangs, and never does.
 const leavesAfter = 2 * time.Second
 
-// endpoint is where a host leads clients of etcd: to its own voter, else to the
-// leader, and off one that is to go. Hosts with an even number have one.
-func (c *Cluster) endpoint(h *Host) *fitness.EndpointFacts {
+// endpointFacts returns where a host's endpoint sends clients: to its own voter, or else to the leader, but not
+// to a voter that is being removed. Only hosts with an even number have an endpoint.
+func (c *Cluster) endpointFacts(h *Host) *fitness.EndpointFacts {
 	if (h.Name[len(h.Name)-1]-'0')%2 != 0 {
 		return nil
 	}
@@ -339,8 +350,8 @@ func (c *Cluster) endpoint(h *Host) *fitness.EndpointFacts {
 	return e
 }
 
-// facts is what its agent tells.
-func (h *Host) facts() fitness.Facts {
+// reportedFacts returns what the host's agent reports.
+func (h *Host) reportedFacts() fitness.Facts {
 	f := h.allFacts()
 	f.ShuttingDown, f.System.BootID = h.stopping, h.bootID
 	if h.Ails == mute {
@@ -353,10 +364,10 @@ func (h *Host) facts() fitness.Facts {
 // does not: it only warns.
 var spoils = []string{"disk", "probe", "memory", "version", "etcd version", "certificate", "agent", "clock"}
 
-// spoil breaks one of them for good.
+// spoil gives a host one of the lasting defects in spoils.
 func (c *Cluster) spoil(h *Host, what string) {
 	c.Logf("%s: its %s is no longer good", h.Name, what)
-	h.brokeAt = c.soon()
+	h.brokeAt = c.justAfterNow()
 	h.Spoilt = what
 	switch what {
 	case "agent":
@@ -366,11 +377,12 @@ func (c *Cluster) spoil(h *Host, what string) {
 	}
 }
 
-// unfitFor reports whether the host could not be a candidate when a caller looked.
-func (h *Host) unfitFor(by *Caller) bool {
+// wasDisqualified reports whether the host could not be a candidate when a caller looked.
+func (h *Host) wasDisqualified(by *Caller) bool {
 	return h.Spoilt != "" && h.Spoilt != "clock" && !h.brokeAt.After(by.ViewAt)
 }
 
+// allFacts returns the facts about the host's hardware and server, whether or not its agent can read them.
 func (h *Host) allFacts() fitness.Facts {
 	grade := h.settings
 	if h.Running && h.runs != h.settings {
@@ -384,6 +396,7 @@ func (h *Host) allFacts() fitness.Facts {
 		ends = 1 // long ago
 	}
 	return fitness.Facts{Link: fitness.Link{Class: fitness.Wired}, MemoryTotal: 8 << 30, DiskFree: free, Disk: "ext4", CertificateExpires: ends,
-		Server: &fitness.ServerFacts{Role: h.Role, Fenced: h.Fenced && !h.unproven, Unproven: h.Fenced && h.unproven, Running: h.Running, Starts: h.starts, Datastore: h.Data != "", Member: h.Data, Term: h.Seen, Snapshots: h.Snapshots,
+		Server: &fitness.ServerFacts{Role: h.Role, Fenced: h.Fenced && !h.unproven, Unproven: h.Fenced && h.unproven,
+			Running: h.Running, Starts: h.starts, Datastore: h.Data != "", Member: h.Data, Term: h.Seen, Snapshots: h.Snapshots,
 			Grade: grade, Stepped: h.stepped, CanStoreSwap: !h.older, StoredSwap: h.swap}}
 }

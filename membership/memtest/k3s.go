@@ -7,11 +7,9 @@ import (
 	"suffrage/membership"
 )
 
-// k3s is what K3s does by itself, of the k3s flavour (pkg/etcd in K3s's source):
-// a server without a datastore adds itself as a learner until it is let in; beside
-// the leader a loop promotes a learner that has caught up, and removes one that
-// makes no progress; a removed server that is started again joins as another
-// member. Nobody's guards are asked, and nobody's Term.
+// k3s models what K3s does by itself (pkg/etcd in K3s's source). A server without a datastore keeps trying to
+// add itself as a learner. A loop on the leader promotes a learner that has caught up, and removes one that
+// makes no progress. A removed server that starts again joins as a new member. K3s checks no guard and no Term.
 type k3s struct {
 	looked   time.Time
 	progress uint64
@@ -19,17 +17,16 @@ type k3s struct {
 	moved    time.Time
 }
 
-// asK3s makes it a fleet of K3s's servers, all of them full, whose controllers
-// regrade by themselves.
-func (s *Sim) asK3s() {
+// useK3s turns the fleet into one of full K3s servers, with automatic regrades.
+func (s *Sim) useK3s() {
 	s.k3s, s.Policy.Flavour, s.Policy.RegradeHeadroom = &k3s{}, membership.K3s, 1<<30
 	for _, h := range s.Hosts {
 		h.settings, h.runs = fitness.Full, fitness.Full
 	}
 }
 
-// stepsDown makes a voter one that was stepped down by the controller so long ago.
-func (s *Sim) stepsDown(h *Host, ago time.Duration) {
+// presetStepDown makes a voter etcd-only, as if the controller had stepped it down some time ago.
+func (s *Sim) presetStepDown(h *Host, ago time.Duration) {
 	h.settings, h.runs, h.stepped = fitness.EtcdOnly, fitness.EtcdOnly, true
 	op := membership.Operation{ID: "before", Regrade: h.Name, To: fitness.EtcdOnly, Member: h.Data, By: membership.ByController,
 		Outcome: membership.Completed, Begun: s.Now.Add(-ago), Ended: s.Now.Add(-ago)}
@@ -44,17 +41,17 @@ const (
 	endpointTime = 25 * time.Second
 )
 
-// works reports whether K3s on a host has had the time to start all that it runs.
-func (c *Cluster) works(h *Host) bool {
+// isK3sReady reports whether K3s on a host has had the time to start all that it runs.
+func (c *Cluster) isK3sReady(h *Host) bool {
 	m := c.Member(h.Data)
 	return m != nil && !m.Learner && c.answers(m) && c.Now.Sub(h.portAt) >= apiTime
 }
 
 // servesAPI reports whether the host's API server is ready.
-func (c *Cluster) servesAPI(h *Host) bool { return c.works(h) && h.runs == fitness.Full }
+func (c *Cluster) servesAPI(h *Host) bool { return c.isK3sReady(h) && h.runs == fitness.Full }
 
-// checks are what the agent of a K3s server finds.
-func (c *Cluster) checks(h *Host) *fitness.ServerChecks {
+// serverChecks returns what a K3s server's agent finds out about its API server and kubelet.
+func (c *Cluster) serverChecks(h *Host) *fitness.ServerChecks {
 	if c.k3s == nil || h.older || h.Role != "voter" {
 		return nil
 	}
@@ -62,14 +59,14 @@ func (c *Cluster) checks(h *Host) *fitness.ServerChecks {
 	if !c.servesAPI(h) {
 		found.APIServer = "it answers with 503"
 	}
-	if !c.works(h) || h.misrouted {
+	if !c.isK3sReady(h) || h.misrouted {
 		found.Kubelet = "it has not renewed its Node's Lease"
 	}
 	return found
 }
 
-// loop is the caller's name in what K3s does beside the leader.
-const loop = "K3s"
+// k3sCaller is the caller's name for the changes that K3s makes by itself.
+const k3sCaller = "K3s"
 
 const (
 	loopTime = 15 * time.Second
@@ -78,13 +75,14 @@ const (
 	giveUpTime = 70 * time.Second
 )
 
+// step lets new servers join, and looks after the learner once in each loopTime.
 func (k *k3s) step(c *Cluster) {
 	if k == nil || !c.Serves() {
 		return
 	}
 	for _, h := range c.Hosts {
 		if h.Up && h.Running && h.Data == "" && !h.Gone && !h.Frozen && !h.Stuck {
-			k.join(c, h)
+			k.joinAsLearner(c, h)
 		}
 	}
 	if c.Now.Sub(k.looked) < loopTime {
@@ -93,18 +91,18 @@ func (k *k3s) step(c *Cluster) {
 	k.looked = c.Now
 	for _, m := range c.Members {
 		if m.Learner {
-			k.tend(c, m)
+			k.promoteOrDropLearner(c, m)
 			return
 		}
 	}
 }
 
-// join is what a server does that has no datastore.
-func (k *k3s) join(c *Cluster, h *Host) {
+// joinAsLearner lets a server without a datastore add itself to the cluster.
+func (k *k3s) joinAsLearner(c *Cluster, h *Host) {
 	if h.unfenced {
 		c.check.fail("%s was removed in its sleep, and joins again", h.Name)
 	}
-	if c.add(Peer(h.Name), k.by(c, h)) != nil {
+	if c.addLearner(Peer(h.Name), k.callerFor(c, h)) != nil {
 		return
 	}
 	for _, m := range c.Members {
@@ -118,24 +116,26 @@ func (k *k3s) join(c *Cluster, h *Host) {
 	}
 }
 
-// by is the caller: all that it could know is what the controller saw that told
-// the host to start. A server that no open operation told is somebody else's.
-func (k *k3s) by(c *Cluster, h *Host) *Caller {
+// callerFor describes K3s to the checker. It gets the view of the controller that ordered the host to start. If
+// no open operation ordered that, the change counts as somebody else's.
+func (k *k3s) callerFor(c *Cluster, h *Host) *Caller {
 	if op := c.Lease.Open; h.told == nil || op == nil || op.ID != h.told.Op {
-		return &Caller{Name: loop, Weak: true, Foreign: true, ViewAt: c.soon()}
+		return &Caller{Name: k3sCaller, Weak: true, Foreign: true, ViewAt: c.justAfterNow()}
 	}
-	return &Caller{Name: loop, Weak: true, ViewAt: h.told.ViewAt, Op: h.told.Op, Blind: h.told.Blind}
+	return &Caller{Name: k3sCaller, Weak: true, ViewAt: h.told.ViewAt, Op: h.told.Op, Blind: h.told.Blind}
 }
 
-func (k *k3s) tend(c *Cluster, m *Member) {
-	by := k.by(c, c.Host(m.Host))
-	if c.promote(m.ID, by) == nil {
+// promoteOrDropLearner promotes a learner that has caught up, and removes one that has made no progress for
+// giveUpTime.
+func (k *k3s) promoteOrDropLearner(c *Cluster, m *Member) {
+	by := k.callerFor(c, c.Host(m.Host))
+	if c.promoteLearner(m.ID, by) == nil {
 		return
 	}
 	if k.learner != m.ID || m.Index > k.progress {
 		k.learner, k.progress, k.moved = m.ID, m.Index, c.Now
 	}
 	if c.Now.Sub(k.moved) > giveUpTime {
-		_ = c.remove(m.ID, by)
+		_ = c.removeMember(m.ID, by)
 	}
 }

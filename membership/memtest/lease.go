@@ -32,8 +32,8 @@ var (
 	errNoWrite = errors.New("etcdserver: mvcc: database space exceeded")
 )
 
-// writable reports whether an ordinary write is done: an alarm forbids it.
-func (c *Cluster) writable() error {
+// checkWritable returns the error that a write would get without a quorum or under an alarm, or nil.
+func (c *Cluster) checkWritable() error {
 	switch {
 	case !c.Serves():
 		return ErrNoQuorum
@@ -43,9 +43,9 @@ func (c *Cluster) writable() error {
 	return nil
 }
 
-// held is the condition of every write.
-func (c *Cluster) held(holder string, term uint64) error {
-	if err := c.writable(); err != nil {
+// checkHolder returns an error unless etcd takes writes and the holder has the Lease in this term.
+func (c *Cluster) checkHolder(holder string, term uint64) error {
+	if err := c.checkWritable(); err != nil {
 		return err
 	}
 	if c.Lease.Holder != holder || c.Lease.Term != term {
@@ -54,7 +54,7 @@ func (c *Cluster) held(holder string, term uint64) error {
 	return nil
 }
 
-// Caller is who calls: its name, and when it took the view that it decided on.
+// Caller describes who makes a call, and when it took the view on which it decided.
 type Caller struct {
 	Name    string
 	ViewAt  time.Time
@@ -68,11 +68,13 @@ type Caller struct {
 // The ports of control.Operator. Each call can fail, be done without an answer,
 // or be done late; the Controller's fate says which.
 
+// Term returns the term in which the controller took the Lease.
 func (p *Controller) Term() uint64 { return p.term }
 
+// Save writes the open operation to the Lease, or clears it if op is nil.
 func (p *Controller) Save(_ context.Context, op *membership.Operation) error {
 	return p.call("journal", false, func() error {
-		if err := p.c.held(p.id(), p.term); err != nil {
+		if err := p.c.checkHolder(p.id(), p.term); err != nil {
 			return err
 		}
 		p.c.Lease.Rev++
@@ -80,7 +82,7 @@ func (p *Controller) Save(_ context.Context, op *membership.Operation) error {
 			p.c.Lease.Open = nil
 			return nil
 		}
-		p.c.check.journaled(*op, p.viewAt)
+		p.c.check.checkJournalWrite(*op, p.viewAt)
 		own := *op
 		own.Steps = append([]membership.StepRecord(nil), op.Steps...)
 		p.c.Lease.Open = &own
@@ -88,8 +90,9 @@ func (p *Controller) Save(_ context.Context, op *membership.Operation) error {
 	})
 }
 
+// Check returns an error unless the controller still holds the Lease. It sets the deadline for the next calls.
 func (p *Controller) Check(context.Context) error {
-	if err := p.c.held(p.id(), p.term); err != nil {
+	if err := p.c.checkHolder(p.id(), p.term); err != nil {
 		return err
 	}
 	if p.c.Now.Sub(p.renewed) > holdTime {
@@ -99,18 +102,19 @@ func (p *Controller) Check(context.Context) error {
 	return nil
 }
 
-// call carries out one call as fate wills. Nothing is sent after the context has
-// ended, nor before anybody checked.
+// call makes one call, which may fail, lose its answer or arrive late. Apart from the journal, nothing is sent
+// after the deadline that Check has set.
 func (p *Controller) call(name string, late bool, do func() error) error {
 	return p.callWithDelay(name, late, p.delay, do)
 }
 
+// callWithDelay makes a call as call does. If the call arrives late, delay says by how much.
 func (p *Controller) callWithDelay(name string, late bool, delay func() time.Duration, do func() error) error {
 	if name != "journal" && p.c.Now.After(p.deadline) {
 		return context.DeadlineExceeded
 	}
 	if name != "journal" && name != "record" {
-		p.c.check.sent(name, p)
+		p.c.check.checkSender(name, p)
 	}
 	fate := p.fate(late)
 	switch fate {
@@ -139,27 +143,28 @@ func (p *Controller) callWithDelay(name string, late bool, delay func() time.Dur
 
 func (p *Controller) AddLearner(_ context.Context, peer string) error {
 	by := p.caller()
-	return p.call("add "+peer, true, func() error { return p.c.add(peer, by) })
+	return p.call("add "+peer, true, func() error { return p.c.addLearner(peer, by) })
 }
 
 func (p *Controller) Promote(_ context.Context, id string) error {
 	by := p.caller()
-	return p.call("promote "+id, true, func() error { return p.c.promote(id, by) })
+	return p.call("promote "+id, true, func() error { return p.c.promoteLearner(id, by) })
 }
 
 func (p *Controller) MoveLeader(_ context.Context, to string) error {
 	return p.call("move leader to "+to, false, func() error {
-		p.c.check.noted(to)
+		p.c.check.checkMoveRecorded(to)
 		return p.c.moveLeader(to)
 	})
 }
 
 func (p *Controller) Remove(_ context.Context, id string) error {
 	by := p.caller()
-	return p.call("remove "+id, true, func() error { return p.c.remove(id, by) })
+	return p.call("remove "+id, true, func() error { return p.c.removeMember(id, by) })
 }
 
-// Spare is a look of its own, right before the order.
+// Spare returns an error if a voter leads, or another one does not answer. It looks at the cluster again, right
+// before the order to restart.
 func (p *Controller) Spare(_ context.Context, id string) error {
 	p.sparedAt = p.c.Now
 	m := p.c.Member(id)
@@ -177,15 +182,18 @@ func (p *Controller) Spare(_ context.Context, id string) error {
 	return nil
 }
 
+// Order sends an order to a host's agent, and remembers the host if that fails.
 func (p *Controller) Order(ctx context.Context, host string, o control.Order) error {
-	err := p.order(ctx, host, o)
+	err := p.sendOrder(ctx, host, o)
 	if p.failing = ""; err != nil {
 		p.failing = host
 	}
 	return err
 }
 
-func (p *Controller) order(_ context.Context, host string, o control.Order) error {
+// sendOrder delivers an order, perhaps late. The agent refuses it after its deadline, or if a newer one has
+// overtaken it.
+func (p *Controller) sendOrder(_ context.Context, host string, o control.Order) error {
 	h, by := p.c.Host(host), p.caller()
 	if o.Term != p.term {
 		p.c.check.fail("%s on %s carries term %d, its giver's is %d", o.Verb, host, o.Term, p.term)
@@ -211,8 +219,8 @@ func (p *Controller) order(_ context.Context, host string, o control.Order) erro
 			return fmt.Errorf("agent on %s: a newer order has begun", host)
 		}
 		p.stall() // as with an older agent, which knows no deadline: only the Term stops this order
-		p.c.check.ordered(h, o, by)
-		return p.c.order(h, o)
+		p.c.check.checkOrder(h, o, by)
+		return p.c.carryOutOrder(h, o)
 	})
 }
 
@@ -229,16 +237,18 @@ func (p *Controller) orderDelay() time.Duration {
 	return delay
 }
 
+// Request announces or requests a removal. With K3s the write depends on an unchanged Node, otherwise on the
+// Lease.
 func (p *Controller) Request(_ context.Context, term uint64, r membership.Removal) error {
 	by, read := p.caller(), p.c.written[r.Host]
 	return p.call("request removal of "+r.Host, true, func() error {
-		if err := p.c.held(p.id(), term); err != nil && p.c.k3s == nil {
+		if err := p.c.checkHolder(p.id(), term); err != nil && p.c.k3s == nil {
 			return err
 		}
 		if p.c.k3s != nil && p.c.written[r.Host] != read {
 			return fmt.Errorf("the Node of %s is not as it was read", r.Host)
 		}
-		p.c.check.requested(r, by)
+		p.c.check.checkRemovalRequest(r, by)
 		if r.Held {
 			p.c.Logf("removal of %s announced", r.Host)
 		} else {
@@ -254,9 +264,10 @@ func (p *Controller) Request(_ context.Context, term uint64, r membership.Remova
 	})
 }
 
+// Withdraw deletes the removal that an operation has requested for a host.
 func (p *Controller) Withdraw(_ context.Context, host, operation string) error {
 	return p.call("withdraw removal of "+host, true, func() error {
-		if err := p.c.writable(); err != nil {
+		if err := p.c.checkWritable(); err != nil {
 			return err
 		}
 		if r := p.c.Removals[host]; r != nil && r.Operation == operation {
@@ -268,17 +279,17 @@ func (p *Controller) Withdraw(_ context.Context, host, operation string) error {
 	})
 }
 
-// Demote is about a label of the Node, which nothing here reads.
+// Demote does nothing, because the model has no labels on Nodes.
 func (p *Controller) Demote(context.Context, string) error { return nil }
 
-// clear takes away the owner's request, as control's loop does before it acts.
-func (p *Controller) clear(q membership.Request) {
+// clearRequest takes away the owner's request, as control's loop does before it acts.
+func (p *Controller) clearRequest(q membership.Request) {
 	if p.Check(context.Background()) != nil {
 		return
 	}
 	p.operator.Point("before clear")
 	_ = p.call("clear the request", true, func() error {
-		if err := p.c.held(p.id(), p.term); err != nil {
+		if err := p.c.checkHolder(p.id(), p.term); err != nil {
 			return err
 		}
 		if p.c.Request != nil && p.c.Request.Same(q) {
@@ -290,13 +301,14 @@ func (p *Controller) clear(q membership.Request) {
 	p.operator.Point("after clear")
 }
 
+// Record adds an ended operation to the history.
 func (p *Controller) Record(_ context.Context, term uint64, op membership.Operation) error {
 	by := p.caller()
 	return p.call("record", false, func() error {
-		if err := p.c.held(p.id(), term); err != nil {
+		if err := p.c.checkHolder(p.id(), term); err != nil {
 			return err
 		}
-		p.c.check.recorded(op, by)
+		p.c.check.checkOutcome(op, by)
 		p.c.History[op.ID] = op
 		return nil
 	})

@@ -71,10 +71,10 @@ func simulateMaintenance(t *testing.T, seed int64) *maintenanceRun {
 	m := &maintenanceRun{Sim: newSim(seed, []int{3, 3, 5}[seed%3], 2),
 		programs: map[string]membership.Ran{}, worked: map[string]bool{}, counts: map[string]int{}}
 	if seed%2 == 1 {
-		m.asK3s()
+		m.useK3s()
 	}
 	for _, h := range m.Hosts {
-		h.bootID, h.Bad = "first", h.Bad && m.one(2)
+		h.bootID, h.Bad = "first", h.Bad && m.oneIn(2)
 	}
 	synctest.Test(t, func(*testing.T) {
 		time.Sleep(time.Until(m.Now))
@@ -85,7 +85,7 @@ func simulateMaintenance(t *testing.T, seed int64) *maintenanceRun {
 		m.over = true
 		m.processes.Wait()
 	})
-	m.counts["swaps"] = m.outcomes()["completed"]
+	m.counts["swaps"] = m.countOutcomes()["completed"]
 	return m
 }
 
@@ -111,37 +111,37 @@ func (m *maintenanceRun) runRounds() {
 		if time.Sleep(roundTime); m.over {
 			return
 		}
-		if m.restless = round < 240; m.restless {
+		if m.peopleActive = round < 240; m.peopleActive {
 			m.disturbFleet()
 		}
 		m.actAsOwner()
-		if m.pass(); !m.Quorum() {
+		if m.runRound(); !m.Quorum() {
 			m.check.fail("the quorum is lost")
 		}
 		switch {
-		case !m.restless && !m.rolloutRuns() && m.Downtime == nil && m.Lease.Open == nil && m.unhealthy() == "":
+		case !m.peopleActive && !m.rolloutRuns() && m.Downtime == nil && m.Lease.Open == nil && m.whyUnhealthy() == "":
 			return
 		case round > 1000:
-			m.check.fail("not settled: %v, maintenance %v, operation %v: %s", m.rollout, m.Downtime, m.Lease.Open, m.unhealthy())
+			m.check.fail("not settled: %v, maintenance %v, operation %v: %s", m.rollout, m.Downtime, m.Lease.Open, m.whyUnhealthy())
 		}
 	}
 }
 
 func (m *maintenanceRun) disturbFleet() {
-	if h := m.anyHost(); m.one(60) {
+	if h := m.randomHost(); m.oneIn(60) {
 		h.Bad, h.BadSince = !h.Bad, m.Now.Add(-time.Hour)
 	}
-	if m.one(60) {
-		m.Controllers[m.rng.Intn(len(m.Controllers))].end(roundTime, "it is killed")
+	if m.oneIn(60) {
+		m.Controllers[m.rng.Intn(len(m.Controllers))].endProcess(roundTime, "it is killed")
 	}
-	if m.one(100) {
+	if m.oneIn(100) {
 		m.snapshot = &snapshot{m.rollout, m.Downtime}
 	}
 	switch {
 	case m.Downtime != nil || !m.allUp():
-	case m.one(40):
-		m.reboot(m.anyHost(), "nobody")
-	case m.snapshot != nil && m.Lease.Open == nil && m.one(50):
+	case m.oneIn(40):
+		m.reboot(m.randomHost(), "nobody")
+	case m.snapshot != nil && m.Lease.Open == nil && m.oneIn(50):
 		m.Logf("a snapshot is restored")
 		m.ID += "r"
 		m.rollout, m.Downtime, m.restored, m.stepped = m.snapshot.rollout, m.snapshot.downtime, true, false
@@ -153,7 +153,7 @@ func (m *maintenanceRun) disturbFleet() {
 
 // actAsOwner accepts a restored cluster, and ends the maintenance that a stopped rollout left.
 func (m *maintenanceRun) actAsOwner() {
-	if m.ID != m.recordedID && m.one(20) {
+	if m.ID != m.recordedID && m.oneIn(20) {
 		m.Logf("owner: cluster accept")
 		m.recordedID = m.ID
 		// The command stops the rollout too. Here it does so only if the controller had no chance,
@@ -162,7 +162,7 @@ func (m *maintenanceRun) actAsOwner() {
 			m.rollout = new(m.rollout.Done(membership.StopRestored(), m.Now, "", false))
 		}
 	}
-	if d := m.Downtime; d != nil && d.Task != "" && !(m.rolloutRuns() && d.By == m.rollout.ID) && m.allUp() && m.one(6) {
+	if d := m.Downtime; d != nil && d.Task != "" && !(m.rolloutRuns() && d.By == m.rollout.ID) && m.allUp() && m.oneIn(6) {
 		m.Logf("owner: host up %s", d.Host)
 		m.Downtime = nil
 	}
@@ -195,14 +195,14 @@ func (m *maintenanceRun) reboot(h *Host, by string) {
 		return
 	}
 	m.counts["reboots by "+by]++
-	m.broke(h, "it shuts down, announced by "+by)
+	m.noteFault(h, "it shuts down, announced by "+by)
 	h.stopping = true
 	m.after(30, "the agent of "+h.Name+" stops", func() {
-		h.Agent, h.brokeAt = false, m.soon()
+		h.Agent, h.brokeAt = false, m.justAfterNow()
 		m.after(60, h.Name+" is off", func() {
 			m.powerOff(h)
 			m.after(40, h.Name+" boots", func() {
-				h.Up, h.Agent, h.stopping, h.mendedAt, h.bootID = true, true, false, m.soon(), fmt.Sprint(m.Now.Unix())
+				h.Up, h.Agent, h.stopping, h.mendedAt, h.bootID = true, true, false, m.justAfterNow(), fmt.Sprint(m.Now.Unix())
 				delete(m.programs, h.Name)
 			})
 		})
@@ -236,7 +236,7 @@ func (m *maintenanceRun) carryOut(h *Host, o control.Order) {
 	case o.Verb == membership.SaveSnapshot:
 		m.snapshot = &snapshot{m.rollout, m.Downtime}
 		return
-	case !m.check.saved(m.rollout.ID):
+	case !m.check.hasSnapshot(m.rollout.ID):
 		m.check.fail("%s on %s before a snapshot", o.Verb, h.Name)
 	case m.worked[h.Name] && o.Verb != membership.Restart: // a restart leaves no sign, so it may be repeated
 		m.check.fail("%s on %s for the second time", o.Verb, h.Name)
@@ -247,7 +247,7 @@ func (m *maintenanceRun) carryOut(h *Host, o control.Order) {
 	case membership.Reboot:
 		m.reboot(h, "a rollout")
 	case membership.Restart:
-		h.Running, h.brokeAt = false, m.soon()
+		h.Running, h.brokeAt = false, m.justAfterNow()
 	case membership.Run:
 		m.programs[h.Name] = membership.Ran{Run: o.Operation, Runs: true}
 		m.after(40, "the program on "+h.Name+" ends", func() {
@@ -266,15 +266,15 @@ func (p *process) runRollouts(ctx context.Context) {
 }
 
 func (p *process) drawRollout(*membership.Rollout) *membership.Rollout {
-	if m := p.run; !m.restless || m.ID != m.recordedID || !m.one(15) {
+	if m := p.run; !m.peopleActive || m.ID != m.recordedID || !m.oneIn(15) {
 		return nil
 	}
-	r := membership.Rollout{Work: membership.Work(p.run.pick("reboot", "restart", "run")), By: "owner",
+	r := membership.Rollout{Work: membership.Work(p.run.pickRandom("reboot", "restart", "run")), By: "owner",
 		For: fitness.Duration(5 * time.Minute), Soak: fitness.Duration(20 * time.Second)}
 	if r.Work == membership.RunProgram {
 		r.Program = "upgrade"
 	}
-	return new(membership.NewRollout(p.inputs(), r))
+	return new(membership.NewRollout(p.gatherInputs(), r))
 }
 
 // maintainHost is one command of a person: host up, or sometimes host down and a reboot.
@@ -286,10 +286,10 @@ func (p *process) maintainHost(ctx context.Context) {
 		}
 		return
 	}
-	if !m.restless || !m.one(20) {
+	if !m.peopleActive || !m.oneIn(20) {
 		return
 	}
-	h := m.anyHost()
+	h := m.randomHost()
 	d, err := p.maintainer().Down(ctx, membership.Downtime{Host: h.Name, By: p.Name}, 10*time.Minute, nil)
 	if err != nil {
 		m.Logf("%s: %v", p.Name, err)

@@ -38,7 +38,7 @@ var mutants = []struct {
 	{"8", "a silent host is removed although it has not stored the swap", "asleep.go", "return m.op.isSwapStored() && m.silentFor", "return m.silentFor"},
 	{"8", "a host that has stored the swap joins again", "memtest/host.go", `case h.swap != "" && c.k3s != nil &&`, "case false &&"},
 	{"8", "a vote that the quorum needs is fenced", "removal.go", "(s.Fenced || m.isResizingAtTwo())", "s.Fenced"},
-	{"9", "a datastore is deleted", "memtest/host.go", "c.check.setAside(h)\n\t\t\t\th.Aside, h.Data = append(h.Aside, h.Data), \"\"", "c.check.setAside(h)\n\t\t\t\th.Data = \"\""},
+	{"9", "a datastore is deleted", "memtest/host.go", "c.check.noteSetAside(h)\n\t\t\t\th.Aside, h.Data = append(h.Aside, h.Data), \"\"", "c.check.noteSetAside(h)\n\t\t\t\th.Data = \"\""},
 	{"9", "a voter's host is retired", "removal.go", "m.beginAct(Fence, step, m.op.Out", "m.beginAct(Retire, step, m.op.Out"},
 	{"10", "no snapshot", "forward.go", "case m.op.Snapshot == nil:", "case false:"},
 	{"11", "orders without a Term", "control/operator.go", "order := Order{Verb: a.Verb, Term: o.Journal.Term(),", "order := Order{Verb: a.Verb,"},

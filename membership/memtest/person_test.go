@@ -66,17 +66,17 @@ func reboots(seed int64, asks bool) (s *Sim, without int, failure string) {
 			failure = "broken: " + string(v)
 		}
 	}()
-	s.peopled(seed, asks, "anna", "ben")
-	s.restless = true
+	s.addPeople(seed, asks, "anna", "ben")
+	s.peopleActive = true
 	for range 250 {
-		if s.one(40) {
-			h := s.anyHost()
+		if s.oneIn(40) {
+			h := s.randomHost()
 			h.Bad, h.BadSince = !h.Bad, s.Now.Add(-time.Hour)
 		}
-		if p := s.Controllers[s.rng.Intn(len(s.Controllers))]; s.one(60) {
-			p.end(s.restart(), "it is killed")
+		if p := s.Controllers[s.rng.Intn(len(s.Controllers))]; s.oneIn(60) {
+			p.endProcess(s.restartDelay(), "it is killed")
 		}
-		if s.pass(); !s.Quorum() {
+		if s.runRound(); !s.Quorum() {
 			without++
 		}
 	}
@@ -92,9 +92,9 @@ func TestSimulationWithReboots(t *testing.T) {
 			simulateAll(t, func(seed int64) (*Sim, string) {
 				s := newSim(seed, []int{3, 5}[seed%2], 2)
 				if f.name == "k3s" {
-					s.asK3s()
+					s.useK3s()
 				}
-				s.peopled(seed, true, "anna", "ben")
+				s.addPeople(seed, true, "anna", "ben")
 				failure := s.whole()
 				took.Add(s.switchedOff())
 				return s, failure

@@ -35,12 +35,12 @@ func (m *maintenanceRun) start(name string, offset time.Duration, main func(*pro
 // yield lets time pass. Meanwhile the process may crash, or freeze until its Lease has expired.
 func (p *process) yield() {
 	m := p.run
-	if m.sleep(1); m.restless && m.one(300) {
+	if m.sleep(1); m.peopleActive && m.oneIn(300) {
 		m.Logf("%s is frozen", p.id())
 		m.sleep(60)
 	}
-	if m.over || p.clusterID != m.ID || m.restless && m.one(150) {
-		p.end(0, "it is killed")
+	if m.over || p.clusterID != m.ID || m.peopleActive && m.oneIn(150) {
+		p.endProcess(0, "it is killed")
 		panic(crash{})
 	}
 }
@@ -48,14 +48,14 @@ func (p *process) yield() {
 // send makes one call to etcd or to an agent. Its answer may be lost.
 func (p *process) send(do func() error) error {
 	p.yield()
-	if err := p.c.writable(); err != nil {
+	if err := p.c.checkWritable(); err != nil {
 		return err
 	}
-	if p.holds && !p.lease() { // the context has ended
+	if p.holds && !p.renewOrTakeLease() { // the context has ended
 		return errLost
 	}
 	err := do()
-	if p.yield(); p.run.restless && p.run.one(40) {
+	if p.yield(); p.run.peopleActive && p.run.oneIn(40) {
 		return control.ErrUnknown
 	}
 	return err
@@ -71,7 +71,7 @@ func (p *process) maintainer() *control.Maintainer {
 func (p *process) look(context.Context) (in membership.Inputs, err error) {
 	err = p.apply(func() {
 		p.read, p.members, p.hosts = nil, nil, nil // the caller keeps earlier inputs
-		in, p.viewAt = p.inputs(), p.c.Now
+		in, p.viewAt = p.gatherInputs(), p.c.Now
 		if d := in.Downtime; d != nil && in.Now.After(d.Since) { // the clients have moved
 			for i := range in.View.Hosts {
 				in.View.Hosts[i].Facts.Endpoint = nil
@@ -88,7 +88,7 @@ func (p *process) hold(ctx context.Context, _ string, do func(context.Context, *
 		p.yield()
 	}
 	err := do(ctx, &p.operator)
-	p.release() // not deferred: a crash leaves the Lease taken
+	p.releaseLease() // not deferred: a crash leaves the Lease taken
 	return err
 }
 
@@ -98,7 +98,7 @@ func (p *process) Record(_ context.Context, m membership.LeaderMove) error {
 
 func (p *process) TakeDown(_ context.Context, term uint64, d membership.Downtime) error {
 	return p.send(func() error {
-		if err := errors.Join(d.Validate(), p.c.held(p.id(), term)); err != nil {
+		if err := errors.Join(d.Validate(), p.c.checkHolder(p.id(), term)); err != nil {
 			return err
 		}
 		if old := p.c.Downtime; old != nil && (old.Host != d.Host || old.By != d.By) {
@@ -122,8 +122,8 @@ func (p *process) EndDowntime(_ context.Context, d membership.Downtime, by, _ st
 // Drain takes a while, and sometimes another host begins to shut down meanwhile.
 func (p *process) Drain(context.Context, string, string, func(string)) error {
 	err := p.apply(func() {
-		if m := p.run; m.restless && m.allUp() && m.one(8) {
-			m.reboot(m.anyHost(), "nobody")
+		if m := p.run; m.peopleActive && m.allUp() && m.oneIn(8) {
+			m.reboot(m.randomHost(), "nobody")
 		}
 	})
 	p.run.sleep(20)
@@ -135,7 +135,7 @@ func (p *process) Uncordon(context.Context, string, string) error { return p.app
 func (p *process) Order(_ context.Context, host string, o control.Order) error {
 	return p.send(func() error {
 		h := p.c.Host(host)
-		err := p.c.order(h, o)
+		err := p.c.carryOutOrder(h, o)
 		if err == nil {
 			p.run.carryOut(h, o)
 		}

@@ -21,13 +21,13 @@ func regradeIn(t *testing.T, trouble func(h *Host), lasts time.Duration, lost bo
 	}
 	start := func() {
 		begun, well = true, s.Now.Add(lasts)
-		s.broke(h2, "in trouble")
+		s.noteFault(h2, "in trouble")
 		trouble(h2)
 	}
 	pass := func() {
-		s.pass()
+		s.runRound()
 		if begun && s.Now.After(well) && h2.mendedAt.Before(well) {
-			s.mend(h2, 1)
+			s.maybeRepair(h2, 1)
 		}
 	}
 	for _, p := range s.Controllers {
@@ -63,10 +63,10 @@ func regradeIn(t *testing.T, trouble func(h *Host), lasts time.Duration, lost bo
 			s.Host("h3").Pressed = 0
 		}
 	}
-	if why := s.unhealthy(); len(s.History) != 1 || !begun || why != "" {
-		t.Fatalf("begun %t, ended %v: %s\n%s", begun, s.outcomes(), why, s.Trace(60))
+	if why := s.whyUnhealthy(); len(s.History) != 1 || !begun || why != "" {
+		t.Fatalf("begun %t, ended %v: %s\n%s", begun, s.countOutcomes(), why, s.Trace(60))
 	}
-	return s.outcomes()
+	return s.countOutcomes()
 }
 
 var troubles = []func(h *Host){func(h *Host) { h.Gone = true }, func(h *Host) { h.Frozen = true }, func(h *Host) { h.Agent = false }}
@@ -113,10 +113,10 @@ func TestRegradeBesideANumber(t *testing.T) {
 			for _, h := range s.Hosts {
 				h.Bad = false
 			}
-			s.asK3s()
+			s.useK3s()
 			s.check.lost = true
 			s.Policy.Target, s.Policy.Maximum = tc.target, tc.target+1
-			s.stepsDown(s.Host("h2"), tc.ago)
+			s.presetStepDown(s.Host("h2"), tc.ago)
 			defer func() {
 				if r := recover(); r != nil {
 					t.Fatalf("%v\n%s", r, s.Trace(60))
@@ -126,10 +126,10 @@ func TestRegradeBesideANumber(t *testing.T) {
 			for i := 0; i < 900 && len(s.Voters()) != tc.target; i++ {
 				// What displaces another is asked for while that waits, all else afterwards.
 				if len(asks) > 0 && s.Lease.Open == nil && i%24 == 0 && (s.Request == nil || asks[0].Displaces(*s.Request)) {
-					s.asks(asks[0])
+					s.submitRequest(asks[0])
 					asks = asks[1:]
 				}
-				s.pass()
+				s.runRound()
 			}
 			regraded := 0
 			for _, op := range s.History {
@@ -138,7 +138,7 @@ func TestRegradeBesideANumber(t *testing.T) {
 				}
 			}
 			if len(s.Voters()) != tc.target || regraded != 1 || s.Host("h2").settings != fitness.Full {
-				t.Errorf("%d voters, %d step ups by %s: %v\n%s", len(s.Voters()), regraded, tc.by, s.outcomes(), s.Trace(60))
+				t.Errorf("%d voters, %d step ups by %s: %v\n%s", len(s.Voters()), regraded, tc.by, s.countOutcomes(), s.Trace(60))
 			}
 		})
 	}

@@ -11,7 +11,7 @@ import (
 // its next start, which would make it a member again, and can get a vote.
 func TestReturned(t *testing.T) {
 	s := newSim(1, 3, 0)
-	s.asK3s()
+	s.useK3s()
 	h3 := s.Host("h3")
 	h3.Bad = false
 	defer func() {
@@ -19,27 +19,27 @@ func TestReturned(t *testing.T) {
 			t.Fatalf("%v\n%s", r, s.Trace(60))
 		}
 	}()
-	s.broke(h3, "its board is burnt")
+	s.noteFault(h3, "its board is burnt")
 	s.powerOff(h3)
 	until := func(what string, is func() bool) {
 		t.Helper()
 		for range 900 {
-			if s.pass(); is() {
+			if s.runRound(); is() {
 				return
 			}
 		}
-		t.Fatalf("not yet: %s: %v\n%s", what, s.outcomes(), s.Trace(60))
+		t.Fatalf("not yet: %s: %v\n%s", what, s.countOutcomes(), s.Trace(60))
 	}
 	h3.dark = true
-	s.asks(membership.Request{Dead: "h3", Member: h3.Data})
+	s.submitRequest(membership.Request{Dead: "h3", Member: h3.Data})
 	until("it is removed", func() bool { return len(s.Members) == 2 && s.Lease.Open == nil })
-	s.asks(membership.Request{Target: 3})
+	s.submitRequest(membership.Request{Target: 3})
 	h3.dark = false
-	s.mend(h3, 1)
+	s.maybeRepair(h3, 1)
 	began := s.Now
-	until("it is at rest", h3.rests)
+	until("it is at rest", h3.isAtRest)
 	if took := s.Now.Sub(began); took > time.Minute || len(s.Members) != 2 {
 		t.Errorf("after %s, with members %v", took, s.Members)
 	}
-	until("it votes", func() bool { return len(s.Voters()) == 3 && s.unhealthy() == "" })
+	until("it votes", func() bool { return len(s.Voters()) == 3 && s.whyUnhealthy() == "" })
 }

@@ -70,7 +70,7 @@ func simulate(seed int64) (s *Sim, failure string) {
 	s = newSim(seed, voters, 2+int(seed>>2&1))
 	if voters == 1 {
 		s.Host("h1").Bad = false
-		s.asks(membership.Request{Target: 3})
+		s.submitRequest(membership.Request{Target: 3})
 	}
 	return s, s.whole()
 }
@@ -87,50 +87,50 @@ func (s *Sim) whole() (failure string) {
 			failure = "broken: " + string(v)
 		}
 	}()
-	s.chaosFor(150)
+	s.runChaos(150)
 	// 400 rounds are half an hour: an operation that waits for its longest time
 	// in each step, turns back, and one more after the cooldown.
 	for range 400 {
-		s.pass()
-		s.tidies()
+		s.runRound()
+		s.tidyUpAsOwner()
 		if s.Request != nil && s.Now.Sub(s.Request.At) < time.Minute {
 			continue // it may not have been looked at
 		}
-		if len(s.late) == 0 && s.unsettled() == "" {
+		if len(s.late) == 0 && s.whyUnsettled() == "" {
 			return ""
 		}
-		s.stop()
+		s.stopAfterForeignChange()
 	}
-	return "not settled: " + s.unsettled()
+	return "not settled: " + s.whyUnsettled()
 }
 
 // simulateK3s is simulate in the k3s flavour.
 func simulateK3s(seed int64) (s *Sim, failure string) {
 	s = newSim(seed, []int{3, 3, 3, 5}[seed&3], 2+int(seed>>2&1))
-	s.asK3s()
+	s.useK3s()
 	switch seed % 16 {
 	case 3: // a fifth was dead and is removed, and one is below full
 		s = newSim(seed, 4, 2+int(seed>>2&1))
 		s.Policy.Target, s.Policy.Maximum = 5, 6
-		s.asK3s()
+		s.useK3s()
 		s.check.lost = true
-		s.stepsDown(s.Host("h2"), time.Duration(5+seed>>4%4)*time.Hour)
+		s.presetStepDown(s.Host("h2"), time.Duration(5+seed>>4%4)*time.Hour)
 	case 14: // more voters are asked for, and one is below full
-		s.stepsDown(s.Host("h2"), time.Duration(5+seed>>4%4)*time.Hour)
-		s.asks(membership.Request{Target: 5})
+		s.presetStepDown(s.Host("h2"), time.Duration(5+seed>>4%4)*time.Hour)
+		s.submitRequest(membership.Request{Target: 5})
 	}
 	if seed%8 == 6 { // the agent of the bad voter is older
 		s.Host(s.Members[len(s.Members)-1].Host).older = true
 	}
 	if seed%4 == 1 { // one is below full since long ago, or not so long
-		s.stepsDown(s.Host("h2"), time.Duration(5+seed>>2%4)*time.Hour)
+		s.presetStepDown(s.Host("h2"), time.Duration(5+seed>>2%4)*time.Hour)
 	}
 	return s, s.whole()
 }
 
 // refusedByOwner reports whether the newest decision waits for the owner.
 func (s *Sim) refusedByOwner() bool {
-	d, led := s.newest()
+	d, led := s.lastDecision()
 	return led && d.Kind == membership.Refused && d.Refusals[0].Kind == membership.Owner
 }
 
@@ -184,7 +184,7 @@ func simulateAll(t *testing.T, simulate func(seed int64) (*Sim, string), kinds [
 					ended[what+" "+string(op.Outcome)]++
 				}
 				if s.refusedByOwner() {
-					d, _ := s.newest()
+					d, _ := s.lastDecision()
 					owner[string(d.Refusals[0].Code)]++
 				}
 				if failure != "" {

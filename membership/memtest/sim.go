@@ -17,20 +17,20 @@ const roundTime = 5 * time.Second
 // Sim is one run: a cluster, its controllers, and what goes wrong.
 type Sim struct {
 	*Cluster
-	Controllers []*Controller
-	Actor       *Actor
-	rng         *rand.Rand
-	people      []*person
-	restless    bool // they want to take hosts down
-	chaos       bool // things go wrong
-	nested      bool // time passes inside a round of a frozen controller
-	points      int  // passed so far
-	calls       int
-	stalls      int // orders that were on their way when their giver stood still
-	point       func(p *Controller, name string)
+	Controllers  []*Controller
+	Actor        *Actor
+	rng          *rand.Rand
+	people       []*person
+	peopleActive bool // the people want to take hosts down
+	chaos        bool // things go wrong
+	nested       bool // time passes inside a round of a frozen controller
+	points       int  // passed so far
+	calls        int
+	stalls       int // orders that were on their way when their giver stood still
+	point        func(p *Controller, name string)
 }
 
-// newSim has three voters and three standbys, one voter bad, and two controllers.
+// newSim returns a run with two controllers, in which the last voter has been slow for an hour.
 func newSim(seed int64, voters, standbys int) *Sim {
 	s := &Sim{Cluster: New(voters, standbys), rng: rand.New(rand.NewSource(seed))}
 	s.Policy = membership.Policy{Mode: membership.Active, Target: voters, Maximum: voters + 1, Period: fitness.Duration(300 * time.Millisecond),
@@ -54,28 +54,29 @@ func newSim(seed int64, voters, standbys int) *Sim {
 	return s
 }
 
-// pass lets one round of time pass for everybody.
-func (s *Sim) pass() {
+// runRound lets one round of time pass for everybody.
+func (s *Sim) runRound() {
 	s.Step(roundTime / 2)
 	s.Actor.Step()
 	s.Step(roundTime / 2)
 	for _, p := range s.Controllers {
-		p.Round(s.restart())
+		p.Round(s.restartDelay())
 	}
 	for _, p := range s.people {
-		p.act()
+		p.takeTurn()
 	}
 }
 
-func (s *Sim) restart() time.Duration {
+// restartDelay returns how long a controller that ends stays down.
+func (s *Sim) restartDelay() time.Duration {
 	if s.chaos {
 		return time.Duration(s.rng.Intn(40)) * time.Second
 	}
 	return roundTime
 }
 
-// newest is what the holder decided last.
-func (s *Sim) newest() (membership.Decision, bool) {
+// lastDecision returns the newest decision of the controller that holds the Lease, if one does.
+func (s *Sim) lastDecision() (membership.Decision, bool) {
 	for _, p := range s.Controllers {
 		if p.holds && p.id() == s.Lease.Holder && p.rounds > 0 && !s.Now.Before(p.Down) {
 			return p.Last, true
@@ -84,9 +85,9 @@ func (s *Sim) newest() (membership.Decision, bool) {
 	return membership.Decision{}, false
 }
 
-// unsettled says what is not yet as it should be at the end, or nothing.
-func (s *Sim) unsettled() string {
-	d, led := s.newest()
+// whyUnsettled says what keeps a run from having ended well, or returns "".
+func (s *Sim) whyUnsettled() string {
+	d, led := s.lastDecision()
 	switch {
 	case s.check.foreign && !s.Quorum():
 		return "" // somebody else removed those that served
@@ -101,7 +102,7 @@ func (s *Sim) unsettled() string {
 	for _, r := range d.Refusals {
 		if r.Kind == membership.Owner {
 			called = true
-			if lacks := s.check.lasting(r); lacks != "" {
+			if lacks := s.check.whyShouldHaveEnded(r); lacks != "" {
 				return lacks
 			}
 		}
@@ -109,27 +110,26 @@ func (s *Sim) unsettled() string {
 	if s.Lease.Open != nil {
 		return "operation " + s.Lease.Open.ID + " is open: " + d.String()
 	}
-	// What somebody else made of the members is the owner's; all else is ours,
-	// whoever is called for whatever.
+	// The owner has to repair somebody else's change of the members. In all other cases
+	// the cluster must be healthy, even if the owner is called.
 	if called && s.check.foreign {
 		return ""
 	}
-	return s.unhealthy()
+	return s.whyUnhealthy()
 }
 
-// stop is the owner who has been called because somebody else changed the
-// members: the operation ends where it is.
-func (s *Sim) stop() {
-	d, led := s.newest()
+// stopAfterForeignChange lets the owner stop the open operation if somebody else has changed the members.
+func (s *Sim) stopAfterForeignChange() {
+	d, led := s.lastDecision()
 	if led && len(d.Refusals) > 0 && d.Refusals[0].Code == membership.MembershipChanged &&
 		(s.Policy.Stop == nil || s.Policy.Stop.Operation != d.Operation.ID) {
 		s.Logf("owner: stop operation %s", d.Operation.ID)
-		s.Policy.Stop = &membership.Stop{Operation: d.Operation.ID, By: "owner", At: s.soon()}
+		s.Policy.Stop = &membership.Stop{Operation: d.Operation.ID, By: "owner", At: s.justAfterNow()}
 	}
 }
 
-// unhealthy says what is wrong with the cluster when no operation is open.
-func (s *Sim) unhealthy() string {
+// whyUnhealthy says what is wrong with the cluster when no operation is open.
+func (s *Sim) whyUnhealthy() string {
 	votes := map[string]bool{}
 	for _, m := range s.Members {
 		h := s.Host(m.Host)
@@ -139,7 +139,7 @@ func (s *Sim) unhealthy() string {
 			return m.ID + " is a learner"
 		case !s.answers(m):
 			return m.ID + " does not answer"
-		case h.Fenced && s.leftBehind(h): // the owner stopped it there, and is told
+		case h.Fenced && s.wasLeftFenced(h): // the owner stopped it there, and is told
 		case h.Fenced || h.Role != "voter":
 			return fmt.Sprintf("%s votes: %s", h.Name, h)
 		}
@@ -151,17 +151,17 @@ func (s *Sim) unhealthy() string {
 		return "removal of " + r.Host + " is asked for"
 	}
 	for _, h := range s.Hosts {
-		if !votes[h.Name] && !h.leftover && !h.rests() {
+		if !votes[h.Name] && !h.leftover && !h.isAtRest() {
 			return fmt.Sprintf("%s holds no vote: %s", h.Name, h)
 		}
 	}
 	return ""
 }
 
-// leftBehind: an operation that the owner stopped had fenced the host, and the
-// newest decision warns of it.
-func (s *Sim) leftBehind(h *Host) bool {
-	d, _ := s.newest()
+// wasLeftFenced reports whether an operation that the owner stopped has left the host fenced, and the newest
+// decision warns of it.
+func (s *Sim) wasLeftFenced(h *Host) bool {
+	d, _ := s.lastDecision()
 	warned := slices.ContainsFunc(d.Warnings, func(w string) bool { return strings.HasPrefix(w, h.Name+" votes and is fenced") })
 	for _, op := range s.History {
 		if warned && op.Outcome == membership.Stopped && (op.In == h.Name || op.Out == h.Name) {
@@ -171,8 +171,8 @@ func (s *Sim) leftBehind(h *Host) bool {
 	return false
 }
 
-// outcomes counts how operations ended.
-func (s *Sim) outcomes() map[string]int {
+// countOutcomes counts how operations ended.
+func (s *Sim) countOutcomes() map[string]int {
 	out := map[string]int{}
 	for _, op := range s.History {
 		out[string(op.Outcome)]++
@@ -180,20 +180,20 @@ func (s *Sim) outcomes() map[string]int {
 	return out
 }
 
-func (s *Sim) pick(names ...string) string { return names[s.rng.Intn(len(names))] }
+func (s *Sim) pickRandom(names ...string) string { return names[s.rng.Intn(len(names))] }
 
-// anyHost is any, and often one of the two that the open operation is about.
-func (s *Sim) anyHost() *Host {
-	if op := s.Lease.Open; op != nil && s.one(2) {
-		if h := s.Host(s.pick(op.In, op.Out)); h != nil {
+// randomHost returns any host, but often one of the two that the open operation changes.
+func (s *Sim) randomHost() *Host {
+	if op := s.Lease.Open; op != nil && s.oneIn(2) {
+		if h := s.Host(s.pickRandom(op.In, op.Out)); h != nil {
 			return h
 		}
 	}
 	return s.Hosts[s.rng.Intn(len(s.Hosts))]
 }
 
-// one is true once in so many.
-func (s *Sim) one(of int) bool { return s.rng.Intn(of) == 0 }
+// oneIn returns true with a chance of one in so many.
+func (s *Sim) oneIn(of int) bool { return s.rng.Intn(of) == 0 }
 
 // votesOn reports whether a voter is on the host.
 func (c *Cluster) votesOn(h *Host) bool {

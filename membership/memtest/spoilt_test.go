@@ -23,7 +23,7 @@ func TestEveryStepWithASpoiltNewcomer(t *testing.T) {
 				var newcomer *Host
 				asked := false
 				for range 2000 {
-					s.pass()
+					s.runRound()
 					op := s.Lease.Open
 					if newcomer == nil && op != nil && slices.ContainsFunc(op.Steps, func(r membership.StepRecord) bool { return r.Name == step }) {
 						newcomer, asked = s.Host(op.In), !op.Asked.IsZero()

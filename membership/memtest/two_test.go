@@ -12,10 +12,10 @@ func TestNoRestAtTwo(t *testing.T) {
 	s := newSim(1, 3, 2)
 	s.Leader = "m-h3" // the worst, so leadership moves too
 	for _, n := range []int{1, 3} {
-		s.asks(membership.Request{Target: n})
+		s.submitRequest(membership.Request{Target: n})
 		atTwo, began := time.Duration(0), s.Now
 		for len(s.Voters()) != n || s.Lease.Open != nil {
-			if s.pass(); len(s.Voters()) == 2 {
+			if s.runRound(); len(s.Voters()) == 2 {
 				atTwo += roundTime
 			}
 			if s.Now.Sub(began) > time.Hour {

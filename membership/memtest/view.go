@@ -11,13 +11,14 @@ import (
 // settleTime is how long a voter may keep the member list from before a change.
 const settleTime = 6 * time.Second
 
-// answers: it answers on a fresh connection.
+// answers reports whether a member answers on a new connection.
 func (c *Cluster) answers(m *Member) bool {
-	return c.alive(m) && m.Published && !c.Now.Before(c.Host(m.Host).portAt)
+	return c.isAlive(m) && m.Published && !c.Now.Before(c.Host(m.Host).portAt)
 }
 
-// since is since when something has been what it is, by the controller's clock.
-func (p *Controller) since(key string, up bool, now time.Time) time.Time {
+// trackState records whether a member or an agent answers, and returns since when that is so, by the
+// controller's clock.
+func (p *Controller) trackState(key string, up bool, now time.Time) time.Time {
 	s, known := p.states[key]
 	if !known || s.up != up {
 		s = state{up, now}
@@ -26,8 +27,8 @@ func (p *Controller) since(key string, up bool, now time.Time) time.Time {
 	return s.since
 }
 
-// inputs are what this controller sees now.
-func (p *Controller) inputs() membership.Inputs {
+// gatherInputs returns what this controller sees now.
+func (p *Controller) gatherInputs() membership.Inputs {
 	c := p.c
 	now := c.Now.Add(p.Offset)
 	local := func(t time.Time) time.Time {
@@ -63,7 +64,7 @@ func (p *Controller) inputs() membership.Inputs {
 			x.Name, x.ClientURLs = m.Host, []string{"https://" + m.Host + ":2379"}
 		}
 		x.Responding = c.answers(m) && !p.cannot[m.Host]
-		x.Since = p.since(m.ID, x.Responding, now)
+		x.Since = p.trackState(m.ID, x.Responding, now)
 		if x.Responding {
 			x.Leader, x.RaftTerm, x.RaftIndex, x.AppliedIndex, x.Version, x.DBSize, x.Opinion = c.Leader, c.Term, m.Index, m.Index, "3.7.3", 1<<20, c.opinion
 			if c.Now.Sub(c.Changed) < settleTime && c.Changed.Unix()%3 == int64(i) {
@@ -83,12 +84,12 @@ func (p *Controller) inputs() membership.Inputs {
 		if h.Spoilt == "version" {
 			x.Software = "v2"
 		}
-		x.Since = p.since("agent "+h.Name, x.Reachable, now)
+		x.Since = p.trackState("agent "+h.Name, x.Reachable, now)
 		if x.Reachable {
-			x.Facts = h.facts()
-			x.Facts.Endpoint = c.endpoint(h)
+			x.Facts = h.reportedFacts()
+			x.Facts.Endpoint = c.endpointFacts(h)
 			if s := x.Facts.Server; s != nil {
-				s.Checks = c.checks(h)
+				s.Checks = c.serverChecks(h)
 			}
 		}
 		in.View.Hosts = append(in.View.Hosts, x)
@@ -99,15 +100,14 @@ func (p *Controller) inputs() membership.Inputs {
 	if c.Alarm != "" {
 		in.View.Alarms = []membership.Alarm{{Member: c.Members[0].ID, Kind: c.Alarm}}
 	}
-	in.Readings = p.readings(now)
+	in.Readings = p.inventReadings(now)
 	p.members, p.hosts = in.View.Members, in.View.Hosts
 	return in
 }
 
-// readings are plausible ones: a bad host is slow with everybody, nothing is
-// known of a silent agent, and after a change of members the windows begin
-// again.
-func (p *Controller) readings(now time.Time) []fitness.Reading {
+// inventReadings returns plausible readings. A bad host is slow with every peer, nothing is known about a
+// silent agent, and the windows begin again after a change of members.
+func (p *Controller) inventReadings(now time.Time) []fitness.Reading {
 	c := p.c
 	out := p.read[:0]
 	limit := c.Policy.Limits.For(fitness.RTT, 0)
@@ -158,7 +158,7 @@ func (p *Controller) readings(now time.Time) []fitness.Reading {
 			if full := h.regradedAt.Add(c.Policy.Window()); !h.regradedAt.IsZero() && full.After(since) {
 				since = full
 			}
-			read(fitness.Reading{Signal: s, Host: h.Name, Limit: c.Policy.Limits.For(s, 8<<30)}, h, h.short(), since)
+			read(fitness.Reading{Signal: s, Host: h.Name, Limit: c.Policy.Limits.For(s, 8<<30)}, h, h.isShortOfMemory(), since)
 		}
 		for _, o := range c.Hosts {
 			if o == h {
