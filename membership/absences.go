@@ -89,9 +89,9 @@ func (a *assessment) instability(h *Host) *fitness.Reading {
 	for _, x := range own {
 		r.Since = earlier(r.Since, x.From)
 	}
-	r.Note = fmt.Sprintf("absent %d times since %s, for %s in all", len(own), stamp(r.Since), roughly(sum(own, length)))
+	r.Note = fmt.Sprintf("absent %d times since %s, for %s in all", len(own), formatTime(r.Since), roughly(sum(own, length)))
 	if len(own) == 1 {
-		r.Note = fmt.Sprintf("it slept or hung for %s from %s on, while a standby stayed up", roughly(length(own[0])), stamp(r.Since))
+		r.Note = fmt.Sprintf("it slept or hung for %s from %s on, while a standby stayed up", roughly(length(own[0])), formatTime(r.Since))
 	}
 	return r
 }
@@ -102,7 +102,7 @@ func (a *assessment) recentNotReady(host string, own []fitness.Absence) *fitness
 	x := find(own, func(x fitness.Absence) bool {
 		return x.Cause == fitness.NotReady && a.in.Now.Sub(x.To) < a.in.Policy.Window()
 	})
-	if x == nil || a.hosts[host].notReady() != nil || over(a.reading(host, fitness.Stability), 0) {
+	if x == nil || a.hosts[host].checkNodeReady() != nil || isOverFor(a.reading(host, fitness.Stability), 0) {
 		return nil
 	}
 	held := 1 + int(max(0, a.in.Now.Sub(x.To))/a.in.Policy.Period.Std())

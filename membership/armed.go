@@ -18,7 +18,7 @@ func Unarmed(in Inputs) []Refusal {
 		if !a.isVoter(name) && !h.Mark.IsEligible() {
 			continue
 		}
-		if r := a.unarmed(name, "it carries out no orders"); r != nil {
+		if r := a.checkControlsServer(name, "it carries out no orders"); r != nil {
 			out = append(out, *r)
 		} else if !h.Reachable {
 			out = append(out, hold(NotQualified, name, "its agent does not answer: "+h.Error, onHost(name, agentStatus)))

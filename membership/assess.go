@@ -63,15 +63,15 @@ type pairReadings struct{ out, back *fitness.Reading }
 // cutDirection returns the reading of the direction in which the newest pings were lost, or nil.
 func (b pairReadings) cutDirection() *fitness.Reading {
 	for _, r := range []*fitness.Reading{b.out, b.back} {
-		if cutOff(r) {
+		if isCutOff(r) {
 			return r
 		}
 	}
 	return nil
 }
 
-// worst returns the higher figure of the two directions.
-func (b pairReadings) worst() (f fitness.Figure) {
+// worstFigure returns the higher figure of the two directions.
+func (b pairReadings) worstFigure() (f fitness.Figure) {
 	for _, r := range []*fitness.Reading{b.out, b.back} {
 		if r != nil {
 			f = max(f, r.Figure)
@@ -138,10 +138,10 @@ func (a *assessment) indexReading(r *fitness.Reading) {
 	if r.Signal == fitness.RTT {
 		i, toVoter := a.rank[r.Peer]
 		if toVoter {
-			storeOnce(&a.of(r.Host).pings[i].out, r)
+			storeOnce(&a.readingsOf(r.Host).pings[i].out, r)
 		}
 		if i, ok := a.rank[r.Host]; ok {
-			storeOnce(&a.of(r.Peer).pings[i].back, r)
+			storeOnce(&a.readingsOf(r.Peer).pings[i].back, r)
 		} else if !toVoter {
 			pair := [2]string{r.Host, r.Peer}
 			kept := a.standbys[pair]
@@ -149,9 +149,9 @@ func (a *assessment) indexReading(r *fitness.Reading) {
 			a.standbys[pair] = kept
 		}
 	} else if i := slices.Index(fitness.HostSignals[:], r.Signal); i >= 0 {
-		storeOnce(&a.of(r.Host).own[i], r)
+		storeOnce(&a.readingsOf(r.Host).own[i], r)
 	} else if r.Band == fitness.Over && r.Signal.Spec().Ranks {
-		h := a.of(r.Host)
+		h := a.readingsOf(r.Host)
 		h.warnings = append(h.warnings, r)
 	}
 }
@@ -165,40 +165,41 @@ func storeOnce(slot **fitness.Reading, r *fitness.Reading) {
 	*slot = r
 }
 
-// of returns the readings of a host. For a host that is not in the view they are empty, and nobody keeps them.
-func (a *assessment) of(host string) *readings {
+// readingsOf returns the readings of a host. For a host that is not in the view they are empty, and nobody
+// keeps them.
+func (a *assessment) readingsOf(host string) *readings {
 	if r := a.read[host]; r != nil {
 		return r
 	}
 	return &readings{}
 }
 
-// with returns the readings of both directions between two hosts.
-func (a *assessment) with(host, peer string) pairReadings {
+// roundTrips returns the readings of both directions between two hosts.
+func (a *assessment) roundTrips(host, peer string) pairReadings {
 	if i, votes := a.rank[peer]; votes {
-		return a.of(host).pings[i]
+		return a.readingsOf(host).pings[i]
 	}
 	if i, votes := a.rank[host]; votes {
-		b := a.of(peer).pings[i]
+		b := a.readingsOf(peer).pings[i]
 		return pairReadings{b.back, b.out}
 	}
 	return pairReadings{a.standbys[[2]string{host, peer}], a.standbys[[2]string{peer, host}]}
 }
 
-// measured reports whether a host has a reading of its round trip to another.
-func (a *assessment) measured(host, peer string) bool { return a.with(host, peer).out != nil }
+// hasRoundTrip reports whether a host has a reading of its round trip to another.
+func (a *assessment) hasRoundTrip(host, peer string) bool { return a.roundTrips(host, peer).out != nil }
 
 // findBlame finds who is to blame for what has been over its limit for that many evaluations.
 func (a *assessment) findBlame(evaluations int) fitness.Blame {
 	own := map[string]bool{}
 	for _, v := range a.voters {
-		own[v] = slices.ContainsFunc(a.of(v).own[:], func(r *fitness.Reading) bool {
-			return over(r, evaluations) && !(a.isExcused(v) && r.Signal.Spec().Slows())
+		own[v] = slices.ContainsFunc(a.readingsOf(v).own[:], func(r *fitness.Reading) bool {
+			return isOverFor(r, evaluations) && !(a.isExcused(v) && r.Signal.Spec().Slows())
 		})
 	}
 	others := slices.DeleteFunc(slices.Clone(a.names), func(h string) bool { return a.isVoter(h) || a.isExcused(h) })
 	return fitness.Find(fitness.Fleet{Voters: a.voters, Others: others, Own: own,
-		Slow: func(x, y string) bool { return a.slow(x, y, evaluations) && !a.isExcused(x) && !a.isExcused(y) }, Fast: a.isFast})
+		Slow: func(x, y string) bool { return a.isSlow(x, y, evaluations) && !a.isExcused(x) && !a.isExcused(y) }, Fast: a.isFast})
 }
 
 // correctSuspects corrects the suspects of a whole window by what is slow now. The pairs of one slow
@@ -220,16 +221,16 @@ func correctSuspects(whole, now []fitness.Suspect) []fitness.Suspect {
 	return out
 }
 
-// slow reports whether a host's pair with a voter has been over the voters' limit, in either
+// isSlow reports whether a host's pair with a voter has been over the voters' limit, in either
 // direction, for that many evaluations.
-func (a *assessment) slow(host, voter string, evaluations int) bool {
-	b := a.with(host, voter)
-	return over(b.out, evaluations) || over(b.back, evaluations)
+func (a *assessment) isSlow(host, voter string, evaluations int) bool {
+	b := a.roundTrips(host, voter)
+	return isOverFor(b.out, evaluations) || isOverFor(b.back, evaluations)
 }
 
 // isUnsteady reports whether a pair is measured, but has not been fast for a whole window.
 func (a *assessment) isUnsteady(host, voter string) bool {
-	b := a.with(host, voter)
+	b := a.roundTrips(host, voter)
 	wavers := func(r *fitness.Reading) bool {
 		return r != nil && r.Band != fitness.Unknown && (r.Band != fitness.Under || !r.Whole())
 	}
@@ -238,13 +239,13 @@ func (a *assessment) isUnsteady(host, voter string) bool {
 
 // isFast reports whether a host's pair with a voter is measured and not slow.
 func (a *assessment) isFast(host, voter string) bool {
-	b := a.with(host, voter)
+	b := a.roundTrips(host, voter)
 	known := func(r *fitness.Reading) bool { return r != nil && r.Band != fitness.Unknown }
-	return (known(b.out) || known(b.back)) && !a.slow(host, voter, 0)
+	return (known(b.out) || known(b.back)) && !a.isSlow(host, voter, 0)
 }
 
-// over reports whether a reading has been over its limit for at least that many evaluations.
-func over(r *fitness.Reading, evaluations int) bool {
+// isOverFor reports whether a reading has been over its limit for at least that many evaluations.
+func isOverFor(r *fitness.Reading, evaluations int) bool {
 	return r != nil && r.Band == fitness.Over && r.Held >= evaluations
 }
 
@@ -258,13 +259,13 @@ func without(hosts []string, not []string) []string {
 // make all three unfit. If nothing tells which end of a slow pair is to blame, the pair counts
 // against both.
 func (a *assessment) verdict(host string) fitness.Verdict {
-	return fitness.Judge(host, a.forgiven(host, a.evidence(host, a.beside(host))))
+	return fitness.Judge(host, a.withoutExcusedReadings(host, a.evidence(host, a.referencePeers(host))))
 }
 
 // verdictDuring returns the verdict on a host during an operation. It leaves out the outgoing voter: a slow
 // pair with that one says nothing about another host. The new voter is judged by the operation's goal.
 func (a *assessment) verdictDuring(host string, op Operation) fitness.Verdict {
-	beside := a.beside(host)
+	beside := a.referencePeers(host)
 	if op.Change() == Grow && host == op.In {
 		beside = without(beside, a.witnessed())
 	}
@@ -273,28 +274,28 @@ func (a *assessment) verdictDuring(host string, op Operation) fitness.Verdict {
 	}
 	g := op.goal()
 	if host != op.In || g.Voters == nil && op.Change() != Grow {
-		return fitness.Judge(host, a.forgiven(host, a.evidence(host, beside)))
+		return fitness.Judge(host, a.withoutExcusedReadings(host, a.evidence(host, beside)))
 	}
 	if g.Voters != nil {
 		beside = only(g.Beside, func(h string) bool { return slices.Contains(beside, h) })
 	}
-	evidence := a.forgiven(host, a.evidence(host, beside))
-	return fitness.Judge(host, only(evidence, func(r fitness.Reading) bool { return !a.tolerable(r, g.Tolerated) }))
+	evidence := a.withoutExcusedReadings(host, a.evidence(host, beside))
+	return fitness.Judge(host, only(evidence, func(r fitness.Reading) bool { return !a.isTolerable(r, g.Tolerated) }))
 }
 
-// tolerable reports whether a reading may miss its limit. Memory must still be safe, and pings must arrive.
-func (a *assessment) tolerable(r fitness.Reading, tolerated []fitness.Signal) bool {
-	return slices.Contains(tolerated, r.Signal) && !a.endangers(&r) && !cutOff(&r)
+// isTolerable reports whether a reading may miss its limit. Memory must still be safe, and pings must arrive.
+func (a *assessment) isTolerable(r fitness.Reading, tolerated []fitness.Signal) bool {
+	return slices.Contains(tolerated, r.Signal) && !a.endangers(&r) && !isCutOff(&r)
 }
 
 // ownReadings returns the readings that concern the host alone, without its round trips.
 func (a *assessment) ownReadings(host string) []fitness.Reading { return a.evidence(host, nil) }
 
-// beside returns the hosts against which a host's round trips are judged.
-func (a *assessment) beside(host string) []string {
+// referencePeers returns the hosts against which a host's round trips are judged.
+func (a *assessment) referencePeers(host string) []string {
 	switch {
 	case a.core != nil && (!a.isVoter(host) || slices.Contains(a.core, host)):
-		return only(slices.Clone(a.core), func(h string) bool { return a.measured(host, h) && a.hosts[h].Reachable })
+		return only(slices.Clone(a.core), func(h string) bool { return a.hasRoundTrip(host, h) && a.hosts[h].Reachable })
 	case slices.Contains(a.now.Certain, host):
 		return a.voters
 	}
@@ -307,11 +308,11 @@ func (a *assessment) worstRoundTrip() *fitness.Figure {
 	var worst *fitness.Figure
 	for i, x := range a.voters {
 		for _, y := range a.voters[i+1:] {
-			b := a.with(x, y)
+			b := a.roundTrips(x, y)
 			if b.out == nil || b.back == nil || b.out.Band == fitness.Unknown || b.back.Band == fitness.Unknown {
 				return nil
 			}
-			if w := b.worst(); worst == nil || w > *worst {
+			if w := b.worstFigure(); worst == nil || w > *worst {
 				worst = &w
 			}
 		}

@@ -51,7 +51,7 @@ func (a *assessment) witnessed() []string {
 
 // crowd is the largest number of these hosts in one zone. A host without a zone shares it with nobody.
 func (a *assessment) crowd(hosts []string) (most int) {
-	for _, n := range a.zones(hosts) {
+	for _, n := range a.countByZone(hosts) {
 		most = max(most, n)
 	}
 	return most
@@ -59,7 +59,7 @@ func (a *assessment) crowd(hosts []string) (most int) {
 
 // stand returns what a host is ranked by, or why it cannot take a place.
 func (a *assessment) stand(host string, place vacancy) (fitness.Standing, *Refusal) {
-	if r := cmp.Or(a.lacks(host, place, planning), a.worseThanOutgoing(host, place)); r != nil {
+	if r := cmp.Or(a.checkNeeds(host, place, planning), a.worseThanOutgoing(host, place)); r != nil {
 		return fitness.Standing{}, new(place.refuses(*r))
 	}
 	return a.standing(host, place), nil
@@ -85,7 +85,7 @@ func (s *search) againstCandidate(to *route, in string, place vacancy) *Refusal 
 			return new(hold(SamplesMissing, in, "its "+string(r.Signal)+" is not measured yet", windowsFull))
 		case r.Peer != "" && expected(&r) > s.electionTimeout()/2:
 			return refuse("its round trip to " + r.Peer + " takes over half the election timeout")
-		case likelyShortfall(&r) == 0, s.tolerable(r, place.tolerated), s.best && r.Signal == fitness.Memory, s.peerWasTheCause(&r):
+		case likelyShortfall(&r) == 0, s.isTolerable(r, place.tolerated), s.best && r.Signal == fitness.Memory, s.peerWasTheCause(&r):
 		case s.best && !to.gains && r.Signal != fitness.Stability:
 			return refuse(fmt.Sprintf("it misses the limit for %s, and is no clear gain: the expected cost would be %s instead of %s",
 				r.Signal, to.doubted().Text("s"), to.before.Text("s")))
@@ -103,18 +103,18 @@ func (s *search) againstCandidate(to *route, in string, place vacancy) *Refusal 
 // peerWasTheCause reports whether a link's repeated trouble has ended, and a voter had the same towards that peer.
 func (a *assessment) peerWasTheCause(link *fitness.Reading) bool {
 	calmAgain := func(r *fitness.Reading) bool { return r.Band == fitness.Under && repeated(r) }
-	return link.Peer != "" && calmAgain(link) && slices.ContainsFunc(a.voters, func(v string) bool { return calmAgain(a.pair(v, link.Peer)) })
+	return link.Peer != "" && calmAgain(link) && slices.ContainsFunc(a.voters, func(v string) bool { return calmAgain(a.pairReading(v, link.Peer)) })
 }
 
 // worseThanOutgoing checks a candidate's round trips to the voters that it is not judged beside. They may
 // miss the limit, but not be slower than those of the voter that it replaces.
 func (a *assessment) worseThanOutgoing(host string, place vacancy) *Refusal {
 	for _, v := range a.voters {
-		if v == place.out || slices.Contains(place.beside, v) || !a.slow(host, v, 0) {
+		if v == place.out || slices.Contains(place.beside, v) || !a.isSlow(host, v, 0) {
 			continue
 		}
-		if is, was := expected(a.pair(host, v)), expected(a.pair(place.out, v)); slower(is, was) {
-			return new(hold(NoCandidate, host, fmt.Sprintf("it is slow too: its round trip to %s takes %s, that of %s %s", v, is.Text("s"), place.out, was.Text("s")), a.fitWhole(host)))
+		if is, was := expected(a.pairReading(host, v)), expected(a.pairReading(place.out, v)); slower(is, was) {
+			return new(hold(NoCandidate, host, fmt.Sprintf("it is slow too: its round trip to %s takes %s, that of %s %s", v, is.Text("s"), place.out, was.Text("s")), a.waitUntilFitAdvice(host)))
 		}
 	}
 	return nil
@@ -126,7 +126,7 @@ func (s *search) shortlist() (pool []string) {
 	if len(s.leavers) == 0 {
 		return nil
 	}
-	place, begun := s.vacancy(""), s.unfinished().Voters
+	place, begun := s.vacancy(""), s.unfinishedGoal().Voters
 	misses, paired := map[string]int{}, map[string]bool{}
 	for pair := range s.standbys { // only these can be part of a destination with several new voters
 		paired[pair[0]] = len(s.blame.Hosts) > 1
@@ -142,7 +142,7 @@ func (s *search) shortlist() (pool []string) {
 		return cmp.Or(misses[x.Host]-misses[y.Host], first(paired[x.Host], paired[y.Host]), s.compare(x, y))
 	})
 	for _, c := range ranked {
-		suits := func(out string) bool { return s.disqualifies(c.Host, vacancy{out: out}) == nil }
+		suits := func(out string) bool { return s.checkNeedsExceptFitness(c.Host, vacancy{out: out}) == nil }
 		if len(pool) < max(3, 11-len(s.voters)) && slices.ContainsFunc(s.leavers, suits) {
 			pool = append(pool, c.Host)
 		}
@@ -159,9 +159,9 @@ func (a *assessment) standing(host string, place vacancy) fitness.Standing {
 	}
 	s.Relayed = slices.ContainsFunc(h.Facts.Paths, func(p fitness.Path) bool { return p.Kind == "relayed" && slices.Contains(place.beside, p.Peer) })
 	for _, v := range place.beside {
-		s.WorstRTT = max(s.WorstRTT, a.with(host, v).worst())
+		s.WorstRTT = max(s.WorstRTT, a.roundTrips(host, v).worstFigure())
 	}
-	warnings := each(a.of(host).warnings, func(r *fitness.Reading) string { return r.Signal.Spec().Name + " " + r.Figure.Text(r.Signal.Unit()) })
+	warnings := each(a.readingsOf(host).warnings, func(r *fitness.Reading) string { return r.Signal.Spec().Name + " " + r.Figure.Text(r.Signal.Unit()) })
 	slices.Sort(warnings) // the order of the inputs decides nothing
 	s.Warnings = strings.Join(warnings, ", ")
 	return s

@@ -22,7 +22,7 @@ func (a *assessment) cost(voters, leaders []string) WriteCost {
 	trip := func(x, y string) fitness.Figure { return a.estimate(x, y).time }
 	c := WriteCost{fitness.Inf, fitness.Inf}
 	for _, leader := range leaders {
-		if len(leaders) == 1 || !a.witness(leader) {
+		if len(leaders) == 1 || !a.isWitness(leader) {
 			c.Write = min(c.Write, fitness.MeanWrite(voters, leader, 0, fsync, trip))
 			c.Degraded = min(c.Degraded, fitness.MeanWrite(voters, leader, Tolerance(len(voters), len(voters)), fsync, trip))
 		}
@@ -46,15 +46,15 @@ func (a *assessment) estimate(host, peer string) estimate {
 	}
 	r := a.reading(host, fitness.WALFsync)
 	if peer != "" {
-		if r = a.pair(host, peer); recordOf(r).Windows == 0 { // the peer remembers a host that is away
-			r = a.pair(peer, host)
+		if r = a.pairReading(host, peer); recordOf(r).Windows == 0 { // the peer remembers a host that is away
+			r = a.pairReading(peer, host)
 		}
 	}
 	e := estimate{expected(r), recordOf(r).Windows}
 	switch {
 	case peer == "" && e.windows == 0 && !a.hosts[host].Reachable: // its disk gets the benefit of the doubt
 		e.time = 0
-	case over(r, 0) && r.P50 < fitness.Inf && (!a.isVoter(host) || peer != "" && !a.isVoter(peer)): // a standby's new trouble counts at once
+	case isOverFor(r, 0) && r.P50 < fitness.Inf && (!a.isVoter(host) || peer != "" && !a.isVoter(peer)): // a standby's new trouble counts at once
 		e.time = max(e.time, r.P50)
 	}
 	a.estimates[[2]string{host, peer}] = e

@@ -50,10 +50,10 @@ func (a *assessment) planRemoveDead(q Request) wantedChange {
 	stay := slices.Sorted(slices.Values(each(answering, Member.Label)))
 	why := q.describeReason(fmt.Sprintf("says that %s is gone for good", q.Dead))
 	if !x.Since.IsZero() {
-		why += fmt.Sprintf("; its member %s has not answered since %s", x.ID, stamp(x.Since))
+		why += fmt.Sprintf("; its member %s has not answered since %s", x.ID, formatTime(x.Since))
 	}
 	why += fmt.Sprintf("; %s answer, and %d of the remaining %d are a quorum", strings.Join(stay, ", "), Quorum(n-1), n-1)
-	w.plan = &Plan{Out: q.Dead, Dead: true, OutMember: x.ID, Why: why, Figures: data(nil), Steps: steps(RemoveDead, q.Dead, ""), Ranked: []string{}}
+	w.plan = &Plan{Out: q.Dead, Dead: true, OutMember: x.ID, Why: why, Figures: figuresOf(nil), Steps: planSteps(RemoveDead, q.Dead, ""), Ranked: []string{}}
 	return w
 }
 

@@ -147,7 +147,7 @@ func (a *assessment) countFitVoters(verdicts []fitness.Verdict) int {
 		return len(respondingVoters(a.in.View))
 	}
 	return count(verdicts, func(v fitness.Verdict) bool {
-		return a.isVoter(v.Host) && a.in.View.answers(v.Host) && (v.Status == fitness.Fit || v.Status == fitness.Marginal)
+		return a.isVoter(v.Host) && a.in.View.voterAnswers(v.Host) && (v.Status == fitness.Fit || v.Status == fitness.Marginal)
 	})
 }
 

@@ -57,7 +57,7 @@ func CanRepair(in Inputs, m Member) []Refusal {
 		case PairUnreachable:
 			return true
 		case VoterNotResponding: // the owner has confirmed a plan that names the silent members
-			return in.View.answers(r.Subject)
+			return in.View.voterAnswers(r.Subject)
 		}
 		return false
 	}), in)
@@ -67,5 +67,5 @@ func CanRepair(in Inputs, m Member) []Refusal {
 func (v View) isMaintenanceOver(d Downtime) bool {
 	h := v.host(d.Host)
 	rebooted := h != nil && h.Reachable && d.Boot != "" && h.Facts.System.BootID != d.Boot
-	return v.answers(d.Host) && (rebooted || d.Task == string(Defragment))
+	return v.voterAnswers(d.Host) && (rebooted || d.Task == string(Defragment))
 }

@@ -49,7 +49,7 @@ type move struct {
 }
 
 // forLimits reports whether the swap ends trouble that has lasted for a whole window.
-func (m move) forLimits() bool { return over(m.cured, fitness.Whole) }
+func (m move) forLimits() bool { return isOverFor(m.cured, fitness.Whole) }
 
 // search is the choice of a destination under one placement.
 type search struct {
@@ -66,7 +66,7 @@ type search struct {
 // newSearch finds the voters that may go and the candidates for their votes.
 func (a *assessment) newSearch(p Placement) *search {
 	s := &search{assessment: a, best: p == PlaceBest, present: a.cost(a.voters, a.voters)}
-	if g := a.unfinished(); s.best || !g.Best {
+	if g := a.unfinishedGoal(); s.best || !g.Best {
 		s.begun = g.Voters
 	}
 	s.leavers = only(slices.Clone(a.voters), func(v string) bool { return (len(a.troubles[v]) > 0 || s.mayGain(v)) && a.forbidden(v) == nil })
@@ -77,7 +77,7 @@ func (a *assessment) newSearch(p Placement) *search {
 
 // mayGain reports whether a voter may lose its vote for a gain: under "best", or to finish the begun destination.
 func (s *search) mayGain(voter string) bool {
-	return !s.witness(voter) && (s.best || s.begun != nil && !slices.Contains(s.begun, voter))
+	return !s.isWitness(voter) && (s.best || s.begun != nil && !slices.Contains(s.begun, voter))
 }
 
 func (s *search) keepsZones(r *route) bool {
@@ -143,7 +143,7 @@ func (s *search) outline(outs, ins []string) *route {
 	r := &route{outs: outs, ins: ins, voters: slices.Sorted(slices.Values(slices.Concat(staying, ins)))}
 	n := len(r.voters)
 	distant := only(staying, func(v string) bool {
-		return count(r.voters, func(h string) bool { return h != v && likelyShortfall(s.pair(h, v)) > 0 }) >= Quorum(n)
+		return count(r.voters, func(h string) bool { return h != v && likelyShortfall(s.pairReading(h, v)) > 0 }) >= Quorum(n)
 	})
 	if len(distant) > Tolerance(n, n) {
 		distant = nil
@@ -173,7 +173,7 @@ func (s *search) findSwaps(r *route) bool {
 	}
 	slices.SortFunc(moves, s.movesFirst)
 	if r.moves = s.order(r, s.voters, moves, map[string]bool{}); r.moves != nil {
-		r.waits = s.lacks(r.moves[0].In, r.moves[0].place, planning)
+		r.waits = s.checkNeeds(r.moves[0].In, r.moves[0].place, planning)
 	} else if s.crowded == nil && !s.keepsZones(r) {
 		s.crowded = r.voters
 	}

@@ -91,7 +91,7 @@ func TestRefusalsForTheOwnerNameACommand(t *testing.T) {
 	const program = `(sudo )?(suffrage|systemctl|journalctl|etcdctl|kubectl|rm) \S`
 	inNextStep, inManual := regexp.MustCompile(`(^|: )`+program), regexp.MustCompile("`"+program)
 	nextSteps := map[string][]string{}
-	for code, next := range lasting {
+	for code, next := range lastingAdvice {
 		nextSteps[string(code)] = []string{next}
 	}
 	for _, m := range regexp.MustCompile(`(?m)^owner(?: for \S+)? ([a-z-]+)[(:].*\n  → (.*)`).FindAllStringSubmatch(scripts(t), -1) {

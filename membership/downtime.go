@@ -68,7 +68,7 @@ func (d Downtime) Validate() error {
 
 // String is "in maintenance until 2026-03-01T14:00:00Z, by anna: new SSD".
 func (d Downtime) String() string {
-	text := "in maintenance until " + stamp(d.Until) + ", by " + d.By
+	text := "in maintenance until " + formatTime(d.Until) + ", by " + d.By
 	if d.Reason != "" {
 		text += ": " + d.Reason
 	}
@@ -109,8 +109,8 @@ func (in Inputs) DowntimeOf(host string) *Downtime {
 	return find(in.Downtimes(), func(d Downtime) bool { return d.Host == host })
 }
 
-// isDown reports whether a host is in maintenance, or about to be.
-func (in Inputs) isDown(host string) bool { return in.DowntimeOf(host) != nil }
+// isInMaintenance reports whether a host is in maintenance, or about to be.
+func (in Inputs) isInMaintenance(host string) bool { return in.DowntimeOf(host) != nil }
 
 // canTakeOverLock reports whether the host with the maintenance lock would pass it on.
 func (in Inputs) canTakeOverLock() bool {
@@ -149,7 +149,7 @@ func guardDowntime(a *assessment, c change) (refusals []Refusal) {
 
 // needNoMaintenance keeps a host that is in maintenance from getting a vote.
 func needNoMaintenance(a *assessment, h *Host, _ vacancy) *Refusal {
-	if !a.in.isDown(h.Name) {
+	if !a.in.isInMaintenance(h.Name) {
 		return nil
 	}
 	return new(a.in.maintenanceRefusal(h.Name))
@@ -163,7 +163,7 @@ func guardRemainingQuorum(a *assessment, c change) []Refusal {
 	}
 	return []Refusal{owner(NoTolerance, c.leaves.Label(),
 		fmt.Sprintf("without it nothing can be written: %s, and %d must answer", formatVoters(n), Quorum(n)),
-		"give other hosts a vote: suffrage target 3").with("voters", int64(n-1), int64(Quorum(n)), "1")}
+		"give other hosts a vote: suffrage target 3").withFigure("voters", int64(n-1), int64(Quorum(n)), "1")}
 }
 
 // guardOtherAPIServer keeps the last working API server on. A voter of unknown grade counts as one,
@@ -176,14 +176,14 @@ func guardOtherAPIServer(a *assessment, c change) []Refusal {
 	var refusals []Refusal
 	for _, other := range without(a.names, []string{host}) {
 		switch h := a.hosts[other]; {
-		case !a.isVoter(other) && (h.Node == nil || !h.Node.ControlPlane || a.in.isDown(other)): // a server may run without etcd
+		case !a.isVoter(other) && (h.Node == nil || !h.Node.ControlPlane || a.in.isInMaintenance(other)): // a server may run without etcd
 		case h.Grade() == fitness.EtcdOnly && h.server().Stepped:
 			next = "suffrage regrade " + other + " full"
 		case h.Grade() == fitness.EtcdOnly, h.Grade() == "" && h.Node != nil && !h.Node.ControlPlane && h.Reachable:
-		case h.notReady() == nil:
+		case h.checkNodeReady() == nil:
 			return nil
 		default:
-			r := *h.notReady()
+			r := *h.checkNodeReady()
 			r.Detail = fmt.Sprintf("its API server must serve while %s is down, but %s", host, r.Detail)
 			refusals = append(refusals, r)
 		}
@@ -259,7 +259,7 @@ func LeadAway(in Inputs, host, by string) *LeaderMove {
 	}
 	m := a.planMoveToFastest(func(v string) bool { return a.checkMayLead(v, a.mayLeadNow) == nil })
 	if m == nil {
-		m = a.planMoveToFastest(in.View.answers)
+		m = a.planMoveToFastest(in.View.voterAnswers)
 	}
 	if m != nil {
 		m.By, m.Why = by, host+" goes into maintenance; "+m.Why
@@ -299,7 +299,7 @@ func Returning(in Inputs, host string) []Refusal {
 			r.Subject = host
 			refusals = append(refusals, *r)
 		}
-		if r := cmp.Or(h.notReady(), h.checkStaleNode(d), a.checkVoterServes(h)); r != nil {
+		if r := cmp.Or(h.checkNodeReady(), h.checkStaleNode(d), a.checkVoterServes(h)); r != nil {
 			refusals = append(refusals, *r)
 		}
 	}

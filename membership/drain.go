@@ -140,9 +140,9 @@ func (m *stateMachine) sinceStart() time.Duration {
 	return m.since(m.op.Begun)
 }
 
-// undrainable refuses automatic changes of a host whose last drain failed, because each attempt evicts
+// checkFailedDrains refuses automatic changes of a host whose last drain failed, because each attempt evicts
 // its other pods again. The wait is that of a quarantine, at most a day.
-func (a *assessment) undrainable(host string) *Refusal {
+func (a *assessment) checkFailedDrains(host string) *Refusal {
 	if a.in.Request != nil || !a.in.shouldDrain(host) {
 		return nil
 	}
@@ -166,5 +166,5 @@ func (a *assessment) undrainable(host string) *Refusal {
 		return nil
 	}
 	return new(owner(DrainFailed, host, last.TurnedBack,
-		fmt.Sprintf("let those pods move, then: suffrage clear-quarantine %s; otherwise Suffrage tries again at %s", host, stamp(retry))))
+		fmt.Sprintf("let those pods move, then: suffrage clear-quarantine %s; otherwise Suffrage tries again at %s", host, formatTime(retry))))
 }

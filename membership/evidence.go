@@ -16,7 +16,7 @@ func (a *assessment) evidence(host string, voters []string) []fitness.Reading {
 		a.scratch = make([]fitness.Reading, 0, len(fitness.HostSignals)+len(a.voters)+1)
 	}
 	out := a.scratch[:0]
-	for i, r := range a.of(host).own {
+	for i, r := range a.readingsOf(host).own {
 		if r == nil {
 			r = new(a.missingReading(fitness.HostSignals[i], host, ""))
 		}
@@ -24,7 +24,7 @@ func (a *assessment) evidence(host string, voters []string) []fitness.Reading {
 	}
 	for _, v := range voters {
 		if v != host {
-			out = append(out, *a.pair(host, v))
+			out = append(out, *a.pairReading(host, v))
 		}
 	}
 	a.scratch = out
@@ -33,7 +33,7 @@ func (a *assessment) evidence(host string, voters []string) []fitness.Reading {
 
 // reading returns a host's own reading of a signal. It is unknown if there is none.
 func (a *assessment) reading(host string, s fitness.Signal) *fitness.Reading {
-	if r := a.of(host).own[slices.Index(fitness.HostSignals[:], s)]; r != nil {
+	if r := a.readingsOf(host).own[slices.Index(fitness.HostSignals[:], s)]; r != nil {
 		return r
 	}
 	return new(a.missingReading(s, host, ""))
@@ -42,12 +42,12 @@ func (a *assessment) reading(host string, s fitness.Signal) *fitness.Reading {
 // counterpart is another host's reading of the same signal, and towards the same peer.
 func (a *assessment) counterpart(r *fitness.Reading, host string) *fitness.Reading {
 	if r.Peer != "" {
-		return a.pair(host, r.Peer)
+		return a.pairReading(host, r.Peer)
 	}
 	return a.reading(host, r.Signal)
 }
 
-// pair returns the worse of the two round-trip readings between a host and a voter.
+// pairReading returns the worse of the two round-trip readings between a host and a voter.
 //
 // If the host's own reading is unknown, so is the pair, because a dead probe is never fine.
 // Exception: the voter finds the pair slow. So a silent host is judged by the pings that others
@@ -55,8 +55,8 @@ func (a *assessment) counterpart(r *fitness.Reading, host string) *fitness.Readi
 //
 // If only the voter's reading is unknown, that does not count here. It is a refusal about the
 // voter. Otherwise an agent that has just started would make every voter unknown.
-func (a *assessment) pair(host, voter string) *fitness.Reading {
-	b := a.with(host, voter)
+func (a *assessment) pairReading(host, voter string) *fitness.Reading {
+	b := a.roundTrips(host, voter)
 	out := b.out
 	if out == nil {
 		out = new(a.missingReading(fitness.RTT, host, voter))
@@ -96,7 +96,7 @@ func (a *assessment) missingReading(s fitness.Signal, host, peer string) fitness
 
 // violations are the readings by which a voter has been unfit for a whole window.
 func (a *assessment) violations(voter string) []fitness.Reading {
-	return only(a.evidence(voter, a.voters), func(r fitness.Reading) bool { return over(&r, fitness.Whole) })
+	return only(a.evidence(voter, a.voters), func(r fitness.Reading) bool { return isOverFor(&r, fitness.Whole) })
 }
 
 // isUnknown reports whether a reading cannot be judged, for instance because samples are missing.
@@ -105,9 +105,9 @@ func isUnknown(r fitness.Reading) bool { return r.Band == fitness.Unknown }
 // missesCandidateLimit reports whether a reading is unknown, or not good enough for a new voter.
 func missesCandidateLimit(r fitness.Reading) bool { return r.Band != fitness.Under }
 
-// data turns readings into the figures of a refusal or a plan. For an unknown reading, the
+// figuresOf turns readings into the figures of a refusal or a plan. For an unknown reading, the
 // figure is its number of samples.
-func data(readings []fitness.Reading) []Datum {
+func figuresOf(readings []fitness.Reading) []Datum {
 	out := make([]Datum, 0, len(readings))
 	for _, r := range readings {
 		limit := r.Limit.Candidate
@@ -124,7 +124,7 @@ func data(readings []fitness.Reading) []Datum {
 	return out
 }
 
-// describe puts at most so many readings into words, the worst first.
-func describe(readings []fitness.Reading, most int) string {
+// describeReadings puts at most so many readings into words, the worst first.
+func describeReadings(readings []fitness.Reading, most int) string {
 	return joinAtMost(each(fitness.Judge("", readings).Reasons, fitness.Reason.String), most)
 }

@@ -18,7 +18,7 @@ func (in Inputs) describeExpiredCert(h *Host) string {
 	if h.Facts.Endpoint != nil { // the agent tells the earlier of the two
 		what = "its host.crt or datastore.crt"
 	}
-	return what + " expired on " + stamp(time.UnixMicro(h.Facts.CertificateExpires))
+	return what + " expired on " + formatTime(time.UnixMicro(h.Facts.CertificateExpires))
 }
 
 // renewAdvice tells the owner how to renew the expired certificates of hosts. All hosts of a fleet renew theirs

@@ -30,7 +30,7 @@ func (a *assessment) warnFilling() []string {
 	for _, v := range a.voters {
 		if h := a.hosts[v]; h.Reachable && h.Facts.Disk != "" && h.Facts.DiskFree < 2*logRoom {
 			next := "free some space there"
-			if a.in.Open == nil && a.in.View.answers(v) { // otherwise the swap would be refused
+			if a.in.Open == nil && a.in.View.voterAnswers(v) { // otherwise the swap would be refused
 				next += ", or take its vote: " + a.in.swapCommand(v, "STANDBY")
 			}
 			out = append(out, fmt.Sprintf("the disk of %s has %s free, and its etcd stops if its next log file of 64 MiB does not fit: %s",
@@ -106,7 +106,7 @@ func guardDatabaseRoom(in Inputs) []Refusal {
 			out = append(out, owner(DatabaseFull, m.Label(),
 				fmt.Sprintf("its database has %d KiB left of %s, but an operation's records need %s",
 					left>>10, formatBytes(m.Quota), formatBytes(operationRoom)),
-				m.spaceAdvice()+" (docs/reference/refusals.md#database-full)").with("database_free", left, operationRoom, "B"))
+				m.spaceAdvice()+" (docs/reference/refusals.md#database-full)").withFigure("database_free", left, operationRoom, "B"))
 		}
 	}
 	return out

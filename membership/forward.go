@@ -129,7 +129,7 @@ func (m *stateMachine) checkNewcomerNeeds(at phase) *Refusal {
 	if m.inputs.View.host(m.op.In) == nil {
 		return new(owner(NoCandidate, m.op.In, "it was removed from the roster", "add it to the roster again, or: suffrage operations stop "+m.op.ID))
 	}
-	return m.fleet.lacks(m.op.In, vacancy{out: m.op.Out}, at)
+	return m.fleet.checkNeeds(m.op.In, vacancy{out: m.op.Out}, at)
 }
 
 // promoteLearner starts the learner's etcd if it does not run, and gives it its vote once the guards allow
@@ -279,12 +279,12 @@ func (m *stateMachine) checkNewVoter() []Refusal {
 	}
 	// Samples from before its vote do not count, and the soak is shorter than a window.
 	for _, r := range m.fleet.ownReadings(m.op.In) {
-		if r.Doomed() && !m.fleet.tolerable(r, m.op.goal().Tolerated) {
+		if r.Doomed() && !m.fleet.isTolerable(r, m.op.goal().Tolerated) {
 			refusal := hold(NewVoterUnfit, m.op.In,
 				fmt.Sprintf("since it votes, %d of %d samples of %s have violated the limit of %s",
 					r.Over, r.Count, r.Signal, r.Limit.Voter.Text(r.Signal.Unit())),
 				m.waitForNewcomerAdvice(fmt.Sprintf("has %d samples that show it is fit", fitness.WindowSize)))
-			refusal.Figures = data([]fitness.Reading{r})
+			refusal.Figures = figuresOf([]fitness.Reading{r})
 			return []Refusal{refusal}
 		}
 	}
@@ -311,7 +311,7 @@ func (m *stateMachine) checkStillQualified() []Refusal {
 	if len(silent) == 0 {
 		return nil
 	}
-	return []Refusal{hold(NewVoterUnfit, m.op.In, "", m.waitForNewcomerAdvice("is measured again")).about(silent, 3)}
+	return []Refusal{hold(NewVoterUnfit, m.op.In, "", m.waitForNewcomerAdvice("is measured again")).withReadings(silent, 3)}
 }
 
 // waitForNewcomerAdvice returns the advice to wait until the new voter does something, such as "answers".
@@ -339,7 +339,7 @@ func (m *stateMachine) checkCaughtUp() []Refusal {
 	}
 	return []Refusal{hold(VoterLagging, m.op.In,
 		fmt.Sprintf("it is %d entries behind, limit %d", lag, maxLagVoting), m.waitForNewcomerAdvice("has caught up")).
-		with("raft_lag", int64(min(lag, 1<<62)), maxLagVoting, "1")}
+		withFigure("raft_lag", int64(min(lag, 1<<62)), maxLagVoting, "1")}
 }
 
 // finish returns the act that ends the operation with an outcome.

@@ -64,7 +64,7 @@ func (a *assessment) cures(trouble *fitness.Reading, host string, towards []stri
 		return better(trouble, a.reading(host, trouble.Signal))
 	}
 	return slices.ContainsFunc(towards, func(v string) bool {
-		return v != trouble.Host && v != host && a.measured(host, v) && better(a.pair(trouble.Host, v), a.pair(host, v))
+		return v != trouble.Host && v != host && a.hasRoundTrip(host, v) && better(a.pairReading(trouble.Host, v), a.pairReading(host, v))
 	})
 }
 

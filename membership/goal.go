@@ -93,9 +93,9 @@ func (o Operation) Reasons() []Datum {
 	return only(slices.Clone(o.Figures), func(d Datum) bool { return !strings.HasPrefix(d.Name, goalPrefix) })
 }
 
-// unfinished returns the goal of the controller's last swap if it has not been reached, or the zero value. A goal
-// ends after a day, and when somebody else changes the voters.
-func (a *assessment) unfinished() Goal {
+// unfinishedGoal returns the goal of the controller's last swap if it has not been reached, or the zero value.
+// A goal ends after a day, and when somebody else changes the voters.
+func (a *assessment) unfinishedGoal() Goal {
 	for _, op := range slices.Backward(a.history) {
 		if op.Outcome != Completed || op.Change().Regrades() {
 			continue

@@ -71,7 +71,7 @@ func guardGrades(a *assessment, c change) []Refusal {
 		if a.hosts[v].isSteppedDown() {
 			out = append(out, a.etcdOnlyRefusal(v))
 		}
-		if r := a.hosts[v].notReady(); r != nil {
+		if r := a.hosts[v].checkNodeReady(); r != nil {
 			out = append(out, *r)
 		}
 	}
@@ -116,10 +116,10 @@ func (a *assessment) etcdOnlyRefusal(host string) Refusal {
 	case op == nil:
 		return owner(GradeNotFull, host, "it is etcd-only, but no recorded operation made it so", up)
 	case op.By != ByController:
-		return owner(GradeNotFull, host, fmt.Sprintf("%s made it etcd-only at %s", op.By, stamp(op.Ended)), up)
+		return owner(GradeNotFull, host, fmt.Sprintf("%s made it etcd-only at %s", op.By, formatTime(op.Ended)), up)
 	case a.in.Policy.RegradeHeadroom <= 0:
 		return owner(GradeNotFull, host,
-			fmt.Sprintf("the controller made it etcd-only at %s, but automatic regrades are switched off now", stamp(op.Ended)), up)
+			fmt.Sprintf("the controller made it etcd-only at %s, but automatic regrades are switched off now", formatTime(op.Ended)), up)
 	}
 	r, need := a.memory(host), a.memoryForStepUp(host)
 	now := "an unknown amount is"
@@ -128,7 +128,7 @@ func (a *assessment) etcdOnlyRefusal(host string) Refusal {
 	}
 	refusal := hold(GradeNotFull, host,
 		fmt.Sprintf("it is etcd-only since %s because memory was short; it becomes full again after %s, when %s have been available for %s; %s available now",
-			stamp(op.Ended), stamp(op.Ended.Add(minEtcdOnlyTime)), need.Text("B"), a.in.Policy.holdTime(), now),
+			formatTime(op.Ended), formatTime(op.Ended.Add(minEtcdOnlyTime)), need.Text("B"), a.in.Policy.holdTime(), now),
 		wait+up+a.orSwapAdvice(host))
 	refusal.Figures = []Datum{{Name: string(fitness.Memory), Value: r.Figure, Limit: &need, Unit: "B", Count: r.Count, Since: r.Since}}
 	if r.Whole() && r.Figure < need && a.in.Now.After(op.Ended.Add(minEtcdOnlyTime)) { // waiting has not helped

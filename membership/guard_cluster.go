@@ -22,7 +22,7 @@ func checkView(in Inputs) []Refusal {
 		return []Refusal{in.View.unusableRefusal(in.View.whyUnusable())}
 	case age > maxViewAge:
 		return []Refusal{hold(MembershipUnknown, "",
-			fmt.Sprintf("the cluster was last read at %s, %s ago; the limit is %s", stamp(in.View.At), age.Round(time.Second), maxViewAge), next)}
+			fmt.Sprintf("the cluster was last read at %s, %s ago; the limit is %s", formatTime(in.View.At), age.Round(time.Second), maxViewAge), next)}
 	case len(in.View.Hosts) == 0:
 		return []Refusal{hold(MembershipUnknown, "", "no hosts are known", next)}
 	}
@@ -54,7 +54,7 @@ func guardCount(in Inputs) []Refusal {
 	n, p := len(in.View.Voters()), in.Policy
 	var out []Refusal
 	refuse := func(c Code, limit int, next, format string, args ...any) {
-		out = append(out, owner(c, "", fmt.Sprintf(format, args...), next).with("voters", int64(n), int64(limit), "1"))
+		out = append(out, owner(c, "", fmt.Sprintf(format, args...), next).withFigure("voters", int64(n), int64(limit), "1"))
 	}
 	target := askTarget
 	if n < 3 && p.Target < 3 {
@@ -81,7 +81,7 @@ func guardCount(in Inputs) []Refusal {
 		out = append(out, owner(AtCeiling, "", fmt.Sprintf("a change adds one member to these %d, but the maximum is %d", all, p.Maximum),
 			fmt.Sprintf("if you want that many, on each voter: sudo suffrage config set --local controller.maximum %d",
 				max(all, p.Target)+1)).
-			with("members", int64(all), int64(p.Maximum), "1"))
+			withFigure("members", int64(all), int64(p.Maximum), "1"))
 	}
 	return out
 }
@@ -93,7 +93,7 @@ func guardRemovals(in Inputs) []Refusal {
 	for _, r := range in.View.Removals {
 		if in.Open == nil || r.Operation != in.Open.ID {
 			out = append(out, owner(StaleRemoval, r.Host,
-				fmt.Sprintf("operation %s left a request to remove its member %s, made at %s", r.Operation, r.Member, stamp(r.At)),
+				fmt.Sprintf("operation %s left a request to remove its member %s, made at %s", r.Operation, r.Member, formatTime(r.At)),
 				"suffrage operations withdraw "+r.Host))
 		}
 	}

@@ -52,8 +52,8 @@ func guardCompared(in Inputs) []Refusal {
 			since = d.At
 		}
 		if wait := comparisonTimeout - in.Now.Sub(since); wait > 0 {
-			refusals = append(refusals, hold(DataUncompared, m.Label(), "its data have not been compared with the other voters' since "+stamp(since),
-				"wait for the next comparison, until "+stamp(since.Add(comparisonTimeout))+" at the latest (docs/7-background/swap.md#damaged-data)"))
+			refusals = append(refusals, hold(DataUncompared, m.Label(), "its data have not been compared with the other voters' since "+formatTime(since),
+				"wait for the next comparison, until "+formatTime(since.Add(comparisonTimeout))+" at the latest (docs/7-background/swap.md#damaged-data)"))
 		}
 	}
 	return refusals
@@ -103,5 +103,5 @@ func warnUncompared(in Inputs) []string {
 	if d == nil || in.Now.Sub(d.At) < maxUncomparedTime {
 		return nil
 	}
-	return []string{fmt.Sprintf("the voters' data have not been compared since %s, so damage would go unnoticed (docs/7-background/swap.md#damaged-data)", stamp(d.At))}
+	return []string{fmt.Sprintf("the voters' data have not been compared since %s, so damage would go unnoticed (docs/7-background/swap.md#damaged-data)", formatTime(d.At))}
 }

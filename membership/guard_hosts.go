@@ -97,7 +97,7 @@ func guardPairs(a *assessment, c change) []Refusal {
 	worst := map[string]*fitness.Reading{}
 	for i := range in.Readings {
 		r := &in.Readings[i]
-		if !cutOff(r) || !up[r.Host] || !up[r.Peer] {
+		if !isCutOff(r) || !up[r.Host] || !up[r.Peer] {
 			continue
 		}
 		pair := min(r.Host, r.Peer) + "," + max(r.Host, r.Peer)
@@ -112,15 +112,15 @@ func guardPairs(a *assessment, c change) []Refusal {
 	return out
 }
 
-// cutOff reports whether the newest pings of a pair were lost.
-func cutOff(r *fitness.Reading) bool {
+// isCutOff reports whether the newest pings of a pair were lost.
+func isCutOff(r *fitness.Reading) bool {
 	return r != nil && r.Signal == fitness.RTT && r.LostNow >= lostInARow
 }
 
 // unreachableRefusal returns the refusal for a pair of hosts whose newest pings were lost.
 func unreachableRefusal(pair string, r *fitness.Reading) Refusal {
 	ref := hold(PairUnreachable, pair, fmt.Sprintf("the last %d pings from %s to %s were lost", r.LostNow, r.Host, r.Peer),
-		"check the network and the firewalls between them").with("lost_in_a_row", int64(r.LostNow), lostInARow, "1")
+		"check the network and the firewalls between them").withFigure("lost_in_a_row", int64(r.LostNow), lostInARow, "1")
 	ref.Figures[0].Peer = r.Peer
 	return ref
 }

@@ -32,7 +32,7 @@ func guardVoters(in Inputs) []Refusal {
 		case lag > maxLag:
 			out = append(out, hold(VoterLagging, m.Label(),
 				fmt.Sprintf("it is %d entries behind the newest voter, limit %d", lag, maxLag), "wait until "+m.Label()+" has caught up").
-				with("raft_lag", int64(min(lag, 1<<62)), maxLag, "1"))
+				withFigure("raft_lag", int64(min(lag, 1<<62)), maxLag, "1"))
 		}
 		// etcd lists an alarm among every member's errors, but guardAlarms reports it.
 		if m.Responding && len(m.StatusErrors) > 0 && len(in.View.Alarms) == 0 {
@@ -55,7 +55,7 @@ func guardQuorum(in Inputs) []Refusal {
 // may be rebooting, then the owner must act. It is never a reason to swap: adding a member while
 // a voter is down risks the quorum.
 func silentVoterRefusal(in Inputs, host, what, err string, since time.Time, next string) Refusal {
-	if in.isDown(host) {
+	if in.isInMaintenance(host) {
 		return in.maintenanceRefusal(host)
 	}
 	since = silentSince(in, host, since)
@@ -64,7 +64,7 @@ func silentVoterRefusal(in Inputs, host, what, err string, since time.Time, next
 		err, next, wait = why, in.renewAdvice(host)+thenCheckAdvice(host), in.renewAdvice(host)
 	}
 	if !since.IsZero() && in.Now.Sub(since) > in.Policy.Window() {
-		return owner(VoterDown, host, fmt.Sprintf("%s has not answered since %s: %s", what, stamp(since), err), next)
+		return owner(VoterDown, host, fmt.Sprintf("%s has not answered since %s: %s", what, formatTime(since), err), next)
 	}
 	return hold(VoterNotResponding, host, what+" does not answer: "+err, wait)
 }
@@ -151,8 +151,8 @@ func respondingVoters(v View) []Member {
 	return slices.DeleteFunc(slices.Clone(voters), silent)
 }
 
-// answers reports whether a voter on the host answers.
-func (v View) answers(host string) bool {
+// voterAnswers reports whether a voter on the host answers.
+func (v View) voterAnswers(host string) bool {
 	return slices.ContainsFunc(v.Members, func(m Member) bool { return m.Host == host && !m.Learner && m.Responding })
 }
 

@@ -176,7 +176,7 @@ func absenceProblem(key string, a fitness.Absence) problem {
 	case a.From.IsZero():
 		return problem{key + "/from", "", "a time such as 2026-01-31T12:00:00Z"}
 	case a.To.Before(a.From):
-		return problem{key + "/to", "found " + stamp(a.To), stamp(a.From) + " or later"}
+		return problem{key + "/to", "found " + formatTime(a.To), formatTime(a.From) + " or later"}
 	}
 	return checkOneOf(key+"/cause", a.Cause, fitness.Stalled, fitness.Restarted, fitness.NotReady)
 }

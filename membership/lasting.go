@@ -11,10 +11,10 @@ import (
 // and the owner must act.
 const holdTimeout = time.Hour
 
-// lasting is the next step if waiting does not help; HOST is the refusal's subject, FIRST its first host,
+// lastingAdvice is the next step if waiting does not help; HOST is the refusal's subject, FIRST its first host,
 // and UNIT runs etcd. It leaves out refusals with a fixed end (a cooldown, a quarantine), those that the
 // owner caused, and those of an operation, which ends by itself.
-var lasting = map[Code]string{
+var lastingAdvice = map[Code]string{
 	MembershipUnknown:   "bring the voters back; if most are gone for good: sudo suffrage cluster reset (docs/5-trouble/recovery.md)",
 	SamplesMissing:      "suffrage explain HOST; then on HOST: journalctl -u suffrage-agent",
 	NoCandidate:         "repair HOST, or allow another host: suffrage host eligible NAME",
@@ -36,7 +36,7 @@ var lasting = map[Code]string{
 // escalateIfLasting asks the owner to act on a refusal that has lasted for more than holdTimeout, and replaces
 // its advice.
 func (r *Refusal) escalateIfLasting(in Inputs) {
-	next, known := lasting[r.Code]
+	next, known := lastingAdvice[r.Code]
 	switch {
 	case !known || r.Kind != Hold || in.Now.Sub(r.Since) <= holdTimeout:
 		return

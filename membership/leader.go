@@ -111,7 +111,7 @@ func (a *assessment) decideLeadership() *Leadership {
 			continue
 		}
 		faster := a.isWorthMoving(now, w) && !a.isOnlyBrieflyFaster(now, w.Leader)
-		relievesWitness := a.witness(a.leader) && !a.witness(w.Leader) && w.Most < fitness.Inf
+		relievesWitness := a.isWitness(a.leader) && !a.isWitness(w.Leader) && w.Most < fitness.Inf
 		if faster || relievesWitness || a.lastingReasonToMove(now, w) != "" {
 			better = append(better, w)
 		}
@@ -137,7 +137,7 @@ func (a *assessment) decideLeadership() *Leadership {
 func (a *assessment) checkAutomaticLeaderMove() []Refusal {
 	c := change{kind: Lead}
 	refusals := append(a.checkLeaderMove(), a.checkGuards(c, automatic)...)
-	if a.witness(a.leader) {
+	if a.isWitness(a.leader) {
 		refusals = slices.DeleteFunc(refusals, func(r Refusal) bool { return codeForAge(r.Code) == VoterNotResponding })
 	}
 	return refusals
@@ -213,7 +213,7 @@ func (a *assessment) newLeaderMove(now, next WriteTime, reason string) *LeaderMo
 	if a.in.View.Trips != nil {
 		m.Why = "by " + ByTrips + ", " + m.Why
 	}
-	if a.witness(m.From) {
+	if a.isWitness(m.From) {
 		reason = m.From + " is a witness, and leads only if nobody else can"
 	}
 	switch {
@@ -237,7 +237,7 @@ func (a *assessment) lastingReasonToMove(now, next WriteTime) string {
 	was, is := a.usualWriteTime(a.leader), a.usualWriteTime(next.Leader)
 	for _, t := range a.troubles[a.leader] {
 		if unfit && t.Whole() && a.cures(&t, next.Leader, a.voters) && (!slower(is, was) || a.endangers(&t)) {
-			return fmt.Sprintf("%s is unfit: %s", a.leader, describe(a.violations(a.leader), 3))
+			return fmt.Sprintf("%s is unfit: %s", a.leader, describeReadings(a.violations(a.leader), 3))
 		}
 	}
 	if best && a.isLastinglyFaster(next.Leader) {
@@ -265,13 +265,13 @@ func (a *assessment) isOnlyBrieflyFaster(now WriteTime, voter string) bool {
 
 // isKnownForADay reports whether the record of a voter's link to the leader spans a day.
 func (a *assessment) isKnownForADay(voter string) bool {
-	return recordOf(a.pair(voter, a.leader)).Windows >= fitness.DayWindows
+	return recordOf(a.pairReading(voter, a.leader)).Windows >= fitness.DayWindows
 }
 
 // mayLeadDespite reports whether a voter may lead although a reading of it is over the limit. Either the
 // present leader misses that limit about as badly, or the records show faster writes all the same.
 func (a *assessment) mayLeadDespite(r fitness.Reading) bool {
-	if r.Band != fitness.Over || cutOff(&r) || a.hosts[a.leader] == nil {
+	if r.Band != fitness.Over || isCutOff(&r) || a.hosts[a.leader] == nil {
 		return false
 	}
 	switch its := a.counterpart(&r, a.leader); {
@@ -296,7 +296,7 @@ func (a *assessment) mayLeadDespite(r fitness.Reading) bool {
 // mayLeadNow reports whether a voter may take over despite a reading, when the leader stops or the owner moves
 // it. Unlike mayLeadDespite it ignores past trouble.
 func (a *assessment) mayLeadNow(r fitness.Reading) bool {
-	return r.DecidedBy == fitness.ByRecord && !cutOff(&r) || a.mayLeadDespite(r)
+	return r.DecidedBy == fitness.ByRecord && !isCutOff(&r) || a.mayLeadDespite(r)
 }
 
 // usualWriteTime returns how long a write takes with a leader by the long-term records, or 0 if that is
@@ -333,7 +333,7 @@ func (a *assessment) recentWriteTime(leader string) WriteTime {
 			}
 			return pick(&own)
 		}, func(x, y string) fitness.Figure {
-			b := a.with(x, y)
+			b := a.roundTrips(x, y)
 			return pick(b.out, b.back)
 		})
 	}
@@ -351,7 +351,7 @@ func (a *assessment) checkMayLead(host string, acceptable func(fitness.Reading) 
 		top = max(top, v.AppliedIndex)
 	}
 	// Its pair with the present leader does not count: the move takes that out of the way.
-	evidence := a.forgiven(host, a.evidence(host, without(a.beside(host), []string{a.leader})))
+	evidence := a.withoutExcusedReadings(host, a.evidence(host, without(a.referencePeers(host), []string{a.leader})))
 	switch v := fitness.Judge(host, slices.DeleteFunc(evidence, acceptable)); {
 	case m == nil || !m.Responding:
 		return new(hold(VoterNotResponding, host, "its etcd does not answer, so it cannot lead", "wait until "+host+" answers"))
@@ -361,13 +361,13 @@ func (a *assessment) checkMayLead(host string, acceptable func(fitness.Reading) 
 	case a.in.View.isDamaged(host):
 		return new(owner(DataDiffers, host, "its data differ from the majority's, so it cannot lead",
 			"choose another voter; to see how to replace this one: suffrage plan (docs/reference/refusals.md#data-differs)"))
-	case a.in.isDown(host):
+	case a.in.isInMaintenance(host):
 		return new(a.in.maintenanceRefusal(host))
 	case h.Reachable && h.Facts.ShuttingDown:
 		return new(hold(NoCandidate, host, "it is about to shut down, so it is not made the leader", "wait until "+host+" is back"))
 	case h.Mark.Eligible != nil && !h.Mark.Eligible.Value:
 		return new(owner(NoCandidate, host, "it is marked ineligible, so it is not made the leader", "suffrage host eligible "+host))
-	case a.witness(host) && !a.witness(a.leader):
+	case a.isWitness(host) && !a.isWitness(a.leader):
 		return new(owner(NoCandidate, host, "it is a witness, and leads only if nobody else can", "suffrage host unwitness "+host))
 	case h.Grade() == fitness.EtcdOnly:
 		return new(hold(GradeNotFull, host, "it is etcd-only, and K3s works best if the leader runs an API server",
@@ -405,16 +405,16 @@ func guardLeaderMoves(a *assessment, _ change) []Refusal {
 	if last.Error == "" && last.From == a.leader && stayedUp {
 		return []Refusal{owner(LeaderMovedBack, last.From,
 			fmt.Sprintf("Suffrage moved the leader from %s to %s at %s, and somebody or an election moved it back; Suffrage leaves it alone for a day",
-				last.From, last.To, stamp(last.At)),
+				last.From, last.To, formatTime(last.At)),
 			"see etcd's log for what moved it; to move it again: suffrage lead "+last.To)}
 	}
 	if len(moves) >= maxLeaderMoves {
 		return []Refusal{hold(LeaderRests, a.leader, fmt.Sprintf("the leader was moved %d times within a day", len(moves)),
-			"wait until "+stamp(moves[len(moves)-maxLeaderMoves].At.Add(leaderDay))+", or: suffrage lead HOST")}
+			"wait until "+formatTime(moves[len(moves)-maxLeaderMoves].At.Add(leaderDay))+", or: suffrage lead HOST")}
 	}
 	need := 2 * a.in.Policy.Window() << (len(moves) - 1)
 	r := hold(LeaderRests, a.leader,
-		fmt.Sprintf("the leader moved at %s, so it moves again only if another voter stays faster for %s", stamp(last.At), need),
+		fmt.Sprintf("the leader moved at %s, so it moves again only if another voter stays faster for %s", formatTime(last.At), need),
 		"wait, or: suffrage lead HOST")
 	if since := refusalStartTimes(a.in)(r); a.in.Now.Sub(since) >= need {
 		return nil

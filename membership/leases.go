@@ -40,7 +40,7 @@ func guardLeases(in Inputs) []Refusal {
 		}
 		until := "until it releases it"
 		if !l.Until.IsZero() {
-			until = "until " + stamp(l.Until)
+			until = "until " + formatTime(l.Until)
 		}
 		out = append(out, hold(LeaseHeld, "", fmt.Sprintf("another program, %q, holds the Lease %s %s", l.Holder, l.name(), until),
 			fmt.Sprintf(`wait; if that program is gone: kubectl -n %s patch lease fleet-regrade -p '{"spec":{"holderIdentity":null}}'`, l.Namespace)))
@@ -58,7 +58,7 @@ func (in Inputs) leaseWarnings() []string {
 			out = append(out, fmt.Sprintf("another program uses the Lease %s, so it does not wait for Suffrage: give it Suffrage's namespace (docs/4-operate/kubernetes.md#share-the-lease)", l.name()))
 		case !l.isHeld(in.Now):
 			out = append(out, fmt.Sprintf("%q did not release the Lease %s, which expired at %s: Suffrage can take it once it has seen no renewal for the Lease's duration",
-				l.Holder, l.name(), stamp(l.Until)))
+				l.Holder, l.name(), formatTime(l.Until)))
 		}
 	}
 	return out

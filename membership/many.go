@@ -19,7 +19,7 @@ func guardMany(a *assessment, _ change) []Refusal {
 		return nil
 	}
 	if n := len(a.blame.Links); n > tolerance && a.route == nil && !slices.Contains(a.shared, fitness.RTT) {
-		r := a.many(a.blame.MaybeLinks, n, tolerance, fitness.RTT, Owner, lasting[ManyUnfit])
+		r := a.many(a.blame.MaybeLinks, n, tolerance, fitness.RTT, Owner, lastingAdvice[ManyUnfit])
 		if a.crowded != nil {
 			r.Detail += "; " + strings.Join(a.crowded, " ") + " would be faster, but would survive the loss of fewer zones"
 			r.Next = "add a host in another zone, or correct agent.zone; a host without one counts as a zone of its own; to see the zones: suffrage status"
@@ -37,17 +37,17 @@ func (a *assessment) many(hosts []string, n, tolerance int, s fitness.Signal, k 
 	var each []string
 	var all []fitness.Reading
 	for _, h := range hosts {
-		bad := only(a.evidence(h, a.beside(h)), func(r fitness.Reading) bool { return r.Signal == s && over(&r, 0) })
-		each = append(each, fmt.Sprintf("%s (%s)", h, describe(bad, 1)))
+		bad := only(a.evidence(h, a.referencePeers(h)), func(r fitness.Reading) bool { return r.Signal == s && isOverFor(&r, 0) })
+		each = append(each, fmt.Sprintf("%s (%s)", h, describeReadings(bad, 1)))
 		all = append(all, bad...)
 	}
 	number := fmt.Sprintf("%d", n)
 	if n < len(hosts) {
 		number = "at least " + number
 	}
-	r := Refusal{Code: ManyUnfit, Kind: k, Subject: strings.Join(hosts, ","), Figures: data(all), Next: next,
+	r := Refusal{Code: ManyUnfit, Kind: k, Subject: strings.Join(hosts, ","), Figures: figuresOf(all), Next: next,
 		Detail: fmt.Sprintf("%s of these voters are unfit, but only %d may fail, and no swap helps within the limits: %s%s", number, tolerance, strings.Join(each, ", "), a.inCommon(hosts))}
-	return r.with("to_blame", int64(n), int64(tolerance), "1")
+	return r.withFigure("to_blame", int64(n), int64(tolerance), "1")
 }
 
 // oneEvent is the longest time between restarts that may share a cause.

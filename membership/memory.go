@@ -55,7 +55,7 @@ func (a *assessment) leastMemory(host string) fitness.Figure {
 func (a *assessment) underPressure(host string) bool {
 	r, least := a.reading(host, fitness.Memory), a.leastMemory(host)
 	lasts := least == r.Limit.Voter || r.DecidedBy == fitness.ByRecord || recordOf(r).Recent < least
-	return over(r, fitness.Whole) && r.Figure < least && lasts
+	return isOverFor(r, fitness.Whole) && r.Figure < least && lasts
 }
 
 // accepted reports whether a voter got its vote with less memory than the limit.
@@ -89,7 +89,7 @@ func (a *assessment) acceptShortfalls() {
 		default: // the pressure is new
 			r.Held = min(r.Held, fitness.WindowSize)
 		}
-		a.of(v).own[slices.Index(fitness.HostSignals[:], fitness.Memory)] = &r
+		a.readingsOf(v).own[slices.Index(fitness.HostSignals[:], fitness.Memory)] = &r
 	}
 }
 

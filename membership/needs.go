@@ -46,14 +46,14 @@ var needs = []need{
 	{[]Code{SamplesMissing, NoCandidate, NotHeld}, "it has been fit for a whole window, beside the voters of the destination", planning, needFit},
 }
 
-// lacks returns the refusal for the first condition for a vote that a host does not meet in a phase, or nil.
-func (a *assessment) lacks(host string, place vacancy, at phase) *Refusal {
+// checkNeeds returns the refusal for the first condition for a vote that a host does not meet in a phase, or nil.
+func (a *assessment) checkNeeds(host string, place vacancy, at phase) *Refusal {
 	return a.firstUnmetNeed(needs, host, place, at)
 }
 
-// disqualifies returns the first refusal of a candidate before planning, without the need to be fit. The choice
-// of a destination judges fitness itself.
-func (a *assessment) disqualifies(host string, place vacancy) *Refusal {
+// checkNeedsExceptFitness returns the first refusal of a candidate before planning, without the need to be fit.
+// The choice of a destination judges fitness itself.
+func (a *assessment) checkNeedsExceptFitness(host string, place vacancy) *Refusal {
 	return a.firstUnmetNeed(needs[:len(needs)-1], host, place, planning)
 }
 
@@ -119,12 +119,12 @@ func needVersion(a *assessment, h *Host, place vacancy) *Refusal {
 
 // needServer requires that the host's agent can start and stop its etcd, if Suffrage may act.
 func needServer(a *assessment, h *Host, _ vacancy) *Refusal {
-	return a.unarmed(h.Name, "it cannot be made a voter")
+	return a.checkControlsServer(h.Name, "it cannot be made a voter")
 }
 
-// unarmed refuses a host whose agent cannot start and stop an etcd server, if Suffrage may act. Dry-run only
-// reports, so it needs no orders. If the agent does not answer, another refusal says so.
-func (a *assessment) unarmed(host, consequence string) *Refusal {
+// checkControlsServer refuses a host whose agent cannot start and stop an etcd server, if Suffrage may act.
+// Dry-run only reports, so it needs no orders. If the agent does not answer, another refusal says so.
+func (a *assessment) checkControlsServer(host, consequence string) *Refusal {
 	h := a.hosts[host]
 	if !(a.in.MayAct() && h.Reachable && h.Facts.Server == nil) {
 		return nil
@@ -163,20 +163,20 @@ func needSpace(a *assessment, h *Host, _ vacancy) *Refusal {
 	return new(owner(DiskSpace, "",
 		fmt.Sprintf("its disk has %s free, but the database and its log need %s", free.Text("B"), fitness.Figure(need).Text("B")),
 		"free some disk space on "+h.Name+"; then: suffrage qualify "+h.Name).
-		with("disk_free", h.Facts.DiskFree, need, "B"))
+		withFigure("disk_free", h.Facts.DiskFree, need, "B"))
 }
 
 // needNode requires that the host's Node has been Ready for a window, because a Node that has
 // just become Ready may fail again.
 func needNode(a *assessment, h *Host, _ vacancy) *Refusal {
-	if r := h.notReady(); r != nil || h.Node == nil || h.Node.Ready == nil {
+	if r := h.checkNodeReady(); r != nil || h.Node == nil || h.Node.Ready == nil {
 		return r
 	}
 	since, window := h.Node.Ready.Since, a.in.Policy.Window()
 	if since.IsZero() || a.in.Now.Sub(since) >= window {
 		return nil
 	}
-	return new(hold(HostNotReady, "", "its Node has been Ready only since "+stamp(since), "wait until "+stamp(since.Add(window))))
+	return new(hold(HostNotReady, "", "its Node has been Ready only since "+formatTime(since), "wait until "+formatTime(since.Add(window))))
 }
 
 // needPrepared requires that `suffrage standby check` finds nothing missing on the host.
@@ -211,7 +211,7 @@ func needNoQuarantine(a *assessment, h *Host, _ vacancy) *Refusal {
 	if !a.in.Now.Before(until) {
 		return nil
 	}
-	return new(hold(Quarantine, "", why+", so it gets no vote until "+stamp(until), "wait until then, or: suffrage clear-quarantine "+h.Name))
+	return new(hold(Quarantine, "", why+", so it gets no vote until "+formatTime(until), "wait until then, or: suffrage clear-quarantine "+h.Name))
 }
 
 // needPaths requires that the host reaches the leader, through which it joins, and every voter
@@ -221,15 +221,15 @@ func needPaths(a *assessment, h *Host, place vacancy) *Refusal {
 		if v == place.out && v != a.leader {
 			continue
 		}
-		if r := a.with(h.Name, v).cutDirection(); r != nil {
+		if r := a.roundTrips(h.Name, v).cutDirection(); r != nil {
 			return new(unreachableRefusal(h.Name+","+v, r))
 		}
 	}
 	return nil
 }
 
-// fitWhole returns the advice for a candidate that is not fit, or has not been fit for long enough.
-func (a *assessment) fitWhole(host string) string {
+// waitUntilFitAdvice returns the advice for a candidate that is not fit, or has not been fit for long enough.
+func (a *assessment) waitUntilFitAdvice(host string) string {
 	return fmt.Sprintf("wait until %s has been fit for %s", host, a.in.Policy.holdTime())
 }
 
@@ -238,10 +238,10 @@ func (a *assessment) fitWhole(host string) string {
 func needFit(a *assessment, h *Host, place vacancy) *Refusal {
 	evidence := a.evidence(h.Name, place.beside)
 	if place.tolerated != nil {
-		evidence = only(evidence, func(r fitness.Reading) bool { return isUnknown(r) || !a.tolerable(r, place.tolerated) })
+		evidence = only(evidence, func(r fitness.Reading) bool { return isUnknown(r) || !a.isTolerable(r, place.tolerated) })
 	}
 	if v := a.leader; v != "" && v != h.Name && !slices.Contains(place.beside, v) {
-		if r := a.pair(h.Name, v); r.Band == fitness.Unknown {
+		if r := a.pairReading(h.Name, v); r.Band == fitness.Unknown {
 			evidence = append(evidence, *r)
 		}
 	}
@@ -251,15 +251,15 @@ func needFit(a *assessment, h *Host, place vacancy) *Refusal {
 		unmeasured := r.Count == 0 || strings.HasPrefix(r.Note, fitness.ProbeFails)
 		return r.Band == fitness.Over || unmeasured || a.isRegrowing() && a.showsDanger(r)
 	}
-	if a.halfway() && !slices.ContainsFunc(evidence, bad) {
+	if a.isResizeUrgent() && !slices.ContainsFunc(evidence, bad) {
 		return nil
 	}
 	switch v := fitness.Judge(h.Name, evidence); {
 	case v.Status == fitness.StatusUnknown:
-		return new(hold(SamplesMissing, "", "", windowsFull).about(only(evidence, missesCandidateLimit), 3))
+		return new(hold(SamplesMissing, "", "", windowsFull).withReadings(only(evidence, missesCandidateLimit), 3))
 	case v.Status != fitness.Fit:
-		r := hold(NoCandidate, "", v.String(), a.fitWhole(h.Name))
-		r.Figures = data(only(evidence, missesCandidateLimit))
+		r := hold(NoCandidate, "", v.String(), a.waitUntilFitAdvice(h.Name))
+		r.Figures = figuresOf(only(evidence, missesCandidateLimit))
 		if slices.ContainsFunc(v.Reasons, func(r fitness.Reason) bool { return r.Repeated }) {
 			r.Next = forgive(h.Name)
 		}
@@ -268,7 +268,7 @@ func needFit(a *assessment, h *Host, place vacancy) *Refusal {
 		}
 		return &r
 	case !v.Whole:
-		return new(a.notHeldRefusal("", v, a.fitWhole(h.Name)))
+		return new(a.notHeldRefusal("", v, a.waitUntilFitAdvice(h.Name)))
 	}
 	return nil
 }

@@ -52,14 +52,14 @@ func (c Condition) String() string {
 		text += " (" + c.Reason + ")"
 	}
 	if !c.Since.IsZero() {
-		text += " since " + stamp(c.Since)
+		text += " since " + formatTime(c.Since)
 	}
 	return text
 }
 
-// notReady says that a host's Node is not Ready, or returns nil. A candidate is refused then. A
+// checkNodeReady says that a host's Node is not Ready, or returns nil. A candidate is refused then. A
 // voter keeps its vote, because etcd works without the kubelet.
-func (h *Host) notReady() *Refusal {
+func (h *Host) checkNodeReady() *Refusal {
 	if h == nil || h.Node == nil || h.Node.Ready == nil || h.Node.Ready.Is() {
 		return nil
 	}

@@ -134,16 +134,16 @@ type stateMachine struct {
 type fleetChecks interface {
 	// checkGuards returns the guards' refusals of a change in a phase.
 	checkGuards(c change, at phase) []Refusal
-	// lacks returns the first condition for a vote that a host does not meet in a phase, or nil.
-	lacks(host string, place vacancy, at phase) *Refusal
+	// checkNeeds returns the first condition for a vote that a host does not meet in a phase, or nil.
+	checkNeeds(host string, place vacancy, at phase) *Refusal
 	// verdictDuring returns the verdict on a host beside the voters that stay.
 	verdictDuring(host string, op Operation) fitness.Verdict
 	// chooseSuccessor returns the voter that takes over leadership from a host, or "".
 	chooseSuccessor(from string, op Operation) string
 	// handsOverFirst reports whether an outgoing leader hands over before the new member joins.
 	handsOverFirst(op Operation) bool
-	// tolerable reports whether a reading may miss its limit.
-	tolerable(r fitness.Reading, tolerated []fitness.Signal) bool
+	// isTolerable reports whether a reading may miss its limit.
+	isTolerable(r fitness.Reading, tolerated []fitness.Signal) bool
 	// ownReadings returns the readings that concern the host alone. The next call overwrites them.
 	ownReadings(host string) []fitness.Reading
 }

@@ -47,9 +47,9 @@ type Step struct {
 	Text   string `json:"text"`
 }
 
-// steps returns the steps of a plan: the nine of a swap, or those that this kind of change has.
+// planSteps returns the steps of a plan: the nine of a swap, or those that this kind of change has.
 // Dry-run shows them, so the texts name the hosts.
-func steps(kind ChangeKind, out, in string) []Step {
+func planSteps(kind ChangeKind, out, in string) []Step {
 	elsewhere, watched := ", not on "+out, "all voters, "+in+" among them,"
 	if !kind.Takes() {
 		elsewhere = ""
@@ -133,6 +133,6 @@ const undoStep = "turn-back"
 // StepNames returns the names of all steps in the order of a swap, then those that a swap does not
 // have. It leaves out taking the Lease, because an operation begins after it.
 func StepNames() []string {
-	names := each(steps(Swap, "out", "in")[1:], func(s Step) string { return s.Name })
+	names := each(planSteps(Swap, "out", "in")[1:], func(s Step) string { return s.Name })
 	return append(names, drainStep, regradeStep, undoStep)
 }

@@ -47,7 +47,7 @@ func Qualify(in Inputs) []Qualification {
 		default:
 			place := a.vacancy("")
 			if a.core != nil {
-				place.beside = a.beside(name)
+				place.beside = a.referencePeers(name)
 			}
 			_, q.Refusal = a.stand(name, place)
 		}

@@ -86,7 +86,7 @@ func guardFruitless(a *assessment, _ change) []Refusal {
 		return nil
 	}
 	return []Refusal{hold(CooldownRunning, "", fmt.Sprintf("the last %d operations could not change anything: %s", n, last.TurnedBack),
-		"fix that, then: suffrage swap OUT IN; automatic swaps resume at "+stamp(last.Ended.Add(rest)))}
+		"fix that, then: suffrage swap OUT IN; automatic swaps resume at "+formatTime(last.Ended.Add(rest)))}
 }
 
 // guardFutile stops automatic swaps that do not help. It counts only automatic swaps that
@@ -105,5 +105,5 @@ func guardFutile(a *assessment, _ change) []Refusal {
 		return nil
 	}
 	return []Refusal{owner(Futile, "", fmt.Sprintf("%d swaps within a day did not lower the worst round trip, so something else is slow", n),
-		"find out what is slow: suffrage operations list; to swap anyway: suffrage swap OUT IN").with("futile_swaps", int64(n), futileSwaps, "1")}
+		"find out what is slow: suffrage operations list; to swap anyway: suffrage swap OUT IN").withFigure("futile_swaps", int64(n), futileSwaps, "1")}
 }

@@ -8,7 +8,7 @@ func (in Inputs) warnReboots() (out []string) {
 		if !h.Reachable {
 			continue
 		}
-		if why := h.Facts.System.NeedsReboot; why != "" && !in.isDown(h.Name) {
+		if why := h.Facts.System.NeedsReboot; why != "" && !in.isInMaintenance(h.Name) {
 			text := fmt.Sprintf("%s needs a reboot for %s: suffrage host reboot %[1]s", h.Name, why)
 			switch {
 			case in.Policy.Maintenance != "" && in.knownMode() == DryRun:

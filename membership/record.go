@@ -20,12 +20,12 @@ func withRecord(r *fitness.Reading, p Policy) *fitness.Reading {
 	case r.Band == fitness.Over && soundDisk(r) && r.Probe == nil && r.P50 < r.Limit.Voter && r.Figure < heartbeat && rec.Streak < fitness.FewWindows:
 		r = new(*r)
 		r.Band = fitness.Between
-	case (lasts || recurs) && !over(r, fitness.Whole):
+	case (lasts || recurs) && !isOverFor(r, fitness.Whole):
 		r = new(*r)
 		r.Band, r.Held, r.Figure, r.DecidedBy = fitness.Over, fitness.Whole, rec.Tail, fitness.ByRecord
-		r.Note = fmt.Sprintf("for %s of the last %s", p.timeOf(rec.Over*fitness.WindowSize), p.timeOf(rec.Windows*fitness.WindowSize))
+		r.Note = fmt.Sprintf("for %s of the last %s", p.formatSampleTime(rec.Over*fitness.WindowSize), p.formatSampleTime(rec.Windows*fitness.WindowSize))
 		if rec.Over == rec.Windows {
-			r.Note = "throughout the last " + p.timeOf(rec.Windows*fitness.WindowSize)
+			r.Note = "throughout the last " + p.formatSampleTime(rec.Windows*fitness.WindowSize)
 		}
 	}
 	return r
@@ -52,7 +52,7 @@ func repeated(r *fitness.Reading) bool {
 // recordOf returns the record of a reading. The window stands in for it if the agent is older and has
 // none, or if the record has missed the present trouble. It leaves out outages on purpose.
 func recordOf(r *fitness.Reading) fitness.Record {
-	if rec := r.Record; rec != nil && (!over(r, fitness.Whole) || rec.Streak > 0 || rec.Often() || r.Lost > 0) {
+	if rec := r.Record; rec != nil && (!isOverFor(r, fitness.Whole) || rec.Streak > 0 || rec.Often() || r.Lost > 0) {
 		return *rec
 	}
 	if r.Band == fitness.Unknown {
@@ -71,7 +71,7 @@ func expected(r *fitness.Reading) fitness.Figure {
 	switch rec := recordOf(r); {
 	case rec.Windows == 0:
 		return fitness.Inf
-	case over(r, fitness.Whole) && 2*rec.Streak > rec.Over && r.P50 < fitness.Inf:
+	case isOverFor(r, fitness.Whole) && 2*rec.Streak > rec.Over && r.P50 < fitness.Inf:
 		return max(rec.Typical, r.P50)
 	case r.Band == fitness.Under && r.Whole() && 4*r.Figure < rec.Typical:
 		return r.P50

@@ -117,8 +117,8 @@ func (p Policy) setUnitAdvice(host string) string {
 	return onHost(host, "sudo suffrage config set --local agent.unit "+p.etcdUnit()+".service")
 }
 
-// with adds the one count that a refusal is about, with its limit.
-func (r Refusal) with(name string, value, limit int64, unit string) Refusal {
+// withFigure adds the one count that a refusal is about, with its limit.
+func (r Refusal) withFigure(name string, value, limit int64, unit string) Refusal {
 	l := fitness.Figure(limit)
 	r.Figures = append([]Datum{{Name: name, Value: fitness.Figure(value), Limit: &l, Unit: unit}}, r.Figures...)
 	return r
@@ -127,5 +127,5 @@ func (r Refusal) with(name string, value, limit int64, unit string) Refusal {
 // formatVoters returns "1 voter" or "3 voters".
 func formatVoters(n int) string { return plural(n, "voter") }
 
-// stamp writes a time in UTC, as in RFC 3339.
-func stamp(t time.Time) string { return t.UTC().Format(time.RFC3339) }
+// formatTime writes a time in UTC, as in RFC 3339.
+func formatTime(t time.Time) string { return t.UTC().Format(time.RFC3339) }

@@ -47,12 +47,12 @@ func (a *assessment) dueRegrades() []*Plan {
 		rested := op != nil && op.By == ByController && !a.in.Now.Before(op.Ended.Add(minEtcdOnlyTime))
 		switch {
 		case s.Grade == fitness.Full && a.shouldStepDown(v):
-			why := fmt.Sprintf("%s is unfit: %s; as etcd-only it needs less and keeps its vote", v, describe([]fitness.Reading{r}, 1))
-			down = append(down, a.newRegradePlan(v, fitness.EtcdOnly, why, data([]fitness.Reading{r})))
+			why := fmt.Sprintf("%s is unfit: %s; as etcd-only it needs less and keeps its vote", v, describeReadings([]fitness.Reading{r}, 1))
+			down = append(down, a.newRegradePlan(v, fitness.EtcdOnly, why, figuresOf([]fitness.Reading{r})))
 		case s.Grade == fitness.EtcdOnly && s.Stepped && rested && a.hasMemoryForStepUp(v):
 			need := a.memoryForStepUp(v)
 			why := fmt.Sprintf("%s is etcd-only since %s, and now has enough memory to be full: %s available, needs %s",
-				v, stamp(op.Ended), r.Figure.Text("B"), need.Text("B"))
+				v, formatTime(op.Ended), r.Figure.Text("B"), need.Text("B"))
 			up = append(up, a.newRegradePlan(v, fitness.Full, why,
 				[]Datum{{Name: string(fitness.Memory), Value: r.Figure, Limit: &need, Unit: "B", Count: r.Count, Since: r.Since}}))
 		}
@@ -71,7 +71,7 @@ func (a *assessment) shouldStepDown(host string) bool {
 	if !a.underPressure(host) || !a.isShortOfMemoryOnly(host) {
 		return false
 	}
-	return !a.isLastFullServer(host) && a.undrainable(host) == nil && !a.hosts[host].hasUncheckedKubelet()
+	return !a.isLastFullServer(host) && a.checkFailedDrains(host) == nil && !a.hosts[host].hasUncheckedKubelet()
 }
 
 // dueStepUp returns the step up that is due, or nil.
@@ -94,8 +94,8 @@ func (a *assessment) hasMemoryForStepUp(host string) bool {
 // problem that a swap would solve.
 func (a *assessment) isShortOfMemoryOnly(host string) bool {
 	short := a.memory(host)
-	others := func(r *fitness.Reading) bool { return over(r, fitness.Whole) && r.Signal != fitness.Memory }
-	return over(&short, fitness.Whole) && !slices.ContainsFunc(a.of(host).own[:], others) && a.countSlowPairs(host) == 0
+	others := func(r *fitness.Reading) bool { return isOverFor(r, fitness.Whole) && r.Signal != fitness.Memory }
+	return isOverFor(&short, fitness.Whole) && !slices.ContainsFunc(a.readingsOf(host).own[:], others) && a.countSlowPairs(host) == 0
 }
 
 // isLastFullServer reports whether no other voter may run an API server. Then a swap is needed, whose new
@@ -152,14 +152,14 @@ func guardRestart(a *assessment, c change) []Refusal {
 	host := c.leaves.Host
 	var out []Refusal
 	full := 0
-	lasts := func(r *fitness.Reading) bool { return over(r, fitness.Whole) }
+	lasts := func(r *fitness.Reading) bool { return isOverFor(r, fitness.Whole) }
 	for _, other := range without(a.voters, []string{host}) {
 		if v := a.verdict(other); v.Status == fitness.Unfit {
 			r := hold(NoTolerance, other, fmt.Sprintf("it must serve while %s restarts, but it is %s", host, v), "wait until "+other+" is fit")
 			switch {
 			case a.isShortOfMemoryOnly(other): // each would wait for the other
 				r.Kind, r.Next = Owner, addMemoryAdvice(other)
-			case slices.Contains(a.blame.Certain, other), slices.ContainsFunc(a.of(other).own[:], lasts): // waiting does not end its own trouble
+			case slices.Contains(a.blame.Certain, other), slices.ContainsFunc(a.readingsOf(other).own[:], lasts): // waiting does not end its own trouble
 				r.Kind, r.Next = Owner, "repair "+other+", or take its vote: "+a.in.swapCommand(other, "IN")
 			}
 			out = append(out, r)
@@ -196,7 +196,7 @@ func (a *assessment) planRequestedRegrade(q Request) wantedChange {
 	case !a.isVoter(q.Regrade):
 		return reject(NotAVoter, "it has no vote, and only voters have grades", whoVotes)
 	}
-	if r := a.unarmed(q.Regrade, "it cannot restart one"); r != nil {
+	if r := a.checkControlsServer(q.Regrade, "it cannot restart one"); r != nil {
 		return refuse(*r)
 	}
 	switch {
@@ -216,6 +216,6 @@ func (a *assessment) planRequestedRegrade(q Request) wantedChange {
 		return refuse(owner(OnlyController, q.Regrade,
 			"the only controller runs on it, and a controller does not restart its own host's server", secondController))
 	}
-	w.plan = a.newRegradePlan(q.Regrade, q.To, fmt.Sprintf("%s; it is %s", q.describeReason("asked for it"), s.Grade), data(nil))
+	w.plan = a.newRegradePlan(q.Regrade, q.To, fmt.Sprintf("%s; it is %s", q.describeReason("asked for it"), s.Grade), figuresOf(nil))
 	return w
 }

@@ -79,7 +79,7 @@ func (m *stateMachine) reasonToUndoRegrade() string {
 		return fmt.Sprintf("nothing could be changed within %s: %s", in.Policy.StallTime, m.op.lastDelay())
 	case automatic && m.op.Change() == StepDown && memory.Band == fitness.Under && memory.Whole():
 		return fmt.Sprintf("%s has had enough memory for %s", host, in.Policy.holdTime())
-	case automatic && m.op.Change() == StepUp && over(memory, 0):
+	case automatic && m.op.Change() == StepUp && isOverFor(memory, 0):
 		return fmt.Sprintf("%s is short of memory again", host)
 	}
 	return ""

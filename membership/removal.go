@@ -94,7 +94,7 @@ func (m *stateMachine) refuseUnproven(c Code, host, consequence string) []Refusa
 	if max(m.silentFor(host), m.refusedFor(c, host)) > m.inputs.Policy.Window() {
 		r.Kind, r.Next = Owner, "bring "+host+" or its agent back; "+m.inputs.goneVoterAdvice(host)
 		noVote := host != m.op.Regrade && !slices.Contains(m.voters, host)
-		if noVote || m.inputs.View.answers(host) { // remove-dead would refuse
+		if noVote || m.inputs.View.voterAnswers(host) { // remove-dead would refuse
 			r.Next = "bring " + host + " or its agent back; if it is gone for good: suffrage operations stop " + m.op.ID
 		}
 	}

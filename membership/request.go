@@ -180,11 +180,11 @@ func (a *assessment) planRequestedSwap(q Request) wantedChange {
 	}
 	why := q.describeReason("asked for it")
 	if bad := a.violations(q.Out); len(bad) > 0 {
-		why += fmt.Sprintf("; %s is unfit: %s", q.Out, describe(bad, 3))
+		why += fmt.Sprintf("; %s is unfit: %s", q.Out, describeReadings(bad, 3))
 	}
 	why += "; " + a.introduce(standing, place)
-	w.plan = &Plan{Out: q.Out, In: q.In, OutMember: a.member[q.Out], Why: why, Figures: data(a.violations(q.Out)),
-		Steps: a.withStepDown(Swap, q.Out, steps(Swap, q.Out, q.In)), Ranked: []string{standing.String()}, Goal: goal}
+	w.plan = &Plan{Out: q.Out, In: q.In, OutMember: a.member[q.Out], Why: why, Figures: figuresOf(a.violations(q.Out)),
+		Steps: a.withStepDown(Swap, q.Out, planSteps(Swap, q.Out, q.In)), Ranked: []string{standing.String()}, Goal: goal}
 	return w
 }
 
@@ -194,7 +194,7 @@ func (a *assessment) checkRequestAge(q Request) []Refusal {
 		return nil
 	}
 	return []Refusal{rejected(RequestOld, "",
-		fmt.Sprintf("%s at %s, was not started within %s", q, stamp(q.At), RequestTime), "ask again: "+q.commandLine())}
+		fmt.Sprintf("%s at %s, was not started within %s", q, formatTime(q.At), RequestTime), "ask again: "+q.commandLine())}
 }
 
 // describeReason says who made the request and why: "anna asked for it: new rack".

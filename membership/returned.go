@@ -19,7 +19,7 @@ func (a *assessment) planReturnedCleanUp() *Plan {
 		if s == nil || a.listed[name] || !a.wasMember(s.Member) {
 			continue
 		}
-		return &Plan{Out: name, Dead: true, Figures: data(nil), Ranked: []string{},
+		return &Plan{Out: name, Dead: true, Figures: figuresOf(nil), Ranked: []string{},
 			Why: fmt.Sprintf("%s came back after its member %s was removed, and its K3s would join again at its next start", name, s.Member),
 			Steps: []Step{
 				{1, "lease", takeLease},
@@ -38,5 +38,5 @@ func (a *assessment) wasMember(id string) bool {
 	})
 }
 
-// clearsUp reports whether the operation only cleans up a host whose member is already removed.
-func (o Operation) clearsUp() bool { return o.Dead && o.OutMember == "" }
+// isCleanUpOnly reports whether the operation only cleans up a host whose member is already removed.
+func (o Operation) isCleanUpOnly() bool { return o.Dead && o.OutMember == "" }

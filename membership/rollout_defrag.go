@@ -70,7 +70,7 @@ func (in Inputs) checkDefragNeeds(host string) (refusals []Refusal) {
 	case h.Facts.DiskFree < need:
 		refusals = append(refusals, owner(DiskSpace, host,
 			fmt.Sprintf("its disk has %s free, but a copy of the database and the log need %s", formatBytes(h.Facts.DiskFree), formatBytes(need)),
-			"free some disk space on "+host+"; to see the sizes: suffrage db status").with("disk_free", h.Facts.DiskFree, need, "B"))
+			"free some disk space on "+host+"; to see the sizes: suffrage db status").withFigure("disk_free", h.Facts.DiskFree, need, "B"))
 	}
 	return refusals
 }

@@ -12,23 +12,25 @@ import (
 // windowsFull is the next step where samples are missing.
 var windowsFull = fmt.Sprintf("wait until every signal has %d samples", fitness.WindowSize)
 
-// about adds the readings behind a refusal: in words, and as figures.
-func (r Refusal) about(readings []fitness.Reading, most int) Refusal {
-	r.Detail += describe(readings, most)
-	r.Figures = append(r.Figures, data(readings)...)
+// withReadings adds the readings behind a refusal: in words, and as figures.
+func (r Refusal) withReadings(readings []fitness.Reading, most int) Refusal {
+	r.Detail += describeReadings(readings, most)
+	r.Figures = append(r.Figures, figuresOf(readings)...)
 	return r
 }
 
-// timeOf says how long so many samples take.
-func (p Policy) timeOf(samples int) string { return roughly(time.Duration(samples) * p.Period.Std()) }
+// formatSampleTime says how long so many samples take.
+func (p Policy) formatSampleTime(samples int) string {
+	return roughly(time.Duration(samples) * p.Period.Std())
+}
 
 // holdTime says how long a verdict has to last before Suffrage acts on it.
-func (p Policy) holdTime() string { return p.timeOf(fitness.Whole) }
+func (p Policy) holdTime() string { return p.formatSampleTime(fitness.Whole) }
 
 // notHeldRefusal says that a verdict has not lasted for long enough.
 func (a *assessment) notHeldRefusal(subject string, v fitness.Verdict, next string) Refusal {
-	lasted := "for " + a.in.Policy.timeOf(v.Held) + " so far"
-	r := hold(NotHeld, subject, v.Status.String()+" "+lasted, next).with("held", int64(v.Held), fitness.Whole, "1")
+	lasted := "for " + a.in.Policy.formatSampleTime(v.Held) + " so far"
+	r := hold(NotHeld, subject, v.Status.String()+" "+lasted, next).withFigure("held", int64(v.Held), fitness.Whole, "1")
 	if len(v.Reasons) > 0 {
 		r.Detail = fmt.Sprintf("%s (%s)", v, lasted)
 	}
@@ -40,13 +42,13 @@ func (a *assessment) notHeldRefusal(subject string, v fitness.Verdict, next stri
 // answer: guardVoters and guardAgents name them. Halfway between one voter and three nobody waits for
 // new samples.
 func guardSamples(a *assessment, _ change) []Refusal {
-	if a.halfway() {
+	if a.isResizeUrgent() {
 		return nil
 	}
 	many := guardMany(a, change{}) != nil
 	var out []Refusal
 	for _, v := range a.voters {
-		if r := a.checkVoterSamples(a.verdict(v), many || a.onlyShared(v)); r != nil && !a.away(v) {
+		if r := a.checkVoterSamples(a.verdict(v), many || a.onlyShared(v)); r != nil && !a.isVoterSilent(v) {
 			out = append(out, *r)
 		}
 	}
@@ -62,18 +64,18 @@ func (a *assessment) checkVoterSamples(v fitness.Verdict, shared bool) *Refusal 
 	failing := only(slices.Clone(missing), func(r fitness.Reading) bool { return strings.HasPrefix(r.Note, fitness.ProbeFails) })
 	switch {
 	case len(failing) > 0:
-		return new(owner(ProbeFailing, v.Host, "", explainAdvice(v.Host)).about(failing, 3))
+		return new(owner(ProbeFailing, v.Host, "", explainAdvice(v.Host)).withReadings(failing, 3))
 	case len(missing) > 0:
-		return new(hold(SamplesMissing, v.Host, "", windowsFull).about(missing, 3))
+		return new(hold(SamplesMissing, v.Host, "", windowsFull).withReadings(missing, 3))
 	case v.Status == fitness.Unfit && !v.Whole && !shared:
 		return new(a.notHeldRefusal(v.Host, v, fmt.Sprintf("wait until %s is fit again or has been unfit for %s", v.Host, a.in.Policy.holdTime())))
 	}
 	return nil
 }
 
-// away reports whether a voter's etcd or its agent does not answer.
-func (a *assessment) away(host string) bool {
-	return !a.hosts[host].Reachable || !a.in.View.answers(host)
+// isVoterSilent reports whether a voter's etcd or its agent does not answer.
+func (a *assessment) isVoterSilent(host string) bool {
+	return !a.hosts[host].Reachable || !a.in.View.voterAnswers(host)
 }
 
 // collectWarnings returns all warnings for the owner, sorted. They delay nothing.

@@ -220,7 +220,7 @@ func (s *Service) addSilentVoter(in Inputs, voter string, since time.Time, why s
 		why = known
 		s.expired = append(s.expired, voter)
 	}
-	onPurpose := in.isDown(voter)
+	onPurpose := in.isInMaintenance(voter)
 	if onPurpose {
 		why = strings.TrimPrefix(in.maintenanceRefusal(voter).Detail, "it is ")
 	}
@@ -234,7 +234,7 @@ func (s *Service) describeSilent() string {
 		if x.OnPurpose {
 			x.Voter += " (" + x.Error + ")"
 		} else if !x.Since.IsZero() {
-			x.Voter += " (since " + stamp(x.Since) + ")"
+			x.Voter += " (since " + formatTime(x.Since) + ")"
 		}
 		out = append(out, x.Voter)
 	}

@@ -28,7 +28,7 @@ func (a *assessment) findShared() []fitness.Signal {
 
 // votersOver returns the voters' readings of a host signal that are over the limit.
 func (a *assessment) votersOver(s fitness.Signal) []*fitness.Reading {
-	return only(each(a.voters, func(v string) *fitness.Reading { return a.reading(v, s) }), func(r *fitness.Reading) bool { return over(r, 0) })
+	return only(each(a.voters, func(v string) *fitness.Reading { return a.reading(v, s) }), func(r *fitness.Reading) bool { return isOverFor(r, 0) })
 }
 
 // allLinksSpike reports whether a voter's link is over its limit, and that is usual for all links, as on
@@ -39,7 +39,7 @@ func (a *assessment) allLinksSpike() bool {
 	}
 	standsOut := func(r fitness.Reading) bool {
 		rec := r.Record
-		return r.Signal == fitness.RTT && (rec == nil || shortfall(&r, rec.Tail) == 0 || max(rec.Typical, r.P50) > r.Limit.Voter || cutOff(&r))
+		return r.Signal == fitness.RTT && (rec == nil || shortfall(&r, rec.Tail) == 0 || max(rec.Typical, r.P50) > r.Limit.Voter || isCutOff(&r))
 	}
 	return a.route == nil && slices.ContainsFunc(a.voters, troubled) && !slices.ContainsFunc(a.in.Readings, standsOut)
 }
@@ -71,7 +71,7 @@ func (a *assessment) sharesTrouble(host string, trouble *fitness.Reading) bool {
 	case trouble.Signal == fitness.Memory:
 		return a.memoryAsVoter(host) < r.Limit.Voter
 	}
-	return (over(r, fitness.Whole) || rec.Over >= 2 && 10*rec.Over >= rec.Windows) && !clearlyBetter(expected(r), expected(trouble))
+	return (isOverFor(r, fitness.Whole) || rec.Over >= 2 && 10*rec.Over >= rec.Windows) && !clearlyBetter(expected(r), expected(trouble))
 }
 
 // onlyShared reports whether a voter has trouble, and all hosts share all of it.

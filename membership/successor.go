@@ -41,7 +41,7 @@ func (a *assessment) chooseSuccessor(from string, op Operation) string {
 // have intact data.
 func (a *assessment) possibleSuccessors(from string, op Operation) []string {
 	return only(slices.Clone(a.voters), func(v string) bool {
-		return v != from && v != op.Out && !a.in.View.isDamaged(v) && a.in.View.answers(v)
+		return v != from && v != op.Out && !a.in.View.isDamaged(v) && a.in.View.voterAnswers(v)
 	})
 }
 
@@ -56,7 +56,7 @@ func (a *assessment) leaderOrder(hosts []string, from string, op Operation) func
 	}
 	write := func(v string) fitness.Figure { return cmp.Or(a.cost(after, []string{v}).Write, fitness.Inf) }
 	merits := []func(string) bool{
-		func(v string) bool { return !a.witness(v) },
+		func(v string) bool { return !a.isWitness(v) },
 		func(v string) bool { return a.hosts[v].Grade() != fitness.EtcdOnly }, // K3s's loop beside the leader needs an API server
 		a.isLikelyToStayUp,
 	}

@@ -13,7 +13,7 @@ import (
 func (a *assessment) aim() {
 	a.troubles = map[string][]fitness.Reading{}
 	for _, v := range a.voters {
-		bad := slices.Clone(only(a.forgiven(v, a.evidence(v, a.beside(v))), func(r fitness.Reading) bool { return over(&r, 0) }))
+		bad := slices.Clone(only(a.withoutExcusedReadings(v, a.evidence(v, a.referencePeers(v))), func(r fitness.Reading) bool { return isOverFor(&r, 0) }))
 		slices.SortStableFunc(bad, func(x, y fitness.Reading) int {
 			return cmp.Or(first(x.Whole(), y.Whole()), first(a.endangers(&x), a.endangers(&y)))
 		})
@@ -49,7 +49,7 @@ func (a *assessment) swap() (*Plan, []Refusal) {
 		due := slices.ContainsFunc(a.troubles[s.Host], func(t fitness.Reading) bool { return t.Whole() && !slices.Contains(a.shared, t.Signal) })
 		if stays := a.forbidden(s.Host); due && stays != nil {
 			stays.Detail += "; it is unfit: "
-			refusals = append(refusals, stays.about(a.violations(stays.Subject), 3))
+			refusals = append(refusals, stays.withReadings(a.violations(stays.Subject), 3))
 		} else if due {
 			stuck = append(stuck, s.Host)
 		}
@@ -114,7 +114,7 @@ func shown(ranked []fitness.Standing) []string {
 // noCandidate says why no eligible host can take a voter's vote, or that no host is eligible.
 func (s *search) noCandidate(out string) []Refusal {
 	if len(s.candidates()) == 0 {
-		return []Refusal{owner(NoCandidate, "", fmt.Sprintf("no standby is eligible to replace %s; %[1]s is unfit: ", out), markAHost).about(s.violations(out), 3)}
+		return []Refusal{owner(NoCandidate, "", fmt.Sprintf("no standby is eligible to replace %s; %[1]s is unfit: ", out), markAHost).withReadings(s.violations(out), 3)}
 	}
 	place := s.vacancy(out)
 	if s.best { // weigh knows the figure that decided
@@ -133,7 +133,7 @@ const markAHost = "mark a host: suffrage host eligible HOST"
 
 // forbidden says why a voter may not lose its vote: the owner's marks, or nobody could fence it.
 func (a *assessment) forbidden(out string) *Refusal {
-	unarmed := a.unarmed(out, "it cannot be fenced")
+	unarmed := a.checkControlsServer(out, "it cannot be fenced")
 	switch mark := a.hosts[out].Mark; {
 	case mark.IsPinned():
 		reason := ""
@@ -150,14 +150,14 @@ func (a *assessment) forbidden(out string) *Refusal {
 	case slices.Equal(a.in.Controllers, []string{out}):
 		return new(owner(OnlyController, out, "the only controller runs on it, and a controller does not take its own host's vote", secondController))
 	}
-	return a.undrainable(out)
+	return a.checkFailedDrains(out)
 }
 
 // runsElse reports whether the host's etcd runs outside the unit that its agent controls. A fence
 // of that unit would succeed and stop nothing.
 func (a *assessment) runsElse(host string) bool {
 	s := a.hosts[host].server()
-	return s != nil && !s.Running && a.in.View.answers(host)
+	return s != nil && !s.Running && a.in.View.voterAnswers(host)
 }
 
 // guardCooldown waits after every change of membership and every operation, whatever its outcome.
@@ -167,12 +167,12 @@ func (a *assessment) runsElse(host string) bool {
 // Exception: halfway between one voter and three, it counts only from an operation that failed.
 func guardCooldown(a *assessment, c change) []Refusal {
 	last, what := a.in.View.MembershipChanged, "the membership changed"
-	if a.halfway() {
+	if a.isResizeUrgent() {
 		last = time.Time{}
 	}
 	cooldown := a.in.Policy.Cooldown()
 	for _, o := range a.in.Operations {
-		if o.clearsUp() || o.Ended.After(a.in.Now.Add(cooldown)) || a.halfway() && !o.Failed() {
+		if o.isCleanUpOnly() || o.Ended.After(a.in.Now.Add(cooldown)) || a.isResizeUrgent() && !o.Failed() {
 			continue
 		}
 		// If two ended together, the first by name counts, so the order of the inputs does not.
@@ -184,8 +184,8 @@ func guardCooldown(a *assessment, c change) []Refusal {
 	if last.IsZero() || !a.in.Now.Before(until) {
 		return nil
 	}
-	return []Refusal{hold(CooldownRunning, "", fmt.Sprintf("%s at %s, and the cooldown is %s%s", what, stamp(last), cooldown, c.then),
-		"wait until "+stamp(until))}
+	return []Refusal{hold(CooldownRunning, "", fmt.Sprintf("%s at %s, and the cooldown is %s%s", what, formatTime(last), cooldown, c.then),
+		"wait until "+formatTime(until))}
 }
 
 // guardPaused refuses while the owner has paused Suffrage.

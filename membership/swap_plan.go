@@ -16,7 +16,7 @@ func (a *assessment) plan(r *route) *Plan {
 	var figures []Datum
 	if m.forLimits() {
 		bad := a.violations(m.Out)
-		why, figures = []string{m.Out + " is unfit: " + describe(bad, 3)}, data(bad)
+		why, figures = []string{m.Out + " is unfit: " + describeReadings(bad, 3)}, figuresOf(bad)
 		switch by := a.suspect(m.Out).By; {
 		case by == "witnesses":
 			why = append(why, "other hosts find it slow too")
@@ -30,7 +30,7 @@ func (a *assessment) plan(r *route) *Plan {
 	ranked, _ := a.ranked(m.place)
 	ranked = only(ranked, func(s fitness.Standing) bool { return !slices.Contains(m.place.beside, s.Host) }) // they get other votes
 	return &Plan{Out: m.Out, In: m.In, OutMember: a.member[m.Out], Why: strings.Join(why, "; "), Figures: figures,
-		Steps: a.withStepDown(Swap, m.Out, steps(Swap, m.Out, m.In)), Ranked: shown(ranked), Goal: a.goal(r, m)}
+		Steps: a.withStepDown(Swap, m.Out, planSteps(Swap, m.Out, m.In)), Ranked: shown(ranked), Goal: a.goal(r, m)}
 }
 
 // goal is what an operation has to know about its swap on a route.
@@ -83,8 +83,8 @@ func (a *assessment) destinations() (chosen, withBest *Destination) {
 	}
 	// The other hosts remember their links to a voter that sleeps. Without that, nothing is known of it.
 	unknown := func(v string) bool {
-		recorded := func(peer string) bool { return a.pair(peer, v).Record != nil }
-		return a.away(v) && (a.in.isDown(v) || !slices.ContainsFunc(a.voters, recorded))
+		recorded := func(peer string) bool { return a.pairReading(peer, v).Record != nil }
+		return a.isVoterSilent(v) && (a.in.isInMaintenance(v) || !slices.ContainsFunc(a.voters, recorded))
 	}
 	if len(a.voters) < 3 || len(a.voters) != a.in.Policy.Target || slices.ContainsFunc(a.voters, unknown) {
 		return nil, nil // no vote moves by itself
@@ -105,7 +105,7 @@ func (a *assessment) destinations() (chosen, withBest *Destination) {
 
 // awakeAdvice tells the owner how to let the votes move while a voter is away.
 func (a *assessment) awakeAdvice() []string {
-	away := only(slices.Clone(a.voters), a.away)
+	away := only(slices.Clone(a.voters), a.isVoterSilent)
 	if len(away) == 0 || a.troubles == nil || a.in.Open != nil || a.in.Request != nil {
 		return nil
 	}
@@ -117,7 +117,7 @@ func (a *assessment) awakeAdvice() []string {
 	if to == nil {
 		return nil
 	}
-	awake := only(slices.Clone(a.voters), func(v string) bool { return a.away(v) || !slices.Contains(to.Voters, v) })
+	awake := only(slices.Clone(a.voters), func(v string) bool { return a.isVoterSilent(v) || !slices.Contains(to.Voters, v) })
 	takes := to.Takes.Std() + fitness.FewWindows*a.in.Policy.Window() // the windows fill again first
 	return []string{fmt.Sprintf("no vote moves without %s; to get the voters %s, %skeep %s awake for %s",
 		inWords(away), strings.Join(to.Voters, " "), first, inWords(awake), roughly(takes))}

@@ -32,10 +32,10 @@ func KeepsTarget(target int) bool { return isValidTarget(target) || target == 9 
 // setting.
 func MayAsk(target int) bool { return KeepsTarget(target) || target == 1 }
 
-// halfway reports whether the fleet must not stay as it is, so that the next step follows at once: without
+// isResizeUrgent reports whether the fleet must not stay as it is, so that the next step follows at once: without
 // a cooldown and without a whole window. That is so at two voters on the way to another number, because they
 // stop when either is lost. It is also so while a restored fleet gets its voters back.
-func (a *assessment) halfway() bool {
+func (a *assessment) isResizeUrgent() bool {
 	return a.isRegrowing() || len(a.in.View.Voters()) == 2 && a.in.Request != nil && a.in.Request.Change() == Resize
 }
 
@@ -52,7 +52,7 @@ func (a *assessment) checkRequestedTarget(q Request) []Refusal {
 	var out []Refusal
 	p, n := a.in.Policy, q.Target
 	reject := func(c Code, limit int, next, format string, args ...any) {
-		out = append(out, rejected(c, "", fmt.Sprintf(format, args...), next).with("target", int64(n), int64(limit), "1"))
+		out = append(out, rejected(c, "", fmt.Sprintf(format, args...), next).withFigure("target", int64(n), int64(limit), "1"))
 	}
 	switch {
 	case n == 1 && p.Distro().JoinsItself:
@@ -73,7 +73,7 @@ func (a *assessment) checkRequestedTarget(q Request) []Refusal {
 	}
 	if p.Target != n {
 		reject(RequestOld, p.Target, "ask again: "+q.commandLine(),
-			"%d voters were requested at %s, but the target is %d now", n, stamp(q.At), p.Target)
+			"%d voters were requested at %s, but the target is %d now", n, formatTime(q.At), p.Target)
 	}
 	return out
 }
@@ -140,12 +140,12 @@ func (a *assessment) planGrow() (*Plan, []Refusal) {
 	if !a.lacksMemory(best.Host) { // introduce names memory whenever it is tolerated
 		place.tolerated = only(place.tolerated, func(s fitness.Signal) bool { return s != fitness.Memory })
 	}
-	todo := steps(Grow, "", best.Host)
+	todo := planSteps(Grow, "", best.Host)
 	if n == 1 {
 		todo = stepsAtTwoVoters(todo, "")
 	}
 	return &Plan{In: best.Host, Why: a.introduce(best, place),
-		Figures: data(nil), Steps: todo, Ranked: shown(ranked)}, nil
+		Figures: figuresOf(nil), Steps: todo, Ranked: shown(ranked)}, nil
 }
 
 // leaver is a voter that may lose its vote, and what would be left without it.
@@ -213,15 +213,15 @@ func (a *assessment) planShrink() (*Plan, []Refusal) {
 	if a.in.View.isDamaged(out) {
 		why = "the data of " + out + " differ from the majority's"
 	} else if bad := a.violations(out); goes.verdict.Status == fitness.Unfit && len(bad) > 0 {
-		why = fmt.Sprintf("%s is unfit: %s", out, describe(bad, 3))
+		why = fmt.Sprintf("%s is unfit: %s", out, describeReadings(bad, 3))
 	} else if goes.verdict.Status != fitness.Fit {
 		why = fmt.Sprintf("%s is the least fit voter that may go: %s", out, goes.verdict)
 	}
-	todo := a.withStepDown(Shrink, out, steps(Shrink, out, ""))
+	todo := a.withStepDown(Shrink, out, planSteps(Shrink, out, ""))
 	if n == 2 {
 		todo = stepsAtTwoVoters(todo, out)
 	}
-	return &Plan{Out: out, OutMember: a.member[out], Why: why, Figures: data(a.violations(out)), Steps: todo, Ranked: shown(standings)}, nil
+	return &Plan{Out: out, OutMember: a.member[out], Why: why, Figures: figuresOf(a.violations(out)), Steps: todo, Ranked: shown(standings)}, nil
 }
 
 // newLeaver collects what decides how soon a voter goes when the fleet shrinks.
@@ -232,7 +232,7 @@ func (a *assessment) newLeaver(v fitness.Verdict) leaver {
 		bad = 4
 	}
 	return leaver{verdict: v, severity: bad, slowPairs: len(a.blame.Pairs) - a.countSlowPairs(v.Host),
-		crowd: a.crowd(place.staying), zones: len(a.zones(place.staying)),
+		crowd: a.crowd(place.staying), zones: len(a.countByZone(place.staying)),
 		wasPlanned: a.planned(v.Host, ""), leads: v.Host == a.leader, standing: a.standing(v.Host, place)}
 }
 

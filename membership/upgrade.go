@@ -124,7 +124,7 @@ func (u Upgrade) checkJumpFrom(host, runs string, most int) []Refusal {
 		return []Refusal{owner(VersionSkew, host,
 			fmt.Sprintf("it runs %s %s, and %s is %d minor versions ahead, limit %d", u.programName(), runs, u.Version, then-now, most),
 			fmt.Sprintf("first upgrade %s to %s %s", host, u.programName(), minorText(min(now+most, then-most)))+whatRuns).
-			with("minor_versions", int64(then-now), int64(most), "1")}
+			withFigure("minor_versions", int64(then-now), int64(most), "1")}
 	}
 	return nil
 }

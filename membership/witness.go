@@ -6,8 +6,8 @@ import (
 	"suffrage/fitness"
 )
 
-// witness reports whether the owner keeps a voter from leading.
-func (a *assessment) witness(host string) bool {
+// isWitness reports whether the owner keeps a voter from leading.
+func (a *assessment) isWitness(host string) bool {
 	h := a.hosts[host]
 	return h != nil && h.Mark.IsWitness()
 }
@@ -28,23 +28,23 @@ func (a *assessment) findExcused() []string {
 	}
 	others := 0
 	for _, m := range respondingVoters(a.in.View) {
-		if !a.witness(m.Host) {
+		if !a.isWitness(m.Host) {
 			others++
 		}
 	}
 	for _, v := range a.voters {
-		if a.witness(v) && others >= Quorum(len(a.in.View.Voters())) {
+		if a.isWitness(v) && others >= Quorum(len(a.in.View.Voters())) {
 			out = append(out, v)
 		}
 	}
 	return out
 }
 
-// forgiven leaves out the readings that an excused witness may fail: it may be slow, but not
+// withoutExcusedReadings leaves out the readings that an excused witness may fail: it may be slow, but not
 // cut off.
-func (a *assessment) forgiven(host string, readings []fitness.Reading) []fitness.Reading {
+func (a *assessment) withoutExcusedReadings(host string, readings []fitness.Reading) []fitness.Reading {
 	if !a.isExcused(host) {
 		return readings
 	}
-	return only(readings, func(r fitness.Reading) bool { return !r.Signal.Spec().Slows() || cutOff(&r) })
+	return only(readings, func(r fitness.Reading) bool { return !r.Signal.Spec().Slows() || isCutOff(&r) })
 }

@@ -21,8 +21,8 @@ func (v *View) MergeZones() {
 	}
 }
 
-// zones counts the voters in each zone.
-func (a *assessment) zones(voters []string) map[string]int {
+// countByZone counts the voters in each zone.
+func (a *assessment) countByZone(voters []string) map[string]int {
 	zones := map[string]int{}
 	for _, v := range voters {
 		if zone := a.hosts[v].Facts.Zone; zone != "" {
@@ -36,7 +36,7 @@ func (a *assessment) zones(voters []string) map[string]int {
 // without a zone is a zone of its own.
 func (a *assessment) zoneTolerance(voters []string) (lost int) {
 	spare := Tolerance(len(voters), len(voters))
-	for _, size := range slices.Backward(slices.Sorted(maps.Values(a.zones(voters)))) {
+	for _, size := range slices.Backward(slices.Sorted(maps.Values(a.countByZone(voters)))) {
 		if size > spare {
 			return lost
 		}
