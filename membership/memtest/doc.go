@@ -29,7 +29,7 @@
 //	 2  one operation, one learner                 checkJournalWrite, checkState
 //	 3  no add, no restart unless all are healthy  checkAdd, checkRestart, checkEtcdOnlyCount
 //	 4  quorum holds after the change              checkPromotion, checkRemoval
-//	 5  the new voter has caught up and soaked     checkRemovalRequest, checkRemoval
+//	 5  new voter: healthy, caught up, soaked      checkRemovalRequest, checkRemoval
 //	 6  no leader is removed, none restarted       checkRemovalRequest, checkRemoval, checkRestart
 //	 7  a removal counts when the list says so     checkOutcome
 //	 8  no removed host comes back                 checkStart, checkRemovedStart, checkState, checkOutcome
