@@ -22,10 +22,10 @@ type Clock func() Instant
 
 // SystemClock reads the clocks of this machine.
 func SystemClock() Instant {
-	return Instant{Mono: read(unix.CLOCK_MONOTONIC), Boot: read(unix.CLOCK_BOOTTIME), Wall: time.Now().Round(0)}
+	return Instant{Mono: readClock(unix.CLOCK_MONOTONIC), Boot: readClock(unix.CLOCK_BOOTTIME), Wall: time.Now().Round(0)}
 }
 
-func read(id int32) time.Duration {
+func readClock(id int32) time.Duration {
 	var t unix.Timespec
 	if err := unix.ClockGettime(id, &t); err != nil {
 		panic(fmt.Sprintf("lease: read clock %d: %v", id, err)) // Linux has had both since 2.6.39
@@ -33,20 +33,21 @@ func read(id int32) time.Duration {
 	return time.Duration(t.Nano())
 }
 
-// maxJump is how much the clocks may disagree on the time that passed. Only a suspend or a
+// maxClockJump is how much the clocks may disagree on the time that passed. Only a suspend or a
 // clock that was set makes them disagree; slewing moves the wall clock and the monotonic clock
 // together. The value is above a leap second, and above the time that a process may stand still
 // between two reads. A shorter suspend is part of the age anyway.
-const maxJump = 2 * time.Second
+const maxClockJump = 2 * time.Second
 
-// since is how long ago earlier was, by the clock that shows the most, and how much the clocks
-// disagree.
-func (i Instant) since(earlier Instant) (age, jump time.Duration) {
+// longestSince returns the time since earlier by the clock that shows the most, and how much the clocks
+// disagree. The holder uses it, because it must not stop too late.
+func (i Instant) longestSince(earlier Instant) (age, jump time.Duration) {
 	mono, boot, wall := i.Mono-earlier.Mono, i.Boot-earlier.Boot, i.Wall.Sub(earlier.Wall)
 	return max(mono, boot), max((boot - mono).Abs(), (wall - boot).Abs())
 }
 
-// atLeast is how long ago earlier was, by the clock that shows the least.
-func (i Instant) atLeast(earlier Instant) time.Duration {
+// shortestSince returns the time since earlier by the clock that shows the least. A contender uses it,
+// because it must not take the Lease too early.
+func (i Instant) shortestSince(earlier Instant) time.Duration {
 	return min(i.Mono-earlier.Mono, i.Boot-earlier.Boot)
 }

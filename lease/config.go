@@ -49,8 +49,8 @@ func (c Config) Margin() time.Duration { return 5*time.Second + 2*c.ElectionTime
 // Stop is how long a holder goes on after it sent its last good renewal: Duration − Margin.
 func (c Config) Stop() time.Duration { return c.Duration.Std() - c.Margin() }
 
-// callTrips is what a slow link adds to a call. Writing a Lease in Kubernetes may take three: the
-// copy of the journal, the search for an API server, and the write itself.
+// callTrips is the number of round trips that one call to the store may need. A write in Kubernetes has
+// up to three parts: the copy of the journal, the search for an API server, and the write itself.
 const callTrips = rtt.Connect + 3*rtt.Quorum
 
 // withCallTimeout limits one call to the store. On a slow link it allows more than Renew, but only
@@ -62,33 +62,33 @@ func (c Config) withCallTimeout(ctx context.Context) (context.Context, context.C
 	return ctx, func() { cancel(); cancelLongest() }
 }
 
-// Validate gives every problem with its key.
+// Validate returns every problem, each with the key of its setting.
 func (c Config) Validate() error {
 	d, r, e := c.Duration.Std(), c.Renew.Std(), c.ElectionTimeout.Std()
 	var errs []error
-	bad := func(key, found, allowed string) {
+	addProblem := func(key, found, allowed string) {
 		errs = append(errs, config.Problem{Key: key, Found: found, Allowed: allowed})
 	}
 	if d < minDuration || d > maxDuration || d%time.Second != 0 {
-		bad("duration", d.String(), fmt.Sprintf("%v to %v in whole seconds", minDuration, maxDuration))
+		addProblem("duration", d.String(), fmt.Sprintf("%v to %v in whole seconds", minDuration, maxDuration))
 	}
 	if r < minRenew {
-		bad("renew", r.String(), fmt.Sprintf("at least %v", minRenew))
+		addProblem("renew", r.String(), fmt.Sprintf("at least %v", minRenew))
 	}
 	if e <= 0 || e > 50*time.Second {
-		bad("election_timeout", e.String(), "above 0, at most 50s: the members' own")
+		addProblem("election_timeout", e.String(), "above 0, at most 50s: the members' own")
 	}
 	if len(errs) > 0 {
 		return errors.Join(errs...)
 	}
 	if r >= d/3 {
-		bad("renew", r.String(), fmt.Sprintf("below a third of duration (%v / 3): one lost renewal must not lose the Lease", d))
+		addProblem("renew", r.String(), fmt.Sprintf("below a third of duration (%v / 3): one lost renewal must not lose the Lease", d))
 	}
 	// The worst case: an election begins just after the last good renewal was sent. The next
 	// renewal waits for two elections of up to 2·E each, for its own timeout, and for the pause
 	// and the read after it. So the holder must last for 4·E + 3·renew.
 	if least := c.Margin() + 4*e + 3*r; d <= least {
-		bad("duration", d.String(), fmt.Sprintf("above %v (5s + 6·election_timeout + 3·renew, with election_timeout %v and renew %v): it must outlast two elections and stop 5s + 2·election_timeout before others may begin", least, e, r))
+		addProblem("duration", d.String(), fmt.Sprintf("above %v (5s + 6·election_timeout + 3·renew, with election_timeout %v and renew %v): it must outlast two elections and stop 5s + 2·election_timeout before others may begin", least, e, r))
 	}
 	return errors.Join(errs...)
 }

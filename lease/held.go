@@ -18,65 +18,68 @@ type Held struct {
 	me    Holder
 	term  Term
 
-	ctx    context.Context // ends with the Lease
-	cancel context.CancelCauseFunc
-	turn   chan struct{} // has one token; the goroutine that took it may use the store
-	write  *write        // the write whose outcome is unknown; only for the goroutine with the token
+	ctx        context.Context // ends with the Lease
+	cancel     context.CancelCauseFunc
+	storeToken chan struct{} // has one token; the goroutine that took it may use the store
+	pending    *pendingWrite // the write whose outcome is unknown; only for the goroutine with the token
 
-	mu   sync.Mutex
-	cur  Seen    // what the store has, as far as we know
-	sent Instant // when that was sent
-	lost *LostError
-	last error // why the last renewal failed; nil: it did not
+	mu       sync.Mutex
+	stored   Seen    // what the store has, as far as we know
+	sentAt   Instant // when that was sent
+	lost     *LostError
+	renewErr error // why the last renewal failed; nil: it did not
 }
 
-// write is one change of the record on its way.
-type write struct {
-	record Record
-	sent   bool
-	first  Instant // when it was first sent
-	unsure bool    // it may have been written, or may still be
+// pendingWrite is a change of the record that the store has not confirmed yet.
+type pendingWrite struct {
+	record         Record
+	sent           bool
+	firstSentAt    Instant // when it was first sent
+	outcomeUnknown bool    // it may have been written, or may still be
 }
 
-func hold(ctx context.Context, c *contender, s Seen, sent Instant) *Held {
-	h := &Held{cfg: c.cfg, store: c.store, me: c.me, term: s.Record.Term, turn: make(chan struct{}, 1), cur: s, sent: sent}
+// newHeld returns the Lease that a contender has just taken. Its age counts from when the write was
+// sent.
+func newHeld(ctx context.Context, c *contender, s Seen, sent Instant) *Held {
+	h := &Held{cfg: c.cfg, store: c.store, me: c.me, term: s.Record.Term, storeToken: make(chan struct{}, 1), stored: s, sentAt: sent}
 	h.ctx, h.cancel = context.WithCancelCause(ctx)
-	h.turn <- struct{}{}
+	h.storeToken <- struct{}{}
 	return h
 }
 
-// Term has to go with every change that is made under this Lease.
+// Term returns the fencing number. Send it with every change that is made under this Lease.
 func (h *Held) Term() Term { return h.term }
 
-// Journal is the last journal that is known to be in the store. At first it is that of an
-// earlier holder. After a Write with an unknown outcome, call Check first.
-func (h *Held) Journal() []byte { return bytes.Clone(h.current().Record.Journal) }
+// Journal returns the last journal that is known to be in the store. At first that is the previous
+// holder's. After a Write with an unknown outcome, call Check first.
+func (h *Held) Journal() []byte { return bytes.Clone(h.lastStored().Record.Journal) }
 
-// Check has to be called right before each change. It gives nil only if all of this is true:
-// the store still has the record that this holder wrote last, that was less than Config.Stop
-// ago, and the clocks agree on the time since then. After a LostError the Lease is gone. After
-// any other error nothing is known, so do not make the change either. Give the change a context
-// that ends with lead's.
+// Check verifies that the Lease is still held. Call it right before each change, and give the change a
+// context that ends with lead's.
+//
+// It returns nil only if all of this is true: the store still has the record that this holder wrote
+// last, that was less than Config.Stop ago, and the clocks agree on the time since then. After a
+// LostError the Lease is gone. After any other error nothing is known, so do not make the change either.
 func (h *Held) Check(ctx context.Context) error {
-	ctx, leave, err := h.enter(ctx)
+	ctx, unlock, err := h.lockStore(ctx)
 	if err != nil {
 		return err
 	}
-	defer leave()
-	if err := h.settle(ctx); err != nil {
+	defer unlock()
+	if err := h.finishPendingWrite(ctx); err != nil {
 		return fmt.Errorf("lease: check: %w", err)
 	}
 	seen, err := h.store.Get(ctx)
 	if errors.Is(err, ErrUnreadable) {
-		return h.lose(err.Error(), nil)
+		return h.markLost(err.Error(), nil)
 	}
 	if err != nil {
-		return h.or(fmt.Errorf("lease: check: %w", err))
+		return h.preferLostError(fmt.Errorf("lease: check: %w", err))
 	}
-	if cur := h.current(); seen.Version != cur.Version || !seen.Record.Equal(cur.Record) {
-		return h.lose(instead(cur.Record, seen), &seen.Record)
+	if cur := h.lastStored(); seen.Version != cur.Version || !seen.Record.Equal(cur.Record) {
+		return h.markLost(describeLoss(cur.Record, seen), &seen.Record)
 	}
-	_, _, err = h.judge() // the read may have taken long
+	_, _, err = h.checkExpiry() // the read may have taken long
 	return err
 }
 
@@ -91,9 +94,9 @@ func (h *Held) Write(ctx context.Context, journal []byte) error {
 	if len(journal) > MaxJournal {
 		return fmt.Errorf("lease: write journal: %d bytes; at most %d", len(journal), MaxJournal)
 	}
-	err := h.change(ctx, func(r Record) Record {
+	err := h.updateRecord(ctx, func(r Record) Record {
 		r.Journal = bytes.Clone(journal)
-		return r.renewed()
+		return r.withRenewal()
 	})
 	if err != nil {
 		return fmt.Errorf("lease: write journal: %w", err)
@@ -101,114 +104,122 @@ func (h *Held) Write(ctx context.Context, journal []byte) error {
 	return nil
 }
 
-// enter waits until this goroutine may use the store. The context that it gives ends with the
-// Lease too.
-func (h *Held) enter(ctx context.Context) (context.Context, func(), error) {
+// lockStore waits until this goroutine may use the store, and fails if the Lease has expired. It returns
+// a context that also ends with the Lease, and the function that unlocks the store.
+func (h *Held) lockStore(ctx context.Context) (context.Context, func(), error) {
 	select {
-	case <-h.turn:
+	case <-h.storeToken:
 	case <-ctx.Done():
-		return nil, nil, h.or(fmt.Errorf("lease: %w", context.Cause(ctx)))
+		return nil, nil, h.preferLostError(fmt.Errorf("lease: %w", context.Cause(ctx)))
 	case <-h.ctx.Done():
-		return nil, nil, h.or(fmt.Errorf("lease: %w", context.Cause(h.ctx)))
+		return nil, nil, h.preferLostError(fmt.Errorf("lease: %w", context.Cause(h.ctx)))
 	}
-	if _, _, err := h.judge(); err != nil {
-		h.turn <- struct{}{}
+	if _, _, err := h.checkExpiry(); err != nil {
+		h.storeToken <- struct{}{}
 		return nil, nil, err
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	stop := context.AfterFunc(h.ctx, func() { cancel(context.Cause(h.ctx)) })
-	return ctx, func() { stop(); cancel(nil); h.turn <- struct{}{} }, nil
+	return ctx, func() { stop(); cancel(nil); h.storeToken <- struct{}{} }, nil
 }
 
-// change writes what next makes of the record.
-func (h *Held) change(ctx context.Context, next func(Record) Record) error {
-	ctx, leave, err := h.enter(ctx)
+// updateRecord locks the store, and replaces the record with the result of next.
+func (h *Held) updateRecord(ctx context.Context, next func(Record) Record) error {
+	ctx, unlock, err := h.lockStore(ctx)
 	if err != nil {
 		return err
 	}
-	defer leave()
-	return h.put(ctx, next)
+	defer unlock()
+	return h.writeRecord(ctx, next)
 }
 
-func (h *Held) put(ctx context.Context, next func(Record) Record) error {
-	if err := h.settle(ctx); err != nil { // an earlier write
+// writeRecord finishes any pending write, and then replaces the record with the result of next. No other
+// goroutine may use the store meanwhile.
+func (h *Held) writeRecord(ctx context.Context, next func(Record) Record) error {
+	if err := h.finishPendingWrite(ctx); err != nil { // an earlier write
 		return err
 	}
-	h.write = &write{record: next(h.current().Record)}
-	return h.settle(ctx)
+	h.pending = &pendingWrite{record: next(h.lastStored().Record)}
+	return h.finishPendingWrite(ctx)
 }
 
-// settle finishes the write under way. Only ErrUnknown leaves it unfinished. It sends the same
-// record against the same version each time, so the record is written at most once.
-func (h *Held) settle(ctx context.Context) error {
-	for h.write != nil {
-		done, err := h.attempt(ctx)
+// finishPendingWrite retries the pending write, if there is one. The write stays pending after
+// ErrUnknown. Each attempt sends the same record against the same version, so the record is written at
+// most once.
+func (h *Held) finishPendingWrite(ctx context.Context) error {
+	for h.pending != nil {
+		done, err := h.sendPendingWrite(ctx)
 		if done {
 			return err
 		}
-		poll.Sleep(ctx, h.cfg.pause())
+		poll.Sleep(ctx, h.cfg.retryPause())
 	}
 	return nil
 }
 
-func (h *Held) attempt(ctx context.Context) (done bool, err error) {
-	w, cur := h.write, h.current()
-	now, _, err := h.judge()
+// sendPendingWrite makes one attempt at the pending write. If done is false, the caller has to retry.
+func (h *Held) sendPendingWrite(ctx context.Context) (done bool, err error) {
+	w, cur := h.pending, h.lastStored()
+	now, _, err := h.checkExpiry()
 	if err != nil {
 		return true, err
 	}
 	if ctx.Err() != nil {
-		if !w.unsure {
-			h.write = nil
+		if !w.outcomeUnknown {
+			h.pending = nil
 			return true, context.Cause(ctx)
 		}
-		return true, h.or(errors.Join(ErrUnknown, context.Cause(ctx)))
+		return true, h.preferLostError(errors.Join(ErrUnknown, context.Cause(ctx)))
 	}
 	if !w.sent {
-		w.sent, w.first = true, now
+		w.sent, w.firstSentAt = true, now
 	}
 	version, err := h.store.Put(ctx, w.record, cur.Version)
 	switch {
 	case err == nil:
-		h.accept(Seen{Record: w.record, Version: version}, now)
+		h.confirmWrite(Seen{Record: w.record, Version: version}, now)
 		return true, nil
 	case errors.Is(err, ErrUnknown):
-		w.unsure = true
+		w.outcomeUnknown = true
 	case !errors.Is(err, ErrConflict):
-		if w.unsure {
+		if w.outcomeUnknown {
 			return true, errors.Join(ErrUnknown, err)
 		}
-		h.write = nil
+		h.pending = nil
 		return true, err
 	}
-	return h.reread(ctx)
+	return h.readBackPendingWrite(ctx)
 }
 
-// reread finds out whether a write was done.
-func (h *Held) reread(ctx context.Context) (done bool, err error) {
-	w, cur := h.write, h.current()
+// readBackPendingWrite reads the record to find out whether the pending write has succeeded. The Lease
+// is lost if somebody else has written it. If done is false, the caller has to retry.
+func (h *Held) readBackPendingWrite(ctx context.Context) (done bool, err error) {
+	w, cur := h.pending, h.lastStored()
 	seen, err := h.store.Get(ctx)
 	switch {
 	case errors.Is(err, ErrUnreadable):
-		return true, h.lose(err.Error(), nil)
+		return true, h.markLost(err.Error(), nil)
 	case err != nil || seen.Version == cur.Version:
 		return false, nil // not done, or no answer: send it again
 	case seen.Record.Equal(w.record):
-		h.accept(seen, w.first)
+		h.confirmWrite(seen, w.firstSentAt)
 		return true, nil
 	}
-	return true, h.lose(instead(cur.Record, seen), &seen.Record)
+	return true, h.markLost(describeLoss(cur.Record, seen), &seen.Record)
 }
 
-func (h *Held) accept(s Seen, sent Instant) {
-	h.write = nil
+// confirmWrite notes that the pending write is in the store. That counts as a renewal at the time when
+// it was sent.
+func (h *Held) confirmWrite(s Seen, sent Instant) {
+	h.pending = nil
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.cur, h.sent, h.last = s, sent, nil
+	h.stored, h.sentAt, h.renewErr = s, sent, nil
 }
 
-func (h *Held) current() Seen {
+// lastStored returns the record and the version of this holder's last confirmed write.
+func (h *Held) lastStored() Seen {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return h.cur
+	return h.stored
 }

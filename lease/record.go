@@ -94,7 +94,7 @@ func (r Record) Validate() error {
 	return nil
 }
 
-// Decode reads a record from its JSON form. It refuses what no Lease wrote.
+// Decode parses and validates the JSON of a record. It rejects unknown fields.
 func Decode(data []byte) (Record, error) {
 	var r Record
 	if err := strict.JSON(data, maxRecord, &r); err != nil {
@@ -103,20 +103,25 @@ func Decode(data []byte) (Record, error) {
 	return r, r.Validate()
 }
 
-// taken is the record with which h takes the Lease, after s was seen in the store.
-func taken(s Seen, h Holder, d fitness.Duration, purpose string, now time.Time) Record {
+// newTermRecord returns the record that gives the Lease to h, with a Term above all that s shows. It
+// keeps the journal. With a zero h the Lease is free.
+func newTermRecord(s Seen, h Holder, d fitness.Duration, purpose string, now time.Time) Record {
 	return Record{Holder: h, Term: max(s.Record.Term, s.Floor) + 1, Duration: d, Renewals: s.Record.Renewals + 1,
-		Since: written(now), Purpose: purpose, Journal: s.Record.Journal}
+		Since: toStoredTime(now), Purpose: purpose, Journal: s.Record.Journal}
 }
 
-func (r Record) renewed() Record {
+// withRenewal returns the record with one more renewal, so that contenders see it change.
+func (r Record) withRenewal() Record {
 	r.Renewals++
 	return r
 }
 
-func (r Record) released(now time.Time) Record {
-	r.Holder, r.Purpose, r.Since = Holder{}, "", written(now)
-	return r.renewed()
+// withoutHolder returns the record that releases the Lease.
+func (r Record) withoutHolder(now time.Time) Record {
+	r.Holder, r.Purpose, r.Since = Holder{}, "", toStoredTime(now)
+	return r.withRenewal()
 }
 
-func written(t time.Time) time.Time { return t.UTC().Round(0).Truncate(time.Microsecond) }
+// toStoredTime converts a time to UTC in whole microseconds, so that it is the same when it is read
+// back.
+func toStoredTime(t time.Time) time.Time { return t.UTC().Round(0).Truncate(time.Microsecond) }

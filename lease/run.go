@@ -30,27 +30,29 @@ func Run(ctx context.Context, cfg Config, store Store, holder Holder, purpose st
 	if cfg.Log == nil {
 		cfg.Log = slog.New(slog.DiscardHandler)
 	}
-	c := &contender{cfg: cfg, store: bounded{store, cfg}, me: holder, purpose: purpose}
-	first := taken(Seen{}, holder, cfg.Duration, purpose, cfg.Clock().Wall)
+	c := &contender{cfg: cfg, store: timeoutStore{store, cfg}, me: holder, purpose: purpose}
+	first := newTermRecord(Seen{}, holder, cfg.Duration, purpose, cfg.Clock().Wall)
 	if err := first.Validate(); err != nil || holder == (Holder{}) {
 		return errors.Join(errors.New("lease: holder needs a host and an instance, at most 256 bytes each, and so the purpose"), err)
 	}
-	h, err := c.take(ctx)
+	h, err := c.acquireLease(ctx)
 	if err != nil {
 		return err
 	}
 	cfg.Log.Info("lease taken", "host", holder.Host, "term", h.Term(), "op", purpose)
-	return h.run(ctx, lead)
+	return h.runAndRelease(ctx, lead)
 }
 
-func (h *Held) run(ctx context.Context, lead func(context.Context, *Held) error) error {
+// runAndRelease calls lead and renews the Lease meanwhile. Then it releases the Lease, unless that was
+// lost.
+func (h *Held) runAndRelease(ctx context.Context, lead func(context.Context, *Held) error) error {
 	var wg sync.WaitGroup
-	wg.Go(h.watch)
-	wg.Go(h.keep)
+	wg.Go(h.watchExpiry)
+	wg.Go(h.renewPeriodically)
 	err := lead(h.ctx, h)
 	h.cancel(context.Canceled)
 	wg.Wait()
-	if lost := h.ended(); lost != nil {
+	if lost := h.lostError(); lost != nil {
 		if err == nil || errors.Is(err, context.Canceled) || errors.Is(err, ErrLost) {
 			return lost
 		}
@@ -62,19 +64,19 @@ func (h *Held) run(ctx context.Context, lead func(context.Context, *Held) error)
 	return err
 }
 
-// bounded gives each call to the store its own timeout.
-type bounded struct {
+// timeoutStore gives each call to the store its own timeout.
+type timeoutStore struct {
 	Store
 	cfg Config
 }
 
-func (b bounded) Get(ctx context.Context) (Seen, error) {
+func (b timeoutStore) Get(ctx context.Context) (Seen, error) {
 	ctx, cancel := b.cfg.withCallTimeout(ctx)
 	defer cancel()
 	return b.Store.Get(ctx)
 }
 
-func (b bounded) Put(ctx context.Context, r Record, old Version) (Version, error) {
+func (b timeoutStore) Put(ctx context.Context, r Record, old Version) (Version, error) {
 	ctx, cancel := b.cfg.withCallTimeout(ctx)
 	defer cancel()
 	return b.Store.Put(ctx, r, old)

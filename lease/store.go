@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// Name is that of the Lease. There is only one: with a lock for each kind of change, two
-// changes could run at once.
+// Name is the name of the Lease. There is only one: with a lock for each kind of change, two changes
+// could run at once.
 const Name = "fleet-regrade"
 
 // Version is one state of the record in a store: etcd's mod revision, or Kubernetes'
@@ -117,8 +117,8 @@ func (e *LostError) Error() string {
 
 func (e *LostError) Unwrap() error { return ErrLost }
 
-// instead tells how the record that was found differs from the holder's own.
-func instead(mine Record, seen Seen) string {
+// describeLoss explains how a holder lost the Lease, from the record that is stored in place of its own.
+func describeLoss(mine Record, seen Seen) string {
 	found := seen.Record
 	switch h := found.Holder; {
 	case seen.foreignHolder() != "":

@@ -10,70 +10,73 @@ import (
 	"suffrage/internal/poll"
 )
 
-// contender waits for the Lease.
+// contender is a process that waits for the Lease.
 type contender struct {
 	cfg     Config
 	store   Store
 	me      Holder
 	purpose string
 
-	seen  Seen
-	since Instant // when this host first saw seen.Version
-	last  error   // from the store
+	seen        Seen
+	firstSeenAt Instant // when this host first saw seen.Version
+	storeErr    error   // the newest error since the last successful read
 }
 
-func (c *contender) take(ctx context.Context) (*Held, error) {
+// acquireLease retries until it holds the Lease, the context ends or the record is unreadable.
+func (c *contender) acquireLease(ctx context.Context) (*Held, error) {
 	for {
-		h, wait, err := c.round(ctx)
+		h, wait, err := c.tryAcquireLease(ctx)
 		if h != nil || err != nil {
 			return h, err
 		}
 		if !poll.Sleep(ctx, wait) {
-			return nil, c.gaveUp(context.Cause(ctx))
+			return nil, c.explainFailedWait(context.Cause(ctx))
 		}
 	}
 }
 
-// round looks at the record once and takes the Lease if it may. If not, it tells when to look
-// again. It gives an error only if waiting does not help.
-func (c *contender) round(ctx context.Context) (*Held, time.Duration, error) {
+// tryAcquireLease reads the record once, and takes the Lease if it is free or has expired. Otherwise it
+// returns how long to wait before the next attempt. It returns an error only if waiting does not help.
+func (c *contender) tryAcquireLease(ctx context.Context) (*Held, time.Duration, error) {
 	seen, err := c.store.Get(ctx)
 	if errors.Is(err, ErrUnreadable) {
 		return nil, 0, err
 	}
 	if err != nil {
-		c.failed(ctx, "read", err)
-		return nil, c.cfg.pause(), nil
+		c.noteStoreError(ctx, "read", err)
+		return nil, c.cfg.retryPause(), nil
 	}
 	now := c.cfg.Clock()
-	c.note(seen, now)
-	next, wait := c.next(now)
+	c.trackRecord(seen, now)
+	next, wait := c.planWrite(now)
 	if wait > 0 {
 		return nil, wait, nil
 	}
 	version, err := c.store.Put(ctx, next, seen.Version)
 	if err != nil {
 		if !errors.Is(err, ErrConflict) {
-			c.failed(ctx, "write", err)
+			c.noteStoreError(ctx, "write", err)
 		}
-		return nil, c.cfg.pause(), nil
+		return nil, c.cfg.retryPause(), nil
 	}
 	if next.Holder == (Holder{}) {
 		return nil, 0, nil // now there is a free record, which the next round can take
 	}
-	h := hold(ctx, c, Seen{Record: next, Version: version}, now)
-	if _, _, err := h.judge(); err != nil {
+	h := newHeld(ctx, c, Seen{Record: next, Version: version}, now)
+	if _, _, err := h.checkExpiry(); err != nil {
 		// The reply came so late that somebody else may have the Lease by now. Look again.
-		return nil, c.cfg.pause(), nil
+		return nil, c.cfg.retryPause(), nil
 	}
 	return h, 0, nil
 }
 
-func (c *contender) note(seen Seen, now Instant) {
-	c.last = nil
+// trackRecord remembers the record that was read, and since when it is unchanged. It logs each new
+// holder.
+func (c *contender) trackRecord(seen Seen, now Instant) {
+	c.storeErr = nil
 	old := c.seen
-	if seen.Version != old.Version || c.since == (Instant{}) {
-		c.since = now
+	if seen.Version != old.Version || c.firstSeenAt == (Instant{}) {
+		c.firstSeenAt = now
 	}
 	c.seen = seen
 	if other := seen.foreignHolder(); other != "" {
@@ -85,14 +88,14 @@ func (c *contender) note(seen Seen, now Instant) {
 	}
 }
 
-// next is the record that has to be written now to get the Lease, or how long to wait.
-func (c *contender) next(now Instant) (Record, time.Duration) {
-	r, unchanged := c.seen.Record, now.atLeast(c.since)
+// planWrite returns the record to write now in order to get the Lease, or else how long to wait.
+func (c *contender) planWrite(now Instant) (Record, time.Duration) {
+	r, unchanged := c.seen.Record, now.shortestSince(c.firstSeenAt)
 	if f := c.seen.Foreign; f != nil {
 		unchanged = max(unchanged, f.Unchanged)
 		switch {
-		case f.Holder == "":
-		case f.Duration == 0:
+		case f.Holder == "": // the other program has released it
+		case f.Duration == 0: // it never expires
 			return Record{}, c.cfg.Renew.Std()
 		case unchanged < f.Duration:
 			return Record{}, min(f.Duration-unchanged, c.cfg.Renew.Std())
@@ -103,9 +106,9 @@ func (c *contender) next(now Instant) (Record, time.Duration) {
 		// We wrote this ourselves, but the reply was lost or came late. It may be old: if
 		// somebody deleted the record, others may have had higher Terms since then. So take it
 		// again with a new Term.
-		return taken(c.seen, c.me, c.cfg.Duration, c.purpose, now.Wall), 0
-	case r.Holder == Holder{} && r.Term != 0:
-		return taken(c.seen, c.me, c.cfg.Duration, c.purpose, now.Wall), 0
+		return newTermRecord(c.seen, c.me, c.cfg.Duration, c.purpose, now.Wall), 0
+	case r.Holder == Holder{} && r.Term != 0: // it was released
+		return newTermRecord(c.seen, c.me, c.cfg.Duration, c.purpose, now.Wall), 0
 	}
 	// If there is no record, somebody may have deleted or replaced one that was held. Its holder gets
 	// the same time to notice. If somebody edited the duration to less than ours, ours counts.
@@ -117,29 +120,33 @@ func (c *contender) next(now Instant) (Record, time.Duration) {
 		// Others may have held the Lease since the last look, and somebody may have deleted
 		// their record too. The store cannot tell one missing record from the next. So only
 		// make a free record now. The next holder gets a Term above all others.
-		return taken(c.seen, Holder{}, c.cfg.Duration, "", now.Wall), 0
+		return newTermRecord(c.seen, Holder{}, c.cfg.Duration, "", now.Wall), 0
 	}
-	return taken(c.seen, c.me, c.cfg.Duration, c.purpose, now.Wall), 0
+	return newTermRecord(c.seen, c.me, c.cfg.Duration, c.purpose, now.Wall), 0
 }
 
-func (c *contender) failed(ctx context.Context, op string, err error) {
+// noteStoreError remembers a failed call to the store. It logs only the first failure after a successful
+// read.
+func (c *contender) noteStoreError(ctx context.Context, op string, err error) {
 	if ctx.Err() != nil {
 		return // the caller gave up, so this is no fault of the store
 	}
-	if c.last == nil {
+	if c.storeErr == nil {
 		c.cfg.Log.Warn("cannot reach the lease, trying on", "op", op, "error", err)
 	}
-	c.last = err
+	c.storeErr = err
 }
 
-func (c *contender) gaveUp(why error) error {
-	if c.last != nil {
-		why = errors.Join(why, c.last)
+// explainFailedWait returns the error for a wait that ended without the Lease. That is a HeldError if
+// somebody held it.
+func (c *contender) explainFailedWait(why error) error {
+	if c.storeErr != nil {
+		why = errors.Join(why, c.storeErr)
 	}
 	if other := c.seen.foreignHolder(); other != "" || c.seen.Record.Holder != (Holder{}) {
 		return &HeldError{Record: c.seen.Record, Err: why, Foreign: other}
 	}
-	if c.since != (Instant{}) {
+	if c.firstSeenAt != (Instant{}) {
 		why = fmt.Errorf("there is no record, which is free once it was missing for %v: %w", c.cfg.Duration, why)
 	}
 	return fmt.Errorf("lease: wait for it: %w", why)
@@ -153,11 +160,11 @@ func Create(ctx context.Context, store Store, d fitness.Duration) error {
 	if err != nil || seen.Version != "" {
 		return err
 	}
-	if _, err = store.Put(ctx, taken(seen, Holder{}, d, "", time.Now()), ""); errors.Is(err, ErrConflict) {
+	if _, err = store.Put(ctx, newTermRecord(seen, Holder{}, d, "", time.Now()), ""); errors.Is(err, ErrConflict) {
 		return nil // somebody else made it
 	}
 	return err
 }
 
-// pause is the time between two attempts that failed.
-func (c Config) pause() time.Duration { return c.Renew.Std() / 4 }
+// retryPause returns the time between a failed attempt and the next one.
+func (c Config) retryPause() time.Duration { return c.Renew.Std() / 4 }

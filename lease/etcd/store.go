@@ -1,9 +1,8 @@
 // Package etcd keeps the Lease in one etcd key, as JSON.
 //
-// The key has no etcd lease under it: etcd would delete it when its holder went
-// silent, and the journal with it. Expiry is judged by who watches (see package
-// lease), so nothing else is needed. etcd's own lease would also be extended by
-// every change of leader, and be refused under NOSPACE like the renewal itself.
+// The key is not attached to an etcd lease. etcd would delete it when its holder falls silent, and
+// the journal with it. etcd also extends its leases at every change of leader, and refuses them under
+// NOSPACE as it does a renewal. The contenders judge expiry themselves: see package lease.
 package etcd
 
 import (
@@ -20,42 +19,41 @@ import (
 	"suffrage/lease"
 )
 
-// Key is where the record is.
+// Key is the etcd key of the record.
 const Key = "/suffrage/lease/" + lease.Name
 
-// Store is the record in an etcd cluster.
+// Store keeps the record in an etcd cluster.
 type Store struct{ kv clientv3.KV }
 
-// New uses a client, or part of one, which stays the caller's. It must not make
-// writes again on its own; etcd's does so only for one that was never sent.
+// New returns a Store that uses the caller's client. The client must not retry writes by itself. etcd's
+// client retries only a write that was never sent, which is safe.
 func New(kv clientv3.KV) *Store { return &Store{kv} }
 
-// Get reads through a quorum.
+// Get reads the record through a quorum.
 func (s *Store) Get(ctx context.Context) (lease.Seen, error) {
 	g, err := s.kv.Get(ctx, Key)
 	if err != nil {
 		return lease.Seen{}, fmt.Errorf("lease: read %s: %w", Key, err)
 	}
-	// A Term is at most the revision of its write (the read before gave a lower
-	// one, and Term is one more), and a read through a quorum gives no lower
-	// revision than any write before it.
+	// The revision is a valid Floor. A new Term is one above the revision that was read, so it is at
+	// most the revision of its own write. A read through a quorum sees every earlier write.
 	seen := lease.Seen{Floor: lease.Term(g.Header.Revision)}
 	if len(g.Kvs) == 0 {
 		return seen, nil
 	}
-	seen.Version = version(g.Kvs[0].ModRevision)
+	seen.Version = versionOfRevision(g.Kvs[0].ModRevision)
 	if seen.Record, err = lease.Decode(g.Kvs[0].Value); err != nil {
 		return lease.Seen{}, fmt.Errorf("%w: %s: %w: look with 'etcdctl get %[2]s'; deleting it also deletes the journal of an operation under way", lease.ErrUnreadable, Key, err)
 	}
 	return seen, nil
 }
 
-// Put writes in one transaction with the comparison of the version.
+// Put writes the record if its version is still old. One transaction compares and writes.
 func (s *Store) Put(ctx context.Context, r lease.Record, old lease.Version) (lease.Version, error) {
 	if err := r.Validate(); err != nil {
 		return "", fmt.Errorf("lease: write %s: %w", Key, err)
 	}
-	var rev int64 // 0 compares equal where there is no key
+	var rev int64 // 0 matches a missing key
 	if old != "" {
 		var err error
 		if rev, err = strconv.ParseInt(string(old), 10, 64); err != nil || rev <= 0 {
@@ -68,18 +66,18 @@ func (s *Store) Put(ctx context.Context, r lease.Record, old lease.Version) (lea
 	}
 	t, err := s.kv.Txn(ctx).If(clientv3.Compare(clientv3.ModRevision(Key), "=", rev)).Then(clientv3.OpPut(Key, string(value))).Commit()
 	if errors.Is(err, rpctypes.ErrNoSpace) {
-		// The write that fills the space is done all the same (quotaApplierV3 in
-		// etcd's apply/quota.go). Either way it has ended, so a look tells.
-		seen, lost := s.Get(ctx)
-		if lost == nil && seen.Record.Equal(r) {
+		// etcd still applies the write that exceeds the quota (quotaApplierV3 in its apply/quota.go).
+		// The write has ended in any case, so a read shows the outcome.
+		seen, readErr := s.Get(ctx)
+		if readErr == nil && seen.Record.Equal(r) {
 			return seen.Version, nil
 		}
-		if lost != nil {
-			err = errors.Join(lease.ErrUnknown, err, lost)
+		if readErr != nil {
+			err = errors.Join(lease.ErrUnknown, err, readErr)
 		}
 	}
 	if err != nil {
-		if !refused(err) {
+		if !isDefiniteRejection(err) {
 			err = errors.Join(lease.ErrUnknown, err)
 		}
 		return "", fmt.Errorf("lease: write %s: %w", Key, err)
@@ -87,15 +85,15 @@ func (s *Store) Put(ctx context.Context, r lease.Record, old lease.Version) (lea
 	if !t.Succeeded {
 		return "", fmt.Errorf("lease: write %s: %w", Key, lease.ErrConflict)
 	}
-	return version(t.Header.Revision), nil
+	return versionOfRevision(t.Header.Revision), nil
 }
 
-func version(rev int64) lease.Version { return lease.Version(strconv.FormatInt(rev, 10)) }
+func versionOfRevision(rev int64) lease.Version { return lease.Version(strconv.FormatInt(rev, 10)) }
 
-// refused is whether etcd itself said no: no space, no right, too large. Any
-// other error, such as a timeout or a change of leader, may come after the write
-// was proposed, which then may still be done.
-func refused(err error) bool {
+// isDefiniteRejection reports whether etcd itself rejected a write: no space, no permission, or too
+// large. After any other error, such as a timeout or a change of leader, the write may still take
+// effect.
+func isDefiniteRejection(err error) bool {
 	e, ok := errors.AsType[rpctypes.EtcdError](err)
 	if !ok {
 		return false

@@ -12,8 +12,8 @@ import (
 	"suffrage/lease"
 )
 
-// New uses the API server that cfg names. It connects when first used; Close it
-// when done.
+// New returns a Store that uses the API server in cfg. It connects at the first call. Close it after
+// use.
 func New(cfg *rest.Config, namespace string) (*Store, error) {
 	settings := apiserver.DefaultConfig()
 	settings.Namespace = namespace
@@ -34,8 +34,8 @@ func New(cfg *rest.Config, namespace string) (*Store, error) {
 // Close closes the connections.
 func (s *Store) Close() { s.api.Close() }
 
-// failed says what was done, and what would help.
-func (s *Store) failed(op string, err error) error {
+// wrapError adds the operation and the Lease's name to an error, and advice if there is any.
+func (s *Store) wrapError(op string, err error) error {
 	help := ""
 	switch {
 	case apierrors.IsNotFound(err):

@@ -24,20 +24,20 @@ type Use struct {
 	Until time.Time
 }
 
-// Uses reads what other programs do with Leases of that name. Without the permission for all
-// namespaces, it reads only the Store's.
+// Uses lists the Leases named fleet-regrade that other programs use. Without the permission for all
+// namespaces, it reads only the Store's namespace.
 func (s *Store) Uses(ctx context.Context) ([]Use, error) {
-	list, err := s.list(ctx, meta.NamespaceAll)
+	list, err := s.listLeases(ctx, meta.NamespaceAll)
 	if apierrors.IsForbidden(err) {
-		list, err = s.list(ctx, s.namespace)
+		list, err = s.listLeases(ctx, s.namespace)
 	}
 	if err != nil {
-		return nil, s.failed("read", err)
+		return nil, s.wrapError("read", err)
 	}
 	var uses []Use
 	for _, l := range list.Items {
 		u := Use{Namespace: l.Namespace, Elsewhere: l.Namespace != s.namespace, Holder: holderOf(l)}
-		if r, err := decode(l); err != nil || !isForeign(l, r) || u.Holder == "" && !u.Elsewhere {
+		if r, err := decodeRecord(l); err != nil || !isForeign(l, r) || u.Holder == "" && !u.Elsewhere {
 			continue // Get reports a record that cannot be read
 		}
 		if d := durationOf(l); d > 0 && u.Holder != "" {
@@ -50,7 +50,7 @@ func (s *Store) Uses(ctx context.Context) ([]Use, error) {
 
 // isForeign reports whether another program has held the Lease since Suffrage wrote r.
 func isForeign(l coordination.Lease, r lease.Record) bool {
-	return r.Term == 0 || *cmp.Or(l.Spec.HolderIdentity, new("")) != identity(r.Holder)
+	return r.Term == 0 || *cmp.Or(l.Spec.HolderIdentity, new("")) != formatHolderIdentity(r.Holder)
 }
 
 // maxHolder bounds a holderIdentity, in bytes.
@@ -61,16 +61,17 @@ func holderOf(l coordination.Lease) string {
 	return text.Cut(text.Line(*cmp.Or(l.Spec.HolderIdentity, new(""))), maxHolder)
 }
 
+// durationOf returns leaseDurationSeconds, or 0 if it is not set.
 func durationOf(l coordination.Lease) time.Duration {
 	return time.Duration(*cmp.Or(l.Spec.LeaseDurationSeconds, new(int32))) * time.Second
 }
 
-// unchanged returns how long ago Get first saw this version.
-func (s *Store) unchanged(v lease.Version) time.Duration {
+// trackVersionAge returns how long ago Get first saw this version. A new version starts at zero.
+func (s *Store) trackVersionAge(v lease.Version) time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if v != s.version {
-		s.version, s.since = v, time.Now()
+	if v != s.foreignVersion {
+		s.foreignVersion, s.firstSeenAt = v, time.Now()
 	}
-	return time.Since(s.since)
+	return time.Since(s.firstSeenAt)
 }

@@ -5,9 +5,8 @@
 // the same to other programs, so they can share the Lease in the ordinary way. A
 // holderIdentity that is not the record's belongs to such a program: see foreign.go.
 //
-// The version is resourceVersion, which with etcd behind the API server is the
-// mod revision of the Lease's key there, and the Floor is the resourceVersion of
-// the list that the Lease was read with: etcd's revision.
+// The Version is the Lease's resourceVersion, and the Floor is the resourceVersion of the list that
+// returned it. With etcd behind the API server, these are the key's mod revision and etcd's revision.
 package kubernetes
 
 import (
@@ -29,67 +28,68 @@ import (
 	"suffrage/lease"
 )
 
-// Annotation is where the record is.
+// Annotation is the annotation of the Lease that holds the record.
 const Annotation = "suffrage.io/lease"
 
-// Store is the record in the Lease of one namespace.
+// Store keeps the record in the Lease of one namespace.
 type Store struct {
 	api       *apiserver.Client
 	namespace string
 
-	mu      sync.Mutex
-	version lease.Version // the newest that another program wrote
-	since   time.Time     // when Get first saw it
+	mu             sync.Mutex
+	foreignVersion lease.Version // the newest that another program wrote
+	firstSeenAt    time.Time     // when Get first saw it
 }
 
-// EtcdKey is where the API server keeps the Lease in its etcd. The mod revision
-// of that key is the Lease's Version, so a transaction in etcd can be made to
-// depend on the Lease. Kubernetes does not promise the layout, and has not changed
-// it since there are Leases; with another --etcd-prefix than /registry, which is
-// kube-apiserver's default and K3s's, there is nothing at the key.
+// EtcdKey returns the key under which the API server keeps the Lease in etcd. Its mod revision is the
+// Lease's Version, so a transaction in etcd can depend on the Lease.
+//
+// Kubernetes does not promise this layout, but has never changed it for Leases. The key exists only if
+// --etcd-prefix is /registry, which is the default of kube-apiserver and K3s.
 func (s *Store) EtcdKey() string { return StoredKey(s.namespace) }
 
-// Get reads from the store behind the API server, not from its cache: a list
-// that names no version is that, as of the revision that it carries.
+// Get reads the record with a list that names no resourceVersion. Such a list is never stale, and it
+// carries the datastore's revision.
 func (s *Store) Get(ctx context.Context) (lease.Seen, error) {
-	list, err := s.list(ctx, s.namespace)
+	list, err := s.listLeases(ctx, s.namespace)
 	if err != nil {
-		return lease.Seen{}, s.failed("read", err)
+		return lease.Seen{}, s.wrapError("read", err)
 	}
 	floor, err := strconv.ParseUint(list.ResourceVersion, 10, 63)
 	if err != nil {
-		return lease.Seen{}, s.failed("read", fmt.Errorf("the list's resourceVersion is %.50q, not a number that Terms could grow with", list.ResourceVersion))
+		return lease.Seen{}, s.wrapError("read", fmt.Errorf("the list's resourceVersion is %.50q, not a number that Terms could grow with", list.ResourceVersion))
 	}
-	// A Term is at most one more than the Floor read before it was written, and
-	// its write raised the revision.
+	// The revision is a valid Floor. A new Term is at most one above the Floor that was read, and its
+	// write raised the revision.
 	seen := lease.Seen{Floor: lease.Term(floor)}
 	if len(list.Items) == 0 {
 		return seen, nil
 	}
 	l := list.Items[0]
 	if l.Name != lease.Name || l.ResourceVersion == "" {
-		return lease.Seen{}, s.failed("read", fmt.Errorf("the API server answered with Lease %.50q, version %.50q", l.Name, l.ResourceVersion))
+		return lease.Seen{}, s.wrapError("read", fmt.Errorf("the API server answered with Lease %.50q, version %.50q", l.Name, l.ResourceVersion))
 	}
 	seen.Version = lease.Version(l.ResourceVersion)
-	if seen.Record, err = decode(l); err != nil {
+	if seen.Record, err = decodeRecord(l); err != nil {
 		return lease.Seen{}, fmt.Errorf("%w: Lease %s/%s: annotation %s: %w: look with 'kubectl -n %[2]s get lease %[3]s -o yaml'; if no newer Suffrage wrote it, delete the Lease",
 			lease.ErrUnreadable, s.namespace, lease.Name, Annotation, err)
 	}
 	if isForeign(l, seen.Record) {
-		seen.Foreign = &lease.Foreign{Holder: holderOf(l), Duration: durationOf(l), Unchanged: s.unchanged(seen.Version)}
+		seen.Foreign = &lease.Foreign{Holder: holderOf(l), Duration: durationOf(l), Unchanged: s.trackVersionAge(seen.Version)}
 	}
 	return seen, nil
 }
 
-// list reads the Leases of that name in a namespace, or in all of them.
-func (s *Store) list(ctx context.Context, namespace string) (list coordination.LeaseList, err error) {
+// listLeases reads the Leases named fleet-regrade in one namespace, or in all.
+func (s *Store) listLeases(ctx context.Context, namespace string) (list coordination.LeaseList, err error) {
 	err = s.api.Verb("GET").NamespaceIfScoped(namespace, namespace != meta.NamespaceAll).Resource("leases").
 		Param("fieldSelector", "metadata.name="+lease.Name).Do(ctx).Into(&list)
 	return list, err
 }
 
-// decode returns the record, which is zero if another program created or replaced the Lease.
-func decode(l coordination.Lease) (lease.Record, error) {
+// decodeRecord returns the record in a Lease's annotation. It is zero if another program created or
+// replaced the Lease.
+func decodeRecord(l coordination.Lease) (lease.Record, error) {
 	text, ok := l.Annotations[Annotation]
 	if !ok {
 		return lease.Record{}, nil
@@ -97,29 +97,29 @@ func decode(l coordination.Lease) (lease.Record, error) {
 	return lease.Decode([]byte(text))
 }
 
-// identity is the holderIdentity of a holder, in the form of client-go's leader election.
-func identity(h lease.Holder) string {
+// formatHolderIdentity returns a holder's holderIdentity, as client-go's leader election would write it.
+func formatHolderIdentity(h lease.Holder) string {
 	if h == (lease.Holder{}) {
 		return ""
 	}
 	return h.Host + "_" + h.Instance
 }
 
-// Put creates the Lease, or patches it where its resourceVersion is still old.
-// A patch leaves alone what others wrote beside it, such as labels.
+// Put creates the Lease, or patches it if its resourceVersion is still old. A patch keeps what others
+// have added, such as labels.
 func (s *Store) Put(ctx context.Context, r lease.Record, old lease.Version) (lease.Version, error) {
 	if err := r.Validate(); err != nil {
-		return "", s.failed("write", err)
+		return "", s.wrapError("write", err)
 	}
-	body, err := object(r, old, time.Now())
+	body, err := encodeLease(r, old, time.Now())
 	if err != nil {
-		return "", s.failed("write", err)
+		return "", s.wrapError("write", err)
 	}
 	var req *rest.Request
 	if old == "" {
 		req = s.api.Verb("POST").SetHeader("Content-Type", "application/json")
 	} else if _, err := strconv.ParseUint(string(old), 10, 64); err != nil {
-		return "", s.failed("write", fmt.Errorf("version %.50q is not a resourceVersion", old))
+		return "", s.wrapError("write", fmt.Errorf("version %.50q is not a resourceVersion", old))
 	} else {
 		req = s.api.Verb("PATCH").SetHeader("Content-Type", string(types.MergePatchType)).Name(lease.Name)
 	}
@@ -129,18 +129,19 @@ func (s *Store) Put(ctx context.Context, r lease.Record, old lease.Version) (lea
 	case err == nil && l.ResourceVersion != "":
 		return lease.Version(l.ResourceVersion), nil
 	case err == nil:
-		return "", s.failed("write", errors.Join(lease.ErrUnknown, errors.New("the answer has no resourceVersion")))
+		return "", s.wrapError("write", errors.Join(lease.ErrUnknown, errors.New("the answer has no resourceVersion")))
 	case apierrors.IsConflict(err), apierrors.IsAlreadyExists(err), old != "" && apierrors.IsNotFound(err):
-		return "", s.failed("write", lease.ErrConflict)
-	case refused(err):
-		return "", s.failed("write", err)
+		return "", s.wrapError("write", lease.ErrConflict)
+	case isDefiniteRejection(err):
+		return "", s.wrapError("write", err)
 	default:
-		return "", s.failed("write", errors.Join(lease.ErrUnknown, err))
+		return "", s.wrapError("write", errors.Join(lease.ErrUnknown, err))
 	}
 }
 
-// object is the Lease, or the patch of one, that says r. Null clears a field.
-func object(r lease.Record, old lease.Version, now time.Time) ([]byte, error) {
+// encodeLease returns the JSON that stores r: a new Lease if old is empty, and otherwise a merge patch.
+// In a patch, null clears a field.
+func encodeLease(r lease.Record, old lease.Version, now time.Time) ([]byte, error) {
 	text, err := json.Marshal(r)
 	if err != nil {
 		return nil, err
@@ -153,7 +154,7 @@ func object(r lease.Record, old lease.Version, now time.Time) ([]byte, error) {
 	}
 	var holder any
 	if r.Holder != (lease.Holder{}) {
-		holder = identity(r.Holder)
+		holder = formatHolderIdentity(r.Holder)
 	}
 	return json.Marshal(map[string]any{
 		"apiVersion": "coordination.k8s.io/v1",
@@ -168,10 +169,9 @@ func object(r lease.Record, old lease.Version, now time.Time) ([]byte, error) {
 	})
 }
 
-// refused is whether the API server itself said no before it wrote. Any other
-// error, such as a timeout of its own, may come after the write was sent to
-// etcd, which then may still be done.
-func refused(err error) bool {
+// isDefiniteRejection reports whether the API server rejected a write before it sent it to etcd. After
+// any other error, such as the server's own timeout, the write may still take effect.
+func isDefiniteRejection(err error) bool {
 	return apierrors.IsForbidden(err) || apierrors.IsUnauthorized(err) || apierrors.IsInvalid(err) || apierrors.IsBadRequest(err) ||
 		apierrors.IsNotFound(err) || apierrors.IsMethodNotSupported(err) || apierrors.IsRequestEntityTooLargeError(err) || apierrors.IsTooManyRequests(err)
 }

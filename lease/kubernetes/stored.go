@@ -17,8 +17,8 @@ func StoredKey(namespace string) string { return "/registry/leases/" + namespace
 // protobufPrefix begins every object that an API server stores as protobuf, which is its default.
 const protobufPrefix = "k8s\x00"
 
-// DecodeStored returns the record of the Lease whose value at StoredKey this is. Its holder is zero if another
-// program has taken the Lease.
+// DecodeStored returns the record in a value that was read from etcd at StoredKey. Its holder is zero if
+// another program has taken the Lease.
 func DecodeStored(value []byte) (lease.Record, error) {
 	wrapped, isProtobuf := bytes.CutPrefix(value, []byte(protobufPrefix))
 	if !isProtobuf {
@@ -29,7 +29,7 @@ func DecodeStored(value []byte) (lease.Record, error) {
 	if err := errors.Join(wrapper.Unmarshal(wrapped), l.Unmarshal(wrapper.Raw)); err != nil {
 		return lease.Record{}, fmt.Errorf("%w: %w", lease.ErrUnreadable, err)
 	}
-	r, err := decode(l)
+	r, err := decodeRecord(l)
 	if err != nil {
 		return lease.Record{}, fmt.Errorf("%w: annotation %s: %w", lease.ErrUnreadable, Annotation, err)
 	}

@@ -13,15 +13,14 @@ import (
 	"suffrage/lease"
 )
 
-// Backend is a place for one record, empty at first.
+// Backend is a store under test. It is empty at first.
 type Backend struct {
 	Store lease.Store
-	// Delete removes the record and Garble puts something unreadable in its
-	// place, as a person would, past the Store.
+	// Delete removes the record, and Garble makes it unreadable. Both bypass the Store, as a person would.
 	Delete, Garble func()
 }
 
-// Suite is what a store is tested with. Its Duration is waited for.
+// Suite has the tests that every store must pass. Some of them wait for Config.Duration.
 type Suite struct {
 	Config lease.Config
 	Open   func(t *testing.T) Backend
@@ -35,22 +34,22 @@ func (s Suite) Run(t *testing.T) {
 		name string
 		run  func(*testing.T, Suite, Backend)
 	}{
-		{"nothing stored", empty},
-		{"what is read is what was written", roundTrip},
-		{"a write over another version is a conflict", conflict},
-		{"no two writes have the same version", versions},
-		{"of many writes over one version one is done", race},
-		{"a record that cannot be is refused", refused},
-		{"the floor is above every term", floor},
-		{"what nobody can read is left alone", unreadable},
-		{"calls end with their context", ended},
-		{"the next holder has a higher term and the journal", handOver},
-		{"who waits can say for whom", waits},
-		{"deleted is lost", deleted},
-		{"edited beyond reading is lost", garbled},
-		{"another's write is lost", overwritten},
-		{"a silent holder's lease runs out, its clock being ahead", func(t *testing.T, s Suite, b Backend) { runsOut(t, s, b, 10*time.Minute) }},
-		{"a silent holder's lease runs out, its clock being behind", func(t *testing.T, s Suite, b Backend) { runsOut(t, s, b, -10*time.Minute) }},
+		{"nothing stored", testEmptyStore},
+		{"what is read is what was written", testRoundTrip},
+		{"a write over another version is a conflict", testStaleWriteConflicts},
+		{"no two writes have the same version", testVersionsAreUnique},
+		{"of many writes over one version one is done", testOneConcurrentWriteWins},
+		{"a record that cannot be is refused", testInvalidRecordIsRejected},
+		{"the floor is above every term", testFloorCoversAllTerms},
+		{"what nobody can read is left alone", testUnreadableRecordIsNotTaken},
+		{"calls end with their context", testCallsEndWithContext},
+		{"the next holder has a higher term and the journal", testHandOver},
+		{"who waits can say for whom", testContenderNamesHolder},
+		{"deleted is lost", testDeletionLosesLease},
+		{"edited beyond reading is lost", testGarblingLosesLease},
+		{"another's write is lost", testOverwriteLosesLease},
+		{"a silent holder's lease runs out, its clock being ahead", func(t *testing.T, s Suite, b Backend) { testSilentHolderExpires(t, s, b, 10*time.Minute) }},
+		{"a silent holder's lease runs out, its clock being behind", func(t *testing.T, s Suite, b Backend) { testSilentHolderExpires(t, s, b, -10*time.Minute) }},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			if s.Bubble {
@@ -63,7 +62,7 @@ func (s Suite) Run(t *testing.T) {
 	}
 }
 
-func (s Suite) record(host string) lease.Record {
+func (s Suite) recordHeldBy(host string) lease.Record {
 	return lease.Record{Holder: lease.Holder{Host: host, Instance: "1"}, Term: 1, Duration: s.Config.Duration, Renewals: 1,
 		Since: time.Date(2026, 7, 1, 12, 0, 0, 123456000, time.UTC), Purpose: "test"}
 }
@@ -86,14 +85,14 @@ func mustPut(t *testing.T, st lease.Store, r lease.Record, old lease.Version) le
 	return v
 }
 
-func empty(t *testing.T, _ Suite, b Backend) {
+func testEmptyStore(t *testing.T, _ Suite, b Backend) {
 	if s := mustGet(t, b.Store); s.Version != "" || !s.Record.Equal(lease.Record{}) {
 		t.Fatalf("got %+v; an empty version and a zero record say that there is none", s)
 	}
 }
 
-func roundTrip(t *testing.T, s Suite, b Backend) {
-	full, bare := s.record("h1"), s.record("h1")
+func testRoundTrip(t *testing.T, s Suite, b Backend) {
+	full, bare := s.recordHeldBy("h1"), s.recordHeldBy("h1")
 	full.Journal = bytes.Repeat([]byte{0, 255, '"', '\n'}, lease.MaxJournal/4)
 	full.Purpose = `swap "h1" <→> h4`
 	bare.Holder, bare.Purpose = lease.Holder{}, ""
@@ -106,13 +105,13 @@ func roundTrip(t *testing.T, s Suite, b Backend) {
 	}
 }
 
-func conflict(t *testing.T, s Suite, b Backend) {
-	first := mustPut(t, b.Store, s.record("h1"), "")
-	r := s.record("h2")
+func testStaleWriteConflicts(t *testing.T, s Suite, b Backend) {
+	first := mustPut(t, b.Store, s.recordHeldBy("h1"), "")
+	r := s.recordHeldBy("h2")
 	r.Renewals = 2
 	second := mustPut(t, b.Store, r, first)
 	for _, old := range []lease.Version{"", first} {
-		if _, err := b.Store.Put(t.Context(), s.record("h3"), old); !errors.Is(err, lease.ErrConflict) {
+		if _, err := b.Store.Put(t.Context(), s.recordHeldBy("h3"), old); !errors.Is(err, lease.ErrConflict) {
 			t.Errorf("write over version %q gave %v, want ErrConflict", old, err)
 		}
 	}
@@ -120,12 +119,12 @@ func conflict(t *testing.T, s Suite, b Backend) {
 		t.Errorf("a conflict changed the record: %+v", got)
 	}
 	b.Delete()
-	if _, err := b.Store.Put(t.Context(), s.record("h3"), second); !errors.Is(err, lease.ErrConflict) {
+	if _, err := b.Store.Put(t.Context(), s.recordHeldBy("h3"), second); !errors.Is(err, lease.ErrConflict) {
 		t.Errorf("write over a deleted record gave %v, want ErrConflict", err)
 	}
 }
 
-func versions(t *testing.T, s Suite, b Backend) {
+func testVersionsAreUnique(t *testing.T, s Suite, b Backend) {
 	seen := map[lease.Version]bool{"": true}
 	v := lease.Version("")
 	for i := range 6 {
@@ -133,7 +132,7 @@ func versions(t *testing.T, s Suite, b Backend) {
 			b.Delete()
 			v = ""
 		}
-		r := s.record("h1")
+		r := s.recordHeldBy("h1")
 		r.Renewals = uint64(i % 3)
 		v = mustPut(t, b.Store, r, v)
 		if seen[v] {
@@ -143,13 +142,13 @@ func versions(t *testing.T, s Suite, b Backend) {
 	}
 }
 
-func race(t *testing.T, s Suite, b Backend) {
-	v := mustPut(t, b.Store, s.record("h0"), "")
+func testOneConcurrentWriteWins(t *testing.T, s Suite, b Backend) {
+	v := mustPut(t, b.Store, s.recordHeldBy("h0"), "")
 	errs := make([]error, 8)
 	var wg sync.WaitGroup
 	for i := range errs {
 		wg.Go(func() {
-			r := s.record("h" + string(rune('1'+i)))
+			r := s.recordHeldBy("h" + string(rune('1'+i)))
 			r.Renewals = 2
 			_, errs[i] = b.Store.Put(t.Context(), r, v)
 		})
@@ -168,7 +167,7 @@ func race(t *testing.T, s Suite, b Backend) {
 	}
 }
 
-func refused(t *testing.T, s Suite, b Backend) {
+func testInvalidRecordIsRejected(t *testing.T, s Suite, b Backend) {
 	for _, change := range []func(*lease.Record){
 		func(r *lease.Record) { r.Term = 0 },
 		func(r *lease.Record) { r.Journal = make([]byte, lease.MaxJournal+1) },
@@ -176,23 +175,23 @@ func refused(t *testing.T, s Suite, b Backend) {
 		func(r *lease.Record) { r.Purpose = strings.Repeat("x", 300) },
 		func(r *lease.Record) { r.Duration = 0 },
 	} {
-		r := s.record("h1")
+		r := s.recordHeldBy("h1")
 		change(&r)
 		if _, err := b.Store.Put(t.Context(), r, ""); err == nil || errors.Is(err, lease.ErrUnknown) {
 			t.Errorf("got %v for %.200v, want a plain refusal", err, r)
 		}
 	}
-	empty(t, s, b)
+	testEmptyStore(t, s, b)
 }
 
-func floor(t *testing.T, s Suite, b Backend) {
+func testFloorCoversAllTerms(t *testing.T, s Suite, b Backend) {
 	last := lease.Term(0)
 	for range 5 {
 		f := mustGet(t, b.Store).Floor
 		if f < last {
 			t.Fatalf("floor %d is below term %d, which was written", f, last)
 		}
-		r := s.record("h1")
+		r := s.recordHeldBy("h1")
 		r.Term = f + 1 // as a taker of a deleted record has it
 		mustPut(t, b.Store, r, "")
 		b.Delete()
@@ -200,7 +199,7 @@ func floor(t *testing.T, s Suite, b Backend) {
 	}
 }
 
-func unreadable(t *testing.T, s Suite, b Backend) {
+func testUnreadableRecordIsNotTaken(t *testing.T, s Suite, b Backend) {
 	b.Garble()
 	if _, err := b.Store.Get(t.Context()); !errors.Is(err, lease.ErrUnreadable) {
 		t.Errorf("read gave %v, want ErrUnreadable", err)
@@ -214,20 +213,22 @@ func unreadable(t *testing.T, s Suite, b Backend) {
 	}
 }
 
-func ended(t *testing.T, s Suite, b Backend) {
+func testCallsEndWithContext(t *testing.T, s Suite, b Backend) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	if _, err := b.Store.Get(ctx); err == nil {
 		// Allowed: the answer was already there.
 		t.Log("read answered all the same")
 	}
-	if _, err := b.Store.Put(ctx, s.record("h1"), ""); err != nil && !errors.Is(err, lease.ErrUnknown) {
+	if _, err := b.Store.Put(ctx, s.recordHeldBy("h1"), ""); err != nil && !errors.Is(err, lease.ErrUnknown) {
 		t.Errorf("write gave %v, want ErrUnknown or none", err)
 	}
 }
 
-func handOver(t *testing.T, s Suite, b Backend) {
-	s.create(t, b)
+// testHandOver checks that each holder gets a higher Term and the previous journal. After a deletion it
+// has to wait, and the journal is gone.
+func testHandOver(t *testing.T, s Suite, b Backend) {
+	s.createFreeRecord(t, b)
 	last := mustGet(t, b.Store).Record.Term
 	for i := range 4 {
 		if i == 2 {
@@ -257,7 +258,7 @@ func handOver(t *testing.T, s Suite, b Backend) {
 	}
 }
 
-func (s Suite) create(t *testing.T, b Backend) {
+func (s Suite) createFreeRecord(t *testing.T, b Backend) {
 	t.Helper()
 	for range 2 { // the second one finds it
 		if err := lease.Create(t.Context(), b.Store, s.Config.Duration); err != nil {
@@ -266,9 +267,9 @@ func (s Suite) create(t *testing.T, b Backend) {
 	}
 }
 
-// held calls f while h1 holds the Lease, and gives how that ended.
-func held(t *testing.T, s Suite, b Backend, f func(ctx context.Context, h *lease.Held)) error {
-	s.create(t, b)
+// runAsHolder calls f while h1 holds the Lease, and returns the error of lease.Run.
+func runAsHolder(t *testing.T, s Suite, b Backend, f func(ctx context.Context, h *lease.Held)) error {
+	s.createFreeRecord(t, b)
 	return lease.Run(t.Context(), s.Config, b.Store, lease.NewHolder("h1"), "swap h1 h4", func(ctx context.Context, h *lease.Held) error {
 		if err := h.Check(ctx); err != nil {
 			t.Error(err)
@@ -278,8 +279,8 @@ func held(t *testing.T, s Suite, b Backend, f func(ctx context.Context, h *lease
 	})
 }
 
-func waits(t *testing.T, s Suite, b Backend) {
-	err := held(t, s, b, func(ctx context.Context, h *lease.Held) {
+func testContenderNamesHolder(t *testing.T, s Suite, b Backend) {
+	err := runAsHolder(t, s, b, func(ctx context.Context, h *lease.Held) {
 		wait, cancel := context.WithTimeout(ctx, 3*s.Config.Renew.Std())
 		defer cancel()
 		err := lease.Run(wait, s.Config, b.Store, lease.NewHolder("h2"), "pin h2", func(context.Context, *lease.Held) error {
@@ -300,16 +301,16 @@ func waits(t *testing.T, s Suite, b Backend) {
 	}
 }
 
-func deleted(t *testing.T, s Suite, b Backend) {
-	lost(t, s, b, func(lease.Term) { b.Delete() }, "deleted")
+func testDeletionLosesLease(t *testing.T, s Suite, b Backend) {
+	expectLossAfter(t, s, b, func(lease.Term) { b.Delete() }, "deleted")
 }
 
-func garbled(t *testing.T, s Suite, b Backend) {
-	lost(t, s, b, func(lease.Term) { b.Garble() }, "cannot be read")
+func testGarblingLosesLease(t *testing.T, s Suite, b Backend) {
+	expectLossAfter(t, s, b, func(lease.Term) { b.Garble() }, "cannot be read")
 }
 
-func overwritten(t *testing.T, s Suite, b Backend) {
-	lost(t, s, b, func(term lease.Term) {
+func testOverwriteLosesLease(t *testing.T, s Suite, b Backend) {
+	expectLossAfter(t, s, b, func(term lease.Term) {
 		seen := mustGet(t, b.Store)
 		seen.Record.Holder = lease.Holder{Host: "h2", Instance: "x"}
 		seen.Record.Term++
@@ -317,9 +318,10 @@ func overwritten(t *testing.T, s Suite, b Backend) {
 	}, "h2 (instance x) holds it")
 }
 
-// lost is that meddling is noticed by itself, and by Check and Write before.
-func lost(t *testing.T, s Suite, b Backend, meddle func(lease.Term), why string) {
-	err := held(t, s, b, func(ctx context.Context, h *lease.Held) {
+// expectLossAfter calls meddle while the Lease is held. Check and Write must then fail, the context must
+// end, and the error of Run must contain why.
+func expectLossAfter(t *testing.T, s Suite, b Backend, meddle func(lease.Term), why string) {
+	err := runAsHolder(t, s, b, func(ctx context.Context, h *lease.Held) {
 		meddle(h.Term())
 		if err := h.Check(ctx); !errors.Is(err, lease.ErrLost) {
 			t.Errorf("Check gave %v, want ErrLost", err)
@@ -335,8 +337,10 @@ func lost(t *testing.T, s Suite, b Backend, meddle func(lease.Term), why string)
 	}
 }
 
-func runsOut(t *testing.T, s Suite, b Backend, skew time.Duration) {
-	r := s.record("h1") // the same host as the one that waits: its earlier process
+// testSilentHolderExpires checks that a contender takes over only after the full duration, however wrong
+// the holder's clock is.
+func testSilentHolderExpires(t *testing.T, s Suite, b Backend, skew time.Duration) {
+	r := s.recordHeldBy("h1") // the same host as the one that waits: its earlier process
 	r.Since = time.Now().Add(skew).UTC().Truncate(time.Microsecond)
 	r.Journal = []byte("unfinished")
 	r.Term = mustGet(t, b.Store).Floor + 1

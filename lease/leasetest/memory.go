@@ -15,14 +15,14 @@ import (
 
 // Memory is a store with one record. Each contender has a Client of its own.
 type Memory struct {
-	// Wrote is called for each write, in order, when it is done; may be nil.
+	// Wrote is called after each write, in the order of the writes. It may be nil.
 	Wrote func(old, now lease.Record)
 
-	late    sync.WaitGroup // calls under way
-	mu      sync.Mutex
-	rev     int64
-	seen    lease.Seen
-	garbled bool
+	inFlight sync.WaitGroup // calls under way
+	mu       sync.Mutex
+	rev      int64
+	seen     lease.Seen
+	garbled  bool
 }
 
 // Fault is what happens to one call.
@@ -30,13 +30,13 @@ type Fault struct {
 	Before, After time.Duration // until the request arrives, until the reply does
 	LoseRequest   bool          // nothing is done, no reply comes
 	LoseReply     bool          // it is done, no reply comes
-	Conflict      bool          // a Put is answered with a conflict that there is not
+	Conflict      bool          // a Put is answered with a false conflict
 	Err           error         // nothing is done, this is the reply
 }
 
-// Client is m over a network. fault says what happens to each "get" and "put";
-// nil is a good network. A request that outlives the caller's context still
-// arrives. In a synctest bubble all of it takes the bubble's time.
+// Client returns a store that reaches m over a simulated network. fault decides what happens to each
+// "get" and "put". If it is nil, nothing fails. A request still arrives after the caller's context has
+// ended. In a synctest bubble the delays take simulated time.
 func (m *Memory) Client(fault func(op string) Fault) lease.Store {
 	if fault == nil {
 		fault = func(string) Fault { return Fault{} }
@@ -44,18 +44,18 @@ func (m *Memory) Client(fault func(op string) Fault) lease.Store {
 	return client{m, fault}
 }
 
-// Wait waits until every request has arrived, also those whose callers gave up.
-// A test in a bubble ends with it: the bubble's time stops with the test.
-func (m *Memory) Wait() { m.late.Wait() }
+// Wait waits until every request has arrived, even if its caller gave up. Call it at the end of a test
+// in a synctest bubble, because the bubble's time stops with the test.
+func (m *Memory) Wait() { m.inFlight.Wait() }
 
-// Peek is what is stored now.
+// Peek returns the stored record.
 func (m *Memory) Peek() lease.Record {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.seen.Record
 }
 
-// Delete is somebody deleting the record by hand.
+// Delete deletes the record, as a person would.
 func (m *Memory) Delete() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -63,7 +63,7 @@ func (m *Memory) Delete() {
 	m.seen, m.garbled = lease.Seen{}, false
 }
 
-// Edit is somebody changing the record by hand.
+// Edit changes the record, as a person would.
 func (m *Memory) Edit(change func(*lease.Record)) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -72,7 +72,7 @@ func (m *Memory) Edit(change func(*lease.Record)) {
 	m.seen.Version = lease.Version(strconv.FormatInt(m.rev, 10))
 }
 
-// Share is another program writing the Lease. With replace it drops the record.
+// Share writes the Lease as another program would. With replace it drops the record.
 func (m *Memory) Share(f lease.Foreign, replace bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -83,7 +83,7 @@ func (m *Memory) Share(f lease.Foreign, replace bool) {
 	}
 }
 
-// Garble is somebody writing something else in its place.
+// Garble makes the record unreadable.
 func (m *Memory) Garble() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -91,7 +91,7 @@ func (m *Memory) Garble() {
 	m.garbled = true
 }
 
-func (m *Memory) get() (lease.Seen, error) {
+func (m *Memory) readRecord() (lease.Seen, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.garbled {
@@ -102,7 +102,7 @@ func (m *Memory) get() (lease.Seen, error) {
 	return s, nil
 }
 
-func (m *Memory) put(r lease.Record, old lease.Version) (lease.Version, error) {
+func (m *Memory) compareAndSwap(r lease.Record, old lease.Version) (lease.Version, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if err := r.Validate(); err != nil {
@@ -132,7 +132,7 @@ type reply struct {
 }
 
 func (c client) Get(ctx context.Context) (lease.Seen, error) {
-	r, ok := c.m.over(ctx, c.fault("get"), func() (r reply) { r.seen, r.err = c.m.get(); return r })
+	r, ok := c.m.callWithFault(ctx, c.fault("get"), func() (r reply) { r.seen, r.err = c.m.readRecord(); return r })
 	if !ok {
 		return lease.Seen{}, fmt.Errorf("leasetest: read: %w", context.Cause(ctx))
 	}
@@ -141,11 +141,11 @@ func (c client) Get(ctx context.Context) (lease.Seen, error) {
 
 func (c client) Put(ctx context.Context, rec lease.Record, old lease.Version) (lease.Version, error) {
 	f := c.fault("put")
-	r, ok := c.m.over(ctx, f, func() (r reply) {
+	r, ok := c.m.callWithFault(ctx, f, func() (r reply) {
 		if f.Conflict {
 			return reply{err: lease.ErrConflict}
 		}
-		r.version, r.err = c.m.put(rec, old)
+		r.version, r.err = c.m.compareAndSwap(rec, old)
 		return r
 	})
 	if !ok {
@@ -154,14 +154,15 @@ func (c client) Put(ctx context.Context, rec lease.Record, old lease.Version) (l
 	return r.version, r.err
 }
 
-// over makes a call over the network; false when no reply came in time.
-func (m *Memory) over(ctx context.Context, f Fault, call func() reply) (reply, bool) {
+// callWithFault runs a call with the delays and losses of a fault. It returns false if no reply came
+// before the context ended.
+func (m *Memory) callWithFault(ctx context.Context, f Fault, call func() reply) (reply, bool) {
 	if f.LoseRequest {
 		<-ctx.Done()
 		return reply{}, false
 	}
 	back := make(chan reply, 1)
-	m.late.Go(func() {
+	m.inFlight.Go(func() {
 		time.Sleep(f.Before)
 		r := reply{err: f.Err}
 		if f.Err == nil {
