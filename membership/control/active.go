@@ -29,26 +29,26 @@ type Acting struct {
 	Pace time.Duration
 }
 
-// Lead is what is done while the Lease is held. open reads the operation that is in the
-// journal, nil if there is none.
+// Lead is the function that runs while the Lease is held. open reads the operation in the journal, and
+// returns nil if there is none.
 type Lead func(ctx context.Context, o *Operator, open func() (*membership.Operation, error)) error
 
 // ErrHandOver ends a leader whose own host has to lose its vote or restart its server. The
 // server may have the API server that the controller uses. So another controller has to lead.
 var ErrHandOver = errors.New("control: this controller's own host is to lose its vote, or to be regraded; another controller has to lead")
 
-// errNothing ends the hold of the Lease when nothing is left to do.
-var errNothing = errors.New("control: nothing to do")
+// errNothingToDo makes the loop release the Lease, or stop waiting for it.
+var errNothingToDo = errors.New("control: nothing to do")
 
-// wanted says what the round needs the Lease for, or returns "". That may be a leader move, an
+// leasePurpose says what the round needs the Lease for, or returns "". That may be a leader move, an
 // open operation, a request that is over and has to be cleared, a plan, or the missing figures
 // of an ended operation. A request that still waits does not need the Lease.
-func (l *Loop) wanted(in membership.Inputs, d membership.Decision) string {
+func (l *Loop) leasePurpose(in membership.Inputs, d membership.Decision) string {
 	switch {
 	case l.Acting == nil, in.LeaseTaken(): // waiting for another program would stop the rounds
 		return ""
-	case leaderMove(d) != nil:
-		return leaderMove(d).String()
+	case dueLeaderMove(d) != nil:
+		return dueLeaderMove(d).String()
 	case !in.MayAct():
 		return ""
 	case in.Open != nil:
@@ -63,24 +63,23 @@ func (l *Loop) wanted(in membership.Inputs, d membership.Decision) string {
 	return ""
 }
 
-// act holds the Lease as long as there is something to do.
+// actUnderLease takes the Lease, and runs rounds until nothing is left to do.
 //
-// After an act that was carried out, it looks again at once, because that shows the result. If
-// the same act is due once more, there was no result yet, so act waits before the next look.
-// The result, such as a learner that has caught up, mostly comes soon. So the first pause is
-// short, and each further one is twice as long, up to Pace.
-func (l *Loop) act(ctx context.Context, purpose string) error {
+// After a step the next round follows at once, because it shows the result. If the same step is due
+// again, there was no result yet, so the loop pauses. The result, such as a learner that has caught up,
+// mostly comes soon. So the first pause is short, and each further one is twice as long, up to Pace.
+func (l *Loop) actUnderLease(ctx context.Context, purpose string) error {
 	taking, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
-	patience := time.AfterFunc(takeTime, func() { stop(errNothing) })
-	defer patience.Stop()
+	waitTimeout := time.AfterFunc(leaseWaitTimeout, func() { stop(errNothingToDo) })
+	defer waitTimeout.Stop()
 	err := l.Acting.Take(taking, purpose, func(ctx context.Context, o *Operator, open func() (*membership.Operation, error)) error {
-		if !patience.Stop() {
-			return errNothing
+		if !waitTimeout.Stop() {
+			return errNothingToDo
 		}
 		done, pause := map[string]bool{}, l.Acting.Pace
 		for {
-			did, err := l.step(ctx, o, open)
+			did, err := l.runActiveRound(ctx, o, open)
 			if err != nil {
 				return err
 			}
@@ -94,20 +93,21 @@ func (l *Loop) act(ctx context.Context, purpose string) error {
 			pause = min(2*pause, l.Acting.Pace)
 		}
 	})
-	if errors.Is(err, errNothing) || ctx.Err() == nil && errors.Is(context.Cause(taking), errNothing) {
+	if errors.Is(err, errNothingToDo) || ctx.Err() == nil && errors.Is(context.Cause(taking), errNothingToDo) {
 		return nil
 	}
 	return err
 }
 
-// takeTime is how long the loop waits for the Lease before it looks again. It is longer than
-// the 10 minutes for which a silent holder may keep the Lease. Without this limit, the loop
-// would never look again while the Lease's store does not answer.
-const takeTime = 15 * time.Minute
+// leaseWaitTimeout is how long the loop waits for the Lease before it runs another round. It is longer
+// than the 10 minutes for which a silent holder may keep the Lease. Without this limit, no round would
+// run while the Lease's store does not answer.
+const leaseWaitTimeout = 15 * time.Minute
 
-// step is one round under the Lease. It returns what it carried out. It looks and decides
-// again, because the plan that led here may be out of date.
-func (l *Loop) step(ctx context.Context, o *Operator, journal func() (*membership.Operation, error)) (did string, err error) {
+// runActiveRound runs one round under the Lease, and names the change that it made, if any. It gathers
+// and decides again, because the plan that led here may be out of date. An error makes the loop release
+// the Lease.
+func (l *Loop) runActiveRound(ctx context.Context, o *Operator, journal func() (*membership.Operation, error)) (did string, err error) {
 	// The journal counts only while the Lease is held. If the Lease is lost, the context ends.
 	// If it cannot be asked, for instance while etcd elects a leader, it may still be held.
 	if err := o.Journal.Check(ctx); err != nil {
@@ -121,7 +121,7 @@ func (l *Loop) step(ctx context.Context, o *Operator, journal func() (*membershi
 	if err != nil {
 		return "", err
 	}
-	in, d, err := l.look(ctx, open, o)
+	in, d, err := l.gatherAndDecide(ctx, open, o)
 	if err != nil {
 		return "", err
 	}
@@ -136,9 +136,9 @@ func (l *Loop) step(ctx context.Context, o *Operator, journal func() (*membershi
 		}
 	}
 	switch {
-	case l.wanted(in, d) == "":
-		return "", errNothing
-	case leaderMove(d) != nil: // first, because a slow leader would slow down everything else
+	case l.leasePurpose(in, d) == "":
+		return "", errNothingToDo
+	case dueLeaderMove(d) != nil: // first, because a slow leader would slow down everything else
 	// Exception: a dead member. This controller has nothing from it any more.
 	case open == nil && d.Plan != nil && d.Plan.Change() != membership.RemoveDead && (d.Plan.Out == l.Acting.Host || d.Plan.Regrade == l.Acting.Host):
 		return "", ErrHandOver
@@ -149,28 +149,30 @@ func (l *Loop) step(ctx context.Context, o *Operator, journal func() (*membershi
 		if ctx.Err() != nil {
 			return "", context.Cause(ctx)
 		}
-		// The act was refused, or its outcome is unknown. The next round looks.
+		// The step was refused, or its outcome is unknown. The next round shows which.
 		if f := in.Failed; f == nil || o.Failed == nil || f.Verb != membership.Drain || *f != *o.Failed { // a drain may wait for an hour
 			l.Log.Warn("act not done", "err", err)
 		}
 		return "", nil
 	}
-	return carriedOut(d), nil
+	return describeChange(d), nil
 }
 
-// stopsOwnAPIServer reports whether the next act stops the API server on this controller's host,
-// although another controller could give that order. That happens if this one took over an open operation.
+// stopsOwnAPIServer reports whether the next step stops the API server on this controller's host,
+// although another controller could give that order. That happens if this one took over an open
+// operation.
 func (l *Loop) stopsOwnAPIServer(in membership.Inputs, d membership.Decision) bool {
 	a := d.Step
 	return a != nil && a.Verb == membership.Regrade && a.To == fitness.EtcdOnly && a.Host == l.Acting.Host &&
 		slices.ContainsFunc(in.Controllers, func(host string) bool { return host != a.Host })
 }
 
-// carriedOut names what the decision changed, or returns "".
-func carriedOut(d membership.Decision) string {
+// describeChange names the leader move, plan or step of a decision. It returns "" if the decision
+// changes nothing.
+func describeChange(d membership.Decision) string {
 	switch {
-	case leaderMove(d) != nil:
-		return leaderMove(d).String()
+	case dueLeaderMove(d) != nil:
+		return dueLeaderMove(d).String()
 	case d.Plan != nil:
 		return d.Plan.String()
 	case d.Step == nil || d.Step.Verb == membership.Wait:

@@ -427,7 +427,7 @@ func TestFailure(t *testing.T) {
 	op, act := membership.Operation{ID: "op"}, membership.Act{Verb: membership.SaveSnapshot, Host: "h2"}
 	for err, unknown := range map[error]bool{errors.New("no space left on device"): false, fmt.Errorf("%w: it goes on", ErrUnknown): true} {
 		want := &membership.Failure{Operation: "op", Verb: membership.SaveSnapshot, Host: "h2", Error: err.Error(), Unknown: unknown}
-		if got := failure(op, act, err); !reflect.DeepEqual(got, want) {
+		if got := describeFailure(op, act, err); !reflect.DeepEqual(got, want) {
 			t.Errorf("%+v, want %+v", got, want)
 		}
 	}

@@ -32,7 +32,7 @@ func TestLoopGivesWay(t *testing.T) {
 		{"in the midst of an operation", errRefused, back, []string{"h1", "h2"}, membership.Active, open, ErrAway},
 		{"nobody else waits", errRefused, back, []string{"h1"}, membership.Active, nil, context.DeadlineExceeded},
 		{"who waits is not known", errRefused, back, nil, membership.Active, nil, context.DeadlineExceeded},
-		{"it is back within the minute", errRefused, awayTime - 2*period, []string{"h1", "h2"}, membership.Active, nil, context.DeadlineExceeded},
+		{"it is back within the minute", errRefused, maxAPIServerOutage - 2*period, []string{"h1", "h2"}, membership.Active, nil, context.DeadlineExceeded},
 		{"it answers, and what it says cannot be read", errors.New("Node h1: no mark"), back, []string{"h1", "h2"}, membership.Active, nil, context.DeadlineExceeded},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
@@ -48,8 +48,8 @@ func TestLoopGivesWay(t *testing.T) {
 				if !errors.Is(err, tc.ends) {
 					t.Errorf("ended with %v, want %v", err, tc.ends)
 				}
-				if took := time.Since(began) - from; errors.Is(err, ErrAway) && (took < awayTime || took > awayTime+4*period) {
-					t.Errorf("it gave way %s after its API server went away, want %s", took, awayTime)
+				if took := time.Since(began) - from; errors.Is(err, ErrAway) && (took < maxAPIServerOutage || took > maxAPIServerOutage+4*period) {
+					t.Errorf("it gave way %s after its API server went away, want %s", took, maxAPIServerOutage)
 				}
 				if len(f.order) > 0 && tc.open == nil {
 					t.Errorf("it ordered %+v", f.order)

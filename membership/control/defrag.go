@@ -7,11 +7,12 @@ import (
 	"suffrage/membership"
 )
 
-// defragment takes a voter out of service and defragments it. given is false if it got no request.
+// defragmentVoter puts a voter into maintenance and defragments it. delivered is false if etcd was not
+// called.
 //
-// The Lease is free during the request, because its renewal could go to the blocked member. The
-// maintenance lock keeps other work away until the member is healthy again, also after a failure.
-func (c *Rollouts) defragment(ctx context.Context, m *Maintainer, r membership.Rollout, want membership.Downtime) (given bool, err error) {
+// The Lease is free during the call, because its renewal could go to the blocked member. The maintenance
+// lock keeps other work away until the member is healthy again, also after a failure.
+func (c *Rollouts) defragmentVoter(ctx context.Context, m *Maintainer, r membership.Rollout, want membership.Downtime) (delivered bool, err error) {
 	var member membership.Member
 	_, err = m.Down(ctx, want, r.For.Std(), func(_ context.Context, _ *Operator, in membership.Inputs, d membership.Downtime) error {
 		i := slices.IndexFunc(in.View.Members, func(m membership.Member) bool { return m.ID == d.Member })
@@ -25,16 +26,16 @@ func (c *Rollouts) defragment(ctx context.Context, m *Maintainer, r membership.R
 		return false, err
 	}
 	// This write also proves that the controller still leads.
-	if c.update(ctx, r.ID, func(r membership.Rollout) membership.Rollout { return r.Defragmenting(want.Host) }) != nil {
+	if c.updateIfRunning(ctx, r.ID, func(r membership.Rollout) membership.Rollout { return r.Defragmenting(want.Host) }) != nil {
 		return false, nil // a later round tries again
 	}
 	call, cancel := context.WithTimeout(ctx, r.For.Std())
 	defer cancel()
 	failed := ""
 	if err := c.Defragment(call, member); err != nil {
-		failed = clipped(err)
+		failed = clipError(err)
 	}
 	// If this write fails, the size of the file decides.
-	_ = c.update(ctx, r.ID, func(r membership.Rollout) membership.Rollout { return r.Defragmented(want.Host, failed) })
+	_ = c.updateIfRunning(ctx, r.ID, func(r membership.Rollout) membership.Rollout { return r.Defragmented(want.Host, failed) })
 	return true, nil
 }

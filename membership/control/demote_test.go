@@ -20,7 +20,7 @@ func TestFinishDemotesAgain(t *testing.T) {
 	h.Facts.Server = &fitness.ServerFacts{Grade: fitness.EtcdOnly}
 	o := Operator{Removals: failingDemote{}} // it has no journal to clear
 	d := membership.Decision{Operation: &membership.Operation{Regrade: "h2"}, Step: &membership.Act{Verb: membership.Finish, Outcome: membership.Completed}}
-	err := o.finish(t.Context(), membership.Inputs{View: membership.View{Hosts: []membership.Host{h}}}, d)
+	err := o.finishOperation(t.Context(), membership.Inputs{View: membership.View{Hosts: []membership.Host{h}}}, d)
 	if err == nil || err.Error() != "h2" {
 		t.Errorf("got %v, want the error of Demote", err)
 	}

@@ -14,7 +14,8 @@ import (
 // drainPause is how long a round waits for the drain, and the pause before a failed drain is retried.
 const drainPause = 5 * time.Second
 
-// drainRun is a drain that goes on between the rounds. The decision has its timeout.
+// drainRun is a drain that continues between the rounds. It has no timeout of its own: the decision ends
+// it.
 type drainRun struct {
 	cancel  context.CancelFunc
 	done    chan struct{}
@@ -22,20 +23,21 @@ type drainRun struct {
 	waiting atomic.Pointer[string] // what it waits for
 }
 
+// startDrain drains a host in the background. It retries until the drain succeeds or is cancelled.
 func startDrain(ctx context.Context, w Workloads, host, mark string) *drainRun {
 	ctx, cancel := context.WithCancel(ctx)
 	r := &drainRun{cancel: cancel, done: make(chan struct{})}
-	tell := func(line string) { r.waiting.Store(new(strings.TrimPrefix(line, "Waiting: "))) }
-	tell("Kubernetes has not answered yet")
+	setWaiting := func(line string) { r.waiting.Store(new(strings.TrimPrefix(line, "Waiting: "))) }
+	setWaiting("Kubernetes has not answered yet")
 	go func() {
 		defer close(r.done)
 		for {
-			err := w.Drain(ctx, host, mark, tell)
+			err := w.Drain(ctx, host, mark, setWaiting)
 			if r.drained = err == nil; r.drained {
 				return
 			}
 			if why := err.Error(); !strings.HasSuffix(why, *r.waiting.Load()) { // a timeout only repeats it
-				tell(strings.TrimPrefix(why, "drain "+host+": "))
+				setWaiting(strings.TrimPrefix(why, "drain "+host+": "))
 			}
 			if !poll.Sleep(ctx, drainPause) {
 				return
@@ -45,9 +47,9 @@ func startDrain(ctx context.Context, w Workloads, host, mark string) *drainRun {
 	return r
 }
 
-// drain starts the drain of an operation, or waits for the one that runs. Until the pods have left, the
+// continueDrain starts the drain of an operation, or waits for the one that runs. Until the pods have left, the
 // error says what keeps them. The drain ends with ctx, so it runs only while the Lease is held.
-func (o *Operator) drain(ctx context.Context, op membership.Operation, host string) error {
+func (o *Operator) continueDrain(ctx context.Context, op membership.Operation, host string) error {
 	if o.draining == nil {
 		o.draining = startDrain(ctx, o.Workloads, host, op.Cordon())
 	}
@@ -63,7 +65,7 @@ func (o *Operator) drain(ctx context.Context, op membership.Operation, host stri
 	return errors.New(*r.waiting.Load())
 }
 
-// stopDrain returns once no drain runs, so that no cordon comes after an uncordon.
+// stopDrain cancels the running drain and waits for its end, so that no cordon comes after an uncordon.
 func (o *Operator) stopDrain() {
 	if r := o.draining; r != nil {
 		r.cancel()
@@ -72,8 +74,9 @@ func (o *Operator) stopDrain() {
 	}
 }
 
-// uncordon lets pods come back at the end of an operation.
-func (o *Operator) uncordon(ctx context.Context, op membership.Operation, outcome membership.Outcome) error {
+// uncordonAfterOperation lets pods come back to the host that an operation drained, if the outcome calls
+// for that.
+func (o *Operator) uncordonAfterOperation(ctx context.Context, op membership.Operation, outcome membership.Outcome) error {
 	host, mark := op.Uncordon(outcome)
 	if host == "" || o.Workloads == nil {
 		return nil

@@ -26,14 +26,15 @@ type Cluster interface {
 	Observe(ctx context.Context) membership.View
 }
 
-// Entries are what the owner said, and what operations recorded.
+// Entries are the stored facts that a round reads: the owner's marks and requests, and the records of
+// operations.
 type Entries struct {
 	Marks map[string]membership.Mark // by host
 	// Nodes are what Kubernetes says about the hosts, by host. There are none if Kubernetes is
 	// not asked.
 	Nodes map[string]membership.Node
-	// Say puts what the owner said with commands over the settings file. It is nil if the owner
-	// said nothing.
+	// Say overrides the policy of the settings file with what the owner set by commands. It is nil if the
+	// owner set nothing.
 	Say func(*membership.Policy)
 	// Foreign are signs of other programs that change the members.
 	Foreign []membership.Foreign
@@ -57,7 +58,7 @@ type Entries struct {
 	Controllers []string
 }
 
-// Book keeps what has to outlast a round or a leader.
+// Book is the store for all that has to outlast a round or a leading controller.
 type Book interface {
 	Read(ctx context.Context) (Entries, error)
 	// Membership fills the recorded cluster ID and the times of the last changes into the view.
@@ -88,60 +89,64 @@ type Gatherer struct {
 	HostTimeout time.Duration
 
 	// mu guards reports and the series in it. Series reads them while a round writes them.
-	mu       sync.Mutex
-	reports  map[string]*reportCache
-	voters   map[string]string          // host → member ID, of the last view with a quorum
-	marks    map[string]membership.Mark // of the last view without an error
-	paired   map[string]bool            // the standbys whose round trips with each other are kept
-	seen     map[string]since           // host name → since when its agent has (not) answered
-	spells   spells
-	pods     podList
-	open     *membership.Operation // the operation under way, set by the Loop
-	previous *membership.Previous
-	// remembers: previous is this Gatherer's own decision. known: the ages in the book were
-	// read, so they may be replaced. unwritten: the newest ages still have to be written.
-	remembers, known, unwritten bool
-	unread                      error // the error of the Book in the newest look
+	mu           sync.Mutex
+	reports      map[string]*reportCache
+	voters       map[string]string          // host → member ID, of the last view with a quorum
+	marks        map[string]membership.Mark // of the last view without an error
+	paired       map[string]bool            // the standbys whose round trips with each other are kept
+	reachability map[string]reachability    // host name → since when its agent has (not) answered
+	spells       spellLog
+	pods         podList
+	open         *membership.Operation // the operation under way, set by the Loop
+	previous     *membership.Previous
+	// hasDecided is set if previous is this Gatherer's own decision.
+	hasDecided bool
+	// agesLoaded is set once the ages in the book were read. Only then may they be replaced.
+	agesLoaded bool
+	// agesUnsaved is set while the newest ages still have to be written.
+	agesUnsaved bool
+	bookErr     error // the error of the Book in the newest round
 }
 
-type since struct {
-	ok bool
-	at time.Time
+// reachability is whether an agent answers, and since when that is so.
+type reachability struct {
+	reachable bool
+	since     time.Time
 }
 
-// pulled is the outcome of one pull.
-type pulled struct {
+// pullResult is the outcome of asking one agent for its report.
+type pullResult struct {
 	host     Roster
 	report   fitness.Report
 	err      error
 	received time.Time
 }
 
-// Gather takes one consistent look. It asks the agents and etcd at the same time, each host
+// Gather collects the inputs of one decision. It asks the agents and etcd at the same time, each host
 // with its own timeout.
 func (g *Gatherer) Gather(ctx context.Context) (membership.Inputs, error) {
-	if g.seen == nil {
-		g.seen = map[string]since{}
+	if g.reachability == nil {
+		g.reachability = map[string]reachability{}
 		g.mu.Lock()
 		g.reports = map[string]*reportCache{}
 		g.mu.Unlock()
 	}
 	hosts := g.Hosts()
-	results := make([]pulled, len(hosts))
+	results := make([]pullResult, len(hosts))
 	var view membership.View
 	var entries Entries
 	var entriesErr error
 	var wg sync.WaitGroup
 	for i, h := range hosts {
 		after := uint64(0)
-		if t := g.reports[h.Name]; t != nil {
-			after = t.last
+		if cache := g.reports[h.Name]; cache != nil {
+			after = cache.last
 		}
 		wg.Go(func() {
 			pullCtx, cancel := rtt.WithTimeout(ctx, g.HostTimeout, rtt.Connect+rtt.Request)
 			defer cancel()
 			r, err := g.Agents.Pull(pullCtx, h.Name, after)
-			results[i] = pulled{h, r, err, time.Now()}
+			results[i] = pullResult{h, r, err, time.Now()}
 		})
 	}
 	reading, stop := context.WithCancel(ctx)
@@ -153,14 +158,14 @@ func (g *Gatherer) Gather(ctx context.Context) (membership.Inputs, error) {
 	})
 	wg.Go(func() { entries, entriesErr = g.Book.Read(reading) })
 	// Only the leading controller changes the spells, so it reads them once.
-	if b, ok := g.Book.(SpellBook); ok && (!g.remembers || !g.spells.loaded) {
-		wg.Go(func() { g.spells.load(reading, b) })
+	if b, ok := g.Book.(SpellBook); ok && (!g.hasDecided || !g.spells.loaded) {
+		wg.Go(func() { g.spells.loadFrom(reading, b) })
 	}
 	wg.Wait()
 	if err := ctx.Err(); err != nil {
 		return membership.Inputs{}, err
 	}
-	g.unread = entriesErr
+	g.bookErr = entriesErr
 	if len(view.Clusters) > 1 {
 		entries = Entries{} // they belong to one of the clusters, by chance
 	}
@@ -172,32 +177,32 @@ func (g *Gatherer) Gather(ctx context.Context) (membership.Inputs, error) {
 		} else if err := g.Book.Membership(ctx, &view); err != nil {
 			view.Error = "the recorded membership could not be read: " + err.Error()
 		}
-		g.forget(view, results)
+		g.dropSamplesIfVotersChanged(view, results)
 	}
 	if view.Error == "" {
 		g.marks = entries.Marks
 	}
-	g.paired = g.pairedStandbys(results, g.marks)
-	if (!g.remembers || !g.known) && view.Error == "" {
+	g.paired = g.choosePairedStandbys(results, g.marks)
+	if (!g.hasDecided || !g.agesLoaded) && view.Error == "" {
 		// A Gatherer that only looks, for instance for a page that stays open for weeks, reads
 		// this each time, because another controller goes on deciding. If the ages cannot be
 		// read, it decides without them.
 		if p, err := g.Book.Previous(ctx); err == nil {
-			g.known = true
+			g.agesLoaded = true
 			if p != nil {
 				g.previous = p
 			}
 		}
 	}
-	for _, t := range g.reports {
-		t.fresh = false
+	for _, cache := range g.reports {
+		cache.fresh = false
 	}
 	if g.Agents == nil {
-		results = membersOnly(view)
+		results = hostsWithoutAgents(view)
 	}
 	for _, r := range results {
-		g.takeIn(r)
-		h := g.host(r, entries.Marks[r.host.Name], now)
+		g.cacheReport(r)
+		h := g.buildHost(r, entries.Marks[r.host.Name], now)
 		if node, there := entries.Nodes[r.host.Name]; there {
 			h.Node = &node
 		}
@@ -206,7 +211,7 @@ func (g *Gatherer) Gather(ctx context.Context) (membership.Inputs, error) {
 	slices.SortFunc(view.Hosts, func(a, b membership.Host) int { return strings.Compare(a.Name, b.Name) })
 	view.MergeZones()
 	view.Removals, view.Foreign, view.Leases = entries.Removals, entries.Foreign, entries.Leases
-	in := membership.Inputs{Version: membership.InputsVersion, Now: now.UTC(), Policy: g.policy(view), View: view,
+	in := membership.Inputs{Version: membership.InputsVersion, Now: now.UTC(), Policy: g.effectivePolicy(view), View: view,
 		Operations: entries.Operations, LeaderMoves: entries.LeaderMoves, Downtime: entries.Downtime, StandbysDown: entries.StandbysDown, Controllers: entries.Controllers, Previous: g.previous}
 	in.ReplacingCA = g.ReplacingCA != nil && g.ReplacingCA()
 	if entries.Say != nil {
@@ -221,24 +226,25 @@ func (g *Gatherer) Gather(ctx context.Context) (membership.Inputs, error) {
 		in.Request = entries.Request
 	}
 	if view.Error == "" {
-		g.spells.observe(in, g.open)
+		g.spells.observeRound(in, g.open)
 	}
-	excused := g.excused(in)
-	in.Readings = g.readings(in, hosts, excused)
+	excused := g.excusedSpans(in)
+	in.Readings = g.computeReadings(in, hosts, excused)
 	for i, h := range in.View.Hosts {
-		in.View.Hosts[i].Absences = g.absences(in, h.Name, excused[h.Name])
+		in.View.Hosts[i].Absences = g.unexcusedAbsences(in, h.Name, excused[h.Name])
 	}
 	return in, nil
 }
 
 var errNoAgents = errors.New("no host runs an agent")
 
-// membersOnly are the hosts on which the members run.
-func membersOnly(v membership.View) (out []pulled) {
+// hostsWithoutAgents returns a failed pull for the host of each member. It takes the place of the roster
+// in a fleet that runs no agents.
+func hostsWithoutAgents(v membership.View) (out []pullResult) {
 	for _, m := range v.Members {
 		if m.Host != "" && len(m.PeerURLs) > 0 {
 			u, _ := url.Parse(m.PeerURLs[0]) // etcd has checked it
-			out = append(out, pulled{host: Roster{m.Host, u.Hostname()}, err: errNoAgents})
+			out = append(out, pullResult{host: Roster{m.Host, u.Hostname()}, err: errNoAgents})
 		}
 	}
 	return out
@@ -249,34 +255,37 @@ func membersOnly(v membership.View) (out []pulled) {
 // yet. Those are older, and only they tell that a voter has been silent for long, so they must
 // not be replaced.
 func (g *Gatherer) Remember(d membership.Decision) *membership.Previous {
-	g.unwritten = g.unwritten || g.previous == nil || g.previous.Key != d.Key()
-	g.previous, g.remembers = d.Remember(), true
-	if !g.unwritten || !g.known {
+	g.agesUnsaved = g.agesUnsaved || g.previous == nil || g.previous.Key != d.Key()
+	g.previous, g.hasDecided = d.Remember(), true
+	if !g.agesUnsaved || !g.agesLoaded {
 		return nil
 	}
-	g.unwritten = false
+	g.agesUnsaved = false
 	return g.previous
 }
 
-func (g *Gatherer) host(p pulled, mark membership.Mark, now time.Time) membership.Host {
+// buildHost returns a host's entry in the view. If its agent did not answer, the entry has the error and
+// the last known facts.
+func (g *Gatherer) buildHost(p pullResult, mark membership.Mark, now time.Time) membership.Host {
 	h := membership.Host{Name: p.host.Name, Address: p.host.Address, Mark: mark, Reachable: p.err == nil}
-	h.Since = g.sinceWhen(h.Name, h.Reachable, now)
+	h.Since = g.trackReachability(h.Name, h.Reachable, now)
 	if brief := (interface{ Cause() string })(nil); errors.As(p.err, &brief) {
 		h.Error = brief.Cause()
 	} else if p.err != nil {
 		h.Error = p.err.Error()
 	}
-	if t := g.reports[h.Name]; t != nil {
-		h.Software, h.Facts = t.report.Software, t.report.Facts
+	if cache := g.reports[h.Name]; cache != nil {
+		h.Software, h.Facts = cache.report.Software, cache.report.Facts
 	}
 	return h
 }
 
-func (g *Gatherer) sinceWhen(host string, ok bool, now time.Time) time.Time {
-	s, known := g.seen[host]
-	if !known || s.ok != ok {
-		s = since{ok, now.UTC()}
-		g.seen[host] = s
+// trackReachability notes whether a host's agent answered, and returns since when that has been so.
+func (g *Gatherer) trackReachability(host string, reachable bool, now time.Time) time.Time {
+	s, known := g.reachability[host]
+	if !known || s.reachable != reachable {
+		s = reachability{reachable, now.UTC()}
+		g.reachability[host] = s
 	}
-	return s.at
+	return s.since
 }

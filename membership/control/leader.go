@@ -14,9 +14,9 @@ type LeaderHistory interface {
 	Record(ctx context.Context, m membership.LeaderMove) error
 }
 
-// leaderMove is the leader move that this round has to make, or nil. It changes no votes, so
+// dueLeaderMove returns the leader move that this round has to make, or nil. It changes no votes, so
 // mode lead is enough for it.
-func leaderMove(d membership.Decision) *membership.LeaderMove {
+func dueLeaderMove(d membership.Decision) *membership.LeaderMove {
 	if d.Leadership == nil || d.Mode == membership.DryRun || d.Operation != nil {
 		return nil
 	}
@@ -29,19 +29,19 @@ func (o *Operator) MoveLeader(ctx context.Context, m membership.LeaderMove) erro
 	if err := o.Journal.Check(ctx); err != nil {
 		return err
 	}
-	o.point("before leader record")
+	o.passCrashPoint("before leader record")
 	if err := o.Leaders.Record(ctx, m); err != nil {
 		return fmt.Errorf("control: %s: %w", m, err)
 	}
 	if err := o.Journal.Check(ctx); err != nil {
 		return err
 	}
-	o.point("before leader move")
-	moved := o.Members.MoveLeader(ctx, m.Member)
-	o.point("after leader move")
-	if moved == nil {
+	o.passCrashPoint("before leader move")
+	moveErr := o.Members.MoveLeader(ctx, m.Member)
+	o.passCrashPoint("after leader move")
+	if moveErr == nil {
 		return nil
 	}
-	m.Error = clipped(moved)
-	return errors.Join(fmt.Errorf("control: %s: %w", m, moved), o.Leaders.Record(ctx, m))
+	m.Error = clipError(moveErr)
+	return errors.Join(fmt.Errorf("control: %s: %w", m, moveErr), o.Leaders.Record(ctx, m))
 }

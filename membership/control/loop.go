@@ -36,11 +36,11 @@ type Loop struct {
 	// Rollout is the newest rollout, for metrics and events, or nil.
 	Rollout atomic.Pointer[membership.Rollout]
 
-	key    string // of the previous decision
-	events event.Stream
-	away   time.Time // since when the API server has not answered; zero while it answers
-	leads  atomic.Bool
-	last   atomic.Pointer[State]
+	decisionKey string // of the previous decision
+	events      event.Stream
+	outageSince time.Time // since when the API server has not answered; zero while it answers
+	leads       atomic.Bool
+	last        atomic.Pointer[State]
 
 	// The records that are written while the rounds go on.
 	ages            chan membership.Previous
@@ -71,11 +71,11 @@ func (l *Loop) Last() *State { return l.last.Load() }
 
 // Run decides until the context ends, or until another controller has to lead.
 func (l *Loop) Run(ctx context.Context) error {
-	l.key, l.events, l.away = "", event.Stream{}, time.Time{}
+	l.decisionKey, l.events, l.outageSince = "", event.Stream{}, time.Time{}
 	if l.Timeline != nil {
 		l.Timeline.Begin() // another controller may have led meanwhile
 	}
-	defer l.write(ctx)()
+	defer l.startRecordWriters(ctx)()
 	l.leads.Store(true)
 	defer func() {
 		l.leads.Store(false)
@@ -84,16 +84,16 @@ func (l *Loop) Run(ctx context.Context) error {
 	tick := time.NewTicker(l.Round)
 	defer tick.Stop()
 	for {
-		open, err := l.peek(ctx)
+		open, err := l.peekOperation(ctx)
 		if err != nil {
 			return err
 		}
-		in, d, err := l.look(ctx, open, nil)
+		in, d, err := l.gatherAndDecide(ctx, open, nil)
 		if err != nil {
 			return err
 		}
-		if purpose := l.wanted(in, d); purpose != "" {
-			if err := l.act(ctx, purpose); err != nil {
+		if purpose := l.leasePurpose(in, d); purpose != "" {
+			if err := l.actUnderLease(ctx, purpose); err != nil {
 				return err
 			}
 		}
@@ -105,8 +105,9 @@ func (l *Loop) Run(ctx context.Context) error {
 	}
 }
 
-// write starts to write the records of the rounds. The function that it returns stops that.
-func (l *Loop) write(ctx context.Context) (end func()) {
+// startRecordWriters starts the goroutines that save the records of the rounds, so that no round waits
+// for etcd or the disk. It returns the function that stops them.
+func (l *Loop) startRecordWriters(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	l.ages, l.spells = make(chan membership.Previous, 1), make(chan []Spell, 1)
 	var saving sync.WaitGroup
@@ -125,13 +126,14 @@ func (l *Loop) write(ctx context.Context) (end func()) {
 	return func() {
 		cancel()
 		saving.Wait()
-		l.inputs.end()
-		l.moments.end()
+		l.inputs.flushAndClose()
+		l.moments.flushAndClose()
 	}
 }
 
-// peek is the open operation. It is nil for a loop that only reports.
-func (l *Loop) peek(ctx context.Context) (*membership.Operation, error) {
+// peekOperation reads the open operation without the Lease. It returns nil for a loop that only reports.
+// A failed read is only logged, because the loop reads the journal again before it acts.
+func (l *Loop) peekOperation(ctx context.Context) (*membership.Operation, error) {
 	if l.Acting == nil {
 		return nil, nil
 	}
@@ -142,9 +144,10 @@ func (l *Loop) peek(ctx context.Context) (*membership.Operation, error) {
 	return open, nil
 }
 
-// look is one round up to its decision and its report. o is the operator while the Lease is
-// held, and nil otherwise. The error is ErrAway if another controller has to lead.
-func (l *Loop) look(ctx context.Context, open *membership.Operation, o *Operator) (membership.Inputs, membership.Decision, error) {
+// gatherAndDecide gathers the inputs and decides. It publishes, logs and records the decision, but does
+// not act on it. o is the operator while the Lease is held, and nil otherwise. The error is ErrAway if
+// another controller has to lead.
+func (l *Loop) gatherAndDecide(ctx context.Context, open *membership.Operation, o *Operator) (membership.Inputs, membership.Decision, error) {
 	began := time.Now()
 	l.Gatherer.open = open
 	in, err := l.Gatherer.Gather(ctx)
@@ -158,7 +161,7 @@ func (l *Loop) look(ctx context.Context, open *membership.Operation, o *Operator
 	if p := l.Gatherer.Remember(d); p != nil {
 		replaceWaiting(l.ages, *p)
 	}
-	if all, changed := l.Gatherer.spells.unsaved(); changed {
+	if all, changed := l.Gatherer.spells.takeUnsaved(); changed {
 		replaceWaiting(l.spells, all)
 	}
 	took := time.Since(began)
@@ -166,24 +169,24 @@ func (l *Loop) look(ctx context.Context, open *membership.Operation, o *Operator
 	if l.Publish != nil {
 		l.Publish(in, d)
 	}
-	l.Metrics.count(d, took)
-	if k := d.Key() + d.LeaderKey(); k != l.key {
-		l.key = k
+	l.Metrics.countRound(d, took)
+	if k := d.Key() + d.LeaderKey(); k != l.decisionKey {
+		l.decisionKey = k
 		l.Metrics.changes.Inc()
 		if l.Recorder != nil {
-			l.inputs.put(func() error { return l.Recorder.Keep(in, d) })
+			l.inputs.enqueue(func() error { return l.Recorder.Keep(in, d) })
 		}
 	}
-	l.report(in, d)
+	l.logEvents(in, d)
 	if l.Timeline != nil {
-		l.moments.put(func() error { return l.Timeline.Note(in, d) })
+		l.moments.enqueue(func() error { return l.Timeline.Note(in, d) })
 	}
-	return in, d, l.giveWay(in)
+	return in, d, l.checkAPIServerOutage(in)
 }
 
-// report logs the events of a round. It does so before the round acts, so that the log has the
+// logEvents logs the events of a round. It does so before the round acts, so that the log has the
 // reason even if the process dies.
-func (l *Loop) report(in membership.Inputs, d membership.Decision) {
+func (l *Loop) logEvents(in membership.Inputs, d membership.Decision) {
 	for _, e := range l.events.Take(event.Round{Inputs: in, Decision: d, Rollout: l.Rollout.Load()}) {
 		switch e.Kind {
 		case event.VerdictChanged:
@@ -207,6 +210,7 @@ func (l *Loop) report(in membership.Inputs, d membership.Decision) {
 	}
 }
 
+// logDecision logs a changed decision on one line, with its plan, step and refusals.
 func (l *Loop) logDecision(in membership.Inputs, d membership.Decision) {
 	attrs := []any{"kind", string(d.Kind), "mode", d.Mode, "voters", d.Voters, "fit_voters", d.FitVoters, "tolerance", d.Tolerance,
 		"placement", string(placementOf(in))}

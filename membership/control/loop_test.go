@@ -120,7 +120,7 @@ func TestLoopFillsWindowsThenSaysSteadyThenPlans(t *testing.T) {
 // replayed decides the recorded inputs again.
 func replayed(t *testing.T, dir string, want []string) {
 	t.Helper()
-	files, err := filepath.Glob(filepath.Join(dir, "*"+suffix))
+	files, err := filepath.Glob(filepath.Join(dir, "*"+inputsSuffix))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -317,16 +317,16 @@ func TestSlowRecordsDelayNoDecision(t *testing.T) {
 		r := start(t, f)
 		hung := make(chan struct{})
 		synctest.Wait()
-		r.loop.inputs.put(func() error { <-hung; return nil })
-		r.loop.moments.put(func() error { <-hung; return nil })
+		r.loop.inputs.enqueue(func() error { <-hung; return nil })
+		r.loop.moments.enqueue(func() error { <-hung; return nil })
 		if got := said(r.after(2 * window)); got != "steady" {
 			t.Errorf("with full windows: %s", got)
 		}
 		if age := time.Since(r.loop.Last().Inputs.Now); age > period {
 			t.Errorf("the newest round is %v old", age)
 		}
-		for range waiting + 1 {
-			r.loop.moments.put(func() error { return nil })
+		for range queueCapacity + 1 {
+			r.loop.moments.enqueue(func() error { return nil })
 		}
 		if testutil.ToFloat64(r.loop.Metrics.recordFailures) == 0 || !strings.Contains(r.logs.String(), "a record is left out") {
 			t.Error("records that had no room are not told of")

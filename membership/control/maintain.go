@@ -15,7 +15,7 @@ import (
 // Maintainer takes hosts down for maintenance, one at a time. The owner's commands, rollouts and the
 // programs that update a host all use it.
 type Maintainer struct {
-	// Look takes a new look at the fleet, with the open operation.
+	// Look gathers the present state of the fleet, with the open operation.
 	Look func(context.Context) (membership.Inputs, error)
 	// Hold calls do while the Lease is held. If the Lease is lost, the context ends.
 	Hold  func(ctx context.Context, purpose string, do func(context.Context, *Operator) error) error
@@ -28,10 +28,10 @@ type Maintainer struct {
 	Tell func(string)
 }
 
-// Place is where the fleet writes down which host is in maintenance. It has room for one.
+// Place is the maintenance lock. It lets one host at a time go down.
 type Place interface {
-	// TakeDown writes while the Lease is held with this term. If another host or person has the
-	// place, the error is a PlaceError.
+	// TakeDown takes the lock for a downtime. It writes only while the Lease is held with this term. If
+	// another host or person has the lock, the error is a PlaceError.
 	TakeDown(ctx context.Context, term uint64, d membership.Downtime) error
 	// EndDowntime ends this very downtime. If it has ended already, that is no error.
 	EndDowntime(ctx context.Context, d membership.Downtime, by, reason string) error
@@ -46,14 +46,14 @@ type Workloads interface {
 	Uncordon(ctx context.Context, host, downtime string) error
 }
 
-// PlaceError is why a host may not go down: another one has the place.
+// PlaceError means that a host may not go down, because another downtime has the maintenance lock.
 type PlaceError struct{ There membership.Downtime }
 
 func (e *PlaceError) Error() string {
 	return fmt.Sprintf("one host may be down at a time, and %s is %s", e.There.Host, e.There)
 }
 
-// NeededError is why a host may not go down: the fleet cannot do without it now.
+// NeededError means that a host may not go down, because the fleet cannot do without it now.
 type NeededError struct {
 	Host     string
 	Refusals []membership.Refusal
@@ -68,36 +68,37 @@ func (e *NeededError) Error() string {
 	return text
 }
 
-// errUnheld: nobody knows whether the Lease is still held.
-var errUnheld = errors.New("control: the Lease may be lost")
+// errLeaseUnconfirmed means that the check of the Lease failed, so it may be lost.
+var errLeaseUnconfirmed = errors.New("control: the Lease may be lost")
 
-// SwitchOff is done under the Lease with a host that may be switched off.
+// SwitchOff is the caller's work on a host, such as a reboot. It runs under the Lease, once the host may
+// go down.
 type SwitchOff func(context.Context, *Operator, membership.Inputs, membership.Downtime) error
 
-// undoTime is the timeout for undoing a downtime that did not begin.
-const undoTime = 15 * time.Second
+// undoTimeout limits the time for undoing a downtime that did not begin.
+const undoTimeout = 15 * time.Second
 
-// Down returns once the host of the downtime may be switched off, for so long. off may be nil. After
-// an error everything is undone except a leader move. If that failed too, the Downtime is what may
-// still be written down.
+// Down puts a host into maintenance for length. It moves the leader away, takes the maintenance lock,
+// drains the host, and calls off unless that is nil. After an error it undoes everything except a leader
+// move. If that fails too, it returns the Downtime that may still be stored.
 //
-// It asks before it waits for the Lease, and again once it has it. The Lease is free while pods move
-// away, because that can take long. Afterwards it asks once more.
+// It checks the guards three times: before it waits for the Lease, once it has the Lease, and after the
+// drain. The Lease is free during the drain, because that can take long.
 func (m *Maintainer) Down(ctx context.Context, want membership.Downtime, length time.Duration, off SwitchOff) (membership.Downtime, error) {
 	var d, none membership.Downtime
 	host, by := want.Host, want.By
 	in, err := m.Look(ctx)
 	if err == nil {
-		err = m.mayGoDown(in, host, by)
+		err = m.checkMayGoDown(in, host, by)
 	}
 	if err != nil {
 		return none, err
 	}
-	again := false
+	wasDown := false
 	err = m.Hold(ctx, "host down "+host, func(ctx context.Context, o *Operator) error {
 		in, err := m.Look(ctx)
 		if err == nil {
-			err = m.mayGoDown(in, host, by)
+			err = m.checkMayGoDown(in, host, by)
 		}
 		if err == nil {
 			err = m.LeadAway(ctx, o, in, host, by)
@@ -105,7 +106,7 @@ func (m *Maintainer) Down(ctx context.Context, want membership.Downtime, length 
 		if err != nil {
 			return err
 		}
-		again = in.DowntimeOf(host) != nil
+		wasDown = in.DowntimeOf(host) != nil
 		d = want.Begin(in, length)
 		if err = m.Place.TakeDown(ctx, o.Journal.Term(), d); errors.As(err, new(*PlaceError)) {
 			d = none
@@ -120,8 +121,8 @@ func (m *Maintainer) Down(ctx context.Context, want membership.Downtime, length 
 	}
 	if err == nil {
 		err = m.Hold(ctx, "host down "+host, func(ctx context.Context, o *Operator) error {
-			in, err := m.clear(ctx, o, host, by)
-			// Without the place another host could go down too.
+			in, err := m.waitForClientsToLeave(ctx, o, host, by)
+			// Without the maintenance lock another host could go down too.
 			if p := in.Downtime; err == nil && (p == nil || p.Host != host || p.ID() != d.ID()) {
 				err = fmt.Errorf("leave %s on: somebody has ended its downtime meanwhile (suffrage host up): suffrage history", host)
 			}
@@ -132,25 +133,26 @@ func (m *Maintainer) Down(ctx context.Context, want membership.Downtime, length 
 			if err != nil || off == nil {
 				return err
 			}
-			// This process may have been frozen since the look, and then others may be down.
+			// This process may have been frozen since it checked the guards, and then others may be down.
 			if err := o.Journal.Check(ctx); err != nil {
-				return fmt.Errorf("%w: %w", errUnheld, err)
+				return fmt.Errorf("%w: %w", errLeaseUnconfirmed, err)
 			}
 			return off(ctx, o, in, d)
 		})
 	}
-	if err == nil || again { // a host that was down before stays so
+	if err == nil || wasDown { // a host that was down before stays so
 		return d, err
 	}
-	if undo := m.Undo(ctx, d); undo != nil {
-		return d, errors.Join(err, undo)
+	if undoErr := m.Undo(ctx, d); undoErr != nil {
+		return d, errors.Join(err, undoErr)
 	}
 	return none, err
 }
 
-// Undo frees the place of a host that stays on, also after ctx has ended and if its Node stays cordoned.
+// Undo uncordons a host that stays on, and releases its maintenance lock. It releases the lock even if
+// ctx has ended or the uncordon fails.
 func (m *Maintainer) Undo(ctx context.Context, d membership.Downtime) error {
-	ctx, cancel := rtt.WithTimeout(context.WithoutCancel(ctx), undoTime, 6*rtt.Quorum)
+	ctx, cancel := rtt.WithTimeout(context.WithoutCancel(ctx), undoTimeout, 6*rtt.Quorum)
 	defer cancel()
 	if m.Workloads != nil && m.Workloads.Uncordon(ctx, d.Host, d.ID()) != nil { // the next downtime undoes it too
 		m.Tell(fmt.Sprintf("the Node of %s may still be cordoned: kubectl uncordon %[1]s", d.Host))
@@ -168,20 +170,21 @@ func (m *Maintainer) End(ctx context.Context, d membership.Downtime, by, reason 
 	return m.Place.EndDowntime(ctx, d, by, reason)
 }
 
-func (m *Maintainer) mayGoDown(in membership.Inputs, host, by string) error {
-	var held []membership.Refusal
+// checkMayGoDown returns a NeededError if a guard refuses to let the host go down now.
+func (m *Maintainer) checkMayGoDown(in membership.Inputs, host, by string) error {
+	var refusals []membership.Refusal
 	if m.Refusals != nil {
-		held = m.Refusals(in, host)
+		refusals = m.Refusals(in, host)
 	} else {
-		held = membership.CanGoDown(in, host, by)
+		refusals = membership.CanGoDown(in, host, by)
 	}
-	if len(held) > 0 {
-		return &NeededError{host, held, in.Now}
+	if len(refusals) > 0 {
+		return &NeededError{host, refusals, in.Now}
 	}
 	return nil
 }
 
-// LeadAway makes another voter lead, if the host does.
+// LeadAway moves etcd's leadership to another voter, if the host leads.
 func (m *Maintainer) LeadAway(ctx context.Context, o *Operator, in membership.Inputs, host, by string) error {
 	move := membership.LeadAway(in, host, by)
 	if move == nil {
@@ -195,37 +198,38 @@ func (m *Maintainer) LeadAway(ctx context.Context, o *Operator, in membership.In
 	return nil
 }
 
-// clear waits until datastore endpoints lead no clients to the host, or these had their time. It
-// moves the leader again if etcd has elected the host meanwhile. It returns its last look.
-func (m *Maintainer) clear(ctx context.Context, o *Operator, host, by string) (membership.Inputs, error) {
-	said := ""
+// waitForClientsToLeave waits until no datastore endpoint sends clients to the host, at most for
+// LeaveTime. Meanwhile it checks the guards again, and moves the leader away if etcd has elected the
+// host. It returns the inputs that it read last.
+func (m *Maintainer) waitForClientsToLeave(ctx context.Context, o *Operator, host, by string) (membership.Inputs, error) {
+	reported := ""
 	for end := time.Now().Add(membership.LeaveTime); ; {
 		in, err := m.Look(ctx)
 		if err != nil {
 			return in, err
 		}
-		if err = m.mayGoDown(in, host, by); err == nil {
+		if err = m.checkMayGoDown(in, host, by); err == nil {
 			err = m.LeadAway(ctx, o, in, host, by)
 		}
-		on := strings.Join(membership.ClientsOf(in), ", ")
-		over := time.Now().After(end)
+		clientHosts := strings.Join(membership.ClientsOf(in), ", ")
+		timedOut := time.Now().After(end)
 		switch {
-		case err == nil && on == "":
+		case err == nil && clientHosts == "":
 			return in, nil
-		case err != nil && over: // before, it may be an election that ends soon
+		case err != nil && timedOut: // until the timeout, the cause may be an election that ends soon
 			return in, err
-		case over:
-			m.Tell(fmt.Sprintf("clients on %s still use %s; they will move when it stops", on, host))
+		case timedOut:
+			m.Tell(fmt.Sprintf("clients on %s still use %s; they will move when it stops", clientHosts, host))
 			return in, nil
-		case on != "" && on != said:
-			m.Tell(fmt.Sprintf("Waiting until the clients on %s have moved to other voters (timeout %s)", on, membership.LeaveTime))
-			said = on
+		case clientHosts != "" && clientHosts != reported:
+			m.Tell(fmt.Sprintf("Waiting until the clients on %s have moved to other voters (timeout %s)", clientHosts, membership.LeaveTime))
+			reported = clientHosts
 		}
-		if !poll.Sleep(ctx, clearEvery) {
+		if !poll.Sleep(ctx, clientPollInterval) {
 			return in, ctx.Err()
 		}
 	}
 }
 
-// clearEvery is the time between two looks at the clients.
-const clearEvery = 500 * time.Millisecond
+// clientPollInterval is the time between two checks for clients.
+const clientPollInterval = 500 * time.Millisecond

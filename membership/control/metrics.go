@@ -21,25 +21,26 @@ type Metrics struct {
 }
 
 var (
-	figureDesc     = desc("fitness_figure", "What a host is judged by: p99 in seconds, available memory in bytes, restarts. Compare it with suffrage_fitness_limit.", "host", "signal")
-	limitDesc      = desc("fitness_limit", "The voters' limit for that figure. It follows your settings and the host's memory.", "host", "signal")
-	rttDesc        = desc("rtt_p99_seconds", "p99 round trip between a voter and another host; +Inf if pings are lost. Above suffrage_rtt_limit_seconds a voter is unfit: check the path and both hosts.", "host", "peer")
-	rttLimitDesc   = desc("rtt_limit_seconds", "The voters' limit for suffrage_rtt_p99_seconds: a tenth of the election timeout.")
-	coverageDesc   = desc("window_samples", "Samples in the window of a signal, 0 to 100. Below 100 the host is unknown (not for cpu_pressure): check its agent's probes.", "host", "signal")
-	verdictDesc    = desc("verdict", "1 for the verdict on the host: fit, marginal, unfit or unknown; 0 for the others. Run suffrage explain HOST.", "host", "verdict")
-	agentDesc      = desc("agent_up", "1 if the host's agent answered in the last round. 0: check its log, its key and the path.", "host")
-	decisionDesc   = desc("decision", "1 for the kind of the last decision: steady, plan, step or refused; 0 for the others. If it is refused for long, run suffrage status.", "kind")
-	refusalAgeDesc = desc("refusal_age_seconds", "How long a refusal has held. If it is hours, it waits for you: run suffrage plan.", "code", "subject")
-	votersDesc     = desc("voters", "Voters in the member list.")
-	fitDesc        = desc("voters_fit", "Voters that answer and are not unfit. If they are fewer than suffrage_voters, run suffrage explain HOST.")
-	toleranceDesc  = desc("tolerance", "How many more voters can be lost, counted on fit ones. 0: switch nothing off.")
-	downtimeDesc   = desc("downtime_until_timestamp_seconds", "When the host in maintenance should be back, Unix time; absent if none is. Until then no alert is raised about it.", "host")
-	lastRoundDesc  = desc("last_round_timestamp_seconds", "When the last round ended, Unix time. If it is old while the controller leads, restart the controller.")
-	leadingDesc    = desc("leading", "1 while this controller leads. Exactly one has to lead. If none does for minutes, run suffrage status and read etcd's log.")
-	blockedDesc    = desc("election_blocked", "1 while this controller cannot be elected. The reason is an alarm of etcd, NOSPACE or CORRUPT, or other: its log and /readyz say more.", "reason")
+	figureDesc     = newDesc("fitness_figure", "What a host is judged by: p99 in seconds, available memory in bytes, restarts. Compare it with suffrage_fitness_limit.", "host", "signal")
+	limitDesc      = newDesc("fitness_limit", "The voters' limit for that figure. It follows your settings and the host's memory.", "host", "signal")
+	rttDesc        = newDesc("rtt_p99_seconds", "p99 round trip between a voter and another host; +Inf if pings are lost. Above suffrage_rtt_limit_seconds a voter is unfit: check the path and both hosts.", "host", "peer")
+	rttLimitDesc   = newDesc("rtt_limit_seconds", "The voters' limit for suffrage_rtt_p99_seconds: a tenth of the election timeout.")
+	coverageDesc   = newDesc("window_samples", "Samples in the window of a signal, 0 to 100. Below 100 the host is unknown (not for cpu_pressure): check its agent's probes.", "host", "signal")
+	verdictDesc    = newDesc("verdict", "1 for the verdict on the host: fit, marginal, unfit or unknown; 0 for the others. Run suffrage explain HOST.", "host", "verdict")
+	agentDesc      = newDesc("agent_up", "1 if the host's agent answered in the last round. 0: check its log, its key and the path.", "host")
+	decisionDesc   = newDesc("decision", "1 for the kind of the last decision: steady, plan, step or refused; 0 for the others. If it is refused for long, run suffrage status.", "kind")
+	refusalAgeDesc = newDesc("refusal_age_seconds", "How long a refusal has held. If it is hours, it waits for you: run suffrage plan.", "code", "subject")
+	votersDesc     = newDesc("voters", "Voters in the member list.")
+	fitDesc        = newDesc("voters_fit", "Voters that answer and are not unfit. If they are fewer than suffrage_voters, run suffrage explain HOST.")
+	toleranceDesc  = newDesc("tolerance", "How many more voters can be lost, counted on fit ones. 0: switch nothing off.")
+	downtimeDesc   = newDesc("downtime_until_timestamp_seconds", "When the host in maintenance should be back, Unix time; absent if none is. Until then no alert is raised about it.", "host")
+	lastRoundDesc  = newDesc("last_round_timestamp_seconds", "When the last round ended, Unix time. If it is old while the controller leads, restart the controller.")
+	leadingDesc    = newDesc("leading", "1 while this controller leads. Exactly one has to lead. If none does for minutes, run suffrage status and read etcd's log.")
+	blockedDesc    = newDesc("election_blocked", "1 while this controller cannot be elected. The reason is an alarm of etcd, NOSPACE or CORRUPT, or other: its log and /readyz say more.", "reason")
 )
 
-func desc(name, help string, labels ...string) *prometheus.Desc {
+// newDesc describes a metric whose name gets the prefix suffrage_.
+func newDesc(name, help string, labels ...string) *prometheus.Desc {
 	return prometheus.NewDesc("suffrage_"+name, help, labels, nil)
 }
 
@@ -61,9 +62,9 @@ func NewMetrics(r prometheus.Registerer, l *Loop) *Metrics {
 
 // Describe gives the descriptions of the gauges.
 func (m *Metrics) Describe(ch chan<- *prometheus.Desc) {
-	all := append(describeOperation(), figureDesc, limitDesc, rttDesc, rttLimitDesc, coverageDesc, verdictDesc, agentDesc, decisionDesc,
+	all := append(operationDescs(), figureDesc, limitDesc, rttDesc, rttLimitDesc, coverageDesc, verdictDesc, agentDesc, decisionDesc,
 		refusalAgeDesc, votersDesc, fitDesc, toleranceDesc, downtimeDesc, lastRoundDesc, leadingDesc, blockedDesc)
-	for _, d := range append(all, describePlacement()...) {
+	for _, d := range append(all, placementDescs()...) {
 		ch <- d
 	}
 }
@@ -121,19 +122,19 @@ func (m *Metrics) Collect(ch chan<- prometheus.Metric) {
 	collectMembers(gauge, in.View)
 	collectOperation(gauge, in, d)
 	collectPlacement(gauge, in, d)
-	collectLasting(gauge, in, d)
+	collectLastingUnfitness(gauge, in, d)
 	collectRollout(gauge, m.loop.Rollout.Load())
 	gauge(votersDesc, float64(d.Voters))
 	gauge(fitDesc, float64(d.FitVoters))
 	gauge(toleranceDesc, float64(d.Tolerance))
 	for _, down := range in.Downtimes() {
-		gauge(downtimeDesc, seconds(down.Until), down.Host)
+		gauge(downtimeDesc, unixSeconds(down.Until), down.Host)
 	}
-	gauge(lastRoundDesc, seconds(in.Now.Add(s.Took)))
+	gauge(lastRoundDesc, unixSeconds(in.Now.Add(s.Took)))
 }
 
-// count adds one round to what is counted.
-func (m *Metrics) count(d membership.Decision, took time.Duration) {
+// countRound records the duration of a round, and counts the refusals that began in it.
+func (m *Metrics) countRound(d membership.Decision, took time.Duration) {
 	m.roundSeconds.Observe(took.Seconds())
 	for _, r := range d.Refusals {
 		if r.Since.Equal(d.At) {
@@ -142,6 +143,7 @@ func (m *Metrics) count(d membership.Decision, took time.Duration) {
 	}
 }
 
+// oneIf converts a condition to the value of a gauge.
 func oneIf(b bool) float64 {
 	if b {
 		return 1

@@ -9,37 +9,38 @@ import (
 	"suffrage/membership"
 )
 
-// moves are the labels that say what a plan or an operation does to which host. Prometheus
+// changeLabels are the labels that say what a plan or an operation does to which host. Prometheus
 // leaves out empty labels. So a swap has out and in, and a regrade has regrade and to.
-var moves = []string{"out", "in", "regrade", "to"}
+var changeLabels = []string{"out", "in", "regrade", "to"}
 
 var (
-	roleDesc         = desc("host_role", "1 for the role of the host: leader (of etcd), voter, learner or standby; 0 for the others.", "host", "role")
-	voterUpDesc      = desc("voter_up", "1 if the voter answered a request that needs a quorum. 0: read its etcd's log, and check the path to it.", "host")
-	targetDesc       = desc("target", "The number of voters to keep. If it differs from suffrage_voters, run suffrage target.")
-	modeDesc         = desc("mode", "1 for the mode: dry-run, lead or active; 0 for the others. Absent while etcd cannot be read, like suffrage_target and suffrage_paused.", "mode")
-	pausedDesc       = desc("paused", "1 while Suffrage is paused and starts nothing new. suffrage resume ends that.")
-	planDesc         = desc("plan_age_seconds", "How long the plan has been the same; absent without a plan. out loses its vote, in gets one, and regrade gets the grade to. If it is old in mode active, run suffrage status.", moves...)
-	openDesc         = desc("operation_open", "1 while an operation is open.")
-	openAgeDesc      = desc("operation_age_seconds", "Age of the open operation; absent without one. Above controller.stall_time, run suffrage operations show.", moves...)
-	stepDesc         = desc("operation_step", "1 for the step of the open operation, 0 for the others; turn-back while it is undone. If it is the same for long, run suffrage operations show.", "step")
-	recordedDesc     = desc("operations_recorded", "Ended operations in the history, by outcome: completed, undone or stopped. suffrage operations list has the reasons.", "outcome")
-	lastEndedDesc    = desc("operation_last_ended_timestamp_seconds", "When the newest operation of an outcome ended, Unix time; absent without one.", append([]string{"outcome"}, moves...)...)
-	rolloutDesc      = desc("rollout", "1 for the state of the newest rollout: running, stopped or done; 0 for the others. If it stopped, run suffrage rollout status.", "state")
-	rolloutHostsDesc = desc("rollout_hosts", "Hosts of the newest rollout by state: waiting, working, soaking, done, skipped or passed-over.", "state")
-	leaseDesc        = desc("lease_term", "The Term of the Lease while this controller holds it, else 0. If it is held for long, see suffrage_operation_step.")
+	roleDesc         = newDesc("host_role", "1 for the role of the host: leader (of etcd), voter, learner or standby; 0 for the others.", "host", "role")
+	voterUpDesc      = newDesc("voter_up", "1 if the voter answered a request that needs a quorum. 0: read its etcd's log, and check the path to it.", "host")
+	targetDesc       = newDesc("target", "The number of voters to keep. If it differs from suffrage_voters, run suffrage target.")
+	modeDesc         = newDesc("mode", "1 for the mode: dry-run, lead or active; 0 for the others. Absent while etcd cannot be read, like suffrage_target and suffrage_paused.", "mode")
+	pausedDesc       = newDesc("paused", "1 while Suffrage is paused and starts nothing new. suffrage resume ends that.")
+	planDesc         = newDesc("plan_age_seconds", "How long the plan has been the same; absent without a plan. out loses its vote, in gets one, and regrade gets the grade to. If it is old in mode active, run suffrage status.", changeLabels...)
+	openDesc         = newDesc("operation_open", "1 while an operation is open.")
+	openAgeDesc      = newDesc("operation_age_seconds", "Age of the open operation; absent without one. Above controller.stall_time, run suffrage operations show.", changeLabels...)
+	stepDesc         = newDesc("operation_step", "1 for the step of the open operation, 0 for the others; turn-back while it is undone. If it is the same for long, run suffrage operations show.", "step")
+	recordedDesc     = newDesc("operations_recorded", "Ended operations in the history, by outcome: completed, undone or stopped. suffrage operations list has the reasons.", "outcome")
+	lastEndedDesc    = newDesc("operation_last_ended_timestamp_seconds", "When the newest operation of an outcome ended, Unix time; absent without one.", append([]string{"outcome"}, changeLabels...)...)
+	rolloutDesc      = newDesc("rollout", "1 for the state of the newest rollout: running, stopped or done; 0 for the others. If it stopped, run suffrage rollout status.", "state")
+	rolloutHostsDesc = newDesc("rollout_hosts", "Hosts of the newest rollout by state: waiting, working, soaking, done, skipped or passed-over.", "state")
+	leaseDesc        = newDesc("lease_term", "The Term of the Lease while this controller holds it, else 0. If it is held for long, see suffrage_operation_step.")
 )
 
-// describeOperation are the descriptions of this file's gauges.
-func describeOperation() []*prometheus.Desc {
+// operationDescs returns the descriptions of the gauges about members, operations and rollouts.
+func operationDescs() []*prometheus.Desc {
 	return []*prometheus.Desc{roleDesc, voterUpDesc, targetDesc, modeDesc, pausedDesc, planDesc, openDesc, openAgeDesc, stepDesc,
 		recordedDesc, lastEndedDesc, leaseDesc, rolloutDesc, rolloutHostsDesc}
 }
 
-type gauge func(d *prometheus.Desc, v float64, labels ...string)
+// gaugeFunc emits one value of a gauge.
+type gaugeFunc func(d *prometheus.Desc, v float64, labels ...string)
 
-// collectMembers gives the role of every host in the roster, and whether each voter answers.
-func collectMembers(gauge gauge, v membership.View) {
+// collectMembers emits the role of every host in the roster, and whether each voter answers.
+func collectMembers(gauge gaugeFunc, v membership.View) {
 	if v.Error != "" {
 		return // without a member list, nobody knows who is a standby
 	}
@@ -77,8 +78,8 @@ func collectMembers(gauge gauge, v membership.View) {
 	}
 }
 
-// collectOperation tells what the owner wants and which operation is open.
-func collectOperation(gauge gauge, in membership.Inputs, d membership.Decision) {
+// collectOperation emits the gauges of the target, the mode, the plan, the operations and the Lease.
+func collectOperation(gauge gaugeFunc, in membership.Inputs, d membership.Decision) {
 	if d.Mode != membership.UnknownMode {
 		gauge(targetDesc, float64(in.Policy.Target))
 		for _, mode := range membership.Modes {
@@ -104,11 +105,13 @@ func collectOperation(gauge gauge, in membership.Inputs, d membership.Decision) 
 	for _, name := range membership.StepNames() {
 		gauge(stepDesc, oneIf(step == name), name)
 	}
-	collectEnded(gauge, in.Operations)
+	collectEndedOperations(gauge, in.Operations)
 	gauge(leaseDesc, float64(in.Term))
 }
 
-func collectEnded(gauge gauge, ended []membership.Operation) {
+// collectEndedOperations emits, for each outcome, the number of operations and when the newest one
+// ended.
+func collectEndedOperations(gauge gaugeFunc, ended []membership.Operation) {
 	for _, outcome := range []membership.Outcome{membership.Completed, membership.Undone, membership.Stopped} {
 		n, newest := 0, membership.Operation{}
 		for _, o := range ended {
@@ -122,13 +125,13 @@ func collectEnded(gauge gauge, ended []membership.Operation) {
 		}
 		gauge(recordedDesc, float64(n), string(outcome))
 		if n > 0 {
-			gauge(lastEndedDesc, seconds(newest.Ended), string(outcome), newest.Out, newest.In, newest.Regrade, string(newest.To))
+			gauge(lastEndedDesc, unixSeconds(newest.Ended), string(outcome), newest.Out, newest.In, newest.Regrade, string(newest.To))
 		}
 	}
 }
 
-// collectRollout tells how far the newest rollout is. Without one, all its gauges are 0.
-func collectRollout(gauge gauge, r *membership.Rollout) {
+// collectRollout emits the progress of the newest rollout. Without one, all its gauges are 0.
+func collectRollout(gauge gaugeFunc, r *membership.Rollout) {
 	r = cmp.Or(r, &membership.Rollout{})
 	for _, state := range []membership.RolloutState{membership.RolloutRuns, membership.RolloutStopped, membership.RolloutDone} {
 		gauge(rolloutDesc, oneIf(r.State == state), string(state))
@@ -143,4 +146,4 @@ func collectRollout(gauge gauge, r *membership.Rollout) {
 	}
 }
 
-func seconds(t time.Time) float64 { return float64(t.UnixNano()) / 1e9 }
+func unixSeconds(t time.Time) float64 { return float64(t.UnixNano()) / 1e9 }

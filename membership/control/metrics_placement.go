@@ -11,29 +11,31 @@ import (
 )
 
 var (
-	placementDesc        = desc("placement", "1 for the placement: limits or best; 0 for the other.", "placement")
-	leaderWriteDesc      = desc("leader_write_seconds", "Predicted time of a write with this voter as the leader; bound is least or most. Absent while it is unknown.", "host", "bound")
-	leaderMoveDesc       = desc("leader_move_planned", "1 for the voter that should become the leader now, 0 for the others. In mode dry-run, suffrage mode lead allows the move.", "host")
-	destinationVoterDesc = desc("destination_voter", "1 for each of the best voters under this placement; absent if the present voters stay. While the placement is limits, best shows what it would gain.", "placement", "host")
-	destinationSwapsDesc = desc("destination_swaps", "Swaps left until the best voters vote; 0 if the present voters stay. suffrage plan shows the next one.", "placement")
-	destinationTimeDesc  = desc("destination_remaining_seconds", "About how long those swaps take, with the waits between them.", "placement")
-	destinationWriteDesc = desc("destination_write_seconds", "Predicted time of a write; when is before or after those swaps. quorum is full, or bare while as many voters are down as may fail.", "placement", "when", "quorum")
-	sharedDesc           = desc("limit_missed_by_all", "1 if the voters miss the limit of this signal and no host does clearly better. No move would help, and no alert fires.", "signal")
-	voterUnfitDesc       = desc("voter_unfit", "1 if the voter is unfit for a whole window or repeatedly, and not only by a limit that all hosts miss. Run suffrage explain HOST.", "host")
-	lastingToleranceDesc = desc("lasting_tolerance", "How many more voters can be lost, counted on those that answer and whose suffrage_voter_unfit is 0. 0: switch nothing off.")
+	placementDesc        = newDesc("placement", "1 for the placement: limits or best; 0 for the other.", "placement")
+	leaderWriteDesc      = newDesc("leader_write_seconds", "Predicted time of a write with this voter as the leader; bound is least or most. Absent while it is unknown.", "host", "bound")
+	leaderMoveDesc       = newDesc("leader_move_planned", "1 for the voter that should become the leader now, 0 for the others. In mode dry-run, suffrage mode lead allows the move.", "host")
+	destinationVoterDesc = newDesc("destination_voter", "1 for each of the best voters under this placement; absent if the present voters stay. While the placement is limits, best shows what it would gain.", "placement", "host")
+	destinationSwapsDesc = newDesc("destination_swaps", "Swaps left until the best voters vote; 0 if the present voters stay. suffrage plan shows the next one.", "placement")
+	destinationTimeDesc  = newDesc("destination_remaining_seconds", "About how long those swaps take, with the waits between them.", "placement")
+	destinationWriteDesc = newDesc("destination_write_seconds", "Predicted time of a write; when is before or after those swaps. quorum is full, or bare while as many voters are down as may fail.", "placement", "when", "quorum")
+	sharedDesc           = newDesc("limit_missed_by_all", "1 if the voters miss the limit of this signal and no host does clearly better. No move would help, and no alert fires.", "signal")
+	voterUnfitDesc       = newDesc("voter_unfit", "1 if the voter is unfit for a whole window or repeatedly, and not only by a limit that all hosts miss. Run suffrage explain HOST.", "host")
+	lastingToleranceDesc = newDesc("lasting_tolerance", "How many more voters can be lost, counted on those that answer and whose suffrage_voter_unfit is 0. 0: switch nothing off.")
 )
 
-func describePlacement() []*prometheus.Desc {
+// placementDescs returns the descriptions of the gauges about placement and lasting unfitness.
+func placementDescs() []*prometheus.Desc {
 	return []*prometheus.Desc{placementDesc, leaderWriteDesc, leaderMoveDesc, destinationVoterDesc, destinationSwapsDesc,
 		destinationTimeDesc, destinationWriteDesc, sharedDesc, voterUnfitDesc, lastingToleranceDesc}
 }
 
+// placementOf returns the placement of the policy. The default is limits.
 func placementOf(in membership.Inputs) membership.Placement {
 	return cmp.Or(in.Policy.Placement, membership.PlaceByLimits)
 }
 
-// collectPlacement tells where the votes and the leader should go, in every mode.
-func collectPlacement(gauge gauge, in membership.Inputs, d membership.Decision) {
+// collectPlacement emits where the votes and the leader should go, in every mode.
+func collectPlacement(gauge gaugeFunc, in membership.Inputs, d membership.Decision) {
 	placement := placementOf(in)
 	for _, p := range []membership.Placement{membership.PlaceByLimits, membership.PlaceBest} {
 		gauge(placementDesc, oneIf(p == placement), string(p))
@@ -56,7 +58,9 @@ func collectPlacement(gauge gauge, in membership.Inputs, d membership.Decision) 
 	}
 }
 
-func collectDestination(gauge gauge, placement string, d *membership.Destination) {
+// collectDestination emits the best voters under one placement, the swaps that lead there, and the
+// predicted write times. d is nil if the present voters stay.
+func collectDestination(gauge gaugeFunc, placement string, d *membership.Destination) {
 	d = cmp.Or(d, &membership.Destination{})
 	gauge(destinationSwapsDesc, float64(len(d.Swaps)), placement)
 	gauge(destinationTimeDesc, d.Takes.Std().Seconds(), placement)
@@ -71,38 +75,40 @@ func collectDestination(gauge gauge, placement string, d *membership.Destination
 	}
 }
 
-// collectLasting gives the figures that alerts use. They need no memory of earlier rounds, so
-// they stay the same when another controller leads.
-func collectLasting(gauge gauge, in membership.Inputs, d membership.Decision) {
+// collectLastingUnfitness emits which voters have lasting trouble, and how many more voters may fail.
+// Alerts use these gauges. They need no memory of earlier rounds, so they stay the same when another
+// controller leads.
+func collectLastingUnfitness(gauge gaugeFunc, in membership.Inputs, d membership.Decision) {
 	answers := map[string]bool{} // by host: two voters on one host fail together
 	for _, m := range in.View.Voters() {
 		answers[m.Label()] = answers[m.Label()] || m.Responding
 	}
-	sound := 0
+	reliable := 0
 	for host, up := range answers {
 		unfit := slices.ContainsFunc(d.Verdicts, func(v fitness.Verdict) bool { return v.Host == host && needsAttention(v, d.Shared, in.Readings) })
 		gauge(voterUnfitDesc, oneIf(unfit), host)
 		if up && !unfit && in.View.Error == "" {
-			sound++
+			reliable++
 		}
 	}
-	gauge(lastingToleranceDesc, float64(membership.Tolerance(d.Voters, sound)))
+	gauge(lastingToleranceDesc, float64(membership.Tolerance(d.Voters, reliable)))
 }
 
 // needsAttention reports whether a host has lasting trouble that the other hosts do not share.
 func needsAttention(v fitness.Verdict, shared []fitness.Signal, readings []fitness.Reading) bool {
 	return slices.ContainsFunc(v.Reasons, func(r fitness.Reason) bool {
-		return r.Band == fitness.Over && r.Held >= fitness.Whole && !slices.Contains(shared, r.Signal) && !tooEarly(v.Host, r, readings)
+		return r.Band == fitness.Over && r.Held >= fitness.Whole && !slices.Contains(shared, r.Signal) && !isTooEarlyToBlameDisk(v.Host, r, readings)
 	})
 }
 
-// earlyWindows is two hours by default. With measured series of four equal disks, the records took
-// up to 10 windows to show that all of them miss the limit.
+// earlyWindows is how long a record must be before a narrow miss counts against one disk: two hours by
+// default. With measured series of four equal disks, the records took up to 10 windows to show that all
+// of them miss the limit.
 const earlyWindows = 24
 
-// tooEarly reports whether a disk misses its limit narrowly, and its record is too short to tell
+// isTooEarlyToBlameDisk reports whether a disk misses its limit narrowly, and its record is too short to tell
 // whether all disks do.
-func tooEarly(host string, why fitness.Reason, readings []fitness.Reading) bool {
+func isTooEarlyToBlameDisk(host string, why fitness.Reason, readings []fitness.Reading) bool {
 	isDisk := why.Signal == fitness.WALFsync || why.Signal == fitness.BackendCommit
 	return isDisk && why.Figure < 2*why.Limit && slices.ContainsFunc(readings, func(r fitness.Reading) bool {
 		return r.Host == host && r.Signal == why.Signal && r.Record != nil && r.Record.Windows < earlyWindows

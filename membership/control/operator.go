@@ -14,8 +14,8 @@ import (
 	"suffrage/membership"
 )
 
-// Journal is the open operation. It is in the Lease's record. So a controller that takes the
-// Lease gets the unfinished work with it.
+// Journal stores the open operation in the Lease's record. So a controller that takes the Lease gets the
+// unfinished work with it.
 type Journal interface {
 	// Save writes the operation, or that there is none if op is nil. It writes only while the
 	// Lease is held.
@@ -93,8 +93,8 @@ type History interface {
 // repeated blindly: the next round looks first.
 var ErrUnknown = errors.New("control: no answer; it may have been done")
 
-// Operator carries out decisions, one act a round. It remembers only how its newest act and its
-// drain ended. This controller or the next one decides the next act from the current state.
+// Operator carries out decisions, one step a round. It remembers only how its newest step and its drain
+// ended. This controller or the next one decides the next step from the current state.
 type Operator struct {
 	Journal  Journal
 	Members  Members
@@ -111,7 +111,7 @@ type Operator struct {
 	ClearRequest func(ctx context.Context, r membership.Request) error
 	// Peer gives the peer URL that a host will have as a member.
 	Peer func(host string) string
-	// Failed is the newest act if it failed. The next decision needs it.
+	// Failed describes the newest step if it failed. The next decision needs it.
 	Failed *membership.Failure
 	// Drained is the ID of the operation whose drain it has finished.
 	Drained string
@@ -131,60 +131,61 @@ func (o *Operator) Act(ctx context.Context, in membership.Inputs, d membership.D
 		o.stopDrain()
 	}
 	switch {
-	case leaderMove(d) != nil:
-		return o.MoveLeader(ctx, *leaderMove(d))
+	case dueLeaderMove(d) != nil:
+		return o.MoveLeader(ctx, *dueLeaderMove(d))
 	case !d.MayAct():
 		return nil
 	case d.Operation == nil:
-		return o.begin(ctx, in, d)
+		return o.beginOperation(ctx, in, d)
 	case d.Step == nil || d.Step.Verb == membership.Wait:
-		return o.save(ctx, in.Open, d.Operation)
+		return o.saveJournal(ctx, in.Open, d.Operation)
 	case d.Step.Verb == membership.Finish:
-		return o.finish(ctx, in, d)
+		return o.finishOperation(ctx, in, d)
 	}
 	// Write the intent first. The next controller has to know what may have been done.
-	if err := o.save(ctx, in.Open, d.Operation); err != nil {
+	if err := o.saveJournal(ctx, in.Open, d.Operation); err != nil {
 		return err
 	}
 	if err := o.Journal.Check(ctx); err != nil {
 		return err
 	}
-	o.point("before " + string(d.Step.Verb))
-	err := o.do(ctx, in, d)
-	o.point("after " + string(d.Step.Verb))
-	o.Failed = failure(*d.Operation, *d.Step, err)
+	o.passCrashPoint("before " + string(d.Step.Verb))
+	err := o.executeStep(ctx, in, d)
+	o.passCrashPoint("after " + string(d.Step.Verb))
+	o.Failed = describeFailure(*d.Operation, *d.Step, err)
 	if err != nil {
 		return fmt.Errorf("control: operation %s: %s: %w", d.Operation.ID, d.Step, err)
 	}
 	return nil
 }
 
-// maxFailure is how many bytes of an error are kept. An error may quote a long one from another
+// maxErrorBytes is how many bytes of an error are kept. An error may quote a long one from another
 // host.
-const maxFailure = 500
+const maxErrorBytes = 500
 
-func clipped(err error) string {
+// clipError returns the text of an error, cut to maxErrorBytes.
+func clipError(err error) string {
 	text := err.Error()
-	if len(text) > maxFailure {
-		text = strings.ToValidUTF8(text[:maxFailure], "") + "…"
+	if len(text) > maxErrorBytes {
+		text = strings.ToValidUTF8(text[:maxErrorBytes], "") + "…"
 	}
 	return text
 }
 
-// failure describes an act that failed. It is nil if there was no error.
-func failure(op membership.Operation, act membership.Act, err error) *membership.Failure {
+// describeFailure returns the record of a failed step for the next decision, or nil if err is nil.
+func describeFailure(op membership.Operation, act membership.Act, err error) *membership.Failure {
 	if err == nil {
 		return nil
 	}
-	return &membership.Failure{Operation: op.ID, Verb: act.Verb, Host: act.Host, Error: clipped(err), Unknown: errors.Is(err, ErrUnknown)}
+	return &membership.Failure{Operation: op.ID, Verb: act.Verb, Host: act.Host, Error: clipError(err), Unknown: errors.Is(err, ErrUnknown)}
 }
 
-// begin opens an operation for a plan. It also records the figures of ended operations, once
+// beginOperation opens an operation for a plan. It also records the figures of ended operations, once
 // they are known.
-func (o *Operator) begin(ctx context.Context, in membership.Inputs, d membership.Decision) error {
+func (o *Operator) beginOperation(ctx context.Context, in membership.Inputs, d membership.Decision) error {
 	for _, ended := range in.Operations {
 		if m, ok := membership.Measured(in, ended); ok {
-			if err := o.record(ctx, m); err != nil {
+			if err := o.recordInHistory(ctx, m); err != nil {
 				return err
 			}
 		}
@@ -197,25 +198,25 @@ func (o *Operator) begin(ctx context.Context, in membership.Inputs, d membership
 		peer = o.Peer(d.Plan.In)
 	}
 	op := membership.Begin(in, *d.Plan, o.Journal.Term(), o.By, peer)
-	return o.save(ctx, nil, &op)
+	return o.saveJournal(ctx, nil, &op)
 }
 
-// save writes the operation into the journal, if it has changed.
-func (o *Operator) save(ctx context.Context, was, op *membership.Operation) error {
+// saveJournal writes the operation into the journal, if it has changed.
+func (o *Operator) saveJournal(ctx context.Context, was, op *membership.Operation) error {
 	if was != nil && op != nil && reflect.DeepEqual(was, op) {
 		return nil
 	}
-	o.point("before journal")
+	o.passCrashPoint("before journal")
 	err := o.Journal.Save(ctx, op)
-	o.point("after journal")
+	o.passCrashPoint("after journal")
 	return err
 }
 
-// finish records the operation in the history first, and then clears the journal. If the
-// controller dies in between, the operation is finished again. In the other order it would be
-// forgotten.
-func (o *Operator) finish(ctx context.Context, in membership.Inputs, d membership.Decision) error {
-	if err := o.uncordon(ctx, *d.Operation, d.Step.Outcome); err != nil {
+// finishOperation cleans up the host's Node, records the operation in the history, and then clears the
+// journal. If the controller dies before the last step, the operation is finished again. In the other
+// order it would be forgotten.
+func (o *Operator) finishOperation(ctx context.Context, in membership.Inputs, d membership.Decision) error {
+	if err := o.uncordonAfterOperation(ctx, *d.Operation, d.Step.Outcome); err != nil {
 		return err
 	}
 	// The Demote after the restart may have failed.
@@ -224,38 +225,41 @@ func (o *Operator) finish(ctx context.Context, in membership.Inputs, d membershi
 			return err
 		}
 	}
-	if err := o.record(ctx, membership.End(in, *d.Operation, d.Step.Outcome)); err != nil {
+	if err := o.recordInHistory(ctx, membership.End(in, *d.Operation, d.Step.Outcome)); err != nil {
 		return err
 	}
-	return o.save(ctx, in.Open, nil)
+	return o.saveJournal(ctx, in.Open, nil)
 }
 
 // These limit the recording of an ended operation. It takes four calls, and two more for each
 // renewal of the Lease that comes between. If it fails, a later round tries again.
-const recordTime, recordTrips = 10 * time.Second, 8 * rtt.Quorum
+const recordTimeout, recordTrips = 10 * time.Second, 8 * rtt.Quorum
 
-func (o *Operator) record(ctx context.Context, ended membership.Operation) error {
+// recordInHistory checks the Lease, and writes an ended operation into the history.
+func (o *Operator) recordInHistory(ctx context.Context, ended membership.Operation) error {
 	if err := o.Journal.Check(ctx); err != nil {
 		return err
 	}
-	o.point("before record")
-	recording, cancel := rtt.WithTimeout(ctx, recordTime, recordTrips)
+	o.passCrashPoint("before record")
+	recording, cancel := rtt.WithTimeout(ctx, recordTimeout, recordTrips)
 	defer cancel()
 	err := o.History.Record(recording, o.Journal.Term(), ended)
-	o.point("after record")
+	o.passCrashPoint("after record")
 	if err != nil {
 		return fmt.Errorf("control: record operation %s: %w", ended.ID, err)
 	}
 	return nil
 }
 
-func (o *Operator) do(ctx context.Context, in membership.Inputs, d membership.Decision) error {
+// executeStep sends the decision's step to etcd, Kubernetes or an agent. The caller has saved the
+// journal and checked the Lease.
+func (o *Operator) executeStep(ctx context.Context, in membership.Inputs, d membership.Decision) error {
 	op, a := *d.Operation, *d.Step
 	order := Order{Verb: a.Verb, Term: o.Journal.Term(), Operation: op.ID, Member: a.Member}
 	order.Deadline = in.OrderDeadline(a.Verb)
 	switch a.Verb {
 	case membership.Drain:
-		return o.drain(ctx, op, a.Host)
+		return o.continueDrain(ctx, op, a.Host)
 	case membership.AddLearner:
 		return o.Members.AddLearner(ctx, a.Peer)
 	case membership.Promote:
@@ -269,16 +273,16 @@ func (o *Operator) do(ctx context.Context, in membership.Inputs, d membership.De
 	case membership.WithdrawRemoval:
 		return o.Removals.Withdraw(ctx, a.Host, op.ID)
 	case membership.StartMember:
-		order.Peers = peers(in.View)
+		order.Peers = startedPeerURLs(in.View)
 		if in.Policy.Distro().JoinsItself {
 			carry, _ := in.View.PlanCarry(a.Host, op.Out)
-			order.Peers, order.SettingsFrom = servers(in.View, d), carry.From
+			order.Peers, order.SettingsFrom = chooseJoinServers(in.View, d), carry.From
 		}
 		order.Peers[a.Host] = a.Peer
 		return o.Hosts.Order(ctx, a.Host, order)
 	case membership.Retire:
 		if in.Policy.Distro().JoinsItself { // as a standby, it needs servers to join
-			order.Peers = servers(in.View, d)
+			order.Peers = chooseJoinServers(in.View, d)
 			if err := o.Hosts.Order(ctx, a.Host, order); err != nil {
 				return err
 			}
@@ -301,8 +305,8 @@ func (o *Operator) do(ctx context.Context, in membership.Inputs, d membership.De
 	panic("control: no such verb: " + string(a.Verb))
 }
 
-// Restart has a voter's etcd restart, if all other voters answer and it does not lead. why names the
-// owner's command in the host's log.
+// Restart orders the restart of a voter's etcd, if all other voters answer and it does not lead. why
+// names the owner's command in the host's log.
 func (o *Operator) Restart(ctx context.Context, host, member, why string) error {
 	if err := o.Journal.Check(ctx); err != nil {
 		return err
@@ -313,12 +317,12 @@ func (o *Operator) Restart(ctx context.Context, host, member, why string) error 
 	order := Order{Verb: membership.Restart, Term: o.Journal.Term(), Operation: why, Member: member}
 	// An agent answers after 45 seconds although a slow restart still goes on. If it gets the same order again, it
 	// answers when that ends.
-	for end := time.Now().Add(restartTime); ; {
+	for end := time.Now().Add(restartTimeout); ; {
 		err := o.Hosts.Order(ctx, host, order)
 		if !errors.Is(err, ErrUnknown) || !time.Now().Before(end) {
 			return err
 		}
-		if !poll.Sleep(ctx, restartTime/1000) { // soon, because a restart that ends before that is carried out twice
+		if !poll.Sleep(ctx, restartTimeout/1000) { // soon, because a restart that ends before that is carried out twice
 			return err
 		}
 		if o.Journal.Check(ctx) != nil || o.Members.Spare(ctx, member) != nil {
@@ -327,11 +331,11 @@ func (o *Operator) Restart(ctx context.Context, host, member, why string) error 
 	}
 }
 
-// restartTime is when an agent gives up a restart.
-const restartTime = 2 * time.Minute
+// restartTimeout is when an agent gives up a restart.
+const restartTimeout = 2 * time.Minute
 
-// peers are the peer URLs of all members that have started, by name.
-func peers(v membership.View) map[string]string {
+// startedPeerURLs returns the peer URLs of all members that have started, by name.
+func startedPeerURLs(v membership.View) map[string]string {
 	out := map[string]string{}
 	for _, m := range v.Members {
 		if m.Name != "" && len(m.PeerURLs) > 0 {
@@ -341,7 +345,8 @@ func peers(v membership.View) map[string]string {
 	return out
 }
 
-func (o *Operator) point(name string) {
+// passCrashPoint lets a test stop the process at this named place. Otherwise it does nothing.
+func (o *Operator) passCrashPoint(name string) {
 	if o.Point != nil {
 		o.Point(name)
 	}

@@ -30,7 +30,8 @@ type podList struct {
 	read                       time.Time
 }
 
-// readPods asks the Book's two questions side by side. A list that cannot be read is empty.
+// readPods lists a host's pods that need a control-plane node and, if drains is set, those that can run
+// nowhere else. A list that cannot be read is empty.
 func (g *Gatherer) readPods(ctx context.Context, h membership.Host, drains bool) podList {
 	list := podList{host: h.Name, read: time.Now()}
 	var both sync.WaitGroup

@@ -6,11 +6,11 @@ import (
 	"time"
 )
 
-// waiting is how many records may wait for the disk. That is enough for some minutes.
-const waiting = 64
+// queueCapacity is how many records may wait for the disk. That is enough for some minutes.
+const queueCapacity = 64
 
-// endTime is how long a loop that ends waits for its last records.
-const endTime = 5 * time.Second
+// flushTimeout is how long a loop that ends waits for its last records.
+const flushTimeout = 5 * time.Second
 
 // writeQueue writes records in their order while the rounds go on, so a slow disk delays no
 // decision. failed is called for a record that could not be written, or that found no room to
@@ -21,33 +21,36 @@ type writeQueue struct {
 	failed func(error)
 }
 
+// newWriteQueue returns an empty queue, and starts the goroutine that works through it.
 func newWriteQueue(failed func(error)) *writeQueue {
-	b := &writeQueue{make(chan func() error, waiting), make(chan struct{}), failed}
+	q := &writeQueue{make(chan func() error, queueCapacity), make(chan struct{}), failed}
 	go func() {
-		defer close(b.done)
-		for job := range b.jobs {
+		defer close(q.done)
+		for job := range q.jobs {
 			if err := job(); err != nil {
 				failed(err)
 			}
 		}
 	}()
-	return b
+	return q
 }
 
-func (b *writeQueue) put(job func() error) {
+// enqueue adds a write and never blocks. If the queue is full, it drops the write and reports that.
+func (q *writeQueue) enqueue(job func() error) {
 	select {
-	case b.jobs <- job:
+	case q.jobs <- job:
 	default:
-		b.failed(fmt.Errorf("control: a record is left out: %d are waiting for the disk", waiting))
+		q.failed(fmt.Errorf("control: a record is left out: %d are waiting for the disk", queueCapacity))
 	}
 }
 
-func (b *writeQueue) end() {
-	close(b.jobs)
+// flushAndClose closes the queue, and waits up to flushTimeout for the remaining writes.
+func (q *writeQueue) flushAndClose() {
+	close(q.jobs)
 	select {
-	case <-b.done:
-	case <-time.After(endTime):
-		b.failed(fmt.Errorf("control: ended without the last %d records: the disk did not take them within %v", len(b.jobs)+1, endTime))
+	case <-q.done:
+	case <-time.After(flushTimeout):
+		q.failed(fmt.Errorf("control: ended without the last %d records: the disk did not take them within %v", len(q.jobs)+1, flushTimeout))
 	}
 }
 

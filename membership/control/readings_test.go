@@ -18,7 +18,7 @@ func TestElectionTimeoutOfK3s(t *testing.T) {
 			v.Members = append(v.Members, membership.Member{ID: host, Host: host})
 			g.reports[host] = &reportCache{report: fitness.Report{Facts: fitness.Facts{Member: &fitness.MemberFacts{ElectionTimeout: e}}}}
 		}
-		if got := g.policy(v).Limits.ElectionTimeout; got != tt.want {
+		if got := g.effectivePolicy(v).Limits.ElectionTimeout; got != tt.want {
 			t.Errorf("%+v: %v", tt, got)
 		}
 	}

@@ -91,14 +91,14 @@ func TestPairsOfStandbysAreBounded(t *testing.T) {
 		if n := len(in.Readings) - len(in.VoterReadings()); n != maxPaired*(maxPaired-1) {
 			t.Errorf("%d readings between standbys", n)
 		}
-		if g.keeps("h4", key{fitness.Clock, "h9"}) {
+		if g.needsSeries("h4", seriesKey{fitness.Clock, "h9"}) {
 			t.Error("the clocks of two standbys are compared")
 		}
 	})
 }
 
 func TestWiredStandbysArePairedFirst(t *testing.T) {
-	pulls, marks := make([]pulled, 2*maxPaired), map[string]membership.Mark{}
+	pulls, marks := make([]pullResult, 2*maxPaired), map[string]membership.Mark{}
 	want := map[string]bool{}
 	for i := range pulls {
 		name := fmt.Sprint("h", i)
@@ -108,7 +108,7 @@ func TestWiredStandbysArePairedFirst(t *testing.T) {
 			pulls[i].report.Facts.Link.Class, want[name] = fitness.Wired, true
 		}
 	}
-	if diff := cmp.Diff(want, new(Gatherer).pairedStandbys(pulls, marks)); diff != "" {
+	if diff := cmp.Diff(want, new(Gatherer).choosePairedStandbys(pulls, marks)); diff != "" {
 		t.Errorf("-want +got:\n%s", diff)
 	}
 }

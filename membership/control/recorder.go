@@ -21,8 +21,8 @@ type Recorder struct {
 	MaxBytes int64
 }
 
-// suffix ends the names of the recorder's own files. It never touches others.
-const suffix = ".inputs.json"
+// inputsSuffix ends the names of the recorder's own files. It never touches others.
+const inputsSuffix = ".inputs.json"
 
 // Keep writes the inputs of one decision, completely or not at all.
 func (r *Recorder) Keep(in membership.Inputs, d membership.Decision) error {
@@ -33,27 +33,27 @@ func (r *Recorder) Keep(in membership.Inputs, d membership.Decision) error {
 	if err := membership.WriteInputs(&b, in); err != nil {
 		return err
 	}
-	if err := r.prune(1, int64(b.Len())); err != nil {
+	if err := r.pruneOldest(1, int64(b.Len())); err != nil {
 		return err
 	}
-	name := d.At.UTC().Format("20060102T150405.000000Z") + "-" + string(d.Kind) + suffix
-	if err := durable.WriteFile(filepath.Join(r.Dir, name), b.Bytes(), keptMode); err != nil {
+	name := d.At.UTC().Format("20060102T150405.000000Z") + "-" + string(d.Kind) + inputsSuffix
+	if err := durable.WriteFile(filepath.Join(r.Dir, name), b.Bytes(), recordFileMode); err != nil {
 		return fmt.Errorf("control: keep inputs in %s: %w; free space there, or set controller.records elsewhere", r.Dir, err)
 	}
 	return nil
 }
 
-// keptMode is the mode of all files that a controller keeps. The group may read them, because
+// recordFileMode is the mode of all files that a controller keeps. The group may read them, because
 // it may also enter their directory.
-const keptMode = 0o640
+const recordFileMode = 0o640
 
-// prune makes room for that many more files and bytes.
-func (r *Recorder) prune(files int, bytes int64) error {
+// pruneOldest deletes the oldest inputs until there is room for that many more files and bytes.
+func (r *Recorder) pruneOldest(files int, bytes int64) error {
 	entries, err := os.ReadDir(r.Dir) // sorted by name, which is by time
 	if err != nil {
 		return fmt.Errorf("control: keep inputs: %w", err)
 	}
-	entries = slices.DeleteFunc(entries, func(e os.DirEntry) bool { return !strings.HasSuffix(e.Name(), suffix) })
+	entries = slices.DeleteFunc(entries, func(e os.DirEntry) bool { return !strings.HasSuffix(e.Name(), inputsSuffix) })
 	sizes := make([]int64, len(entries))
 	for i, e := range entries {
 		if info, err := e.Info(); err == nil {

@@ -29,7 +29,7 @@ func TestRecorderKeepsTheNewestAndNothingElse(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	files, _ := filepath.Glob(filepath.Join(dir, "*"+suffix))
+	files, _ := filepath.Glob(filepath.Join(dir, "*"+inputsSuffix))
 	if len(files) != 3 {
 		t.Fatalf("%d files, want 3: %v", len(files), files)
 	}
@@ -55,7 +55,7 @@ func TestRecorderKeepsTheNewestAndNothingElse(t *testing.T) {
 	if err := r.Keep(membership.Inputs{Version: membership.InputsVersion, Now: at}, membership.Decision{Kind: membership.Steady, At: at}); err != nil {
 		t.Fatal(err)
 	}
-	if files, _ = filepath.Glob(filepath.Join(dir, "*"+suffix)); len(files) != 1 {
+	if files, _ = filepath.Glob(filepath.Join(dir, "*"+inputsSuffix)); len(files) != 1 {
 		t.Errorf("%d files under a bound of 10 bytes, want the newest one", len(files))
 	}
 }
@@ -64,7 +64,7 @@ func TestRecorderKeepsTheNewestAndNothingElse(t *testing.T) {
 func TestKeptFilesHaveOneMode(t *testing.T) {
 	dir := t.TempDir()
 	r, l := &Recorder{Dir: dir, MaxFiles: 3, MaxBytes: 1 << 20}, &Timeline{Dir: dir, MaxBytes: 1 << 20}
-	if err := errors.Join(r.Keep(membership.Inputs{}, membership.Decision{Kind: membership.Steady}), l.write(filepath.Join(dir, "1"+TimelineSuffix), []byte("{}\n"))); err != nil {
+	if err := errors.Join(r.Keep(membership.Inputs{}, membership.Decision{Kind: membership.Steady}), l.appendLine(filepath.Join(dir, "1"+TimelineSuffix), []byte("{}\n"))); err != nil {
 		t.Fatal(err)
 	}
 	modes := map[os.FileMode]bool{}

@@ -18,18 +18,19 @@ type reportCache struct {
 	received time.Time
 	shift    int64 // the controller's clock minus the agent's, at the last full pull
 	fresh    bool  // pulled in this round
-	series   map[key]*fitness.Series
+	series   map[seriesKey]*fitness.Series
 }
 
-type key struct {
+// seriesKey identifies one of a host's series.
+type seriesKey struct {
 	signal fitness.Signal
 	peer   string
 }
 
-// forget drops all samples if the voters have changed since the previous round. Samples from
+// dropSamplesIfVotersChanged drops all samples if the voters have changed since the previous round. Samples from
 // before a change of voters do not count. Summaries stay, because this round's pulls asked only for
 // new ones.
-func (g *Gatherer) forget(v membership.View, pulls []pulled) {
+func (g *Gatherer) dropSamplesIfVotersChanged(v membership.View, pulls []pullResult) {
 	voters := map[string]string{}
 	for _, m := range v.Voters() {
 		voters[m.Host] = m.ID
@@ -38,9 +39,9 @@ func (g *Gatherer) forget(v membership.View, pulls []pulled) {
 		answered := map[string]*reportCache{}
 		g.mu.Lock()
 		for _, p := range pulls {
-			if t := g.reports[p.host.Name]; t != nil && p.err == nil {
-				t.dropSamples()
-				answered[p.host.Name] = t
+			if cache := g.reports[p.host.Name]; cache != nil && p.err == nil {
+				cache.dropSamples()
+				answered[p.host.Name] = cache
 			}
 		}
 		g.reports = answered
@@ -49,9 +50,10 @@ func (g *Gatherer) forget(v membership.View, pulls []pulled) {
 	g.voters = voters
 }
 
-func (t *reportCache) dropSamples() {
-	for k, s := range t.series {
-		t.series[k] = &fitness.Series{Signal: s.Signal, Peer: s.Peer, Summaries: s.Summaries}
+// dropSamples empties every series, but keeps its summaries.
+func (c *reportCache) dropSamples() {
+	for k, s := range c.series {
+		c.series[k] = &fitness.Series{Signal: s.Signal, Peer: s.Peer, Summaries: s.Summaries}
 	}
 }
 
@@ -59,16 +61,16 @@ func (t *reportCache) dropSamples() {
 // of those as standbys squared.
 const maxPaired = 16
 
-// pairedStandbys returns the standbys whose round trips with each other are kept. If there are too
+// choosePairedStandbys returns the standbys whose round trips with each other are kept. If there are too
 // many, it chooses among the eligible ones by link and name. No measurement enters, so the choice
 // is stable, and a command makes the same one as the controller.
-func (g *Gatherer) pairedStandbys(pulls []pulled, marks map[string]membership.Mark) map[string]bool {
+func (g *Gatherer) choosePairedStandbys(pulls []pullResult, marks map[string]membership.Mark) map[string]bool {
 	var names []string
 	rank := map[string]int{} // higher is better
 	for _, p := range pulls {
 		name, link := p.host.Name, p.report.Facts.Link
-		if t := g.reports[name]; t != nil && p.err != nil {
-			link = t.report.Facts.Link
+		if cache := g.reports[name]; cache != nil && p.err != nil {
+			link = cache.report.Facts.Link
 		}
 		if g.voters[name] == "" {
 			names = append(names, name)
@@ -86,20 +88,21 @@ func (g *Gatherer) pairedStandbys(pulls []pulled, marks map[string]membership.Ma
 	return paired
 }
 
-// keeps reports whether decisions need a series of a host. Without a quorum, the voters are those of
+// needsSeries reports whether decisions need a series of a host. Without a quorum, the voters are those of
 // the last view that had one. Before the first such view, all pairs are kept.
-func (g *Gatherer) keeps(host string, k key) bool {
+func (g *Gatherer) needsSeries(host string, k seriesKey) bool {
 	return !k.signal.OfPair() || g.voters == nil || g.voters[host] != "" || g.voters[k.peer] != "" ||
 		k.signal == fitness.RTT && g.paired[host] && g.paired[k.peer]
 }
 
-// add adds what is new of a series, and shifts its times.
-func (t *reportCache) add(s fitness.Series, shift int64) {
-	k := key{s.Signal, s.Peer}
-	kept := t.series[k]
+// appendSeries adds new samples and summaries to the cache, and drops the oldest. shift converts their
+// times to the controller's clock.
+func (c *reportCache) appendSeries(s fitness.Series, shift int64) {
+	k := seriesKey{s.Signal, s.Peer}
+	kept := c.series[k]
 	if kept == nil {
 		kept = &fitness.Series{Signal: s.Signal, Peer: s.Peer}
-		t.series[k] = kept
+		c.series[k] = kept
 	}
 	for _, m := range s.Samples {
 		m.At += shift
@@ -109,7 +112,7 @@ func (t *reportCache) add(s fitness.Series, shift int64) {
 		w.At += shift
 		kept.Summaries = append(kept.Summaries, w)
 	}
-	kept.Samples, kept.Summaries = newest(kept.Samples, fitness.SeriesSize), newest(kept.Summaries, fitness.RecordSize)
+	kept.Samples, kept.Summaries = keepNewest(kept.Samples, fitness.SeriesSize), keepNewest(kept.Summaries, fitness.RecordSize)
 	kept.Bounds = kept.Bounds[:0]
 	for _, b := range s.Bounds {
 		b.At += shift
@@ -121,8 +124,9 @@ func (t *reportCache) add(s fitness.Series, shift int64) {
 // clockStep is the change between two clocks that no slow answer explains.
 const clockStep = time.Minute
 
-// takeIn adds a report to the earlier ones of its agent.
-func (g *Gatherer) takeIn(p pulled) {
+// cacheReport merges a report into the cache of its agent, with times by the controller's clock. If the
+// cache cannot be continued, as after a restart of the agent, the next pull asks for everything.
+func (g *Gatherer) cacheReport(p pullResult) {
 	if p.err != nil {
 		return
 	}
@@ -130,29 +134,29 @@ func (g *Gatherer) takeIn(p pulled) {
 	defer g.mu.Unlock()
 	r := p.report
 	shift := p.received.UnixMicro() - r.Now
-	t := g.reports[p.host.Name]
+	cache := g.reports[p.host.Name]
 	switch {
-	case t == nil || t.last == 0: // the pull asked for everything
-		t = &reportCache{instance: r.Instance, shift: shift, series: map[key]*fitness.Series{}}
-		g.reports[p.host.Name] = t
-	case t.instance != r.Instance:
+	case cache == nil || cache.last == 0: // the pull asked for everything
+		cache = &reportCache{instance: r.Instance, shift: shift, series: map[seriesKey]*fitness.Series{}}
+		g.reports[p.host.Name] = cache
+	case cache.instance != r.Instance:
 		// The agent has restarted. It was asked only for what came after the last sample before
 		// the restart. The next pull asks for everything, and the old summaries serve until then.
-		t.dropSamples()
+		cache.dropSamples()
 		r.Series, r.Last = nil, 0
-	case max(shift-t.shift, t.shift-shift) > clockStep.Microseconds():
+	case max(shift-cache.shift, cache.shift-shift) > clockStep.Microseconds():
 		r.Last = 0 // a clock was set, and the summaries would have wrong times for two days
 	}
-	maps.DeleteFunc(t.series, func(k key, _ *fitness.Series) bool { return !g.keeps(p.host.Name, k) })
+	maps.DeleteFunc(cache.series, func(k seriesKey, _ *fitness.Series) bool { return !g.needsSeries(p.host.Name, k) })
 	for _, s := range r.Series {
-		k := key{s.Signal, s.Peer}
-		if !g.keeps(p.host.Name, k) {
+		k := seriesKey{s.Signal, s.Peer}
+		if !g.needsSeries(p.host.Name, k) {
 			continue
 		}
-		if t.last != 0 && t.series[k] == nil && s.Signal.Spec().Recorded() {
+		if cache.last != 0 && cache.series[k] == nil && s.Signal.Spec().Recorded() {
 			r.Last = 0 // earlier rounds left this pair out, so the next pull fetches its record
 		}
-		t.add(s, shift)
+		cache.appendSeries(s, shift)
 	}
 	r.Absences = slices.Clone(r.Absences)
 	for i := range r.Absences {
@@ -179,7 +183,7 @@ func (g *Gatherer) takeIn(p pulled) {
 		}
 	}
 	r.Series = nil
-	t.last, t.report, t.received, t.fresh = r.Last, r, p.received, true
+	cache.last, cache.report, cache.received, cache.fresh = r.Last, r, p.received, true
 }
 
 // Series gives copies of what a host's agent has reported: the newest samples of each signal.
@@ -187,12 +191,12 @@ func (g *Gatherer) takeIn(p pulled) {
 func (g *Gatherer) Series(host string) []fitness.Series {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	t := g.reports[host]
-	if t == nil {
+	cache := g.reports[host]
+	if cache == nil {
 		return nil
 	}
 	var out []fitness.Series
-	for _, s := range t.series {
+	for _, s := range cache.series {
 		c := *s
 		c.Samples, c.Bounds, c.Summaries = slices.Clone(s.Samples), slices.Clone(s.Bounds), slices.Clone(s.Summaries)
 		out = append(out, c)
@@ -200,9 +204,9 @@ func (g *Gatherer) Series(host string) []fitness.Series {
 	return out
 }
 
-// newest keeps the last n elements. It moves them within the array, so that the array does not
+// keepNewest keeps the last n elements. It moves them within the array, so that the array does not
 // grow.
-func newest[T any](s []T, n int) []T {
+func keepNewest[T any](s []T, n int) []T {
 	if len(s) <= n {
 		return s
 	}

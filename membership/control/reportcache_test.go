@@ -15,7 +15,7 @@ func TestFactsAreShifted(t *testing.T) {
 	at := time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
 	host, hour := at.Add(-2*time.Hour), time.Hour.Microseconds() // its clock is two hours behind
 	g := &Gatherer{reports: map[string]*reportCache{}}
-	g.takeIn(pulled{host: Roster{Name: "h1"}, received: at, report: fitness.Report{Host: "h1", Instance: "i", Now: host.UnixMicro(), Facts: fitness.Facts{
+	g.cacheReport(pullResult{host: Roster{Name: "h1"}, received: at, report: fitness.Report{Host: "h1", Instance: "i", Now: host.UnixMicro(), Facts: fitness.Facts{
 		Paths:          []fitness.Path{{Peer: "h2", Kind: "relayed", Since: host.UnixMicro() - hour, Before: "direct"}, {Peer: "h3", Kind: "direct"}},
 		OverlayExpires: host.UnixMicro() + hour, CertificateExpires: host.UnixMicro() + hour,
 		Member: &fitness.MemberFacts{Started: host.UnixMicro() - 3*hour},

@@ -45,18 +45,18 @@ type RolloutStore interface {
 
 // Run carries out rollouts until the context ends.
 func (c *Rollouts) Run(ctx context.Context) error {
-	said := ""
+	lastLogged := ""
 	for {
 		pause, did, err := c.Step(ctx)
 		switch {
 		case ctx.Err() != nil:
 			return ctx.Err()
-		case err != nil && err.Error() != said:
+		case err != nil && err.Error() != lastLogged:
 			c.Log.Warn("the rollout waits", "err", err)
-			said = err.Error()
-		case did != "" && did != said:
+			lastLogged = err.Error()
+		case did != "" && did != lastLogged:
 			c.Log.Info("rollout", "step", did)
-			said = did
+			lastLogged = did
 		}
 		if !poll.Sleep(ctx, pause) {
 			return ctx.Err()
@@ -74,7 +74,7 @@ func (c *Rollouts) Step(ctx context.Context) (time.Duration, string, error) {
 		c.Publish(r)
 	}
 	if r == nil || r.State != membership.RolloutRuns {
-		return c.Idle, "", c.start(ctx, r)
+		return c.Idle, "", c.beginDueRollout(ctx, r)
 	}
 	in, err := c.Maintainer.Look(ctx)
 	if err != nil {
@@ -88,11 +88,11 @@ func (c *Rollouts) Step(ctx context.Context) (time.Duration, string, error) {
 	}
 	s := r.Next(in, ran)
 	did := fmt.Sprintf("%s %s %s", s.Do, s.Host, s.Why)
-	return c.Round, did, c.carryOut(ctx, *r, in, s)
+	return c.Round, did, c.executeStep(ctx, *r, in, s)
 }
 
-// start begins a rollout that is due by itself.
-func (c *Rollouts) start(ctx context.Context, last *membership.Rollout) error {
+// beginDueRollout stores a new rollout if one is due without a request of the owner.
+func (c *Rollouts) beginDueRollout(ctx context.Context, last *membership.Rollout) error {
 	r := c.Due(last)
 	if r == nil {
 		return nil
@@ -101,9 +101,9 @@ func (c *Rollouts) start(ctx context.Context, last *membership.Rollout) error {
 	return c.Store.Begin(ctx, *r)
 }
 
-// update changes the stored rollout if it still runs. `cluster accept` may have stopped it since this
+// updateIfRunning changes the stored rollout if it still runs. `cluster accept` may have stopped it since this
 // round loaded it. The error then keeps the round from giving an order.
-func (c *Rollouts) update(ctx context.Context, id string, next func(membership.Rollout) membership.Rollout) error {
+func (c *Rollouts) updateIfRunning(ctx context.Context, id string, next func(membership.Rollout) membership.Rollout) error {
 	runs := false
 	err := c.Store.Change(ctx, id, func(r membership.Rollout) membership.Rollout {
 		if runs = r.State == membership.RolloutRuns; runs {
@@ -117,42 +117,44 @@ func (c *Rollouts) update(ctx context.Context, id string, next func(membership.R
 	return err
 }
 
-func (c *Rollouts) carryOut(ctx context.Context, r membership.Rollout, in membership.Inputs, s membership.RolloutStep) error {
-	before, given := "", false
-	store := func() error {
+// executeStep carries out one step of a rollout, and stores the result. A refusal makes the rollout
+// wait, and a failed order stops it.
+func (c *Rollouts) executeStep(ctx context.Context, r membership.Rollout, in membership.Inputs, s membership.RolloutStep) error {
+	marker, delivered := "", false
+	saveStep := func() error {
 		if s == (membership.RolloutStep{Do: membership.MoveWait, Host: s.Host, Why: r.Why}) {
-			return nil // it says so already
+			return nil // this wait is stored already
 		}
-		return c.update(ctx, r.ID, func(r membership.Rollout) membership.Rollout {
-			return r.Done(s, time.Now().UTC(), before, given)
+		return c.updateIfRunning(ctx, r.ID, func(r membership.Rollout) membership.Rollout {
+			return r.Done(s, time.Now().UTC(), marker, delivered)
 		})
 	}
 	switch {
 	case s.Do == membership.MoveBegin || s.Do == membership.MoveOrder:
 		if r.Snapshot == "" {
-			lacks, err := c.snapshot(ctx, r, in)
-			if err != nil || lacks == "" { // that may have taken long, so the next round looks again
+			obstacle, err := c.saveInitialSnapshot(ctx, r, in)
+			if err != nil || obstacle == "" { // that may have taken long, so the next round looks again
 				return err
 			}
-			s = membership.RolloutStep{Do: membership.MoveStop, Host: s.Host, Why: lacks} // trying again and again would load the voter's disk
-			return store()
+			s = membership.RolloutStep{Do: membership.MoveStop, Host: s.Host, Why: obstacle} // trying again and again would load the voter's disk
+			return saveStep()
 		}
 		var err error
-		if before, err = c.sign(ctx, r, in, s.Host); err != nil {
+		if marker, err = c.readWorkMarker(ctx, r, in, s.Host); err != nil {
 			s = r.Hindered(in.Now, s.Host, err.Error())
-			return store()
+			return saveStep()
 		}
-		if err := store(); err != nil { // first, or the next controller could not tell what was done
+		if err := saveStep(); err != nil { // first, or the next controller could not tell what was done
 			return err
 		}
-		first := s.Do == membership.MoveBegin // else it may have done its work
-		given, err = c.begin(ctx, r, s.Host)
+		isFirstOrder := s.Do == membership.MoveBegin // otherwise the host may have done its work
+		delivered, err = c.startWorkOnHost(ctx, r, s.Host)
 		switch {
 		case ctx.Err() != nil:
 			return ctx.Err()
-		case errors.As(err, new(*NeededError)), errors.As(err, new(*PlaceError)), errors.Is(err, errUnheld): // since a moment ago
+		case errors.As(err, new(*NeededError)), errors.As(err, new(*PlaceError)), errors.Is(err, errLeaseUnconfirmed): // it arose after this round's decision
 			s = r.Hindered(in.Now, s.Host, err.Error())
-			s.Again = first
+			s.Again = isFirstOrder
 		case err != nil:
 			s = membership.RolloutStep{Do: membership.MoveStop, Host: s.Host, Why: err.Error(), Again: true}
 		}
@@ -171,11 +173,12 @@ func (c *Rollouts) carryOut(ctx context.Context, r membership.Rollout, in member
 			}
 		}
 	}
-	return store()
+	return saveStep()
 }
 
-// begin takes the host down and gives it its order. given is false if nobody knows whether the host has it.
-func (c *Rollouts) begin(ctx context.Context, r membership.Rollout, host string) (given bool, err error) {
+// startWorkOnHost puts a host into maintenance, and orders the rollout's work there. delivered is false
+// if it is unknown whether the host got the order.
+func (c *Rollouts) startWorkOnHost(ctx context.Context, r membership.Rollout, host string) (delivered bool, err error) {
 	want := membership.Downtime{Host: host, By: r.ID, Task: r.Task(), Reason: r.String() + " by " + r.By}
 	if r.Reason != "" {
 		want.Reason += ": " + r.Reason
@@ -183,7 +186,7 @@ func (c *Rollouts) begin(ctx context.Context, r membership.Rollout, host string)
 	m := *c.Maintainer
 	m.Workloads, m.Refusals = c.Workloads(r), r.Refusals
 	if r.Work == membership.Defragment {
-		return c.defragment(ctx, &m, r, want)
+		return c.defragmentVoter(ctx, &m, r, want)
 	}
 	_, err = m.Down(ctx, want, r.For.Std(), func(ctx context.Context, o *Operator, in membership.Inputs, d membership.Downtime) error {
 		var err error
@@ -197,16 +200,17 @@ func (c *Rollouts) begin(ctx context.Context, r membership.Rollout, host string)
 		default:
 			err = o.Hosts.Order(ctx, host, Order{Verb: membership.Reboot, Term: o.Journal.Term(), Operation: d.ID()})
 		}
-		if given = err == nil; errors.Is(err, ErrUnknown) { // the host will tell
+		if delivered = err == nil; errors.Is(err, ErrUnknown) { // a later round sees whether the host did it
 			return nil
 		}
 		return err
 	})
-	return given, err
+	return delivered, err
 }
 
-// sign names the host's boot, or the newest run of the program there. After the work it is another one.
-func (c *Rollouts) sign(ctx context.Context, r membership.Rollout, in membership.Inputs, host string) (string, error) {
+// readWorkMarker returns the host's boot ID, or the ID of the program's newest run there. The work
+// changes that ID, so a later round can tell that it was done. Other kinds of work have no marker.
+func (c *Rollouts) readWorkMarker(ctx context.Context, r membership.Rollout, in membership.Inputs, host string) (string, error) {
 	h, _ := in.View.HostNamed(host)
 	switch r.Work {
 	case membership.RebootHost:
@@ -224,12 +228,12 @@ func (c *Rollouts) sign(ctx context.Context, r membership.Rollout, in membership
 	return "", nil
 }
 
-// snapshotTime is when an agent gives up a snapshot.
-const snapshotTime = time.Hour
+// snapshotTimeout is when an agent gives up a snapshot.
+const snapshotTimeout = time.Hour
 
-// snapshot has a voter save a snapshot before the first host. Its agent verifies it. lacks is why there can be
-// none. After an error it has to be called again.
-func (c *Rollouts) snapshot(ctx context.Context, r membership.Rollout, in membership.Inputs) (lacks string, err error) {
+// saveInitialSnapshot orders a voter's agent to save and verify a snapshot, before the rollout touches
+// its first host. obstacle says why there can be no snapshot. After an error, call it again.
+func (c *Rollouts) saveInitialSnapshot(ctx context.Context, r membership.Rollout, in membership.Inputs) (obstacle string, err error) {
 	saver := membership.Saver(in)
 	if saver == "" {
 		return "no voter's agent can save a snapshot: see the agents' logs: journalctl -u suffrage-agent", nil
@@ -237,7 +241,7 @@ func (c *Rollouts) snapshot(ctx context.Context, r membership.Rollout, in member
 	c.Log.Info("a snapshot is saved before the first host", "host", saver)
 	saving := saver + " saves a snapshot"
 	report := func(why string) error {
-		return c.update(ctx, r.ID, func(r membership.Rollout) membership.Rollout {
+		return c.updateIfRunning(ctx, r.ID, func(r membership.Rollout) membership.Rollout {
 			r.Why = why
 			return r
 		})
@@ -256,12 +260,12 @@ func (c *Rollouts) snapshot(ctx context.Context, r membership.Rollout, in member
 	switch {
 	case ctx.Err() != nil:
 		return "", ctx.Err()
-	case errors.Is(err, ErrUnknown) && time.Since(r.Moved) < snapshotTime: // it goes on
+	case errors.Is(err, ErrUnknown) && time.Since(r.Moved) < snapshotTimeout: // the agent may still be saving it
 		return "", err
 	case err != nil:
 		return fmt.Sprintf("no snapshot from %s: %v", saver, err), nil
 	}
-	return "", c.update(ctx, r.ID, func(r membership.Rollout) membership.Rollout {
+	return "", c.updateIfRunning(ctx, r.ID, func(r membership.Rollout) membership.Rollout {
 		r.Snapshot, r.Moved = saver, time.Now().UTC()
 		return r
 	})

@@ -227,7 +227,7 @@ func TestNoOrderWithoutTheLease(t *testing.T) {
 		f := newRolled(t)
 		f.lease.unchecked = 1 // h2 does not lead, so the first check is the one before its order
 		f.lead(t)
-		refused := slices.ContainsFunc(f.whys, func(why string) bool { return strings.Contains(why, errUnheld.Error()) })
+		refused := slices.ContainsFunc(f.whys, func(why string) bool { return strings.Contains(why, errLeaseUnconfirmed.Error()) })
 		if !refused || f.stored.State != membership.RolloutDone || !slices.Equal([]int{f.boots["h1"], f.boots["h2"], f.boots["h3"]}, []int{1, 1, 1}) {
 			t.Errorf("%q; %+v; boots %v", f.whys, f.stored, f.boots)
 		}
@@ -432,7 +432,7 @@ func TestRolloutStoppedDuringARound(t *testing.T) {
 			f.stored = new(loaded.Done(membership.StopRestored(), time.Now(), "", false))
 			c := Rollouts{Store: f, Log: slog.New(slog.DiscardHandler)} // without a Maintainer, any order panics
 			in := membership.Inputs{View: f.Observe(t.Context()), Policy: membership.Policy{Flavour: membership.External}}
-			err := c.carryOut(t.Context(), loaded, in, membership.RolloutStep{Do: membership.MoveBegin, Host: "h2"})
+			err := c.executeStep(t.Context(), loaded, in, membership.RolloutStep{Do: membership.MoveBegin, Host: "h2"})
 			if err == nil || f.stored.Current() != nil || f.stored.Why != membership.StopRestored().Why {
 				t.Errorf("error %v, stored %+v", err, f.stored)
 			}

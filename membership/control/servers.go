@@ -5,16 +5,16 @@ import (
 	"suffrage/membership"
 )
 
-// servers are the K3s servers at which a host may join, as a server or as an agent. Only the
-// best ones are given. A server that leaves or does not answer could delay the join or end it.
-// An unfit one is often the reason for the change.
-func servers(v membership.View, d membership.Decision) map[string]string {
+// chooseJoinServers returns the peer URLs of the best K3s servers at which a host may join, as a server
+// or as an agent. A server that leaves or does not answer could delay the join or end it. An unfit one
+// is often the reason for the change.
+func chooseJoinServers(v membership.View, d membership.Decision) map[string]string {
 	best, out := -1, map[string]string{}
 	for _, m := range v.Members {
 		if m.Name == "" || len(m.PeerURLs) == 0 {
 			continue
 		}
-		switch rank := joinable(v, d, m); {
+		switch rank := rankJoinServer(v, d, m); {
 		case rank > best:
 			best, out = rank, map[string]string{m.Name: m.PeerURLs[0]}
 		case rank == best:
@@ -24,9 +24,10 @@ func servers(v membership.View, d membership.Decision) map[string]string {
 	return out
 }
 
-// joinable ranks a member: first whether it votes and stays, then whether it answers, then how
-// fit its host is. Last comes whether it runs an API server, because the new host needs one.
-func joinable(v membership.View, d membership.Decision, m membership.Member) int {
+// rankJoinServer ranks a member as a server to join at. Higher is better. What counts most is that it
+// votes and stays, then that it answers, then how fit its host is. Last comes whether it runs an API
+// server, because the new host needs one.
+func rankJoinServer(v membership.View, d membership.Decision, m membership.Member) int {
 	rank := 0
 	for _, yes := range []bool{!m.Learner && m.Host != d.Operation.Out && m.Host != d.Operation.In, m.Responding} {
 		rank <<= 1
@@ -34,7 +35,7 @@ func joinable(v membership.View, d membership.Decision, m membership.Member) int
 			rank++
 		}
 	}
-	rank = rank<<2 + map[fitness.Status]int{fitness.Fit: 3, fitness.Marginal: 2, fitness.StatusUnknown: 1, fitness.Unfit: 0}[status(d, m.Host)]
+	rank = rank<<2 + map[fitness.Status]int{fitness.Fit: 3, fitness.Marginal: 2, fitness.StatusUnknown: 1, fitness.Unfit: 0}[fitnessOf(d, m.Host)]
 	rank <<= 1
 	for _, h := range v.Hosts {
 		if h.Name == m.Host && m.Host != "" && h.Grade() != fitness.EtcdOnly {
@@ -44,7 +45,8 @@ func joinable(v membership.View, d membership.Decision, m membership.Member) int
 	return rank
 }
 
-func status(d membership.Decision, host string) fitness.Status {
+// fitnessOf returns the status in a decision's verdict on a host. Without a verdict it is unknown.
+func fitnessOf(d membership.Decision, host string) fitness.Status {
 	for _, v := range d.Verdicts {
 		if v.Host == host {
 			return v.Status

@@ -49,7 +49,7 @@ func TestServers(t *testing.T) {
 			}
 			v.Members, v.Hosts, d.Verdicts = append(v.Members, m), append(v.Hosts, h), append(d.Verdicts, verdict)
 		}
-		got := servers(v, d)
+		got := chooseJoinServers(v, d)
 		if names := strings.ReplaceAll(strings.Join(slices.Sorted(maps.Keys(got)), " "), "-0a1b", ""); names != tt.want {
 			t.Errorf("%s: %s, want %s", tt.why, names, tt.want)
 		}
@@ -82,7 +82,7 @@ func TestStartNamesSourceOfSettings(t *testing.T) {
 		in.View.Members = []membership.Member{{Host: "h1"}, {Host: "h2"}}
 		d := membership.Decision{Operation: &membership.Operation{Out: "h1", In: "h4"}, Step: &membership.Act{Verb: membership.StartMember, Host: "h4"}}
 		hosts := &lastOrder{}
-		err := (&Operator{Journal: firstTerm{}, Hosts: hosts}).do(t.Context(), in, d)
+		err := (&Operator{Journal: firstTerm{}, Hosts: hosts}).executeStep(t.Context(), in, d)
 		if got := strings.Join(hosts.given.SettingsFrom, " "); err != nil || got != want {
 			t.Errorf("settings from %q, want %q: %v", got, want, err)
 		}

@@ -21,7 +21,8 @@ const (
 	NodeNotReady SpellKind = "not-ready"
 )
 
-// Spell is a part of a host's record that its agent cannot see.
+// Spell is a period in which a host was in maintenance, in an operation or not Ready. The controller
+// records it, because the host's agent cannot see it.
 type Spell struct {
 	Host string    `json:"host"`
 	Kind SpellKind `json:"kind"`
@@ -47,26 +48,28 @@ type SpellBook interface {
 	SaveSpells(ctx context.Context, all []Spell) error
 }
 
-// spells are those that a Gatherer knows.
-type spells struct {
+// spellLog has the spells that a Gatherer knows, and those that it last read or saved.
+type spellLog struct {
 	all, saved []Spell
 	// loaded: the book's spells were read, so they may be replaced.
 	loaded bool
 }
 
-// load reads the book. If that fails, the round uses what is known, and the next one tries again.
-func (s *spells) load(ctx context.Context, b SpellBook) {
+// loadFrom replaces the spells with the stored ones. If the read fails, the round uses what is known,
+// and the next one tries again.
+func (s *spellLog) loadFrom(ctx context.Context, b SpellBook) {
 	saved, ended, err := b.Spells(ctx)
 	if err != nil {
 		return
 	}
-	*s = spells{slices.Clone(saved), saved, true}
+	*s = spellLog{slices.Clone(saved), saved, true}
 	for _, e := range ended {
-		s.put(e)
+		s.addOrUpdate(e)
 	}
 }
 
-func (s *spells) put(n Spell) {
+// addOrUpdate adds a spell. If the spell is known already, it only updates its end.
+func (s *spellLog) addOrUpdate(n Spell) {
 	if i := slices.IndexFunc(s.all, n.Same); i >= 0 {
 		s.all[i].To = n.To
 	} else {
@@ -74,9 +77,9 @@ func (s *spells) put(n Spell) {
 	}
 }
 
-// observe begins and ends spells by what a round sees. A command does not know the open operation, and
+// observeRound begins and ends spells by what a round sees. A command does not know the open operation, and
 // takes its saved spell to end now.
-func (s *spells) observe(in membership.Inputs, open *membership.Operation) {
+func (s *spellLog) observeRound(in membership.Inputs, open *membership.Operation) {
 	var lasting []Spell
 	for _, d := range in.Downtimes() {
 		lasting = append(lasting, Spell{Host: d.Host, Kind: InMaintenance, From: d.Since})
@@ -88,7 +91,7 @@ func (s *spells) observe(in membership.Inputs, open *membership.Operation) {
 	}
 	for _, h := range in.View.Hosts {
 		if h.Node != nil && h.Node.Ready != nil && !h.Node.Ready.Is() {
-			lasting = append(lasting, s.notReady(h, in.Now))
+			lasting = append(lasting, s.notReadySpell(h, in.Now))
 		}
 	}
 	for i, o := range s.all {
@@ -97,14 +100,14 @@ func (s *spells) observe(in membership.Inputs, open *membership.Operation) {
 		}
 	}
 	for _, n := range lasting {
-		s.put(n)
+		s.addOrUpdate(n)
 	}
-	s.trim(in.Now.Add(-fitness.RecordSize * in.Policy.Window()))
+	s.dropOld(in.Now.Add(-fitness.RecordSize * in.Policy.Window()))
 }
 
-// notReady returns the spell of a Node that is not Ready. It is one spell even if the Node's status
+// notReadySpell returns the spell of a Node that is not Ready. It is one spell even if the Node's status
 // changes between False and Unknown.
-func (s *spells) notReady(h membership.Host, now time.Time) Spell {
+func (s *spellLog) notReadySpell(h membership.Host, now time.Time) Spell {
 	for _, o := range s.all {
 		if o.Host == h.Name && o.Kind == NodeNotReady && o.To.IsZero() {
 			return o
@@ -117,9 +120,9 @@ func (s *spells) notReady(h membership.Host, now time.Time) Spell {
 	return Spell{Host: h.Name, Kind: NodeNotReady, From: from}
 }
 
-// trim drops spells that are too old or too many. Absences go first, so that a flapping Node does
+// dropOld drops spells that are too old or too many. Absences go first, so that a flapping Node does
 // not take away the excuses of other hosts.
-func (s *spells) trim(oldest time.Time) {
+func (s *spellLog) dropOld(oldest time.Time) {
 	s.all = slices.DeleteFunc(s.all, func(o Spell) bool { return !o.To.IsZero() && o.To.Before(oldest) })
 	for len(s.all) > MaxSpells {
 		i := slices.IndexFunc(s.all, func(o Spell) bool { return o.Kind == NodeNotReady && !o.To.IsZero() })
@@ -133,8 +136,9 @@ func (s *spells) trim(oldest time.Time) {
 	}
 }
 
-// unsaved returns the spells if they have changed. The caller has to save them.
-func (s *spells) unsaved() (all []Spell, changed bool) {
+// takeUnsaved returns the spells if they have changed, and counts them as saved. The caller has to save
+// them.
+func (s *spellLog) takeUnsaved() (all []Spell, changed bool) {
 	if !s.loaded || slices.EqualFunc(s.all, s.saved, func(a, b Spell) bool { return a.Same(b) && a.To.Equal(b.To) }) {
 		return nil, false
 	}
@@ -142,9 +146,9 @@ func (s *spells) unsaved() (all []Spell, changed bool) {
 	return s.saved, true
 }
 
-// end returns when the spell ended, or now if it lasts. The clocks of two controllers may differ, but
+// endOrNow returns when the spell ended, or now if it lasts. The clocks of two controllers may differ, but
 // the end is never before the start.
-func (s Spell) end(now time.Time) time.Time {
+func (s Spell) endOrNow(now time.Time) time.Time {
 	if !s.To.IsZero() {
 		now = s.To
 	}
@@ -154,9 +158,9 @@ func (s Spell) end(now time.Time) time.Time {
 	return now
 }
 
-// excused returns, by host, the spans whose summaries do not count: its maintenance, and everything
+// excusedSpans returns, by host, the spans whose summaries do not count: its maintenance, and everything
 // before the owner cleared it. A spell excuses one more window, in which the host catches up.
-func (g *Gatherer) excused(in membership.Inputs) map[string][]fitness.Span {
+func (g *Gatherer) excusedSpans(in membership.Inputs) map[string][]fitness.Span {
 	out := map[string][]fitness.Span{}
 	for host, m := range g.marks {
 		if m.Cleared != nil {
@@ -165,34 +169,35 @@ func (g *Gatherer) excused(in membership.Inputs) map[string][]fitness.Span {
 	}
 	for _, s := range g.spells.all {
 		if s.Kind == InMaintenance {
-			out[s.Host] = append(out[s.Host], fitness.Span{From: s.From, To: s.end(in.Now).Add(in.Policy.Window())})
+			out[s.Host] = append(out[s.Host], fitness.Span{From: s.From, To: s.endOrNow(in.Now).Add(in.Policy.Window())})
 		}
 	}
 	return out
 }
 
-// duringOperation reports whether an operation was open at a time, or had ended within a window. An
+// isDuringOperation reports whether an operation was open at a time, or had ended within a window. An
 // operation restarts servers, and any Node that talks to them may become not Ready.
-func (g *Gatherer) duringOperation(in membership.Inputs, at time.Time) bool {
+func (g *Gatherer) isDuringOperation(in membership.Inputs, at time.Time) bool {
 	return slices.ContainsFunc(g.spells.all, func(s Spell) bool {
-		return s.Kind == InOperation && !at.Before(s.From) && !at.After(s.end(in.Now).Add(in.Policy.Window()))
+		return s.Kind == InOperation && !at.Before(s.From) && !at.After(s.endOrNow(in.Now).Add(in.Policy.Window()))
 	})
 }
 
-// absences returns the absences of a host that count.
-func (g *Gatherer) absences(in membership.Inputs, host string, excused []fitness.Span) []fitness.Absence {
+// unexcusedAbsences returns the absences that a host's agent reported, and the times when its Node was
+// not Ready. It leaves out those that an excused span or an operation explains.
+func (g *Gatherer) unexcusedAbsences(in membership.Inputs, host string, excused []fitness.Span) []fitness.Absence {
 	var all []fitness.Absence
-	if t := g.reports[host]; t != nil {
-		all = slices.Clone(t.report.Absences)
+	if cache := g.reports[host]; cache != nil {
+		all = slices.Clone(cache.report.Absences)
 	}
 	excused = slices.Clone(excused)
 	for _, s := range g.spells.all {
 		switch {
 		case s.Host != host:
-		case s.Kind == NodeNotReady && !g.duringOperation(in, s.From):
-			all = append(all, fitness.Absence{From: s.From, To: s.end(in.Now), Cause: fitness.NotReady})
+		case s.Kind == NodeNotReady && !g.isDuringOperation(in, s.From):
+			all = append(all, fitness.Absence{From: s.From, To: s.endOrNow(in.Now), Cause: fitness.NotReady})
 		case s.Kind == InOperation:
-			excused = append(excused, fitness.Span{From: s.From, To: s.end(in.Now).Add(in.Policy.Window())})
+			excused = append(excused, fitness.Span{From: s.From, To: s.endOrNow(in.Now).Add(in.Policy.Window())})
 		}
 	}
 	for _, op := range in.Operations { // older controllers save no spells

@@ -110,11 +110,11 @@ func TestSpellsOutlastTheController(t *testing.T) {
 func TestSpellsAreBounded(t *testing.T) {
 	at := time.Unix(1000, 0)
 	excuse := Spell{"h1", InMaintenance, at, at}
-	s := spells{all: append([]Spell{excuse}, slices.Repeat([]Spell{{"h2", NodeNotReady, at, at}}, 2*MaxSpells)...)}
-	if s.trim(at); len(s.all) != MaxSpells || s.all[0] != excuse {
+	s := spellLog{all: append([]Spell{excuse}, slices.Repeat([]Spell{{"h2", NodeNotReady, at, at}}, 2*MaxSpells)...)}
+	if s.dropOld(at); len(s.all) != MaxSpells || s.all[0] != excuse {
 		t.Errorf("%d spells, the first is %v", len(s.all), s.all[0])
 	}
-	if s.trim(at.Add(time.Second)); len(s.all) != 0 {
+	if s.dropOld(at.Add(time.Second)); len(s.all) != 0 {
 		t.Errorf("%d old spells remain", len(s.all))
 	}
 }
@@ -122,13 +122,13 @@ func TestSpellsAreBounded(t *testing.T) {
 func TestOperationExcusesOtherNodes(t *testing.T) {
 	now := time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
 	ago := func(minutes time.Duration) time.Time { return now.Add(-minutes * time.Minute) }
-	g := &Gatherer{spells: spells{all: []Spell{
+	g := &Gatherer{spells: spellLog{all: []Spell{
 		{"h1", InOperation, ago(60), ago(55)},
 		{"h5", NodeNotReady, ago(58), ago(57)},
 		{"h5", NodeNotReady, ago(20), ago(19)},
 	}}}
 	in := membership.Inputs{Now: now, Policy: membership.Policy{Period: fitness.Duration(3 * time.Second)}}
-	if got := g.absences(in, "h5", nil); len(got) != 1 || !got[0].From.Equal(ago(20)) {
+	if got := g.unexcusedAbsences(in, "h5", nil); len(got) != 1 || !got[0].From.Equal(ago(20)) {
 		t.Errorf("got %v, want only the absence after the operation", got)
 	}
 }

@@ -57,7 +57,7 @@ func (t *Timeline) Note(in membership.Inputs, d membership.Decision) error {
 	}
 	m.Worsen(t.worst)
 	t.worst = m.Figures
-	if !t.due(m, in.Policy.Window()) {
+	if !t.isDue(m, in.Policy.Window()) {
 		return nil
 	}
 	t.tried = m.At
@@ -66,12 +66,12 @@ func (t *Timeline) Note(in membership.Inputs, d membership.Decision) error {
 	if err != nil {
 		return err
 	}
-	line, err := t.line(&m, in.Policy.Window(), len(outlook))
+	line, err := t.encodeMoment(&m, in.Policy.Window(), len(outlook))
 	if err == nil && outlook != nil { // first: readers ignore an outlook without its moment
-		err = t.write(t.file(m.At, OutlookSuffix), outlook)
+		err = t.appendLine(t.dayFilePath(m.At, OutlookSuffix), outlook)
 	}
 	if err == nil {
-		err = t.write(t.file(m.At, TimelineSuffix), line)
+		err = t.appendLine(t.dayFilePath(m.At, TimelineSuffix), line)
 	}
 	if err != nil {
 		return err
@@ -80,10 +80,10 @@ func (t *Timeline) Note(in membership.Inputs, d membership.Decision) error {
 	return nil
 }
 
-// due reports whether the moment has to be written. It has to if nothing was written yet, if
+// isDue reports whether the moment has to be written. It has to if nothing was written yet, if
 // the last write is too long ago, or if something changed and the last write is not just now.
 // It also has to if the clock was set back.
-func (t *Timeline) due(m membership.Moment, window time.Duration) bool {
+func (t *Timeline) isDue(m membership.Moment, window time.Duration) bool {
 	age := m.At.Sub(t.tried)
 	switch {
 	case t.tried.IsZero() || age < 0 || age >= t.every:
@@ -91,45 +91,46 @@ func (t *Timeline) due(m membership.Moment, window time.Duration) bool {
 	case m.Same(t.last) && t.changes == 0:
 		return false
 	}
-	return age >= regular(window)/6 && t.today(m.At) < t.MaxBytes/timelineDays
+	return age >= regularInterval(window)/6 && t.sizeOfDay(m.At) < t.MaxBytes/timelineDays
 }
 
-// regular is the time between two moments while nothing changes: five in a window.
-func regular(window time.Duration) time.Duration {
+// regularInterval is the time between two moments while nothing changes: five in a window.
+func regularInterval(window time.Duration) time.Duration {
 	return min(max(window/5, time.Second), time.Minute)
 }
 
-// line is the moment as a line. The line also says when the next one comes at the latest. That
-// is twice the usual time, because a round may be late.
-func (t *Timeline) line(m *membership.Moment, window time.Duration, outlookBytes int) ([]byte, error) {
-	m.Next = fitness.Duration(2 * max(regular(window), t.every))
+// encodeMoment returns the moment as a line, and sets the interval to the next one so that the day's
+// budget lasts. The line says when the next one comes at the latest. That is twice the interval, because
+// a round may be late.
+func (t *Timeline) encodeMoment(m *membership.Moment, window time.Duration, outlookBytes int) ([]byte, error) {
+	m.Next = fitness.Duration(2 * max(regularInterval(window), t.every))
 	line, err := m.Append(nil)
 	if err != nil {
 		return nil, err
 	}
 	affordable := time.Duration(float64(24*time.Hour) * float64(len(line)+outlookBytes) / float64(t.MaxBytes/timelineDays/2))
-	t.every = max(regular(window), affordable.Round(time.Second))
+	t.every = max(regularInterval(window), affordable.Round(time.Second))
 	m.Next = fitness.Duration(2 * t.every)
 	return m.Append(line[:0])
 }
 
-// file is the path of one of a day's files.
-func (t *Timeline) file(at time.Time, suffix string) string {
+// dayFilePath is the path of one of a day's files.
+func (t *Timeline) dayFilePath(at time.Time, suffix string) string {
 	return filepath.Join(t.Dir, at.UTC().Format("20060102")+suffix)
 }
 
-// today is the size of the day's files so far.
-func (t *Timeline) today(at time.Time) (size int64) {
+// sizeOfDay returns the bytes in a day's files so far.
+func (t *Timeline) sizeOfDay(at time.Time) (size int64) {
 	for _, suffix := range []string{TimelineSuffix, OutlookSuffix} {
-		if info, err := os.Stat(t.file(at, suffix)); err == nil {
+		if info, err := os.Stat(t.dayFilePath(at, suffix)); err == nil {
 			size += info.Size()
 		}
 	}
 	return size
 }
 
-// write appends a line, completely or not at all.
-func (t *Timeline) write(path string, line []byte) (err error) {
+// appendLine appends a line, completely or not at all.
+func (t *Timeline) appendLine(path string, line []byte) (err error) {
 	defer func() {
 		if err != nil {
 			err = fmt.Errorf("control: keep timeline in %s: %w; free space there, or set controller.records elsewhere", t.Dir, err)
@@ -138,14 +139,14 @@ func (t *Timeline) write(path string, line []byte) (err error) {
 	if err := os.MkdirAll(t.Dir, 0o750); err != nil {
 		return err
 	}
-	if err := t.prune(filepath.Base(path), int64(len(line))); err != nil {
+	if err := t.pruneOldest(filepath.Base(path), int64(len(line))); err != nil {
 		return err
 	}
-	f, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE, keptMode)
+	f, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE, recordFileMode)
 	if err != nil {
 		return err
 	}
-	end, err := wholeLines(f)
+	end, err := truncatePartialLine(f)
 	if err == nil {
 		_, err = f.WriteAt(line, end)
 		if err != nil {
@@ -158,9 +159,8 @@ func (t *Timeline) write(path string, line []byte) (err error) {
 	return err
 }
 
-// wholeLines is where the file's last complete line ends. It cuts off a half-written line after
-// that.
-func wholeLines(f *os.File) (int64, error) {
+// truncatePartialLine cuts a half-written last line off a file, and returns the new size.
+func truncatePartialLine(f *os.File) (int64, error) {
 	size, err := f.Seek(0, io.SeekEnd)
 	end := size
 	buf := make([]byte, 64<<10)
@@ -182,8 +182,9 @@ func wholeLines(f *os.File) (int64, error) {
 	return end, err
 }
 
-// prune makes room for that many more bytes. The files of the same day as file stay.
-func (t *Timeline) prune(file string, more int64) error {
+// pruneOldest deletes the files of the oldest days until there is room for more bytes. The files of the
+// same day as file stay.
+func (t *Timeline) pruneOldest(file string, more int64) error {
 	today, _, _ := strings.Cut(file, ".")
 	entries, err := os.ReadDir(t.Dir) // sorted by name, which is by day
 	if err != nil {

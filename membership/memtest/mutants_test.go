@@ -73,7 +73,7 @@ var mutants = []struct {
 	{"19", "a voter goes down while another one shuts down", "guard_hosts.go", "checkShutdown(); r != nil {", "checkShutdown(); false {"},
 	{"19", "a restored rollout goes on", "rollout_step.go", "if in.View.isClusterReplaced() {", "if false {"},
 	{"19", "a standby goes down in a restored cluster", "downtime.go", " || r.Code == ClusterReplaced", ""},
-	{"19", "the guards are not checked again after the drain", "control/maintain.go", "if err = m.mayGoDown(in, host, by); err == nil {", "if err == nil {"},
+	{"19", "the guards are not checked again after the drain", "control/maintain.go", "if err = m.checkMayGoDown(in, host, by); err == nil {", "if err == nil {"},
 
 	{"20", "the old API server outlives its member", "forward.go", "return m.stepDownOutgoing()", "return m.removeOutgoing()"},
 	{"20", "the old API server stops before the new one is ready", "forward.go", "return m.checkNewcomerServes()", "return nil"},
