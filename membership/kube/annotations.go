@@ -12,26 +12,26 @@ import (
 	"suffrage/membership"
 )
 
-// Annotations that the leading controller writes on the Nodes of the roster's
-// hosts, and takes off those of others. They are for people: nothing reads them.
+// The leading controller writes these annotations on the Nodes of the roster's hosts, and removes them
+// from other Nodes. They are for people: no decision depends on them.
 const (
-	// Verdict is fit, marginal, unfit or unknown; what makes it is beside it.
+	// Verdict is fit, marginal, unfit or unknown. VerdictReason says why.
 	Verdict       = "suffrage.io/verdict"
-	VerdictReason = Verdict + reason
-	// Role is leader, voter, learner or standby; none while the members are not known.
+	VerdictReason = Verdict + reasonSuffix
+	// Role is leader, voter, learner or standby. It is absent while the members are unknown.
 	Role = "suffrage.io/role"
-	// Grade is how much of a K3s server the host runs, full or etcd-only; none where its
-	// agent does not tell.
+	// Grade is how much of a K3s server the host runs: full or etcd-only. It is absent if the agent reports
+	// none.
 	Grade = "suffrage.io/grade"
 	// Decision is on the voters' Nodes and on those that it names.
 	Decision = "suffrage.io/decision"
-	// Operation is the one under way, on the Nodes of the hosts that it moves.
+	// Operation is the open operation, on the Nodes of the hosts that it changes.
 	Operation = "suffrage.io/operation"
 	// AsOf is when all of these were written, RFC 3339 by the controller's clock.
 	AsOf = "suffrage.io/as-of"
 )
 
-// Reported are all of them.
+// Reported returns the names of the annotations in which the controller reports on a Node.
 func Reported() []string {
 	return []string{Verdict, VerdictReason, Role, Grade, Decision, Operation, AsOf}
 }
@@ -39,12 +39,13 @@ func Reported() []string {
 // nodeAnnotations are the annotations that one Node should have.
 type nodeAnnotations struct {
 	text map[string]string // by annotation, without AsOf
-	// key changes when it is worth a write at once: it has no figures.
+	// key changes when the Node should be written at once. It has no figures, because they change all the
+	// time.
 	key string
 	at  time.Time
 }
 
-// annotationsOf is what a round says of each host in the roster.
+// annotationsOf returns the annotations that each host's Node should have after a round, by host.
 func annotationsOf(in membership.Inputs, d membership.Decision) map[string]nodeAnnotations {
 	all := make(map[string]nodeAnnotations, len(in.View.Hosts))
 	round := event.Round{Inputs: in, Decision: d}
@@ -60,7 +61,7 @@ func annotationsOf(in membership.Inputs, d membership.Decision) map[string]nodeA
 		if s, ok := all[v.Host]; ok {
 			s.text[Verdict] = v.Status.String()
 			if _, why, _ := strings.Cut(v.String(), ": "); why != "" {
-				s.text[VerdictReason] = line(why)
+				s.text[VerdictReason] = clipLine(why)
 			}
 		}
 	}
@@ -72,12 +73,12 @@ func annotationsOf(in membership.Inputs, d membership.Decision) map[string]nodeA
 		}
 		key += "|" + s.text[Grade]
 		if slices.Contains(about, host) {
-			s.text[Decision] = line(event.Summary(d))
+			s.text[Decision] = clipLine(event.Summary(d))
 			key += "|" + event.SummaryKey(d) + d.Mode
 		}
 		if op := round.Open(); op != nil && slices.Contains(op.About(), host) {
-			s.text[Operation] = line(under(*op))
-			key += "|" + op.ID + stepOf(*op).Name + op.TurnedBack
+			s.text[Operation] = clipLine(describeOperation(*op))
+			key += "|" + op.ID + currentStep(*op).Name + op.TurnedBack
 		}
 		s.key = key
 		all[host] = s
@@ -85,10 +86,10 @@ func annotationsOf(in membership.Inputs, d membership.Decision) map[string]nodeA
 	return all
 }
 
-// under is an operation under way on one line.
-func under(op membership.Operation) string {
+// describeOperation describes an open operation and its current step on one line.
+func describeOperation(op membership.Operation) string {
 	text := op.Title()
-	if s := stepOf(op); s.Name != "" {
+	if s := currentStep(op); s.Name != "" {
 		text += ": " + s.Name + " since " + s.Begun.UTC().Format(time.RFC3339)
 	}
 	if op.TurnedBack != "" {
@@ -97,8 +98,8 @@ func under(op membership.Operation) string {
 	return text + " (" + op.ID + ")"
 }
 
-// stepOf is the step that an operation is at, empty before the first.
-func stepOf(op membership.Operation) membership.StepRecord {
+// currentStep returns the step of an operation that has not ended. It is zero if there is none.
+func currentStep(op membership.Operation) membership.StepRecord {
 	for _, s := range op.Steps {
 		if s.Ended.IsZero() {
 			return s
@@ -107,7 +108,7 @@ func stepOf(op membership.Operation) membership.StepRecord {
 	return membership.StepRecord{}
 }
 
-// rolesOf has no standbys while the members are not known.
+// rolesOf returns each host's role in etcd. It names no standbys while the members are unknown.
 func rolesOf(v membership.View) map[string]string {
 	roles := map[string]string{}
 	for _, h := range v.Hosts {
@@ -128,8 +129,9 @@ func rolesOf(v membership.View) map[string]string {
 	return roles
 }
 
-// patch is the merge patch that makes a Node say s; a zero s says nothing.
-func (s nodeAnnotations) patch() map[string]any {
+// mergePatch returns the patch that gives a Node these annotations and removes the other reported ones.
+// The zero value removes all of them.
+func (s nodeAnnotations) mergePatch() map[string]any {
 	annotations := map[string]any{}
 	for _, name := range Reported() {
 		if text, ok := s.text[name]; ok {
@@ -144,8 +146,8 @@ func (s nodeAnnotations) patch() map[string]any {
 	return map[string]any{"metadata": map[string]any{"annotations": annotations}}
 }
 
-// stands reports whether the Node has exactly the annotations that were written.
-func (s nodeAnnotations) stands(node meta.PartialObjectMetadata) bool {
+// matchesNode reports whether the Node has exactly the annotations that were written.
+func (s nodeAnnotations) matchesNode(node meta.PartialObjectMetadata) bool {
 	for _, name := range Reported() {
 		got, has := node.Annotations[name]
 		want, wanted := s.text[name]

@@ -41,7 +41,7 @@ func TestPage(t *testing.T) {
 		}
 	}
 	for _, reason := range Reasons() {
-		if actions[reason] == "" {
+		if eventActions[reason] == "" {
 			t.Errorf("%s has no action, which an Event needs", reason)
 		}
 	}
@@ -127,8 +127,8 @@ func TestFloodIsBounded(t *testing.T) {
 			{Code: membership.Code(fmt.Sprint("code-", round)), Detail: strings.Repeat("é", 3000), Since: begun}}}
 		w.Offer(in, d)
 	}
-	if len(w.waiting) > maxWaiting || len(w.limits) > hosts || w.lost == 0 {
-		t.Errorf("%d Events wait, %d limits are kept, %d were left out", len(w.waiting), len(w.limits), w.lost)
+	if len(w.waiting) > maxQueuedEvents || len(w.limits) > hosts || w.dropped == 0 {
+		t.Errorf("%d Events wait, %d limits are kept, %d were left out", len(w.waiting), len(w.limits), w.dropped)
 	}
 	for host, s := range w.desired {
 		for name, text := range s.text {

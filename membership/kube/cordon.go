@@ -16,8 +16,8 @@ import (
 // membership.CordonEtcdOnly.
 const Cordoned = "suffrage.io/cordoned"
 
-// accepting is a Node with whether it accepts new pods.
-type accepting struct {
+// cordonableNode is a Node's metadata, and whether it is cordoned.
+type cordonableNode struct {
 	meta.PartialObjectMetadata
 	Spec struct {
 		Unschedulable bool `json:"unschedulable"`
@@ -27,9 +27,9 @@ type accepting struct {
 // cordon keeps new pods off a host's Node, and marks the Node with the downtime. A Node that somebody else
 // has cordoned stays as it is, and so does that of an etcd-only server.
 func (n *Nodes) cordon(ctx context.Context, host, downtime string) error {
-	return n.schedule(ctx, host, func(node accepting) (mark any, unschedulable, change bool) {
-		mine := node.Annotations[Cordoned]
-		return downtime, true, !node.Spec.Unschedulable || mine != "" && mine != downtime && mine != membership.CordonEtcdOnly
+	return n.updateCordon(ctx, host, func(node cordonableNode) (mark any, unschedulable, change bool) {
+		ownMark := node.Annotations[Cordoned]
+		return downtime, true, !node.Spec.Unschedulable || ownMark != "" && ownMark != downtime && ownMark != membership.CordonEtcdOnly
 	})
 }
 
@@ -38,9 +38,9 @@ func (n *Nodes) cordon(ctx context.Context, host, downtime string) error {
 func (n *Nodes) Uncordon(ctx context.Context, host, downtime string) error {
 	ctx, cancel := rtt.WithTimeout(ctx, callTimeout, rtt.Connect+2*rtt.Quorum)
 	defer cancel()
-	err := n.schedule(ctx, host, func(node accepting) (mark any, unschedulable, change bool) {
-		mine := node.Annotations[Cordoned]
-		return nil, false, mine != "" && mine <= downtime // IDs begin with their time
+	err := n.updateCordon(ctx, host, func(node cordonableNode) (mark any, unschedulable, change bool) {
+		ownMark := node.Annotations[Cordoned]
+		return nil, false, ownMark != "" && ownMark <= downtime // IDs begin with their time
 	})
 	if errors.Is(err, errNoNode) {
 		return nil
@@ -52,7 +52,7 @@ func (n *Nodes) Uncordon(ctx context.Context, host, downtime string) error {
 // has ended with the old cluster. An etcd-only server keeps its cordon. Exception: the restored host, which is
 // a full server now. It returns the hosts whose Nodes it has uncordoned.
 func (n *Nodes) UncordonRestored(ctx context.Context, restored string) (hosts []string, err error) {
-	nodes, err := n.all(ctx)
+	nodes, err := n.listMetadata(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -69,10 +69,11 @@ func (n *Nodes) UncordonRestored(ctx context.Context, restored string) (hosts []
 	return hosts, nil
 }
 
-// schedule changes whether a Node accepts new pods, if decide says so of the Node as it is.
-func (n *Nodes) schedule(ctx context.Context, host string, decide func(accepting) (mark any, unschedulable, change bool)) error {
-	for range withdrawals {
-		node, err := node[accepting](ctx, n, wholly, host)
+// updateCordon reads a Node, and writes the cordon and the mark that decide returns for it. It starts
+// again if somebody else wrote the Node in between.
+func (n *Nodes) updateCordon(ctx context.Context, host string, decide func(cordonableNode) (mark any, unschedulable, change bool)) error {
+	for range patchAttempts {
+		node, err := readNode[cordonableNode](ctx, n, fullObjects, host)
 		if err != nil {
 			return err
 		}
@@ -80,7 +81,7 @@ func (n *Nodes) schedule(ctx context.Context, host string, decide func(accepting
 		if !change {
 			return nil
 		}
-		err = n.patch(ctx, host, map[string]any{
+		err = n.patchNode(ctx, host, map[string]any{
 			"metadata": map[string]any{"resourceVersion": node.ResourceVersion, "uid": node.UID, "annotations": map[string]any{Cordoned: mark}},
 			"spec":     map[string]any{"unschedulable": unschedulable},
 		})

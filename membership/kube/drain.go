@@ -37,8 +37,8 @@ type Drainer struct {
 	Timeout time.Duration
 }
 
-// drainEvery is the time between two looks at the pods.
-const drainEvery = time.Second
+// drainPollInterval is the time between two checks of the pods.
+const drainPollInterval = time.Second
 
 // stuckAfter is how long a kubelet may take to end a pod after its grace period. It also covers a
 // difference between this host's clock and the API server's.
@@ -64,7 +64,7 @@ func (e *DrainError) Unwrap() error { return e.Err }
 // Node is marked with the downtime, by which any process can undo the cordon: see Uncordon. An error is a
 // DrainError.
 func (d Drainer) Drain(ctx context.Context, host, downtime string, tell func(string)) error {
-	err := d.drain(ctx, host, downtime, tell)
+	err := d.drainNode(ctx, host, downtime, tell)
 	if errors.Is(err, errNoNode) {
 		if err = d.checkNoOtherName(ctx, host); err == nil {
 			tell(host + " has no Node in Kubernetes, so no pods are moved away")
@@ -76,18 +76,20 @@ func (d Drainer) Drain(ctx context.Context, host, downtime string, tell func(str
 	return nil
 }
 
-func (d Drainer) drain(ctx context.Context, host, downtime string, tell func(string)) error {
-	if off, err := d.begin(ctx, host, downtime); off || err != nil {
+// drainNode cordons the Node, waits for the pods that match WaitFor, and evicts the pods that have to
+// move. It only cordons the Node of a host that is off.
+func (d Drainer) drainNode(ctx context.Context, host, downtime string, tell func(string)) error {
+	if off, err := d.beginDrain(ctx, host, downtime); off || err != nil {
 		return err
 	}
 	timeout := time.NewTimer(d.Timeout)
 	defer timeout.Stop()
 	if d.WaitFor != "" {
-		if err := d.await(ctx, timeout, tell, func() (string, error) { return d.awaited(ctx, host) }); err != nil {
+		if err := d.pollUntilDone(ctx, timeout, tell, func() (string, error) { return d.describeAwaitedPods(ctx, host) }); err != nil {
 			return err
 		}
 	}
-	all, err := d.podsOn(ctx, host)
+	all, err := d.listPodsOn(ctx, host)
 	if err != nil {
 		return err
 	}
@@ -98,7 +100,7 @@ func (d Drainer) drain(ctx context.Context, host, downtime string, tell func(str
 		}
 	}
 	if len(pinned) > 0 {
-		tell(fmt.Sprintf("Leaving %s on %s that may have no other host: %s", pods(len(pinned)), host, some(namesOf(pinned))))
+		tell(fmt.Sprintf("Leaving %s on %s that may have no other host: %s", formatPodCount(len(pinned)), host, joinFirstFew(podNames(pinned))))
 	}
 	if err := d.evictAll(ctx, host, all, timeout, tell); err != nil {
 		return err
@@ -112,103 +114,106 @@ func (d Drainer) drain(ctx context.Context, host, downtime string, tell func(str
 
 // evictAll evicts those of the pods that have to move, and waits until they have ended.
 func (d Drainer) evictAll(ctx context.Context, host string, all []core.Pod, timeout *time.Timer, tell func(string)) error {
-	left, err := d.toMove(all)
+	left, err := d.selectPodsToEvict(all)
 	if err != nil || len(left) == 0 {
 		return err
 	}
-	tell(fmt.Sprintf("Moving %s away from %s (timeout %s)", pods(len(left)), host, d.Timeout))
-	return d.await(ctx, timeout, tell, func() (string, error) {
-		still, err := d.pass(ctx, host, left)
+	tell(fmt.Sprintf("Moving %s away from %s (timeout %s)", formatPodCount(len(left)), host, d.Timeout))
+	return d.pollUntilDone(ctx, timeout, tell, func() (string, error) {
+		still, err := d.evictRemaining(ctx, host, left)
 		if err == nil {
 			left = still
 		}
-		return waitingFor(left), err
+		return describeRemaining(left), err
 	})
 }
 
-// await calls look until that waits for nothing more.
-func (d Drainer) await(ctx context.Context, timeout *time.Timer, tell func(string), look func() (waiting string, err error)) error {
-	for said := ""; ; {
-		now, err := look()
+// pollUntilDone calls check until it returns "" or fails, or until the timeout. check returns what it
+// still waits for, and tell gets each change of that. An API server that does not answer is retried.
+func (d Drainer) pollUntilDone(ctx context.Context, timeout *time.Timer, tell func(string), check func() (waiting string, err error)) error {
+	for reported := ""; ; {
+		waiting, err := check()
 		switch {
 		case ctx.Err() != nil:
 			return ctx.Err()
 		case apiserver.Away(err): // this host may have led its etcd
-			now = text.Line(err.Error())
-		case err != nil || now == "":
+			waiting = text.Line(err.Error())
+		case err != nil || waiting == "":
 			return err
 		}
-		if now != said {
-			tell("Waiting: " + now)
-			said = now
+		if waiting != reported {
+			tell("Waiting: " + waiting)
+			reported = waiting
 		}
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
 		case <-timeout.C:
-			return fmt.Errorf("not done after %s: %s", d.Timeout, now)
-		case <-time.After(drainEvery):
+			return fmt.Errorf("not done after %s: %s", d.Timeout, waiting)
+		case <-time.After(drainPollInterval):
 		}
 	}
 }
 
-// begin cordons the Node, and reports whether the host is off. Then its pods cannot end.
-func (d Drainer) begin(ctx context.Context, host, downtime string) (off bool, err error) {
+// beginDrain cordons the Node, and reports whether the host is off. Then its pods cannot end.
+func (d Drainer) beginDrain(ctx context.Context, host, downtime string) (off bool, err error) {
 	ctx, cancel := rtt.WithTimeout(ctx, callTimeout, rtt.Connect+2*rtt.Quorum)
 	defer cancel()
 	if err := d.cordon(ctx, host, downtime); err != nil {
 		return false, err
 	}
-	node, err := node[whole](ctx, d.Nodes, wholly, host)
-	ready := node.state().Ready
+	node, err := readNode[statusNode](ctx, d.Nodes, fullObjects, host)
+	ready := node.toState().Ready
 	return ready != nil && ready.Status == "Unknown", err
 }
 
-// awaited names the unfinished pods that match WaitFor.
-func (d Drainer) awaited(ctx context.Context, host string) (string, error) {
+// describeAwaitedPods names the host's unfinished pods that match WaitFor, or returns "" if there are
+// none.
+func (d Drainer) describeAwaitedPods(ctx context.Context, host string) (string, error) {
 	ctx, cancel := rtt.WithTimeout(ctx, callTimeout, rtt.Connect+2*rtt.Quorum)
 	defer cancel()
-	q := on(host, metadataOnly, page)
+	q := hostPodsQuery(host, metadataOnly, pageSize)
 	q.fields, q.labels = q.fields+",status.phase!=Succeeded,status.phase!=Failed", d.WaitFor
-	running, err := pages[core.Pod](ctx, d.Nodes, q)
+	running, err := listAll[core.Pod](ctx, d.Nodes, q)
 	if running = slices.DeleteFunc(running, func(p core.Pod) bool { return d.isStuck(p.ObjectMeta) }); len(running) == 0 {
 		return "", err
 	}
-	return fmt.Sprintf("%s with %s still running: %s", pods(len(running)), d.WaitFor, some(namesOf(running))), nil
+	return fmt.Sprintf("%s with %s still running: %s", formatPodCount(len(running)), d.WaitFor, joinFirstFew(podNames(running))), nil
 }
 
-// leaving is a pod that has to end.
-type leaving struct {
+// leavingPod is a pod that has to end.
+type leavingPod struct {
 	core.Pod
-	why string // it stays; empty while it ends
+	obstacle string // why its eviction failed; empty while it terminates
 }
 
-// pass asks for the end of the pods that are there and do not end yet. It gives those that are still there.
-func (d Drainer) pass(ctx context.Context, host string, left []leaving) (still []leaving, err error) {
+// evictRemaining tries once to evict each pod in left that is not terminating yet. It returns the pods
+// that still exist, except those that are stuck.
+func (d Drainer) evictRemaining(ctx context.Context, host string, left []leavingPod) (still []leavingPod, err error) {
 	ctx, cancel := rtt.WithTimeout(ctx, callTimeout, rtt.Connect+2*rtt.Quorum)
 	defer cancel()
-	there, err := pages[meta.PartialObjectMetadata](ctx, d.Nodes, on(host, metadataOnly, page))
+	there, err := listAll[meta.PartialObjectMetadata](ctx, d.Nodes, hostPodsQuery(host, metadataOnly, pageSize))
 	if err != nil {
 		return nil, err
 	}
-	ending := make(map[types.UID]bool, len(there))
+	terminating := make(map[types.UID]bool, len(there))
 	for _, p := range there {
 		if !d.isStuck(p.ObjectMeta) {
-			ending[p.UID] = p.DeletionTimestamp != nil
+			terminating[p.UID] = p.DeletionTimestamp != nil
 		}
 	}
 	for _, p := range left {
-		ends, there := ending[p.UID]
+		isTerminating, there := terminating[p.UID]
 		if !there {
 			continue
 		}
-		if p.why = ""; !ends {
-			err := d.evict(ctx, p.Pod)
+		if p.obstacle = ""; !isTerminating {
+			err := d.evictPod(ctx, p.Pod)
 			switch {
 			case apierrors.IsForbidden(err) && !apierrors.HasStatusCause(err, core.NamespaceTerminatingCause):
-				return nil, d.api.Failed("evict pod "+nameOf(p.Pod), err, "")
+				return nil, d.api.Failed("evict pod "+podName(p.Pod), err, "")
 			case err != nil && !apierrors.IsNotFound(err):
-				p.why = whyNot(err)
+				p.obstacle = describeEvictionError(err)
 			}
 		}
 		still = append(still, p)
@@ -216,28 +221,28 @@ func (d Drainer) pass(ctx context.Context, host string, left []leaving) (still [
 	return still, nil
 }
 
-// waitingFor says what keeps the pods that are left.
-func waitingFor(left []leaving) string {
+// describeRemaining names the pods that a drain still waits for, grouped by the reason.
+func describeRemaining(left []leavingPod) string {
 	var reasons []string
 	names := map[string][]string{}
 	for _, p := range left {
-		if names[p.why] == nil {
-			reasons = append(reasons, p.why)
+		if names[p.obstacle] == nil {
+			reasons = append(reasons, p.obstacle)
 		}
-		names[p.why] = append(names[p.why], nameOf(p.Pod))
+		names[p.obstacle] = append(names[p.obstacle], podName(p.Pod))
 	}
 	var out []string
 	for _, why := range reasons {
 		if why == "" {
-			out = append(out, fmt.Sprintf("%s still ending: %s", pods(len(names[why])), some(names[why])))
+			out = append(out, fmt.Sprintf("%s still ending: %s", formatPodCount(len(names[why])), joinFirstFew(names[why])))
 		} else {
-			out = append(out, fmt.Sprintf("%s cannot be evicted yet: %s: %s", pods(len(names[why])), some(names[why]), why))
+			out = append(out, fmt.Sprintf("%s cannot be evicted yet: %s: %s", formatPodCount(len(names[why])), joinFirstFew(names[why]), why))
 		}
 	}
 	return strings.Join(out, "; ")
 }
 
-func pods(n int) string {
+func formatPodCount(n int) string {
 	if n == 1 {
 		return "1 pod"
 	}

@@ -22,7 +22,7 @@ func TestSigns(t *testing.T) {
 		var n meta.PartialObjectMetadata
 		n.Name, n.Annotations, n.Labels = "h1", c.annotations, c.labels
 		who := ""
-		for _, f := range signs(n) {
+		for _, f := range findForeignControllers(n) {
 			who += f.Who
 			if f.Host != "h1" || f.Sign == "" {
 				t.Errorf("%s: %+v", c.why, f)

@@ -8,12 +8,12 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 )
 
-// Forget takes what the controller has written off a host's Node, for a fleet that ends. While a
-// controller leads, it does that itself for hosts that have left.
+// Forget removes the controller's reports from a host's Node when a fleet ends. While a controller
+// leads, it does that itself for hosts that have left.
 func (n *Nodes) Forget(ctx context.Context, host string) error {
 	var err error
-	for range withdrawals {
-		node, gerr := n.get(ctx, host)
+	for range patchAttempts {
+		node, gerr := n.readMetadata(ctx, host)
 		if errors.Is(gerr, errNoNode) {
 			return nil
 		}
@@ -29,7 +29,7 @@ func (n *Nodes) Forget(ctx context.Context, host string) error {
 		if len(gone) == 0 {
 			return nil
 		}
-		if err = n.change(ctx, node, gone); err != nil && !apierrors.IsConflict(err) {
+		if err = n.patchMetadataIfUnchanged(ctx, node, gone); err != nil && !apierrors.IsConflict(err) {
 			break
 		}
 	}

@@ -12,30 +12,32 @@ import (
 	"suffrage/membership"
 )
 
-// Annotations on a Node that the owner writes. Each has the value true or false; the reason is beside
-// it, under the same name with "-reason" behind.
+// The owner writes these annotations on a Node. Each is true or false. Its reason is in a second
+// annotation, whose name ends in "-reason".
 const (
-	Eligible = "suffrage.io/eligible"
-	Pinned   = "suffrage.io/pinned"
-	reason   = "-reason"
+	Eligible     = "suffrage.io/eligible"
+	Pinned       = "suffrage.io/pinned"
+	reasonSuffix = "-reason"
 )
 
 // maxReason bounds a reason, in bytes.
 const maxReason = 500
 
-func markOf(node meta.PartialObjectMetadata) (m membership.Mark, err error) {
-	if m.Eligible, err = say(node, Eligible); err != nil {
+// parseMark reads from a Node's annotations whether the owner has made the host eligible or pinned.
+func parseMark(node meta.PartialObjectMetadata) (m membership.Mark, err error) {
+	if m.Eligible, err = parseMarkAnnotation(node, Eligible); err != nil {
 		return membership.Mark{}, err
 	}
-	m.Pinned, err = say(node, Pinned)
+	m.Pinned, err = parseMarkAnnotation(node, Pinned)
 	if err != nil {
 		return membership.Mark{}, err
 	}
 	return m, nil
 }
 
-// say is what one annotation says, nil where there is none.
-func say(node meta.PartialObjectMetadata, name string) (*membership.Say, error) {
+// parseMarkAnnotation reads one annotation that must be true or false, with its reason and its author.
+// It returns nil if the Node does not have it.
+func parseMarkAnnotation(node meta.PartialObjectMetadata, name string) (*membership.Say, error) {
 	value, ok := node.Annotations[name]
 	if !ok {
 		return nil, nil
@@ -44,21 +46,21 @@ func say(node meta.PartialObjectMetadata, name string) (*membership.Say, error) 
 		return nil, fmt.Errorf("kube: Node %s: annotation %s is %s; true or false: set it again with 'kubectl annotate --overwrite node %[1]s %[2]s=…', or remove it with '%[2]s-'",
 			node.Name, name, strconv.Quote(text.Cut(value, 50)))
 	}
-	s := &membership.Say{Value: value == "true", Reason: line(node.Annotations[name+reason])}
-	s.By, s.At = who(node, name)
+	s := &membership.Say{Value: value == "true", Reason: clipLine(node.Annotations[name+reasonSuffix])}
+	s.By, s.At = findAnnotationAuthor(node, name)
 	return s, nil
 }
 
-// who is which program wrote the annotation, and when, where the API server kept
-// that; people have no names here.
-func who(node meta.PartialObjectMetadata, name string) (by string, at time.Time) {
+// findAnnotationAuthor returns which program wrote an annotation and when, if the Node's managed fields
+// show that. They do not name people.
+func findAnnotationAuthor(node meta.PartialObjectMetadata, name string) (by string, at time.Time) {
 	for _, f := range node.ManagedFields {
 		if f.FieldsV1 != nil && strings.Contains(f.FieldsV1.GetRawString(), `"f:`+name+`":`) && f.Time != nil {
-			return line(f.Manager) + " on its Node", f.Time.UTC()
+			return clipLine(f.Manager) + " on its Node", f.Time.UTC()
 		}
 	}
 	return "its Node", time.Time{}
 }
 
-// line makes a text one line that is not too long.
-func line(s string) string { return text.Cut(text.Line(s), maxReason) }
+// clipLine turns a text into one line of at most maxReason bytes.
+func clipLine(s string) string { return text.Cut(text.Line(s), maxReason) }

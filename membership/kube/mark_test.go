@@ -40,7 +40,7 @@ func TestMarkOf(t *testing.T) {
 		{"nor nothing", node(Eligible, ""), "", "", `""; true or false`},
 		{"long nonsense is cut", node(Eligible, strings.Repeat("é", 1000)), "", "", `éé"; true or false`},
 	} {
-		m, err := markOf(c.node)
+		m, err := parseMark(c.node)
 		if (err == nil) != (c.err == "") || err != nil && !strings.Contains(err.Error(), c.err) {
 			t.Errorf("%s: got %v, want %q", c.why, err, c.err)
 		}

@@ -2,12 +2,11 @@ package kube
 
 import "context"
 
-// Member is the name of the member of etcd that K3s has written on a Node, empty
-// where there is none: K3s takes it away once the member is removed. The member
-// list is what counts; this is for a host that cannot read it, since K3s gives
-// etcd's certificates to servers only.
+// Member returns the name of the etcd member that K3s has written on a Node, or "". K3s deletes the name
+// once the member is removed. Prefer etcd's member list. This is for a host that cannot read that list,
+// because K3s gives etcd's certificates only to servers.
 func (n *Nodes) Member(ctx context.Context, host string) (string, error) {
-	node, err := n.get(ctx, host)
+	node, err := n.readMetadata(ctx, host)
 	if err != nil {
 		return "", err
 	}

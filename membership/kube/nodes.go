@@ -1,12 +1,10 @@
-// Package kube is Kubernetes as the owner meets Suffrage there: annotations on
-// Nodes, whose names are those of the roster, by which the owner says what may be
-// done with hosts; and other annotations and Events there, by which the controller
-// that leads says what it measured, decided and does.
+// Package kube connects Suffrage to the Nodes of Kubernetes. A host's Node has the host's name. The
+// package reads the owner's marks from annotations, drains Nodes, and asks K3s to remove members. It
+// also publishes the controller's reports as annotations and Events.
 //
-// It reads through the API server's quorum reads, and never guesses: a mark that is
-// not what docs/4-operate/kubernetes.md says makes all marks unreadable, with the Node and
-// the annotation named. What it writes is for people, and nothing waits for it: see
-// Writer.
+// It uses the API server's quorum reads, and never guesses. If one mark does not follow
+// docs/4-operate/kubernetes.md, all marks count as unreadable, and the error names the Node and the
+// annotation. The reports are for people, and nothing waits for them: see Writer.
 package kube
 
 import (
@@ -27,21 +25,22 @@ import (
 )
 
 const (
-	page     = 50   // objects in one answer
-	most     = 2000 // Nodes, as many as marks in etcd, or pods of one
-	maxSigns = 20   // of others: one is enough to stay away
+	pageSize  = 50   // objects in one answer
+	maxListed = 2000 // objects in one list; etcd keeps as many marks
+	maxSigns  = 20   // signs of other controllers; one is enough for a refusal
 	// metadataOnly asks for a list without specs and states.
 	metadataOnly = "application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1"
-	// pageWhole is of Nodes with their states, most of which is a list of at most
-	// fifty images: twenty kilobytes, where metadata are three.
-	pageWhole = 20
-	wholly    = "application/json"
+	// fullNodePageSize is smaller, because a full Node takes 20 kB and its metadata only 3 kB. Most of that
+	// is its list of up to 50 images.
+	fullNodePageSize = 20
+	// fullObjects asks for a list with specs and states.
+	fullObjects = "application/json"
 )
 
-// Nodes are those of one cluster.
+// Nodes is a client for the Nodes of one cluster, and for their pods and Events.
 type Nodes struct{ api, events *apiserver.Client }
 
-// New uses the API server that cfg names; Close it when done.
+// New returns a client for the API server in cfg. Close it after use.
 func New(cfg *rest.Config) (*Nodes, error) {
 	core := schema.GroupVersion{Version: "v1"}
 	scheme := runtime.NewScheme()
@@ -63,84 +62,86 @@ func (n *Nodes) Close() {
 	n.events.Close()
 }
 
-// Look is what is read on Nodes, by name.
+// Look has the facts that Suffrage reads from Nodes. The maps are by the Node's name.
 type Look struct {
-	// Marks are what the owner says, for those on which something is said.
+	// Marks are the owner's marks, for the Nodes that have any.
 	Marks map[string]membership.Mark
-	// States are the conditions, of all Nodes.
+	// States are the conditions of all Nodes.
 	States map[string]membership.Node
 	// Foreign are the signs of other controllers of membership.
 	Foreign []membership.Foreign
 }
 
-// Look reads the Nodes. A mark that cannot be read is an error that names it; the
-// others are still given, for display.
+// Look reads all Nodes. The error names each mark that cannot be read. The other marks are still
+// returned, for display.
 func (n *Nodes) Look(ctx context.Context) (l Look, err error) {
-	nodes, err := pages[whole](ctx, n, query{kind: "Nodes", form: wholly, size: pageWhole})
+	nodes, err := listAll[statusNode](ctx, n, listQuery{kind: "Nodes", accept: fullObjects, size: fullNodePageSize})
 	if err != nil {
 		return l, err
 	}
 	l.Marks, l.States = map[string]membership.Mark{}, make(map[string]membership.Node, len(nodes))
 	var errs []error
 	for _, node := range nodes {
-		m, err := markOf(node.PartialObjectMetadata)
+		m, err := parseMark(node.PartialObjectMetadata)
 		if err != nil {
 			errs = append(errs, err)
 		} else if m != (membership.Mark{}) {
 			l.Marks[node.Name] = m
 		}
-		l.States[node.Name] = node.state()
+		l.States[node.Name] = node.toState()
 		if len(l.Foreign) < maxSigns {
-			l.Foreign = append(l.Foreign, signs(node.PartialObjectMetadata)...)
+			l.Foreign = append(l.Foreign, findForeignControllers(node.PartialObjectMetadata)...)
 		}
 	}
 	return l, errors.Join(errs...)
 }
 
-// all are the Nodes without their specs and states.
-func (n *Nodes) all(ctx context.Context) ([]meta.PartialObjectMetadata, error) {
-	return pages[meta.PartialObjectMetadata](ctx, n, query{kind: "Nodes", form: metadataOnly, size: page})
+// listMetadata lists all Nodes without their specs and states.
+func (n *Nodes) listMetadata(ctx context.Context) ([]meta.PartialObjectMetadata, error) {
+	return listAll[meta.PartialObjectMetadata](ctx, n, listQuery{kind: "Nodes", accept: metadataOnly, size: pageSize})
 }
 
-// query is what is listed: a kind of objects, in a form, so many in an answer.
-type query struct {
-	kind, form string
-	size       int
-	fields     string // a field selector; empty for all objects
-	labels     string // a label selector
+// listQuery selects the objects of a list, how much of each is sent, and how many come in one page.
+type listQuery struct {
+	kind, accept string
+	size         int
+	fields       string // a field selector; empty for all objects
+	labels       string // a label selector
 }
 
-// pages reads the whole list. One whose next page was forgotten (etcd was compacted meanwhile) begins
-// anew, once.
-func pages[T any](ctx context.Context, n *Nodes, q query) (all []T, err error) {
-	anew := false
+// listAll reads all pages of a list. If a compaction of etcd makes the next page expire, it starts
+// again, but only once.
+func listAll[T any](ctx context.Context, n *Nodes, q listQuery) (all []T, err error) {
+	restarted := false
 	for next := ""; ; {
-		list, err := list[T](ctx, n, q, next)
-		if next != "" && !anew && apierrors.IsResourceExpired(err) {
-			anew, next, all = true, "", nil
+		page, err := readPage[T](ctx, n, q, next)
+		if next != "" && !restarted && apierrors.IsResourceExpired(err) {
+			restarted, next, all = true, "", nil
 			continue
 		}
 		if err != nil {
 			return nil, n.api.Failed("kube: read "+q.kind, err, "")
 		}
-		all = append(all, list.Items...)
-		if next = list.Continue; next == "" {
+		all = append(all, page.Items...)
+		if next = page.Continue; next == "" {
 			return all, nil
 		}
-		if len(all) > most {
-			return nil, n.api.Failed("kube: read "+q.kind, fmt.Errorf("there are more than %d", most), "")
+		if len(all) > maxListed {
+			return nil, n.api.Failed("kube: read "+q.kind, fmt.Errorf("there are more than %d", maxListed), "")
 		}
 	}
 }
 
-// listOf is a list of objects, of which T is kept.
-type listOf[T any] struct {
+// listPage is one page of a list. Only the fields of T are decoded.
+type listPage[T any] struct {
 	meta.ListMeta `json:"metadata"`
 	Items         []T `json:"items"`
 }
 
-func list[T any](ctx context.Context, n *Nodes, q query, next string) (l listOf[T], err error) {
-	req := n.api.Verb("GET").Resource(strings.ToLower(q.kind)).SetHeader("Accept", q.form).Param("limit", fmt.Sprint(q.size))
+// readPage reads one page of a list. next is the previous page's continue token, or "" for the first
+// page.
+func readPage[T any](ctx context.Context, n *Nodes, q listQuery, next string) (l listPage[T], err error) {
+	req := n.api.Verb("GET").Resource(strings.ToLower(q.kind)).SetHeader("Accept", q.accept).Param("limit", fmt.Sprint(q.size))
 	if next != "" {
 		req.Param("continue", next)
 	}
@@ -162,13 +163,15 @@ func list[T any](ctx context.Context, n *Nodes, q query, next string) (l listOf[
 	return l, err
 }
 
-// get reads one Node, by a list: the right to list Nodes is there already.
-func (n *Nodes) get(ctx context.Context, host string) (meta.PartialObjectMetadata, error) {
-	return node[meta.PartialObjectMetadata](ctx, n, metadataOnly, host)
+// readMetadata reads one Node without its spec and state.
+func (n *Nodes) readMetadata(ctx context.Context, host string) (meta.PartialObjectMetadata, error) {
+	return readNode[meta.PartialObjectMetadata](ctx, n, metadataOnly, host)
 }
 
-func node[T any](ctx context.Context, n *Nodes, form, host string) (node T, err error) {
-	list, err := list[T](ctx, n, query{kind: "Nodes", form: form, size: page, fields: "metadata.name=" + host}, "")
+// readNode reads one Node into a T, or returns errNoNode. It uses a list, so it needs no further
+// permission.
+func readNode[T any](ctx context.Context, n *Nodes, accept, host string) (node T, err error) {
+	list, err := readPage[T](ctx, n, listQuery{kind: "Nodes", accept: accept, size: pageSize, fields: "metadata.name=" + host}, "")
 	switch {
 	case err != nil:
 		return node, n.api.Failed("read Node "+host, err, "")

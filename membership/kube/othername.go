@@ -25,7 +25,7 @@ type addressedNode struct {
 func (d Drainer) checkNoOtherName(ctx context.Context, host string) error {
 	ctx, cancel := rtt.WithTimeout(ctx, callTimeout, rtt.Connect+2*rtt.Quorum)
 	defer cancel()
-	nodes, err := pages[addressedNode](ctx, d.Nodes, query{kind: "Nodes", form: wholly, size: pageWhole})
+	nodes, err := listAll[addressedNode](ctx, d.Nodes, listQuery{kind: "Nodes", accept: fullObjects, size: fullNodePageSize})
 	if err != nil {
 		return err
 	}

@@ -15,12 +15,12 @@ import (
 // PinnedPods names the pods that a drain leaves on a host that stays up, because they can run
 // nowhere else.
 func (n *Nodes) PinnedPods(ctx context.Context, host string) (string, error) {
-	all, err := n.podsOn(ctx, host)
+	all, err := n.listPodsOn(ctx, host)
 	if err != nil {
 		return "", err
 	}
 	pinned, _, err := n.splitPinned(ctx, host, slices.DeleteFunc(all, belongsToK3s))
-	return some(namesOf(pinned)), err
+	return joinFirstFew(podNames(pinned)), err
 }
 
 // splitPinned separates the running pods of a host that no other Node can take from the rest.
@@ -31,7 +31,7 @@ func (n *Nodes) splitPinned(ctx context.Context, host string, all []core.Pod) (p
 	}
 	ctx, cancel := rtt.WithTimeout(ctx, callTimeout, rtt.Connect+2*rtt.Quorum)
 	defer cancel()
-	nodes, err := pages[schedulingNode](ctx, n, query{kind: "Nodes", form: wholly, size: pageWhole})
+	nodes, err := listAll[schedulingNode](ctx, n, listQuery{kind: "Nodes", accept: fullObjects, size: fullNodePageSize})
 	if err != nil {
 		return nil, nil, err
 	}
@@ -41,7 +41,7 @@ func (n *Nodes) splitPinned(ctx context.Context, host string, all []core.Pod) (p
 		volumes = n.readVolumeAffinities(ctx)
 	}
 	for _, p := range all {
-		canMove := slices.ContainsFunc(others, func(node schedulingNode) bool { return node.fits(p, volumes) })
+		canMove := slices.ContainsFunc(others, func(node schedulingNode) bool { return node.canRunPod(p, volumes) })
 		if isEvictable(p) && !canMove {
 			pinned = append(pinned, p)
 		} else {
@@ -54,11 +54,11 @@ func (n *Nodes) splitPinned(ctx context.Context, host string, all []core.Pod) (p
 // volumeAffinities has the Nodes that can mount each claim, by "namespace/name". Nil means all Nodes.
 type volumeAffinities map[string]*core.NodeSelector
 
-// readVolumeAffinities returns nothing if the volumes cannot be read. Older versions of Suffrage did
-// not install the permission for that. Then every pod with a claim stays, which is safe on a host
-// that stays up.
+// readVolumeAffinities returns which Nodes can mount each claim. The result is empty if the volumes
+// cannot be read, as with the permissions that older versions installed. Then every pod with a claim
+// stays, which is safe on a host that stays up.
 func (n *Nodes) readVolumeAffinities(ctx context.Context) volumeAffinities {
-	volumes, _ := pages[core.PersistentVolume](ctx, n, query{kind: "PersistentVolumes", form: wholly, size: page})
+	volumes, _ := listAll[core.PersistentVolume](ctx, n, listQuery{kind: "PersistentVolumes", accept: fullObjects, size: pageSize})
 	byClaim := volumeAffinities{}
 	for _, v := range volumes {
 		// A released volume still names its former claim, and a new claim may have that name.
@@ -86,29 +86,30 @@ func claimsOf(p core.Pod) (claims []string) {
 
 // schedulingNode has the parts of a Node that decide which pods it takes.
 type schedulingNode struct {
-	whole
+	statusNode
 	Spec struct {
 		Unschedulable bool         `json:"unschedulable"`
 		Taints        []core.Taint `json:"taints"`
 	} `json:"spec"`
 }
 
+// takesPods reports whether the Node is neither cordoned nor known to be not Ready.
 func (n schedulingNode) takesPods() bool {
-	ready := n.state().Ready
+	ready := n.toState().Ready
 	return !n.Spec.Unschedulable && (ready == nil || ready.Is())
 }
 
-// fits reports whether the pod's node selector, node affinity, tolerations and volumes allow this
+// canRunPod reports whether the pod's node selector, node affinity, tolerations and volumes allow this
 // Node. It does not look at free resources or at other pods.
-func (n schedulingNode) fits(p core.Pod, volumes volumeAffinities) bool {
+func (n schedulingNode) canRunPod(p core.Pod, volumes volumeAffinities) bool {
 	for _, claim := range claimsOf(p) {
-		if required, known := volumes[claim]; !known || !n.matches(required) {
+		if required, known := volumes[claim]; !known || !n.matchesSelector(required) {
 			return false
 		}
 	}
 	return labels.SelectorFromValidatedSet(p.Spec.NodeSelector).Matches(labels.Set(n.Labels)) &&
-		n.matches(requiredNodes(p.Spec)) &&
-		!slices.ContainsFunc(n.Spec.Taints, func(t core.Taint) bool { return repels(t, p.Spec.Tolerations) })
+		n.matchesSelector(requiredNodes(p.Spec)) &&
+		!slices.ContainsFunc(n.Spec.Taints, func(t core.Taint) bool { return repelsPod(t, p.Spec.Tolerations) })
 }
 
 // requiredNodes returns the required node affinity of a pod, or nil.
@@ -119,8 +120,8 @@ func requiredNodes(spec core.PodSpec) *core.NodeSelector {
 	return spec.Affinity.NodeAffinity.RequiredDuringSchedulingIgnoredDuringExecution
 }
 
-// matches reports whether the Node meets any term of a selector. A nil selector matches all Nodes.
-func (n schedulingNode) matches(s *core.NodeSelector) bool {
+// matchesSelector reports whether the Node meets any term of a selector. A nil selector matches all Nodes.
+func (n schedulingNode) matchesSelector(s *core.NodeSelector) bool {
 	return s == nil || slices.ContainsFunc(s.NodeSelectorTerms, func(t core.NodeSelectorTerm) bool {
 		return len(t.MatchExpressions)+len(t.MatchFields) > 0 &&
 			meetsAll(n.Labels, t.MatchExpressions) &&
@@ -137,7 +138,8 @@ var selectorOperators = map[core.NodeSelectorOperator]selection.Operator{
 	core.NodeSelectorOpLt:           selection.LessThan,
 }
 
-// meetsAll treats a requirement that it cannot parse as not met, so the pod stays.
+// meetsAll reports whether the values meet all requirements. A requirement that cannot be parsed is not
+// met, so the pod stays.
 func meetsAll(values labels.Set, requirements []core.NodeSelectorRequirement) bool {
 	for _, r := range requirements {
 		parsed, err := labels.NewRequirement(r.Key, selectorOperators[r.Operator], r.Values)
@@ -148,9 +150,9 @@ func meetsAll(values labels.Set, requirements []core.NodeSelectorRequirement) bo
 	return true
 }
 
-// repels reports whether a taint keeps a pod with these tolerations away. The taint not-ready does
+// repelsPod reports whether a taint keeps a pod with these tolerations away. The taint not-ready does
 // not count: it only follows the condition Ready, which takesPods reads.
-func repels(taint core.Taint, tolerations []core.Toleration) bool {
+func repelsPod(taint core.Taint, tolerations []core.Toleration) bool {
 	if taint.Effect == core.TaintEffectPreferNoSchedule || taint.Key == core.TaintNodeNotReady {
 		return false
 	}

@@ -45,7 +45,7 @@ func (c *fakeCluster) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case resource == "persistentvolumes":
 		items = c.volumes
 	case r.Method == http.MethodPatch:
-		var patch accepting
+		var patch cordonableNode
 		body, _ := io.ReadAll(r.Body)
 		_ = json.Unmarshal(body, &patch)
 		c.cordoned, c.mark = patch.Spec.Unschedulable, patch.Annotations[Cordoned]

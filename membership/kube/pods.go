@@ -16,24 +16,26 @@ import (
 	"suffrage/internal/text"
 )
 
-// pagePods is of whole pods: ten kilobytes each as a rule, and much more with long lists of variables.
-const pagePods = 20
+// fullPodPageSize is small, because a pod usually takes 10 kB, and much more with long lists of
+// variables.
+const fullPodPageSize = 20
 
-// on are the pods of a host, in a form.
-func on(host, form string, size int) query {
-	return query{kind: "Pods", form: form, size: size, fields: "spec.nodeName=" + host}
+// hostPodsQuery returns the query for the pods on a host.
+func hostPodsQuery(host, accept string, size int) listQuery {
+	return listQuery{kind: "Pods", accept: accept, size: size, fields: "spec.nodeName=" + host}
 }
 
-func (n *Nodes) podsOn(ctx context.Context, host string) ([]core.Pod, error) {
+// listPodsOn reads all pods on a host, with their specs and states.
+func (n *Nodes) listPodsOn(ctx context.Context, host string) ([]core.Pod, error) {
 	ctx, cancel := rtt.WithTimeout(ctx, callTimeout, rtt.Connect+2*rtt.Quorum)
 	defer cancel()
-	return pages[core.Pod](ctx, n, on(host, wholly, pagePods))
+	return listAll[core.Pod](ctx, n, hostPodsQuery(host, fullObjects, fullPodPageSize))
 }
 
 // ControlPlanePods names the pods on a host that can run only on control-plane nodes.
 func (n *Nodes) ControlPlanePods(ctx context.Context, host string) (string, error) {
-	all, err := n.podsOn(ctx, host)
-	return some(namesOf(slices.DeleteFunc(all, func(p core.Pod) bool { return finished(p) || !selectsControlPlane(p.Spec) }))), err
+	all, err := n.listPodsOn(ctx, host)
+	return joinFirstFew(podNames(slices.DeleteFunc(all, func(p core.Pod) bool { return isFinished(p) || !selectsControlPlane(p.Spec) }))), err
 }
 
 // selectsControlPlane reports whether a pod's node selector, or each term of its required node affinity,
@@ -64,7 +66,8 @@ func belongsToK3s(p core.Pod) bool {
 		l["app.kubernetes.io/name"] == "traefik" || l["helmcharts.helm.cattle.io/chart"] != "")
 }
 
-func finished(p core.Pod) bool {
+// isFinished reports whether a pod has succeeded or failed, so that nothing runs in it.
+func isFinished(p core.Pod) bool {
 	return p.Status.Phase == core.PodSucceeded || p.Status.Phase == core.PodFailed
 }
 
@@ -73,14 +76,14 @@ func finished(p core.Pod) bool {
 func drainIgnores(p core.Pod) bool {
 	owner := meta.GetControllerOfNoCopy(&p)
 	_, static := p.Annotations[core.MirrorPodAnnotationKey]
-	return static || finished(p) || owner != nil && owner.Kind == "DaemonSet"
+	return static || isFinished(p) || owner != nil && owner.Kind == "DaemonSet"
 }
 
-// toMove returns the pods that have to end before the host does, by the rules of kubectl drain. The
+// selectPodsToEvict returns the pods that have to end before the host does, by the rules of kubectl drain. The
 // error names the pods that a person has to decide about. K3s's own pods are never among those: their
 // emptyDir volumes have only temporary files.
-func (d Drainer) toMove(all []core.Pod) (out []leaving, err error) {
-	var alone, local []string
+func (d Drainer) selectPodsToEvict(all []core.Pod) (out []leavingPod, err error) {
+	var unmanaged, withEmptyDir []string
 	for _, p := range all {
 		owner := meta.GetControllerOfNoCopy(&p)
 		switch {
@@ -91,27 +94,27 @@ func (d Drainer) toMove(all []core.Pod) (out []leaving, err error) {
 		case belongsToK3s(p):
 		case p.DeletionTimestamp != nil: // somebody has decided already
 		case owner == nil:
-			alone = append(alone, nameOf(p))
-		case !d.DeleteEmptyDirData && hasLocal(p):
-			local = append(local, nameOf(p))
+			unmanaged = append(unmanaged, podName(p))
+		case !d.DeleteEmptyDirData && hasEmptyDir(p):
+			withEmptyDir = append(withEmptyDir, podName(p))
 		}
-		out = append(out, leaving{Pod: p})
+		out = append(out, leavingPod{Pod: p})
 	}
 	var errs []error
-	if len(alone) > 0 {
-		errs = append(errs, errors.New("no controller would start these pods again, so delete them yourself: "+some(alone)))
+	if len(unmanaged) > 0 {
+		errs = append(errs, errors.New("no controller would start these pods again, so delete them yourself: "+joinFirstFew(unmanaged)))
 	}
-	if len(local) > 0 {
+	if len(withEmptyDir) > 0 {
 		remedy := "allow it this once with --delete-emptydir-data"
 		if d.HostStaysUp { // an operation has no flags
 			remedy = "move them yourself, or allow it for all pods and drains with the setting kubernetes.delete_emptydir_data"
 		}
-		errs = append(errs, errors.New("these pods would lose the data in their emptyDir volumes, so "+remedy+": "+some(local)))
+		errs = append(errs, errors.New("these pods would lose the data in their emptyDir volumes, so "+remedy+": "+joinFirstFew(withEmptyDir)))
 	}
 	return out, errors.Join(errs...)
 }
 
-func hasLocal(p core.Pod) bool {
+func hasEmptyDir(p core.Pod) bool {
 	for _, v := range p.Spec.Volumes {
 		if v.EmptyDir != nil {
 			return true
@@ -120,17 +123,18 @@ func hasLocal(p core.Pod) bool {
 	return false
 }
 
-func nameOf(p core.Pod) string { return p.Namespace + "/" + p.Name }
+// podName returns "namespace/name".
+func podName(p core.Pod) string { return p.Namespace + "/" + p.Name }
 
-func namesOf(pods []core.Pod) (names []string) {
+func podNames(pods []core.Pod) (names []string) {
 	for _, p := range pods {
-		names = append(names, nameOf(p))
+		names = append(names, podName(p))
 	}
 	return names
 }
 
-// some names a few of many.
-func some(names []string) string {
+// joinFirstFew joins up to five names for a message, and marks the rest with an ellipsis.
+func joinFirstFew(names []string) string {
 	const few = 5
 	if len(names) > few {
 		names = append(names[:few:few], "…")
@@ -138,8 +142,8 @@ func some(names []string) string {
 	return strings.Join(names, ", ")
 }
 
-// evict asks the API server to end a pod, which it refuses while a disruption budget needs the pod.
-func (n *Nodes) evict(ctx context.Context, p core.Pod) error {
+// evictPod asks the API server to end a pod, which it refuses while a disruption budget needs the pod.
+func (n *Nodes) evictPod(ctx context.Context, p core.Pod) error {
 	body, err := json.Marshal(policy.Eviction{
 		TypeMeta:      meta.TypeMeta{APIVersion: "policy/v1", Kind: "Eviction"},
 		ObjectMeta:    meta.ObjectMeta{Name: p.Name, Namespace: p.Namespace},
@@ -152,8 +156,9 @@ func (n *Nodes) evict(ctx context.Context, p core.Pod) error {
 		SetHeader("Content-Type", "application/json").Body(body).Do(ctx).Error()
 }
 
-// whyNot is what the API server has against an eviction. It names the disruption budget.
-func whyNot(err error) string {
+// describeEvictionError returns why the API server refused an eviction. It names the disruption budget,
+// if that is the cause.
+func describeEvictionError(err error) string {
 	if cause, is := apierrors.StatusCause(err, policy.DisruptionBudgetCause); is {
 		return text.Line(cause.Message)
 	}

@@ -51,7 +51,7 @@ func TestBelongsToK3s(t *testing.T) {
 	} {
 		p := core.Pod{ObjectMeta: meta.ObjectMeta{Namespace: tt.namespace, Name: tt.name, Labels: map[string]string{tt.label: tt.value}}}
 		if got := belongsToK3s(p); got != tt.want {
-			t.Errorf("%s: %t, want %t", nameOf(p), got, tt.want)
+			t.Errorf("%s: %t, want %t", podName(p), got, tt.want)
 		}
 	}
 }
@@ -89,7 +89,7 @@ func TestToMove(t *testing.T) {
 		{"K3s's helper has no controller", core.Pod{ObjectMeta: helper}, false, false, ""},
 		{"its data may be lost", core.Pod{ObjectMeta: by("StatefulSet"), Spec: local}, true, true, ""},
 	} {
-		moves, err := Drainer{DeleteEmptyDirData: tt.deleteLocal}.toMove([]core.Pod{tt.pod})
+		moves, err := Drainer{DeleteEmptyDirData: tt.deleteLocal}.selectPodsToEvict([]core.Pod{tt.pod})
 		if (len(moves) == 1) != tt.moves || (err != nil) != (tt.refused != "") || err != nil && !strings.Contains(err.Error(), tt.refused) {
 			t.Errorf("%s: moves %t, %v; want %t and %q", tt.why, len(moves) == 1, err, tt.moves, tt.refused)
 		}

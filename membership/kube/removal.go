@@ -19,88 +19,90 @@ import (
 	"suffrage/membership/control"
 )
 
-// K3s's names on the Node of a server (pkg/etcd in its source). Remove asks its
-// controller for the removal of the member that the other two name. Removed names the
-// member that a removal was done for, and as long as it is there a new request is not
-// carried out. K3s takes Remove away once it is done, and also where etcd refuses the
-// removal because too few members have started; before September 2025 it left it.
+// K3s's annotations on the Node of a server (pkg/etcd in its source).
+//
+// k3sRemove asks K3s to remove the member that k3sName and k3sAddress identify. K3s deletes it after the
+// removal, and also if etcd refuses because too few members have started. Versions from before
+// September 2025 leave it. k3sRemoved names the removed member. While it is set, K3s ignores new requests.
 const (
 	k3sRemove  = "etcd.k3s.cattle.io/remove"
 	k3sName    = "etcd.k3s.cattle.io/node-name"
 	k3sAddress = "etcd.k3s.cattle.io/node-address"
 	k3sRemoved = "etcd.k3s.cattle.io/removed-node-name"
-	// removal stands beside k3sRemove and says who asks, and for which member.
-	removal = "suffrage.io/removal"
+	// removalAnnotation is Suffrage's own annotation beside k3sRemove. It names the operation and the
+	// member.
+	removalAnnotation = "suffrage.io/removal"
 )
 
-// asked is the value of the annotation suffrage.io/removal.
-type asked struct {
+// removalRequest is the value of the annotation suffrage.io/removal.
+type removalRequest struct {
 	Member    string    `json:"member"`
 	Operation string    `json:"operation"`
 	Term      uint64    `json:"term"`
 	At        time.Time `json:"at"`
 }
 
-// Removals reads those that are asked for on Nodes, for the View. One that is not
-// Suffrage's, such as one that a restored snapshot brought back, belongs to no
-// operation. One that K3s has carried out is none, unless Suffrage has still to clear it
-// away: then it is there without a refusal, and the member list tells the rest.
+// Removals reads the removal requests on all Nodes, for the View. A request without Suffrage's
+// annotation belongs to no operation. A restored snapshot can bring back such a request.
+//
+// A request that K3s has carried out is listed only until Suffrage has cleared its own annotation. It
+// has no refusal, and the member list shows that the member is gone.
 func (n *Nodes) Removals(ctx context.Context) (out []membership.Removal, err error) {
-	nodes, err := n.all(ctx)
+	nodes, err := n.listMetadata(ctx)
 	if err != nil {
 		return nil, err
 	}
 	for _, node := range nodes {
-		if r, is := removalOf(node); is {
+		if r, found := parseRemoval(node); found {
 			out = append(out, r)
 		}
 	}
 	return out, nil
 }
 
-// asks reports whether K3s will act on a Node, now or as soon as a server starts there. It
-// takes the word in any case.
-func asks(annotations map[string]string) bool {
-	return strings.EqualFold(annotations[k3sRemove], "true") && !done(annotations)
+// isRemovalPending reports whether a Node's annotations make K3s remove its member, now or as soon as a
+// server starts there. K3s accepts "true" in upper or lower case.
+func isRemovalPending(annotations map[string]string) bool {
+	return strings.EqualFold(annotations[k3sRemove], "true") && !isRemovalDone(annotations)
 }
 
-// done reports whether K3s says that it has removed a member.
-func done(annotations map[string]string) bool { return annotations[k3sRemoved] != "" }
+// isRemovalDone reports whether K3s says that it has removed a member.
+func isRemovalDone(annotations map[string]string) bool { return annotations[k3sRemoved] != "" }
 
-func removalOf(node meta.PartialObjectMetadata) (r membership.Removal, is bool) {
+// parseRemoval returns the removal request on a Node, if it has one. Refused is set if Suffrage's
+// annotation is unreadable, or if K3s's annotation has vanished without a removal.
+func parseRemoval(node meta.PartialObjectMetadata) (r membership.Removal, found bool) {
 	a := node.Annotations
-	ours, said := a[removal]
+	ours, hasOurs := a[removalAnnotation]
 	r.Host = node.Name
-	var q asked
+	var q removalRequest
 	switch err := json.Unmarshal([]byte(ours), &q); {
-	case !said && !asks(a):
+	case !hasOurs && !isRemovalPending(a):
 		return r, false
-	case !said:
+	case !hasOurs:
 		r.At = node.CreationTimestamp.Time
 	case err != nil || q.Operation == "" || q.Member == "":
-		r.Refused = fmt.Sprintf("annotation %s of Node %s cannot be read: %s", removal, node.Name, line(ours))
+		r.Refused = fmt.Sprintf("annotation %s of Node %s cannot be read: %s", removalAnnotation, node.Name, clipLine(ours))
 	default:
 		r.Member, r.Operation, r.At, r.Term = q.Member, q.Operation, q.At, q.Term
-		if !asks(a) && !done(a) {
+		if !isRemovalPending(a) && !isRemovalDone(a) {
 			r.Refused = "the annotation " + k3sRemove + " is gone and K3s has removed no member: somebody took it away, or etcd refused (then K3s's log has \"removal rejected\")"
 		}
 	}
 	return r, true
 }
 
-// Requester asks K3s for removals, by the annotation that its controller acts on,
-// and takes them back.
+// Requester requests and withdraws removals of members, through the annotation that K3s acts on.
 //
-// K3s looks at no Lease. So a request is written only on the Node as it was read
-// before the Lease was asked for the last time: a write of one that stood still
-// since then comes too late once anybody else has written there, as whoever takes
-// the request back does.
+// K3s does not check the Lease. So the Requester reads the Node, checks the Lease, and then writes only
+// if the Node is unchanged. If the process freezes after the check, its late write fails once anybody
+// else has written the Node. Withdrawing the request is such a write.
 type Requester struct {
 	Nodes *Nodes
-	// Term is the Lease's under which it asks, and Check asks the Lease.
+	// Term is the term of the held Lease. Check returns an error if the Lease may be lost.
 	Term  uint64
 	Check func(context.Context) error
-	// Members are those of etcd, of a linearizable read.
+	// Members returns etcd's members from a linearizable read.
 	Members func(context.Context) ([]membership.Member, error)
 }
 
@@ -109,8 +111,9 @@ var _ control.Removals = (*Requester)(nil)
 // requestAttempts bounds how often a request is written on a Node that others keep changing.
 const requestAttempts = 5
 
-// Request is control.Removals'. The server has just restarted, so K3s and its kubelet often write the Node
-// meanwhile. After such a conflict nothing was written, and the request begins again with all its checks.
+// Request asks K3s to remove a member. The server has just restarted, so K3s and its kubelet often write
+// the Node meanwhile. After such a conflict nothing was written, and the request begins again with all
+// its checks.
 func (q *Requester) Request(ctx context.Context, term uint64, r membership.Removal) (err error) {
 	for range requestAttempts {
 		if err = q.requestOnce(ctx, term, r); !apierrors.IsConflict(err) {
@@ -120,8 +123,9 @@ func (q *Requester) Request(ctx context.Context, term uint64, r membership.Remov
 	return err
 }
 
-// requestOnce compares the member with the name and the address on the Node first, because K3s reports
-// success if no member has them.
+// requestOnce checks that the removal is safe and the Lease is held, and writes the request on the Node.
+// It compares the member with the name and the address on the Node first, because K3s reports success if
+// no member has them.
 func (q *Requester) requestOnce(ctx context.Context, term uint64, r membership.Removal) error {
 	fail := func(err error) error { return fmt.Errorf("kube: request removal of %s: %w", r.Host, err) }
 	switch {
@@ -134,7 +138,7 @@ func (q *Requester) requestOnce(ctx context.Context, term uint64, r membership.R
 	if err != nil {
 		return fail(err)
 	}
-	node, err := q.Nodes.get(ctx, r.Host)
+	node, err := q.Nodes.readMetadata(ctx, r.Host)
 	if err != nil {
 		return fail(err)
 	}
@@ -142,32 +146,32 @@ func (q *Requester) requestOnce(ctx context.Context, term uint64, r membership.R
 	if i < 0 {
 		return fail(fmt.Errorf("member %s is not listed", r.Member))
 	}
-	if err := errors.Join(matches(node, members[i]), spared(members, members[i].ID)); err != nil {
+	if err := errors.Join(checkNodeMatchesMember(node, members[i]), checkVoterCanLeave(members, members[i].ID)); err != nil {
 		return fail(err)
 	}
-	switch there, is := removalOf(node); {
-	case !is:
-	case there.Operation == r.Operation && there.Member == r.Member && there.Refused == "":
+	switch existing, found := parseRemoval(node); {
+	case !found:
+	case existing.Operation == r.Operation && existing.Member == r.Member && existing.Refused == "":
 		return nil
-	case there.Operation != r.Operation:
-		return fail(fmt.Errorf("operation %q asked for it and did not take it back: suffrage operations withdraw %s", there.Operation, r.Host))
+	case existing.Operation != r.Operation:
+		return fail(fmt.Errorf("operation %q asked for it and did not take it back: suffrage operations withdraw %s", existing.Operation, r.Host))
 	}
-	text, err := json.Marshal(asked{r.Member, r.Operation, term, r.At.UTC()})
+	text, err := json.Marshal(removalRequest{r.Member, r.Operation, term, r.At.UTC()})
 	if err != nil {
 		return fail(err)
 	}
 	if err := q.Check(ctx); err != nil {
 		return fail(err)
 	}
-	if err := q.Nodes.change(ctx, node, map[string]any{k3sRemove: "true", k3sRemoved: nil, removal: string(text)}); err != nil {
+	if err := q.Nodes.patchMetadataIfUnchanged(ctx, node, map[string]any{k3sRemove: "true", k3sRemoved: nil, removalAnnotation: string(text)}); err != nil {
 		return fail(err)
 	}
 	return nil
 }
 
-// spared is an error where the others cannot do without a voter now: K3s asks only
-// whether it is the last one.
-func spared(members []membership.Member, id string) error {
+// checkVoterCanLeave returns an error if the voter leads, or if another voter does not answer. K3s
+// itself checks only that it is not the last voter. A learner or a silent voter can always leave.
+func checkVoterCanLeave(members []membership.Member, id string) error {
 	leads, silent := membership.Spare(members, id)
 	var errs []error
 	if leads {
@@ -179,8 +183,9 @@ func spared(members []membership.Member, id string) error {
 	return errors.Join(errs...)
 }
 
-// matches compares what is on the Node with the member, as K3s will.
-func matches(node meta.PartialObjectMetadata, m membership.Member) error {
+// checkNodeMatchesMember returns an error unless the Node has the etcd role, and the member's name and
+// address. K3s needs all three to remove the member.
+func checkNodeMatchesMember(node meta.PartialObjectMetadata, m membership.Member) error {
 	name, address := node.Annotations[k3sName], node.Annotations[k3sAddress]
 	if _, is := node.Labels[etcdRole]; !is {
 		return fmt.Errorf("its Node has no label %s, without which K3s does not act: restart K3s on it", etcdRole)
@@ -197,32 +202,33 @@ func matches(node meta.PartialObjectMetadata, m membership.Member) error {
 	return nil
 }
 
-// Answers asks the API server for the Node of a host; that there is none is an answer.
+// Answers checks that the API server answers, by reading a host's Node. A missing Node is no error.
 func (n *Nodes) Answers(ctx context.Context, host string) error {
-	if _, err := n.get(ctx, host); !errors.Is(err, errNoNode) {
+	if _, err := n.readMetadata(ctx, host); !errors.Is(err, errNoNode) {
 		return err
 	}
 	return nil
 }
 
-// errNoNode: K3s removes the member of a Node that is deleted.
+// errNoNode means that the host has no Node. If its Node was deleted, K3s removes its member.
 var errNoNode = errors.New("there is no such Node")
 
-// change changes annotations of a Node as it was read; nil takes one away. Labels are only
-// taken away.
-func (n *Nodes) change(ctx context.Context, node meta.PartialObjectMetadata, annotations map[string]any, labels ...string) error {
+// patchMetadataIfUnchanged sets annotations and removes labels. A nil value removes an annotation. It
+// fails with a conflict if the Node has changed since it was read.
+func (n *Nodes) patchMetadataIfUnchanged(ctx context.Context, node meta.PartialObjectMetadata, annotations map[string]any, removeLabels ...string) error {
 	changes := map[string]any{"resourceVersion": node.ResourceVersion, "uid": node.UID, "annotations": annotations}
-	if len(labels) > 0 {
+	if len(removeLabels) > 0 {
 		gone := map[string]any{}
-		for _, l := range labels {
+		for _, l := range removeLabels {
 			gone[l] = nil
 		}
 		changes["labels"] = gone
 	}
-	return n.patch(ctx, node.Name, map[string]any{"metadata": changes})
+	return n.patchNode(ctx, node.Name, map[string]any{"metadata": changes})
 }
 
-func (n *Nodes) patch(ctx context.Context, node string, changes map[string]any) error {
+// patchNode sends a merge patch for a Node.
+func (n *Nodes) patchNode(ctx context.Context, node string, changes map[string]any) error {
 	patch, err := json.Marshal(changes)
 	if err != nil {
 		return err

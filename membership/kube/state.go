@@ -12,12 +12,12 @@ import (
 
 // The conditions that are read. EtcdIsVoter is K3s's, of a host whose K3s runs etcd.
 const (
-	ready       = "Ready"
-	etcdIsVoter = "EtcdIsVoter"
+	conditionReady       = "Ready"
+	conditionEtcdIsVoter = "EtcdIsVoter"
 )
 
-// whole is a Node with its conditions and its kubelet's version: of its spec and its state nothing else is kept.
-type whole struct {
+// statusNode is a Node's metadata, with its conditions, its kubelet's version and its boot ID.
+type statusNode struct {
 	meta.PartialObjectMetadata
 	Status struct {
 		Conditions []condition `json:"conditions"`
@@ -35,37 +35,37 @@ type condition struct {
 	LastTransitionTime meta.Time `json:"lastTransitionTime"`
 }
 
-// State reads what one Node says of itself. It returns nil if the host has no Node.
+// State reads the conditions and roles of one Node. It returns nil if the host has no Node.
 func (n *Nodes) State(ctx context.Context, host string) (*membership.Node, error) {
-	w, err := node[whole](ctx, n, wholly, host)
+	w, err := readNode[statusNode](ctx, n, fullObjects, host)
 	if errors.Is(err, errNoNode) {
 		return nil, nil
 	}
 	if err != nil {
 		return nil, err
 	}
-	return new(w.state()), nil
+	return new(w.toState()), nil
 }
 
-// state is what a Node says of itself. A status in another word than Kubernetes' is
-// Unknown, as Kubernetes means by it: nobody can tell.
-func (w whole) state() (n membership.Node) {
+// toState converts the Node to the facts that decisions use. A condition that is neither True nor False
+// becomes Unknown.
+func (w statusNode) toState() (n membership.Node) {
 	n.Kubelet = text.Cut(text.Line(w.Status.NodeInfo.KubeletVersion), maxWord)
 	n.BootID = text.Cut(text.Line(w.Status.NodeInfo.BootID), maxWord)
 	_, n.ControlPlane = w.Labels[k3sControlPlane]
 	n.StaleEtcdRole = w.Labels[etcdRole] == "true" && w.Annotations[k3sName] == ""
 	for _, c := range w.Status.Conditions {
-		said := &membership.Condition{Status: c.Status, Reason: text.Cut(text.Line(c.Reason), maxWord), Since: c.LastTransitionTime.UTC()}
+		parsed := &membership.Condition{Status: c.Status, Reason: text.Cut(text.Line(c.Reason), maxWord), Since: c.LastTransitionTime.UTC()}
 		switch c.Status {
 		case "True", "False":
 		default:
-			said.Status = "Unknown"
+			parsed.Status = "Unknown"
 		}
 		switch c.Type {
-		case ready:
-			n.Ready = said
-		case etcdIsVoter:
-			n.EtcdIsVoter = said
+		case conditionReady:
+			n.Ready = parsed
+		case conditionEtcdIsVoter:
+			n.EtcdIsVoter = parsed
 		}
 	}
 	return n

@@ -7,11 +7,11 @@ import (
 )
 
 func TestState(t *testing.T) {
-	var k3s whole
+	var k3s statusNode
 	if err := json.Unmarshal([]byte(`{"metadata":{"labels":{"node-role.kubernetes.io/control-plane":"true"}},"status":{"nodeInfo":{"kubeletVersion":"v1.36.4+k3s1"}}}`), &k3s); err != nil {
 		t.Fatal(err)
 	}
-	if n := k3s.state(); n.Kubelet != "v1.36.4+k3s1" || !n.ControlPlane {
+	if n := k3s.toState(); n.Kubelet != "v1.36.4+k3s1" || !n.ControlPlane {
 		t.Errorf("a K3s server: %+v", n)
 	}
 	for metadata, want := range map[string]bool{
@@ -19,8 +19,8 @@ func TestState(t *testing.T) {
 		`{"labels":{"node-role.kubernetes.io/etcd":"true"}}`:                                                              true,
 		`{"labels":{"node-role.kubernetes.io/etcd":"true"},"annotations":{"etcd.k3s.cattle.io/node-name":"h1-0a1b2c3d"}}`: false,
 	} {
-		var w whole
-		if err := json.Unmarshal([]byte(`{"metadata":`+metadata+`}`), &w); err != nil || w.state().StaleEtcdRole != want {
+		var w statusNode
+		if err := json.Unmarshal([]byte(`{"metadata":`+metadata+`}`), &w); err != nil || w.toState().StaleEtcdRole != want {
 			t.Errorf("%s: %v, want a stale role: %t", metadata, err, want)
 		}
 	}
@@ -39,12 +39,12 @@ func TestState(t *testing.T) {
 		{"a reason is one line, and not a long one", `{"conditions":[{"type":"Ready","status":"False","reason":"a\nb\u001b` + strings.Repeat("c", 200) + `"}]}`,
 			"False (a b " + strings.Repeat("c", maxWord-4) + ")", ""},
 	} {
-		var w whole
+		var w statusNode
 		if err := json.Unmarshal([]byte(`{"metadata":{"name":"h1","annotations":{"a":"b"}},"spec":{"podCIDR":"10.0.0.0/24"},"status":`+c.status+`}`), &w); err != nil {
 			t.Errorf("%s: %v", c.why, err)
 			continue
 		}
-		n, ready, voter := w.state(), "", ""
+		n, ready, voter := w.toState(), "", ""
 		if n.Ready != nil {
 			ready = n.Ready.String()
 		}

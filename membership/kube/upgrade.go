@@ -13,7 +13,7 @@ const upgradeNode = "upgrade.cattle.io/node"
 
 // Upgrades returns the unfinished pod of system-upgrade-controller for each Node that has one.
 func (n *Nodes) Upgrades(ctx context.Context) (map[string]string, error) {
-	pods, err := pages[meta.PartialObjectMetadata](ctx, n, query{kind: "Pods", form: metadataOnly, size: page,
+	pods, err := listAll[meta.PartialObjectMetadata](ctx, n, listQuery{kind: "Pods", accept: metadataOnly, size: pageSize,
 		labels: upgradeNode, fields: "status.phase!=Succeeded,status.phase!=Failed"})
 	byNode := map[string]string{}
 	for _, p := range pods {

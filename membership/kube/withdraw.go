@@ -11,9 +11,9 @@ import (
 	"suffrage/membership"
 )
 
-// What K3s writes on the Node of a server with an API server, and never takes away. By the
-// label kube-vip chooses who may have its address; and `k3s secrets-encrypt` wants the same
-// hash on all Nodes with it, so the old one of a host that is no server makes it fail.
+// K3s writes these on the Node of a server with an API server, and never removes them. Stale ones do
+// harm. kube-vip chooses the hosts for its address by the label. `k3s secrets-encrypt` fails unless all
+// Nodes with the label have the same hash.
 // Older K3s, such as 1.32, also writes k3sMaster.
 const (
 	k3sControlPlane = "node-role.kubernetes.io/control-plane"
@@ -21,22 +21,22 @@ const (
 	k3sHash         = "k3s.io/encryption-config-hash"
 )
 
-// Withdraw is control.Removals'. The Lease is asked after the Node was read, as
-// before a request: whoever lost it may not take back what the next holder asks for.
+// Withdraw cancels an operation's removal request. It checks the Lease after it has read the Node, as
+// Request does. So a former holder cannot cancel a request of the next one.
 //
-// On a host without a member any request is taken back: K3s would act on it as soon as the
-// host has one again. Its Node also loses its roles. K3s needs the role etcd only to remove a
-// member, and a server writes it again when it starts (pkg/etcd/metadata_controller.go).
+// On a host without a member it cancels any request, because K3s would act on it as soon as the host has
+// a member again. That Node also loses its roles. K3s needs the role etcd only to remove a member, and a
+// server writes it again when it starts (pkg/etcd/metadata_controller.go).
 func (q *Requester) Withdraw(ctx context.Context, host, operation string) error {
 	members, err := q.Members(ctx)
-	left := err == nil && !slices.ContainsFunc(members, func(m membership.Member) bool { return m.Host == host })
-	err = q.Nodes.withdraw(ctx, host, left, func(there membership.Removal) error {
-		if there.Operation != operation && !left {
-			return fmt.Errorf("it is of operation %q, not of %s", there.Operation, operation)
+	memberGone := err == nil && !slices.ContainsFunc(members, func(m membership.Member) bool { return m.Host == host })
+	err = q.Nodes.withdrawRemoval(ctx, host, memberGone, func(existing membership.Removal) error {
+		if existing.Operation != operation && !memberGone {
+			return fmt.Errorf("it is of operation %q, not of %s", existing.Operation, operation)
 		}
 		return q.Check(ctx)
 	})
-	if err != nil || !left {
+	if err != nil || !memberGone {
 		return err
 	}
 	if err := q.Demote(ctx, host); err != nil {
@@ -45,51 +45,50 @@ func (q *Requester) Withdraw(ctx context.Context, host, operation string) error 
 	return q.removeRole(ctx, host, etcdRole)
 }
 
-// withdrawals is how often a Node that others write to is written again.
-const withdrawals = 5
+// patchAttempts limits the attempts to write a Node that others keep changing.
+const patchAttempts = 5
 
-// Withdraw takes back the removal that is asked for on a Node, if may says so, with
-// all that a removal leaves behind, and reads it back. One on a Node that is not
-// there is none.
-func (n *Nodes) Withdraw(ctx context.Context, host string, may func(membership.Removal) error) error {
-	return n.withdraw(ctx, host, false, may)
+// Withdraw cancels the removal request on a Node, unless allow returns an error. It removes all
+// annotations of the removal, and reads the Node again to confirm that. A missing Node is no error.
+func (n *Nodes) Withdraw(ctx context.Context, host string, allow func(membership.Removal) error) error {
+	return n.withdrawRemoval(ctx, host, false, allow)
 }
 
-// withdraw leaves the name of the removed member on the Node of a host that has left: with
-// it K3s lets the Node be deleted even with the role etcd, and ignores a request that a
-// restored snapshot brings back.
-func (n *Nodes) withdraw(ctx context.Context, host string, left bool, may func(membership.Removal) error) error {
+// withdrawRemoval removes the annotations of a removal request from a Node, unless allow returns an
+// error. With memberGone, the name of the removed member stays. K3s then lets the Node be deleted even
+// with the role etcd, and ignores a request that a restored snapshot brings back.
+func (n *Nodes) withdrawRemoval(ctx context.Context, host string, memberGone bool, allow func(membership.Removal) error) error {
 	fail := func(err error) error { return fmt.Errorf("kube: withdraw removal of %s: %w", host, err) }
-	gone := map[string]any{k3sRemove: nil, removal: nil}
-	if !left {
+	gone := map[string]any{k3sRemove: nil, removalAnnotation: nil}
+	if !memberGone {
 		gone[k3sRemoved] = nil
 	}
-	for range withdrawals {
-		node, err := n.get(ctx, host)
+	for range patchAttempts {
+		node, err := n.readMetadata(ctx, host)
 		if errors.Is(err, errNoNode) {
 			return nil
 		}
 		if err != nil {
 			return fail(err)
 		}
-		there, is := removalOf(node)
-		if !is {
+		existing, found := parseRemoval(node)
+		if !found {
 			return nil
 		}
-		if err := may(there); err != nil {
+		if err := allow(existing); err != nil {
 			return fail(err)
 		}
-		err = n.change(ctx, node, gone)
+		err = n.patchMetadataIfUnchanged(ctx, node, gone)
 		if err != nil && !apierrors.IsConflict(err) {
 			return fail(err)
 		}
-		// Read back, or written to by somebody else meanwhile: again.
+		// The next pass confirms the write, or retries it after a conflict.
 	}
 	return fail(errors.New("others write to its Node all the time"))
 }
 
-// Demote takes away what says that a host has an API server. K3s writes it at each start of
-// one, and leaves it when the server starts without.
+// Demote removes the control-plane labels and the encryption hash from a host's Node. K3s writes them
+// whenever an API server starts, and leaves them when the server starts without one.
 func (q *Requester) Demote(ctx context.Context, host string) error {
 	if err := q.removeRole(ctx, host, k3sControlPlane, k3sHash); err != nil {
 		return err
@@ -102,8 +101,8 @@ func (q *Requester) Demote(ctx context.Context, host string) error {
 // denial does not hold up an operation.
 func (q *Requester) removeRole(ctx context.Context, host, label string, annotations ...string) error {
 	fail := func(err error) error { return fmt.Errorf("kube: remove label %s from Node %s: %w", label, host, err) }
-	for range withdrawals {
-		node, err := q.Nodes.get(ctx, host)
+	for range patchAttempts {
+		node, err := q.Nodes.readMetadata(ctx, host)
 		if errors.Is(err, errNoNode) {
 			return nil
 		}
@@ -122,7 +121,7 @@ func (q *Requester) removeRole(ctx context.Context, host, label string, annotati
 		if err := q.Check(ctx); err != nil {
 			return fail(err)
 		}
-		switch err := q.Nodes.change(ctx, node, gone, label); {
+		switch err := q.Nodes.patchMetadataIfUnchanged(ctx, node, gone, label); {
 		case apierrors.IsInvalid(err), apierrors.IsForbidden(err):
 			return nil
 		case err != nil && !apierrors.IsConflict(err):

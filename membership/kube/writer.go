@@ -18,32 +18,31 @@ import (
 )
 
 const (
-	// refresh is how old what stands on a Node may get: figures in it, and AsOf.
-	refresh = 10 * time.Minute
-	// repair is after how long the Nodes are looked at again although there is
-	// nothing new: one may have been made anew, or edited by hand.
-	repair = time.Minute
+	// annotationMaxAge is how old the figures in a Node's annotations, and AsOf, may get.
+	annotationMaxAge = 10 * time.Minute
+	// resyncInterval is how often the Nodes are read if nothing is new. Somebody may have recreated or
+	// edited one.
+	resyncInterval = time.Minute
 	// callTimeout bounds one call.
 	callTimeout = 10 * time.Second
-	// maxWaiting bounds the Events that wait for the API server; the oldest go.
-	maxWaiting = 500
-	// maxWait is when an Event is too old to be told.
-	maxWait = time.Hour
-	// A Node has at most burst Events at once, and one more each perEvent.
-	burst    = 25
-	perEvent = time.Minute
-	// longest is the longest pause after failures; each is twice the one before.
-	longest = time.Minute
+	// maxQueuedEvents limits the Events that wait for the API server. The oldest are dropped.
+	maxQueuedEvents = 500
+	// eventMaxAge is the age at which a waiting Event is dropped.
+	eventMaxAge = time.Hour
+	// A Node gets at most eventBurst Events at once, and then one in each eventInterval.
+	eventBurst    = 25
+	eventInterval = time.Minute
+	// maxBackoff is the longest pause after failures. Each pause is twice the one before.
+	maxBackoff = time.Minute
 )
 
-// Writer says on Nodes what the controller that leads measured, decided and does:
-// the annotations of Reported, and Events with the Reasons.
+// Writer publishes on Nodes what the leading controller measures, decides and does. It writes the
+// annotations of Reported, and Events with the Reasons.
 //
-// Nothing waits for it. Offer takes a round and never blocks on the API server; Run
-// writes on its own, the newest round only, each Node when something changed and
-// else every ten minutes, with a pause between two passes that grows while the API
-// server fails. Annotations and Events fail apart from each other. Events that
-// cannot be told wait, 500 of them, for an hour.
+// Nothing waits for it: Offer never blocks on the API server, and Run writes only the newest round. A
+// Node is written when something has changed, and otherwise every ten minutes. The pause between two
+// passes grows while the API server fails. Annotations and Events fail independently. Up to 500 Events
+// wait for an hour.
 type Writer struct {
 	Nodes *Nodes
 	Host  string        // the controller's, which Events name
@@ -57,25 +56,25 @@ type Writer struct {
 	now     time.Time // of the newest round
 	desired map[string]nodeAnnotations
 	waiting []nodeEvent
-	lost    int // Events, since the last pass
+	dropped int // Events, since the last pass
 	limits  map[string]*rate.Limiter
-	news    chan struct{}
+	wake    chan struct{}
 
-	written map[string]nodeAnnotations // by Node, as it stands there; Run's
-	series  seriesCache
-	trouble map[string]string // what failed last, by kind, which is logged once
+	written    map[string]nodeAnnotations // the last write to each Node; only Run uses it
+	series     seriesCache
+	lastErrors map[string]string // what failed last, by kind, which is logged once
 }
 
-// NewWriter makes one for a term of leadership.
+// NewWriter returns a Writer for one term of a leading controller.
 func NewWriter(nodes *Nodes, host string, log *slog.Logger) *Writer {
 	return &Writer{
 		Nodes: nodes, Host: host, Pace: 5 * time.Second, Log: log,
-		limits: map[string]*rate.Limiter{}, news: make(chan struct{}, 1),
-		written: map[string]nodeAnnotations{}, series: seriesCache{}, trouble: map[string]string{},
+		limits: map[string]*rate.Limiter{}, wake: make(chan struct{}, 1),
+		written: map[string]nodeAnnotations{}, series: seriesCache{}, lastErrors: map[string]string{},
 	}
 }
 
-// Offer takes one round in.
+// Offer queues the annotations and Events of a round for Run. It does not call the API server.
 func (w *Writer) Offer(in membership.Inputs, d membership.Decision) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -84,30 +83,30 @@ func (w *Writer) Offer(in membership.Inputs, d membership.Decision) {
 		round.Rollout = w.Rollout()
 	}
 	desired := annotationsOf(in, d)
-	fresh := !maps.EqualFunc(desired, w.desired, func(a, b nodeAnnotations) bool { return a.key == b.key })
+	changed := !maps.EqualFunc(desired, w.desired, func(a, b nodeAnnotations) bool { return a.key == b.key })
 	w.now, w.desired = in.Now, desired
 	for _, e := range w.events.Take(round) {
-		if e.Minor || actions[string(e.Kind)] == "" {
+		if e.Minor || eventActions[string(e.Kind)] == "" {
 			continue
 		}
-		fresh = true
+		changed = true
 		for _, host := range e.Hosts {
 			if w.limits[host] == nil {
-				w.limits[host] = rate.NewLimiter(rate.Every(perEvent), burst)
+				w.limits[host] = rate.NewLimiter(rate.Every(eventInterval), eventBurst)
 			}
 			if w.limits[host].AllowN(in.Now, 1) {
 				w.waiting = append(w.waiting, nodeEvent{e, host})
 			} else {
-				w.lost++
+				w.dropped++
 			}
 		}
 	}
-	if over := len(w.waiting) - maxWaiting; over > 0 {
-		w.waiting, w.lost = w.waiting[over:], w.lost+over
+	if over := len(w.waiting) - maxQueuedEvents; over > 0 {
+		w.waiting, w.dropped = w.waiting[over:], w.dropped+over
 	}
-	if fresh {
+	if changed {
 		select {
-		case w.news <- struct{}{}:
+		case w.wake <- struct{}{}:
 		default: // Run knows already
 		}
 	}
@@ -120,68 +119,68 @@ func (w *Writer) Run(ctx context.Context) error {
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
-		case <-w.news:
-		case <-time.After(repair):
+		case <-w.wake:
+		case <-time.After(resyncInterval):
 		}
-		err := w.pass(ctx)
+		err := w.syncNodes(ctx)
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
 		if pause = 2 * pause; err == nil {
 			pause = w.Pace
 		} else {
-			select { // try again without news
-			case w.news <- struct{}{}:
+			select { // retry even if nothing changes
+			case w.wake <- struct{}{}:
 			default:
 			}
 		}
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
-		case <-time.After(min(pause, max(longest, w.Pace))):
+		case <-time.After(min(pause, max(maxBackoff, w.Pace))):
 		}
 	}
 }
 
-// pass looks at the Nodes and writes what is to be written.
-func (w *Writer) pass(ctx context.Context) error {
+// syncNodes reads the Nodes once, updates their annotations and creates the waiting Events.
+func (w *Writer) syncNodes(ctx context.Context) error {
 	w.mu.Lock()
-	desired, lost := w.desired, w.lost
-	w.lost = 0
+	desired, dropped := w.desired, w.dropped
+	w.dropped = 0
 	w.mu.Unlock()
-	if lost > 0 {
-		w.Log.Warn("events left out: too many", "count", lost)
+	if dropped > 0 {
+		w.Log.Warn("events left out: too many", "count", dropped)
 	}
 	if desired == nil {
 		return nil
 	}
 	read, cancel := rtt.WithTimeout(ctx, callTimeout, rtt.Connect+2*rtt.Quorum)
-	nodes, err := w.Nodes.all(read)
+	nodes, err := w.Nodes.listMetadata(read)
 	cancel()
-	w.note("Nodes", err)
+	w.logFailureOrRecovery("Nodes", err)
 	if err != nil {
 		return err
 	}
-	err = w.annotate(ctx, nodes, desired)
-	w.note("annotations", err)
-	eventErr := w.emit(ctx, nodes)
-	w.note("events", eventErr)
+	err = w.syncAnnotations(ctx, nodes, desired)
+	w.logFailureOrRecovery("annotations", err)
+	eventErr := w.flushEvents(ctx, nodes)
+	w.logFailureOrRecovery("events", eventErr)
 	return errors.Join(err, eventErr)
 }
 
-// annotate goes on with the next Node where one fails, but not where none can be
-// reached.
-func (w *Writer) annotate(ctx context.Context, nodes []meta.PartialObjectMetadata, desired map[string]nodeAnnotations) error {
+// syncAnnotations writes the annotations that are wrong or too old. If one Node fails it continues with
+// the next, unless that would fail too.
+func (w *Writer) syncAnnotations(ctx context.Context, nodes []meta.PartialObjectMetadata, desired map[string]nodeAnnotations) error {
 	var failed error
-	there := map[string]bool{}
+	exists := map[string]bool{}
 	for _, node := range nodes {
-		there[node.Name] = true
+		exists[node.Name] = true
 		want, old := desired[node.Name], w.written[node.Name]
-		if old.stands(node) && old.key == want.key && want.at.Sub(old.at) < refresh {
+		if old.matchesNode(node) && old.key == want.key && want.at.Sub(old.at) < annotationMaxAge {
 			continue
 		}
 		call, cancel := rtt.WithTimeout(ctx, callTimeout, rtt.Connect+2*rtt.Quorum)
-		err := w.Nodes.annotate(call, node.Name, want)
+		err := w.Nodes.writeAnnotations(call, node.Name, want)
 		cancel()
 		switch {
 		case err == nil:
@@ -189,17 +188,17 @@ func (w *Writer) annotate(ctx context.Context, nodes []meta.PartialObjectMetadat
 		case apierrors.IsNotFound(err): // deleted since
 		default:
 			failed = w.Nodes.api.Failed("kube: annotate Node "+node.Name, err, "")
-			if unreachable(err) {
+			if affectsAllNodes(err) {
 				return failed
 			}
 		}
 	}
-	maps.DeleteFunc(w.written, func(node string, _ nodeAnnotations) bool { return !there[node] })
+	maps.DeleteFunc(w.written, func(node string, _ nodeAnnotations) bool { return !exists[node] })
 	return failed
 }
 
-// emit creates the waiting Events, in order, until one fails.
-func (w *Writer) emit(ctx context.Context, nodes []meta.PartialObjectMetadata) error {
+// flushEvents creates the waiting Events, in order, until one fails.
+func (w *Writer) flushEvents(ctx context.Context, nodes []meta.PartialObjectMetadata) error {
 	named := map[string]meta.PartialObjectMetadata{}
 	for _, node := range nodes {
 		named[node.Name] = node
@@ -212,21 +211,21 @@ func (w *Writer) emit(ctx context.Context, nodes []meta.PartialObjectMetadata) e
 		}
 		e := w.waiting[0]
 		w.waiting = w.waiting[1:]
-		late := w.now.Sub(e.At) > maxWait
+		late := w.now.Sub(e.At) > eventMaxAge
 		w.mu.Unlock()
 		node, ok := named[e.node]
 		if !ok || late {
 			continue
 		}
 		call, cancel := rtt.WithTimeout(ctx, callTimeout, rtt.Connect+2*rtt.Quorum)
-		err := w.Nodes.emit(call, w.series, node, w.Host, e)
+		err := w.Nodes.emitEvent(call, w.series, node, w.Host, e)
 		cancel()
 		if err == nil {
 			continue
 		}
 		err = w.Nodes.events.Failed("kube: make an Event on Node "+node.Name, err, "")
 		if apierrors.IsInvalid(err) || apierrors.IsBadRequest(err) {
-			w.Log.Error("event not told", "reason", string(e.Kind), "err", err) // it never will be
+			w.Log.Error("event not told", "reason", string(e.Kind), "err", err) // a retry would fail too
 			continue
 		}
 		w.mu.Lock()
@@ -236,23 +235,24 @@ func (w *Writer) emit(ctx context.Context, nodes []meta.PartialObjectMetadata) e
 	}
 }
 
-// unreachable is an error that the next Node would give too.
-func unreachable(err error) bool {
+// affectsAllNodes reports whether the next Node would give this error too: the API server does not
+// answer, or denies access.
+func affectsAllNodes(err error) bool {
 	var status apierrors.APIStatus
 	return !errors.As(err, &status) || apierrors.IsForbidden(err) || apierrors.IsUnauthorized(err)
 }
 
-// note logs what fails when it begins to, and when it works again.
-func (w *Writer) note(what string, err error) {
+// logFailureOrRecovery logs once when a kind of call begins to fail, and once when it works again.
+func (w *Writer) logFailureOrRecovery(what string, err error) {
 	text := ""
 	if err != nil {
 		text = err.Error()
 	}
-	switch old := w.trouble[what]; {
+	switch old := w.lastErrors[what]; {
 	case text != "" && old == "":
 		w.Log.Warn("not told in Kubernetes", "what", what, "err", err)
 	case text == "" && old != "":
 		w.Log.Info("told in Kubernetes again", "what", what)
 	}
-	w.trouble[what] = text
+	w.lastErrors[what] = text
 }
