@@ -33,8 +33,9 @@ type Cluster struct {
 	guard func(context.Context) error
 }
 
-// minFree is the usual freePercent. With less the next writes would raise the alarm again.
-const minFree = 5
+// defaultFreePercent is the freePercent of a repair that the owner runs. With less, the next writes
+// would raise the alarm again.
+const defaultFreePercent = 5
 
 // member is a connection to one member.
 type member struct {
@@ -43,12 +44,13 @@ type member struct {
 	config etcd.Config
 }
 
-// Open prepares a connection to each member that answered. The view is the observation's, with what else is known.
+// Open prepares a connection to each member that answered in ob. v is the view of that observation, to
+// which the caller may have added facts.
 func Open(cfg etcd.Config, ob etcd.Observation, v membership.View, timeout time.Duration, progress func(string)) (*Cluster, error) {
 	if len(ob.Clusters) > 1 || len(ob.Members) == 0 {
 		return nil, errors.New(ob.Error + ": see suffrage status, or suffrage observe")
 	}
-	c := &Cluster{View: v, Timeout: timeout, Progress: progress, freePercent: minFree, guard: func(context.Context) error { return nil }}
+	c := &Cluster{View: v, Timeout: timeout, Progress: progress, freePercent: defaultFreePercent, guard: func(context.Context) error { return nil }}
 	for _, m := range v.Members {
 		url := ob.Reached[m.ID]
 		if url == "" {
@@ -83,19 +85,19 @@ func (c *Cluster) Close() {
 	}
 }
 
-func (c *Cluster) printf(format string, args ...any) {
+func (c *Cluster) reportProgress(format string, args ...any) {
 	if c.Progress != nil {
 		c.Progress(fmt.Sprintf(format, args...))
 	}
 }
 
-// voters are the voters that answered through a quorum.
-func (c *Cluster) voters() []member {
+// respondingVoters returns the voters that answered through a quorum, the leader last.
+func (c *Cluster) respondingVoters() []member {
 	return slices.DeleteFunc(slices.Clone(c.members), func(m member) bool { return m.Learner || !m.Responding })
 }
 
-// call runs one call within a timeout. Its error names the member.
-func (m member) call(ctx context.Context, timeout time.Duration, what string, do func(context.Context) error) error {
+// callWithTimeout runs one call to the member. An error names what was tried, and the member.
+func (m member) callWithTimeout(ctx context.Context, timeout time.Duration, what string, do func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	switch err := do(ctx); {
@@ -108,9 +110,9 @@ func (m member) call(ctx context.Context, timeout time.Duration, what string, do
 	}
 }
 
-// status reads the member's present state, and checks that the same member answers.
-func (m member) status(ctx context.Context, timeout time.Duration) (s *clientv3.StatusResponse, err error) {
-	err = m.call(ctx, timeout, "read the status", func(ctx context.Context) error {
+// readStatus reads the member's present state, and checks that the same member answers.
+func (m member) readStatus(ctx context.Context, timeout time.Duration) (s *clientv3.StatusResponse, err error) {
+	err = m.callWithTimeout(ctx, timeout, "read the status", func(ctx context.Context) error {
 		if s, err = m.Status(ctx, m.config.Endpoints[0]); err == nil && etcd.ID(s.Header.GetMemberId()) != m.ID {
 			return etcd.ErrOtherMember
 		}

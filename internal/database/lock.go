@@ -32,29 +32,31 @@ const (
 
 var errLockLost = errors.New("another repair has taken over")
 
-// roles is etcd's list of roles. After an error, an add or a remove may still take effect.
-type roles interface {
-	list(ctx context.Context) ([]string, error)
-	add(ctx context.Context, name string) error
-	remove(ctx context.Context, name string) error
+// roleStore is etcd's list of roles. After an error, an add or a remove may still take effect.
+type roleStore interface {
+	listRoles(ctx context.Context) ([]string, error)
+	addRole(ctx context.Context, name string) error
+	removeRole(ctx context.Context, name string) error
 }
 
-type lock struct {
-	roles   roles
+// repairLock lets only one repair run at a time. It works while etcd is full.
+type repairLock struct {
+	roles   roleStore
 	id, who string
 
-	mu    sync.Mutex
-	count int
-	held  string // the last role that was confirmed
+	mu            sync.Mutex
+	count         int
+	confirmedRole string // the last role that was confirmed
 }
 
-func newLock(r roles, who string) *lock {
-	return &lock{roles: r, id: rolePrefix + rand.Text() + " ", who: who}
+// newRepairLock returns a lock that is not held yet. Other repairs show who while they wait for it.
+func newRepairLock(r roleStore, who string) *repairLock {
+	return &repairLock{roles: r, id: rolePrefix + rand.Text() + " ", who: who}
 }
 
-// list returns this repair's roles and those of other repairs.
-func (l *lock) list(ctx context.Context) (own, others []string, err error) {
-	all, err := l.roles.list(ctx)
+// listLockRoles returns this repair's roles and those of other repairs.
+func (l *repairLock) listLockRoles(ctx context.Context) (own, others []string, err error) {
+	all, err := l.roles.listRoles(ctx)
 	for _, name := range all {
 		if strings.HasPrefix(name, l.id) {
 			own = append(own, name)
@@ -65,77 +67,82 @@ func (l *lock) list(ctx context.Context) (own, others []string, err error) {
 	return own, others, err
 }
 
-func (l *lock) addNext(ctx context.Context) (name string, err error) {
+// addNextRole adds this repair's role with the next count, and returns its name.
+func (l *repairLock) addNextRole(ctx context.Context) (name string, err error) {
 	l.count++
 	name = fmt.Sprintf("%s%d %s", l.id, l.count, l.who)
-	return name, l.roles.add(ctx, name)
+	return name, l.roles.addRole(ctx, name)
 }
 
-func (l *lock) removeAll(ctx context.Context, names []string) (err error) {
+// removeRoles tries to delete each of the roles, even if one deletion fails.
+func (l *repairLock) removeRoles(ctx context.Context, names []string) (err error) {
 	for _, name := range names {
-		err = errors.Join(err, l.roles.remove(ctx, name))
+		err = errors.Join(err, l.roles.removeRole(ctx, name))
 	}
 	return err
 }
 
-// take waits for the lock. It calls waiting once, with the one who holds it.
-func (l *lock) take(ctx context.Context, waiting func(who string)) error {
-	seen := map[string]time.Time{}
+// acquire waits for the lock, and deletes the roles of repairs that have stopped renewing it. If it has
+// to wait, it calls waiting once with the name of the holder.
+func (l *repairLock) acquire(ctx context.Context, waiting func(who string)) error {
+	firstSeen := map[string]time.Time{}
 	for {
-		own, others, err := l.list(ctx)
+		own, others, err := l.listLockRoles(ctx)
 		if err == nil && len(others) == 0 {
-			if l.held, err = l.addNext(ctx); err == nil {
-				own, others, err = l.list(ctx)
+			if l.confirmedRole, err = l.addNextRole(ctx); err == nil {
+				own, others, err = l.listLockRoles(ctx)
 			}
-			if err == nil && len(others) == 0 && slices.Contains(own, l.held) {
+			if err == nil && len(others) == 0 && slices.Contains(own, l.confirmedRole) {
 				return nil
 			}
 		}
 		if err != nil {
 			return err
 		}
-		if len(seen) == 0 && len(others) > 0 {
+		if len(firstSeen) == 0 && len(others) > 0 {
 			parts := strings.SplitN(others[0], " ", 4)
 			waiting(text.Clip(text.Line(parts[len(parts)-1]), 60))
 		}
 		for _, name := range others {
-			if seen[name].IsZero() {
-				seen[name] = time.Now()
-			} else if time.Since(seen[name]) > lockTimeout {
+			if firstSeen[name].IsZero() {
+				firstSeen[name] = time.Now()
+			} else if time.Since(firstSeen[name]) > lockTimeout {
 				own = append(own, name)
 			}
 		}
-		if err := l.removeAll(ctx, own); err != nil {
+		if err := l.removeRoles(ctx, own); err != nil {
 			return err
 		}
-		if !poll.Sleep(ctx, renewEvery/4+mathrand.N(renewEvery/2)) { // two that met do not meet again
+		if !poll.Sleep(ctx, renewEvery/4+mathrand.N(renewEvery/2)) { // random, so that two repairs do not collide again
 			return ctx.Err()
 		}
 	}
 }
 
-// renew proves that the lock was held all the time. After that, nobody takes it for lockTimeout.
-func (l *lock) renew(ctx context.Context) error {
+// renew replaces this repair's role with the next one, so nobody takes the lock for lockTimeout. It
+// returns errLockLost unless the lock was held without a gap.
+func (l *repairLock) renew(ctx context.Context) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	next, err := l.addNext(ctx)
+	next, err := l.addNextRole(ctx)
 	if err != nil {
 		return err
 	}
-	own, _, err := l.list(ctx)
+	own, _, err := l.listLockRoles(ctx)
 	if err != nil {
 		return err
 	}
 	older := slices.DeleteFunc(slices.Clone(own), func(name string) bool { return name == next })
-	if !slices.Contains(older, l.held) || len(older) == len(own) {
-		return errors.Join(errLockLost, l.removeAll(ctx, own))
+	if !slices.Contains(older, l.confirmedRole) || len(older) == len(own) {
+		return errors.Join(errLockLost, l.removeRoles(ctx, own))
 	}
-	l.held = next
-	return l.removeAll(ctx, older)
+	l.confirmedRole = next
+	return l.removeRoles(ctx, older)
 }
 
-// hold runs do with the lock. do calls renew before each step that must not overlap another repair's.
-func (l *lock) hold(ctx context.Context, waiting func(who string), do func() error) error {
+// runLocked acquires the lock, renews it while do runs, and releases it. do has to call renew before
+// each step that must not overlap with another repair.
+func (l *repairLock) runLocked(ctx context.Context, waiting func(who string), do func() error) error {
 	renewing, stop := context.WithCancel(context.WithoutCancel(ctx))
 	var renewer sync.WaitGroup
 	defer func() {
@@ -143,10 +150,10 @@ func (l *lock) hold(ctx context.Context, waiting func(who string), do func() err
 		renewer.Wait()
 		release, cancel := rtt.WithTimeout(context.WithoutCancel(ctx), 2*renewEvery, 2*rtt.Quorum)
 		defer cancel()
-		own, _, _ := l.list(release) // if this fails, the next repair deletes the role
-		_ = l.removeAll(release, own)
+		own, _, _ := l.listLockRoles(release) // if this fails, the next repair deletes the role
+		_ = l.removeRoles(release, own)
 	}()
-	if err := l.take(ctx, waiting); err != nil {
+	if err := l.acquire(ctx, waiting); err != nil {
 		return err
 	}
 	renewer.Go(func() {
@@ -156,16 +163,18 @@ func (l *lock) hold(ctx context.Context, waiting func(who string), do func() err
 	return do()
 }
 
-// clusterRoles calls any voter that answers. One that defragments does not, so the last good one goes first.
+// clusterRoles is the roleStore of a real cluster.
 type clusterRoles struct {
 	voters  []member
 	timeout time.Duration
 }
 
-func (r *clusterRoles) call(ctx context.Context, do func(context.Context, member) error) (err error) {
+// callAnyVoter tries the voters in turn until a call succeeds. A voter that defragments does not answer,
+// so the one that answered last goes first.
+func (r *clusterRoles) callAnyVoter(ctx context.Context, do func(context.Context, member) error) (err error) {
 	for range r.voters {
 		m := r.voters[0]
-		if err = m.call(ctx, r.timeout, "use the repair lock", func(ctx context.Context) error { return do(ctx, m) }); err == nil {
+		if err = m.callWithTimeout(ctx, r.timeout, "use the repair lock", func(ctx context.Context) error { return do(ctx, m) }); err == nil {
 			return nil
 		}
 		r.voters = append(r.voters[1:], m)
@@ -173,8 +182,8 @@ func (r *clusterRoles) call(ctx context.Context, do func(context.Context, member
 	return err
 }
 
-func (r *clusterRoles) list(ctx context.Context) (names []string, err error) {
-	err = r.call(ctx, func(ctx context.Context, m member) error {
+func (r *clusterRoles) listRoles(ctx context.Context) (names []string, err error) {
+	err = r.callAnyVoter(ctx, func(ctx context.Context, m member) error {
 		list, err := m.RoleList(ctx)
 		if err == nil {
 			names = list.Roles
@@ -184,22 +193,24 @@ func (r *clusterRoles) list(ctx context.Context) (names []string, err error) {
 	return names, err
 }
 
-func (r *clusterRoles) add(ctx context.Context, name string) error {
-	return r.call(ctx, func(ctx context.Context, m member) error {
+// addRole adds a role. It is no error if the role exists, because an earlier attempt may have added it.
+func (r *clusterRoles) addRole(ctx context.Context, name string) error {
+	return r.callAnyVoter(ctx, func(ctx context.Context, m member) error {
 		_, err := m.RoleAdd(ctx, name)
-		return unless(err, rpctypes.ErrRoleAlreadyExist)
+		return ignoreError(err, rpctypes.ErrRoleAlreadyExist)
 	})
 }
 
-func (r *clusterRoles) remove(ctx context.Context, name string) error {
-	return r.call(ctx, func(ctx context.Context, m member) error {
+// removeRole deletes a role. It is no error if the role is gone already.
+func (r *clusterRoles) removeRole(ctx context.Context, name string) error {
+	return r.callAnyVoter(ctx, func(ctx context.Context, m member) error {
 		_, err := m.RoleDelete(ctx, name)
-		return unless(err, rpctypes.ErrRoleNotFound)
+		return ignoreError(err, rpctypes.ErrRoleNotFound)
 	})
 }
 
-// unless returns err, unless it is the harmless one.
-func unless(err, harmless error) error {
+// ignoreError returns nil if err is the harmless error, and otherwise err.
+func ignoreError(err, harmless error) error {
 	if errors.Is(err, harmless) {
 		return nil
 	}

@@ -37,16 +37,16 @@ func (r slowRoles) call(do func()) error {
 	return nil
 }
 
-func (r slowRoles) list(context.Context) (names []string, err error) {
+func (r slowRoles) listRoles(context.Context) (names []string, err error) {
 	err = r.call(func() { names = slices.Sorted(maps.Keys(r.names)) })
 	return names, err
 }
 
-func (r slowRoles) add(_ context.Context, name string) error {
+func (r slowRoles) addRole(_ context.Context, name string) error {
 	return r.call(func() { r.names[name] = true })
 }
 
-func (r slowRoles) remove(_ context.Context, name string) error {
+func (r slowRoles) removeRole(_ context.Context, name string) error {
 	return r.call(func() { delete(r.names, name) })
 }
 
@@ -61,11 +61,11 @@ func TestLockExcludes(t *testing.T) {
 			var all sync.WaitGroup
 			for n := range 4 {
 				random := rand.New(rand.NewPCG(seed, uint64(n)))
-				l := newLock(slowRoles{table,
+				l := newRepairLock(slowRoles{table,
 					func() time.Duration { return time.Duration(random.IntN(50)) * time.Millisecond },
 					func() bool { return random.IntN(15) == 0 }}, fmt.Sprint("h", n))
 				all.Go(func() {
-					for l.take(t.Context(), func(string) {}) != nil {
+					for l.acquire(t.Context(), func(string) {}) != nil {
 					}
 					mu.Lock()
 					if time.Since(renewed) < lockTimeout {
@@ -102,7 +102,7 @@ func TestLockIsHeldThroughLongSteps(t *testing.T) {
 		var all sync.WaitGroup
 		for _, who := range []string{"ann@h1", "bob at\x1bh2"} {
 			all.Go(func() {
-				err := newLock(quick, who).hold(t.Context(), func(other string) { note("waits for " + other) }, func() error {
+				err := newRepairLock(quick, who).runLocked(t.Context(), func(other string) { note("waits for " + other) }, func() error {
 					note("begin")
 					time.Sleep(time.Hour)
 					note("end")

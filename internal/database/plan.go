@@ -28,10 +28,11 @@ type Plan struct {
 // ErrNotFull means that there is nothing to repair.
 var ErrNotFull = errors.New("the database is not full")
 
-// Plan changes nothing.
+// Plan works out what a repair would do, and changes nothing. It returns ErrNotFull if no repair is
+// needed.
 func (c *Cluster) Plan(ctx context.Context) (Plan, error) {
 	v, p := c.View, Plan{Absent: []string{}}
-	if v.Error != "" || len(c.voters()) == 0 {
+	if v.Error != "" || len(c.respondingVoters()) == 0 {
 		return p, errors.New("a repair needs a quorum, and there is none: start the voters that do not answer (docs/5-trouble/recovery.md)")
 	}
 	if slices.ContainsFunc(v.Alarms, func(a membership.Alarm) bool { return a.Kind != "NOSPACE" }) {
@@ -51,30 +52,31 @@ func (c *Cluster) Plan(ctx context.Context) (Plan, error) {
 		return p, ErrNotFull
 	}
 	if p.Full {
-		lacking, err := c.lacking(ctx)
+		full, err := c.findFullMembers(ctx)
 		if err != nil {
 			return p, err
 		}
-		if len(lacking) == 0 {
+		if len(full) == 0 {
 			return p, nil // the quota was raised, so the history can stay
 		}
 	}
 	var err error
-	p.DropFrom, p.DropTo, err = c.history(ctx)
+	p.DropFrom, p.DropTo, err = c.findRevisionRange(ctx)
 	return p, err
 }
 
 // writeOverhead is what etcd adds to each write when it checks the quota (server/storage/quota.go).
 const writeOverhead = 256
 
-// checkKey is never written.
+// checkKey is the key for test reads and test writes. It is never stored.
 const checkKey = "/suffrage/check"
 
-// history returns the oldest revision that can be read, and the present one.
-func (c *Cluster) history(ctx context.Context) (oldest, present int64, err error) {
-	m := c.voters()[0]
+// findRevisionRange returns the oldest revision that is not compacted, and the present one. It finds the
+// oldest by a binary search.
+func (c *Cluster) findRevisionRange(ctx context.Context) (oldest, present int64, err error) {
+	m := c.respondingVoters()[0]
 	read := func(revision int64) (r *clientv3.GetResponse, err error) {
-		err = m.call(ctx, c.Timeout, "read the history", func(ctx context.Context) error {
+		err = m.callWithTimeout(ctx, c.Timeout, "read the history", func(ctx context.Context) error {
 			r, err = m.Get(ctx, checkKey, clientv3.WithCountOnly(), clientv3.WithRev(revision))
 			return err
 		})
@@ -98,11 +100,11 @@ func (c *Cluster) history(ctx context.Context) (oldest, present int64, err error
 	return oldest, present, nil
 }
 
-// refresh reads the members' present sizes. It fails if one has stopped answering.
-func (c *Cluster) refresh(ctx context.Context) error {
+// refreshSizes reads the members' present sizes. It fails if one has stopped answering.
+func (c *Cluster) refreshSizes(ctx context.Context) error {
 	for i := range c.members {
 		if m := &c.members[i]; m.Responding {
-			s, err := m.status(ctx, c.Timeout)
+			s, err := m.readStatus(ctx, c.Timeout)
 			if err != nil {
 				return err
 			}
@@ -112,18 +114,20 @@ func (c *Cluster) refresh(ctx context.Context) error {
 	return nil
 }
 
-// fits reports whether a file leaves enough of a quota free. A negative quota means none.
-func (c *Cluster) fits(size, quota int64) bool {
+// leavesEnoughFree reports whether a database of this size leaves freePercent of the quota free. A
+// negative quota means no limit.
+func (c *Cluster) leavesEnoughFree(size, quota int64) bool {
 	return quota < 0 || float64(size) <= float64(quota)*float64(100-c.freePercent)/100
 }
 
-// lacking names the members without room.
-func (c *Cluster) lacking(ctx context.Context) (ids []string, err error) {
-	if err := c.refresh(ctx); err != nil {
+// findFullMembers refreshes the sizes, and returns the IDs of the responding members that have too
+// little room.
+func (c *Cluster) findFullMembers(ctx context.Context) (ids []string, err error) {
+	if err := c.refreshSizes(ctx); err != nil {
 		return nil, err
 	}
 	for _, m := range c.members {
-		room := !m.Responding || c.fits(m.DBSize, m.Quota)
+		room := !m.Responding || c.leavesEnoughFree(m.DBSize, m.Quota)
 		if m.Responding && m.Quota == 0 {
 			if room, err = c.probeRoom(ctx, m); err != nil {
 				return nil, err
@@ -142,23 +146,24 @@ func (c *Cluster) probeRoom(ctx context.Context, m member) (bool, error) {
 	if m.Learner { // it takes no put
 		return true, nil
 	}
-	err := m.call(ctx, c.Timeout, "check for room", func(ctx context.Context) error {
+	err := m.callWithTimeout(ctx, c.Timeout, "check for room", func(ctx context.Context) error {
 		_, err := m.Put(ctx, "", string(make([]byte, 1<<20)))
-		return unless(err, rpctypes.ErrEmptyKey)
+		return ignoreError(err, rpctypes.ErrEmptyKey)
 	})
-	return err == nil, unless(err, rpctypes.ErrNoSpace)
+	return err == nil, ignoreError(err, rpctypes.ErrNoSpace)
 }
 
-// obstacle says why a member must not be defragmented, or returns "".
-func obstacle(m membership.Member, h membership.Host) string {
+// findDefragObstacle returns why a member must not be defragmented, or "". It may be a learner, lack
+// disk space, or run an unsafe version of etcd.
+func findDefragObstacle(m membership.Member, h membership.Host) string {
 	const logRoom = 128 << 20 // etcd's next log files
 	if m.Learner {
 		return "etcd does not defragment a learner"
 	}
 	if need := m.DBInUse + m.DBInUse/10 + logRoom; h.Reachable && h.Facts.Disk != "" && h.Facts.DiskFree < need {
-		return fmt.Sprintf("its disk has %s free, and the copy needs %s", size(h.Facts.DiskFree), size(need))
+		return fmt.Sprintf("its disk has %s free, and the copy needs %s", formatBytes(h.Facts.DiskFree), formatBytes(need))
 	}
 	return membership.DefragUnsafe(m.Version)
 }
 
-func size(n int64) string { return fitness.Figure(n).Text("B") }
+func formatBytes(n int64) string { return fitness.Figure(n).Text("B") }

@@ -14,7 +14,7 @@ import (
 	"suffrage/internal/text"
 )
 
-// Prefix is what the present keys below one prefix take.
+// Prefix sums up the present keys below one prefix.
 type Prefix struct {
 	Prefix string `json:"prefix"`
 	Keys   int64  `json:"keys"`
@@ -45,7 +45,7 @@ func (c *Cluster) Prefixes(ctx context.Context, top int) ([]Prefix, error) {
 	reported, read := time.Now(), int64(0)
 	for from, limit := "\x00", int64(8); ; {
 		var page *clientv3.GetResponse
-		err := m.call(ctx, max(c.Timeout, time.Minute), "read the keys", func(ctx context.Context) (err error) {
+		err := m.callWithTimeout(ctx, max(c.Timeout, time.Minute), "read the keys", func(ctx context.Context) (err error) {
 			// Not the client's own KV, which repeats a slow read.
 			page, err = clientv3.NewKV(m.Client).Get(ctx, from, clientv3.WithFromKey(), clientv3.WithLimit(limit), clientv3.WithSerializable())
 			return err
@@ -60,11 +60,11 @@ func (c *Cluster) Prefixes(ctx context.Context, top int) ([]Prefix, error) {
 			from = string(kv.Key) + "\x00"
 		}
 		if !page.More || len(page.Kvs) == 0 {
-			return sums.largest(top), nil
+			return sums.listLargest(top), nil
 		}
 		if read += int64(len(page.Kvs)); time.Since(reported) > 2*time.Second {
 			reported = time.Now().Add(3 * time.Second)
-			c.printf("Read %d of %d keys", read, read+page.Count-int64(len(page.Kvs)))
+			c.reportProgress("Read %d of %d keys", read, read+page.Count-int64(len(page.Kvs)))
 		}
 		limit = min(max(limit*pageBytes/int64(size), 1), 2*limit, pageKeys)
 	}
@@ -92,6 +92,8 @@ func prefixOf(key []byte) string {
 
 type prefixSums map[string]Prefix
 
+// add adds p to the sum of its prefix. Beyond maxPrefixes, new prefixes share one row, which limits the
+// memory.
 func (s prefixSums) add(p Prefix) {
 	if _, known := s[p.Prefix]; !known && len(s) >= maxPrefixes {
 		p.Prefix = otherPrefix
@@ -99,11 +101,13 @@ func (s prefixSums) add(p Prefix) {
 	s[p.Prefix] = p.plus(s[p.Prefix])
 }
 
+// plus returns p with the keys, bytes and writes of q added.
 func (p Prefix) plus(q Prefix) Prefix {
 	return Prefix{p.Prefix, p.Keys + q.Keys, p.Bytes + q.Bytes, p.Writes + q.Writes}
 }
 
-func (s prefixSums) largest(top int) []Prefix {
+// listLargest returns the top prefixes by size, and one more row that sums up the rest.
+func (s prefixSums) listLargest(top int) []Prefix {
 	out, other := []Prefix{}, Prefix{Prefix: otherPrefix}
 	for _, p := range slices.SortedFunc(maps.Values(s), func(a, b Prefix) int {
 		return cmp.Or(cmp.Compare(b.Bytes, a.Bytes), cmp.Compare(a.Prefix, b.Prefix))

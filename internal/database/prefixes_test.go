@@ -48,7 +48,7 @@ func TestPrefixesAreBounded(t *testing.T) {
 		sums.add(Prefix{fmt.Sprint(n), 1, min(n, 1) + 7*max(0, 3-n), 2})
 	}
 	want := []Prefix{{"0", 1, 21, 2}, {"1", 1, 15, 2}, {otherPrefix, maxPrefixes + 3, maxPrefixes + 10, 2 * (maxPrefixes + 3)}}
-	if got := sums.largest(2); !slices.Equal(got, want) || len(sums) > maxPrefixes+1 {
+	if got := sums.listLargest(2); !slices.Equal(got, want) || len(sums) > maxPrefixes+1 {
 		t.Errorf("got %v of %d sums, want %v", got, len(sums), want)
 	}
 }

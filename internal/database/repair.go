@@ -50,80 +50,86 @@ type RepairedMember struct {
 	Obstacle string `json:"obstacle,omitempty"`
 }
 
-// slowCall bounds a compaction or a defragmentation. They take minutes for 8 GiB on a slow disk.
-const slowCall = time.Hour
+// slowCallTimeout bounds a compaction or a defragmentation. They take minutes for 8 GiB on a slow disk.
+const slowCallTimeout = time.Hour
 
 // Repair carries out the plan. If there is still no room afterwards, the alarm stays and there is no error.
 func (c *Cluster) Repair(ctx context.Context, r Repair) (Repaired, error) {
 	done := Repaired{Plan: r.Plan, Members: []RepairedMember{}}
 	l := c.newLock(r.By)
-	err := l.hold(ctx, c.sayWaiting, func() error { return c.repair(ctx, r, l, &done) })
+	err := l.runLocked(ctx, c.reportLockWait, func() error { return c.runRepairSteps(ctx, r, l, &done) })
 	return done, err
 }
 
-func (c *Cluster) newLock(who string) *lock {
-	return newLock(&clusterRoles{c.voters(), min(c.Timeout, lockTimeout/5)}, who)
+// newLock returns a repair lock in this cluster. Its calls time out early enough to try another voter
+// before the lock expires.
+func (c *Cluster) newLock(who string) *repairLock {
+	return newRepairLock(&clusterRoles{c.respondingVoters(), min(c.Timeout, lockTimeout/5)}, who)
 }
 
-func (c *Cluster) sayWaiting(who string) {
-	c.printf("Waiting for the repair by %s; if it is dead, this takes %v", who, lockTimeout)
+// reportLockWait tells the owner whose repair holds the lock.
+func (c *Cluster) reportLockWait(who string) {
+	c.reportProgress("Waiting for the repair by %s; if it is dead, this takes %v", who, lockTimeout)
 }
 
-func (c *Cluster) repair(ctx context.Context, r Repair, l *lock, done *Repaired) (err error) {
-	var lacking []string
+// runRepairSteps frees space as planned, and clears the alarm if every member then has room. It writes
+// the results into done. The caller holds the lock.
+func (c *Cluster) runRepairSteps(ctx context.Context, r Repair, l *repairLock, done *Repaired) (err error) {
+	var full []string
 	if r.Plan.Full { // another repair may have made room meanwhile
-		if lacking, err = c.lacking(ctx); err != nil {
+		if full, err = c.findFullMembers(ctx); err != nil {
 			return err
 		}
 	}
 	before, obstacles := slices.Clone(c.members), map[string]string{}
-	if r.Plan.DropTo > 0 && (!r.Plan.Full || len(lacking) > 0) {
+	if r.Plan.DropTo > 0 && (!r.Plan.Full || len(full) > 0) {
 		if r.SnapshotDir != "" {
-			if done.Snapshot, err = c.save(ctx, r.SnapshotDir); err != nil {
+			if done.Snapshot, err = c.saveSnapshot(ctx, r.SnapshotDir); err != nil {
 				return err
 			}
 		}
-		if err := c.compact(ctx, r.Plan.DropTo); err != nil {
+		if err := c.compactHistory(ctx, r.Plan.DropTo); err != nil {
 			return err
 		}
 		if r.Plan.Full {
-			if err := c.defragment(ctx, l, r.Force, obstacles); err != nil {
+			if err := c.defragmentMembers(ctx, l, r.Force, obstacles); err != nil {
 				return err
 			}
 		}
 	}
 	if r.Plan.Full {
-		lacking, err = c.lacking(ctx)
+		full, err = c.findFullMembers(ctx)
 	} else {
-		err = c.refresh(ctx)
+		err = c.refreshSizes(ctx)
 	}
 	if err != nil {
 		return err
 	}
 	for i, m := range c.members {
 		if m.Responding {
-			room := !slices.Contains(lacking, m.ID)
+			room := !slices.Contains(full, m.ID)
 			done.Members = append(done.Members, RepairedMember{m.Label(), before[i].DBSize, m.DBSize, m.DBInUse, m.Quota, room, obstacles[m.ID]})
 		}
 	}
-	if r.Plan.Full && len(lacking) == 0 {
+	if r.Plan.Full && len(full) == 0 {
 		if err := c.guard(ctx); err != nil {
 			return err
 		}
 		if err = l.renew(ctx); err == nil {
-			err = c.disarm(ctx)
+			err = c.clearNoSpaceAlarms(ctx)
 		}
 	}
-	done.Writable = err == nil && len(lacking) == 0
+	done.Writable = err == nil && len(full) == 0
 	return err
 }
 
 // ErrNoSnapshot is wrapped by the error of a snapshot that failed. Nothing was changed then.
 var ErrNoSnapshot = errors.New("no snapshot was saved")
 
-func (c *Cluster) save(ctx context.Context, dir string) (path string, err error) {
-	m := c.voters()[0]
-	c.printf("Saving a snapshot of %s (%s)", m.Label(), size(m.DBSize))
+// saveSnapshot saves a snapshot of one voter in dir, of a follower if possible.
+func (c *Cluster) saveSnapshot(ctx context.Context, dir string) (path string, err error) {
+	m := c.respondingVoters()[0]
+	c.reportProgress("Saving a snapshot of %s (%s)", m.Label(), formatBytes(m.DBSize))
 	src := snapshots.Source{Host: m.Host, Member: m.ID, Etcd: m.config}
 	if src.Host == "" {
 		src.Host = m.ID
@@ -135,14 +141,15 @@ func (c *Cluster) save(ctx context.Context, dir string) (path string, err error)
 	return saved.Path, nil
 }
 
-// compact drops the history before a revision. One call does that on all members, but waits only for its own.
-// A second call is refused as done, and waits too (updateCompactRev in server/storage/mvcc).
-func (c *Cluster) compact(ctx context.Context, revision int64) error {
-	c.printf("Compacting to revision %d", revision)
-	for _, m := range c.voters() {
-		err := m.call(ctx, slowCall, "compact", func(ctx context.Context) error {
+// compactHistory drops the history before a revision, and waits until every responding voter has done
+// so. One call compacts all members, but waits only for the member that got it. The others refuse their
+// calls as already done, but they wait too (updateCompactRev in server/storage/mvcc).
+func (c *Cluster) compactHistory(ctx context.Context, revision int64) error {
+	c.reportProgress("Compacting to revision %d", revision)
+	for _, m := range c.respondingVoters() {
+		err := m.callWithTimeout(ctx, slowCallTimeout, "compact", func(ctx context.Context) error {
 			_, err := m.Compact(ctx, revision, clientv3.WithCompactPhysical())
-			return unless(err, rpctypes.ErrCompacted)
+			return ignoreError(err, rpctypes.ErrCompacted)
 		})
 		if err != nil {
 			return err
@@ -151,38 +158,39 @@ func (c *Cluster) compact(ctx context.Context, revision int64) error {
 	return nil
 }
 
-// defragment goes through the members that lack room or can gain a quarter, the leader last. A member keeps voting meanwhile, but
-// serves nothing. So all must answer before the next one starts.
-func (c *Cluster) defragment(ctx context.Context, l *lock, force bool, obstacles map[string]string) error {
+// defragmentMembers defragments each member that lacks room or can shrink by a quarter, the leader last.
+// It notes in obstacles why it had to skip one. A member keeps voting meanwhile, but serves nothing. So
+// all must answer before the next one starts.
+func (c *Cluster) defragmentMembers(ctx context.Context, l *repairLock, force bool, obstacles map[string]string) error {
 	for i := range c.members {
-		lacking, err := c.lacking(ctx)
+		full, err := c.findFullMembers(ctx)
 		if err != nil {
 			return err
 		}
 		m := c.members[i]
-		if !m.Responding || !slices.Contains(lacking, m.ID) && m.DBInUse > m.DBSize*3/4 {
+		if !m.Responding || !slices.Contains(full, m.ID) && m.DBInUse > m.DBSize*3/4 {
 			continue
 		}
 		if err := c.guard(ctx); err != nil {
 			return err
 		}
-		in, err := c.look(ctx) // each time, because the snapshot takes space and a defragmentation takes minutes
+		in, err := c.gatherInputs(ctx) // each time, because the snapshot takes space and a defragmentation takes minutes
 		if err != nil {
 			return err
 		}
 		h, _ := in.View.HostNamed(m.Host)
-		if obstacles[m.ID] = obstacle(m.Member, h); obstacles[m.ID] != "" {
+		if obstacles[m.ID] = findDefragObstacle(m.Member, h); obstacles[m.ID] != "" {
 			continue
 		}
-		if held := membership.CanRepair(in, m.Member); len(held) > 0 && !force {
-			return fmt.Errorf("%w to defragment %s: %s", ErrUnsafe, m.Label(), held[0])
+		if refusals := membership.CanRepair(in, m.Member); len(refusals) > 0 && !force {
+			return fmt.Errorf("%w to defragment %s: %s", ErrUnsafe, m.Label(), refusals[0])
 		}
-		c.printf("Defragmenting %s (%s, of which %s are in use)", m.Label(), size(m.DBSize), size(m.DBInUse))
+		c.reportProgress("Defragmenting %s (%s, of which %s are in use)", m.Label(), formatBytes(m.DBSize), formatBytes(m.DBInUse))
 		if err := l.renew(ctx); err != nil {
 			return err
 		}
 		// etcd would go on after Ctrl-C, so the lock must stay until the end.
-		err = m.call(context.WithoutCancel(ctx), slowCall, "defragment", func(ctx context.Context) error {
+		err = m.callWithTimeout(context.WithoutCancel(ctx), slowCallTimeout, "defragment", func(ctx context.Context) error {
 			_, err := m.Defragment(ctx, m.config.Endpoints[0])
 			return err
 		})
@@ -196,8 +204,8 @@ func (c *Cluster) defragment(ctx context.Context, l *lock, force bool, obstacles
 // ErrUnsafe is wrapped by the error of a repair that stopped because of another voter.
 var ErrUnsafe = errors.New("it is not safe")
 
-// look returns the present state of the hosts, with the members that the repair began with.
-func (c *Cluster) look(ctx context.Context) (in membership.Inputs, err error) {
+// gatherInputs returns the present state of the hosts, with the members that the repair began with.
+func (c *Cluster) gatherInputs(ctx context.Context) (in membership.Inputs, err error) {
 	if c.Inputs != nil {
 		in, err = c.Inputs(ctx)
 	}
@@ -206,11 +214,11 @@ func (c *Cluster) look(ctx context.Context) (in membership.Inputs, err error) {
 	return in, err
 }
 
-// disarm clears every NOSPACE alarm, also those of absent or former members, and proves that writes pass.
-func (c *Cluster) disarm(ctx context.Context) error {
-	c.printf("Clearing the alarm")
-	first := c.voters()[0]
-	err := first.call(ctx, 2*c.Timeout, "clear the alarm", func(ctx context.Context) error {
+// clearNoSpaceAlarms clears every NOSPACE alarm, also those of absent or former members, and proves that writes pass.
+func (c *Cluster) clearNoSpaceAlarms(ctx context.Context) error {
+	c.reportProgress("Clearing the alarm")
+	first := c.respondingVoters()[0]
+	err := first.callWithTimeout(ctx, 2*c.Timeout, "clear the alarm", func(ctx context.Context) error {
 		list, err := first.AlarmList(ctx)
 		if err != nil {
 			return err
@@ -223,14 +231,14 @@ func (c *Cluster) disarm(ctx context.Context) error {
 		}
 		return err
 	})
-	for _, m := range c.voters() {
+	for _, m := range c.respondingVoters() {
 		if err != nil {
 			break
 		}
-		err = m.call(ctx, c.Timeout, "write", func(ctx context.Context) error {
+		err = m.callWithTimeout(ctx, c.Timeout, "write", func(ctx context.Context) error {
 			// etcd treats this as a write, although the put never happens.
 			_, err := m.Txn(ctx).If(clientv3.Compare(clientv3.Version(checkKey), "<", 0)).Then(clientv3.OpPut(checkKey, "")).Commit()
-			return unless(err, rpctypes.ErrAuthOldRevision) // the lock outdates a JWT, and etcd checks the quota first
+			return ignoreError(err, rpctypes.ErrAuthOldRevision) // the lock outdates a JWT, and etcd checks the quota first
 		})
 	}
 	return err

@@ -64,7 +64,7 @@ func (c *testCluster) open(answering int) (db *Cluster) {
 			return err
 		}
 		c.t.Cleanup(db.Close)
-		if len(db.voters()) != answering || v.Error != "" || v.Leader() == "" {
+		if len(db.respondingVoters()) != answering || v.Error != "" || v.Leader() == "" {
 			return fmt.Errorf("%+v", v)
 		}
 		return nil
@@ -237,7 +237,7 @@ func TestObstacle(t *testing.T) {
 		"#20271":         {m: membership.Member{Version: "3.5.21"}},
 		"learner":        {m: membership.Member{Version: "3.7.3", Learner: true}},
 	} {
-		if got := obstacle(c.m, c.h); !strings.Contains(got, want) || want == "" && got != "" {
+		if got := findDefragObstacle(c.m, c.h); !strings.Contains(got, want) || want == "" && got != "" {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}

@@ -19,13 +19,13 @@ const (
 	attemptEvery  = 24 * time.Hour
 )
 
-// unattendedFree is the part of each quota that must be free, in percent. With less the database would soon be full
-// again.
-const unattendedFree = 20
+// unattendedFreePercent is the part of each quota that an unattended repair must leave free. With less,
+// the database would soon be full again.
+const unattendedFreePercent = 20
 
 // Unattended is a repair that an agent begins by itself.
 type Unattended struct {
-	// Host is the agent's, and SnapshotDir is there.
+	// Host is the agent's host. SnapshotDir is a directory on that host.
 	Host, SnapshotDir string
 	// Patience is how long it waits between two steps until the fleet is healthy again.
 	Patience time.Duration
@@ -34,18 +34,18 @@ type Unattended struct {
 // RepairUnattended is Repair with stricter conditions, at most once a day. The cluster needs Inputs. Without an error
 // the alarm is cleared.
 func (c *Cluster) RepairUnattended(ctx context.Context, u Unattended) (done Repaired, err error) {
-	c.freePercent = unattendedFree
-	c.guard = func(ctx context.Context) error { return c.awaitHealthy(ctx, u.Host, u.Patience) }
+	c.freePercent = unattendedFreePercent
+	c.guard = func(ctx context.Context) error { return c.waitHealthy(ctx, u.Host, u.Patience) }
 	l := c.newLock("the agent of " + u.Host)
-	if _, err := c.checkDue(ctx, l.roles, u.Host); err != nil {
+	if _, err := c.checkAttemptAllowed(ctx, l.roles, u.Host); err != nil {
 		return done, err
 	}
-	err = l.hold(ctx, c.sayWaiting, func() error {
-		earlier, err := c.checkDue(ctx, l.roles, u.Host) // another repair may have had the lock
+	err = l.runLocked(ctx, c.reportLockWait, func() error {
+		earlier, err := c.checkAttemptAllowed(ctx, l.roles, u.Host) // another repair may have had the lock
 		if err != nil {
 			return err
 		}
-		if err := l.addAttempt(ctx, earlier); err != nil {
+		if err := l.recordAttempt(ctx, earlier); err != nil {
 			return err
 		}
 		if done.Plan, err = c.Plan(ctx); err != nil {
@@ -56,21 +56,22 @@ func (c *Cluster) RepairUnattended(ctx context.Context, u Unattended) (done Repa
 				return err
 			}
 		}
-		return c.repair(ctx, Repair{Plan: done.Plan, SnapshotDir: u.SnapshotDir}, l, &done)
+		return c.runRepairSteps(ctx, Repair{Plan: done.Plan, SnapshotDir: u.SnapshotDir}, l, &done)
 	})
 	if err == nil && !done.Writable {
-		err = fmt.Errorf("even after a defragmentation less than %d %% of a quota is free", unattendedFree)
+		err = fmt.Errorf("even after a defragmentation less than %d %% of a quota is free", unattendedFreePercent)
 	}
 	return done, err
 }
 
-// checkDue returns the roles of earlier attempts. One that is dated in the future counts as recent, so two hosts with
-// different clocks cannot take turns.
-func (c *Cluster) checkDue(ctx context.Context, r roles, host string) (earlier []string, err error) {
+// checkAttemptAllowed returns an error if the fleet is not healthy, or if an unattended repair began
+// within the last day. Otherwise it returns the roles of earlier attempts. An attempt that is dated in
+// the future counts as recent, so two hosts with different clocks cannot take turns.
+func (c *Cluster) checkAttemptAllowed(ctx context.Context, r roleStore, host string) (earlier []string, err error) {
 	if err := c.checkHealthy(ctx, host); err != nil {
 		return nil, err
 	}
-	names, err := r.list(ctx)
+	names, err := r.listRoles(ctx)
 	for _, name := range names {
 		stamp, is := strings.CutPrefix(name, attemptPrefix)
 		if !is {
@@ -84,20 +85,22 @@ func (c *Cluster) checkDue(ctx context.Context, r roles, host string) (earlier [
 	return earlier, err
 }
 
-// addAttempt replaces the roles of earlier attempts.
-func (l *lock) addAttempt(ctx context.Context, earlier []string) error {
+// recordAttempt stores the time of this unattended repair as a role, and deletes the roles of earlier
+// attempts.
+func (l *repairLock) recordAttempt(ctx context.Context, earlier []string) error {
 	if err := l.renew(ctx); err != nil {
 		return err
 	}
 	l.mu.Lock() // the renewer uses the roles too
 	defer l.mu.Unlock()
-	if err := l.roles.add(ctx, attemptPrefix+time.Now().UTC().Format(time.RFC3339)); err != nil {
+	if err := l.roles.addRole(ctx, attemptPrefix+time.Now().UTC().Format(time.RFC3339)); err != nil {
 		return err
 	}
-	return l.removeAll(ctx, earlier)
+	return l.removeRoles(ctx, earlier)
 }
 
-// checkHealthy also requires that the members are those to which the repair is connected.
+// checkHealthy returns an error if the fleet's state forbids an unattended repair, or if the members
+// differ from those to which the repair is connected.
 func (c *Cluster) checkHealthy(ctx context.Context, host string) error {
 	in, err := c.Inputs(ctx)
 	if err != nil {
@@ -106,7 +109,7 @@ func (c *Cluster) checkHealthy(ctx context.Context, host string) error {
 	if why := membership.WhyNoUnattendedRepair(in, host); why != "" {
 		return errors.New(why)
 	}
-	connected := c.voters()
+	connected := c.respondingVoters()
 	unknown := func(m membership.Member) bool {
 		return !slices.ContainsFunc(connected, func(v member) bool { return v.ID == m.ID })
 	}
@@ -116,9 +119,10 @@ func (c *Cluster) checkHealthy(ctx context.Context, host string) error {
 	return nil
 }
 
-// awaitHealthy waits, because a member that has just defragmented needs a moment to catch up.
-func (c *Cluster) awaitHealthy(ctx context.Context, host string, patience time.Duration) error {
-	for end := time.Now().Add(patience); ; {
+// waitHealthy retries checkHealthy until the timeout. A member that has just defragmented needs a moment
+// to catch up.
+func (c *Cluster) waitHealthy(ctx context.Context, host string, timeout time.Duration) error {
+	for end := time.Now().Add(timeout); ; {
 		err := c.checkHealthy(ctx, host)
 		if err == nil || time.Now().After(end) || !poll.Sleep(ctx, renewEvery) {
 			return err
@@ -126,15 +130,16 @@ func (c *Cluster) awaitHealthy(ctx context.Context, host string, patience time.D
 	}
 }
 
-// checkKeysFit spares the history and the members a repair that cannot succeed.
+// checkKeysFit returns an error if the present keys alone are too large for a member's quota. A repair
+// would then drop the history and block the members for nothing.
 func (c *Cluster) checkKeysFit(ctx context.Context) error {
 	all, err := c.Prefixes(ctx, 0)
 	if err != nil || len(all) == 0 {
 		return err
 	}
 	for _, m := range c.members {
-		if !c.fits(all[0].Bytes, m.Quota) {
-			return fmt.Errorf("the present keys take %s, and the quota of %s is %s", size(all[0].Bytes), m.Label(), size(m.Quota))
+		if !c.leavesEnoughFree(all[0].Bytes, m.Quota) {
+			return fmt.Errorf("the present keys take %s, and the quota of %s is %s", formatBytes(all[0].Bytes), m.Label(), formatBytes(m.Quota))
 		}
 	}
 	return nil
