@@ -1,30 +1,25 @@
-// Package founding makes clusters, and is the only thing that does: `suffrage
-// cluster create` makes the first one, `suffrage cluster reset` one in place of a
-// cluster that is lost.
+// Package founding makes new clusters. `suffrage cluster create` makes the first one, and `suffrage
+// cluster reset` replaces one that is lost.
 //
-//   - Two clusters can never come from one. Before anything is made this host's
-//     files are read and every other host of the roster is asked: its agent what
-//     it has, and its etcd ports whether anything answers. Whatever is found of a
-//     cluster is a refusal, with a code; nothing was changed then.
-//   - A host that does not answer is named, and its name is in the text that a
-//     person has to type. It is never taken for one that has nothing.
-//   - A cluster's ID and its record are on the disk before its datastore. A
-//     command that died goes on with the same ID when it is given again, and
-//     until then no member starts on that host.
-//   - Nothing is started: a member is started by its unit, and finds a datastore
-//     or does not start.
-//   - What is moved is kept. Only what this package half built is removed.
+//   - One cluster must never become two. So a command first reads this host's files, asks the agent
+//     of every other host, and probes their etcd ports. If it finds a cluster, it refuses with a code
+//     and changes nothing.
+//   - A host that does not answer never counts as empty. The owner has to type its name in the
+//     confirmation.
+//   - A cluster's ID and record reach the disk before its datastore. An interrupted command continues
+//     with the same ID when it is repeated. Until then no member starts on that host.
+//   - This package starts no member. The member's unit does that, and only if it finds a datastore.
+//   - A datastore that is moved aside is kept. The package deletes only its own unfinished work.
 //
-// What is refused is a function of what was seen: refuse.go imports no file, no
-// network and no clock.
+// Refusals depend only on the survey of the hosts: refuse.go uses no file, network or clock.
 //
-// A weakness: a host that is cut off from this one and runs cannot be told from
-// one that is dead. That is what the typed text is for.
+// A running host that is cut off from this one looks like a dead host. Only the owner's confirmation
+// guards against that.
 //
-// Words:
+// Terms:
 //
-//	First      the host of initial_cluster that comes first by name: it chooses
-//	           the token from which the IDs are made, the others take it from there
-//	Sight      what was seen of all hosts
-//	Founding   a cluster's member being made on a host (package host)
+//	First      the host of initial_cluster that comes first by name. It chooses the token from
+//	           which the IDs are derived, and the others fetch it from there
+//	Sight      the result of a survey of all hosts
+//	Founding   the making of a cluster's member on one host (package host)
 package founding

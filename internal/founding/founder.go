@@ -19,17 +19,17 @@ import (
 
 // Founder makes clusters on this host.
 type Founder struct {
-	// Host is this host's name, which is its member's.
+	// Host is the name of this host and of its member.
 	Host string
-	// Data is where the host's files are, Datastore etcd's own directory and
-	// Snapshots that of the snapshots.
+	// Data is the directory of Suffrage's files, Datastore is etcd's data directory, and Snapshots is the
+	// directory of the snapshots.
 	Data, Datastore, Snapshots string
 	// Places are the other hosts of the roster.
 	Places []Place
 	Look   Look
 }
 
-// Plan is the new cluster that would be made, or why it is not.
+// Plan describes the new cluster, or why it is refused.
 type Plan struct {
 	// By is the command, "create" or "reset".
 	By      string `json:"by"`
@@ -67,20 +67,21 @@ type Plan struct {
 	bump int64
 }
 
-// ErrChanged means that the hosts were seen otherwise after the confirmation.
+// ErrChanged means that the state of the hosts has changed since the owner confirmed the plan.
 var ErrChanged = errors.New("founding: what was seen has changed since it was shown; nothing was made: look again")
 
-// Identity is what StandingOf wants, from the datastore itself.
+// Identity reads the cluster ID and the member ID from a datastore, for host.StandingOf. Both are empty
+// if they cannot be read.
 func Identity(dataDir string) (cluster, id string) {
 	i, err := member.IdentityOf(dataDir)
 	if err != nil {
-		return "", "" // a datastore all the same
+		return "", "" // it still counts as a datastore
 	}
 	return i.Cluster, i.Member
 }
 
-// see looks at all hosts.
-func (f Founder) see(ctx context.Context) (Sight, error) {
+// surveyHosts reads this host's files, and asks all other hosts what they have of a cluster.
+func (f Founder) surveyHosts(ctx context.Context) (Sight, error) {
 	local, err := host.StandingOf(f.Data, f.Datastore, Identity)
 	if err != nil {
 		return Sight{}, err
@@ -88,20 +89,23 @@ func (f Founder) see(ctx context.Context) (Sight, error) {
 	return Sight{f.Host, local, f.Look.Ask(ctx, f.Places)}, nil
 }
 
+// newToken returns a random cluster token. etcd derives the IDs from it, so they differ from those of
+// earlier clusters.
 func newToken() string {
 	b := make([]byte, 8)
 	_, _ = rand.Read(b) // never fails
 	return "suffrage-" + hex.EncodeToString(b)
 }
 
-// identify computes the IDs.
-func (p *Plan) identify() error {
+// computeIDs sets the IDs that etcd derives for the cluster and for this host's member.
+func (p *Plan) computeIDs() error {
 	id, err := member.IdentityIn(p.Members, p.Host, p.Token)
 	p.Cluster, p.Member = id.Cluster, id.Member
 	return err
 }
 
-func (p *Plan) refuse(refusals []membership.Refusal) {
+// setRefusals stores the refusals in the plan, with the present time.
+func (p *Plan) setRefusals(refusals []membership.Refusal) {
 	now := time.Now().UTC()
 	for i := range refusals {
 		refusals[i].Since = now
@@ -109,24 +113,25 @@ func (p *Plan) refuse(refusals []membership.Refusal) {
 	p.Refusals = refusals
 }
 
-func (p Plan) record() host.Cluster {
+// clusterRecord returns the record of the planned cluster, which the host keeps on its disk.
+func (p Plan) clusterRecord() host.Cluster {
 	return host.Cluster{ID: p.Cluster, Member: p.Member, Token: p.Token, Members: p.Members, By: p.By, At: time.Now().UTC(), Replaces: p.Replaces, From: p.From}
 }
 
-// same reports whether a second look would make the same.
-func (p Plan) same(q Plan) bool {
-	return len(q.Refusals) == 0 && p.Confirm == q.Confirm && p.Aside == q.Aside && p.GoesOn == q.GoesOn &&
-		slices.Equal(p.Stopped, q.Stopped) && slices.Equal(p.Replaces, q.Replaces)
+// isConfirmedBy reports whether a newer plan has no refusals, and would do the same as this one.
+func (p Plan) isConfirmedBy(newer Plan) bool {
+	return len(newer.Refusals) == 0 && p.Confirm == newer.Confirm && p.Aside == newer.Aside && p.GoesOn == newer.GoesOn &&
+		slices.Equal(p.Stopped, newer.Stopped) && slices.Equal(p.Replaces, newer.Replaces)
 }
 
-// PlanCreate looks at all hosts and says what creating this host's member of a
-// cluster of these members would do.
+// PlanCreate surveys all hosts, and plans this host's member of a new cluster. initial has the peer URLs
+// of all its members, by name. It changes nothing.
 func (f Founder) PlanCreate(ctx context.Context, initial map[string]string) (Plan, error) {
-	s, err := f.see(ctx)
+	s, err := f.surveyHosts(ctx)
 	if err != nil {
 		return Plan{}, err
 	}
-	p := Plan{By: host.ByCreate, Host: f.Host, Members: initial, Silent: s.Silent(), Token: newToken(), GoesOn: goesOn(s.Local, host.ByCreate) != nil}
+	p := Plan{By: host.ByCreate, Host: f.Host, Members: initial, Silent: s.Silent(), Token: newToken(), GoesOn: findInterrupted(s.Local, host.ByCreate) != nil}
 	record, refusals := CreateRefusals(s, initial)
 	if record != nil {
 		p.Token = record.Token
@@ -136,8 +141,8 @@ func (f Founder) PlanCreate(ctx context.Context, initial map[string]string) (Pla
 			p.Missing = append(p.Missing, o.Host)
 		}
 	}
-	p.refuse(refusals)
-	if err := errors.Join(p.identify(), snapshots.Room(f.Datastore, 0)); err != nil {
+	p.setRefusals(refusals)
+	if err := errors.Join(p.computeIDs(), snapshots.Room(f.Datastore, 0)); err != nil {
 		return Plan{}, err
 	}
 	p.Confirm = "create " + strings.Join(slices.Sorted(maps.Keys(initial)), ",")
@@ -147,30 +152,31 @@ func (f Founder) PlanCreate(ctx context.Context, initial map[string]string) (Pla
 	return p, nil
 }
 
-// Create makes what was planned, after a second look.
+// Create makes the datastore of the planned member. It surveys the hosts again first, and returns
+// ErrChanged if the plan is out of date.
 func (f Founder) Create(ctx context.Context, p Plan) (Plan, error) {
 	again, err := f.PlanCreate(ctx, p.Members)
 	if err != nil {
 		return p, err
 	}
-	// The first host draws a token at each look; whatever has one already keeps it.
-	taken := p.GoesOn || First(p.Members) != p.Host
-	if !p.same(again) || taken && p.Token != again.Token {
+	// A first host that has not begun draws a new token for each plan. Any other token must not change.
+	tokenIsFixed := p.GoesOn || First(p.Members) != p.Host
+	if !p.isConfirmedBy(again) || tokenIsFixed && p.Token != again.Token {
 		again.Token = ""
 		return again, ErrChanged
 	}
-	making, err := f.open(ctx, func(l host.Standing) []membership.Refusal { return createHere(f.Host, l, p.Members) })
+	making, err := f.lockAndRecheck(ctx, func(l host.Standing) []membership.Refusal { return localCreateRefusals(f.Host, l, p.Members) })
 	if err != nil {
 		return p, err
 	}
 	defer making.Close()
-	return p, making.Make(p.record(), func(dir string) error { return member.Create(dir, f.Host, p.Members, p.Token) })
+	return p, making.Make(p.clusterRecord(), func(dir string) error { return member.Create(dir, f.Host, p.Members, p.Token) })
 }
 
-// open opens the founding, and looks at this host once more with nobody else at
-// work here.
-func (f Founder) open(ctx context.Context, refusals func(host.Standing) []membership.Refusal) (*host.Founding, error) {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+// lockAndRecheck locks out other commands on this host, and then checks the host's files for refusals
+// once more. The caller closes the result to release the lock.
+func (f Founder) lockAndRecheck(ctx context.Context, refusals func(host.Standing) []membership.Refusal) (*host.Founding, error) {
+	ctx, cancel := context.WithTimeout(ctx, lockTimeout)
 	defer cancel()
 	making, err := host.Found(ctx, f.Data, f.Datastore)
 	if err != nil {

@@ -22,23 +22,23 @@ const (
 // NoChecksum is what the owner confirms for a backup without a checksum.
 const NoChecksum = "no checksum"
 
-// ErrNoSource means that there is nothing to begin with.
+// ErrNoSource means that there is no usable snapshot or datastore to reset from.
 var ErrNoSource = errors.New("founding: nothing to reset from")
 
 // ResetOptions say what the new cluster begins with.
 type ResetOptions struct {
 	// From is a path, Latest or Own.
 	From string
-	// Aside moves a datastore that is here; Own does it in any case.
+	// Aside allows the reset to move this host's datastore aside. Own implies it.
 	Aside bool
-	// Bump is how far the revision is raised: snapshots.DefaultBump where it is 0.
+	// Bump is how far the revision is raised. 0 means snapshots.DefaultBump.
 	Bump int64
 }
 
-// PlanReset looks at all hosts and says what a reset on this one would do. A
-// snapshot is read to its end.
+// PlanReset surveys all hosts, and plans a reset on this one. It verifies the whole snapshot, and
+// changes nothing.
 func (f Founder) PlanReset(ctx context.Context, o ResetOptions) (Plan, error) {
-	p, local, err := f.lookToReset(ctx, o)
+	p, local, err := f.planResetWithoutSource(ctx, o)
 	if err != nil || len(p.Refusals) > 0 {
 		return p, err
 	}
@@ -46,16 +46,17 @@ func (f Founder) PlanReset(ctx context.Context, o ResetOptions) (Plan, error) {
 		p.From = local.Record.From // it is in place, and only has to be completed
 		return p, nil
 	}
-	return p, f.source(ctx, &p, o.From, local)
+	return p, f.resolveSource(ctx, &p, o.From, local)
 }
 
-// lookToReset is the plan by what is seen of all hosts, without what to begin with.
-func (f Founder) lookToReset(ctx context.Context, o ResetOptions) (Plan, host.Standing, error) {
-	s, err := f.see(ctx)
+// planResetWithoutSource surveys all hosts and plans a reset, but does not read the snapshot. It also
+// returns this host's state.
+func (f Founder) planResetWithoutSource(ctx context.Context, o ResetOptions) (Plan, host.Standing, error) {
+	s, err := f.surveyHosts(ctx)
 	if err != nil {
 		return Plan{}, s.Local, err
 	}
-	record := goesOn(s.Local, host.ByReset)
+	record := findInterrupted(s.Local, host.ByReset)
 	p := Plan{
 		By: host.ByReset, Host: f.Host, Members: map[string]string{f.Host: f.Look.Self}, Silent: s.Silent(),
 		Token: newToken(), GoesOn: record != nil, bump: o.Bump, Aside: s.Local.Datastore && record == nil,
@@ -63,7 +64,7 @@ func (f Founder) lookToReset(ctx context.Context, o ResetOptions) (Plan, host.St
 	if record != nil {
 		p.Token, p.Members = record.Token, record.Members
 	}
-	if err := p.identify(); err != nil {
+	if err := p.computeIDs(); err != nil {
 		return Plan{}, s.Local, err
 	}
 	p.Replaces = s.Replaced(p.Cluster)
@@ -76,12 +77,13 @@ func (f Founder) lookToReset(ctx context.Context, o ResetOptions) (Plan, host.St
 	if len(p.Silent) > 0 {
 		p.Confirm += "; etcd is dead on " + strings.Join(p.Silent, ",")
 	}
-	p.refuse(ResetRefusals(s, o.Aside || o.From == Own))
+	p.setRefusals(ResetRefusals(s, o.Aside || o.From == Own))
 	return p, s.Local, nil
 }
 
-// source finds what to begin with, and room for it.
-func (f Founder) source(ctx context.Context, p *Plan, from string, local host.Standing) error {
+// resolveSource writes into the plan which snapshot or datastore the reset starts from. It verifies a
+// snapshot, and checks that the disk has room.
+func (f Founder) resolveSource(ctx context.Context, p *Plan, from string, local host.Standing) error {
 	switch from {
 	case Own:
 		if !local.Datastore {
@@ -104,7 +106,7 @@ func (f Founder) source(ctx context.Context, p *Plan, from string, local host.St
 	if err != nil {
 		return err
 	}
-	if backup, _ := snapshots.SplitEntry(p.From); p.Aside && isBelow(backup, facts.Entry, f.Datastore) {
+	if backup, _ := snapshots.SplitEntry(p.From); p.Aside && isBackupInside(backup, facts.Entry, f.Datastore) {
 		return fmt.Errorf("%w: %s is in this host's datastore, which the reset moves aside: use --from own, or copy it elsewhere first", ErrNoSource, p.From)
 	}
 	if p.Snapshot = &facts; facts.NoChecksum {
@@ -113,8 +115,8 @@ func (f Founder) source(ctx context.Context, p *Plan, from string, local host.St
 	return snapshots.Room(f.Datastore, facts.Size)
 }
 
-// isBelow reports whether the database of a backup is a file in dir.
-func isBelow(backup, entry, dir string) bool {
+// isBackupInside reports whether the database of a backup is a file in dir.
+func isBackupInside(backup, entry, dir string) bool {
 	file, err := filepath.EvalSymlinks(filepath.Join(backup, entry))
 	if err != nil { // the entry is in an archive
 		file, _ = filepath.EvalSymlinks(backup)
@@ -123,6 +125,7 @@ func isBelow(backup, entry, dir string) bool {
 	return err == nil && strings.HasPrefix(file, dir+"/")
 }
 
+// asideHint returns advice for an error if a datastore was moved aside on this host, and otherwise "".
 func asideHint(local host.Standing) string {
 	if len(local.Aside) == 0 {
 		return ""
@@ -130,14 +133,14 @@ func asideHint(local host.Standing) string {
 	return fmt.Sprintf("; one was moved aside to %s: if that was an interrupted reset, its copy is the newest snapshot: --from latest", local.Aside[len(local.Aside)-1].Path)
 }
 
-// Reset makes what was planned, after a second look, and a third. step hears what
-// it is at.
+// Reset makes the datastore of the planned cluster. It surveys the hosts again at its start, and once
+// more before it moves anything. It returns ErrChanged if the plan is out of date. step gets progress.
 func (f Founder) Reset(ctx context.Context, p Plan, o ResetOptions, step func(string)) (Plan, error) {
 	again, err := f.PlanReset(ctx, o)
 	if err != nil {
 		return p, err
 	}
-	if !p.same(again) || p.From != again.From {
+	if !p.isConfirmedBy(again) || p.From != again.From {
 		return again, ErrChanged
 	}
 	if p.From == Own {
@@ -151,12 +154,12 @@ func (f Founder) Reset(ctx context.Context, p Plan, o ResetOptions, step func(st
 			return p, err
 		}
 	}
-	making, err := f.open(ctx, func(l host.Standing) []membership.Refusal {
+	making, err := f.lockAndRecheck(ctx, func(l host.Standing) []membership.Refusal {
 		if !p.GoesOn && l.Datastore != p.Aside {
-			// Taken for one that this made, it would be marked as the new cluster's.
-			return []membership.Refusal{reject(membership.DatastorePresent, f.Host, "look again", "a datastore has come or gone here since it was looked at")}
+			// Make would take a new datastore for its own, and mark it as the new cluster's.
+			return []membership.Refusal{newRefusal(membership.DatastorePresent, f.Host, "look again", "a datastore has come or gone here since it was looked at")}
 		}
-		return resetHere(f.Host, l, o.Aside || o.From == Own)
+		return localResetRefusals(f.Host, l, o.Aside || o.From == Own)
 	})
 	if err != nil {
 		return p, err
@@ -164,14 +167,14 @@ func (f Founder) Reset(ctx context.Context, p Plan, o ResetOptions, step func(st
 	defer making.Close()
 	// To read and copy a datastore takes minutes, in which other hosts may have come
 	// back. Once this reset is recorded, their members ask for it before they start.
-	if again, _, err = f.lookToReset(ctx, o); err != nil {
+	if again, _, err = f.planResetWithoutSource(ctx, o); err != nil {
 		return p, err
 	}
 	noChecksum := p.Snapshot != nil && p.Snapshot.NoChecksum
-	if noChecksum { // this look did not read the backup
+	if noChecksum { // this plan did not read the backup
 		again.Confirm += "; " + NoChecksum
 	}
-	if !p.same(again) {
+	if !p.isConfirmedBy(again) {
 		return again, ErrChanged
 	}
 	if p.Aside {
@@ -184,7 +187,7 @@ func (f Founder) Reset(ctx context.Context, p Plan, o ResetOptions, step func(st
 			return p, err
 		}
 	}
-	return p, making.Make(p.record(), func(dir string) error {
+	return p, making.Make(p.clusterRecord(), func(dir string) error {
 		step("making the datastore of cluster " + p.Cluster + " from " + p.From)
 		options := snapshots.RestoreOptions{Dir: dir, Name: f.Host, Cluster: p.Members, Token: p.Token, Bump: p.bump}
 		if noChecksum {

@@ -19,9 +19,9 @@ import (
 	"suffrage/membership/host"
 )
 
-// Sight is what was seen of every host of the roster.
+// Sight is the result of a survey of all hosts in the roster.
 type Sight struct {
-	// Here is this host's name, Local what it has.
+	// Here is this host's name, and Local is its state.
 	Here  string
 	Local host.Standing
 	// Others are the other hosts, in the roster's order.
@@ -31,17 +31,16 @@ type Sight struct {
 // Seen is what was found out about another host.
 type Seen struct {
 	Host string
-	// Standing is nil where its agent did not answer; Silence says why.
+	// Standing is nil if the host's agent did not answer. Silence then says why.
 	Standing *host.Standing
 	Silence  string
-	// Etcd says what answers at its etcd ports, empty where nothing does.
+	// Etcd describes what answers at the host's etcd ports. It is empty if nothing does.
 	Etcd string
-	// Starting is what its etcd, if any, knows of the member at this host's peer
-	// URL.
+	// Starting is whether that etcd has ever seen this host's member start.
 	Starting Started
 }
 
-// Started is what a cluster knows of one of its members.
+// Started is whether a member has ever started, as far as its cluster knows.
 type Started int
 
 const (
@@ -50,13 +49,13 @@ const (
 	HasStarted
 )
 
-// Place is where another host is looked for.
+// Place has the name and the etcd URLs of another host.
 type Place struct {
 	Host         string
 	Peer, Client string // URLs of its etcd
 }
 
-// Look asks all other hosts at once.
+// Look finds out what other hosts have of a cluster.
 type Look struct {
 	// Standing asks a host's agent.
 	Standing func(ctx context.Context, name string) (host.Standing, error)
@@ -66,18 +65,20 @@ type Look struct {
 	Self string
 }
 
-// Ask asks each place. It takes no longer than two timeouts.
+// Ask surveys all hosts at once. It takes no longer than two timeouts.
 func (l Look) Ask(ctx context.Context, places []Place) []Seen {
 	out := make([]Seen, len(places))
 	var asking sync.WaitGroup
 	for i, p := range places {
-		asking.Go(func() { out[i] = l.ask(ctx, p) })
+		asking.Go(func() { out[i] = l.surveyHost(ctx, p) })
 	}
 	asking.Wait()
 	return out
 }
 
-func (l Look) ask(ctx context.Context, p Place) Seen {
+// surveyHost asks a host's agent, and probes both of its etcd ports. If one answers, it also asks that
+// etcd whether this host's member has ever started.
+func (l Look) surveyHost(ctx context.Context, p Place) Seen {
 	s := Seen{Host: p.Host}
 	var asking sync.WaitGroup
 	asking.Go(func() {
@@ -90,8 +91,8 @@ func (l Look) ask(ctx context.Context, p Place) Seen {
 		}
 	})
 	var peer, client string
-	asking.Go(func() { peer = l.answers(ctx, p.Peer) })
-	asking.Go(func() { client = l.answers(ctx, p.Client) })
+	asking.Go(func() { peer = l.probePort(ctx, p.Peer) })
+	asking.Go(func() { client = l.probePort(ctx, p.Client) })
 	asking.Wait()
 	switch {
 	case peer != "":
@@ -100,16 +101,15 @@ func (l Look) ask(ctx context.Context, p Place) Seen {
 		s.Etcd = p.Client + " " + client
 	}
 	if s.Etcd != "" {
-		s.Starting = l.started(ctx, p.Client)
+		s.Starting = l.askIfSelfStarted(ctx, p.Client)
 	}
 	return s
 }
 
-// answers says what is at an address, empty where nothing is. A connection that
-// is accepted and closed at once is nothing: some relay or load balancer stands
-// there, and no server behind it. One that is accepted and stays silent is a
-// frozen process.
-func (l Look) answers(ctx context.Context, at string) string {
+// probePort describes what listens at a URL, or returns "" if nothing does. A connection that is
+// accepted and closed at once counts as nothing: that is a relay or load balancer without a server
+// behind it. A connection that is accepted and stays silent counts: that is a frozen process.
+func (l Look) probePort(ctx context.Context, at string) string {
 	u, err := url.Parse(at)
 	if err != nil {
 		return ""
@@ -141,10 +141,9 @@ func (l Look) answers(ctx context.Context, at string) string {
 	}
 }
 
-// started asks the etcd at a client URL, which need not have a quorum, whether
-// the member at this host's peer URL was ever started: it publishes its client
-// URLs then.
-func (l Look) started(ctx context.Context, at string) Started {
+// askIfSelfStarted asks the etcd at a client URL whether this host's member has ever started. A member
+// publishes its client URLs when it starts. The question needs no quorum.
+func (l Look) askIfSelfStarted(ctx context.Context, at string) Started {
 	cfg := l.Etcd
 	cfg.Endpoints = []string{at}
 	client, err := cfg.Client()
@@ -169,5 +168,5 @@ func (l Look) started(ctx context.Context, at string) Started {
 	return NotKnown
 }
 
-// patience is how long a founding waits for another command on this host.
-const patience = 30 * time.Second
+// lockTimeout is how long a founding waits for another command on this host.
+const lockTimeout = 30 * time.Second
