@@ -25,21 +25,25 @@ func (p Position) Compare(o Position) int {
 	return cmp.Or(cmp.Compare(p.Term, o.Term), cmp.Compare(p.Index, o.Index))
 }
 
-// quiet is a logger with which etcd panics where it would end the process.
-func quiet() *zap.Logger { return zap.NewNop().WithOptions(zap.WithFatalHook(zapcore.WriteThenPanic)) }
+// newSilentLogger returns a logger that prints nothing. It makes etcd panic instead of ending the
+// process.
+func newSilentLogger() *zap.Logger {
+	return zap.NewNop().WithOptions(zap.WithFatalHook(zapcore.WriteThenPanic))
+}
 
-// catch turns a panic of etcd into an error.
-func catch(err *error) {
+// recoverAsError turns a panic of etcd into an error. Call it with defer.
+func recoverAsError(err *error) {
 	if r := recover(); r != nil {
 		*err = fmt.Errorf("etcd: %v", r)
 	}
 }
 
+// walDir returns the directory of a member's Raft log.
 func walDir(dataDir string) string { return filepath.Join(dataDir, "member", "wal") }
 
-// newestSnapshot is where etcd begins to read its log.
-func newestSnapshot(dataDir string) (*walpb.Snapshot, error) {
-	all, err := wal.ValidSnapshotEntries(quiet(), walDir(dataDir))
+// findLogStart returns the newest snapshot marker in a member's log. etcd begins to read the log there.
+func findLogStart(dataDir string) (*walpb.Snapshot, error) {
+	all, err := wal.ValidSnapshotEntries(newSilentLogger(), walDir(dataDir))
 	if err != nil || len(all) == 0 {
 		return &walpb.Snapshot{}, err
 	}
@@ -48,12 +52,12 @@ func newestSnapshot(dataDir string) (*walpb.Snapshot, error) {
 
 // LastEntry reads the end of the log in a stopped member's data directory.
 func LastEntry(dataDir string) (p Position, err error) {
-	defer catch(&err)
-	from, err := newestSnapshot(dataDir)
+	defer recoverAsError(&err)
+	from, err := findLogStart(dataDir)
 	if err != nil {
 		return p, fmt.Errorf("read etcd's log in %s: %w", dataDir, err)
 	}
-	w, err := wal.OpenForRead(quiet(), walDir(dataDir), from)
+	w, err := wal.OpenForRead(newSilentLogger(), walDir(dataDir), from)
 	if err != nil {
 		return p, fmt.Errorf("read etcd's log in %s: %w", dataDir, err)
 	}
@@ -68,18 +72,18 @@ func LastEntry(dataDir string) (p Position, err error) {
 	return Position{from.GetTerm(), from.GetIndex()}, nil
 }
 
-// commitAll marks the whole log as committed, as the member would after it won an election. etcd stores
+// commitWholeLog marks the whole log as committed, as the member would after it won an election. etcd stores
 // its commit index late, and a forced new cluster drops all later entries, also acknowledged ones.
-func commitAll(dataDir string) (err error) {
-	defer catch(&err)
-	if !wal.Repair(quiet(), walDir(dataDir)) { // a crash may have cut the last record
+func commitWholeLog(dataDir string) (err error) {
+	defer recoverAsError(&err)
+	if !wal.Repair(newSilentLogger(), walDir(dataDir)) { // a crash may have cut the last record
 		return errors.New("etcd's log is damaged")
 	}
-	from, err := newestSnapshot(dataDir)
+	from, err := findLogStart(dataDir)
 	if err != nil {
 		return err
 	}
-	w, err := wal.Open(quiet(), walDir(dataDir), from)
+	w, err := wal.Open(newSilentLogger(), walDir(dataDir), from)
 	if err != nil {
 		return err
 	}

@@ -13,7 +13,7 @@ import (
 
 func TestRescueKeepsTheLogAndTheVersion(t *testing.T) {
 	dir, out := killedMember(t), t.TempDir()
-	be := backend.NewDefaultBackend(quiet(), filepath.Join(dir, "member", "snap", "db"))
+	be := backend.NewDefaultBackend(newSilentLogger(), filepath.Join(dir, "member", "snap", "db"))
 	tx := be.BatchTx()
 	tx.LockOutsideApply()
 	schema.UnsafeSetStorageVersion(tx, &version.V3_6)

@@ -22,24 +22,25 @@ import (
 // Take writes a snapshot with every entry in the log of a stopped member. The member's database alone
 // can lack the last acknowledged writes. With forK3s, etcd 3.6 can read the snapshot.
 func Take(ctx context.Context, dataDir, to string, forK3s bool) error {
-	return withCopy(ctx, to, func(dir string) error {
+	return buildSnapshot(ctx, to, func(dir string) error {
 		if err := copyMember(dataDir, dir); err != nil {
 			return err
 		}
-		if err := replay(ctx, dir); err != nil || !forK3s {
+		if err := replayLog(ctx, dir); err != nil || !forK3s {
 			return err
 		}
-		return downgrade(dir)
+		return downgradeForK3s(dir)
 	})
 }
 
+// copyMember copies a member's database and log into another data directory.
 func copyMember(dataDir, to string) error {
 	return os.CopyFS(filepath.Join(to, "member"), os.DirFS(filepath.Join(dataDir, "member")))
 }
 
-// replay applies the whole log of a copy to its database. Afterwards the copy lists only one member.
-func replay(ctx context.Context, dir string) error {
-	if err := commitAll(dir); err != nil {
+// replayLog applies the whole log of a copy to its database. Afterwards the copy lists only one member.
+func replayLog(ctx context.Context, dir string) error {
+	if err := commitWholeLog(dir); err != nil {
 		return err
 	}
 	return runEtcd(ctx, dir, func(*etcdserver.EtcdServer) error { return nil })
@@ -48,7 +49,7 @@ func replay(ctx context.Context, dir string) error {
 // Merge writes a snapshot with the keys of another one, and with those that kine has listed. Each of
 // kine's keys gets a higher revision than any that kine gave out.
 func Merge(ctx context.Context, snapshot string, kine *pb.RangeResponse, to string) error {
-	return withCopy(ctx, to, func(dir string) error {
+	return buildSnapshot(ctx, to, func(dir string) error {
 		o := snapshots.RestoreOptions{Dir: dir, Name: "copy", Cluster: map[string]string{"copy": embed.DefaultInitialAdvertisePeerURLs}, Bump: kine.GetHeader().GetRevision() + 1}
 		if _, err := snapshots.Restore(ctx, snapshot, o); err != nil {
 			return err
@@ -72,8 +73,9 @@ func Merge(ctx context.Context, snapshot string, kine *pb.RangeResponse, to stri
 	})
 }
 
-// withCopy has build make a data directory, and saves that as a verified snapshot.
-func withCopy(ctx context.Context, to string, build func(dir string) error) error {
+// buildSnapshot calls build to fill a temporary data directory, and saves that as a verified snapshot at
+// the path to.
+func buildSnapshot(ctx context.Context, to string, build func(dir string) error) error {
 	work := to + ".copy"
 	if err := errors.Join(os.RemoveAll(work), os.Mkdir(work, 0o700)); err != nil {
 		return err
@@ -95,14 +97,14 @@ func withCopy(ctx context.Context, to string, build func(dir string) error) erro
 
 // runEtcd runs a copy as a cluster of one member. It calls use when the whole log is applied.
 func runEtcd(ctx context.Context, dir string, use func(*etcdserver.EtcdServer) error) (err error) {
-	defer catch(&err)
+	defer recoverAsError(&err)
 	c := embed.NewConfig()
 	c.Dir, c.ForceNewCluster = dir, true
 	c.ListenPeerUrls, c.ListenClientUrls = nil, nil
 	c.TickMs, c.ElectionMs = 20, 200
 	c.UnsafeNoFsync = true // the snapshot is synced
 	c.QuotaBackendBytes, c.MaxRequestBytes = 100<<30, 64<<20
-	c.ZapLoggerBuilder = embed.NewZapLoggerBuilder(quiet())
+	c.ZapLoggerBuilder = embed.NewZapLoggerBuilder(newSilentLogger())
 	e, err := embed.StartEtcd(c)
 	if err != nil {
 		return err
@@ -122,15 +124,16 @@ func runEtcd(ctx context.Context, dir string, use func(*etcdserver.EtcdServer) e
 // noLog stands for the log, which a snapshot does not have.
 type noLog struct{}
 
+// MinimalEtcdVersion returns nil, because no log entry requires a version of etcd.
 func (noLog) MinimalEtcdVersion() *semver.Version { return nil }
 
-// downgrade does to a stopped database what etcd's downgrade call does to a running one. etcd 3.6
-// refuses a newer schema, and a newer version of the cluster.
-func downgrade(dir string) (err error) {
-	defer catch(&err)
-	be := backend.NewDefaultBackend(quiet(), filepath.Join(dir, "member", "snap", "db"))
-	if err = schema.Migrate(quiet(), be.BatchTx(), noLog{}, version.V3_6); err == nil {
-		schema.NewMembershipBackend(quiet(), be).MustSaveClusterVersionToBackend(&version.V3_6)
+// downgradeForK3s makes a stopped database readable for etcd 3.6, which refuses a newer schema and a
+// newer cluster version. etcd's downgrade call does the same to a running database.
+func downgradeForK3s(dir string) (err error) {
+	defer recoverAsError(&err)
+	be := backend.NewDefaultBackend(newSilentLogger(), filepath.Join(dir, "member", "snap", "db"))
+	if err = schema.Migrate(newSilentLogger(), be.BatchTx(), noLog{}, version.V3_6); err == nil {
+		schema.NewMembershipBackend(newSilentLogger(), be).MustSaveClusterVersionToBackend(&version.V3_6)
 	}
 	return errors.Join(err, be.Close())
 }

@@ -53,7 +53,7 @@ func (s SQLite) List(ctx context.Context, dir string) (*pb.RangeResponse, error)
 		defer close(ended)
 		cancel(errors.Join(errors.New("K3s ended"), runWithoutNetwork(cmd)))
 	}()
-	list, err := listKine(ctx, dir)
+	list, err := listKineKeys(ctx, dir)
 	if err != nil {
 		err = fmt.Errorf("read a copy of K3s's SQLite (its log is %s): %w", log.Name(), errors.Join(context.Cause(ctx), err))
 	}
@@ -62,6 +62,7 @@ func (s SQLite) List(ctx context.Context, dir string) (*pb.RangeResponse, error)
 	return list, errors.Join(err, os.RemoveAll(dir))
 }
 
+// copyTo replaces dir with a K3s data directory that has a copy of the database and empty settings.
 func (s SQLite) copyTo(dir string) error {
 	db := filepath.Join("server", "db")
 	err := errors.Join(os.RemoveAll(dir), os.MkdirAll(filepath.Join(dir, db), 0o700), os.WriteFile(filepath.Join(dir, "config.yaml"), nil, 0o600))
@@ -92,8 +93,8 @@ func copyFile(from, to string) error {
 	return errors.Join(err, out.Close())
 }
 
-// runWithoutNetwork runs a command in a network namespace that has only loopback. It spoils its thread,
-// which ends with the goroutine.
+// runWithoutNetwork runs a command in a network namespace that has only loopback. The calling thread
+// stays in that namespace, so call it in a goroutine of its own: the thread ends with the goroutine.
 func runWithoutNetwork(cmd *exec.Cmd) error {
 	runtime.LockOSThread()
 	if err := unix.Unshare(unix.CLONE_NEWNET); err != nil {
@@ -118,8 +119,9 @@ func runWithoutNetwork(cmd *exec.Cmd) error {
 // kineTimeout bounds the start of K3s, and the list.
 const kineTimeout = 10 * time.Minute
 
-// listKine uses one request, because kine's versions differ in how they continue a list.
-func listKine(ctx context.Context, dataDir string) (list *pb.RangeResponse, err error) {
+// listKineKeys waits until kine answers, and returns all its keys and values. It uses one request,
+// because kine's versions differ in how they continue a list.
+func listKineKeys(ctx context.Context, dataDir string) (list *pb.RangeResponse, err error) {
 	ctx, cancel := context.WithTimeout(ctx, kineTimeout)
 	defer cancel()
 	err = poll.Until(ctx, 200*time.Millisecond, func() error {
