@@ -120,7 +120,12 @@ func (h *Held) lockStore(ctx context.Context) (context.Context, func(), error) {
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	stop := context.AfterFunc(h.ctx, func() { cancel(context.Cause(h.ctx)) })
-	return ctx, func() { stop(); cancel(nil); h.storeToken <- struct{}{} }, nil
+	unlock := func() {
+		stop()
+		cancel(nil)
+		h.storeToken <- struct{}{}
+	}
+	return ctx, unlock, nil
 }
 
 // updateRecord locks the store, and replaces the record with the result of next.

@@ -37,8 +37,13 @@ func (s *Store) Uses(ctx context.Context) ([]Use, error) {
 	var uses []Use
 	for _, l := range list.Items {
 		u := Use{Namespace: l.Namespace, Elsewhere: l.Namespace != s.namespace, Holder: holderOf(l)}
-		if r, err := decodeRecord(l); err != nil || !isForeign(l, r) || u.Holder == "" && !u.Elsewhere {
+		r, err := decodeRecord(l)
+		if err != nil {
 			continue // Get reports a record that cannot be read
+		}
+		freeInOwnNamespace := u.Holder == "" && !u.Elsewhere
+		if !isForeign(l, r) || freeInOwnNamespace {
+			continue
 		}
 		if d := durationOf(l); d > 0 && u.Holder != "" {
 			u.Until = cmp.Or(l.Spec.RenewTime, l.Spec.AcquireTime, &meta.MicroTime{Time: l.CreationTimestamp.Time}).Add(d).UTC()
