@@ -57,10 +57,18 @@ func (l *Loop) leasePurpose(in membership.Inputs, d membership.Decision) string 
 		return in.Request.String() // to clear it
 	case d.Kind == membership.Planned:
 		return d.Plan.String()
-	case slices.ContainsFunc(in.Operations, func(o membership.Operation) bool { _, ok := membership.Measured(in, o); return ok }):
+	case hasUnrecordedFigures(in):
 		return "figures of an ended operation"
 	}
 	return ""
+}
+
+// hasUnrecordedFigures reports whether the effect of an ended operation is measured, but not yet in the history.
+func hasUnrecordedFigures(in membership.Inputs) bool {
+	return slices.ContainsFunc(in.Operations, func(o membership.Operation) bool {
+		_, measured := membership.Measured(in, o)
+		return measured
+	})
 }
 
 // actUnderLease takes the Lease, and runs rounds until nothing is left to do.
@@ -139,8 +147,7 @@ func (l *Loop) runActiveRound(ctx context.Context, o *Operator, journal func() (
 	case l.leasePurpose(in, d) == "":
 		return "", errNothingToDo
 	case dueLeaderMove(d) != nil: // first, because a slow leader would slow down everything else
-	// Exception: a dead member. This controller has nothing from it any more.
-	case open == nil && d.Plan != nil && d.Plan.Change() != membership.RemoveDead && (d.Plan.Out == l.Acting.Host || d.Plan.Regrade == l.Acting.Host):
+	case open == nil && l.disruptsOwnHost(d.Plan):
 		return "", ErrHandOver
 	case l.stopsOwnAPIServer(in, d):
 		return "", ErrHandOver
@@ -150,12 +157,27 @@ func (l *Loop) runActiveRound(ctx context.Context, o *Operator, journal func() (
 			return "", context.Cause(ctx)
 		}
 		// The step was refused, or its outcome is unknown. The next round shows which.
-		if f := in.Failed; f == nil || o.Failed == nil || f.Verb != membership.Drain || *f != *o.Failed { // a drain may wait for an hour
+		if !isRepeatedDrainFailure(in.Failed, o.Failed) {
 			l.Log.Warn("act not done", "err", err)
 		}
 		return "", nil
 	}
 	return describeChange(d), nil
+}
+
+// isRepeatedDrainFailure reports whether a drain still waits for the same reason. That may last an hour,
+// so it is logged only once.
+func isRepeatedDrainFailure(previous, current *membership.Failure) bool {
+	return previous != nil && current != nil && previous.Verb == membership.Drain && *previous == *current
+}
+
+// disruptsOwnHost reports whether a plan takes the vote of this controller's host, or restarts its server.
+// The removal of a dead member is exempt, because the controller cannot depend on that member.
+func (l *Loop) disruptsOwnHost(p *membership.Plan) bool {
+	if p == nil || p.Change() == membership.RemoveDead {
+		return false
+	}
+	return p.Out == l.Acting.Host || p.Regrade == l.Acting.Host
 }
 
 // stopsOwnAPIServer reports whether the next step stops the API server on this controller's host,

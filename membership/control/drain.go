@@ -33,7 +33,8 @@ func startDrain(ctx context.Context, w Workloads, host, mark string) *drainRun {
 		defer close(r.done)
 		for {
 			err := w.Drain(ctx, host, mark, setWaiting)
-			if r.drained = err == nil; r.drained {
+			if err == nil {
+				r.drained = true
 				return
 			}
 			if why := err.Error(); !strings.HasSuffix(why, *r.waiting.Load()) { // a timeout only repeats it
@@ -56,7 +57,8 @@ func (o *Operator) continueDrain(ctx context.Context, op membership.Operation, h
 	r := o.draining
 	select {
 	case <-r.done:
-		if o.stopDrain(); r.drained {
+		o.stopDrain()
+		if r.drained {
 			o.Drained = op.ID
 			return nil
 		}

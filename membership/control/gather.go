@@ -211,8 +211,18 @@ func (g *Gatherer) Gather(ctx context.Context) (membership.Inputs, error) {
 	slices.SortFunc(view.Hosts, func(a, b membership.Host) int { return strings.Compare(a.Name, b.Name) })
 	view.MergeZones()
 	view.Removals, view.Foreign, view.Leases = entries.Removals, entries.Foreign, entries.Leases
-	in := membership.Inputs{Version: membership.InputsVersion, Now: now.UTC(), Policy: g.effectivePolicy(view), View: view,
-		Operations: entries.Operations, LeaderMoves: entries.LeaderMoves, Downtime: entries.Downtime, StandbysDown: entries.StandbysDown, Controllers: entries.Controllers, Previous: g.previous}
+	in := membership.Inputs{
+		Version:      membership.InputsVersion,
+		Now:          now.UTC(),
+		Policy:       g.effectivePolicy(view),
+		View:         view,
+		Operations:   entries.Operations,
+		LeaderMoves:  entries.LeaderMoves,
+		Downtime:     entries.Downtime,
+		StandbysDown: entries.StandbysDown,
+		Controllers:  entries.Controllers,
+		Previous:     g.previous,
+	}
 	in.ReplacingCA = g.ReplacingCA != nil && g.ReplacingCA()
 	if entries.Say != nil {
 		entries.Say(&in.Policy)
@@ -269,7 +279,8 @@ func (g *Gatherer) Remember(d membership.Decision) *membership.Previous {
 func (g *Gatherer) buildHost(p pullResult, mark membership.Mark, now time.Time) membership.Host {
 	h := membership.Host{Name: p.host.Name, Address: p.host.Address, Mark: mark, Reachable: p.err == nil}
 	h.Since = g.trackReachability(h.Name, h.Reachable, now)
-	if brief := (interface{ Cause() string })(nil); errors.As(p.err, &brief) {
+	var brief interface{ Cause() string }
+	if errors.As(p.err, &brief) {
 		h.Error = brief.Cause()
 	} else if p.err != nil {
 		h.Error = p.err.Error()

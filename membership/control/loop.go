@@ -75,7 +75,8 @@ func (l *Loop) Run(ctx context.Context) error {
 	if l.Timeline != nil {
 		l.Timeline.Begin() // another controller may have led meanwhile
 	}
-	defer l.startRecordWriters(ctx)()
+	stopWriters := l.startRecordWriters(ctx)
+	defer stopWriters()
 	l.leads.Store(true)
 	defer func() {
 		l.leads.Store(false)
@@ -154,7 +155,8 @@ func (l *Loop) gatherAndDecide(ctx context.Context, open *membership.Operation, 
 	if err != nil {
 		return in, membership.Decision{}, fmt.Errorf("control: round ended: %w", err)
 	}
-	if in.Open = open; o != nil {
+	in.Open = open
+	if o != nil {
 		in.Term, in.Failed, in.Drained = o.Journal.Term(), o.Failed, o.Drained
 	}
 	d := l.Gatherer.Decide(ctx, &in)

@@ -269,7 +269,9 @@ func (o *Operator) executeStep(ctx context.Context, in membership.Inputs, d memb
 	case membership.RemoveMember:
 		return o.Members.Remove(ctx, a.Member)
 	case membership.AnnounceRemoval, membership.RequestRemoval:
-		return o.Removals.Request(ctx, o.Journal.Term(), membership.Removal{Host: a.Host, Member: a.Member, Operation: op.ID, At: in.Now, Held: a.Verb == membership.AnnounceRemoval})
+		removal := membership.Removal{Host: a.Host, Member: a.Member, Operation: op.ID, At: in.Now}
+		removal.Held = a.Verb == membership.AnnounceRemoval
+		return o.Removals.Request(ctx, o.Journal.Term(), removal)
 	case membership.WithdrawRemoval:
 		return o.Removals.Withdraw(ctx, a.Host, op.ID)
 	case membership.StartMember:
@@ -294,7 +296,8 @@ func (o *Operator) executeStep(ctx context.Context, in membership.Inputs, d memb
 			return err
 		}
 		h, _ := in.View.HostNamed(a.Host)
-		order.To, order.WatchesKubelet = a.To, h.Facts.Server != nil && h.Facts.Server.Checks != nil
+		order.To = a.To
+		order.WatchesKubelet = h.Facts.Server != nil && h.Facts.Server.Checks != nil
 		if err := o.Hosts.Order(ctx, a.Host, order); err != nil || a.To != fitness.EtcdOnly {
 			return err
 		}

@@ -91,8 +91,13 @@ func (g *Gatherer) choosePairedStandbys(pulls []pullResult, marks map[string]mem
 // needsSeries reports whether decisions need a series of a host. Without a quorum, the voters are those of
 // the last view that had one. Before the first such view, all pairs are kept.
 func (g *Gatherer) needsSeries(host string, k seriesKey) bool {
-	return !k.signal.OfPair() || g.voters == nil || g.voters[host] != "" || g.voters[k.peer] != "" ||
-		k.signal == fitness.RTT && g.paired[host] && g.paired[k.peer]
+	if !k.signal.OfPair() || g.voters == nil {
+		return true
+	}
+	if g.voters[host] != "" || g.voters[k.peer] != "" {
+		return true
+	}
+	return k.signal == fitness.RTT && g.paired[host] && g.paired[k.peer]
 }
 
 // appendSeries adds new samples and summaries to the cache, and drops the oldest. shift converts their
@@ -158,6 +163,14 @@ func (g *Gatherer) cacheReport(p pullResult) {
 		}
 		cache.appendSeries(s, shift)
 	}
+	r = shiftReportTimes(r, shift)
+	r.Series = nil
+	cache.last, cache.report, cache.received, cache.fresh = r.Last, r, p.received, true
+}
+
+// shiftReportTimes returns a copy of a report whose absences and facts have times by the controller's
+// clock. shift is that clock minus the agent's, in microseconds.
+func shiftReportTimes(r fitness.Report, shift int64) fitness.Report {
 	r.Absences = slices.Clone(r.Absences)
 	for i := range r.Absences {
 		a := &r.Absences[i]
@@ -182,8 +195,7 @@ func (g *Gatherer) cacheReport(p pullResult) {
 			*at += shift
 		}
 	}
-	r.Series = nil
-	cache.last, cache.report, cache.received, cache.fresh = r.Last, r, p.received, true
+	return r
 }
 
 // Series gives copies of what a host's agent has reported: the newest samples of each signal.

@@ -200,7 +200,8 @@ func (c *Rollouts) startWorkOnHost(ctx context.Context, r membership.Rollout, ho
 		default:
 			err = o.Hosts.Order(ctx, host, Order{Verb: membership.Reboot, Term: o.Journal.Term(), Operation: d.ID()})
 		}
-		if delivered = err == nil; errors.Is(err, ErrUnknown) { // a later round sees whether the host did it
+		delivered = err == nil
+		if errors.Is(err, ErrUnknown) { // a later round sees whether the host did it
 			return nil
 		}
 		return err

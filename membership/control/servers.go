@@ -28,15 +28,22 @@ func chooseJoinServers(v membership.View, d membership.Decision) map[string]stri
 // votes and stays, then that it answers, then how fit its host is. Last comes whether it runs an API
 // server, because the new host needs one.
 func rankJoinServer(v membership.View, d membership.Decision, m membership.Member) int {
+	// Each criterion outweighs all later ones together.
 	rank := 0
-	for _, yes := range []bool{!m.Learner && m.Host != d.Operation.Out && m.Host != d.Operation.In, m.Responding} {
-		rank <<= 1
-		if yes {
-			rank++
-		}
+	if !m.Learner && m.Host != d.Operation.Out && m.Host != d.Operation.In {
+		rank += 16
 	}
-	rank = rank<<2 + map[fitness.Status]int{fitness.Fit: 3, fitness.Marginal: 2, fitness.StatusUnknown: 1, fitness.Unfit: 0}[fitnessOf(d, m.Host)]
-	rank <<= 1
+	if m.Responding {
+		rank += 8
+	}
+	switch fitnessOf(d, m.Host) {
+	case fitness.Fit:
+		rank += 6
+	case fitness.Marginal:
+		rank += 4
+	case fitness.StatusUnknown:
+		rank += 2
+	}
 	for _, h := range v.Hosts {
 		if h.Name == m.Host && m.Host != "" && h.Grade() != fitness.EtcdOnly {
 			rank++
