@@ -29,7 +29,8 @@ type cordonableNode struct {
 func (n *Nodes) cordon(ctx context.Context, host, downtime string) error {
 	return n.updateCordon(ctx, host, func(node cordonableNode) (mark any, unschedulable, change bool) {
 		ownMark := node.Annotations[Cordoned]
-		return downtime, true, !node.Spec.Unschedulable || ownMark != "" && ownMark != downtime && ownMark != membership.CordonEtcdOnly
+		ofOtherDowntime := ownMark != "" && ownMark != downtime && ownMark != membership.CordonEtcdOnly
+		return downtime, true, !node.Spec.Unschedulable || ofOtherDowntime
 	})
 }
 

@@ -207,7 +207,8 @@ func (d Drainer) evictRemaining(ctx context.Context, host string, left []leaving
 		if !there {
 			continue
 		}
-		if p.obstacle = ""; !isTerminating {
+		p.obstacle = ""
+		if !isTerminating {
 			err := d.evictPod(ctx, p.Pod)
 			switch {
 			case apierrors.IsForbidden(err) && !apierrors.HasStatusCause(err, core.NamespaceTerminatingCause):

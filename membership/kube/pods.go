@@ -35,7 +35,8 @@ func (n *Nodes) listPodsOn(ctx context.Context, host string) ([]core.Pod, error)
 // ControlPlanePods names the pods on a host that can run only on control-plane nodes.
 func (n *Nodes) ControlPlanePods(ctx context.Context, host string) (string, error) {
 	all, err := n.listPodsOn(ctx, host)
-	return joinFirstFew(podNames(slices.DeleteFunc(all, func(p core.Pod) bool { return isFinished(p) || !selectsControlPlane(p.Spec) }))), err
+	selecting := slices.DeleteFunc(all, func(p core.Pod) bool { return isFinished(p) || !selectsControlPlane(p.Spec) })
+	return joinFirstFew(podNames(selecting)), err
 }
 
 // selectsControlPlane reports whether a pod's node selector, or each term of its required node affinity,
@@ -54,8 +55,12 @@ func selectsControlPlane(spec core.PodSpec) bool {
 	needsRole := func(r core.NodeSelectorRequirement) bool {
 		return isRole(r.Key) && (r.Operator == core.NodeSelectorOpIn || r.Operator == core.NodeSelectorOpExists)
 	}
-	terms := required.NodeSelectorTerms
-	return !slices.ContainsFunc(terms, func(t core.NodeSelectorTerm) bool { return !slices.ContainsFunc(t.MatchExpressions, needsRole) })
+	for _, term := range required.NodeSelectorTerms {
+		if !slices.ContainsFunc(term.MatchExpressions, needsRole) {
+			return false
+		}
+	}
+	return true
 }
 
 // belongsToK3s recognises the pods of K3s's packaged components, and those that their controllers start.
