@@ -72,7 +72,16 @@ func Open(cfg etcd.Config, ob etcd.Observation, v membership.View, timeout time.
 		return nil, errors.New("no member of etcd answers: see suffrage status, or suffrage observe")
 	}
 	rank := func(m member) int {
-		return slices.Index([]bool{m.Learner, !m.Responding, m.ID == v.Leader(), true}, true)
+		switch {
+		case m.Learner:
+			return 0
+		case !m.Responding:
+			return 1
+		case m.ID == v.Leader():
+			return 2
+		default:
+			return 3
+		}
 	}
 	slices.SortStableFunc(c.members, func(a, b member) int { return rank(b) - rank(a) })
 	return c, nil

@@ -103,14 +103,15 @@ func (l *repairLock) acquire(ctx context.Context, waiting func(who string)) erro
 			parts := strings.SplitN(others[0], " ", 4)
 			waiting(text.Clip(text.Line(parts[len(parts)-1]), 60))
 		}
+		toRemove := own // withdraw, so that two waiting repairs do not block each other
 		for _, name := range others {
 			if firstSeen[name].IsZero() {
 				firstSeen[name] = time.Now()
 			} else if time.Since(firstSeen[name]) > lockTimeout {
-				own = append(own, name)
+				toRemove = append(toRemove, name)
 			}
 		}
-		if err := l.removeRoles(ctx, own); err != nil {
+		if err := l.removeRoles(ctx, toRemove); err != nil {
 			return err
 		}
 		if !poll.Sleep(ctx, renewEvery/4+mathrand.N(renewEvery/2)) { // random, so that two repairs do not collide again
@@ -133,7 +134,7 @@ func (l *repairLock) renew(ctx context.Context) error {
 		return err
 	}
 	older := slices.DeleteFunc(slices.Clone(own), func(name string) bool { return name == next })
-	if !slices.Contains(older, l.confirmedRole) || len(older) == len(own) {
+	if !slices.Contains(older, l.confirmedRole) || !slices.Contains(own, next) {
 		return errors.Join(errLockLost, l.removeRoles(ctx, own))
 	}
 	l.confirmedRole = next
@@ -157,7 +158,10 @@ func (l *repairLock) runLocked(ctx context.Context, waiting func(who string), do
 		return err
 	}
 	renewer.Go(func() {
-		for poll.Sleep(renewing, renewEvery) && !errors.Is(l.renew(context.WithoutCancel(ctx)), errLockLost) {
+		for poll.Sleep(renewing, renewEvery) {
+			if err := l.renew(context.WithoutCancel(ctx)); errors.Is(err, errLockLost) {
+				return
+			}
 		}
 	})
 	return do()

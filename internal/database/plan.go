@@ -45,7 +45,8 @@ func (c *Cluster) Plan(ctx context.Context) (Plan, error) {
 		if !m.Responding {
 			p.Absent = append(p.Absent, m.Label())
 		}
-		p.Full = p.Full || m.Quota > 0 && m.DBSize+writeOverhead >= m.Quota
+		atQuota := m.Quota > 0 && m.DBSize+writeOverhead >= m.Quota
+		p.Full = p.Full || atQuota
 		nearlyFull = nearlyFull || m.NearlyFull()
 	}
 	if !p.Full && !nearlyFull {
@@ -160,7 +161,9 @@ func findDefragObstacle(m membership.Member, h membership.Host) string {
 	if m.Learner {
 		return "etcd does not defragment a learner"
 	}
-	if need := m.DBInUse + m.DBInUse/10 + logRoom; h.Reachable && h.Facts.Disk != "" && h.Facts.DiskFree < need {
+	need := m.DBInUse + m.DBInUse/10 + logRoom
+	diskKnown := h.Reachable && h.Facts.Disk != ""
+	if diskKnown && h.Facts.DiskFree < need {
 		return fmt.Sprintf("its disk has %s free, and the copy needs %s", formatBytes(h.Facts.DiskFree), formatBytes(need))
 	}
 	return membership.DefragUnsafe(m.Version)

@@ -168,7 +168,8 @@ func (c *Cluster) defragmentMembers(ctx context.Context, l *repairLock, force bo
 			return err
 		}
 		m := c.members[i]
-		if !m.Responding || !slices.Contains(full, m.ID) && m.DBInUse > m.DBSize*3/4 {
+		worthwhile := slices.Contains(full, m.ID) || m.DBInUse <= m.DBSize*3/4
+		if !m.Responding || !worthwhile {
 			continue
 		}
 		if err := c.guard(ctx); err != nil {
@@ -231,15 +232,23 @@ func (c *Cluster) clearNoSpaceAlarms(ctx context.Context) error {
 		}
 		return err
 	})
+	if err != nil {
+		return err
+	}
+	return c.checkWritable(ctx)
+}
+
+// checkWritable returns an error unless every responding voter accepts a write. It stores nothing.
+func (c *Cluster) checkWritable(ctx context.Context) error {
 	for _, m := range c.respondingVoters() {
-		if err != nil {
-			break
-		}
-		err = m.callWithTimeout(ctx, c.Timeout, "write", func(ctx context.Context) error {
+		err := m.callWithTimeout(ctx, c.Timeout, "write", func(ctx context.Context) error {
 			// etcd treats this as a write, although the put never happens.
 			_, err := m.Txn(ctx).If(clientv3.Compare(clientv3.Version(checkKey), "<", 0)).Then(clientv3.OpPut(checkKey, "")).Commit()
 			return ignoreError(err, rpctypes.ErrAuthOldRevision) // the lock outdates a JWT, and etcd checks the quota first
 		})
+		if err != nil {
+			return err
+		}
 	}
-	return err
+	return nil
 }
