@@ -131,7 +131,10 @@ func (f Founder) PlanCreate(ctx context.Context, initial map[string]string) (Pla
 	if err != nil {
 		return Plan{}, err
 	}
-	p := Plan{By: host.ByCreate, Host: f.Host, Members: initial, Silent: s.Silent(), Token: newToken(), GoesOn: findInterrupted(s.Local, host.ByCreate) != nil}
+	p := Plan{
+		By: host.ByCreate, Host: f.Host, Members: initial, Silent: s.Silent(),
+		Token: newToken(), GoesOn: findInterrupted(s.Local, host.ByCreate) != nil,
+	}
 	record, refusals := CreateRefusals(s, initial)
 	if record != nil {
 		p.Token = record.Token

@@ -157,8 +157,7 @@ func remoteCreateRefusals(o Seen, record *host.Cluster, initial map[string]strin
 	if st == nil || st.Clean() {
 		return nil
 	}
-	same := record != nil && st.Record != nil && st.Record.ID == record.ID && initial[o.Host] != "" && st.Fence == "" && (st.Cluster == "" || st.Cluster == record.ID)
-	if !same {
+	if initial[o.Host] == "" || !belongsToCluster(*st, record) {
 		return refuse("bring this host into that cluster; if nobody needs it, move what is there aside", "%s has %s", o.Host, describeStanding(*st))
 	}
 	if !st.Running && o.Etcd == "" {
@@ -171,6 +170,15 @@ func remoteCreateRefusals(o Seen, record *host.Cluster, initial map[string]strin
 		return refuse("bring this host back as a new member of its cluster", "its etcd knows this host as a member that has started: made anew it would have forgotten what it acknowledged")
 	}
 	return refuse("stop the member there, create on every host, then start them all", "its member runs, and cannot be asked whether this host's has ever started")
+}
+
+// belongsToCluster reports whether a host has the record of this cluster, no fence, and no datastore that
+// names another cluster.
+func belongsToCluster(s host.Standing, record *host.Cluster) bool {
+	if record == nil || s.Record == nil || s.Record.ID != record.ID {
+		return false
+	}
+	return s.Fence == "" && (s.Cluster == "" || s.Cluster == record.ID)
 }
 
 // describeStanding lists what a host has of a cluster, such as a datastore or a fence, for a message.
@@ -209,11 +217,16 @@ func ResetRefusals(s Sight, movesAside bool) []membership.Refusal {
 		case st == nil:
 		case st.Running:
 			out = append(out, clusterAliveRefusal(o.Host, "its agent says that the member runs"))
-		case st.Record != nil && st.Record.By == host.ByReset && st.Datastore && st.Cluster == st.Record.ID && !slices.Contains(replacedByInterruptedReset(s.Local), st.Record.ID):
+		case hasDatastoreFromReset(*st) && !slices.Contains(replacedByInterruptedReset(s.Local), st.Record.ID):
 			out = append(out, newRefusal(ClusterExists, o.Host, "start that one; if it is not wanted, move its datastore aside there", "%s has cluster %s, which a reset made there at %s", o.Host, st.Record.ID, st.Record.At.UTC().Format("2006-01-02T15:04:05Z")))
 		}
 	}
 	return out
+}
+
+// hasDatastoreFromReset reports whether a reset on that host made its present datastore.
+func hasDatastoreFromReset(s host.Standing) bool {
+	return s.Record != nil && s.Record.By == host.ByReset && s.Datastore && s.Cluster == s.Record.ID
 }
 
 // replacedByInterruptedReset returns the IDs of the clusters that an interrupted reset on this host
