@@ -72,7 +72,9 @@ func (s SQLite) copyTo(dir string) error {
 		}
 	}
 	for i, name := range SQLiteFiles[:2] { // SQLite rebuilds the third
-		if failed := copyFile(filepath.Join(s.DataDir, db, name), filepath.Join(dir, db, name)); i == 0 || !errors.Is(failed, fs.ErrNotExist) {
+		failed := copyFile(filepath.Join(s.DataDir, db, name), filepath.Join(dir, db, name))
+		required := i == 0 // a database may have no log
+		if required || !errors.Is(failed, fs.ErrNotExist) {
 			err = errors.Join(err, failed)
 		}
 	}
