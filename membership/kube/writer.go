@@ -126,9 +126,10 @@ func (w *Writer) Run(ctx context.Context) error {
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
-		if pause = 2 * pause; err == nil {
+		if err == nil {
 			pause = w.Pace
 		} else {
+			pause = min(2*pause, max(maxBackoff, w.Pace))
 			select { // retry even if nothing changes
 			case w.wake <- struct{}{}:
 			default:
@@ -137,7 +138,7 @@ func (w *Writer) Run(ctx context.Context) error {
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
-		case <-time.After(min(pause, max(maxBackoff, w.Pace))):
+		case <-time.After(pause):
 		}
 	}
 }
