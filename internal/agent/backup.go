@@ -9,6 +9,7 @@ import (
 	"net/url"
 
 	"suffrage/fitness"
+	"suffrage/internal/agent/reportcheck"
 	"suffrage/internal/identity"
 )
 
@@ -58,7 +59,7 @@ func (c *Client) Backups(ctx context.Context, name, method, path string, body io
 	if resp.StatusCode == http.StatusNotFound {
 		return nil, ErrNoBackups
 	}
-	why, _ := io.ReadAll(io.LimitReader(resp.Body, maxText))
+	why, _ := io.ReadAll(io.LimitReader(resp.Body, reportcheck.MaxText))
 	return nil, &CallError{clip(string(bytes.TrimSpace(why)))}
 }
 

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"suffrage/fitness"
+	"suffrage/internal/agent/reportcheck"
 	"suffrage/internal/identity"
 	"suffrage/internal/rtt"
 )
@@ -61,7 +62,7 @@ func (c *Client) Close() { c.transport.CloseIdleConnections() }
 //
 //   - *identity.WrongKeyError: the host has another key than the roster says;
 //   - *identity.RefusedError: the host does not know this host's key;
-//   - *InvalidReportError: the report cannot be true.
+//   - *reportcheck.InvalidError: the report cannot be true.
 func (c *Client) Pull(ctx context.Context, host string, after uint64) (fitness.Report, error) {
 	roster := c.roster()
 	h, ok := roster.ByName(host)
@@ -72,7 +73,7 @@ func (c *Client) Pull(ctx context.Context, host string, after uint64) (fitness.R
 	if err != nil {
 		return fitness.Report{}, pullError{h, c.explain(ctx, err, h)}
 	}
-	if err := validate(&r, h.Name, roster, after); err != nil {
+	if err := reportcheck.Validate(&r, h.Name, roster, after); err != nil {
 		return fitness.Report{}, pullError{h, err}
 	}
 	return r, nil
@@ -116,7 +117,7 @@ func (c *Client) pull(ctx context.Context, h identity.RosterHost, after uint64) 
 	defer resp.Body.Close()
 	answer := progressReader{ctx, resp.Body}
 	if resp.StatusCode != http.StatusOK {
-		b, _ := io.ReadAll(io.LimitReader(resp.Body, maxText))
+		b, _ := io.ReadAll(io.LimitReader(resp.Body, reportcheck.MaxText))
 		return r, fmt.Errorf("it answers %d: %s", resp.StatusCode, clip(strings.TrimSpace(string(b))))
 	}
 	body := &io.LimitedReader{R: answer, N: maxReport + 1}
@@ -128,14 +129,14 @@ func (c *Client) pull(ctx context.Context, h identity.RosterHost, after uint64) 
 	dec := json.NewDecoder(body)
 	if err := dec.Decode(&r); err != nil {
 		if body.N <= 0 {
-			err = &InvalidReportError{h.Name, fmt.Sprintf("longer than %d bytes", maxReport)}
+			err = &reportcheck.InvalidError{Host: h.Name, Reason: fmt.Sprintf("longer than %d bytes", maxReport)}
 		} else if ctx.Err() == nil {
-			err = &InvalidReportError{h.Name, clip(err.Error())}
+			err = &reportcheck.InvalidError{Host: h.Name, Reason: clip(err.Error())}
 		}
 		return r, err
 	}
 	if _, err := dec.Token(); !errors.Is(err, io.EOF) {
-		return r, &InvalidReportError{h.Name, "more after its end"}
+		return r, &reportcheck.InvalidError{Host: h.Name, Reason: "more after its end"}
 	}
 	return r, nil
 }

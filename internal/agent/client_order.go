@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"suffrage/internal/agent/reportcheck"
 	"suffrage/internal/identity"
 	"suffrage/membership/host"
 )
@@ -107,7 +108,7 @@ func (c *Client) open(ctx context.Context, h identity.RosterHost, method, path s
 	}
 	if resp.StatusCode != http.StatusOK {
 		defer resp.Body.Close()
-		b, _ := io.ReadAll(io.LimitReader(resp.Body, maxText))
+		b, _ := io.ReadAll(io.LimitReader(resp.Body, reportcheck.MaxText))
 		return nil, &statusError{resp.StatusCode, clip(strings.TrimSpace(string(b)))}
 	}
 	return resp.Body, nil

@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"suffrage/fitness"
+	"suffrage/internal/agent/reportcheck"
 	"suffrage/internal/identity"
 	"suffrage/internal/poll/polltest"
 	"suffrage/probes"
@@ -122,12 +123,12 @@ func TestReportsThatAreNotBelieved(t *testing.T) {
 	} {
 		f := newTestFleet(t, "h1", "h2")
 		r := honest()
-		if err := validate(&r, "h2", f.load(), 5); err != nil {
+		if err := reportcheck.Validate(&r, "h2", f.load(), 5); err != nil {
 			t.Fatalf("the honest report: %v", err)
 		}
 		tt.change(&r)
-		err := validate(&r, "h2", f.load(), 5)
-		if i, ok := errors.AsType[*InvalidReportError](err); !ok || i.Host != "h2" || !strings.Contains(i.Reason, tt.want) {
+		err := reportcheck.Validate(&r, "h2", f.load(), 5)
+		if i, ok := errors.AsType[*reportcheck.InvalidError](err); !ok || i.Host != "h2" || !strings.Contains(i.Reason, tt.want) {
 			t.Errorf("%s: %v, want %q", tt.why, err, tt.want)
 		}
 	}
@@ -137,7 +138,7 @@ func TestReportsThatAreNotBelieved(t *testing.T) {
 func TestAPeerThatIsNotInTheRosterIsLeftOut(t *testing.T) {
 	r := honest()
 	r.Series = append([]fitness.Series{{Signal: fitness.RTT, Peer: "h9"}, {Signal: fitness.Clock, Peer: "h9"}}, r.Series...)
-	err := validate(&r, "h2", newTestFleet(t, "h1", "h2").load(), 5)
+	err := reportcheck.Validate(&r, "h2", newTestFleet(t, "h1", "h2").load(), 5)
 	if err != nil || !reflect.DeepEqual(r, honest()) {
 		t.Errorf("%+v, %v", r.Series, err)
 	}
@@ -331,7 +332,7 @@ func FuzzReport(f *testing.F) {
 	roster := rosterOf(f, "h1", "h2")
 	f.Fuzz(func(t *testing.T, b []byte) {
 		var r fitness.Report
-		if json.Unmarshal(b, &r) != nil || validate(&r, "h2", roster, 0) != nil {
+		if json.Unmarshal(b, &r) != nil || reportcheck.Validate(&r, "h2", roster, 0) != nil {
 			return
 		}
 		for _, s := range r.Series {

@@ -8,10 +8,10 @@ import (
 	"net/url"
 	"path/filepath"
 	"strconv"
-	"strings"
 	"time"
 
 	"suffrage/fitness"
+	"suffrage/internal/agent/reportcheck"
 	"suffrage/internal/config"
 	"suffrage/internal/fleetlock"
 	"suffrage/membership/host"
@@ -72,12 +72,8 @@ func DefaultConfig() Config {
 	}
 }
 
-const (
-	minPeriod = 10 * time.Millisecond
-	maxPeriod = time.Minute
-	maxZone   = 64 // bytes
-	maxSocket = 107
-)
+// maxSocket is the longest path of a unix socket, in bytes.
+const maxSocket = 107
 
 // Validate gives one config.Problem for each wrong key.
 func (c Config) Validate() error {
@@ -90,11 +86,11 @@ func (c Config) Validate() error {
 	if _, port, err := net.SplitHostPort(c.Metrics); err != nil || port == "" {
 		errs.Add("metrics", strconv.Quote(c.Metrics), "an address and a port, such as 127.0.0.1:7401")
 	}
-	if p := c.Period.Std(); p < minPeriod || p > maxPeriod {
-		errs.Add("period", p.String(), fmt.Sprintf("%v to %v", minPeriod, maxPeriod))
-	} else if t := c.PingTimeout.Std(); t < minPeriod || t > maxPeriod || t > 20*p {
+	if p := c.Period.Std(); p < reportcheck.MinPeriod || p > reportcheck.MaxPeriod {
+		errs.Add("period", p.String(), fmt.Sprintf("%v to %v", reportcheck.MinPeriod, reportcheck.MaxPeriod))
+	} else if t := c.PingTimeout.Std(); t < reportcheck.MinPeriod || t > reportcheck.MaxPeriod || t > 20*p {
 		// A Pinger can have far more than 20 pings under way.
-		errs.Add("ping_timeout", t.String(), fmt.Sprintf("%v to %v: at most 20 times agent.period (%v)", minPeriod, min(maxPeriod, 20*p), p))
+		errs.Add("ping_timeout", t.String(), fmt.Sprintf("%v to %v: at most 20 times agent.period (%v)", reportcheck.MinPeriod, min(reportcheck.MaxPeriod, 20*p), p))
 	}
 	if c.Dir != "" && !filepath.IsAbs(c.Dir) {
 		errs.Add("dir", strconv.Quote(c.Dir), "an absolute path on the datastore's filesystem")
@@ -102,8 +98,8 @@ func (c Config) Validate() error {
 	if u, err := url.Parse(c.MemberMetrics); err != nil || u.Scheme != "http" || u.Host == "" {
 		errs.Add("member_metrics", strconv.Quote(c.MemberMetrics), "a URL such as http://127.0.0.1:2381/metrics")
 	}
-	if !printable(c.Zone, maxZone) {
-		errs.Add("zone", fmt.Sprintf("%.80q", c.Zone), fmt.Sprintf("up to %d printable ASCII characters", maxZone))
+	if !reportcheck.IsPrintable(c.Zone, reportcheck.MaxZone) {
+		errs.Add("zone", fmt.Sprintf("%.80q", c.Zone), fmt.Sprintf("up to %d printable ASCII characters", reportcheck.MaxZone))
 	}
 	if !filepath.IsAbs(c.TailscaleSocket) {
 		errs.Add("tailscale_socket", strconv.Quote(c.TailscaleSocket), "an absolute path")
@@ -117,8 +113,4 @@ func (c Config) Validate() error {
 		}
 	}
 	return errors.Join(errs...)
-}
-
-func printable(s string, most int) bool {
-	return len(s) <= most && !strings.ContainsFunc(s, func(r rune) bool { return r < ' ' || r > '~' })
 }

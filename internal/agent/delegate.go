@@ -13,6 +13,7 @@ import (
 	"sync"
 	"time"
 
+	"suffrage/internal/agent/reportcheck"
 	"suffrage/internal/identity"
 	"suffrage/internal/text"
 	"suffrage/membership/host"
@@ -157,7 +158,7 @@ func (c *Client) Delegate(ctx context.Context, name, verb string, args, result a
 		return fmt.Errorf("%s: %w: upgrade Suffrage there", name, ErrNotDelegated)
 	}
 	if resp.StatusCode != http.StatusOK {
-		why, _ := io.ReadAll(io.LimitReader(resp.Body, maxText))
+		why, _ := io.ReadAll(io.LimitReader(resp.Body, reportcheck.MaxText))
 		return fmt.Errorf("%s: %w: %s", name, ErrNotDelegated, clip(string(bytes.TrimSpace(why))))
 	}
 	answer := io.LimitReader(resp.Body, maxAnswer)

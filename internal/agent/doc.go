@@ -27,7 +27,7 @@
 //     Metrics are plain HTTP on a second port.
 //   - Everything from outside is limited: connections, headers, times, sizes.
 //
-// Client is the other side. It gets reports, and believes nothing in them that it cannot check.
+// Client is the other side. It gets reports, and has package reportcheck check each one.
 //
 //	Round   one period's probes, spread over four slots so that they do not
 //	        disturb each other

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"suffrage/fitness"
+	"suffrage/internal/agent/reportcheck"
 	"suffrage/internal/identity"
 	"suffrage/probes"
 )
@@ -81,7 +82,7 @@ func (a *Agent) equip() {
 func (a *Agent) prepared() *worker {
 	say := func(all ...string) {
 		var lacks []string
-		for _, l := range all[:min(len(all), maxLacks)] {
+		for _, l := range all[:min(len(all), reportcheck.MaxLacks)] {
 			lacks = append(lacks, clip(l))
 		}
 		a.store.tell(func(f *fitness.Facts) { f.Prepared = &fitness.Preparation{Ready: len(lacks) == 0, Lacks: lacks} })
@@ -98,9 +99,6 @@ func (a *Agent) prepared() *worker {
 	w.hung = func(sofar, _ time.Duration) { say(hangs(sofar)) }
 	return w
 }
-
-// maxLacks is how many of the missing things a report names.
-const maxLacks = 20
 
 // disk makes the worker of a disk probe, which nothing can interrupt.
 func (a *Agent) disk(name string, g *ring, run func() (time.Duration, error)) *worker {
@@ -205,7 +203,7 @@ func (a *Agent) readCertificates() error {
 // ends turns a future time of the wall clock into a time of the reports' clock, which is never
 // set.
 func (a *Agent) ends(at time.Time) int64 {
-	return max(a.store.now()+min(time.Until(at).Microseconds(), maxExpiry), 1)
+	return max(a.store.now()+min(time.Until(at).Microseconds(), reportcheck.MaxExpiry), 1)
 }
 
 // readK3s asks for the version of K3s, its settings, and since when it runs. If that fails, the report has no

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"suffrage/fitness"
+	"suffrage/internal/agent/reportcheck"
 	"suffrage/internal/identity"
 	"suffrage/membership/host"
 )
@@ -15,19 +16,19 @@ import (
 // one unknown word. Do not change it.
 func firstValidate(r *fitness.Report, host string, roster *identity.Roster, after uint64) error {
 	bad := func(format string, args ...any) error {
-		return &InvalidReportError{host, fmt.Sprintf(format, args...)}
+		return &reportcheck.InvalidError{Host: host, Reason: fmt.Sprintf(format, args...)}
 	}
 	switch {
 	case r.Version != fitness.ReportVersion:
 		return bad("it is of version %d, this build reads %d: run the same version of suffrage on all hosts", r.Version, fitness.ReportVersion)
 	case r.Host != host:
 		return bad("the agent believes that it is host %.80q: correct host in its settings", r.Host)
-	case r.Instance == "" || !printable(r.Instance, 64):
+	case r.Instance == "" || !reportcheck.IsPrintable(r.Instance, 64):
 		return bad("instance %.80q", r.Instance)
 	case len(r.Software) > 128:
 		return bad("the name of its version has %d bytes", len(r.Software))
-	case r.Period.Std() < minPeriod || r.Period.Std() > maxPeriod:
-		return bad("its period is %v, allowed are %v to %v", r.Period, minPeriod, maxPeriod)
+	case r.Period.Std() < reportcheck.MinPeriod || r.Period.Std() > reportcheck.MaxPeriod:
+		return bad("its period is %v, allowed are %v to %v", r.Period, reportcheck.MinPeriod, reportcheck.MaxPeriod)
 	case r.Now <= 0 || r.Now > math.MaxInt64/2:
 		return bad("its clock shows %d µs since 1970", r.Now)
 	case len(r.Series) > len(fitness.HostSignals)+2*MaxPeers:
@@ -72,9 +73,9 @@ func firstSeriesReason(s *fitness.Series, r *fitness.Report, host string, after 
 		return "a host is not its own peer"
 	case len(s.Samples) > fitness.SeriesSize:
 		return fmt.Sprintf("%d samples, at most %d", len(s.Samples), fitness.SeriesSize)
-	case len(s.Bounds) > maxBounds:
-		return fmt.Sprintf("%d readings of a histogram, at most %d", len(s.Bounds), maxBounds)
-	case len(s.Error) > 2*maxText:
+	case len(s.Bounds) > reportcheck.MaxBounds:
+		return fmt.Sprintf("%d readings of a histogram, at most %d", len(s.Bounds), reportcheck.MaxBounds)
+	case len(s.Error) > 2*reportcheck.MaxText:
 		return fmt.Sprintf("an error text of %d bytes", len(s.Error))
 	}
 	seq, at := after, int64(0)
@@ -86,7 +87,7 @@ func firstSeriesReason(s *fitness.Series, r *fitness.Report, host string, after 
 	}
 	at = 0
 	for _, b := range s.Bounds {
-		if b.At < at || b.At > r.Now+slack || !(b.Lo >= 0 && b.Lo < b.Hi) {
+		if b.At < at || b.At > r.Now+reportcheck.Slack || !(b.Lo >= 0 && b.Lo < b.Hi) {
 			return fmt.Sprintf("its histogram says %v to %v at %d", b.Lo, b.Hi, b.At)
 		}
 		at = b.At
@@ -98,7 +99,7 @@ func firstSampleReason(m fitness.Sample, signal fitness.Signal, r *fitness.Repor
 	switch {
 	case m.Seq <= seq || m.Seq > r.Last:
 		return fmt.Sprintf("out of order after %d, with %d the last", seq, r.Last)
-	case m.At <= 0 || m.At < at || m.At > r.Now+slack:
+	case m.At <= 0 || m.At < at || m.At > r.Now+reportcheck.Slack:
 		return fmt.Sprintf("its time %d is before the sample's before it, or after the report's %d", m.At, r.Now)
 	case math.IsNaN(m.Value) || math.IsInf(m.Value, 0) || m.Value < 0 && signal != fitness.Clock:
 		return fmt.Sprintf("value %v", m.Value)
@@ -112,20 +113,20 @@ func firstSampleReason(m fitness.Sample, signal fitness.Signal, r *fitness.Repor
 
 func firstFactsReason(f *fitness.Facts, now int64) string {
 	switch {
-	case !printable(f.Zone, maxZone):
+	case !reportcheck.IsPrintable(f.Zone, reportcheck.MaxZone):
 		return "its zone is not printable or too long"
 	case f.MemoryTotal < 0 || f.DiskFree < 0:
 		return "less than nothing of memory or disk"
-	case f.OverlayExpires < 0 || f.OverlayExpires > now+maxExpiry:
+	case f.OverlayExpires < 0 || f.OverlayExpires > now+reportcheck.MaxExpiry:
 		return fmt.Sprintf("its key of the overlay ends at %d", f.OverlayExpires)
-	case f.CertificateExpires < 0 || f.CertificateExpires > now+maxExpiry:
+	case f.CertificateExpires < 0 || f.CertificateExpires > now+reportcheck.MaxExpiry:
 		return fmt.Sprintf("its certificate ends at %d", f.CertificateExpires)
 	case len(f.Paths) > MaxPeers || len(f.Probes) > 32:
 		return fmt.Sprintf("%d paths and %d probes", len(f.Paths), len(f.Probes))
-	case f.Member != nil && (f.Member.Started < 0 || f.Member.Started > now+slack):
+	case f.Member != nil && (f.Member.Started < 0 || f.Member.Started > now+reportcheck.Slack):
 		return fmt.Sprintf("its member started at %d, after the report's %d", f.Member.Started, now)
-	case f.ScheduledSnapshot != nil && (f.ScheduledSnapshot.Next < 0 || f.ScheduledSnapshot.Next > now+maxAhead):
-		return fmt.Sprintf("its next scheduled snapshot is at %d, more than %d s after the report's %d", f.ScheduledSnapshot.Next, maxAhead/int64(time.Second/time.Microsecond), now)
+	case f.ScheduledSnapshot != nil && (f.ScheduledSnapshot.Next < 0 || f.ScheduledSnapshot.Next > now+reportcheck.MaxAhead):
+		return fmt.Sprintf("its next scheduled snapshot is at %d, more than %d s after the report's %d", f.ScheduledSnapshot.Next, reportcheck.MaxAhead/int64(time.Second/time.Microsecond), now)
 	}
 	switch f.Link.Class {
 	case fitness.Wired, fitness.Wifi, fitness.Cellular, fitness.Virtual, fitness.UnknownLink:
@@ -148,13 +149,13 @@ func firstFactsReason(f *fitness.Facts, now int64) string {
 		}
 	}
 	if p := f.Prepared; p != nil {
-		if len(p.Lacks) > maxLacks || p.Ready != (len(p.Lacks) == 0) {
+		if len(p.Lacks) > reportcheck.MaxLacks || p.Ready != (len(p.Lacks) == 0) {
 			return fmt.Sprintf("ready is %t, and it lacks %d things", p.Ready, len(p.Lacks))
 		}
 		texts = append(texts, p.Lacks...)
 	}
 	if e := f.Endpoint; e != nil {
-		if e.Clients < 0 || len(e.On) > maxOn {
+		if e.Clients < 0 || len(e.On) > reportcheck.MaxEndpointMembers {
 			return fmt.Sprintf("its endpoint has %d clients, on %d members", e.Clients, len(e.On))
 		}
 		texts = append(append(texts, e.Reads, e.Writes, e.Error), e.On...)
@@ -163,7 +164,7 @@ func firstFactsReason(f *fitness.Facts, now int64) string {
 		if p.Kind != "direct" && p.Kind != "relayed" {
 			return fmt.Sprintf("path kind %.40q", p.Kind)
 		}
-		if p.Since < 0 || p.Since > now+slack || p.Before != "" && p.Before != "direct" && p.Before != "relayed" {
+		if p.Since < 0 || p.Since > now+reportcheck.Slack || p.Before != "" && p.Before != "direct" && p.Before != "relayed" {
 			return fmt.Sprintf("a path since %d, before it %.40q", p.Since, p.Before)
 		}
 		texts = append(texts, p.Peer, p.Via)
@@ -175,7 +176,7 @@ func firstFactsReason(f *fitness.Facts, now int64) string {
 		texts = append(texts, p.Name, p.Error)
 	}
 	for _, t := range texts {
-		if len(t) > 2*maxText {
+		if len(t) > 2*reportcheck.MaxText {
 			return fmt.Sprintf("a text of %d bytes", len(t))
 		}
 	}

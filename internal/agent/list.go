@@ -15,6 +15,7 @@ import (
 	"strings"
 	"time"
 
+	"suffrage/internal/agent/reportcheck"
 	"suffrage/internal/identity"
 	"suffrage/internal/rtt"
 )
@@ -238,6 +239,6 @@ func (c *Client) list(ctx context.Context, name, method, path string, q url.Valu
 	case http.StatusNoContent, http.StatusNotFound, http.StatusMethodNotAllowed:
 		return nil, nil
 	}
-	why, _ := io.ReadAll(io.LimitReader(resp.Body, maxText))
+	why, _ := io.ReadAll(io.LimitReader(resp.Body, reportcheck.MaxText))
 	return nil, fail(&statusError{resp.StatusCode, clip(strings.TrimSpace(string(why)))})
 }

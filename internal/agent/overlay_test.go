@@ -15,6 +15,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"suffrage/fitness"
+	"suffrage/internal/agent/reportcheck"
 )
 
 func TestSeenPaths(t *testing.T) {
@@ -91,7 +92,7 @@ func TestOverlayIsTold(t *testing.T) {
 			t.Fatal(err)
 		}
 		r := a.Report(0)
-		if err := validate(&r, "h1", f.load(), 0); err != nil {
+		if err := reportcheck.Validate(&r, "h1", f.load(), 0); err != nil {
 			t.Error(err)
 		}
 		return r

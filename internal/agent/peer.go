@@ -12,14 +12,14 @@ import (
 	"time"
 
 	"suffrage/fitness"
+	"suffrage/internal/agent/reportcheck"
 	"suffrage/internal/identity"
 	"suffrage/internal/rtt"
 	"suffrage/probes"
 )
 
-// MaxPeers is how many other hosts an agent pings: the first ones by name. Each pair costs a
-// connection and two series, and no fleet has that many candidates.
-const MaxPeers = 64
+// MaxPeers is how many other hosts an agent pings: the first ones by name.
+const MaxPeers = reportcheck.MaxPeers
 
 // peer is another host that is pinged.
 type peer struct {

@@ -7,13 +7,14 @@ import (
 	"time"
 
 	"suffrage/fitness"
+	"suffrage/internal/agent/reportcheck"
 	"suffrage/internal/poll/polltest"
 )
 
 // A host is not prepared until its agent has looked. The report of what it lacks is limited.
 func TestPrepared(t *testing.T) {
 	f := newTestFleet(t, "h1", "h2", "h3")
-	look, lacks := make(chan struct{}), []string{"unit suffrage-member.service is missing:\nnot installed", strings.Repeat("x", 3*maxText)}
+	look, lacks := make(chan struct{}), []string{"unit suffrage-member.service is missing:\nnot installed", strings.Repeat("x", 3*reportcheck.MaxText)}
 	o := f.options("h2")
 	o.Lacks = func(ctx context.Context) []string {
 		select {
@@ -40,7 +41,7 @@ func TestPrepared(t *testing.T) {
 	close(look)
 	polltest.Until(t, time.Minute, "what it lacks", func() bool {
 		p := prepared("h2")
-		return !p.Ready && len(p.Lacks) == 2 && strings.HasSuffix(p.Lacks[0], "is missing: not installed") && len(p.Lacks[1]) < 2*maxText
+		return !p.Ready && len(p.Lacks) == 2 && strings.HasSuffix(p.Lacks[0], "is missing: not installed") && len(p.Lacks[1]) < 2*reportcheck.MaxText
 	})
 	polltest.Until(t, time.Minute, "it lacks nothing", func() bool { p := prepared("h3"); return p.Ready && len(p.Lacks) == 0 })
 	f.start(f.options("h1"))

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"suffrage/fitness"
+	"suffrage/internal/agent/reportcheck"
 	"suffrage/internal/poll/polltest"
 	"suffrage/membership"
 	"suffrage/membership/host"
@@ -166,7 +167,7 @@ func TestRecordFromTheFuture(t *testing.T) {
 		s := loadedFile(dir, "", &lines{}).store
 		s.ring(fitness.RTT, "h2")
 		r := s.report(0)
-		if reason := seriesReason(&r.Series[0], &r, "h1", 0) + absencesReason(r.Absences, r.Now); reason != "" {
+		if reason := reportcheck.SeriesProblem(&r.Series[0], &r, "h1", 0) + reportcheck.AbsencesProblem(r.Absences, r.Now); reason != "" {
 			t.Error(reason)
 		}
 		if n := len(r.Series[0].Summaries); n != fitness.RecordSize || len(r.Absences) != fitness.MaxAbsences {
@@ -278,14 +279,14 @@ func TestImpossibleRecordsAreRefused(t *testing.T) {
 	}{
 		"577 summaries":  {summaries: make([]fitness.Summary, fitness.RecordSize+1)},
 		"out of order":   {summaries: []fitness.Summary{{Seq: 1, At: now}, {At: now}}},
-		"is not between": {summaries: []fitness.Summary{{At: now + 2*slack}}},
+		"is not between": {summaries: []fitness.Summary{{At: now + 2*reportcheck.Slack}}},
 		"the mean +Inf":  {summaries: []fitness.Summary{{At: now, Mean: fitness.Inf}}},
 		"101 absences":   {absences: slices.Repeat([]fitness.Absence{{From: at, To: at, Cause: fitness.Stalled}}, fitness.MaxAbsences+1)},
 		"is impossible":  {absences: []fitness.Absence{{From: at, To: at.Add(-time.Second), Cause: fitness.Stalled}}},
 	} {
 		r := honest()
 		r.Series[0].Summaries, r.Absences = c.summaries, c.absences
-		if err := validate(&r, "h2", roster, 0); err == nil || !strings.Contains(err.Error(), want) {
+		if err := reportcheck.Validate(&r, "h2", roster, 0); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %q", err, want)
 		}
 	}

@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"suffrage/fitness"
+	"suffrage/internal/agent/reportcheck"
 	"suffrage/internal/durable"
 	"suffrage/internal/poll"
 )
@@ -154,7 +155,7 @@ func readRecord(path string) (h recordHeader, lines []recordLine, err error) {
 	if h.Version != recordVersion {
 		return h, nil, fmt.Errorf("it has version %d, and this build reads %d", h.Version, recordVersion)
 	}
-	reason := absencesReason(h.Absences, h.Now)
+	reason := reportcheck.AbsencesProblem(h.Absences, h.Now)
 	for reason == "" {
 		var l recordLine
 		switch err := dec.Decode(&l); {
@@ -165,7 +166,7 @@ func readRecord(path string) (h recordHeader, lines []recordLine, err error) {
 		case err != nil:
 			return h, nil, err
 		}
-		lines, reason = append(lines, l), summariesReason(l.Summaries, 0, 0, h.Now)
+		lines, reason = append(lines, l), reportcheck.SummariesProblem(l.Summaries, 0, 0, h.Now)
 	}
 	return h, nil, errors.New(reason)
 }

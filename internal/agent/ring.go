@@ -4,11 +4,8 @@ import (
 	"math"
 
 	"suffrage/fitness"
+	"suffrage/internal/agent/reportcheck"
 )
-
-// maxBounds is how many reads of etcd's histogram a series keeps. They go back as far as its
-// samples.
-const maxBounds = fitness.SeriesSize / fitness.BoundEvery
 
 // ring holds the newest samples of one series, and the window for the metrics. The mutex of its
 // store guards it.
@@ -58,7 +55,7 @@ func (r *ring) newest() *fitness.Sample {
 }
 
 func (r *ring) addBound(b fitness.Bound) {
-	r.bounds = appendBounded(r.bounds, b, maxBounds)
+	r.bounds = appendBounded(r.bounds, b, reportcheck.MaxBounds)
 	if r.summarizer != nil {
 		r.summarizer.AddBound(b)
 	}

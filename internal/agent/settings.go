@@ -4,12 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"net/http"
 	"net/url"
-	"slices"
 
 	"suffrage/fitness"
+	"suffrage/internal/agent/reportcheck"
 	"suffrage/membership"
 	"suffrage/membership/host"
 )
@@ -72,29 +71,11 @@ func (c *Client) settings(ctx context.Context, name string, q url.Values) (*fitn
 	if err != nil {
 		return nil, fmt.Errorf("agent: settings of %s: %w", name, c.explain(ctx, err, h))
 	}
-	if reason := settingsReason(f); reason != "" {
-		return nil, &InvalidReportError{name, reason}
+	if reason := reportcheck.SettingsProblem(f); reason != "" {
+		return nil, &reportcheck.InvalidError{Host: name, Reason: reason}
 	}
 	return f, nil
 }
 
-// maxSettingsTexts bounds the keys, values and problems in a report.
-const maxSettingsTexts = 500
-
-// settingsReason says why a host's settings cannot be true, or returns "".
-func settingsReason(f *fitness.SettingsFacts) string {
-	if f == nil {
-		return ""
-	}
-	texts := slices.Concat(f.Pending, f.Problems)
-	for _, values := range []map[string]string{f.Fleet, f.Own, f.Granted} {
-		texts = slices.AppendSeq(slices.AppendSeq(texts, maps.Keys(values)), maps.Values(values))
-	}
-	if len(texts) > maxSettingsTexts || slices.ContainsFunc(texts, func(t string) bool { return len(t) > MaxSettingsText }) {
-		return "its settings are too many or too long"
-	}
-	return ""
-}
-
 // MaxSettingsText is the longest key, value or problem in a report, in bytes.
-const MaxSettingsText = 2000
+const MaxSettingsText = reportcheck.MaxSettingsText

@@ -7,11 +7,9 @@ import (
 	"time"
 
 	"suffrage/fitness"
+	"suffrage/internal/agent/reportcheck"
 	"suffrage/internal/text"
 )
-
-// maxText is the most bytes that an error has in a report.
-const maxText = 400
 
 // store is everything that the agent knows. Readers get copies.
 type store struct {
@@ -188,4 +186,4 @@ func (r *store) waiting() []string {
 }
 
 // clip puts an error on one line and limits its length.
-func clip(s string) string { return text.Clip(text.Line(s), maxText) }
+func clip(s string) string { return text.Clip(text.Line(s), reportcheck.MaxText) }

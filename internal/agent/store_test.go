@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"suffrage/fitness"
+	"suffrage/internal/agent/reportcheck"
 )
 
 // ticking is a clock that moves on by a millisecond each time it is read.
@@ -73,7 +74,7 @@ func TestStoreTellsWhatFails(t *testing.T) {
 	r.sample(g, 0, 0, fitness.Failed, broken.Error())
 	got := r.report(0)
 	s := got.Series[0]
-	if s.Samples[0].State != fitness.Failed || len(s.Error) > 2*maxText || strings.Contains(s.Error, "\n") || s.Error == "" {
+	if s.Samples[0].State != fitness.Failed || len(s.Error) > 2*reportcheck.MaxText || strings.Contains(s.Error, "\n") || s.Error == "" {
 		t.Errorf("%+v", s)
 	}
 	if st := got.Facts.Probes[0]; st.OK || st.Error == "" || st.Seconds != 1 {
@@ -124,7 +125,7 @@ func TestLargestReportFits(t *testing.T) {
 		if g.summarizer != nil {
 			r.record.summaries[seriesKey{g.signal, g.peer}] = slices.Repeat([]fitness.Summary{{Seq: 1 << 50, At: r.now(), Mean: 0.123456, Figure: 12.123456}}, fitness.RecordSize)
 		}
-		for range 2 * maxBounds {
+		for range 2 * reportcheck.MaxBounds {
 			r.bound(g, fitness.Bound{At: 1_799_999_999_999_999, Lo: 0.001, Hi: fitness.Inf, N: 1 << 50})
 		}
 	}

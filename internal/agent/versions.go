@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"suffrage/fitness"
-	"suffrage/membership/host"
 )
 
 // A fleet is upgraded host by host, so agents and controllers of different versions talk to
@@ -31,31 +30,6 @@ func dropRecord(r *fitness.Report) {
 func forFirstRelease(r *fitness.Report) {
 	first := append([]fitness.Signal{fitness.RTT, fitness.Clock}, fitness.HostSignals[:]...)
 	r.Series = slices.DeleteFunc(r.Series, func(s fitness.Series) bool { return !slices.Contains(first, s.Signal) })
-}
-
-// ignoreUnknown drops what only newer agents report. An unknown value counts as one that was
-// not measured.
-func ignoreUnknown(r *fitness.Report) {
-	r.Series = slices.DeleteFunc(r.Series, func(s fitness.Series) bool { return !s.Signal.Known() })
-	for _, s := range r.Series {
-		for i := range s.Samples {
-			if m := &s.Samples[i]; m.State != fitness.Measured && m.State != fitness.Lost {
-				m.State = fitness.Failed
-			}
-		}
-	}
-	r.Absences = slices.DeleteFunc(r.Absences, func(a fitness.Absence) bool { return a.Cause != fitness.Stalled && a.Cause != fitness.Restarted })
-	f := &r.Facts
-	switch f.Link.Class {
-	case fitness.Wired, fitness.Wifi, fitness.Cellular, fitness.Virtual:
-	default:
-		f.Link.Class = fitness.UnknownLink
-	}
-	known := func(kind string) bool { return kind == "direct" || kind == "relayed" }
-	f.Paths = slices.DeleteFunc(f.Paths, func(p fitness.Path) bool { return !known(p.Kind) || p.Before != "" && !known(p.Before) })
-	if s := f.Server; s != nil && s.Role != host.Voter && s.Role != host.Standby {
-		f.Server, f.ServerError = nil, fmt.Sprintf("its role is %.40q, which only a newer version of suffrage knows: upgrade this host", s.Role)
-	}
 }
 
 // query is the query of a request for a report.
