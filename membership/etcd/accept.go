@@ -9,9 +9,8 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
-// Accept makes the record say that this cluster is the one that is meant, after
-// a restore or a reset gave it a new ID. It is the owner's word, so it needs no
-// leadership; a record that somebody changed in between is left alone.
+// Accept records this cluster as the right one, after a restore or a reset gave it a new ID. The owner calls
+// it, so it needs no leadership. It returns ErrConflict if somebody changed the record meanwhile.
 func Accept(ctx context.Context, kv clientv3.KV, clusterID string, voters []string, now time.Time) error {
 	g, err := kv.Get(ctx, recordKey)
 	if err != nil {

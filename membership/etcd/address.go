@@ -55,17 +55,17 @@ func (a Address) Beat(ctx context.Context) error {
 	return err
 }
 
-// heartbeat is this process's lease, or 0.
-func (a Address) heartbeat() int64 {
+// heartbeatLease returns the ID of the etcd lease that this process keeps alive, or 0.
+func (a Address) heartbeatLease() int64 {
 	if a.Heartbeat == nil {
 		return 0
 	}
 	return a.Heartbeat.Load()
 }
 
-// beats reports whether a lease was just kept alive. etcd rounds the remaining time down, so the age is at
+// hasFreshHeartbeat reports whether a lease was just kept alive. etcd rounds the remaining time down, so the age is at
 // least 1. It is less if a new leader has extended the lease, and that says nothing about the holder.
-func (a Address) beats(ctx context.Context, lease int64) bool {
+func (a Address) hasFreshHeartbeat(ctx context.Context, lease int64) bool {
 	ctx, cancel := rtt.WithTimeout(context.WithoutCancel(ctx), time.Second, rtt.Quorum) // on a slow link the read has used up ctx
 	defer cancel()
 	l, err := a.Lease.TimeToLive(ctx, clientv3.LeaseID(lease))
@@ -73,27 +73,27 @@ func (a Address) beats(ctx context.Context, lease int64) bool {
 	return err == nil && l.TTL > 0 && l.TTL < l.GrantedTTL && l.GrantedTTL-l.TTL <= maxAge
 }
 
-// Read gives the record through a quorum, and whether this host is in maintenance.
+// Read reads the record of the virtual IP through a quorum. down is true if this host is in maintenance.
 func (a Address) Read(ctx context.Context) (seen address.Seen, down bool, err error) {
 	t, err := a.KV.Txn(ctx).Then(addressReads...).Commit()
 	if err != nil {
 		return address.Seen{}, false, fmt.Errorf("etcd: read %s: %w", addressKey, err)
 	}
-	if seen, down, err = a.reply(t); err == nil && seen.Record.Quiet() {
+	if seen, down, err = a.decodeReads(t); err == nil && seen.Record.Quiet() {
 		lease := t.Responses[0].GetResponseRange().Kvs[0].Lease
-		seen.Silent = lease == 0 || a.Lease == nil || lease != a.heartbeat() && !a.beats(ctx, lease)
+		seen.Silent = lease == 0 || a.Lease == nil || lease != a.heartbeatLease() && !a.hasFreshHeartbeat(ctx, lease)
 	}
 	return seen, down, err
 }
 
 var addressReads = []clientv3.Op{clientv3.OpGet(addressKey), clientv3.OpGet(downtimeKey)}
 
-// Write replaces the record if it still has this revision; 0 stands for none. It gives what is there
-// afterwards. A record stays quiet only if there is a heartbeat.
+// Write replaces the record if it still has this revision. Revision 0 means that there is no record. It
+// returns the record that is stored afterwards. A record stays quiet only if there is a heartbeat.
 func (a Address) Write(ctx context.Context, r address.Record, revision int64) (seen address.Seen, done, down bool, err error) {
 	var lease int64
 	if r.Quiet() {
-		lease = a.heartbeat()
+		lease = a.heartbeatLease()
 	}
 	if lease == 0 {
 		r = r.Challenged()
@@ -102,7 +102,7 @@ func (a Address) Write(ctx context.Context, r address.Record, revision int64) (s
 	if err != nil {
 		return seen, false, false, fmt.Errorf("etcd: write %s: %w", addressKey, err)
 	}
-	seen, done, down, err = a.change(ctx, clientv3.OpPut(addressKey, string(value), clientv3.WithLease(clientv3.LeaseID(lease))), revision)
+	seen, done, down, err = a.commitIfUnchanged(ctx, clientv3.OpPut(addressKey, string(value), clientv3.WithLease(clientv3.LeaseID(lease))), revision)
 	switch {
 	case errors.Is(err, rpctypes.ErrLeaseNotFound):
 		a.Heartbeat.CompareAndSwap(lease, 0)
@@ -114,10 +114,11 @@ func (a Address) Write(ctx context.Context, r address.Record, revision int64) (s
 
 // Delete deletes the record if it still has this revision. It gives what is there afterwards.
 func (a Address) Delete(ctx context.Context, revision int64) (seen address.Seen, done, down bool, err error) {
-	return a.change(ctx, clientv3.OpDelete(addressKey), revision)
+	return a.commitIfUnchanged(ctx, clientv3.OpDelete(addressKey), revision)
 }
 
-func (a Address) change(ctx context.Context, op clientv3.Op, revision int64) (seen address.Seen, done, down bool, err error) {
+// commitIfUnchanged applies op if the record still has this revision, and reads the record back either way.
+func (a Address) commitIfUnchanged(ctx context.Context, op clientv3.Op, revision int64) (seen address.Seen, done, down bool, err error) {
 	t, err := a.KV.Txn(ctx).If(clientv3.Compare(clientv3.ModRevision(addressKey), "=", revision)).
 		Then(append([]clientv3.Op{op}, addressReads...)...).
 		Else(addressReads...).Commit()
@@ -128,12 +129,13 @@ func (a Address) change(ctx context.Context, op clientv3.Op, revision int64) (se
 	if done {
 		t.Responses = t.Responses[1:]
 	}
-	seen, down, err = a.reply(t)
+	seen, down, err = a.decodeReads(t)
 	return seen, done, down, err
 }
 
-// AddressFreed tells whenever a host gives the virtual IP away, until ctx ends. It may miss one.
-// A client repeats a lost SYN after a second, so the next host should have the address by then.
+// AddressFreed returns a channel that signals when a host gives the virtual IP away, until ctx ends. It may
+// miss an event. A client repeats a lost SYN after a second, so the next host should have the address by
+// then.
 func AddressFreed(ctx context.Context, w clientv3.Watcher) <-chan struct{} {
 	freed := make(chan struct{}, 1)
 	go func() {
@@ -151,16 +153,17 @@ func AddressFreed(ctx context.Context, w clientv3.Watcher) <-chan struct{} {
 	return freed
 }
 
-func (a Address) reply(t *clientv3.TxnResponse) (seen address.Seen, down bool, err error) {
+// decodeReads decodes the answers to addressReads: the record, and whether this host is in maintenance.
+func (a Address) decodeReads(t *clientv3.TxnResponse) (seen address.Seen, down bool, err error) {
 	if found := t.Responses[0].GetResponseRange().Kvs; len(found) > 0 {
 		seen.Revision = found[0].ModRevision
 		if err := json.Unmarshal(found[0].Value, &seen.Record); err != nil {
-			return seen, false, fmt.Errorf("etcd: read %s: %w: %s", addressKey, err, unknownVersion)
+			return seen, false, fmt.Errorf("etcd: read %s: %w: %s", addressKey, err, badValueAdvice)
 		}
 	}
 	if found := t.Responses[1].GetResponseRange().Kvs; len(found) > 0 {
 		// If it cannot be read, status says so, and the address stays where it is.
-		d, err := readDowntime(found[0].Value)
+		d, err := decodeDowntime(found[0].Value)
 		down = err == nil && d.Host == a.Host
 	}
 	return seen, down, nil

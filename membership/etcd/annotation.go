@@ -17,39 +17,39 @@ import (
 	"suffrage/membership/control"
 )
 
-// removeSuffix follows a host's name: /suffrage/hosts/<name>/remove. The names
-// of keys and of what is in them are stable; docs/reference/protocol.md has them.
+// removeSuffix follows a host's name: /suffrage/hosts/<name>/remove. Keys and their fields are stable: see
+// docs/reference/protocol.md.
 const removeSuffix = "/remove"
 
 // maxRefused bounds the reason in an annotation, in bytes.
 const maxRefused = 1 << 10
 
-// ErrActing means that the removal controller has begun: the removal may be done
-// at any moment, or be refused, and until then it cannot be withdrawn.
+// ErrActing means that the Remover has claimed the removal. It may remove the member at any moment, or
+// refuse. Until then nobody can withdraw the annotation.
 var ErrActing = errors.New("etcd: the removal is being acted on; look again")
 
 // Annotation asks for the removal of a host's member.
 type Annotation struct {
-	// Member, Name and Peer are the member's ID, its name and one of its peer
-	// URLs: all three have to fit, and the host's name too.
+	// Member is the member's ID, Name its name, and Peer one of its peer URLs. All three must match the member
+	// list, and Name must also be the host's name.
 	Member string `json:"member"`
 	Name   string `json:"name"`
 	Peer   string `json:"peer"`
-	// Operation asks for it, under this Term of the Lease.
+	// Operation is the ID of the operation that wrote the annotation, under this Term of the Lease.
 	Operation string     `json:"operation"`
 	Term      lease.Term `json:"term"`
-	// At is when it was asked, by the clock of who asked.
+	// At is when it was written, by the writer's clock.
 	At time.Time `json:"at"`
-	// Held: the removal is announced and not to be acted on yet.
+	// Held is true if the removal is only announced. The Remover skips it.
 	Held bool `json:"held,omitempty"`
-	// Acting is the host whose removal controller has begun to act.
+	// Acting is the host whose Remover has claimed the removal.
 	Acting string `json:"acting,omitempty"`
-	// Refused is why the removal controller will not act on it, for ever: ask
-	// again, with a new annotation.
+	// Refused is why the Remover will never act on this annotation. To try again, write a new one.
 	Refused string `json:"refused,omitempty"`
 }
 
-func readAnnotation(data []byte) (a Annotation, err error) {
+// decodeAnnotation parses a stored annotation. Unknown fields and missing ones are errors.
+func decodeAnnotation(data []byte) (a Annotation, err error) {
 	if err := strict.JSON(data, maxMark, &a); err != nil {
 		return Annotation{}, err
 	}
@@ -59,7 +59,8 @@ func readAnnotation(data []byte) (a Annotation, err error) {
 	return a, nil
 }
 
-func (a Annotation) write() string {
+// encode returns the annotation as JSON. It shortens the refusal, because readers limit the size.
+func (a Annotation) encode() string {
 	a.Refused = text.Cut(text.Line(a.Refused), maxRefused)
 	b, err := json.Marshal(a)
 	if err != nil {
@@ -68,15 +69,16 @@ func (a Annotation) write() string {
 	return string(b)
 }
 
-// annotated is one annotation as it stands in etcd.
-type annotated struct {
+// storedAnnotation is an Annotation with its host and its revision in etcd.
+type storedAnnotation struct {
 	Annotation
-	host string
-	rev  int64
-	bad  error // it cannot be read
+	host      string
+	rev       int64
+	decodeErr error // why the value is unreadable, or nil
 }
 
-func annotations(ctx context.Context, kv clientv3.KV) ([]annotated, error) {
+// loadAnnotations reads the removal annotations of all hosts, including the unreadable ones.
+func loadAnnotations(ctx context.Context, kv clientv3.KV) ([]storedAnnotation, error) {
 	g, err := kv.Get(ctx, hostsPrefix, clientv3.WithPrefix(), clientv3.WithLimit(2*maxMarks))
 	if err != nil {
 		return nil, fmt.Errorf("etcd: read removals: %w", err)
@@ -84,32 +86,31 @@ func annotations(ctx context.Context, kv clientv3.KV) ([]annotated, error) {
 	if g.More {
 		return nil, fmt.Errorf("etcd: read removals: more than %d keys under %s", 2*maxMarks, hostsPrefix)
 	}
-	var out []annotated
+	var out []storedAnnotation
 	for _, kv := range g.Kvs {
 		host, ok := strings.CutSuffix(strings.TrimPrefix(string(kv.Key), hostsPrefix), removeSuffix)
 		if !ok || strings.Contains(host, "/") {
 			continue
 		}
-		a := annotated{host: host, rev: kv.ModRevision}
-		a.Annotation, a.bad = readAnnotation(kv.Value)
+		a := storedAnnotation{host: host, rev: kv.ModRevision}
+		a.Annotation, a.decodeErr = decodeAnnotation(kv.Value)
 		out = append(out, a)
 	}
 	return out, nil
 }
 
-// Removals reads those that are asked for, by host name, for the View. One that
-// cannot be read belongs to no operation and is refused: it is the owner's to
-// take away.
+// Removals returns the requested removals for the View, sorted by host name. An unreadable one belongs to no
+// operation and counts as refused. The owner has to withdraw it.
 func Removals(ctx context.Context, kv clientv3.KV) ([]membership.Removal, error) {
-	all, err := annotations(ctx, kv)
+	all, err := loadAnnotations(ctx, kv)
 	if err != nil {
 		return nil, err
 	}
 	var out []membership.Removal
 	for _, a := range all {
 		r := membership.Removal{Host: a.host, Member: a.Member, Operation: a.Operation, At: a.At, Term: uint64(a.Term), Held: a.Held, Refused: a.Refused}
-		if a.bad != nil {
-			r.Refused = text.Cut(text.Line(fmt.Sprintf("%s cannot be read: %v", hostsPrefix+a.host+removeSuffix, a.bad)), maxRefused)
+		if a.decodeErr != nil {
+			r.Refused = text.Cut(text.Line(fmt.Sprintf("%s cannot be read: %v", hostsPrefix+a.host+removeSuffix, a.decodeErr)), maxRefused)
 		}
 		out = append(out, r)
 	}
@@ -126,32 +127,33 @@ type Requester struct {
 
 var _ control.Removals = (*Requester)(nil)
 
-// NewRequester uses a client, which stays the caller's. peer gives the peer URL
-// that a host has as a member, from the roster: not from etcd, since it is there
-// to be compared with what etcd says.
+// NewRequester returns a Requester for one Term of the Lease. The caller closes kv. peer returns a host's
+// peer URL. It must use the roster and not etcd, because the Remover compares the two.
 func NewRequester(kv clientv3.KV, l Lease, term lease.Term, peer func(host string) string) *Requester {
 	return &Requester{kv, l.Right(term), term, peer}
 }
 
-// Request asks for the removal of a host's member, whose name is the host's, or
-// announces it where it is to be held. The same asked twice is asked once, and what
-// is asked for is not held any more. One of the same operation that was refused, or
-// is of an earlier Term, is asked anew; one of another operation is left alone.
+// Request writes the annotation that asks for the removal of a host's member. The member has the host's
+// name. With r.Held it only announces the removal.
+//
+// Repeating the call changes nothing, and does not turn a requested removal back into an announced one. It
+// replaces an annotation of the same operation that was refused or has an earlier Term. It fails if another
+// operation has an annotation there.
 func (q *Requester) Request(ctx context.Context, term uint64, r membership.Removal) error {
 	if lease.Term(term) != q.term {
 		return fmt.Errorf("etcd: request removal of %s: %w: asked with term %d, held with %d", r.Host, lease.ErrLost, term, q.term)
 	}
 	a := Annotation{Member: r.Member, Name: r.Host, Peer: q.peer(r.Host), Operation: r.Operation, Term: q.term, At: r.At.UTC(), Held: r.Held}
-	if _, err := readAnnotation([]byte(a.write())); err != nil || strings.Contains(r.Host, "/") {
+	if _, err := decodeAnnotation([]byte(a.encode())); err != nil || strings.Contains(r.Host, "/") {
 		return fmt.Errorf("etcd: request removal of %q: incomplete: %+v: %w", r.Host, a, err)
 	}
 	key := hostsPrefix + r.Host + removeSuffix
 	err := guardedUpdate(ctx, q.kv, q.right, key, func(value []byte) ([]clientv3.Op, error) {
-		put := []clientv3.Op{clientv3.OpPut(key, a.write())}
+		put := []clientv3.Op{clientv3.OpPut(key, a.encode())}
 		if value == nil {
 			return put, nil
 		}
-		old, err := readAnnotation(value)
+		old, err := decodeAnnotation(value)
 		switch {
 		case err != nil:
 			return nil, fmt.Errorf("there is one that cannot be read: %w", err)
@@ -170,13 +172,12 @@ func (q *Requester) Request(ctx context.Context, term uint64, r membership.Remov
 	return nil
 }
 
-// Withdraw takes the request of an operation back, and reads it back: on nil
-// there is none and the member will not be removed because of it. It is
-// ErrActing while the removal controller may be at it.
+// Withdraw deletes an operation's annotation, and confirms that by a read. After nil, that annotation cannot
+// cause a removal. It returns ErrActing while the Remover has claimed it.
 func (q *Requester) Withdraw(ctx context.Context, host, operation string) error {
-	return withdraw(ctx, q.kv, q.right, host, func(a Annotation, bad error) error {
-		if bad != nil {
-			return fmt.Errorf("it cannot be read: %w", bad)
+	return deleteAnnotation(ctx, q.kv, q.right, host, func(a Annotation, decodeErr error) error {
+		if decodeErr != nil {
+			return fmt.Errorf("it cannot be read: %w", decodeErr)
 		}
 		if a.Operation != operation {
 			return fmt.Errorf("it is of operation %s, not of %s", a.Operation, operation)
@@ -185,11 +186,10 @@ func (q *Requester) Withdraw(ctx context.Context, host, operation string) error 
 	})
 }
 
-// WithdrawStale is the owner's word that takes back what an operation left
-// behind. open is the operation under way, "" when there is none: it takes back
-// its own.
+// WithdrawStale deletes, for the owner, an annotation that an operation left behind. open is the ID of the
+// open operation, or "". It refuses that operation's annotation, because the operation withdraws it itself.
 func WithdrawStale(ctx context.Context, kv clientv3.KV, host, open string) error {
-	return withdraw(ctx, kv, nil, host, func(a Annotation, _ error) error {
+	return deleteAnnotation(ctx, kv, nil, host, func(a Annotation, _ error) error {
 		if open != "" && a.Operation == open {
 			return fmt.Errorf("operation %s is under way and takes it back itself", open)
 		}
@@ -197,14 +197,16 @@ func WithdrawStale(ctx context.Context, kv clientv3.KV, host, open string) error
 	})
 }
 
-func withdraw(ctx context.Context, kv clientv3.KV, right Right, host string, may func(Annotation, error) error) error {
+// deleteAnnotation deletes a host's annotation, unless check refuses or the Remover has claimed it. Then it
+// reads the key again to confirm that it is gone.
+func deleteAnnotation(ctx context.Context, kv clientv3.KV, right Right, host string, check func(Annotation, error) error) error {
 	key := hostsPrefix + host + removeSuffix
 	err := guardedUpdate(ctx, kv, right, key, func(value []byte) ([]clientv3.Op, error) {
 		if value == nil {
 			return nil, nil
 		}
-		a, bad := readAnnotation(value)
-		if err := may(a, bad); err != nil {
+		a, decodeErr := decodeAnnotation(value)
+		if err := check(a, decodeErr); err != nil {
 			return nil, err
 		}
 		if a.Acting != "" {
@@ -225,5 +227,5 @@ func withdraw(ctx context.Context, kv clientv3.KV, right Right, host string, may
 	return nil
 }
 
-// Demote is for K3s.
+// Demote does nothing. Only K3s needs this step.
 func (q *Requester) Demote(context.Context, string) error { return nil }

@@ -63,7 +63,7 @@ func WithdrawAPIServer(ctx context.Context, c *clientv3.Client, isOwn func(netip
 	ctx, cancel = context.WithDeadline(ctx, renewed.Add(withdrawTime-lastCalls*time.Since(renewed)))
 	defer cancel()
 	for {
-		if all, err := apiAddresses(ctx, c); err == nil && !slices.ContainsFunc(all, func(a netip.AddrPort) bool { return isOwn(a.Addr()) }) {
+		if all, err := loadAPIAddresses(ctx, c); err == nil && !slices.ContainsFunc(all, func(a netip.AddrPort) bool { return isOwn(a.Addr()) }) {
 			return nil
 		}
 		if !poll.Sleep(ctx, 100*time.Millisecond) {
@@ -72,7 +72,8 @@ func WithdrawAPIServer(ctx context.Context, c *clientv3.Client, isOwn func(netip
 	}
 }
 
-func apiAddresses(ctx context.Context, kv clientv3.KV) (all []netip.AddrPort, err error) {
+// loadAPIAddresses reads K3s's copy of the addresses of the Service kubernetes.
+func loadAPIAddresses(ctx context.Context, kv clientv3.KV) (all []netip.AddrPort, err error) {
 	got, err := kv.Get(ctx, k3sAPIAddresses)
 	if err != nil || len(got.Kvs) == 0 {
 		return nil, err

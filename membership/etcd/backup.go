@@ -31,7 +31,7 @@ type Bundle struct {
 
 // NoteBundleSaved records the newest bundle. A zero Sent keeps the stored one.
 func NoteBundleSaved(ctx context.Context, kv clientv3.KV, b Bundle) error {
-	writes, err := put(bundleSavedKey, bundleSavedKey, b)
+	writes, err := jsonWrites(bundleSavedKey, bundleSavedKey, b)
 	if !b.Sent.IsZero() {
 		writes = append(writes, clientv3.OpPut(bundleSentKey, b.Sent.UTC().Format(time.RFC3339)))
 	}
@@ -49,7 +49,7 @@ func NoteBundleDecrypted(ctx context.Context, kv clientv3.KV, keys string) error
 
 // LoadBundle returns the newest bundle. It is zero if there is none, or if its record is damaged.
 func LoadBundle(ctx context.Context, kv clientv3.KV) (Bundle, error) {
-	b, err := get(ctx, kv, bundleSavedKey, "", func(data []byte) (b Bundle, _ error) {
+	b, err := loadValue(ctx, kv, bundleSavedKey, "", func(data []byte) (b Bundle, _ error) {
 		if len(data) > maxMark || json.Unmarshal(data, &b) != nil {
 			return Bundle{}, nil
 		}
@@ -58,7 +58,7 @@ func LoadBundle(ctx context.Context, kv clientv3.KV) (Bundle, error) {
 	if err != nil || b.At.IsZero() {
 		return Bundle{}, err
 	}
-	b.Sent, err = get(ctx, kv, bundleSentKey, "", func(data []byte) (time.Time, error) {
+	b.Sent, err = loadValue(ctx, kv, bundleSentKey, "", func(data []byte) (time.Time, error) {
 		t, _ := time.Parse(time.RFC3339, string(data))
 		return t, nil
 	})

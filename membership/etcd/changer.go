@@ -25,57 +25,53 @@ const minVoters = 3
 // reports failures of changes that are still made.
 const replyMargin = time.Second
 
-// Changer changes the membership. Before each change it looks at the whole
-// cluster on new connections, as an Observer does. It makes no call for what is
-// true already, nor for what it rejects. The call goes to the leader, on a connection
-// of its own: only the leader can hand over, and the member that is asked judges
-// whether a removal is safe (docs/reference/etcd.md#who-judges-a-removal).
+// Changer changes the membership. Before each change it observes the whole cluster on new connections. It
+// sends nothing if the change is already made, or if it rejects the change itself. It calls the leader on a
+// new connection: only the leader can hand over, and the member that gets the call judges whether a removal
+// is safe (docs/reference/etcd.md#who-judges-a-removal).
 //
-// It repeats nothing and is told nothing of the Lease: the caller checks that
-// right before.
+// It never retries, and does not know the Lease. The caller checks the Lease right before each change.
 type Changer struct {
-	cfg  Config
-	most time.Duration
-	// Open gives the operation under way, for Remove, nil for none. Nil: none is.
+	cfg           Config
+	changeTimeout time.Duration
+	// Open returns the open operation, or nil. Remove uses it. A nil func means that there is none.
 	Open func() (*membership.Operation, error)
-	// Point is called right before and after each call; tests act there. Nil
-	// otherwise.
+	// Point is a hook for tests, called right before and after each change. It may be nil.
 	Point func(name string)
 }
 
 var _ control.Members = (*Changer)(nil)
 
-// NewChanger does not connect; cfg must be valid. The election timeout is the
-// members' own, E.
+// NewChanger returns a Changer without connecting. cfg must be valid. electionTimeout is the members' own.
 func NewChanger(cfg Config, electionTimeout time.Duration) *Changer {
-	return &Changer{cfg: cfg, most: 5*time.Second + 2*electionTimeout + replyMargin}
+	return &Changer{cfg: cfg, changeTimeout: 5*time.Second + 2*electionTimeout + replyMargin}
 }
 
-// Most is how long after it was sent a change may still be made: 5 s + 2·E, and
-// a second for its way. With the looks before and after, a change takes at most
-// this and five times Config.Timeout on a LAN.
-func (c *Changer) Most() time.Duration { return c.most }
+// Most returns how long after it was sent a change may still take effect: 5 s, two election timeouts, and a
+// second for the reply. The observations before and after add at most five times Config.Timeout on a LAN.
+func (c *Changer) Most() time.Duration { return c.changeTimeout }
 
-// scene is the cluster right before a change.
-type scene struct {
+// pendingChange is a change that is not sent yet, with the cluster as it was observed right before.
+type pendingChange struct {
 	Observation
 	op, subject string
 	leader      membership.Member
 }
 
+// observe observes the cluster once, on new connections and with the write check.
 func (c *Changer) observe(ctx context.Context) Observation {
 	return NewObserver(c.cfg, Options{}).Observe(ctx)
 }
 
-// look gives what is, or rejects: without a list that a quorum stands behind,
-// and a leader that answers, nothing is sent.
-func (c *Changer) look(ctx context.Context, op, subject string) (scene, error) {
-	s := scene{Observation: c.observe(ctx), op: op, subject: subject}
+// prepareChange observes the cluster and finds its leader. It rejects the change unless a quorum confirms
+// the member list and the leader answers.
+func (c *Changer) prepareChange(ctx context.Context, op, subject string) (pendingChange, error) {
+	s := pendingChange{Observation: c.observe(ctx), op: op, subject: subject}
 	if s.Error != "" {
 		return s, s.reject(ErrNotSent, s.Error, true)
 	}
 	for _, m := range s.Members {
-		// One that was isolated may name itself too, in an older term.
+		// An isolated former leader may name itself too, in an older term.
 		if !m.Learner && m.Responding && m.Leader == m.ID && m.RaftTerm >= s.leader.RaftTerm {
 			s.leader = m
 		}
@@ -86,14 +82,16 @@ func (c *Changer) look(ctx context.Context, op, subject string) (scene, error) {
 	return s, nil
 }
 
-func (s scene) reject(why error, detail string, retry bool) error {
+// reject returns a RejectedError for this change. retry tells whether waiting may help.
+func (s pendingChange) reject(why error, detail string, retry bool) error {
 	return &RejectedError{Op: s.op, Subject: s.subject, Err: why, Detail: detail, Retry: retry}
 }
 
-// voters are the labels of the voters but one, and of those that do not answer.
-func (s scene) voters(but string) (all, silent []string) {
+// votersExcept returns the labels of all voters except the one with this ID. silent has those of them that
+// do not answer, each with its error.
+func (s pendingChange) votersExcept(id string) (all, silent []string) {
 	for _, m := range s.Members {
-		if m.Learner || m.ID == but {
+		if m.Learner || m.ID == id {
 			continue
 		}
 		all = append(all, m.Label())
@@ -104,15 +102,17 @@ func (s scene) voters(but string) (all, silent []string) {
 	return all, silent
 }
 
-// answering rejects while a voter other than but does not answer.
-func (s scene) answering(but string) error {
-	if _, silent := s.voters(but); len(silent) > 0 {
+// requireVotersAnswer rejects the change if a voter does not answer. exempt is the ID of one that need not,
+// or "".
+func (s pendingChange) requireVotersAnswer(exempt string) error {
+	if _, silent := s.votersExcept(exempt); len(silent) > 0 {
 		return s.reject(ErrSilent, strings.Join(silent, ", "), true)
 	}
 	return nil
 }
 
-func find(members []membership.Member, id string) (m membership.Member, listed bool) {
+// findMember returns the member with this ID.
+func findMember(members []membership.Member, id string) (m membership.Member, listed bool) {
 	i := slices.IndexFunc(members, func(m membership.Member) bool { return m.ID == id })
 	if i < 0 {
 		return membership.Member{}, false
@@ -120,8 +120,9 @@ func find(members []membership.Member, id string) (m membership.Member, listed b
 	return members[i], true
 }
 
-// call makes one change through the leader.
-func (c *Changer) call(ctx context.Context, s scene, change func(context.Context, *Conn) error) error {
+// sendToLeader connects to the leader and sends one change. It returns nil, a RejectedError or
+// control.ErrUnknown.
+func (c *Changer) sendToLeader(ctx context.Context, s pendingChange, change func(context.Context, *Conn) error) error {
 	ctx = c.cfg.WithLogin(ctx)
 	t, err := c.cfg.TLS()
 	if err != nil {
@@ -131,24 +132,25 @@ func (c *Changer) call(ctx context.Context, s scene, change func(context.Context
 	if err != nil {
 		return s.reject(ErrNotSent, err.Error(), false)
 	}
-	// Status proves that the connection stands and leads to the right member. So
+	// Status proves that the connection works and leads to the right member. So
 	// what fails before it was never sent, and what fails after it is unknown.
-	first, cancel := rtt.WithTimeout(ctx, c.cfg.Timeout.Std(), rtt.Connect+rtt.Request)
-	conn, _, err := statusOf(first, t, s.Reached[s.leader.ID], id)
+	connectCtx, cancel := rtt.WithTimeout(ctx, c.cfg.Timeout.Std(), rtt.Connect+rtt.Request)
+	conn, _, err := dialMemberStatus(connectCtx, t, s.Reached[s.leader.ID], id)
 	cancel()
 	if err != nil {
 		return s.reject(ErrNotSent, err.Error(), true)
 	}
 	defer conn.Close()
-	ctx, cancel = context.WithTimeout(ctx, c.most) // others rely on Most, so a slow link adds nothing
+	ctx, cancel = context.WithTimeout(ctx, c.changeTimeout) // others rely on Most, so a slow link adds nothing
 	defer cancel()
-	c.point("before " + s.op)
-	err = conn.fail(s.op, change(ctx, conn))
-	c.point("after " + s.op)
-	return outcome(s.op, s.subject, err)
+	c.callHook("before " + s.op)
+	err = conn.wrapError(s.op, change(ctx, conn))
+	c.callHook("after " + s.op)
+	return classifyChangeError(s.op, s.subject, err)
 }
 
-func (c *Changer) point(name string) {
+// callHook calls the tests' hook Point, if there is one.
+func (c *Changer) callHook(name string) {
 	if c.Point != nil {
 		c.Point(name)
 	}
@@ -156,26 +158,26 @@ func (c *Changer) point(name string) {
 
 // AddLearner adds a member without a vote. Every voter has to answer.
 func (c *Changer) AddLearner(ctx context.Context, peerURL string) error {
-	s, err := c.look(ctx, "add learner", peerURL)
+	s, err := c.prepareChange(ctx, "add learner", peerURL)
 	if err != nil {
 		return err
 	}
-	if isLearner, listed := at(s.Members, peerURL); listed && isLearner {
+	if isLearner, listed := findPeerURL(s.Members, peerURL); listed && isLearner {
 		return nil
 	} else if listed {
 		return s.reject(rpctypes.ErrPeerURLExist, "it votes already", false)
 	}
-	if err := s.answering(""); err != nil {
+	if err := s.requireVotersAnswer(""); err != nil {
 		return err
 	}
-	err = c.call(ctx, s, func(ctx context.Context, conn *Conn) error {
+	err = c.sendToLeader(ctx, s, func(ctx context.Context, conn *Conn) error {
 		_, err := conn.cluster().MemberAdd(ctx, &pb.MemberAddRequest{PeerURLs: []string{peerURL}, IsLearner: true})
 		return err
 	})
-	switch reason(err) {
+	switch rejectionReason(err) {
 	case rpctypes.ErrPeerURLExist, rpctypes.ErrMemberExist:
-		return c.unless(ctx, err, func(members []membership.Member) bool {
-			isLearner, listed := at(members, peerURL)
+		return c.ignoreIfApplied(ctx, err, func(members []membership.Member) bool {
+			isLearner, listed := findPeerURL(members, peerURL)
 			return listed && isLearner
 		})
 	case rpctypes.ErrMemberNotFound:
@@ -184,8 +186,8 @@ func (c *Changer) AddLearner(ctx context.Context, peerURL string) error {
 	return err
 }
 
-// at finds who has a peer URL.
-func at(members []membership.Member, peerURL string) (isLearner, listed bool) {
+// findPeerURL reports whether a member has this peer URL, and whether that member is a learner.
+func findPeerURL(members []membership.Member, peerURL string) (isLearner, listed bool) {
 	for _, m := range members {
 		if slices.Contains(m.PeerURLs, peerURL) {
 			return m.Learner, true
@@ -200,41 +202,41 @@ func at(members []membership.Member, peerURL string) (isLearner, listed bool) {
 // be promoted. Exception: a learner that becomes the second voter has to answer.
 // Without it nothing can be written any more, not even its removal.
 func (c *Changer) Promote(ctx context.Context, id string) error {
-	s, err := c.look(ctx, "promote", id)
+	s, err := c.prepareChange(ctx, "promote", id)
 	if err != nil {
 		return err
 	}
-	m, listed := find(s.Members, id)
-	number, bad := strconv.ParseUint(id, 16, 64)
+	m, listed := findMember(s.Members, id)
+	number, parseErr := strconv.ParseUint(id, 16, 64)
 	switch {
-	case !listed || bad != nil:
+	case !listed || parseErr != nil:
 		return s.reject(rpctypes.ErrMemberNotFound, "", false)
 	case !m.Learner:
 		return nil
 	}
-	if err := s.answering(""); err != nil {
+	if err := s.requireVotersAnswer(""); err != nil {
 		return err
 	}
-	if all, _ := s.voters(""); len(all) < membership.Quorum(len(all)+1) && !m.Responding {
+	if all, _ := s.votersExcept(""); len(all) < membership.Quorum(len(all)+1) && !m.Responding {
 		return s.reject(ErrSilent, m.Label()+" ("+m.Error+"), which would be the second voter", true)
 	}
-	err = c.call(ctx, s, func(ctx context.Context, conn *Conn) error {
+	err = c.sendToLeader(ctx, s, func(ctx context.Context, conn *Conn) error {
 		_, err := conn.cluster().MemberPromote(ctx, &pb.MemberPromoteRequest{ID: number})
 		return err
 	})
-	if reason(err) == rpctypes.ErrMemberNotLearner {
-		return c.unless(ctx, err, func(members []membership.Member) bool {
-			m, listed := find(members, id)
+	if rejectionReason(err) == rpctypes.ErrMemberNotLearner {
+		return c.ignoreIfApplied(ctx, err, func(members []membership.Member) bool {
+			m, listed := findMember(members, id)
 			return listed && !m.Learner
 		})
 	}
 	return err
 }
 
-// Spare looks whether a voter that answers can be done without for a while: all
-// others answer, and it does not lead.
+// Spare checks that the cluster can do without a voter for a while: it does not lead, and all other voters
+// answer. It changes nothing.
 func (c *Changer) Spare(ctx context.Context, id string) error {
-	s, err := c.look(ctx, "do without", id)
+	s, err := c.prepareChange(ctx, "do without", id)
 	if err != nil {
 		return err
 	}
@@ -242,7 +244,7 @@ func (c *Changer) Spare(ctx context.Context, id string) error {
 	case leads:
 		return s.reject(ErrLeads, "", false)
 	case len(silent) > 0:
-		return s.answering(id)
+		return s.requireVotersAnswer(id)
 	}
 	return nil
 }
@@ -250,17 +252,17 @@ func (c *Changer) Spare(ctx context.Context, id string) error {
 // MoveLeader hands leadership to a voter that answers. The call goes to the
 // leader's own endpoint and returns once it has moved.
 func (c *Changer) MoveLeader(ctx context.Context, to string) error {
-	s, err := c.look(ctx, "move leader", to)
+	s, err := c.prepareChange(ctx, "move leader", to)
 	if err != nil {
 		return err
 	}
 	return c.moveLeader(ctx, s, to)
 }
 
-// PrepareMoveLeader is the look of MoveLeader, for a caller that chooses the next leader meanwhile.
-// Call the result at once: it acts on what was seen.
+// PrepareMoveLeader observes the cluster as MoveLeader does, while the caller still chooses the next leader.
+// Call move at once, because it relies on that observation.
 func (c *Changer) PrepareMoveLeader(ctx context.Context) (move func(to string) error, err error) {
-	s, err := c.look(ctx, "move leader", "to another voter")
+	s, err := c.prepareChange(ctx, "move leader", "to another voter")
 	if err != nil {
 		return nil, err
 	}
@@ -270,11 +272,12 @@ func (c *Changer) PrepareMoveLeader(ctx context.Context) (move func(to string) e
 	}, nil
 }
 
-func (c *Changer) moveLeader(ctx context.Context, s scene, to string) error {
-	m, listed := find(s.Members, to)
-	number, bad := strconv.ParseUint(to, 16, 64)
+// moveLeader checks that the target is a voter that answers, and tells the leader to hand over to it.
+func (c *Changer) moveLeader(ctx context.Context, s pendingChange, to string) error {
+	m, listed := findMember(s.Members, to)
+	number, parseErr := strconv.ParseUint(to, 16, 64)
 	switch {
-	case !listed || bad != nil:
+	case !listed || parseErr != nil:
 		return s.reject(rpctypes.ErrMemberNotFound, "", false)
 	case m.Learner:
 		return s.reject(rpctypes.ErrBadLeaderTransferee, "it is a learner", false)
@@ -283,26 +286,27 @@ func (c *Changer) moveLeader(ctx context.Context, s scene, to string) error {
 	case !m.Responding:
 		return s.reject(ErrSilent, m.Label()+" ("+m.Error+")", true)
 	}
-	return c.call(ctx, s, func(ctx context.Context, conn *Conn) error {
+	return c.sendToLeader(ctx, s, func(ctx context.Context, conn *Conn) error {
 		_, err := conn.maintenance().MoveLeader(ctx, &pb.MoveLeaderRequest{TargetID: number})
 		return err
 	})
 }
 
-// unless is nil when a list that a quorum stands behind shows that it is so.
-func (c *Changer) unless(ctx context.Context, rejected error, so func([]membership.Member) bool) error {
+// ignoreIfApplied observes the cluster again after etcd rejected a change. It returns nil if the member list
+// shows the wanted result anyway, and control.ErrUnknown if no quorum confirms the list.
+func (c *Changer) ignoreIfApplied(ctx context.Context, rejected error, isApplied func([]membership.Member) bool) error {
 	ob := c.observe(ctx)
 	switch {
 	case ob.Error != "":
 		return fmt.Errorf("%w: %v, and the list could not be read again: %s", control.ErrUnknown, rejected, ob.Error)
-	case so(ob.Members):
+	case isApplied(ob.Members):
 		return nil
 	}
 	return rejected
 }
 
-// reason is why a change was rejected, nil when it was not.
-func reason(err error) error {
+// rejectionReason returns the cause inside a RejectedError, and nil for any other error.
+func rejectionReason(err error) error {
 	if r, ok := err.(*RejectedError); ok {
 		return r.Err
 	}

@@ -11,63 +11,65 @@ import (
 	"suffrage/membership"
 )
 
-// Remove removes a member for ever: its ID cannot come back. A voter is removed
-// only when it does not lead, at least three would be left, and each of those
-// answers. A learner may go at any time: it has no part in any quorum. The
-// newcomer of the open operation may go where the voters from before were fewer
-// than three too, since that is turning back.
+// Remove removes a member for good: its ID cannot come back. A voter must not lead, at least three voters
+// must stay, and all of those must answer. A learner is exempt, because it is in no quorum.
+//
+// Exception: removing the newcomer of the open operation undoes that operation. So it may leave as few
+// voters as there were before.
 func (c *Changer) Remove(ctx context.Context, id string) error {
-	least := minVoters
+	minLeft := minVoters
 	if c.Open != nil {
 		op, err := c.Open()
 		if err != nil {
 			return err
 		}
 		if op != nil && op.InMember == id {
-			least = min(least, len(op.MembersBefore))
+			minLeft = min(minLeft, len(op.MembersBefore))
 		}
 	}
-	return c.remove(ctx, id, func(s scene, m membership.Member) error { return s.removable(m, least) }, nil)
+	return c.removeChecked(ctx, id, func(s pendingChange, m membership.Member) error { return s.checkRemoval(m, minLeft) }, nil)
 }
 
-// remove asks may, and then, right before the call, sure, where there is one.
-func (c *Changer) remove(ctx context.Context, id string, may func(scene, membership.Member) error, sure func(context.Context) error) error {
-	s, err := c.look(ctx, "remove", id)
+// removeChecked removes a member if check allows it. It calls beforeSend, which may be nil, right before it
+// sends the removal. A member that is already gone is no error.
+func (c *Changer) removeChecked(ctx context.Context, id string, check func(pendingChange, membership.Member) error, beforeSend func(context.Context) error) error {
+	s, err := c.prepareChange(ctx, "remove", id)
 	if err != nil {
 		return err
 	}
-	number, bad := strconv.ParseUint(id, 16, 64)
-	if bad != nil || number == 0 || ID(number) != id {
+	number, parseErr := strconv.ParseUint(id, 16, 64)
+	if parseErr != nil || number == 0 || ID(number) != id {
 		return s.reject(rpctypes.ErrMemberNotFound, "that is no member ID", false)
 	}
-	m, listed := find(s.Members, id)
+	m, listed := findMember(s.Members, id)
 	if !listed {
 		return nil
 	}
-	if err := may(s, m); err != nil {
+	if err := check(s, m); err != nil {
 		return err
 	}
-	if sure != nil {
-		if err := sure(ctx); err != nil {
+	if beforeSend != nil {
+		if err := beforeSend(ctx); err != nil {
 			return err
 		}
 	}
-	err = c.call(ctx, s, func(ctx context.Context, conn *Conn) error {
+	err = c.sendToLeader(ctx, s, func(ctx context.Context, conn *Conn) error {
 		_, err := conn.cluster().MemberRemove(ctx, &pb.MemberRemoveRequest{ID: number})
 		return err
 	})
-	if reason(err) == rpctypes.ErrMemberNotFound {
-		return c.unless(ctx, err, func(members []membership.Member) bool {
-			_, listed := find(members, id)
+	if rejectionReason(err) == rpctypes.ErrMemberNotFound {
+		return c.ignoreIfApplied(ctx, err, func(members []membership.Member) bool {
+			_, listed := findMember(members, id)
 			return !listed
 		})
 	}
 	return err
 }
 
-// removable is a member that answers, or need not: at least so many voters stay.
-func (s scene) removable(m membership.Member, least int) error {
-	rest, _ := s.voters(m.ID)
+// checkRemoval rejects the removal of a voter if it leads, if fewer than minLeft voters would stay, or if
+// one of those does not answer. It allows the removal of any learner.
+func (s pendingChange) checkRemoval(m membership.Member, minLeft int) error {
+	rest, _ := s.votersExcept(m.ID)
 	switch {
 	case m.Learner:
 		return nil
@@ -75,16 +77,17 @@ func (s scene) removable(m membership.Member, least int) error {
 		return s.reject(ErrLastVoter, "", false)
 	case m.ID == s.leader.ID:
 		return s.reject(ErrLeads, "", false)
-	case len(rest) < least:
+	case len(rest) < minLeft:
 		return s.reject(ErrTooFew, strings.Join(rest, ", "), false)
 	}
-	return s.answering(m.ID)
+	return s.requireVotersAnswer(m.ID)
 }
 
-// dead is a voter that does not answer, by the owner's word. A quorum has to: it agrees on
-// the removal, and is one of the voters that stay, too.
-func (s scene) dead(m membership.Member) error {
-	rest, silent := s.voters(m.ID)
+// checkDeadRemoval checks the removal of a voter that the owner has declared dead. That voter must not
+// answer. A quorum of the present voters must answer: it commits the removal, and is still a quorum
+// afterwards.
+func (s pendingChange) checkDeadRemoval(m membership.Member) error {
+	rest, silent := s.votersExcept(m.ID)
 	switch {
 	case m.Learner:
 		return s.reject(ErrNoVote, "", false)

@@ -49,8 +49,8 @@ func TestChanger(t *testing.T) {
 	}), rpctypes.ErrNotLeader, true)
 
 	h4.Start(false, true)
-	ob := r.until("the learner answers", func(ob Observation) bool { m, _ := find(ob.Members, id); return m.Responding })
-	learner, _ := find(ob.Members, id)
+	ob := r.until("the learner answers", func(ob Observation) bool { m, _ := findMember(ob.Members, id); return m.Responding })
+	learner, _ := findMember(ob.Members, id)
 	r.rejected("learners serve no change", r.raw(learner, "remove", func(ctx context.Context, c *Conn) error {
 		_, err := c.cluster().MemberRemove(ctx, &pb.MemberRemoveRequest{ID: number(t, voter.ID)})
 		return err
@@ -107,10 +107,10 @@ func testLostReplies(t *testing.T, r *rig, id string) {
 		}
 	}
 	short := *r.Changer
-	short.most = time.Second
+	short.changeTimeout = time.Second
 	r.unknown("the request is lost, nobody can tell", short.Remove(r.ctx, id))
 	x.cut()
-	if _, listed := find(r.now().Members, id); !listed {
+	if _, listed := findMember(r.now().Members, id); !listed {
 		t.Error("it was never asked for")
 	}
 	// etcd refuses this at first (docs/reference/etcd.md#new-connections), and the proxy would
@@ -124,7 +124,7 @@ func testLostReplies(t *testing.T, r *rig, id string) {
 		x.lose(false, true)
 		go func() {
 			defer close(done)
-			r.until("the member is gone", func(ob Observation) bool { _, listed := find(ob.Members, id); return !listed })
+			r.until("the member is gone", func(ob Observation) bool { _, listed := findMember(ob.Members, id); return !listed })
 			x.cut()
 		}()
 	}
@@ -178,7 +178,7 @@ func testFrozenVoter(t *testing.T, r *rig) {
 	r.rejected("nobody else can be done without", r.settled(ErrSilent, func() error { return r.Spare(r.ctx, other.ID) }), ErrSilent, true)
 	r.calm("it is away already", func() error { return r.Spare(r.ctx, f.ID) })
 	m.Signal(syscall.SIGCONT)
-	r.until("it is back", func(ob Observation) bool { m, _ := find(ob.Members, f.ID); return m.Responding })
+	r.until("it is back", func(ob Observation) bool { m, _ := findMember(ob.Members, f.ID); return m.Responding })
 	r.rejected("a leader hands over first", r.settled(ErrLeads, func() error { return r.Spare(r.ctx, r.leader().ID) }), ErrLeads, false)
 	r.calm("a follower can be done without", func() error { return r.Spare(r.ctx, r.follower().ID) })
 }
@@ -197,12 +197,12 @@ func testFrozenLeader(t *testing.T, r *rig) {
 	r.Point = nil
 	// What was on its way when it froze may have been done by the next leader.
 	err := r.AddLearner(r.ctx, peer)
-	if _, listed := at(r.now().Members, peer); !errors.Is(err, ErrRejected) && (err != nil || !listed) {
+	if _, listed := findPeerURL(r.now().Members, peer); !errors.Is(err, ErrRejected) && (err != nil || !listed) {
 		t.Errorf("while it is frozen nothing is sent: %v", err)
 	}
 	m.Signal(syscall.SIGCONT)
-	r.until("it is back", func(ob Observation) bool { m, _ := find(ob.Members, leader.ID); return m.Responding })
-	if _, listed := at(r.now().Members, peer); listed {
+	r.until("it is back", func(ob Observation) bool { m, _ := findMember(ob.Members, leader.ID); return m.Responding })
+	if _, listed := findPeerURL(r.now().Members, peer); listed {
 		r.calm("what was unknown was done", func() error { return r.Remove(r.ctx, r.id(peer)) })
 	}
 }
@@ -236,7 +236,7 @@ func testDead(t *testing.T, r *rig) {
 	r.rejected("two are not a majority that may lose one", r.Remove(r.ctx, f.ID), ErrTooFew, false)
 
 	// By the owner's word it may go, when all that stay answer.
-	bury := func(id string) error { return r.Changer.remove(r.ctx, id, scene.dead, nil) }
+	bury := func(id string) error { return r.Changer.removeChecked(r.ctx, id, pendingChange.checkDeadRemoval, nil) }
 	r.rejected("one that answers is not dead", bury(leader.ID), ErrAlive, false)
 	var other membership.Member
 	for _, m := range r.now().Members {
@@ -249,9 +249,9 @@ func testDead(t *testing.T, r *rig) {
 		t.Errorf("no quorum would stand behind it: %v", err)
 	}
 	r.member(other.Name).Signal(syscall.SIGCONT)
-	r.until("the other is back", func(ob Observation) bool { m, _ := find(ob.Members, other.ID); return m.Responding })
+	r.until("the other is back", func(ob Observation) bool { m, _ := findMember(ob.Members, other.ID); return m.Responding })
 	r.calm("the dead one", func() error { return bury(f.ID) })
-	if _, listed := find(r.now().Members, f.ID); listed {
+	if _, listed := findMember(r.now().Members, f.ID); listed {
 		t.Error("it is listed")
 	}
 }
@@ -266,14 +266,14 @@ func TestChangerTurnsBack(t *testing.T) {
 	id := r.id(h2.Config.AdvertisePeer)
 	h2.Start(false, true)
 	r.until("the learner is level", func(ob Observation) bool {
-		m, _ := find(ob.Members, id)
+		m, _ := findMember(ob.Members, id)
 		return m.Responding && m.AppliedIndex > 0 && m.AppliedIndex+10 > ob.Members[0].AppliedIndex
 	})
 	h2.Signal(syscall.SIGSTOP) // etcd would take it: it goes by what it was told last
 	r.rejected("nothing could be written with it", r.Promote(r.ctx, id), ErrSilent, true)
 	h2.Signal(syscall.SIGCONT)
 	r.calm("promote", func() error { return r.Promote(r.ctx, id) })
-	r.until("both answer", func(ob Observation) bool { m, _ := find(ob.Members, id); return m.Responding && !m.Learner })
+	r.until("both answer", func(ob Observation) bool { m, _ := findMember(ob.Members, id); return m.Responding && !m.Learner })
 	r.rejected("without an operation", r.Remove(r.ctx, id), ErrTooFew, false)
 	open := membership.Operation{ID: "op", In: "h2", InMember: "beef", MembersBefore: []string{first.ID}}
 	r.Open = func() (*membership.Operation, error) { return &open, nil }
@@ -291,7 +291,7 @@ func TestChangerAlone(t *testing.T) {
 	r := newRig(t, 1)
 	only := r.Changer.observe(r.ctx).Members[0].ID
 	r.rejected("the last voter stays", r.Remove(r.ctx, only), ErrLastVoter, false)
-	r.rejected("even dead", r.Changer.remove(r.ctx, only, scene.dead, nil), ErrLastVoter, false)
+	r.rejected("even dead", r.Changer.removeChecked(r.ctx, only, pendingChange.checkDeadRemoval, nil), ErrLastVoter, false)
 	r.Members[0].Signal(syscall.SIGKILL)
 	_, _ = r.Members[0].Wait()
 	r.rejected("nobody there", r.AddLearner(r.ctx, "http://127.0.0.1:1"), ErrNotSent, true)
@@ -322,17 +322,17 @@ func TestOutcome(t *testing.T) {
 		{status.Error(2, "etcdserver: a reason of another version"), true},
 		{context.DeadlineExceeded, true},
 	} {
-		c := &Conn{Endpoint: "http://h1:2379", at: connected}
-		err := outcome("promote", "beef", c.fail("promote", test.err))
+		c := &Conn{Endpoint: "http://h1:2379", stage: connected}
+		err := classifyChangeError("promote", "beef", c.wrapError("promote", test.err))
 		if errors.Is(err, control.ErrUnknown) != test.unknown || errors.Is(err, ErrRejected) == test.unknown {
 			t.Errorf("%v: %v", test.err, err)
 		}
-		c.at = dialing
-		if err := outcome("promote", "beef", c.fail("promote", test.err)); !errors.Is(err, ErrNotSent) {
+		c.stage = dialing
+		if err := classifyChangeError("promote", "beef", c.wrapError("promote", test.err)); !errors.Is(err, ErrNotSent) {
 			t.Errorf("never connected: %v", err)
 		}
 	}
-	if err := outcome("promote", "beef", nil); err != nil {
+	if err := classifyChangeError("promote", "beef", nil); err != nil {
 		t.Error(err)
 	}
 }

@@ -65,8 +65,8 @@ type Clients struct {
 	Endpoints []ClientEndpoint `json:"endpoints"`
 }
 
-// LoadClients reads them through a quorum. A client whose value is damaged has only its name, so it has
-// no access and can be removed.
+// LoadClients reads all clients and their endpoints through a quorum. A client whose value is damaged has
+// only its name, so it has no access and can be removed.
 func LoadClients(ctx context.Context, kv pb.KVClient) (Clients, error) {
 	all := Clients{Clients: []Client{}, Endpoints: []ClientEndpoint{}}
 	got, err := kv.Range(ctx, &pb.RangeRequest{Key: []byte(clientsPrefix), RangeEnd: []byte(clientv3.GetPrefixRangeEnd(clientsPrefix)), Limit: MaxClients + maxMarks})
@@ -75,7 +75,7 @@ func LoadClients(ctx context.Context, kv pb.KVClient) (Clients, error) {
 	}
 	for _, kv := range got.Kvs {
 		if name, ok := strings.CutPrefix(string(kv.Key), clientNamesPrefix); ok {
-			all.Clients = append(all.Clients, readClient(name, kv.Value))
+			all.Clients = append(all.Clients, decodeClient(name, kv.Value))
 		}
 		var e ClientEndpoint
 		if strings.HasPrefix(string(kv.Key), clientEndpointsPrefix) && json.Unmarshal(kv.Value, &e) == nil {
@@ -87,7 +87,8 @@ func LoadClients(ctx context.Context, kv pb.KVClient) (Clients, error) {
 	return all, nil
 }
 
-func readClient(name string, value []byte) (c Client) {
+// decodeClient parses a stored client. If the value is damaged, the client has only its name.
+func decodeClient(name string, value []byte) (c Client) {
 	if json.Unmarshal(value, &c) != nil {
 		c = Client{}
 	}
@@ -104,15 +105,15 @@ var (
 // SaveClient adds a client, or changes one that has the same key. The history gets the entry.
 func SaveClient(ctx context.Context, kv clientv3.KV, c Client, entry Word) error {
 	key := clientNamesPrefix + c.Name
-	return lookWith(guardedUpdate(ctx, kv, nil, key, func(stored []byte) ([]clientv3.Op, error) {
-		if stored != nil && readClient(c.Name, stored).Fingerprint != c.Fingerprint {
+	return addCheckAdvice(guardedUpdate(ctx, kv, nil, key, func(stored []byte) ([]clientv3.Op, error) {
+		if stored != nil && decodeClient(c.Name, stored).Fingerprint != c.Fingerprint {
 			return nil, ErrClientExists
 		}
 		value, err := json.Marshal(setFields(stored, map[string]any{"prefix": c.Prefix, "fingerprint": c.Fingerprint, "not_after": c.NotAfter, "ca": c.CA, "pins": c.Pins}))
 		if err != nil {
 			return nil, err
 		}
-		return keep(ctx, kv, []clientv3.Op{clientv3.OpPut(key, string(value))}, entry)
+		return appendLogWrites(ctx, kv, []clientv3.Op{clientv3.OpPut(key, string(value))}, entry)
 	}), "suffrage client list")
 }
 
@@ -123,13 +124,13 @@ func RemoveClient(ctx context.Context, kv clientv3.KV, name string, entry Word) 
 		if stored == nil {
 			return nil, ErrNoClient
 		}
-		c = readClient(name, stored)
-		return keep(ctx, kv, []clientv3.Op{clientv3.OpDelete(key)}, entry)
+		c = decodeClient(name, stored)
+		return appendLogWrites(ctx, kv, []clientv3.Op{clientv3.OpDelete(key)}, entry)
 	})
 	if errors.Is(err, rpctypes.ErrNoSpace) { // a full database allows the delete, but no history
 		_, err = kv.Delete(ctx, key)
 	}
-	return c, lookWith(err, "suffrage client list")
+	return c, addCheckAdvice(err, "suffrage client list")
 }
 
 // AnnounceEndpoint lists an endpoint for as long as the lease lives.

@@ -24,41 +24,40 @@ const (
 	SmallDatabase = 16 << 20
 	// compareEvery is the time between two comparisons of small databases.
 	compareEvery = 10 * time.Minute
-	// compareAgain is the time until the next attempt after one that missed a voter.
-	compareAgain = 15 * time.Second
+	// compareRetry is the time until the next attempt after one that missed a voter.
+	compareRetry = 15 * time.Second
 )
 
-// Comparer compares what the voters store, by etcd's own hashes (HashKV). It never
-// makes etcd hash a big database.
+// Comparer compares what the voters store, by etcd's own hashes (HashKV). It never makes etcd hash a big
+// database.
 //
-// A small database is hashed at its present revision. A big one is compared by the
-// hashes that each member keeps of its last ten compactions. etcd hashes anew where
-// it has none for a revision, unless that revision is compacted: then it answers
-// with an error at once (mvcc/hash.go and kvstore.go, HashByRev). So a compaction is
-// asked for only after a later one. Two compactions have to pass after the restart
-// of a member before it can be compared.
+// etcd hashes a small database at its present revision. For a big one, the Comparer uses the hashes that
+// each member caches of its last ten compactions. Without a cached hash etcd computes one, unless the
+// revision is compacted: then it fails at once (mvcc/hash.go and kvstore.go, HashByRev). So the Comparer
+// asks for a compaction's hash only after a later compaction. A restarted member needs two compactions
+// before it can be compared.
 //
 // One goroutine uses it at a time.
 type Comparer struct {
-	o          *Observer
-	small      int64     // SmallDatabase, but in tests
-	tried      time.Time // the last comparison of small databases
-	compaction int64     // the last one that was seen, 0 for none
-	last       *membership.Data
+	o             *Observer
+	maxHashedSize int64     // SmallDatabase, except in tests
+	lastAttempt   time.Time // the last comparison of small databases
+	compaction    int64     // the last one that was seen, 0 for none
+	last          *membership.Data
 }
 
-// NewComparer does not connect; cfg must be valid.
+// NewComparer returns a Comparer without connecting. cfg must be valid.
 func NewComparer(cfg Config) *Comparer {
-	return &Comparer{o: NewObserver(cfg, Options{ReadOnly: true}), small: SmallDatabase}
+	return &Comparer{o: NewObserver(cfg, Options{ReadOnly: true}), maxHashedSize: SmallDatabase}
 }
 
-// Compare gives the last comparison of a view's voters, and makes a new one where that
-// is due and possible. stored is the one that is written down, nil for none.
+// Compare returns the newest comparison of the voters' data. It makes a new one if that is due and possible.
+// stored is the comparison that etcd has, or nil.
 func (c *Comparer) Compare(ctx context.Context, v membership.View, stored *membership.Data) *membership.Data {
 	if stored != nil && (c.last == nil || !stored.At.Before(c.last.At)) {
 		c.last = stored
 	}
-	if d := c.compare(ctx, v); d != nil {
+	if d := c.tryComparison(ctx, v); d != nil {
 		if c.last != nil {
 			d.Sizes = c.last.Sizes
 		}
@@ -71,7 +70,9 @@ func (c *Comparer) Compare(ctx context.Context, v membership.View, stored *membe
 	return c.last
 }
 
-func (c *Comparer) compare(ctx context.Context, v membership.View) *membership.Data {
+// tryComparison collects the hashes of all voters at one revision. It returns nil if no comparison is due, a
+// voter does not answer, or the hashes are not comparable.
+func (c *Comparer) tryComparison(ctx context.Context, v membership.View) *membership.Data {
 	voters, leader := v.Voters(), v.Leader()
 	if v.Error != "" || leader == "" || slices.ContainsFunc(voters, func(m membership.Member) bool { return !m.Responding }) {
 		return nil
@@ -84,14 +85,14 @@ func (c *Comparer) compare(ctx context.Context, v membership.View) *membership.D
 	voters = slices.Clone(voters)
 	slices.SortStableFunc(voters, func(a, b membership.Member) int { return cmp.Compare(btoi(a.ID == leader), btoi(b.ID == leader)) })
 	var hashes []*pb.HashKVResponse
-	if !slices.ContainsFunc(voters, func(m membership.Member) bool { return inUse(m) > c.small }) {
-		if !c.due(v) {
+	if !slices.ContainsFunc(voters, func(m membership.Member) bool { return bytesInUse(m) > c.maxHashedSize }) {
+		if !c.isDue(v) {
 			return nil
 		}
-		c.tried = v.At
-		hashes, err = c.hashes(ctx, t, voters, 0, false)
+		c.lastAttempt = v.At
+		hashes, err = c.fetchHashes(ctx, t, voters, 0, false)
 	} else {
-		hashes, err = c.kept(ctx, t, voters)
+		hashes, err = c.fetchCompactionHashes(ctx, t, voters)
 	}
 	if err != nil || len(hashes) == 0 {
 		return nil
@@ -108,9 +109,9 @@ func (c *Comparer) compare(ctx context.Context, v membership.View) *membership.D
 	return d
 }
 
-// Majority gives the hash that a majority of all voters has up to a revision, and
-// the revision that these have compacted their history to. An error says why there
-// is none. A member asks this before it starts, while it does not answer itself.
+// Majority returns the hash that a majority of all voters has up to a revision, and the revision to which
+// they have compacted. An error says why there is none. A member calls it before it starts, so it is not
+// among those that answer.
 func (c *Comparer) Majority(ctx context.Context, revision int64) (hash uint32, compact int64, err error) {
 	ob := c.o.Observe(ctx)
 	if ob.Error != "" {
@@ -121,14 +122,14 @@ func (c *Comparer) Majority(ctx context.Context, revision int64) (hash uint32, c
 		return 0, 0, err
 	}
 	voters := membership.View{Members: ob.Members}.Voters()
-	there := slices.DeleteFunc(slices.Clone(voters), func(m membership.Member) bool { return !m.Responding })
-	if n := membership.Quorum(len(voters)); len(there) < n {
-		return 0, 0, fmt.Errorf("%d of %d voters answer, and %d have to agree", len(there), len(voters), n)
+	responding := slices.DeleteFunc(slices.Clone(voters), func(m membership.Member) bool { return !m.Responding })
+	if n := membership.Quorum(len(voters)); len(responding) < n {
+		return 0, 0, fmt.Errorf("%d of %d voters answer, and %d have to agree", len(responding), len(voters), n)
 	}
-	if slices.ContainsFunc(there, func(m membership.Member) bool { return inUse(m) > c.small }) {
-		return 0, 0, fmt.Errorf("the database is bigger than %d MiB, and the other voters would serve no write while they hash it", c.small>>20)
+	if slices.ContainsFunc(responding, func(m membership.Member) bool { return bytesInUse(m) > c.maxHashedSize }) {
+		return 0, 0, fmt.Errorf("the database is bigger than %d MiB, and the other voters would serve no write while they hash it", c.maxHashedSize>>20)
 	}
-	hashes, err := c.hashes(ctx, t, there, revision, false)
+	hashes, err := c.fetchHashes(ctx, t, responding, revision, false)
 	if err != nil {
 		return 0, 0, err
 	}
@@ -146,22 +147,26 @@ func (c *Comparer) Majority(ctx context.Context, revision int64) (hash uint32, c
 	return 0, 0, errors.New("no majority of the voters agrees")
 }
 
-// due: the last comparison is old, or a voter is new or has been away since.
-func (c *Comparer) due(v membership.View) bool {
-	if v.At.Sub(c.tried) < compareAgain {
+// isDue reports whether small databases need a new comparison: the last one is old, or a voter has joined or
+// been away since.
+func (c *Comparer) isDue(v membership.View) bool {
+	if v.At.Sub(c.lastAttempt) < compareRetry {
 		return false
 	}
 	if c.last == nil {
 		return true
 	}
-	age := v.At.Sub(c.last.At) // below 0 where the clock of a leader before was ahead
+	age := v.At.Sub(c.last.At) // negative if the previous leader's clock was ahead
 	return age < 0 || age >= compareEvery || slices.ContainsFunc(v.Voters(), func(m membership.Member) bool {
 		return m.Since.After(c.last.At) || !slices.ContainsFunc(c.last.Hashes, func(h membership.MemberHash) bool { return h.Member == m.ID })
 	})
 }
 
-func inUse(m membership.Member) int64 { return cmp.Or(m.DBInUse, m.DBSize) }
+// bytesInUse returns the used size of a member's database, or the file's size if the member does not report
+// that.
+func bytesInUse(m membership.Member) int64 { return cmp.Or(m.DBInUse, m.DBSize) }
 
+// btoi returns 1 for true and 0 for false, for sorting.
 func btoi(b bool) int {
 	if b {
 		return 1
@@ -169,44 +174,44 @@ func btoi(b bool) int {
 	return 0
 }
 
-// errEarly: the compaction after the one that is asked for has not come yet.
-var errEarly = errors.New("etcd: this compaction is still the last one")
+// errNotCompacted means that no later compaction has followed the one whose hash is wanted.
+var errNotCompacted = errors.New("etcd: this compaction is still the last one")
 
-// kept are the hashes that the voters keep of the compaction that was seen before
-// the present one.
-func (c *Comparer) kept(ctx context.Context, t *tls.Config, voters []membership.Member) (hashes []*pb.HashKVResponse, err error) {
+// fetchCompactionHashes returns the voters' cached hashes of the remembered compaction, once a later one has
+// followed it. Then it remembers the newest compaction for the next call.
+func (c *Comparer) fetchCompactionHashes(ctx context.Context, t *tls.Config, voters []membership.Member) (hashes []*pb.HashKVResponse, err error) {
 	if c.compaction != 0 {
-		if hashes, err = c.hashes(ctx, t, voters, c.compaction, true); errors.Is(err, errEarly) {
+		if hashes, err = c.fetchHashes(ctx, t, voters, c.compaction, true); errors.Is(err, errNotCompacted) {
 			return nil, err
 		}
 	}
-	// Where this fails the compaction is 0, and is looked for in the next round.
-	_ = c.on(ctx, t, voters[0], func(ctx context.Context, conn *Conn, _ int64) (err error) {
-		c.compaction, err = compactedTo(ctx, conn)
+	// If this fails, the next round asks for the compaction again.
+	_ = c.callVoter(ctx, t, voters[0], func(ctx context.Context, conn *Conn, _ int64) (err error) {
+		c.compaction, err = fetchCompactRevision(ctx, conn)
 		return err
 	})
 	return hashes, err
 }
 
-// hashes asks each voter for its hash up to a revision, 0 for where the first voter
-// is now. With kept no voter is to hash anything for it.
-func (c *Comparer) hashes(ctx context.Context, t *tls.Config, voters []membership.Member, at int64, kept bool) ([]*pb.HashKVResponse, error) {
+// fetchHashes asks each voter for its hash up to a revision. 0 means the first voter's present revision.
+// With cachedOnly it fails rather than make a voter compute a hash.
+func (c *Comparer) fetchHashes(ctx context.Context, t *tls.Config, voters []membership.Member, revision int64, cachedOnly bool) ([]*pb.HashKVResponse, error) {
 	var out []*pb.HashKVResponse
 	for _, m := range voters {
-		err := c.on(ctx, t, m, func(ctx context.Context, conn *Conn, now int64) error {
-			if at == 0 {
-				at = now
+		err := c.callVoter(ctx, t, m, func(ctx context.Context, conn *Conn, present int64) error {
+			if revision == 0 {
+				revision = present
 			}
-			if kept {
-				if past, err := compacted(ctx, conn, at); err != nil || !past {
-					return cmp.Or(err, errEarly)
+			if cachedOnly {
+				if past, err := isCompacted(ctx, conn, revision); err != nil || !past {
+					return cmp.Or(err, errNotCompacted)
 				}
 			}
-			h, err := conn.maintenance().HashKV(ctx, &pb.HashKVRequest{Revision: at})
+			h, err := conn.maintenance().HashKV(ctx, &pb.HashKVRequest{Revision: revision})
 			if err != nil {
-				return conn.fail("hash", err)
+				return conn.wrapError("hash", err)
 			}
-			h.HashRevision = at // etcd 3.5 does not tell
+			h.HashRevision = revision // etcd 3.5 does not tell
 			out = append(out, h)
 			return nil
 		})
@@ -217,8 +222,8 @@ func (c *Comparer) hashes(ctx context.Context, t *tls.Config, voters []membershi
 	return out, nil
 }
 
-// on calls one voter on a connection of its own. now is the revision it is at.
-func (c *Comparer) on(ctx context.Context, t *tls.Config, m membership.Member, call func(ctx context.Context, conn *Conn, now int64) error) error {
+// callVoter connects to one voter, and passes the connection and the voter's present revision to call.
+func (c *Comparer) callVoter(ctx context.Context, t *tls.Config, m membership.Member, call func(ctx context.Context, conn *Conn, revision int64) error) error {
 	ctx, cancel := rtt.WithTimeout(c.o.cfg.WithLogin(ctx), c.o.cfg.Timeout.Std(), rtt.Connect+rtt.Quorum)
 	defer cancel()
 	id, err := strconv.ParseUint(m.ID, 16, 64)
@@ -226,9 +231,9 @@ func (c *Comparer) on(ctx context.Context, t *tls.Config, m membership.Member, c
 		return fmt.Errorf("etcd: member ID %q: %w", m.ID, err)
 	}
 	listed := &pb.Member{ID: id, ClientURLs: m.ClientURLs}
-	d := c.o.newSharedEndpoints(ctx, t, []*pb.Member{listed})
-	defer d.close()
-	conn, s, err := c.o.reach(ctx, t, nil, listed, d)
+	shared := c.o.newSharedEndpoints(ctx, t, []*pb.Member{listed})
+	defer shared.close()
+	conn, s, err := c.o.connectMember(ctx, t, nil, listed, shared)
 	if err != nil {
 		return err
 	}
@@ -236,34 +241,34 @@ func (c *Comparer) on(ctx context.Context, t *tls.Config, m membership.Member, c
 	return call(ctx, conn, s.Header.GetRevision())
 }
 
-// compacted reports whether a member's history begins after a revision.
-func compacted(ctx context.Context, c *Conn, revision int64) (bool, error) {
+// isCompacted reports whether a member's history begins after a revision.
+func isCompacted(ctx context.Context, c *Conn, revision int64) (bool, error) {
 	_, err := c.kv().Range(ctx, &pb.RangeRequest{Key: []byte(checkKey), Serializable: true, CountOnly: true, Revision: revision})
 	if errors.Is(rpctypes.Error(err), rpctypes.ErrCompacted) {
 		return true, nil
 	}
-	return false, c.fail("read", err)
+	return false, c.wrapError("read", err)
 }
 
-// compactedTo is the revision of a member's last compaction, 0 for none. Only a
-// watch that begins before it tells. Where nothing is compacted none is made: it
-// would read the whole history.
-func compactedTo(ctx context.Context, c *Conn) (int64, error) {
-	if past, err := compacted(ctx, c, 1); err != nil || !past {
+// fetchCompactRevision returns the revision of a member's last compaction, or 0. etcd reveals it only to a
+// watch that starts before it. If nothing is compacted, it starts no watch, which would read the whole
+// history.
+func fetchCompactRevision(ctx context.Context, c *Conn) (int64, error) {
+	if past, err := isCompacted(ctx, c, 1); err != nil || !past {
 		return 0, err
 	}
 	w, err := pb.NewWatchClient(c.grpc).Watch(ctx)
 	if err != nil {
-		return 0, c.fail("watch", err)
+		return 0, c.wrapError("watch", err)
 	}
 	from := &pb.WatchCreateRequest{Key: []byte(checkKey), StartRevision: 1}
 	if err := w.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: from}}); err != nil {
-		return 0, c.fail("watch", err)
+		return 0, c.wrapError("watch", err)
 	}
 	for {
 		r, err := w.Recv()
 		if err != nil {
-			return 0, c.fail("watch", err)
+			return 0, c.wrapError("watch", err)
 		}
 		if r.CompactRevision != 0 || r.Canceled {
 			return r.CompactRevision, nil

@@ -73,7 +73,7 @@ func (s *stored) compared(before func()) *membership.Data {
 	s.t.Helper()
 	s.eventually("compared", func() error {
 		before()
-		s.tried = time.Time{}
+		s.lastAttempt = time.Time{}
 		if !s.anew() {
 			return fmt.Errorf("nothing to compare")
 		}
@@ -125,7 +125,7 @@ func TestDamagedDataIsFound(t *testing.T) {
 func TestBigDatabaseIsNeverHashed(t *testing.T) {
 	t.Parallel()
 	s := newStored(t)
-	s.small = 0
+	s.maxHashedSize = 0
 	compact := func() {
 		t.Helper()
 		p, err := s.kv.Put(s.ctx, "/more", "x")

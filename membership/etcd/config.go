@@ -50,12 +50,12 @@ type Config struct {
 	Metrics []string `yaml:"metrics"`
 }
 
-// DefaultConfig has no endpoints: there is no address that is right everywhere.
+// DefaultConfig returns the defaults. It has no endpoints, because no address is right everywhere.
 func DefaultConfig() Config {
 	return Config{Timeout: fitness.Duration(2 * time.Second), Metrics: []string{}}
 }
 
-// Validate gives every problem with its key.
+// Validate returns one config.Problem for each wrong setting.
 func (c Config) Validate() error {
 	var errs []error
 	if len(c.Endpoints) == 0 {
@@ -116,14 +116,15 @@ func (c Config) TLS() (*tls.Config, error) {
 		if err != nil {
 			return nil, fmt.Errorf("etcd: client certificate %s with key %s: %w: use a certificate and a key that were made together", c.Cert, c.Key, err)
 		}
-		// Always, not only to servers that say they accept its authority: their
-		// refusal then says that it is the wrong one, not that there was none.
+		// Send the certificate even to a server that does not list its CA. The server's
+		// refusal then says that it is wrong, and not that it is missing.
 		t.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &pair, nil }
 	}
 	return t, nil
 }
 
-// readPEM takes files as editors and copying leave them.
+// readPEM reads a regular file of at most maxPEM bytes, and cleans up what editors and copying do to PEM
+// text.
 func readPEM(path string) ([]byte, error) {
 	f, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK, 0)
 	if err != nil {
@@ -143,19 +144,19 @@ func readPEM(path string) ([]byte, error) {
 	return text.PEM(data), nil
 }
 
-// Client is a long-lived client for marks, the record and the election. It
-// moves between the endpoints by itself; observations never use it.
+// Client returns a long-lived client for marks, the record and the election. It moves between the endpoints
+// by itself, so observations never use it.
 func (c Config) Client() (*clientv3.Client, error) {
 	if _, err := c.TLS(); err != nil {
 		return nil, err
 	}
 	if c.User != "" {
-		if _, err := (account{c.User, c.PasswordFile}).password(); err != nil {
+		if _, err := (account{c.User, c.PasswordFile}).readPassword(); err != nil {
 			return nil, err
 		}
 	}
 	// Voters are reached directly, whatever HTTPS_PROXY says.
-	dial := append(c.LoginOptions(), grpc.WithNoProxy(), grpc.WithContextDialer(dialer(c.Timeout.Std())))
+	dial := append(c.LoginOptions(), grpc.WithNoProxy(), grpc.WithContextDialer(newClientDialer(c.Timeout.Std())))
 	if len(c.Endpoints) > 0 && strings.HasPrefix(c.Endpoints[0], "https:") { // the client goes by the first
 		dial = append(dial, grpc.WithTransportCredentials(c.Credentials()))
 	}
@@ -174,6 +175,6 @@ func (c Config) Client() (*clientv3.Client, error) {
 	if err != nil {
 		return nil, fmt.Errorf("etcd: client for %s: %w", strings.Join(c.Endpoints, ", "), err)
 	}
-	cl.KV = reads{cl.KV, c.Timeout.Std() / 2}
+	cl.KV = retryingKV{cl.KV, c.Timeout.Std() / 2}
 	return cl, nil
 }

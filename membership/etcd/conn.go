@@ -22,11 +22,11 @@ import (
 	"suffrage/internal/rtt"
 )
 
-// stage is how far a connection came. A frozen process still accepts.
-type stage int
+// connStage is how far a connection got. A frozen process still accepts TCP connections.
+type connStage int
 
 const (
-	dialing stage = iota
+	dialing connStage = iota
 	connected
 	secured
 )
@@ -37,15 +37,15 @@ const (
 type Conn struct {
 	Endpoint string
 
-	grpc *grpc.ClientConn
-	mu   sync.Mutex
-	at   stage
-	err  error // why the connection failed, with its type kept
+	grpc  *grpc.ClientConn
+	mu    sync.Mutex
+	stage connStage
+	err   error // why the connection failed, with its type kept
 
 	member uint64 // the only one that may answer Ping; 0 for any
 	// timeout limits each request on a LAN; 0 leaves that to the caller.
 	timeout time.Duration
-	// shared: it belongs to the connections of an observation, and only they close it.
+	// shared is true if an observation or a Pool owns the connection. Close does nothing then.
 	shared bool
 	// account is from the context of a request: see Config.WithLogin.
 	account atomic.Pointer[account]
@@ -61,10 +61,10 @@ func Dial(endpoint string, t *tls.Config) (*Conn, error) {
 	dial := func(ctx context.Context, _ string) (net.Conn, error) {
 		nc, err := c.dial(ctx, u.Host, u.Hostname(), u.Scheme == "https", t)
 		if err != nil {
-			c.note(err)
+			c.recordError(err)
 			return nil, err
 		}
-		return &watched{Conn: nc, c: c}, nil
+		return &recordingConn{Conn: nc, c: c}, nil
 	}
 	// TLS is spoken by the dialer, so that its errors keep their types.
 	c.grpc, err = grpc.NewClient("passthrough:///"+u.Host, grpc.WithContextDialer(dial),
@@ -97,12 +97,13 @@ func (c *Conn) invoke(ctx context.Context, method string, req, reply any, cc *gr
 	return send(ctx, method, req, reply, cc, opts...)
 }
 
+// dial opens the TCP connection, adds TLS if secure is true, and records how far it got.
 func (c *Conn) dial(ctx context.Context, addr, name string, secure bool, t *tls.Config) (net.Conn, error) {
 	nc, err := rtt.Dial(ctx, addr)
 	if err != nil {
 		return nil, err
 	}
-	c.reached(connected)
+	c.recordStage(connected)
 	if !secure {
 		return nc, nil
 	}
@@ -113,18 +114,19 @@ func (c *Conn) dial(ctx context.Context, addr, name string, secure bool, t *tls.
 		nc.Close()
 		return nil, err
 	}
-	c.reached(secured)
+	c.recordStage(secured)
 	return tc, nil
 }
 
-func (c *Conn) reached(s stage) {
+// recordStage records that the connection got at least this far.
+func (c *Conn) recordStage(s connStage) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.at = max(c.at, s)
+	c.stage = max(c.stage, s)
 }
 
-// note keeps the first reason: what follows it is its consequence.
-func (c *Conn) note(err error) {
+// recordError keeps the connection's first error, because later ones only follow from it.
+func (c *Conn) recordError(err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.err == nil {
@@ -132,8 +134,8 @@ func (c *Conn) note(err error) {
 	}
 }
 
-// broken reports whether the connection could not be made, or has ended.
-func (c *Conn) broken() bool {
+// isBroken reports whether the connection could not be made, or has ended.
+func (c *Conn) isBroken() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.err != nil
@@ -151,39 +153,39 @@ func (c *Conn) kv() pb.KVClient                   { return pb.NewKVClient(c.grpc
 func (c *Conn) cluster() pb.ClusterClient         { return pb.NewClusterClient(c.grpc) }
 func (c *Conn) maintenance() pb.MaintenanceClient { return pb.NewMaintenanceClient(c.grpc) }
 
-// watched notes why reading from a connection ended: with TLS 1.3 a server
-// says only there that it wanted a client certificate.
-type watched struct {
+// recordingConn records why reading from a connection ended. With TLS 1.3, only a read shows that the server
+// wanted a client certificate.
+type recordingConn struct {
 	net.Conn
 	c *Conn
 }
 
-func (w *watched) Read(p []byte) (int, error) {
+func (w *recordingConn) Read(p []byte) (int, error) {
 	n, err := w.Conn.Read(p)
 	if err != nil && !errors.Is(err, net.ErrClosed) && !errors.Is(err, os.ErrDeadlineExceeded) {
 		if errors.Is(err, io.EOF) {
 			err = errHungUp
 		}
-		w.c.note(err)
+		w.c.recordError(err)
 	}
 	return n, err
 }
 
-// Write looks for the other end's last words when it cannot write: gRPC closes
-// the connection at once, and they would stay unread.
-func (w *watched) Write(p []byte) (int, error) {
+// Write tries one read after a failed write, to get the server's TLS alert. gRPC would close the connection
+// at once and leave it unread.
+func (w *recordingConn) Write(p []byte) (int, error) {
 	n, err := w.Conn.Write(p)
 	if err != nil && !errors.Is(err, net.ErrClosed) {
-		if w.Conn.SetReadDeadline(time.Now().Add(lastWords)) == nil {
+		if w.Conn.SetReadDeadline(time.Now().Add(alertTimeout)) == nil {
 			_, _ = w.Read(make([]byte, 1))
 		}
-		w.c.note(err)
+		w.c.recordError(err)
 	}
 	return n, err
 }
 
-// lastWords is how long to wait for what has mostly arrived already.
-const lastWords = 100 * time.Millisecond
+// alertTimeout limits that read. The alert has usually arrived already.
+const alertTimeout = 100 * time.Millisecond
 
 var errHungUp = errors.New("the connection was closed by the other end")
 
@@ -192,22 +194,22 @@ type CallError struct {
 	Op       string // what was asked, such as "status"
 	Endpoint string
 	Err      error
-	// Accepted is true when at least a TCP connection stood.
+	// Accepted is true if at least the TCP connection was established.
 	Accepted bool
 }
 
 func (e *CallError) Error() string { return fmt.Sprintf("etcd: %s of %s: %v", e.Op, e.Endpoint, e.Err) }
 func (e *CallError) Unwrap() error { return e.Err }
 
-// fail turns what gRPC gave into a CallError; nil stays nil. Where the
-// connection itself failed, that is the error.
-func (c *Conn) fail(op string, err error) error {
+// wrapError turns an error of gRPC into a CallError, and leaves nil as it is. If the connection itself
+// failed, it reports that cause.
+func (c *Conn) wrapError(op string, err error) error {
 	if err == nil {
 		return nil
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	e := &CallError{Op: op, Endpoint: c.Endpoint, Err: rpctypes.Error(err), Accepted: c.at >= connected}
+	e := &CallError{Op: op, Endpoint: c.Endpoint, Err: rpctypes.Error(err), Accepted: c.stage >= connected}
 	// A refusal by etcd itself (no leader, no space) may carry these codes too,
 	// and comes over a connection that works.
 	code := status.Code(err)
@@ -232,8 +234,8 @@ func (c *Conn) Ping(ctx context.Context) error {
 	if err == nil && c.member != 0 && r.Header.GetMemberId() != c.member {
 		return ErrOtherMember
 	}
-	return c.fail("read", err)
+	return c.wrapError("read", err)
 }
 
-// ErrOtherMember: the connection was made anew, and leads to another member now.
+// ErrOtherMember means that gRPC has reconnected, and the connection leads to another member now.
 var ErrOtherMember = errors.New("etcd: another member answers")

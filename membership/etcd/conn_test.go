@@ -30,7 +30,7 @@ func TestAFailedWriteTellsTheLastWords(t *testing.T) {
 		{"nothing was said in time", &net.OpError{Op: "read", Err: os.ErrDeadlineExceeded}, "closed before any answer"},
 	} {
 		c := &Conn{Endpoint: "https://h1:2379"}
-		if _, err := (&watched{Conn: ended{words: test.words}, c: c}).Write([]byte("x")); !errors.Is(err, syscall.EPIPE) {
+		if _, err := (&recordingConn{Conn: ended{words: test.words}, c: c}).Write([]byte("x")); !errors.Is(err, syscall.EPIPE) {
 			t.Errorf("%s: write gave %v, not its own error", test.why, err)
 		}
 		if what, _ := Explain(c.err, c.Endpoint); !strings.Contains(what, test.want) {

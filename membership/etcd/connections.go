@@ -13,18 +13,18 @@ import (
 	"suffrage/internal/rtt"
 )
 
-// connections are those of one observation, by endpoint. The member list and the look at a member
-// share them, because a new one costs three round trips, and a read through a quorum up to five.
+// connections are the connections of one observation, by endpoint. Listing the members and inspecting each
+// one share them, because a new one costs three round trips, and a read through a quorum up to five.
 type connections map[string]*connection
 
-// connection has a read through a quorum, which begins as soon as it stands.
+// connection is a Conn with one read through a quorum, which starts as soon as it is connected.
 type connection struct {
 	conn    *Conn // nil after dialErr
 	dialErr error
 	pooled  bool // conn stays open after the observation
 
-	read    chan struct{} // closed once readErr is set
-	readErr error
+	readDone chan struct{} // closed once readErr is set
+	readErr  error
 }
 
 // connect begins to connect to all endpoints. Close the result.
@@ -34,7 +34,7 @@ func (o *Observer) connect(ctx context.Context, t *tls.Config, endpoints []strin
 		if all[endpoint] != nil {
 			continue
 		}
-		c := &connection{conn: o.pool.get(endpoint), read: make(chan struct{})}
+		c := &connection{conn: o.pool.get(endpoint), readDone: make(chan struct{})}
 		all[endpoint] = c
 		if c.pooled = c.conn != nil; !c.pooled {
 			c.conn, c.dialErr = dialShared(endpoint, t, o.cfg.Timeout.Std())
@@ -43,7 +43,7 @@ func (o *Observer) connect(ctx context.Context, t *tls.Config, endpoints []strin
 			continue
 		}
 		go func() {
-			defer close(c.read)
+			defer close(c.readDone)
 			c.readErr = readCheck(ctx, c.conn)
 		}()
 	}
@@ -59,6 +59,7 @@ func dialShared(endpoint string, t *tls.Config, timeout time.Duration) (*Conn, e
 	return conn, err
 }
 
+// close closes all connections that do not belong to a Pool.
 func (all connections) close() {
 	for _, c := range all {
 		if c.conn != nil && !c.pooled {
@@ -67,26 +68,26 @@ func (all connections) close() {
 	}
 }
 
-// statusOf is the function statusOf on the connection to the URL. It makes a new one if there is
-// none, or if that one has failed.
-func (all connections) statusOf(ctx context.Context, t *tls.Config, url string, id uint64) (*Conn, *pb.StatusResponse, error) {
+// fetchStatus asks the member with this ID for its status at a URL. It reuses the open connection, and makes
+// a new one if that is missing or broken.
+func (all connections) fetchStatus(ctx context.Context, t *tls.Config, url string, id uint64) (*Conn, *pb.StatusResponse, error) {
 	c := all[url]
-	if c == nil || c.conn == nil || c.conn.broken() {
-		return statusOf(ctx, t, url, id)
+	if c == nil || c.conn == nil || c.conn.isBroken() {
+		return dialMemberStatus(ctx, t, url, id)
 	}
-	s, err := c.conn.statusOf(ctx, id)
+	s, err := c.conn.fetchStatus(ctx, id)
 	return c.conn, s, err
 }
 
-// readCheck is the function readCheck, but uses the read that the connection has made or is making.
-// A read that has failed is repeated, because an election may have ended since.
+// readCheck checks that a member serves a read through a quorum. It reuses the read that the connection has
+// made or is making. It repeats a failed one, because an election may have ended since.
 func (all connections) readCheck(ctx context.Context, conn *Conn) error {
 	c := all[conn.Endpoint]
 	if c == nil || c.conn != conn {
 		return readCheck(ctx, conn)
 	}
 	select {
-	case <-c.read:
+	case <-c.readDone:
 		if c.readErr != nil {
 			return readCheck(ctx, conn)
 		}
@@ -98,17 +99,17 @@ func (all connections) readCheck(ctx context.Context, conn *Conn) error {
 // waitRead returns the result of the connection's read through a quorum.
 func (c *connection) waitRead(ctx context.Context) error {
 	select {
-	case <-c.read:
+	case <-c.readDone:
 		return c.readErr
 	case <-ctx.Done():
-		return c.conn.fail("read through a quorum", status.FromContextError(ctx.Err()).Err())
+		return c.conn.wrapError("read through a quorum", status.FromContextError(ctx.Err()).Err())
 	}
 }
 
-// dialer connects a long-lived client. The kernel ends a connection whose data stay unacknowledged
-// for the timeout and a few round trips. gRPC would allow only the timeout, and on a slow link one
-// lost packet takes longer to recover.
-func dialer(timeout time.Duration) func(context.Context, string) (net.Conn, error) {
+// newClientDialer returns the dial function of a long-lived client. The kernel ends a connection whose data
+// stay unacknowledged for the timeout and a few round trips. gRPC would allow only the timeout, and on a
+// slow link one lost packet takes longer to recover.
+func newClientDialer(timeout time.Duration) func(context.Context, string) (net.Conn, error) {
 	return func(ctx context.Context, address string) (net.Conn, error) {
 		conn, err := rtt.Dial(ctx, address)
 		if err != nil {

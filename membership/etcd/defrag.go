@@ -25,12 +25,12 @@ func Defragment(ctx context.Context, cfg Config, m membership.Member) error {
 	o, listed := NewObserver(cfg, Options{}), &pb.Member{ID: id, ClientURLs: m.ClientURLs}
 	shared := o.newSharedEndpoints(ctx, t, []*pb.Member{listed})
 	defer shared.close()
-	conn, _, err := o.reach(ctx, t, nil, listed, shared)
+	conn, _, err := o.connectMember(ctx, t, nil, listed, shared)
 	if err != nil {
 		return err
 	}
 	defer conn.Close()
 	conn.timeout = 0
 	_, err = conn.maintenance().Defragment(ctx, &pb.DefragmentRequest{})
-	return conn.fail("defragmentation", err)
+	return conn.wrapError("defragmentation", err)
 }

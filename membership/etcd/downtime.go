@@ -23,8 +23,9 @@ const standbysDownPrefix = "/suffrage/standbys-down/"
 // hostDown and hostUp begin the entries of a maintenance in the log of the owner's requests.
 const hostDown, hostUp = "host down ", "host up "
 
-// readDowntime takes keys that it does not know: a newer version must not stop an older one.
-func readDowntime(data []byte) (*membership.Downtime, error) {
+// decodeDowntime parses and validates a stored downtime. It ignores unknown fields, because a newer version
+// must not stop an older one.
+func decodeDowntime(data []byte) (*membership.Downtime, error) {
 	d := &membership.Downtime{}
 	if err := json.Unmarshal(data, d); err != nil {
 		return nil, err
@@ -32,9 +33,9 @@ func readDowntime(data []byte) (*membership.Downtime, error) {
 	return d, d.Validate()
 }
 
-// LoadDowntime gives nil if no host is in maintenance.
+// LoadDowntime returns the downtime that has the maintenance lock, or nil.
 func LoadDowntime(ctx context.Context, kv clientv3.KV) (*membership.Downtime, error) {
-	return get(ctx, kv, downtimeKey, unknownVersion, readDowntime)
+	return loadValue(ctx, kv, downtimeKey, badValueAdvice, decodeDowntime)
 }
 
 // LoadDowntimes returns the downtime that has the lock, and those that have passed it on.
@@ -47,9 +48,9 @@ func LoadDowntimes(ctx context.Context, kv clientv3.KV) (lock *membership.Downti
 		return nil, nil, fmt.Errorf("etcd: read %s: %w", standbysDownPrefix, err)
 	}
 	for _, found := range g.Kvs {
-		d, err := readDowntime(found.Value)
+		d, err := decodeDowntime(found.Value)
 		if err != nil {
-			return nil, nil, fmt.Errorf("etcd: read %s: %w: %s", found.Key, err, unknownVersion)
+			return nil, nil, fmt.Errorf("etcd: read %s: %w: %s", found.Key, err, badValueAdvice)
 		}
 		if lock == nil || lock.Host != d.Host {
 			standbys = append(standbys, *d)
@@ -58,58 +59,58 @@ func LoadDowntimes(ctx context.Context, kv clientv3.KV) (lock *membership.Downti
 	return lock, standbys, nil
 }
 
-// Place is the one place for a host that is in maintenance.
+// Place is the maintenance lock, which lets one host at a time go down.
 type Place struct {
 	KV    clientv3.KV
 	Lease Lease
 }
 
-// TakeDown writes while the Lease is held with this term.
+// TakeDown takes the maintenance lock for a host, but only while the Lease is held with this term.
 func (p Place) TakeDown(ctx context.Context, term uint64, d membership.Downtime) error {
 	return TakeDown(ctx, p.KV, p.Lease.Right(lease.Term(term)), d)
 }
 
-// EndDowntime ends this very downtime.
+// EndDowntime ends the maintenance d, and logs who ended it and why. It leaves any other maintenance alone.
 func (p Place) EndDowntime(ctx context.Context, d membership.Downtime, by, reason string) error {
 	return EndDowntime(ctx, p.KV, d, Word{At: time.Now().UTC(), By: by, Reason: reason})
 }
 
-// TakeDown records that a host is in maintenance. The place has to be free, to yield, or to belong to the
-// same person and host already. Otherwise the error is a control.PlaceError. The caller has to hold the Lease, so no
-// operation can begin meanwhile.
+// TakeDown takes the maintenance lock for a host. The lock must be free, or its holder must yield, or the
+// same person must hold it for the same host. Otherwise the error is a control.PlaceError. The caller has to
+// hold the Lease, so that no operation can begin meanwhile.
 func TakeDown(ctx context.Context, kv clientv3.KV, right Right, d membership.Downtime) error {
 	if err := d.Validate(); err != nil {
 		return fmt.Errorf("etcd: downtime: %w", err)
 	}
-	own := standbysDownPrefix + d.Host
-	err := compareAndSwap(ctx, kv, right, []string{downtimeKey, own}, func(values [][]byte) (writes []clientv3.Op, err error) {
+	standbyKey := standbysDownPrefix + d.Host
+	err := compareAndSwap(ctx, kv, right, []string{downtimeKey, standbyKey}, func(values [][]byte) (writes []clientv3.Op, err error) {
 		words := []Word{{d.Since, d.By, hostDown + d.Host, d.Reason}}
 		if values[1] != nil { // it takes the lock again
-			writes = append(writes, clientv3.OpDelete(own))
+			writes = append(writes, clientv3.OpDelete(standbyKey))
 		}
 		if values[0] != nil {
-			there, err := readDowntime(values[0])
+			holder, err := decodeDowntime(values[0])
 			switch {
 			case err != nil:
-				return nil, fmt.Errorf("etcd: read %s: %w: %s", downtimeKey, err, unknownVersion)
-			case there.Host != d.Host && there.Yields(d.Since):
-				writes = append(writes, clientv3.OpPut(standbysDownPrefix+there.Host, string(values[0])))
-			case there.Host != d.Host || there.By != d.By:
-				return nil, &control.PlaceError{There: *there}
-			case there.ID() == d.ID(): // it only gets more time
+				return nil, fmt.Errorf("etcd: read %s: %w: %s", downtimeKey, err, badValueAdvice)
+			case holder.Host != d.Host && holder.Yields(d.Since):
+				writes = append(writes, clientv3.OpPut(standbysDownPrefix+holder.Host, string(values[0])))
+			case holder.Host != d.Host || holder.By != d.By:
+				return nil, &control.PlaceError{There: *holder}
+			case holder.ID() == d.ID(): // it only gets more time
 				words = nil
 			}
 		}
-		lock, err := put(downtimeKey, downtimeKey, d)
+		lock, err := jsonWrites(downtimeKey, downtimeKey, d)
 		if err != nil {
 			return nil, err
 		}
-		return keep(ctx, kv, append(writes, lock...), words...)
+		return appendLogWrites(ctx, kv, append(writes, lock...), words...)
 	})
-	return lookWith(err, "suffrage status")
+	return addCheckAdvice(err, "suffrage status")
 }
 
-// EndDowntime ends this very downtime. If it has ended, or another one has begun, it does nothing.
+// EndDowntime ends the maintenance d. It does nothing if d has already ended, even if another one has begun.
 func EndDowntime(ctx context.Context, kv clientv3.KV, d membership.Downtime, word Word) error {
 	word.What = hostUp + d.Host
 	keys := []string{downtimeKey, standbysDownPrefix + d.Host}
@@ -118,15 +119,15 @@ func EndDowntime(ctx context.Context, kv clientv3.KV, d membership.Downtime, wor
 			if value == nil {
 				continue
 			}
-			there, err := readDowntime(value)
+			stored, err := decodeDowntime(value)
 			if err != nil {
-				return nil, fmt.Errorf("etcd: read %s: %w: %s", keys[i], err, unknownVersion)
+				return nil, fmt.Errorf("etcd: read %s: %w: %s", keys[i], err, badValueAdvice)
 			}
-			if there.Host == d.Host && there.ID() == d.ID() {
-				return keep(ctx, kv, []clientv3.Op{clientv3.OpDelete(keys[i])}, word)
+			if stored.Host == d.Host && stored.ID() == d.ID() {
+				return appendLogWrites(ctx, kv, []clientv3.Op{clientv3.OpDelete(keys[i])}, word)
 			}
 		}
 		return nil, nil
 	})
-	return lookWith(err, "suffrage status")
+	return addCheckAdvice(err, "suffrage status")
 }

@@ -20,7 +20,7 @@ const maxDryRuns = 20
 
 // DryRuns are the versions of Suffrage that have decided in dry-run in this fleet, the newest last.
 func DryRuns(ctx context.Context, kv clientv3.KV, opts ...clientv3.OpOption) ([]string, error) {
-	return get(ctx, kv, dryRunKey, unknownVersion, func(data []byte) (versions []string, err error) {
+	return loadValue(ctx, kv, dryRunKey, badValueAdvice, func(data []byte) (versions []string, err error) {
 		err = strict.JSON(data, maxMark, &versions)
 		return versions, err
 	}, opts...)
@@ -33,7 +33,7 @@ func AddDryRun(ctx context.Context, kv clientv3.KV, l Leadership, version string
 		return err
 	}
 	all := append(old, version)
-	return save(ctx, kv, l, dryRunKey, all[max(0, len(all)-maxDryRuns):])
+	return saveAsLeader(ctx, kv, l, dryRunKey, all[max(0, len(all)-maxDryRuns):])
 }
 
 // dryRunTimesKey holds a dryRunTime for each program and version, such as "etcd 3.6.10".
@@ -47,16 +47,18 @@ type dryRunTime struct {
 	Last    time.Time `json:"last"`
 }
 
-// readDryRunTime returns no time for an absent or unreadable entry.
-func readDryRunTime(data []byte) (t dryRunTime) {
+// decodeDryRunTime returns no time for an absent or unreadable entry.
+func decodeDryRunTime(data []byte) (t dryRunTime) {
 	if json.Unmarshal(data, &t) != nil {
 		return dryRunTime{}
 	}
 	return t
 }
 
+// loadDryRunTimes reads the dry-run time of each version. It leaves them as JSON, so that a write keeps
+// unknown fields.
 func loadDryRunTimes(ctx context.Context, kv clientv3.KV) (map[string]json.RawMessage, error) {
-	return get(ctx, kv, dryRunTimesKey, unknownVersion, func(data []byte) (all map[string]json.RawMessage, err error) {
+	return loadValue(ctx, kv, dryRunTimesKey, badValueAdvice, func(data []byte) (all map[string]json.RawMessage, err error) {
 		err = json.Unmarshal(data, &all)
 		return all, err
 	})
@@ -68,7 +70,7 @@ func DryRunTimes(ctx context.Context, kv clientv3.KV) (map[string]time.Duration,
 	all, err := loadDryRunTimes(ctx, kv)
 	out := map[string]time.Duration{}
 	for name, entry := range all {
-		out[name] = time.Duration(readDryRunTime(entry).Seconds * float64(time.Second))
+		out[name] = time.Duration(decodeDryRunTime(entry).Seconds * float64(time.Second))
 	}
 	return out, err
 }
@@ -84,16 +86,16 @@ func AddDryRunTimes(ctx context.Context, kv clientv3.KV, l Leadership, watched m
 		all = map[string]json.RawMessage{}
 	}
 	for name, d := range watched {
-		seconds := readDryRunTime(all[name]).Seconds + d.Round(time.Second).Seconds()
+		seconds := decodeDryRunTime(all[name]).Seconds + d.Round(time.Second).Seconds()
 		if all[name], err = json.Marshal(setFields(all[name], map[string]any{"seconds": seconds, "last": now})); err != nil {
 			return err
 		}
 	}
 	oldestFirst := slices.SortedFunc(maps.Keys(all), func(a, b string) int {
-		return readDryRunTime(all[a]).Last.Compare(readDryRunTime(all[b]).Last)
+		return decodeDryRunTime(all[a]).Last.Compare(decodeDryRunTime(all[b]).Last)
 	})
 	for _, name := range oldestFirst[:max(0, len(all)-maxDryRunTimes)] {
 		delete(all, name)
 	}
-	return save(ctx, kv, l, dryRunTimesKey, all)
+	return saveAsLeader(ctx, kv, l, dryRunTimesKey, all)
 }

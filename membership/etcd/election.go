@@ -18,12 +18,12 @@ import (
 )
 
 const (
-	electionPrefix = "/suffrage/controller" // who decides
-	removerPrefix  = "/suffrage/removal"    // who acts on removals
+	electionPrefix = "/suffrage/controller" // the controllers' election
+	removerPrefix  = "/suffrage/removal"    // the removers' election
 )
 
-// DefaultTTL is how long a leader that went silent keeps its place: MinTTL with
-// etcd's default election timeout of 1 s and the default Config.Timeout of 2 s.
+// DefaultTTL is how long a silent controller stays the leader. It is MinTTL for etcd's default election
+// timeout of 1 s and the default Config.Timeout of 2 s.
 const DefaultTTL = 20 * time.Second
 
 // MinTTL is the shortest TTL with which a frozen voter costs no leadership. A renewal
@@ -52,21 +52,21 @@ var ErrLost = errors.New("etcd: leadership was lost")
 // ErrNoLeader means that no controller leads at the moment.
 var ErrNoLeader = errors.New("etcd: no controller leads")
 
-// Candidate is who asks to lead.
+// Candidate is a process that takes part in an election.
 type Candidate struct {
-	// Host is the host's name, Instance is new for each process: a process that
-	// was restarted does not inherit the place of the one before.
+	// Host is the host's name. Instance is new for each process, so a restarted one does not inherit the
+	// leadership.
 	Host     string
 	Instance string
-	// Stands is told whether the candidate takes part in the election: nil once it
-	// does, and else why it could not. It may be nil.
+	// Stands is called with nil when the candidate enters the election, or with the reason why it cannot. It may
+	// be nil.
 	Stands func(error)
 }
 
-// again is the time between two tries to take part in an election.
-const again = 3 * time.Second
+// campaignRetry is the time between two tries to take part in an election.
+const campaignRetry = 3 * time.Second
 
-// Leadership is a place held, and the facts that others read.
+// Leadership is the winner of an election, and when it won.
 type Leadership struct {
 	Host     string    `json:"host"`
 	Instance string    `json:"instance"`
@@ -76,79 +76,79 @@ type Leadership struct {
 	rev int64
 }
 
-// Held is the condition under which a transaction of this leader may write: its
-// key is there, and is the very one that it made.
+// Held returns the condition under which this leader's transactions may write: the election key that it
+// created still exists.
 func (l Leadership) Held() clientv3.Cmp {
 	return clientv3.Compare(clientv3.CreateRevision(l.key), "=", l.rev)
 }
 
-// Lead waits until who leads, then calls lead with a context that ends when
-// leadership does. It gives lead's error, or ErrLost when leadership ended
-// first, or ctx's error. The place is given up when lead returns. ttl is in
-// whole seconds, at least 1 s.
+// Lead waits until the candidate wins the controllers' election. Then it calls lead with a context that ends
+// with the leadership, and resigns when lead returns. It returns lead's error, ErrLost if the leadership
+// ended first, or ctx's error. ttl counts in whole seconds, and is at least 1 s.
 //
-// While etcd lets nobody take part, as with a full database or without a quorum,
-// it tries again until ctx ends.
+// With a full database or without a quorum nobody can take part. Lead then retries until ctx ends.
 func Lead(ctx context.Context, client *clientv3.Client, who Candidate, ttl time.Duration, lead func(context.Context, Leadership) error) error {
 	return campaign(ctx, client, electionPrefix, who, ttl, lead)
 }
 
+// campaign enters the election under prefix, and retries until it has won and lead has returned, or ctx
+// ends.
 func campaign(ctx context.Context, client *clientv3.Client, prefix string, who Candidate, ttl time.Duration, lead func(context.Context, Leadership) error) error {
 	if who.Stands == nil {
 		who.Stands = func(error) {}
 	}
 	for {
-		led, err := stand(ctx, client, prefix, who, ttl, lead)
+		led, err := campaignOnce(ctx, client, prefix, who, ttl, lead)
 		if led {
 			return err
 		}
 		if ctx.Err() == nil {
 			who.Stands(err)
 		}
-		if !poll.Sleep(ctx, again) {
+		if !poll.Sleep(ctx, campaignRetry) {
 			return ctx.Err()
 		}
 	}
 }
 
-// stand takes part in the election once. led reports whether lead was called.
-func stand(ctx context.Context, client *clientv3.Client, prefix string, who Candidate, ttl time.Duration, lead func(context.Context, Leadership) error) (led bool, err error) {
+// campaignOnce enters the election once, and calls lead if it wins. led reports whether it did.
+func campaignOnce(ctx context.Context, client *clientv3.Client, prefix string, who Candidate, ttl time.Duration, lead func(context.Context, Leadership) error) (led bool, err error) {
 	// alive ends with ctx, or with the session.
 	alive, end := context.WithCancelCause(ctx)
 	defer end(context.Canceled)
 	// When the wait is cut short, the library deletes the candidate's key with the
-	// context of its client. That must not outlast the wait: leave deletes the key too.
+	// context of its client. That must not outlast the wait: resign deletes the key too.
 	own := clientv3.NewCtxClient(alive)
 	own.KV, own.Lease, own.Watcher = client.KV, client.Lease, client.Watcher
-	s, err := session(ctx, own, ttl)
+	s, err := openSession(ctx, own, ttl)
 	if err != nil {
 		return false, err
 	}
-	defer leave(s)
+	defer resign(s)
 	defer context.AfterFunc(s.Ctx(), func() { end(ErrLost) })()
 	who.Stands(nil)
 	e := concurrency.NewElection(s, prefix)
 	l := Leadership{Host: who.Host, Instance: who.Instance, Since: time.Now().UTC()}
 	// The wait is a watch. A member that is cut off from the others would keep it open and silent.
-	if err := e.Campaign(clientv3.WithRequireLeader(alive), l.value()); err != nil {
-		return false, lost(ctx, s, fmt.Errorf("etcd: wait for leadership: %w", err))
+	if err := e.Campaign(clientv3.WithRequireLeader(alive), l.encode()); err != nil {
+		return false, addErrLost(ctx, s, fmt.Errorf("etcd: wait for leadership: %w", err))
 	}
 	l.key, l.rev = e.Key(), e.Rev()
 	l.Since = time.Now().UTC()
-	// With a full database the place is held all the same. Others then read that it
-	// was taken when the wait began.
-	if err := e.Proclaim(alive, l.value()); err != nil && !errors.Is(err, rpctypes.ErrNoSpace) {
-		return false, lost(ctx, s, fmt.Errorf("etcd: say who leads: %w", err))
+	// With a full database this process leads all the same. Others then read the start of
+	// its wait as the start of its leadership.
+	if err := e.Proclaim(alive, l.encode()); err != nil && !errors.Is(err, rpctypes.ErrNoSpace) {
+		return false, addErrLost(ctx, s, fmt.Errorf("etcd: say who leads: %w", err))
 	}
-	return true, lost(ctx, s, lead(alive, l))
+	return true, addErrLost(ctx, s, lead(alive, l))
 }
 
-// giveUp is how long giving up the place may take.
-const giveUp = 2 * time.Second
+// resignTimeout limits the revocation of a candidate's lease.
+const resignTimeout = 2 * time.Second
 
-// session takes a lease and keeps it. The session outlives ctx, so that the
-// place can be given up at once instead of letting the others wait for the TTL.
-func session(ctx context.Context, client *clientv3.Client, ttl time.Duration) (*concurrency.Session, error) {
+// openSession gets an etcd lease and keeps it alive. The session outlives ctx, so that the leader can resign
+// at once, and the others need not wait for the TTL.
+func openSession(ctx context.Context, client *clientv3.Client, ttl time.Duration) (*concurrency.Session, error) {
 	seconds := max(1, int(ttl/time.Second))
 	asking, cancel := context.WithTimeout(ctx, ttl)
 	defer cancel()
@@ -163,15 +163,16 @@ func session(ctx context.Context, client *clientv3.Client, ttl time.Duration) (*
 	return s, nil
 }
 
-// leave revokes the lease, which deletes the election key.
-func leave(s *concurrency.Session) {
-	ctx, cancel := rtt.WithTimeout(context.WithoutCancel(s.Ctx()), giveUp, rtt.Quorum)
+// resign revokes the lease, which deletes the election key.
+func resign(s *concurrency.Session) {
+	ctx, cancel := rtt.WithTimeout(context.WithoutCancel(s.Ctx()), resignTimeout, rtt.Quorum)
 	defer cancel()
 	s.Orphan()
 	_, _ = s.Client().Revoke(ctx, s.Lease()) // else it ends with its TTL
 }
 
-func lost(ctx context.Context, s *concurrency.Session, err error) error {
+// addErrLost adds ErrLost to err if the session has ended although ctx has not.
+func addErrLost(ctx context.Context, s *concurrency.Session, err error) error {
 	select {
 	case <-s.Done():
 		if ctx.Err() == nil {
@@ -182,7 +183,8 @@ func lost(ctx context.Context, s *concurrency.Session, err error) error {
 	return err
 }
 
-func (l Leadership) value() string {
+// encode returns the JSON that is stored under the election key.
+func (l Leadership) encode() string {
 	b, err := json.Marshal(l)
 	if err != nil {
 		panic(err) // three plain fields
@@ -190,9 +192,9 @@ func (l Leadership) value() string {
 	return string(b)
 }
 
-// Leader reads who leads, or gives ErrNoLeader.
+// Leader returns the controller that leads, or ErrNoLeader.
 func Leader(ctx context.Context, kv clientv3.KV) (Leadership, error) {
-	return leaderOf(ctx, kv, electionPrefix)
+	return loadLeader(ctx, kv, electionPrefix)
 }
 
 // Controllers are the hosts whose controllers lead or wait to lead, sorted. One that
@@ -214,7 +216,8 @@ func Controllers(ctx context.Context, kv clientv3.KV) ([]string, error) {
 	return slices.Compact(hosts), nil
 }
 
-func leaderOf(ctx context.Context, kv clientv3.KV, prefix string) (Leadership, error) {
+// loadLeader returns the winner of the election under prefix, which is the oldest key, or ErrNoLeader.
+func loadLeader(ctx context.Context, kv clientv3.KV, prefix string) (Leadership, error) {
 	r, err := kv.Get(ctx, prefix+"/", clientv3.WithFirstCreate()...)
 	if err != nil {
 		return Leadership{}, fmt.Errorf("etcd: read who leads: %w", err)

@@ -9,8 +9,8 @@ import (
 	"strings"
 )
 
-// Endpoint reads a client URL as people write it: in capitals, with spaces around it or a
-// slash at the end. The error says what to write instead.
+// Endpoint normalizes a client URL. It accepts capitals, spaces around it and a slash at the end. The error
+// says what to write instead.
 func Endpoint(s string) (string, error) {
 	s = strings.TrimSpace(s)
 	scheme, host, found := strings.Cut(s, "://")
@@ -27,19 +27,19 @@ func Endpoint(s string) (string, error) {
 	}
 	host, path, _ := strings.Cut(host, "/")
 	name, port, err := net.SplitHostPort(host)
-	n, bad := strconv.ParseUint(port, 10, 16)
-	switch _, wrong := url.Parse(scheme + "://" + host); {
+	n, portErr := strconv.ParseUint(port, 10, 16)
+	switch _, urlErr := url.Parse(scheme + "://" + host); {
 	case host == "" || err == nil && name == "":
 		return "", fmt.Errorf("an address: %s://ADDRESS:2379", scheme)
 	case strings.Count(host, ":") > 1 && !strings.HasPrefix(host, "["):
 		return "", fmt.Errorf("an IPv6 address in brackets: %s://[ADDRESS]:2379", scheme)
 	case err != nil || port == "":
 		return "", fmt.Errorf("the port, too, which is usually 2379: %s://%s", scheme, withPort(host))
-	case bad != nil || n == 0:
+	case portErr != nil || n == 0:
 		return "", errors.New("a port of 1 to 65535")
 	case strings.Trim(path, "/") != "":
 		return "", fmt.Errorf("nothing behind the port: %s://%s", scheme, host)
-	case wrong != nil:
+	case urlErr != nil:
 		return "", fmt.Errorf("%s://ADDRESS:PORT", scheme)
 	}
 	if !strings.HasPrefix(host, "[") { // the zone of an IPv6 address has letter case
@@ -48,7 +48,7 @@ func Endpoint(s string) (string, error) {
 	return scheme + "://" + host, nil
 }
 
-// withPort is the host with etcd's usual port, where it has none.
+// withPort adds etcd's usual client port to a host that has none.
 func withPort(host string) string {
 	if _, port, err := net.SplitHostPort(host); err == nil && port != "" {
 		return host
@@ -56,7 +56,7 @@ func withPort(host string) string {
 	return net.JoinHostPort(strings.Trim(host, "[]:"), "2379")
 }
 
-// Endpoints reads a list of them. What cannot be read stays, for Validate to say so.
+// Endpoints normalizes a list of client URLs. It keeps invalid ones, so that Config.Validate reports them.
 func Endpoints(all []string) []string {
 	out := make([]string, len(all))
 	for i, s := range all {
@@ -68,6 +68,7 @@ func Endpoints(all []string) []string {
 	return out
 }
 
+// parseEndpoint normalizes and parses a client URL.
 func parseEndpoint(s string) (*url.URL, error) {
 	e, err := Endpoint(s)
 	if err != nil {

@@ -37,8 +37,8 @@ func Explain(err error, endpoint string) (what, next string) {
 	return err.Error(), "look at the log of etcd at " + host
 }
 
-// Why explains why a candidate cannot take part in the election. Client tries again until
-// its caller gives up, and then knows no reason: so the endpoints are asked for it.
+// Why explains why a candidate cannot take part in the election. etcd's client retries until the timeout and
+// then gives no reason, so Why observes the endpoints to find one.
 func (c Config) Why(ctx context.Context, err error) (what, next string) {
 	at := strings.Join(c.Endpoints, ", ")
 	if errors.Is(err, context.DeadlineExceeded) || errors.Is(err, ErrLost) {
@@ -51,6 +51,7 @@ func (c Config) Why(ctx context.Context, err error) (what, next string) {
 	return at + ": " + what, next
 }
 
+// explainFile explains a file that is missing or not permitted. It returns "" for other errors.
 func explainFile(err error, _ string) (what, next string) {
 	var path *fs.PathError
 	if !errors.As(err, &path) {
@@ -65,6 +66,7 @@ func explainFile(err error, _ string) (what, next string) {
 	return "", ""
 }
 
+// explainTLS explains an error of a certificate or a handshake. It returns "" for other errors.
 func explainTLS(err error, host string) (what, next string) {
 	var (
 		authority x509.UnknownAuthorityError
@@ -107,6 +109,7 @@ func explainTLS(err error, host string) (what, next string) {
 	return "", ""
 }
 
+// certNames lists the first DNS names and addresses of a certificate, for a message.
 func certNames(c *x509.Certificate) []string {
 	names := append([]string(nil), c.DNSNames...)
 	for _, ip := range c.IPAddresses {
@@ -118,6 +121,7 @@ func certNames(c *x509.Certificate) []string {
 	return names
 }
 
+// explainNetwork explains a failed connection or a timeout. It returns "" for other errors.
 func explainNetwork(err error, host string) (what, next string) {
 	var dns *net.DNSError
 	var call *CallError
@@ -143,6 +147,7 @@ func explainNetwork(err error, host string) (what, next string) {
 	return "", ""
 }
 
+// explainEtcd explains an error with which the server answered. It returns "" for other errors.
 func explainEtcd(err error, host string) (what, next string) {
 	is := func(targets ...error) bool {
 		for _, t := range targets {
@@ -180,13 +185,13 @@ func explainEtcd(err error, host string) (what, next string) {
 	return "", ""
 }
 
-// IsLearnerRefusal knows etcd's answer of a learner to what learners do not
-// serve. It is never a sign of bad health (etcd-io/etcd#18801).
+// IsLearnerRefusal reports whether a member refused a call because it is a learner. That is never a sign of
+// bad health (etcd-io/etcd#18801).
 func IsLearnerRefusal(err error) bool {
 	return errors.Is(err, rpctypes.ErrGRPCNotSupportedForLearner) || strings.Contains(fmt.Sprint(err), "not supported for learner")
 }
 
-// isAuthRefusal knows that etcd's own authentication (users and roles) said no.
+// isAuthRefusal reports whether etcd's own authentication (users and roles) refused a call.
 func isAuthRefusal(err error) bool {
 	switch status.Code(err) {
 	case codes.PermissionDenied, codes.Unauthenticated:

@@ -13,7 +13,7 @@ func Follows(ctx context.Context, cfg Config, host string, hostOf func(address s
 		if name := hostOf(hostname(endpoint)); name == "" || name != host {
 			continue
 		}
-		if conn, s, err := openStatus(cfg.WithLogin(ctx), t, endpoint); err == nil {
+		if conn, s, err := dialStatus(cfg.WithLogin(ctx), t, endpoint); err == nil {
 			conn.Close()
 			return s.Leader != s.Header.GetMemberId()
 		}

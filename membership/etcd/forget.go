@@ -17,7 +17,7 @@ func ForgetOldFleet(ctx context.Context, client *clientv3.Client, l Lease) error
 	if _, err := client.AlarmDisarm(ctx, &clientv3.AlarmMember{}); err != nil {
 		return fmt.Errorf("etcd: clear the alarms of the old members: %w", err)
 	}
-	removals, err := annotations(ctx, client)
+	removals, err := loadAnnotations(ctx, client)
 	if err != nil {
 		return err
 	}

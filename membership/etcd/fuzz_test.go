@@ -17,11 +17,11 @@ func TestAlarmIn(t *testing.T) {
 		(&pb.AlarmMember{Alarm: pb.AlarmType_CORRUPT}).String():                   {Member: "0", Kind: "CORRUPT"}, // etcd may name nobody
 		"memberID:48879  alarm:NOSPACE ":                                          {Member: "beef", Kind: "NOSPACE"},
 	} {
-		if got, ok := alarmIn(text); !ok || got != want {
+		if got, ok := parseAlarm(text); !ok || got != want {
 			t.Errorf("%q: %+v, %v", text, got, ok)
 		}
 	}
-	if _, ok := alarmIn("etcdserver: no leader"); ok {
+	if _, ok := parseAlarm("etcdserver: no leader"); ok {
 		t.Error("an error that is no alarm was taken for one")
 	}
 }
@@ -31,7 +31,7 @@ func FuzzAlarmIn(f *testing.F) {
 		f.Add(s)
 	}
 	f.Fuzz(func(t *testing.T, s string) {
-		if a, ok := alarmIn(s); ok && (a.Kind == "" || a.Member == "") {
+		if a, ok := parseAlarm(s); ok && (a.Kind == "" || a.Member == "") {
 			t.Errorf("%q: half an alarm %+v", s, a)
 		}
 	})

@@ -35,15 +35,15 @@ type History struct {
 
 var _ control.History = (*History)(nil)
 
-// NewHistory uses a client, which stays the caller's.
+// NewHistory returns a History that writes only while right holds. The caller closes kv.
 func NewHistory(kv clientv3.KV, right Right) *History { return &History{kv, right} }
 
-// Record keeps one operation, and lets go of the oldest beyond MaxOperations in
-// the same transaction. The next controller may record it again, and so may this one once
-// the last figures are there. That replaces the record, unless the operation ended otherwise.
-// The term is what the right stands for.
+// Record stores an ended operation, and deletes the oldest beyond MaxOperations in the same transaction. The
+// next controller may record it again, and so may this one when the last figures arrive. That replaces the
+// stored operation, unless its outcome differs. Record ignores the term, because the History's Right checks
+// it.
 func (h *History) Record(ctx context.Context, _ uint64, op membership.Operation) error {
-	if op.Open() || !validID(op.ID) {
+	if op.Open() || !isOperationID(op.ID) {
 		return fmt.Errorf("etcd: record operation %q: it has to have ended, and an ID of letters, digits and dashes", op.ID)
 	}
 	value, err := json.Marshal(op)
@@ -55,8 +55,8 @@ func (h *History) Record(ctx context.Context, _ uint64, op membership.Operation)
 	}
 	key := operationsPrefix + op.ID
 	err = guardedUpdate(ctx, h.kv, h.right, key, func(old []byte) ([]clientv3.Op, error) {
-		// How it ended was said once and for all; figures may still come.
-		if was, err := readOperation(old); string(old) == string(value) || old != nil && err == nil && was.Outcome != op.Outcome {
+		// The outcome is final, but figures may still come.
+		if was, err := decodeOperation(old); string(old) == string(value) || old != nil && err == nil && was.Outcome != op.Outcome {
 			return nil, nil
 		}
 		ops := []clientv3.Op{clientv3.OpPut(key, string(value))}
@@ -79,17 +79,17 @@ func (h *History) Record(ctx context.Context, _ uint64, op membership.Operation)
 	return nil
 }
 
-func validID(id string) bool {
+// isOperationID reports whether id is 1 to maxID letters, digits and dashes.
+func isOperationID(id string) bool {
 	return id != "" && len(id) <= maxID && !strings.ContainsFunc(id, func(r rune) bool {
 		return r != '-' && (r < '0' || r > '9') && (r < 'a' || r > 'z') && (r < 'A' || r > 'Z')
 	})
 }
 
-// Operations reads the ended operations, the newest first, at most the given
-// number. Those that cannot be read are an error that names their keys; the
-// others are still given.
-func Operations(ctx context.Context, kv clientv3.KV, most int) ([]membership.Operation, error) {
-	g, err := kv.Get(ctx, operationsPrefix, clientv3.WithPrefix(), clientv3.WithLimit(int64(min(max(most, 1), MaxOperations))),
+// Operations returns up to limit ended operations, the newest first. If some are unreadable, it returns the
+// others and an error that names the keys.
+func Operations(ctx context.Context, kv clientv3.KV, limit int) ([]membership.Operation, error) {
+	g, err := kv.Get(ctx, operationsPrefix, clientv3.WithPrefix(), clientv3.WithLimit(int64(min(max(limit, 1), MaxOperations))),
 		clientv3.WithSort(clientv3.SortByCreateRevision, clientv3.SortDescend))
 	if err != nil {
 		return nil, fmt.Errorf("etcd: read operations: %w", err)
@@ -97,7 +97,7 @@ func Operations(ctx context.Context, kv clientv3.KV, most int) ([]membership.Ope
 	var out []membership.Operation
 	var errs []error
 	for _, kv := range g.Kvs {
-		op, err := readOperation(kv.Value)
+		op, err := decodeOperation(kv.Value)
 		if err == nil && operationsPrefix+op.ID != string(kv.Key) {
 			err = fmt.Errorf("it has the ID %q", op.ID)
 		}
@@ -112,7 +112,7 @@ func Operations(ctx context.Context, kv clientv3.KV, most int) ([]membership.Ope
 
 // FindOperation reads an open or ended operation. It finds an ended one even if the Lease cannot be read.
 func FindOperation(ctx context.Context, kv clientv3.KV, l Lease, id string) (membership.Operation, error) {
-	if !validID(id) {
+	if !isOperationID(id) {
 		return membership.Operation{}, fmt.Errorf("%w: %.60q is no ID", ErrNoOperation, id)
 	}
 	open, _, leaseErr := l.Open(ctx)
@@ -129,18 +129,19 @@ func FindOperation(ctx context.Context, kv clientv3.KV, l Lease, id string) (mem
 		}
 		return membership.Operation{}, fmt.Errorf("%w: %s", ErrNoOperation, id)
 	}
-	op, err := readOperation(g.Kvs[0].Value)
+	op, err := decodeOperation(g.Kvs[0].Value)
 	if err != nil {
 		return membership.Operation{}, fmt.Errorf("etcd: operation at %s: %w", g.Kvs[0].Key, err)
 	}
 	return op, nil
 }
 
-func readOperation(data []byte) (op membership.Operation, err error) {
+// decodeOperation parses a stored operation. An unknown field or an invalid ID is an error.
+func decodeOperation(data []byte) (op membership.Operation, err error) {
 	if err := strict.JSON(data, maxOperation, &op); err != nil {
 		return membership.Operation{}, err
 	}
-	if !validID(op.ID) {
+	if !isOperationID(op.ID) {
 		return membership.Operation{}, fmt.Errorf("%.60q is no ID", op.ID)
 	}
 	return op, nil

@@ -366,22 +366,22 @@ func fuzzReader[T any](f *testing.F, read func([]byte) (T, error), most int, see
 }
 
 func FuzzAnnotation(f *testing.F) {
-	fuzzReader(f, readAnnotation, maxMark, Annotation{Member: "beef", Name: "h3", Peer: "http://h3:2380", Operation: "op", Term: 1, At: time.Unix(1, 0).UTC()}.write(),
+	fuzzReader(f, decodeAnnotation, maxMark, Annotation{Member: "beef", Name: "h3", Peer: "http://h3:2380", Operation: "op", Term: 1, At: time.Unix(1, 0).UTC()}.encode(),
 		`{"member":"beef","MEMBER":"x","name":"h3","peer":"p","operation":"o","term":1,"at":"2026-03-01T00:00:00Z"}`)
 }
 
 func FuzzPolicy(f *testing.F) {
-	fuzzReader(f, readPolicy, maxMark, `{"mode":{"value":"active","by":"anna","at":"2026-03-01T00:00:00Z"},"paused":{"value":true,"by":"b","at":"2026-03-01T00:00:00Z"}}`,
+	fuzzReader(f, decodePolicy, maxMark, `{"mode":{"value":"active","by":"anna","at":"2026-03-01T00:00:00Z"},"paused":{"value":true,"by":"b","at":"2026-03-01T00:00:00Z"}}`,
 		`{"target":{"value":5,"by":"anna","at":"2026-03-01T00:00:00Z","reason":"two racks"}}`, `{"target":{"value":4}}`)
 }
 
 func FuzzRequest(f *testing.F) {
-	fuzzReader(f, readRequest, maxMark, `{"out":"h3","in":"h4","by":"anna","at":"2026-03-01T00:00:00+02:00","reason":"new rack"}`, `{"out":"h3","in":"h3","by":"anna","at":"2026-03-01T00:00:00Z"}`,
+	fuzzReader(f, decodeRequest, maxMark, `{"out":"h3","in":"h4","by":"anna","at":"2026-03-01T00:00:00+02:00","reason":"new rack"}`, `{"out":"h3","in":"h3","by":"anna","at":"2026-03-01T00:00:00Z"}`,
 		`{"target":5,"by":"anna","at":"2026-03-01T00:00:00Z"}`, `{"dead":"h3","member":"beef","by":"anna","at":"2026-03-01T00:00:00Z"}`)
 }
 
 func FuzzOperation(f *testing.F) {
-	fuzzReader(f, readOperation, maxOperation, `{"id":"20260301t000000-1","out":"h3","in":"h4","worst_before":"inf","outcome":"completed","steps":[{"name":"join","begun":"2026-03-01T00:00:00Z"}],"snapshot":{"host":"h1","file":"a.db","revision":1,"size":2,"hash":"x"}}`,
+	fuzzReader(f, decodeOperation, maxOperation, `{"id":"20260301t000000-1","out":"h3","in":"h4","worst_before":"inf","outcome":"completed","steps":[{"name":"join","begun":"2026-03-01T00:00:00Z"}],"snapshot":{"host":"h1","file":"a.db","revision":1,"size":2,"hash":"x"}}`,
 		`{"id":"a/b"}`)
 }
 

@@ -40,16 +40,17 @@ func (c *journalCopy) Get(ctx context.Context) (lease.Seen, error) {
 		return lease.Seen{}, fmt.Errorf("etcd: read %s: %w", journalKey, err)
 	}
 	if len(g.Kvs) > 0 {
-		if _, err := readJournal(g.Kvs[0].Value); err == nil {
+		if _, err := decodeJournal(g.Kvs[0].Value); err == nil {
 			seen.Record.Journal = g.Kvs[0].Value
 		}
 	}
 	return seen, nil
 }
 
+// Put writes the journal's copy, unless that is known to be current, and then the Lease's record.
 func (c *journalCopy) Put(ctx context.Context, r lease.Record, old lease.Version) (lease.Version, error) {
 	if last := c.last.Swap(nil); last == nil || last.Version != old || !bytes.Equal(last.Record.Journal, r.Journal) {
-		if err := c.copy(ctx, r.Journal, old); err != nil {
+		if err := c.saveCopy(ctx, r.Journal, old); err != nil {
 			return "", fmt.Errorf("etcd: write %s: %w", journalKey, err)
 		}
 	}
@@ -60,11 +61,12 @@ func (c *journalCopy) Put(ctx context.Context, r lease.Record, old lease.Version
 	return version, err
 }
 
-// copy writes nothing if the Lease has another version than old. The Store then reports the conflict.
-func (c *journalCopy) copy(ctx context.Context, journal []byte, old lease.Version) (err error) {
+// saveCopy stores the journal under journalKey. It writes nothing if the Lease has another version than old.
+// The Store then reports the conflict.
+func (c *journalCopy) saveCopy(ctx context.Context, journal []byte, old lease.Version) (err error) {
 	unchanged := clientv3.Compare(clientv3.ModRevision(c.Key), "=", 0)
 	if old != "" {
-		if unchanged, err = c.same(lease.Seen{Version: old}); err != nil {
+		if unchanged, err = c.unchangedSince(lease.Seen{Version: old}); err != nil {
 			return err
 		}
 	}

@@ -22,10 +22,11 @@ const (
 
 // LeaderMoves reads the newest leader moves, the oldest first.
 func LeaderMoves(ctx context.Context, kv clientv3.KV) ([]membership.LeaderMove, error) {
-	return get(ctx, kv, leaderMovesKey, unknownVersion, readLeaderMoves)
+	return loadValue(ctx, kv, leaderMovesKey, badValueAdvice, decodeLeaderMoves)
 }
 
-func readLeaderMoves(data []byte) (moves []membership.LeaderMove, err error) {
+// decodeLeaderMoves parses the stored list of leader moves. A missing key has none.
+func decodeLeaderMoves(data []byte) (moves []membership.LeaderMove, err error) {
 	if data == nil {
 		return nil, nil
 	}
@@ -41,13 +42,14 @@ type LeaderHistory struct {
 
 var _ control.LeaderHistory = (*LeaderHistory)(nil)
 
-// NewLeaderHistory uses a client, which stays the caller's.
+// NewLeaderHistory returns a LeaderHistory that writes only while right holds. The caller closes kv.
 func NewLeaderHistory(kv clientv3.KV, right Right) *LeaderHistory { return &LeaderHistory{kv, right} }
 
-// Record keeps one move. Recording it again, once it is known how it went, replaces it.
+// Record appends a leader move. If the newest move has the same time, Record replaces it, which adds its
+// result.
 func (h *LeaderHistory) Record(ctx context.Context, m membership.LeaderMove) error {
 	return guardedUpdate(ctx, h.kv, h.right, leaderMovesKey, func(value []byte) ([]clientv3.Op, error) {
-		moves, err := readLeaderMoves(value)
+		moves, err := decodeLeaderMoves(value)
 		if err != nil {
 			moves = nil // nobody else needs it, and without the record no move would be made
 		}
@@ -63,9 +65,9 @@ func (h *LeaderHistory) Record(ctx context.Context, m membership.LeaderMove) err
 	})
 }
 
-// readWitness is that mark, nil for none. One that cannot be read is none: the host leads
-// again, which harms nobody.
-func readWitness(data []byte) *membership.Say {
+// decodeWitness parses a host's witness mark. It returns nil if the mark is missing or unreadable: the host
+// may lead again then, which harms nobody.
+func decodeWitness(data []byte) *membership.Say {
 	var say membership.Say
 	if data == nil || strict.JSON(data, maxMark, &say) != nil {
 		return nil
@@ -73,9 +75,10 @@ func readWitness(data []byte) *membership.Say {
 	return &say
 }
 
-// leadMode marks the mode as "lead". The policy itself stores dry-run, which older controllers
-// understand. The mark applies only to the mode that was written together with it.
-func leadMode(data []byte, p *Policy) {
+// applyLeadMode sets the policy's mode to "lead" if the value of leadModeKey says so. The policy itself
+// stores dry-run, which older controllers understand. The value applies only to the mode that was written
+// together with it.
+func applyLeadMode(data []byte, p *Policy) {
 	var lead Said[string]
 	if data == nil || p.Mode == nil || p.Mode.Value != membership.DryRun || strict.JSON(data, maxMark, &lead) != nil {
 		return

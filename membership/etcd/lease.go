@@ -15,8 +15,8 @@ import (
 	"suffrage/membership"
 )
 
-// Lease is the shared Lease as transactions of this etcd see it, wherever its
-// record is read and written.
+// Lease is the Lease's store and its key in this etcd. Transactions compare that key, even if the record is
+// read and written through an API server.
 type Lease struct {
 	lease.Store
 	// Key is there while the record is, and its mod revision is the record's
@@ -25,12 +25,12 @@ type Lease struct {
 	Key string
 }
 
-// OwnLease is the one whose record is a key of Suffrage's.
+// OwnLease returns the Lease whose record Suffrage stores directly in etcd.
 func OwnLease(kv clientv3.KV) Lease { return Lease{leaseetcd.New(kv), leaseetcd.Key} }
 
-// Right is the right of the controller that holds the Lease with this Term. It compares the
-// version of the record that it read. So a renewal in between makes the transaction fail
-// once, and it is tried again.
+// Right returns the write permission of the controller that holds the Lease with this Term. It compares the
+// version of the record that it read. So a renewal in between fails the transaction once, and the writer
+// retries.
 func (l Lease) Right(term lease.Term) Right {
 	return func(ctx context.Context) (clientv3.Cmp, error) {
 		seen, err := l.Get(ctx)
@@ -40,12 +40,12 @@ func (l Lease) Right(term lease.Term) Right {
 		if r := seen.Current(); r.Term != term || r.Holder == (lease.Holder{}) {
 			return clientv3.Cmp{}, fmt.Errorf("%w: term %d is over; the record has term %d, holder %q", lease.ErrLost, term, r.Term, r.Holder.Host)
 		}
-		return l.same(seen)
+		return l.unchangedSince(seen)
 	}
 }
 
-// same compares the record with the one that was seen.
-func (l Lease) same(seen lease.Seen) (clientv3.Cmp, error) {
+// unchangedSince returns the condition that the Lease's record still has the version that was seen.
+func (l Lease) unchangedSince(seen lease.Seen) (clientv3.Cmp, error) {
 	rev, err := strconv.ParseInt(string(seen.Version), 10, 64)
 	if err != nil {
 		return clientv3.Cmp{}, fmt.Errorf("etcd: version %q of the Lease is not one of etcd's", seen.Version)
@@ -53,20 +53,18 @@ func (l Lease) same(seen lease.Seen) (clientv3.Cmp, error) {
 	return clientv3.Compare(clientv3.ModRevision(l.Key), "=", rev), nil
 }
 
-// Open reads the operation under way from the record, nil when there is none,
-// and the record itself.
+// Open reads the Lease's record, and returns it with the open operation, which may be nil.
 func (l Lease) Open(ctx context.Context) (*membership.Operation, lease.Record, error) {
 	seen, err := l.Get(ctx)
 	if err != nil {
 		return nil, lease.Record{}, err
 	}
-	op, err := readJournal(seen.Record.Journal)
+	op, err := decodeJournal(seen.Record.Journal)
 	return op, seen.Record, err
 }
 
-// Here is an error unless this etcd has the Key: without it nothing could be
-// written under the Lease, and each time it would look like a conflict. Where it
-// cannot be read, as while a leader is elected, it is read again for a minute.
+// Here checks that this etcd stores the Lease's Key. Otherwise every write under the Lease would fail, and
+// look like a conflict. It retries a failed read for a minute, because etcd may be electing a leader.
 func (l Lease) Here(ctx context.Context, kv clientv3.KV) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()

@@ -10,9 +10,9 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
-// Leaving are the members whose removal is asked for by annotation, and the one whose host is
-// in maintenance, for those that lead clients to members. It is read from the member's own store, because the caller has
-// just read something newer from it. What cannot be read asks for nothing.
+// Leaving returns the members that endpoints should move their clients away from: those with a removal
+// annotation, and the one whose host is in maintenance. It reads the member's own store, because the caller
+// has just read something newer from it. It skips unreadable values and refused removals.
 func Leaving(ctx context.Context, kv pb.KVClient) (map[uint64]bool, error) {
 	g, err := kv.Range(ctx, &pb.RangeRequest{Key: []byte(hostsPrefix), RangeEnd: []byte(clientv3.GetPrefixRangeEnd(hostsPrefix)), Limit: 2 * maxMarks, Serializable: true})
 	if err != nil {
@@ -26,14 +26,14 @@ func Leaving(ctx context.Context, kv pb.KVClient) (map[uint64]bool, error) {
 	}
 	for _, kv := range g.Kvs {
 		if string(kv.Key) == downtimeKey {
-			if d, err := readDowntime(kv.Value); err == nil {
+			if d, err := decodeDowntime(kv.Value); err == nil {
 				add(d.Member)
 			}
 		}
 		if !strings.HasSuffix(string(kv.Key), removeSuffix) {
 			continue
 		}
-		a, err := readAnnotation(kv.Value)
+		a, err := decodeAnnotation(kv.Value)
 		if err != nil || a.Refused != "" {
 			continue
 		}

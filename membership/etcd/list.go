@@ -18,33 +18,32 @@ import (
 	"suffrage/internal/rtt"
 )
 
-// asked is what one configured endpoint said of the membership.
-type asked struct {
-	place    int // in Config.Endpoints
-	endpoint string
-	reign    reign
-	id       uint64       // of the member that answered
-	member   *pb.Member   // that answered; nil where it is not in its own list
-	quorum   []*pb.Member // read through a quorum; nil when err is set
-	own      []*pb.Member // what the member has in its own store
-	err      error
+// listAnswer is one configured endpoint's answer about the membership.
+type listAnswer struct {
+	index      int // in Config.Endpoints
+	endpoint   string
+	raft       raftState
+	id         uint64       // of the member that answered
+	member     *pb.Member   // the member that answered; nil if it is not in its own list
+	quorumList []*pb.Member // read through a quorum; nil when err is set
+	localList  []*pb.Member // what the member has in its own store
+	err        error
 }
 
-// ask reads the member list from one endpoint: first what the member has in its own
-// store, then through a quorum. The second list is the member's own once more, after a
-// read through a quorum has brought it up to date: etcd 3.4 has no other. A learner
-// serves neither and is never used for lists.
-func (open *connection) ask(ctx context.Context) (a asked) {
+// fetchList reads the member list from one endpoint twice: before and after a read through a quorum. That
+// read brings the member's own list up to date, and etcd 3.4 has no other way. A learner serves neither, so
+// no list comes from a learner.
+func (open *connection) fetchList(ctx context.Context) (a listAnswer) {
 	if a.err = open.dialErr; a.err != nil {
 		return a
 	}
 	c := open.conn
 	own, err := c.cluster().MemberList(ctx, &pb.MemberListRequest{})
 	if err != nil {
-		a.err = c.fail("member list", err)
+		a.err = c.wrapError("member list", err)
 		return a
 	}
-	a.own, a.reign.cluster, a.id = own.Members, own.Header.GetClusterId(), own.Header.GetMemberId()
+	a.localList, a.raft.cluster, a.id = own.Members, own.Header.GetClusterId(), own.Header.GetMemberId()
 	if a.err = open.waitRead(ctx); a.err != nil {
 		return a
 	}
@@ -55,49 +54,48 @@ func (open *connection) ask(ctx context.Context) (a asked) {
 	asking.Go(func() { s, statusErr = c.maintenance().Status(ctx, &pb.StatusRequest{}) })
 	list, err := c.cluster().MemberList(ctx, &pb.MemberListRequest{})
 	asking.Wait()
-	if a.err = cmp.Or(c.fail("member list", err), c.fail("status", statusErr)); a.err != nil {
+	if a.err = cmp.Or(c.wrapError("member list", err), c.wrapError("status", statusErr)); a.err != nil {
 		return a
 	}
 	if n := len(list.Members); n == 0 || n > maxMembers {
 		a.err = fmt.Errorf("etcd: member list of %s has %d members; 1 to %d are expected", c.Endpoint, n, maxMembers)
 		return a
 	}
-	a.quorum, a.reign.leader, a.reign.term = list.Members, s.Leader, s.RaftTerm
-	a.reign.members = strings.Join(opinion(a.quorum), " ")
-	if i := slices.IndexFunc(a.quorum, func(m *pb.Member) bool { return m.ID == s.Header.GetMemberId() }); i >= 0 {
-		a.member = a.quorum[i]
+	a.quorumList, a.raft.leader, a.raft.term = list.Members, s.Leader, s.RaftTerm
+	a.raft.members = strings.Join(summarizeMembers(a.quorumList), " ")
+	if i := slices.IndexFunc(a.quorumList, func(m *pb.Member) bool { return m.ID == s.Header.GetMemberId() }); i >= 0 {
+		a.member = a.quorumList[i]
 	}
 	return a
 }
 
-// askAll asks endpoints at once, and gives the answers as they come.
-func (all connections) askAll(ctx context.Context, endpoints []string) <-chan asked {
-	answers := make(chan asked, len(endpoints))
+// fetchLists asks the endpoints for their member lists at once, and sends the answers as they come.
+func (all connections) fetchLists(ctx context.Context, endpoints []string) <-chan listAnswer {
+	answers := make(chan listAnswer, len(endpoints))
 	for i, e := range endpoints {
 		go func() {
-			a := all[e].ask(ctx)
-			a.place, a.endpoint = i, e
+			a := all[e].fetchList(ctx)
+			a.index, a.endpoint = i, e
 			answers <- a
 		}()
 	}
 	return answers
 }
 
-// list asks all endpoints at once and takes the first list read through a
-// quorum: any such list of one cluster is right. Without one it gives what some
-// member has in its own store, and says why. rest waits for all the answers: whether
-// they are of one cluster is for apart to say.
-func (o *Observer) list(ctx context.Context, open connections, ob *Observation) (members []*pb.Member, rest func() []asked) {
+// listMembers asks all endpoints at once, and returns the first list that a quorum confirms: within one
+// cluster any such list is right. Without one it returns some member's own list, and writes the reason into
+// ob. waitAll returns the answers of all endpoints, for detectSplit.
+func (o *Observer) listMembers(ctx context.Context, open connections, ob *Observation) (members []*pb.Member, waitAll func() []listAnswer) {
 	ctx, cancel := o.withMemberTimeout(ctx)
 	left := len(o.cfg.Endpoints)
-	answers, all := open.askAll(ctx, o.cfg.Endpoints), make([]asked, left)
-	next := func() asked {
+	answers, all := open.fetchLists(ctx, o.cfg.Endpoints), make([]listAnswer, left)
+	next := func() listAnswer {
 		a := <-answers
 		left--
-		all[a.place] = a
+		all[a.index] = a
 		return a
 	}
-	rest = func() []asked {
+	waitAll = func() []listAnswer {
 		defer cancel()
 		for left > 0 && !o.onlyJoiningLeft(all, members) {
 			next()
@@ -110,23 +108,23 @@ func (o *Observer) list(ctx context.Context, open connections, ob *Observation) 
 	}
 	for left > 0 {
 		if a := next(); a.err == nil {
-			ob.ClusterID = ID(a.reign.cluster)
-			return a.quorum, rest
+			ob.ClusterID = ID(a.raft.cluster)
+			return a.quorumList, waitAll
 		}
 	}
 	var troubles []Trouble
 	for _, a := range all {
-		troubles = append(troubles, trouble(a.endpoint, a.endpoint, a.err))
-		if members == nil && len(a.own) <= maxMembers {
-			members = a.own
-			if a.own != nil {
-				ob.ClusterID = ID(a.reign.cluster)
+		troubles = append(troubles, newTrouble(a.endpoint, a.endpoint, a.err))
+		if members == nil && len(a.localList) <= maxMembers {
+			members = a.localList
+			if a.localList != nil {
+				ob.ClusterID = ID(a.raft.cluster)
 			}
 		}
 	}
-	ob.Error, ob.Unanswered = listError(o.cfg.Timeout.Std()+(rtt.Connect+rtt.Quorum).Duration(), troubles), !slices.ContainsFunc(all, asked.answered)
+	ob.Error, ob.Unanswered = describeListFailure(o.cfg.Timeout.Std()+(rtt.Connect+rtt.Quorum).Duration(), troubles), !slices.ContainsFunc(all, listAnswer.hasAnswered)
 	ob.Troubles = append(ob.Troubles, troubles...)
-	return members, rest
+	return members, waitAll
 }
 
 // joiningTimeout is how much longer than the others a joining member's endpoint may take. Its
@@ -137,7 +135,7 @@ const joiningTimeout = 100 * time.Millisecond
 
 // onlyJoiningLeft reports whether every endpoint that has not answered yet is on the host of a
 // member that has not started. Read-only observers delay no swap, so they wait for all.
-func (o *Observer) onlyJoiningLeft(answers []asked, members []*pb.Member) bool {
+func (o *Observer) onlyJoiningLeft(answers []listAnswer, members []*pb.Member) bool {
 	var joining []string
 	for _, m := range members {
 		if len(m.ClientURLs) == 0 && len(m.PeerURLs) > 0 {
@@ -152,6 +150,7 @@ func (o *Observer) onlyJoiningLeft(answers []asked, members []*pb.Member) bool {
 	return !o.readOnly
 }
 
+// hostname returns a URL's host without the port, or the whole text if it does not parse.
 func hostname(rawURL string) string {
 	if u, err := url.Parse(rawURL); err == nil {
 		return u.Hostname()
@@ -159,13 +158,14 @@ func hostname(rawURL string) string {
 	return rawURL
 }
 
-// answered reports whether anything is there, be it only a refusal.
-func (a asked) answered() bool {
+// hasAnswered reports whether anything answered at the endpoint, even with an error.
+func (a listAnswer) hasAnswered() bool {
 	silences := []error{syscall.ECONNREFUSED, syscall.EHOSTUNREACH, syscall.ENETUNREACH, syscall.ETIMEDOUT, context.DeadlineExceeded, os.ErrDeadlineExceeded}
-	return a.own != nil || !slices.ContainsFunc(silences, func(s error) bool { return errors.Is(a.err, s) })
+	return a.localList != nil || !slices.ContainsFunc(silences, func(s error) bool { return errors.Is(a.err, s) })
 }
 
-func trouble(subject, endpoint string, err error) Trouble {
+// newTrouble explains the error of a call to an endpoint, with the next step.
+func newTrouble(subject, endpoint string, err error) Trouble {
 	what, next := Explain(err, endpoint)
 	return Trouble{Subject: subject, What: what, Next: next}
 }

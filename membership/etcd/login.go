@@ -12,13 +12,11 @@ import (
 	"suffrage/internal/rtt"
 )
 
-// Login logs in with a name and a password. In the context that it gives, an Observer's
-// calls and those on a Conn are that user's. etcd forgets a login after five minutes by
-// default.
+// Login logs in with a name and a password. In the returned context, an Observer and a Conn act as that
+// user. etcd forgets a login after five minutes by default.
 //
-// A login is an entry in etcd's log, as a write is; it changes no key and no revision.
-// Where no endpoint answers, or etcd wants no login, the context is as it was: what is
-// asked next tells more.
+// A login adds an entry to etcd's log, but changes no key and no revision. If no endpoint answers, or etcd
+// needs no login, Login returns ctx unchanged. The next call then gives the better error.
 func Login(ctx context.Context, cfg Config, name, password string) (context.Context, error) {
 	t, err := cfg.TLS()
 	if err != nil {
@@ -32,7 +30,7 @@ func Login(ctx context.Context, cfg Config, name, password string) (context.Cont
 		once, cancel := rtt.WithTimeout(ctx, cfg.Timeout.Std(), rtt.Connect+rtt.Quorum)
 		r, err := pb.NewAuthClient(c.grpc).Authenticate(once, &pb.AuthenticateRequest{Name: name, Password: password})
 		cancel()
-		err = c.fail("login", err)
+		err = c.wrapError("login", err)
 		c.Close()
 		switch {
 		case err == nil:

@@ -25,9 +25,8 @@ const (
 // several times over. Nothing was written.
 var ErrConflict = errors.New("etcd: somebody else keeps changing this; run it again")
 
-// Marks reads what the owner says of all hosts, by host name. A mark that
-// cannot be read is an error that names its key; the others are still given,
-// for display.
+// Marks returns the owner's marks, such as pinned or ineligible, by host name. If some are unreadable, it
+// returns an error that names the keys, and the others for display.
 func Marks(ctx context.Context, kv clientv3.KV) (map[string]membership.Mark, error) {
 	r, err := kv.Get(ctx, hostsPrefix, clientv3.WithPrefix(), clientv3.WithLimit(maxMarks))
 	if err != nil {
@@ -40,11 +39,11 @@ func Marks(ctx context.Context, kv clientv3.KV) (map[string]membership.Mark, err
 	var errs []error
 	for _, kv := range r.Kvs {
 		if name, ok := strings.CutSuffix(strings.TrimPrefix(string(kv.Key), hostsPrefix), witnessSuffix); ok {
-			witnesses[name] = readWitness(kv.Value)
+			witnesses[name] = decodeWitness(kv.Value)
 		}
 		name, ok := strings.CutSuffix(strings.TrimPrefix(string(kv.Key), hostsPrefix), markSuffix)
 		if !ok || strings.Contains(name, "/") {
-			continue // something else about hosts, of another version
+			continue // another kind of key, perhaps of a newer version
 		}
 		var m membership.Mark
 		if err := strict.JSON(kv.Value, maxMark, &m); err != nil {
@@ -61,11 +60,9 @@ func Marks(ctx context.Context, kv clientv3.KV) (map[string]membership.Mark, err
 	return marks, errors.Join(errs...)
 }
 
-// UpdateMark changes one host's mark, only if nobody changed it in between.
-// change gets the present mark (the zero Mark where there is none) and gives
-// the new one; an error of it ends the update. The caller knows that the host
-// exists. An error that came after the write was sent leaves it unknown whether
-// it was done: read the marks again.
+// UpdateMark changes one host's mark by compare-and-swap. change gets the present mark, or the zero Mark,
+// and returns the new one. Its error cancels the update. The caller checks that the host exists. If the
+// write gets no answer, it may still be done: read the marks again.
 func UpdateMark(ctx context.Context, kv clientv3.KV, host string, change func(membership.Mark) (membership.Mark, error)) (membership.Mark, error) {
 	marks, err := UpdateMarks(ctx, kv, []string{host}, change)
 	return marks[host], err
@@ -90,36 +87,38 @@ func UpdateMarks(ctx context.Context, kv clientv3.KV, hosts []string, change fun
 			if strict.JSON(values[2*i], maxMark, &old) != nil { // this is how the owner repairs it
 				old = membership.Mark{}
 			}
-			old.Witness = readWitness(values[2*i+1])
+			old.Witness = decodeWitness(values[2*i+1])
 			next, err := change(old)
 			if err != nil {
 				return nil, err
 			}
-			write, err := putMark(host, old, next)
+			write, err := markWrites(host, old, next)
 			if err != nil {
 				return nil, err
 			}
-			marks[host], writes, words = next, append(writes, write...), append(words, markWords(host, old, next)...)
+			marks[host], writes, words = next, append(writes, write...), append(words, markLogEntries(host, old, next)...)
 		}
-		return keep(ctx, kv, writes, words...)
+		return appendLogWrites(ctx, kv, writes, words...)
 	})
 	if err != nil {
-		return nil, lookWith(err, "suffrage host list")
+		return nil, addCheckAdvice(err, "suffrage host list")
 	}
 	return marks, nil
 }
 
-// putMark writes the one of a host's two keys that has changed.
-func putMark(host string, old, next membership.Mark) ([]clientv3.Op, error) {
+// markWrites returns the write of a host's witness key if that mark has changed, and otherwise that of its
+// mark key.
+func markWrites(host string, old, next membership.Mark) ([]clientv3.Op, error) {
 	if next.Witness != old.Witness {
-		return put(hostsPrefix+host+witnessSuffix, "mark of "+host, next.Witness)
+		return jsonWrites(hostsPrefix+host+witnessSuffix, "mark of "+host, next.Witness)
 	}
 	next.Witness = nil
-	return put(hostsPrefix+host+markSuffix, "mark of "+host, next)
+	return jsonWrites(hostsPrefix+host+markSuffix, "mark of "+host, next)
 }
 
-// put writes what a person said, which has to stay short enough to be read.
-func put(key, what string, v any) ([]clientv3.Op, error) {
+// jsonWrites returns the write of v as JSON, for a transaction. It refuses more than maxMark bytes, because
+// readers would. what names the value in errors.
+func jsonWrites(key, what string, v any) ([]clientv3.Op, error) {
 	value, err := json.Marshal(v)
 	if err != nil {
 		return nil, fmt.Errorf("etcd: write %s: %w", what, err)

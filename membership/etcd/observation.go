@@ -16,14 +16,14 @@ import (
 // maxMembers is the most members that are observed. etcd advises at most 7.
 const maxMembers = 64
 
-// Observation is what one look at the cluster gave.
+// Observation is the state of the cluster at one moment.
 type Observation struct {
 	At        time.Time
 	ClusterID string
 	// Error says why the member list could not be read through a quorum. Members
 	// are then the list that some member has in its own store, for display only.
 	Error string
-	// Unanswered: nothing listens at any endpoint, or no answer came in time.
+	// Unanswered is true if nothing listens at any endpoint, or no answer came in time.
 	Unanswered bool
 	// Clusters are those that answer, where there is more than one. Error is set then,
 	// and Members are those of all, so that a snapshot can be saved from each.
@@ -38,8 +38,8 @@ type Observation struct {
 	DowngradeTold bool
 	// Reached is the URL that each member answered at, by member ID.
 	Reached map[string]string
-	// Shared are the endpoints that lead to several members, as a load balancer does. Only
-	// those are known that were needed to reach a member.
+	// Shared are the endpoints that lead to several members, as a load balancer does. It has only those that
+	// were needed to reach a member.
 	Shared []string
 	// Unmatched are the endpoints that lead to no listed member. In a fleet these include the
 	// standbys. Strays are the hosts among them on which an etcd answers.
@@ -74,8 +74,9 @@ func (o Observation) Fill(v *membership.View) {
 // ID is a member or cluster ID as etcdctl prints it.
 func ID(id uint64) string { return strconv.FormatUint(id, 16) }
 
-// opinion is a member list in the short form that is compared.
-func opinion(members []*pb.Member) []string {
+// summarizeMembers returns the sorted member IDs, with "?" after each learner, so that two lists can be
+// compared.
+func summarizeMembers(members []*pb.Member) []string {
 	out := make([]string, 0, len(members))
 	for _, m := range members {
 		id := ID(m.ID)
@@ -88,6 +89,7 @@ func opinion(members []*pb.Member) []string {
 	return out
 }
 
+// sortAlarms sorts alarms by member and kind, and drops duplicates.
 func sortAlarms(alarms []membership.Alarm) []membership.Alarm {
 	slices.SortFunc(alarms, func(a, b membership.Alarm) int {
 		if c := strings.Compare(a.Member, b.Member); c != 0 {
@@ -102,11 +104,11 @@ func sortAlarms(alarms []membership.Alarm) []membership.Alarm {
 // Its spacing differs between builds of the protobuf library on purpose.
 var alarmText = regexp.MustCompile(`^(?:memberID:\s*(\d+)\s+)?alarm:\s*([A-Z]+)\s*$`)
 
-// alarmIn reads an alarm from Status. Every member's Status names all alarms of
+// parseAlarm reads an alarm from Status. Every member's Status names all alarms of
 // the cluster, as that member has applied them. Listing them with etcd's Alarm
 // call would append to etcd's log (it is a proposal like any write) and tell no
 // more: nothing is done anyway unless every voter answers.
-func alarmIn(text string) (membership.Alarm, bool) {
+func parseAlarm(text string) (membership.Alarm, bool) {
 	m := alarmText.FindStringSubmatch(strings.TrimSpace(text))
 	if m == nil {
 		return membership.Alarm{}, false
@@ -118,8 +120,8 @@ func alarmIn(text string) (membership.Alarm, bool) {
 	return membership.Alarm{Member: ID(id), Kind: m[2]}, true
 }
 
-// listError says why no list was read through a quorum.
-func listError(timeout time.Duration, troubles []Trouble) string {
+// describeListFailure says why no list was read through a quorum.
+func describeListFailure(timeout time.Duration, troubles []Trouble) string {
 	parts := make([]string, len(troubles))
 	for i, t := range troubles {
 		parts[i] = t.String()

@@ -15,7 +15,7 @@ import (
 	"suffrage/membership"
 )
 
-// Options are what an Observer is told besides how to reach the cluster.
+// Options are an Observer's settings, apart from how to reach the cluster.
 type Options struct {
 	// HostOf names the host that has a peer address, or gives "". The address is
 	// the host part of a peer URL.
@@ -24,36 +24,37 @@ type Options struct {
 	// nothing is appended to etcd's log. The write check is stronger: reads pass
 	// where writes do not (NOSPACE, a stalled disk).
 	ReadOnly bool
-	// Pool has open connections, which save three round trips. Nil: every look connects anew.
+	// Pool has open connections, which save three round trips. If it is nil, every observation connects anew.
 	Pool *Pool
 }
 
-// Observer looks at a cluster, again and again. It remembers since when each
-// member has responded or not. One goroutine uses it at a time.
+// Observer observes a cluster repeatedly. It remembers since when each member has been responding or silent.
+// One goroutine uses it at a time.
 type Observer struct {
 	cfg      Config
 	hostOf   func(string) string
 	readOnly bool
 	pool     *Pool
-	seen     map[string]responding
+	seen     map[string]responseState
 }
 
-type responding struct {
-	value bool
-	since time.Time
+// responseState tells whether a member responds, and since when that is so.
+type responseState struct {
+	responding bool
+	since      time.Time
 }
 
-// NewObserver does not connect; cfg must be valid.
+// NewObserver returns an Observer without connecting. cfg must be valid.
 func NewObserver(cfg Config, o Options) *Observer {
 	if o.HostOf == nil {
 		o.HostOf = func(string) string { return "" }
 	}
-	return &Observer{cfg: cfg, hostOf: o.HostOf, readOnly: o.ReadOnly, pool: o.Pool, seen: map[string]responding{}}
+	return &Observer{cfg: cfg, hostOf: o.HostOf, readOnly: o.ReadOnly, pool: o.Pool, seen: map[string]responseState{}}
 }
 
-// Observe looks once. On a LAN it takes at most four timeouts, and longer
-// where two clusters answer. Whatever goes wrong is in the Observation: the
-// caller must be able to show and judge a cluster that is half gone.
+// Observe lists the members and inspects each one. On a LAN it takes at most four timeouts, and longer if
+// two clusters answer. All failures are in the Observation, because the caller must be able to show and
+// judge a cluster that is half gone.
 func (o *Observer) Observe(ctx context.Context) Observation {
 	ob := Observation{At: time.Now().UTC(), Reached: map[string]string{}}
 	ctx = o.cfg.WithLogin(ctx)
@@ -66,40 +67,41 @@ func (o *Observer) Observe(ctx context.Context) Observation {
 	}
 	open := o.connect(ctx, t, o.cfg.Endpoints)
 	defer open.close()
-	listed, rest := o.list(ctx, open, &ob)
-	looks := o.lookAll(ctx, t, open, listed, &ob)
-	answers := rest()
-	if many := o.apart(ctx, t, answers); many != nil {
-		ob, looks = split(ob.At, many), nil
-		for _, r := range many {
-			looks = append(looks, o.lookAll(ctx, t, nil, r.members, &Observation{ClusterID: r.ID})...)
+	listed, waitAll := o.listMembers(ctx, open, &ob)
+	inspections := o.inspectMembers(ctx, t, open, listed, &ob)
+	answers := waitAll()
+	if rivals := o.detectSplit(ctx, t, answers); rivals != nil {
+		ob, inspections = splitObservation(ob.At, rivals), nil
+		for _, r := range rivals {
+			inspections = append(inspections, o.inspectMembers(ctx, t, nil, r.members, &Observation{ClusterID: r.ID})...)
 		}
 	}
-	for _, l := range looks {
-		ob.add(l)
+	for _, l := range inspections {
+		ob.addInspection(l)
 	}
-	o.matchEndpoints(&ob, answers)
+	o.recordUnmatched(&ob, answers)
 	slices.SortFunc(ob.Members, func(a, b membership.Member) int { return cmp.Compare(a.ID, b.ID) })
 	ob.Alarms = sortAlarms(ob.Alarms)
 	slices.SortStableFunc(ob.Troubles, func(a, b Trouble) int { return cmp.Compare(a.Subject, b.Subject) })
-	o.remember(&ob)
+	o.trackSince(&ob)
 	return ob
 }
 
-// lookAll looks at the members of one cluster at once.
-func (o *Observer) lookAll(ctx context.Context, t *tls.Config, open connections, members []*pb.Member, ob *Observation) []look {
-	d, looks := o.newSharedEndpoints(ctx, t, members), make([]look, len(members))
+// inspectMembers inspects the members of one cluster at once.
+func (o *Observer) inspectMembers(ctx context.Context, t *tls.Config, open connections, members []*pb.Member, ob *Observation) []inspection {
+	shared, inspections := o.newSharedEndpoints(ctx, t, members), make([]inspection, len(members))
 	var wg sync.WaitGroup
 	for i, m := range members {
-		wg.Go(func() { looks[i] = o.look(ctx, t, open, m, d, ob.ClusterID) })
+		wg.Go(func() { inspections[i] = o.inspectMember(ctx, t, open, m, shared, ob.ClusterID) })
 	}
 	wg.Wait()
-	d.close()
-	ob.Shared = d.several
-	return looks
+	shared.close()
+	ob.Shared = shared.balanced
+	return inspections
 }
 
-func (ob *Observation) add(l look) {
+// addInspection adds one member, with its alarms, its trouble and its downgrade.
+func (ob *Observation) addInspection(l inspection) {
 	ob.Members = append(ob.Members, l.member)
 	ob.Alarms = append(ob.Alarms, l.alarms...)
 	if l.url != "" {
@@ -116,15 +118,15 @@ func (ob *Observation) add(l look) {
 	}
 }
 
-// remember keeps since when each member is what it is, and forgets members
-// that are gone.
-func (o *Observer) remember(ob *Observation) {
-	now := map[string]responding{}
+// trackSince fills in since when each member has been responding or silent. It forgets members that are
+// gone.
+func (o *Observer) trackSince(ob *Observation) {
+	now := map[string]responseState{}
 	for i := range ob.Members {
 		m := &ob.Members[i]
 		r, ok := o.seen[m.ID]
-		if !ok || r.value != m.Responding {
-			r = responding{m.Responding, ob.At}
+		if !ok || r.responding != m.Responding {
+			r = responseState{m.Responding, ob.At}
 		}
 		m.Since = r.since
 		now[m.ID] = r
@@ -132,9 +134,9 @@ func (o *Observer) remember(ob *Observation) {
 	o.seen = now
 }
 
-// hostOfMember finds the host by the address in a URL. A member belongs to the host in
-// its peer URL: that has the roster's mesh address, client URLs may have any.
-func (o *Observer) hostOfMember(urls []string) string {
+// hostOfURLs returns the first host whose address is in one of the URLs, or "". A member belongs to the host
+// in its peer URL, which has the roster's address. Client URLs may have any address.
+func (o *Observer) hostOfURLs(urls []string) string {
 	for _, p := range urls {
 		if u, err := url.Parse(p); err == nil {
 			if h := o.hostOf(u.Hostname()); h != "" {
@@ -148,13 +150,12 @@ func (o *Observer) hostOfMember(urls []string) string {
 // maxURLs is the most client URLs of one member that are tried.
 const maxURLs = 4
 
-// reach connects to a member at each of its URLs at once and keeps the first
-// connection that the right member answers on. Where none does, or not soon, it also
-// tries the endpoints that may lead there.
-func (o *Observer) reach(ctx context.Context, t *tls.Config, open connections, m *pb.Member, d *sharedEndpoints) (*Conn, *pb.StatusResponse, error) {
+// connectMember tries a member's client URLs at once, and returns the first connection on which that member
+// answers. If they all fail or are slow, it also tries the shared endpoints.
+func (o *Observer) connectMember(ctx context.Context, t *tls.Config, open connections, m *pb.Member, shared *sharedEndpoints) (*Conn, *pb.StatusResponse, error) {
 	type answer struct {
-		place int
-		reached
+		index int
+		memberConn
 		err error
 	}
 	ctx, cancel := rtt.WithTimeout(ctx, o.cfg.Timeout.Std(), rtt.Connect+rtt.Request)
@@ -163,48 +164,48 @@ func (o *Observer) reach(ctx context.Context, t *tls.Config, open connections, m
 	answers := make(chan answer, len(urls)+1)
 	for i, u := range urls {
 		go func() {
-			a := answer{place: i}
-			a.conn, a.s, a.err = open.statusOf(ctx, t, u, m.ID)
+			a := answer{index: i}
+			a.conn, a.status, a.err = open.fetchStatus(ctx, t, u, m.ID)
 			answers <- a
 		}()
 	}
-	failed, left := make(chan struct{}), len(urls)
+	allFailed, left := make(chan struct{}), len(urls)
 	go func() {
-		soon, stop := rtt.WithTimeout(ctx, o.cfg.Timeout.Std()/4, rtt.Connect+rtt.Request)
+		headStart, stop := rtt.WithTimeout(ctx, o.cfg.Timeout.Std()/4, rtt.Connect+rtt.Request)
 		defer stop()
 		select {
-		case <-failed:
-		case <-soon.Done():
+		case <-allFailed:
+		case <-headStart.Done():
 		}
-		a := answer{place: len(urls)}
-		a.reached, a.err = d.to(ctx, m.ID)
+		a := answer{index: len(urls)}
+		a.memberConn, a.err = shared.takeConn(ctx, m.ID)
 		answers <- a
 	}()
-	var won *answer
-	first := answer{place: len(urls), err: errUnreached}
+	var winner *answer
+	firstFailure := answer{index: len(urls), err: errNoClientURL}
 	for range len(urls) + 1 {
 		if left == 0 {
-			close(failed)
+			close(allFailed)
 		}
 		a := <-answers
-		if a.place < len(urls) {
+		if a.index < len(urls) {
 			left--
 		}
 		switch {
-		case a.err == nil && won == nil:
-			won = &a
+		case a.err == nil && winner == nil:
+			winner = &a
 			cancel()
 		case a.err == nil:
 			a.conn.Close()
-		case a.place < first.place:
-			first = a
+		case a.index < firstFailure.index:
+			firstFailure = a
 		}
 	}
-	if won == nil {
-		return nil, nil, first.err
+	if winner == nil {
+		return nil, nil, firstFailure.err
 	}
-	if !won.conn.shared { // a shared one has it, and may be in use
-		won.conn.timeout = o.cfg.Timeout.Std()
+	if !winner.conn.shared { // a shared connection has its timeout already, and may be in use
+		winner.conn.timeout = o.cfg.Timeout.Std()
 	}
-	return won.conn, won.s, nil
+	return winner.conn, winner.status, nil
 }

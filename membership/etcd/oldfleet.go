@@ -14,7 +14,7 @@ const (
 	oldFleetRunningKey = "/suffrage/old-fleet/running"
 )
 
-// OldFleet says where the cluster may still run that a restore has replaced by this one.
+// OldFleet lists the hosts of the cluster that a restore has replaced, because it may still run there.
 type OldFleet struct {
 	// Until is when the controller stops watching. Other machines get these addresses in the end.
 	Until time.Time `json:"until"`
@@ -27,7 +27,8 @@ type OldHost struct {
 	Peer string `json:"peer"`
 }
 
-// SaveOldFleet replaces what the restored data say about an earlier restore.
+// SaveOldFleet stores the hosts of the replaced cluster. It overwrites what the restored data say about an
+// earlier restore.
 func SaveOldFleet(ctx context.Context, kv clientv3.KV, f OldFleet) error {
 	value, err := json.Marshal(f)
 	if err == nil {
@@ -36,9 +37,9 @@ func SaveOldFleet(ctx context.Context, kv clientv3.KV, f OldFleet) error {
 	return err
 }
 
-// LoadOldFleet returns the zero value if this cluster has replaced none.
+// LoadOldFleet returns the hosts of the cluster that this one has replaced, or the zero value.
 func LoadOldFleet(ctx context.Context, kv clientv3.KV) (OldFleet, error) {
-	return get(ctx, kv, oldFleetKey, unknownVersion, func(data []byte) (f OldFleet, err error) {
+	return loadValue(ctx, kv, oldFleetKey, badValueAdvice, func(data []byte) (f OldFleet, err error) {
 		err = json.Unmarshal(data, &f)
 		return f, err
 	})
@@ -46,12 +47,12 @@ func LoadOldFleet(ctx context.Context, kv clientv3.KV) (OldFleet, error) {
 
 // SaveOldHostsRunning records on which old hosts etcd answers, while l leads.
 func SaveOldHostsRunning(ctx context.Context, kv clientv3.KV, l Leadership, hosts []string) error {
-	return save(ctx, kv, l, oldFleetRunningKey, hosts)
+	return saveAsLeader(ctx, kv, l, oldFleetRunningKey, hosts)
 }
 
 // OldHostsRunning returns what SaveOldHostsRunning has recorded.
 func OldHostsRunning(ctx context.Context, kv clientv3.KV) ([]string, error) {
-	return get(ctx, kv, oldFleetRunningKey, unknownVersion, func(data []byte) (hosts []string, err error) {
+	return loadValue(ctx, kv, oldFleetRunningKey, badValueAdvice, func(data []byte) (hosts []string, err error) {
 		err = json.Unmarshal(data, &hosts)
 		return hosts, err
 	})

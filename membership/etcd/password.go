@@ -61,7 +61,8 @@ func (c Config) WithLogin(ctx context.Context) context.Context {
 	return context.WithValue(ctx, accountKey{}, &account{c.User, c.PasswordFile})
 }
 
-func (a account) password() (string, error) {
+// readPassword reads the password file, without its line end.
+func (a account) readPassword() (string, error) {
 	data, err := readPEM(a.passwordFile)
 	if err != nil {
 		return "", fmt.Errorf("etcd: read etcd.password_file: %w", err)
@@ -69,7 +70,9 @@ func (a account) password() (string, error) {
 	return strings.TrimRight(string(data), "\r\n"), nil
 }
 
-func (a account) state(cc *grpc.ClientConn) (s *loginState, token string) {
+// cachedLogin returns the account's login at the connection's target, and its token. The token is "" before
+// the first login.
+func (a account) cachedLogin(cc *grpc.ClientConn) (s *loginState, token string) {
 	stored, _ := logins.LoadOrStore(loginKey{a, cc.Target()}, &loginState{})
 	s = stored.(*loginState)
 	s.mu.Lock()
@@ -82,7 +85,7 @@ func (a account) invoke(ctx context.Context, method string, req, reply any, cc *
 	if method == pb.Auth_Authenticate_FullMethodName || hasToken(ctx) {
 		return send(ctx, method, req, reply, cc, opts...)
 	}
-	s, token := a.state(cc)
+	s, token := a.cachedLogin(cc)
 	refusal := send(withToken(ctx, token), method, req, reply, cc, opts...)
 	if !needsLogin(refusal, token) {
 		return refusal
@@ -102,7 +105,7 @@ func (a account) stream(ctx context.Context, desc *grpc.StreamDesc, cc *grpc.Cli
 	if !hasToken(ctx) {
 		// If the read fails, the stream does too, and says why.
 		_, _ = pb.NewKVClient(cc).Range(ctx, &pb.RangeRequest{Key: []byte(checkKey), Serializable: true, CountOnly: true})
-		_, token := a.state(cc)
+		_, token := a.cachedLogin(cc)
 		ctx = withToken(ctx, token)
 	}
 	return open(ctx, desc, cc, method, opts...)
@@ -116,7 +119,7 @@ func (a account) login(ctx context.Context, cc *grpc.ClientConn, s *loginState) 
 	if recent {
 		return "", err
 	}
-	password, err := a.password()
+	password, err := a.readPassword()
 	if err != nil {
 		return "", err
 	}
@@ -140,11 +143,13 @@ func needsLogin(err error, token string) bool {
 	return token == "" && err != nil && isAuthRefusal(err)
 }
 
+// hasToken reports whether the context already carries a login token.
 func hasToken(ctx context.Context) bool {
 	md, _ := metadata.FromOutgoingContext(ctx)
 	return len(md.Get(rpctypes.TokenFieldNameGRPC)) > 0
 }
 
+// withToken adds a login token to the context, unless the token is "".
 func withToken(ctx context.Context, token string) context.Context {
 	if token == "" {
 		return ctx

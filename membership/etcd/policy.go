@@ -15,11 +15,12 @@ import (
 
 const (
 	policyKey = "/suffrage/policy"
-	// sayAgain is what to do about a policy that cannot be read.
-	sayAgain = "say it again, beginning with: suffrage mode dry-run"
+	// badPolicyAdvice is what to do about a policy that cannot be read.
+	badPolicyAdvice = "say it again, beginning with: suffrage mode dry-run"
 )
 
-// Said is one statement of the owner that is not yes or no: see membership.Say.
+// Said is a value that the owner has set, with who did it, when and why. membership.Say is the same for yes
+// or no.
 type Said[T any] struct {
 	Value  T         `json:"value"`
 	By     string    `json:"by"`
@@ -27,8 +28,8 @@ type Said[T any] struct {
 	Reason string    `json:"reason,omitempty"`
 }
 
-// Policy is what the owner said while it runs. It goes before the settings
-// files, which may differ from host to host.
+// Policy is what the owner has set by commands. It overrides the settings files, which may differ from host
+// to host.
 type Policy struct {
 	// Mode is membership.DryRun, LeadOnly or Active.
 	Mode *Said[string] `json:"mode,omitempty"`
@@ -49,7 +50,7 @@ type Policy struct {
 	Regrow *Said[int] `json:"-"`
 }
 
-// Validate says what cannot be.
+// Validate returns an error if the mode, the placement or the target is not allowed.
 func (p Policy) Validate() error {
 	if m := p.Mode; m != nil && !slices.Contains(membership.Modes, m.Value) {
 		return fmt.Errorf("mode %.40q: allowed are %s", m.Value, strings.Join(membership.Modes, ", "))
@@ -63,7 +64,7 @@ func (p Policy) Validate() error {
 	return nil
 }
 
-// Fill writes what was said over what the settings say.
+// Fill overwrites the values from the settings with those that the owner has set.
 func (p Policy) Fill(to *membership.Policy) {
 	if p.Mode != nil {
 		to.Mode = p.Mode.Value
@@ -82,40 +83,41 @@ func (p Policy) Fill(to *membership.Policy) {
 	to.Paused, to.Stop = p.Paused, p.Stop
 }
 
-// LoadPolicy gives the zero Policy where nothing was said. With an error nobody
-// knows what the owner wants: change nothing.
+// LoadPolicy reads the owner's policy, which is zero if nothing is set. After an error the owner's wishes
+// are unknown, so change nothing.
 func LoadPolicy(ctx context.Context, kv clientv3.KV) (Policy, error) {
 	read, err := readKeys(ctx, kv, clientv3.OpGet(policyKey), clientv3.OpGet(leadModeKey), clientv3.OpGet(placementKey),
 		clientv3.OpGet(drainKey), clientv3.OpGet(defragKey), clientv3.OpGet(regrowKey))
 	if err != nil {
 		return Policy{}, fmt.Errorf("etcd: read %s: %w", policyKey, err)
 	}
-	said, lead := read.Responses[0].GetResponseRange().Kvs, read.Responses[1].GetResponseRange().Kvs
+	stored, lead := read.Responses[0].GetResponseRange().Kvs, read.Responses[1].GetResponseRange().Kvs
 	var p Policy
-	if len(said) > 0 {
-		if p, err = readPolicy(said[0].Value); err != nil {
-			return Policy{}, fmt.Errorf("etcd: read %s: %w: %s", policyKey, err, sayAgain)
+	if len(stored) > 0 {
+		if p, err = decodePolicy(stored[0].Value); err != nil {
+			return Policy{}, fmt.Errorf("etcd: read %s: %w: %s", policyKey, err, badPolicyAdvice)
 		}
 	}
 	if len(lead) > 0 {
-		leadMode(lead[0].Value, &p)
+		applyLeadMode(lead[0].Value, &p)
 	}
 	if placement := read.Responses[2].GetResponseRange().Kvs; len(placement) > 0 {
-		p.Placement = readPlacement(placement[0].Value)
+		p.Placement = decodePlacement(placement[0].Value)
 	}
 	if drain := read.Responses[3].GetResponseRange().Kvs; len(drain) > 0 {
-		p.Drain = readSaid[bool](drain[0].Value)
+		p.Drain = decodeSaid[bool](drain[0].Value)
 	}
 	if defrag := read.Responses[4].GetResponseRange().Kvs; len(defrag) > 0 {
-		p.Defrag = readSaid[bool](defrag[0].Value)
+		p.Defrag = decodeSaid[bool](defrag[0].Value)
 	}
 	if regrow := read.Responses[5].GetResponseRange().Kvs; len(regrow) > 0 {
-		p.Regrow = readRegrow(regrow[0].Value)
+		p.Regrow = decodeRegrow(regrow[0].Value)
 	}
 	return p, nil
 }
 
-func readPolicy(data []byte) (p Policy, err error) {
+// decodePolicy parses and validates the value of policyKey.
+func decodePolicy(data []byte) (p Policy, err error) {
 	if err := strict.JSON(data, maxMark, &p); err != nil {
 		return Policy{}, err
 	}
@@ -125,60 +127,60 @@ func readPolicy(data []byte) (p Policy, err error) {
 	return p, nil
 }
 
-// UpdatePolicy changes it, only if nobody else did in between. change gets the
-// present one, or the zero one where it cannot be read. An error that came after
-// the write was sent leaves it unknown whether it was done.
+// UpdatePolicy changes the policy by compare-and-swap, and logs each change. change gets the present policy,
+// or the zero one if it is unreadable. If the write gets no answer, it may still be done.
 func UpdatePolicy(ctx context.Context, kv clientv3.KV, change func(Policy) (Policy, error)) (Policy, error) {
 	var next Policy
 	err := compareAndSwap(ctx, kv, nil, []string{policyKey, leadModeKey, placementKey, drainKey, defragKey}, func(values [][]byte) ([]clientv3.Op, error) {
-		old, err := readPolicy(values[0])
+		old, err := decodePolicy(values[0])
 		if err != nil { // this is how the owner repairs it
 			old = Policy{}
 		}
-		leadMode(values[1], &old)
-		old.Placement, old.Drain, old.Defrag = readPlacement(values[2]), readSaid[bool](values[3]), readSaid[bool](values[4])
+		applyLeadMode(values[1], &old)
+		old.Placement, old.Drain, old.Defrag = decodePlacement(values[2]), decodeSaid[bool](values[3]), decodeSaid[bool](values[4])
 		if next, err = change(old); err != nil {
 			return nil, err
 		}
 		if err := next.Validate(); err != nil {
 			return nil, err
 		}
-		writes, err := putPolicy(next)
+		writes, err := policyWrites(next)
 		if err != nil {
 			return nil, err
 		}
-		placement, err := putSaid(placementKey, values[2], old.Placement, next.Placement)
+		placement, err := saidWrites(placementKey, values[2], old.Placement, next.Placement)
 		if err != nil {
 			return nil, err
 		}
-		drain, err := putSaid(drainKey, values[3], old.Drain, next.Drain)
+		drain, err := saidWrites(drainKey, values[3], old.Drain, next.Drain)
 		if err != nil {
 			return nil, err
 		}
-		defrag, err := putSaid(defragKey, values[4], old.Defrag, next.Defrag)
+		defrag, err := saidWrites(defragKey, values[4], old.Defrag, next.Defrag)
 		if err != nil {
 			return nil, err
 		}
-		return keep(ctx, kv, slices.Concat(writes, placement, drain, defrag), policyWords(old, next)...)
+		return appendLogWrites(ctx, kv, slices.Concat(writes, placement, drain, defrag), policyLogEntries(old, next)...)
 	})
 	if err != nil {
-		return Policy{}, lookWith(err, "suffrage mode")
+		return Policy{}, addCheckAdvice(err, "suffrage mode")
 	}
 	return next, nil
 }
 
-// putPolicy writes a policy so that older controllers can read it: see leadMode.
-func putPolicy(p Policy) ([]clientv3.Op, error) {
+// policyWrites returns the writes that store a policy so that older controllers can read it: see
+// applyLeadMode.
+func policyWrites(p Policy) ([]clientv3.Op, error) {
 	var lead []clientv3.Op
 	if p.Mode != nil && p.Mode.Value == membership.LeadOnly {
 		var err error
-		if lead, err = put(leadModeKey, "mode", p.Mode); err != nil {
+		if lead, err = jsonWrites(leadModeKey, "mode", p.Mode); err != nil {
 			return nil, err
 		}
 		mode := *p.Mode
 		mode.Value = membership.DryRun
 		p.Mode = &mode
 	}
-	said, err := put(policyKey, "policy", p)
-	return append(said, lead...), err
+	writes, err := jsonWrites(policyKey, "policy", p)
+	return append(writes, lead...), err
 }

@@ -18,8 +18,9 @@ const (
 	defragKey    = "/suffrage/defrag"
 )
 
-// readSaid returns nil for a value that is absent or unreadable. Then the default applies.
-func readSaid[T any](data []byte) *Said[T] {
+// decodeSaid parses a value that the owner has set. It returns nil if it is absent or unreadable. Then the
+// default applies.
+func decodeSaid[T any](data []byte) *Said[T] {
 	var s Said[T]
 	if json.Unmarshal(data, &s) != nil {
 		return nil
@@ -27,10 +28,10 @@ func readSaid[T any](data []byte) *Said[T] {
 	return &s
 }
 
-// readPlacement also returns nil for a placement that this version does not know. The default moves the
-// fewest votes.
-func readPlacement(data []byte) *Said[membership.Placement] {
-	if p := readSaid[membership.Placement](data); p != nil && slices.Contains(membership.Placements, p.Value) {
+// decodePlacement parses the stored placement. It returns nil if it is absent, unreadable or unknown to this
+// version. The default then applies, which moves the fewest votes.
+func decodePlacement(data []byte) *Said[membership.Placement] {
+	if p := decodeSaid[membership.Placement](data); p != nil && slices.Contains(membership.Placements, p.Value) {
 		return p
 	}
 	return nil
@@ -42,14 +43,15 @@ func EnableDefrag(ctx context.Context, kv clientv3.KV, l Leadership, now time.Ti
 		if stored != nil {
 			return nil, nil
 		}
-		return putSaid(defragKey, nil, nil, &Said[bool]{Value: true, By: membership.ByController, At: now, Reason: "a new fleet"})
+		return saidWrites(defragKey, nil, nil, &Said[bool]{Value: true, By: membership.ByController, At: now, Reason: "a new fleet"})
 	})
 }
 
-// putSaid writes next if it is a new statement.
-func putSaid[T any](key string, stored []byte, old, next *Said[T]) ([]clientv3.Op, error) {
+// saidWrites returns the write of a value that the owner has set anew, and otherwise none. It keeps unknown
+// stored fields.
+func saidWrites[T any](key string, stored []byte, old, next *Said[T]) ([]clientv3.Op, error) {
 	if next == nil || next == old {
 		return nil, nil
 	}
-	return put(key, key, setFields(stored, map[string]any{"value": next.Value, "by": next.By, "at": next.At, "reason": next.Reason}))
+	return jsonWrites(key, key, setFields(stored, map[string]any{"value": next.Value, "by": next.By, "at": next.At, "reason": next.Reason}))
 }

@@ -63,14 +63,14 @@ func (p *Pool) replace(conns []*Conn) {
 	}
 }
 
-// get returns nil if there is no working connection to the endpoint.
+// get returns the working connection to an endpoint, or nil.
 func (p *Pool) get(endpoint string) *Conn {
 	if p == nil {
 		return nil
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if conn := p.conns[endpoint]; conn != nil && !conn.broken() {
+	if conn := p.conns[endpoint]; conn != nil && !conn.isBroken() {
 		return conn
 	}
 	return nil

@@ -9,7 +9,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
-// preloadedReads are the reads of a look at the fleet, exactly as their functions make them.
+// preloadedReads are the reads that gather the fleet's state, exactly as their functions make them.
 var preloadedReads = []clientv3.Op{
 	clientv3.OpGet(electionPrefix+"/", clientv3.WithPrefix()),
 	clientv3.OpGet(electionPrefix+"/", clientv3.WithFirstCreate()...),
@@ -26,10 +26,10 @@ var preloadedReads = []clientv3.Op{
 	clientv3.OpGet(oldFleetRunningKey), clientv3.OpGet(repairedKey),
 }
 
-// Preload begins to read what a look at the fleet needs, in one transaction. A client of Config.Client
-// answers those reads from it, if they are made in the returned context. One after the other they
-// would take up to five round trips each. Cancel the context when the look is over: its values
-// never change. A context that has them already keeps them.
+// Preload starts to read the keys of the fleet's state in one transaction. In the returned context, a client
+// of Config.Client answers those reads from the result. One after the other they would take up to five round
+// trips each. Cancel the context after use, because its values never change. A context that is already
+// preloaded keeps its values.
 func Preload(ctx context.Context, kv clientv3.KV) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(ctx)
 	if ctx.Value(preloadKey{}) != nil {
@@ -52,17 +52,17 @@ type preload struct {
 	read *clientv3.TxnResponse // nil if the transaction failed
 }
 
-// preloaded answers reads from the context's Preload. It returns nil if one of them is not there,
+// lookupPreloaded answers reads from the context's Preload. It returns nil if one of them is not there,
 // or the transaction failed. The caller then asks etcd, which also gives it the right error.
-func preloaded(ctx context.Context, ops ...clientv3.Op) *clientv3.TxnResponse {
+func lookupPreloaded(ctx context.Context, ops ...clientv3.Op) *clientv3.TxnResponse {
 	p, ok := ctx.Value(preloadKey{}).(*preload)
 	if !ok {
 		return nil
 	}
-	places := make([]int, len(ops))
+	indexes := make([]int, len(ops))
 	for i, op := range ops {
-		places[i] = slices.IndexFunc(preloadedReads, func(read clientv3.Op) bool { return reflect.DeepEqual(read, op) })
-		if places[i] < 0 {
+		indexes[i] = slices.IndexFunc(preloadedReads, func(read clientv3.Op) bool { return reflect.DeepEqual(read, op) })
+		if indexes[i] < 0 {
 			return nil
 		}
 	}
@@ -75,15 +75,15 @@ func preloaded(ctx context.Context, ops ...clientv3.Op) *clientv3.TxnResponse {
 		return nil
 	}
 	responses := make([]*pb.ResponseOp, len(ops))
-	for i, place := range places {
-		responses[i] = p.read.Responses[place]
+	for i, index := range indexes {
+		responses[i] = p.read.Responses[index]
 	}
 	return &clientv3.TxnResponse{Header: p.read.Header, Succeeded: true, Responses: responses}
 }
 
 // readKeys reads several keys at one revision.
 func readKeys(ctx context.Context, kv clientv3.KV, ops ...clientv3.Op) (*clientv3.TxnResponse, error) {
-	if t := preloaded(ctx, ops...); t != nil {
+	if t := lookupPreloaded(ctx, ops...); t != nil {
 		return t, nil
 	}
 	return kv.Txn(ctx).Then(ops...).Commit()

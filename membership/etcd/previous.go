@@ -9,15 +9,14 @@ import (
 	"suffrage/membership"
 )
 
-// previousKey holds since when the present decision and its refusals have held.
-// It is written when the decision changes, so that ages outlive the controller
-// that saw them begin, and anybody can be told them.
+// previousKey stores when the present decision and its refusals began. The controller writes it when the
+// decision changes, so that the next controller and the commands know these ages too.
 const previousKey = "/suffrage/decision"
 
-// LoadPrevious gives nil where no decision was written down yet. One that
-// cannot be read counts as none: it holds ages, nothing that is acted on.
+// LoadPrevious returns when the stored decision and its refusals began, or nil. An unreadable value counts
+// as none, because nothing acts on these ages.
 func LoadPrevious(ctx context.Context, kv clientv3.KV, opts ...clientv3.OpOption) (*membership.Previous, error) {
-	return get(ctx, kv, previousKey, "", func(data []byte) (*membership.Previous, error) {
+	return loadValue(ctx, kv, previousKey, "", func(data []byte) (*membership.Previous, error) {
 		var p membership.Previous
 		if strict.JSON(data, len(data), &p) != nil {
 			return nil, nil
@@ -26,7 +25,7 @@ func LoadPrevious(ctx context.Context, kv clientv3.KV, opts ...clientv3.OpOption
 	}, opts...)
 }
 
-// SavePrevious writes it only while l still leads.
+// SavePrevious stores when the decision and its refusals began, but only while l still leads.
 func SavePrevious(ctx context.Context, kv clientv3.KV, l Leadership, p membership.Previous) error {
-	return save(ctx, kv, l, previousKey, p)
+	return saveAsLeader(ctx, kv, l, previousKey, p)
 }

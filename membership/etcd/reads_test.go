@@ -52,7 +52,7 @@ func TestReadsGoOnToTheNextMember(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), 15*time.Second)
 			defer cancel()
 			began := time.Now()
-			_, err := reads{k, time.Second}.Get(ctx, "k")
+			_, err := retryingKV{k, time.Second}.Get(ctx, "k")
 			if took := time.Since(began); !errors.Is(err, c.want) || took != c.took || k.asked != c.asked {
 				t.Errorf("%s: %v after %v, asked %d times; want %v after %v, %d times", c.why, err, took, k.asked, c.want, c.took, c.asked)
 			}

@@ -30,7 +30,7 @@ func (o *Observer) PrepareRecheck(ctx context.Context) *Recheck {
 	for i, m := range ob.Members {
 		if id, err := strconv.ParseUint(m.ID, 16, 64); err == nil && ob.Reached[m.ID] != "" {
 			all.Go(func() {
-				if conn, _, err := statusOf(ctx, t, ob.Reached[m.ID], id); err == nil {
+				if conn, _, err := dialMemberStatus(ctx, t, ob.Reached[m.ID], id); err == nil {
 					conn.timeout, r.conns[i] = o.cfg.Timeout.Std(), conn
 				}
 			})
@@ -40,7 +40,7 @@ func (o *Observer) PrepareRecheck(ctx context.Context) *Recheck {
 	return r
 }
 
-// Members are those of the observation. Only Responding and Leader are new. A voter responds if it
+// Members asks the observed members again, and updates only Responding and Leader. A voter responds if it
 // serves a linearizable read.
 func (r *Recheck) Members(ctx context.Context) []membership.Member {
 	members := slices.Clone(r.members)

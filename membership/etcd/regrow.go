@@ -20,9 +20,10 @@ func (p Policy) Regrows() bool {
 	return p.Regrow != nil && p.Target != nil && p.Regrow.By == p.Target.By && p.Regrow.At.Equal(p.Target.At)
 }
 
-// readRegrow returns nil for a number to which no fleet may grow.
-func readRegrow(data []byte) *Said[int] {
-	if r := readSaid[int](data); r != nil && membership.KeepsTarget(r.Value) {
+// decodeRegrow parses the number of voters to which a restored fleet grows. It returns nil if there is none,
+// or if no fleet may have that many.
+func decodeRegrow(data []byte) *Said[int] {
+	if r := decodeSaid[int](data); r != nil && membership.KeepsTarget(r.Value) {
 		return r
 	}
 	return nil
@@ -31,10 +32,10 @@ func readRegrow(data []byte) *Said[int] {
 // StartRegrow lets a restored cluster of one voter grow to r.Value voters. No controller may run meanwhile.
 func StartRegrow(ctx context.Context, kv clientv3.KV, r Said[int]) error {
 	return compareAndSwap(ctx, kv, nil, []string{policyKey}, func(values [][]byte) ([]clientv3.Op, error) {
-		if _, err := readPolicy(values[0]); err != nil {
-			return putRegrow(ctx, kv, nil, r, 1) // it must not stop the restore; see UpdatePolicy
+		if _, err := decodePolicy(values[0]); err != nil {
+			return regrowWrites(ctx, kv, nil, r, 1) // it must not stop the restore; see UpdatePolicy
 		}
-		return putRegrow(ctx, kv, values[0], r, 1)
+		return regrowWrites(ctx, kv, values[0], r, 1)
 	})
 }
 
@@ -42,40 +43,41 @@ func StartRegrow(ctx context.Context, kv clientv3.KV, r Said[int]) error {
 // set after that restore.
 func AdoptRegrow(ctx context.Context, kv clientv3.KV, right Right, r Said[int]) error {
 	return compareAndSwap(ctx, kv, right, []string{policyKey}, func(values [][]byte) ([]clientv3.Op, error) {
-		if p, err := readPolicy(values[0]); err == nil && p.Target != nil && p.Target.At.After(r.At) {
-			return put(regrowKey, regrowKey, r)
+		if p, err := decodePolicy(values[0]); err == nil && p.Target != nil && p.Target.At.After(r.At) {
+			return jsonWrites(regrowKey, regrowKey, r)
 		}
-		return putRegrow(ctx, kv, values[0], r, 1)
+		return regrowWrites(ctx, kv, values[0], r, 1)
 	})
 }
 
-// putRegrow returns the writes of r and of the target that belongs to it.
-func putRegrow(ctx context.Context, kv clientv3.KV, policy []byte, r Said[int], voters int) ([]clientv3.Op, error) {
+// regrowWrites returns the writes that store r and set the target to voters. Both get the same author and
+// time: see regrowKey.
+func regrowWrites(ctx context.Context, kv clientv3.KV, policy []byte, r Said[int], voters int) ([]clientv3.Op, error) {
 	target := r
 	target.Value = voters
-	writes, err := withTarget(policy, target)
+	writes, err := targetWrites(policy, target)
 	if err != nil {
 		return nil, err
 	}
-	regrow, err := put(regrowKey, regrowKey, r)
+	regrow, err := jsonWrites(regrowKey, regrowKey, r)
 	if err != nil {
 		return nil, err
 	}
-	return keep(ctx, kv, slices.Concat(writes, regrow), policyWords(Policy{}, Policy{Target: &target})...)
+	return appendLogWrites(ctx, kv, slices.Concat(writes, regrow), policyLogEntries(Policy{}, Policy{Target: &target})...)
 }
 
 // RequestRegrow sets the target of a restored fleet, and requests it in every mode. It does nothing if the owner has
 // set a target meanwhile. It never lowers the target, and never exceeds the restore's number.
 func RequestRegrow(ctx context.Context, kv clientv3.KV, right Right, voters int, now time.Time) error {
 	return compareAndSwap(ctx, kv, right, []string{policyKey, regrowKey, requestKey}, func(values [][]byte) ([]clientv3.Op, error) {
-		p, err := readPolicy(values[0])
+		p, err := decodePolicy(values[0])
 		if err != nil {
-			return nil, fmt.Errorf("etcd: read %s: %w: %s", policyKey, err, sayAgain)
+			return nil, fmt.Errorf("etcd: read %s: %w: %s", policyKey, err, badPolicyAdvice)
 		}
-		if p.Regrow = readRegrow(values[1]); !p.Regrows() || voters < p.Target.Value || voters > p.Regrow.Value {
+		if p.Regrow = decodeRegrow(values[1]); !p.Regrows() || voters < p.Target.Value || voters > p.Regrow.Value {
 			return nil, nil
 		}
-		if err := forTarget(values[2]); err != nil {
+		if err := requireNoOtherRequest(values[2]); err != nil {
 			return nil, err
 		}
 		r := *p.Regrow
@@ -84,16 +86,16 @@ func RequestRegrow(ctx context.Context, kv clientv3.KV, right Right, voters int,
 		if err := q.Validate(); err != nil {
 			return nil, fmt.Errorf("etcd: request: %w", err)
 		}
-		request, err := putRequest(q)
+		request, err := requestWrites(q)
 		if err != nil {
 			return nil, err
 		}
-		writes, err := putRegrow(ctx, kv, values[0], r, voters)
+		writes, err := regrowWrites(ctx, kv, values[0], r, voters)
 		return append(writes, request...), err
 	})
 }
 
-// EndRegrow leaves the target as it is.
+// EndRegrow stops a restored fleet from growing by itself. It leaves the target as it is.
 func EndRegrow(ctx context.Context, kv clientv3.KV, right Right) error {
 	return guardedUpdate(ctx, kv, right, regrowKey, func([]byte) ([]clientv3.Op, error) {
 		return []clientv3.Op{clientv3.OpDelete(regrowKey)}, nil

@@ -9,11 +9,11 @@ import (
 	"suffrage/membership/control"
 )
 
-// A change of the membership ends in one of three ways: nil, it is so; a
-// RejectedError, nothing was changed; control.ErrUnknown, nobody knows. There is
-// no fourth, and whatever is not known to be a rejection is unknown.
+// A change of the membership has one of three results. Nil means that it is made, a RejectedError
+// that nothing changed, and control.ErrUnknown that nobody knows. Every failure that is not a
+// known rejection counts as unknown.
 var (
-	// ErrRejected is what a RejectedError is.
+	// ErrRejected matches every RejectedError.
 	ErrRejected = errors.New("etcd: rejected, nothing was changed")
 
 	// Our own reasons, before anything was sent.
@@ -26,11 +26,11 @@ var (
 	ErrSilent = errors.New("a voter that would remain does not answer")
 	// ErrTooFew: there would be fewer than three voters.
 	ErrTooFew = errors.New("fewer than 3 voters would be left")
-	// ErrAlive: only what does not answer is removed as dead.
+	// ErrAlive means that a voter answers, so it cannot be removed as dead.
 	ErrAlive = errors.New("it answers, so it is not dead")
 	// ErrNoVote: a learner is never removed as a dead voter.
 	ErrNoVote = errors.New("it is a learner and has no vote")
-	// ErrLastVoter: it is the only one.
+	// ErrLastVoter means that no voter would be left.
 	ErrLastVoter = errors.New("it is the last voter")
 	// ErrNotSent: no voter could be asked.
 	ErrNotSent = errors.New("it could not be sent")
@@ -45,10 +45,9 @@ type RejectedError struct {
 	Subject string // the member's ID, or the peer URL of a newcomer
 	// Err is one of the reasons above, or etcd's own (package rpctypes).
 	Err error
-	// Detail is the names and figures of our own reasons.
+	// Detail adds names and figures to our own reasons.
 	Detail string
-	// Retry is true when time alone may lift it: the same can be asked again
-	// after a new look.
+	// Retry is true if waiting may help. The caller can observe again and repeat the change.
 	Retry bool
 }
 
@@ -60,7 +59,7 @@ func (e *RejectedError) Error() string {
 	return s
 }
 
-// Unwrap gives both that it was rejected and why.
+// Unwrap returns ErrRejected and the reason, so that errors.Is matches both.
 func (e *RejectedError) Unwrap() []error { return []error{ErrRejected, e.Err} }
 
 // errForLearners has no name of its own in rpctypes.
@@ -68,7 +67,7 @@ var errForLearners = rpctypes.Error(rpctypes.ErrGRPCNotSupportedForLearner)
 
 // rejections are etcd's answers that come before a change enters its log, or
 // instead of applying it (etcdserver/server.go and membership/cluster.go of
-// 3.7). The value is whether time alone may lift it. Anything else, "request
+// 3.7). The value is whether waiting may help. Anything else, "request
 // timed out" and "leader changed" among them, may come after the change was
 // proposed.
 var rejections = map[error]bool{
@@ -90,8 +89,9 @@ var rejections = map[error]bool{
 	rpctypes.ErrInvalidAuthToken:       false,
 }
 
-// outcome classifies what a call for a change gave.
-func outcome(op, subject string, err error) error {
+// classifyChangeError turns the CallError of a change into a RejectedError if etcd certainly changed
+// nothing, and otherwise into control.ErrUnknown. Other errors and nil pass through.
+func classifyChangeError(op, subject string, err error) error {
 	var call *CallError
 	if err == nil || !errors.As(err, &call) {
 		return err

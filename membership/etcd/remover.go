@@ -17,64 +17,62 @@ import (
 	"suffrage/membership/control"
 )
 
-// requestAge is the oldest request that is acted on. It is by two hosts' clocks,
-// so it only ever refuses; what keeps an old request from being acted on is
-// that its Term must be held.
-const requestAge = 2 * time.Minute
+// maxAnnotationAge limits the age of an annotation that the Remover acts on. It compares two hosts' clocks,
+// so it is only an extra reason to refuse. Safety comes from the check that the annotation's Term is still
+// held.
+const maxAnnotationAge = 2 * time.Minute
 
-// Remover acts on the removals that are asked for by annotation. One of all
-// removers does, by an election of its own: it need not be where the Lease is.
+// Remover carries out the removals that annotations ask for. The removers elect one of them, which need not
+// be on the host that holds the Lease.
 //
-// It removes a member only when the annotation, the Lease and a list that a
-// quorum stands behind all agree. At least three voters stay, unless the journal
-// in the Lease says that the owner has the fleet go from three to one, or has a dead
-// one removed. A dead one must not answer, and all that stay must. It says nothing of
-// having removed it: the member list tells. When it refuses, it writes the reason into the annotation and
-// never acts on that request. When it only has to wait, as for etcd's "unhealthy
-// cluster", it looks again until the request is too old.
+// It removes a member only if the annotation, the Lease and a member list that a quorum confirms all agree.
+// At least three voters stay, unless the journal says that the owner shrinks the fleet from three to one, or
+// removes a dead voter. A dead voter must not answer, and a quorum must.
 //
-// Right before the call it claims the annotation in one transaction, which is
-// made only if this remover still leads, the annotation is the one that it
-// judged, and the Lease's record is too. A claimed request cannot be withdrawn. So a
-// request that was withdrawn is never acted on, no matter which process froze when. What
-// remains is the time between that transaction and the call.
+// It does not report success, because the member list shows that. When it refuses, it writes the reason into
+// the annotation and never acts on it. When it only has to wait, as for etcd's "unhealthy cluster", it
+// retries until the annotation is too old.
 //
-// It keeps nothing that counts: another one that takes over at any point goes on
-// from the annotation.
+// Right before the call it claims the annotation in one transaction. That succeeds only if this remover
+// still leads, and neither the annotation nor the Lease's record has changed. Nobody can withdraw a claimed
+// annotation. So a withdrawn one is never acted on, whichever process froze when. Only the time between that
+// transaction and the call is unguarded.
+//
+// It keeps no state that matters. Another remover can take over at any point, and continues from the
+// annotation.
 type Remover struct {
 	Client  *clientv3.Client
 	Lease   Lease
 	Changer *Changer
 	Who     Candidate
-	// TTL is the election's, see MinTTL; it must be above Changer.Most, so that a
-	// call of one that died has come to an end before the next one begins.
+	// TTL is the election's TTL: see MinTTL. It must be above Changer.Most, so that the call of a remover that
+	// died has ended before the next remover begins.
 	TTL time.Duration
 	// HostOf names the host of the roster that has a peer address.
 	HostOf func(address string) string
-	// Every is the longest time between two looks at the annotations. 0 is 1 s.
+	// Every is the longest time between two reads of the annotations. 0 means 1 s.
 	Every time.Duration
 	Log   *slog.Logger
 
-	// settled is when the last call for a host that had no answer has come to an
-	// end. Before that nothing says that the removal will not happen.
-	settled map[string]time.Time
-	said    map[string]string // what was last logged of a host
+	// inFlightUntil is, by host, until when a call without an answer may still remove the member.
+	inFlightUntil map[string]time.Time
+	lastLogged    map[string]string // by host
 }
 
-// Run waits for its turn and acts until ctx ends, or until it lost its place:
-// then the error is ErrLost and the process has to end.
+// Run waits until this remover is elected, and then carries out removals until ctx ends. If it loses the
+// leadership, it returns ErrLost and the process has to end.
 func (r *Remover) Run(ctx context.Context) error {
 	if r.TTL <= r.Changer.Most() {
 		return fmt.Errorf("etcd: removal controller: TTL %v has to be above %v: 5 s + 2·election_timeout + %v", r.TTL, r.Changer.Most(), replyMargin)
 	}
 	return campaign(ctx, r.Client, removerPrefix, r.Who, r.TTL, func(ctx context.Context, l Leadership) error {
-		r.settled, r.said = map[string]time.Time{}, map[string]string{}
+		r.inFlightUntil, r.lastLogged = map[string]time.Time{}, map[string]string{}
 		r.Log.Info("acting on removals", "instance", l.Instance)
-		// A watch tells of a request at once. It may end or be cut off, so the clock
-		// is what counts.
+		// The watch reports a new annotation at once. It may end or be cut off, so the
+		// timer starts a round too.
 		written := r.Client.Watch(ctx, hostsPrefix, clientv3.WithPrefix())
 		for {
-			if err := r.round(ctx, l); err != nil {
+			if err := r.processAll(ctx, l); err != nil {
 				return err
 			}
 			select {
@@ -90,100 +88,102 @@ func (r *Remover) Run(ctx context.Context) error {
 	})
 }
 
-// round looks at every annotation once. Its error ends the remover.
-func (r *Remover) round(ctx context.Context, l Leadership) error {
-	reads, cancel := r.brief(ctx)
+// processAll processes each annotation once, unless it is unreadable, refused or only announced. It returns
+// only ErrLost, which ends the remover.
+func (r *Remover) processAll(ctx context.Context, l Leadership) error {
+	readCtx, cancel := r.withKeyTimeout(ctx)
 	defer cancel()
-	all, err := annotations(reads, r.Client)
+	all, err := loadAnnotations(readCtx, r.Client)
 	if err != nil {
-		r.say("", "removals cannot be read", "err", err)
+		r.logIfChanged("", "removals cannot be read", "err", err)
 		return nil
 	}
-	r.say("", "")
+	r.logIfChanged("", "")
 	for _, a := range all {
-		if a.bad != nil || a.Refused != "" || a.Held {
+		if a.decodeErr != nil || a.Refused != "" || a.Held {
 			continue
 		}
-		if a.Acting != "" && r.settled[a.host].IsZero() {
-			// Somebody before us made a call, and we do not know when.
-			r.settled[a.host] = time.Now().Add(r.Changer.Most())
+		if a.Acting != "" && r.inFlightUntil[a.host].IsZero() {
+			// An earlier remover may have sent the removal just now.
+			r.inFlightUntil[a.host] = time.Now().Add(r.Changer.Most())
 		}
-		if err := r.act(ctx, l, a); errors.Is(err, ErrLost) {
+		if err := r.processAnnotation(ctx, l, a); errors.Is(err, ErrLost) {
 			return err
 		} else if err != nil && ctx.Err() == nil {
-			r.say(a.host, "removal not done yet", "err", err)
+			r.logIfChanged(a.host, "removal not done yet", "err", err)
 		}
 	}
 	return nil
 }
 
-// brief bounds reads and writes of keys.
-func (r *Remover) brief(ctx context.Context) (context.Context, context.CancelFunc) {
+// withKeyTimeout returns a context with the timeout for reading and writing keys.
+func (r *Remover) withKeyTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
 	return rtt.WithTimeout(ctx, r.Changer.Most(), 2*rtt.Quorum)
 }
 
-// act judges one request and carries it out, or refuses it. An error means that
-// it is looked at again.
-func (r *Remover) act(ctx context.Context, l Leadership, a annotated) error {
-	reads, cancel := r.brief(ctx)
+// processAnnotation checks one annotation, and then removes the member or refuses. After an error the next
+// round tries again.
+func (r *Remover) processAnnotation(ctx context.Context, l Leadership, a storedAnnotation) error {
+	readCtx, cancel := r.withKeyTimeout(ctx)
 	defer cancel()
-	held, err := r.Lease.Get(reads)
+	seen, err := r.Lease.Get(readCtx)
 	if err != nil {
 		return err
 	}
-	why := a.outdated(held.Current(), time.Now())
-	may, err := a.judge(held.Record)
+	refusal := a.staleReason(seen.Current(), time.Now())
+	check, err := a.chooseCheck(seen.Record)
 	if err != nil {
 		return err
 	}
-	if why == "" {
+	if refusal == "" {
 		ob := r.Changer.observe(ctx)
 		if ob.Error != "" {
 			return fmt.Errorf("etcd: removal of %s: %s", a.host, ob.Error)
 		}
 		var gone bool
-		if gone, why = a.misses(ob.Members, r.HostOf); gone {
-			return r.unclaim(ctx, l, a, "")
+		if gone, refusal = a.matchMember(ob.Members, r.HostOf); gone {
+			return r.unclaimAnnotation(ctx, l, a, "")
 		}
 	}
-	if why != "" {
-		return r.refuse(ctx, l, a, why)
+	if refusal != "" {
+		return r.refuseAnnotation(ctx, l, a, refusal)
 	}
-	r.say(a.host, "removing", "member", a.Member, "op", a.Operation, "term", a.Term)
-	err = r.Changer.remove(ctx, a.Member, may, func(ctx context.Context) error { return r.claim(ctx, l, &a) })
+	r.logIfChanged(a.host, "removing", "member", a.Member, "op", a.Operation, "term", a.Term)
+	err = r.Changer.removeChecked(ctx, a.Member, check, func(ctx context.Context) error { return r.claimAnnotation(ctx, l, &a) })
 	rejected := (*RejectedError)(nil)
 	switch {
 	case err == nil:
-		r.say(a.host, "removed", "member", a.Member, "op", a.Operation, "term", a.Term)
-		return r.unclaim(ctx, l, a, "")
+		r.logIfChanged(a.host, "removed", "member", a.Member, "op", a.Operation, "term", a.Term)
+		return r.unclaimAnnotation(ctx, l, a, "")
 	case errors.As(err, &rejected) && (!rejected.Retry || errors.Is(err, ErrSilent)):
-		return r.refuse(ctx, l, a, rejected.Error())
+		return r.refuseAnnotation(ctx, l, a, rejected.Error())
 	case rejected != nil:
-		return errors.Join(err, r.release(ctx, l, a))
+		return errors.Join(err, r.unclaimIfSettled(ctx, l, a))
 	case errors.Is(err, control.ErrUnknown):
-		r.settled[a.host] = time.Now().Add(r.Changer.Most())
+		r.inFlightUntil[a.host] = time.Now().Add(r.Changer.Most())
 	}
 	return err
 }
 
-// claim is the last look: on nil all that was judged still holds.
-func (r *Remover) claim(ctx context.Context, l Leadership, a *annotated) error {
-	ctx, cancel := r.brief(ctx)
+// claimAnnotation checks the Lease once more, and marks the annotation so that nobody can withdraw it. It is
+// the last step before the removal. Nil means that the annotation, the term and the leadership still hold.
+func (r *Remover) claimAnnotation(ctx context.Context, l Leadership, a *storedAnnotation) error {
+	ctx, cancel := r.withKeyTimeout(ctx)
 	defer cancel()
-	held, err := r.Lease.Get(ctx)
+	seen, err := r.Lease.Get(ctx)
 	if err != nil {
 		return err
 	}
-	if why := a.outdated(held.Current(), time.Now()); why != "" {
-		return errors.New(why) // the next look refuses it
+	if why := a.staleReason(seen.Current(), time.Now()); why != "" {
+		return errors.New(why) // the next round refuses it
 	}
-	same, err := r.Lease.same(held)
+	leaseUnchanged, err := r.Lease.unchangedSince(seen)
 	if err != nil {
 		return err
 	}
 	claimed := a.Annotation
 	claimed.Acting = l.Host
-	rev, err := r.write(ctx, l, *a, claimed, same)
+	rev, err := r.replaceAnnotation(ctx, l, *a, claimed, leaseUnchanged)
 	if err != nil {
 		return err
 	}
@@ -191,47 +191,49 @@ func (r *Remover) claim(ctx context.Context, l Leadership, a *annotated) error {
 	return nil
 }
 
-// outdated says why a request does not belong to the Lease as it is held.
-func (a Annotation) outdated(held lease.Record, now time.Time) string {
+// staleReason says why the annotation is stale: its term of the Lease is not held, or its time is too far
+// from now. Otherwise it returns "".
+func (a Annotation) staleReason(record lease.Record, now time.Time) string {
 	switch age := now.Sub(a.At); {
-	case held.Term == 0:
+	case record.Term == 0:
 		return "there is no Lease, so nobody may request a removal"
-	case a.Term != held.Term:
-		return fmt.Sprintf("it was requested in term %d of the Lease, but the Lease has term %d", a.Term, held.Term)
-	case held.Holder == (lease.Holder{}):
-		return fmt.Sprintf("nobody holds the Lease, term %d", held.Term)
-	case age > requestAge:
-		return fmt.Sprintf("it was requested %v ago; the limit is %v", age.Round(time.Second), requestAge)
-	case age < -requestAge:
+	case a.Term != record.Term:
+		return fmt.Sprintf("it was requested in term %d of the Lease, but the Lease has term %d", a.Term, record.Term)
+	case record.Holder == (lease.Holder{}):
+		return fmt.Sprintf("nobody holds the Lease, term %d", record.Term)
+	case age > maxAnnotationAge:
+		return fmt.Sprintf("it was requested %v ago; the limit is %v", age.Round(time.Second), maxAnnotationAge)
+	case age < -maxAnnotationAge:
 		return fmt.Sprintf("its request is from %v in the future: compare the clocks", -age.Round(time.Second))
 	}
 	return ""
 }
 
-// judge gives what a removal is judged by. That the member is dead is what the
-// journal says, not the annotation: it is compared again with the claim.
-func (a Annotation) judge(held lease.Record) (func(scene, membership.Member) error, error) {
-	op, err := readJournal(held.Journal)
+// chooseCheck returns the safety check for this removal: that for a dead voter, for a shrinking fleet, or
+// the usual one. The Lease's journal decides, and not the annotation. claimAnnotation checks the Lease
+// again.
+func (a Annotation) chooseCheck(record lease.Record) (func(pendingChange, membership.Member) error, error) {
+	op, err := decodeJournal(record.Journal)
 	if err != nil {
 		return nil, err
 	}
 	if op != nil && op.ID == a.Operation && op.Change() == membership.RemoveDead && op.OutMember == a.Member {
-		return scene.dead, nil
+		return pendingChange.checkDeadRemoval, nil
 	}
-	least := minVoters
+	minLeft := minVoters
 	// The owner may have the last three go to one. Nothing else ever shrinks a fleet.
 	if op != nil && op.ID == a.Operation && op.Change() == membership.Shrink && op.OutMember == a.Member {
 		if n := len(op.MembersBefore); n == 2 || n == 3 {
-			least = n - 1
+			minLeft = n - 1
 		}
 	}
-	return func(s scene, m membership.Member) error { return s.removable(m, least) }, nil
+	return func(s pendingChange, m membership.Member) error { return s.checkRemoval(m, minLeft) }, nil
 }
 
-// misses says in what the member differs from the request. It is gone when
-// nothing in the list is like it: that alone is what a removal ends in.
-func (a annotated) misses(members []membership.Member, hostOf func(string) string) (gone bool, why string) {
-	m, listed := find(members, a.Member)
+// matchMember compares the annotation with the member list and the roster, and describes a mismatch. gone is
+// true only if no member has its ID, name or peer URL, as after a removal.
+func (a storedAnnotation) matchMember(members []membership.Member, hostOf func(string) string) (gone bool, mismatch string) {
+	m, listed := findMember(members, a.Member)
 	if !listed {
 		for _, x := range members {
 			if x.Name == a.Name || slices.Contains(x.PeerURLs, a.Peer) {
@@ -248,48 +250,51 @@ func (a annotated) misses(members []membership.Member, hostOf func(string) strin
 	case !slices.Contains(m.PeerURLs, a.Peer):
 		return false, fmt.Sprintf("member %s has the peer URLs %q, not %s", a.Member, m.PeerURLs, a.Peer)
 	}
-	if h := (&Observer{hostOf: hostOf}).hostOfMember([]string{a.Peer}); h != a.host {
+	if h := (&Observer{hostOf: hostOf}).hostOfURLs([]string{a.Peer}); h != a.host {
 		return false, fmt.Sprintf("%s is the address of host %q in the roster, not of %s", a.Peer, h, a.host)
 	}
 	return false, ""
 }
 
-// refuse writes the reason down, once no call can still be under way.
-func (r *Remover) refuse(ctx context.Context, l Leadership, a annotated, why string) error {
-	if t := r.settled[a.host]; time.Now().Before(t) {
+// refuseAnnotation writes the refusal into the annotation. It fails while an earlier call may still remove
+// the member.
+func (r *Remover) refuseAnnotation(ctx context.Context, l Leadership, a storedAnnotation, why string) error {
+	if t := r.inFlightUntil[a.host]; time.Now().Before(t) {
 		return fmt.Errorf("etcd: removal of %s: a call may still be under way, then it is refused: %s", a.host, why)
 	}
-	r.say(a.host, "removal refused", "member", a.Member, "op", a.Operation, "err", why)
-	return r.unclaim(ctx, l, a, why)
+	r.logIfChanged(a.host, "removal refused", "member", a.Member, "op", a.Operation, "err", why)
+	return r.unclaimAnnotation(ctx, l, a, why)
 }
 
-// release gives a claim back after etcd said no, unless an earlier call has not
-// come to its end.
-func (r *Remover) release(ctx context.Context, l Leadership, a annotated) error {
-	if time.Now().Before(r.settled[a.host]) {
+// unclaimIfSettled gives up the claim after a rejected removal. It keeps the claim while an earlier call may
+// still remove the member.
+func (r *Remover) unclaimIfSettled(ctx context.Context, l Leadership, a storedAnnotation) error {
+	if time.Now().Before(r.inFlightUntil[a.host]) {
 		return nil
 	}
-	return r.unclaim(ctx, l, a, "")
+	return r.unclaimAnnotation(ctx, l, a, "")
 }
 
-// unclaim writes that nobody is at it, and why it was refused, if it was.
-func (r *Remover) unclaim(ctx context.Context, l Leadership, a annotated, refused string) error {
-	ctx, cancel := r.brief(ctx)
+// unclaimAnnotation clears the claim, and stores the refusal if there is one.
+func (r *Remover) unclaimAnnotation(ctx context.Context, l Leadership, a storedAnnotation, refused string) error {
+	ctx, cancel := r.withKeyTimeout(ctx)
 	defer cancel()
-	delete(r.settled, a.host)
+	delete(r.inFlightUntil, a.host)
 	next := a.Annotation
 	next.Acting, next.Refused = "", refused
 	if next == a.Annotation {
 		return nil
 	}
-	_, err := r.write(ctx, l, a, next)
+	_, err := r.replaceAnnotation(ctx, l, a, next)
 	return err
 }
 
-func (r *Remover) write(ctx context.Context, l Leadership, a annotated, next Annotation, more ...clientv3.Cmp) (rev int64, err error) {
+// replaceAnnotation writes next if this remover still leads, the annotation is unchanged, and the further
+// conditions hold. It returns the new revision. The error is ErrLost if the leadership is gone.
+func (r *Remover) replaceAnnotation(ctx context.Context, l Leadership, a storedAnnotation, next Annotation, more ...clientv3.Cmp) (rev int64, err error) {
 	key := hostsPrefix + a.host + removeSuffix
 	t, err := r.Client.Txn(ctx).If(append(more, l.Held(), clientv3.Compare(clientv3.ModRevision(key), "=", a.rev))...).
-		Then(clientv3.OpPut(key, next.write())).Else(clientv3.OpTxn([]clientv3.Cmp{l.Held()}, nil, []clientv3.Op{clientv3.OpGet(key, clientv3.WithCountOnly())})).Commit()
+		Then(clientv3.OpPut(key, next.encode())).Else(clientv3.OpTxn([]clientv3.Cmp{l.Held()}, nil, []clientv3.Op{clientv3.OpGet(key, clientv3.WithCountOnly())})).Commit()
 	switch {
 	case err != nil:
 		return 0, fmt.Errorf("etcd: write %s: %w", key, err)
@@ -301,13 +306,14 @@ func (r *Remover) write(ctx context.Context, l Leadership, a annotated, next Ann
 	return 0, fmt.Errorf("etcd: write %s: it was changed meanwhile, or the Lease was", key)
 }
 
-// say logs what is new of a host.
-func (r *Remover) say(host, what string, attrs ...any) {
+// logIfChanged logs a message about a host, unless it equals the previous one. An empty message only resets
+// that.
+func (r *Remover) logIfChanged(host, what string, attrs ...any) {
 	text := fmt.Sprint(append([]any{what}, attrs...)...)
-	if r.said[host] == text {
+	if r.lastLogged[host] == text {
 		return
 	}
-	r.said[host] = text
+	r.lastLogged[host] = text
 	if what != "" {
 		r.Log.Info(what, append([]any{"host", host}, attrs...)...)
 	}

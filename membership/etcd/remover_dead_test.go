@@ -70,7 +70,7 @@ func TestRemoverDead(t *testing.T) {
 		refused(change.why, other, "fewer than 3 voters")
 	}
 	ask(op)
-	ob := r.until("the dead member is gone", func(ob Observation) bool { _, listed := find(ob.Members, out.ID); return !listed })
+	ob := r.until("the dead member is gone", func(ob Observation) bool { _, listed := findMember(ob.Members, out.ID); return !listed })
 	if len(ob.Members) != 2 {
 		t.Errorf("%d members", len(ob.Members))
 	}

@@ -56,15 +56,15 @@ func TestRemover(t *testing.T) {
 	out := r.follower()
 	ask := membership.Removal{Host: out.Name, Member: out.ID, Operation: "op-1", At: time.Now()}
 
-	if _, err := leaderOf(r.ctx, kv, removerPrefix); !errors.Is(err, ErrNoLeader) {
+	if _, err := loadLeader(r.ctx, kv, removerPrefix); !errors.Is(err, ErrNoLeader) {
 		t.Errorf("nobody acts yet: %v", err)
 	}
 	// A request that is taken back before anybody acted must never be carried out.
 	if err := q.Request(r.ctx, uint64(q.term), ask); err != nil {
 		t.Fatal(err)
 	}
-	stale, err := annotations(r.ctx, kv)
-	if err != nil || len(stale) != 1 || stale[0].bad != nil {
+	stale, err := loadAnnotations(r.ctx, kv)
+	if err != nil || len(stale) != 1 || stale[0].decodeErr != nil {
 		t.Fatalf("%+v, %v", stale, err)
 	}
 	if err := q.Withdraw(r.ctx, out.Name, "op-2"); err == nil {
@@ -106,8 +106,8 @@ func TestRemover(t *testing.T) {
 	}
 	t.Run("withdrawn between the look and the call", func(t *testing.T) {
 		err := campaign(r.ctx, kv, removerPrefix, removers[0].Who, DefaultTTL, func(ctx context.Context, l Leadership) error {
-			removers[0].settled, removers[0].said = map[string]time.Time{}, map[string]string{}
-			return removers[0].act(ctx, l, stale[0])
+			removers[0].inFlightUntil, removers[0].lastLogged = map[string]time.Time{}, map[string]string{}
+			return removers[0].processAnnotation(ctx, l, stale[0])
 		})
 		if err == nil || errors.Is(err, ErrLost) {
 			t.Errorf("a request that was withdrawn was acted on: %v", err)
@@ -121,7 +121,7 @@ func TestRemover(t *testing.T) {
 	refused := func(why string, a Annotation, host, want string) {
 		t.Helper()
 		key := hostsPrefix + host + removeSuffix
-		r.put(kv, key, a.write())
+		r.put(kv, key, a.encode())
 		got := r.refusal(kv, host)
 		if !strings.Contains(got, want) {
 			t.Errorf("%s: refused with %q, want %q", why, got, want)
@@ -144,7 +144,7 @@ func TestRemover(t *testing.T) {
 		}
 	}
 	// A whole round goes by with one that is only announced.
-	r.put(kv, hostsPrefix+out.Name+removeSuffix, with(func(a *Annotation) { a.Held = true }).write())
+	r.put(kv, hostsPrefix+out.Name+removeSuffix, with(func(a *Annotation) { a.Held = true }).encode())
 	r.eventually("clients are to be led off it, says a member's own store", func() error {
 		led, err := Leaving(r.ctx, pb.NewKVClient(kv.ActiveConnection()))
 		if err == nil && len(led) != 1 {
@@ -172,7 +172,7 @@ func TestRemover(t *testing.T) {
 	r.member(other.Name).Signal(syscall.SIGSTOP)
 	refused("a frozen voter", with(func(*Annotation) {}), out.Name, "does not answer: "+other.Name)
 	r.member(other.Name).Signal(syscall.SIGCONT)
-	r.until("it is back", func(ob Observation) bool { m, _ := find(ob.Members, other.ID); return m.Responding })
+	r.until("it is back", func(ob Observation) bool { m, _ := findMember(ob.Members, other.ID); return m.Responding })
 
 	// One that nobody can read is nobody's to act on, and is shown.
 	r.put(kv, hostsPrefix+out.Name+removeSuffix, `{"member":"`+out.ID+`","MEMBER":"x"}`)
@@ -200,7 +200,7 @@ func TestRemover(t *testing.T) {
 	if err := q.Request(r.ctx, uint64(q.term), ask); err != nil {
 		t.Fatal(err)
 	}
-	r.until("the member is gone", func(ob Observation) bool { _, listed := find(ob.Members, out.ID); return !listed })
+	r.until("the member is gone", func(ob Observation) bool { _, listed := findMember(ob.Members, out.ID); return !listed })
 	r.eventually("taken back once it is done", func() error { return q.Withdraw(r.ctx, out.Name, "op-1") })
 	if len(midway) != 2 || !errors.Is(midway[0], ErrActing) || !errors.Is(midway[1], ErrActing) {
 		t.Errorf("midway: %v", midway)
@@ -224,7 +224,7 @@ func TestRemover(t *testing.T) {
 	r.refusal(kv, next.Name)
 
 	// The acting one ends: the other takes its place.
-	first, err := leaderOf(r.ctx, kv, removerPrefix)
+	first, err := loadLeader(r.ctx, kv, removerPrefix)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -243,7 +243,7 @@ func TestRemover(t *testing.T) {
 		t.Errorf("the deposed one ended with %v", err)
 	}
 	r.eventually("another acts", func() error {
-		l, err := leaderOf(r.ctx, kv, removerPrefix)
+		l, err := loadLeader(r.ctx, kv, removerPrefix)
 		if err == nil && l.Host == first.Host {
 			err = errors.New("the same")
 		}
@@ -259,7 +259,7 @@ func TestRemover(t *testing.T) {
 	}
 	r.put(kv, hostsPrefix+next.Name+removeSuffix, with(func(a *Annotation) {
 		a.Member, a.Name, a.Peer = next.ID, next.Name, peer(next.Name)
-	}).write())
+	}).encode())
 	if got := r.refusal(kv, next.Name); !strings.Contains(got, "nobody holds the Lease") {
 		t.Errorf("an operation that is over: %q", got)
 	}
@@ -298,7 +298,7 @@ func TestRemoverUnknown(t *testing.T) {
 		t.Fatal(err)
 	}
 	r.Point = nil
-	all, err := annotations(r.ctx, kv)
+	all, err := loadAnnotations(r.ctx, kv)
 	if err != nil || len(all) != 1 || all[0].Acting != "h1" {
 		t.Fatalf("the next one has to know: %+v, %v", all, err)
 	}
@@ -308,12 +308,12 @@ func TestRemoverUnknown(t *testing.T) {
 	// A reason to refuse comes up; it waits until the call of the first has ended.
 	two := *one
 	two.Who = Candidate{Host: "h2", Instance: "2"}
-	two.settled, two.said = map[string]time.Time{}, map[string]string{}
+	two.inFlightUntil, two.lastLogged = map[string]time.Time{}, map[string]string{}
 	err = campaign(r.ctx, kv, removerPrefix, two.Who, DefaultTTL, func(ctx context.Context, l Leadership) error {
 		old := all[0]
 		old.At = old.At.Add(-time.Hour)
-		two.settled[out.Name] = time.Now().Add(time.Hour)
-		if err := two.act(ctx, l, old); err == nil || !strings.Contains(err.Error(), "still be under way") {
+		two.inFlightUntil[out.Name] = time.Now().Add(time.Hour)
+		if err := two.processAnnotation(ctx, l, old); err == nil || !strings.Contains(err.Error(), "still be under way") {
 			t.Errorf("refused while a call may be under way: %v", err)
 		}
 		return nil
@@ -325,7 +325,7 @@ func TestRemoverUnknown(t *testing.T) {
 	defer stop()
 	end := make(chan error, 1)
 	go func() { end <- two.Run(ctx) }()
-	r.until("the member is gone", func(ob Observation) bool { _, listed := find(ob.Members, out.ID); return !listed })
+	r.until("the member is gone", func(ob Observation) bool { _, listed := findMember(ob.Members, out.ID); return !listed })
 	r.eventually("taken back", func() error { return q.Withdraw(r.ctx, out.Name, "op-1") })
 	stop()
 	if err := <-end; !errors.Is(err, context.Canceled) {

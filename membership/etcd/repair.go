@@ -16,9 +16,9 @@ const repairedKey = "/suffrage/repaired"
 
 // SaveRepair records an unattended repair, with its entry in the history.
 func SaveRepair(ctx context.Context, kv clientv3.KV, r membership.UnattendedRepair) error {
-	writes, err := put(repairedKey, repairedKey, r)
+	writes, err := jsonWrites(repairedKey, repairedKey, r)
 	if err == nil {
-		writes, err = keep(ctx, kv, writes, Word{At: r.At, By: "the agent of " + r.Host, What: "db repair", Reason: "the database was full"})
+		writes, err = appendLogWrites(ctx, kv, writes, Word{At: r.At, By: "the agent of " + r.Host, What: "db repair", Reason: "the database was full"})
 	}
 	if err == nil {
 		_, err = kv.Txn(ctx).Then(writes...).Commit()
@@ -28,7 +28,7 @@ func SaveRepair(ctx context.Context, kv clientv3.KV, r membership.UnattendedRepa
 
 // LoadRepair returns the newest unattended repair. It is nil if there is none, or if its record is damaged.
 func LoadRepair(ctx context.Context, kv clientv3.KV) (*membership.UnattendedRepair, error) {
-	return get(ctx, kv, repairedKey, "", func(data []byte) (r *membership.UnattendedRepair, _ error) {
+	return loadValue(ctx, kv, repairedKey, "", func(data []byte) (r *membership.UnattendedRepair, _ error) {
 		if len(data) > maxMark || json.Unmarshal(data, &r) != nil {
 			return nil, nil
 		}
@@ -42,7 +42,7 @@ func ReportsNoSpace(ctx context.Context, cfg Config, endpoint string) bool {
 	if err != nil {
 		return false
 	}
-	conn, status, err := openStatus(cfg.WithLogin(ctx), t, endpoint)
+	conn, status, err := dialStatus(cfg.WithLogin(ctx), t, endpoint)
 	if err != nil {
 		return false
 	}

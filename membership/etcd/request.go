@@ -17,14 +17,14 @@ const (
 	permissionKey = "/suffrage/permission"
 )
 
-// RequestedError is why a request was not put: there is one already.
+// RequestedError means that a request was not stored, because another one is open.
 type RequestedError struct{ There membership.Request }
 
 func (e *RequestedError) Error() string {
 	return "etcd: there is a request already: " + e.There.String()
 }
 
-// LoadRequest gives nil where there is none.
+// LoadRequest returns the owner's open request, or nil.
 func LoadRequest(ctx context.Context, kv clientv3.KV) (*membership.Request, error) {
 	read, err := readKeys(ctx, kv, clientv3.OpGet(requestKey), clientv3.OpGet(permissionKey))
 	if err != nil {
@@ -34,34 +34,36 @@ func LoadRequest(ctx context.Context, kv clientv3.KV) (*membership.Request, erro
 	if len(request) == 0 {
 		return nil, nil
 	}
-	r, err := readRequest(request[0].Value)
+	r, err := decodeRequest(request[0].Value)
 	if err != nil {
-		return nil, fmt.Errorf("etcd: read %s: %w: %s", requestKey, err, unknownVersion)
+		return nil, fmt.Errorf("etcd: read %s: %w: %s", requestKey, err, badValueAdvice)
 	}
 	if len(permission) > 0 { // an older version may have left that of an earlier request
-		p := readSaid[string](permission[0].Value)
+		p := decodeSaid[string](permission[0].Value)
 		r.Permitted = p != nil && p.Value == r.Command() && p.By == r.By && p.At.Equal(r.At)
 	}
 	return &r, nil
 }
 
-// putRequest returns the writes of a request and its permission.
-func putRequest(r membership.Request) (writes []clientv3.Op, err error) {
+// requestWrites returns the writes of a request and its permission.
+func requestWrites(r membership.Request) (writes []clientv3.Op, err error) {
 	if r.Permitted {
-		if writes, err = put(permissionKey, permissionKey, Said[string]{Value: r.Command(), By: r.By, At: r.At}); err != nil {
+		if writes, err = jsonWrites(permissionKey, permissionKey, Said[string]{Value: r.Command(), By: r.By, At: r.At}); err != nil {
 			return nil, err
 		}
 	}
 	r.Permitted = false
-	request, err := put(requestKey, requestKey, r)
+	request, err := jsonWrites(requestKey, requestKey, r)
 	return append(writes, request...), err
 }
 
-func deleteRequest() []clientv3.Op {
+// requestDeletes returns the writes that delete the request and its permission.
+func requestDeletes() []clientv3.Op {
 	return []clientv3.Op{clientv3.OpDelete(requestKey), clientv3.OpDelete(permissionKey)}
 }
 
-func readRequest(data []byte) (r membership.Request, err error) {
+// decodeRequest parses and validates a stored request.
+func decodeRequest(data []byte) (r membership.Request, err error) {
 	if err := strict.JSON(data, maxMark, &r); err != nil {
 		return membership.Request{}, err
 	}
@@ -71,45 +73,44 @@ func readRequest(data []byte) (r membership.Request, err error) {
 	return r, nil
 }
 
-// PutRequest asks for something, unless something is asked for already: then the
-// error is a RequestedError. Only a request for a number of voters may give way to
-// it: see membership.Request.Displaces.
+// PutRequest stores the owner's request. If another one is open, it returns a RequestedError. Exception: a
+// request for a number of voters may give way (membership.Request.Displaces).
 func PutRequest(ctx context.Context, kv clientv3.KV, r membership.Request) error {
 	if err := r.Validate(); err != nil {
 		return fmt.Errorf("etcd: request: %w", err)
 	}
 	return guardedUpdate(ctx, kv, nil, requestKey, func(value []byte) ([]clientv3.Op, error) {
 		if value != nil {
-			there, err := readRequest(value)
+			stored, err := decodeRequest(value)
 			switch {
 			case err != nil:
 				return nil, fmt.Errorf("etcd: there is a request at %s already, and it cannot be read: %w", requestKey, err)
-			case !r.Displaces(there):
-				return nil, &RequestedError{there}
+			case !r.Displaces(stored):
+				return nil, &RequestedError{stored}
 			}
 		}
-		writes, err := putRequest(r)
+		writes, err := requestWrites(r)
 		if err != nil {
 			return nil, err
 		}
-		return keep(ctx, kv, writes, Word{r.At, r.By, r.Command(), r.Reason})
+		return appendLogWrites(ctx, kv, writes, Word{r.At, r.By, r.Command(), r.Reason})
 	})
 }
 
-// ClearRequest takes away this very request, once it was taken up or refused;
-// where it is gone, or another one is there, it does nothing.
+// ClearRequest deletes the request r after the controller has started or refused it. It does nothing if r is
+// gone, or if another request is stored.
 func ClearRequest(ctx context.Context, kv clientv3.KV, right Right, r membership.Request) error {
 	return guardedUpdate(ctx, kv, right, requestKey, func(value []byte) ([]clientv3.Op, error) {
 		if value == nil {
 			return nil, nil
 		}
-		there, err := readRequest(value)
+		stored, err := decodeRequest(value)
 		if err != nil {
 			return nil, fmt.Errorf("etcd: read %s: %w", requestKey, err)
 		}
-		if !there.Same(r) {
+		if !stored.Same(r) {
 			return nil, nil
 		}
-		return deleteRequest(), nil
+		return requestDeletes(), nil
 	})
 }

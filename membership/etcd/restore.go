@@ -35,7 +35,7 @@ func loadRecordAndIndex(ctx context.Context, kv clientv3.KV) (r Record, index ui
 			return nil, nil
 		}
 		if err := strict.JSON(values[0], maxMark, &r); err != nil {
-			return nil, fmt.Errorf("etcd: read %s: %w: %s", recordKey, err, unknownVersion)
+			return nil, fmt.Errorf("etcd: read %s: %w: %s", recordKey, err, badValueAdvice)
 		}
 		index, _ = strconv.ParseUint(string(values[1]), 10, 64) // 0 if there is none
 		return nil, nil
@@ -60,7 +60,7 @@ func LoadCheckedRecord(ctx context.Context, kv clientv3.KV, l *Leadership, v mem
 		return r, errors.New("etcd: cannot check for a restore: the leader does not answer")
 	case index >= reached:
 		if l != nil && index-reached >= max(minIndexGrowth, reached/indexGrowthPart) {
-			_ = save(ctx, kv, *l, raftIndexKey, index) // with a full database, the next round tries again
+			_ = saveAsLeader(ctx, kv, *l, raftIndexKey, index) // with a full database, the next round tries again
 		}
 		return r, nil
 	}
@@ -72,7 +72,7 @@ func LoadCheckedRecord(ctx context.Context, kv clientv3.KV, l *Leadership, v mem
 		if value == nil { // the owner has just accepted the cluster
 			return nil, nil
 		}
-		writes, err := put(recordKey, recordKey, r)
+		writes, err := jsonWrites(recordKey, recordKey, r)
 		return append(writes, clientv3.OpDelete(raftIndexKey)), err
 	})
 }
@@ -109,7 +109,7 @@ func CheckAccepted(ctx context.Context, kv clientv3.KV) error {
 func CancelRestoredWork(ctx context.Context, kv clientv3.KV, now time.Time) (notes []string, err error) {
 	err = compareAndSwap(ctx, kv, nil, []string{rolloutKey, requestKey, downtimeKey, regrowKey}, func(values [][]byte) (writes []clientv3.Op, err error) {
 		notes = nil
-		if r, err := readRollout(values[0]); err == nil && r.State == membership.RolloutRuns {
+		if r, err := decodeRollout(values[0]); err == nil && r.State == membership.RolloutRuns {
 			value, err := json.Marshal(r.Done(membership.StopRestored(), now, "", false))
 			if err != nil {
 				return nil, err
@@ -117,17 +117,17 @@ func CancelRestoredWork(ctx context.Context, kv clientv3.KV, now time.Time) (not
 			writes = append(writes, clientv3.OpPut(rolloutKey, string(value)))
 			notes = append(notes, fmt.Sprintf("stopped %s: suffrage rollout status", r))
 		}
-		if q, err := readRequest(values[1]); err == nil {
+		if q, err := decodeRequest(values[1]); err == nil {
 			writes = append(writes, clientv3.OpDelete(requestKey))
 			notes = append(notes, "cancelled a request; to repeat it: suffrage "+q.Command())
 		}
 		if values[3] != nil { // of an earlier restore
 			writes = append(writes, clientv3.OpDelete(regrowKey))
 		}
-		if d, err := readDowntime(values[2]); err == nil {
+		if d, err := decodeDowntime(values[2]); err == nil {
 			d.Task = ""
 			notes = append(notes, fmt.Sprintf("%s is still in maintenance; to end that: %s", d.Host, d.BackUp()))
-			write, err := put(downtimeKey, downtimeKey, d)
+			write, err := jsonWrites(downtimeKey, downtimeKey, d)
 			return append(writes, write...), err
 		}
 		return writes, nil

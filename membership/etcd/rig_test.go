@@ -133,7 +133,7 @@ func (r *rig) id(host string) string {
 func (r *rig) leader() membership.Member {
 	r.t.Helper()
 	ob := r.until("one leads", func(ob Observation) bool { return (membership.View{Members: ob.Members}).Leader() != "" })
-	m, _ := find(ob.Members, membership.View{Members: ob.Members}.Leader())
+	m, _ := findMember(ob.Members, membership.View{Members: ob.Members}.Leader())
 	return m
 }
 
@@ -156,8 +156,8 @@ func (r *rig) follower() membership.Member {
 
 // raw makes one call to one member, without any look before.
 func (r *rig) raw(to membership.Member, op string, f func(context.Context, *Conn) error) error {
-	s := scene{Observation: Observation{Reached: map[string]string{to.ID: direct(to.ClientURLs[0])}}, op: op, subject: "it", leader: to}
-	return r.call(r.ctx, s, f)
+	s := pendingChange{Observation: Observation{Reached: map[string]string{to.ID: direct(to.ClientURLs[0])}}, op: op, subject: "it", leader: to}
+	return r.sendToLeader(r.ctx, s, f)
 }
 
 func number(t *testing.T, id string) (n uint64) {
@@ -206,7 +206,7 @@ func (r *rig) put(kv clientv3.KV, key, value string) {
 
 func (r *rig) listed(id string, want bool) {
 	r.t.Helper()
-	if _, listed := find(r.now().Members, id); listed != want {
+	if _, listed := findMember(r.now().Members, id); listed != want {
 		r.t.Errorf("member %s listed: %v", id, listed)
 	}
 }

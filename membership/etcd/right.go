@@ -10,22 +10,21 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
-// Right gives the condition under which somebody may write, as things are now:
-// a transaction with it is made only if nothing of that changed in between. The
-// error is final where the right was lost.
+// Right is a permission to write. It returns a condition for a transaction, which fails if the permission
+// has changed since. If the permission is lost, the error is final.
 type Right func(ctx context.Context) (clientv3.Cmp, error)
 
-// Right is that of the controller which leads.
+// Right returns the permission to write for as long as this controller leads.
 func (l Leadership) Right() Right {
 	return func(context.Context) (clientv3.Cmp, error) { return l.Held(), nil }
 }
 
-// errUnsure goes with the error of a write that had no answer.
-var errUnsure = errors.New("it may have been written all the same")
+// errMaybeWritten goes with the error of a write that had no answer.
+var errMaybeWritten = errors.New("it may have been written all the same")
 
-// lookWith adds the command that shows whether a write without an answer was done.
-func lookWith(err error, command string) error {
-	if errors.Is(err, errUnsure) {
+// addCheckAdvice adds the command that shows whether a write without an answer was done.
+func addCheckAdvice(err error, command string) error {
+	if errors.Is(err, errMaybeWritten) {
 		return fmt.Errorf("%w; look with '%s'", err, command)
 	}
 	return err
@@ -36,14 +35,13 @@ func guardedUpdate(ctx context.Context, kv clientv3.KV, right Right, key string,
 	return compareAndSwap(ctx, kv, right, []string{key}, func(values [][]byte) ([]clientv3.Op, error) { return next(values[0]) })
 }
 
-// compareAndSwap makes one change: next gets what the keys hold now (nil where there is
-// none) and gives the writes, none when nothing is to be done. They are made only if no key
-// has changed and the right, if there is one, still stands. Otherwise it tries again, at
-// most five times.
+// compareAndSwap reads the keys and passes their values to next, with nil for a missing key. next returns
+// the writes, or none. They are committed only if no key has changed and right, which may be nil, still
+// holds. It makes at most five attempts.
 //
-// Each renewal of the Lease outdates its right. On a slow link, reading and writing take longer
-// than the time between two renewals. So the right is asked for last, and if only the right was
-// outdated, the same writes are sent again at once.
+// Each renewal of the Lease outdates its Right. On a slow link, reading and writing take longer than the
+// time between two renewals. So it calls right last. If only that condition failed, it sends the same writes
+// again at once.
 func compareAndSwap(ctx context.Context, kv clientv3.KV, right Right, keys []string, next func(values [][]byte) ([]clientv3.Op, error)) error {
 	what := strings.Join(keys, " and ")
 	var reads, writes []clientv3.Op
@@ -78,7 +76,7 @@ func compareAndSwap(ctx context.Context, kv clientv3.KV, right Right, keys []str
 			conditions = append(conditions, clientv3.Compare(clientv3.ModRevision(key), "=", revisions[i]))
 		}
 		if t, err = kv.Txn(ctx).If(conditions...).Then(writes...).Else(reads...).Commit(); err != nil {
-			return fmt.Errorf("etcd: write %s: %w: %w", what, err, errUnsure)
+			return fmt.Errorf("etcd: write %s: %w: %w", what, err, errMaybeWritten)
 		}
 		if t.Succeeded {
 			return nil

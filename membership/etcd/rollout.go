@@ -24,6 +24,7 @@ type storedRollout struct {
 	Defrag bool `json:"defrag,omitempty"`
 }
 
+// encodeRollout returns a rollout as JSON that older releases can read: see storedRollout.
 func encodeRollout(r membership.Rollout) ([]byte, error) {
 	s := storedRollout{Rollout: r}
 	if r.Work == membership.Defragment && r.State == membership.RolloutDone {
@@ -32,8 +33,9 @@ func encodeRollout(r membership.Rollout) ([]byte, error) {
 	return json.Marshal(s)
 }
 
-// readRollout takes keys that it does not know: a newer version must not stop an older one.
-func readRollout(data []byte) (*membership.Rollout, error) {
+// decodeRollout parses and validates a stored rollout. It ignores unknown fields, because a newer version
+// must not stop an older one.
+func decodeRollout(data []byte) (*membership.Rollout, error) {
 	if len(data) > maxRollout {
 		return nil, fmt.Errorf("%d bytes; at most %d", len(data), maxRollout)
 	}
@@ -47,26 +49,26 @@ func readRollout(data []byte) (*membership.Rollout, error) {
 	return &s.Rollout, s.Validate()
 }
 
-// LoadRollout gives nil if there was never one.
+// LoadRollout returns the newest rollout, or nil if there never was one.
 func LoadRollout(ctx context.Context, kv clientv3.KV) (*membership.Rollout, error) {
-	return get(ctx, kv, rolloutKey, unknownVersion, readRollout)
+	return loadValue(ctx, kv, rolloutKey, badValueAdvice, decodeRollout)
 }
 
 // ErrNoChange is what a change of the rollout returns to leave it as it is.
 var ErrNoChange = errors.New("etcd: nothing to change")
 
-// ChangeRollout changes what is stored: next gets it, or nil, and gives what takes its place. With a
-// right it writes only while that stands. word is what a person said, if one did.
+// ChangeRollout changes the stored rollout by compare-and-swap. next gets it, or nil, and returns the new
+// one. It writes only while right holds, which may be nil. words go into the log of the owner's requests.
 func ChangeRollout(ctx context.Context, kv clientv3.KV, right Right, next func(*membership.Rollout) (*membership.Rollout, error), words ...Word) error {
 	err := guardedUpdate(ctx, kv, right, rolloutKey, func(value []byte) ([]clientv3.Op, error) {
-		var there *membership.Rollout
+		var stored *membership.Rollout
 		if value != nil {
 			var err error
-			if there, err = readRollout(value); err != nil {
-				return nil, fmt.Errorf("etcd: read %s: %w: %s", rolloutKey, err, unknownVersion)
+			if stored, err = decodeRollout(value); err != nil {
+				return nil, fmt.Errorf("etcd: read %s: %w: %s", rolloutKey, err, badValueAdvice)
 			}
 		}
-		r, err := next(there)
+		r, err := next(stored)
 		if errors.Is(err, ErrNoChange) {
 			return nil, nil
 		}
@@ -80,9 +82,9 @@ func ChangeRollout(ctx context.Context, kv clientv3.KV, right Right, next func(*
 		if err != nil {
 			return nil, fmt.Errorf("etcd: write %s: %w", rolloutKey, err)
 		}
-		return keep(ctx, kv, []clientv3.Op{clientv3.OpPut(rolloutKey, string(value))}, words...)
+		return appendLogWrites(ctx, kv, []clientv3.Op{clientv3.OpPut(rolloutKey, string(value))}, words...)
 	})
-	return lookWith(err, "suffrage rollout status")
+	return addCheckAdvice(err, "suffrage rollout status")
 }
 
 // RolloutRunsError is why a rollout cannot begin: another one is running.
@@ -94,19 +96,19 @@ func (e *RolloutRunsError) Error() string {
 
 // BeginRollout stores a new rollout, or continues the stored one if that does the same and stopped lately.
 // It returns what is stored now.
-func BeginRollout(ctx context.Context, kv clientv3.KV, right Right, r membership.Rollout, words ...Word) (now membership.Rollout, err error) {
-	err = ChangeRollout(ctx, kv, right, func(there *membership.Rollout) (*membership.Rollout, error) {
-		now = r
+func BeginRollout(ctx context.Context, kv clientv3.KV, right Right, r membership.Rollout, words ...Word) (result membership.Rollout, err error) {
+	err = ChangeRollout(ctx, kv, right, func(stored *membership.Rollout) (*membership.Rollout, error) {
+		result = r
 		switch {
-		case there == nil || there.State == membership.RolloutDone:
-		case there.State == membership.RolloutRuns:
-			return nil, &RolloutRunsError{*there}
-		case r.Continues(*there):
-			now = there.Continue(r)
+		case stored == nil || stored.State == membership.RolloutDone:
+		case stored.State == membership.RolloutRuns:
+			return nil, &RolloutRunsError{*stored}
+		case r.Continues(*stored):
+			result = stored.Continue(r)
 		}
-		return &now, nil
+		return &result, nil
 	}, words...)
-	return now, err
+	return result, err
 }
 
 // Rollouts is control.RolloutStore for the controller that leads.
@@ -115,18 +117,18 @@ type Rollouts struct {
 	Leads Leadership
 }
 
-// Load gives nil if there was never a rollout.
+// Load returns the newest rollout, or nil if there never was one.
 func (s Rollouts) Load(ctx context.Context) (*membership.Rollout, error) {
 	return LoadRollout(ctx, s.KV)
 }
 
-// Change changes this very rollout.
+// Change replaces the stored rollout with the result of next, but only if it has this ID.
 func (s Rollouts) Change(ctx context.Context, id string, next func(membership.Rollout) membership.Rollout) error {
-	return ChangeRollout(ctx, s.KV, s.Leads.Right(), func(there *membership.Rollout) (*membership.Rollout, error) {
-		if there == nil || there.ID != id {
+	return ChangeRollout(ctx, s.KV, s.Leads.Right(), func(stored *membership.Rollout) (*membership.Rollout, error) {
+		if stored == nil || stored.ID != id {
 			return nil, ErrNoChange
 		}
-		r := next(*there)
+		r := next(*stored)
 		return &r, nil
 	})
 }

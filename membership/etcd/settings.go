@@ -20,7 +20,8 @@ const maxSettings = 16 << 10
 // ErrBadSettings means that the stored settings cannot be read. The next change replaces them.
 var ErrBadSettings = errors.New("the shared settings in etcd are unreadable: set them again with suffrage config set")
 
-func readSettings(data []byte) (map[string]string, error) {
+// decodeSettings parses the shared settings, or returns ErrBadSettings.
+func decodeSettings(data []byte) (map[string]string, error) {
 	var stored struct {
 		Values map[string]string `json:"values"`
 	}
@@ -39,7 +40,7 @@ func LoadSettings(ctx context.Context, kv clientv3.KV) (map[string]string, error
 	if len(got.Kvs) == 0 {
 		return nil, nil
 	}
-	return readSettings(got.Kvs[0].Value)
+	return decodeSettings(got.Kvs[0].Value)
 }
 
 // UpdateSettings lets change edit the shared settings, and stores them unless somebody else changed them
@@ -47,7 +48,7 @@ func LoadSettings(ctx context.Context, kv clientv3.KV) (map[string]string, error
 // and the reason of by.
 func UpdateSettings(ctx context.Context, kv clientv3.KV, by Word, change func(values map[string]string) error) error {
 	err := guardedUpdate(ctx, kv, nil, settingsKey, func(stored []byte) ([]clientv3.Op, error) {
-		old, err := readSettings(stored)
+		old, err := decodeSettings(stored)
 		if err != nil {
 			stored = nil
 		}
@@ -63,12 +64,13 @@ func UpdateSettings(ctx context.Context, kv clientv3.KV, by Word, change func(va
 		if err != nil {
 			return nil, err
 		}
-		return keep(ctx, kv, []clientv3.Op{clientv3.OpPut(settingsKey, string(value))}, settingsWords(old, next, by)...)
+		return appendLogWrites(ctx, kv, []clientv3.Op{clientv3.OpPut(settingsKey, string(value))}, settingsLogEntries(old, next, by)...)
 	})
-	return lookWith(err, "suffrage config show")
+	return addCheckAdvice(err, "suffrage config show")
 }
 
-func settingsWords(old, next map[string]string, by Word) (words []Word) {
+// settingsLogEntries returns one log entry for each setting that was set, changed or unset.
+func settingsLogEntries(old, next map[string]string, by Word) (words []Word) {
 	for _, key := range slices.Sorted(maps.Keys(next)) {
 		if was, had := old[key]; !had || was != next[key] {
 			by.What = "config set " + key + " " + next[key]

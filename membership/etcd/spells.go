@@ -16,15 +16,17 @@ import (
 // ignore it.
 const spellsKey = "/suffrage/spells"
 
-// storedSpells are the spells, each also with all its fields, which a newer version may have added to.
+// storedSpells has each spell twice: decoded, and as raw fields, because a newer version may have added
+// some.
 type storedSpells struct {
 	spells []control.Spell
 	fields []map[string]json.RawMessage
 }
 
-// loadSpells treats a damaged value as empty, so that it stops no round and the next save repairs it.
-func loadSpells(ctx context.Context, kv clientv3.KV) (storedSpells, error) {
-	return get(ctx, kv, spellsKey, "", func(data []byte) (s storedSpells, _ error) {
+// loadStoredSpells reads the spells with their raw fields. A damaged value counts as empty, so that it stops
+// no round and the next save repairs it.
+func loadStoredSpells(ctx context.Context, kv clientv3.KV) (storedSpells, error) {
+	return loadValue(ctx, kv, spellsKey, "", func(data []byte) (s storedSpells, _ error) {
 		if json.Unmarshal(data, &s.spells) != nil || json.Unmarshal(data, &s.fields) != nil ||
 			slices.ContainsFunc(s.spells, func(s control.Spell) bool { return s.From.IsZero() }) {
 			return storedSpells{}, nil
@@ -33,15 +35,16 @@ func loadSpells(ctx context.Context, kv clientv3.KV) (storedSpells, error) {
 	})
 }
 
-// LoadSpells returns the saved spells.
+// LoadSpells returns the saved spells: the periods in the hosts' records that only the controller sees, such
+// as maintenance.
 func LoadSpells(ctx context.Context, kv clientv3.KV) ([]control.Spell, error) {
-	s, err := loadSpells(ctx, kv)
+	s, err := loadStoredSpells(ctx, kv)
 	return s.spells, err
 }
 
 // SaveSpells replaces the spells while l still leads. It keeps their unknown fields.
 func SaveSpells(ctx context.Context, kv clientv3.KV, l Leadership, all []control.Spell) error {
-	old, err := loadSpells(ctx, kv)
+	old, err := loadStoredSpells(ctx, kv)
 	if err != nil {
 		return err
 	}
@@ -59,7 +62,7 @@ func SaveSpells(ctx context.Context, kv clientv3.KV, l Leadership, all []control
 			out[i] = fields
 		}
 	}
-	return save(ctx, kv, l, spellsKey, out)
+	return saveAsLeader(ctx, kv, l, spellsKey, out)
 }
 
 // EndedMaintenance returns the maintenance that the log of the owner's requests shows as ended. A new

@@ -9,65 +9,64 @@ import (
 	"suffrage/membership"
 )
 
-// SetTarget writes the number of voters that the owner wants into the policy,
-// and the request to go there, in one transaction. A controller that reads the request
-// before the policy never sees a request that the policy does not know of. It
-// replaces a request for another number; any other is left alone, and the error
-// is a RequestedError. With ask false there is nowhere to go, and no request
-// stays.
+// SetTarget stores the wanted number of voters in the policy, and a request to reach it, in one transaction.
+// So a controller that reads the request first never finds an older policy.
+//
+// It replaces a request for another number. Any other open request causes a RequestedError. If ask is false,
+// no change of voters is needed, and no request stays.
 func SetTarget(ctx context.Context, kv clientv3.KV, q membership.Request, ask bool) error {
 	n := Said[int]{Value: q.Target, By: q.By, At: q.At, Reason: q.Reason}
-	request := deleteRequest()
+	request := requestDeletes()
 	if ask {
 		if err := q.Validate(); err != nil {
 			return fmt.Errorf("etcd: request: %w", err)
 		}
 		var err error
-		if request, err = putRequest(q); err != nil {
+		if request, err = requestWrites(q); err != nil {
 			return err
 		}
 	}
-	err := compareAndSwap(ctx, kv, nil, []string{policyKey, requestKey}, func(now [][]byte) ([]clientv3.Op, error) {
-		if err := forTarget(now[1]); err != nil {
+	err := compareAndSwap(ctx, kv, nil, []string{policyKey, requestKey}, func(values [][]byte) ([]clientv3.Op, error) {
+		if err := requireNoOtherRequest(values[1]); err != nil {
 			return nil, err
 		}
-		policy, err := withTarget(now[0], n)
+		policy, err := targetWrites(values[0], n)
 		if err != nil {
 			return nil, err
 		}
-		return keep(ctx, kv, append(policy, request...), policyWords(Policy{}, Policy{Target: &n})...)
+		return appendLogWrites(ctx, kv, append(policy, request...), policyLogEntries(Policy{}, Policy{Target: &n})...)
 	})
-	return lookWith(err, "suffrage target")
+	return addCheckAdvice(err, "suffrage target")
 }
 
-// forTarget refuses to replace a request for anything else.
-func forTarget(asked []byte) error {
-	if asked == nil {
+// requireNoOtherRequest returns an error if a request is stored for anything but a number of voters.
+func requireNoOtherRequest(request []byte) error {
+	if request == nil {
 		return nil
 	}
-	there, err := readRequest(asked)
+	stored, err := decodeRequest(request)
 	switch {
 	case err != nil:
 		return fmt.Errorf("etcd: there is a request at %s already, and it cannot be read: %w", requestKey, err)
-	case there.Change() != membership.Resize:
-		return &RequestedError{there}
+	case stored.Change() != membership.Resize:
+		return &RequestedError{stored}
 	}
 	return nil
 }
 
-// withTarget writes the policy with another number. One that cannot be read may say
-// anything, a pause among it, so it is not written over.
-func withTarget(said []byte, n Said[int]) ([]clientv3.Op, error) {
+// targetWrites returns the write of the stored policy with a new target. It refuses to overwrite an
+// unreadable policy, which may contain a pause.
+func targetWrites(stored []byte, n Said[int]) ([]clientv3.Op, error) {
 	var p Policy
-	if said != nil {
+	if stored != nil {
 		var err error
-		if p, err = readPolicy(said); err != nil {
-			return nil, fmt.Errorf("etcd: read %s: %w: %s", policyKey, err, sayAgain)
+		if p, err = decodePolicy(stored); err != nil {
+			return nil, fmt.Errorf("etcd: read %s: %w: %s", policyKey, err, badPolicyAdvice)
 		}
 	}
 	p.Target = &n
 	if err := p.Validate(); err != nil {
 		return nil, fmt.Errorf("etcd: policy: %w", err)
 	}
-	return put(policyKey, policyKey, p)
+	return jsonWrites(policyKey, policyKey, p)
 }

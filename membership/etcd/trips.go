@@ -19,31 +19,30 @@ import (
 	"suffrage/probes"
 )
 
-// Trips reads the round trips that members measure among themselves, from their metrics
-// pages. It is for fleets without agents. The zero value of all but Config and Window is
-// ready. One goroutine uses it at a time.
+// Trips reads the round trips that members measure among themselves, from their metrics pages. It is for
+// fleets without agents. Set Config and Window before use. One goroutine uses it at a time.
 type Trips struct {
 	Config Config
 	// Window is for how long figures count.
 	Window time.Duration
 
-	kept map[string][]counted // by member ID, the oldest first
-	last membership.Trips
-	next time.Time
+	scrapes map[string][]tripScrape // by member ID, the oldest first
+	last    membership.Trips
+	next    time.Time
 }
 
-// counted is a member's page at a moment, by the ID of the other member.
-type counted struct {
+// tripScrape has a member's round-trip histograms at one moment, by the ID of the other member.
+type tripScrape struct {
 	at    time.Time
 	trips map[string]probes.Histogram
 }
 
-// leastTrips is how many figures of a pair are enough to leave out all older ones. A pair
+// minRecentTrips is how many figures of a pair are enough to leave out all older ones. A pair
 // has 20 in five minutes.
-const leastTrips = 8
+const minRecentTrips = 8
 
-// Fill reads every member that responds, and writes into the view what is known. It reads
-// them at most twenty times in a window.
+// Fill writes the round trips between the responding members into the view. It reads their metrics at most
+// twenty times in a window.
 func (t *Trips) Fill(ctx context.Context, v *membership.View) {
 	now := time.Now()
 	if now.Before(t.next) {
@@ -51,28 +50,28 @@ func (t *Trips) Fill(ctx context.Context, v *membership.View) {
 		return
 	}
 	t.next = now.Add(t.Window / 20)
-	got, errs := t.read(ctx, v.Members)
-	kept := map[string][]counted{}
+	got, errs := t.scrapeMembers(ctx, v.Members)
+	scrapes := map[string][]tripScrape{}
 	t.last = membership.Trips{Pairs: []membership.Trip{}, Errors: errs}
 	watched := t.Window
 	for _, id := range slices.Sorted(maps.Keys(got)) {
-		all := t.kept[id]
-		if len(all) > 0 && restarted(got[id], all[len(all)-1].trips) {
+		all := t.scrapes[id]
+		if len(all) > 0 && countersWereReset(got[id], all[len(all)-1].trips) {
 			all = nil
 		}
-		all = append(all, counted{now, got[id]})
+		all = append(all, tripScrape{now, got[id]})
 		for len(all) > 1 && now.Sub(all[1].at) >= t.Window {
 			all = all[1:]
 		}
-		kept[id] = all
+		scrapes[id] = all
 		watched = min(watched, now.Sub(all[0].at))
 		for _, to := range slices.Sorted(maps.Keys(got[id])) {
 			h := got[id][to]
-			if d, ok := h.Since(all[0].trips[to]); ok && d.Count >= leastTrips {
+			if d, ok := h.Since(all[0].trips[to]); ok && d.Count >= minRecentTrips {
 				h = d
 			}
 			if h.Count > 0 {
-				least, most := middle(h)
+				least, most := lowerQuartile(h)
 				t.last.Pairs = append(t.last.Pairs, membership.Trip{From: id, To: to, Least: least, Most: most})
 			}
 		}
@@ -80,12 +79,13 @@ func (t *Trips) Fill(ctx context.Context, v *membership.View) {
 	if len(t.last.Pairs) == 0 {
 		watched = 0
 	}
-	t.kept, t.last.Watched = kept, fitness.Duration(watched)
+	t.scrapes, t.last.Watched = scrapes, fitness.Duration(watched)
 	v.Trips = new(t.last)
 }
 
-// read gives the pages of the members that respond, and why one tells nothing.
-func (t *Trips) read(ctx context.Context, members []membership.Member) (map[string]map[string]probes.Histogram, []string) {
+// scrapeMembers returns the round-trip histograms of the responding members by ID, and an error text for
+// each one that failed.
+func (t *Trips) scrapeMembers(ctx context.Context, members []membership.Member) (map[string]map[string]probes.Histogram, []string) {
 	ctx, cancel := rtt.WithTimeout(ctx, t.Config.Timeout.Std(), 3*(rtt.Connect+rtt.Request)) // a long page, at several URLs
 	defer cancel()
 	var mu sync.Mutex
@@ -96,7 +96,7 @@ func (t *Trips) read(ctx context.Context, members []membership.Member) (map[stri
 			continue
 		}
 		wg.Go(func() {
-			trips, err := t.of(ctx, m)
+			trips, err := t.scrapeMember(ctx, m)
 			mu.Lock()
 			defer mu.Unlock()
 			if err != nil {
@@ -111,8 +111,9 @@ func (t *Trips) read(ctx context.Context, members []membership.Member) (map[stri
 	return got, errs
 }
 
-// of reads one member: at its client URLs, or at the pages that the settings name.
-func (t *Trips) of(ctx context.Context, m membership.Member) (map[string]probes.Histogram, error) {
+// scrapeMember reads one member's round-trip histograms. It tries the pages in the settings, or its client
+// URLs if there are none.
+func (t *Trips) scrapeMember(ctx context.Context, m membership.Member) (map[string]probes.Histogram, error) {
 	pages := t.Config.Metrics
 	if len(pages) == 0 {
 		for _, u := range m.ClientURLs[:min(len(m.ClientURLs), maxURLs)] {
@@ -132,8 +133,8 @@ func (t *Trips) of(ctx context.Context, m membership.Member) (map[string]probes.
 	return nil, cmp.Or(errors.Join(errs...), fmt.Errorf("none of %s is its metrics page; name it in etcd.metrics", strings.Join(pages, ", ")))
 }
 
-// restarted reports whether a member has begun to count again.
-func restarted(now, before map[string]probes.Histogram) bool {
+// countersWereReset reports whether a member's histograms have started again from zero, as after a restart.
+func countersWereReset(now, before map[string]probes.Histogram) bool {
 	for to, h := range before {
 		if n, there := now[to]; there {
 			if _, ok := n.Since(h); !ok {
@@ -144,10 +145,10 @@ func restarted(now, before map[string]probes.Histogram) bool {
 	return false
 }
 
-// middle is the bucket with the middle of the smaller half. That half was measured over a
-// connection that stays open, and takes one round trip. The larger half was measured over a
-// new connection each time, and takes about three (docs/reference/etcd.md#round-trip-metric).
-func middle(h probes.Histogram) (least, most fitness.Figure) {
+// lowerQuartile returns the bounds of the bucket with the median of the faster half. etcd measures that half
+// over an open connection, so it takes one round trip. The slower half uses a new connection each time, and
+// takes about three (docs/reference/etcd.md#round-trip-metric).
+func lowerQuartile(h probes.Histogram) (least, most fitness.Figure) {
 	for _, b := range h.Buckets {
 		if most = fitness.Figure(b.Le); b.Count >= (h.Count+3)/4 {
 			break
@@ -157,11 +158,11 @@ func middle(h probes.Histogram) (least, most fitness.Figure) {
 	return least, most
 }
 
-// hostName is what a mark can be kept for.
-var hostName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$`)
+// validHostName matches the names under which a mark can be stored.
+var validHostName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$`)
 
-// NameHosts gives every member a host of its own name, where no roster names one. A name
-// that two members have, or that is none, is replaced by the member's ID.
+// NameHosts uses each member's name as its host's name, for a fleet without a roster. If the name is invalid
+// or two members share it, it uses the member's ID.
 func NameHosts(v *membership.View) {
 	names := map[string]int{}
 	for _, m := range v.Members {
@@ -170,7 +171,7 @@ func NameHosts(v *membership.View) {
 	for i := range v.Members {
 		m := &v.Members[i]
 		m.ClientHost = ""
-		if m.Host = m.Name; names[m.Name] > 1 || !hostName.MatchString(m.Name) {
+		if m.Host = m.Name; names[m.Name] > 1 || !validHostName.MatchString(m.Name) {
 			m.Host = m.ID
 		}
 	}

@@ -9,12 +9,12 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
-// unknownVersion is what to do about a value that cannot be read.
-const unknownVersion = "if no other version of suffrage needs it, delete the key"
+// badValueAdvice is what to do about a value that cannot be read.
+const badValueAdvice = "if no other version of suffrage needs it, delete the key"
 
-// get gives what one key holds, the zero value where there is none. The error of one
-// that read does not take says what to do about it.
-func get[T any](ctx context.Context, kv clientv3.KV, key, mend string, read func([]byte) (T, error), opts ...clientv3.OpOption) (T, error) {
+// loadValue reads and decodes one key. A missing key gives the zero value. If decode fails, the error ends
+// with advice.
+func loadValue[T any](ctx context.Context, kv clientv3.KV, key, advice string, decode func([]byte) (T, error), opts ...clientv3.OpOption) (T, error) {
 	var zero T
 	g, err := kv.Get(ctx, key, opts...)
 	if err != nil {
@@ -23,16 +23,16 @@ func get[T any](ctx context.Context, kv clientv3.KV, key, mend string, read func
 	if len(g.Kvs) == 0 {
 		return zero, nil
 	}
-	v, err := read(g.Kvs[0].Value)
+	v, err := decode(g.Kvs[0].Value)
 	if err != nil {
-		return zero, fmt.Errorf("etcd: read %s: %w: %s", key, err, mend)
+		return zero, fmt.Errorf("etcd: read %s: %w: %s", key, err, advice)
 	}
 	return v, nil
 }
 
-// save writes one key only while l still leads. A controller that lost the leadership gets
+// saveAsLeader writes one key only while l still leads. A controller that lost the leadership gets
 // ErrLost and writes nothing, even if it was frozen and does not know yet.
-func save(ctx context.Context, kv clientv3.KV, l Leadership, key string, v any) error {
+func saveAsLeader(ctx context.Context, kv clientv3.KV, l Leadership, key string, v any) error {
 	value, err := json.Marshal(v)
 	if err != nil {
 		return fmt.Errorf("etcd: write %s: %w", key, err)

@@ -15,11 +15,11 @@ import (
 
 const (
 	wordsPrefix = "/suffrage/words/"
-	// MaxWords is how many words of the owner are kept; the oldest go.
+	// MaxWords is how many entries the log of the owner's requests keeps.
 	MaxWords = 500
 )
 
-// Word is something that the owner said, kept after a newer word took its place.
+// Word is one entry in the log of the owner's requests.
 type Word struct {
 	At     time.Time `json:"at"`
 	By     string    `json:"by"`
@@ -27,9 +27,9 @@ type Word struct {
 	Reason string    `json:"reason,omitempty"`
 }
 
-// keep adds words to the writes that carry them out, so that none is written without the
-// other. It lets go of the oldest beyond MaxWords.
-func keep(ctx context.Context, kv clientv3.KV, writes []clientv3.Op, words ...Word) ([]clientv3.Op, error) {
+// appendLogWrites adds entries for the log of the owner's requests to writes, so that a change and its entry
+// are committed together. It also adds deletes of the oldest entries beyond MaxWords.
+func appendLogWrites(ctx context.Context, kv clientv3.KV, writes []clientv3.Op, words ...Word) ([]clientv3.Op, error) {
 	if len(words) == 0 {
 		return writes, nil
 	}
@@ -42,7 +42,7 @@ func keep(ctx context.Context, kv clientv3.KV, writes []clientv3.Op, words ...Wo
 		if err != nil {
 			return nil, fmt.Errorf("etcd: write %s: %w", wordsPrefix, err)
 		}
-		// The number tells words of one second apart: the revision grows with each.
+		// The revision and the index keep entries of the same second apart and in order.
 		key := fmt.Sprintf("%s%s-%016x-%02d", wordsPrefix, w.At.UTC().Format("20060102t150405"), kept.Header.Revision, i)
 		writes = append(writes, clientv3.OpPut(key, string(value)))
 	}
@@ -53,10 +53,10 @@ func keep(ctx context.Context, kv clientv3.KV, writes []clientv3.Op, words ...Wo
 	return writes, nil
 }
 
-// Words reads what the owner said, the newest first, at most the given number. Those that
-// cannot be read are an error that names their keys; the others are still given.
-func Words(ctx context.Context, kv clientv3.KV, most int) ([]Word, error) {
-	g, err := kv.Get(ctx, wordsPrefix, clientv3.WithPrefix(), clientv3.WithLimit(int64(min(max(most, 1), MaxWords))), clientv3.WithSort(clientv3.SortByKey, clientv3.SortDescend))
+// Words returns up to limit entries from the log of the owner's requests, the newest first. If some are
+// unreadable, it returns the others and an error that names the keys.
+func Words(ctx context.Context, kv clientv3.KV, limit int) ([]Word, error) {
+	g, err := kv.Get(ctx, wordsPrefix, clientv3.WithPrefix(), clientv3.WithLimit(int64(min(max(limit, 1), MaxWords))), clientv3.WithSort(clientv3.SortByKey, clientv3.SortDescend))
 	if err != nil {
 		return nil, fmt.Errorf("etcd: read %s: %w", wordsPrefix, err)
 	}
@@ -64,7 +64,7 @@ func Words(ctx context.Context, kv clientv3.KV, most int) ([]Word, error) {
 	for _, kv := range g.Kvs {
 		var w Word
 		if err := strict.JSON(kv.Value, maxMark, &w); err != nil {
-			errs = append(errs, fmt.Errorf("etcd: read %s: %w: %s", kv.Key, err, unknownVersion))
+			errs = append(errs, fmt.Errorf("etcd: read %s: %w: %s", kv.Key, err, badValueAdvice))
 			continue
 		}
 		out = append(out, w)
@@ -72,8 +72,8 @@ func Words(ctx context.Context, kv clientv3.KV, most int) ([]Word, error) {
 	return out, errors.Join(errs...)
 }
 
-// markWords are what is new in a host's mark.
-func markWords(host string, old, next membership.Mark) (out []Word) {
+// markLogEntries returns one log entry for each part of a host's mark that was set anew.
+func markLogEntries(host string, old, next membership.Mark) (out []Word) {
 	for _, s := range []struct {
 		old, next *membership.Say
 		yes, no   string
@@ -95,8 +95,8 @@ func markWords(host string, old, next membership.Mark) (out []Word) {
 	return out
 }
 
-// policyWords are what is new in the policy.
-func policyWords(old, next Policy) (out []Word) {
+// policyLogEntries returns one log entry for each part of the policy that was set anew.
+func policyLogEntries(old, next Policy) (out []Word) {
 	if m := next.Mode; m != nil && m != old.Mode {
 		out = append(out, Word{m.At, m.By, "mode " + m.Value, m.Reason})
 	}
@@ -125,9 +125,9 @@ func policyWords(old, next Policy) (out []Word) {
 	return out
 }
 
-// SaveWord stores a word for a change that needed no write of its own.
+// SaveWord adds an entry to the log of the owner's requests, for a change that needed no write of its own.
 func SaveWord(ctx context.Context, kv clientv3.KV, w Word) error {
-	writes, err := keep(ctx, kv, nil, w)
+	writes, err := appendLogWrites(ctx, kv, nil, w)
 	if err == nil {
 		_, err = kv.Txn(ctx).Then(writes...).Commit()
 	}

@@ -12,14 +12,14 @@ import (
 // maxPage bounds a metrics page, in bytes. etcd's has about 150 KiB, K3s's some MiB.
 const maxPage = 8 << 20
 
-// ErrStatus begins what is said of a page that answers with another status than 200.
+// ErrStatus means that a metrics page answered with another HTTP status than 200.
 var ErrStatus = errors.New("it answers")
 
-// serverID is in the page itself: which member it is of, whatever the address.
+// serverID matches the metric that names the page's member, whatever address the page came from.
 var serverID = regexp.MustCompile(`(?m)^etcd_server_id\{server_id="([0-9a-f]{1,16})"\} 1$`)
 
-// Page fetches a member's metrics page once, and the ID of the member where the page tells
-// it. No redirect is followed: it would lead away from the member.
+// Page fetches a member's metrics page. It also returns the member's ID if the page has it. It follows no
+// redirect, which would lead away from the member.
 func (c Config) Page(ctx context.Context, page string) (body []byte, member string, err error) {
 	t, err := c.TLS()
 	if err != nil {

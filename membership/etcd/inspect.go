@@ -14,8 +14,8 @@ import (
 	"suffrage/membership"
 )
 
-// look is one member as it answered.
-type look struct {
+// inspection is the result of asking one member.
+type inspection struct {
 	member    membership.Member
 	url       string
 	alarms    []membership.Alarm
@@ -23,17 +23,18 @@ type look struct {
 	trouble   *Trouble
 }
 
-var errUnreached = errors.New("etcd: it has no client URL")
+var errNoClientURL = errors.New("etcd: it has no client URL")
 
 // checkKey is never written: see writeCheck.
 const checkKey = "/suffrage/check"
 
-// look asks one member for everything.
-func (o *Observer) look(ctx context.Context, t *tls.Config, open connections, m *pb.Member, d *sharedEndpoints, cluster string) look {
-	l := look{member: membership.Member{ID: ID(m.ID), Name: m.Name, Host: o.hostOfMember(m.PeerURLs),
+// inspectMember reads one member's status. For a voter it also reads its own member list, and checks that it
+// reaches a quorum. Failures are part of the result.
+func (o *Observer) inspectMember(ctx context.Context, t *tls.Config, open connections, m *pb.Member, shared *sharedEndpoints, cluster string) inspection {
+	l := inspection{member: membership.Member{ID: ID(m.ID), Name: m.Name, Host: o.hostOfURLs(m.PeerURLs),
 		PeerURLs: m.PeerURLs, ClientURLs: m.ClientURLs, Learner: m.IsLearner}}
-	if !slices.ContainsFunc(m.ClientURLs, func(u string) bool { return o.hostOfMember([]string{u}) == l.member.Host }) {
-		l.member.ClientHost = o.hostOfMember(m.ClientURLs)
+	if !slices.ContainsFunc(m.ClientURLs, func(u string) bool { return o.hostOfURLs([]string{u}) == l.member.Host }) {
+		l.member.ClientHost = o.hostOfURLs(m.ClientURLs)
 	}
 	if !l.member.Started() {
 		l.member.Error = "it was added but has never started"
@@ -42,13 +43,13 @@ func (o *Observer) look(ctx context.Context, t *tls.Config, open connections, m 
 	}
 	ctx, cancel := o.withMemberTimeout(ctx)
 	defer cancel()
-	c, s, err := o.reach(ctx, t, open, m, d)
+	c, s, err := o.connectMember(ctx, t, open, m, shared)
 	if err != nil {
-		return l.failed(err)
+		return l.withFailure(err)
 	}
 	defer c.Close()
 	l.url = c.Endpoint
-	l.status(s)
+	l.recordStatus(s)
 	if got := ID(s.Header.GetClusterId()); got != cluster {
 		l.member.Error = fmt.Sprintf("it belongs to cluster %s, the list to cluster %s", got, cluster)
 		l.trouble = &Trouble{Subject: l.label(), Member: l.member.ID, What: l.member.Error, Next: "stop the member of the wrong cluster before anything else"}
@@ -61,22 +62,22 @@ func (o *Observer) look(ctx context.Context, t *tls.Config, open connections, m 
 		return l
 	}
 	checked := make(chan error, 1)
-	go func() { checked <- o.check(ctx, open, c) }()
-	if err := l.opine(ctx, c); err != nil {
-		return l.failed(err)
+	go func() { checked <- o.checkQuorum(ctx, open, c) }()
+	if err := l.fetchLocalList(ctx, c); err != nil {
+		return l.withFailure(err)
 	}
 	err = <-checked
 	if alarm := alarmOf(err); alarm != pb.AlarmType_NONE {
-		// It answered: what is wrong is the cluster's, and has a name of its own.
-		// Reads tell whether a quorum stands behind it.
+		// The member answered, and the alarm is the whole cluster's problem. A read still
+		// shows whether it reaches a quorum.
 		l.alarms = append(l.alarms, membership.Alarm{Member: l.member.ID, Kind: alarm.String()})
-		t := trouble(l.label(), c.Endpoint, err)
+		t := newTrouble(l.label(), c.Endpoint, err)
 		t.Member = l.member.ID
 		l.trouble = &t
 		err = open.readCheck(ctx, c)
 	}
 	if err != nil {
-		return l.failed(err)
+		return l.withFailure(err)
 	}
 	l.member.Responding = true
 	return l
@@ -93,9 +94,10 @@ func alarmOf(err error) pb.AlarmType {
 	return pb.AlarmType_NONE
 }
 
-func (l look) label() string { return l.member.Label() }
+func (l inspection) label() string { return l.member.Label() }
 
-func (l look) failed(err error) look {
+// withFailure returns the inspection with an explanation of why the member does not respond.
+func (l inspection) withFailure(err error) inspection {
 	endpoint := strings.Join(l.member.ClientURLs, ",")
 	if call := (*CallError)(nil); errors.As(err, &call) {
 		endpoint = call.Endpoint
@@ -109,27 +111,30 @@ func (l look) failed(err error) look {
 	return l
 }
 
-func openStatus(ctx context.Context, t *tls.Config, url string) (*Conn, *pb.StatusResponse, error) {
+// dialStatus connects to a URL, and reads the status of whichever member answers. The caller closes the
+// connection.
+func dialStatus(ctx context.Context, t *tls.Config, url string) (*Conn, *pb.StatusResponse, error) {
 	c, err := Dial(url, t)
 	if err != nil {
 		return nil, nil, err
 	}
 	s, err := c.maintenance().Status(ctx, &pb.StatusRequest{})
 	if err != nil {
-		err = c.fail("status", err)
+		err = c.wrapError("status", err)
 		c.Close()
 		return nil, nil, err
 	}
 	return c, s, nil
 }
 
-// statusOf is openStatus of one member, and fails where another one answers.
-func statusOf(ctx context.Context, t *tls.Config, url string, id uint64) (*Conn, *pb.StatusResponse, error) {
+// dialMemberStatus connects to a URL, and reads the status of the member with this ID. It fails if another
+// member answers. The caller closes the connection.
+func dialMemberStatus(ctx context.Context, t *tls.Config, url string, id uint64) (*Conn, *pb.StatusResponse, error) {
 	c, err := Dial(url, t)
 	if err != nil {
 		return nil, nil, err
 	}
-	s, err := c.statusOf(ctx, id)
+	s, err := c.fetchStatus(ctx, id)
 	if err != nil {
 		c.Close()
 		return nil, nil, err
@@ -137,11 +142,11 @@ func statusOf(ctx context.Context, t *tls.Config, url string, id uint64) (*Conn,
 	return c, s, nil
 }
 
-// statusOf fails if another member answers.
-func (c *Conn) statusOf(ctx context.Context, id uint64) (*pb.StatusResponse, error) {
+// fetchStatus reads the status of the member with this ID. It fails if another member answers.
+func (c *Conn) fetchStatus(ctx context.Context, id uint64) (*pb.StatusResponse, error) {
 	s, err := c.maintenance().Status(ctx, &pb.StatusRequest{})
 	if err != nil {
-		return nil, c.fail("status", err)
+		return nil, c.wrapError("status", err)
 	}
 	if got := s.Header.GetMemberId(); got != id {
 		return nil, fmt.Errorf("member %s answers at %s, not %s: its client URL leads to the wrong process", ID(got), c.Endpoint, ID(id))
@@ -149,7 +154,8 @@ func (c *Conn) statusOf(ctx context.Context, id uint64) (*pb.StatusResponse, err
 	return s, nil
 }
 
-func (l *look) status(s *pb.StatusResponse) {
+// recordStatus copies leader, Raft position, version, sizes and alarms from a member's status.
+func (l *inspection) recordStatus(s *pb.StatusResponse) {
 	m := &l.member
 	if s.Leader != 0 {
 		m.Leader = ID(s.Leader)
@@ -157,7 +163,7 @@ func (l *look) status(s *pb.StatusResponse) {
 	m.RaftTerm, m.RaftIndex, m.AppliedIndex = s.RaftTerm, s.RaftIndex, s.RaftAppliedIndex
 	m.Version, m.DBSize, m.DBInUse, m.Quota = s.Version, s.DbSize, s.DbSizeInUse, s.DbSizeQuota
 	for _, e := range s.Errors {
-		if a, ok := alarmIn(e); ok {
+		if a, ok := parseAlarm(e); ok {
 			l.alarms = append(l.alarms, a)
 		} else {
 			m.StatusErrors = append(m.StatusErrors, e)
@@ -166,20 +172,22 @@ func (l *look) status(s *pb.StatusResponse) {
 	l.downgrade = s.DowngradeInfo // 3.6 and later
 }
 
-// opine reads the member list that this member has in its own store.
-func (l *look) opine(ctx context.Context, c *Conn) error {
+// fetchLocalList reads the member list that this member has in its own store.
+func (l *inspection) fetchLocalList(ctx context.Context, c *Conn) error {
 	r, err := c.cluster().MemberList(ctx, &pb.MemberListRequest{})
 	if err != nil {
-		return c.fail("member list", err)
+		return c.wrapError("member list", err)
 	}
 	if len(r.Members) > maxMembers {
 		return fmt.Errorf("etcd: %s lists %d members; at most %d are expected", c.Endpoint, len(r.Members), maxMembers)
 	}
-	l.member.Opinion = opinion(r.Members)
+	l.member.Opinion = summarizeMembers(r.Members)
 	return nil
 }
 
-func (o *Observer) check(ctx context.Context, open connections, c *Conn) error {
+// checkQuorum checks that a voter reaches a quorum: by a read if the Observer is read-only, and otherwise by
+// a write.
+func (o *Observer) checkQuorum(ctx context.Context, open connections, c *Conn) error {
 	if o.readOnly {
 		return open.readCheck(ctx, c)
 	}
@@ -194,7 +202,7 @@ func readCheck(ctx context.Context, c *Conn) error {
 	if err != nil && isAuthRefusal(err) {
 		return nil
 	}
-	return c.fail("read through a quorum", err)
+	return c.wrapError("read through a quorum", err)
 }
 
 // writeCheck sends a transaction whose comparison is false by construction (no
@@ -214,7 +222,7 @@ func writeCheck(ctx context.Context, c *Conn) error {
 	put := &pb.RequestOp{Request: &pb.RequestOp_RequestPut{RequestPut: &pb.PutRequest{Key: key}}}
 	r, err := c.kv().Txn(ctx, &pb.TxnRequest{Compare: []*pb.Compare{never}, Success: []*pb.RequestOp{put}})
 	if err != nil {
-		return c.fail("write check", err)
+		return c.wrapError("write check", err)
 	}
 	if r.Succeeded {
 		return fmt.Errorf("etcd: write check of %s: a comparison that is never true was true; this is not etcd", c.Endpoint)
