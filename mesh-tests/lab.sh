@@ -37,9 +37,9 @@ edit() {
 }
 
 agent=$PWD/internal/agent
-edit "$agent/equip.go" 's/^(func \(a \*Agent\) )(equip\()/\1real\u\2/'
-edit "$agent/agent.go" 's/^(func \(d \*due\) )(is\()/\1real\u\2/'
-edit "$agent/store.go" 's/^(func \(r \*store\) )((sampleAt|bound|tick|report)\()/\1real\u\2/'
+edit "$agent/probes.go" 's/^(func \(a \*Agent\) )(setUpProbes\()/\1real\u\2/'
+edit "$agent/agent.go" 's/^(func \(d \*dueTime\) )(advanceIfDue\()/\1real\u\2/'
+edit "$agent/store.go" 's/^(func \(r \*store\) )((addSampleAt|addBound|recordTick|report)\()/\1real\u\2/'
 replace "$agent/lab_script.go" "$added/agent.go"
 
 if [ "${1:-}" != --no-clock ]; then

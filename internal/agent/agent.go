@@ -26,7 +26,7 @@ import (
 	"suffrage/probes"
 )
 
-// Options are what New makes an Agent of.
+// Options are the settings and dependencies of an Agent.
 type Options struct {
 	Config Config
 	// Host is this host's name in the roster; Key is its key.
@@ -55,18 +55,17 @@ type Options struct {
 	// went. Nil: the owner has no programs here.
 	Run func(ctx context.Context, downtime string) error
 	Ran func(ctx context.Context, program string) (membership.Ran, error)
-	// Standing tells what this host has of any cluster, whether or not the agent controls the
-	// server. If it is nil, requests for it get an error.
+	// Standing reports whether this host has data of any cluster, even if the agent does not control the server.
+	// If it is nil, requests for it get an error.
 	Standing func() (host.Standing, error)
-	// Lacks says what this host lacks to become a voter, as far as only the host itself can see
-	// that. It gives nothing if the host is prepared. It has to end with the context. Nil:
-	// nobody looks.
+	// Lacks lists what this host lacks to become a voter, as far as only the host itself can see that. It
+	// returns nothing if the host is prepared. It has to end with the context. If it is nil, the agent does not
+	// check.
 	Lacks func(context.Context) []string
 	// K3s gives the version of K3s that this host's server would run. Nil: the server is not
 	// K3s's.
 	K3s func(context.Context) (string, error)
-	// K3sStarted tells when the K3s started that runs on this host. The time is zero if none does.
-	// It is there if K3s is.
+	// K3sStarted returns when the running K3s started, or zero if none runs. It must be set if K3s is.
 	K3sStarted func(context.Context) (time.Time, error)
 	// K3sSettings reads the settings of K3s's server. It may be nil. The agent reports only
 	// what is not secret.
@@ -113,41 +112,41 @@ type Agent struct {
 	file     *recordFile
 	schedule *schedule
 	roster   *identity.Followed
-	removed  context.CancelCauseFunc // ends Run with the reason
+	stop     context.CancelCauseFunc // ends Run with the reason
 	paths    seenPaths               // only its worker uses this
 
 	wal       *probes.WAL
 	commit    *probes.Commit
 	stability *probes.Stability
-	member    *member
-	orders    *orders
+	member    *memberWatcher
+	orders    *orderRunner
 	calls     callCounts
-	newList   chan struct{} // a list was taken
+	newList   chan struct{} // signals that a newer host list was stored
 	// stuckAt is the number of the list that this host had when it could not verify a newer one, or 0.
-	stuckAt  atomic.Uint64
-	renewing sync.Mutex
-	looking  sync.Mutex // held while the server's state is read and reported
+	stuckAt       atomic.Uint64
+	renewing      sync.Mutex
+	readingServer sync.Mutex // held while the server's state is read and reported
 
 	// These belong to the schedule's goroutine.
-	disks   [2]*worker // wal_fsync, commit
-	steady  []*worker  // every round
-	now     []*worker  // facts, every ten periods
-	scrape  *worker
-	look    *worker // reads the roster
-	serving *worker // reads the state of the etcd server; nil without one
-	met     *identity.Roster
-	peers   map[string]*peer
+	disks        [2]*worker // wal_fsync, commit
+	roundWorkers []*worker  // every round
+	factWorkers  []*worker  // facts, every ten periods
+	scrapeWorker *worker
+	rosterWorker *worker // reads the roster
+	serverWorker *worker // reads the state of the etcd server; nil without one
+	pingedRoster *identity.Roster
+	peers        map[string]*peer
 	// When the work is due next that is not done in every round.
-	dueFacts, duePage, dueRoster, dueServer due
+	dueFacts, dueScrape, dueRoster, dueServer dueTime
 
-	api, pages net.Listener
+	api, metrics net.Listener
 }
 
 const (
-	factsEvery  = 30 * time.Second // at most
-	factsLeast  = time.Second
-	rosterEvery = 3 * time.Second
-	serverEvery = 200 * time.Millisecond // or once a round, if rounds are longer
+	factsEvery       = 30 * time.Second // at most
+	minFactsInterval = time.Second
+	rosterEvery      = 3 * time.Second
+	serverEvery      = 200 * time.Millisecond // or once a round, if rounds are longer
 )
 
 // New reads the roster, makes the directory of the disk probes, and opens both ports. Call Run
@@ -181,8 +180,8 @@ func New(o Options) (*Agent, error) {
 	}
 	a.file = newRecordFile(o, a.store)
 	a.file.load()
-	a.equip()
-	a.orders = &orders{server: o.Server, reboot: o.Reboot, program: o.Run, instance: a.instance, now: bootClock(), log: o.Log, excuse: a.excuseOrder, after: a.afterOrder}
+	a.setUpProbes()
+	a.orders = &orderRunner{server: o.Server, reboot: o.Reboot, program: o.Run, instance: a.instance, now: bootClock(), log: o.Log, excuse: a.excuseOrder, afterOrder: a.refreshServerFacts}
 	o.Registry.MustRegister(collector{a.store})
 	if err := a.listen(); err != nil {
 		return nil, err
@@ -190,12 +189,13 @@ func New(o Options) (*Agent, error) {
 	return a, nil
 }
 
+// listen opens the port of the API and that of the metrics.
 func (a *Agent) listen() (err error) {
 	at := cmp.Or(a.o.Config.Listen, a.self().AddrPort().String())
 	if a.api, err = net.Listen("tcp", at); err != nil {
 		return fmt.Errorf("agent: listen on %s: %w: is another agent running, and is the mesh up (agent.listen, and this host's entry in %s)?", at, err, a.o.Roster.Path())
 	}
-	if a.pages, err = net.Listen("tcp", a.o.Config.Metrics); err != nil {
+	if a.metrics, err = net.Listen("tcp", a.o.Config.Metrics); err != nil {
 		a.api.Close()
 		return fmt.Errorf("agent: listen on %s: %w: is another agent running (agent.metrics)?", a.o.Config.Metrics, err)
 	}
@@ -205,35 +205,35 @@ func (a *Agent) listen() (err error) {
 // Run measures and serves until the context ends or serving fails. Then it waits two seconds
 // for the probes, and five for the record. It leaves a disk run that still hangs behind.
 func (a *Agent) Run(ctx context.Context) error {
-	a.log.Info("agent started", "listen", a.api.Addr().String(), "metrics", a.pages.Addr().String(), "period", a.o.Config.Period.String(), "hosts", a.roster.Load().Len())
+	a.log.Info("agent started", "listen", a.api.Addr().String(), "metrics", a.metrics.Addr().String(), "period", a.o.Config.Period.String(), "hosts", a.roster.Load().Len())
 	a.schedule.begin = time.Now()
-	ctx, a.removed = context.WithCancelCause(ctx)
-	defer a.removed(nil)
-	fleet := ctx
+	ctx, a.stop = context.WithCancelCause(ctx)
+	defer a.stop(nil)
+	runCtx := ctx
 	group, ctx := errgroup.WithContext(ctx)
-	workers := a.work(ctx)
+	workersDone := a.startWorkers(ctx)
 	saved := make(chan struct{})
-	go func() { a.file.run(ctx); close(saved) }()
-	ordersEnd := a.orders.open(ctx)
+	go func() { a.file.keepSaving(ctx); close(saved) }()
+	waitForOrders := a.orders.acceptOrders(ctx)
 	group.Go(func() error { return a.serveAPI(ctx) })
-	group.Go(func() error { return a.servePages(ctx) })
-	group.Go(func() error { a.spread(ctx); return nil })
+	group.Go(func() error { return a.serveMetrics(ctx) })
+	group.Go(func() error { a.pollLists(ctx); return nil })
 	group.Go(func() error {
 		a.schedule.run(ctx, func(n int64, late time.Duration) { a.tick(ctx, n, late) })
 		for _, p := range a.peers {
-			p.leave()
+			p.stopPinging()
 		}
 		return nil
 	})
 	err := group.Wait()
-	if why := context.Cause(fleet); errors.Is(why, identity.ErrRemoved) {
+	if why := context.Cause(runCtx); errors.Is(why, identity.ErrRemoved) {
 		err = errors.Join(why, err)
 	}
-	ordersEnd()
+	waitForOrders()
 	a.member.client.CloseIdleConnections()
-	saveTimeout := time.After(saveTime)
+	saveTimeout := time.After(lastSaveTimeout)
 	select {
-	case <-workers:
+	case <-workersDone:
 		err = errors.Join(err, a.wal.Close(), a.commit.Close())
 	case <-time.After(2 * time.Second):
 		err = errors.Join(err, errors.New("agent: a probe still hangs at the end: see the kernel's log for the disk or daemon that does not answer"))
@@ -247,13 +247,13 @@ func (a *Agent) Run(ctx context.Context) error {
 	return err
 }
 
-// work starts every worker, and closes the channel when all have ended.
-func (a *Agent) work(ctx context.Context) <-chan struct{} {
+// startWorkers starts every worker, and closes the channel when all have ended.
+func (a *Agent) startWorkers(ctx context.Context) <-chan struct{} {
 	var wg sync.WaitGroup
-	for _, w := range a.workers() {
+	for _, w := range a.allWorkers() {
 		wg.Go(func() {
-			w.loop(ctx, func(took time.Duration, err error) {
-				if a.store.ran(w.probe, took, err) {
+			w.runOnRequest(ctx, func(took time.Duration, err error) {
+				if a.store.recordRun(w.probe, took, err) {
 					a.logProbe(w.probe.Name, err)
 				}
 			})
@@ -264,14 +264,16 @@ func (a *Agent) work(ctx context.Context) <-chan struct{} {
 	return done
 }
 
-func (a *Agent) workers() []*worker {
-	out := append(append(append([]*worker{a.scrape, a.look}, a.disks[:]...), a.steady...), a.now...)
-	if a.serving != nil {
-		out = append(out, a.serving)
+// allWorkers returns the workers of all probes.
+func (a *Agent) allWorkers() []*worker {
+	out := append(append(append([]*worker{a.scrapeWorker, a.rosterWorker}, a.disks[:]...), a.roundWorkers...), a.factWorkers...)
+	if a.serverWorker != nil {
+		out = append(out, a.serverWorker)
 	}
 	return out
 }
 
+// logProbe logs that a probe has started to fail, or works again.
 func (a *Agent) logProbe(name string, err error) {
 	if err != nil {
 		a.log.Warn("probe fails", "probe", name, "err", err)
@@ -280,51 +282,53 @@ func (a *Agent) logProbe(name string, err error) {
 	a.log.Info("probe works again", "probe", name)
 }
 
-// tick is one slot of a round.
+// tick starts the probes of one slot of a round: the pings, one of the two disk probes, or all others that
+// are due.
 func (a *Agent) tick(ctx context.Context, n int64, late time.Duration) {
-	a.store.tick(late, a.o.Config.Period.Std())
+	a.store.recordTick(late, a.o.Config.Period.Std())
 	switch n % slots {
 	case 0:
-		a.meet(ctx)
+		a.syncPeers(ctx)
 		for _, p := range a.peers {
 			p.pinger.Send(late)
 		}
 	case 1, 2:
-		a.ask(late, a.disks[n%slots-1])
+		a.triggerWorkers(late, a.disks[n%slots-1])
 	case 3:
-		a.ask(late, a.steady...)
+		a.triggerWorkers(late, a.roundWorkers...)
 		now, period := time.Now(), a.o.Config.Period.Std()
-		if a.serving != nil && a.dueServer.is(now, serverEvery) {
-			a.ask(late, a.serving)
+		if a.serverWorker != nil && a.dueServer.advanceIfDue(now, serverEvery) {
+			a.triggerWorkers(late, a.serverWorker)
 		}
-		if a.dueFacts.is(now, max(min(factsEvery, 10*period), factsLeast)) {
-			a.ask(late, a.now...)
+		if a.dueFacts.advanceIfDue(now, max(min(factsEvery, 10*period), minFactsInterval)) {
+			a.triggerWorkers(late, a.factWorkers...)
 		}
-		if a.duePage.is(now, max(fitness.BoundEvery*period, scrapeLeast)) {
-			a.ask(late, a.scrape)
+		if a.dueScrape.advanceIfDue(now, max(fitness.BoundEvery*period, minScrapeInterval)) {
+			a.triggerWorkers(late, a.scrapeWorker)
 		}
-		if a.dueRoster.is(now, min(rosterEvery, 10*period)) {
-			a.ask(late, a.look)
+		if a.dueRoster.advanceIfDue(now, min(rosterEvery, 10*period)) {
+			a.triggerWorkers(late, a.rosterWorker)
 		}
 	}
 }
 
-// due is when something has to be done next.
-type due time.Time
+// dueTime is when something has to be done next.
+type dueTime time.Time
 
-// is reports whether that time has come. If so, it sets the next one.
-func (d *due) is(now time.Time, every time.Duration) bool {
+// advanceIfDue reports whether the time has come. If so, it sets the next one.
+func (d *dueTime) advanceIfDue(now time.Time, every time.Duration) bool {
 	if now.Before(time.Time(*d)) {
 		return false
 	}
-	*d = due(now.Add(every))
+	*d = dueTime(now.Add(every))
 	return true
 }
 
-func (a *Agent) ask(late time.Duration, workers ...*worker) {
+// triggerWorkers starts a run of each idle worker. It records and logs those whose last run hangs.
+func (a *Agent) triggerWorkers(late time.Duration, workers ...*worker) {
 	for _, w := range workers {
-		if hung, sofar := w.tick(late); hung {
-			if text := hangs(sofar); a.store.hangs(w.probe, sofar, text) {
+		if hung, sofar := w.trigger(late); hung {
+			if text := describeHang(sofar); a.store.recordHang(w.probe, sofar, text) {
 				a.logProbe(w.probe.Name, errors.New(text))
 			}
 		}
@@ -340,14 +344,14 @@ func (a *Agent) self() identity.RosterHost {
 // peerAddresses are the mesh addresses of the other hosts.
 func (a *Agent) peerAddresses() map[string]netip.Addr {
 	out := map[string]netip.Addr{}
-	for _, h := range a.others() {
+	for _, h := range a.peerHosts() {
 		out[h.Name] = h.Address
 	}
 	return out
 }
 
-// others are the hosts that this one pings.
-func (a *Agent) others() []identity.RosterHost {
+// peerHosts returns the other hosts that this one pings, at most MaxPeers.
+func (a *Agent) peerHosts() []identity.RosterHost {
 	others := slices.DeleteFunc(slices.Clone(a.roster.Load().Hosts()), func(h identity.RosterHost) bool { return h.Name == a.o.Host })
 	return others[:min(len(others), MaxPeers)]
 }
@@ -377,8 +381,9 @@ func (a *Agent) Report(after uint64) fitness.Report {
 	return r
 }
 
-// metricsClient reads the member's page on this host: no proxy, no redirects.
-func metricsClient() *http.Client {
+// newMetricsClient returns the client for the local member's metrics page. It uses no proxy and follows no
+// redirect.
+func newMetricsClient() *http.Client {
 	return &http.Client{
 		Transport: &http.Transport{
 			DialContext:            (&net.Dialer{}).DialContext,

@@ -248,7 +248,7 @@ func TestBrokenDiskIsNeverFine(t *testing.T) {
 
 func get(t *testing.T, a *running, path string) string {
 	t.Helper()
-	resp, err := http.Get("http://" + a.pages.Addr().String() + path)
+	resp, err := http.Get("http://" + a.metrics.Addr().String() + path)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -333,7 +333,7 @@ func TestHangingProbeDoesNotHoldTheAgent(t *testing.T) {
 		t.Fatal(err)
 	}
 	freed := make(chan bool)
-	a.disks[0] = a.disk("wal_fsync", a.store.ring(fitness.WALFsync, ""), func() (time.Duration, error) { <-freed; return 0, nil })
+	a.disks[0] = a.newDiskWorker("wal_fsync", a.store.addRing(fitness.WALFsync, ""), func() (time.Duration, error) { <-freed; return 0, nil })
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
 	go func() { ended <- a.Run(ctx) }()

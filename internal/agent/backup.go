@@ -24,6 +24,7 @@ type Backups interface {
 	Serve(w http.ResponseWriter, req *http.Request, from string)
 }
 
+// serveBackups passes a request below BackupPath to Options.Backups, if it comes from a host of the roster.
 func (a *Agent) serveBackups(w http.ResponseWriter, req *http.Request) {
 	switch from, err := identity.PeerName(*req.TLS, a.roster.Load()); {
 	case err != nil:
@@ -42,7 +43,7 @@ func (c *Client) Backups(ctx context.Context, name, method, path string, body io
 	if !ok {
 		return nil, fmt.Errorf("the fleet has no host %.80q", name)
 	}
-	u := url.URL{Scheme: "https", Host: target(h), Path: BackupPath + path}
+	u := url.URL{Scheme: "https", Host: connectionName(h), Path: BackupPath + path}
 	req, err := http.NewRequestWithContext(ctx, method, u.String(), body)
 	if err != nil {
 		return nil, err
@@ -50,7 +51,7 @@ func (c *Client) Backups(ctx context.Context, name, method, path string, body io
 	req.ContentLength = size
 	resp, err := c.transport.RoundTrip(req)
 	if err != nil {
-		return nil, c.explain(ctx, err, h)
+		return nil, c.explainError(ctx, err, h)
 	}
 	if resp.StatusCode/100 == 2 || resp.StatusCode == http.StatusGone {
 		return resp, nil
@@ -63,5 +64,5 @@ func (c *Client) Backups(ctx context.Context, name, method, path string, body io
 	return nil, &CallError{clip(string(bytes.TrimSpace(why)))}
 }
 
-// ErrNoBackups is the answer of an agent from before backups.
+// ErrNoBackups means that an agent is too old for backups.
 var ErrNoBackups = &CallError{"its agent knows no backups: upgrade Suffrage there"}

@@ -45,7 +45,7 @@ func (a *Agent) serveK3sBundle(w http.ResponseWriter, req *http.Request) {
 		return
 	}
 	a.log.Info("sending K3s's settings", "to", caller, "op", op.ID, "keys", len(b.Items))
-	a.write(w, b)
+	a.writeJSON(w, b)
 }
 
 // K3sBundle gets the settings of a K3s server for the operation that gives this host a vote. It ends
@@ -55,15 +55,16 @@ func (c *Client) K3sBundle(ctx context.Context, name, operation string) (host.Bu
 	if !ok {
 		return host.Bundle{}, fmt.Errorf("agent: get K3s's settings from %s: the roster has no host of that name", name)
 	}
-	b, err := c.k3sBundle(ctx, h, operation)
+	b, err := c.fetchK3sBundle(ctx, h, operation)
 	if err != nil {
-		return b, fmt.Errorf("agent: get K3s's settings from host %s at %s: %w", h.Name, h.AddrPort(), c.explain(ctx, err, h))
+		return b, fmt.Errorf("agent: get K3s's settings from host %s at %s: %w", h.Name, h.AddrPort(), c.explainError(ctx, err, h))
 	}
 	return b, nil
 }
 
-func (c *Client) k3sBundle(ctx context.Context, h identity.RosterHost, operation string) (host.Bundle, error) {
-	body, err := c.open(ctx, h, http.MethodGet, "/v1/k3s-settings", url.Values{"operation": {operation}}, nil)
+// fetchK3sBundle requests and decodes the settings of a host's K3s server.
+func (c *Client) fetchK3sBundle(ctx context.Context, h identity.RosterHost, operation string) (host.Bundle, error) {
+	body, err := c.sendRequest(ctx, h, http.MethodGet, "/v1/k3s-settings", url.Values{"operation": {operation}}, nil)
 	if err != nil {
 		return host.Bundle{}, err
 	}

@@ -25,28 +25,28 @@ import (
 // with full series and a full record, and less than 9 MiB.
 const maxReport = 12 << 20
 
-// dialTime limits a new connection. Go's transport goes on dialling after its request has ended. Without a limit,
+// dialTimeout limits a new connection. Go's transport goes on dialling after its request has ended. Without a limit,
 // each poll of a frozen agent would leave one more connection in its handshake.
-const dialTime = 30 * time.Second
+const dialTimeout = 30 * time.Second
 
 // Client gets reports from agents. It keeps one HTTP/2 connection to each host open. Several
 // goroutines may use it, and a call to one host waits for no other.
 type Client struct {
-	key       *identity.Key
-	roster    func() *identity.Roster
-	transport *http.Transport
-	dialTime  time.Duration
+	key         *identity.Key
+	roster      func() *identity.Roster
+	transport   *http.Transport
+	dialTimeout time.Duration
 }
 
 // NewClient makes a client that uses the key. It asks roster for the hosts at each call. Close
 // it when done.
 func NewClient(key *identity.Key, roster func() *identity.Roster) *Client {
-	c := &Client{key: key, roster: roster, dialTime: dialTime}
+	c := &Client{key: key, roster: roster, dialTimeout: dialTimeout}
 	c.transport = &http.Transport{
 		DialTLSContext:         c.dial,
 		Protocols:              new(http.Protocols),
 		HTTP2:                  &http.HTTP2Config{SendPingTimeout: 5 * time.Second, PingTimeout: 5 * time.Second},
-		DisableCompression:     true, // pull unpacks reports itself, within maxReport
+		DisableCompression:     true, // fetchReport unpacks reports itself, within maxReport
 		IdleConnTimeout:        5 * time.Minute,
 		MaxResponseHeaderBytes: maxHeader,
 	}
@@ -69,9 +69,9 @@ func (c *Client) Pull(ctx context.Context, host string, after uint64) (fitness.R
 	if !ok {
 		return fitness.Report{}, fmt.Errorf("agent: pull report of %s: the roster has no host of that name", host)
 	}
-	r, err := c.pull(ctx, h, after)
+	r, err := c.fetchReport(ctx, h, after)
 	if err != nil {
-		return fitness.Report{}, pullError{h, c.explain(ctx, err, h)}
+		return fitness.Report{}, pullError{h, c.explainError(ctx, err, h)}
 	}
 	if err := reportcheck.Validate(&r, h.Name, roster, after); err != nil {
 		return fitness.Report{}, pullError{h, err}
@@ -102,8 +102,10 @@ func (e pullError) Cause() string {
 	return e.err.Error()
 }
 
-func (c *Client) pull(ctx context.Context, h identity.RosterHost, after uint64) (r fitness.Report, err error) {
-	u := url.URL{Scheme: "https", Host: target(h), Path: "/v1/report", RawQuery: query(after)}
+// fetchReport requests, unpacks and decodes a host's report, within maxReport bytes. The caller validates
+// it.
+func (c *Client) fetchReport(ctx context.Context, h identity.RosterHost, after uint64) (r fitness.Report, err error) {
+	u := url.URL{Scheme: "https", Host: connectionName(h), Path: "/v1/report", RawQuery: reportQuery(after)}
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, u.String(), nil)
 	if err != nil {
 		return r, err
@@ -155,21 +157,21 @@ func (p progressReader) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// target is a name for a host with its key and port. If one of these changes, the transport
-// makes a new connection. Nothing listens to this name: dial finds the address.
-func target(h identity.RosterHost) string {
+// connectionName returns a URL's host part made of a host's name, key and port. If one of these changes, the
+// transport makes a new connection. The name does not resolve: dial looks up the address.
+func connectionName(h identity.RosterHost) string {
 	key := strings.NewReplacer("+", "-", "/", "_", "=", "").Replace(strings.TrimPrefix(h.Fingerprint.String(), "SHA256:"))
 	return fmt.Sprintf("%s.%s:%d", h.Name, key, h.Port)
 }
 
-// dial connects to the host that target named.
+// dial connects to the host behind a connectionName, and checks its key and that it speaks HTTP/2.
 func (c *Client) dial(ctx context.Context, _, addr string) (net.Conn, error) {
 	name := addr[:max(0, strings.LastIndex(addr, "."))] // the name may have dots, the key has none
 	h, ok := c.roster().ByName(name)
-	if !ok || target(h) != addr {
+	if !ok || connectionName(h) != addr {
 		return nil, errors.New("the roster changed meanwhile: try again")
 	}
-	ctx, cancel := context.WithTimeout(ctx, c.dialTime)
+	ctx, cancel := context.WithTimeout(ctx, c.dialTimeout)
 	defer cancel()
 	raw, err := rtt.Dial(ctx, h.AddrPort().String())
 	if err != nil {
@@ -187,9 +189,10 @@ func (c *Client) dial(ctx context.Context, _, addr string) (net.Conn, error) {
 	return conn, nil
 }
 
-// firstRead makes a new connection and gives the error of its first read.
-func (c *Client) firstRead(ctx context.Context, h identity.RosterHost) error {
-	conn, err := c.dial(ctx, "tcp", target(h))
+// readTLSAlert makes a new connection and returns the error of its first read. That shows whether the host
+// refuses our key.
+func (c *Client) readTLSAlert(ctx context.Context, h identity.RosterHost) error {
+	conn, err := c.dial(ctx, "tcp", connectionName(h))
 	if err != nil {
 		return err
 	}
@@ -200,13 +203,13 @@ func (c *Client) firstRead(ctx context.Context, h identity.RosterHost) error {
 	return err
 }
 
-// explain adds the next step to an error that does not say it.
-func (c *Client) explain(ctx context.Context, err error, h identity.RosterHost) error {
+// explainError adds the next step to an error that does not say it.
+func (c *Client) explainError(ctx context.Context, err error, h identity.RosterHost) error {
 	if strings.Contains(err.Error(), "client conn could not be established") || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE) {
 		// In TLS 1.3 a host refuses a key only after the handshake. If its alert is faster than
 		// the request, HTTP/2 hides it. If it is slower, the request finds a closed connection.
 		// A read shows the alert itself.
-		if found := c.firstRead(ctx, h); found != nil {
+		if found := c.readTLSAlert(ctx, h); found != nil {
 			err = found
 		}
 	}

@@ -29,7 +29,7 @@ func TestClientGivesUpAHandshakeThatOutlastsItsRequest(t *testing.T) {
 	}
 	c := NewClient(key, func() *identity.Roster { return roster })
 	defer c.Close()
-	c.dialTime = time.Second
+	c.dialTimeout = time.Second
 
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()

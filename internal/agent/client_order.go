@@ -40,8 +40,8 @@ func (c *Client) Order(ctx context.Context, name string, o host.Order) error {
 		return fmt.Errorf("agent: order to host %s at %s: %s: %w", h.Name, h.AddrPort(), o, err)
 	}
 	var last orderState
-	if err := c.talk(ctx, h, http.MethodGet, "/v1/order", url.Values{}, nil, &last); err != nil {
-		return fail(c.explain(ctx, err, h))
+	if err := c.requestJSON(ctx, h, http.MethodGet, "/v1/order", url.Values{}, nil, &last); err != nil {
+		return fail(c.explainError(ctx, err, h))
 	}
 	body, err := json.Marshal(o)
 	if err != nil {
@@ -53,11 +53,11 @@ func (c *Client) Order(ctx context.Context, name string, o host.Order) error {
 		query.Set("within", time.Until(o.Deadline).Truncate(time.Millisecond).String())
 	}
 	var r host.Result
-	if err := c.talk(ctx, h, http.MethodPost, "/v1/order", query, body, &r); err != nil {
+	if err := c.requestJSON(ctx, h, http.MethodPost, "/v1/order", query, body, &r); err != nil {
 		if status, ok := errors.AsType[*statusError](err); ok {
 			return fail(status)
 		}
-		return fail(fmt.Errorf("%w: %w", ErrUnknown, c.explain(ctx, err, h)))
+		return fail(fmt.Errorf("%w: %w", ErrUnknown, c.explainError(ctx, err, h)))
 	}
 	switch r.Outcome {
 	case host.Done:
@@ -79,9 +79,9 @@ type statusError struct {
 
 func (e *statusError) Error() string { return fmt.Sprintf("it answers %d: %s", e.code, e.text) }
 
-// talk sends one small request and reads the answer.
-func (c *Client) talk(ctx context.Context, h identity.RosterHost, method, path string, q url.Values, body []byte, into any) error {
-	answer, err := c.open(ctx, h, method, path, q, body)
+// requestJSON sends one small request to a host's agent, and decodes the JSON answer.
+func (c *Client) requestJSON(ctx context.Context, h identity.RosterHost, method, path string, q url.Values, body []byte, into any) error {
+	answer, err := c.sendRequest(ctx, h, method, path, q, body)
 	if err != nil {
 		return err
 	}
@@ -93,9 +93,10 @@ func (c *Client) talk(ctx context.Context, h identity.RosterHost, method, path s
 	return json.Unmarshal(data, into)
 }
 
-// open sends one small request and returns the body of the answer. Close it when done.
-func (c *Client) open(ctx context.Context, h identity.RosterHost, method, path string, q url.Values, body []byte) (io.ReadCloser, error) {
-	u := url.URL{Scheme: "https", Host: target(h), Path: path, RawQuery: q.Encode()}
+// sendRequest sends one small request, and returns the body of the answer. Close it when done. Any status
+// but 200 is a *statusError.
+func (c *Client) sendRequest(ctx context.Context, h identity.RosterHost, method, path string, q url.Values, body []byte) (io.ReadCloser, error) {
+	u := url.URL{Scheme: "https", Host: connectionName(h), Path: path, RawQuery: q.Encode()}
 	req, err := http.NewRequestWithContext(ctx, method, u.String(), bytes.NewReader(body))
 	if err != nil {
 		return nil, err

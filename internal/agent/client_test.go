@@ -299,7 +299,7 @@ func TestAPIRefusals(t *testing.T) {
 	h := f.hosts["h2"]
 	c := f.client("h1")
 	for path, want := range map[string]int{"/v1/report?after=x": 400, "/v1/other": 404, "/v1/report?after=18446744073709551615": 200} {
-		req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "https://"+target(h)+path, nil)
+		req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "https://"+connectionName(h)+path, nil)
 		if err != nil {
 			t.Fatal(err)
 		}

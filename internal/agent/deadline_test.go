@@ -43,13 +43,13 @@ func TestOrderDeadline(t *testing.T) {
 		{"-1s", 0, host.LateOrder},
 		{"soon", 0, host.BadOrder},
 	} {
-		query := url.Values{"after": {a.orders.last()}}
+		query := url.Values{"after": {a.orders.stampedLastID()}}
 		if tt.within != "" {
 			query.Set("within", tt.within)
 		}
 		now.Add(tt.delay.Microseconds())
 		var r host.Result
-		if err := c.talk(t.Context(), f.hosts["h2"], http.MethodPost, "/v1/order", query, body, &r); err != nil || r.Code != tt.want {
+		if err := c.requestJSON(t.Context(), f.hosts["h2"], http.MethodPost, "/v1/order", query, body, &r); err != nil || r.Code != tt.want {
 			t.Errorf("within %q, %s late: %+v, %v; want the code %q", tt.within, tt.delay, r, err, tt.want)
 		}
 	}

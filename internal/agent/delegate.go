@@ -51,8 +51,8 @@ const (
 	maxCalls = 4
 	// maxAnswer bounds the answer to a call, in bytes. The largest one has the inputs of a decision.
 	maxAnswer = 64 << 20
-	// lineTime is how long a caller may take to read one line.
-	lineTime = time.Minute
+	// lineTimeout is how long a caller may take to read one line.
+	lineTimeout = time.Minute
 )
 
 // callCounts counts the running calls of each host.
@@ -61,8 +61,8 @@ type callCounts struct {
 	running map[string]int
 }
 
-// add changes a host's count, unless that would exceed maxCalls.
-func (c *callCounts) add(name string, n int) bool {
+// tryAdd changes a host's count. It returns false instead if that would exceed maxCalls.
+func (c *callCounts) tryAdd(name string, n int) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.running == nil {
@@ -75,7 +75,8 @@ func (c *callCounts) add(name string, n int) bool {
 	return true
 }
 
-// serveCall answers POST /v1/delegate/VERB. The call ends if its caller goes away.
+// serveCall answers POST /v1/delegate/VERB. It carries out a Call for another host, and streams the progress
+// and the result. The call ends if its caller goes away.
 func (a *Agent) serveCall(w http.ResponseWriter, req *http.Request) {
 	from, err := identity.PeerName(*req.TLS, a.roster.Load())
 	if err != nil {
@@ -90,11 +91,11 @@ func (a *Agent) serveCall(w http.ResponseWriter, req *http.Request) {
 	case a.o.Delegate == nil:
 		http.Error(w, "it acts for no other host", http.StatusNotImplemented)
 		return
-	case !a.calls.add(from, 1):
+	case !a.calls.tryAdd(from, 1):
 		http.Error(w, fmt.Sprintf("%d calls of %s are running", maxCalls, from), http.StatusTooManyRequests)
 		return
 	}
-	defer a.calls.add(from, -1)
+	defer a.calls.tryAdd(from, -1)
 
 	var mu sync.Mutex // progress may come from timers, also after the end
 	ended, stream := false, http.NewResponseController(w)
@@ -113,7 +114,7 @@ func (a *Agent) serveCall(w http.ResponseWriter, req *http.Request) {
 		}
 		ended = line.Done
 		// A caller that is gone ends the request's context, so errors need no handling.
-		_ = stream.SetWriteDeadline(time.Now().Add(lineTime))
+		_ = stream.SetWriteDeadline(time.Now().Add(lineTimeout))
 		_ = lines.Encode(line)
 		_ = flush()
 		_ = stream.Flush()
@@ -122,9 +123,9 @@ func (a *Agent) serveCall(w http.ResponseWriter, req *http.Request) {
 	send(callLine{})
 	result, err := a.o.Delegate(req.Context(), Call{from, req.PathValue("verb"), args, func(line string) { send(callLine{Progress: line}) }})
 	last := callLine{Done: true}
-	var unwritten error
-	last.Result, unwritten = json.Marshal(result)
-	if err := errors.Join(err, unwritten); err != nil {
+	var encodeErr error
+	last.Result, encodeErr = json.Marshal(result)
+	if err := errors.Join(err, encodeErr); err != nil {
 		last.Error = err.Error()
 	}
 	send(last)
@@ -142,7 +143,7 @@ func (c *Client) Delegate(ctx context.Context, name, verb string, args, result a
 	if err != nil {
 		return err
 	}
-	u := url.URL{Scheme: "https", Host: target(h), Path: "/v1/delegate/" + verb}
+	u := url.URL{Scheme: "https", Host: connectionName(h), Path: "/v1/delegate/" + verb}
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, u.String(), bytes.NewReader(body))
 	if err != nil {
 		return err
@@ -151,7 +152,7 @@ func (c *Client) Delegate(ctx context.Context, name, verb string, args, result a
 	req.Header.Set("Accept-Encoding", "gzip")
 	resp, err := c.transport.RoundTrip(req)
 	if err != nil {
-		return fmt.Errorf("%s: %w", name, c.explain(ctx, err, h))
+		return fmt.Errorf("%s: %w", name, c.explainError(ctx, err, h))
 	}
 	defer resp.Body.Close()
 	if resp.StatusCode == http.StatusNotFound {

@@ -19,7 +19,7 @@ func TestAnswerOfACallIsCompressed(t *testing.T) {
 	c := f.client("h1")
 	h2, _ := c.roster().ByName("h2")
 	for _, accepts := range []string{"gzip", ""} {
-		req, _ := http.NewRequestWithContext(t.Context(), http.MethodPost, "https://"+target(h2)+"/v1/delegate/state", nil)
+		req, _ := http.NewRequestWithContext(t.Context(), http.MethodPost, "https://"+connectionName(h2)+"/v1/delegate/state", nil)
 		req.Header.Set("Accept-Encoding", accepts)
 		resp, err := c.transport.RoundTrip(req)
 		if err != nil {

@@ -14,7 +14,8 @@ import (
 // maxInheritance bounds the answer to GET /v1/inheritance, in bytes.
 const maxInheritance = 256 << 10
 
-// serveInheritance answers GET /v1/inheritance. The answer has secrets, so Options.Inheritance learns who asks.
+// serveInheritance answers GET /v1/inheritance with what a new voter gets from this host. The answer has
+// secrets, so Options.Inheritance learns who asks.
 func (a *Agent) serveInheritance(w http.ResponseWriter, req *http.Request) {
 	caller, err := identity.PeerName(*req.TLS, a.roster.Load())
 	if err != nil {
@@ -30,7 +31,7 @@ func (a *Agent) serveInheritance(w http.ResponseWriter, req *http.Request) {
 		http.Error(w, clip(err.Error()), http.StatusForbidden)
 		return
 	}
-	a.write(w, values)
+	a.writeJSON(w, values)
 }
 
 // Inheritance reads what a host gives to a new voter. If its agent is too old for that, values stays as it is.
@@ -39,12 +40,12 @@ func (c *Client) Inheritance(ctx context.Context, name string, values any) error
 	if !ok {
 		return fmt.Errorf("agent: the roster has no host %s", name)
 	}
-	answer, err := c.open(ctx, h, http.MethodGet, "/v1/inheritance", nil, nil)
+	answer, err := c.sendRequest(ctx, h, http.MethodGet, "/v1/inheritance", nil, nil)
 	if e, is := errors.AsType[*statusError](err); is && e.code == http.StatusNotFound {
 		return nil
 	}
 	if err != nil {
-		return c.explain(ctx, err, h)
+		return c.explainError(ctx, err, h)
 	}
 	defer answer.Close()
 	return json.NewDecoder(io.LimitReader(answer, maxInheritance)).Decode(values)

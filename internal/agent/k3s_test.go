@@ -56,7 +56,7 @@ func TestTellsK3s(t *testing.T) {
 // K3s's etcd has no metric for its election timeout, so the one from etcd-arg is reported.
 func TestTellsElectionTimeoutOfK3s(t *testing.T) {
 	w := newWatched()
-	a := &Agent{store: w.store, member: w.member, o: Options{
+	a := &Agent{store: w.store, member: w.memberWatcher, o: Options{
 		K3s:        func(context.Context) (string, error) { return "v1.36.3+k3s1", nil },
 		K3sStarted: func(context.Context) (time.Time, error) { return time.Time{}, nil },
 		K3sSettings: func(context.Context) (host.Settings, error) {
@@ -66,8 +66,8 @@ func TestTellsElectionTimeoutOfK3s(t *testing.T) {
 	if err := a.readK3s(t.Context(), 0); err != nil {
 		t.Fatal(err)
 	}
-	w.note(probes.EtcdMetrics{}, 1, time.Now())
-	w.store.tell(func(f *fitness.Facts) {
+	w.recordFacts(probes.EtcdMetrics{}, 1, time.Now())
+	w.store.updateFacts(func(f *fitness.Facts) {
 		if got := f.Member.ElectionTimeout.Std(); got != 2500*time.Millisecond {
 			t.Errorf("the election timeout is %v", got)
 		}

@@ -32,37 +32,40 @@ type limitListener struct {
 	open map[netip.Addr]int // by the host's address; the zero address has all others
 }
 
+// Accept returns the next connection that is within its address's limit, and closes the others.
 func (p *limitListener) Accept() (net.Conn, error) {
 	for {
 		c, err := p.Listener.Accept()
 		if err != nil {
 			return nil, err
 		}
-		if from, ok := p.enter(c.RemoteAddr()); ok {
-			return &limitedConn{c, sync.OnceFunc(func() { p.leave(from) })}, nil
+		if from, ok := p.acquire(c.RemoteAddr()); ok {
+			return &limitedConn{c, sync.OnceFunc(func() { p.release(from) })}, nil
 		}
 		p.log.Printf("connection from %s: closed, there are too many from there, or from addresses that are not in the roster", c.RemoteAddr())
 		c.Close()
 	}
 }
 
-func (p *limitListener) enter(remote net.Addr) (from netip.Addr, ok bool) {
-	most := perOthers
+// acquire counts a new connection, unless its address is at the limit. It returns the key to release.
+func (p *limitListener) acquire(remote net.Addr) (from netip.Addr, ok bool) {
+	limit := perOthers
 	if at, err := netip.ParseAddrPort(remote.String()); err == nil {
 		if h, known := p.roster().ByAddress(at.Addr()); known {
-			from, most = h.Address, perHost
+			from, limit = h.Address, perHost
 		}
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.open[from] >= most {
+	if p.open[from] >= limit {
 		return from, false
 	}
 	p.open[from]++
 	return from, true
 }
 
-func (p *limitListener) leave(from netip.Addr) {
+// release stops counting a closed connection.
+func (p *limitListener) release(from netip.Addr) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.open[from]--; p.open[from] == 0 {
@@ -73,13 +76,13 @@ func (p *limitListener) leave(from netip.Addr) {
 // limitedConn is a connection that stops counting when it is closed.
 type limitedConn struct {
 	net.Conn
-	leave func()
+	release func()
 }
 
 // NetConn is the connection itself, as that of *tls.Conn is.
 func (c *limitedConn) NetConn() net.Conn { return c.Conn }
 
 func (c *limitedConn) Close() error {
-	defer c.leave()
+	defer c.release()
 	return c.Conn.Close()
 }

@@ -25,10 +25,11 @@ import (
 // needs this.
 const listEvery = 30 * time.Second
 
-// letForLists also lets the fleet's authority connect, and removed hosts, which have to learn
-// that they were removed. These may only ask for lists. Hosts of a fleet that this host has
-// replaced may only ask about that. Every other route requires that the peer is in the roster.
-func (a *Agent) letForLists(c *tls.Config) {
+// admitNonRosterPeers lets three kinds of peers outside the roster complete the TLS handshake. The fleet's
+// CA may use the routes of the host list. Removed hosts may read them, to learn that they were removed.
+// Hosts of a fleet that this host has replaced may only ask about that. Every other route requires that the
+// peer is in the roster.
+func (a *Agent) admitNonRosterPeers(c *tls.Config) {
 	isHost := c.VerifyConnection
 	c.VerifyConnection = func(state tls.ConnectionState) error {
 		err := isHost(state)
@@ -39,8 +40,9 @@ func (a *Agent) letForLists(c *tls.Config) {
 	}
 }
 
-// mayList reports whether the peer may read and send lists. If not, it sends the refusal.
-func (a *Agent) mayList(w http.ResponseWriter, req *http.Request) bool {
+// authorizeListRequest reports whether the peer may use the routes of the host list. If not, it sends the
+// refusal.
+func (a *Agent) authorizeListRequest(w http.ResponseWriter, req *http.Request) bool {
 	_, err := identity.PeerName(*req.TLS, a.roster.Load())
 	if err != nil && !a.o.Roster.IsAuthority(*req.TLS) && !(req.Method == http.MethodGet && a.o.Roster.WasRemoved(*req.TLS)) {
 		http.Error(w, err.Error(), http.StatusForbidden)
@@ -52,7 +54,7 @@ func (a *Agent) mayList(w http.ResponseWriter, req *http.Request) bool {
 // serveList answers GET /v1/list?after=N with the signed list of hosts if its number is above N, else
 // with 204.
 func (a *Agent) serveList(w http.ResponseWriter, req *http.Request) {
-	if !a.mayList(w, req) {
+	if !a.authorizeListRequest(w, req) {
 		return
 	}
 	after, err := strconv.ParseUint(req.URL.Query().Get("after"), 10, 64)
@@ -74,7 +76,7 @@ func (a *Agent) serveList(w http.ResponseWriter, req *http.Request) {
 // serveNewList answers POST /v1/list, which brings a signed list. Only the signature counts,
 // not the sender.
 func (a *Agent) serveNewList(w http.ResponseWriter, req *http.Request) {
-	if !a.mayList(w, req) {
+	if !a.authorizeListRequest(w, req) {
 		return
 	}
 	text, err := io.ReadAll(http.MaxBytesReader(w, req.Body, identity.MaxList))
@@ -82,7 +84,7 @@ func (a *Agent) serveNewList(w http.ResponseWriter, req *http.Request) {
 		http.Error(w, clip(err.Error()), http.StatusBadRequest)
 		return
 	}
-	if err := a.takeList(text); err != nil {
+	if err := a.acceptList(text); err != nil {
 		http.Error(w, clip(err.Error()), http.StatusConflict)
 		return
 	}
@@ -91,7 +93,7 @@ func (a *Agent) serveNewList(w http.ResponseWriter, req *http.Request) {
 
 // serveRoot answers GET /v1/root with the public half of this host's root key.
 func (a *Agent) serveRoot(w http.ResponseWriter, req *http.Request) {
-	if !a.mayList(w, req) {
+	if !a.authorizeListRequest(w, req) {
 		return
 	}
 	text, err := os.ReadFile(a.o.RootKey)
@@ -102,8 +104,8 @@ func (a *Agent) serveRoot(w http.ResponseWriter, req *http.Request) {
 	_, _ = w.Write(text) // a reader that went away asks again
 }
 
-// takeList keeps a newer list. The next look at the roster uses it.
-func (a *Agent) takeList(text []byte) error {
+// acceptList verifies a signed host list, and stores it if it is newer. The next read of the roster uses it.
+func (a *Agent) acceptList(text []byte) error {
 	taken, err := a.o.Roster.Accept(text)
 	if taken {
 		a.log.Info("a newer list of hosts is kept")
@@ -115,7 +117,8 @@ func (a *Agent) takeList(text []byte) error {
 	return err
 }
 
-// missesNewCA reports whether this host is still at a list after which it was offered one of an unknown CA.
+// missesNewCA reports whether this host is stuck at its host list, because a CA that it does not know has
+// signed a newer one.
 func (a *Agent) missesNewCA() bool {
 	stuckAt := a.stuckAt.Load()
 	if stuckAt == 0 {
@@ -125,11 +128,12 @@ func (a *Agent) missesNewCA() bool {
 	return err == nil && l.Number == stuckAt
 }
 
-// spread asks the other hosts for newer lists: all of them once, then one after the other.
-func (a *Agent) spread(ctx context.Context) {
+// pollLists asks the other hosts for a newer host list until ctx ends: all of them at the start, then one
+// every listEvery. After a new list it renews the certificate if needed.
+func (a *Agent) pollLists(ctx context.Context) {
 	client := NewClient(a.o.Key, a.roster.Load)
 	defer client.Close()
-	bad := ""
+	lastLogged := ""
 	ask := func(h identity.RosterHost) {
 		if h.Name == a.o.Host || !a.o.Roster.Takes() {
 			return
@@ -147,11 +151,11 @@ func (a *Agent) spread(ctx context.Context) {
 		if err != nil || text == nil { // a host that is away is asked again, and its pings show it
 			return
 		}
-		if err = a.takeList(text); errors.Is(err, identity.ErrUnknownSigner) {
+		if err = a.acceptList(text); errors.Is(err, identity.ErrUnknownSigner) {
 			a.stuckAt.Store(number)
 		}
-		if err != nil && err.Error() != bad {
-			bad = err.Error()
+		if err != nil && err.Error() != lastLogged {
+			lastLogged = err.Error()
 			a.log.Warn("a newer list of hosts is not taken", "from", h.Name, "err", err)
 		}
 	}
@@ -165,7 +169,7 @@ func (a *Agent) spread(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-a.newList: // it may have another CA
-			a.renew(ctx)
+			a.renewCertificate(ctx)
 			continue
 		case <-tick.C:
 		}
@@ -178,19 +182,19 @@ func (a *Agent) spread(ctx context.Context) {
 // List asks a host's agent for a signed list whose number is above after. The text is nil if
 // the agent has none. Agents of older versions have none.
 func (c *Client) List(ctx context.Context, name string, after uint64) (text []byte, err error) {
-	return c.list(ctx, name, http.MethodGet, "/v1/list", url.Values{"after": {strconv.FormatUint(after, 10)}}, nil)
+	return c.requestBytes(ctx, name, http.MethodGet, "/v1/list", url.Values{"after": {strconv.FormatUint(after, 10)}}, nil)
 }
 
 // SendList sends a signed list to a host's agent. An agent of an older version does not take
 // it, which is no error.
 func (c *Client) SendList(ctx context.Context, name string, text []byte) error {
-	_, err := c.list(ctx, name, http.MethodPost, "/v1/list", nil, text)
+	_, err := c.requestBytes(ctx, name, http.MethodPost, "/v1/list", nil, text)
 	return err
 }
 
 // Root asks a host's agent for the public half of the host's root key. The error fits behind the host's name.
 func (c *Client) Root(ctx context.Context, name string) (identity.Root, error) {
-	text, err := c.list(ctx, name, http.MethodGet, "/v1/root", nil, nil)
+	text, err := c.requestBytes(ctx, name, http.MethodGet, "/v1/root", nil, nil)
 	refused, answered := errors.AsType[*statusError](err)
 	switch {
 	case answered:
@@ -206,12 +210,14 @@ func (c *Client) Root(ctx context.Context, name string) (identity.Root, error) {
 // HasRemoved reports whether a host's agent knows this client's key as that of a removed host. Any
 // other unknown key fails in the handshake.
 func (c *Client) HasRemoved(ctx context.Context, name string) bool {
-	_, err := c.list(ctx, name, http.MethodGet, "/v1/standing", nil, nil)
+	_, err := c.requestBytes(ctx, name, http.MethodGet, "/v1/standing", nil, nil)
 	refused, answered := errors.AsType[*statusError](err)
 	return answered && refused.code == http.StatusForbidden
 }
 
-func (c *Client) list(ctx context.Context, name, method, path string, q url.Values, body []byte) ([]byte, error) {
+// requestBytes sends a request to a host's agent, and returns the answer, up to the size of a host list. It
+// returns nil if the agent has nothing to send, or is too old for the route.
+func (c *Client) requestBytes(ctx context.Context, name, method, path string, q url.Values, body []byte) ([]byte, error) {
 	h, ok := c.roster().ByName(name)
 	if !ok {
 		return nil, fmt.Errorf("agent: list of hosts of %s: the roster has no host of that name", name)
@@ -219,14 +225,14 @@ func (c *Client) list(ctx context.Context, name, method, path string, q url.Valu
 	fail := func(err error) error {
 		return fmt.Errorf("agent: list of hosts of %s at %s: %w", h.Name, h.AddrPort(), err)
 	}
-	u := url.URL{Scheme: "https", Host: target(h), Path: path, RawQuery: q.Encode()}
+	u := url.URL{Scheme: "https", Host: connectionName(h), Path: path, RawQuery: q.Encode()}
 	req, err := http.NewRequestWithContext(ctx, method, u.String(), bytes.NewReader(body))
 	if err != nil {
 		return nil, fail(err)
 	}
 	resp, err := c.transport.RoundTrip(req)
 	if err != nil {
-		return nil, fail(c.explain(ctx, err, h))
+		return nil, fail(c.explainError(ctx, err, h))
 	}
 	defer resp.Body.Close()
 	switch resp.StatusCode {

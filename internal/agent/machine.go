@@ -15,7 +15,8 @@ type Machine interface {
 	Link(ctx context.Context, device string) (fitness.Link, error)
 }
 
-// localMachine is the agent's own, by the directory above procfs and sysfs.
+// localMachine is the machine that the agent itself runs on. Its value is the directory above procfs and
+// sysfs.
 type localMachine string
 
 func (root localMachine) Memory(context.Context) (probes.Memory, error) {

@@ -13,27 +13,27 @@ import (
 )
 
 const (
-	// scrapeLeast is the shortest time between two reads of the page, however short the period
+	// minScrapeInterval is the shortest time between two reads of the page, however short the period
 	// is. A read costs etcd more than the agent.
-	scrapeLeast = 500 * time.Millisecond
+	minScrapeInterval = 500 * time.Millisecond
 	// restartSlack is how much the start of a member may seem to move without a restart. The
 	// kernel gives the boot time only in whole seconds.
 	restartSlack = 1500 * time.Millisecond
 )
 
-// member watches the etcd member of this host through its metrics page.
-type member struct {
-	url     string
-	client  *http.Client
-	store   *store
-	window  time.Duration // of fitness.WindowSize samples
-	wal     *ring
-	commit  *ring
-	starts  atomic.Uint64 // restarts that no order explains, which Stability counts
-	started int64         // when the member started, in microseconds by the store's clock; 0: unknown
-	heard   int64         // when the page was read last
-	pages   []page        // of the newest window, oldest first
-	first   int64         // when the first page of this process was read
+// memberWatcher watches the etcd member of this host through its metrics page.
+type memberWatcher struct {
+	url         string
+	client      *http.Client
+	store       *store
+	window      time.Duration // of fitness.WindowSize samples
+	wal         *ring
+	commit      *ring
+	starts      atomic.Uint64 // restarts that no order explains, which Stability counts
+	started     int64         // when the member started, in microseconds by the store's clock; 0: unknown
+	lastScrape  int64         // when the page was read last
+	pages       []metricsPage // of the newest window, oldest first
+	firstScrape int64         // when the first page of this process was read
 
 	// configuredElection is the election timeout from K3s's etcd-arg, or 0. K3s's metrics lack it.
 	configuredElection atomic.Int64
@@ -43,47 +43,50 @@ type member struct {
 	last struct{ started, seen int64 }
 }
 
-type page struct {
+// metricsPage has etcd's disk histograms at one moment.
+type metricsPage struct {
 	at          int64
 	wal, commit probes.Histogram
 }
 
-// read reads the page once. Where nothing listens, the host is a standby.
-func (m *member) read(ctx context.Context) error {
+// scrape reads the member's metrics page once, and records what it says. If nothing listens, the host is a
+// standby.
+func (m *memberWatcher) scrape(ctx context.Context) error {
 	got, err := probes.FetchEtcdMetrics(ctx, m.client, m.url)
 	now := m.store.now()
 	switch {
 	case errors.Is(err, probes.ErrNotListening):
-		m.absent(now)
+		m.forgetMember(now)
 		return nil
 	case err != nil:
-		m.store.tell(func(f *fitness.Facts) {
+		m.store.updateFacts(func(f *fitness.Facts) {
 			if f.Member != nil {
 				f.Member.Note = clip(err.Error())
 			}
 		})
 		return err
 	}
-	m.heard = now
-	m.note(got, now, time.Now())
-	m.histograms(got, now)
+	m.lastScrape = now
+	m.recordFacts(got, now, time.Now())
+	m.recordDiskBounds(got, now)
 	return nil
 }
 
-// absent forgets the measurements of the member. It keeps the member's start time for a window,
+// forgetMember forgets the measurements of the member. It keeps the member's start time for a window,
 // so that a member that comes back counts as restarted.
-func (m *member) absent(now int64) {
+func (m *memberWatcher) forgetMember(now int64) {
 	m.pages = nil
 	m.store.dropBounds(m.wal, m.commit)
-	if now-m.heard > m.window.Microseconds() {
+	if now-m.lastScrape > m.window.Microseconds() {
 		m.started = 0
 	}
-	m.store.tell(func(f *fitness.Facts) { f.Member, f.CertificateErrors = nil, nil })
+	m.store.updateFacts(func(f *fitness.Facts) { f.Member, f.CertificateErrors = nil, nil })
 }
 
-// note records when the member started, by the store's clock. The page has that time by the
-// wall clock. So note uses the member's age, which stays right when somebody sets the clock.
-func (m *member) note(got probes.EtcdMetrics, now int64, wall time.Time) {
+// recordFacts records the member's start time and timeouts, and counts a restart. The page has the start by
+// the wall clock, and the store has its own clock. So it converts by the member's age, which stays right
+// when somebody sets the clock.
+func (m *memberWatcher) recordFacts(got probes.EtcdMetrics, now int64, wall time.Time) {
 	f := fitness.MemberFacts{ElectionTimeout: cmp.Or(got.ElectionTimeout, fitness.Duration(m.configuredElection.Load())), Heartbeat: got.Heartbeat}
 	if got.Started > 0 {
 		age := wall.UnixMicro() - int64(got.Started*1e6)
@@ -108,22 +111,22 @@ func (m *member) note(got probes.EtcdMetrics, now int64, wall time.Time) {
 	case f.ElectionTimeout == 0:
 		f.Note = "its metrics do not tell its election timeout"
 	}
-	m.store.tell(func(facts *fitness.Facts) { facts.Member, facts.CertificateErrors = &f, got.CertificateErrors })
+	m.store.updateFacts(func(facts *fitness.Facts) { facts.Member, facts.CertificateErrors = &f, got.CertificateErrors })
 }
 
-// histograms compares the page with the oldest one of the newest window. Until there are pages
-// from that long ago, only the probes decide.
-func (m *member) histograms(got probes.EtcdMetrics, now int64) {
-	p := page{at: now, wal: got.WALFsync, commit: got.BackendCommit}
+// recordDiskBounds derives bounds of etcd's own disk latency from the growth of its histograms over the
+// newest window. Until there are pages from that long ago, only the probes decide.
+func (m *memberWatcher) recordDiskBounds(got probes.EtcdMetrics, now int64) {
+	p := metricsPage{at: now, wal: got.WALFsync, commit: got.BackendCommit}
 	if n := len(m.pages); n > 0 {
-		_, same := p.wal.Since(m.pages[n-1].wal)
-		_, too := p.commit.Since(m.pages[n-1].commit)
-		if !same || !too {
+		_, walContinues := p.wal.Since(m.pages[n-1].wal)
+		_, commitContinues := p.commit.Since(m.pages[n-1].commit)
+		if !walContinues || !commitContinues {
 			m.pages = m.pages[:0] // the member is another process now
 		}
 	}
 	if len(m.pages) == 0 {
-		m.first = now
+		m.firstScrape = now
 	}
 	m.pages = append(m.pages, p)
 	window := m.window.Microseconds()
@@ -131,16 +134,16 @@ func (m *member) histograms(got probes.EtcdMetrics, now int64) {
 		m.pages = append(m.pages[:0], m.pages[1:]...)
 	}
 	old := m.pages[0]
-	if now-m.first < window {
+	if now-m.firstScrape < window {
 		return
 	}
 	if d, ok := p.wal.Since(old.wal); ok {
-		m.store.bound(m.wal, d.Bound(now))
+		m.store.addBound(m.wal, d.Bound(now))
 	}
 	if d, ok := p.commit.Since(old.commit); ok {
-		m.store.bound(m.commit, d.Bound(now))
+		m.store.addBound(m.commit, d.Bound(now))
 	}
 }
 
-// restarts is a probes.Counter.
-func (m *member) restarts() (uint64, error) { return m.starts.Load(), nil }
+// countRestarts returns the number of the member's restarts that no order explains. It is a probes.Counter.
+func (m *memberWatcher) countRestarts() (uint64, error) { return m.starts.Load(), nil }

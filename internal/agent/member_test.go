@@ -13,14 +13,14 @@ import (
 
 // watched is a member with a window of 10 s, by a clock that the test sets.
 type watched struct {
-	*member
+	*memberWatcher
 	now int64
 }
 
 func newWatched() *watched {
 	w := &watched{now: 1_700_000_000_000_000}
 	r := newStore(func() int64 { return w.now })
-	w.member = &member{store: r, window: 10 * time.Second, wal: r.ring(fitness.WALFsync, ""), commit: r.ring(fitness.BackendCommit, "")}
+	w.memberWatcher = &memberWatcher{store: r, window: 10 * time.Second, wal: r.addRing(fitness.WALFsync, ""), commit: r.addRing(fitness.BackendCommit, "")}
 	return w
 }
 
@@ -33,9 +33,9 @@ func counts(fast, slow uint64) probes.Histogram {
 func (w *watched) page(after float64, wall, started float64, h probes.Histogram) {
 	w.now += int64(after * 1e6)
 	m := probes.EtcdMetrics{WALFsync: h, BackendCommit: h, Started: started, ElectionTimeout: fitness.Duration(time.Second)}
-	w.heard = w.now
-	w.note(m, w.now, time.UnixMicro(int64(wall*1e6)))
-	w.histograms(m, w.now)
+	w.lastScrape = w.now
+	w.recordFacts(m, w.now, time.UnixMicro(int64(wall*1e6)))
+	w.recordDiskBounds(m, w.now)
 }
 
 func (w *watched) bounds() []fitness.Bound {
@@ -75,7 +75,7 @@ func TestMemberRestartBeginsAnew(t *testing.T) {
 	}
 	n := len(w.bounds())
 	w.page(5, 1020, 1018, counts(5, 0))
-	if got, _ := w.restarts(); got != 1 {
+	if got, _ := w.countRestarts(); got != 1 {
 		t.Errorf("%d restarts, want 1", got)
 	}
 	f := w.store.report(0).Facts.Member
@@ -99,7 +99,7 @@ func TestClockThatIsSetIsNoRestart(t *testing.T) {
 	w.page(5, 4605, 4500, counts(2, 0)) // the clock is set forward by an hour, and the boot time moves with it
 	w.page(5, 110, 0.5, counts(3, 0))   // and back again
 	w.page(5, 1015, 901, counts(4, 0))  // the boot time is in whole seconds
-	if got, _ := w.restarts(); got != 0 || w.store.report(0).Facts.Member.Started != began {
+	if got, _ := w.countRestarts(); got != 0 || w.store.report(0).Facts.Member.Started != began {
 		t.Errorf("%d restarts, want none", got)
 	}
 }
@@ -108,18 +108,18 @@ func TestStandbyAndReturn(t *testing.T) {
 	w := newWatched()
 	w.page(0, 1000, 900, counts(1, 0))
 	w.now += 3e6
-	w.absent(w.now)
+	w.forgetMember(w.now)
 	if w.store.report(0).Facts.Member != nil {
 		t.Error("a member that is gone has no facts")
 	}
 	w.page(1, 1004, 1003, counts(1, 0))
-	if got, _ := w.restarts(); got != 1 {
+	if got, _ := w.countRestarts(); got != 1 {
 		t.Errorf("%d restarts, want 1: it was away for four seconds", got)
 	}
 	w.now += 60e6
-	w.absent(w.now)
+	w.forgetMember(w.now)
 	w.page(1, 1070, 1069, counts(1, 0))
-	if got, _ := w.restarts(); got != 1 {
+	if got, _ := w.countRestarts(); got != 1 {
 		t.Errorf("%d restarts, want still 1: after a window's absence this is another member", got)
 	}
 }

@@ -6,29 +6,30 @@ import (
 	"suffrage/fitness"
 )
 
-func desc(name, help string, labels ...string) *prometheus.Desc {
+// newDesc describes a metric with the agent's prefix.
+func newDesc(name, help string, labels ...string) *prometheus.Desc {
 	return prometheus.NewDesc("suffrage_agent_"+name, help, labels, nil)
 }
 
 // figureDesc describes the figure that a signal is judged by.
 func figureDesc(s *fitness.Spec) *prometheus.Desc {
 	if s.Pair {
-		return desc(s.Metric, s.Help, "peer")
+		return newDesc(s.Metric, s.Help, "peer")
 	}
-	return desc(s.Metric, s.Help)
+	return newDesc(s.Metric, s.Help)
 }
 
 var (
-	coverageDesc = desc("window_samples", "Samples in the newest window, 0 to 100. Below 100 the host is unknown. If that lasts, see suffrage_agent_probe_success.", "signal", "peer")
-	ageDesc      = desc("sample_age_seconds", "Age of the newest sample. Above three periods it does not count: read the agent's log.", "signal", "peer")
-	lostDesc     = desc("pings_lost_total", "Pings without an answer. If they grow, check the path and the peer's agent.", "peer")
-	relayedDesc  = desc("path_relayed", "1 if Tailscale uses a relay to the peer, 0 if not; absent if it does not say. 1: find out what blocks UDP between the two.", "peer")
-	expiryDesc   = desc("overlay_key_expiry_timestamp_seconds", "When the host's Tailscale key expires, Unix time; absent if it never does. Log in again a week before, or switch off key expiry.")
-	certDesc     = desc("certificate_expiry_timestamp_seconds", "When the host's certificate for etcd expires, or that of its endpoint's clients if that is earlier, Unix time. Renew it a month before.")
-	diskDesc     = desc("disk_free_bytes", "Free space of the datastore's filesystem. Below 1 GiB free some, or etcd stops at its next log file.")
-	successDesc  = desc("probe_success", "1 if the probe's last run worked. 0: the agent's log has the next step.", "probe")
-	durationDesc = desc("probe_duration_seconds", "How long the probe's last run took, or takes until now. Near 5 the disk or daemon behind it hangs.", "probe")
-	lateDesc     = desc("tick_late_max_seconds", "How late the agent ran at worst in the newest 100 periods. If it stays high, the host lacks processor time, and its samples do not count.")
+	coverageDesc = newDesc("window_samples", "Samples in the newest window, 0 to 100. Below 100 the host is unknown. If that lasts, see suffrage_agent_probe_success.", "signal", "peer")
+	ageDesc      = newDesc("sample_age_seconds", "Age of the newest sample. Above three periods it does not count: read the agent's log.", "signal", "peer")
+	lostDesc     = newDesc("pings_lost_total", "Pings without an answer. If they grow, check the path and the peer's agent.", "peer")
+	relayedDesc  = newDesc("path_relayed", "1 if Tailscale uses a relay to the peer, 0 if not; absent if it does not say. 1: find out what blocks UDP between the two.", "peer")
+	expiryDesc   = newDesc("overlay_key_expiry_timestamp_seconds", "When the host's Tailscale key expires, Unix time; absent if it never does. Log in again a week before, or switch off key expiry.")
+	certDesc     = newDesc("certificate_expiry_timestamp_seconds", "When the host's certificate for etcd expires, or that of its endpoint's clients if that is earlier, Unix time. Renew it a month before.")
+	diskDesc     = newDesc("disk_free_bytes", "Free space of the datastore's filesystem. Below 1 GiB free some, or etcd stops at its next log file.")
+	successDesc  = newDesc("probe_success", "1 if the probe's last run worked. 0: the agent's log has the next step.", "probe")
+	durationDesc = newDesc("probe_duration_seconds", "How long the probe's last run took, or takes until now. Near 5 the disk or daemon behind it hangs.", "probe")
+	lateDesc     = newDesc("tick_late_max_seconds", "How late the agent ran at worst in the newest 100 periods. If it stays high, the host lacks processor time, and its samples do not count.")
 )
 
 // collector reads the store when somebody reads the metrics. So a new sample costs nothing
@@ -50,6 +51,7 @@ func Described() []*prometheus.Desc {
 	return all
 }
 
+// Collect sends the store's present values as metrics.
 func (c collector) Collect(ch chan<- prometheus.Metric) {
 	now := c.r.now()
 	c.r.mu.Lock()

@@ -12,13 +12,13 @@ import (
 // maxNotify bounds the answer to GET /v1/notify, in bytes.
 const maxNotify = 4 << 20
 
-// serveNotify answers GET /v1/notify.
+// serveNotify answers GET /v1/notify with what this host knows about notifications.
 func (a *Agent) serveNotify(w http.ResponseWriter, req *http.Request) {
 	if a.o.Notify == nil {
 		http.NotFound(w, req)
 		return
 	}
-	a.write(w, a.o.Notify())
+	a.writeJSON(w, a.o.Notify())
 }
 
 // Notify reads what a host knows about notifications. If its agent is too old for them, status stays as it is.
@@ -27,7 +27,7 @@ func (c *Client) Notify(ctx context.Context, name string, status any) error {
 	if !ok {
 		return fmt.Errorf("agent: the roster has no host %s", name)
 	}
-	answer, err := c.open(ctx, h, http.MethodGet, "/v1/notify", nil, nil)
+	answer, err := c.sendRequest(ctx, h, http.MethodGet, "/v1/notify", nil, nil)
 	if e, is := errors.AsType[*statusError](err); is && e.code == http.StatusNotFound {
 		return nil
 	}

@@ -32,23 +32,23 @@ type Server interface {
 }
 
 const (
-	// orderTime is the timeout for an order. A snapshot has a longer one.
-	orderTime    = 2 * time.Minute
-	snapshotTime = time.Hour
-	// answerTime is how long one request may wait for the end of an order. It is below the
+	// orderTimeout is the timeout for an order. A snapshot has a longer one.
+	orderTimeout    = 2 * time.Minute
+	snapshotTimeout = time.Hour
+	// answerTimeout is how long one request may wait for the end of an order. It is below the
 	// server's own timeout for an answer.
-	answerTime = 45 * time.Second
+	answerTimeout = 45 * time.Second
 	// defaultDeadline is for an order without a deadline. Older controllers send none, and count on this one.
 	defaultDeadline = 30 * time.Second
 )
 
-// orders takes orders, one at a time. An order goes on even if its sender goes away. If the
+// orderRunner takes orders, one at a time. An order goes on even if its sender goes away. If the
 // same order comes again meanwhile, both wait for one end.
 //
 // Each order names the newest order of which its sender knew. If others were carried out since
 // then, it is late and refused. It may have waited in a frozen process or on a dead connection.
 // It is also late after its deadline.
-type orders struct {
+type orderRunner struct {
 	server   Server
 	reboot   func(ctx context.Context, downtime string) error
 	program  func(ctx context.Context, downtime string) error
@@ -57,8 +57,8 @@ type orders struct {
 	log      *slog.Logger
 	// excuse is called before an order, and the function that it returns with the result.
 	excuse func(membership.Verb) func(host.Result)
-	// after is called once an order has ended.
-	after func(context.Context)
+	// afterOrder is called once an order has ended.
+	afterOrder func(context.Context)
 
 	mu      sync.Mutex
 	ctx     context.Context // of Run; nil while Run does not run
@@ -74,16 +74,16 @@ type job struct {
 	result host.Result // set before done is closed
 }
 
-// envelope is what comes with an order.
+// envelope has an order's sender, predecessor and deadline.
 type envelope struct {
 	by       string // the host that sent it
 	after    string // the newest order of which the sender knew
-	deadline int64  // by the clock of orders
+	deadline int64  // by the clock of the orderRunner
 }
 
-// readEnvelope reads the query of an order. Its "after" is an answer of last. The deadline counts from that
-// answer, so it includes the time that the order spent on its way.
-func (s *orders) readEnvelope(by string, query url.Values) (e envelope, err error) {
+// readEnvelope parses the query of an order. Its "after" comes from stampedLastID. The deadline counts from
+// that stamp, so it includes the time that the order spent on its way.
+func (s *orderRunner) readEnvelope(by string, query url.Values) (e envelope, err error) {
 	from, within := s.now(), defaultDeadline
 	after, stamp, stamped := strings.Cut(query.Get("after"), "@")
 	if stamped {
@@ -96,12 +96,12 @@ func (s *orders) readEnvelope(by string, query url.Values) (e envelope, err erro
 			return e, fmt.Errorf("within=%.80q: want a duration such as 25s", query.Get("within"))
 		}
 	}
-	return envelope{by, after, min(from, s.now()) + min(within, orderTime).Microseconds()}, nil
+	return envelope{by, after, min(from, s.now()) + min(within, orderTimeout).Microseconds()}, nil
 }
 
-// open accepts orders until the context ends. The function that it returns waits for the last
+// acceptOrders accepts orders until the context ends. The function that it returns waits for the last
 // one.
-func (s *orders) open(ctx context.Context) (wait func()) {
+func (s *orderRunner) acceptOrders(ctx context.Context) (wait func()) {
 	s.mu.Lock()
 	s.ctx = ctx
 	s.mu.Unlock()
@@ -116,17 +116,20 @@ func (s *orders) open(ctx context.Context) (wait func()) {
 	}
 }
 
-// last names the newest order that was begun, and the present time. Senders of all versions return it unread.
-func (s *orders) last() string {
+// stampedLastID returns the ID of the newest order that was begun, and the present time. Senders of all
+// versions pass it back unchanged with their order.
+func (s *orderRunner) stampedLastID() string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return fmt.Sprintf("%s@%d", s.name(), s.now())
+	return fmt.Sprintf("%s@%d", s.lastID(), s.now())
 }
 
-func (s *orders) name() string { return fmt.Sprintf("%s-%d", s.instance, s.begun) }
+// lastID returns the ID of the newest order that was begun. The caller holds mu.
+func (s *orderRunner) lastID() string { return fmt.Sprintf("%s-%d", s.instance, s.begun) }
 
-// give begins an order, or finds the same one under way.
-func (s *orders) give(o host.Order, e envelope) (*job, host.Result) {
+// startOrder starts an order, or returns the job of the same order if that is running. It returns nil and a
+// refusal if this host does not allow the order, is stopping or is busy, or if the order is late.
+func (s *orderRunner) startOrder(o host.Order, e envelope) (*job, host.Result) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if o.Verb == membership.Reboot && s.reboot == nil {
@@ -151,27 +154,29 @@ func (s *orders) give(o host.Order, e envelope) (*job, host.Result) {
 			return nil, host.Refuse(host.OrderUnderWay, "this host carries out another order (%s): give it again when that has ended", s.job.order)
 		}
 	}
-	if e.after != s.name() {
-		return nil, host.Refuse(host.LateOrder, "it was given after order %.80q, and %q was begun since: look, and decide again", e.after, s.name())
+	if e.after != s.lastID() {
+		return nil, host.Refuse(host.LateOrder, "it was given after order %.80q, and %q was begun since: look, and decide again", e.after, s.lastID())
 	}
 	s.begun++
 	j := &job{order: o, done: make(chan struct{})}
 	s.job = j
 	left := func() time.Duration { return time.Duration(e.deadline-s.now()) * time.Microsecond }
 	ctx := host.WithEnvelope(s.ctx, host.Envelope{Sender: e.by, Expired: func() bool { return left() <= 0 }, Left: left})
-	s.running.Go(func() { s.carryOut(ctx, j, e.by) })
+	s.running.Go(func() { s.runJob(ctx, j, e.by) })
 	return j, host.Result{}
 }
 
-func (s *orders) carryOut(ctx context.Context, j *job, by string) {
-	limit := orderTime
+// runJob carries out an order within its timeout, and logs the result. It updates the report before it wakes
+// those who wait.
+func (s *orderRunner) runJob(ctx context.Context, j *job, by string) {
+	limit := orderTimeout
 	if j.order.Verb == membership.SaveSnapshot {
-		limit = snapshotTime
+		limit = snapshotTimeout
 	}
 	work, cancel := context.WithTimeout(ctx, limit)
 	began := time.Now()
 	done := s.excuse(j.order.Verb)
-	r := s.do(work, j.order)
+	r := s.dispatchOrder(work, j.order)
 	done(r)
 	cancel()
 	r.Reason = clip(r.Reason)
@@ -182,12 +187,13 @@ func (s *orders) carryOut(ctx context.Context, j *job, by string) {
 	s.log.Log(ctx, level, "order", "verb", j.order.Verb, "term", j.order.Term, "op", j.order.Operation, "by", by,
 		"outcome", r.Outcome, "code", r.Code, "reason", r.Reason, "ms", time.Since(began).Milliseconds())
 	// The next report has to tell what it did.
-	s.after(ctx)
+	s.afterOrder(ctx)
 	j.result = r
 	close(j.done)
 }
 
-func (s *orders) do(ctx context.Context, o host.Order) host.Result {
+// dispatchOrder reboots the host, runs the owner's program, or passes the order to the etcd server.
+func (s *orderRunner) dispatchOrder(ctx context.Context, o host.Order) host.Result {
 	do, refusal := s.reboot, host.NoReboot
 	switch o.Verb {
 	case membership.Reboot:
@@ -208,12 +214,13 @@ type orderState struct {
 	Last string `json:"last"`
 }
 
-// serveLast answers GET /v1/order.
-func (a *Agent) serveLast(w http.ResponseWriter, req *http.Request) {
-	a.write(w, orderState{a.orders.last()})
+// serveLastOrder answers GET /v1/order with the ID of the newest order, which the next order has to name.
+func (a *Agent) serveLastOrder(w http.ResponseWriter, req *http.Request) {
+	a.writeJSON(w, orderState{a.orders.stampedLastID()})
 }
 
-// serveOrder answers POST /v1/order?after=NAME&within=DURATION with an order as its body.
+// serveOrder answers POST /v1/order?after=NAME&within=DURATION. It starts the order in the body, and waits
+// up to answerTimeout for its result.
 func (a *Agent) serveOrder(w http.ResponseWriter, req *http.Request) {
 	by, err := identity.PeerName(*req.TLS, a.roster.Load())
 	if err != nil {
@@ -226,26 +233,27 @@ func (a *Agent) serveOrder(w http.ResponseWriter, req *http.Request) {
 		return
 	}
 	o, err := host.DecodeOrder(body)
-	e, unread := a.orders.readEnvelope(by, req.URL.Query())
-	if err := errors.Join(err, unread); err != nil {
-		a.write(w, host.Refuse(host.BadOrder, "%s", clip(err.Error())))
+	e, envelopeErr := a.orders.readEnvelope(by, req.URL.Query())
+	if err := errors.Join(err, envelopeErr); err != nil {
+		a.writeJSON(w, host.Refuse(host.BadOrder, "%s", clip(err.Error())))
 		return
 	}
-	j, refused := a.orders.give(o, e)
+	j, refused := a.orders.startOrder(o, e)
 	if j == nil {
-		a.write(w, refused)
+		a.writeJSON(w, refused)
 		return
 	}
 	select {
 	case <-j.done:
-		a.write(w, j.result)
-	case <-time.After(answerTime):
-		a.write(w, host.Result{Outcome: host.UnderWay, Reason: "it goes on: give it again to wait for its end"})
+		a.writeJSON(w, j.result)
+	case <-time.After(answerTimeout):
+		a.writeJSON(w, host.Result{Outcome: host.UnderWay, Reason: "it goes on: give it again to wait for its end"})
 	case <-req.Context().Done():
 	}
 }
 
-func (a *Agent) write(w http.ResponseWriter, v any) {
+// writeJSON sends v as a JSON answer that must not be cached.
+func (a *Agent) writeJSON(w http.ResponseWriter, v any) {
 	w.Header().Set("Content-Type", "application/json")
 	w.Header().Set("Cache-Control", "no-store")
 	if err := json.NewEncoder(w).Encode(v); err != nil {
@@ -256,10 +264,10 @@ func (a *Agent) write(w http.ResponseWriter, v any) {
 // readServer puts the server's state into the report. It does one read at a time. Otherwise an
 // older state could replace a newer one.
 func (a *Agent) readServer(ctx context.Context, _ time.Duration) error {
-	a.looking.Lock()
-	defer a.looking.Unlock()
+	a.readingServer.Lock()
+	defer a.readingServer.Unlock()
 	f, err := a.o.Server.Facts(ctx)
-	a.store.tell(func(facts *fitness.Facts) {
+	a.store.updateFacts(func(facts *fitness.Facts) {
 		facts.Server, facts.ServerError = &f, ""
 		if err != nil {
 			facts.Server, facts.ServerError = nil, clip(err.Error()) // never report a state that is unknown
@@ -268,8 +276,8 @@ func (a *Agent) readServer(ctx context.Context, _ time.Duration) error {
 	return err
 }
 
-// afterOrder puts the new state into the report at once.
-func (a *Agent) afterOrder(ctx context.Context) {
+// refreshServerFacts puts the etcd server's state into the report right after an order.
+func (a *Agent) refreshServerFacts(ctx context.Context) {
 	if a.o.Server == nil {
 		return
 	}

@@ -176,7 +176,7 @@ func TestLateOrder(t *testing.T) {
 	c := f.client("h1")
 	post := func(after, body string) (int, host.Result) {
 		t.Helper()
-		req, err := http.NewRequestWithContext(t.Context(), http.MethodPost, "https://"+target(f.hosts["h2"])+"/v1/order?after="+after, strings.NewReader(body))
+		req, err := http.NewRequestWithContext(t.Context(), http.MethodPost, "https://"+connectionName(f.hosts["h2"])+"/v1/order?after="+after, strings.NewReader(body))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -194,7 +194,7 @@ func TestLateOrder(t *testing.T) {
 		return resp.StatusCode, r
 	}
 	text := func(o host.Order) string { b, _ := json.Marshal(o); return string(b) }
-	before := a.orders.last()
+	before := a.orders.stampedLastID()
 	if err := c.Order(t.Context(), "h2", orderOf(membership.Fence, 1)); err != nil {
 		t.Fatal(err)
 	}
@@ -206,9 +206,9 @@ func TestLateOrder(t *testing.T) {
 		"given before the fence":    {before, text(orderOf(membership.Unfence, 1)), 200, host.LateOrder},
 		"given to an earlier agent": {"OTHER-1", text(orderOf(membership.Unfence, 1)), 200, host.LateOrder},
 		"without its place":         {"", text(orderOf(membership.Unfence, 1)), 200, host.LateOrder},
-		"a shell":                   {a.orders.last(), `{"verb":"exec","term":1,"operation":"op"}`, 200, host.BadOrder},
-		"another key":               {a.orders.last(), `{"verb":"unfence","term":1,"operation":"op","force":true}`, 200, host.BadOrder},
-		"endless":                   {a.orders.last(), strings.Repeat(" ", host.MaxOrder+1), 400, ""},
+		"a shell":                   {a.orders.stampedLastID(), `{"verb":"exec","term":1,"operation":"op"}`, 200, host.BadOrder},
+		"another key":               {a.orders.stampedLastID(), `{"verb":"unfence","term":1,"operation":"op","force":true}`, 200, host.BadOrder},
+		"endless":                   {a.orders.stampedLastID(), strings.Repeat(" ", host.MaxOrder+1), 400, ""},
 	} {
 		if status, r := post(tt.after, tt.body); status != tt.status || r.Code != tt.want {
 			t.Errorf("%s: %d %+v, want %d %s", why, status, r, tt.status, tt.want)

@@ -24,12 +24,12 @@ func (a *Agent) readOverlay(ctx context.Context, _ time.Duration) error {
 		note = "Tailscale reaches none of the roster's hosts"
 	}
 	now := a.store.now()
-	changed := a.paths.take(o.Paths, now)
-	a.paths.forget(peers)
-	a.store.tell(func(f *fitness.Facts) {
+	changed := a.paths.update(o.Paths, now)
+	a.paths.keepPeers(peers)
+	a.store.updateFacts(func(f *fitness.Facts) {
 		f.Paths, f.OverlayNote, f.OverlayExpires = o.Paths, note, 0
 		if !o.KeyExpires.IsZero() {
-			f.OverlayExpires = a.ends(o.KeyExpires)
+			f.OverlayExpires = a.toReportClock(o.KeyExpires)
 		}
 	})
 	for _, p := range changed {
@@ -45,9 +45,9 @@ func (a *Agent) readOverlay(ctx context.Context, _ time.Duration) error {
 // for a while, for instance during a boot, stays.
 type seenPaths map[string]fitness.Path
 
-// take fills in since when each path has had its kind, and which kind it had before. It returns
+// update fills in since when each path has had its kind, and which kind it had before. It returns
 // the paths whose kind has just changed.
-func (s seenPaths) take(paths []fitness.Path, now int64) (changed []fitness.Path) {
+func (s seenPaths) update(paths []fitness.Path, now int64) (changed []fitness.Path) {
 	for i := range paths {
 		p := &paths[i]
 		last, seen := s[p.Peer]
@@ -65,7 +65,7 @@ func (s seenPaths) take(paths []fitness.Path, now int64) (changed []fitness.Path
 	return changed
 }
 
-// forget drops who is no longer in the roster.
-func (s seenPaths) forget(peers map[string]netip.Addr) {
+// keepPeers drops the paths to hosts that have left the roster.
+func (s seenPaths) keepPeers(peers map[string]netip.Addr) {
 	maps.DeleteFunc(s, func(name string, _ fitness.Path) bool { return !peers[name].IsValid() })
 }

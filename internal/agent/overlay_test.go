@@ -44,7 +44,7 @@ func TestSeenPaths(t *testing.T) {
 		{"and back", 60, []fitness.Path{direct("h2", "a")}, []fitness.Path{since(direct("h2", "a"), 60, "relayed")},
 			[]fitness.Path{since(direct("h2", "a"), 60, "relayed")}},
 	} {
-		changed := seen.take(step.paths, step.at)
+		changed := seen.update(step.paths, step.at)
 		if diff := cmp.Diff(step.want, step.paths); diff != "" {
 			t.Errorf("%s: -want +got:\n%s", step.why, diff)
 		}
@@ -52,7 +52,7 @@ func TestSeenPaths(t *testing.T) {
 			t.Errorf("%s: changed: -want +got:\n%s", step.why, diff)
 		}
 	}
-	seen.forget(map[string]netip.Addr{"h3": netip.MustParseAddr("100.64.0.3")})
+	seen.keepPeers(map[string]netip.Addr{"h3": netip.MustParseAddr("100.64.0.3")})
 	if got := maps.Collect(maps.All(seen)); len(got) != 1 || got["h3"].Peer != "h3" {
 		t.Errorf("only h3 is in the roster: %v", got)
 	}
@@ -85,7 +85,7 @@ func TestOverlayIsTold(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer a.api.Close()
-	defer a.pages.Close()
+	defer a.metrics.Close()
 	look := func() fitness.Report {
 		t.Helper()
 		if err := a.readOverlay(t.Context(), 0); err != nil {

@@ -38,15 +38,15 @@ type peer struct {
 // awayAfter is how many pings must be lost in a row for a log line.
 const awayAfter = 3
 
-// follow starts to ping a host.
-func (a *Agent) follow(ctx context.Context, h identity.RosterHost) *peer {
+// startPinging starts to ping a host.
+func (a *Agent) startPinging(ctx context.Context, h identity.RosterHost) *peer {
 	p := &peer{
 		host: h, store: a.store, overdue: a.schedule.overdue, log: a.log.With("peer", h.Name),
-		rtt: a.store.ring(fitness.RTT, h.Name), clock: a.store.ring(fitness.Clock, h.Name),
+		rtt: a.store.addRing(fitness.RTT, h.Name), clock: a.store.addRing(fitness.Clock, h.Name),
 		ended: make(chan struct{}),
 	}
 	dialer := pingDialer{key: a.o.Key, self: a.self(), host: h}
-	p.pinger = probes.NewPinger(dialer.dial, a.o.Config.PingTimeout.Std(), p.take)
+	p.pinger = probes.NewPinger(dialer.dial, a.o.Config.PingTimeout.Std(), p.recordPing)
 	ctx, p.stop = context.WithCancel(ctx)
 	go func() {
 		defer close(p.ended)
@@ -55,27 +55,27 @@ func (a *Agent) follow(ctx context.Context, h identity.RosterHost) *peer {
 	return p
 }
 
-// leave ends the pings and forgets what they measured.
-func (p *peer) leave() {
+// stopPinging ends the pings and forgets what they measured.
+func (p *peer) stopPinging() {
 	p.stop()
 	<-p.ended
-	p.store.forget(p.host.Name)
+	p.store.dropPeer(p.host.Name)
 }
 
-// take records the outcome of one ping. A lost ping has no clock offset, so it counts only as a
+// recordPing records the outcome of one ping. A lost ping has no clock offset, so it counts only as a
 // round trip.
-func (p *peer) take(o probes.Outcome) {
+func (p *peer) recordPing(o probes.Outcome) {
 	late := max(o.Late, p.overdue())
 	if !o.Lost() {
 		rtt.Record(p.host.Address, o.RTT) // for the timeouts of this agent's own calls
-		p.store.sample(p.rtt, o.RTT.Seconds(), late, fitness.Measured, "")
-		p.store.sample(p.clock, o.Offset.Seconds(), late, fitness.Measured, "")
+		p.store.addSample(p.rtt, o.RTT.Seconds(), late, fitness.Measured, "")
+		p.store.addSample(p.clock, o.Offset.Seconds(), late, fitness.Measured, "")
 		if p.away.CompareAndSwap(true, false) {
 			p.log.Info("peer answers again")
 		}
 		return
 	}
-	if lost := p.store.sample(p.rtt, o.RTT.Seconds(), late, fitness.Lost, o.Err.Error()); lost >= awayAfter && p.away.CompareAndSwap(false, true) {
+	if lost := p.store.addSample(p.rtt, o.RTT.Seconds(), late, fitness.Lost, o.Err.Error()); lost >= awayAfter && p.away.CompareAndSwap(false, true) {
 		p.log.Warn("peer does not answer pings", "err", o.Err)
 	}
 }
@@ -86,8 +86,8 @@ type pingDialer struct {
 	self, host identity.RosterHost
 }
 
-// dial uses the host's own mesh address. So the pings take the path of the mesh, as etcd's
-// connections do, and not a shorter one.
+// dial opens the TLS connection for pings, from this host's own mesh address. So the pings take the path of
+// the mesh, as etcd's connections do, and not a shorter one.
 func (d pingDialer) dial(ctx context.Context) (net.Conn, error) {
 	dialer := net.Dialer{LocalAddr: net.TCPAddrFromAddrPort(netip.AddrPortFrom(d.self.Address, 0))}
 	raw, err := dialer.DialContext(ctx, "tcp", d.host.AddrPort().String())

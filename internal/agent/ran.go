@@ -9,7 +9,7 @@ import (
 	"suffrage/membership"
 )
 
-// serveRan answers GET /v1/ran?program=NAME.
+// serveRan answers GET /v1/ran?program=NAME with the result of the newest run of the owner's program.
 func (a *Agent) serveRan(w http.ResponseWriter, req *http.Request) {
 	if a.o.Ran == nil {
 		http.Error(w, "this agent runs no programs of its owner", http.StatusNotImplemented)
@@ -20,7 +20,7 @@ func (a *Agent) serveRan(w http.ResponseWriter, req *http.Request) {
 		http.Error(w, clip(err.Error()), http.StatusInternalServerError)
 		return
 	}
-	a.write(w, r)
+	a.writeJSON(w, r)
 }
 
 // Ran asks the agent of a host how the newest run of the owner's program went there. It ends with the
@@ -31,8 +31,8 @@ func (c *Client) Ran(ctx context.Context, name, program string) (membership.Ran,
 	if !ok {
 		return r, fmt.Errorf("agent: %s on %s: the roster has no host of that name", program, name)
 	}
-	if err := c.talk(ctx, h, http.MethodGet, "/v1/ran", url.Values{"program": {program}}, nil, &r); err != nil {
-		return r, fmt.Errorf("agent: %s on host %s at %s: %w", program, h.Name, h.AddrPort(), c.explain(ctx, err, h))
+	if err := c.requestJSON(ctx, h, http.MethodGet, "/v1/ran", url.Values{"program": {program}}, nil, &r); err != nil {
+		return r, fmt.Errorf("agent: %s on host %s at %s: %w", program, h.Name, h.AddrPort(), c.explainError(ctx, err, h))
 	}
 	return r, nil
 }

@@ -10,7 +10,8 @@ import (
 	"suffrage/membership/host"
 )
 
-// record is what the host remembers of two days. The mutex of its store guards it.
+// record is the host's history of two days: summaries of its signals, and its absences. The mutex of its
+// store guards it.
 type record struct {
 	// summaries outlast the rings, which exist only while the agent pings their peer.
 	summaries map[seriesKey][]fitness.Summary
@@ -41,7 +42,8 @@ func appendBounded[T any](list []T, v T, size int) []T {
 	return append(list, v)
 }
 
-// summarize adds the newest sample of a ring.
+// summarize feeds a ring's newest sample to its summarizer, and stores the summary when a window is
+// complete.
 func (r *record) summarize(g *ring) {
 	if g.summarizer == nil {
 		return
@@ -63,12 +65,14 @@ func (r *record) summariesAfter(k seriesKey, after uint64) []fitness.Summary {
 	return append([]fitness.Summary(nil), all[i:]...)
 }
 
+// addAbsence records that the host was away, and asks for an early save.
 func (r *record) addAbsence(cause fitness.Cause, from, to int64) {
 	a := fitness.Absence{From: time.UnixMicro(from).UTC(), To: time.UnixMicro(to).UTC(), Cause: cause}
 	r.absences = appendBounded(r.absences, a, fitness.MaxAbsences)
 	r.saveSoon()
 }
 
+// saveSoon asks for an early save of the record. It never waits.
 func (r *record) saveSoon() {
 	select {
 	case r.urgent <- struct{}{}:
@@ -76,8 +80,8 @@ func (r *record) saveSoon() {
 	}
 }
 
-// tick records a gap between two ticks as a stall, and drops an absence that has grown too old.
-func (r *record) tick(previous, now int64, period time.Duration) {
+// updateAbsences records a gap between two ticks as a stall, and drops an absence that has grown too old.
+func (r *record) updateAbsences(previous, now int64, period time.Duration) {
 	if previous != 0 && now-previous >= fitness.ShortestStall(period).Microseconds() {
 		r.addAbsence(fitness.Stalled, previous, now)
 	}
@@ -103,7 +107,8 @@ func (r *store) setOrderedUntil(until int64) (previous int64) {
 	return previous
 }
 
-// setRestartOrdered returns the previous value.
+// setRestartOrdered sets whether an ordered restart of the member is still to be seen, and returns the
+// previous value.
 func (r *store) setRestartOrdered(ordered bool) (previous bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -121,7 +126,7 @@ func (r *store) takeOrderedRestart(now int64) bool {
 	return ordered
 }
 
-// keepPeers drops the summaries of all other peers.
+// keepPeers drops the summaries of hosts that are not in peers.
 func (r *store) keepPeers(peers map[string]*peer) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -134,7 +139,7 @@ func (a *Agent) excuseOrder(verb membership.Verb) (done func(host.Result)) {
 	if verb == membership.SaveSnapshot || verb == membership.StoreSwap {
 		return func(host.Result) {}
 	}
-	previous := a.store.setOrderedUntil(a.store.now() + orderTime.Microseconds())
+	previous := a.store.setOrderedUntil(a.store.now() + orderTimeout.Microseconds())
 	awaited := verb == membership.Restart && a.store.setRestartOrdered(true)
 	return func(r host.Result) {
 		if verb == membership.Restart && r.Outcome == host.Refused && !awaited {
@@ -143,7 +148,7 @@ func (a *Agent) excuseOrder(verb membership.Verb) (done func(host.Result)) {
 		// systemd may still be at work when the order ends.
 		margin := fitness.WindowSize * a.o.Config.Period.Std()
 		if verb == membership.Reboot || verb == membership.Run {
-			margin = max(margin, orderTime)
+			margin = max(margin, orderTimeout)
 		}
 		until := max(previous, a.store.now()+margin.Microseconds())
 		if r.Outcome == host.Refused {

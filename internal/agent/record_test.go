@@ -77,15 +77,15 @@ func wantAbsences(t *testing.T, s *store, want string) {
 
 func TestSummariesAreBoundedAndIncremental(t *testing.T) {
 	s := newStore(ticking())
-	g := s.ring(fitness.WALFsync, "")
+	g := s.addRing(fitness.WALFsync, "")
 	add := func(windows int) {
 		for range windows * fitness.WindowSize {
-			s.sample(g, 0.001, 0, fitness.Measured, "")
+			s.addSample(g, 0.001, 0, fitness.Measured, "")
 		}
 	}
 	add(fitness.RecordSize)
 	last := s.report(0).Last
-	s.bound(g, fitness.Bound{Lo: 0.016, Hi: 0.032, N: 500})
+	s.addBound(g, fitness.Bound{Lo: 0.016, Hi: 0.032, N: 500})
 	add(2)
 	if got := s.report(last).Series[0].Summaries; len(got) != 2 || got[0].Figure != 0.016 || got[1].Figure != 0.001 {
 		t.Errorf("new summaries %+v, want one by etcd's histogram and one by the probe", got)
@@ -99,7 +99,7 @@ func TestStallsAreAbsences(t *testing.T) {
 	w := newWatched()
 	tick := func(after time.Duration) {
 		w.now += after.Microseconds()
-		w.store.tick(0, recordPeriod) // the ticker is not late after a sleep
+		w.store.recordTick(0, recordPeriod) // the ticker is not late after a sleep
 	}
 	for _, gap := range []time.Duration{time.Hour, 8 * time.Second, 30 * time.Second, time.Second} {
 		tick(gap)
@@ -125,7 +125,7 @@ func TestRestartsOfTheMemberAreAbsences(t *testing.T) {
 		a.excuseOrder(c.verb)(c.result)
 		w.page(30, 1030, 1020, counts(1, 0))
 		w.page(600, 1630, 1020, counts(1, 0))
-		w.member.absent(w.now + time.Minute.Microseconds())
+		w.memberWatcher.forgetMember(w.now + time.Minute.Microseconds())
 		w.page(3600, 5230, 5220, counts(1, 0))
 		wantAbsences(t, w.store, c.want)
 	}
@@ -165,7 +165,7 @@ func TestRecordFromTheFuture(t *testing.T) {
 	saveFullRecord(t, dir, "h2")
 	synctest.Test(t, func(t *testing.T) { // its clock starts in the year 2000
 		s := loadedFile(dir, "", &lines{}).store
-		s.ring(fitness.RTT, "h2")
+		s.addRing(fitness.RTT, "h2")
 		r := s.report(0)
 		if reason := reportcheck.SeriesProblem(&r.Series[0], &r, "h1", 0) + reportcheck.AbsencesProblem(r.Absences, r.Now); reason != "" {
 			t.Error(reason)
@@ -213,7 +213,7 @@ func TestWhenTheRecordIsSaved(t *testing.T) {
 		f := loadedFile(t.TempDir(), "a", log)
 		ctx, stop := context.WithCancel(t.Context())
 		defer stop()
-		go f.run(ctx)
+		go f.keepSaving(ctx)
 		savedAt := func(sleep, want time.Duration) {
 			t.Helper()
 			time.Sleep(sleep)

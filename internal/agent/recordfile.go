@@ -33,8 +33,8 @@ const (
 	// Both are real time, because they limit the wear of the disk.
 	saveEvery = time.Hour
 	saveGap   = 5 * time.Minute
-	// saveTime is how long an agent that stops waits for the last save.
-	saveTime = 5 * time.Second
+	// lastSaveTimeout is how long an agent that stops waits for the last save.
+	lastSaveTimeout = 5 * time.Second
 )
 
 // recordHeader is the first line of the file. Each further line is a recordLine. Times are in
@@ -66,13 +66,15 @@ type recordFile struct {
 	log    *slog.Logger
 }
 
+// newRecordFile returns the file for a store's record, with the present boot ID. It does not read the record
+// yet.
 func newRecordFile(o Options, s *store) *recordFile {
 	id, _ := os.ReadFile(filepath.Join(o.Root, "proc/sys/kernel/random/boot_id")) // the stability probe reports the error
 	return &recordFile{filepath.Join(o.Config.Dir, recordName), strings.TrimSpace(string(id)), o.Config.Period.Std(), s, o.Log}
 }
 
-// header describes this moment.
-func (f *recordFile) header() recordHeader {
+// currentHeader returns a file header with the boot ID and the present time by all three clocks.
+func (f *recordFile) currentHeader() recordHeader {
 	uptime, _ := bootTime()
 	return recordHeader{Version: recordVersion, BootID: f.bootID, Now: f.store.now(), Wall: time.Now().UnixMicro(), Uptime: uptime}
 }
@@ -90,7 +92,7 @@ func (f *recordFile) load() {
 	}
 	// Across a reboot only the wall clock tells how much time has passed. On a host without a
 	// hardware clock it may even have gone back.
-	present, age := f.header(), recordAge(f.period).Microseconds()
+	present, age := f.currentHeader(), recordAge(f.period).Microseconds()
 	elapsed := present.Wall - saved.Wall
 	if f.bootID != "" && f.bootID == saved.BootID {
 		elapsed = present.Uptime - saved.Uptime
@@ -114,16 +116,16 @@ func (f *recordFile) load() {
 		r.orderedUntil = saved.OrderedUntil + shift
 	}
 	if f.bootID != "" && saved.BootID != "" && f.bootID != saved.BootID {
-		lastSeen := present.Now - max(0, present.Wall-f.lastProbe())
+		lastSeen := present.Now - max(0, present.Wall-f.lastProbeWrite())
 		f.store.addRestart(max(savedAt, lastSeen), present.Now)
 		r.orderedUntil = 0 // one order explains one reboot
 		r.saveSoon()
 	}
 }
 
-// lastProbe returns when a disk probe last wrote, by the wall clock, or 0. After a power cut the
+// lastProbeWrite returns when a disk probe last wrote, by the wall clock, or 0. After a power cut the
 // last save may be an hour older than that.
-func (f *recordFile) lastProbe() (at int64) {
+func (f *recordFile) lastProbeWrite() (at int64) {
 	entries, _ := os.ReadDir(filepath.Dir(f.path))
 	for _, e := range entries {
 		if info, err := e.Info(); err == nil && filepath.Ext(e.Name()) == ".probe" {
@@ -175,7 +177,7 @@ func readRecord(path string) (h recordHeader, lines []recordLine, err error) {
 func (f *recordFile) save() error {
 	s := f.store
 	s.mu.Lock()
-	h := f.header()
+	h := f.currentHeader()
 	h.OrderedUntil, h.Absences = s.record.orderedUntil, slices.Clone(s.record.absences)
 	keys := slices.Collect(maps.Keys(s.record.summaries))
 	s.mu.Unlock()
@@ -200,8 +202,8 @@ func (f *recordFile) save() error {
 	return durable.WriteFile(f.path, packed.Bytes(), 0o600)
 }
 
-// run saves the record from time to time, and once more when the context ends.
-func (f *recordFile) run(ctx context.Context) {
+// keepSaving saves the record from time to time, and once more when the context ends.
+func (f *recordFile) keepSaving(ctx context.Context) {
 	for failing := false; ; {
 		select {
 		case <-ctx.Done():

@@ -18,10 +18,11 @@ const (
 	maxReplacement  = 1 << 10
 )
 
-// serveReplacement tells a host of a fleet that this host has replaced so.
+// serveReplacement tells a host of an old fleet that a restore on this host has replaced that fleet. Other
+// callers get 404.
 func (a *Agent) serveReplacement(w http.ResponseWriter, req *http.Request) {
 	if r := a.o.Roster.ReplacementFor(*req.TLS); r != nil {
-		a.write(w, r)
+		a.writeJSON(w, r)
 		return
 	}
 	http.NotFound(w, req)
@@ -63,8 +64,8 @@ func FetchReplacement(ctx context.Context, key *identity.Key, roster *identity.R
 	return &r
 }
 
-// learnReplacement asks a host that answers with a new key. The answer is stored, because that host may be
-// off when this one's etcd starts the next time.
+// learnReplacement asks a host that answers with a new key whether it has replaced this fleet by a restore.
+// It stores the proof, because that host may be off when this one's etcd starts the next time.
 func (a *Agent) learnReplacement(ctx context.Context, h identity.RosterHost) {
 	roster := a.roster.Load()
 	if a.o.Roster.KeptReplacement(roster) != nil {

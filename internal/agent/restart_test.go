@@ -25,11 +25,11 @@ func TestOrderedRestartIsNoInstability(t *testing.T) {
 		w.page(0, 1000, 500, counts(1, 0))
 		a.excuseOrder(c.verb)(host.Result{Outcome: c.outcome})
 		w.page(c.after, 1000+c.after, 999+c.after, counts(1, 0))
-		if got, _ := w.restarts(); got != c.want {
+		if got, _ := w.countRestarts(); got != c.want {
 			t.Errorf("%s: %d restarts count, want %d", name, got, c.want)
 		}
 		w.page(10, 1010+c.after, 1009+c.after, counts(1, 0))
-		if got, _ := w.restarts(); got != c.want+1 {
+		if got, _ := w.countRestarts(); got != c.want+1 {
 			t.Errorf("%s: a crash afterwards does not count", name)
 		}
 	}

@@ -10,16 +10,16 @@ import (
 // ring holds the newest samples of one series, and the window for the metrics. The mutex of its
 // store guards it.
 type ring struct {
-	signal  fitness.Signal
-	peer    string
-	samples [fitness.SeriesSize]fitness.Sample
-	next    int
-	count   int
-	window  fitness.Window
-	bounds  []fitness.Bound
-	err     string
-	lost    uint64 // since the agent started
-	run     int    // of lost samples, newest included
+	signal    fitness.Signal
+	peer      string
+	samples   [fitness.SeriesSize]fitness.Sample
+	next      int
+	count     int
+	window    fitness.Window
+	bounds    []fitness.Bound
+	err       string
+	lost      uint64 // since the agent started
+	lostInRow int    // up to the newest sample
 
 	summarizer *fitness.Summarizer // nil if the signal is not recorded
 }
@@ -32,7 +32,7 @@ func (r *ring) add(s fitness.Sample) {
 	r.samples[r.next] = s
 	r.next = (r.next + 1) % len(r.samples)
 	r.count = min(r.count+1, len(r.samples))
-	r.run++
+	r.lostInRow++
 	switch s.State {
 	case fitness.Lost:
 		r.lost++
@@ -43,7 +43,7 @@ func (r *ring) add(s fitness.Sample) {
 	default:
 		r.window.Add(s.Value)
 	}
-	r.run = 0
+	r.lostInRow = 0
 }
 
 // newest is the newest sample, or nil if there is none.
@@ -54,6 +54,7 @@ func (r *ring) newest() *fitness.Sample {
 	return &r.samples[(r.next-1+len(r.samples))%len(r.samples)]
 }
 
+// addBound adds one read of etcd's histogram, and drops the oldest if there are too many.
 func (r *ring) addBound(b fitness.Bound) {
 	r.bounds = appendBounded(r.bounds, b, reportcheck.MaxBounds)
 	if r.summarizer != nil {

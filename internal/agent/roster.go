@@ -16,32 +16,32 @@ func (a *Agent) watchRoster(context.Context, time.Duration) error {
 		a.log.Info("using the changed roster", "hosts", a.roster.Load().Len())
 	}
 	if errors.Is(err, identity.ErrRemoved) {
-		a.removed(err)
+		a.stop(err)
 	}
 	return err
 }
 
-// meet pings the hosts of the roster, if the roster has changed. A host with a new address or
-// key counts as another host, so its old samples are dropped.
-func (a *Agent) meet(ctx context.Context) {
+// syncPeers starts and stops pings so that they match a changed roster. A host with a new address or key
+// counts as another host, so its old samples are dropped.
+func (a *Agent) syncPeers(ctx context.Context) {
 	roster := a.roster.Load()
-	if roster == a.met {
+	if roster == a.pingedRoster {
 		return
 	}
-	a.met = roster
+	a.pingedRoster = roster
 	wanted := map[string]identity.RosterHost{}
-	for _, h := range a.others() {
+	for _, h := range a.peerHosts() {
 		wanted[h.Name] = h
 	}
 	for name, p := range a.peers {
 		if wanted[name] != p.host {
-			p.leave()
+			p.stopPinging()
 			delete(a.peers, name)
 		}
 	}
 	for name, h := range wanted {
 		if a.peers[name] == nil {
-			a.peers[name] = a.follow(ctx, h)
+			a.peers[name] = a.startPinging(ctx, h)
 		}
 	}
 	a.store.keepPeers(a.peers)

@@ -28,7 +28,7 @@ const maxHeader = 16 << 10
 func (a *Agent) serveAPI(ctx context.Context) error {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /v1/report", a.requireHost(a.serveReport))
-	mux.HandleFunc("GET /v1/order", a.requireHost(a.serveLast))
+	mux.HandleFunc("GET /v1/order", a.requireHost(a.serveLastOrder))
 	mux.HandleFunc("POST /v1/order", a.serveOrder)
 	mux.HandleFunc("GET /v1/standing", a.requireHost(a.serveStanding))
 	mux.HandleFunc("GET /v1/ran", a.requireHost(a.serveRan))
@@ -55,7 +55,7 @@ func (a *Agent) serveAPI(ctx context.Context) error {
 		WriteTimeout:      time.Minute,
 		IdleTimeout:       5 * time.Minute,
 		MaxHeaderBytes:    maxHeader,
-		ErrorLog:          slog.NewLogLogger(newQuiet(a.log.Handler()), slog.LevelWarn),
+		ErrorLog:          slog.NewLogLogger(newThrottledHandler(a.log.Handler()), slog.LevelWarn),
 		TLSNextProto: map[string]func(*http.Server, *tls.Conn, http.Handler){
 			probes.PingProtocol: func(_ *http.Server, conn *tls.Conn, _ http.Handler) {
 				// The peer that sent the pings reports how they ended.
@@ -66,7 +66,7 @@ func (a *Agent) serveAPI(ctx context.Context) error {
 		},
 	}
 	srv.Protocols.SetHTTP2(true)
-	a.letForLists(srv.TLSConfig)
+	a.admitNonRosterPeers(srv.TLSConfig)
 	return serve.HTTP(ctx, "agent", srv, &limitListener{Listener: a.api, roster: a.roster.Load, log: srv.ErrorLog, open: map[netip.Addr]int{}})
 }
 
@@ -81,7 +81,8 @@ func (a *Agent) requireHost(next http.HandlerFunc) http.HandlerFunc {
 	}
 }
 
-// serveReport answers GET /v1/report?after=N&unknown=ignored&record=1.
+// serveReport answers GET /v1/report?after=N&unknown=ignored&record=1 with the samples after N. It leaves
+// out what an older controller cannot read.
 func (a *Agent) serveReport(w http.ResponseWriter, req *http.Request) {
 	var after uint64
 	q := req.URL.Query()
@@ -94,7 +95,7 @@ func (a *Agent) serveReport(w http.ResponseWriter, req *http.Request) {
 	}
 	r := a.Report(after)
 	if q.Get(unknownKey) != ignored {
-		forFirstRelease(&r)
+		dropNewerSignals(&r)
 	}
 	if q.Get(recordKey) != withRecord {
 		dropRecord(&r)
@@ -106,7 +107,7 @@ func (a *Agent) serveReport(w http.ResponseWriter, req *http.Request) {
 		defer packer.Close()
 		w = gzipResponse{w, packer}
 	}
-	a.write(w, r)
+	a.writeJSON(w, r)
 }
 
 // gzipResponse compresses the body of a response.
@@ -117,12 +118,12 @@ type gzipResponse struct {
 
 func (g gzipResponse) Write(b []byte) (int, error) { return g.packer.Write(b) }
 
-// servePages serves metrics and health, without TLS.
-func (a *Agent) servePages(ctx context.Context) error {
+// serveMetrics serves metrics and health, without TLS.
+func (a *Agent) serveMetrics(ctx context.Context) error {
 	mux := http.NewServeMux()
 	mux.Handle("GET /metrics", promhttp.HandlerFor(a.o.Registry, promhttp.HandlerOpts{MaxRequestsInFlight: 4}))
-	mux.HandleFunc("GET /livez", func(w http.ResponseWriter, _ *http.Request) { answer(w, a.live()) })
-	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, _ *http.Request) { answer(w, a.ready()) })
+	mux.HandleFunc("GET /livez", func(w http.ResponseWriter, _ *http.Request) { writeHealth(w, a.checkLive()) })
+	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, _ *http.Request) { writeHealth(w, a.checkReady()) })
 	srv := &http.Server{
 		Handler:           mux,
 		ReadHeaderTimeout: 5 * time.Second,
@@ -130,12 +131,13 @@ func (a *Agent) servePages(ctx context.Context) error {
 		WriteTimeout:      30 * time.Second,
 		IdleTimeout:       5 * time.Minute,
 		MaxHeaderBytes:    maxHeader,
-		ErrorLog:          slog.NewLogLogger(newQuiet(a.log.Handler()), slog.LevelWarn),
+		ErrorLog:          slog.NewLogLogger(newThrottledHandler(a.log.Handler()), slog.LevelWarn),
 	}
-	return serve.HTTP(ctx, "agent", srv, netutil.LimitListener(a.pages, 32))
+	return serve.HTTP(ctx, "agent", srv, netutil.LimitListener(a.metrics, 32))
 }
 
-func answer(w http.ResponseWriter, err error) {
+// writeHealth answers a health check with "ok", or with 503 and the error.
+func writeHealth(w http.ResponseWriter, err error) {
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusServiceUnavailable)
 		return
@@ -143,25 +145,26 @@ func answer(w http.ResponseWriter, err error) {
 	fmt.Fprintln(w, "ok")
 }
 
-// live gives an error if the schedule does not run. Restarting the agent helps then.
-func (a *Agent) live() error {
-	quiet := a.schedule.overdue()
-	if quiet > 3*a.o.Config.Period.Std()+10*time.Second {
-		return fmt.Errorf("no tick for %v", quiet.Round(time.Second))
+// checkLive gives an error if the schedule does not run. Restarting the agent helps then.
+func (a *Agent) checkLive() error {
+	overdue := a.schedule.overdue()
+	if overdue > 3*a.o.Config.Period.Std()+10*time.Second {
+		return fmt.Errorf("no tick for %v", overdue.Round(time.Second))
 	}
 	return nil
 }
 
-// ready gives an error until every probe has run once, well or not.
-func (a *Agent) ready() error {
-	if names := a.store.waiting(); len(names) > 0 {
+// checkReady returns an error until every probe has run once, with or without success.
+func (a *Agent) checkReady() error {
+	if names := a.store.pendingProbes(); len(names) > 0 {
 		return fmt.Errorf("have not run yet: %s", strings.Join(names, ", "))
 	}
 	return nil
 }
 
-// remoteOf removes the port, which is another one with each attempt.
-func remoteOf(text string) string {
+// stripRemotePort removes the client's port from a log line of net/http, so that repeated attempts give the
+// same text.
+func stripRemotePort(text string) string {
 	from, rest, ok := strings.Cut(text, " from ")
 	addr, rest, ok2 := strings.Cut(rest, ": ")
 	if host, _, err := net.SplitHostPort(addr); ok && ok2 && err == nil {

@@ -27,8 +27,9 @@ type Settings interface {
 // ErrOldAgent means that an agent does not know shared settings.
 var ErrOldAgent = errors.New("its Suffrage is too old for shared settings")
 
-// serveSettings answers POST /v1/settings, and POST /v1/settings?reload=DOWNTIME. A request carries no
-// values: the agent reads them itself.
+// serveSettings answers POST /v1/settings by copying the shared settings from etcd. With ?reload=DOWNTIME it
+// restarts the services whose settings have changed instead. A request carries no values: the agent reads
+// them itself.
 func (a *Agent) serveSettings(w http.ResponseWriter, req *http.Request) {
 	if a.o.Settings == nil {
 		http.NotFound(w, req)
@@ -44,32 +45,33 @@ func (a *Agent) serveSettings(w http.ResponseWriter, req *http.Request) {
 		http.Error(w, clip(err.Error()), http.StatusInternalServerError)
 		return
 	}
-	a.write(w, a.o.Settings.Facts())
+	a.writeJSON(w, a.o.Settings.Facts())
 }
 
 // RefreshSettings has a host's agent copy the shared settings from etcd now.
 func (c *Client) RefreshSettings(ctx context.Context, name string) (*fitness.SettingsFacts, error) {
-	return c.settings(ctx, name, nil)
+	return c.postSettings(ctx, name, nil)
 }
 
 // Reload restarts the agent and the controller of a host in maintenance, if their settings have changed.
 func (c *Client) Reload(ctx context.Context, name, downtime string) error {
-	_, err := c.settings(ctx, name, url.Values{"reload": {downtime}})
+	_, err := c.postSettings(ctx, name, url.Values{"reload": {downtime}})
 	return err
 }
 
-func (c *Client) settings(ctx context.Context, name string, q url.Values) (*fitness.SettingsFacts, error) {
+// postSettings has a host's agent refresh or reload its settings, and returns the checked result.
+func (c *Client) postSettings(ctx context.Context, name string, q url.Values) (*fitness.SettingsFacts, error) {
 	h, ok := c.roster().ByName(name)
 	if !ok {
 		return nil, fmt.Errorf("agent: settings of %s: the roster has no host of that name", name)
 	}
 	f := &fitness.SettingsFacts{}
-	err := c.talk(ctx, h, http.MethodPost, "/v1/settings", q, nil, f)
+	err := c.requestJSON(ctx, h, http.MethodPost, "/v1/settings", q, nil, f)
 	if status, is := errors.AsType[*statusError](err); is && status.code == http.StatusNotFound {
 		err = ErrOldAgent
 	}
 	if err != nil {
-		return nil, fmt.Errorf("agent: settings of %s: %w", name, c.explain(ctx, err, h))
+		return nil, fmt.Errorf("agent: settings of %s: %w", name, c.explainError(ctx, err, h))
 	}
 	if reason := reportcheck.SettingsProblem(f); reason != "" {
 		return nil, &reportcheck.InvalidError{Host: name, Reason: reason}

@@ -8,8 +8,8 @@ import (
 	"suffrage/membership/host"
 )
 
-// serveStanding answers GET /v1/standing. It reads the files now, because the last round may be
-// out of date.
+// serveStanding answers GET /v1/standing with whether this host has data of a cluster. It reads the files
+// now, because the last round may be out of date.
 func (a *Agent) serveStanding(w http.ResponseWriter, req *http.Request) {
 	if a.o.Standing == nil {
 		http.Error(w, "this agent does not know where its host keeps a datastore", http.StatusNotImplemented)
@@ -20,19 +20,18 @@ func (a *Agent) serveStanding(w http.ResponseWriter, req *http.Request) {
 		http.Error(w, clip(err.Error()), http.StatusInternalServerError)
 		return
 	}
-	a.write(w, s)
+	a.writeJSON(w, s)
 }
 
-// Standing asks the agent of a host what that host has of any cluster. It ends with the
-// context.
+// Standing asks a host's agent whether that host has data of any cluster. It ends with the context.
 func (c *Client) Standing(ctx context.Context, name string) (host.Standing, error) {
 	var s host.Standing
 	h, ok := c.roster().ByName(name)
 	if !ok {
 		return s, fmt.Errorf("agent: standing of %s: the roster has no host of that name", name)
 	}
-	if err := c.talk(ctx, h, http.MethodGet, "/v1/standing", nil, nil, &s); err != nil {
-		return s, fmt.Errorf("agent: standing of host %s at %s: %w", h.Name, h.AddrPort(), c.explain(ctx, err, h))
+	if err := c.requestJSON(ctx, h, http.MethodGet, "/v1/standing", nil, nil, &s); err != nil {
+		return s, fmt.Errorf("agent: standing of host %s at %s: %w", h.Name, h.AddrPort(), c.explainError(ctx, err, h))
 	}
 	return s, nil
 }

@@ -37,8 +37,8 @@ func newStore(now clock) *store {
 	return r
 }
 
-// ring makes the ring of a series.
-func (r *store) ring(s fitness.Signal, peer string) *ring {
+// addRing creates and registers the ring for the samples of one signal and peer.
+func (r *store) addRing(s fitness.Signal, peer string) *ring {
 	n := &ring{signal: s, peer: peer}
 	if s.Spec().Recorded() {
 		n.summarizer = fitness.NewSummarizer(s)
@@ -50,36 +50,39 @@ func (r *store) ring(s fitness.Signal, peer string) *ring {
 	return n
 }
 
-// forget drops the rings of a peer. Samples that still arrive for them are lost.
-func (r *store) forget(peer string) {
+// dropPeer drops the rings of a peer. Samples that still arrive for them are lost.
+func (r *store) dropPeer(peer string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.rings = slices.DeleteFunc(r.rings, func(g *ring) bool { return g.peer == peer })
 }
 
-// sample adds one sample to a ring. err is why the sample was lost or failed, or "". It returns
+// addSample adds one sample to a ring. err is why the sample was lost or failed, or "". It returns
 // how many pings were lost in a row.
-func (r *store) sample(g *ring, value float64, late time.Duration, state fitness.State, err string) int {
-	return r.sampleAt(g, r.now(), value, late, state, err)
+func (r *store) addSample(g *ring, value float64, late time.Duration, state fitness.State, err string) int {
+	return r.addSampleAt(g, r.now(), value, late, state, err)
 }
 
-func (r *store) sampleAt(g *ring, at int64, value float64, late time.Duration, state fitness.State, err string) int {
+// addSampleAt is addSample with a given time.
+func (r *store) addSampleAt(g *ring, at int64, value float64, late time.Duration, state fitness.State, err string) int {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.seq++
-	before := g.run
+	before := g.lostInRow
 	g.add(fitness.Sample{Seq: r.seq, At: at, Value: value, Late: late.Seconds(), State: state})
 	r.record.summarize(g)
 	g.err = clip(err)
-	return max(before, g.run)
+	return max(before, g.lostInRow)
 }
 
-func (r *store) bound(g *ring, b fitness.Bound) {
+// addBound adds one read of etcd's histogram to a ring.
+func (r *store) addBound(g *ring, b fitness.Bound) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	g.addBound(b)
 }
 
+// dropBounds forgets the reads of etcd's histograms, for a member that is gone.
 func (r *store) dropBounds(rings ...*ring) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -89,8 +92,8 @@ func (r *store) dropBounds(rings ...*ring) {
 	}
 }
 
-// probe makes the state of a probe. The probe counts as broken until it has run.
-func (r *store) probe(name string) *probe {
+// addProbe makes the state of a probe. The probe counts as broken until it has run.
+func (r *store) addProbe(name string) *probe {
 	p := &probe{ProbeStatus: fitness.ProbeStatus{Name: name, Error: "has not run yet"}}
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -98,8 +101,8 @@ func (r *store) probe(name string) *probe {
 	return p
 }
 
-// ran records how a probe's run ended, and reports whether that is news.
-func (r *store) ran(p *probe, took time.Duration, err error) (news bool) {
+// recordRun records how a probe's run ended. It reports whether the probe has just failed or recovered.
+func (r *store) recordRun(p *probe, took time.Duration, err error) (changed bool) {
 	text := ""
 	if err != nil {
 		text = clip(err.Error())
@@ -107,43 +110,44 @@ func (r *store) ran(p *probe, took time.Duration, err error) (news bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if p.runs == 0 {
-		news = err != nil
+		changed = err != nil
 	} else {
-		news = p.OK != (err == nil)
+		changed = p.OK != (err == nil)
 	}
 	p.OK, p.Error, p.Seconds = err == nil, text, took.Seconds()
 	p.runs++
-	return news
+	return changed
 }
 
-// hangs records that a probe's run takes too long, and reports whether that is news.
-func (r *store) hangs(p *probe, took time.Duration, text string) (news bool) {
+// recordHang marks a probe as broken because its run takes too long. It reports whether that is a change.
+func (r *store) recordHang(p *probe, took time.Duration, text string) (changed bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	news = p.OK || p.runs == 0
+	changed = p.OK || p.runs == 0
 	p.OK, p.Error, p.Seconds = false, text, took.Seconds()
 	p.runs = max(p.runs, 1)
-	return news
+	return changed
 }
 
-// tell changes the facts of the report.
-func (r *store) tell(change func(*fitness.Facts)) {
+// updateFacts changes the facts of the report under the store's lock.
+func (r *store) updateFacts(change func(*fitness.Facts)) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	change(&r.facts)
 }
 
-func (r *store) tick(late, period time.Duration) {
+// recordTick records how late a tick came, and a stall if the previous one was too long ago.
+func (r *store) recordTick(late, period time.Duration) {
 	at := r.now()
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.ticks.Add(late.Seconds())
-	r.record.tick(r.ticked, at, period)
+	r.record.updateAbsences(r.ticked, at, period)
 	r.ticked = at
 }
 
-// report fills in what is known: series with the samples and summaries above a sequence
-// number, absences, facts, and the time.
+// report returns a copy of the samples and summaries above a sequence number, with the absences, the facts
+// and the time.
 func (r *store) report(after uint64) fitness.Report {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -172,8 +176,8 @@ func (r *store) report(after uint64) fitness.Report {
 	return out
 }
 
-// waiting names the probes that have not run yet.
-func (r *store) waiting() []string {
+// pendingProbes names the probes that have not run yet.
+func (r *store) pendingProbes() []string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	var names []string

@@ -20,12 +20,12 @@ func ticking() clock {
 
 func TestStoreKeepsTheNewest(t *testing.T) {
 	r := newStore(ticking())
-	a, b := r.ring(fitness.RTT, "h2"), r.ring(fitness.Memory, "")
+	a, b := r.addRing(fitness.RTT, "h2"), r.addRing(fitness.Memory, "")
 	const added = fitness.SeriesSize + 50
 	for i := range added {
-		r.sample(a, float64(i), 0, fitness.Measured, "")
+		r.addSample(a, float64(i), 0, fitness.Measured, "")
 		if i%10 == 0 {
-			r.sample(b, 1, 0, fitness.Measured, "")
+			r.addSample(b, 1, 0, fitness.Measured, "")
 		}
 	}
 	got := r.report(0)
@@ -51,7 +51,7 @@ func TestStoreKeepsTheNewest(t *testing.T) {
 	if n := len(r.report(got.Last - 2).Series[1].Samples); n != 2 {
 		t.Errorf("%d samples after the last but two, want 2", n)
 	}
-	r.forget("h2")
+	r.dropPeer("h2")
 	if n := len(r.report(0).Series); n != 1 {
 		t.Errorf("%d series after the peer left, want 1", n)
 	}
@@ -59,19 +59,19 @@ func TestStoreKeepsTheNewest(t *testing.T) {
 
 func TestStoreTellsWhatFails(t *testing.T) {
 	r := newStore(ticking())
-	p := r.probe("memory")
+	p := r.addProbe("memory")
 	if s := r.report(0).Facts.Probes[0]; s.OK || s.Error == "" {
 		t.Errorf("%+v: a probe that has not run is not fine", s)
 	}
-	g := r.ring(fitness.Memory, "")
+	g := r.addRing(fitness.Memory, "")
 	broken := errors.New("no memory\nin " + strings.Repeat("x", 1000))
-	if !r.ran(p, time.Second, broken) {
+	if !r.recordRun(p, time.Second, broken) {
 		t.Error("the first failure is news")
 	}
-	if r.ran(p, time.Second, broken) {
+	if r.recordRun(p, time.Second, broken) {
 		t.Error("the second is none")
 	}
-	r.sample(g, 0, 0, fitness.Failed, broken.Error())
+	r.addSample(g, 0, 0, fitness.Failed, broken.Error())
 	got := r.report(0)
 	s := got.Series[0]
 	if s.Samples[0].State != fitness.Failed || len(s.Error) > 2*reportcheck.MaxText || strings.Contains(s.Error, "\n") || s.Error == "" {
@@ -80,10 +80,10 @@ func TestStoreTellsWhatFails(t *testing.T) {
 	if st := got.Facts.Probes[0]; st.OK || st.Error == "" || st.Seconds != 1 {
 		t.Errorf("%+v", st)
 	}
-	if !r.ran(p, 0, nil) || r.report(0).Facts.Probes[0].Error != "" {
+	if !r.recordRun(p, 0, nil) || r.report(0).Facts.Probes[0].Error != "" {
 		t.Error("that it works again is news, and the error is gone")
 	}
-	r.sample(g, 1, 0, fitness.Measured, "")
+	r.addSample(g, 1, 0, fitness.Measured, "")
 	if e := r.report(0).Series[0].Error; e != "" {
 		t.Errorf("the series still says %q", e)
 	}
@@ -91,12 +91,12 @@ func TestStoreTellsWhatFails(t *testing.T) {
 
 func TestStoreCountsLostInARow(t *testing.T) {
 	r := newStore(ticking())
-	g := r.ring(fitness.RTT, "h2")
+	g := r.addRing(fitness.RTT, "h2")
 	for i, tt := range []struct {
 		state fitness.State
 		want  int
 	}{{fitness.Lost, 1}, {fitness.Lost, 2}, {fitness.Measured, 2}, {fitness.Measured, 0}, {fitness.Lost, 1}} {
-		if got := r.sample(g, 0, 0, tt.state, "x"); got != tt.want {
+		if got := r.addSample(g, 0, 0, tt.state, "x"); got != tt.want {
 			t.Errorf("sample %d: %d lost in a row, want %d", i, got, tt.want)
 		}
 	}
@@ -107,9 +107,9 @@ func TestStoreCountsLostInARow(t *testing.T) {
 
 func TestSamplesStayInOrderWhenReadOutOfOrder(t *testing.T) {
 	r := newStore(ticking())
-	g := r.ring(fitness.WALFsync, "")
-	r.sampleAt(g, 2000, 1, 0, fitness.Measured, "")
-	r.sampleAt(g, 1999, 1, 0, fitness.Measured, "")
+	g := r.addRing(fitness.WALFsync, "")
+	r.addSampleAt(g, 2000, 1, 0, fitness.Measured, "")
+	r.addSampleAt(g, 1999, 1, 0, fitness.Measured, "")
 	if s := r.report(0).Series[0].Samples; s[1].At != 2000 {
 		t.Errorf("%+v", s)
 	}
@@ -120,22 +120,22 @@ func TestLargestReportFits(t *testing.T) {
 	full := func(g *ring) {
 		for range fitness.SeriesSize {
 			r.seq = 1 << 50
-			r.sample(g, 0.0123456789012345678, 12345678912*time.Nanosecond, fitness.Lost, "")
+			r.addSample(g, 0.0123456789012345678, 12345678912*time.Nanosecond, fitness.Lost, "")
 		}
 		if g.summarizer != nil {
 			r.record.summaries[seriesKey{g.signal, g.peer}] = slices.Repeat([]fitness.Summary{{Seq: 1 << 50, At: r.now(), Mean: 0.123456, Figure: 12.123456}}, fitness.RecordSize)
 		}
 		for range 2 * reportcheck.MaxBounds {
-			r.bound(g, fitness.Bound{At: 1_799_999_999_999_999, Lo: 0.001, Hi: fitness.Inf, N: 1 << 50})
+			r.addBound(g, fitness.Bound{At: 1_799_999_999_999_999, Lo: 0.001, Hi: fitness.Inf, N: 1 << 50})
 		}
 	}
 	for _, s := range fitness.Signals() {
 		if !s.Pair {
-			full(r.ring(s.Signal, ""))
+			full(r.addRing(s.Signal, ""))
 			continue
 		}
 		for range MaxPeers {
-			full(r.ring(s.Signal, strings.Repeat("h", 63)))
+			full(r.addRing(s.Signal, strings.Repeat("h", 63)))
 		}
 	}
 	b, err := json.Marshal(r.report(0))
@@ -153,18 +153,18 @@ func TestLargestReportFits(t *testing.T) {
 // 200 ns without allocation.
 func BenchmarkSample(b *testing.B) {
 	r := newStore(bootClock())
-	g := r.ring(fitness.RTT, "h2")
+	g := r.addRing(fitness.RTT, "h2")
 	at := r.now()
 	v := func(i int) float64 { return float64(i*2654435761%1000) / 1000 }
 	for i := range fitness.SeriesSize {
-		r.sampleAt(g, at, v(i), 0, fitness.Measured, "")
+		r.addSampleAt(g, at, v(i), 0, fitness.Measured, "")
 	}
 	b.ReportAllocs()
 	i := 0
 	var p99 fitness.Figure
 	for b.Loop() {
 		i++
-		r.sampleAt(g, at+int64(i), v(i), 0, fitness.Measured, "")
+		r.addSampleAt(g, at+int64(i), v(i), 0, fitness.Measured, "")
 		p99 = g.window.P99()
 	}
 	_ = p99
@@ -173,9 +173,9 @@ func BenchmarkSample(b *testing.B) {
 // BenchmarkSampleNow does the same and also reads the clock.
 func BenchmarkSampleNow(b *testing.B) {
 	r := newStore(bootClock())
-	g := r.ring(fitness.RTT, "h2")
+	g := r.addRing(fitness.RTT, "h2")
 	b.ReportAllocs()
 	for b.Loop() {
-		r.sample(g, 1, 0, fitness.Measured, "")
+		r.addSample(g, 1, 0, fitness.Measured, "")
 	}
 }

@@ -12,15 +12,15 @@ const swapInterval = 10 * time.Second
 
 // finishSwaps retires this host if a swap has removed it while it slept. No controller gives that order, because the
 // swap has ended.
-func (s *orders) finishSwaps(ctx context.Context) {
+func (s *orderRunner) finishSwaps(ctx context.Context) {
 	for logged := ""; poll.Sleep(ctx, swapInterval); {
-		work, cancel := context.WithTimeout(ctx, orderTime)
+		work, cancel := context.WithTimeout(ctx, orderTimeout)
 		retired, err := s.server.FinishSwap(work)
 		cancel()
 		switch {
 		case retired:
 			s.log.Info("this host lost its vote while it was away, and is a standby now")
-			s.after(ctx)
+			s.afterOrder(ctx)
 		case err != nil && ctx.Err() == nil && err.Error() != logged:
 			logged = err.Error()
 			s.log.Warn("cannot finish the swap that this host has stored; trying again", "err", err)

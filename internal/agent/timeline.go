@@ -46,7 +46,7 @@ func (a *Agent) serveTimelineList(w http.ResponseWriter, req *http.Request) {
 			names = append(names, e.Name())
 		}
 	}
-	a.write(w, names)
+	a.writeJSON(w, names)
 }
 
 // serveTimelineFile answers GET /v1/timeline/NAME with one file, compressed with gzip.
@@ -69,6 +69,7 @@ func (a *Agent) serveTimelineFile(w http.ResponseWriter, req *http.Request) {
 	_ = packer.Close() // the caller notices a broken connection itself
 }
 
+// refuseTimeline answers that the timeline is unreadable. If a permission is missing, it names the fix.
 func (a *Agent) refuseTimeline(w http.ResponseWriter, err error) {
 	why := "its agent cannot read the timeline: " + err.Error()
 	if errors.Is(err, fs.ErrPermission) { // the unit of an older version hides the directory
@@ -99,12 +100,14 @@ func (c *Client) TimelineFile(ctx context.Context, name, file string) ([]byte, e
 	return c.getTimeline(ctx, name, file, maxTimelineFile)
 }
 
+// getTimeline fetches one timeline file from a host, or the list of files if file is "". Its errors are for
+// the owner to read.
 func (c *Client) getTimeline(ctx context.Context, name, file string, limit int) (data []byte, err error) {
 	h, ok := c.roster().ByName(name)
 	if !ok {
 		return nil, fmt.Errorf("the fleet has no host %.80q", name)
 	}
-	answer, err := c.open(ctx, h, http.MethodGet, timelinePath+file, nil, nil)
+	answer, err := c.sendRequest(ctx, h, http.MethodGet, timelinePath+file, nil, nil)
 	if err == nil {
 		defer answer.Close()
 		data, err = io.ReadAll(io.LimitReader(answer, int64(limit)+1))
@@ -123,5 +126,5 @@ func (c *Client) getTimeline(ctx context.Context, name, file string, limit int) 
 	case failed && op.Op == "dial" || ctx.Err() != nil:
 		return nil, fmt.Errorf("its agent does not answer. On %s, run: systemctl status suffrage-agent", name)
 	}
-	return nil, c.explain(ctx, err, h)
+	return nil, c.explainError(ctx, err, h)
 }

@@ -33,14 +33,14 @@ func TestReportsAListOfAnUnknownCA(t *testing.T) {
 	h2, ca := start("h2", 1)
 	reports := func(want bool) func() bool {
 		return func() bool {
-			h2.renew(t.Context())
+			h2.renewCertificate(t.Context())
 			return h2.store.report(0).Facts.Renewal.UnknownCA == want
 		}
 	}
 	polltest.Until(t, time.Minute, "h2 reports the unknown CA", reports(true))
 
 	l, err := ca.SignList(identity.List{Number: 3, Hosts: []identity.RosterHost{f.hosts["h1"], f.hosts["h2"]}})
-	if err := errors.Join(err, h2.takeList(l.Text())); err != nil {
+	if err := errors.Join(err, h2.acceptList(l.Text())); err != nil {
 		t.Fatal(err)
 	}
 	polltest.Until(t, time.Minute, "the report ends with a newer list", reports(false))

@@ -26,14 +26,14 @@ func dropRecord(r *fitness.Report) {
 	}
 }
 
-// forFirstRelease leaves out what controllers of the first release reject.
-func forFirstRelease(r *fitness.Report) {
+// dropNewerSignals leaves out what controllers of the first release reject.
+func dropNewerSignals(r *fitness.Report) {
 	first := append([]fitness.Signal{fitness.RTT, fitness.Clock}, fitness.HostSignals[:]...)
 	r.Series = slices.DeleteFunc(r.Series, func(s fitness.Series) bool { return !slices.Contains(first, s.Signal) })
 }
 
-// query is the query of a request for a report.
-func query(after uint64) string {
+// reportQuery returns the URL query that asks for a report with all signals and the record.
+func reportQuery(after uint64) string {
 	q := url.Values{unknownKey: {ignored}, recordKey: {withRecord}}
 	if after > 0 {
 		q.Set("after", fmt.Sprint(after))

@@ -18,7 +18,7 @@ func raw(t *testing.T, f *testFleet, from, host, query string) (r fitness.Report
 	t.Helper()
 	c := f.client(from)
 	h, _ := f.load().ByName(host)
-	req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "https://"+target(h)+"/v1/report"+query, nil)
+	req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "https://"+connectionName(h)+"/v1/report"+query, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -38,7 +38,7 @@ func raw(t *testing.T, f *testFleet, from, host, query string) (r fitness.Report
 func TestControllersOfTheFirstReleaseReadThisAgent(t *testing.T) {
 	f := newTestFleet(t, "h1", "h2")
 	a := f.start(f.options("h2"))
-	a.store.ring("mood", "") // a signal of a later version
+	a.store.addRing("mood", "") // a signal of a later version
 	f.start(f.options("h1"))
 	polltest.Until(t, time.Minute, "h2 has measured", func() bool { return len(series(a.Report(0), fitness.RTT, "h1").Samples) > 2 })
 

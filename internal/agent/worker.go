@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// runTimeout is the usual timeout for a probe's run. A disk probe cannot be stopped. worker.patience
-// is how long it may take.
+// runTimeout is the usual timeout for a probe's run. A disk probe cannot be stopped, so only
+// worker.hangAfter applies to it.
 const runTimeout = 5 * time.Second
 
 // worker runs one probe in its own goroutine, one run at a time. So a disk that hangs does not
@@ -16,51 +16,51 @@ const runTimeout = 5 * time.Second
 type worker struct {
 	probe *probe
 	run   func(ctx context.Context, late time.Duration) error
-	// hung is called at each tick while a run takes too long. It may be nil.
-	hung func(sofar, late time.Duration)
-	// patience is how long a run may take before the report calls the probe broken.
-	patience time.Duration
+	// onHang is called at each tick while a run takes too long. It may be nil.
+	onHang func(sofar, late time.Duration)
+	// hangAfter is how long a run may take before the report calls the probe broken.
+	hangAfter time.Duration
 	// timeout ends the context of a run.
 	timeout time.Duration
 
-	ask   chan time.Duration
-	begun atomic.Int64 // when the present run began, in nanoseconds since start; 0: there is none
-	start time.Time
+	requests chan time.Duration
+	begun    atomic.Int64 // when the present run began, in nanoseconds since start; 0: there is none
+	start    time.Time
 }
 
 func newWorker(p *probe, run func(context.Context, time.Duration) error) *worker {
 	// start lies a second back, so that no run begins at 0.
-	return &worker{probe: p, run: run, patience: runTimeout, timeout: runTimeout, ask: make(chan time.Duration, 1), start: time.Now().Add(-time.Second)}
+	return &worker{probe: p, run: run, hangAfter: runTimeout, timeout: runTimeout, requests: make(chan time.Duration, 1), start: time.Now().Add(-time.Second)}
 }
 
-// tick asks for a run, or reports the one that still goes on. It never blocks. Only the
-// schedule calls it.
-func (w *worker) tick(late time.Duration) (hangs bool, sofar time.Duration) {
+// trigger starts a run if none is going on. Otherwise it reports whether that run hangs, and how long it has
+// taken. It never blocks. Only the schedule calls it.
+func (w *worker) trigger(late time.Duration) (hangs bool, sofar time.Duration) {
 	now := time.Since(w.start)
 	if w.begun.CompareAndSwap(0, int64(now)) {
-		w.ask <- late
+		w.requests <- late
 		return false, 0
 	}
 	begun := time.Duration(w.begun.Load())
 	if begun == 0 {
 		return false, 0 // it ended just now
 	}
-	if sofar = now - begun; sofar < w.patience {
+	if sofar = now - begun; sofar < w.hangAfter {
 		return false, sofar
 	}
-	if w.hung != nil {
-		w.hung(sofar, late)
+	if w.onHang != nil {
+		w.onHang(sofar, late)
 	}
 	return true, sofar
 }
 
-// loop runs the probe when asked, until the context ends.
-func (w *worker) loop(ctx context.Context, ended func(took time.Duration, err error)) {
+// runOnRequest runs the probe when asked, until the context ends.
+func (w *worker) runOnRequest(ctx context.Context, ended func(took time.Duration, err error)) {
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case late := <-w.ask:
+		case late := <-w.requests:
 			runCtx, cancel := context.WithTimeout(ctx, w.timeout)
 			begun := time.Now()
 			err := w.run(runCtx, late)
@@ -74,7 +74,7 @@ func (w *worker) loop(ctx context.Context, ended func(took time.Duration, err er
 	}
 }
 
-// hangs is the error of a run that has not ended.
-func hangs(sofar time.Duration) string {
+// describeHang returns the error text for a probe's run that has not ended.
+func describeHang(sofar time.Duration) string {
 	return fmt.Sprintf("the run under way has not ended for %v: see the kernel's log for the disk or daemon that does not answer", sofar.Round(100*time.Millisecond))
 }

@@ -23,21 +23,21 @@ func TestHangingDiskIsSlowAndNotSilent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const period = 3 * time.Second
 		a := diskAgent(period)
-		g := a.store.ring(fitness.WALFsync, "")
+		g := a.store.addRing(fitness.WALFsync, "")
 		took := 10 * time.Second
-		w := a.disk("wal_fsync", g, func() (time.Duration, error) { time.Sleep(took); return took, nil })
+		w := a.newDiskWorker("wal_fsync", g, func() (time.Duration, error) { time.Sleep(took); return took, nil })
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan bool)
 		go func() {
-			w.loop(ctx, func(took time.Duration, err error) { a.store.ran(w.probe, took, err) })
+			w.runOnRequest(ctx, func(took time.Duration, err error) { a.store.recordRun(w.probe, took, err) })
 			close(done)
 		}()
 		// One run of 10 s: asked at 0, unfinished at 3, 6 and 9.
 		var hung []time.Duration
 		for range 4 {
-			if h, sofar := w.tick(0); h {
+			if h, sofar := w.trigger(0); h {
 				hung = append(hung, sofar)
-				a.store.hangs(w.probe, sofar, hangs(sofar))
+				a.store.recordHang(w.probe, sofar, describeHang(sofar))
 			}
 			synctest.Wait()
 			time.Sleep(period)
@@ -57,10 +57,10 @@ func TestHangingDiskIsSlowAndNotSilent(t *testing.T) {
 		}
 		// A run that does not end during the test.
 		took = time.Hour
-		w.tick(0)
+		w.trigger(0)
 		synctest.Wait()
 		time.Sleep(7 * time.Second)
-		if h, sofar := w.tick(0); !h || !a.store.hangs(w.probe, sofar, hangs(sofar)) {
+		if h, sofar := w.trigger(0); !h || !a.store.recordHang(w.probe, sofar, describeHang(sofar)) {
 			t.Error("a hang after a good run is news")
 		}
 		got := a.store.report(0)
@@ -75,11 +75,11 @@ func TestHangingDiskIsSlowAndNotSilent(t *testing.T) {
 func TestBrokenDiskFails(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := diskAgent(time.Second)
-		g := a.store.ring(fitness.BackendCommit, "")
-		w := a.disk("backend_commit", g, func() (time.Duration, error) { return 0, errors.New("no space: free some") })
+		g := a.store.addRing(fitness.BackendCommit, "")
+		w := a.newDiskWorker("backend_commit", g, func() (time.Duration, error) { return 0, errors.New("no space: free some") })
 		ctx, cancel := context.WithCancel(t.Context())
-		go w.loop(ctx, func(took time.Duration, err error) { a.store.ran(w.probe, took, err) })
-		w.tick(2 * time.Second)
+		go w.runOnRequest(ctx, func(took time.Duration, err error) { a.store.recordRun(w.probe, took, err) })
+		w.trigger(2 * time.Second)
 		synctest.Wait()
 		got := a.store.report(0)
 		m := got.Series[0].Samples[0]
@@ -93,10 +93,10 @@ func TestBrokenDiskFails(t *testing.T) {
 func TestOverdueTickSpoilsTheSample(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := diskAgent(time.Second)
-		g := a.store.ring(fitness.WALFsync, "")
+		g := a.store.addRing(fitness.WALFsync, "")
 		a.schedule.due.Store(0)
 		time.Sleep(300 * time.Millisecond) // the agent did not run: its tick is overdue
-		a.note(g, 0.3, 0, nil)
+		a.recordResult(g, 0.3, 0, nil)
 		if m := a.store.report(0).Series[0].Samples[0]; m.Late != 0.3 {
 			t.Errorf("late by %v s, want 0.3", m.Late)
 		}

@@ -11,7 +11,8 @@ import (
 	"suffrage/membership/host"
 )
 
-func factsReason(f *fitness.Facts, now int64) string {
+// factsProblem says which of a host's facts is impossible or too large, or returns "".
+func factsProblem(f *fitness.Facts, now int64) string {
 	switch {
 	case !IsPrintable(f.Zone, MaxZone):
 		return "its zone is not printable or too long"

@@ -63,7 +63,7 @@ func Validate(r *fitness.Report, host string, roster *identity.Roster, after uin
 		}
 		seen[name] = true
 	}
-	if reason := cmp.Or(factsReason(&r.Facts, r.Now), SettingsProblem(r.Facts.Settings), AbsencesProblem(r.Absences, r.Now+Slack)); reason != "" {
+	if reason := cmp.Or(factsProblem(&r.Facts, r.Now), SettingsProblem(r.Facts.Settings), AbsencesProblem(r.Absences, r.Now+Slack)); reason != "" {
 		return bad("%s", reason)
 	}
 	return nil
@@ -85,7 +85,7 @@ func SeriesProblem(s *fitness.Series, r *fitness.Report, host string, after uint
 	}
 	seq, at := after, int64(0)
 	for _, m := range s.Samples {
-		if reason := sampleReason(m, s.Signal, r, seq, at); reason != "" {
+		if reason := sampleProblem(m, s.Signal, r, seq, at); reason != "" {
 			return fmt.Sprintf("sample %d: %s", m.Seq, reason)
 		}
 		seq, at = m.Seq, m.At
@@ -134,7 +134,8 @@ func AbsencesProblem(all []fitness.Absence, now int64) string {
 	return ""
 }
 
-func sampleReason(m fitness.Sample, signal fitness.Signal, r *fitness.Report, seq uint64, at int64) string {
+// sampleProblem says why a sample is impossible, or returns "". seq and at are those of the previous sample.
+func sampleProblem(m fitness.Sample, signal fitness.Signal, r *fitness.Report, seq uint64, at int64) string {
 	switch {
 	case m.Seq <= seq || m.Seq > r.Last:
 		return fmt.Sprintf("out of order after %d, with %d the last", seq, r.Last)

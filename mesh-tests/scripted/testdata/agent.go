@@ -1,5 +1,5 @@
-// mesh-tests/lab.sh adds this file to internal/agent. It renames some methods there, such as equip to
-// realEquip, and this file defines them again. Package scripted says what the result does.
+// mesh-tests/lab.sh adds this file to internal/agent. It renames some methods there, such as setUpProbes to
+// realSetUpProbes, and this file defines them again. Package scripted says what the result does.
 
 package agent
 
@@ -46,10 +46,10 @@ type outcome struct {
 	filled bool // the series got its full windows
 }
 
-func (a *Agent) equip() {
+func (a *Agent) setUpProbes() {
 	path := os.Getenv(scripted.Variable)
 	if path == "" {
-		a.realEquip()
+		a.realSetUpProbes()
 		return
 	}
 	script, err := scripted.Read(path)
@@ -65,17 +65,17 @@ func (a *Agent) equip() {
 	a.schedule.slot = player.round / slots
 	a.o.Config.PingTimeout = max(a.o.Config.PingTimeout, fitness.Duration(scripted.ShortestPause))
 	a.o.Machine = scriptedMachine{a.o.Machine}
-	a.realEquip()
+	a.realSetUpProbes()
 	for _, disk := range a.disks {
-		disk.patience = time.Hour // the script says how slow the disk is
+		disk.hangAfter = time.Hour // the script says how slow the disk is
 	}
 }
 
-func (d *due) is(now time.Time, every time.Duration) bool {
-	if player != nil && every >= scrapeLeast {
+func (d *dueTime) advanceIfDue(now time.Time, every time.Duration) bool {
+	if player != nil && every >= minScrapeInterval {
 		every = max(every, shortestScrape)
 	}
-	return d.realIs(now, every)
+	return d.realAdvanceIfDue(now, every)
 }
 
 // scriptedMachine has the memory that the script gives it.
@@ -92,10 +92,10 @@ func (m scriptedMachine) Memory(ctx context.Context) (probes.Memory, error) {
 	return memory, err
 }
 
-// sampleAt keeps the result of a real probe for the samples that follow.
-func (r *store) sampleAt(g *ring, at int64, value float64, late time.Duration, state fitness.State, err string) int {
+// addSampleAt keeps the result of a real probe for the samples that follow.
+func (r *store) addSampleAt(g *ring, at int64, value float64, late time.Duration, state fitness.State, err string) int {
 	if player == nil {
-		return r.realSampleAt(g, at, value, late, state, err)
+		return r.realAddSampleAt(g, at, value, late, state, err)
 	}
 	player.mu.Lock()
 	defer player.mu.Unlock()
@@ -116,19 +116,19 @@ func (r *store) sampleAt(g *ring, at int64, value float64, late time.Duration, s
 	return o.lost
 }
 
-func (r *store) bound(g *ring, b fitness.Bound) {
+func (r *store) addBound(g *ring, b fitness.Bound) {
 	if player == nil {
-		r.realBound(g, b)
+		r.realAddBound(g, b)
 	}
 }
 
-func (r *store) tick(late, period time.Duration) {
+func (r *store) recordTick(late, period time.Duration) {
 	if player == nil {
-		r.realTick(late, period)
+		r.realRecordTick(late, period)
 		return
 	}
 	player.catchUp()
-	r.realTick(0, max(period, player.round))
+	r.realRecordTick(0, max(period, player.round))
 }
 
 func (r *store) report(after uint64) fitness.Report {
