@@ -81,7 +81,11 @@ func (a Address) Read(ctx context.Context) (seen address.Seen, down bool, err er
 	}
 	if seen, down, err = a.decodeReads(t); err == nil && seen.Record.Quiet() {
 		lease := t.Responses[0].GetResponseRange().Kvs[0].Lease
-		seen.Silent = lease == 0 || a.Lease == nil || lease != a.heartbeatLease() && !a.hasFreshHeartbeat(ctx, lease)
+		if lease == 0 || a.Lease == nil {
+			seen.Silent = true
+		} else {
+			seen.Silent = lease != a.heartbeatLease() && !a.hasFreshHeartbeat(ctx, lease)
+		}
 	}
 	return seen, down, err
 }

@@ -154,6 +154,8 @@ func (q *Requester) Request(ctx context.Context, term uint64, r membership.Remov
 			return put, nil
 		}
 		old, err := decodeAnnotation(value)
+		sameRemoval := old.Member == a.Member && old.Peer == a.Peer && old.Term == a.Term
+		endsAnnouncement := old.Held && !a.Held
 		switch {
 		case err != nil:
 			return nil, fmt.Errorf("there is one that cannot be read: %w", err)
@@ -161,7 +163,7 @@ func (q *Requester) Request(ctx context.Context, term uint64, r membership.Remov
 			return nil, fmt.Errorf("operation %s asked for it at %s and did not take it back", old.Operation, old.At.Format(time.RFC3339))
 		case old.Acting != "":
 			return nil, ErrActing
-		case old.Member == a.Member && old.Peer == a.Peer && old.Term == a.Term && old.Refused == "" && (a.Held || !old.Held):
+		case sameRemoval && old.Refused == "" && !endsAnnouncement:
 			return nil, nil
 		}
 		return put, nil

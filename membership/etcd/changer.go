@@ -217,7 +217,9 @@ func (c *Changer) Promote(ctx context.Context, id string) error {
 	if err := s.requireVotersAnswer(""); err != nil {
 		return err
 	}
-	if all, _ := s.votersExcept(""); len(all) < membership.Quorum(len(all)+1) && !m.Responding {
+	voters, _ := s.votersExcept("")
+	neededForQuorum := len(voters) < membership.Quorum(len(voters)+1)
+	if neededForQuorum && !m.Responding {
 		return s.reject(ErrSilent, m.Label()+" ("+m.Error+"), which would be the second voter", true)
 	}
 	err = c.sendToLeader(ctx, s, func(ctx context.Context, conn *Conn) error {

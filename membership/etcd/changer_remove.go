@@ -30,9 +30,12 @@ func (c *Changer) Remove(ctx context.Context, id string) error {
 	return c.removeChecked(ctx, id, func(s pendingChange, m membership.Member) error { return s.checkRemoval(m, minLeft) }, nil)
 }
 
+// removalCheck returns a RejectedError if removing the member is not safe.
+type removalCheck func(pendingChange, membership.Member) error
+
 // removeChecked removes a member if check allows it. It calls beforeSend, which may be nil, right before it
 // sends the removal. A member that is already gone is no error.
-func (c *Changer) removeChecked(ctx context.Context, id string, check func(pendingChange, membership.Member) error, beforeSend func(context.Context) error) error {
+func (c *Changer) removeChecked(ctx context.Context, id string, check removalCheck, beforeSend func(context.Context) error) error {
 	s, err := c.prepareChange(ctx, "remove", id)
 	if err != nil {
 		return err

@@ -156,7 +156,8 @@ func openSession(ctx context.Context, client *clientv3.Client, ttl time.Duration
 	if err != nil {
 		return nil, fmt.Errorf("etcd: ask for a lease: %w", err)
 	}
-	s, err := concurrency.NewSession(client, concurrency.WithLease(grant.ID), concurrency.WithContext(context.WithoutCancel(ctx)), concurrency.WithTTL(seconds))
+	s, err := concurrency.NewSession(client, concurrency.WithLease(grant.ID),
+		concurrency.WithContext(context.WithoutCancel(ctx)), concurrency.WithTTL(seconds))
 	if err != nil {
 		return nil, fmt.Errorf("etcd: keep the lease: %w", err)
 	}

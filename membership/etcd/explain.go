@@ -179,7 +179,8 @@ func explainEtcd(err error, host string) (what, next string) {
 		return text, "correct etcd.user or that file"
 	case isAuthRefusal(err):
 		return "etcd's authentication refuses this user", "use a client certificate whose common name is an etcd user that may read"
-	case status.Code(err) == codes.Unimplemented, strings.Contains(text, "unexpected HTTP status"), strings.Contains(text, "unexpected content-type"), strings.Contains(text, "HTTP/1"):
+	case status.Code(err) == codes.Unimplemented, strings.Contains(text, "unexpected HTTP status"),
+		strings.Contains(text, "unexpected content-type"), strings.Contains(text, "HTTP/1"):
 		return "something answers there, but it is not etcd's client port", "check the port: client 2379, peers 2380, metrics 2381"
 	}
 	return "", ""

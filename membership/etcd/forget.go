@@ -41,6 +41,11 @@ func ForgetOldFleet(ctx context.Context, client *clientv3.Client, l Lease) error
 	if err != nil {
 		return err
 	}
-	_, err = l.Put(ctx, lease.Record{Term: seen.Floor + 1, Duration: lease.DefaultConfig().Duration, Since: time.Now().UTC().Truncate(time.Microsecond)}, seen.Version)
+	free := lease.Record{
+		Term:     seen.Floor + 1,
+		Duration: lease.DefaultConfig().Duration,
+		Since:    time.Now().UTC().Truncate(time.Microsecond),
+	}
+	_, err = l.Put(ctx, free, seen.Version)
 	return err
 }

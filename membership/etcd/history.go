@@ -56,14 +56,17 @@ func (h *History) Record(ctx context.Context, _ uint64, op membership.Operation)
 	key := operationsPrefix + op.ID
 	err = guardedUpdate(ctx, h.kv, h.right, key, func(old []byte) ([]clientv3.Op, error) {
 		// The outcome is final, but figures may still come.
-		if was, err := decodeOperation(old); string(old) == string(value) || old != nil && err == nil && was.Outcome != op.Outcome {
+		was, err := decodeOperation(old)
+		otherOutcome := old != nil && err == nil && was.Outcome != op.Outcome
+		if otherOutcome || string(old) == string(value) {
 			return nil, nil
 		}
 		ops := []clientv3.Op{clientv3.OpPut(key, string(value))}
 		if old != nil {
 			return ops, nil
 		}
-		kept, err := h.kv.Get(ctx, operationsPrefix, clientv3.WithPrefix(), clientv3.WithKeysOnly(), clientv3.WithSort(clientv3.SortByCreateRevision, clientv3.SortAscend))
+		kept, err := h.kv.Get(ctx, operationsPrefix, clientv3.WithPrefix(), clientv3.WithKeysOnly(),
+			clientv3.WithSort(clientv3.SortByCreateRevision, clientv3.SortAscend))
 		if err != nil {
 			return nil, err
 		}

@@ -38,7 +38,8 @@ func (o *Observer) inspectMember(ctx context.Context, t *tls.Config, open connec
 	}
 	if !l.member.Started() {
 		l.member.Error = "it was added but has never started"
-		l.trouble = &Trouble{Subject: l.label(), Member: l.member.ID, What: l.member.Error, Next: "start it, or remove it again: etcdctl member remove " + l.member.ID}
+		l.trouble = &Trouble{Subject: l.label(), Member: l.member.ID, What: l.member.Error,
+			Next: "start it, or remove it again: etcdctl member remove " + l.member.ID}
 		return l
 	}
 	ctx, cancel := o.withMemberTimeout(ctx)
@@ -52,7 +53,8 @@ func (o *Observer) inspectMember(ctx context.Context, t *tls.Config, open connec
 	l.recordStatus(s)
 	if got := ID(s.Header.GetClusterId()); got != cluster {
 		l.member.Error = fmt.Sprintf("it belongs to cluster %s, the list to cluster %s", got, cluster)
-		l.trouble = &Trouble{Subject: l.label(), Member: l.member.ID, What: l.member.Error, Next: "stop the member of the wrong cluster before anything else"}
+		l.trouble = &Trouble{Subject: l.label(), Member: l.member.ID, What: l.member.Error,
+			Next: "stop the member of the wrong cluster before anything else"}
 		return l
 	}
 	if m.IsLearner {

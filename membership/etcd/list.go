@@ -122,7 +122,8 @@ func (o *Observer) listMembers(ctx context.Context, open connections, ob *Observ
 			}
 		}
 	}
-	ob.Error, ob.Unanswered = describeListFailure(o.cfg.Timeout.Std()+(rtt.Connect+rtt.Quorum).Duration(), troubles), !slices.ContainsFunc(all, listAnswer.hasAnswered)
+	ob.Error = describeListFailure(o.cfg.Timeout.Std()+(rtt.Connect+rtt.Quorum).Duration(), troubles)
+	ob.Unanswered = !slices.ContainsFunc(all, listAnswer.hasAnswered)
 	ob.Troubles = append(ob.Troubles, troubles...)
 	return members, waitAll
 }

@@ -96,7 +96,9 @@ func UpdateMarks(ctx context.Context, kv clientv3.KV, hosts []string, change fun
 			if err != nil {
 				return nil, err
 			}
-			marks[host], writes, words = next, append(writes, write...), append(words, markLogEntries(host, old, next)...)
+			marks[host] = next
+			writes = append(writes, write...)
+			words = append(words, markLogEntries(host, old, next)...)
 		}
 		return appendLogWrites(ctx, kv, writes, words...)
 	})

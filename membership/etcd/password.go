@@ -126,7 +126,8 @@ func (a account) login(ctx context.Context, cc *grpc.ClientConn, s *loginState) 
 	r, err := pb.NewAuthClient(cc).Authenticate(ctx, &pb.AuthenticateRequest{Name: a.user, Password: password})
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.token = r.GetToken(); errors.Is(rpctypes.Error(err), rpctypes.ErrAuthFailed) {
+	s.token = r.GetToken()
+	if errors.Is(rpctypes.Error(err), rpctypes.ErrAuthFailed) {
 		s.err, s.failed = status.Errorf(codes.Unauthenticated, wrongPassword+" %s in %s", a.user, a.passwordFile), time.Now()
 		return "", s.err
 	}

@@ -55,7 +55,9 @@ func (r *Recheck) Members(ctx context.Context) []membership.Member {
 			read := make(chan error, 1)
 			go func() { read <- readCheck(ctx, conn) }()
 			s, err := conn.maintenance().Status(ctx, &pb.StatusRequest{})
-			if m.Responding = (<-read == nil || m.Learner) && err == nil; m.Responding && s.Leader != 0 {
+			servesReads := <-read == nil
+			m.Responding = err == nil && (servesReads || m.Learner)
+			if m.Responding && s.Leader != 0 {
 				m.Leader = ID(s.Leader)
 			}
 		})

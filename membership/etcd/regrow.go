@@ -74,7 +74,8 @@ func RequestRegrow(ctx context.Context, kv clientv3.KV, right Right, voters int,
 		if err != nil {
 			return nil, fmt.Errorf("etcd: read %s: %w: %s", policyKey, err, badPolicyAdvice)
 		}
-		if p.Regrow = decodeRegrow(values[1]); !p.Regrows() || voters < p.Target.Value || voters > p.Regrow.Value {
+		p.Regrow = decodeRegrow(values[1])
+		if !p.Regrows() || voters < p.Target.Value || voters > p.Regrow.Value {
 			return nil, nil
 		}
 		if err := requireNoOtherRequest(values[2]); err != nil {

@@ -212,17 +212,18 @@ func (a Annotation) staleReason(record lease.Record, now time.Time) string {
 // chooseCheck returns the safety check for this removal: that for a dead voter, for a shrinking fleet, or
 // the usual one. The Lease's journal decides, and not the annotation. claimAnnotation checks the Lease
 // again.
-func (a Annotation) chooseCheck(record lease.Record) (func(pendingChange, membership.Member) error, error) {
+func (a Annotation) chooseCheck(record lease.Record) (removalCheck, error) {
 	op, err := decodeJournal(record.Journal)
 	if err != nil {
 		return nil, err
 	}
-	if op != nil && op.ID == a.Operation && op.Change() == membership.RemoveDead && op.OutMember == a.Member {
+	inJournal := op != nil && op.ID == a.Operation && op.OutMember == a.Member
+	if inJournal && op.Change() == membership.RemoveDead {
 		return pendingChange.checkDeadRemoval, nil
 	}
 	minLeft := minVoters
 	// The owner may have the last three go to one. Nothing else ever shrinks a fleet.
-	if op != nil && op.ID == a.Operation && op.Change() == membership.Shrink && op.OutMember == a.Member {
+	if inJournal && op.Change() == membership.Shrink {
 		if n := len(op.MembersBefore); n == 2 || n == 3 {
 			minLeft = n - 1
 		}
@@ -293,8 +294,10 @@ func (r *Remover) unclaimAnnotation(ctx context.Context, l Leadership, a storedA
 // conditions hold. It returns the new revision. The error is ErrLost if the leadership is gone.
 func (r *Remover) replaceAnnotation(ctx context.Context, l Leadership, a storedAnnotation, next Annotation, more ...clientv3.Cmp) (rev int64, err error) {
 	key := hostsPrefix + a.host + removeSuffix
-	t, err := r.Client.Txn(ctx).If(append(more, l.Held(), clientv3.Compare(clientv3.ModRevision(key), "=", a.rev))...).
-		Then(clientv3.OpPut(key, next.encode())).Else(clientv3.OpTxn([]clientv3.Cmp{l.Held()}, nil, []clientv3.Op{clientv3.OpGet(key, clientv3.WithCountOnly())})).Commit()
+	conditions := append(more, l.Held(), clientv3.Compare(clientv3.ModRevision(key), "=", a.rev))
+	// If a condition fails, this nested transaction tells whether it was the leadership.
+	stillLeads := clientv3.OpTxn([]clientv3.Cmp{l.Held()}, nil, []clientv3.Op{clientv3.OpGet(key, clientv3.WithCountOnly())})
+	t, err := r.Client.Txn(ctx).If(conditions...).Then(clientv3.OpPut(key, next.encode())).Else(stillLeads).Commit()
 	switch {
 	case err != nil:
 		return 0, fmt.Errorf("etcd: write %s: %w", key, err)

@@ -33,7 +33,8 @@ func appendLogWrites(ctx context.Context, kv clientv3.KV, writes []clientv3.Op, 
 	if len(words) == 0 {
 		return writes, nil
 	}
-	kept, err := kv.Get(ctx, wordsPrefix, clientv3.WithPrefix(), clientv3.WithKeysOnly(), clientv3.WithSort(clientv3.SortByKey, clientv3.SortAscend))
+	kept, err := kv.Get(ctx, wordsPrefix, clientv3.WithPrefix(), clientv3.WithKeysOnly(),
+		clientv3.WithSort(clientv3.SortByKey, clientv3.SortAscend))
 	if err != nil {
 		return nil, fmt.Errorf("etcd: read %s: %w", wordsPrefix, err)
 	}
@@ -56,7 +57,8 @@ func appendLogWrites(ctx context.Context, kv clientv3.KV, writes []clientv3.Op, 
 // Words returns up to limit entries from the log of the owner's requests, the newest first. If some are
 // unreadable, it returns the others and an error that names the keys.
 func Words(ctx context.Context, kv clientv3.KV, limit int) ([]Word, error) {
-	g, err := kv.Get(ctx, wordsPrefix, clientv3.WithPrefix(), clientv3.WithLimit(int64(min(max(limit, 1), MaxWords))), clientv3.WithSort(clientv3.SortByKey, clientv3.SortDescend))
+	g, err := kv.Get(ctx, wordsPrefix, clientv3.WithPrefix(), clientv3.WithLimit(int64(min(max(limit, 1), MaxWords))),
+		clientv3.WithSort(clientv3.SortByKey, clientv3.SortDescend))
 	if err != nil {
 		return nil, fmt.Errorf("etcd: read %s: %w", wordsPrefix, err)
 	}
