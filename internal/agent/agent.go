@@ -181,7 +181,11 @@ func New(o Options) (*Agent, error) {
 	a.file = newRecordFile(o, a.store)
 	a.file.load()
 	a.setUpProbes()
-	a.orders = &orderRunner{server: o.Server, reboot: o.Reboot, program: o.Run, instance: a.instance, now: bootClock(), log: o.Log, excuse: a.excuseOrder, afterOrder: a.refreshServerFacts}
+	a.orders = &orderRunner{
+		server: o.Server, reboot: o.Reboot, program: o.Run,
+		instance: a.instance, now: bootClock(), log: o.Log,
+		excuse: a.excuseOrder, afterOrder: a.refreshServerFacts,
+	}
 	o.Registry.MustRegister(collector{a.store})
 	if err := a.listen(); err != nil {
 		return nil, err
@@ -205,7 +209,8 @@ func (a *Agent) listen() (err error) {
 // Run measures and serves until the context ends or serving fails. Then it waits two seconds
 // for the probes, and five for the record. It leaves a disk run that still hangs behind.
 func (a *Agent) Run(ctx context.Context) error {
-	a.log.Info("agent started", "listen", a.api.Addr().String(), "metrics", a.metrics.Addr().String(), "period", a.o.Config.Period.String(), "hosts", a.roster.Load().Len())
+	a.log.Info("agent started", "listen", a.api.Addr().String(), "metrics", a.metrics.Addr().String(),
+		"period", a.o.Config.Period.String(), "hosts", a.roster.Load().Len())
 	a.schedule.begin = time.Now()
 	ctx, a.stop = context.WithCancelCause(ctx)
 	defer a.stop(nil)
@@ -266,7 +271,7 @@ func (a *Agent) startWorkers(ctx context.Context) <-chan struct{} {
 
 // allWorkers returns the workers of all probes.
 func (a *Agent) allWorkers() []*worker {
-	out := append(append(append([]*worker{a.scrapeWorker, a.rosterWorker}, a.disks[:]...), a.roundWorkers...), a.factWorkers...)
+	out := slices.Concat([]*worker{a.scrapeWorker, a.rosterWorker}, a.disks[:], a.roundWorkers, a.factWorkers)
 	if a.serverWorker != nil {
 		out = append(out, a.serverWorker)
 	}

@@ -33,7 +33,10 @@ func (a *Agent) admitNonRosterPeers(c *tls.Config) {
 	isHost := c.VerifyConnection
 	c.VerifyConnection = func(state tls.ConnectionState) error {
 		err := isHost(state)
-		if err != nil && state.NegotiatedProtocol == "h2" && (a.o.Roster.IsAuthority(state) || a.o.Roster.WasRemoved(state) || a.o.Roster.ReplacementFor(state) != nil) {
+		if err == nil || state.NegotiatedProtocol != "h2" {
+			return err
+		}
+		if a.o.Roster.IsAuthority(state) || a.o.Roster.WasRemoved(state) || a.o.Roster.ReplacementFor(state) != nil {
 			return nil
 		}
 		return err
@@ -44,11 +47,14 @@ func (a *Agent) admitNonRosterPeers(c *tls.Config) {
 // refusal.
 func (a *Agent) authorizeListRequest(w http.ResponseWriter, req *http.Request) bool {
 	_, err := identity.PeerName(*req.TLS, a.roster.Load())
-	if err != nil && !a.o.Roster.IsAuthority(*req.TLS) && !(req.Method == http.MethodGet && a.o.Roster.WasRemoved(*req.TLS)) {
-		http.Error(w, err.Error(), http.StatusForbidden)
-		return false
+	if err == nil || a.o.Roster.IsAuthority(*req.TLS) {
+		return true
 	}
-	return true
+	if req.Method == http.MethodGet && a.o.Roster.WasRemoved(*req.TLS) {
+		return true
+	}
+	http.Error(w, err.Error(), http.StatusForbidden)
+	return false
 }
 
 // serveList answers GET /v1/list?after=N with the signed list of hosts if its number is above N, else

@@ -75,7 +75,8 @@ func (p *peer) recordPing(o probes.Outcome) {
 		}
 		return
 	}
-	if lost := p.store.addSample(p.rtt, o.RTT.Seconds(), late, fitness.Lost, o.Err.Error()); lost >= awayAfter && p.away.CompareAndSwap(false, true) {
+	lost := p.store.addSample(p.rtt, o.RTT.Seconds(), late, fitness.Lost, o.Err.Error())
+	if lost >= awayAfter && p.away.CompareAndSwap(false, true) {
 		p.log.Warn("peer does not answer pings", "err", o.Err)
 	}
 }

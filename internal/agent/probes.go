@@ -25,7 +25,10 @@ func (a *Agent) setUpProbes() {
 	a.disks[0] = a.newDiskWorker("wal_fsync", wal, a.wal.Run)
 	a.disks[1] = a.newDiskWorker("backend_commit", commit, a.commit.Run)
 
-	a.member = &memberWatcher{url: c.MemberMetrics, client: newMetricsClient(), store: r, window: fitness.WindowSize * c.Period.Std(), wal: wal, commit: commit}
+	a.member = &memberWatcher{
+		url: c.MemberMetrics, client: newMetricsClient(), store: r,
+		window: fitness.WindowSize * c.Period.Std(), wal: wal, commit: commit,
+	}
 	a.scrapeWorker = newWorker(r.addProbe("member_metrics"), func(ctx context.Context, _ time.Duration) error { return a.member.scrape(ctx) })
 
 	pressure, cpu := r.addRing(fitness.CPUPressure, ""), probes.NewCPUPressure(a.o.Root)
@@ -244,7 +247,10 @@ func (a *Agent) newSystemProbe() func(context.Context, time.Duration) error {
 		if system.Kernel == "" {
 			s, serr := probes.ReadSystem(ctx, a.o.Root)
 			if err = errors.Join(err, serr); serr == nil {
-				system = fitness.System{OS: clip(s.OS), Kernel: clip(s.Kernel), Guest: clip(s.Guest), BootID: clip(s.BootID), Booted: a.store.now() - time.Since(s.Booted).Microseconds()}
+				system = fitness.System{
+					OS: clip(s.OS), Kernel: clip(s.Kernel), Guest: clip(s.Guest), BootID: clip(s.BootID),
+					Booted: a.store.now() - time.Since(s.Booted).Microseconds(),
+				}
 			}
 		}
 		system.Steal = share

@@ -140,7 +140,10 @@ func (a *Agent) excuseOrder(verb membership.Verb) (done func(host.Result)) {
 		return func(host.Result) {}
 	}
 	previous := a.store.setOrderedUntil(a.store.now() + orderTimeout.Microseconds())
-	awaited := verb == membership.Restart && a.store.setRestartOrdered(true)
+	awaited := false // whether an earlier order's restart is still to be seen
+	if verb == membership.Restart {
+		awaited = a.store.setRestartOrdered(true)
+	}
 	return func(r host.Result) {
 		if verb == membership.Restart && r.Outcome == host.Refused && !awaited {
 			a.store.setRestartOrdered(false)

@@ -168,7 +168,8 @@ func readRecord(path string) (h recordHeader, lines []recordLine, err error) {
 		case err != nil:
 			return h, nil, err
 		}
-		lines, reason = append(lines, l), reportcheck.SummariesProblem(l.Summaries, 0, 0, h.Now)
+		lines = append(lines, l)
+		reason = reportcheck.SummariesProblem(l.Summaries, 0, 0, h.Now)
 	}
 	return h, nil, errors.New(reason)
 }
@@ -215,7 +216,8 @@ func (f *recordFile) keepSaving(ctx context.Context) {
 		if err != nil && !failing {
 			f.log.Warn("cannot save this host's record; check the disk, or a restart of the agent loses it", "file", f.path, "err", err)
 		}
-		if failing = err != nil; last {
+		failing = err != nil
+		if last {
 			return
 		}
 		poll.Sleep(ctx, saveGap)

@@ -30,7 +30,10 @@ type worker struct {
 
 func newWorker(p *probe, run func(context.Context, time.Duration) error) *worker {
 	// start lies a second back, so that no run begins at 0.
-	return &worker{probe: p, run: run, hangAfter: runTimeout, timeout: runTimeout, requests: make(chan time.Duration, 1), start: time.Now().Add(-time.Second)}
+	return &worker{
+		probe: p, run: run, hangAfter: runTimeout, timeout: runTimeout,
+		requests: make(chan time.Duration, 1), start: time.Now().Add(-time.Second),
+	}
 }
 
 // trigger starts a run if none is going on. Otherwise it reports whether that run hangs, and how long it has
