@@ -108,14 +108,19 @@ func UpdateMarks(ctx context.Context, kv clientv3.KV, hosts []string, change fun
 	return marks, nil
 }
 
-// markWrites returns the write of a host's witness key if that mark has changed, and otherwise that of its
-// mark key.
-func markWrites(host string, old, next membership.Mark) ([]clientv3.Op, error) {
+// markWrites returns the writes that store a host's mark. The witness mark has its own key. If only that
+// mark has changed, the other key stays as it is.
+func markWrites(host string, old, next membership.Mark) (writes []clientv3.Op, err error) {
 	if next.Witness != old.Witness {
-		return jsonWrites(hostsPrefix+host+witnessSuffix, "mark of "+host, next.Witness)
+		writes, err = jsonWrites(hostsPrefix+host+witnessSuffix, "mark of "+host, next.Witness)
+		old.Witness = next.Witness
+		if err != nil || next == old {
+			return writes, err
+		}
 	}
 	next.Witness = nil
-	return jsonWrites(hostsPrefix+host+markSuffix, "mark of "+host, next)
+	others, err := jsonWrites(hostsPrefix+host+markSuffix, "mark of "+host, next)
+	return append(writes, others...), err
 }
 
 // jsonWrites returns the write of v as JSON, for a transaction. It refuses more than maxMark bytes, because

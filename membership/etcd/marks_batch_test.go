@@ -40,3 +40,25 @@ func TestUpdateMarksInOneTransaction(t *testing.T) {
 		t.Errorf("want one write to the new cluster: %v, %v", got, err)
 	}
 }
+
+// The witness mark has its own key. A change of both keys must lose neither.
+func TestUpdateMarkWritesBothKeys(t *testing.T) {
+	cfg := DefaultConfig()
+	cfg.Endpoints = membertest.New(t, membertest.Options{Size: 1}).Endpoints()
+	kv, err := cfg.Client()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer kv.Close()
+	yes := &membership.Say{Value: true, By: "anna", At: time.Now()}
+	_, err = UpdateMark(t.Context(), kv, "h1", func(membership.Mark) (membership.Mark, error) {
+		return membership.Mark{Pinned: yes, Witness: yes}, nil
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	marks, err := Marks(t.Context(), kv)
+	if err != nil || !marks["h1"].IsPinned() || !marks["h1"].IsWitness() {
+		t.Errorf("want a pinned witness, got %v: %v", marks["h1"], err)
+	}
+}
