@@ -12,8 +12,8 @@ import (
 	"suffrage/membership/host"
 )
 
-// k3sDropIns tie K3s's role to the fence, and let Suffrage's services run as root.
-var k3sDropIns = []string{"suffrage.conf", "suffrage-order.conf", startDropIn}
+// embeddedEtcdFiles tie K3s's two units to the fence and to K3s's scripts, and let Suffrage's services run as root.
+var embeddedEtcdFiles = []string{"suffrage.conf", "suffrage-order.conf", startDropIn, killallDropIn, killallUnit}
 
 // ForgetK3s undoes what Prepare did for K3s's embedded etcd, before the host gets Suffrage's own. K3s
 // stays a server or an agent, as after Remove. The rest of the host stays prepared.
@@ -39,12 +39,15 @@ func (h Host) ForgetK3s(ctx context.Context, server bool) error {
 	if role.other != "" {
 		todo = append(todo, h.disable(role.other, ""))
 	}
+	if m.has(enabledUnit, killallUnit) {
+		todo = append(todo, h.disable(killallUnit, ""))
+	}
 	var kept []change
 	for _, c := range m.Changes {
 		switch {
-		case c.Kind == enabledUnit && (c.Path == role.unit || c.Path == role.other):
+		case c.Kind == enabledUnit && (c.Path == role.unit || c.Path == role.other || c.Path == killallUnit):
 		case c.Kind == wroteFile && c.Path == path.Join(byHand.unitDir, role.unit): // it runs K3s, and is the owner's now
-		case c.Kind == wroteFile && (c.Path == path.Join(byHand.unitDir, role.other) || slices.Contains(k3sDropIns, filepath.Base(c.Path))):
+		case c.Kind == wroteFile && (c.Path == path.Join(byHand.unitDir, role.other) || slices.Contains(embeddedEtcdFiles, filepath.Base(c.Path))):
 			todo = append(todo, h.restore(c)...)
 		default:
 			kept = append(kept, c)

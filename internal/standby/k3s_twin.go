@@ -203,7 +203,7 @@ func (h Host) expandRole(name, text string, args []string) ([]string, error) {
 	return nil, fmt.Errorf("%s hides K3s's flags: %s", name, runK3sItself(host.K3sServer))
 }
 
-// startsOnlyWith ends the restarts of a unit once K3s's program is gone. k3s-uninstall.sh does not know
+// startsOnlyWith ends the restarts of a unit once K3s's program is gone. k3s-uninstall.sh does not remove
 // the unit that Prepare made.
 func startsOnlyWith(program string) string {
 	if !path.IsAbs(program) {

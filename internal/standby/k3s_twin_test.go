@@ -125,6 +125,34 @@ func TestK3sStays(t *testing.T) {
 	}
 }
 
+// Hosts that an earlier release prepared lack the files for k3s-killall.sh, and must stay standbys.
+func TestKillallFilesAreOptional(t *testing.T) {
+	if os.Geteuid() != 0 {
+		t.Skip("SKIPPED: what K3s has is root's")
+	}
+	r := k3sRig(t)
+	r.must(os.Remove(r.at(dropInDir + "/k3s.service")))
+	r.must(r.systemd.Reload(t.Context()))
+	r.prepare()
+	files := []string{r.systemd.link(killallUnit), r.at(byHand.unitDir + "/" + killallUnit),
+		r.at(dropInDir + "/k3s.service.d/" + killallDropIn), r.at(dropInDir + "/k3s-agent.service.d/" + killallDropIn)}
+	for _, file := range files {
+		r.must(os.Remove(file))
+	}
+	r.must(r.systemd.Reload(t.Context()))
+	for name, c := range r.amiss() {
+		t.Errorf("%s: %v", name, c)
+	}
+
+	r.prepare()
+	r.must(r.ForgetK3s(t.Context(), false))
+	for _, file := range files {
+		if _, err := os.Lstat(file); err == nil {
+			t.Errorf("%s outlasts K3s's embedded etcd", file)
+		}
+	}
+}
+
 // At a shutdown the agent stops after the server, whatever the server's unit is called.
 func TestAgentOutlastsServer(t *testing.T) {
 	for _, server := range []string{"k3s.service", "k3s-server.service"} {

@@ -319,12 +319,18 @@ func (h Host) planUnits(ctx context.Context, written bool) (out []action, err er
 		if !wanted || f.Loaded == "masked" || f.Loaded != "loaded" && !ours {
 			continue // done, or not ours to do: the check says which
 		}
-		boots = append(boots, action{change{Kind: enabledUnit, Path: u.Name}, "enable " + u.Name, func(ctx context.Context) error {
-			return h.Systemd.Enable(ctx, u.Name, true)
-		}})
+		boots = append(boots, h.planEnable(u.Name))
 	}
 	if stale {
 		out = append(out, action{change{}, "have systemd read its files again", h.Systemd.Reload})
 	}
-	return append(out, boots...), nil
+	alias, err := h.planKillallAlias(ctx)
+	return slices.Concat(out, alias, boots), err
+}
+
+// planEnable plans to enable a unit. The manifest records that, so that Remove disables it.
+func (h Host) planEnable(unit string) action {
+	return action{change{Kind: enabledUnit, Path: unit}, "enable " + unit, func(ctx context.Context) error {
+		return h.Systemd.Enable(ctx, unit, true)
+	}}
 }

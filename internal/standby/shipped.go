@@ -118,6 +118,7 @@ func (h Host) shipped() []shipped {
 		"WantedBy=k3s.service", "WantedBy="+h.serverName())
 	if twin := h.k3sTwin(); twin.of != "" {
 		out = append(out, twin)
+		out = append(out, h.killallFiles()...)
 	}
 	if name := h.serverName(); name != distro.K3s.ServerUnit {
 		out = append(out, shipped{"", path.Join(dropInDir, agentUnit+".d", "suffrage-order.conf"), "# At a shutdown the agent stops after K3s's server.\n[Unit]\nBefore=" + name + "\n", false})

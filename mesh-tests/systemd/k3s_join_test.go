@@ -125,7 +125,7 @@ func (m *machine) own() []string {
 // owners are the files of K3s that its owner or its installer wrote.
 func (m *machine) owners() string {
 	m.t.Helper()
-	return m.run("sh", "-c", "sha256sum /etc/rancher/k3s/config.yaml /usr/local/bin/k3s /etc/systemd/system/k3s*.service /etc/systemd/system/k3s*.env")
+	return m.run("sh", "-c", "sha256sum /etc/rancher/k3s/config.yaml /usr/local/bin/k3s $(find /etc/systemd/system/k3s*.service -type f) /etc/systemd/system/k3s*.env")
 }
 
 // TestK3sOneLineAHost has Suffrage enter a running cluster of K3s with one line on each host. K3s goes on, and

@@ -136,6 +136,63 @@ func TestK3sUpgrade(t *testing.T) {
 	says("server", "token secret", "--server "+inUnit)
 }
 
+// TestK3sScripts does to the units what K3s's killall and uninstall scripts do. The host was installed as
+// an agent and has got a vote, so K3s runs in the unit that Suffrage wrote.
+func TestK3sScripts(t *testing.T) {
+	if ranBeside(t) {
+		return
+	}
+	f := bootFleet(t, []string{"h1"}, nil)
+	h := f.hosts["h1"]
+	h.put("/usr/local/bin/k3s", k3sProgram)
+	h.run("chmod", "0755", "/usr/local/bin/k3s")
+	h.put("/etc/rancher/k3s/config.yaml", "node-ip: "+h.address+"\n")
+	const environment = "K3S_TOKEN='secret'\nK3S_URL='https://" + absentServer + ":6443'\n"
+	h.must(h.installK3s("agent", environment))
+	f.k3sInstalled()
+	if again := h.run("suffrage", "standby", "prepare"); strings.Contains(again, "stop-k3s") {
+		t.Errorf("a second prepare still has work:\n%s", again)
+	}
+	f.asHost()
+	f.orderWithoutCluster(host.Order{Verb: membership.StartMember, Term: 1, Operation: "op1",
+		Peers: map[string]string{"h1": "https://" + h.address + ":2380", "h2-0a1b2c3d": "https://" + absentServer + ":2380"}})
+	eventually(t, "K3s's server runs", func() bool { return h.show("k3s", "ActiveState") == "active" })
+
+	findUnits := func() []string {
+		return strings.Fields(h.run("find", "/etc/systemd/system", "-maxdepth", "1", "-name", "k3s*.service", "-printf", "%f "))
+	}
+	killall := func() {
+		t.Helper()
+		for _, unit := range findUnits() {
+			h.run("systemctl", "stop", unit)
+		}
+		if state := h.show("k3s", "ActiveState"); state != "inactive" {
+			t.Fatalf("K3s's server is %s when the script goes on to kill its containers", state)
+		}
+	}
+	h.put("/etc/systemd/system/k3s.service.d/slow.conf", "[Service]\nExecStop=sleep 2\n")
+	h.run("systemctl", "daemon-reload")
+	killall()
+	h.run("systemctl", "start", "k3s")
+	h.upgradeK3s("k3s")
+
+	process := h.show("k3s", "MainPID")
+	if h.installK3s("agent", environment) == nil {
+		t.Error("K3s's installer started the agent beside the server")
+	}
+	h.run("systemctl", "stop", "k3s-agent", "suffrage-*")
+	if now := h.show("k3s", "MainPID"); now != process {
+		t.Errorf("the voter was process %s, and is %s", process, now)
+	}
+
+	killall()
+	h.run("systemctl", "disable", "k3s-agent")
+	h.run("rm", "/etc/systemd/system/k3s-agent.service")
+	if left := findUnits(); len(left) > 0 {
+		t.Errorf("the uninstall script would give up because of %v", left)
+	}
+}
+
 // releasePage stands in for curl. It serves /var/lib/release as K3s's binary, and /var/lib/sums as its checksums.
 const releasePage = `#!/bin/sh
 case $2 in *.txt) cat /var/lib/sums ;; *) cp /var/lib/release "$4" ;; esac
