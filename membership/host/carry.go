@@ -250,12 +250,14 @@ const carriedHeader = `# Suffrage carried these settings from the other servers.
 # here. Suffrage removes this file when the host loses its vote.
 `
 
-// mode returns the mode of carriedFile. A component's argument and a setting of S3 may be secret. A
-// token is in a file of its own.
+// mode returns the mode of carriedFile. Only root may read it if a value may be secret. A token is in
+// a file of its own, but K3s has no such file for other secrets.
 func (d *delivery) mode() fs.FileMode {
-	for flag := range d.flags {
-		if strings.HasPrefix(flag, "etcd-s3-") || slices.Contains(argumentFlags, strings.TrimSuffix(flag, "+")) {
-			return 0o600
+	for flag, values := range d.flags {
+		for _, value := range values {
+			if mayBeSecret(strings.TrimSuffix(flag, "+"), value) {
+				return 0o600
+			}
 		}
 	}
 	return publicMode

@@ -263,8 +263,19 @@ func TestUnknownKeyKeepsNobodyFromAVote(t *testing.T) {
 
 // K3s's kubectl reads the drop-ins as any user.
 func TestOnlyDropInsWithSecretsArePrivate(t *testing.T) {
-	for config, want := range map[string]fs.FileMode{"disable: traefik\ntoken: hunter2": 0o644, "etcd-s3-secret-key: hunter2": 0o600, "etcd-arg: a=hunter2": 0o600} {
-		in := newIncoming(t, newK3sFiles(t, "config.yaml", config).bundle())
+	for config, want := range map[string]fs.FileMode{
+		"disable: traefik\ntoken: hunter2":                          0o644,
+		"etcd-s3: true\netcd-s3-config-secret: backups":             0o644,
+		"etcd-arg: [election-timeout=5000, heartbeat-interval=500]": 0o644,
+		"kube-apiserver-arg: token-auth-file=USERS":                 0o644,
+		"etcd-s3-bucket: b\netcd-s3-secret-key: hunter2":            0o600,
+		"etcd-s3-access-key: hunter2":                               0o600,
+		"etcd-s3-endpoint: me:hunter2@s3.lan":                       0o600,
+		"etcd-arg: [election-timeout=5000, z=hunter2]":              0o600,
+	} {
+		server := newK3sFiles(t, "users.csv", "hunter2")
+		server.put("config.yaml", strings.ReplaceAll(config, "USERS", server.path("users.csv")))
+		in := newIncoming(t, server.bundle())
 		give(t, in.server(), in.start())
 		in.must(in.server().o.K3s.setGrade(files{}, fitness.EtcdOnly))
 		for name, want := range map[string]fs.FileMode{carriedFile: want, k3sFile: 0o644, k3sGradeFile: 0o644} {

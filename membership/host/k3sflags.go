@@ -125,6 +125,33 @@ func classifyArgument(text string) (name string, kind argumentKind) {
 }
 
 var (
+	publicS3Flags = regexp.MustCompile(`^etcd-s3-(bucket|bucket-lookup-type|config-secret|endpoint|endpoint-ca|folder|insecure|region|retention|skip-ssl-verify|timeout)$`)
+	// publicArguments are common arguments of etcd and Kubernetes that never have a secret.
+	publicArguments = regexp.MustCompile(`^(anonymous-auth|audit-log-.*|authorization-mode|auto-compaction-.*|bind-address|feature-gates|` +
+		`(en|dis)able-admission-plugins|listen-metrics-urls|node-cidr-mask-size.*|oidc-(client-id|issuer-url|(groups|username)-(claim|prefix))|` +
+		`profiling|runtime-config|tls-(cipher-suites|min-version)|v|.*-(bytes|count|duration|inflight|interval|period|seconds|threshold|timeout|ttl))$`)
+)
+
+// mayBeSecret reports whether a carried value has to be hidden from ordinary users. An argument or a
+// setting of S3 counts as secret unless it is known to be harmless.
+func mayBeSecret(flag, value string) bool {
+	hasLogin := strings.Contains(value, "@") // as in https://user:password@host
+	switch {
+	case value == "":
+		return false
+	case strings.HasPrefix(flag, "etcd-s3-"):
+		return hasLogin || !publicS3Flags.MatchString(flag)
+	case slices.Contains(argumentFlags, flag):
+		name, kind := classifyArgument(value)
+		if kind == fileArgument && strings.Contains(value, "/"+carriedDir+"/") {
+			return false // it is the path of a private file
+		}
+		return hasLogin || !publicArguments.MatchString(name)
+	}
+	return false
+}
+
+var (
 	// nestedFile matches the keys with which a kubeconfig or a component's configuration names another
 	// file or a socket.
 	nestedFile = regexp.MustCompile(`\b(certificate-authority|client-certificate|client-key|clientCert|clientKey|command|kubeconfig|kubeConfigFile|tokenFile|udsName)"?\s*:|unix://`)
