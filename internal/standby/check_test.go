@@ -276,6 +276,7 @@ func TestEveryFileIsShipped(t *testing.T) {
 		laid[s.content] = true
 	}
 	r.Unit, r.K3s = "k3s.service", &K3s{AgentUnit: "k3s-agent.service", DataDir: "/var/lib/rancher/k3s", ConfigDir: "/etc/rancher/k3s/config.yaml.d"}
+	r.put(dropInDir+"/k3s.service", k3sFrom("k3s.service", "server"))
 	for _, s := range r.shipped() {
 		laid[s.content] = true
 	}

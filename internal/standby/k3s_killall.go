@@ -34,10 +34,8 @@ func (h Host) killallFiles() []shipped {
 	}
 	return []shipped{
 		{path: path.Join(byHand.unitDir, killallUnit), content: carried("k3s/" + killallUnit)},
-		{path: path.Join(dropInDir, twin+".d", killallDropIn),
-			content: "# k3s-killall.sh stops this unit too, and waits for it.\n[Unit]\nPartOf=" + killallUnit + "\nAfter=" + killallUnit + "\n"},
-		{path: path.Join(dropInDir, original+".d", killallDropIn),
-			content: "# K3s's uninstall script disables this unit, and goes on only if k3s-suffrage.service is gone then.\n[Install]\nAlso=" + killallUnit + "\n"},
+		{path: path.Join(dropInDir, twin+".d", killallDropIn), content: carried("k3s/killall.conf")},
+		{path: path.Join(dropInDir, original+".d", killallDropIn), content: carried("k3s/uninstall.conf")},
 	}
 }
 

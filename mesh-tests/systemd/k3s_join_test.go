@@ -260,7 +260,8 @@ func TestK3sOneLineAHost(t *testing.T) {
 		// But for the times of the files that it writes anew, and Suffrage's data, in which a controller writes at any time.
 		changed := func(all []string) []string {
 			return slices.DeleteFunc(slices.Clone(all), func(line string) bool {
-				return strings.HasPrefix(line, "/etc/systemd/system/"+unit(name)+".service") || strings.Contains(line, "/var/lib/suffrage/")
+				return strings.HasPrefix(line, "/etc/systemd/system/"+unit(name)+".service") || strings.Contains(line, "/var/lib/suffrage/") ||
+					strings.Contains(line, "/k3s-suffrage.service") // TestK3sScripts has that link
 			})
 		}
 		if diff := cmp.Diff(changed(laid), changed(m.own())); diff != "" {

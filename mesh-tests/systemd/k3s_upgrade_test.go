@@ -174,7 +174,6 @@ func TestK3sScripts(t *testing.T) {
 	h.run("systemctl", "daemon-reload")
 	killall()
 	h.run("systemctl", "start", "k3s")
-	h.upgradeK3s("k3s")
 
 	process := h.show("k3s", "MainPID")
 	if h.installK3s("agent", environment) == nil {
@@ -185,6 +184,7 @@ func TestK3sScripts(t *testing.T) {
 		t.Errorf("the voter was process %s, and is %s", process, now)
 	}
 
+	h.upgradeK3s("k3s") // the restart brings back the alias that the installer removed
 	killall()
 	h.run("systemctl", "disable", "k3s-agent")
 	h.run("rm", "/etc/systemd/system/k3s-agent.service")
