@@ -23,36 +23,36 @@ type Fleet interface {
 	Addresses() ([]netip.Addr, error)
 }
 
-// authorize refuses an order that the Lease and the journal do not call for. It returns whether the Lease has
+// authorizeOrder refuses an order that the Lease and the journal do not call for. It returns whether the Lease has
 // confirmed the order's term. Only such a term is stored: a made-up one would block all later orders.
 //
 // Two orders need no confirmation, because they only protect the quorum. A member that etcd has removed may be
 // fenced. And while the Lease cannot be read, a voter may be unfenced for the operation that fenced it.
-func (s *Server) authorize(ctx context.Context, o Order) (confirmed bool, err error) {
-	if s.o.Fleet == nil {
+func (s *Server) authorizeOrder(ctx context.Context, o Order) (confirmed bool, err error) {
+	if s.options.Fleet == nil {
 		return true, nil
 	}
-	record, unread := s.o.Fleet.Lease(ctx)
-	if unread != nil {
-		err = refusal(LeaseUnreadable, "%s cannot read the Lease (run there: sudo suffrage config check): %w", s.o.Host, unread)
+	record, leaseErr := s.options.Fleet.Lease(ctx)
+	if leaseErr != nil {
+		err = newRefusal(LeaseUnreadable, "%s cannot read the Lease (run there: sudo suffrage config check): %w", s.options.Host, leaseErr)
 	} else if uint64(record.Term) > o.Term {
-		err = &coded{Refused, StaleTerm, &LowerTermError{Seen: uint64(record.Term), Got: o.Term}}
-	} else if why := checkRecord(record, o, envelopeOf(ctx).Sender, s.o.Host); why != nil {
-		err = refusal(NotAuthorized, "%w; to see who may act: suffrage status", why)
+		err = &codedError{Refused, StaleTerm, &LowerTermError{Seen: uint64(record.Term), Got: o.Term}}
+	} else if why := checkLeaseRecord(record, o, envelopeOf(ctx).Sender, s.options.Host); why != nil {
+		err = newRefusal(NotAuthorized, "%w; to see who may act: suffrage status", why)
 	}
 	switch {
 	case err == nil:
 		return true, nil
-	case o.Verb == membership.Fence && s.isRemoved(ctx):
+	case o.Verb == membership.Fence && s.isMemberRemoved(ctx):
 		return false, nil
-	case o.Verb == membership.Unfence && unread != nil && s.isVoterFencedBy(o.Operation):
+	case o.Verb == membership.Unfence && leaseErr != nil && s.isVoterFencedBy(o.Operation):
 		return false, nil
 	}
 	return false, err
 }
 
-// checkRecord says why the Lease's record does not call for an order from sender to self, or returns nil.
-func checkRecord(r lease.Record, o Order, sender, self string) error {
+// checkLeaseRecord says why the Lease's record does not call for an order from sender to self, or returns nil.
+func checkLeaseRecord(r lease.Record, o Order, sender, self string) error {
 	switch {
 	case r.Holder.Host == "":
 		return fmt.Errorf("%s sent it, but nobody holds the Lease (if you changed lease_store, restart the agent of %s)", sender, self)
@@ -61,7 +61,7 @@ func checkRecord(r lease.Record, o Order, sender, self string) error {
 	case o.Verb == membership.SaveSnapshot: // a rollout orders one too
 		return nil
 	}
-	op, err := openOperation(r)
+	op, err := decodeOpenOperation(r)
 	switch {
 	case err != nil:
 		return err
@@ -71,14 +71,15 @@ func checkRecord(r lease.Record, o Order, sender, self string) error {
 		return nil
 	case op == nil || op.ID != o.Operation:
 		return fmt.Errorf("the journal has no operation %s", o.Operation)
-	case !slices.Contains(receivers(*op, o.Verb), self):
+	case !slices.Contains(allowedReceivers(*op, o.Verb), self):
 		return fmt.Errorf("operation %s (%s) does not call for %s on %s", op.ID, op.Title(), o.Verb, self)
 	}
 	return nil
 }
 
-// openOperation reads the journal, and returns nil if it is empty. It ignores the fields of newer controllers.
-func openOperation(r lease.Record) (op *membership.Operation, err error) {
+// decodeOpenOperation returns the operation in the Lease's journal, or nil. It ignores the fields of newer
+// controllers.
+func decodeOpenOperation(r lease.Record) (op *membership.Operation, err error) {
 	if len(r.Journal) == 0 {
 		return nil, nil
 	}
@@ -88,8 +89,8 @@ func openOperation(r lease.Record) (op *membership.Operation, err error) {
 	return op, nil
 }
 
-// receivers returns the hosts to which an operation may give an order.
-func receivers(op membership.Operation, v membership.Verb) []string {
+// allowedReceivers returns the hosts to which an operation may give an order with this verb.
+func allowedReceivers(op membership.Operation, v membership.Verb) []string {
 	switch v {
 	case membership.StartMember:
 		if op.TurnedBack == "" {
@@ -107,39 +108,42 @@ func receivers(op membership.Operation, v membership.Verb) []string {
 	return nil
 }
 
-// isRemoved reports whether a quorum of etcd says that the member of this host's datastore is gone.
-func (s *Server) isRemoved(ctx context.Context) bool {
-	if s.o.Member == nil {
+// isMemberRemoved reports whether a quorum of etcd says that the member of this host's datastore is gone.
+func (s *Server) isMemberRemoved(ctx context.Context) bool {
+	if s.options.Member == nil {
 		return false
 	}
-	id, err := s.o.Member(s.o.Datastore)
+	id, err := s.options.Member(s.options.Datastore)
 	if err != nil || id == "" {
 		return false
 	}
-	members, err := s.o.Fleet.Members(ctx)
+	members, err := s.options.Fleet.Members(ctx)
 	_, listed := members[id]
 	return err == nil && !listed
 }
 
-// isVoterFencedBy is false for a retired host, and for one that knows that its member was removed. Without its
-// fence, K3s would join again there.
+// isVoterFencedBy reports whether this operation fenced the host, and the host is still a voter with its data.
+// It is false for a retired host, and for one that knows that its member was removed. Without its fence, K3s
+// would join again there.
 func (s *Server) isVoterFencedBy(operation string) bool {
-	var f fence
-	_, fenceErr := s.files.read(fenceFile, &f)
-	r, roleErr := s.role()
+	var f fenceRecord
+	_, fenceErr := s.files.readJSON(fenceFile, &f)
+	r, roleErr := s.readRole()
 	return errors.Join(fenceErr, roleErr) == nil && f.Operation == operation && r.Role == Voter && s.hasOwnData()
 }
 
 // hasOwnData reports whether the server would start as the member that it was.
-func (s *Server) hasOwnData() bool { return hasLog(s.o.Datastore) && !buried(s.o.Datastore) }
+func (s *Server) hasOwnData() bool {
+	return hasWAL(s.options.Datastore) && !hasTombstone(s.options.Datastore)
+}
 
-// listedPeers returns the order's peers that are at addresses on the host list. So no order can send a server,
+// filterListedPeers returns the order's peers that are at addresses on the host list. So no order can send a server,
 // and K3s's token, to a stranger. K3s joins at any one of its peers, but etcd needs them all.
-func (s *Server) listedPeers(o Order) (map[string]string, error) {
-	if s.o.Fleet == nil || len(o.Peers) == 0 {
+func (s *Server) filterListedPeers(o Order) (map[string]string, error) {
+	if s.options.Fleet == nil || len(o.Peers) == 0 {
 		return o.Peers, nil
 	}
-	listed, err := s.o.Fleet.Addresses()
+	listed, err := s.options.Fleet.Addresses()
 	if err != nil {
 		return nil, err
 	}
@@ -147,12 +151,12 @@ func (s *Server) listedPeers(o Order) (map[string]string, error) {
 	for _, name := range slices.Sorted(maps.Keys(o.Peers)) {
 		at, err := netip.ParseAddr(hostOf(o.Peers[name]))
 		switch {
-		case name == s.o.Host: // start compares it with this host's settings
+		case name == s.options.Host: // startMember compares it with this host's settings
 		case err == nil && slices.Contains(listed, at.Unmap()):
-		case s.o.K3s != nil:
+		case s.options.K3s != nil:
 			delete(peers, name)
 		default:
-			return nil, refusal(NotAuthorized, "the host list of %s has no host at %s, the peer URL of %s; compare it: suffrage host list", s.o.Host, o.Peers[name], name)
+			return nil, newRefusal(NotAuthorized, "the host list of %s has no host at %s, the peer URL of %s; compare it: suffrage host list", s.options.Host, o.Peers[name], name)
 		}
 	}
 	return peers, nil

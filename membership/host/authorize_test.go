@@ -43,7 +43,7 @@ func (f *testFleet) Addresses() ([]netip.Addr, error) {
 // serverIn is the machine's server in a fleet. Its member is "aa".
 func (m *machine) serverIn(f *testFleet) *Server {
 	s := m.server()
-	s.o.Fleet, s.o.Member = f, func(string) (string, error) { return "aa", nil }
+	s.options.Fleet, s.options.Member = f, func(string) (string, error) { return "aa", nil }
 	return s
 }
 
@@ -123,7 +123,7 @@ func TestJournalCallsForOrders(t *testing.T) {
 		{"", membership.Restart, true},
 		{"", membership.SaveSnapshot, true},
 	} {
-		err := checkRecord(heldByH1(tt.journal).record, order(tt.verb, 5, "op", "aa"), "h1", "h4")
+		err := checkLeaseRecord(heldByH1(tt.journal).record, order(tt.verb, 5, "op", "aa"), "h1", "h4")
 		if (err == nil) != tt.allowed {
 			t.Errorf("%s with the journal %s: %v", tt.verb, tt.journal, err)
 		}
@@ -197,7 +197,7 @@ func TestServersJoinOnlyListedHosts(t *testing.T) {
 	o.Peers["h1"] = peer1
 	for _, o.Verb = range []membership.Verb{membership.StartMember, membership.Retire} {
 		r := send(t, s, "h1", o)
-		joins, err := os.ReadFile(filepath.Join(s.o.K3s.Config, k3sFile))
+		joins, err := os.ReadFile(filepath.Join(s.options.K3s.Config, joinDropIn))
 		if r.Outcome != Done || err != nil || !strings.Contains(string(joins), "server: https://127.0.0.1:6443") {
 			t.Errorf("K3s, %s: %+v, %v: %s", o.Verb, r, err, joins)
 		}
@@ -207,7 +207,7 @@ func TestServersJoinOnlyListedHosts(t *testing.T) {
 func TestStartIsCheckedAgainAfterTheSettingsCame(t *testing.T) {
 	m, f := newK3s(t), heldByH1(h4Joins)
 	s := m.serverIn(f)
-	s.o.K3s.Fetch = func(context.Context, string, string) (Bundle, error) {
+	s.options.K3s.Fetch = func(context.Context, string, string) (Bundle, error) {
 		f.record.Journal = nil // the owner stops the operation
 		return Bundle{}, nil
 	}

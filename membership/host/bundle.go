@@ -60,7 +60,8 @@ type Value struct {
 	File []byte `json:"file,omitzero"`
 }
 
-// Facts returns what other hosts may know of the bundle.
+// Facts returns the bundle's keys with digests of their values, so that other hosts can compare settings without
+// seeing a secret.
 func (b Bundle) Facts() *fitness.K3sCarry {
 	f := &fitness.K3sCarry{Digests: map[string]string{}, Fixed: b.fixed, Own: b.own}
 	for key, item := range b.Items {
@@ -79,7 +80,8 @@ func (b Bundle) Facts() *fitness.K3sCarry {
 	return f
 }
 
-// digest returns "KIND:HASH". The kind identifies the key, so hosts with different keys are not compared.
+// digest returns an HMAC of the item's values as "KIND:HASH". The kind identifies the key, so hosts with
+// different keys are not compared.
 func (i Item) digest(key []byte) string {
 	mac := hmac.New(sha256.New, key)
 	kind := mac.Sum(nil)
@@ -104,27 +106,28 @@ func DecodeBundle(r io.Reader) (b Bundle, err error) {
 	return b, nil
 }
 
-// Bundle reads what K3s's server would start with. configDir and dataDir are k3s.config_dir and k3s.data_dir.
+// Bundle collects the cluster-wide settings, files and manifests that K3s's server would start with. configDir
+// and dataDir are k3s.config_dir and k3s.data_dir.
 func (u K3sUnit) Bundle(configDir, dataDir string) (Bundle, error) {
 	s, err := u.Settings(configDir)
 	if err != nil {
 		return Bundle{}, err
 	}
-	c := &collector{Bundle: Bundle{Items: map[string]Item{}}, unit: u, settings: s, serverDir: filepath.Join(dataDir, "server"), room: maxCarriedFiles}
+	c := &collector{Bundle: Bundle{Items: map[string]Item{}}, unit: u, settings: s, serverDir: filepath.Join(dataDir, "server"), bytesLeft: maxCarriedFiles}
 	c.own = s.ownKeys()
 	c.EtcdOnly, _ = s.On(disableAPI) // K3s does not start with an invalid value
 	// The digests must not help to guess a weak secret. So their key is one that K3s generated.
-	c.macKey, _ = readSmall(u.at(filepath.Join(c.serverDir, "tls", "server-ca.key"))) // an agent has none
+	c.macKey, _ = readSmallFile(u.underRoot(filepath.Join(c.serverDir, "tls", "server-ca.key"))) // an agent has none
 	for _, flag := range secretFileFlags {
-		c.addSecret(flag)
+		c.addToken(flag)
 	}
 	for _, flag := range slices.Sorted(maps.Keys(s)) {
 		c.addFlag(flag)
 	}
 	if c.addManifests() != nil { // without facts, the controller would take this agent for an older one
-		c.add(unlistedManifests, Value{}, false)
+		c.addValue(unlistedManifests, Value{}, false)
 	}
-	if err := c.fixLaterDropIns(u.at(configDir)); err != nil {
+	if err := c.markFixedByLaterDropIns(u.underRoot(configDir)); err != nil {
 		return Bundle{}, fmt.Errorf("host: K3s's settings: %w", err)
 	}
 	slices.Sort(c.fixed)
@@ -138,12 +141,12 @@ type collector struct {
 	unit      K3sUnit
 	settings  Settings
 	serverDir string
-	room      int // bytes of files that still fit
+	bytesLeft int // bytes of files that still fit
 }
 
-// add appends a value to an item. If the value cannot travel, the whole item cannot. A value counts
+// addValue appends a value to an item. If the value cannot travel, the whole item cannot. A value counts
 // once, because the owner may add to config.yaml what carriedFile has already.
-func (c *collector) add(key string, v Value, travels bool) {
+func (c *collector) addValue(key string, v Value, travels bool) {
 	if item := c.Items[key]; travels && !item.Manual {
 		others := slices.DeleteFunc(item.Values, func(o Value) bool { return o.Text == v.Text && bytes.Equal(o.File, v.File) })
 		c.Items[key] = Item{Values: append(others, v)}
@@ -152,8 +155,8 @@ func (c *collector) add(key string, v Value, travels bool) {
 	}
 }
 
-// fixIfOnCommandLine notes a key that no drop-in can override.
-func (c *collector) fixIfOnCommandLine(key string, settings ...Setting) {
+// markFixedByCommandLine marks a key as fixed if the command line sets it, because no drop-in can override that.
+func (c *collector) markFixedByCommandLine(key string, settings ...Setting) {
 	if slices.ContainsFunc(settings, func(v Setting) bool { return v.From == CommandLine }) {
 		c.fixed = append(c.fixed, key)
 	}
@@ -162,6 +165,8 @@ func (c *collector) fixIfOnCommandLine(key string, settings ...Setting) {
 // reportableFlag matches the names of unknown flags that may appear in a report.
 var reportableFlag = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9_-]{0,79}$`)
 
+// addFlag adds a flag to the bundle if it is cluster-wide. Each name in tls-san and each argument of a component
+// is an item of its own.
 func (c *collector) addFlag(flag string) {
 	values := c.settings[flag]
 	switch fallback, carried := defaultOf(flag); {
@@ -169,7 +174,7 @@ func (c *collector) addFlag(flag string) {
 	case carried:
 		c.addWholeFlag(flag, fallback)
 	case flag == sanFlag:
-		for _, name := range strings.Split(c.settings.canonical(flag), ",") {
+		for _, name := range strings.Split(c.settings.canonicalValue(flag), ",") {
 			if reportablePath.MatchString(name) {
 				c.Items[membership.SANPrefix+name] = Item{Values: []Value{{Text: name}}}
 			}
@@ -179,45 +184,50 @@ func (c *collector) addFlag(flag string) {
 			c.addArgument(flag, v)
 		}
 	case !KnownK3sFlag(flag) && reportableFlag.MatchString(flag) && !c.hasDatastore():
-		c.add(flag, Value{}, false) // an older server requires its unknown keys of a standby
+		c.addValue(flag, Value{}, false) // an older server requires its unknown keys of a standby
 	}
 }
 
+// hasDatastore reports whether K3s has etcd's data on this host.
 func (c *collector) hasDatastore() bool {
-	has, _ := hasDatastore(c.unit.at(filepath.Join(c.serverDir, "db", "etcd"))) // a standby may keep the empty folder
+	has, _ := hasDatastore(c.unit.underRoot(filepath.Join(c.serverDir, "db", "etcd"))) // a standby may keep the empty folder
 	return has
 }
 
+// addWholeFlag adds a cluster-wide flag as one item, unless it is empty or has its default.
 func (c *collector) addWholeFlag(flag, fallback string) {
-	c.fixIfOnCommandLine(flag, c.settings[flag]...)
-	value, fromVariable := c.settings.canonical(flag), c.settings.Last(flag).Variable != ""
-	if network := c.settings.canonical("service-cidr"); flag == "cluster-dns" && network != "" && network != equalFlags["service-cidr"] {
+	c.markFixedByCommandLine(flag, c.settings[flag]...)
+	value, fromVariable := c.settings.canonicalValue(flag), c.settings.Last(flag).Variable != ""
+	if network := c.settings.canonicalValue("service-cidr"); flag == "cluster-dns" && network != "" && network != equalFlags["service-cidr"] {
 		fallback = "" // the default follows service-cidr
 	}
 	switch s3, _ := c.settings.On("etcd-s3"); {
 	case value == "", value == fallback:
 	case fromVariable && strings.HasPrefix(flag, "etcd-s3-") && !s3: // the AWS variables are for something else
 	case fromVariable && flag == s3SessionFlag: // K3s would publish the flag in the Node's annotation k3s.io/node-args
-		c.add(flag, Value{}, false)
-	case flag == s3CAFlag && !inlineCertificates(value):
-		content, err := c.readNamed(value)
-		c.add(flag, Value{File: content}, err == nil)
+		c.addValue(flag, Value{}, false)
+	case flag == s3CAFlag && !hasOnlyInlineCertificates(value):
+		content, err := c.readNamedFile(value)
+		c.addValue(flag, Value{File: content}, err == nil)
 	default:
-		c.add(flag, Value{Text: value}, true)
+		c.addValue(flag, Value{Text: value}, true)
 	}
 }
 
-// inlineCertificates reports whether a value of s3CAFlag has only PEM in base64, and no path.
-func inlineCertificates(value string) bool {
+// hasOnlyInlineCertificates reports whether a value of s3CAFlag has only PEM in base64, and no path.
+func hasOnlyInlineCertificates(value string) bool {
 	return !slices.ContainsFunc(strings.Fields(value), func(ca string) bool { return !strings.HasPrefix(ca, "LS0t") })
 }
 
-// argumentKey returns the key of an item for an argument.
+// argumentKey returns the bundle's key for a component's argument, such as "etcd-arg=election-timeout", and how
+// the argument travels.
 func argumentKey(flag, text string) (string, argumentKind) {
 	name, kind := classifyArgument(text)
 	return flag + "=" + name, kind
 }
 
+// addArgument adds a component's argument to the bundle, with the file that it names. It skips one that belongs
+// to this host.
 func (c *collector) addArgument(flag string, v Setting) {
 	key, kind := argumentKey(flag, v.Value)
 	text := strings.TrimPrefix(v.Value, "--")
@@ -226,69 +236,70 @@ func (c *collector) addArgument(flag string, v Setting) {
 		return
 	case fileArgument:
 		name, path, _ := strings.Cut(text, "=")
-		content, err := c.readNamed(path)
-		c.add(key, Value{Text: name + "=", File: content}, err == nil && !namesOtherFiles(name, content))
+		content, err := c.readNamedFile(path)
+		c.addValue(key, Value{Text: name + "=", File: content}, err == nil && !namesOtherFiles(name, content))
 	default:
-		c.add(key, Value{Text: text}, kind == plainArgument)
+		c.addValue(key, Value{Text: text}, kind == plainArgument)
 	}
-	c.fixIfOnCommandLine(key, v)
+	c.markFixedByCommandLine(key, v)
 }
 
-// addSecret adds a token as a file, whichever flag has it.
-func (c *collector) addSecret(flag string) {
+// addToken adds a token to the bundle as a file, whether a flag has the token itself or its path.
+func (c *collector) addToken(flag string) {
 	secret, err := []byte(c.settings.Last(flag).Value), error(nil)
 	if path := c.settings.Last(flag + "-file").Value; path != "" {
-		secret, err = c.readNamed(path)
+		secret, err = c.readNamedFile(path)
 	}
 	switch secret = bytes.TrimSpace(secret); {
 	case err != nil && flag == membership.TokenKey: // the new server tries its own
 	case err != nil, len(secret) > 0:
-		c.add(flag, Value{File: secret}, err == nil)
+		c.addValue(flag, Value{File: secret}, err == nil)
 	}
 	if flag != membership.TokenKey {
-		c.fixIfOnCommandLine(flag, c.settings.Last(flag))
+		c.markFixedByCommandLine(flag, c.settings.Last(flag))
 	}
 	if flag != membership.TokenKey || len(secret) > 0 { // a carried token is a file, which overrides --token
-		c.fixIfOnCommandLine(flag, c.settings.Last(flag+"-file"))
+		c.markFixedByCommandLine(flag, c.settings.Last(flag+"-file"))
 	}
 }
 
-// readNamed reads a file that a setting names. K3s runs in its server folder. It does not read the
-// folders with K3s's own keys.
-func (c *collector) readNamed(path string) ([]byte, error) {
+// readNamedFile reads a file that a setting names. A relative path begins in K3s's server folder, where K3s
+// runs. It refuses the folders with K3s's own keys.
+func (c *collector) readNamedFile(path string) ([]byte, error) {
 	if !filepath.IsAbs(path) {
 		path = filepath.Join(c.serverDir, path)
 	}
-	path = c.unit.at(path)
+	path = c.unit.underRoot(path)
 	dir, err := filepath.EvalSymlinks(filepath.Dir(path))
 	if err != nil {
 		return nil, err
 	}
 	for _, name := range []string{"cred", "tls"} {
-		keys, err := filepath.EvalSymlinks(c.unit.at(filepath.Join(c.serverDir, name)))
+		keys, err := filepath.EvalSymlinks(c.unit.underRoot(filepath.Join(c.serverDir, name)))
 		if err == nil && strings.HasPrefix(dir+"/", keys+"/") {
 			return nil, fs.ErrPermission
 		}
 	}
-	return c.read(os.OpenFile(path, os.O_RDONLY|unix.O_NONBLOCK|unix.O_NOFOLLOW, 0))
+	return c.readWithinLimit(os.OpenFile(path, os.O_RDONLY|unix.O_NONBLOCK|unix.O_NOFOLLOW, 0))
 }
 
+// readManifest reads a file in the manifests folder, if it fits into the bundle.
 func (c *collector) readManifest(root *os.Root, name string) ([]byte, error) {
-	return c.read(root.OpenFile(name, os.O_RDONLY|unix.O_NONBLOCK, 0))
+	return c.readWithinLimit(root.OpenFile(name, os.O_RDONLY|unix.O_NONBLOCK, 0))
 }
 
-// read reads and closes a regular file that fits into the bundle.
-func (c *collector) read(f *os.File, err error) ([]byte, error) {
+// readWithinLimit reads and closes a regular file that fits into the bundle.
+func (c *collector) readWithinLimit(f *os.File, err error) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
 	defer f.Close()
 	info, err := f.Stat()
-	if err != nil || !info.Mode().IsRegular() || info.Size() > int64(min(maxCarriedFile, c.room)) {
+	if err != nil || !info.Mode().IsRegular() || info.Size() > int64(min(maxCarriedFile, c.bytesLeft)) {
 		return nil, cmp.Or(err, fs.ErrInvalid)
 	}
 	content := make([]byte, info.Size())
-	c.room -= len(content)
+	c.bytesLeft -= len(content)
 	_, err = io.ReadFull(f, content)
 	return content, err
 }
@@ -298,7 +309,7 @@ var reportablePath = regexp.MustCompile(`^[\w .@+=,:~()*/-]{1,150}$`)
 
 // addManifests adds the owner's manifests. It follows no symbolic link within their folder.
 func (c *collector) addManifests() error {
-	root, err := os.OpenRoot(c.unit.at(filepath.Join(c.serverDir, "manifests")))
+	root, err := os.OpenRoot(c.unit.underRoot(filepath.Join(c.serverDir, "manifests")))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
@@ -315,23 +326,24 @@ func (c *collector) addManifests() error {
 		key := membership.ManifestPrefix + name
 		switch count++; {
 		case count > maxManifests, !reportablePath.MatchString(name):
-			c.add(unlistedManifests, Value{}, false)
+			c.addValue(unlistedManifests, Value{}, false)
 			return nil
 		case opaque:
-			c.add(key, Value{}, false)
+			c.addValue(key, Value{}, false)
 		default:
 			content, err := c.readManifest(root, name)
-			c.add(key, Value{File: content}, err == nil)
+			c.addValue(key, Value{File: content}, err == nil)
 		}
 		c.fixed = append(c.fixed, key) // Suffrage replaces no manifest
 		return nil
 	})
 }
 
-// fixLaterDropIns notes the cluster-wide flags of the drop-ins that K3s reads after carriedFile.
-func (c *collector) fixLaterDropIns(dir string) error {
-	files, err := dropIns(dir)
-	r := newReader(c.unit)
+// markFixedByLaterDropIns marks the cluster-wide flags as fixed that a drop-in after carriedFile sets, because
+// it would override the carried value.
+func (c *collector) markFixedByLaterDropIns(dir string) error {
+	files, err := listDropIns(dir)
+	r := newSettingsReader(c.unit)
 	err = errors.Join(err, r.addFiles(slices.DeleteFunc(files, func(file string) bool { return filepath.Base(file) <= carriedFile })))
 	later := r.settings
 	if _, known := c.Items[membership.TokenKey]; known && later.Last("token-file").Value != "" {

@@ -134,14 +134,14 @@ func TestOwnKeys(t *testing.T) {
 		"node-taint: ['a=b:NoExecute', 'c.io/d:NoSchedule']\nnode-label: e=hunter2,f=g":                          "node-label=e node-label=f node-taint=a node-taint=c.io/d",
 		"kubelet-arg: [max-pods=9]\nkube-apiserver-arg: [advertise-address=10.0.0.1, profiling=true]":            "kube-apiserver-arg=advertise-address kubelet-arg=max-pods",
 	} {
-		h := newK3sFiles(t, "config.yaml", config, "config.yaml.d/"+k3sGradeFile, k3sGrade)
+		h := newK3sFiles(t, "config.yaml", config, "config.yaml.d/"+gradeDropIn, etcdOnlyDropIn)
 		if got := strings.Join(h.bundle().Facts().Own, " "); got != want {
 			t.Errorf("%q: %q, want %q", config, got, want)
 		}
 	}
 	// No flag is dropped in silence.
 	for _, flag := range knownFlags {
-		value := map[flagType]string{switchFlag: "true"}[typeOf(flag)]
+		value := map[flagType]string{switchFlag: "true"}[flagTypeOf(flag)]
 		if fallback, _ := defaultOf(flag); fallback == "true" {
 			value = "false"
 		}

@@ -16,14 +16,14 @@ import (
 	godbus "github.com/godbus/dbus/v5"
 )
 
-// connection is one to the system bus, for one unit.
+// connection is a connection to systemd for one unit.
 type connection struct {
 	*dbus.Conn
 	name string
 	raw  *godbus.Conn
 }
 
-// connect makes a connection that ends with the context at the latest.
+// connect connects to systemd for this unit. The connection ends with the context at the latest.
 func (u Systemd) connect(ctx context.Context) (*connection, error) {
 	c := &connection{name: u.Name}
 	bus := u.Bus
@@ -32,7 +32,7 @@ func (u Systemd) connect(ctx context.Context) (*connection, error) {
 	}
 	var err error
 	c.Conn, err = dbus.NewConnection(func() (*godbus.Conn, error) {
-		raw, err := dial(ctx, bus)
+		raw, err := dialBus(ctx, bus)
 		c.raw = raw
 		return raw, err
 	})
@@ -42,8 +42,8 @@ func (u Systemd) connect(ctx context.Context) (*connection, error) {
 	return c, nil
 }
 
-// dial makes a connection to a bus that ends with the context at the latest.
-func dial(ctx context.Context, bus string) (*godbus.Conn, error) {
+// dialBus connects to a D-Bus and authenticates. The connection ends with the context at the latest.
+func dialBus(ctx context.Context, bus string) (*godbus.Conn, error) {
 	raw, err := godbus.Dial(bus, godbus.WithContext(ctx))
 	if err != nil {
 		return nil, err
@@ -60,13 +60,14 @@ func dial(ctx context.Context, bus string) (*godbus.Conn, error) {
 	return raw, nil
 }
 
-func (c *connection) object() godbus.BusObject {
+// unitObject returns the unit's D-Bus object.
+func (c *connection) unitObject() godbus.BusObject {
 	return c.raw.Object("org.freedesktop.systemd1", godbus.ObjectPath("/org/freedesktop/systemd1/unit/"+dbus.PathBusEscape(c.name)))
 }
 
-// job queues a job in place of any other of the unit and waits for its end, or
-// until it has done enough, which counts as done.
-func (c *connection) job(ctx context.Context, queue func(context.Context, string, string, chan<- string) (int, error), enough func() bool) (result string, err error) {
+// runJob queues a job of systemd in place of the unit's other jobs, and waits for its result. It returns "done"
+// early when enough reports true. enough may be nil.
+func (c *connection) runJob(ctx context.Context, queue func(context.Context, string, string, chan<- string) (int, error), enough func() bool) (result string, err error) {
 	ended := make(chan string, 1)
 	if _, err := queue(ctx, c.name, "replace", ended); err != nil {
 		return "", err
@@ -93,13 +94,14 @@ type properties struct {
 	pid        uint32
 	invocation string
 	assertions []assertion
-	conditions []execStart
-	starts     []execStart
-	variables  UnitFile // only its environment; withVariables reads it
+	conditions []execCommand
+	starts     []execCommand
+	variables  UnitFile // only its environment; readPropertiesAndVariables reads it
 }
 
-// execStart is one of systemd's (org.freedesktop.systemd1(5): a(sasbttttuii)).
-type execStart struct {
+// execCommand is a line such as ExecStart= or ExecCondition=, as D-Bus has it (org.freedesktop.systemd1(5):
+// a(sasbttttuii)).
+type execCommand struct {
 	Path                          string
 	Args                          []string
 	IgnoreFailure                 bool
@@ -108,7 +110,7 @@ type execStart struct {
 	Code, Status                  int32
 }
 
-// assertion is one of systemd's (org.freedesktop.systemd1(5): a(sbbsi)).
+// assertion is a line such as AssertPathExists=, as D-Bus has it (org.freedesktop.systemd1(5): a(sbbsi)).
 type assertion struct {
 	Kind            string
 	Trigger, Negate bool
@@ -116,8 +118,9 @@ type assertion struct {
 	State           int32
 }
 
-// properties loads the unit where nothing has.
-func (c *connection) properties(ctx context.Context) (p properties, err error) {
+// readProperties reads the unit's state and start conditions. systemd loads the unit for that if necessary. A
+// missing unit is an error.
+func (c *connection) readProperties(ctx context.Context) (p properties, err error) {
 	all, err := c.GetUnitPropertiesContext(ctx, c.name)
 	if err != nil {
 		return p, err
@@ -154,44 +157,43 @@ func (c *connection) properties(ctx context.Context) (p properties, err error) {
 	return p, nil
 }
 
-// running is so while there is a process. A unit that waits to be started again
-// has none.
-func (p properties) running() bool {
+// isRunning reports whether the unit has a process. A unit that waits for its restart has none.
+func (p properties) isRunning() bool {
 	return p.pid != 0 || p.active == "active" || p.active == "reloading" || p.active == "deactivating"
 }
 
-// asserts reports whether nothing is started while the path exists, or, where it
-// has to be there, while it does not. One of several triggering assertions is not
-// enough: any of them lets a start pass.
-func (p properties) asserts(path string, there bool) bool {
+// hasPathAssertion reports whether an AssertPathExists= requires the path to exist, or to be absent, as
+// mustExist says. A triggering assertion does not count, because any other one of those lets a start pass.
+func (p properties) hasPathAssertion(path string, mustExist bool) bool {
 	for _, a := range p.assertions {
-		if a.Kind == "AssertPathExists" && a.Negate != there && !a.Trigger && filepath.Clean(a.Param) == path {
+		if a.Kind == "AssertPathExists" && a.Negate != mustExist && !a.Trigger && filepath.Clean(a.Param) == path {
 			return true
 		}
 	}
 	return false
 }
 
-// tests is asserts for every start, also that of Restart=. Before 247 systemd gives the
-// program's whole path for its name.
-func (p properties) tests(path string, there bool) bool {
-	return slices.ContainsFunc(p.conditions, func(e execStart) bool {
+// hasPathCondition reports whether an ExecCondition= requires the path to exist, or to be absent, as mustExist
+// says. Unlike an assertion, that also stops Restart=. systemd before 247 reports the program with its whole
+// path.
+func (p properties) hasPathCondition(path string, mustExist bool) bool {
+	return slices.ContainsFunc(p.conditions, func(e execCommand) bool {
 		return !e.IgnoreFailure && len(e.Args) > 0 && filepath.Base(e.Args[0]) == "test" &&
-			slices.EqualFunc(e.Args[1:], test(path, there)[1:], func(is, want string) bool { return filepath.Clean(is) == want })
+			slices.EqualFunc(e.Args[1:], pathTestCommand(path, mustExist)[1:], func(is, want string) bool { return filepath.Clean(is) == want })
 	})
 }
 
-// test is a command that succeeds where a start may go on. Where there is no such
-// program nothing starts.
-func test(path string, there bool) []string {
-	if there {
+// pathTestCommand returns the command for ExecCondition= that requires the path to exist, or to be absent. If
+// the program test is missing, the unit does not start.
+func pathTestCommand(path string, mustExist bool) []string {
+	if mustExist {
 		return []string{"test", "-e", path}
 	}
 	return []string{"test", "!", "-e", path}
 }
 
-// help says what would lift an error of the bus.
-func help(err error) string {
+// adviseOnBusError returns advice to append to an error of D-Bus, or "".
+func adviseOnBusError(err error) string {
 	if errors.Is(err, fs.ErrNotExist) {
 		return ": there is no system bus: is this a host with systemd, and is dbus installed?"
 	}

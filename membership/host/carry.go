@@ -25,20 +25,20 @@ type delivery struct {
 	// flags are the keys of carriedFile. files are in carriedDir, and manifests in K3s's folder for them.
 	flags            map[string][]string
 	files, manifests map[string][]byte
-	// port is where the servers take others in.
+	// port is the port at which the servers accept new nodes.
 	port string
 }
 
 // fetchSettings gets the servers' settings for an order to start. It returns nil if there is nothing
 // to write. It changes nothing, except that it removes what an interrupted order left.
-func (k *K3s) fetchSettings(ctx context.Context, f files, self string, o Order) (*delivery, error) {
+func (k *K3s) fetchSettings(ctx context.Context, f fileStore, self string, o Order) (*delivery, error) {
 	if len(o.SettingsFrom) == 0 {
 		return nil, nil
 	}
 	if k == nil || k.Fetch == nil {
-		return nil, refusal(BadOrder, "the agent of %s cannot fetch K3s's settings", self)
+		return nil, newRefusal(BadOrder, "the agent of %s cannot fetch K3s's settings", self)
 	}
-	if k.delivered(o.Operation) { // K3s may be starting with them
+	if k.isDelivered(o.Operation) { // K3s may be starting with them
 		return nil, nil
 	}
 	// The digests never leave this function, so any key will do.
@@ -51,8 +51,8 @@ func (k *K3s) fetchSettings(ctx context.Context, f files, self string, o Order) 
 			return nil, err
 		}
 		for key, item := range b.Items {
-			if !item.valid(key) {
-				return nil, refusal(membership.NotQualified, "%s sent the K3s setting %.200q, which %s does not accept: run the same version of Suffrage on both", from, key, self)
+			if !item.isValid(key) {
+				return nil, newRefusal(membership.NotQualified, "%s sent the K3s setting %.200q, which %s does not accept: run the same version of Suffrage on both", from, key, self)
 			}
 			if was, has := wanted[key]; !has || was.Manual {
 				wanted[key] = item
@@ -61,13 +61,13 @@ func (k *K3s) fetchSettings(ctx context.Context, f files, self string, o Order) 
 		b.macKey = macKey
 		servers = append(servers, membership.CarrySource{Host: from, Settings: b.Facts(), MayLack: b.EtcdOnly})
 	}
-	if err := checkSize(wanted); err != nil {
+	if err := checkBundleSize(wanted); err != nil {
 		return nil, err
 	}
 	if err := k.removeCarried(f); err != nil {
 		return nil, err
 	}
-	u, err := k.unit(ctx)
+	u, err := k.readServerUnit(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -76,28 +76,30 @@ func (k *K3s) fetchSettings(ctx context.Context, f files, self string, o Order) 
 	if err := errors.Join(unread, err); err != nil {
 		return nil, err
 	}
-	if networks := wanted["cluster-cidr"].Values; len(networks) > 0 && settings.needsTwoAddresses(networks[0].Text) && len(settings["node-ip"]) == 0 && k.Address != "" {
-		return nil, refusal(membership.NotQualified, "K3s is dual-stack, and has no node-ip on %s: set it to %s and the host's address of the other family", self, k.Address)
+	networks := wanted["cluster-cidr"].Values
+	isDualStack := len(networks) > 0 && settings.needsTwoAddresses(networks[0].Text)
+	if isDualStack && len(settings["node-ip"]) == 0 && k.Address != "" {
+		return nil, newRefusal(membership.NotQualified, "K3s is dual-stack, and has no node-ip on %s: set it to %s and the host's address of the other family", self, k.Address)
 	}
 	own.macKey = macKey
 	plan := membership.PlanCarry(own.Facts(), servers)
 	// No digest says whether two tokens differ, so only this host can find that out.
-	if token, sent := wanted[membership.TokenKey]; samePassword(own.Items[membership.TokenKey], token) {
+	if token, sent := wanted[membership.TokenKey]; haveSamePassword(own.Items[membership.TokenKey], token) {
 		plan.Carry = slices.DeleteFunc(plan.Carry, func(key string) bool { return key == membership.TokenKey })
 	} else if sent && slices.Contains(own.fixed, membership.TokenKey) {
 		plan.Blocked = append(plan.Blocked, "token-file")
 	}
 	if r := plan.Refusal(self); r != nil {
-		return nil, refusal(r.Code, "%s: %s", r.Detail, r.Next)
+		return nil, newRefusal(r.Code, "%s: %s", r.Detail, r.Next)
 	}
-	d := newDelivery(filepath.Join(k.Config, carriedDir), append(plan.Carry, strayCredentials(wanted, settings)...), wanted, settings)
+	d := newDelivery(filepath.Join(k.Config, carriedDir), append(plan.Carry, findStrayCredentials(wanted, settings)...), wanted, settings)
 	d.operation = o.Operation
 	return d, nil
 }
 
-// strayCredentials returns the S3 flags that only the host's AWS variables set. K3s would mix them
+// findStrayCredentials returns the S3 flags that only the host's AWS variables set. K3s would mix them
 // with the servers' credentials, or use them where the servers use none.
-func strayCredentials(wanted map[string]Item, own Settings) (flags []string) {
+func findStrayCredentials(wanted map[string]Item, own Settings) (flags []string) {
 	if _, s3 := wanted["etcd-s3"]; !s3 {
 		return nil
 	}
@@ -109,9 +111,9 @@ func strayCredentials(wanted map[string]Item, own Settings) (flags []string) {
 	return flags
 }
 
-// valid reports whether a sender's collector could have made this item. So no sender can set a key
-// of the host, or choose a path.
-func (i Item) valid(key string) bool {
+// isValid reports whether an honest server could have sent this item under this key. So no sender can set a key
+// that belongs to this host, or choose a path.
+func (i Item) isValid(key string) bool {
 	if i.Manual {
 		return len(i.Values) == 0 && reportablePath.MatchString(strings.TrimPrefix(key, membership.ManifestPrefix))
 	}
@@ -135,15 +137,16 @@ func (i Item) valid(key string) bool {
 	case len(i.Values) > 1:
 		return false
 	case v.File == nil:
-		return carried && (key != s3CAFlag || inlineCertificates(v.Text)) || key == membership.SANPrefix+v.Text
+		return carried && (key != s3CAFlag || hasOnlyInlineCertificates(v.Text)) || key == membership.SANPrefix+v.Text
 	case isManifest:
 		return fs.ValidPath(name) && reportablePath.MatchString(name) && isOwnersManifest(name)
 	}
 	return v.Text == "" && (key == s3CAFlag || slices.Contains(secretFileFlags, key))
 }
 
-// checkSize applies the sender's limits to what all senders gave.
-func checkSize(items map[string]Item) error {
+// checkBundleSize refuses items whose files are too large or too many. The limits of one bundle apply to all
+// senders together.
+func checkBundleSize(items map[string]Item) error {
 	total, manifests := 0, 0
 	for key, item := range items {
 		if strings.HasPrefix(key, membership.ManifestPrefix) && !item.Manual {
@@ -151,12 +154,12 @@ func checkSize(items map[string]Item) error {
 		}
 		for _, v := range item.Values {
 			if total += len(v.File); len(v.File) > maxCarriedFile {
-				return refusal(membership.NotQualified, "the file of %s is larger than %d MiB: copy it yourself", key, maxCarriedFile>>20)
+				return newRefusal(membership.NotQualified, "the file of %s is larger than %d MiB: copy it yourself", key, maxCarriedFile>>20)
 			}
 		}
 	}
 	if total > maxCarriedFiles || manifests > maxManifests {
-		return refusal(membership.NotQualified, "the K3s servers have more than %d manifests or %d MiB of files: give all servers the same manifests", maxManifests, maxCarriedFiles>>20)
+		return newRefusal(membership.NotQualified, "the K3s servers have more than %d manifests or %d MiB of files: give all servers the same manifests", maxManifests, maxCarriedFiles>>20)
 	}
 	return nil
 }
@@ -168,13 +171,14 @@ var tokenPrefix = regexp.MustCompile(`^K10[0-9a-f]*::[^:]*:`)
 // K3sPassword is the secret part of a token, which may have the form K10HASH::USER:PASSWORD.
 func K3sPassword(token string) string { return tokenPrefix.ReplaceAllString(token, "") }
 
-// samePassword reports whether two tokens differ at most in their form.
-func samePassword(a, b Item) bool {
+// haveSamePassword reports whether two tokens differ at most in their form.
+func haveSamePassword(a, b Item) bool {
 	return len(a.Values) > 0 && len(b.Values) > 0 &&
 		K3sPassword(string(a.Values[0].File)) == K3sPassword(string(b.Values[0].File))
 }
 
-// newDelivery gives the keys their wanted values. own are the host's settings, and dir gets the files.
+// newDelivery works out the flags, files and manifests that give these keys the servers' values. It writes
+// nothing. own are the host's settings, and dir is where the files will be.
 func newDelivery(dir string, keys []string, wanted map[string]Item, own Settings) *delivery {
 	d := &delivery{flags: map[string][]string{}, files: map[string][]byte{}, manifests: map[string][]byte{}}
 	added := map[string][]string{} // by flag, for flags whose values are separate keys
@@ -198,7 +202,7 @@ func newDelivery(dir string, keys []string, wanted map[string]Item, own Settings
 			d.flags[flag+"-file"] = values
 		case slices.Contains(secretFileFlags, flag):
 			d.flags[flag], d.flags[flag+"-file"] = []string{""}, []string{""}
-		case len(values) == 0 && variables[flag] != "": // only a flag overrides a variable
+		case len(values) == 0 && flagVariables[flag] != "": // only a flag overrides a variable
 			fallback, _ := defaultOf(flag)
 			d.flags[flag] = []string{fallback}
 		default:
@@ -218,7 +222,7 @@ func newDelivery(dir string, keys []string, wanted map[string]Item, own Settings
 	return d
 }
 
-// addToList adds values to the host's own list. If some of the host's values have to go, the
+// addToList adds carried values to a flag that takes a list. If some of the host's own values have to go, the
 // drop-in replaces the list and repeats the others.
 func (d *delivery) addToList(flag string, values, keys []string, own []Setting) {
 	kept, replaces := []string{}, false
@@ -238,8 +242,8 @@ func (d *delivery) addToList(flag string, values, keys []string, own []Setting) 
 	}
 }
 
-// joinAt returns the URL of a server with the port that the servers' settings have.
-func (d *delivery) joinAt(server string) string {
+// withJoinPort returns the URL of a server with the port that the servers' settings have.
+func (d *delivery) withJoinPort(server string) string {
 	if d == nil {
 		return server
 	}
@@ -250,9 +254,9 @@ const carriedHeader = `# Suffrage carried these settings from the other servers.
 # here. Suffrage removes this file when the host loses its vote.
 `
 
-// mode returns the mode of carriedFile. Only root may read it if a value may be secret. A token is in
+// dropInMode returns the mode of carriedFile. Only root may read it if a value may be secret. A token is in
 // a file of its own, but K3s has no such file for other secrets.
-func (d *delivery) mode() fs.FileMode {
+func (d *delivery) dropInMode() fs.FileMode {
 	for flag, values := range d.flags {
 		for _, value := range values {
 			if mayBeSecret(strings.TrimSuffix(flag, "+"), value) {
@@ -263,8 +267,8 @@ func (d *delivery) mode() fs.FileMode {
 	return publicMode
 }
 
-// dropIn returns the content of carriedFile.
-func (d *delivery) dropIn() ([]byte, error) {
+// renderDropIn returns the YAML of the drop-in with the carried flags.
+func (d *delivery) renderDropIn() ([]byte, error) {
 	text := []byte(carriedHeader)
 	for _, flag := range slices.Sorted(maps.Keys(d.flags)) {
 		var value any = d.flags[flag]

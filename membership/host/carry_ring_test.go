@@ -98,7 +98,7 @@ func (r *ring) swap() {
 	}
 	out.must(os.RemoveAll(out.machine.datastore)) // two that are moved aside within a second would get one name
 	give(r.t, out.server(), out.retire())
-	if left := out.server().o.K3s.CarriedPaths(); len(left) > 0 {
+	if left := out.server().options.K3s.CarriedPaths(); len(left) > 0 {
 		r.t.Errorf("swap %d: %s keeps %v", r.swaps, r.names[out], left)
 	}
 	r.hosts = append(r.hosts[1:], in)

@@ -39,9 +39,9 @@ func newIncoming(t *testing.T, servers ...Bundle) *incoming {
 
 func (in *incoming) server() *Server {
 	s := in.machine.server()
-	s.o.K3s.DataDir, s.o.K3s.Address = in.path("k3s"), in.address
-	s.o.K3s.Server = func(context.Context) (K3sUnit, error) { return in.unit(), nil }
-	s.o.K3s.Fetch = func(_ context.Context, from, _ string) (Bundle, error) {
+	s.options.K3s.DataDir, s.options.K3s.Address = in.path("k3s"), in.address
+	s.options.K3s.Server = func(context.Context) (K3sUnit, error) { return in.unit(), nil }
+	s.options.K3s.Fetch = func(_ context.Context, from, _ string) (Bundle, error) {
 		text, err := json.Marshal(in.sent[from])
 		in.must(err)
 		return DecodeBundle(bytes.NewReader(text))
@@ -61,7 +61,7 @@ func (in *incoming) retire() Order { return in.machine.as(order(membership.Retir
 func (in *incoming) tree() map[string]string {
 	tree := map[string]string{}
 	in.must(fs.WalkDir(os.DirFS(in.root), ".", func(name string, d fs.DirEntry, err error) error {
-		if err == nil && d.Type().IsRegular() && !strings.HasPrefix(name, "data/") && d.Name() != k3sFile {
+		if err == nil && d.Type().IsRegular() && !strings.HasPrefix(name, "data/") && d.Name() != joinDropIn {
 			content, err := os.ReadFile(in.path(name))
 			tree[name] = string(content)
 			return err
@@ -119,7 +119,7 @@ func TestCarryAndRemove(t *testing.T) {
 		"disable": "local-storage,servicelb,traefik", "cluster-cidr": "10.2.0.0/16,fd00::/56", "etcd-snapshot-retention": "1", "etcd-s3-folder": "no",
 		"node-label": "room=attic", "node-ip": "", "flannel-backend": "", "server": "https://127.0.0.1:7443",
 	} {
-		if got := s.canonical(flag); got != want {
+		if got := s.canonicalValue(flag); got != want {
 			t.Errorf("%s is %q, want %q", flag, got, want)
 		}
 	}
@@ -277,8 +277,8 @@ func TestOnlyDropInsWithSecretsArePrivate(t *testing.T) {
 		server.put("config.yaml", strings.ReplaceAll(config, "USERS", server.path("users.csv")))
 		in := newIncoming(t, server.bundle())
 		give(t, in.server(), in.start())
-		in.must(in.server().o.K3s.setGrade(files{}, fitness.EtcdOnly))
-		for name, want := range map[string]fs.FileMode{carriedFile: want, k3sFile: 0o644, k3sGradeFile: 0o644} {
+		in.must(in.server().options.K3s.setGrade(fileStore{}, fitness.EtcdOnly))
+		for name, want := range map[string]fs.FileMode{carriedFile: want, joinDropIn: 0o644, gradeDropIn: 0o644} {
 			info, err := os.Stat(in.path("config.yaml.d/" + name))
 			in.must(err)
 			if info.Mode() != want || want == 0o644 && strings.Contains(in.tree()["config.yaml.d/"+name], "hunter2") {

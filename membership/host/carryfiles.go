@@ -32,28 +32,32 @@ type receipt struct {
 	Manifests map[string]string `json:"manifests,omitempty"`
 }
 
-func (k *K3s) carried(f files) files {
-	return files{path: filepath.Join(k.Config, carriedDir), point: f.point}
+// carriedStore returns the store for the folder with the files that came from other servers.
+func (k *K3s) carriedStore(f fileStore) fileStore {
+	return fileStore{path: filepath.Join(k.Config, carriedDir), crashHook: f.crashHook}
 }
 
+// manifestsDir returns the folder whose manifests K3s applies.
 func (k *K3s) manifestsDir() string { return filepath.Join(k.DataDir, "server", "manifests") }
 
+// checksum returns the SHA-256 in hexadecimal.
 func checksum(content []byte) string { return fmt.Sprintf("%x", sha256.Sum256(content)) }
 
-// delivered reports whether all settings for an operation are written.
-func (k *K3s) delivered(operation string) bool {
+// isDelivered reports whether all carried settings for this operation are on the disk.
+func (k *K3s) isDelivered(operation string) bool {
 	var r receipt
-	_, unread := k.carried(files{}).read(receiptFile, &r)
+	_, unread := k.carriedStore(fileStore{}).readJSON(receiptFile, &r)
 	_, err := os.Stat(filepath.Join(k.Config, carriedFile))
 	return unread == nil && err == nil && r.Operation == operation
 }
 
-// writeCarriedFiles writes all of a delivery that K3s's agent does not read.
-func (k *K3s) writeCarriedFiles(f files, d *delivery) error {
+// writeCarriedFiles writes a delivery's receipt, files and manifests. K3s's agent reads none of them, so it may
+// still run.
+func (k *K3s) writeCarriedFiles(f fileStore, d *delivery) error {
 	if d == nil {
 		return nil
 	}
-	dir := k.carried(f)
+	dir := k.carriedStore(f)
 	if err := errors.Join(os.MkdirAll(k.Config, 0o755), os.Mkdir(dir.path, 0o700), durable.Sync(k.Config)); err != nil {
 		return fmt.Errorf("host: make the folder for carried files: %w", err)
 	}
@@ -61,11 +65,11 @@ func (k *K3s) writeCarriedFiles(f files, d *delivery) error {
 	for name, content := range d.manifests {
 		r.Manifests[name] = checksum(content)
 	}
-	if err := dir.write(receiptFile, r); err != nil {
+	if err := dir.writeJSON(receiptFile, r); err != nil {
 		return err
 	}
 	for _, name := range slices.Sorted(maps.Keys(d.files)) {
-		if err := dir.replace(name, d.files[name]); err != nil {
+		if err := dir.writePrivate(name, d.files[name]); err != nil {
 			return err
 		}
 	}
@@ -75,8 +79,9 @@ func (k *K3s) writeCarriedFiles(f files, d *delivery) error {
 	return nil
 }
 
-// writeManifests replaces no file, and follows no link out of the folder.
-func (k *K3s) writeManifests(f files, manifests map[string][]byte) error {
+// writeManifests adds the carried manifests to K3s's folder. It replaces no file, and follows no link out of the
+// folder.
+func (k *K3s) writeManifests(f fileStore, manifests map[string][]byte) error {
 	if len(manifests) == 0 {
 		return nil
 	}
@@ -88,15 +93,15 @@ func (k *K3s) writeManifests(f files, manifests map[string][]byte) error {
 		return err
 	}
 	defer root.Close()
-	partial := files{path: k.manifestsDir(), point: f.point}
+	partial := fileStore{path: k.manifestsDir(), crashHook: f.crashHook}
 	for _, name := range slices.Sorted(maps.Keys(manifests)) {
 		if err := root.MkdirAll(path.Dir(name), 0o700); err != nil {
 			return err
 		}
-		if err := partial.replace(partialManifest, manifests[name]); err != nil {
+		if err := partial.writePrivate(partialManifest, manifests[name]); err != nil {
 			return err
 		}
-		f.at("link", name)
+		f.markCrashPoint("link", name)
 		if err := errors.Join(root.Link(partialManifest, name), root.Remove(partialManifest), syncParents(root, name)); err != nil {
 			return err
 		}
@@ -113,16 +118,17 @@ func syncParents(root *os.Root, name string) (err error) {
 	return err
 }
 
-// writeCarriedSettings completes a delivery. K3s's agent may not start with these keys.
-func (k *K3s) writeCarriedSettings(f files, d *delivery) error {
+// writeCarriedSettings writes the drop-in with the carried flags, which completes a delivery. K3s's agent may
+// fail to start with these keys.
+func (k *K3s) writeCarriedSettings(f fileStore, d *delivery) error {
 	if d == nil {
 		return nil
 	}
-	text, err := d.dropIn()
+	text, err := d.renderDropIn()
 	if err != nil {
 		return err
 	}
-	return files{path: k.Config, point: f.point}.replaceAs(carriedFile, text, d.mode())
+	return fileStore{path: k.Config, crashHook: f.crashHook}.writeWithMode(carriedFile, text, d.dropInMode())
 }
 
 // CarriedPaths returns the drop-in and the folder with carried settings, as far as they exist.
@@ -135,17 +141,18 @@ func (k *K3s) CarriedPaths() (paths []string) {
 	return paths
 }
 
-// RemoveCarried removes what an unfinished operation left on a host that is no server.
-func (k *K3s) RemoveCarried() error { return k.removeCarried(files{}) }
+// RemoveCarried removes the carried settings, files and manifests that an unfinished operation left on a host
+// that is no server.
+func (k *K3s) RemoveCarried() error { return k.removeCarried(fileStore{}) }
 
 // removeCarried removes all that was carried to this host, except manifests that the owner has changed.
-func (k *K3s) removeCarried(f files) error {
+func (k *K3s) removeCarried(f fileStore) error {
 	if k == nil {
 		return nil
 	}
-	dir := k.carried(f)
+	dir := k.carriedStore(f)
 	if _, err := os.Lstat(filepath.Join(k.Config, carriedFile)); err == nil {
-		if err := (files{path: k.Config, point: f.point}).remove(carriedFile); err != nil {
+		if err := (fileStore{path: k.Config, crashHook: f.crashHook}).removeFile(carriedFile); err != nil {
 			return err
 		}
 	}
@@ -153,20 +160,21 @@ func (k *K3s) removeCarried(f files) error {
 		return nil
 	}
 	var r receipt
-	if _, err := dir.read(receiptFile, &r); err != nil {
+	if _, err := dir.readJSON(receiptFile, &r); err != nil {
 		return err
 	}
 	if err := k.removeManifests(f, r.Manifests); err != nil {
 		return fmt.Errorf("host: remove the carried manifests from %s: %w", k.manifestsDir(), err)
 	}
-	f.at("remove", carriedDir)
-	if err := errors.Join(os.RemoveAll(dir.path), removePartial(k.Config), durable.Sync(k.Config)); err != nil {
+	f.markCrashPoint("remove", carriedDir)
+	if err := errors.Join(os.RemoveAll(dir.path), removePartialFiles(k.Config), durable.Sync(k.Config)); err != nil {
 		return fmt.Errorf("host: remove the carried files: %w", err)
 	}
 	return nil
 }
 
-func (k *K3s) removeManifests(f files, checksums map[string]string) error {
+// removeManifests removes the carried manifests that still have these checksums, so the owner's edits stay.
+func (k *K3s) removeManifests(f fileStore, checksums map[string]string) error {
 	root, err := os.OpenRoot(k.manifestsDir())
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
@@ -176,20 +184,20 @@ func (k *K3s) removeManifests(f files, checksums map[string]string) error {
 	}
 	defer root.Close()
 	for _, name := range slices.Sorted(maps.Keys(checksums)) {
-		c := collector{room: maxCarriedFile}
+		c := collector{bytesLeft: maxCarriedFile}
 		if content, err := c.readManifest(root, name); err != nil || checksum(content) != checksums[name] {
 			continue
 		}
-		f.at("remove", name)
+		f.markCrashPoint("remove", name)
 		if err := errors.Join(root.Remove(name), syncParents(root, name)); err != nil {
 			return err
 		}
 	}
-	return removePartial(root.Name())
+	return removePartialFiles(root.Name())
 }
 
-// removePartial removes what interrupted writes left in a folder, because it may have secrets.
-func removePartial(dir string) error {
+// removePartialFiles removes what interrupted writes left in a folder, because it may have secrets.
+func removePartialFiles(dir string) error {
 	names, err := fs.Glob(os.DirFS(dir), ".suffrage-*")
 	for _, name := range names {
 		err = errors.Join(err, os.Remove(filepath.Join(dir, name)))

@@ -33,8 +33,8 @@ const (
 	maxCheckError = 160
 )
 
-// checkWatch has what the checks found out about one process of K3s.
-type checkWatch struct {
+// checkCache has what the checks found out about one process of K3s.
+type checkCache struct {
 	mu      sync.Mutex
 	unit    UnitState
 	checked time.Time
@@ -45,9 +45,10 @@ type checkWatch struct {
 	renewed time.Time
 }
 
-// check reports whether the API server and the kubelet work. It returns nil without a Prober.
-func (s *Server) check(ctx context.Context, unit UnitState) *fitness.ServerChecks {
-	k, w := s.o.K3s, &s.checkWatch
+// checkComponents reports whether K3s's API server and kubelet work. It asks at most once in checkInterval, and
+// returns nil without a Prober.
+func (s *Server) checkComponents(ctx context.Context, unit UnitState) *fitness.ServerChecks {
+	k, w := s.options.K3s, &s.checkCache
 	if k.Probe == nil {
 		return nil
 	}
@@ -76,13 +77,13 @@ func (s *Server) check(ctx context.Context, unit UnitState) *fitness.ServerCheck
 		kubelet = api
 	}
 	w.checked = time.Now()
-	w.result = fitness.ServerChecks{APIServer: checkError(api), Kubelet: checkError(kubelet), Misrouted: errors.Is(kubelet, ready.ErrAPIDisabled)}
+	w.result = fitness.ServerChecks{APIServer: formatCheckError(api), Kubelet: formatCheckError(kubelet), Misrouted: errors.Is(kubelet, ready.ErrAPIDisabled)}
 	return new(w.result)
 }
 
-// checkAPI asks at the address that the other hosts use.
+// checkAPI returns nil if this host's API server is ready at the address that the other hosts use.
 func (k *K3s) checkAPI(ctx context.Context) error {
-	s, err := k.read(ctx)
+	s, err := k.readSettings(ctx)
 	if err != nil {
 		return err
 	}
@@ -91,7 +92,7 @@ func (k *K3s) checkAPI(ctx context.Context) error {
 
 // checkKubelet returns nil if the kubelet of this process has renewed its Node's Lease lately. The
 // Node's condition cannot tell: it stays Ready for 50 s without a kubelet.
-func (w *checkWatch) checkKubelet(ctx context.Context, p Prober) error {
+func (w *checkCache) checkKubelet(ctx context.Context, p Prober) error {
 	lease, err := p.NodeLease(ctx)
 	if err == nil {
 		if w.lease != "" && lease != w.lease {
@@ -105,7 +106,8 @@ func (w *checkWatch) checkKubelet(ctx context.Context, p Prober) error {
 	return cmp.Or(err, errors.New("it has not renewed its Node's Lease"))
 }
 
-func checkError(err error) string {
+// formatCheckError returns an error as one short line for a report, or "" for nil.
+func formatCheckError(err error) string {
 	if err == nil {
 		return ""
 	}

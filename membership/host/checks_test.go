@@ -27,7 +27,7 @@ func newChecked(t *testing.T) (*machine, *Server, *parts) {
 	m, p := newVoter(t), &parts{lease: "1"}
 	m.config("05-kubelet.yaml", "")
 	s := m.server()
-	s.o.K3s.Probe, s.o.K3s.Address = p, "10.0.0.4"
+	s.options.K3s.Probe, s.options.K3s.Address = p, "10.0.0.4"
 	return m, s, p
 }
 
@@ -101,15 +101,15 @@ func TestClientsLeaveBeforeTheRestart(t *testing.T) {
 	m, s, _ := newChecked(t)
 	m.config("06-nat.yaml", "node-external-ip: 203.0.113.4,2001:db8::4\n")
 	starts, calls, failure := m.starts, 0, errors.New("h2 does not answer")
-	s.o.K3s.BeforeStepDown = func(_ context.Context, settings Settings, term uint64) error {
+	s.options.K3s.BeforeStepDown = func(_ context.Context, settings Settings, term uint64) error {
 		if term != 2 {
 			t.Errorf("it would check the Lease for term %d", term)
 		}
 		if !settings.Advertises(netip.MustParseAddr("203.0.113.4")) || settings.Advertises(netip.MustParseAddr("203.0.113.44")) {
 			t.Errorf("the external address is not found in %v", settings)
 		}
-		if calls++; !SteppedDown(s.o.K3s.Config) || m.starts != starts {
-			t.Errorf("the address service sees a step down: %t, after %d restarts", SteppedDown(s.o.K3s.Config), m.starts-starts)
+		if calls++; !SteppedDown(s.options.K3s.Config) || m.starts != starts {
+			t.Errorf("the address service sees a step down: %t, after %d restarts", SteppedDown(s.options.K3s.Config), m.starts-starts)
 		}
 		return failure
 	}
@@ -119,7 +119,7 @@ func TestClientsLeaveBeforeTheRestart(t *testing.T) {
 	failure = nil
 	give(t, s, stepDown(2))
 	give(t, s, regrade(2, fitness.Full))
-	if calls != 2 || m.starts != starts+2 || SteppedDown(s.o.K3s.Config) {
-		t.Errorf("%d calls and %d restarts, want two each; still stepped down: %t", calls, m.starts-starts, SteppedDown(s.o.K3s.Config))
+	if calls != 2 || m.starts != starts+2 || SteppedDown(s.options.K3s.Config) {
+		t.Errorf("%d calls and %d restarts, want two each; still stepped down: %t", calls, m.starts-starts, SteppedDown(s.options.K3s.Config))
 	}
 }

@@ -40,22 +40,22 @@ type Cluster struct {
 	From string `json:"from,omitempty"`
 }
 
-// ErrUnfinished is a start while a cluster is being made, or was when the
-// command died.
+// ErrUnfinished refuses a start while a cluster is being created, or after that was interrupted.
 var ErrUnfinished = errors.New("host: the creation of a cluster on this host is not complete")
 
-// ClusterRecord reads the record, nil where there is none.
+// ClusterRecord reads the record of the cluster that was created on this host. It returns nil if there is none.
 func ClusterRecord(data string) (*Cluster, error) {
 	var c Cluster
-	there, err := files{path: data}.read(clusterFile, &c)
+	there, err := fileStore{path: data}.readJSON(clusterFile, &c)
 	if err != nil || !there {
 		return nil, err
 	}
 	return &c, nil
 }
 
-// finished gives ErrUnfinished while the record says so.
-func (d files) finished() error {
+// checkFoundingComplete returns ErrUnfinished if the creation of a cluster has begun on this host and is not
+// complete.
+func (d fileStore) checkFoundingComplete() error {
 	c, err := ClusterRecord(d.path)
 	if err != nil || c == nil || c.Made {
 		return err
@@ -63,103 +63,102 @@ func (d files) finished() error {
 	return fmt.Errorf("%w (cluster %s, by cluster %s at %s): run the same command again to continue", ErrUnfinished, c.ID, c.By, c.At.UTC().Format(time.RFC3339))
 }
 
-// Founding makes a cluster's member on this host. While it is open nothing
-// starts a member here, and no order fences.
+// Founding creates this host's member of a new cluster. While it is open, no member starts here and no order
+// sets a fence.
 type Founding struct {
-	files     files
+	files     fileStore
 	datastore string
 	unlock    func()
 }
 
-// Found opens a founding. Close it.
+// Found locks the data directory for the creation of a cluster. The caller must close the Founding.
 func Found(ctx context.Context, data, datastore string) (*Founding, error) {
 	if err := os.MkdirAll(data, 0o700); err != nil {
 		return nil, fmt.Errorf("host: make the data directory: %w", err)
 	}
-	f := &Founding{files: files{path: data}, datastore: datastore}
+	f := &Founding{files: fileStore{path: data}, datastore: datastore}
 	var err error
-	f.unlock, err = f.files.lock(ctx)
+	f.unlock, err = f.files.lockStarts(ctx)
 	return f, err
 }
 
 // Close lets members start again.
 func (f *Founding) Close() { f.unlock() }
 
-// Make writes the record, has build make the datastore, and puts it in place.
-// Given again after a crash, with the same record, it ends where it would have
-// ended; what an earlier run left half built is removed first. A datastore that is in
-// its place is taken for what that run made: the caller has looked whether it is.
+// Make writes the cluster's record, lets build create the datastore, and puts that in place. After a crash, call
+// it again with the same record. It then removes a partial datastore, and keeps one that is in place: the caller
+// must have checked that the earlier run made it.
 //
 // build gets a directory that does not exist, and leaves member/ in it.
 func (f *Founding) Make(c Cluster, build func(dir string) error) error {
 	c.Made = false
-	if err := f.files.write(clusterFile, c); err != nil {
+	if err := f.files.writeJSON(clusterFile, c); err != nil {
 		return err
 	}
 	has, err := hasDatastore(f.datastore)
 	if err != nil {
 		return err
 	}
-	if err := f.clear(); err != nil {
+	if err := f.removePartialBuild(); err != nil {
 		return err
 	}
 	if !has {
-		if err := f.place(build); err != nil {
+		if err := f.buildDatastore(build); err != nil {
 			return err
 		}
 	}
-	if err := f.files.remove(joinFile); err != nil {
+	if err := f.files.removeFile(joinFile); err != nil {
 		return err
 	}
-	if err := f.files.write(roleFile, role{Voter, c.Member, "cluster-" + c.By, c.At}); err != nil {
+	if err := f.files.writeJSON(roleFile, roleRecord{Voter, c.Member, "cluster-" + c.By, c.At}); err != nil {
 		return err
 	}
 	c.Made = true
-	return f.files.write(clusterFile, c)
+	return f.files.writeJSON(clusterFile, c)
 }
 
-// half is where the datastore is built.
-func (f *Founding) half() string { return filepath.Join(f.datastore, "founding") }
+// buildDir returns the temporary directory in which the datastore is built.
+func (f *Founding) buildDir() string { return filepath.Join(f.datastore, "founding") }
 
-// clear removes what a run that died left half built: the record, which came
-// first, says that it was one of ours.
-func (f *Founding) clear() error {
-	f.files.at("clear", "datastore")
-	for _, beside := range []string{"", ".partial", ".empty"} { // of snapshots and member
-		if err := os.RemoveAll(f.half() + beside); err != nil {
+// removePartialBuild removes what an interrupted run has built. The cluster's record is written first, and shows
+// that these files are Suffrage's.
+func (f *Founding) removePartialBuild() error {
+	f.files.markCrashPoint("clear", "datastore")
+	for _, suffix := range []string{"", ".partial", ".empty"} { // the packages snapshots and member add these
+		if err := os.RemoveAll(f.buildDir() + suffix); err != nil {
 			return fmt.Errorf("host: remove what an interrupted run left: %w", err)
 		}
 	}
 	return nil
 }
 
-// place has the datastore built beside its place: in the same directory, which
-// may be a mount point.
-func (f *Founding) place(build func(dir string) error) error {
+// buildDatastore builds the datastore in a temporary directory, and renames it into place. Both are within the
+// datastore's directory, because that may be a mount point.
+func (f *Founding) buildDatastore(build func(dir string) error) error {
 	if err := os.MkdirAll(f.datastore, 0o700); err != nil {
 		return fmt.Errorf("host: make the datastore's directory: %w", err)
 	}
-	half := f.half()
-	f.files.at("build", "datastore")
-	if err := build(half); err != nil {
+	buildDir := f.buildDir()
+	f.files.markCrashPoint("build", "datastore")
+	if err := build(buildDir); err != nil {
 		return err
 	}
-	f.files.at("sync", "datastore")
-	if err := durable.SyncTree(half); err != nil {
+	f.files.markCrashPoint("sync", "datastore")
+	if err := durable.SyncTree(buildDir); err != nil {
 		return err
 	}
-	f.files.at("place", "datastore")
-	if err := durable.Rename(filepath.Join(half, "member"), filepath.Join(f.datastore, "member")); err != nil {
+	f.files.markCrashPoint("place", "datastore")
+	if err := durable.Rename(filepath.Join(buildDir, "member"), filepath.Join(f.datastore, "member")); err != nil {
 		return fmt.Errorf("host: put the datastore in place: %w", err)
 	}
-	f.files.at("sync", "datastore")
-	if err := errors.Join(os.RemoveAll(half), syncDirs(f.datastore, filepath.Dir(f.datastore))); err != nil {
+	f.files.markCrashPoint("sync", "datastore")
+	if err := errors.Join(os.RemoveAll(buildDir), syncDirs(f.datastore, filepath.Dir(f.datastore))); err != nil {
 		return fmt.Errorf("host: put the datastore in place: %w", err)
 	}
 	return nil
 }
 
-// Aside renames the datastore and gives its new name. It is kept.
+// Aside moves the old datastore aside, and returns its new path. It deletes nothing.
 func (f *Founding) Aside(member string) (string, error) {
-	return moveAside(f.files, f.datastore, "replaced", member)
+	return moveDatastoreAside(f.files, f.datastore, "replaced", member)
 }

@@ -51,7 +51,7 @@ func foundUntil(t *testing.T, m *machine, c Cluster, n int) (at string, done boo
 		t.Fatal(err)
 	}
 	defer f.Close() // as the kernel does for a process that died
-	f.files.point = func(what string) {
+	f.files.crashHook = func(what string) {
 		if n--; n < 0 {
 			panic(crash{what})
 		}
@@ -74,7 +74,7 @@ func foundUntil(t *testing.T, m *machine, c Cluster, n int) (at string, done boo
 			t.Fatal(err)
 		}
 	}
-	if err := f.Make(c, builder(c.ID, f.files.point)); err != nil {
+	if err := f.Make(c, builder(c.ID, f.files.crashHook)); err != nil {
 		t.Fatal(err)
 	}
 	return "", true
@@ -150,7 +150,7 @@ func TestFoundingOrder(t *testing.T) {
 	}
 	defer f.Close()
 	var calls []string
-	f.files.point = func(what string) { calls = append(calls, what) }
+	f.files.crashHook = func(what string) { calls = append(calls, what) }
 	if err := f.Make(record(ByCreate, "new"), builder("new", func(string) {})); err != nil {
 		t.Fatal(err)
 	}
@@ -191,7 +191,7 @@ func TestStanding(t *testing.T) {
 	if s := look(); !s.Clean() || len(s.Aside) != 1 || s.Aside[0].Cluster != "c1" {
 		t.Errorf("one that was moved aside is history: %+v", s)
 	}
-	if err := (files{path: m.data}).write(fenceFile, fence{Operation: "op"}); err != nil {
+	if err := (fileStore{path: m.data}).writeJSON(fenceFile, fenceRecord{Operation: "op"}); err != nil {
 		t.Fatal(err)
 	}
 	if s := look(); s.Clean() || s.Fence == "" {

@@ -51,7 +51,7 @@ var argumentName = regexp.MustCompile(`^-*([a-z][a-z0-9-]{0,79})[+-]?(=|$)`)
 func (s Settings) ClusterWide() map[string]string {
 	out := map[string]string{}
 	for flag, fallback := range equalFlags {
-		if value := s.canonical(flag); value != "" && value != fallback {
+		if value := s.canonicalValue(flag); value != "" && value != fallback {
 			out[flag] = fmt.Sprintf("%.8x", sha256.Sum256([]byte(value)))
 		}
 	}
@@ -73,8 +73,11 @@ func (s Settings) ClusterWide() map[string]string {
 
 // NeedsTwoAddresses reports whether K3s exits if node-ip has only one. That is so with dual-stack,
 // unless a VPN gives the addresses.
-func (s Settings) NeedsTwoAddresses() bool { return s.needsTwoAddresses(s.canonical("cluster-cidr")) }
+func (s Settings) NeedsTwoAddresses() bool {
+	return s.needsTwoAddresses(s.canonicalValue("cluster-cidr"))
+}
 
+// needsTwoAddresses reports whether these pod networks are dual-stack, and no VPN gives the Node its addresses.
 func (s Settings) needsTwoAddresses(podNetworks string) bool {
 	return strings.Contains(podNetworks, ".") && strings.Contains(podNetworks, ":") && !s.UsesVPN()
 }
@@ -84,9 +87,9 @@ func (s Settings) UsesVPN() bool {
 	return s.Last("vpn-auth").Value+s.Last("vpn-auth-file").Value != ""
 }
 
-// canonical returns a flag's value so that all spellings of it are equal.
-func (s Settings) canonical(flag string) string {
-	if typeOf(flag) != listFlag {
+// canonicalValue returns a flag's value so that all spellings of it are equal.
+func (s Settings) canonicalValue(flag string) string {
+	if flagTypeOf(flag) != listFlag {
 		fallback, _ := defaultOf(flag)
 		if on, err := strconv.ParseBool(s.Last(flag).Value); err == nil && (fallback == "true" || fallback == "false") {
 			return strconv.FormatBool(on)

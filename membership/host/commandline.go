@@ -6,18 +6,17 @@ import (
 	"strings"
 )
 
-// CommandLineError is something on K3s's command line with which an order to start could
-// not do what it says: it goes before every file of settings.
+// CommandLineError is a flag on K3s's command line that would defeat an order to start, because it overrides all
+// files.
 type CommandLineError struct {
 	Found string
-	// Help is what would help.
+	// Help tells the owner what to do.
 	Help string
 }
 
 func (e *CommandLineError) Error() string { return "its command line has " + e.Found + ": " + e.Help }
 
-// Takes gives a *CommandLineError for a command line of K3s's that goes before
-// what is written in its files here, else nil.
+// Takes checks a command line of K3s. It returns the first of its Faults, or nil.
 func (u Systemd) Takes(args []string) error {
 	if all := u.Faults(args); len(all) > 0 {
 		return all[0]
@@ -25,7 +24,8 @@ func (u Systemd) Takes(args []string) error {
 	return nil
 }
 
-// Faults are all that Takes could name.
+// Faults returns the flags of a command line with which K3s would not join as Suffrage tells it to. No drop-in
+// can override a flag.
 func (u Systemd) Faults(args []string) (out []*CommandLineError) {
 	s := Settings{}
 	s.Add(args)

@@ -36,9 +36,9 @@ func TestCommandLine(t *testing.T) {
 	const fence = "/var/lib/suffrage/fence.json"
 	u.Data = filepath.Dir(fence)
 	p := properties{loaded: "loaded", assertions: []assertion{{Kind: "AssertPathExists", Negate: true, Param: fence}},
-		conditions: []execStart{{Args: []string{"test", "!", "-e", fence}}},
-		starts:     []execStart{{Args: []string{"k3s", "server", "--disable-etcd"}}}}
-	if u.honours(p) != nil || u.safe(p) == nil {
-		t.Errorf("honours %v, safe %v", u.honours(p), u.safe(p))
+		conditions: []execCommand{{Args: []string{"test", "!", "-e", fence}}},
+		starts:     []execCommand{{Args: []string{"k3s", "server", "--disable-etcd"}}}}
+	if u.checkObeysFence(p) != nil || u.checkSafeToStart(p) == nil {
+		t.Errorf("honours %v, safe %v", u.checkObeysFence(p), u.checkSafeToStart(p))
 	}
 }

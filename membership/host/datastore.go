@@ -16,8 +16,8 @@ import (
 	"suffrage/internal/durable"
 )
 
-// hasDatastore reports whether etcd would find a datastore in its directory. It
-// is member.HasDatastore without the etcd server behind it.
+// hasDatastore reports whether etcd would find a datastore in its directory. It repeats member.HasDatastore, so
+// that this package need not import etcd's server.
 func hasDatastore(dir string) (bool, error) {
 	f, err := os.Open(filepath.Join(dir, "member"))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -36,9 +36,9 @@ func hasDatastore(dir string) (bool, error) {
 	return true, nil
 }
 
-// hasLog is false for what a first start leaves that was interrupted. Such a
-// member has acknowledged nothing.
-func hasLog(dir string) bool {
+// hasWAL reports whether a datastore has a write-ahead log, or may have one. An interrupted first start leaves
+// none, and such a member has acknowledged nothing.
+func hasWAL(dir string) bool {
 	entries, err := os.ReadDir(filepath.Join(dir, "member", "wal"))
 	return err != nil && !errors.Is(err, fs.ErrNotExist) || // not known: leave it alone
 		slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return strings.HasSuffix(e.Name(), ".wal") })
@@ -47,9 +47,9 @@ func hasLog(dir string) bool {
 // errInUse means that a process has the datastore open.
 var errInUse = errors.New("a process that the unit did not start has the datastore open")
 
-// idle refuses while any process has the datastore open. etcd's database is under a lock
-// that ends with its process.
-func idle(dir string) error {
+// checkDatastoreUnused returns errInUse while a process has the datastore open. It tries etcd's lock on the
+// database, which ends with the process.
+func checkDatastoreUnused(dir string) error {
 	f, err := os.Open(filepath.Join(dir, "member", "snap", "db"))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
@@ -60,7 +60,7 @@ func idle(dir string) error {
 	defer f.Close()
 	err = unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB)
 	if errors.Is(err, unix.EWOULDBLOCK) {
-		return failure(DatastoreInUse, "%w: %s: find the process with: fuser %s", errInUse, f.Name(), f.Name())
+		return newFailure(DatastoreInUse, "%w: %s: find the process with: fuser %s", errInUse, f.Name(), f.Name())
 	}
 	if err != nil {
 		return fmt.Errorf("host: lock %s: %w", f.Name(), err)
@@ -68,25 +68,26 @@ func idle(dir string) error {
 	return nil
 }
 
-// aside renames the datastore, if there is one, to a name that tells when and
-// which member it was of.
-func (s *Server) aside(member string) error {
-	_, err := moveAside(s.files, s.o.Datastore, "removed", member)
+// moveRemovedDatastore moves the datastore aside, if there is one. The new name has the time and the member's
+// ID.
+func (s *Server) moveRemovedDatastore(member string) error {
+	_, err := moveDatastoreAside(s.files, s.options.Datastore, "removed", member)
 	return err
 }
 
-// beside are K3s's own files in a datastore's directory. With a tombstone K3s moves the
-// directory away before it starts, which it cannot where that is a mount point.
-var beside = []string{"tombstone", "name", "config"}
+// k3sDatastoreFiles are K3s's own files in a datastore's directory. They move with the datastore: with a
+// tombstone K3s would try to move the directory, which fails for a mount point.
+var k3sDatastoreFiles = []string{"tombstone", "name", "config"}
 
-// buried reports whether K3s has left a tombstone in a datastore's directory.
-func buried(dir string) bool {
-	_, err := os.Lstat(filepath.Join(dir, beside[0]))
+// hasTombstone reports whether K3s has marked a datastore as that of a removed member.
+func hasTombstone(dir string) bool {
+	_, err := os.Lstat(filepath.Join(dir, k3sDatastoreFiles[0]))
 	return err == nil
 }
 
-// moveAside is aside for a datastore that is out of use for the reason given.
-func moveAside(d files, dir, why, member string) (string, error) {
+// moveDatastoreAside renames a datastore that no process uses, and returns its new path, or "" if there is none.
+// The new name has the reason, the time and the member's ID.
+func moveDatastoreAside(d fileStore, dir, why, member string) (string, error) {
 	if member == "" {
 		member = "unknown"
 	}
@@ -94,47 +95,48 @@ func moveAside(d files, dir, why, member string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	if !has && !buried(dir) {
+	if !has && !hasTombstone(dir) {
 		// The process that moved it may have died before that was on the disk.
 		return "", syncDirs(dir, filepath.Dir(dir))
 	}
-	if err := idle(dir); err != nil {
+	if err := checkDatastoreUnused(dir); err != nil {
 		return "", err
 	}
 	mark := fmt.Sprintf("%s-%s-%s", why, time.Now().UTC().Format("20060102T150405Z"), member)
 	to := dir + "." + mark
-	d.at("move", "datastore")
+	d.markCrashPoint("move", "datastore")
 	if info, err := os.Lstat(dir); err == nil && info.IsDir() {
 		err = durable.Rename(dir, to)
 		if err == nil {
-			d.at("sync", "datastore")
+			d.markCrashPoint("sync", "datastore")
 			return to, syncDirs(filepath.Dir(dir))
 		}
 		if !errors.Is(err, unix.EBUSY) && !errors.Is(err, unix.EXDEV) { // a mount point
 			return "", fmt.Errorf("host: move the datastore aside: %w", err)
 		}
 	}
-	// A mount point, or a link to another place: what is renamed has to be there.
+	// The directory is a mount point or a link, so the datastore can move only within it.
 	to = filepath.Join(dir, mark)
-	return to, moveWithin(d, dir, to)
+	return to, moveIntoSubdir(d, dir, to)
 }
 
-// moveWithin moves what a datastore's directory holds into a new one in it, the datastore
-// itself last: until then it is found, and moved, again.
-func moveWithin(d files, dir, to string) error {
+// moveIntoSubdir moves a datastore into a new subdirectory, for a directory that cannot be renamed. member/
+// moves last, so that a retry after a crash still finds the datastore.
+func moveIntoSubdir(d fileStore, dir, to string) error {
 	if err := os.MkdirAll(to, 0o700); err != nil {
 		return fmt.Errorf("host: move the datastore aside: %w", err)
 	}
-	for _, name := range slices.Concat(beside, []string{"member"}) {
-		d.at("move", name)
+	for _, name := range slices.Concat(k3sDatastoreFiles, []string{"member"}) {
+		d.markCrashPoint("move", name)
 		if err := durable.Rename(filepath.Join(dir, name), filepath.Join(to, name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return fmt.Errorf("host: move the datastore aside: %w", err)
 		}
 	}
-	d.at("sync", "datastore")
+	d.markCrashPoint("sync", "datastore")
 	return syncDirs(to, dir, filepath.Dir(dir))
 }
 
+// syncDirs syncs those of the directories that exist.
 func syncDirs(dirs ...string) error {
 	var errs []error
 	for _, d := range dirs {
@@ -145,8 +147,8 @@ func syncDirs(dirs ...string) error {
 	return errors.Join(errs...)
 }
 
-// PutAside renames a datastore that no host's order is about, and gives its new
-// name; none where there is no datastore. It is kept.
+// PutAside moves a datastore aside without an order. It returns the new path, or "" if there is no datastore. It
+// deletes nothing.
 func PutAside(datastore string) (string, error) {
-	return moveAside(files{}, datastore, "removed", "")
+	return moveDatastoreAside(fileStore{}, datastore, "removed", "")
 }

@@ -8,20 +8,17 @@
 //     a lower Term than the highest seen is refused, also after a reboot.
 //   - The host reads the Lease itself. The sender must hold it with that Term, and
 //     the journal must call for the order (authorize.go).
-//   - Every verb can be repeated and may die between any two system calls: given
-//     again it ends where it would have ended. Files are replaced whole, and are
-//     on the disk before the next thing is done.
+//   - An order may be interrupted between any two system calls. Repeating it gives
+//     the same result. Files are replaced atomically, and synced before the next step.
 //   - After an order's deadline no fence is set or lifted, and no server is stopped or restarted.
 //   - A refusal comes before any effect, and has a code.
-//   - The fence is the first thing written and the last thing removed. It is
-//     honoured by `suffrage member` itself and by the unit that starts it. A
-//     process that runs already goes on. It counts once a start was tried and
-//     refused.
-//   - No datastore is deleted: one that is out of use is renamed, with when and
-//     whose it was in its name.
-//   - A cluster is made here at most once by create, and its record is on the disk
-//     before its datastore: until that is complete no member starts.
-//   - What runs is asked of the Unit, never remembered.
+//   - The fence is written first and removed last. `suffrage member` and its unit
+//     both obey it, but a running process goes on. The fence is proven once it has
+//     refused a start.
+//   - No datastore is deleted. An old one is renamed, with the time and its member's ID.
+//   - `cluster create` works at most once on a host. It writes its record before the
+//     datastore, and no member starts until that is complete.
+//   - The host always asks the Unit what runs, and never remembers it.
 //
 // The files, all under data:
 //
@@ -39,9 +36,13 @@
 //
 // Words:
 //
-//	Order   one verb with Term and operation, for one host
-//	Unit    whatever starts and stops the member: systemd, or the demo
-//	Aside   the place of a datastore that is out of use
+//	Fence    the file that keeps this host's server from starting
+//	Grade    whether a K3s server is full or etcd-only
+//	Bundle   the cluster-wide K3s settings that a server sends to a new one
+//	Carried  what a host has got from such a bundle
+//	Order    one verb with Term and operation, for one host
+//	Unit     whatever starts and stops the member: systemd, or the demo
+//	Aside    the place of a datastore that is out of use
 //	Standing what a host has of any cluster
 //	Founding the making of a cluster on this host
 package host

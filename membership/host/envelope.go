@@ -20,12 +20,12 @@ type Envelope struct {
 
 type envelopeKey struct{}
 
-// WithEnvelope returns the context for one order.
+// WithEnvelope returns a context that carries an order's sender and deadline.
 func WithEnvelope(ctx context.Context, e Envelope) context.Context {
 	return context.WithValue(ctx, envelopeKey{}, e)
 }
 
-// envelopeOf is zero if the context has none.
+// envelopeOf returns the sender and deadline of the context's order, or a zero Envelope.
 func envelopeOf(ctx context.Context) Envelope {
 	e, _ := ctx.Value(envelopeKey{}).(Envelope)
 	return e
@@ -41,11 +41,11 @@ func TimeLeft(ctx context.Context) (left time.Duration, known bool) {
 
 var errDeadline = errors.New("its deadline has passed, because this host or its network was too slow; its sender decides again")
 
-// checkDeadline comes right before each change that the order's sender may no longer expect. outcome is
-// Refused if the order has changed nothing so far, and otherwise Failed.
+// checkDeadline returns an error if the order's deadline has passed. Call it right before each change that the
+// sender may no longer expect. outcome is Refused if the order has changed nothing so far, and otherwise Failed.
 func checkDeadline(ctx context.Context, outcome Outcome) error {
 	if expired := envelopeOf(ctx).Expired; expired != nil && expired() {
-		return &coded{outcome, LateOrder, errDeadline}
+		return &codedError{outcome, LateOrder, errDeadline}
 	}
 	return nil
 }

@@ -10,46 +10,44 @@ import (
 	"strings"
 )
 
-// environment is what systemd gives K3s as variables: the value of each, and where it is
-// from.
+// environment has the variables that systemd gives K3s, each with its value and its source.
 type environment map[string]Setting
 
-// environment reads the variables of a unit as systemd does: those that the unit names
-// itself, then its files. A later one takes an earlier one's place.
-func (u K3sUnit) environment() (environment, error) {
+// readEnvironment reads a unit's variables as systemd does: Environment=, then each EnvironmentFile=. A later
+// value replaces an earlier one.
+func (u K3sUnit) readEnvironment() (environment, error) {
 	e := environment{}
 	for _, v := range u.Environment {
 		name, value, _ := strings.Cut(v, "=")
 		e[name] = Setting{Value: value, From: u.Name, Variable: name}
 	}
 	files := u.EnvironmentFiles
-	if files == nil { // not known: those of K3s's installer
+	if files == nil { // systemd did not say, so assume those of K3s's installer
 		name := strings.TrimSuffix(u.Name, ".service")
 		files = []string{"/etc/default/" + name, "/etc/sysconfig/" + name, "/etc/systemd/system/" + u.Name + ".env"}
 	}
 	for _, pattern := range files {
-		paths, _ := filepath.Glob(u.at(pattern))
+		paths, _ := filepath.Glob(u.underRoot(pattern))
 		if len(paths) == 0 {
-			paths = []string{u.at(pattern)} // reading it gives the reason
+			paths = []string{u.underRoot(pattern)} // reading it gives the reason
 		}
 		for _, path := range paths {
-			text, err := readSmall(path)
+			text, err := readSmallFile(path)
 			if errors.Is(err, fs.ErrNotExist) && !slices.Contains(u.RequiredFiles, pattern) {
 				continue
 			}
 			if err != nil {
 				return nil, fmt.Errorf("host: the environment of %s: %s: %w", u.Name, pattern, err)
 			}
-			e.add(string(text), filepath.Join("/", strings.TrimPrefix(path, u.at("/"))))
+			e.addFile(string(text), filepath.Join("/", strings.TrimPrefix(path, u.underRoot("/"))))
 		}
 	}
 	return e, nil
 }
 
-// add reads a file as systemd does (EnvironmentFile= in systemd.exec(5)): # and ; begin a
-// comment only at the start of a line, and a value may stand in quotes, which may span
-// lines.
-func (e environment) add(text, file string) {
+// addFile adds the variables of a file, parsed as by systemd (EnvironmentFile= in systemd.exec(5)). # and ;
+// begin a comment only at the start of a line. A quoted value may span lines.
+func (e environment) addFile(text, file string) {
 	for text != "" {
 		text = strings.TrimLeft(text, " \t\r\n")
 		if strings.HasPrefix(text, "#") || strings.HasPrefix(text, ";") {
@@ -64,16 +62,17 @@ func (e environment) add(text, file string) {
 		text = text[end+1:]
 		if assigned {
 			var value string
-			value, text = envValue(text)
+			value, text = parseEnvValue(text)
 			e[name] = Setting{Value: value, From: file, Variable: name}
 		}
 	}
 }
 
-// envValue reads a value up to the end of its line, and gives what follows.
-func envValue(text string) (value, rest string) {
+// parseEnvValue parses one value of an environment file, with its quotes and escapes. It also returns the text
+// after its line.
+func parseEnvValue(text string) (value, rest string) {
 	var out strings.Builder
-	kept := 0 // so much of out is no space at the end
+	kept := 0 // the length of out without trailing space
 	quote, begun := byte(0), false
 	for i := 0; i < len(text); i++ {
 		c := text[i]
@@ -116,14 +115,15 @@ func envValue(text string) (value, rest string) {
 type K3sUnit struct {
 	Name string
 	UnitFile
-	// Root is where the host's files are below; "" is /.
+	// Root is the directory that stands for the host's /. It may be empty.
 	Root string
 }
 
-// K3sUnit looks at the unit's files, as File does.
+// K3sUnit reads the unit from systemd, as a K3sUnit that can resolve K3s's settings.
 func (u Systemd) K3sUnit(ctx context.Context) (K3sUnit, error) {
 	f, err := u.File(ctx)
 	return K3sUnit{Name: u.Name, UnitFile: f}, err
 }
 
-func (u K3sUnit) at(path string) string { return filepath.Join("/", u.Root, path) }
+// underRoot returns a path of the host with Root before it.
+func (u K3sUnit) underRoot(path string) string { return filepath.Join("/", u.Root, path) }

@@ -25,7 +25,7 @@ func TestEnvironmentFile(t *testing.T) {
 		{`A="open`, map[string]string{"A": "open"}},
 	} {
 		e := environment{}
-		e.add(tt.text, "file")
+		e.addFile(tt.text, "file")
 		var got map[string]string
 		for name, v := range e {
 			if got == nil {
@@ -43,7 +43,7 @@ func FuzzEnvironmentFile(f *testing.F) {
 	f.Add("A='x'\\\nB=\"\\")
 	f.Fuzz(func(t *testing.T, text string) {
 		e := environment{}
-		e.add(text, "")
+		e.addFile(text, "")
 		for name, v := range e {
 			if len(name)+len(v.Value) > len(text) {
 				t.Errorf("%q is longer than the file: %q", name, v.Value)

@@ -14,25 +14,25 @@ func (u K3sUnit) Command() ([]string, error) {
 	if !slices.ContainsFunc(u.Program, func(word string) bool { return strings.Contains(word, "$") }) {
 		return u.Program, nil
 	}
-	e, err := u.environment()
+	e, err := u.readEnvironment()
 	if err != nil {
 		return nil, err
 	}
-	return e.expand(u.Program), nil
+	return e.expandWords(u.Program), nil
 }
 
-// inWord matches what systemd replaces within a word: $$ and ${NAME}.
-var inWord = regexp.MustCompile(`\$\$|\$\{[^}:]*\}`)
+// inlineVariable matches what systemd replaces within a word: $$ and ${NAME}.
+var inlineVariable = regexp.MustCompile(`\$\$|\$\{[^}:]*\}`)
 
-// expand replaces the variables in a command line. $NAME counts only as a whole word, and becomes
+// expandWords replaces the variables in a command line. $NAME counts only as a whole word, and becomes
 // any number of words. ${NAME} stays within its word. A variable that is not set is empty.
-func (e environment) expand(words []string) (out []string) {
+func (e environment) expandWords(words []string) (out []string) {
 	for _, word := range words {
 		if name, is := strings.CutPrefix(word, "$"); is && !strings.HasPrefix(name, "{") && !strings.HasPrefix(name, "$") {
 			out = append(out, splitWords(e[name].Value)...)
 			continue
 		}
-		out = append(out, inWord.ReplaceAllStringFunc(word, func(match string) string {
+		out = append(out, inlineVariable.ReplaceAllStringFunc(word, func(match string) string {
 			if match == "$$" {
 				return "$"
 			}

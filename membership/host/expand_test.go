@@ -43,13 +43,13 @@ func TestCommandNeedsItsFiles(t *testing.T) {
 func TestUnitSeesFlagsInVariables(t *testing.T) {
 	u := Systemd{Name: "k3s.service", K3s: true, DataDir: "/data"}
 	with := func(flags string) properties {
-		return properties{starts: []execStart{{Args: []string{"k3s", "server", "--data-dir=${DIR}", "$FLAGS"}}},
+		return properties{starts: []execCommand{{Args: []string{"k3s", "server", "--data-dir=${DIR}", "$FLAGS"}}},
 			variables: UnitFile{Environment: []string{"DIR=/data", "FLAGS=" + flags}, EnvironmentFiles: []string{}}}
 	}
-	if p := with("--disable-agent"); u.takes(p) != nil || !u.hasSwitch(p, disableAgent) || u.hasSwitch(p, disableAPI) {
-		t.Errorf("--disable-agent: %v", u.takes(p))
+	if p := with("--disable-agent"); u.checkCommandLines(p) != nil || !u.hasSwitch(p, disableAgent) || u.hasSwitch(p, disableAPI) {
+		t.Errorf("--disable-agent: %v", u.checkCommandLines(p))
 	}
-	if err := u.takes(with("--disable-etcd")); err == nil || !strings.Contains(err.Error(), "--disable-etcd") {
+	if err := u.checkCommandLines(with("--disable-etcd")); err == nil || !strings.Contains(err.Error(), "--disable-etcd") {
 		t.Errorf("--disable-etcd: %v", err)
 	}
 }

@@ -6,75 +6,82 @@ import (
 	"suffrage/fitness"
 )
 
-// Facts tells what is. An error means that it is not known: then nothing may be
-// told of this server.
+// Facts reports the state of this host's server: its role, process, fence, datastore, grade and snapshots. After
+// an error the caller must report none of it.
 func (s *Server) Facts(ctx context.Context) (fitness.ServerFacts, error) {
 	var (
-		out fitness.ServerFacts
-		f   fence
-		n   starts
-		t   term
+		out    fitness.ServerFacts
+		fence  fenceRecord
+		starts startCount
+		term   termRecord
 	)
-	r, err := s.role()
+	role, err := s.readRole()
 	if err != nil {
 		return out, err
 	}
-	out.Role = r.Role
-	unit, err := s.o.Unit.State(ctx)
+	out.Role = role.Role
+	unit, err := s.options.Unit.State(ctx)
 	if err != nil {
 		return out, err
 	}
 	out.Running = unit.Running
-	fenced, err := s.files.read(fenceFile, &f)
+	fenced, err := s.files.readJSON(fenceFile, &fence)
 	if err != nil {
 		return out, err
 	}
-	if _, err := s.files.read(startsFile, &n); err != nil {
+	if _, err := s.files.readJSON(startsFile, &starts); err != nil {
 		return out, err
 	}
 	if fenced {
-		out.Fenced, out.Unproven = !f.Proven.IsZero(), f.Proven.IsZero()
-		// Two counts of different sources; the higher one counts.
-		out.Starts = n.Count - f.Starts
-		if out.Fenced {
-			since := unit.Starts - f.UnitStarts
-			if since < 0 {
-				since = unit.Starts // the unit's manager began again, after the fence
-			}
-			if unit.Invocation != "" && unit.Invocation != f.Invocation {
-				since = max(since, 1) // it names starts and does not count them
-			}
-			out.Starts = max(out.Starts, since)
-		}
+		out.Fenced, out.Unproven = !fence.Proven.IsZero(), fence.Proven.IsZero()
+		out.Starts = fence.countLaterStarts(starts, unit)
 	}
-	if out.Datastore, err = hasDatastore(s.o.Datastore); err != nil {
+	if out.Datastore, err = hasDatastore(s.options.Datastore); err != nil {
 		return out, err
 	}
-	if out.Datastore && s.o.Member != nil {
-		if id, err := s.o.Member(s.o.Datastore); err == nil { // else it is not known, and all the rest is
+	if out.Datastore && s.options.Member != nil {
+		if id, err := s.options.Member(s.options.Datastore); err == nil { // an error leaves only this fact unknown
 			out.Member = id
 		}
 	}
-	if _, err := s.files.read(termFile, &t); err != nil {
+	if _, err := s.files.readJSON(termFile, &term); err != nil {
 		return out, err
 	}
-	out.Term, out.ChecksOrders = t.Term, s.o.Fleet != nil
+	out.Term, out.ChecksOrders = term.Term, s.options.Fleet != nil
 	if out.Role == Voter {
 		var swap storedSwap
-		if _, err := s.files.read(swapFile, &swap); err != nil {
+		if _, err := s.files.readJSON(swapFile, &swap); err != nil {
 			return out, err
 		}
-		out.CanStoreSwap, out.StoredSwap = s.checksStarts(ctx, startCheckAge), swap.Operation
+		out.CanStoreSwap, out.StoredSwap = s.isStartGuarded(ctx, startCheckAge), swap.Operation
 	}
-	if s.o.K3s != nil && out.Role == Voter {
+	if s.options.K3s != nil && out.Role == Voter {
 		if !out.Running || out.Member == "" { // it has not joined yet, or it has exited
-			out.JoinError = s.joinError(ctx, r.At, unit)
+			out.JoinError = s.readJoinError(ctx, role.At, unit)
 		}
-		out.Kubelet, out.Checks = s.o.K3s.runsKubelet(unit), s.check(ctx, unit)
-		if g, err := s.grade(unit); err == nil { // else it is not known, and all the rest is
-			out.Grade, out.Stepped = g.told(), g.set == fitness.EtcdOnly && g.own == fitness.Full
+		out.Kubelet, out.Checks = s.options.K3s.runsKubelet(unit), s.checkComponents(ctx, unit)
+		if g, err := s.readGrade(unit); err == nil { // an error leaves only this fact unknown
+			out.Grade = g.settledGrade()
+			out.Stepped = g.configured == fitness.EtcdOnly && g.byOwner == fitness.Full
 		}
 	}
-	out.Snapshots, err = Snapshots(s.o.Snapshots)
+	out.Snapshots, err = Snapshots(s.options.Snapshots)
 	return out, err
+}
+
+// countLaterStarts returns how often the server has started despite the fence. The member and the unit
+// each count starts, and the higher number wins. The unit's count is known only for a proven fence.
+func (f fenceRecord) countLaterStarts(member startCount, unit UnitState) int {
+	byMember := member.Count - f.Starts
+	if f.Proven.IsZero() {
+		return byMember
+	}
+	byUnit := unit.Starts - f.UnitStarts
+	if byUnit < 0 {
+		byUnit = unit.Starts // the unit's manager has restarted since the fence
+	}
+	if unit.Invocation != "" && unit.Invocation != f.Invocation {
+		byUnit = max(byUnit, 1) // systemd gives each start an ID, and does not count them
+	}
+	return max(byMember, byUnit)
 }

@@ -16,38 +16,36 @@ const (
 	startsFile = "starts.json"
 )
 
-// fence is the content of the fence file. That the file exists is what fences.
-type fence struct {
+// fenceRecord is the content of fenceFile. The file fences the host by existing, whatever its content.
+type fenceRecord struct {
 	// Operation is empty where the member itself found that it was removed.
 	Operation string    `json:"operation"`
 	Term      uint64    `json:"term"`
 	Member    string    `json:"member,omitempty"`
 	At        time.Time `json:"at"`
-	// Starts and UnitStarts are the counts of starts at the fence: the member's
-	// own and the unit's.
+	// Starts and UnitStarts count the starts before the fence, as the member and the unit saw them.
 	Starts     int `json:"starts"`
 	UnitStarts int `json:"unit_starts"`
-	// Invocation names the unit's newest start at the fence.
+	// Invocation identifies the unit's last start before the fence.
 	Invocation string `json:"invocation,omitempty"`
-	// Prepared: suffrage standby prepare put it up, on a host that had nothing of any
-	// cluster.
+	// Prepared marks the fence of a standby that has never been in a cluster.
 	Prepared bool `json:"prepared,omitempty"`
 	// Proven is when a start was tried and refused; zero before.
 	Proven time.Time `json:"proven,omitzero"`
 }
 
-// starts counts how often the member was started here.
-type starts struct {
+// startCount counts how often the member was started here.
+type startCount struct {
 	Count int `json:"count"`
 }
 
-// FencedError says which fence forbids a start. It is ErrFenced.
+// FencedError says which fence forbids a start. It wraps ErrFenced.
 type FencedError struct {
 	// Path is the file.
 	Path string
-	// Why says who put it up, or why that cannot be told.
+	// Why says who set the fence, or why that is unknown.
 	Why string
-	// Prepared: it is that of a standby that was never anything else.
+	// Prepared marks the fence of a standby that has never been in a cluster.
 	Prepared bool
 }
 
@@ -55,20 +53,21 @@ func (e *FencedError) Error() string {
 	return fmt.Sprintf("%v: %s (%s); Suffrage lifts the fence when it gives this host a vote again", ErrFenced, e.Why, e.Path)
 }
 
+// Unwrap returns ErrFenced.
 func (e *FencedError) Unwrap() error { return ErrFenced }
 
-// Fenced gives a *FencedError while the host whose data directory this is must
-// not start its member, else nil. What cannot be read counts as a fence.
+// Fenced returns a *FencedError if the host with this data directory must not start its member, and otherwise
+// nil. A fence file that cannot be read counts as a fence.
 func Fenced(data string) error {
-	d := files{path: data}
-	_, err := os.Lstat(d.file(fenceFile))
+	d := fileStore{path: data}
+	_, err := os.Lstat(d.pathOf(fenceFile))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
-	e := &FencedError{Path: d.file(fenceFile)}
-	var f fence
+	e := &FencedError{Path: d.pathOf(fenceFile)}
+	var f fenceRecord
 	if err == nil {
-		_, err = d.read(fenceFile, &f)
+		_, err = d.readJSON(fenceFile, &f)
 	}
 	if err != nil {
 		e.Why = err.Error()
@@ -88,17 +87,17 @@ func Fenced(data string) error {
 	return e
 }
 
-// Begin counts a start of the member, or gives a *FencedError, or ErrUnfinished.
-// The member calls it before it opens its datastore.
+// Begin admits and counts a start of the member, or refuses it with a *FencedError or ErrUnfinished. The member
+// calls it before it opens its datastore.
 func Begin(ctx context.Context, data string) error {
 	if err := Fenced(data); err != nil {
-		return err // without a write: it may be tried for ever
+		return err // write nothing, because a fenced start may be retried for ever
 	}
 	if err := os.MkdirAll(data, 0o700); err != nil {
 		return fmt.Errorf("host: make the data directory: %w", err)
 	}
-	d := files{path: data}
-	unlock, err := d.lock(ctx)
+	d := fileStore{path: data}
+	unlock, err := d.lockStarts(ctx)
 	if err != nil {
 		return err
 	}
@@ -106,91 +105,93 @@ func Begin(ctx context.Context, data string) error {
 	if err := Fenced(data); err != nil {
 		return err
 	}
-	if err := d.finished(); err != nil {
+	if err := d.checkFoundingComplete(); err != nil {
 		return err
 	}
-	var n starts
-	if _, err := d.read(startsFile, &n); err != nil {
+	var n startCount
+	if _, err := d.readJSON(startsFile, &n); err != nil {
 		return err
 	}
 	n.Count++
-	return d.write(startsFile, n)
+	return d.writeJSON(startsFile, n)
 }
 
 // Started reports whether the member of this host was ever started.
 func Started(data string) (bool, error) {
-	var n starts
-	return files{path: data}.read(startsFile, &n)
+	var n startCount
+	return fileStore{path: data}.readJSON(startsFile, &n)
 }
 
-// fence puts the fence up and proves it.
-func (s *Server) fence(ctx context.Context, o Order) error {
-	f, err := s.putFence(ctx, o)
+// fenceMember sets the fence, proves it by a start that must be refused, and records the proof.
+func (s *Server) fenceMember(ctx context.Context, o Order) error {
+	f, err := s.writeFence(ctx, o)
 	if err != nil {
 		return err
 	}
-	if err := s.tryFence(ctx); err != nil {
+	if err := s.proveFence(ctx); err != nil {
 		return err
 	}
 	if !f.Proven.IsZero() {
-		return nil // what was counted when it was proven stays: it shows a start made since
+		return nil // keep the first proof's counts, because they reveal a later start
 	}
-	unit, err := s.o.Unit.State(ctx)
+	unit, err := s.options.Unit.State(ctx)
 	if err != nil {
-		return failure(membership.FenceNotProven, "the fence is set, but systemd does not report what runs: %w", err)
+		return newFailure(membership.FenceNotProven, "the fence is set, but systemd does not report what runs: %w", err)
 	}
 	f.UnitStarts, f.Invocation = unit.Starts, unit.Invocation
 	f.Proven = time.Now().UTC()
-	return s.files.write(fenceFile, f)
+	return s.files.writeJSON(fenceFile, f)
 }
 
-// tryFence tries a start that the fence has to refuse.
-func (s *Server) tryFence(ctx context.Context) error {
-	before, err := s.o.Unit.State(ctx)
+// proveFence tries to start the unit, and fails unless the fence refuses that. If the member starts anyway, it
+// stops it again.
+func (s *Server) proveFence(ctx context.Context) error {
+	before, err := s.options.Unit.State(ctx)
 	if err != nil {
-		return failure(membership.FenceNotProven, "the fence is set, but systemd does not report what runs: %w", err)
+		return newFailure(membership.FenceNotProven, "the fence is set, but systemd does not report what runs: %w", err)
 	}
-	s.files.at("start", "unit")
-	switch err := s.o.Unit.Start(ctx); {
+	s.files.markCrashPoint("start", "unit")
+	switch err := s.options.Unit.Start(ctx); {
 	case err == nil && before.Running:
-		return failure(membership.FenceNotProven, "the fence is set, but the unit did not refuse a start")
+		return newFailure(membership.FenceNotProven, "the fence is set, but the unit did not refuse a start")
 	case err == nil:
-		return failure(membership.FenceNotProven, "the fence is set, but the unit started the member anyway (%w)", errors.Join(errors.New("it was stopped again"), s.o.Unit.Stop(ctx)))
+		return newFailure(membership.FenceNotProven, "the fence is set, but the unit started the member anyway (%w)",
+			errors.Join(errors.New("it was stopped again"), s.options.Unit.Stop(ctx)))
 	case !errors.Is(err, ErrFenced):
-		return failure(membership.FenceNotProven, "the fence is set, but a test start failed for another reason: %w", err)
+		return newFailure(membership.FenceNotProven, "the fence is set, but a test start failed for another reason: %w", err)
 	}
 	return nil
 }
 
-// putFence writes the fence. It writes one that was not proven again, since the process that
-// wrote it may have died before it was on the disk.
-func (s *Server) putFence(ctx context.Context, o Order) (fence, error) {
-	unlock, err := s.files.lock(ctx)
+// writeFence writes the fence file, unless a proven one exists. It rewrites an unproven one, because its writer
+// may have died before the file was on the disk.
+func (s *Server) writeFence(ctx context.Context, o Order) (fenceRecord, error) {
+	unlock, err := s.files.lockStarts(ctx)
 	if err != nil {
-		return fence{}, err
+		return fenceRecord{}, err
 	}
 	defer unlock()
-	var f fence
-	there, err := s.files.read(fenceFile, &f)
-	if err != nil || there && !f.Proven.IsZero() {
+	var f fenceRecord
+	exists, err := s.files.readJSON(fenceFile, &f)
+	if err != nil || exists && !f.Proven.IsZero() {
 		return f, err
 	}
-	if !there || f.Operation == "" { // or written by hand: it knows of no start before it
-		var n starts
-		if _, err := s.files.read(startsFile, &n); err != nil {
+	if !exists || f.Operation == "" { // a fence that no order set may lack the count of starts
+		var starts startCount
+		if _, err := s.files.readJSON(startsFile, &starts); err != nil {
 			return f, err
 		}
-		f = fence{Operation: o.Operation, Term: o.Term, Member: o.Member, At: time.Now().UTC(), Starts: n.Count}
+		f = fenceRecord{Operation: o.Operation, Term: o.Term, Member: o.Member, At: time.Now().UTC(), Starts: starts.Count}
 	}
 	if err := checkDeadline(ctx, Refused); err != nil {
 		return f, err
 	}
-	return f, s.files.write(fenceFile, f)
+	return f, s.files.writeJSON(fenceFile, f)
 }
 
-// liftFence removes the fence.
+// liftFence removes the fence file, unless the order's deadline has passed.
 func (s *Server) liftFence(ctx context.Context) error {
-	unlock, err := s.files.lock(ctx)
+	unlock, err := s.files.lockStarts(ctx)
 	if err != nil {
 		return err
 	}
@@ -198,25 +199,25 @@ func (s *Server) liftFence(ctx context.Context) error {
 	if err := checkDeadline(ctx, Failed); err != nil {
 		return err
 	}
-	return s.files.remove(fenceFile)
+	return s.files.removeFile(fenceFile)
 }
 
-// unfence lifts the fence. A voter that died behind it is started again.
-func (s *Server) unfence(ctx context.Context) error {
-	r, err := s.role()
+// unfenceMember lifts the fence. On a voter it also starts the server, which may have died while it was fenced.
+func (s *Server) unfenceMember(ctx context.Context) error {
+	r, err := s.readRole()
 	if err != nil {
 		return err
 	}
-	if r.Role == Voter { // which a boot behind the fence has left with K3s's agent
-		if err := s.o.K3s.stopAgent(ctx, s.files); err != nil {
+	if r.Role == Voter { // if it booted while it was fenced, it runs K3s's agent
+		if err := s.options.K3s.stopAgent(ctx, s.files); err != nil {
 			return err
 		}
 	}
 	if err := s.liftFence(ctx); err != nil || r.Role != Voter {
 		return err
 	}
-	s.files.at("start", "unit")
-	if err := s.o.Unit.Start(ctx); err != nil {
+	s.files.markCrashPoint("start", "unit")
+	if err := s.options.Unit.Start(ctx); err != nil {
 		return fmt.Errorf("the fence is lifted, but the member does not start: %w", err)
 	}
 	return nil

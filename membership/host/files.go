@@ -18,53 +18,58 @@ import (
 	"suffrage/internal/strict"
 )
 
-// maxFile bounds every file that is read here; ours have under 8 KiB.
-const maxFile = 64 << 10
+// maxFileSize limits the settings and state files that are read, in bytes. Suffrage's own have under 8 KiB.
+const maxFileSize = 64 << 10
 
-// files are the small JSON files of one directory. Each is replaced whole: after
-// a crash there is the old one or the new one.
-type files struct {
+// fileStore reads and writes the small files of one directory. It replaces each atomically, so a crash leaves
+// the old or the new content.
+type fileStore struct {
 	path string
-	// point, if any, is called before each system call that changes something.
-	// Tests stop there.
-	point func(what string)
+	// crashHook is called before each system call that changes something, so that tests can crash there. It may be
+	// nil.
+	crashHook func(what string)
 }
 
-func (d files) at(what, name string) {
-	if d.point != nil {
-		d.point(what + " " + name)
+// markCrashPoint names the change that comes next, so that a test can simulate a crash before it.
+func (d fileStore) markCrashPoint(what, name string) {
+	if d.crashHook != nil {
+		d.crashHook(what + " " + name)
 	}
 }
 
-func (d files) file(name string) string { return filepath.Join(d.path, name) }
+// pathOf returns the path of a file in the directory.
+func (d fileStore) pathOf(name string) string { return filepath.Join(d.path, name) }
 
-// write returns when the file is on the disk under its name.
-func (d files) write(name string, v any) error {
+// writeJSON replaces a file with the JSON of v, and returns when that is on the disk.
+func (d fileStore) writeJSON(name string, v any) error {
 	data, err := json.Marshal(v)
 	if err != nil {
-		return fmt.Errorf("host: write %s: %w", d.file(name), err)
+		return fmt.Errorf("host: write %s: %w", d.pathOf(name), err)
 	}
-	return d.replace(name, append(data, '\n'))
+	return d.writePrivate(name, append(data, '\n'))
 }
 
-// replace is write with the content given.
-func (d files) replace(name string, data []byte) error { return d.replaceAs(name, data, 0o600) }
+// writePrivate atomically replaces a file with one that only its owner can read.
+func (d fileStore) writePrivate(name string, data []byte) error {
+	return d.writeWithMode(name, data, 0o600)
+}
 
 // publicMode is for a drop-in of K3s without secrets. K3s's kubectl reads the drop-ins as its user, and
 // warns three times about one that it cannot read.
 const publicMode = 0o644
 
-func (d files) replaceAs(name string, data []byte, mode fs.FileMode) error {
-	w := durable.Writer{Before: d.point}
-	if err := w.WriteFile(d.file(name), data, mode); err != nil {
+// writeWithMode atomically replaces a file, and returns when it is on the disk.
+func (d fileStore) writeWithMode(name string, data []byte, mode fs.FileMode) error {
+	w := durable.Writer{Before: d.crashHook}
+	if err := w.WriteFile(d.pathOf(name), data, mode); err != nil {
 		return fmt.Errorf("host: %w", err)
 	}
 	return nil
 }
 
-// read gives false where there is no such file.
-func (d files) read(name string, v any) (bool, error) {
-	f, err := os.OpenFile(d.file(name), os.O_RDONLY|unix.O_NONBLOCK, 0)
+// readJSON decodes a file into v, and reports whether the file exists.
+func (d fileStore) readJSON(name string, v any) (bool, error) {
+	f, err := os.OpenFile(d.pathOf(name), os.O_RDONLY|unix.O_NONBLOCK, 0)
 	if errors.Is(err, fs.ErrNotExist) {
 		return false, nil
 	}
@@ -72,45 +77,45 @@ func (d files) read(name string, v any) (bool, error) {
 		return false, fmt.Errorf("host: read: %w", err)
 	}
 	defer f.Close()
-	data, err := io.ReadAll(io.LimitReader(f, maxFile+1))
+	data, err := io.ReadAll(io.LimitReader(f, maxFileSize+1))
 	if err == nil {
-		err = strict.JSON(data, maxFile, v)
+		err = strict.JSON(data, maxFileSize, v)
 	}
 	if err != nil {
-		return true, fmt.Errorf("host: read %s: %w; only Suffrage writes this file: check the disk, and who else changed it", d.file(name), err)
+		return true, fmt.Errorf("host: read %s: %w; only Suffrage writes this file: check the disk, and who else changed it", d.pathOf(name), err)
 	}
 	return true, nil
 }
 
-// remove returns when the name is gone from the disk.
-func (d files) remove(name string) error {
-	d.at("remove", name)
-	if err := os.Remove(d.file(name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+// removeFile removes a file if it exists, and returns when the removal is on the disk.
+func (d fileStore) removeFile(name string) error {
+	d.markCrashPoint("remove", name)
+	if err := os.Remove(d.pathOf(name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("host: %w", err)
 	}
-	return d.sync()
+	return d.syncDir()
 }
 
-// sync makes the names in the directory outlast a power cut.
-func (d files) sync() error {
-	d.at("sync", "directory")
+// syncDir makes the names in the directory outlast a power cut.
+func (d fileStore) syncDir() error {
+	d.markCrashPoint("sync", "directory")
 	return durable.Sync(d.path)
 }
 
-// lock keeps a start and a fence apart: a start is either counted before the
-// fence or refused by it. The kernel ends it with the process.
-func (d files) lock(ctx context.Context) (unlock func(), err error) {
-	f, err := os.OpenFile(d.file(lockFile), os.O_RDWR|os.O_CREATE, 0o600)
+// lockStarts takes the lock that keeps a start and a fence apart: a start is either counted before the fence or
+// refused by it. The kernel releases the lock when the process ends.
+func (d fileStore) lockStarts(ctx context.Context) (unlock func(), err error) {
+	f, err := os.OpenFile(d.pathOf(lockFile), os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {
 		return nil, fmt.Errorf("host: lock: %w", err)
 	}
-	return take(ctx, f)
+	return acquireLock(ctx, f)
 }
 
 const lockFile = "server.lock"
 
-// take takes the lock on its file, which it closes where it does not get it.
-func take(ctx context.Context, f *os.File) (unlock func(), err error) {
+// acquireLock waits for an exclusive lock on a file until the context ends. It closes the file if it fails.
+func acquireLock(ctx context.Context, f *os.File) (unlock func(), err error) {
 	for {
 		err = unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB)
 		if err == nil {

@@ -14,10 +14,10 @@ import (
 )
 
 const (
-	// k3sGradeFile is the drop-in that makes a server etcd-only. Without it K3s's own
+	// gradeDropIn is the drop-in that makes a server etcd-only. Without it K3s's own
 	// settings count.
-	k3sGradeFile = "99-suffrage-grade.yaml"
-	gradeFile    = "grade.json"
+	gradeDropIn = "99-suffrage-grade.yaml"
+	gradeFile   = "grade.json"
 	// disableAPI is the setting that tells the grades apart; the two others are the
 	// leader-elected controllers, which do nothing without an API server.
 	disableAPI = "disable-apiserver"
@@ -25,23 +25,23 @@ const (
 	disableAgent = "disable-agent"
 )
 
-const k3sGrade = `# Written by Suffrage: an etcd-only server, which keeps its vote. To be whole again:
+const etcdOnlyDropIn = `# Written by Suffrage: an etcd-only server, which keeps its vote. To be whole again:
 # suffrage regrade HOST full
 disable-apiserver: true
 disable-controller-manager: true
 disable-scheduler: true
 `
 
-// Restarter is a Unit that can stop and start its process as one thing, which
-// nobody's death in between leaves half done. While the fence is up it stops
-// nothing and gives ErrFenced.
+// Restarter is a Unit that can restart its process in one call, so that a crash of the caller cannot leave it
+// stopped. While the host is fenced it stops nothing and returns ErrFenced.
 type Restarter interface {
 	StartAgain(ctx context.Context) error
 }
 
-// before is a process that was started before its settings were last changed here.
-type before struct {
-	// Ran is its grade.
+// regradeRecord is the content of gradeFile. It identifies the process that ran when Suffrage last changed the
+// grade, and so still has the old settings.
+type regradeRecord struct {
+	// Ran is the grade of that process.
 	Ran        fitness.Grade `json:"ran"`
 	Starts     int           `json:"starts"`
 	Invocation string        `json:"invocation,omitempty"`
@@ -49,59 +49,58 @@ type before struct {
 	At         time.Time     `json:"at,omitzero"`
 }
 
-// is reports whether it is the one that runs.
-func (b before) is(u UnitState) bool {
+// isStillRunning reports whether the process from before the regrade still runs.
+func (b regradeRecord) isStillRunning(u UnitState) bool {
 	return b.Ran != "" && u.Running && b.Starts == u.Starts && b.Invocation == u.Invocation
 }
 
-// graded is what is known of a server's grade.
-type graded struct {
-	set  fitness.Grade // by the settings, for the next start
-	own  fitness.Grade // by those that are not Suffrage's
-	runs fitness.Grade // of the process, empty for none
-	by   string        // the operation that last changed it
+// gradeState is what is known of a server's grade.
+type gradeState struct {
+	configured fitness.Grade // by the settings, for the next start
+	byOwner    fitness.Grade // by those that are not Suffrage's
+	running    fitness.Grade // of the process, empty for none
+	operation  string        // the operation that last changed it
 }
 
-// grade reads K3s's settings as it does itself, and whether the process that runs
-// has them. What somebody else changes there, it takes for what the process runs
-// with: only a change made here is told apart from its restart.
-func (s *Server) grade(u UnitState) (g graded, err error) {
-	if g.set, err = s.o.K3s.settings(true); err != nil {
+// readGrade returns the server's grade (full or etcd-only) by its settings and by its running process. It can
+// tell the two apart only after Suffrage's own changes. It assumes that the process has all others.
+func (s *Server) readGrade(u UnitState) (g gradeState, err error) {
+	if g.configured, err = s.options.K3s.readConfiguredGrade(true); err != nil {
 		return g, err
 	}
-	if g.own, err = s.o.K3s.settings(false); err != nil {
+	if g.byOwner, err = s.options.K3s.readConfiguredGrade(false); err != nil {
 		return g, err
 	}
 	if u.EtcdOnly { // by its command line, which no file changes
-		g.set, g.own = fitness.EtcdOnly, fitness.EtcdOnly
+		g.configured, g.byOwner = fitness.EtcdOnly, fitness.EtcdOnly
 	}
-	var b before
-	if _, err := s.files.read(gradeFile, &b); err != nil {
+	var last regradeRecord
+	if _, err := s.files.readJSON(gradeFile, &last); err != nil {
 		return g, err
 	}
-	g.by = b.Operation
+	g.operation = last.Operation
 	switch {
-	case b.is(u):
-		g.runs = b.Ran
+	case last.isStillRunning(u):
+		g.running = last.Ran
 	case u.Running:
-		g.runs = g.set
+		g.running = g.configured
 	}
 	return g, nil
 }
 
-// told is the grade that is known: settings and process agree, or none runs.
-func (g graded) told() fitness.Grade {
-	if g.runs != "" && g.runs != g.set {
+// settledGrade returns the configured grade, or "" while the running process has another one.
+func (g gradeState) settledGrade() fitness.Grade {
+	if g.running != "" && g.running != g.configured {
 		return ""
 	}
-	return g.set
+	return g.configured
 }
 
-// settings is the grade by K3s's files, with Suffrage's or without.
-func (k *K3s) settings(ours bool) (fitness.Grade, error) {
+// readConfiguredGrade returns the grade that K3s's files set, with or without Suffrage's drop-in.
+func (k *K3s) readConfiguredGrade(withDropIn bool) (fitness.Grade, error) {
 	var without []string
-	if !ours {
-		without = append(without, k3sGradeFile)
+	if !withDropIn {
+		without = append(without, gradeDropIn)
 	}
 	s, err := ReadSettings(k.Config, without...)
 	if err != nil {
@@ -123,121 +122,124 @@ func (k *K3s) runsKubelet(u UnitState) bool {
 	return !disabled && !u.NoKubelet
 }
 
-// setGrade writes or takes away the drop-in, and reads back what counts then.
-func (k *K3s) setGrade(f files, to fitness.Grade) error {
-	d := files{path: k.Config, point: f.point}
+// setGrade writes or removes the drop-in that makes the server etcd-only. It fails if another file overrides the
+// result.
+func (k *K3s) setGrade(f fileStore, to fitness.Grade) error {
+	d := fileStore{path: k.Config, crashHook: f.crashHook}
 	if err := os.MkdirAll(k.Config, 0o755); err != nil {
 		return fmt.Errorf("host: make K3s's directory of settings: %w", err)
 	}
-	do := func() error { return d.replaceAs(k3sGradeFile, []byte(k3sGrade), publicMode) }
+	do := func() error { return d.writeWithMode(gradeDropIn, []byte(etcdOnlyDropIn), publicMode) }
 	if to == fitness.Full {
-		do = func() error { return d.remove(k3sGradeFile) }
+		do = func() error { return d.removeFile(gradeDropIn) }
 	}
 	if err := do(); err != nil {
 		return err
 	}
-	is, err := k.settings(true)
+	is, err := k.readConfiguredGrade(true)
 	if err == nil && is != to {
-		return failure(membership.GradeNotProven, "%s was changed, but K3s's settings still say %s: another file sets %s", d.file(k3sGradeFile), is, disableAPI)
+		return newFailure(membership.GradeNotProven, "%s was changed, but K3s's settings still say %s: another file sets %s", d.pathOf(gradeDropIn), is, disableAPI)
 	}
 	return err
 }
 
-// whole makes a host that becomes a server one that is full. K3s's own settings may still say
-// otherwise.
-func (k *K3s) whole(f files) error {
-	if _, err := os.Stat(filepath.Join(k.Config, k3sGradeFile)); errors.Is(err, fs.ErrNotExist) {
+// removeGradeDropIn removes the drop-in that makes the server etcd-only, if it exists. The owner's settings may
+// still make it so.
+func (k *K3s) removeGradeDropIn(f fileStore) error {
+	if _, err := os.Stat(filepath.Join(k.Config, gradeDropIn)); errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
-	return files{path: k.Config, point: f.point}.remove(k3sGradeFile)
+	return fileStore{path: k.Config, crashHook: f.crashHook}.removeFile(gradeDropIn)
 }
 
 // SteppedDown reports whether Suffrage's settings in K3s's directory of drop-ins make the server
 // etcd-only. They do so shortly before its restart.
 func SteppedDown(config string) bool {
-	if _, err := os.Stat(filepath.Join(config, k3sGradeFile)); err != nil {
+	if _, err := os.Stat(filepath.Join(config, gradeDropIn)); err != nil {
 		return false
 	}
-	g, _ := (&K3s{Config: config}).settings(true)
+	g, _ := (&K3s{Config: config}).readConfiguredGrade(true)
 	return g == fitness.EtcdOnly
 }
 
-// misrouted reports whether K3s sends the kubelet of an etcd-only server to a server without an API
+// isKubeletMisrouted reports whether K3s sends the kubelet of an etcd-only server to a server without an API
 // server. K3s reads the addresses of the API servers once, at its start. Right after a step down,
 // they may still include the host's own.
-func (s *Server) misrouted(ctx context.Context, u UnitState, g graded) bool {
-	if g.runs != fitness.EtcdOnly {
+func (s *Server) isKubeletMisrouted(ctx context.Context, u UnitState, g gradeState) bool {
+	if g.running != fitness.EtcdOnly {
 		return false
 	}
-	c := s.check(ctx, u)
+	c := s.checkComponents(ctx, u)
 	return c != nil && c.Misrouted
 }
 
-// regrade restarts the server with a grade, unless it runs with it already and its kubelet is not
-// misrouted. It records that the process is older than its settings before it writes them.
-func (s *Server) regrade(ctx context.Context, o Order) error {
-	unit, restarts := s.o.Unit.(Restarter)
-	if s.o.K3s == nil || !restarts {
-		return refusal(membership.NoGrades, "%s runs no K3s server", s.o.Host)
+// regradeServer restarts K3s as a full or an etcd-only server. It does nothing if K3s runs so already and its
+// kubelet is not misrouted. It records the old process before it changes the settings, so that a retry knows
+// whether the restart is still due.
+func (s *Server) regradeServer(ctx context.Context, o Order) error {
+	unit, canRestart := s.options.Unit.(Restarter)
+	if s.options.K3s == nil || !canRestart {
+		return newRefusal(membership.NoGrades, "%s runs no K3s server", s.options.Host)
 	}
-	r, err := s.role()
+	r, err := s.readRole()
 	if err != nil {
 		return err
 	}
-	u, err := s.o.Unit.State(ctx)
+	u, err := s.options.Unit.State(ctx)
 	if err != nil {
 		return err
 	}
-	g, err := s.grade(u)
-	runs := g.runs == o.To && !s.misrouted(ctx, u, g)
-	switch fenced := Fenced(s.o.Data); {
+	g, err := s.readGrade(u)
+	runsAsOrdered := g.running == o.To && !s.isKubeletMisrouted(ctx, u, g)
+	isNewStepDown := o.To == fitness.EtcdOnly && g.configured == fitness.Full && g.operation != o.Operation
+	switch fenced := Fenced(s.options.Data); {
 	case err != nil:
 		return err
 	case r.Role != Voter:
-		return refusal(BadOrder, "%s is a %s, and only a server has a grade", s.o.Host, r.Role)
+		return newRefusal(BadOrder, "%s is a %s, and only a server has a grade", s.options.Host, r.Role)
 	case fenced != nil:
-		return refusal(BadOrder, "%s could not start again: %w", s.o.Host, fenced)
-	case g.set == o.To && runs:
+		return newRefusal(BadOrder, "%s could not start again: %w", s.options.Host, fenced)
+	case g.configured == o.To && runsAsOrdered:
 		return nil
-	case o.To == fitness.Full && g.own != fitness.Full:
-		return refusal(membership.GradeNotFull, "K3s's own settings on %s have %s, and Suffrage cannot override them", s.o.Host, disableAPI)
-	case o.To == fitness.EtcdOnly && g.set == fitness.Full && g.by != o.Operation && !o.WatchesKubelet && s.o.K3s.runsKubelet(u):
+	case o.To == fitness.Full && g.byOwner != fitness.Full:
+		return newRefusal(membership.GradeNotFull, "K3s's own settings on %s have %s, and Suffrage cannot override them", s.options.Host, disableAPI)
+	case isNewStepDown && !o.WatchesKubelet && s.options.K3s.runsKubelet(u):
 		// Older controllers give this order. An operation may still undo its own step up.
-		return refusal(membership.NoGrades, "%s runs a kubelet, and this controller does not check that it starts again: upgrade Suffrage on all hosts", s.o.Host)
+		return newRefusal(membership.NoGrades, "%s runs a kubelet, and this controller does not check that it starts again: upgrade Suffrage on all hosts", s.options.Host)
 	}
 	if err := checkDeadline(ctx, Refused); err != nil {
 		return err
 	}
-	if err := s.files.write(gradeFile, before{g.runs, u.Starts, u.Invocation, o.Operation, time.Now().UTC()}); err != nil {
+	if err := s.files.writeJSON(gradeFile, regradeRecord{g.running, u.Starts, u.Invocation, o.Operation, time.Now().UTC()}); err != nil {
 		return err
 	}
-	if g.set != o.To {
-		if err := s.o.K3s.setGrade(s.files, o.To); err != nil {
+	if g.configured != o.To {
+		if err := s.options.K3s.setGrade(s.files, o.To); err != nil {
 			return err
 		}
 	}
-	if runs {
-		return nil // it was not restarted yet
+	if runsAsOrdered {
+		return nil // this undoes a regrade that had not restarted K3s yet
 	}
-	if prepare := s.o.K3s.BeforeStepDown; prepare != nil && g.runs == fitness.Full {
-		settings, err := s.o.K3s.read(ctx)
+	if prepare := s.options.K3s.BeforeStepDown; prepare != nil && g.running == fitness.Full {
+		settings, err := s.options.K3s.readSettings(ctx)
 		if err == nil {
 			err = prepare(ctx, settings, o.Term)
 		}
 		if err != nil {
-			return failure(membership.GradeNotProven, "K3s on %s was not restarted: %w", s.o.Host, err)
+			return newFailure(membership.GradeNotProven, "K3s on %s was not restarted: %w", s.options.Host, err)
 		}
 	}
 	if err := checkDeadline(ctx, Failed); err != nil {
 		return err
 	}
-	s.files.at("restart", "unit")
+	s.files.markCrashPoint("restart", "unit")
 	if err := unit.StartAgain(ctx); err != nil {
 		return err
 	}
-	now, err := s.o.Unit.State(ctx)
+	now, err := s.options.Unit.State(ctx)
 	if err == nil && now.Running && now.Starts == u.Starts && now.Invocation == u.Invocation {
-		return failure(membership.GradeNotProven, "K3s on %s did not restart: the old process still runs", s.o.Host)
+		return newFailure(membership.GradeNotProven, "K3s on %s did not restart: the old process still runs", s.options.Host)
 	}
 	return err
 }

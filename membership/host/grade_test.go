@@ -166,7 +166,7 @@ func TestRegradeCrashes(t *testing.T) {
 						if err := m.keepUp(); err != nil {
 							t.Fatal(err)
 						}
-						_, err := os.Stat(filepath.Join(m.data, "..", "config.yaml.d", k3sGradeFile))
+						_, err := os.Stat(filepath.Join(m.data, "..", "config.yaml.d", gradeDropIn))
 						if ran = fitness.Full; err == nil {
 							ran = fitness.EtcdOnly
 						}

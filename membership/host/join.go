@@ -4,8 +4,7 @@ import "fmt"
 
 const joinFile = "join.json"
 
-// Join says how a member starts where it has no datastore yet: as one that the
-// cluster lists already.
+// Join tells a member without a datastore how to join a cluster that lists it already.
 type Join struct {
 	Operation string `json:"operation"`
 	Member    string `json:"member"`
@@ -13,18 +12,18 @@ type Join struct {
 	Peers map[string]string `json:"peers"`
 }
 
-// Joining gives what an order left for the next start, nil when nothing.
+// Joining returns the Join that an order stored for the member's next start, or nil.
 func Joining(data string) (*Join, error) {
 	var j Join
-	there, err := files{path: data}.read(joinFile, &j)
+	there, err := fileStore{path: data}.readJSON(joinFile, &j)
 	if err != nil || !there {
 		return nil, err
 	}
 	if len(j.Peers) == 0 {
-		return nil, fmt.Errorf("host: %s names no members", files{path: data}.file(joinFile))
+		return nil, fmt.Errorf("host: %s names no members", fileStore{path: data}.pathOf(joinFile))
 	}
 	return &j, nil
 }
 
-// Joined forgets it: the datastore knows the members from now on.
-func Joined(data string) error { return files{path: data}.remove(joinFile) }
+// Joined removes the stored Join, because the datastore knows the members from now on.
+func Joined(data string) error { return fileStore{path: data}.removeFile(joinFile) }

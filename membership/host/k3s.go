@@ -15,25 +15,25 @@ import (
 	"suffrage/membership"
 )
 
-// K3s is what differs on a host whose etcd runs within a K3s server. The server
-// adds itself as a learner when it is started without a datastore, so an order to
-// start it names no member; a removed one would move its datastore aside and join
-// again at its next start, so the fence is all that keeps it away; and a host that
-// is no server may run K3s's agent instead. Read from K3s's source, pkg/etcd.
+// K3s has what a host needs if its etcd runs within a K3s server (K3s's pkg/etcd).
+//
+// A server without a datastore adds itself as a learner, so an order to start names no member. A removed server
+// moves its datastore aside and joins again at its next start, so only the fence keeps it out. A host that is no
+// server may run K3s's agent.
 type K3s struct {
 	// Config is where K3s reads settings beside config.yaml, in the order of names:
 	// /etc/rancher/k3s/config.yaml.d.
 	Config string
 	// DataDir is K3s's data directory. If it is empty, the command line may name any.
 	DataDir string
-	// Address is this host's, by which K3s fixes the peer URL of its etcd unless the owner has set
-	// node-ip. Empty: the owner has to set it.
+	// Address is this host's address. It becomes node-ip, and so etcd's peer URL, unless the owner has set node-ip.
+	// If it is empty, the owner has to.
 	Address string
-	// Agent is what this host runs while it is no server, nil for nothing. It starts
-	// only while the fence is up: AssertPathExists=DATA/fence.json.
+	// Agent is the unit of K3s's agent, or nil. It starts only while the host is fenced:
+	// AssertPathExists=DATA/fence.json.
 	Agent Unit
-	// Server is the server's unit, whose environment and command line K3s reads too; nil
-	// where only files count.
+	// Server returns the server's unit, whose variables and command line K3s reads too. If it is nil, only files
+	// count.
 	Server func(context.Context) (K3sUnit, error)
 	// Log reads what the server has logged since a time. It may be nil.
 	Log func(ctx context.Context, since time.Time) (string, error)
@@ -46,42 +46,43 @@ type K3s struct {
 	Fetch func(ctx context.Context, host, operation string) (Bundle, error)
 }
 
-// k3sFile is the drop-in that says where this host joins. Its name comes behind those
-// that people give, so that what it says counts.
-const k3sFile = "99-suffrage.yaml"
+// joinDropIn names the server that this host joins. It sorts after the owner's numbered drop-ins, so it
+// overrides them.
+const joinDropIn = "99-suffrage.yaml"
 
-// flavour says who runs etcd here, for a refusal.
-func (s *Server) flavour() string {
-	if s.o.K3s != nil {
+// describeFlavour says who runs etcd here, for a refusal.
+func (s *Server) describeFlavour() string {
+	if s.options.K3s != nil {
 		return "K3s runs etcd here (flavour) and joins by itself"
 	}
 	return "a member of Suffrage runs here (flavour) and needs an ID"
 }
 
-// unit returns the server's unit. Without one it has no command line and no variables.
-func (k *K3s) unit(ctx context.Context) (K3sUnit, error) {
+// readServerUnit returns the unit of K3s's server. If K3s.Server is nil, that has no command line and no
+// variables.
+func (k *K3s) readServerUnit(ctx context.Context) (K3sUnit, error) {
 	if k.Server == nil {
 		return K3sUnit{UnitFile: UnitFile{EnvironmentFiles: []string{}}}, nil
 	}
 	return k.Server(ctx)
 }
 
-// read reads the settings of K3s's server, without the files named.
-func (k *K3s) read(ctx context.Context, without ...string) (Settings, error) {
-	u, err := k.unit(ctx)
+// readSettings reads the settings of K3s's server, without the files named.
+func (k *K3s) readSettings(ctx context.Context, without ...string) (Settings, error) {
+	u, err := k.readServerUnit(ctx)
 	if err != nil {
 		return nil, err
 	}
 	return u.Settings(k.Config, without...)
 }
 
-// server is where this host joins, as a server or as an agent: a peer that is not
-// itself. Empty where no K3s runs.
-func (k *K3s) server(ctx context.Context, self string, peers map[string]string) (address string, err error) {
+// chooseJoinURL returns the URL at which K3s joins, as a server or as an agent: that of the first peer on
+// another host. It returns "" without K3s.
+func (k *K3s) chooseJoinURL(ctx context.Context, self string, peers map[string]string) (address string, err error) {
 	if k == nil {
 		return "", nil
 	}
-	s, err := k.read(ctx, k3sFile, k3sGradeFile)
+	s, err := k.readSettings(ctx, joinDropIn, gradeDropIn)
 	if err != nil {
 		return "", err
 	}
@@ -91,11 +92,11 @@ func (k *K3s) server(ctx context.Context, self string, peers map[string]string) 
 			return "https://" + net.JoinHostPort(at, joinPort(s, peers)), nil
 		}
 	}
-	return "", refusal(BadOrder, "the peers name no other server that %s could join at", self)
+	return "", newRefusal(BadOrder, "the peers name no other server that %s could join at", self)
 }
 
-// joinPort is where the servers take others in. All of them listen on one port. A host
-// that was only an agent may know it only from the server that it joined.
+// joinPort returns the port at which K3s's servers accept new nodes. All of them use the same one. A host that
+// was only an agent may know it only from the server that it joined.
 func joinPort(s Settings, peers map[string]string) string {
 	if port := s.Port(); port != "" {
 		return port
@@ -110,9 +111,10 @@ func joinPort(s Settings, peers map[string]string) string {
 	return K3sPort
 }
 
-// K3sPort is K3s's own --https-listen-port.
+// K3sPort is the default of K3s's --https-listen-port.
 const K3sPort = "6443"
 
+// hostOf returns the host of a URL, or "" if the URL is invalid.
 func hostOf(peer string) string {
 	u, err := url.Parse(peer)
 	if err != nil {
@@ -122,32 +124,34 @@ func hostOf(peer string) string {
 }
 
 // Both of K3s's services read the same files, and its agent does not start with a key
-// that only its server knows: of what a server does not know K3s says so and goes on
+// that only its server knows. A server only logs an unknown key, and goes on
 // (ValidFlags in pkg/configfilearg).
 const (
-	agentJoins = "%s: %s\n"
-	// serverJoins says --cluster-init is off, or a server that was removed could come up
-	// as a new cluster of one.
-	serverJoins = agentJoins + "cluster-init: false\n"
+	agentJoinFormat = "%s: %s\n"
+	// serverJoinFormat turns cluster-init off, or a removed server could come up as a new cluster of one.
+	serverJoinFormat = agentJoinFormat + "cluster-init: false\n"
 )
 
-// point writes down where this host joins, and as whom.
-func (k *K3s) point(ctx context.Context, f files, joins, server string) error {
-	s, err := k.read(ctx, k3sFile, k3sGradeFile)
+// writeJoinDropIn writes the drop-in that tells K3s which server to join, with node-ip if that is needed. format
+// is agentJoinFormat or serverJoinFormat.
+func (k *K3s) writeJoinDropIn(ctx context.Context, f fileStore, format, server string) error {
+	s, err := k.readSettings(ctx, joinDropIn, gradeDropIn)
 	if err != nil {
 		return err
 	}
 	// Only a server needs the address, and an agent keeps it. An agent's settings do not show dual-stack.
-	earlier, _ := ReadSettings(k.Config) // read has checked them
-	needed := joins == serverJoins && !s.NeedsTwoAddresses() || filepath.Base(earlier.Last("node-ip").From) == k3sFile
-	if len(s["node-ip"]) == 0 && k.Address != "" && needed {
-		joins += "node-ip: " + k.Address + "\n"
+	earlier, _ := ReadSettings(k.Config) // readSettings has checked them
+	serverNeedsAddress := format == serverJoinFormat && !s.NeedsTwoAddresses()
+	wroteAddressBefore := filepath.Base(earlier.Last("node-ip").From) == joinDropIn
+	if len(s["node-ip"]) == 0 && k.Address != "" && (serverNeedsAddress || wroteAddressBefore) {
+		format += "node-ip: " + k.Address + "\n"
 	}
 	if err := os.MkdirAll(k.Config, 0o755); err != nil {
 		return fmt.Errorf("host: make K3s's directory of settings: %w", err)
 	}
-	text := fmt.Sprintf("# Written by Suffrage at %s. It goes before what other files say.\n"+joins, time.Now().UTC().Format(time.RFC3339), s.Spelling("server"), server)
-	return files{path: k.Config, point: f.point}.replaceAs(k3sFile, []byte(text), publicMode)
+	text := fmt.Sprintf("# Written by Suffrage at %s. It goes before what other files say.\n"+format,
+		time.Now().UTC().Format(time.RFC3339), s.Spelling("server"), server)
+	return fileStore{path: k.Config, crashHook: f.crashHook}.writeWithMode(joinDropIn, []byte(text), publicMode)
 }
 
 // checkStart refuses a start with which K3s would join elsewhere, not at all, or make a cluster of its own.
@@ -155,22 +159,22 @@ func (k *K3s) checkStart(ctx context.Context, joins bool) error {
 	if k == nil {
 		return nil
 	}
-	u, err := k.unit(ctx)
+	u, err := k.readServerUnit(ctx)
 	if err != nil {
 		return err
 	}
 	all, err := u.Obstacles(ctx, k.Config, k.DataDir, joins)
 	if len(all) > 0 {
-		return refusal(membership.NotQualified, "%s: %s", all[0].Found, all[0].Help)
+		return newRefusal(membership.NotQualified, "%s: %s", all[0].Found, all[0].Help)
 	}
 	return err
 }
 
-// makeRoom readies this host for its server. The agent ends while the fence is
-// still up: both would run the same containers, and at a boot in between the
-// fence says which of them starts. It goes on where nothing can be written.
-func (k *K3s) makeRoom(ctx context.Context, f files, server string, carried *delivery) error {
-	if err := k.point(ctx, f, agentJoins, server); err != nil {
+// prepareServerStart stops K3s's agent, and writes the settings for K3s's server. The host is still fenced then,
+// so a boot cannot start both, which would run the same containers. It writes before it stops anything, so the
+// agent goes on if the disk is not writable.
+func (k *K3s) prepareServerStart(ctx context.Context, f fileStore, server string, carried *delivery) error {
+	if err := k.writeJoinDropIn(ctx, f, agentJoinFormat, server); err != nil {
 		return err
 	}
 	if err := k.writeCarriedFiles(f, carried); err != nil {
@@ -179,20 +183,21 @@ func (k *K3s) makeRoom(ctx context.Context, f files, server string, carried *del
 	if err := k.stopAgent(ctx, f); err != nil {
 		return err
 	}
-	return errors.Join(k.point(ctx, f, serverJoins, server), k.whole(f), k.writeCarriedSettings(f, carried))
+	return errors.Join(k.writeJoinDropIn(ctx, f, serverJoinFormat, server), k.removeGradeDropIn(f), k.writeCarriedSettings(f, carried))
 }
 
-func (k *K3s) stopAgent(ctx context.Context, f files) error {
+// stopAgent stops K3s's agent, if this host has a unit for it.
+func (k *K3s) stopAgent(ctx context.Context, f fileStore) error {
 	if k == nil || k.Agent == nil {
 		return nil
 	}
-	f.at("stop", "agent unit")
+	f.markCrashPoint("stop", "agent unit")
 	return k.Agent.Stop(ctx)
 }
 
-// startAgent brings back what a host runs that is no server. Where none is given
-// it goes on to look for the same one.
-func (k *K3s) startAgent(ctx context.Context, f files, server string) error {
+// startAgent takes the keys for servers out of Suffrage's drop-ins, and starts K3s's agent. If server is empty,
+// the agent joins the one that the settings name.
+func (k *K3s) startAgent(ctx context.Context, f fileStore, server string) error {
 	if k == nil {
 		return nil
 	}
@@ -204,16 +209,16 @@ func (k *K3s) startAgent(ctx context.Context, f files, server string) error {
 		server = s.Last("server").Value
 	}
 	if server != "" { // else K3S_URL says it
-		if err := k.point(ctx, f, agentJoins, server); err != nil {
+		if err := k.writeJoinDropIn(ctx, f, agentJoinFormat, server); err != nil {
 			return err
 		}
 	}
-	if err := k.whole(f); err != nil {
+	if err := k.removeGradeDropIn(f); err != nil {
 		return err
 	}
 	if k.Agent == nil {
 		return nil
 	}
-	f.at("start", "agent unit")
+	f.markCrashPoint("start", "agent unit")
 	return k.Agent.Start(ctx)
 }

@@ -15,7 +15,7 @@ import (
 // settings is what K3s reads of ours, without the comment.
 func settings(t *testing.T, m *machine) string {
 	t.Helper()
-	b, err := os.ReadFile(filepath.Join(m.data, "..", "config.yaml.d", k3sFile))
+	b, err := os.ReadFile(filepath.Join(m.data, "..", "config.yaml.d", joinDropIn))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -140,7 +140,7 @@ func TestK3sPort(t *testing.T) {
 		m := newK3s(t)
 		m.config("10.yaml", tt.config)
 		s := m.server()
-		s.o.K3s.Server = func(context.Context) (K3sUnit, error) {
+		s.options.K3s.Server = func(context.Context) (K3sUnit, error) {
 			return K3sUnit{Name: "k3s.service", UnitFile: UnitFile{Program: strings.Fields("k3s server " + tt.command), EnvironmentFiles: []string{}}}, nil
 		}
 		give(t, s, m.as(order(membership.StartMember, 3, "op1", "")))
@@ -169,7 +169,7 @@ func TestK3sJoinsAsItsUnitSays(t *testing.T) {
 	} {
 		m := newK3s(t)
 		s := m.server()
-		s.o.K3s.Server = func(context.Context) (K3sUnit, error) {
+		s.options.K3s.Server = func(context.Context) (K3sUnit, error) {
 			u := K3sUnit{Name: "k3s.service", UnitFile: UnitFile{Program: strings.Fields("k3s server " + tt.command), EnvironmentFiles: []string{}}}
 			if tt.environment != "" {
 				u.Environment = []string{tt.environment}

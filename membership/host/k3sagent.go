@@ -23,15 +23,14 @@ var agentFlags = []string{
 	"snapshotter", "token", "token-file", "v", "vmodule", "vpn-auth", "vpn-auth-file", "with-node-id",
 }
 
-// serverLabel is a label that says that a Node is a server. K3s's agent gives its Node all
-// labels of its settings anew at each start (updateMutableLabels in pkg/agent/run.go), also
-// those that were taken away with the vote.
+// serverLabel matches the labels that mark a Node as a server. K3s's agent sets all labels of its settings at
+// each start (updateMutableLabels in pkg/agent/run.go), so it would restore those that went with the vote.
 var serverLabel = regexp.MustCompile(`^node-role\.kubernetes\.io/(control-plane|etcd|master)(=|$)`)
 
-// ServersOwn are the flags in K3s's files, Suffrage's own aside, that its agent does not
-// know, in order.
+// ServersOwn returns the sorted flags in the owner's files that only K3s's server knows. K3s's agent does not
+// start with them.
 func ServersOwn(dir string) (out []string, err error) {
-	s, err := ReadSettings(dir, k3sFile, k3sGradeFile, carriedFile)
+	s, err := ReadSettings(dir, joinDropIn, gradeDropIn, carriedFile)
 	if err != nil {
 		return nil, err
 	}
@@ -43,18 +42,19 @@ func ServersOwn(dir string) (out []string, err error) {
 	return out, nil
 }
 
-// AgentSettings are the settings of K3s's agent as a file for it: of those that the server
-// has in dir, in its environment and on its command line all that the agent knows. The
-// agent joins where Suffrage has written it down. has reports whether the agent's own
-// environment has a variable, which then counts. program is the agent's command line: what that
-// and the server's both have, K3s would otherwise get twice. The file has no conflict with it.
+// AgentSettings returns a settings file for K3s's agent. It has those of the server's settings that the agent
+// knows, from the files in dir, the variables and the command line. The server to join comes from Suffrage's
+// drop-in.
+//
+// It leaves out what the agent has itself, so that K3s gets nothing twice or in conflict. has reports whether
+// the agent has a variable, and program is its command line.
 func (u K3sUnit) AgentSettings(dir string, has func(variable string) bool, program []string) ([]byte, error) {
 	s, err := u.Settings(dir, carriedFile)
 	if err != nil {
 		return nil, err
 	}
 	for _, v := range s["server"] { // --server of the command line is for the server
-		if v.From == filepath.Join(u.at(dir), k3sFile) {
+		if v.From == filepath.Join(u.underRoot(dir), joinDropIn) {
 			s["server"] = []Setting{v}
 			break
 		}
@@ -67,10 +67,12 @@ func (u K3sUnit) AgentSettings(dir string, has func(variable string) bool, progr
 			if v.From == CommandLine && len(own[flag]) > 0 {
 				continue
 			}
-			if _, _, clash := sameFamily(append([]Setting{v}, own[flag]...)); flag == "node-ip" && clash && len(own[flag]) > 0 {
+			if _, _, clash := findSameFamily(append([]Setting{v}, own[flag]...)); flag == "node-ip" && clash && len(own[flag]) > 0 {
 				continue
 			}
-			if (v.Variable == "" || !has(v.Variable)) && !(flag == "node-label" && serverLabel.MatchString(v.Value)) {
+			agentHasVariable := v.Variable != "" && has(v.Variable)
+			isServerLabel := flag == "node-label" && serverLabel.MatchString(v.Value)
+			if !agentHasVariable && !isServerLabel {
 				key := own.Spelling(flag)
 				out[key] = append(out[key], v.Value)
 			}

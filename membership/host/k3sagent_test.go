@@ -31,12 +31,12 @@ func TestAgentSettings(t *testing.T) {
 	}
 	const first = "node-ip:\n    - 10.0.0.4\nnode-label:\n    - a=b\n    - c=d\nnode-name:\n    - h1\nselinux:\n    - \"true\"\nserver:\n"
 	read(first + "    - https://10.0.0.1:6443\n    - https://10.0.0.9:6443\n")
-	files["/etc/rancher/k3s/config.yaml.d/"+k3sFile] = "server: https://10.0.0.2:6443\n"
+	files["/etc/rancher/k3s/config.yaml.d/"+joinDropIn] = "server: https://10.0.0.2:6443\n"
 	read(first + "    - https://10.0.0.2:6443\n")
 	agent = append(agent, "--node-ip", "10.0.0.4")
 	read(strings.TrimPrefix(first, "node-ip:\n    - 10.0.0.4\n") + "    - https://10.0.0.2:6443\n")
 
-	own, err := ServersOwn(unitWith(t, files).at(configDir))
+	own, err := ServersOwn(unitWith(t, files).underRoot(configDir))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -9,7 +9,7 @@ import (
 
 // Add adds what a unit's command line says, which K3s reads after all files.
 func (s Settings) Add(args []string) {
-	r := newReader(K3sUnit{})
+	r := newSettingsReader(K3sUnit{})
 	r.settings = s
 	r.addCommandLine(args)
 	r.chooseConfig(Setting{}, "")
@@ -33,26 +33,28 @@ func splitCommand(command []string) (global, args []string) {
 	return nil, nil
 }
 
+// isFlag reports whether a word of a command line is a flag. "-" and "--" are none.
 func isFlag(word string) bool { return len(word) > 1 && word[0] == '-' && word != "--" }
 
-func (r *reader) addCommandLine(command []string) {
+// addCommandLine adds the flags after K3s's role to the settings, and notes what K3s would ignore or reject.
+func (r *settingsReader) addCommandLine(command []string) {
 	global, args := splitCommand(command)
-	r.configFlag = findConfig(slices.Concat(global, args))
+	r.configFlag = findConfigFlag(slices.Concat(global, args))
 	// K3s looks up the valid keys by its first word (stripInvalidFlags in pkg/configfilearg).
 	r.strictFiles = len(global) > 0
 	last := ""
 	for len(args) > 0 && isFlag(args[0]) {
 		flag, v, words := parseFlag(args)
 		if words > len(args) {
-			r.reject(v, r.unit.describe(flag, v)+" has no value", "add the value")
+			r.noteRejected(v, r.unit.describeSetting(flag, v)+" has no value", "add the value")
 			return
 		}
 		r.settings[flag], args, last = append(r.settings[flag], v), args[words:], flag
 	}
-	r.ignoreRest(last, args)
+	r.noteIgnoredRest(last, args)
 	for ; len(global) > 0; global = global[1:] { // the role's own flags reset these
 		if flag, v, _ := parseFlag(global); isFlag(global[0]) && flag == "data-dir" && len(r.settings[flag]) == 0 {
-			r.ignore(r.unit.describe(flag, v)+", because it comes before the word server", "remove it: K3s does not keep its data there")
+			r.noteIgnored(r.unit.describeSetting(flag, v)+", because it comes before the word server", "remove it: K3s does not keep its data there")
 		}
 	}
 }
@@ -65,27 +67,27 @@ func parseFlag(args []string) (flag string, v Setting, words int) {
 	v.From, words = CommandLine, 1
 	switch {
 	case given:
-	case typeOf(flag) == switchFlag, !KnownK3sFlag(flag) && (len(args) == 1 || isFlag(args[1])): // an unknown one looks like a switch
+	case flagTypeOf(flag) == switchFlag, !KnownK3sFlag(flag) && (len(args) == 1 || isFlag(args[1])): // an unknown one looks like a switch
 		value = "true"
 	case len(args) == 1:
 		words = 2
 	default:
 		value, words = args[1], 2
 	}
-	if v.Value = value; typeOf(flag) == listFlag {
+	if v.Value = value; flagTypeOf(flag) == listFlag {
 		v.Value = strings.TrimSpace(value)
 	}
 	return flag, v, words
 }
 
-// ignoreRest notes the first word that is no flag. K3s ignores it, and all that follows it. last is
+// noteIgnoredRest notes the first word that is no flag. K3s ignores it, and all that follows it. last is
 // the flag before it. The note does not quote the word, which may be a secret.
-func (r *reader) ignoreRest(last string, rest []string) {
+func (r *settingsReader) noteIgnoredRest(last string, rest []string) {
 	if len(rest) == 0 {
 		return
 	}
 	what, help := "a stray word on the command line of "+r.unit.Name, "remove that word"
-	if _, err := strconv.ParseBool(rest[0]); err == nil && typeOf(last) == switchFlag {
+	if _, err := strconv.ParseBool(rest[0]); err == nil && flagTypeOf(last) == switchFlag {
 		what, help = "the word "+rest[0]+" after --"+last+" in "+r.unit.Name, "write --"+last+"="+rest[0]
 	} else if KnownK3sFlag(last) {
 		what = "a stray word after --" + last + " in " + r.unit.Name
@@ -103,12 +105,12 @@ func (r *reader) ignoreRest(last string, rest []string) {
 		what += ", and every flag after it: --" + strings.Join(flags, ", --")
 		help += ". Those flags then count, so first remove the ones that the cluster must not get"
 	}
-	r.ignore(what, help)
+	r.noteIgnored(what, help)
 }
 
-// findConfig returns the file that a command line names. K3s looks for it before it parses any flag.
+// findConfigFlag returns the file that a command line names. K3s looks for it before it parses any flag.
 // So the first one counts, wherever it is, and only these two spellings do.
-func findConfig(args []string) []Setting {
+func findConfigFlag(args []string) []Setting {
 	for i, word := range args {
 		name, value, given := strings.Cut(word, "=")
 		if name != "--config" && name != "-c" {

@@ -21,7 +21,7 @@ func K3sHasFlag(ctx context.Context, program, flag string) (bool, error) {
 	ctx, cancel := context.WithTimeout(ctx, askFlagTimeout)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, program, K3sServer, "--help", "--"+flag+"=x", "--"+flag)
-	cmd.Env, cmd.WaitDelay = []string{configFile + "=" + os.DevNull, "PATH=" + os.Getenv("PATH")}, time.Second
+	cmd.Env, cmd.WaitDelay = []string{configVariable + "=" + os.DevNull, "PATH=" + os.Getenv("PATH")}, time.Second
 	said, _ := cmd.CombinedOutput() // it always fails
 	switch {
 	case regexp.MustCompile(`not defined: -` + flag + `\s`).Match(said):

@@ -28,39 +28,39 @@ func (u K3sUnit) Conflicts(s Settings) (out []Obstacle) {
 		}
 		alias := s[flag][short]
 		out = append(out, Obstacle{
-			Found: fmt.Sprintf("%s would not start: K3s rejects %s together with %s", u.Name, u.describe(flag, alias), u.describe(flag, s[flag][long])),
-			Help:  "change " + u.describe(flag, alias) + " to " + spell(flag, alias) + reloadAfter(alias),
+			Found: fmt.Sprintf("%s would not start: K3s rejects %s together with %s", u.Name, u.describeSetting(flag, alias), u.describeSetting(flag, s[flag][long])),
+			Help:  "change " + u.describeSetting(flag, alias) + " to " + spellFlag(flag, alias) + adviseReload(alias),
 		})
 	}
 	// Without its cloud controller, K3s gives the kubelet only the first address.
 	if onlyFirst, _ := s.On("disable-cloud-controller"); onlyFirst {
 		return out
 	}
-	if first, second, found := sameFamily(s["node-ip"]); found {
-		help := "remove " + u.describe("node-ip", first)
+	if first, second, found := findSameFamily(s["node-ip"]); found {
+		help := "remove " + u.describeSetting("node-ip", first)
 		if first.From == second.From {
-			help = "keep one address of each family in " + u.describe("node-ip", first)
+			help = "keep one address of each family in " + u.describeSetting("node-ip", first)
 		}
 		out = append(out, Obstacle{
 			Found: fmt.Sprintf("%s would not start: K3s adds %s (%s) to %s (%s), and takes one address of each family",
-				u.Name, second.Value, u.describe("node-ip", second), first.Value, u.describe("node-ip", first)),
-			Help: help + reloadAfter(first),
+				u.Name, second.Value, u.describeSetting("node-ip", second), first.Value, u.describeSetting("node-ip", first)),
+			Help: help + adviseReload(first),
 		})
 	}
 	return out
 }
 
-// describe names a setting as its owner wrote it: "-s in k3s.service", "server in config.yaml".
-func (u K3sUnit) describe(flag string, v Setting) string {
+// describeSetting names a setting as its owner wrote it: "-s in k3s.service", "server in config.yaml".
+func (u K3sUnit) describeSetting(flag string, v Setting) string {
 	place := v.From
 	if place == CommandLine {
 		place = u.Name
 	}
-	return spell(cmp.Or(v.Alias, flag), v) + " in " + place
+	return spellFlag(cmp.Or(v.Alias, flag), v) + " in " + place
 }
 
-// spell writes a flag's name for the place that a setting is from.
-func spell(name string, v Setting) string {
+// spellFlag returns a flag's name with dashes if the setting is from the command line, and otherwise without.
+func spellFlag(name string, v Setting) string {
 	switch {
 	case v.From != CommandLine:
 		return name
@@ -70,15 +70,16 @@ func spell(name string, v Setting) string {
 	return "--" + name
 }
 
-func reloadAfter(changed Setting) string {
+// adviseReload returns the advice to reload systemd if the setting is on a unit's command line, or "".
+func adviseReload(changed Setting) string {
 	if changed.From != CommandLine {
 		return ""
 	}
 	return ", then run: systemctl daemon-reload"
 }
 
-// sameFamily finds two addresses of one family in the values of node-ip. Each result has one address.
-func sameFamily(values []Setting) (first, second Setting, found bool) {
+// findSameFamily finds two addresses of one family in the values of node-ip. Each result has one address.
+func findSameFamily(values []Setting) (first, second Setting, found bool) {
 	byIs4 := map[bool]Setting{}
 	for _, v := range values {
 		for word := range strings.SplitSeq(v.Value, ",") {

@@ -49,13 +49,13 @@ func TestJoinFileKeepsTheOwnersSpelling(t *testing.T) {
 		{"s: https://a", "", "s"},
 	} {
 		u := unitWith(t, map[string]string{ownersConfig: tt.config}, strings.Fields("k3s server "+tt.args)...)
-		dir, unit := u.at(configDir), u
+		dir, unit := u.underRoot(configDir), u
 		unit.Root, unit.EnvironmentFiles = "", []string{}
 		k := K3s{Config: dir, Server: func(context.Context) (K3sUnit, error) { return unit, nil }}
 		if err := k.PointAt(t.Context(), "https://b", false); err != nil {
 			t.Fatal(err)
 		}
-		text, err := os.ReadFile(filepath.Join(dir, k3sFile))
+		text, err := os.ReadFile(filepath.Join(dir, joinDropIn))
 		if err != nil || !strings.Contains(string(text), "\n"+tt.want+": https://b\n") {
 			t.Errorf("%+v: %v\n%s", tt, err, text)
 		}
@@ -68,8 +68,8 @@ func TestJoinFileKeepsTheOwnersSpelling(t *testing.T) {
 // K3s's agent reads its file together with its own command line.
 func TestAgentSettingsFitItsCommandLine(t *testing.T) {
 	server := unitWith(t, map[string]string{
-		ownersConfig:              "token: a\ndata-dir: /data\n",
-		configDir + "/" + k3sFile: "server: https://b\nnode-ip: 10.0.0.4\n",
+		ownersConfig:                 "token: a\ndata-dir: /data\n",
+		configDir + "/" + joinDropIn: "server: https://b\nnode-ip: 10.0.0.4\n",
 	}, "k3s", "server")
 	for args, want := range map[string]string{
 		"":                   "data-dir:-/datanode-ip:-10.0.0.4server:-https://btoken:-a",

@@ -21,7 +21,7 @@ import (
 // config.yaml.d, in the order of their names' bytes. A later file replaces an earlier one key by key,
 // or adds to it with "key+" (pkg/configfilearg).
 func ReadSettings(dir string, without ...string) (Settings, error) {
-	r := newReader(K3sUnit{})
+	r := newSettingsReader(K3sUnit{})
 	if err := r.addFolder(dir, without...); err != nil {
 		return nil, err
 	}
@@ -30,7 +30,7 @@ func ReadSettings(dir string, without ...string) (Settings, error) {
 
 // ParseSettings is ReadSettings for files that are not on this host. It takes their contents by path.
 func ParseSettings(dir string, contents map[string][]byte) (Settings, error) {
-	r := newReader(K3sUnit{})
+	r := newSettingsReader(K3sUnit{})
 	r.readFile = func(file string) ([]byte, error) { return contents[file], nil }
 	files := slices.DeleteFunc(slices.Sorted(maps.Keys(contents)), func(file string) bool { return filepath.Dir(file) != dir || !isDropIn(file) })
 	if err := r.addFiles(slices.Insert(files, 0, strings.TrimSuffix(dir, ".d"))); err != nil {
@@ -39,13 +39,15 @@ func ParseSettings(dir string, contents map[string][]byte) (Settings, error) {
 	return r.settings, nil
 }
 
+// isDropIn reports whether K3s reads a file of this name in its folder of drop-ins.
 func isDropIn(name string) bool {
 	ext := strings.ToLower(filepath.Ext(name))
 	return ext == ".yaml" || ext == ".yml"
 }
 
-func (r *reader) addFolder(dir string, without ...string) error {
-	files, err := dropIns(dir, without...)
+// addFolder reads config.yaml and then the drop-ins in dir, except those named.
+func (r *settingsReader) addFolder(dir string, without ...string) error {
+	files, err := listDropIns(dir, without...)
 	if err == nil {
 		err = r.addFiles(slices.Insert(files, 0, strings.TrimSuffix(dir, ".d")))
 	}
@@ -55,8 +57,8 @@ func (r *reader) addFolder(dir string, without ...string) error {
 	return nil
 }
 
-// dropIns returns the paths of the drop-ins in K3s's order, without those named.
-func dropIns(dir string, without ...string) (files []string, err error) {
+// listDropIns returns the paths of the drop-ins in K3s's order, without those named.
+func listDropIns(dir string, without ...string) (files []string, err error) {
 	entries, err := os.ReadDir(dir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
@@ -69,7 +71,8 @@ func dropIns(dir string, without ...string) (files []string, err error) {
 	return files, nil
 }
 
-func (r *reader) addFiles(files []string) error {
+// addFiles merges settings files as K3s does: a later key replaces an earlier one, and "key+" adds to it.
+func (r *settingsReader) addFiles(files []string) error {
 	values := Settings{}       // by the key as it is written: to K3s, s and server are different keys
 	blank := map[string]bool{} // keys without a value: K3s drops that when it adds to a list
 	for _, file := range files {
@@ -78,7 +81,7 @@ func (r *reader) addFiles(files []string) error {
 			return fmt.Errorf("%s: %w", file, err)
 		}
 		for _, item := range items {
-			key, adds := strings.CutSuffix(flagValue(item.Key), "+")
+			key, adds := strings.CutSuffix(formatFlagValue(item.Key), "+")
 			_, seen := values[key]
 			if adds = adds && seen; !adds || blank[key] {
 				values[key] = nil
@@ -89,7 +92,7 @@ func (r *reader) addFiles(files []string) error {
 				list = []any{item.Value}
 			}
 			for _, v := range list {
-				values[key] = append(values[key], Setting{Value: flagValue(v), From: file})
+				values[key] = append(values[key], Setting{Value: formatFlagValue(v), From: file})
 			}
 		}
 	}
@@ -100,11 +103,11 @@ func (r *reader) addFiles(files []string) error {
 }
 
 // addKey adds the flags that K3s makes of a key: "--KEY=VALUE" for each value.
-func (r *reader) addKey(key string, values []Setting) {
+func (r *settingsReader) addKey(key string, values []Setting) {
 	name, more, hasMore := strings.Cut(key, "=")
 	flag, alias := resolveAlias(strings.TrimLeft(name, "-"))
 	if strings.HasPrefix(name, "-") && KnownK3sFlag(flag) && len(values) > 0 {
-		r.reject(values[0], fmt.Sprintf("the key %s in %s begins with a dash", name, values[0].From), "remove the dashes")
+		r.noteRejected(values[0], fmt.Sprintf("the key %s in %s begins with a dash", name, values[0].From), "remove the dashes")
 		return
 	}
 	for i := range values {
@@ -116,11 +119,12 @@ func (r *reader) addKey(key string, values []Setting) {
 }
 
 // decodeFile returns the keys of a file in order. A file that is not there has none.
-func (r *reader) decodeFile(file string) (items yaml.MapSlice, err error) {
+func (r *settingsReader) decodeFile(file string) (items yaml.MapSlice, err error) {
 	data, err := r.readFile(file)
 	if errors.Is(err, fs.ErrNotExist) {
-		if _, err := os.Readlink(file); err == nil && strings.HasSuffix(filepath.Dir(file), ".d") && filepath.Base(file) != carriedFile { // Suffrage replaces that one
-			r.reject(Setting{}, file+" is a link to a file that is not there", "remove that link")
+		isOwnersDropIn := strings.HasSuffix(filepath.Dir(file), ".d") && filepath.Base(file) != carriedFile // Suffrage replaces that one
+		if _, err := os.Readlink(file); err == nil && isOwnersDropIn {
+			r.noteRejected(Setting{}, file+" is a link to a file that is not there", "remove that link")
 		}
 		return nil, nil
 	}
@@ -138,27 +142,28 @@ func (r *reader) decodeFile(file string) (items yaml.MapSlice, err error) {
 	}
 	var next any
 	if documents.Decode(&next) == nil && next != nil {
-		r.ignore("everything after the line --- in "+file, "remove that line, or what follows it")
+		r.noteIgnored("everything after the line --- in "+file, "remove that line, or what follows it")
 	}
-	if merged := mergedKeys(data, items); len(merged) > 0 {
-		r.ignore("the merge key << in "+file+", and so "+strings.Join(merged, ", "), "write those keys without <<")
+	if merged := findMergedKeys(data, items); len(merged) > 0 {
+		r.noteIgnored("the merge key << in "+file+", and so "+strings.Join(merged, ", "), "write those keys without <<")
 	}
 	return items, nil
 }
 
-// mergedKeys returns the flags that a file has only by "<<". The decoder drops them from a MapSlice.
-func mergedKeys(data []byte, items yaml.MapSlice) []string {
+// findMergedKeys returns the flags that a file has only by "<<". The decoder drops them from a MapSlice.
+func findMergedKeys(data []byte, items yaml.MapSlice) []string {
 	var all map[string]any
 	if !bytes.Contains(data, []byte("<<")) || yaml.Unmarshal(data, &all) != nil {
 		return nil
 	}
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(all)), func(key string) bool {
-		return !KnownK3sFlag(key) || slices.ContainsFunc(items, func(i yaml.MapItem) bool { return flagValue(i.Key) == key })
+		return !KnownK3sFlag(key) || slices.ContainsFunc(items, func(i yaml.MapItem) bool { return formatFlagValue(i.Key) == key })
 	})
 }
 
-// flagValue is the text that K3s makes of a value. Of a list within a list it takes the first item.
-func flagValue(value any) string {
+// formatFlagValue returns the text that K3s makes of a YAML value. Of a list within a list it takes the first
+// item.
+func formatFlagValue(value any) string {
 	if t, is := value.(time.Time); is {
 		return t.Format(time.RFC3339)
 	}

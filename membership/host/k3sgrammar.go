@@ -21,8 +21,9 @@ func resolveAlias(name string) (flag, alias string) {
 	return name, ""
 }
 
-// variables are the flags that K3s also takes from its environment. configFile has its own rule.
-var variables = map[string]string{
+// flagVariables has the variable of each flag that K3s also takes from its environment. configVariable has its
+// own rule.
+var flagVariables = map[string]string{
 	"agent-token":             "K3S_AGENT_TOKEN",
 	"agent-token-file":        "K3S_AGENT_TOKEN_FILE",
 	"apiserver-bind-address":  "K3S_APISERVER_BIND_ADDRESS",
@@ -55,8 +56,8 @@ var variables = map[string]string{
 	"write-kubeconfig-name":   "K3S_KUBECONFIG_NAME",
 }
 
-// configFile is the variable that overrides --config.
-const configFile = "K3S_CONFIG_FILE"
+// configVariable overrides --config.
+const configVariable = "K3S_CONFIG_FILE"
 
 // agentOnlyFlag is the one flag of K3s's agent that its server lacks.
 const agentOnlyFlag = "disable-apiserver-lb"
@@ -91,7 +92,8 @@ var typedFlags = map[flagType][]string{
 	}),
 }
 
-func typeOf(flag string) flagType {
+// flagTypeOf returns the type of a K3s flag. An unknown flag counts as text.
+func flagTypeOf(flag string) flagType {
 	for t, flags := range typedFlags {
 		if slices.Contains(flags, flag) {
 			return t
@@ -100,8 +102,8 @@ func typeOf(flag string) flagType {
 	return textFlag
 }
 
-// check says what K3s wants in place of a value that it rejects.
-func (t flagType) check(value string) error {
+// checkValue returns an error that says what K3s wants, if a value does not fit the type.
+func (t flagType) checkValue(value string) error {
 	switch t {
 	case switchFlag:
 		if _, err := strconv.ParseBool(value); err != nil {

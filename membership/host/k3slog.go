@@ -34,18 +34,18 @@ func (u Systemd) Log(ctx context.Context, since time.Time) (string, error) {
 	return string(out), nil
 }
 
-// joinWatch caches K3s's last error, because Facts runs several times a second.
-type joinWatch struct {
+// joinErrorCache caches K3s's last error, because Facts runs several times a second.
+type joinErrorCache struct {
 	mu          sync.Mutex
 	since, read time.Time
 	unit        UnitState
 	text        string
 }
 
-// joinError returns the last error that K3s has logged since the order to start, without secrets.
+// readJoinError returns the last error that K3s has logged since the order to start, without secrets.
 // It is empty if there is none, or if the log cannot be read.
-func (s *Server) joinError(ctx context.Context, since time.Time, unit UnitState) string {
-	k, w := s.o.K3s, &s.joinWatch
+func (s *Server) readJoinError(ctx context.Context, since time.Time, unit UnitState) string {
+	k, w := s.options.K3s, &s.joinErrorCache
 	if k.Log == nil || time.Since(since) > joinWatchTime {
 		return ""
 	}
@@ -57,12 +57,12 @@ func (s *Server) joinError(ctx context.Context, since time.Time, unit UnitState)
 	w.since, w.unit, w.read, w.text = since, unit, time.Now(), ""
 	ctx, cancel := context.WithTimeout(ctx, logTimeout)
 	defer cancel()
-	settings, err := k.read(ctx)
+	settings, err := k.readSettings(ctx)
 	if err != nil {
 		return "" // its secrets are unknown
 	}
 	if log, err := k.Log(ctx, since); err == nil {
-		w.text = clipMiddle(text.Line(settings.redact(lastError(log))), maxJoinError)
+		w.text = clipMiddle(text.Line(settings.redactSecrets(findLastError(log))), maxJoinError)
 	}
 	return w.text
 }
@@ -71,8 +71,8 @@ func (s *Server) joinError(ctx context.Context, since time.Time, unit UnitState)
 // have other formats.
 var errorLine = regexp.MustCompile(`(?m)\blevel=(fatal|error) msg=("(?:[^"\\\n]|\\.)*"|\S+)`)
 
-// lastError returns the last fatal message in a log, or else the last error.
-func lastError(log string) string {
+// findLastError returns the last fatal message in a log, or else the last error.
+func findLastError(log string) string {
 	level, message := "", ""
 	for _, m := range errorLine.FindAllStringSubmatch(log, -1) {
 		if m[1] == "fatal" || level != "fatal" {
@@ -85,11 +85,11 @@ func lastError(log string) string {
 	return strings.Join(strings.Fields(message), " ")
 }
 
-// secretForms match a full token of K3s, a key of Tailscale, and the password in a URL.
-var secretForms = regexp.MustCompile(`K10[0-9a-f]{64}\S*|\btskey-\S+|joinKey=[^\s,]+|[^\s/:]+:[^\s/]+@`)
+// secretPatterns match a full token of K3s, a key of Tailscale, and the password in a URL.
+var secretPatterns = regexp.MustCompile(`K10[0-9a-f]{64}\S*|\btskey-\S+|joinKey=[^\s,]+|[^\s/:]+:[^\s/]+@`)
 
-// redact removes K3s's secrets from a message.
-func (s Settings) redact(message string) string {
+// redactSecrets removes K3s's secrets from a message.
+func (s Settings) redactSecrets(message string) string {
 	const hidden = "[secret]"
 	for _, flag := range []string{"token", "agent-token", "vpn-auth", "etcd-s3-secret-key", "etcd-s3-session-token"} {
 		for _, v := range s[flag] {
@@ -105,15 +105,16 @@ func (s Settings) redact(message string) string {
 		}
 	}
 	for _, flag := range []string{"token-file", "agent-token-file", "vpn-auth-file"} {
-		data, _ := readSmall(s.Last(flag).Value) // what root cannot read, K3s cannot log
+		data, _ := readSmallFile(s.Last(flag).Value) // what root cannot read, K3s cannot log
 		if secret := strings.TrimSpace(string(data)); secret != "" {
 			message = strings.ReplaceAll(message, secret, hidden)
 		}
 	}
-	return secretForms.ReplaceAllLiteralString(message, hidden)
+	return secretPatterns.ReplaceAllLiteralString(message, hidden)
 }
 
-// clipMiddle shortens a chain of errors. Its end has the cause.
+// clipMiddle shortens a text to most bytes by cutting out its middle, because a chain of errors has the cause at
+// its end.
 func clipMiddle(s string, most int) string {
 	if len(s) <= most {
 		return s

@@ -19,7 +19,7 @@ func TestLastError(t *testing.T) {
 		at + "level=error msg=one\n" + at + `level=error msg="two \"quoted\"\nwords"`: `two "quoted" words`,
 		at + "level=fatal msg=\"the cause\"\n" + at + "level=error msg=later":         "the cause",
 	} {
-		if got := lastError(log); got != want {
+		if got := findLastError(log); got != want {
 			t.Errorf("%s: %q, want %q", log, got, want)
 		}
 	}
@@ -31,7 +31,7 @@ func TestRedact(t *testing.T) {
 		t.Fatal(err)
 	}
 	s := Settings{"token": {{Value: "K10ab::server:hunter1"}, {}}, "token-file": {{Value: file}}}
-	got := s.redact("hunter1 hunter2 K10" + strings.Repeat("a", 64) + "::node:hunter3 joinKey=hunter4 https://me:hunter5@10.0.0.1:6443/cacerts")
+	got := s.redactSecrets("hunter1 hunter2 K10" + strings.Repeat("a", 64) + "::node:hunter3 joinKey=hunter4 https://me:hunter5@10.0.0.1:6443/cacerts")
 	if strings.Contains(got, "hunter") || !strings.HasSuffix(got, "10.0.0.1:6443/cacerts") {
 		t.Error(got)
 	}
@@ -42,7 +42,7 @@ func TestK3sJoinError(t *testing.T) {
 	m := newK3s(t)
 	m.config("10.yaml", "token: hunter2\n")
 	s, reads := m.server(), 0
-	s.o.K3s.Log = func(context.Context, time.Time) (string, error) {
+	s.options.K3s.Log = func(context.Context, time.Time) (string, error) {
 		reads++
 		return `level=fatal msg="starting kubernetes: ` + strings.Repeat("preparing server: ", 20) + `hunter2 is not authorized"`, nil
 	}

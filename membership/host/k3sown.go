@@ -24,11 +24,11 @@ func (s Settings) ownKeys() (keys []string) {
 		if _, carried := defaultOf(flag); carried || flag == sanFlag || slices.Contains(managedFlags, flag) || !reportableFlag.MatchString(flag) {
 			continue
 		}
-		if typeOf(flag) != listFlag && len(values) > 0 {
+		if flagTypeOf(flag) != listFlag && len(values) > 0 {
 			values = values[len(values)-1:]
 		}
 		for _, v := range values {
-			if filepath.Base(v.From) != k3sGradeFile {
+			if filepath.Base(v.From) != gradeDropIn {
 				keys = append(keys, ownKeysOf(flag, v.Value)...)
 			}
 		}
@@ -39,15 +39,16 @@ func (s Settings) ownKeys() (keys []string) {
 	return keys[:min(len(keys), maxOwnKeys)]
 }
 
-// ownKeysOf returns the keys for one value of a flag. They contain nothing of the value but names.
+// ownKeysOf returns the keys under which a report lists one value of a host's own flag. They contain only names,
+// because the value may be secret.
 func ownKeysOf(flag, value string) (keys []string) {
 	switch on, _ := strconv.ParseBool(value); {
-	case value == "", typeOf(flag) == switchFlag && !on:
+	case value == "", flagTypeOf(flag) == switchFlag && !on:
 	case flag == "node-label", flag == "node-taint":
 		for item := range strings.SplitSeq(value, ",") {
 			keys = append(keys, flag+"="+item[:strings.IndexAny(item+"=", "=:")])
 		}
-	case typeOf(flag) == listFlag && strings.HasSuffix(flag, "-arg"):
+	case flagTypeOf(flag) == listFlag && strings.HasSuffix(flag, "-arg"):
 		if key, kind := argumentKey(flag, value); kind == hostArgument || slices.Contains(agentFlags, flag) {
 			keys = append(keys, key)
 		}

@@ -12,8 +12,8 @@ import (
 // K3s turns its files into flags, and puts them before those of its command line. Go's package flag
 // then parses all of them. A variable counts only for a flag that is not given.
 
-// reader reads K3s's settings as K3s does, and notes what K3s ignores or rejects.
-type reader struct {
+// settingsReader reads K3s's settings as K3s does, and notes what K3s ignores or rejects.
+type settingsReader struct {
 	unit     K3sUnit
 	readFile func(path string) ([]byte, error)
 	settings Settings
@@ -43,14 +43,15 @@ type UnknownFlag struct {
 	Fatal bool
 }
 
-func newReader(u K3sUnit) *reader {
-	return &reader{unit: u, readFile: readSmall, settings: Settings{}, Remarks: Remarks{IgnoredFlags: Settings{}}}
+// newSettingsReader returns an empty reader for a unit's settings.
+func newSettingsReader(u K3sUnit) *settingsReader {
+	return &settingsReader{unit: u, readFile: readSmallFile, settings: Settings{}, Remarks: Remarks{IgnoredFlags: Settings{}}}
 }
 
-// Settings are all that K3s gets here, without the drop-ins named. They are in the files in dir
-// and beside it, on its command line, which counts more, and in its environment, which counts least.
+// Settings returns the settings that K3s would start with, without the drop-ins named. The command line
+// overrides config.yaml and the drop-ins in dir, and these override the variables.
 func (u K3sUnit) Settings(dir string, without ...string) (Settings, error) {
-	r, err := u.read(dir, without...)
+	r, err := u.readAllSources(dir, without...)
 	if err != nil {
 		return nil, err
 	}
@@ -59,41 +60,44 @@ func (u K3sUnit) Settings(dir string, without ...string) (Settings, error) {
 
 // Remarks returns what K3s would ignore of the settings that it gets here.
 func (u K3sUnit) Remarks(dir string) (Remarks, error) {
-	r, err := u.read(dir)
+	r, err := u.readAllSources(dir)
 	if err != nil {
 		return Remarks{}, err
 	}
 	return r.Remarks, nil
 }
 
-func (u K3sUnit) read(dir string, without ...string) (*reader, error) {
-	r := newReader(u)
-	if err := r.addFolder(u.at(dir), without...); err != nil {
+// readAllSources reads K3s's files, command line and variables. The result has the settings, and what K3s would
+// ignore or reject.
+func (u K3sUnit) readAllSources(dir string, without ...string) (*settingsReader, error) {
+	r := newSettingsReader(u)
+	if err := r.addFolder(u.underRoot(dir), without...); err != nil {
 		return nil, err
 	}
-	e, err := u.environment()
+	e, err := u.readEnvironment()
 	if err != nil {
 		return nil, err
 	}
-	r.addCommandLine(e.expand(u.Program))
+	r.addCommandLine(e.expandWords(u.Program))
 	r.checkFlags()
 	r.addVariables(e)
 	r.rejected = append(r.rejected, u.Conflicts(r.settings)...)
-	r.chooseConfig(e[configFile], strings.TrimSuffix(dir, ".d"))
+	r.chooseConfig(e[configVariable], strings.TrimSuffix(dir, ".d"))
 	return r, nil
 }
 
-func (r *reader) ignore(what, help string) {
+// noteIgnored notes a setting that has no effect on K3s, with advice for the owner.
+func (r *settingsReader) noteIgnored(what, help string) {
 	r.Ignored = append(r.Ignored, Obstacle{"K3s ignores " + what, help})
 }
 
-// reject notes why K3s would not start. at is the setting that the owner has to change.
-func (r *reader) reject(at Setting, why, help string) {
-	r.rejected = append(r.rejected, Obstacle{r.unit.Name + " would not start: " + why, help + reloadAfter(at)})
+// noteRejected notes why K3s would not start. at is the setting that the owner has to change.
+func (r *settingsReader) noteRejected(at Setting, why, help string) {
+	r.rejected = append(r.rejected, Obstacle{r.unit.Name + " would not start: " + why, help + adviseReload(at)})
 }
 
 // checkFlags notes the flags that are unknown, and the values that K3s rejects.
-func (r *reader) checkFlags() {
+func (r *settingsReader) checkFlags() {
 	for _, flag := range slices.Sorted(maps.Keys(r.settings)) {
 		switch last := r.settings.Last(flag); {
 		case len(r.settings[flag]) == 0:
@@ -103,31 +107,32 @@ func (r *reader) checkFlags() {
 				r.checkValue(flag, v)
 			}
 		case reportableFlag.MatchString(flag):
-			r.Unknown = append(r.Unknown, UnknownFlag{flag, r.unit.describe(flag, last), last.From == CommandLine || r.strictFiles})
+			r.Unknown = append(r.Unknown, UnknownFlag{flag, r.unit.describeSetting(flag, last), last.From == CommandLine || r.strictFiles})
 		case last.From == CommandLine: // the name may contain a secret, such as "--token abc" as one word
-			r.reject(last, "a flag has an invalid name", "give each flag and each value as a word of its own")
+			r.noteRejected(last, "a flag has an invalid name", "give each flag and each value as a word of its own")
 		case r.strictFiles:
-			r.reject(last, "a key in "+last.From+" has an invalid name", "correct that key")
+			r.noteRejected(last, "a key in "+last.From+" has an invalid name", "correct that key")
 		default:
-			r.ignore("a key with an invalid name in "+last.From, "write each setting as 'name: value'")
+			r.noteIgnored("a key with an invalid name in "+last.From, "write each setting as 'name: value'")
 		}
 	}
 }
 
-func (r *reader) checkValue(flag string, v Setting) {
-	if err := typeOf(flag).check(v.Value); err != nil {
-		r.reject(v, fmt.Sprintf("%s is %.40q: %v", r.unit.describe(cmp.Or(v.Variable, flag), v), v.Value, err), "correct that value")
+// checkValue notes that K3s would not start if a value does not fit its flag's type.
+func (r *settingsReader) checkValue(flag string, v Setting) {
+	if err := flagTypeOf(flag).checkValue(v.Value); err != nil {
+		r.noteRejected(v, fmt.Sprintf("%s is %.40q: %v", r.unit.describeSetting(cmp.Or(v.Variable, flag), v), v.Value, err), "correct that value")
 	}
 }
 
 // addVariables gives a flag its variable's value, unless the flag is given.
-func (r *reader) addVariables(e environment) {
-	for _, flag := range slices.Sorted(maps.Keys(variables)) {
-		v, set := e[variables[flag]]
-		if !set || v.Value == "" && typeOf(flag) == numberFlag {
+func (r *settingsReader) addVariables(e environment) {
+	for _, flag := range slices.Sorted(maps.Keys(flagVariables)) {
+		v, set := e[flagVariables[flag]]
+		if !set || v.Value == "" && flagTypeOf(flag) == numberFlag {
 			continue
 		}
-		if v.Value == "" && typeOf(flag) == switchFlag {
+		if v.Value == "" && flagTypeOf(flag) == switchFlag {
 			v.Value = "false"
 		}
 		if r.checkValue(flag, v); len(r.settings[flag]) == 0 {
@@ -139,15 +144,15 @@ func (r *reader) addVariables(e environment) {
 		suffix, forK3s := strings.CutPrefix(name, "K3S_")
 		flag := strings.ReplaceAll(strings.ToLower(suffix), "_", "-")
 		expanded := slices.ContainsFunc(r.unit.Program, func(word string) bool { return strings.Contains(word, name) })
-		if forK3s && KnownK3sFlag(flag) && variables[flag] != name && len(r.settings[flag]) == 0 && !expanded {
-			r.ignore(name+" in "+e[name].From+", because it has no such variable", "set "+flag+" in K3s's config.yaml")
+		if forK3s && KnownK3sFlag(flag) && flagVariables[flag] != name && len(r.settings[flag]) == 0 && !expanded {
+			r.noteIgnored(name+" in "+e[name].From+", because it has no such variable", "set "+flag+" in K3s's config.yaml")
 		}
 	}
 }
 
 // chooseConfig leaves only the value of config that chooses K3s's file. usual is the file that K3s
 // reads without one.
-func (r *reader) chooseConfig(variable Setting, usual string) {
+func (r *settingsReader) chooseConfig(variable Setting, usual string) {
 	given := r.settings["config"]
 	r.settings["config"] = r.configFlag
 	if variable.Value != "" {
@@ -159,7 +164,7 @@ func (r *reader) chooseConfig(variable Setting, usual string) {
 	}
 	for _, v := range given {
 		if filepath.Clean(v.Value) != filepath.Clean(chosen) {
-			r.ignore(r.unit.describe("config", v)+", and reads "+chosen, "name the file once, with --config or "+configFile)
+			r.noteIgnored(r.unit.describeSetting("config", v)+", and reads "+chosen, "name the file once, with --config or "+configVariable)
 		}
 	}
 }

@@ -79,9 +79,9 @@ func (c startCase) unit(t *testing.T) K3sUnit {
 
 // firstComplaint predicts K3s's error from what the reader says, in K3s's order (run in pkg/cli/server).
 func firstComplaint(u K3sUnit) string {
-	r, err := u.read(configDir)
+	r, err := u.readAllSources(configDir)
 	if err == nil && r.settings.Last("config").Value != "" {
-		r, err = u.read(r.settings.Last("config").Value + ".d")
+		r, err = u.readAllSources(r.settings.Last("config").Value + ".d")
 	}
 	if err != nil || len(r.rejected) > 0 || slices.ContainsFunc(r.Unknown, func(f UnknownFlag) bool { return f.Fatal }) {
 		return "rejected"
@@ -137,7 +137,7 @@ func startK3s(t *testing.T, k3s string, c startCase, varLib string) string {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
 	const isolate = `mount --bind "$1" /etc && mount --bind "$2" /var/lib && shift 2 && exec "$@"`
-	cmd := exec.CommandContext(ctx, "sh", append([]string{"-c", isolate, "sh", c.unit(t).at("/etc"), varLib, k3s}, c.words()...)...)
+	cmd := exec.CommandContext(ctx, "sh", append([]string{"-c", isolate, "sh", c.unit(t).underRoot("/etc"), varLib, k3s}, c.words()...)...)
 	cmd.Env = append(strings.Fields(c.env), "PATH="+os.Getenv("PATH"))
 	cmd.SysProcAttr = &syscall.SysProcAttr{Unshareflags: syscall.CLONE_NEWNS | syscall.CLONE_NEWNET, Pdeathsig: syscall.SIGKILL}
 	said, err := cmd.CombinedOutput()
@@ -157,7 +157,7 @@ func TestFlagsAsK3s(t *testing.T) {
 		func(k3s string, i int) string { return askFlag(t, k3s, flags[i]) },
 		func(i int, answer string) {
 			flag := flags[i]
-			got := string(typeOf(flag))
+			got := string(flagTypeOf(flag))
 			if strings.HasSuffix(answer, " hidden") {
 				got = strings.Replace(got, "list", "text", 1) + " hidden"
 			} else {
@@ -166,7 +166,7 @@ func TestFlagsAsK3s(t *testing.T) {
 						got += " -" + alias
 					}
 				}
-				got = strings.TrimSpace(got + " " + cmp.Or(variables[flag], map[string]string{"config": configFile}[flag]))
+				got = strings.TrimSpace(got + " " + cmp.Or(flagVariables[flag], map[string]string{"config": configVariable}[flag]))
 			}
 			if got != answer {
 				t.Errorf("%s: we have %q, K3s has %q", flag, got, answer)
@@ -177,7 +177,7 @@ func TestFlagsAsK3s(t *testing.T) {
 // askFlag gives K3s a command line that it rejects. It then prints the reason and its help.
 func askFlag(t *testing.T, k3s, flag string) string {
 	cmd := exec.CommandContext(t.Context(), k3s, "server", "--help", "--"+flag+"=5m", "--"+flag+"=7", "--"+flag)
-	cmd.Env = []string{configFile + "=" + os.DevNull}
+	cmd.Env = []string{configVariable + "=" + os.DevNull}
 	output, _ := cmd.CombinedOutput()
 	said, answer := string(output), "absent"
 	for reason, is := range map[string]flagType{"invalid boolean value": switchFlag, `invalid value "5m"`: numberFlag, `invalid value "7"`: durationFlag, "needs an argument": textFlag} {
@@ -259,7 +259,7 @@ func TestRemarks(t *testing.T) {
 // K3s does not start with such a drop-in.
 func TestDropInThatLeadsNowhere(t *testing.T) {
 	u := unitWith(t, map[string]string{configDir + "/a.yaml": ""})
-	if err := os.Symlink("none", u.at(configDir+"/b.yaml")); err != nil {
+	if err := os.Symlink("none", u.underRoot(configDir+"/b.yaml")); err != nil {
 		t.Fatal(err)
 	}
 	if got := conflictsOf(t, u); !strings.Contains(got, "b.yaml is a link") {

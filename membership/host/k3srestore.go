@@ -9,7 +9,7 @@ import (
 // Environ returns the unit's variables as NAME=VALUE, to run K3s as systemd would. They may contain
 // secrets.
 func (u K3sUnit) Environ() (out []string, err error) {
-	e, err := u.environment()
+	e, err := u.readEnvironment()
 	for _, name := range slices.Sorted(maps.Keys(e)) {
 		out = append(out, name+"="+e[name].Value)
 	}
@@ -17,15 +17,15 @@ func (u K3sUnit) Environ() (out []string, err error) {
 }
 
 // UndoStepDown makes this host a full server at its next start.
-func (k *K3s) UndoStepDown() error { return k.whole(files{}) }
+func (k *K3s) UndoStepDown() error { return k.removeGradeDropIn(fileStore{}) }
 
 // PointAt makes K3s join this server at its next start: as an agent, or as a full server.
 func (k *K3s) PointAt(ctx context.Context, server string, agent bool) error {
-	joins := serverJoins
+	format := serverJoinFormat
 	if agent {
-		joins = agentJoins
+		format = agentJoinFormat
 	}
-	if err := k.point(ctx, files{}, joins, server); err != nil {
+	if err := k.writeJoinDropIn(ctx, fileStore{}, format, server); err != nil {
 		return err
 	}
 	return k.UndoStepDown()

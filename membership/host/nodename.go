@@ -17,7 +17,7 @@ const (
 func (u K3sUnit) NodeName(s Settings) (string, error) {
 	name := s.Last("node-name").Value
 	if name == "" {
-		hostname, err := readSmall(u.at(hostnameFile))
+		hostname, err := readSmallFile(u.underRoot(hostnameFile))
 		if err != nil {
 			return "", fmt.Errorf("host: read the hostname: %w", err)
 		}
@@ -28,7 +28,7 @@ func (u K3sUnit) NodeName(s Settings) (string, error) {
 	if err != nil || !withID {
 		return name, err
 	}
-	id, err := readSmall(u.at(nodeIDFile))
+	id, err := readSmallFile(u.underRoot(nodeIDFile))
 	if err != nil {
 		return "", fmt.Errorf("host: with-node-id is set, and the ID of the Node is unknown until K3s has started once: %w", err)
 	}

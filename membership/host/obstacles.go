@@ -18,7 +18,7 @@ type Obstacle struct{ Found, Help string }
 // "suffrage standby check" both use it, so a host that passes the check is not refused in a swap.
 // configDir and dataDir are k3s.config_dir and k3s.data_dir. joins says that the host has no datastore.
 func (u K3sUnit) Obstacles(ctx context.Context, configDir, dataDir string, joins bool) (out []Obstacle, err error) {
-	r, err := u.read(configDir)
+	r, err := u.readAllSources(configDir)
 	if err != nil {
 		return nil, err
 	}
@@ -35,10 +35,11 @@ func (u K3sUnit) Obstacles(ctx context.Context, configDir, dataDir string, joins
 	}
 	out = append(out, r.rejected...)
 	if at, want := s.Last("config"), strings.TrimSuffix(configDir, ".d"); at.Variable != "" && filepath.Clean(at.Value) != want {
-		out = append(out, Obstacle{fmt.Sprintf("%s in %s is %s, and by k3s.config_dir it is %s", at.Variable, at.From, at.Value, want), "correct k3s.config_dir, or take it out of " + at.From})
+		out = append(out, Obstacle{fmt.Sprintf("%s in %s is %s, and by k3s.config_dir it is %s", at.Variable, at.From, at.Value, want),
+			"correct k3s.config_dir, or take it out of " + at.From})
 	}
-	if flag, by := s.Overriding(u.at(configDir)); flag != "" {
-		out = append(out, Obstacle{fmt.Sprintf("%s sets %s and overrides %s", by.From, flag, k3sFile), "take it out of that file"})
+	if flag, by := s.Overriding(u.underRoot(configDir)); flag != "" {
+		out = append(out, Obstacle{fmt.Sprintf("%s sets %s and overrides %s", by.From, flag, joinDropIn), "take it out of that file"})
 	}
 	// K3s's installer leaves --server in the unit, where no file overrides it. K3s needs that server
 	// only until it has a datastore (shouldBootstrapLoad in pkg/cluster). So the outgoing server will

@@ -13,7 +13,7 @@ import (
 	"suffrage/membership"
 )
 
-// MaxOrder bounds an order's JSON, in bytes: the largest honest one has 4 KiB.
+// MaxOrder limits an order's JSON, in bytes. The largest real order has 4 KiB.
 const MaxOrder = 64 << 10
 
 // Order is one verb for the etcd server of one host: SaveSnapshot, StoreSwap,
@@ -21,15 +21,14 @@ const MaxOrder = 64 << 10
 // itself, and their Operation is the ID of the downtime.
 type Order struct {
 	Verb membership.Verb `json:"verb"`
-	// Term is that of the Lease under which it was given, 1 or more.
+	// Term is the sender's term of the Lease, 1 or more.
 	Term      uint64 `json:"term"`
 	Operation string `json:"operation"`
-	// Member is the ID that it is about; StartMember joins as that one. With none
-	// the server adds itself, as K3s's does.
+	// Member is the ID of the member that the order is about. StartMember joins with it. K3s gets none, because it
+	// adds itself.
 	Member string `json:"member,omitempty"`
-	// Peers are the names and peer URLs of all members, the newcomer among them.
-	// Only StartMember has them, and where K3s is, Retire: there they are of the
-	// servers at which the host is to join.
+	// Peers has the peer URLs by name. For StartMember they are those of all members, with the new one. With K3s,
+	// Retire has those of the servers that K3s's agent can join. No other verb has any.
 	Peers map[string]string `json:"peers,omitempty"`
 	// To is the grade of Regrade.
 	To fitness.Grade `json:"to,omitempty"`
@@ -43,18 +42,19 @@ type Order struct {
 	Deadline time.Time `json:"-"`
 }
 
+// String names the order's verb, operation and term.
 func (o Order) String() string {
 	return fmt.Sprintf("%s for operation %s, term %d", o.Verb, o.Operation, o.Term)
 }
 
 var (
-	operationForm = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._:-]{0,63}$`)
-	memberForm    = regexp.MustCompile(`^[0-9a-f]{1,16}$`)
-	// peerForm fits a host's name, and K3s's name of a member, which has a suffix.
-	peerForm = regexp.MustCompile(`^[a-z0-9]([a-z0-9.-]{0,126}[a-z0-9])?$`)
+	operationPattern = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._:-]{0,63}$`)
+	memberPattern    = regexp.MustCompile(`^[0-9a-f]{1,16}$`)
+	// peerNamePattern matches a host's name, and K3s's name of a member, which has a suffix.
+	peerNamePattern = regexp.MustCompile(`^[a-z0-9]([a-z0-9.-]{0,126}[a-z0-9])?$`)
 )
 
-// DecodeOrder reads exactly one order: no other key, nothing behind it.
+// DecodeOrder decodes and validates one order. It rejects unknown keys and trailing data.
 func DecodeOrder(data []byte) (Order, error) {
 	var o Order
 	if err := strict.JSON(data, MaxOrder, &o); err != nil {
@@ -63,12 +63,14 @@ func DecodeOrder(data []byte) (Order, error) {
 	return o, o.Validate()
 }
 
-// Validate says what cannot be an order to any host.
+// Validate returns an error if the order is malformed, whichever host gets it.
 func (o Order) Validate() error {
 	bad := func(format string, args ...any) error {
 		return fmt.Errorf("host: order: %s", fmt.Sprintf(format, args...))
 	}
-	if (o.Verb == membership.Regrade) != (o.To != "") || o.To != "" && o.To != fitness.Full && o.To != fitness.EtcdOnly {
+	isRegrade := o.Verb == membership.Regrade
+	hasValidGrade := o.To == fitness.Full || o.To == fitness.EtcdOnly
+	if isRegrade && !hasValidGrade || !isRegrade && o.To != "" {
 		return bad("%s with the grade %.40q: %s or %s for %s, none for any other", o.Verb, o.To, fitness.Full, fitness.EtcdOnly, membership.Regrade)
 	}
 	switch o.Verb {
@@ -89,25 +91,31 @@ func (o Order) Validate() error {
 	case len(o.Peers) > fitness.MaxVoters:
 		return bad("%s with %d peers, at most %d", o.Verb, len(o.Peers), fitness.MaxVoters)
 	case len(o.SettingsFrom) > fitness.MaxVoters, len(o.SettingsFrom) > 0 && o.Verb != membership.StartMember,
-		slices.ContainsFunc(o.SettingsFrom, func(name string) bool { return !peerForm.MatchString(name) }):
-		return bad("%s with settings from %.80q: only %s has them, from at most %d hosts", o.Verb, strings.Join(o.SettingsFrom, " "), membership.StartMember, fitness.MaxVoters)
+		slices.ContainsFunc(o.SettingsFrom, func(name string) bool { return !peerNamePattern.MatchString(name) }):
+		return bad("%s with settings from %.80q: only %s has them, from at most %d hosts",
+			o.Verb, strings.Join(o.SettingsFrom, " "), membership.StartMember, fitness.MaxVoters)
 	case o.Term == 0:
 		return bad("term 0: terms begin at 1")
-	case !operationForm.MatchString(o.Operation):
+	case !operationPattern.MatchString(o.Operation):
 		return bad("operation %.80q: 1 to 64 letters, digits and . _ : -", o.Operation)
-	case o.Member != "" && !memberForm.MatchString(o.Member):
+	case o.Member != "" && !memberPattern.MatchString(o.Member):
 		return bad("member %.40q: want an ID in hexadecimal", o.Member)
 	}
 	for name, peer := range o.Peers {
-		if !peerForm.MatchString(name) || !peerURL(peer) {
+		if !peerNamePattern.MatchString(name) || !isPeerURL(peer) {
 			return bad("peer %.80q at %.200q: want a host's name and https://address:port", name, peer)
 		}
 	}
 	return nil
 }
 
-func peerURL(s string) bool {
+// isPeerURL reports whether a text is an HTTP or HTTPS URL with a host, a port and nothing else.
+func isPeerURL(s string) bool {
 	u, err := url.Parse(s)
-	return err == nil && len(s) <= 200 && (u.Scheme == "https" || u.Scheme == "http") && u.Hostname() != "" && u.Port() != "" &&
-		u.User == nil && u.RawQuery == "" && u.Fragment == "" && (u.Path == "" || u.Path == "/")
+	if err != nil || len(s) > 200 {
+		return false
+	}
+	isHTTP := u.Scheme == "https" || u.Scheme == "http"
+	hasNothingElse := u.User == nil && u.RawQuery == "" && u.Fragment == "" && (u.Path == "" || u.Path == "/")
+	return isHTTP && u.Hostname() != "" && u.Port() != "" && hasNothingElse
 }

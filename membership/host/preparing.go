@@ -12,20 +12,19 @@ import (
 	"suffrage/internal/durable"
 )
 
-// Preparing is root at work in a host's data directory. While it is open no member
-// is started here, and no order lifts or puts up a fence. The directory is the
-// services' user's, so that nothing in it is followed out of it.
+// Preparing is root's lock on a host's data directory. While it is open, no member starts and no order sets or
+// lifts a fence. It follows no link out of the directory, because the services' user can write there.
 type Preparing struct {
 	dir      *os.Root
 	unlock   func()
 	uid, gid int
 }
 
-// ErrNoData: there is no data directory, so that no order was ever carried out here.
+// ErrNoData means that there is no data directory, so the host has never carried out an order.
 var ErrNoData = errors.New("host: there is no data directory")
 
-// Prepare opens it, and waits for an order or a start that is under way as long as
-// the context lets it. Files that it makes belong to uid and gid. Close it.
+// Prepare locks the data directory against starts and fence changes. It waits for one that is under way until
+// the context ends. New files belong to uid and gid. The caller must close the result.
 func Prepare(ctx context.Context, data string, uid, gid int) (*Preparing, error) {
 	dir, err := os.OpenRoot(data)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -35,7 +34,7 @@ func Prepare(ctx context.Context, data string, uid, gid int) (*Preparing, error)
 		return nil, fmt.Errorf("host: open the data directory: %w", err)
 	}
 	p := &Preparing{dir: dir, uid: uid, gid: gid}
-	f, err := p.make(lockFile)
+	f, err := p.createFile(lockFile)
 	if errors.Is(err, fs.ErrExist) {
 		f, err = dir.OpenFile(lockFile, os.O_RDWR, 0)
 	}
@@ -43,15 +42,15 @@ func Prepare(ctx context.Context, data string, uid, gid int) (*Preparing, error)
 		dir.Close()
 		return nil, fmt.Errorf("host: lock: %w", err)
 	}
-	if p.unlock, err = take(ctx, f); err != nil {
+	if p.unlock, err = acquireLock(ctx, f); err != nil {
 		dir.Close()
 		return nil, err
 	}
 	return p, nil
 }
 
-// make makes a file that must not be there.
-func (p *Preparing) make(name string) (*os.File, error) {
+// createFile creates a file for the services' user. It fails if the file exists.
+func (p *Preparing) createFile(name string) (*os.File, error) {
 	f, err := p.dir.OpenFile(name, os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
 		return nil, err
@@ -62,10 +61,9 @@ func (p *Preparing) make(name string) (*os.File, error) {
 	return f, nil
 }
 
-// PutFence puts up the fence of a standby that was never anything else. One that is
-// there stays as it is.
+// PutFence fences a standby that has never been in a cluster. It leaves an existing fence as it is.
 func (p *Preparing) PutFence(now time.Time) error {
-	content, err := json.Marshal(fence{At: now.UTC(), Prepared: true})
+	content, err := json.Marshal(fenceRecord{At: now.UTC(), Prepared: true})
 	if err != nil {
 		return fmt.Errorf("host: put up the fence: %w", err)
 	}
@@ -73,7 +71,7 @@ func (p *Preparing) PutFence(now time.Time) error {
 	if err := p.dir.Remove(temp); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("host: put up the fence: %w", err)
 	}
-	f, err := p.make(temp)
+	f, err := p.createFile(temp)
 	if err == nil {
 		_, err = f.Write(append(content, '\n'))
 		err = errors.Join(err, f.Sync(), f.Close())

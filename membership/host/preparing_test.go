@@ -41,7 +41,7 @@ func TestPreparing(t *testing.T) {
 		t.Errorf("and not after it: %v", err)
 	}
 
-	if err := (files{path: data}).write(fenceFile, fence{Operation: "op", Term: 7}); err != nil {
+	if err := (fileStore{path: data}).writeJSON(fenceFile, fenceRecord{Operation: "op", Term: 7}); err != nil {
 		t.Fatal(err)
 	}
 	prepare(t, data)

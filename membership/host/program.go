@@ -14,27 +14,28 @@ import (
 	"suffrage/membership"
 )
 
-// programs is where the owner puts programs for `suffrage rollout run`. It is not in /etc/suffrage,
+// programDir is where the owner puts programs for `suffrage rollout run`. It is not in /etc/suffrage,
 // which belongs to the user that the agent runs as.
-const programs = "/etc/suffrage-run"
+const programDir = "/etc/suffrage-run"
 
-// Program is one that the owner of this host has put there. systemd runs it as root, in a unit of its
-// own, so that it goes on while the agent restarts. It gets no arguments.
+// Program is one of the owner's programs in /etc/suffrage-run. systemd runs it as root without arguments. It has
+// a unit of its own, so that it goes on while the agent restarts.
 type Program struct {
 	Name string
 	// Root is the directory above /etc; empty means "/". Bus is another system bus than the machine's.
 	Root, Bus string
 }
 
-// lacks says why the program cannot run. Only root may be able to change what root runs.
-func (p Program) lacks() string {
+// explainUnrunnable says why the program cannot run, or returns "". Only root may be able to change what root
+// runs.
+func (p Program) explainUnrunnable() string {
 	if !membership.IsProgram(p.Name) {
 		return fmt.Sprintf("%.60q is no name of a program", p.Name)
 	}
-	for _, path := range []string{programs, filepath.Join(programs, p.Name)} {
+	for _, path := range []string{programDir, filepath.Join(programDir, p.Name)} {
 		f, err := os.Stat(filepath.Join("/", p.Root, path))
 		if errors.Is(err, fs.ErrNotExist) {
-			return fmt.Sprintf("there is no %s/%s: run there: sudo install -D %[2]s %[1]s/%[2]s", programs, p.Name)
+			return fmt.Sprintf("there is no %s/%s: run there: sudo install -D %[2]s %[1]s/%[2]s", programDir, p.Name)
 		}
 		if err != nil {
 			return err.Error()
@@ -50,7 +51,8 @@ func (p Program) lacks() string {
 	return ""
 }
 
-func (p Program) unit() Systemd {
+// systemdUnit returns the unit that runs the program.
+func (p Program) systemdUnit() Systemd {
 	return Systemd{Name: "suffrage-run@" + p.Name + ".service", Bus: p.Bus}
 }
 
@@ -63,15 +65,15 @@ func (p Program) Run(ctx context.Context) error {
 	case ran.Lacks != "":
 		return errors.New(ran.Lacks)
 	case ran.Runs:
-		return fmt.Errorf("%s or a child of it still runs: see systemctl status %s", p.Name, p.unit().Name)
+		return fmt.Errorf("%s or a child of it still runs: see systemctl status %s", p.Name, p.systemdUnit().Name)
 	}
 	if err := checkDeadline(ctx, Refused); err != nil {
 		return err
 	}
-	u := p.unit()
-	return u.with(ctx, "start", func(c *connection) error {
+	u := p.systemdUnit()
+	return u.withConnection(ctx, "start", func(c *connection) error {
 		// A unit that has ended well counts as active, and a start would do nothing.
-		result, err := c.job(ctx, c.RestartUnitContext, nil)
+		result, err := c.runJob(ctx, c.RestartUnitContext, nil)
 		if err == nil && result != "done" {
 			err = fmt.Errorf("it ended with %q: see journalctl -u %s", result, u.Name)
 		}
@@ -81,11 +83,11 @@ func (p Program) Run(ctx context.Context) error {
 
 // Ran tells how the newest run went, and whether the program could run now.
 func (p Program) Ran(ctx context.Context) (r membership.Ran, err error) {
-	if r.Lacks = p.lacks(); r.Lacks != "" {
+	if r.Lacks = p.explainUnrunnable(); r.Lacks != "" {
 		return r, nil
 	}
-	err = p.unit().with(ctx, "look at", func(c *connection) error {
-		is, err := c.properties(ctx)
+	err = p.systemdUnit().withConnection(ctx, "look at", func(c *connection) error {
+		is, err := c.readProperties(ctx)
 		if err != nil {
 			return err
 		}
@@ -101,7 +103,7 @@ func (p Program) Ran(ctx context.Context) (r membership.Ran, err error) {
 		if err := godbus.Store([]any{service["ExecMainCode"], service["ExecMainStatus"]}, &code, &status); err != nil {
 			return fmt.Errorf("its exit status: %w", err)
 		}
-		if r.Failed = programFailure(is.active, code, status); r.Failed == "" {
+		if r.Failed = describeFailure(is.active, code, status); r.Failed == "" {
 			return nil
 		}
 		// The children of a killed program may still change the host.
@@ -110,7 +112,7 @@ func (p Program) Ran(ctx context.Context) (r membership.Ran, err error) {
 			PID     uint32
 			Command string
 		}
-		err = c.object().CallWithContext(ctx, "org.freedesktop.systemd1.Service.GetProcesses", 0).Store(&children)
+		err = c.unitObject().CallWithContext(ctx, "org.freedesktop.systemd1.Service.GetProcesses", 0).Store(&children)
 		r.Runs = len(children) > 0
 		return err
 	})
@@ -124,9 +126,9 @@ const (
 	codeDumped = 3
 )
 
-// programFailure says how a program failed, or "" if it exited with status 0 by itself. The
+// describeFailure says how a program failed, or "" if it exited with status 0 by itself. The
 // unit's state is not enough: systemd counts SIGHUP, SIGINT, SIGTERM and SIGPIPE as a success.
-func programFailure(activeState string, code, status int32) string {
+func describeFailure(activeState string, code, status int32) string {
 	switch {
 	case code == codeKilled || code == codeDumped:
 		return fmt.Sprintf("killed by signal %d (%v)", status, syscall.Signal(status))

@@ -27,14 +27,14 @@ func TestProgramsThatCannotRun(t *testing.T) {
 		{"another's file", "upgrade", 0o755, 0o755, 1000, "chown root:root /etc/suffrage-run/upgrade"},
 	} {
 		root := t.TempDir()
-		folder := filepath.Join(root, programs)
+		folder := filepath.Join(root, programDir)
 		path := filepath.Join(folder, "upgrade")
 		for _, err := range []error{os.MkdirAll(folder, 0o755), os.WriteFile(path, nil, 0o755), os.Chmod(path, tt.mod), os.Chmod(folder, tt.folder), os.Chown(path, tt.owner, 0)} {
 			if err != nil {
 				t.Fatal(err)
 			}
 		}
-		if got := (Program{Name: tt.name, Root: root}).lacks(); !strings.Contains(got, tt.want) || (got == "") != (tt.want == "") {
+		if got := (Program{Name: tt.name, Root: root}).explainUnrunnable(); !strings.Contains(got, tt.want) || (got == "") != (tt.want == "") {
 			t.Errorf("%s: %q, want %q", tt.why, got, tt.want)
 		}
 	}
@@ -55,7 +55,7 @@ func TestOnlyExitStatusZeroIsASuccess(t *testing.T) {
 		{"failed", codeDumped, 11, "killed by signal 11 (segmentation fault)"},
 		{"failed", 0, 0, "it could not start"},
 	} {
-		if got := programFailure(tt.state, tt.code, tt.status); got != tt.want {
+		if got := describeFailure(tt.state, tt.code, tt.status); got != tt.want {
 			t.Errorf("%+v: got %q", tt, got)
 		}
 	}

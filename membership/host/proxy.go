@@ -8,11 +8,10 @@ import (
 	"golang.org/x/net/http/httpproxy"
 )
 
-// Proxied gives the variable that sends the connections of K3s's etcd to a peer through a
-// proxy, the zero Setting where none does. K3s joins both spellings of NO_PROXY
-// (setNoProxyEnv in pkg/server/server.go).
+// Proxied returns the variable that makes K3s's etcd reach a peer through a proxy, or a zero Setting. K3s joins
+// both spellings of NO_PROXY (setNoProxyEnv in pkg/server/server.go).
 func (u K3sUnit) Proxied(peer netip.Addr) (Setting, error) {
-	e, err := u.environment()
+	e, err := u.readEnvironment()
 	if err != nil {
 		return Setting{}, err
 	}

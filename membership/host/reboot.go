@@ -18,10 +18,12 @@ const logindManager = "org.freedesktop.login1.Manager"
 //
 // It does not wait for that program. The guards allowed the reboot for this moment, and a
 // minute later another voter may be down.
-func Reboot(ctx context.Context) error { return reboot(ctx, systemBus) }
+func Reboot(ctx context.Context) error { return rebootOverBus(ctx, systemBus) }
 
-func reboot(ctx context.Context, address string) error {
-	bus, err := dial(ctx, address)
+// rebootOverBus asks the logind on this bus for a reboot, unless a program blocks it or the order's deadline has
+// passed.
+func rebootOverBus(ctx context.Context, address string) error {
+	bus, err := dialBus(ctx, address)
 	if err != nil {
 		return fmt.Errorf("host: reboot: system bus: %w", err)
 	}

@@ -46,7 +46,7 @@ func privateBus(t *testing.T) string {
 
 func TestRebootHonoursInhibitors(t *testing.T) {
 	address := privateBus(t)
-	bus, err := dial(t.Context(), address)
+	bus, err := dialBus(t.Context(), address)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -68,7 +68,7 @@ func TestRebootHonoursInhibitors(t *testing.T) {
 		if err := bus.Export(tt.logind, "/org/freedesktop/login1", logindManager); err != nil {
 			t.Fatal(err)
 		}
-		err := reboot(t.Context(), address)
+		err := rebootOverBus(t.Context(), address)
 		if want := tt.refusal == ""; tt.logind.rebooted.Load() != want || (err == nil) != want || err != nil && !strings.Contains(err.Error(), tt.refusal) {
 			t.Errorf("%s: rebooted: %v, error: %v; want the refusal %q", tt.why, tt.logind.rebooted.Load(), err, tt.refusal)
 		}

@@ -6,37 +6,38 @@ import (
 	"time"
 )
 
-// Removed is what a member leaves behind that learnt from its own cluster that
-// it is no longer in it: its host is fenced, its datastore aside, and the host a
-// standby, as after a Retire. No order is needed: the member's ID is dead for
-// ever. Without it a host that was away while its member was removed would start
-// that member again and again. The member calls it once its etcd is closed.
+// Removed retires this host without an order, when its member has learnt that the cluster removed it. It fences
+// the host, moves the datastore aside, and records the role standby. That is safe, because etcd never accepts
+// that ID again. Otherwise a host that was away during its removal would restart the member for ever. The member
+// calls it after it has closed its etcd.
 //
-// The fence counts as proven only once an order has proven it.
+// The fence stays unproven until an order proves it.
 func Removed(ctx context.Context, data, datastore, member string) error {
-	s := &Server{o: Options{Data: data, Datastore: datastore}, files: files{path: data}}
-	return s.removed(ctx, member)
+	s := &Server{options: Options{Data: data, Datastore: datastore}, files: fileStore{path: data}}
+	return s.retireRemovedMember(ctx, member)
 }
 
-func (s *Server) removed(ctx context.Context, member string) error {
-	// First whose host it is: a fence would keep another member from starting.
-	r, err := s.role()
+// retireRemovedMember fences the host, moves the removed member's datastore aside, and records the role standby.
+// It refuses if the role file names another member.
+func (s *Server) retireRemovedMember(ctx context.Context, member string) error {
+	// Check the member first, because a fence would keep another one from starting.
+	r, err := s.readRole()
 	if err != nil {
 		return err
 	}
 	if r.Member != "" && r.Member != member {
-		return fmt.Errorf("host: member %s was removed, and %s says member %s: the datastore is left where it is", member, s.files.file(roleFile), r.Member)
+		return fmt.Errorf("host: member %s was removed, and %s says member %s: the datastore is left where it is", member, s.files.pathOf(roleFile), r.Member)
 	}
-	if Fenced(s.o.Data) == nil { // one that an order put up says more
-		if _, err := s.putFence(ctx, Order{Member: member}); err != nil {
+	if Fenced(s.options.Data) == nil { // keep an order's fence, which names its operation
+		if _, err := s.writeFence(ctx, Order{Member: member}); err != nil {
 			return err
 		}
 	}
-	if err := s.aside(member); err != nil {
+	if err := s.moveRemovedDatastore(member); err != nil {
 		return err
 	}
-	if err := s.files.remove(joinFile); err != nil {
+	if err := s.files.removeFile(joinFile); err != nil {
 		return err
 	}
-	return s.files.write(roleFile, role{Role: Standby, At: time.Now().UTC()})
+	return s.files.writeJSON(roleFile, roleRecord{Role: Standby, At: time.Now().UTC()})
 }

@@ -48,7 +48,7 @@ func TestRemoved(t *testing.T) {
 // removedUntil dies before the n-th system call that changes something.
 func removedUntil(t *testing.T, s *Server, n int) (at string, done bool) {
 	t.Helper()
-	s.files.point = func(what string) {
+	s.files.crashHook = func(what string) {
 		if n--; n < 0 {
 			panic(crash{what})
 		}
@@ -58,7 +58,7 @@ func removedUntil(t *testing.T, s *Server, n int) (at string, done bool) {
 			at = r.(crash).at
 		}
 	}()
-	if err := s.removed(t.Context(), "aa"); err != nil {
+	if err := s.retireRemovedMember(t.Context(), "aa"); err != nil {
 		t.Error(err)
 	}
 	return "", true
@@ -68,7 +68,7 @@ func removedUntil(t *testing.T, s *Server, n int) (at string, done bool) {
 func TestRemovedOfAnotherMember(t *testing.T) {
 	m := newMachine(t)
 	give(t, m.server(), order(membership.StartMember, 1, "op0", "bb"))
-	if err := m.server().removed(t.Context(), "aa"); err == nil || !strings.Contains(err.Error(), "says member bb") {
+	if err := m.server().retireRemovedMember(t.Context(), "aa"); err == nil || !strings.Contains(err.Error(), "says member bb") {
 		t.Error(err)
 	}
 	if f := factsOf(t, m.server()); f.Role != Voter || !f.Datastore || f.Fenced {

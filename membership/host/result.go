@@ -11,13 +11,13 @@ import (
 type Outcome string
 
 const (
-	// Done: it is so, and on the disk.
+	// Done means that the order's effect is complete and on the disk.
 	Done Outcome = "done"
-	// Refused: nothing was changed.
+	// Refused means that nothing was changed.
 	Refused Outcome = "refused"
-	// Failed: it was begun and not brought to its end. Given again it goes on.
+	// Failed means that the order stopped halfway. The same order continues from there.
 	Failed Outcome = "failed"
-	// UnderWay: it goes on, although nobody waits for it any more.
+	// UnderWay means that the order goes on, although its sender has stopped waiting.
 	UnderWay Outcome = "under-way"
 )
 
@@ -55,11 +55,11 @@ type Result struct {
 	Outcome Outcome         `json:"outcome"`
 	Code    membership.Code `json:"code,omitempty"`
 	Reason  string          `json:"reason,omitempty"`
-	// Term is the highest that the host has seen; 0 where it does not say.
+	// Term is the highest term that the host has seen, or 0 if it does not say.
 	Term uint64 `json:"term,omitempty"`
 }
 
-// OrderError is an order that was not done.
+// OrderError is the error for an order whose outcome is not Done.
 type OrderError struct {
 	Host   string
 	Order  Order
@@ -74,7 +74,7 @@ func (e *OrderError) Error() string {
 	return fmt.Sprintf("host %s: %s: %s: %s%s", e.Host, e.Order, e.Result.Outcome, code, e.Result.Reason)
 }
 
-// Unwrap gives a *LowerTermError where that is the reason.
+// Unwrap returns a *LowerTermError if the order's term was stale, and otherwise nil.
 func (e *OrderError) Unwrap() error {
 	if e.Result.Code == StaleTerm {
 		return &LowerTermError{Seen: e.Result.Term, Got: e.Order.Term}
@@ -82,7 +82,7 @@ func (e *OrderError) Unwrap() error {
 	return nil
 }
 
-// Err is nil for what is done, else an *OrderError.
+// Err returns nil if the order is done, and otherwise an *OrderError.
 func (r Result) Err(host string, o Order) error {
 	if r.Outcome == Done {
 		return nil
@@ -90,35 +90,37 @@ func (r Result) Err(host string, o Order) error {
 	return &OrderError{host, o, r}
 }
 
-// Refuse is a refusal's answer.
+// Refuse returns the Result of a refused order, with a code and a formatted reason.
 func Refuse(c membership.Code, format string, args ...any) Result {
 	return Result{Outcome: Refused, Code: c, Reason: fmt.Sprintf(format, args...)}
 }
 
-// coded is an error with a code: a refusal, or a failure on the way.
-type coded struct {
+// codedError is a refusal or a failure with its code.
+type codedError struct {
 	outcome Outcome
 	code    membership.Code
 	err     error
 }
 
-func (e *coded) Error() string { return e.err.Error() }
-func (e *coded) Unwrap() error { return e.err }
+func (e *codedError) Error() string { return e.err.Error() }
+func (e *codedError) Unwrap() error { return e.err }
 
-func refusal(c membership.Code, format string, args ...any) error {
-	return &coded{Refused, c, fmt.Errorf(format, args...)}
+// newRefusal returns a coded error for an order that has changed nothing.
+func newRefusal(c membership.Code, format string, args ...any) error {
+	return &codedError{Refused, c, fmt.Errorf(format, args...)}
 }
 
-func failure(c membership.Code, format string, args ...any) error {
-	return &coded{Failed, c, fmt.Errorf(format, args...)}
+// newFailure returns a coded error for an order that may have changed something.
+func newFailure(c membership.Code, format string, args ...any) error {
+	return &codedError{Failed, c, fmt.Errorf(format, args...)}
 }
 
-// resultOf makes the answer of what a verb returned.
+// resultOf turns the error of an order into its Result. An error without a code is a failure.
 func resultOf(err error) Result {
 	if err == nil {
 		return Result{Outcome: Done}
 	}
-	if c, ok := errors.AsType[*coded](err); ok {
+	if c, ok := errors.AsType[*codedError](err); ok {
 		return Result{Outcome: c.outcome, Code: c.code, Reason: err.Error()}
 	}
 	return Result{Outcome: Failed, Reason: err.Error()}

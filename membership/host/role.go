@@ -10,25 +10,24 @@ const (
 	Standby = "standby"
 )
 
-// role is what this host is. It says what is intended: a voter may still be a
-// learner, or down.
-type role struct {
+// roleRecord is the content of roleFile. It is the intended role: a voter may still be a learner, or be down.
+type roleRecord struct {
 	Role string `json:"role"`
-	// Member is the ID that a voter joined as, Operation what made it so.
+	// Member is the ID with which a voter joined. Operation gave the host its role.
 	Member    string    `json:"member,omitempty"`
 	Operation string    `json:"operation,omitempty"`
 	At        time.Time `json:"at,omitzero"`
 }
 
-// role reads the role file. Before there is one, a host with a datastore is a
-// voter: one of those that the cluster was made of.
-func (s *Server) role() (role, error) {
-	var r role
-	there, err := s.files.read(roleFile, &r)
+// readRole reads the role file. Without that file, a host with a datastore is one of the cluster's first voters,
+// and any other host is a standby.
+func (s *Server) readRole() (roleRecord, error) {
+	var r roleRecord
+	there, err := s.files.readJSON(roleFile, &r)
 	if err != nil || there {
 		return r, err
 	}
-	has, err := hasDatastore(s.o.Datastore)
+	has, err := hasDatastore(s.options.Datastore)
 	r.Role = Standby
 	if has {
 		r.Role = Voter

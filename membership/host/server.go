@@ -12,57 +12,54 @@ import (
 	"suffrage/membership"
 )
 
-// Options are what a Server is made of.
+// Options configure a Server.
 type Options struct {
-	// Host is this host's name in the roster.
+	// Host is this host's name in the host list.
 	Host string
 	// Data is where the host's files are; Datastore is etcd's own directory, and
 	// Snapshots that of the snapshots.
 	Data, Datastore, Snapshots string
-	// Peer is the peer URL that this host's member has; orders with another are
-	// refused. Empty: it is not compared.
+	// Peer is the peer URL of this host's member. An order with another one is refused, unless Peer is empty.
 	Peer string
 	Unit Unit
-	// Fleet is what orders are checked against. If it is nil, the caller answers for them.
+	// Fleet is what orders are checked against. If it is nil, the caller has to check them.
 	Fleet Fleet
 	// ChecksStarts reports whether the server never joins again or founds a cluster by itself once a swap is
 	// stored. If it is nil, the host stores no swap.
 	ChecksStarts func(context.Context) bool
-	// Member reads the ID of the member that the datastore in a directory belongs to;
-	// nil: it is not told.
+	// Member reads the ID of the member that a datastore belongs to. If it is nil, Facts reports no ID.
 	Member func(datastore string) (string, error)
-	// K3s is what differs where K3s runs etcd; nil where a member of Suffrage does.
+	// K3s is set if K3s runs etcd, and nil if Suffrage does.
 	K3s *K3s
-	// Save saves and verifies a snapshot of this host's own voter in Snapshots.
-	// What it gives needs no Operation.
+	// Save saves and verifies a snapshot of this host's own voter in Snapshots. It need not set Operation.
 	Save func(context.Context) (fitness.SnapshotFacts, error)
-	// Renew brings the host's certificates up to date before Restart. Nil: somebody else does.
+	// Renew renews the host's certificates before Restart. It is nil if another program renews them.
 	Renew func(context.Context) (bool, error)
 }
 
 // Server carries out orders, one at a time.
 type Server struct {
-	o     Options
-	files files
+	options Options
+	files   fileStore
 
 	mu sync.Mutex // held while an order is carried out
 
-	joinWatch  joinWatch
-	checkWatch checkWatch
-	startCheck startCheck
+	joinErrorCache joinErrorCache
+	checkCache     checkCache
+	startCheck     startCheckCache
 }
 
-// New makes Data where it is missing.
+// New returns a Server. It creates the data directory if that is missing.
 func New(o Options) (*Server, error) {
 	if err := os.MkdirAll(o.Data, 0o700); err != nil {
 		return nil, fmt.Errorf("host: make the data directory: %w", err)
 	}
-	s := &Server{o: o, files: files{path: o.Data}}
+	s := &Server{options: o, files: fileStore{path: o.Data}}
 	// What an earlier process renamed may not be on the disk yet.
-	return s, s.files.sync()
+	return s, s.files.syncDir()
 }
 
-// Order carries out one order and says how it ended. The context bounds it.
+// Order carries out one order and returns how it ended. It refuses while another order is under way.
 func (s *Server) Order(ctx context.Context, o Order) Result {
 	if err := o.Validate(); err != nil {
 		return Refuse(BadOrder, "%v", err)
@@ -71,7 +68,7 @@ func (s *Server) Order(ctx context.Context, o Order) Result {
 		return Refuse(OrderUnderWay, "this host is carrying out another order: try again when that has ended")
 	}
 	defer s.mu.Unlock()
-	err := s.checkAndDo(ctx, o)
+	err := s.checkAndExecute(ctx, o)
 	r := resultOf(err)
 	r.Term = o.Term
 	if lower, ok := errors.AsType[*LowerTermError](err); ok {
@@ -80,84 +77,89 @@ func (s *Server) Order(ctx context.Context, o Order) Result {
 	return r
 }
 
-func (s *Server) checkAndDo(ctx context.Context, o Order) error {
-	confirmed, err := s.authorize(ctx, o)
+// checkAndExecute carries out an order once its sender, peers, deadline and term have passed their checks.
+func (s *Server) checkAndExecute(ctx context.Context, o Order) error {
+	confirmed, err := s.authorizeOrder(ctx, o)
 	if err != nil {
 		return err
 	}
-	if o.Peers, err = s.listedPeers(o); err != nil {
+	if o.Peers, err = s.filterListedPeers(o); err != nil {
 		return err
 	}
 	if err := checkDeadline(ctx, Refused); err != nil {
 		return err
 	}
-	if err := s.accept(o.Term, confirmed); err != nil {
+	if err := s.acceptTerm(o.Term, confirmed); err != nil {
 		return err
 	}
-	return s.do(ctx, o)
+	return s.executeOrder(ctx, o)
 }
 
-func (s *Server) do(ctx context.Context, o Order) error {
+// executeOrder calls the method for the order's verb.
+func (s *Server) executeOrder(ctx context.Context, o Order) error {
 	switch o.Verb {
 	case membership.SaveSnapshot:
-		return s.snapshot(ctx, o)
+		return s.saveSnapshot(ctx, o)
 	case membership.StoreSwap:
 		return s.storeSwap(ctx, o)
 	case membership.StartMember:
-		return s.start(ctx, o)
+		return s.startMember(ctx, o)
 	case membership.Fence:
-		return s.fence(ctx, o)
+		return s.fenceMember(ctx, o)
 	case membership.Unfence:
-		return s.unfence(ctx)
+		return s.unfenceMember(ctx)
 	case membership.Retire:
-		return s.retire(ctx, o)
+		return s.retireMember(ctx, o)
 	case membership.Regrade:
-		return s.regrade(ctx, o)
+		return s.regradeServer(ctx, o)
 	case membership.Restart:
-		return s.restart(ctx)
+		return s.restartMember(ctx)
 	}
 	panic("host: no such verb: " + string(o.Verb)) // Validate has refused it
 }
 
-// start makes this host a server: what it will need first, then the fence, and
-// the start last of all.
-func (s *Server) start(ctx context.Context, o Order) error {
-	r, err := s.role()
+// startMember makes this host's server join the cluster. It first writes what the server needs, because a boot
+// may start it as soon as the fence is lifted.
+func (s *Server) startMember(ctx context.Context, o Order) error {
+	role, err := s.readRole()
 	if err != nil {
 		return err
 	}
-	unit, err := s.o.Unit.State(ctx)
+	unit, err := s.options.Unit.State(ctx)
 	if err != nil {
 		return err
 	}
-	same := r.Role == Voter && r.Member == o.Member && (s.o.K3s == nil || r.Operation == o.Operation)
-	has, err := hasDatastore(s.o.Datastore)
-	switch peer := o.Peers[s.o.Host]; {
+	// K3s's orders name no member, so only the operation shows that an order is repeated.
+	isRetry := role.Role == Voter && role.Member == o.Member && (s.options.K3s == nil || role.Operation == o.Operation)
+	hasData, err := hasDatastore(s.options.Datastore)
+	switch peer := o.Peers[s.options.Host]; {
 	case err != nil:
 		return err
-	case (o.Member == "") != (s.o.K3s != nil):
-		return refusal(BadOrder, "it names the member %q, but %s", o.Member, s.flavour())
-	case unit.Running && same:
+	case (o.Member == "") != (s.options.K3s != nil):
+		return newRefusal(BadOrder, "it names the member %q, but %s", o.Member, s.describeFlavour())
+	case unit.Running && isRetry:
 		return s.liftFence(ctx)
 	case unit.Running:
-		return refusal(ServerRuns, "the etcd server of %s already runs, as member %q", s.o.Host, r.Member)
+		return newRefusal(ServerRuns, "the etcd server of %s already runs, as member %q", s.options.Host, role.Member)
 	case peer == "":
-		return refusal(BadOrder, "the peers do not name %s", s.o.Host)
-	case s.o.Peer != "" && peer != s.o.Peer:
-		return refusal(PeerAddressChanged, "%s should join with the peer URL %s, but its settings say %s (member.advertise_peer)", s.o.Host, peer, s.o.Peer)
-	case has && !same:
-		return refusal(membership.DatastorePresent, "there is a datastore %s in %s, and etcd would start with it instead of joining: if nobody needs that member, move it aside", age(s.o.Datastore), s.o.Datastore)
+		return newRefusal(BadOrder, "the peers do not name %s", s.options.Host)
+	case s.options.Peer != "" && peer != s.options.Peer:
+		return newRefusal(PeerAddressChanged, "%s should join with the peer URL %s, but its settings say %s (member.advertise_peer)",
+			s.options.Host, peer, s.options.Peer)
+	case hasData && !isRetry:
+		return newRefusal(membership.DatastorePresent, "there is a datastore %s in %s, and etcd would start with it instead of joining: if nobody needs that member, move it aside",
+			describeDatastoreAge(s.options.Datastore), s.options.Datastore)
 	}
-	at, err := s.o.K3s.server(ctx, s.o.Host, o.Peers)
+	joinURL, err := s.options.K3s.chooseJoinURL(ctx, s.options.Host, o.Peers)
 	if err == nil {
-		err = s.o.K3s.checkStart(ctx, !has)
+		err = s.options.K3s.checkStart(ctx, !hasData)
 	}
 	if err != nil {
 		return err
 	}
-	carried, err := s.o.K3s.fetchSettings(ctx, s.files, s.o.Host, o)
+	carried, err := s.options.K3s.fetchSettings(ctx, s.files, s.options.Host, o)
 	if err == nil && len(o.SettingsFrom) > 0 { // fetching can take a minute, in which the operation may end
-		_, err = s.authorize(ctx, o)
+		_, err = s.authorizeOrder(ctx, o)
 	}
 	if err == nil {
 		err = checkDeadline(ctx, Refused)
@@ -165,65 +167,68 @@ func (s *Server) start(ctx context.Context, o Order) error {
 	if err != nil {
 		return err
 	}
-	if err := s.files.remove(swapFile); err != nil { // of the swap that took its last vote
+	if err := s.files.removeFile(swapFile); err != nil { // left by the swap that took its last vote
 		return err
 	}
-	// The role first: with the members to join written, a host that has no fence
-	// may start any moment, and has to know as which member.
-	if !same {
-		if err := s.files.write(roleFile, role{Voter, o.Member, o.Operation, time.Now().UTC()}); err != nil {
+	// The role comes first. Once the peers are written, an unfenced host may start at any moment, and
+	// has to know its member ID.
+	if !isRetry {
+		if err := s.files.writeJSON(roleFile, roleRecord{Voter, o.Member, o.Operation, time.Now().UTC()}); err != nil {
 			return err
 		}
 	}
-	if has && !hasLog(s.o.Datastore) || !has && buried(s.o.Datastore) {
-		if err := s.aside(o.Member); err != nil {
+	firstStartFailed := hasData && !hasWAL(s.options.Datastore)
+	onlyTombstone := !hasData && hasTombstone(s.options.Datastore)
+	if firstStartFailed || onlyTombstone {
+		if err := s.moveRemovedDatastore(o.Member); err != nil {
 			return err
 		}
-		has = false
+		hasData = false
 	}
 	switch {
-	case s.o.K3s != nil:
-		if err := s.o.K3s.makeRoom(ctx, s.files, carried.joinAt(at), carried); err != nil {
+	case s.options.K3s != nil:
+		if err := s.options.K3s.prepareServerStart(ctx, s.files, carried.withJoinPort(joinURL), carried); err != nil {
 			return err
 		}
-	case !has:
-		if err := s.files.write(joinFile, Join{o.Operation, o.Member, o.Peers}); err != nil {
+	case !hasData:
+		if err := s.files.writeJSON(joinFile, Join{o.Operation, o.Member, o.Peers}); err != nil {
 			return err
 		}
 	}
 	if err := s.liftFence(ctx); err != nil {
 		return err
 	}
-	s.files.at("start", "unit")
-	return s.o.Unit.Start(ctx)
+	s.files.markCrashPoint("start", "unit")
+	return s.options.Unit.Start(ctx)
 }
 
-// restart stops and starts an etcd that runs, as one thing: nobody's death in between leaves it stopped.
-func (s *Server) restart(ctx context.Context) error {
-	unit, can := s.o.Unit.(Restarter)
-	was, err := s.o.Unit.State(ctx)
+// restartMember restarts a running etcd in one call to its unit, so that a crash of the agent cannot leave it
+// stopped.
+func (s *Server) restartMember(ctx context.Context) error {
+	unit, canRestart := s.options.Unit.(Restarter)
+	state, err := s.options.Unit.State(ctx)
 	switch {
 	case err != nil:
 		return err
-	case !can:
-		return refusal(BadOrder, "the agent of %s cannot restart its etcd: restart it on the host itself", s.o.Host)
-	case !was.Running:
-		return refusal(BadOrder, "the etcd of %s does not run", s.o.Host)
+	case !canRestart:
+		return newRefusal(BadOrder, "the agent of %s cannot restart its etcd: restart it on the host itself", s.options.Host)
+	case !state.Running:
+		return newRefusal(BadOrder, "the etcd of %s does not run", s.options.Host)
 	}
-	if s.o.Renew != nil { // so that it starts with the newest certificates
-		if _, err := s.o.Renew(ctx); err != nil {
+	if s.options.Renew != nil { // so that it starts with the newest certificates
+		if _, err := s.options.Renew(ctx); err != nil {
 			return err
 		}
 	}
 	if err := checkDeadline(ctx, Failed); err != nil {
 		return err
 	}
-	s.files.at("restart", "unit")
+	s.files.markCrashPoint("restart", "unit")
 	return unit.StartAgain(ctx)
 }
 
-// age tells when a datastore was last written to.
-func age(dir string) string {
+// describeDatastoreAge says when a datastore was last changed, for a message.
+func describeDatastoreAge(dir string) string {
 	info, err := os.Stat(dir + "/member")
 	if err != nil {
 		return "of unknown age"
@@ -231,63 +236,64 @@ func age(dir string) string {
 	return "last changed at " + info.ModTime().UTC().Format(time.RFC3339)
 }
 
-// retire makes this host a standby: fenced first, so that nothing that happens
-// on the way can bring the server back.
-func (s *Server) retire(ctx context.Context, o Order) error {
-	r, err := s.role()
+// retireMember makes this host a standby: it fences and stops the server, and moves the datastore aside. The
+// fence comes first, so that no crash or boot on the way brings the server back.
+func (s *Server) retireMember(ctx context.Context, o Order) error {
+	role, err := s.readRole()
 	if err != nil {
 		return err
 	}
-	at := ""
+	joinURL := ""
 	if len(o.Peers) > 0 {
-		if at, err = s.o.K3s.server(ctx, s.o.Host, o.Peers); err != nil {
+		if joinURL, err = s.options.K3s.chooseJoinURL(ctx, s.options.Host, o.Peers); err != nil {
 			return err
 		}
 	}
-	if err := s.fence(ctx, o); err != nil {
+	if err := s.fenceMember(ctx, o); err != nil {
 		return err
 	}
 	if err := checkDeadline(ctx, Failed); err != nil {
 		return err
 	}
-	s.files.at("stop", "unit")
-	if err := s.o.Unit.Stop(ctx); err != nil {
+	s.files.markCrashPoint("stop", "unit")
+	if err := s.options.Unit.Stop(ctx); err != nil {
 		return err
 	}
-	if unit, err := s.o.Unit.State(ctx); err != nil || unit.Running {
+	if unit, err := s.options.Unit.State(ctx); err != nil || unit.Running {
 		return errors.Join(err, errors.New("the etcd server was told to stop and may still run"))
 	}
 	// While it ran, systemd could not be asked to try the fence.
-	if err := s.tryFence(ctx); err != nil {
+	if err := s.proveFence(ctx); err != nil {
 		return err
 	}
-	member, err := s.whose(o, r)
+	member, err := s.findRetiredMemberID(o, role)
 	if err != nil {
 		return err
 	}
-	if err := s.aside(member); err != nil {
+	if err := s.moveRemovedDatastore(member); err != nil {
 		return err
 	}
-	if err := s.files.remove(joinFile); err != nil {
+	if err := s.files.removeFile(joinFile); err != nil {
 		return err
 	}
-	// The role last: a host that is told as a standby is all that a standby is.
-	if err := errors.Join(s.o.K3s.removeCarried(s.files), s.o.K3s.startAgent(ctx, s.files, at)); err != nil {
+	// The role is written last, so a host that reports itself as a standby is completely retired.
+	if err := errors.Join(s.options.K3s.removeCarried(s.files), s.options.K3s.startAgent(ctx, s.files, joinURL)); err != nil {
 		return err
 	}
-	if r.Role != Standby || r.Member != "" || r.Operation != o.Operation {
-		if err := s.files.write(roleFile, role{Role: Standby, Operation: o.Operation, At: time.Now().UTC()}); err != nil {
+	if role.Role != Standby || role.Member != "" || role.Operation != o.Operation {
+		if err := s.files.writeJSON(roleFile, roleRecord{Role: Standby, Operation: o.Operation, At: time.Now().UTC()}); err != nil {
 			return err
 		}
 	}
 	// Until here FinishSwap needs it, to go on after a crash.
-	return s.files.remove(swapFile)
+	return s.files.removeFile(swapFile)
 }
 
-// whose is the member that the datastore was of, as far as anybody said.
-func (s *Server) whose(o Order, r role) (string, error) {
-	var f fence
-	if _, err := s.files.read(fenceFile, &f); err != nil {
+// findRetiredMemberID returns the member ID for the name of a retired datastore. It takes it from the order, the
+// role file or the fence, and returns "" if none has it.
+func (s *Server) findRetiredMemberID(o Order, r roleRecord) (string, error) {
+	var f fenceRecord
+	if _, err := s.files.readJSON(fenceFile, &f); err != nil {
 		return "", err
 	}
 	for _, m := range []string{o.Member, r.Member, f.Member} {

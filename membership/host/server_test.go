@@ -184,7 +184,7 @@ func TestFenceThatIsNotHonouredIsNotProven(t *testing.T) {
 func TestAFenceThatCannotBeReadIsOne(t *testing.T) {
 	m := newMachine(t)
 	s := m.server()
-	for _, content := range []string{"", "{", `{"member":7}`, strings.Repeat("x", maxFile+1)} {
+	for _, content := range []string{"", "{", `{"member":7}`, strings.Repeat("x", maxFileSize+1)} {
 		if err := os.WriteFile(filepath.Join(m.data, fenceFile), []byte(content), 0o600); err != nil {
 			t.Fatal(err)
 		}
@@ -295,7 +295,7 @@ func TestOneOrderAtATime(t *testing.T) {
 	m := newMachine(t)
 	s := m.server()
 	begun, end := make(chan bool), make(chan bool)
-	s.o.Save = func(context.Context) (fitness.SnapshotFacts, error) {
+	s.options.Save = func(context.Context) (fitness.SnapshotFacts, error) {
 		close(begun)
 		<-end
 		return fitness.SnapshotFacts{}, errors.New("the disk is full")
@@ -316,10 +316,10 @@ func TestSnapshotsOfOperations(t *testing.T) {
 	m := newMachine(t)
 	s := m.server()
 	saves := 0
-	s.o.Save = func(context.Context) (fitness.SnapshotFacts, error) {
+	s.options.Save = func(context.Context) (fitness.SnapshotFacts, error) {
 		saves++
-		file := filepath.Join(s.o.Snapshots, []string{"", "20260101T000000Z_h4_7.db", "20260102T000000Z_h4_8.db"}[saves])
-		return fitness.SnapshotFacts{File: file, Revision: int64(6 + saves), Size: 3, Hash: "ab"}, errors.Join(os.MkdirAll(s.o.Snapshots, 0o700), os.WriteFile(file, []byte("abc"), 0o600))
+		file := filepath.Join(s.options.Snapshots, []string{"", "20260101T000000Z_h4_7.db", "20260102T000000Z_h4_8.db"}[saves])
+		return fitness.SnapshotFacts{File: file, Revision: int64(6 + saves), Size: 3, Hash: "ab"}, errors.Join(os.MkdirAll(s.options.Snapshots, 0o700), os.WriteFile(file, []byte("abc"), 0o600))
 	}
 	give(t, s, order(membership.SaveSnapshot, 1, "op1", "aa"))
 	give(t, s, order(membership.SaveSnapshot, 1, "op1", "aa"))
@@ -331,7 +331,7 @@ func TestSnapshotsOfOperations(t *testing.T) {
 	if len(got) != 2 || got[0].Operation != "op2" || got[1].Operation != "op1" || got[1].Revision != 7 {
 		t.Errorf("%+v", got)
 	}
-	if held, err := Held(s.o.Snapshots, "op1"); err != nil || len(held) != 1 || held[0] != got[1].File {
+	if held, err := Held(s.options.Snapshots, "op1"); err != nil || len(held) != 1 || held[0] != got[1].File {
 		t.Errorf("%v, %v", held, err)
 	}
 	// One that was cut off or is gone is none, whatever the record says.
@@ -351,7 +351,7 @@ func TestRestart(t *testing.T) {
 	m := newMachine(t)
 	s := m.server()
 	renewed := 0
-	s.o.Renew = func(context.Context) (bool, error) { renewed++; return true, nil }
+	s.options.Renew = func(context.Context) (bool, error) { renewed++; return true, nil }
 	restart := order(membership.Restart, 3, "certificates", "aa")
 	if r := s.Order(t.Context(), restart); r.Outcome != Refused || m.running {
 		t.Errorf("a standby: %+v", r)

@@ -15,32 +15,32 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Settings are what K3s gets for its flags, by their long names: all values of
-// one in K3s's order. Of a flag that takes one the last counts.
+// Settings has the values of K3s's flags by their long names, in the order in which K3s reads them. If a flag
+// takes one value, the last one counts.
 type Settings map[string][]Setting
 
-// Setting is one value, and the file that has it or CommandLine. Variable is the one that
-// has it there; empty for a flag. Alias is the flag's short name, if the owner used that.
+// Setting is one value of a flag. From is its file, or CommandLine. Variable is set if it comes from a variable.
+// Alias is the flag's short name, if the owner used that.
 type Setting struct{ Value, From, Variable, Alias string }
 
-// CommandLine is where a Setting is from that no file has.
+// CommandLine is Setting.From for a flag on the command line.
 const CommandLine = "the command line"
 
-// readSmall reads a file that is of at most maxFile bytes.
-func readSmall(path string) ([]byte, error) {
+// readSmallFile reads a file, and fails if it is larger than maxFileSize.
+func readSmallFile(path string) ([]byte, error) {
 	f, err := os.OpenFile(path, os.O_RDONLY|unix.O_NONBLOCK, 0)
 	if err != nil {
 		return nil, err
 	}
 	defer f.Close()
-	data, err := io.ReadAll(io.LimitReader(f, maxFile+1))
-	if err == nil && len(data) > maxFile {
-		err = fmt.Errorf("larger than %d KiB", maxFile>>10)
+	data, err := io.ReadAll(io.LimitReader(f, maxFileSize+1))
+	if err == nil && len(data) > maxFileSize {
+		err = fmt.Errorf("larger than %d KiB", maxFileSize>>10)
 	}
 	return data, err
 }
 
-// Last is the value that counts of a flag that takes one; without any, nothing.
+// Last returns a flag's last value, which is the one that counts, or a zero Setting.
 func (s Settings) Last(flag string) Setting {
 	if n := len(s[flag]); n > 0 {
 		return s[flag][n-1]
@@ -63,15 +63,15 @@ func (s Settings) On(flag string) (bool, error) {
 }
 
 // Overriding returns the drop-in in dir that names another server to join than Suffrage's file
-// (k3sFile), because its name is later.
+// (joinDropIn), because its name is later.
 func (s Settings) Overriding(dir string) (flag string, by Setting) {
-	if by := s.Last("server"); filepath.Dir(by.From) == filepath.Clean(dir) && filepath.Base(by.From) > k3sFile {
+	if by := s.Last("server"); filepath.Dir(by.From) == filepath.Clean(dir) && filepath.Base(by.From) > joinDropIn {
 		return "server", by
 	}
 	return "", Setting{}
 }
 
-// Port is where a server takes others in, by its own settings; empty where they do not say.
+// Port returns the port at which a server accepts new nodes, or "" if the settings name none.
 func (s Settings) Port() string {
 	for _, flag := range []string{"supervisor-port", "https-listen-port"} {
 		if port := s.Last(flag).Value; port != "" && port != "0" {

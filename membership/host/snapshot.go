@@ -16,38 +16,37 @@ import (
 )
 
 const (
-	// recordSuffix is of the file beside a snapshot that says which operation it
-	// was saved for, and what was verified of it.
+	// recordSuffix ends the name of a snapshot's record: a file that has its operation, and what was verified.
 	recordSuffix = ".operation"
-	// MaxSnapshots is how many of these are told.
+	// MaxSnapshots limits how many snapshots a host reports.
 	MaxSnapshots = 16
 )
 
-// snapshot saves one for the operation, unless there is one.
-func (s *Server) snapshot(ctx context.Context, o Order) error {
-	have, err := Snapshots(s.o.Snapshots)
+// saveSnapshot saves a snapshot and its record for the order's operation, unless that has one already.
+func (s *Server) saveSnapshot(ctx context.Context, o Order) error {
+	have, err := Snapshots(s.options.Snapshots)
 	if err != nil {
-		return failure(membership.SnapshotFailed, "%w", err)
+		return newFailure(membership.SnapshotFailed, "%w", err)
 	}
 	if slices.ContainsFunc(have, func(f fitness.SnapshotFacts) bool { return f.Operation == o.Operation }) {
 		return nil
 	}
-	s.files.at("save", "snapshot")
-	got, err := s.o.Save(ctx)
+	s.files.markCrashPoint("save", "snapshot")
+	got, err := s.options.Save(ctx)
 	if err != nil {
-		return failure(membership.SnapshotFailed, "%w", err)
+		return newFailure(membership.SnapshotFailed, "%w", err)
 	}
 	got.Operation = o.Operation
-	d := files{path: filepath.Dir(got.File), point: s.files.point}
-	if err := d.write(filepath.Base(got.File)+recordSuffix, got); err != nil {
-		return failure(membership.SnapshotFailed, "%w", err)
+	d := fileStore{path: filepath.Dir(got.File), crashHook: s.files.crashHook}
+	if err := d.writeJSON(filepath.Base(got.File)+recordSuffix, got); err != nil {
+		return newFailure(membership.SnapshotFailed, "%w", err)
 	}
-	return tidy(d.path)
+	return removeOrphanedRecords(d.path)
 }
 
-// tidy removes the records of snapshots that were pruned.
-func tidy(dir string) error {
-	names, err := records(dir)
+// removeOrphanedRecords removes the records of snapshots that were pruned.
+func removeOrphanedRecords(dir string) error {
+	names, err := listSnapshotRecords(dir)
 	for _, n := range names {
 		file := filepath.Join(dir, strings.TrimSuffix(n, recordSuffix))
 		if _, gone := os.Lstat(file); errors.Is(gone, fs.ErrNotExist) {
@@ -57,18 +56,17 @@ func tidy(dir string) error {
 	return err
 }
 
-// Snapshots gives those that were saved for operations and are still there in
-// the size that was verified, the newest first, at most MaxSnapshots. A record
-// that cannot be read is none.
+// Snapshots lists the snapshots that were saved for operations and still have their verified size. It returns at
+// most MaxSnapshots, the newest first, and skips those whose record cannot be read.
 func Snapshots(dir string) ([]fitness.SnapshotFacts, error) {
-	names, err := records(dir)
+	names, err := listSnapshotRecords(dir)
 	if err != nil {
 		return nil, err
 	}
 	var out []fitness.SnapshotFacts
 	for _, n := range names {
 		var f fitness.SnapshotFacts
-		if _, err := (files{path: dir}).read(n, &f); err != nil || f.Operation == "" {
+		if _, err := (fileStore{path: dir}).readJSON(n, &f); err != nil || f.Operation == "" {
 			continue
 		}
 		file := filepath.Join(dir, strings.TrimSuffix(n, recordSuffix))
@@ -83,9 +81,8 @@ func Snapshots(dir string) ([]fitness.SnapshotFacts, error) {
 	return out, nil
 }
 
-// Held names the snapshots in a directory that were saved for one of the
-// operations, as snapshots.Routine.Held has to: they must not be pruned while
-// these are open.
+// Held returns the paths of the snapshots that were saved for the open operations, for snapshots.Routine.Held.
+// They must not be pruned.
 func Held(dir string, open ...string) ([]string, error) {
 	all, err := Snapshots(dir)
 	if err != nil {
@@ -100,9 +97,9 @@ func Held(dir string, open ...string) ([]string, error) {
 	return held, nil
 }
 
-// records are the names of the records in a directory, the newest first: names
-// begin with the time.
-func records(dir string) ([]string, error) {
+// listSnapshotRecords returns the file names of the snapshots' records, the newest first. It sorts by name,
+// which begins with the time.
+func listSnapshotRecords(dir string) ([]string, error) {
 	entries, err := os.ReadDir(dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil

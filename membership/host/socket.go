@@ -19,12 +19,12 @@ import (
 const (
 	// maxMessage bounds a message over the socket, in bytes.
 	maxMessage = 16 << 10
-	// unitTime bounds one call over the socket: stopping is the longest.
-	unitTime = 2 * time.Minute
+	// unitTimeout limits one call to a unit. A stop takes the longest.
+	unitTimeout = 2 * time.Minute
 )
 
-// Socket is the Unit behind a unix socket at this path. Who may open the socket
-// may start and stop that one member; keep it in a directory of mode 0700.
+// Socket is a Unit that is controlled through the Unix socket at this path. Whoever can open the socket can
+// start and stop the member, so keep it in a directory of mode 0700.
 type Socket string
 
 // One request and one reply, each a line of JSON, per connection.
@@ -41,24 +41,28 @@ type (
 	}
 )
 
-// Start is Unit's.
-func (s Socket) Start(ctx context.Context) error { _, err := s.ask(ctx, "start"); return err }
+// Start asks the unit behind the socket to start the member.
+func (s Socket) Start(ctx context.Context) error { _, err := s.sendRequest(ctx, "start"); return err }
 
-// Stop is Unit's.
-func (s Socket) Stop(ctx context.Context) error { _, err := s.ask(ctx, "stop"); return err }
+// Stop asks the unit behind the socket to stop the member.
+func (s Socket) Stop(ctx context.Context) error { _, err := s.sendRequest(ctx, "stop"); return err }
 
-// StartAgain is a Restarter's, where the Unit behind it is one.
-func (s Socket) StartAgain(ctx context.Context) error { _, err := s.ask(ctx, "restart"); return err }
+// StartAgain asks the unit behind the socket to restart the member. That unit must be a Restarter.
+func (s Socket) StartAgain(ctx context.Context) error {
+	_, err := s.sendRequest(ctx, "restart")
+	return err
+}
 
-// State is Unit's.
+// State asks the unit behind the socket whether the member runs, and how often it has started.
 func (s Socket) State(ctx context.Context) (UnitState, error) {
-	r, err := s.ask(ctx, "state")
+	r, err := s.sendRequest(ctx, "state")
 	return UnitState{Running: r.Running, Starts: r.Starts}, err
 }
 
-func (s Socket) ask(ctx context.Context, do string) (r reply, err error) {
+// sendRequest sends one request over a new connection, and returns the reply or the unit's error.
+func (s Socket) sendRequest(ctx context.Context, do string) (r reply, err error) {
 	fail := func(err error) (reply, error) { return r, fmt.Errorf("host: %s over %s: %w", do, string(s), err) }
-	ctx, cancel := context.WithTimeout(ctx, unitTime)
+	ctx, cancel := context.WithTimeout(ctx, unitTimeout)
 	defer cancel()
 	conn, err := (&net.Dialer{}).DialContext(ctx, "unix", string(s))
 	if err != nil {
@@ -70,7 +74,7 @@ func (s Socket) ask(ctx context.Context, do string) (r reply, err error) {
 	if err := json.NewEncoder(conn).Encode(request{do}); err != nil {
 		return fail(err)
 	}
-	if err := message(conn, &r); err != nil {
+	if err := readMessage(conn, &r); err != nil {
 		if ctx.Err() != nil {
 			err = context.Cause(ctx)
 		}
@@ -85,8 +89,8 @@ func (s Socket) ask(ctx context.Context, do string) (r reply, err error) {
 	return r, nil
 }
 
-// message reads one line of JSON.
-func message(r io.Reader, v any) error {
+// readMessage reads one line of JSON.
+func readMessage(r io.Reader, v any) error {
 	line, err := bufio.NewReader(io.LimitReader(r, maxMessage)).ReadBytes('\n')
 	if err != nil {
 		return err
@@ -94,7 +98,7 @@ func message(r io.Reader, v any) error {
 	return strict.JSON(line, maxMessage, v)
 }
 
-// ServeUnit answers for a Unit on a listener until the context ends.
+// ServeUnit lets clients of type Socket control a Unit through a listener, until the context ends.
 func ServeUnit(ctx context.Context, l net.Listener, u Unit) error {
 	limited := netutil.LimitListener(l, 8)
 	stop := context.AfterFunc(ctx, func() { limited.Close() })
@@ -113,18 +117,19 @@ func ServeUnit(ctx context.Context, l net.Listener, u Unit) error {
 			defer conn.Close()
 			stop := context.AfterFunc(ctx, func() { conn.Close() })
 			defer stop()
-			answer(ctx, conn, u)
+			serveRequest(ctx, conn, u)
 		})
 	}
 }
 
-// answer serves one request. A client that does not wait for the reply misses it.
-func answer(ctx context.Context, conn net.Conn, u Unit) {
-	ctx, cancel := context.WithTimeout(ctx, unitTime)
+// serveRequest reads one request, applies it to the unit, and replies with the unit's state. A client that does
+// not wait misses the reply.
+func serveRequest(ctx context.Context, conn net.Conn, u Unit) {
+	ctx, cancel := context.WithTimeout(ctx, unitTimeout)
 	defer cancel()
 	_ = conn.SetReadDeadline(time.Now().Add(10 * time.Second))
 	var q request
-	if err := message(conn, &q); err != nil {
+	if err := readMessage(conn, &q); err != nil {
 		return
 	}
 	var r reply

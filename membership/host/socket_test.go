@@ -43,7 +43,7 @@ func TestSocketIsTheUnit(t *testing.T) {
 		t.Errorf("%+v %v; one that runs is not started again", got, err)
 	}
 	s := m.server()
-	s.o.Unit = u
+	s.options.Unit = u
 	give(t, s, order(membership.Fence, 1, "op", "aa"))
 	if err := u.Start(t.Context()); !errors.Is(err, ErrFenced) || !strings.Contains(err.Error(), "by operation op, term 1") {
 		t.Errorf("%v: a fenced unit refuses, also while it runs", err)
@@ -59,7 +59,7 @@ func TestSocketIsTheUnit(t *testing.T) {
 	if _, err := u.State(t.Context()); err == nil || errors.Is(err, ErrFenced) || !strings.Contains(err.Error(), "the bus is gone") {
 		t.Errorf("%v", err)
 	}
-	if _, err := u.ask(t.Context(), "rm -rf"); err == nil || !strings.Contains(err.Error(), "it can start, stop") {
+	if _, err := u.sendRequest(t.Context(), "rm -rf"); err == nil || !strings.Contains(err.Error(), "it can start, stop") {
 		t.Errorf("%v", err)
 	}
 }

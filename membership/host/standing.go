@@ -38,26 +38,27 @@ type Aside struct {
 	Cluster string `json:"cluster,omitempty"`
 }
 
-// maxAside bounds how many of them are told.
+// maxAside limits how many old datastores a Standing lists.
 const maxAside = 32
 
-// Clean reports whether a host has nothing of any cluster but history.
+// Clean reports whether a host has no trace of a cluster. Datastores that were moved aside and the fence of a
+// new standby do not count.
 func (s Standing) Clean() bool {
 	return !s.Datastore && !s.Running && (s.Fence == "" || s.Prepared) && s.Role == "" && s.Join == "" && s.Record == nil
 }
 
-// StandingOf reads a host's files and changes nothing. identity tells of which
-// cluster and member the datastore in a data directory is.
+// StandingOf reads what a host has of any cluster: fence, role, records and datastores. It changes nothing.
+// identity returns the cluster and the member of a datastore.
 func StandingOf(data, datastore string, identity func(dataDir string) (cluster, member string)) (Standing, error) {
 	var (
 		s Standing
-		r role
-		d = files{path: data}
+		r roleRecord
+		d = fileStore{path: data}
 	)
 	if f, ok := errors.AsType[*FencedError](Fenced(data)); ok {
 		s.Fence, s.Prepared = f.Why, f.Prepared
 	}
-	there, err := d.read(roleFile, &r)
+	there, err := d.readJSON(roleFile, &r)
 	if err != nil {
 		return s, err
 	}
@@ -80,23 +81,23 @@ func StandingOf(data, datastore string, identity func(dataDir string) (cluster, 
 	if s.Datastore {
 		s.Cluster, s.Member = identity(datastore)
 	}
-	switch err := idle(datastore); {
+	switch err := checkDatastoreUnused(datastore); {
 	case err == nil:
 	case errors.Is(err, errInUse):
 		s.Running = true
 	default:
 		return s, err
 	}
-	s.Aside = asides(datastore, identity)
+	s.Aside = listMovedDatastores(datastore, identity)
 	return s, nil
 }
 
-// asides finds what moveAside, or a person in the same way, left: beside the
-// datastore's directory, and within it where that is a mount point.
-func asides(datastore string, identity func(string) (string, string)) []Aside {
+// listMovedDatastores finds the datastores that Suffrage or the owner has moved aside. They are next to the
+// datastore's directory, or within it if that is a mount point.
+func listMovedDatastores(datastore string, identity func(string) (string, string)) []Aside {
 	var out []Aside
 	add := func(dir, prefix string) {
-		entries, _ := os.ReadDir(dir) // history: what cannot be read is not told
+		entries, _ := os.ReadDir(dir) // old datastores block nothing, so an error may hide them
 		for _, e := range entries {
 			if e.IsDir() && strings.HasPrefix(e.Name(), prefix) && len(out) < maxAside {
 				path := filepath.Join(dir, e.Name())

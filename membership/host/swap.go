@@ -22,10 +22,11 @@ type storedSwap struct {
 	At        time.Time `json:"at"`
 }
 
-// CheckStoredSwap is for the start of a server that has no datastore, or that of a removed member. Such a server
-// would join again, or found a cluster. So it returns an error if the host has stored a swap, or may have.
+// CheckStoredSwap returns an error if the host has stored a swap that takes its vote, or may have. Call it
+// before a server starts without a datastore, or with that of a removed member. Such a server would join again,
+// or found a cluster.
 func CheckStoredSwap(data string) error {
-	path := files{path: data}.file(swapFile)
+	path := fileStore{path: data}.pathOf(swapFile)
 	if _, err := os.Lstat(path); errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
@@ -33,16 +34,17 @@ func CheckStoredSwap(data string) error {
 		"  → suffrage-agent makes it a standby once the swap has ended: suffrage operations", path)
 }
 
-// storeSwap stores the swap, if every start of the server will check it.
+// storeSwap records on disk that a swap takes this host's vote. It refuses unless every start of the server will
+// check that record.
 func (s *Server) storeSwap(ctx context.Context, o Order) error {
-	if o.Member == "" || !s.checksStarts(ctx, 0) {
-		return refusal(membership.FenceNotProven, "a start of the server on %s does not check for a swap: run there: sudo suffrage standby prepare", s.o.Host)
+	if o.Member == "" || !s.isStartGuarded(ctx, 0) {
+		return newRefusal(membership.FenceNotProven, "a start of the server on %s does not check for a swap: run there: sudo suffrage standby prepare", s.options.Host)
 	}
-	return s.files.write(swapFile, storedSwap{o.Operation, o.Member, time.Now().UTC()})
+	return s.files.writeJSON(swapFile, storedSwap{o.Operation, o.Member, time.Now().UTC()})
 }
 
-// startCheck is the newest answer of Options.ChecksStarts.
-type startCheck struct {
+// startCheckCache is the newest answer of Options.ChecksStarts.
+type startCheckCache struct {
 	mu     sync.Mutex
 	at     time.Time
 	checks bool
@@ -51,13 +53,14 @@ type startCheck struct {
 // startCheckAge is how old that answer may be in a report. It changes only with the unit's files.
 const startCheckAge = time.Minute
 
-// checksStarts reports whether a stored swap would keep the server from joining again.
-func (s *Server) checksStarts(ctx context.Context, maxAge time.Duration) bool {
+// isStartGuarded reports whether a stored swap would keep the server from joining again. It reuses an answer
+// that is younger than maxAge.
+func (s *Server) isStartGuarded(ctx context.Context, maxAge time.Duration) bool {
 	c := &s.startCheck
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if s.o.ChecksStarts != nil && time.Since(c.at) >= maxAge {
-		c.checks, c.at = s.o.ChecksStarts(ctx), time.Now()
+	if s.options.ChecksStarts != nil && time.Since(c.at) >= maxAge {
+		c.checks, c.at = s.options.ChecksStarts(ctx), time.Now()
 	}
 	return c.checks
 }
@@ -66,14 +69,14 @@ func (s *Server) checksStarts(ctx context.Context, maxAge time.Duration) bool {
 // itself. If the member stays, the host forgets the swap. Without a stored swap it only looks for the file.
 func (s *Server) FinishSwap(ctx context.Context) (retired bool, err error) {
 	var swap storedSwap
-	if stored, err := s.files.read(swapFile, &swap); err != nil || !stored || s.o.Fleet == nil {
+	if stored, err := s.files.readJSON(swapFile, &swap); err != nil || !stored || s.options.Fleet == nil {
 		return false, err
 	}
-	if ended, err := s.hasEnded(ctx, swap.Operation); err != nil || !ended {
+	if ended, err := s.hasOperationEnded(ctx, swap.Operation); err != nil || !ended {
 		return false, err
 	}
 	// Only a list from after the end shows whether the member stays.
-	members, err := s.o.Fleet.Members(ctx)
+	members, err := s.options.Fleet.Members(ctx)
 	if err != nil {
 		return false, err
 	}
@@ -82,44 +85,45 @@ func (s *Server) FinishSwap(ctx context.Context) (retired bool, err error) {
 	}
 	defer s.mu.Unlock()
 	var now storedSwap
-	if _, err := s.files.read(swapFile, &now); err != nil || now.Operation != swap.Operation {
+	if _, err := s.files.readJSON(swapFile, &now); err != nil || now.Operation != swap.Operation {
 		return false, err
 	}
-	isSame, err := s.isStill(swap.Member)
+	isSame, err := s.isStillMember(swap.Member)
 	if err != nil {
 		return false, err
 	}
 	if _, listed := members[swap.Member]; listed || !isSame {
-		return false, s.files.remove(swapFile)
+		return false, s.files.removeFile(swapFile)
 	}
 	o := Order{Verb: membership.Retire, Operation: swap.Operation, Member: swap.Member}
-	if s.o.K3s != nil { // K3s's agent needs a server
-		if o.Peers, err = s.listedPeers(Order{Peers: members}); err != nil {
+	if s.options.K3s != nil { // K3s's agent needs a server
+		if o.Peers, err = s.filterListedPeers(Order{Peers: members}); err != nil {
 			return false, err
 		}
 	}
-	err = s.retire(ctx, o)
+	err = s.retireMember(ctx, o)
 	return err == nil, err
 }
 
-// hasEnded reports whether the journal is without this operation. A Lease without a record says nothing: another
+// hasOperationEnded reports whether the journal is without this operation. A Lease without a record says nothing: another
 // program may have replaced it, and the controller then restores the journal.
-func (s *Server) hasEnded(ctx context.Context, operation string) (bool, error) {
-	record, err := s.o.Fleet.Lease(ctx)
+func (s *Server) hasOperationEnded(ctx context.Context, operation string) (bool, error) {
+	record, err := s.options.Fleet.Lease(ctx)
 	if err != nil || record.Term == 0 {
 		return false, err
 	}
-	op, err := openOperation(record)
+	op, err := decodeOpenOperation(record)
 	return err == nil && (op == nil || op.ID != operation), err
 }
 
-// isStill reports whether the host's server is still that member. After a restore it may be another one. Without
-// a datastore K3s's server is what is left of it; a member of Suffrage has then retired itself, or joins anew.
-func (s *Server) isStill(member string) (bool, error) {
-	has, err := hasDatastore(s.o.Datastore)
-	if err != nil || !has || s.o.Member == nil {
-		return !has && s.o.K3s != nil, err
+// isStillMember reports whether the host's server is still that member. After a restore it may be another one.
+// K3s's server without a datastore counts as that member, because it has yet to be retired. Suffrage's etcd
+// without one has retired itself, or is joining anew.
+func (s *Server) isStillMember(member string) (bool, error) {
+	has, err := hasDatastore(s.options.Datastore)
+	if err != nil || !has || s.options.Member == nil {
+		return !has && s.options.K3s != nil, err
 	}
-	id, err := s.o.Member(s.o.Datastore)
+	id, err := s.options.Member(s.options.Datastore)
 	return id == member, err
 }

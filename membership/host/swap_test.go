@@ -15,7 +15,7 @@ func withStoredSwap(t *testing.T) (*machine, *Server, *testFleet) {
 	t.Helper()
 	m, f := newK3sVoter(t), heldByH1(h4Leaves)
 	s := m.serverIn(f)
-	s.o.ChecksStarts = func(context.Context) bool { return true }
+	s.options.ChecksStarts = func(context.Context) bool { return true }
 	if r := send(t, s, "h1", order(membership.StoreSwap, 5, "op", "aa")); r.Outcome != Done {
 		t.Fatalf("%+v", r)
 	}
@@ -28,7 +28,7 @@ func withStoredSwap(t *testing.T) (*machine, *Server, *testFleet) {
 func TestSwapIsStoredOnlyIfStartsCheckIt(t *testing.T) {
 	m := newK3sVoter(t)
 	s := m.serverIn(heldByH1(h4Leaves))
-	s.o.ChecksStarts = func(context.Context) bool { return false }
+	s.options.ChecksStarts = func(context.Context) bool { return false }
 	r := send(t, s, "h1", order(membership.StoreSwap, 5, "op", "aa"))
 	if facts := factsOf(t, s); r.Outcome != Refused || facts.CanStoreSwap || CheckStoredSwap(m.data) != nil {
 		t.Errorf("%+v; %+v", r, facts)
@@ -51,7 +51,7 @@ func TestFinishSwap(t *testing.T) {
 		{"etcd lists no members", func(_ *machine, _ *Server, f *testFleet) { removed(f); f.noQuorum = errNoAnswer }, true, false},
 		{"a restore has made it another member", func(_ *machine, s *Server, f *testFleet) {
 			removed(f)
-			s.o.Member = func(string) (string, error) { return "11", nil }
+			s.options.Member = func(string) (string, error) { return "11", nil }
 		}, false, false},
 	} {
 		m, s, f := withStoredSwap(t)
@@ -61,7 +61,7 @@ func TestFinishSwap(t *testing.T) {
 		if retired != tt.retired || stored != tt.stored || facts.AtRest() != tt.retired || facts.Running == tt.retired {
 			t.Errorf("%s: retired %t (%v), stored %t: %+v", tt.why, retired, err, stored, facts)
 		}
-		joins, _ := os.ReadFile(filepath.Join(s.o.K3s.Config, k3sFile))
+		joins, _ := os.ReadFile(filepath.Join(s.options.K3s.Config, joinDropIn))
 		if tt.retired && (!m.agent.running || !strings.Contains(string(joins), "server: https://127.0.0.1:6443")) {
 			t.Errorf("%s: K3s's agent runs: %t, with %s", tt.why, m.agent.running, joins)
 		}

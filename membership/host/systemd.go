@@ -10,7 +10,7 @@ import (
 	"strings"
 )
 
-// SystemdUnit is the form of a unit's name that a Systemd can have.
+// SystemdUnit matches the names that are valid in Systemd.Name.
 var SystemdUnit = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9:_.@-]{0,240}\.service$`)
 
 // systemBus is where every system bus listens (D-Bus specification, "Well-known
@@ -27,16 +27,14 @@ const systemBus = "unix:path=/run/dbus/system_bus_socket"
 //	[Service]
 //	ExecCondition=test ! -e DATA/fence.json
 //
-// An assertion says that a start was refused, where systemd calls one that a
-// condition prevented a success (systemd.unit(5)). But since systemd 254 Restart=
-// looks at no assertion: a unit that waits for its restart counts as activating
-// (unit_start in src/core/unit.c). The second line is asked at every start, and
-// where it says no Restart= gives up.
+// The assertion makes a refused start an error. systemd reports a failed condition as a success
+// (systemd.unit(5)). But since systemd 254, Restart= ignores assertions, because a unit that waits for its
+// restart counts as activating (unit_start in src/core/unit.c). ExecCondition= runs at every start, and
+// ends the restarts if it fails.
 //
-// What counts is the unit as systemd has loaded it, never a file. A weakness:
-// systemd looks at both when a unit starts and not while it runs, so behind a
-// running member there is no start to try. Then the lines that it has loaded are
-// the proof, and retiring tries a start once the member has ended.
+// Only the unit as systemd has loaded it counts, never a file. systemd checks both lines only at a start,
+// so the fence of a running member cannot be tried. The loaded lines are the proof then, and Retire tries
+// a start once the member has stopped.
 type Systemd struct {
 	// Name is the unit: suffrage-member.service.
 	Name string
@@ -44,70 +42,71 @@ type Systemd struct {
 	Data string
 	// Bus is the address of another system bus than this machine's.
 	Bus string
-	// K3s: the unit is k3s.service. Its start ends long after its process is there,
-	// which is what Start waits for.
+	// K3s says that the unit is K3s's server. Start then waits only for its process, because K3s is ready much
+	// later.
 	K3s bool
-	// DataDir and Config are what the settings say of K3s: its data directory, and
-	// that of its drop-ins. Its command line must not say otherwise; empty, it may.
+	// DataDir and Config are k3s.data_dir and k3s.config_dir. If they are set, K3s's command line must not name
+	// others.
 	DataDir, Config string
-	// Behind: the unit is k3s-agent.service, which starts only while the fence is
-	// up, where the server does not.
+	// Behind says that the unit is K3s's agent, which starts only while the host is fenced.
 	Behind bool
 }
 
 // Check says why the unit could not be run: there is no systemd, no such unit, no
 // permission, or it ignores the fence. It changes nothing.
 func (u Systemd) Check(ctx context.Context) error {
-	return u.with(ctx, "look at", func(c *connection) error {
-		p, err := u.properties(ctx, c)
+	return u.withConnection(ctx, "look at", func(c *connection) error {
+		p, err := u.readProperties(ctx, c)
 		if err != nil {
 			return err
 		}
-		if err := u.honours(p); err != nil {
+		if err := u.checkObeysFence(p); err != nil {
 			return err
 		}
 		// A flag in a variable refuses only starts. An upgrade of Suffrage must not cost such a host its agent.
-		if err := u.takes(p); err != nil && slices.ContainsFunc(p.starts, func(s execStart) bool { return u.Takes(s.Args) != nil }) {
+		hasWrittenFault := slices.ContainsFunc(p.starts, func(s execCommand) bool { return u.Takes(s.Args) != nil })
+		if err := u.checkCommandLines(p); err != nil && hasWrittenFault {
 			return err
 		}
 		// A reference ends with the connection and asks for the right to act on
 		// the unit.
-		return c.object().CallWithContext(ctx, "org.freedesktop.systemd1.Unit.Ref", 0).Err
+		return c.unitObject().CallWithContext(ctx, "org.freedesktop.systemd1.Unit.Ref", 0).Err
 	})
 }
 
-// Start is Unit's.
+// Start starts the unit, unless it runs already. It refuses a unit that ignores the fence. On a fenced host it
+// still tries to start the server, and returns ErrFenced when systemd refuses that.
 func (u Systemd) Start(ctx context.Context) error {
-	return u.with(ctx, "start", func(c *connection) error {
-		p, err := u.properties(ctx, c)
+	return u.withConnection(ctx, "start", func(c *connection) error {
+		p, err := u.readProperties(ctx, c)
 		if err != nil {
 			return err
 		}
-		// Without it the member could not be fenced later either.
-		if err := u.honours(p); err != nil {
+		// A member whose unit ignores the fence could not be fenced later.
+		if err := u.checkObeysFence(p); err != nil {
 			return err
 		}
 		fenced := Fenced(u.Data)
 		if u.Behind {
 			fenced = nil
 		}
-		if p.running() {
-			return fenced // nothing is to be started, or to be tried
+		if p.isRunning() {
+			return fenced // a running unit has no start to try
 		}
-		if fenced == nil { // else it is tried, and the command line is no reason why not
-			if err := u.takes(p); err != nil {
+		if fenced == nil { // a faulty command line must not prevent the proof of a fence
+			if err := u.checkCommandLines(p); err != nil {
 				return err
 			}
 		} else if p.active == "activating" { // a start would wait for its restart, which no assertion refuses
-			if err := u.stop(ctx, c); err != nil {
+			if err := u.runStopJob(ctx, c); err != nil {
 				return err
 			}
 		}
 		enough := func() bool { return false }
 		if u.K3s || u.Behind {
-			enough = func() bool { p, err := c.properties(ctx); return err == nil && p.pid != 0 }
+			enough = func() bool { p, err := c.readProperties(ctx); return err == nil && p.pid != 0 }
 		}
-		switch result, err := c.job(ctx, c.StartUnitContext, enough); {
+		switch result, err := c.runJob(ctx, c.StartUnitContext, enough); {
 		case err != nil:
 			return err
 		case result == "done":
@@ -120,41 +119,43 @@ func (u Systemd) Start(ctx context.Context) error {
 	})
 }
 
-// Stop is Unit's.
+// Stop stops the unit and waits for its end. It fails if the unit does not exist.
 func (u Systemd) Stop(ctx context.Context) error {
-	return u.with(ctx, "stop", func(c *connection) error {
+	return u.withConnection(ctx, "stop", func(c *connection) error {
 		// A unit that does not exist has not ended: nobody knows what runs.
-		if _, err := c.properties(ctx); err != nil {
+		if _, err := c.readProperties(ctx); err != nil {
 			return err
 		}
-		return u.stop(ctx, c)
+		return u.runStopJob(ctx, c)
 	})
 }
 
-func (u Systemd) stop(ctx context.Context, c *connection) error {
-	result, err := c.job(ctx, c.StopUnitContext, nil)
+// runStopJob tells systemd to stop the unit, and waits for the result.
+func (u Systemd) runStopJob(ctx context.Context, c *connection) error {
+	result, err := c.runJob(ctx, c.StopUnitContext, nil)
 	if err == nil && result != "done" {
 		err = fmt.Errorf("it ended with %q: see journalctl -u %s", result, u.Name)
 	}
 	return err
 }
 
-// StartAgain is a Restarter's, for K3s's unit.
+// StartAgain restarts the unit in one job of systemd, and waits for the new process. It stops nothing if the
+// host is fenced or the unit is unsafe.
 func (u Systemd) StartAgain(ctx context.Context) error {
-	return u.with(ctx, "restart", func(c *connection) error {
-		was, err := u.properties(ctx, c)
+	return u.withConnection(ctx, "restart", func(c *connection) error {
+		was, err := u.readProperties(ctx, c)
 		if err != nil {
 			return err
 		}
 		// A start that the fence refuses would leave it stopped.
-		if err := errors.Join(u.safe(was), Fenced(u.Data)); err != nil {
+		if err := errors.Join(u.checkSafeToStart(was), Fenced(u.Data)); err != nil {
 			return err
 		}
 		enough := func() bool {
-			p, err := c.properties(ctx)
+			p, err := c.readProperties(ctx)
 			return err == nil && p.pid != 0 && p.invocation != was.invocation
 		}
-		result, err := c.job(ctx, c.RestartUnitContext, enough)
+		result, err := c.runJob(ctx, c.RestartUnitContext, enough)
 		if err == nil && result != "done" {
 			err = fmt.Errorf("it ended with %q: see journalctl -u %s", result, u.Name)
 		}
@@ -162,26 +163,27 @@ func (u Systemd) StartAgain(ctx context.Context) error {
 	})
 }
 
-// State is Unit's. Starts stays 0: systemd does not count those that were asked for.
+// State asks systemd whether the unit runs. Starts stays 0, because systemd does not count requested starts.
 func (u Systemd) State(ctx context.Context) (s UnitState, err error) {
-	err = u.with(ctx, "state of", func(c *connection) error {
-		p, err := u.properties(ctx, c)
-		s = UnitState{Running: p.running(), Invocation: p.invocation, EtcdOnly: u.hasSwitch(p, disableAPI), NoKubelet: u.hasSwitch(p, disableAgent)}
+	err = u.withConnection(ctx, "state of", func(c *connection) error {
+		p, err := u.readProperties(ctx, c)
+		s = UnitState{Running: p.isRunning(), Invocation: p.invocation, EtcdOnly: u.hasSwitch(p, disableAPI), NoKubelet: u.hasSwitch(p, disableAgent)}
 		return err
 	})
 	return s, err
 }
 
-// properties reads the variables only for K3s, whose command line matters.
-func (u Systemd) properties(ctx context.Context, c *connection) (properties, error) {
+// readProperties reads the unit's properties from systemd. For K3s it adds the variables, because they may be
+// part of the command line.
+func (u Systemd) readProperties(ctx context.Context, c *connection) (properties, error) {
 	if u.K3s {
-		return c.withVariables(ctx)
+		return c.readPropertiesAndVariables(ctx)
 	}
-	return c.properties(ctx)
+	return c.readProperties(ctx)
 }
 
-// command expands one ExecStart= of the unit.
-func (u Systemd) command(p properties, s execStart) ([]string, error) {
+// expandCommand returns one ExecStart= of the unit with its variables replaced.
+func (u Systemd) expandCommand(p properties, s execCommand) ([]string, error) {
 	p.variables.Program = s.Args
 	return K3sUnit{Name: u.Name, UnitFile: p.variables}.Command()
 }
@@ -189,8 +191,8 @@ func (u Systemd) command(p properties, s execStart) ([]string, error) {
 // hasSwitch reports whether the command line turns on a switch of K3s. If its variables cannot be
 // read, only the written flags count: the state of a voter must stay known.
 func (u Systemd) hasSwitch(p properties, flag string) bool {
-	return u.K3s && slices.ContainsFunc(p.starts, func(e execStart) bool {
-		args, err := u.command(p, e)
+	return u.K3s && slices.ContainsFunc(p.starts, func(e execCommand) bool {
+		args, err := u.expandCommand(p, e)
 		if err != nil {
 			args = e.Args
 		}
@@ -201,21 +203,23 @@ func (u Systemd) hasSwitch(p properties, flag string) bool {
 	})
 }
 
-// safe gives nil for a unit that starts where it may and not where it must not.
-func (u Systemd) safe(p properties) error {
-	if err := u.honours(p); err != nil {
+// checkSafeToStart returns an error if the unit ignores the fence, or its command line overrides Suffrage's
+// settings.
+func (u Systemd) checkSafeToStart(p properties) error {
+	if err := u.checkObeysFence(p); err != nil {
 		return err
 	}
-	return u.takes(p)
+	return u.checkCommandLines(p)
 }
 
-// takes gives nil for a unit whose command line leaves the settings to files.
-func (u Systemd) takes(p properties) error {
+// checkCommandLines returns an error if an ExecStart= of K3s's server has a flag that would defeat Suffrage's
+// drop-ins.
+func (u Systemd) checkCommandLines(p properties) error {
 	if !u.K3s {
 		return nil
 	}
 	for _, s := range p.starts {
-		args, err := u.command(p, s)
+		args, err := u.expandCommand(p, s)
 		if err == nil {
 			err = u.Takes(args)
 		}
@@ -226,32 +230,35 @@ func (u Systemd) takes(p properties) error {
 	return nil
 }
 
-// honours gives nil for a unit that refuses a start while the fence is up.
-func (u Systemd) honours(p properties) error {
+// checkObeysFence returns an error unless systemd has loaded both lines that tie the unit to the fence. A masked
+// unit fails too, and so does one whose files have changed.
+func (u Systemd) checkObeysFence(p properties) error {
 	fence := filepath.Join(u.Data, fenceFile)
-	not, why, as := "!", "it ignores the fence", "deploy/systemd/suffrage-member.service"
+	not, why, example := "!", "it ignores the fence", "deploy/systemd/suffrage-member.service"
 	if u.Behind {
 		not, why = "", "it could start beside the server"
 	}
 	if u.Behind || u.K3s {
-		as = "deploy/systemd/k3s"
+		example = "deploy/systemd/k3s"
 	}
 	switch {
 	case p.loaded == "masked":
 		return fmt.Errorf("it is masked, so nothing can start it: systemctl unmask %s", u.Name)
 	case p.stale:
 		return fmt.Errorf("its files have changed since systemd loaded them: systemctl daemon-reload")
-	case !p.asserts(fence, u.Behind):
-		return fmt.Errorf("%s: it needs the line AssertPathExists=%s%s in its section [Unit], as in %s, and then: systemctl daemon-reload", why, not, fence, as)
-	case !p.tests(fence, u.Behind):
-		return fmt.Errorf("%s when Restart= starts it: it needs the line ExecCondition=%s in its section [Service], as in %s, and then: systemctl daemon-reload", why, strings.Join(test(fence, u.Behind), " "), as)
+	case !p.hasPathAssertion(fence, u.Behind):
+		return fmt.Errorf("%s: it needs the line AssertPathExists=%s%s in its section [Unit], as in %s, and then: systemctl daemon-reload",
+			why, not, fence, example)
+	case !p.hasPathCondition(fence, u.Behind):
+		return fmt.Errorf("%s when Restart= starts it: it needs the line ExecCondition=%s in its section [Service], as in %s, and then: systemctl daemon-reload",
+			why, strings.Join(pathTestCommand(fence, u.Behind), " "), example)
 	}
 	return nil
 }
 
-// with connects, and says of an error which unit it is about and what would help.
-func (u Systemd) with(ctx context.Context, do string, f func(*connection) error) error {
-	ctx, cancel := context.WithTimeout(ctx, unitTime)
+// withConnection calls f with a new connection to systemd. It adds the unit's name and advice to an error.
+func (u Systemd) withConnection(ctx context.Context, do string, f func(*connection) error) error {
+	ctx, cancel := context.WithTimeout(ctx, unitTimeout)
 	defer cancel()
 	c, err := u.connect(ctx)
 	if err == nil {
@@ -264,5 +271,5 @@ func (u Systemd) with(ctx context.Context, do string, f func(*connection) error)
 	if ctx.Err() != nil {
 		err = errors.Join(context.Cause(ctx), err)
 	}
-	return fmt.Errorf("host: %s %s: %w%s", do, u.Name, err, help(err))
+	return fmt.Errorf("host: %s %s: %w%s", do, u.Name, err, adviseOnBusError(err))
 }

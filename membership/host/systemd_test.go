@@ -48,7 +48,7 @@ func TestAssertionsThatFence(t *testing.T) {
 		{"one of several", assertion{Kind: "AssertPathExists", Negate: true, Trigger: true, Param: path}, false},
 		{"a file that is empty would pass", assertion{Kind: "AssertFileNotEmpty", Negate: true, Param: path}, false},
 	} {
-		if got := (properties{assertions: []assertion{tt.a}}).asserts(path, false); got != tt.want {
+		if got := (properties{assertions: []assertion{tt.a}}).hasPathAssertion(path, false); got != tt.want {
 			t.Errorf("%s: got %v", tt.why, got)
 		}
 	}
@@ -72,8 +72,8 @@ func TestConditionsThatFence(t *testing.T) {
 		{"a file that is empty would pass", false, "test ! -s " + path, false},
 		{"no command", false, "", false},
 	} {
-		p := properties{conditions: []execStart{{Args: strings.Fields(tt.line), IgnoreFailure: tt.ignore}}}
-		if got := p.tests(path, false); got != tt.want {
+		p := properties{conditions: []execCommand{{Args: strings.Fields(tt.line), IgnoreFailure: tt.ignore}}}
+		if got := p.hasPathCondition(path, false); got != tt.want {
 			t.Errorf("%s: got %v", tt.why, got)
 		}
 	}
@@ -110,7 +110,7 @@ func TestHelpNamesWhatLiftsIt(t *testing.T) {
 		"org.freedesktop.DBus.Error.ServiceUnknown":                   "systemd is not on this bus",
 		"org.freedesktop.DBus.Error.NoReply":                          "",
 	} {
-		if got := help(godbus.Error{Name: name}); !strings.Contains(got, want) || want == "" && got != "" {
+		if got := adviseOnBusError(godbus.Error{Name: name}); !strings.Contains(got, want) || want == "" && got != "" {
 			t.Errorf("%s: %q, want %q", name, got, want)
 		}
 	}

@@ -4,32 +4,32 @@ import "fmt"
 
 const termFile = "term.json"
 
-// term is the highest one seen.
-type term struct {
+// termRecord is the content of termFile: the highest term that this host has seen.
+type termRecord struct {
 	Term uint64 `json:"term"`
 }
 
-// LowerTermError is an order of a holder that has lost the Lease; or of any, where
-// the cluster was made anew and its Terms, which follow etcd's revision, began low
-// again. The two cannot be told apart here, so the owner has to.
+// LowerTermError refuses an order from a controller that has lost the Lease. It also occurs after the cluster
+// was created anew, because terms follow etcd's revision and begin low again. Only the owner can tell the two
+// cases apart.
 type LowerTermError struct{ Seen, Got uint64 }
 
 func (e *LowerTermError) Error() string {
 	return fmt.Sprintf("the order has term %d, but this host has seen term %d, so another controller holds the lease now; if the cluster was created anew, stop the controllers of the old one, then remove term.json under data on this host", e.Got, e.Seen)
 }
 
-// accept refuses a lower Term, and has a higher one on the disk before anything
-// is done under it. It stores only a Term that the Lease has confirmed.
-func (s *Server) accept(got uint64, confirmed bool) error {
-	var t term
-	if _, err := s.files.read(termFile, &t); err != nil {
+// acceptTerm refuses a term below the highest one seen. It stores a higher one before the order has any effect,
+// but only if the Lease has confirmed it.
+func (s *Server) acceptTerm(got uint64, confirmed bool) error {
+	var t termRecord
+	if _, err := s.files.readJSON(termFile, &t); err != nil {
 		return err
 	}
 	switch {
 	case got < t.Term:
-		return &coded{Refused, StaleTerm, &LowerTermError{Seen: t.Term, Got: got}}
+		return &codedError{Refused, StaleTerm, &LowerTermError{Seen: t.Term, Got: got}}
 	case got == t.Term, !confirmed:
 		return nil
 	}
-	return s.files.write(termFile, term{got})
+	return s.files.writeJSON(termFile, termRecord{got})
 }

@@ -5,18 +5,17 @@ import (
 	"errors"
 )
 
-// ErrFenced is what a start gives while the fence is up.
+// ErrFenced is the error of a start while the host is fenced.
 var ErrFenced = errors.New("host: this host's etcd server is fenced")
 
 // Unit starts and stops this host's member and nothing else.
 type Unit interface {
-	// Start starts the member; one that runs goes on, and that is no error.
-	// While the fence is up it gives ErrFenced, whether the member runs or not.
+	// Start starts the member, unless it runs already. While the host is fenced it returns ErrFenced, whether the
+	// member runs or not.
 	Start(ctx context.Context) error
-	// Stop ends the member and returns when it has ended; it is not started
-	// again by itself. One that does not run is no error.
+	// Stop stops the member, if it runs, and waits for its end. The member does not restart by itself.
 	Stop(ctx context.Context) error
-	// State tells what runs. An error means that it is not known.
+	// State returns the state of the member's process. After an error that is unknown.
 	State(ctx context.Context) (UnitState, error)
 }
 
@@ -26,10 +25,10 @@ type UnitState struct {
 	Running bool
 	// Starts counts the starts since the manager began, if it counts them.
 	Starts int
-	// Invocation names the newest start, where it names them; empty when there was
-	// none since it began, or when it was refused.
+	// Invocation identifies the newest start, if the manager has such IDs. It is empty before the first start, and
+	// after a refused one.
 	Invocation string
-	// EtcdOnly: the command line says so, of K3s's unit.
+	// EtcdOnly says that the command line of K3s's unit has --disable-apiserver.
 	EtcdOnly bool
 	// NoKubelet: the command line of K3s's unit has --disable-agent.
 	NoKubelet bool

@@ -58,8 +58,8 @@ func (u *unit) State(context.Context) (UnitState, error) {
 func newK3s(t *testing.T) *machine {
 	m := newMachine(t)
 	m.k3s, m.agent = true, &unit{data: m.data, running: true}
-	d := files{path: m.data}
-	if err := errors.Join(os.MkdirAll(m.data, 0o700), d.write(fenceFile, fence{Operation: "prepare"})); err != nil {
+	d := fileStore{path: m.data}
+	if err := errors.Join(os.MkdirAll(m.data, 0o700), d.writeJSON(fenceFile, fenceRecord{Operation: "prepare"})); err != nil {
 		t.Fatal(err)
 	}
 	return m

@@ -9,19 +9,18 @@ import (
 	godbus "github.com/godbus/dbus/v5"
 )
 
-// UnitFile is a unit as its files make it: what a boot would start, and how.
+// UnitFile is a unit's configuration and state, as systemd has loaded it.
 type UnitFile struct {
-	// Loaded is systemd's word: loaded, masked, not-found, or what is wrong.
+	// Loaded is systemd's LoadState: loaded, masked, not-found, or an error.
 	Loaded string
 	// Fragment is the file that counts, and DropIns those that change it.
 	Fragment string
 	DropIns  []string
 	// Stale: the files are newer than what systemd has loaded of them.
 	Stale bool
-	// Enabled is systemd's word: enabled, disabled, static, …; empty where there is
-	// no unit.
+	// Enabled is systemd's UnitFileState, such as enabled or disabled. It is empty if there is no such unit.
 	Enabled string
-	// Running: its process is there, which has this number.
+	// Running says that the unit has a process, and PID is its ID.
 	Running bool
 	PID     uint32
 	// Started is when that process started; zero if systemd does not say.
@@ -33,15 +32,14 @@ type UnitFile struct {
 	Environment, EnvironmentFiles []string
 	// RequiredFiles are the EnvironmentFiles without which it does not start.
 	RequiredFiles []string
-	// Unsafe is why an agent would not run it: masked, stale, it ignores the
-	// fence, or a *CommandLineError. Nil where that cannot be asked: of a unit that is not loaded.
+	// Unsafe is why an agent would not start the unit: it is masked or stale, it ignores the fence, or it has a
+	// *CommandLineError. It is nil for a unit that is not loaded.
 	Unsafe error
 }
 
-// File looks at the unit's files as systemd has loaded them, and changes nothing.
-// A unit that does not exist is no error.
+// File returns the unit's configuration and state from systemd, and changes nothing. A missing unit is no error.
 func (u Systemd) File(ctx context.Context) (f UnitFile, err error) {
-	err = u.with(ctx, "look at", func(c *connection) error {
+	err = u.withConnection(ctx, "look at", func(c *connection) error {
 		all, err := c.GetUnitPropertiesContext(ctx, c.name)
 		if err != nil {
 			return err
@@ -54,11 +52,11 @@ func (u Systemd) File(ctx context.Context) (f UnitFile, err error) {
 		if f.Loaded != "loaded" && f.Loaded != "masked" {
 			return nil
 		}
-		p, err := c.withVariables(ctx)
+		p, err := c.readPropertiesAndVariables(ctx)
 		if err != nil {
 			return err
 		}
-		f.Stale, f.Running, f.PID, f.Unsafe = p.stale, p.running(), p.pid, u.safe(p)
+		f.Stale, f.Running, f.PID, f.Unsafe = p.stale, p.isRunning(), p.pid, u.checkSafeToStart(p)
 		if len(p.starts) > 0 {
 			f.Program = p.starts[0].Args
 		}
@@ -73,9 +71,9 @@ func (u Systemd) File(ctx context.Context) (f UnitFile, err error) {
 	return f, err
 }
 
-// withVariables returns the unit's properties with its variables, and the files with more of them.
-func (c *connection) withVariables(ctx context.Context) (properties, error) {
-	p, err := c.properties(ctx)
+// readPropertiesAndVariables returns the unit's properties with its Environment= and EnvironmentFile=.
+func (c *connection) readPropertiesAndVariables(ctx context.Context) (properties, error) {
+	p, err := c.readProperties(ctx)
 	if err != nil {
 		return p, err
 	}
@@ -109,7 +107,7 @@ func (c *connection) withVariables(ctx context.Context) (properties, error) {
 // ActiveServices names all services that run or are starting. It does not use Name.
 func (u Systemd) ActiveServices(ctx context.Context) (names []string, err error) {
 	u.Name = "services"
-	err = u.with(ctx, "list", func(c *connection) error {
+	err = u.withConnection(ctx, "list", func(c *connection) error {
 		units, err := c.ListUnitsByPatternsContext(ctx, []string{"active", "activating", "reloading"}, []string{"*.service"})
 		for _, unit := range units {
 			names = append(names, unit.Name)
@@ -119,15 +117,14 @@ func (u Systemd) ActiveServices(ctx context.Context) (names []string, err error)
 	return names, err
 }
 
-// Reload has systemd read all files of units again. Like the two below it is no
-// order's: only root may, from the command line.
+// Reload makes systemd read all unit files again. Only root's commands use it and Enable: no order does.
 func (u Systemd) Reload(ctx context.Context) error {
-	return u.with(ctx, "reload the files of", func(c *connection) error { return c.ReloadContext(ctx) })
+	return u.withConnection(ctx, "reload the files of", func(c *connection) error { return c.ReloadContext(ctx) })
 }
 
-// Enable has the unit started at boot, or no more.
+// Enable enables or disables the unit, and reloads systemd.
 func (u Systemd) Enable(ctx context.Context, on bool) error {
-	return u.with(ctx, "enable or disable", func(c *connection) error {
+	return u.withConnection(ctx, "enable or disable", func(c *connection) error {
 		var err error
 		if on {
 			_, _, err = c.EnableUnitFilesContext(ctx, []string{u.Name}, false, false)

@@ -9,16 +9,16 @@ import (
 // FenceUnused puts up a standby's fence on a host that has no datastore and never got an order. The caller must know
 // from a quorum that the host has no member. An order to start may come at any moment, and then lifts the fence.
 func FenceUnused(ctx context.Context, data, datastore string) error {
-	d := files{path: data}
-	unlock, err := d.lock(ctx)
+	d := fileStore{path: data}
+	unlock, err := d.lockStarts(ctx)
 	if err != nil {
 		return err
 	}
 	defer unlock()
-	var n starts
-	ordered, roleErr := d.read(roleFile, new(role))
+	var n startCount
+	ordered, roleErr := d.readJSON(roleFile, new(roleRecord))
 	has, datastoreErr := hasDatastore(datastore)
-	_, startsErr := d.read(startsFile, &n)
+	_, startsErr := d.readJSON(startsFile, &n)
 	if err := errors.Join(roleErr, datastoreErr, startsErr); err != nil {
 		return err
 	}
@@ -28,5 +28,5 @@ func FenceUnused(ctx context.Context, data, datastore string) error {
 	if Fenced(data) != nil {
 		return nil
 	}
-	return d.write(fenceFile, fence{At: time.Now().UTC(), Prepared: true, Starts: n.Count})
+	return d.writeJSON(fenceFile, fenceRecord{At: time.Now().UTC(), Prepared: true, Starts: n.Count})
 }

@@ -9,7 +9,7 @@ func TestFenceUnused(t *testing.T) {
 	for _, ordered := range []bool{false, true} {
 		data := t.TempDir()
 		if ordered {
-			if err := (files{path: data}).write(roleFile, role{Role: Voter}); err != nil {
+			if err := (fileStore{path: data}).writeJSON(roleFile, roleRecord{Role: Voter}); err != nil {
 				t.Fatal(err)
 			}
 		}
