@@ -16,13 +16,13 @@ import (
 	"suffrage/membership/host"
 )
 
-// address looks from which address connections to the other hosts leave. Peers of etcd
-// refuse one that this host's certificate does not name. The member of Suffrage binds to its
-// IPv4 address by itself; K3s's etcd does not, nor does any with an IPv6 address. Every
-// certificate names the loopback address, from which hosts on one machine connect.
-func (h Host) address() Check {
+// checkSourceAddress checks that connections to the other hosts leave from this host's mesh address. etcd's
+// peers refuse an address that the certificate does not name. Suffrage's member binds to an IPv4 address by
+// itself, but not to an IPv6 one, and K3s's etcd to neither. Loopback is fine, because every certificate names
+// it for hosts on one machine.
+func (h Host) checkSourceAddress() Check {
 	const name = "address"
-	if c, is := h.unread(name); is {
+	if c, is := h.unknownIfUnlisted(name); is {
 		return c
 	}
 	for _, to := range h.Others {
@@ -54,13 +54,13 @@ func Source(to netip.Addr) (netip.Addr, error) {
 func (h Host) InstalledK3s(ctx context.Context) (all []host.Settings, err error) {
 	server, agent, dir := distro.K3s.ServerUnit, distro.K3s.Paths.AgentUnit, distro.K3s.Paths.ConfigDir
 	if h.K3s != nil {
-		server, agent, dir = h.serverName(), h.K3s.AgentUnit, h.K3s.ConfigDir
+		server, agent, dir = h.serverUnitName(), h.K3s.AgentUnit, h.K3s.ConfigDir
 	}
 	for _, name := range []string{server, agent} {
 		if !host.SystemdUnit.MatchString(name) {
 			continue
 		}
-		u, err := h.k3sUnit(ctx, host.Systemd{Name: name, Data: h.Data})
+		u, err := h.readK3sUnit(ctx, host.Systemd{Name: name, Data: h.Data})
 		if err != nil {
 			return nil, err
 		}
@@ -126,15 +126,15 @@ func (h Host) nodeIPHelp(s host.Settings) string {
 	want, first, last := strings.Join(all, ","), s["node-ip"][0], s.Last("node-ip")
 	switch {
 	case last.From == host.CommandLine:
-		unit, then := h.serverName(), "systemctl daemon-reload"
-		if h.k3sTwin().of == unit { // Prepare copies the flags from the agent's unit
-			unit, then = h.K3s.AgentUnit, prepares
+		unit, then := h.serverUnitName(), "systemctl daemon-reload"
+		if h.k3sTwin().unit == unit { // Prepare copies the flags from the agent's unit
+			unit, then = h.K3s.AgentUnit, prepareCommand
 		}
 		return fmt.Sprintf("set --node-ip %s in %s, and in no file of K3s's, then run: %s", want, unit, then)
 	case first.From != last.From || first.Alias != "":
-		return fmt.Sprintf("set node-ip to %s in %s, and nowhere else", want, h.from(last.From))
+		return fmt.Sprintf("set node-ip to %s in %s, and nowhere else", want, h.stripRoot(last.From))
 	}
-	return "node-ip: " + want + " in " + h.from(first.From) // the role in deploy/ansible reads this form
+	return "node-ip: " + want + " in " + h.stripRoot(first.From) // the role in deploy/ansible reads this form
 }
 
 // requireNodeIP refuses to set up the virtual IP beside a K3s without node-ip. A host on which it is

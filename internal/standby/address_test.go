@@ -51,7 +51,7 @@ func TestNodeIPWarning(t *testing.T) {
 func TestVirtualIPRequiresNodeIP(t *testing.T) {
 	r := k3sRig(t)
 	r.Address = true
-	r.put(r.k3sFile(), "token: secret\n")
+	r.put(r.k3sConfigFile(), "token: secret\n")
 	if _, err := r.Prepare(t.Context(), true); err == nil || !strings.Contains(err.Error(), "has no node-ip") {
 		t.Errorf("a new virtual IP: %v", err)
 	}
@@ -78,7 +78,7 @@ func TestNodeIPHelpKeepsDualStack(t *testing.T) {
 func TestDualStackNeedsNodeIP(t *testing.T) {
 	r := k3sRig(t)
 	r.put("/etc/rancher/k3s/config.yaml", "token: x\ncluster-cidr: 10.42.0.0/16,fd00::/56\n")
-	if got := fmt.Sprint(r.k3sSettings(t.Context())); !strings.Contains(got, "K3s is dual-stack and has no node-ip") {
+	if got := fmt.Sprint(r.checkK3sSettings(t.Context())); !strings.Contains(got, "K3s is dual-stack and has no node-ip") {
 		t.Errorf("the checks are %s", got)
 	}
 }

@@ -41,7 +41,7 @@ func (c Check) String() string {
 // IsNote reports whether a check only informs. It neither passes nor fails.
 func (c Check) IsNote() bool { return c.State == Warning || c.State == Skipped }
 
-// Ready reports whether nothing is amiss.
+// Ready reports whether there are checks, and each has passed or is only a note.
 func Ready(checks []Check) bool {
 	for _, c := range checks {
 		if c.State != OK && !c.IsNote() {
@@ -57,7 +57,7 @@ func wrong(name, found, help string) Check   { return Check{name, "", Wrong, fou
 func warning(name, found, help string) Check { return Check{name, "", Warning, found, help} }
 func skipped(name, why string) Check         { return Check{name, "", Skipped, "not checked: " + why, ""} }
 
-// unknown is a check that could not be made.
+// unknown returns the result of a check that an error prevented.
 func unknown(name string, err error) Check {
 	c := Check{Name: name, State: Unknown, Found: "not checked: " + err.Error()}
 	if errors.Is(err, fs.ErrPermission) {
@@ -66,68 +66,69 @@ func unknown(name string, err error) Check {
 	return c
 }
 
-func (c Check) of(subject string) Check {
+// withSubject returns the check with the unit, port or path that it is about.
+func (c Check) withSubject(subject string) Check {
 	c.Subject = subject
 	return c
 }
 
-// errSettings is why what the settings and the roster say cannot be looked at.
+// errSettings is the reason for a check that needs valid settings and a host list.
 var errSettings = errors.New("the settings, the key or the roster are wrong")
 
-// unread gives an unknown check where the roster does not tell of this host.
-func (h Host) unread(name string) (Check, bool) {
+// unknownIfUnlisted returns an unknown check, and true if the caller has to report it because the host list has
+// no address for this host.
+func (h Host) unknownIfUnlisted(name string) (Check, bool) {
 	return unknown(name, errSettings), !h.Entry.Address.IsValid()
 }
 
-// prepares is the help with what Prepare does.
-const prepares = "sudo suffrage standby prepare"
+// prepareCommand is the advice for all that Prepare repairs.
+const prepareCommand = "sudo suffrage standby prepare"
 
-// Check looks at everything that a standby needs.
+// Check checks everything that a standby needs, and changes nothing.
 func (h Host) Check(ctx context.Context) []Check {
-	out := []Check{h.settings()}
+	out := []Check{h.checkSettings()}
 	if h.K3s == nil {
-		out = append(out, h.program(), h.user())
+		out = append(out, h.checkProgram(), h.checkServiceUser())
 	} else {
-		out = append(append(out, h.version(ctx)), h.k3sSettings(ctx)...)
+		out = append(append(out, h.checkK3sVersion(ctx)), h.checkK3sSettings(ctx)...)
 		if err := h.CheckTwin(); errors.Is(err, fs.ErrPermission) {
 			out = append(out, unknown("k3s", err))
 		} else if err != nil {
-			out = append(out, wrong("k3s", h.from(err.Error()), "correct that, then run: "+prepares))
+			out = append(out, wrong("k3s", h.stripRoot(err.Error()), "correct that, then run: "+prepareCommand))
 		}
 	}
 	if !h.inContainer() {
-		out = append(out, h.namespaces())
+		out = append(out, h.checkUserNamespaces())
 	}
-	out = append(out, h.directories()...)
-	out = append(out, h.units(ctx)...)
+	out = append(out, h.checkDirectories()...)
+	out = append(out, h.checkUnits(ctx)...)
 	if h.External {
-		return append(out, h.clock(ctx))
+		return append(out, h.checkClock(ctx))
 	}
-	out = append(out, h.orders(ctx)...)
-	out = append(out, h.fence(), h.certificates(), h.datastore(ctx), h.address())
-	out = append(out, h.ports(ctx)...)
-	return append(out, h.clock(ctx), h.disk(ctx))
+	out = append(out, h.checkOrderPermission(ctx)...)
+	out = append(out, h.checkFence(), h.checkCertificates(), h.checkDatastore(ctx), h.checkSourceAddress())
+	out = append(out, h.checkPorts(ctx)...)
+	return append(out, h.checkClock(ctx), h.checkDisk(ctx))
 }
 
-// Lacks are the reasons why this host could not be made a voter that nobody but
-// itself can see: what its agent tells. It takes milliseconds. The controller compares
-// clocks, disks and versions.
+// Lacks returns the reasons against a vote that only this host can see, for its agent's report. It takes
+// milliseconds. The controller compares clocks, disks and versions.
 func (h Host) Lacks(ctx context.Context) []string {
 	var checks []Check
 	if h.External {
 		return nil
 	}
-	if h.systemd() {
-		checks = append(checks, h.serverUnits(ctx)...)
+	if h.usesSystemd() {
+		checks = append(checks, h.checkFencedUnits(ctx)...)
 		if h.K3s != nil {
-			checks = append(append(checks, h.fence()), h.k3sSettings(ctx)...)
+			checks = append(append(checks, h.checkFence()), h.checkK3sSettings(ctx)...)
 		} else {
-			checks = append(checks, h.namespaces())
+			checks = append(checks, h.checkUserNamespaces())
 		}
 	}
-	checks = append(checks, h.certificates(), h.address())
-	if h.K3s == nil || h.systemd() { // which ports are K3s's, its unit says
-		checks = append(checks, h.ports(ctx)...)
+	checks = append(checks, h.checkCertificates(), h.checkSourceAddress())
+	if h.K3s == nil || h.usesSystemd() { // which ports are K3s's, its unit says
+		checks = append(checks, h.checkPorts(ctx)...)
 	}
 	var out []string
 	for _, c := range checks {

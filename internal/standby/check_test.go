@@ -32,7 +32,7 @@ func TestCheckOfABareHost(t *testing.T) {
 	r := newRig(t)
 	got := r.amiss()
 	for _, want := range []string{"directory /var/lib/suffrage", "unit " + agentUnit, "unit " + memberUnit, "unit " + controllerUnit, "orders ", "fence "} {
-		if c := got[want]; c.State != Missing || c.Help != prepares {
+		if c := got[want]; c.State != Missing || c.Help != prepareCommand {
 			t.Errorf("%s: %+v", want, c)
 		}
 		delete(got, want)
@@ -46,9 +46,9 @@ func TestCheckOfABareHost(t *testing.T) {
 func laid(t *testing.T) *rig {
 	t.Helper()
 	r := newRig(t)
-	r.must(os.Mkdir(r.at(r.Data), 0o750))
+	r.must(os.Mkdir(r.underRoot(r.Data), 0o750))
 	r.put(r.Data+"/fence.json", "{}\n")
-	for _, s := range r.shipped() {
+	for _, s := range r.shippedFiles() {
 		r.put(s.path, s.content)
 	}
 	r.must(r.systemd.Reload(t.Context()))
@@ -77,26 +77,26 @@ func TestCheck(t *testing.T) {
 	}{
 		{"settings that do not fit", func(r *rig) { r.Problems = []string{"no such host"} }, "settings ", Wrong, "no such host", false},
 		{"a key of another user", func(r *rig) { r.put("/etc/passwd", fmt.Sprintf("suffrage:x:%d:0::/:/\n", os.Getuid()+1)) }, "settings ", Wrong, "cannot read it", false},
-		{"no program", func(r *rig) { r.must(os.Remove(r.at(byHand.program))) }, "program ", Missing, "there is no /usr", false},
+		{"no program", func(r *rig) { r.must(os.Remove(r.underRoot(byHand.program))) }, "program ", Missing, "there is no /usr", false},
 		{"another version", func(r *rig) { r.Software = "v9" }, "program ", Wrong, "this is v9", false},
 		{"a program of everybody's", func(r *rig) {
-			r.must(os.Remove(r.at(byHand.program)))
+			r.must(os.Remove(r.underRoot(byHand.program)))
 			r.put(byHand.program, "x")
-			r.must(os.Chmod(r.at(byHand.program), 0o777))
+			r.must(os.Chmod(r.underRoot(byHand.program), 0o777))
 		}, "program ", Wrong, "can be changed by others", false},
 		{"no user", func(r *rig) { r.put("/etc/passwd", "root:x:0:0::/:/\n") }, "user ", Missing, "no user suffrage", false},
-		{"a directory of everybody's", func(r *rig) { r.must(os.Chmod(r.at(r.Data), 0o777)) }, "directory /var/lib/suffrage", Wrong, "mode 0777", false},
+		{"a directory of everybody's", func(r *rig) { r.must(os.Chmod(r.underRoot(r.Data), 0o777)) }, "directory /var/lib/suffrage", Wrong, "mode 0777", false},
 		{"a unit that somebody edited", func(r *rig) {
 			r.put(byHand.unitDir+"/"+controllerUnit, "[Unit]\n")
 			r.must(r.systemd.Reload(t.Context()))
 		}, "unit " + controllerUnit, Wrong, "another than this version ships", false},
 		{"a unit that goes before ours", func(r *rig) {
-			r.put(dropInDir+"/"+agentUnit, carried(agentUnit))
+			r.put(dropInDir+"/"+agentUnit, readEmbedded(agentUnit))
 			r.must(r.systemd.Reload(t.Context()))
 		}, "unit " + agentUnit, Wrong, "goes before", false},
 		{"not reloaded", func(r *rig) { r.put(dropInDir+"/"+memberUnit+".d/mine.conf", "[Service]\n") }, "unit " + memberUnit, Wrong, "newer than what systemd", true},
 		{"not enabled", func(r *rig) { r.must(r.systemd.Enable(t.Context(), memberUnit, false)) }, "unit " + memberUnit, Missing, "not enabled", true},
-		{"masked", func(r *rig) { r.must(os.Symlink("/dev/null", r.at(dropInDir+"/"+memberUnit))) }, "unit " + memberUnit, Wrong, "masked", true},
+		{"masked", func(r *rig) { r.must(os.Symlink("/dev/null", r.underRoot(dropInDir+"/"+memberUnit))) }, "unit " + memberUnit, Wrong, "masked", true},
 		{"another unit, without the fence", func(r *rig) {
 			r.Unit = "own.service"
 			r.put(dropInDir+"/own.service", "[Service]\nExecStart=/bin/true\n")
@@ -104,16 +104,16 @@ func TestCheck(t *testing.T) {
 		}, "unit own.service", Wrong, "ignores the fence", true},
 		{"no orders", func(r *rig) { r.Unit = "" }, "orders ", Missing, "agent.unit is not set", false},
 		{"no user namespaces", func(r *rig) { r.put("/proc/sys/user/max_user_namespaces", "0\n") }, "namespaces ", Wrong, "switched off", true},
-		{"a kernel without them", func(r *rig) { r.must(os.Remove(r.at("/proc/sys/user/max_user_namespaces"))) }, "namespaces ", Missing, "no user namespaces", true},
-		{"no polkit", func(r *rig) { r.must(os.RemoveAll(r.at("/etc/polkit-1"))) }, "orders ", Missing, "polkit is not installed", false},
-		{"no fence", func(r *rig) { r.must(os.Remove(r.at(r.Data + "/fence.json"))) }, "fence ", Missing, "must not start", false},
-		{"no certificate", func(r *rig) { r.must(os.Remove(r.at("/etc/suffrage/host.crt"))) }, "certificates ", Missing, "host.crt", true},
+		{"a kernel without them", func(r *rig) { r.must(os.Remove(r.underRoot("/proc/sys/user/max_user_namespaces"))) }, "namespaces ", Missing, "no user namespaces", true},
+		{"no polkit", func(r *rig) { r.must(os.RemoveAll(r.underRoot("/etc/polkit-1"))) }, "orders ", Missing, "polkit is not installed", false},
+		{"no fence", func(r *rig) { r.must(os.Remove(r.underRoot(r.Data + "/fence.json"))) }, "fence ", Missing, "must not start", false},
+		{"no certificate", func(r *rig) { r.must(os.Remove(r.underRoot("/etc/suffrage/host.crt"))) }, "certificates ", Missing, "host.crt", true},
 		{"a certificate for another address", func(r *rig) { r.sign(netip.MustParseAddr("100.64.0.5"), 0) }, "certificates ", Wrong, "certificate-names", true},
 		{"a certificate that has ended", func(r *rig) { r.Now = func() time.Time { return time.Now().Add(100 * 365 * 24 * time.Hour) } }, "certificates ", Wrong, "expired", true},
-		{"a key that others may read", func(r *rig) { r.must(os.Chmod(r.at("/etc/suffrage/host.key"), 0o644)) }, "certificates ", Wrong, "mode 0644", true},
+		{"a key that others may read", func(r *rig) { r.must(os.Chmod(r.underRoot("/etc/suffrage/host.key"), 0o644)) }, "certificates ", Wrong, "mode 0644", true},
 		{"another authority", func(r *rig) {
-			r.must(errors.Join(os.Remove(r.at("/etc/suffrage/ca.key")), os.Remove(r.at("/etc/suffrage/ca.crt"))))
-			_, err := identity.NewAuthority(r.at("/etc/suffrage"))
+			r.must(errors.Join(os.Remove(r.underRoot("/etc/suffrage/ca.key")), os.Remove(r.underRoot("/etc/suffrage/ca.crt"))))
+			_, err := identity.NewAuthority(r.underRoot("/etc/suffrage"))
 			r.must(err)
 		}, "certificates ", Wrong, "not accepted", true},
 		{"an old datastore", func(r *rig) { r.put(r.Datastore+"/member/wal/0.wal", "x") }, "datastore ", Wrong, "nothing runs it", false},
@@ -149,7 +149,7 @@ func TestCheck(t *testing.T) {
 // What looks like trouble and is none.
 func TestCheckOfAVoter(t *testing.T) {
 	r := laid(t)
-	r.must(os.Remove(r.at(r.Data + "/fence.json")))
+	r.must(os.Remove(r.underRoot(r.Data + "/fence.json")))
 	r.put(r.Datastore+"/member/wal/0.wal", "x")
 	r.put("/proc/self/net/tcp", listening)
 	r.systemd.running[memberUnit] = true
@@ -158,7 +158,7 @@ func TestCheckOfAVoter(t *testing.T) {
 		t.Errorf("a voter that runs: %v", got)
 	}
 	r = laid(t)
-	r.must(os.Remove(r.at(r.Data + "/fence.json")))
+	r.must(os.Remove(r.underRoot(r.Data + "/fence.json")))
 	r.Founder = true
 	r.Source = func(netip.Addr) (netip.Addr, error) { return netip.MustParseAddr("100.64.0.9"), nil } // the member binds
 	r.put(dropInDir+"/"+memberUnit+".d/mine.conf", "[Service]\nNice=1\n")
@@ -186,7 +186,7 @@ func TestListeners(t *testing.T) {
 	if err != nil || len(got) != 2 || got[0].at.String() != "127.0.0.1:2379" || got[1].at.String() != "[::]:6443" {
 		t.Errorf("%v %v", got, err)
 	}
-	if !got[1].takes(netip.MustParseAddrPort("100.64.0.4:6443")) || got[0].takes(netip.MustParseAddrPort("100.64.0.4:2379")) {
+	if !got[1].occupies(netip.MustParseAddrPort("100.64.0.4:6443")) || got[0].occupies(netip.MustParseAddrPort("100.64.0.4:2379")) {
 		t.Error("a wildcard takes every address, another address takes none")
 	}
 	if _, err := parseListeners(strings.NewReader("x\n 0: zz:1 0 0A 0 0 0 0 0 1\n")); err == nil {
@@ -219,9 +219,9 @@ func TestElsewhere(t *testing.T) {
 		r := newRig(t)
 		r.Data, r.Records = tt.data, tt.records
 		got := map[string]string{}
-		for _, s := range r.shipped() {
+		for _, s := range r.shippedFiles() {
 			if filepath.Base(s.path) == "suffrage-data.conf" {
-				got[s.of] = s.content
+				got[s.unit] = s.content
 			}
 		}
 		for unit, want := range tt.want {
@@ -246,8 +246,8 @@ func TestFenceIsMounted(t *testing.T) {
 				r.Unit = "k3s.service"
 			}
 			units := map[string]string{}
-			for _, s := range r.shipped() {
-				units[s.of] += s.content
+			for _, s := range r.shippedFiles() {
+				units[s.unit] += s.content
 			}
 			fenced := 0
 			for unit, text := range units {
@@ -269,15 +269,15 @@ func TestFenceIsMounted(t *testing.T) {
 // but for two that are for some hosts only: the socket of the endpoint, and the authority, which suffrage
 // init lays down.
 func TestEveryFileIsShipped(t *testing.T) {
-	laid := map[string]bool{carried("suffrage-endpoint.socket"): true, carried("suffrage-authority.service"): true}
+	laid := map[string]bool{readEmbedded("suffrage-endpoint.socket"): true, readEmbedded("suffrage-authority.service"): true}
 	r := newRig(t)
 	r.Reboot, r.Address = true, true
-	for _, s := range r.shipped() {
+	for _, s := range r.shippedFiles() {
 		laid[s.content] = true
 	}
 	r.Unit, r.K3s = "k3s.service", &K3s{AgentUnit: "k3s-agent.service", DataDir: "/var/lib/rancher/k3s", ConfigDir: "/etc/rancher/k3s/config.yaml.d"}
 	r.put(dropInDir+"/k3s.service", k3sFrom("k3s.service", "server"))
-	for _, s := range r.shipped() {
+	for _, s := range r.shippedFiles() {
 		laid[s.content] = true
 	}
 	files := 0
@@ -286,7 +286,7 @@ func TestEveryFileIsShipped(t *testing.T) {
 			return err
 		}
 		files++
-		if !laid[carried(strings.TrimPrefix(path, "systemd/"))] {
+		if !laid[readEmbedded(strings.TrimPrefix(path, "systemd/"))] {
 			t.Errorf("%s is laid down nowhere", path)
 		}
 		return nil

@@ -15,6 +15,7 @@ type Container interface {
 	K3sHasFlag(ctx context.Context, flag string) (bool, error)
 }
 
+// inContainer reports whether K3s runs in a container, without systemd.
 func (h Host) inContainer() bool {
 	_, is := h.Systemd.(Container)
 	return is
@@ -23,7 +24,8 @@ func (h Host) inContainer() bool {
 // containerK3s stands for the path of K3s in messages.
 const containerK3s = "the K3s in the container"
 
-func containerRelease(ctx context.Context, c Container) (release, error) {
+// askContainerRelease asks the K3s in the container for its version.
+func askContainerRelease(ctx context.Context, c Container) (release, error) {
 	said, err := c.K3sVersion(ctx)
 	if err != nil {
 		return release{}, err

@@ -18,29 +18,29 @@ var embeddedEtcdFiles = []string{"suffrage.conf", "suffrage-order.conf", startDr
 // ForgetK3s undoes what Prepare did for K3s's embedded etcd, before the host gets Suffrage's own. K3s
 // stays a server or an agent, as after Remove. The rest of the host stays prepared.
 func (h Host) ForgetK3s(ctx context.Context, server bool) error {
-	unlock, err := h.lock()
+	unlock, err := h.lockManifest()
 	if err != nil {
 		return err
 	}
 	defer unlock()
-	m, err := h.manifest()
+	m, err := h.readManifest()
 	if err != nil || m == nil {
 		return err
 	}
-	role := k3sRole{unit: h.K3s.AgentUnit, other: h.serverName()}
+	role := k3sRole{unit: h.K3s.AgentUnit, other: h.serverUnitName()}
 	if server {
 		role.unit, role.other = role.other, role.unit
 	}
-	role.moved = h.installed(role.other) != ""
-	todo, err := h.handOverAgent(ctx, role)
+	role.moved = h.findInstalledUnit(role.other) != ""
+	todo, err := h.planAgentHandover(ctx, role)
 	if err != nil {
 		return fmt.Errorf("standby: %w", err)
 	}
 	if role.other != "" {
-		todo = append(todo, h.disable(role.other, ""))
+		todo = append(todo, h.planDisable(role.other, ""))
 	}
-	if m.has(enabledUnit, killallUnit) {
-		todo = append(todo, h.disable(killallUnit, ""))
+	if m.hasChange(enabledUnit, killallUnit) {
+		todo = append(todo, h.planDisable(killallUnit, ""))
 	}
 	var kept []change
 	for _, c := range m.Changes {
@@ -48,22 +48,22 @@ func (h Host) ForgetK3s(ctx context.Context, server bool) error {
 		case c.Kind == enabledUnit && (c.Path == role.unit || c.Path == role.other || c.Path == killallUnit):
 		case c.Kind == wroteFile && c.Path == path.Join(byHand.unitDir, role.unit): // it runs K3s, and is the owner's now
 		case c.Kind == wroteFile && (c.Path == path.Join(byHand.unitDir, role.other) || slices.Contains(embeddedEtcdFiles, filepath.Base(c.Path))):
-			todo = append(todo, h.restore(c)...)
+			todo = append(todo, h.planRestoreFile(c)...)
 		default:
 			kept = append(kept, c)
 		}
 	}
 	for _, a := range todo {
-		if err := a.do(ctx); err != nil {
-			return fmt.Errorf("standby: %s: %w", a.say, err)
+		if err := a.apply(ctx); err != nil {
+			return fmt.Errorf("standby: %s: %w", a.description, err)
 		}
 	}
 	m.Changes = kept
 	// The settings of K3s's agent may have its token, and the data directory gets another owner.
-	if err := errors.Join(h.Systemd.Reload(ctx), os.RemoveAll(h.at(filepath.Join(h.Data, agentFile)))); err != nil {
+	if err := errors.Join(h.Systemd.Reload(ctx), os.RemoveAll(h.underRoot(filepath.Join(h.Data, agentFile)))); err != nil {
 		return err
 	}
-	return h.save(m)
+	return h.saveManifest(m)
 }
 
 // DisableMember keeps Suffrage's own etcd from starting at boot, before K3s runs etcd on this host.

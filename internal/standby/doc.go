@@ -1,27 +1,25 @@
-// Package standby readies this host to hold a vote one day, says what it lacks,
-// and takes away again what it laid down.
+// Package standby prepares this host to hold a vote, checks what it lacks, and undoes the preparation.
 //
 // The contract:
 //
-//   - Check changes nothing and asks nobody but this host: its files, its systemd
-//     and its own agent. What could not be told is unknown, and unknown is not
-//     ready.
-//   - Prepare does what can be done with what is here: no network, no package, no
-//     key and no certificate. It starts nothing. The fence comes first, so that
-//     nothing that it lays down can start a server.
-//   - Given again it changes no file.
-//   - Before each change the manifest says what was there. It is root's, in a
-//     directory that is root's: what removes by it does so as root.
-//   - Remove puts back what the manifest says, and leaves what was changed since.
-//     A datastore, and whatever else came into the data directory, is moved aside.
-//     A host that is a member of the cluster is refused, and so is one of which
-//     that cannot be told. From before that look to its end no order starts a
-//     member here; nor while Prepare looks whether a fence is wanted and puts it up.
+//   - Check changes nothing. It asks only this host's files, systemd and agent. A host with an
+//     unknown check is not ready.
+//   - Prepare uses only what is on the host. It needs no network, installs no package, makes no key
+//     or certificate, and starts nothing. It sets the fence first, so no new unit can start a server.
+//   - A second Prepare changes no file.
+//   - Before each change the manifest records what was there. Only root can write the manifest,
+//     because Remove follows it as root.
+//   - Remove restores what the manifest has, and leaves files that were changed since. It moves the
+//     datastore aside, and all else that came into the data directory.
+//   - Remove refuses a host that is a member of the cluster, or may be one.
+//   - No order can start a member while Remove runs, or while Prepare sets the fence.
 //
 // Words:
 //
 //	Check    one thing that a standby needs, and what was found
-//	Shipped  a file that this program carries and Prepare lays down
+//	Shipped  a file that this program contains and Prepare writes
+//	Twin     the unit that Prepare writes for the role in which K3s was not installed
+//	Action   one planned step; the functions that plan change nothing
 //	Change   one thing that Prepare did to this host
 //	Manifest all changes, with what was there before
 package standby

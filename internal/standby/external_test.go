@@ -30,7 +30,7 @@ func TestExternal(t *testing.T) {
 	}
 	_, err = r.Remove(t.Context(), false, nil)
 	r.must(err)
-	if _, err := os.Stat(r.at(byHand.unitDir + "/" + agentUnit)); !os.IsNotExist(err) {
+	if _, err := os.Stat(r.underRoot(byHand.unitDir + "/" + agentUnit)); !os.IsNotExist(err) {
 		t.Errorf("the agent's unit after its removal: %v", err)
 	}
 }
@@ -38,7 +38,7 @@ func TestExternal(t *testing.T) {
 // One controller without agents needs neither a key nor a roster.
 func TestExternalAlone(t *testing.T) {
 	r := newRig(t)
-	r.must(os.Remove(r.at("/etc/suffrage/host.key")))
+	r.must(os.Remove(r.underRoot("/etc/suffrage/host.key")))
 	r.External, r.Alone, r.Unit = true, true, ""
 	did, err := r.Prepare(t.Context(), false)
 	r.must(err)

@@ -8,24 +8,25 @@ import (
 	"suffrage/membership/host"
 )
 
-// fence looks at what keeps a standby's server from starting by itself.
-func (h Host) fence() Check {
+// checkFence checks that the host is fenced or needs no fence, so that a standby's server cannot start by
+// itself.
+func (h Host) checkFence() Check {
 	const name = "fence"
-	s, err := h.standing()
+	s, err := h.readStanding()
 	switch {
 	case err != nil:
 		return unknown(name, err)
 	case s.Fence != "":
 		return ok(name, "it is up: "+s.Fence)
 	}
-	if why := h.unfenced(s); why != "" {
+	if why := h.explainNoFenceNeeded(s); why != "" {
 		return ok(name, "none, and none is needed: "+why)
 	}
-	return missing(name, "a standby must not start before it is given a vote, and nothing keeps it from that", prepares)
+	return missing(name, "a standby must not start before it is given a vote, and nothing keeps it from that", prepareCommand)
 }
 
-// unfenced says why a host needs no fence, or nothing where it does.
-func (h Host) unfenced(s host.Standing) string {
+// explainNoFenceNeeded says why a host needs no fence, or returns "" if it needs one.
+func (h Host) explainNoFenceNeeded(s host.Standing) string {
 	switch {
 	case s.Datastore || s.Running || s.Role == host.Voter:
 		return "this host is a voter"
@@ -35,10 +36,11 @@ func (h Host) unfenced(s host.Standing) string {
 	return ""
 }
 
-// datastore looks for one that a server would go on with instead of joining.
-func (h Host) datastore(ctx context.Context) Check {
+// checkDatastore checks that only a voter has a datastore. A standby's server would start with it instead of
+// joining.
+func (h Host) checkDatastore(ctx context.Context) Check {
 	const name = "datastore"
-	s, err := h.standing()
+	s, err := h.readStanding()
 	if err != nil {
 		return unknown(name, err)
 	}
@@ -50,7 +52,7 @@ func (h Host) datastore(ctx context.Context) Check {
 		whose += fmt.Sprintf(" (member %s of cluster %s)", s.Member, s.Cluster)
 	}
 	aside := fmt.Sprintf("if nobody needs that member, and nothing runs: mv %s %s.old", h.Datastore, h.Datastore)
-	running, _, err := h.runs(ctx)
+	running, _, err := h.isServerRunning(ctx)
 	switch {
 	case s.Role == host.Standby:
 		return wrong(name, whose+", and this host is a standby: its server would go on with it instead of joining", aside)

@@ -14,25 +14,24 @@ import (
 	"suffrage/membership/host"
 )
 
-// Host is this host as its settings have it.
+// Host describes this host by its settings. Its methods check it, prepare it as a standby, and undo that.
 type Host struct {
-	// Root is where its files are below; "" is /.
+	// Root is the directory that stands for the host's /. It may be empty.
 	Root string
-	// Entry is its entry in the roster.
+	// Entry is its entry in the host list.
 	Entry identity.RosterHost
 	// Others are the addresses of the other hosts, and Source tells from which address
 	// this one connects to them.
 	Others []netip.Addr
 	Source func(to netip.Addr) (netip.Addr, error)
-	// Config is the settings file, and Problems what is wrong with it, with the key
-	// and with the roster, one text each.
+	// Config is the settings file. Problems says what is wrong with that, the key or the host list.
 	Config   string
 	Problems []string
 	// Software is the version of this program.
 	Software string
-	// Dir has the key and the roster; everything is written in Data.
+	// Dir has the key and the host list. The services write only in Data.
 	Dir, Data string
-	// Records is where the controller keeps its own, in Data or elsewhere.
+	// Records is the controller's directory, in Data or elsewhere.
 	Records string
 	// Datastore is etcd's own directory, and Quota its largest size in bytes.
 	Datastore string
@@ -41,52 +40,52 @@ type Host struct {
 	Unit string
 	// Reboot is agent.reboot: the agent may reboot this host.
 	Reboot bool
-	// Address: the settings have an address for the fleet, which this host may hold.
+	// Address says that the fleet has a virtual IP, which this host may hold.
 	Address bool
-	// Member is the checked section of that name; unused where K3s is.
+	// Member is the validated section member of the settings. It is unused with K3s.
 	Member member.Config
 	// EndsCluster lets Remove stop this host's member. The caller knows that there is no other member.
 	EndsCluster bool
 	// Founder: initial_cluster names this host.
 	Founder bool
-	// K3s is nil where a member of Suffrage runs.
+	// K3s is nil unless K3s runs etcd.
 	K3s *K3s
 	// External: somebody else runs etcd, so this host needs nothing that only a member of
 	// Suffrage needs. Alone: no host runs an agent either, only the controller.
 	External, Alone bool
-	// Systemd is this host's.
+	// Systemd controls this host's units.
 	Systemd Systemd
 	// Socket tells whether the server runs where Unit is a socket.
 	Socket host.Unit
-	// Report is what this host's agent tells. Nil: there is nobody to ask.
+	// Report fetches the report of this host's agent. It may be nil.
 	Report func(context.Context) (fitness.Report, error)
 	// Servers returns the facts of the K3s servers that answer, by host. It may be nil.
 	Servers func(context.Context) map[string]fitness.Facts
 	// Identity tells of which cluster and member a datastore is.
 	Identity func(dataDir string) (cluster, member string)
-	// Now is the time, and Synchronised whether the kernel's clock is set by
-	// anything.
+	// Now returns the time. Synchronised reports whether a service such as NTP sets the clock.
 	Now          func() time.Time
 	Synchronised func() (bool, error)
 }
 
-// K3s is where K3s is on this host.
+// K3s has K3s's units and paths on this host.
 type K3s struct {
 	// AgentUnit runs K3s's agent while the host is no server; may be empty.
 	AgentUnit string
 	// DataDir is K3s's data directory, and ConfigDir where it reads settings beside
 	// the file config.yaml in the directory above.
 	DataDir, ConfigDir string
-	// Server is where this host's server joins, if it ever has to, and TokenFile has the token for
-	// that. Prepare gives K3s what is set here as variables, which count less than all that the
-	// owner writes. Empty: the owner's files say it, or an earlier Prepare did.
+	// Server is the URL at which this host's server would join, and TokenFile has the token for that. Prepare passes
+	// them as variables, so the owner's settings override them. They are empty if the owner or an earlier Prepare
+	// has set them.
 	Server, TokenFile string
 	// Stays: Remove leaves K3s in its present role, also as a server.
 	Stays bool
 }
 
-// joins is the drop-in with these variables.
-func (k K3s) joins() string {
+// renderJoinDropIn returns the unit's drop-in that gives K3s a server and a token file as variables, or "" if
+// neither is set.
+func (k K3s) renderJoinDropIn() string {
 	text := ""
 	for _, v := range []struct{ name, value string }{{"K3S_URL", k.Server}, {"K3S_TOKEN_FILE", k.TokenFile}} {
 		if v.value != "" {
@@ -99,13 +98,13 @@ func (k K3s) joins() string {
 	return "# With these K3s joins the others again if its member was removed, and makes no cluster of its\n# own. Whatever you set yourself counts more.\n[Service]\n" + text
 }
 
-// Systemd is as much of it as is needed here.
+// Systemd is the part of systemd that this package uses.
 type Systemd interface {
-	// File looks at a unit; one that does not exist is no error.
+	// File returns a unit's configuration and state. A missing unit is no error.
 	File(ctx context.Context, u host.Systemd) (host.UnitFile, error)
 	// Reload has systemd read the files again.
 	Reload(ctx context.Context) error
-	// Enable has a unit started at boot, or no more.
+	// Enable enables or disables a unit.
 	Enable(ctx context.Context, unit string, on bool) error
 	// Stop ends a unit's processes.
 	Stop(ctx context.Context, unit string) error
@@ -114,7 +113,7 @@ type Systemd interface {
 // Bus is the Systemd at an address of the system bus; "" is this machine's.
 type Bus string
 
-// File is Systemd's.
+// File returns a unit's configuration and state from systemd.
 func (b Bus) File(ctx context.Context, u host.Systemd) (host.UnitFile, error) {
 	u.Bus = string(b)
 	return u.File(ctx)
@@ -125,49 +124,50 @@ func (b Bus) ActiveServices(ctx context.Context) ([]string, error) {
 	return host.Systemd{Bus: string(b)}.ActiveServices(ctx)
 }
 
-// Reload is Systemd's.
+// Reload makes systemd read all unit files again.
 func (b Bus) Reload(ctx context.Context) error {
 	return host.Systemd{Name: agentUnit, Bus: string(b)}.Reload(ctx)
 }
 
-// Enable is Systemd's.
+// Enable enables or disables a unit.
 func (b Bus) Enable(ctx context.Context, unit string, on bool) error {
 	return host.Systemd{Name: unit, Bus: string(b)}.Enable(ctx, on)
 }
 
-// Stop is Systemd's.
+// Stop stops a unit and waits for its end.
 func (b Bus) Stop(ctx context.Context, unit string) error {
 	return host.Systemd{Name: unit, Bus: string(b)}.Stop(ctx)
 }
 
-// at is where a path of the host is.
-func (h Host) at(path string) string {
+// underRoot returns a path of the host with Root before it.
+func (h Host) underRoot(path string) string {
 	if path == "" || h.Root == "" {
 		return path
 	}
 	return filepath.Join(h.Root, path)
 }
 
-// standing is what this host has of any cluster.
-func (h Host) standing() (host.Standing, error) {
-	return host.StandingOf(h.at(h.Data), h.at(h.Datastore), h.Identity)
+// readStanding reads what this host has of any cluster: its fence, role and datastores.
+func (h Host) readStanding() (host.Standing, error) {
+	return host.StandingOf(h.underRoot(h.Data), h.underRoot(h.Datastore), h.Identity)
 }
 
-// systemd reports whether a unit of systemd runs the server.
-func (h Host) systemd() bool { return strings.HasSuffix(h.Unit, ".service") }
+// usesSystemd reports whether a unit of systemd runs the server.
+func (h Host) usesSystemd() bool { return strings.HasSuffix(h.Unit, ".service") }
 
-// server is the unit that would run the server.
-func (h Host) server() host.Systemd {
-	u := host.Systemd{Name: h.serverName(), Data: h.Data}
+// serverUnit returns the unit that runs etcd: Suffrage's member, or K3s's server.
+func (h Host) serverUnit() host.Systemd {
+	u := host.Systemd{Name: h.serverUnitName(), Data: h.Data}
 	if h.K3s != nil {
 		u.K3s, u.DataDir, u.Config = true, h.K3s.DataDir, h.K3s.ConfigDir
 	}
 	return u
 }
 
-func (h Host) serverName() string {
+// serverUnitName returns agent.unit if that is a service, and otherwise the flavour's usual unit.
+func (h Host) serverUnitName() string {
 	switch {
-	case h.systemd():
+	case h.usesSystemd():
 		return h.Unit
 	case h.K3s != nil:
 		return distro.K3s.ServerUnit
@@ -175,13 +175,13 @@ func (h Host) serverName() string {
 	return memberUnit
 }
 
-// runs tells whether the server runs, and as which process where that is known.
-func (h Host) runs(ctx context.Context) (bool, uint32, error) {
+// isServerRunning reports whether the server runs. It also returns its process ID, or 0 if that is unknown.
+func (h Host) isServerRunning(ctx context.Context) (bool, uint32, error) {
 	if h.Socket != nil {
 		s, err := h.Socket.State(ctx)
 		return s.Running, 0, err
 	}
-	f, err := h.Systemd.File(ctx, h.server())
+	f, err := h.Systemd.File(ctx, h.serverUnit())
 	if h.inContainer() {
 		f.PID = 0 // it is that of another namespace
 	}

@@ -16,20 +16,20 @@ import (
 	"suffrage/membership/host"
 )
 
-// k3sUnit is the unit of K3s's server, or of its agent.
-func (h Host) k3sUnit(ctx context.Context, u host.Systemd) (host.K3sUnit, error) {
+// readK3sUnit reads the unit of K3s's server or agent from systemd.
+func (h Host) readK3sUnit(ctx context.Context, u host.Systemd) (host.K3sUnit, error) {
 	f, err := h.Systemd.File(ctx, u)
 	return host.K3sUnit{Name: u.Name, UnitFile: f, Root: h.Root}, err
 }
 
-// k3sSettings looks at what K3s would start with: its environment, files of settings with
-// the drop-ins last, and the command line. It names all that is amiss.
-func (h Host) k3sSettings(ctx context.Context) []Check {
+// checkK3sSettings checks that K3s would join correctly with its variables, files and command line. It returns
+// all faults, or one passed check.
+func (h Host) checkK3sSettings(ctx context.Context) []Check {
 	const name = "k3s"
-	if c, is := h.unread(name); is {
+	if c, is := h.unknownIfUnlisted(name); is {
 		return []Check{c}
 	}
-	u, err := h.k3sUnit(ctx, h.server())
+	u, err := h.readK3sUnit(ctx, h.serverUnit())
 	if err != nil {
 		return []Check{unknown(name, err)}
 	}
@@ -38,22 +38,22 @@ func (h Host) k3sSettings(ctx context.Context) []Check {
 		return []Check{unknown(name, err)}
 	}
 	if err != nil {
-		return []Check{wrong(name, h.from(err.Error()), "correct that file")}
+		return []Check{wrong(name, h.stripRoot(err.Error()), "correct that file")}
 	}
-	obstacles, err := u.Obstacles(ctx, h.K3s.ConfigDir, h.K3s.DataDir, !h.serves())
+	obstacles, err := u.Obstacles(ctx, h.K3s.ConfigDir, h.K3s.DataDir, !h.hasDatastoreDir())
 	if err != nil {
 		return []Check{unknown(name, err)}
 	}
 	var out []Check
 	for _, o := range obstacles {
-		out = append(out, wrong(name, h.from(o.Found), h.from(o.Help)))
+		out = append(out, wrong(name, h.stripRoot(o.Found), h.stripRoot(o.Help)))
 	}
-	out = append(out, h.k3sServer(s)...)
-	out = append(out, h.k3sNode(u, s)...)
-	out = append(out, h.k3sAddress(ctx, s)...)
-	out = append(out, h.k3sJoins(u, s)...)
-	out = append(out, h.k3sAgent(ctx)...)
-	out = append(out, h.k3sProxy(u)...)
+	out = append(out, h.checkK3sRunsEtcd(s)...)
+	out = append(out, h.checkK3sNodeName(u, s)...)
+	out = append(out, h.checkK3sNodeIP(ctx, s)...)
+	out = append(out, h.checkK3sWouldJoin(u, s)...)
+	out = append(out, h.checkK3sAgent(ctx)...)
+	out = append(out, h.checkK3sProxy(u)...)
 	if len(out) > 0 {
 		return out
 	}
@@ -62,18 +62,18 @@ func (h Host) k3sSettings(ctx context.Context) []Check {
 
 // K3sServerSettings reads the settings that K3s's server would start with.
 func (h Host) K3sServerSettings(ctx context.Context) (host.Settings, error) {
-	u, err := h.k3sUnit(ctx, h.server())
+	u, err := h.readK3sUnit(ctx, h.serverUnit())
 	if err != nil {
 		return nil, err
 	}
 	return u.Settings(h.K3s.ConfigDir)
 }
 
-// k3sServer looks at the settings that make it the server which is expected here.
-func (h Host) k3sServer(s host.Settings) (out []Check) {
+// checkK3sRunsEtcd checks that K3s would run its embedded etcd, in the data directory that Suffrage expects.
+func (h Host) checkK3sRunsEtcd(s host.Settings) (out []Check) {
 	const name = "k3s"
 	if on, _ := s.On("disable-etcd"); on && s.Last("disable-etcd").From != host.CommandLine { // Obstacles has the other faults
-		from := h.from(s.Last("disable-etcd").From)
+		from := h.stripRoot(s.Last("disable-etcd").From)
 		out = append(out, wrong(name, "disable-etcd is set in "+from+", with which K3s keeps no vote", "take it out of "+from))
 	}
 	data := s.Last("data-dir")
@@ -81,7 +81,8 @@ func (h Host) k3sServer(s host.Settings) (out []Check) {
 		data = host.Setting{Value: distro.K3s.Paths.DataDir, From: "K3s itself"}
 	}
 	if data.From != host.CommandLine && filepath.Clean(data.Value) != filepath.Clean(h.K3s.DataDir) {
-		out = append(out, wrong(name, fmt.Sprintf("its data directory is %s by %s, and k3s.data_dir is %s", data.Value, h.from(data.From), h.K3s.DataDir), "correct k3s.data_dir in "+h.Config+", or set data-dir in "+h.k3sFile()))
+		out = append(out, wrong(name, fmt.Sprintf("its data directory is %s by %s, and k3s.data_dir is %s", data.Value, h.stripRoot(data.From), h.K3s.DataDir),
+			"correct k3s.data_dir in "+h.Config+", or set data-dir in "+h.k3sConfigFile()))
 	}
 	if s.Last("datastore-endpoint").Value != "" {
 		out = append(out, wrong(name, "datastore-endpoint is set: then K3s runs no etcd", "flavour: etcd, or take it out"))
@@ -89,17 +90,17 @@ func (h Host) k3sServer(s host.Settings) (out []Check) {
 	return out
 }
 
-// k3sNode checks that K3s's Node has this host's name. Suffrage finds the Node only by that name.
-func (h Host) k3sNode(u host.K3sUnit, s host.Settings) []Check {
+// checkK3sNodeName checks that K3s's Node has this host's name. Suffrage finds the Node only by that name.
+func (h Host) checkK3sNodeName(u host.K3sUnit, s host.Settings) []Check {
 	const name = "k3s"
 	switch node, err := u.NodeName(s); {
 	case errors.Is(err, fs.ErrPermission):
 		return []Check{unknown(name, err)}
 	case err != nil:
-		return []Check{wrong(name, h.from(err.Error()), "correct K3s's settings, or start K3s")}
+		return []Check{wrong(name, h.stripRoot(err.Error()), "correct K3s's settings, or start K3s")}
 	case node != h.Entry.Name:
 		return []Check{wrong(name, fmt.Sprintf("K3s's node-name is %s, and the host list has %s", node, h.Entry.Name),
-			"if the Node is called "+h.Entry.Name+", set that as node-name in "+h.k3sFile()+"; otherwise let this host leave the fleet and join as "+node)}
+			"if the Node is called "+h.Entry.Name+", set that as node-name in "+h.k3sConfigFile()+"; otherwise let this host leave the fleet and join as "+node)}
 	}
 	return nil
 }
@@ -107,53 +108,54 @@ func (h Host) k3sNode(u host.K3sUnit, s host.Settings) []Check {
 // tailnets are where Tailscale's addresses lie (tailscale.com/kb/1015 and 1121).
 var tailnets = []netip.Prefix{netip.MustParsePrefix("100.64.0.0/10"), netip.MustParsePrefix("fd7a:115c:a1e0::/48")}
 
-// k3sAddress looks at the address by which K3s fixes the peer URL of its etcd. Where the owner has
-// set none, Suffrage sets it when this host gets a vote.
-func (h Host) k3sAddress(ctx context.Context, s host.Settings) []Check {
+// checkK3sNodeIP checks that K3s would give its etcd this host's mesh address as the peer URL. If the owner has
+// set no node-ip, Suffrage sets it when the host gets a vote.
+func (h Host) checkK3sNodeIP(ctx context.Context, s host.Settings) []Check {
 	const name = "k3s"
 	address, ip := h.Entry.Address.String(), ""
 	if all := s["node-ip"]; len(all) > 0 {
-		ip, _, _ = strings.Cut(all[0].Value, ",") // of several the first is the peers'
+		ip, _, _ = strings.Cut(all[0].Value, ",") // etcd's peers use the first one
 	}
-	vpn := s.UsesVPN() && h.etcdInVPN(ctx) // K3s then replaces node-ip with the VPN's address
+	vpn := s.UsesVPN() && h.isEtcdInVPN(ctx) // K3s then replaces node-ip with the VPN's address
 	switch {
 	case vpn && !slices.ContainsFunc(tailnets, func(p netip.Prefix) bool { return p.Contains(h.Entry.Address) }):
 		return []Check{wrong(name, "vpn-auth is set: with it this K3s gives its etcd the VPN's address in place of node-ip "+address+" (k3s-io/k3s#14515)",
 			"let this host leave the fleet, and join with --address and its address in the VPN")}
-	case ip == "" && s.NeedsTwoAddresses() && !h.serves():
+	case ip == "" && s.NeedsTwoAddresses() && !h.hasDatastoreDir():
 		return []Check{missing(name, "K3s is dual-stack and has no node-ip, so its etcd may get another address than "+address,
-			"set node-ip in "+h.k3sFile()+" to "+address+" and this host's address of the other family")}
+			"set node-ip in "+h.k3sConfigFile()+" to "+address+" and this host's address of the other family")}
 	case !vpn && ip != "" && ip != address:
 		return []Check{wrong(name, fmt.Sprintf("node-ip is %s, the mesh address %s", ip, address), h.nodeIPHelp(s))}
 	}
 	return nil
 }
 
-// k3sJoins looks at what a server needs to join the others instead of founding a cluster.
-func (h Host) k3sJoins(u host.K3sUnit, s host.Settings) []Check {
-	out := h.k3sToken(s)
+// checkK3sWouldJoin checks that K3s has the token and the server that it needs to join, instead of founding a
+// cluster.
+func (h Host) checkK3sWouldJoin(u host.K3sUnit, s host.Settings) []Check {
+	out := h.checkK3sToken(s)
 	// A first server has nobody to join, until Suffrage takes its vote in a swap.
-	if h.serves() && s.Last("server").Value == "" && !ChecksStart(u) && !h.inContainer() {
+	if h.hasDatastoreDir() && s.Last("server").Value == "" && !ChecksStart(u) && !h.inContainer() {
 		out = append(out, missing("k3s", "it is a server and names no other one: if its member were removed while it is away, it would come back as a cluster of its own (k3s-io/k3s#13623)",
-			prepares+"; or "+h.nameServer(s)))
+			prepareCommand+"; or "+h.serverSettingHelp(s)))
 	}
 	return out
 }
 
-// nameServer is the setting that tells K3s where to join.
-func (h Host) nameServer(s host.Settings) string {
-	return "server: https://ADDRESS:" + cmp.Or(s.Port(), host.K3sPort) + " of another server in " + h.k3sFile()
+// serverSettingHelp returns advice on the setting that tells K3s where to join.
+func (h Host) serverSettingHelp(s host.Settings) string {
+	return "server: https://ADDRESS:" + cmp.Or(s.Port(), host.K3sPort) + " of another server in " + h.k3sConfigFile()
 }
 
-// k3sToken looks for the token with which a server joins.
-func (h Host) k3sToken(s host.Settings) (out []Check) {
+// checkK3sToken checks that K3s's settings have a token, because a server without one founds its own cluster.
+func (h Host) checkK3sToken(s host.Settings) (out []Check) {
 	const name = "k3s"
-	// The one that K3s made up itself, server/token, it reads too late: what joins
-	// without one founds a cluster (assignManagedDriver in pkg/cluster/managed.go).
+	// K3s reads its generated token in server/token too late. Without a token in its settings it founds a
+	// cluster (assignManagedDriver in pkg/cluster/managed.go).
 	const alone = ", and K3s joins nobody without one: it would make a cluster of its own"
-	help := "token-file in " + h.k3sFile() + ", with the token of the servers; on a server that is " + filepath.Join(h.K3s.DataDir, "server", "token")
-	if file := s.Last("token-file"); file.Value != "" { // it goes before token
-		text, err := readSmall(h.at(file.Value))
+	help := "token-file in " + h.k3sConfigFile() + ", with the token of the servers; on a server that is " + filepath.Join(h.K3s.DataDir, "server", "token")
+	if file := s.Last("token-file"); file.Value != "" { // it overrides token
+		text, err := readSmallFile(h.underRoot(file.Value))
 		switch {
 		case errors.Is(err, fs.ErrNotExist):
 			out = append(out, missing(name, "there is no token in "+file.Value+", which token-file names"+alone, help))
@@ -161,15 +163,15 @@ func (h Host) k3sToken(s host.Settings) (out []Check) {
 			out = append(out, missing(name, "the token in "+file.Value+", which token-file names, is empty"+alone, help))
 		}
 	} else if token := s.Last("token"); token.Value == "" && token.From != "" {
-		out = append(out, missing(name, "the token in "+h.from(token.From)+" is empty"+alone, help))
+		out = append(out, missing(name, "the token in "+h.stripRoot(token.From)+" is empty"+alone, help))
 	} else if token.Value == "" {
 		out = append(out, missing(name, "there is no token in its settings"+alone, help))
 	}
 	return out
 }
 
-// k3sProxy looks for a proxy between this host's etcd and its peers.
-func (h Host) k3sProxy(u host.K3sUnit) []Check {
+// checkK3sProxy checks that K3s's variables put no proxy between its etcd and the peers.
+func (h Host) checkK3sProxy(u host.K3sUnit) []Check {
 	const name = "k3s"
 	for _, to := range h.Others {
 		proxy, err := u.Proxied(to)
@@ -177,21 +179,21 @@ func (h Host) k3sProxy(u host.K3sUnit) []Check {
 		case err != nil:
 			return []Check{wrong(name, "the proxy of "+u.Name+" cannot be used: "+err.Error(), "correct HTTPS_PROXY in its environment")}
 		case proxy.From != "":
-			return []Check{wrong(name, fmt.Sprintf("%s in %s sends etcd's connections to %s through a proxy", proxy.Variable, h.from(proxy.From), to),
+			return []Check{wrong(name, fmt.Sprintf("%s in %s sends etcd's connections to %s through a proxy", proxy.Variable, h.stripRoot(proxy.From), to),
 				"add the addresses of all hosts to NO_PROXY there")}
 		}
 	}
 	return nil
 }
 
-// serves: K3s has a datastore here.
-func (h Host) serves() bool {
-	_, err := os.Stat(h.at(h.Datastore))
+// hasDatastoreDir reports whether etcd's directory exists, which shows that K3s is a server here.
+func (h Host) hasDatastoreDir() bool {
+	_, err := os.Stat(h.underRoot(h.Datastore))
 	return err == nil
 }
 
-// k3sDirectories are those of K3s in which the agent writes; none without K3s. The
-// datastore's own is none of them: a recovery moves it, and systemd's leave with it.
+// k3sDirectories returns K3s's directories in which Suffrage's agent writes, or nil without K3s. The datastore's
+// own is not among them: a recovery moves it, and the unit's permission to write would move with it.
 func (h Host) k3sDirectories() []string {
 	if h.K3s == nil {
 		return nil
@@ -199,27 +201,28 @@ func (h Host) k3sDirectories() []string {
 	return []string{h.K3s.ConfigDir, filepath.Join(h.K3s.DataDir, "server"), filepath.Join(h.K3s.DataDir, "suffrage")}
 }
 
-// k3sFile is K3s's file of settings that is the owner's.
-func (h Host) k3sFile() string { return strings.TrimSuffix(h.K3s.ConfigDir, ".d") }
+// k3sConfigFile returns the path of the owner's config.yaml.
+func (h Host) k3sConfigFile() string { return strings.TrimSuffix(h.K3s.ConfigDir, ".d") }
 
-// from is a text about a path as the host has it.
-func (h Host) from(s string) string {
+// stripRoot removes Root from the paths in a text, so that a message names them as the host sees them.
+func (h Host) stripRoot(s string) string {
 	if h.Root == "" {
 		return s
 	}
 	return strings.ReplaceAll(s, h.Root, "")
 }
 
-// maxSmall bounds a file that people or installers write, in bytes.
-const maxSmall = 1 << 20
+// maxFileSize bounds a file that people or installers write, in bytes.
+const maxFileSize = 1 << 20
 
-func readSmall(path string) ([]byte, error) {
+// readSmallFile reads a regular file, and fails if it is larger than maxFileSize.
+func readSmallFile(path string) ([]byte, error) {
 	info, err := os.Stat(path)
 	if err != nil {
 		return nil, err
 	}
-	if !info.Mode().IsRegular() || info.Size() > maxSmall {
-		return nil, fmt.Errorf("%s: not a file of at most %d KiB", path, maxSmall>>10)
+	if !info.Mode().IsRegular() || info.Size() > maxFileSize {
+		return nil, fmt.Errorf("%s: not a file of at most %d KiB", path, maxFileSize>>10)
 	}
 	return os.ReadFile(path)
 }

@@ -13,24 +13,24 @@ import (
 // agentFile has the settings of K3s's agent, in data. Its unit names it (deploy/systemd/k3s).
 const agentFile = "k3s-agent.yaml"
 
-// WriteAgentSettings gives K3s's agent what it needs of the settings that K3s's server has
-// here. The unit of the agent calls it before each start, so that no file of the owner's is
-// changed for it.
+// WriteAgentSettings writes a settings file for K3s's agent from the settings of K3s's server. The agent's unit
+// calls it before each start, so the owner's files need no change.
 func (h Host) WriteAgentSettings(ctx context.Context) error {
-	text, err := h.agentSettings(ctx, func(variable string) bool { return os.Getenv(variable) != "" })
+	text, err := h.renderAgentSettings(ctx, func(variable string) bool { return os.Getenv(variable) != "" })
 	if err != nil {
 		return fmt.Errorf("standby: settings of K3s's agent: %w", err)
 	}
-	return replace(h.at(filepath.Join(h.Data, agentFile)), text, former{Mode: 0o600, UID: os.Geteuid(), GID: os.Getegid()})
+	return replaceFile(h.underRoot(filepath.Join(h.Data, agentFile)), text, fileState{Mode: 0o600, UID: os.Geteuid(), GID: os.Getegid()})
 }
 
-// agentSettings returns that file. has reports whether the agent has a variable of its own.
-func (h Host) agentSettings(ctx context.Context, has func(variable string) bool) ([]byte, error) {
-	u, err := h.k3sUnit(ctx, h.server())
+// renderAgentSettings returns the settings file for K3s's agent, made from the server's settings. has reports
+// whether the agent has a variable of its own.
+func (h Host) renderAgentSettings(ctx context.Context, has func(variable string) bool) ([]byte, error) {
+	u, err := h.readK3sUnit(ctx, h.serverUnit())
 	if err != nil {
 		return nil, err
 	}
-	agent, err := h.k3sUnit(ctx, host.Systemd{Name: h.K3s.AgentUnit, Data: h.Data, Behind: true})
+	agent, err := h.readK3sUnit(ctx, host.Systemd{Name: h.K3s.AgentUnit, Data: h.Data, Behind: true})
 	if err != nil {
 		return nil, err
 	}
@@ -41,14 +41,14 @@ func (h Host) agentSettings(ctx context.Context, has func(variable string) bool)
 	return u.AgentSettings(h.K3s.ConfigDir, has, command)
 }
 
-// k3sAgent looks whether K3s's agent would start, which takes its turn on every host that
-// has no vote.
-func (h Host) k3sAgent(ctx context.Context) []Check {
+// checkK3sAgent checks that K3s's agent would start with its settings, because it runs whenever the host has no
+// vote.
+func (h Host) checkK3sAgent(ctx context.Context) []Check {
 	const name = "k3s"
 	if h.K3s.AgentUnit == "" {
 		return nil
 	}
-	u, err := h.k3sUnit(ctx, host.Systemd{Name: h.K3s.AgentUnit, Data: h.Data, Behind: true})
+	u, err := h.readK3sUnit(ctx, host.Systemd{Name: h.K3s.AgentUnit, Data: h.Data, Behind: true})
 	if err != nil {
 		return []Check{unknown(name, err)}
 	}
@@ -64,9 +64,9 @@ func (h Host) k3sAgent(ctx context.Context) []Check {
 		return []Check{wrong(name, fmt.Sprintf("%s in %s has K3s's agent read %s, and not the settings that Suffrage writes for it", at.Variable, at.From, at.Value), "take it out of "+at.From)}
 	}
 	if conflicts := u.Conflicts(s); len(conflicts) > 0 {
-		return []Check{wrong(name, h.from(conflicts[0].Found), h.from(conflicts[0].Help))}
+		return []Check{wrong(name, h.stripRoot(conflicts[0].Found), h.stripRoot(conflicts[0].Help))}
 	}
-	own, err := host.ServersOwn(h.at(h.K3s.ConfigDir))
+	own, err := host.ServersOwn(h.underRoot(h.K3s.ConfigDir))
 	if err != nil {
 		return []Check{unknown(name, err)}
 	}
@@ -74,5 +74,5 @@ func (h Host) k3sAgent(ctx context.Context) []Check {
 		return nil
 	}
 	return []Check{wrong(name, fmt.Sprintf("K3s's agent does not know %s, which K3s's files have: %s would not start while this host has no vote", strings.Join(own, ", "), h.K3s.AgentUnit),
-		prepares+" gives it settings of its own; K3s need not be restarted")}
+		prepareCommand+" gives it settings of its own; K3s need not be restarted")}
 }

@@ -16,7 +16,7 @@ import (
 
 // K3sBundle reads the cluster-wide settings, files and manifests that K3s's server would start with.
 func (h Host) K3sBundle(ctx context.Context) (host.Bundle, error) {
-	u, err := h.k3sUnit(ctx, h.server())
+	u, err := h.readK3sUnit(ctx, h.serverUnit())
 	if err != nil {
 		return host.Bundle{}, err
 	}
@@ -30,11 +30,11 @@ func (h Host) CompareWithServers(ctx context.Context) []Check {
 	switch {
 	case h.K3s == nil, h.Servers == nil:
 		return nil
-	case h.serves():
+	case h.hasDatastoreDir():
 		return []Check{skipped(name, "this host is a server already"+uncompared)}
 	case len(h.Others) == 0:
 		return []Check{skipped(name, "this host is alone in its fleet"+uncompared)}
-	case !h.systemd():
+	case !h.usesSystemd():
 		return []Check{skipped(name, "no service runs K3s on this host"+uncompared)}
 	}
 	settings, err := h.K3sServerSettings(ctx)
@@ -47,7 +47,7 @@ func (h Host) CompareWithServers(ctx context.Context) []Check {
 	}
 	var unread []Check
 	for _, server := range slices.Sorted(maps.Keys(servers)) {
-		unread = append(unread, checkServerReads(server, servers[server])...)
+		unread = append(unread, warnUnreadServer(server, servers[server])...)
 	}
 	servers = maps.Clone(servers)
 	if maps.DeleteFunc(servers, func(_ string, f fitness.Facts) bool { return !reportsSettings(f) }); len(servers) == 0 {
@@ -56,13 +56,14 @@ func (h Host) CompareWithServers(ctx context.Context) []Check {
 		}
 		return unread
 	}
-	return append(h.compare(ctx, settings, servers), unread...)
+	return append(h.compareSettings(ctx, settings, servers), unread...)
 }
 
+// reportsSettings reports whether a server's facts include its K3s settings.
 func reportsSettings(f fitness.Facts) bool { return f.K3sSettings != nil || f.K3sCarry != nil }
 
-// checkServerReads warns of a server whose present settings are not known.
-func checkServerReads(server string, f fitness.Facts) []Check {
+// warnUnreadServer warns of a server whose present settings are not known.
+func warnUnreadServer(server string, f fitness.Facts) []Check {
 	const name = "k3s"
 	i := slices.IndexFunc(f.Probes, func(p fitness.ProbeStatus) bool { return p.Name == name && p.Error != "" })
 	switch {
@@ -76,18 +77,20 @@ func checkServerReads(server string, f fitness.Facts) []Check {
 	return nil
 }
 
-// awaitServers retries for a few seconds, because the other agents need a moment to accept a new host.
+// awaitServers returns the facts of K3s's servers. It retries for a few seconds until one reports its settings,
+// because the other agents need a moment to accept a new host.
 func (h Host) awaitServers(ctx context.Context) map[string]fitness.Facts {
 	for end := time.Now().Add(5 * time.Second); ; {
 		servers := h.Servers(ctx)
-		if slices.ContainsFunc(slices.Collect(maps.Values(servers)), reportsSettings) || time.Now().After(end) || !poll.Sleep(ctx, 500*time.Millisecond) {
+		anyReports := slices.ContainsFunc(slices.Collect(maps.Values(servers)), reportsSettings)
+		if anyReports || time.Now().After(end) || !poll.Sleep(ctx, 500*time.Millisecond) {
 			return servers
 		}
 	}
 }
 
-// compare compares this host's settings with those that the servers report.
-func (h Host) compare(ctx context.Context, settings host.Settings, servers map[string]fitness.Facts) []Check {
+// compareSettings compares this host's settings with those that the servers report.
+func (h Host) compareSettings(ctx context.Context, settings host.Settings, servers map[string]fitness.Facts) []Check {
 	const name = "k3s"
 	var sources []membership.CarrySource
 	for _, server := range slices.Sorted(maps.Keys(servers)) {
@@ -101,7 +104,7 @@ func (h Host) compare(ctx context.Context, settings host.Settings, servers map[s
 	if err != nil {
 		return []Check{unknown(name, err)}
 	}
-	plan, c := membership.PlanCarry(own.Facts(), sources), sameSettings(servers)
+	plan, c := membership.PlanCarry(own.Facts(), sources), sameSettingsCheck(servers)
 	if r := plan.Refusal(h.Entry.Name); r != nil {
 		c = wrong(name, r.Detail, r.Next)
 	} else if len(plan.Carry) > 0 {
@@ -110,7 +113,8 @@ func (h Host) compare(ctx context.Context, settings host.Settings, servers map[s
 	return append([]Check{c}, h.warnLacking(ctx, plan.Lacking, sources)...)
 }
 
-func sameSettings(servers map[string]fitness.Facts) Check {
+// sameSettingsCheck returns the passed check for a host that has the servers' cluster-wide settings.
+func sameSettingsCheck(servers map[string]fitness.Facts) Check {
 	return ok("k3s", "it has the cluster-wide settings of the servers "+strings.Join(slices.Sorted(maps.Keys(servers)), ", "))
 }
 
@@ -118,7 +122,7 @@ func sameSettings(servers map[string]fitness.Facts) Check {
 // that K3s does not know.
 func (h Host) warnLacking(ctx context.Context, keys []string, servers []membership.CarrySource) (out []Check) {
 	const name = "k3s"
-	hasFlag := h.flagAsker(ctx)
+	hasFlag := h.newFlagAsker(ctx)
 	var lacking []string
 	for _, key := range keys {
 		var hosts []string
@@ -136,9 +140,9 @@ func (h Host) warnLacking(ctx context.Context, keys []string, servers []membersh
 		switch {
 		case err != nil:
 			out = append(out, warning(name, fmt.Sprintf("not checked: %s is set on %s, and this host will not get it. Suffrage does not know that key, and %v", key, on, err),
-				"on "+on+": "+fixUnknown(flag)))
+				"on "+on+": "+unknownKeyHelp(flag)))
 		case !has:
-			out = append(out, warning(name, key+" is set on "+on+", but this host's K3s has no such setting", "on "+on+": "+fixUnknown(flag)))
+			out = append(out, warning(name, key+" is set on "+on+", but this host's K3s has no such setting", "on "+on+": "+unknownKeyHelp(flag)))
 		default:
 			lacking = append(lacking, key+" ("+on+")")
 		}
@@ -146,21 +150,22 @@ func (h Host) warnLacking(ctx context.Context, keys []string, servers []membersh
 	if len(lacking) == 0 {
 		return out
 	}
-	help := "set those that this host needs in " + h.k3sFile()
+	help := "set those that this host needs in " + h.k3sConfigFile()
 	if slices.ContainsFunc(keys, func(key string) bool { return strings.HasPrefix(key, "node-taint=") }) {
 		help += ". K3s taints only a new Node, so also run: kubectl taint node " + h.Entry.Name + " KEY=VALUE:EFFECT"
 	}
 	return append(out, warning(name, "with a vote it would not get these settings of the servers: "+strings.Join(lacking, ", "), help))
 }
 
-// requireEqualSettings is the check beside servers whose agents cannot carry settings.
+// requireEqualSettings checks that this host has the servers' cluster-wide settings already. That is needed if
+// their agents are too old to send them.
 func (h Host) requireEqualSettings(own host.Settings, servers map[string]fitness.Facts) Check {
 	var theirs []map[string]string
 	for _, f := range servers {
 		theirs = append(theirs, f.K3sSettings)
 	}
 	if keys := membership.DifferingSettings(own.ClusterWide(), theirs); len(keys) > 0 {
-		return wrong("k3s", "its settings differ from the servers' in: "+strings.Join(keys, ", "), "set these keys in "+h.k3sFile()+" as on the servers")
+		return wrong("k3s", "its settings differ from the servers' in: "+strings.Join(keys, ", "), "set these keys in "+h.k3sConfigFile()+" as on the servers")
 	}
-	return sameSettings(servers)
+	return sameSettingsCheck(servers)
 }

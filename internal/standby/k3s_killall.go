@@ -20,22 +20,22 @@ const (
 
 // killallFiles returns the files with which K3s's scripts stop the twin, if K3s's installer set up this
 // host. No check requires them, because a host can vote without them.
-func (h Host) killallFiles() []shipped {
-	twin := h.k3sTwin().of
+func (h Host) killallFiles() []shippedFile {
+	twin := h.k3sTwin().unit
 	if twin == "" || h.inContainer() {
 		return nil
 	}
-	original := h.serverName()
+	original := h.serverUnitName()
 	if twin == original {
 		original = h.K3s.AgentUnit
 	}
-	if byInstaller, _ := path.Match(killallPattern, h.installed(original)); !byInstaller {
+	if byInstaller, _ := path.Match(killallPattern, h.findInstalledUnit(original)); !byInstaller {
 		return nil
 	}
-	return []shipped{
-		{path: path.Join(byHand.unitDir, killallUnit), content: carried("k3s/" + killallUnit)},
-		{path: path.Join(dropInDir, twin+".d", killallDropIn), content: carried("k3s/killall.conf")},
-		{path: path.Join(dropInDir, original+".d", killallDropIn), content: carried("k3s/uninstall.conf")},
+	return []shippedFile{
+		{path: path.Join(byHand.unitDir, killallUnit), content: readEmbedded("k3s/" + killallUnit)},
+		{path: path.Join(dropInDir, twin+".d", killallDropIn), content: readEmbedded("k3s/killall.conf")},
+		{path: path.Join(dropInDir, original+".d", killallDropIn), content: readEmbedded("k3s/uninstall.conf")},
 	}
 }
 

@@ -20,11 +20,11 @@ const LeftDropIn = "suffrage-left.conf"
 
 // CheckRoleSettled refuses while this host is between K3s's two roles.
 func (h Host) CheckRoleSettled(ctx context.Context) error {
-	running, _, err := h.runs(ctx)
+	running, _, err := h.isServerRunning(ctx)
 	if err != nil {
 		return err
 	}
-	s, err := h.standing()
+	s, err := h.readStanding()
 	if err == nil && s.Fence != "" && (running || s.Datastore) {
 		return fmt.Errorf("%s is losing its vote, and K3s is still a server there: wait until the operation has ended: suffrage operations list", h.Entry.Name)
 	}
@@ -35,107 +35,110 @@ func (h Host) CheckRoleSettled(ctx context.Context) error {
 type k3sRole struct {
 	// unit goes on, and other must not start any more. Both are empty without K3s.
 	unit, other string
-	// twin: Prepare made unit.
-	twin bool
-	// moved: Suffrage gave the host this role.
+	// isTwin says that Prepare wrote unit.
+	isTwin bool
+	// moved says that Suffrage gave the host this role.
 	moved bool
 }
 
-// presentRole returns the role in which K3s goes on.
+// presentRole returns whether K3s goes on as a server or as an agent when the host leaves the fleet.
 func (h Host) presentRole() (k3sRole, error) {
 	if h.K3s == nil {
 		return k3sRole{}, nil
 	}
-	s, err := h.standing()
-	r := k3sRole{unit: h.K3s.AgentUnit, other: h.serverName()}
-	if h.stays() && s.Fence == "" {
+	s, err := h.readStanding()
+	r := k3sRole{unit: h.K3s.AgentUnit, other: h.serverUnitName()}
+	if h.keepsK3sRole() && s.Fence == "" {
 		r.unit, r.other = r.other, r.unit
 	}
-	hasOther := r.other != "" && h.installed(r.other) != "" // with neither unit K3s was uninstalled
-	r.twin = r.unit != "" && hasOther && h.installed(r.unit) == ""
-	r.moved = r.twin || s.Role == host.Voter || s.Role == host.Standby && hasOther
+	hasOther := r.other != "" && h.findInstalledUnit(r.other) != "" // with neither unit K3s was uninstalled
+	r.isTwin = r.unit != "" && hasOther && h.findInstalledUnit(r.unit) == ""
+	r.moved = r.isTwin || s.Role == host.Voter || s.Role == host.Standby && hasOther
 	return r, err
 }
 
-// keeps reports whether this file of Prepare's has to stay.
-func (r k3sRole) keeps(file string) bool { return r.twin && file == path.Join(byHand.unitDir, r.unit) }
+// needsFile reports whether a file that Prepare wrote is the unit in which K3s goes on, and so has to stay.
+func (r k3sRole) needsFile(file string) bool {
+	return r.isTwin && file == path.Join(byHand.unitDir, r.unit)
+}
 
-// handOverAgent gives K3s's agent settings of its own for good. It needs them if they come from the
-// server's unit, or if K3s's files have keys that only a server knows.
-func (h Host) handOverAgent(ctx context.Context, r k3sRole) ([]action, error) {
+// planAgentHandover plans a lasting settings file for K3s's agent, for when Suffrage stops writing one. The
+// agent needs it if its settings come from the server's unit, or if K3s's files have keys that only a server
+// knows.
+func (h Host) planAgentHandover(ctx context.Context, r k3sRole) ([]action, error) {
 	dropIns := path.Join(dropInDir, r.unit+".d")
-	if _, err := os.Stat(h.at(path.Join(dropIns, "suffrage.conf"))); err != nil || r.unit != h.K3s.AgentUnit {
+	if _, err := os.Stat(h.underRoot(path.Join(dropIns, "suffrage.conf"))); err != nil || r.unit != h.K3s.AgentUnit {
 		return nil, nil // it is a server, or an interrupted run has done this
 	}
-	own, err := host.ServersOwn(h.at(h.K3s.ConfigDir))
+	own, err := host.ServersOwn(h.underRoot(h.K3s.ConfigDir))
 	if err != nil || len(own) == 0 && !r.moved {
 		return nil, err
 	}
-	text, err := h.agentSettings(ctx, func(string) bool { return false })
+	text, err := h.renderAgentSettings(ctx, func(string) bool { return false })
 	if err != nil {
 		return nil, err
 	}
 	_, text, _ = bytes.Cut(text, []byte("\n")) // its comment
 	file, dropIn := filepath.Join(filepath.Dir(h.K3s.ConfigDir), "agent.yaml"), path.Join(dropIns, LeftDropIn)
-	if was, err := as(h.at(file)); err != nil || was != nil && !bytes.HasPrefix(was.Content, []byte(leftHead)) {
+	if was, err := readFileState(h.underRoot(file)); err != nil || was != nil && !bytes.HasPrefix(was.Content, []byte(leftHeader)) {
 		return nil, fmt.Errorf("K3s's agent needs settings of its own in %s, and that name is taken: move the file away", file)
 	}
 	write := func(file, text string, mode os.FileMode) func(context.Context) error {
 		return func(context.Context) error {
-			return replace(h.at(file), []byte(leftHead+text), former{Mode: mode, UID: os.Geteuid(), GID: os.Getegid()})
+			return replaceFile(h.underRoot(file), []byte(leftHeader+text), fileState{Mode: mode, UID: os.Geteuid(), GID: os.Getegid()})
 		}
 	}
 	return []action{
-		{change{}, fmt.Sprintf("write %s: %s reads it in place of %s from now on", file, r.unit, h.k3sFile()), write(file, string(text), 0o600)},
+		{change{}, fmt.Sprintf("write %s: %s reads it in place of %s from now on", file, r.unit, h.k3sConfigFile()), write(file, string(text), 0o600)},
 		{change{}, "write " + dropIn, write(dropIn, "[Service]\nEnvironment=K3S_CONFIG_FILE="+file+"\n", 0o644)},
 	}, nil
 }
 
-// leftHead begins the files that stay.
-const leftHead = "# Written when this host left Suffrage's fleet. K3s's agent needs it. You may change it.\n"
+// leftHeader begins the files that stay.
+const leftHeader = "# Written when this host left Suffrage's fleet. K3s's agent needs it. You may change it.\n"
 
 // noteServerSecrets warns of what a K3s agent still has from its time as a server.
 func (h Host) noteServerSecrets(r k3sRole) []action {
 	dir := filepath.Join(h.K3s.DataDir, "server")
-	if _, err := os.Stat(h.at(filepath.Join(dir, "tls"))); err != nil || r.other != h.serverName() {
+	if _, err := os.Stat(h.underRoot(filepath.Join(dir, "tls"))); err != nil || r.other != h.serverUnitName() {
 		return nil
 	}
-	return []action{note(fmt.Sprintf("leave %s, which has the cluster's CA keys, its token and old datastores: K3s's agent needs at most the token, so delete tls, cred and db there", dir))}
+	return []action{noteAction(fmt.Sprintf("leave %s, which has the cluster's CA keys, its token and old datastores: K3s's agent needs at most the token, so delete tls, cred and db there", dir))}
 }
 
-// handOverCarried leaves the carried settings to a server. Any other host loses them, because they have
+// planCarriedHandover leaves the carried settings to a server. Any other host loses them, because they have
 // secrets, and K3s's agent does not start with them.
-func (h Host) handOverCarried(r k3sRole) []action {
-	k := &host.K3s{Config: h.at(h.K3s.ConfigDir), DataDir: h.at(h.K3s.DataDir)}
-	switch paths := h.from(strings.Join(k.CarriedPaths(), " and ")); {
+func (h Host) planCarriedHandover(r k3sRole) []action {
+	k := &host.K3s{Config: h.underRoot(h.K3s.ConfigDir), DataDir: h.underRoot(h.K3s.DataDir)}
+	switch paths := h.stripRoot(strings.Join(k.CarriedPaths(), " and ")); {
 	case paths == "":
 		return nil
-	case r.unit == h.serverName():
-		return []action{note("leave " + paths + ": K3s's server needs them, and they override " + h.k3sFile())}
+	case r.unit == h.serverUnitName():
+		return []action{noteAction("leave " + paths + ": K3s's server needs them, and they override " + h.k3sConfigFile())}
 	default:
 		return []action{{change{}, "remove " + paths + ", and the carried manifests", func(context.Context) error { return k.RemoveCarried() }}}
 	}
 }
 
-// forgetK3s takes away Suffrage's access to Kubernetes, and what its agent wrote where K3s looks. A
-// server that got its vote from Suffrage needs those settings.
-func (h Host) forgetK3s(r k3sRole) (out []action) {
-	files := []string{h.at(filepath.Join(Kept(h.Data), "kubeconfig"))}
-	if r.moved && r.unit == h.serverName() {
-		out = append(out, note("leave "+filepath.Join(h.K3s.ConfigDir, "99-suffrage*.yaml")+": K3s's server needs them"))
+// planK3sCleanup plans to remove Suffrage's kubeconfig, and what its agent wrote in K3s's folders. A server that
+// got its vote from Suffrage keeps the latter, because it needs those settings.
+func (h Host) planK3sCleanup(r k3sRole) (out []action) {
+	files := []string{h.underRoot(filepath.Join(Kept(h.Data), "kubeconfig"))}
+	if r.moved && r.unit == h.serverUnitName() {
+		out = append(out, noteAction("leave "+filepath.Join(h.K3s.ConfigDir, "99-suffrage*.yaml")+": K3s's server needs them"))
 	} else {
-		ours, _ := filepath.Glob(h.at(filepath.Join(h.K3s.ConfigDir, "99-suffrage*.yaml")))
-		files = append(append(files, ours...), h.at(filepath.Join(h.K3s.DataDir, "suffrage")))
+		ours, _ := filepath.Glob(h.underRoot(filepath.Join(h.K3s.ConfigDir, "99-suffrage*.yaml")))
+		files = append(append(files, ours...), h.underRoot(filepath.Join(h.K3s.DataDir, "suffrage")))
 	}
 	for _, file := range files {
 		if _, err := os.Lstat(file); err == nil {
-			out = append(out, action{change{}, "remove " + h.from(file), func(context.Context) error { return os.RemoveAll(file) }})
+			out = append(out, action{change{}, "remove " + h.stripRoot(file), func(context.Context) error { return os.RemoveAll(file) }})
 		}
 	}
 	return out
 }
 
-// note is an action that only says something.
-func note(text string) action {
+// noteAction returns an action that only prints a text.
+func noteAction(text string) action {
 	return action{change{}, text, func(context.Context) error { return nil }}
 }

@@ -21,10 +21,10 @@ func TestLeaveInPresentRole(t *testing.T) {
 		t.Run(tt.installed+" leaves as "+tt.present, func(t *testing.T) {
 			r := k3sRig(t)
 			for _, unit := range units {
-				r.must(os.Remove(r.at(dropInDir + "/" + unit)))
+				r.must(os.Remove(r.underRoot(dropInDir + "/" + unit)))
 			}
 			r.put(dropInDir+"/"+units[tt.installed], "[Service]\nExecStart=/usr/local/bin/k3s "+tt.installed+" --flannel-iface eth1\n")
-			r.put(r.k3sFile(), "token: secret\ndisable: [traefik]\n")
+			r.put(r.k3sConfigFile(), "token: secret\ndisable: [traefik]\n")
 			r.must(r.systemd.Enable(t.Context(), units[tt.installed], true))
 			r.prepare() // with a fence
 			r.put(r.K3s.ConfigDir+"/99-suffrage.yaml", "server: https://100.64.0.1:6443\n")
@@ -41,7 +41,7 @@ func TestLeaveInPresentRole(t *testing.T) {
 				if err := r.CheckRoleSettled(t.Context()); err == nil {
 					t.Error("it may leave with a fence and a datastore")
 				}
-				r.must(os.Remove(r.at(r.Data + "/fence.json")))
+				r.must(os.Remove(r.underRoot(r.Data + "/fence.json")))
 			}
 			r.must(r.CheckRoleSettled(t.Context()))
 			r.K3s.Stays = true
@@ -49,7 +49,7 @@ func TestLeaveInPresentRole(t *testing.T) {
 			r.must(err)
 
 			for role, name := range units {
-				u, err := r.k3sUnit(t.Context(), host.Systemd{Name: name})
+				u, err := r.readK3sUnit(t.Context(), host.Systemd{Name: name})
 				r.must(err)
 				if (u.Enabled == "enabled") != (role == tt.present) {
 					t.Errorf("%s is %q", name, u.Enabled)
@@ -69,7 +69,7 @@ func TestLeaveInPresentRole(t *testing.T) {
 				}
 			}
 			for _, file := range carried {
-				if _, err := os.Stat(r.at(file)); (err == nil) != (tt.present == "server") {
+				if _, err := os.Stat(r.underRoot(file)); (err == nil) != (tt.present == "server") {
 					t.Errorf("carried %s: %v", file, err)
 				}
 			}

@@ -26,21 +26,21 @@ const startDropIn = "suffrage-start.conf"
 // tried to reach its server. If that one does not answer, K3s then starts a new cluster (Register and
 // Start in pkg/etcd).
 func (h Host) BeforeStart(ctx context.Context) error {
-	_, err := os.Lstat(h.at(filepath.Join(h.Datastore, "tombstone")))
+	_, err := os.Lstat(h.underRoot(filepath.Join(h.Datastore, "tombstone")))
 	removed := err == nil
-	if wal, err := os.Stat(h.at(filepath.Join(h.Datastore, "member", "wal"))); err == nil && wal.IsDir() && !removed {
+	if wal, err := os.Stat(h.underRoot(filepath.Join(h.Datastore, "member", "wal"))); err == nil && wal.IsDir() && !removed {
 		return nil
 	}
-	if err := host.CheckStoredSwap(h.at(h.Data)); err != nil {
+	if err := host.CheckStoredSwap(h.underRoot(h.Data)); err != nil {
 		return fmt.Errorf("K3s on %s has no usable datastore: %w", h.Entry.Name, err)
 	}
 	s, err := h.K3sServerSettings(ctx)
 	if err != nil {
 		return fmt.Errorf("K3s on %s has no usable datastore, and its settings cannot be read: %w", h.Entry.Name, err)
 	}
-	lacks := h.k3sToken(s)
+	lacks := h.checkK3sToken(s)
 	if s.Last("server").Value == "" {
-		lacks = []Check{{Found: "it names no server to join", Help: h.nameServer(s)}}
+		lacks = []Check{{Found: "it names no server to join", Help: h.serverSettingHelp(s)}}
 	}
 	if len(lacks) > 0 {
 		return fmt.Errorf("K3s on %s has no usable datastore, and would start a second cluster: %s\n  → set %s\n  → to start a new cluster on purpose, first run: sudo suffrage leave",
@@ -49,7 +49,7 @@ func (h Host) BeforeStart(ctx context.Context) error {
 	if !removed {
 		return nil
 	}
-	_, err = host.PutAside(h.at(h.Datastore))
+	_, err = host.PutAside(h.underRoot(h.Datastore))
 	return err
 }
 

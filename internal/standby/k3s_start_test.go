@@ -28,14 +28,14 @@ func TestStartDropIn(t *testing.T) {
 			r.put(r.Datastore+"/"+file, "")
 		}
 		r.put("/suffrage", "#!/bin/sh\n"+tt.suffrage+"\n")
-		r.must(os.Chmod(r.at("/suffrage"), 0o755))
+		r.must(os.Chmod(r.underRoot("/suffrage"), 0o755))
 		script := "true"
-		for line := range strings.Lines(carried("k3s/start.conf")) {
+		for line := range strings.Lines(readEmbedded("k3s/start.conf")) {
 			if command, ok := strings.CutPrefix(line, "ExecStartPre=/bin/sh -c "); ok {
 				script += " && (" + strings.Trim(command, "'\n") + ")"
 			}
 		}
-		script = strings.NewReplacer("$$", "$", r.Datastore, r.at(r.Datastore), byHand.program, r.at("/suffrage")).Replace(script)
+		script = strings.NewReplacer("$$", "$", r.Datastore, r.underRoot(r.Datastore), byHand.program, r.underRoot("/suffrage")).Replace(script)
 		if out, err := exec.Command("sh", "-c", script).CombinedOutput(); (err == nil) != tt.starts {
 			t.Errorf("%+v: %v %s", tt, err, out)
 		}
@@ -51,7 +51,7 @@ func TestBeforeStartWithoutDatastore(t *testing.T) {
 		"cluster-init: true\ntoken: x\nserver: https://100.64.0.1:6443": "",
 	} {
 		r := k3sRig(t)
-		r.put(r.k3sFile(), config)
+		r.put(r.k3sConfigFile(), config)
 		if err := r.BeforeStart(t.Context()); (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: %v, want %q", config, err, want)
 		}

@@ -17,7 +17,7 @@ func TestBeforeStartWithAStoredSwap(t *testing.T) {
 		{nil, false},
 	} {
 		r := k3sRig(t)
-		r.put(r.k3sFile(), "cluster-init: true\ntoken: x\nserver: https://100.64.0.1:6443")
+		r.put(r.k3sConfigFile(), "cluster-init: true\ntoken: x\nserver: https://100.64.0.1:6443")
 		r.put(r.Data+"/swap.json", `{"operation": "op"}`)
 		for _, file := range tt.files {
 			r.put(r.Datastore+"/"+file, "")
@@ -27,7 +27,7 @@ func TestBeforeStartWithAStoredSwap(t *testing.T) {
 			t.Errorf("with %v: %v", tt.files, err)
 		}
 		for _, file := range tt.files {
-			if _, err := os.Stat(r.at(r.Datastore + "/" + file)); err != nil {
+			if _, err := os.Stat(r.underRoot(r.Datastore + "/" + file)); err != nil {
 				t.Errorf("the datastore was moved: %v", err)
 			}
 		}

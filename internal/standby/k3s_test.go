@@ -25,7 +25,7 @@ func k3sRig(t *testing.T) *rig {
 
 func (r *rig) k3s(version string) {
 	r.put("/usr/local/bin/k3s", "#!/bin/sh\necho 'k3s version "+version+" (abc)'\n")
-	r.must(os.Chmod(r.at("/usr/local/bin/k3s"), 0o755))
+	r.must(os.Chmod(r.underRoot("/usr/local/bin/k3s"), 0o755))
 }
 
 func TestK3sCheck(t *testing.T) {
@@ -34,12 +34,12 @@ func TestK3sCheck(t *testing.T) {
 	}
 	prepared := func(t *testing.T) *rig {
 		r := k3sRig(t)
-		r.must(os.Mkdir(r.at(r.Data), 0o750))
+		r.must(os.Mkdir(r.underRoot(r.Data), 0o750))
 		r.put(r.Data+"/fence.json", "{}\n")
 		for _, d := range r.k3sDirectories() {
-			r.must(os.MkdirAll(r.at(d), 0o755))
+			r.must(os.MkdirAll(r.underRoot(d), 0o755))
 		}
-		for _, s := range r.shipped() {
+		for _, s := range r.shippedFiles() {
 			r.put(s.path, s.content)
 		}
 		r.must(r.systemd.Reload(t.Context()))
@@ -68,29 +68,29 @@ func TestK3sCheck(t *testing.T) {
 		found string
 	}{
 		{"an old version", func(r *rig) { r.k3s("v1.29.15+k3s1") }, "program ", Wrong, "safe from v1.30.12 on"},
-		{"no K3s", func(r *rig) { r.must(os.Remove(r.at("/usr/local/bin/k3s"))) }, "program ", Missing, "there is no /usr/local/bin/k3s"},
+		{"no K3s", func(r *rig) { r.must(os.Remove(r.underRoot("/usr/local/bin/k3s"))) }, "program ", Missing, "there is no /usr/local/bin/k3s"},
 		{"one unit only", func(r *rig) {
-			r.must(os.Remove(r.at(dropInDir + "/k3s-agent.service")))
+			r.must(os.Remove(r.underRoot(dropInDir + "/k3s-agent.service")))
 			r.must(r.systemd.Reload(t.Context()))
 		}, "unit k3s-agent.service", Missing, "not installed"},
 		{"no drop-in", func(r *rig) {
-			r.must(os.Remove(r.at(dropInDir + "/k3s.service.d/suffrage.conf")))
+			r.must(os.Remove(r.underRoot(dropInDir + "/k3s.service.d/suffrage.conf")))
 			r.must(r.systemd.Reload(t.Context()))
 		}, "unit k3s.service", Missing, "is not there"},
-		{"no fence: a boot would start the server", func(r *rig) { r.must(os.Remove(r.at(r.Data + "/fence.json"))) }, "fence ", Missing, "must not start"},
-		{"K3s never ran here", func(r *rig) { r.must(os.RemoveAll(r.at(r.K3s.DataDir))) }, "directory /var/lib/rancher/k3s/server", Missing, "226/NAMESPACE"},
+		{"no fence: a boot would start the server", func(r *rig) { r.must(os.Remove(r.underRoot(r.Data + "/fence.json"))) }, "fence ", Missing, "must not start"},
+		{"K3s never ran here", func(r *rig) { r.must(os.RemoveAll(r.underRoot(r.K3s.DataDir))) }, "directory /var/lib/rancher/k3s/server", Missing, "226/NAMESPACE"},
 		{"a stranger where servers join", func(r *rig) {
 			r.put("/proc/self/net/tcp", "  sl\n   0: 00000000:192B 00000000:0000 0A 00000000:00000000 00:00000000 00000000     0        0 4711 1 0\n")
 		}, "port 100.64.0.4:6443", Wrong, "another process"},
 		{"a directory that root without its powers cannot enter", func(r *rig) {
-			r.must(errors.Join(os.Chmod(r.at("/etc/suffrage"), 0o750), os.Chown(r.at("/etc/suffrage"), 4711, 4711)))
+			r.must(errors.Join(os.Chmod(r.underRoot("/etc/suffrage"), 0o750), os.Chown(r.underRoot("/etc/suffrage"), 4711, 4711)))
 		}, "directory /etc/suffrage", Wrong, "cannot read what is in it"},
 		{"another node-ip", config("token: x\nnode-ip: [10.0.0.4]\n"), "k3s ", Wrong, "node-ip is 10.0.0.4"},
 		{"node-ip in a file and in the unit", command("server --node-ip 100.64.0.9"), "k3s ", Wrong, "k3s.service would not start"},
 		{"both names of a flag", command("server -t secret"), "k3s ", Wrong, "rejects -t in k3s.service"},
 		{"both names of a flag, for an agent that reads the server's files", func(r *rig) {
 			r.put(dropInDir+"/k3s-agent.service", "[Service]\nExecStart=/usr/local/bin/k3s agent -t secret\n")
-			r.must(os.Remove(r.at(dropInDir + "/k3s-agent.service.d/suffrage.conf")))
+			r.must(os.Remove(r.underRoot(dropInDir + "/k3s-agent.service.d/suffrage.conf")))
 			r.must(r.systemd.Reload(t.Context()))
 		}, "k3s ", Wrong, "rejects -t in k3s-agent.service"},
 		{"neither true nor false", config("token: x\nnode-ip: 100.64.0.4\ncluster-init: maybe\n"), "k3s ", Wrong, "want true or false"},
@@ -106,7 +106,7 @@ func TestK3sCheck(t *testing.T) {
 		}, "k3s ", Wrong, "--disable-etcd"},
 		{"variables that cannot be read", func(r *rig) {
 			command("server $FLAGS")(r)
-			r.must(os.MkdirAll(r.at("/etc/default/k3s"), 0o755))
+			r.must(os.MkdirAll(r.underRoot("/etc/default/k3s"), 0o755))
 		}, "unit k3s.service", Unknown, "/etc/default/k3s"},
 		{"a script hides the flags", func(r *rig) {
 			r.put(dropInDir+"/k3s.service", "[Service]\nExecStart=/opt/start.sh\n")
@@ -125,7 +125,7 @@ func TestK3sCheck(t *testing.T) {
 			r.put("/var/lib/rancher/k3s/server/token", "K10abc::server:x\n")
 		}, "k3s ", Missing, "a cluster of its own"},
 		{"a first server that an earlier release prepared", func(r *rig) {
-			r.must(errors.Join(os.MkdirAll(r.at(r.Datastore), 0o700), os.Remove(r.at(dropInDir+"/k3s.service.d/"+startDropIn))))
+			r.must(errors.Join(os.MkdirAll(r.underRoot(r.Datastore), 0o700), os.Remove(r.underRoot(dropInDir+"/k3s.service.d/"+startDropIn))))
 		}, "k3s ", Missing, "names no other one"},
 		{"no YAML", config("a: [\n"), "k3s ", Wrong, "config.yaml"},
 		{"an external datastore", config("token: x\nnode-ip: 100.64.0.4\ndatastore-endpoint: x\n"), "k3s ", Wrong, "runs no etcd"},
@@ -162,7 +162,7 @@ func TestK3sCheck(t *testing.T) {
 		{"a proxy between the hosts", func(r *rig) {
 			r.put(dropInDir+"/k3s.service.env", "HTTPS_PROXY=http://proxy.lan:3128\nNO_PROXY=localhost,10.0.0.0/8\n")
 		}, "k3s ", Wrong, "HTTPS_PROXY in /etc/systemd/system/k3s.service.env sends etcd's connections to 100.64.0.1 through a proxy"},
-		{"half of K3s's certificates", func(r *rig) { r.must(os.MkdirAll(r.at("/var/lib/rancher/k3s/server/tls/etcd"), 0o755)) }, "certificates ", Wrong, "client.key"},
+		{"half of K3s's certificates", func(r *rig) { r.must(os.MkdirAll(r.underRoot("/var/lib/rancher/k3s/server/tls/etcd"), 0o755)) }, "certificates ", Wrong, "client.key"},
 	} {
 		t.Run(tt.why, func(t *testing.T) {
 			r := prepared(t)
@@ -192,8 +192,8 @@ func TestK3sCheck(t *testing.T) {
 	if c := r.amiss()["k3s "]; c.State != Wrong || !strings.Contains(c.Found, "--server, which does not answer") {
 		t.Errorf("its --server is gone: %+v", c)
 	}
-	r.must(os.MkdirAll(r.at(r.Datastore), 0o700))
-	if got := r.k3sSettings(t.Context()); !Ready(got) {
+	r.must(os.MkdirAll(r.underRoot(r.Datastore), 0o700))
+	if got := r.checkK3sSettings(t.Context()); !Ready(got) {
 		t.Errorf("a server whose --server is gone: %v", got)
 	}
 
@@ -202,7 +202,7 @@ func TestK3sCheck(t *testing.T) {
 	config("node-name: h9\ndatastore-endpoint: x\n")(r)
 	command("server --disable-etcd --config /etc/x.yaml")(r)
 	var all []string
-	for _, c := range r.k3sSettings(t.Context()) {
+	for _, c := range r.checkK3sSettings(t.Context()) {
 		all = append(all, c.Found)
 	}
 	for _, want := range []string{"--disable-etcd", "--config", "node-name is h9", "datastore-endpoint", "no token"} {
@@ -231,7 +231,7 @@ func TestK3sInVPN(t *testing.T) {
 		r.k3s(tt.version)
 		r.Entry.Address = netip.MustParseAddr(tt.address)
 		r.put("/etc/rancher/k3s/config.yaml", "token: x\nnode-ip: "+tt.address+"\n"+tt.settings+"\n")
-		checks := r.k3sSettings(t.Context())
+		checks := r.checkK3sSettings(t.Context())
 		if Ready(checks) != tt.want || !tt.want && !strings.Contains(checks[0].Found, "vpn-auth") {
 			t.Errorf("%+v: %v", tt, checks)
 		}

@@ -18,14 +18,14 @@ import (
 // A package brings both units, but only the one in use has the host's token and flags. So Prepare's
 // unit hides the other one.
 
-// twinHead begins a unit that Prepare made.
-const twinHead = "# Written by 'suffrage standby prepare' from "
+// twinHeader begins a unit that Prepare made.
+const twinHeader = "# Written by 'suffrage standby prepare' from "
 
 var execStart = regexp.MustCompile(`(?m)^ExecStart=(?:.*\\\n)*.*$`)
 
-// k3sTwin is the unit of K3s that its installer did not lay down here. It is empty where both are
-// there, or none.
-func (h Host) k3sTwin() shipped {
+// k3sTwin returns the unit that Prepare writes for K3s's other role. It is empty if both of K3s's units are
+// installed, or neither.
+func (h Host) k3sTwin() shippedFile {
 	out, _ := h.planTwin() // CheckTwin reports the error
 	return out
 }
@@ -36,72 +36,74 @@ func (h Host) CheckTwin() error {
 	return err
 }
 
-func (h Host) planTwin() (out shipped, err error) {
+// planTwin finds out which of K3s's two units is missing, and makes its file from the other one. It writes
+// nothing.
+func (h Host) planTwin() (out shippedFile, err error) {
 	if h.K3s == nil || h.K3s.AgentUnit == "" {
 		return out, nil
 	}
-	server, agent := h.installed(h.serverName()), h.installed(h.K3s.AgentUnit)
+	server, agent := h.findInstalledUnit(h.serverUnitName()), h.findInstalledUnit(h.K3s.AgentUnit)
 	switch {
 	case server == "" || agent == "":
-	case h.unused(server) && h.enabled(agent):
+	case h.isUnusedPackageUnit(server) && h.isEnabled(agent):
 		server = ""
-	case h.unused(agent) && h.enabled(server):
+	case h.isUnusedPackageUnit(agent) && h.isEnabled(server):
 		agent = ""
 	}
 	text := ""
 	switch {
 	case server != "" && agent == "":
-		if text, err = h.twin(server, "agent"); err == nil {
-			out.of = h.K3s.AgentUnit
+		if text, err = h.renderTwin(server, "agent"); err == nil {
+			out.unit = h.K3s.AgentUnit
 		}
 	case server == "" && agent != "":
-		if text, err = h.twin(agent, "server"); err == nil {
-			out.of = h.serverName()
+		if text, err = h.renderTwin(agent, "server"); err == nil {
+			out.unit = h.serverUnitName()
 		}
 	}
-	if out.of != "" {
-		out.path, out.content = path.Join(byHand.unitDir, out.of), text
+	if out.unit != "" {
+		out.path, out.content = path.Join(byHand.unitDir, out.unit), text
 	}
 	return out, err
 }
 
-// installed is the file of a unit that Prepare did not make.
-func (h Host) installed(unit string) string {
+// findInstalledUnit returns the path of a unit's file, or "" if there is none or Prepare wrote it as the twin.
+func (h Host) findInstalledUnit(unit string) string {
 	for _, dir := range []string{dropInDir, byHand.unitDir, packaged.unitDir, "/lib/systemd/system"} {
 		file := path.Join(dir, unit)
-		if text, _ := readSmall(h.at(file)); dir == byHand.unitDir && strings.HasPrefix(string(text), twinHead) {
+		if text, _ := readSmallFile(h.underRoot(file)); dir == byHand.unitDir && strings.HasPrefix(string(text), twinHeader) {
 			return ""
 		}
-		if _, err := os.Lstat(h.at(file)); err == nil {
+		if _, err := os.Lstat(h.underRoot(file)); err == nil {
 			return file
 		}
 	}
 	return ""
 }
 
-// enabled reports whether a boot starts the unit in this file.
-func (h Host) enabled(file string) bool {
-	links, _ := filepath.Glob(h.at(path.Join(dropInDir, "*.wants", path.Base(file))))
+// isEnabled reports whether a boot starts the unit in this file.
+func (h Host) isEnabled(file string) bool {
+	links, _ := filepath.Glob(h.underRoot(path.Join(dropInDir, "*.wants", path.Base(file))))
 	return len(links) > 0
 }
 
-// unused reports whether this file is a package's unit that the owner has neither enabled nor changed.
-func (h Host) unused(file string) bool {
-	return strings.HasPrefix(strings.TrimPrefix(file, "/usr"), "/lib/") && !h.enabled(file) && len(h.ownersDropIns(file)) == 0
+// isUnusedPackageUnit reports whether this file is a package's unit that the owner has neither enabled nor changed.
+func (h Host) isUnusedPackageUnit(file string) bool {
+	return strings.HasPrefix(strings.TrimPrefix(file, "/usr"), "/lib/") && !h.isEnabled(file) && len(h.ownersDropIns(file)) == 0
 }
 
 // ownersDropIns are the owner's drop-ins of the unit in this file, in systemd's order.
 func (h Host) ownersDropIns(file string) []string {
-	all, _ := filepath.Glob(h.at(path.Join(dropInDir, path.Base(file)+".d", "*.conf")))
+	all, _ := filepath.Glob(h.underRoot(path.Join(dropInDir, path.Base(file)+".d", "*.conf")))
 	return slices.DeleteFunc(all, func(d string) bool { return strings.HasPrefix(path.Base(d), "suffrage") })
 }
 
-// twin is a unit of K3s for the other role, with the same program, environment and limits. It
-// includes the owner's drop-ins.
-func (h Host) twin(name, role string) (string, error) {
+// renderTwin turns one of K3s's units into the text of a unit for the other role, with the same program,
+// environment and limits. It includes the owner's drop-ins.
+func (h Host) renderTwin(name, role string) (string, error) {
 	var parts []string
-	for _, file := range append([]string{h.at(name)}, h.ownersDropIns(name)...) {
-		text, err := readSmall(file)
+	for _, file := range append([]string{h.underRoot(name)}, h.ownersDropIns(name)...) {
+		text, err := readSmallFile(file)
 		if err != nil {
 			return "", err
 		}
@@ -113,10 +115,10 @@ func (h Host) twin(name, role string) (string, error) {
 		return "", fmt.Errorf("standby: %s starts no K3s", name)
 	}
 	start := starts[len(starts)-1] // a drop-in replaces the earlier ones
-	args := wordsOf(strings.TrimPrefix(start, "ExecStart="))
+	args := splitCommandLine(strings.TrimPrefix(start, "ExecStart="))
 	launcher := launcherOf(args)
 	if launcher == nil {
-		return "", fmt.Errorf("%s hides K3s's flags: %s", name, runK3sItself(role))
+		return "", fmt.Errorf("%s hides K3s's flags: %s", name, directStartHelp(role))
 	}
 	command, unit := append(launcher, role), strings.TrimSuffix(path.Base(name), ".service")
 	if role == host.K3sServer && !slices.ContainsFunc(args, isAgent) {
@@ -129,12 +131,15 @@ func (h Host) twin(name, role string) (string, error) {
 		command = append(command, serverFlags(args[1:])...)
 	}
 	at := strings.LastIndex(text, start)
-	out := execStart.ReplaceAllString(text[:at], "") + startsOnlyWith(launcher[max(0, slices.IndexFunc(launcher, isK3s))]) + "ExecStart=" + strings.Join(command, " ") + text[at+len(start):]
-	return twinHead + name + ".\n" + strings.ReplaceAll(out, "%N", unit), nil
+	head, tail := execStart.ReplaceAllString(text[:at], ""), text[at+len(start):]
+	program := launcher[max(0, slices.IndexFunc(launcher, isK3s))]
+	out := head + renderProgramCondition(program) + "ExecStart=" + strings.Join(command, " ") + tail
+	return twinHeader + name + ".\n" + strings.ReplaceAll(out, "%N", unit), nil
 }
 
-// runK3sItself is the help for a unit from which Prepare cannot make the unit of this role.
-func runK3sItself(twinRole string) string {
+// directStartHelp returns the advice to start K3s without a script, so that Prepare can make the unit for
+// twinRole.
+func directStartHelp(twinRole string) string {
 	role := host.K3sAgent
 	if twinRole == host.K3sAgent {
 		role = host.K3sServer
@@ -157,8 +162,10 @@ func launcherOf(args []string) []string {
 	return nil
 }
 
+// isK3s reports whether a word of a command line names K3s's program.
 func isK3s(word string) bool { return host.K3sRole([]string{unquote(word), host.K3sAgent}) != "" }
 
+// unquote removes the quotes around a word.
 func unquote(word string) string { return strings.Trim(word, `'"`) }
 
 // plainWord needs no quotes in a unit. secretFlag is a flag of K3s's agent whose value is a secret.
@@ -176,7 +183,7 @@ func (h Host) expandRole(name, text string, args []string) ([]string, error) {
 	for line := range strings.Lines(strings.ReplaceAll(text, "\\\n", " ")) {
 		switch key, value, _ := strings.Cut(strings.TrimSpace(line), "="); key {
 		case "Environment":
-			for _, word := range wordsOf(value) {
+			for _, word := range splitCommandLine(value) {
 				u.Environment = append(u.Environment, strings.NewReplacer(`"`, "", "'", "").Replace(word))
 			}
 		case "EnvironmentFile":
@@ -195,27 +202,28 @@ func (h Host) expandRole(name, text string, args []string) ([]string, error) {
 		for _, word := range serverFlags(words) {
 			if secretFlag.MatchString(word) || !plainWord.MatchString(word) {
 				return nil, fmt.Errorf("%s in %s has a secret or special characters, which Suffrage does not copy into the unit of K3s's server: leave only the word agent there, and move the flags to %s",
-					arg, name, h.k3sFile())
+					arg, name, h.k3sConfigFile())
 			}
 		}
 		return slices.Concat(args[:i], words, args[i+1:]), nil
 	}
-	return nil, fmt.Errorf("%s hides K3s's flags: %s", name, runK3sItself(host.K3sServer))
+	return nil, fmt.Errorf("%s hides K3s's flags: %s", name, directStartHelp(host.K3sServer))
 }
 
-// startsOnlyWith ends the restarts of a unit once K3s's program is gone. k3s-uninstall.sh does not remove
-// the unit that Prepare made.
-func startsOnlyWith(program string) string {
+// renderProgramCondition returns an ExecCondition= line that ends a unit's restarts once K3s's program is gone.
+// k3s-uninstall.sh does not remove the unit that Prepare wrote.
+func renderProgramCondition(program string) string {
 	if !path.IsAbs(program) {
 		return ""
 	}
 	return "ExecCondition=test -x " + program + "\n"
 }
 
+// isAgent reports whether a word of a command line is K3s's subcommand agent.
 func isAgent(word string) bool { return unquote(word) == host.K3sAgent }
 
-// serverFlags are the flags of K3s's agent that its server needs too. Where the server joins,
-// Suffrage writes down when it gives this host a vote.
+// serverFlags returns the flags of K3s's agent that its server needs too. It drops --server, because Suffrage
+// sets that when it gives this host a vote.
 func serverFlags(args []string) (out []string) {
 	if i := slices.IndexFunc(args, isAgent); i >= 0 {
 		args = args[i+1:]
@@ -234,8 +242,8 @@ func serverFlags(args []string) (out []string) {
 	return out
 }
 
-// wordsOf are those of a command line in a unit, with their quotes.
-func wordsOf(line string) (out []string) {
+// splitCommandLine splits a unit's command line into words, and keeps their quotes.
+func splitCommandLine(line string) (out []string) {
 	var word strings.Builder
 	quote := rune(0)
 	for _, c := range strings.ReplaceAll(line, "\\\n", " ") + " " {

@@ -40,21 +40,21 @@ func TestK3sTwin(t *testing.T) {
 	} {
 		r := k3sRig(t)
 		for _, unit := range []string{"k3s.service", "k3s-agent.service"} {
-			r.must(os.Remove(r.at(dropInDir + "/" + unit)))
+			r.must(os.Remove(r.underRoot(dropInDir + "/" + unit)))
 		}
 		r.put(dropInDir+"/"+tt.there, k3sFrom(tt.there, tt.command))
 		got := r.k3sTwin()
-		if got.of != tt.made || got.path != byHand.unitDir+"/"+tt.made {
-			t.Errorf("%s: it makes %s in %s", tt.there, got.of, got.path)
+		if got.unit != tt.made || got.path != byHand.unitDir+"/"+tt.made {
+			t.Errorf("%s: it makes %s in %s", tt.there, got.unit, got.path)
 		}
-		want := twinHead + dropInDir + "/" + tt.there + ".\n" + strings.Replace(k3sFrom(tt.there, ""), "ExecStart=/usr/local/bin/k3s \\\n    ", "ExecCondition=test -x /usr/local/bin/k3s\nExecStart=/usr/local/bin/"+tt.starts, 1)
+		want := twinHeader + dropInDir + "/" + tt.there + ".\n" + strings.Replace(k3sFrom(tt.there, ""), "ExecStart=/usr/local/bin/k3s \\\n    ", "ExecCondition=test -x /usr/local/bin/k3s\nExecStart=/usr/local/bin/"+tt.starts, 1)
 		want = strings.ReplaceAll(want, "%N", strings.TrimSuffix(tt.there, ".service"))
 		if diff := cmp.Diff(strings.TrimSpace(want), strings.TrimSpace(got.content)); diff != "" {
 			t.Error(diff)
 		}
 		r.put(dropInDir+"/"+tt.made, "[Service]\n")
-		if got := r.k3sTwin(); got.of != "" {
-			t.Errorf("both are installed, and it makes %s", got.of)
+		if got := r.k3sTwin(); got.unit != "" {
+			t.Errorf("both are installed, and it makes %s", got.unit)
 		}
 	}
 }
@@ -70,7 +70,7 @@ func TestTwinStartsK3s(t *testing.T) {
 		"/usr/local/bin/k3s $COMMAND":                                              "/usr/local/bin/k3s agent",
 	} {
 		r := k3sRig(t)
-		r.must(os.Remove(r.at(dropInDir + "/k3s-agent.service")))
+		r.must(os.Remove(r.underRoot(dropInDir + "/k3s-agent.service")))
 		r.put(dropInDir+"/k3s.service", "[Service]\nExecStart="+start+"\n")
 		_, err := r.Prepare(t.Context(), true)
 		if want != "" {
@@ -97,7 +97,7 @@ func TestK3sStays(t *testing.T) {
 	}{{"k3s.service", "server", true}, {"k3s-agent.service", "agent", false}} {
 		r := k3sRig(t)
 		for _, unit := range []string{"k3s.service", "k3s-agent.service"} {
-			r.must(os.Remove(r.at(dropInDir + "/" + unit)))
+			r.must(os.Remove(r.underRoot(dropInDir + "/" + unit)))
 		}
 		r.put(dropInDir+"/"+tt.there, strings.ReplaceAll(k3sFrom(tt.there, tt.command), "\\\n", ""))
 		r.must(r.systemd.Reload(t.Context()))
@@ -131,11 +131,11 @@ func TestKillallFilesAreOptional(t *testing.T) {
 		t.Skip("SKIPPED: what K3s has is root's")
 	}
 	r := k3sRig(t)
-	r.must(os.Remove(r.at(dropInDir + "/k3s.service")))
+	r.must(os.Remove(r.underRoot(dropInDir + "/k3s.service")))
 	r.must(r.systemd.Reload(t.Context()))
 	r.prepare()
-	files := []string{r.systemd.link(killallUnit), r.at(byHand.unitDir + "/" + killallUnit),
-		r.at(dropInDir + "/k3s.service.d/" + killallDropIn), r.at(dropInDir + "/k3s-agent.service.d/" + killallDropIn)}
+	files := []string{r.systemd.link(killallUnit), r.underRoot(byHand.unitDir + "/" + killallUnit),
+		r.underRoot(dropInDir + "/k3s.service.d/" + killallDropIn), r.underRoot(dropInDir + "/k3s-agent.service.d/" + killallDropIn)}
 	for _, file := range files {
 		r.must(os.Remove(file))
 	}
@@ -159,7 +159,7 @@ func TestAgentOutlastsServer(t *testing.T) {
 		r := k3sRig(t)
 		r.Unit = server
 		var before []string
-		for _, s := range r.shipped() {
+		for _, s := range r.shippedFiles() {
 			for line := range strings.Lines(s.content) {
 				if units, ok := strings.CutPrefix(line, "Before="); ok && strings.Contains(s.path, agentUnit) {
 					before = append(before, strings.Fields(units)...)
@@ -175,9 +175,9 @@ func TestAgentOutlastsServer(t *testing.T) {
 // "k3s server $ARGS" would get the word agent, and ignore all flags behind it.
 func TestK3sTwinNeedsTheRole(t *testing.T) {
 	r := k3sRig(t)
-	r.must(os.Remove(r.at(dropInDir + "/k3s.service")))
+	r.must(os.Remove(r.underRoot(dropInDir + "/k3s.service")))
 	r.put(dropInDir+"/k3s-agent.service", k3sFrom("k3s-agent.service", "$ARGS"))
-	if got := r.k3sTwin(); got.of != "" {
+	if got := r.k3sTwin(); got.unit != "" {
 		t.Errorf("it makes:\n%s", got.content)
 	}
 }
@@ -189,7 +189,7 @@ func TestK3sUnitsWithOtherNames(t *testing.T) {
 	}
 	r := k3sRig(t)
 	for _, unit := range []string{"k3s.service", "k3s-agent.service"} {
-		r.must(os.Remove(r.at(dropInDir + "/" + unit)))
+		r.must(os.Remove(r.underRoot(dropInDir + "/" + unit)))
 	}
 	r.Unit, r.K3s.AgentUnit = "k3s-server.service", "k3s.service"
 	r.put(byHand.unitDir+"/k3s.service", "[Service]\nExecStart=/usr/local/bin/k3s agent\n")

@@ -15,18 +15,18 @@ import (
 	"suffrage/membership/host"
 )
 
-// k3sRead is the highest minor version of K3s that was read.
-const k3sRead = 36
+// newestKnownMinor is the newest minor version of K3s whose source Suffrage was checked against.
+const newestKnownMinor = 36
 
 var k3sVersion = regexp.MustCompile(`(?m)^k3s version v1\.([0-9]{1,3})\.(([0-9]{1,3})\S*)`)
 
-// version looks at the K3s of the server's unit.
-func (h Host) version(ctx context.Context) Check {
+// checkK3sVersion checks that K3s is installed, and that moving votes is safe with its version.
+func (h Host) checkK3sVersion(ctx context.Context) Check {
 	const name, same = "program", "install K3s of the version that the servers have"
-	path, m, err := h.k3sRelease(ctx)
+	path, m, err := h.readK3sRelease(ctx)
 	switch {
 	case errors.Is(err, errNoUnit):
-		return missing(name, errNoUnit.Error(), "install K3s, then run: "+prepares)
+		return missing(name, errNoUnit.Error(), "install K3s, then run: "+prepareCommand)
 	case errors.Is(err, fs.ErrNotExist):
 		return missing(name, "there is no "+path, same)
 	case errors.Is(err, errUnsafe), errors.Is(err, errNoK3s):
@@ -39,21 +39,21 @@ func (h Host) version(ctx context.Context) Check {
 	case safe != "":
 		return wrong(name, text+", and moving votes is safe from "+safe+" on. Its etcd is too old: "+membership.K3sFault(m.String()),
 			"upgrade K3s on every host; docs/7-background/k3s.md has the versions")
-	case m.minor > k3sRead:
-		text += fmt.Sprintf(", newer than what docs/7-background/k3s.md was written for (v1.%d)", k3sRead)
+	case m.minor > newestKnownMinor:
+		text += fmt.Sprintf(", newer than what docs/7-background/k3s.md was written for (v1.%d)", newestKnownMinor)
 	}
 	return ok(name, text)
 }
 
-// etcdInVPN reports whether K3s's etcd has the VPN's address where there is one. It does
-// since 1.35.5. Where the version is not known, it may.
-func (h Host) etcdInVPN(ctx context.Context) bool {
-	_, m, err := h.k3sRelease(ctx)
-	return err != nil || !m.before(35, 5)
+// isEtcdInVPN reports whether this K3s gives its etcd the address of its VPN, as it does from 1.35.5 on. An
+// unknown version counts as yes.
+func (h Host) isEtcdInVPN(ctx context.Context) bool {
+	_, m, err := h.readK3sRelease(ctx)
+	return err != nil || !m.isOlderThan(35, 5)
 }
 
 var (
-	// errNoUnit: the unit of the server is not there, or starts nothing.
+	// errNoUnit means that the unit of the server is not there, or starts nothing.
 	errNoUnit = errors.New("no unit says where K3s is")
 	errUnsafe = errors.New("install K3s again")
 	errNoK3s  = errors.New("no K3s 1.x")
@@ -65,15 +65,16 @@ type release struct {
 	rest         string
 }
 
-func (r release) before(minor, patch int) bool {
+// isOlderThan reports whether the release precedes v1.minor.patch.
+func (r release) isOlderThan(minor, patch int) bool {
 	return r.minor < minor || r.minor == minor && r.patch < patch
 }
 
 func (r release) String() string { return fmt.Sprintf("v1.%d.%s", r.minor, r.rest) }
 
-// k3sProgram is the K3s that the server's unit starts.
-func (h Host) k3sProgram(ctx context.Context) (path string, info fs.FileInfo, err error) {
-	f, err := h.Systemd.File(ctx, h.server())
+// findK3sProgram returns the program that the server's unit starts. It fails if root cannot run that safely.
+func (h Host) findK3sProgram(ctx context.Context) (path string, info fs.FileInfo, err error) {
+	f, err := h.Systemd.File(ctx, h.serverUnit())
 	if err == nil && len(f.Program) == 0 {
 		err = errNoUnit
 	}
@@ -81,36 +82,36 @@ func (h Host) k3sProgram(ctx context.Context) (path string, info fs.FileInfo, er
 		return "", nil, err
 	}
 	path = f.Program[0]
-	if info, err = os.Stat(h.at(path)); err != nil {
+	if info, err = os.Stat(h.underRoot(path)); err != nil {
 		return path, nil, err
 	}
-	if why := unsafe(info); why != "" {
+	if why := explainUnsafeProgram(info); why != "" {
 		return path, nil, fmt.Errorf("%s %s: %w", path, why, errUnsafe)
 	}
 	return path, info, nil
 }
 
-// k3sRelease runs the K3s of the server's unit, which root would too, to ask for its version.
-func (h Host) k3sRelease(ctx context.Context) (path string, r release, err error) {
+// readK3sRelease returns the path and the version of the server's K3s. It runs the program for that, as the unit
+// would do as root.
+func (h Host) readK3sRelease(ctx context.Context) (path string, r release, err error) {
 	if c, is := h.Systemd.(Container); is {
-		r, err = containerRelease(ctx, c)
+		r, err = askContainerRelease(ctx, c)
 		return containerK3s, r, err
 	}
-	if path, _, err = h.k3sProgram(ctx); err != nil {
+	if path, _, err = h.findK3sProgram(ctx); err != nil {
 		return path, r, err
 	}
-	r, err = h.asked(ctx, path)
+	r, err = h.askRelease(ctx, path)
 	return path, r, err
 }
 
-// K3sVersion gives a reader of what the K3s of the server's unit calls itself, such as
-// v1.34.2+k3s1: what a start would run, which after an upgrade may be another than what
-// runs. K3s brings its etcd with it, so the controller compares it with the voters'.
-// The program is asked again only once its file has changed. One goroutine uses it.
+// K3sVersion returns a function that reads the installed K3s's version, such as v1.34.2+k3s1. After an upgrade
+// that may differ from the running one. The controller compares it with the voters', because K3s includes etcd.
+// The function runs K3s again only when its file has changed, and is for one goroutine.
 func (h Host) K3sVersion() func(context.Context) (string, error) {
 	if c, is := h.Systemd.(Container); is {
 		return func(ctx context.Context) (string, error) {
-			r, err := containerRelease(ctx, c)
+			r, err := askContainerRelease(ctx, c)
 			if err != nil {
 				return "", fmt.Errorf("standby: version of K3s: %w", err)
 			}
@@ -119,7 +120,7 @@ func (h Host) K3sVersion() func(context.Context) (string, error) {
 	}
 	seen, version := "", ""
 	return func(ctx context.Context) (string, error) {
-		path, info, err := h.k3sProgram(ctx)
+		path, info, err := h.findK3sProgram(ctx)
 		if err != nil {
 			return "", fmt.Errorf("standby: version of K3s: %w", err)
 		}
@@ -127,7 +128,7 @@ func (h Host) K3sVersion() func(context.Context) (string, error) {
 		if file == seen {
 			return version, nil
 		}
-		r, err := h.asked(ctx, path)
+		r, err := h.askRelease(ctx, path)
 		if err != nil {
 			return "", fmt.Errorf("standby: version of K3s: %w", err)
 		}
@@ -139,7 +140,7 @@ func (h Host) K3sVersion() func(context.Context) (string, error) {
 // K3sStarted is when the K3s started that runs here, as a server or as an agent. It is zero if none
 // runs.
 func (h Host) K3sStarted(ctx context.Context) (time.Time, error) {
-	units := []host.Systemd{h.server()}
+	units := []host.Systemd{h.serverUnit()}
 	if h.K3s.AgentUnit != "" {
 		units = append(units, host.Systemd{Name: h.K3s.AgentUnit, Behind: true})
 	}
@@ -151,11 +152,11 @@ func (h Host) K3sStarted(ctx context.Context) (time.Time, error) {
 	return time.Time{}, nil
 }
 
-// asked is what a program says to --version.
-func (h Host) asked(ctx context.Context, path string) (r release, err error) {
+// askRelease runs a K3s program with --version, and parses the answer.
+func (h Host) askRelease(ctx context.Context, path string) (r release, err error) {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, h.at(path), "--version")
+	cmd := exec.CommandContext(ctx, h.underRoot(path), "--version")
 	cmd.WaitDelay = time.Second
 	said, err := cmd.Output()
 	if err != nil {
@@ -164,6 +165,7 @@ func (h Host) asked(ctx context.Context, path string) (r release, err error) {
 	return parseRelease(path, said)
 }
 
+// parseRelease parses the output of k3s --version. path is for the error.
 func parseRelease(path string, said []byte) (r release, err error) {
 	m := k3sVersion.FindSubmatch(said)
 	if m == nil {

@@ -13,7 +13,7 @@ func TestK3sVersion(t *testing.T) {
 		t.Skip("SKIPPED: what K3s has is root's")
 	}
 	r := k3sRig(t)
-	program, asked := r.at("/usr/local/bin/k3s"), r.at("/usr/local/bin/asked")
+	program, asked := r.underRoot("/usr/local/bin/k3s"), r.underRoot("/usr/local/bin/asked")
 	says := func(version string, at time.Time) {
 		r.put("/usr/local/bin/k3s", "#!/bin/sh\necho x >> "+asked+"\necho 'k3s version "+version+" (abc)'\n")
 		r.must(os.Chmod(program, 0o755))
@@ -44,7 +44,7 @@ func TestK3sVersion(t *testing.T) {
 		{"it is none", "no K3s 1.x", func() { says("", installed.Add(2*time.Hour)) }},
 		{"it is gone", "no such file", func() { r.must(os.Remove(program)) }},
 		{"no unit names it", "no unit", func() {
-			r.must(os.Remove(r.at(dropInDir + "/k3s.service")))
+			r.must(os.Remove(r.underRoot(dropInDir + "/k3s.service")))
 			r.must(r.systemd.Reload(t.Context()))
 		}},
 	} {

@@ -11,10 +11,10 @@ import (
 // start is a fault. Check reports settings that cannot be read.
 func (h Host) CheckK3sRemarks(ctx context.Context) (out []Check) {
 	const name = "k3s"
-	if h.K3s == nil || !h.systemd() {
+	if h.K3s == nil || !h.usesSystemd() {
 		return nil
 	}
-	u, err := h.k3sUnit(ctx, h.server())
+	u, err := h.readK3sUnit(ctx, h.serverUnit())
 	if err != nil {
 		return nil
 	}
@@ -23,39 +23,39 @@ func (h Host) CheckK3sRemarks(ctx context.Context) (out []Check) {
 		return nil
 	}
 	for _, o := range remarks.Ignored {
-		out = append(out, warning(name, h.from(o.Found), h.from(o.Help)))
+		out = append(out, warning(name, h.stripRoot(o.Found), h.stripRoot(o.Help)))
 	}
-	hasFlag := h.flagAsker(ctx)
+	hasFlag := h.newFlagAsker(ctx)
 	for _, f := range remarks.Unknown {
 		switch has, err := hasFlag(f.Name); {
 		case err != nil:
-			out = append(out, warning(name, fmt.Sprintf("not checked: Suffrage does not know %s, and %v", h.from(f.Place), err), fixUnknown(f.Name)))
+			out = append(out, warning(name, fmt.Sprintf("not checked: Suffrage does not know %s, and %v", h.stripRoot(f.Place), err), unknownKeyHelp(f.Name)))
 		case has:
 		case f.Fatal:
-			out = append(out, wrong(name, u.Name+" would not start: K3s does not know "+h.from(f.Place), fixUnknown(f.Name)))
+			out = append(out, wrong(name, u.Name+" would not start: K3s does not know "+h.stripRoot(f.Place), unknownKeyHelp(f.Name)))
 		default:
-			out = append(out, warning(name, "K3s ignores "+h.from(f.Place)+", because it has no such setting", fixUnknown(f.Name)))
+			out = append(out, warning(name, "K3s ignores "+h.stripRoot(f.Place)+", because it has no such setting", unknownKeyHelp(f.Name)))
 		}
 	}
 	return out
 }
 
-// fixUnknown is the help for a key that may be misspelt.
-func fixUnknown(key string) string {
+// unknownKeyHelp is the help for a key that may be misspelt.
+func unknownKeyHelp(key string) string {
 	if near := host.NearestK3sFlag(key); near != "" {
 		return "if you meant " + near + ", correct it"
 	}
 	return "look it up in: k3s server --help"
 }
 
-// flagAsker returns a function that asks the installed K3s whether it has a flag. After one failure
+// newFlagAsker returns a function that asks the installed K3s whether it has a flag. After one failure
 // it asks no more, because each may take seconds.
-func (h Host) flagAsker(ctx context.Context) func(flag string) (bool, error) {
+func (h Host) newFlagAsker(ctx context.Context) func(flag string) (bool, error) {
 	var failed error
 	var program string
 	return func(flag string) (has bool, _ error) {
 		if failed == nil && program == "" { // run nothing that is not K3s, or that others can change
-			program, _, failed = h.k3sRelease(ctx)
+			program, _, failed = h.readK3sRelease(ctx)
 		}
 		if failed != nil {
 			return false, failed
@@ -63,7 +63,7 @@ func (h Host) flagAsker(ctx context.Context) func(flag string) (bool, error) {
 		if c, is := h.Systemd.(Container); is {
 			has, failed = c.K3sHasFlag(ctx, flag)
 		} else {
-			has, failed = host.K3sHasFlag(ctx, h.at(program), flag)
+			has, failed = host.K3sHasFlag(ctx, h.underRoot(program), flag)
 		}
 		return has, failed
 	}

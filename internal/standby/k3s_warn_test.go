@@ -37,7 +37,7 @@ func TestK3sRemarks(t *testing.T) {
 		r := k3sRig(t)
 		r.k3sKnows("newer")
 		r.put(dropInDir+"/k3s.service", "[Service]\nExecStart=/usr/local/bin/k3s server "+tt.args+"\n")
-		r.put(r.k3sFile(), tt.config)
+		r.put(r.k3sConfigFile(), tt.config)
 		r.must(r.systemd.Reload(t.Context()))
 		if got := append(r.CheckK3sRemarks(t.Context()), Check{})[0]; got.State != tt.state || !strings.Contains(got.Found+": "+got.Help, tt.text) {
 			t.Errorf("%+v: %+v", tt, got)
@@ -51,11 +51,11 @@ func TestPortOfTheServersChild(t *testing.T) {
 	at := netip.MustParseAddrPort("127.0.0.1:2379")
 	for pid, parent := range map[string]string{"70": "1", "71": "70", "72": "700"} {
 		r.put("/proc/"+pid+"/status", "Name:\tk3s\nPPid:\t"+parent+"\n")
-		r.must(os.Mkdir(r.at("/proc/"+pid+"/fd"), 0o700))
-		r.must(os.Symlink("socket:["+pid+"]", r.at("/proc/"+pid+"/fd/3")))
+		r.must(os.Mkdir(r.underRoot("/proc/"+pid+"/fd"), 0o700))
+		r.must(os.Symlink("socket:["+pid+"]", r.underRoot("/proc/"+pid+"/fd/3")))
 	}
 	for inode, want := range map[string]State{"70": OK, "71": OK, "72": Wrong} {
-		if got := r.port(wanted{"clients", at}, []listener{{at, inode}}, true, 70, nil); got.State != want {
+		if got := r.checkPort(serverPort{"clients", at}, []listener{{at, inode}}, true, 70, nil); got.State != want {
 			t.Errorf("the socket of process %s: %v, want %s", inode, got, want)
 		}
 	}
@@ -63,8 +63,8 @@ func TestPortOfTheServersChild(t *testing.T) {
 
 func TestK3sInAHomeFolder(t *testing.T) {
 	r := k3sRig(t)
-	r.must(os.MkdirAll(r.at("/home/large"), 0o755))
-	r.must(os.Symlink("home/large", r.at("/linked")))
+	r.must(os.MkdirAll(r.underRoot("/home/large"), 0o755))
+	r.must(os.Symlink("home/large", r.underRoot("/linked")))
 	for _, tt := range []struct{ dataDir, unit, want string }{
 		{"/homes/k3s", agentUnit, ""},
 		{"/home/k3s", agentUnit, "ProtectHome=tmpfs\nBindReadOnlyPaths=-/home/k3s\nBindPaths=-/home/k3s/server\nBindPaths=-/home/k3s/suffrage\n"},
@@ -73,7 +73,7 @@ func TestK3sInAHomeFolder(t *testing.T) {
 	} {
 		r.K3s.DataDir = tt.dataDir
 		got := ""
-		for _, s := range r.shipped() {
+		for _, s := range r.shippedFiles() {
 			if s.path == dropInDir+"/"+tt.unit+".d/"+homeDropIn {
 				_, got, _ = strings.Cut(s.content, "[Service]\n")
 			}

@@ -18,8 +18,8 @@ import (
 	"suffrage/internal/durable"
 )
 
-// manifestDir is root's alone: what removes by the manifest does so as root, so
-// that it must not lie where the services' user can write.
+// manifestDir belongs to root alone. Remove follows the manifest as root, so the services' user must not be able
+// to change it.
 const manifestDir = "/var/lib/suffrage-standby"
 
 // Kinds of a change.
@@ -35,13 +35,13 @@ type change struct {
 	// Path is the directory or the file, or the name of the unit.
 	Path string `json:"path"`
 	// Was is what was there before the first Prepare, null where nothing was.
-	Was *former `json:"was"`
-	// Wrote is the SHA-256 of what a file has got.
+	Was *fileState `json:"was"`
+	// Wrote is the SHA-256 of the content that Prepare wrote.
 	Wrote string `json:"wrote,omitempty"`
 }
 
-// former is a file or a directory as it was.
-type former struct {
+// fileState is the content, mode, owner and time of a file or directory.
+type fileState struct {
 	Content  []byte      `json:"content,omitempty"`
 	Mode     fs.FileMode `json:"mode"`
 	UID      int         `json:"uid"`
@@ -62,11 +62,12 @@ type manifest struct {
 
 const manifestVersion = 1
 
-func (h Host) manifestFile() string { return h.at(filepath.Join(manifestDir, "manifest.json")) }
+// manifestFile returns the path of the record of Prepare's changes.
+func (h Host) manifestFile() string { return h.underRoot(filepath.Join(manifestDir, "manifest.json")) }
 
-// manifest reads what was done here, nil where nothing was.
-func (h Host) manifest() (*manifest, error) {
-	data, err := readSmall(h.manifestFile())
+// readManifest reads the record of Prepare's changes. It returns nil if the host was never prepared.
+func (h Host) readManifest() (*manifest, error) {
+	data, err := readSmallFile(h.manifestFile())
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
@@ -83,32 +84,37 @@ func (h Host) manifest() (*manifest, error) {
 	return &m, nil
 }
 
-// begin is a new manifest.
-func (h Host) begin() (*manifest, error) {
+// newManifest returns a manifest without changes. It lists what the data directory has now, so that Remove
+// leaves that in place.
+func (h Host) newManifest() (*manifest, error) {
 	m := &manifest{Version: manifestVersion, At: h.Now().UTC(), Data: h.Data}
-	entries, err := os.ReadDir(h.at(h.Data))
+	entries, err := os.ReadDir(h.underRoot(h.Data))
 	if errors.Is(err, fs.ErrNotExist) {
 		return m, nil
 	}
 	m.Entries = []string{}
 	for _, e := range entries {
-		if e.Name() != fleet { // suffrage join has just written the list, and a host that leaves leaves it behind
+		if e.Name() != fleetFolder { // suffrage join has just written the list, and a host that leaves leaves it behind
 			m.Entries = append(m.Entries, e.Name())
 		}
 	}
 	return m, err
 }
 
-// has reports whether such a change was made. A host without a manifest has none.
-func (m *manifest) has(kind, path string) bool { return m != nil && m.find(kind, path) >= 0 }
+// hasChange reports whether such a change was made. A host without a manifest has none.
+func (m *manifest) hasChange(kind, path string) bool {
+	return m != nil && m.findChange(kind, path) >= 0
+}
 
-func (m *manifest) find(kind, path string) int {
+// findChange returns the index of the change with this kind and path, or -1.
+func (m *manifest) findChange(kind, path string) int {
 	return slices.IndexFunc(m.Changes, func(c change) bool { return c.Kind == kind && c.Path == path })
 }
 
-// note says what is about to be changed. What was there first stays said.
-func (m *manifest) note(c change) {
-	i := m.find(c.Kind, c.Path)
+// recordChange adds a change before it is made. A repeated change keeps the state from before the first one,
+// which Remove restores.
+func (m *manifest) recordChange(c change) {
+	i := m.findChange(c.Kind, c.Path)
 	if i < 0 {
 		m.Changes = append(m.Changes, c)
 		return
@@ -116,17 +122,19 @@ func (m *manifest) note(c change) {
 	m.Changes[i].Wrote = c.Wrote
 }
 
-func (h Host) save(m *manifest) error {
+// saveManifest writes the manifest atomically, for root alone.
+func (h Host) saveManifest(m *manifest) error {
 	data, err := json.MarshalIndent(m, "", "  ")
 	if err != nil {
 		return fmt.Errorf("standby: write the manifest: %w", err)
 	}
-	return replace(h.manifestFile(), append(data, '\n'), former{Mode: 0o600, UID: os.Geteuid(), GID: os.Getegid()})
+	return replaceFile(h.manifestFile(), append(data, '\n'), fileState{Mode: 0o600, UID: os.Geteuid(), GID: os.Getegid()})
 }
 
-// lock keeps two of these commands apart. The kernel ends it with the process.
-func (h Host) lock() (unlock func(), err error) {
-	dir := h.at(manifestDir)
+// lockManifest keeps two commands from changing the host at once, and fails if another one has the lock. The
+// kernel releases the lock when the process ends.
+func (h Host) lockManifest() (unlock func(), err error) {
+	dir := h.underRoot(manifestDir)
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, fmt.Errorf("standby: make the manifest's directory: %w", err)
 	}
@@ -148,8 +156,8 @@ func (h Host) lock() (unlock func(), err error) {
 	return func() { f.Close() }, nil
 }
 
-// as is what is at a path now, nil where nothing is.
-func as(path string) (*former, error) {
+// readFileState returns the state of a file or directory, or nil if it does not exist.
+func readFileState(path string) (*fileState, error) {
 	info, err := os.Lstat(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
@@ -158,24 +166,25 @@ func as(path string) (*former, error) {
 		return nil, err
 	}
 	st := info.Sys().(*syscall.Stat_t)
-	f := &former{Mode: info.Mode().Perm(), UID: int(st.Uid), GID: int(st.Gid), Modified: info.ModTime()}
+	f := &fileState{Mode: info.Mode().Perm(), UID: int(st.Uid), GID: int(st.Gid), Modified: info.ModTime()}
 	if info.IsDir() {
 		return f, nil
 	}
 	if !info.Mode().IsRegular() {
 		return nil, fmt.Errorf("%s is neither a file nor a directory (%s): move it away", path, info.Mode().Type())
 	}
-	f.Content, err = readSmall(path)
+	f.Content, err = readSmallFile(path)
 	return f, err
 }
 
-func sum(b []byte) string {
+// checksum returns the SHA-256 in hexadecimal.
+func checksum(b []byte) string {
 	s := sha256.Sum256(b)
 	return hex.EncodeToString(s[:])
 }
 
-// replace returns when the file is on the disk under its name, whole.
-func replace(path string, content []byte, f former) error {
+// replaceFile writes a file atomically with the mode, owner and time of f, and returns when it is on the disk.
+func replaceFile(path string, content []byte, f fileState) error {
 	w := durable.Writer{Prepare: func(temp *os.File) error {
 		return errors.Join(temp.Chown(f.UID, f.GID), os.Chtimes(temp.Name(), time.Time{}, f.Modified)) // a zero time changes nothing
 	}}

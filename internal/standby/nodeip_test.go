@@ -17,8 +17,8 @@ func TestNodeIPHelpNamesThePlace(t *testing.T) {
 		"set --node-ip 100.64.0.4 in k3s.service, and in no file of K3s's, then run: systemctl daemon-reload": func(r *rig) {
 			unit(r, "k3s.service", "server --node-ip 10.0.0.4")
 		},
-		"set --node-ip 100.64.0.4 in k3s-agent.service, and in no file of K3s's, then run: " + prepares: func(r *rig) {
-			r.must(os.Remove(r.at(dropInDir + "/k3s.service")))
+		"set --node-ip 100.64.0.4 in k3s-agent.service, and in no file of K3s's, then run: " + prepareCommand: func(r *rig) {
+			r.must(os.Remove(r.underRoot(dropInDir + "/k3s.service")))
 			unit(r, "k3s-agent.service", "agent --node-ip 10.0.0.4")
 			r.put(r.k3sTwin().path, r.k3sTwin().content)
 		},
@@ -33,7 +33,7 @@ func TestNodeIPHelpNamesThePlace(t *testing.T) {
 		r.put(config, "token: x\n")
 		change(r)
 		r.must(r.systemd.Reload(t.Context()))
-		checks := r.k3sSettings(t.Context())
+		checks := r.checkK3sSettings(t.Context())
 		if len(checks) != 1 || !strings.HasPrefix(checks[0].Found, "node-ip is 10.0.0.4") || checks[0].Help != want {
 			t.Errorf("%+v\nwant the help %q", checks, want)
 		}

@@ -20,16 +20,16 @@ import (
 	"suffrage/membership/host"
 )
 
-// wanted is an address that the server listens on, and what it is for.
-type wanted struct {
+// serverPort is an address that the server listens on, and what it is for.
+type serverPort struct {
 	use string
 	at  netip.AddrPort
 }
 
-// wants are the addresses of this host's server.
-func (h Host) wants(ctx context.Context) (out []wanted, err error) {
+// listServerPorts returns the addresses and ports on which this host's server will listen.
+func (h Host) listServerPorts(ctx context.Context) (out []serverPort, err error) {
 	if h.K3s != nil {
-		return h.k3sWants(ctx)
+		return h.listK3sPorts(ctx)
 	}
 	for _, u := range []struct{ use, url string }{{"clients", h.Member.ListenClient}, {"peers", h.Member.ListenPeer}, {"metrics", h.Member.Metrics}} {
 		if u.url == "" {
@@ -43,19 +43,20 @@ func (h Host) wants(ctx context.Context) (out []wanted, err error) {
 		if err != nil {
 			return nil, err
 		}
-		out = append(out, wanted{u.use, at})
+		out = append(out, serverPort{u.use, at})
 	}
 	return out, nil
 }
 
-// k3sWants are those of K3s's server (pkg/etcd and pkg/cli/server of K3s 1.36).
-func (h Host) k3sWants(ctx context.Context) (out []wanted, err error) {
+// listK3sPorts returns the addresses and ports on which K3s's server will listen (pkg/etcd and pkg/cli/server of
+// K3s 1.36).
+func (h Host) listK3sPorts(ctx context.Context) (out []serverPort, err error) {
 	s, err := h.K3sServerSettings(ctx)
 	if err != nil {
 		return nil, err
 	}
 	add := func(use string, address netip.Addr, port uint16) {
-		out = append(out, wanted{use, netip.AddrPortFrom(address, port)})
+		out = append(out, serverPort{use, netip.AddrPortFrom(address, port)})
 	}
 	add("clients", h.Entry.Address, 2379)
 	add("clients", loopback, 2379)
@@ -80,32 +81,34 @@ func (h Host) k3sWants(ctx context.Context) (out []wanted, err error) {
 
 var loopback = netip.AddrFrom4([4]byte{127, 0, 0, 1})
 
-// ports looks at who listens where the server will: nobody, or the server. It
-// tries none of them: a port that is tried is in the way of a server that starts.
-func (h Host) ports(ctx context.Context) []Check {
+// checkPorts checks that each of the server's ports is free, or held by the server. It binds none of them,
+// because that would be in the way of a starting server.
+func (h Host) checkPorts(ctx context.Context) []Check {
 	const name = "port"
-	if c, is := h.unread(name); is {
+	if c, is := h.unknownIfUnlisted(name); is {
 		return []Check{c}
 	}
-	wants, err := h.wants(ctx)
+	wants, err := h.listServerPorts(ctx)
 	if err != nil {
 		return []Check{unknown(name, err)}
 	}
-	listening, err := h.listeners() // before what runs: a server that starts now is no stranger
+	listening, err := h.readListeners() // read these first, or a server that starts now would look like another process
 	if err != nil {
 		return []Check{unknown(name, err)}
 	}
-	running, pid, err := h.runs(ctx)
+	running, pid, err := h.isServerRunning(ctx)
 	var out []Check
 	for _, w := range wants {
-		out = append(out, h.port(w, listening, running, pid, err).of(w.at.String()))
+		out = append(out, h.checkPort(w, listening, running, pid, err).withSubject(w.at.String()))
 	}
 	return out
 }
 
-func (h Host) port(w wanted, listening []listener, running bool, pid uint32, err error) Check {
+// checkPort checks that one port is free, or held by the server. running, pid and err are the results of
+// isServerRunning.
+func (h Host) checkPort(w serverPort, listening []listener, running bool, pid uint32, err error) Check {
 	const name = "port"
-	i := slices.IndexFunc(listening, func(l listener) bool { return l.takes(w.at) })
+	i := slices.IndexFunc(listening, func(l listener) bool { return l.occupies(w.at) })
 	switch {
 	case i < 0:
 		return ok(name, "free, for "+w.use)
@@ -114,7 +117,7 @@ func (h Host) port(w wanted, listening []listener, running bool, pid uint32, err
 	case !running:
 		return wrong(name, "another process than this host's server listens there, at "+listening[i].at.String(), fmt.Sprintf("ss -ltnp 'sport = :%d'", w.at.Port()))
 	}
-	mine, err := h.holds(pid, listening[i].inode)
+	mine, err := h.hasSocketWithChildren(pid, listening[i].inode)
 	switch {
 	case h.inContainer(): // it cannot see the processes of K3s
 		return ok(name, "in use, and the server runs; not checked: which process listens")
@@ -128,38 +131,40 @@ func (h Host) port(w wanted, listening []listener, running bool, pid uint32, err
 	return ok(name, "held by the server, for "+w.use)
 }
 
-// holds reports whether a process, or one that it has started, has this socket. With log, K3s runs
+// hasSocketWithChildren reports whether a process, or one that it has started, has this socket. With log, K3s runs
 // its server as a child.
-func (h Host) holds(pid uint32, inode string) (bool, error) {
+func (h Host) hasSocketWithChildren(pid uint32, inode string) (bool, error) {
 	if pid == 0 {
 		return false, nil
 	}
 	if has, err := h.hasSocket(pid, inode); has || err != nil {
 		return has, err
 	}
-	return slices.ContainsFunc(h.children(pid), func(child uint32) bool {
+	return slices.ContainsFunc(h.listChildren(pid), func(child uint32) bool {
 		has, _ := h.hasSocket(child, inode) // it may have ended
 		return has
 	}), nil
 }
 
-// children returns the processes that a process has started. Not every kernel has a list of them.
-func (h Host) children(parent uint32) (out []uint32) {
-	entries, _ := os.ReadDir(h.at("/proc"))
+// listChildren returns the IDs of a process's children. It searches all of /proc, because not every kernel lists
+// them.
+func (h Host) listChildren(parent uint32) (out []uint32) {
+	entries, _ := os.ReadDir(h.underRoot("/proc"))
 	for _, e := range entries {
 		pid, err := strconv.ParseUint(e.Name(), 10, 32)
 		if err != nil {
 			continue
 		}
-		if status, _ := os.ReadFile(h.at("/proc/" + e.Name() + "/status")); strings.Contains(string(status), fmt.Sprintf("\nPPid:\t%d\n", parent)) {
+		if status, _ := os.ReadFile(h.underRoot("/proc/" + e.Name() + "/status")); strings.Contains(string(status), fmt.Sprintf("\nPPid:\t%d\n", parent)) {
 			out = append(out, uint32(pid))
 		}
 	}
 	return out
 }
 
+// hasSocket reports whether a process has the socket with this inode open.
 func (h Host) hasSocket(pid uint32, inode string) (bool, error) {
-	fds := h.at(fmt.Sprintf("/proc/%d/fd", pid))
+	fds := h.underRoot(fmt.Sprintf("/proc/%d/fd", pid))
 	entries, err := os.ReadDir(fds)
 	if err != nil {
 		return false, err
@@ -178,8 +183,8 @@ type listener struct {
 	inode string
 }
 
-// takes reports whether nobody else can listen there.
-func (l listener) takes(at netip.AddrPort) bool {
+// occupies reports whether the listener keeps others from listening at this address.
+func (l listener) occupies(at netip.AddrPort) bool {
 	return l.at.Port() == at.Port() && (l.at.Addr() == at.Addr() || l.at.Addr().IsUnspecified() || at.Addr().IsUnspecified())
 }
 
@@ -188,13 +193,14 @@ const maxSockets = 64 << 20
 
 // Listens reports whether a process listens at this address. It is false if that cannot be read.
 func (h Host) Listens(at netip.AddrPort) bool {
-	all, _ := h.listeners()
-	return slices.ContainsFunc(all, func(l listener) bool { return l.takes(at) })
+	all, _ := h.readListeners()
+	return slices.ContainsFunc(all, func(l listener) bool { return l.occupies(at) })
 }
 
-func (h Host) listeners() (out []listener, err error) {
+// readListeners returns the listening TCP sockets of IPv4 and IPv6 from /proc.
+func (h Host) readListeners() (out []listener, err error) {
 	for _, name := range []string{"tcp", "tcp6"} {
-		f, err := os.Open(h.at("/proc/self/net/" + name))
+		f, err := os.Open(h.underRoot("/proc/self/net/" + name))
 		if errors.Is(err, fs.ErrNotExist) && name == "tcp6" {
 			continue // a kernel without it
 		}
@@ -211,15 +217,15 @@ func (h Host) listeners() (out []listener, err error) {
 	return out, nil
 }
 
-// listens is TCP_LISTEN (linux/include/net/tcp_states.h).
-const listens = "0A"
+// tcpListenState is TCP_LISTEN (linux/include/net/tcp_states.h).
+const tcpListenState = "0A"
 
-// parseListeners reads a table as proc(5) has it.
+// parseListeners returns the listening sockets in a table such as /proc/net/tcp (proc(5)).
 func parseListeners(r io.Reader) (out []listener, err error) {
 	lines := bufio.NewScanner(r)
 	for first := true; lines.Scan(); first = false {
 		f := strings.Fields(lines.Text())
-		if first || len(f) < 10 || f[3] != listens {
+		if first || len(f) < 10 || f[3] != tcpListenState {
 			continue
 		}
 		at, err := parseSocket(f[1])
@@ -231,8 +237,8 @@ func parseListeners(r io.Reader) (out []listener, err error) {
 	return out, lines.Err()
 }
 
-// parseSocket reads "0100007F:094B": words of 32 bits as this machine has them in
-// memory, all of ours with the lowest byte first.
+// parseSocket parses an address and port of /proc/net/tcp, such as "0100007F:094B". The address has words of 32
+// bits in the machine's byte order, which is little-endian on all supported ones.
 func parseSocket(s string) (netip.AddrPort, error) {
 	address, port, _ := strings.Cut(s, ":")
 	b, err := hex.DecodeString(address)

@@ -14,23 +14,23 @@ import (
 	"suffrage/membership/host"
 )
 
-// action is one change that is to be made; without a kind it leaves no trace.
+// action is one planned change. The manifest records it only if it has a Kind.
 type action struct {
 	change
-	// say is what it does, for people.
-	say string
-	do  func(context.Context) error
+	// description tells the owner what it does.
+	description string
+	apply       func(context.Context) error
 }
 
-// Prepare lays down what is missing of what it can, and says each thing that it
-// did. Dry, it says what it would do and does nothing.
+// Prepare makes this host a standby: it creates the directories, the fence and the units that are missing. It
+// returns a line for each change. With dry it only returns the lines.
 func (h Host) Prepare(ctx context.Context, dry bool) (did []string, err error) {
 	if !dry {
 		if os.Geteuid() != 0 && h.Root == "" {
 			return nil, errors.New("standby: only root can prepare a host: sudo suffrage standby prepare; --dry-run says what that would do")
 		}
 	}
-	todo, err := h.plan(ctx)
+	todo, err := h.planPrepare(ctx)
 	if err == nil {
 		err = h.checkWritable(todo)
 	}
@@ -39,57 +39,57 @@ func (h Host) Prepare(ctx context.Context, dry bool) (did []string, err error) {
 	}
 	if dry {
 		for _, a := range todo {
-			did = append(did, a.say)
+			did = append(did, a.description)
 		}
 		return did, nil
 	}
-	unlock, err := h.lock()
+	unlock, err := h.lockManifest()
 	if err != nil {
 		return nil, err
 	}
 	defer unlock()
-	if todo, err = h.plan(ctx); err != nil { // somebody else may just have done it
+	if todo, err = h.planPrepare(ctx); err != nil { // somebody else may just have done it
 		return nil, err
 	}
-	m, err := h.manifest()
+	m, err := h.readManifest()
 	if err == nil && m == nil {
-		m, err = h.begin()
+		m, err = h.newManifest()
 	}
 	if err != nil {
 		return nil, err
 	}
 	for _, a := range todo {
 		if a.Kind != "" {
-			m.note(a.change)
+			m.recordChange(a.change)
 		}
-		if err := h.save(m); err != nil { // also for a fence alone: what was in the data directory is said there
+		if err := h.saveManifest(m); err != nil { // even for a fence alone, because the manifest lists what the data directory had
 			return did, err
 		}
-		if err := a.do(ctx); err != nil {
-			return did, fmt.Errorf("standby: %s: %w; given again it goes on from here", a.say, err)
+		if err := a.apply(ctx); err != nil {
+			return did, fmt.Errorf("standby: %s: %w; given again it goes on from here", a.description, err)
 		}
-		did = append(did, a.say)
+		did = append(did, a.description)
 	}
 	return did, nil
 }
 
-// plan is what Prepare would do: the data directory and the fence first, and what
-// has a boot start anything last of all.
-func (h Host) plan(ctx context.Context) ([]action, error) {
-	uid, gid, err := h.owner()
+// planPrepare returns Prepare's actions. The data directory and the fence come first, and units are enabled
+// last, so that no boot starts an unfenced server.
+func (h Host) planPrepare(ctx context.Context) ([]action, error) {
+	uid, gid, err := h.lookupServiceUser()
 	if errors.Is(err, errNoUser) {
-		err = fmt.Errorf("%w: %s", err, h.user().Help)
+		err = fmt.Errorf("%w: %s", err, h.checkServiceUser().Help)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("standby: prepare: %w", err)
 	}
-	if c := h.namespaces(); c.State != OK && !h.inContainer() { // before units are laid down that could not start
+	if c := h.checkUserNamespaces(); c.State != OK && !h.inContainer() { // before units are laid down that could not start
 		return nil, fmt.Errorf("standby: prepare: %s: %s", c.Found, c.Help)
 	}
 	if err := h.CheckTwin(); err != nil {
 		return nil, fmt.Errorf("standby: prepare: %w", err)
 	}
-	todo, err := h.planData(uid, gid)
+	todo, err := h.planDataDir(uid, gid)
 	if err != nil {
 		return nil, err
 	}
@@ -104,9 +104,9 @@ func (h Host) plan(ctx context.Context) ([]action, error) {
 	if err != nil {
 		return nil, err
 	}
-	todo = append(todo, h.planFolders(uid, gid)...)
-	todo = append(todo, h.planCertificates(uid, gid)...)
-	todo = append(todo, h.planK3s()...)
+	todo = append(todo, h.planServiceFolders(uid, gid)...)
+	todo = append(todo, h.planCertificateLinks(uid, gid)...)
+	todo = append(todo, h.planK3sDirs()...)
 	files, err := h.planFiles()
 	if err == nil {
 		err = h.requireNodeIP(ctx, files)
@@ -118,19 +118,20 @@ func (h Host) plan(ctx context.Context) ([]action, error) {
 	return slices.Concat(todo, fence, files, units), err
 }
 
-// planDir makes a directory and what is missing above it.
-func (h Host) planDir(path string, f former) (out []action) {
-	if _, err := os.Lstat(h.at(path)); !errors.Is(err, fs.ErrNotExist) {
+// planDir plans to create a directory and its parents, as far as they are missing.
+func (h Host) planDir(path string, f fileState) (out []action) {
+	if _, err := os.Lstat(h.underRoot(path)); !errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 	if up := filepath.Dir(path); up != path {
-		out = h.planDir(up, former{Mode: 0o755, UID: os.Geteuid(), GID: os.Getegid()})
+		out = h.planDir(up, fileState{Mode: 0o755, UID: os.Geteuid(), GID: os.Getegid()})
 	}
-	return append(out, h.makeDir(path, f))
+	return append(out, h.planMkdir(path, f))
 }
 
-func (h Host) makeDir(path string, f former) action {
-	at := h.at(path)
+// planMkdir plans to create one directory with the mode and owner of f.
+func (h Host) planMkdir(path string, f fileState) action {
+	at := h.underRoot(path)
 	return action{change{Kind: madeDirectory, Path: path}, "make directory " + path, func(context.Context) error {
 		return durable.InDir(at, func(dir *os.Root, name string) error {
 			if err := dir.Mkdir(name, 0o700); err != nil {
@@ -141,17 +142,18 @@ func (h Host) makeDir(path string, f former) action {
 	}}
 }
 
-func (h Host) planData(uid, gid int) ([]action, error) {
-	if _, err := os.Lstat(h.at(h.Data)); errors.Is(err, fs.ErrNotExist) {
-		return h.planDir(h.Data, former{Mode: dataMode, UID: uid, GID: gid}), nil
+// planDataDir plans to create the data directory, or to correct its owner and mode.
+func (h Host) planDataDir(uid, gid int) ([]action, error) {
+	if _, err := os.Lstat(h.underRoot(h.Data)); errors.Is(err, fs.ErrNotExist) {
+		return h.planDir(h.Data, fileState{Mode: dataMode, UID: uid, GID: gid}), nil
 	}
 	return h.planOwner(h.Data, uid, gid, dataMode)
 }
 
-// planOwner gives a directory that is there to whom the services run as, with this mode at most.
+// planOwner plans to give an existing directory to the services' user, and to take away permissions beyond most.
 func (h Host) planOwner(dir string, uid, gid int, most fs.FileMode) ([]action, error) {
-	at := h.at(dir)
-	was, err := as(at)
+	at := h.underRoot(dir)
+	was, err := readFileState(at)
 	if err != nil {
 		return nil, fmt.Errorf("standby: prepare: %w", err)
 	}
@@ -168,40 +170,40 @@ func (h Host) planOwner(dir string, uid, gid int, most fs.FileMode) ([]action, e
 	}}}, nil
 }
 
-// planFolders makes what one process alone writes, or some units see alone: systemd grants and bars only what
-// is there when it starts a unit (systemd.exec(5), ReadWritePaths=). Those in data come
-// behind data itself.
-func (h Host) planFolders(uid, gid int) (out []action) {
-	for _, name := range append([]string{fleet}, folders...) {
+// planServiceFolders plans the folders that only some services may write or see. They must exist early, because
+// systemd grants and hides only what exists when it starts a unit (systemd.exec(5), ReadWritePaths=). The
+// actions must follow those of planDataDir.
+func (h Host) planServiceFolders(uid, gid int) (out []action) {
+	for _, name := range append([]string{fleetFolder}, hiddenFromMember...) {
 		path, mode := filepath.Join(h.Data, name), fs.FileMode(0o700)
 		switch {
-		case name == fleet:
+		case name == fleetFolder:
 			mode = 0o755
-		case name == decisions:
+		case name == decisionsFolder:
 			path, mode = h.Records, dataMode
-		case h.K3s != nil: // there is no member to be barred
+		case h.K3s != nil: // there is no member to hide it from
 			continue
 		}
-		f := former{Mode: mode, UID: uid, GID: gid}
+		f := fileState{Mode: mode, UID: uid, GID: gid}
 		if filepath.Dir(path) != filepath.Clean(h.Data) {
 			out = append(out, h.planDir(path, f)...)
-		} else if _, err := os.Lstat(h.at(path)); errors.Is(err, fs.ErrNotExist) {
-			out = append(out, h.makeDir(path, f))
+		} else if _, err := os.Lstat(h.underRoot(path)); errors.Is(err, fs.ErrNotExist) {
+			out = append(out, h.planMkdir(path, f))
 		}
 	}
 	return out
 }
 
-// planK3s makes the directories that K3s makes itself when it runs for the first
-// time, those below its data with K3s's mode, and the agent's own.
-func (h Host) planK3s() (out []action) {
+// planK3sDirs plans to create K3s's directories in which Suffrage's agent writes. Those in K3s's data directory
+// get the mode that K3s would give them.
+func (h Host) planK3sDirs() (out []action) {
 	made := map[string]bool{}
 	for _, dir := range h.k3sDirectories() {
 		mode := fs.FileMode(0o755)
 		if filepath.Dir(dir) == filepath.Clean(h.K3s.DataDir) {
 			mode = 0o700
 		}
-		for _, a := range h.planDir(dir, former{Mode: mode, UID: os.Geteuid(), GID: os.Getegid()}) {
+		for _, a := range h.planDir(dir, fileState{Mode: mode, UID: os.Geteuid(), GID: os.Getegid()}) {
 			if !made[a.Path] {
 				made[a.Path] = true
 				out = append(out, a)
@@ -211,121 +213,125 @@ func (h Host) planK3s() (out []action) {
 	return out
 }
 
-// wantsFence reports whether a host has none and is no voter.
-func (h Host) wantsFence(ctx context.Context) (bool, error) {
-	for end := time.Now().Add(startTime); ; time.Sleep(startTime / 50) {
-		s, err := h.standing()
-		if err != nil || s.Fence != "" || h.unfenced(s) != "" {
+// needsFence reports whether the host is neither fenced nor a voter. If a server runs, it waits for its
+// datastore to appear, and fails if none does.
+func (h Host) needsFence(ctx context.Context) (bool, error) {
+	for end := time.Now().Add(datastoreTimeout); ; time.Sleep(datastoreTimeout / 50) {
+		s, err := h.readStanding()
+		if err != nil || s.Fence != "" || h.explainNoFenceNeeded(s) != "" {
 			return false, err
 		}
-		running, _, err := h.runs(ctx)
+		running, _, err := h.isServerRunning(ctx)
 		if err != nil || !running {
 			return err == nil, err
 		}
 		if ctx.Err() == nil && time.Now().Before(end) {
 			continue
 		}
-		return false, fmt.Errorf("%s runs here without a datastore in %s: then this host is no standby, and a fence would keep its server from starting again; look at member.data_dir (k3s.data_dir)", h.serverName(), h.Datastore)
+		return false, fmt.Errorf("%s runs here without a datastore in %s: then this host is no standby, and a fence would keep its server from starting again; look at member.data_dir (k3s.data_dir)", h.serverUnitName(), h.Datastore)
 	}
 }
 
-// startTime is how long a server that has just started may take to make its datastore.
-const startTime = 5 * time.Second
+// datastoreTimeout is how long a server that has just started may take to make its datastore.
+const datastoreTimeout = 5 * time.Second
 
-// hold keeps the agent from starting a member, until it is closed.
-func (h Host) hold(ctx context.Context, uid, gid int) (*host.Preparing, error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, orderTime, errors.New("an order is carried out here"))
+// blockStarts keeps members from starting and the fence from changing, until the result is closed.
+func (h Host) blockStarts(ctx context.Context, uid, gid int) (*host.Preparing, error) {
+	ctx, cancel := context.WithTimeoutCause(ctx, orderTimeout, errors.New("an order is carried out here"))
 	defer cancel()
-	return host.Prepare(ctx, h.at(h.Data), uid, gid)
+	return host.Prepare(ctx, h.underRoot(h.Data), uid, gid)
 }
 
-// orderTime is how long an order that is under way is waited for.
-const orderTime = 10 * time.Second
+// orderTimeout limits the wait for an order that is under way.
+const orderTimeout = 10 * time.Second
 
-// planFence puts a fence up on a host that is no voter. An agent that runs here
-// already may be given an order at any moment, so that it is asked again while none
-// can be carried out.
+// planFence plans to fence a host that is no voter. The action checks that again under the lock, because a
+// running agent may get an order at any moment.
 func (h Host) planFence(ctx context.Context, uid, gid int) ([]action, error) {
 	if h.External {
 		return nil, nil
 	}
-	if wanted, err := h.wantsFence(ctx); err != nil {
+	if wanted, err := h.needsFence(ctx); err != nil {
 		return nil, fmt.Errorf("standby: prepare: %w", err)
 	} else if !wanted {
 		return nil, nil
 	}
 	path := filepath.Join(h.Data, "fence.json")
 	return []action{{change{}, "put up the fence, " + path, func(ctx context.Context) error {
-		held, err := h.hold(ctx, uid, gid)
+		lock, err := h.blockStarts(ctx, uid, gid)
 		if err != nil {
 			return err
 		}
-		defer held.Close()
-		if wanted, err := h.wantsFence(ctx); err != nil {
+		defer lock.Close()
+		if wanted, err := h.needsFence(ctx); err != nil {
 			return err
 		} else if !wanted {
 			return errors.New("an order was carried out here just now")
 		}
-		return held.PutFence(h.Now())
+		return lock.PutFence(h.Now())
 	}}}, nil
 }
 
+// planFiles plans to write the units, drop-ins and polkit rules that are missing or differ. It leaves a
+// package's files alone.
 func (h Host) planFiles() (out []action, err error) {
 	made := map[string]bool{}
-	for _, s := range h.shipped() {
+	for _, s := range h.shippedFiles() {
 		if s.packaged {
 			continue
 		}
 		dir := filepath.Dir(s.path)
-		if _, err := os.Stat(h.at(dir)); dir == filepath.Dir(byHand.rules) && errors.Is(err, fs.ErrNotExist) {
+		if _, err := os.Stat(h.underRoot(dir)); dir == filepath.Dir(byHand.rules) && errors.Is(err, fs.ErrNotExist) {
 			continue // no polkit: the check says so
 		}
-		was, err := as(h.at(s.path))
+		was, err := readFileState(h.underRoot(s.path))
 		if err != nil {
 			return nil, fmt.Errorf("standby: prepare: %w", err)
 		}
 		if was != nil && string(was.Content) == s.content {
 			continue
 		}
-		for _, a := range h.planDir(dir, former{Mode: 0o755, UID: os.Geteuid(), GID: os.Getegid()}) {
+		for _, a := range h.planDir(dir, fileState{Mode: 0o755, UID: os.Geteuid(), GID: os.Getegid()}) {
 			if !made[a.Path] {
 				made[a.Path] = true
 				out = append(out, a)
 			}
 		}
-		out = append(out, action{change{Kind: wroteFile, Path: s.path, Was: was, Wrote: sum([]byte(s.content))}, "write " + s.path, func(context.Context) error {
-			return replace(h.at(s.path), []byte(s.content), former{Mode: 0o644, UID: os.Geteuid(), GID: os.Getegid()})
+		out = append(out, action{change{Kind: wroteFile, Path: s.path, Was: was, Wrote: checksum([]byte(s.content))}, "write " + s.path, func(context.Context) error {
+			return replaceFile(h.underRoot(s.path), []byte(s.content), fileState{Mode: 0o644, UID: os.Geteuid(), GID: os.Getegid()})
 		}})
 	}
 	return out, nil
 }
 
-// planUnits has a boot start what it should, if the fence lets it.
+// planUnits plans to reload systemd if unit files change, and to enable the units that must start at boot. The
+// fence still decides whether a server starts.
 func (h Host) planUnits(ctx context.Context, written bool) (out []action, err error) {
-	m, err := h.manifest()
+	m, err := h.readManifest()
 	if err != nil {
 		return nil, err
 	}
 	stale := written
-	var boots []action
-	for _, u := range h.all() {
+	var enables []action
+	for _, u := range h.requiredUnits() {
 		f, err := h.Systemd.File(ctx, u.Systemd)
 		if err != nil {
 			return nil, fmt.Errorf("standby: prepare: %w", err)
 		}
 		stale = stale || f.Stale
-		_, ours := h.unitOf(u.Name)
-		wanted := u.boots && f.Enabled != "enabled" || u.follows && !m.has(enabledUnit, u.Name)
-		if !wanted || f.Loaded == "masked" || f.Loaded != "loaded" && !ours {
-			continue // done, or not ours to do: the check says which
+		_, ours := h.findShippedUnit(u.Name)
+		wanted := u.startsAtBoot && f.Enabled != "enabled" || u.startsWithServer && !m.hasChange(enabledUnit, u.Name)
+		canEnable := f.Loaded == "loaded" || ours && f.Loaded != "masked"
+		if !wanted || !canEnable {
+			continue // Check reports a unit that is masked or missing
 		}
-		boots = append(boots, h.planEnable(u.Name))
+		enables = append(enables, h.planEnable(u.Name))
 	}
 	if stale {
 		out = append(out, action{change{}, "have systemd read its files again", h.Systemd.Reload})
 	}
 	alias, err := h.planKillallAlias(ctx)
-	return slices.Concat(out, alias, boots), err
+	return slices.Concat(out, alias, enables), err
 }
 
 // planEnable plans to enable a unit. The manifest records that, so that Remove disables it.

@@ -59,10 +59,10 @@ func TestControllerStartsWithTheServer(t *testing.T) {
 				t.Errorf("disabled by its owner and prepared again, it is %s", got)
 			}
 
-			m, err := r.manifest()
+			m, err := r.readManifest()
 			r.must(err)
 			m.Changes = slices.DeleteFunc(m.Changes, func(c change) bool { return c.Kind == enabledUnit && c.Path == controllerUnit })
-			r.must(r.save(m))
+			r.must(r.saveManifest(m))
 			r.prepare()
 			if got := enabled(); got != "enabled" {
 				t.Errorf("prepared by an older release, which did not enable it, and now again, it is %s", got)
@@ -83,18 +83,18 @@ func TestPreparedByAnEarlierRelease(t *testing.T) {
 	r.must(r.systemd.Reload(t.Context()))
 	before := r.tree()
 	r.prepare()
-	m, err := r.manifest()
+	m, err := r.readManifest()
 	r.must(err)
 	for path, content := range map[string]string{
 		dropInDir + "/k3s-agent.service.d/suffrage.conf":      "[Unit]\nAssertPathExists=/var/lib/suffrage/fence.json\nRequiresMountsFor=/var/lib/suffrage\n[Service]\nExecCondition=test -e /var/lib/suffrage/fence.json\n",
 		dropInDir + "/" + controllerUnit + ".d/suffrage.conf": "[Service]\nUser=root\n",
 	} {
 		r.put(path, content)
-		m.Changes[m.find(wroteFile, path)].Wrote = sum([]byte(content))
+		m.Changes[m.findChange(wroteFile, path)].Wrote = checksum([]byte(content))
 	}
-	i := m.find(enabledUnit, controllerUnit)
+	i := m.findChange(enabledUnit, controllerUnit)
 	m.Changes = slices.Delete(m.Changes, i, i+1)
-	r.must(r.save(m))
+	r.must(r.saveManifest(m))
 	r.must(r.systemd.Enable(t.Context(), controllerUnit, false))
 	r.must(r.systemd.Reload(t.Context()))
 
@@ -106,8 +106,8 @@ func TestPreparedByAnEarlierRelease(t *testing.T) {
 		t.Errorf("prepared again: %v", got)
 	}
 	r.remove()
-	aside, _ := filepath.Glob(r.at(r.Data) + ".removed-*")
-	for _, path := range append(aside, r.at("/var/lib/rancher"), r.at(dropInDir+"/multi-user.target.wants")) {
+	aside, _ := filepath.Glob(r.underRoot(r.Data) + ".removed-*")
+	for _, path := range append(aside, r.underRoot("/var/lib/rancher"), r.underRoot(dropInDir+"/multi-user.target.wants")) {
 		r.must(os.RemoveAll(path))
 	}
 	if diff := cmp.Diff(before, r.tree()); diff != "" {

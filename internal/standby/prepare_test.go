@@ -36,7 +36,7 @@ func (r *rig) tree() (out []string) {
 		if info.Mode().IsRegular() {
 			b, err := os.ReadFile(path)
 			r.must(err)
-			line += " " + sum(b) + " " + info.ModTime().String()
+			line += " " + checksum(b) + " " + info.ModTime().String()
 		}
 		out = append(out, line)
 		return nil
@@ -76,7 +76,7 @@ func TestPrepareAndRemove(t *testing.T) {
 			r := newRig(t)
 			r.put(byHand.unitDir+"/"+agentUnit, "[Unit]\nDescription=of last year\n")
 			r.put(r.Data+"/theirs", "x")
-			r.must(os.Chmod(r.at(r.Data), 0o777))
+			r.must(os.Chmod(r.underRoot(r.Data), 0o777))
 			return r
 		}},
 		{"a package", packageRig},
@@ -113,7 +113,7 @@ func TestPrepareAndRemove(t *testing.T) {
 			r.put(r.Datastore+".removed-1/member/wal/0.wal", "x")
 			r.systemd.running[agentUnit] = true
 			r.remove()
-			aside, _ := filepath.Glob(r.at(r.Data) + ".removed-*")
+			aside, _ := filepath.Glob(r.underRoot(r.Data) + ".removed-*")
 			if len(aside) != 1 {
 				t.Fatalf("aside: %v", aside)
 			}
@@ -122,16 +122,16 @@ func TestPrepareAndRemove(t *testing.T) {
 			}
 			r.must(os.RemoveAll(aside[0]))
 			if r.K3s != nil {
-				r.must(os.RemoveAll(r.at("/var/lib/rancher")))
+				r.must(os.RemoveAll(r.underRoot("/var/lib/rancher")))
 				// K3s's agent stays on: it is what a host without a vote runs.
-				r.must(os.Remove(r.at(dropInDir + "/multi-user.target.wants/" + r.K3s.AgentUnit)))
-				r.must(os.Remove(r.at(dropInDir + "/multi-user.target.wants")))
+				r.must(os.Remove(r.underRoot(dropInDir + "/multi-user.target.wants/" + r.K3s.AgentUnit)))
+				r.must(os.Remove(r.underRoot(dropInDir + "/multi-user.target.wants")))
 			}
 			if diff := cmp.Diff(before, r.tree()); diff != "" {
 				t.Errorf("removed:\n%s", diff)
 			}
 			_, fragment, _ := r.systemd.text(agentUnit)
-			if r.systemd.running[agentUnit] != (fragment != "" && r.layout() == byHand) {
+			if r.systemd.running[agentUnit] != (fragment != "" && r.detectLayout() == byHand) {
 				t.Error("an agent of ours was stopped, one that was there before was not")
 			}
 			if again := r.remove(); len(again) > 0 {
@@ -145,9 +145,9 @@ func TestPrepareAndRemove(t *testing.T) {
 func TestRemoveStopsTheAddress(t *testing.T) {
 	for why, r := range map[string]*rig{"by hand": newRig(t), "a package": packageRig(t)} {
 		r.Address = true
-		if r.layout() == packaged {
+		if r.detectLayout() == packaged {
 			for _, unit := range []string{addressUnit, addressTarget} {
-				r.put(packaged.unitDir+"/"+unit, strings.ReplaceAll(carried(unit), byHand.program, packaged.program))
+				r.put(packaged.unitDir+"/"+unit, strings.ReplaceAll(readEmbedded(unit), byHand.program, packaged.program))
 			}
 		}
 		r.must(r.systemd.Reload(t.Context()))
@@ -168,7 +168,7 @@ func TestPackageTakesOver(t *testing.T) {
 	r.put(byHand.unitDir+"/"+controllerUnit, "[Unit]\nDescription=of last year\n")
 	r.prepare()
 	for _, unit := range []string{agentUnit, memberUnit, controllerUnit, programUnit, HandoverUnit} {
-		r.must(os.Remove(r.at(byHand.unitDir + "/" + unit)))
+		r.must(os.Remove(r.underRoot(byHand.unitDir + "/" + unit)))
 	}
 	installPackage(r)
 	r.must(r.systemd.Reload(t.Context()))
@@ -179,10 +179,10 @@ func TestPackageTakesOver(t *testing.T) {
 		t.Errorf("prepared: %v", got)
 	}
 	r.remove()
-	if left, _ := os.ReadDir(r.at(byHand.unitDir)); len(left) > 0 {
+	if left, _ := os.ReadDir(r.underRoot(byHand.unitDir)); len(left) > 0 {
 		t.Errorf("removed: %v hides the package's units", left)
 	}
-	if _, err := os.Stat(r.at(packaged.unitDir + "/" + agentUnit)); err != nil {
+	if _, err := os.Stat(r.underRoot(packaged.unitDir + "/" + agentUnit)); err != nil {
 		t.Error(err)
 	}
 }
@@ -192,22 +192,22 @@ func TestPrepareDiesAnywhere(t *testing.T) {
 	for n := 0; ; n++ {
 		r := newRig(t)
 		before := r.tree()
-		todo, err := r.plan(t.Context())
+		todo, err := r.planPrepare(t.Context())
 		r.must(err)
 		if n > len(todo) {
 			break
 		}
-		m, err := r.begin()
+		m, err := r.newManifest()
 		r.must(err)
-		unlock, err := r.lock()
+		unlock, err := r.lockManifest()
 		r.must(err)
 		for i, a := range todo[:n] {
 			if a.Kind != "" {
-				m.note(a.change)
+				m.recordChange(a.change)
 			}
-			r.must(r.save(m))
+			r.must(r.saveManifest(m))
 			if i < n-1 { // of the last one only the intent is on the disk
-				r.must(a.do(t.Context()))
+				r.must(a.apply(t.Context()))
 			}
 		}
 		unlock()
@@ -218,11 +218,11 @@ func TestPrepareDiesAnywhere(t *testing.T) {
 			}
 		}
 		r.remove()
-		aside, _ := filepath.Glob(r.at(r.Data) + ".removed-*")
+		aside, _ := filepath.Glob(r.underRoot(r.Data) + ".removed-*")
 		for _, a := range aside {
 			r.must(os.RemoveAll(a))
 		}
-		_ = os.Remove(r.at(manifestDir)) // of n == 0: the lock was taken and nothing done
+		_ = os.Remove(r.underRoot(manifestDir)) // of n == 0: the lock was taken and nothing done
 		if diff := cmp.Diff(before, r.tree()); diff != "" {
 			t.Errorf("died before %d, removed:\n%s", n, diff)
 		}
@@ -262,7 +262,7 @@ func TestRemoveLeavesWhatWasChanged(t *testing.T) {
 	r.prepare()
 	r.put(byHand.unitDir+"/"+agentUnit, "mine")
 	did := r.remove()
-	if got, err := os.ReadFile(r.at(byHand.unitDir + "/" + agentUnit)); string(got) != "mine" || !slices.ContainsFunc(did, func(s string) bool { return strings.HasSuffix(s, "which was changed since") }) {
+	if got, err := os.ReadFile(r.underRoot(byHand.unitDir + "/" + agentUnit)); string(got) != "mine" || !slices.ContainsFunc(did, func(s string) bool { return strings.HasSuffix(s, "which was changed since") }) {
 		t.Errorf("%q %v %q", got, err, did)
 	}
 }
@@ -278,12 +278,12 @@ func TestPrepareIsRefused(t *testing.T) {
 		{"no systemd", func(r *rig) { r.systemd.err = errors.New("no bus") }, "no bus"},
 		{"no user namespaces", func(r *rig) { r.put("/proc/sys/user/max_user_namespaces", "0\n") }, "sysctl user.max_user_namespaces"},
 		{"a link for a unit", func(r *rig) {
-			r.must(os.MkdirAll(r.at(byHand.unitDir), 0o755))
-			r.must(os.Symlink("/etc/passwd", r.at(byHand.unitDir+"/"+agentUnit)))
+			r.must(os.MkdirAll(r.underRoot(byHand.unitDir), 0o755))
+			r.must(os.Symlink("/etc/passwd", r.underRoot(byHand.unitDir+"/"+agentUnit)))
 		}, "neither a file nor a directory"},
 		{"a manifest of another", func(r *rig) {
-			r.must(os.Mkdir(r.at(manifestDir), 0o777))
-			r.must(os.Chmod(r.at(manifestDir), 0o777))
+			r.must(os.Mkdir(r.underRoot(manifestDir), 0o777))
+			r.must(os.Chmod(r.underRoot(manifestDir), 0o777))
 		}, "with mode 0700"},
 	} {
 		r := newRig(t)
@@ -307,7 +307,7 @@ func TestPrepareBesideANewMember(t *testing.T) {
 	time.AfterFunc(300*time.Millisecond, func() { defer close(written); r.put(r.Datastore+"/member/wal/0.wal", "x") })
 	_, err := r.Prepare(t.Context(), false)
 	<-written
-	if s, serr := r.standing(); err != nil || serr != nil || s.Fence != "" {
+	if s, serr := r.readStanding(); err != nil || serr != nil || s.Fence != "" {
 		t.Errorf("%v; %+v, %v", err, s, serr)
 	}
 }
@@ -315,16 +315,16 @@ func TestPrepareBesideANewMember(t *testing.T) {
 // Nothing that the services' user has put into his directory leads root out of it.
 func TestPrepareFollowsNoLink(t *testing.T) {
 	r := newRig(t)
-	r.must(os.Mkdir(r.at(r.Data), 0o750))
+	r.must(os.Mkdir(r.underRoot(r.Data), 0o750))
 	r.put("/etc/precious", "x")
 	for _, name := range []string{"fence.json.new", ".fence.json.new", ".fence.json.prepared"} {
-		r.must(os.Symlink("../../../etc/precious", filepath.Join(r.at(r.Data), name)))
+		r.must(os.Symlink("../../../etc/precious", filepath.Join(r.underRoot(r.Data), name)))
 	}
 	r.prepare()
-	if got, err := os.ReadFile(r.at("/etc/precious")); string(got) != "x" {
+	if got, err := os.ReadFile(r.underRoot("/etc/precious")); string(got) != "x" {
 		t.Errorf("%q %v", got, err)
 	}
-	if err := r.fence(); err.State != OK {
+	if err := r.checkFence(); err.State != OK {
 		t.Error(err)
 	}
 }
@@ -332,20 +332,20 @@ func TestPrepareFollowsNoLink(t *testing.T) {
 // An agent that runs may be given an order between the look and the fence.
 func TestNoFenceForAHostThatWasGivenAVote(t *testing.T) {
 	r := newRig(t)
-	todo, err := r.plan(t.Context())
+	todo, err := r.planPrepare(t.Context())
 	r.must(err)
-	r.must(os.MkdirAll(r.at(r.Data), 0o700))
+	r.must(os.MkdirAll(r.underRoot(r.Data), 0o700))
 	r.put(r.Data+"/role.json", `{"role":"voter"}`)
 	tried := false
 	for _, a := range todo {
-		if strings.HasPrefix(a.say, "put up the fence") {
+		if strings.HasPrefix(a.description, "put up the fence") {
 			tried = true
-			if err := a.do(t.Context()); err == nil || !strings.Contains(err.Error(), "an order was carried out") {
-				t.Errorf("%s: %v", a.say, err)
+			if err := a.apply(t.Context()); err == nil || !strings.Contains(err.Error(), "an order was carried out") {
+				t.Errorf("%s: %v", a.description, err)
 			}
 		}
 	}
-	if _, err := os.Lstat(r.at(r.Data + "/fence.json")); err == nil || !tried {
+	if _, err := os.Lstat(r.underRoot(r.Data + "/fence.json")); err == nil || !tried {
 		t.Errorf("a voter is fenced (%v), or no fence was planned: %t", err, tried)
 	}
 }
@@ -360,7 +360,7 @@ func TestNoStartWhileItIsRemoved(t *testing.T) {
 		asked = true
 		ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 		defer cancel()
-		if err := host.Begin(ctx, r.at(r.Data)); !errors.Is(err, context.DeadlineExceeded) {
+		if err := host.Begin(ctx, r.underRoot(r.Data)); !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("a start: %v", err)
 		}
 		return "", nil

@@ -15,70 +15,73 @@ import (
 )
 
 // Kept is the folder in which the agent keeps the fleet's files, which it renews.
-func Kept(data string) string { return filepath.Join(data, fleet) }
+func Kept(data string) string { return filepath.Join(data, fleetFolder) }
 
-// renewable are files that are links from the host's directory to Kept, since no service can write in the former.
-var renewable = []string{"host.crt", "ca.crt", "datastore.crt", identity.EndpointTrustFile}
+// renewableFiles are links from the settings' directory into Kept, because no service can write in the former.
+var renewableFiles = []string{"host.crt", "ca.crt", "datastore.crt", identity.EndpointTrustFile}
 
-// planCertificates has the agent renew certificates. Only a fleet with a signed list has somebody to ask.
-func (h Host) planCertificates(uid, gid int) (out []action) {
-	if _, err := os.Stat(h.at(filepath.Join(Kept(h.Data), "hosts.signed"))); err != nil {
+// planCertificateLinks plans to move the certificates to where the agent can renew them, and to leave links
+// behind. Only a fleet with a signed host list has a CA to ask.
+func (h Host) planCertificateLinks(uid, gid int) (out []action) {
+	if _, err := os.Stat(h.underRoot(filepath.Join(Kept(h.Data), "hosts.signed"))); err != nil {
 		return nil
 	}
-	for _, name := range renewable {
+	for _, name := range renewableFiles {
 		from, to := filepath.Join(h.Dir, name), filepath.Join(Kept(h.Data), name)
-		if info, err := os.Lstat(h.at(from)); err != nil || !info.Mode().IsRegular() {
+		if info, err := os.Lstat(h.underRoot(from)); err != nil || !info.Mode().IsRegular() {
 			continue
 		}
 		out = append(out, action{change{}, "let the agent renew " + from + ": keep it as " + to, func(context.Context) error {
-			content, err := readSmall(h.at(from))
+			content, err := readSmallFile(h.underRoot(from))
 			if err == nil {
-				err = replace(h.at(to), content, former{Mode: 0o644, UID: uid, GID: gid})
+				err = replaceFile(h.underRoot(to), content, fileState{Mode: 0o644, UID: uid, GID: gid})
 			}
 			if err != nil {
 				return err
 			}
-			link := h.at(from) + ".new"
+			link := h.underRoot(from) + ".new"
 			if err := os.Remove(link); err != nil && !errors.Is(err, fs.ErrNotExist) {
 				return err
 			}
-			return errors.Join(os.Symlink(to, link), os.Rename(link, h.at(from)), durable.Sync(filepath.Dir(link)))
+			return errors.Join(os.Symlink(to, link), os.Rename(link, h.underRoot(from)), durable.Sync(filepath.Dir(link)))
 		}})
 	}
 	return out
 }
 
-// keepCertificates makes files of the links again, before the data directory is moved away.
-func (h Host) keepCertificates() (out []action) {
-	for _, name := range renewable {
+// planRestoreCertificates plans to replace the links to the certificates by copies, before the data directory is
+// moved away.
+func (h Host) planRestoreCertificates() (out []action) {
+	for _, name := range renewableFiles {
 		file, kept := filepath.Join(h.Dir, name), filepath.Join(Kept(h.Data), name)
-		if to, err := os.Readlink(h.at(file)); err != nil || to != kept {
+		if to, err := os.Readlink(h.underRoot(file)); err != nil || to != kept {
 			continue
 		}
 		out = append(out, action{change{}, "keep the certificate as " + file, func(context.Context) error {
-			content, err := readKept(h.at(kept))
+			content, err := readKeptFile(h.underRoot(kept))
 			if errors.Is(err, fs.ErrNotExist) {
-				return os.Remove(h.at(file)) // it leads nowhere
+				return os.Remove(h.underRoot(file)) // it leads nowhere
 			}
 			if err != nil {
 				return err
 			}
-			return replace(h.at(file), content, former{Mode: 0o644, UID: os.Geteuid(), GID: os.Getegid()})
+			return replaceFile(h.underRoot(file), content, fileState{Mode: 0o644, UID: os.Geteuid(), GID: os.Getegid()})
 		}})
 	}
 	return out
 }
 
-// readKept reads a file in Kept. It follows no link out of that folder, which could lead to one of root's secrets.
-func readKept(path string) (content []byte, err error) {
+// readKeptFile reads a file in the folder that the agent renews. It follows no link out of that folder, which
+// could lead to one of root's secrets.
+func readKeptFile(path string) (content []byte, err error) {
 	err = durable.InDir(path, func(dir *os.Root, name string) error {
 		f, err := dir.OpenFile(name, os.O_RDONLY|syscall.O_NONBLOCK, 0)
 		if err != nil {
 			return err
 		}
 		defer f.Close()
-		if content, err = io.ReadAll(io.LimitReader(f, maxSmall+1)); err == nil && len(content) > maxSmall {
-			err = fmt.Errorf("%s is larger than %d KiB", path, maxSmall>>10)
+		if content, err = io.ReadAll(io.LimitReader(f, maxFileSize+1)); err == nil && len(content) > maxFileSize {
+			err = fmt.Errorf("%s is larger than %d KiB", path, maxFileSize>>10)
 		}
 		return err
 	})

@@ -18,12 +18,12 @@ func (h Host) Revoke() (did []string, err error) {
 		if rule.granted {
 			continue
 		}
-		err := os.Remove(h.at(rule.path))
+		err := os.Remove(h.underRoot(rule.path))
 		if errors.Is(err, fs.ErrNotExist) {
 			continue
 		}
 		if err == nil {
-			err = durable.Sync(filepath.Dir(h.at(rule.path)))
+			err = durable.Sync(filepath.Dir(h.underRoot(rule.path)))
 		}
 		if err != nil {
 			return did, err

@@ -71,12 +71,12 @@ func packageRig(t *testing.T) *rig { return installPackage(newRig(t)) }
 // installPackage puts the package's files in place.
 func installPackage(r *rig) *rig {
 	r.t.Helper()
-	r.must(os.MkdirAll(r.at("/usr/bin"), 0o755))
-	r.must(os.Rename(r.at(byHand.program), r.at(packaged.program)))
+	r.must(os.MkdirAll(r.underRoot("/usr/bin"), 0o755))
+	r.must(os.Rename(r.underRoot(byHand.program), r.underRoot(packaged.program)))
 	for _, unit := range []string{agentUnit, memberUnit, controllerUnit, programUnit, HandoverUnit} {
-		r.put(packaged.unitDir+"/"+unit, strings.ReplaceAll(carried(unit), byHand.program, packaged.program))
+		r.put(packaged.unitDir+"/"+unit, strings.ReplaceAll(readEmbedded(unit), byHand.program, packaged.program))
 	}
-	r.put(packaged.rules, carried("suffrage.rules"))
+	r.put(packaged.rules, readEmbedded("suffrage.rules"))
 	return r
 }
 
@@ -106,8 +106,8 @@ func (r *rig) sign(address netip.Addr, validity time.Duration) {
 
 func (r *rig) put(path, text string) {
 	r.t.Helper()
-	r.must(os.MkdirAll(filepath.Dir(r.at(path)), 0o755))
-	r.must(os.WriteFile(r.at(path), []byte(text), 0o644))
+	r.must(os.MkdirAll(filepath.Dir(r.underRoot(path)), 0o755))
+	r.must(os.WriteFile(r.underRoot(path), []byte(text), 0o644))
 }
 
 func (r *rig) must(err error) {

@@ -10,7 +10,7 @@ import (
 	"suffrage/internal/distro"
 )
 
-// Names of the units, and where they say that everything is written.
+// The names of the units, and the default paths in them.
 const (
 	agentUnit      = "suffrage-agent.service"
 	memberUnit     = "suffrage-member.service"
@@ -26,16 +26,15 @@ const (
 // HandoverUnit takes the CA over as root. The agent starts it.
 const HandoverUnit = "suffrage-handover.service"
 
-// decisions is the folder of data that is the controller's.
-const decisions = "decisions"
+// decisionsFolder is the controller's folder in the data directory.
+const decisionsFolder = "decisions"
 
-// fleet is the folder of data that has the signed list of hosts. The agent writes it, and everybody may
-// read it.
-const fleet = "fleet"
+// fleetFolder has the signed host list, in the data directory. The agent writes it, and everybody may read it.
+const fleetFolder = "fleet"
 
-// folders are those of data in which a member has no business: its unit bars it from
-// them, as far as they are there when it starts.
-var folders = []string{"agent", decisions, "snapshots"}
+// hiddenFromMember are the folders in the data directory that the member's unit hides, if they exist when it
+// starts.
+var hiddenFromMember = []string{"agent", decisionsFolder, "snapshots"}
 
 // layout is where the program, its units and polkit's rule lie on a host.
 type layout struct{ program, unitDir, rules string }
@@ -56,25 +55,26 @@ const (
 
 const dropInDir = "/etc/systemd/system"
 
-// layout tells how Suffrage was installed here. A package brings the agent's unit.
-func (h Host) layout() layout {
-	if _, err := os.Stat(h.at(path.Join(packaged.unitDir, agentUnit))); err == nil {
+// detectLayout returns the paths of a package's installation or of a manual one. It knows a package by the
+// agent's unit.
+func (h Host) detectLayout() layout {
+	if _, err := os.Stat(h.underRoot(path.Join(packaged.unitDir, agentUnit))); err == nil {
 		return packaged
 	}
 	return byHand
 }
 
-// shipped is a file that a standby needs. Of is the unit that it is part of; none for
-// polkit's rules.
-type shipped struct {
-	of, path, content string
-	// packaged: it came with the package, so Prepare only checks it. A copy elsewhere
+// shippedFile is a unit, drop-in or polkit rule that a standby needs.
+type shippedFile struct {
+	// unit is the unit whose check requires the file. It is empty for polkit's rules and optional files.
+	unit, path, content string
+	// packaged says that it came with the package, so Prepare only checks it. A copy elsewhere
 	// would hide the package's next version.
 	packaged bool
 }
 
-// shipped are all files of this host, those of one unit together.
-func (h Host) shipped() []shipped {
+// shippedFiles returns all units, drop-ins and polkit rules that this host needs, with their contents.
+func (h Host) shippedFiles() []shippedFile {
 	if h.inContainer() {
 		return nil
 	}
@@ -88,77 +88,100 @@ func (h Host) shipped() []shipped {
 	if h.Address {
 		ours = append(ours, addressUnit, addressTarget)
 	}
-	at := h.layout()
-	var out []shipped
+	at := h.detectLayout()
+	var out []shippedFile
 	for _, unit := range ours {
-		text := strings.ReplaceAll(carried(unit), byHand.program, at.program)
-		out = append(out, shipped{unit, path.Join(at.unitDir, unit), text, at == packaged})
-		if text := h.elsewhere(unit); text != "" {
-			out = append(out, shipped{unit, path.Join(dropInDir, unit+".d", "suffrage-data.conf"), text, false})
+		text := strings.ReplaceAll(readEmbedded(unit), byHand.program, at.program)
+		out = append(out, shippedFile{unit, path.Join(at.unitDir, unit), text, at == packaged})
+		if text := h.renderDataDropIn(unit); text != "" {
+			out = append(out, shippedFile{unit, path.Join(dropInDir, unit+".d", "suffrage-data.conf"), text, false})
 		}
 	}
 	if !h.Alone { // the agent starts it
-		out = append(out, shipped{agentUnit, path.Join(at.unitDir, programUnit), carried(programUnit), at == packaged})
+		out = append(out, shippedFile{agentUnit, path.Join(at.unitDir, programUnit), readEmbedded(programUnit), at == packaged})
 	}
 	if h.Reboot && h.K3s == nil { // beside K3s the agent runs as root
-		out = append(out, shipped{"", rebootRules, carried("reboot.rules"), false})
+		out = append(out, shippedFile{"", rebootRules, readEmbedded("reboot.rules"), false})
 	}
 	if h.Address && h.K3s == nil {
-		out = append(out, shipped{"", addressRules, carried("address.rules"), false})
+		out = append(out, shippedFile{"", addressRules, readEmbedded("address.rules"), false})
 	}
 	if h.External {
 		return out
 	}
-	handover := strings.ReplaceAll(carried(HandoverUnit), byHand.program, at.program)
-	out = append(out, shipped{agentUnit, path.Join(at.unitDir, HandoverUnit), handover, at == packaged})
+	handover := strings.ReplaceAll(readEmbedded(HandoverUnit), byHand.program, at.program)
+	out = append(out, shippedFile{agentUnit, path.Join(at.unitDir, HandoverUnit), handover, at == packaged})
 	if h.K3s == nil {
-		return append(out, shipped{"", at.rules, carried("suffrage.rules"), at == packaged})
+		return append(out, shippedFile{"", at.rules, readEmbedded("suffrage.rules"), at == packaged})
 	}
-	put := strings.NewReplacer(byHand.program, at.program, shippedData, h.Data, "/var/lib/rancher/k3s", h.K3s.DataDir, "/etc/rancher/k3s/config.yaml.d", h.K3s.ConfigDir,
-		"WantedBy=k3s.service", "WantedBy="+h.serverName())
-	if twin := h.k3sTwin(); twin.of != "" {
+	return append(out, h.shippedK3sFiles(at.program, ours)...)
+}
+
+// shippedK3sFiles returns the files that only a host with K3s's embedded etcd needs. program is the path of
+// Suffrage, and ours are its units on this host.
+func (h Host) shippedK3sFiles(program string, ours []string) (out []shippedFile) {
+	server := h.serverUnitName()
+	forThisHost := strings.NewReplacer(
+		byHand.program, program,
+		shippedData, h.Data,
+		"/var/lib/rancher/k3s", h.K3s.DataDir,
+		"/etc/rancher/k3s/config.yaml.d", h.K3s.ConfigDir,
+		"WantedBy=k3s.service", "WantedBy="+server,
+	)
+	addRequired := func(unit, name, text string) {
+		out = append(out, shippedFile{unit: unit, path: path.Join(dropInDir, unit+".d", name), content: text})
+	}
+	addOptional := func(unit, name, text string) {
+		out = append(out, shippedFile{path: path.Join(dropInDir, unit+".d", name), content: text})
+	}
+	if twin := h.k3sTwin(); twin.unit != "" {
 		out = append(out, twin)
 		out = append(out, h.killallFiles()...)
 	}
-	if name := h.serverName(); name != distro.K3s.ServerUnit {
-		out = append(out, shipped{"", path.Join(dropInDir, agentUnit+".d", "suffrage-order.conf"), "# At a shutdown the agent stops after K3s's server.\n[Unit]\nBefore=" + name + "\n", false})
+	if server != distro.K3s.ServerUnit {
+		addOptional(agentUnit, "suffrage-order.conf", "# At a shutdown the agent stops after K3s's server.\n[Unit]\nBefore="+server+"\n")
 	}
-	if s := h.K3s.joins(); s != "" {
-		out = append(out, shipped{"", path.Join(dropInDir, h.serverName()+".d", "suffrage-join.conf"), s, false})
+	if text := h.K3s.renderJoinDropIn(); text != "" {
+		addOptional(server, "suffrage-join.conf", text)
 	}
-	out = append(out, shipped{h.serverName(), path.Join(dropInDir, h.serverName()+".d", startDropIn), put.Replace(carried("k3s/start.conf")), false})
+	addRequired(server, startDropIn, forThisHost.Replace(readEmbedded("k3s/start.conf")))
 	for _, d := range []struct{ unit, from string }{
-		{agentUnit, agentUnit}, {controllerUnit, controllerUnit}, {h.serverName(), "k3s.service"}, {h.K3s.AgentUnit, "k3s-agent.service"}, {addressUnit, addressUnit},
+		{agentUnit, agentUnit},
+		{controllerUnit, controllerUnit},
+		{server, "k3s.service"},
+		{h.K3s.AgentUnit, "k3s-agent.service"},
+		{addressUnit, addressUnit},
 	} {
 		if d.unit != "" && (d.unit != addressUnit || h.Address) {
-			out = append(out, shipped{d.unit, path.Join(dropInDir, d.unit+".d", "suffrage.conf"), put.Replace(carried("k3s/" + d.from + ".d/suffrage.conf")), false})
+			addRequired(d.unit, "suffrage.conf", forThisHost.Replace(readEmbedded("k3s/"+d.from+".d/suffrage.conf")))
 		}
 	}
 	for _, unit := range ours {
-		if text := h.homeAccess(unit); text != "" && unit != addressTarget {
-			out = append(out, shipped{unit, path.Join(dropInDir, unit+".d", homeDropIn), text, false})
+		if text := h.renderHomeDropIn(unit); text != "" && unit != addressTarget {
+			addRequired(unit, homeDropIn, text)
 		}
 	}
 	return out
 }
 
-// unitOf is the file of a unit itself, and not of a drop-in, where Suffrage brings it.
-func (h Host) unitOf(unit string) (file string, ours bool) {
-	for _, s := range h.shipped() {
-		if s.of == unit && path.Base(s.path) == unit {
+// findShippedUnit returns the path of a unit's main file, and whether Suffrage supplies it.
+func (h Host) findShippedUnit(unit string) (file string, ours bool) {
+	for _, s := range h.shippedFiles() {
+		if s.unit == unit && path.Base(s.path) == unit {
 			return s.path, true
 		}
 	}
 	return "", false
 }
 
-// elsewhere is what has to be said where data or the records are in another place
-// than the units name, and nothing else.
-func (h Host) elsewhere(unit string) string {
+// renderDataDropIn returns the drop-in that points a unit at another data or records directory than the default,
+// or "" if it needs none.
+func (h Host) renderDataDropIn(unit string) string {
 	switch {
-	case unit == controllerUnit && (h.Data != shippedData || h.Records != shippedData+"/"+decisions):
+	case unit == controllerUnit && (h.Data != shippedData || h.Records != shippedData+"/"+decisionsFolder):
 		return fmt.Sprintf("# data, or controller.records, is another directory than the unit names.\n[Service]\n"+
-			"StateDirectory=\nTemporaryFileSystem=\nTemporaryFileSystem=%s:ro\nBindPaths=\nBindPaths=%s\nBindReadOnlyPaths=\nBindReadOnlyPaths=-%s\n", h.Data, h.Records, path.Join(h.Data, fleet))
+			"StateDirectory=\nTemporaryFileSystem=\nTemporaryFileSystem=%s:ro\nBindPaths=\nBindPaths=%s\nBindReadOnlyPaths=\nBindReadOnlyPaths=-%s\n",
+			h.Data, h.Records, path.Join(h.Data, fleetFolder))
 	case unit == controllerUnit || unit == addressUnit || unit == addressTarget || h.Data == shippedData:
 		return ""
 	}
@@ -173,20 +196,20 @@ func (h Host) elsewhere(unit string) string {
 	}
 	text += fmt.Sprintf("ReadWritePaths=%s\n", h.Data)
 	if unit != memberUnit {
-		return text + "ReadOnlyPaths=-" + path.Join(h.Data, decisions) + "\n"
+		return text + "ReadOnlyPaths=-" + path.Join(h.Data, decisionsFolder) + "\n"
 	}
 	text += "InaccessiblePaths="
-	for i, name := range folders {
+	for i, name := range hiddenFromMember {
 		text += strings.Repeat(" ", min(i, 1)) + "-" + path.Join(h.Data, name)
 	}
-	return text + "\nReadOnlyPaths=-" + path.Join(h.Data, fleet) + "\n"
+	return text + "\nReadOnlyPaths=-" + path.Join(h.Data, fleetFolder) + "\n"
 }
 
-// carried is a file of deploy/systemd.
-func carried(name string) string {
+// readEmbedded returns a file of deploy/systemd, which is built into the program.
+func readEmbedded(name string) string {
 	b, err := deploy.Systemd.ReadFile("systemd/" + name)
 	if err != nil {
-		panic("standby: " + err.Error()) // a name of ours
+		panic("standby: " + err.Error()) // all names are constants of this package
 	}
 	return string(b)
 }

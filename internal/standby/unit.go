@@ -13,75 +13,77 @@ import (
 	"suffrage/membership/host"
 )
 
-// unit is one that a standby has.
+// unit is a service that a standby needs.
 type unit struct {
 	host.Systemd
-	// boots: a boot has to start it, if the fence lets it.
-	boots bool
-	// follows: it starts with the server. Prepare enables it once. From then on that is
-	// the owner's decision.
-	follows bool
-	// guarded: the fence says whether it starts.
-	guarded bool
+	// startsAtBoot says that it must be enabled. The fence may still keep it from starting.
+	startsAtBoot bool
+	// startsWithServer says that Prepare enables it only once. From then on that is the owner's decision.
+	startsWithServer bool
+	// obeysFence says that the fence decides whether it starts.
+	obeysFence bool
 }
 
-// all are this host's units.
-func (h Host) all() []unit {
+// requiredUnits returns the services that this host needs.
+func (h Host) requiredUnits() []unit {
 	out := []unit{
-		{Systemd: host.Systemd{Name: agentUnit, Data: h.Data}, boots: true},
-		{Systemd: host.Systemd{Name: controllerUnit, Data: h.Data}, follows: true},
+		{Systemd: host.Systemd{Name: agentUnit, Data: h.Data}, startsAtBoot: true},
+		{Systemd: host.Systemd{Name: controllerUnit, Data: h.Data}, startsWithServer: true},
 	}
 	if h.Alone {
 		out = out[1:]
 	}
-	return append(out, h.servers()...)
+	return append(out, h.fencedUnits()...)
 }
 
-// servers are those that the fence guards.
-func (h Host) servers() []unit {
+// fencedUnits returns the units whose start depends on the fence: the server's, and that of K3s's agent.
+func (h Host) fencedUnits() []unit {
 	if h.External {
 		return nil
 	}
-	out := []unit{{Systemd: h.server(), boots: true, guarded: true}}
+	out := []unit{{Systemd: h.serverUnit(), startsAtBoot: true, obeysFence: true}}
 	if h.K3s != nil && h.K3s.AgentUnit != "" {
-		out = append(out, unit{Systemd: host.Systemd{Name: h.K3s.AgentUnit, Data: h.Data, Behind: true}, boots: true, guarded: true})
+		out = append(out, unit{Systemd: host.Systemd{Name: h.K3s.AgentUnit, Data: h.Data, Behind: true}, startsAtBoot: true, obeysFence: true})
 	}
 	return out
 }
 
-func (h Host) units(ctx context.Context) (out []Check) {
-	for _, u := range h.all() {
-		out = append(out, h.unit(ctx, u, true))
+// checkUnits checks all required units, and compares their files with this version's.
+func (h Host) checkUnits(ctx context.Context) (out []Check) {
+	for _, u := range h.requiredUnits() {
+		out = append(out, h.checkUnit(ctx, u, true))
 	}
 	return out
 }
 
-// serverUnits looks at what an order to start would meet, whoever wrote it.
-func (h Host) serverUnits(ctx context.Context) (out []Check) {
-	for _, u := range h.servers() {
-		out = append(out, h.unit(ctx, u, false))
+// checkFencedUnits checks the units that an order would start. It does not compare their files, so the owner may
+// have written them.
+func (h Host) checkFencedUnits(ctx context.Context) (out []Check) {
+	for _, u := range h.fencedUnits() {
+		out = append(out, h.checkUnit(ctx, u, false))
 	}
 	return out
 }
 
-// unit looks at one unit; with files also whether it is as shipped.
-func (h Host) unit(ctx context.Context, u unit, files bool) Check {
+// checkUnit checks that a unit is loaded, enabled and tied to the fence, as far as it has to be. With
+// compareFiles its files must also be this version's.
+func (h Host) checkUnit(ctx context.Context, u unit, compareFiles bool) Check {
 	const name = "unit"
 	f, err := h.Systemd.File(ctx, u.Systemd)
 	if err != nil {
-		return unknown(name, err).of(u.Name)
+		return unknown(name, err).withSubject(u.Name)
 	}
-	var mine []shipped
-	for _, s := range h.shipped() {
-		if s.of == u.Name {
+	var mine []shippedFile
+	for _, s := range h.shippedFiles() {
+		if s.unit == u.Name {
 			mine = append(mine, s)
 		}
 	}
-	want, ours := h.unitOf(u.Name)
+	want, ours := h.findShippedUnit(u.Name)
 	c := func() Check {
 		switch {
 		case f.Loaded == "not-found" && ours:
-			return missing(name, "not installed", prepares)
+			return missing(name, "not installed", prepareCommand)
 		case f.Loaded == "not-found" && h.K3s != nil:
 			return missing(name, "not installed", "install K3s; or correct the setting that names it (agent.unit, k3s.agent_unit)")
 		case f.Loaded == "not-found":
@@ -91,9 +93,9 @@ func (h Host) unit(ctx context.Context, u unit, files bool) Check {
 		case f.Loaded != "loaded":
 			return wrong(name, "systemd could not load it: "+f.Loaded, "systemctl status "+u.Name)
 		}
-		if files {
+		if compareFiles {
 			for _, s := range mine {
-				if c := h.asShipped(s); c.State != OK {
+				if c := h.checkShippedFile(s); c.State != OK {
 					return c
 				}
 			}
@@ -102,26 +104,26 @@ func (h Host) unit(ctx context.Context, u unit, files bool) Check {
 				return wrong(name, fmt.Sprintf("systemd takes %s, which goes before %s", f.Fragment, want), "move that file away, then: systemctl daemon-reload")
 			}
 		}
-		line, unfit := errors.AsType[*host.CommandLineError](f.Unsafe)
+		line, hasBadFlag := errors.AsType[*host.CommandLineError](f.Unsafe)
 		switch {
 		case f.Stale:
 			return wrong(name, "its files are newer than what systemd has loaded", "systemctl daemon-reload")
-		case u.guarded && unfit:
+		case u.obeysFence && hasBadFlag:
 			return wrong(name, "its command line has "+line.Found, line.Help)
-		case u.guarded && errors.As(f.Unsafe, new(*fs.PathError)): // a file of its environment
+		case u.obeysFence && errors.As(f.Unsafe, new(*fs.PathError)): // a file of its environment
 			return unknown(name, f.Unsafe)
-		case u.guarded && f.Unsafe != nil:
-			return wrong(name, f.Unsafe.Error(), prepares)
-		case u.boots && f.Enabled != "enabled":
-			return missing(name, "not enabled ("+f.Enabled+"), so that no boot starts it", prepares)
+		case u.obeysFence && f.Unsafe != nil:
+			return wrong(name, f.Unsafe.Error(), prepareCommand)
+		case u.startsAtBoot && f.Enabled != "enabled":
+			return missing(name, "not enabled ("+f.Enabled+"), so that no boot starts it", prepareCommand)
 		}
-		return ok(name, strings.Join(append([]string{"as it has to be"}, h.more(f)...), "; "))
+		return ok(name, strings.Join(append([]string{"as it has to be"}, h.describeOwnersDropIns(f)...), "; "))
 	}()
-	return c.of(u.Name)
+	return c.withSubject(u.Name)
 }
 
-// more are the drop-ins that are not ours: they count, and are the owner's.
-func (h Host) more(f host.UnitFile) []string {
+// describeOwnersDropIns returns a remark that names the owner's drop-ins of a unit, or nil if it has none.
+func (h Host) describeOwnersDropIns(f host.UnitFile) []string {
 	var theirs []string
 	for _, d := range f.DropIns {
 		if !strings.HasPrefix(path.Base(d), "suffrage") {
@@ -134,16 +136,17 @@ func (h Host) more(f host.UnitFile) []string {
 	return []string{"with drop-ins of your own: " + strings.Join(theirs, ", ")}
 }
 
-func (h Host) asShipped(s shipped) Check {
+// checkShippedFile checks that a file exists with the content that this version ships.
+func (h Host) checkShippedFile(s shippedFile) Check {
 	name := "unit"
-	if s.of == "" {
+	if s.unit == "" {
 		name = "orders"
 	}
-	help := prepares
+	help := prepareCommand
 	if s.packaged {
-		help = reinstall
+		help = reinstallHelp
 	}
-	got, err := os.ReadFile(h.at(s.path))
+	got, err := os.ReadFile(h.underRoot(s.path))
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return missing(name, s.path+" is not there", help)
@@ -155,24 +158,25 @@ func (h Host) asShipped(s shipped) Check {
 	return ok(name, s.path+" is as shipped")
 }
 
-// orders looks at whether this host's agent may run the server.
-func (h Host) orders(ctx context.Context) []Check {
+// checkOrderPermission checks that this host's agent has a unit for the server, and the permission to start and
+// stop it.
+func (h Host) checkOrderPermission(ctx context.Context) []Check {
 	const name = "orders"
 	switch {
 	case h.Unit == "":
-		return []Check{missing(name, "agent.unit is not set, so the agent takes no orders", "sudo suffrage config set --local agent.unit "+h.serverName())}
-	case !h.systemd():
+		return []Check{missing(name, "agent.unit is not set, so the agent takes no orders", "sudo suffrage config set --local agent.unit "+h.serverUnitName())}
+	case !h.usesSystemd():
 		return []Check{ok(name, "through the socket "+h.Unit)}
 	case h.K3s != nil:
 		return []Check{ok(name, "the agent runs as root, and gives them for "+h.Unit)}
 	}
-	if _, err := os.Stat(h.at(filepath.Dir(byHand.rules))); errors.Is(err, fs.ErrNotExist) {
-		return []Check{missing(name, "polkit is not installed, so the agent may not start "+h.Unit, "apt-get install --no-install-recommends polkitd; then: "+prepares)}
+	if _, err := os.Stat(h.underRoot(filepath.Dir(byHand.rules))); errors.Is(err, fs.ErrNotExist) {
+		return []Check{missing(name, "polkit is not installed, so the agent may not start "+h.Unit, "apt-get install --no-install-recommends polkitd; then: "+prepareCommand)}
 	}
-	all := h.shipped()
-	c := h.asShipped(all[len(all)-1])
+	all := h.shippedFiles()
+	c := h.checkShippedFile(all[len(all)-1])
 	if c.State == OK && h.Unit != memberUnit {
-		return []Check{wrong(name, h.layout().rules+" is about "+memberUnit+", agent.unit is "+h.Unit, "rules of your own, or agent.unit: "+memberUnit)}
+		return []Check{wrong(name, h.detectLayout().rules+" is about "+memberUnit+", agent.unit is "+h.Unit, "rules of your own, or agent.unit: "+memberUnit)}
 	}
 	return []Check{c}
 }

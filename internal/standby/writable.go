@@ -15,7 +15,7 @@ func (h Host) CheckWritable(more ...string) error {
 	for _, path := range append(more, h.Data, manifestDir) {
 		files = append(files, action{change: change{Kind: wroteFile, Path: path}})
 	}
-	return h.checkWritable(append(files, h.planK3s()...))
+	return h.checkWritable(append(files, h.planK3sDirs()...))
 }
 
 // checkWritable names the first file or directory of these actions that is on a read-only filesystem.
@@ -24,7 +24,7 @@ func (h Host) checkWritable(todo []action) error {
 		if a.Kind != wroteFile && a.Kind != madeDirectory {
 			continue
 		}
-		if dir := h.readOnlyAbove(a.Path); dir != "" {
+		if dir := h.findReadOnlyParent(a.Path); dir != "" {
 			return fmt.Errorf("nothing was changed: %s on %s is on a read-only filesystem, and Suffrage has to write %s\n  → make it writable for good, then run the same command again",
 				dir, h.Entry.Name, a.Path)
 		}
@@ -32,11 +32,11 @@ func (h Host) checkWritable(todo []action) error {
 	return nil
 }
 
-// readOnlyAbove returns the nearest existing part of a path if its filesystem is read-only, or "".
-func (h Host) readOnlyAbove(path string) string {
+// findReadOnlyParent returns the nearest existing part of a path if its filesystem is read-only, or "".
+func (h Host) findReadOnlyParent(path string) string {
 	for {
 		var fs unix.Statfs_t
-		err := unix.Statfs(h.at(path), &fs)
+		err := unix.Statfs(h.underRoot(path), &fs)
 		switch {
 		case err == nil && fs.Flags&unix.ST_RDONLY != 0:
 			return path

@@ -17,7 +17,7 @@ func TestReadOnlyEtc(t *testing.T) {
 	if unix.Unshare(unix.CLONE_NEWNS) != nil || unix.Mount("", "/", "", unix.MS_REC|unix.MS_PRIVATE, "") != nil {
 		t.Skip("SKIPPED: no mount namespace")
 	}
-	etc := r.at("/etc")
+	etc := r.underRoot("/etc")
 	r.must(unix.Mount(etc, etc, "", unix.MS_BIND, ""))
 	defer func() { r.must(unix.Unmount(etc, 0)) }()
 	r.must(unix.Mount("", etc, "", unix.MS_BIND|unix.MS_REMOUNT|unix.MS_RDONLY, ""))

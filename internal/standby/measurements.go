@@ -18,15 +18,15 @@ import (
 	"suffrage/fitness"
 )
 
-// reportTime bounds what is asked of this host's agent.
-const reportTime = 3 * time.Second
+// reportTimeout limits the wait for this host's agent.
+const reportTimeout = 3 * time.Second
 
-// report is what this host's agent measured, nil where it does not answer.
-func (h Host) report(ctx context.Context) *fitness.Report {
+// fetchReport returns what this host's agent has measured, or nil if it does not answer.
+func (h Host) fetchReport(ctx context.Context) *fitness.Report {
 	if h.Report == nil {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, reportTime)
+	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
 	defer cancel()
 	r, err := h.Report(ctx)
 	if err != nil {
@@ -35,18 +35,18 @@ func (h Host) report(ctx context.Context) *fitness.Report {
 	return &r
 }
 
-// clock compares this host's clock with its peers', where its agent pings them;
-// else it asks the kernel whether anything sets it.
-func (h Host) clock(ctx context.Context) Check {
+// checkClock checks that this host's clock agrees with most peers, by its agent's pings. Without pings it asks
+// the kernel whether the clock is synchronised.
+func (h Host) checkClock(ctx context.Context) Check {
 	const name = "time"
 	const set = "set the clock by NTP: timedatectl set-ntp true, or chrony"
 	var near, far []string
-	if r := h.report(ctx); r != nil {
+	if r := h.fetchReport(ctx); r != nil {
 		for _, s := range r.Series {
 			if s.Signal != fitness.Clock {
 				continue
 			}
-			values := measured(s)
+			values := sortedRecentValues(s)
 			if len(values) == 0 {
 				continue
 			}
@@ -90,8 +90,8 @@ func Synchronised() (bool, error) {
 	return state != unix.TIME_ERROR && t.Status&unix.STA_UNSYNC == 0, nil
 }
 
-// measured are the newest values of a series, sorted.
-func measured(s fitness.Series) (out []float64) {
+// sortedRecentValues returns the measured values in the last window of a series, in ascending order.
+func sortedRecentValues(s fitness.Series) (out []float64) {
 	for _, m := range s.Samples[max(0, len(s.Samples)-fitness.WindowSize):] {
 		if m.State == fitness.Measured {
 			out = append(out, m.Value)
@@ -101,13 +101,13 @@ func measured(s fitness.Series) (out []float64) {
 	return out
 }
 
-// disk looks at the room for a datastore: its own largest size and a snapshot of
-// it, and says what its agent has measured there.
-func (h Host) disk(ctx context.Context) Check {
+// checkDisk checks that there is room for a full datastore and a snapshot of it, and that the agent's fsync
+// probe works.
+func (h Host) checkDisk(ctx context.Context) Check {
 	const name = "disk"
 	dir := h.Datastore
-	usage, err := disk.Usage(h.at(dir))
-	for ; err != nil; usage, err = disk.Usage(h.at(dir)) {
+	usage, err := disk.Usage(h.underRoot(dir))
+	for ; err != nil; usage, err = disk.Usage(h.underRoot(dir)) {
 		if !errors.Is(err, fs.ErrNotExist) || dir == "/" || dir == "." {
 			return unknown(name, &os.PathError{Op: "statfs", Path: dir, Err: err})
 		}
@@ -118,15 +118,17 @@ func (h Host) disk(ctx context.Context) Check {
 	if free < need {
 		return missing(name, found, "free space there, or lower the quota: suffrage config set member.quota SIZE")
 	}
-	fsync, err := h.fsync(ctx)
+	fsync, err := h.describeFsync(ctx)
 	if err != nil {
 		return wrong(name, found+"; "+err.Error(), "journalctl -u suffrage-agent, and the kernel's log")
 	}
 	return ok(name, found+"; "+fsync)
 }
 
-func (h Host) fsync(ctx context.Context) (string, error) {
-	r := h.report(ctx)
+// describeFsync returns the p99 of the agent's fsync probe as text, or why there is none. It returns an error if
+// the probe fails.
+func (h Host) describeFsync(ctx context.Context) (string, error) {
+	r := h.fetchReport(ctx)
 	if r == nil {
 		return "not checked: fsync, because its agent does not answer", nil
 	}
@@ -136,7 +138,7 @@ func (h Host) fsync(ctx context.Context) (string, error) {
 		}
 	}
 	for _, s := range r.Series {
-		if values := measured(s); s.Signal == fitness.WALFsync && len(values) > 0 {
+		if values := sortedRecentValues(s); s.Signal == fitness.WALFsync && len(values) > 0 {
 			p99 := values[(len(values)*99+99)/100-1]
 			return fmt.Sprintf("fsync p99 %s of %d by its agent", fitness.Figure(p99).Text("s"), len(values)), nil
 		}

@@ -19,10 +19,12 @@ import (
 	"suffrage/internal/version"
 )
 
-// serviceUser is whom the units of the etcd flavour run as.
+// serviceUser runs the services, unless K3s runs etcd.
 const serviceUser = "suffrage"
 
-func (h Host) settings() Check {
+// checkSettings checks that the settings, the key and the host list are valid, and that the services can read
+// them.
+func (h Host) checkSettings() Check {
 	const name = "settings"
 	switch {
 	case len(h.Problems) > 0:
@@ -33,53 +35,54 @@ func (h Host) settings() Check {
 	if h.Alone {
 		return ok(name, h.Config+" fits, without agents")
 	}
-	if c := h.key(); c.State != OK {
+	if c := h.checkKeyOwner(); c.State != OK {
 		return c
 	}
 	return ok(name, fmt.Sprintf("%s, the key and the roster fit: host %s at %s", h.Config, h.Entry.Name, h.Entry.Address))
 }
 
-// key looks at whose the host's key is: the services read it without root's
-// powers, also where they run as root.
-func (h Host) key() Check {
+// checkKeyOwner checks that the host's key belongs to the services' user. Even as root they lack the capability
+// to read another user's file.
+func (h Host) checkKeyOwner() Check {
 	const name = "settings"
 	path := filepath.Join(h.Dir, "host.key")
-	info, err := os.Stat(h.at(path))
+	info, err := os.Stat(h.underRoot(path))
 	if err != nil {
 		return unknown(name, err)
 	}
-	uid, _, err := h.owner()
+	uid, _, err := h.lookupServiceUser()
 	if err != nil {
 		return ok(name, "") // the check of the user says it
 	}
 	if owner := int(info.Sys().(*syscall.Stat_t).Uid); owner != uid {
-		return wrong(name, fmt.Sprintf("%s belongs to user %d, and the services run as %d, which cannot read it", path, owner, uid), fmt.Sprintf("chown %d %s", uid, path))
+		return wrong(name, fmt.Sprintf("%s belongs to user %d, and the services run as %d, which cannot read it", path, owner, uid),
+			fmt.Sprintf("chown %d %s", uid, path))
 	}
 	return ok(name, "")
 }
 
-// reinstall is the help where a file of the package is not as it came.
-const reinstall = "install the package again"
+// reinstallHelp is the advice for a packaged file that is missing or changed.
+const reinstallHelp = "install the package again"
 
-// program looks at what the units start.
-func (h Host) program() Check {
+// checkProgram checks that the program that the units start is this version of Suffrage, and safe to run.
+func (h Host) checkProgram() Check {
 	const name = "program"
-	at := h.layout()
+	at := h.detectLayout()
 	program, install := at.program, "install -m 0755 suffrage "+at.program
 	if at == packaged {
-		install = reinstall
+		install = reinstallHelp
 	}
-	info, err := os.Stat(h.at(program))
+	info, err := os.Stat(h.underRoot(program))
 	if errors.Is(err, fs.ErrNotExist) {
 		return missing(name, "there is no "+program, install)
 	}
 	if err != nil {
 		return unknown(name, err)
 	}
-	if why := unsafe(info); why != "" {
+	if why := explainUnsafeProgram(info); why != "" {
 		return wrong(name, program+" "+why, install)
 	}
-	b, err := buildinfo.ReadFile(h.at(program))
+	b, err := buildinfo.ReadFile(h.underRoot(program))
 	if err != nil {
 		return wrong(name, program+" is no program of Suffrage: "+err.Error(), install)
 	}
@@ -90,8 +93,8 @@ func (h Host) program() Check {
 	return ok(name, fmt.Sprintf("%s, suffrage %s with etcd %s", program, v, etcd.Version))
 }
 
-// unsafe says why a program is not one that root may start.
-func unsafe(info fs.FileInfo) string {
+// explainUnsafeProgram says why root must not run a program, or returns "".
+func explainUnsafeProgram(info fs.FileInfo) string {
 	owner := int(info.Sys().(*syscall.Stat_t).Uid)
 	switch mode := info.Mode(); {
 	case !mode.IsRegular():
@@ -106,8 +109,9 @@ func unsafe(info fs.FileInfo) string {
 	return ""
 }
 
-func (h Host) user() Check {
-	uid, _, err := h.owner()
+// checkServiceUser checks that the services' user exists.
+func (h Host) checkServiceUser() Check {
+	uid, _, err := h.lookupServiceUser()
 	if errors.Is(err, errNoUser) {
 		return missing("user", err.Error(), "useradd --system --home "+h.Data+" --shell /usr/sbin/nologin "+serviceUser)
 	}
@@ -119,8 +123,9 @@ func (h Host) user() Check {
 
 var errNoUser = errors.New("there is no user " + serviceUser)
 
-// owner is whose the files are: the user that the services run as.
-func (h Host) owner() (uid, gid int, err error) {
+// lookupServiceUser returns the IDs of the user who runs the services and owns their files. With K3s that is
+// root.
+func (h Host) lookupServiceUser() (uid, gid int, err error) {
 	if h.K3s != nil {
 		return 0, 0, nil
 	}
@@ -136,7 +141,7 @@ func (h Host) owner() (uid, gid int, err error) {
 		gid, err2 := strconv.Atoi(u.Gid)
 		return uid, gid, errors.Join(err1, err2)
 	}
-	f, err := os.Open(h.at("/etc/passwd"))
+	f, err := os.Open(h.underRoot("/etc/passwd"))
 	if err != nil {
 		return 0, 0, err
 	}
@@ -151,56 +156,58 @@ func (h Host) owner() (uid, gid int, err error) {
 	return 0, 0, errNoUser
 }
 
-// directories looks at where things are read and written.
-func (h Host) directories() []Check {
+// checkDirectories checks that the services' directories exist, and that Suffrage's own have the right owner and
+// mode.
+func (h Host) checkDirectories() []Check {
 	const name = "directory"
-	uid, gid, err := h.owner()
+	uid, gid, err := h.lookupServiceUser()
 	out := []Check{}
 	for _, d := range []struct {
-		path   string
-		most   fs.FileMode
-		theirs bool
+		path           string
+		maxMode        fs.FileMode
+		ownedByService bool
 	}{{h.Dir, 0o755, false}, {h.Data, dataMode, true}} {
-		info, e := os.Stat(h.at(d.path))
+		info, e := os.Stat(h.underRoot(d.path))
 		c := ok(name, "as it has to be")
 		switch {
-		case errors.Is(e, fs.ErrNotExist) && d.theirs:
-			c = missing(name, "it is not there", prepares)
+		case errors.Is(e, fs.ErrNotExist) && d.ownedByService:
+			c = missing(name, "it is not there", prepareCommand)
 		case errors.Is(e, fs.ErrNotExist):
 			c = missing(name, "it is not there", "suffrage identity init makes it")
 		case e != nil:
 			c = unknown(name, e)
 		case !info.IsDir():
 			c = wrong(name, "it is no directory", "move it away")
-		case d.theirs && err != nil:
+		case d.ownedByService && err != nil:
 			c = unknown(name, fmt.Errorf("whose it has to be is not known: %w", err))
-		case d.theirs && int(info.Sys().(*syscall.Stat_t).Uid) != uid:
-			c = wrong(name, fmt.Sprintf("it belongs to user %d, and has to belong to %d", info.Sys().(*syscall.Stat_t).Uid, uid), prepares)
-		case err == nil && !enters(info, uid, gid):
-			c = wrong(name, fmt.Sprintf("mode %04o of user %d, and the services run as user %d, which cannot read what is in it", info.Mode().Perm(), info.Sys().(*syscall.Stat_t).Uid, uid), fmt.Sprintf("chown -R %d:%d %s", uid, gid, d.path))
-		case info.Mode().Perm()&^d.most != 0:
-			c = wrong(name, fmt.Sprintf("mode %04o, at most %04o is safe", info.Mode().Perm(), d.most), fmt.Sprintf("chmod %04o %s", d.most, d.path))
+		case d.ownedByService && int(info.Sys().(*syscall.Stat_t).Uid) != uid:
+			c = wrong(name, fmt.Sprintf("it belongs to user %d, and has to belong to %d", info.Sys().(*syscall.Stat_t).Uid, uid), prepareCommand)
+		case err == nil && !canReadDir(info, uid, gid):
+			c = wrong(name, fmt.Sprintf("mode %04o of user %d, and the services run as user %d, which cannot read what is in it", info.Mode().Perm(), info.Sys().(*syscall.Stat_t).Uid, uid),
+				fmt.Sprintf("chown -R %d:%d %s", uid, gid, d.path))
+		case info.Mode().Perm()&^d.maxMode != 0:
+			c = wrong(name, fmt.Sprintf("mode %04o, at most %04o is safe", info.Mode().Perm(), d.maxMode), fmt.Sprintf("chmod %04o %s", d.maxMode, d.path))
 		}
-		out = append(out, c.of(d.path))
+		out = append(out, c.withSubject(d.path))
 	}
 	for _, d := range h.k3sDirectories() { // of any mode: K3s has made them, or will
 		c := ok(name, "as it has to be")
-		switch info, err := os.Stat(h.at(d)); {
+		switch info, err := os.Stat(h.underRoot(d)); {
 		case errors.Is(err, fs.ErrNotExist):
-			c = missing(name, "it is not there, so systemd starts no agent that may write there (226/NAMESPACE)", prepares)
+			c = missing(name, "it is not there, so systemd starts no agent that may write there (226/NAMESPACE)", prepareCommand)
 		case err != nil:
 			c = unknown(name, err)
 		case !info.IsDir():
 			c = wrong(name, "it is no directory", "move it away")
 		}
-		out = append(out, c.of(d))
+		out = append(out, c.withSubject(d))
 	}
 	return out
 }
 
-// enters reports whether a user may read what is in a directory. Root may not by
-// being root: the units take its powers away.
-func enters(dir fs.FileInfo, uid, gid int) bool {
+// canReadDir reports whether a directory's mode lets a user list and enter it. Root is no exception, because the
+// units drop its capabilities.
+func canReadDir(dir fs.FileInfo, uid, gid int) bool {
 	st, mode := dir.Sys().(*syscall.Stat_t), dir.Mode().Perm()
 	switch {
 	case int(st.Uid) == uid:
