@@ -47,7 +47,7 @@ func newMoveCmd(d move.Direction, short, long string) *cobra.Command {
 		RunE: func(c *cobra.Command, _ []string) error {
 			m.Confirm = func(phrase string) error { return confirmText(c, phrase) }
 			return install(c, setup.Options{}, func(ctx context.Context, o setup.Options) (*view.MoveResult, string, error) {
-				m.Options = o
+				m.Config, m.Command, m.Progress = o.Config, o.Command, o.Progress
 				return setup.Move(ctx, m)
 			})
 		},

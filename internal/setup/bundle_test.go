@@ -27,7 +27,7 @@ func TestBundleAppearsWholeOrNotAtAll(t *testing.T) {
 			return err
 		})
 	}
-	if write("half", errKilled) == nil || pathExists(path) || pathExists(path+".partial") {
+	if write("half", io.ErrShortWrite) == nil || pathExists(path) || pathExists(path+".partial") {
 		t.Error("a failed write left a file")
 	}
 	must(t, os.WriteFile(path+".partial", []byte("what a killed run left"), 0o600), write("whole", nil))
@@ -48,8 +48,8 @@ func TestMoveAsideContinues(t *testing.T) {
 			must(t, renameAside(filepath.Join(root, moved)))
 		}
 		must(t, m.leaveLostFleet(t.Context(), netip.Addr{}))
-		e := installer{s: m.s}
-		if err := errors.Join(e.checkNewFleet(), e.checkNoOtherFleet(nil)); err != nil {
+		e := installer{Options: Options{DryRun: true, Address: "127.0.0.1"}, s: m.s, hasConfig: true}
+		if _, err := e.createFleet(t.Context(), 1); err != nil || pathExists(m.s.HostList().List) || pathExists(m.s.HostList().Roster) {
 			t.Errorf("killed after %q, the host is not fresh: %v", moved, err)
 		}
 		if now := len(digests(t, path)); now != files {

@@ -79,5 +79,6 @@ var (
 		"  → Otherwise start K3s with --cluster-init or --server, and share its volumes (docs/2-install/docker.md)")
 	errContainerForK3s = errors.New("nothing was changed: " + forK3sFlag + " needs a host with systemd, and this is a container\n" +
 		"  → Start K3s with --cluster-init or --server, and leave " + forK3sFlag + " out (docs/2-install/docker.md)")
-	errContainerGrant = errors.New("a container can neither reboot its host nor hold the virtual IP: set that only on hosts with systemd")
 )
+
+var errContainerGrant = errors.New("a container can neither reboot its host nor hold the virtual IP: set that only on hosts with systemd")

@@ -21,21 +21,25 @@ func TestContainerRefusesWhatNeedsSystemd(t *testing.T) {
 	o := Options{Config: path, ForK3s: true, DryRun: true}
 	_, _, initErr := Init(t.Context(), o)
 	_, _, joinErr := Join(t.Context(), o, "192.0.2.1")
-	set := func(key, value string) error {
-		_, err := (&localChange{path: path, Change: settings.Change{Set: map[string]string{key: value}}}).run(t.Context())
-		return err
+	if !errors.Is(initErr, errContainerForK3s) || !errors.Is(joinErr, errContainerForK3s) {
+		t.Errorf("init --for-k3s: %v; join --for-k3s: %v", initErr, joinErr)
 	}
-	for _, tt := range []struct {
-		what      string
-		got, want error
-	}{
-		{"init --for-k3s", initErr, errContainerForK3s},
-		{"join --for-k3s", joinErr, errContainerForK3s},
-		{"agent.reboot", set("agent.reboot", "true"), errContainerGrant},
-		{"address.ip", set("address.ip", "192.0.2.10/24"), errContainerGrant},
-	} {
-		if !errors.Is(tt.got, tt.want) {
-			t.Errorf("%s: %v, want: %v", tt.what, tt.got, tt.want)
+	if got, _ := os.ReadFile(path); string(got) != own {
+		t.Errorf("the settings have changed:\n%s", got)
+	}
+}
+
+func TestContainerGetsNoPowerOverItsHost(t *testing.T) {
+	t.Setenv("SUFFRAGE_CONTAINER", "1")
+	path := filepath.Join(t.TempDir(), "suffrage.yaml")
+	const own = "host: c1\nflavour: k3s\n"
+	if err := os.WriteFile(path, []byte(own), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	for key, value := range map[string]string{"agent.reboot": "true", "address.ip": "192.0.2.10/24"} {
+		change := localChange{path: path, Change: settings.Change{Set: map[string]string{key: value}}}
+		if _, err := change.run(t.Context()); !errors.Is(err, errContainerGrant) {
+			t.Errorf("%s: %v, want: %v", key, err, errContainerGrant)
 		}
 	}
 	if got, _ := os.ReadFile(path); string(got) != own {

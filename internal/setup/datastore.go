@@ -21,9 +21,10 @@ const (
 	endpointSocket  = "suffrage-endpoint.socket"
 	// datastoreDropIn tells K3s's server to use the endpoint.
 	datastoreDropIn = "90-suffrage-datastore.yaml"
-	// forK3sFlag is the flag of Options.ForK3s.
-	forK3sFlag = "--for-k3s"
 )
+
+// forK3sFlag is the flag of Options.ForK3s.
+const forK3sFlag = "--for-k3s"
 
 func datastoreDropInFile(s settings.Settings) string {
 	return filepath.Join(s.K3s.ConfigDir, datastoreDropIn)

@@ -30,6 +30,11 @@ func Init(ctx context.Context, o Options) (*view.InitResult, string, error) {
 	if err != nil {
 		return nil, "", err
 	}
+	return e.Init(ctx)
+}
+
+// Init does the steps of the function Init that this host still lacks.
+func (e *installer) Init(ctx context.Context) (*view.InitResult, string, error) {
 	result, err := e.initFleet(ctx)
 	return result, e.summary.String(), err
 }
@@ -73,7 +78,7 @@ func (e *installer) initFleet(ctx context.Context) (*view.InitResult, error) {
 		return nil, fmt.Errorf("%s is in a fleet already, whose authority is on %s: to invite a host, run: sudo suffrage host invite", e.s.Host, list.Signer().Name)
 	}
 	if e.s.Distro().Embedded {
-		if err := e.grantKubernetesAccess(ctx); err != nil {
+		if err := grantKubernetesAccess(ctx, e.s, e.k3s); err != nil {
 			return nil, err
 		}
 		if list.Number == 1 && !e.restoring { // no host has joined, so the fleet is new

@@ -49,7 +49,8 @@ type Options struct {
 	// ConfirmFleet approves the fleet's key when Join has no code.
 	ConfirmFleet func(at netip.Addr, key identity.Fingerprint) error
 
-	restoring bool // the caller is Restore
+	// restoring is true if a restore runs these steps, and not the operator.
+	restoring bool
 }
 
 // installer sets up this host for Init or Join. Each step keeps what is already there, so a second run
@@ -64,14 +65,11 @@ type installer struct {
 	k3s       *localK3s // nil: K3s runs no etcd here, and no agent
 }
 
-// The authority's unit, and where it is laid down where no package has brought it.
-const (
-	authorityUnit = "suffrage-authority.service"
-	unitDir       = "/usr/local/lib/systemd/system"
-)
+// unitDir gets the units that no package has installed.
+const unitDir = "/usr/local/lib/systemd/system"
 
 func newInstaller(ctx context.Context, o Options) (*installer, error) {
-	e := &installer{Options: o, finder: k3sFinder{systemd: localManager()}}
+	e := &installer{Options: o, finder: newFinder()}
 	if os.Geteuid() != 0 && !e.DryRun {
 		return nil, config.Invalid(fmt.Errorf("only root can set up a host: sudo %s", o.Command))
 	}
@@ -310,6 +308,13 @@ func (e *installer) saveIdentity(list *identity.List, authority, certificate []b
 		}
 	}
 	return e.saveList(list)
+}
+
+// firstSettings returns the text of the settings file for a host that has none. command is named in its first line.
+func firstSettings(command string, s settings.Settings, progress fleet.Progress) string {
+	e := installer{Options: Options{Progress: progress}, s: s}
+	e.allowOrders()
+	return renderSettings(command, e.s)
 }
 
 // renderSettings are the settings that a command writes where there are none.

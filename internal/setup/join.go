@@ -15,6 +15,7 @@ import (
 
 	"suffrage/internal/admission"
 	"suffrage/internal/config"
+	"suffrage/internal/fleet"
 	"suffrage/internal/identity"
 	"suffrage/internal/member"
 	"suffrage/internal/poll"
@@ -264,7 +265,8 @@ func (e *installer) finishJoin(ctx context.Context, a *admission.Answer) (*view.
 		return nil, err
 	}
 	if a.Kubeconfig != "" {
-		if err := errors.Join(e.useK3s(), e.saveKubeconfig([]byte(a.Kubeconfig))); err != nil {
+		useErr := e.useK3s() // it changes the settings
+		if err := errors.Join(useErr, saveKubeconfig(e.s, []byte(a.Kubeconfig))); err != nil {
 			return nil, err
 		}
 	}
@@ -284,7 +286,7 @@ func (e *installer) finishJoin(ctx context.Context, a *admission.Answer) (*view.
 	if j.Votes && all {
 		err = e.waitVoters(ctx)
 	} else {
-		err = waitReady(ctx, e.Progress, time.Minute, e.probeAgent)
+		err = waitForAgent(ctx, e.Progress, e.Config)
 	}
 	if err != nil {
 		return nil, err
@@ -323,9 +325,14 @@ func (e *installer) finishJoin(ctx context.Context, a *admission.Answer) (*view.
 	return &j, nil
 }
 
+// waitForAgent waits until the agent of the host with this settings file answers.
+func waitForAgent(ctx context.Context, progress fleet.Progress, path string) error {
+	return waitReady(ctx, progress, time.Minute, func(ctx context.Context) string { return probeAgent(ctx, path) })
+}
+
 // probeAgent returns "" once this host's agent answers.
-func (e *installer) probeAgent(ctx context.Context) string {
-	h, err := LoadStandby(e.Config)
+func probeAgent(ctx context.Context, path string) string {
+	h, err := LoadStandby(path)
 	if err == nil && h.Report != nil {
 		ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
 		defer cancel()

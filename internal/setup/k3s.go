@@ -273,8 +273,8 @@ func (e *installer) checkK3sServer() error {
 
 // grantKubernetesAccess gives Suffrage its permissions in Kubernetes, by K3s's own administrator, and makes the tokens of the
 // authority and of this host. From then on the authority renews them.
-func (e *installer) grantKubernetesAccess(ctx context.Context) error {
-	admin, err := adminConfig(e.s.K3s)
+func grantKubernetesAccess(ctx context.Context, s settings.Settings, k3s *localK3s) error {
+	admin, err := adminConfig(s.K3s)
 	if err != nil {
 		return fmt.Errorf("no API server on this host: %w: run 'sudo suffrage init' on a K3s server that has one", err)
 	}
@@ -285,23 +285,23 @@ func (e *installer) grantKubernetesAccess(ctx context.Context) error {
 	if err := apiserver.Apply(ctx, admin, rules); err != nil {
 		return fmt.Errorf("give Suffrage its permissions in Kubernetes: %w; then run the same command again", err)
 	}
-	if err := grantAuthority(ctx, admin, e.s.AuthorityDir(), e.k3s.url()); err != nil {
+	if err := grantAuthority(ctx, admin, s.AuthorityDir(), k3s.url()); err != nil {
 		return err
 	}
-	key, err := identity.LoadKey(e.s.KeyFile())
+	key, err := identity.LoadKey(s.KeyFile())
 	if err != nil {
 		return err
 	}
-	own, err := KubeconfigIssuer(e.s.AuthorityDir()).Issue(ctx, admission.TokenID(key.Fingerprint()), e.s.Host, false, identity.DefaultValidity)
+	own, err := KubeconfigIssuer(s.AuthorityDir()).Issue(ctx, admission.TokenID(key.Fingerprint()), s.Host, false, identity.DefaultValidity)
 	if err != nil {
 		return fmt.Errorf("make this host's token in Kubernetes: %w", err)
 	}
-	return e.saveKubeconfig(own)
+	return saveKubeconfig(s, own)
 }
 
 // saveKubeconfig keeps this host's kubeconfig. The agent renews it.
-func (e *installer) saveKubeconfig(kubeconfig []byte) error {
-	dir := standby.Kept(e.s.Data)
+func saveKubeconfig(s settings.Settings, kubeconfig []byte) error {
+	dir := standby.Kept(s.Data)
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err
 	}

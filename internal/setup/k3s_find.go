@@ -28,6 +28,9 @@ type k3sFinder struct {
 	root    string // above the host's files; "" is /
 }
 
+// newFinder returns a finder that asks this host's service manager.
+func newFinder() k3sFinder { return k3sFinder{systemd: localManager()} }
+
 // usualRoles are the roles by unit name. They count where the command line cannot be read.
 var usualRoles = map[string]string{distro.K3s.ServerUnit: host.K3sServer, distro.K3s.Paths.AgentUnit: host.K3sAgent}
 

@@ -28,6 +28,9 @@ import (
 // K3s's pkg/etcd/s3 is the source of what they mean.
 type k3sS3 map[string]string
 
+// k3sReadTimeout bounds each read of K3s's unit or Secret.
+const k3sReadTimeout = 10 * time.Second
+
 const k3sS3Prefix = "etcd-s3-"
 
 var k3sS3Defaults = k3sS3{"endpoint": "s3.amazonaws.com", "region": "us-east-1"}
@@ -51,7 +54,7 @@ func findK3sS3(ctx context.Context, s settings.Settings) (k3sS3, error) {
 	if !s.Distro().Embedded && !pathExists(s.K3s.DataDir) {
 		return nil, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, listTimeout)
+	ctx, cancel := context.WithTimeout(ctx, k3sReadTimeout)
 	defer cancel()
 	unit := distro.K3s.ServerUnit
 	if s.Distro().Embedded {
@@ -88,7 +91,7 @@ func (o k3sS3) secretName() string {
 
 // readK3sSecret returns the options in a Secret. It writes the CAs as the flag has them.
 func readK3sSecret(ctx context.Context, server apiserver.Config, name string) (k3sS3, error) {
-	ctx, cancel := context.WithTimeout(ctx, listTimeout)
+	ctx, cancel := context.WithTimeout(ctx, k3sReadTimeout)
 	defer cancel()
 	admin, err := server.Server()
 	if err != nil {

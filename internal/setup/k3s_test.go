@@ -26,17 +26,19 @@ type services struct {
 	commands map[string]string
 }
 
+// File returns the command line of a unit. No unit counts as loaded.
 func (s services) File(_ context.Context, u host.Systemd) (host.UnitFile, error) {
 	command, running := s.commands[u.Name]
 	return host.UnitFile{Running: running, PID: 1, Program: strings.Fields(command)}, nil
 }
 
+// ActiveServices returns all units that have a command line.
 func (s services) ActiveServices(context.Context) ([]string, error) {
 	return slices.Collect(maps.Keys(s.commands)), nil
 }
 
-// finderWith is a host with these services and files.
-func finderWith(t *testing.T, commands, files map[string]string) k3sFinder {
+// rootWith returns the root directory of a host named h1 that has these files.
+func rootWith(t *testing.T, files map[string]string) string {
 	t.Helper()
 	root := t.TempDir()
 	files["/proc/sys/kernel/hostname"] = "h1\n"
@@ -46,7 +48,13 @@ func finderWith(t *testing.T, commands, files map[string]string) k3sFinder {
 			t.Fatal(err)
 		}
 	}
-	return k3sFinder{services{commands: commands}, root}
+	return root
+}
+
+// finderWith is a host with these services and files.
+func finderWith(t *testing.T, commands, files map[string]string) k3sFinder {
+	t.Helper()
+	return k3sFinder{systemd: services{commands: commands}, root: rootWith(t, files)}
 }
 
 const memberNameFile = "/var/lib/rancher/k3s/server/db/etcd/name"

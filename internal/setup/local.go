@@ -13,7 +13,6 @@ import (
 	"strconv"
 	"strings"
 	"syscall"
-	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -37,7 +36,7 @@ func ChangeLocal(ctx context.Context, path string, change settings.Change, progr
 	s, err := l.run(ctx)
 	stop()
 	if err == nil && systemctl(ctx, "is-enabled", "--quiet", agentUnit) == nil {
-		err = waitReady(ctx, progress, time.Minute, (&installer{Options: Options{Config: path}}).probeAgent)
+		err = waitForAgent(ctx, progress, path)
 	}
 	if err == nil && change.Touches("address") {
 		roster, _ := s.HostList().Load() // without one there are no servers to check
@@ -48,7 +47,9 @@ func ChangeLocal(ctx context.Context, path string, change settings.Change, progr
 	return l.result, err
 }
 
+// The units of Suffrage's services.
 const (
+	authorityUnit  = "suffrage-authority.service"
 	agentUnit      = "suffrage-agent.service"
 	controllerUnit = "suffrage-controller.service"
 	addressUnit    = "suffrage-address.service"

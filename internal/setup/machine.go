@@ -29,28 +29,32 @@ type machine struct {
 	hasConfig  bool
 	progress   fleet.Progress
 	finder     k3sFinder
-	systemctl  func(ctx context.Context, args ...string) error
 	hasAddress func(netip.Addr) bool
 }
 
 func openMachine(o Options) (machine, error) {
-	m := machine{progress: o.Progress, finder: k3sFinder{systemd: localManager()}, systemctl: systemctl, hasAddress: settings.HasAddress}
+	s, hasConfig, err := readSettingsAsRoot(o.Config, o.Command)
+	return machine{s: s, hasConfig: hasConfig, progress: o.Progress, finder: newFinder(), hasAddress: settings.HasAddress}, err
+}
+
+// readSettingsAsRoot returns this host's settings, or the defaults if the file does not exist. It refuses other users
+// than root, and an etcd that neither Suffrage nor K3s runs. command is the running command line, for the hint.
+func readSettingsAsRoot(path, command string) (s settings.Settings, exists bool, err error) {
 	if os.Geteuid() != 0 {
-		return m, config.Invalid(fmt.Errorf("only root can set up a host: sudo %s", o.Command))
+		return s, false, config.Invalid(fmt.Errorf("only root can set up a host: sudo %s", command))
 	}
-	var err error
-	m.s, err = settings.Read(o.Config)
-	switch m.hasConfig = !errors.Is(err, fs.ErrNotExist); {
-	case !m.hasConfig:
-		m.s = settings.Default()
-		m.s.Path = o.Config
+	s, err = settings.Read(path)
+	switch exists = !errors.Is(err, fs.ErrNotExist); {
+	case !exists:
+		s = settings.Default()
+		s.Path = path
 	case err != nil:
-		return m, config.Invalid(err)
-	case !m.s.Distro().MovesVotes:
-		return m, config.Invalid(m.s.Distro().ErrNoMember)
+		return s, exists, config.Invalid(err)
+	case !s.Distro().MovesVotes:
+		return s, exists, config.Invalid(s.Distro().ErrNoMember)
 	}
-	m.s.Complete()
-	return m, nil
+	s.Complete()
+	return s, exists, nil
 }
 
 // serverUnit runs etcd.
@@ -107,8 +111,8 @@ func (m *machine) checkEndpoints(first netip.Addr) error {
 }
 
 // checkLinks refuses a link by which the services' user could make root give it another directory.
-func (m *machine) checkLinks() error {
-	for _, path := range []string{m.s.Member.DataDir, standby.Kept(m.s.Data)} {
+func checkLinks(s settings.Settings) error {
+	for _, path := range []string{s.Member.DataDir, standby.Kept(s.Data)} {
 		if info, err := os.Lstat(path); err == nil && info.Mode()&fs.ModeSymlink != 0 && info.Sys().(*syscall.Stat_t).Uid != 0 {
 			return fmt.Errorf("%s is a link that root did not make: if it is right, run: sudo chown -h root %[1]s", path)
 		}
@@ -118,23 +122,23 @@ func (m *machine) checkLinks() error {
 
 // stopServices stops and disables Suffrage's services and more units.
 func (m *machine) stopServices(ctx context.Context, more ...string) error {
-	return m.onUnits(ctx, []string{"disable", "--quiet", "--now"}, append([]string{"suffrage-controller.service", "suffrage-agent.service", authorityUnit}, more...)...)
+	return onUnits(ctx, m.finder.systemd, []string{"disable", "--quiet", "--now"}, append([]string{"suffrage-controller.service", "suffrage-agent.service", authorityUnit}, more...)...)
 }
 
 // restartVirtualIP makes its service use the new certificates, if it runs.
 func (m *machine) restartVirtualIP(ctx context.Context) error {
-	return m.onUnits(ctx, []string{"try-restart"}, "suffrage-address.service")
+	return onUnits(ctx, m.finder.systemd, []string{"try-restart"}, "suffrage-address.service")
 }
 
 // onUnits runs systemctl for each of the units that exists.
-func (m *machine) onUnits(ctx context.Context, args []string, units ...string) error {
+func onUnits(ctx context.Context, systemd serviceManager, args []string, units ...string) error {
 	for _, unit := range units {
 		if unit == "" {
 			continue
 		}
-		file, err := m.finder.systemd.File(ctx, host.Systemd{Name: unit})
+		file, err := systemd.File(ctx, host.Systemd{Name: unit})
 		if err == nil && file.Loaded == "loaded" {
-			err = m.systemctl(ctx, append(slices.Clone(args), unit)...)
+			err = systemctl(ctx, append(slices.Clone(args), unit)...)
 		}
 		if err != nil {
 			return err
@@ -147,7 +151,7 @@ func (m *machine) onUnits(ctx context.Context, args []string, units ...string) e
 // and the certificate of the local endpoint stay. The host list goes last, so a second run knows
 // whether the first one finished.
 func (m *machine) moveFleetAside(keepFence bool) error {
-	if err := m.checkLinks(); err != nil { // the services have stopped, so that stays true
+	if err := checkLinks(m.s); err != nil { // the services have stopped, so that stays true
 		return err
 	}
 	if _, err := host.PutAside(m.s.Member.DataDir); err != nil {

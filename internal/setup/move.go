@@ -16,6 +16,7 @@ import (
 	"suffrage/internal/config"
 	"suffrage/internal/container"
 	"suffrage/internal/durable"
+	"suffrage/internal/fleet"
 	"suffrage/internal/identity"
 	"suffrage/internal/move"
 	"suffrage/internal/settings"
@@ -24,8 +25,10 @@ import (
 
 // MoveOptions are the operator's choices for Move.
 type MoveOptions struct {
-	Options
-	Direction move.Direction
+	// Config is the path of the settings file. Command is the running command line, for hints.
+	Config, Command string
+	Progress        fleet.Progress
+	Direction       move.Direction
 	// Undo asks to end the open move on the old datastore.
 	Undo bool
 	// Confirm makes the operator type the phrase. Only the CA's host asks.
@@ -34,11 +37,13 @@ type MoveOptions struct {
 
 // mover is this host during a move of K3s's data. Package move has the protocol.
 type mover struct {
-	machine
-	run    *move.Run
-	client *move.Client
-	self   identity.RosterHost
-	roster *identity.Roster
+	s        settings.Settings
+	progress fleet.Progress
+	finder   k3sFinder
+	run      *move.Run
+	client   *move.Client
+	self     identity.RosterHost
+	roster   *identity.Roster
 }
 
 // moveDir is root's directory for moves. It has the last one's state, and a folder for its files.
@@ -56,20 +61,20 @@ func (m *mover) workFile(name string) string { return filepath.Join(m.workDir(m.
 var errMoved = errors.New("the move is complete")
 
 // Move does this host's part in moving K3s's data to Suffrage's etcd, or back. All hosts of the fleet
-// must call it. It continues an interrupted run. The results are as for Init.
+// must call it. It continues an interrupted run. It returns the result, and a summary for people.
 func Move(ctx context.Context, o MoveOptions) (*view.MoveResult, string, error) {
 	if container.Inside() {
 		return nil, "", errMoveWithContainers("this host")
 	}
-	machine, err := openMachine(o.Options)
+	s, _, err := readSettingsAsRoot(o.Config, o.Command)
 	if err != nil {
 		return nil, "", err
 	}
-	list, self, listed := machine.s.ListEntry()
+	list, self, listed := s.ListEntry()
 	if !listed {
 		return nil, "", config.Invalid(errors.New("nothing was changed: this host is in no fleet that init made\n  → First let all K3s servers join one: see docs/2-install/k3s.md"))
 	}
-	m := &mover{machine: machine, self: self, roster: list.Roster()}
+	m := &mover{s: s, progress: o.Progress, finder: newFinder(), self: self, roster: list.Roster()}
 	if err := errors.Join(checkNoRestore(m.s), os.MkdirAll(moveDir(m.s), 0o700), durable.Sync(filepath.Dir(moveDir(m.s)))); err != nil {
 		return nil, "", err
 	}

@@ -219,7 +219,7 @@ func (m *mover) enterKubernetes(ctx context.Context, v survey) error {
 		return errors.Join(errors.New("K3s does not run"), err)
 	}
 	k.address = m.self.Address
-	return (&installer{s: s, k3s: k}).grantKubernetesAccess(ctx)
+	return grantKubernetesAccess(ctx, s, k)
 }
 
 // startNew starts the CA and the services, with the tokens that they need now.
@@ -241,8 +241,8 @@ func (m *mover) startNew(ctx context.Context, v survey) error {
 	if err != nil {
 		return err
 	}
-	if s.Distro().Embedded && m.systemctl(ctx, "is-enabled", "--quiet", controllerUnit) == nil { // it also starts with K3s
-		if err := m.systemctl(ctx, "reenable", "--quiet", "--no-reload", controllerUnit); err != nil {
+	if s.Distro().Embedded && systemctl(ctx, "is-enabled", "--quiet", controllerUnit) == nil { // it also starts with K3s
+		if err := systemctl(ctx, "reenable", "--quiet", "--no-reload", controllerUnit); err != nil {
 			return err
 		}
 	}
@@ -250,13 +250,13 @@ func (m *mover) startNew(ctx context.Context, v survey) error {
 		return err
 	}
 	units := []string{agentUnit, controllerUnit}
-	if slices.Contains(v.Active, addressUnit) || m.systemctl(ctx, "is-enabled", "--quiet", addressUnit) == nil {
+	if slices.Contains(v.Active, addressUnit) || systemctl(ctx, "is-enabled", "--quiet", addressUnit) == nil {
 		units = append(units, addressUnit)
 	}
 	if err := m.startUnits(ctx, units...); err != nil {
 		return err
 	}
-	return waitReady(ctx, m.progress, time.Minute, (&installer{Options: Options{Config: s.Path}}).probeAgent)
+	return waitForAgent(ctx, m.progress, s.Path)
 }
 
 // saveFirstSnapshot gives a voter a snapshot that fits its flavour. The move is complete without it.

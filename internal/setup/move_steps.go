@@ -110,7 +110,7 @@ func (m *mover) saveSurvey(ctx context.Context) error {
 		}
 	}
 	for _, unit := range v.units() {
-		if m.systemctl(ctx, "is-active", "--quiet", unit) == nil || unit == v.Unit {
+		if systemctl(ctx, "is-active", "--quiet", unit) == nil || unit == v.Unit {
 			v.Active = append(v.Active, unit)
 		}
 	}
@@ -145,10 +145,10 @@ func (m *mover) fence(ctx context.Context, v survey) error {
 			return err
 		}
 	}
-	if err := m.systemctl(ctx, "daemon-reload"); err != nil {
+	if err := systemctl(ctx, "daemon-reload"); err != nil {
 		return err
 	}
-	return m.onUnits(ctx, []string{"stop"}, controllerUnit)
+	return onUnits(ctx, m.finder.systemd, []string{"stop"}, controllerUnit)
 }
 
 func unfence(units ...string) error {
@@ -177,7 +177,7 @@ func (m *mover) removeFences(ctx context.Context, v survey) error {
 			err = errors.Join(err, os.RemoveAll(m.workFile(e.Name())))
 		}
 	}
-	return errors.Join(err, m.systemctl(ctx, "daemon-reload"))
+	return errors.Join(err, systemctl(ctx, "daemon-reload"))
 }
 
 // removeFile returns when the file is gone from the disk.
@@ -192,7 +192,7 @@ func removeFile(path string) error {
 
 // stopK3s stops the server. Its pods keep running, because its unit kills only K3s itself.
 func (m *mover) stopK3s(ctx context.Context, v survey) error {
-	return m.onUnits(ctx, []string{"stop"}, v.Unit)
+	return onUnits(ctx, m.finder.systemd, []string{"stop"}, v.Unit)
 }
 
 // memberStopTime is how long Suffrage's etcd may take to stop. Its leader would wait for up to three
@@ -200,21 +200,21 @@ func (m *mover) stopK3s(ctx context.Context, v survey) error {
 const memberStopTime = 2 * time.Second
 
 func (m *mover) stopSuffrage(ctx context.Context) error {
-	err := errors.Join(m.onSocket(ctx, "stop"), m.onUnits(ctx, []string{"stop"}, addressUnit, agentUnit))
-	kill := time.AfterFunc(memberStopTime, func() { _ = m.systemctl(ctx, "kill", "--signal=KILL", memberUnit) }) // it may have ended
-	err = errors.Join(err, m.onUnits(ctx, []string{"stop"}, memberUnit))
+	err := errors.Join(m.onSocket(ctx, "stop"), onUnits(ctx, m.finder.systemd, []string{"stop"}, addressUnit, agentUnit))
+	kill := time.AfterFunc(memberStopTime, func() { _ = systemctl(ctx, "kill", "--signal=KILL", memberUnit) }) // it may have ended
+	err = errors.Join(err, onUnits(ctx, m.finder.systemd, []string{"stop"}, memberUnit))
 	if !kill.Stop() {
-		_ = m.systemctl(ctx, "reset-failed", memberUnit) // the kill is no fault
+		_ = systemctl(ctx, "reset-failed", memberUnit) // the kill is no fault
 	}
 	return err
 }
 
 // onSocket runs systemctl for the endpoint's socket, if this host uses it.
 func (m *mover) onSocket(ctx context.Context, args ...string) error {
-	if m.systemctl(ctx, "is-enabled", "--quiet", endpointSocket) != nil {
+	if systemctl(ctx, "is-enabled", "--quiet", endpointSocket) != nil {
 		return nil
 	}
-	return m.systemctl(ctx, append(args, endpointSocket)...)
+	return systemctl(ctx, append(args, endpointSocket)...)
 }
 
 // stopEtcd stops the rest, and notes how recent this host's log is.

@@ -108,7 +108,7 @@ func (m *mover) survey(ctx context.Context) (v survey, err error) {
 
 // surveyServer finds out where K3s's server has its data.
 func (m *mover) surveyServer(ctx context.Context, v *survey) error {
-	u, err := m.k3sUnit(ctx, v.k3s.unit)
+	u, err := m.finder.k3sUnit(ctx, v.k3s.unit)
 	if err != nil {
 		return err
 	}
@@ -166,7 +166,7 @@ func (m *mover) surveySettings(v *survey) (err error) {
 		}
 	}
 	if m.changesFlavour() {
-		w, _ := settings.Parse(m.s.Path, v.Before) // openMachine has checked it
+		w, _ := settings.Parse(m.s.Path, v.Before) // Move has checked it
 		for _, path := range [][2]string{{"etcd.cert", w.Etcd.Cert}, {"member.data_dir", w.Member.DataDir}, {"agent.dir", w.Agent.Dir},
 			{"snapshots.dir", w.Snapshots.Dir}, {"controller.records", w.Controller.Records}} {
 			if path[1] != "" {

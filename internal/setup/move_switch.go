@@ -52,7 +52,7 @@ func renameIfThere(from, to string) error {
 // moveOldAside renames the old datastore. If K3s found its etcd, it would ignore the endpoint and serve
 // old data. A standby that stays one keeps its fence.
 func (m *mover) moveOldAside(_ context.Context, v survey) error {
-	if err := errors.Join(m.checkLinks(), durable.WriteFile(m.workFile(switchedFile), nil, 0o600)); err != nil {
+	if err := errors.Join(checkLinks(m.s), durable.WriteFile(m.workFile(switchedFile), nil, 0o600)); err != nil {
 		return err
 	}
 	for _, path := range v.Old {
@@ -169,7 +169,7 @@ func (m *mover) nameServerToJoin(ctx context.Context, h standby.Host, v survey) 
 	if v.Store == "" {
 		return nil
 	}
-	u, err := m.k3sUnit(ctx, v.Unit)
+	u, err := m.finder.k3sUnit(ctx, v.Unit)
 	if err != nil {
 		return err
 	}
@@ -248,5 +248,5 @@ func (m *mover) startUnits(ctx context.Context, units ...string) error {
 			return err
 		}
 	}
-	return m.onUnits(ctx, []string{"start", "--no-block"}, units...)
+	return onUnits(ctx, m.finder.systemd, []string{"start", "--no-block"}, units...)
 }

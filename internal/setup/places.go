@@ -51,8 +51,8 @@ func localPlaces(ctx context.Context, s settings.Settings) []string {
 func k3sSnapshotDir(ctx context.Context, s settings.Settings) string {
 	ctx, cancel := context.WithTimeout(ctx, listTimeout)
 	defer cancel()
-	dir, m := filepath.Join(s.K3s.DataDir, "server", "db", "snapshots"), machine{s: s, finder: k3sFinder{systemd: localManager()}}
-	if u, err := m.k3sUnit(ctx, m.serverUnit()); err == nil {
+	dir := filepath.Join(s.K3s.DataDir, "server", "db", "snapshots")
+	if u, err := newFinder().k3sUnit(ctx, cmp.Or(s.Agent.Unit, s.Distro().ServerUnit)); err == nil {
 		if given, err := u.Settings(s.K3s.ConfigDir); err == nil {
 			dir = cmp.Or(given.Last("etcd-snapshot-dir").Value, dir)
 		}

@@ -107,7 +107,7 @@ func (m *machine) checkRejoin(ctx context.Context, at netip.AddrPort, code admis
 			return fmt.Errorf("%s joins at %.80s: change its --server to %s, and run: sudo systemctl daemon-reload", u.Name, old.Value, server)
 		}
 	}
-	return cmp.Or(m.checkEndpoints(at.Addr()), m.checkLinks(), m.checkNoQuorum(ctx))
+	return cmp.Or(m.checkEndpoints(at.Addr()), checkLinks(m.s), m.checkNoQuorum(ctx))
 }
 
 // k3sJoins returns the unit of K3s's present role, and the URL of the server at an address.
@@ -116,7 +116,7 @@ func (m *machine) k3sJoins(ctx context.Context, at netip.Addr) (u host.K3sUnit, 
 	if host.Fenced(m.s.Data) != nil {
 		name = m.k3sAgentUnit()
 	}
-	if u, err = m.k3sUnit(ctx, name); err != nil {
+	if u, err = m.finder.k3sUnit(ctx, name); err != nil {
 		return u, "", err
 	}
 	k, err := readK3s(u, host.K3sAgent)
@@ -154,7 +154,7 @@ func (m *machine) leaveLostFleet(ctx context.Context, first netip.Addr) error {
 		return err
 	}
 	if agent {
-		if err := m.systemctl(ctx, "restart", "--no-block", u.Name); err != nil {
+		if err := systemctl(ctx, "restart", "--no-block", u.Name); err != nil {
 			return err
 		}
 	}

@@ -150,7 +150,7 @@ func (r *restorer) begin(ctx context.Context) (err error) {
 	switch {
 	case err != nil:
 		return err
-	case open != nil && !open.fits(r.RestoreOptions):
+	case open != nil && !r.fits(open):
 		return open.errUnfinished(r.s)
 	case open != nil:
 		r.state = *open
@@ -196,7 +196,7 @@ func (r *restorer) phrase() string {
 }
 
 // fits reports whether a command asks for this restore, and for nothing else.
-func (s *restoreState) fits(o RestoreOptions) bool {
+func (o RestoreOptions) fits(s *restoreState) bool {
 	return o.From == s.From && (o.Name == "" || o.Name == s.Host) && (o.Address == "" || o.Address == s.Address) &&
 		(o.Voters == 0 || o.Voters == s.Voters) && (o.Bump == 0 || o.Bump == s.Bump)
 }
@@ -305,25 +305,25 @@ func (r *restorer) finish(ctx context.Context) (*view.RestoreResult, string, err
 	if err := r.publishReplacement(); err != nil {
 		return nil, "", err
 	}
-	e.summary.WriteString(r.describeResult(e))
-	result, err := e.initFleet(ctx)
+	restored := r.describeResult(e.k3s)
+	result, summary, err := e.Init(ctx)
 	if err == nil {
 		err = r.restartVirtualIP(ctx)
 	}
 	if err != nil {
 		return nil, "", err
 	}
-	return &view.RestoreResult{InitResult: *result, Gone: r.state.Gone}, e.summary.String(), errors.Join(os.Remove(restoreFile(r.s)), durable.Sync(restoreDir(r.s)))
+	return &view.RestoreResult{InitResult: *result, Gone: r.state.Gone}, restored + summary, errors.Join(os.Remove(restoreFile(r.s)), durable.Sync(restoreDir(r.s)))
 }
 
 // describeResult is what the operator has to know beside the join lines.
-func (r *restorer) describeResult(e *installer) string {
+func (r *restorer) describeResult(k3s *localK3s) string {
 	gone := strings.Join(r.state.Gone, ", ")
 	lines := []string{"The data are restored. Restart etcd's clients: the fleet has a new CA. To bring back a host of the old fleet, add --aside to its join line."}
-	if e.k3s != nil {
+	if k3s != nil {
 		lines = []string{
 			"The data are restored. Restart operators and other clients of the API server: their caches are wrong.",
-			fmt.Sprintf("A new server first installs K3s with --server %s and the token in %s. On a host of the old fleet, add --aside to the join line.", e.k3s.url(), k3sTokenFile(r.s)),
+			fmt.Sprintf("A new server first installs K3s with --server %s and the token in %s. On a host of the old fleet, add --aside to the join line.", k3s.url(), k3sTokenFile(r.s)),
 		}
 		if gone != "" {
 			lines = append(lines, "KEEP OFF: "+gone+". Each that was a server still has K3s's certificates and data, and they would form the old cluster again. Reinstall them, or disable K3s there before they are on the network, and join them with --aside.")

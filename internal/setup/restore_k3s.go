@@ -34,12 +34,12 @@ const k3sRestoreTimeout = 30 * time.Minute
 func k3sTokenFile(s settings.Settings) string { return filepath.Join(s.K3s.DataDir, "server", "token") }
 
 // k3sUnit reads a unit of K3s, which need not run.
-func (m *machine) k3sUnit(ctx context.Context, name string) (host.K3sUnit, error) {
-	file, err := m.finder.systemd.File(ctx, host.Systemd{Name: name})
+func (f k3sFinder) k3sUnit(ctx context.Context, name string) (host.K3sUnit, error) {
+	file, err := f.systemd.File(ctx, host.Systemd{Name: name})
 	if err == nil && file.Loaded != "loaded" {
 		err = fmt.Errorf("this host has no %s: install K3s with its old version and flags, and INSTALL_K3S_SKIP_START=true; then run the same command again", name)
 	}
-	return host.K3sUnit{Name: name, UnitFile: file, Root: m.finder.root}, err
+	return host.K3sUnit{Name: name, UnitFile: file, Root: f.root}, err
 }
 
 // findK3sServer gives a host without settings those of its K3s server.
@@ -61,7 +61,7 @@ func (m *machine) useK3sUnit(ctx context.Context, name string) error {
 	if m.hasConfig {
 		return nil
 	}
-	u, err := m.k3sUnit(ctx, name)
+	u, err := m.finder.k3sUnit(ctx, name)
 	if err != nil {
 		return err
 	}
@@ -82,7 +82,7 @@ func (r *restorer) planK3s(ctx context.Context, origin snapshots.Origin) error {
 	if err := r.findK3sServer(ctx); err != nil {
 		return err
 	}
-	u, err := r.k3sUnit(ctx, r.serverUnit())
+	u, err := r.finder.k3sUnit(ctx, r.serverUnit())
 	if err != nil {
 		return err
 	}
@@ -147,7 +147,7 @@ func (r *restorer) restoreK3s(ctx context.Context) error {
 	if err := (&host.K3s{Config: r.s.K3s.ConfigDir}).UndoStepDown(); err != nil {
 		return err
 	}
-	u, err := r.k3sUnit(ctx, r.state.K3sUnit)
+	u, err := r.finder.k3sUnit(ctx, r.state.K3sUnit)
 	if err != nil {
 		return err
 	}
@@ -219,7 +219,7 @@ func explainK3sExit(err error, log string) error {
 
 // startK3s starts the server, and waits until it has its vote.
 func (m *machine) startK3s(ctx context.Context) error {
-	if err := m.systemctl(ctx, "enable", "--quiet", "--now", "--no-block", m.serverUnit()); err != nil {
+	if err := systemctl(ctx, "enable", "--quiet", "--now", "--no-block", m.serverUnit()); err != nil {
 		return err
 	}
 	return waitReady(ctx, m.progress, k3sRestoreTimeout, func(ctx context.Context) string {
@@ -260,5 +260,5 @@ func (r *restorer) renewKubernetesAccess(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return e.grantKubernetesAccess(ctx)
+	return grantKubernetesAccess(ctx, e.s, e.k3s)
 }

@@ -31,7 +31,9 @@ func TestRestoreWarnsOfABundleWithoutQuorum(t *testing.T) {
 	saved, err := snapshots.Copy(t.Context(), old.Member.DataDir, "h1", t.TempDir())
 	saved.NoQuorum = true
 	var file bytes.Buffer
-	must(t, err, writeBundle(t.Context(), &file, old, f.key.Recipients(), nil, saved))
+	_, keyErr := ChangeRecipients(old, f.key.Recipients(), nil)
+	old.K3s.DataDir = t.TempDir()
+	must(t, err, keyErr, WriteScheduledBundle(t.Context(), old, saved, &file))
 	must(t, os.WriteFile(f.bundle, file.Bytes(), 0o600))
 
 	r, said := f.restorer(f.newHost(""), f.bundle), ""

@@ -173,7 +173,7 @@ func (r *restorer) chooseHost(ctx context.Context, origin snapshots.Origin) erro
 		return config.Invalid(fmt.Errorf("this host cannot be %.70q at %s: choose with --name and --address", e.s.Host, at.address))
 	}
 	r.state.Host, r.state.Address, r.state.Voters = e.s.Host, at.address.String(), cmp.Or(r.Voters, oddVoters(origin))
-	return cmp.Or(r.checkEndpoints(at.address), r.checkLinks(), e.checkEtcdPorts(at.address))
+	return cmp.Or(r.checkEndpoints(at.address), checkLinks(r.s), e.checkEtcdPorts(at.address))
 }
 
 // oddVoters is how many voters the old cluster meant to have. It had an even number only in passing.

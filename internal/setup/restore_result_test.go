@@ -33,7 +33,7 @@ func TestRestoreSaysWhatIsMissing(t *testing.T) {
 	f := &lostFleet{t: t}
 	r := f.restorer(f.newHost(""), "")
 	r.state = restoreState{Maintained: []string{"h2", "h4"}, Bundle: &bundle.Content{Files: map[string][]byte{bundle.K3sToken: []byte("old")}}}
-	said := r.describeResult(&installer{})
+	said := r.describeResult(nil)
 	for _, want := range []string{"sudo suffrage config set --local notify -", r.Config + ".from-bundle", filepath.Join(r.s.Dir, "k3s-token.from-bundle"), "kubectl uncordon h2 h4"} {
 		if !strings.Contains(said, "\n  "+want+"\n") {
 			t.Errorf("no line %q in:\n%s", want, said)

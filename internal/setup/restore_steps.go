@@ -93,9 +93,7 @@ func (r *restorer) restoreSettings(context.Context) error {
 	if pathExists(r.Config) {
 		return nil
 	}
-	e := installer{Options: r.Options, s: r.s}
-	e.allowOrders()
-	merged, err := mergeSettings(renderSettings("suffrage init --from", e.s), old)
+	merged, err := mergeSettings(firstSettings("suffrage init --from", r.s, r.Progress), old)
 	if err == nil {
 		s := settings.DefaultFor(r.s.Distro())
 		err = config.Decode(bundle.Settings, merged, &s)
@@ -224,12 +222,12 @@ func (r *restorer) startMember(ctx context.Context) error {
 	if _, err := h.Prepare(ctx, false); err != nil {
 		return err
 	}
-	return r.systemctl(ctx, "start", distro.Etcd.ServerUnit)
+	return systemctl(ctx, "start", distro.Etcd.ServerUnit)
 }
 
 // acceptCluster removes what the snapshot says about the old hosts, and accepts the new cluster.
 func (r *restorer) acceptCluster(ctx context.Context) error {
-	if err := r.onUnits(ctx, []string{"stop"}, "suffrage-controller.service"); err != nil { // a reboot may have started it
+	if err := onUnits(ctx, r.finder.systemd, []string{"stop"}, "suffrage-controller.service"); err != nil { // a reboot may have started it
 		return err
 	}
 	if r.state.K3sUnit != "" {

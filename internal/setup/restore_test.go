@@ -107,7 +107,7 @@ func (f *lostFleet) restorer(path, from string) *restorer {
 		must(f.t, err)
 		return s
 	}
-	finder := k3sFinder{services{}, f.t.TempDir()}
+	finder := k3sFinder{systemd: services{}, root: f.t.TempDir()}
 	r := &restorer{machine: machine{s: load(), hasConfig: true, finder: finder, hasAddress: func(a netip.Addr) bool { return a.String() == "127.0.0.1" }}}
 	r.Config, r.From, r.Address = path, from, "127.0.0.1"
 	r.Key, r.Confirm = func() (bundle.Key, error) { return f.key, nil }, func(string) error { return nil }
@@ -257,7 +257,8 @@ func TestRefusedRestoreChangesNothing(t *testing.T) {
 func TestEveryOldHostIsNamed(t *testing.T) {
 	f := newLostFleet(t, "etcd")
 	r := f.restorer(f.newHost(""), f.bundle)
-	e := newTestInstaller(t, Options{Address: "127.0.0.4"})
+	h4 := f.restorer(f.newHost(""), "")
+	e, _ := h4.installer(t.Context(), Options{Config: h4.Config, Address: "127.0.0.4"})
 	e.s.Host = "h4"
 	list, err1 := e.createFleet(t.Context(), 1)
 	ca, err2 := os.ReadFile(e.s.HostList().Authority)
