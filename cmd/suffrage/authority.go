@@ -11,12 +11,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"suffrage/internal/admission"
+	"suffrage/internal/authority"
 	"suffrage/internal/config"
 	"suffrage/internal/daemon"
 	"suffrage/internal/fleet"
 	"suffrage/internal/identity"
 	"suffrage/internal/settings"
-	"suffrage/internal/setup"
 	"suffrage/internal/view"
 )
 
@@ -96,7 +96,7 @@ func replaceAuthority(c *cobra.Command) error {
 		return err
 	}
 	return useFleet(c, func(f *fleet.Client) error {
-		r, next, err := setup.RotateCA(c.Context(), f)
+		r, next, err := authority.Rotate(c.Context(), f)
 		if err != nil {
 			return err
 		}
@@ -118,7 +118,7 @@ func removeHostFirst(c *cobra.Command) error {
 		fmt.Fprintf(c.ErrOrStderr(), "%s is not in the fleet\n", name)
 		return nil
 	}
-	_, err = setup.RemoveHost(c.Context(), configPath(c), progressOf(c), name, false)
+	_, err = authority.RemoveHost(c.Context(), configPath(c), progressOf(c), name, false)
 	return err
 }
 
@@ -142,7 +142,7 @@ Exit codes: 0 done; 1 not done, with the reason; 2 wrong arguments or settings.`
 		if *none && len(args) > 0 {
 			return config.Invalid(errors.New("give hosts or --none, not both"))
 		}
-		copied, err := setup.ChooseCopies(c.Context(), configPath(c), progressOf(c), args, *none)
+		copied, err := authority.ChooseCopies(c.Context(), configPath(c), progressOf(c), args, *none)
 		if err != nil {
 			return err
 		}
@@ -168,9 +168,9 @@ Exit codes: 0 the CA runs here; 1 it does not, with the reason; 2 wrong settings
 		Example: "  sudo suffrage authority take",
 		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			take := setup.TakeAuthority
+			take := authority.Take
 			if ifSuccessor {
-				take = setup.TakeAuthorityIfSuccessor
+				take = authority.TakeIfSuccessor
 			}
 			l, err := take(c.Context(), configPath(c), progressOf(c))
 			if err != nil {
@@ -204,7 +204,7 @@ reason; 2 wrong arguments or settings, or not confirmed.`,
 			return exactArgs("ADDRESS", "KEY")(c, args)
 		},
 		RunE: withFleet(func(c *cobra.Command, f *fleet.Client, args []string) error {
-			a := &setup.ResetAuthority{}
+			a := &authority.Reset{}
 			if len(args) > 0 {
 				a.At, a.Key = args[0], args[1]
 			}

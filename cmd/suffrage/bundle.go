@@ -12,10 +12,10 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
+	"suffrage/internal/backupfile"
 	"suffrage/internal/bundle"
 	"suffrage/internal/config"
 	"suffrage/internal/settings"
-	"suffrage/internal/setup"
 	"suffrage/internal/view"
 	"suffrage/snapshots"
 )
@@ -54,7 +54,7 @@ or not root.`,
 				}
 				add = append(add, public)
 			}
-			all, err := setup.ChangeRecipients(s, add, remove)
+			all, err := backupfile.ChangeRecipients(s, add, remove)
 			if err != nil {
 				return err
 			}
@@ -117,6 +117,6 @@ func privateKey(c *cobra.Command) (bundle.Key, error) {
 func isBundle(path string) bool { return snapshots.KindOf(path) == snapshots.KindBundle }
 
 // backupOpener keeps its temporary files in dir. It asks for the key at most once.
-func backupOpener(c *cobra.Command, dir string) setup.BackupOpener {
-	return setup.BackupOpener{Config: configPath(c), Progress: progressOf(c), Dir: dir, Key: sync.OnceValues(func() (bundle.Key, error) { return privateKey(c) })}
+func backupOpener(c *cobra.Command, dir string) backupfile.Opener {
+	return backupfile.Opener{Config: configPath(c), Progress: progressOf(c), Dir: dir, Key: sync.OnceValues(func() (bundle.Key, error) { return privateKey(c) })}
 }

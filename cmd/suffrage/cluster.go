@@ -19,8 +19,10 @@ import (
 	"suffrage/internal/config"
 	"suffrage/internal/fleet"
 	"suffrage/internal/founding"
+	"suffrage/internal/hostcheck"
+	"suffrage/internal/install"
+	"suffrage/internal/recovery"
 	"suffrage/internal/settings"
-	"suffrage/internal/setup"
 	"suffrage/internal/view"
 	"suffrage/membership/host"
 	"suffrage/snapshots"
@@ -115,13 +117,13 @@ options or settings, not root, or not confirmed.`,
 					return config.Invalid(fmt.Errorf("only root can move a host: sudo %s", c.CommandPath()))
 				}
 				confirm := func(phrase string) error { return confirmText(c, phrase) }
-				to, err := setup.Readdress(c.Context(), s, c.Flag("address").Value.String(), c.Flag("authority").Value.String(), progressOf(c), confirm)
+				to, err := recovery.Readdress(c.Context(), s, c.Flag("address").Value.String(), c.Flag("authority").Value.String(), progressOf(c), confirm)
 				if err != nil {
 					return err
 				}
 				return printResultf(c, map[string]any{"host": s.Host, "address": to}, "%s is at %s\n", s.Host, to)
 			}
-			moved, err := setup.RewriteDatastore(s)
+			moved, err := recovery.RewriteDatastore(s)
 			if err != nil {
 				return err
 			}
@@ -175,7 +177,7 @@ settings, or not confirmed.`,
 }
 
 func createCluster(c *cobra.Command, _ []string) error {
-	f, m, agents, err := setup.OpenFounder(configPath(c), c.CommandPath())
+	f, m, agents, err := install.OpenFounder(configPath(c), c.CommandPath())
 	if err != nil {
 		return err
 	}
@@ -183,7 +185,7 @@ func createCluster(c *cobra.Command, _ []string) error {
 	if m.InitialCluster[f.Host] == "" {
 		return config.Invalid(fmt.Errorf("%s: member.initial_cluster does not name %s. It lists the first members; other hosts join later", configPath(c), f.Host))
 	}
-	if err := setup.CheckPeerURL(m); err != nil {
+	if err := hostcheck.PeerURL(m); err != nil {
 		return config.Invalid(fmt.Errorf("%s: %w", configPath(c), err))
 	}
 	stop := noteSlow(c, "Waiting for the other hosts")
@@ -297,8 +299,8 @@ func resetCluster(c *cobra.Command, o founding.ResetOptions) error {
 		return config.Invalid(fmt.Errorf("--bump-revision %d: it must be at most %d", o.Bump, int64(1<<60)))
 	}
 	switch {
-	case setup.CanRestore(configPath(c)):
-		r := setup.RestoreOptions{From: cmp.Or(o.From, founding.Own)}
+	case recovery.CanRestore(configPath(c)):
+		r := recovery.RestoreOptions{From: cmp.Or(o.From, founding.Own)}
 		if c.Flags().Changed("bump-revision") {
 			r.Bump = o.Bump
 		}
@@ -310,7 +312,7 @@ func resetCluster(c *cobra.Command, o founding.ResetOptions) error {
 	case o.From != founding.Latest && o.From != founding.Own:
 		o.From = resolveSnapshot(c, o.From)
 	}
-	f, _, agents, err := setup.OpenFounder(configPath(c), c.CommandPath())
+	f, _, agents, err := install.OpenFounder(configPath(c), c.CommandPath())
 	if err != nil {
 		return err
 	}

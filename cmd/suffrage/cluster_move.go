@@ -5,8 +5,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"suffrage/internal/install"
 	"suffrage/internal/move"
-	"suffrage/internal/setup"
+	"suffrage/internal/mover"
 	"suffrage/internal/view"
 )
 
@@ -39,16 +40,16 @@ gets a vote. Suffrage's own etcd ends, and Suffrage goes on beside K3s.`)
 }
 
 func newMoveCmd(d move.Direction, short, long string) *cobra.Command {
-	m := setup.MoveOptions{Direction: d}
+	m := mover.Options{Direction: d}
 	c := &cobra.Command{
 		Use: string(d), Short: short, Long: long + moveHelp,
 		Example: "  " + d.Command() + "\n  " + d.Command() + " --undo",
 		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			m.Confirm = func(phrase string) error { return confirmText(c, phrase) }
-			return install(c, setup.Options{}, func(ctx context.Context, o setup.Options) (*view.MoveResult, string, error) {
+			return runInstall(c, install.Options{}, func(ctx context.Context, o install.Options) (*view.MoveResult, string, error) {
 				m.Config, m.Command, m.Progress = o.Config, o.Command, o.Progress
-				return setup.Move(ctx, m)
+				return mover.Move(ctx, m)
 			})
 		},
 	}

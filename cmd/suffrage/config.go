@@ -8,8 +8,8 @@ import (
 	"github.com/spf13/cobra"
 	"go.yaml.in/yaml/v3"
 
+	"suffrage/internal/hostcheck"
 	"suffrage/internal/settings"
-	"suffrage/internal/setup"
 	"suffrage/internal/view"
 )
 
@@ -49,7 +49,7 @@ answer; 2 something is wrong.`,
 }
 
 func checkConfig(c *cobra.Command) error {
-	s, check := setup.CheckConfig(c.Context(), configPath(c))
+	s, check := hostcheck.Config(c.Context(), configPath(c))
 	if wantsJSON(c) {
 		if err := view.WriteJSON(c.OutOrStdout(), check); err != nil {
 			return err

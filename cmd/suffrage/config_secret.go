@@ -10,13 +10,13 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
+	"suffrage/internal/hostconfig"
 	"suffrage/internal/secret"
 	"suffrage/internal/settings"
-	"suffrage/internal/setup"
 )
 
 func changeSecrets(c *cobra.Command, change settings.Change, local bool) error {
-	if err := setup.CheckSecretChange(change, local); err != nil {
+	if err := hostconfig.CheckSecretChange(change, local); err != nil {
 		return err
 	}
 	for _, key := range slices.Sorted(maps.Keys(change.Set)) {
@@ -27,7 +27,7 @@ func changeSecrets(c *cobra.Command, change settings.Change, local bool) error {
 	if err := c.Context().Err(); err != nil {
 		return err
 	}
-	done, err := setup.ChangeSecrets(configPath(c), change)
+	done, err := hostconfig.ChangeSecrets(configPath(c), change)
 	if err != nil {
 		return err
 	}

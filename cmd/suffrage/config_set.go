@@ -13,9 +13,9 @@ import (
 	"suffrage/internal/config"
 	"suffrage/internal/distro"
 	"suffrage/internal/fleet"
+	"suffrage/internal/hostconfig"
 	"suffrage/internal/secret"
 	"suffrage/internal/settings"
-	"suffrage/internal/setup"
 	"suffrage/internal/view"
 )
 
@@ -156,11 +156,11 @@ func changeSettings(c *cobra.Command, change settings.Change) error {
 	if local && (c.Flags().Changed("reason") || c.Flags().Changed("by")) {
 		return config.Invalid(errors.New("--local writes no history, so it takes neither --reason nor --by"))
 	}
-	if setup.IsSecretChange(change) {
+	if hostconfig.IsSecretChange(change) {
 		return changeSecrets(c, change, local)
 	}
 	if local {
-		done, err := setup.ChangeLocal(c.Context(), configPath(c), change, progressOf(c))
+		done, err := hostconfig.ChangeLocal(c.Context(), configPath(c), change, progressOf(c))
 		if err != nil {
 			done.PrintLocal(c.ErrOrStderr())
 			return err

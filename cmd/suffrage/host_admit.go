@@ -8,9 +8,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"suffrage/internal/admission"
+	"suffrage/internal/authority"
 	"suffrage/internal/config"
 	"suffrage/internal/identity"
-	"suffrage/internal/setup"
 	"suffrage/internal/view"
 )
 
@@ -143,7 +143,7 @@ interrupted, with the reason; 2 wrong arguments or settings.`,
 	}
 	keep := c.Flags().Bool("keep-ca", false, "never replace the CA, as when more hosts follow")
 	c.RunE = func(c *cobra.Command, args []string) error {
-		r, err := setup.RemoveHost(c.Context(), configPath(c), progressOf(c), args[0], !*keep)
+		r, err := authority.RemoveHost(c.Context(), configPath(c), progressOf(c), args[0], !*keep)
 		if err != nil {
 			return err
 		}
@@ -154,5 +154,5 @@ interrupted, with the reason; 2 wrong arguments or settings.`,
 
 // askAuthority sends a request to the CA.
 func askAuthority(c *cobra.Command, name string, w admission.OwnerRequest, into any) error {
-	return setup.CallAuthority(c.Context(), configPath(c), progressOf(c), name, w, into)
+	return authority.Call(c.Context(), configPath(c), progressOf(c), name, w, into)
 }

@@ -7,7 +7,7 @@ import (
 
 	"suffrage/internal/action"
 	"suffrage/internal/fleet"
-	"suffrage/internal/setup"
+	"suffrage/internal/recovery"
 )
 
 func newHostReplaceCmd() *cobra.Command {
@@ -29,7 +29,7 @@ is not shut out, with the reason; 2 wrong arguments or settings, or not confirme
 		Args:              exactArgs("HOST"),
 		ValidArgsFunction: completeHosts,
 		RunE: withActor(func(c *cobra.Command, f *fleet.Client, actor action.Actor, args []string) error {
-			r, err := perform(c, f, &setup.ReplaceHost{Actor: actor, Host: strings.ToLower(args[0])})
+			r, err := perform(c, f, &recovery.ReplaceHost{Actor: actor, Host: strings.ToLower(args[0])})
 			if err != nil {
 				return err
 			}

@@ -15,8 +15,8 @@ import (
 
 	"suffrage/internal/config"
 	"suffrage/internal/identity"
+	"suffrage/internal/localk3s"
 	"suffrage/internal/settings"
-	"suffrage/internal/setup"
 	"suffrage/internal/standby"
 )
 
@@ -255,11 +255,11 @@ refused.`,
 			if err != nil {
 				return err
 			}
-			until, err := setup.IssueDatastoreCert(f.dir, f.kept(), host.Name, validity, anew)
+			until, err := localk3s.IssueDatastoreCert(f.dir, f.kept(), host.Name, validity, anew)
 			if err != nil {
 				return err
 			}
-			if err := setup.IssueEndpointTrust(f.dir, f.kept(), own, host); err != nil {
+			if err := localk3s.IssueEndpointTrust(f.dir, f.kept(), own, host); err != nil {
 				return err
 			}
 			cert, key, ca := f.path(settings.DatastoreCert), f.path(settings.DatastoreKey), f.path(identity.EndpointTrustFile)

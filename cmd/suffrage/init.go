@@ -17,8 +17,9 @@ import (
 	"suffrage/internal/config"
 	"suffrage/internal/founding"
 	"suffrage/internal/identity"
+	"suffrage/internal/install"
 	"suffrage/internal/nearby"
-	"suffrage/internal/setup"
+	"suffrage/internal/recovery"
 	"suffrage/internal/text"
 	"suffrage/internal/view"
 )
@@ -26,7 +27,7 @@ import (
 func newInitCmd() *cobra.Command {
 	var voters int
 	var from string
-	var o setup.Options
+	var o install.Options
 	c := &cobra.Command{
 		Use:   "init",
 		Short: "Make this host the first one of a new fleet",
@@ -75,11 +76,11 @@ settings, not root, or not confirmed.`,
 			case given("from") && o.ForK3s:
 				return config.Invalid(errors.New("restore first, without --for-k3s; then run: sudo suffrage init --for-k3s"))
 			case given("from"):
-				return restoreFleet(c, setup.RestoreOptions{Options: o, From: from})
+				return restoreFleet(c, recovery.RestoreOptions{Options: o, From: from})
 			case given("key") || given("confirm"):
 				return config.Invalid(errors.New("--key and --confirm are for a restore: add --from FILE"))
 			}
-			return install(c, o, setup.Init)
+			return runInstall(c, o, install.Init)
 		},
 	}
 	installFlags(c, &o)
@@ -92,27 +93,27 @@ settings, not root, or not confirmed.`,
 }
 
 // restoreFleet is init --from, and root's cluster reset.
-func restoreFleet(c *cobra.Command, r setup.RestoreOptions) error {
+func restoreFleet(c *cobra.Command, r recovery.RestoreOptions) error {
 	if r.From != founding.Own && r.From != founding.Latest {
 		r.From = resolveSnapshot(c, r.From)
 	}
 	r.Key = func() (bundle.Key, error) { return privateKey(c) }
 	r.Confirm = func(phrase string) error { return confirmText(c, phrase) }
-	return install(c, r.Options, func(ctx context.Context, o setup.Options) (*view.RestoreResult, string, error) {
+	return runInstall(c, r.Options, func(ctx context.Context, o install.Options) (*view.RestoreResult, string, error) {
 		r.Options = o
-		return setup.Restore(ctx, r)
+		return recovery.Restore(ctx, r)
 	})
 }
 
-func installFlags(c *cobra.Command, o *setup.Options) {
+func installFlags(c *cobra.Command, o *install.Options) {
 	c.Flags().StringVar(&o.Name, "name", "", "this host's name in the fleet (default: its host name)")
 	c.Flags().BoolVar(&o.DryRun, "dry-run", false, "say what it would do, and do nothing")
 	c.Flags().BoolVar(&o.ForK3s, "for-k3s", false, "a new K3s server on this host will keep its data in the fleet's etcd")
 	c.Flags().StringVar(&o.Address, "address", "", "address at which the other hosts reach this one (default: detected)")
 }
 
-// install runs Init or Join and prints the result. A dry run has only text.
-func install[R any](c *cobra.Command, o setup.Options, do func(context.Context, setup.Options) (*R, string, error)) error {
+// runInstall runs Init or Join and prints the result. A dry run has only text.
+func runInstall[R any](c *cobra.Command, o install.Options, do func(context.Context, install.Options) (*R, string, error)) error {
 	o.Config, o.Command, o.Progress = configPath(c), commandLine(c), progressOf(c)
 	result, summary, err := do(c.Context(), o)
 	if err != nil || result == nil {
@@ -155,7 +156,7 @@ what to do; 2 wrong options or settings, or not root.`,
 		Example: "  sudo suffrage leave --dry-run\n  sudo suffrage leave",
 		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			done, err := setup.Leave(c.Context(), configPath(c), dry, progressOf(c), func(host, data string) error {
+			done, err := install.Leave(c.Context(), configPath(c), dry, progressOf(c), func(host, data string) error {
 				return confirmEnd(c, host, data)
 			})
 			if done == nil {
@@ -184,7 +185,7 @@ To stop Suffrage and keep etcd, run this instead:
 
 func newJoinCmd() *cobra.Command {
 	var aside bool
-	var o setup.Options
+	var o install.Options
 	c := &cobra.Command{
 		Use:   "join [ADDRESS [CODE]]",
 		Short: "Bring this host into a fleet",
@@ -227,8 +228,8 @@ something failed, with what to do; 2 wrong arguments or settings, or not root.`,
 			case aside && (len(args) < 2 || o.DryRun):
 				return config.Invalid(errors.New("--aside needs ADDRESS and CODE, and has no dry run: it asks before it changes anything"))
 			case aside:
-				return install(c, o, func(ctx context.Context, o setup.Options) (*view.JoinResult, string, error) {
-					return setup.Rejoin(ctx, o, args[0], args[1], func(phrase string) error { return confirmText(c, phrase) })
+				return runInstall(c, o, func(ctx context.Context, o install.Options) (*view.JoinResult, string, error) {
+					return recovery.Rejoin(ctx, o, args[0], args[1], func(phrase string) error { return confirmText(c, phrase) })
 				})
 			case c.Flags().Changed("confirm"):
 				return config.Invalid(errors.New("--confirm is only for --aside"))
@@ -247,8 +248,8 @@ something failed, with what to do; 2 wrong arguments or settings, or not root.`,
 				}
 				return promptYes(c, "Does 'sudo suffrage host pending' show the same key on a voter?")
 			}
-			return install(c, o, func(ctx context.Context, o setup.Options) (*view.JoinResult, string, error) {
-				return setup.Join(ctx, o, args[0], args[1:]...)
+			return runInstall(c, o, func(ctx context.Context, o install.Options) (*view.JoinResult, string, error) {
+				return install.Join(ctx, o, args[0], args[1:]...)
 			})
 		},
 	}

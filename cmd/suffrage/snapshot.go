@@ -12,11 +12,11 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"suffrage/internal/backupfile"
 	"suffrage/internal/config"
 	"suffrage/internal/container"
 	"suffrage/internal/fleet"
 	"suffrage/internal/settings"
-	"suffrage/internal/setup"
 	"suffrage/internal/view"
 	"suffrage/membership/etcd"
 	"suffrage/snapshots"
@@ -74,10 +74,10 @@ or settings, or the host is not in the roster.`,
 			if err := container.CheckKept(dir); err != nil && !c.Flags().Changed("bundle") {
 				return config.Invalid(err)
 			}
-			var bundle *setup.BundleWriter
+			var bundle *backupfile.BundleWriter
 			var err error
 			if c.Flags().Changed("bundle") {
-				if bundle, err = setup.NewBundleWriter(f, bundlePath); err != nil {
+				if bundle, err = backupfile.NewBundleWriter(f, bundlePath); err != nil {
 					return err
 				}
 			}
@@ -220,7 +220,7 @@ func resolveSnapshot(c *cobra.Command, file string) string {
 	if err != nil {
 		return file
 	}
-	return cmp.Or(setup.FindSnapshot(c.Context(), s, file), file)
+	return cmp.Or(backupfile.FindSnapshot(c.Context(), s, file), file)
 }
 
 // verifyBackup downloads and decrypts a backup if necessary, and verifies it.
@@ -235,7 +235,7 @@ func verifyBackup(c *cobra.Command, from string, drill bool) (view.Verified, err
 		return v, b.Explain(err)
 	}
 	v.Bundle = view.NewBundleContent(*b.Bundle)
-	if err := setup.NoteDecrypted(c.Context(), configPath(c), b.Bundle.Manifest); err != nil {
+	if err := backupfile.NoteDecrypted(c.Context(), configPath(c), b.Bundle.Manifest); err != nil {
 		progressOf(c).Printf("note: status will still remind you: %v", err)
 	}
 	return v, nil

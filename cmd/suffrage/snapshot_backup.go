@@ -5,8 +5,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"suffrage/internal/backupfile"
 	"suffrage/internal/settings"
-	"suffrage/internal/setup"
 )
 
 func newSnapshotBackupCmd() *cobra.Command {
@@ -30,7 +30,7 @@ arguments or settings.`,
 			}
 			offerK3sBucket(c, s)
 			stop := noteSlow(c, "Waiting for the agent to save, send and prove the backup")
-			b, err := setup.BackUpNow(c.Context(), s)
+			b, err := backupfile.BackUpNow(c.Context(), s)
 			stop()
 			if err == nil {
 				err = printResult(c, b, b.Print)

@@ -6,8 +6,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"suffrage/internal/hostconfig"
 	"suffrage/internal/settings"
-	"suffrage/internal/setup"
 )
 
 func newSnapshotImportS3Cmd() *cobra.Command {
@@ -25,7 +25,7 @@ arguments or settings.`,
 		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			stop := noteSlow(c, "Reading K3s's options")
-			plan, err := setup.PlanS3Import(c.Context(), configPath(c))
+			plan, err := hostconfig.PlanS3Import(c.Context(), configPath(c))
 			if stop(); err != nil {
 				return err
 			}
@@ -49,7 +49,7 @@ arguments or settings.`,
 }
 
 func offerK3sBucket(c *cobra.Command, s settings.Settings) {
-	if note := setup.OfferK3sBucket(c.Context(), s); note != "" {
+	if note := hostconfig.OfferK3sBucket(c.Context(), s); note != "" {
 		progressOf(c).Printf("%s", note)
 	}
 }

@@ -11,9 +11,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"suffrage/internal/backup"
+	"suffrage/internal/backupfile"
 	"suffrage/internal/bundle"
 	"suffrage/internal/settings"
-	"suffrage/internal/setup"
 	"suffrage/internal/text"
 	"suffrage/internal/view"
 	"suffrage/snapshots"
@@ -92,7 +92,7 @@ func verifyListed(c *cobra.Command, files []snapshots.File, all bool) (passed bo
 	for i, f := range files {
 		var facts snapshots.Facts
 		exempt := false
-		switch remote := setup.IsRemote(f.Path); {
+		switch remote := backupfile.IsRemote(f.Path); {
 		case remote && !all:
 			exempt, err = true, errors.New("it is not on this host: give its name to suffrage snapshot verify")
 		case remote && !hasKey && strings.HasSuffix(f.Path, ".age"): // a download would prove nothing
@@ -114,7 +114,7 @@ func verifyListed(c *cobra.Command, files []snapshots.File, all bool) (passed bo
 	return passed, nil
 }
 
-func verifyFile(ctx context.Context, opener setup.BackupOpener, path string) (snapshots.Facts, error) {
+func verifyFile(ctx context.Context, opener backupfile.Opener, path string) (snapshots.Facts, error) {
 	b, err := opener.Open(ctx, path)
 	if err != nil {
 		return snapshots.Facts{}, err
@@ -129,7 +129,7 @@ func listSnapshots(c *cobra.Command, dir string) (first string, files []snapshot
 	defer noteSlow(c, "Waiting for the other places (timeout 10s)")()
 	switch {
 	case backup.IsURL(dir):
-		files, err = setup.ListBucket(c.Context(), configPath(c), dir)
+		files, err = backupfile.ListBucket(c.Context(), configPath(c), dir)
 		return dir, files, err
 	case dir != "":
 		files, err = snapshots.List(dir)
@@ -143,7 +143,7 @@ func listSnapshots(c *cobra.Command, dir string) (first string, files []snapshot
 		return "", nil, err
 	}
 	offerK3sBucket(c, s)
-	more, unread := setup.ListElsewhere(c.Context(), s)
+	more, unread := backupfile.ListElsewhere(c.Context(), s)
 	for _, err := range unread {
 		progressOf(c).Printf("%s", wrapAdvice("note: not listed: "+err.Error()))
 	}

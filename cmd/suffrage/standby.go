@@ -10,12 +10,15 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"suffrage/internal/authority"
 	"suffrage/internal/config"
 	"suffrage/internal/fleet"
+	"suffrage/internal/hostcheck"
+	"suffrage/internal/localk3s"
 	"suffrage/internal/rtt"
 	"suffrage/internal/settings"
-	"suffrage/internal/setup"
 	"suffrage/internal/standby"
+	"suffrage/internal/unfinished"
 	"suffrage/internal/view"
 )
 
@@ -32,7 +35,7 @@ func newStandbyCmd() *cobra.Command {
 // withStandby loads this host for the body of a command.
 func withStandby(run func(*cobra.Command, standby.Host) error) runFunc {
 	return func(c *cobra.Command, _ []string) error {
-		h, err := setup.LoadStandby(configPath(c))
+		h, err := hostcheck.LoadStandby(configPath(c))
 		if err != nil {
 			return err
 		}
@@ -94,7 +97,7 @@ func newStandbyBeforeStartCmd() *cobra.Command {
 		Hidden: true,
 		Args:   cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			h, err := setup.LoadStandby(configPath(c))
+			h, err := hostcheck.LoadStandby(configPath(c))
 			if err != nil {
 				return errors.New(err.Error()) // only exit status 1 stops the unit
 			}
@@ -157,12 +160,12 @@ reason; 2 wrong arguments or settings.`,
 		Example: "  suffrage standby prepare --dry-run\n  sudo suffrage standby prepare",
 		Args:    cobra.NoArgs,
 		RunE: withStandby(func(c *cobra.Command, h standby.Host) error {
-			if err := setup.CheckNoMove(configPath(c)); err != nil {
+			if err := unfinished.CheckNoMoveAt(configPath(c)); err != nil {
 				return err
 			}
 			defer noteSlow(c, "Installing, and checking what is missing")()
 			did, err := h.Prepare(c.Context(), dry)
-			for _, prepare := range []func(string, bool) ([]string, error){setup.PrepareRootKey, setup.PrepareEndpointTrust} {
+			for _, prepare := range []func(string, bool) ([]string, error){authority.PrepareRootKey, localk3s.PrepareEndpointTrust} {
 				if err == nil {
 					var more []string
 					more, err = prepare(configPath(c), dry)
@@ -210,7 +213,7 @@ with the reason; 2 wrong arguments or settings.`,
 		RunE: withStandby(func(c *cobra.Command, h standby.Host) error {
 			s, err := settings.Load(configPath(c))
 			if err == nil {
-				err = setup.CheckNoMove(configPath(c))
+				err = unfinished.CheckNoMoveAt(configPath(c))
 			}
 			if err != nil {
 				return err

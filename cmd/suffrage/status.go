@@ -14,7 +14,8 @@ import (
 	"suffrage/internal/address"
 	"suffrage/internal/config"
 	"suffrage/internal/fleet"
-	"suffrage/internal/setup"
+	"suffrage/internal/hostconfig"
+	"suffrage/internal/unfinished"
 	"suffrage/internal/view"
 	"suffrage/membership"
 )
@@ -57,7 +58,7 @@ another voter; 6 with --exit-code, a quorum answers but writes fail.`,
 		}
 		s := view.NewStatus(f.Settings, l)
 		s.Backup = f.Bundle(ctx, l)
-		s.SetSetup(l, setup.OwnSecrets(f.Settings))
+		s.SetSetup(l, hostconfig.OwnSecrets(f.Settings))
 		s.SetAuthority(authority(l.Inputs.View))
 		if err := printResult(c, s, s.Print); err != nil {
 			return err
@@ -68,7 +69,7 @@ another voter; 6 with --exit-code, a quorum answers but writes fail.`,
 		return nil
 	})
 	c.RunE = func(c *cobra.Command, args []string) error {
-		if err := setup.CheckRestoreComplete(configPath(c)); err != nil { // first, because a restore moves the keys aside
+		if err := unfinished.CheckRestoreComplete(configPath(c)); err != nil { // first, because a restore moves the keys aside
 			return err
 		}
 		return show(c, args)

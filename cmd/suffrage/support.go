@@ -10,8 +10,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"suffrage/internal/config"
+	"suffrage/internal/machine"
 	"suffrage/internal/settings"
-	"suffrage/internal/setup"
 	"suffrage/internal/support"
 )
 
@@ -25,7 +25,7 @@ func writeSupport(c *cobra.Command, file string, args []string) error {
 		flags = []string{"--config", configPath(c)}
 	}
 	s, err := settings.Load(configPath(c)) // if they are wrong, the archive says so
-	h := support.Host{Dir: s.Dir, Kept: setup.InheritFiles(s).Kept, Records: s.RecordsDir(), SecretFiles: []string{s.Etcd.PasswordFile}, SettingsErr: err}
+	h := support.Host{Dir: s.Dir, Kept: machine.InheritFiles(s).Kept, Records: s.RecordsDir(), SecretFiles: []string{s.Etcd.PasswordFile}, SettingsErr: err}
 	h.Run = func(ctx context.Context, args []string, stdout io.Writer) error {
 		var notes strings.Builder
 		if code := runAs(ctx, "suffrage", append(args, flags...), stdout, &notes); code != exitOK {

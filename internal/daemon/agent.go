@@ -18,14 +18,16 @@ import (
 	"suffrage/internal/action"
 	"suffrage/internal/admission"
 	"suffrage/internal/agent"
+	"suffrage/internal/authority"
 	"suffrage/internal/container"
 	"suffrage/internal/fleet"
 	"suffrage/internal/fleetlock"
 	"suffrage/internal/identity"
+	"suffrage/internal/machine"
 	"suffrage/internal/poll"
 	"suffrage/internal/power"
+	"suffrage/internal/recovery"
 	"suffrage/internal/settings"
-	"suffrage/internal/setup"
 	"suffrage/internal/standby"
 	"suffrage/internal/version"
 	"suffrage/membership"
@@ -67,13 +69,13 @@ func RunAgent(ctx context.Context, path string, log *slog.Logger) error {
 		return err
 	}
 	o := agent.Options{
-		Config: s.Agent, Host: s.Host, Key: key, Roster: s.HostList(), RootKey: setup.PublicRootKey(s), Settings: follower,
+		Config: s.Agent, Host: s.Host, Key: key, Roster: s.HostList(), RootKey: authority.PublicRootKey(s), Settings: follower,
 		Software: version.This().String(), Log: log, Registry: reg, Server: server, Reboot: rebooter(s), Run: func(ctx context.Context, downtime string) error { return runProgram(ctx, s, downtime) }, Ran: programRan, Standing: s.Standing, Certificates: watchedCertificates(s), Renew: certificateRenewer(s, key),
 	}
 	if server != nil {
-		o.Lacks = setup.NewStandby(s, roster).Lacks
+		o.Lacks = machine.NewStandby(s, roster).Lacks
 		if s.Distro().Embedded && host.SystemdUnit.MatchString(s.Agent.Unit) {
-			here := setup.NewStandby(s, roster)
+			here := machine.NewStandby(s, roster)
 			o.K3s, o.K3sStarted, o.K3sSettings = here.K3sVersion(), here.K3sStarted, here.K3sServerSettings
 			o.K3sBundle = here.K3sBundle
 			o.OpenOperation = func(ctx context.Context) (*membership.Operation, membership.Mark, error) {
@@ -152,7 +154,7 @@ func RunAgent(ctx context.Context, path string, log *slog.Logger) error {
 		})
 	}
 	group.Go(func() error { // suffrage-address may not read K3s's settings
-		if text := setup.NewStandby(s, roster).NodeIPWarning(ctx); text != "" {
+		if text := machine.NewStandby(s, roster).NodeIPWarning(ctx); text != "" {
 			log.Warn(text)
 		}
 		return nil
@@ -216,7 +218,7 @@ func heldSnapshots(ctx context.Context, s settings.Settings) ([]string, error) {
 func certificateRenewer(s settings.Settings, key *identity.Key) func(context.Context) (bool, error) {
 	r := admission.Renewal{Host: s.Host, Key: key, Fleet: s.HostList(), Dir: s.Dir, Kept: standby.Kept(s.Data)}
 	if s.Distro().Embedded {
-		r.NeedsToken = (&setup.TokenKeeper{Settings: s, Key: key}).NeedsCA
+		r.NeedsToken = (&authority.TokenKeeper{Settings: s, Key: key}).NeedsCA
 	}
 	return func(ctx context.Context) (bool, error) {
 		renews, err := r.Renew(ctx, time.Now())
@@ -251,7 +253,7 @@ func followAddress(ctx context.Context, s settings.Settings, key *identity.Key, 
 		case gone.IsZero():
 			gone = time.Now()
 		case time.Since(gone) >= addressLossDelay:
-			err := setup.ReaddressStandby(ctx, s, key)
+			err := recovery.ReaddressStandby(ctx, s, key)
 			if err == nil {
 				return errMoved
 			}

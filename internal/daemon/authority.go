@@ -9,11 +9,11 @@ import (
 	"time"
 
 	"suffrage/internal/admission"
+	"suffrage/internal/authority"
 	"suffrage/internal/config"
 	"suffrage/internal/identity"
 	"suffrage/internal/nearby"
 	"suffrage/internal/settings"
-	"suffrage/internal/setup"
 )
 
 // RunAuthority runs the CA in dir. The settings file says where etcd is, and whether to announce the fleet.
@@ -29,7 +29,7 @@ func RunAuthority(ctx context.Context, path, dir string, validity time.Duration,
 	}
 	err = admission.ErrTakenOver
 	if !admission.Inactive(dir) {
-		o := setup.AuthorityOptions(here, dir, log)
+		o := authority.Options(here, dir, log)
 		o.Validity = validity
 		err = serveAuthority(ctx, o, here.Authority.Announce)
 	}

@@ -14,12 +14,12 @@ import (
 
 	"suffrage/internal/agent"
 	"suffrage/internal/backup"
+	"suffrage/internal/backupfile"
 	"suffrage/internal/config"
 	"suffrage/internal/fleet"
 	"suffrage/internal/identity"
 	"suffrage/internal/rtt"
 	"suffrage/internal/settings"
-	"suffrage/internal/setup"
 	"suffrage/membership/etcd"
 	"suffrage/snapshots"
 )
@@ -77,7 +77,7 @@ func newBackups(s settings.Settings, key *identity.Key, first *identity.Roster, 
 
 // hasKey is also true if the keys cannot be read, so that the backup fails and says why.
 func (b backupHost) hasKey() bool {
-	keys, err := setup.ChangeRecipients(b.s, nil, nil)
+	keys, err := backupfile.ChangeRecipients(b.s, nil, nil)
 	return b.s.Distro().MovesVotes && (len(keys) > 0 || err != nil)
 }
 
@@ -123,7 +123,7 @@ func (b backupHost) makesBackups(ctx context.Context, host string) bool {
 }
 
 func (b backupHost) seal(ctx context.Context, saved snapshots.Saved, w io.Writer) error {
-	return setup.WriteScheduledBundle(ctx, b.s, saved, w)
+	return backupfile.WriteScheduledBundle(ctx, b.s, saved, w)
 }
 
 // places begins with the host whose name follows this one's, so each host keeps the copies of one other.
@@ -148,7 +148,7 @@ func (b backupHost) places() (places []backup.Place, err error) {
 func (b backupHost) noteSent(ctx context.Context, saved snapshots.Saved) {
 	ctx, cancel := rtt.WithTimeout(ctx, b.s.Etcd.Timeout.Std(), rtt.Connect+3*rtt.Quorum)
 	defer cancel()
-	keys, err := setup.ChangeRecipients(b.s, nil, nil)
+	keys, err := backupfile.ChangeRecipients(b.s, nil, nil)
 	client, noClient := b.s.Refreshed().Etcd.Client()
 	if noClient == nil {
 		defer client.Close()

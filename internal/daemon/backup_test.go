@@ -16,11 +16,11 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/agent"
+	"suffrage/internal/backupfile"
 	"suffrage/internal/bundle"
 	"suffrage/internal/identity"
 	"suffrage/internal/member/membertest"
 	"suffrage/internal/settings"
-	"suffrage/internal/setup"
 	"suffrage/snapshots"
 )
 
@@ -61,7 +61,7 @@ func TestStandbyBacksUpForVotersWithoutKey(t *testing.T) {
 	}
 	_, public, err := bundle.NewKey()
 	must(err)
-	_, err = setup.ChangeRecipients(s, []string{public}, nil)
+	_, err = backupfile.ChangeRecipients(s, []string{public}, nil)
 	must(err)
 	if src, err := b.source(t.Context()); err != nil || src.Host != "h1" {
 		t.Errorf("with the only key: %+v, %v", src, err)

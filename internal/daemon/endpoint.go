@@ -17,12 +17,12 @@ import (
 	"suffrage/internal/config"
 	"suffrage/internal/endpoint"
 	"suffrage/internal/forward"
+	"suffrage/internal/hostcheck"
 	"suffrage/internal/identity"
 	"suffrage/internal/poll"
 	"suffrage/internal/ready"
 	"suffrage/internal/rtt"
 	"suffrage/internal/settings"
-	"suffrage/internal/setup"
 	"suffrage/internal/standby"
 )
 
@@ -68,7 +68,7 @@ func forwardKubernetes(ctx context.Context, s settings.Settings, log *slog.Logge
 	servers := apiServers(s, func(roster *identity.Roster) (uint16, error) {
 		ctx, cancel := rtt.WithTimeout(ctx, portTimeout, rtt.Connect+rtt.Request)
 		defer cancel()
-		return setup.APIServerPort(ctx, s, roster)
+		return hostcheck.APIServerPort(ctx, s, roster)
 	})
 	for said := false; ctx.Err() == nil; {
 		l, err := net.Listen("tcp", s.Endpoint.Kubernetes)

@@ -5,10 +5,10 @@ import (
 	"log/slog"
 	"time"
 
+	"suffrage/internal/authority"
 	"suffrage/internal/container"
 	"suffrage/internal/poll"
 	"suffrage/internal/settings"
-	"suffrage/internal/setup"
 	"suffrage/internal/standby"
 	"suffrage/membership/host"
 )
@@ -34,7 +34,7 @@ func followAuthority(ctx context.Context, s settings.Settings, log *slog.Logger)
 // startHandover leaves the work to a unit of root's. In a container the agent is root, and has no sandbox.
 func startHandover(ctx context.Context, s settings.Settings) error {
 	if container.Inside() {
-		_, err := setup.TakeAuthorityIfSuccessor(ctx, s.Path, nil)
+		_, err := authority.TakeIfSuccessor(ctx, s.Path, nil)
 		return err
 	}
 	return host.Systemd{Name: standby.HandoverUnit}.Launch(ctx)

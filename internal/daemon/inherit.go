@@ -8,15 +8,15 @@ import (
 	"suffrage/internal/fleet"
 	"suffrage/internal/identity"
 	"suffrage/internal/inherit"
+	"suffrage/internal/machine"
 	"suffrage/internal/settings"
-	"suffrage/internal/setup"
 	"suffrage/membership/host"
 )
 
 // newHeir returns this host's part in passing backup keys and notification URLs on to new voters.
 func newHeir(s settings.Settings, key *identity.Key, log *slog.Logger) *inherit.Heir {
 	return &inherit.Heir{
-		Files: setup.InheritFiles(s), Host: s.Host, Log: log,
+		Files: machine.InheritFiles(s), Host: s.Host, Log: log,
 		Fenced: func() bool { return host.Fenced(s.Data) != nil },
 		Voters: func(ctx context.Context) ([]string, error) { return voterHosts(ctx, s.Refreshed()) },
 		Ask: func(ctx context.Context, name string) (v inherit.Values, err error) {

@@ -12,10 +12,10 @@ import (
 	"suffrage/internal/action"
 	"suffrage/internal/config"
 	"suffrage/internal/fleet"
+	"suffrage/internal/install"
 	"suffrage/internal/member"
 	"suffrage/internal/poll"
 	"suffrage/internal/settings"
-	"suffrage/internal/setup"
 	"suffrage/membership/host"
 )
 
@@ -172,7 +172,7 @@ func tryCreateFirstCluster(ctx context.Context, s settings.Settings, m *member.C
 		return fmt.Sprintf("%d of %d first voters have joined", len(hosts), l.Voters), nil
 	}
 	m.InitialCluster = s.Founders()
-	f, _, agents, err := setup.OpenFounder(s.Path, "suffrage member")
+	f, _, agents, err := install.OpenFounder(s.Path, "suffrage member")
 	if err != nil {
 		return "", err
 	}

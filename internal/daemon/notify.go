@@ -16,9 +16,9 @@ import (
 	"suffrage/internal/event"
 	"suffrage/internal/fleet"
 	"suffrage/internal/identity"
+	"suffrage/internal/machine"
 	"suffrage/internal/notify"
 	"suffrage/internal/settings"
-	"suffrage/internal/setup"
 	"suffrage/internal/text"
 	"suffrage/internal/view"
 	"suffrage/membership/control"
@@ -27,7 +27,7 @@ import (
 // newNotifier returns a notifier that keeps its file in dir. Agents run it. In a fleet without agents the controllers
 // do, and key is nil.
 func newNotifier(s settings.Settings, key *identity.Key, dir string, log *slog.Logger) *notify.Notifier {
-	return notify.New(notify.Options{Host: s.Host, Dir: s.Dir, Kept: setup.InheritFiles(s).Kept, File: filepath.Join(dir, "notified.json"),
+	return notify.New(notify.Options{Host: s.Host, Dir: s.Dir, Kept: machine.InheritFiles(s).Kept, File: filepath.Join(dir, "notified.json"),
 		Step: notify.StepFor(s.Policy().Window()), Fleet: newNotifyFleet(s, key), Log: log})
 }
 
@@ -142,7 +142,7 @@ func SendTestNotification(ctx context.Context, path string, progress fleet.Progr
 	if err != nil {
 		return nil, err
 	}
-	urls, err := setup.InheritFiles(s).URLs()
+	urls, err := machine.InheritFiles(s).URLs()
 	if err != nil {
 		return nil, config.Invalid(err)
 	}

@@ -9,7 +9,7 @@ import (
 	"suffrage/internal/fleet"
 	"suffrage/internal/identity"
 	"suffrage/internal/poll"
-	"suffrage/internal/setup"
+	"suffrage/internal/recovery"
 	"suffrage/membership"
 	"suffrage/membership/control"
 	"suffrage/membership/etcd"
@@ -107,11 +107,11 @@ func (r regrower) adoptOlderRestore(ctx context.Context, in membership.Inputs, l
 	if err != nil {
 		return false, err
 	}
-	if !setup.MadeByRestore(first.Record) || first.Record.ID != v.ClusterID {
+	if !recovery.MadeByRestore(first.Record) || first.Record.ID != v.ClusterID {
 		return true, nil
 	}
 	r.log.Info("continuing the restore of an older version", "voters", list.Voters)
 	return false, r.f.Call(ctx, func(ctx context.Context) error {
-		return etcd.AdoptRegrow(ctx, r.f.KV, r.right, setup.RegrowTo(list.Voters, list.First[0], first.Record.At))
+		return etcd.AdoptRegrow(ctx, r.f.KV, r.right, recovery.RegrowTo(list.Voters, list.First[0], first.Record.At))
 	})
 }

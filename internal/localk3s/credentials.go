@@ -1,0 +1,33 @@
+package localk3s
+
+import (
+	"path/filepath"
+	"time"
+
+	"k8s.io/client-go/rest"
+
+	"suffrage/internal/apiserver"
+	"suffrage/internal/distro"
+	"suffrage/internal/machine"
+	"suffrage/internal/settings"
+	"suffrage/membership/host"
+)
+
+// AccessTimeout is how long Kubernetes may take to know new rules.
+const AccessTimeout = 30 * time.Second
+
+// AdminConfig returns the credentials of K3s's own administrator on a server.
+func AdminConfig(k distro.Paths) (*rest.Config, error) {
+	return apiserver.Config{Kubeconfig: filepath.Join(k.DataDir, "server", "cred", "admin.kubeconfig")}.Server()
+}
+
+func AdminKubeconfig(s settings.Settings) string {
+	return filepath.Join(s.K3s.DataDir, "server", "cred", "admin.kubeconfig")
+}
+
+func TokenFile(s settings.Settings) string { return filepath.Join(s.K3s.DataDir, "server", "token") }
+
+// IsServer reports whether K3s runs here as a server, or is about to.
+func IsServer(s settings.Settings) bool {
+	return s.Distro().Embedded && host.Fenced(s.Data) == nil && machine.Exists(AdminKubeconfig(s))
+}

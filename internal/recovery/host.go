@@ -1,0 +1,165 @@
+package recovery
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"suffrage/internal/admission"
+	"suffrage/internal/authority"
+	"suffrage/internal/container"
+	"suffrage/internal/durable"
+	"suffrage/internal/fleet"
+	"suffrage/internal/install"
+	"suffrage/internal/localk3s"
+	"suffrage/internal/machine"
+	"suffrage/internal/settings"
+	"suffrage/internal/standby"
+	"suffrage/internal/unfinished"
+	"suffrage/membership"
+	"suffrage/membership/host"
+)
+
+// localHost is this host when its fleet is lost. Unlike installer it needs no working etcd.
+type localHost struct {
+	s          settings.Settings
+	hasConfig  bool
+	progress   fleet.Progress
+	finder     localk3s.Finder
+	hasAddress func(netip.Addr) bool
+}
+
+func openLocalHost(o install.Options) (localHost, error) {
+	s, hasConfig, err := machine.ReadSettingsAsRoot(o.Config, o.Command)
+	return localHost{s: s, hasConfig: hasConfig, progress: o.Progress, finder: localk3s.NewFinder(), hasAddress: settings.HasAddress}, err
+}
+
+// serverUnit runs etcd.
+func (m *localHost) serverUnit() string {
+	if m.s.Distro().Embedded {
+		return cmp.Or(m.s.Agent.Unit, m.s.Distro().ServerUnit)
+	}
+	return m.s.Distro().ServerUnit
+}
+
+// k3sAgentUnit is empty without K3s.
+func (m *localHost) k3sAgentUnit() string {
+	if m.s.Distro().Embedded {
+		return m.s.K3s.AgentUnit
+	}
+	return ""
+}
+
+// checkNoQuorum refuses while this host's etcd runs, and it or another voter of its cluster serves. Silence
+// proves nothing, so the caller also needs the owner's typed confirmation.
+func (m *localHost) checkNoQuorum(ctx context.Context) error {
+	here, err := m.s.Standing()
+	if err != nil || !here.Running {
+		return err
+	}
+	defer m.progress.IfSlow("Checking whether this host's etcd has a quorum")()
+	cfg := m.s.Etcd
+	if cfg.Endpoints = []string{"https://127.0.0.1:2379"}; !m.s.Distro().Embedded {
+		member, err := m.s.MemberConfig()
+		if err != nil {
+			return err
+		}
+		cfg.Endpoints = []string{cmp.Or(member.AdvertiseClient, member.ListenClient)}
+	}
+	if _, err := cfg.TLS(); err != nil {
+		return fmt.Errorf("etcd runs on this host, and cannot be asked: %w; stop it: sudo systemctl stop %s", err, m.serverUnit())
+	}
+	cfg.Timeout += m.s.Member.ElectionTimeout // an election is no loss
+	var v membership.View
+	if fleet.Observe(ctx, cfg, nil).Fill(&v); v.Error != "" && v.QuorumState() != membership.QuorumServing {
+		return context.Cause(ctx)
+	}
+	return fmt.Errorf("etcd runs on this host and has its quorum, so nothing is lost\n  → To see the fleet: sudo suffrage status\n  → To replace its data anyway, first run on every voter: sudo systemctl stop %s", m.serverUnit())
+}
+
+// checkEndpoints refuses settings that name the members of the old fleet, and not the first of the new one.
+func (m *localHost) checkEndpoints(first netip.Addr) error {
+	written, _ := settings.Read(m.s.Path) // a missing file names none
+	all := written.Etcd.Endpoints
+	if len(all) == 0 || slices.ContainsFunc(all, func(u string) bool { return addressOf(u) == first }) {
+		return nil
+	}
+	return fmt.Errorf("etcd.endpoints in %s lacks %s: remove that key, then run the same command again", m.s.Path, first)
+}
+
+// stopServices stops and disables Suffrage's services and more units.
+func (m *localHost) stopServices(ctx context.Context, more ...string) error {
+	return machine.ControlUnits(ctx, m.finder.Systemd, []string{"disable", "--quiet", "--now"}, append([]string{"suffrage-controller.service", "suffrage-agent.service", machine.AuthorityUnit}, more...)...)
+}
+
+// restartVirtualIP makes its service use the new certificates, if it runs.
+func (m *localHost) restartVirtualIP(ctx context.Context) error {
+	return machine.ControlUnits(ctx, m.finder.Systemd, []string{"try-restart"}, "suffrage-address.service")
+}
+
+// moveFleetAside renames the datastore and all that ties this host to its fleet. Settings, snapshots
+// and the certificate of the local endpoint stay. The host list goes last, so a second run knows
+// whether the first one finished.
+func (m *localHost) moveFleetAside(keepFence bool) error {
+	if err := machine.CheckLinks(m.s); err != nil { // the services have stopped, so that stays true
+		return err
+	}
+	if _, err := host.PutAside(m.s.Member.DataDir); err != nil {
+		return err
+	}
+	paths := append(authority.Dirs(m.s), unfinished.MoveDir(m.s))
+	for dir, names := range map[string][]string{
+		m.s.Dir:                {"host.crt", "ca.crt", "host.key"},
+		m.s.Data:               {"cluster.json", "role.json", "join.json", "starts.json", "term.json"},
+		standby.Kept(m.s.Data): {"host.crt", "ca.crt", admission.KubeconfigFile},
+	} {
+		for _, name := range names {
+			paths = append(paths, filepath.Join(dir, name))
+		}
+	}
+	if !keepFence {
+		paths = append(paths, filepath.Join(m.s.Data, "fence.json"))
+	}
+	return renameAside(append(paths, m.s.HostList().Roster, m.s.HostList().List)...)
+}
+
+// renameAside renames each path that exists to PATH.replaced-TIME. It removes links.
+func renameAside(paths ...string) error {
+	suffix := ".replaced-" + time.Now().UTC().Format("20060102T150405Z")
+	for _, path := range paths {
+		info, err := os.Lstat(path)
+		switch {
+		case errors.Is(err, fs.ErrNotExist):
+			continue
+		case err == nil && info.Mode()&fs.ModeSymlink != 0:
+			err = os.Remove(path)
+		case err == nil:
+			err = durable.Rename(path, path+suffix)
+		}
+		if err == nil {
+			err = durable.Sync(filepath.Dir(path))
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkEntryPointRestores refuses in a container whose entry point could not keep K3s down during a restore.
+func checkEntryPointRestores(ctx context.Context) error {
+	if !container.Inside() {
+		return nil
+	}
+	if err := container.Here.CheckCanRestore(ctx); err != nil {
+		return fmt.Errorf("nothing was changed: %w", err)
+	}
+	return nil
+}

@@ -1,0 +1,52 @@
+package recovery
+
+import (
+	"context"
+	"time"
+
+	"suffrage/internal/fleet"
+	"suffrage/internal/identity"
+	"suffrage/internal/settings"
+	"suffrage/membership/etcd"
+)
+
+const (
+	// oldFleetWatch is how long the new fleet watches the addresses of the old one.
+	oldFleetWatch = 90 * 24 * time.Hour
+	// maxWatched bounds these addresses. The members come first among them.
+	maxWatched = 64
+)
+
+// signReplacement uses this host's key before that is moved aside. It returns nil on a host that was in no
+// fleet, or whose files are damaged: a restore must work there too.
+func signReplacement(s settings.Settings) *identity.FormerFleet {
+	key, keyErr := identity.LoadKey(s.KeyFile())
+	list, listErr := s.HostList().LoadList()
+	if keyErr != nil || listErr != nil {
+		return nil
+	}
+	here, _ := s.Standing() // the proof holds without the cluster's ID too
+	former := &identity.FormerFleet{Replacement: key.SignReplacement(here.Cluster, time.Now())}
+	for _, h := range list.Hosts {
+		former.Hosts = append(former.Hosts, h.Fingerprint)
+	}
+	return former
+}
+
+// publishReplacement lets this host's agent tell the old hosts. It comes only after the new cluster has
+// started, because until then the owner can cancel the restore.
+func (r *restorer) publishReplacement() error {
+	if r.state.Former == nil {
+		return nil
+	}
+	return r.s.HostList().AddFormerFleet(*r.state.Former)
+}
+
+// watchOldHosts tells the controllers where the old cluster could come back.
+func (r *restorer) watchOldHosts(ctx context.Context, f *fleet.Client) error {
+	old := etcd.OldFleet{Until: time.Now().UTC().Add(oldFleetWatch)}
+	for _, p := range r.state.Places[:min(len(r.state.Places), maxWatched)] {
+		old.Hosts = append(old.Hosts, etcd.OldHost{Name: p.Host, Peer: p.Peer})
+	}
+	return etcd.SaveOldFleet(ctx, f.KV, old)
+}
