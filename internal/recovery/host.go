@@ -27,7 +27,7 @@ import (
 	"suffrage/membership/host"
 )
 
-// localHost is this host when its fleet is lost. Unlike installer it needs no working etcd.
+// localHost is this host when its fleet is lost. Unlike install.Installer it needs no working etcd.
 type localHost struct {
 	s          settings.Settings
 	hasConfig  bool
@@ -41,7 +41,7 @@ func openLocalHost(o install.Options) (localHost, error) {
 	return localHost{s: s, hasConfig: hasConfig, progress: o.Progress, finder: localk3s.NewFinder(), hasAddress: settings.HasAddress}, err
 }
 
-// serverUnit runs etcd.
+// serverUnit returns the unit that runs etcd: K3s's server, or Suffrage's member.
 func (m *localHost) serverUnit() string {
 	if m.s.Distro().Embedded {
 		return cmp.Or(m.s.Agent.Unit, m.s.Distro().ServerUnit)
@@ -49,7 +49,7 @@ func (m *localHost) serverUnit() string {
 	return m.s.Distro().ServerUnit
 }
 
-// k3sAgentUnit is empty without K3s.
+// k3sAgentUnit returns the unit of K3s's agent, or "" if Suffrage runs etcd.
 func (m *localHost) k3sAgentUnit() string {
 	if m.s.Distro().Embedded {
 		return m.s.K3s.AgentUnit
@@ -66,7 +66,8 @@ func (m *localHost) checkNoQuorum(ctx context.Context) error {
 	}
 	defer m.progress.IfSlow("Checking whether this host's etcd has a quorum")()
 	cfg := m.s.Etcd
-	if cfg.Endpoints = []string{"https://127.0.0.1:2379"}; !m.s.Distro().Embedded {
+	cfg.Endpoints = []string{"https://127.0.0.1:2379"}
+	if !m.s.Distro().Embedded {
 		member, err := m.s.MemberConfig()
 		if err != nil {
 			return err
@@ -78,7 +79,8 @@ func (m *localHost) checkNoQuorum(ctx context.Context) error {
 	}
 	cfg.Timeout += m.s.Member.ElectionTimeout // an election is no loss
 	var v membership.View
-	if fleet.Observe(ctx, cfg, nil).Fill(&v); v.Error != "" && v.QuorumState() != membership.QuorumServing {
+	fleet.Observe(ctx, cfg, nil).Fill(&v)
+	if v.Error != "" && v.QuorumState() != membership.QuorumServing {
 		return context.Cause(ctx)
 	}
 	return fmt.Errorf("etcd runs on this host and has its quorum, so nothing is lost\n  → To see the fleet: sudo suffrage status\n  → To replace its data anyway, first run on every voter: sudo systemctl stop %s", m.serverUnit())
@@ -88,20 +90,21 @@ func (m *localHost) checkNoQuorum(ctx context.Context) error {
 func (m *localHost) checkEndpoints(first netip.Addr) error {
 	written, _ := settings.Read(m.s.Path) // a missing file names none
 	all := written.Etcd.Endpoints
-	if len(all) == 0 || slices.ContainsFunc(all, func(u string) bool { return addressOf(u) == first }) {
+	if len(all) == 0 || slices.ContainsFunc(all, func(u string) bool { return addressOfURL(u) == first }) {
 		return nil
 	}
 	return fmt.Errorf("etcd.endpoints in %s lacks %s: remove that key, then run the same command again", m.s.Path, first)
 }
 
-// stopServices stops and disables Suffrage's services and more units.
+// stopServices stops and disables the controller, the agent, the CA and the given units.
 func (m *localHost) stopServices(ctx context.Context, more ...string) error {
-	return machine.ControlUnits(ctx, m.finder.Systemd, []string{"disable", "--quiet", "--now"}, append([]string{"suffrage-controller.service", "suffrage-agent.service", machine.AuthorityUnit}, more...)...)
+	units := append([]string{machine.ControllerUnit, machine.AgentUnit, machine.AuthorityUnit}, more...)
+	return machine.ControlUnits(ctx, m.finder.Systemd, []string{"disable", "--quiet", "--now"}, units...)
 }
 
-// restartVirtualIP makes its service use the new certificates, if it runs.
+// restartVirtualIP restarts the service of the virtual IP if it runs, so that it uses the new certificates.
 func (m *localHost) restartVirtualIP(ctx context.Context) error {
-	return machine.ControlUnits(ctx, m.finder.Systemd, []string{"try-restart"}, "suffrage-address.service")
+	return machine.ControlUnits(ctx, m.finder.Systemd, []string{"try-restart"}, machine.AddressUnit)
 }
 
 // moveFleetAside renames the datastore and all that ties this host to its fleet. Settings, snapshots

@@ -61,9 +61,9 @@ func Readdress(ctx context.Context, s settings.Settings, given, authorityAddress
 		if err := registerAddress(ctx, s, key, to, authority); err != nil {
 			return fmt.Errorf("nothing was changed: %w", err)
 		}
-		units := []string{"restart", "suffrage-agent.service", "suffrage-controller.service"}
+		units := []string{"restart", machine.AgentUnit, machine.ControllerUnit}
 		if l, _, _ := s.ListEntry(); l != nil && l.Signer().Name == s.Host {
-			units = append(units, "suffrage-authority.service")
+			units = append(units, machine.AuthorityUnit)
 			if to != self.Address {
 				progress.Printf("If other hosts have new addresses too, run on each: sudo suffrage cluster readdress --authority %s", to)
 			}
@@ -96,7 +96,7 @@ func readdressVoter(ctx context.Context, s settings.Settings, unchanged bool, re
 		if err := rewritePeerURLs(ctx, f, nil); err != nil {
 			return err
 		}
-		if err := logPeerURL(ctx, s.Path, progress); err != nil {
+		if err := commitPeerURL(ctx, s.Path, progress); err != nil {
 			progress.Printf("warning: other voters may still look for %s at an earlier address: %v; check with: suffrage status", s.Host, err)
 		}
 		return nil
@@ -208,7 +208,7 @@ func rewritePeerURLs(ctx context.Context, f *fleet.Client, o *control.Operator) 
 	var moved []member.Listed
 	err = machine.WaitReady(ctx, f.Progress, time.Hour, func(ctx context.Context) string {
 		if o == nil {
-			if why := probeOtherAgents(ctx, s, others); why != "" {
+			if why := describeSilentAgents(ctx, s, others); why != "" {
 				return why
 			}
 		}
@@ -243,9 +243,9 @@ func updatePeerURL(ctx context.Context, f *fleet.Client, o *control.Operator, me
 // quorumTimeout is how long a moved voter waits for the other voters to start, and for the Lease.
 const quorumTimeout = time.Minute
 
-// logPeerURL repeats this member's new address as a member update, once there is a quorum. At each start
+// commitPeerURL repeats this member's new address as a member update, once there is a quorum. At each start
 // etcd replays the member updates in its log, so an earlier one would override the rewritten datastore.
-func logPeerURL(ctx context.Context, path string, progress fleet.Progress) error {
+func commitPeerURL(ctx context.Context, path string, progress fleet.Progress) error {
 	f, err := fleet.Open(path, nil) // with the new addresses
 	if err != nil {
 		return err
@@ -299,8 +299,9 @@ func RewriteDatastore(s settings.Settings) ([]member.Listed, error) {
 	return moved, nil
 }
 
-// probeOtherAgents asks the agents of the other members, which answer once their hosts have moved.
-func probeOtherAgents(ctx context.Context, s settings.Settings, others []member.Listed) string {
+// describeSilentAgents names the other members whose agents do not answer, or returns "". An agent answers once its
+// host has moved.
+func describeSilentAgents(ctx context.Context, s settings.Settings, others []member.Listed) string {
 	_, key, roster, err := settings.LoadHost(s.Path)
 	if err != nil {
 		return err.Error()
@@ -322,9 +323,8 @@ func probeOtherAgents(ctx context.Context, s settings.Settings, others []member.
 	return ""
 }
 
-// MovedMembers are the members that are listed at an address which no host has, with the one
-// that the roster gives the host of their name. Its port stays. There are none where etcd
-// uses other addresses than the roster's by its settings.
+// MovedMembers returns the members whose peer address belongs to no host. Each gets the address of the host with its
+// name, and keeps its port. It returns none if the settings put etcd on other addresses than the roster's.
 func MovedMembers(s settings.Settings, listed []member.Listed, m member.Config, roster *identity.Roster) (moved []member.Listed, err error) {
 	if len(HostsAt([]string{cmp.Or(m.AdvertisePeer, m.ListenPeer)}, roster)) == 0 {
 		return nil, nil
@@ -352,7 +352,7 @@ func MovedMembers(s settings.Settings, listed []member.Listed, m member.Config, 
 	return moved, err
 }
 
-// HostsAt are the hosts of the roster that have one of the addresses.
+// HostsAt returns the hosts of the roster that have the address of one of the URLs.
 func HostsAt(urls []string, roster *identity.Roster) (hosts []string) {
 	for _, text := range urls {
 		if u, err := url.Parse(text); err == nil {

@@ -41,13 +41,13 @@ func ReaddressStandby(ctx context.Context, s settings.Settings, key *identity.Ke
 	return registerAddress(ctx, s, key, at.Address, netip.AddrPort{})
 }
 
-// isTailscale reports whether Tailscale gives such addresses.
+// isTailscale reports whether an address is in one of Tailscale's ranges.
 func isTailscale(a netip.Addr) bool {
 	return netip.MustParsePrefix("100.64.0.0/10").Contains(a) || netip.MustParsePrefix("fd7a:115c:a1e0::/48").Contains(a)
 }
 
-// registerAddress has the fleet know this host at another address, and keeps the new list and certificate. caAddress is where
-// the authority is now, if that has moved too.
+// registerAddress has the CA list this host at a new address, and saves the new list and certificate. caAddress is
+// set if the CA may have moved too.
 func registerAddress(ctx context.Context, s settings.Settings, key *identity.Key, to netip.Addr, caAddress netip.AddrPort) error {
 	l, self, ok := s.ListEntry()
 	if !ok {

@@ -20,8 +20,8 @@ import (
 	"suffrage/membership/host"
 )
 
-// Rejoin is Join for a host of a fleet that was restored elsewhere. First it moves the old datastore and
-// keys aside, and points K3s at the new fleet. It continues an interrupted run.
+// Rejoin is install.Join for a host of a fleet that was restored elsewhere. First it moves the old datastore and keys
+// aside, and points K3s at the new fleet. It continues an interrupted run.
 func Rejoin(ctx context.Context, o install.Options, address, invitation string, confirm func(phrase string) error) (*view.JoinResult, string, error) {
 	code, err := admission.ParseCode(invitation)
 	if err != nil {
@@ -41,7 +41,7 @@ func Rejoin(ctx context.Context, o install.Options, address, invitation string, 
 	if !m.hasConfig && machine.Exists(m.s.K3s.Datastore()) {
 		return nil, "", fmt.Errorf("nothing was changed: this host was in no fleet, so --aside cannot move K3s's data\n  → If they are of the old cluster: stop K3s, move %s aside, and start it with the new --server\n  → Then leave --aside out", filepath.Dir(m.s.K3s.Datastore()))
 	}
-	if m.inOtherFleet(code) { // also while the move is half done: the host list goes last
+	if m.isInOtherFleet(code) { // also while the move is half done: the host list goes last
 		if err := m.checkRejoin(ctx, at, code); err != nil {
 			return nil, "", fmt.Errorf("nothing was changed: %w", err)
 		}
@@ -65,8 +65,8 @@ func Rejoin(ctx context.Context, o install.Options, address, invitation string, 
 	return result, summary, err
 }
 
-// inOtherFleet reports whether this host has a host list that is not of the fleet that made the code.
-func (m *localHost) inOtherFleet(code admission.Code) bool {
+// isInOtherFleet reports whether this host has the host list of another fleet than the one that made the code.
+func (m *localHost) isInOtherFleet(code admission.Code) bool {
 	from := m.s.HostList()
 	if !machine.Exists(from.Path()) {
 		return false
@@ -92,7 +92,7 @@ func (m *localHost) checkRejoin(ctx context.Context, at netip.AddrPort, code adm
 		return fmt.Errorf("the fleet at %s did not make this code: copy the line again", at)
 	}
 	if m.s.Distro().Embedded {
-		u, server, err := m.k3sJoins(ctx, at.Addr())
+		u, server, err := m.k3sUnitAndJoinURL(ctx, at.Addr())
 		if err != nil {
 			return err
 		}
@@ -107,8 +107,8 @@ func (m *localHost) checkRejoin(ctx context.Context, at netip.AddrPort, code adm
 	return cmp.Or(m.checkEndpoints(at.Addr()), machine.CheckLinks(m.s), m.checkNoQuorum(ctx))
 }
 
-// k3sJoins returns the unit of K3s's present role, and the URL of the server at an address.
-func (m *localHost) k3sJoins(ctx context.Context, at netip.Addr) (u host.K3sUnit, server string, err error) {
+// k3sUnitAndJoinURL returns the unit of K3s's present role, and the URL of the server at an address.
+func (m *localHost) k3sUnitAndJoinURL(ctx context.Context, at netip.Addr) (u host.K3sUnit, server string, err error) {
 	name := m.serverUnit()
 	if host.Fenced(m.s.Data) != nil {
 		name = m.k3sAgentUnit()
@@ -123,7 +123,8 @@ func (m *localHost) k3sJoins(ctx context.Context, at netip.Addr) (u host.K3sUnit
 	return u, "https://" + net.JoinHostPort(at.String(), k.Port), nil
 }
 
-// leaveLostFleet makes this a host of no fleet. K3s keeps its role.
+// leaveLostFleet stops the old fleet's services, and moves its files aside. K3s keeps its role, and will join the new
+// fleet's first host.
 func (m *localHost) leaveLostFleet(ctx context.Context, first netip.Addr) error {
 	defer m.progress.IfSlow("Stopping the services of the old fleet")()
 	if err := m.stopServices(ctx, m.serverUnit()); err != nil {
@@ -132,7 +133,7 @@ func (m *localHost) leaveLostFleet(ctx context.Context, first netip.Addr) error 
 	if !m.s.Distro().Embedded {
 		return m.moveFleetAside(false)
 	}
-	u, server, err := m.k3sJoins(ctx, first)
+	u, server, err := m.k3sUnitAndJoinURL(ctx, first)
 	if err != nil {
 		return err
 	}

@@ -18,15 +18,15 @@ import (
 	"suffrage/membership/etcd"
 )
 
-// ReplaceHost does all that a dead or reinstalled host needs. It keeps no journal: each step reads from etcd and the
-// host list whether it is done, so a second run continues the first.
+// ReplaceHost takes a dead or reinstalled host out of the fleet, and gives its vote to another host. It keeps no
+// journal: each step reads from etcd and the host list whether it is done, so a second run continues the first.
 type ReplaceHost struct {
 	action.Actor
 	Host string
 
-	dead   bool   // the host on the list is the one that is gone
-	member string // its member, as the owner confirmed it
-	// permitted: the mode is not active, so the requests carry their own permission.
+	dead     bool   // the host on the list is the one that is gone
+	memberID string // its member, as the owner confirmed it
+	// permitted is true if the mode is not active. Then the requests carry their own permission.
 	permitted bool
 }
 
@@ -54,9 +54,14 @@ func (a *ReplaceHost) Plan(ctx context.Context, f *fleet.Client, read action.Sta
 	a.permitted = in.Policy.Mode != membership.Active
 	h, listed := in.View.HostNamed(a.Host)
 	m, hasMember := memberOf(in.View, a.Host)
-	short := wantedVoters(in, a.Host) > len(in.View.Voters())
-	begun := slices.Contains(l.Exposed(), a.Host) || l.IsRevoked(a.Host) && (!listed || short) || !listed && (short || a.formerMode(mode) != "")
-	switch a.dead = listed && !h.Reachable && !m.Responding && a.Host != s.Host; {
+	lacksVoter := wantedVoters(in, a.Host) > len(in.View.Voters())
+	// An earlier run has begun if the host is exposed or revoked, or if it is off the list and work is left.
+	exposed := slices.Contains(l.Exposed(), a.Host)
+	revoked := l.IsRevoked(a.Host) && (!listed || lacksVoter)
+	workLeft := !listed && (lacksVoter || a.formerMode(mode) != "")
+	begun := exposed || revoked || workLeft
+	a.dead = listed && !h.Reachable && !m.Responding && a.Host != s.Host
+	switch {
 	case a.dead:
 	case begun:
 		return p, nil
@@ -78,14 +83,15 @@ func (a *ReplaceHost) Plan(ctx context.Context, f *fleet.Client, read action.Sta
 		}
 		steps = append(steps, "take the CA over on "+s.Host)
 	}
-	if a.member = m.ID; hasMember {
+	a.memberID = m.ID
+	if hasMember {
 		if err := a.checkRemoval(in); err != nil {
 			return p, err
 		}
 		steps = append(steps, "save a snapshot, and remove its member "+m.ID)
 	}
 	steps = append(steps, "take its key off the host list")
-	if hasMember || short {
+	if hasMember || lacksVoter {
 		steps = append(steps, "give its vote to a standby, or print the line for a new host")
 	}
 	last := "replace the CA"
@@ -97,7 +103,7 @@ func (a *ReplaceHost) Plan(ctx context.Context, f *fleet.Client, read action.Sta
 	}
 	steps = append(steps, last)
 	p.Report = fmt.Sprintf("%s does not answer. This will:\n- %s\n", a.Host, strings.Join(steps, "\n- "))
-	if (hasMember || short) && a.permitted {
+	if (hasMember || lacksVoter) && a.permitted {
 		p.Report += fmt.Sprintf("The mode stays %s. The controller makes only these changes.\n", in.Policy.Mode)
 	}
 	if s.Distro().JoinsItself && hasMember {
@@ -107,44 +113,48 @@ func (a *ReplaceHost) Plan(ctx context.Context, f *fleet.Client, read action.Sta
 	return p, nil
 }
 
-// checkRemoval asks the guards, as the controller will.
+// checkRemoval refuses if the controller would not remove the dead member now. It asks the same guards.
 func (a *ReplaceHost) checkRemoval(in membership.Inputs) error {
-	if a.isUnderWay(in) {
+	if a.isRemovalUnderWay(in) {
 		return nil
 	}
 	if in.Open != nil {
 		return fmt.Errorf("nothing was changed: operation %s is open\n  → If it waits for %s: sudo suffrage operations stop %[1]s", in.Open.ID, a.Host)
 	}
-	in.Request = new(a.removal())
-	in.Request.Member = a.member
+	in.Request = new(a.removalRequest())
+	in.Request.Member = a.memberID
 	if d := membership.Decide(in); d.Kind != membership.Planned {
 		return action.Refuse(d.Refusals, d.At, "nothing was changed: the member of %s cannot be removed now", a.Host)
 	}
 	return nil
 }
 
-func (a *ReplaceHost) removal() membership.Request {
+func (a *ReplaceHost) removalRequest() membership.Request {
 	return membership.Request{Dead: a.Host, By: a.By, At: time.Now().UTC(), Reason: a.Reason, Permitted: a.permitted}
 }
 
-// isUnderWay reports whether an earlier run has requested the removal.
-func (a *ReplaceHost) isUnderWay(in membership.Inputs) bool {
-	return in.Request != nil && in.Request.Dead == a.Host || in.Open != nil && in.Open.Change() == membership.RemoveDead && in.Open.Out == a.Host
+// isRemovalUnderWay reports whether an earlier run has requested the removal.
+func (a *ReplaceHost) isRemovalUnderWay(in membership.Inputs) bool {
+	requested := in.Request != nil && in.Request.Dead == a.Host
+	running := in.Open != nil && in.Open.Change() == membership.RemoveDead && in.Open.Out == a.Host
+	return requested || running
 }
 
-// Apply returns early, with Next set, if no host is there to take the vote.
+// Apply replaces the host. If no standby can take the vote, it returns early with a join line in Next.
 func (a *ReplaceHost) Apply(ctx context.Context, f *fleet.Client) (r view.HostReplaced, err error) {
 	r.Host, r.K3s = a.Host, f.Settings.Distro().Embedded
-	err = a.replace(ctx, f, &r)
+	err = a.runSteps(ctx, f, &r)
 	if err == nil {
 		return r, nil
 	}
 	return r, fmt.Errorf("%w\n  → To continue: sudo suffrage host replace %s", err, a.Host)
 }
 
-func (a *ReplaceHost) replace(ctx context.Context, f *fleet.Client, r *view.HostReplaced) error {
+// runSteps removes the dead host, gives its vote away, and then ends its credentials. That comes last, because a new
+// CA may need a restart of each voter.
+func (a *ReplaceHost) runSteps(ctx context.Context, f *fleet.Client, r *view.HostReplaced) error {
 	if a.dead {
-		if err := a.shutOut(ctx, f); err != nil {
+		if err := a.removeDeadHost(ctx, f); err != nil {
 			return err
 		}
 	}
@@ -159,7 +169,7 @@ func (a *ReplaceHost) replace(ctx context.Context, f *fleet.Client, r *view.Host
 	if err := a.giveVote(ctx, f, r); err != nil {
 		return err
 	}
-	if err := a.returnMode(ctx, f); err != nil || r.Next != "" {
+	if err := a.restoreFormerMode(ctx, f); err != nil || r.Next != "" {
 		return err
 	}
 	if l, err := f.Settings.HostList().LoadList(); err != nil || len(l.Retiring) == 0 {
@@ -169,14 +179,15 @@ func (a *ReplaceHost) replace(ctx context.Context, f *fleet.Client, r *view.Host
 	if err := waitForNodes(ctx, f); err != nil {
 		return err
 	}
-	if authority.ShutOutRemoved(ctx, f, &r.HostRemoved, true); r.ShutOut {
+	authority.ShutOutRemoved(ctx, f, &r.HostRemoved, true)
+	if r.ShutOut {
 		return nil
 	}
 	return ctx.Err()
 }
 
-// shutOut takes the CA, the member and the key from the dead host.
-func (a *ReplaceHost) shutOut(ctx context.Context, f *fleet.Client) error {
+// removeDeadHost takes the CA over if the dead host had it, removes its member, and takes it off the host list.
+func (a *ReplaceHost) removeDeadHost(ctx context.Context, f *fleet.Client) error {
 	path := f.Settings.Path
 	l, err := f.Settings.HostList().LoadList()
 	if err != nil {
@@ -202,8 +213,10 @@ func (a *ReplaceHost) shutOut(ctx context.Context, f *fleet.Client) error {
 	return nil
 }
 
+// removeMember has the controller remove the confirmed member, and waits for that. First it waits for a removal that
+// an earlier run has requested.
 func (a *ReplaceHost) removeMember(ctx context.Context, f *fleet.Client) error {
-	if a.member == "" {
+	if a.memberID == "" {
 		return nil
 	}
 	var in membership.Inputs
@@ -212,7 +225,7 @@ func (a *ReplaceHost) removeMember(ctx context.Context, f *fleet.Client) error {
 		if in = state.Inputs; err != nil || in.View.Error != "" {
 			return "etcd cannot be read now"
 		}
-		if a.isUnderWay(in) {
+		if a.isRemovalUnderWay(in) {
 			return "the controller removes the member of " + a.Host
 		}
 		return ""
@@ -220,11 +233,11 @@ func (a *ReplaceHost) removeMember(ctx context.Context, f *fleet.Client) error {
 	if _, hasMember := memberOf(in.View, a.Host); err != nil || !hasMember {
 		return err
 	}
-	removal := &action.Operation{Request: a.removal()}
+	removal := &action.Operation{Request: a.removalRequest()}
 	if _, err := removal.Plan(ctx, f, f.State); err != nil {
 		return err
 	}
-	if removal.Request.Member != a.member {
+	if removal.Request.Member != a.memberID {
 		return fmt.Errorf("%s has member %s now, which you have not confirmed", a.Host, removal.Request.Member)
 	}
 	if _, err := removal.Apply(ctx, f); err != nil {
@@ -237,7 +250,8 @@ func (a *ReplaceHost) removeMember(ctx context.Context, f *fleet.Client) error {
 	return err
 }
 
-// giveVote brings the voters back to their number. Without a host for that it invites one.
+// giveVote has the controller grow the fleet to its former number of voters. If no standby is eligible, it puts a
+// join line into r instead.
 func (a *ReplaceHost) giveVote(ctx context.Context, f *fleet.Client, r *view.HostReplaced) error {
 	state, err := f.Inspect(ctx)
 	if err != nil {
@@ -248,7 +262,8 @@ func (a *ReplaceHost) giveVote(ctx context.Context, f *fleet.Client, r *view.Hos
 		return errors.New(in.View.Error)
 	}
 	want, growing := wantedVoters(in, a.Host), in.Open != nil || in.Request != nil
-	if r.Voters = len(in.View.Voters()); r.Voters >= want && !growing || want == 0 {
+	r.Voters = len(in.View.Voters())
+	if want == 0 || (r.Voters >= want && !growing) {
 		return nil
 	}
 	ready := growing
@@ -305,7 +320,9 @@ func wantedVoters(in membership.Inputs, host string) int {
 	most := 0
 	for _, op := range in.Operations { // the newest first
 		if op.Change() == membership.RemoveDead && op.Out == host && op.Outcome == membership.Completed {
-			if want := (len(op.MembersAfter) + 1) | 1; most < want && (in.Request == nil || in.Request.Target == 0 || in.Request.Target == want) {
+			want := (len(op.MembersAfter) + 1) | 1 // with the dead member, rounded up to an odd number
+			otherTarget := in.Request != nil && in.Request.Target != 0 && in.Request.Target != want
+			if most < want && !otherTarget {
 				return want
 			}
 			return 0
@@ -326,19 +343,22 @@ func memberOf(v membership.View, host string) (membership.Member, bool) {
 	return v.Members[i], true
 }
 
-// borrowedFrom begins the reason with which older versions set mode active for a replacement. The former
+// modeReasonPrefix begins the reason with which older versions set mode active for a replacement. The former
 // mode follows it.
-func (a *ReplaceHost) borrowedFrom() string { return "for host replace " + a.Host + "; afterwards " }
+func (a *ReplaceHost) modeReasonPrefix() string {
+	return "for host replace " + a.Host + "; afterwards "
+}
 
 // formerMode is the mode to return to after an older version's interrupted run. Otherwise it is "".
 func (a *ReplaceHost) formerMode(now view.Mode) string {
-	if mode, ok := strings.CutPrefix(now.Reason, a.borrowedFrom()); ok && slices.Contains(membership.Modes, mode) {
+	if mode, ok := strings.CutPrefix(now.Reason, a.modeReasonPrefix()); ok && slices.Contains(membership.Modes, mode) {
 		return mode
 	}
 	return ""
 }
 
-func (a *ReplaceHost) returnMode(ctx context.Context, f *fleet.Client) error {
+// restoreFormerMode ends the active mode that an older version's interrupted run has left on.
+func (a *ReplaceHost) restoreFormerMode(ctx context.Context, f *fleet.Client) error {
 	mode, err := readMode(ctx, f)
 	former := a.formerMode(mode)
 	if err != nil || former == "" {

@@ -46,15 +46,18 @@ type restorer struct {
 	state unfinished.Restore
 	// noChecksum is true if the plan found a backup without a checksum.
 	noChecksum bool
-	// installer reads this host as init does.
-	installer func(context.Context, install.Options) (*install.Installer, error)
+	// newInstaller reads this host as init does.
+	newInstaller func(context.Context, install.Options) (*install.Installer, error)
 }
 
-func (r *restorer) snapshot() string { return filepath.Join(unfinished.RestoreDir(r.s), "snapshot.db") }
+// snapshotFile returns the path of the verified snapshot that the steps restore.
+func (r *restorer) snapshotFile() string {
+	return filepath.Join(unfinished.RestoreDir(r.s), "snapshot.db")
+}
 
-// Restore makes this host the first of a new fleet, with the data of a lost one. The host may be fresh,
-// or the survivor of that fleet. Nothing changes before the confirmation. It continues an interrupted
-// run. The results are as for Init.
+// Restore makes this host the first of a new fleet, with the data of a lost one. The host may be fresh, or the
+// survivor of that fleet. Nothing changes before the confirmation. It continues an interrupted run. It returns the
+// result, which is nil in a dry run, and a summary for people.
 func Restore(ctx context.Context, o RestoreOptions) (*view.RestoreResult, string, error) {
 	m, err := openLocalHost(o.Options)
 	if err == nil {
@@ -64,23 +67,23 @@ func Restore(ctx context.Context, o RestoreOptions) (*view.RestoreResult, string
 		return nil, "", err
 	}
 	o.Restoring = true
-	r := &restorer{RestoreOptions: o, localHost: m, installer: install.New}
-	unlock, err := r.lock()
+	r := &restorer{RestoreOptions: o, localHost: m, newInstaller: install.New}
+	unlock, err := r.lockWorkDir()
 	if err != nil {
 		return nil, "", err
 	}
 	defer unlock()
-	if err := r.begin(ctx); err != nil || r.DryRun {
+	if err := r.resumeOrConfirm(ctx); err != nil || r.DryRun {
 		return nil, "", err
 	}
-	if err := r.run(ctx, r.steps()); err != nil {
+	if err := r.runSteps(ctx, r.steps()); err != nil {
 		return nil, "", err
 	}
-	return r.finish(ctx)
+	return r.startFleet(ctx)
 }
 
-// lock keeps a second restore out. unlock removes the working directory, unless a restore is open.
-func (r *restorer) lock() (unlock func(), err error) {
+// lockWorkDir keeps a second restore out. unlock removes the working directory, unless a restore is open.
+func (r *restorer) lockWorkDir() (unlock func(), err error) {
 	dir := unfinished.RestoreDir(r.s)
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, err
@@ -101,8 +104,8 @@ func (r *restorer) lock() (unlock func(), err error) {
 	}, nil
 }
 
-// begin loads an interrupted restore, or plans a new one and has it confirmed.
-func (r *restorer) begin(ctx context.Context) (err error) {
+// resumeOrConfirm loads an interrupted restore, or plans a new one and has it confirmed.
+func (r *restorer) resumeOrConfirm(ctx context.Context) (err error) {
 	if r.From != founding.Own && r.From != founding.Latest && !backupfile.IsRemote(r.From) {
 		if r.From, err = filepath.Abs(r.From); err != nil {
 			return err
@@ -112,7 +115,7 @@ func (r *restorer) begin(ctx context.Context) (err error) {
 	switch {
 	case err != nil:
 		return err
-	case open != nil && !r.fits(open):
+	case open != nil && !r.asksFor(open):
 		return open.Refusal(r.s)
 	case open != nil:
 		r.state = *open
@@ -125,7 +128,7 @@ func (r *restorer) begin(ctx context.Context) (err error) {
 		}
 		return nil
 	}
-	preview, err := r.plan(ctx)
+	preview, err := r.planRestore(ctx)
 	if err != nil {
 		return fmt.Errorf("nothing was changed: %w", err)
 	}
@@ -133,20 +136,21 @@ func (r *restorer) begin(ctx context.Context) (err error) {
 	if r.DryRun {
 		return nil
 	}
-	if err := r.Confirm(r.phrase()); err != nil {
+	if err := r.Confirm(r.confirmationPhrase()); err != nil {
 		return err
 	}
 	if err := r.checkOldClusterGone(ctx); err != nil { // the confirmation may have taken long
 		return fmt.Errorf("nothing was changed: %w", err)
 	}
 	r.state.Former = signReplacement(r.s)
-	if err := r.save(); err != nil {
+	if err := r.saveState(); err != nil {
 		return err
 	}
 	return durable.Sync(filepath.Dir(unfinished.RestoreDir(r.s)))
 }
 
-func (r *restorer) phrase() string {
+// confirmationPhrase returns what the operator must type. It names each risk that Suffrage cannot rule out.
+func (r *restorer) confirmationPhrase() string {
 	phrase := "restore on " + r.state.Host
 	if len(r.state.Gone) > 0 {
 		phrase += "; etcd is dead on " + strings.Join(r.state.Gone, ",")
@@ -157,8 +161,8 @@ func (r *restorer) phrase() string {
 	return phrase
 }
 
-// fits reports whether a command asks for this restore, and for nothing else.
-func (o RestoreOptions) fits(s *unfinished.Restore) bool {
+// asksFor reports whether the options ask for this open restore. An option that is left out matches any value.
+func (o RestoreOptions) asksFor(s *unfinished.Restore) bool {
 	return o.From == s.From && (o.Name == "" || o.Name == s.Host) && (o.Address == "" || o.Address == s.Address) &&
 		(o.Voters == 0 || o.Voters == s.Voters) && (o.Bump == 0 || o.Bump == s.Bump)
 }
@@ -170,7 +174,8 @@ func CanRestore(path string) bool {
 	return err == nil && os.Geteuid() == 0 && (machine.Exists(s.HostList().List) || machine.Exists(unfinished.RestoreFile(s)))
 }
 
-func (r *restorer) save() error {
+// saveState writes the state to the disk, so that a second run can continue.
+func (r *restorer) saveState() error {
 	data, err := json.Marshal(r.state)
 	if err != nil {
 		return err
@@ -178,7 +183,8 @@ func (r *restorer) save() error {
 	return durable.WriteFile(unfinished.RestoreFile(r.s), data, 0o600)
 }
 
-// applyState gives the settings what the plan has found.
+// applyState copies the planned name, address, voters and K3s unit into the options and settings. So a second run
+// uses the same values as the first.
 func (r *restorer) applyState(ctx context.Context) error {
 	r.s.Host = r.state.Host
 	r.Name, r.Address, r.Voters = r.state.Host, r.state.Address, r.state.Voters
@@ -191,20 +197,21 @@ func (r *restorer) applyState(ctx context.Context) error {
 // restoreStep can be repeated until it is recorded as done. Later it must not run again, because clients
 // may have written to the new cluster.
 type restoreStep struct {
-	name, says string
-	do         func(context.Context) error
+	name, title string
+	do          func(context.Context) error
 }
 
-func (r *restorer) run(ctx context.Context, steps []restoreStep) error {
+// runSteps runs the steps that are not done yet, and records each one when it ends.
+func (r *restorer) runSteps(ctx context.Context, steps []restoreStep) error {
 	for i, step := range steps {
 		if slices.Contains(r.state.Done, step.name) {
 			continue
 		}
-		r.Progress.Printf("%d/%d %s", i+1, len(steps), step.says)
+		r.Progress.Printf("%d/%d %s", i+1, len(steps), step.title)
 		err := step.do(ctx)
 		if err == nil {
 			r.state.Done = append(r.state.Done, step.name)
-			err = r.save()
+			err = r.saveState()
 		}
 		if err != nil {
 			return fmt.Errorf("the restore on %s is not complete: %w\n  → To continue: sudo suffrage init --from %s", r.s.Host, err, text.ShellQuote(text.Line(r.From)))
@@ -213,9 +220,9 @@ func (r *restorer) run(ctx context.Context, steps []restoreStep) error {
 	return nil
 }
 
-// finish starts the fleet as init does, and ends the restore.
-func (r *restorer) finish(ctx context.Context) (*view.RestoreResult, string, error) {
-	e, err := r.installer(ctx, r.Options)
+// startFleet starts the fleet as init does, and ends the restore.
+func (r *restorer) startFleet(ctx context.Context) (*view.RestoreResult, string, error) {
+	e, err := r.newInstaller(ctx, r.Options)
 	if err != nil {
 		return nil, "", err
 	}
@@ -230,10 +237,11 @@ func (r *restorer) finish(ctx context.Context) (*view.RestoreResult, string, err
 	if err != nil {
 		return nil, "", err
 	}
-	return &view.RestoreResult{InitResult: *result, Gone: r.state.Gone}, restored + summary, errors.Join(os.Remove(unfinished.RestoreFile(r.s)), durable.Sync(unfinished.RestoreDir(r.s)))
+	err = errors.Join(os.Remove(unfinished.RestoreFile(r.s)), durable.Sync(unfinished.RestoreDir(r.s)))
+	return &view.RestoreResult{InitResult: *result, Gone: r.state.Gone}, restored + summary, err
 }
 
-// describeResult is what the operator has to know beside the join lines.
+// describeResult returns what the operator has to know beside the join lines. k3s is nil if Suffrage runs etcd.
 func (r *restorer) describeResult(k3s *localk3s.Installation) string {
 	gone := strings.Join(r.state.Gone, ", ")
 	lines := []string{"The data are restored. Restart etcd's clients: the fleet has a new CA. To bring back a host of the old fleet, add --aside to its join line."}

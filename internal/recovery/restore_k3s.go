@@ -34,8 +34,8 @@ import (
 // k3sRestoreTimeout bounds K3s's restore, and its first start.
 const k3sRestoreTimeout = 30 * time.Minute
 
-// findK3sServer gives a host without settings those of its K3s server.
-func (m *localHost) findK3sServer(ctx context.Context) error {
+// useK3sServer finds the unit of K3s's server, which need not run, and calls useK3sUnit with it.
+func (m *localHost) useK3sServer(ctx context.Context) error {
 	if m.s.Distro().Embedded {
 		return nil
 	}
@@ -49,6 +49,7 @@ func (m *localHost) findK3sServer(ctx context.Context) error {
 	return m.useK3sUnit(ctx, distro.K3s.ServerUnit)
 }
 
+// useK3sUnit takes K3s's paths and units from this unit, unless the host has a settings file.
 func (m *localHost) useK3sUnit(ctx context.Context, name string) error {
 	if m.hasConfig {
 		return nil
@@ -71,7 +72,7 @@ func (r *restorer) planK3s(ctx context.Context, origin snapshots.Origin) error {
 	if r.Voters != 0 || r.Address != "" || r.Bump != 0 {
 		return config.Invalid(errors.New("K3s restores these data, with its own settings: leave out --voters, --address and --bump-revision"))
 	}
-	if err := r.findK3sServer(ctx); err != nil {
+	if err := r.useK3sServer(ctx); err != nil {
 		return err
 	}
 	u, err := r.finder.Unit(ctx, r.serverUnit())
@@ -115,7 +116,8 @@ func (r *restorer) planK3s(ctx context.Context, origin snapshots.Origin) error {
 	return nil
 }
 
-// k3sToken returns the token of the data. K3s's settings may have no other, because K3s starts with them.
+// k3sToken returns the token with which K3s has encrypted its data. It refuses another token in K3s's settings,
+// because K3s would start with that one.
 func (r *restorer) k3sToken(given host.Settings) (string, error) {
 	set := localk3s.ConfiguredToken(given, localk3s.TokenFile(r.s))
 	token := cmp.Or(set.Value, localk3s.ReadToken(localk3s.TokenFile(r.s)))
@@ -160,14 +162,14 @@ func (r *restorer) restoreK3s(ctx context.Context) error {
 	defer cancel()
 	// K3s refuses a reset while it has a server to join. With etcd-s3 it would look for the file there.
 	noServer := "--" + given.Spelling("server") + "="
-	flags := []string{"--cluster-reset", "--cluster-reset-restore-path=" + r.snapshot(), noServer, "--etcd-s3=false"}
+	flags := []string{"--cluster-reset", "--cluster-reset-restore-path=" + r.snapshotFile(), noServer, "--etcd-s3=false"}
 	log := filepath.Join(unfinished.RestoreDir(r.s), "k3s.log")
 	if container.Inside() {
 		return explainK3sExit(container.Here.RestoreK3s(ctx, flags, token, log), log)
 	}
 	cmd := exec.CommandContext(ctx, command[0], append(command[1:], flags...)...)
 	cmd.Env = slices.Concat([]string{"PATH=" + os.Getenv("PATH")}, env, []string{"K3S_TOKEN=" + token})
-	return runLogged(cmd, log)
+	return runK3sWithLog(cmd, log)
 }
 
 // installK3sToken writes the token. If K3s has run with another one, that cluster's secrets go aside.
@@ -185,8 +187,8 @@ func (r *restorer) installK3sToken(token string) error {
 	return durable.WriteFile(path, []byte(token+"\n"), 0o600)
 }
 
-// runLogged runs K3s with its output in a file. K3s ends with this process, so two never restore at once.
-func runLogged(cmd *exec.Cmd, path string) error {
+// runK3sWithLog runs K3s with its output in a file. K3s ends with this process, so two never restore at once.
+func runK3sWithLog(cmd *exec.Cmd, path string) error {
 	log, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {
 		return err

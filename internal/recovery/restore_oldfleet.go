@@ -11,14 +11,15 @@ import (
 )
 
 const (
-	// oldFleetWatch is how long the new fleet watches the addresses of the old one.
-	oldFleetWatch = 90 * 24 * time.Hour
-	// maxWatched bounds these addresses. The members come first among them.
-	maxWatched = 64
+	// oldFleetWatchTime is how long the new fleet watches the addresses of the old one.
+	oldFleetWatchTime = 90 * 24 * time.Hour
+	// maxWatchedHosts bounds these addresses. The members come first among them.
+	maxWatchedHosts = 64
 )
 
-// signReplacement uses this host's key before that is moved aside. It returns nil on a host that was in no
-// fleet, or whose files are damaged: a restore must work there too.
+// signReplacement signs the proof for the old hosts that their cluster was replaced. It needs this host's old key, so
+// it runs before that is moved aside. It returns nil on a host that was in no fleet, or whose files are damaged: a
+// restore must work there too.
 func signReplacement(s settings.Settings) *identity.FormerFleet {
 	key, keyErr := identity.LoadKey(s.KeyFile())
 	list, listErr := s.HostList().LoadList()
@@ -44,8 +45,8 @@ func (r *restorer) publishReplacement() error {
 
 // watchOldHosts tells the controllers where the old cluster could come back.
 func (r *restorer) watchOldHosts(ctx context.Context, f *fleet.Client) error {
-	old := etcd.OldFleet{Until: time.Now().UTC().Add(oldFleetWatch)}
-	for _, p := range r.state.Places[:min(len(r.state.Places), maxWatched)] {
+	old := etcd.OldFleet{Until: time.Now().UTC().Add(oldFleetWatchTime)}
+	for _, p := range r.state.Places[:min(len(r.state.Places), maxWatchedHosts)] {
 		old.Hosts = append(old.Hosts, etcd.OldHost{Name: p.Host, Peer: p.Peer})
 	}
 	return etcd.SaveOldFleet(ctx, f.KV, old)

@@ -39,10 +39,10 @@ func TestRestoreWarnsOfABundleWithoutQuorum(t *testing.T) {
 
 	r, said := f.restorer(f.newHost(""), f.bundle), ""
 	r.Progress, r.DryRun = func(line string) { said += line }, true
-	unlock, err := r.lock()
+	unlock, err := r.lockWorkDir()
 	must(t, err)
 	defer unlock()
-	must(t, r.begin(t.Context()))
+	must(t, r.resumeOrConfirm(t.Context()))
 	if !strings.Contains(said, "its voter had no quorum") {
 		t.Errorf("the plan has no warning:\n%s", said)
 	}

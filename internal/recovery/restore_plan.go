@@ -30,26 +30,26 @@ import (
 	"suffrage/snapshots"
 )
 
-// plan reads the data to their end, checks everything that could refuse the restore, and describes it.
+// planRestore reads the data to their end, checks everything that could refuse the restore, and describes it.
 // It writes only in the working directory.
-func (r *restorer) plan(ctx context.Context) (preview string, err error) {
+func (r *restorer) planRestore(ctx context.Context) (preview string, err error) {
 	r.state = unfinished.Restore{From: r.From, Bump: r.Bump}
 	if from := r.s.HostList(); machine.Exists(from.Roster) && !machine.Exists(from.List) {
 		return "", fmt.Errorf("%s is in a fleet that was set up by hand: see docs/5-trouble/recovery.md#a-fleet-that-was-set-up-by-hand", r.s.Host)
 	}
 	if r.From == founding.Own && !r.hasConfig {
-		if err := r.findK3sServer(ctx); err != nil {
+		if err := r.useK3sServer(ctx); err != nil {
 			return "", fmt.Errorf("this host has no data of its own: name a bundle or a snapshot with --from (%w)", err)
 		}
 	}
 	if err := r.checkNoQuorum(ctx); err != nil {
 		return "", err
 	}
-	facts, err := r.stage(ctx)
+	facts, err := r.stageSnapshot(ctx)
 	if err != nil {
 		return "", err
 	}
-	origin, err := snapshots.ReadOrigin(ctx, r.snapshot())
+	origin, err := snapshots.ReadOrigin(ctx, r.snapshotFile())
 	if err != nil {
 		return "", err
 	}
@@ -72,15 +72,15 @@ func (r *restorer) plan(ctx context.Context) (preview string, err error) {
 	return r.describePlan(facts), r.applyState(ctx)
 }
 
-// stage puts a verified snapshot into the working directory.
-func (r *restorer) stage(ctx context.Context) (snapshots.Facts, error) {
+// stageSnapshot puts a verified snapshot into the working directory.
+func (r *restorer) stageSnapshot(ctx context.Context) (snapshots.Facts, error) {
 	from := r.From
 	switch from {
 	case founding.Own:
 		if err := host.Fenced(r.s.Data); err != nil {
 			return snapshots.Facts{}, fmt.Errorf("%s has no vote, so it has no current data: run this on a voter, or name a bundle or a snapshot with --from", r.s.Host)
 		}
-		return r.copyOwn(ctx, snapshots.Copy) // etcd may still run; rescueOwn adds its log later
+		return r.snapshotOwnDatastore(ctx, snapshots.Copy) // etcd may still run; stageStoppedDatastore adds its log later
 	case founding.Latest:
 		newest, err := snapshots.Latest(r.s.Snapshots.Dir)
 		if err != nil {
@@ -89,7 +89,7 @@ func (r *restorer) stage(ctx context.Context) (snapshots.Facts, error) {
 		from = newest.Path
 		r.Progress.Printf("The newest snapshot on this host is %s.", filepath.Base(from))
 	}
-	if err := os.RemoveAll(r.snapshot()); err != nil {
+	if err := os.RemoveAll(r.snapshotFile()); err != nil {
 		return snapshots.Facts{}, err
 	}
 	b, err := backupfile.Opener{Config: r.Config, Progress: r.Progress, Dir: unfinished.RestoreDir(r.s), Key: func() (bundle.Key, error) {
@@ -105,7 +105,7 @@ func (r *restorer) stage(ctx context.Context) (snapshots.Facts, error) {
 		delete(b.Bundle.Files, bundle.CAKey) // the new fleet has its own, so this one never reaches the disk
 	}
 	defer r.Progress.IfSlow("Verifying the snapshot")()
-	facts, err := b.SaveSnapshot(ctx, r.snapshot())
+	facts, err := b.SaveSnapshot(ctx, r.snapshotFile())
 	if errors.Is(err, snapshots.ErrBad) && !errors.Is(err, snapshots.ErrNoDatabase) {
 		err = fmt.Errorf("%w; copy it again, or use an older one", err)
 	}
@@ -113,33 +113,33 @@ func (r *restorer) stage(ctx context.Context) (snapshots.Facts, error) {
 		return facts, err
 	}
 	r.noChecksum = facts.NoChecksum
-	return facts, snapshots.Unblock(ctx, r.snapshot(), facts, r.keepsAuth())
+	return facts, snapshots.Unblock(ctx, r.snapshotFile(), facts, r.keepsAuth())
 }
 
 // keepsAuth reports whether etcd's authentication stays as it is in the data. Without a user in the settings
 // it would lock out the new fleet itself.
 func (r *restorer) keepsAuth() bool { return r.From == founding.Own || r.s.Etcd.User != "" }
 
-// rescueOwn replaces the plan's snapshot with one that also has the writes in the log of the stopped etcd.
-func (r *restorer) rescueOwn(ctx context.Context) error {
-	facts, err := r.copyOwn(ctx, func(ctx context.Context, dataDir, host, dir string) (snapshots.Saved, error) {
+// stageStoppedDatastore replaces the plan's snapshot with one that also has the writes in the log of the stopped etcd.
+func (r *restorer) stageStoppedDatastore(ctx context.Context) error {
+	facts, err := r.snapshotOwnDatastore(ctx, func(ctx context.Context, dataDir, host, dir string) (snapshots.Saved, error) {
 		return offline.Rescue(ctx, dataDir, host, dir, func(warning string) { r.Progress.Printf("%s", view.Wrap(warning, "")) })
 	})
 	if err != nil {
 		return err
 	}
-	return snapshots.Unblock(ctx, r.snapshot(), facts, r.keepsAuth()) // K3s clears only the alarms of its own member
+	return snapshots.Unblock(ctx, r.snapshotFile(), facts, r.keepsAuth()) // K3s clears only the alarms of its own member
 }
 
-// copyOwn makes the snapshot from this host's datastore. Without a quorum etcd does not change its database,
+// snapshotOwnDatastore makes the snapshot from this host's datastore. Without a quorum etcd does not change its database,
 // so the plan can read that while etcd runs.
-func (r *restorer) copyOwn(ctx context.Context, save func(ctx context.Context, dataDir, host, dir string) (snapshots.Saved, error)) (snapshots.Facts, error) {
+func (r *restorer) snapshotOwnDatastore(ctx context.Context, save func(ctx context.Context, dataDir, host, dir string) (snapshots.Saved, error)) (snapshots.Facts, error) {
 	defer r.Progress.IfSlow("Copying and verifying this host's datastore")()
 	saved, err := save(ctx, r.s.Member.DataDir, "own", filepath.Join(unfinished.RestoreDir(r.s), "copy"))
 	if err != nil {
 		return snapshots.Facts{}, fmt.Errorf("%w\n  → To use this host's newest snapshot: sudo suffrage init --from latest", err)
 	}
-	return saved.Facts, os.Rename(saved.Path, r.snapshot())
+	return saved.Facts, os.Rename(saved.Path, r.snapshotFile())
 }
 
 // chooseHost decides who runs etcd, and this host's name and address.
@@ -157,7 +157,7 @@ func (r *restorer) chooseHost(ctx context.Context, origin snapshots.Origin) erro
 	if container.Inside() {
 		return errors.New("these data are of an etcd that Suffrage ran, and a container cannot run that: restore them on a host with systemd")
 	}
-	e, err := r.installer(ctx, r.Options)
+	e, err := r.newInstaller(ctx, r.Options)
 	if err != nil {
 		return err
 	}
@@ -175,12 +175,13 @@ func (r *restorer) chooseHost(ctx context.Context, origin snapshots.Origin) erro
 	if !r.hasAddress(at.Address) || !text.IsHostName(e.Settings.Host) {
 		return config.Invalid(fmt.Errorf("this host cannot be %.70q at %s: choose with --name and --address", e.Settings.Host, at.Address))
 	}
-	r.state.Host, r.state.Address, r.state.Voters = e.Settings.Host, at.Address.String(), cmp.Or(r.Voters, oddVoters(origin))
+	r.state.Host, r.state.Address, r.state.Voters = e.Settings.Host, at.Address.String(), cmp.Or(r.Voters, intendedVoters(origin))
 	return cmp.Or(r.checkEndpoints(at.Address), machine.CheckLinks(r.s), e.CheckEtcdPorts(at.Address))
 }
 
-// oddVoters is how many voters the old cluster meant to have. It had an even number only in passing.
-func oddVoters(origin snapshots.Origin) int {
+// intendedVoters returns how many voters the old cluster was meant to have: 1, 3, 5 or 7. A cluster has an even
+// number only during a change.
+func intendedVoters(origin snapshots.Origin) int {
 	n := len(slices.DeleteFunc(slices.Clone(origin.Members), func(m snapshots.Member) bool { return m.Learner }))
 	if n <= 1 {
 		return 1
@@ -206,8 +207,8 @@ func (r *restorer) findOldHosts(origin snapshots.Origin) error {
 		return fmt.Errorf("the snapshot lists %d members, which no cluster has", len(origin.Members))
 	}
 	own := r.From == founding.Own
-	add := func(p founding.Place) bool {
-		if r.hasAddress(addressOf(p.Peer)) {
+	addIfElsewhere := func(p founding.Place) bool {
+		if r.hasAddress(addressOfURL(p.Peer)) {
 			return false
 		}
 		if !slices.Contains(r.state.Places, p) {
@@ -220,15 +221,15 @@ func (r *restorer) findOldHosts(origin snapshots.Origin) error {
 		if i := strings.LastIndexByte(p.Host, '-'); r.state.K3sUnit != "" && i > 0 {
 			p.Host = p.Host[:i] // K3s appends a random suffix
 		}
-		p.Host = cmp.Or(p.Host, addressOf(p.Peer).String()) // a member that never started has no name
-		if add(p) && !(own && p.Host == r.state.Host) {     // this host may have had another address
+		p.Host = cmp.Or(p.Host, addressOfURL(p.Peer).String())     // a member that never started has no name
+		if addIfElsewhere(p) && !(own && p.Host == r.state.Host) { // this host may have had another address
 			r.state.Members = append(r.state.Members, p.Host)
 		}
 	}
 	r.state.Gone = slices.Clone(r.state.Members)
 	for _, h := range hosts {
 		at := func(port uint16) string { return "https://" + netip.AddrPortFrom(h.Address, port).String() }
-		if add(founding.Place{Host: h.Name, Peer: at(2380), Client: at(2379)}) && !own {
+		if addIfElsewhere(founding.Place{Host: h.Name, Peer: at(2380), Client: at(2379)}) && !own {
 			r.state.Gone = append(r.state.Gone, h.Name)
 		}
 	}
@@ -236,15 +237,17 @@ func (r *restorer) findOldHosts(origin snapshots.Origin) error {
 	return nil
 }
 
-func addressOf(rawURL string) (a netip.Addr) {
+// addressOfURL returns the IP address in a URL, or the zero address if it has none.
+func addressOfURL(rawURL string) (a netip.Addr) {
 	if u, err := url.Parse(rawURL); err == nil {
 		a, _ = netip.ParseAddr(u.Hostname())
 	}
 	return a
 }
 
-// look connects to the etcd ports of the old hosts. It has no certificate, so any listener counts as etcd.
-func (r *restorer) look() founding.Look {
+// oldHostProbe returns the probe for the etcd ports of the old hosts. It has no certificate, so any listener counts
+// as etcd.
+func (r *restorer) oldHostProbe() founding.Look {
 	cfg := etcd.DefaultConfig()
 	cfg.Timeout = r.s.Etcd.Timeout
 	return founding.Look{Etcd: cfg, Standing: func(context.Context, string) (host.Standing, error) {
@@ -256,7 +259,7 @@ func (r *restorer) look() founding.Look {
 func (r *restorer) checkOldClusterGone(ctx context.Context) error {
 	defer r.Progress.IfSlow("Waiting for the old hosts")()
 	var alive []string
-	for _, seen := range r.look().Ask(ctx, r.state.Places) {
+	for _, seen := range r.oldHostProbe().Ask(ctx, r.state.Places) {
 		if seen.Etcd != "" {
 			alive = append(alive, seen.Host)
 		}
@@ -271,6 +274,7 @@ func (r *restorer) checkOldClusterGone(ctx context.Context) error {
 	return r.checkNoQuorum(ctx)
 }
 
+// describePlan returns the preview that the operator reads before the confirmation.
 func (r *restorer) describePlan(facts snapshots.Facts) string {
 	source, lost := text.Line(r.From), "Everything written after that is lost."
 	if facts.Entry != "" {

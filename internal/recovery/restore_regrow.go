@@ -12,7 +12,8 @@ import (
 	"suffrage/membership/host"
 )
 
-// RegrowTo is the permission that a restore gives the controller: to grow to so many voters.
+// RegrowTo returns the permission that a restore gives the controller to grow to this number of voters. restored is
+// the host of the restore.
 func RegrowTo(voters int, restored string, at time.Time) etcd.Said[int] {
 	return etcd.Said[int]{Value: voters, By: "the restore on " + restored, At: at}
 }

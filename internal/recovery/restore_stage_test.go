@@ -54,7 +54,7 @@ func TestRestoreStagesAnyBackup(t *testing.T) {
 		must(t, os.MkdirAll(unfinished.RestoreDir(r.s), 0o700))
 		return r
 	}
-	if _, err := restorerOf(withLog).plan(t.Context()); err == nil || !strings.Contains(err.Error(), "etcd answers on h2") {
+	if _, err := restorerOf(withLog).planRestore(t.Context()); err == nil || !strings.Contains(err.Error(), "etcd answers on h2") {
 		t.Errorf("while an old member runs: %v", err)
 	}
 	f.h2.Close()
@@ -63,12 +63,12 @@ func TestRestoreStagesAnyBackup(t *testing.T) {
 		says string
 	}{file: {0, "CORRUPT"}, out.Name(): {0, "authentication is turned off"}, withLog: {1, "no checksum"}} {
 		r := restorerOf(from)
-		preview, err := r.plan(t.Context())
+		preview, err := r.planRestore(t.Context())
 		must(t, err)
-		if phrase := r.phrase(); phrase != "restore on h1; etcd is dead on h2,h3; no checksum" || !strings.Contains(preview, want.says) {
+		if phrase := r.confirmationPhrase(); phrase != "restore on h1; etcd is dead on h2,h3; no checksum" || !strings.Contains(preview, want.says) {
 			t.Errorf("%s: confirm %q after\n%s", from, phrase, preview)
 		}
-		if got, err := snapshots.Verify(t.Context(), r.snapshot()); err != nil || got.NoChecksum || got.Auth || got.Alarm != pb.AlarmType_NONE || got.Keys != want.keys {
+		if got, err := snapshots.Verify(t.Context(), r.snapshotFile()); err != nil || got.NoChecksum || got.Auth || got.Alarm != pb.AlarmType_NONE || got.Keys != want.keys {
 			t.Errorf("%s is staged as %+v, %v", from, got, err)
 		}
 	}

@@ -29,31 +29,38 @@ import (
 	"suffrage/membership/etcd"
 )
 
-// steps are those of a restore. All units are disabled first, so a reboot in between starts nothing.
+// steps lists the steps of this restore. The first disables all units, so a reboot in between starts nothing. The
+// names are stored, and must not change.
 func (r *restorer) steps() []restoreStep {
-	steps := []restoreStep{{"stop", "Stopping the services", r.stopOld}}
+	steps := []restoreStep{{"stop", "Stopping the services", r.stopOldServices}}
 	if r.From == founding.Own {
-		steps = append(steps, restoreStep{"copy", "Copying the stopped datastore", r.rescueOwn})
+		steps = append(steps, restoreStep{"copy", "Copying the stopped datastore", r.stageStoppedDatastore})
 	}
 	steps = append(steps,
 		restoreStep{"aside", "Moving the files of the old fleet aside", func(context.Context) error { return r.moveFleetAside(false) }},
 		restoreStep{"settings", "Writing the settings", r.restoreSettings})
 	identity := restoreStep{"identity", "Making the new CA and this host's key", r.makeIdentity}
 	if r.state.K3sUnit != "" {
-		steps = append(steps, restoreStep{"datastore", "K3s restores the datastore", r.restoreK3s}, restoreStep{"start", "Starting K3s", r.startK3s}, identity)
+		steps = append(steps,
+			restoreStep{"datastore", "K3s restores the datastore", r.restoreK3s},
+			restoreStep{"start", "Starting K3s", r.startK3s},
+			identity)
 	} else {
-		steps = append(steps, identity, restoreStep{"datastore", "Restoring the datastore", r.restoreDatastore}, restoreStep{"start", "Starting etcd", r.startMember})
+		steps = append(steps,
+			identity,
+			restoreStep{"datastore", "Restoring the datastore", r.restoreDatastore},
+			restoreStep{"start", "Starting etcd", r.startMember})
 	}
 	return append(steps, restoreStep{"accept", "Cancelling the work of the old fleet", r.acceptCluster})
 }
 
-func (r *restorer) stopOld(ctx context.Context) error {
+func (r *restorer) stopOldServices(ctx context.Context) error {
 	return r.stopServices(ctx, r.serverUnit(), r.k3sAgentUnit())
 }
 
-// portable are the settings that a restore takes from a bundle. The others describe the old machine, or
+// portableKeys are the settings that a restore takes from a bundle. The others describe the old machine, or
 // give power over it. Only this host's root decides those.
-var portable = map[string][]string{
+var portableKeys = map[string][]string{
 	"agent":      {"period", "ping_timeout"},
 	"member":     {"heartbeat", "election_timeout", "quota"},
 	"etcd":       {"timeout"},
@@ -117,7 +124,7 @@ func mergeSettings(fresh string, old []byte) ([]byte, error) {
 		return nil, err
 	}
 	changed := false
-	for name, keys := range portable {
+	for name, keys := range portableKeys {
 		section, _ := from[name].(map[string]any)
 		for _, key := range keys {
 			if section[key] == nil {
@@ -137,11 +144,12 @@ func mergeSettings(fresh string, old []byte) ([]byte, error) {
 	return append([]byte(comment+"\n"), body...), err
 }
 
-// quietInstaller is for single steps of init, which would repeat its remarks.
+// quietInstaller returns an installer that reports no progress. Several steps need one, and each would repeat the
+// same notes.
 func (r *restorer) quietInstaller(ctx context.Context) (*install.Installer, error) {
 	o := r.Options
 	o.Progress = nil
-	return r.installer(ctx, o)
+	return r.newInstaller(ctx, o)
 }
 
 // makeIdentity makes the files of a new fleet, as init does.
@@ -180,9 +188,9 @@ func (r *restorer) restoreDatastore(ctx context.Context) error {
 		if err := r.checkOldClusterGone(ctx); err != nil {
 			return err
 		}
-		f := founding.Founder{Host: e.Settings.Host, Data: e.Settings.Data, Datastore: m.DataDir, Places: r.state.Places, Look: r.look()}
+		f := founding.Founder{Host: e.Settings.Host, Data: e.Settings.Data, Datastore: m.DataDir, Places: r.state.Places, Look: r.oldHostProbe()}
 		f.Look.Self = m.AdvertisePeer
-		o := founding.ResetOptions{From: r.snapshot(), Bump: r.state.Bump}
+		o := founding.ResetOptions{From: r.snapshotFile(), Bump: r.state.Bump}
 		p, err := f.PlanReset(ctx, o)
 		if err == nil && len(p.Refusals) > 0 {
 			err = fmt.Errorf("%s; %s", p.Refusals[0], p.Refusals[0].Next)
@@ -202,6 +210,7 @@ func (r *restorer) restoreDatastore(ctx context.Context) error {
 	return nil
 }
 
+// startMember installs the units, and starts Suffrage's etcd on the restored datastore.
 func (r *restorer) startMember(ctx context.Context) error {
 	h, err := hostcheck.LoadStandby(r.Config)
 	if err != nil {
@@ -215,7 +224,7 @@ func (r *restorer) startMember(ctx context.Context) error {
 
 // acceptCluster removes what the snapshot says about the old hosts, and accepts the new cluster.
 func (r *restorer) acceptCluster(ctx context.Context) error {
-	if err := machine.ControlUnits(ctx, r.finder.Systemd, []string{"stop"}, "suffrage-controller.service"); err != nil { // a reboot may have started it
+	if err := machine.ControlUnits(ctx, r.finder.Systemd, []string{"stop"}, machine.ControllerUnit); err != nil { // a reboot may have started it
 		return err
 	}
 	if r.state.K3sUnit != "" {
@@ -247,8 +256,10 @@ func (r *restorer) acceptCluster(ctx context.Context) error {
 	})
 }
 
+// forgetOldFleet cancels the work that was open in the snapshot: cordons, locks and announced removals. It also
+// stores the old hosts' addresses, and that the bundle could be decrypted.
 func (r *restorer) forgetOldFleet(ctx context.Context, f *fleet.Client) error {
-	if err := r.undoCordons(ctx, f); err != nil {
+	if err := r.uncordonNodes(ctx, f); err != nil {
 		return err
 	}
 	if err := etcd.ForgetOldFleet(ctx, f.KV, f.Lease); err != nil {
@@ -277,9 +288,9 @@ func (r *restorer) forgetOldFleet(ctx context.Context, f *fleet.Client) error {
 	return err
 }
 
-// undoCordons uncordons the Nodes that the old fleet had cordoned. Without an API server it notes the hosts in
+// uncordonNodes uncordons the Nodes that the old fleet had cordoned. Without an API server it notes the hosts in
 // maintenance for the owner, before etcd forgets them.
-func (r *restorer) undoCordons(ctx context.Context, f *fleet.Client) error {
+func (r *restorer) uncordonNodes(ctx context.Context, f *fleet.Client) error {
 	if f.Nodes != nil {
 		hosts, err := f.Nodes.UncordonRestored(ctx, r.state.Host)
 		for _, host := range hosts {
@@ -296,5 +307,5 @@ func (r *restorer) undoCordons(ctx context.Context, f *fleet.Client) error {
 			r.state.Maintained = append(r.state.Maintained, d.Host)
 		}
 	}
-	return r.save()
+	return r.saveState()
 }

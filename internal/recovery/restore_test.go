@@ -100,7 +100,7 @@ func (f *lostFleet) newHost(more string) string {
 func (f *lostFleet) newSurvivor() string {
 	path := f.newHost("")
 	r := f.restorer(path, founding.Own)
-	e, _ := r.installer(f.t.Context(), r.Options)
+	e, _ := r.newInstaller(f.t.Context(), r.Options)
 	_, err := e.CreateFleet(f.t.Context(), 3)
 	must(f.t, err, member.Create(e.Settings.Member.DataDir, "h1", f.members, "old"))
 	return path
@@ -117,7 +117,7 @@ func (f *lostFleet) restorer(path, from string) *restorer {
 	r := &restorer{localHost: localHost{s: load(), hasConfig: true, finder: finder, hasAddress: func(a netip.Addr) bool { return a.String() == "127.0.0.1" }}}
 	r.Config, r.From, r.Address = path, from, "127.0.0.1"
 	r.Key, r.Confirm = func() (bundle.Key, error) { return f.key, nil }, func(string) error { return nil }
-	r.installer = func(_ context.Context, o install.Options) (*install.Installer, error) {
+	r.newInstaller = func(_ context.Context, o install.Options) (*install.Installer, error) {
 		return &install.Installer{Options: o, Settings: load(), HasConfig: true, Finder: finder, UID: os.Getuid(), GID: os.Getgid()}, nil
 	}
 	return r
@@ -126,12 +126,12 @@ func (f *lostFleet) restorer(path, from string) *restorer {
 // restore runs all steps but those that need systemd. It dies after the step killAfter, before that is
 // recorded.
 func (r *restorer) restore(ctx context.Context, killAfter string, ran *[]string) error {
-	unlock, err := r.lock()
+	unlock, err := r.lockWorkDir()
 	if err != nil {
 		return err
 	}
 	defer unlock()
-	if err := r.begin(ctx); err != nil {
+	if err := r.resumeOrConfirm(ctx); err != nil {
 		return err
 	}
 	steps := r.steps()
@@ -146,7 +146,7 @@ func (r *restorer) restore(ctx context.Context, killAfter string, ran *[]string)
 			return err
 		}
 	}
-	return r.run(ctx, steps)
+	return r.runSteps(ctx, steps)
 }
 
 func TestRestoreContinuesAfterEachStep(t *testing.T) {
@@ -264,14 +264,14 @@ func TestEveryOldHostIsNamed(t *testing.T) {
 	f := newLostFleet(t, "etcd")
 	r := f.restorer(f.newHost(""), f.bundle)
 	h4 := f.restorer(f.newHost(""), "")
-	e, _ := h4.installer(t.Context(), install.Options{Config: h4.Config, Address: "127.0.0.4"})
+	e, _ := h4.newInstaller(t.Context(), install.Options{Config: h4.Config, Address: "127.0.0.4"})
 	e.Settings.Host = "h4"
 	list, err1 := e.CreateFleet(t.Context(), 1)
 	ca, err2 := os.ReadFile(e.Settings.HostList().Authority)
 	must(t, err1, err2)
 	r.state = unfinished.Restore{Host: "h1", Bundle: &bundle.Content{Files: map[string][]byte{bundle.HostList: list.Text(), bundle.CACert: ca}}}
 	must(t, r.findOldHosts(snapshots.Origin{Members: []snapshots.Member{{Name: "h2", PeerURLs: []string{f.members["h2"]}}}}))
-	if got := r.phrase(); got != "restore on h1; etcd is dead on h2,h4" {
+	if got := r.confirmationPhrase(); got != "restore on h1; etcd is dead on h2,h4" {
 		t.Error(got)
 	}
 }
@@ -310,9 +310,9 @@ func TestK3sTokenOfARestore(t *testing.T) {
 	}
 }
 
-func TestOddVoters(t *testing.T) {
+func TestIntendedVoters(t *testing.T) {
 	for had, want := range []int{1, 1, 3, 3, 3, 5, 5, 7, 7, 7} {
-		if got := oddVoters(snapshots.Origin{Members: append(make([]snapshots.Member, had), snapshots.Member{Learner: true})}); got != want {
+		if got := intendedVoters(snapshots.Origin{Members: append(make([]snapshots.Member, had), snapshots.Member{Learner: true})}); got != want {
 			t.Errorf("%d voters and a learner give %d, want %d", had, got, want)
 		}
 	}
