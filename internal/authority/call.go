@@ -44,7 +44,7 @@ func Call(ctx context.Context, path string, progress fleet.Progress, name string
 	return err
 }
 
-// ParseAddress reads ADDRESS, which may have a port.
+// ParseAddress reads the CA's address as the operator types it. The port is optional.
 func ParseAddress(s string) (netip.AddrPort, error) {
 	if a, err := netip.ParseAddrPort(s); err == nil {
 		return a, nil

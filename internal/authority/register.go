@@ -61,7 +61,8 @@ type etcdRegister struct {
 	at     map[netip.Addr]netip.AddrPort
 }
 
-func (r etcdRegister) use(call func(*clientv3.Client) error) error {
+// withClient connects to the etcd of all listed hosts for one call.
+func (r etcdRegister) withClient(call func(*clientv3.Client) error) error {
 	cert, err := r.own.Client()
 	if err != nil {
 		return err
@@ -95,7 +96,7 @@ func (r etcdRegister) use(call func(*clientv3.Client) error) error {
 
 func (r etcdRegister) Load(ctx context.Context) (text []byte, version string, err error) {
 	var revision int64
-	err = r.use(func(c *clientv3.Client) error {
+	err = r.withClient(func(c *clientv3.Client) error {
 		got, err := c.Get(ctx, RegisterKey)
 		if err == nil && len(got.Kvs) > 0 {
 			text, revision = got.Kvs[0].Value, got.Kvs[0].ModRevision
@@ -110,7 +111,7 @@ func (r etcdRegister) Swap(ctx context.Context, version string, text []byte) (sw
 	if err != nil {
 		return false, err
 	}
-	err = r.use(func(c *clientv3.Client) error {
+	err = r.withClient(func(c *clientv3.Client) error {
 		done, err := c.Txn(ctx).If(clientv3.Compare(clientv3.ModRevision(RegisterKey), "=", revision)).Then(clientv3.OpPut(RegisterKey, string(text))).Commit()
 		swapped = err == nil && done.Succeeded
 		return err
@@ -119,16 +120,16 @@ func (r etcdRegister) Swap(ctx context.Context, version string, text []byte) (sw
 }
 
 func (r etcdRegister) Voters(ctx context.Context) (names []string, err error) {
-	err = r.use(func(c *clientv3.Client) error {
+	err = r.withClient(func(c *clientv3.Client) error {
 		names, err = fleet.VoterHosts(ctx, c, r.list.Roster())
 		return err
 	})
 	return names, err
 }
 
-// HasRegrow is admission.RegrowRegister's.
+// HasRegrow reports whether a restored fleet still grows to its former size. It implements admission.RegrowRegister.
 func (r etcdRegister) HasRegrow(ctx context.Context) (has bool, err error) {
-	err = r.use(func(c *clientv3.Client) error {
+	err = r.withClient(func(c *clientv3.Client) error {
 		p, err := etcd.LoadPolicy(ctx, c)
 		has = p.Regrow != nil
 		return err

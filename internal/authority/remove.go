@@ -43,8 +43,8 @@ func RemoveHost(ctx context.Context, path string, progress fleet.Progress, name 
 	return r, nil
 }
 
-// ShutOutRemoved sees to it that nothing works that a removed host got from Suffrage, and notes the result in r. It
-// replaces the CA only if a revocation is not enough, and only if that needs nobody's help.
+// ShutOutRemoved ends all credentials that a removed host got from Suffrage, and notes the result in r. It replaces
+// the CA only if a revocation is not enough, and only if that needs nobody's help.
 func ShutOutRemoved(ctx context.Context, f *fleet.Client, r *view.HostRemoved, rotate bool) {
 	l, err := f.Settings.HostList().LoadList()
 	if err != nil {
@@ -87,7 +87,7 @@ func waitForRevocations(ctx context.Context, f *fleet.Client) (admission.Revocat
 		if err != nil || state.Enforced() || time.Now().After(end) {
 			return state, err
 		}
-		if !poll.Sleep(ctx, replaceEvery) {
+		if !poll.Sleep(ctx, pollInterval) {
 			return state, ctx.Err()
 		}
 	}
@@ -119,7 +119,8 @@ func EndMaintenanceOfRemoved(ctx context.Context, f *fleet.Client, host string) 
 	}
 }
 
-// TakeOffList returns whether the fleet's first cluster was made.
+// TakeOffList has the CA remove a host from the signed list. It refuses a host that has a vote, or may get one.
+// founded is true if the fleet's first cluster was made.
 func TakeOffList(ctx context.Context, path string, progress fleet.Progress, name string) (founded bool, err error) {
 	s, _, roster, err := settings.LoadHost(path)
 	if err != nil {
@@ -134,7 +135,8 @@ func TakeOffList(ctx context.Context, path string, progress fleet.Progress, name
 	return founded, Call(ctx, path, progress, "remove", admission.OwnerRequest{Host: name, Founded: founded}, &admission.OwnerRequest{})
 }
 
-// checkRemovable refuses a host with a vote, or that may get one. founded: the fleet's first cluster was made.
+// checkRemovable refuses a host that has a vote, or may get one. founded is true if the fleet's first cluster was
+// made.
 func checkRemovable(ctx context.Context, progress fleet.Progress, s settings.Settings, name string) (founded bool, err error) {
 	defer progress.IfSlow("Waiting for etcd, to see whether " + name + " has a vote")()
 	if l, err := s.HostList().LoadList(); err == nil && l.Voters > 0 {
@@ -154,7 +156,7 @@ func checkRemovable(ctx context.Context, progress fleet.Progress, s settings.Set
 	switch role, err := fleet.MemberRole(ctx, other); {
 	case err != nil:
 		return false, fmt.Errorf("whether %s has a vote is not known: %w", name, err)
-	case role == "voter" && isSilent(ctx, s, name):
+	case role == "voter" && hasSilentMember(ctx, s, name):
 		return false, fmt.Errorf("%s is a voter, and its etcd does not answer\n  → If it is gone for good: sudo suffrage host replace %[1]s", name)
 	case role != "":
 		return false, fmt.Errorf("%s is a %s: move its vote away first: suffrage swap %s OTHER", name, role, name)
@@ -162,8 +164,8 @@ func checkRemovable(ctx context.Context, progress fleet.Progress, s settings.Set
 	return true, nil
 }
 
-// isSilent reports whether the host has a member that does not answer. A swap cannot move its vote.
-func isSilent(ctx context.Context, s settings.Settings, name string) bool {
+// hasSilentMember reports whether the host has a member that does not answer. A swap cannot move its vote.
+func hasSilentMember(ctx context.Context, s settings.Settings, name string) bool {
 	roster, err := s.HostList().Load()
 	return err == nil && slices.ContainsFunc(fleet.Observe(ctx, s.Etcd, roster).Members, func(m membership.Member) bool {
 		return m.Host == name && !m.Responding

@@ -30,9 +30,9 @@ type Reset struct {
 	// At and Key name the new CA. They are empty on the host that makes it.
 	At, Key string
 
-	caFile string
-	list   *identity.List
-	fresh  *identity.List // signed by the new CA, if that exists already
+	caFile  string
+	oldList *identity.List
+	newList *identity.List // signed by the new CA, if that exists already
 	// othersOff: the operator has confirmed that the other voters are off.
 	othersOff bool
 }
@@ -47,7 +47,7 @@ func (a *Reset) Plan(ctx context.Context, f *fleet.Client, _ action.StateFunc) (
 
 // planRestart adds a confirmation to the preview if this host has to restart an etcd whose quorum it cannot see.
 func (a *Reset) planRestart(ctx context.Context, f *fleet.Client, p action.Preview) action.Preview {
-	if !runsOwnEtcd(ctx, f.Settings, a.list) {
+	if !runsOwnEtcd(ctx, f.Settings, a.oldList) {
 		return p
 	}
 	if a.othersOff = isQuorumUnknown(awaitQuorum(ctx, f)); a.othersOff {
@@ -74,10 +74,13 @@ func isQuorumUnknown(v membership.View) bool {
 	return v.QuorumState() == membership.QuorumUnknown && len(v.Voters()) != 1
 }
 
+// runsOwnEtcd reports whether Suffrage's etcd runs on this host.
 func runsOwnEtcd(ctx context.Context, s settings.Settings, l *identity.List) bool {
 	return s.Distro().OwnMember && !l.Founding() && machine.Systemctl(ctx, "is-active", "--quiet", s.Distro().ServerUnit) == nil
 }
 
+// planCA fetches the list of the new CA if the operator has named one. Otherwise it checks that the old CA is lost,
+// and asks to confirm that.
 func (a *Reset) planCA(ctx context.Context, f *fleet.Client) (p action.Preview, err error) {
 	s, l, err := machine.LoadListAsRoot(f.Settings.Path, "authority reset")
 	if err != nil {
@@ -86,8 +89,8 @@ func (a *Reset) planCA(ctx context.Context, f *fleet.Client) (p action.Preview, 
 	if a.caFile, err = ownCAFile(s); err != nil {
 		return p, err
 	}
-	if a.list = l; a.At != "" {
-		return p, a.fetch(ctx, f)
+	if a.oldList = l; a.At != "" {
+		return p, a.fetchNewList(ctx, f)
 	}
 	if _, _, begun := admission.Resetting(s.AuthorityDir()); begun {
 		return p, nil
@@ -111,8 +114,8 @@ func (a *Reset) planCA(ctx context.Context, f *fleet.Client) (p action.Preview, 
 	return p, nil
 }
 
-// fetch gets the new CA's list. The key that root typed is the only reason to trust it.
-func (a *Reset) fetch(ctx context.Context, f *fleet.Client) error {
+// fetchNewList gets the new CA's list. The key that root typed is the only reason to trust it.
+func (a *Reset) fetchNewList(ctx context.Context, f *fleet.Client) error {
 	at, err := ParseAddress(a.At)
 	if err != nil {
 		return config.Invalid(err)
@@ -121,14 +124,14 @@ func (a *Reset) fetch(ctx context.Context, f *fleet.Client) error {
 	if err != nil {
 		return config.Invalid(err)
 	}
-	self, _ := a.list.Roster().ByName(f.Settings.Host)
+	self, _ := a.oldList.Roster().ByName(f.Settings.Host)
 	defer f.Progress.IfSlow("Waiting for the new CA at " + at.String())()
 	answer, err := admission.Newcomer{Key: f.Key, Host: self, Authority: at}.Fetch(ctx, key)
 	if err != nil {
 		return fmt.Errorf("nothing was changed: %s: %w: compare the line with what 'sudo suffrage authority reset' printed", at, err)
 	}
-	a.fresh, err = identity.ParseListBy([]byte(answer.List), []byte(answer.Authority))
-	if err == nil && a.fresh.CA == "" {
+	a.newList, err = identity.ParseListBy([]byte(answer.List), []byte(answer.Authority))
+	if err == nil && a.newList.CA == "" {
 		err = fmt.Errorf("nothing was changed: the CA at %s is not from 'sudo suffrage authority reset'", at)
 	}
 	return err
@@ -141,21 +144,21 @@ func (a *Reset) Apply(ctx context.Context, f *fleet.Client) (r view.AuthorityRes
 		return r, err
 	}
 	if a.At == "" {
-		if r.Line, err = a.create(ctx, f); err != nil {
+		if r.Line, err = a.createCA(ctx, f); err != nil {
 			return r, err
 		}
 	}
-	if err := durable.WriteFile(a.caFile, []byte(a.fresh.CA), 0o644); err != nil { // the old list stays valid
+	if err := durable.WriteFile(a.caFile, []byte(a.newList.CA), 0o644); err != nil { // the old list stays valid
 		return r, err
 	}
-	if err := s.HostList().Write(a.fresh); err != nil {
+	if err := s.HostList().Write(a.newList); err != nil {
 		return r, err
 	}
 	if err := a.restartOwnEtcd(ctx, f); err != nil {
 		return r, fmt.Errorf("%w; to continue, run the same command again", err)
 	}
-	r.Host, r.Authority = s.Host, a.fresh.Signer().Name
-	for _, h := range a.fresh.Hosts {
+	r.Host, r.Authority = s.Host, a.newList.Signer().Name
+	for _, h := range a.newList.Hosts {
 		if h.Name != s.Host && a.At == "" {
 			r.Others = append(r.Others, h.Name)
 		}
@@ -163,8 +166,8 @@ func (a *Reset) Apply(ctx context.Context, f *fleet.Client) (r view.AuthorityRes
 	return r, nil
 }
 
-// create makes the CA and starts it. It returns the line for the other hosts.
-func (a *Reset) create(ctx context.Context, f *fleet.Client) (line string, err error) {
+// createCA makes the CA and starts it. It returns the line for the other hosts.
+func (a *Reset) createCA(ctx context.Context, f *fleet.Client) (line string, err error) {
 	s := f.Settings
 	trusted, err := identity.LoadAuthorities(s.HostList().Authority)
 	if err != nil {
@@ -173,7 +176,7 @@ func (a *Reset) create(ctx context.Context, f *fleet.Client) (line string, err e
 	if err := Stop(ctx); err != nil {
 		return "", err
 	}
-	list, own, err := admission.Reset(s.AuthorityDir(), s.Host, a.list, trusted)
+	list, own, err := admission.Reset(s.AuthorityDir(), s.Host, a.oldList, trusted)
 	if err != nil {
 		return "", err
 	}
@@ -183,7 +186,7 @@ func (a *Reset) create(ctx context.Context, f *fleet.Client) (line string, err e
 	if err := Start(ctx); err != nil {
 		return "", err
 	}
-	a.fresh = list
+	a.newList = list
 	return fmt.Sprintf("sudo suffrage authority reset %s %s", view.AuthorityAddress(list.Authority), own.Key().Fingerprint()), WaitReady(ctx, s, f.Progress)
 }
 
@@ -204,7 +207,7 @@ func ownCAFile(s settings.Settings) (string, error) {
 // a voter. Otherwise there is no way without a pause, because no new voter could connect.
 func (a *Reset) restartOwnEtcd(ctx context.Context, f *fleet.Client) error {
 	s := f.Settings
-	if !runsOwnEtcd(ctx, s, a.fresh) {
+	if !runsOwnEtcd(ctx, s, a.newList) {
 		return nil
 	}
 	actor := action.Actor{By: "authority reset", Reason: "requested by " + action.CurrentUser()}

@@ -16,6 +16,7 @@ import (
 // RootDir has the host's root key. Unlike the host's other folders, it never belongs to the services' user.
 func RootDir(s settings.Settings) string { return s.Data + "-root" }
 
+// RootKeyFile returns the path of the root key's private half.
 func RootKeyFile(s settings.Settings) string { return filepath.Join(RootDir(s), "root.key") }
 
 // PublicRootKey is the path of the root key's public half.
@@ -61,6 +62,7 @@ func PrepareRootKey(path string, dry bool) (did []string, err error) {
 	return []string{"make this host's root key, " + RootKeyFile(s)}, err
 }
 
+// LoadRootKey reads this host's root key. Its errors say what the operator has to do.
 func LoadRootKey(s settings.Settings) (*identity.Key, error) {
 	key, err := identity.LoadKey(RootKeyFile(s))
 	switch {

@@ -18,8 +18,8 @@ import (
 )
 
 const (
-	// replaceEvery is how often a rotation looks whether the next step is possible.
-	replaceEvery = time.Second
+	// pollInterval is how often a rotation looks whether the next step is possible.
+	pollInterval = time.Second
 	// unattendedWait is how long a rotation that nobody asked for waits for one host.
 	unattendedWait = 2 * time.Minute
 )
@@ -32,7 +32,7 @@ func Rotate(ctx context.Context, f *fleet.Client) (r admission.Replacement, next
 	if clients != "" {
 		f.Progress.Printf("warning: these clients cannot connect again until they get the new ca.crt: %s\n  → as soon as %s has it, for each: suffrage client add", clients, f.Settings.Etcd.CA)
 	}
-	if r, next, err = rotate(ctx, f, false); err == nil && clients != "" {
+	if r, next, err = runRotation(ctx, f, false); err == nil && clients != "" {
 		next += "\nThese clients need the new ca.crt before they can connect again: " + clients +
 			"\n  → now, for each: suffrage client add NAME --prefix PREFIX --dir DIR"
 	}
@@ -78,11 +78,13 @@ func rotateUnattended(ctx context.Context, f *fleet.Client, reason string) error
 		return fmt.Errorf("these clients would need a new ca.crt at once: %s", clients)
 	}
 	f.Progress.Printf("Replacing the CA, because %s.", reason)
-	_, _, err = rotate(ctx, f, true)
+	_, _, err = runRotation(ctx, f, true)
 	return err
 }
 
-func rotate(ctx context.Context, f *fleet.Client, unattended bool) (r admission.Replacement, next string, err error) {
+// runRotation asks the CA for the next step until the replacement is complete, and restarts the voters that the CA
+// names. With unattended it fails where it would need the operator.
+func runRotation(ctx context.Context, f *fleet.Client, unattended bool) (r admission.Replacement, next string, err error) {
 	f.CheckSplit(ctx)
 	if err := prepareRotation(ctx, f); err != nil {
 		return r, "", err
@@ -143,14 +145,15 @@ func rotate(ctx context.Context, f *fleet.Client, unattended bool) (r admission.
 			}
 			last = now
 		}
-		if !poll.Sleep(ctx, replaceEvery) {
+		if !poll.Sleep(ctx, pollInterval) {
 			return r, "", errRotationStopped
 		}
 	}
 }
 
-// prepareRotation refuses during an operation, and ends what an interrupted run left. Suffrage's etcd could not restart
-// its voters then. With K3s the operation's controller would lose its token for some seconds.
+// prepareRotation refuses during an operation, because Suffrage's etcd could not restart its voters then. With K3s
+// the operation's controller would lose its token for some seconds. It also ends the maintenance that an interrupted
+// run has left.
 func prepareRotation(ctx context.Context, f *fleet.Client) error {
 	own := f.Settings.Distro().OwnMember
 	if own && f.ViewEtcd(ctx).Error != "" {
@@ -184,7 +187,7 @@ func waitForOperation(ctx context.Context, f *fleet.Client, unattended bool) err
 		case !said:
 			f.Progress.Printf("Waiting until operation %s has ended", open.ID)
 		}
-		if !poll.Sleep(ctx, replaceEvery) {
+		if !poll.Sleep(ctx, pollInterval) {
 			return errRotationStopped
 		}
 	}

@@ -24,9 +24,10 @@ func RunsHere(s settings.Settings, l *identity.List) bool {
 	return l.Signer().Name == s.Host && admission.Active(s.AuthorityDir())
 }
 
+// Start starts the CA's service on this host, now and at every boot.
 func Start(ctx context.Context) error { return machine.EnableUnit(ctx, machine.AuthorityUnit) }
 
-// Stop stops the authority, if its unit exists.
+// Stop stops the CA's service on this host, if its unit exists.
 func Stop(ctx context.Context) error {
 	if !HasUnit(ctx) {
 		return nil
@@ -34,10 +35,12 @@ func Stop(ctx context.Context) error {
 	return machine.Systemctl(ctx, "stop", machine.AuthorityUnit)
 }
 
+// HasUnit reports whether the CA's unit is installed on this host.
 func HasUnit(ctx context.Context) bool {
 	return machine.Systemctl(ctx, "cat", machine.AuthorityUnit) == nil
 }
 
+// WaitReady waits until the CA on this host answers.
 func WaitReady(ctx context.Context, s settings.Settings, progress fleet.Progress) error {
 	return machine.WaitReady(ctx, progress, 30*time.Second, func(ctx context.Context) string {
 		if err := admission.Command(ctx, s.AuthorityDir(), "pending", admission.OwnerRequest{}, &admission.Open{}); err != nil {

@@ -89,6 +89,8 @@ func refreshList(ctx context.Context, s settings.Settings, l *identity.List, pro
 	return l, err
 }
 
+// takeOver makes this host the CA, from its sealed copy. It returns the new host list, and does not start the
+// service.
 func takeOver(ctx context.Context, s settings.Settings, l *identity.List, progress fleet.Progress, ifSuccessor bool) (*identity.List, error) {
 	if l.Copies == nil || l.Copies.Sealed[s.Host] == nil {
 		return nil, fmt.Errorf("nothing was changed: %w", ExplainNoCopy(s.Host, l))

@@ -48,7 +48,7 @@ func (k *TokenKeeper) NeedsCA(ctx context.Context, now time.Time) bool {
 		k.checked = now
 		due = !server && claims.Account == apiserver.ServerAccount && claims.Bound && hasListedRoot(s) || hasOtherCA(s, cfg) || apiserver.Rejected(ctx, cfg)
 	}
-	return due && (!server || k.issueOwn(ctx) != nil)
+	return due && (!server || k.issueOwnToken(ctx) != nil)
 }
 
 // hasListedRoot reports whether the CA knows this host's root key. Only then it gives a standby's token.
@@ -63,7 +63,7 @@ func hasOtherCA(s settings.Settings, cfg *rest.Config) bool {
 	return err == nil && !bytes.Equal(ca, cfg.CAData)
 }
 
-func (k *TokenKeeper) issueOwn(ctx context.Context) error {
+func (k *TokenKeeper) issueOwnToken(ctx context.Context) error {
 	admin, err := anyServerAsAdmin(k.Settings)
 	if err != nil {
 		return err
@@ -75,11 +75,13 @@ func (k *TokenKeeper) issueOwn(ctx context.Context) error {
 	return durable.WriteFile(HostKubeconfig(k.Settings), text, 0o600)
 }
 
+// HostKubeconfig returns the path of the kubeconfig with this host's own token.
 func HostKubeconfig(s settings.Settings) string {
 	return filepath.Join(standby.Kept(s.Data), admission.KubeconfigFile)
 }
 
-// anyServerAsAdmin also works on a server without an API server of its own.
+// anyServerAsAdmin returns the credentials of K3s's administrator for any API server of the fleet, because this
+// server may run none.
 func anyServerAsAdmin(s settings.Settings) (*rest.Config, error) {
 	return s.Kubernetes.AsAdmin(localk3s.AdminKubeconfig(s))
 }
@@ -103,11 +105,11 @@ func RenewPermissions(ctx context.Context, s settings.Settings, dir string) erro
 	if dir == "" {
 		return nil
 	}
-	return grantAuthority(ctx, admin, dir, admin.Host)
+	return issueCAToken(ctx, admin, dir, admin.Host)
 }
 
-// grantAuthority gives the CA in dir a token, and waits until the API server knows its permissions.
-func grantAuthority(ctx context.Context, admin *rest.Config, dir, server string) error {
+// issueCAToken gives the CA in dir a token, and waits until the API server knows its permissions.
+func issueCAToken(ctx context.Context, admin *rest.Config, dir, server string) error {
 	ctx, cancel := rtt.WithTimeout(ctx, localk3s.AccessTimeout, 8*rtt.Quorum)
 	defer cancel()
 	issuer := KubeconfigIssuer(dir)
@@ -124,8 +126,8 @@ func grantAuthority(ctx context.Context, admin *rest.Config, dir, server string)
 	})
 }
 
-// GrantKubernetesAccess gives Suffrage its permissions in Kubernetes, by K3s's own administrator, and makes the tokens of the
-// authority and of this host. From then on the authority renews them.
+// GrantKubernetesAccess uses K3s's administrator to give Suffrage its permissions in Kubernetes. It makes the tokens
+// of the CA and of this host. From then on the CA renews them.
 func GrantKubernetesAccess(ctx context.Context, s settings.Settings, k3s *localk3s.Installation) error {
 	admin, err := localk3s.AdminConfig(s.K3s)
 	if err != nil {
@@ -138,7 +140,7 @@ func GrantKubernetesAccess(ctx context.Context, s settings.Settings, k3s *localk
 	if err := apiserver.Apply(ctx, admin, rules); err != nil {
 		return fmt.Errorf("give Suffrage its permissions in Kubernetes: %w; then run the same command again", err)
 	}
-	if err := grantAuthority(ctx, admin, s.AuthorityDir(), k3s.URL()); err != nil {
+	if err := issueCAToken(ctx, admin, s.AuthorityDir(), k3s.URL()); err != nil {
 		return err
 	}
 	key, err := identity.LoadKey(s.KeyFile())
@@ -152,7 +154,7 @@ func GrantKubernetesAccess(ctx context.Context, s settings.Settings, k3s *localk
 	return SaveKubeconfig(s, own)
 }
 
-// SaveKubeconfig keeps this host's kubeconfig. The agent renews it.
+// SaveKubeconfig writes this host's kubeconfig. The agent renews it.
 func SaveKubeconfig(s settings.Settings, kubeconfig []byte) error {
 	dir := standby.Kept(s.Data)
 	if err := os.MkdirAll(dir, 0o755); err != nil {

@@ -161,7 +161,7 @@ func authorityKey(s settings.Settings) ([]byte, error) {
 func (b *BundleWriter) Save(ctx context.Context, saved snapshots.Saved) error {
 	defer b.f.Progress.IfSlow("Encrypting the bundle")()
 	s := b.f.Settings
-	if err := writeWhole(b.path, func(w io.Writer) error { return writeBundle(ctx, w, s, b.to, b.files, saved) }); err != nil {
+	if err := writeAtomically(b.path, func(w io.Writer) error { return writeBundle(ctx, w, s, b.to, b.files, saved) }); err != nil {
 		return fmt.Errorf("write the bundle %s: %w", b.path, err)
 	}
 	if saved.NoQuorum { // status must not count it as a current backup
@@ -200,8 +200,8 @@ func writeBundle(ctx context.Context, w io.Writer, s settings.Settings, to bundl
 	return bundle.Write(w, to, c, contextReader{ctx, snapshot}, saved.Size)
 }
 
-// writeWhole fills PATH.partial and renames it. It reuses what a killed run left.
-func writeWhole(path string, fill func(io.Writer) error) error {
+// writeAtomically fills PATH.partial and renames it. It reuses what a killed run left.
+func writeAtomically(path string, fill func(io.Writer) error) error {
 	partial := path + ".partial"
 	f, err := os.OpenFile(partial, os.O_WRONLY|os.O_CREATE|syscall.O_NOFOLLOW, 0o600)
 	if err != nil {
@@ -224,7 +224,8 @@ func writeWhole(path string, fill func(io.Writer) error) error {
 	return durable.Sync(filepath.Dir(path))
 }
 
-// NoteDecrypted ends the reminder in status. It does nothing on a machine that is in no fleet.
+// NoteDecrypted records in etcd that the owner could decrypt a bundle, which ends the reminder in status. It does
+// nothing on a machine that is in no fleet.
 func NoteDecrypted(ctx context.Context, path string, m bundle.Manifest) error {
 	if !machine.Exists(path) {
 		return nil

@@ -24,7 +24,7 @@ func must(t *testing.T, errs ...error) {
 func TestBundleAppearsWholeOrNotAtAll(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "fleet.age")
 	write := func(text string, err error) error {
-		return writeWhole(path, func(w io.Writer) error {
+		return writeAtomically(path, func(w io.Writer) error {
 			if _, failed := io.WriteString(w, text); failed != nil || machine.Exists(path) && text != "second" {
 				t.Errorf("it has its name before it is complete: %v", failed)
 			}

@@ -75,7 +75,7 @@ func (o Opener) download(ctx context.Context, b *Backup) error {
 	if err := o.nextFile(b, "download"); err != nil {
 		return err
 	}
-	return fetch(ctx, o.Config, b.from, b.file)
+	return fetchRemote(ctx, o.Config, b.from, b.file)
 }
 
 func (o Opener) decrypt(ctx context.Context, b *Backup) error {
@@ -102,7 +102,7 @@ func (o Opener) decrypt(ctx context.Context, b *Backup) error {
 		return err
 	}
 	defer o.Progress.IfSlow("Decrypting the bundle")()
-	err = writeWhole(b.file, func(w io.Writer) error {
+	err = writeAtomically(b.file, func(w io.Writer) error {
 		content, err := bundle.Read(contextReader{ctx, f}, key, w)
 		if content.IsBundle() {
 			b.Bundle = &content
@@ -150,7 +150,7 @@ func (b *Backup) SaveSnapshot(ctx context.Context, to string) (facts snapshots.F
 			return facts, os.Rename(b.file, to) // a second copy may not fit
 		}
 	}
-	err = writeWhole(to, func(w io.Writer) (err error) {
+	err = writeAtomically(to, func(w io.Writer) (err error) {
 		facts, err = snapshots.Unpack(ctx, b.Path, w, filepath.Dir(to))
 		return err
 	})

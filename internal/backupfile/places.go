@@ -40,8 +40,8 @@ func IsRemote(from string) bool {
 	return backup.IsURL(from) || ok && text.IsHostName(host) && !strings.Contains(name, "/") && !machine.Exists(from)
 }
 
-// localPlaces are the directories of this host that have snapshots: its own first.
-func localPlaces(ctx context.Context, s settings.Settings) []string {
+// localSnapshotDirs are the directories of this host that have snapshots: its own first.
+func localSnapshotDirs(ctx context.Context, s settings.Settings) []string {
 	dirs := []string{s.Snapshots.Dir, backup.CopiesDir(s.Snapshots.Dir)}
 	if s.Distro().Embedded {
 		dirs = append(dirs, k3sSnapshotDir(ctx, s))
@@ -67,7 +67,7 @@ func k3sSnapshotDir(ctx context.Context, s settings.Settings) string {
 
 // ListElsewhere lists all places but this host's own snapshots. It returns an error for each that it cannot read.
 func ListElsewhere(ctx context.Context, s settings.Settings) (files []snapshots.File, unread []error) {
-	for _, dir := range localPlaces(ctx, s)[1:] {
+	for _, dir := range localSnapshotDirs(ctx, s)[1:] {
 		found, err := snapshots.List(dir)
 		if err != nil {
 			unread = append(unread, err)
@@ -108,7 +108,7 @@ func ListElsewhere(ctx context.Context, s settings.Settings) (files []snapshots.
 	return append(files, slices.Concat(found...)...), append(unread, slices.DeleteFunc(errs, func(err error) bool { return err == nil })...)
 }
 
-// ListBucket needs no settings file, only the secrets.
+// ListBucket lists the backups in a bucket. It needs no settings file, only the secrets.
 func ListBucket(ctx context.Context, config, url string) ([]snapshots.File, error) {
 	bucket, err := openBucket(config, url)
 	if err != nil {
@@ -155,15 +155,15 @@ func openBucket(config, url string) (backup.Place, error) {
 	return backup.OpenS3(s.Snapshots, s.Dir)
 }
 
-// fetch writes a copy from another host or from a bucket to a new file.
-func fetch(ctx context.Context, config, from, to string) error {
+// fetchRemote writes a copy from another host or from a bucket to a new file.
+func fetchRemote(ctx context.Context, config, from, to string) error {
 	if backup.IsURL(from) {
 		i := strings.LastIndexByte(from, '/')
 		bucket, err := openBucket(config, from[:i])
 		if err != nil {
 			return err
 		}
-		return download(ctx, bucket, from[i+1:], to)
+		return downloadFrom(ctx, bucket, from[i+1:], to)
 	}
 	host, name, _ := strings.Cut(from, ":")
 	agents, _, err := openAgents(config)
@@ -172,10 +172,11 @@ func fetch(ctx context.Context, config, from, to string) error {
 			filepath.Join(backup.CopiesDir(filepath.Join(settings.Default().Data, "snapshots")), text.Line(name)))
 	}
 	defer agents.Close()
-	return download(ctx, backup.Place{Name: host, Destination: backup.Peer{Agents: agents, Host: host}}, name, to)
+	return downloadFrom(ctx, backup.Place{Name: host, Destination: backup.Peer{Agents: agents, Host: host}}, name, to)
 }
 
-func download(ctx context.Context, p backup.Place, name, to string) error {
+// downloadFrom writes a backup to a new file. It fails if the disk has no room, or if the download stalls.
+func downloadFrom(ctx context.Context, p backup.Place, name, to string) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	timeout := p.Timeout(downloadStall)
@@ -187,7 +188,7 @@ func download(ctx context.Context, p backup.Place, name, to string) error {
 		err = snapshots.Room(filepath.Dir(to), size)
 	}
 	if err == nil {
-		err = writeWhole(to, func(w io.Writer) error {
+		err = writeAtomically(to, func(w io.Writer) error {
 			_, err := io.CopyN(w, io.TeeReader(body, timerResetter{stall, timeout}), size)
 			return err
 		})
@@ -211,7 +212,7 @@ func (t timerResetter) Write(b []byte) (int, error) {
 
 // FindSnapshot returns the path of a name that `snapshot list` shows for this host, or "".
 func FindSnapshot(ctx context.Context, s settings.Settings, name string) string {
-	for _, dir := range localPlaces(ctx, s) {
+	for _, dir := range localSnapshotDirs(ctx, s) {
 		if _, err := os.Stat(filepath.Join(dir, name)); err == nil {
 			return filepath.Join(dir, name)
 		}

@@ -53,7 +53,7 @@ func Config(ctx context.Context, path string) (settings.Settings, view.ConfigChe
 		}
 		_, roster, problems := Identity(s)
 		if len(problems) == 0 {
-			check.Warnings = append(check.Warnings, createWarnings(s, roster)...)
+			check.Warnings = append(check.Warnings, clusterCreateWarnings(s, roster)...)
 		}
 		if s.Agentless() {
 			check.NotChecked = append(check.NotChecked, "a key and a roster, because a host without an agent needs none")
@@ -123,8 +123,8 @@ func checkOwnSecrets(s settings.Settings, check *view.ConfigCheck) bool {
 	return true
 }
 
-// Identity reads the key and the roster that the settings in path name, and gives all that
-// is wrong with these and the member. What cannot be read is nil.
+// Identity reads this host's key and roster. It returns all problems with them and with the member's settings. A key
+// or roster that cannot be read is nil.
 func Identity(s settings.Settings) (key *identity.Key, roster *identity.Roster, problems []error) {
 	if s.Agentless() {
 		return nil, nil, nil
@@ -141,7 +141,7 @@ func Identity(s settings.Settings) (key *identity.Key, roster *identity.Roster, 
 	return key, roster, problems
 }
 
-// Member looks at the section as `suffrage member` does.
+// Member validates the member's settings as `suffrage member` does.
 func Member(s settings.Settings) error {
 	if !s.Distro().OwnMember {
 		return nil
@@ -153,9 +153,9 @@ func Member(s settings.Settings) error {
 	return config.Under("member", m.Validate())
 }
 
-// createWarnings says why `suffrage cluster create` refuses the settings of a first member. Once there
+// clusterCreateWarnings says why `suffrage cluster create` refuses the settings of a first member. Once there
 // is a cluster, it does not matter.
-func createWarnings(s settings.Settings, roster *identity.Roster) (why []string) {
+func clusterCreateWarnings(s settings.Settings, roster *identity.Roster) (why []string) {
 	m, err := s.MemberConfig()
 	if here, wrong := s.Standing(); err != nil || wrong != nil || here.Datastore || m.InitialCluster[s.Host] == "" {
 		return nil
@@ -230,7 +230,8 @@ func VirtualIP(ctx context.Context, s settings.Settings, roster *identity.Roster
 	}
 }
 
-// certificateAt is what a server shows, nil if it does not answer. It is only read here.
+// certificateAt returns a server's certificate, or nil if it does not answer. It does not verify it, because the
+// caller only reads its names.
 func certificateAt(ctx context.Context, at string) *x509.Certificate {
 	d := tls.Dialer{Config: &tls.Config{InsecureSkipVerify: true}}
 	conn, err := d.DialContext(ctx, "tcp", at)
@@ -241,8 +242,8 @@ func certificateAt(ctx context.Context, at string) *x509.Certificate {
 	return conn.(*tls.Conn).ConnectionState().PeerCertificates[0]
 }
 
-// serversLackingSAN are the K3s servers whose certificate does not name an address. Those of others are left out.
-// It also returns the hosts that do not answer.
+// serversLackingSAN returns the hosts whose K3s certificate does not name an address, and the hosts that do not
+// answer. It ignores certificates that K3s has not issued.
 func serversLackingSAN(ctx context.Context, servers map[string]string, a netip.Addr) (lack, silent []string) {
 	ctx, cancel := rtt.WithTimeout(ctx, 2*time.Second, rtt.Connect)
 	defer cancel()
@@ -266,7 +267,7 @@ func serversLackingSAN(ctx context.Context, servers map[string]string, a netip.A
 	return lack, silent
 }
 
-// MemberNames says which names no member of a new cluster can have.
+// MemberNames refuses settings in which a member of a new cluster is not named after a host.
 func MemberNames(s settings.Settings, m member.Config, roster *identity.Roster) error {
 	if m.Name != s.Host {
 		return fmt.Errorf("member.name is %q, but it must be the host's name, %q", m.Name, s.Host)

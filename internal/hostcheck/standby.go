@@ -62,7 +62,7 @@ func serverFacts(ctx context.Context, s settings.Settings, key *identity.Key, ro
 	return servers
 }
 
-// cacheReport asks one time.
+// cacheReport returns a function that calls ask once, and then repeats its answer.
 func cacheReport(ask func(context.Context) (fitness.Report, error)) func(context.Context) (fitness.Report, error) {
 	var first sync.Once
 	var r fitness.Report
@@ -75,11 +75,11 @@ func cacheReport(ask func(context.Context) (fitness.Report, error)) func(context
 
 // WaitForAgent waits until the agent of the host with this settings file answers.
 func WaitForAgent(ctx context.Context, progress fleet.Progress, path string) error {
-	return machine.WaitReady(ctx, progress, time.Minute, func(ctx context.Context) string { return probeAgent(ctx, path) })
+	return machine.WaitReady(ctx, progress, time.Minute, func(ctx context.Context) string { return whyAgentIsNotReady(ctx, path) })
 }
 
-// probeAgent returns "" once this host's agent answers.
-func probeAgent(ctx context.Context, path string) string {
+// whyAgentIsNotReady returns "" once this host's agent answers.
+func whyAgentIsNotReady(ctx context.Context, path string) string {
 	h, err := LoadStandby(path)
 	if err == nil && h.Report != nil {
 		ctx, cancel := context.WithTimeout(ctx, 3*time.Second)

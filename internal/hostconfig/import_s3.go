@@ -43,7 +43,7 @@ type S3Import struct {
 	ca                []byte
 }
 
-// PlanS3Import changes nothing.
+// PlanS3Import reads K3s's options for S3, and checks that Suffrage can use them. It changes nothing.
 func PlanS3Import(ctx context.Context, path string) (S3Import, error) {
 	if os.Geteuid() != 0 {
 		return S3Import{}, config.Invalid(errors.New("only root can read K3s's keys: " + importS3Command))

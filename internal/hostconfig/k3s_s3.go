@@ -36,7 +36,7 @@ const k3sS3Prefix = "etcd-s3-"
 
 var k3sS3Defaults = k3sS3{"endpoint": "s3.amazonaws.com", "region": "us-east-1"}
 
-// k3sS3Of returns nil if K3s does not use S3.
+// k3sS3Of returns the options for S3 in K3s's settings, or nil if K3s does not use S3.
 func k3sS3Of(given host.Settings) (k3sS3, error) {
 	if on, err := given.On("etcd-s3"); !on {
 		return nil, err
@@ -74,7 +74,7 @@ func findK3sS3(ctx context.Context, s settings.Settings) (k3sS3, error) {
 
 func (o k3sS3) value(name string) string { return cmp.Or(o[name], k3sS3Defaults[name]) }
 
-func (o k3sS3) on(name string) bool {
+func (o k3sS3) isOn(name string) bool {
 	on, _ := strconv.ParseBool(o[name]) // K3s ignores another word in its Secret
 	return on
 }
@@ -84,7 +84,7 @@ func (o k3sS3) secretName() string {
 	texts := []string{"access-key", "bucket", "bucket-lookup-type", "endpoint", "endpoint-ca", "folder", "proxy", "region", "secret-key", "session-token"}
 	timeout, _ := time.ParseDuration(cmp.Or(o["timeout"], "5m"))
 	if slices.ContainsFunc(texts, func(name string) bool { return o.value(name) != k3sS3Defaults[name] }) ||
-		o.on("insecure") || o.on("skip-ssl-verify") || timeout != 5*time.Minute {
+		o.isOn("insecure") || o.isOn("skip-ssl-verify") || timeout != 5*time.Minute {
 		return ""
 	}
 	return o["config-secret"]
@@ -123,7 +123,7 @@ func readK3sSecret(ctx context.Context, server apiserver.Config, name string) (k
 
 // certificates returns the CAs as PEM. The option has paths, or files in base64. It leaves out keys in these files.
 func (o k3sS3) certificates(k3sDataDir string) (all []byte, err error) {
-	if o.on("skip-ssl-verify") {
+	if o.isOn("skip-ssl-verify") {
 		return nil, nil
 	}
 	sources := strings.Fields(o["endpoint-ca"])
@@ -154,7 +154,7 @@ func (o k3sS3) settings() map[string]string {
 	server := o.value("endpoint")
 	switch {
 	case strings.Contains(server, "://"):
-	case o.on("insecure"):
+	case o.isOn("insecure"):
 		server = "http://" + server
 	default:
 		server = "https://" + server
@@ -168,7 +168,7 @@ func (o k3sS3) settings() map[string]string {
 	} else if strings.Contains(server, "aliyun") {
 		values["snapshots.s3_lookup"] = snapshots.LookupDNS
 	}
-	if o.on("skip-ssl-verify") {
+	if o.isOn("skip-ssl-verify") {
 		values["snapshots.s3_skip_verify"] = "true"
 	}
 	if timeout, _ := time.ParseDuration(o["timeout"]); timeout > 0 {

@@ -62,21 +62,21 @@ func (l *localChange) run(ctx context.Context) (settings.Settings, error) {
 		return settings.Settings{}, err
 	}
 	defer unlock()
-	s, err := l.edit(ctx)
+	s, err := l.editFile(ctx)
 	if err != nil {
 		return s, err
 	}
-	if err := l.permit(ctx, s); err != nil {
+	if err := l.updatePermissions(ctx, s); err != nil {
 		return s, err
 	}
 	if l.Touches("member") && s.Distro().OwnMember {
 		l.result.Warnings = append(l.result.Warnings, "a running etcd keeps its old settings\n  → suffrage rollout restart "+s.Host+"\n  → with a full database: sudo systemctl restart "+s.Distro().ServerUnit)
 	}
-	return s, l.restart(ctx, s)
+	return s, l.restartServices(ctx, s)
 }
 
-// edit writes the file, unless the services could not start with it.
-func (l *localChange) edit(ctx context.Context) (settings.Settings, error) {
+// editFile writes the file, unless the services could not start with it.
+func (l *localChange) editFile(ctx context.Context) (settings.Settings, error) {
 	old, info, err := machine.ReadNoFollow(l.path)
 	if err != nil {
 		return settings.Settings{}, config.Invalid(fmt.Errorf("nothing was changed: %w", err))
@@ -84,7 +84,7 @@ func (l *localChange) edit(ctx context.Context) (settings.Settings, error) {
 	data, s, err := l.ApplyLocal(l.path, old)
 	if err == nil {
 		s.Complete()
-		err = l.check(ctx, old, s)
+		err = l.checkSettings(ctx, old, s)
 	}
 	if err != nil {
 		return s, config.Invalid(fmt.Errorf("nothing was changed: %w", err))
@@ -110,8 +110,8 @@ func (l *localChange) edit(ctx context.Context) (settings.Settings, error) {
 	return s, nil
 }
 
-// check finds what Validate leaves to each service.
-func (l *localChange) check(ctx context.Context, old []byte, s settings.Settings) error {
+// checkSettings finds the problems that would stop a service, and that Validate does not look for.
+func (l *localChange) checkSettings(ctx context.Context, old []byte, s settings.Settings) error {
 	if container.Inside() && (l.Touches("agent.reboot") && s.Agent.Reboot || l.Touches("address") && len(s.Address.IP) > 0) {
 		return errContainerGrant
 	}
@@ -143,8 +143,8 @@ func (l *localChange) check(ctx context.Context, old []byte, s settings.Settings
 	return errors.Join(errs...)
 }
 
-// permit installs the rules, units and drop-ins that the settings need, and removes the rules that they do not.
-func (l *localChange) permit(ctx context.Context, s settings.Settings) error {
+// updatePermissions installs the rules, units and drop-ins that the settings need, and removes the rules that they do not.
+func (l *localChange) updatePermissions(ctx context.Context, s settings.Settings) error {
 	if !l.Touches("agent.reboot", "agent.unit", "address") {
 		return nil
 	}
@@ -153,7 +153,7 @@ func (l *localChange) permit(ctx context.Context, s settings.Settings) error {
 		return err
 	}
 	if l.Touches("address") && len(s.Address.IP) == 0 && l.systemctl(ctx, "cat", machine.AddressUnit) == nil {
-		if err := l.command(ctx, "disable", "--now", machine.AddressUnit); err != nil { // first, while it may still stop its target
+		if err := l.runSystemctl(ctx, "disable", "--now", machine.AddressUnit); err != nil { // first, while it may still stop its target
 			return err
 		}
 	}
@@ -167,7 +167,7 @@ func (l *localChange) permit(ctx context.Context, s settings.Settings) error {
 	return err
 }
 
-func (l *localChange) restart(ctx context.Context, s settings.Settings) error {
+func (l *localChange) restartServices(ctx context.Context, s settings.Settings) error {
 	units := []string{machine.AgentUnit, machine.ControllerUnit}
 	if l.Touches("authority") {
 		units = append(units, machine.AuthorityUnit)
@@ -176,21 +176,21 @@ func (l *localChange) restart(ctx context.Context, s settings.Settings) error {
 		if l.systemctl(ctx, "cat", unit) != nil {
 			continue // this host does not have it
 		}
-		if err := l.command(ctx, "try-restart", unit); err != nil {
+		if err := l.runSystemctl(ctx, "try-restart", unit); err != nil {
 			return err
 		}
 	}
 	if !l.Touches("address") || len(s.Address.IP) == 0 {
 		return nil
 	}
-	if err := l.command(ctx, "enable", machine.AddressUnit); err != nil {
+	if err := l.runSystemctl(ctx, "enable", machine.AddressUnit); err != nil {
 		return err
 	}
-	return l.command(ctx, "restart", machine.AddressUnit)
+	return l.runSystemctl(ctx, "restart", machine.AddressUnit)
 }
 
-// command runs systemctl and notes it.
-func (l *localChange) command(ctx context.Context, args ...string) error {
+// runSystemctl runs systemctl and notes it.
+func (l *localChange) runSystemctl(ctx context.Context, args ...string) error {
 	err := l.systemctl(ctx, args...)
 	if err == nil {
 		l.result.Did = append(l.result.Did, "systemctl "+strings.Join(args, " "))

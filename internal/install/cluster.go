@@ -82,8 +82,8 @@ func CheckUser(s settings.Settings, command string) error {
 	return fmt.Errorf("nothing was changed: on %s %s belongs to the user %s, and this command runs as root. That user could not read the new files. Run %ssudo -u %s %s …", s.Host, path, name, first, name, command)
 }
 
-// memberLocations are where the etcd of every other host would be: where the settings say
-// so, else at its mesh address and the usual ports.
+// memberLocations returns where the etcd of each other host would listen. That is the URL in the settings, or else
+// the host's address with the usual ports.
 func memberLocations(s settings.Settings, m member.Config, roster *identity.Roster) []founding.Place {
 	scheme, _, _ := strings.Cut(m.ListenPeer, ":")
 	var out []founding.Place

@@ -185,7 +185,7 @@ func (e *Installer) CreateFleet(ctx context.Context, voters int) (*identity.List
 	if !e.Settings.Distro().Embedded { // whose cluster is there
 		first.Voters, first.First = voters, []string{self.Name}
 	}
-	if first, err = firstList(e.Settings, first); err != nil {
+	if first, err = addRootKeyAndCopies(e.Settings, first); err != nil {
 		return nil, err
 	}
 	list, err := signer.SignList(first)
@@ -207,7 +207,7 @@ func (e *Installer) CreateFleet(ctx context.Context, voters int) (*identity.List
 	return list, e.saveIdentity(list, ca, certificate)
 }
 
-// chooseAddress is this host's address. A host that has something of another cluster is refused.
+// chooseAddress returns this host's address. It refuses a host that has files of another cluster.
 func (e *Installer) chooseAddress() (machine.AddressChoice, error) {
 	given := e.Address
 	if e.Settings.Distro().Embedded {
@@ -371,8 +371,9 @@ func (e *Installer) inviteHosts(ctx context.Context, list *identity.List) (*view
 	return &b, nil
 }
 
-// firstList completes the first list of a fleet: its first host's root key, and the wish for copies of the CA.
-func firstList(s settings.Settings, l identity.List) (identity.List, error) {
+// addRootKeyAndCopies completes a fleet's first list with this host's root key, and the wanted number of copies of
+// the CA.
+func addRootKeyAndCopies(s settings.Settings, l identity.List) (identity.List, error) {
 	root, err := authority.EnsureRootKey(s)
 	l.Roots, l.Copies = map[string]identity.Root{s.Host: root}, &identity.Copies{Want: admission.DefaultCopies}
 	return l, err

@@ -51,18 +51,19 @@ type Options struct {
 	Restoring bool
 }
 
-// Installer sets up this host for Init or Join. Each step keeps what is already there, so a second run
+// Installer sets up this host for Init, Join or a restore. Each step keeps what is already there, so a second run
 // continues an interrupted one.
 type Installer struct {
 	Options
 	summary   strings.Builder // the text for stdout
-	HasConfig bool            // it exists
+	HasConfig bool            // the settings file exists
 	Settings  settings.Settings
 	UID, GID  int // of the user that the services run as
 	Finder    localk3s.Finder
 	K3s       *localk3s.Installation // nil: K3s runs no etcd here, and no agent
 }
 
+// New reads this host's settings and finds its K3s. It refuses a host that cannot be set up, and changes nothing.
 func New(ctx context.Context, o Options) (*Installer, error) {
 	e := &Installer{Options: o, Finder: localk3s.NewFinder()}
 	if os.Geteuid() != 0 && !e.DryRun {
@@ -252,7 +253,7 @@ func FirstSettings(command string, s settings.Settings, progress fleet.Progress)
 	return renderSettings(command, e.Settings)
 }
 
-// renderSettings are the settings that a command writes where there are none.
+// renderSettings returns the text of a new settings file.
 func renderSettings(command string, s settings.Settings) string {
 	if strings.HasPrefix(command, "suffrage join ") {
 		command = "suffrage join" // its code stays out of the file

@@ -38,7 +38,8 @@ func (e *Installer) findK3s(ctx context.Context) (*localk3s.Installation, error)
 	return k, nil
 }
 
-// CheckK3sServer makes suffrage init begin a fleet whose etcd K3s runs.
+// CheckK3sServer refuses a host on which init cannot start a fleet for K3s's etcd. Otherwise it switches the settings
+// to that K3s.
 func (e *Installer) CheckK3sServer() error {
 	switch {
 	case e.K3s == nil:
@@ -117,7 +118,7 @@ func moreServers(n int) string {
 	return fmt.Sprintf("%d more servers", n)
 }
 
-// renderK3sSettings are what Suffrage's file has to say where K3s runs.
+// renderK3sSettings returns the lines of a new settings file that describe K3s. It leaves out the usual paths.
 func renderK3sSettings(serverUnit string, dirs distro.Paths) string {
 	text := "flavour: " + distro.K3s.Name + "\nagent:\n  unit: " + serverUnit + "\n"
 	usual, changed := distro.K3s.Paths, ""

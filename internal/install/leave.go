@@ -117,7 +117,8 @@ type uninstaller struct {
 	progress fleet.Progress
 }
 
-// wasRemoved asks the other hosts. If it is true, this host has no vote, because a voter cannot be taken out.
+// wasRemoved asks the other hosts whether they have taken this one out. Then it has no vote, because a voter cannot
+// be taken out.
 func (l *uninstaller) wasRemoved(ctx context.Context) bool {
 	key, err := identity.LoadKey(l.s.KeyFile())
 	if err != nil || l.list == nil {
@@ -144,7 +145,8 @@ func (l *uninstaller) isLastMember(ctx context.Context) bool {
 	return isOnlyMember(fleet.Observe(ctx, l.s.Etcd, list.Roster()).Members, l.s.Member.DataDir)
 }
 
-// isOnlyMember reads the datastore if etcd listed no member, because silence does not show that there are no others.
+// isOnlyMember reports whether the cluster has no other member. If etcd listed none it reads the datastore, because
+// silence does not show that there are no others.
 func isOnlyMember(listed []membership.Member, dataDir string) bool {
 	if len(listed) > 0 {
 		return len(listed) == 1
@@ -199,7 +201,7 @@ func (l *uninstaller) leaveList(ctx context.Context) ([]string, error) {
 	return []string{"take " + l.s.Host + " off the fleet's list"}, nil
 }
 
-// endMaintenance runs while the fleet still accepts this host.
+// endMaintenance ends this host's maintenance. It has to run while the fleet still accepts this host.
 func (l *uninstaller) endMaintenance(ctx context.Context) {
 	if l.list.Founding() {
 		return

@@ -30,7 +30,7 @@ func BootstrapKey(token string) string {
 	return fmt.Sprintf("/bootstrap/%x", sum[:6])
 }
 
-// ReadToken returns "" for a file that cannot be read.
+// ReadToken returns the token in a file, or "" if the file cannot be read.
 func ReadToken(path string) string {
 	data, _ := os.ReadFile(path)
 	return string(bytes.TrimSpace(data))

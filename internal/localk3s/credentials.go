@@ -21,10 +21,12 @@ func AdminConfig(k distro.Paths) (*rest.Config, error) {
 	return apiserver.Config{Kubeconfig: filepath.Join(k.DataDir, "server", "cred", "admin.kubeconfig")}.Server()
 }
 
+// AdminKubeconfig returns the path of the kubeconfig of K3s's administrator. Only servers have it.
 func AdminKubeconfig(s settings.Settings) string {
 	return filepath.Join(s.K3s.DataDir, "server", "cred", "admin.kubeconfig")
 }
 
+// TokenFile returns the path at which a K3s server keeps the cluster's token.
 func TokenFile(s settings.Settings) string { return filepath.Join(s.K3s.DataDir, "server", "token") }
 
 // IsServer reports whether K3s runs here as a server, or is about to.

@@ -22,6 +22,7 @@ const (
 	DatastoreDropIn = "90-suffrage-datastore.yaml"
 )
 
+// DatastoreDropInFile returns the path of the drop-in that points K3s at the datastore endpoint.
 func DatastoreDropInFile(s settings.Settings) string {
 	return filepath.Join(s.K3s.ConfigDir, DatastoreDropIn)
 }

@@ -99,8 +99,10 @@ func PrepareEndpointTrust(path string, dry bool) (did []string, err error) {
 	return append(did, "let K3s trust that certificate from its next start, in "+DatastoreDropInFile(s)), nil
 }
 
-// IssueDatastoreCert writes the two files, each at once: a client may read them at any
-// moment. Between a new key and its certificate nothing fits, for a moment.
+// IssueDatastoreCert writes the certificate with which K3s uses the datastore endpoint. It makes a key if there is
+// none, or with anew. The certificate goes into kept if that is set, where the agent can renew it. Each file is
+// replaced atomically, because a client may read it at any time. A new key does not match the certificate for a
+// moment.
 func IssueDatastoreCert(dir, kept, host string, validity time.Duration, anew bool) (until time.Time, err error) {
 	keyPath := filepath.Join(dir, settings.DatastoreKey)
 	key, err := identity.LoadKey(keyPath)

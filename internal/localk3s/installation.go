@@ -26,7 +26,7 @@ import (
 	"suffrage/membership/host"
 )
 
-// Read reads the settings that K3s has from its owner.
+// Read describes the K3s that a unit runs in this role, from its command line and its files.
 func Read(u host.K3sUnit, role string) (*Installation, error) {
 	dirs := distro.K3s.Paths
 	s, err := u.Settings(dirs.ConfigDir)
@@ -50,7 +50,7 @@ func Read(u host.K3sUnit, role string) (*Installation, error) {
 	if role != host.K3sServer {
 		return k, nil
 	}
-	_, err = os.Stat(filepath.Join(u.Root, k.nameFile()))
+	_, err = os.Stat(filepath.Join(u.Root, k.memberNameFile()))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("look at K3s's etcd: %w: run this with sudo", err)
 	}
@@ -87,7 +87,7 @@ type Installation struct {
 	Node         string     // its Node's name
 	Address      netip.Addr // of a server's etcd
 	OtherServers []string   // addresses of the other servers' etcd
-	Port         string     // where servers take others in
+	Port         string     // of the API servers, at which other hosts join
 	alone        bool       // its settings name no other server
 	ClusterInit  bool
 	tokenFile    string // has the token, if its settings have none
@@ -95,17 +95,17 @@ type Installation struct {
 	Fault error
 }
 
-// nameFile has the name of this server's member of etcd.
-func (k *Installation) nameFile() string {
+// memberNameFile has the name of this server's member of etcd.
+func (k *Installation) memberNameFile() string {
 	return filepath.Join(k.Dirs.Datastore(), "name")
 }
 
-// URL is where this server takes others in, and its API server answers.
+// URL returns the address of this server's API, at which other hosts also join.
 func (k *Installation) URL() string { return "https://" + net.JoinHostPort(k.Address.String(), k.Port) }
 
 // ReadMembers finds out at which address this server's etcd is, and where the other ones are.
 func (k *Installation) ReadMembers(ctx context.Context) error {
-	name, err := os.ReadFile(k.nameFile())
+	name, err := os.ReadFile(k.memberNameFile())
 	if err != nil {
 		return err
 	}
@@ -155,7 +155,8 @@ func (k *Installation) ApplyJoin(to *standby.K3s) {
 	}
 }
 
-// ServerAddress is the address of a server, which nobody can choose here.
+// ServerAddress returns the address of this server's etcd. It refuses another given address, because K3s has chosen
+// it.
 func (k *Installation) ServerAddress(given string) (machine.AddressChoice, error) {
 	if given != "" && given != k.Address.String() {
 		return machine.AddressChoice{}, config.Invalid(fmt.Errorf("K3s's etcd on this host is at %s, and --address says %s: leave --address out", k.Address, given))
@@ -163,7 +164,7 @@ func (k *Installation) ServerAddress(given string) (machine.AddressChoice, error
 	return machine.AddressChoice{k.Address, "that of K3s's etcd"}, nil
 }
 
-// ApplyTo gives the settings of a host with this K3s.
+// ApplyTo returns the default settings for a host with this K3s. The host's name and Suffrage's paths stay.
 func (k *Installation) ApplyTo(was settings.Settings) settings.Settings {
 	s := settings.DefaultFor(distro.K3s)
 	s.Path, s.Host, s.Dir, s.Data = was.Path, was.Host, was.Dir, was.Data

@@ -53,9 +53,9 @@ func DetectAddress(s settings.Settings, given string) (AddressChoice, error) {
 	return pickAddress(found, defaultInterface(string(routes)))
 }
 
-// fixedAddresses leaves out the addresses of an interface that may move to another host: the fleet's, and those that programs
-// like kube-vip and keepalived add. Theirs have no network (/32), beside one that has. IPv6 hosts may get their own
-// address like that from DHCP.
+// fixedAddresses leaves out the addresses of an interface that may move to another host: the virtual IP, and those of
+// programs like kube-vip and keepalived. These programs add a /32 beside an address with a network. The rule is only
+// for IPv4, because DHCP may give an IPv6 host its own address as a /128.
 func fixedAddresses(s settings.Settings, all []netip.Prefix) (out []netip.Addr) {
 	inNetwork := slices.ContainsFunc(all, func(p netip.Prefix) bool { return p.Addr().Is4() && !p.IsSingleIP() && isRoutable(p.Addr()) })
 	for _, p := range all {
@@ -66,7 +66,7 @@ func fixedAddresses(s settings.Settings, all []netip.Prefix) (out []netip.Addr) 
 	return out
 }
 
-// RejectVirtualIP refuses the virtual IP as that of one host.
+// RejectVirtualIP returns an error if the address is the virtual IP, which cannot be one host's own.
 func RejectVirtualIP(s settings.Settings, a netip.Addr) error {
 	if slices.ContainsFunc(s.Address.Addresses(), func(p netip.Prefix) bool { return p.Addr() == a }) {
 		return config.Invalid(fmt.Errorf("%s is the virtual IP (address.ip in the settings), which moves between hosts: choose this host's own with --address", a))
@@ -90,7 +90,7 @@ func defaultInterface(routes string) (name string) {
 	return name
 }
 
-// AddressChoice is an address of this host, and why it is the one.
+// AddressChoice is an address of this host, and the reason why it was chosen.
 type AddressChoice struct {
 	Address netip.Addr
 	Why     string

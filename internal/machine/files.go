@@ -18,12 +18,14 @@ import (
 	"suffrage/internal/standby"
 )
 
+// Exists reports whether the joined path exists. A broken link counts, and a path that this user cannot reach does
+// not.
 func Exists(elem ...string) bool {
 	_, err := os.Lstat(filepath.Join(elem...))
 	return err == nil
 }
 
-// ReadNoFollow follows no link, because the services' user may own the directory.
+// ReadNoFollow reads a small file. It refuses a link, because the services' user may own the directory.
 func ReadNoFollow(path string) ([]byte, fs.FileInfo, error) {
 	f, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NOFOLLOW|syscall.O_NONBLOCK, 0)
 	if errors.Is(err, syscall.ELOOP) {
@@ -41,7 +43,7 @@ func ReadNoFollow(path string) ([]byte, fs.FileInfo, error) {
 	return data, info, err
 }
 
-// LockDirectory keeps two edits apart. The kernel ends the lock with the process.
+// LockDirectory keeps a second command from changing a directory. The kernel ends the lock with the process.
 func LockDirectory(dir string) (unlock func(), err error) {
 	f, err := os.Open(dir)
 	if err != nil {
@@ -54,7 +56,7 @@ func LockDirectory(dir string) (unlock func(), err error) {
 	return func() { f.Close() }, nil
 }
 
-// ReadJSON leaves the value as it is if the file does not exist.
+// ReadJSON decodes a file. It leaves the value as it is if the file does not exist.
 func ReadJSON(path string, into any) error {
 	data, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -69,6 +71,7 @@ func ReadJSON(path string, into any) error {
 	return nil
 }
 
+// WriteJSON replaces a file atomically. Only its owner can read it.
 func WriteJSON(path string, v any) error {
 	data, err := json.Marshal(v)
 	if err != nil {
@@ -82,6 +85,7 @@ func ownerOf(info os.FileInfo) (uid, gid int) {
 	return int(st.Uid), int(st.Gid)
 }
 
+// CopyOwner gives a file the user and the group of another one.
 func CopyOwner(file, as string) error {
 	info, err := os.Stat(as)
 	if err != nil {
@@ -91,7 +95,7 @@ func CopyOwner(file, as string) error {
 	return os.Lchown(file, uid, gid)
 }
 
-// ChownTree follows no link out of dir.
+// ChownTree changes the owner of a directory and of all below it. It follows no link out of dir.
 func ChownTree(dir string, uid, gid int) error {
 	root, err := os.OpenRoot(filepath.Clean(dir))
 	if err != nil {

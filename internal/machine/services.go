@@ -21,7 +21,7 @@ import (
 	"suffrage/membership/host"
 )
 
-// UnitReader is the part of systemd that localk3s.Finder needs.
+// UnitReader is the part of systemd that lists and reads units.
 type UnitReader interface {
 	ActiveServices(ctx context.Context) ([]string, error)
 	File(ctx context.Context, u host.Systemd) (host.UnitFile, error)
@@ -52,6 +52,7 @@ const (
 // UnitDir gets the units that no package has installed.
 const UnitDir = "/usr/local/lib/systemd/system"
 
+// Systemctl runs systemctl, or what takes its place in a container.
 func Systemctl(ctx context.Context, args ...string) error {
 	if container.Inside() {
 		return container.Here.Systemctl(ctx, args...)

@@ -14,7 +14,7 @@ import (
 	"suffrage/membership/host"
 )
 
-// DefaultEtcdQuota is etcd's default.
+// DefaultEtcdQuota is the size limit of etcd's database if no setting gives one.
 const DefaultEtcdQuota = 2 << 30
 
 // NewStandby describes this host as a standby. Its entry has no address if the roster lacks it.

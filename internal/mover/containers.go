@@ -20,7 +20,8 @@ func errMoveWithContainers(hosts ...string) error {
 		"  → If the command waits on other hosts, stop it there with Ctrl-C", strings.Join(hosts, ", "))
 }
 
-// checkNoContainers asks all agents. The move itself waits for a host that is silent.
+// checkNoContainers refuses if an agent reports that it runs in a container. The move itself waits for a host that is
+// silent.
 func (m *mover) checkNoContainers(ctx context.Context) error {
 	if !m.s.Distro().Embedded { // only such a fleet takes containers
 		return nil

@@ -67,7 +67,7 @@ func (m *mover) startNewEtcd(ctx context.Context, v survey) error {
 	if v.Datastore != "" {
 		units = append(units, memberUnit)
 	}
-	if err := errors.Join(unfence(machine.AgentUnit, memberUnit), m.startUnits(ctx, units...)); err != nil {
+	if err := errors.Join(unfenceUnits(machine.AgentUnit, memberUnit), m.startUnits(ctx, units...)); err != nil {
 		return err
 	}
 	if m.run.Board != nil { // while no controller runs
@@ -119,7 +119,7 @@ func (m *mover) forgetOldCluster(ctx context.Context, f *fleet.Client) error {
 }
 
 func (m *mover) startK3sServer(ctx context.Context, v survey) error {
-	if err := unfence(v.Unit); err != nil {
+	if err := unfenceUnits(v.Unit); err != nil {
 		return err
 	}
 	return m.startUnits(ctx, v.Unit)
@@ -226,8 +226,8 @@ func (m *mover) enterKubernetes(ctx context.Context, v survey) error {
 	return authority.GrantKubernetesAccess(ctx, s, k)
 }
 
-// startNew starts the CA and the services, with the tokens that they need now.
-func (m *mover) startNew(ctx context.Context, v survey) error {
+// startNewServices starts the CA and the services, with the tokens that they need now.
+func (m *mover) startNewServices(ctx context.Context, v survey) error {
 	s, err := m.parseSettings(v.After)
 	if err != nil {
 		return err

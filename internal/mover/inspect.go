@@ -25,26 +25,26 @@ import (
 	"suffrage/snapshots"
 )
 
-// oldestMovable is the first K3s with etcd 3.6. Suffrage's etcd can be downgraded to no older one.
-const oldestMovable = "1.34"
+// oldestMovableK3s is the first K3s with etcd 3.6. Suffrage's etcd can be downgraded to no older one.
+const oldestMovableK3s = "1.34"
 
-// inspectTime bounds the questions to K3s and etcd before a move.
-const inspectTime = time.Minute
+// inspectTimeout bounds the questions to K3s and etcd before a move.
+const inspectTimeout = time.Minute
 
-// inspect returns what the coordinator needs for its plan, or why this host cannot move.
-func (m *mover) inspect(ctx context.Context) (f move.Facts, err error) {
+// gatherFacts returns what the coordinator needs for its plan, or why this host cannot move.
+func (m *mover) gatherFacts(ctx context.Context) (f move.Facts, err error) {
 	d := m.run.Direction
 	if last := m.run.State; last.Finished && last.Decision == move.Commit && last.Plan.Direction == d && m.s.Distro().Embedded == (d == move.Release) {
 		return f, errMoved
 	}
 	defer m.progress.IfSlow("Checking K3s and etcd on this host")()
-	ctx, cancel := context.WithTimeout(ctx, inspectTime)
+	ctx, cancel := context.WithTimeout(ctx, inspectTimeout)
 	defer cancel()
-	v, err := m.survey(ctx)
+	v, err := m.surveyHost(ctx)
 	if err != nil {
 		return f, err
 	}
-	f = move.Facts{Host: m.s.Host, Direction: d, Software: version.This().String(), Store: v.Store, Size: v.size()}
+	f = move.Facts{Host: m.s.Host, Direction: d, Software: version.This().String(), Store: v.Store, Size: v.databaseSize()}
 	f.Peer, f.Quota = settings.PeerURL(m.roster, m.s.Host), v.Quota
 	if d == move.Adopt {
 		c, err := v.next.MemberConfig()
@@ -62,7 +62,7 @@ func (m *mover) inspect(ctx context.Context) (f move.Facts, err error) {
 		if f.Addresses, f.APIServers, err = m.inspectServer(ctx, v); err != nil {
 			return f, err
 		}
-		if err := m.inspectRestart(ctx, v); err != nil {
+		if err := m.checkK3sCanRestart(ctx, v); err != nil {
 			return f, err
 		}
 	}
@@ -89,8 +89,8 @@ func (m *mover) inspectServer(ctx context.Context, v survey) (own, all []string,
 	if err != nil {
 		return nil, nil, fmt.Errorf("the API server on %s does not answer: %w\n  → journalctl -u %s", m.s.Host, err, v.Unit)
 	}
-	if has, err := utilversion.ParseGeneric(release); err != nil || has.LessThan(utilversion.MustParseGeneric(oldestMovable)) {
-		return nil, nil, fmt.Errorf("%s has K3s %.40q, which could not take its data back\n  → Upgrade K3s to %s or newer", m.s.Host, release, oldestMovable)
+	if has, err := utilversion.ParseGeneric(release); err != nil || has.LessThan(utilversion.MustParseGeneric(oldestMovableK3s)) {
+		return nil, nil, fmt.Errorf("%s has K3s %.40q, which could not take its data back\n  → Upgrade K3s to %s or newer", m.s.Host, release, oldestMovableK3s)
 	}
 	if m.run.Direction == move.Release { // K3s starts only if its etcd has its Node's address
 		ip := ""
@@ -117,9 +117,9 @@ func (m *mover) inspectServer(ctx context.Context, v survey) (own, all []string,
 	return own, all, err
 }
 
-// inspectRestart refuses a server that would not start again. A move restarts all servers after its last
+// checkK3sCanRestart refuses a server that would not start again. A move restarts all servers after its last
 // chance to undo.
-func (m *mover) inspectRestart(ctx context.Context, v survey) error {
+func (m *mover) checkK3sCanRestart(ctx context.Context, v survey) error {
 	if tls, _ := v.given.On("kine-tls"); tls && v.Store == move.SQLite {
 		return nil // a hidden flag, with which the socket needs certificates
 	}

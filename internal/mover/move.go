@@ -87,7 +87,7 @@ func Move(ctx context.Context, o Options) (*view.MoveResult, string, error) {
 			return nil, "", err
 		}
 	}
-	disconnect, err := m.connect(ctx, list)
+	disconnect, err := m.connectCoordinator(ctx, list)
 	if err != nil {
 		return nil, "", err
 	}
@@ -112,10 +112,12 @@ func Move(ctx context.Context, o Options) (*view.MoveResult, string, error) {
 	return &r, summary, nil
 }
 
+// newRun prepares this host's part, with the stored state of its last move. It refuses if a move in the other
+// direction is open.
 func (m *mover) newRun(o Options, list *identity.List) (*move.Run, error) {
 	r := &move.Run{
 		Host: m.s.Host, Direction: o.Direction, Coordinator: list.Signer().Name,
-		Inspect: m.inspect, Script: m.script(o.Direction),
+		Inspect: m.gatherFacts, Script: m.script(o.Direction),
 		Tell: func(line string) { m.progress.Printf("%s", view.Wrap(line, "")) },
 		Confirm: func(p *move.Plan) error {
 			m.progress.Printf("%s", view.MovePlan(p))
@@ -141,9 +143,9 @@ func (m *mover) newRun(o Options, list *identity.List) (*move.Run, error) {
 	return r, nil
 }
 
-// connect reaches the coordinator. On the CA's host it is that, at the CA's port, which all hosts can reach.
-// The CA is off until the move ends, so the host list stays as it is.
-func (m *mover) connect(ctx context.Context, list *identity.List) (disconnect func() error, err error) {
+// connectCoordinator connects to the coordinator. On the CA's host it starts the coordinator at the CA's port, which
+// all hosts can reach. The CA is off until the move ends, so the host list stays as it is.
+func (m *mover) connectCoordinator(ctx context.Context, list *identity.List) (disconnect func() error, err error) {
 	key, err := identity.LoadKey(m.s.KeyFile())
 	if err != nil {
 		return nil, err

@@ -41,10 +41,10 @@ func (m *mover) script(d move.Direction) move.Script {
 	s := move.Script{
 		Prepare: []move.Step{
 			{Name: "survey", Says: "Noting this host's present state", Do: m.saveSurvey},
-			step("fence", "Fencing the services", m.fence),
+			step("fence", "Fencing the services", m.fenceUnits),
 			step("stop-k3s", "Stopping K3s's servers; the API goes away", m.stopK3s),
 			step("stop-etcd", "Stopping etcd and the agents", m.stopEtcd),
-			step("copy", "Copying the data", m.takeData),
+			step("copy", "Copying the data", m.uploadData),
 			step("convert", "Converting the copy", m.convertData),
 			step("fetch", "Fetching and verifying the copy", m.fetchData),
 			step("move-aside", "Moving the old datastore aside", m.moveOldAside),
@@ -54,12 +54,12 @@ func (m *mover) script(d move.Direction) move.Script {
 		Commit: []move.Step{step("start-k3s", "Starting K3s on the new datastore; --undo is not possible any more", m.startK3sServer)},
 		Undo: []move.Step{
 			step("switch-back", "Undoing: putting the old datastore and settings back", m.switchBack),
-			step("restart-old", "Undoing: starting the services", m.restartOld),
+			step("restart-old", "Undoing: starting the services", m.restartOldServices),
 		},
 		Finish: []move.Step{
 			step("wait-api", "Waiting for the API server", m.waitAPIServer),
 			step("accept", "Accepting the new cluster", m.acceptNewCluster),
-			step("start-services", "Starting Suffrage's services", m.startNew),
+			step("start-services", "Starting Suffrage's services", m.startNewServices),
 			step("snapshot", "Saving a snapshot", m.saveFirstSnapshot),
 		},
 	}
@@ -85,16 +85,16 @@ var recordFiles = []string{"fence.json", "role.json", "cluster.json", "join.json
 
 var memberUnit = distro.Etcd.ServerUnit
 
-// units are those that must not run during a move. K3s's agent goes on.
-func (v survey) units() []string {
+// unitsToFence are those that must not run during a move. K3s's agent goes on.
+func (v survey) unitsToFence() []string {
 	return slices.DeleteFunc([]string{v.Unit, memberUnit, machine.AgentUnit, machine.ControllerUnit, machine.AddressUnit}, func(u string) bool { return u == "" })
 }
 
 // saveSurvey stores how to go back. It refuses if the host has changed since the plan.
 func (m *mover) saveSurvey(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, inspectTime)
+	ctx, cancel := context.WithTimeout(ctx, inspectTimeout)
 	defer cancel()
-	v, err := m.survey(ctx)
+	v, err := m.surveyHost(ctx)
 	if err != nil {
 		return err
 	}
@@ -102,7 +102,7 @@ func (m *mover) saveSurvey(ctx context.Context) error {
 		return errors.New("its role has changed since the plan was made")
 	}
 	if v.Store != "" { // the confirmation may have taken long
-		if err := m.inspectRestart(ctx, v); err != nil {
+		if err := m.checkK3sCanRestart(ctx, v); err != nil {
 			return err
 		}
 	}
@@ -111,7 +111,7 @@ func (m *mover) saveSurvey(ctx context.Context) error {
 			return err
 		}
 	}
-	for _, unit := range v.units() {
+	for _, unit := range v.unitsToFence() {
 		if machine.Systemctl(ctx, "is-active", "--quiet", unit) == nil || unit == v.Unit {
 			v.Active = append(v.Active, unit)
 		}
@@ -128,16 +128,17 @@ func (m *mover) saveSurvey(ctx context.Context) error {
 	return machine.WriteJSON(m.workFile(surveyFile), v)
 }
 
-// A move has fences of its own, because fence.json changes its meaning in the middle, and would start
-// K3s's agent. Each is a drop-in and a file beside it. Lifting the fence needs no reload.
+// fenceFiles returns the drop-in that fences a unit, and the file that the drop-in tests. Removing that file lifts
+// the fence without a reload. A move cannot use fence.json, because that changes its meaning in the middle, and would
+// start K3s's agent.
 func fenceFiles(unit string) (dropIn, fence string) {
 	dir := filepath.Join("/etc/systemd/system", unit+".d")
 	return filepath.Join(dir, "suffrage-move.conf"), filepath.Join(dir, "suffrage-move.fence")
 }
 
-// fence keeps the units from starting, also at a boot. It stops the controller, so that no vote moves.
-func (m *mover) fence(ctx context.Context, v survey) error {
-	for _, unit := range v.units() {
+// fenceUnits keeps the units from starting, also at a boot. It stops the controller, so that no vote moves.
+func (m *mover) fenceUnits(ctx context.Context, v survey) error {
+	for _, unit := range v.unitsToFence() {
 		dropIn, fence := fenceFiles(unit)
 		text := fmt.Sprintf("# K3s's data are moving. To continue: %s\n[Unit]\nAssertPathExists=!%s\n[Service]\nExecCondition=test ! -e %[2]s\n", m.run.Direction.Command(), fence)
 		if err := os.MkdirAll(filepath.Dir(dropIn), 0o755); err != nil {
@@ -153,7 +154,7 @@ func (m *mover) fence(ctx context.Context, v survey) error {
 	return machine.ControlUnits(ctx, m.finder.Systemd, []string{"stop"}, machine.ControllerUnit)
 }
 
-func unfence(units ...string) error {
+func unfenceUnits(units ...string) error {
 	for _, unit := range units {
 		if _, fence := fenceFiles(unit); unit != "" {
 			if err := removeFile(fence); err != nil {
@@ -166,7 +167,7 @@ func unfence(units ...string) error {
 
 // removeFences lifts all fences, and removes their drop-ins and the copies of the data.
 func (m *mover) removeFences(ctx context.Context, v survey) error {
-	for _, unit := range v.units() {
+	for _, unit := range v.unitsToFence() {
 		dropIn, fence := fenceFiles(unit)
 		if err := errors.Join(removeFile(fence), removeFile(dropIn)); err != nil {
 			return err
@@ -201,8 +202,10 @@ func (m *mover) stopK3s(ctx context.Context, v survey) error {
 // election timeouts for a voter that is stopping too. A kill loses no acknowledged write.
 const memberStopTime = 2 * time.Second
 
+// stopSuffrage stops the endpoint, the virtual IP, the agent and the member. It kills a member that takes longer than
+// memberStopTime.
 func (m *mover) stopSuffrage(ctx context.Context) error {
-	err := errors.Join(m.onSocket(ctx, "stop"), machine.ControlUnits(ctx, m.finder.Systemd, []string{"stop"}, machine.AddressUnit, machine.AgentUnit))
+	err := errors.Join(m.controlSocket(ctx, "stop"), machine.ControlUnits(ctx, m.finder.Systemd, []string{"stop"}, machine.AddressUnit, machine.AgentUnit))
 	kill := time.AfterFunc(memberStopTime, func() { _ = machine.Systemctl(ctx, "kill", "--signal=KILL", memberUnit) }) // it may have ended
 	err = errors.Join(err, machine.ControlUnits(ctx, m.finder.Systemd, []string{"stop"}, memberUnit))
 	if !kill.Stop() {
@@ -211,15 +214,16 @@ func (m *mover) stopSuffrage(ctx context.Context) error {
 	return err
 }
 
-// onSocket runs systemctl for the endpoint's socket, if this host uses it.
-func (m *mover) onSocket(ctx context.Context, args ...string) error {
+// controlSocket runs systemctl for the endpoint's socket, if this host uses it.
+func (m *mover) controlSocket(ctx context.Context, args ...string) error {
 	if machine.Systemctl(ctx, "is-enabled", "--quiet", localk3s.EndpointSocket) != nil {
 		return nil
 	}
 	return machine.Systemctl(ctx, append(args, localk3s.EndpointSocket)...)
 }
 
-// stopEtcd stops the rest, and notes how recent this host's log is.
+// stopEtcd stops Suffrage's services, and notes the last entry of this host's log. The data are copied from the most
+// recent voter.
 func (m *mover) stopEtcd(ctx context.Context, v survey) (err error) {
 	if err := m.stopSuffrage(ctx); err != nil {
 		return err
@@ -238,8 +242,8 @@ func (m *mover) stopEtcd(ctx context.Context, v survey) (err error) {
 	return err
 }
 
-// takeData sends the coordinator a snapshot of the most recent voter, and the keys of K3s's SQLite.
-func (m *mover) takeData(ctx context.Context, v survey) error {
+// uploadData sends the coordinator a snapshot of the most recent voter, and the keys of K3s's SQLite.
+func (m *mover) uploadData(ctx context.Context, v survey) error {
 	p := m.plan()
 	if file := m.workFile("own.db"); m.run.View.Source() == m.s.Host {
 		if err := offline.Take(ctx, v.Datastore, file, p.Direction == move.Release); err != nil {

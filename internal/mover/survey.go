@@ -48,8 +48,8 @@ type survey struct {
 	next  settings.Settings
 }
 
-// survey reads this host's files and units.
-func (m *mover) survey(ctx context.Context) (v survey, err error) {
+// surveyHost reads this host's files and units.
+func (m *mover) surveyHost(ctx context.Context) (v survey, err error) {
 	d, s := m.run.Direction, m.s
 	if v.k3s, err = m.finder.Find(ctx); err != nil {
 		return v, err
@@ -192,6 +192,7 @@ func (m *mover) surveySettings(v *survey) (err error) {
 	return nil
 }
 
+// changesFlavour reports whether the move changes who runs the fleet's etcd. Adopting SQLite does not.
 func (m *mover) changesFlavour() bool {
 	return m.run.Direction == move.Release || m.s.Distro().Embedded
 }
@@ -245,8 +246,8 @@ func datastoreOf(s settings.Settings) string {
 	return filepath.Join(s.Member.DataDir, "member")
 }
 
-// size is that of the databases on this host.
-func (v survey) size() (total int64) {
+// databaseSize is that of the databases on this host.
+func (v survey) databaseSize() (total int64) {
 	for _, path := range append([]string{filepath.Join(v.Datastore, "member", "snap", "db")}, v.Old...) {
 		if info, err := os.Stat(path); err == nil && info.Mode().IsRegular() && filepath.IsAbs(path) {
 			total += info.Size()

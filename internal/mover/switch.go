@@ -41,8 +41,8 @@ func (m *mover) keptFiles() (kept []string) {
 	return kept
 }
 
-// renameIfThere renames a path that exists, and returns when that is on the disk.
-func renameIfThere(from, to string) error {
+// renameIfExists renames a path that exists, and returns when that is on the disk.
+func renameIfExists(from, to string) error {
 	if !machine.Exists(from) {
 		return nil
 	}
@@ -59,7 +59,7 @@ func (m *mover) moveOldAside(_ context.Context, v survey) error {
 		return err
 	}
 	for _, path := range v.Old {
-		if err := renameIfThere(path, m.keptName(path)); err != nil {
+		if err := renameIfExists(path, m.keptName(path)); err != nil {
 			return err
 		}
 	}
@@ -75,8 +75,9 @@ func (m *mover) moveOldAside(_ context.Context, v survey) error {
 	return nil
 }
 
+// switchHost gives this host the settings and units for the new datastore.
 func (m *mover) switchHost(ctx context.Context, v survey) error {
-	return m.convert(ctx, v, v.Before, v.After, m.plan().Direction == move.Adopt && v.Store != "", nil)
+	return m.applySettings(ctx, v, v.Before, v.After, m.plan().Direction == move.Adopt && v.Store != "", nil)
 }
 
 // switchBack undoes moveOldAside and all later steps, however far they came.
@@ -84,13 +85,13 @@ func (m *mover) switchBack(ctx context.Context, v survey) error {
 	if !machine.Exists(m.workFile(switchedFile)) {
 		return nil
 	}
-	if err := errors.Join(m.fence(ctx, v), m.stopSuffrage(ctx)); err != nil {
+	if err := errors.Join(m.fenceUnits(ctx, v), m.stopSuffrage(ctx)); err != nil {
 		return err
 	}
-	if err := m.putOldBack(v); err != nil {
+	if err := m.restoreOldDatastore(v); err != nil {
 		return err
 	}
-	return m.convert(ctx, v, v.After, v.Before, v.Store == move.Endpoint, func() error {
+	return m.applySettings(ctx, v, v.After, v.Before, v.Store == move.Endpoint, func() error {
 		for _, name := range recordFiles {
 			path := filepath.Join(m.s.Data, name)
 			if err := removeFile(path); err != nil {
@@ -106,26 +107,26 @@ func (m *mover) switchBack(ctx context.Context, v survey) error {
 	})
 }
 
-// putOldBack gives the old datastore its name again. The new one is kept too.
-func (m *mover) putOldBack(v survey) error {
+// restoreOldDatastore gives the old datastore its name again. The new one is kept too.
+func (m *mover) restoreOldDatastore(v survey) error {
 	// After SQLite the new etcd is where the old one was. What is there is old, unless that is aside.
 	isNew := m.plan().Peers[m.s.Host] != "" && (!slices.Contains(v.Old, v.New) || machine.Exists(m.keptName(v.New)))
 	if isNew {
-		if err := renameIfThere(v.New, v.New+".undone-"+m.plan().ID); err != nil {
+		if err := renameIfExists(v.New, v.New+".undone-"+m.plan().ID); err != nil {
 			return err
 		}
 	}
 	for _, path := range v.Old {
-		if err := renameIfThere(m.keptName(path), path); err != nil {
+		if err := renameIfExists(m.keptName(path), path); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// convert gives this host other settings, with their units and owners. With forK3s, K3s's server uses the
-// endpoint. restore may write the records. It runs when they do not decide K3s's role.
-func (m *mover) convert(ctx context.Context, v survey, fromText, toText []byte, forK3s bool, restore func() error) error {
+// applySettings gives this host other settings, with their units and file owners. With forK3s, K3s's server uses the
+// endpoint. restore may write the record files: it runs at the moment when they do not decide K3s's role.
+func (m *mover) applySettings(ctx context.Context, v survey, fromText, toText []byte, forK3s bool, restore func() error) error {
 	from, err1 := m.parseSettings(fromText)
 	to, err2 := m.parseSettings(toText)
 	if err := errors.Join(err1, err2); err != nil {
@@ -151,7 +152,7 @@ func (m *mover) convert(ctx context.Context, v survey, fromText, toText []byte, 
 			return err
 		}
 	}
-	if err := errors.Join(machine.WriteSettings(to.Path, toText), giveToServices(to)); err != nil {
+	if err := errors.Join(machine.WriteSettings(to.Path, toText), chownToServices(to)); err != nil {
 		return err
 	}
 	h, err := hostcheck.LoadStandby(to.Path)
@@ -189,9 +190,9 @@ func (m *mover) nameServerToJoin(ctx context.Context, h standby.Host, v survey) 
 	return nil
 }
 
-// giveToServices gives the host's files to the user of its services, who is root beside K3s. That root has
+// chownToServices gives the host's files to the user of its services, who is root beside K3s. That root has
 // no capabilities, so it reads only what it owns.
-func giveToServices(s settings.Settings) (err error) {
+func chownToServices(s settings.Settings) (err error) {
 	uid, gid := 0, 0
 	if !s.Distro().Embedded {
 		u, err := user.Lookup("suffrage")
@@ -236,18 +237,18 @@ func shareWithGroup(path string, gid int) error {
 	return errors.Join(f.Chown(0, gid), f.Chmod(mode))
 }
 
-// restartOld starts what ran before the move.
-func (m *mover) restartOld(ctx context.Context, v survey) error {
+// restartOldServices starts what ran before the move.
+func (m *mover) restartOldServices(ctx context.Context, v survey) error {
 	if err := m.removeFences(ctx, v); err != nil {
 		return err
 	}
 	return m.startUnits(ctx, v.Active...)
 }
 
-// startUnits does not wait, because K3s is ready only when the other servers run.
+// startUnits starts units without waiting for them, because K3s is ready only when the other servers run.
 func (m *mover) startUnits(ctx context.Context, units ...string) error {
 	if slices.Contains(units, machine.AgentUnit) { // a socket starts before its service
-		if err := m.onSocket(ctx, "start", "--no-block"); err != nil {
+		if err := m.controlSocket(ctx, "start", "--no-block"); err != nil {
 			return err
 		}
 	}

@@ -14,6 +14,7 @@ import (
 // MoveDir is root's directory for moves. It has the last one's state, and a folder for its files.
 func MoveDir(s settings.Settings) string { return s.Data + "-move" }
 
+// MoveFile returns the path of this host's state in its last move.
 func MoveFile(s settings.Settings) string { return filepath.Join(MoveDir(s), "state.json") }
 
 // CheckNoMoveAt is CheckNoMove for a settings file.

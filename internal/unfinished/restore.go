@@ -43,7 +43,7 @@ type Restore struct {
 	Done []string `json:"done"`
 }
 
-// RestoreDirSuffix is also in the record of each cluster that a restore has made: see MadeByRestore.
+// RestoreDirSuffix ends the name of RestoreDir. recovery.MadeByRestore looks for it in a cluster's record.
 const RestoreDirSuffix = "-restore"
 
 // RestoreDir is root's working directory for a restore.
@@ -54,8 +54,10 @@ func RestoreDir(s settings.Settings) string {
 	return s.Data + RestoreDirSuffix
 }
 
+// RestoreFile returns the path of the stored Restore. The file exists only while a restore is open.
 func RestoreFile(s settings.Settings) string { return filepath.Join(RestoreDir(s), "restore.json") }
 
+// Refusal returns the error for a command that cannot run while this restore is open.
 func (s *Restore) Refusal(at settings.Settings) error {
 	return fmt.Errorf("nothing was changed: a restore on %s is not complete\n  → To continue it: sudo suffrage init --from %s\n  → To restore other data, first run: sudo rm -r %s",
 		s.Host, text.ShellQuote(text.Line(s.From)), RestoreDir(at))
