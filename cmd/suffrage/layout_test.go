@@ -9,8 +9,8 @@ import (
 
 // layers lists the application's packages from the top down. All other product packages are below them.
 var layers = []string{"cmd/suffrage", "internal/demo", "internal/daemon", "internal/page",
-	"internal/recovery", "internal/mover", "internal/install", "internal/authority", "internal/hostconfig", "internal/hostcheck",
-	"internal/backupfile", "internal/localk3s", "internal/unfinished", "internal/machine", "internal/action",
+	"internal/recovery", "internal/mover", "internal/install", "internal/hostconfig", "internal/hostcheck", "internal/backupfile",
+	"internal/authority", "internal/localk3s", "internal/unfinished", "internal/machine", "internal/action",
 	"internal/view", "internal/fleet", "internal/settings"}
 
 // leaves are for any package to use, so they import only the deciding core.
