@@ -28,7 +28,7 @@ is not shut out, with the reason; 2 wrong arguments or settings, or not confirme
 		Example:           "  sudo suffrage host replace h1\n  sudo suffrage host replace h1 --confirm \"replace h1\"",
 		Args:              exactArgs("HOST"),
 		ValidArgsFunction: completeHosts,
-		RunE: withActor(func(c *cobra.Command, f *fleet.Client, actor action.Actor, args []string) error {
+		RunE: withFoldedNotes(withActor(func(c *cobra.Command, f *fleet.Client, actor action.Actor, args []string) error {
 			r, err := perform(c, f, &recovery.ReplaceHost{Actor: actor, Host: strings.ToLower(args[0])})
 			if err != nil {
 				return err
@@ -37,7 +37,7 @@ is not shut out, with the reason; 2 wrong arguments or settings, or not confirme
 				return err
 			}
 			return &exitError{code: exitFailed}
-		}),
+		})),
 	}
 	actorFlags(c)
 	confirmFlag(c)

@@ -51,12 +51,18 @@ func findAdvice(text string) (found []advice) {
 	return found
 }
 
+// foldedCommand matches a command that was moved to the next line as a whole.
+var foldedCommand = regexp.MustCompile(`^ {4,}\(?(sudo|suffrage|systemctl|journalctl|kubectl) `)
+
 // unwrap joins the lines that Suffrage has broken at 80 columns.
 func unwrap(text string) (lines []string) {
 	previous := ""
 	for line := range strings.SplitSeq(text, "\n") {
 		words := strings.Fields(line)
 		full := len(words) > 0 && utf8.RuneCountInString(previous+" "+words[0]) > 80
+		if foldedCommand.MatchString(line) {
+			full = utf8.RuneCountInString(previous+" "+strings.TrimSpace(line)) > 80
+		}
 		wholeCommand := strings.HasPrefix(strings.TrimSpace(previous), "sudo suffrage join ")
 		if full && previous != "" && !wholeCommand && words[0] != "→" && indent(line) >= indent(previous) && utf8.RuneCountInString(previous) <= 80 {
 			lines[len(lines)-1] += " " + strings.TrimSpace(line)

@@ -14,6 +14,8 @@ func TestFindAdvice(t *testing.T) {
 		{"suffrage: the agent of h2 is silent", nil},
 		{"mark another host: suffrage host eligible HOST; or stay at three: suffrage target 3",
 			[]advice{{line: "suffrage target 3", conditional: true}}},
+		{"Waiting for h2: its agent does not answer; if it is gone for good:\n    sudo suffrage host replace h2\n",
+			[]advice{{line: "sudo suffrage host replace h2", ifLost: true}}},
 		{"  → on h2: systemctl status suffrage-member; if it is gone for good: sudo\n  suffrage host replace h2\n\nHOST",
 			[]advice{{line: "systemctl status suffrage-member", where: "h2"}, {line: "sudo suffrage host replace h2", ifLost: true}}},
 		{"if a majority is gone for good, run on a surviving voter: sudo suffrage cluster reset (docs/5-trouble/recovery.md)",

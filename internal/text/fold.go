@@ -1,0 +1,44 @@
+package text
+
+import (
+	"regexp"
+	"strings"
+	"unicode/utf8"
+)
+
+var (
+	// unbreakable matches a command up to the end of its clause, a flag with a quoted value, or one word.
+	unbreakable = regexp.MustCompile(`\(?(?:sudo|suffrage|systemctl|journalctl|kubectl) (?:"[^"]*"|[^;,)])*\S*|--\S+ "[^"]*"\S*|\S+`)
+	// margin matches the time before a line of progress, or a line's indent.
+	margin = regexp.MustCompile(`^(?:\d\d:\d\d:\d\d)? *`)
+)
+
+// Fold breaks the lines that are longer than width, and indents their continuations. Unlike Wrap it keeps the
+// line breaks of s, and never breaks a command, so that the reader can paste it.
+func Fold(width int, s string) string {
+	lines := strings.Split(s, "\n")
+	for i, line := range lines {
+		if utf8.RuneCountInString(line) > width {
+			lines[i] = foldLine(width, line)
+		}
+	}
+	return strings.Join(lines, "\n")
+}
+
+func foldLine(width int, long string) string {
+	line := margin.FindString(long)
+	indent := strings.Repeat(" ", max(4, len(line)))
+	var lines []string
+	for i, part := range unbreakable.FindAllString(long[len(line):], -1) {
+		switch {
+		case i == 0:
+			line += part
+		case utf8.RuneCountInString(line+" "+part) <= width:
+			line += " " + part
+		default:
+			lines = append(lines, line)
+			line = indent + part
+		}
+	}
+	return strings.Join(append(lines, line), "\n")
+}
