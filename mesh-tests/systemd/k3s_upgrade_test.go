@@ -184,7 +184,7 @@ func TestK3sScripts(t *testing.T) {
 		t.Errorf("the voter was process %s, and is %s", process, now)
 	}
 
-	h.upgradeK3s("k3s") // the restart brings back the alias that the installer removed
+	h.run("suffrage", "standby", "prepare") // brings back the alias that the installer removed
 	killall()
 	h.run("systemctl", "disable", "k3s-agent")
 	h.run("rm", "/etc/systemd/system/k3s-agent.service")
