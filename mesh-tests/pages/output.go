@@ -3,6 +3,7 @@ package pages
 import (
 	"regexp"
 	"strings"
+	"testing"
 )
 
 const (
@@ -14,7 +15,7 @@ const (
 // varying lists what differs between two runs of a command: how a page has it, and what may take
 // its place. The first match counts. A lone digit is in none of them, so "can lose 1" must be exact.
 var varying = []struct{ shown, said string }{
-	{`\b(?:h\d|zone-[a-c])\b`, `(?:h\d|zone-[a-c])`},           // elections choose hosts
+	{`\b(?:[hl]\d|zone-[a-c])\b`, `(?:[chl]\d|zone-[a-c])`},    // elections choose hosts
 	{`\b\w+@[\w.-]*\w`, `\S+`},                                 // who typed it
 	{`\d{4}-\d\d-\d\d(?:T[\d:]+Z)?`, `\d{4}-[\dT:Z-]+`},        // a date
 	{`\b(?:\d{8}[Tt][\w.-]*\w|[A-Z0-9-]{16,}|\w{24,})`, `\S+`}, // an ID, a code or a key
@@ -71,4 +72,18 @@ func Output(page string, c Command) string {
 		}
 	}
 	return ""
+}
+
+// Compare fails the test unless a command printed what a page shows as its output.
+func Compare(t testing.TB, page, command, printed string) {
+	t.Helper()
+	for _, c := range Commands(t, page) {
+		if shown := Output(Read(t, page), c); c.Text == command && shown != "" {
+			if clause := Lacks(printed, shown); clause != "" {
+				t.Errorf("%s:%d: %s does not print %q, but:\n%s", page, c.Line, command, clause, printed)
+			}
+			return
+		}
+	}
+	t.Errorf("%s shows no output of %s, which printed:\n%s", page, command, printed)
 }
