@@ -21,6 +21,7 @@ import (
 
 	"suffrage/membership/etcd"
 	"suffrage/mesh-tests/k3s"
+	"suffrage/mesh-tests/pages"
 )
 
 var joinLines = regexp.MustCompile(joinLine)
@@ -313,7 +314,8 @@ func TestK3sRestore(t *testing.T) {
 	acknowledged, stop = numberedWrites(t, h1.etcdClient(k3sTLS...))
 	h2.switchOff()
 	stop()
-	h1.enter(h1.confirmed("sudo suffrage cluster reset"))
+	const reset = "sudo suffrage cluster reset"
+	pages.Compare(t, "docs/5-trouble/lost-quorum.md", reset, h1.enter(h1.confirmed(reset)))
 	h1.waitHealthy(1)
 	hasWrites(t, h1.etcdClient(k3sTLS...), max(before, acknowledged.Load()))
 }
