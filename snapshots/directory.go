@@ -9,7 +9,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -94,11 +93,13 @@ func list(dir string) ([]File, error) {
 			continue
 		}
 		path := filepath.Join(dir, e.Name())
-		kind := KindOf(path)
+		head := headOf(path)
+		kind := kindOf(head)
+		listed := kind != KindUnknown || mayBeBackup(e, head)
 		if kind == KindZip && isOtherArchive(path) {
-			kind = KindUnknown
+			kind, listed = KindUnknown, false
 		}
-		if kind == KindUnknown && !strings.HasSuffix(e.Name(), suffix) {
+		if !listed && !strings.HasSuffix(e.Name(), suffix) {
 			continue
 		}
 		info, err := e.Info()
@@ -121,9 +122,10 @@ func look(dir string, info fs.FileInfo, kind Kind) File {
 	if n, err := ParseName(info.Name()); err == nil && kind != KindBundle {
 		f.Time, f.Host, f.Revision, f.State = n.Time, n.Host, n.Revision, StateSaved
 	}
+	needsChecksum := kind == KindDatabase && !isBare(info, kind) || kind == KindUnknown && strings.HasSuffix(info.Name(), suffix)
 	if !info.Mode().IsRegular() {
 		f.State, f.Problem = StateBad, "it is not a regular file"
-	} else if why := badSize(info.Size()); why != "" && (kind == KindUnknown || kind == KindDatabase && !isBare(info, kind)) {
+	} else if why := badSize(info.Size()); why != "" && (needsChecksum || info.Size() == 0) {
 		f.State, f.Problem = StateBad, why
 	}
 	return f
@@ -145,16 +147,16 @@ func (f File) Check(ctx context.Context) (File, error) {
 	return f, nil
 }
 
-var backupName = regexp.MustCompile(`\.db|\.age|snapshot`)
-
 // Checked gives the file with the result of its verification. It is bad only if the error is its own fault.
 // A file with something else in it is not bad, unless its name promises a backup.
 func (f File) Checked(facts Facts, err error) File {
 	switch damage, isBad := errors.AsType[*badFile](err); {
 	case err == nil:
 		f.State, f.Revision, f.NoChecksum = StateVerified, facts.Revision, facts.NoChecksum
-	case errors.Is(err, ErrNoDatabase) && !backupName.MatchString(f.Name()):
+	case f.IsUnrelated(err):
 		f.NotChecked = damage.why
+	case errors.Is(err, ErrNoDatabase) && f.Size > 0 && sealedName.MatchString(f.Name()):
+		f.NotChecked = "Suffrage cannot open this kind of file: decrypt or unpack it first"
 	case isBad:
 		f.State, f.Problem = StateBad, damage.why
 	default:

@@ -4,8 +4,11 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
+
+	"golang.org/x/sys/unix"
 )
 
 func TestListKnowsFilesByContent(t *testing.T) {
@@ -16,6 +19,8 @@ func TestListKnowsFilesByContent(t *testing.T) {
 		"etcd-snapshot-h1-1766577600": plain, "no-suffix": archive, "cut.zip": archive[:100], "nightly": gzipped(t, plain),
 		"photos.zip": zipped(t, files{"a": []byte("no database, and long enough")}), "notes.txt": []byte("text"),
 		"manifests.tar.gz": gzipped(t, tarred(t, files{"etcd.yaml": nil})), "empty.db.gz": gzipped(t, nil),
+		"empty.gz": nil, "monday": nil, "nothing.gz": gzipped(t, nil), "nothing.tar": tarred(t, files{"etcd.db": nil}), "error.xz": []byte("Error: timeout"),
+		"etcd-snapshot-zeros": make([]byte, len(plain)), "etcd.db.gpg": []byte("\x85\x02"), "etcd.db.sha256": []byte("0a"), ".keep": nil, "snapshot.log": nil,
 		"bundle.db": []byte("age-encryption.org/v1\n"), "db": bare(plain), "20260806T120000Z_h3_63.db": bare(plain),
 	}) {
 		write(t, dir, name, data)
@@ -29,7 +34,9 @@ func TestListKnowsFilesByContent(t *testing.T) {
 	}
 	want := map[string]string{
 		"etcd-snapshot-h1-1766577600": "foreign verified", "no-suffix": "foreign verified", "nightly": "foreign verified", "db": "foreign verified",
-		"cut.zip": "foreign bad", "empty.db.gz": "foreign bad",
+		"empty.gz": "bad bad", "monday": "bad bad", "nothing.gz": "foreign bad", "nothing.tar": "foreign bad", "error.xz": "foreign bad",
+		"etcd.db.gpg":         "foreign foreign Suffrage cannot open this kind of file: decrypt or unpack it first",
+		"etcd-snapshot-zeros": "foreign bad", "cut.zip": "foreign bad", "empty.db.gz": "foreign bad",
 		"20260806T120000Z_h3_63.db": "bad bad", // it had a checksum when it got this name
 		"bundle.db":                 "foreign foreign it is encrypted",
 		"manifests.tar.gz":          "foreign foreign it contains no snapshot and no datastore of etcd",
@@ -39,6 +46,28 @@ func TestListKnowsFilesByContent(t *testing.T) {
 	}
 	if left, _ := os.ReadDir(temp); len(left) > 0 {
 		t.Errorf("TMPDIR still has %v", left)
+	}
+}
+
+func TestListHasUnreadableFiles(t *testing.T) {
+	dir := t.TempDir()
+	write(t, dir, "nightly", gzipped(t, oldSnapshot(t)))
+	if err := os.Chmod(filepath.Join(dir, "nightly"), 0); err != nil {
+		t.Fatal(err)
+	}
+	// Root reads any file, so this thread drops its capabilities. It stays locked, and ends with the test.
+	runtime.LockOSThread()
+	var none [2]unix.CapUserData
+	if err := unix.Capset(&unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}, &none[0]); err != nil {
+		t.Fatal(err)
+	}
+	listed, err := List(dir)
+	if err != nil || len(listed) != 1 {
+		t.Fatalf("listed %v, %v", listed, err)
+	}
+	facts, err := Verify(t.Context(), listed[0].Path)
+	if f := listed[0].Checked(facts, err); f.IsUnrelated(err) || !strings.Contains(f.NotChecked, "permission denied") {
+		t.Errorf("%+v, %v", f, err)
 	}
 }
 

@@ -45,6 +45,8 @@ type search struct {
 	logs map[string]string
 	// hint names a file that may be a backup of another kind.
 	hint string
+	// sawEmptyBackup is true if the only file in a packing is empty, or one with the name of a snapshot.
+	sawEmptyBackup bool
 }
 
 // database is one that was found.
@@ -141,6 +143,9 @@ func (s *search) stream(from io.Reader, entry string) error {
 			}
 			return s.stream(plain, entry)
 		})
+	}
+	if len(head) == 0 && (entry == "" || strings.HasSuffix(entry, suffix)) {
+		s.sawEmptyBackup = true
 	}
 	if why := whyUnreadable(head); why != "" && s.hint == "" {
 		s.hint = subject(entry) + " is " + why

@@ -43,7 +43,7 @@ func withSnapshot[T any](ctx context.Context, name, dir string, use func(snapsho
 			damage.why = unpackedAs(d.entry) + ": " + damage.why
 		}
 		if len(s.found) == 0 {
-			damage.also = ErrNoDatabase
+			damage.also = errUnknownKind
 		}
 	}
 	if err != nil {
@@ -87,7 +87,11 @@ func (s *search) choose() (database, error) {
 	case head != nil && kindOf(head) == KindUnknown: // perhaps a snapshot whose first bytes are damaged
 		return database{path: s.backup}, nil
 	}
-	return database{}, &badFile{s.backup, "it contains no snapshot and no datastore of etcd", ErrNoDatabase}
+	cause := ErrNoDatabase
+	if s.sawEmptyBackup {
+		cause = errEmptyInside
+	}
+	return database{}, &badFile{s.backup, "it contains no snapshot and no datastore of etcd", cause}
 }
 
 func (s *search) ambiguous() error {

@@ -59,6 +59,8 @@ func TestSnapshotCommandsReadEveryBackup(t *testing.T) {
 	for name, data := range map[string]string{
 		"key": private, "secrets.yaml": "s3_access_key: SOMEKEY123\ns3_secret_key: SOMESECRET123\n",
 		"good/nightly.gz": packed.String(), "good/README": "text", "bare/db": string(plain[:len(plain)-32]), "none/README": "text",
+		"good/snapshot.sha256": "0a", "good/.keep": "", "empty/monday.gz": packed.String(), "empty/nightly.gz": "",
+		"error/monday.gz": packed.String(), "error/nightly.gz": "Error: timeout", "sealed/monday.gz": packed.String(), "sealed/nightly.enc": "Salted__",
 		"locked/nightly.gz": packed.String(), "locked/fleet.age": encrypted.String(),
 		"cut/nightly.gz": packed.String()[:packed.Len()/2], "cut/fleet.age": encrypted.String()[:encrypted.Len()/2],
 	} {
@@ -82,6 +84,9 @@ func TestSnapshotCommandsReadEveryBackup(t *testing.T) {
 			{"list --verify --dir AT/good", 0, " now "},
 			{"list --verify --dir AT/bare", 0, " no checksum "},
 			{"list --verify --dir AT/none", exitFailed, "not checked: no backup was read"},
+			{"list --verify --dir AT/empty", exitFailed, "BAD      nightly.gz"},
+			{"list --verify --dir AT/error", exitFailed, "BAD      nightly.gz"},
+			{"list --verify --dir AT/sealed", exitFailed, "not checked: nightly.enc"},
 			{"list --verify --dir AT/locked", exitFailed, "not checked: fleet.age\n  it is encrypted: add --key FILE"},
 			{"list --verify --dir AT/locked --key KEY", 0, "now      fleet.age"},
 			{"list --verify --dir AT/cut --key KEY", exitFailed, "BAD      fleet.age"},

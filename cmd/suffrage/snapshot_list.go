@@ -99,7 +99,7 @@ func verifyListed(c *cobra.Command, files []snapshots.File, all bool) (passed bo
 			err = errLocked
 		default:
 			facts, err = verifyFile(c.Context(), opener, f.Path)
-			exempt = errors.Is(err, snapshots.ErrNoDatabase) && f.Size > 0 || errors.Is(err, errLocked) && !all // a failed job leaves an empty file
+			exempt = f.IsUnrelated(err) || errors.Is(err, errLocked) && !all
 		}
 		if c.Context().Err() != nil {
 			return false, context.Cause(c.Context())
