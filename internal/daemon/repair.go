@@ -11,9 +11,10 @@ import (
 	"suffrage/internal/poll"
 	"suffrage/internal/settings"
 	"suffrage/membership/etcd"
+	"suffrage/membership/host"
 )
 
-// The look for an alarm is one local call. An attempt to repair asks all hosts.
+// A check for the alarm asks one member. An attempt to repair asks all hosts, so it is repeated less often.
 const alarmInterval, repairInterval = 15 * time.Second, time.Minute
 
 // repairWhenFull clears the alarm NOSPACE where the owner has allowed that. The agents do it, because a full etcd elects
@@ -32,9 +33,10 @@ func repairWhenFull(ctx context.Context, s settings.Settings, self identity.Rost
 	}
 }
 
-// isFull asks this host's member, or else the first one of the settings.
+// isFull asks this host's member, or else the first one of the settings. A standby asks nobody, because only a
+// voter repairs.
 func isFull(ctx context.Context, s settings.Settings, self identity.RosterHost) bool {
-	if len(s.Etcd.Endpoints) == 0 {
+	if len(s.Etcd.Endpoints) == 0 || host.Fenced(s.Data) != nil {
 		return false
 	}
 	member := s.Etcd.Endpoints[0]
