@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"hash/fnv"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"time"
@@ -30,6 +31,8 @@ type Config struct {
 	Keep int `yaml:"keep"`
 	// S3 is where bundles go besides another host: https://SERVER/BUCKET/FOLDER. Empty: nowhere.
 	S3 string `yaml:"s3"`
+	// S3Metadata is the URL of the metadata service that has the keys of the machine's IAM role. Empty: no role is used.
+	S3Metadata string `yaml:"s3_metadata"`
 	// S3Region is the bucket's region. Empty: the server is asked.
 	S3Region string `yaml:"s3_region"`
 	// S3CA is a file with the certificates of CAs that may sign the server's, besides those that the host trusts.
@@ -59,6 +62,8 @@ func DefaultConfig() Config {
 	return Config{At: []string{"00:00", "12:00"}, Jitter: fitness.Duration(10 * time.Minute), Keep: 5}
 }
 
+var serverURL = regexp.MustCompile(`^https?://[\w.:\[\]-]+/?$`)
+
 // Validate gives every problem with its key.
 func (c Config) Validate() error {
 	var errs config.Problems
@@ -86,6 +91,9 @@ func (c Config) Validate() error {
 	}
 	if _, err := ParseBucket(c.S3); c.S3 != "" && err != nil {
 		errs.Add("s3", "another text", bucketForm) // it may have a password in it
+	}
+	if c.S3Metadata != "" && !serverURL.MatchString(c.S3Metadata) {
+		errs.Add("s3_metadata", "another text", "http://ADDRESS, without a path or credentials")
 	}
 	if c.S3CA != "" && !filepath.IsAbs(c.S3CA) {
 		errs.Add("s3_ca", fmt.Sprintf("%.80q", c.S3CA), "the absolute path of a PEM file")

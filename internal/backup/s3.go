@@ -31,12 +31,13 @@ type S3 struct {
 	config  snapshots.Config
 	client  *minio.Client
 	secrets secret.Secrets
+	role    *role // nil if the secrets have keys
 	// optionsFile has the options on a machine without a settings file. It is empty elsewhere.
 	optionsFile string
 }
 
-// OpenS3 does not connect yet. It uses the credentials among the secrets in dir and no others: none from the
-// environment, from files of other programs, or from a cloud's metadata service.
+// OpenS3 does not connect yet. It uses the keys among the secrets in dir, or else the metadata service that the
+// settings name. It takes none from the environment or from the files of other programs.
 func OpenS3(c snapshots.Config, dir string) (Place, error) { return (&S3{config: c}).open(dir) }
 
 // OpenS3WithoutSettings is for a fresh machine. It takes the options, such as s3_ca, from the file of the secrets.
@@ -61,18 +62,34 @@ func (s *S3) open(dir string) (_ Place, err error) {
 	if s.secrets, err = secret.Load(dir); err != nil {
 		return Place{}, err
 	}
-	if !s.secrets.S3AccessKey.IsSet() || !s.secrets.S3SecretKey.IsSet() {
-		return Place{}, fmt.Errorf("S3 needs %s and %s in %s: see docs/4-operate/snapshots.md#s3", secret.KeyS3AccessKey, secret.KeyS3SecretKey, secret.File(dir))
+	keys, err := s.chooseCredentials(dir)
+	if err != nil {
+		return Place{}, err
 	}
 	transport, err := s.newTransport()
 	if err != nil {
 		return Place{}, err
 	}
 	s.client, err = minio.New(s.bucket.Server, &minio.Options{
-		Creds:  credentials.NewStaticV4(s.secrets.S3AccessKey.Reveal(), s.secrets.S3SecretKey.Reveal(), s.secrets.S3SessionToken.Reveal()),
+		Creds:  keys,
 		Secure: s.bucket.Secure, Region: s.config.S3Region, BucketLookup: lookups[s.config.S3Lookup], Transport: listChecker{transport}, MaxRetries: 3,
 	})
 	return Place{s.bucket.String(), s}, s.explain(err)
+}
+
+// chooseCredentials prefers keys to a role, as K3s does.
+func (s *S3) chooseCredentials(dir string) (_ *credentials.Credentials, err error) {
+	if s.secrets.S3AccessKey.IsSet() && s.secrets.S3SecretKey.IsSet() {
+		return credentials.NewStaticV4(s.secrets.S3AccessKey.Reveal(), s.secrets.S3SecretKey.Reveal(), s.secrets.S3SessionToken.Reveal()), nil
+	}
+	if s.config.S3Metadata == "" {
+		return nil, fmt.Errorf("S3 needs %s and %s in %s, or snapshots.s3_metadata for an IAM role: see docs/4-operate/snapshots.md#s3",
+			secret.KeyS3AccessKey, secret.KeyS3SecretKey, secret.File(dir))
+	}
+	if s.role, err = newRole(s.config.S3Metadata); err != nil {
+		return nil, err
+	}
+	return credentials.New(s.role), nil
 }
 
 // Timeout returns the time for one call to a place: the usual one, or snapshots.s3_timeout if that is longer.

@@ -36,7 +36,7 @@ func (s *S3) explain(err error) error {
 	if failed, is := errors.AsType[*url.Error](err); is {
 		err = failed.Err // its URL would fill the message
 	}
-	said := strings.TrimSuffix(text.Clip(text.Line(s.secrets.Redact(err.Error())), 200), ".")
+	said := strings.TrimSuffix(text.Clip(text.Line(s.role.redact(s.secrets.Redact(err.Error()))), 200), ".")
 	if isPage(answer) {
 		said = fmt.Sprintf("the server answers %d %s", answer.StatusCode, http.StatusText(answer.StatusCode))
 	}
@@ -71,6 +71,8 @@ func (s *S3) connectionAdvice(err error) string {
 	}
 	timeout, isNet := errors.AsType[net.Error](err)
 	switch wrongName := isA[x509.HostnameError](err) || isA[*net.DNSError](err); {
+	case errors.Is(err, errNoRoleKeys):
+		return "give this machine an IAM role, or correct snapshots.s3_metadata"
 	case operation == "proxyconnect", operation == "socks connect", errors.Is(err, errProxyRefuses):
 		return "correct " + secret.KeyS3Proxy + ", or set it to " + secret.NoProxy
 	case isA[x509.UnknownAuthorityError](err) && s.config.S3CA != "":
@@ -122,7 +124,7 @@ func (s *S3) answerAdvice(answer minio.ErrorResponse) string {
 		return "the server wants the bucket in its name, so " + s.howToSet("s3_lookup", snapshots.LookupDNS)
 	case says("requesttimetooskewed"):
 		return "the clock of this host or of the server is wrong: check both with timedatectl"
-	case says("expiredtoken", "invalidtoken", "tokenrefreshrequired"):
+	case says("expiredtoken", "invalidtoken", "tokenrefreshrequired") && s.role == nil:
 		return "set a new " + secret.KeyS3SessionToken + ", or use keys that do not expire"
 	case says("region", "redirect", "locationconstraint") && answer.Region != s.config.S3Region && regionName.MatchString(answer.Region):
 		return "the bucket is in another region, so " + s.howToSet("s3_region", answer.Region)
@@ -134,6 +136,8 @@ func (s *S3) answerAdvice(answer minio.ErrorResponse) string {
 		return "create it, or correct snapshots.s3"
 	case answer.Code == minio.InvalidAccessKeyID && strings.HasPrefix(s.secrets.S3AccessKey.Reveal(), "ASIA") && !s.secrets.S3SessionToken.IsSet():
 		return "this is a temporary key of Amazon's: set its " + secret.KeyS3SessionToken
+	case status == http.StatusForbidden && s.role != nil:
+		return "allow this machine's IAM role to list, read, write and delete in the bucket"
 	case status == http.StatusForbidden, status == http.StatusUnauthorized:
 		return fmt.Sprintf("check %s and %s, and what they may do", secret.KeyS3AccessKey, secret.KeyS3SecretKey)
 	}

@@ -222,7 +222,7 @@ func TestS3NetworkErrors(t *testing.T) {
 
 func TestS3WithoutSettings(t *testing.T) {
 	server, ca, _ := newTLSServer(t)
-	for option, want := range map[string]string{"": "write 's3_ca: ", "s3_ca: " + ca: "", "s3_lookup: host": "auto, dns or path", "s3_keep: hunter2": "wrong type"} {
+	for option, want := range map[string]string{"": "write 's3_ca: ", "s3_ca: " + ca: "", "s3_lookup: host": "auto, dns or path", "s3_metadata: true": "http://ADDRESS", "s3_keep: hunter2": "wrong type"} {
 		p, err := OpenS3WithoutSettings(server.URL+"/bucket", secrets(t, "my-access", "my-secret", "s3_region: eu", option))
 		if err == nil {
 			_, err = p.List(t.Context())

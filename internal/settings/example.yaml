@@ -226,15 +226,18 @@ snapshots:
   # Number of snapshots to keep here, on other hosts and in S3, 1 to 1000.
   keep: 5
   # A bucket for the encrypted bundles: https://SERVER/BUCKET/FOLDER. It needs the secrets
-  # s3_access_key and s3_secret_key. Empty: they go only to another host.
+  # s3_access_key and s3_secret_key, or s3_metadata. Empty: they go only to another host.
   s3: ""
+  # The metadata service that has the keys of this machine's IAM role. In Amazon's EC2 it is
+  # http://169.254.169.254. A host with both secrets does not ask it. Empty: no role is used.
+  s3_metadata: ""
   # The bucket's region. Empty: the server is asked.
   s3_region: ""
   # A PEM file with the CA that signed the server's certificate, if this host does not trust
   # it. The agent must be able to read it, so keep it in /etc/suffrage.
   s3_ca: ""
-  # Accept any certificate. Whoever can intercept the connection can then read and delete
-  # the encrypted bundles.
+  # Do not check the server's certificate. An attacker on the network can then pose as the
+  # server, and copy or discard your bundles. They stay encrypted. Prefer s3_ca.
   s3_skip_verify: false
   # Where requests name the bucket: path (SERVER/BUCKET) or dns (BUCKET.SERVER). Empty or
   # auto: dns for Amazon, Google and Alibaba, and path for others.

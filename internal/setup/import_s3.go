@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"suffrage/internal/apiserver"
+	"suffrage/internal/backup"
 	"suffrage/internal/config"
 	"suffrage/internal/durable"
 	"suffrage/internal/fleet"
@@ -83,8 +84,9 @@ func planS3Import(ctx context.Context, s settings.Settings, o k3sS3) (p S3Import
 	}
 	p.settings, p.secrets = changeOf(values), changeOf(o.secrets())
 	own, err := secret.Load(s.Dir)
-	if err == nil && cmp.Or(p.secrets.Set[secret.KeyS3SecretKey], own.S3SecretKey.Reveal()) == "" {
-		err = errors.New("K3s's options have no keys, and Suffrage uses no IAM role and no file of AWS's tools. Set keys first:\n" +
+	if err == nil && cmp.Or(p.secrets.Set[secret.KeyS3SecretKey], own.S3SecretKey.Reveal(), s.Snapshots.S3Metadata) == "" {
+		err = errors.New("K3s's options have no keys. Run one of these commands, and then the import again.\n" +
+			"If K3s uses this machine's IAM role:\n  " + backup.RoleCommand + "\nIf its keys are in ~/.aws/credentials:\n" +
 			"  sudo suffrage config set --local s3_access_key - s3_secret_key -")
 	}
 	if err != nil {

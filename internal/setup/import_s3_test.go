@@ -82,3 +82,18 @@ func TestS3Import(t *testing.T) {
 		}
 	}
 }
+
+// A plan connects to nothing.
+func TestS3ImportOffersTheRole(t *testing.T) {
+	s := settings.Default()
+	s.Host, s.Dir = "h1", t.TempDir()
+	if _, err := planS3Import(t.Context(), s, k3sS3{"bucket": "b"}); err == nil || !strings.Contains(err.Error(), "config set --local snapshots.s3_metadata ") {
+		t.Errorf("without the setting: %v", err)
+	}
+	metadata := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { t.Error("the plan asks for keys") }))
+	defer metadata.Close()
+	s.Snapshots.S3Metadata = metadata.URL
+	if p, err := planS3Import(t.Context(), s, k3sS3{"bucket": "b"}); err != nil || p.settings.Touches("snapshots.s3_metadata") {
+		t.Errorf("with the setting: %v, %v", p.settings, err)
+	}
+}
