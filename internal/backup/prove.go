@@ -32,7 +32,7 @@ func (w *Worker) prove(ctx context.Context, places []Place, began time.Time, for
 			due, errs = false, append(errs, fmt.Errorf("the snapshot was not proven: %w", err))
 		}
 	}
-	expired, unreachable := s.expired(w.Keep, w.KeepInBucket), map[string]bool{}
+	expired, unreachable := s.expired(w.Keep, keepInBucket(places)), map[string]bool{}
 	for i := range s.Copies {
 		r := &s.Copies[i]
 		p := find(places, r.Place)

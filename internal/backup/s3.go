@@ -12,6 +12,7 @@ import (
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
+	"suffrage/internal/inherit"
 	"suffrage/internal/secret"
 	"suffrage/internal/text"
 	"suffrage/snapshots"
@@ -32,6 +33,8 @@ type S3 struct {
 	client  *minio.Client
 	secrets secret.Secrets
 	role    *role // nil if the secrets have keys
+	// inherited has the values for what the settings and secrets leave unset.
+	inherited inherit.Bucket
 	// optionsFile has the options on a machine without a settings file. It is empty elsewhere.
 	optionsFile string
 }
@@ -56,12 +59,14 @@ func OpenS3WithoutSettings(url, dir string) (Place, error) {
 var lookups = map[string]minio.BucketLookupType{snapshots.LookupDNS: minio.BucketLookupDNS, snapshots.LookupPath: minio.BucketLookupPath}
 
 func (s *S3) open(dir string) (_ Place, err error) {
+	s.config = s.inherited.FillConfig(s.config)
 	if s.bucket, err = snapshots.ParseBucket(s.config.S3); err != nil {
 		return Place{}, err
 	}
 	if s.secrets, err = secret.Load(dir); err != nil {
 		return Place{}, err
 	}
+	s.secrets = s.inherited.FillSecrets(s.secrets, s.config)
 	keys, err := s.chooseCredentials(dir)
 	if err != nil {
 		return Place{}, err
@@ -98,6 +103,16 @@ func (p Place) Timeout(usual time.Duration) time.Duration {
 		return max(usual, s.config.S3Timeout.Std())
 	}
 	return usual
+}
+
+// keepInBucket returns snapshots.s3_keep of the bucket among the places, or 0.
+func keepInBucket(places []Place) int {
+	for _, p := range places {
+		if s, is := p.Destination.(*S3); is {
+			return s.config.S3Keep
+		}
+	}
+	return 0
 }
 
 func (s *S3) key(name string) string { return path.Join(s.bucket.Folder, name) }

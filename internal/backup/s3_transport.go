@@ -51,8 +51,13 @@ func (s *S3) newTransport() (*http.Transport, error) {
 	}
 	t.ResponseHeaderTimeout = max(t.ResponseHeaderTimeout, s.config.S3Timeout.Std())
 	t.TLSClientConfig.InsecureSkipVerify = s.config.S3SkipVerify
-	if s.config.S3CA != "" && !s.config.S3SkipVerify {
+	switch {
+	case s.config.S3SkipVerify:
+	case s.config.S3CA != "":
 		t.TLSClientConfig.RootCAs, err = trustedCAs(s.config.S3CA)
+	case s.inherited.CA != "":
+		t.TLSClientConfig.RootCAs = systemCAs()
+		t.TLSClientConfig.RootCAs.AppendCertsFromPEM([]byte(s.inherited.CA))
 	}
 	return t, err
 }
@@ -85,12 +90,16 @@ func trustedCAs(path string) (*x509.CertPool, error) {
 	if err != nil {
 		return nil, fmt.Errorf("snapshots.s3_ca: %w. The agent sees no home directory, so keep the file in /etc/suffrage", err)
 	}
-	pool, err := x509.SystemCertPool()
-	if err != nil {
-		pool = x509.NewCertPool()
-	}
+	pool := systemCAs()
 	if !pool.AppendCertsFromPEM(data) {
 		return nil, fmt.Errorf("snapshots.s3_ca: %s has no certificate: name a file with BEGIN CERTIFICATE in it", path)
 	}
 	return pool, nil
+}
+
+func systemCAs() *x509.CertPool {
+	if pool, err := x509.SystemCertPool(); err == nil {
+		return pool
+	}
+	return x509.NewCertPool()
 }

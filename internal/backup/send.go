@@ -116,7 +116,7 @@ func (w *Worker) prune(ctx context.Context, places []Place, allKnown bool) {
 		w.state.Copies = slices.DeleteFunc(w.state.Copies, func(r receipt) bool { return find(places, r.Place) == nil })
 	}
 	failed := map[string]bool{}
-	for _, r := range w.state.expired(w.Keep, w.KeepInBucket) {
+	for _, r := range w.state.expired(w.Keep, keepInBucket(places)) {
 		p := find(places, r.Place)
 		if p == nil || failed[r.Place] {
 			continue

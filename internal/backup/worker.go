@@ -42,8 +42,6 @@ type Options struct {
 	// Dir has the snapshots.
 	Dir  string
 	Keep int
-	// KeepInBucket is Keep for the bucket. 0 means the same.
-	KeepInBucket int
 	// Rate limits each transfer, in bytes per second. 0 is no limit.
 	Rate int
 	// Save takes a verified snapshot. snapshots.ErrNoVote means that none is due from this host.

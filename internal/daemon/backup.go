@@ -59,7 +59,7 @@ func newBackups(s settings.Settings, key *identity.Key, first *identity.Roster, 
 		Held: func(ctx context.Context) ([]string, error) { return heldSnapshots(ctx, s) },
 	}
 	server.Worker = backup.NewWorker(backup.Options{
-		Host: s.Host, Dir: s.Snapshots.Dir, Keep: s.Snapshots.Keep, KeepInBucket: s.Snapshots.S3Keep, Rate: backupRate, Log: log,
+		Host: s.Host, Dir: s.Snapshots.Dir, Keep: s.Snapshots.Keep, Rate: backupRate, Log: log,
 		Save: routine.Save, HasKey: b.hasKey, Seal: b.seal, Places: b.places, Sent: b.noteSent,
 		Drill: func(ctx context.Context, dir, path string) error {
 			_, err := snapshots.DrillIn(ctx, dir, path, snapshots.ScratchCommand)
@@ -134,14 +134,11 @@ func (b backupHost) places() (places []backup.Place, err error) {
 		places = append(places, backup.Place{Name: h.Name, Destination: backup.Peer{Agents: b.agents, Host: h.Name}})
 	}
 	s, err := settings.Read(b.s.Path) // a new bucket needs no restart
-	if err != nil || s.Snapshots.S3 == "" {
-		return places, err
-	}
-	bucket, err := backup.OpenS3(s.Snapshots, s.Dir)
 	if err != nil {
 		return places, err
 	}
-	return append(places, bucket), nil
+	bucket, err := backup.OpenHostBucket(s.Snapshots, setup.InheritFiles(s))
+	return append(places, bucket...), err
 }
 
 // noteSent feeds the reminders to decrypt a bundle, and that backups have stopped. The record outlives this host.

@@ -11,12 +11,19 @@ import (
 	"suffrage/internal/settings"
 	"suffrage/internal/setup"
 	"suffrage/membership/host"
+	"suffrage/snapshots"
 )
 
-// newHeir returns this host's part in passing backup keys and notification URLs on to new voters.
+// newHeir returns this host's part in passing backup keys, the bucket and notification URLs on to new voters.
 func newHeir(s settings.Settings, key *identity.Key, log *slog.Logger) *inherit.Heir {
 	return &inherit.Heir{
 		Files: setup.InheritFiles(s), Host: s.Host, Log: log,
+		Snapshots: func() snapshots.Config {
+			if now, err := settings.Read(s.Path); err == nil { // a new bucket needs no restart
+				return now.Snapshots
+			}
+			return s.Snapshots
+		},
 		Fenced: func() bool { return host.Fenced(s.Data) != nil },
 		Voters: func(ctx context.Context) ([]string, error) { return voterHosts(ctx, s.Refreshed()) },
 		Ask: func(ctx context.Context, name string) (v inherit.Values, err error) {

@@ -16,6 +16,7 @@ import (
 	"suffrage/internal/durable"
 	"suffrage/internal/poll"
 	"suffrage/internal/secret"
+	"suffrage/snapshots"
 )
 
 const (
@@ -31,6 +32,8 @@ const (
 type Heir struct {
 	Files
 	Host string
+	// Snapshots returns that section of the host's present settings.
+	Snapshots func() snapshots.Config
 	// Fenced reports whether this host's etcd must not start, as on every standby.
 	Fenced func() bool
 	// Voters names the hosts that have a vote, as a quorum of etcd knows them.
@@ -66,6 +69,9 @@ func (h *Heir) Give(ctx context.Context, to string) (v Values, err error) {
 	for _, u := range urls {
 		v.URLs = append(v.URLs, u.Reveal())
 	}
+	if v.Bucket, err = h.bucketToGive(); err != nil { // the other values are still of use
+		h.Log.Warn("a new voter does not get all settings for S3; set them there", "host", to, "err", err)
+	}
 	return v, nil
 }
 
@@ -80,7 +86,7 @@ func (h *Heir) Run(ctx context.Context) {
 	for failed := ""; ; {
 		if err := h.step(ctx); err != nil && ctx.Err() == nil && err.Error() != failed {
 			failed = err.Error()
-			h.Log.Warn("backup keys and notification URLs not inherited yet; trying again", "err", err)
+			h.Log.Warn("backup keys, bucket and notification URLs not inherited yet; trying again", "err", err)
 		}
 		if !poll.Sleep(ctx, lookEvery) {
 			return
@@ -111,7 +117,7 @@ func (h *Heir) step(ctx context.Context) error {
 		if time.Since(h.vote.since) < giveUpAfter {
 			return err
 		}
-		h.Log.Warn("some voters gave no backup keys and notification URLs; if this host lacks them, set them here", "err", err)
+		h.Log.Warn("some voters gave no backup keys, bucket and notification URLs; if this host lacks them, set them here", "err", err)
 	}
 	return os.Remove(marker)
 }
@@ -143,7 +149,7 @@ func (h *Heir) inheritFrom(ctx context.Context, host string) error {
 	defer cancel()
 	v, err := h.Ask(ctx, host)
 	if err == nil {
-		err = errors.Join(h.addRecipients(host, v.Recipients), h.addURLs(host, v.URLs))
+		err = errors.Join(h.addRecipients(host, v.Recipients), h.addURLs(host, v.URLs), h.saveBucket(host, v.Bucket))
 	}
 	if err != nil {
 		return fmt.Errorf("from %s: %w", host, err)

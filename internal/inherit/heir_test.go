@@ -14,6 +14,7 @@ import (
 
 	"suffrage/internal/bundle"
 	"suffrage/internal/secret"
+	"suffrage/snapshots"
 )
 
 // fleet has the voters l1 to l3, and the standbys w1 to w3.
@@ -22,17 +23,20 @@ type fleet struct {
 	hosts       map[string]*Heir
 	voters      []string
 	fenced, off map[string]bool
+	snapshots   map[string]snapshots.Config
 	log         strings.Builder
 }
 
 func newFleet(t *testing.T) *fleet {
 	f := &fleet{t: t, hosts: map[string]*Heir{}, voters: []string{"l1", "l2", "l3"}, fenced: map[string]bool{}, off: map[string]bool{}}
+	f.snapshots = map[string]snapshots.Config{}
 	for _, name := range []string{"l1", "l2", "l3", "w1", "w2", "w3"} {
 		f.fenced[name] = name[0] == 'w'
 		f.hosts[name] = &Heir{
 			Files: Files{Dir: t.TempDir(), Kept: t.TempDir()}, Host: name, Log: slog.New(slog.NewTextHandler(&f.log, nil)),
-			Fenced: func() bool { return f.fenced[name] },
-			Voters: func(context.Context) ([]string, error) { return f.voters, nil },
+			Snapshots: func() snapshots.Config { return f.snapshots[name] },
+			Fenced:    func() bool { return f.fenced[name] },
+			Voters:    func(context.Context) ([]string, error) { return f.voters, nil },
 			Ask: func(ctx context.Context, host string) (Values, error) {
 				if f.off[host] {
 					return Values{}, errors.New("no answer")

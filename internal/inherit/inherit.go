@@ -1,5 +1,5 @@
-// Package inherit gives a new voter the public backup keys and the notification URLs of the other voters. So backups
-// and messages go on when the hosts on which the owner set them are gone.
+// Package inherit gives a new voter the public backup keys, the S3 bucket and the notification URLs of the other voters.
+// So backups and messages go on when the hosts on which the owner set them are gone.
 //
 // The contract:
 //
@@ -25,6 +25,7 @@ import (
 const (
 	recipientsFile = "inherited-backup-recipients"
 	urlsFile       = "inherited-notify"
+	bucketFile     = "inherited-s3" // a Bucket as JSON
 	// dueFile says that this host inherits when it has a vote.
 	dueFile = "inherit-due"
 )
@@ -33,6 +34,7 @@ const (
 type Values struct {
 	Recipients []string `json:"backup_recipients,omitempty"`
 	URLs       []string `json:"notify,omitempty"`
+	Bucket     Bucket   `json:"s3,omitzero"`
 }
 
 // Files are the folders of one host: Dir is root's, and Kept the agent's.
@@ -75,22 +77,29 @@ func (f Files) URLs() ([]secret.Value, error) {
 }
 
 // ForgetURLs deletes the inherited URLs, and reports whether there were any.
-func (f Files) ForgetURLs() (had bool, err error) {
-	err = os.Remove(filepath.Join(f.Kept, urlsFile))
+func (f Files) ForgetURLs() (had bool, err error) { return f.forget(urlsFile) }
+
+func (f Files) forget(name string) (had bool, err error) {
+	err = os.Remove(filepath.Join(f.Kept, name))
 	if errors.Is(err, fs.ErrNotExist) {
 		return false, nil
 	}
 	return err == nil, err
 }
 
-// readLines skips comments. A missing file has no lines.
-func readLines(path string) (lines []string, err error) {
+// readPlainFile returns nil for a missing file.
+func readPlainFile(path string) ([]byte, error) {
 	if info, err := os.Lstat(path); errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	} else if err == nil && !info.Mode().IsRegular() { // root reads here too, and the agent's user owns the folder
 		return nil, errors.New(path + " is no plain file: delete it")
 	}
-	data, err := config.ReadFile(path)
+	return config.ReadFile(path)
+}
+
+// readLines skips comments. A missing file has no lines.
+func readLines(path string) (lines []string, err error) {
+	data, err := readPlainFile(path)
 	for line := range strings.Lines(string(data)) {
 		if line = strings.TrimSpace(line); line != "" && line[0] != '#' {
 			lines = append(lines, line)

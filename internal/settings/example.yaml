@@ -226,7 +226,8 @@ snapshots:
   # Number of snapshots to keep here, on other hosts and in S3, 1 to 1000.
   keep: 5
   # A bucket for the encrypted bundles: https://SERVER/BUCKET/FOLDER. It needs the secrets
-  # s3_access_key and s3_secret_key, or s3_metadata. Empty: they go only to another host.
+  # s3_access_key and s3_secret_key, or s3_metadata. Empty: the bucket that this host has
+  # inherited with its vote, if any.
   s3: ""
   # The metadata service that has the keys of this machine's IAM role. In Amazon's EC2 it is
   # http://169.254.169.254. A host with both secrets does not ask it. Empty: no role is used.

@@ -26,7 +26,7 @@ const importS3Command = "sudo suffrage snapshot import-s3"
 
 // OfferK3sBucket returns a note if K3s on this host has a bucket and Suffrage has none, or "".
 func OfferK3sBucket(ctx context.Context, s settings.Settings) string {
-	if s.Snapshots.S3 != "" || !s.Distro().MovesVotes {
+	if bucket, err := backup.OpenHostBucket(s.Snapshots, InheritFiles(s)); len(bucket) > 0 || err != nil || !s.Distro().MovesVotes {
 		return ""
 	}
 	if options, _ := findK3sS3(ctx, s); options == nil { // the import reports settings that it cannot read

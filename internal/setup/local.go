@@ -78,6 +78,13 @@ func (l *localChange) run(ctx context.Context) (settings.Settings, error) {
 	if err := l.permit(ctx, s); err != nil {
 		return s, err
 	}
+	if l.Touches("snapshots.s3") { // otherwise an inherited bucket would count after an unset
+		if had, err := InheritFiles(s).ForgetBucket(); err != nil {
+			return s, fmt.Errorf("delete the settings for S3 that %s has inherited: %w", s.Host, err)
+		} else if had {
+			l.result.Changed, l.result.Did = true, append(l.result.Did, "delete the settings for S3 that this host has inherited")
+		}
+	}
 	if l.Touches("member") && s.Distro().OwnMember {
 		l.result.Warnings = append(l.result.Warnings, "a running etcd keeps its old settings\n  → suffrage rollout restart "+s.Host+"\n  → with a full database: sudo systemctl restart "+s.Distro().ServerUnit)
 	}

@@ -107,6 +107,23 @@ func TestLocalChangeDiesAnywhere(t *testing.T) {
 	}
 }
 
+func TestUnsetDeletesTheInheritedBucket(t *testing.T) {
+	m := &mortalHost{root: t.TempDir(), runs: map[string]string{}}
+	m.path = filepath.Join(m.root, "suffrage.yaml")
+	inherited := filepath.Join(standby.Kept(m.root), "inherited-s3")
+	err := errors.Join(os.MkdirAll(filepath.Dir(inherited), 0o755), os.WriteFile(inherited, nil, 0o600),
+		os.WriteFile(m.path, fmt.Appendf(nil, "host: h1\nflavour: external\ndir: %s\ndata: %[1]s\n", m.root), 0o644))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, key := range []string{"snapshots.s3_region", "snapshots.s3"} {
+		m.change(t, settings.Change{Unset: []string{key}}, 0)
+		if _, err := os.Stat(inherited); (err != nil) != (key == "snapshots.s3") {
+			t.Errorf("after the unset of %s: %v", key, err)
+		}
+	}
+}
+
 func TestLocalChangeIsChecked(t *testing.T) {
 	set := func(key, value string) settings.Change { return settings.Change{Set: map[string]string{key: value}} }
 	unset := func(key string) settings.Change { return settings.Change{Unset: []string{key}} }

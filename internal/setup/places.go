@@ -90,12 +90,10 @@ func ListElsewhere(ctx context.Context, s settings.Settings) (files []snapshots.
 	case !s.Agentless():
 		unread = append(unread, fmt.Errorf("the other hosts: %w", err))
 	}
-	if s.Snapshots.S3 != "" {
-		if bucket, err := backup.OpenS3(s.Snapshots, s.Dir); err != nil {
-			unread = append(unread, err)
-		} else {
-			places = append(places, bucket)
-		}
+	if bucket, err := backup.OpenHostBucket(s.Snapshots, InheritFiles(s)); err != nil {
+		unread = append(unread, err)
+	} else {
+		places = append(places, bucket...)
 	}
 	found, errs := make([][]snapshots.File, len(places)), make([]error, len(places))
 	var listing sync.WaitGroup
@@ -149,8 +147,7 @@ func openBucket(config, url string) (backup.Place, error) {
 	if err != nil {
 		return backup.Place{}, err
 	}
-	s.Snapshots.S3 = url
-	return backup.OpenS3(s.Snapshots, s.Dir)
+	return backup.OpenNamedBucket(url, s.Snapshots, InheritFiles(s))
 }
 
 // fetch writes a copy from another host or from a bucket to a new file.

@@ -15,6 +15,7 @@ import (
 	"suffrage/internal/inherit"
 	"suffrage/internal/secret"
 	"suffrage/membership/host"
+	"suffrage/snapshots"
 )
 
 const hidden = "[hidden]"
@@ -73,12 +74,14 @@ func hideRequests(log string) string { return requestField.ReplaceAllString(log,
 
 // filter returns a function that hides secrets. It works even with an error, which says that some are unknown.
 func (h Host) filter(ctx context.Context) (hide func(string) string, err error) {
+	inherited := inherit.Files{Dir: h.Dir, Kept: h.Kept}
+	bucket, bucketErr := inherited.Bucket(snapshots.Config{})
 	own, err := secret.Load(h.Dir)
 	if err == nil {
-		own.Notify, err = inherit.Files{Dir: h.Dir, Kept: h.Kept}.URLs()
+		own.Notify, err = inherited.URLs()
 	}
 	values, files, k3sErr := h.k3sSecrets(ctx)
-	err = cmp.Or(h.SettingsErr, err, k3sErr)
+	err = cmp.Or(h.SettingsErr, err, bucketErr, k3sErr)
 	for _, file := range slices.Concat(files, h.SecretFiles) {
 		data, readErr := config.ReadFile(file)
 		if file != "" && !errors.Is(readErr, fs.ErrNotExist) {
@@ -100,7 +103,7 @@ func (h Host) filter(ctx context.Context) (hide func(string) string, err error) 
 		}
 	}
 	known := strings.NewReplacer(pairs...)
-	return func(s string) string { return hideForms(known.Replace(own.Redact(s))) }, err
+	return func(s string) string { return hideForms(known.Replace(bucket.Secrets().Redact(own.Redact(s)))) }, err
 }
 
 // k3sFlags hold secrets. With "-file" they name a file that holds one.

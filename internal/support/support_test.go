@@ -68,6 +68,15 @@ func TestSecretsOfK3s(t *testing.T) {
 	}
 }
 
+func TestInheritedKeysAreHidden(t *testing.T) {
+	h := newHost(t, "the bucket refuses hunter2")
+	h.Kept = t.TempDir()
+	write(t, filepath.Join(h.Kept, "inherited-s3"), `{"url":"https://s3.test/bucket","secret_key":"hunter2"}`)
+	if _, all := collect(t, h); !strings.Contains(all, "the bucket refuses [hidden]") {
+		t.Errorf("the archive has:\n%s", all)
+	}
+}
+
 func TestNoLogsWithoutTheSecrets(t *testing.T) {
 	h := newHost(t, "hunter2\n")
 	write(t, secret.File(h.Dir), "s3_secret_key: [hunter2")
