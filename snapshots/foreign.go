@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"regexp"
+	"strings"
 )
 
 // A failed backup job leaves a file without a database. Then only the name can tell it from the other files of a folder.
@@ -21,10 +22,15 @@ var (
 	errEmptyInside = fmt.Errorf("%w: what was packed is empty", ErrNoDatabase)
 )
 
+// isCompanion reports whether a file only accompanies backups, as a checksum or the record of an operation does.
+func isCompanion(name string) bool {
+	return companionName.MatchString(name) || strings.HasSuffix(name, recordSuffix)
+}
+
 // mayBeBackup reports whether a file of an unknown kind belongs in a list. Its head is empty if it cannot be read.
 func mayBeBackup(e fs.DirEntry, head []byte) bool {
 	name := e.Name()
-	if !e.Type().IsRegular() || companionName.MatchString(name) {
+	if !e.Type().IsRegular() || isCompanion(name) {
 		return false
 	}
 	return len(head) == 0 || backupName.MatchString(name) || packedName.MatchString(name) || sealedName.MatchString(name)
@@ -36,7 +42,7 @@ func (f File) IsUnrelated(err error) bool {
 	switch name := f.Name(); {
 	case !errors.Is(err, ErrNoDatabase):
 		return false
-	case companionName.MatchString(name):
+	case isCompanion(name):
 		return true
 	case f.Size == 0, errors.Is(err, errEmptyInside):
 		return false

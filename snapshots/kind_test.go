@@ -20,7 +20,7 @@ func TestListKnowsFilesByContent(t *testing.T) {
 		"photos.zip": zipped(t, files{"a": []byte("no database, and long enough")}), "notes.txt": []byte("text"),
 		"manifests.tar.gz": gzipped(t, tarred(t, files{"etcd.yaml": nil})), "empty.db.gz": gzipped(t, nil),
 		"empty.gz": nil, "monday": nil, "nothing.gz": gzipped(t, nil), "nothing.tar": tarred(t, files{"etcd.db": nil}), "error.xz": []byte("Error: timeout"),
-		"etcd-snapshot-zeros": make([]byte, len(plain)), "etcd.db.gpg": []byte("\x85\x02"), "etcd.db.sha256": []byte("0a"), ".keep": nil, "snapshot.log": nil,
+		"etcd-snapshot-zeros": make([]byte, len(plain)), "etcd.db.gpg": []byte("\x85\x02"), "etcd.db.sha256": []byte("0a"), ".keep": nil, "a.db" + recordSuffix: nil, "snapshot.log": nil,
 		"bundle.db": []byte("age-encryption.org/v1\n"), "db": bare(plain), "20260806T120000Z_h3_63.db": bare(plain),
 	}) {
 		write(t, dir, name, data)
