@@ -56,7 +56,7 @@ func connectorReceipt(a answer) bool {
 // receipts are by the name of the service. Shoutrrr itself takes most 2xx and 3xx answers for a success.
 var receipts = map[string]receipt{
 	"bark":       fieldIs("code", "200"),
-	"discord":    func(a answer) bool { return a.status == http.StatusNoContent || a.field("id") != "" },
+	"discord":    hasField("id"),
 	"generic":    reportsNoError,
 	"googlechat": hasField("name"),
 	"gotify":     hasField("id"),

@@ -55,7 +55,8 @@ var services = []struct {
 	taken     reply
 }{
 	{"bark://:zq@bark.test", "POST https://bark.test/push", ok(`{"code":200,"message":"success"}`)},
-	{"discord://zq@123", "/api/webhooks/123/zq", reply{status: 204}},
+	{"discord://zq@123", "/api/webhooks/123/zq?wait=true", ok(`{"id":"1"}`)},
+	{"discord://zq@123?thread_id=4", "/zq?thread_id=4&wait=true", ok(`{"id":"1"}`)},
 	{"generic+https://hook.test/zq?@Authorization=Bearer+x", "Authorization:[Bearer x]", ok("")},
 	{"generic://hook.test/zq?template=json", `"title":"Suffrage: test`, ok(`{"message":"Workflow was started"}`)},
 	{"googlechat://chat.test/v1/spaces/A/messages?key=k&token=zq", "token=zq", ok(`{"name":"spaces/A/messages/B"}`)},
@@ -178,6 +179,7 @@ func TestAnswers(t *testing.T) {
 		{hook, reply{status: 404, body: "Cannot POST /zq"}, "404 Not Found: Cannot POST [hidden]"},
 		{"generic+https://open.feishu.cn/zq", ok(`{"code":19021,"msg":"sign match fail"}`), "sign match fail"},
 		{"teams+" + connector, ok(tooLarge), "error 413"},
+		{"discord://zq@123", reply{status: 204}, "does not confirm"},
 		{"ntfy://ntfy.test/zq", ok("{}"), "leads to this service"},
 		{"gotify://gotify.test/zq", reply{status: 401, body: `{"error":"Unauthorized","errorDescription":"provide a valid token"}`}, "valid token"},
 		{"join://:zq@join/?devices=phone", ok(`{"success":false,"errorMessage":"User Not Authenticated"}`), "Not Authenticated"},

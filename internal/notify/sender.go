@@ -111,8 +111,18 @@ func buildRequests(name string, service types.Service, m Message) (requests []re
 	requests, err = record(func() error { return service.Send(format(name, m)) })
 	for i := range requests {
 		requests[i].skipVerify = skipVerify
+		if name == "discord" { // otherwise it answers before it saves the message, and hides a failure
+			requests[i].url = addQuery(requests[i].url, "wait=true")
+		}
 	}
 	return requests, err
+}
+
+func addQuery(address, parameter string) string {
+	if strings.Contains(address, "?") {
+		return address + "&" + parameter
+	}
+	return address + "?" + parameter
 }
 
 // gotifyRequests leaves the token to the server. Shoutrrr's Send refuses those of Gotify 3.
