@@ -85,7 +85,7 @@ func bad(path, format string, args ...any) error {
 }
 
 func (e *badFile) Error() string        { return fmt.Sprintf("%v: %s: %s", ErrBad, e.path, e.why) }
-func (e *badFile) Is(target error) bool { return target == ErrBad || target == e.also }
+func (e *badFile) Is(target error) bool { return target == ErrBad || errors.Is(e.also, target) }
 
 // checkHash comes before the database is opened: bbolt trusts its pages, and
 // what was flipped or cut off on the way must not get there.
