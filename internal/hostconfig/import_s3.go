@@ -12,11 +12,13 @@ import (
 	"strings"
 
 	"suffrage/internal/apiserver"
+	"suffrage/internal/backup"
 	"suffrage/internal/backupfile"
 	"suffrage/internal/config"
 	"suffrage/internal/durable"
 	"suffrage/internal/fleet"
 	"suffrage/internal/localk3s"
+	"suffrage/internal/machine"
 	"suffrage/internal/secret"
 	"suffrage/internal/settings"
 	"suffrage/internal/text"
@@ -27,7 +29,7 @@ const importS3Command = "sudo suffrage snapshot import-s3"
 
 // OfferK3sBucket returns a note if K3s on this host has a bucket and Suffrage has none, or "".
 func OfferK3sBucket(ctx context.Context, s settings.Settings) string {
-	if s.Snapshots.S3 != "" || !s.Distro().MovesVotes {
+	if bucket, err := backup.OpenHostBucket(s.Snapshots, machine.InheritFiles(s)); len(bucket) > 0 || err != nil || !s.Distro().MovesVotes {
 		return ""
 	}
 	if options, _ := findK3sS3(ctx, s); options == nil { // the import reports settings that it cannot read
@@ -85,8 +87,9 @@ func planS3Import(ctx context.Context, s settings.Settings, o k3sS3) (p S3Import
 	}
 	p.settings, p.secrets = changeOf(values), changeOf(o.secrets())
 	own, err := secret.Load(s.Dir)
-	if err == nil && cmp.Or(p.secrets.Set[secret.KeyS3SecretKey], own.S3SecretKey.Reveal()) == "" {
-		err = errors.New("K3s's options have no keys, and Suffrage uses no IAM role and no file of AWS's tools. Set keys first:\n" +
+	if err == nil && cmp.Or(p.secrets.Set[secret.KeyS3SecretKey], own.S3SecretKey.Reveal(), s.Snapshots.S3Metadata) == "" {
+		err = errors.New("K3s's options have no keys. Run one of these commands, and then the import again.\n" +
+			"If K3s uses this machine's IAM role:\n  " + backup.RoleCommand + "\nIf its keys are in ~/.aws/credentials:\n" +
 			"  sudo suffrage config set --local s3_access_key - s3_secret_key -")
 	}
 	if err != nil {
