@@ -17,6 +17,7 @@ import (
 	"suffrage/internal/apiserver"
 	"suffrage/internal/authority"
 	"suffrage/internal/config"
+	"suffrage/internal/durable"
 	"suffrage/internal/fleet"
 	"suffrage/internal/hostcheck"
 	"suffrage/internal/identity"
@@ -282,8 +283,8 @@ func (l *uninstaller) stopAuthority(ctx context.Context) ([]string, error) {
 			return nil, err
 		}
 	}
-	aside := dir + ".removed-" + time.Now().UTC().Format("20060102T150405Z")
-	if err := os.Rename(real, aside); err != nil {
+	aside := dir + "." + durable.AsideMark("removed", time.Now())
+	if err := durable.MoveAside(real, aside); err != nil {
 		return nil, err
 	}
 	if real != dir {

@@ -41,17 +41,6 @@ func (m *mover) keptFiles() (kept []string) {
 	return kept
 }
 
-// renameIfExists renames a path that exists, and returns when that is on the disk.
-func renameIfExists(from, to string) error {
-	if !machine.Exists(from) {
-		return nil
-	}
-	if err := durable.Rename(from, to); err != nil {
-		return err
-	}
-	return durable.Sync(filepath.Dir(to))
-}
-
 // moveOldAside renames the old datastore. If K3s found its etcd, it would ignore the endpoint and serve
 // old data. A standby that stays one keeps its fence.
 func (m *mover) moveOldAside(_ context.Context, v survey) error {
@@ -59,7 +48,7 @@ func (m *mover) moveOldAside(_ context.Context, v survey) error {
 		return err
 	}
 	for _, path := range v.Old {
-		if err := renameIfExists(path, m.keptName(path)); err != nil {
+		if err := durable.MoveAside(path, m.keptName(path)); err != nil {
 			return err
 		}
 	}
@@ -112,12 +101,12 @@ func (m *mover) restoreOldDatastore(v survey) error {
 	// After SQLite the new etcd is where the old one was. What is there is old, unless that is aside.
 	isNew := m.plan().Peers[m.s.Host] != "" && (!slices.Contains(v.Old, v.New) || machine.Exists(m.keptName(v.New)))
 	if isNew {
-		if err := renameIfExists(v.New, v.New+".undone-"+m.plan().ID); err != nil {
+		if err := durable.MoveAside(v.New, v.New+".undone-"+m.plan().ID); err != nil {
 			return err
 		}
 	}
 	for _, path := range v.Old {
-		if err := renameIfExists(m.keptName(path), path); err != nil {
+		if err := durable.MoveAside(m.keptName(path), path); err != nil {
 			return err
 		}
 	}

@@ -135,19 +135,16 @@ func (m *localHost) moveFleetAside(keepFence bool) error {
 
 // renameAside renames each path that exists to PATH.replaced-TIME. It removes links.
 func renameAside(paths ...string) error {
-	suffix := ".replaced-" + time.Now().UTC().Format("20060102T150405Z")
+	suffix := "." + durable.AsideMark("replaced", time.Now())
 	for _, path := range paths {
 		info, err := os.Lstat(path)
 		switch {
 		case errors.Is(err, fs.ErrNotExist):
 			continue
 		case err == nil && info.Mode()&fs.ModeSymlink != 0:
-			err = os.Remove(path)
+			err = errors.Join(os.Remove(path), durable.Sync(filepath.Dir(path)))
 		case err == nil:
-			err = durable.Rename(path, path+suffix)
-		}
-		if err == nil {
-			err = durable.Sync(filepath.Dir(path))
+			err = durable.MoveAside(path, path+suffix)
 		}
 		if err != nil {
 			return err

@@ -272,7 +272,7 @@ func (h Host) planRestoreDir(c change) []action {
 // planMoveDataAside plans to move the datastore aside, and all that came into the data directory since Prepare.
 // It deletes no data.
 func (h Host) planMoveDataAside(m *manifest) (out []action) {
-	data, aside := h.underRoot(m.Data), h.underRoot(m.Data)+".removed-"+h.Now().UTC().Format("20060102T150405Z")
+	data, aside := h.underRoot(m.Data), h.underRoot(m.Data)+"."+durable.AsideMark("removed", h.Now())
 	if in, err := filepath.Rel(m.Data, h.Datastore); !h.keepsK3sRole() && (err != nil || !filepath.IsLocal(in)) {
 		if s, err := h.readStanding(); err != nil || s.Datastore {
 			out = append(out, action{change{}, "move the datastore " + h.Datastore + " aside", func(context.Context) error {
@@ -310,22 +310,10 @@ func moveAside(dir, aside string, names []string, whole bool) error {
 	case mounted:
 		aside = filepath.Join(dir, filepath.Base(aside))
 	case whole:
-		if err := unix.Renameat2(unix.AT_FDCWD, dir, unix.AT_FDCWD, aside, unix.RENAME_NOREPLACE); err != nil {
-			return &os.LinkError{Op: "rename", Old: dir, New: aside, Err: err}
-		}
-		return durable.Sync(filepath.Dir(dir))
-	}
-	if err := os.Mkdir(aside, 0o700); err != nil {
-		return err
+		return durable.MoveAside(dir, aside)
 	}
 	slices.SortFunc(names, func(a, b string) int { return boolInt(a == "fence.json") - boolInt(b == "fence.json") })
-	for _, n := range names {
-		err := unix.Rename(filepath.Join(dir, n), filepath.Join(aside, n))
-		if err != nil {
-			return &os.LinkError{Op: "rename", Old: filepath.Join(dir, n), New: aside, Err: err}
-		}
-	}
-	return errors.Join(durable.Sync(aside), durable.Sync(dir), durable.Sync(filepath.Dir(dir)))
+	return durable.Mover{Entries: names}.MoveAside(dir, aside)
 }
 
 // boolInt returns 1 for true and 0 for false, for sorting.

@@ -152,7 +152,7 @@ func (f *Founding) buildDatastore(build func(dir string) error) error {
 		return fmt.Errorf("host: put the datastore in place: %w", err)
 	}
 	f.files.markCrashPoint("sync", "datastore")
-	if err := errors.Join(os.RemoveAll(buildDir), syncDirs(f.datastore, filepath.Dir(f.datastore))); err != nil {
+	if err := errors.Join(os.RemoveAll(buildDir), durable.SyncExisting(f.datastore, filepath.Dir(f.datastore))); err != nil {
 		return fmt.Errorf("host: put the datastore in place: %w", err)
 	}
 	return nil

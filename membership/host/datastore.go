@@ -97,54 +97,34 @@ func moveDatastoreAside(d fileStore, dir, why, member string) (string, error) {
 	}
 	if !has && !hasTombstone(dir) {
 		// The process that moved it may have died before that was on the disk.
-		return "", syncDirs(dir, filepath.Dir(dir))
+		return "", durable.SyncExisting(dir, filepath.Dir(dir))
 	}
 	if err := checkDatastoreUnused(dir); err != nil {
 		return "", err
 	}
-	mark := fmt.Sprintf("%s-%s-%s", why, time.Now().UTC().Format("20060102T150405Z"), member)
-	to := dir + "." + mark
+	mark := durable.AsideMark(why, time.Now()) + "-" + member
+	mover := durable.Mover{
+		BeforeEntry: func(name string) { d.markCrashPoint("move", name) },
+		BeforeSync:  func() { d.markCrashPoint("sync", "datastore") },
+	}
 	d.markCrashPoint("move", "datastore")
 	if info, err := os.Lstat(dir); err == nil && info.IsDir() {
-		err = durable.Rename(dir, to)
-		if err == nil {
-			d.markCrashPoint("sync", "datastore")
-			return to, syncDirs(filepath.Dir(dir))
+		to := dir + "." + mark
+		if err = mover.MoveAside(dir, to); err == nil {
+			return to, nil
 		}
 		if !errors.Is(err, unix.EBUSY) && !errors.Is(err, unix.EXDEV) { // a mount point
 			return "", fmt.Errorf("host: move the datastore aside: %w", err)
 		}
 	}
-	// The directory is a mount point or a link, so the datastore can move only within it.
-	to = filepath.Join(dir, mark)
-	return to, moveIntoSubdir(d, dir, to)
-}
-
-// moveIntoSubdir moves a datastore into a new subdirectory, for a directory that cannot be renamed. member/
-// moves last, so that a retry after a crash still finds the datastore.
-func moveIntoSubdir(d fileStore, dir, to string) error {
-	if err := os.MkdirAll(to, 0o700); err != nil {
-		return fmt.Errorf("host: move the datastore aside: %w", err)
+	// The directory is a mount point or a link, so the datastore can move only within it. member/ moves last, so
+	// that a retry after a crash still finds the datastore.
+	to := filepath.Join(dir, mark)
+	mover.Entries = slices.Concat(k3sDatastoreFiles, []string{"member"})
+	if err := mover.MoveAside(dir, to); err != nil {
+		return to, fmt.Errorf("host: move the datastore aside: %w", err)
 	}
-	for _, name := range slices.Concat(k3sDatastoreFiles, []string{"member"}) {
-		d.markCrashPoint("move", name)
-		if err := durable.Rename(filepath.Join(dir, name), filepath.Join(to, name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return fmt.Errorf("host: move the datastore aside: %w", err)
-		}
-	}
-	d.markCrashPoint("sync", "datastore")
-	return syncDirs(to, dir, filepath.Dir(dir))
-}
-
-// syncDirs syncs those of the directories that exist.
-func syncDirs(dirs ...string) error {
-	var errs []error
-	for _, d := range dirs {
-		if err := durable.Sync(d); !errors.Is(err, fs.ErrNotExist) {
-			errs = append(errs, err)
-		}
-	}
-	return errors.Join(errs...)
+	return to, nil
 }
 
 // PutAside moves a datastore aside without an order. It returns the new path, or "" if there is no datastore. It
