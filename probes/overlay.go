@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io/fs"
 	"net"
-	"net/http"
 	"net/netip"
 	"os"
 	"slices"
@@ -18,6 +17,7 @@ import (
 	"tailscale.com/ipn/ipnstate"
 
 	"suffrage/fitness"
+	"suffrage/internal/httpclient"
 )
 
 // maxStatus bounds what the overlay's daemon may answer: about 2 KiB per device
@@ -63,16 +63,14 @@ func ReadOverlay(ctx context.Context, socket string, peers map[string]netip.Addr
 // itself the client looks for one elsewhere, and runs systemctl where it finds none. It
 // also reads answers of any length, and from a hung daemon for ever.
 func askTailscale(ctx context.Context, socket string) (*ipnstate.Status, error) {
-	client := local.Client{OmitAuth: true, Transport: &http.Transport{
-		DisableKeepAlives: true,
-		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
-			conn, err := (&net.Dialer{}).DialContext(ctx, "unix", socket)
-			if err != nil {
-				return nil, fmt.Errorf("connect: %w", err)
-			}
-			return &limitedConn{conn, maxStatus}, nil
-		},
-	}}
+	dial := func(ctx context.Context, _, _ string) (net.Conn, error) {
+		conn, err := (&net.Dialer{}).DialContext(ctx, "unix", socket)
+		if err != nil {
+			return nil, fmt.Errorf("connect: %w", err)
+		}
+		return &limitedConn{conn, maxStatus}, nil
+	}
+	client := local.Client{OmitAuth: true, Transport: httpclient.NewTransport(httpclient.Options{Dial: dial, SingleUse: true})}
 	st, err := client.Status(ctx)
 	if local.IsAccessDeniedError(err) {
 		return nil, fs.ErrPermission

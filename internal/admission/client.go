@@ -13,6 +13,7 @@ import (
 	"net/netip"
 	"time"
 
+	"suffrage/internal/httpclient"
 	"suffrage/internal/identity"
 	"suffrage/internal/rtt"
 	"suffrage/internal/text"
@@ -109,10 +110,12 @@ const answerTime = 5 * time.Minute
 
 // post sends one request to the CA. The error is a *Refused if the CA refuses.
 func (n Newcomer) post(ctx context.Context, route string, body []byte, accept func(identity.Fingerprint) bool, into any) error {
-	transport := &http.Transport{Protocols: new(http.Protocols), DisableCompression: true, MaxResponseHeaderBytes: 16 << 10,
-		HTTP2:          &http.HTTP2Config{SendPingTimeout: 5 * time.Second, PingTimeout: 15 * time.Second},
-		DialTLSContext: func(ctx context.Context, _, _ string) (net.Conn, error) { return n.dial(ctx, accept) }}
-	transport.Protocols.SetHTTP2(true)
+	transport := httpclient.NewTransport(httpclient.Options{
+		DialHTTP2:     func(ctx context.Context, _, _ string) (net.Conn, error) { return n.dial(ctx, accept) },
+		PingTimeout:   15 * time.Second,
+		NoCompression: true,
+		MaxHeader:     httpclient.SmallHeader,
+	})
 	defer transport.CloseIdleConnections()
 	ctx, cancel := context.WithTimeout(ctx, answerTime)
 	defer cancel()

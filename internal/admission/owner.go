@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"net"
 	"net/http"
 	"net/netip"
 	"path/filepath"
@@ -16,6 +15,7 @@ import (
 	"syscall"
 	"time"
 
+	"suffrage/internal/httpclient"
 	"suffrage/internal/identity"
 	"suffrage/internal/strict"
 )
@@ -212,9 +212,7 @@ func Command(ctx context.Context, dir, name string, w OwnerRequest, into any) er
 	if err != nil {
 		return err
 	}
-	transport := &http.Transport{DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
-		return (&net.Dialer{}).DialContext(ctx, "unix", Socket(dir))
-	}}
+	transport := httpclient.NewTransport(httpclient.Options{Dial: httpclient.DialSocket(Socket(dir))})
 	defer transport.CloseIdleConnections()
 	resp, err := transport.RoundTrip(req)
 	switch {

@@ -49,7 +49,12 @@ func (s *Server) Run(ctx context.Context) error {
 		return serve.HTTP(ctx, "admission", s.public(), netutil.LimitListener(public, maxConnections))
 	})
 	group.Go(func() error {
-		return serve.HTTP(ctx, "admission", &http.Server{Handler: s.Owner(), ReadTimeout: 10 * time.Second}, private)
+		srv := serve.NewServer(s.Owner(), serve.Options{
+			HeaderTimeout: 10 * time.Second,
+			WriteTimeout:  serve.NoTimeout, // a request waits for its turn to be signed
+			MaxHeader:     http.DefaultMaxHeaderBytes,
+		})
+		return serve.HTTP(ctx, "admission", srv, private)
 	})
 	err = group.Wait()
 	s.mu.Lock()
@@ -135,20 +140,16 @@ func (s *Server) public() *http.Server {
 	mux.HandleFunc("POST /v1/leave", s.Leave)
 	mux.HandleFunc("POST /v1/move", s.Move)
 	mux.HandleFunc("POST /v1/owner/{verb}", s.remoteOwner)
-	srv := &http.Server{
-		Handler:           mux,
-		TLSConfig:         &tls.Config{GetConfigForClient: s.tls, MinVersion: tls.VersionTLS13},
-		Protocols:         new(http.Protocols),
-		HTTP2:             &http.HTTP2Config{MaxConcurrentStreams: 4},
-		ReadHeaderTimeout: 5 * time.Second, // of the TLS handshake too
-		ReadTimeout:       5 * time.Second,
-		WriteTimeout:      writeTime,
-		IdleTimeout:       10 * time.Second,
-		MaxHeaderBytes:    4 << 10,
-		ErrorLog:          slog.NewLogLogger(s.log.Handler(), slog.LevelDebug), // a stranger could fill the journal
-	}
-	srv.Protocols.SetHTTP2(true)
-	return srv
+	return serve.NewServer(mux, serve.Options{
+		TLS:          &tls.Config{GetConfigForClient: s.tls, MinVersion: tls.VersionTLS13},
+		OnlyHTTP2:    true,
+		HTTP2:        &http.HTTP2Config{MaxConcurrentStreams: 4},
+		ReadTimeout:  5 * time.Second,
+		WriteTimeout: writeTime,
+		IdleTimeout:  10 * time.Second,
+		MaxHeader:    4 << 10,
+		ErrorLog:     slog.NewLogLogger(s.log.Handler(), slog.LevelDebug), // a stranger could fill the journal
+	})
 }
 
 // tls shows the key of the authority, which may be a new one since the last connection.

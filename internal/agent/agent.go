@@ -20,6 +20,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"suffrage/fitness"
+	"suffrage/internal/httpclient"
 	"suffrage/internal/identity"
 	"suffrage/membership"
 	"suffrage/membership/host"
@@ -389,13 +390,5 @@ func (a *Agent) Report(after uint64) fitness.Report {
 // newMetricsClient returns the client for the local member's metrics page. It uses no proxy and follows no
 // redirect.
 func newMetricsClient() *http.Client {
-	return &http.Client{
-		Transport: &http.Transport{
-			DialContext:            (&net.Dialer{}).DialContext,
-			MaxIdleConns:           1,
-			IdleConnTimeout:        2 * time.Minute,
-			MaxResponseHeaderBytes: 16 << 10,
-		},
-		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
-	}
+	return httpclient.New(httpclient.NoTimeout, httpclient.Options{IdleTimeout: 2 * time.Minute, MaxHeader: httpclient.SmallHeader})
 }

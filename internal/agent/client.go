@@ -17,6 +17,7 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/agent/reportcheck"
+	"suffrage/internal/httpclient"
 	"suffrage/internal/identity"
 	"suffrage/internal/rtt"
 )
@@ -42,15 +43,13 @@ type Client struct {
 // it when done.
 func NewClient(key *identity.Key, roster func() *identity.Roster) *Client {
 	c := &Client{key: key, roster: roster, dialTimeout: dialTimeout}
-	c.transport = &http.Transport{
-		DialTLSContext:         c.dial,
-		Protocols:              new(http.Protocols),
-		HTTP2:                  &http.HTTP2Config{SendPingTimeout: 5 * time.Second, PingTimeout: 5 * time.Second},
-		DisableCompression:     true, // fetchReport unpacks reports itself, within maxReport
-		IdleConnTimeout:        5 * time.Minute,
-		MaxResponseHeaderBytes: maxHeader,
-	}
-	c.transport.Protocols.SetHTTP2(true)
+	c.transport = httpclient.NewTransport(httpclient.Options{
+		DialHTTP2:     c.dial,
+		PingTimeout:   5 * time.Second,
+		IdleTimeout:   5 * time.Minute,
+		NoCompression: true, // fetchReport unpacks reports itself, within maxReport
+		MaxHeader:     httpclient.SmallHeader,
+	})
 	return c
 }
 

@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/http"
 
+	"suffrage/internal/httpclient"
 	"suffrage/internal/identity"
 	"suffrage/internal/rtt"
 )
@@ -31,9 +32,7 @@ func (a *Agent) serveReplacement(w http.ResponseWriter, req *http.Request) {
 // FetchReplacement asks whether a host has replaced the roster's fleet. It returns nil if the host proves
 // nothing. The host has a new key then, so any key may answer, and only the signature counts.
 func FetchReplacement(ctx context.Context, key *identity.Key, roster *identity.Roster, h identity.RosterHost) *identity.Replacement {
-	transport := &http.Transport{Protocols: new(http.Protocols), DisableKeepAlives: true, MaxResponseHeaderBytes: maxHeader}
-	transport.Protocols.SetHTTP2(true)
-	transport.DialTLSContext = func(_ context.Context, _, address string) (net.Conn, error) {
+	dial := func(_ context.Context, _, address string) (net.Conn, error) {
 		raw, err := rtt.Dial(ctx, address)
 		if err != nil {
 			return nil, err
@@ -44,6 +43,7 @@ func FetchReplacement(ctx context.Context, key *identity.Key, roster *identity.R
 		}
 		return conn, nil
 	}
+	transport := httpclient.NewTransport(httpclient.Options{DialHTTP2: dial, SingleUse: true, MaxHeader: httpclient.SmallHeader})
 	defer transport.CloseIdleConnections()
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+h.AddrPort().String()+replacementPath, nil)
 	if err != nil {

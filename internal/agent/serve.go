@@ -21,9 +21,6 @@ import (
 	"suffrage/probes"
 )
 
-// maxHeader is the most bytes that the headers of a request may have.
-const maxHeader = 16 << 10
-
 // serveAPI serves the API and answers pings until the context ends.
 func (a *Agent) serveAPI(ctx context.Context) error {
 	mux := http.NewServeMux()
@@ -45,27 +42,23 @@ func (a *Agent) serveAPI(ctx context.Context) error {
 	mux.HandleFunc("GET "+replacementPath, a.serveReplacement)
 	mux.HandleFunc("GET /v1/list", a.serveList)
 	mux.HandleFunc("POST /v1/list", a.serveNewList)
-	srv := &http.Server{
-		Handler:           mux,
-		TLSConfig:         identity.ServerTLS(a.o.Key, a.roster.Load, "h2", probes.PingProtocol),
-		Protocols:         new(http.Protocols),
-		HTTP2:             &http.HTTP2Config{MaxConcurrentStreams: 16},
-		ReadHeaderTimeout: 10 * time.Second, // of the TLS handshake too
-		ReadTimeout:       10 * time.Second,
-		WriteTimeout:      time.Minute,
-		IdleTimeout:       5 * time.Minute,
-		MaxHeaderBytes:    maxHeader,
-		ErrorLog:          slog.NewLogLogger(newThrottledHandler(a.log.Handler()), slog.LevelWarn),
-		TLSNextProto: map[string]func(*http.Server, *tls.Conn, http.Handler){
-			probes.PingProtocol: func(_ *http.Server, conn *tls.Conn, _ http.Handler) {
-				// The peer that sent the pings reports how they ended.
-				if err := probes.ServePings(conn); err != nil {
-					a.log.Debug("pings of a peer ended", "err", err)
-				}
-			},
+	srv := serve.NewServer(mux, serve.Options{
+		TLS:           identity.ServerTLS(a.o.Key, a.roster.Load, "h2", probes.PingProtocol),
+		OnlyHTTP2:     true,
+		HTTP2:         &http.HTTP2Config{MaxConcurrentStreams: 16},
+		HeaderTimeout: 10 * time.Second,
+		WriteTimeout:  time.Minute,
+		IdleTimeout:   5 * time.Minute,
+		ErrorLog:      slog.NewLogLogger(newThrottledHandler(a.log.Handler()), slog.LevelWarn),
+	})
+	srv.TLSNextProto = map[string]func(*http.Server, *tls.Conn, http.Handler){
+		probes.PingProtocol: func(_ *http.Server, conn *tls.Conn, _ http.Handler) {
+			// The peer that sent the pings reports how they ended.
+			if err := probes.ServePings(conn); err != nil {
+				a.log.Debug("pings of a peer ended", "err", err)
+			}
 		},
 	}
-	srv.Protocols.SetHTTP2(true)
 	a.admitNonRosterPeers(srv.TLSConfig)
 	return serve.HTTP(ctx, "agent", srv, &limitListener{Listener: a.api, roster: a.roster.Load, log: srv.ErrorLog, open: map[netip.Addr]int{}})
 }
@@ -124,15 +117,10 @@ func (a *Agent) serveMetrics(ctx context.Context) error {
 	mux.Handle("GET /metrics", promhttp.HandlerFor(a.o.Registry, promhttp.HandlerOpts{MaxRequestsInFlight: 4}))
 	mux.HandleFunc("GET /livez", func(w http.ResponseWriter, _ *http.Request) { writeHealth(w, a.checkLive()) })
 	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, _ *http.Request) { writeHealth(w, a.checkReady()) })
-	srv := &http.Server{
-		Handler:           mux,
-		ReadHeaderTimeout: 5 * time.Second,
-		ReadTimeout:       10 * time.Second,
-		WriteTimeout:      30 * time.Second,
-		IdleTimeout:       5 * time.Minute,
-		MaxHeaderBytes:    maxHeader,
-		ErrorLog:          slog.NewLogLogger(newThrottledHandler(a.log.Handler()), slog.LevelWarn),
-	}
+	srv := serve.NewServer(mux, serve.Options{
+		IdleTimeout: 5 * time.Minute,
+		ErrorLog:    slog.NewLogLogger(newThrottledHandler(a.log.Handler()), slog.LevelWarn),
+	})
 	return serve.HTTP(ctx, "agent", srv, netutil.LimitListener(a.metrics, 32))
 }
 

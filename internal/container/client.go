@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"net/url"
 	"os"
@@ -17,6 +16,7 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/distro"
+	"suffrage/internal/httpclient"
 	"suffrage/membership/host"
 	"suffrage/probes"
 )
@@ -88,9 +88,7 @@ func (c Client) callWithoutTimeout(ctx context.Context, socket, method, path str
 	if err != nil {
 		return err
 	}
-	transport := &http.Transport{DisableKeepAlives: true, DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
-		return (&net.Dialer{}).DialContext(ctx, "unix", stateFile(c.data, socket))
-	}}
+	transport := httpclient.NewTransport(httpclient.Options{Dial: httpclient.DialSocket(stateFile(c.data, socket)), SingleUse: true})
 	resp, err := transport.RoundTrip(req)
 	if err != nil { // not wrapped: a missing socket must not look like a missing file of the caller's
 		return fmt.Errorf("%s does not answer (%v): see 'docker compose logs' and docs/2-install/docker.md", who, err)

@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"time"
 
+	"suffrage/internal/serve"
 	"suffrage/membership/host"
 )
 
@@ -65,7 +66,12 @@ func (m *manager) run(ctx context.Context) error {
 		startNow := m.startsNow(s)
 		running.Go(func() { s.run(ctx, startNow) })
 	}
-	server := &http.Server{Handler: &m.routes, ReadHeaderTimeout: 10 * time.Second}
+	server := serve.NewServer(&m.routes, serve.Options{
+		HeaderTimeout: 10 * time.Second,
+		ReadTimeout:   serve.NoTimeout, // a request waits until its service has started or stopped
+		WriteTimeout:  serve.NoTimeout,
+		MaxHeader:     http.DefaultMaxHeaderBytes,
+	})
 	go func() { _ = server.Serve(l) }() // K3s must go on even if nobody can reach it
 	running.Wait()
 	return server.Close()

@@ -237,11 +237,7 @@ func controllerHandler(loop *control.Loop, reg *prometheus.Registry, round time.
 
 // serveHTTP answers plain HTTP until the context ends.
 func serveHTTP(ctx context.Context, l net.Listener, h http.Handler) error {
-	return serve.HTTP(ctx, "metrics", newHTTPServer(h), l)
-}
-
-func newHTTPServer(h http.Handler) *http.Server {
-	return &http.Server{Handler: h, ReadHeaderTimeout: 5 * time.Second, ReadTimeout: 10 * time.Second, WriteTimeout: 30 * time.Second, MaxHeaderBytes: 16 << 10}
+	return serve.HTTP(ctx, "metrics", serve.NewServer(h, serve.Options{}), l)
 }
 
 // checkEndpointsUnchanged ends a controller whose hosts have changed. It begins anew with their addresses.

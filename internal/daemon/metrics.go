@@ -16,6 +16,8 @@ import (
 
 	"golang.org/x/net/netutil"
 
+	"suffrage/internal/httpclient"
+	"suffrage/internal/serve"
 	"suffrage/internal/settings"
 )
 
@@ -46,11 +48,7 @@ type metricsServer struct {
 }
 
 func newMetricsServer(s settings.Settings, log *slog.Logger) *metricsServer {
-	client := &http.Client{
-		Timeout:       metricsTimeout,
-		Transport:     &http.Transport{DisableKeepAlives: true, DisableCompression: true, MaxResponseHeaderBytes: 16 << 10},
-		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
-	}
+	client := httpclient.New(metricsTimeout, httpclient.Options{SingleUse: true, NoCompression: true, MaxHeader: httpclient.SmallHeader})
 	virtualIP := &metricsRelay{client: client}
 	if len(s.Address.IP) > 0 {
 		virtualIP.url = "http://" + s.Address.Metrics + "/metrics"
@@ -96,7 +94,7 @@ func (m *metricsServer) listen(at string) error {
 	if err != nil {
 		return err
 	}
-	srv := newHTTPServer(m.handler)
+	srv := serve.NewServer(m.handler, serve.Options{})
 	go srv.Serve(netutil.LimitListener(l, 32))
 	m.at, m.stop = at, func() { srv.Close(); l.Close() } // Serve may not have begun
 	m.log.Info("exposing metrics", "listen", at)

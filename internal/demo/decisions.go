@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"suffrage/fitness"
+	"suffrage/internal/httpclient"
 	"suffrage/membership"
 )
 
@@ -29,7 +30,7 @@ type decisions struct {
 }
 
 func newDecisions(f *Fleet) *decisions {
-	d := &decisions{client: &http.Client{Timeout: decisionTimeout, Transport: &http.Transport{Proxy: nil}}}
+	d := &decisions{client: httpclient.New(decisionTimeout, httpclient.Options{})}
 	for _, h := range f.Hosts {
 		if h.Controller {
 			d.urls = append(d.urls, fmt.Sprintf("http://%s/decision", at(h.Real, ControllerMetricsPort)))

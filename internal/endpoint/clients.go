@@ -23,6 +23,7 @@ import (
 
 	"suffrage/internal/identity"
 	"suffrage/internal/rtt"
+	"suffrage/internal/serve"
 	"suffrage/membership/etcd"
 )
 
@@ -49,19 +50,23 @@ func (e *Endpoint) serveClients(ctx context.Context, l net.Listener) error {
 	defer rpc.Stop()
 	requests, cut := context.WithCancel(context.WithoutCancel(ctx)) // the server does not end WebSockets
 	defer cut()
-	web := &http.Server{
-		Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			if r.ProtoMajor == 2 && strings.HasPrefix(r.Header.Get("Content-Type"), "application/grpc") {
-				rpc.ServeHTTP(w, paced(r))
-			} else {
-				e.serveHTTP(w, r)
-			}
-		}),
-		BaseContext:    func(net.Listener) context.Context { return requests },
-		MaxHeaderBytes: maxHeaders, ReadHeaderTimeout: Patience, IdleTimeout: 5 * time.Minute,
-		HTTP2:    &http.HTTP2Config{MaxConcurrentStreams: maxStreams, SendPingTimeout: pingAfter, PingTimeout: pingTimeout},
-		ErrorLog: slog.NewLogLogger(e.o.Log.Handler(), slog.LevelWarn),
-	}
+	handler := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.ProtoMajor == 2 && strings.HasPrefix(r.Header.Get("Content-Type"), "application/grpc") {
+			rpc.ServeHTTP(w, paced(r))
+		} else {
+			e.serveHTTP(w, r)
+		}
+	})
+	web := serve.NewServer(handler, serve.Options{
+		Context:       requests,
+		HeaderTimeout: Patience,
+		ReadTimeout:   serve.NoTimeout, // a watch has no end
+		WriteTimeout:  serve.NoTimeout,
+		IdleTimeout:   5 * time.Minute,
+		MaxHeader:     maxHeaders,
+		HTTP2:         &http.HTTP2Config{MaxConcurrentStreams: maxStreams, SendPingTimeout: pingAfter, PingTimeout: pingTimeout},
+		ErrorLog:      slog.NewLogLogger(e.o.Log.Handler(), slog.LevelWarn),
+	})
 	ctx, stop := context.WithCancel(ctx)
 	var all sync.WaitGroup
 	defer all.Wait()

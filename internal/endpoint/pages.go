@@ -16,6 +16,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"suffrage/internal/httpclient"
 	"suffrage/internal/rtt"
 )
 
@@ -127,5 +128,5 @@ func (e *Endpoint) getVoterPage(ctx context.Context, r *http.Request) (*http.Res
 		return nil, err
 	}
 	dial := func(ctx context.Context, _, address string) (net.Conn, error) { return rtt.Dial(ctx, address) }
-	return (&http.Transport{TLSClientConfig: t, DialContext: dial, ForceAttemptHTTP2: true, DisableKeepAlives: true}).RoundTrip(get)
+	return httpclient.NewTransport(httpclient.Options{Dial: dial, TLS: t, OfferHTTP2: true, SingleUse: true}).RoundTrip(get)
 }

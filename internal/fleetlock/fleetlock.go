@@ -17,6 +17,7 @@ import (
 	"net/netip"
 	"time"
 
+	"suffrage/internal/serve"
 	"suffrage/internal/text"
 )
 
@@ -136,10 +137,11 @@ func Run(ctx context.Context, address string, h http.Handler) error {
 	if err != nil {
 		return fmt.Errorf("fleetlock: listen on %s: %w: does something else use this port?", at, err)
 	}
-	srv := &http.Server{
-		Handler: h, ReadHeaderTimeout: 5 * time.Second, MaxHeaderBytes: 16 << 10,
-		BaseContext: func(net.Listener) context.Context { return ctx },
-	}
+	srv := serve.NewServer(h, serve.Options{
+		Context:      ctx,
+		ReadTimeout:  serve.NoTimeout, // a request waits for the maintenance lock
+		WriteTimeout: serve.NoTimeout,
+	})
 	served := make(chan error, 1)
 	go func() { served <- srv.Serve(l) }()
 	select {

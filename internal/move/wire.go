@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"suffrage/internal/durable"
+	"suffrage/internal/httpclient"
 	"suffrage/internal/identity"
 	"suffrage/internal/rtt"
 	"suffrage/internal/serve"
@@ -52,11 +53,15 @@ func (s Server) Serve(ctx context.Context, l net.Listener) error {
 	mux.HandleFunc("POST /v1/move", s.handle(s.post))
 	mux.HandleFunc("PUT /v1/move/{id}/{name}", s.handle(s.receive))
 	mux.HandleFunc("GET /v1/move/{id}/{name}", s.handle(s.send))
-	return serve.HTTP(ctx, "move", &http.Server{
-		Handler: mux, TLSConfig: identity.ServerTLS(s.Key, func() *identity.Roster { return s.Roster }, "http/1.1"),
-		ReadHeaderTimeout: 10 * time.Second, IdleTimeout: time.Minute, MaxHeaderBytes: 16 << 10,
-		ErrorLog: log.New(io.Discard, "", 0), // agents look for the CA at this port
-	}, l)
+	srv := serve.NewServer(mux, serve.Options{
+		TLS:           identity.ServerTLS(s.Key, func() *identity.Roster { return s.Roster }, "http/1.1"),
+		HeaderTimeout: 10 * time.Second,
+		ReadTimeout:   serve.NoTimeout, // whole snapshots travel both ways
+		WriteTimeout:  serve.NoTimeout,
+		IdleTimeout:   time.Minute,
+		ErrorLog:      log.New(io.Discard, "", 0), // agents look for the CA at this port
+	})
+	return serve.HTTP(ctx, "move", srv, l)
 }
 
 func (s Server) handle(do func(host string, w http.ResponseWriter, req *http.Request) error) http.HandlerFunc {
@@ -142,9 +147,11 @@ type Client struct {
 
 // NewClient returns a client for the coordinator, which listens at the address. Close it.
 func NewClient(key *identity.Key, coordinator identity.RosterHost, address string) *Client {
-	return &Client{"https://" + address + "/v1/move", coordinator.Name, &http.Transport{
-		TLSClientConfig: identity.ClientTLS(key, coordinator, "http/1.1"), TLSHandshakeTimeout: 10 * time.Second,
-	}}
+	transport := httpclient.NewTransport(httpclient.Options{
+		TLS:              identity.ClientTLS(key, coordinator, "http/1.1"),
+		HandshakeTimeout: 10 * time.Second,
+	})
+	return &Client{"https://" + address + "/v1/move", coordinator.Name, transport}
 }
 
 // Close closes its connections.

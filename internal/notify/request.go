@@ -13,6 +13,8 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+
+	"suffrage/internal/httpclient"
 )
 
 // request is one HTTP request to a service.
@@ -48,7 +50,7 @@ func (r request) send(ctx context.Context, taken receipt) (answer, error) {
 	req.Header, req.Close = r.header, true
 	client := http.Client{CheckRedirect: checkRedirect}
 	if r.skipVerify {
-		client.Transport = &http.Transport{Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true, TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}
+		client.Transport = httpclient.NewTransport(httpclient.Options{UseProxy: true, SingleUse: true, TLS: &tls.Config{InsecureSkipVerify: true}})
 	}
 	res, err := client.Do(req)
 	if err != nil {

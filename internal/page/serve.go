@@ -38,7 +38,6 @@ func Listen(c settings.Page, key *identity.Key, roster func() *identity.Roster) 
 
 // Serve answers until the context ends.
 func Serve(ctx context.Context, l net.Listener, h http.Handler, log *slog.Logger) error {
-	srv := &http.Server{Handler: h, ReadHeaderTimeout: 5 * time.Second, ReadTimeout: 10 * time.Second, WriteTimeout: 30 * time.Second,
-		IdleTimeout: time.Minute, MaxHeaderBytes: 16 << 10, ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelDebug)}
+	srv := serve.NewServer(h, serve.Options{IdleTimeout: time.Minute, ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelDebug)})
 	return serve.HTTP(ctx, "page", srv, l)
 }

@@ -39,8 +39,7 @@ func (c Client) NodeLease(ctx context.Context) (renewed string, err error) {
 	}
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM(ca)
-	client := c.client()
-	client.Transport = &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots, Certificates: []tls.Certificate{own}}, DisableKeepAlives: true}
+	client := newHTTPClient(&tls.Config{RootCAs: roots, Certificates: []tls.Certificate{own}})
 
 	node := strings.TrimPrefix(own.Leaf.Subject.CommonName, "system:node:")
 	r, err := http.NewRequestWithContext(ctx, http.MethodGet, server+"/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases/"+url.PathEscape(node), nil)

@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"suffrage/internal/httpclient"
 	"suffrage/internal/rtt"
 )
 
@@ -22,13 +23,15 @@ type Client struct {
 }
 
 // client does not look at the server's certificate: nothing secret is sent and nothing is used, only whether an
-// answer comes. Each request has a connection of its own, as a new client would.
+// answer comes.
 func (c Client) client() *http.Client {
-	return &http.Client{
-		Timeout:       2*time.Second + (rtt.Connect + rtt.Request).Duration(),
-		Transport:     &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true, GetClientCertificate: c.certificate}, DisableKeepAlives: true},
-		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
-	}
+	return newHTTPClient(&tls.Config{InsecureSkipVerify: true, GetClientCertificate: c.certificate})
+}
+
+// newHTTPClient gives each request a connection of its own, as a new client of the server would have.
+func newHTTPClient(config *tls.Config) *http.Client {
+	timeout := 2*time.Second + (rtt.Connect + rtt.Request).Duration()
+	return httpclient.New(timeout, httpclient.Options{TLS: config, SingleUse: true})
 }
 
 // certificate is the one of K3s's with the fewest permissions. K3s's agent has it, and a server without an agent has

@@ -1,4 +1,4 @@
-// Package serve runs HTTP servers.
+// Package serve makes and runs the program's HTTP servers.
 package serve
 
 import (

@@ -7,6 +7,8 @@ import (
 	"io"
 	"net/http"
 	"regexp"
+
+	"suffrage/internal/httpclient"
 )
 
 // maxPage bounds a metrics page, in bytes. etcd's has about 150 KiB, K3s's some MiB.
@@ -26,10 +28,7 @@ func (c Config) Page(ctx context.Context, page string) (body []byte, member stri
 		return nil, "", err
 	}
 	t.NextProtos = []string{"http/1.1"}
-	client := http.Client{
-		Transport:     &http.Transport{TLSClientConfig: t, DisableKeepAlives: true},
-		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
-	}
+	client := httpclient.New(httpclient.NoTimeout, httpclient.Options{TLS: t, SingleUse: true})
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, page, nil)
 	if err != nil {
 		return nil, "", err
