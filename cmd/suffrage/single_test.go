@@ -1,0 +1,264 @@
+package main
+
+import (
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"io/fs"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// singleWay is a job that the product does in one way. A second way would sooner or later lack a rule of the first.
+type singleWay struct {
+	job string
+	// instead is what new code should use.
+	instead string
+	// patterns match the start of an expression or a statement that does the job by itself. Each has an example.
+	patterns map[string]string
+	// harmless matches such code where it does another job.
+	harmless string
+	// within limits the rule to some folders.
+	within []string
+	// allowed has the files that may match, each with its reason.
+	allowed map[string]string
+}
+
+var singleWays = []singleWay{
+	{
+		job:      "makes an HTTP server",
+		instead:  "serve.NewServer",
+		patterns: map[string]string{`http\.Server\{|new\(http\.Server\)`: `_ = &http.Server{}`, `http\.(ListenAnd)?Serve(TLS)?\(`: `http.Serve(l, h)`},
+		allowed:  map[string]string{"internal/serve/server.go": "the one way"},
+	},
+	{
+		job:     "makes an HTTP client",
+		instead: "httpclient.New or NewTransport",
+		patterns: map[string]string{
+			`http\.(Client|Transport)\{|new\(http\.(Client|Transport)\)`: `_ = new(http.Client)`,
+			`http\.(Get|Head|Post|PostForm)\(`:                           `http.Get(url)`,
+			`\w+\.(DefaultClient|DefaultTransport|HTTPClientFor)$`:       `http.DefaultClient.Do(req)`,
+		},
+		allowed: map[string]string{
+			"internal/httpclient/httpclient.go": "the one way",
+			"internal/apiserver/client.go":      "client-go makes its client from a kubeconfig",
+			"internal/backup/s3_transport.go":   "minio's transport has the settings that S3 needs",
+			"internal/notify/request.go":        "services on the internet get Go's default transport, and may redirect",
+			"internal/notify/sender.go":         "shoutrrr builds its requests with the default client, which only records them",
+		},
+	},
+	{
+		job:      "copies a stopped datastore",
+		instead:  "offline.Take or Rescue, which keep the writes that are only in etcd's log",
+		patterns: map[string]string{`(os\.CopyFS|snapshots\.Copy)$`: `os.CopyFS(to, from)`},
+		allowed: map[string]string{
+			"internal/offline/rescue.go":        "the one way",
+			"internal/offline/snapshot.go":      "saves a temporary copy that has the whole log already",
+			"internal/recovery/restore_plan.go": "a preview while etcd may still run, which Rescue replaces",
+		},
+	},
+	{
+		job:      "replays etcd's log",
+		instead:  "snapshots.Unpack",
+		patterns: map[string]string{`(wal\.(Open|OpenForRead|Repair)|apply\.NewUberApplier)$`: `wal.Open(log, dir, start)`},
+		allowed: map[string]string{
+			"snapshots/replay.go":     "the one way",
+			"internal/offline/log.go": "reads only the position of the last entry",
+		},
+	},
+	{
+		job:      "renames data",
+		instead:  "durable.MoveAside for old data, or durable.WriteFile for a new file",
+		patterns: map[string]string{`\w+\.Rename(at2?)?$`: `os.Rename(dir, dir+".old")`},
+		allowed: map[string]string{
+			"internal/durable/durable.go":         "the rename of MoveAside",
+			"internal/durable/write.go":           "names a finished file",
+			"internal/admission/replace.go":       "puts the CA's next key in place",
+			"internal/backup/store.go":            "names a received backup",
+			"internal/backupfile/bundle.go":       "names a finished bundle",
+			"internal/backupfile/open.go":         "names a temporary snapshot",
+			"internal/localk3s/endpoint_trust.go": "replaces a link or a key",
+			"internal/move/wire.go":               "names a received file",
+			"internal/mover/steps.go":             "names a received snapshot",
+			"internal/offline/snapshot.go":        "names a finished snapshot",
+			"internal/recovery/restore_plan.go":   "names a finished snapshot",
+			"internal/standby/renewable.go":       "replaces a link",
+			"membership/host/cluster.go":          "puts a new datastore in place",
+			"snapshots/directory.go":              "names a snapshot",
+			"snapshots/search.go":                 "names an unpacked file",
+		},
+	},
+	{
+		job:     "stops a unit that may be a voter",
+		instead: "action.Maintenance, which asks the guards first",
+		patterns: map[string]string{
+			`[\w.]*([sS]ystemctl|Command|CommandContext|ControlUnits)\(.*` + stopVerbs: `machine.Systemctl(ctx, "stop", unit)`,
+			`\w+ :?= \[\]string\{` + stopVerbs:                                         `args := []string{"disable", "--now", unit}`,
+			`.*\.(Stop|Reboot)\((ctx|context\.)[^()]*(\(\w*\))?\)$`:                    `s.Unit.Stop(ctx)`,
+			`[\w.]+\.(StartAgain|(Stop|Restart|TryRestart|Kill)Unit\w*)$`:              `run(c.StopUnitContext)`,
+		},
+		harmless: `"\}?(, (machine\.(Address|Agent|Authority|Controller)Unit|EndpointSocket))+[)}]$|(authority|\.Agent)\.Stop\(ctx\)$`,
+		allowed: map[string]string{
+			// The guards have agreed.
+			"membership/host/server.go": "the orders to restart under the maintenance lock, and to retire a removed member",
+			"membership/host/grade.go":  "the order to regrade, which is a step of an operation",
+			"internal/daemon/server.go": "the order to reboot under the maintenance lock",
+			// The owner has asked for a recovery or a move.
+			"internal/authority/reset.go":    "a CA reset, if no voter can be spared or the agent takes no order",
+			"internal/recovery/readdress.go": "under the Lease, or when the quorum is lost or the owner confirms that",
+			"internal/recovery/host.go":      "a restore or a rejoin, which replaces this host's fleet",
+			"internal/mover/steps.go":        "adopt and release, which stop all voters together",
+			"internal/standby/remove.go":     "uninstalling a host that has no vote, or the last host",
+			// The unit is no serving voter.
+			"membership/host/fence.go":        "a member that started although it is fenced",
+			"membership/host/program.go":      "the unit of a rollout's program",
+			"internal/address/hold/target.go": "the target of the virtual IP",
+			"internal/hostconfig/local.go":    "the agent, the controller and the CA",
+			"internal/recovery/rejoin.go":     "K3s's agent",
+			// These carry out a stop for the files above.
+			"membership/host/systemd.go": "through D-Bus",
+			"membership/host/socket.go":  "through a supervisor's socket",
+			"internal/standby/host.go":   "through host.Systemd",
+			"internal/container/unit.go": "through the container's entry point",
+		},
+	},
+	{
+		job:      "decides whether there is a quorum",
+		instead:  "View.QuorumState",
+		patterns: map[string]string{`(return|[\w.]+ :?=) (membership\.)?Quorum(Serving|Lost)\b`: `state = membership.QuorumLost`},
+		allowed:  map[string]string{"membership/quorum_state.go": "the one way"},
+	},
+	{
+		job:      "may take a failed read for a lost quorum",
+		instead:  "View.QuorumState",
+		patterns: map[string]string{`(v|view|[\w.]*View\w*(\(ctx\))?)\.Error [!=]= ""$`: `_ = in.View.Error != ""`},
+		within:   []string{"internal/authority", "internal/install", "internal/mover", "internal/recovery"}, // these stop voters as root
+		allowed: map[string]string{
+			"internal/authority/reset.go":        "waits until etcd answers",
+			"internal/authority/rotate.go":       "refuses",
+			"internal/mover/inspect.go":          "refuses",
+			"internal/recovery/host.go":          "asks QuorumState too",
+			"internal/recovery/readdress.go":     "asks QuorumState too",
+			"internal/recovery/replace.go":       "refuses or waits",
+			"internal/recovery/restore_steps.go": "waits until etcd answers",
+		},
+	},
+	{
+		job:      "reads K3s's files without its command line and variables",
+		instead:  "host.K3sUnit.Settings",
+		patterns: map[string]string{`(host\.)?(Read|Parse)Settings\(`: `host.ReadSettings(dir)`},
+		allowed: map[string]string{
+			"internal/compose/archive.go": "the files come out of a container, which has no unit",
+			"internal/daemon/stepdown.go": "needs only the API server's port, and misses one that the unit sets",
+			"internal/install/k3s.go":     "K3s is not installed yet",
+			"internal/support/filter.go":  "hides also the secrets that a unit overrides",
+			"membership/host/grade.go":    "a drop-in sets the grade, and UnitState has the unit's flags",
+			"membership/host/k3s.go":      "looks for what Suffrage's own drop-in has to keep",
+			"membership/host/k3sagent.go": "asks about the files that the server and the agent share",
+		},
+	},
+	{
+		job:      "follows K3s's --config",
+		instead:  "the ConfigDir of the settings",
+		patterns: map[string]string{`[\w.]+\.Settings\(\w+ ?\+ ?"\.d"`: `u.Settings(file + ".d")`},
+		allowed: map[string]string{
+			"internal/localk3s/installation.go": "finds ConfigDir for the settings",
+			"internal/container/k3s.go":         "a mistake in Suffrage's settings must not stop the entry point",
+			"internal/standby/address.go":       "looks at a K3s that the settings need not name",
+		},
+	},
+}
+
+// stopVerbs matches the arguments with which systemctl stops a unit.
+const stopVerbs = `"(stop|restart|try-restart|kill|reboot|poweroff|(disable|mask)".*"--now)"`
+
+// TestOneWayForEachJob reads syntax, not types. It finds the usual spellings of a second way, not one behind an alias.
+func TestOneWayForEachJob(t *testing.T) {
+	product := readProductSnippets(t)
+	for _, way := range singleWays {
+		t.Run(way.job, func(t *testing.T) {
+			seen := map[string]bool{}
+			for pattern, example := range way.patterns {
+				if len(way.find(pattern, parseSnippets(t, "example.go", "package p; func _() {"+example+"}"))) == 0 {
+					t.Errorf("the pattern %s misses its example: %s", pattern, example)
+				}
+				for _, s := range way.find(pattern, product) {
+					seen[s.at.Filename] = true
+					if way.covers(s.at.Filename) && way.allowed[s.at.Filename] == "" {
+						t.Errorf("%s %s: %.80s\nUse %s. For an exception, list the file with its reason.", s.at, way.job, s.text, way.instead)
+					}
+				}
+			}
+			for file := range way.allowed {
+				if !seen[file] || !way.covers(file) {
+					t.Errorf("%s has no such code: take it off the list", file)
+				}
+			}
+		})
+	}
+}
+
+func (w singleWay) covers(file string) bool {
+	return w.within == nil || slices.ContainsFunc(w.within, func(dir string) bool { return strings.HasPrefix(file, dir+"/") })
+}
+
+// find returns the snippets that begin with the pattern and are not harmless.
+func (w singleWay) find(pattern string, all []sourceSnippet) (found []sourceSnippet) {
+	does, harmless := regexp.MustCompile("^(?:"+pattern+")"), regexp.MustCompile(w.harmless)
+	for _, s := range all {
+		if does.MatchString(s.text) && (w.harmless == "" || !harmless.MatchString(s.text)) {
+			found = append(found, s)
+		}
+	}
+	return found
+}
+
+// sourceSnippet is the text of an expression or a statement.
+type sourceSnippet struct {
+	at   token.Position
+	text string
+}
+
+// readProductSnippets parses the repository's Go files, without tests and their helpers.
+func readProductSnippets(t *testing.T) (all []sourceSnippet) {
+	repository := os.DirFS("../..")
+	notProduct := regexp.MustCompile(`^(\..+|bin|testdata|.*tests?)$`)
+	err := fs.WalkDir(repository, ".", func(path string, entry fs.DirEntry, err error) error {
+		switch {
+		case err != nil:
+			return err
+		case entry.IsDir() && notProduct.MatchString(entry.Name()):
+			return fs.SkipDir
+		case !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go"):
+			return nil
+		}
+		source, err := fs.ReadFile(repository, path)
+		if err == nil {
+			all = append(all, parseSnippets(t, path, string(source))...)
+		}
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return all
+}
+
+func parseSnippets(t *testing.T, path, source string) (all []sourceSnippet) {
+	positions := token.NewFileSet()
+	file, err := parser.ParseFile(positions, path, source, parser.SkipObjectResolution)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for node := range ast.Preorder(file) {
+		switch node.(type) {
+		case *ast.CallExpr, *ast.CompositeLit, *ast.SelectorExpr, *ast.BinaryExpr, *ast.AssignStmt, *ast.ReturnStmt:
+			start, end := positions.Position(node.Pos()), positions.Position(node.End())
+			all = append(all, sourceSnippet{start, source[start.Offset:end.Offset]})
+		}
+	}
+	return all
+}
