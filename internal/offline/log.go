@@ -1,10 +1,9 @@
-// Package offline makes snapshots of datastores whose servers have stopped. It works on copies, with an
-// etcd that has no listener, and never changes the original.
+// Package offline makes snapshots of datastores whose servers have stopped. It works on copies, opens no
+// listener, and never changes the original.
 package offline
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"path/filepath"
 
@@ -70,27 +69,4 @@ func LastEntry(dataDir string) (p Position, err error) {
 		return Position{entries[n-1].GetTerm(), entries[n-1].GetIndex()}, nil
 	}
 	return Position{from.GetTerm(), from.GetIndex()}, nil
-}
-
-// commitWholeLog marks the whole log as committed, as the member would after it won an election. etcd stores
-// its commit index late, and a forced new cluster drops all later entries, also acknowledged ones.
-func commitWholeLog(dataDir string) (err error) {
-	defer recoverAsError(&err)
-	if !wal.Repair(newSilentLogger(), walDir(dataDir)) { // a crash may have cut the last record
-		return errors.New("etcd's log is damaged")
-	}
-	from, err := findLogStart(dataDir)
-	if err != nil {
-		return err
-	}
-	w, err := wal.Open(newSilentLogger(), walDir(dataDir), from)
-	if err != nil {
-		return err
-	}
-	_, state, entries, err := w.ReadAll()
-	if n := len(entries); err == nil && n > 0 {
-		state.Commit, state.Term = new(entries[n-1].GetIndex()), new(max(state.GetTerm(), entries[n-1].GetTerm()))
-		err = w.Save(state, nil)
-	}
-	return errors.Join(err, w.Close()) // which flushes
 }

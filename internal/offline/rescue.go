@@ -18,7 +18,7 @@ import (
 // saves the database alone.
 func Rescue(ctx context.Context, dataDir, host, dir string, warn func(string)) (snapshots.Saved, error) {
 	work := filepath.Join(dir, "replay.copy")
-	if err := errors.Join(os.RemoveAll(work), os.MkdirAll(filepath.Join(work, "member", "snap"), 0o700)); err != nil {
+	if err := errors.Join(os.RemoveAll(work), os.MkdirAll(work, 0o700)); err != nil {
 		return snapshots.Saved{}, err
 	}
 	defer os.RemoveAll(work)
@@ -41,7 +41,11 @@ func Rescue(ctx context.Context, dataDir, host, dir string, warn func(string)) (
 
 // copyWithLog writes a database with all that is in the member's log into another data directory.
 func copyWithLog(ctx context.Context, dataDir, to string) error {
-	db, err := os.Create(filepath.Join(to, "member", "snap", "db"))
+	snap := filepath.Join(to, "member", "snap")
+	if err := os.MkdirAll(snap, 0o700); err != nil {
+		return err
+	}
+	db, err := os.Create(filepath.Join(snap, "db"))
 	if err != nil {
 		return err
 	}

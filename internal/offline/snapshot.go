@@ -21,29 +21,18 @@ import (
 
 // Take writes a snapshot with every entry in the log of a stopped member. The member's database alone
 // can lack the last acknowledged writes. With forK3s, etcd 3.6 can read the snapshot.
+//
+// Unlike Rescue, it fails if the log cannot be replayed.
 func Take(ctx context.Context, dataDir, to string, forK3s bool) error {
 	return buildSnapshot(ctx, to, func(dir string) error {
-		if err := copyMember(dataDir, dir); err != nil {
-			return err
+		if err := copyWithLog(ctx, dataDir, dir); err != nil {
+			return fmt.Errorf("replay etcd's log in %s: %w", dataDir, err)
 		}
-		if err := replayLog(ctx, dir); err != nil || !forK3s {
-			return err
+		if !forK3s {
+			return nil
 		}
 		return downgradeForK3s(dir)
 	})
-}
-
-// copyMember copies a member's database and log into another data directory.
-func copyMember(dataDir, to string) error {
-	return os.CopyFS(filepath.Join(to, "member"), os.DirFS(filepath.Join(dataDir, "member")))
-}
-
-// replayLog applies the whole log of a copy to its database. Afterwards the copy lists only one member.
-func replayLog(ctx context.Context, dir string) error {
-	if err := commitWholeLog(dir); err != nil {
-		return err
-	}
-	return runEtcd(ctx, dir, func(*etcdserver.EtcdServer) error { return nil })
 }
 
 // Merge writes a snapshot with the keys of another one, and with those that kine has listed. Each of
