@@ -3,6 +3,7 @@
 //
 // A change with a preview is an Action. The others are functions. None prompts or prints: progress goes
 // to the client's Progress. Wrong input is a config.InvalidError, and a refusal is a RefusedError.
+// A read without an answer is a fleet.UnavailableError, and such a write is a fleet.OutcomeUnknownError.
 package action
 
 import (

@@ -42,7 +42,7 @@ func MoveLeader(ctx context.Context, f *fleet.Client, actor Actor, host string) 
 	if errors.As(err, new(*RefusedError)) {
 		return m, err
 	}
-	return m, f.Explain(err)
+	return m, f.ExplainWrite(err)
 }
 
 // AcceptCluster accepts a restored cluster and cancels the work that it brought back. It returns the
@@ -65,12 +65,12 @@ func AcceptCluster(ctx context.Context, f *fleet.Client, id string) ([]string, e
 	defer cancel()
 	notes, err := etcd.CancelRestoredWork(ctx, f.KV, time.Now().UTC())
 	if err != nil {
-		return nil, f.Explain(err)
+		return nil, f.ExplainWrite(err)
 	}
 	for _, note := range notes {
 		f.Progress.Printf("%s", view.Wrap(note, ""))
 	}
-	return voters, f.Explain(etcd.Accept(ctx, f.KV, id, voters, time.Now().UTC()))
+	return voters, f.ExplainWrite(etcd.Accept(ctx, f.KV, id, voters, time.Now().UTC()))
 }
 
 // WithdrawRemoval cancels a removal request, unless it belongs to the open operation.

@@ -127,7 +127,7 @@ func (a SetMark) store(ctx context.Context, f *fleet.Client, hosts []string) ([]
 		return nil, kept
 	}
 	if err != nil {
-		return nil, f.Explain(err)
+		return nil, f.ExplainWrite(err)
 	}
 	onNodes, nodeErr := readNodes()
 	results := make([]MarkResult, len(hosts))
@@ -156,7 +156,7 @@ func ClearQuarantine(ctx context.Context, f *fleet.Client, actor Actor, host str
 		m.Cleared = &s
 		return m, nil
 	})
-	return mark, f.Explain(err)
+	return mark, f.ExplainWrite(err)
 }
 
 // nodeMarks reads the marks that are annotations of Nodes, by host.

@@ -129,7 +129,7 @@ func checkNotBusy(in membership.Inputs, q membership.Request) error {
 func explainRequestError(f *fleet.Client, err error) error {
 	there, ok := errors.AsType[*etcd.RequestedError](err)
 	if !ok {
-		return f.Explain(err)
+		return f.ExplainWrite(err)
 	}
 	return fmt.Errorf("nothing was requested: %w; %s", err, pendingRequestHint(there.There))
 }
@@ -220,7 +220,7 @@ func (w *follower) reportWait(ctx context.Context) error {
 	switch waited := time.Since(w.request.At); {
 	case waited > membership.RequestTime:
 		if err := etcd.ClearRequest(ctx, w.f.KV, nil, w.request); err != nil {
-			return w.f.Explain(err)
+			return w.f.ExplainWrite(err)
 		}
 		w.report("no controller started it, so the request was cancelled")
 	case waited > quietWait:

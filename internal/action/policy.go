@@ -31,7 +31,7 @@ func updatePolicy(ctx context.Context, f *fleet.Client, change func(*etcd.Policy
 		change(&p)
 		return p, nil
 	})
-	return p, f.Explain(err)
+	return p, f.ExplainWrite(err)
 }
 
 // SetMode sets what Suffrage may change. An empty Placement and a nil Drain or Defrag keep the stored values.

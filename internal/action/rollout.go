@@ -74,7 +74,7 @@ func (a *StartRollout) Apply(ctx context.Context, f *fleet.Client) (*membership.
 		return nil, explainRunning(err)
 	}
 	if err != nil {
-		return nil, f.Explain(err)
+		return nil, f.ExplainWrite(err)
 	}
 	return followRollout(ctx, f, r.ID)
 }
@@ -172,5 +172,5 @@ func StopRollout(ctx context.Context, f *fleet.Client, actor Actor) (membership.
 	if errors.Is(err, errNoRollout) {
 		return now, errNoRollout
 	}
-	return now, f.Explain(err)
+	return now, f.ExplainWrite(err)
 }

@@ -34,7 +34,7 @@ func ChangeSettings(ctx context.Context, f *fleet.Client, actor Actor, change se
 	case errors.Is(err, rpctypes.ErrNoSpace):
 		return r, fmt.Errorf("nothing was changed, because etcd's database is full: run suffrage db repair, or to change one host, run there: %s", change.LocalCommand())
 	case err != nil:
-		return r, f.Explain(err)
+		return r, f.ExplainWrite(err)
 	}
 	r.Hosts = notifyAgents(ctx, f)
 	return r, nil

@@ -167,7 +167,7 @@ func (f *Client) Call(ctx context.Context, call func(context.Context) error) err
 	return f.Explain(call(ctx))
 }
 
-// UnavailableError means that etcd could not serve a call. The outcome of a write is then unknown.
+// UnavailableError means that etcd could not serve a call. For a write, see OutcomeUnknownError.
 type UnavailableError struct{ error }
 
 // Explain adds the likely cause and the next step to an error from etcd. It returns nil for nil.

@@ -96,7 +96,7 @@ func (f *Client) delegate(ctx context.Context, verb string, call func(voter stri
 		case errors.As(err, new(*agent.CallError)):
 			return err
 		default:
-			return fmt.Errorf("the outcome for %s is unknown: %w; check it: suffrage status", f.Settings.Host, err)
+			return OutcomeUnknownError{fmt.Errorf("the outcome for %s is unknown: %w; check it: suffrage status", f.Settings.Host, err)}
 		}
 	}
 	if len(errs) == 0 {
