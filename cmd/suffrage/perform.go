@@ -38,17 +38,27 @@ func useFleetAs(c *cobra.Command, hosts []string, use func(*fleet.Client, action
 func perform[R any](c *cobra.Command, f *fleet.Client, a action.Action[R]) (result R, err error) {
 	p, err := a.Plan(c.Context(), f, f.Inspect)
 	fmt.Fprint(c.ErrOrStderr(), p.Report)
+	prompted := false
 	switch {
 	case err != nil:
 	case p.Phrase != "":
-		err = confirmText(c, p.Phrase)
+		given, _ := c.Flags().GetString("confirm")
+		prompted, err = given == "", confirmText(c, p.Phrase)
 	case p.Question != "":
-		err = confirm(c, p.Question)
+		given, _ := c.Flags().GetBool("yes")
+		prompted, err = !given, confirm(c, p.Question)
 	}
 	if err != nil {
 		return result, err
 	}
-	return a.Apply(c.Context(), f)
+	if !prompted { // the plan is fresh, and a second one takes seconds on slow links
+		return a.Apply(c.Context(), f)
+	}
+	result, err = action.ApplyConfirmed(c.Context(), f, a, f.Inspect, p.Digest)
+	if errors.Is(err, action.ErrPlanChanged) {
+		err = fmt.Errorf("%w; to see the new plan, run the same command again", err)
+	}
+	return result, err
 }
 
 // newRequest adds the actor to a request, and validates it before anything is opened.

@@ -25,6 +25,7 @@ import (
 // Action is a change that an operator can preview and confirm. R is its result.
 type Action[R any] interface {
 	// Plan changes nothing. It calls read if it needs the state, and remembers what the operator confirms.
+	// It must be repeatable, because ApplyConfirmed calls it again.
 	Plan(ctx context.Context, f *fleet.Client, read StateFunc) (Preview, error)
 	// Apply stores the change. If it moves votes or stops hosts, the controller checks the guards again.
 	Apply(ctx context.Context, f *fleet.Client) (R, error)
@@ -43,7 +44,8 @@ type Preview struct {
 	Effects []string
 	// Question needs a yes. Phrase must be typed exactly. Without both, no confirmation is needed.
 	Question, Phrase string
-	// Digest differs between two previews if the plan has changed. It has no measurements.
+	// Digest differs between two previews if the plan has changed. A preview with a Question or a Phrase
+	// needs one. The function Digest makes it.
 	Digest string
 }
 

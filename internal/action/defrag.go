@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"fmt"
+	"slices"
 	"strings"
 
 	"suffrage/internal/config"
@@ -30,6 +31,7 @@ func (a *Defragment) Plan(ctx context.Context, f *fleet.Client, read StateFunc) 
 	}
 	in, agents := state.Inputs, !f.Settings.Agentless()
 	a.Rollout.Work, a.Rollout.NoDrain, a.Rollout.By, a.Rollout.Reason = membership.Defragment, true, a.By, a.Reason
+	a.Rollout.Hosts = nil // NewRollout would add to those of an earlier plan
 	a.Rollout, a.saver = membership.NewRollout(in, a.Rollout), membership.Saver(in)
 	if in.View.Error == "" {
 		if err := a.Rollout.Validate(); err != nil {
@@ -50,6 +52,7 @@ func (a *Defragment) Plan(ctx context.Context, f *fleet.Client, read StateFunc) 
 	if held := r.CanDefragment(in); len(held) > 0 {
 		return p, Refuse(held, in.Now, "nothing was begun: etcd cannot be defragmented now")
 	}
+	p.Digest = Digest(r.Work, slices.Sorted(slices.Values(r.Left())))
 	p.Report = view.DefragPreview(in.View, r.Left(), agents)
 	if agents {
 		p.Report += controllerWarning(state)

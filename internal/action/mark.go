@@ -67,7 +67,7 @@ func (a SetMark) Plan(ctx context.Context, f *fleet.Client, read StateFunc) (q P
 		q.Effects = append(q.Effects, note)
 	}
 	changes, key := diffDecisions(membership.Decide(withMark(l.Inputs, host, without)), membership.Decide(withMark(l.Inputs, host, with)))
-	q.Effects, q.Digest = append(q.Effects, changes...), becomes+"\n"+note+"\n"+key
+	q.Effects, q.Digest = append(q.Effects, changes...), Digest(becomes, note, key)
 	return q, nil
 }
 

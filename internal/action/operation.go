@@ -32,6 +32,7 @@ func (a *Operation) Plan(ctx context.Context, f *fleet.Client, read StateFunc) (
 	}
 	in, q := state.Inputs, &a.Request
 	a.before = in
+	q.At = in.Now // the request must not expire while the operator reads the plan
 	if q.Dead != "" {
 		if err := findDeadMember(in.View, q); err != nil {
 			return p, err
@@ -54,9 +55,7 @@ func (a *Operation) Plan(ctx context.Context, f *fleet.Client, read StateFunc) (
 	if p.Plan = d.Plan; !d.MayAct() {
 		return p, &RefusedError{modeError(d), d}
 	}
-	for _, s := range d.Plan.Steps {
-		p.Digest += s.Text + "\n"
-	}
+	p.Digest = Digest(describeRequest(*q), sortedSteps(d.Plan), sortedVoters(in.View), describeOpenRequest(a.before))
 	var w strings.Builder
 	view.PrintSteps(&w, d.Plan)
 	w.WriteString(controllerWarning(state))

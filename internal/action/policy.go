@@ -1,6 +1,7 @@
 package action
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -54,10 +55,11 @@ func (a SetMode) Plan(ctx context.Context, f *fleet.Client, read StateFunc) (p P
 		err = config.Invalid(errors.New("an external etcd has no mode active, so nothing defragments it automatically; run this from a timer: suffrage db defrag --when-required --yes"))
 	case a.Mode == membership.Active:
 		var w strings.Builder
-		err = a.previewActive(ctx, f, read, &w)
+		p.Digest, err = a.previewActive(ctx, f, read, &w)
 		p.Report, p.Question = w.String(), "Suffrage will move votes between hosts by itself."
 	case a.Mode == membership.LeadOnly:
 		p.Question = "Suffrage will move etcd's leader by itself, at most a few times a day. Writes can fail during a move."
+		p.Digest = Digest(a.Mode)
 	}
 	return p, err
 }
@@ -130,6 +132,7 @@ func (a StopOperation) Plan(ctx context.Context, f *fleet.Client, _ StateFunc) (
 		return p, config.Invalid(fmt.Errorf("no operation %q is open: suffrage operations list shows them", a.ID))
 	}
 	p.Question = fmt.Sprintf("Operation %s (%s) will end where it is. Members stay as they are. A fenced voter is unfenced if its agent answers.", open.ID, open.Title())
+	p.Digest = Digest(open.ID)
 	return p, nil
 }
 
@@ -152,17 +155,18 @@ func (a StopOperation) Apply(ctx context.Context, f *fleet.Client) (StopResult, 
 	return r, nil
 }
 
-// previewActive says what mode active is about to do, and how well this fleet has tried it.
-func (a SetMode) previewActive(ctx context.Context, f *fleet.Client, read StateFunc, w io.Writer) error {
+// previewActive says what mode active is about to do, and how well this fleet has tried it. The
+// digest leaves the next swap out: the operator agrees that Suffrage chooses swaps by itself.
+func (a SetMode) previewActive(ctx context.Context, f *fleet.Client, read StateFunc, w io.Writer) (digest string, err error) {
 	l, err := read(ctx)
 	if err != nil || l.Inputs.View.Error != "" {
-		return err // without etcd the mode cannot be set either, and that says why
+		return "", err // without etcd the mode cannot be set either, and that says why
 	}
 	ctx, cancel := f.WithTimeout(ctx)
 	defer cancel()
 	// Other modes ignore a stored request. Mode active carries it out first.
 	if l.Inputs.Request, err = etcd.LoadRequest(ctx, f.KV); err != nil {
-		return f.Explain(err)
+		return "", f.Explain(err)
 	}
 	if a.Drain != nil {
 		l.Inputs.Policy.Drain = *a.Drain
@@ -174,5 +178,6 @@ func (a SetMode) previewActive(ctx context.Context, f *fleet.Client, read StateF
 		view.PrintDryRunTimes(w, l.Inputs.View, watched)
 	}
 	fmt.Fprint(w, "\n", controllerWarning(l))
-	return nil
+	policy := l.Inputs.Policy
+	return Digest(a.Mode, cmp.Or(a.Placement, policy.Placement), policy.Drain, describeOpenRequest(l.Inputs)), nil
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"suffrage/internal/database"
 	"suffrage/internal/fleet"
@@ -32,12 +33,21 @@ func (a *RepairDatabase) Plan(ctx context.Context, f *fleet.Client, _ StateFunc)
 		return p, err
 	}
 	defer c.Close()
+	shown := a.plan
 	if a.plan, err = c.Plan(ctx); errors.Is(err, database.ErrNotFull) {
 		return p, ErrNothingToDo
 	} else if err != nil {
 		return p, fmt.Errorf("nothing was changed: %w", err)
 	}
-	return Preview{Report: view.RepairPlan(a.plan, a.SnapshotDir, f.Key != nil), Question: "No key is deleted."}, nil
+	compacts := a.plan.DropTo > 0
+	if compacts && shown.DropTo > 0 { // a second plan drops no more history than the operator has seen
+		a.plan.DropFrom, a.plan.DropTo = shown.DropFrom, shown.DropTo
+	}
+	return Preview{
+		Report:   view.RepairPlan(a.plan, a.SnapshotDir, f.Key != nil),
+		Question: "No key is deleted.",
+		Digest:   Digest(a.plan.Full, compacts, slices.Sorted(slices.Values(a.plan.Absent)), a.SnapshotDir),
+	}, nil
 }
 
 // Apply returns no error if the keys themselves fill the quota. The result then shows them.

@@ -35,6 +35,7 @@ func (a *StartRollout) Plan(ctx context.Context, f *fleet.Client, read StateFunc
 		return p, err
 	}
 	a.Rollout.By, a.Rollout.Reason = a.By, a.Reason
+	a.Rollout.Hosts = nil // NewRollout would add to those of an earlier plan
 	r := membership.NewRollout(state.Inputs, a.Rollout)
 	if len(r.Hosts) == 0 && r.Work == membership.RestartEtcd && !f.Settings.Distro().MovesVotes {
 		return p, errors.New("nothing was begun: no agent has to restart, and Suffrage does not run etcd here (flavour: external); restart etcd with a program of yours: suffrage rollout run NAME")
@@ -54,6 +55,7 @@ func (a *StartRollout) Plan(ctx context.Context, f *fleet.Client, read StateFunc
 		r = last.Continue(r)
 		p.Question = fmt.Sprintf("%s continues where it stopped, with %s.", a.Rollout, strings.Join(r.Left(), ", "))
 	}
+	p.Digest = Digest(p.Question, slices.Sorted(slices.Values(r.Left())))
 	if err = checkRollout(ctx, f, state.Inputs, r); err == nil {
 		p.Report = controllerWarning(state)
 	}

@@ -31,7 +31,7 @@ func (a *SetTarget) Plan(ctx context.Context, _ *fleet.Client, read StateFunc) (
 		return p, err
 	}
 	q := &a.Request
-	if a.before = state.Inputs; q.Target == 1 {
+	if a.before = state.Inputs; q.Target == 1 && q.Keep == "" { // a second plan keeps the confirmed voter
 		q.Keep = membership.Keeper(a.before)
 	}
 	var w strings.Builder
@@ -39,6 +39,8 @@ func (a *SetTarget) Plan(ctx context.Context, _ *fleet.Client, read StateFunc) (
 		return p, err
 	}
 	p.Report = w.String() + controllerWarning(state)
+	// The first step is left out: the controller chooses each host by the measurements of that moment.
+	p.Digest = Digest(q.Target, q.Keep, sortedVoters(a.before.View), describeOpenRequest(a.before))
 	if q.Keep == "" {
 		p.Question = fmt.Sprintf("The fleet will go from %d to %d voters, one at a time.", state.Decision.Voters, q.Target)
 	} else {

@@ -42,7 +42,9 @@ func (a *Reset) Plan(ctx context.Context, f *fleet.Client, _ action.StateFunc) (
 	if p, err = a.planCA(ctx, f); err != nil {
 		return p, err
 	}
-	return a.planRestart(ctx, f, p), nil
+	p = a.planRestart(ctx, f, p)
+	p.Digest = action.Digest(p.Report, p.Phrase)
+	return p, nil
 }
 
 // planRestart adds a confirmation to the preview if this host has to restart an etcd whose quorum it cannot see.

@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"errors"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -12,6 +13,7 @@ import (
 	"k8s.io/client-go/rest"
 
 	"suffrage/fitness"
+	"suffrage/internal/action"
 	"suffrage/internal/fleet"
 	"suffrage/internal/identity"
 	"suffrage/internal/member/membertest"
@@ -69,7 +71,7 @@ func TestPageOwner(t *testing.T) {
 		if err != nil || !strings.Contains(strings.Join(q.Lines, " "), c.asks) {
 			t.Errorf("%s: asks %v, %v; want %q", c.order, q, err, c.asks)
 		}
-		if said, err := p.Do(t.Context(), c.order, "anna, through the page on h1 from 127.0.0.1:1", "to try"); err != nil || !strings.Contains(said, c.says) {
+		if said, err := p.Do(t.Context(), c.order, q.Key, "anna, through the page on h1 from 127.0.0.1:1", "to try"); err != nil || !strings.Contains(said, c.says) {
 			t.Errorf("%s: says %q, %v; want %q", c.order, said, err, c.says)
 		}
 	}
@@ -77,7 +79,7 @@ func TestPageOwner(t *testing.T) {
 	if err != nil || policy.Paused == nil || policy.Paused.Value || !strings.HasPrefix(policy.Paused.By, "anna, through the page") || policy.Paused.Reason != "to try" {
 		t.Errorf("%+v, %v", policy.Paused, err)
 	}
-	if _, err := p.Do(t.Context(), page.Order{Verb: "pause"}, "two\nlines", ""); err == nil {
+	if _, err := p.Do(t.Context(), page.Order{Verb: "pause"}, "", "two\nlines", ""); err == nil {
 		t.Error("two lines were taken")
 	}
 
@@ -94,14 +96,20 @@ func TestPageOwner(t *testing.T) {
 	const onNode = "its Node has annotations too, and with them it is pinned: kubectl describe node h1"
 	unpin := page.Order{Verb: "unpin", Host: "h1"}
 	q, err := p.Ask(t.Context(), unpin)
-	if lines := strings.Join(q.Lines, " "); err != nil || !strings.Contains(lines, onNode) || !strings.Contains(q.Key, onNode) {
+	if lines := strings.Join(q.Lines, " "); err != nil || !strings.Contains(lines, onNode) {
 		t.Errorf("asked: %q, %v", lines, err)
 	}
-	if said, err := p.Do(t.Context(), unpin, "anna", ""); err != nil || !strings.HasSuffix(said, "set by anna; "+onNode) {
+	if said, err := p.Do(t.Context(), unpin, q.Key, "anna", ""); err != nil || !strings.HasSuffix(said, "set by anna; "+onNode) {
 		t.Errorf("said: %q, %v", said, err)
 	}
-	api.Close() // it was said all the same
-	if said, err := p.Do(t.Context(), unpin, "anna", ""); err != nil || !strings.Contains(said, "set by anna; what its Node says cannot be read") {
+	api.Close()
+	if _, err := p.Do(t.Context(), unpin, q.Key, "anna", ""); !errors.Is(err, action.ErrPlanChanged) {
+		t.Errorf("the digest does not cover the Node's mark: %v", err)
+	}
+	if q, err = p.Ask(t.Context(), unpin); err != nil { // a mark needs no API server
+		t.Fatal(err)
+	}
+	if said, err := p.Do(t.Context(), unpin, q.Key, "anna", ""); err != nil || !strings.Contains(said, "set by anna; what its Node says cannot be read") {
 		t.Errorf("said: %q, %v", said, err)
 	}
 	f.Nodes = nil

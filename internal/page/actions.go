@@ -22,10 +22,8 @@ type Actions struct {
 
 // Ask plans the action.
 func (a Actions) Ask(ctx context.Context, o Order) (q Question, err error) {
-	for _, h := range []string{o.Host, o.In} {
-		if _, ok := a.Fleet.Roster().ByName(h); h != "" && !ok {
-			return q, fmt.Errorf("the roster has no host %.70q", h)
-		}
+	if err := a.checkHosts(o); err != nil {
+		return q, err
 	}
 	act, err := actionFor(o, action.Actor{By: "the owner"})
 	if err != nil {
@@ -48,8 +46,21 @@ func (a Actions) Ask(ctx context.Context, o Order) (q Question, err error) {
 	return Question{Lines: p.Effects, Key: p.Digest}, err
 }
 
-// Do applies the action.
-func (a Actions) Do(ctx context.Context, o Order, by, reason string) (string, error) {
+// checkHosts refuses an order for a host that is not in the fleet.
+func (a Actions) checkHosts(o Order) error {
+	for _, h := range []string{o.Host, o.In} {
+		if _, ok := a.Fleet.Roster().ByName(h); h != "" && !ok {
+			return fmt.Errorf("the roster has no host %.70q", h)
+		}
+	}
+	return nil
+}
+
+// Do applies the action if its plan still has the digest.
+func (a Actions) Do(ctx context.Context, o Order, digest, by, reason string) (string, error) {
+	if err := a.checkHosts(o); err != nil {
+		return "", err
+	}
 	by, err := action.CleanText(by)
 	if err != nil {
 		return "", fmt.Errorf("who: %w", err)
@@ -61,7 +72,7 @@ func (a Actions) Do(ctx context.Context, o Order, by, reason string) (string, er
 	if err != nil {
 		return "", err
 	}
-	return act.Apply(ctx, a.Fleet)
+	return action.ApplyConfirmed(ctx, a.Fleet, act, a.Source.Look, digest)
 }
 
 // actionFor decodes an order. The action's result is the sentence that the web UI shows.

@@ -15,6 +15,7 @@ import (
 	"strings"
 	"time"
 
+	"suffrage/internal/action"
 	"suffrage/internal/apiserver"
 	"suffrage/internal/fleet"
 	"suffrage/internal/identity"
@@ -26,7 +27,8 @@ type Owner interface {
 	// why nothing would be done.
 	Ask(ctx context.Context, o Order) (Question, error)
 	// Do does it, and gives what the command prints. by says who, and from where.
-	Do(ctx context.Context, o Order, by, reason string) (string, error)
+	// digest is the Key of the confirmed question. With another plan, Do returns action.ErrPlanChanged.
+	Do(ctx context.Context, o Order, digest, by, reason string) (string, error)
 }
 
 // Order is one thing that the owner may say.
@@ -74,14 +76,17 @@ func newSeal() seal {
 func (s seal) on(o Order, key string, at time.Time) string {
 	m := hmac.New(sha256.New, s.key)
 	fmt.Fprintf(m, "%q %q %q %q %d", o.Verb, o.Host, o.In, key, at.Unix())
-	return strconv.FormatInt(at.Unix(), 10) + "." + base64.RawURLEncoding.EncodeToString(m.Sum(nil))
+	return strconv.FormatInt(at.Unix(), 10) + "." + base64.RawURLEncoding.EncodeToString(m.Sum(nil)) + "." + key
 }
 
-func (s seal) holds(sealed string, o Order, key string, now time.Time) bool {
-	stamp, _, _ := strings.Cut(sealed, ".")
+// open returns the digest in a seal. ok is false unless this process has recently sealed it for the order.
+func (s seal) open(sealed string, o Order, now time.Time) (digest string, ok bool) {
+	stamp, rest, _ := strings.Cut(sealed, ".")
+	_, digest, _ = strings.Cut(rest, ".")
 	sec, err := strconv.ParseInt(stamp, 10, 64)
 	at := time.Unix(sec, 0)
-	return err == nil && now.Sub(at) < shownIs && !at.After(now) && hmac.Equal([]byte(sealed), []byte(s.on(o, key, at)))
+	recent := err == nil && now.Sub(at) < shownIs && !at.After(now)
+	return digest, recent && hmac.Equal([]byte(sealed), []byte(s.on(o, digest, at)))
 }
 
 // asking is what the page of one order shows.
@@ -112,7 +117,7 @@ func (s *server) ask(w http.ResponseWriter, r *http.Request) {
 	}
 	q, err := s.Owner.Ask(r.Context(), o)
 	if err != nil {
-		s.show(w, statusOf(err, http.StatusServiceUnavailable), asking{Order: o}, Question{}, err)
+		s.show(w, statusOf(err), asking{Order: o}, Question{}, err)
 		return
 	}
 	s.show(w, http.StatusOK, asking{Order: o}, q, nil)
@@ -130,36 +135,53 @@ func (s *server) do(w http.ResponseWriter, r *http.Request) {
 		s.show(w, http.StatusBadRequest, a, Question{}, err)
 		return
 	}
-	q, err := s.Owner.Ask(r.Context(), o)
+	digest, sealed := s.seal.open(r.PostForm.Get("seal"), o, time.Now())
 	switch {
-	case err != nil:
-		s.show(w, statusOf(err, http.StatusServiceUnavailable), a, Question{}, err)
-		return
-	case q.Not != nil:
-		s.show(w, http.StatusConflict, a, q, nil)
-		return
-	case !s.seal.holds(r.PostForm.Get("seal"), o, q.Key, time.Now()):
-		s.show(w, http.StatusConflict, a, q, errOtherQuestion)
+	case !sealed:
+		s.askAgain(w, r, http.StatusConflict, a, errOtherQuestion)
 		return
 	case a.By == "" || len(a.By) > maxName:
-		s.show(w, http.StatusBadRequest, a, q, fmt.Errorf("nothing was done: say who you are, in up to %d bytes, since the record has it", maxName))
+		s.askAgain(w, r, http.StatusBadRequest, a, fmt.Errorf("nothing was done: say who you are, in up to %d bytes, since the record has it", maxName))
 		return
 	}
 	by := a.By + ", through the page on " + s.Host + " from " + from(r)
-	a.Done, err = s.Owner.Do(r.Context(), o, by, a.Reason)
+	a.Done, err = s.Owner.Do(r.Context(), o, digest, by, a.Reason)
+	if errors.Is(err, action.ErrPlanChanged) {
+		err = errOtherQuestion
+	}
 	if err != nil {
 		s.Log.Warn("the owner's word through the page failed", "order", o.String(), "by", by, "err", err)
-		s.show(w, statusOf(err, http.StatusGatewayTimeout), a, q, err) // the write may have happened
+		if code := statusOf(err); code == http.StatusConflict {
+			s.askAgain(w, r, code, a, err)
+		} else { // a new plan would wait for the same outage
+			s.show(w, code, a, Question{}, err)
+		}
 		return
 	}
 	s.Log.Info("the owner's word through the page", "order", o.String(), "by", by, "reason", a.Reason)
 	s.show(w, http.StatusOK, a, Question{}, nil)
 }
 
-// statusOf returns unavailable if etcd or the API server did not serve the call, and otherwise 409.
-func statusOf(err error, unavailable int) int {
-	if errors.As(err, new(fleet.UnavailableError)) || apiserver.Away(err) {
-		return unavailable
+// askAgain shows why a form was refused, with the present plan. If the order is impossible now, it says
+// that instead.
+func (s *server) askAgain(w http.ResponseWriter, r *http.Request, code int, a asking, why error) {
+	switch q, err := s.Owner.Ask(r.Context(), a.Order); {
+	case err != nil:
+		s.show(w, statusOf(err), a, Question{}, err)
+	case q.Not != nil:
+		s.show(w, http.StatusConflict, a, q, nil)
+	default:
+		s.show(w, code, a, q, why)
+	}
+}
+
+// statusOf returns 504 if the change may have been made, 503 if a read got no answer, and otherwise 409.
+func statusOf(err error) int {
+	switch {
+	case errors.As(err, new(fleet.OutcomeUnknownError)):
+		return http.StatusGatewayTimeout
+	case errors.As(err, new(fleet.UnavailableError)), apiserver.Away(err):
+		return http.StatusServiceUnavailable
 	}
 	return http.StatusConflict
 }

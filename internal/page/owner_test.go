@@ -14,6 +14,7 @@ import (
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
+	"suffrage/internal/action"
 	"suffrage/internal/fleet"
 	"suffrage/internal/page"
 	"suffrage/internal/page/pagetest"
@@ -33,7 +34,13 @@ func (o *owner) Ask(_ context.Context, q page.Order) (page.Question, error) {
 	return page.Question{Lines: []string{q.String() + " does this"}, Key: o.key, Not: o.not}, o.err
 }
 
-func (o *owner) Do(_ context.Context, q page.Order, by, reason string) (string, error) {
+func (o *owner) Do(_ context.Context, q page.Order, digest, by, reason string) (string, error) {
+	if err := errors.Join(o.err, o.not); err != nil {
+		return "", err
+	}
+	if digest != o.key {
+		return "", action.ErrPlanChanged
+	}
 	o.done = append(o.done, q.String()+"|"+by+"|"+reason)
 	return "it is " + q.Verb, o.fails
 }
@@ -203,13 +210,13 @@ func TestStatusTellsAnOutageFromARefusal(t *testing.T) {
 		{rpctypes.ErrNoSpace, 409, 409},
 		{errors.New("refused"), 409, 409},
 	} {
-		o := &owner{key: "a", fails: f.Explain(c.cause)}
+		o := &owner{key: "a", fails: f.ExplainWrite(c.cause)}
 		h := writing(o)
 		form := shownFor(t, h, "verb=pin&host=h3")
 		if w := send(h, form, nil); w.Code != c.write {
 			t.Errorf("%v in the write: status %d, want %d", c.cause, w.Code, c.write)
 		}
-		o.err = o.fails
+		o.err = f.Explain(c.cause)
 		if w := get(h, "GET", "localhost", "/owner?verb=pin&host=h3"); w.Code != c.preview {
 			t.Errorf("%v in the preview: status %d, want %d", c.cause, w.Code, c.preview)
 		}

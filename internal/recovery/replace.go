@@ -110,6 +110,7 @@ func (a *ReplaceHost) Plan(ctx context.Context, f *fleet.Client, read action.Sta
 		p.Report += fmt.Sprintf("Never start the old %s again: its K3s has the cluster's token, and would join.\n", a.Host)
 	}
 	p.Phrase = "replace " + a.Host
+	p.Digest = action.Digest(p.Report)
 	return p, nil
 }
 

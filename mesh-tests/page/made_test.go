@@ -350,7 +350,7 @@ func (o owner) Ask(_ context.Context, q page.Order) (page.Question, error) {
 	return page.Question{Lines: []string{"this is what " + q.String() + " does"}, Key: q.String()}, nil
 }
 
-func (o owner) Do(_ context.Context, q page.Order, by, reason string) (string, error) {
+func (o owner) Do(_ context.Context, q page.Order, _, by, reason string) (string, error) {
 	o <- q.String() + "|" + by + "|" + reason
 	return "it is done", nil
 }
