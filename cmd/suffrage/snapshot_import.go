@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"suffrage/internal/fleet"
 	"suffrage/internal/hostconfig"
 	"suffrage/internal/settings"
 )
@@ -24,21 +25,14 @@ arguments or settings.`,
 		Example: "  sudo suffrage snapshot import-s3",
 		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			stop := noteSlow(c, "Reading K3s's options")
-			plan, err := hostconfig.PlanS3Import(c.Context(), configPath(c))
-			if stop(); err != nil {
-				return err
-			}
-			fmt.Fprint(c.ErrOrStderr(), plan)
-			if err := confirm(c, "Send this host's backups there?"); err != nil {
-				return err
-			}
-			done, err := plan.Apply(c.Context(), progressOf(c))
+			done, err := perform(c, &fleet.Client{Progress: progressOf(c)}, &hostconfig.ImportS3{Path: configPath(c)})
 			if err != nil {
-				done.PrintLocal(c.ErrOrStderr())
+				if done != nil {
+					done.PrintLocal(c.ErrOrStderr())
+				}
 				return err
 			}
-			return printResult(c, done, func(w io.Writer) {
+			return printResult(c, *done, func(w io.Writer) {
 				done.PrintLocal(w)
 				fmt.Fprintln(w, "Next: sudo suffrage snapshot backup")
 			})

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 
+	"suffrage/internal/action"
 	"suffrage/internal/apiserver"
 	"suffrage/internal/backupfile"
 	"suffrage/internal/config"
@@ -36,25 +37,50 @@ func OfferK3sBucket(ctx context.Context, s settings.Settings) string {
 	return "note: K3s has an S3 bucket for its snapshots, and Suffrage has none.\n  → To use the same one: " + importS3Command
 }
 
-// S3Import copies K3s's options for S3 into this host's settings and secrets.
-type S3Import struct {
+// ImportS3 is the action that copies K3s's options for S3 into this host's settings and secrets. It uses only the
+// client's Progress, so it works without etcd.
+type ImportS3 struct {
+	// Path is the settings file.
+	Path    string
+	changes s3Import
+}
+
+// Plan shows what the import sets.
+func (a *ImportS3) Plan(ctx context.Context, f *fleet.Client, _ action.StateFunc) (p action.Preview, err error) {
+	defer f.Progress.IfSlow("Reading K3s's options")()
+	if a.changes, err = readS3Import(ctx, a.Path); err != nil {
+		return p, err
+	}
+	p.Report, p.Question = a.changes.String(), "Send this host's backups there?"
+	p.Digest = action.Digest(p.Report, a.changes.ca)
+	return p, nil
+}
+
+// Apply returns what it has changed, also after an error.
+func (a *ImportS3) Apply(ctx context.Context, f *fleet.Client) (*view.SettingsChanged, error) {
+	done, err := a.changes.write(ctx, f.Progress)
+	return &done, err
+}
+
+// s3Import has the changes that an import makes.
+type s3Import struct {
 	host              settings.Settings
 	settings, secrets settings.Change
 	ca                []byte
 }
 
-// PlanS3Import reads K3s's options for S3, and checks that Suffrage can use them. It changes nothing.
-func PlanS3Import(ctx context.Context, path string) (S3Import, error) {
+// readS3Import reads K3s's options for S3, and checks that Suffrage can use them. It changes nothing.
+func readS3Import(ctx context.Context, path string) (s3Import, error) {
 	if os.Geteuid() != 0 {
-		return S3Import{}, config.Invalid(errors.New("only root can read K3s's keys: " + importS3Command))
+		return s3Import{}, config.Invalid(errors.New("only root can read K3s's keys: " + importS3Command))
 	}
 	s, err := settings.Load(path)
 	if err != nil {
-		return S3Import{}, err
+		return s3Import{}, err
 	}
 	options, err := findK3sS3(ctx, s)
 	if err != nil {
-		return S3Import{}, fmt.Errorf("nothing was changed: read K3s's settings on %s: %w", s.Host, err)
+		return s3Import{}, fmt.Errorf("nothing was changed: read K3s's settings on %s: %w", s.Host, err)
 	}
 	plan, err := planS3Import(ctx, s, options)
 	if err != nil {
@@ -63,7 +89,7 @@ func PlanS3Import(ctx context.Context, path string) (S3Import, error) {
 	return plan, err
 }
 
-func planS3Import(ctx context.Context, s settings.Settings, o k3sS3) (p S3Import, err error) {
+func planS3Import(ctx context.Context, s settings.Settings, o k3sS3) (p s3Import, err error) {
 	if o == nil {
 		return p, errors.New("no K3s server here has etcd-s3: run this on one that has, or set the bucket as docs/4-operate/snapshots.md#s3 shows")
 	}
@@ -109,10 +135,10 @@ func changeOf(values map[string]string) settings.Change {
 	return c
 }
 
-func (p S3Import) caFile() string { return filepath.Join(p.host.Dir, "s3-ca.crt") }
+func (p s3Import) caFile() string { return filepath.Join(p.host.Dir, "s3-ca.crt") }
 
 // String shows what the import sets, without the values of secrets.
-func (p S3Import) String() string {
+func (p s3Import) String() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "From K3s's options, %s gets:\n", p.host.Host)
 	for _, key := range slices.Sorted(maps.Keys(p.settings.Set)) {
@@ -127,8 +153,8 @@ func (p S3Import) String() string {
 	return b.String()
 }
 
-// Apply writes the files, and lists the bucket. Every run does all steps, so a second run completes an interrupted one.
-func (p S3Import) Apply(ctx context.Context, progress fleet.Progress) (view.SettingsChanged, error) {
+// write writes the files, and lists the bucket. Every run does all steps, so a second run completes an interrupted one.
+func (p s3Import) write(ctx context.Context, progress fleet.Progress) (view.SettingsChanged, error) {
 	done, err := ChangeSecrets(p.host.Path, p.secrets)
 	if err == nil && p.ca != nil {
 		if err = durable.WriteFile(p.caFile(), p.ca, 0o644); err == nil {
