@@ -91,7 +91,7 @@ func AddClient(ctx context.Context, f *fleet.Client, actor Actor, n NewClient) (
 	if errors.Is(err, etcd.ErrClientExists) {
 		return r, fmt.Errorf("somebody else has just added a client %s: choose another name", n.Name)
 	}
-	return r, f.Explain(err)
+	return r, f.ExplainWrite(err)
 }
 
 // pinEndpoints returns the certificates that clients without Ed25519 must trust, and a pin for each endpoint.
@@ -183,5 +183,5 @@ func RemoveClient(ctx context.Context, f *fleet.Client, actor Actor, name string
 	if errors.Is(err, etcd.ErrNoClient) {
 		return c, config.Invalid(fmt.Errorf("there is no client %.80q: see suffrage client list", name))
 	}
-	return c, f.Explain(err)
+	return c, f.ExplainWrite(err)
 }

@@ -104,7 +104,7 @@ func (a Maintenance) takeDown(ctx context.Context, f *fleet.Client, task string,
 	case errors.As(err, new(*kube.DrainError)):
 		return d, fmt.Errorf("leave %s on: %w; to leave its pods there, add --no-drain", host, err)
 	}
-	return d, f.Explain(err)
+	return d, f.ExplainWrite(err)
 }
 
 // retryWhileNeeded calls down again while the fleet needs the host, for as long as wait says.
