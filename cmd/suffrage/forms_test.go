@@ -86,7 +86,7 @@ var answers = []struct {
 	{"`notify test`", []view.NotifyResult{}},
 	{"`observe`", observe.Report{}},
 	{"`operations list`", []view.OperationRecord{}},
-	{"`operations show`", view.OperationRecord{}},
+	{"`operations show`, `operations retry`", view.OperationRecord{}},
 	{"`operations stop`", membership.Stop{}},
 	{"`operations withdraw`", "`host`, `asked_for` (false)"},
 	{"`pause`, `resume`", view.Pause{}},

@@ -30,7 +30,7 @@ An operation ends as
   stopped    the owner ended it (suffrage operations stop)`, etcd.MaxOperations),
 		Example: "  suffrage operations list\n  suffrage operations show 20260301t000000-1",
 	}
-	c.AddCommand(newOperationsListCmd(), newOperationsShowCmd(), newOperationsWithdrawCmd(), newOperationsStopCmd())
+	c.AddCommand(newOperationsListCmd(), newOperationsShowCmd(), newOperationsWithdrawCmd(), newOperationsStopCmd(), newOperationsRetryCmd())
 	return c
 }
 
@@ -142,6 +142,9 @@ func completeOperations(c *cobra.Command, args []string, _ string) ([]string, co
 	}
 	var ids []string
 	for _, op := range append(all, ended...) {
+		if c.Name() == "retry" && !op.Failed() {
+			continue
+		}
 		ids = append(ids, op.ID+"\t"+op.Title()+" "+cmp.Or(string(op.Outcome), "under way"))
 	}
 	return ids, cobra.ShellCompDirectiveNoFileComp | cobra.ShellCompDirectiveKeepOrder

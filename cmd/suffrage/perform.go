@@ -3,6 +3,7 @@ package main
 import (
 	"bufio"
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -89,26 +90,37 @@ func wantsAnyMode(c *cobra.Command) bool {
 // runRequest performs a request and follows its operation to the end.
 func runRequest(c *cobra.Command, hosts []string, q membership.Request) error {
 	return useFleetAs(c, hosts, func(f *fleet.Client, _ action.Actor) error {
-		a := &action.Operation{Request: q}
-		if _, err := perform(c, f, a); errors.Is(err, action.ErrNothingToDo) {
-			return nil
-		} else if err != nil {
-			return err
-		}
-		op, err := a.Wait(c.Context(), f)
-		if err != nil {
-			return err
-		}
-		r := view.NewOperationRecord(op, time.Now())
-		if err := printResult(c, r, r.Print); err != nil {
-			return err
-		}
-		if op.Outcome != membership.Completed {
-			return fmt.Errorf("operation %s ended %s", op.ID, op.Outcome)
-		}
-		fmt.Fprint(c.ErrOrStderr(), a.NextSteps(op))
-		return nil
+		return performOperation(c, f, &action.Operation{Request: q})
 	})
+}
+
+// operationAction is an action that has the controller start one operation.
+type operationAction interface {
+	action.Action[string]
+	Wait(context.Context, *fleet.Client) (membership.Operation, error)
+	NextSteps(membership.Operation) string
+}
+
+// performOperation performs the action, and prints its operation once that has ended.
+func performOperation(c *cobra.Command, f *fleet.Client, a operationAction) error {
+	if _, err := perform(c, f, a); errors.Is(err, action.ErrNothingToDo) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	op, err := a.Wait(c.Context(), f)
+	if err != nil {
+		return err
+	}
+	r := view.NewOperationRecord(op, time.Now())
+	if err := printResult(c, r, r.Print); err != nil {
+		return err
+	}
+	if op.Outcome != membership.Completed {
+		return fmt.Errorf("operation %s ended %s", op.ID, op.Outcome)
+	}
+	fmt.Fprint(c.ErrOrStderr(), a.NextSteps(op))
+	return nil
 }
 
 // printRefusal explains a RefusedError. A whole decision is the command's answer, and goes to stdout.

@@ -44,6 +44,7 @@ func init() {
 			commands: "host eligible, host ineligible, host pin, host unpin, host witness, host unwitness"},
 		{usage: "lead VOTER", commands: "lead", traits: beside, run: (*life).lead},
 		{usage: "swap VOTER STANDBY", commands: "swap", reports: 6, traits: major, run: (*life).swap},
+		{usage: "retry VOTER STANDBY", commands: "operations retry", reports: 6, traits: major, run: (*life).retry},
 		{usage: "grow", commands: "target", reports: 6, traits: major, run: (*life).grow,
 			needs:  func(m model) bool { return m.voters == 3 && m.standbys >= 2 },
 			effect: func(m *model, _ []string) { m.voters, m.standbys = 5, m.standbys-2 }},

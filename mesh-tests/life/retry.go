@@ -1,0 +1,47 @@
+package life
+
+import (
+	"fmt"
+	"regexp"
+)
+
+// retry has a swap undone, and then tries it again.
+func (l *life) retry(a args) {
+	out, in := a.hosts[0].Name(), a.hosts[1].Name()
+	l.do(l.desk(), "suffrage host eligible "+out)
+	l.do(l.desk(), "suffrage host eligible "+in)
+	l.inActiveMode(func() {
+		id := l.failSwap(out, in)
+		if id == "" {
+			l.note("the swap was not undone, so there is nothing to retry")
+			l.refused = true
+			return
+		}
+		l.do(l.desk(), "suffrage clear-quarantine "+in)
+		l.command(l.desk(), "suffrage operations retry "+id+" --yes")
+	})
+}
+
+// undoneRow matches an undone operation in the output of operations list.
+var undoneRow = regexp.MustCompile(`(?m)^(\S+) +undone `)
+
+// failSwap begins a swap, and marks its new voter ineligible until the swap has ended. It returns the ID of
+// the undone operation, or "" if the swap was refused or was too quick.
+func (l *life) failSwap(out, in string) string {
+	planned := l.disturbance // the plan's disturbance is for the retry
+	l.disturbance = &Step{At: 2, Then: Action{Kind: ctrlC}}
+	swap := l.insist(l.desk(), fmt.Sprintf("suffrage swap %s %s --yes", out, in), true)
+	l.disturbance = planned
+	if !swap.interrupted {
+		return ""
+	}
+	l.do(l.desk(), "suffrage host ineligible "+in)
+	if l.awaitIdle() != nil {
+		l.recover(selfRepair)
+	}
+	l.do(l.desk(), "suffrage host eligible "+in)
+	if row := undoneRow.FindStringSubmatch(l.do(l.desk(), "suffrage operations list --last 1").printed); row != nil {
+		return row[1]
+	}
+	return ""
+}
