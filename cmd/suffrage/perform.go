@@ -3,6 +3,7 @@ package main
 import (
 	"bufio"
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -38,17 +39,27 @@ func useFleetAs(c *cobra.Command, hosts []string, use func(*fleet.Client, action
 func perform[R any](c *cobra.Command, f *fleet.Client, a action.Action[R]) (result R, err error) {
 	p, err := a.Plan(c.Context(), f, f.Inspect)
 	fmt.Fprint(c.ErrOrStderr(), p.Report)
+	prompted := false
 	switch {
 	case err != nil:
 	case p.Phrase != "":
-		err = confirmText(c, p.Phrase)
+		given, _ := c.Flags().GetString("confirm")
+		prompted, err = given == "", confirmText(c, p.Phrase)
 	case p.Question != "":
-		err = confirm(c, p.Question)
+		given, _ := c.Flags().GetBool("yes")
+		prompted, err = !given, confirm(c, p.Question)
 	}
 	if err != nil {
 		return result, err
 	}
-	return a.Apply(c.Context(), f)
+	if !prompted { // the plan is fresh, and a second one takes seconds on slow links
+		return a.Apply(c.Context(), f)
+	}
+	result, err = action.ApplyConfirmed(c.Context(), f, a, f.Inspect, p.Digest)
+	if errors.Is(err, action.ErrPlanChanged) {
+		err = fmt.Errorf("%w; to see the new plan, run the same command again", err)
+	}
+	return result, err
 }
 
 // newRequest adds the actor to a request, and validates it before anything is opened.
@@ -79,26 +90,37 @@ func wantsAnyMode(c *cobra.Command) bool {
 // runRequest performs a request and follows its operation to the end.
 func runRequest(c *cobra.Command, hosts []string, q membership.Request) error {
 	return useFleetAs(c, hosts, func(f *fleet.Client, _ action.Actor) error {
-		a := &action.Operation{Request: q}
-		if _, err := perform(c, f, a); errors.Is(err, action.ErrNothingToDo) {
-			return nil
-		} else if err != nil {
-			return err
-		}
-		op, err := a.Wait(c.Context(), f)
-		if err != nil {
-			return err
-		}
-		r := view.NewOperationRecord(op, time.Now())
-		if err := printResult(c, r, r.Print); err != nil {
-			return err
-		}
-		if op.Outcome != membership.Completed {
-			return fmt.Errorf("operation %s ended %s", op.ID, op.Outcome)
-		}
-		fmt.Fprint(c.ErrOrStderr(), a.NextSteps(op))
-		return nil
+		return performOperation(c, f, &action.Operation{Request: q})
 	})
+}
+
+// operationAction is an action that has the controller start one operation.
+type operationAction interface {
+	action.Action[string]
+	Wait(context.Context, *fleet.Client) (membership.Operation, error)
+	NextSteps(membership.Operation) string
+}
+
+// performOperation performs the action, and prints its operation once that has ended.
+func performOperation(c *cobra.Command, f *fleet.Client, a operationAction) error {
+	if _, err := perform(c, f, a); errors.Is(err, action.ErrNothingToDo) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	op, err := a.Wait(c.Context(), f)
+	if err != nil {
+		return err
+	}
+	r := view.NewOperationRecord(op, time.Now())
+	if err := printResult(c, r, r.Print); err != nil {
+		return err
+	}
+	if op.Outcome != membership.Completed {
+		return fmt.Errorf("operation %s ended %s", op.ID, op.Outcome)
+	}
+	fmt.Fprint(c.ErrOrStderr(), a.NextSteps(op))
+	return nil
 }
 
 // printRefusal explains a RefusedError. A whole decision is the command's answer, and goes to stdout.

@@ -67,7 +67,7 @@ func (a SetMark) Plan(ctx context.Context, f *fleet.Client, read StateFunc) (q P
 		q.Effects = append(q.Effects, note)
 	}
 	changes, key := diffDecisions(membership.Decide(withMark(l.Inputs, host, without)), membership.Decide(withMark(l.Inputs, host, with)))
-	q.Effects, q.Digest = append(q.Effects, changes...), becomes+"\n"+note+"\n"+key
+	q.Effects, q.Digest = append(q.Effects, changes...), Digest(becomes, note, key)
 	return q, nil
 }
 
@@ -127,7 +127,7 @@ func (a SetMark) store(ctx context.Context, f *fleet.Client, hosts []string) ([]
 		return nil, kept
 	}
 	if err != nil {
-		return nil, f.Explain(err)
+		return nil, f.ExplainWrite(err)
 	}
 	onNodes, nodeErr := readNodes()
 	results := make([]MarkResult, len(hosts))
@@ -156,7 +156,7 @@ func ClearQuarantine(ctx context.Context, f *fleet.Client, actor Actor, host str
 		m.Cleared = &s
 		return m, nil
 	})
-	return mark, f.Explain(err)
+	return mark, f.ExplainWrite(err)
 }
 
 // nodeMarks reads the marks that are annotations of Nodes, by host.

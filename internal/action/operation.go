@@ -32,6 +32,7 @@ func (a *Operation) Plan(ctx context.Context, f *fleet.Client, read StateFunc) (
 	}
 	in, q := state.Inputs, &a.Request
 	a.before = in
+	q.At = in.Now // the request must not expire while the operator reads the plan
 	if q.Dead != "" {
 		if err := findDeadMember(in.View, q); err != nil {
 			return p, err
@@ -54,9 +55,7 @@ func (a *Operation) Plan(ctx context.Context, f *fleet.Client, read StateFunc) (
 	if p.Plan = d.Plan; !d.MayAct() {
 		return p, &RefusedError{modeError(d), d}
 	}
-	for _, s := range d.Plan.Steps {
-		p.Digest += s.Text + "\n"
-	}
+	p.Digest = Digest(describeRequest(*q), sortedSteps(d.Plan), sortedVoters(in.View), describeOpenRequest(a.before))
 	var w strings.Builder
 	view.PrintSteps(&w, d.Plan)
 	w.WriteString(controllerWarning(state))
@@ -129,7 +128,7 @@ func checkNotBusy(in membership.Inputs, q membership.Request) error {
 func explainRequestError(f *fleet.Client, err error) error {
 	there, ok := errors.AsType[*etcd.RequestedError](err)
 	if !ok {
-		return f.Explain(err)
+		return f.ExplainWrite(err)
 	}
 	return fmt.Errorf("nothing was requested: %w; %s", err, pendingRequestHint(there.There))
 }
@@ -220,7 +219,7 @@ func (w *follower) reportWait(ctx context.Context) error {
 	switch waited := time.Since(w.request.At); {
 	case waited > membership.RequestTime:
 		if err := etcd.ClearRequest(ctx, w.f.KV, nil, w.request); err != nil {
-			return w.f.Explain(err)
+			return w.f.ExplainWrite(err)
 		}
 		w.report("no controller started it, so the request was cancelled")
 	case waited > quietWait:
