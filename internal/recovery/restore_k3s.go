@@ -231,6 +231,9 @@ func (r *restorer) renewKubernetesAccess(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if e.K3s == nil { // the new tokens need the address of the running server
+		return fmt.Errorf("K3s does not run on this host: start it: sudo systemctl start %s", r.serverUnit())
+	}
 	old, err := deploy.K3s()
 	if err != nil {
 		return err
