@@ -4,6 +4,7 @@ import (
 	"archive/zip"
 	"bytes"
 	"compress/gzip"
+	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -14,16 +15,16 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/protobuf/proto"
 
+	"suffrage/internal/founding"
 	"suffrage/internal/member"
 	"suffrage/internal/member/membertest"
 	"suffrage/internal/unfinished"
 	"suffrage/snapshots"
 )
 
-// The staged snapshot is what K3s gets. K3s needs a checksum, reads no log, and keeps the alarms of others.
-func TestRestoreStagesAnyBackup(t *testing.T) {
-	f, datastore := newLostFleet(t, "etcd"), filepath.Join(t.TempDir(), "etcd")
-	must(t, member.Create(datastore, "h1", f.members, "old"))
+// blockDatastore gives a stopped datastore an alarm of another member, and turns its authentication on. It
+// returns the database's file.
+func blockDatastore(t *testing.T, datastore string) string {
 	file := filepath.Join(datastore, "member", "snap", "db")
 	db, err1 := bbolt.Open(file, 0o600, nil)
 	alarm, err2 := proto.Marshal(&pb.AlarmMember{MemberID: 7, Alarm: pb.AlarmType_CORRUPT})
@@ -33,6 +34,28 @@ func TestRestoreStagesAnyBackup(t *testing.T) {
 		must(t, err1, err2, alarms.Put(alarm, nil), auth.Put([]byte("authEnabled"), []byte{1}))
 		return nil
 	}), db.Close())
+	return file
+}
+
+// K3s clears only the alarms of its own member, so that of a lost one would block all writes.
+func TestRestoreFromOwnDropsAlarms(t *testing.T) {
+	f := newLostFleet(t, "etcd")
+	f.h2.Close()
+	r := f.restorer(f.newSurvivor(), founding.Own)
+	blockDatastore(t, r.s.Member.DataDir)
+	if err := r.restore(t.Context(), "copy", new([]string)); !errors.Is(err, errKilled) {
+		t.Fatal(err)
+	}
+	if got, err := snapshots.Verify(t.Context(), r.snapshotFile()); err != nil || got.Alarm != pb.AlarmType_NONE || !got.Auth {
+		t.Errorf("staged as %+v, %v; want no alarm, and authentication still on", got, err)
+	}
+}
+
+// The staged snapshot is what K3s gets. K3s needs a checksum, reads no log, and keeps the alarms of others.
+func TestRestoreStagesAnyBackup(t *testing.T) {
+	f, datastore := newLostFleet(t, "etcd"), filepath.Join(t.TempDir(), "etcd")
+	must(t, member.Create(datastore, "h1", f.members, "old"))
+	file := blockDatastore(t, datastore)
 
 	// As another backup job does it: compressed, and then encrypted.
 	out, err1 := os.Create(filepath.Join(t.TempDir(), "db.gz.age"))
