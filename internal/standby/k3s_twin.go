@@ -132,8 +132,7 @@ func (h Host) renderTwin(name, role string) (string, error) {
 	}
 	at := strings.LastIndex(text, start)
 	head, tail := execStart.ReplaceAllString(text[:at], ""), text[at+len(start):]
-	program := launcher[max(0, slices.IndexFunc(launcher, isK3s))]
-	out := head + renderProgramCondition(program) + "ExecStart=" + strings.Join(command, " ") + tail
+	out := head + renderProgramCondition(programOf(command)) + "ExecStart=" + strings.Join(command, " ") + tail
 	return twinHeader + name + ".\n" + strings.ReplaceAll(out, "%N", unit), nil
 }
 
@@ -160,6 +159,12 @@ func launcherOf(args []string) []string {
 		return slices.Clone(args[:variable])
 	}
 	return nil
+}
+
+// programOf returns K3s's program in a command line, also behind a wrapper such as nice. If no word before the
+// role names K3s, it returns the first one.
+func programOf(args []string) string {
+	return args[max(0, slices.IndexFunc(launcherOf(args), isK3s))]
 }
 
 // isK3s reports whether a word of a command line names K3s's program.

@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"regexp"
 	"strconv"
+	"strings"
 	"time"
 
 	"suffrage/membership"
@@ -72,7 +73,7 @@ func (r release) isOlderThan(minor, patch int) bool {
 
 func (r release) String() string { return fmt.Sprintf("v1.%d.%s", r.minor, r.rest) }
 
-// findK3sProgram returns the program that the server's unit starts. It fails if root cannot run that safely.
+// findK3sProgram returns the K3s that the server's unit starts. It fails if root cannot run that safely.
 func (h Host) findK3sProgram(ctx context.Context) (path string, info fs.FileInfo, err error) {
 	f, err := h.Systemd.File(ctx, h.serverUnit())
 	if err == nil && len(f.Program) == 0 {
@@ -81,7 +82,7 @@ func (h Host) findK3sProgram(ctx context.Context) (path string, info fs.FileInfo
 	if err != nil {
 		return "", nil, err
 	}
-	path = f.Program[0]
+	path = h.resolveProgram(programOf(f.Program))
 	if info, err = os.Stat(h.underRoot(path)); err != nil {
 		return path, nil, err
 	}
@@ -89,6 +90,19 @@ func (h Host) findK3sProgram(ctx context.Context) (path string, info fs.FileInfo
 		return path, nil, fmt.Errorf("%s %s: %w", path, why, errUnsafe)
 	}
 	return path, info, nil
+}
+
+// resolveProgram searches the usual PATH of a service for a program that is named without a directory.
+func (h Host) resolveProgram(name string) string {
+	if strings.Contains(name, "/") {
+		return name
+	}
+	for _, dir := range []string{"/usr/local/sbin/", "/usr/local/bin/", "/usr/sbin/", "/usr/bin/", "/sbin/", "/bin/"} {
+		if _, err := os.Stat(h.underRoot(dir + name)); err == nil {
+			return dir + name
+		}
+	}
+	return name
 }
 
 // readK3sRelease returns the path and the version of the server's K3s. It runs the program for that, as the unit

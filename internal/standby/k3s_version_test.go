@@ -66,3 +66,22 @@ func TestK3sStarted(t *testing.T) {
 		}
 	}
 }
+
+func TestK3sVersionBehindWrapper(t *testing.T) {
+	if os.Geteuid() != 0 {
+		t.Skip("SKIPPED: what K3s has is root's")
+	}
+	for _, start := range []string{
+		"/usr/bin/nice -n 5 /usr/local/bin/k3s server",
+		"/usr/bin/nice /usr/local/bin/k3s $ARGS",
+		"/usr/bin/env GOGC=50 k3s server",
+		"/usr/local/bin/k3s --data-dir /srv/k3s server",
+	} {
+		r := k3sRig(t)
+		r.put(dropInDir+"/k3s.service", "[Service]\nExecStart="+start+"\n")
+		r.must(r.systemd.Reload(t.Context()))
+		if got, err := r.K3sVersion()(t.Context()); err != nil || got != "v1.34.9+k3s1" {
+			t.Errorf("%s: %q, %v", start, got, err)
+		}
+	}
+}
