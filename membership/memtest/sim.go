@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"math/rand"
 	"slices"
-	"strings"
 	"time"
 
 	"suffrage/fitness"
@@ -139,7 +138,6 @@ func (s *Sim) whyUnhealthy() string {
 			return m.ID + " is a learner"
 		case !s.answers(m):
 			return m.ID + " does not answer"
-		case h.Fenced && s.wasLeftFenced(h): // the owner stopped it there, and is told
 		case h.Fenced || h.Role != "voter":
 			return fmt.Sprintf("%s votes: %s", h.Name, h)
 		}
@@ -156,19 +154,6 @@ func (s *Sim) whyUnhealthy() string {
 		}
 	}
 	return ""
-}
-
-// wasLeftFenced reports whether an operation that the owner stopped has left the host fenced, and the newest
-// decision warns of it.
-func (s *Sim) wasLeftFenced(h *Host) bool {
-	d, _ := s.lastDecision()
-	warned := slices.ContainsFunc(d.Warnings, func(w string) bool { return strings.HasPrefix(w, h.Name+" votes and is fenced") })
-	for _, op := range s.History {
-		if warned && op.Outcome == membership.Stopped && (op.In == h.Name || op.Out == h.Name) {
-			return true
-		}
-	}
-	return false
 }
 
 // countOutcomes counts how operations ended.
