@@ -288,7 +288,7 @@ func (in Inputs) bringBackAdvice(s *Service) string {
 	if !in.Policy.Distro().MovesVotes {
 		return "start etcd on " + where
 	}
-	look := onHost(where, "systemctl status "+in.serverUnit())
+	look := onHost(where, "systemctl status "+in.Policy.etcdUnit())
 	if s.State != ServiceEdge && s.State != ServiceSafe {
 		return look + "; if a majority is gone for good, run on a surviving voter: sudo suffrage cluster reset (docs/5-trouble/recovery.md)"
 	}
@@ -307,14 +307,6 @@ func BringBack(in Inputs, s Service, voter string) string {
 	s.Silent = only(slices.Clone(s.Silent), func(x Silence) bool { return x.Voter == voter })
 	s.expired = only(slices.Clone(s.expired), func(host string) bool { return host == voter })
 	return in.bringBackAdvice(&s)
-}
-
-// serverUnit is the unit that runs a voter's etcd.
-func (in Inputs) serverUnit() string {
-	if in.Policy.Distro().Embedded {
-		return "k3s"
-	}
-	return "suffrage-member"
 }
 
 // isFounding reports whether there is no etcd yet: none answers, and no agent reports a
