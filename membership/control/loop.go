@@ -85,11 +85,7 @@ func (l *Loop) Run(ctx context.Context) error {
 	tick := time.NewTicker(l.Round)
 	defer tick.Stop()
 	for {
-		open, err := l.peekOperation(ctx)
-		if err != nil {
-			return err
-		}
-		in, d, err := l.gatherAndDecide(ctx, open, nil)
+		in, d, err := l.gatherAndDecide(ctx, l.peekOperation(ctx), nil)
 		if err != nil {
 			return err
 		}
@@ -134,15 +130,15 @@ func (l *Loop) startRecordWriters(ctx context.Context) (stop func()) {
 
 // peekOperation reads the open operation without the Lease. It returns nil for a loop that only reports.
 // A failed read is only logged, because the loop reads the journal again before it acts.
-func (l *Loop) peekOperation(ctx context.Context) (*membership.Operation, error) {
+func (l *Loop) peekOperation(ctx context.Context) *membership.Operation {
 	if l.Acting == nil {
-		return nil, nil
+		return nil
 	}
 	open, err := l.Acting.Peek(ctx)
 	if err != nil && ctx.Err() == nil {
 		l.Log.Warn("the open operation cannot be read", "err", err)
 	}
-	return open, nil
+	return open
 }
 
 // gatherAndDecide gathers the inputs and decides. It publishes, logs and records the decision, but does
