@@ -1,6 +1,9 @@
 package fitness
 
-import "time"
+import (
+	"strings"
+	"time"
+)
 
 // Reading is the judgement on one signal: its figure compared with the limit.
 type Reading struct {
@@ -66,6 +69,13 @@ const ByRecord = "record"
 // ProbeFails begins the note of a reading whose probe is broken. Waiting does not fill that
 // window.
 const ProbeFails = "probe fails: "
+
+// brokenProbeNote returns the note of a reading whose probe fails with this error.
+func brokenProbeNote(err string) string { return ProbeFails + err }
+
+// HasBrokenProbe reports whether the reading is unknown because its probe fails. Older agents and recorded
+// inputs say so only in the note.
+func (r Reading) HasBrokenProbe() bool { return strings.HasPrefix(r.Note, ProbeFails) }
 
 // Context is what Read has to know beside the series.
 type Context struct {

@@ -231,7 +231,7 @@ func (p *replay) old(at int64) bool { return p.now-at > p.stale || at-p.now > p.
 func (p *replay) note(s Series, c Context, w *Window) string {
 	switch {
 	case s.Error != "" && !w.Full():
-		return ProbeFails + s.Error
+		return brokenProbeNote(s.Error)
 	case p.old(p.last) && !p.old(p.seen):
 		return "the agent on " + c.Host + " runs late, what it measures meanwhile weighs nothing"
 	case p.last == 0:

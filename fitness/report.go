@@ -318,13 +318,16 @@ type Path struct {
 	Before string `json:"before,omitempty"`
 }
 
+// PeerRelay begins the Via of a path through a peer relay. The relay's address follows.
+const PeerRelay = "peer relay "
+
 // String shows the path without the peer and the time: "relayed through lab1, direct before".
 func (p Path) String() string {
 	text, how := p.Kind, " at "
 	switch {
 	case p.Kind == "relayed":
 		how = " through "
-	case strings.HasPrefix(p.Via, "peer relay"):
+	case strings.HasPrefix(p.Via, PeerRelay):
 		how = " by "
 	}
 	if p.Via != "" {

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"suffrage/fitness"
@@ -306,7 +305,7 @@ func (m *stateMachine) checkStillQualified() []Refusal {
 	}
 	silent := only(m.fleet.ownReadings(m.op.In), func(r fitness.Reading) bool {
 		// Late samples do not withdraw a removal that is already requested.
-		return isUnknown(r) && (r.Count == 0 && m.op.Asked.IsZero() || strings.HasPrefix(r.Note, fitness.ProbeFails))
+		return isUnknown(r) && (r.Count == 0 && m.op.Asked.IsZero() || r.HasBrokenProbe())
 	})
 	if len(silent) == 0 {
 		return nil

@@ -248,7 +248,7 @@ func needFit(a *assessment, h *Host, place vacancy) *Refusal {
 	// An urgent resize does not wait for a whole window, which begins anew after the last change. It is
 	// enough that the host is measured, and that nothing is over its limit.
 	bad := func(r fitness.Reading) bool {
-		unmeasured := r.Count == 0 || strings.HasPrefix(r.Note, fitness.ProbeFails)
+		unmeasured := r.Count == 0 || r.HasBrokenProbe()
 		return r.Band == fitness.Over || unmeasured || a.isRegrowing() && a.showsDanger(r)
 	}
 	if a.isResizeUrgent() && !slices.ContainsFunc(evidence, bad) {

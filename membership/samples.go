@@ -3,7 +3,6 @@ package membership
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"suffrage/fitness"
@@ -61,7 +60,7 @@ func (a *assessment) checkVoterSamples(v fitness.Verdict, shared bool) *Refusal 
 	missing := only(a.evidence(v.Host, a.voters), func(r fitness.Reading) bool {
 		return isUnknown(r) && (r.Peer == "" || a.hosts[r.Peer].Reachable)
 	})
-	failing := only(slices.Clone(missing), func(r fitness.Reading) bool { return strings.HasPrefix(r.Note, fitness.ProbeFails) })
+	failing := only(slices.Clone(missing), fitness.Reading.HasBrokenProbe)
 	switch {
 	case len(failing) > 0:
 		return new(owner(ProbeFailing, v.Host, "", explainAdvice(v.Host)).withReadings(failing, 3))

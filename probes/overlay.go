@@ -114,7 +114,7 @@ func pathOf(p *ipnstate.PeerStatus) (fitness.Path, bool) {
 	case p.CurAddr != "":
 		return fitness.Path{Kind: "direct", Via: p.CurAddr}, true
 	case p.PeerRelay != "":
-		return fitness.Path{Kind: "direct", Via: "peer relay " + p.PeerRelay}, true
+		return fitness.Path{Kind: "direct", Via: fitness.PeerRelay + p.PeerRelay}, true
 	}
 	return fitness.Path{Kind: "relayed", Via: p.Relay}, p.Online
 }
