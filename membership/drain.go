@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 )
 
@@ -15,9 +14,6 @@ const drainStep = "drain"
 // CordonEtcdOnly marks the Node of a host that stepped down for lack of memory. That cordon outlasts
 // maintenance and undone swaps. It sorts after all other marks, so lifting it lifts them too.
 const CordonEtcdOnly = "etcd-only"
-
-// drainTimedOut begins the reason of an operation that was undone because of its drain.
-const drainTimedOut = "the drain did not finish"
 
 // hostLosingAPIServer returns the host that runs on without its API server after a change, or "".
 func hostLosingAPIServer(k ChangeKind, out, regrade string) string {
@@ -110,7 +106,7 @@ func (m *stateMachine) evictPods() *Act {
 
 // drainDelay returns what delayed the drain last, and whether that was the drain itself and no refusal.
 func (o Operation) drainDelay() (why string, byPods bool) {
-	return strings.CutPrefix(cmp.Or(o.stepRecord(drainStep).Note, o.lastDelay()), fmt.Sprintf("%s %s: ", Drain, o.drainedHost()))
+	return parseFailedAct(cmp.Or(o.stepRecord(drainStep).Note, o.lastDelay()), Drain, o.drainedHost())
 }
 
 // isDrainOverdue reports whether the drain is the present step, and its time is over.
@@ -129,7 +125,7 @@ func (m *stateMachine) reasonToAbortDrain() string {
 	if !byPods { // this must not count as a failed drain
 		return fmt.Sprintf("nothing could be changed within %s: %s", timeout, why)
 	}
-	return fmt.Sprintf("%s within %s: %s", drainTimedOut, timeout, why)
+	return formatDrainTimeout(timeout, why)
 }
 
 // sinceStart is how long the operation has run, without its drain. That has a timeout of its own.
@@ -152,7 +148,7 @@ func (a *assessment) checkFailedDrains(host string) *Refusal {
 			continue
 		}
 		last = op
-		if strings.HasPrefix(op.TurnedBack, drainTimedOut) {
+		if op.failedToDrain() {
 			failures++
 		} else {
 			failures = 0

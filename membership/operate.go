@@ -189,7 +189,7 @@ func (m *stateMachine) recordFailure() {
 	if f == nil || f.Operation != m.op.ID {
 		return
 	}
-	m.op.noteDelay(fmt.Sprintf("%s %s: %s", f.Verb, f.Host, f.Error))
+	m.op.noteDelay(formatFailedAct(f.Verb, f.Host, f.Error))
 	stall := m.inputs.Policy.StallTime.Std()
 	switch {
 	// A snapshot that still runs gets half of the stall time before another voter saves one.

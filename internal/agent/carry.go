@@ -7,6 +7,7 @@ import (
 	"net/url"
 
 	"suffrage/internal/identity"
+	"suffrage/membership"
 	"suffrage/membership/host"
 )
 
@@ -57,7 +58,7 @@ func (c *Client) K3sBundle(ctx context.Context, name, operation string) (host.Bu
 	}
 	b, err := c.fetchK3sBundle(ctx, h, operation)
 	if err != nil {
-		return b, fmt.Errorf("agent: get K3s's settings from host %s at %s: %w", h.Name, h.AddrPort(), c.explainError(ctx, err, h))
+		return b, fmt.Errorf("agent: %w", membership.WrapSettingsError(h.Name, h.AddrPort().String(), c.explainError(ctx, err, h)))
 	}
 	return b, nil
 }

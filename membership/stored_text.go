@@ -1,0 +1,58 @@
+package membership
+
+import (
+	"fmt"
+	"strings"
+
+	"suffrage/fitness"
+)
+
+// Older programs reject unknown fields in an operation, so the journal has a few facts only as text. This file
+// writes and decodes each of them. Released programs do the same, so these words must not change.
+const (
+	// settingsError is the part of an agent's error before the K3s server whose settings it could not get.
+	settingsError = "get K3s's settings from host "
+	// settingsNotSent is part of the reason of an operation that was undone because of that error.
+	settingsNotSent = " did not send K3s's settings to "
+	// drainTimedOut begins the reason of an operation that was undone because of its drain.
+	drainTimedOut = "the drain did not finish"
+)
+
+// formatFailedAct returns the note of a step whose act failed with an error.
+func formatFailedAct(verb Verb, host, err string) string {
+	return fmt.Sprintf("%s %s: %s", verb, host, err)
+}
+
+// parseFailedAct returns the error in a step's note if this act failed. Otherwise it returns the whole note.
+func parseFailedAct(note string, verb Verb, host string) (why string, failed bool) {
+	return strings.CutPrefix(note, formatFailedAct(verb, host, ""))
+}
+
+// WrapSettingsError returns the error of an agent that could not get K3s's settings from a server. The
+// controller then blames that server, and not the agent's host.
+func WrapSettingsError(server, address string, err error) error {
+	return fmt.Errorf("%s%s at %s: %w", settingsError, server, address, err)
+}
+
+// parseSettingsError returns the server that an error of WrapSettingsError names, or "" for any other error.
+func parseSettingsError(err string) (server string) {
+	_, rest, _ := strings.Cut(err, settingsError)
+	server, _, _ = strings.Cut(rest, " ")
+	return server
+}
+
+// formatSettingsNotSent returns the reason to undo an operation whose new host got no K3s settings from a server.
+func formatSettingsNotSent(server, newcomer, why string) string {
+	return server + settingsNotSent + newcomer + ": " + why
+}
+
+// lackedSettings reports whether the operation was undone because a server did not send K3s's settings.
+func (o Operation) lackedSettings() bool { return strings.Contains(o.TurnedBack, settingsNotSent) }
+
+// formatDrainTimeout returns the reason to undo an operation whose pods did not leave in time.
+func formatDrainTimeout(timeout fitness.Duration, why string) string {
+	return fmt.Sprintf("%s within %s: %s", drainTimedOut, timeout, why)
+}
+
+// failedToDrain reports whether the operation was undone because its pods did not leave in time.
+func (o Operation) failedToDrain() bool { return strings.HasPrefix(o.TurnedBack, drainTimedOut) }
