@@ -3,6 +3,7 @@ package control
 import (
 	"context"
 	"errors"
+	"fmt"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -13,6 +14,43 @@ import (
 
 // drainPause is how long a round waits for the drain, and the pause before a failed drain is retried.
 const drainPause = 5 * time.Second
+
+// DrainError is why a host's pods could not be moved away.
+type DrainError struct {
+	Host string
+	Err  error
+}
+
+func (e *DrainError) Error() string { return fmt.Sprintf("drain %s: %v", e.Host, e.Err) }
+
+func (e *DrainError) Unwrap() error { return e.Err }
+
+// DrainTimeoutError means that the pods did not leave in time. Waiting says what kept them.
+type DrainTimeoutError struct {
+	After   time.Duration
+	Waiting string
+}
+
+func (e *DrainTimeoutError) Error() string {
+	return fmt.Sprintf("not done after %s: %s", e.After, e.Waiting)
+}
+
+// drainObstacle returns what made a drain fail, without its host and timeout. The operation names its own.
+func drainObstacle(err error) string {
+	if e, ok := errors.AsType[*DrainTimeoutError](err); ok {
+		return e.Waiting
+	}
+	if e, ok := errors.AsType[*DrainError](err); ok {
+		return e.Err.Error()
+	}
+	return err.Error()
+}
+
+// waitingLabel is for a terminal. An operation's note leaves it out.
+const waitingLabel = "Waiting: "
+
+// WaitingLine returns the line of progress with which Workloads.Drain says what it waits for.
+func WaitingLine(what string) string { return waitingLabel + what }
 
 // drainRun is a drain that continues between the rounds. It has no timeout of its own: the decision ends
 // it.
@@ -27,7 +65,7 @@ type drainRun struct {
 func startDrain(ctx context.Context, w Workloads, host, mark string) *drainRun {
 	ctx, cancel := context.WithCancel(ctx)
 	r := &drainRun{cancel: cancel, done: make(chan struct{})}
-	setWaiting := func(line string) { r.waiting.Store(new(strings.TrimPrefix(line, "Waiting: "))) }
+	setWaiting := func(line string) { r.waiting.Store(new(strings.TrimPrefix(line, waitingLabel))) }
 	setWaiting("Kubernetes has not answered yet")
 	go func() {
 		defer close(r.done)
@@ -37,9 +75,7 @@ func startDrain(ctx context.Context, w Workloads, host, mark string) *drainRun {
 				r.drained = true
 				return
 			}
-			if why := err.Error(); !strings.HasSuffix(why, *r.waiting.Load()) { // a timeout only repeats it
-				setWaiting(strings.TrimPrefix(why, "drain "+host+": "))
-			}
+			setWaiting(drainObstacle(err))
 			if !poll.Sleep(ctx, drainPause) {
 				return
 			}

@@ -23,7 +23,7 @@ func (p *slowPods) Drain(ctx context.Context, host, _ string, tell func(string))
 	if p.calls = append(p.calls, "drain "+host); len(p.calls) == 1 {
 		return errors.New("the API server is away")
 	}
-	tell("Waiting: 1 pod cannot be evicted yet: shop/db-0")
+	tell(WaitingLine("1 pod cannot be evicted yet: shop/db-0"))
 	select {
 	case <-ctx.Done():
 		p.calls = append(p.calls, "cancelled")
@@ -108,5 +108,18 @@ func TestDrainStops(t *testing.T) {
 				}
 			})
 		})
+	}
+}
+
+func TestDrainObstacle(t *testing.T) {
+	const want = "1 pod stays"
+	for _, err := range []error{
+		errors.New(want),
+		&DrainError{Host: "h3", Err: errors.New(want)},
+		&DrainError{Host: "h3", Err: &DrainTimeoutError{After: time.Minute, Waiting: want}},
+	} {
+		if got := drainObstacle(err); got != want {
+			t.Errorf("%v: %q, want %q", err, got, want)
+		}
 	}
 }

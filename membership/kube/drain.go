@@ -18,6 +18,7 @@ import (
 	"suffrage/internal/rtt"
 	"suffrage/internal/text"
 	"suffrage/membership"
+	"suffrage/membership/control"
 )
 
 // Drainer moves a host's pods away before maintenance or a change of its K3s, by the rules of kubectl drain.
@@ -51,14 +52,7 @@ func (d Drainer) isStuck(p meta.ObjectMeta) bool {
 }
 
 // DrainError is why a host's pods could not be moved away.
-type DrainError struct {
-	Host string
-	Err  error
-}
-
-func (e *DrainError) Error() string { return fmt.Sprintf("drain %s: %v", e.Host, e.Err) }
-
-func (e *DrainError) Unwrap() error { return e.Err }
+type DrainError = control.DrainError
 
 // Drain cordons the host's Node, evicts its pods and waits until they have ended. tell gets progress. The
 // Node is marked with the downtime, by which any process can undo the cordon: see Uncordon. An error is a
@@ -71,7 +65,7 @@ func (d Drainer) Drain(ctx context.Context, host, downtime string, tell func(str
 		}
 	}
 	if err != nil {
-		return &DrainError{host, err}
+		return &DrainError{Host: host, Err: err}
 	}
 	return nil
 }
@@ -142,14 +136,14 @@ func (d Drainer) pollUntilDone(ctx context.Context, timeout *time.Timer, tell fu
 			return err
 		}
 		if waiting != reported {
-			tell("Waiting: " + waiting)
+			tell(control.WaitingLine(waiting))
 			reported = waiting
 		}
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
 		case <-timeout.C:
-			return fmt.Errorf("not done after %s: %s", d.Timeout, waiting)
+			return &control.DrainTimeoutError{After: d.Timeout, Waiting: waiting}
 		case <-time.After(drainPollInterval):
 		}
 	}
