@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"strings"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -22,6 +23,17 @@ const standbysDownPrefix = "/suffrage/standbys-down/"
 
 // hostDown and hostUp begin the entries of a maintenance in the log of the owner's requests.
 const hostDown, hostUp = "host down ", "host up "
+
+// parseMaintenance returns the host whose maintenance an entry of that log begins or ends, or "" for any other
+// entry. Released programs store only the text.
+func parseMaintenance(w Word) (host string, begins bool) {
+	for _, prefix := range []string{hostDown, hostUp} {
+		if host, ok := strings.CutPrefix(w.What, prefix); ok {
+			return host, prefix == hostDown
+		}
+	}
+	return "", false
+}
 
 // decodeDowntime parses and validates a stored downtime. It ignores unknown fields, because a newer version
 // must not stop an older one.

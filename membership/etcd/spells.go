@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"slices"
-	"strings"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -75,9 +74,9 @@ func EndedMaintenance(ctx context.Context, kv clientv3.KV) ([]control.Spell, err
 	var out []control.Spell
 	since := map[string]time.Time{}
 	for _, w := range slices.Backward(words) {
-		if host, ok := strings.CutPrefix(w.What, hostDown); ok {
+		if host, begins := parseMaintenance(w); begins {
 			since[host] = w.At
-		} else if host, ok := strings.CutPrefix(w.What, hostUp); ok && !since[host].IsZero() {
+		} else if host != "" && !since[host].IsZero() {
 			out = append(out, control.Spell{Host: host, Kind: control.InMaintenance, From: since[host], To: w.At})
 			delete(since, host)
 		}
