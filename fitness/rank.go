@@ -65,7 +65,10 @@ func (s Standing) class() int {
 }
 
 // String shows a standing in one line.
-func (s Standing) String() string {
+func (s Standing) String() string { return s.Host + ": " + s.Details() }
+
+// Details shows a standing without its host.
+func (s Standing) Details() string {
 	path := "direct"
 	if s.Relayed {
 		path = "relayed"
@@ -82,7 +85,7 @@ func (s Standing) String() string {
 	} else if s.Headroom < 0 {
 		memory = (-s.Headroom).Text("B") + " of memory too little"
 	}
-	text := fmt.Sprintf("%s: %s, %s, rtt %s, wal_fsync %s, %s", s.Host, s.Link, path, p99(s.WorstRTT), p99(s.WAL), memory)
+	text := fmt.Sprintf("%s, %s, rtt %s, wal_fsync %s, %s", s.Link, path, p99(s.WorstRTT), p99(s.WAL), memory)
 	if s.Warnings != "" {
 		text += ", but " + s.Warnings
 	}

@@ -137,6 +137,11 @@ func (v Verdict) String() string {
 	if len(v.Reasons) == 0 {
 		return v.Status.String()
 	}
+	return v.Status.String() + ": " + v.Why()
+}
+
+// Why lists the first three reasons of a verdict. It is empty if there are none.
+func (v Verdict) Why() string {
 	parts := make([]string, 0, 3)
 	for i, r := range v.Reasons {
 		if i == 3 {
@@ -145,5 +150,5 @@ func (v Verdict) String() string {
 		}
 		parts = append(parts, r.String())
 	}
-	return v.Status.String() + ": " + strings.Join(parts, "; ")
+	return strings.Join(parts, "; ")
 }

@@ -41,7 +41,7 @@ func guardAgents(in Inputs) []Refusal {
 	var out []Refusal
 	for _, m := range respondingVoters(in.View) {
 		if h, known := in.View.HostNamed(m.Host); known && !h.Reachable {
-			out = append(out, silentVoterRefusal(in, m.Host, "its agent", h.Error, h.Since,
+			out = append(out, silentVoterRefusal(in, m.Host, "agent", h.Error, h.Since,
 				onHost(m.Host, agentStatus)+" (docs/reference/refusals.md#voter-down)"))
 		}
 	}

@@ -27,7 +27,7 @@ func guardVoters(in Inputs) []Refusal {
 				"the voter at "+strings.Join(m.PeerURLs, ", ")+" has never started, but it counts for the quorum",
 				"start its etcd, or remove it: etcdctl member remove "+m.ID))
 		case !m.Responding:
-			out = append(out, silentVoterRefusal(in, m.Label(), "its etcd", m.Error, m.Since,
+			out = append(out, silentVoterRefusal(in, m.Label(), etcdProgram, m.Error, m.Since,
 				fmt.Sprintf("bring %s back; %s (docs/reference/refusals.md#voter-down)", m.Label(), in.goneVoterAdvice(m.Label()))))
 		case lag > maxLag:
 			out = append(out, hold(VoterLagging, m.Label(),
@@ -54,19 +54,19 @@ func guardQuorum(in Inputs) []Refusal {
 // silentVoterRefusal says that a voter's etcd or its agent does not answer. For the first window the voter
 // may be rebooting, then the owner must act. It is never a reason to swap: adding a member while
 // a voter is down risks the quorum.
-func silentVoterRefusal(in Inputs, host, what, err string, since time.Time, next string) Refusal {
+func silentVoterRefusal(in Inputs, host, program, err string, since time.Time, next string) Refusal {
 	if in.isInMaintenance(host) {
 		return in.maintenanceRefusal(host)
 	}
 	since = silentSince(in, host, since)
 	wait := "wait until " + host + " answers again"
-	if why := in.describeExpiredCert(in.View.host(host)); why != "" && what == "its etcd" {
+	if why := in.describeExpiredCert(in.View.host(host)); why != "" && program == etcdProgram {
 		err, next, wait = why, in.renewAdvice(host)+thenCheckAdvice(host), in.renewAdvice(host)
 	}
 	if !since.IsZero() && in.Now.Sub(since) > in.Policy.Window() {
-		return owner(VoterDown, host, fmt.Sprintf("%s has not answered since %s: %s", what, formatTime(since), err), next)
+		return owner(VoterDown, host, fmt.Sprintf("its %s has not answered since %s: %s", program, formatTime(since), err), next)
 	}
-	return hold(VoterNotResponding, host, what+" does not answer: "+err, wait)
+	return hold(VoterNotResponding, host, "its "+program+" does not answer: "+err, wait)
 }
 
 // goneVoterAdvice tells the owner how to remove a voter that will not come back. It stops an open operation

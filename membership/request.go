@@ -44,7 +44,10 @@ const RequestTime = 10 * time.Minute
 // String is "swap h3 → h4, asked for by anna", "5 voters, asked for by anna",
 // "remove dead h3 (member 9a1c), asked for by anna" or "regrade h3 to etcd-only,
 // asked for by anna".
-func (r Request) String() string {
+func (r Request) String() string { return r.Title() + ", asked for by " + r.By }
+
+// Title describes the request without its author.
+func (r Request) Title() string {
 	what := Plan{Out: r.Out, In: r.In, Regrade: r.Regrade, To: r.To}.String()
 	switch r.Change() {
 	case RemoveDead:
@@ -55,23 +58,23 @@ func (r Request) String() string {
 			what += " (" + r.Keep + ")"
 		}
 	}
-	return what + ", asked for by " + r.By
+	return what
 }
 
-// Command is the command for the same request, without the program's name.
-func (r Request) Command() string { return strings.TrimPrefix(r.commandLine(), "suffrage ") }
-
 // commandLine returns the command with which the owner can make the same request again.
-func (r Request) commandLine() string {
+func (r Request) commandLine() string { return "suffrage " + r.Command() }
+
+// Command is the command for the same request, without the program's name.
+func (r Request) Command() string {
 	switch r.Change() {
 	case RemoveDead:
-		return "suffrage remove-dead " + r.Dead
+		return "remove-dead " + r.Dead
 	case Resize:
-		return fmt.Sprintf("suffrage target %d", r.Target)
+		return fmt.Sprintf("target %d", r.Target)
 	case StepDown, StepUp:
-		return fmt.Sprintf("suffrage regrade %s %s", r.Regrade, r.To)
+		return fmt.Sprintf("regrade %s %s", r.Regrade, r.To)
 	}
-	return "suffrage swap " + r.Out + " " + r.In
+	return "swap " + r.Out + " " + r.In
 }
 
 // Over reports whether the decision ends the request. A request for a number of voters stays until

@@ -222,7 +222,11 @@ func (s *Service) addSilentVoter(in Inputs, voter string, since time.Time, why s
 	}
 	onPurpose := in.isInMaintenance(voter)
 	if onPurpose {
-		why = strings.TrimPrefix(in.maintenanceRefusal(voter).Detail, "it is ")
+		d := in.DowntimeOf(voter)
+		why = d.String()
+		if d.Overdue(in.Now) {
+			why = in.maintenanceRefusal(voter).Detail
+		}
 	}
 	s.Silent = append(s.Silent, Silence{voter, silentSince(in, voter, since), why, onPurpose})
 }

@@ -66,7 +66,7 @@ func (a *assessment) introduce(s fitness.Standing, place vacancy) string {
 	} else if s.WAL == 0 { // between one voter and three, nobody waits for a window
 		text = s.Host + " has missed no limit so far"
 	}
-	text += strings.TrimPrefix(s.String(), s.Host)
+	text += ": " + s.Details()
 	for _, op := range slices.Backward(a.history) {
 		if ago := a.in.Now.Sub(op.Ended); op.Out == s.Host && op.Outcome == Completed && ago < quarantineMost {
 			return fmt.Sprintf("%s; it lost its vote %s ago: suffrage operations show %s", text, roughly(ago), op.ID)

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 
 	"suffrage/fitness"
 )
@@ -209,7 +208,7 @@ func (a *assessment) planShrink() (*Plan, []Refusal) {
 	}
 	goes, standings := may[0], each(may, func(l leaver) fitness.Standing { return l.standing })
 	out := goes.standing.Host
-	why := out + " ranks last of the voters that may go: " + strings.TrimPrefix(goes.standing.String(), out+": ")
+	why := out + " ranks last of the voters that may go: " + goes.standing.Details()
 	if a.in.View.isDamaged(out) {
 		why = "the data of " + out + " differ from the majority's"
 	} else if bad := a.violations(out); goes.verdict.Status == fitness.Unfit && len(bad) > 0 {

@@ -151,7 +151,7 @@ func modeError(d membership.Decision) error {
 
 // describeRequest describes a request without its actor.
 func describeRequest(q membership.Request) string {
-	return strings.TrimSuffix(q.String(), ", asked for by "+q.By)
+	return q.Title()
 }
 
 // followInterval is the time between two looks at the operation that is followed.

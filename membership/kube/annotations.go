@@ -2,7 +2,6 @@ package kube
 
 import (
 	"slices"
-	"strings"
 	"time"
 
 	meta "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -60,7 +59,7 @@ func annotationsOf(in membership.Inputs, d membership.Decision) map[string]nodeA
 	for _, v := range d.Verdicts {
 		if s, ok := all[v.Host]; ok {
 			s.text[Verdict] = v.Status.String()
-			if _, why, _ := strings.Cut(v.String(), ": "); why != "" {
+			if why := v.Why(); why != "" {
 				s.text[VerdictReason] = clipLine(why)
 			}
 		}
