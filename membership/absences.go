@@ -11,26 +11,26 @@ import (
 // manyAbsences within a day make a host unfit. An update with a reboot and a restart causes two.
 const manyAbsences = 3
 
-// hour is an hour with the default period, and shrinks with it.
-func (a *assessment) hour() time.Duration { return fitness.HourWindows * a.in.Policy.Window() }
+// scaledHour returns an hour with the default period of the probes, and less with a shorter period.
+func (a *assessment) scaledHour() time.Duration { return fitness.HourWindows * a.in.Policy.Window() }
 
-func length(x fitness.Absence) time.Duration { return x.To.Sub(x.From) }
+func absenceLength(x fitness.Absence) time.Duration { return x.To.Sub(x.From) }
 
-func (a *assessment) isLong(x fitness.Absence) bool { return length(x) >= a.hour() }
+func (a *assessment) isLongAbsence(x fitness.Absence) bool { return absenceLength(x) >= a.scaledHour() }
 
-// isNight reports whether a host slept for an hour or more.
-func (a *assessment) isNight(x fitness.Absence) bool {
-	return x.Cause == fitness.Stalled && a.isLong(x)
+// isLongSleep reports whether a host slept for an hour or more.
+func (a *assessment) isLongSleep(x fitness.Absence) bool {
+	return x.Cause == fitness.Stalled && a.isLongAbsence(x)
 }
 
-// shares reports whether one of the absences overlaps x. A night is shared only by an absence that is half
-// as long, and not by a Node that is not Ready for a minute when the servers wake up.
-func (a *assessment) shares(absences []fitness.Absence, x fitness.Absence) bool {
-	dwarfs := func(x, y fitness.Absence) bool { return a.isNight(x) && length(x) > 2*length(y) }
-	return slices.ContainsFunc(absences, func(y fitness.Absence) bool { return overlap(x, y) && !dwarfs(x, y) && !dwarfs(y, x) })
+// sharesAbsence reports whether one of the absences overlaps x. Only one of at least half its length matches a
+// long sleep. So a Node that is not Ready for a minute when the servers wake up does not share theirs.
+func (a *assessment) sharesAbsence(absences []fitness.Absence, x fitness.Absence) bool {
+	dwarfs := func(x, y fitness.Absence) bool { return a.isLongSleep(x) && absenceLength(x) > 2*absenceLength(y) }
+	return slices.ContainsFunc(absences, func(y fitness.Absence) bool { return absencesOverlap(x, y) && !dwarfs(x, y) && !dwarfs(y, x) })
 }
 
-func overlap(x, y fitness.Absence) bool { return !x.From.After(y.To) && !y.From.After(x.To) }
+func absencesOverlap(x, y fitness.Absence) bool { return !x.From.After(y.To) && !y.From.After(x.To) }
 
 // findOutages returns the absences that all hosts share, such as power cuts. Silent hosts cannot tell.
 func (a *assessment) findOutages() []fitness.Absence {
@@ -39,24 +39,24 @@ func (a *assessment) findOutages() []fitness.Absence {
 		return nil
 	}
 	return only(slices.Clone(a.hosts[hosts[0]].Absences), func(x fitness.Absence) bool {
-		return every(hosts, func(h string) bool { return a.shares(a.hosts[h].Absences, x) })
+		return every(hosts, func(h string) bool { return a.sharesAbsence(a.hosts[h].Absences, x) })
 	})
 }
 
-// absences returns a host's own absences, without the outages of the whole fleet.
-func (a *assessment) absences(host string) []fitness.Absence {
-	return slices.DeleteFunc(slices.Clone(a.hosts[host].Absences), func(x fitness.Absence) bool { return a.shares(a.outages, x) })
+// ownAbsences returns a host's own absences, without the outages of the whole fleet.
+func (a *assessment) ownAbsences(host string) []fitness.Absence {
+	return slices.DeleteFunc(slices.Clone(a.hosts[host].Absences), func(x fitness.Absence) bool { return a.sharesAbsence(a.outages, x) })
 }
 
-// longAbsences counts a host's absences of an hour or more.
-func (a *assessment) longAbsences(host string) int {
-	return count(a.absences(host), a.isLong)
+// countLongAbsences counts a host's absences of an hour or more.
+func (a *assessment) countLongAbsences(host string) int {
+	return count(a.ownAbsences(host), a.isLongAbsence)
 }
 
 // sleptAlone reports whether a voter slept for an hour while a candidate stayed up. The candidate's
 // record must reach back that far. Late samples stretch its windows, so they get some slack.
 func (a *assessment) sleptAlone(voter string, x fitness.Absence) bool {
-	if !a.isVoter(voter) || !a.isNight(x) {
+	if !a.isVoter(voter) || !a.isLongSleep(x) {
 		return false
 	}
 	needed := min(fitness.RecordSize, int(a.in.Now.Sub(x.From)/a.in.Policy.Window()))
@@ -65,40 +65,40 @@ func (a *assessment) sleptAlone(voter string, x fitness.Absence) bool {
 		standbys = append(standbys, op.In)
 	}
 	return slices.ContainsFunc(standbys, func(c string) bool {
-		slept := func(y fitness.Absence) bool { return a.isLong(y) && overlap(x, y) }
+		slept := func(y fitness.Absence) bool { return a.isLongAbsence(y) && absencesOverlap(x, y) }
 		record := a.reading(c, fitness.Memory).Record
 		return record != nil && 10*record.Windows >= 9*needed && !slices.ContainsFunc(a.hosts[c].Absences, slept)
 	})
 }
 
-// forgive is the next step for a host whose record speaks against it.
-func forgive(host string) string {
+// clearRecordAdvice returns the next step for a host that is refused because of its record.
+func clearRecordAdvice(host string) string {
 	return "suffrage explain " + host + "; if it was repaired: suffrage clear-quarantine " + host
 }
 
-// instability returns the stability reading of a host whose absences make it unfit, or nil.
-func (a *assessment) instability(h *Host) *fitness.Reading {
-	own := a.absences(h.Name)
+// judgeAbsences returns the stability reading of a host whose absences make it unfit, or nil.
+func (a *assessment) judgeAbsences(h *Host) *fitness.Reading {
+	own := a.ownAbsences(h.Name)
 	today := count(own, func(x fitness.Absence) bool { return a.in.Now.Sub(x.To) < fitness.DayWindows*a.in.Policy.Window() })
 	sleptAlone := func(x fitness.Absence) bool { return a.sleptAlone(h.Name, x) }
-	if today < manyAbsences && count(own, a.isLong) < 2 && !slices.ContainsFunc(own, sleptAlone) {
-		return a.recentNotReady(h.Name, own)
+	if today < manyAbsences && count(own, a.isLongAbsence) < 2 && !slices.ContainsFunc(own, sleptAlone) {
+		return a.judgeRecentNotReady(h.Name, own)
 	}
 	r := &fitness.Reading{Signal: fitness.Stability, Host: h.Name, Band: fitness.Over, Held: fitness.Whole, Count: fitness.WindowSize,
 		Figure: fitness.Figure(len(own)), DecidedBy: fitness.ByRecord, Since: a.in.Now}
 	for _, x := range own {
 		r.Since = earlier(r.Since, x.From)
 	}
-	r.Note = fmt.Sprintf("absent %d times since %s, for %s in all", len(own), formatTime(r.Since), roughly(sum(own, length)))
+	r.Note = fmt.Sprintf("absent %d times since %s, for %s in all", len(own), formatTime(r.Since), formatRoughly(sum(own, absenceLength)))
 	if len(own) == 1 {
-		r.Note = fmt.Sprintf("it slept or hung for %s from %s on, while a standby stayed up", roughly(length(own[0])), formatTime(r.Since))
+		r.Note = fmt.Sprintf("it slept or hung for %s from %s on, while a standby stayed up", formatRoughly(absenceLength(own[0])), formatTime(r.Since))
 	}
 	return r
 }
 
-// recentNotReady returns the stability reading of a host whose Node was not Ready within the window, or
+// judgeRecentNotReady returns the stability reading of a host whose Node was not Ready within the window, or
 // nil. Like a restart, it counts once the host is back, and never lasts for a whole window.
-func (a *assessment) recentNotReady(host string, own []fitness.Absence) *fitness.Reading {
+func (a *assessment) judgeRecentNotReady(host string, own []fitness.Absence) *fitness.Reading {
 	x := find(own, func(x fitness.Absence) bool {
 		return x.Cause == fitness.NotReady && a.in.Now.Sub(x.To) < a.in.Policy.Window()
 	})
@@ -107,5 +107,5 @@ func (a *assessment) recentNotReady(host string, own []fitness.Absence) *fitness
 	}
 	held := 1 + int(max(0, a.in.Now.Sub(x.To))/a.in.Policy.Period.Std())
 	return &fitness.Reading{Signal: fitness.Stability, Host: host, Band: fitness.Over, Held: held, Count: fitness.WindowSize, Figure: 1,
-		DecidedBy: fitness.ByRecord, Since: x.From, Note: "its Node was not Ready for " + roughly(length(*x))}
+		DecidedBy: fitness.ByRecord, Since: x.From, Note: "its Node was not Ready for " + formatRoughly(absenceLength(*x))}
 }

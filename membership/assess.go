@@ -30,11 +30,11 @@ type assessment struct {
 	// shortfalls are the voters that miss the memory limit, which was accepted: see acceptShortfalls.
 	shortfalls []string
 
-	// aim sets these.
-	troubles map[string][]fitness.Reading // voter → the readings that make it unfit, the worst first
-	shared   []fitness.Signal             // see findShared
-	route    *route                       // nil if the voters should stay
-	crowded  []string                     // better voters that only the zones rule out
+	// findDestination sets these.
+	troubles        map[string][]fitness.Reading // voter → the readings that make it unfit, the worst first
+	shared          []fitness.Signal             // see findSharedSignals
+	route           *route                       // nil if the voters should stay
+	ruledOutByZones []string                     // better voters that only the zones rule out
 	// core is that of the destination, if several voters have to go. Its hosts and the standbys are
 	// judged against it.
 	core []string
@@ -113,11 +113,11 @@ func assess(in Inputs) *assessment {
 		a.listed[m.Host] = true
 	}
 	for i := range in.Readings {
-		a.indexReading(withRecord(&in.Readings[i], in.Policy))
+		a.indexReading(applyRecord(&in.Readings[i], in.Policy))
 	}
 	a.outages = a.findOutages()
 	for i := range in.View.Hosts {
-		if r := a.instability(&in.View.Hosts[i]); r != nil {
+		if r := a.judgeAbsences(&in.View.Hosts[i]); r != nil {
 			all[i].own[slices.Index(fitness.HostSignals[:], fitness.Stability)] = r
 		}
 	}
@@ -267,7 +267,7 @@ func (a *assessment) verdict(host string) fitness.Verdict {
 func (a *assessment) verdictDuring(host string, op Operation) fitness.Verdict {
 	beside := a.referencePeers(host)
 	if op.Change() == Grow && host == op.In {
-		beside = without(beside, a.witnessed())
+		beside = without(beside, a.votersSlowToOthers())
 	}
 	if host != op.Out {
 		beside = without(beside, []string{op.Out})
@@ -285,7 +285,7 @@ func (a *assessment) verdictDuring(host string, op Operation) fitness.Verdict {
 
 // isTolerable reports whether a reading may miss its limit. Memory must still be safe, and pings must arrive.
 func (a *assessment) isTolerable(r fitness.Reading, tolerated []fitness.Signal) bool {
-	return slices.Contains(tolerated, r.Signal) && !a.endangers(&r) && !isCutOff(&r)
+	return slices.Contains(tolerated, r.Signal) && !a.isDangerous(&r) && !isCutOff(&r)
 }
 
 // ownReadings returns the readings that concern the host alone, without its round trips.

@@ -27,7 +27,7 @@ func Begin(in Inputs, p Plan, term uint64, by, inPeer string) Operation {
 	if p.Goal != nil {
 		op.Figures = slices.Concat(p.Figures, p.Goal.figures())
 	}
-	op.Figures = append(slices.Clip(op.Figures), append(a.acceptedFigures(p), a.regrowFigures(p)...)...)
+	op.Figures = append(slices.Clip(op.Figures), append(a.acceptedShortfallFigures(p), a.regrowFigures(p)...)...)
 	if q := in.Request; q != nil && q.Permitted {
 		op.Figures = append(slices.Clone(op.Figures), Datum{Name: permittedFigure, Value: 1, Unit: "1"})
 	}

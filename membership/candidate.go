@@ -27,46 +27,46 @@ type vacancy struct {
 	tolerated []fitness.Signal
 }
 
-// slowSignals are those that the expected cost stands for.
-var slowSignals = []fitness.Signal{fitness.RTT, fitness.WALFsync, fitness.BackendCommit}
+// latencySignals are the signals that the expected cost covers.
+var latencySignals = []fitness.Signal{fitness.RTT, fitness.WALFsync, fitness.BackendCommit}
 
-// vacancy returns the place of a voter among the present ones.
-func (a *assessment) vacancy(out string) vacancy {
+// vacancyOf returns the place that a voter would leave, or an additional place if out is "".
+func (a *assessment) vacancyOf(out string) vacancy {
 	staying := without(a.voters, []string{out})
-	return vacancy{out: out, staying: staying, beside: without(staying, slices.Concat(a.knownSlow(), a.witnessed()))}
+	return vacancy{out: out, staying: staying, beside: without(staying, slices.Concat(a.knownSlowVoters(), a.votersSlowToOthers()))}
 }
 
-// knownSlow returns the voters that are excused, or certainly were slow within the window.
-func (a *assessment) knownSlow() []string {
+// knownSlowVoters returns the voters that are excused, or certainly were slow within the window.
+func (a *assessment) knownSlowVoters() []string {
 	return slices.Concat(a.blame.Certain, a.shaky.Certain, a.excuses)
 }
 
-// witnessed returns the voters that other hosts find slow. If two voters are slow with each other,
+// votersSlowToOthers returns the voters that other hosts find slow. If two voters are slow with each other,
 // neither is certainly to blame. With fewer than three voters the slow one cannot be moved, so it
 // must not keep out the third.
-func (a *assessment) witnessed() []string {
+func (a *assessment) votersSlowToOthers() []string {
 	slow := only(slices.Clone(a.blame.Suspects), func(s fitness.Suspect) bool { return s.By == "witnesses" })
 	return each(slow, func(s fitness.Suspect) string { return s.Host })
 }
 
-// crowd is the largest number of these hosts in one zone. A host without a zone shares it with nobody.
-func (a *assessment) crowd(hosts []string) (most int) {
+// mostInOneZone returns the largest number of these hosts in one zone. Hosts without a zone do not count.
+func (a *assessment) mostInOneZone(hosts []string) (most int) {
 	for _, n := range a.countByZone(hosts) {
 		most = max(most, n)
 	}
 	return most
 }
 
-// stand returns what a host is ranked by, or why it cannot take a place.
-func (a *assessment) stand(host string, place vacancy) (fitness.Standing, *Refusal) {
-	if r := cmp.Or(a.checkNeeds(host, place, planning), a.worseThanOutgoing(host, place)); r != nil {
-		return fitness.Standing{}, new(place.refuses(*r))
+// judgeCandidate returns what a host is ranked by, or why it cannot take a place.
+func (a *assessment) judgeCandidate(host string, place vacancy) (fitness.Standing, *Refusal) {
+	if r := cmp.Or(a.checkNeeds(host, place, planning), a.checkNotSlowerThanOutgoing(host, place)); r != nil {
+		return fitness.Standing{}, new(place.nameInRefusal(*r))
 	}
-	return a.standing(host, place), nil
+	return a.standingFor(host, place), nil
 }
 
-// refuses adds to a candidate's refusal which vote it cannot get.
-func (v vacancy) refuses(r Refusal) Refusal {
+// nameInRefusal adds to a candidate's refusal which vote it cannot get.
+func (v vacancy) nameInRefusal(r Refusal) Refusal {
 	take := "take the vote of " + v.out
 	if v.out == "" {
 		take = "get a vote"
@@ -75,71 +75,72 @@ func (v vacancy) refuses(r Refusal) Refusal {
 	return r
 }
 
-// againstCandidate says why a host is not good enough for a place on a route, or returns nil.
+// checkCandidate says why a host is not good enough for a place on a route, or returns nil.
 // It does not ask for whole windows: only the next swap needs them (needFit).
-func (s *search) againstCandidate(to *route, in string, place vacancy) *Refusal {
-	refuse := func(why string) *Refusal { return new(hold(NoCandidate, in, why, forgive(in))) }
+func (s *search) checkCandidate(to *route, in string, place vacancy) *Refusal {
+	refuse := func(why string) *Refusal { return new(hold(NoCandidate, in, why, clearRecordAdvice(in))) }
 	for _, r := range s.evidence(in, place.beside) {
 		switch {
 		case r.Signal.Spec().Recorded() && recordOf(&r).Windows == 0:
 			return new(hold(SamplesMissing, in, "its "+string(r.Signal)+" is not measured yet", windowsFull))
-		case r.Peer != "" && expected(&r) > s.electionTimeout()/2:
+		case r.Peer != "" && expectedTime(&r) > s.electionTimeout()/2:
 			return refuse("its round trip to " + r.Peer + " takes over half the election timeout")
-		case likelyShortfall(&r) == 0, s.isTolerable(r, place.tolerated), s.best && r.Signal == fitness.Memory, s.peerWasTheCause(&r):
-		case s.best && !to.gains && r.Signal != fitness.Stability:
+		case limitsLikelyMissed(&r) == 0, s.isTolerable(r, place.tolerated), s.best && r.Signal == fitness.Memory, s.wasPeerToBlame(&r):
+		case s.best && !to.isGain && r.Signal != fitness.Stability:
 			return refuse(fmt.Sprintf("it misses the limit for %s, and is no clear gain: the expected cost would be %s instead of %s",
-				r.Signal, to.doubted().Text("s"), to.before.Text("s")))
+				r.Signal, to.afterWithMargin().Text("s"), to.before.Text("s")))
 		default:
 			return refuse("its " + string(r.Signal) + " misses the limit again and again")
 		}
 	}
 	// The server that it will run takes memory. That may be too much for the limit, but not for safety.
 	if has, needs := s.memoryAsVoter(in), s.leastMemory(in); has < needs {
-		return new(owner(NoCandidate, in, fmt.Sprintf("as a voter it would have %s of memory available, and needs %s", has.Text("B"), needs.Text("B")), "free some memory on "+in+"; to see its figures: suffrage explain "+in))
+		return new(owner(NoCandidate, in, fmt.Sprintf("as a voter it would have %s of memory available, and needs %s", has.Text("B"), needs.Text("B")),
+			"free some memory on "+in+"; to see its figures: suffrage explain "+in))
 	}
 	return nil
 }
 
-// peerWasTheCause reports whether a link's repeated trouble has ended, and a voter had the same towards that peer.
-func (a *assessment) peerWasTheCause(link *fitness.Reading) bool {
-	calmAgain := func(r *fitness.Reading) bool { return r.Band == fitness.Under && repeated(r) }
+// wasPeerToBlame reports whether a link's repeated trouble has ended, like a voter's towards the same peer.
+func (a *assessment) wasPeerToBlame(link *fitness.Reading) bool {
+	calmAgain := func(r *fitness.Reading) bool { return r.Band == fitness.Under && missesRepeatedly(r) }
 	return link.Peer != "" && calmAgain(link) && slices.ContainsFunc(a.voters, func(v string) bool { return calmAgain(a.pairReading(v, link.Peer)) })
 }
 
-// worseThanOutgoing checks a candidate's round trips to the voters that it is not judged beside. They may
-// miss the limit, but not be slower than those of the voter that it replaces.
-func (a *assessment) worseThanOutgoing(host string, place vacancy) *Refusal {
+// checkNotSlowerThanOutgoing refuses a candidate that is slower than the voter it replaces, towards a voter
+// that it is not judged beside. Those round trips may miss the limit.
+func (a *assessment) checkNotSlowerThanOutgoing(host string, place vacancy) *Refusal {
 	for _, v := range a.voters {
 		if v == place.out || slices.Contains(place.beside, v) || !a.isSlow(host, v, 0) {
 			continue
 		}
-		if is, was := expected(a.pairReading(host, v)), expected(a.pairReading(place.out, v)); slower(is, was) {
+		if is, was := expectedTime(a.pairReading(host, v)), expectedTime(a.pairReading(place.out, v)); isSlower(is, was) {
 			return new(hold(NoCandidate, host, fmt.Sprintf("it is slow too: its round trip to %s takes %s, that of %s %s", v, is.Text("s"), place.out, was.Text("s")), a.waitUntilFitAdvice(host)))
 		}
 	}
 	return nil
 }
 
-// shortlist returns the best candidates that meet every need of their own. It bounds the search to about 500
-// sets. Those of earlier decisions come first, then those that miss the fewest limits.
-func (s *search) shortlist() (pool []string) {
+// shortlistCandidates returns the best candidates that meet all needs except fitness. It bounds the search to
+// about 500 sets. Those of earlier decisions come first, then those that miss the fewest limits.
+func (s *search) shortlistCandidates() (pool []string) {
 	if len(s.leavers) == 0 {
 		return nil
 	}
-	place, begun := s.vacancy(""), s.unfinishedGoal().Voters
+	place, begun := s.vacancyOf(""), s.unfinishedGoal().Voters
 	misses, paired := map[string]int{}, map[string]bool{}
 	for pair := range s.standbys { // only these can be part of a destination with several new voters
 		paired[pair[0]] = len(s.blame.Hosts) > 1
 	}
 	for _, host := range without(s.candidates(), begun) {
-		if !slices.ContainsFunc(s.leavers, func(out string) bool { return s.planned(out, host) }) {
-			missed := func(r fitness.Reading) bool { return recordOf(&r).Windows == 0 || likelyShortfall(&r) > 0 }
-			misses[host] = 1 + count(s.evidence(host, place.beside), missed) + s.longAbsences(host)
+		if !slices.ContainsFunc(s.leavers, func(out string) bool { return s.wasPlanned(out, host) }) {
+			missed := func(r fitness.Reading) bool { return recordOf(&r).Windows == 0 || limitsLikelyMissed(&r) > 0 }
+			misses[host] = 1 + count(s.evidence(host, place.beside), missed) + s.countLongAbsences(host)
 		}
 	}
-	ranked := each(s.candidates(), func(host string) fitness.Standing { return s.standing(host, place) })
+	ranked := each(s.candidates(), func(host string) fitness.Standing { return s.standingFor(host, place) })
 	slices.SortFunc(ranked, func(x, y fitness.Standing) int {
-		return cmp.Or(misses[x.Host]-misses[y.Host], first(paired[x.Host], paired[y.Host]), s.compare(x, y))
+		return cmp.Or(misses[x.Host]-misses[y.Host], trueFirst(paired[x.Host], paired[y.Host]), s.compareStandings(x, y))
 	})
 	for _, c := range ranked {
 		suits := func(out string) bool { return s.checkNeedsExceptFitness(c.Host, vacancy{out: out}) == nil }
@@ -150,9 +151,10 @@ func (s *search) shortlist() (pool []string) {
 	return pool
 }
 
-func (a *assessment) standing(host string, place vacancy) fitness.Standing {
+// standingFor returns the figures by which a host is ranked for a place.
+func (a *assessment) standingFor(host string, place vacancy) fitness.Standing {
 	h := a.hosts[host]
-	s := fitness.Standing{Host: host, Link: h.Facts.Link.Class, Crowd: a.crowd(append([]string{host}, place.staying...)),
+	s := fitness.Standing{Host: host, Link: h.Facts.Link.Class, Crowd: a.mostInOneZone(append([]string{host}, place.staying...)),
 		WAL: a.reading(host, fitness.WALFsync).Figure}
 	if memory := a.reading(host, fitness.Memory); memory.Band != fitness.Unknown {
 		s.Headroom = memory.Figure - memory.Limit.Candidate

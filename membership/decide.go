@@ -23,7 +23,7 @@ import (
 func Decide(in Inputs) Decision {
 	a, refusals := assess(in), checkView(in)
 	if refusals == nil {
-		a.aim()
+		a.findDestination()
 	}
 	d := Decision{At: in.Now, Mode: in.knownMode(), Voters: len(in.View.Voters()), Warnings: a.collectWarnings(), Shared: a.shared,
 		Verdicts: make([]fitness.Verdict, 0, len(a.names))} // never null in JSON
@@ -32,7 +32,7 @@ func Decide(in Inputs) Decision {
 		d.Verdicts = append(d.Verdicts, a.verdict(name))
 	}
 	if refusals == nil {
-		d.Destination, d.WithBest = a.destinations()
+		d.Destination, d.WithBest = a.describeDestinations()
 		d.FitVoters = a.countFitVoters(d.Verdicts)
 		d.Tolerance = Tolerance(d.Voters, d.FitVoters)
 	}
@@ -246,7 +246,7 @@ func codeForAge(c Code) Code {
 func sortRefusals(refusals []Refusal) {
 	slices.SortStableFunc(refusals, func(a, b Refusal) int {
 		return cmp.Or(
-			first(a.Kind == Owner, b.Kind == Owner),
+			trueFirst(a.Kind == Owner, b.Kind == Owner),
 			cmp.Compare(a.Code, b.Code),
 			cmp.Compare(a.Subject, b.Subject),
 			cmp.Compare(a.Detail, b.Detail),

@@ -71,7 +71,7 @@ func (m *stateMachine) saveSnapshot() (*Act, []Refusal) {
 			"wait until one does, or see the agents' logs: journalctl -u suffrage-agent")}
 	}
 	best := slices.MinFunc(savers, func(x, y string) int {
-		return cmp.Or(cmp.Compare(slices.Index(m.op.Unsaved, x), slices.Index(m.op.Unsaved, y)), first(x != m.leader, y != m.leader))
+		return cmp.Or(cmp.Compare(slices.Index(m.op.Unsaved, x), slices.Index(m.op.Unsaved, y)), trueFirst(x != m.leader, y != m.leader))
 	})
 	return m.beginAct(SaveSnapshot, "snapshot", best, "", "every change begins with a snapshot"), nil
 }

@@ -15,22 +15,24 @@ const (
 	clearGain   = fitness.Figure(0.003)
 )
 
-func clearlyBetter(x, than fitness.Figure) bool { return clearFactor*x <= than && than-x >= clearGain }
+func isClearlyFaster(x, than fitness.Figure) bool {
+	return clearFactor*x <= than && than-x >= clearGain
+}
 
-// noise is the difference of two times, in seconds, that means nothing.
+// noise is the largest difference of two times, in seconds, that counts as none.
 const noise = 0.001
 
-// slower reports whether a time is longer than another by more than noise, and by 5 %.
-func slower(x, than fitness.Figure) bool { return x > 1.05*than && x > than+noise }
+// isSlower reports whether a time is longer than another by more than noise, and by 5 %.
+func isSlower(x, than fitness.Figure) bool { return x > 1.05*than && x > than+noise }
 
-// againstSwap says why a swap to a good enough candidate does not pay, or returns nil.
-func (s *search) againstSwap(r *route, m move) *Refusal {
+// checkSwapWorthwhile says why a swap to a good enough candidate is not worthwhile, or returns nil.
+func (s *search) checkSwapWorthwhile(r *route, m routeSwap) *Refusal {
 	swap := "suffrage swap " + m.Out + " " + m.In
 	next := "repair " + m.Out + ", or add a better host; to swap anyway: " + swap
-	switch slow := s.worseThanOutgoing(m.In, m.place); {
-	case s.longAbsences(m.In) > s.longAbsences(m.Out) && !s.mayFail(m.Out):
-		return new(hold(NoCandidate, m.In, "its record has an absence of "+roughly(s.hour())+" or more", forgive(m.In)))
-	case r.gains:
+	switch slow := s.checkNotSlowerThanOutgoing(m.In, m.place); {
+	case s.countLongAbsences(m.In) > s.countLongAbsences(m.Out) && !s.mayFail(m.Out):
+		return new(hold(NoCandidate, m.In, "its record has an absence of "+formatRoughly(s.scaledHour())+" or more", clearRecordAdvice(m.In)))
+	case r.isGain:
 	case slow != nil:
 		return slow
 	case m.cured == nil && s.best && r.windows > 0 && r.windows < fitness.FewWindows:
@@ -38,28 +40,30 @@ func (s *search) againstSwap(r *route, m move) *Refusal {
 	case m.cured == nil:
 		return new(hold(NoCandidate, m.In, "by their records it is not clearly better", next))
 	case s.reading(m.In, fitness.WALFsync).Record == nil: // one window cannot tell what writes take
-	case slower(r.after, r.before):
+	case isSlower(r.after, r.before):
 		return new(owner(NoCandidate, m.In, fmt.Sprintf("a write would take %s instead of %s, and after a failure %s instead of %s",
-			r.cost.Write.Text("s"), s.present.Write.Text("s"), r.cost.Degraded.Text("s"), s.present.Degraded.Text("s")), next))
-	case m.cured.Signal != fitness.RTT && slower(r.doubted(), r.before):
-		day := roughly(fitness.DayWindows * s.in.Policy.Window())
+			r.cost.Write.Text("s"), s.presentCost.Write.Text("s"), r.cost.Degraded.Text("s"), s.presentCost.Degraded.Text("s")), next))
+	case m.cured.Signal != fitness.RTT && isSlower(r.afterWithMargin(), r.before):
+		day := formatRoughly(fitness.DayWindows * s.in.Policy.Window())
 		return new(hold(NotHeld, m.In, "its link has been measured for less than "+day+", and may slow writes at other hours", "wait until then; to swap now: "+swap))
 	}
 	return nil
 }
 
-// cures reports whether a host is clearly better than a voter in the signal of that voter's trouble.
+// wouldCure reports whether a host is clearly better than a voter in the signal of that voter's trouble.
 // For round trips it is enough that it is better towards one of the given hosts.
-func (a *assessment) cures(trouble *fitness.Reading, host string, towards []string) bool {
+func (a *assessment) wouldCure(trouble *fitness.Reading, host string, towards []string) bool {
 	switch trouble.Signal {
 	case fitness.Stability:
-		rarer := clearFactor*len(a.absences(host)) <= len(a.absences(trouble.Host)) || a.longAbsences(host) < a.longAbsences(trouble.Host)
+		rarer := clearFactor*len(a.ownAbsences(host)) <= len(a.ownAbsences(trouble.Host)) || a.countLongAbsences(host) < a.countLongAbsences(trouble.Host)
 		return a.reading(host, fitness.Stability).Band != fitness.Over && (trouble.DecidedBy != fitness.ByRecord || rarer)
 	case fitness.Memory: // a quarter more is enough if that meets the limit
 		has := a.memoryAsVoter(host)
 		return has >= clearFactor*trouble.Figure || has >= max(1.25*trouble.Figure, a.memory(host).Limit.Voter)
 	}
-	better := func(was, is *fitness.Reading) bool { return likelyShortfall(is) == 0 && relieves(trouble, was, is) }
+	better := func(was, is *fitness.Reading) bool {
+		return limitsLikelyMissed(is) == 0 && hasClearlyBetterP99(trouble, was, is)
+	}
 	if trouble.Signal != fitness.RTT {
 		return better(trouble, a.reading(host, trouble.Signal))
 	}
@@ -68,12 +72,12 @@ func (a *assessment) cures(trouble *fitness.Reading, host string, towards []stri
 	})
 }
 
-// relieves reports whether a candidate's p99 is clearly better than that of a voter in trouble. Either
-// the whole record shows it, or the trouble has lasted twice as long as any of the candidate's. So
-// equal hosts that are slow in turns keep their roles.
-func relieves(trouble, voter, candidate *fitness.Reading) bool {
+// hasClearlyBetterP99 reports whether a candidate's p99 is clearly better than a troubled voter's. Either the
+// whole record shows it, or the trouble has lasted twice as long as any of the candidate's. So equal hosts that
+// are slow in turns keep their roles.
+func hasClearlyBetterP99(trouble, voter, candidate *fitness.Reading) bool {
 	bad, was, is := recordOf(trouble), recordOf(voter), recordOf(candidate)
-	better := func(x, than fitness.Figure) bool { return clearlyBetter(x, than) && shortfall(voter, than) > 0 }
+	better := func(x, than fitness.Figure) bool { return isClearlyFaster(x, than) && limitsMissed(voter, than) > 0 }
 	switch {
 	case is.Windows == 0:
 		return false
@@ -87,8 +91,8 @@ func relieves(trouble, voter, candidate *fitness.Reading) bool {
 	return bad.Streak >= max(1, 2*is.Longest) && better(is.Tail, was.Recent)
 }
 
-// endangers reports whether a voter's trouble may stop its etcd, or cause elections.
-func (a *assessment) endangers(trouble *fitness.Reading) bool {
+// isDangerous reports whether a voter's trouble may stop its etcd, or cause elections.
+func (a *assessment) isDangerous(trouble *fitness.Reading) bool {
 	switch trouble.Signal {
 	case fitness.Stability:
 		return true
@@ -106,7 +110,7 @@ func (a *assessment) electionTimeout() fitness.Figure {
 	return fitness.Figure(a.in.Policy.Limits.ElectionTimeout.Seconds())
 }
 
-// mayFail reports whether a voter's disk or memory endangers it.
+// mayFail reports whether a voter's disk or memory is so bad that its etcd may stop.
 func (a *assessment) mayFail(voter string) bool {
-	return slices.ContainsFunc(a.troubles[voter], func(t fitness.Reading) bool { return t.Signal != fitness.Stability && a.endangers(&t) })
+	return slices.ContainsFunc(a.troubles[voter], func(t fitness.Reading) bool { return t.Signal != fitness.Stability && a.isDangerous(&t) })
 }

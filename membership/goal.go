@@ -34,7 +34,7 @@ const (
 	goalPartial   = goalPrefix + "partial"
 	goalBest      = goalPrefix + "best"
 	goalTolerates = goalPrefix + "tolerates_"
-	goalAccepted  = goalPrefix + "accepted_memory" // see acceptedFigures
+	goalAccepted  = goalPrefix + "accepted_memory" // see acceptedShortfallFigures
 )
 
 // goalDatum is one stored fact of a goal. The host may be empty.

@@ -27,7 +27,7 @@ func (a *assessment) memory(host string) fitness.Reading { return *a.reading(hos
 // it must not be under pressure again. It must also meet the limit now, unless its shortfall was accepted.
 func (a *assessment) memoryForStepUp(host string) fitness.Figure {
 	need := a.leastMemory(host) + fitness.Figure(a.in.Policy.RegradeHeadroom)
-	if a.accepted(host) {
+	if a.wasShortfallAccepted(host) {
 		return need
 	}
 	return max(need, a.memory(host).Limit.Voter)

@@ -156,7 +156,7 @@ func (v View) PlanCarry(in, out string) (p CarryPlan, ok bool) {
 		return p, false
 	}
 	slices.SortFunc(servers, func(a, b CarrySource) int {
-		return cmp.Or(first(a.Host != out, b.Host != out), first(!a.MayLack, !b.MayLack), cmp.Compare(a.Host, b.Host))
+		return cmp.Or(trueFirst(a.Host != out, b.Host != out), trueFirst(!a.MayLack, !b.MayLack), cmp.Compare(a.Host, b.Host))
 	})
 	return PlanCarry(h.Facts.K3sCarry, servers), true
 }

@@ -230,13 +230,13 @@ func (a *assessment) newLeaderMove(now, next WriteTime, reason string) *LeaderMo
 // faster, or returns "". Either the leader has been unfit for a whole window, and the other voter is
 // clearly better in that signal. Or the placement is "best", and the records show a lasting gain.
 func (a *assessment) lastingReasonToMove(now, next WriteTime) string {
-	unfit, best := a.suspect(a.leader).By != "order", a.in.Policy.Placement == PlaceBest
+	unfit, best := a.blameOf(a.leader).By != "order", a.in.Policy.Placement == PlaceBest
 	if !unfit && !best || next.Most > now.Most+leadGain {
 		return ""
 	}
 	was, is := a.usualWriteTime(a.leader), a.usualWriteTime(next.Leader)
 	for _, t := range a.troubles[a.leader] {
-		if unfit && t.Whole() && a.cures(&t, next.Leader, a.voters) && (!slower(is, was) || a.endangers(&t)) {
+		if unfit && t.Whole() && a.wouldCure(&t, next.Leader, a.voters) && (!isSlower(is, was) || a.isDangerous(&t)) {
 			return fmt.Sprintf("%s is unfit: %s", a.leader, describeReadings(a.violations(a.leader), 3))
 		}
 	}
@@ -254,13 +254,13 @@ const lastingLeadFactor = 1.1
 // isLastinglyFaster reports whether the records of a day show faster writes with a voter as the leader.
 func (a *assessment) isLastinglyFaster(voter string) bool {
 	is := a.usualWriteTime(voter)
-	return is > 0 && slower(a.usualWriteTime(a.leader), lastingLeadFactor*is) && a.isKnownForADay(voter)
+	return is > 0 && isSlower(a.usualWriteTime(a.leader), lastingLeadFactor*is) && a.isKnownForADay(voter)
 }
 
 // isOnlyBrieflyFaster reports whether a voter looks faster only for the moment. By the records of a day, writes
 // are slower with it as the leader than with the present one, both usually and now.
 func (a *assessment) isOnlyBrieflyFaster(now WriteTime, voter string) bool {
-	return a.isKnownForADay(voter) && slower(a.usualWriteTime(voter), max(now.Least, a.usualWriteTime(a.leader)))
+	return a.isKnownForADay(voter) && isSlower(a.usualWriteTime(voter), max(now.Least, a.usualWriteTime(a.leader)))
 }
 
 // isKnownForADay reports whether the record of a voter's link to the leader spans a day.
@@ -277,19 +277,19 @@ func (a *assessment) mayLeadDespite(r fitness.Reading) bool {
 	switch its := a.counterpart(&r, a.leader); {
 	case r.Signal.Spec().Slows() && r.Figure >= a.electionTimeout() && its.Figure < a.electionTimeout():
 		return false
-	case r.Record != nil && !a.endangers(&r) && a.usualWriteTime(r.Host) > 0 &&
+	case r.Record != nil && !a.isDangerous(&r) && a.usualWriteTime(r.Host) > 0 &&
 		ClearlyFaster(a.usualWriteTime(a.leader), a.usualWriteTime(r.Host)):
 		return true
-	case !a.endangers(&r) && a.isLastinglyFaster(r.Host):
+	case !a.isDangerous(&r) && a.isLastinglyFaster(r.Host):
 		return true
-	case likelyShortfall(its) < bothLimits:
+	case limitsLikelyMissed(its) < bothLimits:
 		return false
 	case r.Signal == fitness.Memory:
 		return its.Figure < clearFactor*r.Figure
 	case r.Signal == fitness.Stability:
 		return r.Figure < clearFactor*its.Figure
 	default:
-		return !clearlyBetter(expected(its), expected(&r))
+		return !isClearlyFaster(expectedTime(its), expectedTime(&r))
 	}
 }
 
@@ -302,7 +302,7 @@ func (a *assessment) mayLeadNow(r fitness.Reading) bool {
 // usualWriteTime returns how long a write takes with a leader by the long-term records, or 0 if that is
 // unknown.
 func (a *assessment) usualWriteTime(leader string) fitness.Figure {
-	return a.cost(a.voters, []string{leader}).Write
+	return a.writeCost(a.voters, []string{leader}).Write
 }
 
 // recentWriteTime returns how long a write takes while a voter leads, by the newest samples. An unknown part is

@@ -19,26 +19,26 @@ func guardMany(a *assessment, _ change) []Refusal {
 		return nil
 	}
 	if n := len(a.blame.Links); n > tolerance && a.route == nil && !slices.Contains(a.shared, fitness.RTT) {
-		r := a.many(a.blame.MaybeLinks, n, tolerance, fitness.RTT, Owner, lastingAdvice[ManyUnfit])
-		if a.crowded != nil {
-			r.Detail += "; " + strings.Join(a.crowded, " ") + " would be faster, but would survive the loss of fewer zones"
+		r := a.manyUnfitRefusal(a.blame.MaybeLinks, n, tolerance, fitness.RTT, Owner, lastingAdvice[ManyUnfit])
+		if a.ruledOutByZones != nil {
+			r.Detail += "; " + strings.Join(a.ruledOutByZones, " ") + " would be faster, but would survive the loss of fewer zones"
 			r.Next = "add a host in another zone, or correct agent.zone; a host without one counts as a zone of its own; to see the zones: suffrage status"
 		}
 		return []Refusal{r}
 	}
-	if together := a.restartedTogether(); len(together) > tolerance {
-		return []Refusal{a.many(together, len(together), tolerance, fitness.Stability, Hold, "find out what restarted them, or wait until they have run for "+a.in.Policy.Window().String())}
+	if together := a.votersRestartedTogether(); len(together) > tolerance {
+		return []Refusal{a.manyUnfitRefusal(together, len(together), tolerance, fitness.Stability, Hold, "find out what restarted them, or wait until they have run for "+a.in.Policy.Window().String())}
 	}
 	return nil
 }
 
-// many says that at least n of the hosts are to blame for one signal.
-func (a *assessment) many(hosts []string, n, tolerance int, s fitness.Signal, k RefusalKind, next string) Refusal {
-	var each []string
+// manyUnfitRefusal says that at least n of the hosts are to blame for one signal.
+func (a *assessment) manyUnfitRefusal(hosts []string, n, tolerance int, s fitness.Signal, k RefusalKind, next string) Refusal {
+	var described []string
 	var all []fitness.Reading
 	for _, h := range hosts {
 		bad := only(a.evidence(h, a.referencePeers(h)), func(r fitness.Reading) bool { return r.Signal == s && isOverFor(&r, 0) })
-		each = append(each, fmt.Sprintf("%s (%s)", h, describeReadings(bad, 1)))
+		described = append(described, fmt.Sprintf("%s (%s)", h, describeReadings(bad, 1)))
 		all = append(all, bad...)
 	}
 	number := fmt.Sprintf("%d", n)
@@ -46,19 +46,19 @@ func (a *assessment) many(hosts []string, n, tolerance int, s fitness.Signal, k 
 		number = "at least " + number
 	}
 	r := Refusal{Code: ManyUnfit, Kind: k, Subject: strings.Join(hosts, ","), Figures: figuresOf(all), Next: next,
-		Detail: fmt.Sprintf("%s of these voters are unfit, but only %d may fail, and no swap helps within the limits: %s%s", number, tolerance, strings.Join(each, ", "), a.inCommon(hosts))}
+		Detail: fmt.Sprintf("%s of these voters are unfit, but only %d may fail, and no swap helps within the limits: %s%s", number, tolerance, strings.Join(described, ", "), a.commonFactsClause(hosts))}
 	return r.withFigure("to_blame", int64(n), int64(tolerance), "1")
 }
 
-// oneEvent is the longest time between restarts that may share a cause.
-const oneEvent = time.Minute
+// maxRestartGap is the longest time between restarts that may share a cause.
+const maxRestartGap = time.Minute
 
-// restartedTogether returns the largest group of voters that restarted within a minute, sorted.
-func (a *assessment) restartedTogether() (most []string) {
-	restarts := only(a.votersOver(fitness.Stability), func(r *fitness.Reading) bool { return r.DecidedBy != fitness.ByRecord })
+// votersRestartedTogether returns the largest group of voters that restarted within a minute, sorted.
+func (a *assessment) votersRestartedTogether() (most []string) {
+	restarts := only(a.voterReadingsOverLimit(fitness.Stability), func(r *fitness.Reading) bool { return r.DecidedBy != fitness.ByRecord })
 	for _, first := range restarts {
 		soonAfter := func(r *fitness.Reading) bool {
-			return !r.Since.Before(first.Since) && r.Since.Sub(first.Since) <= oneEvent
+			return !r.Since.Before(first.Since) && r.Since.Sub(first.Since) <= maxRestartGap
 		}
 		if together := only(slices.Clone(restarts), soonAfter); len(together) > len(most) {
 			most = each(together, func(r *fitness.Reading) string { return r.Host })
@@ -67,8 +67,8 @@ func (a *assessment) restartedTogether() (most []string) {
 	return most
 }
 
-// inCommon says what the hosts have in common, if that is known.
-func (a *assessment) inCommon(hosts []string) string {
+// commonFactsClause continues a refusal with the zone or kind of link that all hosts share, or returns "".
+func (a *assessment) commonFactsClause(hosts []string) string {
 	facts := each(hosts, func(h string) fitness.Facts { return a.hosts[h].Facts })
 	zone, link := facts[0].Zone, facts[0].Link.Class
 	var share []string

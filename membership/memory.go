@@ -50,16 +50,16 @@ func (a *assessment) leastMemory(host string) fitness.Figure {
 	return a.safeMemory(host)
 }
 
-// underPressure reports whether a voter has had less than its least memory for a whole window. The reading
+// isUnderPressure reports whether a voter has had less than its least memory for a whole window. The reading
 // alone cannot tell: a voter that always misses the limit has missed it for long at its first dip.
-func (a *assessment) underPressure(host string) bool {
+func (a *assessment) isUnderPressure(host string) bool {
 	r, least := a.reading(host, fitness.Memory), a.leastMemory(host)
 	lasts := least == r.Limit.Voter || r.DecidedBy == fitness.ByRecord || recordOf(r).Recent < least
 	return isOverFor(r, fitness.Whole) && r.Figure < least && lasts
 }
 
-// accepted reports whether a voter got its vote with less memory than the limit.
-func (a *assessment) accepted(voter string) bool {
+// wasShortfallAccepted reports whether a voter got its vote with less memory than the limit.
+func (a *assessment) wasShortfallAccepted(voter string) bool {
 	tolerates := func(op Operation) bool { return slices.Contains(op.goal().Tolerated, fitness.Memory) }
 	if op := a.in.Open; op != nil && op.In == voter {
 		return tolerates(*op)
@@ -81,7 +81,7 @@ func (a *assessment) acceptShortfalls() {
 	for _, v := range a.voters {
 		r := a.memory(v)
 		switch {
-		case r.Band != fitness.Over || !a.accepted(v) || a.underPressure(v):
+		case r.Band != fitness.Over || !a.wasShortfallAccepted(v) || a.isUnderPressure(v):
 			continue
 		case r.Figure >= a.leastMemory(v):
 			r.Band = fitness.Under
@@ -93,17 +93,17 @@ func (a *assessment) acceptShortfalls() {
 	}
 }
 
-// acceptedFigures are what an operation stores about accepted shortfalls. It accepts that of its new voter,
-// also if the owner chose that host. It repeats those of the other voters, because only the newest
+// acceptedShortfallFigures returns what an operation stores about missing memory. It accepts that of its new
+// voter, also if the owner chose that host. It repeats those of the other voters, because only the newest
 // operations are read.
-func (a *assessment) acceptedFigures(p Plan) (out []Datum) {
+func (a *assessment) acceptedShortfallFigures(p Plan) (out []Datum) {
 	planned := p.Goal != nil && slices.Contains(p.Goal.Tolerated, fitness.Memory)
 	if a.hosts[p.In] != nil && !planned {
 		if has := a.memoryAsVoter(p.In); has >= a.leastMemory(p.In) && has < a.memory(p.In).Limit.Voter {
 			out = append(out, goalDatum(goalTolerates+string(fitness.Memory), ""))
 		}
 	}
-	for _, v := range only(slices.Clone(a.voters), a.accepted) {
+	for _, v := range only(slices.Clone(a.voters), a.wasShortfallAccepted) {
 		out = append(out, goalDatum(goalAccepted, v))
 	}
 	return out
@@ -112,8 +112,8 @@ func (a *assessment) acceptedFigures(p Plan) (out []Datum) {
 // acceptedPrefix starts the note about accepted shortfalls.
 const acceptedPrefix = "memory is below the limit but safe on "
 
-// acceptedNotes say once that voters miss the memory limit, and what would end that.
-func (a *assessment) acceptedNotes() []string {
+// acceptedShortfallNotes say once that voters miss the memory limit, and what would end that.
+func (a *assessment) acceptedShortfallNotes() []string {
 	if len(a.shortfalls) == 0 {
 		return nil
 	}

@@ -261,7 +261,7 @@ func needFit(a *assessment, h *Host, place vacancy) *Refusal {
 		r := hold(NoCandidate, "", v.String(), a.waitUntilFitAdvice(h.Name))
 		r.Figures = figuresOf(only(evidence, missesCandidateLimit))
 		if slices.ContainsFunc(v.Reasons, func(r fitness.Reason) bool { return r.Repeated }) {
-			r.Next = forgive(h.Name)
+			r.Next = clearRecordAdvice(h.Name)
 		}
 		if fitness.Figure(h.Facts.MemoryTotal) <= a.memory(h.Name).Limit.Candidate { // waiting would not help
 			r.Kind, r.Next = Owner, addMemoryAdvice(h.Name)

@@ -62,7 +62,7 @@ func (d Destination) Clauses() []string {
 		out = append(out, gain)
 	}
 	if len(d.Swaps) > 0 {
-		out = append(out, plural(len(d.Swaps), "swap")+", about "+roughly(d.Takes.Std()), "next: "+d.Swaps[0].String())
+		out = append(out, formatCount(len(d.Swaps), "swap")+", about "+formatRoughly(d.Takes.Std()), "next: "+d.Swaps[0].String())
 	}
 	return out
 }
@@ -72,28 +72,28 @@ func (d Destination) Gain() string {
 	const format = "a write would take %s instead of %s"
 	switch before, after := d.Before, d.After; {
 	case after == WriteCost{}:
-	case slower(before.Write, after.Write):
+	case isSlower(before.Write, after.Write):
 		return fmt.Sprintf(format, after.Write.Text("s"), before.Write.Text("s"))
-	case slower(before.Degraded, after.Degraded):
-		down := plural(Tolerance(len(d.Voters), len(d.Voters)), "voter")
+	case isSlower(before.Degraded, after.Degraded):
+		down := formatCount(Tolerance(len(d.Voters), len(d.Voters)), "voter")
 		return fmt.Sprintf("with %s down, "+format, down, after.Degraded.Text("s"), before.Degraded.Text("s"))
 	}
 	return ""
 }
 
-// roughly is a time in the unit in which people would say it.
-func roughly(d time.Duration) string {
+// formatRoughly rounds a time to the unit in which people would say it, such as "35 minutes".
+func formatRoughly(d time.Duration) string {
 	switch {
 	case d < time.Minute:
-		return plural(max(1, int(d.Seconds())), "second")
+		return formatCount(max(1, int(d.Seconds())), "second")
 	case d < 2*time.Hour:
-		return plural(int(d.Round(time.Minute).Minutes()), "minute")
+		return formatCount(int(d.Round(time.Minute).Minutes()), "minute")
 	}
-	return plural(int(d.Round(time.Hour).Hours()), "hour")
+	return formatCount(int(d.Round(time.Hour).Hours()), "hour")
 }
 
-// plural is "1 swap" or "3 swaps".
-func plural(n int, noun string) string {
+// formatCount returns "1 swap" or "3 swaps".
+func formatCount(n int, noun string) string {
 	if n != 1 {
 		noun += "s"
 	}

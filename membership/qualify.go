@@ -32,7 +32,7 @@ func Qualify(in Inputs) []Qualification {
 		in = withBestFirstVoters(in)
 	}
 	a := assess(in)
-	a.aim()
+	a.findDestination()
 	out := make([]Qualification, 0, len(a.names))
 	unread, voters := in.View.whyUnusable(), guardVoters(in)
 	for _, name := range a.names {
@@ -45,11 +45,11 @@ func Qualify(in Inputs) []Qualification {
 		case a.isVoter(name):
 			q.Refusal = a.checkVoterQualifies(v, voters)
 		default:
-			place := a.vacancy("")
+			place := a.vacancyOf("")
 			if a.core != nil {
 				place.beside = a.referencePeers(name)
 			}
-			_, q.Refusal = a.stand(name, place)
+			_, q.Refusal = a.judgeCandidate(name, place)
 		}
 		if founding {
 			q.Role = "standby" // nobody votes yet

@@ -7,17 +7,18 @@ import (
 	"suffrage/fitness"
 )
 
-// withRecord returns the reading as it counts. Repeated trouble counts as over the limit for a whole window,
+// applyRecord corrects a reading by its record. Repeated trouble counts as over the limit for a whole window,
 // until the signal has been calm for an hour. A few slow samples of a sound disk do not count.
-func withRecord(r *fitness.Reading, p Policy) *fitness.Reading {
+func applyRecord(r *fitness.Reading, p Policy) *fitness.Reading {
 	rec := r.Record
 	if rec == nil || r.Band == fitness.Unknown {
 		return r
 	}
 	lasts := r.Band == fitness.Over && rec.Streak >= fitness.FewWindows && rec.Often()
-	recurs := repeated(r) && rec.Calm < fitness.HourWindows
+	recurs := missesRepeatedly(r) && rec.Calm < fitness.HourWindows
+	fewSlowSamples := r.Probe == nil && r.P50 < r.Limit.Voter && r.Figure < heartbeat && rec.Streak < fitness.FewWindows
 	switch {
-	case r.Band == fitness.Over && soundDisk(r) && r.Probe == nil && r.P50 < r.Limit.Voter && r.Figure < heartbeat && rec.Streak < fitness.FewWindows:
+	case r.Band == fitness.Over && fewSlowSamples && isSoundDisk(r):
 		r = new(*r)
 		r.Band = fitness.Between
 	case (lasts || recurs) && !isOverFor(r, fitness.Whole):
@@ -31,10 +32,10 @@ func withRecord(r *fitness.Reading, p Policy) *fitness.Reading {
 	return r
 }
 
-// soundDisk reports whether a disk's p99 over all recorded samples may be within the limit. Two samples
+// isSoundDisk reports whether a disk's p99 over all recorded samples may be within the limit. Two samples
 // decide a window, so a disk exactly at the limit misses it in 26 % of its windows. A slower disk shows
 // by three standard deviations more than that, or by a quarter of its windows at twice the limit.
-func soundDisk(r *fitness.Reading) bool {
+func isSoundDisk(r *fitness.Reading) bool {
 	const byChance = 0.26
 	rec := r.Record
 	if r.Signal != fitness.WALFsync && r.Signal != fitness.BackendCommit || rec == nil || rec.Windows < fitness.FewWindows {
@@ -44,13 +45,13 @@ func soundDisk(r *fitness.Reading) bool {
 	return float64(rec.Over) <= usual+3*math.Sqrt(usual*(1-byChance)) && rec.Tail < clearFactor*r.Limit.Voter
 }
 
-// repeated reports whether a signal misses its limit again and again.
-func repeated(r *fitness.Reading) bool {
-	return r.Record != nil && r.Record.Repeated() && !soundDisk(r)
+// missesRepeatedly reports whether a signal misses its limit again and again.
+func missesRepeatedly(r *fitness.Reading) bool {
+	return r.Record != nil && r.Record.Repeated() && !isSoundDisk(r)
 }
 
-// recordOf returns the record of a reading. The window stands in for it if the agent is older and has
-// none, or if the record has missed the present trouble. It leaves out outages on purpose.
+// recordOf returns the record of a reading. It makes one from the window if an older agent sends none, or if
+// the record has missed the present trouble. A record leaves out outages on purpose.
 func recordOf(r *fitness.Reading) fitness.Record {
 	if rec := r.Record; rec != nil && (!isOverFor(r, fitness.Whole) || rec.Streak > 0 || rec.Often() || r.Lost > 0) {
 		return *rec
@@ -65,9 +66,9 @@ func recordOf(r *fitness.Reading) fitness.Record {
 	return rec
 }
 
-// expected is how long a measurement will take, or Inf if that is unknown. It is the recorded mean, unless
-// new trouble lasts, or a repair has brought even the p99 far below that mean.
-func expected(r *fitness.Reading) fitness.Figure {
+// expectedTime returns how long a measurement will take, or Inf if that is unknown. It is the recorded mean,
+// unless new trouble lasts, or a repair has brought even the p99 far below that mean.
+func expectedTime(r *fitness.Reading) fitness.Figure {
 	switch rec := recordOf(r); {
 	case rec.Windows == 0:
 		return fitness.Inf
@@ -80,24 +81,24 @@ func expected(r *fitness.Reading) fitness.Figure {
 	}
 }
 
-// shortfall is how many of its two limits a figure misses.
-func shortfall(r *fitness.Reading, f fitness.Figure) int {
+// limitsMissed counts the limits that a figure misses: the one for candidates, and the one for voters.
+func limitsMissed(r *fitness.Reading, f fitness.Figure) int {
 	return count([]fitness.Figure{r.Limit.Candidate, r.Limit.Voter}, func(limit fitness.Figure) bool { return r.Signal.Spec().Past(f, limit) })
 }
 
-// bothLimits is the shortfall of a figure that makes a voter unfit.
+// bothLimits is the number of limits that the figure of an unfit voter misses.
 const bothLimits = 2
 
-// likelyShortfall is how many limits a candidate misses now, or again and again. While its window
-// fills, as after each swap, the record speaks for it.
-func likelyShortfall(r *fitness.Reading) int {
+// limitsLikelyMissed counts the limits that a candidate misses now, or again and again. It uses the record
+// while the window fills, as after each swap.
+func limitsLikelyMissed(r *fitness.Reading) int {
 	switch {
-	case r.Band == fitness.Over || repeated(r):
+	case r.Band == fitness.Over || missesRepeatedly(r):
 		return bothLimits
 	case r.Band == fitness.Between:
 		return 1
 	case r.Band == fitness.Unknown && r.Record != nil:
-		return shortfall(r, r.Record.Recent)
+		return limitsMissed(r, r.Record.Recent)
 	}
 	return 0
 }

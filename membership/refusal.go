@@ -125,7 +125,7 @@ func (r Refusal) withFigure(name string, value, limit int64, unit string) Refusa
 }
 
 // formatVoters returns "1 voter" or "3 voters".
-func formatVoters(n int) string { return plural(n, "voter") }
+func formatVoters(n int) string { return formatCount(n, "voter") }
 
 // formatTime writes a time in UTC, as in RFC 3339.
 func formatTime(t time.Time) string { return t.UTC().Format(time.RFC3339) }

@@ -20,11 +20,11 @@ func (a *assessment) planAutomaticChange() wantedChange {
 		if len(why) == 0 {
 			return w
 		}
-		if !a.onlyShared(p.Regrade) {
+		if !a.hasOnlySharedTrouble(p.Regrade) {
 			refusals = append(refusals, why...)
 		}
 	}
-	plan, why := a.swap()
+	plan, why := a.planNextSwap()
 	if plan == nil {
 		return wantedChange{refusals: append(why, refusals...)}
 	}
@@ -68,7 +68,7 @@ func (a *assessment) dueRegrades() []*Plan {
 // shouldStepDown reports whether memory pressure is a full server's only problem, and the server can become
 // etcd-only.
 func (a *assessment) shouldStepDown(host string) bool {
-	if !a.underPressure(host) || !a.isShortOfMemoryOnly(host) {
+	if !a.isUnderPressure(host) || !a.isShortOfMemoryOnly(host) {
 		return false
 	}
 	return !a.isLastFullServer(host) && a.checkFailedDrains(host) == nil && !a.hosts[host].hasUncheckedKubelet()

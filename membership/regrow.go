@@ -126,14 +126,14 @@ func (a *assessment) isRegrowing() bool {
 // it may be slow, or short of memory: three such voters are safer than one. What endangers its etcd still
 // refuses it.
 func (a *assessment) relaxForRegrow(place vacancy) vacancy {
-	place.beside, place.tolerated = a.voters, append(slices.Clone(slowSignals), fitness.Memory)
+	place.beside, place.tolerated = a.voters, append(slices.Clone(latencySignals), fitness.Memory)
 	return place
 }
 
 // showsDanger reports whether the first samples of a host are a reason to wait for its whole window: its memory is
 // unsafe, or most fsyncs miss the limit. Only a full window tells a slow disk from a failing one.
 func (a *assessment) showsDanger(r fitness.Reading) bool {
-	return r.Signal == fitness.Memory && r.Over > 0 && a.endangers(&r) || r.Signal == fitness.WALFsync && 2*r.Over > r.Count
+	return r.Signal == fitness.Memory && r.Over > 0 && a.isDangerous(&r) || r.Signal == fitness.WALFsync && 2*r.Over > r.Count
 }
 
 // lacksMemory reports whether a host would miss the memory limit as a voter, also by its first samples.
@@ -148,7 +148,7 @@ func (a *assessment) regrowFigures(p Plan) []Datum {
 	if !a.isRegrowing() || p.Change() != Grow {
 		return nil
 	}
-	g := Goal{Tolerated: slices.Clone(slowSignals)}
+	g := Goal{Tolerated: slices.Clone(latencySignals)}
 	if a.lacksMemory(p.In) {
 		g.Tolerated = append(g.Tolerated, fitness.Memory)
 	}

@@ -154,16 +154,16 @@ func (a *assessment) planRequestedSwap(q Request) wantedChange {
 	}
 	if !a.isVoter(q.Out) {
 		reject(NotAVoter, q.Out, "it has no vote", whoVotes)
-	} else if r := a.forbidden(q.Out); r != nil {
+	} else if r := a.checkMayLoseVote(q.Out); r != nil {
 		reject(r.Code, q.Out, r.Detail, r.Next)
 	}
 	var standing fitness.Standing
 	var goal *Goal
-	place := a.vacancy(q.Out)
+	place := a.vacancyOf(q.Out)
 	// A swap towards the destination is judged against that, whoever asks for it.
 	if r := a.route; r != nil && !slices.Contains(r.voters, q.Out) {
-		if m := find(r.moves, func(m move) bool { return m.In == q.In }); m != nil {
-			place.beside, place.tolerated, goal = m.place.beside, m.place.tolerated, a.goal(r, *m)
+		if m := find(r.swaps, func(m routeSwap) bool { return m.In == q.In }); m != nil {
+			place.beside, place.tolerated, goal = m.place.beside, m.place.tolerated, a.goalOf(r, *m)
 		}
 	}
 	switch h := a.hosts[q.In]; {
@@ -174,7 +174,7 @@ func (a *assessment) planRequestedSwap(q Request) wantedChange {
 	case !h.Mark.IsEligible():
 		reject(NoCandidate, q.In, "it is not marked eligible", "suffrage host eligible "+q.In)
 	default:
-		s, r := a.stand(q.In, place)
+		s, r := a.judgeCandidate(q.In, place)
 		standing = s
 		if r != nil {
 			r.Kind = Reject
@@ -185,7 +185,7 @@ func (a *assessment) planRequestedSwap(q Request) wantedChange {
 	if bad := a.violations(q.Out); len(bad) > 0 {
 		why += fmt.Sprintf("; %s is unfit: %s", q.Out, describeReadings(bad, 3))
 	}
-	why += "; " + a.introduce(standing, place)
+	why += "; " + a.describeNewcomer(standing, place)
 	w.plan = &Plan{Out: q.Out, In: q.In, OutMember: a.member[q.Out], Why: why, Figures: figuresOf(a.violations(q.Out)),
 		Steps: a.withStepDown(Swap, q.Out, planSteps(Swap, q.Out, q.In)), Ranked: []string{standing.String()}, Goal: goal}
 	return w

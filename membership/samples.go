@@ -20,7 +20,7 @@ func (r Refusal) withReadings(readings []fitness.Reading, most int) Refusal {
 
 // formatSampleTime says how long so many samples take.
 func (p Policy) formatSampleTime(samples int) string {
-	return roughly(time.Duration(samples) * p.Period.Std())
+	return formatRoughly(time.Duration(samples) * p.Period.Std())
 }
 
 // holdTime says how long a verdict has to last before Suffrage acts on it.
@@ -47,7 +47,7 @@ func guardSamples(a *assessment, _ change) []Refusal {
 	many := guardMany(a, change{}) != nil
 	var out []Refusal
 	for _, v := range a.voters {
-		if r := a.checkVoterSamples(a.verdict(v), many || a.onlyShared(v)); r != nil && !a.isVoterSilent(v) {
+		if r := a.checkVoterSamples(a.verdict(v), many || a.hasOnlySharedTrouble(v)); r != nil && !a.isVoterSilent(v) {
 			out = append(out, *r)
 		}
 	}
@@ -112,8 +112,8 @@ func (a *assessment) collectWarnings() []string {
 		out = append(out, w)
 	}
 	out = append(out, a.sharedWarnings()...)
-	out = append(out, a.awakeAdvice()...)
-	out = append(out, a.acceptedNotes()...)
+	out = append(out, a.keepAwakeAdvice()...)
+	out = append(out, a.acceptedShortfallNotes()...)
 	out = append(out, a.warnFilling()...)
 	for _, h := range a.in.View.Hosts {
 		if at := h.Facts.OverlayExpires; at != 0 && at < a.in.Now.Add(keyMargin).UnixMicro() {

@@ -7,46 +7,46 @@ import (
 	"suffrage/fitness"
 )
 
-// findShared returns the signals of disk and memory whose limit a voter misses while all other hosts are
+// findSharedSignals returns the signals of disk and memory whose limit a voter misses while all other hosts are
 // about as bad. It adds the round trips if all links have slow spells.
-func (a *assessment) findShared() []fitness.Signal {
+func (a *assessment) findSharedSignals() []fitness.Signal {
 	var shared []fitness.Signal
 	for _, s := range fitness.HostSignals {
-		troubled := a.votersOver(s)
+		troubled := a.voterReadingsOverLimit(s)
 		common := func(t *fitness.Reading) bool {
-			return !a.endangers(t) && every(a.names, func(h string) bool { return a.sharesTrouble(h, t) || a.isNoAlternative(h, s) })
+			return !a.isDangerous(t) && every(a.names, func(h string) bool { return a.sharesTrouble(h, t) || a.isNoAlternative(h, s) })
 		}
 		if len(troubled) > 0 && len(a.names) > 1 && every(troubled, common) {
 			shared = append(shared, s)
 		}
 	}
-	if a.allLinksSpike() {
+	if a.doAllLinksSpike() {
 		shared = append(shared, fitness.RTT)
 	}
 	return shared
 }
 
-// votersOver returns the voters' readings of a host signal that are over the limit.
-func (a *assessment) votersOver(s fitness.Signal) []*fitness.Reading {
+// voterReadingsOverLimit returns the voters' readings of a host signal that are over the limit.
+func (a *assessment) voterReadingsOverLimit(s fitness.Signal) []*fitness.Reading {
 	return only(each(a.voters, func(v string) *fitness.Reading { return a.reading(v, s) }), func(r *fitness.Reading) bool { return isOverFor(r, 0) })
 }
 
-// allLinksSpike reports whether a voter's link is over its limit, and that is usual for all links, as on
+// doAllLinksSpike reports whether a voter's link is over its limit, and that is usual for all links, as on
 // Starlink. Links that are slow most of the time have a cause to repair, so guardMany reports them.
-func (a *assessment) allLinksSpike() bool {
+func (a *assessment) doAllLinksSpike() bool {
 	troubled := func(v string) bool {
 		return slices.ContainsFunc(a.troubles[v], func(t fitness.Reading) bool { return t.Signal == fitness.RTT })
 	}
 	standsOut := func(r fitness.Reading) bool {
 		rec := r.Record
-		return r.Signal == fitness.RTT && (rec == nil || shortfall(&r, rec.Tail) == 0 || max(rec.Typical, r.P50) > r.Limit.Voter || isCutOff(&r))
+		return r.Signal == fitness.RTT && (rec == nil || limitsMissed(&r, rec.Tail) == 0 || max(rec.Typical, r.P50) > r.Limit.Voter || isCutOff(&r))
 	}
 	return a.route == nil && slices.ContainsFunc(a.voters, troubled) && !slices.ContainsFunc(a.in.Readings, standsOut)
 }
 
-// isNoAlternative reports whether it does not matter that a host meets a limit. Under "best" that is a
-// host which lost its vote to the present voters. For memory, which is safe below the limit too, it is
-// another voter, as long as there are standbys to compare with.
+// isNoAlternative reports whether no vote would move to a host even if it meets a limit. Under "best" that is a
+// host which lost its vote to the present voters. For memory, which is safe below the limit too, it is another
+// voter, as long as there are standbys to compare with.
 func (a *assessment) isNoAlternative(host string, s fitness.Signal) bool {
 	if a.route != nil {
 		return false
@@ -66,16 +66,16 @@ func (a *assessment) sharesTrouble(host string, trouble *fitness.Reading) bool {
 	switch {
 	case rec.Windows == 0: // nobody knows; that matters if it may vote
 		return !a.isVoter(host) && !a.hosts[host].Mark.IsEligible()
-	case a.cures(trouble, host, nil):
+	case a.wouldCure(trouble, host, nil):
 		return false
 	case trouble.Signal == fitness.Memory:
 		return a.memoryAsVoter(host) < r.Limit.Voter
 	}
-	return (isOverFor(r, fitness.Whole) || rec.Over >= 2 && 10*rec.Over >= rec.Windows) && !clearlyBetter(expected(r), expected(trouble))
+	return (isOverFor(r, fitness.Whole) || rec.Over >= 2 && 10*rec.Over >= rec.Windows) && !isClearlyFaster(expectedTime(r), expectedTime(trouble))
 }
 
-// onlyShared reports whether a voter has trouble, and all hosts share all of it.
-func (a *assessment) onlyShared(voter string) bool {
+// hasOnlySharedTrouble reports whether a voter has trouble, and all hosts share all of it.
+func (a *assessment) hasOnlySharedTrouble(voter string) bool {
 	t := a.troubles[voter]
 	return len(t) > 0 && every(t, func(r fitness.Reading) bool { return slices.Contains(a.shared, r.Signal) })
 }
@@ -86,9 +86,9 @@ func (a *assessment) sharedWarnings() []string {
 		limit := a.in.Policy.Limits.For(s, a.hosts[a.voters[0]].Facts.MemoryTotal).Voter
 		text := fmt.Sprintf(sharedPrefix+"the limit for %s (%s) as voters", s, limit.Text(s.Unit()))
 		if s != fitness.RTT {
-			trouble := a.votersOver(s)[0]
+			trouble := a.voterReadingsOverLimit(s)[0]
 			if others := only(slices.Clone(a.names), func(h string) bool { return !a.sharesTrouble(h, trouble) }); len(others) > 0 {
-				return text + " except " + inWords(others) + ", and no move would help with that"
+				return text + " except " + joinWithAnd(others) + ", and no move would help with that"
 			}
 		}
 		return text + ", so no move would help with that"

@@ -33,7 +33,7 @@ func (a *assessment) chooseSuccessor(from string, op Operation) string {
 		return slices.Index([]fitness.Status{fitness.Fit, fitness.Marginal, fitness.StatusUnknown, fitness.Unfit}, a.verdictDuring(v, op).Status)
 	}
 	return slices.MinFunc(successors, func(x, y string) int {
-		return cmp.Or(byMerit(x, y), cmp.Compare(rank(x), rank(y)), first(x != op.In, y != op.In))
+		return cmp.Or(byMerit(x, y), cmp.Compare(rank(x), rank(y)), trueFirst(x != op.In, y != op.In))
 	})
 }
 
@@ -54,14 +54,14 @@ func (a *assessment) leaderOrder(hosts []string, from string, op Operation) func
 	} else if a.hosts[op.In] != nil {
 		after = append(after, op.In)
 	}
-	write := func(v string) fitness.Figure { return cmp.Or(a.cost(after, []string{v}).Write, fitness.Inf) }
+	write := func(v string) fitness.Figure { return cmp.Or(a.writeCost(after, []string{v}).Write, fitness.Inf) }
 	merits := []func(string) bool{
 		func(v string) bool { return !a.isWitness(v) },
 		func(v string) bool { return a.hosts[v].Grade() != fitness.EtcdOnly }, // K3s's loop beside the leader needs an API server
 		a.isLikelyToStayUp,
 	}
 	compare := func(x, y string) int {
-		return cmp.Or(each(merits, func(has func(string) bool) int { return first(has(x), has(y)) })...)
+		return cmp.Or(each(merits, func(has func(string) bool) int { return trueFirst(has(x), has(y)) })...)
 	}
 	// Speed is measured against the fastest of those that are equal so far.
 	fastest := write(slices.MinFunc(hosts, func(x, y string) int { return cmp.Or(compare(x, y), cmp.Compare(write(x), write(y))) }))
@@ -74,7 +74,7 @@ func (a *assessment) leaderOrder(hosts []string, from string, op Operation) func
 // isLikelyToStayUp reports whether nothing suggests that a host's etcd will stop.
 func (a *assessment) isLikelyToStayUp(host string) bool {
 	return a.hosts[host].checkShutdown() == nil &&
-		!slices.ContainsFunc(a.troubles[host], func(t fitness.Reading) bool { return a.endangers(&t) })
+		!slices.ContainsFunc(a.troubles[host], func(t fitness.Reading) bool { return a.isDangerous(&t) })
 }
 
 // handsOverFirst reports whether an outgoing leader hands over before the new member joins. Usually it does,

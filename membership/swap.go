@@ -9,13 +9,14 @@ import (
 	"suffrage/fitness"
 )
 
-// aim finds the voters' troubles and the destination.
-func (a *assessment) aim() {
+// findDestination stores the voters' troubles, the best route and the shared signals in the assessment.
+func (a *assessment) findDestination() {
 	a.troubles = map[string][]fitness.Reading{}
 	for _, v := range a.voters {
-		bad := slices.Clone(only(a.withoutExcusedReadings(v, a.evidence(v, a.referencePeers(v))), func(r fitness.Reading) bool { return isOverFor(&r, 0) }))
+		readings := a.withoutExcusedReadings(v, a.evidence(v, a.referencePeers(v)))
+		bad := slices.Clone(only(readings, func(r fitness.Reading) bool { return isOverFor(&r, 0) }))
 		slices.SortStableFunc(bad, func(x, y fitness.Reading) int {
-			return cmp.Or(first(x.Whole(), y.Whole()), first(a.endangers(&x), a.endangers(&y)))
+			return cmp.Or(trueFirst(x.Whole(), y.Whole()), trueFirst(a.isDangerous(&x), a.isDangerous(&y)))
 		})
 		a.troubles[v] = bad
 	}
@@ -23,31 +24,31 @@ func (a *assessment) aim() {
 	if op := a.in.Open; op != nil {
 		g = op.goal()
 		g.Beside = append(g.Beside, op.In)
-	} else if a.route = a.choose(a.in.Policy.Placement); a.route != nil {
+	} else if a.route = a.chooseRoute(a.in.Policy.Placement); a.route != nil {
 		g = Goal{Voters: a.route.voters, Beside: a.route.core}
 	}
-	a.shared = a.findShared()
+	a.shared = a.findSharedSignals()
 	if g.Voters != nil && len(without(a.voters, g.Voters)) > 1 {
 		a.core = only(slices.Clone(g.Beside), func(h string) bool { return a.hosts[h] != nil })
 	}
 }
 
-// swap returns the next swap towards the destination, or says why there is none. No plan and no refusal
+// planNextSwap returns the next swap towards the destination, or says why there is none. No plan and no refusal
 // means that none is due.
-func (a *assessment) swap() (*Plan, []Refusal) {
+func (a *assessment) planNextSwap() (*Plan, []Refusal) {
 	r := a.route
 	switch {
 	case r == nil:
-	case r.waits == nil:
-		return a.plan(r), nil // an unfit voter that cannot move does not delay another
-	case len(r.moves) > 1 || !r.moves[0].forLimits() || r.moves[0].place.tolerated != nil:
-		return nil, []Refusal{r.moves[0].place.refuses(*r.waits)}
+	case r.unmetNeed == nil:
+		return a.planFirstSwap(r), nil // an unfit voter that cannot move does not delay another
+	case len(r.swaps) > 1 || !r.swaps[0].endsLastingTrouble() || r.swaps[0].place.tolerated != nil:
+		return nil, []Refusal{r.swaps[0].place.nameInRefusal(*r.unmetNeed)}
 	}
 	var refusals []Refusal
 	var stuck []string
 	for _, s := range a.blame.Suspects {
 		due := slices.ContainsFunc(a.troubles[s.Host], func(t fitness.Reading) bool { return t.Whole() && !slices.Contains(a.shared, t.Signal) })
-		if stays := a.forbidden(s.Host); due && stays != nil {
+		if stays := a.checkMayLoseVote(s.Host); due && stays != nil {
 			stays.Detail += "; it is unfit: "
 			refusals = append(refusals, stays.withReadings(a.violations(stays.Subject), 3))
 		} else if due {
@@ -55,25 +56,25 @@ func (a *assessment) swap() (*Plan, []Refusal) {
 		}
 	}
 	if r != nil { // one swap waits for its candidate: say what each of them lacks
-		_, lacks := a.ranked(r.moves[0].place)
+		_, lacks := a.rankCandidates(r.swaps[0].place)
 		refusals = append(refusals, lacks...)
 	} else if stuck != nil {
 		s := a.newSearch(a.in.Policy.Placement)
-		refusals = append(refusals, s.noCandidate(slices.MinFunc(stuck, s.leavesFirst))...)
+		refusals = append(refusals, s.explainNoCandidate(slices.MinFunc(stuck, s.compareOutgoing))...)
 	}
 	return nil, refusals
 }
 
-// suspect returns how sure it is that a voter is to blame.
-func (a *assessment) suspect(voter string) fitness.Suspect {
+// blameOf returns the evidence that a voter is to blame. Its By is "order" if there is none.
+func (a *assessment) blameOf(voter string) fitness.Suspect {
 	if s := find(a.blame.Suspects, func(s fitness.Suspect) bool { return s.Host == voter }); s != nil {
 		return *s
 	}
 	return fitness.Suspect{Host: voter, By: "order"}
 }
 
-// first puts what is true before what is false.
-func first(a, b bool) int {
+// trueFirst compares two conditions for sorting: true comes before false.
+func trueFirst(a, b bool) int {
 	switch {
 	case a == b:
 		return 0
@@ -83,56 +84,56 @@ func first(a, b bool) int {
 	return 1
 }
 
-// planned reports whether the previous decision was this plan.
-func (a *assessment) planned(out, in string) bool {
+// wasPlanned reports whether the previous decision planned this swap.
+func (a *assessment) wasPlanned(out, in string) bool {
 	return a.in.Previous != nil && a.in.Previous.Key == planKey(out, in)
 }
 
-// ranked returns the candidates that can take a place, best first, and what the others lack.
-func (a *assessment) ranked(place vacancy) (ranked []fitness.Standing, lacks []Refusal) {
+// rankCandidates returns the candidates that can take a place, best first, and what the others lack.
+func (a *assessment) rankCandidates(place vacancy) (ranked []fitness.Standing, lacks []Refusal) {
 	for _, name := range a.candidates() {
-		if standing, refusal := a.stand(name, place); refusal == nil {
+		if standing, refusal := a.judgeCandidate(name, place); refusal == nil {
 			ranked = append(ranked, standing)
 		} else {
 			lacks = append(lacks, *refusal)
 		}
 	}
-	slices.SortFunc(ranked, a.compare)
+	slices.SortFunc(ranked, a.compareStandings)
 	return ranked, lacks
 }
 
-// compare orders two standings, the better first.
-func (a *assessment) compare(x, y fitness.Standing) int {
+// compareStandings orders two standings, the better first.
+func (a *assessment) compareStandings(x, y fitness.Standing) int {
 	return x.Compare(y, a.in.Policy.Limits.For(fitness.RTT, 0), a.in.Policy.Limits.For(fitness.WALFsync, 0))
 }
 
-// shown returns the texts of standings for a plan.
-func shown(ranked []fitness.Standing) []string {
+// formatRanking returns one line for each of the first standings, as a plan lists them.
+func formatRanking(ranked []fitness.Standing) []string {
 	return each(ranked[:min(len(ranked), maxRanked)], fitness.Standing.String)
 }
 
-// noCandidate says why no eligible host can take a voter's vote, or that no host is eligible.
-func (s *search) noCandidate(out string) []Refusal {
+// explainNoCandidate says why no eligible host can take a voter's vote, or that no host is eligible.
+func (s *search) explainNoCandidate(out string) []Refusal {
 	if len(s.candidates()) == 0 {
-		return []Refusal{owner(NoCandidate, "", fmt.Sprintf("no standby is eligible to replace %s; %[1]s is unfit: ", out), markAHost).withReadings(s.violations(out), 3)}
+		return []Refusal{owner(NoCandidate, "", fmt.Sprintf("no standby is eligible to replace %s; %[1]s is unfit: ", out), markHostAdvice).withReadings(s.violations(out), 3)}
 	}
-	place := s.vacancy(out)
-	if s.best { // weigh knows the figure that decided
-		place.tolerated = append(slices.Clone(slowSignals), fitness.Memory)
+	place := s.vacancyOf(out)
+	if s.best { // findWorthwhileSwaps knows the figure that decided
+		place.tolerated = append(slices.Clone(latencySignals), fitness.Memory)
 	}
-	fit, lacks := s.ranked(place)
-	for _, in := range fit[:min(len(fit), maxRanked)] { // their swaps do not pay
-		_, r := s.weigh(s.outline([]string{out}, []string{in.Host}), in.Host)
+	fit, lacks := s.rankCandidates(place)
+	for _, in := range fit[:min(len(fit), maxRanked)] { // their swaps are not worthwhile
+		_, r := s.findWorthwhileSwaps(s.outlineRoute([]string{out}, []string{in.Host}), in.Host)
 		later := hold(NotHeld, in.Host, "it would end only trouble that is too recent", "wait until that has lasted for "+s.in.Policy.holdTime())
-		lacks = append(lacks, place.refuses(*cmp.Or(r, &later)))
+		lacks = append(lacks, place.nameInRefusal(*cmp.Or(r, &later)))
 	}
 	return lacks
 }
 
-const markAHost = "mark a host: suffrage host eligible HOST"
+const markHostAdvice = "mark a host: suffrage host eligible HOST"
 
-// forbidden says why a voter may not lose its vote: the owner's marks, or nobody could fence it.
-func (a *assessment) forbidden(out string) *Refusal {
+// checkMayLoseVote returns why a voter must keep its vote, such as a pin or no way to fence it, or nil.
+func (a *assessment) checkMayLoseVote(out string) *Refusal {
 	unarmed := a.checkControlsServer(out, "it cannot be fenced")
 	switch mark := a.hosts[out].Mark; {
 	case mark.IsPinned():
@@ -145,17 +146,18 @@ func (a *assessment) forbidden(out string) *Refusal {
 		return new(owner(UnmanagedVoter, out, "it has no mark, so it could not get its vote back", "suffrage host eligible "+out))
 	case unarmed != nil:
 		return unarmed
-	case a.runsElse(out):
-		return new(owner(NotQualified, out, "its etcd runs outside the service that its agent controls, so it cannot be fenced", "if Suffrage should only watch this etcd, "+onHost(out, "sudo suffrage config unset --local agent.unit")))
+	case a.runsOutsideUnit(out):
+		return new(owner(NotQualified, out, "its etcd runs outside the service that its agent controls, so it cannot be fenced",
+			"if Suffrage should only watch this etcd, "+onHost(out, "sudo suffrage config unset --local agent.unit")))
 	case slices.Equal(a.in.Controllers, []string{out}):
 		return new(owner(OnlyController, out, "the only controller runs on it, and a controller does not take its own host's vote", secondController))
 	}
 	return a.checkFailedDrains(out)
 }
 
-// runsElse reports whether the host's etcd runs outside the unit that its agent controls. A fence
+// runsOutsideUnit reports whether the host's etcd runs outside the unit that its agent controls. A fence
 // of that unit would succeed and stop nothing.
-func (a *assessment) runsElse(host string) bool {
+func (a *assessment) runsOutsideUnit(host string) bool {
 	s := a.hosts[host].server()
 	return s != nil && !s.Running && a.in.View.voterAnswers(host)
 }

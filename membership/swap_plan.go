@@ -9,44 +9,44 @@ import (
 	"suffrage/fitness"
 )
 
-// plan returns the first swap of a route, with its reasons in words.
-func (a *assessment) plan(r *route) *Plan {
-	m := r.moves[0]
+// planFirstSwap returns the first swap of a route, with its reasons in words.
+func (a *assessment) planFirstSwap(r *route) *Plan {
+	m := r.swaps[0]
 	var why []string
 	var figures []Datum
-	if m.forLimits() {
+	if m.endsLastingTrouble() {
 		bad := a.violations(m.Out)
 		why, figures = []string{m.Out + " is unfit: " + describeReadings(bad, 3)}, figuresOf(bad)
-		switch by := a.suspect(m.Out).By; {
+		switch by := a.blameOf(m.Out).By; {
 		case by == "witnesses":
 			why = append(why, "other hosts find it slow too")
-		case by == "order" && len(r.moves) == 1:
+		case by == "order" && len(r.swaps) == 1:
 			why = append(why, "either end of the pair may be the slow one, so this one moves first, and the other is checked after the cooldown")
 		}
 	} else {
 		why, figures = a.explainGain(r)
 	}
-	why = append(why, a.introduce(m.standing, m.place))
-	ranked, _ := a.ranked(m.place)
+	why = append(why, a.describeNewcomer(m.standing, m.place))
+	ranked, _ := a.rankCandidates(m.place)
 	ranked = only(ranked, func(s fitness.Standing) bool { return !slices.Contains(m.place.beside, s.Host) }) // they get other votes
 	return &Plan{Out: m.Out, In: m.In, OutMember: a.member[m.Out], Why: strings.Join(why, "; "), Figures: figures,
-		Steps: a.withStepDown(Swap, m.Out, planSteps(Swap, m.Out, m.In)), Ranked: shown(ranked), Goal: a.goal(r, m)}
+		Steps: a.withStepDown(Swap, m.Out, planSteps(Swap, m.Out, m.In)), Ranked: formatRanking(ranked), Goal: a.goalOf(r, m)}
 }
 
-// goal is what an operation has to know about its swap on a route.
-func (a *assessment) goal(r *route, m move) *Goal {
-	return &Goal{Voters: r.leadsTo, Beside: m.place.beside, Tolerated: m.place.tolerated, Gain: !m.forLimits(),
-		Partial: len(r.moves) > 1 || len(r.core) < len(r.voters), Best: a.in.Policy.Placement == PlaceBest}
+// goalOf returns what an operation has to store about its swap's route.
+func (a *assessment) goalOf(r *route, m routeSwap) *Goal {
+	return &Goal{Voters: r.finalVoters, Beside: m.place.beside, Tolerated: m.place.tolerated, Gain: !m.endsLastingTrouble(),
+		Partial: len(r.swaps) > 1 || len(r.core) < len(r.voters), Best: a.in.Policy.Placement == PlaceBest}
 }
 
-// explainGain gives the figures for which a vote moves within the limits.
+// explainGain returns the reasons and figures for a swap that is planned because it makes writes faster.
 func (a *assessment) explainGain(r *route) (why []string, figures []Datum) {
-	m, p := r.moves[0], r.price
+	m, p := r.swaps[0], r.price
 	why = []string{fmt.Sprintf("the best voters are %s: by the records of %s, the expected cost of a write falls from %s to %s",
-		strings.Join(r.voters, " "), roughly(time.Duration(p.windows)*a.in.Policy.Window()), p.before.Text("s"), p.after.Text("s"))}
+		strings.Join(r.voters, " "), formatRoughly(time.Duration(p.windows)*a.in.Policy.Window()), p.before.Text("s"), p.after.Text("s"))}
 	figures = []Datum{{Name: "expected_cost", Value: p.before, Limit: &p.after, Unit: "s"}}
 	distant := func(v string) bool {
-		return v != m.Out && clearlyBetter(a.estimate(m.In, v).time, a.estimate(m.Out, v).time)
+		return v != m.Out && isClearlyFaster(a.estimateTime(m.In, v).time, a.estimateTime(m.Out, v).time)
 	}
 	if a.hosts[m.Out].Facts.Zone == "" && slices.ContainsFunc(m.place.beside, distant) {
 		why = append(why, fmt.Sprintf("if %s is distant on purpose: suffrage host pin %[1]s, or suffrage host witness %[1]s", m.Out))
@@ -54,11 +54,11 @@ func (a *assessment) explainGain(r *route) (why []string, figures []Datum) {
 	return why, figures
 }
 
-// introduce describes the host that gets a vote.
-func (a *assessment) introduce(s fitness.Standing, place vacancy) string {
+// describeNewcomer returns the part of a plan's reason about the host that gets the vote.
+func (a *assessment) describeNewcomer(s fitness.Standing, place vacancy) string {
 	text := s.Host + " is fit"
 	missed := only(slices.Clone(place.tolerated), func(signal fitness.Signal) bool {
-		misses := func(r fitness.Reading) bool { return r.Signal == signal && likelyShortfall(&r) > 0 }
+		misses := func(r fitness.Reading) bool { return r.Signal == signal && limitsLikelyMissed(&r) > 0 }
 		return signal == fitness.Memory || slices.ContainsFunc(a.evidence(s.Host, place.beside), misses)
 	})
 	if len(missed) > 0 {
@@ -69,17 +69,17 @@ func (a *assessment) introduce(s fitness.Standing, place vacancy) string {
 	text += ": " + s.Details()
 	for _, op := range slices.Backward(a.history) {
 		if ago := a.in.Now.Sub(op.Ended); op.Out == s.Host && op.Outcome == Completed && ago < quarantineMost {
-			return fmt.Sprintf("%s; it lost its vote %s ago: suffrage operations show %s", text, roughly(ago), op.ID)
+			return fmt.Sprintf("%s; it lost its vote %s ago: suffrage operations show %s", text, formatRoughly(ago), op.ID)
 		}
 	}
 	return text
 }
 
-// destinations returns where the swaps lead, and where they would lead with the placement "best" if that
+// describeDestinations returns where the swaps lead, and where they would lead with the placement "best" if that
 // makes writes faster still. Each may be nil.
-func (a *assessment) destinations() (chosen, withBest *Destination) {
+func (a *assessment) describeDestinations() (chosen, withBest *Destination) {
 	if op := a.in.Open; op != nil {
-		return a.underWay(*op), nil
+		return a.destinationOfOpenSwap(*op), nil
 	}
 	// The other hosts remember their links to a voter that sleeps. Without that, nothing is known of it.
 	unknown := func(v string) bool {
@@ -90,29 +90,29 @@ func (a *assessment) destinations() (chosen, withBest *Destination) {
 		return nil, nil // no vote moves by itself
 	}
 	describe := func(r *route) *Destination {
-		return a.destination(a.voters, r.voters, each(r.moves, func(m move) Exchange { return m.Exchange }))
+		return a.newDestination(a.voters, r.voters, each(r.swaps, func(m routeSwap) Exchange { return m.Exchange }))
 	}
 	if a.route != nil {
 		chosen = describe(a.route)
 	}
 	if a.in.Policy.Placement != PlaceBest {
-		if r := a.choose(PlaceBest); r != nil && (chosen == nil || clearlyBetter(r.cost.mean(), chosen.After.mean())) {
+		if r := a.chooseRoute(PlaceBest); r != nil && (chosen == nil || isClearlyFaster(r.cost.mean(), chosen.After.mean())) {
 			withBest = describe(r)
 		}
 	}
 	return chosen, withBest
 }
 
-// awakeAdvice tells the owner how to let the votes move while a voter is away.
-func (a *assessment) awakeAdvice() []string {
+// keepAwakeAdvice tells the owner which hosts to keep awake, if a silent voter prevents better voters.
+func (a *assessment) keepAwakeAdvice() []string {
 	away := only(slices.Clone(a.voters), a.isVoterSilent)
 	if len(away) == 0 || a.troubles == nil || a.in.Open != nil || a.in.Request != nil {
 		return nil
 	}
-	to, withBest := a.destinations()
-	first := ""
+	to, withBest := a.describeDestinations()
+	setBest := ""
 	if to == nil {
-		to, first = withBest, "run "+BestCommand(Active)+", and "
+		to, setBest = withBest, "run "+BestCommand(Active)+", and "
 	}
 	if to == nil {
 		return nil
@@ -120,11 +120,11 @@ func (a *assessment) awakeAdvice() []string {
 	awake := only(slices.Clone(a.voters), func(v string) bool { return a.isVoterSilent(v) || !slices.Contains(to.Voters, v) })
 	takes := to.Takes.Std() + fitness.FewWindows*a.in.Policy.Window() // the windows fill again first
 	return []string{fmt.Sprintf("no vote moves without %s; to get the voters %s, %skeep %s awake for %s",
-		inWords(away), strings.Join(to.Voters, " "), first, inWords(awake), roughly(takes))}
+		joinWithAnd(away), strings.Join(to.Voters, " "), setBest, joinWithAnd(awake), formatRoughly(takes))}
 }
 
-// inWords is "h1, h2 and h3".
-func inWords(hosts []string) string {
+// joinWithAnd returns "h1, h2 and h3". It needs at least one host.
+func joinWithAnd(hosts []string) string {
 	last := len(hosts) - 1
 	if last == 0 {
 		return hosts[0]
@@ -132,8 +132,8 @@ func inWords(hosts []string) string {
 	return strings.Join(hosts[:last], ", ") + " and " + hosts[last]
 }
 
-// underWay returns the destination of an open swap, or nil.
-func (a *assessment) underWay(op Operation) *Destination {
+// destinationOfOpenSwap returns where an open swap and those after it lead, or nil.
+func (a *assessment) destinationOfOpenSwap(op Operation) *Destination {
 	to, from := op.Destination(), append(without(a.voters, op.About()), op.Out)
 	outs, ins := without(from, append(op.About(), to...)), without(to, append(op.About(), from...))
 	if to == nil || op.TurnedBack != "" || len(outs) != len(ins) {
@@ -143,10 +143,11 @@ func (a *assessment) underWay(op Operation) *Destination {
 	for i := range outs {
 		swaps = append(swaps, Exchange{outs[i], ins[i]})
 	}
-	return a.destination(from, to, swaps)
+	return a.newDestination(from, to, swaps)
 }
 
-func (a *assessment) destination(from, to []string, swaps []Exchange) *Destination {
+// newDestination describes a way to other voters, with the cost of writes and the time that it takes.
+func (a *assessment) newDestination(from, to []string, swaps []Exchange) *Destination {
 	leaders := from
 	if slices.Contains(from, a.leader) {
 		leaders = []string{a.leader}
@@ -159,5 +160,6 @@ func (a *assessment) destination(from, to []string, swaps []Exchange) *Destinati
 	if changed := a.in.View.MembershipChanged; a.in.Open == nil && !changed.IsZero() {
 		takes += min(pause, max(0, changed.Add(pause).Sub(a.in.Now)))
 	}
-	return &Destination{Voters: to, Swaps: swaps, Before: a.cost(from, leaders), After: a.cost(to, to), Takes: fitness.Duration(max(takes, p.Window()/5).Round(time.Second))}
+	return &Destination{Voters: to, Swaps: swaps, Before: a.writeCost(from, leaders), After: a.writeCost(to, to),
+		Takes: fitness.Duration(max(takes, p.Window()/5).Round(time.Second))}
 }

@@ -105,15 +105,15 @@ func (a *assessment) planResize(q Request) wantedChange {
 // failures than one fewer, and two voters stop when either is lost. So a second candidate must be ready
 // for the next step. If that one has become unfit meanwhile, the refusal names the way back.
 func (a *assessment) planGrow() (*Plan, []Refusal) {
-	place, n := a.vacancy(""), len(a.in.View.Voters())
+	place, n := a.vacancyOf(""), len(a.in.View.Voters())
 	if a.isRegrowing() {
 		place = a.relaxForRegrow(place)
 	}
-	ranked, lacks := a.ranked(place)
+	ranked, lacks := a.rankCandidates(place)
 	switch {
 	case len(ranked) == 0:
 		if len(lacks) == 0 {
-			lacks = []Refusal{owner(NoCandidate, "", "no standby is eligible to become a voter", markAHost)}
+			lacks = []Refusal{owner(NoCandidate, "", "no standby is eligible to become a voter", markHostAdvice)}
 		}
 		if n%2 == 0 && n > 3 {
 			for i := range lacks {
@@ -135,7 +135,7 @@ func (a *assessment) planGrow() (*Plan, []Refusal) {
 		return nil, append(lacks, tooFew)
 	}
 	// The candidate of the previous plan keeps its place while it is fit.
-	best := *cmp.Or(find(ranked, func(s fitness.Standing) bool { return a.planned("", s.Host) }), &ranked[0])
+	best := *cmp.Or(find(ranked, func(s fitness.Standing) bool { return a.wasPlanned("", s.Host) }), &ranked[0])
 	if !a.lacksMemory(best.Host) { // introduce names memory whenever it is tolerated
 		place.tolerated = only(place.tolerated, func(s fitness.Signal) bool { return s != fitness.Memory })
 	}
@@ -143,8 +143,8 @@ func (a *assessment) planGrow() (*Plan, []Refusal) {
 	if n == 1 {
 		todo = stepsAtTwoVoters(todo, "")
 	}
-	return &Plan{In: best.Host, Why: a.introduce(best, place),
-		Figures: figuresOf(nil), Steps: todo, Ranked: shown(ranked)}, nil
+	return &Plan{In: best.Host, Why: a.describeNewcomer(best, place),
+		Figures: figuresOf(nil), Steps: todo, Ranked: formatRanking(ranked)}, nil
 }
 
 // leaver is a voter that may lose its vote, and what would be left without it.
@@ -180,7 +180,7 @@ func (a *assessment) rankLeavers(keep string) (may []leaver, kept []Refusal) {
 		if host == keep {
 			continue
 		}
-		if r := a.forbidden(host); r != nil {
+		if r := a.checkMayLoseVote(host); r != nil {
 			kept = append(kept, *r)
 			continue
 		}
@@ -220,19 +220,19 @@ func (a *assessment) planShrink() (*Plan, []Refusal) {
 	if n == 2 {
 		todo = stepsAtTwoVoters(todo, out)
 	}
-	return &Plan{Out: out, OutMember: a.member[out], Why: why, Figures: figuresOf(a.violations(out)), Steps: todo, Ranked: shown(standings)}, nil
+	return &Plan{Out: out, OutMember: a.member[out], Why: why, Figures: figuresOf(a.violations(out)), Steps: todo, Ranked: formatRanking(standings)}, nil
 }
 
 // newLeaver collects what decides how soon a voter goes when the fleet shrinks.
 func (a *assessment) newLeaver(v fitness.Verdict) leaver {
-	place := a.vacancy(v.Host)
+	place := a.vacancyOf(v.Host)
 	bad := map[fitness.Status]int{fitness.Unfit: 3, fitness.StatusUnknown: 2, fitness.Marginal: 1}[v.Status]
 	if a.in.View.isDamaged(v.Host) {
 		bad = 4
 	}
 	return leaver{verdict: v, severity: bad, slowPairs: len(a.blame.Pairs) - a.countSlowPairs(v.Host),
-		crowd: a.crowd(place.staying), zones: len(a.countByZone(place.staying)),
-		wasPlanned: a.planned(v.Host, ""), leads: v.Host == a.leader, standing: a.standing(v.Host, place)}
+		crowd: a.mostInOneZone(place.staying), zones: len(a.countByZone(place.staying)),
+		wasPlanned: a.wasPlanned(v.Host, ""), leads: v.Host == a.leader, standing: a.standingFor(v.Host, place)}
 }
 
 // compareLeavers orders the voters that may go: damaged, unfit, then unknown ones first; then those
@@ -245,11 +245,11 @@ func (a *assessment) compareLeavers(x, y leaver) int {
 	return cmp.Or(
 		cmp.Compare(y.severity, x.severity),
 		cmp.Compare(x.slowPairs, y.slowPairs),
-		first(x.wasPlanned, y.wasPlanned),
+		trueFirst(x.wasPlanned, y.wasPlanned),
 		cmp.Compare(x.crowd, y.crowd),
 		cmp.Compare(y.zones, x.zones),
-		a.compare(ys, xs),
-		first(!x.leads, !y.leads),
+		a.compareStandings(ys, xs),
+		trueFirst(!x.leads, !y.leads),
 		cmp.Compare(y.standing.Host, x.standing.Host),
 	)
 }
