@@ -1,7 +1,6 @@
 package membership
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 
@@ -117,6 +116,6 @@ func (a *assessment) acceptedShortfallNotes() []string {
 	if len(a.shortfalls) == 0 {
 		return nil
 	}
-	return []string{fmt.Sprintf(acceptedPrefix+"%s, which is no reason to move a vote; for a wider margin, add memory or run less there",
-		strings.Join(a.shortfalls, ", "))}
+	return []string{acceptedPrefix + strings.Join(a.shortfalls, ", ") +
+		", which is no reason to move a vote; for a wider margin, add memory or run less there"}
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"suffrage/fitness"
+	"suffrage/internal/text"
 )
 
 // Placement is how eagerly votes move. The zero value means PlaceByLimits.
@@ -62,7 +63,7 @@ func (d Destination) Clauses() []string {
 		out = append(out, gain)
 	}
 	if len(d.Swaps) > 0 {
-		out = append(out, formatCount(len(d.Swaps), "swap")+", about "+formatRoughly(d.Takes.Std()), "next: "+d.Swaps[0].String())
+		out = append(out, text.Count(len(d.Swaps), "swap")+", about "+formatRoughly(d.Takes.Std()), "next: "+d.Swaps[0].String())
 	}
 	return out
 }
@@ -75,7 +76,7 @@ func (d Destination) Gain() string {
 	case isSlower(before.Write, after.Write):
 		return fmt.Sprintf(format, after.Write.Text("s"), before.Write.Text("s"))
 	case isSlower(before.Degraded, after.Degraded):
-		down := formatCount(Tolerance(len(d.Voters), len(d.Voters)), "voter")
+		down := text.Count(Tolerance(len(d.Voters), len(d.Voters)), "voter")
 		return fmt.Sprintf("with %s down, "+format, down, after.Degraded.Text("s"), before.Degraded.Text("s"))
 	}
 	return ""
@@ -85,17 +86,9 @@ func (d Destination) Gain() string {
 func formatRoughly(d time.Duration) string {
 	switch {
 	case d < time.Minute:
-		return formatCount(max(1, int(d.Seconds())), "second")
+		return text.Count(max(1, int(d.Seconds())), "second")
 	case d < 2*time.Hour:
-		return formatCount(int(d.Round(time.Minute).Minutes()), "minute")
+		return text.Count(int(d.Round(time.Minute).Minutes()), "minute")
 	}
-	return formatCount(int(d.Round(time.Hour).Hours()), "hour")
-}
-
-// formatCount returns "1 swap" or "3 swaps".
-func formatCount(n int, noun string) string {
-	if n != 1 {
-		noun += "s"
-	}
-	return fmt.Sprintf("%d %s", n, noun)
+	return text.Count(int(d.Round(time.Hour).Hours()), "hour")
 }

@@ -29,6 +29,7 @@ var allowed = map[string]map[string]string{
 		"strings":                  "texts",
 		"suffrage/fitness":         "what the numbers mean; pure itself",
 		"suffrage/internal/strict": "reads the JSON form of inputs from bytes; pure itself",
+		"suffrage/internal/text":   "numbers with their nouns; pure itself",
 		"time":                     "durations, and times that are arguments; the clock is refused below",
 		"unicode":                  "which texts can be printed",
 	},

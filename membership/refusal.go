@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"suffrage/fitness"
+	"suffrage/internal/text"
 )
 
 // Code names a reason not to act. Codes never change: people search for them, and alerts and
@@ -125,7 +126,7 @@ func (r Refusal) withFigure(name string, value, limit int64, unit string) Refusa
 }
 
 // formatVoters returns "1 voter" or "3 voters".
-func formatVoters(n int) string { return formatCount(n, "voter") }
+func formatVoters(n int) string { return text.Count(n, "voter") }
 
 // formatTime writes a time in UTC, as in RFC 3339.
 func formatTime(t time.Time) string { return t.UTC().Format(time.RFC3339) }

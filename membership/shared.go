@@ -9,8 +9,7 @@ import (
 
 // findSharedSignals returns the signals of disk and memory whose limit a voter misses while all other hosts are
 // about as bad. It adds the round trips if all links have slow spells.
-func (a *assessment) findSharedSignals() []fitness.Signal {
-	var shared []fitness.Signal
+func (a *assessment) findSharedSignals() (shared []fitness.Signal) {
 	for _, s := range fitness.HostSignals {
 		troubled := a.voterReadingsOverLimit(s)
 		common := func(t *fitness.Reading) bool {
@@ -34,12 +33,11 @@ func (a *assessment) voterReadingsOverLimit(s fitness.Signal) []*fitness.Reading
 // doAllLinksSpike reports whether a voter's link is over its limit, and that is usual for all links, as on
 // Starlink. Links that are slow most of the time have a cause to repair, so guardMany reports them.
 func (a *assessment) doAllLinksSpike() bool {
-	troubled := func(v string) bool {
-		return slices.ContainsFunc(a.troubles[v], func(t fitness.Reading) bool { return t.Signal == fitness.RTT })
-	}
+	isLink := func(r fitness.Reading) bool { return r.Signal == fitness.RTT }
+	troubled := func(v string) bool { return slices.ContainsFunc(a.troubles[v], isLink) }
 	standsOut := func(r fitness.Reading) bool {
 		rec := r.Record
-		return r.Signal == fitness.RTT && (rec == nil || limitsMissed(&r, rec.Tail) == 0 || max(rec.Typical, r.P50) > r.Limit.Voter || isCutOff(&r))
+		return isLink(r) && (rec == nil || limitsMissed(&r, rec.Tail) == 0 || max(rec.Typical, r.P50) > r.Limit.Voter || isCutOff(&r))
 	}
 	return a.route == nil && slices.ContainsFunc(a.voters, troubled) && !slices.ContainsFunc(a.in.Readings, standsOut)
 }
