@@ -118,7 +118,7 @@ func (p price) saving() fitness.Figure          { return p.before - p.afterWithM
 // isClearGain reports whether the saving alone justifies a swap. With records of a day, less is enough.
 func (p price) isClearGain() bool {
 	lasting := p.windows >= fitness.DayWindows && 1.5*p.afterWithMargin() <= p.before && p.saving() >= 2*noise
-	return lasting || isClearlyFaster(p.afterWithMargin(), p.before)
+	return lasting || isMuchFaster(p.afterWithMargin(), p.before)
 }
 
 // priceRoute returns the expected cost before and after a route.

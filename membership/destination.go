@@ -261,6 +261,5 @@ func (s *search) compareOutgoing(x, y string) int {
 		trueFirst(isSlower(withoutY, withoutX), isSlower(withoutX, withoutY)),
 		trueFirst(x != s.leader, y != s.leader), // so that the leader moves once
 		cmp.Compare(costWithout(x, s.clear), costWithout(y, s.clear)),
-		cmp.Compare(x, y),
-	)
+		cmp.Compare(x, y))
 }

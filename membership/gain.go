@@ -15,9 +15,7 @@ const (
 	clearGain   = fitness.Figure(0.003)
 )
 
-func isClearlyFaster(x, than fitness.Figure) bool {
-	return clearFactor*x <= than && than-x >= clearGain
-}
+func isMuchFaster(x, than fitness.Figure) bool { return clearFactor*x <= than && than-x >= clearGain }
 
 // noise is the largest difference of two times, in seconds, that counts as none.
 const noise = 0.001
@@ -61,25 +59,23 @@ func (a *assessment) wouldCure(trouble *fitness.Reading, host string, towards []
 		has := a.memoryAsVoter(host)
 		return has >= clearFactor*trouble.Figure || has >= max(1.25*trouble.Figure, a.memory(host).Limit.Voter)
 	}
-	better := func(was, is *fitness.Reading) bool {
-		return limitsLikelyMissed(is) == 0 && hasClearlyBetterP99(trouble, was, is)
-	}
 	if trouble.Signal != fitness.RTT {
-		return better(trouble, a.reading(host, trouble.Signal))
+		return hasBetterP99(trouble, trouble, a.reading(host, trouble.Signal))
 	}
 	return slices.ContainsFunc(towards, func(v string) bool {
-		return v != trouble.Host && v != host && a.hasRoundTrip(host, v) && better(a.pairReading(trouble.Host, v), a.pairReading(host, v))
+		return v != trouble.Host && v != host && a.hasRoundTrip(host, v) &&
+			hasBetterP99(trouble, a.pairReading(trouble.Host, v), a.pairReading(host, v))
 	})
 }
 
-// hasClearlyBetterP99 reports whether a candidate's p99 is clearly better than a troubled voter's. Either the
-// whole record shows it, or the trouble has lasted twice as long as any of the candidate's. So equal hosts that
-// are slow in turns keep their roles.
-func hasClearlyBetterP99(trouble, voter, candidate *fitness.Reading) bool {
+// hasBetterP99 reports whether a candidate's p99 is within its limits, and clearly beats a troubled voter's.
+// Either the whole record shows it, or the trouble has lasted twice as long as any of the candidate's. So equal
+// hosts that are slow in turns keep their roles.
+func hasBetterP99(trouble, voter, candidate *fitness.Reading) bool {
 	bad, was, is := recordOf(trouble), recordOf(voter), recordOf(candidate)
-	better := func(x, than fitness.Figure) bool { return isClearlyFaster(x, than) && limitsMissed(voter, than) > 0 }
+	better := func(x, than fitness.Figure) bool { return isMuchFaster(x, than) && limitsMissed(voter, than) > 0 }
 	switch {
-	case is.Windows == 0:
+	case is.Windows == 0, limitsLikelyMissed(candidate) > 0:
 		return false
 	case bad.Often() && better(is.Tail, was.Tail):
 		return true

@@ -289,7 +289,7 @@ func (a *assessment) mayLeadDespite(r fitness.Reading) bool {
 	case r.Signal == fitness.Stability:
 		return r.Figure < clearFactor*its.Figure
 	default:
-		return !isClearlyFaster(expectedTime(its), expectedTime(&r))
+		return !isMuchFaster(expectedTime(its), expectedTime(&r))
 	}
 }
 

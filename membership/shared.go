@@ -69,7 +69,7 @@ func (a *assessment) sharesTrouble(host string, trouble *fitness.Reading) bool {
 	case trouble.Signal == fitness.Memory:
 		return a.memoryAsVoter(host) < r.Limit.Voter
 	}
-	return (isOverFor(r, fitness.Whole) || rec.Over >= 2 && 10*rec.Over >= rec.Windows) && !isClearlyFaster(expectedTime(r), expectedTime(trouble))
+	return (isOverFor(r, fitness.Whole) || rec.Over >= 2 && 10*rec.Over >= rec.Windows) && !isMuchFaster(expectedTime(r), expectedTime(trouble))
 }
 
 // hasOnlySharedTrouble reports whether a voter has trouble, and all hosts share all of it.

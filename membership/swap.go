@@ -67,10 +67,8 @@ func (a *assessment) planNextSwap() (*Plan, []Refusal) {
 
 // blameOf returns the evidence that a voter is to blame. Its By is "order" if there is none.
 func (a *assessment) blameOf(voter string) fitness.Suspect {
-	if s := find(a.blame.Suspects, func(s fitness.Suspect) bool { return s.Host == voter }); s != nil {
-		return *s
-	}
-	return fitness.Suspect{Host: voter, By: "order"}
+	suspect := find(a.blame.Suspects, func(s fitness.Suspect) bool { return s.Host == voter })
+	return *cmp.Or(suspect, &fitness.Suspect{Host: voter, By: "order"})
 }
 
 // trueFirst compares two conditions for sorting: true comes before false.

@@ -46,7 +46,7 @@ func (a *assessment) explainGain(r *route) (why []string, figures []Datum) {
 		strings.Join(r.voters, " "), formatRoughly(time.Duration(p.windows)*a.in.Policy.Window()), p.before.Text("s"), p.after.Text("s"))}
 	figures = []Datum{{Name: "expected_cost", Value: p.before, Limit: &p.after, Unit: "s"}}
 	distant := func(v string) bool {
-		return v != m.Out && isClearlyFaster(a.estimateTime(m.In, v).time, a.estimateTime(m.Out, v).time)
+		return v != m.Out && isMuchFaster(a.estimateTime(m.In, v).time, a.estimateTime(m.Out, v).time)
 	}
 	if a.hosts[m.Out].Facts.Zone == "" && slices.ContainsFunc(m.place.beside, distant) {
 		why = append(why, fmt.Sprintf("if %s is distant on purpose: suffrage host pin %[1]s, or suffrage host witness %[1]s", m.Out))
@@ -96,7 +96,7 @@ func (a *assessment) describeDestinations() (chosen, withBest *Destination) {
 		chosen = describe(a.route)
 	}
 	if a.in.Policy.Placement != PlaceBest {
-		if r := a.chooseRoute(PlaceBest); r != nil && (chosen == nil || isClearlyFaster(r.cost.mean(), chosen.After.mean())) {
+		if r := a.chooseRoute(PlaceBest); r != nil && (chosen == nil || isMuchFaster(r.cost.mean(), chosen.After.mean())) {
 			withBest = describe(r)
 		}
 	}
