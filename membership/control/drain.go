@@ -3,7 +3,6 @@ package control
 import (
 	"context"
 	"errors"
-	"fmt"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -15,33 +14,17 @@ import (
 // drainPause is how long a round waits for the drain, and the pause before a failed drain is retried.
 const drainPause = 5 * time.Second
 
-// DrainError is why a host's pods could not be moved away.
-type DrainError struct {
-	Host string
-	Err  error
+// DrainFailure is an error of Workloads.Drain that can say what kept the pods, without the host and the timeout.
+// An operation names those itself.
+type DrainFailure interface {
+	error
+	Obstacle() string
 }
 
-func (e *DrainError) Error() string { return fmt.Sprintf("drain %s: %v", e.Host, e.Err) }
-
-func (e *DrainError) Unwrap() error { return e.Err }
-
-// DrainTimeoutError means that the pods did not leave in time. Waiting says what kept them.
-type DrainTimeoutError struct {
-	After   time.Duration
-	Waiting string
-}
-
-func (e *DrainTimeoutError) Error() string {
-	return fmt.Sprintf("not done after %s: %s", e.After, e.Waiting)
-}
-
-// drainObstacle returns what made a drain fail, without its host and timeout. The operation names its own.
+// drainObstacle returns what made a drain fail.
 func drainObstacle(err error) string {
-	if e, ok := errors.AsType[*DrainTimeoutError](err); ok {
-		return e.Waiting
-	}
-	if e, ok := errors.AsType[*DrainError](err); ok {
-		return e.Err.Error()
+	if failure, ok := errors.AsType[DrainFailure](err); ok {
+		return failure.Obstacle()
 	}
 	return err.Error()
 }

@@ -111,15 +111,14 @@ func TestDrainStops(t *testing.T) {
 	}
 }
 
+type stuckPod struct{ error }
+
+func (stuckPod) Obstacle() string { return "1 pod stays" }
+
 func TestDrainObstacle(t *testing.T) {
-	const want = "1 pod stays"
-	for _, err := range []error{
-		errors.New(want),
-		&DrainError{Host: "h3", Err: errors.New(want)},
-		&DrainError{Host: "h3", Err: &DrainTimeoutError{After: time.Minute, Waiting: want}},
-	} {
-		if got := drainObstacle(err); got != want {
-			t.Errorf("%v: %q, want %q", err, got, want)
+	for _, err := range []error{errors.New("1 pod stays"), stuckPod{errors.New("drain h3: timeout")}} {
+		if got := drainObstacle(err); got != "1 pod stays" {
+			t.Errorf("%v: %q", err, got)
 		}
 	}
 }

@@ -52,7 +52,34 @@ func (d Drainer) isStuck(p meta.ObjectMeta) bool {
 }
 
 // DrainError is why a host's pods could not be moved away.
-type DrainError = control.DrainError
+type DrainError struct {
+	Host string
+	Err  error
+}
+
+func (e *DrainError) Error() string { return fmt.Sprintf("drain %s: %v", e.Host, e.Err) }
+
+func (e *DrainError) Unwrap() error { return e.Err }
+
+// Obstacle says what kept the pods, without the host and the timeout.
+func (e *DrainError) Obstacle() string {
+	if timeout, ok := errors.AsType[*drainTimeoutError](e.Err); ok {
+		return timeout.waiting
+	}
+	return e.Err.Error()
+}
+
+var _ control.DrainFailure = (*DrainError)(nil)
+
+// drainTimeoutError means that the pods did not leave in time.
+type drainTimeoutError struct {
+	after   time.Duration
+	waiting string // what kept them
+}
+
+func (e *drainTimeoutError) Error() string {
+	return fmt.Sprintf("not done after %s: %s", e.after, e.waiting)
+}
 
 // Drain cordons the host's Node, evicts its pods and waits until they have ended. tell gets progress. The
 // Node is marked with the downtime, by which any process can undo the cordon: see Uncordon. An error is a
@@ -143,7 +170,7 @@ func (d Drainer) pollUntilDone(ctx context.Context, timeout *time.Timer, tell fu
 		case <-ctx.Done():
 			return ctx.Err()
 		case <-timeout.C:
-			return &control.DrainTimeoutError{After: d.Timeout, Waiting: waiting}
+			return &drainTimeoutError{after: d.Timeout, waiting: waiting}
 		case <-time.After(drainPollInterval):
 		}
 	}
