@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"suffrage/fitness"
@@ -72,7 +71,7 @@ func (m *stateMachine) saveSnapshot() (*Act, []Refusal) {
 			"wait until one does, or see the agents' logs: journalctl -u suffrage-agent")}
 	}
 	best := slices.MinFunc(savers, func(x, y string) int {
-		return cmp.Or(cmp.Compare(slices.Index(m.op.Unsaved, x), slices.Index(m.op.Unsaved, y)), first(x != m.leader, y != m.leader))
+		return cmp.Or(cmp.Compare(slices.Index(m.op.Unsaved, x), slices.Index(m.op.Unsaved, y)), trueFirst(x != m.leader, y != m.leader))
 	})
 	return m.beginAct(SaveSnapshot, "snapshot", best, "", "every change begins with a snapshot"), nil
 }
@@ -306,7 +305,7 @@ func (m *stateMachine) checkStillQualified() []Refusal {
 	}
 	silent := only(m.fleet.ownReadings(m.op.In), func(r fitness.Reading) bool {
 		// Late samples do not withdraw a removal that is already requested.
-		return isUnknown(r) && (r.Count == 0 && m.op.Asked.IsZero() || strings.HasPrefix(r.Note, fitness.ProbeFails))
+		return isUnknown(r) && (r.Count == 0 && m.op.Asked.IsZero() || r.HasBrokenProbe())
 	})
 	if len(silent) == 0 {
 		return nil

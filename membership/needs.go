@@ -248,7 +248,7 @@ func needFit(a *assessment, h *Host, place vacancy) *Refusal {
 	// An urgent resize does not wait for a whole window, which begins anew after the last change. It is
 	// enough that the host is measured, and that nothing is over its limit.
 	bad := func(r fitness.Reading) bool {
-		unmeasured := r.Count == 0 || strings.HasPrefix(r.Note, fitness.ProbeFails)
+		unmeasured := r.Count == 0 || r.HasBrokenProbe()
 		return r.Band == fitness.Over || unmeasured || a.isRegrowing() && a.showsDanger(r)
 	}
 	if a.isResizeUrgent() && !slices.ContainsFunc(evidence, bad) {
@@ -261,7 +261,7 @@ func needFit(a *assessment, h *Host, place vacancy) *Refusal {
 		r := hold(NoCandidate, "", v.String(), a.waitUntilFitAdvice(h.Name))
 		r.Figures = figuresOf(only(evidence, missesCandidateLimit))
 		if slices.ContainsFunc(v.Reasons, func(r fitness.Reason) bool { return r.Repeated }) {
-			r.Next = forgive(h.Name)
+			r.Next = clearRecordAdvice(h.Name)
 		}
 		if fitness.Figure(h.Facts.MemoryTotal) <= a.memory(h.Name).Limit.Candidate { // waiting would not help
 			r.Kind, r.Next = Owner, addMemoryAdvice(h.Name)

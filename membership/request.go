@@ -44,7 +44,10 @@ const RequestTime = 10 * time.Minute
 // String is "swap h3 → h4, asked for by anna", "5 voters, asked for by anna",
 // "remove dead h3 (member 9a1c), asked for by anna" or "regrade h3 to etcd-only,
 // asked for by anna".
-func (r Request) String() string {
+func (r Request) String() string { return r.Title() + ", asked for by " + r.By }
+
+// Title describes the request without its author.
+func (r Request) Title() string {
 	what := Plan{Out: r.Out, In: r.In, Regrade: r.Regrade, To: r.To}.String()
 	switch r.Change() {
 	case RemoveDead:
@@ -55,23 +58,23 @@ func (r Request) String() string {
 			what += " (" + r.Keep + ")"
 		}
 	}
-	return what + ", asked for by " + r.By
+	return what
 }
 
-// Command is the command for the same request, without the program's name.
-func (r Request) Command() string { return strings.TrimPrefix(r.commandLine(), "suffrage ") }
-
 // commandLine returns the command with which the owner can make the same request again.
-func (r Request) commandLine() string {
+func (r Request) commandLine() string { return "suffrage " + r.Command() }
+
+// Command is the command for the same request, without the program's name.
+func (r Request) Command() string {
 	switch r.Change() {
 	case RemoveDead:
-		return "suffrage remove-dead " + r.Dead
+		return "remove-dead " + r.Dead
 	case Resize:
-		return fmt.Sprintf("suffrage target %d", r.Target)
+		return fmt.Sprintf("target %d", r.Target)
 	case StepDown, StepUp:
-		return fmt.Sprintf("suffrage regrade %s %s", r.Regrade, r.To)
+		return fmt.Sprintf("regrade %s %s", r.Regrade, r.To)
 	}
-	return "suffrage swap " + r.Out + " " + r.In
+	return "swap " + r.Out + " " + r.In
 }
 
 // Over reports whether the decision ends the request. A request for a number of voters stays until
@@ -151,16 +154,16 @@ func (a *assessment) planRequestedSwap(q Request) wantedChange {
 	}
 	if !a.isVoter(q.Out) {
 		reject(NotAVoter, q.Out, "it has no vote", whoVotes)
-	} else if r := a.forbidden(q.Out); r != nil {
+	} else if r := a.checkMayLoseVote(q.Out); r != nil {
 		reject(r.Code, q.Out, r.Detail, r.Next)
 	}
 	var standing fitness.Standing
 	var goal *Goal
-	place := a.vacancy(q.Out)
+	place := a.vacancyOf(q.Out)
 	// A swap towards the destination is judged against that, whoever asks for it.
 	if r := a.route; r != nil && !slices.Contains(r.voters, q.Out) {
-		if m := find(r.moves, func(m move) bool { return m.In == q.In }); m != nil {
-			place.beside, place.tolerated, goal = m.place.beside, m.place.tolerated, a.goal(r, *m)
+		if m := find(r.swaps, func(m routeSwap) bool { return m.In == q.In }); m != nil {
+			place.beside, place.tolerated, goal = m.place.beside, m.place.tolerated, a.goalOf(r, *m)
 		}
 	}
 	switch h := a.hosts[q.In]; {
@@ -171,7 +174,7 @@ func (a *assessment) planRequestedSwap(q Request) wantedChange {
 	case !h.Mark.IsEligible():
 		reject(NoCandidate, q.In, "it is not marked eligible", "suffrage host eligible "+q.In)
 	default:
-		s, r := a.stand(q.In, place)
+		s, r := a.judgeCandidate(q.In, place)
 		standing = s
 		if r != nil {
 			r.Kind = Reject
@@ -182,7 +185,7 @@ func (a *assessment) planRequestedSwap(q Request) wantedChange {
 	if bad := a.violations(q.Out); len(bad) > 0 {
 		why += fmt.Sprintf("; %s is unfit: %s", q.Out, describeReadings(bad, 3))
 	}
-	why += "; " + a.introduce(standing, place)
+	why += "; " + a.describeNewcomer(standing, place)
 	w.plan = &Plan{Out: q.Out, In: q.In, OutMember: a.member[q.Out], Why: why, Figures: figuresOf(a.violations(q.Out)),
 		Steps: a.withStepDown(Swap, q.Out, planSteps(Swap, q.Out, q.In)), Ranked: []string{standing.String()}, Goal: goal}
 	return w

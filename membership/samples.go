@@ -3,7 +3,6 @@ package membership
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"suffrage/fitness"
@@ -21,7 +20,7 @@ func (r Refusal) withReadings(readings []fitness.Reading, most int) Refusal {
 
 // formatSampleTime says how long so many samples take.
 func (p Policy) formatSampleTime(samples int) string {
-	return roughly(time.Duration(samples) * p.Period.Std())
+	return formatRoughly(time.Duration(samples) * p.Period.Std())
 }
 
 // holdTime says how long a verdict has to last before Suffrage acts on it.
@@ -48,7 +47,7 @@ func guardSamples(a *assessment, _ change) []Refusal {
 	many := guardMany(a, change{}) != nil
 	var out []Refusal
 	for _, v := range a.voters {
-		if r := a.checkVoterSamples(a.verdict(v), many || a.onlyShared(v)); r != nil && !a.isVoterSilent(v) {
+		if r := a.checkVoterSamples(a.verdict(v), many || a.hasOnlySharedTrouble(v)); r != nil && !a.isVoterSilent(v) {
 			out = append(out, *r)
 		}
 	}
@@ -61,7 +60,7 @@ func (a *assessment) checkVoterSamples(v fitness.Verdict, shared bool) *Refusal 
 	missing := only(a.evidence(v.Host, a.voters), func(r fitness.Reading) bool {
 		return isUnknown(r) && (r.Peer == "" || a.hosts[r.Peer].Reachable)
 	})
-	failing := only(slices.Clone(missing), func(r fitness.Reading) bool { return strings.HasPrefix(r.Note, fitness.ProbeFails) })
+	failing := only(slices.Clone(missing), fitness.Reading.HasBrokenProbe)
 	switch {
 	case len(failing) > 0:
 		return new(owner(ProbeFailing, v.Host, "", explainAdvice(v.Host)).withReadings(failing, 3))
@@ -113,8 +112,8 @@ func (a *assessment) collectWarnings() []string {
 		out = append(out, w)
 	}
 	out = append(out, a.sharedWarnings()...)
-	out = append(out, a.awakeAdvice()...)
-	out = append(out, a.acceptedNotes()...)
+	out = append(out, a.keepAwakeAdvice()...)
+	out = append(out, a.acceptedShortfallNotes()...)
 	out = append(out, a.warnFilling()...)
 	for _, h := range a.in.View.Hosts {
 		if at := h.Facts.OverlayExpires; at != 0 && at < a.in.Now.Add(keyMargin).UnixMicro() {

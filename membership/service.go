@@ -222,7 +222,11 @@ func (s *Service) addSilentVoter(in Inputs, voter string, since time.Time, why s
 	}
 	onPurpose := in.isInMaintenance(voter)
 	if onPurpose {
-		why = strings.TrimPrefix(in.maintenanceRefusal(voter).Detail, "it is ")
+		d := in.DowntimeOf(voter)
+		why = d.String()
+		if d.Overdue(in.Now) {
+			why = in.maintenanceRefusal(voter).Detail
+		}
 	}
 	s.Silent = append(s.Silent, Silence{voter, silentSince(in, voter, since), why, onPurpose})
 }
@@ -288,7 +292,7 @@ func (in Inputs) bringBackAdvice(s *Service) string {
 	if !in.Policy.Distro().MovesVotes {
 		return "start etcd on " + where
 	}
-	look := onHost(where, "systemctl status "+in.serverUnit())
+	look := onHost(where, "systemctl status "+in.Policy.etcdUnit())
 	if s.State != ServiceEdge && s.State != ServiceSafe {
 		return look + "; if a majority is gone for good, run on a surviving voter: sudo suffrage cluster reset (docs/5-trouble/recovery.md)"
 	}
@@ -307,14 +311,6 @@ func BringBack(in Inputs, s Service, voter string) string {
 	s.Silent = only(slices.Clone(s.Silent), func(x Silence) bool { return x.Voter == voter })
 	s.expired = only(slices.Clone(s.expired), func(host string) bool { return host == voter })
 	return in.bringBackAdvice(&s)
-}
-
-// serverUnit is the unit that runs a voter's etcd.
-func (in Inputs) serverUnit() string {
-	if in.Policy.Distro().Embedded {
-		return "k3s"
-	}
-	return "suffrage-member"
 }
 
 // isFounding reports whether there is no etcd yet: none answers, and no agent reports a

@@ -14,6 +14,27 @@ import (
 // drainPause is how long a round waits for the drain, and the pause before a failed drain is retried.
 const drainPause = 5 * time.Second
 
+// DrainFailure is an error of Workloads.Drain that can say what kept the pods, without the host and the timeout.
+// An operation names those itself.
+type DrainFailure interface {
+	error
+	Obstacle() string
+}
+
+// drainObstacle returns what made a drain fail.
+func drainObstacle(err error) string {
+	if failure, ok := errors.AsType[DrainFailure](err); ok {
+		return failure.Obstacle()
+	}
+	return err.Error()
+}
+
+// waitingLabel is for a terminal. An operation's note leaves it out.
+const waitingLabel = "Waiting: "
+
+// WaitingLine returns the line of progress with which Workloads.Drain says what it waits for.
+func WaitingLine(what string) string { return waitingLabel + what }
+
 // drainRun is a drain that continues between the rounds. It has no timeout of its own: the decision ends
 // it.
 type drainRun struct {
@@ -27,7 +48,7 @@ type drainRun struct {
 func startDrain(ctx context.Context, w Workloads, host, mark string) *drainRun {
 	ctx, cancel := context.WithCancel(ctx)
 	r := &drainRun{cancel: cancel, done: make(chan struct{})}
-	setWaiting := func(line string) { r.waiting.Store(new(strings.TrimPrefix(line, "Waiting: "))) }
+	setWaiting := func(line string) { r.waiting.Store(new(strings.TrimPrefix(line, waitingLabel))) }
 	setWaiting("Kubernetes has not answered yet")
 	go func() {
 		defer close(r.done)
@@ -37,9 +58,7 @@ func startDrain(ctx context.Context, w Workloads, host, mark string) *drainRun {
 				r.drained = true
 				return
 			}
-			if why := err.Error(); !strings.HasSuffix(why, *r.waiting.Load()) { // a timeout only repeats it
-				setWaiting(strings.TrimPrefix(why, "drain "+host+": "))
-			}
+			setWaiting(drainObstacle(err))
 			if !poll.Sleep(ctx, drainPause) {
 				return
 			}

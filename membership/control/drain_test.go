@@ -23,7 +23,7 @@ func (p *slowPods) Drain(ctx context.Context, host, _ string, tell func(string))
 	if p.calls = append(p.calls, "drain "+host); len(p.calls) == 1 {
 		return errors.New("the API server is away")
 	}
-	tell("Waiting: 1 pod cannot be evicted yet: shop/db-0")
+	tell(WaitingLine("1 pod cannot be evicted yet: shop/db-0"))
 	select {
 	case <-ctx.Done():
 		p.calls = append(p.calls, "cancelled")
@@ -108,5 +108,17 @@ func TestDrainStops(t *testing.T) {
 				}
 			})
 		})
+	}
+}
+
+type stuckPod struct{ error }
+
+func (stuckPod) Obstacle() string { return "1 pod stays" }
+
+func TestDrainObstacle(t *testing.T) {
+	for _, err := range []error{errors.New("1 pod stays"), stuckPod{errors.New("drain h3: timeout")}} {
+		if got := drainObstacle(err); got != "1 pod stays" {
+			t.Errorf("%v: %q", err, got)
+		}
 	}
 }

@@ -18,6 +18,7 @@ import (
 	"suffrage/internal/rtt"
 	"suffrage/internal/text"
 	"suffrage/membership"
+	"suffrage/membership/control"
 )
 
 // Drainer moves a host's pods away before maintenance or a change of its K3s, by the rules of kubectl drain.
@@ -60,6 +61,26 @@ func (e *DrainError) Error() string { return fmt.Sprintf("drain %s: %v", e.Host,
 
 func (e *DrainError) Unwrap() error { return e.Err }
 
+// Obstacle says what kept the pods, without the host and the timeout.
+func (e *DrainError) Obstacle() string {
+	if timeout, ok := errors.AsType[*drainTimeoutError](e.Err); ok {
+		return timeout.waiting
+	}
+	return e.Err.Error()
+}
+
+var _ control.DrainFailure = (*DrainError)(nil)
+
+// drainTimeoutError means that the pods did not leave in time.
+type drainTimeoutError struct {
+	after   time.Duration
+	waiting string // what kept them
+}
+
+func (e *drainTimeoutError) Error() string {
+	return fmt.Sprintf("not done after %s: %s", e.after, e.waiting)
+}
+
 // Drain cordons the host's Node, evicts its pods and waits until they have ended. tell gets progress. The
 // Node is marked with the downtime, by which any process can undo the cordon: see Uncordon. An error is a
 // DrainError.
@@ -71,7 +92,7 @@ func (d Drainer) Drain(ctx context.Context, host, downtime string, tell func(str
 		}
 	}
 	if err != nil {
-		return &DrainError{host, err}
+		return &DrainError{Host: host, Err: err}
 	}
 	return nil
 }
@@ -142,14 +163,14 @@ func (d Drainer) pollUntilDone(ctx context.Context, timeout *time.Timer, tell fu
 			return err
 		}
 		if waiting != reported {
-			tell("Waiting: " + waiting)
+			tell(control.WaitingLine(waiting))
 			reported = waiting
 		}
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
 		case <-timeout.C:
-			return fmt.Errorf("not done after %s: %s", d.Timeout, waiting)
+			return &drainTimeoutError{after: d.Timeout, waiting: waiting}
 		case <-time.After(drainPollInterval):
 		}
 	}
