@@ -9,7 +9,7 @@ import (
 
 // layers lists the application's packages from the top down. All other product packages are below them.
 var layers = []string{"cmd/suffrage", "internal/demo", "internal/daemon", "internal/page", "internal/setup", "internal/action",
-	"internal/view", "internal/fleet", "internal/settings"}
+	"internal/view/tui", "internal/view/observation", "internal/view", "internal/fleet", "internal/settings"}
 
 // leaves are for any package to use, so they import only the deciding core.
 var leaves = []string{"internal/event", "internal/distro"}

@@ -11,6 +11,7 @@ import (
 	"suffrage/internal/config"
 	"suffrage/internal/observe"
 	"suffrage/internal/view"
+	"suffrage/internal/view/observation"
 )
 
 type observeFlags struct {
@@ -88,10 +89,10 @@ func (f *observeFlags) run(c *cobra.Command) error {
 		}
 	}
 	if err != nil {
-		return errors.New(view.UnreachableEndpoints(r))
+		return errors.New(observation.UnreachableEndpoints(r))
 	}
 	if !wantsJSON(c) {
-		view.PrintObservation(c.OutOrStdout(), r)
+		observation.Print(c.OutOrStdout(), r)
 	}
 	return nil
 }

@@ -16,6 +16,7 @@ import (
 	"suffrage/internal/fleet"
 	"suffrage/internal/setup"
 	"suffrage/internal/view"
+	"suffrage/internal/view/tui"
 	"suffrage/membership"
 )
 
@@ -179,7 +180,7 @@ wrong arguments or settings.`,
 				return config.Invalid(errors.New("top needs a terminal; without one, use suffrage status"))
 			}
 			return useFleet(c, func(f *fleet.Client) error {
-				return view.Top(c.Context(), f, os.Stdin, os.Stdout, every, c.Long)
+				return tui.Run(c.Context(), f, os.Stdin, os.Stdout, every, c.Long)
 			})
 		},
 	}

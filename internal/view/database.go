@@ -110,7 +110,7 @@ func (d Database) Print(w io.Writer) {
 		names = append(names, m.Name)
 	}
 	rows := [][]string{{"MEMBER", "SIZE", "IN USE", "QUOTA", "FULL"}}
-	for i, name := range shortNames(names) {
+	for i, name := range ShortNames(names) {
 		if m := d.Members[i]; m.Size == 0 {
 			rows = append(rows, []string{name, "-", "-", "-", "does not answer"})
 		} else {
@@ -263,7 +263,7 @@ func (r Repair) Print(w io.Writer) {
 		names = append(names, m.Name)
 	}
 	rows := [][]string{{"MEMBER", "BEFORE", "SIZE", "IN USE", "QUOTA", "FULL"}}
-	for i, name := range shortNames(names) {
+	for i, name := range ShortNames(names) {
 		m := r.Members[i]
 		rows = append(rows, append([]string{name, Bytes(m.Before), Bytes(m.Size), Bytes(m.InUse)}, quotaCells(m.Size, m.Quota)...))
 	}

@@ -297,3 +297,21 @@ func describeHistogram(r fitness.Reading) string {
 	}
 	return text + fmt.Sprintf(" over %d observations; it cannot say, the probe decides", b.N)
 }
+
+// WorstReading returns the reading of a signal with the worst figure, among a host's own and those of
+// its peers towards it. Pairs of standbys do not count. It returns nil if no window is full.
+func WorstReading(in membership.Inputs, host string, sig fitness.Signal) *fitness.Reading {
+	about := membership.Inputs{View: in.View}
+	for _, r := range in.Readings {
+		if (r.Host == host || r.Peer == host) && r.Signal == sig && r.Count == fitness.WindowSize {
+			about.Readings = append(about.Readings, r)
+		}
+	}
+	var worst *fitness.Reading
+	for _, r := range about.VoterReadings() {
+		if worst == nil || r.Figure > worst.Figure {
+			worst = &r
+		}
+	}
+	return worst
+}

@@ -60,52 +60,16 @@ func Table(w io.Writer, rows [][]string) {
 // Width is how wide text is where nobody knows better.
 const Width = 80
 
-// sizedBuffer is a writer that knows how wide it is, as a terminal's picture does.
-type sizedBuffer struct {
+// SizedBuffer makes the functions of this package wrap at its own width.
+type SizedBuffer struct {
 	bytes.Buffer
-	width int
-}
-
-// tableWidth is how wide a table of these rows gets.
-func tableWidth(rows [][]string) int {
-	var b bytes.Buffer
-	Table(&b, rows)
-	most := 0
-	for line := range strings.Lines(b.String()) {
-		most = max(most, len([]rune(strings.TrimRight(line, "\n"))))
-	}
-	return most
-}
-
-// fitColumns leaves columns out of a table until it is no wider than there is room for, those
-// first that are named first, and gives the headings of those that went.
-func fitColumns(rows [][]string, width int, spare ...int) (_ [][]string, left []string) {
-	gone := map[int]bool{}
-	kept := rows
-	for _, column := range spare {
-		if tableWidth(kept) <= width {
-			break
-		}
-		gone[column] = true
-		left = append(left, rows[0][column])
-		kept = nil
-		for _, r := range rows {
-			var row []string
-			for i, cell := range r {
-				if !gone[i] {
-					row = append(row, cell)
-				}
-			}
-			kept = append(kept, row)
-		}
-	}
-	return kept, left
+	Width int
 }
 
 // wrapOn breaks text at the width of what it is written to.
 func wrapOn(w io.Writer, said, indent string) string {
-	if s, ok := w.(*sizedBuffer); ok {
-		return text.Wrap(s.width, said, indent)
+	if s, ok := w.(*SizedBuffer); ok {
+		return text.Wrap(s.Width, said, indent)
 	}
 	return Wrap(said, indent)
 }

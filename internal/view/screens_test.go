@@ -18,7 +18,7 @@ var rewrite = flag.Bool("rewrite", false, "rewrite the expected screens")
 
 func init() { time.Local = time.UTC } // the screens have times of day
 
-// TestScreens keeps what status, plan, explain and top print in each of pagetest.States.
+// TestScreens keeps what status, plan and explain print in each of pagetest.States.
 func TestScreens(t *testing.T) {
 	now := time.Date(2026, 3, 3, 12, 0, 0, 0, time.UTC)
 	for name, fleet := range pagetest.States {
@@ -34,10 +34,7 @@ func TestScreens(t *testing.T) {
 			checkFits(t, status.String(), 24)
 			PrintDecision(&plan, l.Decision, now)
 			Explain(l, "h3").Print(&explain)
-			top := &screen{}
-			top.applyUpdate(update{state: l, at: now})
-			all := "$ suffrage status\n" + status.String() + "\n$ suffrage plan\n" + plan.String() + "\n$ suffrage explain h3\n" + explain.String() +
-				"\n$ suffrage top\n" + strings.Join(top.lines(80, 24, now), "\n") + "\n"
+			all := "$ suffrage status\n" + status.String() + "\n$ suffrage plan\n" + plan.String() + "\n$ suffrage explain h3\n" + explain.String()
 			checkFits(t, all, 200)
 			checkScreen(t, filepath.Join("testdata", "screens", name+".txt"), all)
 		})

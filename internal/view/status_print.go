@@ -26,7 +26,7 @@ func (s Status) Print(w io.Writer) {
 	s.printRequest(w, now)
 	rows := [][]string{{"HOST", "ROLE", "MARK", "VERDICT", "SINCE", "ZONE"}}
 	for _, h := range s.Hosts {
-		rows = append(rows, []string{h.Host, roleWithGrade(h.Role, h.Grade), s.mark(h), s.state(h), s.since(h, now), cmp.Or(h.Zone, "-")})
+		rows = append(rows, append(s.HostRow(h, now), cmp.Or(h.Zone, "-")))
 	}
 	Table(w, withoutZones(rows))
 	s.printReasons(w)

@@ -76,7 +76,7 @@ func (v Versions) Print(w io.Writer) {
 	for _, p := range v.Programs {
 		names = append(names, p.Host)
 	}
-	names = shortNames(names)
+	names = ShortNames(names)
 	rows, untried := [][]string{{"PROGRAM", "HOST", "VERSION", "SINCE", "REPORT"}}, false
 	for i, p := range v.Programs {
 		text := cmp.Or(p.Version, "not reported")

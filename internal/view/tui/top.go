@@ -1,4 +1,5 @@
-package view
+// Package tui is the terminal UI of `suffrage top`. It reads keys, and draws the texts of package view.
+package tui
 
 import (
 	"bytes"
@@ -16,9 +17,8 @@ import (
 	"suffrage/internal/fleet"
 )
 
-// Top draws until it is ended. The terminal is given back however it ends, but
-// for a kill.
-func Top(ctx context.Context, f *fleet.Client, in, out *os.File, every time.Duration, help string) error {
+// Run draws until the user quits or the context ends. Then it restores the terminal.
+func Run(ctx context.Context, f *fleet.Client, in, out *os.File, every time.Duration, help string) error {
 	before, err := term.MakeRaw(int(in.Fd()))
 	if err != nil {
 		return fmt.Errorf("top: terminal: %w", err)

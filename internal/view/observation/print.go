@@ -1,4 +1,5 @@
-package view
+// Package observation prints what `suffrage observe` has found in an etcd without agents.
+package observation
 
 import (
 	"cmp"
@@ -11,30 +12,31 @@ import (
 	"suffrage/fitness"
 	"suffrage/internal/observe"
 	"suffrage/internal/text"
+	"suffrage/internal/view"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
 )
 
-// PrintObservation prints a report in at most 80 columns.
-func PrintObservation(w io.Writer, r observe.Report) {
+// Print prints a report in at most 80 columns.
+func Print(w io.Writer, r observe.Report) {
 	first := describeHealth(r)
 	if len(r.Strays) > 0 {
 		first = "A stray etcd answers at " + strings.Join(r.Strays, ", ") + ". " + first
 	}
-	fmt.Fprintln(w, Wrap(first, ""))
+	fmt.Fprintln(w, view.Wrap(first, ""))
 	for _, warning := range r.Warnings {
-		fmt.Fprintln(w, Wrap("warning: "+warning, ""))
+		fmt.Fprintln(w, view.Wrap("warning: "+warning, ""))
 	}
 	if r.WritesFail != "" || len(r.Warnings) > 0 {
 		fmt.Fprintln(w, "  → suffrage db status and db repair take the same flags to reach etcd")
 	}
 	fmt.Fprintln(w)
-	Table(w, memberRows(r))
+	view.Table(w, memberRows(r))
 	fmt.Fprintln(w)
-	Table(w, measuredRows(r))
+	view.Table(w, measuredRows(r))
 	fmt.Fprintln(w)
 	for _, note := range tableNotes(r) {
-		fmt.Fprintln(w, Wrap(note, ""))
+		fmt.Fprintln(w, view.Wrap(note, ""))
 	}
 	printTroubles(w, r)
 	printObservedRefusals(w, r.Refusals)
@@ -45,13 +47,13 @@ func UnreachableEndpoints(r observe.Report) string {
 	var b strings.Builder
 	b.WriteString("observe: no endpoint returned a member list")
 	for _, t := range r.Troubles {
-		fmt.Fprintf(&b, "\n%s\n%s", Wrap(t.String(), "  "), Wrap("→ "+t.Next, "    "))
+		fmt.Fprintf(&b, "\n%s\n%s", view.Wrap(t.String(), "  "), view.Wrap("→ "+t.Next, "    "))
 	}
 	return b.String()
 }
 
 func memberRows(r observe.Report) [][]string {
-	rows, names := [][]string{{"MEMBER", "ROLE", "VERSION", "DB/QUOTA", "LAG", "LIST", "ALARM"}}, shortNames(memberLabels(r))
+	rows, names := [][]string{{"MEMBER", "ROLE", "VERSION", "DB/QUOTA", "LAG", "LIST", "ALARM"}}, view.ShortNames(memberLabels(r))
 	for i, m := range r.Members {
 		role := m.Role
 		if m.Leader {
@@ -66,7 +68,7 @@ func memberRows(r observe.Report) [][]string {
 }
 
 func measuredRows(r observe.Report) [][]string {
-	rows, names := [][]string{{"MEMBER", "ROUND TRIP p50/p99", "SAMPLES", "WAL FSYNC", "COMMIT"}}, shortNames(memberLabels(r))
+	rows, names := [][]string{{"MEMBER", "ROUND TRIP p50/p99", "SAMPLES", "WAL FSYNC", "COMMIT"}}, view.ShortNames(memberLabels(r))
 	for i, m := range r.Members {
 		rows = append(rows, []string{names[i], roundTripCell(m.RoundTrip), samplesCell(m.RoundTrip), diskCell(m.WALFsync), diskCell(m.BackendCommit)})
 	}
@@ -83,62 +85,20 @@ func printTroubles(w io.Writer, r observe.Report) {
 	}
 	fmt.Fprintf(w, "\nWhat could not be read:\n")
 	for _, t := range left {
-		fmt.Fprintln(w, Wrap(t.String(), "  "))
-		fmt.Fprintln(w, Wrap("→ "+t.Next, "    "))
+		fmt.Fprintln(w, view.Wrap(t.String(), "  "))
+		fmt.Fprintln(w, view.Wrap("→ "+t.Next, "    "))
 	}
-}
-
-// nameWidth is the room for a member's name in a table.
-const nameWidth = 15
-
-// shortNames makes names fit that room. The part that people know stays, and what tells
-// the members apart.
-func shortNames(names []string) []string {
-	short := make([]string, len(names))
-	for i, n := range names {
-		short[i] = strings.TrimSpace(text.Line(n))
-	}
-	for _, cut := range []func(string) string{observe.NodeName, withoutDomain} {
-		if next := cutLong(short, cut); countDistinct(next) == countDistinct(short) {
-			short = next
-		}
-	}
-	for _, cut := range []func([]rune) string{keepStart, keepEnd, keepBothEnds} {
-		next := cutLong(short, func(s string) string { return cut([]rune(s)) })
-		if countDistinct(next) == countDistinct(short) {
-			return next
-		}
-	}
-	return cutLong(short, func(s string) string { return keepBothEnds([]rune(s)) })
-}
-
-// cutLong shortens those names that are too long.
-func cutLong(names []string, cut func(string) string) []string {
-	out := slices.Clone(names)
-	for i, n := range out {
-		if len([]rune(n)) > nameWidth {
-			out[i] = cut(n)
-		}
-	}
-	return out
-}
-
-func withoutDomain(s string) string {
-	if host, _, found := strings.Cut(s, "."); found && host != "" {
-		return host
-	}
-	return s
 }
 
 func printObservedRefusals(w io.Writer, refusals []membership.Refusal) {
 	if len(refusals) == 0 {
-		fmt.Fprintln(w, "\n"+Wrap("As far as this command can see, a vote could be moved now. Suffrage's agents measure the rest: each host's disk and memory, and the round trips between hosts (docs/6-other/install.md).", ""))
+		fmt.Fprintln(w, "\n"+view.Wrap("As far as this command can see, a vote could be moved now. Suffrage's agents measure the rest: each host's disk and memory, and the round trips between hosts (docs/6-other/install.md).", ""))
 		return
 	}
 	fmt.Fprintf(w, "\nSuffrage would refuse to move a vote now:\n")
 	for _, r := range mergeRefusals(refusals) {
-		fmt.Fprintln(w, Wrap(r.String(), "  "))
-		fmt.Fprintln(w, Wrap("→ "+r.Next, "    "))
+		fmt.Fprintln(w, view.Wrap(r.String(), "  "))
+		fmt.Fprintln(w, view.Wrap("→ "+r.Next, "    "))
 	}
 }
 
@@ -198,9 +158,9 @@ func databaseCell(m observe.Member) string {
 	}
 	quota := "not told"
 	if m.Quota > 0 {
-		quota = Bytes(m.Quota)
+		quota = view.Bytes(m.Quota)
 	}
-	return Bytes(m.DBSize) + "/" + quota
+	return view.Bytes(m.DBSize) + "/" + quota
 }
 
 func lagCell(m observe.Member) string {
@@ -224,7 +184,7 @@ func roundTripCell(t observe.RoundTrip) string {
 	if t.Count == 0 {
 		return "–"
 	}
-	return Seconds(t.P50, "–") + "/" + Seconds(t.P99, "–")
+	return view.Seconds(t.P50, "–") + "/" + view.Seconds(t.P99, "–")
 }
 
 func samplesCell(t observe.RoundTrip) string {
@@ -306,14 +266,4 @@ func mergeRefusals(refusals []membership.Refusal) []membership.Refusal {
 		out[i].Subject, out[i].Next = all, before+" on "+all+after
 	}
 	return out
-}
-
-func keepStart(s []rune) string { return string(s[:nameWidth-1]) + "…" }
-
-func keepEnd(s []rune) string { return "…" + string(s[len(s)-nameWidth+1:]) }
-
-func keepBothEnds(s []rune) string { return string(s[:6]) + "…" + string(s[len(s)-nameWidth+7:]) }
-
-func countDistinct(names []string) int {
-	return len(slices.Compact(slices.Sorted(slices.Values(names))))
 }

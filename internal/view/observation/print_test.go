@@ -1,8 +1,7 @@
-package view
+package observation
 
 import (
 	"bytes"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -32,7 +31,7 @@ func TestObservedFits(t *testing.T) {
 			RoundTrip: observe.RoundTrip{P50: &p50, P99: &p99, Count: 1000, Lost: 10}, WALFsync: d, BackendCommit: d})
 	}
 	var b bytes.Buffer
-	PrintObservation(&b, r)
+	Print(&b, r)
 	for _, line := range strings.Split(b.String(), "\n") {
 		if n := len([]rune(line)); n > 80 {
 			t.Errorf("%d columns: %s", n, line)
@@ -53,33 +52,6 @@ func TestMergedRefusals(t *testing.T) {
 	got := mergeRefusals([]membership.Refusal{refusal("n1", "3.5.1"), refusal("n2", "3.5.2"), refusal("n3", "3.5.1")})
 	if len(got) != 2 || got[0].String() != "unsafe-version(n1, n3): etcd 3.5.1" || got[0].Next != "upgrade etcd on n1, n3" || got[1].Subject != "n2" {
 		t.Errorf("%+v", got)
-	}
-}
-
-func TestShortNames(t *testing.T) {
-	for _, test := range []struct {
-		why         string
-		names, want []string
-	}{
-		{"short ones stay", []string{"n1", "k3s-1-2de3a935"}, []string{"n1", "k3s-1-2de3a935"}},
-		{"K3s appends a hash to the Node's name", []string{"k3s-server-01-2de3a935", "k3s-server-02-8337dbce"}, []string{"k3s-server-01", "k3s-server-02"}},
-		{"two members of one Node", []string{"k3s-server-01-2de3a935", "k3s-server-01-8337dbce"}, []string{"…er-01-2de3a935", "…er-01-8337dbce"}},
-		{"names with a domain", []string{"ip-10-0-12-34.eu-central-1.compute.internal", "ip-10-0-12-35.eu-central-1.compute.internal"}, []string{"ip-10-0-12-34", "ip-10-0-12-35"}},
-		{"one host in two domains", []string{"etcd.berlin.example.org", "etcd.hamburg.example.org"}, []string{"etcd.berlin.ex…", "etcd.hamburg.e…"}},
-		{"a number at the end", []string{"control-plane-node-1", "control-plane-node-2"}, []string{"…l-plane-node-1", "…l-plane-node-2"}},
-		{"only one member", []string{"control-plane-node-1"}, []string{"control-plane-…"}},
-		{"twice the same name", []string{"control-plane-node-1", "control-plane-node-1"}, []string{"control-plane-…", "control-plane-…"}},
-		{"no text for a terminal", []string{"a\x1b[31mb\nc"}, []string{"a [31mb c"}},
-	} {
-		got := shortNames(test.names)
-		if !slices.Equal(got, test.want) {
-			t.Errorf("%s: %q, want %q", test.why, got, test.want)
-		}
-		for _, n := range got {
-			if len([]rune(n)) > nameWidth {
-				t.Errorf("%s: %q is too long", test.why, n)
-			}
-		}
 	}
 }
 

@@ -1,26 +1,28 @@
-package view
+package tui
 
 import (
+	"bytes"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
 
 	"suffrage/fitness"
-	"suffrage/membership"
+	"suffrage/internal/text"
+	"suffrage/internal/view"
 )
 
 // records are those that the page of operations lists.
-func (s *screen) records(now time.Time) []OperationRecord {
-	return OperationRecords(s.state.Inputs.Open, s.state.Inputs.Operations, now)
+func (s *screen) records(now time.Time) []view.OperationRecord {
+	return view.OperationRecords(s.state.Inputs.Open, s.state.Inputs.Operations, now)
 }
 
 // table leaves out columns that there is no room for, and says so.
-func (s *screen) table(w *sizedBuffer, rows [][]string, spare ...int) {
-	rows, left := fitColumns(rows, w.width, spare...)
-	Table(w, rows)
+func (s *screen) table(w *view.SizedBuffer, rows [][]string, spare ...int) {
+	rows, left := fitColumns(rows, w.Width, spare...)
+	view.Table(w, rows)
 	if len(left) > 0 {
-		fmt.Fprintln(w, wrapOn(w, "no room for "+strings.Join(left, ", ")+": enter shows all, or a wider terminal", "  "))
+		fmt.Fprintln(w, text.Wrap(w.Width, "no room for "+strings.Join(left, ", ")+": enter shows all, or a wider terminal", "  "))
 	}
 }
 
@@ -39,7 +41,7 @@ const (
 // window is full. That a pair is slow is the fault of one end, mostly: the other
 // gets no "!".
 func (s *screen) figure(v fitness.Verdict, sig fitness.Signal) string {
-	worst := WorstReading(s.state.Inputs, v.Host, sig)
+	worst := view.WorstReading(s.state.Inputs, v.Host, sig)
 	blamed := slices.ContainsFunc(v.Reasons, func(r fitness.Reason) bool { return r.Signal == sig && r.Band == fitness.Over })
 	if worst == nil {
 		if blamed {
@@ -47,29 +49,11 @@ func (s *screen) figure(v fitness.Verdict, sig fitness.Signal) string {
 		}
 		return "?"
 	}
-	text := worst.Figure.Text(sig.Unit())
+	cell := worst.Figure.Text(sig.Unit())
 	if blamed {
-		text += "!"
+		cell += "!"
 	}
-	return text
-}
-
-// WorstReading returns the reading of a signal with the worst figure, among a host's own and those of
-// its peers towards it. Pairs of standbys do not count. It returns nil if no window is full.
-func WorstReading(in membership.Inputs, host string, sig fitness.Signal) *fitness.Reading {
-	about := membership.Inputs{View: in.View}
-	for _, r := range in.Readings {
-		if (r.Host == host || r.Peer == host) && r.Signal == sig && r.Count == fitness.WindowSize {
-			about.Readings = append(about.Readings, r)
-		}
-	}
-	var worst *fitness.Reading
-	for _, r := range about.VoterReadings() {
-		if worst == nil || r.Figure > worst.Figure {
-			worst = &r
-		}
-	}
-	return worst
+	return cell
 }
 
 // applyUpdate keeps a look. One that failed leaves the picture, and says so.
@@ -79,20 +63,14 @@ func (s *screen) applyUpdate(l update) {
 		return
 	}
 	s.state, s.at = l.state, l.at
-	s.status = NewStatus(s.settings, l.state)
+	s.status = view.NewStatus(s.settings, l.state)
 	s.keepChoice(s.hosts(), &s.host)
 	s.keepChoice(s.operationIDs(), &s.operation)
 }
 
-func (s *screen) printFleet(w *sizedBuffer, now time.Time) {
+func (s *screen) printFleet(w *view.SizedBuffer, now time.Time) {
 	st := s.status
-	st.printService(w, now)
-	st.printController(w, now)
-	printLeadership(w, st.Decision, now)
-	st.printRequest(w, now)
-	if op := st.Decision.Operation; op != nil && st.Decision.Step == nil {
-		fmt.Fprintf(w, "under way: %s (operation %s, begun %s), and held up\n", op.Title(), op.ID, Ago(op.Begun, now))
-	}
+	st.PrintOverview(w, now)
 	fmt.Fprintln(w)
 	rows := [][]string{{"  HOST", "ROLE", "MARK", "VERDICT", "SINCE"}}
 	for _, c := range figureColumns {
@@ -100,7 +78,8 @@ func (s *screen) printFleet(w *sizedBuffer, now time.Time) {
 	}
 	blamed := map[int]bool{}
 	for _, h := range st.Hosts {
-		row := []string{withCursor(h.Host == s.host, h.Host), roleWithGrade(h.Role, h.Grade), st.mark(h), st.state(h), st.since(h, now)}
+		row := st.HostRow(h, now)
+		row[0] = withCursor(h.Host == s.host, h.Host)
 		for _, c := range figureColumns {
 			figure := s.figure(h.Verdict, c)
 			blamed[len(row)] = blamed[len(row)] || strings.HasSuffix(figure, "!")
@@ -116,13 +95,11 @@ func (s *screen) printFleet(w *sizedBuffer, now time.Time) {
 	}
 	s.table(w, rows, spare...)
 	fmt.Fprintln(w)
-	st.printDecision(w, now)
-	st.printWarnings(w)
-	st.printReasons(w)
+	st.PrintFindings(w, now)
 }
 
 // printOperations is what `suffrage operations list` shows.
-func (s *screen) printOperations(w *sizedBuffer, now time.Time) {
+func (s *screen) printOperations(w *view.SizedBuffer, now time.Time) {
 	all := s.records(now)
 	if s.state.Inputs.View.Error != "" && len(all) == 0 {
 		fmt.Fprintln(w, "the operations are unknown, because etcd cannot be read")
@@ -132,7 +109,7 @@ func (s *screen) printOperations(w *sizedBuffer, now time.Time) {
 		fmt.Fprintln(w, "no operation has ended yet")
 		return
 	}
-	rows := OperationRows(all, now)
+	rows := view.OperationRows(all, now)
 	rows[0][0] = "  " + rows[0][0]
 	for i, r := range all {
 		rows[i+1][0] = withCursor(r.ID == s.operation, r.ID)
@@ -141,7 +118,7 @@ func (s *screen) printOperations(w *sizedBuffer, now time.Time) {
 }
 
 // printOperation is what `suffrage operations show` shows.
-func (s *screen) printOperation(w *sizedBuffer, now time.Time) {
+func (s *screen) printOperation(w *view.SizedBuffer, now time.Time) {
 	for _, r := range s.records(now) {
 		if r.ID == s.operation {
 			r.Print(w)
@@ -157,4 +134,40 @@ func withCursor(is bool, cell string) string {
 		return cursor + cell
 	}
 	return "  " + cell
+}
+
+// tableWidth is how wide a table of these rows gets.
+func tableWidth(rows [][]string) int {
+	var b bytes.Buffer
+	view.Table(&b, rows)
+	most := 0
+	for line := range strings.Lines(b.String()) {
+		most = max(most, len([]rune(strings.TrimRight(line, "\n"))))
+	}
+	return most
+}
+
+// fitColumns leaves columns out of a table until it is no wider than there is room for, those
+// first that are named first, and gives the headings of those that went.
+func fitColumns(rows [][]string, width int, spare ...int) (_ [][]string, left []string) {
+	gone := map[int]bool{}
+	kept := rows
+	for _, column := range spare {
+		if tableWidth(kept) <= width {
+			break
+		}
+		gone[column] = true
+		left = append(left, rows[0][column])
+		kept = nil
+		for _, r := range rows {
+			var row []string
+			for i, cell := range r {
+				if !gone[i] {
+					row = append(row, cell)
+				}
+			}
+			kept = append(kept, row)
+		}
+	}
+	return kept, left
 }

@@ -1,4 +1,4 @@
-package view
+package tui
 
 import (
 	"errors"
@@ -11,6 +11,7 @@ import (
 	"suffrage/fitness"
 	"suffrage/internal/fleet"
 	"suffrage/internal/page/pagetest"
+	"suffrage/internal/view"
 	"suffrage/membership"
 )
 
@@ -51,10 +52,10 @@ var testTime = time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
 
 // topScreen is one of a fleet that a test wrote down.
 func topScreen(hosts ...string) *screen {
-	s := &screen{help: strings.Repeat("a line of the help\n", 20), at: testTime, host: hosts[0], status: Status{At: testTime, Voters: 3, Target: 3, FitVoters: 2, Mode: membership.DryRun,
+	s := &screen{help: strings.Repeat("a line of the help\n", 20), at: testTime, host: hosts[0], status: view.Status{At: testTime, Voters: 3, Target: 3, FitVoters: 2, Mode: membership.DryRun,
 		ControllerNote: "none leads", Decision: membership.Decision{Kind: membership.Steady, At: testTime, Since: testTime}}}
 	for _, h := range hosts {
-		s.status.Hosts = append(s.status.Hosts, HostStatus{Host: h, Role: "voter", Agent: true, State: "fit", Verdict: fitness.Verdict{Host: h, Status: fitness.Fit}})
+		s.status.Hosts = append(s.status.Hosts, view.HostStatus{Host: h, Role: "voter", Agent: true, State: "fit", Verdict: fitness.Verdict{Host: h, Status: fitness.Fit}})
 	}
 	return s
 }

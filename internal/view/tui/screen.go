@@ -1,4 +1,4 @@
-package view
+package tui
 
 import (
 	"fmt"
@@ -9,6 +9,7 @@ import (
 	"suffrage/internal/fleet"
 	"suffrage/internal/settings"
 	"suffrage/internal/text"
+	"suffrage/internal/view"
 	"suffrage/membership"
 )
 
@@ -40,7 +41,7 @@ type screen struct {
 	height    int    // of the last picture
 
 	state  fleet.State
-	status Status
+	status view.Status
 	at     time.Time // of the look; zero before the first
 	err    error     // of the newest try, which may be younger than the look
 }
@@ -186,25 +187,23 @@ func (s *screen) age(now time.Time) string {
 	case s.err != nil && s.at.IsZero():
 		return "no look yet"
 	case s.err != nil:
-		return fmt.Sprintf("looked %s, not since", Ago(s.at, now))
+		return fmt.Sprintf("looked %s, not since", view.Ago(s.at, now))
 	case s.at.IsZero():
 		return "looking"
 	}
-	return "looked " + Ago(s.at, now)
+	return "looked " + view.Ago(s.at, now)
 }
 
 func (s *screen) body(width int, now time.Time) []string {
-	b := &sizedBuffer{width: width}
+	b := &view.SizedBuffer{Width: width}
 	switch {
 	case s.page == pageHelp:
 		b.WriteString(s.help + "\n")
 	case s.at.IsZero():
 	case s.page == pageHost:
-		Explain(s.state, s.host).Print(b)
+		view.Explain(s.state, s.host).Print(b)
 	case s.page == pageDecision:
-		s.status.printRequest(b, now)
-		PrintDecision(b, s.state.Decision, now)
-		printWarnings(b, s.state.Decision)
+		view.PrintPlanPage(b, s.state, now)
 	case s.page == pageOperations:
 		s.printOperations(b, now)
 	case s.page == pageOperation:

@@ -1,0 +1,41 @@
+package view
+
+import (
+	"fmt"
+	"io"
+	"time"
+
+	"suffrage/internal/fleet"
+)
+
+// This file has the parts of the status that top arranges around its own table.
+
+// PrintOverview writes whether etcd serves, who decides, and what is under way.
+func (s Status) PrintOverview(w io.Writer, now time.Time) {
+	s.printService(w, now)
+	s.printController(w, now)
+	printLeadership(w, s.Decision, now)
+	s.printRequest(w, now)
+	if op := s.Decision.Operation; op != nil && s.Decision.Step == nil {
+		fmt.Fprintf(w, "under way: %s (operation %s, begun %s), and held up\n", op.Title(), op.ID, Ago(op.Begun, now))
+	}
+}
+
+// HostRow returns a host's name, role, mark and verdict, and the verdict's age.
+func (s Status) HostRow(h HostStatus, now time.Time) []string {
+	return []string{h.Host, roleWithGrade(h.Role, h.Grade), s.mark(h), s.state(h), s.since(h, now)}
+}
+
+// PrintFindings writes the decision, the warnings, and why hosts are not fit.
+func (s Status) PrintFindings(w io.Writer, now time.Time) {
+	s.printDecision(w, now)
+	s.printWarnings(w)
+	s.printReasons(w)
+}
+
+// PrintPlanPage writes the owner's request, and the decision with its steps and warnings.
+func PrintPlanPage(w io.Writer, l fleet.State, now time.Time) {
+	Status{Request: l.Inputs.Request}.printRequest(w, now)
+	PrintDecision(w, l.Decision, now)
+	printWarnings(w, l.Decision)
+}
