@@ -71,23 +71,6 @@ func Clip(s string, most int) string {
 	return Cut(s, most) + "…"
 }
 
-// Wrap breaks text between words, each line behind the indent.
-func Wrap(width int, s, indent string) string {
-	var out, line strings.Builder
-	for _, word := range strings.Fields(s) {
-		if line.Len() > 0 && len([]rune(indent))+len([]rune(line.String()))+1+len([]rune(word)) > width {
-			fmt.Fprintf(&out, "%s%s\n", indent, line.String())
-			line.Reset()
-		}
-		if line.Len() > 0 {
-			line.WriteByte(' ')
-		}
-		line.WriteString(word)
-	}
-	fmt.Fprintf(&out, "%s%s", indent, line.String())
-	return out.String()
-}
-
 // Count writes a number with its noun: "1 voter", "3 voters".
 func Count(n int, noun string) string {
 	if n == 1 {

@@ -4,6 +4,8 @@ import (
 	"regexp"
 	"strings"
 	"unicode/utf8"
+
+	"suffrage/internal/text"
 )
 
 // advice is a command that Suffrage has printed for the owner.
@@ -56,7 +58,7 @@ func unwrap(text string) (lines []string) {
 	previous := ""
 	for line := range strings.SplitSeq(text, "\n") {
 		words := strings.Fields(line)
-		full := len(words) > 0 && utf8.RuneCountInString(previous+" "+words[0]) > 80
+		full := len(words) > 0 && utf8.RuneCountInString(previous+" "+words[0]) > 80 || startsWithMovedCommand(previous, line)
 		wholeCommand := strings.HasPrefix(strings.TrimSpace(previous), "sudo suffrage join ")
 		if full && previous != "" && !wholeCommand && words[0] != "→" && indent(line) >= indent(previous) && utf8.RuneCountInString(previous) <= 80 {
 			lines[len(lines)-1] += " " + strings.TrimSpace(line)
@@ -66,6 +68,12 @@ func unwrap(text string) (lines []string) {
 		previous = line
 	}
 	return lines
+}
+
+// startsWithMovedCommand reports whether a line begins with a command that did not fit the previous one.
+func startsWithMovedCommand(previous, line string) bool {
+	margin := line[:indent(line)]
+	return commandPattern.MatchString(line) && strings.HasPrefix(text.Wrap(80, previous+" "+line, margin), previous+"\n")
 }
 
 func indent(line string) int { return len(line) - len(strings.TrimLeft(line, " ")) }

@@ -16,6 +16,8 @@ func TestFindAdvice(t *testing.T) {
 			[]advice{{line: "suffrage target 3", conditional: true}}},
 		{"  → on h2: systemctl status suffrage-member; if it is gone for good: sudo\n  suffrage host replace h2\n\nHOST",
 			[]advice{{line: "systemctl status suffrage-member", where: "h2"}, {line: "sudo suffrage host replace h2", ifLost: true}}},
+		{"  → on h2: systemctl status suffrage-member; if it is gone for good:\n  sudo suffrage host replace h2\nHOST",
+			[]advice{{line: "systemctl status suffrage-member", where: "h2"}, {line: "sudo suffrage host replace h2", ifLost: true}}},
 		{"if a majority is gone for good, run on a surviving voter: sudo suffrage cluster reset (docs/5-trouble/recovery.md)",
 			[]advice{{line: "sudo suffrage cluster reset", where: aVoter, ifLost: true}}},
 		{"  → Run on h2 or h3: sudo suffrage authority take\nnext line", []advice{{line: "sudo suffrage authority take", where: "h2"}}},

@@ -270,6 +270,12 @@ func fold(line string, width int) (out []string) {
 		if end <= indent+1 {
 			end = width
 		}
+		// Wrap keeps commands whole. It does not apply to a table's row, whose spaces it would change.
+		margin := strings.TrimSuffix(string(r), strings.TrimLeft(string(r), " "))
+		first, _, _ := strings.Cut(text.Wrap(width, string(r), margin), "\n")
+		if n := len([]rune(first)); n > indent+1 && n < end && strings.HasPrefix(string(r), first) {
+			end = n
+		}
 		out = append(out, strings.TrimRight(string(r[:end]), " "))
 		rest := strings.TrimLeft(string(r[end:]), " ")
 		r = []rune(strings.Repeat(" ", indent) + rest)

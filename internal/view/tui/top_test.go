@@ -236,6 +236,7 @@ func TestTopFoldsLines(t *testing.T) {
 		{"one two three", 8, []string{"one two", "  three"}, "between words, further in"},
 		{"  one two", 6, []string{"  one", "two"}, "no room to go further in"},
 		{"abcdefghij", 4, []string{"abcd", "  ef", "  gh", "  ij"}, "a word without end"},
+		{"to go on: suffrage resume", 20, []string{"to go on:", "  suffrage resume"}, "a command stays whole"},
 		{"", 10, []string{""}, "an empty line stays one"},
 		{"a\x1b[31mb", 10, []string{"a [31mb"}, "no orders to the terminal"},
 	} {
