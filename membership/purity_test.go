@@ -54,6 +54,7 @@ var allowed = map[string]map[string]string{
 	"../internal/text": {
 		"bytes":           "files that the caller read",
 		"encoding/binary": "the two bytes of a character of UTF-16",
+		"slices":          "lists of words",
 		"fmt":             "texts; fmt.Print is refused below",
 		"regexp":          "the marks of PEM",
 		"strings":         "texts",
