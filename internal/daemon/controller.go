@@ -264,8 +264,8 @@ type pageSource struct {
 	own  *control.Gatherer
 	last fleet.State
 	at   time.Time
-	ca   *fleet.Authority
-	caAt time.Time
+
+	ca authorityCache
 }
 
 // Look is page.Source.
@@ -274,21 +274,11 @@ func (p *pageSource) Look(ctx context.Context) (fleet.State, error) {
 	if err == nil {
 		ctx, cancel := p.fleet.Settings.WithEtcdTimeout(ctx)
 		defer cancel()
-		l.Address, l.Authority = p.fleet.VirtualIP(ctx), p.authority(ctx, l.Inputs.View)
+		l.Address = p.fleet.VirtualIP(ctx)
+		v, lasting := l.Inputs.View, context.WithoutCancel(ctx) // a reader who leaves must not make the CA look silent
+		l.Authority = p.ca.get(ctx, func() *fleet.Authority { return p.fleet.Authority(lasting, v) })
 	}
 	return l, err
-}
-
-// authorityAge is how long the web UI shows one answer about the CA.
-const authorityAge = 30 * time.Second
-
-func (p *pageSource) authority(ctx context.Context, v membership.View) *fleet.Authority {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if time.Since(p.caAt) > authorityAge { // a reader who leaves must not make the CA look silent
-		p.ca, p.caAt = p.fleet.Authority(context.WithoutCancel(ctx), v), time.Now()
-	}
-	return p.ca
 }
 
 func (p *pageSource) look(ctx context.Context) (fleet.State, error) {
