@@ -90,6 +90,9 @@ func (n *notifyFleet) Look(ctx context.Context) event.Findings {
 		n.Rest()
 		return event.Unreadable(err.Error())
 	}
+	if l.Inputs.View.Unanswered && awaitsFirstVoters(n.settings) {
+		return event.Findings{}
+	}
 	r := event.Round{Inputs: l.Inputs, Decision: l.Decision, Rollout: l.Rollout, Repaired: l.Repaired, NoController: l.LacksController()}
 	if e := n.client.Settings.Etcd; e.Cert != "" {
 		r.EtcdctlFlags = "--cacert " + text.ShellQuote(e.CA) + " --cert " + text.ShellQuote(e.Cert) + " --key " + text.ShellQuote(e.Key)
@@ -101,6 +104,17 @@ func (n *notifyFleet) Look(ctx context.Context) event.Findings {
 		r.BackupSent = &b.Sent
 	}
 	return r.Findings()
+}
+
+// awaitsFirstVoters reports whether etcd is not meant to run yet. After the restore of an older version the
+// host list lacks first voters too, but then they have datastores.
+func awaitsFirstVoters(s settings.Settings) bool {
+	list, err := s.HostList().LoadList()
+	if err != nil || !list.Founding() || !slices.Contains(list.First, s.Host) {
+		return false
+	}
+	here, err := s.Standing()
+	return err == nil && !here.Datastore && len(here.Aside) == 0
 }
 
 func (n *notifyFleet) state(ctx context.Context) (_ fleet.State, err error) {
