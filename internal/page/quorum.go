@@ -1,6 +1,7 @@
 package page
 
 import (
+	"fmt"
 	"slices"
 
 	"suffrage/fitness"
@@ -20,15 +21,32 @@ type Quorum struct {
 	Fit        int `json:"fit"`
 	Tolerance  int `json:"tolerance"`
 
-	split bool // more than one cluster answers
-	unfit bool // each voter is measured, and is unfit
+	marginal int  // how many of Fit are only marginal
+	split    bool // more than one cluster answers
+	unfit    bool // each voter is measured, and is unfit
 }
 
 func quorumOf(l fleet.State) Quorum {
 	d, s := l.Decision, membership.ServiceOf(l.Inputs)
+	marginal := 0
+	for _, voter := range s.Answering {
+		if verdictOf(d, voter).Status == fitness.Marginal {
+			marginal++
+		}
+	}
 	return Quorum{Service: s, Voters: d.Voters, Target: l.Inputs.Policy.Target, Responding: len(s.Answering), Fit: d.FitVoters, Tolerance: d.Tolerance,
-		split: len(l.Inputs.View.Clusters) > 1,
-		unfit: !slices.ContainsFunc(s.Answering, func(voter string) bool { return verdictOf(d, voter).Status != fitness.Unfit })}
+		marginal: min(marginal, d.FitVoters),
+		split:    len(l.Inputs.View.Clusters) > 1,
+		unfit:    !slices.ContainsFunc(s.Answering, func(voter string) bool { return verdictOf(d, voter).Status != fitness.Unfit })}
+}
+
+// Verdicts counts the voters as the table of hosts judges them: "2 fit, 1 marginal".
+func (q Quorum) Verdicts() string {
+	text := fmt.Sprintf("%d fit", q.Fit-q.marginal)
+	if q.marginal > 0 {
+		text += fmt.Sprintf(", %d marginal", q.marginal)
+	}
+	return text
 }
 
 // Title is the state as the web UI's first line, in the words of status.

@@ -63,3 +63,11 @@ func textOf(n *html.Node) string {
 	}
 	return strings.Join(words, " ")
 }
+
+func TestMarginalVotersAreNotCalledFit(t *testing.T) {
+	h, _ := handler(pagetest.Laptops)
+	const want = "3 answer, 0 fit, 3 marginal, 2 must agree"
+	if got := get(h, "GET", "127.0.0.1:7403", "/").Body.String(); !strings.Contains(got, want) {
+		t.Errorf("no %q in\n%s", want, got)
+	}
+}
