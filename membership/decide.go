@@ -74,6 +74,7 @@ func Decide(in Inputs) Decision {
 		d.Destination, d.WithBest = nil, nil // another change comes first, and the fleet will differ after it
 	}
 	d.conclude(held, in)
+	d.noteMissingMarks(in)
 	if p := a.returned(); p != nil && !d.concerns(p.Out) {
 		d.Warnings = append(d.Warnings, p.Why)
 	}

@@ -49,6 +49,8 @@ func (d Decision) SteadyText() string {
 		return "no vote moves, but --placement best would make writes faster"
 	case d.WithBest != nil:
 		return "no vote moves, but --placement best would choose better voters"
+	case d.NeedsMarks():
+		return "no vote moves, because hosts have no mark"
 	}
 	if d.FitVoters < d.Voters || len(d.Shared) > 0 || d.Leadership != nil && d.Leadership.Move != nil {
 		return "no vote moves"
@@ -67,7 +69,7 @@ func (d Decision) OnlyShared(v fitness.Verdict) bool {
 // sharedPrefix starts the warning about a Shared signal.
 const sharedPrefix = "all hosts miss "
 
-// SharedNotes are the warnings about Shared signals, and about memory that was accepted. They explain why
+// SharedNotes are the warnings about Shared signals, accepted memory and missing marks. They explain why
 // voters that miss a limit stay, so views show them beside the decision.
 func (d Decision) SharedNotes() []string { return only(slices.Clone(d.Warnings), isSharedNote) }
 
@@ -77,5 +79,5 @@ func (d Decision) OtherWarnings() []string {
 }
 
 func isSharedNote(warning string) bool {
-	return strings.HasPrefix(warning, sharedPrefix) || strings.HasPrefix(warning, acceptedPrefix)
+	return strings.HasPrefix(warning, sharedPrefix) || strings.HasPrefix(warning, acceptedPrefix) || isUnmarkedNote(warning)
 }

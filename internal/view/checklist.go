@@ -84,10 +84,10 @@ func hasStep(steps []SetupStep, step string) bool {
 	return slices.ContainsFunc(steps, func(s SetupStep) bool { return s.Step == step })
 }
 
-// printSetup leaves out the placement if the decision has shown its command, with the gain.
+// printSetup leaves out a step if the decision has shown its command, with the gain.
 func (s Status) printSetup(w io.Writer) {
 	printChecklist(w, "To finish the set-up:", slices.DeleteFunc(slices.Clone(s.Setup), func(step SetupStep) bool {
-		return step.Step == stepPlacement && s.Decision.WithBest != nil
+		return step.Step == stepPlacement && s.Decision.WithBest != nil || step.Step == stepMarks && s.Decision.NeedsMarks()
 	}))
 }
 

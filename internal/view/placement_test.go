@@ -44,3 +44,30 @@ func TestPlacementsAreExplainedBeforeTheyAreMeasured(t *testing.T) {
 	PrintActivePreview(&out, in, "")
 	wantTexts(t, "mode active", &out, "such as 100 ms for a round trip", "Once the hosts are measured", "→ suffrage mode active --placement best")
 }
+
+func TestSlowVotersWithoutMarks(t *testing.T) {
+	const gain = ", a write would take 8.60 ms instead of 481 ms: suffrage host eligible "
+	for _, c := range []struct {
+		fleet    pagetest.Fleet
+		best     bool
+		unmarked int // the first so many hosts
+		want     string
+	}{
+		{pagetest.Laptops, true, 3, "no vote moves, because hosts have no mark with marks" + gain + "h1 h2 h3"},
+		{pagetest.Laptops, false, 6, "with marks and --placement best" + gain + "h1 h2 h3 h4 h5 h6"},
+		{pagetest.Fleet{Hosts: 6}, true, 6, "nothing needs doing"},
+	} {
+		c.fleet.Best = c.best
+		in := c.fleet.Look(time.Now()).Inputs
+		for i := range c.unmarked {
+			in.View.Hosts[i].Mark = membership.Mark{}
+		}
+		var out bytes.Buffer
+		d := membership.Decide(in)
+		PrintHeadline(&out, d, in.Now)
+		wantTexts(t, "status", &out, c.want)
+		if d.Kind != membership.Steady || d.Destination != nil || in.View.Hosts[0].Mark.IsManaged() {
+			t.Errorf("the assumed marks have changed the decision or its inputs: %s", d)
+		}
+	}
+}

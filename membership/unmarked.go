@@ -1,0 +1,50 @@
+package membership
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"suffrage/fitness"
+)
+
+// unmarkedPrefix starts the note about hosts whose missing marks prevent faster writes.
+const unmarkedPrefix = "with marks"
+
+// NeedsMarks reports whether writes would get faster if the owner marked more hosts. One of the SharedNotes names them.
+func (d Decision) NeedsMarks() bool { return slices.ContainsFunc(d.Warnings, isUnmarkedNote) }
+
+func isUnmarkedNote(warning string) bool { return strings.HasPrefix(warning, unmarkedPrefix) }
+
+// noteMissingMarks adds to a steady decision what marks would gain. No refusal says so, because no voter is unfit.
+// It takes a second decision, so under the placement "limits" it is made only if a host is marginal.
+func (d *Decision) noteMissingMarks(in Inputs) {
+	best := in.Policy.Placement == PlaceBest
+	marginal := slices.ContainsFunc(d.Verdicts, func(v fitness.Verdict) bool { return v.Status == fitness.Marginal })
+	if d.Kind != Steady || d.WithBest != nil || !best && !marginal {
+		return
+	}
+	var unmarked []string
+	in.View.Hosts, in.Policy.Placement = slices.Clone(in.View.Hosts), PlaceBest
+	for i := range in.View.Hosts {
+		if h := &in.View.Hosts[i]; !h.Mark.IsManaged() {
+			h.Mark.Eligible, unmarked = &Say{Value: true}, append(unmarked, h.Name)
+		}
+	}
+	if unmarked == nil {
+		return
+	}
+	to := cmp.Or(Decide(in).Destination, &Destination{})
+	needed := slices.DeleteFunc(unmarked, func(host string) bool {
+		return !slices.ContainsFunc(to.Swaps, func(s Exchange) bool { return s.Out == host || s.In == host })
+	})
+	if len(needed) == 0 || to.Gain() == "" {
+		return
+	}
+	slices.Sort(needed)
+	note := unmarkedPrefix
+	if !best {
+		note += " and --placement best"
+	}
+	d.Warnings = append(d.Warnings, note+", "+to.Gain()+": suffrage host eligible "+strings.Join(needed, " "))
+}
