@@ -233,7 +233,7 @@ snapshots:
   # A PEM file with the CA that signed the server's certificate, if this host does not trust
   # it. The agent must be able to read it, so keep it in /etc/suffrage.
   s3_ca: ""
-  # Accept any certificate. Whoever can intercept the connection can then read and delete
+  # Accept any certificate. An attacker on the network can then read and delete
   # the encrypted bundles.
   s3_skip_verify: false
   # Where requests name the bucket: path (SERVER/BUCKET) or dns (BUCKET.SERVER). Empty or

@@ -235,7 +235,7 @@ type ConfigCheck struct {
 	OK bool `json:"ok"`
 	// Problems are all that was found, in the order of the files.
 	Problems []string `json:"problems"`
-	// Warnings are about settings that are taken all the same.
+	// Warnings are about doubtful settings that Suffrage still accepts.
 	Warnings []string `json:"warnings,omitempty"`
 	// NotChecked is what the check has no evidence for, and why. If it needed that evidence, ok is false.
 	NotChecked []string `json:"not_checked,omitempty"`
