@@ -75,6 +75,9 @@ func printLeadership(w io.Writer, d membership.Decision, now time.Time) {
 		return
 	}
 	fmt.Fprintln(w, wrapOn(w, l.String(), ""))
+	if showsGain(d) {
+		fmt.Fprintln(w, wrapOn(w, "(in the last minute; the other times are means from the hosts' records)", "  "))
+	}
 	switch {
 	case l.Move != nil && d.Mode == membership.DryRun:
 		fmt.Fprintln(w, wrapOn(w, fmt.Sprintf("would move the leader from %s to %s → suffrage mode lead", l.Move.From, l.Move.To), "  "))

@@ -68,8 +68,10 @@ func (e Explanation) Print(w io.Writer) {
 	fmt.Fprintf(w, "%s (%s, %s): %s", e.Host.Name, roleWithGrade(e.Role, e.Host.Grade()), mark, e.State)
 	if e.State == membership.Down {
 		fmt.Fprintf(w, ": its etcd does not answer; measured: %s", e.Verdict.Status)
-	} else if since := verdictAge(e.Verdict, e.At); since != "" {
-		fmt.Fprintf(w, " since %s", since)
+	} else if age, recent := strings.CutSuffix(verdictAge(e.Verdict, e.At), " ago"); recent {
+		fmt.Fprintf(w, " for %s", age)
+	} else if age != "" {
+		fmt.Fprintf(w, " since %s", age)
 	}
 	fmt.Fprintln(w)
 	if !e.Host.Reachable {

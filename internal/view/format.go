@@ -60,6 +60,18 @@ func Table(w io.Writer, rows [][]string) {
 // Width is how wide text is where nobody knows better.
 const Width = 80
 
+// screenHeight is the number of rows of a standard terminal.
+const screenHeight = 24
+
+// countRows returns how many rows of such a terminal a text fills.
+func countRows(s string) (rows int) {
+	for line := range strings.Lines(s) {
+		columns := len([]rune(strings.TrimSuffix(line, "\n")))
+		rows += max(1, (columns+Width-1)/Width)
+	}
+	return rows
+}
+
 // SizedBuffer makes the functions of this package wrap at its own width.
 type SizedBuffer struct {
 	bytes.Buffer

@@ -24,6 +24,11 @@ func printPlacement(w io.Writer, d membership.Decision) {
 	}
 }
 
+// showsGain reports whether printPlacement gives a time for a write.
+func showsGain(d membership.Decision) bool {
+	return d.NeedsMarks() || d.WithBest != nil && d.WithBest.Gain() != "" || d.Destination != nil && d.Destination.Gain() != ""
+}
+
 // printOutcomes shows both placements, and the command for "best". The decision must have WithBest.
 func printOutcomes(w io.Writer, d membership.Decision) {
 	printLimitsOutcome(w, d)

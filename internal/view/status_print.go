@@ -14,7 +14,18 @@ import (
 )
 
 // Print writes whether etcd serves, what is wrong, the decision and the hosts, in this order.
+// If that makes it fit a terminal, it leaves out the blank lines, and then the write time with each leader.
 func (s Status) Print(w io.Writer) {
+	var whole, brief strings.Builder
+	s.printParagraphs(&whole, !showsGain(s.Decision)) // one time for a write is enough
+	s.printParagraphs(&brief, false)
+	tighten := strings.NewReplacer("\n\n", "\n").Replace
+	layouts := []string{whole.String(), tighten(whole.String()), tighten(brief.String())}
+	fitting := slices.IndexFunc(layouts, func(text string) bool { return countRows(text) <= screenHeight })
+	fmt.Fprint(w, layouts[max(fitting, 0)])
+}
+
+func (s Status) printParagraphs(w io.Writer, leaderTimes bool) {
 	now := s.At
 	s.printService(w, now)
 	s.printDecision(w, now)
@@ -31,7 +42,7 @@ func (s Status) Print(w io.Writer) {
 	Table(w, withoutZones(rows))
 	s.printReasons(w)
 	fmt.Fprintln(w)
-	if !another {
+	if !another && leaderTimes {
 		printLeadership(w, s.Decision, now)
 	}
 	s.printController(w, now)
@@ -247,30 +258,6 @@ func (s Status) silence(host string) membership.Silence {
 func (s Status) printRequest(w io.Writer, now time.Time) {
 	if s.Request != nil {
 		fmt.Fprintf(w, "request: %s, %s\n", s.Request, Ago(s.Request.At, now))
-	}
-}
-
-// printReasons says of each host that is not simply fit why.
-func (s Status) printReasons(w io.Writer) {
-	if s.unjudged {
-		return
-	}
-	var silent []string
-	for _, h := range s.Hosts {
-		if s.maintenance().DowntimeOf(h.Host) != nil {
-			continue
-		}
-		switch {
-		case !h.Agent && !s.isSilenceExplained(h):
-			silent = append(silent, h.Host)
-			fmt.Fprintln(w, wrapOn(w, "the agent of "+h.Host+" does not answer: "+h.Error, ""))
-		case !h.Agent: // its verdict would only repeat that
-		case len(h.Verdict.Reasons) > 0 && !s.isExplained(h):
-			fmt.Fprintln(w, wrapOn(w, h.Host+" is "+h.Verdict.String(), ""))
-		}
-	}
-	if len(silent) > 0 {
-		fmt.Fprintln(w, wrapOn(w, "→ on "+strings.Join(silent, ", ")+": systemctl status suffrage-agent", "  "))
 	}
 }
 

@@ -2,6 +2,7 @@ package life
 
 import (
 	"regexp"
+	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -26,7 +27,7 @@ var (
 	wherePattern   = regexp.MustCompile(`\b[Oo]n (?:(h\d)\b[^:;]*|(each|a|another) (?:surviving )?(?:voter|host that votes)):`)
 	hostPattern    = regexp.MustCompile(`\bh\d\b`)
 	// The open steps of the set-up lead out of no trouble.
-	setupSteps     = regexp.MustCompile(`finish the set-up:(\n  .*)+`)
+	setupSteps     = regexp.MustCompile(`.*finish the set-up:(\n  .*)+`)
 	conditionWords = regexp.MustCompile(`(?i)\b(if|or|to (take it back|cancel|choose))\b`)
 )
 
@@ -53,6 +54,9 @@ func findAdvice(text string) (found []advice) {
 	return found
 }
 
+// paragraphStarts never continue a line. A long status has no blank line before them.
+var paragraphStarts = []string{"→", "warning:"}
+
 // unwrap joins the lines that Suffrage has broken at 80 columns.
 func unwrap(text string) (lines []string) {
 	previous := ""
@@ -60,7 +64,7 @@ func unwrap(text string) (lines []string) {
 		words := strings.Fields(line)
 		full := len(words) > 0 && utf8.RuneCountInString(previous+" "+words[0]) > 80 || startsWithMovedCommand(previous, line)
 		wholeCommand := strings.HasPrefix(strings.TrimSpace(previous), "sudo suffrage join ")
-		if full && previous != "" && !wholeCommand && words[0] != "→" && indent(line) >= indent(previous) && utf8.RuneCountInString(previous) <= 80 {
+		if full && previous != "" && !wholeCommand && !slices.Contains(paragraphStarts, words[0]) && indent(line) >= indent(previous) && utf8.RuneCountInString(previous) <= 80 {
 			lines[len(lines)-1] += " " + strings.TrimSpace(line)
 		} else {
 			lines = append(lines, line)
