@@ -11,7 +11,7 @@ import (
 var layers = []string{"cmd/suffrage", "internal/demo", "internal/daemon", "internal/page",
 	"internal/recovery", "internal/mover", "internal/install", "internal/hostconfig", "internal/hostcheck", "internal/backupfile",
 	"internal/authority", "internal/localk3s", "internal/unfinished", "internal/machine", "internal/action",
-	"internal/view", "internal/fleet", "internal/settings"}
+	"internal/view/tui", "internal/view/observation", "internal/view", "internal/fleet", "internal/settings"}
 
 // leaves are for any package to use, so they import only the deciding core.
 var leaves = []string{"internal/event", "internal/distro"}

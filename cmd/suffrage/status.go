@@ -17,6 +17,7 @@ import (
 	"suffrage/internal/hostconfig"
 	"suffrage/internal/unfinished"
 	"suffrage/internal/view"
+	"suffrage/internal/view/tui"
 	"suffrage/membership"
 )
 
@@ -180,7 +181,7 @@ wrong arguments or settings.`,
 				return config.Invalid(errors.New("top needs a terminal; without one, use suffrage status"))
 			}
 			return useFleet(c, func(f *fleet.Client) error {
-				return view.Top(c.Context(), f, os.Stdin, os.Stdout, every, c.Long)
+				return tui.Run(c.Context(), f, os.Stdin, os.Stdout, every, c.Long)
 			})
 		},
 	}

@@ -68,8 +68,10 @@ func (e Explanation) Print(w io.Writer) {
 	fmt.Fprintf(w, "%s (%s, %s): %s", e.Host.Name, roleWithGrade(e.Role, e.Host.Grade()), mark, e.State)
 	if e.State == membership.Down {
 		fmt.Fprintf(w, ": its etcd does not answer; measured: %s", e.Verdict.Status)
-	} else if since := verdictAge(e.Verdict, e.At); since != "" {
-		fmt.Fprintf(w, " since %s", since)
+	} else if age, recent := strings.CutSuffix(verdictAge(e.Verdict, e.At), " ago"); recent {
+		fmt.Fprintf(w, " for %s", age)
+	} else if age != "" {
+		fmt.Fprintf(w, " since %s", age)
 	}
 	fmt.Fprintln(w)
 	if !e.Host.Reachable {
@@ -296,4 +298,22 @@ func describeHistogram(r fitness.Reading) string {
 		return text
 	}
 	return text + fmt.Sprintf(" over %d observations; it cannot say, the probe decides", b.N)
+}
+
+// WorstReading returns the reading of a signal with the worst figure, among a host's own and those of
+// its peers towards it. Pairs of standbys do not count. It returns nil if no window is full.
+func WorstReading(in membership.Inputs, host string, sig fitness.Signal) *fitness.Reading {
+	about := membership.Inputs{View: in.View}
+	for _, r := range in.Readings {
+		if (r.Host == host || r.Peer == host) && r.Signal == sig && r.Count == fitness.WindowSize {
+			about.Readings = append(about.Readings, r)
+		}
+	}
+	var worst *fitness.Reading
+	for _, r := range about.VoterReadings() {
+		if worst == nil || r.Figure > worst.Figure {
+			worst = &r
+		}
+	}
+	return worst
 }

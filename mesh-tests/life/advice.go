@@ -2,8 +2,11 @@ package life
 
 import (
 	"regexp"
+	"slices"
 	"strings"
 	"unicode/utf8"
+
+	"suffrage/internal/text"
 )
 
 // advice is a command that Suffrage has printed for the owner.
@@ -24,7 +27,7 @@ var (
 	wherePattern   = regexp.MustCompile(`\b[Oo]n (?:(h\d)\b[^:;]*|(each|a|another) (?:surviving )?(?:voter|host that votes)):`)
 	hostPattern    = regexp.MustCompile(`\bh\d\b`)
 	// The open steps of the set-up lead out of no trouble.
-	setupSteps     = regexp.MustCompile(`finish the set-up:(\n  .*)+`)
+	setupSteps     = regexp.MustCompile(`.*finish the set-up:(\n  .*)+`)
 	conditionWords = regexp.MustCompile(`(?i)\b(if|or|to (take it back|cancel|choose))\b`)
 )
 
@@ -51,20 +54,17 @@ func findAdvice(text string) (found []advice) {
 	return found
 }
 
-// foldedCommand matches a command that was moved to the next line as a whole.
-var foldedCommand = regexp.MustCompile(`^ {4,}\(?(sudo|suffrage|systemctl|journalctl|kubectl) `)
+// paragraphStarts never continue a line. A long status has no blank line before them.
+var paragraphStarts = []string{"→", "warning:"}
 
 // unwrap joins the lines that Suffrage has broken at 80 columns.
 func unwrap(text string) (lines []string) {
 	previous := ""
 	for line := range strings.SplitSeq(text, "\n") {
 		words := strings.Fields(line)
-		full := len(words) > 0 && utf8.RuneCountInString(previous+" "+words[0]) > 80
-		if foldedCommand.MatchString(line) {
-			full = utf8.RuneCountInString(previous+" "+strings.TrimSpace(line)) > 80
-		}
+		full := len(words) > 0 && utf8.RuneCountInString(previous+" "+words[0]) > 80 || startsWithMovedCommand(previous, line)
 		wholeCommand := strings.HasPrefix(strings.TrimSpace(previous), "sudo suffrage join ")
-		if full && previous != "" && !wholeCommand && words[0] != "→" && indent(line) >= indent(previous) && utf8.RuneCountInString(previous) <= 80 {
+		if full && previous != "" && !wholeCommand && !slices.Contains(paragraphStarts, words[0]) && indent(line) >= indent(previous) && utf8.RuneCountInString(previous) <= 80 {
 			lines[len(lines)-1] += " " + strings.TrimSpace(line)
 		} else {
 			lines = append(lines, line)
@@ -72,6 +72,12 @@ func unwrap(text string) (lines []string) {
 		previous = line
 	}
 	return lines
+}
+
+// startsWithMovedCommand reports whether a line begins with a command that did not fit the previous one.
+func startsWithMovedCommand(previous, line string) bool {
+	margin := line[:indent(line)]
+	return commandPattern.MatchString(line) && strings.HasPrefix(text.Wrap(80, previous+" "+line, margin), previous+"\n")
 }
 
 func indent(line string) int { return len(line) - len(strings.TrimLeft(line, " ")) }

@@ -1,4 +1,4 @@
-package view
+package tui
 
 import (
 	"errors"
@@ -11,6 +11,7 @@ import (
 	"suffrage/fitness"
 	"suffrage/internal/fleet"
 	"suffrage/internal/page/pagetest"
+	"suffrage/internal/view"
 	"suffrage/membership"
 )
 
@@ -51,10 +52,10 @@ var testTime = time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
 
 // topScreen is one of a fleet that a test wrote down.
 func topScreen(hosts ...string) *screen {
-	s := &screen{help: strings.Repeat("a line of the help\n", 20), at: testTime, host: hosts[0], status: Status{At: testTime, Voters: 3, Target: 3, FitVoters: 2, Mode: membership.DryRun,
+	s := &screen{help: strings.Repeat("a line of the help\n", 20), at: testTime, host: hosts[0], status: view.Status{At: testTime, Voters: 3, Target: 3, FitVoters: 2, Mode: membership.DryRun,
 		ControllerNote: "none leads", Decision: membership.Decision{Kind: membership.Steady, At: testTime, Since: testTime}}}
 	for _, h := range hosts {
-		s.status.Hosts = append(s.status.Hosts, HostStatus{Host: h, Role: "voter", Agent: true, State: "fit", Verdict: fitness.Verdict{Host: h, Status: fitness.Fit}})
+		s.status.Hosts = append(s.status.Hosts, view.HostStatus{Host: h, Role: "voter", Agent: true, State: "fit", Verdict: fitness.Verdict{Host: h, Status: fitness.Fit}})
 	}
 	return s
 }
@@ -235,6 +236,7 @@ func TestTopFoldsLines(t *testing.T) {
 		{"one two three", 8, []string{"one two", "  three"}, "between words, further in"},
 		{"  one two", 6, []string{"  one", "two"}, "no room to go further in"},
 		{"abcdefghij", 4, []string{"abcd", "  ef", "  gh", "  ij"}, "a word without end"},
+		{"to go on: suffrage resume", 20, []string{"to go on:", "  suffrage resume"}, "a command stays whole"},
 		{"", 10, []string{""}, "an empty line stays one"},
 		{"a\x1b[31mb", 10, []string{"a [31mb"}, "no orders to the terminal"},
 	} {
