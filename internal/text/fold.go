@@ -6,15 +6,11 @@ import (
 	"unicode/utf8"
 )
 
-var (
-	// unbreakable matches a command up to the end of its clause, a flag with a quoted value, or one word.
-	unbreakable = regexp.MustCompile(`\(?(?:sudo|suffrage|systemctl|journalctl|kubectl) (?:"[^"]*"|[^;,)])*\S*|--\S+ "[^"]*"\S*|\S+`)
-	// margin matches the time before a line of progress, or a line's indent.
-	margin = regexp.MustCompile(`^(?:\d\d:\d\d:\d\d)? *`)
-)
+// margin matches the time before a line of progress, or a line's indent.
+var margin = regexp.MustCompile(`^(?:\d\d:\d\d:\d\d)? *`)
 
 // Fold breaks the lines that are longer than width, and indents their continuations. Unlike Wrap it keeps the
-// line breaks of s, and never breaks a command, so that the reader can paste it.
+// line breaks of s.
 func Fold(width int, s string) string {
 	lines := strings.Split(s, "\n")
 	for i, line := range lines {
@@ -29,11 +25,11 @@ func foldLine(width int, long string) string {
 	line := margin.FindString(long)
 	indent := strings.Repeat(" ", max(4, len(line)))
 	var lines []string
-	for i, part := range unbreakable.FindAllString(long[len(line):], -1) {
+	for i, part := range splitPhrases(strings.Fields(long[len(line):]), width-len(indent)) {
 		switch {
 		case i == 0:
 			line += part
-		case utf8.RuneCountInString(line+" "+part) <= width:
+		case fits(width, line, part):
 			line += " " + part
 		default:
 			lines = append(lines, line)

@@ -32,7 +32,7 @@ const arrow = "→"
 func splitPhrases(words []string, room int) (phrases []string) {
 	for i := 0; i < len(words); {
 		rest := words[i:]
-		n := max(1, commandLength(rest), figureLength(rest))
+		n := max(1, commandLength(rest), quotedFlagLength(rest), figureLength(rest))
 		// A sentence may only mention a program. Then it is unknown where the command ends.
 		advised := i == 0 || rest[0] == arrow || rest[0][0] == '\'' || strings.HasSuffix(words[i-1], ":")
 		if !advised && !fits(room, rest[:n]...) {
@@ -73,6 +73,14 @@ func commandLength(words []string) int {
 		}
 	}
 	return len(words)
+}
+
+// quotedFlagLength counts the words of a flag with a quoted value at the start. It is 0 if there is none.
+func quotedFlagLength(words []string) int {
+	if len(words) < 2 || !strings.HasPrefix(words[0], "--") || words[1][0] != '"' {
+		return 0
+	}
+	return 1 + quotedLength(words[1:])
 }
 
 // quotedLength counts the words of the argument at the start. Only one in quotes has several.
