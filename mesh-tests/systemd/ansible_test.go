@@ -18,6 +18,7 @@ import (
 	"suffrage/membership"
 	"suffrage/membership/etcd"
 	"suffrage/membership/host"
+	"suffrage/mesh-tests/pages"
 )
 
 const allChanged = "h1 changed, h2 changed, h3 changed, h4 changed"
@@ -44,7 +45,7 @@ func TestAnsibleK3s(t *testing.T) {
 	}
 	h4.put("/etc/rancher/k3s/config.yaml", "node-ip: "+mesh+"44\n") // as if that were its LAN
 
-	p.want(allChanged)
+	pages.Compare(t, "docs/2-install/ansible.md", "ansible-playbook -i inventory.yml deploy/ansible/site.yml", p.want(allChanged))
 	p.checkReady()
 	hint(t, h4.run("suffrage", "standby", "check"), "node-ip "+h4.address)
 

@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"suffrage/mesh-tests/pages"
 )
 
 // dockerUnit is a daemon with its own socket, data root and cgroup parent, which changes no network.
@@ -145,10 +147,25 @@ func (d dockerHost) ordinaryCompose(name, address, flags string) project {
 }
 
 // addSuffrage types the two commands of docs/2-install/docker.md. They replace K3s's container, and do not wait for K3s.
-func (p project) addSuffrage() {
+// It returns what the first one printed.
+func (p project) addSuffrage() (printed string) {
 	p.d.t.Helper()
-	p.d.t.Log(p.sh("docker compose cp " + p.service + `:/etc - | docker run --rm -i -v "$PWD:/compose" localhost/suffrage container setup`))
+	printed = p.sh(strings.Replace(containerSetup, "server", p.service, 1) + " 2>&1")
 	p.sh("docker compose up -d")
+	return printed
+}
+
+const (
+	dockerPage     = "docs/2-install/docker.md"
+	containerSetup = `docker compose cp server:/etc - | docker run --rm -i -v "$PWD:/compose" localhost/suffrage container setup`
+)
+
+// typeAsShown types a command of the Docker page, and compares its output with the page.
+func (p project) typeAsShown(command string) (printed string) {
+	p.d.t.Helper()
+	printed = p.sh("exec 2>&1; " + strings.Replace(command, "mode active", "mode active --yes", 1))
+	pages.Compare(p.d.t, dockerPage, command, printed)
+	return printed
 }
 
 // newProject makes the project's folder, with the files that stand in for its cgroup.

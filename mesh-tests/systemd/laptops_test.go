@@ -84,7 +84,7 @@ func TestPodsLaptops(t *testing.T) {
 // addSuffrage follows docs/2-install/docker.md on one laptop, and waits until its K3s serves again.
 func (f *laptopFleet) addSuffrage(p project) {
 	f.t.Helper()
-	p.addSuffrage()
+	pages.Compare(f.t, dockerPage, containerSetup, p.addSuffrage())
 	f.await(p.name+" serves again", func() error {
 		_, err := f.kubectlAt(p.address, "", "get", "--raw=/readyz")
 		return err
@@ -95,7 +95,7 @@ func (f *laptopFleet) addSuffrage(p project) {
 func (f *laptopFleet) formFleet() {
 	t, l1 := f.t, f.laptops[0]
 	began, joinCommand := time.Now(), regexp.MustCompile(`suffrage join \S+ \S+`)
-	said := l1.sh(inSuffrage + "suffrage init 2>&1")
+	said := l1.typeAsShown(inSuffrage + "suffrage init")
 	t.Logf("init took %s:\n%s", time.Since(began).Round(time.Second), said)
 	lines := joinCommand.FindAllString(said, -1)
 	if len(lines) != 2 {
@@ -106,7 +106,7 @@ func (f *laptopFleet) formFleet() {
 		joins = append(joins, func() (string, error) { return p.try(inSuffrage + lines[i]) })
 	}
 	for _, name := range f.names {
-		line := joinCommand.FindString(l1.sh(inSuffrage + "suffrage host invite"))
+		line := joinCommand.FindString(l1.typeAsShown(inSuffrage + "suffrage host invite"))
 		joins = append(joins, func() (string, error) { return f.hosts[name].try(strings.Fields(line)...) })
 	}
 	began, failures := time.Now(), make(chan error)
@@ -131,9 +131,9 @@ func (f *laptopFleet) formFleet() {
 
 // allowMoves types the last two commands of docs/2-install/docker.md, and returns when the mode became active.
 func (f *laptopFleet) allowMoves() (began time.Time) {
-	for _, c := range pages.Of(f.t, "TestPodsLaptops", "docs/2-install/docker.md") {
+	for _, c := range pages.Of(f.t, "TestPodsLaptops", dockerPage) {
 		began = time.Now()
-		f.t.Log(f.laptops[0].sh(strings.Replace(c.Text, "mode active", "mode active --yes", 1)))
+		f.t.Log(f.laptops[0].typeAsShown(c.Text))
 	}
 	return began
 }

@@ -210,7 +210,7 @@ func (b baseline) upgrade() {
 		args = append(args, "--to", version)
 	}
 	fewest := b.watchReady("web")
-	seen := b.measure("the upgrade to "+version, func() { b.suffrage(args...) })
+	seen := b.measure("the upgrade to "+version, func() { b.hosts["h1"].enter("suffrage " + strings.Join(args, " ")) })
 	if n, failed := fewest(), len(seen.ofKind("service").failed()); n < webReplicas-1 || failed > 0 {
 		b.t.Errorf("%d pods of web were ready, and %d requests to a Service failed", n, failed)
 	}
