@@ -71,7 +71,7 @@ fleet:
 	@set -e; ansible=$$(mesh-tests/conda.sh ansible ansible-playbook ansible-core); \
 	SUFFRAGE_ANSIBLE=$$ansible/ansible-playbook SUFFRAGE_FLEET=1 go test -count=1 -timeout 40m -v -run $(call only,TestFleet|TestSwap|TestDocs) ./cmd/suffrage
 	@set -e; s3=$$(mesh-tests/conda.sh seaweedfs weed seaweedfs); \
-	SUFFRAGE_WEED=$$s3/weed go test -count=1 -v -run $(call only,TestS3Server) ./internal/backup
+	SUFFRAGE_WEED=$$s3/weed go test -count=1 -v -run $(call only,TestS3Server) ./internal/service/backup
 
 # The model cluster: SEEDS runs in which things go wrong, and every pair of
 # faults of a swap and of each way back. A seed that fails prints how to run it
@@ -80,7 +80,7 @@ SEEDS ?= 10000
 sim:
 	SUFFRAGE_SEEDS=$(SEEDS) go test -count=1 -timeout 60m -v -run 'TestSimulation|TestEvery' ./membership/memtest
 	SUFFRAGE_SEEDS=$(SEEDS) go test -count=1 -timeout 60m -v -run 'TestLeader|TestSlowLeader' ./membership
-	go test -count=1 -timeout 60m -v -run TestModel ./internal/address/hold -model.seeds=$(SEEDS)
+	go test -count=1 -timeout 60m -v -run TestModel ./internal/service/virtualip/hold -model.seeds=$(SEEDS)
 
 # Series of real links and disks, replayed through the rules for simulated days:
 # mesh-tests/README.md. Without TRACES=DIR the series are generated.
@@ -191,8 +191,8 @@ tailscale-test: build
 kube-test:
 	@set -e; kubernetes=$$(mesh-tests/kube.sh); \
 	export SUFFRAGE_KUBE_APISERVER=$$kubernetes/kube-apiserver SUFFRAGE_KUBECTL=$$kubernetes/kubectl SUFFRAGE_KUBE_SCHEDULER=$$kubernetes/kube-scheduler; \
-	$(GOTEST) -count=1 -timeout 20m -parallel 3 -v -run '$(RUN)' ./lease/kubernetes ./membership/kube ./internal/apiserver; \
-	SUFFRAGE_EVERY_VOTER=1 go test -count=1 -p 1 -timeout 20m -v -run $(call only,TestKubernetes) ./internal/endpoint ./internal/view ./cmd/suffrage
+	$(GOTEST) -count=1 -timeout 20m -parallel 3 -v -run '$(RUN)' ./lease/kubernetes ./membership/kube ./internal/base/apiserver; \
+	SUFFRAGE_EVERY_VOTER=1 go test -count=1 -p 1 -timeout 20m -v -run $(call only,TestKubernetes) ./internal/service/endpoint ./internal/show/view ./cmd/suffrage
 
 # The K3s double against what K3s does, or K3S_BIN=/path/to/k3s itself:
 # mesh-tests/README.md. The double needs the API server, as kube-test does. K3S_BIN
@@ -229,7 +229,7 @@ govulncheck:
 
 # Figures for docs/7-background/performance.md.
 bench:
-	go test -run '^$$' -bench . -benchmem ./fitness ./membership ./membership/control ./internal/report ./internal/agent ./internal/endpoint ./cmd/suffrage
+	go test -run '^$$' -bench . -benchmem ./fitness ./membership ./membership/control ./internal/show/report ./internal/service/agent ./internal/service/endpoint ./cmd/suffrage
 
 # What a swap costs beside the same change by bare calls, and what a client sees
 # of it: two election timeouts, two sizes of the database, some minutes.

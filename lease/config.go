@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"suffrage/fitness"
-	"suffrage/internal/config"
-	"suffrage/internal/rtt"
+	"suffrage/internal/base/config"
+	"suffrage/internal/base/rtt"
 )
 
 const (

@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"sync"
 
-	"suffrage/internal/poll"
+	"suffrage/internal/base/poll"
 )
 
 // Held is a Lease that this process holds. Several goroutines may use it. Calls to the store

@@ -11,7 +11,7 @@ import (
 	"unicode/utf8"
 
 	"suffrage/fitness"
-	"suffrage/internal/strict"
+	"suffrage/internal/base/strict"
 )
 
 // Limits of a record. A Kubernetes annotation holds 256 KiB. A journal of 64 KiB takes 86 KiB

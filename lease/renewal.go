@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"time"
 
-	"suffrage/internal/poll"
-	"suffrage/internal/rtt"
+	"suffrage/internal/base/poll"
+	"suffrage/internal/base/rtt"
 )
 
 // checkExpiry returns how long the Lease lasts without a renewal, by this host's clocks alone. It marks

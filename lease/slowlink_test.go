@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"suffrage/fitness"
-	"suffrage/internal/rtt"
+	"suffrage/internal/base/rtt"
 	"suffrage/lease"
 	"suffrage/lease/leasetest"
 )

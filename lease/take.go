@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"suffrage/fitness"
-	"suffrage/internal/poll"
+	"suffrage/internal/base/poll"
 )
 
 // contender is a process that waits for the Lease.

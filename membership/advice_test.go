@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"suffrage/fitness"
-	"suffrage/internal/event"
+	"suffrage/internal/rules/event"
 	"suffrage/membership"
 )
 

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"suffrage/fitness"
-	"suffrage/internal/strict"
+	"suffrage/internal/base/strict"
 )
 
 // InputsVersion is the version of the JSON form of Inputs. People keep these files. So fields

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"suffrage/fitness"
-	"suffrage/internal/strict"
+	"suffrage/internal/base/strict"
 )
 
 // problem is a value that inputs cannot have. The zero value means that all is well.

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"suffrage/fitness"
-	"suffrage/internal/strict"
+	"suffrage/internal/base/strict"
 )
 
 // MomentVersion is the version of the JSON form of a Moment. People keep these files for

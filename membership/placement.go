@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"suffrage/fitness"
-	"suffrage/internal/text"
+	"suffrage/internal/base/text"
 )
 
 // Placement is how eagerly votes move. The zero value means PlaceByLimits.

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"suffrage/fitness"
-	"suffrage/internal/text"
+	"suffrage/internal/base/text"
 )
 
 // Code names a reason not to act. Codes never change: people search for them, and alerts and

@@ -17,7 +17,7 @@ import (
 	"tailscale.com/ipn/ipnstate"
 
 	"suffrage/fitness"
-	"suffrage/internal/httpclient"
+	"suffrage/internal/base/httpclient"
 )
 
 // maxStatus bounds what the overlay's daemon may answer: about 2 KiB per device

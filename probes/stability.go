@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"suffrage/internal/durable"
+	"suffrage/internal/base/durable"
 )
 
 // Counter is something that only grows while the machine is up, such as the

@@ -10,7 +10,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"suffrage/internal/text"
+	"suffrage/internal/base/text"
 )
 
 // Copy saves and verifies a snapshot of a datastore that no process has open: for

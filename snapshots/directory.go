@@ -16,7 +16,7 @@ import (
 	"github.com/shirou/gopsutil/v3/disk"
 	"golang.org/x/sys/unix"
 
-	"suffrage/internal/durable"
+	"suffrage/internal/base/durable"
 )
 
 // ErrBusy means that another process saves or prunes in the same directory.

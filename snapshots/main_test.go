@@ -18,7 +18,7 @@ import (
 	"go.uber.org/goleak"
 
 	"suffrage/fitness"
-	"suffrage/internal/member/membertest"
+	"suffrage/internal/datastore/member/membertest"
 	"suffrage/membership/etcd"
 )
 

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"suffrage/internal/text"
+	"suffrage/internal/base/text"
 )
 
 const (

@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"suffrage/internal/member/membertest"
-	"suffrage/internal/poll/polltest"
+	"suffrage/internal/base/poll/polltest"
+	"suffrage/internal/datastore/member/membertest"
 )
 
 func TestSaveMarksAVoterWithoutQuorum(t *testing.T) {

@@ -29,7 +29,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
-	"suffrage/internal/text"
+	"suffrage/internal/base/text"
 )
 
 // quietLog makes etcd panic where it would end the process.

@@ -15,7 +15,7 @@ import (
 	"go.etcd.io/etcd/etcdutl/v3/snapshot"
 	"go.uber.org/zap"
 
-	"suffrage/internal/durable"
+	"suffrage/internal/base/durable"
 )
 
 // DefaultBump is how far a restore raises the revision: what etcd's documentation

@@ -8,7 +8,7 @@ import (
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/server/v3/storage/schema"
 
-	"suffrage/internal/member/membertest"
+	"suffrage/internal/datastore/member/membertest"
 )
 
 func countAlarms(t *testing.T, path string) (n int) {

@@ -14,9 +14,9 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc"
 
-	"suffrage/internal/poll"
-	"suffrage/internal/rtt"
-	"suffrage/internal/text"
+	"suffrage/internal/base/poll"
+	"suffrage/internal/base/rtt"
+	"suffrage/internal/base/text"
 	"suffrage/membership/etcd"
 )
 

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"suffrage/fitness"
-	"suffrage/internal/config"
+	"suffrage/internal/base/config"
 )
 
 // Config says when snapshots are taken on every voter, and how many stay.

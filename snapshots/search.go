@@ -16,7 +16,7 @@ import (
 	"strings"
 	"syscall"
 
-	"suffrage/internal/text"
+	"suffrage/internal/base/text"
 )
 
 // budget is what one search may still go through.

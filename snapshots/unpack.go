@@ -11,7 +11,7 @@ import (
 	"slices"
 	"strings"
 
-	"suffrage/internal/text"
+	"suffrage/internal/base/text"
 )
 
 // ErrNoDatabase means that a file or a folder can be read, and has no database of etcd. It comes with ErrBad.

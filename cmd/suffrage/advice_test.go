@@ -13,8 +13,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"suffrage/internal/container"
-	"suffrage/internal/event"
+	"suffrage/internal/host/container"
+	"suffrage/internal/rules/event"
 )
 
 // Every command that a notification can have exists, with its flags. This reads the sources, so it also covers the
@@ -22,7 +22,7 @@ import (
 func TestNotificationsNameCommandsThatParse(t *testing.T) {
 	command := regexp.MustCompile(`\bsuffrage ([a-z][^,;:()` + "`" + `'\n]*)`)
 	n := 0
-	for _, pattern := range []string{"membership/*.go", "internal/event/*.go", "internal/notify/message.go", "internal/notify/tracker.go", "internal/fleet/replaced.go"} {
+	for _, pattern := range []string{"membership/*.go", "internal/rules/event/*.go", "internal/service/notify/message.go", "internal/service/notify/tracker.go", "internal/fleet/replaced.go"} {
 		for where, text := range stringLiterals(t, "../../"+pattern) {
 			for _, m := range command.FindAllStringSubmatch(text, -1) {
 				n++

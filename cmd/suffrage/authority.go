@@ -10,14 +10,14 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"suffrage/internal/admission"
-	"suffrage/internal/authority"
-	"suffrage/internal/config"
+	"suffrage/internal/base/config"
+	"suffrage/internal/base/identity"
 	"suffrage/internal/daemon"
 	"suffrage/internal/fleet"
-	"suffrage/internal/identity"
-	"suffrage/internal/settings"
-	"suffrage/internal/view"
+	"suffrage/internal/fleet/settings"
+	"suffrage/internal/owner/authority"
+	"suffrage/internal/service/admission"
+	"suffrage/internal/show/view"
 )
 
 func newAuthorityCmd() *cobra.Command {

@@ -12,11 +12,11 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
-	"suffrage/internal/backupfile"
-	"suffrage/internal/bundle"
-	"suffrage/internal/config"
-	"suffrage/internal/settings"
-	"suffrage/internal/view"
+	"suffrage/internal/base/config"
+	"suffrage/internal/datastore/bundle"
+	"suffrage/internal/fleet/settings"
+	"suffrage/internal/owner/backupfile"
+	"suffrage/internal/show/view"
 	"suffrage/snapshots"
 )
 

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"suffrage/internal/text"
+	"suffrage/internal/base/text"
 	"suffrage/membership"
 )
 

@@ -8,9 +8,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"suffrage/internal/action"
-	"suffrage/internal/config"
+	"suffrage/internal/base/config"
 	"suffrage/internal/fleet"
+	"suffrage/internal/owner/action"
 )
 
 func newClientCmd() *cobra.Command {

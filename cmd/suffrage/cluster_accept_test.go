@@ -13,8 +13,8 @@ import (
 	"go.uber.org/zap"
 
 	"suffrage/fitness"
+	"suffrage/internal/datastore/member/membertest"
 	"suffrage/internal/fleet"
-	"suffrage/internal/member/membertest"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
 )

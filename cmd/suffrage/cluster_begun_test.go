@@ -12,9 +12,9 @@ import (
 
 	"go.uber.org/goleak"
 
-	"suffrage/internal/founding"
-	"suffrage/internal/install"
-	"suffrage/internal/member"
+	"suffrage/internal/datastore/founding"
+	"suffrage/internal/datastore/member"
+	"suffrage/internal/owner/install"
 	"suffrage/membership/host"
 )
 

@@ -5,10 +5,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"suffrage/internal/install"
-	"suffrage/internal/move"
-	"suffrage/internal/mover"
-	"suffrage/internal/view"
+	"suffrage/internal/datastore/move"
+	"suffrage/internal/owner/install"
+	"suffrage/internal/owner/mover"
+	"suffrage/internal/show/view"
 )
 
 const moveHelp = `

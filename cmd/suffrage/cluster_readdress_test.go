@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"suffrage/internal/daemon"
-	"suffrage/internal/member"
+	"suffrage/internal/datastore/member"
 )
 
 // The roster has the new addresses, and the datastore the old ones.

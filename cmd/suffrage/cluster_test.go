@@ -20,8 +20,8 @@ import (
 	"go.uber.org/goleak"
 	"go.yaml.in/yaml/v3"
 
+	"suffrage/internal/datastore/founding"
 	"suffrage/internal/demo"
-	"suffrage/internal/founding"
 	"suffrage/membership/etcd"
 	"suffrage/membership/host"
 	"suffrage/snapshots"

@@ -8,9 +8,9 @@ import (
 	"github.com/spf13/cobra"
 	"go.yaml.in/yaml/v3"
 
-	"suffrage/internal/hostcheck"
-	"suffrage/internal/settings"
-	"suffrage/internal/view"
+	"suffrage/internal/fleet/settings"
+	"suffrage/internal/owner/hostcheck"
+	"suffrage/internal/show/view"
 )
 
 func newConfigCmd() *cobra.Command {

@@ -10,9 +10,9 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
-	"suffrage/internal/hostconfig"
-	"suffrage/internal/secret"
-	"suffrage/internal/settings"
+	"suffrage/internal/fleet/settings"
+	"suffrage/internal/host/secret"
+	"suffrage/internal/owner/hostconfig"
 )
 
 func changeSecrets(c *cobra.Command, change settings.Change, local bool) error {

@@ -9,14 +9,14 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"suffrage/internal/action"
-	"suffrage/internal/config"
-	"suffrage/internal/distro"
+	"suffrage/internal/base/config"
 	"suffrage/internal/fleet"
-	"suffrage/internal/hostconfig"
-	"suffrage/internal/secret"
-	"suffrage/internal/settings"
-	"suffrage/internal/view"
+	"suffrage/internal/fleet/settings"
+	"suffrage/internal/host/secret"
+	"suffrage/internal/owner/action"
+	"suffrage/internal/owner/hostconfig"
+	"suffrage/internal/rules/distro"
+	"suffrage/internal/show/view"
 )
 
 func newConfigShowCmd() *cobra.Command {

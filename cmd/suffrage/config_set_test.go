@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"suffrage/internal/fleet"
-	"suffrage/internal/settings"
+	"suffrage/internal/fleet/settings"
 )
 
 // An etcd without agents, and a K3s agent without certificates. Booted hosts cover Suffrage's own etcd.

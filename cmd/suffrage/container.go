@@ -10,8 +10,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"suffrage/internal/config"
-	"suffrage/internal/container"
+	"suffrage/internal/base/config"
+	"suffrage/internal/host/container"
 )
 
 func newContainerCmd() *cobra.Command {

@@ -7,9 +7,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"suffrage/internal/compose"
-	"suffrage/internal/config"
-	"suffrage/internal/view"
+	"suffrage/internal/base/config"
+	"suffrage/internal/host/compose"
+	"suffrage/internal/show/view"
 )
 
 func newContainerSetupCmd() *cobra.Command {

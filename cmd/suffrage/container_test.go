@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"suffrage/internal/container"
+	"suffrage/internal/host/container"
 )
 
 func TestMessagesInAContainer(t *testing.T) {

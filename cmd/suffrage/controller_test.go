@@ -13,8 +13,8 @@ import (
 	"testing"
 	"time"
 
-	"suffrage/internal/member/membertest"
-	"suffrage/internal/settings"
+	"suffrage/internal/datastore/member/membertest"
+	"suffrage/internal/fleet/settings"
 )
 
 // ran is a controller, run by a test.

@@ -14,8 +14,8 @@ import (
 	"go.uber.org/goleak"
 	"golang.org/x/sync/errgroup"
 
-	"suffrage/internal/member/membertest"
-	"suffrage/internal/view"
+	"suffrage/internal/datastore/member/membertest"
+	"suffrage/internal/show/view"
 	"suffrage/membership"
 	"suffrage/snapshots"
 )

@@ -7,8 +7,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"suffrage/fitness"
-	"suffrage/internal/action"
 	"suffrage/internal/fleet"
+	"suffrage/internal/owner/action"
 	"suffrage/membership"
 )
 

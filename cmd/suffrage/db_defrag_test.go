@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"suffrage/internal/demo"
-	"suffrage/internal/view"
+	"suffrage/internal/show/view"
 	"suffrage/membership"
 	"suffrage/mesh-tests/defrag"
 )

@@ -15,9 +15,9 @@ import (
 	"golang.org/x/term"
 
 	"suffrage/fitness"
-	"suffrage/internal/config"
+	"suffrage/internal/base/config"
 	"suffrage/internal/demo"
-	"suffrage/internal/view"
+	"suffrage/internal/show/view"
 	"suffrage/membership"
 )
 

@@ -9,9 +9,9 @@ import (
 	"strings"
 	"testing"
 
-	"suffrage/internal/config"
-	"suffrage/internal/identity"
-	"suffrage/internal/settings"
+	"suffrage/internal/base/config"
+	"suffrage/internal/base/identity"
+	"suffrage/internal/fleet/settings"
 )
 
 // The units of deploy/systemd say the same as the code and the pages.

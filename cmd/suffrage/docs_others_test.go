@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"suffrage/internal/datastore/member/membertest"
 	"suffrage/internal/demo"
-	"suffrage/internal/member/membertest"
 	"suffrage/mesh-tests/history"
 	"suffrage/mesh-tests/pages"
 	"suffrage/mesh-tests/record"

@@ -11,13 +11,13 @@ import (
 	"golang.org/x/term"
 
 	"suffrage/fitness"
-	"suffrage/internal/config"
-	"suffrage/internal/distro"
+	"suffrage/internal/base/config"
+	"suffrage/internal/base/text"
 	"suffrage/internal/fleet"
-	"suffrage/internal/observe"
-	"suffrage/internal/settings"
-	"suffrage/internal/text"
-	"suffrage/internal/view"
+	"suffrage/internal/fleet/settings"
+	"suffrage/internal/rules/distro"
+	"suffrage/internal/show/observe"
+	"suffrage/internal/show/view"
 	"suffrage/membership/etcd"
 )
 

@@ -21,7 +21,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"suffrage/internal/view"
+	"suffrage/internal/show/view"
 	leaseetcd "suffrage/lease/etcd"
 	"suffrage/membership"
 	"suffrage/membership/etcd"

@@ -6,8 +6,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"suffrage/internal/text"
-	"suffrage/internal/view"
+	"suffrage/internal/base/text"
+	"suffrage/internal/show/view"
 )
 
 // withFoldedNotes breaks the long lines of a command's preview, progress and error. Commands in them stay whole.

@@ -13,8 +13,8 @@ import (
 	"testing"
 	"time"
 
-	"suffrage/internal/identity"
-	"suffrage/internal/member/membertest"
+	"suffrage/internal/base/identity"
+	"suffrage/internal/datastore/member/membertest"
 )
 
 // A host that comes into the roster is gathered from by the controller that runs,

@@ -7,11 +7,11 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"suffrage/internal/action"
-	"suffrage/internal/config"
+	"suffrage/internal/base/config"
 	"suffrage/internal/fleet"
-	"suffrage/internal/settings"
-	"suffrage/internal/view"
+	"suffrage/internal/fleet/settings"
+	"suffrage/internal/owner/action"
+	"suffrage/internal/show/view"
 	"suffrage/membership"
 )
 

@@ -7,11 +7,11 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"suffrage/internal/admission"
-	"suffrage/internal/authority"
-	"suffrage/internal/config"
-	"suffrage/internal/identity"
-	"suffrage/internal/view"
+	"suffrage/internal/base/config"
+	"suffrage/internal/base/identity"
+	"suffrage/internal/owner/authority"
+	"suffrage/internal/service/admission"
+	"suffrage/internal/show/view"
 )
 
 func newHostInviteCmd() *cobra.Command {

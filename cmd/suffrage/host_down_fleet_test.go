@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"testing"
 
-	"suffrage/internal/view"
+	"suffrage/internal/show/view"
 	"suffrage/membership"
 )
 

@@ -18,9 +18,9 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/daemon"
-	"suffrage/internal/fleetlock"
-	"suffrage/internal/member/membertest"
-	"suffrage/internal/view"
+	"suffrage/internal/datastore/member/membertest"
+	"suffrage/internal/service/fleetlock"
+	"suffrage/internal/show/view"
 	"suffrage/lease"
 	"suffrage/membership"
 	"suffrage/membership/etcd"

@@ -9,7 +9,7 @@ import (
 
 	core "k8s.io/api/core/v1"
 
-	"suffrage/internal/view"
+	"suffrage/internal/show/view"
 	"suffrage/membership/kube"
 	"suffrage/mesh-tests/kubetest"
 )

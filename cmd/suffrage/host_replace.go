@@ -5,9 +5,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"suffrage/internal/action"
 	"suffrage/internal/fleet"
-	"suffrage/internal/recovery"
+	"suffrage/internal/owner/action"
+	"suffrage/internal/owner/recovery"
 )
 
 func newHostReplaceCmd() *cobra.Command {

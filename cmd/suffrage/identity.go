@@ -13,11 +13,11 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"suffrage/internal/config"
-	"suffrage/internal/identity"
-	"suffrage/internal/localk3s"
-	"suffrage/internal/settings"
-	"suffrage/internal/standby"
+	"suffrage/internal/base/config"
+	"suffrage/internal/base/identity"
+	"suffrage/internal/fleet/settings"
+	"suffrage/internal/host/standby"
+	"suffrage/internal/owner/localk3s"
 )
 
 // hostFiles are the files of one host in its directory.

@@ -14,8 +14,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"suffrage/internal/identity"
-	"suffrage/internal/text"
+	"suffrage/internal/base/identity"
+	"suffrage/internal/base/text"
 )
 
 func newIdentityCACmd() *cobra.Command {

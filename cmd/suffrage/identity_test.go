@@ -12,8 +12,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"suffrage/internal/identity"
-	"suffrage/internal/settings"
+	"suffrage/internal/base/identity"
+	"suffrage/internal/fleet/settings"
 )
 
 // runIdentity runs one identity command as main would.

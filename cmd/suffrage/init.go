@@ -12,16 +12,16 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"suffrage/internal/admission"
-	"suffrage/internal/bundle"
-	"suffrage/internal/config"
-	"suffrage/internal/founding"
-	"suffrage/internal/identity"
-	"suffrage/internal/install"
-	"suffrage/internal/nearby"
-	"suffrage/internal/recovery"
-	"suffrage/internal/text"
-	"suffrage/internal/view"
+	"suffrage/internal/base/config"
+	"suffrage/internal/base/identity"
+	"suffrage/internal/base/text"
+	"suffrage/internal/datastore/bundle"
+	"suffrage/internal/datastore/founding"
+	"suffrage/internal/owner/install"
+	"suffrage/internal/owner/recovery"
+	"suffrage/internal/service/admission"
+	"suffrage/internal/service/nearby"
+	"suffrage/internal/show/view"
 )
 
 func newInitCmd() *cobra.Command {

@@ -14,10 +14,10 @@ import (
 	"testing"
 	"time"
 
-	"suffrage/internal/admission"
-	"suffrage/internal/identity"
-	"suffrage/internal/member/membertest"
-	"suffrage/internal/view"
+	"suffrage/internal/base/identity"
+	"suffrage/internal/datastore/member/membertest"
+	"suffrage/internal/service/admission"
+	"suffrage/internal/show/view"
 )
 
 // TestJoinListsFleets: an authority on one host, and a new host on the same local network. Both are network namespaces

@@ -16,7 +16,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"suffrage/fitness"
-	"suffrage/internal/settings"
+	"suffrage/internal/fleet/settings"
 	"suffrage/membership"
 	"suffrage/membership/kube"
 	"suffrage/mesh-tests/kubetest"

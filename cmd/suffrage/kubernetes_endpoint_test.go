@@ -18,8 +18,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"suffrage/fitness"
-	"suffrage/internal/settings"
-	"suffrage/internal/view"
+	"suffrage/internal/fleet/settings"
+	"suffrage/internal/show/view"
 	"suffrage/membership"
 	"suffrage/mesh-tests/history"
 	"suffrage/mesh-tests/kubetest"

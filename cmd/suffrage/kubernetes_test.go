@@ -17,9 +17,9 @@ import (
 	events "k8s.io/api/events/v1"
 	meta "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"suffrage/internal/config"
-	"suffrage/internal/settings"
-	"suffrage/internal/view"
+	"suffrage/internal/base/config"
+	"suffrage/internal/fleet/settings"
+	"suffrage/internal/show/view"
 	leaseetcd "suffrage/lease/etcd"
 	"suffrage/lease/kubernetes"
 	"suffrage/membership"

@@ -1,48 +1,88 @@
 package main
 
 import (
+	"bytes"
+	"io/fs"
+	"os"
 	"os/exec"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 )
 
-// layers lists the application's packages from the top down. All other product packages are below them.
-var layers = []string{"cmd/suffrage", "internal/demo", "internal/daemon", "internal/page",
-	"internal/recovery", "internal/mover", "internal/install", "internal/hostconfig", "internal/hostcheck", "internal/backupfile",
-	"internal/authority", "internal/localk3s", "internal/unfinished", "internal/machine", "internal/action",
-	"internal/view/tui", "internal/view/observation", "internal/view", "internal/fleet", "internal/settings"}
+// layers lists the product's folders from the top down, as CONTRIBUTING.md draws them. A package imports only
+// its own layer and those below. The folders outside internal are one layer.
+var layers = []string{"cmd", "internal/demo", "internal/daemon", "internal/owner", "internal/show", "internal/fleet",
+	"internal/service", "internal/host", "internal/datastore", publicLayer, "internal/rules", "internal/base"}
 
-// leaves are for any package to use, so they import only the deciding core.
-var leaves = []string{"internal/event", "internal/distro"}
+const publicLayer = "public"
+
+// deciders are below all layers: they are pure, and any package may use their types.
+var deciders = []string{"fitness", "membership"}
+
+// layerOf returns the place of a package in layers, or -1 for a folder of internal that is not listed.
+func layerOf(pkg string) int {
+	level := slices.IndexFunc(layers, func(folder string) bool { return strings.HasPrefix(pkg+"/", folder+"/") })
+	if level < 0 && !strings.HasPrefix(pkg, "internal/") {
+		return slices.Index(layers, publicLayer)
+	}
+	return level
+}
 
 func TestImportsPointDown(t *testing.T) {
 	out, err := exec.Command("go", "list", "-deps", "-f", `{{.ImportPath}} {{join .Imports " "}}`, ".").Output()
 	if err != nil {
 		t.Fatal(err)
 	}
-	unseen := slices.Concat(layers, leaves)
+	used := map[int]bool{}
 	for line := range strings.Lines(string(out)) {
 		paths := strings.Fields(line)
 		from, ours := strings.CutPrefix(paths[0], "suffrage/")
 		if !ours {
 			continue
 		}
-		unseen = slices.DeleteFunc(unseen, func(p string) bool { return p == from })
+		if layerOf(from) < 0 {
+			t.Errorf("%s is in no layer: move it into one of %v", from, layers)
+		}
+		used[layerOf(from)] = true
 		for _, path := range paths[1:] {
 			to, ours := strings.CutPrefix(path, "suffrage/")
-			level := slices.Index(layers, to)
 			switch {
-			case path == "github.com/spf13/cobra" && from != layers[0]:
+			case path == "github.com/spf13/cobra" && from != "cmd/suffrage":
 				t.Errorf("%s imports cobra: pass a context and options instead", from)
-			case level >= 0 && !slices.Contains(layers[:level], from):
+			case !ours || slices.Contains(deciders, to):
+			case layerOf(to) < layerOf(from):
 				t.Errorf("%s imports %s, which is above it", from, to)
-			case ours && slices.Contains(leaves, from) && !slices.Contains([]string{"fitness", "membership"}, to):
+			case strings.HasPrefix(from, "internal/rules/"):
 				t.Errorf("%s imports %s, but must stay free of I/O", from, to)
 			}
 		}
 	}
-	if len(unseen) > 0 {
-		t.Errorf("the program does not use %v", unseen)
+	for level, folder := range layers {
+		if !used[level] {
+			t.Errorf("the program does not use %s", folder)
+		}
+	}
+}
+
+func TestInternalPackagesStaySmall(t *testing.T) {
+	const maxLines = 4500
+	lines := map[string]int{}
+	err := filepath.WalkDir("../../internal", func(path string, _ fs.DirEntry, err error) error {
+		if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
+			return err
+		}
+		source, err := os.ReadFile(path)
+		lines[filepath.Dir(path)] += bytes.Count(source, []byte("\n"))
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for folder, n := range lines {
+		if n > maxLines {
+			t.Errorf("%s has %d lines, more than %d: give one of its jobs a package of its own", folder, n, maxLines)
+		}
 	}
 }

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"suffrage/internal/demo"
-	"suffrage/internal/view"
+	"suffrage/internal/show/view"
 	"suffrage/membership"
 )
 

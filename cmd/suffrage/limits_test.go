@@ -16,9 +16,9 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"suffrage/fitness"
-	"suffrage/internal/identity"
-	"suffrage/internal/member/membertest"
-	"suffrage/internal/page/pagetest"
+	"suffrage/internal/base/identity"
+	"suffrage/internal/daemon/page/pagetest"
+	"suffrage/internal/datastore/member/membertest"
 	"suffrage/membership"
 	"suffrage/membership/control"
 )

@@ -15,13 +15,13 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"suffrage/internal/action"
-	"suffrage/internal/config"
-	"suffrage/internal/container"
+	"suffrage/internal/base/config"
+	"suffrage/internal/base/version"
 	"suffrage/internal/daemon"
-	"suffrage/internal/settings"
-	"suffrage/internal/version"
-	"suffrage/internal/view"
+	"suffrage/internal/fleet/settings"
+	"suffrage/internal/host/container"
+	"suffrage/internal/owner/action"
+	"suffrage/internal/show/view"
 )
 
 func main() {

@@ -12,9 +12,9 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"suffrage/internal/config"
-	"suffrage/internal/settings"
-	"suffrage/internal/view"
+	"suffrage/internal/base/config"
+	"suffrage/internal/fleet/settings"
+	"suffrage/internal/show/view"
 )
 
 func newManCmd() *cobra.Command {

@@ -13,10 +13,10 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"suffrage/internal/address/hold"
-	"suffrage/internal/agent"
-	"suffrage/internal/backup"
-	"suffrage/internal/endpoint"
+	"suffrage/internal/service/agent"
+	"suffrage/internal/service/backup"
+	"suffrage/internal/service/endpoint"
+	"suffrage/internal/service/virtualip/hold"
 	"suffrage/membership/control"
 	"suffrage/snapshots"
 )
@@ -63,7 +63,7 @@ func TestMetricsPage(t *testing.T) {
 	})
 	section("Member", func(r *names) error {
 		// etcd serves the default registry; what a member adds stands in one file.
-		for _, m := range regexp.MustCompile(`"(suffrage_member_\w+)",\s+"([^"]+)"(?:,\s+\[\]string\{([^}]+)\})?`).FindAllStringSubmatch(contentOf(t, "../../internal/member/metrics.go"), -1) {
+		for _, m := range regexp.MustCompile(`"(suffrage_member_\w+)",\s+"([^"]+)"(?:,\s+\[\]string\{([^}]+)\})?`).FindAllStringSubmatch(contentOf(t, "../../internal/datastore/member/metrics.go"), -1) {
 			r.rows[m[1]] = strings.ReplaceAll(m[3], `"`, "") + " | " + m[2]
 		}
 		return nil

@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"suffrage/internal/daemon"
-	"suffrage/internal/view"
+	"suffrage/internal/show/view"
 )
 
 func newNotifyCmd() *cobra.Command {

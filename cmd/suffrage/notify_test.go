@@ -13,8 +13,8 @@ import (
 	"syscall"
 	"testing"
 
-	"suffrage/internal/secret"
-	"suffrage/internal/settings"
+	"suffrage/internal/fleet/settings"
+	"suffrage/internal/host/secret"
 )
 
 const secretTopic = "s3cret-topic"

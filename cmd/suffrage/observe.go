@@ -8,10 +8,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"suffrage/internal/config"
-	"suffrage/internal/observe"
-	"suffrage/internal/view"
-	"suffrage/internal/view/observation"
+	"suffrage/internal/base/config"
+	"suffrage/internal/show/observe"
+	"suffrage/internal/show/view"
+	"suffrage/internal/show/view/observation"
 )
 
 type observeFlags struct {

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"suffrage/internal/settings"
+	"suffrage/internal/fleet/settings"
 )
 
 // Endpoints are read in one way, in a file and on the command line.

@@ -3,8 +3,8 @@ package main
 import (
 	"github.com/spf13/cobra"
 
-	"suffrage/internal/action"
 	"suffrage/internal/fleet"
+	"suffrage/internal/owner/action"
 )
 
 func newOperationsRetryCmd() *cobra.Command {

@@ -16,10 +16,10 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"suffrage/fitness"
-	"suffrage/internal/identity"
-	"suffrage/internal/member/membertest"
-	"suffrage/internal/settings"
-	"suffrage/internal/view"
+	"suffrage/internal/base/identity"
+	"suffrage/internal/datastore/member/membertest"
+	"suffrage/internal/fleet/settings"
+	"suffrage/internal/show/view"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
 )

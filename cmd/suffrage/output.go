@@ -13,9 +13,9 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
-	"suffrage/internal/container"
-	"suffrage/internal/text"
-	"suffrage/internal/view"
+	"suffrage/internal/base/text"
+	"suffrage/internal/host/container"
+	"suffrage/internal/show/view"
 )
 
 // wantsJSON reports whether the command was asked for -o json.

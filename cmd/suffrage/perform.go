@@ -13,11 +13,11 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
-	"suffrage/internal/action"
-	"suffrage/internal/config"
-	"suffrage/internal/event"
+	"suffrage/internal/base/config"
 	"suffrage/internal/fleet"
-	"suffrage/internal/view"
+	"suffrage/internal/owner/action"
+	"suffrage/internal/rules/event"
+	"suffrage/internal/show/view"
 	"suffrage/membership"
 )
 

@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"suffrage/internal/member/membertest"
-	"suffrage/internal/poll/polltest"
+	"suffrage/internal/base/poll/polltest"
+	"suffrage/internal/datastore/member/membertest"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
 )

@@ -9,8 +9,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"suffrage/internal/config"
-	"suffrage/internal/view"
+	"suffrage/internal/base/config"
+	"suffrage/internal/show/view"
 	"suffrage/membership"
 )
 

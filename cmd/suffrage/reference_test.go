@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"suffrage/internal/settings"
+	"suffrage/internal/fleet/settings"
 )
 
 var rewrite = flag.Bool("rewrite", false, "write docs/reference anew")

@@ -7,13 +7,13 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"suffrage/internal/agent"
-	"suffrage/internal/config"
-	"suffrage/internal/identity"
-	"suffrage/internal/report"
-	"suffrage/internal/settings"
-	"suffrage/internal/text"
-	"suffrage/internal/view"
+	"suffrage/internal/base/config"
+	"suffrage/internal/base/identity"
+	"suffrage/internal/base/text"
+	"suffrage/internal/fleet/settings"
+	"suffrage/internal/service/agent"
+	"suffrage/internal/show/report"
+	"suffrage/internal/show/view"
 )
 
 func newReportCmd() *cobra.Command {

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"suffrage/fitness"
-	"suffrage/internal/page/pagetest"
+	"suffrage/internal/daemon/page/pagetest"
 	"suffrage/membership"
 	"suffrage/membership/control"
 )

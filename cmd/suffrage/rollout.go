@@ -9,10 +9,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"suffrage/fitness"
-	"suffrage/internal/action"
-	"suffrage/internal/config"
+	"suffrage/internal/base/config"
 	"suffrage/internal/fleet"
-	"suffrage/internal/view"
+	"suffrage/internal/owner/action"
+	"suffrage/internal/show/view"
 	"suffrage/membership"
 	"suffrage/snapshots"
 )

@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"suffrage/fitness"
-	"suffrage/internal/agent"
-	"suffrage/internal/identity"
+	"suffrage/internal/base/identity"
+	"suffrage/internal/service/agent"
 	"suffrage/membership"
 	"suffrage/membership/control"
 )

@@ -12,8 +12,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"suffrage/internal/identity"
-	"suffrage/internal/member/membertest"
+	"suffrage/internal/base/identity"
+	"suffrage/internal/datastore/member/membertest"
 )
 
 // waits are the commands that ask etcd or agents, as they are given to an etcd that does

@@ -12,12 +12,12 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"suffrage/internal/backupfile"
-	"suffrage/internal/config"
-	"suffrage/internal/container"
+	"suffrage/internal/base/config"
 	"suffrage/internal/fleet"
-	"suffrage/internal/settings"
-	"suffrage/internal/view"
+	"suffrage/internal/fleet/settings"
+	"suffrage/internal/host/container"
+	"suffrage/internal/owner/backupfile"
+	"suffrage/internal/show/view"
 	"suffrage/membership/etcd"
 	"suffrage/snapshots"
 )

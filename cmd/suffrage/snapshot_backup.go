@@ -5,8 +5,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"suffrage/internal/backupfile"
-	"suffrage/internal/settings"
+	"suffrage/internal/fleet/settings"
+	"suffrage/internal/owner/backupfile"
 )
 
 func newSnapshotBackupCmd() *cobra.Command {

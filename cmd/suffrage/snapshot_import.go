@@ -7,8 +7,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"suffrage/internal/fleet"
-	"suffrage/internal/hostconfig"
-	"suffrage/internal/settings"
+	"suffrage/internal/fleet/settings"
+	"suffrage/internal/owner/hostconfig"
 )
 
 func newSnapshotImportS3Cmd() *cobra.Command {

@@ -12,8 +12,8 @@ import (
 	"strings"
 	"testing"
 
-	"suffrage/internal/bundle"
-	"suffrage/internal/member"
+	"suffrage/internal/datastore/bundle"
+	"suffrage/internal/datastore/member"
 	"suffrage/snapshots"
 )
 

@@ -10,12 +10,12 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"suffrage/internal/backup"
-	"suffrage/internal/backupfile"
-	"suffrage/internal/bundle"
-	"suffrage/internal/settings"
-	"suffrage/internal/text"
-	"suffrage/internal/view"
+	"suffrage/internal/base/text"
+	"suffrage/internal/datastore/bundle"
+	"suffrage/internal/fleet/settings"
+	"suffrage/internal/owner/backupfile"
+	"suffrage/internal/service/backup"
+	"suffrage/internal/show/view"
 	"suffrage/snapshots"
 )
 

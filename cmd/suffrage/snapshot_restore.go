@@ -12,10 +12,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"suffrage/internal/config"
-	"suffrage/internal/founding"
-	"suffrage/internal/settings"
-	"suffrage/internal/view"
+	"suffrage/internal/base/config"
+	"suffrage/internal/datastore/founding"
+	"suffrage/internal/fleet/settings"
+	"suffrage/internal/show/view"
 	"suffrage/snapshots"
 )
 

@@ -13,10 +13,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"suffrage/internal/identity"
-	"suffrage/internal/member/membertest"
-	"suffrage/internal/settings"
-	"suffrage/internal/view"
+	"suffrage/internal/base/identity"
+	"suffrage/internal/datastore/member/membertest"
+	"suffrage/internal/fleet/settings"
+	"suffrage/internal/show/view"
 	"suffrage/snapshots"
 )
 

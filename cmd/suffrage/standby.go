@@ -10,16 +10,16 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"suffrage/internal/authority"
-	"suffrage/internal/config"
+	"suffrage/internal/base/config"
+	"suffrage/internal/base/rtt"
 	"suffrage/internal/fleet"
-	"suffrage/internal/hostcheck"
-	"suffrage/internal/localk3s"
-	"suffrage/internal/rtt"
-	"suffrage/internal/settings"
-	"suffrage/internal/standby"
-	"suffrage/internal/unfinished"
-	"suffrage/internal/view"
+	"suffrage/internal/fleet/settings"
+	"suffrage/internal/host/standby"
+	"suffrage/internal/owner/authority"
+	"suffrage/internal/owner/hostcheck"
+	"suffrage/internal/owner/localk3s"
+	"suffrage/internal/owner/unfinished"
+	"suffrage/internal/show/view"
 )
 
 func newStandbyCmd() *cobra.Command {

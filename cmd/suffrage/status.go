@@ -11,13 +11,13 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
-	"suffrage/internal/address"
-	"suffrage/internal/config"
+	"suffrage/internal/base/config"
 	"suffrage/internal/fleet"
-	"suffrage/internal/hostconfig"
-	"suffrage/internal/unfinished"
-	"suffrage/internal/view"
-	"suffrage/internal/view/tui"
+	"suffrage/internal/owner/hostconfig"
+	"suffrage/internal/owner/unfinished"
+	"suffrage/internal/rules/address"
+	"suffrage/internal/show/view"
+	"suffrage/internal/show/view/tui"
 	"suffrage/membership"
 )
 

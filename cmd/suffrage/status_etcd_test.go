@@ -10,10 +10,10 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
+	"suffrage/internal/daemon/page"
+	"suffrage/internal/datastore/member/membertest"
 	"suffrage/internal/fleet"
-	"suffrage/internal/member/membertest"
-	"suffrage/internal/page"
-	"suffrage/internal/view"
+	"suffrage/internal/show/view"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
 )

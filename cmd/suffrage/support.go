@@ -9,10 +9,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"suffrage/internal/config"
-	"suffrage/internal/machine"
-	"suffrage/internal/settings"
-	"suffrage/internal/support"
+	"suffrage/internal/base/config"
+	"suffrage/internal/fleet/settings"
+	"suffrage/internal/owner/machine"
+	"suffrage/internal/show/support"
 )
 
 // writeSupport is report --support.

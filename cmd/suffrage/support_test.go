@@ -13,13 +13,13 @@ import (
 	"syscall"
 	"testing"
 
-	"suffrage/internal/admission"
-	"suffrage/internal/bundle"
-	"suffrage/internal/identity"
-	"suffrage/internal/member/membertest"
-	"suffrage/internal/secret"
-	"suffrage/internal/settings"
-	"suffrage/internal/support"
+	"suffrage/internal/base/identity"
+	"suffrage/internal/datastore/bundle"
+	"suffrage/internal/datastore/member/membertest"
+	"suffrage/internal/fleet/settings"
+	"suffrage/internal/host/secret"
+	"suffrage/internal/service/admission"
+	"suffrage/internal/show/support"
 )
 
 // Every secret of the fleet is where it belongs, and has also leaked into the logs, a recorded decision and the

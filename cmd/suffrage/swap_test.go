@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"suffrage/internal/view"
+	"suffrage/internal/show/view"
 	"suffrage/membership"
 	"suffrage/mesh-tests/history"
 )

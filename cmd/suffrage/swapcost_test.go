@@ -19,7 +19,7 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/demo"
-	"suffrage/internal/settings"
+	"suffrage/internal/fleet/settings"
 	"suffrage/lease"
 	"suffrage/membership"
 	"suffrage/membership/host"

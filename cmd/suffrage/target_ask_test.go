@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"suffrage/internal/action"
-	"suffrage/internal/view"
+	"suffrage/internal/owner/action"
+	"suffrage/internal/show/view"
 	"suffrage/membership"
 )
 

@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"suffrage/internal/view"
+	"suffrage/internal/show/view"
 	"suffrage/membership"
 )
 

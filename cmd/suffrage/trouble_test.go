@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"suffrage/fitness"
-	"suffrage/internal/view"
+	"suffrage/internal/show/view"
 	"suffrage/membership"
 )
 

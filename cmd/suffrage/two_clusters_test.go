@@ -10,8 +10,8 @@ import (
 	"go.uber.org/goleak"
 	"go.yaml.in/yaml/v3"
 
-	"suffrage/internal/member"
-	"suffrage/internal/view"
+	"suffrage/internal/datastore/member"
+	"suffrage/internal/show/view"
 	"suffrage/membership"
 )
 

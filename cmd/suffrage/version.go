@@ -4,7 +4,7 @@ import (
 	"github.com/spf13/cobra"
 	etcd "go.etcd.io/etcd/api/v3/version"
 
-	"suffrage/internal/version"
+	"suffrage/internal/base/version"
 )
 
 // VersionOutput is what `suffrage version -o json` prints.

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"suffrage/internal/container"
+	"suffrage/internal/host/container"
 	"suffrage/probes"
 )
 

@@ -86,7 +86,7 @@ func release(out string, archs []string) error {
 	}
 	if next, dev := strings.CutSuffix(c.build.Version, "-dev"); dev {
 		if made, err := run("", nil, "git", "tag", "--list", "v"+next); err != nil || made != "" {
-			return cmp.Or(err, fmt.Errorf("version %s was released already: raise Next in internal/version/version.go", next))
+			return cmp.Or(err, fmt.Errorf("version %s was released already: raise Next in internal/base/version/version.go", next))
 		}
 	}
 	if err := os.RemoveAll(out); err != nil {

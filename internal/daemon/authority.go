@@ -8,12 +8,12 @@ import (
 	"log/slog"
 	"time"
 
-	"suffrage/internal/admission"
-	"suffrage/internal/authority"
-	"suffrage/internal/config"
-	"suffrage/internal/identity"
-	"suffrage/internal/nearby"
-	"suffrage/internal/settings"
+	"suffrage/internal/base/config"
+	"suffrage/internal/base/identity"
+	"suffrage/internal/fleet/settings"
+	"suffrage/internal/owner/authority"
+	"suffrage/internal/service/admission"
+	"suffrage/internal/service/nearby"
 )
 
 // RunAuthority runs the CA in dir. The settings file says where etcd is, and whether to announce the fleet.

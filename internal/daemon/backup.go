@@ -12,15 +12,15 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"suffrage/internal/agent"
-	"suffrage/internal/backup"
-	"suffrage/internal/backupfile"
-	"suffrage/internal/config"
+	"suffrage/internal/base/config"
+	"suffrage/internal/base/identity"
+	"suffrage/internal/base/rtt"
 	"suffrage/internal/fleet"
-	"suffrage/internal/identity"
-	"suffrage/internal/machine"
-	"suffrage/internal/rtt"
-	"suffrage/internal/settings"
+	"suffrage/internal/fleet/settings"
+	"suffrage/internal/owner/backupfile"
+	"suffrage/internal/owner/machine"
+	"suffrage/internal/service/agent"
+	"suffrage/internal/service/backup"
 	"suffrage/membership/etcd"
 	"suffrage/snapshots"
 )

@@ -15,12 +15,12 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"suffrage/fitness"
-	"suffrage/internal/agent"
-	"suffrage/internal/backupfile"
-	"suffrage/internal/bundle"
-	"suffrage/internal/identity"
-	"suffrage/internal/member/membertest"
-	"suffrage/internal/settings"
+	"suffrage/internal/base/identity"
+	"suffrage/internal/datastore/bundle"
+	"suffrage/internal/datastore/member/membertest"
+	"suffrage/internal/fleet/settings"
+	"suffrage/internal/owner/backupfile"
+	"suffrage/internal/service/agent"
 	"suffrage/snapshots"
 )
 

@@ -17,10 +17,10 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"suffrage/internal/identity"
-	"suffrage/internal/member"
-	"suffrage/internal/member/membertest"
-	"suffrage/internal/settings"
+	"suffrage/internal/base/identity"
+	"suffrage/internal/datastore/member"
+	"suffrage/internal/datastore/member/membertest"
+	"suffrage/internal/fleet/settings"
 )
 
 // What a killed save left is gone once the agent has started.

@@ -7,11 +7,11 @@ import (
 	"fmt"
 	"log/slog"
 
-	"suffrage/internal/action"
-	"suffrage/internal/address"
-	"suffrage/internal/agent"
 	"suffrage/internal/fleet"
-	"suffrage/internal/fleetlock"
+	"suffrage/internal/owner/action"
+	"suffrage/internal/rules/address"
+	"suffrage/internal/service/agent"
+	"suffrage/internal/service/fleetlock"
 	"suffrage/membership"
 )
 

@@ -14,16 +14,16 @@ import (
 	"github.com/coreos/go-systemd/v22/activation"
 	"github.com/prometheus/client_golang/prometheus"
 
-	"suffrage/internal/config"
-	"suffrage/internal/endpoint"
-	"suffrage/internal/forward"
-	"suffrage/internal/hostcheck"
-	"suffrage/internal/identity"
-	"suffrage/internal/poll"
-	"suffrage/internal/ready"
-	"suffrage/internal/rtt"
-	"suffrage/internal/settings"
-	"suffrage/internal/standby"
+	"suffrage/internal/base/config"
+	"suffrage/internal/base/identity"
+	"suffrage/internal/base/poll"
+	"suffrage/internal/base/ready"
+	"suffrage/internal/base/rtt"
+	"suffrage/internal/fleet/settings"
+	"suffrage/internal/host/standby"
+	"suffrage/internal/owner/hostcheck"
+	"suffrage/internal/service/endpoint"
+	"suffrage/internal/service/forward"
 )
 
 // newEndpoint returns the datastore endpoint, or nil if none is configured.

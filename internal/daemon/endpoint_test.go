@@ -7,7 +7,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"suffrage/internal/settings"
+	"suffrage/internal/fleet/settings"
 )
 
 func TestClientPortNeedsCertificates(t *testing.T) {

@@ -6,9 +6,9 @@ import (
 	"log/slog"
 	"time"
 
-	"suffrage/internal/action"
 	"suffrage/internal/fleet"
-	"suffrage/internal/fleetlock"
+	"suffrage/internal/owner/action"
+	"suffrage/internal/service/fleetlock"
 	"suffrage/membership"
 	"suffrage/membership/control"
 	"suffrage/membership/etcd"

@@ -5,11 +5,11 @@ import (
 	"log/slog"
 	"time"
 
-	"suffrage/internal/authority"
-	"suffrage/internal/container"
-	"suffrage/internal/poll"
-	"suffrage/internal/settings"
-	"suffrage/internal/standby"
+	"suffrage/internal/base/poll"
+	"suffrage/internal/fleet/settings"
+	"suffrage/internal/host/container"
+	"suffrage/internal/host/standby"
+	"suffrage/internal/owner/authority"
 	"suffrage/membership/host"
 )
 

@@ -4,12 +4,12 @@ import (
 	"context"
 	"log/slog"
 
-	"suffrage/internal/agent"
+	"suffrage/internal/base/identity"
 	"suffrage/internal/fleet"
-	"suffrage/internal/identity"
-	"suffrage/internal/inherit"
-	"suffrage/internal/machine"
-	"suffrage/internal/settings"
+	"suffrage/internal/fleet/settings"
+	"suffrage/internal/owner/machine"
+	"suffrage/internal/service/agent"
+	"suffrage/internal/service/inherit"
 	"suffrage/membership/host"
 	"suffrage/snapshots"
 )

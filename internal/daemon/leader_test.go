@@ -13,11 +13,11 @@ import (
 	"time"
 
 	"suffrage/fitness"
-	"suffrage/internal/apiserver"
+	"suffrage/internal/base/apiserver"
+	"suffrage/internal/daemon/page/pagetest"
 	"suffrage/internal/fleet"
-	"suffrage/internal/page/pagetest"
-	"suffrage/internal/settings"
-	"suffrage/internal/view"
+	"suffrage/internal/fleet/settings"
+	"suffrage/internal/show/view"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
 )

@@ -9,10 +9,10 @@ import (
 	"testing"
 	"time"
 
-	"suffrage/internal/apiserver"
+	"suffrage/internal/base/apiserver"
+	"suffrage/internal/daemon/page/pagetest"
 	"suffrage/internal/fleet"
-	"suffrage/internal/page/pagetest"
-	"suffrage/internal/settings"
+	"suffrage/internal/fleet/settings"
 	"suffrage/lease"
 	"suffrage/membership/etcd"
 	"suffrage/membership/kube"

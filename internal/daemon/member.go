@@ -9,13 +9,13 @@ import (
 	"strings"
 	"time"
 
-	"suffrage/internal/action"
-	"suffrage/internal/config"
+	"suffrage/internal/base/config"
+	"suffrage/internal/base/poll"
+	"suffrage/internal/datastore/member"
 	"suffrage/internal/fleet"
-	"suffrage/internal/install"
-	"suffrage/internal/member"
-	"suffrage/internal/poll"
-	"suffrage/internal/settings"
+	"suffrage/internal/fleet/settings"
+	"suffrage/internal/owner/action"
+	"suffrage/internal/owner/install"
 	"suffrage/membership/host"
 )
 

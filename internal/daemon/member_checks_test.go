@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"suffrage/fitness"
-	"suffrage/internal/member"
-	"suffrage/internal/member/membertest"
-	"suffrage/internal/settings"
+	"suffrage/internal/datastore/member"
+	"suffrage/internal/datastore/member/membertest"
+	"suffrage/internal/fleet/settings"
 )
 
 // On slow links the other voters need longer than compareTimeout, and a damaged member must still not start.

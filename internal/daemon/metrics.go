@@ -16,9 +16,9 @@ import (
 
 	"golang.org/x/net/netutil"
 
-	"suffrage/internal/httpclient"
-	"suffrage/internal/serve"
-	"suffrage/internal/settings"
+	"suffrage/internal/base/httpclient"
+	"suffrage/internal/base/serve"
+	"suffrage/internal/fleet/settings"
 )
 
 // With agent.expose_metrics the agent passes on the metrics that the services of its host serve on loopback. So

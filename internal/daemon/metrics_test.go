@@ -15,8 +15,8 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"suffrage/internal/identity"
-	"suffrage/internal/settings"
+	"suffrage/internal/base/identity"
+	"suffrage/internal/fleet/settings"
 )
 
 func TestMetricsRelay(t *testing.T) {

@@ -5,9 +5,9 @@ import (
 	"log/slog"
 	"slices"
 
-	"suffrage/internal/agent"
-	"suffrage/internal/nodelease"
-	"suffrage/internal/settings"
+	"suffrage/internal/fleet/settings"
+	"suffrage/internal/service/agent"
+	"suffrage/internal/service/nodelease"
 	"suffrage/membership"
 	"suffrage/membership/host"
 )

@@ -7,8 +7,8 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"suffrage/internal/agent"
-	"suffrage/internal/nodelease"
+	"suffrage/internal/service/agent"
+	"suffrage/internal/service/nodelease"
 	"suffrage/membership"
 	"suffrage/membership/host"
 )

@@ -8,9 +8,9 @@ import (
 	"path/filepath"
 	"testing"
 
-	"suffrage/internal/event"
-	"suffrage/internal/identity"
-	"suffrage/internal/settings"
+	"suffrage/internal/base/identity"
+	"suffrage/internal/fleet/settings"
+	"suffrage/internal/rules/event"
 )
 
 // The host is as init --voters 3 leaves it. No agent answers, so only its files show that there is no etcd yet.

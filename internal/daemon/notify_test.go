@@ -8,9 +8,9 @@ import (
 	"path/filepath"
 	"testing"
 
-	"suffrage/internal/identity"
-	"suffrage/internal/member/membertest"
-	"suffrage/internal/settings"
+	"suffrage/internal/base/identity"
+	"suffrage/internal/datastore/member/membertest"
+	"suffrage/internal/fleet/settings"
 )
 
 // With an old host list the notifier would report a new voter as a member without a host.

@@ -8,9 +8,9 @@ import (
 	"sync"
 	"time"
 
+	"suffrage/internal/base/poll"
+	"suffrage/internal/base/rtt"
 	"suffrage/internal/fleet"
-	"suffrage/internal/poll"
-	"suffrage/internal/rtt"
 	"suffrage/membership"
 	"suffrage/membership/control"
 	"suffrage/membership/etcd"

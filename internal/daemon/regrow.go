@@ -6,10 +6,10 @@ import (
 	"slices"
 	"time"
 
+	"suffrage/internal/base/identity"
+	"suffrage/internal/base/poll"
 	"suffrage/internal/fleet"
-	"suffrage/internal/identity"
-	"suffrage/internal/poll"
-	"suffrage/internal/recovery"
+	"suffrage/internal/owner/recovery"
 	"suffrage/membership"
 	"suffrage/membership/control"
 	"suffrage/membership/etcd"

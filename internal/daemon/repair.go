@@ -6,10 +6,10 @@ import (
 	"net/url"
 	"time"
 
+	"suffrage/internal/base/identity"
+	"suffrage/internal/base/poll"
 	"suffrage/internal/fleet"
-	"suffrage/internal/identity"
-	"suffrage/internal/poll"
-	"suffrage/internal/settings"
+	"suffrage/internal/fleet/settings"
 	"suffrage/membership/etcd"
 	"suffrage/membership/host"
 )

@@ -9,8 +9,8 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"suffrage/internal/identity"
-	"suffrage/internal/settings"
+	"suffrage/internal/base/identity"
+	"suffrage/internal/fleet/settings"
 )
 
 func TestStandbyAsksForNoAlarm(t *testing.T) {

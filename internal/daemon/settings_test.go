@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"suffrage/internal/settings"
+	"suffrage/internal/fleet/settings"
 )
 
 func TestControllerFollowsItsAgent(t *testing.T) {

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"suffrage/fitness"
-	"suffrage/internal/member/membertest"
-	"suffrage/internal/settings"
+	"suffrage/internal/datastore/member/membertest"
+	"suffrage/internal/fleet/settings"
 )
 
 // An agent reads the journal with a new client. On slow links that takes longer than etcd.timeout.

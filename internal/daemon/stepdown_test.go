@@ -14,9 +14,9 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"suffrage/internal/poll"
-	"suffrage/internal/rtt"
-	"suffrage/internal/settings"
+	"suffrage/internal/base/poll"
+	"suffrage/internal/base/rtt"
+	"suffrage/internal/fleet/settings"
 	"suffrage/lease"
 	"suffrage/membership"
 	"suffrage/membership/etcd"

@@ -5,10 +5,10 @@ import (
 	"sync/atomic"
 	"time"
 
+	"suffrage/internal/base/poll"
+	"suffrage/internal/base/rtt"
 	"suffrage/internal/fleet"
-	"suffrage/internal/poll"
-	"suffrage/internal/rtt"
-	"suffrage/internal/settings"
+	"suffrage/internal/fleet/settings"
 	"suffrage/membership/etcd"
 	"suffrage/membership/host"
 )

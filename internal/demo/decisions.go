@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"suffrage/fitness"
-	"suffrage/internal/httpclient"
+	"suffrage/internal/base/httpclient"
 	"suffrage/membership"
 )
 

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"suffrage/internal/poll"
+	"suffrage/internal/base/poll"
 )
 
 const (

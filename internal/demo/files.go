@@ -9,7 +9,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"suffrage/internal/identity"
+	"suffrage/internal/base/identity"
 )
 
 // Names of the files in a host's directory.

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"suffrage/internal/identity"
+	"suffrage/internal/base/identity"
 )
 
 func TestFleetsDoNotShareANumber(t *testing.T) {

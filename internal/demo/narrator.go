@@ -9,7 +9,7 @@ import (
 	"unicode/utf8"
 
 	"suffrage/fitness"
-	"suffrage/internal/text"
+	"suffrage/internal/base/text"
 	"suffrage/membership"
 )
 

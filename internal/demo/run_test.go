@@ -17,7 +17,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"suffrage/fitness"
-	"suffrage/internal/poll/polltest"
+	"suffrage/internal/base/poll/polltest"
 	"suffrage/membership"
 )
 

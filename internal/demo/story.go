@@ -17,7 +17,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"suffrage/fitness"
-	"suffrage/internal/poll"
+	"suffrage/internal/base/poll"
 	"suffrage/membership"
 	"suffrage/membership/host"
 )

@@ -15,7 +15,7 @@ import (
 
 	"go.uber.org/goleak"
 
-	"suffrage/internal/poll/polltest"
+	"suffrage/internal/base/poll/polltest"
 )
 
 // as gives the command that plays a role; the supervisor passes this process's

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"suffrage/internal/poll"
+	"suffrage/internal/base/poll"
 	"suffrage/membership/host"
 )
 

@@ -13,7 +13,7 @@ import (
 
 	"go.uber.org/goleak"
 
-	"suffrage/internal/poll/polltest"
+	"suffrage/internal/base/poll/polltest"
 	"suffrage/membership"
 	"suffrage/membership/host"
 )

@@ -8,7 +8,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"suffrage/internal/poll"
+	"suffrage/internal/base/poll"
 )
 
 const (

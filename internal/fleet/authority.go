@@ -6,9 +6,9 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"suffrage/internal/admission"
-	"suffrage/internal/agent"
-	"suffrage/internal/identity"
+	"suffrage/internal/base/identity"
+	"suffrage/internal/service/admission"
+	"suffrage/internal/service/agent"
 	"suffrage/membership"
 )
 

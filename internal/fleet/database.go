@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"suffrage/internal/database"
+	"suffrage/internal/datastore/database"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
 )

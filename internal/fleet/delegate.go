@@ -10,11 +10,11 @@ import (
 	"sync"
 	"time"
 
-	"suffrage/internal/address"
-	"suffrage/internal/agent"
-	"suffrage/internal/identity"
-	"suffrage/internal/poll"
-	"suffrage/internal/settings"
+	"suffrage/internal/base/identity"
+	"suffrage/internal/base/poll"
+	"suffrage/internal/fleet/settings"
+	"suffrage/internal/rules/address"
+	"suffrage/internal/service/agent"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
 )

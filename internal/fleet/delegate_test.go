@@ -13,11 +13,11 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"suffrage/fitness"
-	"suffrage/internal/agent"
-	"suffrage/internal/identity"
-	"suffrage/internal/member/membertest"
-	"suffrage/internal/poll/polltest"
-	"suffrage/internal/settings"
+	"suffrage/internal/base/identity"
+	"suffrage/internal/base/poll/polltest"
+	"suffrage/internal/datastore/member/membertest"
+	"suffrage/internal/fleet/settings"
+	"suffrage/internal/service/agent"
 	"suffrage/membership/host"
 )
 

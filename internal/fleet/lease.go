@@ -7,8 +7,8 @@ import (
 	"log/slog"
 	"time"
 
-	"suffrage/internal/apiserver"
-	"suffrage/internal/settings"
+	"suffrage/internal/base/apiserver"
+	"suffrage/internal/fleet/settings"
 	"suffrage/lease"
 	"suffrage/lease/kubernetes"
 	"suffrage/membership"

@@ -11,10 +11,10 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"suffrage/internal/apiserver"
-	"suffrage/internal/config"
-	"suffrage/internal/rtt"
-	"suffrage/internal/settings"
+	"suffrage/internal/base/apiserver"
+	"suffrage/internal/base/config"
+	"suffrage/internal/base/rtt"
+	"suffrage/internal/fleet/settings"
 	"suffrage/lease"
 	"suffrage/lease/kubernetes"
 	"suffrage/membership/etcd"

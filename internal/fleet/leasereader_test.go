@@ -5,8 +5,8 @@ import (
 	"errors"
 	"testing"
 
-	"suffrage/internal/member/membertest"
-	"suffrage/internal/settings"
+	"suffrage/internal/datastore/member/membertest"
+	"suffrage/internal/fleet/settings"
 	"suffrage/lease"
 	"suffrage/lease/leasetest"
 	"suffrage/membership/etcd"

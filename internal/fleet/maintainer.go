@@ -8,9 +8,9 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"suffrage/internal/config"
-	"suffrage/internal/settings"
-	"suffrage/internal/text"
+	"suffrage/internal/base/config"
+	"suffrage/internal/base/text"
+	"suffrage/internal/fleet/settings"
 	"suffrage/membership"
 	"suffrage/membership/control"
 	"suffrage/membership/etcd"

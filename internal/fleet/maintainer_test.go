@@ -8,7 +8,7 @@ import (
 
 	"k8s.io/client-go/rest"
 
-	"suffrage/internal/settings"
+	"suffrage/internal/fleet/settings"
 	"suffrage/membership"
 	"suffrage/membership/kube"
 )

@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"time"
 
-	"suffrage/internal/agent"
-	"suffrage/internal/poll"
+	"suffrage/internal/base/poll"
+	"suffrage/internal/service/agent"
 	"suffrage/membership"
 	"suffrage/membership/control"
 	"suffrage/membership/host"

@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"suffrage/internal/agent"
+	"suffrage/internal/service/agent"
 	"suffrage/membership"
 	"suffrage/membership/control"
 	"suffrage/membership/host"

@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"suffrage/internal/apiserver"
+	"suffrage/internal/base/apiserver"
 	"suffrage/membership/kube"
 )
 

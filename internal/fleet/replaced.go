@@ -8,11 +8,11 @@ import (
 	"sync"
 	"time"
 
-	"suffrage/internal/agent"
-	"suffrage/internal/identity"
-	"suffrage/internal/rtt"
-	"suffrage/internal/settings"
-	"suffrage/internal/text"
+	"suffrage/internal/base/identity"
+	"suffrage/internal/base/rtt"
+	"suffrage/internal/base/text"
+	"suffrage/internal/fleet/settings"
+	"suffrage/internal/service/agent"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
 )

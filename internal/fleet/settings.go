@@ -9,8 +9,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"suffrage/internal/rtt"
-	"suffrage/internal/settings"
+	"suffrage/internal/base/rtt"
+	"suffrage/internal/fleet/settings"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
 	"suffrage/snapshots"

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"suffrage/fitness"
-	"suffrage/internal/member/membertest"
-	"suffrage/internal/settings"
+	"suffrage/internal/datastore/member/membertest"
+	"suffrage/internal/fleet/settings"
 	"suffrage/membership/etcd"
 )
 

@@ -8,7 +8,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"golang.org/x/sync/errgroup"
 
-	"suffrage/internal/rtt"
+	"suffrage/internal/base/rtt"
 	"suffrage/lease/kubernetes"
 	"suffrage/membership"
 	"suffrage/membership/control"

@@ -5,7 +5,7 @@ import (
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
-	"suffrage/internal/rtt"
+	"suffrage/internal/base/rtt"
 )
 
 // Upgrades is control.UpgradeBook's.

@@ -6,7 +6,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"suffrage/internal/identity"
+	"suffrage/internal/base/identity"
 )
 
 // VoterHosts reads the member list through a quorum, and names the voters' hosts by their peer addresses.

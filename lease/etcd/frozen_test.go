@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"suffrage/internal/member/membertest"
+	"suffrage/internal/datastore/member/membertest"
 	"suffrage/lease"
 	"suffrage/lease/etcd"
 )

@@ -9,7 +9,7 @@ import (
 	"go.uber.org/goleak"
 
 	"suffrage/fitness"
-	"suffrage/internal/member/membertest"
+	"suffrage/internal/datastore/member/membertest"
 	"suffrage/lease"
 	"suffrage/membership/etcd"
 )

@@ -8,7 +8,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/rest"
 
-	"suffrage/internal/apiserver"
+	"suffrage/internal/base/apiserver"
 	"suffrage/lease"
 )
 

@@ -10,7 +10,7 @@ import (
 	"go.uber.org/goleak"
 
 	"suffrage/fitness"
-	"suffrage/internal/member/membertest"
+	"suffrage/internal/datastore/member/membertest"
 	"suffrage/lease"
 	"suffrage/lease/kubernetes"
 	"suffrage/membership/etcd"

@@ -12,7 +12,7 @@ import (
 
 	rbac "k8s.io/api/rbac/v1"
 
-	"suffrage/internal/apiserver"
+	"suffrage/internal/base/apiserver"
 	"suffrage/lease"
 	"suffrage/lease/kubernetes"
 	"suffrage/mesh-tests/kubetest"

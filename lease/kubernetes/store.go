@@ -24,7 +24,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/rest"
 
-	"suffrage/internal/apiserver"
+	"suffrage/internal/base/apiserver"
 	"suffrage/lease"
 )
 

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"suffrage/fitness"
-	"suffrage/internal/poll"
+	"suffrage/internal/base/poll"
 	"suffrage/membership"
 )
 

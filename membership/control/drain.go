@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"suffrage/internal/poll"
+	"suffrage/internal/base/poll"
 	"suffrage/membership"
 )
 

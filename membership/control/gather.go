@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"suffrage/fitness"
-	"suffrage/internal/rtt"
+	"suffrage/internal/base/rtt"
 	"suffrage/membership"
 )
 

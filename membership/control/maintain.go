@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"suffrage/internal/poll"
-	"suffrage/internal/rtt"
+	"suffrage/internal/base/poll"
+	"suffrage/internal/base/rtt"
 	"suffrage/membership"
 )
 

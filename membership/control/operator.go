@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"suffrage/fitness"
-	"suffrage/internal/poll"
-	"suffrage/internal/rtt"
+	"suffrage/internal/base/poll"
+	"suffrage/internal/base/rtt"
 	"suffrage/membership"
 )
 

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"suffrage/internal/durable"
+	"suffrage/internal/base/durable"
 	"suffrage/membership"
 )
 

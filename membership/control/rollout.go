@@ -7,7 +7,7 @@ import (
 	"log/slog"
 	"time"
 
-	"suffrage/internal/poll"
+	"suffrage/internal/base/poll"
 	"suffrage/membership"
 )
 

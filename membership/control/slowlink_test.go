@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"suffrage/fitness"
-	"suffrage/internal/poll"
-	"suffrage/internal/rtt"
+	"suffrage/internal/base/poll"
+	"suffrage/internal/base/rtt"
 )
 
 // distantAgents need ten round trips for a report: a new connection, and a long answer.

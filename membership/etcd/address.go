@@ -11,9 +11,9 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"suffrage/internal/address"
-	"suffrage/internal/poll"
-	"suffrage/internal/rtt"
+	"suffrage/internal/base/poll"
+	"suffrage/internal/base/rtt"
+	"suffrage/internal/rules/address"
 )
 
 // addressKey stores which host holds the virtual IP. Older controllers ignore this key.

@@ -11,10 +11,10 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"suffrage/internal/address"
-	"suffrage/internal/address/hold"
-	"suffrage/internal/member/membertest"
-	"suffrage/internal/poll/polltest"
+	"suffrage/internal/base/poll/polltest"
+	"suffrage/internal/datastore/member/membertest"
+	"suffrage/internal/rules/address"
+	"suffrage/internal/service/virtualip/hold"
 	"suffrage/membership/etcd"
 )
 

@@ -8,7 +8,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"suffrage/fitness"
-	"suffrage/internal/address"
+	"suffrage/internal/rules/address"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
 )

@@ -10,8 +10,8 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"suffrage/internal/strict"
-	"suffrage/internal/text"
+	"suffrage/internal/base/strict"
+	"suffrage/internal/base/text"
 	"suffrage/lease"
 	"suffrage/membership"
 	"suffrage/membership/control"

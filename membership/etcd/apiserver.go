@@ -11,7 +11,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"suffrage/internal/poll"
+	"suffrage/internal/base/poll"
 )
 
 // An API server that stops deletes its key below masterLeases, so that the Service kubernetes drops its

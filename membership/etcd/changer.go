@@ -11,7 +11,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
-	"suffrage/internal/rtt"
+	"suffrage/internal/base/rtt"
 	"suffrage/membership"
 	"suffrage/membership/control"
 )

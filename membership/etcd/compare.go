@@ -13,7 +13,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
-	"suffrage/internal/rtt"
+	"suffrage/internal/base/rtt"
 	"suffrage/membership"
 )
 

@@ -17,9 +17,9 @@ import (
 	"google.golang.org/grpc"
 
 	"suffrage/fitness"
-	"suffrage/internal/config"
-	"suffrage/internal/rtt"
-	"suffrage/internal/text"
+	"suffrage/internal/base/config"
+	"suffrage/internal/base/rtt"
+	"suffrage/internal/base/text"
 )
 
 // maxPEM bounds a key, a certificate or a bundle of them, in bytes.

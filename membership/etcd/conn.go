@@ -19,7 +19,7 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/status"
 
-	"suffrage/internal/rtt"
+	"suffrage/internal/base/rtt"
 )
 
 // connStage is how far a connection got. A frozen process still accepts TCP connections.

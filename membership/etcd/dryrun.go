@@ -9,7 +9,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"suffrage/internal/strict"
+	"suffrage/internal/base/strict"
 )
 
 // dryRunKey holds the versions of Suffrage that have decided in dry-run in this fleet.

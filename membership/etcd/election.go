@@ -12,9 +12,9 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/client/v3/concurrency"
 
-	"suffrage/internal/poll"
-	"suffrage/internal/rtt"
-	"suffrage/internal/strict"
+	"suffrage/internal/base/poll"
+	"suffrage/internal/base/rtt"
+	"suffrage/internal/base/strict"
 )
 
 const (

@@ -12,8 +12,8 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"suffrage/internal/member/membertest"
-	"suffrage/internal/poll/polltest"
+	"suffrage/internal/base/poll/polltest"
+	"suffrage/internal/datastore/member/membertest"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
 )

@@ -20,8 +20,8 @@ import (
 	"time"
 
 	"suffrage/fitness"
-	"suffrage/internal/config"
-	"suffrage/internal/member/membertest"
+	"suffrage/internal/base/config"
+	"suffrage/internal/datastore/member/membertest"
 	"suffrage/membership/etcd"
 )
 

@@ -5,7 +5,7 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
-	"suffrage/internal/strict"
+	"suffrage/internal/base/strict"
 	"suffrage/membership"
 )
 

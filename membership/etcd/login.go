@@ -9,7 +9,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc/metadata"
 
-	"suffrage/internal/rtt"
+	"suffrage/internal/base/rtt"
 )
 
 // Login logs in with a name and a password. In the returned context, an Observer and a Conn act as that

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"suffrage/internal/member/membertest"
+	"suffrage/internal/datastore/member/membertest"
 	"suffrage/membership"
 )
 

@@ -8,7 +8,7 @@ import (
 	"net/http"
 	"regexp"
 
-	"suffrage/internal/httpclient"
+	"suffrage/internal/base/httpclient"
 )
 
 // maxPage bounds a metrics page, in bytes. etcd's has about 150 KiB, K3s's some MiB.

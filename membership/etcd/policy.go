@@ -9,7 +9,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"suffrage/internal/strict"
+	"suffrage/internal/base/strict"
 	"suffrage/membership"
 )
 

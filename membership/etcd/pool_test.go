@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"suffrage/fitness"
-	"suffrage/internal/member"
-	"suffrage/internal/member/membertest"
+	"suffrage/internal/datastore/member"
+	"suffrage/internal/datastore/member/membertest"
 	"suffrage/membership/etcd"
 )
 

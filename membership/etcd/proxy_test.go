@@ -7,7 +7,7 @@ import (
 	"sync"
 	"testing"
 
-	"suffrage/internal/member"
+	"suffrage/internal/datastore/member"
 )
 
 // proxy stands before a member's client port and can lose what passes.

@@ -7,7 +7,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"suffrage/internal/rtt"
+	"suffrage/internal/base/rtt"
 )
 
 // timedReadAttempts is how many attempts of a read have a timeout of their own.

@@ -8,7 +8,7 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
-	"suffrage/internal/rtt"
+	"suffrage/internal/base/rtt"
 	"suffrage/membership"
 )
 

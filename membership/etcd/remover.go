@@ -11,7 +11,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"suffrage/internal/rtt"
+	"suffrage/internal/base/rtt"
 	"suffrage/lease"
 	"suffrage/membership"
 	"suffrage/membership/control"

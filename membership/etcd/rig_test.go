@@ -11,8 +11,8 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"suffrage/fitness"
-	"suffrage/internal/member/membertest"
-	"suffrage/internal/poll"
+	"suffrage/internal/base/poll"
+	"suffrage/internal/datastore/member/membertest"
 	"suffrage/membership"
 	"suffrage/membership/control"
 )

@@ -9,10 +9,10 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"suffrage/internal/address"
-	"suffrage/internal/member/membertest"
-	"suffrage/internal/poll"
-	"suffrage/internal/rtt"
+	"suffrage/internal/base/poll"
+	"suffrage/internal/base/rtt"
+	"suffrage/internal/datastore/member/membertest"
+	"suffrage/internal/rules/address"
 	"suffrage/membership/etcd"
 )
 

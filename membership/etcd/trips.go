@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"suffrage/fitness"
-	"suffrage/internal/rtt"
+	"suffrage/internal/base/rtt"
 	"suffrage/membership"
 	"suffrage/probes"
 )

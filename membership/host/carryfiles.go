@@ -11,7 +11,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"suffrage/internal/durable"
+	"suffrage/internal/base/durable"
 )
 
 const (

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"suffrage/fitness"
-	"suffrage/internal/ready"
-	"suffrage/internal/rtt"
-	"suffrage/internal/text"
+	"suffrage/internal/base/ready"
+	"suffrage/internal/base/rtt"
+	"suffrage/internal/base/text"
 )
 
 // Prober asks the parts of this host's K3s server.

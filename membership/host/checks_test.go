@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"suffrage/fitness"
-	"suffrage/internal/ready"
+	"suffrage/internal/base/ready"
 )
 
 // parts are the API server and the kubelet of a machine.

@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"suffrage/internal/durable"
+	"suffrage/internal/base/durable"
 )
 
 const clusterFile = "cluster.json"

@@ -13,7 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"suffrage/internal/durable"
+	"suffrage/internal/base/durable"
 )
 
 // hasDatastore reports whether etcd would find a datastore in its directory. It repeats member.HasDatastore, so

@@ -13,9 +13,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"suffrage/internal/durable"
-	"suffrage/internal/poll"
-	"suffrage/internal/strict"
+	"suffrage/internal/base/durable"
+	"suffrage/internal/base/poll"
+	"suffrage/internal/base/strict"
 )
 
 // maxFileSize limits the settings and state files that are read, in bytes. Suffrage's own have under 8 KiB.

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"suffrage/internal/strict"
+	"suffrage/internal/base/strict"
 )
 
 // This file classifies every flag of "k3s server" (ServerFlags in pkg/cli/cmds/server.go). A flag is

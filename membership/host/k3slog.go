@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"suffrage/internal/text"
+	"suffrage/internal/base/text"
 )
 
 const (

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"suffrage/fitness"
-	"suffrage/internal/strict"
+	"suffrage/internal/base/strict"
 	"suffrage/membership"
 )
 

@@ -9,7 +9,7 @@ import (
 	"os"
 	"time"
 
-	"suffrage/internal/durable"
+	"suffrage/internal/base/durable"
 )
 
 // Preparing is root's lock on a host's data directory. While it is open, no member starts and no order sets or

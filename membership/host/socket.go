@@ -13,7 +13,7 @@ import (
 
 	"golang.org/x/net/netutil"
 
-	"suffrage/internal/strict"
+	"suffrage/internal/base/strict"
 )
 
 const (

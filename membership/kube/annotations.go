@@ -7,7 +7,7 @@ import (
 	meta "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"suffrage/fitness"
-	"suffrage/internal/event"
+	"suffrage/internal/rules/event"
 	"suffrage/membership"
 )
 

@@ -14,9 +14,9 @@ import (
 	meta "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
-	"suffrage/internal/apiserver"
-	"suffrage/internal/rtt"
-	"suffrage/internal/text"
+	"suffrage/internal/base/apiserver"
+	"suffrage/internal/base/rtt"
+	"suffrage/internal/base/text"
 	"suffrage/membership"
 	"suffrage/membership/control"
 )

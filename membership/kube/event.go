@@ -17,8 +17,8 @@ import (
 	meta "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
-	"suffrage/internal/event"
-	"suffrage/internal/text"
+	"suffrage/internal/base/text"
+	"suffrage/internal/rules/event"
 )
 
 // Reasons of Events on Nodes. They are stable, and docs/4-operate/kubernetes.md explains them.

@@ -5,7 +5,7 @@ import (
 
 	"go.uber.org/goleak"
 
-	"suffrage/internal/member/membertest"
+	"suffrage/internal/datastore/member/membertest"
 )
 
 func TestMain(m *testing.M) {

@@ -20,7 +20,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/rest"
 
-	"suffrage/internal/apiserver"
+	"suffrage/internal/base/apiserver"
 	"suffrage/membership"
 )
 

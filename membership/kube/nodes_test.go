@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"suffrage/internal/poll/polltest"
+	"suffrage/internal/base/poll/polltest"
 	"suffrage/membership"
 	"suffrage/membership/kube"
 	"suffrage/mesh-tests/kubetest"

@@ -9,7 +9,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/selection"
 
-	"suffrage/internal/rtt"
+	"suffrage/internal/base/rtt"
 )
 
 // PinnedPods names the pods that a drain leaves on a host that stays up, because they can run

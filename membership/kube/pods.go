@@ -12,8 +12,8 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	meta "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"suffrage/internal/rtt"
-	"suffrage/internal/text"
+	"suffrage/internal/base/rtt"
+	"suffrage/internal/base/text"
 )
 
 // fullPodPageSize is small, because a pod usually takes 10 kB, and much more with long lists of

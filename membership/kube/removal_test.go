@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"suffrage/deploy"
-	"suffrage/internal/apiserver"
+	"suffrage/internal/base/apiserver"
 	"suffrage/membership"
 	"suffrage/membership/kube"
 	"suffrage/mesh-tests/kubetest"

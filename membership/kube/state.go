@@ -6,7 +6,7 @@ import (
 
 	meta "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"suffrage/internal/text"
+	"suffrage/internal/base/text"
 	"suffrage/membership"
 )
 

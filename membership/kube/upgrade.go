@@ -5,7 +5,7 @@ import (
 
 	meta "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"suffrage/internal/text"
+	"suffrage/internal/base/text"
 )
 
 // upgradeNode is the label of system-upgrade-controller's pods. Its value is the Node that the pod upgrades.

@@ -12,8 +12,8 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	meta "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"suffrage/internal/event"
-	"suffrage/internal/rtt"
+	"suffrage/internal/base/rtt"
+	"suffrage/internal/rules/event"
 	"suffrage/membership"
 )
 

@@ -13,9 +13,9 @@ import (
 	"testing"
 	"time"
 
-	"suffrage/internal/member"
-	"suffrage/internal/member/membertest"
-	"suffrage/internal/observe"
+	"suffrage/internal/datastore/member"
+	"suffrage/internal/datastore/member/membertest"
+	"suffrage/internal/show/observe"
 	"suffrage/membership/etcd"
 )
 

@@ -13,8 +13,8 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/goleak"
 
-	"suffrage/internal/member/membertest"
-	"suffrage/internal/observe"
+	"suffrage/internal/datastore/member/membertest"
+	"suffrage/internal/show/observe"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
 )

@@ -10,7 +10,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"suffrage/internal/member/membertest"
+	"suffrage/internal/datastore/member/membertest"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
 	"suffrage/mesh-tests/defrag"

@@ -21,10 +21,10 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"suffrage/internal/base/poll/polltest"
+	"suffrage/internal/datastore/member"
+	"suffrage/internal/datastore/member/membertest"
 	"suffrage/internal/demo"
-	"suffrage/internal/member"
-	"suffrage/internal/member/membertest"
-	"suffrage/internal/poll/polltest"
 	"suffrage/membership"
 )
 

@@ -17,8 +17,8 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"suffrage/fitness"
-	"suffrage/internal/member/membertest"
-	"suffrage/internal/observe"
+	"suffrage/internal/datastore/member/membertest"
+	"suffrage/internal/show/observe"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
 )

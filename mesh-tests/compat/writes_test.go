@@ -10,8 +10,8 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"suffrage/internal/member/membertest"
-	"suffrage/internal/observe"
+	"suffrage/internal/datastore/member/membertest"
+	"suffrage/internal/show/observe"
 	"suffrage/membership/etcd"
 )
 

@@ -14,8 +14,8 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"suffrage/internal/poll"
-	"suffrage/internal/poll/polltest"
+	"suffrage/internal/base/poll"
+	"suffrage/internal/base/poll/polltest"
 )
 
 // Megabytes returns the size of the benchmark's database, or skips the test.

@@ -16,7 +16,7 @@ import (
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
 
-	"suffrage/internal/apiserver"
+	"suffrage/internal/base/apiserver"
 	"suffrage/membership/kube"
 	"suffrage/mesh-tests/k3s"
 )

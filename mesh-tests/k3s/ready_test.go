@@ -6,7 +6,7 @@ import (
 	"net"
 	"testing"
 
-	"suffrage/internal/ready"
+	"suffrage/internal/base/ready"
 )
 
 // TestReady: etcd loses its quorum, and the API server that is left no longer counts as ready. K3s itself still gives

@@ -19,7 +19,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/tools/clientcmd"
 
-	"suffrage/internal/apiserver"
+	"suffrage/internal/base/apiserver"
 )
 
 // Etcd is a client of the etcd of these hosts, with the first one's certificate.

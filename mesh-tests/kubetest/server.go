@@ -25,7 +25,7 @@ import (
 
 	"k8s.io/client-go/rest"
 
-	"suffrage/internal/member/membertest"
+	"suffrage/internal/datastore/member/membertest"
 )
 
 // Variable names the program.

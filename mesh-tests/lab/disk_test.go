@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"suffrage/internal/poll/polltest"
+	"suffrage/internal/base/poll/polltest"
 )
 
 // What is written comes to the disk, and only fsync takes longer.

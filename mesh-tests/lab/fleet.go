@@ -14,8 +14,8 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"suffrage/fitness"
+	"suffrage/internal/base/poll"
 	"suffrage/internal/demo"
-	"suffrage/internal/poll"
 	"suffrage/lease"
 	leaseetcd "suffrage/lease/etcd"
 	"suffrage/membership"

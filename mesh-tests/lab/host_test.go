@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"suffrage/internal/base/poll/polltest"
 	"suffrage/internal/demo"
-	"suffrage/internal/poll/polltest"
 )
 
 // supervised runs a supervisor until the test ends.

@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"suffrage/internal/poll/polltest"
+	"suffrage/internal/base/poll/polltest"
 )
 
 // far is a deadline beyond what anything here takes, near one for what is to

@@ -11,7 +11,7 @@ import (
 	"syscall"
 	"testing"
 
-	"suffrage/internal/poll/polltest"
+	"suffrage/internal/base/poll/polltest"
 )
 
 const ofAnother = "SUFFRAGE_LAB_TEST"

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"suffrage/internal/text"
+	"suffrage/internal/base/text"
 )
 
 // advice is a command that Suffrage has printed for the owner.

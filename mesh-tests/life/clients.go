@@ -18,7 +18,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/backoff"
 
-	"suffrage/internal/poll"
+	"suffrage/internal/base/poll"
 	"suffrage/mesh-tests/history"
 )
 

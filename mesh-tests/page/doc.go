@@ -1,5 +1,5 @@
 // Package page looks at the page in a real Chromium: what is in the DOM, not what a
-// handler answered. The made-up fleets of internal/page/pagetest show what a real one shows
+// handler answered. The made-up fleets of internal/daemon/page/pagetest show what a real one shows
 // seldom; TestFleet looks at the demo's, in which a voter becomes slow while the page is
 // open, and whose controllers end.
 //

@@ -17,8 +17,8 @@ import (
 	"time"
 
 	"suffrage/fitness"
-	pages "suffrage/internal/page"
-	"suffrage/internal/poll/polltest"
+	"suffrage/internal/base/poll/polltest"
+	pages "suffrage/internal/daemon/page"
 )
 
 // demo runs `suffrage demo` until it is stopped. It gives the address of its page, and

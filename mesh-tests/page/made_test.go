@@ -17,8 +17,8 @@ import (
 	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
 
-	"suffrage/internal/page"
-	"suffrage/internal/page/pagetest"
+	"suffrage/internal/daemon/page"
+	"suffrage/internal/daemon/page/pagetest"
 )
 
 // made serves the page of a fleet that is made up.

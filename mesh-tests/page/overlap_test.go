@@ -6,7 +6,7 @@ import (
 
 	"github.com/chromedp/chromedp"
 
-	"suffrage/internal/page/pagetest"
+	"suffrage/internal/daemon/page/pagetest"
 )
 
 // brokenWords lists the words in tables and answers that continue on another line.
@@ -28,7 +28,7 @@ const brokenWords = `(() => {
 })()`
 
 // With three to nine hosts no label covers another, and no word is broken. Slow voters have the longest labels.
-// TestPicture in internal/page has the sizes between these.
+// TestPicture in internal/daemon/page has the sizes between these.
 func TestNothingOverlaps(t *testing.T) {
 	source, server := made(t, pagetest.Fleet{})
 	b := open(t, server.URL, "/")

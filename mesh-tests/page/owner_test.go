@@ -17,7 +17,7 @@ import (
 	"github.com/chromedp/chromedp"
 	"go.yaml.in/yaml/v3"
 
-	pages "suffrage/internal/page"
+	pages "suffrage/internal/daemon/page"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
 )

@@ -8,8 +8,21 @@ import (
 	"testing"
 )
 
-// top is the repository's, as a test of a package two folders deep sees it.
-const top = "../.."
+// top is the repository's folder, as the test sees it.
+var top = findTop()
+
+// findTop returns the nearest folder above the test that has go.mod.
+func findTop() string {
+	const maxDepth = 8
+	dir := ".."
+	for range maxDepth {
+		if _, err := os.Stat(filepath.Join(dir, "go.mod")); err == nil {
+			break
+		}
+		dir += "/.."
+	}
+	return dir
+}
 
 // All are the pages that people read, with paths from the top of the repository.
 func All(t testing.TB) []string {
@@ -42,7 +55,7 @@ type Block struct {
 	Line     int // of its first line
 	Language string
 	// Screen follows "screen=" behind the language. It names the output of a model fleet, which
-	// TestManualScreens in internal/view writes into the block.
+	// TestManualScreens in internal/show/view writes into the block.
 	Screen string
 	Text   string
 }

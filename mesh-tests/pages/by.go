@@ -93,7 +93,7 @@ var byCommand = map[string]string{
 	"K3S_BIN=/usr/local/bin/k3s make k3s-test":    no + "there is no K3s here",
 	"make bench-swap":                             byHand,
 	"SUFFRAGE_LIMITS=1 go test -run TestLimits -v ./cmd/suffrage":                        byHand,
-	"SUFFRAGE_AGENT_COST=2m go test -run TestAgentCost -v ./internal/agent":              byHand,
+	"SUFFRAGE_AGENT_COST=2m go test -run TestAgentCost -v ./internal/service/agent":      byHand,
 	"go test ./mesh-tests/record -run TestJudge -v -args DIRECTORY":                      Go,
 	"go test ./mesh-tests/history -run TestJudge -v -args FILE":                          Go,
 	"tc qdisc add dev eth0 root netem delay 75ms; sleep 900; tc qdisc del dev eth0 root": no + "this kernel has no netem",

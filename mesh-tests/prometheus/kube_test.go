@@ -14,8 +14,8 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"suffrage/internal/identity"
-	"suffrage/internal/member/membertest"
+	"suffrage/internal/base/identity"
+	"suffrage/internal/datastore/member/membertest"
 	"suffrage/membership/kube"
 	"suffrage/mesh-tests/pages"
 )

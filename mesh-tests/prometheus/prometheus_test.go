@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"suffrage/internal/member/membertest"
+	"suffrage/internal/datastore/member/membertest"
 )
 
 // programs gives the folder of prometheus and promtool, suffrage, and suffrage with a clock

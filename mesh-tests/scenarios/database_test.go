@@ -12,7 +12,7 @@ import (
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
-	"suffrage/internal/view"
+	"suffrage/internal/show/view"
 	"suffrage/mesh-tests/lab"
 )
 

@@ -12,7 +12,7 @@ import (
 func TestReleasedProgramHasNoScript(t *testing.T) {
 	const ourFiles = `{{if and .Module .Module.Main}}{{range .GoFiles}}{{$.Dir}}/{{.}}{{"\n"}}{{end}}{{end}}`
 	out, err := exec.Command("go", "list", "-deps", "-f", ourFiles, "suffrage/cmd/suffrage").Output()
-	if err != nil || !bytes.Contains(out, []byte("/internal/agent/store.go\n")) {
+	if err != nil || !bytes.Contains(out, []byte("/internal/service/agent/store.go\n")) {
 		t.Fatalf("%v: %s", err, out)
 	}
 	for line := range strings.Lines(string(out)) {

@@ -2,7 +2,7 @@
 // who is fit, and a short agent.period costs almost nothing.
 //
 // Only the lab program follows a script. mesh-tests/lab.sh builds it, with testdata/agent.go laid over
-// internal/agent. Without Variable in its environment it measures as the released program does.
+// internal/service/agent. Without Variable in its environment it measures as the released program does.
 //
 // The script gives only the numbers. The real probes still run, at most twice a second, and they decide
 // whether a sample has a number at all. So a host that is off loses its pings, a full disk fails its

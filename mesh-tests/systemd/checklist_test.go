@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"suffrage/internal/poll/polltest"
-	"suffrage/internal/report"
+	"suffrage/internal/base/poll/polltest"
+	"suffrage/internal/show/report"
 )
 
 // TestSetupEndsComplete pastes the open steps that init and status list. Then another host collects the timeline

@@ -16,7 +16,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.yaml.in/yaml/v3"
 
-	"suffrage/internal/poll/polltest"
+	"suffrage/internal/base/poll/polltest"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
 	"suffrage/mesh-tests/k3s"

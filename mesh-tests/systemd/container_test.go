@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"suffrage/fitness"
-	"suffrage/internal/poll/polltest"
-	"suffrage/internal/standby"
+	"suffrage/internal/base/poll/polltest"
+	"suffrage/internal/host/standby"
 	"suffrage/mesh-tests/k3s"
 )
 

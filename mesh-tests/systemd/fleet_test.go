@@ -14,9 +14,9 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"suffrage/fitness"
-	"suffrage/internal/agent"
-	"suffrage/internal/config"
-	"suffrage/internal/identity"
+	"suffrage/internal/base/config"
+	"suffrage/internal/base/identity"
+	"suffrage/internal/service/agent"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
 	"suffrage/membership/host"

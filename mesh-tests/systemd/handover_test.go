@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"suffrage/internal/poll/polltest"
+	"suffrage/internal/base/poll/polltest"
 	"suffrage/snapshots"
 )
 

@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"suffrage/internal/agent"
-	"suffrage/internal/identity"
+	"suffrage/internal/base/identity"
+	"suffrage/internal/service/agent"
 )
 
 // unset boots hosts on which only the program and its user are.

@@ -13,8 +13,8 @@ import (
 	"k8s.io/client-go/rest"
 
 	"suffrage/fitness"
-	"suffrage/internal/agent"
-	"suffrage/internal/poll/polltest"
+	"suffrage/internal/base/poll/polltest"
+	"suffrage/internal/service/agent"
 	"suffrage/lease"
 	"suffrage/lease/kubernetes"
 	"suffrage/lease/leasetest"

@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"suffrage/internal/backup/s3test"
-	"suffrage/internal/poll/polltest"
+	"suffrage/internal/base/poll/polltest"
+	"suffrage/internal/service/backup/s3test"
 	"suffrage/snapshots"
 )
 

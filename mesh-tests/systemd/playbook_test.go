@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"suffrage/internal/poll/polltest"
+	"suffrage/internal/base/poll/polltest"
 	"suffrage/mesh-tests/pages"
 )
 

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"suffrage/internal/identity"
+	"suffrage/internal/base/identity"
 	"suffrage/membership/etcd"
 )
 

@@ -12,7 +12,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"suffrage/fitness"
-	"suffrage/internal/standby"
+	"suffrage/internal/host/standby"
 	"suffrage/membership"
 	"suffrage/membership/host"
 )

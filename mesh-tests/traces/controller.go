@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"suffrage/fitness"
-	"suffrage/internal/event"
-	"suffrage/internal/notify"
+	"suffrage/internal/rules/event"
+	"suffrage/internal/service/notify"
 	"suffrage/membership"
 )
 

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"suffrage/internal/distro"
+	"suffrage/internal/rules/distro"
 	"suffrage/membership"
 	"suffrage/mesh-tests/traces/series"
 )

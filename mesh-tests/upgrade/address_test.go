@@ -15,7 +15,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"golang.org/x/sys/unix"
 
-	"suffrage/internal/poll"
+	"suffrage/internal/base/poll"
 	"suffrage/membership/etcd"
 	"suffrage/mesh-tests/lab"
 )

@@ -20,8 +20,8 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"suffrage/fitness"
+	"suffrage/internal/base/poll/polltest"
 	"suffrage/internal/demo"
-	"suffrage/internal/poll/polltest"
 	"suffrage/membership"
 	"suffrage/mesh-tests/lab"
 )

@@ -7,7 +7,7 @@ import (
 
 	core "k8s.io/api/core/v1"
 
-	"suffrage/internal/poll"
+	"suffrage/internal/base/poll"
 )
 
 // lookEvery is how soon a change of a Node is seen. K3s watches; looking is

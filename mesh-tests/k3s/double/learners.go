@@ -13,7 +13,7 @@ import (
 	core "k8s.io/api/core/v1"
 	meta "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"suffrage/internal/poll"
+	"suffrage/internal/base/poll"
 )
 
 const keyProgress = "k3s/etcd/learnerProgress"

@@ -1,4 +1,4 @@
-// mesh-tests/lab.sh adds this file to internal/agent. It renames some methods there, such as setUpProbes to
+// mesh-tests/lab.sh adds this file to internal/service/agent. It renames some methods there, such as setUpProbes to
 // realSetUpProbes, and this file defines them again. Package scripted says what the result does.
 
 package agent

@@ -1,0 +1,143 @@
+package apiserver
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"sync"
+	"time"
+
+	"suffrage/internal/base/rtt"
+)
+
+// readyTime is how long servers have to say that they are ready, on a LAN. Each reads from etcd for that.
+const readyTime = 3 * time.Second
+
+// errNoServer means that no host runs an API server that is ready.
+var errNoServer = errors.New("no host has an API server that is ready")
+
+// turns sends requests to one of several servers: the one that answered last, or else the first
+// that says it is ready. A request that failed is not sent again; the next one goes elsewhere.
+type turns struct {
+	http.RoundTripper
+	servers func() []string // addresses, without a port
+	// hint was ready a short time ago. Only reads try it, and search for another server if it fails.
+	hint string
+
+	mu   sync.Mutex
+	last string
+}
+
+func (t *turns) RoundTrip(req *http.Request) (*http.Response, error) {
+	t.mu.Lock()
+	at := t.last
+	t.mu.Unlock()
+	if at == "" && t.hint != "" && req.Method == http.MethodGet {
+		resp, err := t.RoundTripper.RoundTrip(to(req, t.hint))
+		switch {
+		case err != nil:
+		case resp.StatusCode >= http.StatusInternalServerError:
+			resp.Body.Close()
+		default:
+			t.keep("", t.hint)
+			return resp, nil
+		}
+	}
+	if at == "" {
+		if at = t.ready(req); at == "" {
+			return nil, errNoServer
+		}
+		t.keep("", at)
+	}
+	resp, err := t.RoundTripper.RoundTrip(to(req, at))
+	if err != nil {
+		t.keep(at, "")
+		return nil, fmt.Errorf("%s: %w", at, err)
+	}
+	if resp.StatusCode == http.StatusServiceUnavailable { // also a K3s server whose API server is off
+		t.keep(at, "")
+	}
+	return resp, nil
+}
+
+// FindReady returns the address and port of one of Servers that is ready, or "". It prefers Ready.
+func (c Config) FindReady(ctx context.Context) string {
+	t := &turns{servers: c.Servers, hint: c.Ready}
+	c.Servers = nil
+	cfg, err := c.Server()
+	if err != nil || t.servers == nil {
+		return ""
+	}
+	cfg.Wrap(func(rt http.RoundTripper) http.RoundTripper {
+		t.RoundTripper = rt
+		return t
+	})
+	client, err := raw(cfg)
+	if err != nil {
+		return ""
+	}
+	defer client.Close()
+	ctx, cancel := rtt.WithTimeout(ctx, 2*readyTime, 2*(rtt.Connect+rtt.Quorum))
+	defer cancel()
+	if _, err := client.Verb("GET").AbsPath("/readyz").DoRaw(ctx); err != nil {
+		return ""
+	}
+	return t.last
+}
+
+// keep changes which server is used, unless somebody else did meanwhile.
+func (t *turns) keep(was, is string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.last == was {
+		t.last = is
+	}
+}
+
+// ready asks all servers at once, and gives the first that can serve. One that refuses the
+// token can: it says what is wrong.
+func (t *turns) ready(req *http.Request) string {
+	servers := t.servers()
+	ctx, cancel := rtt.WithTimeout(req.Context(), readyTime, rtt.Connect+rtt.Quorum)
+	defer cancel()
+	found := make(chan string, len(servers))
+	for _, s := range servers {
+		go func() {
+			at := net.JoinHostPort(s, req.URL.Port())
+			ask, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+at+"/readyz", nil)
+			if err == nil {
+				ask.Header.Set("Authorization", req.Header.Get("Authorization"))
+				var resp *http.Response
+				if resp, err = t.RoundTripper.RoundTrip(ask); err == nil {
+					_, _ = io.Copy(io.Discard, io.LimitReader(resp.Body, maxAnswer))
+					resp.Body.Close()
+					if resp.StatusCode >= http.StatusInternalServerError {
+						err = errNoServer
+					}
+				}
+			}
+			if err != nil {
+				at = ""
+			}
+			found <- at
+		}()
+	}
+	for range servers {
+		if at := <-found; at != "" {
+			return at
+		}
+	}
+	return ""
+}
+
+func to(req *http.Request, at string) *http.Request {
+	req = req.Clone(req.Context())
+	req.URL.Host, req.Host = at, ""
+	return req
+}
+
+// WrappedRoundTripper is how Client.Close finds the connections.
+func (t *turns) WrappedRoundTripper() http.RoundTripper { return t.RoundTripper }

@@ -1,0 +1,121 @@
+package config
+
+import (
+	"encoding"
+	"fmt"
+	"maps"
+	"reflect"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"go.yaml.in/yaml/v3"
+
+	"suffrage/internal/base/strict"
+	"suffrage/internal/base/text"
+)
+
+// On a command line a value is one word: a list has commas, and an int64 is a size such as 4GiB.
+
+// Values returns all values of the struct that from points to, by dotted key.
+func Values(from any) map[string]string {
+	values := map[string]string{}
+	for key, v := range leavesOf(reflect.ValueOf(from).Elem(), "") {
+		values[key] = format(v)
+	}
+	return values
+}
+
+// Set gives one key of the struct a value. It does not call Validate.
+func Set(into any, key, value string) error {
+	_, err := set(into, key, value)
+	return err
+}
+
+// set also returns the value as a file would have it.
+func set(into any, key, value string) (*yaml.Node, error) {
+	all := leavesOf(reflect.ValueOf(into).Elem(), "")
+	v, known := all[key]
+	if !known {
+		return nil, UnknownKey(key, slices.Sorted(maps.Keys(all)))
+	}
+	if len(value) > maxValue || text.Line(value) != value {
+		return nil, Problem{key, fmt.Sprintf("%.40q", value), fmt.Sprintf("one line of at most %d bytes", maxValue)}
+	}
+	n, w := nodeOf(v.Type(), value), &walk{lines: map[string]int{}}
+	if w.value(n, v, key); len(w.problems) > 0 {
+		e := w.problems[0].(*Error)
+		if v.Type() == sizeType {
+			e.Allowed = "a size such as 512MiB or 4GiB"
+		}
+		return nil, fmt.Errorf("%s: %s", key, sentence(e.What, e.Found, e.Allowed))
+	}
+	return n, nil
+}
+
+// maxValue bounds a value on a command line, in bytes.
+const maxValue = 2000
+
+// UnknownKey is the error for a key that is none of the known ones.
+func UnknownKey(key string, known []string) error {
+	guess, _, _ := strings.Cut(strict.Unknown(key, known), " known keys here")
+	return fmt.Errorf("%.80q: %s 'suffrage config example' prints all keys", key, guess)
+}
+
+// leavesOf returns the fields that hold values, by dotted key.
+func leavesOf(v reflect.Value, key string) map[string]reflect.Value {
+	if _, own := v.Addr().Interface().(encoding.TextUnmarshaler); own || v.Kind() != reflect.Struct {
+		return map[string]reflect.Value{key: v}
+	}
+	all := map[string]reflect.Value{}
+	fields, _ := fieldsOf(v)
+	for name, field := range fields {
+		maps.Copy(all, leavesOf(field, join(key, name)))
+	}
+	return all
+}
+
+var (
+	sizeType  = reflect.TypeFor[int64]()
+	sizeForm  = regexp.MustCompile(`^([1-9][0-9]{0,6}) ?([KMG])iB$`)
+	sizeShift = map[string]int{"K": 10, "M": 20, "G": 30}
+)
+
+// Size writes a number of bytes exactly, in the largest unit that fits.
+func Size(n int64) string {
+	for _, unit := range []string{"G", "M", "K"} {
+		if shift := sizeShift[unit]; n > 0 && n%(1<<shift) == 0 && n>>shift < 1e7 {
+			return fmt.Sprintf("%d%siB", n>>shift, unit)
+		}
+	}
+	return strconv.FormatInt(n, 10)
+}
+
+func format(v reflect.Value) string {
+	switch {
+	case v.Type() == sizeType:
+		return Size(v.Int())
+	case v.Kind() == reflect.Slice:
+		items := make([]string, v.Len())
+		for i := range items {
+			items[i] = format(v.Index(i))
+		}
+		return strings.Join(items, ",")
+	}
+	return fmt.Sprint(v.Interface())
+}
+
+func nodeOf(t reflect.Type, value string) *yaml.Node {
+	n := &yaml.Node{Kind: yaml.ScalarNode, Value: value}
+	switch t.Kind() {
+	case reflect.Slice:
+		n = &yaml.Node{Kind: yaml.SequenceNode, Style: yaml.FlowStyle}
+		for _, item := range strings.FieldsFunc(value, func(r rune) bool { return r == ',' || r == ' ' }) {
+			n.Content = append(n.Content, nodeOf(t.Elem(), item))
+		}
+	case reflect.String:
+		n.Tag = "!!str"
+	}
+	return n
+}

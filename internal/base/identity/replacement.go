@@ -1,0 +1,126 @@
+package identity
+
+import (
+	"crypto/ed25519"
+	"crypto/tls"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"suffrage/internal/base/durable"
+)
+
+// Replacement says that a host has restored its fleet's data into a new cluster. The host signs it with the
+// key that it had in the old fleet, because the old hosts know no other. It stays valid after that key is gone.
+type Replacement struct {
+	// Cluster is the ID of the old cluster. It is empty if the host had no datastore.
+	Cluster   string            `json:"cluster,omitempty"`
+	At        time.Time         `json:"at"`
+	Key       ed25519.PublicKey `json:"key"`
+	Signature []byte            `json:"signature"`
+}
+
+// signed is the text that the signature covers. Nothing else that a host's key signs begins so.
+func (r Replacement) signed() []byte {
+	return fmt.Appendf(nil, "suffrage replacement 1\n%q\n%d\n", r.Cluster, r.At.Unix())
+}
+
+// SignReplacement says that the cluster of this key's fleet was replaced.
+func (k *Key) SignReplacement(cluster string, at time.Time) Replacement {
+	r := Replacement{Cluster: cluster, At: at.UTC().Truncate(time.Second), Key: k.private.Public().(ed25519.PublicKey)}
+	r.Signature = ed25519.Sign(k.private, r.signed())
+	return r
+}
+
+// Signer returns the host of the roster that signed r. ok is false if none did.
+func (r Replacement) Signer(roster *Roster) (host RosterHost, ok bool) {
+	if len(r.Key) != ed25519.PublicKeySize || !ed25519.Verify(r.Key, r.signed(), r.Signature) {
+		return host, false
+	}
+	key, err := FingerprintOf(r.Key)
+	if err != nil {
+		return host, false
+	}
+	return roster.ByFingerprint(key)
+}
+
+// FormerFleet is a fleet that this host has replaced. Its Hosts may ask for the Replacement.
+type FormerFleet struct {
+	Replacement Replacement   `json:"replacement"`
+	Hosts       []Fingerprint `json:"hosts"`
+}
+
+// maxFormerFleets is how many restores a host remembers.
+const maxFormerFleets = 4
+
+func (s Source) formerFleetsFile() string {
+	return filepath.Join(filepath.Dir(s.List), "former-fleets.json")
+}
+
+// ReplacedFile is where a host of the old fleet keeps the Replacement.
+func (s Source) ReplacedFile() string { return filepath.Join(filepath.Dir(s.List), "replaced.json") }
+
+// AddFormerFleet stores a fleet that this host has replaced. It can be repeated.
+func (s Source) AddFormerFleet(f FormerFleet) error {
+	all := slices.DeleteFunc(s.formerFleets(), func(o FormerFleet) bool { return o.Replacement.Key.Equal(f.Replacement.Key) })
+	all = append([]FormerFleet{f}, all...)
+	return writeJSON(s.formerFleetsFile(), all[:min(len(all), maxFormerFleets)])
+}
+
+func (s Source) formerFleets() (all []FormerFleet) {
+	if s.List == "" || readJSON(s.formerFleetsFile(), &all) != nil {
+		return nil
+	}
+	return all
+}
+
+// ReplacementFor returns the Replacement of the peer's fleet, or nil if this host has not replaced that.
+func (s Source) ReplacementFor(state tls.ConnectionState) *Replacement {
+	peer, err := peerKey(state)
+	if err != nil {
+		return nil
+	}
+	for _, f := range s.formerFleets() {
+		if slices.Contains(f.Hosts, peer) {
+			return &f.Replacement
+		}
+	}
+	return nil
+}
+
+// KeepReplacement stores that this host's own fleet was replaced.
+func (s Source) KeepReplacement(r Replacement) error { return writeJSON(s.ReplacedFile(), r) }
+
+// KeptReplacement returns the stored Replacement, or nil. It counts only while its signer is in the roster,
+// so it ends when this host joins the new fleet, or when the old fleet removes the signer.
+func (s Source) KeptReplacement(roster *Roster) *Replacement {
+	var r Replacement
+	if s.List == "" || readJSON(s.ReplacedFile(), &r) != nil {
+		return nil
+	}
+	if _, ok := r.Signer(roster); !ok {
+		return nil
+	}
+	return &r
+}
+
+func readJSON(path string, v any) error {
+	f, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	return errors.Join(json.NewDecoder(io.LimitReader(f, maxFormerFleets*MaxList)).Decode(v), f.Close())
+}
+
+func writeJSON(path string, v any) error {
+	data, err := json.Marshal(v)
+	if err != nil {
+		return err
+	}
+	return durable.WriteFile(path, data, 0o644)
+}

@@ -1,0 +1,123 @@
+package page
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"suffrage/internal/fleet"
+	"suffrage/internal/owner/action"
+	"suffrage/membership"
+)
+
+// Actions is the Owner of a real fleet. It maps each order to the action that its command uses.
+type Actions struct {
+	Fleet  *fleet.Client
+	Source Source
+}
+
+// Ask plans the action.
+func (a Actions) Ask(ctx context.Context, o Order) (q Question, err error) {
+	if err := a.checkHosts(o); err != nil {
+		return q, err
+	}
+	act, err := actionFor(o, action.Actor{By: "the owner"})
+	if err != nil {
+		return q, err
+	}
+	p, err := act.Plan(ctx, a.Fleet, a.Source.Look)
+	if p.Plan != nil { // the steps are shown even if the mode forbids them
+		q = Question{Lines: []string{cmp.Or(p.Question, p.Plan.String()), "Because " + p.Plan.Why + "."}, Key: p.Digest, Not: err}
+		for _, s := range p.Plan.Steps {
+			q.Lines = append(q.Lines, fmt.Sprintf("%d %s: %s", s.Number, s.Name, s.Text))
+		}
+		q.Lines = append(q.Lines, p.Plan.Notes...)
+		return q, nil
+	}
+	if refusal, ok := errors.AsType[*action.RefusedError](err); ok {
+		for _, r := range refusal.Decision.Refusals {
+			err = fmt.Errorf("%w; %s → %s", err, r, r.Next)
+		}
+	}
+	return Question{Lines: p.Effects, Key: p.Digest}, err
+}
+
+// checkHosts refuses an order for a host that is not in the fleet.
+func (a Actions) checkHosts(o Order) error {
+	for _, h := range []string{o.Host, o.In} {
+		if _, ok := a.Fleet.Roster().ByName(h); h != "" && !ok {
+			return fmt.Errorf("the roster has no host %.70q", h)
+		}
+	}
+	return nil
+}
+
+// Do applies the action if its plan still has the digest.
+func (a Actions) Do(ctx context.Context, o Order, digest, by, reason string) (string, error) {
+	if err := a.checkHosts(o); err != nil {
+		return "", err
+	}
+	by, err := action.CleanText(by)
+	if err != nil {
+		return "", fmt.Errorf("who: %w", err)
+	}
+	if reason, err = action.CleanText(reason); err != nil {
+		return "", fmt.Errorf("why: %w", err)
+	}
+	act, err := actionFor(o, action.Actor{By: by, Reason: reason})
+	if err != nil {
+		return "", err
+	}
+	return action.ApplyConfirmed(ctx, a.Fleet, act, a.Source.Look, digest)
+}
+
+// actionFor decodes an order. The action's result is the sentence that the web UI shows.
+func actionFor(o Order, actor action.Actor) (action.Action[string], error) {
+	switch o.Verb {
+	case "swap":
+		q := membership.Request{Out: o.Host, In: o.In, By: actor.By, At: time.Now().UTC(), Reason: actor.Reason}
+		return textAction[string]{&action.Operation{Request: q}, func(what string) string {
+			return fmt.Sprintf("requested: %s, by %s; the leading controller carries it out or refuses it", what, actor.By)
+		}}, q.Validate()
+	case "pause", "resume":
+		return textAction[membership.Say]{action.SetPause{Actor: actor, Paused: o.Verb == "pause"}, func(s membership.Say) string {
+			return o.Verb + "d by " + s.By
+		}}, nil
+	}
+	kind, err := markKindOf(o.Verb)
+	if err == nil && o.Host == "" {
+		err = fmt.Errorf("%s: name a host", o.Verb)
+	}
+	return textAction[action.MarkResult]{action.SetMark{Actor: actor, Host: o.Host, Kind: kind}, func(r action.MarkResult) string {
+		if r.NodeErr != nil {
+			r.NodeNote = r.NodeErr.Error()
+		}
+		return strings.TrimSuffix(fmt.Sprintf("%s is %s, set by %s; %s", o.Host, r.Mark.Word(), actor.By, r.NodeNote), "; ")
+	}}, err
+}
+
+// textAction formats the result of an action.
+type textAction[R any] struct {
+	action.Action[R]
+	format func(R) string
+}
+
+func (a textAction[R]) Apply(ctx context.Context, f *fleet.Client) (string, error) {
+	result, err := a.Action.Apply(ctx, f)
+	if err != nil {
+		return "", err
+	}
+	return a.format(result), nil
+}
+
+func markKindOf(verb string) (action.MarkKind, error) {
+	i := slices.IndexFunc(action.MarkKinds, func(m action.MarkKind) bool { return m.Verb == verb })
+	if i < 0 {
+		return action.MarkKind{}, fmt.Errorf("page: nobody does %q", verb)
+	}
+	return action.MarkKinds[i], nil
+}

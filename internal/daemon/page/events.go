@@ -1,0 +1,48 @@
+package page
+
+import (
+	"slices"
+	"time"
+
+	"suffrage/internal/fleet"
+	"suffrage/internal/rules/event"
+)
+
+// Event is something that happened.
+type Event struct {
+	At time.Time `json:"at"`
+	// Kind is "decision", "destination", "verdict", "operation", "step", "mark", "pause",
+	// "membership", "maintenance", "rollout" or "controller".
+	Kind string `json:"kind"`
+	Host string `json:"host,omitempty"`
+	Text string `json:"text"`
+}
+
+// maxShown is how many events a Model has.
+const maxShown = 200
+
+// eventKinds maps the kinds of events that the web UI shows to Event.Kind.
+var eventKinds = map[event.Kind]string{
+	event.VerdictChanged: "verdict", event.DecisionChanged: "decision", event.DestinationChanged: "destination",
+	event.OperationBegun: "operation", event.StepBegun: "step", event.OperationEnded: "operation",
+	event.MarkChanged: "mark", event.PauseChanged: "pause", event.VotersChanged: "membership",
+	event.MaintenanceBegun: "maintenance", event.MaintenanceEnded: "maintenance",
+	event.RolloutBegun: "rollout", event.RolloutProgressed: "rollout", event.RolloutEnded: "rollout",
+}
+
+// eventsOf merges the events that this controller saw with the recorded ones, newest first.
+func eventsOf(l fleet.State, seen []event.Event) []Event {
+	out, listed := []Event{}, map[event.ID]bool{}
+	for _, e := range slices.Concat(seen, RoundOf(l).Recorded(time.Time{})) {
+		if !listed[e.ID] {
+			listed[e.ID] = true
+			out = append(out, Event{e.At, eventKinds[e.Kind], e.Host, e.Text})
+		}
+	}
+	if c := l.Controller; c != nil && !c.Since.IsZero() {
+		out = append(out, Event{c.Since, "controller", c.Host, "its controller was elected"})
+	}
+	slices.Reverse(out)
+	slices.SortStableFunc(out, func(a, b Event) int { return b.At.Compare(a.At) })
+	return out[:min(len(out), maxShown)]
+}

@@ -1,0 +1,43 @@
+package page_test
+
+import (
+	"context"
+	"log/slog"
+	"net/http/httptest"
+	"strings"
+	"testing"
+	"time"
+
+	"suffrage/internal/daemon/page"
+	"suffrage/internal/daemon/page/pagetest"
+	"suffrage/internal/fleet"
+	"suffrage/membership"
+)
+
+type fixedSource struct{ look *fleet.State }
+
+func (s fixedSource) Look(context.Context) (fleet.State, error) { return *s.look, nil }
+
+func TestShowsMaintenanceAndRollout(t *testing.T) {
+	now, history := time.Now().UTC(), &page.History{}
+	l := pagetest.Fleet{}.Look(now)
+	handler := page.New(page.Options{Source: fixedSource{&l}, History: history, Host: "h1", Log: slog.New(slog.DiscardHandler)})
+	showsOnce := func(texts ...string) {
+		t.Helper()
+		history.Take(page.RoundOf(l))
+		w := httptest.NewRecorder()
+		handler.ServeHTTP(w, httptest.NewRequest("GET", "http://localhost/", nil))
+		for _, text := range texts {
+			if n := strings.Count(w.Body.String(), text); n != 1 {
+				t.Errorf("status %d: %q is there %d times", w.Code, text, n)
+			}
+		}
+	}
+	l.Inputs.Downtime = &membership.Downtime{Host: "h2", By: "anna", Since: now, Until: now.Add(time.Hour)}
+	showsOnce("Maintenance of h2", "<b>h2</b> in maintenance until")
+
+	l = pagetest.Fleet{}.Look(now.Add(time.Minute))
+	r := membership.NewRollout(l.Inputs, membership.Rollout{Work: membership.RebootHost, By: "anna"})
+	l.Rollout = new(r.Done(membership.RolloutStep{Do: membership.MoveBegin, Host: "h4"}, l.Inputs.Now, "", true))
+	showsOnce("<b>h2</b> in maintenance until", "<b>h2</b> maintenance ended", ">rollout reboot begun, by anna", "is running at h4: 0 of 5 hosts done")
+}

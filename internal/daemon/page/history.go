@@ -1,0 +1,94 @@
+package page
+
+import (
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"suffrage/fitness"
+	"suffrage/internal/rules/event"
+)
+
+// maxSeen is how many events History keeps.
+const maxSeen = 300
+
+// History keeps the events that this process saw and etcd does not keep. It is safe for concurrent use.
+type History struct {
+	mu     sync.Mutex
+	events []change // oldest first
+	key    string
+	stream event.Stream
+	newest time.Time
+}
+
+// change is an event that can stand for several: see flapping.
+type change struct {
+	event.Event
+	since time.Time
+	times int
+}
+
+// Take adds the events of a round.
+func (h *History) Take(r event.Round) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	d := r.Decision
+	if !d.At.After(h.newest) {
+		return // a newer round came first
+	}
+	h.newest = d.At
+	for _, e := range h.stream.Take(r) {
+		switch kind := eventKinds[e.Kind]; {
+		case kind == "verdict":
+			e.Text = fmt.Sprintf("was %s, is %s", e.Verdict.Was, short(e.Verdict.Verdict))
+			h.merge(e)
+		case kind == "decision" && d.Key() != h.key:
+			h.key, e.Text = d.Key(), Headline(d)
+			h.merge(e)
+		case kind == "destination" && d.Destination != nil:
+			h.merge(e)
+		case kind == "maintenance", kind == "rollout": // etcd keeps only the newest
+			h.events = append(h.events, change{Event: e})
+		}
+	}
+	h.events = slices.Delete(h.events, 0, max(0, len(h.events)-maxSeen))
+}
+
+// short is a verdict with its first reason.
+func short(v fitness.Verdict) string {
+	if n := len(v.Reasons); n > 1 {
+		return fmt.Sprintf("%s: %s; and %d more", v.Status, v.Reasons[0], n-1)
+	}
+	return v.String()
+}
+
+// flapping is the time in which the third and every later change of one thing shares a line,
+// so that it pushes nothing else out of the list.
+const flapping = 10 * time.Minute
+
+func (h *History) merge(e event.Event) {
+	now, newest, n := change{e, e.At, 1}, -1, 0
+	for i, old := range h.events {
+		if old.Kind == e.Kind && old.Host == e.Host && e.At.Sub(old.At) < flapping {
+			newest, n = i, n+old.times
+		}
+	}
+	if n > 1 {
+		now.since, now.times = h.events[newest].since, h.events[newest].times+1
+		now.Text += fmt.Sprintf(" (%d changes since %s)", now.times, now.since.Format("15:04:05"))
+		h.events = slices.Delete(h.events, newest, newest+1)
+	}
+	h.events = append(h.events, now)
+}
+
+// Seen are the events so far, oldest first.
+func (h *History) Seen() []event.Event {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	out := make([]event.Event, len(h.events))
+	for i, c := range h.events {
+		out[i] = c.Event
+	}
+	return out
+}

@@ -1,0 +1,102 @@
+package compose
+
+import (
+	"bytes"
+	"cmp"
+	_ "embed"
+	"fmt"
+	"slices"
+	"strings"
+	"text/template"
+
+	"suffrage/internal/rules/distro"
+	"suffrage/membership/host"
+)
+
+//go:embed override.yaml.tmpl
+var overrideText string
+
+var overrideTemplate = template.Must(template.New("override").Parse(overrideText))
+
+const (
+	// entryPoint is Suffrage's entry point, without K3s's command line.
+	entryPoint   = "/opt/suffrage/suffrage container k3s"
+	tailscaleDir = "/var/run/tailscale"
+)
+
+// override has the values for the template.
+type override struct {
+	Service string
+	// Entrypoint is empty if the owner's entry point stays.
+	Entrypoint []string
+	// NodeName is empty if the Compose file has a hostname.
+	NodeName string
+	Profiles []string
+
+	HostNetwork, SetsGracePeriod, MountsRancher, MountsTailscale bool
+}
+
+// planOverride refuses a service that would lose data with its container, or could start without the fence.
+func planOverride(name string, s service, etc *etcArchive, entrypoint string) (o override, err error) {
+	if s.Extends != nil {
+		return o, fmt.Errorf("the service %s uses extends, which this command does not follow: write the service out in one file", name)
+	}
+	if err := checkVolumes(name, s, etc); err != nil {
+		return o, err
+	}
+	o = override{Service: name, Profiles: s.Profiles, HostNetwork: s.NetworkMode == "host",
+		SetsGracePeriod: s.StopGracePeriod == "", MountsRancher: s.mountOf(rancherDir) == nil}
+	if s.Hostname == "" { // Docker allows no hostname beside a sidecar's network, so the entry point gets a variable
+		o.NodeName = etc.hostname
+	}
+	// Only in a network of its own can Tailscale run in K3s's container.
+	o.MountsTailscale = s.NetworkMode == "" && !slices.ContainsFunc(s.Volumes, func(m mount) bool { return strings.Contains(m.Target, "run/tailscale") })
+	o.Entrypoint, err = chooseEntrypoint(name, s, entrypoint)
+	return o, err
+}
+
+func checkVolumes(name string, s service, etc *etcArchive) error {
+	usual := distro.K3s.Paths
+	flags, err := etc.k3sSettings(usual.ConfigDir)
+	if err != nil {
+		return err
+	}
+	flags.Add(s.args())
+	data := cmp.Or(flags.Last("data-dir").Value, usual.DataDir)
+	// K3s's image declares a volume for the usual folder, and Compose gives that to the new container.
+	if s.mountOf(data) == nil && !(s.hasStockImage() && isWithin(data, usual.DataDir)) {
+		return fmt.Errorf("the service %s has no volume for %.80s, so a new container would lose K3s's data\n"+
+			"  → Stop it, copy the data out with 'docker compose cp', and mount them there", name, data)
+	}
+	if m := s.mountOf(usual.ConfigDir); m != nil && m.ReadOnly {
+		return fmt.Errorf("the service %s mounts %.80s read-only, and Suffrage writes to %s: make that mount writable", name, m.Target, usual.ConfigDir)
+	}
+	return nil
+}
+
+func chooseEntrypoint(name string, s service, choice string) ([]string, error) {
+	k3s := words{"/bin/k3s"}
+	switch {
+	case choice == Keep:
+		return nil, nil
+	case s.startsK3sDirectly():
+		k3s = s.Entrypoint
+	case choice != Replace && (len(s.Entrypoint) > 0 || !s.hasStockImage()):
+		return nil, fmt.Errorf("the service %s may have an entry point of its own\n"+
+			"  → If it only starts /bin/k3s, add: --entrypoint replace\n"+
+			"  → Otherwise end its script with this line, and add: --entrypoint keep\n"+
+			"    exec %s /bin/k3s \"$@\"", name, entryPoint)
+	}
+	if role := s.role(); role != host.K3sServer && !strings.HasPrefix(role, "$") {
+		return nil, fmt.Errorf("the command of the service %s does not begin with \"server\", and a container has to begin as a K3s server", name)
+	}
+	return append(strings.Fields(entryPoint), k3s...), nil
+}
+
+func (o override) render() []byte {
+	var text bytes.Buffer
+	if err := overrideTemplate.Execute(&text, o); err != nil {
+		panic(err) // the template is the one above
+	}
+	return text.Bytes()
+}

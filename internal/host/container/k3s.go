@@ -1,0 +1,181 @@
+package container
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"suffrage/internal/base/config"
+	"suffrage/internal/rules/distro"
+	"suffrage/membership/host"
+	"suffrage/probes"
+)
+
+// hookTimeout limits a command that runs before K3s starts or stops.
+const hookTimeout = 30 * time.Second
+
+// Options are what a manager needs.
+type Options struct {
+	// Data is the host's data directory, which has the fence.
+	Data string
+	// Program is the path of Suffrage's own program.
+	Program string
+	// Output gets all that the services print.
+	Output *os.File
+	Log    *slog.Logger
+}
+
+// RunK3s runs K3s's server with this command line, or K3s's agent while the host is fenced. It returns
+// when the context has ended and K3s has stopped.
+func RunK3s(ctx context.Context, o Options, command []string) error {
+	if len(command) < 2 || command[1] != host.K3sServer {
+		return config.Invalid(errors.New(`the container's command must begin with "server", also on a host without a vote: correct it in the Compose file`))
+	}
+	if os.Getpid() == 1 {
+		return config.Invalid(errors.New("K3s's container needs an init process, which collects exited processes: set init: true in the Compose file"))
+	}
+	if err := nestCgroups("/"); err != nil {
+		o.Log.Warn("the kubelet may not start: the container's cgroup cannot have children", "err", err)
+	}
+	stopNetwork, err := serveNetwork(o)
+	if err != nil {
+		return err
+	}
+	defer stopNetwork()
+	log, err := newErrorLog(o.Output)
+	if err != nil {
+		return err
+	}
+	defer log.close()
+	command, env := adaptCommand(command)
+	e := entryPoint{o, command}
+	agent := &service{name: distro.K3s.Paths.AgentUnit, command: []string{command[0], host.K3sAgent}, output: o.Output, log: o.Log,
+		env:     append(slices.Clone(env), "K3S_CONFIG_FILE="+filepath.Join(o.Data, "k3s-agent.yaml")),
+		allowed: e.checkFenced, beforeStart: e.writeAgentSettings}
+	server := &service{name: distro.K3s.ServerUnit, command: command, env: env, output: log.input, log: o.Log,
+		allowed: func() error { return host.Fenced(o.Data) }, beforeStop: e.handOverLeader,
+		beforeStart: func(ctx context.Context) error { // the container may have restarted since the order stopped the agent
+			return cmp.Or(agent.do(ctx, stop), e.checkJoins(ctx))
+		}}
+	first := server
+	if err := host.Fenced(o.Data); err != nil {
+		o.Log.Info("this host has no vote, so K3s runs as an agent", "err", err)
+		first = agent
+	} else if exists(disabledFile(o.Data)) {
+		o.Log.Warn("K3s does not start, because a restore has disabled it: run that command again",
+			"to_cancel", Exec+" suffrage container service start k3s")
+		first = nil
+	}
+	m := &manager{socket: stateFile(o.Data, k3sSocket), log: o.Log, services: []*service{server, agent}, startsNow: func(s *service) bool { return s == first }}
+	serveRestore(m, server, agent)
+	var version atomic.Pointer[string] // it changes only with the image
+	m.route("GET /version", func(r *http.Request) (any, error) {
+		if version.Load() == nil {
+			out, err := exec.CommandContext(r.Context(), command[0], "--version").Output()
+			if err != nil {
+				return nil, fmt.Errorf("%s --version: %w", command[0], err)
+			}
+			version.Store(new(string(out)))
+		}
+		return version.Load(), nil
+	})
+	m.route("GET /flag", func(r *http.Request) (any, error) {
+		return host.K3sHasFlag(r.Context(), command[0], r.FormValue("name"))
+	})
+	m.route("GET /memory", func(*http.Request) (any, error) { return probes.ReadMemory("/") })
+	m.route("GET /link", func(r *http.Request) (any, error) { return probes.ReadLink("/", r.FormValue("device")) })
+	m.route("GET /hostname", func(*http.Request) (any, error) { return os.Hostname() })
+	m.route("GET /file", func(r *http.Request) (any, error) { return fileID(r.FormValue("path")), nil })
+	m.route("GET /errors", func(r *http.Request) (any, error) {
+		since, err := strconv.ParseInt(r.FormValue("since"), 10, 64)
+		return log.since(time.Unix(since, 0)), err
+	})
+	return m.run(ctx)
+}
+
+// entryPoint does what the drop-ins in deploy/systemd/k3s do, with the same commands.
+type entryPoint struct {
+	Options
+	command []string
+}
+
+func (e entryPoint) checkFenced() error {
+	if host.Fenced(e.Data) == nil {
+		return errors.New("this host is not fenced, so K3s runs as a server")
+	}
+	return nil
+}
+
+// inFleet is false until init or join has run. Until then K3s starts as its owner says.
+func inFleet(data string) bool { return exists(data, "fleet", "hosts.signed") }
+
+// checkJoins keeps a server from starting a second cluster: a new one, or one that a restore has replaced.
+func (e entryPoint) checkJoins(ctx context.Context) error {
+	if !inFleet(e.Data) {
+		return nil
+	}
+	if !e.hasDatastore() {
+		return e.hook(ctx, "standby", "before-start")
+	}
+	err := e.hook(ctx, "standby", "not-replaced")
+	if exit, ok := errors.AsType[*exec.ExitError](err); ok && exit.ExitCode() == 1 { // no other failure stops a voter
+		return err
+	}
+	return nil
+}
+
+// hasDatastore does not read Suffrage's settings, because a mistake there must not stop a voter.
+func (e entryPoint) hasDatastore() bool {
+	u, paths := host.K3sUnit{UnitFile: unitFile(e.command, os.Environ())}, distro.K3s.Paths
+	s, _ := u.Settings(paths.ConfigDir) // the hook reports the error
+	if file := s.Last("config").Value; file != "" {
+		s, _ = u.Settings(file + ".d")
+	}
+	paths.DataDir = cmp.Or(s.Last("data-dir").Value, paths.DataDir)
+	return exists(paths.Datastore(), "member", "wal") && !exists(paths.Datastore(), "tombstone")
+}
+
+func (e entryPoint) handOverLeader(ctx context.Context) {
+	if !inFleet(e.Data) {
+		return
+	}
+	if err := e.hook(ctx, "lead", "--away"); err != nil {
+		e.Log.Warn("K3s stops without moving etcd's leader first", "err", err)
+	}
+}
+
+func (e entryPoint) writeAgentSettings(ctx context.Context) error {
+	if err := e.hook(ctx, "standby", "agent-settings"); err != nil {
+		e.Log.Warn("K3s's agent starts with its previous settings", "err", err)
+	}
+	return nil
+}
+
+// hook runs a command of Suffrage.
+func (e entryPoint) hook(ctx context.Context, args ...string) error {
+	ctx, cancel := context.WithTimeout(ctx, hookTimeout)
+	defer cancel()
+	cmd := exec.CommandContext(ctx, e.Program, args...)
+	cmd.Env = append(os.Environ(), variable+"=1")
+	if out, err := cmd.CombinedOutput(); err != nil {
+		return fmt.Errorf("suffrage %s: %w: %s", strings.Join(args, " "), err, bytes.TrimSpace(out))
+	}
+	return nil
+}
+
+func exists(path ...string) bool {
+	_, err := os.Lstat(filepath.Join(path...))
+	return err == nil
+}

@@ -1,0 +1,99 @@
+package container
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"sync"
+	"syscall"
+	"time"
+
+	"suffrage/internal/base/serve"
+	"suffrage/membership/host"
+)
+
+// The sockets of the two managers.
+const (
+	k3sSocket      = "k3s.sock"
+	servicesSocket = "services.sock"
+)
+
+// unitStatus is what a manager says about a service.
+type unitStatus struct {
+	process
+	// Command and Environment may have secrets. Only root can open the socket.
+	Command     []string `json:"command"`
+	Environment []string `json:"environment"`
+}
+
+// failure is the body of every answer whose status is not 200.
+type failure struct {
+	Error  string `json:"error"`
+	Fenced bool   `json:"fenced,omitempty"`
+}
+
+// manager runs services, and answers for them on a socket.
+type manager struct {
+	socket   string
+	log      *slog.Logger
+	services []*service
+	// startsNow reports whether a service starts with the manager.
+	startsNow func(*service) bool
+	routes    http.ServeMux
+}
+
+// run returns after the context has ended and all services have stopped.
+func (m *manager) run(ctx context.Context) error {
+	l, err := listen(m.socket, m.log)
+	if err != nil {
+		return err
+	}
+	defer l.Close()
+	for _, s := range m.services { // before any runs, because one may stop another
+		s.requests = make(chan request)
+	}
+	var running sync.WaitGroup
+	for _, s := range m.services {
+		m.route("GET /units/"+s.name, func(*http.Request) (any, error) {
+			return unitStatus{s.newest(), s.command, s.env}, nil
+		})
+		m.route("POST /units/"+s.name+"/{verb}", func(r *http.Request) (any, error) {
+			return nil, s.do(r.Context(), r.PathValue("verb"))
+		})
+		startNow := m.startsNow(s)
+		running.Go(func() { s.run(ctx, startNow) })
+	}
+	server := serve.NewServer(&m.routes, serve.Options{
+		HeaderTimeout: 10 * time.Second,
+		ReadTimeout:   serve.NoTimeout, // a request waits until its service has started or stopped
+		WriteTimeout:  serve.NoTimeout,
+		MaxHeader:     http.DefaultMaxHeaderBytes,
+	})
+	go func() { _ = server.Serve(l) }() // K3s must go on even if nobody can reach it
+	running.Wait()
+	return server.Close()
+}
+
+func (m *manager) route(pattern string, handle func(*http.Request) (any, error)) {
+	m.routes.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
+		answer, err := handle(r)
+		if err != nil {
+			w.WriteHeader(http.StatusConflict)
+			answer = failure{err.Error(), errors.Is(err, host.ErrFenced)}
+		}
+		_ = json.NewEncoder(w).Encode(answer) // the client may be gone
+	})
+}
+
+// fileID names a folder in a way that is the same in all containers. It is empty if
+// the path does not exist.
+func fileID(path string) string {
+	var info syscall.Stat_t
+	if syscall.Stat(path, &info) != nil {
+		return ""
+	}
+	return fmt.Sprintf("%d:%d", info.Dev, info.Ino)
+}

@@ -1,0 +1,189 @@
+package standby
+
+import (
+	"context"
+	"net/netip"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"suffrage/fitness"
+	"suffrage/internal/base/identity"
+	"suffrage/internal/datastore/member"
+	"suffrage/internal/rules/distro"
+	"suffrage/membership/host"
+)
+
+// Host describes this host by its settings. Its methods check it, prepare it as a standby, and undo that.
+type Host struct {
+	// Root is the directory that stands for the host's /. It may be empty.
+	Root string
+	// Entry is its entry in the host list.
+	Entry identity.RosterHost
+	// Others are the addresses of the other hosts, and Source tells from which address
+	// this one connects to them.
+	Others []netip.Addr
+	Source func(to netip.Addr) (netip.Addr, error)
+	// Config is the settings file. Problems says what is wrong with that, the key or the host list.
+	Config   string
+	Problems []string
+	// Software is the version of this program.
+	Software string
+	// Dir has the key and the host list. The services write only in Data.
+	Dir, Data string
+	// Records is the controller's directory, in Data or elsewhere.
+	Records string
+	// Datastore is etcd's own directory, and Quota its largest size in bytes.
+	Datastore string
+	Quota     int64
+	// Unit is agent.unit: a service of systemd, the path of a socket, or nothing.
+	Unit string
+	// Reboot is agent.reboot: the agent may reboot this host.
+	Reboot bool
+	// Address says that the fleet has a virtual IP, which this host may hold.
+	Address bool
+	// Member is the validated section member of the settings. It is unused with K3s.
+	Member member.Config
+	// EndsCluster lets Remove stop this host's member. The caller knows that there is no other member.
+	EndsCluster bool
+	// Founder: initial_cluster names this host.
+	Founder bool
+	// K3s is nil unless K3s runs etcd.
+	K3s *K3s
+	// External: somebody else runs etcd, so this host needs nothing that only a member of
+	// Suffrage needs. Alone: no host runs an agent either, only the controller.
+	External, Alone bool
+	// Systemd controls this host's units.
+	Systemd Systemd
+	// Socket tells whether the server runs where Unit is a socket.
+	Socket host.Unit
+	// Report fetches the report of this host's agent. It may be nil.
+	Report func(context.Context) (fitness.Report, error)
+	// Servers returns the facts of the K3s servers that answer, by host. It may be nil.
+	Servers func(context.Context) map[string]fitness.Facts
+	// Identity tells of which cluster and member a datastore is.
+	Identity func(dataDir string) (cluster, member string)
+	// Now returns the time. Synchronised reports whether a service such as NTP sets the clock.
+	Now          func() time.Time
+	Synchronised func() (bool, error)
+}
+
+// K3s has K3s's units and paths on this host.
+type K3s struct {
+	// AgentUnit runs K3s's agent while the host is no server; may be empty.
+	AgentUnit string
+	// DataDir is K3s's data directory, and ConfigDir where it reads settings beside
+	// the file config.yaml in the directory above.
+	DataDir, ConfigDir string
+	// Server is the URL at which this host's server would join, and TokenFile has the token for that. Prepare passes
+	// them as variables, so the owner's settings override them. They are empty if the owner or an earlier Prepare
+	// has set them.
+	Server, TokenFile string
+	// Stays: Remove leaves K3s in its present role, also as a server.
+	Stays bool
+}
+
+// renderJoinDropIn returns the unit's drop-in that gives K3s a server and a token file as variables, or "" if
+// neither is set.
+func (k K3s) renderJoinDropIn() string {
+	text := ""
+	for _, v := range []struct{ name, value string }{{"K3S_URL", k.Server}, {"K3S_TOKEN_FILE", k.TokenFile}} {
+		if v.value != "" {
+			text += "Environment=" + v.name + "=" + v.value + "\n"
+		}
+	}
+	if text == "" {
+		return ""
+	}
+	return "# With these K3s joins the others again if its member was removed, and makes no cluster of its\n# own. Whatever you set yourself counts more.\n[Service]\n" + text
+}
+
+// Systemd is the part of systemd that this package uses.
+type Systemd interface {
+	// File returns a unit's configuration and state. A missing unit is no error.
+	File(ctx context.Context, u host.Systemd) (host.UnitFile, error)
+	// Reload has systemd read the files again.
+	Reload(ctx context.Context) error
+	// Enable enables or disables a unit.
+	Enable(ctx context.Context, unit string, on bool) error
+	// Stop ends a unit's processes.
+	Stop(ctx context.Context, unit string) error
+}
+
+// Bus is the Systemd at an address of the system bus; "" is this machine's.
+type Bus string
+
+// File returns a unit's configuration and state from systemd.
+func (b Bus) File(ctx context.Context, u host.Systemd) (host.UnitFile, error) {
+	u.Bus = string(b)
+	return u.File(ctx)
+}
+
+// ActiveServices names all services that run or are starting.
+func (b Bus) ActiveServices(ctx context.Context) ([]string, error) {
+	return host.Systemd{Bus: string(b)}.ActiveServices(ctx)
+}
+
+// Reload makes systemd read all unit files again.
+func (b Bus) Reload(ctx context.Context) error {
+	return host.Systemd{Name: agentUnit, Bus: string(b)}.Reload(ctx)
+}
+
+// Enable enables or disables a unit.
+func (b Bus) Enable(ctx context.Context, unit string, on bool) error {
+	return host.Systemd{Name: unit, Bus: string(b)}.Enable(ctx, on)
+}
+
+// Stop stops a unit and waits for its end.
+func (b Bus) Stop(ctx context.Context, unit string) error {
+	return host.Systemd{Name: unit, Bus: string(b)}.Stop(ctx)
+}
+
+// underRoot returns a path of the host with Root before it.
+func (h Host) underRoot(path string) string {
+	if path == "" || h.Root == "" {
+		return path
+	}
+	return filepath.Join(h.Root, path)
+}
+
+// readStanding reads what this host has of any cluster: its fence, role and datastores.
+func (h Host) readStanding() (host.Standing, error) {
+	return host.StandingOf(h.underRoot(h.Data), h.underRoot(h.Datastore), h.Identity)
+}
+
+// usesSystemd reports whether a unit of systemd runs the server.
+func (h Host) usesSystemd() bool { return strings.HasSuffix(h.Unit, ".service") }
+
+// serverUnit returns the unit that runs etcd: Suffrage's member, or K3s's server.
+func (h Host) serverUnit() host.Systemd {
+	u := host.Systemd{Name: h.serverUnitName(), Data: h.Data}
+	if h.K3s != nil {
+		u.K3s, u.DataDir, u.Config = true, h.K3s.DataDir, h.K3s.ConfigDir
+	}
+	return u
+}
+
+// serverUnitName returns agent.unit if that is a service, and otherwise the flavour's usual unit.
+func (h Host) serverUnitName() string {
+	switch {
+	case h.usesSystemd():
+		return h.Unit
+	case h.K3s != nil:
+		return distro.K3s.ServerUnit
+	}
+	return memberUnit
+}
+
+// isServerRunning reports whether the server runs. It also returns its process ID, or 0 if that is unknown.
+func (h Host) isServerRunning(ctx context.Context) (bool, uint32, error) {
+	if h.Socket != nil {
+		s, err := h.Socket.State(ctx)
+		return s.Running, 0, err
+	}
+	f, err := h.Systemd.File(ctx, h.serverUnit())
+	if h.inContainer() {
+		f.PID = 0 // it is that of another namespace
+	}
+	return f.Running, f.PID, err
+}

@@ -1,0 +1,215 @@
+package standby
+
+import (
+	"fmt"
+	"os"
+	"path"
+	"strings"
+
+	"suffrage/deploy"
+	"suffrage/internal/rules/distro"
+)
+
+// The names of the units, and the default paths in them.
+const (
+	agentUnit      = "suffrage-agent.service"
+	memberUnit     = "suffrage-member.service"
+	controllerUnit = "suffrage-controller.service"
+	programUnit    = "suffrage-run@.service"
+	addressUnit    = "suffrage-address.service"
+	addressTarget  = "suffrage-address.target"
+
+	shippedData   = "/var/lib/suffrage"
+	shippedConfig = "/etc/suffrage/suffrage.yaml"
+)
+
+// HandoverUnit takes the CA over as root. The agent starts it.
+const HandoverUnit = "suffrage-handover.service"
+
+// decisionsFolder is the controller's folder in the data directory.
+const decisionsFolder = "decisions"
+
+// fleetFolder has the signed host list, in the data directory. The agent writes it, and everybody may read it.
+const fleetFolder = "fleet"
+
+// hiddenFromMember are the folders in the data directory that the member's unit hides, if they exist when it
+// starts.
+var hiddenFromMember = []string{"agent", decisionsFolder, "snapshots"}
+
+// layout is where the program, its units and polkit's rule lie on a host.
+type layout struct{ program, unitDir, rules string }
+
+// Drop-ins lie in /etc in both layouts. Units never do, because systemctl cannot mask a
+// unit that lies in /etc.
+var (
+	byHand   = layout{"/usr/local/bin/suffrage", "/usr/local/lib/systemd/system", "/etc/polkit-1/rules.d/50-suffrage.rules"}
+	packaged = layout{"/usr/bin/suffrage", "/usr/lib/systemd/system", "/usr/share/polkit-1/rules.d/50-suffrage.rules"}
+)
+
+// rebootRules let the agent reboot the host, and addressRules let the address's service start and stop its
+// target. Only Prepare writes them, because a package must not.
+const (
+	rebootRules  = "/etc/polkit-1/rules.d/51-suffrage-reboot.rules"
+	addressRules = "/etc/polkit-1/rules.d/52-suffrage-address.rules"
+)
+
+const dropInDir = "/etc/systemd/system"
+
+// detectLayout returns the paths of a package's installation or of a manual one. It knows a package by the
+// agent's unit.
+func (h Host) detectLayout() layout {
+	if _, err := os.Stat(h.underRoot(path.Join(packaged.unitDir, agentUnit))); err == nil {
+		return packaged
+	}
+	return byHand
+}
+
+// shippedFile is a unit, drop-in or polkit rule that a standby needs.
+type shippedFile struct {
+	// unit is the unit whose check requires the file. It is empty for polkit's rules and optional files.
+	unit, path, content string
+	// packaged says that it came with the package, so Prepare only checks it. A copy elsewhere
+	// would hide the package's next version.
+	packaged bool
+}
+
+// shippedFiles returns all units, drop-ins and polkit rules that this host needs, with their contents.
+func (h Host) shippedFiles() []shippedFile {
+	if h.inContainer() {
+		return nil
+	}
+	ours := []string{agentUnit, memberUnit, controllerUnit}
+	switch {
+	case h.Alone:
+		ours = []string{controllerUnit}
+	case h.External, h.K3s != nil:
+		ours = []string{agentUnit, controllerUnit}
+	}
+	if h.Address {
+		ours = append(ours, addressUnit, addressTarget)
+	}
+	at := h.detectLayout()
+	var out []shippedFile
+	for _, unit := range ours {
+		text := strings.ReplaceAll(readEmbedded(unit), byHand.program, at.program)
+		out = append(out, shippedFile{unit, path.Join(at.unitDir, unit), text, at == packaged})
+		if text := h.renderDataDropIn(unit); text != "" {
+			out = append(out, shippedFile{unit, path.Join(dropInDir, unit+".d", "suffrage-data.conf"), text, false})
+		}
+	}
+	if !h.Alone { // the agent starts it
+		out = append(out, shippedFile{agentUnit, path.Join(at.unitDir, programUnit), readEmbedded(programUnit), at == packaged})
+	}
+	if h.Reboot && h.K3s == nil { // beside K3s the agent runs as root
+		out = append(out, shippedFile{"", rebootRules, readEmbedded("reboot.rules"), false})
+	}
+	if h.Address && h.K3s == nil {
+		out = append(out, shippedFile{"", addressRules, readEmbedded("address.rules"), false})
+	}
+	if h.External {
+		return out
+	}
+	handover := strings.ReplaceAll(readEmbedded(HandoverUnit), byHand.program, at.program)
+	out = append(out, shippedFile{agentUnit, path.Join(at.unitDir, HandoverUnit), handover, at == packaged})
+	if h.K3s == nil {
+		return append(out, shippedFile{"", at.rules, readEmbedded("suffrage.rules"), at == packaged})
+	}
+	return append(out, h.shippedK3sFiles(at.program, ours)...)
+}
+
+// shippedK3sFiles returns the files that only a host with K3s's embedded etcd needs. program is the path of
+// Suffrage, and ours are its units on this host.
+func (h Host) shippedK3sFiles(program string, ours []string) (out []shippedFile) {
+	server := h.serverUnitName()
+	forThisHost := strings.NewReplacer(
+		byHand.program, program,
+		shippedData, h.Data,
+		"/var/lib/rancher/k3s", h.K3s.DataDir,
+		"/etc/rancher/k3s/config.yaml.d", h.K3s.ConfigDir,
+		"WantedBy=k3s.service", "WantedBy="+server,
+	)
+	addRequired := func(unit, name, text string) {
+		out = append(out, shippedFile{unit: unit, path: path.Join(dropInDir, unit+".d", name), content: text})
+	}
+	addOptional := func(unit, name, text string) {
+		out = append(out, shippedFile{path: path.Join(dropInDir, unit+".d", name), content: text})
+	}
+	if twin := h.k3sTwin(); twin.unit != "" {
+		out = append(out, twin)
+		out = append(out, h.killallFiles()...)
+	}
+	if server != distro.K3s.ServerUnit {
+		addOptional(agentUnit, "suffrage-order.conf", "# At a shutdown the agent stops after K3s's server.\n[Unit]\nBefore="+server+"\n")
+	}
+	if text := h.K3s.renderJoinDropIn(); text != "" {
+		addOptional(server, "suffrage-join.conf", text)
+	}
+	addRequired(server, startDropIn, forThisHost.Replace(readEmbedded("k3s/start.conf")))
+	for _, d := range []struct{ unit, from string }{
+		{agentUnit, agentUnit},
+		{controllerUnit, controllerUnit},
+		{server, "k3s.service"},
+		{h.K3s.AgentUnit, "k3s-agent.service"},
+		{addressUnit, addressUnit},
+	} {
+		if d.unit != "" && (d.unit != addressUnit || h.Address) {
+			addRequired(d.unit, "suffrage.conf", forThisHost.Replace(readEmbedded("k3s/"+d.from+".d/suffrage.conf")))
+		}
+	}
+	for _, unit := range ours {
+		if text := h.renderHomeDropIn(unit); text != "" && unit != addressTarget {
+			addRequired(unit, homeDropIn, text)
+		}
+	}
+	return out
+}
+
+// findShippedUnit returns the path of a unit's main file, and whether Suffrage supplies it.
+func (h Host) findShippedUnit(unit string) (file string, ours bool) {
+	for _, s := range h.shippedFiles() {
+		if s.unit == unit && path.Base(s.path) == unit {
+			return s.path, true
+		}
+	}
+	return "", false
+}
+
+// renderDataDropIn returns the drop-in that points a unit at another data or records directory than the default,
+// or "" if it needs none.
+func (h Host) renderDataDropIn(unit string) string {
+	switch {
+	case unit == controllerUnit && (h.Data != shippedData || h.Records != shippedData+"/"+decisionsFolder):
+		return fmt.Sprintf("# data, or controller.records, is another directory than the unit names.\n[Service]\n"+
+			"StateDirectory=\nTemporaryFileSystem=\nTemporaryFileSystem=%s:ro\nBindPaths=\nBindPaths=%s\nBindReadOnlyPaths=\nBindReadOnlyPaths=-%s\n",
+			h.Data, h.Records, path.Join(h.Data, fleetFolder))
+	case unit == controllerUnit || unit == addressUnit || unit == addressTarget || h.Data == shippedData:
+		return ""
+	}
+	text := "# data is another directory than the unit names.\n[Unit]\n"
+	if unit == memberUnit {
+		text += fmt.Sprintf("AssertPathExists=!%s/fence.json\n", h.Data)
+	}
+	// Unlike StateDirectory=, ReadWritePaths= waits for no filesystem.
+	text += fmt.Sprintf("RequiresMountsFor=%s\n[Service]\n", h.Data)
+	if unit == memberUnit {
+		text += fmt.Sprintf("ExecCondition=test ! -e %s/fence.json\n", h.Data)
+	}
+	text += fmt.Sprintf("ReadWritePaths=%s\n", h.Data)
+	if unit != memberUnit {
+		return text + "ReadOnlyPaths=-" + path.Join(h.Data, decisionsFolder) + "\n"
+	}
+	text += "InaccessiblePaths="
+	for i, name := range hiddenFromMember {
+		text += strings.Repeat(" ", min(i, 1)) + "-" + path.Join(h.Data, name)
+	}
+	return text + "\nReadOnlyPaths=-" + path.Join(h.Data, fleetFolder) + "\n"
+}
+
+// readEmbedded returns a file of deploy/systemd, which is built into the program.
+func readEmbedded(name string) string {
+	b, err := deploy.Systemd.ReadFile("systemd/" + name)
+	if err != nil {
+		panic("standby: " + err.Error()) // all names are constants of this package
+	}
+	return string(b)
+}

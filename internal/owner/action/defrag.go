@@ -1,0 +1,119 @@
+package action
+
+import (
+	"context"
+	"crypto/rand"
+	"fmt"
+	"slices"
+	"strings"
+
+	"suffrage/internal/base/config"
+	"suffrage/internal/base/poll"
+	"suffrage/internal/fleet"
+	"suffrage/internal/show/view"
+	"suffrage/membership"
+	"suffrage/membership/control"
+	"suffrage/membership/etcd"
+)
+
+// Defragment begins or continues the rollout that defragments all voters. Call Plan before Apply.
+type Defragment struct {
+	StartRollout
+	// WhenRequired makes Plan return ErrNothingToDo unless a voter is fragmented.
+	WhenRequired bool
+}
+
+// Plan shows the size of each database, and refuses what would stop the rollout.
+func (a *Defragment) Plan(ctx context.Context, f *fleet.Client, read StateFunc) (p Preview, err error) {
+	state, err := read(ctx)
+	if err != nil {
+		return p, err
+	}
+	in, agents := state.Inputs, !f.Settings.Agentless()
+	a.Rollout.Work, a.Rollout.NoDrain, a.Rollout.By, a.Rollout.Reason = membership.Defragment, true, a.By, a.Reason
+	a.Rollout.Hosts = nil // NewRollout would add to those of an earlier plan
+	a.Rollout, a.saver = membership.NewRollout(in, a.Rollout), membership.Saver(in)
+	if in.View.Error == "" {
+		if err := a.Rollout.Validate(); err != nil {
+			return p, config.Invalid(fmt.Errorf("suffrage %s: %w", a.Rollout, err))
+		}
+		if a.WhenRequired && membership.Fragmentation(in.View) == "" {
+			return p, ErrNothingToDo
+		}
+	}
+	r := a.Rollout
+	switch last := state.Rollout; {
+	case last == nil || !agents:
+	case last.State == membership.RolloutRuns:
+		return p, explainRunning(&etcd.RolloutRunsError{There: *last})
+	case r.Continues(*last):
+		r = last.Continue(r)
+	}
+	if held := r.CanDefragment(in); len(held) > 0 {
+		return p, Refuse(held, in.Now, "nothing was begun: etcd cannot be defragmented now")
+	}
+	p.Digest = Digest(r.Work, slices.Sorted(slices.Values(r.Left())))
+	p.Report = view.DefragPreview(in.View, r.Left(), agents)
+	if agents {
+		p.Report += controllerWarning(state)
+	}
+	p.Question = view.Wrap(fmt.Sprintf("Suffrage saves a snapshot, and then defragments %s, one at a time. A member serves no request while it defragments.", strings.Join(r.Left(), ", ")), "")
+	return p, nil
+}
+
+// Apply returns the rollout once it is done or has stopped. Without agents no controller carries out
+// rollouts, so this process does.
+func (a *Defragment) Apply(ctx context.Context, f *fleet.Client) (*membership.Rollout, error) {
+	if !f.Settings.Agentless() {
+		return a.StartRollout.Apply(ctx, f)
+	}
+	if err := a.saveHere(); err != nil {
+		return nil, err
+	}
+	store := &localRollout{Rollout: a.Rollout, follower: follower{f: f}}
+	store.ID += "-" + strings.ToLower(rand.Text()[:6]) // it owns the lock, and another command may have begun in the same second
+	c := control.Rollouts{
+		Maintainer: f.Maintainer(f.Progress), Store: store, Defragment: f.Defragment,
+		Workloads: func(membership.Rollout) control.Workloads { return nil },
+		Round:     followInterval,
+	}
+	for store.State == membership.RolloutRuns {
+		pause, _, err := c.Step(ctx)
+		if err != nil && ctx.Err() == nil {
+			store.report(f.Explain(err).Error())
+		}
+		if poll.Sleep(ctx, pause) {
+			continue
+		}
+		if h := store.Current(); h != nil && h.State == membership.HostWorks {
+			return nil, fmt.Errorf("stopped: %s may still defragment and be in maintenance; to end that: suffrage host up %[1]s", h.Host)
+		}
+		return nil, fmt.Errorf("stopped: %s", store.Progress())
+	}
+	return &store.Rollout, nil
+}
+
+// localRollout is a control.RolloutStore in memory. It reports each change.
+type localRollout struct {
+	membership.Rollout
+	follower
+}
+
+func (s *localRollout) Load(context.Context) (*membership.Rollout, error) {
+	return new(s.Rollout), nil
+}
+
+func (s *localRollout) Begin(_ context.Context, r membership.Rollout) error {
+	s.Rollout = r
+	return nil
+}
+
+func (s *localRollout) Change(ctx context.Context, _ string, next func(membership.Rollout) membership.Rollout) error {
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
+	if s.Rollout = next(s.Rollout); s.State == membership.RolloutRuns {
+		s.report(view.RolloutSummary(s.Rollout))
+	}
+	return nil
+}

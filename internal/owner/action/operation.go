@@ -1,0 +1,320 @@
+package action
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"suffrage/internal/base/config"
+	"suffrage/internal/base/poll"
+	"suffrage/internal/fleet"
+	"suffrage/internal/show/view"
+	"suffrage/membership"
+	"suffrage/membership/etcd"
+)
+
+// Operation requests one swap, one regrade or the removal of a dead member. For a removal, Plan fills
+// in the member's ID.
+type Operation struct {
+	Request membership.Request
+	before  membership.Inputs // as Plan saw them
+}
+
+// Plan decides as the controller would with this request.
+func (a *Operation) Plan(ctx context.Context, f *fleet.Client, read StateFunc) (p Preview, err error) {
+	state, err := read(ctx)
+	if err != nil {
+		return p, err
+	}
+	in, q := state.Inputs, &a.Request
+	a.before = in
+	q.At = in.Now // the request must not expire while the operator reads the plan
+	if q.Dead != "" {
+		if err := findDeadMember(in.View, q); err != nil {
+			return p, err
+		}
+	}
+	if h, ok := in.View.HostNamed(q.Regrade); ok && h.Grade() == q.To && in.Open == nil {
+		return Preview{Report: fmt.Sprintf("%s is %s already\n", q.Regrade, q.To)}, ErrNothingToDo
+	}
+	if err := checkNotBusy(in, *q); err != nil {
+		return p, err
+	}
+	if in.Request != nil {
+		p.Report = fmt.Sprintf("this replaces the open request: %s; repeat that one afterwards\n\n", in.Request)
+	}
+	in.Request = q
+	d := f.NewGatherer(nil).Decide(ctx, &in)
+	if d.Kind != membership.Planned {
+		return p, refuseRequest(*q, d)
+	}
+	if p.Plan = d.Plan; !d.MayAct() {
+		return p, &RefusedError{modeError(d), d}
+	}
+	p.Digest = Digest(describeRequest(*q), sortedSteps(d.Plan), sortedVoters(in.View), describeOpenRequest(a.before))
+	var w strings.Builder
+	view.PrintSteps(&w, d.Plan)
+	w.WriteString(controllerWarning(state))
+	switch {
+	case q.Dead != "":
+		view.PrintDeadVoter(&w, in, *q)
+		if f.Settings.Distro().JoinsItself {
+			fmt.Fprintf(&w, "If %s comes back, its K3s may join again. Keep the host off. In mode active Suffrage fences it and stops K3s there once its agent answers (docs/7-background/k3s.md).\n", q.Dead)
+		}
+		p.Phrase = fmt.Sprintf("remove %s %s", q.Dead, q.Member)
+	case q.Regrade != "":
+		p.Question = fmt.Sprintf("K3s on %s will restart as %s. The other voters must manage without it meanwhile.", q.Regrade, q.To)
+	default:
+		p.Question = fmt.Sprintf("%s will lose its vote and %s will get it.", q.Out, q.In)
+	}
+	p.Report += w.String()
+	return p, nil
+}
+
+// Apply stores the request, and returns its description.
+func (a *Operation) Apply(ctx context.Context, f *fleet.Client) (string, error) {
+	a.Request.At = time.Now().UTC() // the confirmation may have taken long
+	ctx, cancel := f.WithTimeout(ctx)
+	defer cancel()
+	return describeRequest(a.Request), explainRequestError(f, etcd.PutRequest(ctx, f.KV, a.Request))
+}
+
+// NextSteps returns what the operator should do after the completed operation, if anything.
+func (a *Operation) NextSteps(op membership.Operation) string {
+	var w strings.Builder
+	if a.Request.Dead != "" {
+		view.PrintAfterRemoval(&w, op, a.before.Policy)
+	}
+	return w.String()
+}
+
+func findDeadMember(v membership.View, q *membership.Request) error {
+	if v.Error != "" {
+		return fmt.Errorf("nothing was requested: %s; without a quorum no member can be removed: docs/reference/refusals.md#membership-unknown", v.Error)
+	}
+	i := slices.IndexFunc(v.Members, func(m membership.Member) bool { return m.Host == q.Dead })
+	if i < 0 {
+		return fmt.Errorf("nothing was requested: no member of %s is listed, so there is none to remove", q.Dead)
+	}
+	q.Member = v.Members[i].ID
+	if err := q.Validate(); err != nil {
+		return config.Invalid(fmt.Errorf("suffrage remove-dead: %w", err))
+	}
+	return nil
+}
+
+func refuseRequest(q membership.Request, d membership.Decision) error {
+	return &RefusedError{fmt.Errorf("nothing was requested: %s would be refused", describeRequest(q)), d}
+}
+
+// checkNotBusy fails if an operation or another request comes first.
+func checkNotBusy(in membership.Inputs, q membership.Request) error {
+	switch {
+	case in.Open != nil:
+		return fmt.Errorf("nothing was requested: operation %s (%s) by %s has been open since %s: suffrage operations show %[1]s",
+			in.Open.ID, in.Open.Title(), in.Open.By, view.Timestamp(in.Open.Begun))
+	case in.Request != nil && q.Displaces(*in.Request):
+	case in.Request != nil:
+		return fmt.Errorf("nothing was requested: there is already a request since %s: %s; %s", view.Timestamp(in.Request.At), in.Request, pendingRequestHint(*in.Request))
+	}
+	return nil
+}
+
+// explainRequestError says why a request was not stored. It returns nil for nil.
+func explainRequestError(f *fleet.Client, err error) error {
+	there, ok := errors.AsType[*etcd.RequestedError](err)
+	if !ok {
+		return f.ExplainWrite(err)
+	}
+	return fmt.Errorf("nothing was requested: %w; %s", err, pendingRequestHint(there.There))
+}
+
+// pendingRequestHint says how a stored request ends.
+func pendingRequestHint(q membership.Request) string {
+	if q.Change() == membership.Resize {
+		return "suffrage target shows the progress, and how to cancel it"
+	}
+	return "the controller takes it up first"
+}
+
+func modeError(d membership.Decision) error {
+	if d.Mode == membership.UnknownMode {
+		return errors.New("nothing was requested: etcd cannot be read; run: suffrage status")
+	}
+	return fmt.Errorf("nothing was requested: the mode is %s; first run: suffrage mode %s", d.Mode, membership.Active)
+}
+
+// describeRequest describes a request without its actor.
+func describeRequest(q membership.Request) string {
+	return q.Title()
+}
+
+// followInterval is the time between two looks at the operation that is followed.
+const followInterval = 500 * time.Millisecond
+
+// Wait reports the steps of the applied request, and returns its operation once that has ended.
+func (a *Operation) Wait(ctx context.Context, f *fleet.Client) (membership.Operation, error) {
+	w := &follower{f: f, request: a.Request, ended: a.before.Operations}
+	w.report("requested; the leading controller starts it in its next round")
+	for {
+		op, err := w.poll(ctx)
+		if ctx.Err() != nil {
+			return op, w.interruptedError()
+		}
+		if err != nil || op.ID != "" && !op.Open() {
+			return op, err
+		}
+		if !poll.Sleep(ctx, followInterval) {
+			return op, w.interruptedError()
+		}
+	}
+}
+
+// follower tracks a stored request and reports its progress.
+type follower struct {
+	f       *fleet.Client
+	request membership.Request
+	// ended are the operations from before the request.
+	ended    []membership.Operation
+	id       string // of the operation, once it has begun
+	lastLine string
+}
+
+// poll reads the operation once. It returns an error if the request will not start one.
+func (w *follower) poll(parent context.Context) (membership.Operation, error) {
+	ctx, cancel := w.f.Limit(parent)
+	defer cancel()
+	if w.id == "" {
+		gone, err := w.findOperation(ctx)
+		if err != nil {
+			w.report("etcd cannot be read now: " + w.f.Explain(err).Error())
+			return membership.Operation{}, nil
+		}
+		if w.id == "" && gone {
+			return membership.Operation{}, w.refusalError(parent)
+		}
+		if w.id == "" {
+			return membership.Operation{}, w.reportWait(ctx)
+		}
+		w.report("operation " + w.id + " has begun")
+	}
+	op, err := etcd.FindOperation(ctx, w.f.KV, w.f.Lease, w.id)
+	if err != nil { // while its leader moves etcd does not answer for a moment
+		w.report("etcd cannot be read now: " + w.f.Explain(err).Error())
+		return membership.Operation{}, nil
+	}
+	w.report(view.OperationStep(op))
+	return op, nil
+}
+
+// quietWait is how long a request waits without a word: some rounds.
+const quietWait = 10 * time.Second
+
+// reportWait reports why a request has not started, and cancels it when it expires.
+func (w *follower) reportWait(ctx context.Context) error {
+	switch waited := time.Since(w.request.At); {
+	case waited > membership.RequestTime:
+		if err := etcd.ClearRequest(ctx, w.f.KV, nil, w.request); err != nil {
+			return w.f.ExplainWrite(err)
+		}
+		w.report("no controller started it, so the request was cancelled")
+	case waited > quietWait:
+		w.reportStartDelay(ctx)
+	}
+	return nil
+}
+
+// reportStartDelay says why no controller has started the request, although it could.
+func (w *follower) reportStartDelay(ctx context.Context) {
+	why := describeStartDelay(ctx, w.f)
+	if why != "" && w.request.Permitted && time.Since(w.request.At) > quietWait {
+		why += "; an older controller starts this only in mode active: upgrade it (suffrage versions), or run: suffrage mode active"
+	}
+	w.report(why)
+}
+
+// findOperation looks for the operation that the request became. The request is read
+// first: it goes after the operation has begun.
+func (w *follower) findOperation(ctx context.Context) (gone bool, err error) {
+	there, err := etcd.LoadRequest(ctx, w.f.KV)
+	if err != nil {
+		return false, err
+	}
+	open, _, err := w.f.Lease.Open(ctx)
+	if err != nil {
+		return false, err
+	}
+	if open != nil && w.isOurs(*open) {
+		w.id = open.ID
+		return false, nil
+	}
+	if there != nil && there.Same(w.request) {
+		return false, nil
+	}
+	ended, err := etcd.Operations(ctx, w.f.KV, fleet.RecentOperations)
+	if i := slices.IndexFunc(ended, w.isOurs); i >= 0 {
+		w.id = ended[i].ID
+	}
+	return true, err
+}
+
+// isOurs reports whether the request started this operation. It compares IDs, because clocks differ.
+func (w *follower) isOurs(op membership.Operation) bool {
+	return op.Out == cmp.Or(w.request.Out, w.request.Dead) && op.In == w.request.In && op.Regrade == w.request.Regrade && op.To == w.request.To && op.Change() == w.request.Change() && op.By == w.request.By &&
+		!slices.ContainsFunc(w.ended, func(o membership.Operation) bool { return o.ID == op.ID })
+}
+
+// refusalError explains why the controller dropped the request.
+func (w *follower) refusalError(ctx context.Context) error {
+	l, err := w.f.Inspect(ctx)
+	if err != nil {
+		return err
+	}
+	var refusals []membership.Refusal
+	if l.Inputs.Open == nil {
+		l.Inputs.Request = &w.request
+		refusals = membership.Decide(l.Inputs).Refusals
+	} else {
+		w.report("operation " + l.Inputs.Open.ID + " is open, and there is one at a time")
+	}
+	return Refuse(refusals, l.Inputs.Now, "%s was refused, and nothing was changed; the log of the leading controller has the reason", describeRequest(w.request))
+}
+
+// interruptedError says what continues after Ctrl-C.
+func (w *follower) interruptedError() error {
+	if w.id == "" {
+		return fmt.Errorf("this report ended; the controller still carries out the request: suffrage operations list")
+	}
+	return fmt.Errorf("this report ended; the controller continues the operation: suffrage operations show %s", w.id)
+}
+
+// report sends a line with the time, unless it repeats the last one.
+func (w *follower) report(text string) {
+	if text != "" && text != w.lastLine {
+		w.f.Progress.Printf("%s  %s", time.Now().Format("15:04:05"), text)
+		w.lastLine = text
+	}
+}
+
+// describeStartDelay says why no controller has started an allowed request. It returns "" if that is unknown.
+func describeStartDelay(ctx context.Context, f *fleet.Client) string {
+	ctx, cancel := f.Limit(ctx)
+	defer cancel()
+	leader, leaderErr := etcd.Leader(ctx, f.KV)
+	seen, err := f.Lease.Get(ctx)
+	switch r := seen.Record; {
+	case errors.Is(leaderErr, etcd.ErrNoLeader):
+		return "waiting for a controller: none leads; run: suffrage status"
+	case err != nil || leaderErr != nil:
+		return ""
+	case seen.Version == "":
+		return fmt.Sprintf("waiting for the Lease: its first holder must wait %v", f.Settings.Controller.Lease.Duration)
+	case r.Holder.Host != "":
+		return fmt.Sprintf("waiting for the Lease: %s has it (%s); if that host is down, another controller takes it after %v", r.Holder.Host, r.Purpose, r.Duration)
+	}
+	return fmt.Sprintf("waiting for the controller on %s; if this lasts, see its log there: journalctl -u suffrage-controller", leader.Host)
+}

@@ -1,0 +1,183 @@
+package action
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+
+	"suffrage/internal/base/config"
+	"suffrage/internal/fleet"
+	"suffrage/internal/rules/distro"
+	"suffrage/internal/show/view"
+	"suffrage/membership"
+	"suffrage/membership/etcd"
+)
+
+// PauseEffect is what a pause does.
+const PauseEffect = `Suffrage starts no new operations, but continues to measure and report. An open
+operation is undone if it has changed nothing yet. Otherwise it continues to its
+end.`
+
+// ResumeEffect is what lifting it does.
+const ResumeEffect = "Suffrage may start operations again, if the mode allows it."
+
+// updatePolicy changes the stored policy and returns the result.
+func updatePolicy(ctx context.Context, f *fleet.Client, change func(*etcd.Policy)) (etcd.Policy, error) {
+	ctx, cancel := f.WithTimeout(ctx)
+	defer cancel()
+	p, err := etcd.UpdatePolicy(ctx, f.KV, func(p etcd.Policy) (etcd.Policy, error) {
+		change(&p)
+		return p, nil
+	})
+	return p, f.ExplainWrite(err)
+}
+
+// SetMode sets what Suffrage may change. An empty Placement and a nil Drain or Defrag keep the stored values.
+type SetMode struct {
+	Actor
+	Mode      string
+	Placement membership.Placement
+	Drain     *bool
+	Defrag    *bool
+}
+
+// Plan asks for a confirmation unless the mode is dry-run.
+func (a SetMode) Plan(ctx context.Context, f *fleet.Client, read StateFunc) (p Preview, err error) {
+	switch {
+	case (a.Mode == membership.Active || a.Placement == membership.PlaceBest) && !f.Settings.Distro().MovesVotes:
+		err = config.Invalid(fmt.Errorf("%s; for its leader: suffrage mode %s", distro.NoVotes, membership.LeadOnly))
+	case a.Drain != nil && !f.Settings.Distro().Embedded:
+		err = config.Invalid(errors.New("only K3s's embedded etcd needs drains, because other swaps restart nothing in Kubernetes: leave --drain out"))
+	case a.Defrag != nil && !f.Settings.Distro().MovesVotes:
+		err = config.Invalid(errors.New("an external etcd has no mode active, so nothing defragments it automatically; run this from a timer: suffrage db defrag --when-required --yes"))
+	case a.Mode == membership.Active:
+		var w strings.Builder
+		p.Digest, err = a.previewActive(ctx, f, read, &w)
+		p.Report, p.Question = w.String(), "Suffrage will move votes between hosts by itself."
+	case a.Mode == membership.LeadOnly:
+		p.Question = "Suffrage will move etcd's leader by itself, at most a few times a day. Writes can fail during a move."
+		p.Digest = Digest(a.Mode)
+	}
+	return p, err
+}
+
+// Apply returns the new policy.
+func (a SetMode) Apply(ctx context.Context, f *fleet.Client) (etcd.Policy, error) {
+	s := a.stamp(true)
+	return updatePolicy(ctx, f, func(p *etcd.Policy) {
+		p.Mode = &etcd.Said[string]{Value: a.Mode, By: s.By, At: s.At, Reason: s.Reason}
+		if a.Placement != "" {
+			p.Placement = &etcd.Said[membership.Placement]{Value: a.Placement, By: s.By, At: s.At, Reason: s.Reason}
+		}
+		if a.Drain != nil {
+			p.Drain = &etcd.Said[bool]{Value: *a.Drain, By: s.By, At: s.At, Reason: s.Reason}
+		}
+		if a.Defrag != nil {
+			p.Defrag = &etcd.Said[bool]{Value: *a.Defrag, By: s.By, At: s.At, Reason: s.Reason}
+		}
+	})
+}
+
+// SetPause pauses or resumes new operations.
+type SetPause struct {
+	Actor
+	Paused bool
+}
+
+// Plan never fails and has no digest. A pause is urgent, so it counts even if the decision has changed.
+func (a SetPause) Plan(ctx context.Context, _ *fleet.Client, read StateFunc) (Preview, error) {
+	effects := []string{ResumeEffect}
+	if a.Paused {
+		effects[0] = strings.ReplaceAll(PauseEffect, "\n", " ")
+	}
+	state, err := read(ctx)
+	if err != nil {
+		return Preview{Effects: append(effects, "What that changes now is not known: "+err.Error())}, nil
+	}
+	after := state.Inputs
+	after.Policy.Paused = &membership.Say{Value: a.Paused, By: a.By, At: after.Now}
+	changes, _ := diffDecisions(membership.Decide(state.Inputs), membership.Decide(after))
+	return Preview{Effects: append(effects, changes...)}, nil
+}
+
+// Apply returns the stored value.
+func (a SetPause) Apply(ctx context.Context, f *fleet.Client) (membership.Say, error) {
+	s := a.stamp(a.Paused)
+	_, err := updatePolicy(ctx, f, func(p *etcd.Policy) { p.Paused = &s })
+	return s, err
+}
+
+// StopOperation ends the open operation without undoing it.
+type StopOperation struct {
+	Actor
+	ID string
+}
+
+// StopResult is the stored stop. Notes are lines about what happens next.
+type StopResult struct {
+	Stop  membership.Stop
+	Notes string
+}
+
+// Plan checks that the operation is open.
+func (a StopOperation) Plan(ctx context.Context, f *fleet.Client, _ StateFunc) (p Preview, err error) {
+	open, err := f.OpenOperation(ctx)
+	if err != nil {
+		return p, err
+	}
+	if open == nil || open.ID != a.ID {
+		return p, config.Invalid(fmt.Errorf("no operation %q is open: suffrage operations list shows them", a.ID))
+	}
+	p.Question = fmt.Sprintf("Operation %s (%s) will end where it is. Members stay as they are. A fenced voter is unfenced if its agent answers.", open.ID, open.Title())
+	p.Digest = Digest(open.ID)
+	return p, nil
+}
+
+// Apply tells the controller to stop the operation in its next round.
+func (a StopOperation) Apply(ctx context.Context, f *fleet.Client) (StopResult, error) {
+	r := StopResult{Stop: membership.Stop{Operation: a.ID, By: a.By, At: a.stamp(true).At, Reason: a.Reason}}
+	policy, err := updatePolicy(ctx, f, func(p *etcd.Policy) { p.Stop = &r.Stop })
+	if err != nil {
+		return r, err
+	}
+	ctx, cancel := f.WithTimeout(ctx)
+	defer cancel()
+	if q, err := etcd.LoadRequest(ctx, f.KV); err == nil && q != nil && q.Change() == membership.Resize {
+		r.Notes = fmt.Sprintf("the next operation starts after the cooldown, for this request: %s; %s\n", q, pendingRequestHint(*q))
+	}
+	open, _, _ := f.Lease.Open(ctx) // only for the note
+	if policy.Mode != nil && policy.Mode.Value != membership.Active && (open == nil || !open.Permitted()) {
+		r.Notes += "the mode is " + policy.Mode.Value + ": the controller does this after suffrage mode active\n"
+	}
+	return r, nil
+}
+
+// previewActive says what mode active is about to do, and how well this fleet has tried it. The
+// digest leaves the next swap out: the operator agrees that Suffrage chooses swaps by itself.
+func (a SetMode) previewActive(ctx context.Context, f *fleet.Client, read StateFunc, w io.Writer) (digest string, err error) {
+	l, err := read(ctx)
+	if err != nil || l.Inputs.View.Error != "" {
+		return "", err // without etcd the mode cannot be set either, and that says why
+	}
+	ctx, cancel := f.WithTimeout(ctx)
+	defer cancel()
+	// Other modes ignore a stored request. Mode active carries it out first.
+	if l.Inputs.Request, err = etcd.LoadRequest(ctx, f.KV); err != nil {
+		return "", f.Explain(err)
+	}
+	if a.Drain != nil {
+		l.Inputs.Policy.Drain = *a.Drain
+	}
+	view.PrintActivePreview(w, l.Inputs, a.Placement)
+	if watched, err := etcd.DryRunTimes(ctx, f.KV); err != nil {
+		fmt.Fprintln(w, view.Wrap("The time in dry-run is unknown: "+err.Error(), ""))
+	} else {
+		view.PrintDryRunTimes(w, l.Inputs.View, watched)
+	}
+	fmt.Fprint(w, "\n", controllerWarning(l))
+	policy := l.Inputs.Policy
+	return Digest(a.Mode, cmp.Or(a.Placement, policy.Placement), policy.Drain, describeOpenRequest(l.Inputs)), nil
+}

@@ -1,0 +1,79 @@
+package action
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"suffrage/internal/datastore/database"
+	"suffrage/internal/fleet"
+	"suffrage/internal/show/view"
+	"suffrage/membership/etcd"
+)
+
+// RepairDatabase makes room in a full database and clears its alarm. Call Plan before Apply.
+//
+// It runs in the caller's process. No controller can begin a step while etcd refuses writes.
+type RepairDatabase struct {
+	Actor
+	// SnapshotDir gets a snapshot first, unless it is empty.
+	SnapshotDir string
+	// Record adds the repair to the fleet's history.
+	Record bool
+	// Force defragments even while another voter is in maintenance, shuts down or is cut off.
+	Force bool
+	plan  database.Plan
+}
+
+// Plan reads no state, because that needs the Lease.
+func (a *RepairDatabase) Plan(ctx context.Context, f *fleet.Client, _ StateFunc) (p Preview, err error) {
+	c, err := f.Database(ctx)
+	if err != nil {
+		return p, err
+	}
+	defer c.Close()
+	shown := a.plan
+	if a.plan, err = c.Plan(ctx); errors.Is(err, database.ErrNotFull) {
+		return p, ErrNothingToDo
+	} else if err != nil {
+		return p, fmt.Errorf("nothing was changed: %w", err)
+	}
+	compacts := a.plan.DropTo > 0
+	if compacts && shown.DropTo > 0 { // a second plan drops no more history than the operator has seen
+		a.plan.DropFrom, a.plan.DropTo = shown.DropFrom, shown.DropTo
+	}
+	return Preview{
+		Report:   view.RepairPlan(a.plan, a.SnapshotDir, f.Key != nil),
+		Question: "No key is deleted.",
+		Digest:   Digest(a.plan.Full, compacts, slices.Sorted(slices.Values(a.plan.Absent)), a.SnapshotDir),
+	}, nil
+}
+
+// Apply returns no error if the keys themselves fill the quota. The result then shows them.
+func (a *RepairDatabase) Apply(ctx context.Context, f *fleet.Client) (r view.Repair, err error) {
+	c, err := f.Database(ctx)
+	if err != nil {
+		return r, err
+	}
+	defer c.Close()
+	done, err := c.Repair(ctx, database.Repair{Plan: a.plan, By: a.By, SnapshotDir: a.SnapshotDir, Force: a.Force})
+	if errors.Is(err, database.ErrNoSnapshot) {
+		return r, fmt.Errorf("nothing was changed, because %w; choose another place with --snapshot-dir, or add --no-snapshot", err)
+	} else if errors.Is(err, database.ErrUnsafe) {
+		return r, fmt.Errorf("the repair stopped, because %w; run the same command again when that is over, or add --force", err)
+	} else if err != nil {
+		return r, fmt.Errorf("the repair stopped: %w; to continue, run the same command again", err)
+	}
+	var prefixes []database.Prefix
+	if !done.Writable {
+		if prefixes, err = c.Prefixes(ctx, 10); err != nil {
+			f.Progress.Printf("warning: %v", err)
+		}
+	} else if a.Record {
+		if err := f.Call(ctx, func(ctx context.Context) error { return etcd.SaveWord(ctx, f.KV, a.historyEntry("db repair")) }); err != nil {
+			f.Progress.Printf("warning: the history does not show this repair: %v", err)
+		}
+	}
+	return view.NewRepair(f.Settings, done, prefixes), nil
+}

@@ -1,0 +1,178 @@
+package action
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"suffrage/internal/base/config"
+	"suffrage/internal/base/poll"
+	"suffrage/internal/fleet"
+	"suffrage/internal/show/view"
+	"suffrage/membership"
+	"suffrage/membership/etcd"
+	"suffrage/snapshots"
+)
+
+// StartRollout begins or continues a rollout. Call Plan before Apply.
+type StartRollout struct {
+	Actor
+	Rollout membership.Rollout
+	// Save saves the first snapshot on this host. It is used for an external etcd, where no agent can.
+	Save  func(from string) (snapshots.Saved, error)
+	saver string
+}
+
+// Plan lists the hosts, and refuses work that would stop at the first one.
+func (a *StartRollout) Plan(ctx context.Context, f *fleet.Client, read StateFunc) (p Preview, err error) {
+	if f.Settings.Agentless() {
+		return p, errors.New("a rollout needs Suffrage's agents on the hosts; without them, take each host down yourself: suffrage host down HOST")
+	}
+	state, err := read(ctx)
+	if err != nil {
+		return p, err
+	}
+	a.Rollout.By, a.Rollout.Reason = a.By, a.Reason
+	a.Rollout.Hosts = nil // NewRollout would add to those of an earlier plan
+	r := membership.NewRollout(state.Inputs, a.Rollout)
+	if len(r.Hosts) == 0 && r.Work == membership.RestartEtcd && !f.Settings.Distro().MovesVotes {
+		return p, errors.New("nothing was begun: no agent has to restart, and Suffrage does not run etcd here (flavour: external); restart etcd with a program of yours: suffrage rollout run NAME")
+	}
+	if len(r.Hosts) == 0 && len(r.Only) > 0 {
+		return p, fmt.Errorf("nothing was begun: on %s no etcd runs, and no agent has to restart", strings.Join(r.Only, ", "))
+	}
+	if err := r.Validate(); err != nil {
+		return p, config.Invalid(fmt.Errorf("suffrage rollout %s: %w", r.Work, err))
+	}
+	a.Rollout, a.saver = r, membership.Saver(state.Inputs)
+	p.Question = fmt.Sprintf("%s will go through %d hosts, one after the other.", r, len(r.Hosts))
+	if len(r.Only) > 0 {
+		p.Question = fmt.Sprintf("%s will go through only %s.", r, strings.Join(r.Left(), ", "))
+	}
+	if last := state.Rollout; last != nil && r.Continues(*last) {
+		r = last.Continue(r)
+		p.Question = fmt.Sprintf("%s continues where it stopped, with %s.", a.Rollout, strings.Join(r.Left(), ", "))
+	}
+	p.Digest = Digest(p.Question, slices.Sorted(slices.Values(r.Left())))
+	if err = checkRollout(ctx, f, state.Inputs, r); err == nil {
+		p.Report = controllerWarning(state)
+	}
+	return p, err
+}
+
+// Apply stores the rollout, and returns it once it is done or has stopped.
+func (a *StartRollout) Apply(ctx context.Context, f *fleet.Client) (*membership.Rollout, error) {
+	if !f.Settings.Distro().MovesVotes {
+		if err := a.saveHere(); err != nil {
+			return nil, err
+		}
+	}
+	call, cancel := f.WithTimeout(ctx)
+	r, err := etcd.BeginRollout(call, f.KV, nil, a.Rollout, a.historyEntry(a.Rollout.String()))
+	cancel()
+	if errors.As(err, new(*etcd.RolloutRunsError)) {
+		return nil, explainRunning(err)
+	}
+	if err != nil {
+		return nil, f.ExplainWrite(err)
+	}
+	return followRollout(ctx, f, r.ID)
+}
+
+// saveHere saves the first snapshot on this host.
+func (a *StartRollout) saveHere() error {
+	saved, err := a.Save(a.saver)
+	if err != nil {
+		return fmt.Errorf("nothing was begun, because there is no snapshot: %w", err)
+	}
+	a.Rollout.Snapshot = saved.Path
+	return nil
+}
+
+// explainRunning adds the next step to an etcd.RolloutRunsError.
+func explainRunning(err error) error {
+	return fmt.Errorf("nothing was begun: %w; wait for its end, or: suffrage rollout stop", err)
+}
+
+// checkRollout refuses what would stop at the first host anyway.
+func checkRollout(ctx context.Context, f *fleet.Client, in membership.Inputs, r membership.Rollout) error {
+	if r.To != nil {
+		if held := membership.CanUpgrade(in, *r.To); len(held) > 0 {
+			return Refuse(held, in.Now, "nothing was begun: the fleet cannot go to %s now", r.To)
+		}
+	}
+	var lacks []string
+	for _, host := range r.Left() {
+		there, _ := in.View.HostNamed(host)
+		votes := in.View.Role(host) != "standby"
+		if r.WhenRequired && there.Facts.System.NeedsReboot == "" || !votes && !there.Reachable {
+			continue
+		}
+		if votes {
+			held := slices.DeleteFunc(membership.CanGoDown(in, host, r.ID), func(r membership.Refusal) bool { return r.Code != membership.NoTolerance })
+			if len(held) > 0 { // waiting does not help
+				return Refuse(held, in.Now, "nothing was begun: the fleet cannot do without %s", host)
+			}
+		}
+		if unable := r.Unable(in, there); unable != "" && votes {
+			lacks = append(lacks, unable)
+		}
+		if r.Work != membership.RunProgram {
+			continue
+		}
+		ran, err := f.Agents.Ran(ctx, host, r.Program)
+		if err != nil {
+			lacks = append(lacks, err.Error())
+		} else if ran.Lacks != "" {
+			lacks = append(lacks, host+": "+ran.Lacks)
+		}
+	}
+	if len(lacks) > 0 {
+		return fmt.Errorf("nothing was begun, because not every host can do it:\n  %s", strings.Join(lacks, "\n  "))
+	}
+	return nil
+}
+
+// followRollout reports until the rollout has ended.
+func followRollout(ctx context.Context, f *fleet.Client, id string) (*membership.Rollout, error) {
+	w := follower{f: f}
+	for {
+		r, err := f.Rollout(ctx)
+		switch {
+		case ctx.Err() != nil:
+			return nil, fmt.Errorf("this report ended; the controller continues: suffrage rollout status")
+		case err != nil: // also while etcd elects a leader
+			w.report("etcd cannot be read now: " + err.Error())
+		case r == nil || r.ID != id:
+			return nil, fmt.Errorf("another rollout has taken the place of this one: suffrage rollout status")
+		case r.State != membership.RolloutRuns:
+			return r, nil
+		default:
+			w.report(view.RolloutSummary(*r))
+		}
+		poll.Sleep(ctx, followInterval)
+	}
+}
+
+var errNoRollout = errors.New("no rollout is running: suffrage rollout status")
+
+// StopRollout lets the running rollout begin no further host.
+func StopRollout(ctx context.Context, f *fleet.Client, actor Actor) (membership.Rollout, error) {
+	ctx, cancel := f.WithTimeout(ctx)
+	defer cancel()
+	var now membership.Rollout
+	err := etcd.ChangeRollout(ctx, f.KV, nil, func(there *membership.Rollout) (*membership.Rollout, error) {
+		if there == nil || there.State != membership.RolloutRuns {
+			return nil, errNoRollout
+		}
+		now = *there
+		now.StopBy = actor.By
+		return &now, nil
+	}, actor.historyEntry("rollout stop"))
+	if errors.Is(err, errNoRollout) {
+		return now, errNoRollout
+	}
+	return now, f.ExplainWrite(err)
+}

@@ -1,0 +1,251 @@
+package action
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"suffrage/internal/base/poll"
+	"suffrage/internal/fleet"
+	"suffrage/internal/show/view"
+	"suffrage/membership"
+	"suffrage/membership/control"
+	"suffrage/membership/etcd"
+)
+
+// SetTarget changes the number of voters. Call Plan before Apply.
+type SetTarget struct {
+	Request membership.Request
+	before  membership.Inputs // as Plan saw them
+	changes bool              // false if the fleet has this number already
+}
+
+// Plan shows the first step. Going down to one voter needs a typed phrase.
+func (a *SetTarget) Plan(ctx context.Context, _ *fleet.Client, read StateFunc) (p Preview, err error) {
+	state, err := read(ctx)
+	if err != nil {
+		return p, err
+	}
+	q := &a.Request
+	if a.before = state.Inputs; q.Target == 1 && q.Keep == "" { // a second plan keeps the confirmed voter
+		q.Keep = membership.Keeper(a.before)
+	}
+	var w strings.Builder
+	if a.changes, err = planTarget(&w, a.before, *q); !a.changes {
+		return p, err
+	}
+	p.Report = w.String() + controllerWarning(state)
+	// The first step is left out: the controller chooses each host by the measurements of that moment.
+	p.Digest = Digest(q.Target, q.Keep, sortedVoters(a.before.View), describeOpenRequest(a.before))
+	if q.Keep == "" {
+		p.Question = fmt.Sprintf("The fleet will go from %d to %d voters, one at a time.", state.Decision.Voters, q.Target)
+	} else {
+		p.Report += "One voter tolerates no failure: when its host is down, etcd stops, and when its disk is lost, only snapshots are left.\n"
+		p.Phrase = "keep only " + q.Keep
+	}
+	return p, nil
+}
+
+// Apply stores the target and waits until the fleet has reached it.
+func (a *SetTarget) Apply(ctx context.Context, f *fleet.Client) (view.Target, error) {
+	q := a.Request
+	q.At = time.Now().UTC() // the confirmation may have taken long
+	result := view.Target{Target: q.Target, Voters: q.Target, From: "owner", By: q.By, At: q.At, Reason: q.Reason}
+	call, cancel := f.WithTimeout(ctx)
+	err := explainRequestError(f, etcd.SetTarget(call, f.KV, q, a.changes))
+	cancel()
+	var done []membership.Operation
+	switch {
+	case err != nil:
+	case a.changes:
+		done, err = followTarget(ctx, f, q, a.before.Operations)
+	case a.before.Request != nil:
+		f.Progress.Printf("taken back: %s", a.before.Request)
+	}
+	for _, op := range done {
+		result.Operations = append(result.Operations, view.NewOperationRecord(op, time.Now()))
+	}
+	return result, err
+}
+
+// planTarget shows what is next for a number of voters, or what it waits for,
+// or ends with why it is refused. changes is false if the fleet has this number.
+func planTarget(w io.Writer, in membership.Inputs, q membership.Request) (changes bool, err error) {
+	open := in.Open
+	switch {
+	case in.View.Error != "":
+		return false, fmt.Errorf("nothing was requested: %s: suffrage status", in.View.Error)
+	case in.Request != nil && in.Request.Change() != membership.Resize:
+		return false, fmt.Errorf("nothing was requested: there is already a request since %s: %s; %s", view.Timestamp(in.Request.At), in.Request, pendingRequestHint(*in.Request))
+	}
+	in.Open, in.Request, in.Policy.Target = nil, &q, q.Target
+	d := membership.Decide(in)
+	rejected := d
+	rejected.Refusals = slices.DeleteFunc(slices.Clone(d.Refusals), func(r membership.Refusal) bool { return r.Kind != membership.Reject })
+	switch {
+	case len(rejected.Refusals) > 0:
+		return false, refuseRequest(q, rejected)
+	case open == nil && d.Voters == q.Target:
+		return false, nil
+	case !d.MayAct():
+		return false, &RefusedError{fmt.Errorf("%w; for this change alone: suffrage target %d --any-mode", modeError(d), q.Target), d}
+	}
+	switch {
+	case open != nil:
+		fmt.Fprintf(w, "operation %s (%s) is open; the next step is decided when it ends\n\n", open.ID, open.Title())
+	case d.Plan != nil:
+		view.PrintSteps(w, d.Plan)
+	default:
+		fmt.Fprintln(w, "not now; it would wait for this:")
+		view.PrintRefusals(w, d.Refusals, d.At)
+		fmt.Fprintln(w)
+	}
+	return true, nil
+}
+
+// targetFollower tracks a change of the number of voters.
+type targetFollower struct {
+	follower
+	gatherer *control.Gatherer
+	done     []membership.Operation
+	waits    string // the key of what was last said that it waits for
+	looked   time.Time
+}
+
+// followTarget reports progress until the target is reached, and returns the operations that ended.
+func followTarget(ctx context.Context, f *fleet.Client, q membership.Request, ended []membership.Operation) ([]membership.Operation, error) {
+	w := &targetFollower{follower: follower{f: f, request: q, ended: ended}, gatherer: f.NewGatherer(nil)}
+	w.report("requested; the leading controller goes there step by step")
+	for {
+		over, err := w.poll(ctx)
+		switch {
+		case ctx.Err() != nil:
+			return w.done, w.interruptedError()
+		case over || err != nil:
+			return w.done, err
+		}
+		if !poll.Sleep(ctx, followInterval) {
+			return w.done, w.interruptedError()
+		}
+	}
+}
+
+// poll reports progress once. over is true when the target is reached.
+func (w *targetFollower) poll(ctx context.Context) (over bool, err error) {
+	reads, cancel := w.f.Limit(ctx)
+	defer cancel()
+	// The request is read first: what is open then was begun before it went.
+	there, err := etcd.LoadRequest(reads, w.f.KV)
+	var open *membership.Operation
+	if err == nil {
+		open, _, err = w.f.Lease.Open(reads)
+	}
+	var ended []membership.Operation
+	if err == nil {
+		ended, err = etcd.Operations(reads, w.f.KV, fleet.RecentOperations)
+	}
+	if err != nil { // while its leader moves etcd does not answer for a moment
+		w.report("etcd cannot be read now: " + w.f.Explain(err).Error())
+		return false, nil
+	}
+	w.reportEnded(ended)
+	recorded := open != nil && slices.ContainsFunc(ended, func(op membership.Operation) bool { return op.ID == open.ID })
+	switch {
+	case there != nil && !there.Same(w.request):
+		return false, fmt.Errorf("this request was replaced by %s", there)
+	case recorded:
+		return false, nil
+	case open != nil:
+		w.waits = ""
+		w.report(fmt.Sprintf("operation %s: %s: %s", open.ID, open.Title(), cmp.Or(view.OperationStep(*open), "begun")))
+		return false, nil
+	case there == nil:
+		return w.checkReached(ctx)
+	}
+	return false, w.reportWait(ctx)
+}
+
+// reportEnded tells of operations that ended since, the first one first.
+func (w *targetFollower) reportEnded(newest []membership.Operation) {
+	for _, op := range slices.Backward(newest) {
+		if slices.ContainsFunc(w.ended, func(o membership.Operation) bool { return o.ID == op.ID }) {
+			continue
+		}
+		w.ended, w.done = append(w.ended, op), append(w.done, op)
+		text := fmt.Sprintf("operation %s: %s %s", op.ID, op.Title(), op.Outcome)
+		if op.TurnedBack != "" {
+			text += ": " + op.TurnedBack
+		}
+		w.report(text)
+	}
+}
+
+// gatherInterval is the time between two looks at what a number of voters waits for:
+// each asks all agents.
+const gatherInterval = 3 * time.Second
+
+// reportWait says what it waits for, when that is something else than before.
+func (w *targetFollower) reportWait(ctx context.Context) error {
+	if time.Since(w.looked) < gatherInterval {
+		return nil
+	}
+	w.looked = time.Now()
+	in, err := w.gatherer.Gather(ctx)
+	if err != nil {
+		return err
+	}
+	mode := in.Policy.Mode
+	in.Request = &w.request
+	d := membership.Decide(in)
+	if key := mode + d.Key(); key != w.waits {
+		w.waits = key
+		w.report(describeWait(d))
+	} else if d.Plan != nil && d.MayAct() {
+		w.reportStartDelay(ctx)
+	}
+	return nil
+}
+
+// checkReached asks, once the request is gone, whether the voters are as many.
+func (w *targetFollower) checkReached(ctx context.Context) (over bool, err error) {
+	in, err := w.gatherer.Gather(ctx)
+	switch {
+	case err != nil:
+		return false, err
+	case in.View.Error != "":
+		w.report("etcd cannot be read now: " + in.View.Error)
+		return false, nil
+	case len(in.View.Voters()) == w.request.Target:
+		return true, nil
+	}
+	in.Request = &w.request
+	d := membership.Decide(in)
+	return false, Refuse(d.Refusals, d.At, "%s were refused or cancelled, and there are %d; the log of the leading controller has the reason", describeRequest(w.request), d.Voters)
+}
+
+// interruptedError says what continues after Ctrl-C.
+func (w *targetFollower) interruptedError() error {
+	return fmt.Errorf("this report ended; the controller continues to %s: suffrage target shows the progress", describeRequest(w.request))
+}
+
+// describeWait is what a number of voters that is not reached yet waits for.
+func describeWait(d membership.Decision) string {
+	switch {
+	case !d.MayAct() && d.Mode != membership.UnknownMode:
+		return fmt.Sprintf("waiting, because the mode is %s; run: suffrage mode %s", d.Mode, membership.Active)
+	case d.Plan != nil:
+		return "next: " + d.Plan.String() + "; a controller starts it in its next round"
+	case len(d.Refusals) == 0:
+		return ""
+	}
+	r := d.Refusals[0]
+	text := fmt.Sprintf("waits: %s → %s", r, r.Next)
+	if more := len(d.Refusals) - 1; more > 0 {
+		text += fmt.Sprintf(" (and %d more: suffrage plan)", more)
+	}
+	return text
+}

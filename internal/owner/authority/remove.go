@@ -1,0 +1,189 @@
+package authority
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"suffrage/internal/base/poll"
+	"suffrage/internal/fleet"
+	"suffrage/internal/fleet/settings"
+	"suffrage/internal/owner/action"
+	"suffrage/internal/service/admission"
+	"suffrage/internal/show/view"
+	"suffrage/membership"
+)
+
+// revocationWait is how long members get to apply a new host list.
+const revocationWait = 10 * time.Second
+
+// RemoveHost takes a host without a vote off the signed list, and shuts it out. Only with rotate may that replace the
+// CA. It continues an interrupted run.
+func RemoveHost(ctx context.Context, path string, progress fleet.Progress, name string, rotate bool) (r view.HostRemoved, err error) {
+	r.Host = name
+	if r.Founded, err = takeOffListOnce(ctx, path, progress, name); err != nil {
+		return r, err
+	}
+	f, err := fleet.Open(path, progress)
+	if err != nil {
+		r.Why = err.Error()
+		return r, nil
+	}
+	defer f.Close()
+	r.K3s = f.Settings.Distro().Embedded
+	if r.Founded {
+		EndMaintenanceOfRemoved(ctx, f, name)
+	}
+	ShutOutRemoved(ctx, f, &r, rotate)
+	if ctx.Err() != nil && !r.ShutOut {
+		return r, fmt.Errorf("stopped: %s is off the host list, but it is not shut out yet\n  → To continue: sudo suffrage host remove %[1]s", name)
+	}
+	return r, nil
+}
+
+// ShutOutRemoved ends all credentials that a removed host got from Suffrage, and notes the result in r. It replaces
+// the CA only if a revocation is not enough, and only if that needs nobody's help.
+func ShutOutRemoved(ctx context.Context, f *fleet.Client, r *view.HostRemoved, rotate bool) {
+	l, err := f.Settings.HostList().LoadList()
+	if err != nil {
+		r.Why = err.Error()
+		return
+	}
+	reason := r.Host + " cannot be revoked"
+	if l.IsRevoked(r.Host) {
+		switch state, err := waitForRevocations(ctx, f); {
+		case err != nil:
+			r.Why = err.Error()
+			return
+		case len(state.Accepting) > 0:
+			reason = "etcd on " + strings.Join(state.Accepting, ", ") + " runs without the revocation list"
+		case len(state.Unknown) > 0:
+			r.Revoked, r.Why = true, strings.Join(state.Unknown, "; ")
+			return
+		case !state.Retiring || !rotate && !l.Replacing():
+			r.Revoked, r.ShutOut = true, true
+			return
+		default:
+			reason = "that was due already"
+		}
+	}
+	if !rotate {
+		r.Why = "you chose --keep-ca"
+	} else if err := rotateUnattended(ctx, f, reason); err != nil {
+		r.Why = err.Error()
+	} else {
+		r.ShutOut = true
+	}
+}
+
+// waitForRevocations has the CA test the members, until all of them refuse the revoked hosts or their time is up.
+func waitForRevocations(ctx context.Context, f *fleet.Client) (admission.Revocations, error) {
+	request := admission.OwnerRequest{Etcd: etcdAddresses(fleet.Observe(ctx, f.Settings.Etcd, f.Roster()).Members)}
+	for end := time.Now().Add(revocationWait); ; {
+		var state admission.Revocations
+		err := Call(ctx, f.Settings.Path, f.Progress, "revocations", request, &state)
+		if err != nil || state.Enforced() || time.Now().After(end) {
+			return state, err
+		}
+		if !poll.Sleep(ctx, pollInterval) {
+			return state, ctx.Err()
+		}
+	}
+}
+
+// takeOffListOnce is TakeOffList, unless an earlier run has done that.
+func takeOffListOnce(ctx context.Context, path string, progress fleet.Progress, name string) (founded bool, err error) {
+	s, err := settings.Load(path)
+	if err != nil {
+		return false, err
+	}
+	if l, err := s.HostList().LoadList(); err == nil {
+		if _, listed := l.Roster().ByName(name); !listed && (slices.Contains(l.Exposed(), name) || l.IsRevoked(name)) {
+			return !l.Founding(), nil
+		}
+	}
+	return TakeOffList(ctx, path, progress, name)
+}
+
+// EndMaintenanceOfRemoved ends the maintenance of a host that leaves the fleet. That host never runs host up, and
+// while it has the maintenance lock no voter may restart.
+func EndMaintenanceOfRemoved(ctx context.Context, f *fleet.Client, host string) {
+	actor := action.Actor{By: action.CurrentUser(), Reason: "it has left the fleet"}
+	switch d, err := action.AbandonMaintenance(ctx, f, actor, host); {
+	case err != nil && ctx.Err() == nil:
+		f.Progress.Printf("warning: %s may still be in maintenance: %v\n  → If status shows that, run on a voter: sudo suffrage host up %[1]s --gone", host, err)
+	case err == nil && d != nil:
+		f.Progress.Printf("The maintenance of %s has ended.", host)
+	}
+}
+
+// TakeOffList has the CA remove a host from the signed list. It refuses a host that has a vote, or may get one.
+// founded is true if the fleet's first cluster was made.
+func TakeOffList(ctx context.Context, path string, progress fleet.Progress, name string) (founded bool, err error) {
+	s, _, roster, err := settings.LoadHost(path)
+	if err != nil {
+		return false, err
+	}
+	if err := s.CheckHost(roster, name); err != nil {
+		return false, err
+	}
+	if founded, err = checkRemovable(ctx, progress, s, name); err != nil {
+		return false, fmt.Errorf("nothing was changed: %w", err)
+	}
+	return founded, Call(ctx, path, progress, "remove", admission.OwnerRequest{Host: name, Founded: founded}, &admission.OwnerRequest{})
+}
+
+// checkRemovable refuses a host that has a vote, or may get one. founded is true if the fleet's first cluster was
+// made.
+func checkRemovable(ctx context.Context, progress fleet.Progress, s settings.Settings, name string) (founded bool, err error) {
+	defer progress.IfSlow("Waiting for etcd, to see whether " + name + " has a vote")()
+	if l, err := s.HostList().LoadList(); err == nil && l.Voters > 0 {
+		here, err := s.Standing()
+		if err != nil {
+			return false, err
+		}
+		if hosts, _ := l.Founders(); len(hosts) < l.Voters && here.Record == nil {
+			return false, nil // no cluster was made yet
+		}
+	}
+	if err := checkNotInOperation(ctx, s.Path, progress, name); err != nil {
+		return false, err
+	}
+	other := s
+	other.Host = name
+	switch role, err := fleet.MemberRole(ctx, other); {
+	case err != nil:
+		return false, fmt.Errorf("whether %s has a vote is not known: %w", name, err)
+	case role == "voter" && hasSilentMember(ctx, s, name):
+		return false, fmt.Errorf("%s is a voter, and its etcd does not answer\n  → If it is gone for good: sudo suffrage host replace %[1]s", name)
+	case role != "":
+		return false, fmt.Errorf("%s is a %s: move its vote away first: suffrage swap %s OTHER", name, role, name)
+	}
+	return true, nil
+}
+
+// hasSilentMember reports whether the host has a member that does not answer. A swap cannot move its vote.
+func hasSilentMember(ctx context.Context, s settings.Settings, name string) bool {
+	roster, err := s.HostList().Load()
+	return err == nil && slices.ContainsFunc(fleet.Observe(ctx, s.Etcd, roster).Members, func(m membership.Member) bool {
+		return m.Host == name && !m.Responding
+	})
+}
+
+// checkNotInOperation refuses a host that the open operation changes: it may be about to get a vote.
+func checkNotInOperation(ctx context.Context, path string, progress fleet.Progress, name string) error {
+	f, err := fleet.Open(path, progress)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	switch open, err := f.OpenOperation(ctx); {
+	case err != nil:
+		return err
+	case open != nil && slices.Contains(open.About(), name):
+		return fmt.Errorf("operation %s is open and changes %s: wait until it has ended: suffrage operations show %s", open.ID, name, open.ID)
+	}
+	return nil
+}

@@ -1,0 +1,246 @@
+package authority
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"suffrage/internal/base/config"
+	"suffrage/internal/base/durable"
+	"suffrage/internal/base/identity"
+	"suffrage/internal/base/poll"
+	"suffrage/internal/fleet"
+	"suffrage/internal/fleet/settings"
+	"suffrage/internal/host/standby"
+	"suffrage/internal/owner/action"
+	"suffrage/internal/owner/localk3s"
+	"suffrage/internal/owner/machine"
+	"suffrage/internal/service/admission"
+	"suffrage/internal/show/view"
+	"suffrage/membership"
+)
+
+// Reset gives a fleet that has lost its CA a new one. Root runs it on each host. The data stay.
+type Reset struct {
+	// At and Key name the new CA. They are empty on the host that makes it.
+	At, Key string
+
+	caFile  string
+	oldList *identity.List
+	newList *identity.List // signed by the new CA, if that exists already
+	// othersOff: the operator has confirmed that the other voters are off.
+	othersOff bool
+}
+
+// Plan refuses while the old CA or a copy of it can be used.
+func (a *Reset) Plan(ctx context.Context, f *fleet.Client, _ action.StateFunc) (p action.Preview, err error) {
+	if p, err = a.planCA(ctx, f); err != nil {
+		return p, err
+	}
+	p = a.planRestart(ctx, f, p)
+	p.Digest = action.Digest(p.Report, p.Phrase)
+	return p, nil
+}
+
+// planRestart adds a confirmation to the preview if this host has to restart an etcd whose quorum it cannot see.
+func (a *Reset) planRestart(ctx context.Context, f *fleet.Client, p action.Preview) action.Preview {
+	if !runsOwnEtcd(ctx, f.Settings, a.oldList) {
+		return p
+	}
+	if a.othersOff = isQuorumUnknown(awaitQuorum(ctx, f)); a.othersOff {
+		p.Report += f.Settings.Host + " cannot tell whether etcd works, and has to restart it. If this host is only\ncut off, repair its network first.\n"
+		p.Phrase = strings.TrimPrefix(p.Phrase+"; the other voters are off", "; ")
+	}
+	return p
+}
+
+// awaitQuorum returns the first view in which etcd serves, or the last one. An interrupted run may just have
+// restarted this host's member, so one failed read decides nothing.
+func awaitQuorum(ctx context.Context, f *fleet.Client) membership.View {
+	defer f.Progress.IfSlow("Waiting for a quorum")()
+	for end := time.Now().Add(4 * f.CallTimeout()); ; {
+		v := f.ViewEtcd(ctx)
+		if v.QuorumState() == membership.QuorumServing || time.Now().After(end) || !poll.Sleep(ctx, time.Second) {
+			return v
+		}
+	}
+}
+
+// isQuorumUnknown reports whether other voters may serve without this host seeing it.
+func isQuorumUnknown(v membership.View) bool {
+	return v.QuorumState() == membership.QuorumUnknown && len(v.Voters()) != 1
+}
+
+// runsOwnEtcd reports whether Suffrage's etcd runs on this host.
+func runsOwnEtcd(ctx context.Context, s settings.Settings, l *identity.List) bool {
+	return s.Distro().OwnMember && !l.Founding() && machine.Systemctl(ctx, "is-active", "--quiet", s.Distro().ServerUnit) == nil
+}
+
+// planCA fetches the list of the new CA if the operator has named one. Otherwise it checks that the old CA is lost,
+// and asks to confirm that.
+func (a *Reset) planCA(ctx context.Context, f *fleet.Client) (p action.Preview, err error) {
+	s, l, err := machine.LoadListAsRoot(f.Settings.Path, "authority reset")
+	if err != nil {
+		return p, err
+	}
+	if a.caFile, err = ownCAFile(s); err != nil {
+		return p, err
+	}
+	if a.oldList = l; a.At != "" {
+		return p, a.fetchNewList(ctx, f)
+	}
+	if _, _, begun := admission.Resetting(s.AuthorityDir()); begun {
+		return p, nil
+	}
+	if s.Distro().Embedded && !localk3s.IsServer(s) {
+		return p, fmt.Errorf("nothing was changed: %s is no K3s server, and the new CA needs one's permissions: begin on a server", s.Host)
+	}
+	defer f.Progress.IfSlow("Looking for the old CA and its copies")()
+	state := f.Authority(ctx, membership.View{})
+	switch usable := slices.DeleteFunc(l.Holders(), func(h string) bool { return state.Missing[h] != "" }); {
+	case state.Answers, RunsHere(s, l):
+		return p, fmt.Errorf("nothing was changed: the CA on %s is not lost\n  → To replace it anyway: sudo suffrage authority replace", state.Host)
+	case len(usable) > 0 && !l.Founding():
+		return p, fmt.Errorf("nothing was changed: %s has a copy of the CA\n  → Run there: sudo suffrage authority take", usable[0])
+	}
+	p.Report = fmt.Sprintf("This makes a new certificate authority (CA) on %s. The one on %s does not answer,\nand cannot be used again. No data are lost.\n", s.Host, state.Host)
+	if s.Distro().OwnMember {
+		p.Report += "etcd restarts on each voter. If a voter is missing, writes pause meanwhile.\n"
+	}
+	p.Phrase = "the CA on " + state.Host + " is lost"
+	return p, nil
+}
+
+// fetchNewList gets the new CA's list. The key that root typed is the only reason to trust it.
+func (a *Reset) fetchNewList(ctx context.Context, f *fleet.Client) error {
+	at, err := ParseAddress(a.At)
+	if err != nil {
+		return config.Invalid(err)
+	}
+	key, err := identity.ParseFingerprint(a.Key)
+	if err != nil {
+		return config.Invalid(err)
+	}
+	self, _ := a.oldList.Roster().ByName(f.Settings.Host)
+	defer f.Progress.IfSlow("Waiting for the new CA at " + at.String())()
+	answer, err := admission.Newcomer{Key: f.Key, Host: self, Authority: at}.Fetch(ctx, key)
+	if err != nil {
+		return fmt.Errorf("nothing was changed: %s: %w: compare the line with what 'sudo suffrage authority reset' printed", at, err)
+	}
+	a.newList, err = identity.ParseListBy([]byte(answer.List), []byte(answer.Authority))
+	if err == nil && a.newList.CA == "" {
+		err = fmt.Errorf("nothing was changed: the CA at %s is not from 'sudo suffrage authority reset'", at)
+	}
+	return err
+}
+
+// Apply has this host trust the new CA beside the old one. The CA does the rest once all hosts do.
+func (a *Reset) Apply(ctx context.Context, f *fleet.Client) (r view.AuthorityReset, err error) {
+	s := f.Settings
+	if _, err := EnsureRootKey(s); err != nil {
+		return r, err
+	}
+	if a.At == "" {
+		if r.Line, err = a.createCA(ctx, f); err != nil {
+			return r, err
+		}
+	}
+	if err := durable.WriteFile(a.caFile, []byte(a.newList.CA), 0o644); err != nil { // the old list stays valid
+		return r, err
+	}
+	if err := s.HostList().Write(a.newList); err != nil {
+		return r, err
+	}
+	if err := a.restartOwnEtcd(ctx, f); err != nil {
+		return r, fmt.Errorf("%w; to continue, run the same command again", err)
+	}
+	r.Host, r.Authority = s.Host, a.newList.Signer().Name
+	for _, h := range a.newList.Hosts {
+		if h.Name != s.Host && a.At == "" {
+			r.Others = append(r.Others, h.Name)
+		}
+	}
+	return r, nil
+}
+
+// createCA makes the CA and starts it. It returns the line for the other hosts.
+func (a *Reset) createCA(ctx context.Context, f *fleet.Client) (line string, err error) {
+	s := f.Settings
+	trusted, err := identity.LoadAuthorities(s.HostList().Authority)
+	if err != nil {
+		return "", err
+	}
+	if err := Stop(ctx); err != nil {
+		return "", err
+	}
+	list, own, err := admission.Reset(s.AuthorityDir(), s.Host, a.oldList, trusted)
+	if err != nil {
+		return "", err
+	}
+	if err := RenewPermissions(ctx, s, s.AuthorityDir()); err != nil {
+		return "", err
+	}
+	if err := Start(ctx); err != nil {
+		return "", err
+	}
+	a.newList = list
+	return fmt.Sprintf("sudo suffrage authority reset %s %s", view.AuthorityAddress(list.Authority), own.Key().Fingerprint()), WaitReady(ctx, s, f.Progress)
+}
+
+// ownCAFile is where root may write ca.crt. It follows only Suffrage's own link, because the services' user
+// could point another one at any file.
+func ownCAFile(s settings.Settings) (string, error) {
+	file, kept := s.HostList().Authority, filepath.Join(standby.Kept(s.Data), "ca.crt")
+	switch to, err := os.Readlink(file); {
+	case err != nil:
+		return file, nil
+	case to == kept:
+		return kept, nil
+	}
+	return "", fmt.Errorf("nothing was changed: %s on %s is a link that Suffrage did not make\n  → Replace it with the certificate itself, then run the same command again", file, s.Host)
+}
+
+// restartOwnEtcd has this host's member read ca.crt again. It takes the maintenance lock if the fleet can spare
+// a voter. Otherwise there is no way without a pause, because no new voter could connect.
+func (a *Reset) restartOwnEtcd(ctx context.Context, f *fleet.Client) error {
+	s := f.Settings
+	if !runsOwnEtcd(ctx, s, a.newList) {
+		return nil
+	}
+	actor := action.Actor{By: "authority reset", Reason: "requested by " + action.CurrentUser()}
+	v := awaitQuorum(ctx, f)
+	if v.QuorumState() == membership.QuorumServing {
+		if err := action.FinishMaintenance(ctx, f, actor); err != nil { // the same command may run on another voter
+			return err
+		}
+		v = awaitQuorum(ctx, f)
+	}
+	if isQuorumUnknown(v) && !a.othersOff {
+		return fmt.Errorf("etcd on %s was not restarted: this host cannot tell whether the other voters serve", s.Host)
+	}
+	if canSpareVoter(v) {
+		if err := action.RestartVoters(ctx, f, actor, s.Host); !errors.As(err, new(action.AgentError)) {
+			return err
+		}
+	}
+	f.Progress.Printf("Restarting etcd on %s", s.Host)
+	if err := machine.Systemctl(ctx, "restart", s.Distro().ServerUnit); err != nil {
+		return err
+	}
+	return machine.WaitReady(ctx, f.Progress, 2*time.Minute, func(ctx context.Context) string {
+		if v := f.ViewEtcd(ctx); v.Error != "" || v.Leader() == "" {
+			return "etcd has no leader yet"
+		}
+		return ""
+	})
+}
+
+// canSpareVoter reports whether there are at least three voters, and all answer.
+func canSpareVoter(v membership.View) bool {
+	return len(v.Voters()) >= 3 && !slices.ContainsFunc(v.Voters(), func(m membership.Member) bool { return !m.Responding })
+}

@@ -1,0 +1,186 @@
+package install
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"os"
+	"path/filepath"
+
+	"suffrage/internal/base/config"
+	"suffrage/internal/host/container"
+	"suffrage/internal/host/standby"
+	"suffrage/internal/owner/localk3s"
+	"suffrage/internal/owner/machine"
+	"suffrage/internal/rules/distro"
+	"suffrage/internal/show/view"
+	"suffrage/membership/host"
+)
+
+// findK3s returns the K3s that runs here, or nil. A server without an etcd of its own also gives nil:
+// Suffrage can run an etcd for it.
+func (e *Installer) findK3s(ctx context.Context) (*localk3s.Installation, error) {
+	if container.Inside() && !e.HasConfig {
+		if err := machine.WaitReady(ctx, e.Progress, containerStartTimeout, e.whyK3sIsNotReady); err != nil {
+			return nil, err
+		}
+	}
+	k, err := e.Finder.Find(ctx)
+	switch {
+	case err == nil && container.Inside() && (k == nil || k.Role == host.K3sServer && !k.RunsEtcd):
+		return nil, errContainerWithoutEtcd
+	case err != nil, k == nil, k.Role == host.K3sServer && !k.RunsEtcd:
+		return nil, err
+	case k.RunsEtcd:
+		return k, k.ReadMembers(ctx)
+	}
+	return k, nil
+}
+
+// CheckK3sServer refuses a host on which init cannot start a fleet for K3s's etcd. Otherwise it switches the settings
+// to that K3s.
+func (e *Installer) CheckK3sServer() error {
+	switch {
+	case e.K3s == nil:
+		return fmt.Errorf("%s has flavour: k3s, and K3s does not run on this host: start it, then run the same command again", e.Config)
+	case !e.K3s.RunsEtcd:
+		return errors.New("on this host K3s runs as an agent, without etcd: run 'sudo suffrage init' on a K3s server. It prints the line for this host")
+	case e.Voters != 0:
+		return config.Invalid(errors.New("K3s runs etcd here, and its votes stay as they are: leave --voters out"))
+	}
+	if _, err := os.Stat(e.Settings.HostList().Roster); err == nil {
+		return fmt.Errorf("%s is in a fleet that was set up by hand, and that fleet keeps working. To make one that hosts join with one line, move %s and %s away on every host, then run the same command again",
+			e.Settings.Host, e.Settings.HostList().Roster, e.Config)
+	}
+	return e.useK3s()
+}
+
+// previewPrepare is what Prepare would do on a host that is on no list yet.
+func (e *Installer) previewPrepare(ctx context.Context) []string {
+	h := machine.NewStandby(e.Settings, nil)
+	e.K3s.ApplyJoin(h.K3s)
+	did, err := h.Prepare(ctx, true)
+	if err != nil {
+		return []string{"install the services (to see more: " + err.Error() + ")"}
+	}
+	return did
+}
+
+// explainOwnEtcd tells the owner about any K3s on a host on which init starts Suffrage's own etcd.
+// It refuses if K3s seems to have an etcd, because both need the same ports. With a settings file
+// the owner has chosen the flavour and the ports.
+func (e *Installer) explainOwnEtcd(ctx context.Context) error {
+	const own = " Suffrage starts a separate etcd, and moves only the votes of that one."
+	root, usual := e.Finder.Root, distro.K3s.Paths
+	k, _ := e.Finder.Find(ctx) // New has reported the error, unless there is a settings file
+	note := ""
+	switch {
+	case k != nil && (k.RunsEtcd || k.Role == host.K3sAgent):
+		note = fmt.Sprintf("K3s runs here as %s, but %s does not have flavour: k3s.%s To manage K3s's etcd, move that file away and run init on a K3s server.", k.Unit, e.Config, own)
+	case k != nil && k.SQLite:
+		note = fmt.Sprintf("K3s runs here as %s, and keeps its data in SQLite.%s To move K3s's data there afterwards, run: sudo suffrage cluster adopt", k.Unit, own)
+	case k != nil:
+		note = fmt.Sprintf("K3s runs here as %s, without an etcd of its own.%s To let K3s use it, see docs/6-other/endpoint.md.", k.Unit, own)
+	case !e.HasConfig && machine.Exists(root, usual.Datastore(), "name"):
+		return fmt.Errorf("nothing was changed: K3s has an etcd on %s, but no systemd service runs 'k3s server'\n%s\n%s", e.Settings.Host,
+			view.Wrap("→ Start K3s with systemd, without a shell or script in ExecStart=. Then run the same command again.", "  "),
+			view.Wrap("→ If that cluster is gone for good, move "+usual.Datastore()+" aside.", "  "))
+	case machine.Exists(root, usual.DataDir), machine.Exists(root, filepath.Dir(usual.ConfigDir)):
+		note = "This host has files of K3s, but no systemd service runs 'k3s server' or 'k3s agent'." + own + " To manage K3s's etcd, start K3s first."
+	default:
+		return nil
+	}
+	e.Progress.Printf("%s", view.Wrap(note, ""))
+	return nil
+}
+
+// CheckEtcdPorts refuses to start Suffrage's own etcd where another one listens. It may be that of a
+// K3s in a container, or of another Kubernetes. With a settings file the owner has chosen the ports.
+func (e *Installer) CheckEtcdPorts(address netip.Addr) error {
+	if e.HasConfig || e.Settings.Distro().Embedded {
+		return nil
+	}
+	for _, port := range []uint16{2379, 2380} {
+		if at := netip.AddrPortFrom(address, port); (standby.Host{Root: e.Finder.Root}).Listens(at) {
+			return fmt.Errorf("nothing was changed: another program on %s listens at %s, where Suffrage would start etcd\n%s\n%s", e.Settings.Host, at,
+				view.Wrap(fmt.Sprintf("→ To see which, run: sudo ss -ltnp 'sport = :%d'", port), "  "),
+				view.Wrap("→ For an etcd that Suffrage does not run, see docs/6-other/your-etcd.md. K3s has to run as a systemd service.", "  "))
+		}
+	}
+	return nil
+}
+
+func moreServers(n int) string {
+	if n == 1 {
+		return "1 more server"
+	}
+	return fmt.Sprintf("%d more servers", n)
+}
+
+// renderK3sSettings returns the lines of a new settings file that describe K3s. It leaves out the usual paths.
+func renderK3sSettings(serverUnit string, dirs distro.Paths) string {
+	text := "flavour: " + distro.K3s.Name + "\nagent:\n  unit: " + serverUnit + "\n"
+	usual, changed := distro.K3s.Paths, ""
+	if dirs.DataDir != usual.DataDir {
+		changed += "  data_dir: " + dirs.DataDir + "\n"
+	}
+	if dirs.ConfigDir != usual.ConfigDir {
+		changed += "  config_dir: " + dirs.ConfigDir + "\n"
+	}
+	if dirs.AgentUnit != usual.AgentUnit {
+		changed += "  agent_unit: " + dirs.AgentUnit + "\n"
+	}
+	if changed != "" {
+		text += "k3s:\n" + changed
+	}
+	return text
+}
+
+// forK3sFlag is the flag of Options.ForK3s.
+const forK3sFlag = "--for-k3s"
+
+// checkNewK3s refuses a host whose K3s has data. With the drop-in it would start on an empty datastore.
+// If it has an etcd, it would ignore the drop-in without a word.
+func (e *Installer) checkNewK3s(ctx context.Context) error {
+	root := e.Finder.Root
+	if machine.Exists(root, localk3s.DatastoreDropInFile(e.Settings)) {
+		return nil
+	}
+	given, err := host.ReadSettings(filepath.Join(root, e.Settings.K3s.ConfigDir))
+	if err != nil {
+		return err
+	}
+	dataDir := e.Settings.K3s.DataDir
+	if dir := given.Last("data-dir").Value; dir != "" {
+		dataDir = dir
+	}
+	k, err := e.Finder.Find(ctx)
+	switch other := given.Last("datastore-endpoint"); {
+	case err != nil:
+		return err
+	case other.Value != "":
+		return fmt.Errorf("nothing was changed: K3s on %s has another datastore\n  → Take datastore-endpoint out of %s, or leave %s out", e.Settings.Host, other.From, forK3sFlag)
+	case k != nil && k.Role == host.K3sAgent:
+		return fmt.Errorf("nothing was changed: K3s runs on %s as an agent, which needs no datastore\n  → Leave %s out", e.Settings.Host, forK3sFlag)
+	case k != nil, e.Settings.Distro().Embedded, machine.Exists(root, dataDir, "server", "db"):
+		return fmt.Errorf("nothing was changed: K3s on %s has data already, and %s is for a new K3s\n  → Leave %[2]s out. To move its data afterwards, see docs/6-other/adopt.md", e.Settings.Host, forK3sFlag)
+	}
+	return nil
+}
+
+// previewDatastore is what localk3s.ServeDatastore would do.
+func (e *Installer) previewDatastore() []string {
+	if !e.ForK3s {
+		return nil
+	}
+	return []string{"serve the datastore endpoint, and make K3s's certificate for it", "write " + localk3s.DatastoreDropInFile(e.Settings)}
+}
+
+// describeK3sInstall says how to go on after localk3s.ServeDatastore.
+func (e *Installer) describeK3sInstall() string {
+	if !e.ForK3s {
+		return ""
+	}
+	return "When etcd runs, install K3s's server here. Give every server the same K3S_TOKEN.\n"
+}

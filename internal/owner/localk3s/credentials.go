@@ -1,0 +1,35 @@
+package localk3s
+
+import (
+	"path/filepath"
+	"time"
+
+	"k8s.io/client-go/rest"
+
+	"suffrage/internal/base/apiserver"
+	"suffrage/internal/fleet/settings"
+	"suffrage/internal/owner/machine"
+	"suffrage/internal/rules/distro"
+	"suffrage/membership/host"
+)
+
+// AccessTimeout is how long Kubernetes may take to know new rules.
+const AccessTimeout = 30 * time.Second
+
+// AdminConfig returns the credentials of K3s's own administrator on a server.
+func AdminConfig(k distro.Paths) (*rest.Config, error) {
+	return apiserver.Config{Kubeconfig: filepath.Join(k.DataDir, "server", "cred", "admin.kubeconfig")}.Server()
+}
+
+// AdminKubeconfig returns the path of the kubeconfig of K3s's administrator. Only servers have it.
+func AdminKubeconfig(s settings.Settings) string {
+	return filepath.Join(s.K3s.DataDir, "server", "cred", "admin.kubeconfig")
+}
+
+// TokenFile returns the path at which a K3s server keeps the cluster's token.
+func TokenFile(s settings.Settings) string { return filepath.Join(s.K3s.DataDir, "server", "token") }
+
+// IsServer reports whether K3s runs here as a server, or is about to.
+func IsServer(s settings.Settings) bool {
+	return s.Distro().Embedded && host.Fenced(s.Data) == nil && machine.Exists(AdminKubeconfig(s))
+}

@@ -1,0 +1,101 @@
+package localk3s
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"suffrage/internal/owner/machine"
+	"suffrage/internal/rules/distro"
+	"suffrage/membership/host"
+)
+
+// Finder looks for K3s on this host. Installers name its unit k3s, k3s-agent, k3s-node,
+// k3s-server or as the owner likes, and some run the agent as k3s.service. So the command line
+// decides, and not the name.
+type Finder struct {
+	Systemd machine.UnitReader
+	Root    string // above the host's files; "" is /
+}
+
+// NewFinder returns a finder that asks this host's service manager.
+func NewFinder() Finder { return Finder{Systemd: machine.LocalManager()} }
+
+// usualRoles are the roles by unit name. They count where the command line cannot be read.
+var usualRoles = map[string]string{distro.K3s.ServerUnit: host.K3sServer, distro.K3s.Paths.AgentUnit: host.K3sAgent}
+
+// Find returns the K3s that systemd runs, or nil. A server counts before an agent.
+func (f Finder) Find(ctx context.Context) (*Installation, error) {
+	names, err := f.Systemd.ActiveServices(ctx)
+	if err != nil {
+		for name := range usualRoles {
+			if machine.Exists(f.Root, "/etc/systemd/system", name) {
+				return nil, err
+			}
+			if script := "/etc/init.d/" + strings.TrimSuffix(name, ".service"); machine.Exists(f.Root, script) && !machine.Exists(f.Root, "/run/systemd/system") {
+				return nil, fmt.Errorf("nothing was changed: %s starts K3s on this host, and Suffrage needs systemd: use a host with systemd", script)
+			}
+		}
+		return nil, nil // no systemd, and no K3s
+	}
+	slices.Sort(names)
+	var agent *host.K3sUnit
+	for _, name := range names {
+		file, err := f.Systemd.File(ctx, host.Systemd{Name: name})
+		if err != nil && strings.Contains(name, "k3s") {
+			return nil, err
+		}
+		if err != nil || file.PID == 0 {
+			continue // any other service may end at any time
+		}
+		u := host.K3sUnit{Name: name, UnitFile: file, Root: f.Root}
+		switch role := roleOf(u); {
+		case role == host.K3sServer:
+			return Read(u, role)
+		case role == host.K3sAgent && agent == nil:
+			agent = &u
+		}
+	}
+	if agent == nil {
+		return nil, nil
+	}
+	return Read(*agent, host.K3sAgent)
+}
+
+// roleOf returns the role in which a unit runs K3s, or "".
+func roleOf(u host.K3sUnit) string {
+	command := u.Program
+	if strings.Contains(strings.Join(command, " "), "k3s") { // leave the files of other services alone
+		if expanded, err := u.Command(); err == nil { // Read reports the error
+			command = expanded
+		}
+	}
+	if role := host.K3sRole(command); role != "" {
+		return role
+	}
+	return usualRoles[u.Name]
+}
+
+// unitsFor returns the units of both roles. The one that does not run gets its usual name, if that is free.
+func unitsFor(running, role string) (server, agent string) {
+	server, agent = distro.K3s.ServerUnit, distro.K3s.Paths.AgentUnit
+	switch {
+	case role == host.K3sAgent && running == server:
+		return "k3s-server.service", running
+	case role == host.K3sAgent:
+		return server, running
+	case running == agent:
+		return running, "k3s-node.service"
+	}
+	return running, agent
+}
+
+// Unit reads a unit of K3s, which need not run.
+func (f Finder) Unit(ctx context.Context, name string) (host.K3sUnit, error) {
+	file, err := f.Systemd.File(ctx, host.Systemd{Name: name})
+	if err == nil && file.Loaded != "loaded" {
+		err = fmt.Errorf("this host has no %s: install K3s with its old version and flags, and INSTALL_K3S_SKIP_START=true; then run the same command again", name)
+	}
+	return host.K3sUnit{Name: name, UnitFile: file, Root: f.Root}, err
+}

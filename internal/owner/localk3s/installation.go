@@ -1,0 +1,196 @@
+package localk3s
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net"
+	"net/netip"
+	"net/url"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"suffrage/internal/base/apiserver"
+	"suffrage/internal/base/config"
+	"suffrage/internal/base/identity"
+	"suffrage/internal/fleet/settings"
+	"suffrage/internal/host/standby"
+	"suffrage/internal/owner/machine"
+	"suffrage/internal/rules/distro"
+	"suffrage/membership/etcd"
+	"suffrage/membership/host"
+)
+
+// Read describes the K3s that a unit runs in this role, from its command line and its files.
+func Read(u host.K3sUnit, role string) (*Installation, error) {
+	dirs := distro.K3s.Paths
+	s, err := u.Settings(dirs.ConfigDir)
+	if err != nil {
+		return nil, err
+	}
+	if file := s.Last("config").Value; file != "" && file != filepath.Join(settings.Default().Data, "k3s-agent.yaml") {
+		if s, err = u.Settings(file + ".d"); err != nil {
+			return nil, err
+		}
+		if !machine.Exists(u.Root, "/etc/systemd/system", u.Name+".d", standby.LeftDropIn) { // else the server reads its usual files
+			dirs.ConfigDir = file + ".d"
+		}
+	}
+	dirs.DataDir = filepath.Clean(cmp.Or(s.Last("data-dir").Value, dirs.DataDir))
+	k := &Installation{Role: role, Unit: u.Name, Dirs: dirs, Port: cmp.Or(s.Port(), host.K3sPort)}
+	k.ServerUnit, k.Dirs.AgentUnit = unitsFor(u.Name, role)
+	if k.Node, err = u.NodeName(s); err != nil {
+		return nil, err
+	}
+	if role != host.K3sServer {
+		return k, nil
+	}
+	_, err = os.Stat(filepath.Join(u.Root, k.memberNameFile()))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf("look at K3s's etcd: %w: run this with sudo", err)
+	}
+	// Some releases write the name on every server (k3s-io/k3s#13728).
+	endpoint := s.Last("datastore-endpoint").Value
+	hasOtherStore := endpoint != "" || machine.Exists(u.Root, dirs.DataDir, "server", "db", "state.db")
+	if k.RunsEtcd = err == nil && (!hasOtherStore || machine.Exists(u.Root, dirs.Datastore(), "member")); !k.RunsEtcd {
+		k.SQLite = endpoint+s.Last("server").Value == ""
+		return k, nil
+	}
+	command, err := u.Command()
+	if err != nil {
+		return nil, err
+	}
+	if k.Fault = (host.Systemd{K3s: true}).Takes(command); !slices.Contains(command, host.K3sServer) {
+		k.Fault = errors.New("its command line hides K3s's flags: let ExecStart= run 'k3s server' without a shell or script, and run: systemctl daemon-reload")
+	}
+	if s.Last("token").Value+s.Last("token-file").Value == "" {
+		k.tokenFile = filepath.Join(dirs.DataDir, "server", "token")
+	}
+	k.alone = s.Last("server").Value == ""
+	k.ClusterInit, _ = s.On("cluster-init") // standby check reports a wrong value
+	return k, nil
+}
+
+// Installation is the K3s that runs on this host, as its owner installed it.
+type Installation struct {
+	RunsEtcd     bool   // it is a server, and runs etcd
+	SQLite       bool   // it is a server, and keeps its data in SQLite
+	Role         string // host.K3sServer or host.K3sAgent
+	Unit         string // the one that runs
+	ServerUnit   string // runs K3s's server, now or once this host gets a vote
+	Dirs         distro.Paths
+	Node         string     // its Node's name
+	Address      netip.Addr // of a server's etcd
+	OtherServers []string   // addresses of the other servers' etcd
+	Port         string     // of the API servers, at which other hosts join
+	alone        bool       // its settings name no other server
+	ClusterInit  bool
+	tokenFile    string // has the token, if its settings have none
+	// Fault is a fault in its command line, which only the owner can change.
+	Fault error
+}
+
+// memberNameFile has the name of this server's member of etcd.
+func (k *Installation) memberNameFile() string {
+	return filepath.Join(k.Dirs.Datastore(), "name")
+}
+
+// URL returns the address of this server's API, at which other hosts also join.
+func (k *Installation) URL() string { return "https://" + net.JoinHostPort(k.Address.String(), k.Port) }
+
+// ReadMembers finds out at which address this server's etcd is, and where the other ones are.
+func (k *Installation) ReadMembers(ctx context.Context) error {
+	name, err := os.ReadFile(k.memberNameFile())
+	if err != nil {
+		return err
+	}
+	cfg := etcd.DefaultConfig()
+	cfg.Endpoints = []string{"https://127.0.0.1:2379"}
+	cfg.CA, cfg.Cert, cfg.Key = k.Dirs.EtcdTLS()
+	client, err := cfg.Client()
+	if err != nil {
+		return fmt.Errorf("connect to K3s's etcd: %w", err)
+	}
+	defer client.Close()
+	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
+	defer cancel()
+	list, err := client.MemberList(ctx)
+	if err != nil && etcd.IsLearnerRefusal(err) {
+		return errors.New("K3s has not given this server its vote yet: run the same command again in a minute")
+	}
+	if err != nil {
+		return fmt.Errorf("K3s's etcd does not answer on this host: %w: see 'journalctl -u %s', then run the same command again", err, k.Unit)
+	}
+	for _, m := range list.Members {
+		for _, peer := range m.PeerURLs[:min(1, len(m.PeerURLs))] {
+			u, err := url.Parse(peer)
+			if err != nil {
+				continue
+			}
+			if m.Name != strings.TrimSpace(string(name)) {
+				k.OtherServers = append(k.OtherServers, u.Hostname())
+				continue
+			}
+			if k.Address, err = netip.ParseAddr(u.Hostname()); err != nil {
+				return fmt.Errorf("K3s's etcd on this host has the peer URL %s, which names no address: set node-ip in /etc/rancher/k3s/config.yaml", peer)
+			}
+		}
+	}
+	if !k.Address.IsValid() {
+		return fmt.Errorf("K3s's etcd on this host is no member of its cluster: see 'journalctl -u %s'", k.Unit)
+	}
+	return nil
+}
+
+// ApplyJoin tells Prepare where this server joins if its member is removed, and with which token.
+func (k *Installation) ApplyJoin(to *standby.K3s) {
+	to.TokenFile = k.tokenFile
+	if k.alone && len(k.OtherServers) > 0 {
+		to.Server = "https://" + net.JoinHostPort(k.OtherServers[0], k.Port)
+	}
+}
+
+// ServerAddress returns the address of this server's etcd. It refuses another given address, because K3s has chosen
+// it.
+func (k *Installation) ServerAddress(given string) (machine.AddressChoice, error) {
+	if given != "" && given != k.Address.String() {
+		return machine.AddressChoice{}, config.Invalid(fmt.Errorf("K3s's etcd on this host is at %s, and --address says %s: leave --address out", k.Address, given))
+	}
+	return machine.AddressChoice{k.Address, "that of K3s's etcd"}, nil
+}
+
+// ApplyTo returns the default settings for a host with this K3s. The host's name and Suffrage's paths stay.
+func (k *Installation) ApplyTo(was settings.Settings) settings.Settings {
+	s := settings.DefaultFor(distro.K3s)
+	s.Path, s.Host, s.Dir, s.Data = was.Path, was.Host, was.Dir, was.Data
+	s.K3s, s.Agent.Unit = k.Dirs, k.ServerUnit
+	return s
+}
+
+// CountMissing is how many other servers of K3s are not on the list.
+func (k *Installation) CountMissing(l *identity.List) (n int) {
+	for _, other := range k.OtherServers {
+		if !slices.ContainsFunc(l.Hosts, func(h identity.RosterHost) bool { return h.Address.String() == other }) {
+			n++
+		}
+	}
+	return n
+}
+
+// ClusterID names the cluster that this host is in.
+func (k *Installation) ClusterID() (string, error) {
+	file := filepath.Join(k.Dirs.DataDir, "agent", "server-ca.crt")
+	if k.RunsEtcd {
+		file = filepath.Join(k.Dirs.DataDir, "server", "tls", "server-ca.crt")
+	}
+	ca, err := os.ReadFile(file)
+	if err != nil {
+		return "", fmt.Errorf("K3s's authority on this host: %w", err)
+	}
+	return apiserver.ClusterOf(ca), nil
+}

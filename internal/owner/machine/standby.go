@@ -1,0 +1,56 @@
+package machine
+
+import (
+	"cmp"
+	"errors"
+	"time"
+
+	"suffrage/internal/base/config"
+	"suffrage/internal/base/identity"
+	"suffrage/internal/base/version"
+	"suffrage/internal/datastore/founding"
+	"suffrage/internal/fleet/settings"
+	"suffrage/internal/host/standby"
+	"suffrage/membership/host"
+)
+
+// DefaultEtcdQuota is the size limit of etcd's database if no setting gives one.
+const DefaultEtcdQuota = 2 << 30
+
+// NewStandby describes this host as a standby. Its entry has no address if the roster lacks it.
+func NewStandby(s settings.Settings, roster *identity.Roster) standby.Host {
+	h := standby.Host{
+		Software: version.This().String(), Dir: s.Dir, Data: s.Data, Records: s.RecordsDir(), Datastore: s.Member.DataDir, Quota: s.Member.Quota, Unit: s.Agent.Unit, Reboot: s.Agent.Reboot, Address: len(s.Address.IP) > 0,
+		Systemd: LocalManager(), Identity: founding.Identity, Now: time.Now, Synchronised: standby.Synchronised,
+		Source: standby.Source,
+	}
+	h.Quota = cmp.Or(h.Quota, DefaultEtcdQuota)
+	for _, entry := range roster.Hosts() {
+		if entry.Name == s.Host {
+			h.Entry = entry
+		} else {
+			h.Others = append(h.Others, entry.Address)
+		}
+	}
+	h.Entry.Name = s.Host
+	if s.Agent.Unit != "" && !host.SystemdUnit.MatchString(s.Agent.Unit) {
+		h.Socket = host.Socket(s.Agent.Unit)
+	}
+	if s.Distro().Embedded {
+		h.K3s = &standby.K3s{AgentUnit: s.K3s.AgentUnit, DataDir: s.K3s.DataDir, ConfigDir: s.K3s.ConfigDir}
+		return h
+	}
+	if !s.Distro().MovesVotes {
+		h.External, h.Alone = true, s.Agentless()
+		return h
+	}
+	m, err := s.MemberConfig()
+	if errors.Join(err, config.Under("member", m.Validate())) != nil {
+		h.Entry.Address = identity.RosterHost{}.Address // nothing can be said of its ports and certificates
+		return h
+	}
+	h.Member = m
+	_, h.Founder = m.InitialCluster[s.Host]
+	h.Founder = h.Founder || s.IsFirstVoter()
+	return h
+}

@@ -1,0 +1,261 @@
+package recovery
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"syscall"
+	"time"
+
+	"suffrage/deploy"
+	"suffrage/internal/base/apiserver"
+	"suffrage/internal/base/config"
+	"suffrage/internal/base/durable"
+	"suffrage/internal/base/text"
+	"suffrage/internal/datastore/bundle"
+	"suffrage/internal/datastore/founding"
+	"suffrage/internal/host/container"
+	"suffrage/internal/owner/authority"
+	"suffrage/internal/owner/localk3s"
+	"suffrage/internal/owner/machine"
+	"suffrage/internal/owner/unfinished"
+	"suffrage/internal/rules/distro"
+	"suffrage/membership/host"
+	"suffrage/snapshots"
+)
+
+// k3sRestoreTimeout bounds K3s's restore, and its first start.
+const k3sRestoreTimeout = 30 * time.Minute
+
+// useK3sServer finds the unit of K3s's server, which need not run, and calls useK3sUnit with it.
+func (m *localHost) useK3sServer(ctx context.Context) error {
+	if m.s.Distro().Embedded {
+		return nil
+	}
+	k, err := m.finder.Find(ctx)
+	if err != nil {
+		return err
+	}
+	if k != nil {
+		return m.useK3sUnit(ctx, k.ServerUnit)
+	}
+	return m.useK3sUnit(ctx, distro.K3s.ServerUnit)
+}
+
+// useK3sUnit takes K3s's paths and units from this unit, unless the host has a settings file.
+func (m *localHost) useK3sUnit(ctx context.Context, name string) error {
+	if m.hasConfig {
+		return nil
+	}
+	u, err := m.finder.Unit(ctx, name)
+	if err != nil {
+		return err
+	}
+	k, err := localk3s.Read(u, host.K3sServer)
+	if err != nil {
+		return err
+	}
+	m.s = k.ApplyTo(m.s)
+	m.s.Complete()
+	return nil
+}
+
+// planK3s checks that this host's K3s can restore the snapshot, and start with it.
+func (r *restorer) planK3s(ctx context.Context, origin snapshots.Origin) error {
+	if r.Voters != 0 || r.Address != "" || r.Bump != 0 {
+		return config.Invalid(errors.New("K3s restores these data, with its own settings: leave out --voters, --address and --bump-revision"))
+	}
+	if err := r.useK3sServer(ctx); err != nil {
+		return err
+	}
+	u, err := r.finder.Unit(ctx, r.serverUnit())
+	if err != nil {
+		return err
+	}
+	command, err := u.Command()
+	if err != nil {
+		return err
+	}
+	if !slices.Contains(command, host.K3sServer) {
+		return fmt.Errorf("%s does not run 'k3s server' directly: correct its ExecStart=, and run: sudo systemctl daemon-reload", u.Name)
+	}
+	given, err := u.Settings(r.s.K3s.ConfigDir)
+	if err != nil {
+		return err
+	}
+	for _, flag := range []string{"disable-etcd", "disable-apiserver"} {
+		if on, _ := given.On(flag); on && !host.SteppedDown(r.s.K3s.ConfigDir) {
+			return fmt.Errorf("K3s has %s in %s, and a restore needs a full server: take it out", flag, given.Last(flag).From)
+		}
+	}
+	node, err := u.NodeName(given)
+	if err != nil {
+		return err
+	}
+	if name := cmp.Or(r.Name, r.s.Host, node); name != node {
+		return config.Invalid(fmt.Errorf("K3s calls this host %s, not %s: leave --name out, or set K3s's node-name", node, name))
+	}
+	r.state.Host, r.state.K3sUnit = node, u.Name
+	token, err := r.k3sToken(given)
+	if err != nil {
+		return err
+	}
+	if len(origin.Bootstrap) == 0 && r.state.Bundle == nil && r.From != founding.Own {
+		return errors.New("K3s runs etcd on this host, and that snapshot is not of K3s: name another file")
+	}
+	if len(origin.Bootstrap) > 0 && !slices.Contains(origin.Bootstrap, localk3s.BootstrapKey(token)) {
+		return errors.New("K3s's token on this host does not fit the snapshot: set the token of that time in K3s's settings")
+	}
+	return nil
+}
+
+// k3sToken returns the token with which K3s has encrypted its data. It refuses another token in K3s's settings,
+// because K3s would start with that one.
+func (r *restorer) k3sToken(given host.Settings) (string, error) {
+	set := localk3s.ConfiguredToken(given, localk3s.TokenFile(r.s))
+	token := cmp.Or(set.Value, localk3s.ReadToken(localk3s.TokenFile(r.s)))
+	if b := r.state.Bundle; b != nil {
+		token = string(bytes.TrimSpace(b.Files[bundle.K3sToken]))
+	}
+	switch {
+	case token == "":
+		return "", errors.New("a snapshot of K3s needs the token of that time: set it in K3s's settings, then run the same command again")
+	case set.Value != "" && host.K3sPassword(set.Value) != host.K3sPassword(token):
+		return "", fmt.Errorf("K3s has another token in %s than the bundle: take it out there, then run the same command again", set.From)
+	}
+	return token, nil
+}
+
+// restoreK3s runs K3s's own restore, with the command line and the variables of its unit.
+func (r *restorer) restoreK3s(ctx context.Context) error {
+	if err := r.checkOldClusterGone(ctx); err != nil {
+		return err
+	}
+	if err := (&host.K3s{Config: r.s.K3s.ConfigDir}).UndoStepDown(); err != nil {
+		return err
+	}
+	u, err := r.finder.Unit(ctx, r.state.K3sUnit)
+	if err != nil {
+		return err
+	}
+	command, err1 := u.Command()
+	env, err2 := u.Environ()
+	given, err3 := u.Settings(r.s.K3s.ConfigDir)
+	if err := errors.Join(err1, err2, err3); err != nil {
+		return err
+	}
+	token, err := r.k3sToken(given)
+	if err != nil {
+		return err
+	}
+	if err := r.installK3sToken(token); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, k3sRestoreTimeout)
+	defer cancel()
+	// K3s refuses a reset while it has a server to join. With etcd-s3 it would look for the file there.
+	noServer := "--" + given.Spelling("server") + "="
+	flags := []string{"--cluster-reset", "--cluster-reset-restore-path=" + r.snapshotFile(), noServer, "--etcd-s3=false"}
+	log := filepath.Join(unfinished.RestoreDir(r.s), "k3s.log")
+	if container.Inside() {
+		return explainK3sExit(container.Here.RestoreK3s(ctx, flags, token, log), log)
+	}
+	cmd := exec.CommandContext(ctx, command[0], append(command[1:], flags...)...)
+	cmd.Env = slices.Concat([]string{"PATH=" + os.Getenv("PATH")}, env, []string{"K3S_TOKEN=" + token})
+	return runK3sWithLog(cmd, log)
+}
+
+// installK3sToken writes the token. If K3s has run with another one, that cluster's secrets go aside.
+func (r *restorer) installK3sToken(token string) error {
+	path := localk3s.TokenFile(r.s)
+	dir := filepath.Dir(path)
+	if old, err := os.ReadFile(path); err == nil && host.K3sPassword(string(bytes.TrimSpace(old))) != host.K3sPassword(token) {
+		if err := renameAside(filepath.Join(dir, "tls"), filepath.Join(dir, "cred"), path); err != nil {
+			return err
+		}
+	}
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return err
+	}
+	return durable.WriteFile(path, []byte(token+"\n"), 0o600)
+}
+
+// runK3sWithLog runs K3s with its output in a file. K3s ends with this process, so two never restore at once.
+func runK3sWithLog(cmd *exec.Cmd, path string) error {
+	log, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
+	if err != nil {
+		return err
+	}
+	defer log.Close()
+	cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = log, log, &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Setpgid: true}
+	runtime.LockOSThread() // the signal comes when the starting thread ends
+	defer runtime.UnlockOSThread()
+	return explainK3sExit(cmd.Run(), path)
+}
+
+// explainK3sExit adds the last line of K3s's log to an error. It returns nil for nil.
+func explainK3sExit(err error, log string) error {
+	if err == nil {
+		return nil
+	}
+	said, _ := os.ReadFile(log)
+	said = bytes.TrimSpace(said)
+	last := string(said[bytes.LastIndexByte(said, '\n')+1:])
+	return fmt.Errorf("K3s ended with %w: %s (its log is %s)", err, text.Cut(text.Line(last), 400), log)
+}
+
+// startK3s starts the server, and waits until it has its vote.
+func (m *localHost) startK3s(ctx context.Context) error {
+	if err := machine.Systemctl(ctx, "enable", "--quiet", "--now", "--no-block", m.serverUnit()); err != nil {
+		return err
+	}
+	return machine.WaitReady(ctx, m.progress, k3sRestoreTimeout, func(ctx context.Context) string {
+		if k, err := m.finder.Find(ctx); err != nil || k == nil || !k.RunsEtcd || k.ReadMembers(ctx) != nil {
+			return "K3s's etcd has no vote here yet (journalctl -u " + m.serverUnit() + " says more)"
+		}
+		return ""
+	})
+}
+
+// renewKubernetesAccess ends the tokens of the old hosts, and makes new ones. It also deletes the Node
+// passwords of the lost servers, so that new machines can take their names.
+func (r *restorer) renewKubernetesAccess(ctx context.Context) error {
+	e, err := r.quietInstaller(ctx)
+	if err != nil {
+		return err
+	}
+	if e.K3s == nil { // the new tokens need the address of the running server
+		return fmt.Errorf("K3s does not run on this host: start it: sudo systemctl start %s", r.serverUnit())
+	}
+	old, err := deploy.K3s()
+	if err != nil {
+		return err
+	}
+	old = slices.DeleteFunc(old, func(o map[string]any) bool { return o["kind"] != "ServiceAccount" })
+	for _, name := range r.state.Members {
+		if text.IsHostName(name) {
+			old = append(old, map[string]any{"apiVersion": "v1", "kind": "Secret", "metadata": map[string]any{"namespace": "kube-system", "name": name + ".node-password.k3s"}})
+		}
+	}
+	err = machine.WaitReady(ctx, r.Progress, 5*time.Minute, func(ctx context.Context) string {
+		admin, err := localk3s.AdminConfig(e.Settings.K3s)
+		if err == nil {
+			err = apiserver.Delete(ctx, admin, old)
+		}
+		if err != nil {
+			return "the API server does not answer yet (journalctl -u " + r.serverUnit() + " says more)"
+		}
+		return ""
+	})
+	if err != nil {
+		return err
+	}
+	return authority.GrantKubernetesAccess(ctx, e.Settings, e.K3s)
+}

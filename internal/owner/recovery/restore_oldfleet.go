@@ -1,0 +1,53 @@
+package recovery
+
+import (
+	"context"
+	"time"
+
+	"suffrage/internal/base/identity"
+	"suffrage/internal/fleet"
+	"suffrage/internal/fleet/settings"
+	"suffrage/membership/etcd"
+)
+
+const (
+	// oldFleetWatchTime is how long the new fleet watches the addresses of the old one.
+	oldFleetWatchTime = 90 * 24 * time.Hour
+	// maxWatchedHosts bounds these addresses. The members come first among them.
+	maxWatchedHosts = 64
+)
+
+// signReplacement signs the proof for the old hosts that their cluster was replaced. It needs this host's old key, so
+// it runs before that is moved aside. It returns nil on a host that was in no fleet, or whose files are damaged: a
+// restore must work there too.
+func signReplacement(s settings.Settings) *identity.FormerFleet {
+	key, keyErr := identity.LoadKey(s.KeyFile())
+	list, listErr := s.HostList().LoadList()
+	if keyErr != nil || listErr != nil {
+		return nil
+	}
+	here, _ := s.Standing() // the proof holds without the cluster's ID too
+	former := &identity.FormerFleet{Replacement: key.SignReplacement(here.Cluster, time.Now())}
+	for _, h := range list.Hosts {
+		former.Hosts = append(former.Hosts, h.Fingerprint)
+	}
+	return former
+}
+
+// publishReplacement lets this host's agent tell the old hosts. It comes only after the new cluster has
+// started, because until then the owner can cancel the restore.
+func (r *restorer) publishReplacement() error {
+	if r.state.Former == nil {
+		return nil
+	}
+	return r.s.HostList().AddFormerFleet(*r.state.Former)
+}
+
+// watchOldHosts tells the controllers where the old cluster could come back.
+func (r *restorer) watchOldHosts(ctx context.Context, f *fleet.Client) error {
+	old := etcd.OldFleet{Until: time.Now().UTC().Add(oldFleetWatchTime)}
+	for _, p := range r.state.Places[:min(len(r.state.Places), maxWatchedHosts)] {
+		old.Hosts = append(old.Hosts, etcd.OldHost{Name: p.Host, Peer: p.Peer})
+	}
+	return etcd.SaveOldFleet(ctx, f.KV, old)
+}

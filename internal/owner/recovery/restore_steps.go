@@ -1,0 +1,311 @@
+package recovery
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"go.yaml.in/yaml/v3"
+
+	"suffrage/internal/base/config"
+	"suffrage/internal/base/durable"
+	"suffrage/internal/base/text"
+	"suffrage/internal/datastore/bundle"
+	"suffrage/internal/datastore/founding"
+	"suffrage/internal/fleet"
+	"suffrage/internal/fleet/settings"
+	"suffrage/internal/owner/action"
+	"suffrage/internal/owner/backupfile"
+	"suffrage/internal/owner/hostcheck"
+	"suffrage/internal/owner/install"
+	"suffrage/internal/owner/machine"
+	"suffrage/internal/rules/distro"
+	"suffrage/membership"
+	"suffrage/membership/etcd"
+)
+
+// steps lists the steps of this restore. The first disables all units, so a reboot in between starts nothing. The
+// names are stored, and must not change.
+func (r *restorer) steps() []restoreStep {
+	steps := []restoreStep{{"stop", "Stopping the services", r.stopOldServices}}
+	if r.From == founding.Own {
+		steps = append(steps, restoreStep{"copy", "Copying the stopped datastore", r.stageStoppedDatastore})
+	}
+	steps = append(steps,
+		restoreStep{"aside", "Moving the files of the old fleet aside", func(context.Context) error { return r.moveFleetAside(false) }},
+		restoreStep{"settings", "Writing the settings", r.restoreSettings})
+	identity := restoreStep{"identity", "Making the new CA and this host's key", r.makeIdentity}
+	if r.state.K3sUnit != "" {
+		steps = append(steps,
+			restoreStep{"datastore", "K3s restores the datastore", r.restoreK3s},
+			restoreStep{"start", "Starting K3s", r.startK3s},
+			identity)
+	} else {
+		steps = append(steps,
+			identity,
+			restoreStep{"datastore", "Restoring the datastore", r.restoreDatastore},
+			restoreStep{"start", "Starting etcd", r.startMember})
+	}
+	return append(steps, restoreStep{"accept", "Cancelling the work of the old fleet", r.acceptCluster})
+}
+
+func (r *restorer) stopOldServices(ctx context.Context) error {
+	return r.stopServices(ctx, r.serverUnit(), r.k3sAgentUnit())
+}
+
+// portableKeys are the settings that a restore takes from a bundle. The others describe the old machine, or
+// give power over it. Only this host's root decides those.
+var portableKeys = map[string][]string{
+	"agent":      {"period", "ping_timeout"},
+	"member":     {"heartbeat", "election_timeout", "quota"},
+	"etcd":       {"timeout"},
+	"controller": {"mode", "round", "host_timeout", "session_ttl", "target", "maximum", "stall_time", "soak", "regrade_headroom", "lease", "limits"},
+	"kubernetes": {"no_drain", "delete_emptydir_data", "drain_wait_for", "drain_timeout"},
+	"snapshots":  {"at", "jitter", "keep"},
+}
+
+// bundleSettingsFile has the bundle's settings, for the owner to compare.
+func (r *restorer) bundleSettingsFile() string { return r.Config + ".from-bundle" }
+
+// bundleTokenFile has the token of a K3s that was only a client of etcd.
+func (r *restorer) bundleTokenFile() string { return filepath.Join(r.s.Dir, "k3s-token.from-bundle") }
+
+// restoreSettings gives a host without settings those of the bundle, and the owner's public key.
+func (r *restorer) restoreSettings(context.Context) error {
+	if err := os.MkdirAll(r.s.Dir, 0o755); err != nil {
+		return err
+	}
+	if path := r.s.SharedFile(); r.state.Shared != nil && !machine.Exists(path) { // reading it checks each value
+		if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o755), durable.WriteFile(path, r.state.Shared, 0o644)); err != nil {
+			return err
+		}
+	}
+	var old []byte
+	if b := r.state.Bundle; b != nil {
+		old = b.Files[bundle.Settings]
+		if err := durable.WriteFile(r.bundleSettingsFile(), old, 0o600); err != nil {
+			return err
+		}
+		if token := b.Files[bundle.K3sToken]; token != nil && r.state.K3sUnit == "" {
+			if err := durable.WriteFile(r.bundleTokenFile(), token, 0o600); err != nil {
+				return err
+			}
+		}
+		if _, err := backupfile.ChangeRecipients(r.s, r.state.Recipients, nil); err != nil {
+			return err
+		}
+	}
+	if machine.Exists(r.Config) {
+		return nil
+	}
+	merged, err := mergeSettings(install.FirstSettings("suffrage init --from", r.s, r.Progress), old)
+	if err == nil {
+		s := settings.DefaultFor(r.s.Distro())
+		err = config.Decode(bundle.Settings, merged, &s)
+	}
+	if err != nil {
+		return fmt.Errorf("the settings in the bundle: %w; write %s yourself", err, r.Config)
+	}
+	return durable.WriteFile(r.Config, merged, 0o644)
+}
+
+// mergeSettings adds the portable keys of an old settings file to a new one.
+func mergeSettings(fresh string, old []byte) ([]byte, error) {
+	var from, to map[string]any
+	if err := yaml.Unmarshal(old, &from); err != nil {
+		return nil, err
+	}
+	if err := yaml.Unmarshal([]byte(fresh), &to); err != nil {
+		return nil, err
+	}
+	changed := false
+	for name, keys := range portableKeys {
+		section, _ := from[name].(map[string]any)
+		for _, key := range keys {
+			if section[key] == nil {
+				continue
+			}
+			if to[name] == nil {
+				to[name] = map[string]any{}
+			}
+			to[name].(map[string]any)[key], changed = section[key], true
+		}
+	}
+	if !changed {
+		return []byte(fresh), nil
+	}
+	comment, _, _ := strings.Cut(fresh, "\n")
+	body, err := yaml.Marshal(to)
+	return append([]byte(comment+"\n"), body...), err
+}
+
+// quietInstaller returns an installer that reports no progress. Several steps need one, and each would repeat the
+// same notes.
+func (r *restorer) quietInstaller(ctx context.Context) (*install.Installer, error) {
+	o := r.Options
+	o.Progress = nil
+	return r.newInstaller(ctx, o)
+}
+
+// makeIdentity makes the files of a new fleet, as init does.
+func (r *restorer) makeIdentity(ctx context.Context) error {
+	if machine.Exists(r.s.HostList().List) {
+		return nil
+	}
+	e, err := r.quietInstaller(ctx)
+	if err != nil {
+		return err
+	}
+	if r.state.K3sUnit != "" {
+		if err := e.CheckK3sServer(); err != nil {
+			return err
+		}
+	}
+	_, err = e.CreateFleet(ctx, 1) // the other hosts join as standbys
+	return err
+}
+
+// restoreDatastore makes the new cluster as "cluster reset" does, and gives it to the services' user.
+func (r *restorer) restoreDatastore(ctx context.Context) error {
+	e, err := r.quietInstaller(ctx)
+	if err != nil {
+		return err
+	}
+	m, err := e.Settings.MemberConfig()
+	if err != nil {
+		return err
+	}
+	here, err := e.Settings.Standing()
+	if err != nil {
+		return err
+	}
+	if here.Record == nil || !here.Record.Made {
+		if err := r.checkOldClusterGone(ctx); err != nil {
+			return err
+		}
+		f := founding.Founder{Host: e.Settings.Host, Data: e.Settings.Data, Datastore: m.DataDir, Places: r.state.Places, Look: r.oldHostProbe()}
+		f.Look.Self = m.AdvertisePeer
+		o := founding.ResetOptions{From: r.snapshotFile(), Bump: r.state.Bump}
+		p, err := f.PlanReset(ctx, o)
+		if err == nil && len(p.Refusals) > 0 {
+			err = fmt.Errorf("%s; %s", p.Refusals[0], p.Refusals[0].Next)
+		}
+		if err == nil {
+			_, err = f.Reset(ctx, p, o, func(string) {})
+		}
+		if err != nil {
+			return err
+		}
+	}
+	for _, dir := range []string{e.Settings.Data, m.DataDir} {
+		if err := machine.ChownTree(dir, e.UID, e.GID); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// startMember installs the units, and starts Suffrage's etcd on the restored datastore.
+func (r *restorer) startMember(ctx context.Context) error {
+	h, err := hostcheck.LoadStandby(r.Config)
+	if err != nil {
+		return err
+	}
+	if _, err := h.Prepare(ctx, false); err != nil {
+		return err
+	}
+	return machine.Systemctl(ctx, "start", distro.Etcd.ServerUnit)
+}
+
+// acceptCluster removes what the snapshot says about the old hosts, and accepts the new cluster.
+func (r *restorer) acceptCluster(ctx context.Context) error {
+	if err := machine.ControlUnits(ctx, r.finder.Systemd, []string{"stop"}, machine.ControllerUnit); err != nil { // a reboot may have started it
+		return err
+	}
+	if r.state.K3sUnit != "" {
+		if err := r.renewKubernetesAccess(ctx); err != nil {
+			return err
+		}
+	}
+	f, err := fleet.Open(r.Config, r.Progress)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	return machine.WaitReady(ctx, r.Progress, 5*time.Minute, func(ctx context.Context) string {
+		v := f.ViewEtcd(ctx)
+		if v.Error != "" {
+			return "etcd does not answer yet (journalctl -u " + r.serverUnit() + " says more)"
+		}
+		err := f.Call(ctx, func(ctx context.Context) error { return r.forgetOldFleet(ctx, f) })
+		if err == nil {
+			_, err = action.AcceptCluster(ctx, f, v.ClusterID)
+		}
+		if err == nil {
+			err = r.startRegrow(ctx, f)
+		}
+		if err != nil {
+			return err.Error()
+		}
+		return ""
+	})
+}
+
+// forgetOldFleet cancels the work that was open in the snapshot: cordons, locks and announced removals. It also
+// stores the old hosts' addresses, and that the bundle could be decrypted.
+func (r *restorer) forgetOldFleet(ctx context.Context, f *fleet.Client) error {
+	if err := r.uncordonNodes(ctx, f); err != nil {
+		return err
+	}
+	if err := etcd.ForgetOldFleet(ctx, f.KV, f.Lease); err != nil {
+		return err
+	}
+	if err := r.watchOldHosts(ctx, f); err != nil {
+		return err
+	}
+	if b := r.state.Bundle; b != nil {
+		if err := etcd.NoteBundleSaved(ctx, f.KV, etcd.Bundle{At: b.Time, Host: b.Host, Keys: b.Keys}); err != nil {
+			return err
+		}
+		if err := etcd.NoteBundleDecrypted(ctx, f.KV, b.Keys); err != nil {
+			return err
+		}
+	}
+	if f.Nodes == nil {
+		return nil
+	}
+	removals, err := f.Nodes.Removals(ctx)
+	for _, removal := range removals {
+		if err := action.WithdrawRemoval(ctx, f, removal.Host); err != nil {
+			return err
+		}
+	}
+	return err
+}
+
+// uncordonNodes uncordons the Nodes that the old fleet had cordoned. Without an API server it notes the hosts in
+// maintenance for the owner, before etcd forgets them.
+func (r *restorer) uncordonNodes(ctx context.Context, f *fleet.Client) error {
+	if f.Nodes != nil {
+		hosts, err := f.Nodes.UncordonRestored(ctx, r.state.Host)
+		for _, host := range hosts {
+			r.Progress.Printf("    Uncordoned the Node %s.", text.Line(host))
+		}
+		return err
+	}
+	lock, standbys, err := etcd.LoadDowntimes(ctx, f.KV)
+	if err != nil {
+		return ctx.Err() // an unreadable entry must not stop the restore, which deletes it
+	}
+	for _, d := range (membership.Inputs{Downtime: lock, StandbysDown: standbys}).Downtimes() {
+		if text.IsHostName(d.Host) && !slices.Contains(r.state.Maintained, d.Host) {
+			r.state.Maintained = append(r.state.Maintained, d.Host)
+		}
+	}
+	return r.saveState()
+}

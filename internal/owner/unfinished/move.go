@@ -1,0 +1,45 @@
+package unfinished
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+
+	"suffrage/internal/datastore/move"
+	"suffrage/internal/fleet/settings"
+	"suffrage/internal/owner/machine"
+)
+
+// MoveDir is root's directory for moves. It has the last one's state, and a folder for its files.
+func MoveDir(s settings.Settings) string { return s.Data + "-move" }
+
+// MoveFile returns the path of this host's state in its last move.
+func MoveFile(s settings.Settings) string { return filepath.Join(MoveDir(s), "state.json") }
+
+// CheckNoMoveAt is CheckNoMove for a settings file.
+func CheckNoMoveAt(path string) error {
+	s, err := settings.Load(path)
+	if err != nil {
+		return err
+	}
+	return CheckNoMove(s)
+}
+
+// CheckNoMove keeps other commands from changing a host in the middle of a move.
+func CheckNoMove(s settings.Settings) error {
+	var state move.State
+	if err := machine.ReadJSON(MoveFile(s), &state); err != nil && !errors.Is(err, fs.ErrPermission) { // a dry run needs no root
+		return err
+	}
+	if !state.Open() {
+		return nil
+	}
+	return fmt.Errorf("nothing was changed: a move of K3s's data is open on %s\n  → To continue it: %s\n  → To go back: %[2]s --undo", s.Host, state.Plan.Direction.Command())
+}
+
+// IsMoveDecided reports whether this host knows how its last move ends.
+func IsMoveDecided(s settings.Settings) bool {
+	var state move.State
+	return machine.ReadJSON(MoveFile(s), &state) == nil && state.Decision != ""
+}

@@ -1,0 +1,104 @@
+package unfinished
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"suffrage/internal/base/identity"
+	"suffrage/internal/base/text"
+	"suffrage/internal/datastore/bundle"
+	"suffrage/internal/datastore/founding"
+	"suffrage/internal/fleet/settings"
+	"suffrage/internal/host/container"
+)
+
+// Restore is a confirmed restore. It is on the disk before anything changes, and until all is done.
+type Restore struct {
+	From    string `json:"from"`
+	Host    string `json:"host"`
+	Address string `json:"address,omitempty"`
+	Voters  int    `json:"voters,omitempty"`
+	Bump    int64  `json:"bump,omitempty"`
+	// K3sUnit runs K3s's server. It is empty if Suffrage runs etcd.
+	K3sUnit string `json:"k3s_unit,omitempty"`
+	// Members are the other members in the snapshot. Gone adds the hosts that may have got a vote since.
+	// Places are the addresses of all of them.
+	Members []string         `json:"members"`
+	Gone    []string         `json:"gone"`
+	Places  []founding.Place `json:"places"`
+	// Bundle is nil for a bare snapshot. Recipients are the public keys of the key that opened it.
+	Bundle     *bundle.Content   `json:"bundle,omitempty"`
+	Recipients bundle.Recipients `json:"recipients,omitempty"`
+	// Shared is the copy of the shared settings with which etcd starts. It has the quota.
+	Shared []byte `json:"shared,omitempty"`
+	// Former lets the old hosts verify that their cluster was replaced. It is nil if this host was not one of them.
+	Former *identity.FormerFleet `json:"former,omitempty"`
+	// Maintained are the hosts that were in maintenance, if the restore cannot uncordon their Nodes.
+	Maintained []string `json:"maintained,omitempty"`
+	// Done are the steps that are complete.
+	Done []string `json:"done"`
+}
+
+// RestoreDirSuffix ends the name of RestoreDir. recovery.MadeByRestore looks for it in a cluster's record.
+const RestoreDirSuffix = "-restore"
+
+// RestoreDir is root's working directory for a restore.
+func RestoreDir(s settings.Settings) string {
+	if container.Inside() { // K3s's container has to read the snapshot, and only root uses these volumes
+		return filepath.Join(s.Data, "restore")
+	}
+	return s.Data + RestoreDirSuffix
+}
+
+// RestoreFile returns the path of the stored Restore. The file exists only while a restore is open.
+func RestoreFile(s settings.Settings) string { return filepath.Join(RestoreDir(s), "restore.json") }
+
+// Refusal returns the error for a command that cannot run while this restore is open.
+func (s *Restore) Refusal(at settings.Settings) error {
+	return fmt.Errorf("nothing was changed: a restore on %s is not complete\n  → To continue it: sudo suffrage init --from %s\n  → To restore other data, first run: sudo rm -r %s",
+		s.Host, text.ShellQuote(text.Line(s.From)), RestoreDir(at))
+}
+
+// LoadRestore returns the open restore, or nil.
+func LoadRestore(s settings.Settings) (*Restore, error) {
+	data, err := os.ReadFile(RestoreFile(s))
+	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission) { // a dry run needs no root
+		return nil, nil
+	}
+	var state Restore
+	if err == nil {
+		err = json.Unmarshal(data, &state)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("read the interrupted restore: %w; to start again: sudo rm -r %s", err, RestoreDir(s))
+	}
+	return &state, nil
+}
+
+// CheckRestoreComplete returns an error while a restore on this host has begun and not ended. The host is then
+// in neither fleet, and any other advice would be wrong.
+func CheckRestoreComplete(path string) error {
+	s, err := settings.Read(path)
+	if err != nil { // a fresh host gets its settings only during the restore
+		s = settings.Default()
+	}
+	open, _ := LoadRestore(s) // the restore itself explains an unreadable file
+	if open == nil {
+		return nil
+	}
+	return fmt.Errorf("the restore on %s is not complete\n  → If it was interrupted: sudo suffrage init --from %s\n  → To cancel it, see docs/5-trouble/recovery.md#cancel-a-restore",
+		open.Host, text.ShellQuote(text.Line(open.From)))
+}
+
+// CheckNoRestore keeps init and join from making an empty cluster of a half restored host.
+func CheckNoRestore(s settings.Settings) error {
+	open, err := LoadRestore(s)
+	if open != nil {
+		return open.Refusal(s)
+	}
+	return err
+}

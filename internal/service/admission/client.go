@@ -1,0 +1,151 @@
+package admission
+
+import (
+	"bytes"
+	"context"
+	"crypto/tls"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"net/netip"
+	"time"
+
+	"suffrage/internal/base/httpclient"
+	"suffrage/internal/base/identity"
+	"suffrage/internal/base/rtt"
+	"suffrage/internal/base/text"
+)
+
+// Newcomer is a host that wants to enter a fleet.
+type Newcomer struct {
+	Key  *identity.Key
+	Host identity.RosterHost
+	// Authority is where the fleet's authority listens.
+	Authority netip.AddrPort
+	// Software and Etcd are this program's versions.
+	Software, Etcd string
+	// K3s is Request.K3s.
+	K3s string
+	// Root is the public half of this host's root key. Only Join and Ask need it.
+	Root *identity.Root
+
+	founded bool // Request.Founded
+}
+
+// OtherKeyError says that what answers at the address is not the fleet that the code is of.
+type OtherKeyError struct{ Got identity.Fingerprint }
+
+func (e *OtherKeyError) Error() string {
+	return fmt.Sprintf("another fleet answers there (it shows the key %s), and nothing was sent", e.Got)
+}
+
+// ErrNoAnswer means that nobody answers at the address.
+var ErrNoAnswer = errors.New("nobody answers there")
+
+// Join enters with a code. It sends the code only to the fleet that it is of. The error is a *Refused where
+// the fleet refuses.
+func (n Newcomer) Join(ctx context.Context, c Code) (*Answer, error) {
+	return n.ask(ctx, "/v1/join", hex.EncodeToString(c.Secret[:]), c.Fits)
+}
+
+// Fleet asks for the fingerprint of the fleet at the address, and sends nothing.
+func (n Newcomer) Fleet(ctx context.Context) (fleet identity.Fingerprint, err error) {
+	conn, err := n.dial(ctx, func(got identity.Fingerprint) bool { fleet = got; return true })
+	if err != nil {
+		return fleet, err
+	}
+	return fleet, conn.Close()
+}
+
+// Ask asks the fleet with this fingerprint to let this host in without a code. The error is a *Refused with
+// the reason Waits until the owner has confirmed it.
+func (n Newcomer) Ask(ctx context.Context, fleet identity.Fingerprint) (*Answer, error) {
+	return n.ask(ctx, "/v1/join", "", func(got identity.Fingerprint) bool { return got == fleet })
+}
+
+func (n Newcomer) dial(ctx context.Context, accept func(identity.Fingerprint) bool) (*tls.Conn, error) {
+	dialing, stop := context.WithTimeout(ctx, 5*time.Second)
+	defer stop()
+	raw, err := rtt.Dial(dialing, n.Authority.String())
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrNoAnswer, err)
+	}
+	conn := tls.Client(raw, identity.JoinClientTLS(n.Key, func(got identity.Fingerprint) error {
+		if !accept(got) {
+			return &OtherKeyError{got}
+		}
+		return nil
+	}))
+	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
+	defer cancel()
+	if err := conn.HandshakeContext(ctx); err != nil {
+		raw.Close()
+		return nil, err
+	}
+	return conn, nil
+}
+
+func (n Newcomer) ask(ctx context.Context, route, secret string, accept func(identity.Fingerprint) bool) (*Answer, error) {
+	csr, err := identity.Request(n.Key, n.Host.Name, n.Host.Address)
+	if err != nil {
+		return nil, err
+	}
+	body, err := json.Marshal(Request{Secret: secret, Certificate: string(csr), Port: n.Host.Port, Software: n.Software, Etcd: n.Etcd, Now: time.Now(), K3s: n.K3s, Founded: n.founded})
+	if err != nil {
+		return nil, err
+	}
+	var a Answer
+	if err := n.post(ctx, route, body, accept, &a); err != nil {
+		return nil, err
+	}
+	return &a, nil
+}
+
+// answerTime limits a request to the CA. The CA signs one list at a time, so on slow links the last of
+// several hosts waits for minutes. Each of its steps has a timeout, and pings find a CA that is gone.
+const answerTime = 5 * time.Minute
+
+// post sends one request to the CA. The error is a *Refused if the CA refuses.
+func (n Newcomer) post(ctx context.Context, route string, body []byte, accept func(identity.Fingerprint) bool, into any) error {
+	transport := httpclient.NewTransport(httpclient.Options{
+		DialHTTP2:     func(ctx context.Context, _, _ string) (net.Conn, error) { return n.dial(ctx, accept) },
+		PingTimeout:   15 * time.Second,
+		NoCompression: true,
+		MaxHeader:     httpclient.SmallHeader,
+	})
+	defer transport.CloseIdleConnections()
+	ctx, cancel := context.WithTimeout(ctx, answerTime)
+	defer cancel()
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, "https://authority"+route, bytes.NewReader(body))
+	if err != nil {
+		return err
+	}
+	if n.Root != nil {
+		text, _ := n.Root.MarshalText() // never fails
+		req.Header.Set(rootHeader, string(text))
+	}
+	resp, err := transport.RoundTrip(req)
+	if err != nil {
+		return err
+	}
+	defer resp.Body.Close()
+	said, err := readAll(resp.Body, maxAnswer)
+	if err != nil {
+		return err
+	}
+	if resp.StatusCode != http.StatusOK {
+		var r Refused
+		if json.Unmarshal(said, &r) != nil || r.Reason == "" {
+			return &Refused{Malformed, fmt.Sprintf("the authority answers %d: install the same version of Suffrage on both hosts", resp.StatusCode)}
+		}
+		r.Text = text.Clip(r.Text, 500)
+		return &r
+	}
+	if err := json.Unmarshal(said, into); err != nil {
+		return &Refused{Malformed, "the authority's answer cannot be read: install the same version of Suffrage on both hosts"}
+	}
+	return nil
+}

@@ -1,0 +1,67 @@
+package admission
+
+import (
+	"crypto/rand"
+	"crypto/sha256"
+	"encoding/base32"
+	"errors"
+	"strings"
+
+	"suffrage/internal/base/identity"
+)
+
+// Code is what the owner carries to a new host.
+type Code struct {
+	// Fleet is the first half of the fingerprint of the fleet's authority. Nobody can make another key with
+	// the same 128 bits.
+	Fleet [16]byte
+	// Secret is random.
+	Secret [16]byte
+}
+
+// NewCode draws a code for the fleet with this fingerprint.
+func NewCode(fleet identity.Fingerprint) Code {
+	var c Code
+	copy(c.Fleet[:], fleet[:])
+	_, _ = rand.Read(c.Secret[:]) // never fails
+	return c
+}
+
+// Fits reports whether a key is the one that the code was made for.
+func (c Code) Fits(f identity.Fingerprint) bool { return [16]byte(f[:16]) == c.Fleet }
+
+// letters survive every terminal, and a double click selects all of them.
+var letters = base32.NewEncoding("abcdefghijklmnopqrstuvwxyz234567").WithPadding(base32.NoPadding)
+
+const checkBytes = 3
+
+// String has 56 letters and digits. The last ones are a checksum.
+func (c Code) String() string {
+	b := append(c.Fleet[:], c.Secret[:]...)
+	sum := sha256.Sum256(b)
+	return letters.EncodeToString(append(b, sum[:checkBytes]...))
+}
+
+// ErrCode is why a text is no code.
+var ErrCode = errors.New("this is not a whole code: copy the line from 'sudo suffrage host invite' again")
+
+// ParseCode reads a code. Spaces, dashes and capital letters do no harm.
+func ParseCode(s string) (Code, error) {
+	s = strings.Map(func(r rune) rune {
+		if strings.ContainsRune(" -\t\r\n", r) {
+			return -1
+		}
+		return r
+	}, strings.ToLower(s))
+	var c Code
+	b, err := letters.DecodeString(s)
+	if err != nil || len(b) != len(c.Fleet)+len(c.Secret)+checkBytes {
+		return c, ErrCode
+	}
+	copy(c.Fleet[:], b)
+	copy(c.Secret[:], b[len(c.Fleet):])
+	if c.String() != s {
+		return Code{}, ErrCode
+	}
+	return c, nil
+}

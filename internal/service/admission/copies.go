@@ -1,0 +1,249 @@
+package admission
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+
+	"suffrage/internal/base/identity"
+)
+
+const (
+	// DefaultCopies is how many other hosts keep a copy of the CA, unless the owner names them.
+	DefaultCopies = 2
+	// MaxCopies bounds the hosts that the owner may name.
+	MaxCopies = 6
+)
+
+// Secrets are what a copy of the CA has.
+type Secrets struct {
+	// Key is ca.key.
+	Key string `json:"key"`
+	// Kubeconfig is the CA's own, with K3s.
+	Kubeconfig string `json:"kubeconfig,omitempty"`
+	// Pending: the list also names a next CA, whose key is in no copy yet.
+	Pending bool `json:"pending,omitempty"`
+}
+
+// ErrNoCopy means that a host has no copy of the CA that it can open.
+var ErrNoCopy = errors.New("no copy of the CA")
+
+// OpenCopy decrypts a host's copy with its root key.
+func OpenCopy(l *identity.List, host string, root *identity.Key) (c Secrets, err error) {
+	if l.Copies == nil || l.Copies.Sealed[host] == nil {
+		return c, fmt.Errorf("%s has %w", host, ErrNoCopy)
+	}
+	text, err := root.Open(l.Copies.Sealed[host])
+	if err != nil {
+		return c, fmt.Errorf("%s has %w that its root key opens", host, ErrNoCopy)
+	}
+	return c, json.Unmarshal(text, &c)
+}
+
+// HowToMove says how the CA gets to another host.
+func HowToMove(l *identity.List) string {
+	if holders := l.Holders(); len(holders) > 0 {
+		return fmt.Sprintf("to move the CA, run on %s: sudo suffrage authority take", strings.Join(holders, " or "))
+	}
+	return fmt.Sprintf("to give other hosts a copy of the CA, run on %s: sudo suffrage authority copies", l.Signer().Name)
+}
+
+// secrets reads the content of a copy from the CA's folder.
+func (s *Server) secrets() (text []byte, digest string, err error) {
+	key, err := os.ReadFile(filepath.Join(s.dir, "ca.key"))
+	if err != nil {
+		return nil, "", err
+	}
+	kubeconfig, err := os.ReadFile(filepath.Join(s.dir, KubeconfigFile))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, "", err
+	}
+	_, noNext := os.Stat(filepath.Join(s.nextDir(), "ca.key"))
+	text, err = json.Marshal(Secrets{string(key), string(kubeconfig), noNext == nil})
+	sum := sha256.Sum256(text)
+	return text, hex.EncodeToString(sum[:8]), err
+}
+
+func (s *Server) copiesOutdated(l *identity.List) bool {
+	_, digest, err := s.secrets()
+	return err == nil && len(l.Holders()) > 0 && l.Copies.Digest != digest
+}
+
+// seal encrypts the CA anew for each holder. The CA's own host gets a copy too, so it can continue a takeover,
+// and take the CA back. A fleet without holders has no copy at all, so its CA can go offline.
+func (s *Server) seal(l *identity.List) error {
+	if l.Copies == nil {
+		return nil
+	}
+	holders, copies := l.Holders(), *l.Copies
+	copies.Sealed, copies.Digest = nil, ""
+	signer := l.Signer().Name
+	l.Copies = &copies
+	if len(holders) == 0 {
+		return nil
+	}
+	secret, digest, err := s.secrets()
+	if err != nil {
+		return fmt.Errorf("admission: copy the CA: %w", err)
+	}
+	copies.Sealed, copies.Digest = map[string][]byte{}, digest
+	for _, name := range append(holders, signer) {
+		if root, ok := l.Roots[name]; ok {
+			if copies.Sealed[name], err = root.Seal(secret); err != nil {
+				return fmt.Errorf("admission: encrypt the CA for %s: %w", name, err)
+			}
+		}
+	}
+	return nil
+}
+
+// setHolders names the hosts for which seal encrypts. The other holders become former ones.
+func setHolders(l *identity.List, names []string) {
+	copies, roster := *l.Copies, l.Roster()
+	copies.Former = slices.DeleteFunc(slices.Concat(copies.Former, l.Holders()), func(name string) bool {
+		_, listed := roster.ByName(name)
+		return !listed || slices.Contains(names, name)
+	})
+	slices.Sort(copies.Former)
+	if copies.Successor != l.Signer().Name && !slices.Contains(names, copies.Successor) {
+		copies.Successor = ""
+	}
+	copies.Sealed = map[string][]byte{}
+	for _, name := range names {
+		copies.Sealed[name] = nil
+	}
+	l.Copies = &copies
+}
+
+func setRoot(l *identity.List, host string, root identity.Root) (changed bool) {
+	if l.Roots[host] == root {
+		return false
+	}
+	roots := map[string]identity.Root{host: root}
+	for name, r := range l.Roots {
+		if name != host {
+			roots[name] = r
+		}
+	}
+	l.Roots = roots
+	return true
+}
+
+// addCopies chooses holders until there are enough, voters first. With K3s a standby gets none, because it has no
+// other access to the datastore.
+func (s *Server) addCopies(ctx context.Context, l *identity.List) (changed bool) {
+	holders := l.Holders()
+	if l.Copies == nil || l.Copies.Chosen || len(holders) >= l.Copies.Want || !s.trustedFirst() {
+		return false
+	}
+	candidates := l.First
+	if !s.list.Founding() {
+		candidates, _ = s.voters(ctx, l) // if etcd does not answer, nothing is signed
+	}
+	if s.kubernetes == nil {
+		candidates = slices.Concat(candidates, slices.Sorted(maps.Keys(l.Roots)))
+	}
+	for _, name := range candidates {
+		if _, ok := l.Roots[name]; ok && len(holders) < l.Copies.Want && name != l.Signer().Name && !slices.Contains(holders, name) {
+			holders, changed = append(holders, name), true
+		}
+	}
+	setHolders(l, holders)
+	return changed
+}
+
+// Copied is the result of the owner's choice of holders.
+type Copied struct {
+	// Host runs the CA.
+	Host    string   `json:"host"`
+	Holders []string `json:"holders"`
+	// Former had a copy until now. Only a new CA makes that one worthless.
+	Former []string `json:"former,omitempty"`
+	// Rootless has, for each host whose root key is unknown, why it is.
+	Rootless map[string]string `json:"without_root_key,omitempty"`
+}
+
+// copies sets the holders. It first learns the root keys of hosts that joined with an older version.
+func (s *Server) copies(ctx context.Context, w OwnerRequest) (any, error) {
+	names := slices.Compact(slices.Sorted(slices.Values(w.Holders)))
+	if len(names) > MaxCopies {
+		return nil, fmt.Errorf("%d hosts are too many: at most %d keep a copy", len(names), MaxCopies)
+	}
+	roots, rootless := s.askRoots(ctx)
+	var before []string
+	err := s.sign(ctx, func(l *identity.List) (bool, error) {
+		before = l.Holders()
+		addRoots(l, roots)
+		for _, name := range names {
+			_, listed := l.Roster().ByName(name)
+			switch _, known := l.Roots[name]; {
+			case !listed:
+				return false, fmt.Errorf("the fleet has no host %.80s: sudo suffrage host list", name)
+			case name == l.Signer().Name:
+				return false, fmt.Errorf("%s runs the CA: name other hosts", name)
+			case !known || rootless[name] != "":
+				return false, fmt.Errorf("nothing was changed: %s cannot keep a copy: %s", name, rootless[name])
+			}
+		}
+		copies := *cmp.Or(l.Copies, &identity.Copies{})
+		copies.Want, copies.Chosen, copies.Successor = len(names), true, ""
+		if len(names) == 0 && !w.None {
+			copies.Want, copies.Chosen = DefaultCopies, false
+		}
+		l.Copies = &copies
+		setHolders(l, names)
+		roots := l.Roots
+		l.Roots = maps.Clone(roots)
+		maps.DeleteFunc(l.Roots, func(name string, _ identity.Root) bool { return rootless[name] != "" })
+		s.addCopies(ctx, l) // among those that can open one now
+		l.Roots = roots
+		return true, nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	c := Copied{Host: s.list.Signer().Name, Holders: append([]string{}, s.list.Holders()...), Rootless: rootless}
+	c.Former = slices.DeleteFunc(before, func(name string) bool { return slices.Contains(c.Holders, name) })
+	return c, nil
+}
+
+// addRoots adds root keys of hosts that have none on the list. An agent cannot replace one.
+func addRoots(l *identity.List, roots map[string]identity.Root) {
+	for _, h := range l.Hosts {
+		_, known := l.Roots[h.Name]
+		if root, ok := roots[h.Name]; ok && !known {
+			setRoot(l, h.Name, root)
+		}
+	}
+}
+
+// askRoots asks all agents for their hosts' root keys. rootless says what is wrong with the others.
+func (s *Server) askRoots(ctx context.Context) (roots map[string]identity.Root, rootless map[string]string) {
+	var mu sync.Mutex
+	roots, rootless = map[string]identity.Root{}, map[string]string{}
+	each(ctx, s.list, func(ctx context.Context, host string) {
+		root, err := s.agents.Root(ctx, host)
+		mu.Lock()
+		defer mu.Unlock()
+		switch listed, known := s.list.Roots[host]; {
+		case err != nil:
+			rootless[host] = err.Error()
+		case known && listed != root:
+			rootless[host] = "it has another root key than the list: let it join again, with the line from 'sudo suffrage host invite'"
+		default:
+			roots[host] = root
+		}
+	})
+	return roots, rootless
+}

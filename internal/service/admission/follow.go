@@ -1,0 +1,99 @@
+package admission
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"suffrage/internal/base/identity"
+	"suffrage/internal/base/poll"
+	"suffrage/internal/base/rtt"
+)
+
+// followEvery is how often the CA looks who votes. It is short, because a laptop may be closed soon after its swap.
+const followEvery = 10 * time.Second
+
+// keepFollowing moves the CA and its copies to the voters, until the context ends.
+func (s *Server) keepFollowing(ctx context.Context) {
+	for failing := false; ; {
+		err := errors.Join(s.releaseFirstVoters(ctx), s.followVotes(ctx))
+		if err != nil && !failing && ctx.Err() == nil { // without a quorum it fails every time
+			s.log.Warn("the CA cannot follow the votes; it tries again", "err", err)
+		}
+		failing = err != nil
+		if !poll.Sleep(ctx, followEvery) {
+			return
+		}
+	}
+}
+
+// followVotes gives the copies of former voters to voters. If this host has lost its vote, it names a successor, which
+// then takes the CA over. Until then this CA works on, so nothing is lost if the successor fails.
+func (s *Server) followVotes(ctx context.Context) error {
+	s.mu.Lock()
+	l, authority := s.list, s.authority
+	s.mu.Unlock()
+	if !followsVotes(l) {
+		return nil
+	}
+	call, cancel := rtt.WithTimeout(ctx, registerTime, registerTrips)
+	defer cancel()
+	voters, err := s.registerOf(authority, l).Voters(call) // without the lock, which joins and renewals need
+	if err != nil {
+		return err
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	edit := func(l *identity.List) (bool, error) {
+		return followsVotes(l) && placeCopies(l, voters, s.store.countOpen(time.Now()) == 0), nil
+	}
+	if due, _ := edit(new(*s.list)); !due && s.list.Successor() == "" { // with a successor, sign notices its takeover
+		return nil
+	}
+	return s.sign(ctx, edit)
+}
+
+// followsVotes is false if the owner has chosen the holders or none, and while the fleet or its CA is being made.
+func followsVotes(l *identity.List) bool {
+	return l.Copies != nil && !l.Copies.Chosen && !l.Founding() && !l.Replacing()
+}
+
+// placeCopies changes the holders and the successor of a list to fit the voters. An invitation names the CA's
+// address and ends with a takeover, so mayMove is false while one is open.
+func placeCopies(l *identity.List, voters []string, mayMove bool) (changed bool) {
+	signer, holders, successor := l.Signer().Name, l.Holders(), l.Successor()
+	votes := func(host string) bool { return slices.Contains(voters, host) }
+	if successor == signer || votes(signer) || !votes(successor) {
+		successor = ""
+	}
+	leaving := slices.DeleteFunc(slices.Clone(holders), votes)
+	next := holders
+	settled := len(voters) >= 3 && len(voters)%2 == 1 // during a swap the number is even
+	if settled && (!votes(signer) || len(leaving) > 0) {
+		staying := slices.DeleteFunc(slices.Clone(holders), func(host string) bool { return !votes(host) })
+		fresh := slices.DeleteFunc(slices.Sorted(slices.Values(voters)), func(host string) bool {
+			_, hasRoot := l.Roots[host]
+			return !hasRoot || host == signer || slices.Contains(holders, host)
+		})
+		// A voter without a copy has come in last, so it is the least likely to be swapped out next.
+		if able := slices.Concat(fresh, staying); !votes(signer) && successor == "" && mayMove && len(able) > 0 {
+			successor = able[0]
+		}
+		want := l.Copies.Want
+		if successor != "" {
+			want++ // its copy will be the CA
+		}
+		next = slices.Concat(staying, fresh, leaving) // a former voter keeps its copy while no voter can take it
+		next = next[:min(len(next), max(want, len(staying)))]
+		if successor != "" && !slices.Contains(next, successor) {
+			next = append(next, successor)
+		}
+	}
+	if successor == l.Successor() && slices.Equal(slices.Sorted(slices.Values(next)), holders) {
+		return false
+	}
+	setHolders(l, next)
+	l.Copies.Successor = successor
+	return true
+}

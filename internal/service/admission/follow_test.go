@@ -1,0 +1,159 @@
+package admission
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+
+	"suffrage/internal/base/identity"
+)
+
+// newLaptops has the voters h1 to h3 with the CA and its copies, and the standbys h4 to h6.
+func newLaptops(t *testing.T) *fleet {
+	f := newFleet(t)
+	for i := byte(5); i <= 6; i++ {
+		name := fmt.Sprint("h", i)
+		key, err := identity.GenerateKey()
+		f.must(errors.Join(err, f.add(f.Server, i)))
+		f.roots[name] = key
+		f.agents.roots[name], err = key.Root()
+		f.must(err)
+	}
+	f.choose(OwnerRequest{})
+	return f
+}
+
+// vote sets the voters, and lets the CA look.
+func (f *fleet) vote(voters string) {
+	f.t.Helper()
+	f.etcd.voters = strings.Fields(voters)
+	f.must(f.followVotes(f.t.Context()))
+}
+
+func (f *fleet) wantCopies(want string) {
+	f.t.Helper()
+	l := f.List()
+	if got := fmt.Sprintf("CA %s, copies %v, former %v, successor %q", l.Signer().Name, l.Holders(), l.Copies.Former, l.Successor()); got != want {
+		f.t.Fatalf("with the voters %v:\n got %s\nwant %s", f.etcd.voters, got, want)
+	}
+}
+
+// handOver does what the successor's agent does. The fleet then uses the new CA.
+func (f *fleet) handOver() {
+	f.t.Helper()
+	old, successor := f.Server, f.List().Successor()
+	take := f.takeover(successor)
+	take.IfSuccessor = true
+	_, err := take.Take(f.t.Context())
+	f.must(err)
+	f.Server = f.takeOver(successor) // as after a crash before the CA has started
+	if err := old.followVotes(f.t.Context()); err == nil || !Inactive(old.dir) {
+		f.t.Errorf("the former CA runs on: %v", err)
+	}
+	f.must(f.followVotes(f.t.Context()))
+}
+
+func TestCAFollowsTheVotes(t *testing.T) {
+	f := newLaptops(t)
+	number := f.List().Number
+	for _, voters := range []string{"h1 h2 h3", "h1 h2 h3 h4", "h1 h2 h3"} { // a swap that is undone
+		if f.vote(voters); f.List().Number != number {
+			t.Fatalf("it signs a list with the voters %s", voters)
+		}
+	}
+	f.vote("h1 h3 h4")
+	f.wantCopies(`CA h1, copies [h3 h4], former [h2], successor ""`)
+	f.vote("h3 h4 h5")
+	f.wantCopies(`CA h1, copies [h3 h4 h5], former [h2], successor "h5"`)
+	f.handOver()
+	f.wantCopies(`CA h5, copies [h3 h4], former [h1 h2], successor ""`)
+	f.vote("h4 h5 h6")
+	f.wantCopies(`CA h5, copies [h4 h6], former [h1 h2 h3], successor ""`)
+	if _, err := OpenCopy(f.List(), "h6", f.roots["h6"]); err != nil {
+		t.Error(err)
+	}
+	if _, err := OpenCopy(f.List(), "h1", f.roots["h1"]); !errors.Is(err, ErrNoCopy) {
+		t.Errorf("a former holder's copy: %v", err)
+	}
+	f.must(f.add(f.Server, 7))
+	f.checkOneHistory()
+
+	_, err := f.replace(t.Context(), OwnerRequest{})
+	f.must(err)
+	f.wantCopies(`CA h5, copies [h4 h6], former [], successor ""`)
+}
+
+func TestOwnersChoiceOfHoldersStays(t *testing.T) {
+	for _, choice := range []OwnerRequest{{Holders: []string{"h2"}}, {None: true}} {
+		f := newLaptops(t)
+		f.choose(choice)
+		number := f.List().Number
+		if f.vote("h4 h5 h6"); f.List().Number != number {
+			t.Errorf("%+v: it signs a list with the holders %v", choice, f.List().Holders())
+		}
+	}
+}
+
+func TestSuccessorChanges(t *testing.T) {
+	f := newLaptops(t)
+	invited, err := f.invite(t.Context(), OwnerRequest{})
+	f.must(err)
+	f.vote("h2 h3 h4")
+	f.wantCopies(`CA h1, copies [h2 h3], former [], successor ""`) // a takeover would end the invitation
+	f.store.Cancel(invited.(Invited).ID)
+	f.vote("h2 h3 h4")
+	f.wantCopies(`CA h1, copies [h2 h3 h4], former [], successor "h4"`)
+	named := f.takeover("h4")
+	f.vote("h2 h3 h5")
+	f.wantCopies(`CA h1, copies [h2 h3 h5], former [h4], successor "h5"`)
+	if named.IfSuccessor = true; !isRefused(named.Take(t.Context())) {
+		t.Error("a host takes the CA over with an old list")
+	}
+	f.Server = f.takeOver("h2") // the owner is faster
+	if successor := f.List().Successor(); successor != "" {
+		t.Errorf("%s would take the CA from the owner's host", successor)
+	}
+}
+
+func isRefused(_ *identity.List, err error) bool {
+	return errors.Is(err, ErrNotSuccessor) || errors.Is(err, ErrNoCopy)
+}
+
+// The agent starts the takeover, and it can write this host's list and ca.crt.
+func TestOnlyTheCANamesItsSuccessor(t *testing.T) {
+	f := newLaptops(t)
+	take := f.takeover("h2")
+	if take.IfSuccessor = true; !isRefused(take.Take(t.Context())) {
+		t.Error("a holder that is not named takes the CA over")
+	}
+	other, err := identity.NewAuthority(t.TempDir())
+	f.must(err)
+	l := *f.List()
+	l.Copies = new(*l.Copies)
+	l.Number, l.Copies.Successor = l.Number+1, "h2"
+	l.CA = string(slices.Concat(f.ca, identity.EncodeCertificates(other.Certificate())))
+	signed, err := other.SignList(l)
+	f.must(errors.Join(err, take.Fleet.Write(signed), os.WriteFile(take.Fleet.Authority, []byte(l.CA), 0o644)))
+	if !isRefused(take.Take(t.Context())) {
+		t.Error("it takes the CA over by a list of another CA")
+	}
+}
+
+func TestHandoverTrustsNoOtherCA(t *testing.T) {
+	f := newLaptops(t)
+	f.vote("h2 h3 h4")
+	take := f.takeover("h4")
+	other, err := identity.NewAuthority(t.TempDir())
+	f.must(err)
+	f.must(os.WriteFile(take.Fleet.Authority, slices.Concat(f.ca, identity.EncodeCertificates(other.Certificate())), 0o644))
+	take.IfSuccessor = true
+	_, err = take.Take(t.Context())
+	f.must(err)
+	trusted, err := identity.LoadAuthorities(take.Dir + "/ca.crt")
+	if err != nil || len(trusted) != 1 || trusted[0].Equal(other.Certificate()) {
+		t.Errorf("the new CA trusts %d certificates: %v", len(trusted), err)
+	}
+}

@@ -1,0 +1,176 @@
+package admission
+
+import (
+	"cmp"
+	"context"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/netip"
+	"slices"
+	"time"
+
+	"suffrage/internal/base/identity"
+	"suffrage/internal/base/strict"
+)
+
+// maxClock is how far a new host's clock may be off.
+const maxClock = time.Minute
+
+// Join answers POST /v1/join, from anybody.
+func (s *Server) Join(w http.ResponseWriter, req *http.Request) { s.answer(w, req, s.join) }
+
+func (s *Server) answer(w http.ResponseWriter, req *http.Request, do func(context.Context, Request, identity.RosterHost) (*Answer, error)) {
+	from, _ := netip.ParseAddrPort(req.RemoteAddr)
+	if !s.tries.allow(from.Addr().Unmap(), time.Now()) {
+		refuse(w, http.StatusTooManyRequests, &Refused{Busy, "too many tries from this address: wait a minute, then run the same command again"})
+		return
+	}
+	var a *Answer
+	asked, h, err := read(req)
+	if err == nil {
+		resume := pauseWriteTimeout(w)
+		a, err = do(req.Context(), asked, h)
+		resume()
+	} else {
+		err = &Refused{Malformed, "the authority does not understand the request: install the same version of Suffrage on both hosts"}
+	}
+	if err == nil {
+		w.Header().Set("Content-Type", "application/json")
+		_ = json.NewEncoder(w).Encode(a) // a host that went away runs the command again
+		return
+	}
+	r, ok := errors.AsType[*Refused](err)
+	switch {
+	case !ok:
+		s.log.Error("the request of a host failed", "from", from, "err", err)
+		r = &Refused{Failed, "the authority could not do it; its journal has the reason: journalctl -u suffrage-authority"}
+	case r.Reason == Waits:
+	default:
+		s.log.Warn("the request of a host was refused", "from", from, "reason", r.Reason)
+	}
+	refuse(w, http.StatusForbidden, r)
+}
+
+func refuse(w http.ResponseWriter, status int, r *Refused) {
+	w.Header().Set("Content-Type", "application/json")
+	w.WriteHeader(status)
+	_ = json.NewEncoder(w).Encode(r)
+}
+
+// join lets one host in. Until its code is checked or its owner has confirmed it, it is told nothing.
+func (s *Server) join(ctx context.Context, r Request, h identity.RosterHost) (*Answer, error) {
+	now := time.Now() // the wait for other hosts must not count against this one's clock or code
+	s.mu.Lock()
+	err := s.entitled(r, h, now)
+	s.mu.Unlock()
+	if err != nil {
+		return nil, err
+	}
+	if r.Etcd != s.etcd {
+		return nil, &Refused{OtherEtcd, fmt.Sprintf("the fleet has suffrage %s with etcd %s, and this host has suffrage %s with etcd %s: install the fleet's version here, then run the same command again", s.software, s.etcd, r.Software, r.Etcd)}
+	}
+	if off := r.Now.Sub(now).Round(time.Second); off.Abs() > maxClock {
+		return nil, &Refused{OtherClock, fmt.Sprintf("this host's clock is %s: set it (timedatectl set-ntp true), then run the same command again", aside(off))}
+	}
+	kubeconfig, err := s.access(ctx, r, h) // side by side with other hosts
+	if err != nil {
+		return nil, err
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if err := s.entitled(r, h, now); err != nil { // the owner may have cancelled it meanwhile
+		return nil, err
+	}
+	err = s.sign(ctx, func(l *identity.List) (bool, error) {
+		changed, err := Add(l, h)
+		if err != nil {
+			return false, &Refused{Taken, err.Error()}
+		}
+		if _, known := l.Roots[h.Name]; r.root != nil && (!known || r.Secret != "") { // an agent can ask, but has no code
+			changed = setRoot(l, h.Name, *r.root) || changed
+		}
+		return s.addCopies(ctx, l) || changed, nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	certificate, err := s.authority.Sign([]byte(r.Certificate), s.list.Roster(), s.validity)
+	if err != nil {
+		return nil, err
+	}
+	s.log.Info("a host is let in", "host", h.Name, "address", h.Address, "key", h.Fingerprint)
+	return &Answer{List: string(s.list.Text()), Authority: string(s.ca), Certificate: string(certificate), Kubeconfig: kubeconfig}, nil
+}
+
+// aside is how far a clock is off, in words.
+func aside(off time.Duration) string {
+	if off < 0 {
+		return fmt.Sprintf("%s slow", -off)
+	}
+	return fmt.Sprintf("%s fast", off)
+}
+
+// read reads a request. The connection has to be made with the key that the certificate is asked for.
+func read(req *http.Request) (r Request, h identity.RosterHost, err error) {
+	text, err := readAll(req.Body, maxRequest)
+	if err != nil {
+		return r, h, err
+	}
+	if err := strict.JSON(text, maxRequest, &r); err != nil {
+		return r, h, err
+	}
+	if h, err = identity.RequestedBy([]byte(r.Certificate)); err != nil {
+		return r, h, err
+	}
+	h.Port = cmp.Or(r.Port, h.Port)
+	if req.TLS == nil {
+		return r, h, errors.New("without TLS")
+	}
+	if key, err := identity.PeerKey(*req.TLS); err != nil || key != h.Fingerprint {
+		return r, h, errors.New("it shows another key than it asks a certificate for")
+	}
+	if text := req.Header.Get(rootHeader); text != "" {
+		root, err := identity.ParseRoot([]byte(text))
+		if err != nil {
+			return r, h, err
+		}
+		r.root = &root
+	}
+	return r, h, nil
+}
+
+// entitled says why a host may not enter: its code is wrong, or its owner has not confirmed it.
+func (s *Server) entitled(r Request, h identity.RosterHost, now time.Time) error {
+	if r.Secret == "" {
+		admitted, err := s.store.Ask(h, now)
+		switch {
+		case err != nil:
+			return &Refused{Busy, err.Error()}
+		case !admitted:
+			return &Refused{Waits, "the owner has not confirmed this host yet"}
+		}
+		return nil
+	}
+	var secret [16]byte
+	if b, err := hex.DecodeString(r.Secret); err != nil || copy(secret[:], b) != len(secret) || len(b) != len(secret) {
+		return &Refused{WrongCode, ErrWrongCode.Error()}
+	}
+	store := &s.store
+	if slices.ContainsFunc(s.list.Hosts, func(o identity.RosterHost) bool { return o.Fingerprint == h.Fingerprint }) {
+		// The line may have been typed on the wrong host, so the code stays good for another one.
+		store = &Store{Invitations: slices.Clone(store.Invitations)}
+	}
+	err := store.Use(secret, h, now)
+	switch {
+	case errors.Is(err, ErrWrongCode):
+		return &Refused{WrongCode, err.Error()}
+	case errors.Is(err, ErrLateCode):
+		return &Refused{LateCode, err.Error()}
+	case errors.Is(err, ErrUsedCode):
+		return &Refused{UsedCode, err.Error()}
+	}
+	return errors.Join(err, s.saveStore())
+}

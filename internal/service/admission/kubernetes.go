@@ -1,0 +1,86 @@
+package admission
+
+import (
+	"context"
+	"encoding/hex"
+	"time"
+
+	"suffrage/internal/base/identity"
+	"suffrage/internal/base/rtt"
+)
+
+// Kubernetes gives hosts access to the API server of a fleet whose etcd K3s runs.
+type Kubernetes interface {
+	// Refresh renews the CA's own token if that is due, and follows a change of K3s's CA.
+	Refresh(ctx context.Context, validity time.Duration) error
+	// Cluster names the cluster, as Request.K3s does.
+	Cluster() (string, error)
+	// Issue makes a kubeconfig for the host with this TokenID. With readOnly, a standby's may only read.
+	Issue(ctx context.Context, id, host string, readOnly bool, validity time.Duration) ([]byte, error)
+	// Revoke invalidates the tokens of one host, and RevokeAll every token that was ever made.
+	Revoke(ctx context.Context, id string) error
+	RevokeAll(ctx context.Context, validity time.Duration) error
+}
+
+// kubernetesTime bounds a few calls of the API server on a LAN.
+const kubernetesTime = 15 * time.Second
+
+// withKubernetesTimeout bounds a few calls of the API server.
+func withKubernetesTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
+	return rtt.WithTimeout(ctx, kubernetesTime, rtt.Connect+5*rtt.Quorum)
+}
+
+// TokenID names a host's tokens. A reinstalled host of the same name has another one.
+func TokenID(key identity.Fingerprint) string { return hex.EncodeToString(key[:10]) }
+
+// access makes the kubeconfig of a new host, which has to be in the cluster of K3s that the fleet is.
+func (s *Server) access(ctx context.Context, r Request, h identity.RosterHost) (string, error) {
+	if s.kubernetes == nil {
+		return "", nil
+	}
+	cluster, err := s.kubernetes.Cluster()
+	if err == nil && r.K3s != cluster { // K3s may have rotated its CA
+		if err := s.refreshKubernetes(ctx); err != nil {
+			return "", s.noToken(err)
+		}
+		cluster, err = s.kubernetes.Cluster()
+	}
+	switch {
+	case err != nil:
+		return "", err
+	case r.K3s == "":
+		return "", &Refused{OtherK3s, "K3s runs this fleet's etcd, and no K3s runs on this host: install K3s here, as an agent or a server of the same cluster, then run the same command again"}
+	case r.K3s != cluster:
+		return "", &Refused{OtherK3s, "K3s on this host belongs to another cluster than the fleet's: compare the address with the line that 'sudo suffrage host invite' printed; if K3s's CA was rotated, restart K3s here"}
+	}
+	return s.issue(ctx, h, r.root != nil)
+}
+
+// refreshKubernetes takes the lock, because a replacement of the CA writes the same kubeconfig.
+func (s *Server) refreshKubernetes(ctx context.Context) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	ctx, cancel := withKubernetesTimeout(ctx)
+	defer cancel()
+	return s.kubernetes.Refresh(ctx, s.validity)
+}
+
+// issue makes a host's kubeconfig. A host without a root key may run an older version, which would not
+// change a standby's token when it gets a vote.
+func (s *Server) issue(ctx context.Context, h identity.RosterHost, hasRoot bool) (string, error) {
+	if s.kubernetes == nil {
+		return "", nil
+	}
+	ctx, cancel := withKubernetesTimeout(ctx)
+	defer cancel()
+	text, err := s.kubernetes.Issue(ctx, TokenID(h.Fingerprint), h.Name, hasRoot, s.validity)
+	if err != nil {
+		return "", s.noToken(err)
+	}
+	return string(text), nil
+}
+
+func (s *Server) noToken(err error) error {
+	s.log.Error("a host got no access to K3s's API server", "err", err)
+	return &Refused{Failed, "the authority cannot make a token at K3s's API server: run 'sudo suffrage init' on " + s.List().Signer().Name + ", or 'sudo suffrage authority take' on a server with a copy; then run the same command again"}
+}

@@ -1,0 +1,61 @@
+package admission
+
+import (
+	"context"
+	"net/http"
+	"slices"
+
+	"suffrage/internal/base/identity"
+)
+
+// Leave answers POST /v1/leave: the host that connects takes itself off the list. A host that is not on it
+// learns nothing.
+func (s *Server) Leave(w http.ResponseWriter, req *http.Request) { s.answer(w, req, s.leave) }
+
+func (s *Server) leave(ctx context.Context, r Request, h identity.RosterHost) (*Answer, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	i := slices.IndexFunc(s.list.Hosts, func(o identity.RosterHost) bool { return o.Fingerprint == h.Fingerprint })
+	if i < 0 {
+		return &Answer{}, nil
+	}
+	if err := s.takeOut(ctx, s.list.Hosts[i].Name, r.Founded); err != nil {
+		return nil, &Refused{Failed, err.Error()}
+	}
+	return &Answer{}, nil
+}
+
+// takeOut takes a host off the list and revokes its codes and its token. The list says that the CA must be replaced,
+// until checkRevocations finds that this is not needed.
+func (s *Server) takeOut(ctx context.Context, name string, founded bool) error {
+	var removed identity.RosterHost
+	err := s.sign(ctx, func(l *identity.List) (bool, error) {
+		removed, _ = l.Roster().ByName(name)
+		if err := Remove(l, name, founded); err != nil {
+			return false, err
+		}
+		s.noteRemovedHost(l, removed)
+		s.addCopies(ctx, l)
+		// The codes end first. If the list were stored and the rest interrupted, the host could join again.
+		s.store.Revoke(removed.Fingerprint)
+		s.store.CancelBy(name)
+		return true, s.saveStore()
+	})
+	if err != nil {
+		return err
+	}
+	s.log.Info("a host is out of the fleet", "host", name)
+	if s.kubernetes != nil {
+		if err := s.kubernetes.Revoke(ctx, TokenID(removed.Fingerprint)); err != nil {
+			s.log.Warn("the host's Kubernetes token is not revoked yet", "host", name, "err", err)
+		}
+	}
+	return nil
+}
+
+// Leave takes this host off the list of the fleet that signs it. founded: the fleet's first cluster was made.
+func (n Newcomer) Leave(ctx context.Context, fleet identity.Source, founded bool) error {
+	n.founded = founded
+	_, err := n.ask(ctx, "/v1/leave", "", fleet.Signs)
+	return err
+}

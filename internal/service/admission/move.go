@@ -1,0 +1,99 @@
+package admission
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"net/netip"
+	"slices"
+
+	"suffrage/internal/base/identity"
+)
+
+// Move answers POST /v1/move: a host of the list has another address now. Its key proves which host it is. It gets the
+// new list and a certificate for that address.
+func (s *Server) Move(w http.ResponseWriter, req *http.Request) { s.answer(w, req, s.move) }
+
+func (s *Server) move(ctx context.Context, r Request, h identity.RosterHost) (*Answer, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	// After a change of subnet etcd has no quorum until its voters have moved.
+	err := s.signList(ctx, evenWithoutEtcd, func(l *identity.List) (bool, error) { return Readdress(l, h) })
+	if err != nil {
+		return nil, err
+	}
+	certificate, err := s.authority.Sign([]byte(r.Certificate), s.list.Roster(), s.validity)
+	if err != nil {
+		return nil, err
+	}
+	s.log.Info("a host has moved", "host", h.Name, "address", h.Address)
+	return &Answer{List: string(s.list.Text()), Authority: string(s.ca), Certificate: string(certificate)}, nil
+}
+
+// Readdress gives a host on the list its new address, and the authority too if it is there. The host is known by its
+// key: a stranger learns nothing.
+func Readdress(l *identity.List, h identity.RosterHost) (changed bool, err error) {
+	i := slices.IndexFunc(l.Hosts, func(o identity.RosterHost) bool { return o.Fingerprint == h.Fingerprint && o.Name == h.Name })
+	if i < 0 {
+		return false, &Refused{NotListed, "the authority's list of hosts does not have this host with this name and key"}
+	}
+	was := l.Hosts[i]
+	if was.Address == h.Address {
+		return false, nil
+	}
+	if at := slices.IndexFunc(l.Hosts, func(o identity.RosterHost) bool { return o.Address == h.Address }); at >= 0 {
+		return false, &Refused{Taken, fmt.Sprintf("the address %s belongs to host %s: if that one has moved too, run the same command there first", h.Address, l.Hosts[at].Name)}
+	}
+	l.Hosts = slices.Clone(l.Hosts)
+	l.Hosts[i].Address = h.Address
+	dropRevocable(l, h.Fingerprint) // its certificates name several addresses now
+	exposeRevokedAt(l, h.Address)
+	if l.Authority.Addr() == was.Address {
+		l.Authority = netip.AddrPortFrom(h.Address, l.Authority.Port())
+	}
+	return true, nil
+}
+
+// Move tells the fleet that signs the list this host's new address, which is in n.Host.
+func (n Newcomer) Move(ctx context.Context, fleet identity.Source) (*Answer, error) {
+	return n.ask(ctx, "/v1/move", "", fleet.Signs)
+}
+
+// Fetch gets the list and ca.crt from a CA that this host does not trust yet. n.Host is its entry as it is.
+func (n Newcomer) Fetch(ctx context.Context, ca identity.Fingerprint) (*Answer, error) {
+	return n.ask(ctx, "/v1/move", "", func(got identity.Fingerprint) bool { return got == ca })
+}
+
+// MoveAuthority does what Move does on the host with the authority's folder, while the authority cannot run, since its
+// address is gone.
+func MoveAuthority(dir string, key *identity.Key, h identity.RosterHost, newest *identity.List) (*Answer, error) {
+	authority, err := identity.LoadAuthority(dir)
+	if err != nil {
+		return nil, err
+	}
+	list, err := ListIn(dir).LoadList()
+	if err != nil {
+		return nil, err
+	}
+	if newest != nil && newest.Number > list.Number {
+		list = newest
+	}
+	next := *list
+	if changed, err := Readdress(&next, h); err != nil {
+		return nil, err
+	} else if changed {
+		next.Number++
+		if list, err = authority.SignList(next); err != nil {
+			return nil, err
+		}
+		if err := ListIn(dir).Write(list); err != nil {
+			return nil, err
+		}
+	}
+	request, err := identity.Request(key, h.Name, h.Address)
+	if err != nil {
+		return nil, err
+	}
+	certificate, err := authority.Sign(request, list.Roster(), 0)
+	return &Answer{List: string(list.Text()), Certificate: string(certificate)}, err
+}

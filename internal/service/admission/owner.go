@@ -1,0 +1,235 @@
+package admission
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net/http"
+	"net/netip"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"suffrage/internal/base/httpclient"
+	"suffrage/internal/base/identity"
+	"suffrage/internal/base/strict"
+)
+
+// Socket is where the owner's commands reach the authority on its host. Only root can enter the folder.
+func Socket(dir string) string { return filepath.Join(dir, "socket") }
+
+// Invited is a new invitation.
+type Invited struct {
+	ID    string    `json:"id"`
+	Code  string    `json:"code"`
+	Until time.Time `json:"until"`
+	// Authority is where the new host has to connect to.
+	Authority string `json:"authority"`
+}
+
+// Open is what the owner is shown of invitations and of hosts that ask.
+type Open struct {
+	// Fingerprint is the fleet's, which a host without a code shows too.
+	Fingerprint identity.Fingerprint `json:"fingerprint"`
+	Invitations []Invitation         `json:"invitations"`
+	Asking      []Asking             `json:"asking"`
+}
+
+// OwnerRequest is what a command of the owner is about.
+type OwnerRequest struct {
+	Host        string               `json:"host,omitempty"`
+	Fingerprint identity.Fingerprint `json:"fingerprint,omitzero"`
+	// Founded: the fleet's first cluster was made.
+	Founded bool `json:"founded,omitempty"`
+	// Etcd is where the etcd of each voter serves clients, by host. HOST/peer is where it serves its peers.
+	Etcd map[string]netip.AddrPort `json:"etcd,omitempty"`
+	// Continue: the replacement of the CA was begun, so begin no other one.
+	Continue bool `json:"continue,omitempty"`
+	// Holders are to keep copies of the CA. Without names the CA chooses two, unless None is set.
+	Holders []string `json:"holders,omitempty"`
+	None    bool     `json:"none,omitempty"`
+
+	from string // the voter that sent it; empty on the CA's own host
+}
+
+// PeerKey is the key in OwnerRequest.Etcd for a host's peer address. An older CA ignores it, but would refuse a new field.
+func PeerKey(host string) string { return host + "/peer" }
+
+// obey carries out one command of the owner. from is the voter that sent it, or empty on the CA's own host. Only root there
+// may choose the copies.
+func (s *Server) obey(req *http.Request, from string) (any, error) {
+	routes := map[string]func(context.Context, OwnerRequest) (any, error){
+		"POST /invite": s.invite, "POST /pending": s.pending, "POST /admit": s.admit,
+		"POST /cancel": s.cancel, "POST /remove": s.remove, "POST /replace": s.replace, "POST /revocations": s.revocations,
+	}
+	if from == "" {
+		routes["POST /copies"] = s.copies
+	}
+	do := routes[req.Method+" /"+req.PathValue("verb")]
+	if do == nil {
+		return nil, fmt.Errorf("the CA takes no such command from here: run it on %s, with the same version of Suffrage", s.List().Signer().Name)
+	}
+	w := OwnerRequest{from: from}
+	text, err := readAll(req.Body, maxRequest)
+	if err == nil && len(text) > 0 {
+		err = strict.JSON(text, maxRequest, &w)
+	}
+	if err != nil {
+		return nil, err
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return do(req.Context(), w)
+}
+
+// Owner answers the commands of the owner, on the Socket.
+func (s *Server) Owner() http.Handler {
+	mux := http.NewServeMux()
+	mux.HandleFunc("POST /{verb}", func(w http.ResponseWriter, req *http.Request) {
+		said, err := s.obey(req, "")
+		if err != nil {
+			http.Error(w, err.Error(), http.StatusConflict)
+			return
+		}
+		w.Header().Set("Content-Type", "application/json")
+		_ = json.NewEncoder(w).Encode(said)
+	})
+	return mux
+}
+
+// remoteOwner answers POST /v1/owner/VERB from root on another voter. Its root key proves who it is.
+func (s *Server) remoteOwner(w http.ResponseWriter, req *http.Request) {
+	from, err := s.checkRoot(req)
+	if err != nil {
+		refuse(w, http.StatusForbidden, &Refused{NotOwner, err.Error()})
+		return
+	}
+	resume := pauseWriteTimeout(w)
+	said, err := s.obey(req, from)
+	resume()
+	if err != nil {
+		refuse(w, http.StatusConflict, &Refused{Failed, err.Error()})
+		return
+	}
+	w.Header().Set("Content-Type", "application/json")
+	_ = json.NewEncoder(w).Encode(said)
+}
+
+// checkRoot returns the voter whose root key sent the request.
+func (s *Server) checkRoot(req *http.Request) (voter string, err error) {
+	key, err := identity.PeerKey(*req.TLS)
+	if err != nil {
+		return "", err
+	}
+	l := s.List()
+	i := slices.IndexFunc(l.Hosts, func(h identity.RosterHost) bool { return l.Roots[h.Name].Key == key })
+	if i < 0 {
+		return "", errors.New("the CA does not know this host's root key: run on the CA's host: sudo suffrage authority copies")
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	switch voters, err := s.voters(req.Context(), s.list); {
+	case err != nil:
+		return "", fmt.Errorf("the CA cannot tell whether %s is a voter: %w: run the same command on %s", l.Hosts[i].Name, err, l.Signer().Name)
+	case !slices.Contains(voters, l.Hosts[i].Name):
+		return "", fmt.Errorf("%s is no voter: run the same command on one of %s", l.Hosts[i].Name, strings.Join(voters, ", "))
+	}
+	s.log.Info("a command from another host", "from", l.Hosts[i].Name, "verb", fmt.Sprintf("%.20s", req.PathValue("verb")))
+	return l.Hosts[i].Name, nil
+}
+
+// RemoteCommand is Command on another host than the CA's. root is that host's root key.
+func RemoteCommand(ctx context.Context, root *identity.Key, fleet identity.Source, name string, w OwnerRequest, into any) error {
+	l, err := fleet.LoadList()
+	if err != nil {
+		return err
+	}
+	body, err := json.Marshal(w)
+	if err != nil {
+		return err
+	}
+	return Newcomer{Key: root, Authority: l.Authority}.post(ctx, "/v1/owner/"+name, body, fleet.Signs, into)
+}
+
+func (s *Server) invite(_ context.Context, w OwnerRequest) (any, error) {
+	c := NewCode(s.authority.Key().Fingerprint())
+	i, err := s.store.Invite(c, time.Now())
+	if err != nil {
+		return nil, err
+	}
+	s.store.noteInviter(i.ID, w.from)
+	if err := s.saveStore(); err != nil {
+		return nil, err
+	}
+	return Invited{ID: i.ID, Code: c.String(), Until: i.Until, Authority: s.list.Authority.String()}, nil
+}
+
+func (s *Server) pending(context.Context, OwnerRequest) (any, error) {
+	s.store.Forget(time.Now())
+	return Open{Fingerprint: s.authority.Key().Fingerprint(), Invitations: s.store.Invitations, Asking: s.store.Asking}, nil
+}
+
+func (s *Server) admit(_ context.Context, w OwnerRequest) (any, error) {
+	h, err := s.store.Admit(w.Host, w.Fingerprint, time.Now())
+	if err != nil {
+		return nil, err
+	}
+	next := *s.list
+	if _, err := Add(&next, h); err != nil { // said now, and not to a stranger
+		s.store.Cancel(h.Name)
+		return nil, err
+	}
+	s.store.noteAdmitter(h, w.from)
+	return h, s.saveStore()
+}
+
+func (s *Server) cancel(_ context.Context, w OwnerRequest) (any, error) {
+	if !s.store.Cancel(w.Host) {
+		return nil, fmt.Errorf("there is no invitation and no host %s: sudo suffrage host pending", w.Host)
+	}
+	return w, s.saveStore()
+}
+
+func (s *Server) remove(ctx context.Context, w OwnerRequest) (any, error) {
+	return w, s.takeOut(ctx, w.Host, w.Founded)
+}
+
+// ErrNoAuthority means that no authority runs on this host.
+var ErrNoAuthority = errors.New("the fleet's authority does not run on this host")
+
+// Command gives a command of the owner to the authority on this host.
+func Command(ctx context.Context, dir, name string, w OwnerRequest, into any) error {
+	body, err := json.Marshal(w)
+	if err != nil {
+		return err
+	}
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://authority/"+name, bytes.NewReader(body))
+	if err != nil {
+		return err
+	}
+	transport := httpclient.NewTransport(httpclient.Options{Dial: httpclient.DialSocket(Socket(dir))})
+	defer transport.CloseIdleConnections()
+	resp, err := transport.RoundTrip(req)
+	switch {
+	case errors.Is(err, fs.ErrNotExist), errors.Is(err, syscall.ECONNREFUSED):
+		return ErrNoAuthority
+	case errors.Is(err, fs.ErrPermission):
+		return fmt.Errorf("only root may do that: put sudo before the command: %w", fs.ErrPermission)
+	case err != nil:
+		return err
+	}
+	defer resp.Body.Close()
+	text, err := readAll(resp.Body, maxAnswer)
+	if err != nil {
+		return err
+	}
+	if resp.StatusCode != http.StatusOK {
+		return errors.New(string(bytes.TrimSpace(text)))
+	}
+	return json.Unmarshal(text, into)
+}

@@ -1,0 +1,196 @@
+package admission
+
+import (
+	"bytes"
+	"context"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"suffrage/internal/base/durable"
+	"suffrage/internal/base/identity"
+)
+
+// Renewal renews a host's certificate.
+type Renewal struct {
+	Host string
+	Key  *identity.Key
+	// Fleet is where the host reads the signed list, and from it where the authority is.
+	Fleet identity.Source
+	// Dir has host.crt and ca.crt. They have to be links into Kept, since the agent cannot write in Dir.
+	Dir, Kept string
+	// NeedsToken reports whether the host needs a new Kubernetes token before its certificate is due. It may be nil.
+	NeedsToken func(ctx context.Context, now time.Time) bool
+}
+
+// Renew asks the authority for a new certificate if it is time for one, and takes a new ca.crt from the signed list.
+// Whatever uses the two reads them anew for each connection. renews is false where a person does that: without a
+// signed list, or where host.crt is something else.
+func (r Renewal) Renew(ctx context.Context, now time.Time) (renews bool, err error) {
+	list, err := r.Fleet.LoadList()
+	if errors.Is(err, fs.ErrNotExist) {
+		return false, nil
+	}
+	if err != nil {
+		return true, err
+	}
+	self, listed := list.Roster().ByName(r.Host)
+	cert, err := identity.LoadCertificate(filepath.Join(r.Dir, "host.crt"))
+	ours, mayNot := r.mayReplace("host.crt")
+	if !listed || errors.Is(err, fs.ErrNotExist) || !ours {
+		return false, nil
+	}
+	if err := errors.Join(r.trust(list), r.refreshEndpointTrust(self)); err != nil {
+		return true, err
+	}
+	if err == nil && now.Before(identity.RenewAt(cert)) && r.fits(cert, self, now) == nil && (r.NeedsToken == nil || !r.NeedsToken(ctx, now)) {
+		return true, nil
+	}
+	if mayNot != nil {
+		return true, mayNot
+	}
+	return true, r.ask(ctx, list, self, now)
+}
+
+// Datastore renews the certificate for clients of this host's datastore endpoint, if there is one and it is time. It
+// needs no authority.
+func (r Renewal) Datastore(now time.Time) error {
+	const name = "datastore.crt"
+	if _, err := r.Fleet.LoadList(); err != nil {
+		return nil // a person renews it
+	}
+	cert, err := identity.LoadCertificate(filepath.Join(r.Dir, name))
+	if errors.Is(err, fs.ErrNotExist) || err == nil && now.Before(identity.RenewAt(cert)) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	if ours, err := r.mayReplace(name); err != nil || !ours {
+		return err
+	}
+	text, err := identity.RenewDatastore(cert, r.Key)
+	if err != nil {
+		return err
+	}
+	return durable.WriteFile(filepath.Join(r.Kept, name), text, 0o644)
+}
+
+// mayReplace looks whether a file is a link into Kept. A plain file may become one; any other link is the owner's
+// affair, and the file not ours.
+func (r Renewal) mayReplace(name string) (ours bool, err error) {
+	file := filepath.Join(r.Dir, name)
+	to, err := os.Readlink(file)
+	if err != nil {
+		return true, fmt.Errorf("the agent of %s may not replace %s: run there: sudo suffrage standby prepare", r.Host, file)
+	}
+	return to == filepath.Join(r.Kept, name), nil
+}
+
+// trust keeps ca.crt as the signed list has it.
+func (r Renewal) trust(list *identity.List) error {
+	if now, err := os.ReadFile(r.Fleet.Authority); list.CA == "" || err == nil && string(now) == list.CA {
+		return nil
+	}
+	ours, err := r.mayReplace("ca.crt")
+	if err != nil || !ours {
+		return err
+	}
+	return durable.WriteFile(filepath.Join(r.Kept, "ca.crt"), []byte(list.CA), 0o644)
+}
+
+// refreshEndpointTrust keeps the fleet's CAs current in the file that clients of the datastore endpoint trust.
+func (r Renewal) refreshEndpointTrust(self identity.RosterHost) error {
+	if ours, err := r.mayReplace(identity.EndpointTrustFile); err != nil || !ours {
+		return nil // the host has no such file, or it is the owner's
+	}
+	file := filepath.Join(r.Kept, identity.EndpointTrustFile)
+	current, _ := os.ReadFile(file) // without it the endpoint's certificate is new
+	ca, err := os.ReadFile(r.Fleet.Authority)
+	if err != nil {
+		return err
+	}
+	text, err := identity.EndpointTrust(current, r.Key, self, ca)
+	if err != nil || bytes.Equal(text, current) {
+		return err
+	}
+	return durable.WriteFile(file, text, 0o644)
+}
+
+// keepFormer keeps host.crt if the next one is from another CA. An API server that runs may trust only the old CA.
+func (r Renewal) keepFormer(next *x509.Certificate, now time.Time) error {
+	old, err := identity.LoadCertificate(filepath.Join(r.Dir, "host.crt"))
+	if err != nil || bytes.Equal(old.AuthorityKeyId, next.AuthorityKeyId) {
+		return nil
+	}
+	file := filepath.Join(r.Kept, identity.FormerCertificatesFile)
+	others := slices.DeleteFunc(identity.FormerCertificates(file, now), old.Equal)
+	return durable.WriteFile(file, identity.EncodeCertificates(slices.Insert(others, 0, old)...), 0o644)
+}
+
+// fits says why peers would refuse a certificate, now or once the authority was replaced: the new one is the first
+// in ca.crt.
+func (r Renewal) fits(cert *x509.Certificate, self identity.RosterHost, now time.Time) error {
+	authorities, err := identity.LoadAuthorities(r.Fleet.Authority)
+	if err != nil {
+		return err
+	}
+	for _, p := range identity.CheckCertificate(cert, self, authorities[:1], now) {
+		if p.Code != identity.CertificateExpiring {
+			return errors.New(p.Detail)
+		}
+	}
+	return nil
+}
+
+func (r Renewal) ask(ctx context.Context, list *identity.List, self identity.RosterHost, now time.Time) error {
+	n := Newcomer{Key: r.Key, Host: self, Authority: list.Authority}
+	answer, err := n.ask(ctx, "/v1/renew", "", r.Fleet.Signs)
+	at := list.Signer().Name
+	if errors.Is(err, ErrNoAnswer) {
+		return NoAnswer(list)
+	}
+	if err != nil {
+		return fmt.Errorf("the fleet's authority on %s gives no new certificate: %w", at, err)
+	}
+	cert, err := identity.ParseCertificate([]byte(answer.Certificate))
+	if err == nil {
+		err = r.fits(cert, self, now)
+	}
+	if err != nil {
+		return fmt.Errorf("the new certificate from the fleet's authority on %s cannot be used: %w", at, err)
+	}
+	if answer.Kubeconfig != "" { // before the certificate, which is why it was asked for
+		if err := durable.WriteFile(filepath.Join(r.Kept, KubeconfigFile), []byte(answer.Kubeconfig), 0o600); err != nil {
+			return err
+		}
+	}
+	if err := r.keepFormer(cert, now); err != nil {
+		return err
+	}
+	return durable.WriteFile(filepath.Join(r.Kept, "host.crt"), []byte(answer.Certificate), 0o644)
+}
+
+// Renewed reports whether the host.crt in dir is from the only CA of the fleet's newest list.
+func Renewed(dir string, fleet identity.Source) bool {
+	l, listErr := fleet.LoadList()
+	cert, certErr := identity.LoadCertificate(filepath.Join(dir, "host.crt"))
+	if listErr != nil || certErr != nil {
+		return false
+	}
+	ca, err := identity.ParseCertificate([]byte(l.CA))
+	return err == nil && cert.CheckSignatureFrom(ca) == nil
+}
+
+// NoAnswer says what to do about a CA that does not answer.
+func NoAnswer(l *identity.List) error {
+	return fmt.Errorf("the fleet's authority on %s does not answer: run there: sudo systemctl start suffrage-authority", l.Signer().Name)
+}
+
+// KubeconfigFile is where a host keeps Answer.Kubeconfig, in Kept, and the authority its own, in its folder.
+const KubeconfigFile = "kubeconfig"

@@ -1,0 +1,239 @@
+package admission
+
+import (
+	"context"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"suffrage/internal/base/durable"
+	"suffrage/internal/base/identity"
+	"suffrage/internal/base/rtt"
+)
+
+// Replacement is how far the fleet is on its way to a new certificate authority (CA).
+type Replacement struct {
+	// Done: the old CA is removed from ca.crt. Each etcd trusts it until its next restart.
+	Done bool `json:"done"`
+	// Restart are the hosts whose etcd must be restarted before it trusts the new CA, or only the new CA.
+	Restart []string `json:"restart,omitempty"`
+	// Waits is what else is missing, a text for each host.
+	Waits []string `json:"waits,omitempty"`
+}
+
+// Blocked reports whether the next step has to wait for a host.
+func (r Replacement) Blocked() bool { return len(r.Restart)+len(r.Waits) > 0 }
+
+// nextFolder has the new CA until it signs.
+const nextFolder = "next"
+
+func (s *Server) nextDir() string { return filepath.Join(s.dir, nextFolder) }
+
+// replace goes as far towards a new authority as is possible now. Given again, it goes on. No host is shut out on the way:
+//
+//  1. All hosts get a ca.crt with both authorities. Etcd reads it when it starts.
+//  2. Once all hosts and all their etcds trust the new authority, it signs in place of the old one, and all hosts
+//     renew their certificates.
+//  3. Once all etcds show a certificate of the new authority, the old one is taken out of ca.crt.
+//  4. Once no etcd trusts the old authority, the list drops it from Retiring.
+func (s *Server) replace(ctx context.Context, w OwnerRequest) (any, error) {
+	r, begun, err := s.advance(ctx, w)
+	if err != nil || r.Blocked() {
+		return r, err
+	}
+	if len(s.list.Retiring) == 0 && (begun || w.Continue) { // a host may have been removed meanwhile
+		return Replacement{Done: true}, nil
+	}
+	if err := errors.Join(os.RemoveAll(s.nextDir()), os.MkdirAll(s.nextDir(), 0o700)); err != nil { // what an interruption left
+		return nil, err
+	}
+	if _, err := identity.NewAuthority(s.nextDir()); err != nil {
+		return nil, err
+	}
+	r, _, err = s.advance(ctx, w)
+	return r, err
+}
+
+// continueReplacement takes the steps that have become possible without a command: after a Reset, and after
+// the owner restarted etcd by hand.
+func (s *Server) continueReplacement(ctx context.Context) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !slices.ContainsFunc(s.list.Retiring, s.isFormer) {
+		return
+	}
+	if _, _, err := s.advance(ctx, OwnerRequest{}); err != nil {
+		s.log.Debug("the replacement of the CA waits", "err", err)
+	}
+}
+
+// isFormer reports whether a CA that must be replaced has stopped signing.
+func (s *Server) isFormer(r identity.Retiring) bool { return r.CA != s.authority.Key().Fingerprint() }
+
+// trustedFirst reports whether hosts want certificates of this CA. After a Reset they do not yet.
+func (s *Server) trustedFirst() bool {
+	trusted, err := identity.LoadAuthorities(s.source.Authority)
+	return err == nil && trusted[0].Equal(s.authority.Certificate())
+}
+
+// advance continues a replacement, if one was begun.
+func (s *Server) advance(ctx context.Context, w OwnerRequest) (r Replacement, begun bool, err error) {
+	trusted, err := identity.LoadAuthorities(s.source.Authority)
+	if err != nil {
+		return r, false, err
+	}
+	next, err := identity.LoadAuthority(s.nextDir())
+	switch {
+	case err == nil:
+		r, err = s.introduce(ctx, w, next, []*x509.Certificate{s.authority.Certificate(), next.Certificate()})
+	case !errors.Is(err, fs.ErrNotExist):
+		return r, false, err
+	case !s.trustedFirst():
+		r, err = s.introduce(ctx, w, s.authority, trusted)
+	case len(trusted) > 1:
+		r, err = s.forget(ctx, w, trusted)
+	case slices.ContainsFunc(s.list.Retiring, s.isFormer):
+		r, err = s.verify(ctx, w)
+	default:
+		return r, false, nil
+	}
+	return r, true, err
+}
+
+// introduce lets the next CA sign once everybody trusts it.
+func (s *Server) introduce(ctx context.Context, w OwnerRequest, next *identity.Authority, trusted []*x509.Certificate) (Replacement, error) {
+	if err := s.trust(ctx, next, trusted); err != nil {
+		return Replacement{}, err
+	}
+	if r := s.missing(ctx, w, next, func(v voter) (restart, waits bool) { return !v.trusts, false }); r.Blocked() {
+		return r, nil
+	}
+	if s.kubernetes != nil { // each host gets a new token with its new certificate
+		ctx, cancel := rtt.WithTimeout(ctx, kubernetesTime, 20*rtt.Quorum)
+		defer cancel()
+		if err := s.kubernetes.RevokeAll(ctx, s.validity); err != nil {
+			return Replacement{}, fmt.Errorf("revoke the old Kubernetes tokens: %w", err)
+		}
+	}
+	reset := next == s.authority
+	if !reset { // from here on the new one signs, and the old one's key is of no more use
+		s.store = Store{} // a removed voter may have made invitations
+		if err := s.saveStore(); err != nil {
+			return Replacement{}, err
+		}
+		if err := os.Rename(filepath.Join(s.nextDir(), "ca.key"), filepath.Join(s.dir, "ca.key")); err != nil {
+			return Replacement{}, err
+		}
+		s.become(next)
+	}
+	s.log.Info("a new authority signs", "key", next.Key().Fingerprint())
+	trusted = append([]*x509.Certificate{next.Certificate()}, slices.DeleteFunc(trusted, next.Certificate().Equal)...)
+	if err := s.trust(ctx, next, trusted); err != nil {
+		return Replacement{}, err
+	}
+	if reset { // etcd accepts this CA now, so it can have copies
+		roots, _ := s.askRoots(ctx)
+		if err := s.sign(ctx, func(l *identity.List) (bool, error) { addRoots(l, roots); return s.addCopies(ctx, l), nil }); err != nil {
+			return Replacement{}, err
+		}
+	}
+	return s.forget(ctx, w, trusted)
+}
+
+// forget takes the old authority out once no etcd shows a certificate of it.
+func (s *Server) forget(ctx context.Context, w OwnerRequest, trusted []*x509.Certificate) (Replacement, error) {
+	if err := s.trust(ctx, s.authority, trusted); err != nil {
+		return Replacement{}, err
+	}
+	if r := s.missing(ctx, w, s.authority, func(v voter) (restart, waits bool) { return !v.trusts, !v.shows }); r.Blocked() {
+		return r, nil
+	}
+	if err := s.trust(ctx, s.authority, trusted[:1]); err != nil {
+		return Replacement{}, err
+	}
+	return s.verify(ctx, w)
+}
+
+// verify ends the replacement once every etcd has forgotten the old authority.
+func (s *Server) verify(ctx context.Context, w OwnerRequest) (Replacement, error) {
+	if s.list.CA != string(s.ca) { // it was interrupted before the hosts had ca.crt
+		if err := s.trust(ctx, s.authority, []*x509.Certificate{s.authority.Certificate()}); err != nil {
+			return Replacement{}, err
+		}
+	}
+	r := s.missing(ctx, w, s.authority, func(v voter) (restart, waits bool) { return v.others, false })
+	if r.Done = true; r.Blocked() {
+		return r, nil
+	}
+	return r, s.sign(ctx, func(l *identity.List) (bool, error) {
+		l.Retiring = slices.DeleteFunc(slices.Clone(l.Retiring), s.isFormer)
+		l.Revoked = nil // nobody accepts their CA any more
+		l.CompleteHandover()
+		if l.Copies != nil { // their old copies are worthless now
+			l.Copies = new(*l.Copies)
+			l.Copies.Former = nil
+		}
+		s.addCopies(ctx, l) // another host may have got a vote meanwhile
+		return true, nil
+	})
+}
+
+// trust has all hosts trust these authorities. They want certificates of the first one. All but stays are retiring.
+func (s *Server) trust(ctx context.Context, stays *identity.Authority, all []*x509.Certificate) error {
+	ca := identity.EncodeCertificates(all...)
+	if string(s.ca) != string(ca) {
+		if err := durable.WriteFile(s.source.Authority, ca, 0o644); err != nil {
+			return err
+		}
+		s.ca = ca
+	}
+	return s.sign(ctx, func(l *identity.List) (bool, error) {
+		changed := l.CA != string(ca) || !s.authority.Signed(l)
+		if l.CA = string(ca); stays != s.authority {
+			l.Handover = s.authority.HandOver(stays)
+		}
+		for _, c := range all {
+			if key, err := identity.FingerprintOf(c.PublicKey); err == nil && key != stays.Key().Fingerprint() {
+				changed = retire(l, key, "") || changed
+			}
+		}
+		return changed, nil
+	})
+}
+
+// missing asks all agents whether they trust an authority, and judges each etcd that runs.
+func (s *Server) missing(ctx context.Context, w OwnerRequest, by *identity.Authority, judge func(voter) (restart, waits bool)) Replacement {
+	agents, list := s.agentsOf(by.Key()), s.list
+	found := make(chan Replacement, len(list.Hosts))
+	each(ctx, list, func(ctx context.Context, name string) {
+		h, _ := list.Roster().ByName(name)
+		if _, err := agents.List(ctx, name, list.Number); err != nil {
+			found <- Replacement{Waits: []string{name + ": its agent does not answer the new authority yet; journalctl -u suffrage-agent there may say why; if it is gone for good: sudo suffrage host replace " + name}}
+			return
+		}
+		if s.kubernetes != nil {
+			return // K3s's etcd has authorities of its own
+		}
+		v := s.probeEtcd(ctx, w, h, by)
+		switch restart, waits := judge(v); {
+		case v.err != nil:
+			found <- Replacement{Waits: []string{name + ": its etcd does not answer: " + v.err.Error()}}
+		case v.runs && restart:
+			found <- Replacement{Restart: []string{name}}
+		case v.runs && waits:
+			found <- Replacement{Waits: []string{name + ": it has not renewed its certificate yet"}}
+		}
+	})
+	close(found)
+	var r Replacement
+	for f := range found {
+		r.Restart, r.Waits = append(r.Restart, f.Restart...), append(r.Waits, f.Waits...)
+	}
+	slices.Sort(r.Restart)
+	slices.Sort(r.Waits)
+	return r
+}

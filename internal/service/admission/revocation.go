@@ -1,0 +1,177 @@
+package admission
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io"
+	"net/netip"
+	"slices"
+	"sync"
+	"syscall"
+
+	"suffrage/internal/base/identity"
+	"suffrage/internal/base/rtt"
+)
+
+// Revocations say whether the fleet refuses the revoked hosts.
+type Revocations struct {
+	// Accepting are the hosts whose etcd still accepts one.
+	Accepting []string `json:"accepting,omitempty"`
+	// Unknown says what could not be checked.
+	Unknown []string `json:"unknown,omitempty"`
+	// Retiring is true if the CA must be replaced, for this or another reason.
+	Retiring bool `json:"retiring,omitempty"`
+}
+
+// Enforced reports whether the revoked hosts are shut out.
+func (r Revocations) Enforced() bool { return len(r.Accepting)+len(r.Unknown) == 0 }
+
+func (s *Server) revocations(ctx context.Context, w OwnerRequest) (any, error) {
+	return s.checkRevocations(ctx, w)
+}
+
+// watchRevocations checks them without a command: after leave, when a voter is back, and when an older version has
+// got a vote.
+func (s *Server) watchRevocations(ctx context.Context) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if _, err := s.checkRevocations(ctx, OwnerRequest{}); err != nil {
+		s.log.Debug("the revocations are not checked", "err", err)
+	}
+}
+
+// unsettled are the revoked hosts that some etcd may still accept.
+func unsettled(l *identity.List) []identity.Revoked {
+	return slices.DeleteFunc(slices.Clone(l.Revoked), func(h identity.Revoked) bool { return !slices.Contains(l.Retiring, h.Retiring) })
+}
+
+// checkRevocations takes the revoked hosts out of Retiring once all voters refuse them. It puts them back if some
+// member accepts them.
+func (s *Server) checkRevocations(ctx context.Context, w OwnerRequest) (r Revocations, err error) {
+	revoked, open := s.list.Revoked, unsettled(s.list)
+	switch {
+	case len(revoked) == 0 || s.isReplacing(s.list):
+		return Revocations{Retiring: len(s.list.Retiring) > 0}, nil
+	case s.kubernetes != nil: // K3s's etcd has CAs of its own
+		r = s.revokeTokens(ctx, open)
+	default: // a member applies a whole list, so the newest stands for all
+		r = s.probeMembers(ctx, w, revoked[len(revoked)-1].Key, len(open) > 0)
+	}
+	settle, expose := r.Enforced() && len(open) > 0, len(r.Accepting) > 0 && len(open) == 0
+	if expose {
+		s.log.Warn("etcd accepts a removed host; upgrade Suffrage and restart etcd there, or replace the CA", "on", r.Accepting)
+	}
+	if settle || expose {
+		err = s.sign(ctx, func(l *identity.List) (bool, error) {
+			if !slices.Equal(l.Revoked, revoked) { // the fleet had a newer list
+				return false, nil
+			}
+			for _, h := range revoked {
+				l.Retiring = slices.DeleteFunc(slices.Clone(l.Retiring), func(o identity.Retiring) bool { return o == h.Retiring })
+				if expose {
+					retire(l, h.CA, h.Host)
+				}
+			}
+			return true, nil
+		})
+	}
+	r.Retiring = len(s.list.Retiring) > 0
+	return r, err
+}
+
+func (s *Server) revokeTokens(ctx context.Context, hosts []identity.Revoked) (r Revocations) {
+	ctx, cancel := withKubernetesTimeout(ctx)
+	defer cancel()
+	for _, h := range hosts {
+		if err := s.kubernetes.Revoke(ctx, TokenID(h.Key)); err != nil {
+			r.Unknown = append(r.Unknown, fmt.Sprintf("the Kubernetes token of %s is not revoked: %v", h.Host, err))
+		}
+	}
+	return r
+}
+
+// probeMembers tests both ports of each etcd with the serial number of a key. With needsVoters, a voter that does not
+// answer is unknown.
+func (s *Server) probeMembers(ctx context.Context, w OwnerRequest, key identity.Fingerprint, needsVoters bool) (r Revocations) {
+	var voters []string
+	if needsVoters {
+		var err error
+		if voters, err = s.voters(ctx, s.list); err != nil {
+			return Revocations{Unknown: []string{"the voters are not known: " + err.Error()}}
+		}
+	}
+	var mu sync.Mutex
+	var probes sync.WaitGroup
+	ctx, cancel := rtt.WithTimeout(ctx, agentTime, 2*(rtt.Connect+2*rtt.Request))
+	defer cancel()
+	for _, h := range s.list.Hosts {
+		client, peer := s.etcdPorts(w, h)
+		for _, at := range []netip.AddrPort{client, peer} {
+			probes.Go(func() {
+				revokes, err := s.revokesAt(ctx, at, s.authority, key)
+				mu.Lock()
+				defer mu.Unlock()
+				switch {
+				case err == nil && !revokes:
+					r.Accepting = append(r.Accepting, h.Name)
+				case err != nil && slices.Contains(voters, h.Name):
+					r.Unknown = append(r.Unknown, "etcd on "+h.Name+" does not answer")
+				}
+			})
+		}
+	}
+	probes.Wait()
+	slices.Sort(r.Accepting)
+	slices.Sort(r.Unknown)
+	return Revocations{Accepting: slices.Compact(r.Accepting), Unknown: slices.Compact(r.Unknown)}
+}
+
+// revokesAt reports whether one port of an etcd refuses the serial number of a key. etcd closes such a connection
+// without a reason, so it must also answer another serial number.
+func revokesAt(ctx context.Context, at netip.AddrPort, by *identity.Authority, key identity.Fingerprint) (bool, error) {
+	if answers, err := answersSerialOf(ctx, at, by, key); answers || err != nil {
+		return false, err
+	}
+	answers, err := answersSerialOf(ctx, at, by, by.Key().Fingerprint())
+	if err == nil && !answers {
+		err = errors.New("it closes every connection")
+	}
+	return answers, err
+}
+
+// answersSerialOf asks etcd for its version. It returns false without an error if etcd completes the handshake, and
+// then closes the connection.
+func answersSerialOf(ctx context.Context, at netip.AddrPort, by *identity.Authority, key identity.Fingerprint) (bool, error) {
+	cert, err := by.ClientWithSerialOf(key)
+	if err != nil {
+		return false, err
+	}
+	raw, err := rtt.Dial(ctx, at.String())
+	if err != nil {
+		return false, err
+	}
+	defer raw.Close()
+	defer context.AfterFunc(ctx, func() { raw.Close() })()
+	conn := tls.Client(raw, &tls.Config{
+		Certificates: []tls.Certificate{cert},
+		MinVersion:   tls.VersionTLS12,
+		MaxVersion:   tls.VersionTLS12, // it reports an untrusted CA within the handshake
+		// Only who signed its certificate matters.
+		InsecureSkipVerify: true,
+		VerifyConnection:   func(s tls.ConnectionState) error { return s.PeerCertificates[0].CheckSignatureFrom(by.Certificate()) },
+	})
+	if err := conn.HandshakeContext(ctx); err != nil {
+		return false, err
+	}
+	if _, err = io.WriteString(conn, "GET /version HTTP/1.0\r\n\r\n"); err == nil {
+		if _, err = conn.Read(make([]byte, 1)); err == nil {
+			return true, nil
+		}
+	}
+	if errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE) {
+		return false, nil
+	}
+	return false, err
+}

@@ -1,0 +1,156 @@
+package admission
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/http"
+	"os"
+	"time"
+
+	"golang.org/x/net/netutil"
+	"golang.org/x/sync/errgroup"
+
+	"suffrage/internal/base/identity"
+	"suffrage/internal/base/poll"
+	"suffrage/internal/base/serve"
+)
+
+// maxConnections bounds those of all strangers together.
+const maxConnections = 64
+
+// Run serves new hosts at the list's address, and the owner's commands on the socket, until the context ends.
+// It returns ErrTakenOver once another host has the CA.
+func (s *Server) Run(ctx context.Context) error {
+	parent, stop := context.WithCancelCause(ctx)
+	defer stop(nil)
+	s.mu.Lock()
+	s.stop = stop
+	s.mu.Unlock()
+	at := s.List().Authority.String()
+	public, err := net.Listen("tcp", at)
+	if err != nil {
+		return fmt.Errorf("admission: listen on %s: %w: is the mesh up?", at, err)
+	}
+	path := Socket(s.dir)
+	_ = os.Remove(path) // of a process that was killed
+	private, err := net.Listen("unix", path)
+	if err != nil {
+		return errors.Join(fmt.Errorf("admission: listen on %s: %w", path, err), public.Close())
+	}
+	s.log.Info("the authority is ready", "listen", at, "list", s.List().Number, "hosts", len(s.List().Hosts), "key", s.authority.Key().Fingerprint())
+	group, ctx := errgroup.WithContext(parent)
+	group.Go(func() error { s.keepUp(ctx); return nil })
+	group.Go(func() error { s.keepFollowing(ctx); return nil })
+	group.Go(func() error {
+		return serve.HTTP(ctx, "admission", s.public(), netutil.LimitListener(public, maxConnections))
+	})
+	group.Go(func() error {
+		srv := serve.NewServer(s.Owner(), serve.Options{
+			HeaderTimeout: 10 * time.Second,
+			WriteTimeout:  serve.NoTimeout, // a request waits for its turn to be signed
+			MaxHeader:     http.DefaultMaxHeaderBytes,
+		})
+		return serve.HTTP(ctx, "admission", srv, private)
+	})
+	err = group.Wait()
+	s.mu.Lock()
+	s.closeClients()
+	s.mu.Unlock()
+	if errors.Is(context.Cause(parent), ErrTakenOver) {
+		return ErrTakenOver
+	}
+	return err
+}
+
+// The CA does its upkeep seldom, and sooner after a failure. It looks often whether a replacement can continue.
+const (
+	upkeepEvery   = 10 * time.Minute
+	retryEvery    = 30 * time.Second
+	continueEvery = 5 * time.Second
+)
+
+func (s *Server) keepUp(ctx context.Context) {
+	var due, probed time.Time
+	for failed := ""; ; {
+		if !time.Now().Before(due) {
+			err := s.upkeep(ctx)
+			if due = time.Now().Add(retryEvery); err == nil {
+				due, failed = time.Now().Add(upkeepEvery), ""
+			} else if ctx.Err() == nil && err.Error() != failed {
+				failed = err.Error()
+				s.log.Warn("the CA's upkeep failed; it tries again", "err", err)
+			}
+		}
+		s.continueReplacement(ctx)
+		if since := time.Since(probed); since > upkeepEvery || since > retryEvery && len(unsettled(s.List())) > 0 {
+			s.watchRevocations(ctx) // seldom, because etcd logs each refused certificate
+			probed = time.Now()
+		}
+		if !poll.Sleep(ctx, continueEvery) {
+			return
+		}
+	}
+}
+
+// upkeep renews the CA's token, keeps the copies current, and brings all hosts the list. It also notices a takeover.
+func (s *Server) upkeep(ctx context.Context) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	var refreshErr error
+	if s.kubernetes != nil {
+		call, cancel := withKubernetesTimeout(ctx)
+		refreshErr = s.kubernetes.Refresh(call, s.validity)
+		cancel()
+	}
+	err := s.sign(ctx, func(l *identity.List) (bool, error) {
+		old := !s.authority.Signed(l) || s.copiesOutdated(l)
+		if s.kubernetes != nil { // a host may have become a server
+			old = s.addCopies(ctx, l) || old
+		}
+		if l.CA != "" {
+			old, l.CA = old || l.CA != string(s.ca), string(s.ca)
+		}
+		return old, nil
+	})
+	if err == nil {
+		s.send(ctx, s.list)
+	}
+	return errors.Join(refreshErr, err)
+}
+
+// writeTime is how long a host may take to read an answer.
+const writeTime = 30 * time.Second
+
+// pauseWriteTimeout keeps the CA's own work from counting against writeTime.
+func pauseWriteTimeout(w http.ResponseWriter) (resume func()) {
+	stream := http.NewResponseController(w)
+	_ = stream.SetWriteDeadline(time.Time{}) // HTTP/2 supports it
+	return func() { _ = stream.SetWriteDeadline(time.Now().Add(writeTime)) }
+}
+
+// public is the server for strangers.
+func (s *Server) public() *http.Server {
+	mux := http.NewServeMux()
+	mux.HandleFunc("POST /v1/join", s.Join)
+	mux.HandleFunc("POST /v1/renew", s.Renew)
+	mux.HandleFunc("POST /v1/leave", s.Leave)
+	mux.HandleFunc("POST /v1/move", s.Move)
+	mux.HandleFunc("POST /v1/owner/{verb}", s.remoteOwner)
+	return serve.NewServer(mux, serve.Options{
+		TLS:          &tls.Config{GetConfigForClient: s.tls, MinVersion: tls.VersionTLS13},
+		OnlyHTTP2:    true,
+		HTTP2:        &http.HTTP2Config{MaxConcurrentStreams: 4},
+		ReadTimeout:  5 * time.Second,
+		WriteTimeout: writeTime,
+		IdleTimeout:  10 * time.Second,
+		MaxHeader:    4 << 10,
+		ErrorLog:     slog.NewLogLogger(s.log.Handler(), slog.LevelDebug), // a stranger could fill the journal
+	})
+}
+
+// tls shows the key of the authority, which may be a new one since the last connection.
+func (s *Server) tls(*tls.ClientHelloInfo) (*tls.Config, error) { return s.showing.Load(), nil }

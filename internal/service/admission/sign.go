@@ -1,0 +1,213 @@
+package admission
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"suffrage/internal/base/identity"
+	"suffrage/internal/base/rtt"
+)
+
+// Register is the fleet's datastore, as the CA sees it.
+type Register interface {
+	// Load reads the newest list from a quorum. The text is nil if there is none.
+	Load(ctx context.Context) (text []byte, version string, err error)
+	// Swap stores a list if the version is still the loaded one, and reports whether it was.
+	Swap(ctx context.Context, version string, text []byte) (swapped bool, err error)
+	// Voters names the hosts that have a vote.
+	Voters(ctx context.Context) ([]string, error)
+}
+
+const (
+	// agentTime is how long the CA waits for agents on a LAN. One that is away gets the list from another one.
+	agentTime = 3 * time.Second
+	// registerTime bounds one call of the Register on a LAN. It connects, finds a server and calls it.
+	registerTime  = 5 * time.Second
+	registerTrips = rtt.Connect + 2*rtt.Quorum
+)
+
+// ErrTakenOver means that the CA runs on another host.
+var ErrTakenOver = errors.New("another host has taken the CA over")
+
+// A change edits a copy of the list, and reports whether that must be signed. It may run more than once.
+type change func(*identity.List) (bool, error)
+
+// quorum says whether a list may be signed while the Register does not answer.
+type quorum bool
+
+const needsEtcd, evenWithoutEtcd quorum = true, false
+
+// sign changes the list and sends it to all hosts.
+func (s *Server) sign(ctx context.Context, edit change) error {
+	return s.signList(ctx, needsEtcd, edit)
+}
+
+func (s *Server) signList(ctx context.Context, needs quorum, edit change) error {
+	shared := contested(s.list)
+	for range 4 {
+		version, unread := "", s.adopt(s.askAgents(ctx))
+		if unread != nil {
+			return unread
+		}
+		if shared = shared || contested(s.list); shared {
+			var stored *identity.List
+			if stored, version, unread = s.load(ctx); errors.Is(unread, ErrTakenOver) {
+				return &Refused{Failed, unread.Error()}
+			}
+			if err := s.adopt(stored); err != nil {
+				return err
+			}
+		}
+		next := *s.list
+		if changed, err := edit(&next); err != nil || !changed {
+			return err
+		}
+		if !shared && !s.list.Founding() && contested(&next) { // the first copies
+			shared = true
+			continue
+		}
+		if unread != nil && needs == needsEtcd {
+			return unshared(unread)
+		}
+		switch done, err := s.commit(ctx, next, shared && unread == nil, version); {
+		case err != nil, done:
+			return err
+		}
+	}
+	return &Refused{Busy, "the list of hosts in etcd keeps changing: run the same command again"}
+}
+
+func unshared(err error) error {
+	return &Refused{Failed, fmt.Sprintf("the CA signs only while etcd works, because another host could have taken it over: %v; run: sudo suffrage status", err)}
+}
+
+// contested reports whether another host could take the CA over. Nobody may until the first voters have joined.
+func contested(l *identity.List) bool { return len(l.Holders()) > 0 && !l.Founding() }
+
+// commit signs the next list. A shared one leaves this process only through the Register. done is
+// false if the Register has changed meanwhile.
+func (s *Server) commit(ctx context.Context, next identity.List, shared bool, version string) (done bool, err error) {
+	next.Number++
+	if err := s.seal(&next); err != nil {
+		return false, err
+	}
+	s.updateRevocable(&next)
+	signed, err := s.authority.SignList(next)
+	if err != nil {
+		return false, err
+	}
+	if shared {
+		ctx, cancel := rtt.WithTimeout(ctx, registerTime, registerTrips)
+		defer cancel()
+		if swapped, err := s.registerOf(s.authority, s.list).Swap(ctx, version, signed.Text()); err != nil {
+			return false, unshared(err) // if it was stored after all, the next load finds it
+		} else if !swapped {
+			return false, nil
+		}
+	}
+	if err := s.source.Write(signed); err != nil {
+		return false, err
+	}
+	before := s.list
+	s.take(signed)
+	s.log.Info("signed a new list of hosts", "number", signed.Number, "hosts", len(signed.Hosts))
+	to := signed
+	if len(before.Hosts) > len(signed.Hosts) { // the host that is taken out learns it too
+		to = before
+	}
+	s.known.Store(to.Roster())
+	defer s.known.Store(signed.Roster())
+	s.send(ctx, to)
+	return true, nil
+}
+
+// load reads the Register. Every host can write etcd, and a restored one has the list of another fleet.
+// So a text that this CA cannot verify counts as none, unless this CA's successor signed it.
+func (s *Server) load(ctx context.Context) (l *identity.List, version string, err error) {
+	ctx, cancel := rtt.WithTimeout(ctx, registerTime, registerTrips)
+	defer cancel()
+	text, version, err := s.registerOf(s.authority, s.list).Load(ctx)
+	if err != nil {
+		return nil, "", err
+	}
+	if l, err = s.source.Parse(text); err != nil && s.authority.HandedOver(text) {
+		return nil, "", fmt.Errorf("%w, and replaces it: sudo suffrage status on a voter names that host", ErrTakenOver)
+	}
+	return l, version, nil
+}
+
+func (s *Server) voters(ctx context.Context, l *identity.List) ([]string, error) {
+	if l.Founding() {
+		return l.First, nil
+	}
+	ctx, cancel := rtt.WithTimeout(ctx, registerTime, registerTrips)
+	defer cancel()
+	return s.registerOf(s.authority, l).Voters(ctx)
+}
+
+// adopt continues from a list if it is newer. If that names another host for the CA, this CA ends.
+func (s *Server) adopt(l *identity.List) error {
+	if l == nil || l.Number <= s.list.Number {
+		return nil
+	}
+	if signer := l.Signer(); signer.Fingerprint != s.list.Signer().Fingerprint {
+		s.log.Warn("another host has taken the CA over", "host", signer.Name, "list", l.Number)
+		err := deactivate(s.dir)
+		s.stop(ErrTakenOver)
+		return errors.Join(&Refused{Failed, fmt.Sprintf("%s has taken the CA over: run the command there", signer.Name)}, err)
+	}
+	s.log.Warn("the fleet has a newer list than this authority", "number", l.Number, "had", s.list.Number)
+	if err := s.source.Write(l); err != nil {
+		return err
+	}
+	s.take(l)
+	return nil
+}
+
+// askAgents returns the highest list that any host has. This folder may come from a backup, and a list with an
+// old number would reach nobody.
+func (s *Server) askAgents(ctx context.Context) *identity.List {
+	var mu sync.Mutex
+	highest, number := s.list, s.list.Number
+	each(ctx, s.list, func(ctx context.Context, host string) {
+		text, err := s.agents.List(ctx, host, number)
+		if err != nil || text == nil {
+			return
+		}
+		l, err := s.source.Parse(text)
+		if err != nil {
+			s.log.Warn("a host has a list that this authority did not sign", "host", host, "err", err)
+			return
+		}
+		mu.Lock()
+		defer mu.Unlock()
+		if l.Number > highest.Number {
+			highest = l
+		}
+	})
+	return highest
+}
+
+// send sends the list to all hosts of another one.
+func (s *Server) send(ctx context.Context, to *identity.List) {
+	text := s.list.Text()
+	each(ctx, to, func(ctx context.Context, host string) {
+		if err := s.agents.SendList(ctx, host, text); err != nil {
+			s.log.Info("a host did not take the list; it will ask another one for it", "host", host, "err", err)
+		}
+	})
+}
+
+// each does something with the agent of every host of a list, all at once.
+func each(ctx context.Context, l *identity.List, do func(ctx context.Context, host string)) {
+	ctx, cancel := rtt.WithTimeout(ctx, agentTime, rtt.Connect+rtt.Request)
+	defer cancel()
+	var all sync.WaitGroup
+	for _, h := range l.Hosts {
+		all.Go(func() { do(ctx, h.Name) })
+	}
+	all.Wait()
+}

@@ -1,0 +1,189 @@
+package admission
+
+import (
+	"crypto/sha256"
+	"crypto/subtle"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"suffrage/internal/base/identity"
+)
+
+const (
+	// InvitationTime is how long a code is good that nobody has used.
+	InvitationTime = 15 * time.Minute
+	// ContinueTime is how long the host that used a code may use it again, after an interruption.
+	ContinueTime = 24 * time.Hour
+
+	maxInvitations = 100
+	maxAsking      = 16
+)
+
+// Invitation is a code without its secret.
+type Invitation struct {
+	// ID names it, for the owner.
+	ID string `json:"id"`
+	// Secret is the SHA-256 of the code's.
+	Secret string    `json:"secret"`
+	Until  time.Time `json:"until"`
+	// Host is who used it, nil while nobody has.
+	Host *identity.RosterHost `json:"host,omitempty"`
+	// By is the voter on which it was made, unless that is the CA's host.
+	By string `json:"by,omitempty"`
+}
+
+// Asking is a host without a code.
+type Asking struct {
+	Host identity.RosterHost `json:"host"`
+	// Until is when it is forgotten, unless it asks again.
+	Until time.Time `json:"until"`
+	// Admitted: the owner confirmed its fingerprint.
+	Admitted bool `json:"admitted,omitempty"`
+	// By is the voter on which it was confirmed, unless that is the CA's host.
+	By string `json:"by,omitempty"`
+}
+
+// Store has the open invitations, and the hosts that ask without one.
+type Store struct {
+	Invitations []Invitation `json:"invitations"`
+	Asking      []Asking     `json:"asking"`
+}
+
+// Reasons not to let a host in.
+var (
+	ErrWrongCode = errors.New("the fleet does not know this code, or it was cancelled")
+	ErrLateCode  = errors.New("the code is older than 15 minutes")
+	ErrUsedCode  = errors.New("another host has used this code, and a code is good for one host")
+	ErrTooMany   = errors.New("too many invitations are open: sudo suffrage host pending")
+)
+
+func hash(secret [16]byte) string {
+	sum := sha256.Sum256(secret[:])
+	return hex.EncodeToString(sum[:])
+}
+
+// Forget drops what is over.
+func (b *Store) Forget(now time.Time) {
+	b.Invitations = slices.DeleteFunc(b.Invitations, func(i Invitation) bool { return !now.Before(i.Until.Add(ContinueTime)) })
+	b.Asking = slices.DeleteFunc(b.Asking, func(a Asking) bool { return !now.Before(a.Until) })
+}
+
+// Invite adds an invitation for a code.
+func (b *Store) Invite(c Code, now time.Time) (Invitation, error) {
+	b.Forget(now)
+	if b.countOpen(now) >= maxInvitations {
+		return Invitation{}, ErrTooMany
+	}
+	secret := hash(c.Secret)
+	i := Invitation{ID: secret[:6], Secret: secret, Until: now.Add(InvitationTime)}
+	b.Invitations = append(b.Invitations, i)
+	return i, nil
+}
+
+// countOpen counts the invitations that a new host could use now.
+func (b *Store) countOpen(now time.Time) (n int) {
+	for _, i := range b.Invitations {
+		if i.Host == nil && now.Before(i.Until) {
+			n++
+		}
+	}
+	return n
+}
+
+// Use lets a host in by the secret of its code, or says why not. The first host that uses a code may use
+// it again for a day.
+func (b *Store) Use(secret [16]byte, h identity.RosterHost, now time.Time) error {
+	sum := []byte(hash(secret))
+	for n := range b.Invitations {
+		i := &b.Invitations[n]
+		if subtle.ConstantTimeCompare([]byte(i.Secret), sum) != 1 {
+			continue
+		}
+		switch {
+		case i.Host != nil && i.Host.Fingerprint != h.Fingerprint:
+			return ErrUsedCode
+		case i.Host != nil && !now.Before(i.Until.Add(ContinueTime)), i.Host == nil && !now.Before(i.Until):
+			return ErrLateCode
+		}
+		i.Host = &h
+		return nil
+	}
+	return ErrWrongCode
+}
+
+// Cancel takes an invitation back, or refuses a host that asks. It reports whether there was one.
+func (b *Store) Cancel(name string) bool {
+	before := len(b.Invitations) + len(b.Asking)
+	b.Invitations = slices.DeleteFunc(b.Invitations, func(i Invitation) bool { return i.ID == name || i.Host != nil && i.Host.Name == name })
+	b.Asking = slices.DeleteFunc(b.Asking, func(a Asking) bool { return a.Host.Name == name })
+	return len(b.Invitations)+len(b.Asking) < before
+}
+
+// Ask notes a host without a code, and reports whether the owner has admitted it.
+func (b *Store) Ask(h identity.RosterHost, now time.Time) (admitted bool, err error) {
+	b.Forget(now)
+	for n := range b.Asking {
+		if a := &b.Asking[n]; a.Host == h {
+			a.Until = now.Add(InvitationTime)
+			return a.Admitted, nil
+		}
+	}
+	if len(b.Asking) >= maxAsking {
+		return false, errors.New("too many hosts ask at the moment: try again in 15 minutes, or use a code")
+	}
+	b.Asking = append(b.Asking, Asking{Host: h, Until: now.Add(InvitationTime)})
+	return false, nil
+}
+
+// Admit confirms a host that asks. Two hosts may ask by one name: then only a fingerprint tells which is meant.
+func (b *Store) Admit(name string, fingerprint identity.Fingerprint, now time.Time) (identity.RosterHost, error) {
+	b.Forget(now)
+	var found []*Asking
+	for n := range b.Asking {
+		if a := &b.Asking[n]; a.Host.Name == name && (fingerprint.IsZero() || a.Host.Fingerprint == fingerprint) {
+			found = append(found, a)
+		}
+	}
+	switch len(found) {
+	case 0:
+		return identity.RosterHost{}, fmt.Errorf("no host asks by the name %s: sudo suffrage host pending", name)
+	case 1:
+		found[0].Admitted = true
+		found[0].Until = now.Add(InvitationTime)
+		return found[0].Host, nil
+	}
+	return identity.RosterHost{}, fmt.Errorf("%d hosts ask by the name %s: say which with --fingerprint", len(found), name)
+}
+
+// Revoke drops what would let a removed key in again. A reinstalled host of the same name keeps its code.
+func (b *Store) Revoke(key identity.Fingerprint) {
+	b.Invitations = slices.DeleteFunc(b.Invitations, func(i Invitation) bool { return i.Host != nil && i.Host.Fingerprint == key })
+	b.Asking = slices.DeleteFunc(b.Asking, func(a Asking) bool { return a.Host.Fingerprint == key })
+}
+
+// noteInviter records the voter on which an invitation was made.
+func (b *Store) noteInviter(id, voter string) {
+	for n := range b.Invitations {
+		if b.Invitations[n].ID == id {
+			b.Invitations[n].By = voter
+		}
+	}
+}
+
+// noteAdmitter records the voter on which a host was confirmed.
+func (b *Store) noteAdmitter(h identity.RosterHost, voter string) {
+	for n := range b.Asking {
+		if b.Asking[n].Host == h {
+			b.Asking[n].By = voter
+		}
+	}
+}
+
+// CancelBy drops the invitations and confirmations that were made on a host. A thief may have made them.
+func (b *Store) CancelBy(host string) {
+	b.Invitations = slices.DeleteFunc(b.Invitations, func(i Invitation) bool { return i.By == host })
+	b.Asking = slices.DeleteFunc(b.Asking, func(a Asking) bool { return a.By == host })
+}

@@ -1,0 +1,74 @@
+package agent
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"net/url"
+
+	"suffrage/internal/base/identity"
+	"suffrage/membership"
+	"suffrage/membership/host"
+)
+
+// serveK3sBundle answers GET /v1/k3s-settings?operation=ID. The answer has secrets, so only the
+// incoming host of the open operation gets it. The agent reads the journal itself.
+func (a *Agent) serveK3sBundle(w http.ResponseWriter, req *http.Request) {
+	caller, err := identity.PeerName(*req.TLS, a.roster.Load())
+	if err != nil {
+		http.Error(w, err.Error(), http.StatusForbidden)
+		return
+	}
+	if a.o.K3sBundle == nil || a.o.OpenOperation == nil {
+		http.Error(w, "this agent controls no K3s server", http.StatusNotImplemented)
+		return
+	}
+	op, mark, err := a.o.OpenOperation(req.Context())
+	if err != nil {
+		http.Error(w, clip("it cannot read the journal: "+err.Error()), http.StatusServiceUnavailable)
+		return
+	}
+	refusal := ""
+	switch {
+	case op == nil || op.In != caller || op.ID != req.URL.Query().Get("operation") || op.TurnedBack != "":
+		refusal = "the journal does not say that this operation gives " + caller + " a vote"
+	case mark.Eligible != nil && !mark.Eligible.Value: // any host can write a journal in Kubernetes, but not this mark
+		refusal = caller + " is marked ineligible: to allow it a vote, run on a voter: suffrage host eligible " + caller
+	}
+	if refusal != "" {
+		a.log.Warn("refused K3s's settings to a host that gets no vote", "to", caller, "why", refusal)
+		http.Error(w, refusal, http.StatusForbidden)
+		return
+	}
+	b, err := a.o.K3sBundle(req.Context())
+	if err != nil {
+		http.Error(w, clip(err.Error()), http.StatusInternalServerError)
+		return
+	}
+	a.log.Info("sending K3s's settings", "to", caller, "op", op.ID, "keys", len(b.Items))
+	a.writeJSON(w, b)
+}
+
+// K3sBundle gets the settings of a K3s server for the operation that gives this host a vote. It ends
+// with the context.
+func (c *Client) K3sBundle(ctx context.Context, name, operation string) (host.Bundle, error) {
+	h, ok := c.roster().ByName(name)
+	if !ok {
+		return host.Bundle{}, fmt.Errorf("agent: get K3s's settings from %s: the roster has no host of that name", name)
+	}
+	b, err := c.fetchK3sBundle(ctx, h, operation)
+	if err != nil {
+		return b, fmt.Errorf("agent: %w", membership.WrapSettingsError(h.Name, h.AddrPort().String(), c.explainError(ctx, err, h)))
+	}
+	return b, nil
+}
+
+// fetchK3sBundle requests and decodes the settings of a host's K3s server.
+func (c *Client) fetchK3sBundle(ctx context.Context, h identity.RosterHost, operation string) (host.Bundle, error) {
+	body, err := c.sendRequest(ctx, h, http.MethodGet, "/v1/k3s-settings", url.Values{"operation": {operation}}, nil)
+	if err != nil {
+		return host.Bundle{}, err
+	}
+	defer body.Close()
+	return host.DecodeBundle(body)
+}

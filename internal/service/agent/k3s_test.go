@@ -1,0 +1,84 @@
+package agent
+
+import (
+	"context"
+	"errors"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"suffrage/fitness"
+	"suffrage/internal/base/poll/polltest"
+	"suffrage/membership/host"
+	"suffrage/probes"
+)
+
+// The report has the version of K3s while it can be read. After that it has none, not the old
+// one.
+func TestTellsK3s(t *testing.T) {
+	f := newTestFleet(t, "h1", "h2")
+	var gone atomic.Bool
+	o := f.options("h2")
+	o.K3s = func(context.Context) (string, error) {
+		if gone.Load() {
+			return "", errors.New("no such file")
+		}
+		return "v1.34.2+k3s1", nil
+	}
+	began := time.Now().Add(-time.Hour)
+	o.K3sStarted = func(context.Context) (time.Time, error) { return began, nil }
+	o.K3sSettings = func(context.Context) (host.Settings, error) { return host.Settings{}, nil }
+	f.start(o)
+	f.start(f.options("h1"))
+	c := f.client("h1")
+	told := func(host string) string {
+		r, err := c.Pull(t.Context(), host, 0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return r.Facts.K3s
+	}
+	polltest.Until(t, time.Minute, "its version", func() bool { return told("h2") == "v1.34.2+k3s1" })
+	if r, err := c.Pull(t.Context(), "h2", 0); err != nil || r.Facts.Started <= r.Facts.K3sStarted || r.Facts.K3sStarted == 0 || r.Facts.Started > r.Now {
+		t.Errorf("K3s runs since %d, and after that the agent since %d, %v", r.Facts.K3sStarted, r.Facts.Started, err)
+	}
+	polltest.Until(t, time.Minute, "empty settings differ from unknown ones", func() bool {
+		r, err := c.Pull(t.Context(), "h2", 0)
+		return err == nil && r.Facts.K3sSettings != nil
+	})
+	gone.Store(true)
+	polltest.Until(t, time.Minute, "none once it cannot be read", func() bool { return told("h2") == "" })
+	if v := told("h1"); v != "" {
+		t.Errorf("of a host without K3s: %q", v)
+	}
+}
+
+// K3s's etcd has no metric for its election timeout, so the one from etcd-arg is reported.
+func TestTellsElectionTimeoutOfK3s(t *testing.T) {
+	w := newWatched()
+	a := &Agent{store: w.store, member: w.memberWatcher, o: Options{
+		K3s:        func(context.Context) (string, error) { return "v1.36.3+k3s1", nil },
+		K3sStarted: func(context.Context) (time.Time, error) { return time.Time{}, nil },
+		K3sSettings: func(context.Context) (host.Settings, error) {
+			return host.Settings{"etcd-arg": {{Value: "election-timeout=2500"}}}, nil
+		},
+	}}
+	if err := a.readK3s(t.Context(), 0); err != nil {
+		t.Fatal(err)
+	}
+	w.recordFacts(probes.EtcdMetrics{}, 1, time.Now())
+	w.store.updateFacts(func(f *fitness.Facts) {
+		if got := f.Member.ElectionTimeout.Std(); got != 2500*time.Millisecond {
+			t.Errorf("the election timeout is %v", got)
+		}
+	})
+}
+
+// A host has the name of its Node, which may have a domain.
+func TestPullFromNameWithDomain(t *testing.T) {
+	f := newTestFleet(t, "h1", "h1.home.example")
+	f.start(f.options("h1.home.example"))
+	if r, err := f.client("h1").Pull(t.Context(), "h1.home.example", 0); err != nil || r.Host != "h1.home.example" {
+		t.Errorf("the report of %q: %v", r.Host, err)
+	}
+}

@@ -1,0 +1,129 @@
+package agent
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/netip"
+	"sync/atomic"
+	"time"
+
+	"suffrage/fitness"
+	"suffrage/internal/base/identity"
+	"suffrage/internal/base/rtt"
+	"suffrage/internal/service/agent/reportcheck"
+	"suffrage/probes"
+)
+
+// MaxPeers is how many other hosts an agent pings: the first ones by name.
+const MaxPeers = reportcheck.MaxPeers
+
+// peer is another host that is pinged.
+type peer struct {
+	host    identity.RosterHost
+	store   *store
+	overdue func() time.Duration
+	log     *slog.Logger
+	pinger  *probes.Pinger
+	rtt     *ring
+	clock   *ring
+	away    atomic.Bool
+	stop    context.CancelFunc
+	ended   chan struct{}
+}
+
+// awayAfter is how many pings must be lost in a row for a log line.
+const awayAfter = 3
+
+// startPinging starts to ping a host.
+func (a *Agent) startPinging(ctx context.Context, h identity.RosterHost) *peer {
+	p := &peer{
+		host: h, store: a.store, overdue: a.schedule.overdue, log: a.log.With("peer", h.Name),
+		rtt: a.store.addRing(fitness.RTT, h.Name), clock: a.store.addRing(fitness.Clock, h.Name),
+		ended: make(chan struct{}),
+	}
+	dialer := pingDialer{key: a.o.Key, self: a.self(), host: h}
+	p.pinger = probes.NewPinger(dialer.dial, a.o.Config.PingTimeout.Std(), p.recordPing)
+	ctx, p.stop = context.WithCancel(ctx)
+	go func() {
+		defer close(p.ended)
+		_ = p.pinger.Run(ctx) // always nil
+	}()
+	return p
+}
+
+// stopPinging ends the pings and forgets what they measured.
+func (p *peer) stopPinging() {
+	p.stop()
+	<-p.ended
+	p.store.dropPeer(p.host.Name)
+}
+
+// recordPing records the outcome of one ping. A lost ping has no clock offset, so it counts only as a
+// round trip.
+func (p *peer) recordPing(o probes.Outcome) {
+	late := max(o.Late, p.overdue())
+	if !o.Lost() {
+		rtt.Record(p.host.Address, o.RTT) // for the timeouts of this agent's own calls
+		p.store.addSample(p.rtt, o.RTT.Seconds(), late, fitness.Measured, "")
+		p.store.addSample(p.clock, o.Offset.Seconds(), late, fitness.Measured, "")
+		if p.away.CompareAndSwap(true, false) {
+			p.log.Info("peer answers again")
+		}
+		return
+	}
+	lost := p.store.addSample(p.rtt, o.RTT.Seconds(), late, fitness.Lost, o.Err.Error())
+	if lost >= awayAfter && p.away.CompareAndSwap(false, true) {
+		p.log.Warn("peer does not answer pings", "err", o.Err)
+	}
+}
+
+// pingDialer makes the connection that pings go over.
+type pingDialer struct {
+	key        *identity.Key
+	self, host identity.RosterHost
+}
+
+// dial opens the TLS connection for pings, from this host's own mesh address. So the pings take the path of
+// the mesh, as etcd's connections do, and not a shorter one.
+func (d pingDialer) dial(ctx context.Context) (net.Conn, error) {
+	dialer := net.Dialer{LocalAddr: net.TCPAddrFromAddrPort(netip.AddrPortFrom(d.self.Address, 0))}
+	raw, err := dialer.DialContext(ctx, "tcp", d.host.AddrPort().String())
+	if err != nil {
+		return nil, fmt.Errorf("agent: ping host %s: %w", d.host.Name, err)
+	}
+	conn := tls.Client(raw, identity.ClientTLS(d.key, d.host, probes.PingProtocol))
+	if err := conn.HandshakeContext(ctx); err != nil {
+		raw.Close()
+		if errors.Is(err, context.DeadlineExceeded) { // small packets get through, but its larger hello does not
+			return nil, fmt.Errorf("agent: ping host %s at %s: it takes the connection and says nothing: is its agent frozen, or %s %s", d.host.Name, d.host.AddrPort(), probes.AskMTU, d.host.Address)
+		}
+		return nil, fmt.Errorf("agent: ping host %s at %s: %w", d.host.Name, d.host.AddrPort(), identity.Explain(err, d.key, d.host))
+	}
+	if got := conn.ConnectionState().NegotiatedProtocol; got != probes.PingProtocol {
+		raw.Close()
+		return nil, fmt.Errorf("agent: ping host %s at %s: it speaks %q, not %s: is the port an agent's?", d.host.Name, d.host.AddrPort(), got, probes.PingProtocol)
+	}
+	return explainingConn{conn, d}, nil
+}
+
+// explainingConn adds the next step to the error with which a peer refuses this host's key.
+// That error comes only with the first read.
+type explainingConn struct {
+	net.Conn
+	d pingDialer
+}
+
+// NetConn is the connection itself, as that of *tls.Conn is.
+func (c explainingConn) NetConn() net.Conn { return c.Conn }
+
+func (c explainingConn) Read(b []byte) (int, error) {
+	n, err := c.Conn.Read(b)
+	if err != nil {
+		err = identity.Explain(err, c.d.key, c.d.host)
+	}
+	return n, err
+}

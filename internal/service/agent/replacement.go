@@ -1,0 +1,82 @@
+package agent
+
+import (
+	"context"
+	"crypto/tls"
+	"encoding/json"
+	"errors"
+	"io"
+	"net"
+	"net/http"
+
+	"suffrage/internal/base/httpclient"
+	"suffrage/internal/base/identity"
+	"suffrage/internal/base/rtt"
+)
+
+const (
+	replacementPath = "/v1/replacement"
+	maxReplacement  = 1 << 10
+)
+
+// serveReplacement tells a host of an old fleet that a restore on this host has replaced that fleet. Other
+// callers get 404.
+func (a *Agent) serveReplacement(w http.ResponseWriter, req *http.Request) {
+	if r := a.o.Roster.ReplacementFor(*req.TLS); r != nil {
+		a.writeJSON(w, r)
+		return
+	}
+	http.NotFound(w, req)
+}
+
+// FetchReplacement asks whether a host has replaced the roster's fleet. It returns nil if the host proves
+// nothing. The host has a new key then, so any key may answer, and only the signature counts.
+func FetchReplacement(ctx context.Context, key *identity.Key, roster *identity.Roster, h identity.RosterHost) *identity.Replacement {
+	dial := func(_ context.Context, _, address string) (net.Conn, error) {
+		raw, err := rtt.Dial(ctx, address)
+		if err != nil {
+			return nil, err
+		}
+		conn := tls.Client(raw, identity.JoinClientTLS(key, func(identity.Fingerprint) error { return nil }))
+		if err := conn.HandshakeContext(ctx); err != nil {
+			return nil, errors.Join(err, raw.Close())
+		}
+		return conn, nil
+	}
+	transport := httpclient.NewTransport(httpclient.Options{DialHTTP2: dial, SingleUse: true, MaxHeader: httpclient.SmallHeader})
+	defer transport.CloseIdleConnections()
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+h.AddrPort().String()+replacementPath, nil)
+	if err != nil {
+		return nil
+	}
+	resp, err := transport.RoundTrip(req)
+	if err != nil {
+		return nil
+	}
+	defer resp.Body.Close()
+	var r identity.Replacement
+	if resp.StatusCode != http.StatusOK || json.NewDecoder(io.LimitReader(resp.Body, maxReplacement)).Decode(&r) != nil {
+		return nil
+	}
+	if _, ok := r.Signer(roster); !ok {
+		return nil
+	}
+	return &r
+}
+
+// learnReplacement asks a host that answers with a new key whether it has replaced this fleet by a restore.
+// It stores the proof, because that host may be off when this one's etcd starts the next time.
+func (a *Agent) learnReplacement(ctx context.Context, h identity.RosterHost) {
+	roster := a.roster.Load()
+	if a.o.Roster.KeptReplacement(roster) != nil {
+		return
+	}
+	r := FetchReplacement(ctx, a.o.Key, roster, h)
+	if r == nil {
+		return
+	}
+	a.log.Warn("this fleet's cluster was replaced by a restore; to see what to do, run: suffrage status", "by", h.Name, "at", r.At)
+	if err := a.o.Roster.KeepReplacement(*r); err != nil {
+		a.log.Warn("cannot store that the cluster was replaced", "err", err)
+	}
+}

@@ -1,0 +1,111 @@
+package backup
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"net/http"
+	"time"
+
+	"suffrage/fitness"
+	"suffrage/internal/base/rtt"
+	"suffrage/internal/service/agent"
+	"suffrage/snapshots"
+)
+
+// maxAnswer bounds a list of copies, in bytes.
+const maxAnswer = 16 << 20
+
+// errNoCopy is a destination's answer that it has no such copy.
+var errNoCopy = fmt.Errorf("there is no such copy: %w", fs.ErrNotExist)
+
+// Peer is the Store of a host.
+type Peer struct {
+	Agents *agent.Client
+	Host   string
+}
+
+// Put stores a copy.
+func (p Peer) Put(ctx context.Context, name string, r io.ReaderAt, size int64) error {
+	if err := p.reach(ctx); err != nil {
+		return err
+	}
+	return p.call(ctx, http.MethodPut, copiesPath+name, io.NewSectionReader(r, 0, size), size, new(any))
+}
+
+// reachTime is how long a host on a LAN may take to answer at all.
+const reachTime = 10 * time.Second
+
+// reach finds out soon that a host is switched off. A transfer would wait minutes for it, before the next host is tried.
+func (p Peer) reach(ctx context.Context) error {
+	ctx, cancel := rtt.WithTimeout(ctx, reachTime, rtt.Connect+rtt.Request)
+	defer cancel()
+	_, err := p.List(ctx)
+	return err
+}
+
+// Remove deletes a copy of this host's.
+func (p Peer) Remove(ctx context.Context, name string) error {
+	return p.call(ctx, http.MethodDelete, copiesPath+name, nil, 0, new(any))
+}
+
+// Get reads a copy.
+func (p Peer) Get(ctx context.Context, name string) (io.ReadCloser, int64, error) {
+	resp, err := p.Agents.Backups(ctx, p.Host, http.MethodGet, copiesPath+name, nil, 0)
+	switch {
+	case err != nil:
+		return nil, 0, err
+	case resp.StatusCode == http.StatusGone:
+		err = errNoCopy
+	case resp.ContentLength < 0:
+		err = errors.New("its answer has no size")
+	default:
+		return resp.Body, resp.ContentLength, nil
+	}
+	resp.Body.Close()
+	return nil, 0, err
+}
+
+// List believes only the names and sizes. An agent from before backups has no copies.
+func (p Peer) List(ctx context.Context) (files []snapshots.File, err error) {
+	var listed []snapshots.File
+	if err := p.call(ctx, http.MethodGet, copiesPath, nil, 0, &listed); err != nil && !errors.Is(err, agent.ErrNoBackups) {
+		return nil, err
+	}
+	for _, f := range listed {
+		if f = describeCopy(f.Path, f.Size, time.Time{}); f.Host != "" {
+			files = append(files, f)
+		}
+	}
+	return files, nil
+}
+
+// BackUpNow has the host save, send and prove a backup. Only the host itself may ask.
+func (p Peer) BackUpNow(ctx context.Context) (f fitness.BackupFacts, err error) {
+	err = p.call(ctx, http.MethodPost, nowPath, nil, 0, &f)
+	return f, err
+}
+
+func (p Peer) call(ctx context.Context, method, path string, body io.Reader, size int64, result any) error {
+	resp, err := p.Agents.Backups(ctx, p.Host, method, path, body, size)
+	if err != nil {
+		return err
+	}
+	defer resp.Body.Close()
+	if err := json.NewDecoder(io.LimitReader(resp.Body, maxAnswer)).Decode(result); err != nil {
+		return fmt.Errorf("read its answer: %w", err)
+	}
+	return nil
+}
+
+// describeCopy reads what it can from the name. The host is empty if Suffrage did not name the copy.
+func describeCopy(name string, size int64, modified time.Time) snapshots.File {
+	f := snapshots.File{Path: name, Size: size, Time: modified.UTC().Truncate(time.Second), State: snapshots.StateForeign}
+	if n, err := snapshots.ParseBundleName(name); err == nil {
+		f.Time, f.Host, f.Revision, f.State = n.Time, n.Host, n.Revision, snapshots.StateSaved
+	}
+	return f
+}

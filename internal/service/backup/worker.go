@@ -1,0 +1,236 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"os"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"suffrage/fitness"
+	"suffrage/internal/base/text"
+	"suffrage/snapshots"
+)
+
+const (
+	// firstRetry is the wait after a failure, and after a start. Each further failure multiplies it by 4.
+	firstRetry, longestRetry = 5 * time.Minute, 6 * time.Hour
+	// keyInterval is the time between two looks for a key.
+	keyInterval = 10 * time.Second
+	// reuseFor is how long Now repeats a failed backup with the same snapshot. A new one for each attempt
+	// would push the older ones out.
+	reuseFor = time.Hour
+	// maxFailure keeps the text within what a report may have.
+	maxFailure = 700
+)
+
+// Place is a destination. Its name is a host, or the URL of a bucket.
+type Place struct {
+	Name string
+	snapshots.Destination
+}
+
+// Options connect a Worker to its host.
+type Options struct {
+	Host string
+	// Dir has the snapshots.
+	Dir  string
+	Keep int
+	// Rate limits each transfer, in bytes per second. 0 is no limit.
+	Rate int
+	// Save takes a verified snapshot. snapshots.ErrNoVote means that none is due from this host.
+	Save func(context.Context) (snapshots.Saved, error)
+	// HasKey reports whether the owner has given this host a public key. Without one nothing is sent.
+	HasKey func() bool
+	// Seal writes the encrypted bundle.
+	Seal func(context.Context, snapshots.Saved, io.Writer) error
+	// Places returns the other hosts in the order to try them, and the bucket. With an error it returns
+	// those that it knows.
+	Places func() ([]Place, error)
+	// Sent hears of a bundle that has got a copy, unless its voter had no quorum.
+	Sent func(context.Context, snapshots.Saved)
+	// Drill starts etcd from a snapshot, with its datastore in dir.
+	Drill func(ctx context.Context, dir, path string) error
+	Log   *slog.Logger
+}
+
+// Worker backs up one host's snapshots.
+type Worker struct {
+	Options
+	next   *time.Timer // the next attempt
+	hasKey atomic.Bool
+	facts  atomic.Pointer[fitness.BackupFacts]
+
+	mu    sync.Mutex // held for a whole attempt
+	state state
+	wait  time.Duration // after the next failure
+}
+
+// NewWorker loads the receipts, and removes what an interrupted proof left.
+func NewWorker(o Options) *Worker {
+	w := &Worker{Options: o, next: time.NewTimer(firstRetry), wait: firstRetry}
+	var err error
+	if w.state, err = loadState(o.Dir); err != nil {
+		o.Log.Warn("backup receipts unreadable: earlier copies stay until you delete them", "file", stateFile(o.Dir), "err", err)
+	}
+	_ = os.RemoveAll(w.scratchDir()) // the next proof tries again
+	w.hasKey.Store(o.HasKey())
+	w.publish()
+	return w
+}
+
+// Facts returns nil if there is nothing to report. It never waits.
+func (w *Worker) Facts() *fitness.BackupFacts {
+	f := *w.facts.Load()
+	if f.HasKey = w.hasKey.Load(); f.HasKey {
+		return &f
+	}
+	if f.Failed != "" {
+		return &fitness.BackupFacts{Failed: f.Failed}
+	}
+	return nil
+}
+
+func (w *Worker) publish() {
+	s := &w.state
+	f := fitness.BackupFacts{Failed: cmp.Or(s.NotSaved, s.Failed)}
+	if f.Failed == "" && s.Snapshot != nil && s.Snapshot.NoQuorum {
+		f.Failed = s.Snapshot.Host + " had no quorum, so the newest bundle may have old data"
+	}
+	if name, err := snapshots.ParseBundleName(s.newest()); err == nil {
+		f.Sent, f.Places = name.Time.UnixMicro(), s.placesOf(s.newest())
+	}
+	if !s.Proven.IsZero() {
+		f.Proven = s.Proven.UnixMicro()
+	}
+	w.facts.Store(&f)
+}
+
+// Scheduled saves a snapshot, and has Run send it.
+func (w *Worker) Scheduled(ctx context.Context) error {
+	saved, err := w.Save(ctx)
+	if ctx.Err() != nil {
+		return err
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.record(saved, err)
+	w.retryIn(0)
+	return err
+}
+
+// retryIn has Run make its next attempt after a wait. The caller holds mu.
+func (w *Worker) retryIn(wait time.Duration) {
+	w.wait = firstRetry
+	w.next.Reset(wait)
+}
+
+// record notes the outcome of a save.
+func (w *Worker) record(saved snapshots.Saved, err error) {
+	s := &w.state
+	switch s.NotSaved = ""; {
+	case errors.Is(err, snapshots.ErrNoVote), err == nil && !w.HasKey():
+		s.Snapshot, s.Failed = nil, ""
+	case err != nil:
+		s.NotSaved = describe(fmt.Errorf("no snapshot was saved: %w", err))
+	default:
+		s.Snapshot = &saved
+	}
+	w.commit()
+}
+
+// commit publishes the state even if the disk is full.
+func (w *Worker) commit() {
+	if err := w.state.save(w.Dir); err != nil {
+		w.Log.Warn("backup receipts not saved", "err", err)
+	}
+	w.publish()
+}
+
+func describe(err error) string {
+	return text.Clip(text.Line(strings.ReplaceAll(err.Error(), "\n", "; ")), maxFailure)
+}
+
+// Run sends and proves until the context ends. It retries what has failed or was interrupted.
+func (w *Worker) Run(ctx context.Context) error {
+	keys := time.NewTicker(keyInterval)
+	defer keys.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-keys.C:
+			w.hasKey.Store(w.HasKey())
+		case <-w.next.C:
+			w.mu.Lock()
+			if !w.attempt(ctx, false) {
+				w.next.Reset(w.wait)
+				w.wait = min(4*w.wait, longestRetry)
+			}
+			w.mu.Unlock()
+		}
+	}
+}
+
+// Now saves, sends and proves. The facts say whether that has failed. An error means that nothing was tried.
+func (w *Worker) Now(ctx context.Context) (*fitness.BackupFacts, error) {
+	if !w.mu.TryLock() {
+		return nil, fmt.Errorf("%s is making a backup already: wait, then run: suffrage status", w.Host)
+	}
+	defer w.mu.Unlock()
+	s := &w.state
+	if w.hasKey.Store(w.HasKey()); !w.hasKey.Load() && s.NotSaved == "" {
+		s.Snapshot, s.Failed = nil, ""
+		w.commit()
+		return nil, fmt.Errorf("%s has no public key to encrypt a bundle for. To make one: sudo suffrage snapshot key --new", w.Host)
+	}
+	if s.Failed == "" || s.NotSaved != "" || s.Snapshot == nil || s.Snapshot.NoQuorum || time.Since(s.Snapshot.Time).Abs() > reuseFor {
+		saved, err := w.Save(ctx)
+		if ctx.Err() != nil {
+			return nil, ctx.Err()
+		}
+		if w.record(saved, err); errors.Is(err, snapshots.ErrNoVote) {
+			return nil, fmt.Errorf("%w: run this on a voter", err)
+		}
+	}
+	if s.NotSaved == "" && !w.attempt(ctx, true) {
+		w.retryIn(firstRetry)
+	}
+	return cmp.Or(w.Facts(), &fitness.BackupFacts{}), nil
+}
+
+// attempt does what is still to do for the newest snapshot, and reports whether nothing is left.
+func (w *Worker) attempt(ctx context.Context, prove bool) (done bool) {
+	defer w.commit()
+	if !w.HasKey() {
+		w.state.Snapshot, w.state.Failed = nil, ""
+		return true
+	}
+	if w.state.Snapshot == nil {
+		if err := w.readOld(ctx); err != nil { // it is reported until the next scheduled time
+			w.state.Failed = describe(err)
+			w.Log.Error("backup failed", "err", w.state.Failed)
+		}
+		return true
+	}
+	began := time.Now()
+	places, err := w.Places()
+	known := err == nil
+	err = errors.Join(err, w.send(ctx, places), w.prove(ctx, places, began, prove))
+	w.prune(ctx, places, known)
+	switch {
+	case ctx.Err() != nil: // the next attempt will tell
+	case err != nil:
+		w.state.Failed = describe(err)
+		w.Log.Error("backup failed", "err", w.state.Failed)
+	default:
+		w.state.Failed = ""
+	}
+	return err == nil
+}

@@ -1,0 +1,185 @@
+package endpoint
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"net/http"
+	"net/netip"
+	"slices"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials"
+	"google.golang.org/grpc/peer"
+
+	"suffrage/internal/base/identity"
+	"suffrage/internal/base/rtt"
+	"suffrage/internal/base/serve"
+	"suffrage/membership/etcd"
+)
+
+// clientHandshake is longer than handshake, because these clients come over a network.
+const clientHandshake = 5 * time.Second
+
+// clientAddress is where clients with a prefix connect. The host's certificate names this address.
+func (e *Endpoint) clientAddress() string {
+	return netip.AddrPortFrom(e.o.Address, uint16(e.o.Config.ClientPort)).String()
+}
+
+func (e *Endpoint) self() etcd.ClientEndpoint {
+	return etcd.ClientEndpoint{Host: e.o.Host, URL: "https://" + e.clientAddress(), Certificate: string(identity.EncodeCertificates(e.o.TLS.ECDSA.Leaf))}
+}
+
+// serveClients serves gRPC and JSON on one port until the context ends. As in etcd, an HTTP server has the connections,
+// because only a request shows which of the two its client speaks.
+func (e *Endpoint) serveClients(ctx context.Context, l net.Listener) error {
+	rpc := newServer(func(_ any, s grpc.ServerStream) error {
+		method, _ := grpc.MethodFromServerStream(s)
+		p, _ := peer.FromContext(s.Context())
+		return e.confine(p.AuthInfo.(credentials.TLSInfo).State, method, s)
+	}, grpc.StatsHandler(pacer{}))
+	defer rpc.Stop()
+	requests, cut := context.WithCancel(context.WithoutCancel(ctx)) // the server does not end WebSockets
+	defer cut()
+	handler := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.ProtoMajor == 2 && strings.HasPrefix(r.Header.Get("Content-Type"), "application/grpc") {
+			rpc.ServeHTTP(w, paced(r))
+		} else {
+			e.serveHTTP(w, r)
+		}
+	})
+	web := serve.NewServer(handler, serve.Options{
+		Context:       requests,
+		HeaderTimeout: Patience,
+		ReadTimeout:   serve.NoTimeout, // a watch has no end
+		WriteTimeout:  serve.NoTimeout,
+		IdleTimeout:   5 * time.Minute,
+		MaxHeader:     maxHeaders,
+		HTTP2:         &http.HTTP2Config{MaxConcurrentStreams: maxStreams, SendPingTimeout: pingAfter, PingTimeout: pingTimeout},
+		ErrorLog:      slog.NewLogLogger(e.o.Log.Handler(), slog.LevelWarn),
+	})
+	ctx, stop := context.WithCancel(ctx)
+	var all sync.WaitGroup
+	defer all.Wait()
+	defer stop()
+	all.Go(func() { e.followGrants(ctx) })
+	all.Go(func() { e.announce(ctx) })
+	secure := newTLSListener(visitors{l}, &connLimiter{TransportCredentials: clientTLS{credentials.NewTLS(nil), e}, e: e})
+	// The errors of Shutdown and Close are those of closing the listener.
+	return e.serve(ctx, func() error { return web.Serve(secure) }, func() { _ = web.Shutdown(requests) }, func() { _ = web.Close() })
+}
+
+// grantOf returns the access of the key that a client has proven. The rest of its certificate does not
+// count, because the client could sign any.
+func (e *Endpoint) grantOf(ctx context.Context, client tls.ConnectionState) (*grant, error) {
+	fingerprint, err := identity.FingerprintOf(client.PeerCertificates[0].PublicKey)
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := rtt.WithTimeout(ctx, e.o.Etcd.Timeout.Std(), rtt.Quorum)
+	defer cancel()
+	return e.grants.find(ctx, fingerprint.String())
+}
+
+// clientTLS admits the keys of suffrage client add. gRPC's own TLS would refuse all but HTTP/2.
+type clientTLS struct {
+	credentials.TransportCredentials
+	e *Endpoint
+}
+
+func (c clientTLS) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
+	conn := tls.Server(raw, &tls.Config{
+		MinVersion: tls.VersionTLS12, ClientAuth: tls.RequireAnyClientCert, SessionTicketsDisabled: true,
+		NextProtos:     []string{"h2", "http/1.1"},
+		GetCertificate: c.e.o.TLS.certificateFor,
+		VerifyConnection: func(s tls.ConnectionState) error {
+			_, err := c.e.grantOf(context.Background(), s)
+			return err
+		},
+	})
+	if err := conn.Handshake(); err != nil {
+		if !errors.Is(err, io.EOF) && !errors.Is(err, syscall.ECONNRESET) { // the client just went away
+			from, _, _ := net.SplitHostPort(raw.RemoteAddr().String())
+			c.e.refused(fmt.Errorf("from %s: %w", from, err))
+		}
+		return nil, nil, err
+	}
+	return conn, credentials.TLSInfo{State: conn.ConnectionState()}, nil
+}
+
+// certificateFor gives every client that offers Ed25519 the host's certificate, because it may trust only the CA.
+func (f TLS) certificateFor(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
+	pair, _, err := f.files()
+	if err == nil && pair.Leaf.PublicKeyAlgorithm == x509.Ed25519 && !slices.Contains(hello.SignatureSchemes, tls.Ed25519) {
+		return &f.ECDSA, nil
+	}
+	return &pair, err
+}
+
+// tlsListener returns connections after their handshake, so the HTTP server sees only known clients.
+type tlsListener struct {
+	net.Listener
+	accepted chan accepted
+	closed   chan struct{}
+}
+
+type accepted struct {
+	conn net.Conn
+	err  error
+}
+
+func newTLSListener(l net.Listener, handshaker credentials.TransportCredentials) *tlsListener {
+	t := &tlsListener{Listener: l, accepted: make(chan accepted), closed: make(chan struct{})}
+	go func() {
+		for {
+			if raw, err := l.Accept(); err == nil {
+				go t.admit(raw, handshaker)
+			} else if !t.pass(accepted{err: err}) { // the server pauses, or closes the listener
+				return
+			}
+		}
+	}()
+	return t
+}
+
+func (t *tlsListener) admit(raw net.Conn, handshaker credentials.TransportCredentials) {
+	_ = raw.SetDeadline(time.Now().Add(clientHandshake)) // on a closed connection the handshake fails too
+	conn, _, err := handshaker.ServerHandshake(raw)
+	if err != nil || raw.SetDeadline(time.Time{}) != nil || !t.pass(accepted{conn: conn}) {
+		raw.Close()
+	}
+}
+
+// pass returns false if the listener is closed.
+func (t *tlsListener) pass(a accepted) bool {
+	select {
+	case t.accepted <- a:
+		return true
+	case <-t.closed:
+		return false
+	}
+}
+
+func (t *tlsListener) Accept() (net.Conn, error) {
+	select {
+	case a := <-t.accepted:
+		return a.conn, a.err
+	case <-t.closed:
+		return nil, net.ErrClosed
+	}
+}
+
+// Close must be called only once, as http.Server does.
+func (t *tlsListener) Close() error {
+	close(t.closed)
+	return t.Listener.Close()
+}

@@ -1,0 +1,102 @@
+package endpoint
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"time"
+
+	"google.golang.org/grpc/credentials"
+	"google.golang.org/grpc/credentials/insecure"
+
+	"suffrage/internal/base/identity"
+)
+
+// TLS are the files of this host's side. They are read for each connection, so
+// renewed ones are used at once.
+type TLS struct {
+	CA, Cert, Key string
+	// Client is the certificate of `suffrage identity datastore`, which may not be
+	// there: then only the fleet's own may come in.
+	Client string
+	// Own is the identity.EndpointTrustFile, and Former the identity.FormerCertificatesFile. Both may be missing.
+	Own, Former string
+	// ECDSA is the identity.ClientPortCertificate. The port for clients with a prefix needs it.
+	ECDSA tls.Certificate
+	// Hosts has the signed host list, if there is one. The hosts that it has removed may not come in.
+	Hosts identity.Source
+}
+
+// inward is what a client on this host meets; without files there is no TLS.
+func (e *Endpoint) inward() credentials.TransportCredentials {
+	if e.o.TLS.Cert == "" {
+		return insecure.NewCredentials()
+	}
+	return datastoreTLS{credentials.NewTLS(nil), e}
+}
+
+// server tells refused why a client is not let in, because the client hears little of that.
+func (f TLS) server(refused func(error)) (*tls.Config, error) {
+	pair, fleet, err := f.files()
+	if err != nil {
+		refused(err)
+		return nil, err
+	}
+	return &tls.Config{
+		MinVersion: tls.VersionTLS12, NextProtos: []string{"h2"},
+		Certificates: []tls.Certificate{pair}, ClientAuth: tls.RequireAnyClientCert,
+		// A resumed session would outlive a client's certificate that was replaced.
+		SessionTicketsDisabled: true,
+		VerifyConnection: func(s tls.ConnectionState) error {
+			err := f.admit(s.PeerCertificates, fleet, time.Now())
+			if err != nil {
+				refused(err)
+			}
+			return err
+		},
+	}, nil
+}
+
+func (f TLS) files() (pair tls.Certificate, fleet *x509.CertPool, err error) {
+	if pair, err = tls.LoadX509KeyPair(f.Cert, f.Key); err != nil {
+		return pair, nil, fmt.Errorf("endpoint: certificate %s with key %s: %w", f.Cert, f.Key, err)
+	}
+	text, err := os.ReadFile(f.CA)
+	if err != nil {
+		return pair, nil, fmt.Errorf("endpoint: read CA: %w", err)
+	}
+	fleet = x509.NewCertPool()
+	if !fleet.AppendCertsFromPEM(text) {
+		return pair, nil, fmt.Errorf("endpoint: read CA: %s holds no certificate", f.CA)
+	}
+	return pair, fleet, nil
+}
+
+// admit lets in the one key that datastore.crt names, and the fleet's.
+func (f TLS) admit(chain []*x509.Certificate, fleet *x509.CertPool, now time.Time) error {
+	own, err := identity.LoadCertificate(f.Client)
+	if err == nil {
+		err = identity.CheckDatastore(chain[0], own, now)
+	}
+	if err == nil {
+		return nil
+	}
+	if errors.Is(err, fs.ErrNotExist) {
+		err = errors.New("endpoint: there is no certificate for a datastore's client: suffrage identity datastore")
+	}
+	between := x509.NewCertPool()
+	for _, c := range chain[1:] {
+		between.AddCert(c)
+	}
+	_, bad := chain[0].Verify(x509.VerifyOptions{Roots: fleet, Intermediates: between, CurrentTime: now, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}})
+	if bad != nil {
+		return errors.Join(err, bad)
+	}
+	if list, err := f.Hosts.LoadList(); err == nil && list.Revokes(chain[0]) {
+		return fmt.Errorf("endpoint: the certificate of %.80s is revoked, because that host was removed from the fleet", chain[0].Subject.CommonName)
+	}
+	return nil
+}

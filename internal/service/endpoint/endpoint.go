@@ -1,0 +1,288 @@
+package endpoint
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/netip"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/keepalive"
+
+	"suffrage/fitness"
+	"suffrage/internal/base/poll"
+	"suffrage/internal/base/text"
+	"suffrage/membership/etcd"
+)
+
+const (
+	// Patience is how long a request may be sent again, and how long a voter that
+	// was healthy is still believed in while no other is: two of K3s's election timeouts.
+	Patience = 10 * time.Second
+	// Grace is how long requests that are under way may go on at a voter that is
+	// left. etcd itself gives one up after 5 s + 2·E.
+	Grace = 10 * time.Second
+
+	lookEvery    = time.Second
+	leastPause   = 100 * time.Millisecond
+	betweenTries = 20 * time.Millisecond
+	// handshake is how long a new connection may take until it can carry requests.
+	// Clients are on this host, so that is milliseconds. One that says nothing
+	// holds up the end of the endpoint, of whose Grace the requests under way need all.
+	handshake = 2 * time.Second
+	settled   = 60 // looks
+	// A silent client gets a ping, and loses its connection if it does not answer.
+	pingAfter, pingTimeout = time.Minute, 20 * time.Second
+
+	// A kube-apiserver may keep a connection for every kind of object.
+	maxConnections = 4096
+	maxStreams     = 4096 // of one connection, at a time
+	// etcd refuses what is above 1.5 MiB, and answers with up to 2 GiB.
+	maxRequest = 2 << 20
+	maxAnswer  = 1<<31 - 1
+	maxHeaders = 64 << 10
+	maxText    = 500
+)
+
+// Options are what an Endpoint is made of.
+type Options struct {
+	Config Config
+	Host   string
+	// Address is this host's in the mesh, by which its own voter is known.
+	Address netip.Addr
+	// Etcd is how voters are reached; its endpoints are where they are looked for
+	// as long as nobody has listed them.
+	Etcd etcd.Config
+	TLS  TLS
+	// Socket listens already, as one that systemd holds across restarts. Nil: the
+	// endpoint listens itself.
+	Socket  net.Listener
+	Metrics *Metrics
+	Log     *slog.Logger
+}
+
+// Endpoint leads clients on this host to voters.
+type Endpoint struct {
+	o       Options
+	route   atomic.Pointer[route]
+	kicked  chan struct{} // a look is wanted now
+	clients atomic.Int64
+	ports   []*port
+	grants  *grants
+	offers  offers
+
+	mu         sync.Mutex
+	old        []*voter // left, and perhaps not gone yet
+	stranger   string   // why a client was not let in last, as logged
+	strangerAt time.Time
+}
+
+// New checks the options. Run must be called then.
+func New(o Options) (*Endpoint, error) {
+	if err := errors.Join(o.Config.Validate(), o.Etcd.Validate()); err != nil {
+		return nil, fmt.Errorf("endpoint: configuration: %w", err)
+	}
+	e := &Endpoint{o: o, kicked: make(chan struct{}, 1), grants: newGrants()}
+	if o.Config.Listen != "" {
+		e.ports = append(e.ports, &port{setting: "endpoint.listen", address: o.Config.Listen, socket: o.Socket, serve: e.serveDatastore})
+	}
+	if o.Config.ClientPort != 0 {
+		e.ports = append(e.ports, &port{setting: "endpoint.client_port", address: e.clientAddress(), serve: e.serveClients})
+	}
+	e.route.Store(&route{next: make(chan struct{})})
+	return e, nil
+}
+
+// Run listens and leads until the context ends. An address that something else
+// has is tried again, and said: the rest of the agent does not depend on it.
+func (e *Endpoint) Run(ctx context.Context) error {
+	var all sync.WaitGroup
+	looking, stop := context.WithCancel(context.WithoutCancel(ctx))
+	all.Go(func() { (&router{Endpoint: e}).run(looking) })
+	defer func() {
+		stop()
+		all.Wait()
+		e.cutAll()
+	}()
+	var listeners sync.WaitGroup
+	for _, p := range e.ports {
+		listeners.Go(func() { e.listen(ctx, p) })
+	}
+	listeners.Wait()
+	return nil
+}
+
+// port is an address at which the endpoint serves.
+type port struct {
+	setting, address string
+	socket           net.Listener // nil: the endpoint listens itself
+	serve            func(context.Context, net.Listener) error
+	trouble          atomic.Pointer[string] // why it does not listen; nil before the first try
+}
+
+func (e *Endpoint) listen(ctx context.Context, p *port) {
+	l, err := p.socket, error(nil)
+	for {
+		if l == nil {
+			l, err = net.Listen("tcp", p.address)
+		}
+		if err == nil {
+			e.listens(p, nil)
+			err = p.serve(ctx, l)
+			l = nil
+		}
+		if ctx.Err() != nil {
+			return
+		}
+		e.listens(p, fmt.Errorf("endpoint: listen on %s: %w: does a member, or K3s's own etcd, listen there (%s)?", p.address, err, p.setting))
+		if !poll.Sleep(ctx, 5*time.Second) {
+			return
+		}
+	}
+}
+
+// listens notes whether a port does. The metric is 1 while all do.
+func (e *Endpoint) listens(p *port, err error) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	trouble := ""
+	if err != nil {
+		trouble = text.Clip(err.Error(), maxText)
+	}
+	was := p.trouble.Swap(&trouble)
+	switch {
+	case err == nil:
+		e.o.Log.Info("datastore endpoint listens", "listen", p.address)
+	case was == nil || *was != trouble:
+		e.o.Log.Error("datastore endpoint does not listen", "err", err)
+	}
+	listening := 1.0
+	for _, p := range e.ports {
+		if t := p.trouble.Load(); t == nil || *t != "" {
+			listening = 0
+		}
+	}
+	e.o.Metrics.listening.Set(listening)
+}
+
+func (e *Endpoint) serveDatastore(ctx context.Context, l net.Listener) error {
+	s := newServer(e.lead, grpc.WaitForHandlers(true), grpc.ConnectionTimeout(handshake),
+		grpc.Creds(&connLimiter{TransportCredentials: e.inward(), e: e}),
+		grpc.MaxConcurrentStreams(maxStreams), grpc.MaxHeaderListSize(maxHeaders),
+		grpc.KeepaliveParams(keepalive.ServerParameters{Time: pingAfter, Timeout: pingTimeout}),
+		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: 5 * time.Second, PermitWithoutStream: true}))
+	return e.serve(ctx, func() error { return s.Serve(visitors{l}) }, s.GracefulStop, s.Stop)
+}
+
+// newServer returns a gRPC server that passes every request to one handler, undecoded.
+func newServer(handler grpc.StreamHandler, options ...grpc.ServerOption) *grpc.Server {
+	return grpc.NewServer(append(options, grpc.UnknownServiceHandler(handler), grpc.ForceServerCodecV2(frames{}),
+		grpc.MaxRecvMsgSize(maxRequest), grpc.MaxSendMsgSize(maxAnswer))...)
+}
+
+// serve runs a server until the context ends: then watches end at once, and the rest
+// within Grace. drain waits for the requests under way, and stop cuts them.
+func (e *Endpoint) serve(ctx context.Context, run func() error, drain, stop func()) error {
+	done := make(chan error, 1)
+	go func() { done <- run() }()
+	select {
+	case err := <-done:
+		stop()
+		return err
+	case <-ctx.Done():
+	}
+	// Clients are told to go, and take nothing up here again.
+	ended := make(chan struct{})
+	go func() { drain(); close(ended) }()
+	for _, v := range e.leadsTo() {
+		v.leave()
+	}
+	select {
+	case <-ended:
+	case <-time.After(Grace):
+		stop()
+		<-ended
+	}
+	<-done
+	return nil
+}
+
+// refused logs why a client was not let in: what is new, and at most one a second.
+func (e *Endpoint) refused(err error) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	text := text.Clip(err.Error(), maxText)
+	if text == e.stranger || time.Since(e.strangerAt) < time.Second {
+		return
+	}
+	e.stranger, e.strangerAt = text, time.Now()
+	e.o.Log.Warn("client of the datastore endpoint refused", "err", text)
+}
+
+// kick asks for a look now.
+func (e *Endpoint) kick() {
+	select {
+	case e.kicked <- struct{}{}:
+	default:
+	}
+}
+
+// remember keeps a voter that is being left, until it is gone.
+func (e *Endpoint) remember(v *voter) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.old = append(slices.DeleteFunc(e.old, (*voter).gone), v)
+}
+
+// cutAll ends whatever is left at the end.
+func (e *Endpoint) cutAll() {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	for _, v := range e.old {
+		v.cutNow()
+	}
+}
+
+// leadsTo are the voters of the route.
+func (e *Endpoint) leadsTo() (out []*voter) {
+	r := e.route.Load()
+	for _, v := range []*voter{r.reads, r.writes} {
+		if v != nil && !slices.Contains(out, v) {
+			out = append(out, v)
+		}
+	}
+	return out
+}
+
+// Facts are where requests are led, for the host's report.
+func (e *Endpoint) Facts() *fitness.EndpointFacts {
+	r := e.route.Load()
+	f := &fitness.EndpointFacts{Clients: int(e.clients.Load())}
+	f.Handshake, f.FormerCA = e.offers.report()
+	if r.reads != nil {
+		f.Reads, f.Writes = etcd.ID(r.reads.id), etcd.ID(r.writes.id)
+	} else if r.err != nil {
+		f.Error = r.err.Error()
+	}
+	for _, p := range e.ports {
+		if t := p.trouble.Load(); t != nil && *t != "" {
+			f.Error = *t
+		}
+	}
+	e.mu.Lock()
+	e.old = slices.DeleteFunc(e.old, (*voter).gone)
+	on := append(e.leadsTo(), e.old...)
+	e.mu.Unlock()
+	for _, v := range on {
+		f.On = append(f.On, etcd.ID(v.id))
+	}
+	slices.Sort(f.On)
+	f.On = slices.Compact(f.On)
+	return f
+}

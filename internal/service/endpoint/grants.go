@@ -1,0 +1,194 @@
+package endpoint
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/grpc"
+
+	"suffrage/internal/base/poll"
+	"suffrage/internal/base/rtt"
+	"suffrage/internal/rules/scope"
+	"suffrage/membership/etcd"
+)
+
+// grant is the access of one client.
+type grant struct {
+	etcd.Client
+	prefix scope.Prefix
+	// valid ends when the client is removed, gets another prefix, or expires.
+	valid context.Context
+	end   context.CancelFunc
+}
+
+// grants is this host's copy of the clients that etcd lists.
+type grants struct {
+	wanted chan struct{} // a read is wanted now
+
+	mu        sync.Mutex
+	byKey     map[string]*grant // by fingerprint
+	endpoints []etcd.ClientEndpoint
+	err       error         // of the last read
+	next      chan struct{} // closed when the next read that begins has ended
+}
+
+func newGrants() *grants { return &grants{wanted: make(chan struct{}, 1), next: make(chan struct{})} }
+
+// find returns the grant of a key. The client may be new, so an unknown key waits for one more read.
+func (g *grants) find(ctx context.Context, fingerprint string) (*grant, error) {
+	g.mu.Lock()
+	found, next := g.byKey[fingerprint], g.next
+	g.mu.Unlock()
+	if found != nil && found.valid.Err() == nil {
+		return found, nil
+	}
+	select {
+	case g.wanted <- struct{}{}:
+	default:
+	}
+	select {
+	case <-next:
+	case <-ctx.Done():
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	switch found = g.byKey[fingerprint]; {
+	case found == nil && g.err != nil:
+		return nil, fmt.Errorf("the list of clients cannot be read: %w", g.err)
+	case found == nil:
+		return nil, fmt.Errorf("no client has the key %s: see suffrage client list", fingerprint)
+	case found.valid.Err() != nil:
+		return nil, fmt.Errorf("client %s expired on %s: renew it with suffrage client add", found.Name, found.NotAfter.Format(time.DateOnly))
+	}
+	return found, nil
+}
+
+// refresh reads the list, and ends the grants that are gone or have changed. After an error the old list stays.
+func (g *grants) refresh(read func() (etcd.Clients, error)) {
+	g.mu.Lock()
+	done := g.next
+	g.next = make(chan struct{})
+	g.mu.Unlock()
+	defer close(done)
+	list, err := read()
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.err = err; err != nil {
+		return
+	}
+	old := g.byKey
+	g.byKey, g.endpoints = map[string]*grant{}, list.Endpoints
+	for _, c := range list.Clients {
+		prefix, err := scope.Parse(c.Prefix)
+		if err != nil || g.byKey[c.Fingerprint] != nil {
+			continue
+		}
+		next := old[c.Fingerprint]
+		if next != nil && next.prefix == prefix && next.NotAfter.Equal(c.NotAfter) {
+			delete(old, c.Fingerprint)
+		} else {
+			next = &grant{Client: c, prefix: prefix}
+			next.valid, next.end = context.WithDeadline(context.Background(), c.NotAfter)
+		}
+		g.byKey[c.Fingerprint] = next
+	}
+	for _, gone := range old {
+		gone.end()
+	}
+}
+
+// listed returns the endpoints of all hosts.
+func (g *grants) listed() []etcd.ClientEndpoint {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return slices.Clone(g.endpoints)
+}
+
+// followGrants reads the clients every second, and at once when an unknown one connects.
+func (e *Endpoint) followGrants(ctx context.Context) {
+	for {
+		e.grants.refresh(func() (list etcd.Clients, err error) {
+			err = e.call(ctx, func(ctx context.Context, conn *grpc.ClientConn) (err error) {
+				list, err = etcd.LoadClients(ctx, pb.NewKVClient(conn))
+				return err
+			})
+			return list, err
+		})
+		if !poll.Sleep(ctx, leastPause) {
+			return
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-e.grants.wanted:
+		case <-time.After(lookEvery - leastPause):
+		}
+	}
+}
+
+// announceTTL is how long a host stays listed after its endpoint has stopped. A restart takes less.
+const announceTTL = time.Minute
+
+// announce keeps this host among the endpoints that clients discover.
+func (e *Endpoint) announce(ctx context.Context) {
+	var lease int64
+	for {
+		pause := announceTTL / 4
+		err := e.call(ctx, func(ctx context.Context, conn *grpc.ClientConn) error {
+			if lease != 0 {
+				if alive, err := renewLease(ctx, conn, lease); err != nil || alive && slices.Contains(e.grants.listed(), e.self()) {
+					return err
+				}
+			}
+			granted, err := pb.NewLeaseClient(conn).LeaseGrant(ctx, &pb.LeaseGrantRequest{TTL: int64(announceTTL.Seconds())})
+			if err == nil {
+				err = etcd.AnnounceEndpoint(ctx, pb.NewKVClient(conn), e.self(), granted.ID)
+			}
+			if err == nil {
+				lease = granted.ID
+			}
+			return err
+		})
+		if err != nil { // the router logs what is wrong with etcd
+			pause = lookEvery
+		}
+		if !poll.Sleep(ctx, pause) {
+			return
+		}
+	}
+}
+
+func renewLease(ctx context.Context, conn *grpc.ClientConn, id int64) (alive bool, err error) {
+	s, err := pb.NewLeaseClient(conn).LeaseKeepAlive(ctx)
+	if err == nil {
+		err = s.Send(&pb.LeaseKeepAliveRequest{ID: id})
+	}
+	if err != nil {
+		return false, err
+	}
+	r, err := s.Recv()
+	return r.GetTTL() > 0, err
+}
+
+// call makes a request of the endpoint's own, once and within etcd.timeout.
+func (e *Endpoint) call(ctx context.Context, do func(context.Context, *grpc.ClientConn) error) error {
+	ctx, cancel := rtt.WithTimeout(ctx, e.o.Etcd.Timeout.Std(), rtt.Quorum)
+	defer cancel()
+	for {
+		r := e.route.Load()
+		if r.reads != nil && r.reads.take() {
+			defer r.reads.done()
+			return do(ctx, r.reads.conn)
+		}
+		select {
+		case <-r.next:
+		case <-ctx.Done():
+			return errors.Join(errors.New("no voter of etcd answers"), r.err)
+		}
+	}
+}

@@ -1,0 +1,75 @@
+package hold
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+
+	"suffrage/internal/rules/address"
+)
+
+// Store has the shared record. Several calls may run at a time.
+type Store interface {
+	// Read goes through a quorum. down: this host is in maintenance.
+	Read(ctx context.Context) (seen address.Seen, down bool, err error)
+	// Write replaces the record if it still has this revision. Otherwise it gives what is there.
+	// It fails with address.ErrFull while the database is full.
+	Write(ctx context.Context, r address.Record, revision int64) (seen address.Seen, done, down bool, err error)
+	// Delete is like Write, and works while the database is full.
+	Delete(ctx context.Context, revision int64) (seen address.Seen, done, down bool, err error)
+	// Beat tells other hosts that the holder of a quiet record is alive.
+	Beat(ctx context.Context) error
+}
+
+// look reads the record, and waits for the answer also on a slow link.
+func (h *Holder) look(ctx context.Context) {
+	for {
+		if _, err := h.send(ctx, address.Look, address.Record{}); !errors.Is(err, errPending) {
+			return
+		}
+	}
+}
+
+// send sends the request of a step, and gives the answer to the state. It reports whether that renewed the record.
+func (h *Holder) send(ctx context.Context, step address.Step, record address.Record) (renewed bool, err error) {
+	r, err := h.ask(ctx, step, record)
+	switch {
+	case errors.Is(err, errPending), errors.Is(err, context.Canceled):
+		return false, err
+	case errors.Is(err, address.ErrFull):
+		h.state.Refused()
+		h.say(slog.LevelWarn, "the database is full, so the address cannot move to another host: run suffrage db repair")
+		return false, err
+	case err != nil && onlyReads(step):
+		h.say(slog.LevelWarn, "cannot read who has the address", "err", err)
+		return false, err
+	case err != nil:
+		h.say(slog.LevelWarn, "cannot write who has the address", "err", err)
+		return false, err
+	}
+	h.down = r.down
+	switch now := h.o.Clock(); {
+	case step == address.Confirm:
+		return h.state.Read(now, r.sent, r.seen), nil
+	case r.done && step == address.Delete:
+		h.state.Deleted(now, r.sent)
+		return true, nil
+	case r.done && (step == address.Take || step == address.Renew):
+		h.state.Wrote(now, r.sent, r.seen)
+		return step == address.Renew, nil
+	default:
+		h.state.Saw(now, r.seen)
+		return false, nil
+	}
+}
+
+func (h *Holder) quiet() bool { return h.o.Quiet != nil && h.o.Quiet() }
+
+// beat sends one heartbeat. If it fails, the holder only has to write again.
+func (h *Holder) beat(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, h.state.Keep())
+	defer cancel()
+	if err := h.o.Store.Beat(ctx); err != nil {
+		h.o.Log.Debug("cannot send the heartbeat", "err", err)
+	}
+}

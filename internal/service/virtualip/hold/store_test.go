@@ -1,0 +1,164 @@
+package hold
+
+import (
+	"context"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"suffrage/internal/rules/address"
+)
+
+// The holder keeps the address while the database is full and after the repair, without a gap.
+func TestFullDatabase(t *testing.T) {
+	for seed := range uint64(20) {
+		synctest.Test(t, func(t *testing.T) {
+			w := &world{t: t, seed: seed, rng: rand.New(rand.NewPCG(seed, 0)), calm: true, mixed: seed%2 == 0}
+			ctx, cancel := context.WithCancel(t.Context())
+			var all sync.WaitGroup
+			for i, name := range []string{"h1", "h2", "h3"} {
+				m := &machine{w: w, name: name, fast: 1, refused: map[string]bool{}, older: w.mixed && i > 0}
+				w.hosts = append(w.hosts, m)
+				all.Go(func() { m.run(ctx) })
+				time.Sleep(rest)
+			}
+			before := w.held()
+			for _, full := range []bool{true, false} {
+				w.mu.Lock()
+				w.full = full
+				w.mu.Unlock()
+				time.Sleep(rest + w.ms(1000))
+				if now := w.held(); len(now) != 1 || !slices.Equal(now, before) {
+					t.Errorf("seed %d, full %t: %v, and before %v", seed, full, now, before)
+				}
+			}
+			cancel()
+			all.Wait()
+			time.Sleep(time.Second) // what is still on its way
+		})
+	}
+}
+
+// A defragmentation blocks the holder's only member for longer than Keep. The address comes back before the disarm.
+func TestLongDefragmentation(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := calmMachine(t)
+		w := m.w
+		w.hosts = []*machine{m}
+		ctx, cancel := context.WithCancel(t.Context())
+		var all sync.WaitGroup
+		all.Go(func() { m.run(ctx) })
+		time.Sleep(rest)
+		w.mu.Lock()
+		w.full = true
+		w.mu.Unlock()
+		m.mu.Lock()
+		m.deaf = time.Now().Add(20 * time.Second)
+		m.mu.Unlock()
+		for _, want := range []int{0, 1} {
+			if time.Sleep(15 * time.Second); len(w.held()) != want {
+				t.Errorf("%v, want %d holders", w.held(), want)
+			}
+		}
+		cancel()
+		all.Wait()
+		time.Sleep(time.Second) // what is still on its way
+	})
+}
+
+// allowsQuiet is right only once the trouble has ended.
+func (w *world) allowsQuiet() bool { return !w.mixed || !w.quiet() && w.chance(80) }
+
+func (w *world) revision() int64 {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.seen.Revision
+}
+
+func (m *machine) Read(ctx context.Context) (address.Seen, bool, error) {
+	seen, _, down, err := m.call(ctx, true, func() (bool, error) { return false, nil })
+	return seen, down, err
+}
+
+// Write may be applied although it is refused: etcd does that with the write that fills the database.
+func (m *machine) Write(ctx context.Context, r address.Record, revision int64) (address.Seen, bool, bool, error) {
+	return m.call(ctx, false, func() (done bool, err error) {
+		w := m.w
+		if w.full {
+			if err = address.ErrFull; w.calm || w.rng.IntN(20) > 0 {
+				return false, err
+			}
+		}
+		if done = w.seen.Revision == revision; done {
+			w.seen = address.Seen{Record: r, Revision: int64(time.Since(time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC)))}
+		}
+		return done, err
+	})
+}
+
+func (m *machine) Delete(ctx context.Context, revision int64) (address.Seen, bool, bool, error) {
+	return m.call(ctx, false, func() (done bool, _ error) {
+		if done = m.w.seen.Revision == revision; done {
+			m.w.seen = address.Seen{}
+		}
+		return done, nil
+	})
+}
+
+func (m *machine) Beat(ctx context.Context) error {
+	_, _, _, err := m.call(ctx, false, func() (bool, error) {
+		m.w.beat = time.Now()
+		return true, nil
+	})
+	return err
+}
+
+// call is one request to etcd. It may arrive after its sender gave up.
+func (m *machine) call(ctx context.Context, reads bool, do func() (bool, error)) (address.Seen, bool, bool, error) {
+	m.gate()
+	way := func() time.Duration {
+		if m.w.chance(5) && !m.w.quiet() {
+			return m.w.ms(7000)
+		}
+		return 1 + m.w.ms(30)
+	}
+	took := m.w.callTime(reads)
+	there, back, misjudged := way()+took*2/3, way()+took/3, m.w.chance(2) && !m.w.quiet()
+	m.mu.Lock()
+	mute := m.mute.After(time.Now())
+	m.mu.Unlock()
+	type reply struct {
+		seen       address.Seen
+		done, down bool
+		err        error
+	}
+	answer := make(chan reply, 1)
+	if !mute {
+		go func() {
+			time.Sleep(there)
+			m.w.mu.Lock()
+			r := reply{down: m.w.down == m.name}
+			r.done, r.err = do()
+			r.seen = m.w.seen
+			r.seen.Silent = r.seen.Record.Quiet() && (time.Since(m.w.beat) > 2*time.Second+4*m.w.roundTrip) != misjudged
+			m.w.mu.Unlock()
+			time.Sleep(back)
+			m.mu.Lock()
+			defer m.mu.Unlock()
+			if !m.deaf.After(time.Now()) {
+				answer <- r
+			}
+		}()
+	}
+	select {
+	case r := <-answer:
+		m.gate()
+		return r.seen, r.done, r.down, r.err
+	case <-ctx.Done():
+		m.gate()
+		return address.Seen{}, false, false, ctx.Err()
+	}
+}

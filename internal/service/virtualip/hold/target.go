@@ -1,0 +1,111 @@
+package hold
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/coreos/go-systemd/v22/dbus"
+
+	"suffrage/internal/base/poll"
+)
+
+// retryTime is the time before systemd is asked again after a failure.
+const retryTime = 5 * time.Second
+
+// Target is a unit of systemd that is active while this host has the address. What belongs to it starts
+// and stops with it.
+type Target struct {
+	name string
+	log  *slog.Logger
+	// job waits until the unit was started or stopped.
+	job func(ctx context.Context, start bool) error
+
+	mu     sync.Mutex
+	wanted bool
+	is     bool          // a start has begun and did not fail, and no stop has ended after it
+	told   chan struct{} // wanted changed
+}
+
+// NewTarget is for one unit. It does nothing before Run.
+func NewTarget(name string, log *slog.Logger) *Target {
+	t := &Target{name: name, log: log, told: make(chan struct{}, 1)}
+	t.job = t.ask
+	return t
+}
+
+// Follow says whether the unit has to be active, and reports whether it is so already.
+func (t *Target) Follow(active bool) (done bool) {
+	if t == nil {
+		return true
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.wanted != active {
+		t.wanted = active
+		select {
+		case t.told <- struct{}{}:
+		default:
+		}
+	}
+	return t.is == active
+}
+
+// Run starts and stops the unit until ctx ends.
+func (t *Target) Run(ctx context.Context) {
+	said := ""
+	for ctx.Err() == nil {
+		t.mu.Lock()
+		wanted, done := t.wanted, t.is == t.wanted
+		t.is = t.is || wanted
+		t.mu.Unlock()
+		if done {
+			select {
+			case <-ctx.Done():
+			case <-t.told:
+			}
+			continue
+		}
+		err := t.job(ctx, wanted)
+		t.mu.Lock()
+		t.is = wanted == (err == nil)
+		t.mu.Unlock()
+		if err == nil {
+			said = ""
+			continue
+		}
+		if err.Error() != said && ctx.Err() == nil {
+			said = err.Error()
+			t.log.Warn("systemd does not start or stop what belongs to the address. If this service lacks the permission, run: sudo suffrage standby prepare", "unit", t.name, "err", err)
+		}
+		poll.Sleep(ctx, retryTime)
+	}
+}
+
+// ask has systemd start or stop the unit. A stop waits for all that belongs to it.
+func (t *Target) ask(ctx context.Context, start bool) error {
+	c, err := dbus.NewSystemConnectionContext(ctx)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	do := c.StopUnitContext
+	if start {
+		do = c.StartUnitContext
+	}
+	ended := make(chan string, 1)
+	if _, err := do(ctx, t.name, "replace", ended); err != nil {
+		return err
+	}
+	select {
+	case <-ctx.Done():
+		return ctx.Err()
+	case result := <-ended:
+		if result != "done" {
+			return fmt.Errorf("the job ended with %q: see systemctl status %s", result, t.name)
+		}
+		return nil
+	}
+}

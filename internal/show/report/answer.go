@@ -1,0 +1,139 @@
+package report
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"suffrage/internal/base/text"
+	"suffrage/membership"
+)
+
+// Verdict is whether mode active is worth it.
+type Verdict string
+
+const (
+	// Yes: votes should have moved.
+	Yes Verdict = "yes"
+	// LeadIsEnough: only the leader should have moved.
+	LeadIsEnough Verdict = "lead"
+	// Hardly: something should have moved, but rarely.
+	Hardly Verdict = "hardly"
+	// No: nothing should have moved.
+	No Verdict = "no"
+	// Unmarked: nobody knows, because no vote can move to or from an unmarked host.
+	Unmarked Verdict = "unmarked"
+	// TooEarly: nobody knows, because the voters were measured for less than a day.
+	TooEarly Verdict = "too-early"
+	// AlreadyActive: the mode is active.
+	AlreadyActive Verdict = "active"
+)
+
+const (
+	// leastShare is the share of the time from which a move is worth a switch: a quarter of an hour a day.
+	leastShare = 0.01
+	// leastTrial is how long nothing must have moved for a No. Links and disks change with the hour of the day.
+	leastTrial = 24 * time.Hour
+)
+
+// Answer is whether mode active is worth it. It counts only the time since the voters last changed.
+type Answer struct {
+	// Verdict is "yes", "lead" (that mode is enough), "hardly", "no" or "active" (it is already). If the answer is
+	// not known, it is "unmarked" or "too-early".
+	Verdict Verdict `json:"verdict"`
+	// Placement is the one to choose; absent if it can stay.
+	Placement membership.Placement `json:"placement,omitempty"`
+	// Next is the command that follows from the verdict.
+	Next string `json:"next,omitempty"`
+	// VotersChanged is absent if the voters were the same throughout.
+	VotersChanged time.Time `json:"voters_changed,omitzero"`
+	// RecordedSeconds is the time that counts. JudgedSeconds is the part of it in which all voters were measured,
+	// and marks allowed a move.
+	RecordedSeconds float64 `json:"recorded_seconds"`
+	JudgedSeconds   float64 `json:"judged_seconds"`
+	// Outcomes has one for each placement that would have moved a vote.
+	Outcomes []Outcome `json:"outcomes,omitempty"`
+	// Plans are those that lead to no destination, such as a regrade, and the swaps of the first releases.
+	Plans []MoveSpan `json:"plans,omitempty"`
+	// Leaders and Writes are as in the effect.
+	Leaders []LedSpan `json:"leaders,omitempty"`
+	Writes  Compared  `json:"writes"`
+	// Unmarked are the hosts without a mark, if there is a standby.
+	Unmarked []string `json:"unmarked,omitempty"`
+
+	hasStandby, triedLimits bool
+}
+
+// Outcome is what one placement would have done. Its span is the time in which it had better voters.
+type Outcome struct {
+	// Placement is absent if an older controller did not record which one was set.
+	Placement membership.Placement `json:"placement,omitempty"`
+	Span
+	// Destination is the one that lasted longest. Its write times are the medians over the whole span.
+	Destination membership.Destination `json:"destination"`
+	// Refusals are those meanwhile. They are known only for the placement that was set.
+	Refusals []CodeSpan `json:"refusals,omitempty"`
+}
+
+func (t *trial) answer() Answer {
+	a := Answer{Verdict: TooEarly, VotersChanged: t.changed.UTC(), RecordedSeconds: t.recorded.Seconds(), JudgedSeconds: t.judged.Seconds()}
+	m := t.last
+	if m == nil {
+		return a
+	}
+	for _, p := range placements {
+		if o := t.options[p]; o.any.total() > 0 {
+			a.Outcomes = append(a.Outcomes, o.outcome(p))
+		}
+	}
+	a.Plans, a.Leaders, a.Writes = moveSpans(&t.plans), t.leaders.longestFirst(), compared(&t.leaders.writes)
+	a.Unmarked, a.hasStandby, a.triedLimits = unmarked(m), len(m.Hosts) > len(m.Voters), t.triedLimits
+
+	matters := func(seconds float64) bool { return seconds >= leastShare*a.RecordedSeconds }
+	chosen := slices.IndexFunc(a.Outcomes, func(o Outcome) bool { return matters(o.Seconds) })
+	if chosen >= 0 {
+		a.Placement = a.Outcomes[chosen].Placement
+	}
+	switch {
+	case m.Mode == membership.Active:
+		if a.Verdict = AlreadyActive; a.Placement != membership.PlaceBest || m.Outlook.WithBest == nil {
+			a.Placement = ""
+		} else {
+			a.Next = activate(a.Placement)
+		}
+	case chosen >= 0 || matters(t.plans.total().Seconds()):
+		a.Verdict, a.Next = Yes, activate(a.Placement)
+	case lacksMarks(m):
+		a.Verdict, a.Next = Unmarked, markCommand(a.Unmarked)
+	case m.Mode == membership.DryRun && matters(t.leaders.spans.total().Seconds()):
+		a.Verdict, a.Next = LeadIsEnough, "sudo suffrage mode lead"
+	case t.judged < leastTrial:
+	case len(a.Outcomes)+len(a.Plans) > 0:
+		a.Verdict = Hardly
+	default:
+		a.Verdict = No
+	}
+	return a
+}
+
+func (o *option) outcome(p membership.Placement) Outcome {
+	d := o.ways.report()[0].Destination
+	d.Before = membership.WriteCost{Write: o.write[0].at(0.5), Degraded: o.degraded[0].at(0.5)}
+	d.After = membership.WriteCost{Write: o.write[1].at(0.5), Degraded: o.degraded[1].at(0.5)}
+	return Outcome{p, *o.any.of[true], d, codeSpans(&o.refusals)}
+}
+
+func activate(p membership.Placement) string {
+	if p == "" {
+		return "sudo suffrage mode active"
+	}
+	return "sudo suffrage mode active --placement " + string(p)
+}
+
+func markCommand(hosts []string) string {
+	words := []string{"sudo suffrage host eligible"}
+	for _, h := range hosts {
+		words = append(words, text.ShellQuote(text.Line(h))) // another host may have written the name
+	}
+	return strings.Join(words, " ")
+}

@@ -1,0 +1,205 @@
+package view
+
+import (
+	"fmt"
+	"io"
+	"maps"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"suffrage/internal/base/text"
+	"suffrage/internal/fleet"
+	"suffrage/internal/service/admission"
+)
+
+// SetAuthority adds the CA and its warnings. a is nil in a fleet without a signed list.
+func (s *Status) SetAuthority(a *fleet.Authority) {
+	if s.Authority = a; a == nil {
+		return
+	}
+	if a.Outdated {
+		s.Quorum.Next = "the fleet has removed this host, and works without it; to clean up here: sudo suffrage leave"
+		return
+	}
+	inMaintenance := func(host string) bool { return s.maintenance().DowntimeOf(host) != nil }
+	s.Decision.Warnings = slices.Concat(s.Decision.Warnings, s.handoverWarnings(*a), authorityWarnings(*a, inMaintenance))
+	for _, h := range s.Hosts { // one command does all for a host whose agent is gone too
+		if rest, ok := strings.CutSuffix(s.Quorum.Next, "suffrage remove-dead "+h.Host); ok && !h.Agent {
+			s.Quorum.Next = rest + "sudo suffrage host replace " + h.Host
+		}
+	}
+}
+
+// handoverWarnings tell of a CA that should have followed the votes, and has not yet.
+func (s *Status) handoverWarnings(a fleet.Authority) []string {
+	if a.Successor != "" && a.Successor != a.Host {
+		return []string{fmt.Sprintf("the CA is moving from %s to %s; if that takes more than some minutes, run on %[2]s: sudo suffrage authority take", a.Host, a.Successor)}
+	}
+	var able []string
+	standby := false
+	for _, h := range s.Hosts {
+		standby = standby || h.Host == a.Host && h.Role == "standby"
+		if (h.Role == "voter" || h.Role == "leader") && slices.Contains(a.Holders, h.Host) && a.Missing[h.Host] == "" {
+			able = append(able, h.Host)
+		}
+	}
+	if !standby || a.Chosen || s.Voters < 3 || len(able) == 0 {
+		return nil
+	}
+	return []string{fmt.Sprintf("the CA is on %s, which has no vote; to move it now, run on %s: sudo suffrage authority take", a.Host, strings.Join(able, " or "))}
+}
+
+func authorityWarnings(a fleet.Authority, inMaintenance func(host string) bool) (out []string) {
+	warn := func(format string, args ...any) { out = append(out, fmt.Sprintf(format, args...)) }
+	usable := slices.DeleteFunc(slices.Clone(a.Holders), func(h string) bool { return a.Missing[h] != "" })
+	switch {
+	case inMaintenance(a.Host):
+	case !a.Alive && len(usable) > 0:
+		warn("the CA's host %s does not answer; if it is gone for good, run on %s: sudo suffrage host replace %[1]s", a.Host, strings.Join(usable, " or "))
+	case !a.Alive:
+		warn("the CA's host %s does not answer, and no copy is at hand; if the CA is lost: sudo suffrage authority reset", a.Host)
+	case !a.Answers && !(a.Chosen && a.Want == 0): // without copies it may be offline by choice
+		warn("the CA does not run; run on %s: sudo suffrage authority take", a.Host)
+	case len(a.Holders) < a.Want && !a.Retiring:
+		warn("%d of %d other hosts have a copy of the CA; run on %s: sudo suffrage authority copies", len(a.Holders), a.Want, a.Host)
+	}
+	for _, h := range a.Holders {
+		if why := a.Missing[h]; why != "" && !inMaintenance(h) {
+			warn("the CA's copy on %s is missing: %s; to choose other hosts, run on %s: sudo suffrage authority copies", h, why, a.Host)
+		}
+	}
+	switch {
+	case len(a.Exposed) > 0:
+		warn("the removed %s can use old credentials until the CA is replaced: sudo suffrage authority replace", strings.Join(a.Exposed, ", "))
+	case a.Retiring:
+		warn("the replacement of the CA is not complete: sudo suffrage authority replace")
+	}
+	return out
+}
+
+// AuthorityNotices say where the CA and its copies are, and what is wrong with them.
+func AuthorityNotices(a fleet.Authority, inMaintenance func(host string) bool) []Notice {
+	out := []Notice{{Text: DescribeAuthority(a.Host, a.Holders)}}
+	for _, warning := range authorityWarnings(a, inMaintenance) {
+		out = append(out, Notice{warning, true})
+	}
+	return out
+}
+
+func (s Status) printAuthority(w io.Writer) {
+	if a := s.Authority; a != nil && !a.Outdated {
+		line := DescribeAuthority(a.Host, a.Holders)
+		if len(a.Former) > 0 {
+			line += "; former holders: " + strings.Join(a.Former, ", ")
+		}
+		fmt.Fprintln(w, wrapOn(w, line, ""))
+	}
+}
+
+// DescribeAuthority says in one line where the CA and its copies are.
+func DescribeAuthority(host string, holders []string) string {
+	if len(holders) == 0 {
+		return "CA on " + host + ", without a copy"
+	}
+	return "CA on " + host + ", with a copy on " + strings.Join(holders, ", ")
+}
+
+// PrintCopies writes the result of authority copies.
+func PrintCopies(w io.Writer, c admission.Copied) {
+	fmt.Fprintln(w, DescribeAuthority(c.Host, c.Holders))
+	for _, host := range slices.Sorted(maps.Keys(c.Rootless)) {
+		fmt.Fprintln(w, wrapOn(w, fmt.Sprintf("%s cannot keep a copy or command the CA: %s; then run this command again", host, c.Rootless[host]), ""))
+	}
+	if len(c.Former) > 0 {
+		fmt.Fprintln(w, wrapOn(w, strings.Join(c.Former, ", ")+" had a copy. To make old copies worthless: sudo suffrage authority replace", ""))
+	}
+}
+
+// AuthorityAddress is the CA's address as a person types it.
+func AuthorityAddress(at netip.AddrPort) string {
+	if at.Port() == admission.DefaultPort {
+		return at.Addr().String()
+	}
+	return at.String()
+}
+
+// AuthorityReset is the result of authority reset on one host.
+type AuthorityReset struct {
+	Host string `json:"host"`
+	// Authority is the host of the new CA. Only there Line is set, which is for each of the Others.
+	Authority string   `json:"authority"`
+	Line      string   `json:"line,omitempty"`
+	Others    []string `json:"others,omitempty"`
+}
+
+// Print writes what to do next.
+func (r AuthorityReset) Print(w io.Writer) {
+	fmt.Fprintf(w, "%s trusts the new CA on %s.\n", r.Host, r.Authority)
+	if len(r.Others) > 0 {
+		fmt.Fprintf(w, "%s\n\n  %s\n\n", wrapOn(w, "Type this on "+strings.Join(r.Others, ", ")+", one after the other:", ""), r.Line)
+	}
+	fmt.Fprintln(w, wrapOn(w, "When all hosts trust it, they renew their certificates by themselves. Replace each host that is gone for good, on "+r.Authority+": sudo suffrage host replace HOST", ""))
+}
+
+// HostRemoved is the result of host remove.
+type HostRemoved struct {
+	Host    string `json:"host"`
+	Founded bool   `json:"founded,omitempty"`
+	// ShutOut is true if nothing works that the host got from Suffrage. Otherwise Why says why not.
+	ShutOut bool   `json:"shut_out"`
+	Why     string `json:"why,omitempty"`
+	// Revoked is true if the host's certificates are revoked, so the CA was not replaced.
+	Revoked bool `json:"revoked,omitempty"`
+	// K3s is true if K3s runs the fleet's etcd.
+	K3s bool `json:"-"`
+}
+
+// Print says truly what the host can still do.
+func (r HostRemoved) Print(w io.Writer) {
+	left := "Its etcd certificate and any copy of the CA still work"
+	if r.K3s {
+		left = "Any copy of the CA still works, and perhaps a Kubernetes token"
+	}
+	switch {
+	case r.Revoked && r.ShutOut:
+		fmt.Fprintln(w, wrapOn(w, "The old "+r.Host+" is shut out. All that it got from Suffrage is revoked.", ""))
+	case r.Revoked:
+		fmt.Fprintln(w, wrapOn(w, fmt.Sprintf("%s is off the host list, but its revocation is not confirmed: %s. The CA tries again by itself, and status warns until then.", r.Host, r.Why), ""))
+	case r.ShutOut:
+		fmt.Fprintln(w, wrapOn(w, "The old "+r.Host+" is shut out. The CA is new, so nothing that it got from Suffrage works.", ""))
+	default:
+		fmt.Fprintln(w, wrapOn(w, fmt.Sprintf("%s is off the host list, and no agent accepts it. %s, because the CA was not replaced: %s", r.Host, left, r.Why), ""))
+		fmt.Fprintln(w, "  → To finish: sudo suffrage authority replace")
+	}
+	if r.K3s {
+		fmt.Fprintln(w, wrapOn(w, "K3s's own credentials on that host still work: docs/7-background/authority.md#what-a-thief-can-do", ""))
+	}
+}
+
+// HostReplaced is the result of host replace.
+type HostReplaced struct {
+	HostRemoved
+	Voters int `json:"voters"`
+	// Next is the line for a new host. It is set if no standby could take the vote. Unmarked could, if they were eligible.
+	Next     string   `json:"next,omitempty"`
+	Unmarked []string `json:"unmarked,omitempty"`
+}
+
+// Print writes what is done, and what is left.
+func (r HostReplaced) Print(w io.Writer) {
+	if r.Next == "" {
+		r.HostRemoved.Print(w)
+		fmt.Fprintf(w, "The fleet has %s.\n", text.Count(r.Voters, "voter"))
+		return
+	}
+	fmt.Fprintf(w, "%s is off the host list. No eligible standby can take its vote.\n", r.Host)
+	if r.K3s {
+		fmt.Fprintf(w, "Run 'kubectl delete node %s', and install K3s's agent on the new host.\n", r.Host)
+	}
+	fmt.Fprintf(w, "Type this on the new host within %d minutes:\n\n  %s\n\n", int(admission.InvitationTime.Minutes()), r.Next)
+	if len(r.Unmarked) > 0 {
+		fmt.Fprintf(w, "Or allow a standby the vote: sudo suffrage host eligible %s\n", r.Unmarked[0])
+	}
+	fmt.Fprintf(w, "The old %s keeps some access until you finish here:\n  sudo suffrage host replace %[1]s\n", r.Host)
+}

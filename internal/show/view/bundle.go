@@ -1,0 +1,74 @@
+package view
+
+import (
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"suffrage/internal/base/text"
+	"suffrage/internal/datastore/bundle"
+	"suffrage/membership/etcd"
+	"suffrage/snapshots"
+)
+
+// SavedSnapshot is what `suffrage snapshot save -o json` prints.
+type SavedSnapshot struct {
+	snapshots.Saved
+	// Bundle is the file that --bundle wrote.
+	Bundle string `json:"bundle,omitempty"`
+}
+
+// BundleKeys is what `suffrage snapshot key -o json` prints.
+type BundleKeys struct {
+	// Public are the keys for which this host encrypts bundles.
+	Public []string `json:"public"`
+	// Private is the key that --new made. Nothing else has it.
+	Private string `json:"private,omitempty"`
+}
+
+// BundleContent describes a decrypted bundle.
+type BundleContent struct {
+	// Time is when it was saved, and Host where.
+	Time time.Time `json:"time"`
+	Host string    `json:"host"`
+	// Files are those beside the snapshot.
+	Files []string `json:"files"`
+	// NoQuorum is true if its voter had no quorum. The data may then be much older than the time of the save.
+	NoQuorum bool `json:"no_quorum,omitempty"`
+}
+
+// NewBundleContent leaves out what the files contain.
+func NewBundleContent(c bundle.Content) *BundleContent {
+	return &BundleContent{c.Time, c.Host, slices.Sorted(maps.Keys(c.Files)), c.NoQuorum}
+}
+
+func (b BundleContent) print(w io.Writer) {
+	fmt.Fprintln(w, Wrap(text.Line(fmt.Sprintf("decrypted: saved on %s at %s, with %s", b.Host, Timestamp(b.Time), strings.Join(b.Files, ", "))), ""))
+	if b.NoQuorum {
+		fmt.Fprintln(w, Wrap(NoQuorumWarning, ""))
+	}
+}
+
+// NoQuorumWarning is for a bundle whose voter had no quorum.
+const NoQuorumWarning = "WARNING: its voter had no quorum, so the data may be much older than the bundle. Prefer a bundle with a higher revision, if there is one."
+
+// printBackupReminder writes one line until the owner has decrypted a bundle.
+func printBackupReminder(w io.Writer, b *etcd.Bundle) {
+	switch {
+	case b == nil || b.Decrypted:
+	case b.At.IsZero():
+		fmt.Fprintln(w, "no backup yet: sudo suffrage snapshot save --bundle FILE")
+	default:
+		fmt.Fprintln(w, "no backup was decrypted yet: sudo suffrage snapshot verify FILE")
+	}
+}
+
+// RestoreResult is what `suffrage init --from -o json` prints.
+type RestoreResult struct {
+	InitResult
+	// Gone are the other members of the old cluster. They must stay off.
+	Gone []string `json:"gone,omitempty"`
+}

@@ -1,0 +1,134 @@
+package view
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+
+	"suffrage/internal/base/text"
+	"suffrage/internal/fleet/settings"
+	"suffrage/membership"
+)
+
+// SharedSettings is what `suffrage config show -o json` prints.
+type SharedSettings struct {
+	// Settings are all keys that the fleet can share.
+	Settings []SharedSetting `json:"settings"`
+	// Copy: the values in etcd cannot be read, so these are from this host's copy.
+	Copy  bool           `json:"copy,omitempty"`
+	Hosts []HostSettings `json:"hosts"`
+	// Warnings are differences between hosts and pending restarts.
+	Warnings []string `json:"warnings,omitempty"`
+}
+
+// SharedSetting is one key.
+type SharedSetting struct {
+	Key   string `json:"key"`
+	Value string `json:"value"`
+	// Set is false if the value is the default.
+	Set bool `json:"set"`
+	// Allowed are the bounds of a number.
+	Allowed string `json:"allowed,omitempty"`
+}
+
+// NewSharedSettings shows the stored values. If stored is nil, it shows this host's copy.
+func NewSharedSettings(cfg settings.Settings, stored *map[string]string, v membership.View) SharedSettings {
+	s := SharedSettings{Copy: stored == nil, Hosts: hostSettingsOf(cfg, v), Warnings: SettingsWarnings(cfg, v)}
+	if s.Copy {
+		stored = &cfg.Facts(cfg).Fleet
+	}
+	defaults := settings.Defaults(cfg.Distro())
+	for _, key := range settings.SharedKeys() {
+		value, set := (*stored)[key]
+		if !set {
+			value = defaults[key]
+		}
+		s.Settings = append(s.Settings, SharedSetting{key, value, set, settings.SharedRange(key)})
+	}
+	return s
+}
+
+// Print writes a table and the warnings.
+func (s SharedSettings) Print(w io.Writer) {
+	rows := [][]string{{"KEY", "VALUE", "FROM", "ALLOWED"}}
+	for _, k := range s.Settings {
+		from := "default"
+		if k.Set {
+			from = "fleet"
+		}
+		rows = append(rows, []string{k.Key, cmp.Or(text.Clip(text.Line(k.Value), 200), "-"), from, k.Allowed})
+	}
+	Table(w, rows)
+	own := hostGroups{}
+	for _, h := range s.Hosts {
+		if h.Settings != nil && len(h.Settings.Own) > 0 {
+			own.add(strings.Join(slices.Sorted(maps.Keys(h.Settings.Own)), ", "), h.Host)
+		}
+	}
+	for _, line := range own.lines("The own file of %s sets %s.") {
+		fmt.Fprintf(w, "\n%s\n", Wrap(line, ""))
+	}
+	if s.Copy {
+		fmt.Fprintln(w, "\nwarning: the values in etcd cannot be read, so this is this host's copy")
+	}
+	printWarnings(w, membership.Decision{Warnings: s.Warnings})
+}
+
+// SettingsChanged is what `suffrage config set` and `unset` print with -o json.
+type SettingsChanged struct {
+	Set   map[string]string `json:"set,omitempty"`
+	Unset []string          `json:"unset,omitempty"`
+	// Changed is false if the settings were so already.
+	Changed bool `json:"changed"`
+	// Hosts are the answers of the agents. They are absent with --local, or without agents.
+	Hosts []HostSettings `json:"hosts,omitempty"`
+	// Did is what --local has done on this host.
+	Did []string `json:"did,omitempty"`
+	// Warnings are what is left to do on this host, with --local.
+	Warnings []string `json:"warnings,omitempty"`
+}
+
+// PrintLocal writes what was done on this host.
+func (c SettingsChanged) PrintLocal(w io.Writer) {
+	for _, line := range c.Did {
+		fmt.Fprintln(w, line)
+	}
+	printWarnings(w, membership.Decision{Warnings: c.Warnings})
+}
+
+// Print writes a change of the shared settings, and what to do next.
+func (c SettingsChanged) Print(w io.Writer, cfg settings.Settings) {
+	defaults, change := settings.Defaults(cfg.Distro()), settings.Change{Set: c.Set, Unset: c.Unset}
+	for _, key := range change.Keys() {
+		if value, set := c.Set[key]; set {
+			fmt.Fprintf(w, "%s is %s for the fleet\n", key, value)
+		} else {
+			fmt.Fprintf(w, "%s is not set for the fleet\n", key)
+		}
+	}
+	notes, pending := differences(c.Hosts, defaults), false
+	for _, h := range c.Hosts {
+		pending = pending || h.Settings != nil && len(h.Settings.Pending) > 0
+		if h.Error != "" {
+			notes = append(notes, h.Host+" gets it later: "+h.Error)
+		}
+	}
+	if d := cfg.Distro(); !d.OwnMember && change.Touches("member") {
+		notes = append(notes, "Suffrage does not run this etcd, so the keys in member only tell Suffrage what to expect. Change etcd's own settings too; with K3s they are in etcd-arg.")
+	}
+	if _, set := c.Set[settings.KeyWindow]; set {
+		fmt.Fprintln(w, "In this window, hosts that allow reboots get one when an update requires it.")
+	}
+	switch {
+	case len(c.Hosts) == 0 && c.Changed:
+		fmt.Fprintln(w, "The controllers apply it within a minute.")
+	case pending:
+		fmt.Fprintln(w, "To apply it: suffrage rollout restart")
+	}
+	for _, note := range notes {
+		fmt.Fprintf(w, "\nwarning: %s\n", wrapWarning(note))
+	}
+}

@@ -1,0 +1,289 @@
+package view
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+	"strings"
+
+	"suffrage/internal/base/config"
+	"suffrage/internal/base/text"
+	"suffrage/internal/datastore/database"
+	"suffrage/internal/fleet/settings"
+	"suffrage/membership"
+)
+
+// Database is what `suffrage db status -o json` prints. Sizes are in bytes.
+type Database struct {
+	Members []DatabaseMember `json:"members"`
+	// WritesFail is why etcd refuses writes.
+	WritesFail string `json:"writes_fail,omitempty"`
+	// Growth is that of the fullest member. It is null until a controller has recorded sizes for an hour.
+	Growth *membership.Growth `json:"growth"`
+	// Prefixes are the largest ones. Overhead is what is in use beside them: older revisions and etcd's own data.
+	Prefixes []database.Prefix `json:"prefixes"`
+	Overhead int64             `json:"overhead"`
+	// Next is the remedy, if one is needed.
+	Next []string `json:"next"`
+}
+
+// DatabaseMember is one member's database.
+type DatabaseMember struct {
+	Name string `json:"name"`
+	ID   string `json:"id"`
+	// Error is why it does not answer.
+	Error string `json:"error,omitempty"`
+	Size  int64  `json:"size"`
+	InUse int64  `json:"in_use"`
+	// Quota is 0 if etcd does not report it.
+	Quota int64 `json:"quota"`
+}
+
+// ReadDatabase reports the sizes, and the top largest prefixes. With top 0 it reads no key.
+func ReadDatabase(ctx context.Context, cfg settings.Settings, c *database.Cluster, top int) (d Database, err error) {
+	d = Database{Prefixes: []database.Prefix{}, Next: []string{}}
+	var fullest membership.Member
+	for _, m := range c.View.Members {
+		row := DatabaseMember{Name: m.Label(), ID: m.ID, Size: m.DBSize, InUse: m.DBInUse, Quota: m.Quota}
+		if m.DBSize == 0 {
+			row.Error = m.Error
+		} else if fullest.ID == "" || m.LikelyQuota()-m.DBSize < fullest.LikelyQuota()-fullest.DBSize {
+			fullest = m
+		}
+		d.Members = append(d.Members, row)
+	}
+	slices.SortStableFunc(d.Members, func(a, b DatabaseMember) int { return cmp.Compare(a.Name, b.Name) })
+	d.Growth = c.View.Growth(fullest)
+	if top > 0 {
+		if d.Prefixes, err = c.Prefixes(ctx, top); err != nil {
+			return d, fmt.Errorf("%w; to see only the sizes, add --top 0", err)
+		}
+		d.Overhead = max(0, fullest.DBInUse-liveBytes(d.Prefixes))
+	}
+	var next string
+	switch d.WritesFail, next = c.View.WriteFailure(); {
+	case d.WritesFail != "":
+		d.Next = append(d.Next, next)
+		if top > 0 && fullest.NearlyFull() && d.Overhead < fullest.DBSize/4 && fullest.DBInUse > fullest.DBSize*3/4 {
+			d.Next = append(d.Next, deletion(d.Prefixes, true)...)
+		}
+	case membership.Fragmented(fullest.DBSize, fullest.DBInUse), fullest.NearlyFull() && fullest.DBInUse < fullest.DBSize*3/4:
+		d.Next = append(d.Next, defragAdvice(cfg))
+	case fullest.NearlyFull() && d.Overhead > fullest.DBInUse/2:
+		d.Next = append(d.Next, "drop the older revisions: suffrage db repair")
+	case len(c.View.SpaceWarnings()) == 0:
+	case top == 0:
+		d.Next = append(d.Next, "see what fills it: run this without --top 0")
+	case d.Overhead > fullest.DBInUse/2:
+		d.Next = append(d.Next, "older revisions fill it: find out who writes so often, or let etcd compact sooner")
+	default:
+		d.Next = append(d.Next, deleteOrRaise(d.Prefixes, false, raiseQuota(cfg, fullest.DBSize, fullest.Quota, false))...)
+	}
+	return d, nil
+}
+
+func defragAdvice(cfg settings.Settings) string {
+	const advice = "give the free part back: suffrage db defrag"
+	if cfg.Path == "" {
+		return advice + " (it needs a settings file: docs/6-other/your-etcd.md)"
+	}
+	return advice
+}
+
+func liveBytes(prefixes []database.Prefix) (n int64) {
+	for _, p := range prefixes {
+		n += p.Bytes
+	}
+	return n
+}
+
+// Print writes the members, the growth, the prefixes and the remedy.
+func (d Database) Print(w io.Writer) {
+	if d.WritesFail != "" {
+		fmt.Fprintf(w, "%s\n\n", Wrap("WRITES FAIL: "+d.WritesFail, ""))
+	}
+	var names []string
+	for _, m := range d.Members {
+		names = append(names, m.Name)
+	}
+	rows := [][]string{{"MEMBER", "SIZE", "IN USE", "QUOTA", "FULL"}}
+	for i, name := range ShortNames(names) {
+		if m := d.Members[i]; m.Size == 0 {
+			rows = append(rows, []string{name, "-", "-", "-", "does not answer"})
+		} else {
+			rows = append(rows, append([]string{name, Bytes(m.Size), Bytes(m.InUse)}, quotaCells(m.Size, m.Quota)...))
+		}
+	}
+	Table(w, rows)
+	growth := "unknown until a controller has recorded sizes for an hour"
+	if d.Growth != nil {
+		growth = d.Growth.String()
+	}
+	fmt.Fprintf(w, "\n%s\n", Wrap("growth: "+growth, ""))
+	if len(d.Prefixes) > 0 {
+		fmt.Fprintln(w)
+		printPrefixes(w, d.Prefixes)
+		fmt.Fprintf(w, "older revisions and etcd's own data: %s\n", Bytes(d.Overhead))
+	}
+	for _, next := range d.Next {
+		fmt.Fprintf(w, "\n%s\n", wrapFirstLine("→ "+next))
+	}
+}
+
+// wrapFirstLine leaves the commands below the first line as they are.
+func wrapFirstLine(s string) string {
+	first, _, _ := strings.Cut(s, "\n")
+	return Wrap(first, "") + s[len(first):]
+}
+
+func quotaCells(size, quota int64) []string {
+	if quota <= 0 {
+		return []string{"not told", "-"}
+	}
+	return []string{Bytes(quota), fmt.Sprintf("%d %%", 100*size/quota)}
+}
+
+func printPrefixes(w io.Writer, prefixes []database.Prefix) {
+	rows := [][]string{{"SIZE", "KEYS", "WRITES", "PREFIX"}}
+	for _, p := range prefixes {
+		rows = append(rows, []string{Bytes(p.Bytes), strconv.FormatInt(p.Keys, 10), strconv.FormatInt(p.Writes, 10), text.Clip(p.Prefix, 52)})
+	}
+	Table(w, rows)
+}
+
+// raiseQuota continues the words "raise the quota". While the database is full, no shared setting can be
+// written and no rollout can run.
+func raiseQuota(cfg settings.Settings, size, quota int64, full bool) string {
+	const step = 32 << 20
+	next := (2*cmp.Or(max(quota, 0), size) + step - 1) / step * step
+	for next < size+size/4 {
+		next *= 2
+	}
+	const pace = "one %s after the other. Wait each time until all answer again (suffrage db status --top 0)"
+	switch d := cfg.Distro(); {
+	case d.OwnMember && full:
+		return fmt.Sprintf("on "+pace+":\n    sudo suffrage config set --local %s %s\n    sudo systemctl restart %s", "voter", settings.KeyQuota, config.Size(next), d.ServerUnit)
+	case d.OwnMember:
+		return fmt.Sprintf("for the fleet:\n    suffrage config set %s %s\n    suffrage rollout restart", settings.KeyQuota, config.Size(next))
+	case d.Embedded:
+		return fmt.Sprintf("on "+pace, "server") + fmt.Sprintf(":\n    sudo mkdir -p %[2]s\n    echo 'etcd-arg+: [quota-backend-bytes=%[1]d]' |\n      sudo tee %[2]s/quota.yaml\n    sudo systemctl restart --no-block %[3]s",
+			next, text.ShellQuote(cfg.K3s.ConfigDir), d.ServerUnit)
+	}
+	return fmt.Sprintf("of "+pace+". Restart its etcd with:\n    --quota-backend-bytes=%d", "member", next)
+}
+
+// RepairPlan says what a repair will do.
+func RepairPlan(p database.Plan, snapshotDir string, agents bool) string {
+	var steps []string
+	if p.DropTo > 0 && snapshotDir != "" {
+		steps = append(steps, "Save a snapshot in "+snapshotDir+".")
+	}
+	if p.DropFrom < p.DropTo {
+		steps = append(steps, fmt.Sprintf("Drop the history of revisions %d to %d. Every key keeps its present value. Clients that watch from an older revision must read again; Kubernetes does that by itself.", p.DropFrom, p.DropTo-1))
+	}
+	switch {
+	case !p.Full:
+		if p.DropFrom == p.DropTo {
+			steps = append(steps, "Finish the last compaction. There is no history to drop.")
+		}
+	case p.DropTo > 0:
+		steps = append(steps, "Defragment one member after the other, the leader last. A member serves no reads meanwhile.", "Clear the alarm if every member has room.")
+	default:
+		steps = append(steps, "Clear the alarm, because every member has room.")
+	}
+	var b strings.Builder
+	for i, step := range steps {
+		fmt.Fprintf(&b, "%d.%s\n", i+1, Wrap(step, "   ")[2:])
+	}
+	if p.Full && p.DropTo > 0 && !agents {
+		fmt.Fprintln(&b, Wrap("Without agents Suffrage cannot see the disks. Check with df that each host has room for a second copy of its database.", ""))
+	}
+	if p.Full && len(p.Absent) > 0 {
+		fmt.Fprintln(&b, Wrap("warning: "+absentMembers(p), ""))
+	}
+	return b.String() + "\n"
+}
+
+func absentMembers(p database.Plan) string {
+	return "no answer from " + strings.Join(p.Absent, ", ") + ", which may raise the alarm again. Repeat this command when it is back, or on its own host if it runs."
+}
+
+// Repair is what `suffrage db repair -o json` prints.
+type Repair struct {
+	database.Repaired
+	// Prefixes are the largest ones, if there is still no room.
+	Prefixes []database.Prefix `json:"prefixes,omitempty"`
+	Next     []string          `json:"next"`
+}
+
+// NewRepair adds the next steps to a repair's result.
+func NewRepair(cfg settings.Settings, done database.Repaired, prefixes []database.Prefix) Repair {
+	r := Repair{Repaired: done, Prefixes: prefixes, Next: []string{}}
+	slices.SortStableFunc(r.Members, func(a, b database.RepairedMember) int { return cmp.Compare(a.Name, b.Name) })
+	var size, quota int64 // the largest size, and the smallest quota
+	for _, m := range done.Members {
+		if size = max(size, m.Size); quota == 0 || m.Quota > 0 && m.Quota < quota {
+			quota = m.Quota
+		}
+		if m.Obstacle != "" && !m.Room {
+			r.Next = append(r.Next, m.Name+" was not defragmented: "+m.Obstacle+" (docs/4-operate/database.md#repair)")
+		}
+	}
+	switch {
+	case !done.Writable:
+		if len(done.Plan.Absent) > 0 {
+			r.Next = append(r.Next, "first start "+strings.Join(done.Plan.Absent, ", ")+", or a restart can cost the quorum")
+		}
+		raise, again := raiseQuota(cfg, size, quota, true), "then: suffrage db repair"
+		remedies := deleteOrRaise(prefixes, true, raise)
+		if slices.ContainsFunc(done.Members, func(m database.RepairedMember) bool { return !m.Room && m.Obstacle != "" }) {
+			remedies = []string{"or raise the quota " + raise} // a deletion would not shrink the file
+		}
+		if cfg.Path == "" {
+			again += ", with the same flags"
+		}
+		r.Next = append(append(r.Next, remedies...), again)
+	case !done.Plan.Full:
+		r.Next = append(r.Next, defragAdvice(cfg))
+	case len(done.Plan.Absent) > 0:
+		r.Next = append(r.Next, absentMembers(done.Plan))
+	case cfg.Distro().OwnMember && done.Plan.DropTo == 0 && quota > 0:
+		r.Next = append(r.Next, fmt.Sprintf("if you raised the quota, give it to later voters too:\n    suffrage config set %s %s", settings.KeyQuota, config.Size(quota)))
+	}
+	return r
+}
+
+// Print writes the sizes, the outcome and the next steps.
+func (r Repair) Print(w io.Writer) {
+	var names []string
+	for _, m := range r.Members {
+		names = append(names, m.Name)
+	}
+	rows := [][]string{{"MEMBER", "BEFORE", "SIZE", "IN USE", "QUOTA", "FULL"}}
+	for i, name := range ShortNames(names) {
+		m := r.Members[i]
+		rows = append(rows, append([]string{name, Bytes(m.Before), Bytes(m.Size), Bytes(m.InUse)}, quotaCells(m.Size, m.Quota)...))
+	}
+	Table(w, rows)
+	if r.Snapshot != "" {
+		fmt.Fprintf(w, "\nsnapshot: %s\n", r.Snapshot)
+	}
+	switch {
+	case !r.Writable:
+		fmt.Fprint(w, "\nThere is still no room, so the alarm stays.\n\n")
+		printPrefixes(w, r.Prefixes)
+	case r.Plan.Full:
+		fmt.Fprint(w, "\netcd accepts writes again.\n")
+	}
+	for _, next := range r.Next {
+		fmt.Fprintf(w, "\n%s\n", wrapFirstLine("→ "+next))
+	}
+}
+
+// NoRepair is the result if there was nothing to repair.
+func NoRepair() Repair {
+	return Repair{Repaired: database.Repaired{Plan: database.Plan{Absent: []string{}}, Members: []database.RepairedMember{}, Writable: true}, Next: []string{}}
+}

@@ -1,0 +1,200 @@
+// Package view has the JSON types and the text output of the commands. Most are projections of
+// fleet.State. JSON keys are stable, and the comments of the fields become docs/reference/forms.md.
+package view
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"suffrage/fitness"
+	"suffrage/internal/base/text"
+)
+
+// WriteJSON writes the stable form: indented, one value.
+func WriteJSON(w io.Writer, v any) error { return encode(w, v, "  ") }
+
+// WriteJSONLine writes one value on one line, for streams of them.
+func WriteJSONLine(w io.Writer, v any) error { return encode(w, v, "") }
+
+func encode(w io.Writer, v any, indent string) error {
+	var b bytes.Buffer
+	e := json.NewEncoder(&b)
+	e.SetIndent("", indent)
+	e.SetEscapeHTML(false)
+	if err := e.Encode(v); err != nil {
+		return err
+	}
+	_, err := io.WriteString(w, text.JSON(b.String()))
+	return err
+}
+
+// Table writes rows in columns two spaces apart; the last column may be long.
+func Table(w io.Writer, rows [][]string) {
+	var width []int
+	for _, r := range rows {
+		for i, cell := range r {
+			if i == len(width) {
+				width = append(width, 0)
+			}
+			if i < len(r)-1 {
+				width[i] = max(width[i], len([]rune(cell)))
+			}
+		}
+	}
+	for _, r := range rows {
+		var b strings.Builder
+		for i, cell := range r {
+			b.WriteString(cell)
+			if i < len(r)-1 {
+				b.WriteString(strings.Repeat(" ", width[i]-len([]rune(cell))+2))
+			}
+		}
+		fmt.Fprintln(w, strings.TrimRight(b.String(), " "))
+	}
+}
+
+// Width is how wide text is where nobody knows better.
+const Width = 80
+
+// screenHeight is the number of rows of a standard terminal.
+const screenHeight = 24
+
+// countRows returns how many rows of such a terminal a text fills.
+func countRows(s string) (rows int) {
+	for line := range strings.Lines(s) {
+		columns := len([]rune(strings.TrimSuffix(line, "\n")))
+		rows += max(1, (columns+Width-1)/Width)
+	}
+	return rows
+}
+
+// SizedBuffer makes the functions of this package wrap at its own width.
+type SizedBuffer struct {
+	bytes.Buffer
+	Width int
+}
+
+// wrapOn breaks text at the width of what it is written to.
+func wrapOn(w io.Writer, said, indent string) string {
+	if s, ok := w.(*SizedBuffer); ok {
+		return text.Wrap(s.Width, said, indent)
+	}
+	return Wrap(said, indent)
+}
+
+// Wrap breaks text at 80 columns, each line behind the indent.
+func Wrap(said, indent string) string { return text.Wrap(Width, said, indent) }
+
+// formatSince is "for 3 min" or "since 15:04", for what goes on.
+func formatSince(since, now time.Time) string {
+	text := Ago(since, now)
+	if short, is := strings.CutSuffix(text, " ago"); is {
+		return "for " + short
+	}
+	return "since " + text
+}
+
+// Ago is a time in local words: "12 s ago", "3 min ago", "Mon 14:05".
+func Ago(t, now time.Time) string {
+	if t.IsZero() {
+		return "never"
+	}
+	switch d := now.Sub(t); {
+	case d < 0:
+		return "now"
+	case d < time.Minute:
+		return fmt.Sprintf("%d s ago", int(d.Seconds()))
+	case d < time.Hour:
+		return fmt.Sprintf("%d min ago", int(d.Minutes()))
+	case d < 24*time.Hour:
+		return t.Local().Format("15:04")
+	case d < 7*24*time.Hour:
+		return t.Local().Format("Mon 15:04")
+	}
+	return t.Local().Format("2 Jan 2006")
+}
+
+// formatSeconds is a length of time: "850 ms", "12.3 s", "3 min 5 s".
+func formatSeconds(seconds float64) string {
+	d := time.Duration(seconds * float64(time.Second))
+	switch {
+	case d < time.Second:
+		return fmt.Sprintf("%d ms", d.Milliseconds())
+	case d < time.Minute:
+		return fmt.Sprintf("%.1f s", seconds)
+	case d < time.Hour:
+		return fmt.Sprintf("%d min %d s", int(d.Minutes()), int(d.Seconds())%60)
+	}
+	return fmt.Sprintf("%d h %d min", int(d.Hours()), int(d.Minutes())%60)
+}
+
+// formatMinutes is a time to come in words.
+func formatMinutes(d time.Duration) string {
+	if d < time.Minute {
+		return fmt.Sprintf("%d s", int(d.Seconds()))
+	}
+	return fmt.Sprintf("%d min", int((d + 30*time.Second).Minutes()))
+}
+
+// formatRough returns a duration in one unit: "30 s", "25 min", "7.5 h".
+func formatRough(d time.Duration) string {
+	if d < 2*time.Hour {
+		return formatMinutes(d)
+	}
+	return fmt.Sprintf("%.3g h", d.Round(time.Hour/10).Hours())
+}
+
+// formatAge is a length of time in one unit: "3 h".
+func formatAge(d time.Duration) string {
+	switch {
+	case d < time.Minute:
+		return fmt.Sprintf("%d s", max(0, int(d.Seconds())))
+	case d < time.Hour:
+		return fmt.Sprintf("%d min", int(d.Minutes()))
+	case d < 48*time.Hour:
+		return fmt.Sprintf("%d h", int(d.Hours()))
+	}
+	return fmt.Sprintf("%d d", int(d.Hours()/24))
+}
+
+// formatPercent is n of all in percent, and rounded neither up to all nor down to none.
+func formatPercent(n, all int) string {
+	switch p := 100 * float64(n) / float64(all); {
+	case n == 0:
+		return "never"
+	case p > 99 && n < all:
+		return "over 99 %"
+	case p < 1:
+		return "under 1 %"
+	default:
+		return fmt.Sprintf("%.0f %%", p)
+	}
+}
+
+// Seconds formats a figure in seconds. It returns unknown for nil.
+func Seconds(f *fitness.Figure, unknown string) string {
+	if f == nil {
+		return unknown
+	}
+	return f.Text("s")
+}
+
+// Bytes formats a size in KiB, MiB or GiB.
+func Bytes(n int64) string {
+	switch {
+	case n >= 1<<30:
+		return fmt.Sprintf("%.1fGiB", float64(n)/(1<<30))
+	case n < 1<<20:
+		return fmt.Sprintf("%dKiB", n>>10)
+	case n >= 100<<20:
+		return fmt.Sprintf("%dMiB", n>>20)
+	}
+	return fmt.Sprintf("%.1fMiB", float64(n)/(1<<20))
+}
+
+// Timestamp formats a time in the local zone.
+func Timestamp(t time.Time) string { return t.Local().Format("2006-01-02 15:04:05 MST") }

@@ -1,0 +1,73 @@
+package view
+
+import (
+	"bytes"
+	"strings"
+	"testing"
+	"time"
+
+	"suffrage/internal/daemon/page/pagetest"
+	"suffrage/membership"
+)
+
+func wantTexts(t *testing.T, what string, out *bytes.Buffer, texts ...string) {
+	t.Helper()
+	for _, want := range texts {
+		if !strings.Contains(strings.Join(strings.Fields(out.String()), " "), want) {
+			t.Errorf("%s lacks %q:\n%s", what, want, out)
+		}
+	}
+}
+
+// The voters are slow, but within the limits.
+func TestOwnerMeetsBothPlacements(t *testing.T) {
+	in := pagetest.Fleet{Hosts: 6, Laptops: 0.01}.Look(time.Now()).Inputs
+	d := membership.Decide(in)
+	limits := "with --placement limits, votes stay; by their records a write takes " + d.WithBest.Before.Write.Text("s")
+	best := "a write would take " + d.WithBest.After.Write.Text("s")
+
+	var status bytes.Buffer
+	PrintHeadline(&status, d, in.Now)
+	wantTexts(t, "status", &status, "steady: no vote moves, but --placement best would make writes faster", limits, best)
+
+	for chosen, other := range map[membership.Placement]string{"limits": "best", "best": "limits"} {
+		var out bytes.Buffer
+		PrintActivePreview(&out, in, chosen)
+		wantTexts(t, "mode active with "+string(chosen), &out, limits, best, "→ suffrage mode active --placement "+other)
+	}
+}
+
+func TestPlacementsAreExplainedBeforeTheyAreMeasured(t *testing.T) {
+	in := pagetest.Fleet{Hosts: 6}.Look(time.Now()).Inputs
+	in.Readings = nil
+	var out bytes.Buffer
+	PrintActivePreview(&out, in, "")
+	wantTexts(t, "mode active", &out, "such as 100 ms for a round trip", "Once the hosts are measured", "→ suffrage mode active --placement best")
+}
+
+func TestSlowVotersWithoutMarks(t *testing.T) {
+	const gain = ", a write would take 8.60 ms instead of 481 ms: suffrage host eligible "
+	for _, c := range []struct {
+		fleet    pagetest.Fleet
+		best     bool
+		unmarked int // the first so many hosts
+		want     string
+	}{
+		{pagetest.Laptops, true, 3, "no vote moves, because hosts have no mark with marks" + gain + "h1 h2 h3"},
+		{pagetest.Laptops, false, 6, "with marks and --placement best" + gain + "h1 h2 h3 h4 h5 h6"},
+		{pagetest.Fleet{Hosts: 6}, true, 6, "nothing needs doing"},
+	} {
+		c.fleet.Best = c.best
+		in := c.fleet.Look(time.Now()).Inputs
+		for i := range c.unmarked {
+			in.View.Hosts[i].Mark = membership.Mark{}
+		}
+		var out bytes.Buffer
+		d := membership.Decide(in)
+		PrintHeadline(&out, d, in.Now)
+		wantTexts(t, "status", &out, c.want)
+		if d.Kind != membership.Steady || d.Destination != nil || in.View.Hosts[0].Mark.IsManaged() {
+			t.Errorf("the assumed marks have changed the decision or its inputs: %s", d)
+		}
+	}
+}

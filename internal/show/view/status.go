@@ -1,0 +1,133 @@
+package view
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"suffrage/fitness"
+	"suffrage/internal/fleet"
+	"suffrage/internal/fleet/settings"
+	"suffrage/internal/rules/address"
+	"suffrage/membership"
+	"suffrage/membership/etcd"
+)
+
+// Status is what `suffrage status -o json` prints.
+type Status struct {
+	At time.Time `json:"at"`
+	// Host is the one that was asked.
+	Host      string `json:"host"`
+	ClusterID string `json:"cluster_id"`
+	Mode      string `json:"mode"`
+	Voters    int    `json:"voters"`
+	Target    int    `json:"target"`
+	Leader    string `json:"leader"`
+	// FitVoters is how many voters are fit or marginal. Tolerance is how many more can be lost if
+	// only those count.
+	FitVoters int `json:"fit_voters"`
+	Tolerance int `json:"tolerance"`
+	// Quorum is whether etcd works, who answers, and how many more voters can be lost.
+	Quorum membership.Service `json:"quorum"`
+	Hosts  []HostStatus       `json:"hosts"`
+	// Controller is the one that leads, or null. Then ControllerNote is why.
+	Controller     *etcd.Leadership `json:"controller"`
+	ControllerNote string           `json:"controller_note,omitempty"`
+	// OtherCluster is set if a restore has replaced this cluster, or if the cluster that this one replaced runs.
+	OtherCluster *fleet.OtherCluster `json:"other_cluster,omitempty"`
+	// Request is what the owner asked for and is not done yet.
+	Request *membership.Request `json:"request,omitempty"`
+	// Downtime is the host that is in maintenance.
+	Downtime *membership.Downtime `json:"downtime,omitempty"`
+	// StandbysDown are more hosts in maintenance. They have no vote, and have passed the lock on.
+	StandbysDown []membership.Downtime `json:"standbys_down,omitempty"`
+	// Backup is the newest bundle, in a fleet that init made. Its time is zero if there is none.
+	Backup *etcd.Bundle `json:"backup,omitempty"`
+	// Backups are those of each host that answers and has a key, or a failure.
+	Backups []Backup `json:"backups,omitempty"`
+	// Setup is what is still to set up, in a fleet that init made. It is absent while a voter is silent.
+	Setup []SetupStep `json:"setup,omitempty"`
+	// Address is who has the virtual IP, if the settings have one.
+	Address *address.Shown `json:"address,omitempty"`
+	// Authority is where the CA and its copies are, if the fleet has a signed host list.
+	Authority *fleet.Authority    `json:"authority,omitempty"`
+	Decision  membership.Decision `json:"decision"`
+
+	filling   []string // those warnings that come first
+	outdated  []string // those of them that an alarm has made true
+	unjudged  bool     // no host runs an agent
+	measuring string   // how far the first samples are, empty once there are enough
+
+	noController bool // none leads, although one could be elected
+}
+
+// HostStatus is one host.
+type HostStatus struct {
+	Host string `json:"host"`
+	// Role is "leader", "voter", "learner", "standby" or "unknown".
+	Role string `json:"role"`
+	Zone string `json:"zone,omitempty"`
+	// Grade is how much of a K3s server it runs.
+	Grade fitness.Grade   `json:"grade,omitempty"`
+	Mark  membership.Mark `json:"mark"`
+	// Agent: it answered.
+	Agent   bool            `json:"agent"`
+	Error   string          `json:"error,omitempty"`
+	Verdict fitness.Verdict `json:"verdict"`
+	// State is the verdict, or "down" if its voter does not answer.
+	State string `json:"state"`
+	// Figures are those of its own signals with full windows.
+	Figures map[fitness.Signal]fitness.Figure `json:"figures,omitempty"`
+	// Endpoint is its datastore endpoint.
+	Endpoint *fitness.EndpointFacts `json:"endpoint,omitempty"`
+	// Paths are how an overlay network reaches the other hosts from there.
+	Paths []fitness.Path `json:"paths,omitempty"`
+}
+
+// NewStatus projects the state for the host with these settings.
+func NewStatus(cfg settings.Settings, l fleet.State) Status {
+	v := l.Inputs.View
+	s := Status{At: l.Inputs.Now, Host: cfg.Host, ClusterID: v.ClusterID, Mode: l.Decision.Mode, Voters: l.Decision.Voters, Target: l.Inputs.Policy.Target,
+		FitVoters: l.Decision.FitVoters, Tolerance: l.Decision.Tolerance, Quorum: membership.ServiceOf(l.Inputs), Controller: l.Controller, ControllerNote: l.ControllerNote, Request: l.Inputs.Request, Downtime: l.Inputs.Downtime, StandbysDown: l.Inputs.StandbysDown, Address: l.Address, Decision: l.Decision, filling: membership.Filling(l.Inputs), unjudged: v.Trips != nil, measuring: samplingProgress(l)}
+	s.filling = append(s.filling, membership.RegrowWarnings(l.Inputs)...)
+	s.noController = l.LacksController() && s.Quorum.State != membership.ServiceReadOnly // an election needs writes
+	if s.OtherCluster = l.OtherCluster; s.OtherCluster != nil && s.OtherCluster.Newer {
+		s.Quorum.Next = "" // nobody should repair or reset a cluster before choosing between the two
+	}
+	if len(v.Alarms) > 0 {
+		s.outdated = v.SpaceWarnings()
+	}
+	if cfg.Distro().OwnMember && cfg.AddressLost() {
+		s.Decision.Warnings = append(slices.Clone(s.Decision.Warnings), cfg.Host+" has lost its address: restore it, or run here: sudo suffrage cluster readdress")
+	}
+	if r := l.Rollout; r != nil && r.Unfinished(l.Inputs.Now) {
+		s.Decision.Warnings = append(slices.Clone(s.Decision.Warnings), RolloutSummary(*r)+": suffrage rollout status")
+	}
+	s.Decision.Warnings = slices.Concat(s.Decision.Warnings, SettingsWarnings(cfg, v), peerCertificateWarnings(v), endpointWarnings(v))
+	s.Backups = BackupsOf(v.Hosts)
+	verdicts := map[string]fitness.Verdict{}
+	for _, d := range l.Decision.Verdicts {
+		verdicts[d.Host] = d
+	}
+	for _, h := range v.Hosts {
+		hs := HostStatus{Host: h.Name, Role: v.Role(h.Name), Zone: h.Facts.Zone, Mark: h.Mark, Agent: h.Reachable, Error: h.Error, Verdict: verdicts[h.Name], Endpoint: h.Facts.Endpoint, Paths: h.Facts.Paths}
+		hs.Grade, hs.State = h.Grade(), s.Quorum.Word(hs.Verdict)
+		hs.Figures = map[fitness.Signal]fitness.Figure{}
+		for _, r := range l.Inputs.Readings {
+			if r.Host == h.Name && r.Peer == "" && r.Count == fitness.WindowSize {
+				hs.Figures[r.Signal] = r.Figure
+			}
+		}
+		if hs.Role == "leader" {
+			s.Leader = h.Name
+		}
+		s.Hosts = append(s.Hosts, hs)
+	}
+	place := func(h HostStatus) int {
+		return slices.Index([]string{"leader", "voter", "learner", "standby", "unknown"}, h.Role)
+	}
+	slices.SortStableFunc(s.Hosts, func(a, b HostStatus) int {
+		return cmp.Compare(place(a), place(b))
+	})
+	return s
+}

@@ -1,0 +1,173 @@
+package tui
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"suffrage/fitness"
+	"suffrage/internal/base/text"
+	"suffrage/internal/show/view"
+)
+
+// records are those that the page of operations lists.
+func (s *screen) records(now time.Time) []view.OperationRecord {
+	return view.OperationRecords(s.state.Inputs.Open, s.state.Inputs.Operations, now)
+}
+
+// table leaves out columns that there is no room for, and says so.
+func (s *screen) table(w *view.SizedBuffer, rows [][]string, spare ...int) {
+	rows, left := fitColumns(rows, w.Width, spare...)
+	view.Table(w, rows)
+	if len(left) > 0 {
+		fmt.Fprintln(w, text.Wrap(w.Width, "no room for "+strings.Join(left, ", ")+": enter shows all, or a wider terminal", "  "))
+	}
+}
+
+// figureColumns are the signals that the fleet's table has a column for.
+var figureColumns = append([]fitness.Signal{fitness.RTT}, fitness.HostSignals[:]...)
+
+// What of the fleet's table may go where there is no room: figures only where all of
+// them are within their limits.
+const (
+	markColumn, sinceColumn = 2, 4
+	firstFigure             = 5
+)
+
+// figure is the worst that a host has of a signal, as its own readings and those
+// of its peers' ways to it say; "!" where it is why the host is unfit, "?" where no
+// window is full. That a pair is slow is the fault of one end, mostly: the other
+// gets no "!".
+func (s *screen) figure(v fitness.Verdict, sig fitness.Signal) string {
+	worst := view.WorstReading(s.state.Inputs, v.Host, sig)
+	blamed := slices.ContainsFunc(v.Reasons, func(r fitness.Reason) bool { return r.Signal == sig && r.Band == fitness.Over })
+	if worst == nil {
+		if blamed {
+			return "?!"
+		}
+		return "?"
+	}
+	cell := worst.Figure.Text(sig.Unit())
+	if blamed {
+		cell += "!"
+	}
+	return cell
+}
+
+// applyUpdate keeps a look. One that failed leaves the picture, and says so.
+func (s *screen) applyUpdate(l update) {
+	s.err = l.err
+	if l.err != nil {
+		return
+	}
+	s.state, s.at = l.state, l.at
+	s.status = view.NewStatus(s.settings, l.state)
+	s.keepChoice(s.hosts(), &s.host)
+	s.keepChoice(s.operationIDs(), &s.operation)
+}
+
+func (s *screen) printFleet(w *view.SizedBuffer, now time.Time) {
+	st := s.status
+	st.PrintOverview(w, now)
+	fmt.Fprintln(w)
+	rows := [][]string{{"  HOST", "ROLE", "MARK", "VERDICT", "SINCE"}}
+	for _, c := range figureColumns {
+		rows[0] = append(rows[0], c.Spec().Column)
+	}
+	blamed := map[int]bool{}
+	for _, h := range st.Hosts {
+		row := st.HostRow(h, now)
+		row[0] = withCursor(h.Host == s.host, h.Host)
+		for _, c := range figureColumns {
+			figure := s.figure(h.Verdict, c)
+			blamed[len(row)] = blamed[len(row)] || strings.HasSuffix(figure, "!")
+			row = append(row, figure)
+		}
+		rows = append(rows, row)
+	}
+	var spare []int
+	for _, column := range []int{firstFigure + 4, sinceColumn, markColumn, firstFigure + 2, firstFigure + 3, firstFigure + 1, firstFigure} {
+		if !blamed[column] {
+			spare = append(spare, column)
+		}
+	}
+	s.table(w, rows, spare...)
+	fmt.Fprintln(w)
+	st.PrintFindings(w, now)
+}
+
+// printOperations is what `suffrage operations list` shows.
+func (s *screen) printOperations(w *view.SizedBuffer, now time.Time) {
+	all := s.records(now)
+	if s.state.Inputs.View.Error != "" && len(all) == 0 {
+		fmt.Fprintln(w, "the operations are unknown, because etcd cannot be read")
+		return
+	}
+	if s.state.Inputs.Open == nil && len(all) == 0 {
+		fmt.Fprintln(w, "no operation has ended yet")
+		return
+	}
+	rows := view.OperationRows(all, now)
+	rows[0][0] = "  " + rows[0][0]
+	for i, r := range all {
+		rows[i+1][0] = withCursor(r.ID == s.operation, r.ID)
+	}
+	s.table(w, rows, 6, 4, 3)
+}
+
+// printOperation is what `suffrage operations show` shows.
+func (s *screen) printOperation(w *view.SizedBuffer, now time.Time) {
+	for _, r := range s.records(now) {
+		if r.ID == s.operation {
+			r.Print(w)
+			return
+		}
+	}
+	fmt.Fprintf(w, "operation %s is not among the newest any more: suffrage operations show %[1]s\n", s.operation)
+}
+
+// withCursor puts the mark before the row that is chosen.
+func withCursor(is bool, cell string) string {
+	if is {
+		return cursor + cell
+	}
+	return "  " + cell
+}
+
+// tableWidth is how wide a table of these rows gets.
+func tableWidth(rows [][]string) int {
+	var b bytes.Buffer
+	view.Table(&b, rows)
+	most := 0
+	for line := range strings.Lines(b.String()) {
+		most = max(most, len([]rune(strings.TrimRight(line, "\n"))))
+	}
+	return most
+}
+
+// fitColumns leaves columns out of a table until it is no wider than there is room for, those
+// first that are named first, and gives the headings of those that went.
+func fitColumns(rows [][]string, width int, spare ...int) (_ [][]string, left []string) {
+	gone := map[int]bool{}
+	kept := rows
+	for _, column := range spare {
+		if tableWidth(kept) <= width {
+			break
+		}
+		gone[column] = true
+		left = append(left, rows[0][column])
+		kept = nil
+		for _, r := range rows {
+			var row []string
+			for i, cell := range r {
+				if !gone[i] {
+					row = append(row, cell)
+				}
+			}
+			kept = append(kept, row)
+		}
+	}
+	return kept, left
+}
