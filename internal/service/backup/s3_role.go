@@ -10,6 +10,7 @@ import (
 
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
+	"suffrage/internal/base/httpclient"
 	"suffrage/internal/host/secret"
 )
 
@@ -34,8 +35,8 @@ func newRole(metadata string) (*role, error) {
 	if err != nil || u.Host == "" { // the library would use its own default
 		return nil, errors.New("snapshots.s3_metadata is no URL: write http://ADDRESS")
 	}
-	direct := &http.Transport{DisableKeepAlives: true} // a proxy would answer with its own role
-	client := &http.Client{Timeout: metadataTimeout, Transport: singleHostTransport{u.Host, direct}}
+	client := httpclient.New(metadataTimeout, httpclient.Options{SingleUse: true}) // a proxy would answer with its own role
+	client.Transport = singleHostTransport{u.Host, client.Transport}
 	return &role{IAM: credentials.IAM{Endpoint: u.Scheme + "://" + u.Host, Client: client}}, nil
 }
 
@@ -57,7 +58,7 @@ func (r *role) redact(text string) string {
 	return r.keys.Load().Redact(text)
 }
 
-// singleHostTransport refuses other hosts. A redirect, or one of AWS's variables, would lead the library there.
+// singleHostTransport refuses other hosts. One of AWS's variables would lead the library there.
 type singleHostTransport struct {
 	host string
 	next http.RoundTripper
