@@ -15,6 +15,7 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/membership"
+	"suffrage/mesh-tests/pages"
 )
 
 // TestPods changes the servers of a whole K3s while pods send requests. The parts share one cluster, and
@@ -210,7 +211,9 @@ func (b baseline) upgrade() {
 		args = append(args, "--to", version)
 	}
 	fewest := b.watchReady("web")
-	seen := b.measure("the upgrade to "+version, func() { b.hosts["h1"].enter("suffrage " + strings.Join(args, " ")) })
+	seen := b.measure("the upgrade to "+version, func() {
+		pages.Compare(b.t, "docs/4-operate/upgrade.md", "sudo suffrage rollout run upgrade-k3s --to v1.36.4+k3s1", b.suffrage(args...))
+	})
 	if n, failed := fewest(), len(seen.ofKind("service").failed()); n < webReplicas-1 || failed > 0 {
 		b.t.Errorf("%d pods of web were ready, and %d requests to a Service failed", n, failed)
 	}
