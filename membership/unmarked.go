@@ -16,12 +16,14 @@ func (d Decision) NeedsMarks() bool { return slices.ContainsFunc(d.Warnings, isU
 
 func isUnmarkedNote(warning string) bool { return strings.HasPrefix(warning, unmarkedPrefix) }
 
-// noteMissingMarks adds to a steady decision what marks would gain. No refusal says so, because no voter is unfit.
-// It takes a second decision, so under the placement "limits" it is made only if a host is marginal.
+// noteMissingMarks adds what marks would gain. No refusal says so if no voter is unfit, or if most are.
+// It takes a second decision, so under the placement "limits" it is made only if a host misses a limit.
 func (d *Decision) noteMissingMarks(in Inputs) {
 	best := in.Policy.Placement == PlaceBest
 	marginal := slices.ContainsFunc(d.Verdicts, func(v fitness.Verdict) bool { return v.Status == fitness.Marginal })
-	if d.Kind != Steady || d.WithBest != nil || !best && !marginal {
+	manyUnfit := slices.ContainsFunc(d.Refusals, func(r Refusal) bool { return r.Code == ManyUnfit })
+	marksMayHelp := manyUnfit || d.Kind == Steady && (best || marginal)
+	if !marksMayHelp || d.WithBest != nil {
 		return
 	}
 	var unmarked []string

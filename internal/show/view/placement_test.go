@@ -71,3 +71,13 @@ func TestSlowVotersWithoutMarks(t *testing.T) {
 		}
 	}
 }
+
+func TestUnfitVotersWithoutMarks(t *testing.T) {
+	in := pagetest.Fleet{Hosts: 6, Laptops: 0.08}.Look(time.Now()).Inputs
+	for i := range in.View.Hosts {
+		in.View.Hosts[i].Mark = membership.Mark{}
+	}
+	var out bytes.Buffer
+	PrintHeadline(&out, membership.Decide(in), in.Now)
+	wantTexts(t, "status", &out, "many-unfit", "with marks", "suffrage host eligible h1 h2 h3 h4 h5 h6")
+}
