@@ -30,7 +30,7 @@ var lastingAdvice = map[Code]string{
 	LeaseHeld:           "if the program that holds the Lease is gone, release it; to see its holder: kubectl get leases -A (docs/reference/refusals.md#lease-held)",
 	LearnerPresent:      "see the log of etcd on HOST; if nobody will promote it: etcdctl member remove MEMBER",
 	ManyUnfit:           "find out what they share, and repair that; to move one vote anyway: suffrage swap OUT IN",
-	NoTolerance:         "repair HOST OR_SWAP",
+	NoTolerance:         "repair HOST; to see its figures: suffrage explain FIRST OR_SWAP",
 }
 
 // escalateIfLasting asks the owner to act on a refusal that has lasted for more than holdTimeout, and replaces

@@ -324,7 +324,7 @@ func (s *story) fitNow(d membership.Decision) {
 	if allFit(d, len(s.fleet.Hosts)) {
 		s.tell.say("all hosts are fit")
 	} else {
-		s.tell.say("not every host has become fit; going on all the same")
+		s.tell.say("not every host has become fit; the demo continues anyway")
 		s.explainUnfit()
 	}
 	if s.o.Hints != nil && s.o.Until == UntilStopped {

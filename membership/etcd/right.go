@@ -20,7 +20,7 @@ func (l Leadership) Right() Right {
 }
 
 // errMaybeWritten goes with the error of a write that had no answer.
-var errMaybeWritten = errors.New("it may have been written all the same")
+var errMaybeWritten = errors.New("it may have been written anyway")
 
 // addCheckAdvice adds the command that shows whether a write without an answer was done.
 func addCheckAdvice(err error, command string) error {
