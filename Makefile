@@ -1,6 +1,4 @@
-# The two commands a newcomer needs: make demo, make test. Go and make are
-# enough; the race detector also wants a C compiler and is left out, loudly,
-# where there is none.
+# The two commands a newcomer needs: make demo, make test. Go and make are enough.
 
 BIN  := bin/suffrage
 CC   ?= cc
@@ -17,7 +15,7 @@ GOTEST             := $(if $(RACE),CGO_ENABLED=1 )go test $(RACE)
 RUN  ?= .
 only  = '$(if $(filter .,$(RUN)),$(1),$(RUN))'
 
-.PHONY: install release release-check package-test ansible-test demo test slow fleet sim traces mutants compat systemd life prometheus page-test mesh tailscale-test kube-test k3s-test upgrade-test build lab lint govulncheck bench bench-swap bench-defrag fuzz clean
+.PHONY: install release release-check package-test ansible-test demo test test-race slow fleet sim traces mutants compat systemd life prometheus page-test mesh tailscale-test kube-test k3s-test upgrade-test build lab lint govulncheck bench bench-swap bench-defrag fuzz clean
 
 build:
 	@test -e $(BIN) || echo "Compiling. The first time takes about 2 minutes."
@@ -53,16 +51,24 @@ UNRACED := ./fitness ./membership ./membership/memtest ./mesh-tests/traces ./dep
 # With TEST_LOG=PREFIX the whole output is kept in PREFIX.*, where CI finds skips and retries.
 TESTED  := $$(go tool -n gotestsum) --format pkgname --format-hide-empty-pkg --hide-summary skipped $(if $(TEST_LOG),--jsonfile "$$(mktemp '$(TEST_LOG).XXXXXX')") --
 
-# make test leaves out the tests that take long. make slow runs them too. Most tests that run
-# side by side wait for etcd, so four at once in each of three packages are not too many for
-# two cores.
-test: SHORT   := -short
-test: UNRACED += ./membership/control
-test slow:
+# Most tests that run side by side wait for etcd, so four at once in each of three packages are not too
+# many for two cores.
+AT_ONCE := -p 3 -parallel 4 -timeout 30m
+
+# make test leaves out the tests that take long. It also leaves out go vet and the race detector, because for
+# each of them Go reads all dependencies again.
+test:
+	@echo "This takes about 5 minutes on two cores. Each package says when it is done."
+	@$(TESTED) -short -vet=off $(AT_ONCE) ./...
+
+# make test-race runs the same tests with the race detector, which needs a C compiler. make slow adds the long ones.
+test-race: SHORT   := -short
+test-race: UNRACED += ./membership/control
+test-race slow:
 	@test -n "$(RACE)" || echo "NOTE: no C compiler ($(CC)), so the race detector is off" >&2
-	@echo "This takes about $(if $(SHORT),5,10) minutes on two cores, and 3 more to compile. Each package says when it is done."
-	@$(TESTED) $(SHORT) $(UNRACED)
-	@$(if $(RACE),CGO_ENABLED=1 )$(TESTED) $(RACE) $(SHORT) -p 3 -parallel 4 -timeout 30m $$(go list ./... | grep -vxF "$$(go list $(UNRACED))")
+	@echo "This takes about $(if $(SHORT),10,15) minutes on two cores, and 5 more to compile. Each package says when it is done."
+	@$(TESTED) $(SHORT) -vet=off $(UNRACED)
+	@$(if $(RACE),CGO_ENABLED=1 )$(TESTED) $(RACE) $(SHORT) -vet=off $(AT_ONCE) $$(go list ./... | grep -vxF "$$(go list $(UNRACED))")
 
 # The tests with real fleets that take minutes: trouble of every kind, a host that is
 # lost for good, a swap whose controller is killed at every step, and what the pages
