@@ -18,6 +18,7 @@ import (
 	"suffrage/internal/base/poll/polltest"
 	"suffrage/membership/etcd"
 	"suffrage/mesh-tests/history"
+	"suffrage/mesh-tests/pages"
 )
 
 // replaceSettings make windows of 20 seconds. The limits allow for several hosts on one busy machine.
@@ -315,13 +316,16 @@ func TestPodsFirstHostLost(t *testing.T) {
 	id := hasWrites(t, client, 1)
 	h1.switchOff()
 	line := h2.statusHint(replaceLine)
+	printed := ""
 	c.await("the replacement ends", func() error {
 		out, err := h2.typing("/", "exec 2>&1; "+line+` --confirm "replace h1"`)
 		if t.Log(out); err == nil && !strings.Contains(out, "is shut out") {
 			t.Fatal("h1 is not shut out")
 		}
+		printed += out
 		return err
 	})
+	pages.Compare(t, "docs/5-trouble/lost-host.md", "sudo suffrage host replace h3", printed)
 	h4.checkWhole()
 	c.await("the Node of h4 is ready", func() error {
 		_, err := h2.try("k3s", "kubectl", "wait", "--for=condition=Ready", "node/h4")
