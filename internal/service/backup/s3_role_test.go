@@ -73,11 +73,17 @@ func TestS3RoleErrors(t *testing.T) {
 	bucket := serveURL(t, refusal(403, "AccessDenied", "hunter2 may not list", ""))
 	other := serveURL(t, func(http.ResponseWriter, *http.Request) { t.Error("a request went to another server") })
 	for want, metadata := range map[string]http.HandlerFunc{
-		"give this machine an IAM role":   http.NotFound,
-		"IAM role to list, read":          metadataService(),
-		"not the address in the settings": http.RedirectHandler(other, http.StatusTemporaryRedirect).ServeHTTP,
+		"give this machine an IAM role": http.NotFound,
+		"IAM role to list, read":        metadataService(),
+		"307 Temporary Redirect":        http.RedirectHandler(other, http.StatusTemporaryRedirect).ServeHTTP,
 	} {
 		c := snapshots.Config{S3: bucket + "/bucket", S3Metadata: serveURL(t, metadata)}
 		wantError(t, want, list(t.Context(), c, t.TempDir()), want)
 	}
+	r, err := newRole(serveURL(t, http.NotFound))
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, err = r.Client.Get(other)
+	wantError(t, "another server", err, "not the address in the settings")
 }
