@@ -40,6 +40,7 @@ func TestStatusWithoutQuorum(t *testing.T) {
 		t.Helper()
 		out, got := status("--exit-code")
 		paragraph, _, _ := strings.Cut(out, "\n\n")
+		paragraph, _, _ = strings.Cut(paragraph, "\nHOST") // a long status has no blank lines
 		paragraph = strings.Join(strings.Fields(paragraph), " ")
 		for _, want := range first {
 			if !strings.Contains(paragraph, want) {
