@@ -161,7 +161,7 @@ func (k *Installation) ServerAddress(given string) (machine.AddressChoice, error
 	if given != "" && given != k.Address.String() {
 		return machine.AddressChoice{}, config.Invalid(fmt.Errorf("K3s's etcd on this host is at %s, and --address says %s: leave --address out", k.Address, given))
 	}
-	return machine.AddressChoice{k.Address, "that of K3s's etcd"}, nil
+	return machine.AddressChoice{Address: k.Address, Why: "that of K3s's etcd"}, nil
 }
 
 // ApplyTo returns the default settings for a host with this K3s. The host's name and Suffrage's paths stay.
