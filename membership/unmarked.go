@@ -21,8 +21,8 @@ func isUnmarkedNote(warning string) bool { return strings.HasPrefix(warning, unm
 func (d *Decision) noteMissingMarks(in Inputs) {
 	best := in.Policy.Placement == PlaceBest
 	marginal := slices.ContainsFunc(d.Verdicts, func(v fitness.Verdict) bool { return v.Status == fitness.Marginal })
-	manyUnfit := slices.ContainsFunc(d.Refusals, func(r Refusal) bool { return r.Code == ManyUnfit })
-	marksMayHelp := manyUnfit || d.Kind == Steady && (best || marginal)
+	manyUnfit := slices.IndexFunc(d.Refusals, func(r Refusal) bool { return r.Code == ManyUnfit })
+	marksMayHelp := manyUnfit >= 0 || d.Kind == Steady && (best || marginal)
 	if !marksMayHelp || d.WithBest != nil {
 		return
 	}
@@ -48,5 +48,10 @@ func (d *Decision) noteMissingMarks(in Inputs) {
 	if !best {
 		note += " and --placement best"
 	}
-	d.Warnings = append(d.Warnings, note+", "+to.Gain()+": suffrage host eligible "+strings.Join(needed, " "))
+	note += ", " + to.Gain() + ": suffrage host eligible " + strings.Join(needed, " ")
+	if manyUnfit >= 0 { // its own advice is to repair the network
+		d.Refusals[manyUnfit].Next = note
+		return
+	}
+	d.Warnings = append(d.Warnings, note)
 }
