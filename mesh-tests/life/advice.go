@@ -76,8 +76,7 @@ func unwrap(text string) (lines []string) {
 
 // startsWithMovedCommand reports whether a line begins with a command that did not fit the previous one.
 func startsWithMovedCommand(previous, line string) bool {
-	margin := line[:indent(line)]
-	return commandPattern.MatchString(line) && strings.HasPrefix(text.Wrap(80, previous+" "+line, margin), previous+"\n")
+	return commandPattern.MatchString(line) && strings.HasPrefix(text.Fold(80, previous+" "+strings.TrimSpace(line)), previous+"\n")
 }
 
 func indent(line string) int { return len(line) - len(strings.TrimLeft(line, " ")) }
