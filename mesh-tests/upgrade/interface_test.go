@@ -50,10 +50,20 @@ func TestGoNamesAreKept(t *testing.T) {
 	for _, name := range names {
 		cmd := exec.Command(filepath.Join(dir, "apidiff"), "-incompatible", filepath.Join(dir, name+".api"), "suffrage/"+name)
 		cmd.Dir = here
-		if out, err := cmd.CombinedOutput(); err != nil || len(out) > 0 {
-			t.Errorf("package %s: %v\n%s", name, err, out)
+		out, err := cmd.CombinedOutput()
+		breaks := slices.DeleteFunc(slices.Collect(strings.Lines(string(out))), differsOnlyInInternalPath)
+		if err != nil || len(breaks) > 0 {
+			t.Errorf("package %s: %v\n%s", name, err, strings.Join(breaks, ""))
 		}
 	}
+}
+
+// differsOnlyInInternalPath reports whether a line of apidiff is only about the folder of package address. No
+// other program can import that package, so none has its path in its source.
+func differsOnlyInInternalPath(line string) bool {
+	_, change, _ := strings.Cut(strings.TrimSpace(line), ": changed from ")
+	was, is, found := strings.Cut(change, " to ")
+	return found && was != is && strings.ReplaceAll(was, "suffrage/internal/address.", "suffrage/internal/rules/address.") == is
 }
 
 // The manual pages name every command, its flags and its exit codes.
