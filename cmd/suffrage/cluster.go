@@ -22,6 +22,7 @@ import (
 	"suffrage/internal/owner/action"
 	"suffrage/internal/owner/hostcheck"
 	"suffrage/internal/owner/install"
+	"suffrage/internal/owner/readdress"
 	"suffrage/internal/owner/recovery"
 	"suffrage/internal/show/view"
 	"suffrage/membership/host"
@@ -117,13 +118,13 @@ options or settings, not root, or not confirmed.`,
 					return config.Invalid(fmt.Errorf("only root can move a host: sudo %s", c.CommandPath()))
 				}
 				confirm := func(phrase string) error { return confirmText(c, phrase) }
-				to, err := recovery.Readdress(c.Context(), s, c.Flag("address").Value.String(), c.Flag("authority").Value.String(), progressOf(c), confirm)
+				to, err := readdress.Readdress(c.Context(), s, c.Flag("address").Value.String(), c.Flag("authority").Value.String(), progressOf(c), confirm)
 				if err != nil {
 					return err
 				}
 				return printResultf(c, map[string]any{"host": s.Host, "address": to}, "%s is at %s\n", s.Host, to)
 			}
-			moved, err := recovery.RewriteDatastore(s)
+			moved, err := readdress.RewriteDatastore(s)
 			if err != nil {
 				return err
 			}

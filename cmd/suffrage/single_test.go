@@ -107,11 +107,11 @@ var singleWays = []singleWay{
 			"membership/host/grade.go":  "the order to regrade, which is a step of an operation",
 			"internal/daemon/server.go": "the order to reboot under the maintenance lock",
 			// The owner has asked for a recovery or a move.
-			"internal/owner/authority/reset.go":    "a CA reset, if no voter can be spared or the agent takes no order",
-			"internal/owner/recovery/readdress.go": "under the Lease, or when the quorum is lost or the owner confirms that",
-			"internal/owner/recovery/host.go":      "a restore or a rejoin, which replaces this host's fleet",
-			"internal/owner/mover/steps.go":        "adopt and release, which stop all voters together",
-			"internal/host/standby/remove.go":      "uninstalling a host that has no vote, or the last host",
+			"internal/owner/authority/reset.go":     "a CA reset, if no voter can be spared or the agent takes no order",
+			"internal/owner/readdress/readdress.go": "under the Lease, or when the quorum is lost or the owner confirms that",
+			"internal/owner/recovery/host.go":       "a restore or a rejoin, which replaces this host's fleet",
+			"internal/owner/mover/steps.go":         "adopt and release, which stop all voters together",
+			"internal/host/standby/remove.go":       "uninstalling a host that has no vote, or the last host",
 			// The unit is no serving voter.
 			"membership/host/fence.go":                  "a member that started although it is fenced",
 			"membership/host/program.go":                "the unit of a rollout's program",
@@ -135,13 +135,13 @@ var singleWays = []singleWay{
 		job:      "may take a failed read for a lost quorum",
 		instead:  "View.QuorumState",
 		patterns: map[string]string{`(v|view|[\w.]*View\w*(\(ctx\))?)\.Error [!=]= ""$`: `_ = in.View.Error != ""`},
-		within:   []string{"internal/owner/authority", "internal/owner/install", "internal/owner/mover", "internal/owner/recovery"}, // these stop voters as root
+		within:   []string{"internal/owner/authority", "internal/owner/install", "internal/owner/mover", "internal/owner/readdress", "internal/owner/recovery"}, // these stop voters as root
 		allowed: map[string]string{
 			"internal/owner/authority/reset.go":        "waits until etcd answers",
 			"internal/owner/authority/rotate.go":       "refuses",
 			"internal/owner/mover/inspect.go":          "refuses",
 			"internal/owner/recovery/host.go":          "asks QuorumState too",
-			"internal/owner/recovery/readdress.go":     "asks QuorumState too",
+			"internal/owner/readdress/readdress.go":    "asks QuorumState too",
 			"internal/owner/recovery/replace.go":       "refuses or waits",
 			"internal/owner/recovery/restore_steps.go": "waits until etcd answers",
 		},

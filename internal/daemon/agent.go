@@ -26,7 +26,7 @@ import (
 	"suffrage/internal/owner/action"
 	"suffrage/internal/owner/authority"
 	"suffrage/internal/owner/machine"
-	"suffrage/internal/owner/recovery"
+	"suffrage/internal/owner/readdress"
 	"suffrage/internal/service/admission"
 	"suffrage/internal/service/agent"
 	"suffrage/internal/service/fleetlock"
@@ -253,7 +253,7 @@ func followAddress(ctx context.Context, s settings.Settings, key *identity.Key, 
 		case gone.IsZero():
 			gone = time.Now()
 		case time.Since(gone) >= addressLossDelay:
-			err := recovery.ReaddressStandby(ctx, s, key)
+			err := readdress.MoveStandby(ctx, s, key)
 			if err == nil {
 				return errMoved
 			}

@@ -18,7 +18,7 @@ import (
 	"suffrage/internal/datastore/member"
 	"suffrage/internal/fleet"
 	"suffrage/internal/fleet/settings"
-	"suffrage/internal/owner/recovery"
+	"suffrage/internal/owner/readdress"
 	"suffrage/internal/service/agent"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
@@ -30,7 +30,7 @@ import (
 // the one with its name. It is empty where the roster has neither. All addresses change
 // with the subnet, so an address that no host has proves nothing.
 func ownerOf(s settings.Settings, l member.Listed, name string, roster *identity.Roster) string {
-	at := recovery.HostsAt(l.PeerURLs, roster)
+	at := readdress.HostsAt(l.PeerURLs, roster)
 	switch {
 	case slices.Contains(at, s.Host):
 		return s.Host
@@ -68,7 +68,7 @@ func CheckDatastoreOwner(s settings.Settings, m member.Config, log *slog.Logger)
 		every = "on every host: sudo suffrage cluster readdress"
 	}
 	all := append(others, listed)
-	moved, err := recovery.MovedMembers(s, all, m, roster)
+	moved, err := readdress.MovedMembers(s, all, m, roster)
 	switch at := slices.IndexFunc(moved, func(l member.Listed) bool { return l.ID == listed.ID }); {
 	case err != nil:
 		log.Warn("this member may find no quorum: the roster does not know all members", "err", err)

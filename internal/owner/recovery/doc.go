@@ -3,7 +3,6 @@
 //   - Restore makes a new fleet from a backup or a surviving datastore, when the quorum is gone for good.
 //   - Rejoin brings a host of the lost fleet into the new one.
 //   - ReplaceHost replaces one dead host while the fleet has its quorum.
-//   - Readdress moves a host to its new address.
 //
 // A second run continues an interrupted one. The package never prompts or prints.
 package recovery

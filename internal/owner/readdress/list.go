@@ -1,4 +1,4 @@
-package recovery
+package readdress
 
 import (
 	"cmp"
@@ -18,8 +18,8 @@ import (
 	"suffrage/internal/service/admission"
 )
 
-// ReaddressStandby moves a host without a vote to its new address.
-func ReaddressStandby(ctx context.Context, s settings.Settings, key *identity.Key) error {
+// MoveStandby moves a host without a vote to its new address.
+func MoveStandby(ctx context.Context, s settings.Settings, key *identity.Key) error {
 	here, err := s.Standing()
 	if err != nil {
 		return err

@@ -1,0 +1,2 @@
+// Package readdress moves a host to its new address. Votes and data stay.
+package readdress
