@@ -6,6 +6,7 @@ import (
 	"io"
 	"os"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -41,6 +42,7 @@ another voter; 6 with --exit-code, a quorum answers but writes fail.`,
 		Args:    cobra.NoArgs,
 	}
 	tell := c.Flags().Bool("exit-code", false, "exit with 4, 5 or 6 if etcd fails or is at risk")
+	var interrupted []string // the root commands that the output has not named yet
 	show := withFleet(func(c *cobra.Command, f *fleet.Client, _ []string) error {
 		ctx, cancel := f.Preload(c.Context())
 		defer cancel()
@@ -61,6 +63,8 @@ another voter; 6 with --exit-code, a quorum answers but writes fail.`,
 		s.Backup = f.Bundle(ctx, l)
 		s.SetSetup(l, hostconfig.OwnSecrets(f.Settings))
 		s.SetAuthority(authority(l.Inputs.View))
+		s.WarnFirst(interrupted)
+		interrupted = nil
 		if err := printResult(c, s, s.Print); err != nil {
 			return err
 		}
@@ -73,7 +77,12 @@ another voter; 6 with --exit-code, a quorum answers but writes fail.`,
 		if err := unfinished.CheckRestoreComplete(configPath(c)); err != nil { // first, because a restore moves the keys aside
 			return err
 		}
-		return show(c, args)
+		interrupted = unfinished.DescribeInterrupted(configPath(c))
+		err := show(c, args)
+		if err != nil && len(interrupted) > 0 { // a half installed host has no status, and this says why
+			return fmt.Errorf("%w\n  → %s", err, strings.Join(interrupted, "\n  → "))
+		}
+		return err
 	}
 	return c
 }

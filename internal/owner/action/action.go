@@ -40,6 +40,8 @@ type Preview struct {
 	Report string
 	// Plan is the operation that would start, or nil.
 	Plan *membership.Plan
+	// Steps are those of a root command.
+	Steps Steps
 	// Effects are sentences about how the decision would change.
 	Effects []string
 	// Question needs a yes. Phrase must be typed exactly. Without both, no confirmation is needed.

@@ -1,6 +1,7 @@
 package unfinished
 
 import (
+	"fmt"
 	"path/filepath"
 
 	"suffrage/internal/base/procedure"
@@ -24,4 +25,16 @@ func JournalAt(path string) procedure.Journal {
 		s = settings.Default()
 	}
 	return Journal(s)
+}
+
+// DescribeInterrupted returns a line for each interrupted root command, with the command that continues it.
+func DescribeInterrupted(path string) (lines []string) {
+	entries, err := JournalAt(path).Interrupted()
+	for _, entry := range entries {
+		lines = append(lines, fmt.Sprintf("%s is not complete on this host. To continue: %s", entry.Name, entry.Resume))
+	}
+	if err != nil {
+		lines = append(lines, err.Error())
+	}
+	return lines
 }

@@ -131,3 +131,11 @@ func NewStatus(cfg settings.Settings, l fleet.State) Status {
 	})
 	return s
 }
+
+// WarnFirst adds warnings that come before all others.
+func (s *Status) WarnFirst(warnings []string) {
+	if len(warnings) > 0 { // an empty list must not become null in JSON
+		s.filling = slices.Concat(warnings, s.filling)
+		s.Decision.Warnings = slices.Concat(warnings, s.Decision.Warnings)
+	}
+}
