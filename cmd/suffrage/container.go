@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -12,6 +13,8 @@ import (
 
 	"suffrage/internal/base/config"
 	"suffrage/internal/host/container"
+	"suffrage/internal/host/services"
+	"suffrage/membership/host"
 )
 
 func newContainerCmd() *cobra.Command {
@@ -96,23 +99,32 @@ This does not check the quorum. Before you stop a voter, run suffrage host down.
 			if !container.Inside() {
 				return config.Invalid(errors.New("this is no container of Suffrage: use systemctl"))
 			}
-			line, services := []string{args[0]}, []string{}
-			if now {
-				line = append(line, "--now")
-			}
+			var units []string
 			for _, name := range args[1:] {
-				services = append(services, strings.TrimSuffix(name, ".service")+".service")
+				units = append(units, strings.TrimSuffix(name, ".service")+".service")
 			}
 			stop := noteSlow(c, "Waiting for "+strings.Join(args[1:], ", "))
-			err := container.Here.Systemctl(c.Context(), append(line, services...)...)
+			err := controlServices(c.Context(), args[0], now, units)
 			if stop(); err != nil {
 				return err
 			}
-			return printResultf(c, map[string][]string{"services": services}, "done: %s\n", strings.Join(args, " "))
+			return printResultf(c, map[string][]string{"services": units}, "done: %s\n", strings.Join(args, " "))
 		},
 	}
 	c.Flags().BoolVar(&now, "now", false, "with enable or disable, also start or stop it")
 	return c
+}
+
+func controlServices(ctx context.Context, verb string, now bool, units []string) error {
+	switch {
+	case verb == "enable" && now:
+		return services.Local().EnableAndStart(ctx, units...)
+	case verb == "disable" && now:
+		return services.Local().DisableAndStop(ctx, units...)
+	case verb == "enable", verb == "disable":
+		return services.Local().SetEnabled(ctx, verb == "enable", units...)
+	}
+	return services.Local().Run(ctx, host.Job(verb), units...)
 }
 
 func newContainerInstallCmd() *cobra.Command {

@@ -92,15 +92,30 @@ var singleWays = []singleWay{
 		},
 	},
 	{
+		job:     "talks to systemd",
+		instead: "services.Local",
+		patterns: map[string]string{
+			`exec\.\w+\(.*"(systemctl|systemd-run|busctl)"`:              `exec.Command("systemctl", "start", unit)`,
+			`(go)?dbus\.(New\w*Conn\w*|Connect\w*|Dial|SystemBus\w*)$`:   `dbus.NewSystemConnectionContext(ctx)`,
+			`host\.Systemd\{.*\}\.(Do|Launch|Start|Stop|Enable|Reload)$`: `host.Systemd{Name: unit}.Do(ctx, job)`,
+		},
+		allowed: map[string]string{
+			"internal/host/services/manager.go": "the one way",
+			"membership/host/bus.go":            "its connection",
+			"internal/host/power/power.go":      "watches logind, and controls no unit",
+		},
+	},
+	{
 		job:     "stops a unit that may be a voter",
 		instead: "action.Maintenance, which asks the guards first",
 		patterns: map[string]string{
-			`[\w.]*([sS]ystemctl|Command|CommandContext|ControlUnits)\(.*` + stopVerbs: `machine.Systemctl(ctx, "stop", unit)`,
-			`\w+ :?= \[\]string\{` + stopVerbs:                                         `args := []string{"disable", "--now", unit}`,
-			`.*\.(Stop|Reboot)\((ctx|context\.)[^()]*(\(\w*\))?\)$`:                    `s.Unit.Stop(ctx)`,
-			`[\w.]+\.(StartAgain|(Stop|Restart|TryRestart|Kill)Unit\w*)$`:              `run(c.StopUnitContext)`,
+			`[\w.()]+\([\w.()]+, host\.Job(Stop|\w*Restart|Kill)\b`:       `services.Local().Run(ctx, host.JobStop, unit)`,
+			`\w+ :?= host\.Job(Stop|\w*Restart|Kill)$`:                    `job := host.JobRestart`,
+			`[\w.()]+\.DisableAndStop\(`:                                  `units.DisableAndStop(ctx, unit)`,
+			`.*\.(Stop|Reboot)\((ctx|context\.)[^()]*(\(\w*\))?\)$`:       `s.Unit.Stop(ctx)`,
+			`[\w.]+\.(StartAgain|(Stop|Restart|TryRestart|Kill)Unit\w*)$`: `run(c.StopUnitContext)`,
 		},
-		harmless: `"\}?(, (machine\.(Address|Agent|Authority|Controller)Unit|EndpointSocket))+[)}]$|(authority|\.Agent)\.Stop\(ctx\)$`,
+		harmless: `(ctx|Job\w+)(, (machine\.(Address|Agent|Authority|Controller)Unit|EndpointSocket))+[)}]$|(authority|\.Agent)\.Stop\(ctx\)$`,
 		allowed: map[string]string{
 			// The guards have agreed.
 			"membership/host/server.go": "the orders to restart under the maintenance lock, and to retire a removed member",
@@ -112,6 +127,7 @@ var singleWays = []singleWay{
 			"internal/owner/recovery/host.go":       "a restore or a rejoin, which replaces this host's fleet",
 			"internal/owner/mover/steps.go":         "adopt and release, which stop all voters together",
 			"internal/host/standby/remove.go":       "uninstalling a host that has no vote, or the last host",
+			"cmd/suffrage/container.go":             "the owner's systemctl in a container",
 			// The unit is no serving voter.
 			"membership/host/fence.go":                  "a member that started although it is fenced",
 			"membership/host/program.go":                "the unit of a rollout's program",
@@ -119,10 +135,12 @@ var singleWays = []singleWay{
 			"internal/owner/hostconfig/local.go":        "the agent, the controller and the CA",
 			"internal/owner/recovery/rejoin.go":         "K3s's agent",
 			// These carry out a stop for the files above.
-			"membership/host/systemd.go":      "through D-Bus",
-			"membership/host/socket.go":       "through a supervisor's socket",
-			"internal/host/standby/host.go":   "through host.Systemd",
-			"internal/host/container/unit.go": "through the container's entry point",
+			"membership/host/systemd.go":        "through D-Bus",
+			"membership/host/socket.go":         "through a supervisor's socket",
+			"membership/host/job.go":            "through D-Bus",
+			"internal/host/services/units.go":   "through the service manager",
+			"internal/host/container/client.go": "through the container's entry point",
+			"internal/host/container/unit.go":   "through the container's entry point",
 		},
 	},
 	{
@@ -171,9 +189,6 @@ var singleWays = []singleWay{
 		},
 	},
 }
-
-// stopVerbs matches the arguments with which systemctl stops a unit.
-const stopVerbs = `"(stop|restart|try-restart|kill|reboot|poweroff|(disable|mask)".*"--now)"`
 
 // TestOneWayForEachJob reads syntax, not types. It finds the usual spellings of a second way, not one behind an alias.
 func TestOneWayForEachJob(t *testing.T) {

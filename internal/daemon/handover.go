@@ -8,6 +8,7 @@ import (
 	"suffrage/internal/base/poll"
 	"suffrage/internal/fleet/settings"
 	"suffrage/internal/host/container"
+	"suffrage/internal/host/services"
 	"suffrage/internal/host/standby"
 	"suffrage/internal/owner/authority"
 	"suffrage/membership/host"
@@ -37,5 +38,5 @@ func startHandover(ctx context.Context, s settings.Settings) error {
 		_, err := authority.TakeIfSuccessor(ctx, s.Path, nil)
 		return err
 	}
-	return host.Systemd{Name: standby.HandoverUnit}.Launch(ctx)
+	return services.LocalManager().Do(ctx, host.JobStart, standby.HandoverUnit)
 }

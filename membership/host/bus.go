@@ -67,7 +67,7 @@ func (c *connection) unitObject() godbus.BusObject {
 
 // runJob queues a job of systemd in place of the unit's other jobs, and waits for its result. It returns "done"
 // early when enough reports true. enough may be nil.
-func (c *connection) runJob(ctx context.Context, queue func(context.Context, string, string, chan<- string) (int, error), enough func() bool) (result string, err error) {
+func (c *connection) runJob(ctx context.Context, queue queueFunc, enough func() bool) (result string, err error) {
 	ended := make(chan string, 1)
 	if _, err := queue(ctx, c.name, "replace", ended); err != nil {
 		return "", err

@@ -73,11 +73,7 @@ func (p Program) Run(ctx context.Context) error {
 	u := p.systemdUnit()
 	return u.withConnection(ctx, "start", func(c *connection) error {
 		// A unit that has ended well counts as active, and a start would do nothing.
-		result, err := c.runJob(ctx, c.RestartUnitContext, nil)
-		if err == nil && result != "done" {
-			err = fmt.Errorf("it ended with %q: see journalctl -u %s", result, u.Name)
-		}
-		return err
+		return c.finishJob(ctx, c.RestartUnitContext, nil)
 	})
 }
 

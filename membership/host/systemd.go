@@ -8,6 +8,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 )
 
 // SystemdUnit matches the names that are valid in Systemd.Name.
@@ -98,7 +99,7 @@ func (u Systemd) Start(ctx context.Context) error {
 				return err
 			}
 		} else if p.active == "activating" { // a start would wait for its restart, which no assertion refuses
-			if err := u.runStopJob(ctx, c); err != nil {
+			if err := c.finishJob(ctx, c.StopUnitContext, nil); err != nil {
 				return err
 			}
 		}
@@ -126,17 +127,8 @@ func (u Systemd) Stop(ctx context.Context) error {
 		if _, err := c.readProperties(ctx); err != nil {
 			return err
 		}
-		return u.runStopJob(ctx, c)
+		return c.finishJob(ctx, c.StopUnitContext, nil)
 	})
-}
-
-// runStopJob tells systemd to stop the unit, and waits for the result.
-func (u Systemd) runStopJob(ctx context.Context, c *connection) error {
-	result, err := c.runJob(ctx, c.StopUnitContext, nil)
-	if err == nil && result != "done" {
-		err = fmt.Errorf("it ended with %q: see journalctl -u %s", result, u.Name)
-	}
-	return err
 }
 
 // StartAgain restarts the unit in one job of systemd, and waits for the new process. It stops nothing if the
@@ -155,11 +147,7 @@ func (u Systemd) StartAgain(ctx context.Context) error {
 			p, err := c.readProperties(ctx)
 			return err == nil && p.pid != 0 && p.invocation != was.invocation
 		}
-		result, err := c.runJob(ctx, c.RestartUnitContext, enough)
-		if err == nil && result != "done" {
-			err = fmt.Errorf("it ended with %q: see journalctl -u %s", result, u.Name)
-		}
-		return err
+		return c.finishJob(ctx, c.RestartUnitContext, enough)
 	})
 }
 
@@ -258,7 +246,12 @@ func (u Systemd) checkObeysFence(p properties) error {
 
 // withConnection calls f with a new connection to systemd. It adds the unit's name and advice to an error.
 func (u Systemd) withConnection(ctx context.Context, do string, f func(*connection) error) error {
-	ctx, cancel := context.WithTimeout(ctx, unitTimeout)
+	return u.withConnectionFor(ctx, unitTimeout, do, f)
+}
+
+// withConnectionFor is withConnection with another timeout.
+func (u Systemd) withConnectionFor(ctx context.Context, timeout time.Duration, do string, f func(*connection) error) error {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	c, err := u.connect(ctx)
 	if err == nil {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	godbus "github.com/godbus/dbus/v5"
@@ -50,6 +51,10 @@ func (u Systemd) File(ctx context.Context) (f UnitFile, err error) {
 			}
 		}
 		if f.Loaded != "loaded" && f.Loaded != "masked" {
+			return nil
+		}
+		if !strings.HasSuffix(u.Name, ".service") { // a socket or a target has no process
+			f.Running = all["ActiveState"] == "active"
 			return nil
 		}
 		p, err := c.readPropertiesAndVariables(ctx)

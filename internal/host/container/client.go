@@ -42,7 +42,7 @@ func Inside() bool { return os.Getenv(variable) != "" }
 // Here reaches the managers of this host.
 var Here = Client{Data}
 
-// Client reaches the managers that share a data directory. It has the methods that set-up needs of systemd.
+// Client reaches the managers that share a data directory. It is the services.Manager of a container.
 type Client struct{ data string }
 
 func stateFile(data, name string) string { return filepath.Join(data, "container", name) }
@@ -153,17 +153,26 @@ func (c Client) status(ctx context.Context, unit string) (s unitStatus, err erro
 	return s, err
 }
 
-func (c Client) tell(ctx context.Context, unit, verb string) error {
-	if unit == distro.K3s.ServerUnit && verb != stop { // a server that runs must also start with its container
+// Do runs a job for a service. A stopped service does not restart by itself.
+func (c Client) Do(ctx context.Context, job host.Job, unit string) error {
+	switch job {
+	case host.JobQueueStart: // the supervisor waits only for the process anyway
+		job = host.JobStart
+	case host.JobQueueRestart:
+		job = host.JobRestart
+	case host.JobTryRestart:
+		if s, err := c.status(ctx, unit); err != nil || s.PID == 0 {
+			return err
+		}
+		job = host.JobRestart
+	}
+	if unit == distro.K3s.ServerUnit && job != host.JobStop { // a server that runs must also start with its container
 		if err := c.Enable(ctx, unit, true); err != nil {
 			return err
 		}
 	}
-	return c.callUnit(ctx, http.MethodPost, unit, "/"+verb, new(any))
+	return c.callUnit(ctx, http.MethodPost, unit, "/"+string(job), new(any))
 }
-
-// Stop stops a service. It does not restart by itself.
-func (c Client) Stop(ctx context.Context, unit string) error { return c.tell(ctx, unit, stop) }
 
 // ActiveServices names K3s's units. File tells which one runs.
 func (c Client) ActiveServices(context.Context) ([]string, error) { return slices.Clone(k3sUnits), nil }
@@ -181,7 +190,7 @@ func (c Client) Enable(_ context.Context, unit string, on bool) error {
 	case unit == distro.K3s.Paths.AgentUnit:
 		return nil
 	}
-	return fmt.Errorf("%s cannot be enabled or disabled in a container: use a host with systemd", unit)
+	return fmt.Errorf("%s cannot run in a container: use a host with systemd", unit)
 }
 
 // File describes a service as systemd would. Its PID is that in the service's own container.
@@ -238,36 +247,4 @@ func unitFile(command, env []string) host.UnitFile {
 		f.Program = append(f.Program, strings.ReplaceAll(word, "$", "$$"))
 	}
 	return f
-}
-
-// Systemctl does what systemctl does with these arguments, as far as set-up uses them.
-func (c Client) Systemctl(ctx context.Context, args ...string) error {
-	for _, unit := range args[1:] {
-		if strings.HasPrefix(unit, "-") {
-			continue
-		}
-		if err := c.control(ctx, args[0], unit, slices.Contains(args, "--now")); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func (c Client) control(ctx context.Context, verb, unit string, now bool) error {
-	s, err := c.status(ctx, unit)
-	switch {
-	case err != nil, verb == "cat", verb == "try-restart" && s.PID == 0:
-		return err
-	case verb == "try-restart":
-		return c.tell(ctx, unit, restart)
-	case verb == "is-enabled":
-		_, err = os.Stat(enabledFile(c.data, unit))
-		return err
-	case verb == "enable", verb == "disable":
-		if err := c.Enable(ctx, unit, verb == "enable"); err != nil || !now {
-			return err
-		}
-		verb = map[string]string{"enable": start, "disable": stop}[verb]
-	}
-	return c.tell(ctx, unit, verb)
 }

@@ -249,7 +249,7 @@ func TestWrongSetUps(t *testing.T) {
 		`must begin with "server"`:  RunK3s(t.Context(), r.o, []string{"k3s", "agent"}),
 		"mount the same volume":     RunK3s(t.Context(), unmounted, r.command()),
 		"another container uses":    RunK3s(t.Context(), r.o, r.command()),
-		"cannot run in a container": r.client.Systemctl(t.Context(), "enable", "suffrage-address.service"),
+		"cannot run in a container": r.client.Enable(t.Context(), "suffrage-address.service", true),
 	} {
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v, want %q", err, want)
@@ -262,17 +262,19 @@ func TestOnlyEnabledServicesStartWithTheContainer(t *testing.T) {
 	start := func() func() {
 		return r.manage("suffrage-agent.service", func(ctx context.Context) error { return RunServices(ctx, r.o) })
 	}
-	systemctl := func(line string) { t.Helper(); r.must(r.client.Systemctl(t.Context(), strings.Fields(line)...)) }
+	const authority = "suffrage-authority.service"
 	r.write("fence.json", "{}")
 	r.startK3s()
 	r.wantCalls("suffrage standby agent-settings", "k3s agent")
 	stop := start()
-	systemctl("enable --quiet --now suffrage-authority.service")
+	r.must(r.client.Enable(t.Context(), authority, true))
+	r.must(r.client.Do(t.Context(), host.JobQueueStart, authority))
 	r.wantCalls("suffrage authority")
-	systemctl("try-restart suffrage-controller.service suffrage-authority.service")
+	r.must(r.client.Do(t.Context(), host.JobTryRestart, "suffrage-controller.service"))
+	r.must(r.client.Do(t.Context(), host.JobTryRestart, authority))
 	r.wantCalls("suffrage authority")
-	systemctl("disable --now suffrage-authority.service")
-	systemctl("enable suffrage-agent.service")
+	r.must(r.client.Enable(t.Context(), authority, false))
+	r.must(r.client.Enable(t.Context(), "suffrage-agent.service", true))
 	stop()
 	start()
 	r.wantCalls("suffrage agent")

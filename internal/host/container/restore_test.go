@@ -35,7 +35,10 @@ func TestRestoreThroughTheEntryPoint(t *testing.T) {
 		t.Errorf("a restore beside the server: %v", err)
 	}
 
-	r.must(r.client.Systemctl(t.Context(), "disable", "--now", "k3s.service", "k3s-agent.service"))
+	for _, unit := range k3sUnits {
+		r.must(r.client.Enable(t.Context(), unit, false))
+		r.must(r.client.Do(t.Context(), host.JobStop, unit))
+	}
 	r.wantCalls("suffrage lead --away")
 	stop()
 	stop = r.startK3s() // the server stays down, or the restore would be refused

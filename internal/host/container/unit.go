@@ -18,15 +18,15 @@ type Unit struct {
 func (c Client) Unit(u host.Systemd) Unit { return Unit{c, u} }
 
 // Start is host.Unit's.
-func (u Unit) Start(ctx context.Context) error { return u.tellIfSafe(ctx, start) }
+func (u Unit) Start(ctx context.Context) error { return u.doIfSafe(ctx, host.JobStart) }
 
 // StartAgain is host.Restarter's.
-func (u Unit) StartAgain(ctx context.Context) error { return u.tellIfSafe(ctx, restart) }
+func (u Unit) StartAgain(ctx context.Context) error { return u.doIfSafe(ctx, host.JobRestart) }
 
 // Stop is host.Unit's.
-func (u Unit) Stop(ctx context.Context) error { return u.client.Stop(ctx, u.unit.Name) }
+func (u Unit) Stop(ctx context.Context) error { return u.client.Do(ctx, host.JobStop, u.unit.Name) }
 
-func (u Unit) tellIfSafe(ctx context.Context, verb string) error {
+func (u Unit) doIfSafe(ctx context.Context, job host.Job) error {
 	f, err := u.client.File(ctx, u.unit)
 	if err != nil {
 		return err
@@ -34,7 +34,7 @@ func (u Unit) tellIfSafe(ctx context.Context, verb string) error {
 	if f.Unsafe != nil && host.Fenced(u.client.data) == nil { // behind the fence, the entry point has to refuse
 		return fmt.Errorf("%s: %w", u.unit.Name, f.Unsafe)
 	}
-	return u.client.tell(ctx, u.unit.Name, verb)
+	return u.client.Do(ctx, job, u.unit.Name)
 }
 
 // State is host.Unit's. It names starts, because a count would begin again with the container.

@@ -3,12 +3,14 @@ package standby
 import (
 	"context"
 	"errors"
+
+	"suffrage/internal/host/services"
 )
 
-// Container is the Systemd of a host whose K3s runs in a container. Such a host has no unit files, and
+// Container is the service manager of a host whose K3s runs in a container. Such a host has no unit files, and
 // sees neither K3s's program nor its processes.
 type Container interface {
-	Systemd
+	services.Manager
 	// K3sVersion returns what K3s prints for --version.
 	K3sVersion(ctx context.Context) (string, error)
 	// K3sHasFlag is host.K3sHasFlag for that K3s.

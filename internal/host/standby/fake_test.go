@@ -10,12 +10,14 @@ import (
 	"strings"
 	"time"
 
+	"suffrage/internal/host/services"
 	"suffrage/membership/host"
 )
 
 // files is a Systemd that has loaded the units of a root, and knows as much of
 // them as is asked here.
 type files struct {
+	services.Manager
 	root    string
 	loaded  map[string]string
 	running map[string]bool
@@ -127,7 +129,7 @@ func (f *files) Enable(ctx context.Context, name string, on bool) error {
 	return nil
 }
 
-func (f *files) Stop(_ context.Context, name string) error {
-	f.running[name] = false
+func (f *files) Do(_ context.Context, job host.Job, name string) error {
+	f.running[name] = job != host.JobStop
 	return f.err
 }

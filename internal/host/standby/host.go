@@ -10,6 +10,7 @@ import (
 	"suffrage/fitness"
 	"suffrage/internal/base/identity"
 	"suffrage/internal/datastore/member"
+	"suffrage/internal/host/services"
 	"suffrage/internal/rules/distro"
 	"suffrage/membership/host"
 )
@@ -54,7 +55,7 @@ type Host struct {
 	// Suffrage needs. Alone: no host runs an agent either, only the controller.
 	External, Alone bool
 	// Systemd controls this host's units.
-	Systemd Systemd
+	Systemd services.Manager
 	// Socket tells whether the server runs where Unit is a socket.
 	Socket host.Unit
 	// Report fetches the report of this host's agent. It may be nil.
@@ -96,47 +97,6 @@ func (k K3s) renderJoinDropIn() string {
 		return ""
 	}
 	return "# With these K3s joins the others again if its member was removed, and makes no cluster of its\n# own. Whatever you set yourself counts more.\n[Service]\n" + text
-}
-
-// Systemd is the part of systemd that this package uses.
-type Systemd interface {
-	// File returns a unit's configuration and state. A missing unit is no error.
-	File(ctx context.Context, u host.Systemd) (host.UnitFile, error)
-	// Reload has systemd read the files again.
-	Reload(ctx context.Context) error
-	// Enable enables or disables a unit.
-	Enable(ctx context.Context, unit string, on bool) error
-	// Stop ends a unit's processes.
-	Stop(ctx context.Context, unit string) error
-}
-
-// Bus is the Systemd at an address of the system bus; "" is this machine's.
-type Bus string
-
-// File returns a unit's configuration and state from systemd.
-func (b Bus) File(ctx context.Context, u host.Systemd) (host.UnitFile, error) {
-	u.Bus = string(b)
-	return u.File(ctx)
-}
-
-// ActiveServices names all services that run or are starting.
-func (b Bus) ActiveServices(ctx context.Context) ([]string, error) {
-	return host.Systemd{Bus: string(b)}.ActiveServices(ctx)
-}
-
-// Reload makes systemd read all unit files again.
-func (b Bus) Reload(ctx context.Context) error {
-	return host.Systemd{Name: agentUnit, Bus: string(b)}.Reload(ctx)
-}
-
-// Enable enables or disables a unit.
-func (b Bus) Enable(ctx context.Context, unit string, on bool) error {
-	return host.Systemd{Name: unit, Bus: string(b)}.Enable(ctx, on)
-}
-
-// Stop stops a unit and waits for its end.
-func (b Bus) Stop(ctx context.Context, unit string) error {
-	return host.Systemd{Name: unit, Bus: string(b)}.Stop(ctx)
 }
 
 // underRoot returns a path of the host with Root before it.

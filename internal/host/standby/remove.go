@@ -195,7 +195,7 @@ func (h Host) planStopServices(ctx context.Context, m *manifest) (out []action, 
 		}
 		always := unit == addressUnit || unit == memberUnit && h.EndsCluster
 		if f.Running || always && f.Loaded == "loaded" { // it may be waiting for its next start
-			out = append(out, action{change{}, "stop " + unit, func(ctx context.Context) error { return h.Systemd.Stop(ctx, unit) }})
+			out = append(out, action{change{}, "stop " + unit, func(ctx context.Context) error { return h.Systemd.Do(ctx, host.JobStop, unit) }})
 		}
 		if always && f.Enabled == "enabled" && !m.hasChange(enabledUnit, unit) {
 			out = append(out, h.planDisable(unit, ""))

@@ -16,6 +16,7 @@ import (
 	"suffrage/internal/base/poll"
 	"suffrage/internal/fleet"
 	"suffrage/internal/fleet/settings"
+	"suffrage/internal/host/services"
 	"suffrage/internal/host/standby"
 	"suffrage/internal/owner/action"
 	"suffrage/internal/owner/localk3s"
@@ -23,6 +24,7 @@ import (
 	"suffrage/internal/service/admission"
 	"suffrage/internal/show/view"
 	"suffrage/membership"
+	"suffrage/membership/host"
 )
 
 // Reset gives a fleet that has lost its CA a new one. Root runs it on each host. The data stay.
@@ -78,7 +80,7 @@ func isQuorumUnknown(v membership.View) bool {
 
 // runsOwnEtcd reports whether Suffrage's etcd runs on this host.
 func runsOwnEtcd(ctx context.Context, s settings.Settings, l *identity.List) bool {
-	return s.Distro().OwnMember && !l.Founding() && machine.Systemctl(ctx, "is-active", "--quiet", s.Distro().ServerUnit) == nil
+	return s.Distro().OwnMember && !l.Founding() && services.Local().IsActive(ctx, s.Distro().ServerUnit)
 }
 
 // planCA fetches the list of the new CA if the operator has named one. Otherwise it checks that the old CA is lost,
@@ -229,7 +231,7 @@ func (a *Reset) restartOwnEtcd(ctx context.Context, f *fleet.Client) error {
 		}
 	}
 	f.Progress.Printf("Restarting etcd on %s", s.Host)
-	if err := machine.Systemctl(ctx, "restart", s.Distro().ServerUnit); err != nil {
+	if err := services.Local().Run(ctx, host.JobRestart, s.Distro().ServerUnit); err != nil {
 		return err
 	}
 	return machine.WaitReady(ctx, f.Progress, 2*time.Minute, func(ctx context.Context) string {

@@ -1,9 +1,9 @@
 package authority
 
 import (
-	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -13,25 +13,14 @@ import (
 	"suffrage/internal/fleet/settings"
 	"suffrage/internal/host/standby"
 	"suffrage/internal/owner/action"
+	"suffrage/internal/owner/machine/machinetest"
 )
-
-func must(t *testing.T, errs ...error) {
-	t.Helper()
-	if err := errors.Join(errs...); err != nil {
-		t.Fatal(err)
-	}
-}
 
 // A host that reaches no member may only be cut off, and its etcd may be one that the others need.
 func TestResetRestartsEtcdBlindlyOnlyAfterAConfirmation(t *testing.T) {
-	bin := t.TempDir()
-	must(t, os.WriteFile(filepath.Join(bin, "systemctl"), []byte("#!/bin/sh\necho \"$1\" >>\"$0.calls\"\n"), 0o755))
-	t.Setenv("PATH", bin)
-	restarted := func() bool {
-		calls, err := os.ReadFile(filepath.Join(bin, "systemctl.calls"))
-		must(t, err)
-		return strings.Contains(string(calls), "restart")
-	}
+	manager := &machinetest.Recorder{}
+	machinetest.UseManager(t, manager)
+	restarted := func() bool { return slices.Contains(manager.Calls, "restart suffrage-member.service") }
 	s := settings.Default()
 	s.Host, s.Etcd.Endpoints = "h1", []string{"http://127.0.0.1:1"}
 	f := &fleet.Client{Settings: s, Roster: func() *identity.Roster { return nil }}

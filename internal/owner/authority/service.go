@@ -8,8 +8,10 @@ import (
 	"suffrage/internal/base/identity"
 	"suffrage/internal/fleet"
 	"suffrage/internal/fleet/settings"
+	"suffrage/internal/host/services"
 	"suffrage/internal/owner/machine"
 	"suffrage/internal/service/admission"
+	"suffrage/membership/host"
 )
 
 // Dirs are the paths at which the CA's folder can be. systemd moves it
@@ -32,12 +34,12 @@ func Stop(ctx context.Context) error {
 	if !HasUnit(ctx) {
 		return nil
 	}
-	return machine.Systemctl(ctx, "stop", machine.AuthorityUnit)
+	return services.Local().Run(ctx, host.JobStop, machine.AuthorityUnit)
 }
 
 // HasUnit reports whether the CA's unit is installed on this host.
 func HasUnit(ctx context.Context) bool {
-	return machine.Systemctl(ctx, "cat", machine.AuthorityUnit) == nil
+	return services.Local().Exists(ctx, machine.AuthorityUnit)
 }
 
 // WaitReady waits until the CA on this host answers.

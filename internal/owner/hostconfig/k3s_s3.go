@@ -19,6 +19,7 @@ import (
 	"suffrage/internal/base/config"
 	"suffrage/internal/fleet/settings"
 	"suffrage/internal/host/secret"
+	"suffrage/internal/host/services"
 	"suffrage/internal/owner/machine"
 	"suffrage/internal/rules/distro"
 	"suffrage/membership/host"
@@ -61,7 +62,7 @@ func findK3sS3(ctx context.Context, s settings.Settings) (k3sS3, error) {
 	if s.Distro().Embedded {
 		unit = cmp.Or(s.Agent.Unit, unit)
 	}
-	file, err := machine.LocalManager().File(ctx, host.Systemd{Name: unit})
+	file, err := services.LocalManager().File(ctx, host.Systemd{Name: unit})
 	if err != nil || file.Loaded != "loaded" {
 		return nil, err
 	}

@@ -17,10 +17,12 @@ import (
 	"suffrage/internal/fleet"
 	"suffrage/internal/fleet/settings"
 	"suffrage/internal/host/container"
+	"suffrage/internal/host/services"
 	"suffrage/internal/host/standby"
 	"suffrage/internal/owner/hostcheck"
 	"suffrage/internal/owner/machine"
 	"suffrage/internal/show/view"
+	"suffrage/membership/host"
 )
 
 // ChangeLocal changes this host's own settings file, gives or takes the permissions that go with it, and restarts
@@ -29,11 +31,11 @@ func ChangeLocal(ctx context.Context, path string, change settings.Change, progr
 	if os.Geteuid() != 0 {
 		return view.SettingsChanged{}, config.Invalid(fmt.Errorf("only root can change this host's settings: %s", change.LocalCommand()))
 	}
-	l := localChange{path: path, rules: "/etc/polkit-1/rules.d", Change: change, systemctl: machine.Systemctl, host: hostcheck.LoadStandby}
+	l := localChange{path: path, rules: "/etc/polkit-1/rules.d", Change: change, units: services.Local(), host: hostcheck.LoadStandby}
 	stop := progress.IfSlow("Changing this host's settings, and restarting its services")
 	s, err := l.run(ctx)
 	stop()
-	if err == nil && machine.Systemctl(ctx, "is-enabled", "--quiet", machine.AgentUnit) == nil {
+	if err == nil && services.Local().IsEnabled(ctx, machine.AgentUnit) {
 		err = hostcheck.WaitForAgent(ctx, progress, path)
 	}
 	if err == nil && change.Touches("address") {
@@ -48,11 +50,11 @@ func ChangeLocal(ctx context.Context, path string, change settings.Change, progr
 // localChange is one run of ChangeLocal.
 type localChange struct {
 	settings.Change
-	path      string
-	rules     string // polkit's directory
-	systemctl func(ctx context.Context, args ...string) error
-	host      func(path string) (standby.Host, error)
-	result    view.SettingsChanged
+	path   string
+	rules  string // polkit's directory
+	units  services.Units
+	host   func(path string) (standby.Host, error)
+	result view.SettingsChanged
 }
 
 func (l *localChange) run(ctx context.Context) (settings.Settings, error) {
@@ -159,10 +161,11 @@ func (l *localChange) updatePermissions(ctx context.Context, s settings.Settings
 	if err != nil {
 		return err
 	}
-	if l.Touches("address") && len(s.Address.IP) == 0 && l.systemctl(ctx, "cat", machine.AddressUnit) == nil {
-		if err := l.runSystemctl(ctx, "disable", "--now", machine.AddressUnit); err != nil { // first, while it may still stop its target
+	if l.Touches("address") && len(s.Address.IP) == 0 && l.units.Exists(ctx, machine.AddressUnit) {
+		if err := l.units.DisableAndStop(ctx, machine.AddressUnit); err != nil { // first, while it may still stop its target
 			return err
 		}
+		l.noteDone("disable --now", machine.AddressUnit)
 	}
 	removed, err := h.Revoke()
 	l.result.Did = append(l.result.Did, removed...)
@@ -180,27 +183,33 @@ func (l *localChange) restartServices(ctx context.Context, s settings.Settings) 
 		units = append(units, machine.AuthorityUnit)
 	}
 	for _, unit := range units {
-		if l.systemctl(ctx, "cat", unit) != nil {
+		if !l.units.Exists(ctx, unit) {
 			continue // this host does not have it
 		}
-		if err := l.runSystemctl(ctx, "try-restart", unit); err != nil {
+		if err := l.runJob(ctx, host.JobTryRestart, unit); err != nil {
 			return err
 		}
 	}
 	if !l.Touches("address") || len(s.Address.IP) == 0 {
 		return nil
 	}
-	if err := l.runSystemctl(ctx, "enable", machine.AddressUnit); err != nil {
+	if err := l.units.SetEnabled(ctx, true, machine.AddressUnit); err != nil {
 		return err
 	}
-	return l.runSystemctl(ctx, "restart", machine.AddressUnit)
+	l.noteDone("enable", machine.AddressUnit)
+	return l.runJob(ctx, host.JobRestart, machine.AddressUnit)
 }
 
-// runSystemctl runs systemctl and notes it.
-func (l *localChange) runSystemctl(ctx context.Context, args ...string) error {
-	err := l.systemctl(ctx, args...)
+// noteDone adds a change of a unit to the result, in the words of systemctl.
+func (l *localChange) noteDone(verb, unit string) {
+	l.result.Did = append(l.result.Did, "systemctl "+verb+" "+unit)
+}
+
+// runJob runs a job for a unit, and notes it.
+func (l *localChange) runJob(ctx context.Context, job host.Job, unit string) error {
+	err := l.units.Run(ctx, job, unit)
 	if err == nil {
-		l.result.Did = append(l.result.Did, "systemctl "+strings.Join(args, " "))
+		l.noteDone(string(job), unit)
 	}
 	return err
 }

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"suffrage/internal/fleet/settings"
+	"suffrage/internal/host/services"
 	"suffrage/internal/host/standby"
 	"suffrage/internal/owner/hostcheck"
 	"suffrage/membership/host"
@@ -17,7 +18,7 @@ import (
 
 // mortalHost is a host in a folder. Its command dies at one of its calls to systemd.
 type mortalHost struct {
-	standby.Systemd
+	services.Manager
 	root, path    string
 	calls, killAt int
 	runs          map[string]string // the settings file that each unit has started with
@@ -40,13 +41,13 @@ func (m *mortalHost) Reload(context.Context) error { return m.step() }
 
 func (m *mortalHost) Enable(context.Context, string, bool) error { return m.step() }
 
-func (m *mortalHost) systemctl(_ context.Context, args ...string) error {
+func (m *mortalHost) Do(_ context.Context, job host.Job, unit string) error {
 	_ = m.step()
-	switch unit := args[len(args)-1]; args[0] {
-	case "restart", "try-restart":
+	switch job {
+	case host.JobRestart, host.JobTryRestart:
 		text, _ := os.ReadFile(m.path)
 		m.runs[unit] = string(text)
-	case "disable":
+	case host.JobStop:
 		delete(m.runs, unit)
 	}
 	return m.step()
@@ -62,7 +63,7 @@ func (m *mortalHost) change(t *testing.T, c settings.Change, killAt int) (killed
 			killed = r != nil
 		}
 	}()
-	l := localChange{Change: c, path: m.path, rules: m.root, systemctl: m.systemctl, host: func(path string) (standby.Host, error) {
+	l := localChange{Change: c, path: m.path, rules: m.root, units: services.Units{Manager: m}, host: func(path string) (standby.Host, error) {
 		h, err := hostcheck.LoadStandby(path)
 		h.Root, h.Systemd = m.root, m
 		return h, errors.Join(err, m.step())

@@ -20,6 +20,7 @@ import (
 	"suffrage/internal/fleet"
 	"suffrage/internal/fleet/settings"
 	"suffrage/internal/host/container"
+	"suffrage/internal/host/services"
 	"suffrage/internal/host/standby"
 	"suffrage/internal/owner/hostcheck"
 	"suffrage/internal/owner/localk3s"
@@ -324,7 +325,7 @@ func (e *Installer) startServices(ctx context.Context) error {
 		all = append(all, distro.Etcd.ServerUnit)
 	}
 	// Prepare enables the controller only once on a host, and a restore or join --aside has disabled it.
-	return machine.Systemctl(ctx, append([]string{"enable", "--quiet", "--now"}, all...)...)
+	return services.Local().EnableAndStart(ctx, all...)
 }
 
 // reportK3sProblems says what K3s still lacks on this host before it can be given a vote, and what only the owner can decide.

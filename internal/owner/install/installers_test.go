@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"suffrage/internal/fleet/settings"
+	"suffrage/internal/host/services"
 	"suffrage/internal/host/standby"
 	"suffrage/internal/owner/localk3s"
 	"suffrage/internal/owner/machine"
@@ -205,7 +206,7 @@ func (l layout) join(t *testing.T, server string) (map[string]string, standby.Ho
 
 // unitFiles is a systemd that reads units and their drop-ins as installers write them.
 type unitFiles struct {
-	standby.Systemd
+	services.Manager
 	root, running string
 }
 

@@ -20,6 +20,7 @@ import (
 	"suffrage/internal/datastore/member"
 	"suffrage/internal/fleet"
 	"suffrage/internal/fleet/settings"
+	"suffrage/internal/host/services"
 	"suffrage/internal/host/standby"
 	"suffrage/internal/owner/authority"
 	"suffrage/internal/owner/hostcheck"
@@ -279,7 +280,7 @@ func (l *uninstaller) stopAuthority(ctx context.Context) ([]string, error) {
 		return nil, err
 	}
 	if authority.HasUnit(ctx) { // a takeover may have failed before that
-		if err := machine.Systemctl(ctx, "disable", "--quiet", "--now", machine.AuthorityUnit); err != nil {
+		if err := services.Local().DisableAndStop(ctx, machine.AuthorityUnit); err != nil {
 			return nil, err
 		}
 	}
@@ -335,7 +336,7 @@ func checkDatastoreUnused(ctx context.Context, s settings.Settings) error {
 	if !machine.Exists(localk3s.DatastoreDropInFile(s)) {
 		return nil
 	}
-	if k, err := (localk3s.Finder{Systemd: standby.Bus("")}).Find(ctx); err != nil || k == nil && !machine.Exists(localk3s.TokenFile(s)) {
+	if k, err := (localk3s.Finder{Systemd: services.LocalManager()}).Find(ctx); err != nil || k == nil && !machine.Exists(localk3s.TokenFile(s)) {
 		return err
 	}
 	return fmt.Errorf("K3s on %s keeps its data in the fleet's etcd, and would lose them\n  → To give K3s its data back: sudo suffrage cluster release\n  → Or first uninstall K3s here: sudo k3s-uninstall.sh", s.Host)

@@ -10,8 +10,10 @@ import (
 	"suffrage/internal/base/durable"
 	"suffrage/internal/base/identity"
 	"suffrage/internal/fleet/settings"
+	"suffrage/internal/host/services"
 	"suffrage/internal/host/standby"
 	"suffrage/internal/owner/machine"
+	"suffrage/membership/host"
 )
 
 // A K3s server on Suffrage's etcd reaches it through the datastore endpoint of its own host.
@@ -47,8 +49,8 @@ func ServeDatastore(ctx context.Context, path string) error {
 	if err := ensureEndpointTrust(s); err != nil {
 		return err
 	}
-	if s.Endpoint.Listen == EndpointAddress && machine.Systemctl(ctx, "is-active", "--quiet", EndpointSocket) != nil {
-		if err := machine.Systemctl(ctx, "stop", machine.AgentUnit); err != nil { // a socket starts before its service
+	if s.Endpoint.Listen == EndpointAddress && !services.Local().IsActive(ctx, EndpointSocket) {
+		if err := services.Local().Run(ctx, host.JobStop, machine.AgentUnit); err != nil { // a socket starts before its service
 			return err
 		}
 		if err := machine.EnableUnit(ctx, EndpointSocket); err != nil {
@@ -73,8 +75,8 @@ datastore-keyfile: %q
 
 // StopServingDatastore undoes ServeDatastore, apart from the settings, and says what it did.
 func StopServingDatastore(ctx context.Context, s settings.Settings) (did []string, err error) {
-	if machine.Systemctl(ctx, "is-enabled", "--quiet", EndpointSocket) == nil { // it would start the agent again
-		if err := machine.Systemctl(ctx, "disable", "--quiet", "--now", EndpointSocket); err != nil {
+	if services.Local().IsEnabled(ctx, EndpointSocket) { // it would start the agent again
+		if err := services.Local().DisableAndStop(ctx, EndpointSocket); err != nil {
 			return nil, err
 		}
 		did = append(did, "stop and disable "+EndpointSocket)

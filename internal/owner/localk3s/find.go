@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"suffrage/internal/host/services"
 	"suffrage/internal/owner/machine"
 	"suffrage/internal/rules/distro"
 	"suffrage/membership/host"
@@ -15,12 +16,12 @@ import (
 // k3s-server or as the owner likes, and some run the agent as k3s.service. So the command line
 // decides, and not the name.
 type Finder struct {
-	Systemd machine.UnitReader
+	Systemd services.Manager
 	Root    string // above the host's files; "" is /
 }
 
 // NewFinder returns a finder that asks this host's service manager.
-func NewFinder() Finder { return Finder{Systemd: machine.LocalManager()} }
+func NewFinder() Finder { return Finder{Systemd: services.LocalManager()} }
 
 // usualRoles are the roles by unit name. They count where the command line cannot be read.
 var usualRoles = map[string]string{distro.K3s.ServerUnit: host.K3sServer, distro.K3s.Paths.AgentUnit: host.K3sAgent}

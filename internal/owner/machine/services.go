@@ -1,45 +1,19 @@
 package machine
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
-	"slices"
-	"strings"
 	"time"
 
 	"suffrage/deploy"
 	"suffrage/internal/base/durable"
 	"suffrage/internal/base/poll"
 	"suffrage/internal/fleet"
-	"suffrage/internal/host/container"
-	"suffrage/internal/host/standby"
-	"suffrage/membership/host"
+	"suffrage/internal/host/services"
 )
-
-// UnitReader is the part of systemd that lists and reads units.
-type UnitReader interface {
-	ActiveServices(ctx context.Context) ([]string, error)
-	File(ctx context.Context, u host.Systemd) (host.UnitFile, error)
-}
-
-// Manager starts this host's services.
-type Manager interface {
-	UnitReader
-	standby.Systemd
-}
-
-// LocalManager returns systemd, or what takes its place in a container.
-func LocalManager() Manager {
-	if container.Inside() {
-		return container.Here
-	}
-	return standby.Bus("")
-}
 
 // The units of Suffrage's services.
 const (
@@ -52,47 +26,18 @@ const (
 // UnitDir gets the units that no package has installed.
 const UnitDir = "/usr/local/lib/systemd/system"
 
-// Systemctl runs systemctl, or what takes its place in a container.
-func Systemctl(ctx context.Context, args ...string) error {
-	if container.Inside() {
-		return container.Here.Systemctl(ctx, args...)
-	}
-	out, err := exec.CommandContext(ctx, "systemctl", args...).CombinedOutput()
-	if err != nil {
-		return fmt.Errorf("systemctl %s: %w: %s; correct that, then run the same command again", strings.Join(args, " "), err, bytes.TrimSpace(out))
-	}
-	return nil
-}
-
 // EnableUnit starts one of Suffrage's units, now and at every boot. It writes the unit if no package has.
 func EnableUnit(ctx context.Context, unit string) error {
-	if Systemctl(ctx, "cat", unit) != nil {
+	if !services.Local().Exists(ctx, unit) {
 		text, err := deploy.Systemd.ReadFile("systemd/" + unit)
 		if err != nil {
 			return err
 		}
-		if err := errors.Join(os.MkdirAll(UnitDir, 0o755), durable.WriteFile(filepath.Join(UnitDir, unit), text, 0o644), Systemctl(ctx, "daemon-reload")); err != nil {
+		if err := errors.Join(os.MkdirAll(UnitDir, 0o755), durable.WriteFile(filepath.Join(UnitDir, unit), text, 0o644), services.Local().Reload(ctx)); err != nil {
 			return err
 		}
 	}
-	return Systemctl(ctx, "enable", "--quiet", "--now", unit)
-}
-
-// ControlUnits runs systemctl for each of the units that exists.
-func ControlUnits(ctx context.Context, systemd UnitReader, args []string, units ...string) error {
-	for _, unit := range units {
-		if unit == "" {
-			continue
-		}
-		file, err := systemd.File(ctx, host.Systemd{Name: unit})
-		if err == nil && file.Loaded == "loaded" {
-			err = Systemctl(ctx, append(slices.Clone(args), unit)...)
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return nil
+	return services.Local().EnableAndStart(ctx, unit)
 }
 
 // WaitReady polls until ready returns "". After two seconds it reports each new reason.

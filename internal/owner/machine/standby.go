@@ -10,6 +10,7 @@ import (
 	"suffrage/internal/base/version"
 	"suffrage/internal/datastore/founding"
 	"suffrage/internal/fleet/settings"
+	"suffrage/internal/host/services"
 	"suffrage/internal/host/standby"
 	"suffrage/membership/host"
 )
@@ -21,7 +22,7 @@ const DefaultEtcdQuota = 2 << 30
 func NewStandby(s settings.Settings, roster *identity.Roster) standby.Host {
 	h := standby.Host{
 		Software: version.This().String(), Dir: s.Dir, Data: s.Data, Records: s.RecordsDir(), Datastore: s.Member.DataDir, Quota: s.Member.Quota, Unit: s.Agent.Unit, Reboot: s.Agent.Reboot, Address: len(s.Address.IP) > 0,
-		Systemd: LocalManager(), Identity: founding.Identity, Now: time.Now, Synchronised: standby.Synchronised,
+		Systemd: services.LocalManager(), Identity: founding.Identity, Now: time.Now, Synchronised: standby.Synchronised,
 		Source: standby.Source,
 	}
 	h.Quota = cmp.Or(h.Quota, DefaultEtcdQuota)

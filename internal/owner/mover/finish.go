@@ -17,6 +17,7 @@ import (
 	"suffrage/internal/datastore/move"
 	"suffrage/internal/fleet"
 	"suffrage/internal/fleet/settings"
+	"suffrage/internal/host/services"
 	"suffrage/internal/host/standby"
 	"suffrage/internal/owner/action"
 	"suffrage/internal/owner/authority"
@@ -245,8 +246,8 @@ func (m *mover) startNewServices(ctx context.Context, v survey) error {
 	if err != nil {
 		return err
 	}
-	if s.Distro().Embedded && machine.Systemctl(ctx, "is-enabled", "--quiet", machine.ControllerUnit) == nil { // it also starts with K3s
-		if err := machine.Systemctl(ctx, "reenable", "--quiet", "--no-reload", machine.ControllerUnit); err != nil {
+	if s.Distro().Embedded && services.Local().IsEnabled(ctx, machine.ControllerUnit) { // it also starts with K3s
+		if err := services.Local().SetEnabled(ctx, true, machine.ControllerUnit); err != nil {
 			return err
 		}
 	}
@@ -254,7 +255,7 @@ func (m *mover) startNewServices(ctx context.Context, v survey) error {
 		return err
 	}
 	units := []string{machine.AgentUnit, machine.ControllerUnit}
-	if slices.Contains(v.Active, machine.AddressUnit) || machine.Systemctl(ctx, "is-enabled", "--quiet", machine.AddressUnit) == nil {
+	if slices.Contains(v.Active, machine.AddressUnit) || services.Local().IsEnabled(ctx, machine.AddressUnit) {
 		units = append(units, machine.AddressUnit)
 	}
 	if err := m.startUnits(ctx, units...); err != nil {

@@ -17,6 +17,7 @@ import (
 	"suffrage/internal/datastore/member"
 	"suffrage/internal/datastore/move"
 	"suffrage/internal/datastore/offline"
+	"suffrage/internal/host/services"
 	"suffrage/internal/owner/localk3s"
 	"suffrage/internal/owner/machine"
 	"suffrage/internal/rules/distro"
@@ -112,7 +113,7 @@ func (m *mover) saveSurvey(ctx context.Context) error {
 		}
 	}
 	for _, unit := range v.unitsToFence() {
-		if machine.Systemctl(ctx, "is-active", "--quiet", unit) == nil || unit == v.Unit {
+		if services.Local().IsActive(ctx, unit) || unit == v.Unit {
 			v.Active = append(v.Active, unit)
 		}
 	}
@@ -148,10 +149,10 @@ func (m *mover) fenceUnits(ctx context.Context, v survey) error {
 			return err
 		}
 	}
-	if err := machine.Systemctl(ctx, "daemon-reload"); err != nil {
+	if err := services.Local().Reload(ctx); err != nil {
 		return err
 	}
-	return machine.ControlUnits(ctx, m.finder.Systemd, []string{"stop"}, machine.ControllerUnit)
+	return services.Installed(m.finder.Systemd).Run(ctx, host.JobStop, machine.ControllerUnit)
 }
 
 func unfenceUnits(units ...string) error {
@@ -180,7 +181,7 @@ func (m *mover) removeFences(ctx context.Context, v survey) error {
 			err = errors.Join(err, os.RemoveAll(m.workFile(e.Name())))
 		}
 	}
-	return errors.Join(err, machine.Systemctl(ctx, "daemon-reload"))
+	return errors.Join(err, services.Local().Reload(ctx))
 }
 
 // removeFile returns when the file is gone from the disk.
@@ -195,7 +196,7 @@ func removeFile(path string) error {
 
 // stopK3s stops the server. Its pods keep running, because its unit kills only K3s itself.
 func (m *mover) stopK3s(ctx context.Context, v survey) error {
-	return machine.ControlUnits(ctx, m.finder.Systemd, []string{"stop"}, v.Unit)
+	return services.Installed(m.finder.Systemd).Run(ctx, host.JobStop, v.Unit)
 }
 
 // memberStopTime is how long Suffrage's etcd may take to stop. Its leader would wait for up to three
@@ -205,21 +206,21 @@ const memberStopTime = 2 * time.Second
 // stopSuffrage stops the endpoint, the virtual IP, the agent and the member. It kills a member that takes longer than
 // memberStopTime.
 func (m *mover) stopSuffrage(ctx context.Context) error {
-	err := errors.Join(m.controlSocket(ctx, "stop"), machine.ControlUnits(ctx, m.finder.Systemd, []string{"stop"}, machine.AddressUnit, machine.AgentUnit))
-	kill := time.AfterFunc(memberStopTime, func() { _ = machine.Systemctl(ctx, "kill", "--signal=KILL", memberUnit) }) // it may have ended
-	err = errors.Join(err, machine.ControlUnits(ctx, m.finder.Systemd, []string{"stop"}, memberUnit))
+	err := errors.Join(m.controlSocket(ctx, host.JobStop), services.Installed(m.finder.Systemd).Run(ctx, host.JobStop, machine.AddressUnit, machine.AgentUnit))
+	kill := time.AfterFunc(memberStopTime, func() { _ = services.Local().Run(ctx, host.JobKill, memberUnit) }) // it may have ended
+	err = errors.Join(err, services.Installed(m.finder.Systemd).Run(ctx, host.JobStop, memberUnit))
 	if !kill.Stop() {
-		_ = machine.Systemctl(ctx, "reset-failed", memberUnit) // the kill is no fault
+		_ = services.Local().Run(ctx, host.JobResetFailed, memberUnit) // the kill is no fault
 	}
 	return err
 }
 
-// controlSocket runs systemctl for the endpoint's socket, if this host uses it.
-func (m *mover) controlSocket(ctx context.Context, args ...string) error {
-	if machine.Systemctl(ctx, "is-enabled", "--quiet", localk3s.EndpointSocket) != nil {
+// controlSocket runs a job for the endpoint's socket, if this host uses it.
+func (m *mover) controlSocket(ctx context.Context, job host.Job) error {
+	if !services.Local().IsEnabled(ctx, localk3s.EndpointSocket) {
 		return nil
 	}
-	return machine.Systemctl(ctx, append(args, localk3s.EndpointSocket)...)
+	return services.Local().Run(ctx, job, localk3s.EndpointSocket)
 }
 
 // stopEtcd stops Suffrage's services, and notes the last entry of this host's log. The data are copied from the most

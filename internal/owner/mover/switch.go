@@ -15,6 +15,7 @@ import (
 	"suffrage/internal/datastore/move"
 	"suffrage/internal/fleet/settings"
 	"suffrage/internal/host/secret"
+	"suffrage/internal/host/services"
 	"suffrage/internal/host/standby"
 	"suffrage/internal/owner/hostcheck"
 	"suffrage/internal/owner/localk3s"
@@ -237,9 +238,9 @@ func (m *mover) restartOldServices(ctx context.Context, v survey) error {
 // startUnits starts units without waiting for them, because K3s is ready only when the other servers run.
 func (m *mover) startUnits(ctx context.Context, units ...string) error {
 	if slices.Contains(units, machine.AgentUnit) { // a socket starts before its service
-		if err := m.controlSocket(ctx, "start", "--no-block"); err != nil {
+		if err := m.controlSocket(ctx, host.JobQueueStart); err != nil {
 			return err
 		}
 	}
-	return machine.ControlUnits(ctx, m.finder.Systemd, []string{"start", "--no-block"}, units...)
+	return services.Installed(m.finder.Systemd).Run(ctx, host.JobQueueStart, units...)
 }

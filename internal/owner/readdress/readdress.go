@@ -20,12 +20,14 @@ import (
 	"suffrage/internal/datastore/member"
 	"suffrage/internal/fleet"
 	"suffrage/internal/fleet/settings"
+	"suffrage/internal/host/services"
 	"suffrage/internal/owner/action"
 	"suffrage/internal/owner/machine"
 	"suffrage/internal/service/agent"
 	"suffrage/internal/show/view"
 	"suffrage/membership"
 	"suffrage/membership/control"
+	"suffrage/membership/host"
 )
 
 // Readdress moves this host to its new address in a fleet with a signed list, and returns that address.
@@ -61,14 +63,14 @@ func Readdress(ctx context.Context, s settings.Settings, given, authorityAddress
 		if err := registerAddress(ctx, s, key, to, authority); err != nil {
 			return fmt.Errorf("nothing was changed: %w", err)
 		}
-		units := []string{"restart", machine.AgentUnit, machine.ControllerUnit}
+		units := []string{machine.AgentUnit, machine.ControllerUnit}
 		if l, _, _ := s.ListEntry(); l != nil && l.Signer().Name == s.Host {
 			units = append(units, machine.AuthorityUnit)
 			if to != self.Address {
 				progress.Printf("If other hosts have new addresses too, run on each: sudo suffrage cluster readdress --authority %s", to)
 			}
 		}
-		return machine.Systemctl(ctx, units...)
+		return services.Local().Run(ctx, host.JobRestart, units...)
 	}
 	if !here.Datastore {
 		return to, register(ctx)
@@ -192,11 +194,11 @@ func rewritePeerURLs(ctx context.Context, f *fleet.Client, o *control.Operator) 
 		return err
 	}
 	unit := s.Distro().ServerUnit
-	if err := machine.Systemctl(ctx, "stop", unit); err != nil {
+	if err := services.Local().Run(ctx, host.JobStop, unit); err != nil {
 		return err
 	}
 	defer func() {
-		err = errors.Join(err, machine.Systemctl(context.WithoutCancel(ctx), "start", unit))
+		err = errors.Join(err, services.Local().Run(context.WithoutCancel(ctx), host.JobStart, unit))
 	}()
 	own, others, err := member.ListedIn(m.DataDir)
 	if err == nil && o != nil {

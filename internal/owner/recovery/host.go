@@ -16,6 +16,7 @@ import (
 	"suffrage/internal/fleet"
 	"suffrage/internal/fleet/settings"
 	"suffrage/internal/host/container"
+	"suffrage/internal/host/services"
 	"suffrage/internal/host/standby"
 	"suffrage/internal/owner/authority"
 	"suffrage/internal/owner/install"
@@ -99,12 +100,12 @@ func (m *localHost) checkEndpoints(first netip.Addr) error {
 // stopServices stops and disables the controller, the agent, the CA and the given units.
 func (m *localHost) stopServices(ctx context.Context, more ...string) error {
 	units := append([]string{machine.ControllerUnit, machine.AgentUnit, machine.AuthorityUnit}, more...)
-	return machine.ControlUnits(ctx, m.finder.Systemd, []string{"disable", "--quiet", "--now"}, units...)
+	return services.Installed(m.finder.Systemd).DisableAndStop(ctx, units...)
 }
 
 // restartVirtualIP restarts the service of the virtual IP if it runs, so that it uses the new certificates.
 func (m *localHost) restartVirtualIP(ctx context.Context) error {
-	return machine.ControlUnits(ctx, m.finder.Systemd, []string{"try-restart"}, machine.AddressUnit)
+	return services.Installed(m.finder.Systemd).Run(ctx, host.JobTryRestart, machine.AddressUnit)
 }
 
 // moveFleetAside renames the datastore and all that ties this host to its fleet. Settings, snapshots

@@ -10,6 +10,7 @@ import (
 
 	"suffrage/internal/base/config"
 	"suffrage/internal/base/identity"
+	"suffrage/internal/host/services"
 	"suffrage/internal/owner/authority"
 	"suffrage/internal/owner/install"
 	"suffrage/internal/owner/localk3s"
@@ -152,7 +153,7 @@ func (m *localHost) leaveLostFleet(ctx context.Context, first netip.Addr) error 
 		return err
 	}
 	if agent {
-		if err := machine.Systemctl(ctx, "restart", "--no-block", u.Name); err != nil {
+		if err := services.Local().Run(ctx, host.JobQueueRestart, u.Name); err != nil {
 			return err
 		}
 	}

@@ -22,6 +22,7 @@ import (
 	"suffrage/internal/datastore/bundle"
 	"suffrage/internal/datastore/founding"
 	"suffrage/internal/host/container"
+	"suffrage/internal/host/services"
 	"suffrage/internal/owner/authority"
 	"suffrage/internal/owner/localk3s"
 	"suffrage/internal/owner/machine"
@@ -213,7 +214,10 @@ func explainK3sExit(err error, log string) error {
 
 // startK3s starts the server, and waits until it has its vote.
 func (m *localHost) startK3s(ctx context.Context) error {
-	if err := machine.Systemctl(ctx, "enable", "--quiet", "--now", "--no-block", m.serverUnit()); err != nil {
+	if err := services.Local().SetEnabled(ctx, true, m.serverUnit()); err != nil {
+		return err
+	}
+	if err := services.Local().Run(ctx, host.JobQueueStart, m.serverUnit()); err != nil {
 		return err
 	}
 	return machine.WaitReady(ctx, m.progress, k3sRestoreTimeout, func(ctx context.Context) string {

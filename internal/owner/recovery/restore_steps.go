@@ -19,6 +19,7 @@ import (
 	"suffrage/internal/datastore/founding"
 	"suffrage/internal/fleet"
 	"suffrage/internal/fleet/settings"
+	"suffrage/internal/host/services"
 	"suffrage/internal/owner/action"
 	"suffrage/internal/owner/backupfile"
 	"suffrage/internal/owner/hostcheck"
@@ -27,6 +28,7 @@ import (
 	"suffrage/internal/rules/distro"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
+	"suffrage/membership/host"
 )
 
 // steps lists the steps of this restore. The first disables all units, so a reboot in between starts nothing. The
@@ -219,12 +221,12 @@ func (r *restorer) startMember(ctx context.Context) error {
 	if _, err := h.Prepare(ctx, false); err != nil {
 		return err
 	}
-	return machine.Systemctl(ctx, "start", distro.Etcd.ServerUnit)
+	return services.Local().Run(ctx, host.JobStart, distro.Etcd.ServerUnit)
 }
 
 // acceptCluster removes what the snapshot says about the old hosts, and accepts the new cluster.
 func (r *restorer) acceptCluster(ctx context.Context) error {
-	if err := machine.ControlUnits(ctx, r.finder.Systemd, []string{"stop"}, machine.ControllerUnit); err != nil { // a reboot may have started it
+	if err := services.Installed(r.finder.Systemd).Run(ctx, host.JobStop, machine.ControllerUnit); err != nil { // a reboot may have started it
 		return err
 	}
 	if r.state.K3sUnit != "" {

@@ -11,13 +11,13 @@ import (
 	"strings"
 	"testing"
 
-	"suffrage/internal/host/standby"
+	"suffrage/internal/host/services"
 	"suffrage/membership/host"
 )
 
 // Services is a systemd whose units run these command lines.
 type Services struct {
-	standby.Systemd
+	services.Manager
 	Commands map[string]string
 }
 

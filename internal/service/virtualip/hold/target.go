@@ -2,14 +2,13 @@ package hold
 
 import (
 	"context"
-	"fmt"
 	"log/slog"
 	"sync"
 	"time"
 
-	"github.com/coreos/go-systemd/v22/dbus"
-
 	"suffrage/internal/base/poll"
+	"suffrage/internal/host/services"
+	"suffrage/membership/host"
 )
 
 // retryTime is the time before systemd is asked again after a failure.
@@ -86,26 +85,9 @@ func (t *Target) Run(ctx context.Context) {
 
 // ask has systemd start or stop the unit. A stop waits for all that belongs to it.
 func (t *Target) ask(ctx context.Context, start bool) error {
-	c, err := dbus.NewSystemConnectionContext(ctx)
-	if err != nil {
-		return err
-	}
-	defer c.Close()
-	do := c.StopUnitContext
+	job := host.JobStop
 	if start {
-		do = c.StartUnitContext
+		job = host.JobStart
 	}
-	ended := make(chan string, 1)
-	if _, err := do(ctx, t.name, "replace", ended); err != nil {
-		return err
-	}
-	select {
-	case <-ctx.Done():
-		return ctx.Err()
-	case result := <-ended:
-		if result != "done" {
-			return fmt.Errorf("the job ended with %q: see systemctl status %s", result, t.name)
-		}
-		return nil
-	}
+	return services.LocalManager().Do(ctx, job, t.name)
 }

@@ -1,0 +1,58 @@
+// Package services controls this host's services through one interface. Behind it is systemd, or in a container
+// the supervisor.
+package services
+
+import (
+	"context"
+	"os"
+
+	"suffrage/internal/host/container"
+	"suffrage/membership/host"
+)
+
+// Manager runs a host's services.
+type Manager interface {
+	// File returns a unit's configuration and state. A missing unit is no error.
+	File(ctx context.Context, u host.Systemd) (host.UnitFile, error)
+	// ActiveServices names all services that run or are starting.
+	ActiveServices(ctx context.Context) ([]string, error)
+	// Reload reads the unit files again.
+	Reload(ctx context.Context) error
+	// Enable makes a unit start at every boot, or not.
+	Enable(ctx context.Context, unit string, on bool) error
+	// Do runs a job for a unit.
+	Do(ctx context.Context, job host.Job, unit string) error
+}
+
+// LocalManager returns this host's manager. Tests replace it with machinetest.UseManager.
+var LocalManager = func() Manager {
+	if container.Inside() {
+		return container.Here
+	}
+	return systemd{}
+}
+
+// systemd is the Manager on this machine's system bus.
+type systemd struct{}
+
+func (systemd) File(ctx context.Context, u host.Systemd) (host.UnitFile, error) { return u.File(ctx) }
+
+func (systemd) ActiveServices(ctx context.Context) ([]string, error) {
+	return host.Systemd{}.ActiveServices(ctx)
+}
+
+func (systemd) Reload(ctx context.Context) error { return host.Systemd{Name: "all units"}.Reload(ctx) }
+
+func (systemd) Enable(ctx context.Context, unit string, on bool) error {
+	return host.Systemd{Name: unit}.Enable(ctx, on)
+}
+
+func (systemd) Do(ctx context.Context, job host.Job, unit string) error {
+	return host.Systemd{Name: unit}.Do(ctx, job)
+}
+
+// hasSystemd reports whether systemd has booted this machine (sd_booted(3)).
+func hasSystemd() bool {
+	_, err := os.Lstat("/run/systemd/system")
+	return err == nil
+}
