@@ -18,6 +18,9 @@ func (m *machine) readdress(to string) {
 // TestNewAddresses changes the address of a host without a vote, which follows it by itself, then that of one voter, and
 // then those of all hosts at once. Each voter takes one command. Votes and data stay.
 func TestNewAddresses(t *testing.T) {
+	if ranBeside(t) {
+		return
+	}
 	f := unset(t, "h1", "h2", "h3", "h4")
 	h1, h4 := f.hosts["h1"], f.hosts["h4"]
 	type begun struct{ Next []string }

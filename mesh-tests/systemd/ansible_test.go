@@ -146,7 +146,7 @@ func TestAnsibleFoundsOnce(t *testing.T) {
 	// Short windows let a swap begin soon.
 	for name, m := range p.hosts {
 		m.run("sh", "-c", "useradd --system suffrage && install -d -o suffrage -g suffrage -m 0750 /etc/suffrage")
-		m.put("/etc/suffrage/suffrage.yaml", "host: "+name+"\n"+strings.Replace(replaceSettings, "stall_time: 5s", "stall_time: 20s", 1))
+		m.put("/etc/suffrage/suffrage.yaml", "host: "+name+"\n"+strings.Replace(quickSettings+busyLimits, "stall_time: 5s", "stall_time: 20s", 1))
 	}
 
 	fresh := h1.left()

@@ -10,6 +10,9 @@ import (
 // The folder that docs/7-background/authority.md says to back up has the CA. Restored on a fresh
 // host, it never founds a second cluster.
 func TestAuthorityBackup(t *testing.T) {
+	if ranBeside(t) {
+		return
+	}
 	f := unset(t, "h1", "h2")
 	first, fresh := f.hosts["h1"], f.hosts["h2"]
 	page, err := os.ReadFile("../../docs/7-background/authority.md")

@@ -31,6 +31,7 @@ func ranBeside(t *testing.T) bool {
 		return false
 	}
 	apart.Run(t, func(cmd *exec.Cmd) {
+		cmd.Env = append(cmd.Env, imageVariable+"="+prepareImage(t))
 		cmd.SysProcAttr.Unshareflags = syscall.CLONE_NEWNS | syscall.CLONE_NEWNET
 	})
 	return true

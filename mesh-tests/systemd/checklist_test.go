@@ -14,6 +14,9 @@ import (
 // TestSetupEndsComplete pastes the open steps that init and status list. Then another host collects the timeline
 // through the agent's sandbox.
 func TestSetupEndsComplete(t *testing.T) {
+	if ranBeside(t) {
+		return
+	}
 	f := unset(t, "h1", "h2")
 	h1, h2 := f.hosts["h1"], f.hosts["h2"]
 	listed := h1.enter("sudo suffrage init")

@@ -140,7 +140,7 @@ func (c cluster) installSuffrage() {
 	h1 := c.hosts["h1"]
 	for _, name := range c.names {
 		m := c.hosts[name]
-		m.run("bash", "-c", words+"cd "+source+"\n"+strings.Join(byHand, "\n"))
+		m.installByHand()
 		m.reportMemory(6 << 10)
 		m.put("/etc/systemd/system/"+agentUnit+".d/memory.conf", meminfoDropIn)
 		line := "suffrage init"

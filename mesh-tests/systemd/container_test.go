@@ -101,9 +101,8 @@ func bootContainers(t *testing.T) containerFleet {
 	f.c1 = d.ordinaryCompose("c1", mesh+"21", "--cluster-init")
 	first := "https://" + f.c1.address + ":6443"
 	for i, name := range f.names {
-		m := boot(t, name, fmt.Sprintf("%s%d", mesh, i+11), programs)
+		m := bootInstalled(t, name, fmt.Sprintf("%s%d", mesh, i+11), programs)
 		f.hosts[name] = m
-		m.run("bash", "-c", words+"cd "+source+"\n"+strings.Join(byHand, "\n"))
 		m.put("/usr/local/bin/k3s", strings.ReplaceAll(k3sStandIn, "DIR", programs))
 		m.run("chmod", "0755", "/usr/local/bin/k3s")
 		m.put(k3sConfig, "node-ip: "+m.address+"\n")

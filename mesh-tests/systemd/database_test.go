@@ -51,6 +51,9 @@ func (f *fleet) raiseQuota(h1 *machine, client *clientv3.Client) (said string) {
 
 // The keys themselves fill the quota. The printed commands raise it while the alarm stands.
 func TestRaiseQuota(t *testing.T) {
+	if ranBeside(t) {
+		return
+	}
 	f := quickFleet(t, "h1", "h2", "h3")
 	h1 := f.hosts["h1"]
 	h1.enter("suffrage config set member.quota 32MiB && suffrage rollout restart --soak 0s --yes")

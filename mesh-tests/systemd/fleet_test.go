@@ -39,27 +39,26 @@ const (
 	agentUnit  = "suffrage-agent.service"
 )
 
-// byHand installs the program as the first release had it done.
-var byHand = []string{
-	"sudo install -m 0755 suffrage /usr/local/bin/suffrage",
-	"sudo useradd --system --home /var/lib/suffrage --shell /usr/sbin/nologin suffrage",
-	"sudo install -d -o suffrage -g suffrage -m 0750 /etc/suffrage",
-}
-
 // newFleet boots the hosts, the voters first, and runs the voters as one cluster.
 // settings are further lines of every host's file, with its own address as ADDRESS; they
 // begin in section member.
 func newFleet(t *testing.T, voters, standbys []string, settings string) *fleet {
 	t.Helper()
-	f := bootFleet(t, voters, standbys)
-	f.install(settings)
+	f := bootFleetWith(t, bootInstalled, voters, standbys)
+	f.setUpByHand(settings)
 	f.prepare()
 	f.create()
 	f.connect()
 	return f
 }
 
+// bootFleet boots hosts without the program.
 func bootFleet(t *testing.T, voters, standbys []string) *fleet {
+	t.Helper()
+	return bootFleetWith(t, boot, voters, standbys)
+}
+
+func bootFleetWith(t *testing.T, boot func(t *testing.T, host, address string, more ...string) *machine, voters, standbys []string) *fleet {
 	t.Helper()
 	f := &fleet{t: t, voters: voters, names: append(slices.Clone(voters), standbys...), hosts: map[string]*machine{}}
 	for i, n := range f.names {
@@ -103,13 +102,18 @@ func (f *fleet) install(settings string) {
 
 func (f *fleet) installFrom(folder, settings string) {
 	f.t.Helper()
-	commands := words + "cd " + folder + "\n" + strings.Join(byHand, "\n")
+	for _, m := range f.hosts {
+		m.installByHandFrom(folder)
+	}
+	f.setUpByHand(settings)
+}
+
+// setUpByHand gives the hosts their keys, certificates, host list and settings.
+func (f *fleet) setUpByHand(settings string) {
+	f.t.Helper()
 	entries := make(map[string]string)
 	var mu sync.Mutex
 	f.each(f.names, func(m *machine) error {
-		if _, err := m.try("bash", "-c", commands); err != nil {
-			return err
-		}
 		entry, err := m.as("identity", "init", "--host", m.name, "--address", m.address)
 		mu.Lock()
 		entries[m.name] = entry

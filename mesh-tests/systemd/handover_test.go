@@ -15,6 +15,9 @@ import (
 // TestFirstHostSwappedOut swaps out the only host with the CA, a backup key and a notification URL, and switches it
 // off. The new voter has all three then, although its agent is not root.
 func TestFirstHostSwappedOut(t *testing.T) {
+	if ranBeside(t) {
+		return
+	}
 	f := quickFleet(t, "h1", "h2", "h3", "h4", "h5")
 	h1, h2, h4, h5 := f.hosts["h1"], f.hosts["h2"], f.hosts["h4"], f.hosts["h5"]
 	h1.enter(hint(t, h4.enter(hint(t, h1.enter("sudo suffrage host invite"), joinLine)), `sudo suffrage host eligible h4`))

@@ -36,9 +36,8 @@ func bootK3s(t *testing.T, names ...string) *fleet {
 	dir, real := copyK3s(t), os.Getenv(k3s.Variable) != ""
 	f := &fleet{t: t, names: names, hosts: map[string]*machine{}}
 	for i, name := range names {
-		m := boot(t, name, fmt.Sprintf("%s%d", mesh, i+11), dir)
+		m := bootInstalled(t, name, fmt.Sprintf("%s%d", mesh, i+11), dir)
 		f.hosts[name] = m
-		m.run("bash", "-c", words+"cd "+source+"\n"+strings.Join(byHand, "\n"))
 		m.put("/usr/local/bin/k3s", strings.ReplaceAll(k3sStandIn, "DIR", dir))
 		m.run("chmod", "0755", "/usr/local/bin/k3s")
 		settings := "node-ip: " + m.address + "\n"
@@ -131,6 +130,9 @@ func (m *machine) owners() string {
 // TestK3sOneLineAHost has Suffrage enter a running cluster of K3s with one line on each host. K3s goes on, and
 // nothing of its owner's is changed, not even by an upgrade of K3s.
 func TestK3sOneLineAHost(t *testing.T) {
+	if ranBeside(t) {
+		return
+	}
 	if os.Getenv(k3s.Variable) != "" {
 		t.Skip("SKIPPED: K3s's agent needs containerd and a kernel of its own; TestRealK3s has its servers")
 	}

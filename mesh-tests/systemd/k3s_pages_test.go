@@ -37,6 +37,9 @@ type reader struct {
 // TestK3sPages does what the manual tells the owner of a K3s, from the installation to the
 // removal, and compares the output that the pages show.
 func TestK3sPages(t *testing.T) {
+	if ranBeside(t) {
+		return
+	}
 	r := &reader{fleet: bootK3s(t, "h1", "h2", "h3", "h4")}
 	listener, err := net.Listen("tcp", mesh+"1:0")
 	if err != nil {

@@ -147,7 +147,7 @@ func (f *laptopFleet) bootWired(name, address, server string) *machine {
 		_, err := f.kubectlAt(server, "", "get", "node", name)
 		return err
 	})
-	m.run("bash", "-c", words+"cd "+source+"\n"+strings.Join(byHand, "\n"))
+	m.installByHand()
 	m.reportSmallMemory()
 	return m
 }

@@ -90,10 +90,12 @@ func (m *machine) newDisk() {
 	for _, u := range []string{"getty.target", "console-getty.service", "e2scrub_all.timer", "apt-daily.timer", "apt-daily-upgrade.timer", "dpkg-db-backup.timer"} {
 		m.must(os.Symlink("/dev/null", filepath.Join(m.dir, "up/etc/systemd/system", u)))
 	}
+	options := fmt.Sprintf("lowerdir=%s,upperdir=%s/up,workdir=%s/work", m.root, m.dir, m.dir)
 	if lab.script != nil {
 		m.followScript()
+		options += ",volatile" // fsync returns at once, so the other fleets' writes delay no etcd
 	}
-	m.outside("mount", "-t", "overlay", "-o", fmt.Sprintf("lowerdir=%s,upperdir=%s/up,workdir=%s/work", m.root, m.dir, m.dir), name(host), filepath.Join(m.dir, "root"))
+	m.outside("mount", "-t", "overlay", "-o", options, name(host), filepath.Join(m.dir, "root"))
 }
 
 // network gives the host a link to a bridge that leads nowhere else.

@@ -36,6 +36,9 @@ const joinLine = `sudo suffrage join \S+ \S+`
 
 // TestHintsLeadOut makes ordinary mistakes, and then types only what Suffrage prints.
 func TestHintsLeadOut(t *testing.T) {
+	if ranBeside(t) {
+		return
+	}
 	f := unset(t, "h1", "h2", "h3")
 	h1, h2, h3 := f.hosts["h1"], f.hosts["h2"], f.hosts["h3"]
 	typed := func(m *machine, line string) string {

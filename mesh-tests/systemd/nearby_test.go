@@ -8,12 +8,15 @@ import (
 // TestAnnouncedFleet: from its sandbox the authority announces the fleet once the settings say so, and a new host on the
 // same local network lists it. A cable connects the two hosts, and nothing else.
 func TestAnnouncedFleet(t *testing.T) {
+	if ranBeside(t) {
+		return
+	}
 	h1, h2 := boot(t, "h1", ""), boot(t, "h2", "")
 	h1.outside("ip", "-n", name("h1"), "link", "add", "lan", "type", "veth", "peer", "name", "lan", "netns", name("h2"))
 	for _, m := range []*machine{h1, h2} {
 		m.outside("ip", "-n", name(m.name), "address", "add", "192.168.77."+m.name[1:]+"/24", "dev", "lan")
 		m.outside("ip", "-n", name(m.name), "link", "set", "lan", "up")
-		m.run("bash", "-c", words+"cd "+source+"\n"+strings.Join(byHand, "\n"))
+		m.installByHand()
 	}
 	h1.run("suffrage", "init")
 	if out, err := h2.try("suffrage", "join"); err == nil || !strings.Contains(err.Error(), "no fleet announces itself") {

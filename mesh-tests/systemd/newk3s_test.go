@@ -13,6 +13,9 @@ const datastoreDropIn = "/etc/rancher/k3s/config.yaml.d/90-suffrage-datastore.ya
 
 // TestNewK3s makes a fleet for a new K3s without an edited file. With K3S_BIN it then installs that K3s.
 func TestNewK3s(t *testing.T) {
+	if ranBeside(t) {
+		return
+	}
 	f := unset(t, "h1", "h2", "h3", "h4")
 	h1, h4 := f.hosts["h1"], f.hosts["h4"]
 	h1.put("/var/lib/rancher/k3s/server/db/state.db", "")

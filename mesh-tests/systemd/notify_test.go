@@ -14,6 +14,9 @@ import (
 // TestNotifyFromTheSandbox has the agent's unit read root's secrets, look up a name and deliver. The agent's own
 // health check stands in for a webhook.
 func TestNotifyFromTheSandbox(t *testing.T) {
+	if ranBeside(t) {
+		return
+	}
 	h1 := unset(t, "h1").hosts["h1"]
 	h1.run("suffrage", "init")
 	h1.run("suffrage", "config", "set", "--local", "agent.period", "200ms", "controller.round", "1s")

@@ -14,6 +14,9 @@ import (
 // TestBackupsLeaveTheHost has the sandboxed agent send a scheduled bundle to another host and to a real S3 server,
 // and prove it. Then a survivor restores one copy, and a fresh machine the other.
 func TestBackupsLeaveTheHost(t *testing.T) {
+	if ranBeside(t) {
+		return
+	}
 	weed := s3test.Program(t, "make systemd")
 	f := unset(t, "h1", "h2", "h3", "h4")
 	h1, h2, h3, h4 := f.hosts["h1"], f.hosts["h2"], f.hosts["h3"], f.hosts["h4"]

@@ -8,6 +8,9 @@ import (
 // TestOldVotersReturn boots both lost voters after a reset on the third. Then they boot while the survivor
 // cannot tell them, form the old cluster, and both fleets say so.
 func TestOldVotersReturn(t *testing.T) {
+	if ranBeside(t) {
+		return
+	}
 	f := unset(t, "h1", "h2", "h3")
 	h1, h2, h3 := f.hosts["h1"], f.hosts["h2"], f.hosts["h3"]
 	threeVoters(f)

@@ -45,6 +45,9 @@ func (m *machine) typing(folder, command string) (string, error) {
 // on one fleet, from its installation to the recovery of a lost quorum and back to three
 // voters.
 func TestPages(t *testing.T) {
+	if ranBeside(t) {
+		return
+	}
 	f := newFleet(t, []string{"h1", "h2", "h3"}, []string{"h4"}, pagesSettings)
 	f.installed()
 	f.upgraded()

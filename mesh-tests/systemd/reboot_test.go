@@ -14,6 +14,9 @@ import (
 
 // TestWholeFleetReboots has clients write while `suffrage host reboot` goes through all three voters.
 func TestWholeFleetReboots(t *testing.T) {
+	if ranBeside(t) {
+		return
+	}
 	f := newFleet(t, []string{"h1", "h2", "h3"}, nil, "agent:\n  reboot: true\n")
 	if err := lease.Create(t.Context(), etcd.OwnLease(f.etcd), fitness.Duration(time.Minute)); err != nil { // or the first holder waits
 		t.Fatal(err)

@@ -2,7 +2,6 @@ package systemd
 
 import (
 	"fmt"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
@@ -32,10 +31,10 @@ func (m *machine) waitAtRest() string {
 // TestFiveVotersOntoThreeHosts restores a fleet of five in dry-run. It has three voters with three hosts, and five once
 // the other two are back.
 func TestFiveVotersOntoThreeHosts(t *testing.T) {
-	f := bootFleet(t, []string{"h1", "h2", "h3", "h4", "h5"}, nil)
-	for _, m := range f.hosts {
-		m.installProgram()
+	if ranBeside(t) {
+		return
 	}
+	f := bootFleetWith(t, bootQuick, []string{"h1", "h2", "h3", "h4", "h5"}, nil)
 	h5 := f.hosts["h5"]
 	for i, line := range joinLines.FindAllString(f.hosts["h1"].enter("sudo suffrage init --voters 5"), -1) {
 		f.hosts[f.names[i+1]].enter(line)
@@ -72,6 +71,9 @@ func TestFiveVotersOntoThreeHosts(t *testing.T) {
 // TestOlderRestoreEndsWell upgrades a fleet that release 5d503ab9 left at one voter: four hosts have joined, and their
 // members wait for a fifth. As with the package, the upgrade restarts no member.
 func TestOlderRestoreEndsWell(t *testing.T) {
+	if ranBeside(t) {
+		return
+	}
 	f := bootFleet(t, []string{"h1", "h2", "h3", "h4"}, nil)
 	released, err := exec.Command("../released.sh", "5d503ab9").Output()
 	if err != nil {
@@ -92,7 +94,7 @@ func TestOlderRestoreEndsWell(t *testing.T) {
 	h1.statusHint(`the only voter answers`)
 
 	for _, m := range f.hosts {
-		install(m, os.Getenv("SUFFRAGE_BIN"))
+		install(m, lab.program)
 		m.run("systemctl", "restart", agentUnit, controllerUnit)
 	}
 	h1.run("systemctl", "restart", "suffrage-authority")

@@ -45,6 +45,9 @@ func (f *fleet) members() (ids string) {
 // TestRemovalWithANewCA removes a host that has a copy of the CA and is in maintenance, with a Ctrl-C on the way.
 // Then a standby comes back from an image that is older than the new CA.
 func TestRemovalWithANewCA(t *testing.T) {
+	if ranBeside(t) {
+		return
+	}
 	f := quickFleet(t, "h1", "h2", "h3", "h4", "h5")
 	h1, h2, h4 := f.hosts["h1"], f.hosts["h2"], f.hosts["h4"]
 	invite := func() string { return hint(t, h1.enter("sudo suffrage host invite"), joinLine) }

@@ -40,6 +40,9 @@ func (m *machine) certificate() *x509.Certificate {
 // TestCertificatesRenew moves the clocks of three voters forward by three hours, while their certificates are good
 // for one. Every certificate is renewed in time, no write fails, and nothing is restarted.
 func TestCertificatesRenew(t *testing.T) {
+	if ranBeside(t) {
+		return
+	}
 	program, err := os.ReadFile(os.Getenv("SUFFRAGE_CLOCK_BIN"))
 	if err != nil {
 		t.Skipf("SKIPPED, nothing was proven: SUFFRAGE_CLOCK_BIN: %v: make systemd", err)
@@ -145,6 +148,9 @@ func (f *fleet) enter() {
 // TestNewAuthority takes a host out and replaces the authority of three voters with one command, while a client writes.
 // The agents restart etcd, one after the other.
 func TestNewAuthority(t *testing.T) {
+	if ranBeside(t) {
+		return
+	}
 	f := unset(t, "h1", "h2", "h3", "h4")
 	h1, h4 := f.hosts["h1"], f.hosts["h4"]
 	f.names = f.names[:3]

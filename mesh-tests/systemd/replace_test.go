@@ -21,8 +21,8 @@ import (
 	"suffrage/mesh-tests/pages"
 )
 
-// replaceSettings make windows of 20 seconds. The limits allow for several hosts on one busy machine.
-const replaceSettings = `member: {heartbeat: 300ms, election_timeout: 3s}
+// quickSettings make windows of 20 seconds.
+const quickSettings = `member: {heartbeat: 300ms, election_timeout: 3s}
 etcd: {timeout: 3s}
 agent: {unit: ` + memberUnit + `, period: 200ms, ping_timeout: 3s}
 controller:
@@ -32,7 +32,15 @@ controller:
   stall_time: 5s
   session_ttl: 15s
   lease: {duration: 27s, renew: 1s}
-  limits: {election_timeout: 3s, wal_fsync: 500ms, backend_commit: 1s, storage_quota: 268435456, memory_used_max: 1}
+  limits:
+    election_timeout: 3s
+`
+
+// busyLimits continue quickSettings where the probes are real. They allow for several hosts on one busy machine.
+const busyLimits = `    wal_fsync: 500ms
+    backend_commit: 1s
+    storage_quota: 268435456
+    memory_used_max: 1
 `
 
 const replaceLine = `sudo suffrage host replace h\d`
@@ -41,23 +49,42 @@ const replaceLine = `sudo suffrage host replace h\d`
 func (m *machine) installProgram() {
 	m.t.Helper()
 	if os.Getenv("SUFFRAGE_PACKAGES") == "" {
-		m.run("bash", "-c", words+"cd "+source+"\n"+strings.Join(byHand, "\n"))
+		m.installByHand()
 	} else {
 		m.receive(pack(m.t, "deb"), "suffrage.deb")
 		m.run("dpkg", "-i", "/root/suffrage.deb")
 	}
-	m.put("/etc/suffrage/suffrage.yaml", "host: "+m.name+"\n"+replaceSettings)
+	m.putQuickSettings()
+}
+
+func (m *machine) putQuickSettings() {
+	m.t.Helper()
+	settings := "host: " + m.name + "\n" + quickSettings
+	if lab.script == nil {
+		settings += busyLimits
+	}
+	m.put("/etc/suffrage/suffrage.yaml", settings)
 }
 
 // quickFleet has the voters h1 to h3. Other hosts have only the program.
 func quickFleet(t *testing.T, names ...string) *fleet {
 	t.Helper()
-	f := bootFleet(t, names, nil)
-	for _, m := range f.hosts {
-		m.installProgram()
-	}
+	f := bootFleetWith(t, bootQuick, names, nil)
 	threeVoters(f)
 	return f
+}
+
+// bootQuick boots a host that has the program and quickSettings.
+func bootQuick(t *testing.T, host, address string, more ...string) *machine {
+	t.Helper()
+	if os.Getenv("SUFFRAGE_PACKAGES") != "" {
+		m := boot(t, host, address, more...)
+		m.installProgram()
+		return m
+	}
+	m := bootInstalled(t, host, address, more...)
+	m.putQuickSettings()
+	return m
 }
 
 // reinstall gives a host that is off a new disk, with only the program.
@@ -175,6 +202,9 @@ func (m *machine) stolen() func(at *machine) error {
 
 // TestFirstHostLost destroys the host with the CA, without a backup. It kills the replacement at each step.
 func TestFirstHostLost(t *testing.T) {
+	if ranBeside(t) {
+		return
+	}
 	f := quickFleet(t, "h1", "h2", "h3", "h4")
 	h1, h2, h3, h4 := f.hosts["h1"], f.hosts["h2"], f.hosts["h3"], f.hosts["h4"]
 	h3.enter(hint(t, h4.enter(hint(t, h3.enter("sudo suffrage host invite"), joinLine)), `sudo suffrage host eligible h4`))
@@ -231,6 +261,9 @@ func TestFirstHostLost(t *testing.T) {
 
 // TestEveryHostLost reinstalls each voter in turn, and types only what Suffrage prints.
 func TestEveryHostLost(t *testing.T) {
+	if ranBeside(t) {
+		return
+	}
 	f := quickFleet(t, "h1", "h2", "h3")
 	follow, judge := f.writeAs(f.hosts["h3"])
 	for i, name := range f.names {
@@ -250,6 +283,9 @@ func TestEveryHostLost(t *testing.T) {
 
 // TestOnlyCALost gives a fleet without copies a new CA, after its first host is gone.
 func TestOnlyCALost(t *testing.T) {
+	if ranBeside(t) {
+		return
+	}
 	f := quickFleet(t, "h1", "h2", "h3")
 	h1, h2, h3 := f.hosts["h1"], f.hosts["h2"], f.hosts["h3"]
 	h2.refuses("sudo suffrage authority reset", "is not lost")

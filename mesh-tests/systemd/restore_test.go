@@ -180,6 +180,9 @@ func threeVoters(f *fleet) {
 
 // TestAllHostsLost restores a bundle on fresh machines with other addresses, and wakes an old host.
 func TestAllHostsLost(t *testing.T) {
+	if ranBeside(t) {
+		return
+	}
 	f := unset(t, "h1", "h2", "h3", "h4", "h5", "h6")
 	h1, h3, h4 := f.hosts["h1"], f.hosts["h3"], f.hosts["h4"]
 	threeVoters(f)
@@ -247,6 +250,9 @@ func TestAllHostsLost(t *testing.T) {
 // TestOneSurvivor loses two of three voters, one of them with the CA. A new machine and a repaired one
 // take their places.
 func TestOneSurvivor(t *testing.T) {
+	if ranBeside(t) {
+		return
+	}
 	f := unset(t, "h1", "h2", "h3", "h4")
 	h2, h3 := f.hosts["h2"], f.hosts["h3"]
 	threeVoters(f)
@@ -279,6 +285,9 @@ func TestOneSurvivor(t *testing.T) {
 // TestK3sRestore loses the only server and restores its bundle on a fresh one. Then a second server joins
 // and is lost, which ends the quorum. K3S_BIN names a K3s to use instead of the stand-in.
 func TestK3sRestore(t *testing.T) {
+	if ranBeside(t) {
+		return
+	}
 	h1 := bootK3s(t, "h1").hosts["h1"]
 	h1.enter("sudo suffrage init")
 	acknowledged, stop := numberedWrites(t, h1.etcdClient(k3sTLS...))
@@ -286,7 +295,7 @@ func TestK3sRestore(t *testing.T) {
 
 	// K3s is installed, has no token, and has never run.
 	h2 := boot(t, "h2", mesh+"12", h1.binds...)
-	h2.run("bash", "-c", words+"cd "+source+"\n"+strings.Join(byHand, "\n"))
+	h2.installByHand()
 	h1.saveBundle(h2)
 	h2.refuses(restoreLine, "install K3s")
 	h2.put("/usr/local/bin/k3s", h1.run("cat", "/usr/local/bin/k3s"))

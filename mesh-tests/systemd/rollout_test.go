@@ -24,6 +24,9 @@ echo done >> /var/lib/upgraded
 // TestRollouts runs a program on every host and then reboots every host, while clients write. The
 // controllers restart and reboot with their hosts.
 func TestRollouts(t *testing.T) {
+	if ranBeside(t) {
+		return
+	}
 	f := newFleet(t, []string{"h1", "h2", "h3"}, nil, "agent:\n  reboot: true\n  unit: suffrage-member.service\n")
 	if err := lease.Create(t.Context(), etcd.OwnLease(f.etcd), fitness.Duration(time.Minute)); err != nil { // or the first holder waits
 		t.Fatal(err)

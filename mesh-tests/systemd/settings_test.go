@@ -15,6 +15,9 @@ import (
 
 // TestSettingsAreKeptOnce changes shared settings while clients write, and then types only what Suffrage prints.
 func TestSettingsAreKeptOnce(t *testing.T) {
+	if ranBeside(t) {
+		return
+	}
 	const rebootRule, file = "/etc/polkit-1/rules.d/51-suffrage-reboot.rules", "/etc/suffrage/suffrage.yaml"
 	f := unset(t, "h1", "h2", "h3", "h4")
 	h1, h2, h3, h4 := f.hosts["h1"], f.hosts["h2"], f.hosts["h3"], f.hosts["h4"]

@@ -51,6 +51,9 @@ func (m *machine) amiss() (out []standby.Check) {
 // TestStandby prepares a host twice, has it found ready, gives it a vote and takes
 // it away again, and has it be what it was before.
 func TestStandby(t *testing.T) {
+	if ranBeside(t) {
+		return
+	}
 	f := bootFleet(t, []string{"h1"}, []string{"h4"})
 	f.install("  quota: 67108864\nagent:\n  unit: " + memberUnit + "\n  period: 200ms\n  ping_timeout: 2s\n")
 	h4 := f.hosts["h4"]
@@ -199,6 +202,9 @@ func (m *machine) show(unit, property string) string {
 // TestK3sStandby sets up a host by hand that has the units of K3s's installer and is no server: a
 // boot starts K3s's agent and not its server.
 func TestK3sStandby(t *testing.T) {
+	if ranBeside(t) {
+		return
+	}
 	f := bootFleet(t, []string{"h1"}, nil)
 	h := f.hosts["h1"]
 	h.put("/usr/local/bin/k3s", "#!/bin/sh\n[ \"$1\" != --version ] || { echo 'k3s version v1.34.9+k3s1 (abc)'; exit; }\nsystemd-notify --ready; exec sleep infinity\n")

@@ -14,7 +14,7 @@ import (
 )
 
 // swapSettings make windows of ten seconds and a soak of three, with K3s's timing
-// of etcd. Four hosts share one disk here, so its limits are the demo's.
+// of etcd.
 const swapSettings = `  heartbeat: 500ms
   election_timeout: 5s
 agent:
@@ -26,7 +26,7 @@ controller:
   round: 1s
   soak: 3s
   session_ttl: 20s
-  limits: {election_timeout: 5s, wal_fsync: 200ms, backend_commit: 500ms, storage_quota: 268435456, memory_used_max: 1}
+  limits: {election_timeout: 5s}
 `
 
 // swapPatience is for the answer "not now": the hosts may be slow for a while,

@@ -17,6 +17,9 @@ import (
 // stops etcd for some seconds. Clients write meanwhile. Then the third voter updates itself, as a
 // FleetLock client does.
 func TestTurns(t *testing.T) {
+	if ranBeside(t) {
+		return
+	}
 	f := newFleet(t, []string{"h1", "h2", "h3"}, nil, "agent:\n  fleetlock: 127.0.0.1:7406\n")
 	if err := lease.Create(t.Context(), etcd.OwnLease(f.etcd), fitness.Duration(time.Minute)); err != nil { // or the first holder waits
 		t.Fatal(err)
