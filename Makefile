@@ -72,10 +72,10 @@ test-race slow:
 
 # The tests with real fleets that take minutes: trouble of every kind, a host that is
 # lost for good, a swap whose controller is killed at every step, and what the pages
-# show, typed. One fleet at a time: it takes about one core. Ansible is fetched where there is none.
-fleet:
+# show, typed. Ansible is fetched where there is none.
+fleet: lab
 	@set -e; ansible=$$(mesh-tests/conda.sh ansible ansible-playbook ansible-core); \
-	SUFFRAGE_ANSIBLE=$$ansible/ansible-playbook SUFFRAGE_FLEET=1 go test -count=1 -timeout 40m -v -run $(call only,TestFleet|TestSwap|TestDocs) ./cmd/suffrage
+	SUFFRAGE_ANSIBLE=$$ansible/ansible-playbook SUFFRAGE_FLEET=1 SUFFRAGE_LAB_BIN=$(LAB) go test -count=1 -timeout 60m $(BESIDE) -v -run $(call only,TestFleet|TestSwap|TestDocs) ./cmd/suffrage
 	@set -e; s3=$$(mesh-tests/conda.sh seaweedfs weed seaweedfs); \
 	SUFFRAGE_WEED=$$s3/weed go test -count=1 -v -run $(call only,TestS3Server) ./internal/service/backup
 
@@ -194,26 +194,26 @@ tailscale-test: build
 
 # The Lease, marks and reports in Kubernetes, against a real API server and with a
 # real kubectl, which are fetched where there are none: mesh-tests/README.md.
-kube-test:
+kube-test: lab
 	@set -e; kubernetes=$$(mesh-tests/kube.sh); \
 	export SUFFRAGE_KUBE_APISERVER=$$kubernetes/kube-apiserver SUFFRAGE_KUBECTL=$$kubernetes/kubectl SUFFRAGE_KUBE_SCHEDULER=$$kubernetes/kube-scheduler; \
 	$(GOTEST) -count=1 -timeout 20m -parallel 3 -v -run '$(RUN)' ./lease/kubernetes ./membership/kube ./internal/base/apiserver; \
-	SUFFRAGE_EVERY_VOTER=1 go test -count=1 -p 1 -timeout 20m -v -run $(call only,TestKubernetes) ./internal/service/endpoint ./internal/show/view ./cmd/suffrage
+	SUFFRAGE_EVERY_VOTER=1 SUFFRAGE_LAB_BIN=$(LAB) go test -count=1 -p 1 -timeout 20m -v -run $(call only,TestKubernetes) ./internal/service/endpoint ./internal/show/view ./cmd/suffrage
 
 # The K3s double against what K3s does, or K3S_BIN=/path/to/k3s itself:
 # mesh-tests/README.md. The double needs the API server, as kube-test does. K3S_BIN
 # also runs pods on booted hosts, which need what systemd needs.
-k3s-test: build
+k3s-test: build lab
 	@set -e; if [ -n "$(K3S_BIN)" ]; then \
 	  K3S_BIN='$(K3S_BIN)' go test -count=1 -timeout 20m -run 'AsK3s|K3sHasFlag' ./membership/host; \
-	  K3S_BIN='$(K3S_BIN)' SUFFRAGE_BIN=$(CURDIR)/$(BIN) go test -count=1 -timeout 40m -v -run '$(RUN)' ./mesh-tests/k3s; \
+	  K3S_BIN='$(K3S_BIN)' SUFFRAGE_LAB_BIN=$(LAB) go test -count=1 -timeout 40m -parallel 1 -v -run '$(RUN)' ./mesh-tests/k3s; \
 	  root=$$(mesh-tests/pods.sh); docker=$$(mesh-tests/docker.sh); kubernetes=$$(mesh-tests/kube.sh); \
 	  K3S_BIN='$(K3S_BIN)' SUFFRAGE_BIN=$(CURDIR)/$(BIN) SUFFRAGE_ROOT=$$root SUFFRAGE_DOCKER_ROOT=$$docker SUFFRAGE_KUBE_APISERVER=$$kubernetes/kube-apiserver \
 	    go test -count=1 -timeout 180m -v -run $(call only,TestPods) ./mesh-tests/systemd; \
 	  K3S_BIN='$(K3S_BIN)' SUFFRAGE_BIN=$(CURDIR)/$(BIN) SUFFRAGE_ROOT=$$root go test -count=1 -timeout 20m -v -run 'TestNewK3s|TestAdoptSQLite' ./mesh-tests/systemd; exit; \
 	fi; \
 	kubernetes=$$(mesh-tests/kube.sh); \
-	SUFFRAGE_KUBE_APISERVER=$$kubernetes/kube-apiserver SUFFRAGE_BIN=$(CURDIR)/$(BIN) go test -count=1 -timeout 30m -v -run '$(RUN)' ./mesh-tests/k3s/...
+	SUFFRAGE_KUBE_APISERVER=$$kubernetes/kube-apiserver SUFFRAGE_LAB_BIN=$(LAB) go test -count=1 -timeout 30m $(BESIDE) -v -run '$(RUN)' ./mesh-tests/k3s/...
 
 # What was released keeps working: mesh-tests/README.md. Each release is built from git
 # first, once. RELEASES=d22dfe0 compares with that one only.

@@ -200,7 +200,9 @@ const allDead = "reset to h2; etcd is dead on h1,h3,h5"
 // TestFleetFromCreateToReset takes a cluster from its first day to its worst
 // and back, with real agents and real etcd on addresses of their own.
 func TestFleetFromCreateToReset(t *testing.T) {
-	inFull(t)
+	if ranBeside(t) {
+		return
+	}
 	ignore := goleak.IgnoreCurrent()
 	t.Cleanup(func() { goleak.VerifyNone(t, ignore) })
 	f := newOrdered(t, []string{"h1", "h2", "h3", "h4"}, []string{"h1", "h2", "h3"})

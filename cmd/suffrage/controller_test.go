@@ -129,7 +129,9 @@ func TestControllerOutsideTheElection(t *testing.T) {
 // Certificates are renewed while controllers run, and the first ones end. Who has to
 // connect again shows the new one; what etcd refuses is said.
 func TestFleetTakesUpRenewedCertificates(t *testing.T) {
-	inFull(t)
+	if ranBeside(t) {
+		return
+	}
 	cluster := membertest.New(t, membertest.Options{Size: 1, TLS: true})
 	m := cluster.Members[0]
 	cert := filepath.Join(t.TempDir(), "client.crt")

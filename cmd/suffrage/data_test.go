@@ -67,7 +67,9 @@ func TestStartWithDamagedData(t *testing.T) {
 // TestSwapOfDamagedVoter: the leader's data are damaged. That is noticed, nothing else
 // is moved, and the owner's swap gives the newcomer sound data.
 func TestSwapOfDamagedVoter(t *testing.T) {
-	inFull(t)
+	if ranBeside(t) {
+		return
+	}
 	f := newOwnersFleet(t)
 	f.start("--slow", "h3=0s", "--mode", "active", "--until", "stopped")
 	client := f.client()

@@ -18,7 +18,9 @@ import (
 // TestFleetDefragmentsItself has a new fleet with a fragmented database. Dry-run reports it, and mode active
 // defragments it.
 func TestFleetDefragmentsItself(t *testing.T) {
-	inFull(t)
+	if ranBeside(t) {
+		return
+	}
 	f, _ := startDefragFleet(t, 256<<20)
 	defrag.Fragment(t, f.client, 5, 105)
 	f.owner.until("dry-run reports it", "h1", func(s view.Status) bool {

@@ -14,12 +14,16 @@ import (
 	"suffrage/fitness"
 	"suffrage/internal/demo"
 	"suffrage/membership"
+	"suffrage/mesh-tests/apart"
 )
 
 // plainBinary builds the program without the race detector: a demo is ten of
-// its processes.
+// its processes. A test that runs beside others gets the lab program.
 func plainBinary(t *testing.T) string {
 	t.Helper()
+	if apart.Inside() {
+		return os.Getenv("SUFFRAGE_BIN")
+	}
 	path := filepath.Join(t.TempDir(), "suffrage")
 	if out, err := exec.Command("go", "build", "-o", path, ".").CombinedOutput(); err != nil {
 		t.Fatalf("go build: %v\n%s", err, out)

@@ -31,7 +31,9 @@ import (
 // in it, in each of which something is killed at the worst moment. Clients put and
 // get all the time, and no write of theirs may be lost.
 func TestSwapFaults(t *testing.T) {
-	inFull(t)
+	if ranBeside(t) {
+		return
+	}
 	f := newOwnersFleet(t)
 	f.start("--slow", "h3=0s", "--mode", "active", "--until", "stopped", "--stall-time", "15s")
 	judge := f.watchWrites()
@@ -129,15 +131,9 @@ func TestSwapFaults(t *testing.T) {
 	standing()
 }
 
-// moved gives the operation that carried a swap out. On a busy machine a newcomer may
-// be slow, and turning back is right then; the same swap, asked for again, has to
-// succeed.
+// moved fails the test unless the operation has completed.
 func (f *ownersFleet) moved(r membership.Operation) membership.Operation {
 	f.t.Helper()
-	if r.Outcome == membership.Undone && slices.Equal(r.MembersBefore, r.MembersAfter) {
-		f.t.Logf("DISTURBED: the swap was undone: %s", r.TurnedBack)
-		r = f.swapped(r.Out, r.In, nil, nil)
-	}
 	if r.Outcome != membership.Completed {
 		f.t.Fatalf("%s: %s", r.Outcome, r.TurnedBack)
 	}

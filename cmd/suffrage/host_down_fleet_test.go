@@ -17,7 +17,9 @@ import (
 // TestFleetTakesHostsDown has three voters and clients that write. Two people want to take down a host
 // each, at the same moment. Then every host is switched off and on again, one after the other.
 func TestFleetTakesHostsDown(t *testing.T) {
-	inFull(t)
+	if ranBeside(t) {
+		return
+	}
 	f := newOwnersFleet(t)
 	f.start("--until", "stopped", "--hosts", "3", "--slow", "h3=0s", "--mode", "dry-run")
 	f.until("three voters answer", "h1", func(s view.Status) bool { return s.Quorum.State == membership.ServiceSafe && s.Leader != "" })

@@ -2,8 +2,6 @@ package main
 
 import (
 	"context"
-	"encoding/json"
-	"fmt"
 	"net/netip"
 	"os"
 	"os/exec"
@@ -39,10 +37,9 @@ func TestKubernetesEndpoint(t *testing.T) {
 	if os.Getenv(kubetest.Variable) == "" {
 		t.Skip("SKIPPED: make kube-test runs it")
 	}
-	history.Retry(t, tryKubernetesEndpoint)
-}
-
-func tryKubernetesEndpoint(t *testing.T) (disturbed error) {
+	if ranBeside(t) {
+		return
+	}
 	f := &ownersFleet{t: t, program: plainBinary(t), dir: filepath.Join(t.TempDir(), "fleet")}
 	f.start("--slow", "h3=0s", "--mode", "active", "--until", "stopped", "--stall-time", "15s")
 	addresses := f.endpoints()
@@ -92,7 +89,10 @@ func tryKubernetesEndpoint(t *testing.T) (disturbed error) {
 			t.Errorf("%s led all through its swap, and its leadership was not moved before it was asked to go", r.Out)
 		}
 	}
-	disturbed = history.JudgeAttempt(t, got.History, got.Writes, maps.Errors(), f.term()-term-moves)
+	history.Judge(t, got.History, got.Writes, "")
+	if failed := maps.Errors(); len(failed) > 0 {
+		t.Errorf("writes failed, with %d unplanned elections: %q", f.term()-term-moves, failed)
+	}
 	for _, cached := range []bool{false, true} {
 		f.wait("every ConfigMap that was made is listed", func() bool {
 			missing, err := maps.Missing(t.Context(), cached)
@@ -102,10 +102,6 @@ func tryKubernetesEndpoint(t *testing.T) (disturbed error) {
 			return len(missing) == 0
 		})
 	}
-	if len(done) < swaps {
-		return fmt.Errorf("only %d of %d swaps completed", len(done), swaps)
-	}
-	return disturbed
 }
 
 // endpoints gives every host a certificate and an endpoint, as an owner would, and
@@ -210,37 +206,11 @@ func (f *ownersFleet) term() (term uint64) {
 	return term
 }
 
-// swapEach swaps voters, each for a standby, and gives the records. On a machine that
-// is busy elsewhere no standby is fit, or the newcomer is slow too; then it is asked
-// for again, up to two minutes.
+// swapEach gives each voter's vote to a standby. Every swap has to complete.
 func (f *ownersFleet) swapEach(voters []string) (done []membership.Operation) {
 	f.t.Helper()
 	for _, out := range voters {
-		last := ""
-		for until, try := time.Now().Add(2*time.Minute), 0; ; try++ {
-			in := f.standbys(done)[try%2]
-			said, code := f.run("h1", "swap", out, in, "--yes", "-o", "json", "--by", "anna")
-			var r membership.Operation
-			if code == exitOK {
-				if err := json.Unmarshal([]byte(said), &r); err != nil {
-					f.t.Fatalf("%v in %s", err, said)
-				}
-			}
-			if r.Outcome == membership.Completed {
-				done = append(done, r)
-				break
-			}
-			if reasons := fmt.Sprint(refusal.FindAllString(said, -1)); reasons != last {
-				last = reasons
-				f.t.Logf("DISTURBED: %s → %s: exit %d, %s", out, in, code, reasons)
-			}
-			if time.Now().After(until) {
-				f.t.Log(said)
-				return done
-			}
-			f.run("h1", "clear-quarantine", in)
-			time.Sleep(500 * time.Millisecond)
-		}
+		done = append(done, f.moved(f.swapped(out, f.standbys(done)[0], nil, nil)))
 	}
 	return done
 }

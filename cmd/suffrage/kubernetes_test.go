@@ -24,7 +24,6 @@ import (
 	"suffrage/lease/kubernetes"
 	"suffrage/membership"
 	"suffrage/membership/kube"
-	"suffrage/mesh-tests/history"
 	"suffrage/mesh-tests/kubetest"
 )
 
@@ -36,10 +35,9 @@ func TestKubernetesSwap(t *testing.T) {
 	if os.Getenv(kubetest.Variable) == "" {
 		t.Skip("SKIPPED: make kube-test runs it")
 	}
-	history.Retry(t, tryKubernetesSwap)
-}
-
-func tryKubernetesSwap(t *testing.T) (disturbed error) {
+	if ranBeside(t) {
+		return
+	}
 	f := &ownersFleet{t: t, program: plainBinary(t), dir: filepath.Join(t.TempDir(), "fleet")}
 	f.start("--slow", "h3=0s", "--mode", "active", "--until", "stopped")
 	s := f.settings("h1")
@@ -97,14 +95,12 @@ func tryKubernetesSwap(t *testing.T) (disturbed error) {
 	r, refused := f.swappedUnder(server)
 	judge()
 	if refused != nil {
-		return refused
+		t.Fatal(refused)
 	}
-	if r.Outcome == membership.Undone { // on a busy machine the newcomer may be slow
-		disturbed = fmt.Errorf("the swap was undone: %s", r.TurnedBack)
-	} else if r.Outcome != membership.Completed {
+	if r.Outcome != membership.Completed {
 		t.Errorf("%s → %s: %s, %s", r.Out, r.In, r.Outcome, r.TurnedBack)
 	}
-	if swapped := slices.Contains(r.MembersAfter, r.InMember); len(r.MembersAfter) != 3 || swapped != (r.Outcome == membership.Completed) {
+	if len(r.MembersAfter) != 3 || !slices.Contains(r.MembersAfter, r.InMember) {
 		t.Errorf("%s: members %v before, %v after: %s out, %s in", r.Outcome, r.MembersBefore, r.MembersAfter, r.OutMember, r.InMember)
 	}
 	t.Logf("%s → %s: %s %s", r.Out, r.In, r.Outcome, r.TurnedBack)
@@ -131,7 +127,6 @@ func tryKubernetesSwap(t *testing.T) (disturbed error) {
 			return r.Code == membership.MembershipUnknown && strings.Contains(r.Detail, "read Nodes at https://")
 		})
 	})
-	return disturbed
 }
 
 // settings are those of a host.

@@ -16,7 +16,9 @@ import (
 // TestFleetLeads has three hosts, the slow one leading etcd. Its owner lets Suffrage move the
 // leader, then moves it himself, and no vote changes.
 func TestFleetLeads(t *testing.T) {
-	inFull(t)
+	if ranBesideWithSlowH3(t, 150*time.Millisecond) {
+		return
+	}
 	f := newOwnersFleet(t)
 	f.start("--until", "stopped", "--hosts", "3", "--slow", "h3=150ms", "--mode", "dry-run")
 	f.wait("h3 leads, as it may after any election", func() bool {

@@ -60,7 +60,9 @@ func (b *inbox) setOn(t *testing.T, s settings.Settings) {
 
 // Real agents and members, and no controller. The host that reports the lost quorum dies before it is over.
 func TestFleetTellsItsOwner(t *testing.T) {
-	inFull(t)
+	if ranBeside(t) {
+		return
+	}
 	const lost = "etcd has no quorum, and writes fail"
 	box, voters := newInbox(t), []string{"h1", "h2", "h3"}
 	f := newOrdered(t, voters, voters)

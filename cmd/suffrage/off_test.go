@@ -21,7 +21,9 @@ import (
 // A whole fleet is switched off, in different orders, and on again. Every controller ends
 // though etcd is gone, no write that was acknowledged is lost, and one controller leads.
 func TestFleetOffAndOn(t *testing.T) {
-	inFull(t)
+	if ranBeside(t) {
+		return
+	}
 	cluster := membertest.New(t, membertest.Options{})
 	client, err := etcd.Config{Endpoints: cluster.Endpoints(), Timeout: fitness.Duration(2 * time.Second)}.Client()
 	if err != nil {

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
-	"fmt"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -22,11 +21,9 @@ import (
 // processes of their own and a client that writes all the time, while the controller
 // that carries it out is killed at one step after the other.
 func TestSwap(t *testing.T) {
-	inFull(t)
-	history.Retry(t, trySwap)
-}
-
-func trySwap(t *testing.T) (disturbed error) {
+	if ranBesideWithSlowH3(t, 200*time.Millisecond) {
+		return
+	}
 	killed := map[string]bool{}
 	r, _ := swapInDemo(t, plainBinary(t), func(f *ownersFleet) {
 		said, code := f.run("h1", "status", "-o", "json")
@@ -44,17 +41,14 @@ func trySwap(t *testing.T) (disturbed error) {
 	if len(killed) < 2 {
 		t.Errorf("the controller was killed during %v only", killed)
 	}
-	if r.Outcome != membership.Completed { // on a busy machine the newcomer may be slow
-		checkUndone(t, r)
-		return fmt.Errorf("the swap was undone: %s", r.TurnedBack)
-	}
 	checkSwapped(t, r)
-	return nil
 }
 
 // TestSwapAskedFor is the owner's swap in a fleet in which nothing is wrong.
 func TestSwapAskedFor(t *testing.T) {
-	inFull(t)
+	if ranBeside(t) {
+		return
+	}
 	f := &ownersFleet{t: t, program: plainBinary(t), dir: filepath.Join(t.TempDir(), "fleet")}
 	// A fleet in which nothing needs doing makes no decision: it goes on until it is stopped.
 	f.start("--slow", "h3=0s", "--mode", "active", "--until", "decision", "--for", "15m")
@@ -189,19 +183,6 @@ func checkSwapped(t *testing.T, r DemoSwap) {
 	if len(r.MembersAfter) != 3 || slices.Contains(r.MembersAfter, r.OutMember) || !slices.Contains(r.MembersAfter, r.InMember) {
 		t.Errorf("members %v after, %v before: %s out, %s in", r.MembersAfter, r.MembersBefore, r.OutMember, r.InMember)
 	}
-	checkWrites(t, r)
-}
-
-func checkUndone(t *testing.T, r DemoSwap) {
-	t.Helper()
-	if r.Outcome != membership.Undone || r.TurnedBack == "" || !slices.Equal(r.MembersBefore, r.MembersAfter) {
-		t.Errorf("%s (%s): members %v before, %v after", r.Outcome, r.TurnedBack, r.MembersBefore, r.MembersAfter)
-	}
-	checkWrites(t, r)
-}
-
-func checkWrites(t *testing.T, r DemoSwap) {
-	t.Helper()
 	if r.Writes == 0 || r.FailedWrites != 0 {
 		t.Errorf("%d writes, %d failed", r.Writes, r.FailedWrites)
 	}

@@ -23,7 +23,9 @@ import (
 // good, has it removed, gives another host the vote, and sees the dead one come
 // back.
 func TestFleetLosesAHost(t *testing.T) {
-	inFull(t)
+	if ranBeside(t) {
+		return
+	}
 	f := newOwnersFleet(t)
 	f.start("--until", "stopped", "--slow", "h3=0s", "--stall-time", "15s", "--voters", "1")
 	judge := f.watchWrites()
@@ -94,7 +96,9 @@ func TestFleetLosesAHost(t *testing.T) {
 // TestFleetGoesToOneVoter goes from three voters to one and back, while a client writes. Both ways pass
 // through two voters, which would stop when either is lost, and do not stay there.
 func TestFleetGoesToOneVoter(t *testing.T) {
-	inFull(t)
+	if ranBeside(t) {
+		return
+	}
 	f := newOwnersFleet(t)
 	f.start("--until", "stopped", "--slow", "h3=0s", "--stall-time", "15s")
 	judge := f.watchWrites()

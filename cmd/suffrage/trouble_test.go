@@ -23,7 +23,9 @@ import (
 // print. One fleet serves all of it, since starting one takes a quarter of a
 // minute.
 func TestFleetInTrouble(t *testing.T) {
-	inFull(t)
+	if ranBesideWithSlowH3(t, 150*time.Millisecond) {
+		return
+	}
 	f := &ownersFleet{t: t, program: plainBinary(t), dir: filepath.Join(t.TempDir(), "fleet")}
 	// A slow host is never steady: it goes on until it is stopped.
 	f.start("--slow", "h3=150ms", "--until", "steady", "--for", "15m")
@@ -105,14 +107,6 @@ func TestFleetInTrouble(t *testing.T) {
 	out, code := f.run("h1", "replay", filepath.Join(f.dir, leader, "data", "decisions"))
 	if code != 0 || !strings.Contains(out, "would swap h3") {
 		t.Errorf("replay: exit %d\n%s", code, out)
-	}
-}
-
-// inFull skips what takes minutes, unless all is asked for.
-func inFull(t *testing.T) {
-	t.Helper()
-	if os.Getenv("SUFFRAGE_FLEET") == "" {
-		t.Skip("takes minutes; make fleet runs it")
 	}
 }
 
