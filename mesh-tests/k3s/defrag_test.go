@@ -20,7 +20,7 @@ import (
 func TestDefragCost(t *testing.T) {
 	megabytes := defrag.Megabytes(t)
 	f := &fleet{k3s.New(t, k3s.Options{Env: k3s.Steady}), t}
-	s := run(f, nil)
+	s := run(f)
 	var clients []func(context.Context) error
 	for _, h := range f.Hosts {
 		clients = append(clients, f.configMapWriter(h))

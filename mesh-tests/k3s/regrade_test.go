@@ -8,8 +8,6 @@ import (
 	"fmt"
 	"net/http"
 	"os"
-	"os/exec"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -20,32 +18,25 @@ import (
 	"suffrage/fitness"
 	"suffrage/membership"
 	"suffrage/mesh-tests/k3s"
+	"suffrage/mesh-tests/scripted"
 )
 
-// meminfo is what the agents of this test read in place of the machine's own.
-type meminfo string
-
-// available writes it in place and in one length, since it is mounted and read.
-func (m meminfo) available(t *testing.T, mib int) {
+// reportMemory sets the available memory that a host's agent reports, in MiB of 8 GiB.
+func reportMemory(t *testing.T, host string, mib int64) {
 	t.Helper()
-	f, err := os.OpenFile(string(m), os.O_RDWR|os.O_CREATE, 0o600)
-	must(t, err)
-	defer f.Close()
-	_, err = fmt.Fprintf(f, "MemTotal: %10d kB\nMemFree: %10d kB\nMemAvailable: %10d kB\n", 8<<20, mib<<10, mib<<10)
-	must(t, err)
+	script := scripted.File{Path: os.Getenv(scripted.Variable)}
+	must(t, script.Change(func(s *scripted.Script) {
+		s.Hosts[host] = scripted.Host{MemoryTotal: 8 << 30, MemoryAvailable: mib << 20}
+	}))
 }
 
 // TestRegrade makes one voter's memory short, as its agent reads it: its server
 // steps down to etcd-only, with the same member, and back up when its owner says so.
 // Then it is swapped, and steps down before its member is removed. A client writes all the time.
 func TestRegrade(t *testing.T) {
-	if os.Getenv(program) == "" {
-		t.Skipf("SKIPPED: %s is not set: 'make k3s-test' builds it and runs this test", program)
+	if ranBeside(t) {
+		return
 	}
-	if out, err := exec.Command("unshare", "--mount", "true").CombinedOutput(); err != nil {
-		t.Skipf("SKIPPED: no mount namespace, in which the agents read another memory: %v %s", err, out)
-	}
-	beside(t)
 	// Two API servers, and a third voter without one by its owner's settings.
 	f := &fleet{k3s.Empty(t, k3s.Options{Env: k3s.Steady}), t}
 	etcdOnly := "disable-apiserver: true\ndisable-controller-manager: true\ndisable-scheduler: true\n"
@@ -62,14 +53,8 @@ func TestRegrade(t *testing.T) {
 	f.Wait("h2 has an API server", func(context.Context) error { return serves(f.Host("h2"), true) })
 	f.Add("h4")
 
-	dir := t.TempDir()
-	memory := func(host string) meminfo { return meminfo(filepath.Join(dir, host+".meminfo")) }
-	for _, h := range []string{"h1", "h2", "h3", "h4"} {
-		memory(h).available(t, 6<<10)
-	}
-	s := run(f, func(host string) []string {
-		return []string{"unshare", "--mount", "sh", "-c", `mount --bind "$0" /proc/meminfo && exec "$@"`, string(memory(host))}
-	})
+	reportMemory(t, "h2", 6<<10)
+	s := run(f)
 	for _, h := range []string{"h1", "h2", "h3"} {
 		if said, err := s.says("host", "eligible", h); err != nil {
 			t.Fatal(said)
@@ -78,7 +63,7 @@ func TestRegrade(t *testing.T) {
 	judge := f.written(t, "h1", "h3")
 	member := f.member(t, "h2")
 
-	memory("h2").available(t, 100) // of 8 GiB; the floor is 256 MiB
+	reportMemory(t, "h2", 100) // of 8 GiB; the floor is 256 MiB
 	down := s.regraded(t, "it steps down", fitness.EtcdOnly, nil)
 	if down.By != membership.ByController {
 		t.Errorf("it was asked for by %s", down.By)
@@ -93,7 +78,7 @@ func TestRegrade(t *testing.T) {
 		t.Errorf("plan says (%v):\n%s", err, said)
 	}
 
-	memory("h2").available(t, 6<<10)
+	reportMemory(t, "h2", 6<<10)
 	s.regraded(t, "it steps up", fitness.Full, func() error {
 		if said, err := s.says("regrade", "h2", "full", "--yes", "--by", "anna"); err != nil { // the cooldown holds
 			return errors.New(said)

@@ -17,12 +17,11 @@ import (
 // without an etcd. Suffrage stops it and fences it, so that it does not join again, though
 // its unit starts it again and again.
 func TestReturned(t *testing.T) {
-	if os.Getenv(program) == "" {
-		t.Skipf("SKIPPED: %s is not set: 'make k3s-test' builds it and runs this test", program)
+	if ranBeside(t) {
+		return
 	}
-	beside(t)
 	f := &fleet{k3s.New(t, k3s.Options{Split: true, Env: k3s.Steady}), t}
-	s := run(f, nil)
+	s := run(f)
 	for _, h := range []string{"h1", "h2", "h3"} {
 		if said, err := s.says("host", "eligible", h); err != nil {
 			t.Fatal(said)

@@ -21,8 +21,10 @@ import (
 	"suffrage/internal/demo"
 	"suffrage/membership"
 	"suffrage/membership/host"
+	"suffrage/mesh-tests/apart"
 	"suffrage/mesh-tests/history"
 	"suffrage/mesh-tests/k3s"
+	"suffrage/mesh-tests/scripted"
 )
 
 // program is Suffrage's, with which the swap is made.
@@ -33,13 +35,11 @@ const program = "SUFFRAGE_BIN"
 type suffrage struct {
 	*fleet
 	files *demo.Fleet
-	// agentOf is what the command of a host's agent starts with.
-	agentOf func(host string) []string
 }
 
-func run(f *fleet, agentOf func(host string) []string) *suffrage {
+func run(f *fleet) *suffrage {
 	f.t.Helper()
-	s := &suffrage{f, &demo.Fleet{Dir: filepath.Join(f.t.TempDir(), "suffrage")}, agentOf}
+	s := &suffrage{f, &demo.Fleet{Dir: filepath.Join(f.t.TempDir(), "suffrage")}}
 	var endpoints []string
 	for _, h := range f.Hosts {
 		if h.Name == "c1" { // it has no etcd
@@ -75,7 +75,7 @@ func run(f *fleet, agentOf func(host string) []string) *suffrage {
 				// A new cluster's Lease is free once that long has gone by: as short as
 				// K3s's election timeout allows.
 				"lease":  section{"duration": "40s", "renew": "1s"},
-				"limits": section{"wal_fsync": "1s", "backend_commit": "1s", "storage_quota": 256 << 20, "memory_used_max": 1},
+				"limits": section{"storage_quota": 256 << 20},
 			},
 			"kubernetes": section{"namespace": "default", "kubeconfig": kubeconfig, "drain_timeout": "10s"},
 			"snapshots":  section{"at": []string{}},
@@ -98,12 +98,11 @@ func run(f *fleet, agentOf func(host string) []string) *suffrage {
 	return s
 }
 
-// beside lets another such test run meanwhile: both wait for the product's times
-// most of theirs. Two fleets of K3s itself are too much for a machine.
-func beside(t *testing.T) {
-	if os.Getenv(k3s.Variable) == "" {
-		t.Parallel()
-	}
+// ranBeside runs a test beside others, in a process of its own. It returns false in that process. There the
+// agents report scripted samples.
+func ranBeside(t *testing.T) bool {
+	t.Helper()
+	return apart.RanScripted(t, scripted.Script{})
 }
 
 // process keeps one running until the test ends.
@@ -112,9 +111,6 @@ func (s *suffrage) process(d demo.Host, what string) {
 	log, err := os.Create(d.Path(what + ".log"))
 	must(s.t, err)
 	command := []string{os.Getenv(program), what, "--config", d.Path(demo.ConfigFile)}
-	if what == "agent" && s.agentOf != nil {
-		command = append(s.agentOf(d.Name), command...)
-	}
 	command = append(slices.Clone(s.Host(d.Name).Enter), command...)
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan struct{})
@@ -201,14 +197,13 @@ func must(t testing.TB, err error) {
 // time. Then the vote comes back to the same host, whose Node still says what the
 // first removal left.
 func TestSwap(t *testing.T) {
-	if os.Getenv(program) == "" {
-		t.Skipf("SKIPPED: %s is not set: 'make k3s-test' builds it and runs this test", program)
+	if ranBeside(t) {
+		return
 	}
-	beside(t)
 	// With K3s's own election timeout, by which a busy machine is well enough.
 	f := &fleet{k3s.New(t, k3s.Options{Split: true, Env: k3s.Steady}), t}
 	f.Add("h4")
-	s := run(f, nil)
+	s := run(f)
 	for _, h := range []string{"h1", "h2", "h3", "h4"} {
 		said, err := s.says("host", "eligible", h)
 		if err != nil {

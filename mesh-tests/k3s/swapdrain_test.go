@@ -2,7 +2,6 @@ package k3s_test
 
 import (
 	"context"
-	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -16,12 +15,12 @@ import (
 // TestSwapDrains asks for a swap while a pod does not end, and again once it has. No kubelet runs, so the
 // evicted pod stays until the test deletes it.
 func TestSwapDrains(t *testing.T) {
-	if os.Getenv(program) == "" {
-		t.Skipf("SKIPPED: %s is not set: 'make k3s-test' builds it and runs this test", program)
+	if ranBeside(t) {
+		return
 	}
 	f := &fleet{k3s.New(t, k3s.Options{Split: true, Env: k3s.Steady}), t}
 	f.Add("h4")
-	s := run(f, nil)
+	s := run(f)
 	for _, args := range []string{"host eligible h1 h2 h3 h4", "mode active --drain --yes"} {
 		if said, err := s.says(strings.Fields(args)...); err != nil {
 			t.Fatal(said)

@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"os"
 	"strings"
 	"sync"
 	"testing"
@@ -27,12 +26,11 @@ const (
 // restarts them. Each has two pods of
 // one disruption budget, which lets one go at a time. The test does what kubelets and controllers do.
 func TestTurns(t *testing.T) {
-	if os.Getenv(program) == "" {
-		t.Skipf("SKIPPED: %s is not set: 'make k3s-test' builds it and runs this test", program)
+	if ranBeside(t) {
+		return
 	}
-	beside(t)
 	f := &fleet{k3s.New(t, k3s.Options{Split: true, Env: k3s.Steady}), t}
-	s := run(f, nil)
+	s := run(f)
 	file, err := f.Kubeconfig(t.Context())
 	must(t, err)
 	cfg, err := clientcmd.BuildConfigFromFlags("", file)
