@@ -9,6 +9,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"suffrage/mesh-tests/apart"
 	"suffrage/mesh-tests/scripted"
@@ -69,4 +70,14 @@ func script(t *testing.T, edit func(*scripted.Script)) {
 	if err := lab.script.Change(edit); err != nil {
 		t.Fatal(err)
 	}
+}
+
+// scriptDelay adds a delay to the round trips that the agents report for these hosts.
+func scriptDelay(t *testing.T, delay time.Duration, hosts ...string) {
+	t.Helper()
+	script(t, func(s *scripted.Script) {
+		for _, host := range hosts {
+			s.Hosts[host] = scripted.Host{Delay: delay}
+		}
+	})
 }

@@ -14,6 +14,9 @@ import (
 // TestContainerRestore has two servers from ordinary Compose files, and no native host. It loses the quorum twice, and
 // types the commands that Suffrage prints: first to reset from the survivor's own data, and then from a bundle.
 func TestContainerRestore(t *testing.T) {
+	if ranBeside(t) {
+		return
+	}
 	if os.Getenv(k3s.Variable) != "" {
 		t.Skip("SKIPPED: K3s's agent needs containerd; this test has the stand-in")
 	}

@@ -15,12 +15,12 @@ import (
 	"suffrage/internal/base/poll/polltest"
 	"suffrage/internal/host/standby"
 	"suffrage/mesh-tests/k3s"
+	"suffrage/mesh-tests/scripted"
 )
 
-// containerSettings make windows of 10 seconds. The limits allow for four hosts on one busy machine.
+// containerSettings make windows of 10 seconds.
 const containerSettings = "config set --local agent.period 100ms agent.ping_timeout 2s controller.round 1s controller.soak 3s controller.stall_time 40s " +
-	"controller.lease.duration 45s controller.lease.renew 3s controller.limits.wal_fsync 1s controller.limits.backend_commit 2s " +
-	"controller.limits.storage_quota 268435456 controller.limits.memory_used_max 1"
+	"controller.lease.duration 45s controller.lease.renew 3s controller.limits.storage_quota 268435456"
 
 // containerFleet has the servers c1 and c2 in containers, the native server h1, and the native agent h2.
 type containerFleet struct {
@@ -32,6 +32,10 @@ type containerFleet struct {
 // the example. The first gets Suffrage, founds the fleet, steps down and up with its memory limit, and gives its vote
 // to a native host. Its fence holds however Docker starts it again. Then it gets the vote back.
 func TestContainerVoter(t *testing.T) {
+	if ranBeside(t) {
+		return
+	}
+	script(t, func(s *scripted.Script) { s.Measured = []fitness.Signal{fitness.Memory} })
 	if os.Getenv(k3s.Variable) != "" {
 		t.Skip("SKIPPED: K3s's agent needs containerd; this test has the stand-in")
 	}

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"suffrage/mesh-tests/pages"
+	"suffrage/mesh-tests/scripted"
 )
 
 // dockerUnit is a daemon with its own socket, data root and cgroup parent, which changes no network.
@@ -51,11 +52,21 @@ func bootDocker(t *testing.T, host, address, programs string) dockerHost {
 		t.Fatalf("%v: %s", err, out)
 	}
 	d.sh("/root", "docker load -i suffrage_*_amd64.oci.tar")
+	if lab.script != nil {
+		d.addScriptToImage()
+	}
 	d.put("/root/k3s/bin/k3s", strings.NewReplacer("DIR", programs, "systemd-notify --ready; ", "").Replace(k3sStandIn))
 	d.sh("/root/k3s", `chmod +x bin/k3s; mkdir -m 1777 tmp; cp --parents -L /bin/sh $(ldd /bin/sh | grep -o '/[^ ]*') .; tar -c . |
 		docker import -c 'ENTRYPOINT ["/bin/k3s"]' - rancher/k3s:test`)
 	d.sh("/", "docker network create -d macvlan -o parent=eth0 --subnet "+mesh+"0/24 --gateway "+mesh+"254 mesh")
 	return d
+}
+
+// addScriptToImage gives the agents in containers the script as it is now. So the Compose files stay as the manual has them.
+func (d dockerHost) addScriptToImage() {
+	d.t.Helper()
+	d.sh(filepath.Join(source, scriptDir), `id=$(docker create localhost/suffrage); docker cp `+scripted.FileName+` $id:/
+		docker commit -c 'ENV `+scripted.Variable+`=/`+scripted.FileName+` GOMAXPROCS=1' $id localhost/suffrage; docker rm $id`)
 }
 
 func shellArgs(dir, script string) []string {

@@ -17,15 +17,24 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"suffrage/fitness"
 	"suffrage/internal/base/poll/polltest"
 	"suffrage/membership"
 	"suffrage/mesh-tests/pages"
+	"suffrage/mesh-tests/scripted"
 )
 
 // TestPodsLaptops has three slow laptops give their votes to three wired hosts, with the documented commands.
 // Only the sample period and the cooldown differ from the defaults, and with SUFFRAGE_DEFAULT_TIMES=1 nothing does.
 // Then the laptops are switched off for good. The stand-in for K3s shows all of this but the pods.
 func TestPodsLaptops(t *testing.T) {
+	if ranBeside(t) {
+		return
+	}
+	if lab.script != nil { // with a real K3s, make k3s-test leaves the probes real
+		script(t, func(s *scripted.Script) { s.Measured = []fitness.Signal{fitness.Memory} })
+		scriptDelay(t, 160*time.Millisecond, "l1", "l2", "l3")
+	}
 	f := bootLaptopFleet(t)
 	l1 := f.laptops[0]
 	for _, p := range f.laptops {

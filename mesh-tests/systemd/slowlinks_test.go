@@ -19,18 +19,21 @@ import (
 // Two hosts with such a link are 600 ms apart, and lose 1 % of their packets.
 const slowDelay, slowLoss = 150 * time.Millisecond, 0.005
 
-// busySettings shorten the windows, the soak and the cooldown, and allow for many hosts on one disk. Every
+// slowLinkSettings shorten the windows, the soak and the cooldown. Every
 // timeout for a call keeps its default. Each step takes over 20 s here, so the stall time must be minutes.
-const busySettings = `agent: {period: 250ms}
+const slowLinkSettings = `agent: {period: 250ms}
 controller:
   stall_time: 3m
   soak: 10s
-  limits: {wal_fsync: 500ms, backend_commit: 1s, storage_quota: 268435456, memory_used_max: 1}
 `
 
 // TestSlowLinks founds a fleet with Suffrage's own etcd on three hosts that are 600 ms apart. Three
 // wired hosts join. The first swap is undone, and the second one completes.
 func TestSlowLinks(t *testing.T) {
+	if ranBeside(t) {
+		return
+	}
+	scriptDelay(t, 2*slowDelay, "h1", "h2", "h3")
 	f := unset(t, "h1", "h2", "h3", "h4", "h5", "h6")
 	h1, h2 := f.hosts["h1"], f.hosts["h2"]
 	for _, name := range f.names[:3] {
@@ -39,7 +42,7 @@ func TestSlowLinks(t *testing.T) {
 	lines := joinLines.FindAllString(h1.timed("suffrage init --voters 3"), -1)
 	f.joinTogether(f.names[1:3], lines)
 	f.joinTogether(f.names[3:], h1.invite(3))
-	cluster{fleet: f}.configure(busySettings)
+	cluster{fleet: f}.configure(slowLinkSettings)
 	h2.timed("suffrage host eligible " + strings.Join(f.names, " "))
 	f.each(f.names[:3], func(m *machine) error {
 		_, err := m.tryTimed("suffrage config set --local address.ip " + mesh + "99/24")
@@ -70,6 +73,10 @@ func TestSlowLinks(t *testing.T) {
 // TestSlowLinksBesideK3s enters a cluster of K3s whose servers are 600 ms apart, and its agent too. It
 // logs how much longer status takes than on a LAN, also for the release in SUFFRAGE_RELEASED.
 func TestSlowLinksBesideK3s(t *testing.T) {
+	if ranBeside(t) {
+		return
+	}
+	scriptDelay(t, 2*slowDelay, "h1", "h2", "h3", "h4")
 	f := bootK3s(t, "h1", "h2", "h3", "h4")
 	h1, h2 := f.hosts["h1"], f.hosts["h2"]
 	var heals []func()
