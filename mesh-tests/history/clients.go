@@ -9,11 +9,16 @@ import (
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"suffrage/mesh-tests/apart"
 )
 
 const (
 	// pause lies between two calls of one client.
 	pause = 30 * time.Millisecond
+	// pauseBeside is the pause in a test that runs beside others. With the shorter one, the
+	// calls take two thirds of such a fleet's processor time.
+	pauseBeside = 120 * time.Millisecond
 	// try is how long one call may take, writePatience how long a client tries
 	// again until a write counts as failed: a put that was forwarded to a leader
 	// that is gone is lost and waits for nothing.
@@ -30,7 +35,7 @@ type Clients struct {
 	Prefix string
 	// Once has each write tried once, as a Kubernetes API server does.
 	Once bool
-	// Pause lies between two calls of one client. Zero means 30 ms.
+	// Pause lies between two calls of one client. Zero means 30 ms, or 120 ms in a test that runs beside others.
 	Pause time.Duration
 
 	mu      sync.Mutex
@@ -68,6 +73,9 @@ func (s Span) Meets(o Span) bool { return s.From <= o.To && o.From <= s.To }
 // where they are answered, and within 12 s anyway.
 func (c *Clients) Run(ctx context.Context) (History, Writes) {
 	c.began = time.Now()
+	if apart.Inside() {
+		c.Pause = cmp.Or(c.Pause, pauseBeside)
+	}
 	var all sync.WaitGroup
 	for i := range clients {
 		all.Go(func() { c.client(ctx, i) })

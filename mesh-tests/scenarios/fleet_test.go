@@ -235,10 +235,10 @@ func (f *fleet) fail(format string, args ...any) {
 	f.t.Error(text)
 }
 
-// wait waits until something is so.
+// wait waits for a condition. Most checks run a program, so it checks less often the longer it has waited.
 func (f *fleet) wait(what string, is func() bool) {
 	f.t.Helper()
-	for began := time.Now(); !is(); time.Sleep(300 * time.Millisecond) {
+	for began := time.Now(); !is(); time.Sleep(min(300*time.Millisecond+time.Since(began)/10, time.Second)) {
 		if time.Since(began) > far {
 			f.fail("never: %s", what)
 			f.t.FailNow()

@@ -42,9 +42,14 @@ const lasting = time.Minute
 
 func pause() { time.Sleep(20 * time.Millisecond) }
 
+// eventually waits for a condition. Most checks run a program, so it checks less often the longer it has waited.
 func eventually(t *testing.T, what string, is func() bool) {
 	t.Helper()
-	polltest.Until(t, lasting, what, is)
+	began := time.Now()
+	polltest.Until(t, lasting, what, func() bool {
+		time.Sleep(min(time.Since(began)/4, time.Second))
+		return is()
+	})
 }
 
 // boot makes a host and waits until it runs. more are further directories that

@@ -105,7 +105,7 @@ func numberedWrites(t *testing.T, client *clientv3.Client) (acknowledged *atomic
 	ctx, cancel := context.WithCancel(t.Context())
 	var writer sync.WaitGroup
 	writer.Go(func() {
-		for ; ctx.Err() == nil; pause() {
+		for ; ctx.Err() == nil; time.Sleep(100 * time.Millisecond) {
 			if _, err := client.Put(ctx, fmt.Sprintf("/numbered/%09d", acknowledged.Load()+1), "x"); err == nil {
 				acknowledged.Add(1)
 			}
