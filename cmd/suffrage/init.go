@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/netip"
 	"strings"
 	"time"
 
@@ -13,10 +12,10 @@ import (
 	"github.com/spf13/pflag"
 
 	"suffrage/internal/base/config"
-	"suffrage/internal/base/identity"
 	"suffrage/internal/base/text"
 	"suffrage/internal/datastore/bundle"
 	"suffrage/internal/datastore/founding"
+	"suffrage/internal/owner/action"
 	"suffrage/internal/owner/install"
 	"suffrage/internal/owner/recovery"
 	"suffrage/internal/service/admission"
@@ -80,7 +79,7 @@ settings, not root, or not confirmed.`,
 			case given("key") || given("confirm"):
 				return config.Invalid(errors.New("--key and --confirm are for a restore: add --from FILE"))
 			}
-			return runInstall(c, o, install.Init)
+			return performInstall(c, &install.InitAction{Options: installOptions(c, o)})
 		},
 	}
 	installFlags(c, &o)
@@ -123,6 +122,17 @@ func runInstall[R any](c *cobra.Command, o install.Options, do func(context.Cont
 	return printResultf(c, result, "%s", summary)
 }
 
+// installOptions adds what every command knows to the options of init or join.
+func installOptions(c *cobra.Command, o install.Options) install.Options {
+	o.Config, o.Command, o.Progress = configPath(c), commandLine(c), progressOf(c)
+	return o
+}
+
+// performInstall performs init or join, and prints the result.
+func performInstall[R any](c *cobra.Command, a action.Action[install.Outcome[R]]) error {
+	return performSteps(c, nil, a, func(o install.Outcome[R]) error { return printResultf(c, o.Result, "%s", o.Summary) })
+}
+
 // commandLine is the running command with its arguments and flags, for a hint.
 func commandLine(c *cobra.Command) string {
 	words := []string{c.CommandPath()}
@@ -136,7 +146,6 @@ func commandLine(c *cobra.Command) string {
 }
 
 func newLeaveCmd() *cobra.Command {
-	var dry bool
 	c := &cobra.Command{
 		Use:   "leave",
 		Short: "Take this host out of its fleet, and restore what was there before",
@@ -156,31 +165,20 @@ what to do; 2 wrong options or settings, or not root.`,
 		Example: "  sudo suffrage leave --dry-run\n  sudo suffrage leave",
 		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			done, err := install.Leave(c.Context(), configPath(c), dry, progressOf(c), func(host, data string) error {
-				return confirmEnd(c, host, data)
-			})
-			if done == nil {
-				return err
+			a := &install.LeaveAction{Config: configPath(c), Progress: progressOf(c)}
+			err := performSteps(c, nil, a, func(done view.StandbyDone) error { return printDone(c, done, nil) })
+			switch done := a.Changes(); {
+			case err != nil && len(done.Did) > 0:
+				return printDone(c, done, err)
+			case err != nil && a.EndsFleet(): // a missing confirmation is a refusal here, with exit code 1
+				return errors.New(err.Error())
 			}
-			return printDone(c, *done, err)
+			return err
 		},
 	}
-	c.Flags().BoolVar(&dry, "dry-run", false, "only show what would be done")
+	dryRunFlag(c)
 	confirmFlag(c)
 	return c
-}
-
-// confirmEnd asks before the last host leaves. Without a terminal that is a refusal, with exit code 1.
-func confirmEnd(c *cobra.Command, host, data string) error {
-	fmt.Fprintf(c.ErrOrStderr(), `%s is the fleet's last host. Its etcd ends, and its clients lose it.
-The data are kept in %s.removed-TIME.
-To stop Suffrage and keep etcd, run this instead:
-  sudo systemctl disable --now suffrage-{controller,agent,authority}
-`, host, data)
-	if err := confirmText(c, "end the fleet of "+host); err != nil {
-		return errors.New(err.Error())
-	}
-	return nil
 }
 
 func newJoinCmd() *cobra.Command {
@@ -236,21 +234,12 @@ something failed, with what to do; 2 wrong arguments or settings, or not root.`,
 			case len(args) == 0:
 				return listNearby(c)
 			}
-			o.ConfirmFleet = func(at netip.Addr, key identity.Fingerprint) error {
-				if given, _ := c.Flags().GetString("fingerprint"); given != "" {
-					if given != key.String() {
-						return fmt.Errorf("nothing was sent: --fingerprint is %s, and the fleet at %s has another key", given, at)
-					}
-					return nil
-				}
-				if !atTerminal(c) {
-					return config.Invalid(fmt.Errorf("nothing was sent: nobody is at a terminal to compare the fleet's key: add --fingerprint %s if 'sudo suffrage host pending' shows the same on a voter", key))
-				}
-				return promptYes(c, "Does 'sudo suffrage host pending' show the same key on a voter?")
+			a := &install.JoinAction{Options: installOptions(c, o), Authority: args[0], Unattended: !atTerminal(c)}
+			a.Fingerprint, _ = c.Flags().GetString("fingerprint")
+			if len(args) == 2 {
+				a.Code = &args[1]
 			}
-			return runInstall(c, o, func(ctx context.Context, o install.Options) (*view.JoinResult, string, error) {
-				return install.Join(ctx, o, args[0], args[1:]...)
-			})
+			return performInstall(c, a)
 		},
 	}
 	installFlags(c, &o)

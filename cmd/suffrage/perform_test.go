@@ -20,8 +20,7 @@ import (
 // confirmsWithoutAction lists the functions that ask for a confirmation themselves. Add none: write an
 // action, and pass it to perform.
 var confirmsWithoutAction = map[string]string{
-	"newJoinCmd":             "join asks between its steps",
-	"confirmEnd":             "leave asks between its steps",
+	"newJoinCmd":             "join --aside asks between its steps",
 	"restoreFleet":           "a restore asks between its steps",
 	"restoreBackup":          "snapshot restore asks once it has read the file",
 	"newClusterReaddressCmd": "readdress asks between its steps",

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"slices"
 	"strings"
 
 	"suffrage/internal/base/apiserver"
@@ -129,8 +130,9 @@ func (e *Installer) checkSameOptions(list *identity.List) error {
 		if err != nil {
 			return config.Invalid(fmt.Errorf("--address: %w", err))
 		}
-		if self, ok := list.Roster().ByName(e.Settings.Host); ok && self.Address != given {
-			return refuse(fmt.Sprintf("%s is in a fleet already, at %s", self.Name, self.Address),
+		i := slices.IndexFunc(list.Hosts, func(h identity.RosterHost) bool { return h.Name == e.Settings.Host })
+		if i >= 0 && list.Hosts[i].Address != given {
+			return refuse(fmt.Sprintf("%s is in a fleet already, at %s", e.Settings.Host, list.Hosts[i].Address),
 				"To change that: sudo suffrage cluster readdress --address "+given.String())
 		}
 	}

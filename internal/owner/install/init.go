@@ -3,101 +3,192 @@ package install
 import (
 	"cmp"
 	"context"
-	"encoding/pem"
 	"errors"
 	"fmt"
 	"io/fs"
-	"net/netip"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"time"
 
-	"suffrage/internal/base/durable"
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/identity"
+	"suffrage/internal/base/procedure"
 	"suffrage/internal/fleet"
-	"suffrage/internal/fleet/settings"
+	"suffrage/internal/owner/action"
 	"suffrage/internal/owner/authority"
 	"suffrage/internal/owner/localk3s"
-	"suffrage/internal/owner/machine"
+	"suffrage/internal/owner/unfinished"
 	"suffrage/internal/service/admission"
 	"suffrage/internal/show/view"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
 )
 
-// Init makes this host the first of a fleet. It returns the result, which is nil in a dry run, and a
-// summary for people. It continues an interrupted run.
-func Init(ctx context.Context, o Options) (*view.InitResult, string, error) {
-	e, err := New(ctx, o)
-	if err != nil {
-		return nil, "", err
+// InitAction makes this host the first of a fleet. It continues an interrupted run.
+type InitAction struct {
+	Options
+	installer *Installer
+	planned   procedure.Procedure
+}
+
+// Plan refuses a host that cannot start a fleet. It asks for no confirmation, because init replaces nothing.
+func (a *InitAction) Plan(ctx context.Context, _ *fleet.Client, _ action.StateFunc) (p action.Preview, err error) {
+	if a.installer, err = New(ctx, a.Options); err != nil {
+		return p, err
 	}
-	return e.Init(ctx)
+	if a.planned, err = a.installer.planInit(ctx); err != nil {
+		return p, err
+	}
+	p.Steps, err = action.ListSteps(ctx, a.installer.Settings.Host, a.planned)
+	return p, err
 }
 
-// Init does the steps of the function Init that this host still lacks.
+// Apply runs the planned steps.
+func (a *InitAction) Apply(ctx context.Context, _ *fleet.Client) (Outcome[view.InitResult], error) {
+	err := a.planned.Run(ctx)
+	return Outcome[view.InitResult]{a.installer.invited, a.installer.summary.String()}, err
+}
+
+// Init plans and runs init as the last part of a restore. It returns the result, and a summary for people.
 func (e *Installer) Init(ctx context.Context) (*view.InitResult, string, error) {
-	result, err := e.initFleet(ctx)
-	return result, e.summary.String(), err
+	p, err := e.planInit(ctx)
+	if err == nil && !e.DryRun {
+		err = p.Run(ctx)
+	}
+	return e.invited, e.summary.String(), err
 }
 
-func (e *Installer) initFleet(ctx context.Context) (*view.InitResult, error) {
+// planInit checks the host, and returns the steps that it needs. It changes nothing.
+func (e *Installer) planInit(ctx context.Context) (p procedure.Procedure, err error) {
+	if note := e.describeClusterInit(); note != "" {
+		e.Progress.Printf("%s", strings.TrimSpace(note))
+	}
 	if e.K3s != nil || e.Settings.Distro().Embedded {
 		if err := e.CheckK3sServer(); err != nil {
+			return p, err
+		}
+	}
+	var steps []procedure.Step
+	switch e.list, err = e.Settings.HostList().LoadList(); {
+	case errors.Is(err, fs.ErrNotExist):
+		steps, err = e.planNewFleet(ctx)
+	case err == nil:
+		steps, err = e.planExistingFleet(ctx)
+	}
+	return e.newProcedure(initName, e.initCommand(), steps), err
+}
+
+// initCommand returns the command that continues this init.
+func (e *Installer) initCommand() advice.Command {
+	c := advice.Sudo("suffrage init")
+	if e.Voters != 0 {
+		c = c.With("--voters", fmt.Sprint(e.Voters))
+	}
+	if e.AuthorityDir != "" {
+		c = c.With("--authority", absolutePath(e.AuthorityDir))
+	}
+	return e.withOptions(c)
+}
+
+// planNewFleet returns the steps for a host without a signed list.
+func (e *Installer) planNewFleet(ctx context.Context) ([]procedure.Step, error) {
+	if !e.Settings.Distro().Embedded && !e.ForK3s {
+		if err := e.explainOwnEtcd(ctx); err != nil {
 			return nil, err
 		}
 	}
-	list, err := e.Settings.HostList().LoadList()
-	if errors.Is(err, fs.ErrNotExist) {
-		if !e.Settings.Distro().Embedded && !e.ForK3s {
-			if err := e.explainOwnEtcd(ctx); err != nil {
-				return nil, err
-			}
-		}
-		if list, err = e.CreateFleet(ctx, cmp.Or(e.Voters, 1)); err != nil || e.DryRun {
-			return nil, err
-		}
-	}
+	steps, err := e.planFleetFiles(ctx, cmp.Or(e.Voters, 1))
 	if err != nil {
 		return nil, err
 	}
-	if err := e.checkSameOptions(list); err != nil {
+	return append(steps, e.firstHostSteps(ctx)...), nil
+}
+
+// planExistingFleet returns the steps for a host with a signed list. It cannot leave any out, because older versions
+// kept no journal of an interrupted init.
+func (e *Installer) planExistingFleet(ctx context.Context) ([]procedure.Step, error) {
+	if err := cmp.Or(e.checkSameOptions(e.list), e.checkSameAuthority()); err != nil {
 		return nil, err
 	}
-	if err := e.checkSameAuthority(); err != nil {
-		return nil, err
-	}
+	dir := e.Settings.AuthorityDir()
+	_, err := os.Lstat(filepath.Join(dir, "ca.crt"))
+	hasCA := err == nil && !admission.Inactive(dir) || e.DryRun && errors.Is(err, fs.ErrPermission)
 	if e.DryRun {
-		fmt.Fprintf(&e.summary, "%s is in a fleet already: it would only print a line for the next host\n", e.Settings.Host)
-		return nil, nil
+		e.Progress.Printf("%s is in a fleet already. What is in place stays as it is.", e.Settings.Host)
 	}
-	if list.Signer().Name != e.Settings.Host || !machine.Exists(e.Settings.AuthorityDir(), "ca.crt") || admission.Inactive(e.Settings.AuthorityDir()) {
-		if err := authority.RenewPermissions(ctx, e.Settings, ""); err != nil {
-			return nil, err
-		} else if localk3s.IsServer(e.Settings) {
-			e.Progress.Printf("Suffrage's permissions in Kubernetes are up to date.")
-		}
-		return nil, fmt.Errorf("%s is in a fleet already, whose authority is on %s: to invite a host, run: sudo suffrage host invite", e.Settings.Host, list.Signer().Name)
+	if e.list.Signer().Name == e.Settings.Host && hasCA {
+		return e.firstHostSteps(ctx), nil
 	}
+	renew := procedure.Step{Name: "renew", Do: func(ctx context.Context) error { return procedure.Refuse(e.renewAndRefuse(ctx)) }}
+	if localk3s.IsServer(e.Settings) {
+		renew.Details = []string{"renew Suffrage's permissions in Kubernetes"}
+	}
+	return []procedure.Step{renew}, nil
+}
+
+// renewAndRefuse is all that init does on a host without the CA. An upgraded K3s server needs the new permissions.
+func (e *Installer) renewAndRefuse(ctx context.Context) error {
+	if err := unfinished.Journal(e.Settings).Remove(initName); err != nil { // no init can end here any more
+		return err
+	}
+	if err := authority.RenewPermissions(ctx, e.Settings, ""); err != nil {
+		return err
+	}
+	if localk3s.IsServer(e.Settings) {
+		e.Progress.Printf("Suffrage's permissions in Kubernetes are up to date.")
+	}
+	return advice.Errorf("%s is in a fleet already, whose authority is on %s: to invite a host, run: %s",
+		e.Settings.Host, e.list.Signer().Name, advice.Sudo("suffrage host invite"))
+}
+
+// firstHostSteps returns the steps that follow once the fleet has its files.
+func (e *Installer) firstHostSteps(ctx context.Context) []procedure.Step {
+	steps := []procedure.Step{e.supersedeStep(joinName, leaveName)}
 	if e.Settings.Distro().Embedded {
-		if err := authority.GrantKubernetesAccess(ctx, e.Settings, e.K3s); err != nil {
-			return nil, err
-		}
-		if list.Number == 1 && !e.Restoring { // no host has joined, so the fleet is new
-			if err := e.setFirstPolicy(ctx); err != nil { // the controller could start in active mode
-				return nil, fmt.Errorf("set the first mode on %s: %w\n  → When etcd accepts writes, run the same command again", e.Settings.Host, err)
-			}
-		}
+		steps = append(steps,
+			procedure.Step{Name: "kubernetes", Title: "give Suffrage its permissions in Kubernetes, in the namespace suffrage", Do: e.grantAccess},
+			procedure.Step{Name: "policy", Do: e.setPolicyOfNewFleet})
 	}
-	if err := e.startServices(ctx); err != nil {
-		return nil, err
+	wait := procedure.Step{Name: "wait", Do: e.waitForFirstHost}
+	if e.list == nil && e.Voters > 1 {
+		wait.Details = []string{"start etcd when " + moreHosts(e.Voters-1) + " joined"}
 	}
-	if err := authority.Start(ctx); err != nil {
-		return nil, err
+	return slices.Concat(steps, e.serviceSteps(ctx), []procedure.Step{
+		{Name: "start-authority", Title: "start the authority", Do: authority.Start},
+		wait,
+		{Name: "invite", Details: []string{"print a line for the next host"}, Do: e.inviteHosts},
+	})
+}
+
+func (e *Installer) grantAccess(ctx context.Context) error {
+	if err := e.chownKey(); err != nil {
+		return err
 	}
-	return e.inviteHosts(ctx, list)
+	return authority.GrantKubernetesAccess(ctx, e.Settings, e.K3s)
+}
+
+// setPolicyOfNewFleet runs before the controller starts, which could otherwise start in active mode.
+func (e *Installer) setPolicyOfNewFleet(ctx context.Context) error {
+	if e.list.Number > 1 || e.Restoring { // a host has joined, or the fleet has its old mode
+		return nil
+	}
+	if err := e.setFirstPolicy(ctx); err != nil {
+		return fmt.Errorf("set the first mode on %s: %w\n  → When etcd accepts writes, run the same command again", e.Settings.Host, err)
+	}
+	return nil
+}
+
+// waitForFirstHost waits for the CA. It waits for etcd too, if all first voters have joined.
+func (e *Installer) waitForFirstHost(ctx context.Context) error {
+	if err := authority.WaitReady(ctx, e.Settings, e.Progress); err != nil {
+		return err
+	}
+	if _, all := e.list.Founders(); all {
+		return e.waitVoters(ctx)
+	}
+	return nil
 }
 
 // checkSameAuthority refuses an --authority that init could only ignore, because the fleet exists. The
@@ -146,192 +237,11 @@ func moreHosts(n int) string {
 	return fmt.Sprintf("%d more hosts have", n)
 }
 
-// CreateFleet makes the fleet's files. The signed list comes last: once this host has it, they are complete.
-func (e *Installer) CreateFleet(ctx context.Context, voters int) (*identity.List, error) {
-	if _, err := os.Stat(e.Settings.HostList().Roster); err == nil {
-		return e.adoptRoster()
-	}
-	if err := e.checkNewFleet(); err != nil {
-		return nil, err
-	}
-	if err := e.checkK3sHasNoFleet(ctx); err != nil {
-		return nil, err
-	}
-	at, err := e.chooseAddress()
-	if err != nil {
-		return nil, err
-	}
-	if err := e.CheckEtcdPorts(at.Address); err != nil {
-		return nil, err
-	}
-	e.Progress.Printf("This host is %s at %s (%s).", e.Settings.Host, at.Address, at.Why)
-	if e.DryRun {
-		e.previewInit(ctx, voters)
-		return nil, nil
-	}
-	key, err := e.ensureKey()
-	if err != nil {
-		return nil, err
-	}
-	self, err := e.rosterEntry(key, at.Address)
-	if err != nil {
-		return nil, err
-	}
-	signer, err := e.ensureCA()
-	if err != nil {
-		return nil, err
-	}
-	first := identity.List{Number: 1, Hosts: []identity.RosterHost{self}, Authority: netip.AddrPortFrom(at.Address, admission.DefaultPort)}
-	if !e.Settings.Distro().Embedded { // whose cluster is there
-		first.Voters, first.First = voters, []string{self.Name}
-	}
-	if first, err = addRootKeyAndCopies(e.Settings, first); err != nil {
-		return nil, err
-	}
-	list, err := signer.SignList(first)
-	if err != nil {
-		return nil, err
-	}
-	if err := admission.ListIn(e.Settings.AuthorityDir()).Write(list); err != nil {
-		return nil, err
-	}
-	request, err := identity.Request(key, self.Name, self.Address)
-	if err != nil {
-		return nil, err
-	}
-	certificate, err := signer.Sign(request, list.Roster(), 0)
-	if err != nil {
-		return nil, err
-	}
-	ca := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: signer.Certificate().Raw})
-	return list, e.saveIdentity(list, ca, certificate)
-}
-
-// chooseAddress returns this host's address. It refuses a host that has files of another cluster.
-func (e *Installer) chooseAddress() (machine.AddressChoice, error) {
-	given := e.Address
-	if e.Settings.Distro().Embedded {
-		return e.K3s.ServerAddress(given)
-	}
-	standing, err := e.Settings.Standing()
-	if err != nil {
-		return machine.AddressChoice{}, err
-	}
-	if !standing.Clean() {
-		return machine.AddressChoice{}, fmt.Errorf("%s has files of another cluster in %s: if nobody needs them, move them aside first", e.Settings.Host, e.Settings.Data)
-	}
-	return machine.DetectAddress(e.Settings, given)
-}
-
-// adoptRoster makes the roster that a person wrote the first signed list. Keys, certificates and settings stay.
-func (e *Installer) adoptRoster() (*identity.List, error) {
-	if err := e.checkAdoption(); err != nil {
-		return nil, err
-	}
-	from := e.Settings.HostList()
-	key, err := identity.LoadKey(e.Settings.KeyFile())
-	if err != nil {
-		return nil, err
-	}
-	roster, err := identity.LoadRoster(from.Roster)
-	if err != nil {
-		return nil, err
-	}
-	if err := e.Settings.CheckRosterEntry(key, roster); err != nil {
-		return nil, err
-	}
-	dir := e.AuthorityDir
-	if dir == "" {
-		dir = e.Settings.Dir
-	}
-	signer, err := identity.LoadAuthority(dir)
-	if err != nil {
-		return nil, fmt.Errorf("%w: %s is in a fleet that was set up by hand: copy the folder with its ca.key and ca.crt to this host, and name it with --authority", err, e.Settings.Host)
-	}
-	own, err := identity.LoadCertificate(from.Authority)
-	if err != nil {
-		return nil, err
-	}
-	if !own.Equal(signer.Certificate()) {
-		return nil, fmt.Errorf("the authority in %s is not the one that this fleet trusts (%s): name the folder of the right one with --authority", dir, from.Authority)
-	}
-	self, _ := roster.ByName(e.Settings.Host)
-	e.Progress.Printf("This host is %s at %s, in a fleet of %d hosts that was set up by hand.", self.Name, self.Address, roster.Len())
-	if e.DryRun {
-		fmt.Fprintf(&e.summary, "would:\ncopy the authority from %s to %s\nsign the list of the %d hosts in %s, and send it to them\nstart the authority\n", dir, e.Settings.AuthorityDir(), roster.Len(), from.Roster)
-		return nil, nil
-	}
-	if err := os.MkdirAll(e.Settings.AuthorityDir(), 0o700); err != nil {
-		return nil, err
-	}
-	for _, name := range []string{"ca.key", "ca.crt"} {
-		data, err := os.ReadFile(filepath.Join(dir, name))
-		if err == nil {
-			err = durable.WriteFile(filepath.Join(e.Settings.AuthorityDir(), name), data, 0o600)
-		}
-		if err != nil {
-			return nil, err
-		}
-	}
-	list, err := signer.SignList(identity.List{Number: 1, Hosts: roster.Hosts(), Authority: netip.AddrPortFrom(self.Address, admission.DefaultPort)})
-	if err != nil {
-		return nil, err
-	}
-	if err := admission.ListIn(e.Settings.AuthorityDir()).Write(list); err != nil {
-		return nil, err
-	}
-	e.Progress.Printf("Copied the authority's key to %s. Keep the one in %s offline, or delete it.", e.Settings.AuthorityDir(), dir)
-	return list, e.saveList(list)
-}
-
-// ensureCA creates the fleet's CA, or loads the one of an interrupted run.
-func (e *Installer) ensureCA() (*identity.Authority, error) {
-	dir := e.Settings.AuthorityDir()
-	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return nil, err
-	}
-	if _, err := os.Stat(filepath.Join(dir, "ca.crt")); err == nil {
-		return identity.LoadAuthority(dir)
-	}
-	return identity.NewAuthority(dir)
-}
-
-func (e *Installer) previewInit(ctx context.Context, voters int) {
-	w := &e.summary
-	fmt.Fprintln(w, "would:")
-	lines := []string{
-		"make this host's key, " + e.Settings.KeyFile(),
-		"make the fleet's authority, in " + e.Settings.AuthorityDir(),
-		"sign the list of hosts, and this host's certificate",
-		"write " + e.Config,
-	}
-	if e.Settings.Distro().Embedded {
-		voters = 1
-		lines = append(lines, "give Suffrage its permissions in Kubernetes, in the namespace suffrage, and make a token")
-		lines = append(append(lines, e.previewPrepare(ctx)...), "start the agent, the controller and the authority, in dry-run")
-	} else {
-		lines = append(lines, "install the services", "start the agent, the controller, the member and the authority, in dry-run")
-	}
-	for _, line := range append(lines, e.previewDatastore()...) {
-		fmt.Fprintln(w, line)
-	}
-	if voters > 1 {
-		fmt.Fprintf(w, "start etcd when %d more hosts have joined\n", voters-1)
-	}
-}
-
 // inviteHosts prints a line for each host that is missing among the first voters, or for the next host.
-func (e *Installer) inviteHosts(ctx context.Context, list *identity.List) (*view.InitResult, error) {
-	if err := authority.WaitReady(ctx, e.Settings, e.Progress); err != nil {
-		return nil, err
-	}
-	hosts, all := list.Founders()
+func (e *Installer) inviteHosts(ctx context.Context) error {
+	list := e.list
+	hosts, _ := list.Founders()
 	b := view.InitResult{Host: e.Settings.Host, Address: list.Authority.Addr().String(), Voters: list.Voters, Missing: max(0, list.Voters-len(hosts))}
-	if all {
-		if err := e.waitVoters(ctx); err != nil {
-			return nil, err
-		}
-	}
 	if e.K3s != nil {
 		b.Missing = e.K3s.CountMissing(list)
 	}
@@ -342,7 +252,7 @@ func (e *Installer) inviteHosts(ctx context.Context, list *identity.List) (*view
 	for range max(1, b.Missing) {
 		var i admission.Invited
 		if err := admission.Command(ctx, e.Settings.AuthorityDir(), "invite", admission.OwnerRequest{}, &i); err != nil {
-			return nil, err
+			return err
 		}
 		line := view.JoinCommand(i)
 		if e.ForK3s {
@@ -368,13 +278,6 @@ func (e *Installer) inviteHosts(ctx context.Context, list *identity.List) (*view
 		fmt.Fprintf(w, "To add a host, type there within %d minutes:\n\n", int(admission.InvitationTime.Minutes()))
 	}
 	fmt.Fprintf(w, "  %s\n", strings.Join(slices.Clone(b.Next), "\n  "))
-	return &b, nil
-}
-
-// addRootKeyAndCopies completes a fleet's first list with this host's root key, and the wanted number of copies of
-// the CA.
-func addRootKeyAndCopies(s settings.Settings, l identity.List) (identity.List, error) {
-	root, err := authority.EnsureRootKey(s)
-	l.Roots, l.Copies = map[string]identity.Root{s.Host: root}, &identity.Copies{Want: admission.DefaultCopies}
-	return l, err
+	e.invited = &b
+	return nil
 }

@@ -20,13 +20,11 @@ import (
 	"suffrage/internal/fleet"
 	"suffrage/internal/fleet/settings"
 	"suffrage/internal/host/container"
-	"suffrage/internal/host/services"
 	"suffrage/internal/host/standby"
 	"suffrage/internal/owner/hostcheck"
 	"suffrage/internal/owner/localk3s"
 	"suffrage/internal/owner/machine"
 	"suffrage/internal/owner/unfinished"
-	"suffrage/internal/rules/distro"
 	"suffrage/internal/show/view"
 	"suffrage/membership/host"
 )
@@ -45,8 +43,6 @@ type Options struct {
 	ForK3s bool
 	// AuthorityDir has the CA of a fleet that Init adopts.
 	AuthorityDir string
-	// ConfirmFleet approves the fleet's key when Join has no code.
-	ConfirmFleet func(at netip.Addr, key identity.Fingerprint) error
 
 	// Restoring is true if a restore runs these steps, and not the operator.
 	Restoring bool
@@ -62,6 +58,11 @@ type Installer struct {
 	UID, GID  int // of the user that the services run as
 	Finder    localk3s.Finder
 	K3s       *localk3s.Installation // nil: K3s runs no etcd here, and no agent
+
+	// The steps leave these for the later ones.
+	key     *identity.Key
+	list    *identity.List
+	invited *view.InitResult
 }
 
 // New reads this host's settings and finds its K3s. It refuses a host that cannot be set up, and changes nothing.
@@ -109,9 +110,6 @@ func New(ctx context.Context, o Options) (*Installer, error) {
 	}
 	if err := e.checkInstallable(); err != nil {
 		return nil, err
-	}
-	if e.K3s != nil && e.K3s.ClusterInit {
-		e.Progress.Printf("K3s has cluster-init here. It can stay: Suffrage keeps this host from starting a second cluster.")
 	}
 	e.Settings.Complete()
 	if e.Settings.Distro().Embedded {
@@ -192,26 +190,42 @@ func (e *Installer) useK3s() error {
 	}
 	e.Settings.Complete()
 	e.UID, e.GID = 0, 0
-	if _, err := os.Stat(e.Settings.KeyFile()); err != nil || e.DryRun {
-		return nil
+	return nil
+}
+
+// describeClusterInit returns a line for an owner who may wonder about K3s's cluster-init, or "".
+func (e *Installer) describeClusterInit() string {
+	if e.K3s == nil || !e.K3s.ClusterInit {
+		return ""
 	}
-	return os.Chown(e.Settings.KeyFile(), 0, 0)
+	return "K3s has cluster-init here. It can stay: Suffrage keeps this host from starting a second cluster.\n"
 }
 
 // rosterEntry is this host as it will be on the list.
-func (e *Installer) rosterEntry(key *identity.Key, address netip.Addr) (identity.RosterHost, error) {
-	h := identity.RosterHost{Name: e.Settings.Host, Address: address, Port: identity.DefaultPort, Fingerprint: key.Fingerprint()}
-	if err := h.Validate(); err != nil {
-		return h, config.Invalid(fmt.Errorf("this host cannot be on the list of hosts: %w: choose with --name and --address", err))
-	}
-	return h, nil
+func (e *Installer) rosterEntry(key *identity.Key, address netip.Addr) identity.RosterHost {
+	return identity.RosterHost{Name: e.Settings.Host, Address: address, Port: identity.DefaultPort, Fingerprint: key.Fingerprint()}
 }
+
+// checkRosterEntry refuses a name or an address that no list may have.
+func (e *Installer) checkRosterEntry(address netip.Addr) error {
+	key, err := identity.GenerateKey() // the host gets its own only in the first step
+	if err != nil {
+		return err
+	}
+	if err := e.rosterEntry(key, address).Validate(); err != nil {
+		return config.Invalid(fmt.Errorf("this host cannot be on the list of hosts: %w: choose with --name and --address", err))
+	}
+	return nil
+}
+
+// chownKey gives this host's key to the user that the services run as.
+func (e *Installer) chownKey() error { return os.Chown(e.Settings.KeyFile(), e.UID, e.GID) }
 
 // ensureKey loads this host's key, or creates it.
 func (e *Installer) ensureKey() (*identity.Key, error) {
 	key, err := identity.LoadKey(e.Settings.KeyFile())
-	if err == nil && !e.DryRun { // an earlier run may have been killed before the key had its owner
-		return key, os.Chown(e.Settings.KeyFile(), e.UID, e.GID)
+	if err == nil { // an earlier run may have been killed before the key had its owner
+		return key, e.chownKey()
 	}
 	if !errors.Is(err, fs.ErrNotExist) {
 		return key, err
@@ -225,7 +239,7 @@ func (e *Installer) ensureKey() (*identity.Key, error) {
 	if err := key.Save(e.Settings.KeyFile()); err != nil {
 		return nil, err
 	}
-	return key, os.Chown(e.Settings.KeyFile(), e.UID, e.GID)
+	return key, e.chownKey()
 }
 
 // saveIdentity writes what the fleet gave this host: its list, its certificates, and the settings if there are none.
@@ -300,32 +314,6 @@ func (e *Installer) writeFile(path string, data []byte) error {
 		return nil
 	}
 	return durable.WriteFile(path, data, 0o644)
-}
-
-// startServices installs the units, and starts them now and at every boot. Only a first voter starts etcd.
-// Other hosts are fenced.
-func (e *Installer) startServices(ctx context.Context) error {
-	h, err := hostcheck.LoadStandby(e.Config)
-	if err != nil {
-		return err
-	}
-	if h.K3s != nil && e.K3s != nil {
-		e.K3s.ApplyJoin(h.K3s)
-	}
-	if _, err := h.Prepare(ctx, false); err != nil {
-		return err
-	}
-	if e.ForK3s {
-		if err := localk3s.ServeDatastore(ctx, e.Config); err != nil {
-			return err
-		}
-	}
-	all := []string{machine.AgentUnit, machine.ControllerUnit}
-	if h.Founder && host.Fenced(e.Settings.Data) == nil { // its vote may have moved away since
-		all = append(all, distro.Etcd.ServerUnit)
-	}
-	// Prepare enables the controller only once on a host, and a restore or join --aside has disabled it.
-	return services.Local().EnableAndStart(ctx, all...)
 }
 
 // reportK3sProblems says what K3s still lacks on this host before it can be given a vote, and what only the owner can decide.

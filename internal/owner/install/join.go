@@ -4,23 +4,24 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"net"
 	"net/netip"
-	"os"
 	"slices"
 	"strings"
 	"time"
 
 	etcdversion "go.etcd.io/etcd/api/v3/version"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/config"
 	"suffrage/internal/base/identity"
 	"suffrage/internal/base/poll"
+	"suffrage/internal/base/procedure"
 	"suffrage/internal/base/text"
 	"suffrage/internal/base/version"
-	"suffrage/internal/datastore/member"
+	"suffrage/internal/fleet"
 	"suffrage/internal/host/standby"
+	"suffrage/internal/owner/action"
 	"suffrage/internal/owner/authority"
 	"suffrage/internal/owner/hostcheck"
 	"suffrage/internal/owner/machine"
@@ -28,155 +29,215 @@ import (
 	"suffrage/internal/show/view"
 )
 
-// Join brings this host into the fleet at the address. Without an invitation code the operator compares
-// a key on each side. The results are as for Init.
-func Join(ctx context.Context, o Options, address string, invitation ...string) (result *view.JoinResult, summary string, err error) {
-	var code admission.Code
-	if len(invitation) > 0 && !o.DryRun {
-		if code, err = admission.ParseCode(invitation[0]); err != nil {
-			return nil, "", config.Invalid(err)
-		}
-	}
-	at, err := authority.ParseAddress(address)
-	if err != nil {
-		return nil, "", config.Invalid(err)
-	}
-	e, err := New(ctx, o)
-	switch {
-	case err != nil:
-		return nil, "", err
-	case o.DryRun:
-		err = e.previewJoin(ctx, at)
-	case len(invitation) > 0:
-		result, err = e.joinWithCode(ctx, at, code)
-	default:
-		result, err = e.joinWithApproval(ctx, at)
-	}
-	return result, e.summary.String(), err
+// JoinAction brings this host into a fleet. It continues an interrupted run.
+type JoinAction struct {
+	Options
+	// Authority is the address of the fleet's CA.
+	Authority string
+	// Code is the invitation. It is never stored. If it is nil, the operator compares a key on each side.
+	Code *string
+	// Fingerprint is the fleet's key, if the operator has compared it already. Unattended means that nobody could now.
+	Fingerprint string
+	Unattended  bool
+
+	joiner  *joiner
+	planned procedure.Procedure
 }
 
-// previewJoin says what join would do. It asks the fleet nothing.
-func (e *Installer) previewJoin(ctx context.Context, at netip.AddrPort) error {
-	if err := e.checkNoOtherFleet(func(identity.Fingerprint) bool { return true }); err != nil {
+// joiner is a host that joins a fleet.
+type joiner struct {
+	*Installer
+	code     *admission.Code      // nil: the owner approves this host
+	fleetKey identity.Fingerprint // as the operator has confirmed it; unused with a code
+	newcomer admission.Newcomer
+
+	// The steps leave these for the later ones.
+	answer   *admission.Answer
+	etcdRuns bool
+	result   *view.JoinResult
+}
+
+// Plan refuses a host of another fleet. Without a code it asks the operator to compare the fleet's key. A dry run asks
+// the fleet nothing.
+func (a *JoinAction) Plan(ctx context.Context, _ *fleet.Client, _ action.StateFunc) (p action.Preview, err error) {
+	j, err := a.newJoiner(ctx)
+	if err != nil {
+		return p, err
+	}
+	p.Report = j.describeClusterInit()
+	if a.DryRun {
+		err = j.planDryRun()
+	} else if err = j.planRequest(ctx); err == nil {
+		p.Report += j.describeRequest()
+		p.Question, err = a.questionFor(j)
+	}
+	if err != nil {
+		return p, err
+	}
+	a.joiner, a.planned = j, j.newProcedure(joinName, a.resumeCommand(j.fleetKey), j.steps(ctx))
+	p.Steps, err = action.ListSteps(ctx, j.Settings.Host, a.planned)
+	p.Digest = action.Digest(p.Steps, p.Report) // the report has the fleet's key
+	return p, err
+}
+
+// Apply runs the planned steps.
+func (a *JoinAction) Apply(ctx context.Context, _ *fleet.Client) (Outcome[view.JoinResult], error) {
+	err := a.planned.Run(ctx)
+	return Outcome[view.JoinResult]{a.joiner.result, a.joiner.summary.String()}, err
+}
+
+// Join plans and runs a join as the last part of join --aside. It returns the result, and a summary for people.
+func Join(ctx context.Context, o Options, address, code string) (*view.JoinResult, string, error) {
+	a := JoinAction{Options: o, Authority: address, Code: &code}
+	p, err := a.Plan(ctx, nil, nil)
+	if err != nil || o.DryRun {
+		return nil, "", err
+	}
+	o.Progress.Printf("%s", strings.TrimSpace(p.Report))
+	joined, err := a.Apply(ctx, nil)
+	return joined.Result, joined.Summary, err
+}
+
+// newJoiner checks the arguments, and reads this host.
+func (a *JoinAction) newJoiner(ctx context.Context) (j *joiner, err error) {
+	j = &joiner{}
+	if a.Code != nil && !a.DryRun {
+		code, err := admission.ParseCode(*a.Code)
+		if err != nil {
+			return nil, config.Invalid(err)
+		}
+		j.code = &code
+	}
+	if j.newcomer.Authority, err = authority.ParseAddress(a.Authority); err != nil {
+		return nil, config.Invalid(err)
+	}
+	j.Installer, err = New(ctx, a.Options)
+	return j, err
+}
+
+// questionFor returns what the operator has to confirm, or "" if a code or a flag vouches for the fleet.
+func (a *JoinAction) questionFor(j *joiner) (string, error) {
+	pending := advice.Sudo("suffrage host pending").There()
+	switch {
+	case j.code != nil, a.Fingerprint == j.fleetKey.String():
+		return "", nil
+	case a.Fingerprint != "":
+		return "", fmt.Errorf("nothing was sent: --fingerprint is %s, and the fleet at %s has another key", a.Fingerprint, j.newcomer.Authority.Addr())
+	case a.Unattended:
+		return "", config.Invalid(advice.Errorf("nothing was sent: nobody is at a terminal to compare the fleet's key: "+
+			"add --fingerprint %s if '%s' shows the same on a voter", j.fleetKey, pending))
+	}
+	return fmt.Sprintf("Does '%s' show the same key on a voter?", pending), nil
+}
+
+// resumeCommand returns the command that continues this join. The owner fills in the code, which is a secret.
+func (a *JoinAction) resumeCommand(confirmed identity.Fingerprint) advice.Command {
+	if a.Code != nil {
+		return a.withOptions(advice.Sudo("suffrage join %s CODE", a.Authority))
+	}
+	return a.withOptions(advice.Sudo("suffrage join %s --fingerprint %s", a.Authority, confirmed))
+}
+
+func anyFleet(identity.Fingerprint) bool { return true }
+
+// planDryRun assumes that a K3s on this host runs the fleet's etcd. Only the fleet's answer would tell.
+func (j *joiner) planDryRun() error {
+	if err := j.checkNoOtherFleet(anyFleet); err != nil || j.K3s == nil {
 		return err
 	}
-	lines := []string{
-		"make this host's key, " + e.Settings.KeyFile(),
-		"ask the fleet at " + at.Addr().String() + " for the list of hosts, and for this host's certificate",
-		"write " + e.Config,
-	}
-	if e.K3s != nil {
-		if err := e.useK3s(); err != nil {
-			return err
-		}
-		lines = append(append(lines, e.previewPrepare(ctx)...), "start the agent and, on a K3s server, the controller, in dry-run")
+	return j.useK3s()
+}
+
+// planRequest finds out who asks which fleet.
+func (j *joiner) planRequest(ctx context.Context) (err error) {
+	at := j.newcomer.Authority
+	if j.code != nil {
+		err = j.checkMayJoin(ctx, at, *j.code)
 	} else {
-		lines = append(lines, "install the services", "start the agent and the controller, in dry-run")
+		err = j.checkNoOtherFleet(anyFleet)
 	}
-	w := &e.summary
-	fmt.Fprintln(w, "would:")
-	for _, line := range append(lines, e.previewDatastore()...) {
-		fmt.Fprintln(w, line)
+	if err != nil {
+		return err
 	}
-	return nil
+	if j.newcomer, err = j.planNewcomer(at); err != nil || j.code != nil {
+		return err
+	}
+	key, err := identity.GenerateKey() // the host gets its own only in the first step
+	if err != nil {
+		return err
+	}
+	if j.fleetKey, err = (admission.Newcomer{Key: key, Authority: at}).Fleet(ctx); err != nil {
+		return j.explainRefusal(err, at)
+	}
+	return j.checkNoOtherFleet(func(f identity.Fingerprint) bool { return f == j.fleetKey })
 }
 
-func (e *Installer) joinWithCode(ctx context.Context, at netip.AddrPort, code admission.Code) (*view.JoinResult, error) {
-	if err := e.checkMayJoin(ctx, at, code); err != nil {
-		return nil, err
+// describeRequest returns what the operator has to check.
+func (j *joiner) describeRequest() string {
+	said := fmt.Sprintf("This host is %s at %s.\n", j.Settings.Host, j.newcomer.Host.Address)
+	switch {
+	case j.code == nil:
+		said += fmt.Sprintf("The fleet at %s has the key %s\n", j.newcomer.Authority.Addr(), j.fleetKey)
+	case machine.Exists(j.Settings.HostList().List):
+		said += "It has joined before. If this line is for another host, type it there.\n"
 	}
-	n, err := e.newcomer(at)
-	if err != nil {
-		return nil, err
-	}
-	e.Progress.Printf("This host is %s at %s.", n.Host.Name, n.Host.Address)
-	if machine.Exists(e.Settings.HostList().List) {
-		e.Progress.Printf("It has joined before. If this line is for another host, type it there.")
-	}
-	stop := e.Progress.IfSlow("Waiting for the fleet's authority at " + at.String())
-	answer, err := n.Join(ctx, code)
-	stop()
-	if err != nil {
-		return nil, e.explainRefusal(err, at)
-	}
-	return e.finishJoin(ctx, answer)
+	return said
 }
 
-// checkMayJoin is checkNoOtherFleet, except for a host that missed a replacement of its fleet's CA. That host does not
-// know the CA that made the code, but the CA still lists the host's key.
-func (e *Installer) checkMayJoin(ctx context.Context, at netip.AddrPort, code admission.Code) error {
-	refusal := e.checkNoOtherFleet(code.Fits)
-	if refusal == nil {
-		return nil
+// steps returns the steps of a join. A second run asks the fleet again, so that its answer, which may have a token,
+// stays out of the journal.
+func (j *joiner) steps(ctx context.Context) []procedure.Step {
+	ask := func(ctx context.Context) error { return procedure.Refuse(j.askFleet(ctx)) }
+	steps := []procedure.Step{
+		j.keyStep(),
+		{Name: "admission", Title: "ask the fleet at " + j.newcomer.Authority.Addr().String() + " for the list of hosts and a certificate", Do: ask},
+		j.supersedeStep(initName, leaveName),
+		j.identityStep(j.saveAnswer),
+		{Name: "shared-settings", Do: j.copySettingsIfEtcdRuns},
 	}
-	key, keyErr := identity.LoadKey(e.Settings.KeyFile())
-	list, listErr := e.Settings.HostList().LoadList()
-	if keyErr != nil || listErr != nil {
-		return refusal
+	return slices.Concat(steps, j.serviceSteps(ctx), []procedure.Step{{Name: "wait", Do: j.finishJoin}})
+}
+
+// askFleet has the CA put this host on its list.
+func (j *joiner) askFleet(ctx context.Context) error {
+	root, err := authority.EnsureRootKey(j.Settings)
+	if err != nil {
+		return err
 	}
-	self, _ := list.Roster().ByName(e.Settings.Host)
-	if self.Fingerprint != key.Fingerprint() {
-		return refusal
+	n := j.newcomer
+	n.Key, n.Root, n.Host = j.key, &root, j.rosterEntry(j.key, n.Host.Address)
+	if j.code == nil {
+		return j.waitForApproval(ctx, n)
 	}
-	switch listed, err := (admission.Newcomer{Key: key, Host: self, Authority: at}).IsListed(ctx, code); {
-	case err != nil:
-		return e.explainRefusal(err, at)
-	case !listed:
-		return refusal
+	defer j.Progress.IfSlow("Waiting for the fleet's authority at " + n.Authority.String())()
+	if j.answer, err = n.Join(ctx, *j.code); err != nil {
+		return j.explainRefusal(err, n.Authority)
 	}
-	if e.Settings.Distro().OwnMember { // its etcd would need a restart, and the others may not trust the new CA yet
-		if has, err := member.HasDatastore(e.Settings.Member.DataDir); err != nil {
-			return err
-		} else if has {
-			return fmt.Errorf("nothing was changed: %s has an etcd member, and does not know the fleet's new CA\n"+
-				"  → After 'authority reset': type its line here\n"+
-				"  → If this host was set back to an old image: switch it off, and run on a voter: sudo suffrage host replace %[1]s", e.Settings.Host)
-		}
-	}
-	e.Progress.Printf("The fleet has replaced its CA, and still lists %s. It gets new certificates.", e.Settings.Host)
 	return nil
 }
 
 // confirmEvery is how often a host without a code asks whether its owner has confirmed it.
 const confirmEvery = 3 * time.Second
 
-// joinWithApproval enters without a code: the owner compares a key on each side.
-func (e *Installer) joinWithApproval(ctx context.Context, at netip.AddrPort) (*view.JoinResult, error) {
-	if err := e.checkNoOtherFleet(func(identity.Fingerprint) bool { return true }); err != nil { // before it gets a key
-		return nil, err
-	}
-	n, err := e.newcomer(at)
-	if err != nil {
-		return nil, err
-	}
-	fleet, err := n.Fleet(ctx)
-	if err != nil {
-		return nil, e.explainRefusal(err, at)
-	}
-	if err := e.checkNoOtherFleet(func(f identity.Fingerprint) bool { return f == fleet }); err != nil {
-		return nil, err
-	}
-	e.Progress.Printf("This host is %s at %s.\nThe fleet at %s has the key %s", n.Host.Name, n.Host.Address, at.Addr(), fleet)
-	if err := e.ConfirmFleet(at.Addr(), fleet); err != nil {
-		return nil, err
-	}
-	e.Progress.Printf("This host has the key %s\nWaiting until you confirm it on a voter: sudo suffrage host admit %s", n.Key.Fingerprint(), n.Host.Name)
+// waitForApproval asks the fleet until the owner has compared this host's key there.
+func (j *joiner) waitForApproval(ctx context.Context, n admission.Newcomer) (err error) {
+	admit := advice.Sudo("suffrage host admit %s", n.Host.Name).There()
+	j.Progress.Printf("This host has the key %s\nWaiting until you confirm it on a voter: %s", n.Key.Fingerprint(), admit)
 	for {
-		answer, err := n.Ask(ctx, fleet)
+		if j.answer, err = n.Ask(ctx, j.fleetKey); err == nil {
+			return nil
+		}
 		if r, ok := errors.AsType[*admission.Refused](err); !ok || r.Reason != admission.Waits {
-			if err != nil {
-				return nil, e.explainRefusal(err, at)
-			}
-			return e.finishJoin(ctx, answer)
+			return j.explainRefusal(err, n.Authority)
 		}
 		if !poll.Sleep(ctx, confirmEvery) {
-			return nil, errors.New("stopped while waiting; nothing was changed in the fleet")
+			return errors.New("stopped while waiting; nothing was changed in the fleet")
 		}
 	}
 }
 
-// newcomer is this host with its key, at the address from which it reaches the authority.
-func (e *Installer) newcomer(at netip.AddrPort) (admission.Newcomer, error) {
+// planNewcomer returns this host without its keys, at the address from which it reaches the authority.
+func (e *Installer) planNewcomer(at netip.AddrPort) (admission.Newcomer, error) {
 	n := admission.Newcomer{Authority: at, Software: version.This().String(), Etcd: etcdversion.Version}
 	given := e.Address
 	address, err := identity.ParseAddress(given)
@@ -201,131 +262,82 @@ func (e *Installer) newcomer(at netip.AddrPort) (admission.Newcomer, error) {
 			address = at.Address
 		}
 	}
-	if n.Key, err = e.ensureKey(); err != nil {
-		return n, err
-	}
-	root, err := authority.EnsureRootKey(e.Settings)
-	if err != nil {
-		return n, err
-	}
-	n.Root = &root
-	n.Host, err = e.rosterEntry(n.Key, address)
-	return n, err
+	n.Host.Address = address
+	return n, e.checkRosterEntry(address)
 }
 
-// checkNoOtherFleet refuses a host with files of another fleet or cluster.
-func (e *Installer) checkNoOtherFleet(fits func(identity.Fingerprint) bool) error {
-	from := e.Settings.HostList()
-	if _, err := os.Stat(from.List); err == nil {
-		ca, err := identity.LoadCertificate(from.Authority)
-		if err != nil {
-			return err
-		}
-		if f, err := identity.FingerprintOf(ca.PublicKey); err != nil || !fits(f) {
-			return fmt.Errorf("%s is already in another fleet. To take it out, run here: sudo suffrage leave\n  → If that fleet is lost, add --aside to this line", e.Settings.Host)
-		}
-		return nil
-	}
-	if _, err := os.Stat(from.Roster); !errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("%s has the roster of a fleet already, %s: if it left that fleet, move the file away, then run the same command again", e.Settings.Host, from.Roster)
-	}
-	if e.Settings.Distro().Embedded { // interrupted before it had the list
-		return nil
-	}
-	standing, err := e.Settings.Standing()
-	if err != nil {
+// saveAnswer keeps what the fleet gave. A kubeconfig shows that K3s runs the fleet's etcd.
+func (j *joiner) saveAnswer(context.Context) (err error) {
+	a := j.answer
+	if j.list, err = identity.ParseListBy([]byte(a.List), []byte(a.Authority)); err != nil {
 		return err
 	}
-	if !standing.Clean() {
-		return fmt.Errorf("%s has files of another cluster in %s: if nobody needs them, run 'sudo suffrage standby remove' or move them aside, then run the same command again", e.Settings.Host, e.Settings.Data)
+	if a.Kubeconfig != "" {
+		if err := j.useK3s(); err != nil {
+			return err
+		}
+		if err := errors.Join(j.chownKey(), authority.SaveKubeconfig(j.Settings, []byte(a.Kubeconfig))); err != nil {
+			return err
+		}
+	}
+	return j.saveIdentity(j.list, []byte(a.Authority), []byte(a.Certificate))
+}
+
+func (j *joiner) copySettingsIfEtcdRuns(ctx context.Context) error {
+	j.etcdRuns = !slices.Contains(j.list.First, j.Settings.Host) || hasCluster(ctx, j.list)
+	if j.etcdRuns {
+		j.copySharedSettings(ctx)
 	}
 	return nil
 }
 
-// explainRefusal adds what to do next to the reason why a host is not let in.
-func (e *Installer) explainRefusal(err error, at netip.AddrPort) error {
-	const again = "on a voter run 'sudo suffrage host invite', then type here the line that it prints"
-	if r, ok := errors.AsType[*admission.Refused](err); ok {
-		switch r.Reason {
-		case admission.WrongCode, admission.LateCode, admission.UsedCode:
-			return fmt.Errorf("%s is not let in: %s: %s", e.Settings.Host, r.Text, again)
-		}
-		return fmt.Errorf("%s is not let in: %s", e.Settings.Host, r.Text)
-	}
-	if _, ok := errors.AsType[*admission.OtherKeyError](err); ok {
-		return fmt.Errorf("%s: %w: compare the address with the line that 'sudo suffrage host invite' printed", at, err)
-	}
-	if errors.Is(err, admission.ErrNoAnswer) {
-		return fmt.Errorf("%s: %w: is the address right, does suffrage-authority run there, and is port %d open between the hosts?", at, err, at.Port())
-	}
-	return fmt.Errorf("%s: the fleet's authority did not answer: %w: run the same command again", at, err)
-}
-
-// finishJoin keeps what the fleet gave, and starts the services.
-func (e *Installer) finishJoin(ctx context.Context, a *admission.Answer) (*view.JoinResult, error) {
-	list, err := identity.ParseListBy([]byte(a.List), []byte(a.Authority))
-	if err != nil {
-		return nil, err
-	}
-	if a.Kubeconfig != "" {
-		useErr := e.useK3s() // it changes the settings
-		if err := errors.Join(useErr, authority.SaveKubeconfig(e.Settings, []byte(a.Kubeconfig))); err != nil {
-			return nil, err
-		}
-	}
-	if err := e.saveIdentity(list, []byte(a.Authority), []byte(a.Certificate)); err != nil {
-		return nil, err
-	}
-	running := !slices.Contains(list.First, e.Settings.Host) || hasCluster(ctx, list)
-	if running {
-		e.copySharedSettings(ctx)
-	}
-	if err := e.startServices(ctx); err != nil {
-		return nil, err
-	}
+// finishJoin waits for the services, and says what the host is now.
+func (j *joiner) finishJoin(ctx context.Context) (err error) {
+	list := j.list
 	hosts, all := list.Founders()
-	self, _ := list.Roster().ByName(e.Settings.Host)
-	j := view.JoinResult{Host: e.Settings.Host, Address: self.Address.String(), Hosts: len(list.Hosts), Votes: slices.Contains(list.First, e.Settings.Host), Missing: max(0, list.Voters-len(hosts))}
-	if j.Votes && all {
-		err = e.waitVoters(ctx)
+	self, _ := list.Roster().ByName(j.Settings.Host)
+	r := view.JoinResult{Host: j.Settings.Host, Address: self.Address.String(), Hosts: len(list.Hosts), Votes: slices.Contains(list.First, j.Settings.Host), Missing: max(0, list.Voters-len(hosts))}
+	if r.Votes && all {
+		err = j.waitVoters(ctx)
 	} else {
-		err = hostcheck.WaitForAgent(ctx, e.Progress, e.Config)
+		err = hostcheck.WaitForAgent(ctx, j.Progress, j.Config)
 	}
 	if err != nil {
-		return nil, err
+		return err
 	}
-	e.reportK3sProblems(ctx)
-	w := &e.summary
-	fmt.Fprintf(w, "%s is in the fleet, which has %s now.\n", j.Host, text.Count(j.Hosts, "host"))
-	here, _ := e.Settings.Standing() // it only chooses the text
+	j.reportK3sProblems(ctx)
+	w := &j.summary
+	fmt.Fprintf(w, "%s is in the fleet, which has %s now.\n", r.Host, text.Count(r.Hosts, "host"))
+	here, _ := j.Settings.Standing() // it only chooses the text
 	regrow := 0
-	if !j.Votes && e.Settings.Distro().OwnMember {
-		regrow = e.readPolicy(ctx, list).Regrow
+	if !r.Votes && j.Settings.Distro().OwnMember {
+		regrow = j.readPolicy(ctx, list).Regrow
 	}
 	switch {
-	case e.Settings.Distro().Embedded && e.K3s.RunsEtcd:
-		fmt.Fprintf(w, "K3s keeps running, and its votes stay as they are.\n%s\n", describeMode(e.readPolicy(ctx, list)))
-	case j.Votes && running && !here.Datastore:
-		j.Votes = false
+	case j.Settings.Distro().Embedded && j.K3s.RunsEtcd:
+		fmt.Fprintf(w, "K3s keeps running, and its votes stay as they are.\n%s\n", describeMode(j.readPolicy(ctx, list)))
+	case r.Votes && j.etcdRuns && !here.Datastore:
+		r.Votes = false
 		fmt.Fprintf(w, "It has no vote yet, because an older version has restored this fleet.\n"+
 			"Install this version on all hosts. The controller then gives the votes.\n")
-	case j.Votes && all:
-		fmt.Fprintf(w, "%s vote.\n%s\nTo see the fleet: sudo suffrage status\n", strings.Join(list.First, ", "), describeMode(e.readPolicy(ctx, list)))
-	case j.Votes:
-		fmt.Fprintf(w, "Etcd starts when %s joined.\n", moreHosts(j.Missing))
+	case r.Votes && all:
+		fmt.Fprintf(w, "%s vote.\n%s\nTo see the fleet: sudo suffrage status\n", strings.Join(list.First, ", "), describeMode(j.readPolicy(ctx, list)))
+	case r.Votes:
+		fmt.Fprintf(w, "Etcd starts when %s joined.\n", moreHosts(r.Missing))
 	case regrow > 0:
 		fmt.Fprintf(w, "It has no vote yet.\n%s\nTo follow that: sudo suffrage status\n", describeRegrow(regrow))
 	default:
-		fmt.Fprintf(w, "It has no vote. To allow it one: sudo suffrage host eligible %s\n", j.Host)
-		if e.Settings.Distro().Embedded {
+		fmt.Fprintf(w, "It has no vote. To allow it one: sudo suffrage host eligible %s\n", r.Host)
+		if j.Settings.Distro().Embedded {
 			fmt.Fprintf(w, "Root here can do that too, and so get K3s's token. If it runs untrusted pods,\n"+
-				"such as CI jobs, forbid that: sudo suffrage host ineligible %s\n", j.Host)
+				"such as CI jobs, forbid that: sudo suffrage host ineligible %s\n", r.Host)
 		}
 	}
-	w.WriteString(e.describeK3sInstall())
-	j.Offers = e.findOffers(ctx)
-	view.PrintOffers(w, j.Offers)
-	return &j, nil
+	w.WriteString(j.describeK3sInstall())
+	r.Offers = j.findOffers(ctx)
+	view.PrintOffers(w, r.Offers)
+	j.result = &r
+	return nil
 }
 
 // hasCluster reports whether the fleet's etcd runs before all first voters have started, as it does after a

@@ -56,7 +56,7 @@ func (e *Installer) CheckK3sServer() error {
 	return e.useK3s()
 }
 
-// previewPrepare is what Prepare would do on a host that is on no list yet.
+// previewPrepare is what Prepare would do on a host with K3s that is on no list yet.
 func (e *Installer) previewPrepare(ctx context.Context) []string {
 	h := machine.NewStandby(e.Settings, nil)
 	e.K3s.ApplyJoin(h.K3s)
@@ -167,14 +167,6 @@ func (e *Installer) checkNewK3s(ctx context.Context) error {
 		return fmt.Errorf("nothing was changed: K3s on %s has data already, and %s is for a new K3s\n  → Leave %[2]s out. To move its data afterwards, see docs/6-other/adopt.md", e.Settings.Host, forK3sFlag)
 	}
 	return nil
-}
-
-// previewDatastore is what localk3s.ServeDatastore would do.
-func (e *Installer) previewDatastore() []string {
-	if !e.ForK3s {
-		return nil
-	}
-	return []string{"serve the datastore endpoint, and make K3s's certificate for it", "write " + localk3s.DatastoreDropInFile(e.Settings)}
 }
 
 // describeK3sInstall says how to go on after localk3s.ServeDatastore.

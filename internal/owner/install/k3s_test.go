@@ -38,7 +38,7 @@ func TestInitBesideK3s(t *testing.T) {
 		var said strings.Builder
 		e := newTestInstaller(t, Options{DryRun: true, Address: "100.64.0.1", Progress: func(line string) { said.WriteString(line + " ") }})
 		e.HasConfig, e.Finder = tt.config, finderWith(t, map[string]string{"cluster.service": tt.command}, map[string]string{cmp.Or(tt.file, "/none"): ""})
-		_, err := e.initFleet(t.Context())
+		_, err := e.planInit(t.Context())
 		got := strings.Join(strings.Fields(fmt.Sprint(said.String(), err)), " ")
 		if (err != nil) != tt.refuses || !strings.Contains(got, tt.says) || tt.says == "" && strings.Contains(got, "separate etcd") {
 			t.Errorf("%+v: %s", tt, got)
@@ -68,7 +68,7 @@ func TestInitBesideAnotherEtcd(t *testing.T) {
 	for socket, refuses := range map[string]bool{"01004064:094C": true, "00000000:094B": true, "0100007F:094B": false} {
 		e := newTestInstaller(t, Options{DryRun: true, Address: "100.64.0.1"})
 		e.Finder = finderWith(t, nil, map[string]string{"/proc/self/net/tcp": "  sl\n   0: " + socket + " 00000000:0000 0A 0:0 0:0 0 0 0 4711 1 0\n"})
-		if _, err := e.initFleet(t.Context()); (err != nil) != refuses || refuses && !strings.Contains(err.Error(), "listens at 100.64.0.1:23") {
+		if _, err := e.planInit(t.Context()); (err != nil) != refuses || refuses && !strings.Contains(err.Error(), "listens at 100.64.0.1:23") {
 			t.Errorf("%s: %v", socket, err)
 		}
 	}

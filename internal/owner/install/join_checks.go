@@ -1,0 +1,97 @@
+package install
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net/netip"
+	"os"
+
+	"suffrage/internal/base/identity"
+	"suffrage/internal/datastore/member"
+	"suffrage/internal/service/admission"
+)
+
+// checkMayJoin is checkNoOtherFleet, except for a host that missed a replacement of its fleet's CA. That host does not
+// know the CA that made the code, but the CA still lists the host's key.
+func (e *Installer) checkMayJoin(ctx context.Context, at netip.AddrPort, code admission.Code) error {
+	refusal := e.checkNoOtherFleet(code.Fits)
+	if refusal == nil {
+		return nil
+	}
+	key, keyErr := identity.LoadKey(e.Settings.KeyFile())
+	list, listErr := e.Settings.HostList().LoadList()
+	if keyErr != nil || listErr != nil {
+		return refusal
+	}
+	self, _ := list.Roster().ByName(e.Settings.Host)
+	if self.Fingerprint != key.Fingerprint() {
+		return refusal
+	}
+	switch listed, err := (admission.Newcomer{Key: key, Host: self, Authority: at}).IsListed(ctx, code); {
+	case err != nil:
+		return e.explainRefusal(err, at)
+	case !listed:
+		return refusal
+	}
+	if e.Settings.Distro().OwnMember { // its etcd would need a restart, and the others may not trust the new CA yet
+		if has, err := member.HasDatastore(e.Settings.Member.DataDir); err != nil {
+			return err
+		} else if has {
+			return fmt.Errorf("nothing was changed: %s has an etcd member, and does not know the fleet's new CA\n"+
+				"  → After 'authority reset': type its line here\n"+
+				"  → If this host was set back to an old image: switch it off, and run on a voter: sudo suffrage host replace %[1]s", e.Settings.Host)
+		}
+	}
+	e.Progress.Printf("The fleet has replaced its CA, and still lists %s. It gets new certificates.", e.Settings.Host)
+	return nil
+}
+
+// checkNoOtherFleet refuses a host with files of another fleet or cluster.
+func (e *Installer) checkNoOtherFleet(fits func(identity.Fingerprint) bool) error {
+	from := e.Settings.HostList()
+	if _, err := os.Stat(from.List); err == nil {
+		ca, err := identity.LoadCertificate(from.Authority)
+		if err != nil {
+			return err
+		}
+		if f, err := identity.FingerprintOf(ca.PublicKey); err != nil || !fits(f) {
+			return fmt.Errorf("%s is already in another fleet. To take it out, run here: sudo suffrage leave\n  → If that fleet is lost, add --aside to this line", e.Settings.Host)
+		}
+		return nil
+	}
+	if _, err := os.Stat(from.Roster); !errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("%s has the roster of a fleet already, %s: if it left that fleet, move the file away, then run the same command again", e.Settings.Host, from.Roster)
+	}
+	if e.Settings.Distro().Embedded { // interrupted before it had the list
+		return nil
+	}
+	standing, err := e.Settings.Standing()
+	if err != nil {
+		return err
+	}
+	if !standing.Clean() {
+		return fmt.Errorf("%s has files of another cluster in %s: if nobody needs them, run 'sudo suffrage standby remove' or move them aside, then run the same command again", e.Settings.Host, e.Settings.Data)
+	}
+	return nil
+}
+
+// explainRefusal adds what to do next to the reason why a host is not let in.
+func (e *Installer) explainRefusal(err error, at netip.AddrPort) error {
+	const again = "on a voter run 'sudo suffrage host invite', then type here the line that it prints"
+	if r, ok := errors.AsType[*admission.Refused](err); ok {
+		switch r.Reason {
+		case admission.WrongCode, admission.LateCode, admission.UsedCode:
+			return fmt.Errorf("%s is not let in: %s: %s", e.Settings.Host, r.Text, again)
+		}
+		return fmt.Errorf("%s is not let in: %s", e.Settings.Host, r.Text)
+	}
+	if _, ok := errors.AsType[*admission.OtherKeyError](err); ok {
+		return fmt.Errorf("%s: %w: compare the address with the line that 'sudo suffrage host invite' printed", at, err)
+	}
+	if errors.Is(err, admission.ErrNoAnswer) {
+		return fmt.Errorf("%s: %w: is the address right, does suffrage-authority run there, and is port %d open between the hosts?", at, err, at.Port())
+	}
+	return fmt.Errorf("%s: the fleet's authority did not answer: %w: run the same command again", at, err)
+}
