@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"suffrage/fitness"
+	"suffrage/internal/base/advice"
 )
 
 // manyAbsences within a day make a host unfit. An update with a reboot and a restart causes two.
@@ -72,8 +73,9 @@ func (a *assessment) sleptAlone(voter string, x fitness.Absence) bool {
 }
 
 // clearRecordAdvice returns the next step for a host that is refused because of its record.
-func clearRecordAdvice(host string) string {
-	return "suffrage explain " + host + "; if it was repaired: suffrage clear-quarantine " + host
+func clearRecordAdvice(host string) advice.Text {
+	return advice.Textf("%s; if it was repaired: %s",
+		advice.Run("suffrage explain %s", host), advice.Run("suffrage clear-quarantine %s", host))
 }
 
 // judgeAbsences returns the stability reading of a host whose absences make it unfit, or nil.

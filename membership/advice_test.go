@@ -1,6 +1,7 @@
 package membership_test
 
 import (
+	"encoding/json"
 	"fmt"
 	"regexp"
 	"slices"
@@ -10,6 +11,7 @@ import (
 	"time"
 
 	"suffrage/fitness"
+	"suffrage/internal/base/advice"
 	"suffrage/internal/rules/event"
 	"suffrage/membership"
 )
@@ -31,7 +33,7 @@ func TestNotificationsAdviseWhatWorks(t *testing.T) {
 		for _, in := range variants(armed(in)) {
 			f := event.Round{Inputs: in, Decision: membership.Decide(in)}.Findings()
 			for _, n := range slices.Concat(f.Problems, f.News) {
-				for _, text := range []string{n.Text, n.Next} {
+				for _, text := range []string{n.Text.String(), n.Next.String()} {
 					if err := follow(in, text, seen); err != nil {
 						t.Errorf("%s, mode %s: %s: %v", where, in.Policy.Mode, text, err)
 					}
@@ -154,4 +156,22 @@ func checkRequest(in membership.Inputs, q membership.Request) error {
 		}
 	}
 	return nil
+}
+
+// A command that this package rendered for its own host would be stored and sent in that form.
+func TestDecisionsAreTheSameForEveryReader(t *testing.T) {
+	membership.EachSituation(t, func(t *testing.T, where string, in membership.Inputs) {
+		advice.SetReader(&advice.Docker{})
+		defer advice.SetReader(nil)
+		d := membership.Decide(in)
+		sent, err := json.Marshal([]any{d, membership.ServiceOf(in)})
+		if err != nil || strings.Contains(string(sent), "docker compose") {
+			t.Errorf("%s: %s: %v", where, sent, err)
+		}
+		for _, r := range d.Refusals {
+			if command.MatchString(r.Next) && !r.NextStep().Has() {
+				t.Errorf("%s: %s has its command only as text: %s", where, r.Code, r.Next)
+			}
+		}
+	})
 }

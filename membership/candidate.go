@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"suffrage/fitness"
+	"suffrage/internal/base/advice"
 )
 
 // candidates returns the eligible hosts that have no member, sorted.
@@ -96,7 +97,7 @@ func (s *search) checkCandidate(to *route, in string, place vacancy) *Refusal {
 	// The server that it will run takes memory. That may be too much for the limit, but not for safety.
 	if has, needs := s.memoryAsVoter(in), s.leastMemory(in); has < needs {
 		return new(owner(NoCandidate, in, fmt.Sprintf("as a voter it would have %s of memory available, and needs %s", has.Text("B"), needs.Text("B")),
-			"free some memory on "+in+"; to see its figures: suffrage explain "+in))
+			advice.Textf("free some memory on %s; to see its figures: %s", in, advice.Run("suffrage explain %s", in))))
 	}
 	return nil
 }

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"suffrage/internal/base/advice"
 )
 
 // planRemoveDead plans the removal of a dead voter that the owner requested, or says what is against it.
@@ -17,7 +19,7 @@ func (a *assessment) planRemoveDead(q Request) wantedChange {
 			presentID = m.ID
 		}
 	}
-	reject := func(c Code, detail, next string) wantedChange {
+	reject := func(c Code, detail string, next advice.Text) wantedChange {
 		w.refusals = append(w.refusals, rejected(c, q.Dead, detail, next))
 		return w
 	}
@@ -26,23 +28,24 @@ func (a *assessment) planRemoveDead(q Request) wantedChange {
 		return reject(NotAVoter, "it is not a member of etcd", whoVotes)
 	case x == nil:
 		return reject(MembershipChanged, fmt.Sprintf("you confirmed member %s, but its member is %s now", q.Member, presentID),
-			"check it, then ask again: "+q.commandLine())
+			advice.Textf("check it, then ask again: %s", q.CommandLine()))
 	case x.Host != q.Dead:
 		return reject(MembershipChanged, fmt.Sprintf("member %s is on %s", x.ID, x.Label()), whoVotes)
 	case x.Learner:
-		return reject(LearnerPresent, "it is a learner and has no vote", "etcdctl member remove "+x.ID)
+		return reject(LearnerPresent, "it is a learner and has no vote", advice.From(advice.Run("etcdctl member remove %s", x.ID)))
 	case !x.Started():
-		return reject(UnstartedMember, "its etcd has never started, so there is nothing to fence", "etcdctl member remove "+x.ID)
+		return reject(UnstartedMember, "its etcd has never started, so there is nothing to fence",
+			advice.From(advice.Run("etcdctl member remove %s", x.ID)))
 	case x.Responding:
-		return reject(NotDead, "its etcd answers", fmt.Sprintf("to take its vote: suffrage swap %s IN", q.Dead))
+		return reject(NotDead, "its etcd answers", advice.Textf("to take its vote: %s", advice.Run("suffrage swap %s IN", q.Dead)))
 	}
 	if h := a.hosts[q.Dead]; h != nil && h.Mark.IsPinned() {
-		w.refusals = append(w.refusals, rejected(Pinned, q.Dead, "pinned by "+h.Mark.Pinned.By, "suffrage host unpin "+q.Dead))
+		w.refusals = append(w.refusals, rejected(Pinned, q.Dead, "pinned by "+h.Mark.Pinned.By, advice.Run("suffrage host unpin %s", q.Dead)))
 	}
 	n, answering := len(a.in.View.Voters()), respondingVoters(a.in.View)
 	if len(answering) < Quorum(n) {
 		return reject(BelowMinimum, fmt.Sprintf("%d of %d voters answer, but %d must agree on a removal", len(answering), n, Quorum(n)),
-			fmt.Sprintf("bring %s back, or restore a snapshot: suffrage snapshot list", q.Dead))
+			advice.Textf("bring %s back, or restore a snapshot: %s", q.Dead, advice.Run("suffrage snapshot list")))
 	}
 	if a.in.View.Leader() == x.ID {
 		w.refusals = append(w.refusals, deadLeaderRefusal(*x))

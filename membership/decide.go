@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"suffrage/fitness"
+	"suffrage/internal/base/advice"
 )
 
 // Decide says what should be done. The same inputs give the same decision, in whatever order
@@ -25,8 +26,9 @@ func Decide(in Inputs) Decision {
 	if refusals == nil {
 		a.findDestination()
 	}
-	d := Decision{At: in.Now, Mode: in.knownMode(), Voters: len(in.View.Voters()), Warnings: a.collectWarnings(), Shared: a.shared,
+	d := Decision{At: in.Now, Mode: in.knownMode(), Voters: len(in.View.Voters()), Shared: a.shared,
 		Verdicts: make([]fitness.Verdict, 0, len(a.names))} // never null in JSON
+	a.collectWarnings(&d)
 	d.Permitted = in.View.Error == "" && in.isPermitted()
 	for _, name := range a.names {
 		d.Verdicts = append(d.Verdicts, a.verdict(name))
@@ -50,7 +52,7 @@ func Decide(in Inputs) Decision {
 		d.Leadership, refusals = a.decideLeadership(), a.checkGuardTable(clusterGuards, change{kind: Lead}, planning)
 		if in.Request != nil {
 			refusals = []Refusal{rejected(ExternalEtcd, "", "somebody else runs etcd, so Suffrage changes no votes",
-				"add and remove members yourself; to move the leader: suffrage lead HOST")}
+				advice.Textf("add and remove members yourself; to move the leader: %s", advice.Run("suffrage lead HOST")))}
 		}
 	case refusals == nil:
 		d.Leadership = a.decideLeadership()
@@ -67,7 +69,7 @@ func Decide(in Inputs) Decision {
 			d.Warnings = append(d.Warnings, each(own, Refusal.String)...)
 		}
 		if d.Plan != nil && len(refusals) == 0 {
-			d.Plan.Why += a.zoneRiskClause(d.Plan) + in.podsClause(d.Plan.LosesAPIServer())
+			d.Plan.because(advice.Textf("%s%s%s", d.Plan.Reason(), a.zoneRiskClause(d.Plan), in.podsClause(d.Plan.LosesAPIServer())))
 			d.Plan.Notes = in.workloadNotes(*d.Plan)
 			a.orderSteps(d.Plan)
 		}

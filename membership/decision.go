@@ -46,6 +46,8 @@ type Decision struct {
 	Verdicts []fitness.Verdict `json:"verdicts"`
 	// Warnings are what the owner should know. They delay nothing.
 	Warnings []string `json:"warnings,omitempty"`
+	// Notes are those Warnings that have a code or a command, as values.
+	Notes []Note `json:"notes,omitempty"`
 	// Voters is the number of all voters, FitVoters the number of those that answer and are fit
 	// or marginal. Tolerance is how many of these may fail before the quorum is lost. The last
 	// two are 0 while the cluster cannot be read.

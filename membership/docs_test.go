@@ -91,10 +91,12 @@ func TestRefusalsForTheOwnerNameACommand(t *testing.T) {
 	const program = `(sudo )?(suffrage|systemctl|journalctl|etcdctl|kubectl|rm) \S`
 	inNextStep, inManual := regexp.MustCompile(`(^|: )`+program), regexp.MustCompile("`"+program)
 	nextSteps := map[string][]string{}
-	for code := range lastingAdvice {
-		r := Refusal{Code: code, Kind: Hold, Subject: "h1", Since: testNow.Add(-2 * holdTimeout)}
+	for _, code := range codes(t) {
+		r := Refusal{Code: Code(code), Kind: Hold, Subject: "h1", Since: testNow.Add(-2 * holdTimeout)}
 		r.escalateIfLasting(Inputs{Now: testNow, View: View{Error: "no answer"}})
-		nextSteps[string(code)] = []string{r.Next}
+		if r.Kind == Owner {
+			nextSteps[code] = []string{r.Next}
+		}
 	}
 	for _, m := range regexp.MustCompile(`(?m)^owner(?: for \S+)? ([a-z-]+)[(:].*\n  → (.*)`).FindAllStringSubmatch(scripts(t), -1) {
 		nextSteps[m[1]] = append(nextSteps[m[1]], m[2])

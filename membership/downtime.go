@@ -10,6 +10,7 @@ import (
 	"unicode"
 
 	"suffrage/fitness"
+	"suffrage/internal/base/advice"
 )
 
 // Downtime is a host that is in maintenance, for a reboot or a new disk. It holds the fleet's
@@ -84,7 +85,10 @@ func (d Downtime) ID() string {
 func (d Downtime) Overdue(now time.Time) bool { return !now.Before(d.Until) }
 
 // BackUp returns the command that ends the maintenance.
-func (d Downtime) BackUp() string { return "suffrage host up " + d.Host }
+func (d Downtime) BackUp() string { return d.UpCommand().Plain() }
+
+// UpCommand is BackUp as a value.
+func (d Downtime) UpCommand() advice.Command { return advice.Run("suffrage host up %s", d.Host) }
 
 // standbyLockTime is how long a host without a vote keeps the maintenance lock. A reboot ends sooner,
 // so scripts still reboot one host after the other.
@@ -129,9 +133,10 @@ func (in Inputs) maintenanceRefusal(host string) Refusal {
 	d := in.DowntimeOf(host)
 	if d.Overdue(in.Now) {
 		return owner(DownOnPurpose, d.Host, "its time is over: it was "+d.String(),
-			fmt.Sprintf("when it runs again: %s; if it needs more time: suffrage host down %s --for 1h --by %q", d.BackUp(), d.Host, d.By))
+			advice.Textf("when it runs again: %s; if it needs more time: %s",
+				d.UpCommand(), advice.Run("suffrage host down %s --for 1h --by %s", d.Host, d.By)))
 	}
-	return hold(DownOnPurpose, d.Host, "it is "+d.String(), "when it runs again: "+d.BackUp())
+	return hold(DownOnPurpose, d.Host, "it is "+d.String(), advice.Textf("when it runs again: %s", d.UpCommand()))
 }
 
 // guardDowntime requires that no voter is in maintenance, although it may still answer. A host without a vote
@@ -163,7 +168,7 @@ func guardRemainingQuorum(a *assessment, c change) []Refusal {
 	}
 	return []Refusal{owner(NoTolerance, c.leaves.Label(),
 		fmt.Sprintf("without it nothing can be written: %s, and %d must answer", formatVoters(n), Quorum(n)),
-		"give other hosts a vote: suffrage target 3").withFigure("voters", int64(n-1), int64(Quorum(n)), "1")}
+		advice.Textf("give other hosts a vote: %s", advice.Run("suffrage target 3"))).withFigure("voters", int64(n-1), int64(Quorum(n)), "1")}
 }
 
 // guardOtherAPIServer keeps the last working API server on. A voter of unknown grade counts as one,
@@ -178,7 +183,7 @@ func guardOtherAPIServer(a *assessment, c change) []Refusal {
 		switch h := a.hosts[other]; {
 		case !a.isVoter(other) && (h.Node == nil || !h.Node.ControlPlane || a.in.isInMaintenance(other)): // a server may run without etcd
 		case h.Grade() == fitness.EtcdOnly && h.server().Stepped:
-			next = "suffrage regrade " + other + " full"
+			next = advice.From(advice.Run("suffrage regrade %s full", other))
 		case h.Grade() == fitness.EtcdOnly, h.Grade() == "" && h.Node != nil && !h.Node.ControlPlane && h.Reachable:
 		case h.checkNodeReady() == nil:
 			return nil
@@ -244,7 +249,7 @@ func CanGoDown(in Inputs, host, by string) []Refusal {
 	}
 	if in.Open != nil {
 		refusals = append(refusals, hold(OperationOpen, "", fmt.Sprintf("operation %s is open: %s", in.Open.ID, in.Open.Title()),
-			"wait until it has ended: suffrage operations list"))
+			advice.Textf("wait until it has ended: %s", advice.Run("suffrage operations list"))))
 	}
 	return finalizeRefusals(refusals, in)
 }

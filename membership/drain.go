@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"suffrage/internal/base/advice"
 )
 
 // drainStep is the step in which pods leave a host. In a swap it comes after the soak, so a new voter that
@@ -162,5 +164,6 @@ func (a *assessment) checkFailedDrains(host string) *Refusal {
 		return nil
 	}
 	return new(owner(DrainFailed, host, last.TurnedBack,
-		fmt.Sprintf("let those pods move, then: suffrage clear-quarantine %s; otherwise Suffrage tries again at %s", host, formatTime(retry))))
+		advice.Textf("let those pods move, then: %s; otherwise Suffrage tries again at %s",
+			advice.Run("suffrage clear-quarantine %s", host), formatTime(retry))))
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"suffrage/fitness"
+	"suffrage/internal/base/advice"
 )
 
 // A database gets a warning at nearlyFull of its quota, or at half of it if it grows so fast that it is
@@ -22,18 +23,21 @@ const (
 
 // Filling warns of voters whose database or disk is nearly full. The decision has the same
 // warnings, and `suffrage status` begins with them.
-func Filling(in Inputs) []string { return assess(in).warnFilling() }
+func Filling(in Inputs) []string { return each(FillingAdvice(in), advice.Text.Plain) }
+
+// FillingAdvice is Filling as values.
+func FillingAdvice(in Inputs) []advice.Text { return assess(in).warnFilling() }
 
 // warnFilling warns of voters whose database or disk is nearly full.
-func (a *assessment) warnFilling() []string {
-	out := a.in.View.SpaceWarnings()
+func (a *assessment) warnFilling() []advice.Text {
+	out := a.in.View.SpaceAdvice()
 	for _, v := range a.voters {
 		if h := a.hosts[v]; h.Reachable && h.Facts.Disk != "" && h.Facts.DiskFree < 2*logRoom {
-			next := "free some space there"
+			next := advice.From("free some space there")
 			if a.in.Open == nil && a.in.View.voterAnswers(v) { // otherwise the swap would be refused
-				next += ", or take its vote: " + a.in.swapCommand(v, "STANDBY")
+				next = advice.Textf("%s%s", next, a.in.offerSwap(v, "STANDBY"))
 			}
-			out = append(out, fmt.Sprintf("the disk of %s has %s free, and its etcd stops if its next log file of 64 MiB does not fit: %s",
+			out = append(out, advice.Textf("the disk of %s has %s free, and its etcd stops if its next log file of 64 MiB does not fit: %s",
 				v, formatBytes(h.Facts.DiskFree), next))
 		}
 	}
@@ -41,8 +45,11 @@ func (a *assessment) warnFilling() []string {
 }
 
 // SpaceWarnings name the voters whose database is nearly full, with the remedy.
-func (v View) SpaceWarnings() []string {
-	var out []string
+func (v View) SpaceWarnings() []string { return each(v.SpaceAdvice(), advice.Text.Plain) }
+
+// SpaceAdvice is SpaceWarnings as values.
+func (v View) SpaceAdvice() []advice.Text {
+	var out []advice.Text
 	for _, m := range respondingVoters(v) {
 		quota, assumed := m.LikelyQuota(), ""
 		g := v.Growth(m)
@@ -53,12 +60,12 @@ func (v View) SpaceWarnings() []string {
 		if m.Quota == 0 {
 			assumed = " (etcd's default)"
 		}
-		text := fmt.Sprintf("the database of %s has reached %d %% of its quota, and at 100 %% every write fails: %s (docs/4-operate/database.md); it has %s of %s%s, and %s are in use",
+		text := advice.Textf("the database of %s has reached %d %% of its quota, and at 100 %% every write fails: %s (docs/4-operate/database.md); it has %s of %s%s, and %s are in use",
 			m.Label(), 100*m.DBSize/quota, m.spaceAdvice(), formatBytes(m.DBSize), formatBytes(quota), assumed, formatBytes(m.DBInUse))
 		if g != nil {
-			text += "; " + g.String()
+			text = advice.Textf("%s; %s", text, g.String())
 		}
-		out = append(out, text)
+		out = append(out, advice.From(text))
 	}
 	return out
 }
@@ -78,15 +85,15 @@ func (m Member) NearlyFull() bool {
 }
 
 // spaceAdvice says how to make room in the member's database.
-func (m Member) spaceAdvice() string {
+func (m Member) spaceAdvice() advice.Text {
 	if m.DBInUse > 0 && m.DBInUse < m.DBSize*3/4 {
-		return "defragment it: suffrage db defrag"
+		return advice.Textf("defragment it: %s", advice.Run("suffrage db defrag"))
 	}
-	return "see what fills it: suffrage db status"
+	return advice.Textf("see what fills it: %s", advice.Run("suffrage db status"))
 }
 
 // repairAdvice is the way out of the alarm NOSPACE.
-const repairAdvice = "make room and clear the alarm: sudo suffrage db repair"
+var repairAdvice = advice.Textf("make room and clear the alarm: %s", advice.Sudo("suffrage db repair"))
 
 // operationRoom is the space for an operation's own records. Each step and each renewal of the
 // Lease stores the journal again. This allows for 256 writes of 8 KiB.
@@ -106,7 +113,7 @@ func guardDatabaseRoom(in Inputs) []Refusal {
 			out = append(out, owner(DatabaseFull, m.Label(),
 				fmt.Sprintf("its database has %d KiB left of %s, but an operation's records need %s",
 					left>>10, formatBytes(m.Quota), formatBytes(operationRoom)),
-				m.spaceAdvice()+" (docs/reference/refusals.md#database-full)").withFigure("database_free", left, operationRoom, "B"))
+				advice.Textf("%s (docs/reference/refusals.md#database-full)", m.spaceAdvice())).withFigure("database_free", left, operationRoom, "B"))
 		}
 	}
 	return out

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"suffrage/fitness"
+	"suffrage/internal/base/advice"
 )
 
 // maxLagVoting is how many entries a new voter may be behind the leader before the old one may
@@ -68,7 +69,7 @@ func (m *stateMachine) saveSnapshot() (*Act, []Refusal) {
 	}
 	if len(savers) == 0 {
 		return nil, []Refusal{hold(SnapshotFailed, "", "no remaining voter can save a snapshot, because none of their agents reports an etcd server",
-			"wait until one does, or see the agents' logs: journalctl -u suffrage-agent")}
+			advice.Textf("wait until one does, or see the agents' logs: %s", advice.Run("journalctl -u suffrage-agent")))}
 	}
 	best := slices.MinFunc(savers, func(x, y string) int {
 		return cmp.Or(cmp.Compare(slices.Index(m.op.Unsaved, x), slices.Index(m.op.Unsaved, y)), trueFirst(x != m.leader, y != m.leader))
@@ -105,7 +106,7 @@ func (m *stateMachine) joinNewMember() (*Act, []Refusal) {
 		refusals = append(refusals, *r)
 	} else if s == nil {
 		refusals = append(refusals, hold(NoCandidate, m.op.In, m.whyServerUnknown(m.op.In),
-			fmt.Sprintf("%s; if nothing changes within %s, the operation ends", onHost(m.op.In, agentStatus), m.inputs.Policy.StallTime)))
+			advice.Textf("%s; if nothing changes within %s, the operation ends", agentStatus.On(m.op.In), m.inputs.Policy.StallTime)))
 	}
 	if len(refusals) > 0 {
 		return nil, refusals
@@ -126,7 +127,8 @@ func (m *stateMachine) checkStartGuards(step string) []Refusal {
 // nil.
 func (m *stateMachine) checkNewcomerNeeds(at phase) *Refusal {
 	if m.inputs.View.host(m.op.In) == nil {
-		return new(owner(NoCandidate, m.op.In, "it was removed from the roster", "add it to the roster again, or: suffrage operations stop "+m.op.ID))
+		return new(owner(NoCandidate, m.op.In, "it was removed from the roster",
+			advice.Textf("add it to the roster again, or: %s", advice.Run("suffrage operations stop %s", m.op.ID))))
 	}
 	return m.fleet.checkNeeds(m.op.In, vacancy{out: m.op.Out}, at)
 }
@@ -301,7 +303,7 @@ func (m *stateMachine) checkStillQualified() []Refusal {
 		return nil
 	}
 	if r := m.checkNewcomerNeeds(removing); r != nil {
-		return []Refusal{hold(NewVoterUnfit, m.op.In, r.Detail, m.withOldVoterNote(r.Next))}
+		return []Refusal{hold(NewVoterUnfit, m.op.In, r.Detail, m.withOldVoterNote(r.NextStep()))}
 	}
 	silent := only(m.fleet.ownReadings(m.op.In), func(r fitness.Reading) bool {
 		// Late samples do not withdraw a removal that is already requested.
@@ -314,16 +316,16 @@ func (m *stateMachine) checkStillQualified() []Refusal {
 }
 
 // waitForNewcomerAdvice returns the advice to wait until the new voter does something, such as "answers".
-func (m *stateMachine) waitForNewcomerAdvice(does string) string {
-	return m.withOldVoterNote("wait until " + m.op.In + " " + does)
+func (m *stateMachine) waitForNewcomerAdvice(does string) advice.Text {
+	return m.withOldVoterNote(advice.From("wait until " + m.op.In + " " + does))
 }
 
 // withOldVoterNote adds to an advice that the outgoing voter keeps its vote meanwhile, if there is one.
-func (m *stateMachine) withOldVoterNote(next string) string {
+func (m *stateMachine) withOldVoterNote(next advice.Text) advice.Text {
 	if m.op.Change() == Grow {
 		return next
 	}
-	return next + "; meanwhile " + m.op.Out + " keeps its vote"
+	return advice.Textf("%s; meanwhile %s keeps its vote", next, m.op.Out)
 }
 
 // checkCaughtUp refuses while the new member is more than maxLagVoting entries behind the newest voter.

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"suffrage/fitness"
+	"suffrage/internal/base/advice"
 )
 
 // A time is clearly better if it is half as long and 3 ms shorter. The p99 of identical disks differ
@@ -25,8 +26,8 @@ func isSlower(x, than fitness.Figure) bool { return x > 1.05*than && x > than+no
 
 // checkSwapWorthwhile says why a swap to a good enough candidate is not worthwhile, or returns nil.
 func (s *search) checkSwapWorthwhile(r *route, m routeSwap) *Refusal {
-	swap := "suffrage swap " + m.Out + " " + m.In
-	next := "repair " + m.Out + ", or add a better host; to swap anyway: " + swap
+	swap := advice.Run("suffrage swap %s %s", m.Out, m.In)
+	next := advice.Textf("repair %s, or add a better host; to swap anyway: %s", m.Out, swap)
 	switch slow := s.checkNotSlowerThanOutgoing(m.In, m.place); {
 	case s.countLongAbsences(m.In) > s.countLongAbsences(m.Out) && !s.mayFail(m.Out):
 		return new(hold(NoCandidate, m.In, "its record has an absence of "+formatRoughly(s.scaledHour())+" or more", clearRecordAdvice(m.In)))
@@ -34,7 +35,7 @@ func (s *search) checkSwapWorthwhile(r *route, m routeSwap) *Refusal {
 	case slow != nil:
 		return slow
 	case m.cured == nil && s.best && r.windows > 0 && r.windows < fitness.FewWindows:
-		return new(hold(NotHeld, m.In, "the records are too short to compare them", "wait for longer records; to swap now: "+swap))
+		return new(hold(NotHeld, m.In, "the records are too short to compare them", advice.Textf("wait for longer records; to swap now: %s", swap)))
 	case m.cured == nil:
 		return new(hold(NoCandidate, m.In, "by their records it is not clearly better", next))
 	case s.reading(m.In, fitness.WALFsync).Record == nil: // one window cannot tell what writes take
@@ -43,7 +44,8 @@ func (s *search) checkSwapWorthwhile(r *route, m routeSwap) *Refusal {
 			r.cost.Write.Text("s"), s.presentCost.Write.Text("s"), r.cost.Degraded.Text("s"), s.presentCost.Degraded.Text("s")), next))
 	case m.cured.Signal != fitness.RTT && isSlower(r.afterWithMargin(), r.before):
 		day := formatRoughly(fitness.DayWindows * s.in.Policy.Window())
-		return new(hold(NotHeld, m.In, "its link has been measured for less than "+day+", and may slow writes at other hours", "wait until then; to swap now: "+swap))
+		return new(hold(NotHeld, m.In, "its link has been measured for less than "+day+", and may slow writes at other hours",
+			advice.Textf("wait until then; to swap now: %s", swap)))
 	}
 	return nil
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"suffrage/fitness"
+	"suffrage/internal/base/advice"
 )
 
 // minEtcdOnlyTime is how long a server stays stepped down. Each step restarts a voter, and this limits
@@ -92,7 +93,7 @@ func (a *assessment) checkTwoFullServers(c change) (out []Refusal) {
 	for _, v := range others {
 		if h := a.hosts[v]; h.Grade() == fitness.EtcdOnly && !h.isSteppedDown() {
 			out = append(out, owner(GradeNotFull, v, "K3s's own settings make it etcd-only, and a swap of "+c.leaves.Host+" needs two full servers",
-				"suffrage regrade "+c.leaves.Host+" full"))
+				advice.Run("suffrage regrade %s full", c.leaves.Host)))
 		}
 	}
 	return out
@@ -106,9 +107,9 @@ func (h *Host) isSteppedDown() bool {
 
 // etcdOnlyRefusal says why a voter is etcd-only, and what makes it full again.
 func (a *assessment) etcdOnlyRefusal(host string) Refusal {
-	op, up, wait := a.lastRegrade(host), a.in.Open.stopFirstAdvice()+"suffrage regrade "+host+" full", "wait, or: "
-	if grow := "suffrage target 3; then: "; len(a.voters) < 3 {
-		up, wait = grow+up, "it waits for a third voter: "
+	op, up, wait := a.lastRegrade(host), advice.Textf("%s%s", a.in.Open.stopFirstAdvice(), advice.Run("suffrage regrade %s full", host)), "wait, or: "
+	if grow := advice.Textf("%s; then: ", advice.Run("suffrage target 3")); len(a.voters) < 3 {
+		up, wait = advice.Textf("%s%s", grow, up), "it waits for a third voter: "
 	}
 	switch {
 	case op == nil && a.failedAfterStepDown(host) != "":
@@ -129,19 +130,19 @@ func (a *assessment) etcdOnlyRefusal(host string) Refusal {
 	refusal := hold(GradeNotFull, host,
 		fmt.Sprintf("it is etcd-only since %s because memory was short; it becomes full again after %s, when %s have been available for %s; %s available now",
 			formatTime(op.Ended), formatTime(op.Ended.Add(minEtcdOnlyTime)), need.Text("B"), a.in.Policy.holdTime(), now),
-		wait+up+a.orSwapAdvice(host))
+		advice.Textf("%s%s%s", wait, up, a.orSwapAdvice(host)))
 	refusal.Figures = []Datum{{Name: string(fitness.Memory), Value: r.Figure, Limit: &need, Unit: "B", Count: r.Count, Since: r.Since}}
 	if r.Whole() && r.Figure < need && a.in.Now.After(op.Ended.Add(minEtcdOnlyTime)) { // waiting has not helped
-		refusal.Kind, refusal.Next = Owner, "free some memory on "+host+", or: "+up+a.orSwapAdvice(host)
+		refusal.leaveToOwner(advice.Textf("free some memory on %s, or: %s%s", host, up, a.orSwapAdvice(host)))
 	}
 	return refusal
 }
 
 // orSwapAdvice returns the end of an advice, which offers to swap the host out. It is "" if the number of
 // voters allows no swap.
-func (a *assessment) orSwapAdvice(host string) string {
+func (a *assessment) orSwapAdvice(host string) advice.Text {
 	if len(a.voters) != a.in.Policy.Target || a.in.Request != nil && a.in.Request.Change() == Resize {
-		return ""
+		return nil
 	}
-	return "; or take its vote: suffrage swap " + host + " IN"
+	return advice.Optionalf("; or take its vote: %s", advice.Run("suffrage swap %s IN", host))
 }

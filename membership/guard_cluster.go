@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"suffrage/fitness"
+	"suffrage/internal/base/advice"
 )
 
 // maxViewAge is the age from which nothing is decided on a view. The controller takes a new
@@ -16,7 +17,7 @@ const maxViewAge = time.Minute
 // checkView refuses if nothing can be decided from the view: it is unusable, too old, or has no hosts.
 // `suffrage observe` has no hosts and no rounds, so it asks only Guards.
 func checkView(in Inputs) []Refusal {
-	next := "see the controller's log: journalctl -u suffrage-controller"
+	next := advice.Textf("see the controller's log: %s", advice.Run("journalctl -u suffrage-controller"))
 	switch age := in.Now.Sub(in.View.At); {
 	case in.View.whyUnusable() != "":
 		return []Refusal{in.View.unusableRefusal(in.View.whyUnusable())}
@@ -37,7 +38,7 @@ func guardIdentity(in Inputs) []Refusal {
 	}
 	return []Refusal{owner(ClusterReplaced, "",
 		fmt.Sprintf("this is cluster %s, but the recorded one is %s; a restore or a reset made a new cluster", v.ClusterID, v.RecordedClusterID),
-		"check the members; if this is the right cluster: suffrage cluster accept "+v.ClusterID)}
+		advice.Textf("check the members; if this is the right cluster: %s", advice.Run("suffrage cluster accept %s", v.ClusterID)))}
 }
 
 // guardMinimum refuses with fewer than three voters, unless the owner asked for one.
@@ -53,21 +54,22 @@ func guardMinimum(in Inputs) []Refusal {
 func guardCount(in Inputs) []Refusal {
 	n, p := len(in.View.Voters()), in.Policy
 	var out []Refusal
-	refuse := func(c Code, limit int, next, format string, args ...any) {
+	refuse := func(c Code, limit int, next advice.Text, format string, args ...any) {
 		out = append(out, owner(c, "", fmt.Sprintf(format, args...), next).withFigure("voters", int64(n), int64(limit), "1"))
 	}
 	target := askTarget
 	if n < 3 && p.Target < 3 {
-		target = "suffrage target 3"
+		target = advice.From(advice.Run("suffrage target 3"))
 	} else if isValidTarget(p.Target) {
-		target = fmt.Sprintf("suffrage target %d", p.Target)
+		target = advice.From(advice.Run("suffrage target %d", p.Target))
 	}
 	switch {
 	case n < 3:
 		refuse(BelowMinimum, 3, target, "%s; with fewer than 3, losing one loses the quorum, so no vote moves", formatVoters(n))
 	case n > fitness.MaxVoters:
 		refuse(TooManyVoters, fitness.MaxVoters,
-			fmt.Sprintf("remove voters by hand; etcd recommends at most %d; to see their IDs: etcdctl member list", MaxTarget),
+			advice.Textf("remove voters by hand; etcd recommends at most %d; to see their IDs: %s",
+				MaxTarget, advice.Run("etcdctl member list")),
 			"%d voters; Suffrage judges at most %d", n, fitness.MaxVoters)
 	case n > p.Target:
 		refuse(ExtraVoter, p.Target, target, "%s, target %d", formatVoters(n), p.Target)
@@ -79,8 +81,8 @@ func guardCount(in Inputs) []Refusal {
 	}
 	if all := len(in.View.Members); all+1 > p.Maximum && n <= p.Target {
 		out = append(out, owner(AtCeiling, "", fmt.Sprintf("a change adds one member to these %d, but the maximum is %d", all, p.Maximum),
-			fmt.Sprintf("if you want that many, on each voter: sudo suffrage config set --local controller.maximum %d",
-				max(all, p.Target)+1)).
+			advice.Textf("if you want that many, %s",
+				advice.Sudo("suffrage config set --local controller.maximum %d", max(all, p.Target)+1).On("each voter"))).
 			withFigure("members", int64(all), int64(p.Maximum), "1"))
 	}
 	return out
@@ -94,7 +96,7 @@ func guardRemovals(in Inputs) []Refusal {
 		if in.Open == nil || r.Operation != in.Open.ID {
 			out = append(out, owner(StaleRemoval, r.Host,
 				fmt.Sprintf("operation %s left a request to remove its member %s, made at %s", r.Operation, r.Member, formatTime(r.At)),
-				"suffrage operations withdraw "+r.Host))
+				advice.Run("suffrage operations withdraw %s", r.Host)))
 		}
 	}
 	return out
@@ -105,7 +107,8 @@ func guardRemovals(in Inputs) []Refusal {
 func guardForeign(in Inputs) []Refusal {
 	return each(in.View.Foreign, func(f Foreign) Refusal {
 		return owner(ForeignController, f.Host, fmt.Sprintf("%s also adds and removes etcd members: Node %s has %s", f.Who, f.Host, f.Sign),
-			"only one of them may: suffrage mode dry-run, or take the host out of "+f.Who+" (docs/reference/refusals.md#foreign-controller)")
+			advice.Textf("only one of them may: %s, or take the host out of %s (docs/reference/refusals.md#foreign-controller)",
+				advice.Run("suffrage mode dry-run"), f.Who))
 	})
 }
 
@@ -122,7 +125,7 @@ func guardLearners(in Inputs) []Refusal {
 		if left >= 0 && !in.Policy.Distro().JoinsItself { // K3s would promote it by itself
 			r = owner(LearnerPresent, m.Label(),
 				fmt.Sprintf("operation %s added this learner and was stopped, so nobody will promote it", in.Operations[left].ID),
-				"etcdctl member remove "+m.ID)
+				advice.Run("etcdctl member remove %s", m.ID))
 		}
 		out = append(out, r)
 	}
@@ -155,5 +158,6 @@ func guardDowngrade(in Inputs) []Refusal {
 		return nil
 	}
 	return []Refusal{hold(DowngradeOpen, "", "an etcd downgrade to "+in.View.Downgrade+" is open",
-		"finish it, or: suffrage cluster cancel-downgrade (if Suffrage is not installed: etcdctl downgrade cancel)")}
+		advice.Textf("finish it, or: %s (if Suffrage is not installed: %s)",
+			advice.Run("suffrage cluster cancel-downgrade"), advice.Run("etcdctl downgrade cancel")))}
 }

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"suffrage/internal/base/advice"
 )
 
 // guardData requires that all voters store the same data. A new member copies the leader's data,
@@ -19,7 +21,8 @@ func guardData(a *assessment, c change) []Refusal {
 	if d.majorityHash() == "" && in.View.hasDifferingHashes() {
 		return []Refusal{owner(DataDiffers, "",
 			fmt.Sprintf("the voters store different data at revision %d, and no majority agrees: %s", d.Revision, in.View.describeHashes()),
-			"find out which data are right before you change anything; to save this host's: suffrage snapshot save (docs/reference/refusals.md#data-differs)")}
+			advice.Textf("find out which data are right before you change anything%s (docs/reference/refusals.md#data-differs)",
+				advice.Optionalf("; to save this host's: %s", advice.Run("suffrage snapshot save"))))}
 	}
 	differing := in.View.damagedMembers()
 	removesDamaged := c.leaves != nil && slices.ContainsFunc(differing, func(m Member) bool { return m.ID == c.leaves.ID })
@@ -78,19 +81,19 @@ func (v View) describeHashes() string {
 }
 
 // replaceDamagedAdvice tells the owner how to replace a voter whose data are damaged.
-func (in Inputs) replaceDamagedAdvice(m Member) string {
+func (in Inputs) replaceDamagedAdvice(m Member) advice.Text {
 	const page = " (docs/reference/refusals.md#data-differs)"
 	if len(in.View.Hosts) == 0 {
-		return "move its data directory aside and add it again, after: etcdctl member remove " + m.ID + page
+		return advice.Textf("move its data directory aside and add it again, after: %s%s", advice.Run("etcdctl member remove %s", m.ID), page)
 	}
 	standbys := in.View.hostsThat(func(h Host) bool { return h.Mark.IsEligible() && in.View.Role(h.Name) == "standby" })
 	switch n := len(in.View.Voters()); {
 	case n > 3 && n%2 == 0: // shrinking removes a damaged voter first
-		return fmt.Sprintf("%ssuffrage target %d", in.Open.stopFirstAdvice(), n-1)
+		return advice.Textf("%ssuffrage target %d", in.Open.stopFirstAdvice(), n-1)
 	case len(standbys) > 0:
-		return in.Open.stopFirstAdvice() + in.swapCommand(m.Label(), standbys[0])
+		return advice.Textf("%s%s", in.Open.stopFirstAdvice(), in.swapCommand(m.Label(), standbys[0]))
 	}
-	return in.Open.stopFirstAdvice() + "stop its etcd, then: suffrage remove-dead " + m.Label() + page
+	return advice.Textf("%sstop its etcd, then: %s%s", in.Open.stopFirstAdvice(), advice.Run("suffrage remove-dead %s", m.Label()), page)
 }
 
 // maxUncomparedTime is how long the voters' data may go without a comparison before the owner gets a

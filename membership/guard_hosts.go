@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"suffrage/fitness"
+	"suffrage/internal/base/advice"
 )
 
 // guardHosts requires that every voter is on a host of its own in the roster. Nobody measures a
@@ -14,7 +15,9 @@ func guardHosts(in Inputs) []Refusal {
 		return nil
 	}
 	var out []Refusal
-	unmapped := func(m Member, detail, next string) { out = append(out, owner(MemberUnmapped, m.Label(), detail, next)) }
+	unmapped := func(m Member, detail string, next advice.Text) {
+		out = append(out, owner(MemberUnmapped, m.Label(), detail, next))
+	}
 	on := make(map[string]string, len(in.View.Members)) // host → member ID
 	for _, m := range in.View.Voters() {
 		_, known := in.View.HostNamed(m.Host)
@@ -22,13 +25,14 @@ func guardHosts(in Inputs) []Refusal {
 		switch {
 		case m.Host == "":
 			unmapped(m, "no host in the roster has its peer address "+strings.Join(m.PeerURLs, ", "),
-				"if its host has a new address, run there: sudo suffrage cluster readdress; if it never joined: sudo suffrage host invite (docs/reference/refusals.md#member-unmapped)")
+				advice.Textf("if its host has a new address, run there: %s; if it never joined: %s (docs/reference/refusals.md#member-unmapped)",
+					advice.Sudo("suffrage cluster readdress").There(), advice.Sudo("suffrage host invite")))
 		case !known:
 			unmapped(m, fmt.Sprintf("member %s is on host %s, which is not in the roster", m.ID, m.Host),
-				"add the host to the roster, or invite it: sudo suffrage host invite")
+				advice.Textf("add the host to the roster, or invite it: %s", advice.Sudo("suffrage host invite")))
 		case twice:
 			unmapped(m, fmt.Sprintf("members %s and %s both vote on it, but a host may have only one vote", first, m.ID),
-				"move one of them to another host; to see both: etcdctl member list")
+				advice.Textf("move one of them to another host; to see both: %s", advice.Run("etcdctl member list")))
 		}
 		on[m.Host] = m.ID
 	}
@@ -42,7 +46,7 @@ func guardAgents(in Inputs) []Refusal {
 	for _, m := range respondingVoters(in.View) {
 		if h, known := in.View.HostNamed(m.Host); known && !h.Reachable {
 			out = append(out, silentVoterRefusal(in, m.Host, "agent", h.Error, h.Since,
-				onHost(m.Host, agentStatus)+" (docs/reference/refusals.md#voter-down)"))
+				advice.Textf("%s (docs/reference/refusals.md#voter-down)", agentStatus.On(m.Host))))
 		}
 	}
 	return out

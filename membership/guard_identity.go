@@ -6,15 +6,18 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"suffrage/internal/base/advice"
 )
 
 // unusableRefusal returns the refusal for a view from which nothing may be decided, with the given reason.
 func (v View) unusableRefusal(why string) Refusal {
 	if len(v.Clusters) > 1 {
 		return owner(ManyClusters, "", cmp.Or(v.Error, why),
-			"stop etcd on the hosts of the wrong cluster, and move its datastore aside; to see their hosts: suffrage status (docs/reference/refusals.md#many-clusters)")
+			advice.Textf("stop etcd on the hosts of the wrong cluster, and move its datastore aside%s (docs/reference/refusals.md#many-clusters)",
+				advice.Optionalf("; to see their hosts: %s", advice.Run("suffrage status"))))
 	}
-	return hold(MembershipUnknown, "", why, "to see which voters answer: suffrage status")
+	return hold(MembershipUnknown, "", why, advice.Textf("to see which voters answer: %s", advice.Run("suffrage status")))
 }
 
 // guardOneMember requires that each member belongs to one host. A copied SD card or virtual machine
@@ -49,7 +52,8 @@ func guardOneMember(in Inputs) []Refusal {
 		if hosts := slices.Compact(slices.Sorted(slices.Values(on[id]))); len(hosts) > 1 {
 			out = append(out, owner(IdentityMismatch, strings.Join(hosts, ","),
 				fmt.Sprintf("member %s belongs to more than one host: %s", id, strings.Join(why[id], ", ")),
-				"find the copy, stop etcd there, and move its datastore aside; to see the member's address: etcdctl member list (docs/reference/refusals.md#identity-mismatch)"))
+				advice.Textf("find the copy, stop etcd there, and move its datastore aside; to see the member's address: %s (docs/reference/refusals.md#identity-mismatch)",
+					advice.Run("etcdctl member list"))))
 		}
 	}
 	return out

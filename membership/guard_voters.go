@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"suffrage/internal/base/advice"
 )
 
 // maxLag is how many entries a voter may be behind. Beyond it etcd sends the voter a whole snapshot
@@ -25,10 +27,10 @@ func guardVoters(in Inputs) []Refusal {
 		case !m.Started():
 			out = append(out, owner(UnstartedMember, m.ID,
 				"the voter at "+strings.Join(m.PeerURLs, ", ")+" has never started, but it counts for the quorum",
-				"start its etcd, or remove it: etcdctl member remove "+m.ID))
+				advice.Textf("start its etcd, or remove it: %s", advice.Run("etcdctl member remove %s", m.ID))))
 		case !m.Responding:
 			out = append(out, silentVoterRefusal(in, m.Label(), etcdProgram, m.Error, m.Since,
-				fmt.Sprintf("bring %s back; %s (docs/reference/refusals.md#voter-down)", m.Label(), in.goneVoterAdvice(m.Label()))))
+				advice.Textf("bring %s back; %s (docs/reference/refusals.md#voter-down)", m.Label(), in.goneVoterAdvice(m.Label()))))
 		case lag > maxLag:
 			out = append(out, hold(VoterLagging, m.Label(),
 				fmt.Sprintf("it is %d entries behind the newest voter, limit %d", lag, maxLag), "wait until "+m.Label()+" has caught up").
@@ -54,14 +56,14 @@ func guardQuorum(in Inputs) []Refusal {
 // silentVoterRefusal says that a voter's etcd or its agent does not answer. For the first window the voter
 // may be rebooting, then the owner must act. It is never a reason to swap: adding a member while
 // a voter is down risks the quorum.
-func silentVoterRefusal(in Inputs, host, program, err string, since time.Time, next string) Refusal {
+func silentVoterRefusal(in Inputs, host, program, err string, since time.Time, next advice.Text) Refusal {
 	if in.isInMaintenance(host) {
 		return in.maintenanceRefusal(host)
 	}
 	since = silentSince(in, host, since)
 	wait := "wait until " + host + " answers again"
 	if why := in.describeExpiredCert(in.View.host(host)); why != "" && program == etcdProgram {
-		err, next, wait = why, in.renewAdvice(host)+thenCheckAdvice(host), in.renewAdvice(host)
+		err, next, wait = why, advice.Textf("%s%s", in.renewAdvice(host), thenCheckAdvice(host)), in.renewAdvice(host)
 	}
 	if !since.IsZero() && in.Now.Sub(since) > in.Policy.Window() {
 		return owner(VoterDown, host, fmt.Sprintf("its %s has not answered since %s: %s", program, formatTime(since), err), next)
@@ -72,24 +74,24 @@ func silentVoterRefusal(in Inputs, host, program, err string, since time.Time, n
 // goneVoterAdvice tells the owner how to remove a voter that will not come back. It stops an open operation
 // first: that might wait for the voter forever, and nothing else can start meanwhile. A pin would refuse the
 // removal too.
-func (in Inputs) goneVoterAdvice(host string) string {
+func (in Inputs) goneVoterAdvice(host string) advice.Text {
 	first := in.Open.stopFirstAdvice()
 	if m := find(in.View.Members, func(m Member) bool { return m.Label() == host }); m != nil && !m.Started() {
-		return "if it is gone for good: " + first + "etcdctl member remove " + m.ID // remove-dead refuses such a member
+		return advice.Textf("if it is gone for good: %s%s", first, advice.Run("etcdctl member remove %s", m.ID)) // remove-dead refuses such a member
 	}
 	if h := in.View.host(host); h != nil && h.Mark.IsPinned() {
-		first += "suffrage host unpin " + host + ", then: "
+		first = advice.Textf("%s%s, then: ", first, advice.Run("suffrage host unpin %s", host))
 	}
-	return "if it is gone for good: " + first + "suffrage remove-dead " + host
+	return advice.Textf("if it is gone for good: %s%s", first, advice.Run("suffrage remove-dead %s", host))
 }
 
-// stopFirstAdvice returns the beginning of an advice: the command that stops the open operation. It is "" if
+// stopFirstAdvice returns the beginning of an advice: the command that stops the open operation. It is nil if
 // none is open.
-func (o *Operation) stopFirstAdvice() string {
+func (o *Operation) stopFirstAdvice() advice.Text {
 	if o == nil {
-		return ""
+		return nil
 	}
-	return "suffrage operations stop " + o.ID + ", then: "
+	return advice.Textf("%s, then: ", advice.Run("suffrage operations stop %s", o.ID))
 }
 
 // silentSince returns since when a voter has been silent: the earlier of what this process saw and what
@@ -185,7 +187,7 @@ func guardVersions(a *assessment, c change) []Refusal {
 				next = "upgrade K3s on " + m.Label() + ", which brings a newer etcd (versions: docs/7-background/k3s.md)"
 			}
 			out = append(out, owner(UnsafeVersion, m.Label(),
-				fmt.Sprintf("it runs etcd %s: %s", cmp.Or(m.Version, "of an unknown version"), why), next+whatRuns))
+				fmt.Sprintf("it runs etcd %s: %s", cmp.Or(m.Version, "of an unknown version"), why), advice.Textf("%s%s", next, whatRuns)))
 		}
 		if first := voters[0].Version; m.Version != first && m.Version != "" {
 			out = append(out, hold(VersionSkew, m.Label(), fmt.Sprintf("it runs etcd %s, but %s runs %s", m.Version, voters[0].Label(), first),

@@ -3,6 +3,8 @@ package membership
 import (
 	"slices"
 	"strings"
+
+	"suffrage/internal/base/advice"
 )
 
 // AnyValue marks a setting in fitness.Facts.K3sSettings whose value is not compared.
@@ -42,7 +44,7 @@ func needSettings(a *assessment, h *Host, place vacancy) *Refusal {
 	if plan, carries := a.in.View.PlanCarry(h.Name, place.out); carries {
 		r := plan.Refusal(h.Name)
 		if r != nil {
-			r.Next += thenCheckAdvice(h.Name)
+			r.SetNext(advice.Textf("%s%s", r.NextStep(), thenCheckAdvice(h.Name)))
 		}
 		return r
 	}
@@ -57,14 +59,14 @@ func needSettings(a *assessment, h *Host, place vacancy) *Refusal {
 	case own == nil && servers == nil: // no K3s, or only older agents
 		return nil
 	case own == nil:
-		return new(hold(NotQualified, "", "its agent does not report its K3s settings", onHost(h.Name, agentLog)))
+		return new(hold(NotQualified, "", "its agent does not report its K3s settings", agentLog.On(h.Name)))
 	case servers == nil:
-		return new(hold(NotQualified, "", "no voter's agent reports its K3s settings", onHost("a voter", agentLog)))
+		return new(hold(NotQualified, "", "no voter's agent reports its K3s settings", agentLog.On("a voter")))
 	}
 	keys := DifferingSettings(own, servers)
 	if len(keys) == 0 {
 		return nil
 	}
 	return new(owner(NotQualified, "", "its K3s settings differ from the servers' in: "+strings.Join(keys, ", "),
-		"set these keys in K3s's config.yaml on "+h.Name+" as on the servers (docs/7-background/k3s.md#cluster-wide-settings)"+thenCheckAdvice(h.Name)))
+		advice.Textf("set these keys in K3s's config.yaml on %s as on the servers (docs/7-background/k3s.md#cluster-wide-settings)%s", h.Name, thenCheckAdvice(h.Name))))
 }

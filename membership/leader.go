@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"suffrage/fitness"
+	"suffrage/internal/base/advice"
 )
 
 // Leadership is what a decision says about etcd's leader. A leader move changes no votes and
@@ -168,7 +169,7 @@ func LeadTo(in Inputs, host, by string) (LeaderMove, []Refusal) {
 	if in.Open != nil {
 		refusals = append(refusals, hold(LeaderRests, a.leader,
 			fmt.Sprintf("operation %s is open, and it moves the leader itself if it has to", in.Open.ID),
-			"wait until it has ended: suffrage operations list"))
+			advice.Textf("wait until it has ended: %s", advice.Run("suffrage operations list"))))
 	}
 	return *m, finalizeRefusals(refusals, in)
 }
@@ -360,15 +361,16 @@ func (a *assessment) checkMayLead(host string, acceptable func(fitness.Reading) 
 			"wait until "+host+" has caught up"))
 	case a.in.View.isDamaged(host):
 		return new(owner(DataDiffers, host, "its data differ from the majority's, so it cannot lead",
-			"choose another voter; to see how to replace this one: suffrage plan (docs/reference/refusals.md#data-differs)"))
+			advice.Textf("choose another voter; to see how to replace this one: %s (docs/reference/refusals.md#data-differs)",
+				advice.Run("suffrage plan"))))
 	case a.in.isInMaintenance(host):
 		return new(a.in.maintenanceRefusal(host))
 	case h.Reachable && h.Facts.ShuttingDown:
 		return new(hold(NoCandidate, host, "it is about to shut down, so it is not made the leader", "wait until "+host+" is back"))
 	case h.Mark.Eligible != nil && !h.Mark.Eligible.Value:
-		return new(owner(NoCandidate, host, "it is marked ineligible, so it is not made the leader", "suffrage host eligible "+host))
+		return new(owner(NoCandidate, host, "it is marked ineligible, so it is not made the leader", advice.Run("suffrage host eligible %s", host)))
 	case a.isWitness(host) && !a.isWitness(a.leader):
-		return new(owner(NoCandidate, host, "it is a witness, and leads only if nobody else can", "suffrage host unwitness "+host))
+		return new(owner(NoCandidate, host, "it is a witness, and leads only if nobody else can", advice.Run("suffrage host unwitness %s", host)))
 	case h.Grade() == fitness.EtcdOnly:
 		return new(hold(GradeNotFull, host, "it is etcd-only, and K3s works best if the leader runs an API server",
 			"wait until "+host+" is full again"))
@@ -406,16 +408,17 @@ func guardLeaderMoves(a *assessment, _ change) []Refusal {
 		return []Refusal{owner(LeaderMovedBack, last.From,
 			fmt.Sprintf("Suffrage moved the leader from %s to %s at %s, and somebody or an election moved it back; Suffrage leaves it alone for a day",
 				last.From, last.To, formatTime(last.At)),
-			"see etcd's log for what moved it; to move it again: suffrage lead "+last.To)}
+			advice.Textf("see etcd's log for what moved it; to move it again: %s", advice.Run("suffrage lead %s", last.To)))}
 	}
 	if len(moves) >= maxLeaderMoves {
 		return []Refusal{hold(LeaderRests, a.leader, fmt.Sprintf("the leader was moved %d times within a day", len(moves)),
-			"wait until "+formatTime(moves[len(moves)-maxLeaderMoves].At.Add(leaderDay))+", or: suffrage lead HOST")}
+			advice.Textf("wait until %s, or: %s",
+				formatTime(moves[len(moves)-maxLeaderMoves].At.Add(leaderDay)), advice.Run("suffrage lead HOST")))}
 	}
 	need := 2 * a.in.Policy.Window() << (len(moves) - 1)
 	r := hold(LeaderRests, a.leader,
 		fmt.Sprintf("the leader moved at %s, so it moves again only if another voter stays faster for %s", formatTime(last.At), need),
-		"wait, or: suffrage lead HOST")
+		advice.Textf("wait, or: %s", advice.Run("suffrage lead HOST")))
 	if since := refusalStartTimes(a.in)(r); a.in.Now.Sub(since) >= need {
 		return nil
 	}

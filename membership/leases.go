@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"suffrage/internal/base/advice"
 )
 
 // ForeignLease is a Kubernetes Lease named fleet-regrade that another program holds, or has in
@@ -43,7 +45,8 @@ func guardLeases(in Inputs) []Refusal {
 			until = "until " + formatTime(l.Until)
 		}
 		out = append(out, hold(LeaseHeld, "", fmt.Sprintf("another program, %q, holds the Lease %s %s", l.Holder, l.name(), until),
-			fmt.Sprintf(`wait; if that program is gone: kubectl -n %s patch lease fleet-regrade -p '{"spec":{"holderIdentity":null}}'`, l.Namespace)))
+			advice.Textf("wait; if that program is gone: %s",
+				advice.Run("kubectl -n %s patch lease fleet-regrade -p %s", l.Namespace, `{"spec":{"holderIdentity":null}}`))))
 	}
 	return out
 }

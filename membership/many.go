@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"suffrage/fitness"
+	"suffrage/internal/base/advice"
 )
 
 // guardMany refuses if more voters are slow for one cause than may fail, and there is no better
@@ -19,21 +20,23 @@ func guardMany(a *assessment, _ change) []Refusal {
 		return nil
 	}
 	if n := len(a.blame.Links); n > tolerance && a.route == nil && !slices.Contains(a.shared, fitness.RTT) {
-		r := a.manyUnfitRefusal(a.blame.MaybeLinks, n, tolerance, fitness.RTT, Owner, lastingAdvice[ManyUnfit])
+		r := a.manyUnfitRefusal(a.blame.MaybeLinks, n, tolerance, fitness.RTT, Owner, repairSharedAdvice)
 		if a.ruledOutByZones != nil {
 			r.Detail += "; " + strings.Join(a.ruledOutByZones, " ") + " would be faster, but would survive the loss of fewer zones"
-			r.Next = "add a host in another zone, or correct agent.zone; a host without one counts as a zone of its own; to see the zones: suffrage status"
+			r.SetNext(advice.Textf("add a host in another zone, or correct agent.zone; a host without one counts as a zone of its own; to see the zones: %s",
+				advice.Run("suffrage status")))
 		}
 		return []Refusal{r}
 	}
 	if together := a.votersRestartedTogether(); len(together) > tolerance {
-		return []Refusal{a.manyUnfitRefusal(together, len(together), tolerance, fitness.Stability, Hold, "find out what restarted them, or wait until they have run for "+a.in.Policy.Window().String())}
+		return []Refusal{a.manyUnfitRefusal(together, len(together), tolerance, fitness.Stability, Hold,
+			advice.From("find out what restarted them, or wait until they have run for "+a.in.Policy.Window().String()))}
 	}
 	return nil
 }
 
 // manyUnfitRefusal says that at least n of the hosts are to blame for one signal.
-func (a *assessment) manyUnfitRefusal(hosts []string, n, tolerance int, s fitness.Signal, k RefusalKind, next string) Refusal {
+func (a *assessment) manyUnfitRefusal(hosts []string, n, tolerance int, s fitness.Signal, k RefusalKind, next advice.Text) Refusal {
 	var described []string
 	var all []fitness.Reading
 	for _, h := range hosts {
@@ -45,8 +48,9 @@ func (a *assessment) manyUnfitRefusal(hosts []string, n, tolerance int, s fitnes
 	if n < len(hosts) {
 		number = "at least " + number
 	}
-	r := Refusal{Code: ManyUnfit, Kind: k, Subject: strings.Join(hosts, ","), Figures: figuresOf(all), Next: next,
+	r := Refusal{Code: ManyUnfit, Kind: k, Subject: strings.Join(hosts, ","), Figures: figuresOf(all),
 		Detail: fmt.Sprintf("%s of these voters are unfit, but only %d may fail, and no swap helps within the limits: %s%s", number, tolerance, strings.Join(described, ", "), a.commonFactsClause(hosts))}
+	r.SetNext(next)
 	return r.withFigure("to_blame", int64(n), int64(tolerance), "1")
 }
 

@@ -108,14 +108,11 @@ func (a *assessment) acceptedShortfallFigures(p Plan) (out []Datum) {
 	return out
 }
 
-// acceptedPrefix starts the note about accepted shortfalls.
-const acceptedPrefix = "memory is below the limit but safe on "
-
 // acceptedShortfallNotes say once that voters miss the memory limit, and what would end that.
 func (a *assessment) acceptedShortfallNotes() []string {
 	if len(a.shortfalls) == 0 {
 		return nil
 	}
-	return []string{acceptedPrefix + strings.Join(a.shortfalls, ", ") +
+	return []string{"memory is below the limit but safe on " + strings.Join(a.shortfalls, ", ") +
 		", which is no reason to move a vote; for a wider margin, add memory or run less there"}
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"suffrage/fitness"
+	"suffrage/internal/base/advice"
 )
 
 // need is one condition for a host that gets a vote: a row of the table below.
@@ -36,7 +37,7 @@ var needs = []need{
 	// Its restart as a server makes its Node not Ready.
 	{[]Code{HostNotReady}, "its Node has been Ready for a window", planning, needNode},
 	// After the start, its etcd uses what this checks.
-	{[]Code{NotQualified}, "`suffrage standby check` finds nothing missing", untilStart, needPrepared},
+	{[]Code{NotQualified}, "`" + advice.Run("suffrage standby check").Plain() + "` finds nothing missing", untilStart, needPrepared},
 	// After the start, it has its own datastore.
 	{[]Code{DatastorePresent}, "no old datastore lies where its etcd would take it up", untilStart, needNoDatastore},
 	{[]Code{Quarantine}, "it is not in quarantine after a swap", planning, needNoQuarantine},
@@ -77,7 +78,7 @@ func needAgent(_ *assessment, h *Host, _ vacancy) *Refusal {
 	if h.Reachable {
 		return nil
 	}
-	return new(hold(NoCandidate, "", "its agent does not answer: "+h.Error, onHost(h.Name, agentStatus)))
+	return new(hold(NoCandidate, "", "its agent does not answer: "+h.Error, agentStatus.On(h.Name)))
 }
 
 // needEvidence requires that the host itself was measured.
@@ -107,11 +108,11 @@ func needVersion(a *assessment, h *Host, place vacancy) *Refusal {
 		}
 		if s := a.hosts[v].Software; s != "" && h.Software != s {
 			return new(owner(VersionSkew, "", fmt.Sprintf("it runs suffrage %s, voter %s runs %s", h.Software, v, s),
-				fmt.Sprintf("install the same version on %s and %s", h.Name, v)+whatRuns))
+				advice.Textf("install the same version on %s and %s%s", h.Name, v, whatRuns)))
 		}
 		if theirs := a.hosts[v].Facts.K3s; theirs != "" && h.Facts.K3s != theirs {
 			return new(owner(VersionSkew, "", fmt.Sprintf("it runs K3s %s, voter %s runs %s", cmp.Or(h.Facts.K3s, "of an unknown version"), v, theirs),
-				"install the voters' version of K3s on "+h.Name+whatRuns))
+				advice.Textf("install the voters' version of K3s on %s%s", h.Name, whatRuns)))
 		}
 	}
 	return nil
@@ -130,7 +131,7 @@ func (a *assessment) checkControlsServer(host, consequence string) *Refusal {
 		return nil
 	}
 	if why := h.Facts.ServerError; why != "" {
-		return new(hold(NotQualified, host, "its agent cannot read the state of its etcd server, so "+consequence+": "+why, onHost(host, agentLog)))
+		return new(hold(NotQualified, host, "its agent cannot read the state of its etcd server, so "+consequence+": "+why, agentLog.On(host)))
 	}
 	return new(owner(NotQualified, host, "its agent controls no etcd server, so "+consequence, a.in.Policy.setUnitAdvice(host)))
 }
@@ -141,7 +142,7 @@ func needCertificate(a *assessment, h *Host, _ vacancy) *Refusal {
 	if why == "" || a.in.Policy.Distro().Embedded { // K3s renews it when its server starts, and only then
 		return nil
 	}
-	return new(owner(NotQualified, "", why, a.in.renewAdvice(h.Name)+thenCheckAdvice(h.Name)))
+	return new(owner(NotQualified, "", why, advice.Textf("%s%s", a.in.renewAdvice(h.Name), thenCheckAdvice(h.Name))))
 }
 
 // logRoom is the space for a voter's write-ahead log. etcd allocates each file of 64 MiB in
@@ -162,7 +163,7 @@ func needSpace(a *assessment, h *Host, _ vacancy) *Refusal {
 	free := fitness.Figure(h.Facts.DiskFree)
 	return new(owner(DiskSpace, "",
 		fmt.Sprintf("its disk has %s free, but the database and its log need %s", free.Text("B"), fitness.Figure(need).Text("B")),
-		"free some disk space on "+h.Name+"; then: suffrage qualify "+h.Name).
+		advice.Textf("free some disk space on %s; then: %s", h.Name, advice.Run("suffrage qualify %s", h.Name))).
 		withFigure("disk_free", h.Facts.DiskFree, need, "B"))
 }
 
@@ -185,7 +186,7 @@ func needPrepared(_ *assessment, h *Host, _ vacancy) *Refusal {
 	if p == nil || p.Ready {
 		return nil
 	}
-	return new(owner(NotQualified, "", "it is not prepared: "+joinAtMost(p.Lacks, 3), onHost(h.Name, "sudo suffrage standby check")))
+	return new(owner(NotQualified, "", "it is not prepared: "+joinAtMost(p.Lacks, 3), advice.Sudo("suffrage standby check").On(h.Name)))
 }
 
 // joinAtMost joins the first texts, and says how many more there are.
@@ -202,7 +203,7 @@ func needNoDatastore(_ *assessment, h *Host, _ vacancy) *Refusal {
 		return nil
 	}
 	return new(owner(DatastorePresent, "", "it has an old datastore, and its etcd would start with that",
-		"move that datastore aside; to see how, "+onHost(h.Name, "sudo suffrage standby check")))
+		advice.Textf("move that datastore aside; to see how, %s", advice.Sudo("suffrage standby check").On(h.Name))))
 }
 
 // needNoQuarantine refuses a host that is in quarantine after a failed swap, or after it lost its vote.
@@ -211,7 +212,8 @@ func needNoQuarantine(a *assessment, h *Host, _ vacancy) *Refusal {
 	if !a.in.Now.Before(until) {
 		return nil
 	}
-	return new(hold(Quarantine, "", why+", so it gets no vote until "+formatTime(until), "wait until then, or: suffrage clear-quarantine "+h.Name))
+	return new(hold(Quarantine, "", why+", so it gets no vote until "+formatTime(until),
+		advice.Textf("wait until then, or: %s", advice.Run("suffrage clear-quarantine %s", h.Name))))
 }
 
 // needPaths requires that the host reaches the leader, through which it joins, and every voter
@@ -261,10 +263,10 @@ func needFit(a *assessment, h *Host, place vacancy) *Refusal {
 		r := hold(NoCandidate, "", v.String(), a.waitUntilFitAdvice(h.Name))
 		r.Figures = figuresOf(only(evidence, missesCandidateLimit))
 		if slices.ContainsFunc(v.Reasons, func(r fitness.Reason) bool { return r.Repeated }) {
-			r.Next = clearRecordAdvice(h.Name)
+			r.SetNext(clearRecordAdvice(h.Name))
 		}
 		if fitness.Figure(h.Facts.MemoryTotal) <= a.memory(h.Name).Limit.Candidate { // waiting would not help
-			r.Kind, r.Next = Owner, addMemoryAdvice(h.Name)
+			r.leaveToOwner(addMemoryAdvice(h.Name))
 		}
 		return &r
 	case !v.Whole:

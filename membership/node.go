@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"suffrage/fitness"
+	"suffrage/internal/base/advice"
 )
 
 // Node is what Kubernetes says of a host.
@@ -63,7 +64,7 @@ func (h *Host) checkNodeReady() *Refusal {
 	if h == nil || h.Node == nil || h.Node.Ready == nil || h.Node.Ready.Is() {
 		return nil
 	}
-	return new(hold(HostNotReady, h.Name, fmt.Sprintf("its Node is not Ready: %s", h.Node.Ready), "kubectl describe node "+h.Name))
+	return new(hold(HostNotReady, h.Name, fmt.Sprintf("its Node is not Ready: %s", h.Node.Ready), advice.Run("kubectl describe node %s", h.Name)))
 }
 
 // checkStaleNode refuses a host that has rebooted during its maintenance, until its kubelet reports the new
@@ -76,7 +77,7 @@ func (h *Host) checkStaleNode(d *Downtime) *Refusal {
 	if !rebooted || h.Node == nil || h.Node.BootID != d.Boot {
 		return nil
 	}
-	return new(hold(HostNotReady, h.Name, "its kubelet has not reported since the reboot", "kubectl describe node "+h.Name))
+	return new(hold(HostNotReady, h.Name, "its kubelet has not reported since the reboot", advice.Run("kubectl describe node %s", h.Name)))
 }
 
 // runsKubelet reports whether the host's K3s server runs a kubelet. The oldest agents do not report
@@ -118,5 +119,5 @@ func (a *assessment) checkVoterServes(h *Host) *Refusal {
 
 // notServingRefusal returns the refusal for a host whose API server or kubelet does not work yet.
 func notServingRefusal(host, why string) Refusal {
-	return hold(HostNotReady, host, why, "wait, or see K3s's log "+onHost(host, "journalctl -u 'k3s*'"))
+	return hold(HostNotReady, host, why, advice.Textf("wait, or see K3s's log %s", k3sLog.On(host)))
 }

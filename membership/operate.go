@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"suffrage/fitness"
+	"suffrage/internal/base/advice"
 )
 
 // callTime is longer than any call needs to take effect. etcd's own request timeout is 5 s + 2·E,
@@ -67,12 +68,12 @@ func (m *stateMachine) checkFailedOrder(a *Act) *Refusal {
 		return nil
 	}
 	r := hold(OrderFailing, a.Host, fmt.Sprintf("its agent failed to carry out %q: %s", a.Verb, m.inputs.Failed.Error),
-		onHost(a.Host, agentLog)+"; the order is repeated until it succeeds")
+		advice.Textf("%s; the order is repeated until it succeeds", agentLog.On(a.Host)))
 	if m.refusedFor(OrderFailing, a.Host) > m.inputs.Policy.Window() {
 		r.Kind = Owner
 	}
 	if a.Verb == Fence && m.op.Change() == RemoveDead && m.joinsItself() { // see canSkipOrder
-		r.Next = "switch " + a.Host + " off; while it runs, its K3s could join again; to see why the order fails, " + onHost(a.Host, agentLog)
+		r.SetNext(advice.Textf("switch %s off; while it runs, its K3s could join again; to see why the order fails, %s", a.Host, agentLog.On(a.Host)))
 	}
 	return &r
 }
@@ -253,7 +254,7 @@ func (m *stateMachine) checkForeignChanges() []Refusal {
 	if v.ClusterID != m.op.ClusterID {
 		return []Refusal{owner(ClusterReplaced, "",
 			fmt.Sprintf("operation %s belongs to cluster %s, but this is %s", m.op.ID, m.op.ClusterID, v.ClusterID),
-			"check the members, then: suffrage operations stop "+m.op.ID)}
+			advice.Textf("check the members, then: %s", advice.Run("suffrage operations stop %s", m.op.ID)))}
 	}
 	var changes []string
 	for _, x := range v.Members {
@@ -275,7 +276,7 @@ func (m *stateMachine) checkForeignChanges() []Refusal {
 	slices.Sort(changes)
 	return []Refusal{owner(MembershipChanged, "",
 		fmt.Sprintf("somebody else changed the members during operation %s: %s", m.op.ID, strings.Join(changes, ", ")),
-		"check the members, then: suffrage operations stop "+m.op.ID)}
+		advice.Textf("check the members, then: %s", advice.Run("suffrage operations stop %s", m.op.ID)))}
 }
 
 // isOutgoingRemoved reports whether the outgoing member is removed. From then on the operation cannot be undone.

@@ -3,10 +3,10 @@ package membership
 import (
 	"encoding/json"
 	"slices"
-	"strings"
 	"time"
 
 	"suffrage/fitness"
+	"suffrage/internal/base/advice"
 )
 
 // Outlook is what a moment says about placement, with the fields of a Decision. Older versions
@@ -39,7 +39,12 @@ func (o Outlook) same(other Outlook) bool {
 }
 
 // BestCommand is the command that sets the placement "best" and keeps the mode.
-func BestCommand(mode string) string { return "suffrage mode " + mode + " --placement best" }
+func BestCommand(mode string) string { return BestAdvice(mode).Plain() }
+
+// BestAdvice is BestCommand as a value.
+func BestAdvice(mode string) advice.Command {
+	return advice.Run("suffrage mode %s --placement best", mode)
+}
 
 // SteadyText puts a steady decision into words. It says "nothing needs doing" only if all voters
 // are fit, the leader stays, and the placement "best" would gain nothing.
@@ -64,20 +69,4 @@ func (d Decision) OnlyShared(v fitness.Verdict) bool {
 	return len(v.Reasons) > 0 && !slices.ContainsFunc(v.Reasons, func(r fitness.Reason) bool {
 		return r.Band == fitness.Unknown || !slices.Contains(d.Shared, r.Signal)
 	})
-}
-
-// sharedPrefix starts the warning about a Shared signal.
-const sharedPrefix = "all hosts miss "
-
-// SharedNotes are the warnings about Shared signals, accepted memory and missing marks. They explain why
-// voters that miss a limit stay, so views show them beside the decision.
-func (d Decision) SharedNotes() []string { return only(slices.Clone(d.Warnings), isSharedNote) }
-
-// OtherWarnings are the warnings without the SharedNotes.
-func (d Decision) OtherWarnings() []string {
-	return slices.DeleteFunc(slices.Clone(d.Warnings), isSharedNote)
-}
-
-func isSharedNote(warning string) bool {
-	return strings.HasPrefix(warning, sharedPrefix) || strings.HasPrefix(warning, acceptedPrefix) || isUnmarkedNote(warning)
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"suffrage/fitness"
+	"suffrage/internal/base/advice"
 )
 
 // Plan is what would be done. Growing has no Out. Shrinking and the removal of a dead voter
@@ -24,6 +25,8 @@ type Plan struct {
 	OutMember string `json:"out_member"`
 	// Why is one sentence with the figures.
 	Why string `json:"why"`
+	// Advice is Why in parts, with each command as a value; absent if it has no command.
+	Advice advice.Text `json:"advice,omitempty"`
 	// Figures are the readings that justify it.
 	Figures []Datum `json:"figures"`
 	// Steps are what would be done, in order.
@@ -35,6 +38,15 @@ type Plan struct {
 	Ranked []string `json:"ranked"`
 	// Goal is what a swap towards a destination is for.
 	Goal *Goal `json:"goal,omitempty"`
+}
+
+// Reason returns Why as a value, which a view renders for its reader.
+func (p Plan) Reason() advice.Text { return p.Advice.Or(p.Why) }
+
+// because sets the plan's reason, and returns the plan.
+func (p *Plan) because(why advice.Text) *Plan {
+	p.Why, p.Advice = why.Plain(), why.OmitIfWords()
+	return p
 }
 
 // maxRanked bounds what a report shows of a large fleet.

@@ -27,6 +27,8 @@ var allowed = map[string]map[string]string{
 		"slices":                        "order",
 		"strconv":                       "rounding a figure to the digits that it has",
 		"strings":                       "texts",
+		"regexp":                        "an address in a stored text",
+		"suffrage/internal/base/advice": "next steps; TestDecisionsAreTheSameForEveryReader shows that only its plain form is used",
 		"suffrage/fitness":              "what the numbers mean; pure itself",
 		"suffrage/internal/base/strict": "reads the JSON form of inputs from bytes; pure itself",
 		"suffrage/internal/base/text":   "numbers with their nouns; pure itself",

@@ -70,7 +70,7 @@ func (a *assessment) checkVoterQualifies(v fitness.Verdict, refusals []Refusal) 
 		return r
 	}
 	if h := a.hosts[v.Host]; !h.Reachable {
-		return new(hold(SamplesMissing, v.Host, "its agent does not answer: "+h.Error, onHost(v.Host, agentStatus)))
+		return new(hold(SamplesMissing, v.Host, "its agent does not answer: "+h.Error, agentStatus.On(v.Host)))
 	}
 	if missing := a.checkVoterSamples(v, false); missing != nil {
 		return missing

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"suffrage/fitness"
+	"suffrage/internal/base/advice"
 )
 
 // quarantineFirst is the quarantine of a candidate after one failed swap. Each further failure in a
@@ -86,7 +87,8 @@ func guardFruitless(a *assessment, _ change) []Refusal {
 		return nil
 	}
 	return []Refusal{hold(CooldownRunning, "", fmt.Sprintf("the last %d operations could not change anything: %s", n, last.TurnedBack),
-		"fix that, then: suffrage swap OUT IN; automatic swaps resume at "+formatTime(last.Ended.Add(rest)))}
+		advice.Textf("fix that%s; automatic swaps resume at %s",
+			advice.Optionalf(", then: %s", advice.Run("suffrage swap OUT IN")), formatTime(last.Ended.Add(rest))))}
 }
 
 // guardFutile stops automatic swaps that do not help. It counts only automatic swaps that
@@ -105,5 +107,7 @@ func guardFutile(a *assessment, _ change) []Refusal {
 		return nil
 	}
 	return []Refusal{owner(Futile, "", fmt.Sprintf("%d swaps within a day did not lower the worst round trip, so something else is slow", n),
-		"find out what is slow: suffrage operations list; to swap anyway: suffrage swap OUT IN").withFigure("futile_swaps", int64(n), futileSwaps, "1")}
+		advice.Textf("find out what is slow: %s%s",
+			advice.Run("suffrage operations list"), advice.Optionalf("; to swap anyway: %s", advice.Run("suffrage swap OUT IN")))).
+		withFigure("futile_swaps", int64(n), futileSwaps, "1")}
 }

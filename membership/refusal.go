@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"suffrage/fitness"
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/text"
 )
 
@@ -39,6 +40,26 @@ type Refusal struct {
 	Since time.Time `json:"since"`
 	// Next is what lifts it: a command, if you have to act.
 	Next string `json:"next"`
+	// Advice is Next in parts, with each command as a value; absent if it has no command.
+	Advice advice.Text `json:"advice,omitempty"`
+}
+
+// NextStep returns Next as a value, which a view renders for its reader.
+func (r Refusal) NextStep() advice.Text { return r.Advice.Or(r.Next) }
+
+// SetNext replaces the next step.
+func (r *Refusal) SetNext(next advice.Text) { r.Next, r.Advice = next.Plain(), next.OmitIfWords() }
+
+// leaveToOwner makes the refusal wait for a person, who has to take the next step.
+func (r *Refusal) leaveToOwner(next advice.Text) {
+	r.Kind = Owner
+	r.SetNext(next)
+}
+
+func newRefusal(kind RefusalKind, c Code, subject, detail string, next advice.Text) Refusal {
+	r := Refusal{Code: c, Kind: kind, Subject: subject, Detail: detail}
+	r.SetNext(next)
+	return r
 }
 
 // Datum is one figure of a refusal or a plan.
@@ -63,43 +84,44 @@ func (r Refusal) String() string {
 }
 
 // hold returns a refusal of the kind Hold, which ends by waiting.
-func hold(c Code, subject, detail, next string) Refusal {
-	return Refusal{Code: c, Kind: Hold, Subject: subject, Detail: detail, Next: next}
+func hold[S advice.Step](c Code, subject, detail string, next S) Refusal {
+	return newRefusal(Hold, c, subject, detail, advice.From(next))
 }
 
 // owner returns a refusal of the kind Owner, which lasts until a person acts.
-func owner(c Code, subject, detail, next string) Refusal {
-	return Refusal{Code: c, Kind: Owner, Subject: subject, Detail: detail, Next: next}
+func owner[S advice.Step](c Code, subject, detail string, next S) Refusal {
+	return newRefusal(Owner, c, subject, detail, advice.From(next))
 }
 
 // The next steps that several refusals share.
-const (
-	agentStatus      = "systemctl status suffrage-agent"
-	agentLog         = "journalctl -u suffrage-agent"
-	whoVotes         = "to see who votes: suffrage status"
-	whatRuns         = "; to see what runs: suffrage versions"
-	compareHashes    = "change no members; compare hashes to find the damaged one: etcdctl endpoint hashkv --cluster (docs/reference/refusals.md#alarm)"
-	secondAPIServer  = "run one on another voter: if its K3s settings have disable-apiserver, remove that, then: sudo systemctl restart k3s"
+var (
+	agentStatus   = advice.Run("systemctl status suffrage-agent")
+	agentLog      = advice.Run("journalctl -u suffrage-agent")
+	k3sLog        = advice.Run("journalctl -u k3s*")
+	whoVotes      = advice.Textf("to see who votes: %s", advice.Run("suffrage status"))
+	whatRuns      = advice.Optionalf("; to see what runs: %s", advice.Run("suffrage versions"))
+	compareHashes = advice.Textf("change no members; compare hashes to find the damaged one: %s (docs/reference/refusals.md#alarm)",
+		advice.Run("etcdctl endpoint hashkv --cluster"))
+	secondAPIServer = advice.Textf("run one on another voter: if its K3s settings have disable-apiserver, remove that, then: %s",
+		advice.Sudo("systemctl restart k3s").There())
 	forElection      = "wait a few seconds for an election"
-	secondController = "run a second one on another voter: sudo systemctl enable --now suffrage-controller"
+	secondController = advice.Textf("run a second one %s", advice.Sudo("systemctl enable --now suffrage-controller").On("another voter"))
 )
 
-// onHost tells the owner where to run a command: "on h3: COMMAND".
-func onHost(host, command string) string { return "on " + host + ": " + command }
-
 // explainAdvice tells the owner how to find out why a host is not measured.
-func explainAdvice(host string) string {
-	return "suffrage explain " + host + "; then " + onHost(host, agentLog)
+func explainAdvice(host string) advice.Text {
+	return advice.Textf("%s; then %s", advice.Run("suffrage explain %s", host), agentLog.On(host))
 }
 
 // thenCheckAdvice returns the end of an advice: check the standby after a change by hand.
-func thenCheckAdvice(host string) string {
-	return "; then " + onHost(host, "sudo suffrage standby check")
+func thenCheckAdvice(host string) advice.Text {
+	return advice.Textf("; then %s", advice.Sudo("suffrage standby check").On(host))
 }
 
 // addMemoryAdvice tells the owner what to do about a host whose memory is below the limit.
-func addMemoryAdvice(host string) string {
-	return "add memory to " + host + ", or lower controller.limits.storage_quota; to see that limit: suffrage config show"
+func addMemoryAdvice(host string) advice.Text {
+	return advice.Textf("add memory to %s, or lower controller.limits.storage_quota; to see that limit: %s",
+		host, advice.Run("suffrage config show"))
 }
 
 // etcdUnit is the usual name of the systemd unit that runs etcd.
@@ -114,8 +136,8 @@ func (p Policy) etcdUnit() string {
 }
 
 // setUnitAdvice returns the command that tells a host's agent which unit runs etcd.
-func (p Policy) setUnitAdvice(host string) string {
-	return onHost(host, "sudo suffrage config set --local agent.unit "+p.etcdUnit()+".service")
+func (p Policy) setUnitAdvice(host string) advice.Text {
+	return advice.From(advice.Sudo("suffrage config set --local agent.unit %s.service", p.etcdUnit()).On(host))
 }
 
 // withFigure adds the one count that a refusal is about, with its limit.

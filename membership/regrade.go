@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"suffrage/fitness"
+	"suffrage/internal/base/advice"
 )
 
 // planAutomaticChange returns the change that the measurements require. A server with enough memory steps up. A
@@ -158,9 +159,9 @@ func guardRestart(a *assessment, c change) []Refusal {
 			r := hold(NoTolerance, other, fmt.Sprintf("it must serve while %s restarts, but it is %s", host, v), "wait until "+other+" is fit")
 			switch {
 			case a.isShortOfMemoryOnly(other): // each would wait for the other
-				r.Kind, r.Next = Owner, addMemoryAdvice(other)
+				r.leaveToOwner(addMemoryAdvice(other))
 			case slices.Contains(a.blame.Certain, other), slices.ContainsFunc(a.readingsOf(other).own[:], lasts): // waiting does not end its own trouble
-				r.Kind, r.Next = Owner, "repair "+other+", or take its vote: "+a.in.swapCommand(other, "IN")
+				r.leaveToOwner(advice.Textf("repair %s%s", other, a.in.offerSwap(other, "IN")))
 			}
 			out = append(out, r)
 		}
@@ -170,7 +171,7 @@ func guardRestart(a *assessment, c change) []Refusal {
 		case "":
 			out = append(out, hold(NoRemovalActor, other,
 				fmt.Sprintf("its agent does not report whether it runs an API server, and K3s needs one while %s runs none", host),
-				onHost(other, agentLog)+"; its Suffrage may be too old"))
+				advice.Textf("%s; its Suffrage may be too old", agentLog.On(other))))
 		}
 	}
 	if full == 0 && len(out) == 0 {
@@ -188,11 +189,13 @@ func (a *assessment) planRequestedRegrade(q Request) wantedChange {
 		w.refusals = append(w.refusals, r)
 		return w
 	}
-	reject := func(c Code, detail, next string) wantedChange { return refuse(rejected(c, q.Regrade, detail, next)) }
+	reject := func(c Code, detail string, next advice.Text) wantedChange {
+		return refuse(rejected(c, q.Regrade, detail, next))
+	}
 	switch {
 	case !a.in.Policy.Distro().Regrades:
 		return reject(NoGrades, "only K3s servers have grades, and this member already runs etcd alone",
-			"if memory is short, add some, or: suffrage swap "+q.Regrade+" IN")
+			advice.Textf("if memory is short, add some%s", advice.Optionalf(", or: %s", advice.Run("suffrage swap %s IN", q.Regrade))))
 	case !a.isVoter(q.Regrade):
 		return reject(NotAVoter, "it has no vote, and only voters have grades", whoVotes)
 	}
@@ -201,17 +204,17 @@ func (a *assessment) planRequestedRegrade(q Request) wantedChange {
 	}
 	switch {
 	case s == nil || s.Grade == "":
-		return refuse(hold(GradeNotProven, q.Regrade, "its agent does not report the grade of its K3s server", onHost(q.Regrade, agentLog)))
+		return refuse(hold(GradeNotProven, q.Regrade, "its agent does not report the grade of its K3s server", agentLog.On(q.Regrade)))
 	case s.Grade == q.To:
 		return w
 	case q.To == fitness.EtcdOnly && a.hosts[q.Regrade].hasUncheckedKubelet():
 		return reject(NoGrades, "it runs a kubelet, and its agent is too old to check that it starts again",
-			"upgrade Suffrage on "+q.Regrade+", or: suffrage swap "+q.Regrade+" IN")
+			advice.Textf("upgrade Suffrage on %s%s", q.Regrade, advice.Optionalf(", or: %s", advice.Run("suffrage swap %s IN", q.Regrade))))
 	case s.Barred():
 		return refuse(owner(GradeNotProven, q.Regrade, "it is fenced, so it would not start again",
-			onHost(q.Regrade, "sudo rm /var/lib/suffrage/fence.json (docs/reference/protocol.md#the-fence)")))
+			advice.Textf("%s (docs/reference/protocol.md#the-fence)", advice.Sudo("rm /var/lib/suffrage/fence.json").On(q.Regrade))))
 	case s.Grade == fitness.EtcdOnly && !s.Stepped:
-		return reject(GradeNotFull, "K3s's own settings make it etcd-only", "remove disable-apiserver from them and restart K3s on "+q.Regrade)
+		return reject(GradeNotFull, "K3s's own settings make it etcd-only", advice.From("remove disable-apiserver from them and restart K3s on "+q.Regrade))
 	case slices.Equal(a.in.Controllers, []string{q.Regrade}):
 		return refuse(owner(OnlyController, q.Regrade,
 			"the only controller runs on it, and a controller does not restart its own host's server", secondController))

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"suffrage/fitness"
+	"suffrage/internal/base/advice"
 )
 
 // A restore makes a cluster of one voter, and its other hosts join as standbys. The fleet then regrows: whenever
@@ -87,7 +88,9 @@ func classifyJoinedHosts(in Inputs) (j joinedHosts) {
 
 // RegrowWarnings says that a restored fleet lacks voters, and what it waits for. The decision has the same
 // warning, and `suffrage status` begins with it.
-func RegrowWarnings(in Inputs) []string {
+func RegrowWarnings(in Inputs) []string { return each(warnRegrow(in), advice.Text.Plain) }
+
+func warnRegrow(in Inputs) []advice.Text {
 	p, n := in.Policy, len(in.View.Voters())
 	if n >= p.Regrow || in.View.whyUnusable() != "" {
 		return nil
@@ -95,16 +98,16 @@ func RegrowWarnings(in Inputs) []string {
 	j := classifyJoinedHosts(in)
 	next := (n + 1) | 1 // the next odd number
 	has := fmt.Sprintf("the restored fleet has %d of its %d voters", n, p.Regrow)
-	stay := ""
+	var stay advice.Text
 	if n%2 == 1 {
-		stay = fmt.Sprintf("; to stay at %d: suffrage target %[1]d", n)
+		stay = advice.Textf("; to stay at %d: %s", n, advice.Run("suffrage target %d", n))
 	}
 	missing := next - j.eligible - len(j.unmarked)
 	switch {
 	case next >= p.Maximum:
-		return []string{fmt.Sprintf("%s; to let it grow, raise controller.maximum to %d%s", has, p.Regrow+1, stay)}
+		return []advice.Text{advice.Textf("%s; to let it grow, raise controller.maximum to %d%s", has, p.Regrow+1, stay)}
 	case missing <= 0:
-		return []string{has + ", and the controller adds the next one"}
+		return []advice.Text{advice.From(has + ", and the controller adds the next one")}
 	}
 	hosts := fmt.Sprintf("%d more hosts have", missing)
 	if missing == 1 {
@@ -114,7 +117,7 @@ func RegrowWarnings(in Inputs) []string {
 	if len(j.excluded) > 0 {
 		why = " (" + joinAtMost(j.excluded, 3) + ")"
 	}
-	return []string{fmt.Sprintf("%s, and grows to %d when %s joined%s: sudo suffrage host invite%s", has, next, hosts, why, stay)}
+	return []advice.Text{advice.Textf("%s, and grows to %d when %s joined%s: %s%s", has, next, hosts, why, advice.Sudo("suffrage host invite"), stay)}
 }
 
 // isRegrowing reports whether the open request is the one by which a restored fleet gets its voters back.

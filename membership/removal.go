@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"suffrage/internal/base/advice"
 )
 
 // removalTimeout is the timeout for a requested removal. After it the operation is undone.
@@ -90,12 +92,12 @@ func (m *stateMachine) whyServerUnknown(host string) string {
 // refuseUnproven returns the refusal for a host whose agent does not report its fence or its grade. After a
 // window the owner must act.
 func (m *stateMachine) refuseUnproven(c Code, host, consequence string) []Refusal {
-	r := hold(c, host, m.whyServerUnknown(host)+", so "+consequence, onHost(host, agentStatus))
+	r := hold(c, host, m.whyServerUnknown(host)+", so "+consequence, agentStatus.On(host))
 	if max(m.silentFor(host), m.refusedFor(c, host)) > m.inputs.Policy.Window() {
-		r.Kind, r.Next = Owner, "bring "+host+" or its agent back; "+m.inputs.goneVoterAdvice(host)
+		r.leaveToOwner(advice.Textf("bring %s or its agent back; %s", host, m.inputs.goneVoterAdvice(host)))
 		noVote := host != m.op.Regrade && !slices.Contains(m.voters, host)
 		if noVote || m.inputs.View.voterAnswers(host) { // remove-dead would refuse
-			r.Next = "bring " + host + " or its agent back; if it is gone for good: suffrage operations stop " + m.op.ID
+			r.SetNext(advice.Textf("bring %s or its agent back; if it is gone for good: %s", host, advice.Run("suffrage operations stop %s", m.op.ID)))
 		}
 	}
 	return []Refusal{r}

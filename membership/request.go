@@ -9,6 +9,7 @@ import (
 	"unicode"
 
 	"suffrage/fitness"
+	"suffrage/internal/base/advice"
 )
 
 // Request is what the owner asks for: a swap (Out and In), a number of voters (Target), the
@@ -61,8 +62,10 @@ func (r Request) Title() string {
 	return what
 }
 
-// commandLine returns the command with which the owner can make the same request again.
-func (r Request) commandLine() string { return "suffrage " + r.Command() }
+// CommandLine returns the command with which the owner can make the same request again.
+func (r Request) CommandLine() advice.Command {
+	return advice.Run("suffrage %s", strings.Fields(r.Command()))
+}
 
 // Command is the command for the same request, without the program's name.
 func (r Request) Command() string {
@@ -149,13 +152,13 @@ func (a *assessment) planRequest(q Request) wantedChange {
 // outgoing voter may be fit: the owner decides.
 func (a *assessment) planRequestedSwap(q Request) wantedChange {
 	w := wantedChange{kind: Swap, refusals: a.checkRequestAge(q)}
-	reject := func(c Code, subject, detail, next string) {
+	reject := func(c Code, subject, detail string, next advice.Text) {
 		w.refusals = append(w.refusals, rejected(c, subject, detail, next))
 	}
 	if !a.isVoter(q.Out) {
 		reject(NotAVoter, q.Out, "it has no vote", whoVotes)
 	} else if r := a.checkMayLoseVote(q.Out); r != nil {
-		reject(r.Code, q.Out, r.Detail, r.Next)
+		reject(r.Code, q.Out, r.Detail, r.NextStep())
 	}
 	var standing fitness.Standing
 	var goal *Goal
@@ -168,11 +171,11 @@ func (a *assessment) planRequestedSwap(q Request) wantedChange {
 	}
 	switch h := a.hosts[q.In]; {
 	case h == nil:
-		reject(NoCandidate, q.In, "it is not in the roster", "to see the roster: suffrage host list")
+		reject(NoCandidate, q.In, "it is not in the roster", advice.Textf("to see the roster: %s", advice.Run("suffrage host list")))
 	case a.listed[q.In]:
-		reject(NoCandidate, q.In, "it is already a member of etcd", "to see the standbys: suffrage status")
+		reject(NoCandidate, q.In, "it is already a member of etcd", advice.Textf("to see the standbys: %s", advice.Run("suffrage status")))
 	case !h.Mark.IsEligible():
-		reject(NoCandidate, q.In, "it is not marked eligible", "suffrage host eligible "+q.In)
+		reject(NoCandidate, q.In, "it is not marked eligible", advice.From(advice.Run("suffrage host eligible %s", q.In)))
 	default:
 		s, r := a.judgeCandidate(q.In, place)
 		standing = s
@@ -185,9 +188,9 @@ func (a *assessment) planRequestedSwap(q Request) wantedChange {
 	if bad := a.violations(q.Out); len(bad) > 0 {
 		why += fmt.Sprintf("; %s is unfit: %s", q.Out, describeReadings(bad, 3))
 	}
-	why += "; " + a.describeNewcomer(standing, place)
-	w.plan = &Plan{Out: q.Out, In: q.In, OutMember: a.member[q.Out], Why: why, Figures: figuresOf(a.violations(q.Out)),
+	w.plan = &Plan{Out: q.Out, In: q.In, OutMember: a.member[q.Out], Figures: figuresOf(a.violations(q.Out)),
 		Steps: a.withStepDown(Swap, q.Out, planSteps(Swap, q.Out, q.In)), Ranked: []string{standing.String()}, Goal: goal}
+	w.plan.because(advice.Textf("%s; %s", why, a.describeNewcomer(standing, place)))
 	return w
 }
 
@@ -197,7 +200,7 @@ func (a *assessment) checkRequestAge(q Request) []Refusal {
 		return nil
 	}
 	return []Refusal{rejected(RequestOld, "",
-		fmt.Sprintf("%s at %s, was not started within %s", q, formatTime(q.At), RequestTime), "ask again: "+q.commandLine())}
+		fmt.Sprintf("%s at %s, was not started within %s", q, formatTime(q.At), RequestTime), advice.Textf("ask again: %s", q.CommandLine()))}
 }
 
 // describeReason says who made the request and why: "anna asked for it: new rack".
@@ -210,8 +213,8 @@ func (r Request) describeReason(what string) string {
 }
 
 // rejected returns a refusal of the kind Reject, which ends the owner's request.
-func rejected(c Code, subject, detail, next string) Refusal {
-	return Refusal{Code: c, Kind: Reject, Subject: subject, Detail: detail, Next: next}
+func rejected[S advice.Step](c Code, subject, detail string, next S) Refusal {
+	return newRefusal(Reject, c, subject, detail, advice.From(next))
 }
 
 // countSlowPairs counts the slow pairs of a voter, whether it is to blame for them or not.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"suffrage/fitness"
+	"suffrage/internal/base/advice"
 )
 
 // Work is what a rollout does on each host.
@@ -26,19 +27,26 @@ const (
 )
 
 // Unable says what a host's settings lack for the work. If they lack nothing, or nobody knows, it is "".
-func (w Work) Unable(h Host) string {
+func (w Work) Unable(h Host) string { return w.ExplainUnable(h).Plain() }
+
+// ExplainUnable is Unable as a value.
+func (w Work) ExplainUnable(h Host) advice.Text {
 	switch {
 	case !h.Reachable:
 	case w == RebootHost && h.Facts.System.NoReboot:
-		return fmt.Sprintf("agent.reboot is not true in the settings of %s: run there: %s", h.Name, AllowReboots)
+		return advice.Textf("agent.reboot is not true in the settings of %s: run there: %s", h.Name, AllowRebootsCommand.There())
 	case w == RestartEtcd && h.Facts.Server == nil && h.Facts.ServerError == "":
-		return fmt.Sprintf("agent.unit is not set in the settings of %s: for the command that sets it, run there: sudo suffrage standby check", h.Name)
+		return advice.Textf("agent.unit is not set in the settings of %s: for the command that sets it, run there: %s",
+			h.Name, advice.Sudo("suffrage standby check").There())
 	}
-	return ""
+	return nil
 }
 
 // AllowReboots is the command with which a host's root lets Suffrage reboot that host.
 const AllowReboots = "sudo suffrage config set --local agent.reboot true"
+
+// AllowRebootsCommand is AllowReboots as a value.
+var AllowRebootsCommand = advice.Sudo("suffrage config set --local agent.reboot true")
 
 // RestartsEtcd reports whether the rollout restarts an etcd on the host.
 func (r Rollout) RestartsEtcd(in Inputs, host string) bool {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"suffrage/fitness"
+	"suffrage/internal/base/advice"
 )
 
 // A member that defragments keeps its vote, but serves no request until it has copied its database.
@@ -22,7 +23,8 @@ func (r Rollout) CanDefragment(in Inputs) []Refusal {
 	refusals := in.checkDefragSupport()
 	if h := in.View.host(Saver(in)); r.Automatic && h != nil && h.Facts.ScheduledSnapshot == nil {
 		refusals = append(refusals, owner(DiskSpace, h.Name,
-			"it has no snapshot schedule, so nothing would delete the daily snapshots", "set snapshots.at, or run: suffrage db defrag"))
+			"it has no snapshot schedule, so nothing would delete the daily snapshots",
+			advice.Textf("set snapshots.at, or run: %s", advice.Run("suffrage db defrag"))))
 	}
 	for _, host := range r.Left() {
 		refusals = append(refusals, in.checkDefragNeeds(host)...)
@@ -40,10 +42,11 @@ func (in Inputs) checkDefragSupport() (refusals []Refusal) {
 		switch {
 		case in.View.Trips != nil:
 		case h.Reachable && !h.Facts.Defrag:
-			refusals = append(refusals, owner(VersionSkew, h.Name, "its Suffrage is too old to defragment", "upgrade Suffrage there"+whatRuns))
+			refusals = append(refusals, owner(VersionSkew, h.Name, "its Suffrage is too old to defragment",
+				advice.Textf("upgrade Suffrage there%s", whatRuns)))
 		case !h.Reachable && slices.Contains(in.Controllers, h.Name):
 			refusals = append(refusals, hold(VersionSkew, h.Name,
-				"its agent does not answer, so its controller may be too old to defragment", onHost(h.Name, agentStatus)))
+				"its agent does not answer, so its controller may be too old to defragment", agentStatus.On(h.Name)))
 		}
 	}
 	return refusals
@@ -57,9 +60,9 @@ func (in Inputs) checkDefragNeeds(host string) (refusals []Refusal) {
 		return nil // the guards report it
 	}
 	if why := DefragUnsafe(m.Version); why != "" {
-		next := "upgrade etcd on " + host + whatRuns
+		next := advice.Textf("upgrade etcd on %s%s", host, whatRuns)
 		if in.Policy.Distro().Embedded {
-			next = "upgrade K3s on " + host + whatRuns
+			next = advice.Textf("upgrade K3s on %s%s", host, whatRuns)
 		}
 		refusals = append(refusals, owner(UnsafeVersion, host, why, next))
 	}
@@ -70,7 +73,8 @@ func (in Inputs) checkDefragNeeds(host string) (refusals []Refusal) {
 	case h.Facts.DiskFree < need:
 		refusals = append(refusals, owner(DiskSpace, host,
 			fmt.Sprintf("its disk has %s free, but a copy of the database and the log need %s", formatBytes(h.Facts.DiskFree), formatBytes(need)),
-			"free some disk space on "+host+"; to see the sizes: suffrage db status").withFigure("disk_free", h.Facts.DiskFree, need, "B"))
+			advice.Textf("free some disk space on %s; to see the sizes: %s", host,
+				advice.Run("suffrage db status"))).withFigure("disk_free", h.Facts.DiskFree, need, "B"))
 	}
 	return refusals
 }
@@ -90,7 +94,7 @@ func (r Rollout) Refusals(in Inputs, host string) []Refusal {
 	})
 	for i := range refusals {
 		if refusals[i].Code == NoTolerance {
-			refusals[i].Next = "to let clients wait while it defragments: suffrage db defrag --allow-pause"
+			refusals[i].SetNext(advice.Textf("to let clients wait while it defragments: %s", advice.Run("suffrage db defrag --allow-pause")))
 		}
 	}
 	if len(refusals) == 0 {
@@ -115,7 +119,8 @@ func (r Rollout) beginDefrag(in Inputs, host string) RolloutStep {
 	case m == nil:
 		return RolloutStep{Do: MoveSkip, Host: host, Why: "it has lost its vote"}
 	case r.Automatic && !in.mayDefragAutomatically():
-		return RolloutStep{Do: MoveStop, Host: host, Why: "it began by itself, but that is off or paused now: suffrage mode"}
+		return RolloutStep{Do: MoveStop, Host: host, Why: advice.Textf("it began by itself, but that is off or paused now: %s",
+			advice.Run("suffrage mode")).Plain()}
 	}
 	refusals := r.Refusals(in, host)
 	if never := find(refusals, blocksDefrag); never != nil {
@@ -192,16 +197,16 @@ func DueDefrag(in Inputs, last *Rollout) *Rollout {
 }
 
 // warnDefrag says that mode active would defragment, or what the owner must do before it can.
-func warnDefrag(in Inputs) []string {
+func warnDefrag(in Inputs) []advice.Text {
 	why := Fragmentation(in.View)
 	if !in.Policy.Defrag || why == "" || in.View.whyUnusable() != "" {
 		return nil
 	}
 	if f := find(newAutomaticDefrag(in).CanDefragment(in), blocksDefrag); f != nil {
-		return []string{fmt.Sprintf("%s, but Suffrage cannot defragment it: %s; %s", why, f, f.Next)}
+		return []advice.Text{advice.Textf("%s, but Suffrage cannot defragment it: %s; %s", why, f, f.NextStep())}
 	}
 	if in.Policy.Mode != Active {
-		return []string{why + ", so mode active would defragment etcd; to do it now: suffrage db defrag"}
+		return []advice.Text{advice.Textf("%s, so mode active would defragment etcd; to do it now: %s", why, advice.Run("suffrage db defrag"))}
 	}
 	return nil
 }

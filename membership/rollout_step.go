@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"suffrage/internal/base/advice"
 )
 
 // Saver is a voter of which a snapshot can be saved, if possible not the leader; "" if there is none. Its
@@ -87,8 +89,8 @@ func (r Rollout) Next(in Inputs, ran Ran) RolloutStep {
 			ran = Ran{Run: "gone", Failed: "the host rebooted meanwhile"}
 		}
 		if ran.Run != "" && ran.Run != h.Before && ran.Failed != "" {
-			s := step(MoveStop, fmt.Sprintf("%s failed on %s: %s; the reason is there in: journalctl -u suffrage-run@%[1]s",
-				r.Program, h.Host, ran.Failed))
+			s := step(MoveStop, advice.Textf("%s failed on %s: %s; the reason is there in: %s",
+				r.Program, h.Host, ran.Failed, advice.Run("journalctl -u suffrage-run@%s", r.Program).There()).Plain())
 			s.Again = true
 			return s
 		}

@@ -1,5 +1,7 @@
 package membership
 
+import "suffrage/internal/base/advice"
+
 // guardRotation refuses an operation while the fleet's CA is being replaced, because that restarts voters or ends
 // the controller's token. Exception: a step towards an odd number of three or more voters. The replacement may need it.
 func guardRotation(a *assessment, c change) []Refusal {
@@ -7,5 +9,5 @@ func guardRotation(a *assessment, c change) []Refusal {
 		return nil
 	}
 	return []Refusal{hold(ReplacingCA, "", "the fleet's CA is being replaced"+c.then,
-		"wait until that has ended; if it was interrupted: sudo suffrage authority replace")}
+		advice.Textf("wait until that has ended; if it was interrupted: %s", advice.Sudo("suffrage authority replace")))}
 }

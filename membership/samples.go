@@ -3,9 +3,11 @@ package membership
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"suffrage/fitness"
+	"suffrage/internal/base/advice"
 )
 
 // windowsFull is the next step where samples are missing.
@@ -77,8 +79,8 @@ func (a *assessment) isVoterSilent(host string) bool {
 	return !a.hosts[host].Reachable || !a.in.View.voterAnswers(host)
 }
 
-// collectWarnings returns all warnings for the owner, sorted. They delay nothing.
-func (a *assessment) collectWarnings() []string {
+// collectWarnings gives the decision all warnings for the owner, sorted. They delay nothing.
+func (a *assessment) collectWarnings(d *Decision) {
 	type about struct {
 		signal *fitness.Spec
 		who    string
@@ -111,25 +113,26 @@ func (a *assessment) collectWarnings() []string {
 	if w := a.zoneWarning(a.voters); w != "" {
 		out = append(out, w)
 	}
-	out = append(out, a.sharedWarnings()...)
-	out = append(out, a.keepAwakeAdvice()...)
-	out = append(out, a.acceptedShortfallNotes()...)
-	out = append(out, a.warnFilling()...)
+	d.addWarnings(LimitShared, each(a.sharedWarnings(), advice.From)...)
+	d.addWarnings("", a.keepAwakeAdvice()...)
+	d.addWarnings(MemoryAccepted, each(a.acceptedShortfallNotes(), advice.From)...)
+	d.addWarnings("", a.warnFilling()...)
 	for _, h := range a.in.View.Hosts {
 		if at := h.Facts.OverlayExpires; at != 0 && at < a.in.Now.Add(keyMargin).UnixMicro() {
 			out = append(out, a.in.expiryWarning(at, "the Tailscale key of "+h.Name,
 				"the host has no network", "log in there again, or disable key expiry"))
 		}
 	}
-	out = append(out, a.warnCertificates()...)
-	out = append(out, a.in.warnReboots()...)
+	d.addWarnings("", a.warnCertificates()...)
+	d.addWarnings("", a.in.warnReboots()...)
 	out = append(out, a.in.leaseWarnings()...)
-	out = append(out, a.warnHighTarget()...)
-	out = append(out, RegrowWarnings(a.in)...)
+	d.addWarnings("", a.warnHighTarget()...)
+	d.addWarnings("", warnRegrow(a.in)...)
 	out = append(out, warnUncompared(a.in)...)
 	out = append(out, warnNotReadyForEtcd36(a.in)...)
-	out = append(out, warnDefrag(a.in)...)
+	d.addWarnings("", warnDefrag(a.in)...)
 	out = append(out, a.warnNoAgents()...)
-	slices.Sort(out)
-	return out
+	d.Warnings = append(d.Warnings, out...)
+	slices.Sort(d.Warnings)
+	slices.SortFunc(d.Notes, func(x, y Note) int { return strings.Compare(x.Advice.Plain(), y.Advice.Plain()) })
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"suffrage/fitness"
+	"suffrage/internal/base/advice"
 )
 
 // The states of a Service. They never change.
@@ -30,6 +31,8 @@ type Service struct {
 	// Text is the reason, with names. Next is what to do now, if anything.
 	Text string `json:"text"`
 	Next string `json:"next,omitempty"`
+	// Advice is Next in parts, with each command as a value; absent if it has no command.
+	Advice advice.Text `json:"advice,omitempty"`
 	// Needed is how many voters must answer, CanLose how many more may fail.
 	Needed  int `json:"needed"`
 	CanLose int `json:"can_lose"`
@@ -41,6 +44,12 @@ type Service struct {
 	unseen  bool
 	expired []string // of the silent ones, those whose certificate expired
 }
+
+// NextStep returns Next as a value, which a view renders for its reader.
+func (s Service) NextStep() advice.Text { return s.Advice.Or(s.Next) }
+
+// SetNext replaces the next step.
+func (s *Service) SetNext(next advice.Text) { s.Next, s.Advice = next.Plain(), next.OmitIfWords() }
 
 // Silence is a voter that does not answer.
 type Silence struct {
@@ -79,38 +88,42 @@ func ServiceOf(in Inputs) Service {
 	switch {
 	case quorum == QuorumUnknown:
 		s.unseen = true
-		s.Next = in.unknownQuorumAdvice(&s)
+		s.Advice = in.unknownQuorumAdvice(&s)
 	case quorum == QuorumLost:
-		s.State, s.Next = ServiceLost, in.bringBackAdvice(&s)
+		s.State, s.Advice = ServiceLost, in.bringBackAdvice(&s)
 		if len(s.Answering) >= s.Needed {
-			s.Next = "wait a few seconds for an election; if there is none, the voters do not reach each other at port 2380: docs/runbooks/SuffrageNoQuorum.md"
+			s.Advice = advice.From("wait a few seconds for an election; if there is none, the voters do not reach each other at port 2380: docs/runbooks/SuffrageNoQuorum.md")
 		}
 	case serving < s.Needed: // others answer the voters that serve, but not this host
-		s.State, s.Next = ServiceEdge, "repair this host's network; to see all voters, "+statusElsewhere
+		s.State, s.Advice = ServiceEdge, advice.Textf("repair this host's network; to see all voters, %s", statusElsewhere)
 	case s.CanLose > 0:
 		s.State = ServiceSafe
 	default:
-		s.State, s.Next = ServiceEdge, "give other hosts a vote: suffrage target 3"
+		s.State, s.Advice = ServiceEdge, advice.Textf("give other hosts a vote: %s", advice.Run("suffrage target 3"))
 		if !in.Policy.Distro().MovesVotes {
-			s.Next = "add members to etcd, until three vote"
+			s.Advice = advice.From("add members to etcd, until three vote")
 		}
 		if len(s.Silent) > 0 {
-			s.Next = in.bringBackAdvice(&s)
+			s.Advice = in.bringBackAdvice(&s)
 		}
 	}
 	s.line = s.describeCount()
-	if why, next := v.WriteFailure(); why != "" && serves {
+	if why, next := v.ExplainWriteFailure(); why != "" && serves {
 		if len(s.Silent) > 0 {
-			next += "; also, " + in.bringBackAdvice(&s)
+			next = advice.Textf("%s; also, %s", next, in.bringBackAdvice(&s))
 		}
-		s.State, s.Next = ServiceReadOnly, next
+		s.State, s.Advice = ServiceReadOnly, next
 		s.line = why + "; " + s.describeCount()
 	}
 	if len(v.Strays) > 0 {
 		s.line += "; a stray etcd runs on " + joinNames(v.Strays)
-		s.Next = strings.TrimSuffix("find out which etcd has the right data, and stop the other (docs/reference/refusals.md#many-clusters); then "+s.Next, "; then ")
+		if s.Advice != nil {
+			s.Advice = advice.Textf("; then %s", s.Advice)
+		}
+		s.Advice = advice.Textf("find out which etcd has the right data, and stop the other (docs/reference/refusals.md#many-clusters)%s", s.Advice)
 	}
 	s.setText()
+	s.SetNext(s.Advice)
 	return s
 }
 
@@ -125,6 +138,12 @@ const (
 // WriteFailure says why etcd refuses writes even with a quorum, and what to do. Both are empty
 // if the members report no such cause. Reads still work, so they prove nothing.
 func (v View) WriteFailure() (why, next string) {
+	why, step := v.ExplainWriteFailure()
+	return why, step.Plain()
+}
+
+// ExplainWriteFailure is WriteFailure with the next step as a value.
+func (v View) ExplainWriteFailure() (why string, next advice.Text) {
 	if a := find(v.Alarms, func(a Alarm) bool { return a.Kind != "NOSPACE" }); a != nil {
 		return "etcd raised the alarm " + a.Kind, compareHashes
 	}
@@ -137,9 +156,10 @@ func (v View) WriteFailure() (why, next string) {
 	}
 	overloaded := func(m Member) bool { return m.AppliedIndex > 0 && m.RaftIndex > m.AppliedIndex+maxUnapplied }
 	if voters := respondingVoters(v); len(voters) > 0 && count(voters, overloaded) == len(voters) {
-		return fmt.Sprintf("every voter has over %d entries left to apply", maxUnapplied), "reduce the load on etcd, and check the voters' disks"
+		return fmt.Sprintf("every voter has over %d entries left to apply", maxUnapplied),
+			advice.From("reduce the load on etcd, and check the voters' disks")
 	}
-	return "", ""
+	return "", nil
 }
 
 // Line says in one line whether etcd serves and what it can lose, without names.
@@ -198,19 +218,21 @@ func (s *Service) describeWithoutMembers(in Inputs) {
 	switch {
 	case len(v.Clusters) > 1:
 		r := v.unusableRefusal("")
-		s.line, s.Next = r.Detail, r.Next
+		s.line, s.Advice = r.Detail, r.NextStep()
 	case v.isFounding():
-		s.line, s.Next = "there is no etcd yet", "let the other first voters join; if you set the fleet up by hand, choose them: suffrage qualify"
+		s.line, s.Advice = "there is no etcd yet", advice.Textf("let the other first voters join; if you set the fleet up by hand, choose them: %s",
+			advice.Run("suffrage qualify"))
 	case v.Unanswered && v.QuorumState() == QuorumUnknown:
 		s.unseen, s.line = true, cannotTell+"no etcd answers, at any of the endpoints in the settings"
-		s.Next = in.unknownQuorumAdvice(s)
+		s.Advice = in.unknownQuorumAdvice(s)
 	case v.Unanswered:
 		s.State, s.line = ServiceLost, "no etcd answers, at any of the endpoints in the settings"
-		s.Next = in.bringBackAdvice(s)
+		s.Advice = in.bringBackAdvice(s)
 	default:
-		s.line, s.Next = "the member list cannot be read: "+v.Error, "docs/reference/refusals.md#membership-unknown"
+		s.line, s.Advice = "the member list cannot be read: "+v.Error, advice.From("docs/reference/refusals.md#membership-unknown")
 	}
 	s.setText()
+	s.SetNext(s.Advice)
 }
 
 // addSilentVoter lists a voter that does not answer. Maintenance or an expired certificate explains that better
@@ -266,46 +288,47 @@ func (s Service) Word(v fitness.Verdict) string {
 // joinNames lists hosts with commas, or returns "none".
 func joinNames(hosts []string) string { return cmp.Or(strings.Join(hosts, ", "), "none") }
 
-const statusElsewhere = "run on another host: suffrage status"
+var statusElsewhere = advice.Textf("run %s", advice.Run("suffrage status").On("another host"))
 
 // unknownQuorumAdvice tells the owner what to do if too little of etcd answers: either this host is cut off, or
 // the voters are down.
-func (in Inputs) unknownQuorumAdvice(s *Service) string {
+func (in Inputs) unknownQuorumAdvice(s *Service) advice.Text {
 	if len(s.expired) > 0 {
 		return in.bringBackAdvice(s)
 	}
-	return "if this host is cut off, the others may still work, so first " + statusElsewhere + "; if the voters are down, " + in.bringBackAdvice(s)
+	return advice.Textf("if this host is cut off, the others may still work, so first %s; if the voters are down, %s", statusElsewhere, in.bringBackAdvice(s))
 }
 
 // bringBackAdvice tells the owner what to do about the voters that do not answer.
-func (in Inputs) bringBackAdvice(s *Service) string {
+func (in Inputs) bringBackAdvice(s *Service) advice.Text {
 	if len(s.Silent) == 1 && s.Silent[0].OnPurpose {
-		return in.maintenanceRefusal(s.Silent[0].Voter).Next
+		return in.maintenanceRefusal(s.Silent[0].Voter).NextStep()
 	}
 	if len(s.expired) > 0 {
-		return in.renewAdvice(slices.Sorted(slices.Values(s.expired))...)
+		return advice.From(in.renewAdvice(slices.Sorted(slices.Values(s.expired))...))
 	}
 	where := joinNames(each(s.Silent, func(x Silence) string { return x.Voter }))
 	if len(s.Silent) == 0 {
 		where = "each host that votes"
 	}
 	if !in.Policy.Distro().MovesVotes {
-		return "start etcd on " + where
+		return advice.From("start etcd on " + where)
 	}
-	look := onHost(where, "systemctl status "+in.Policy.etcdUnit())
+	look := advice.Run("systemctl status %s", in.Policy.etcdUnit()).On(where)
 	if s.State != ServiceEdge && s.State != ServiceSafe {
-		return look + "; if a majority is gone for good, run on a surviving voter: sudo suffrage cluster reset (docs/5-trouble/recovery.md)"
+		return advice.Textf("%s; if a majority is gone for good, run %s (docs/5-trouble/recovery.md)",
+			look, advice.Sudo("suffrage cluster reset").On("a surviving voter"))
 	}
 	if lost := find(s.Silent, func(x Silence) bool { return !x.OnPurpose }); lost != nil {
-		return look + "; " + in.goneVoterAdvice(lost.Voter)
+		return advice.Textf("%s; %s", look, in.goneVoterAdvice(lost.Voter))
 	}
-	return look
+	return advice.From(look)
 }
 
-// BringBack is the next step for one voter that does not answer, while etcd serves.
-func BringBack(in Inputs, s Service, voter string) string {
+// BringBackAdvice is the next step for one voter that does not answer, while etcd serves.
+func (s Service) BringBackAdvice(in Inputs, voter string) advice.Text {
 	if len(s.Answering) < s.Needed { // the others reach that voter, but this host does not
-		return s.Next
+		return s.NextStep()
 	}
 	s.State = ServiceEdge
 	s.Silent = only(slices.Clone(s.Silent), func(x Silence) bool { return x.Voter == voter })

@@ -92,10 +92,10 @@ func TestService(t *testing.T) {
 		if s.State != c.state || s.CanLose != c.canLose || !strings.Contains(s.Text, c.text) || (s.Next == "") != (s.State == ServiceSafe) {
 			t.Errorf("%s: %+v; want %s, %d, %q", c.name, s, c.state, c.canLose, c.text)
 		}
-		if s.Unseen() != strings.HasPrefix(s.Text, "Cannot tell") || s.Unseen() && !(strings.Contains(s.Next, statusElsewhere) && strings.Contains(s.Next, "cluster reset")) {
+		if s.Unseen() != strings.HasPrefix(s.Text, "Cannot tell") || s.Unseen() && !(strings.Contains(s.Next, statusElsewhere.String()) && strings.Contains(s.Next, "cluster reset")) {
 			t.Errorf("%s: both cases need their commands: %s", c.name, s.Next)
 		}
-		if strings.Contains(strings.Replace(s.Next, statusElsewhere, "", 1), "suffrage status") {
+		if strings.Contains(strings.Replace(s.Next, statusElsewhere.String(), "", 1), "suffrage status") {
 			t.Errorf("%s: status would point to itself: %s", c.name, s.Next)
 		}
 	}

@@ -82,7 +82,7 @@ func (a *assessment) hasOnlySharedTrouble(voter string) bool {
 func (a *assessment) sharedWarnings() []string {
 	return each(a.shared, func(s fitness.Signal) string {
 		limit := a.in.Policy.Limits.For(s, a.hosts[a.voters[0]].Facts.MemoryTotal).Voter
-		text := fmt.Sprintf(sharedPrefix+"the limit for %s (%s) as voters", s, limit.Text(s.Unit()))
+		text := fmt.Sprintf("all hosts miss the limit for %s (%s) as voters", s, limit.Text(s.Unit()))
 		if s != fitness.RTT {
 			trouble := a.voterReadingsOverLimit(s)[0]
 			if others := only(slices.Clone(a.names), func(h string) bool { return !a.sharesTrouble(h, trouble) }); len(others) > 0 {

@@ -3,6 +3,8 @@ package membership
 import (
 	"fmt"
 	"time"
+
+	"suffrage/internal/base/advice"
 )
 
 // whyStartFailed says why the new member's server does not run. If the order to start it has failed, that
@@ -14,12 +16,12 @@ func (m *stateMachine) whyStartFailed(timeout time.Duration) string {
 		return fmt.Sprintf("the etcd of %s did not start within %s: %s", in, timeout, m.joinHint(s))
 	}
 	if server := parseSettingsError(why); m.inputs.View.host(server) != nil {
-		return formatSettingsNotSent(server, in, why) + "; " + onHost(server, agentLog)
+		return advice.Textf("%s; %s", formatSettingsNotSent(server, in, why), agentLog.On(server)).Plain()
 	}
 	if s.JoinError != "" && !s.AtRest() {
 		why += "; K3s logged: " + s.JoinError
 	}
-	return fmt.Sprintf("the order to start %s failed: %s; %s", in, why, onHost(in, agentLog))
+	return advice.Textf("the order to start %s failed: %s; %s", in, why, agentLog.On(in)).Plain()
 }
 
 // excusesNewcomer reports whether another host made the operation fail. Then the host that was to get the vote

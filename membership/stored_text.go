@@ -2,9 +2,11 @@ package membership
 
 import (
 	"fmt"
+	"regexp"
 	"strings"
 
 	"suffrage/fitness"
+	"suffrage/internal/base/advice"
 )
 
 // Older programs reject unknown fields in an operation, so the journal has a few facts only as text. This file
@@ -56,3 +58,35 @@ func formatDrainTimeout(timeout fitness.Duration, why string) string {
 
 // failedToDrain reports whether the operation was undone because its pods did not leave in time.
 func (o Operation) failedToDrain() bool { return strings.HasPrefix(o.TurnedBack, drainTimedOut) }
+
+// StoredAdvice returns the stored reason of an operation or a rollout, with its commands for logs as values again.
+func StoredAdvice(reason string) advice.Text {
+	for _, c := range []advice.Command{agentLog, k3sLog} {
+		if before, after, found := strings.Cut(reason, ": "+c.Plain()); found {
+			return advice.Textf("%s: %s%s", StoredAdvice(before), c.There(), StoredAdvice(after))
+		}
+	}
+	return advice.From(reason)
+}
+
+// reasonSeparator is between the reasons for a plan, which its operation stores as one text.
+const reasonSeparator = "; "
+
+func joinReasons(reasons []advice.Text) advice.Text {
+	why := reasons[0]
+	for _, reason := range reasons[1:] {
+		why = advice.Textf("%s%s%s", why, reasonSeparator, reason)
+	}
+	return why
+}
+
+// FirstReason returns the main reason in the Why of a plan or an operation.
+func FirstReason(why string) string {
+	first, _, _ := strings.Cut(why, reasonSeparator)
+	return first
+}
+
+// WithoutAddress returns the Error of a Host without the agent's address. Recorded inputs have it only as text.
+func WithoutAddress(err string) string { return agentAddress.ReplaceAllString(err, "") }
+
+var agentAddress = regexp.MustCompile(` at \S+:\d+`)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"suffrage/fitness"
+	"suffrage/internal/base/advice"
 )
 
 // findDestination stores the voters' troubles, the best route and the shared signals in the assessment.
@@ -128,7 +129,7 @@ func (s *search) explainNoCandidate(out string) []Refusal {
 	return lacks
 }
 
-const markHostAdvice = "mark a host: suffrage host eligible HOST"
+var markHostAdvice = advice.Textf("mark a host: %s", advice.Run("suffrage host eligible HOST"))
 
 // checkMayLoseVote returns why a voter must keep its vote, such as a pin or no way to fence it, or nil.
 func (a *assessment) checkMayLoseVote(out string) *Refusal {
@@ -139,14 +140,15 @@ func (a *assessment) checkMayLoseVote(out string) *Refusal {
 		if mark.Pinned.Reason != "" {
 			reason = " (" + mark.Pinned.Reason + ")"
 		}
-		return new(hold(Pinned, out, fmt.Sprintf("pinned by %s%s", mark.Pinned.By, reason), "repair the host, or: suffrage host unpin "+out))
+		return new(hold(Pinned, out, fmt.Sprintf("pinned by %s%s", mark.Pinned.By, reason),
+			advice.Textf("repair the host, or: %s", advice.Run("suffrage host unpin %s", out))))
 	case !mark.IsManaged():
-		return new(owner(UnmanagedVoter, out, "it has no mark, so it could not get its vote back", "suffrage host eligible "+out))
+		return new(owner(UnmanagedVoter, out, "it has no mark, so it could not get its vote back", advice.Run("suffrage host eligible %s", out)))
 	case unarmed != nil:
 		return unarmed
 	case a.runsOutsideUnit(out):
 		return new(owner(NotQualified, out, "its etcd runs outside the service that its agent controls, so it cannot be fenced",
-			"if Suffrage should only watch this etcd, "+onHost(out, "sudo suffrage config unset --local agent.unit")))
+			advice.Textf("if Suffrage should only watch this etcd, %s", advice.Sudo("suffrage config unset --local agent.unit").On(out))))
 	case slices.Equal(a.in.Controllers, []string{out}):
 		return new(owner(OnlyController, out, "the only controller runs on it, and a controller does not take its own host's vote", secondController))
 	}
@@ -191,7 +193,7 @@ func guardCooldown(a *assessment, c change) []Refusal {
 // guardPaused refuses while the owner has paused Suffrage.
 func guardPaused(a *assessment, c change) []Refusal {
 	if p := a.in.Policy.Paused; p != nil && p.Value {
-		return []Refusal{hold(Paused, "", fmt.Sprintf("paused by %s%s", p.By, c.then), "suffrage resume")}
+		return []Refusal{hold(Paused, "", fmt.Sprintf("paused by %s%s", p.By, c.then), advice.Run("suffrage resume"))}
 	}
 	return nil
 }

@@ -1,27 +1,27 @@
 package membership
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 	"time"
 
 	"suffrage/fitness"
+	"suffrage/internal/base/advice"
 )
 
 // planFirstSwap returns the first swap of a route, with its reasons in words.
 func (a *assessment) planFirstSwap(r *route) *Plan {
 	m := r.swaps[0]
-	var why []string
+	var why []advice.Text
 	var figures []Datum
 	if m.endsLastingTrouble() {
 		bad := a.violations(m.Out)
-		why, figures = []string{m.Out + " is unfit: " + describeReadings(bad, 3)}, figuresOf(bad)
+		why, figures = []advice.Text{advice.From(m.Out + " is unfit: " + describeReadings(bad, 3))}, figuresOf(bad)
 		switch by := a.blameOf(m.Out).By; {
 		case by == "witnesses":
-			why = append(why, "other hosts find it slow too")
+			why = append(why, advice.From("other hosts find it slow too"))
 		case by == "order" && len(r.swaps) == 1:
-			why = append(why, "either end of the pair may be the slow one, so this one moves first, and the other is checked after the cooldown")
+			why = append(why, advice.From("either end of the pair may be the slow one, so this one moves first, and the other is checked after the cooldown"))
 		}
 	} else {
 		why, figures = a.explainGain(r)
@@ -29,8 +29,9 @@ func (a *assessment) planFirstSwap(r *route) *Plan {
 	why = append(why, a.describeNewcomer(m.standing, m.place))
 	ranked, _ := a.rankCandidates(m.place)
 	ranked = only(ranked, func(s fitness.Standing) bool { return !slices.Contains(m.place.beside, s.Host) }) // they get other votes
-	return &Plan{Out: m.Out, In: m.In, OutMember: a.member[m.Out], Why: strings.Join(why, "; "), Figures: figures,
+	p := &Plan{Out: m.Out, In: m.In, OutMember: a.member[m.Out], Figures: figures,
 		Steps: a.withStepDown(Swap, m.Out, planSteps(Swap, m.Out, m.In)), Ranked: formatRanking(ranked), Goal: a.goalOf(r, m)}
+	return p.because(joinReasons(why))
 }
 
 // goalOf returns what an operation has to store about its swap's route.
@@ -40,22 +41,23 @@ func (a *assessment) goalOf(r *route, m routeSwap) *Goal {
 }
 
 // explainGain returns the reasons and figures for a swap that is planned because it makes writes faster.
-func (a *assessment) explainGain(r *route) (why []string, figures []Datum) {
+func (a *assessment) explainGain(r *route) (why []advice.Text, figures []Datum) {
 	m, p := r.swaps[0], r.price
-	why = []string{fmt.Sprintf("the best voters are %s: by the records of %s, the expected cost of a write falls from %s to %s",
+	why = []advice.Text{advice.Textf("the best voters are %s: by the records of %s, the expected cost of a write falls from %s to %s",
 		strings.Join(r.voters, " "), formatRoughly(time.Duration(p.windows)*a.in.Policy.Window()), p.before.Text("s"), p.after.Text("s"))}
 	figures = []Datum{{Name: "expected_cost", Value: p.before, Limit: &p.after, Unit: "s"}}
 	distant := func(v string) bool {
 		return v != m.Out && isMuchFaster(a.estimateTime(m.In, v).time, a.estimateTime(m.Out, v).time)
 	}
 	if a.hosts[m.Out].Facts.Zone == "" && slices.ContainsFunc(m.place.beside, distant) {
-		why = append(why, fmt.Sprintf("if %s is distant on purpose: suffrage host pin %[1]s, or suffrage host witness %[1]s", m.Out))
+		why = append(why, advice.Textf("if %s is distant on purpose: %s, or %s",
+			m.Out, advice.Run("suffrage host pin %s", m.Out), advice.Run("suffrage host witness %s", m.Out)))
 	}
 	return why, figures
 }
 
 // describeNewcomer returns the part of a plan's reason about the host that gets the vote.
-func (a *assessment) describeNewcomer(s fitness.Standing, place vacancy) string {
+func (a *assessment) describeNewcomer(s fitness.Standing, place vacancy) advice.Text {
 	text := s.Host + " is fit"
 	missed := only(slices.Clone(place.tolerated), func(signal fitness.Signal) bool {
 		misses := func(r fitness.Reading) bool { return r.Signal == signal && limitsLikelyMissed(&r) > 0 }
@@ -69,10 +71,10 @@ func (a *assessment) describeNewcomer(s fitness.Standing, place vacancy) string 
 	text += ": " + s.Details()
 	for _, op := range slices.Backward(a.history) {
 		if ago := a.in.Now.Sub(op.Ended); op.Out == s.Host && op.Outcome == Completed && ago < quarantineMost {
-			return fmt.Sprintf("%s; it lost its vote %s ago: suffrage operations show %s", text, formatRoughly(ago), op.ID)
+			return advice.Textf("%s; it lost its vote %s ago: %s", text, formatRoughly(ago), advice.Run("suffrage operations show %s", op.ID))
 		}
 	}
-	return text
+	return advice.From(text)
 }
 
 // describeDestinations returns where the swaps lead, and where they would lead with the placement "best" if that
@@ -104,22 +106,22 @@ func (a *assessment) describeDestinations() (chosen, withBest *Destination) {
 }
 
 // keepAwakeAdvice tells the owner which hosts to keep awake, if a silent voter prevents better voters.
-func (a *assessment) keepAwakeAdvice() []string {
+func (a *assessment) keepAwakeAdvice() []advice.Text {
 	away := only(slices.Clone(a.voters), a.isVoterSilent)
 	if len(away) == 0 || a.troubles == nil || a.in.Open != nil || a.in.Request != nil {
 		return nil
 	}
 	to, withBest := a.describeDestinations()
-	setBest := ""
+	var setBest advice.Text
 	if to == nil {
-		to, setBest = withBest, "run "+BestCommand(Active)+", and "
+		to, setBest = withBest, advice.Textf("run %s, and ", BestAdvice(Active))
 	}
 	if to == nil {
 		return nil
 	}
 	awake := only(slices.Clone(a.voters), func(v string) bool { return a.isVoterSilent(v) || !slices.Contains(to.Voters, v) })
 	takes := to.Takes.Std() + fitness.FewWindows*a.in.Policy.Window() // the windows fill again first
-	return []string{fmt.Sprintf("no vote moves without %s; to get the voters %s, %skeep %s awake for %s",
+	return []advice.Text{advice.Textf("no vote moves without %s; to get the voters %s, %skeep %s awake for %s",
 		joinWithAnd(away), strings.Join(to.Voters, " "), setBest, joinWithAnd(awake), formatRoughly(takes))}
 }
 

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"suffrage/fitness"
+	"suffrage/internal/base/advice"
 )
 
 // MaxTarget is the highest target. etcd recommends at most 7 voters: more make every write slower,
@@ -16,7 +17,7 @@ const MaxTarget = 7
 // The owner may also ask for one voter.
 var (
 	Targets   = fmt.Sprintf("an odd number of 3 to %d", MaxTarget)
-	askTarget = fmt.Sprintf("suffrage target N, with an odd N from 3 to %d", MaxTarget)
+	askTarget = advice.Optionalf("%s, with an odd N from 3 to %d", advice.Run("suffrage target N"), MaxTarget)
 )
 
 // isValidTarget reports whether a number of voters is odd, and from 3 to MaxTarget. An even number tolerates no
@@ -39,9 +40,10 @@ func (a *assessment) isResizeUrgent() bool {
 }
 
 // warnHighTarget warns of a target that is too high.
-func (a *assessment) warnHighTarget() []string {
+func (a *assessment) warnHighTarget() []advice.Text {
 	if t := a.in.Policy.Target; t > MaxTarget && KeepsTarget(t) && a.in.Request == nil {
-		return []string{fmt.Sprintf("the target is %d voters, and more than %d make every write slower: suffrage target %[2]d", t, MaxTarget)}
+		return []advice.Text{advice.Textf("the target is %d voters, and more than %d make every write slower: %s",
+			t, MaxTarget, advice.Run("suffrage target %d", MaxTarget))}
 	}
 	return nil
 }
@@ -50,7 +52,7 @@ func (a *assessment) warnHighTarget() []string {
 func (a *assessment) checkRequestedTarget(q Request) []Refusal {
 	var out []Refusal
 	p, n := a.in.Policy, q.Target
-	reject := func(c Code, limit int, next, format string, args ...any) {
+	reject := func(c Code, limit int, next advice.Text, format string, args ...any) {
 		out = append(out, rejected(c, "", fmt.Sprintf(format, args...), next).withFigure("target", int64(n), int64(limit), "1"))
 	}
 	switch {
@@ -67,11 +69,11 @@ func (a *assessment) checkRequestedTarget(q Request) []Refusal {
 		reject(EvenTarget, n-1, askTarget, "a target of %d is even: %[1]d voters tolerate no more failures than %d", n, n-1)
 	}
 	if n+1 > p.Maximum {
-		reject(AtCeiling, p.Maximum-1, fmt.Sprintf("raise controller.maximum to %d or more", n+1),
+		reject(AtCeiling, p.Maximum-1, advice.Textf("raise controller.maximum to %d or more", n+1),
 			"a target of %d is too high: a swap adds one member, but the maximum is %d", n, p.Maximum)
 	}
 	if p.Target != n {
-		reject(RequestOld, p.Target, "ask again: "+q.commandLine(),
+		reject(RequestOld, p.Target, advice.Textf("ask again: %s", q.CommandLine()),
 			"%d voters were requested at %s, but the target is %d now", n, formatTime(q.At), p.Target)
 	}
 	return out
@@ -96,7 +98,7 @@ func (a *assessment) planResize(q Request) wantedChange {
 		w.plan, w.refusals = a.planShrink()
 	}
 	if w.plan != nil {
-		w.plan.Why = fmt.Sprintf("%s; %s", q.describeReason(fmt.Sprintf("asked for %s instead of %d", formatVoters(q.Target), n)), w.plan.Why)
+		w.plan.because(advice.Textf("%s; %s", q.describeReason(fmt.Sprintf("asked for %s instead of %d", formatVoters(q.Target), n)), w.plan.Reason()))
 	}
 	return w
 }
@@ -117,7 +119,7 @@ func (a *assessment) planGrow() (*Plan, []Refusal) {
 		}
 		if n%2 == 0 && n > 3 {
 			for i := range lacks {
-				lacks[i].Next += fmt.Sprintf("; or go back to an odd number: suffrage target %d", n-1)
+				lacks[i].SetNext(advice.Textf("%s; or go back to an odd number: %s", lacks[i].NextStep(), advice.Run("suffrage target %d", n-1)))
 			}
 		}
 		return nil, lacks
@@ -127,10 +129,11 @@ func (a *assessment) planGrow() (*Plan, []Refusal) {
 			why = "two voters stop when either is lost"
 		}
 		tooFew := hold(NoCandidate, "", fmt.Sprintf("only %s is ready for a vote, and %s", ranked[0].Host, why),
-			"wait until a second host is ready: suffrage qualify")
+			advice.Textf("wait until a second host is ready: %s", advice.Run("suffrage qualify")))
 		if len(lacks) == 0 { // there is no other host that could become fit
 			tooFew.Kind = Owner
-			tooFew.Next = fmt.Sprintf("mark another host: suffrage host eligible HOST; or stay at %s: suffrage target %d", formatVoters(n), n)
+			tooFew.SetNext(advice.Textf("mark another host: %s; or stay at %s: %s",
+				advice.Run("suffrage host eligible HOST"), formatVoters(n), advice.Run("suffrage target %d", n)))
 		}
 		return nil, append(lacks, tooFew)
 	}
@@ -143,8 +146,8 @@ func (a *assessment) planGrow() (*Plan, []Refusal) {
 	if n == 1 {
 		todo = stepsAtTwoVoters(todo, "")
 	}
-	return &Plan{In: best.Host, Why: a.describeNewcomer(best, place),
-		Figures: figuresOf(nil), Steps: todo, Ranked: formatRanking(ranked)}, nil
+	p := &Plan{In: best.Host, Figures: figuresOf(nil), Steps: todo, Ranked: formatRanking(ranked)}
+	return p.because(a.describeNewcomer(best, place)), nil
 }
 
 // leaver is a voter that may lose its vote, and what would be left without it.
@@ -195,7 +198,7 @@ func (a *assessment) rankLeavers(keep string) (may []leaver, kept []Refusal) {
 func (a *assessment) planShrink() (*Plan, []Refusal) {
 	n, q := len(a.in.View.Voters()), a.in.Request
 	if q.Keep != "" && !a.isVoter(q.Keep) {
-		return nil, []Refusal{rejected(NotAVoter, q.Keep, "it was to keep its vote, and has none", "ask again: "+q.commandLine())}
+		return nil, []Refusal{rejected(NotAVoter, q.Keep, "it was to keep its vote, and has none", advice.Textf("ask again: %s", q.CommandLine()))}
 	}
 	may, kept := a.rankLeavers(q.Keep)
 	if last := n == 3 && q.Target == 1; len(may) == 0 || last && len(may) == 1 {

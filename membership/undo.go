@@ -95,7 +95,7 @@ func (m *stateMachine) joinHint(s *fitness.ServerFacts) string {
 	case s != nil && s.JoinError != "":
 		return "K3s logged: " + s.JoinError
 	case m.joinsItself() && (m.incoming == nil || s != nil && !s.Running):
-		return "read K3s's log " + onHost(m.op.In, "journalctl -u 'k3s*'")
+		return "read K3s's log " + k3sLog.On(m.op.In).Plain()
 	}
 	return peerPortHint
 }

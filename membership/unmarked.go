@@ -3,18 +3,15 @@ package membership
 import (
 	"cmp"
 	"slices"
-	"strings"
 
 	"suffrage/fitness"
+	"suffrage/internal/base/advice"
 )
 
-// unmarkedPrefix starts the note about hosts whose missing marks prevent faster writes.
-const unmarkedPrefix = "with marks"
-
 // NeedsMarks reports whether writes would get faster if the owner marked more hosts. One of the SharedNotes names them.
-func (d Decision) NeedsMarks() bool { return slices.ContainsFunc(d.Warnings, isUnmarkedNote) }
-
-func isUnmarkedNote(warning string) bool { return strings.HasPrefix(warning, unmarkedPrefix) }
+func (d Decision) NeedsMarks() bool {
+	return slices.ContainsFunc(d.Notes, func(n Note) bool { return n.Code == MarksMissing })
+}
 
 // noteMissingMarks adds what marks would gain. No refusal says so if no voter is unfit, or if most are.
 // It takes a second decision, so under the placement "limits" it is made only if a host misses a limit.
@@ -44,14 +41,14 @@ func (d *Decision) noteMissingMarks(in Inputs) {
 		return
 	}
 	slices.Sort(needed)
-	note := unmarkedPrefix
+	condition := "with marks"
 	if !best {
-		note += " and --placement best"
+		condition += " and --placement best"
 	}
-	note += ", " + to.Gain() + ": suffrage host eligible " + strings.Join(needed, " ")
+	note := advice.Textf("%s, %s: %s", condition, to.Gain(), advice.Run("suffrage host eligible %s", needed))
 	if manyUnfit >= 0 { // its own advice is to repair the network
-		d.Refusals[manyUnfit].Next = note
+		d.Refusals[manyUnfit].SetNext(note)
 		return
 	}
-	d.Warnings = append(d.Warnings, note)
+	d.addWarnings(MarksMissing, note)
 }

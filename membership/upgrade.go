@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"suffrage/internal/base/advice"
 )
 
 // Upgrade is the version to which the fleet goes, host by host.
@@ -119,11 +121,11 @@ func (u Upgrade) checkJumpFrom(host, runs string, most int) []Refusal {
 	switch {
 	case isOlder(u.Version, runs):
 		return []Refusal{owner(OlderVersion, host,
-			fmt.Sprintf("it runs %s %s, and %s is older", u.programName(), runs, u.Version), "choose a newer version"+whatRuns)}
+			fmt.Sprintf("it runs %s %s, and %s is older", u.programName(), runs, u.Version), advice.Textf("choose a newer version%s", whatRuns))}
 	case now != 0 && then-now > most:
 		return []Refusal{owner(VersionSkew, host,
 			fmt.Sprintf("it runs %s %s, and %s is %d minor versions ahead, limit %d", u.programName(), runs, u.Version, then-now, most),
-			fmt.Sprintf("first upgrade %s to %s %s", host, u.programName(), minorText(min(now+most, then-most)))+whatRuns).
+			advice.Textf("first upgrade %s to %s %s%s", host, u.programName(), minorText(min(now+most, then-most)), whatRuns)).
 			withFigure("minor_versions", int64(then-now), int64(most), "1")}
 	}
 	return nil
@@ -164,7 +166,8 @@ func (in Inputs) checkReadyForEtcd36(m Member, first string) []Refusal {
 		next = "first upgrade " + m.Label() + " by hand to " + first
 	}
 	return []Refusal{owner(UnsafeVersion, m.Label(),
-		fmt.Sprintf("it runs etcd %s, and if 3.6 follows, removed members can come back (etcd-io/etcd#20995)", m.Version), next+whatRuns)}
+		fmt.Sprintf("it runs etcd %s, and if 3.6 follows, removed members can come back (etcd-io/etcd#20995)", m.Version),
+		advice.Textf("%s%s", next, whatRuns))}
 }
 
 // checkK3sUpgrade compares a version of K3s with what the hosts run. API servers work together only with
@@ -188,7 +191,7 @@ func (in Inputs) checkK3sUpgrade(to Upgrade) (refusals []Refusal) {
 	}
 	if len(servers) == 0 {
 		return append(refusals, owner(VersionSkew, "", "nobody reports a K3s server",
-			"see docs/4-operate/kubernetes.md for what Suffrage needs to read Nodes"+whatRuns))
+			advice.Textf("see docs/4-operate/kubernetes.md for what Suffrage needs to read Nodes%s", whatRuns)))
 	}
 	oldest := servers[0]
 	for _, h := range servers {
@@ -205,7 +208,7 @@ func (in Inputs) checkK3sUpgrade(to Upgrade) (refusals []Refusal) {
 		if minorOf(h.k3sVersion()) > minorOf(oldest.k3sVersion()) && oldest.k3sVersion() != "" {
 			refusals = append(refusals, owner(VersionSkew, h.Name,
 				fmt.Sprintf("its kubelet runs %s, newer than the API server of %s with %s", h.k3sVersion(), oldest.Name, oldest.k3sVersion()),
-				"upgrade the K3s servers first, beginning with "+oldest.Name+whatRuns))
+				advice.Textf("upgrade the K3s servers first, beginning with %s%s", oldest.Name, whatRuns)))
 		}
 	}
 	return refusals

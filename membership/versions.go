@@ -6,6 +6,8 @@ import (
 	"strings"
 
 	"golang.org/x/mod/semver"
+
+	"suffrage/internal/base/advice"
 )
 
 // whyEtcdUnsafe says what is wrong with a version of etcd, or returns "". docs/reference/etcd.md#unsafe-versions
@@ -89,7 +91,7 @@ func guardStaleRoles(in Inputs) (out []Refusal) {
 			out = append(out, owner(UnsafeVersion, h.Name,
 				fmt.Sprintf("its Node has the role etcd but no member, so K3s %s on %s can crash when a server joins (k3s-io/k3s@499e1b564)",
 					old.k3sVersion(), old.Name),
-				"kubectl label node "+h.Name+" node-role.kubernetes.io/etcd-"))
+				advice.Run("kubectl label node %s node-role.kubernetes.io/etcd-", h.Name)))
 		}
 	}
 	return out

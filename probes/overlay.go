@@ -17,6 +17,7 @@ import (
 	"tailscale.com/ipn/ipnstate"
 
 	"suffrage/fitness"
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/httpclient"
 )
 
@@ -50,7 +51,8 @@ func ReadOverlay(ctx context.Context, socket string, peers map[string]netip.Addr
 	case err != nil:
 		return Overlay{}, fmt.Errorf("probes: overlay: ask Tailscale at %s: %w", socket, err)
 	case st.BackendState != ipn.Running.String():
-		return Overlay{}, fmt.Errorf("probes: overlay: Tailscale at %s is in state %.40q: see 'tailscale status'", socket, st.BackendState)
+		return Overlay{}, advice.Errorf("probes: overlay: Tailscale at %s is in state %.40q: see '%s'",
+			socket, st.BackendState, advice.Run("tailscale status"))
 	}
 	o := Overlay{Paths: pathsOf(st, peers)}
 	if st.Self != nil && st.Self.KeyExpiry != nil {

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/text"
 )
 
@@ -80,7 +81,8 @@ func Latest(dir string) (File, error) {
 		switch {
 		case f.State != StateSaved:
 		case f.Time.After(time.Now()):
-			return File{}, fmt.Errorf("snapshots: %s is dated after now: a clock was ahead or this one is behind, so another may be newer: compare the revisions (suffrage snapshot list), and name a file", f.Path)
+			return File{}, advice.Errorf("snapshots: %s is dated after now: a clock was ahead or this one is behind, so another may be newer: compare the revisions (%s), and name a file",
+				f.Path, advice.Run("suffrage snapshot list"))
 		default:
 			return f, nil
 		}

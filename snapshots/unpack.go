@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/text"
 )
 
@@ -65,7 +66,8 @@ func unpackedAs(entry string) string {
 func (s *search) choose() (database, error) {
 	head := headOf(s.backup)
 	if kindOf(head) == KindBundle {
-		return database{}, fmt.Errorf("%s is an encrypted bundle\n  → To check it: suffrage snapshot verify FILE\n  → To restore it: sudo suffrage init --from FILE", s.backup)
+		return database{}, advice.Errorf("%s is an encrypted bundle\n  → To check it: %s\n  → To restore it: %s",
+			s.backup, advice.Run("suffrage snapshot verify FILE"), advice.Sudo("suffrage init --from FILE"))
 	}
 	err := s.run()
 	own := slices.IndexFunc(s.found, func(d database) bool { return d.entry == "snap/db" && !d.unpacked && d.path != "" })

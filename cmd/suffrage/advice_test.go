@@ -1,9 +1,13 @@
 package main
 
 import (
+	"errors"
+	"fmt"
 	"go/ast"
 	"go/parser"
 	"go/token"
+	"go/types"
+	"io/fs"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -11,72 +15,129 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/spf13/cobra"
-
-	"suffrage/internal/host/container"
 	"suffrage/internal/rules/event"
 )
 
-// Every command that a notification can have exists, with its flags. This reads the sources, so it also covers the
-// texts that no situation of a test reaches.
-func TestNotificationsNameCommandsThatParse(t *testing.T) {
-	command := regexp.MustCompile(`\bsuffrage ([a-z][^,;:()` + "`" + `'\n]*)`)
-	n := 0
-	for _, pattern := range []string{"membership/*.go", "internal/rules/event/*.go", "internal/service/notify/message.go", "internal/service/notify/tracker.go", "internal/fleet/replaced.go"} {
-		for where, text := range stringLiterals(t, "../../"+pattern) {
-			for _, m := range command.FindAllStringSubmatch(text, -1) {
-				n++
-				call := words(m[1])
-				if !slices.Contains(container.Commands, call[0]) {
-					t.Errorf("%s: there is no command %q", where, m[0])
-				} else if err := findCommand(call); err != nil {
-					t.Errorf("%s: %q: %v", where, m[0], err)
-				}
+// rootOnly matches the commands that fail without root on every host.
+var rootOnly = regexp.MustCompile(`^(suffrage (init|join|leave|authority \w+|host (invite|admit|remove|replace)|standby (prepare|remove)|` +
+	`cluster (adopt|release|readdress)|config (un)?set --local|snapshot key --\w+)|` +
+	`systemctl (start|stop|restart|enable|disable|unmask|daemon-reload)|chown|install|mkdir|mv|rm|tee)( |$)`)
+
+// openCommands are the formats in which a value names the command, with the forms of that value.
+var openCommands = map[string][]string{
+	"suffrage %s":                {"swap h3 h4", "remove-dead h3", "target 3", "regrade h3 full"},
+	"suffrage cluster %s":        {"adopt", "release"},
+	"suffrage cluster %s --undo": {"adopt", "release"},
+}
+
+// This reads the sources, so it also covers the messages that no other test reaches.
+func TestAdvisedCommandsParse(t *testing.T) {
+	found := 0
+	hasUser := map[ast.Node]bool{}
+	inspectProduct(t, func(at token.Position, node ast.Node) bool {
+		if s, is := node.(*ast.SelectorExpr); is && s.Sel.Name == "As" {
+			hasUser[s.X] = true
+		}
+		name, args := splitCall(node)
+		if name != "advice.Run" && name != "advice.Sudo" {
+			return true
+		}
+		found++
+		format := unquoteLiteral(args[0])
+		if err := checkAdvised(format, len(args)-1, name == "advice.Sudo" || hasUser[node]); err != nil {
+			t.Errorf("%s: %q: %v", at, format, err)
+		}
+		return true
+	})
+	if found < 300 {
+		t.Errorf("only %d commands found", found)
+	}
+	for _, request := range openCommands["suffrage %s"] {
+		if err := parses(words(request+" --"+event.AnyMode), false); err != nil {
+			t.Errorf("%s: %v", request, err)
+		}
+	}
+}
+
+func TestWrongAdviceIsFound(t *testing.T) {
+	for _, format := range []string{"", "suffrage stats", "suffrage host elligible h1", "suffrage status --all-of-it", "suffrage swap h1 h2 h3",
+		"suffrage explain %s", "suffrage leave", "systemctl restart k3s", "sudo suffrage status", "journalctl -k | tail"} {
+		if checkAdvised(format, 0, false) == nil {
+			t.Errorf("%q passes", format)
+		}
+	}
+}
+
+var formatVerb = regexp.MustCompile(`%\d*[sdov]`)
+
+func checkAdvised(format string, values int, sudo bool) error {
+	switch {
+	case format == "" || strings.HasPrefix(format, "sudo ") || strings.ContainsAny(format, `'"|&;<>$`):
+		return errors.New("write one command as a literal, without sudo and the shell's syntax")
+	case len(formatVerb.FindAllString(format, -1)) != values:
+		return fmt.Errorf("it gets %d values", values)
+	case rootOnly.MatchString(format) && !sudo:
+		return errors.New("it needs root: use advice.Sudo")
+	case !strings.HasPrefix(format, "suffrage "):
+		return nil
+	}
+	parseWith := func(value string) error {
+		return parses(strings.Fields(formatVerb.ReplaceAllString(format, value))[1:], true)
+	}
+	if forms, open := openCommands[format]; open {
+		var errs []error
+		for _, form := range forms {
+			errs = append(errs, parseWith(form))
+		}
+		return errors.Join(errs...)
+	}
+	if slices.ContainsFunc([]string{"3", "1h", "active", "KEY VALUE"}, func(value string) bool { return parseWith(value) == nil }) {
+		return nil
+	}
+	return parseWith("3")
+}
+
+// inspectProduct visits the syntax of all Go files but those for tests. File names begin at the repository's root.
+func inspectProduct(t *testing.T, visit func(token.Position, ast.Node) bool) {
+	const root = "../../"
+	files := token.NewFileSet()
+	for _, folder := range []string{"cmd", "fitness", "internal", "lease", "membership", "probes", "snapshots"} {
+		err := filepath.WalkDir(root+folder, func(path string, _ fs.DirEntry, err error) error {
+			if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") || strings.HasSuffix(filepath.Dir(path), "test") {
+				return err
 			}
-		}
-	}
-	if n < 100 {
-		t.Errorf("only %d commands found", n)
-	}
-	for _, line := range []string{"swap h3 h4", "remove-dead h3", "target 3", "regrade h3 full"} {
-		if err := parses(words(line+" --"+event.AnyMode), false); err != nil {
-			t.Errorf("%s: %v", line, err)
-		}
-	}
-}
-
-// findCommand checks the words and the flags of a call. Its arguments are often in another string.
-func findCommand(call []string) error {
-	c, rest, err := newRoot().Find(call)
-	if err != nil {
-		return err
-	}
-	if err := c.ParseFlags(rest); err != nil {
-		return err
-	}
-	if c.HasSubCommands() && !strings.Contains(c.Use, " ") { // what is left would be the name of a subcommand
-		return cobra.NoArgs(c, slices.DeleteFunc(c.Flags().Args(), func(word string) bool { return strings.Contains(word, "%") }))
-	}
-	return nil
-}
-
-// stringLiterals returns the strings of Go files, without those of tests, by their position.
-func stringLiterals(t *testing.T, pattern string) map[string]string {
-	paths, err := filepath.Glob(pattern)
-	if err != nil || len(paths) == 0 {
-		t.Fatalf("no file is %s: %v", pattern, err)
-	}
-	files, texts := token.NewFileSet(), map[string]string{}
-	for _, path := range slices.DeleteFunc(paths, func(path string) bool { return strings.HasSuffix(path, "_test.go") }) {
-		file, err := parser.ParseFile(files, path, nil, 0)
+			file, err := parser.ParseFile(files, path, nil, parser.SkipObjectResolution)
+			if err != nil {
+				return err
+			}
+			ast.Inspect(file, func(node ast.Node) bool {
+				if node == nil {
+					return false
+				}
+				at := files.Position(node.Pos())
+				at.Filename = strings.TrimPrefix(path, root)
+				return visit(at, node)
+			})
+			return nil
+		})
 		if err != nil {
 			t.Fatal(err)
 		}
-		for node := range ast.Preorder(file) {
-			if l, is := node.(*ast.BasicLit); is && l.Kind == token.STRING && l.Value[0] == '"' { // raw strings are patterns
-				texts[files.Position(l.Pos()).String()], _ = strconv.Unquote(l.Value)
-			}
-		}
 	}
-	return texts
+}
+
+// splitCall returns the function and the arguments of a call, and nothing for another node.
+func splitCall(node ast.Node) (function string, args []ast.Expr) {
+	if call, is := node.(*ast.CallExpr); is {
+		return types.ExprString(call.Fun), call.Args
+	}
+	return "", nil
+}
+
+// unquoteLiteral returns the value of a string literal, and "" for another node.
+func unquoteLiteral(node ast.Node) (value string) {
+	if l, is := node.(*ast.BasicLit); is && l.Kind == token.STRING {
+		value, _ = strconv.Unquote(l.Value)
+	}
+	return value
 }

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"fmt"
 
 	"github.com/spf13/cobra"
 
@@ -43,7 +44,7 @@ func newMoveCmd(d move.Direction, short, long string) *cobra.Command {
 	m := mover.Options{Direction: d}
 	c := &cobra.Command{
 		Use: string(d), Short: short, Long: long + moveHelp,
-		Example: "  " + d.Command() + "\n  " + d.Command() + " --undo",
+		Example: fmt.Sprintf("  %s\n  %[1]s --undo", d.Command().Plain()),
 		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			m.Confirm = func(phrase string) error { return confirmText(c, phrase) }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/config"
 	"suffrage/internal/base/version"
 	"suffrage/internal/daemon"
@@ -45,6 +46,8 @@ const (
 )
 
 func runAs(ctx context.Context, name string, args []string, stdout, stderr io.Writer) int {
+	advice.SetReader(container.Reader())
+	defer advice.SetReader(nil)
 	root := newRoot()
 	setDisplayName(root, name)
 	root.SetArgs(args)

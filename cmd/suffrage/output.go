@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/text"
 	"suffrage/internal/host/container"
 	"suffrage/internal/show/view"
@@ -92,6 +93,9 @@ func (c *safeWriter) Write(p []byte) (int, error) {
 func translateAnswer(c *cobra.Command) {
 	name, _, _ := strings.Cut(strings.TrimPrefix(c.CommandPath(), c.Root().CommandPath()+" "), " ")
 	format, _ := c.Flags().GetString("output")
+	if format != "text" {
+		advice.SetReader(nil)
+	}
 	if w, is := c.OutOrStdout().(*safeWriter); is && format == "text" && name != "man" && slices.Contains(container.Commands, name) {
 		w.translates = container.Inside()
 	}

@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"time"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/config"
 	"suffrage/internal/base/identity"
 	"suffrage/internal/fleet/settings"
@@ -24,7 +25,7 @@ func RunAuthority(ctx context.Context, path, dir string, validity time.Duration,
 	here, err := settings.Read(path)
 	if err != nil { // hosts can join without them, so they do not stop the authority
 		if here = settings.Default(); !errors.Is(err, fs.ErrNotExist) {
-			log.Warn("the settings are not used, so the fleet is not announced; run 'sudo suffrage config check'", "err", err)
+			log.Warn(fmt.Sprintf("the settings are not used, so the fleet is not announced; run '%s'", advice.Sudo("suffrage config check")), "err", err)
 		}
 	}
 	err = admission.ErrTakenOver
@@ -36,7 +37,8 @@ func RunAuthority(ctx context.Context, path, dir string, validity time.Duration,
 	if !errors.Is(err, admission.ErrTakenOver) {
 		return err
 	}
-	log.Warn("the CA runs on another host, so this service does nothing; to run it here: sudo suffrage authority take")
+	log.Warn(fmt.Sprintf("the CA runs on another host, so this service does nothing; to run it here: %s",
+		advice.Sudo("suffrage authority take")))
 	<-ctx.Done() // systemd would start it again
 	return nil
 }
@@ -62,6 +64,7 @@ func announce(ctx context.Context, s *admission.Server, log *slog.Logger) {
 		return nearby.Fleet{Host: l.Signer().Name, Authority: l.Authority, Fingerprint: s.Fingerprint()}
 	})
 	if err != nil {
-		log.Warn("the fleet is not announced on the local network; to let a host join, run 'sudo suffrage host invite'", "err", err)
+		log.Warn(fmt.Sprintf("the fleet is not announced on the local network; to let a host join, run '%s'", advice.Sudo("suffrage host invite")),
+			"err", err)
 	}
 }

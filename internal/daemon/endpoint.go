@@ -2,7 +2,6 @@ package daemon
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"net"
@@ -14,6 +13,7 @@ import (
 	"github.com/coreos/go-systemd/v22/activation"
 	"github.com/prometheus/client_golang/prometheus"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/config"
 	"suffrage/internal/base/identity"
 	"suffrage/internal/base/poll"
@@ -49,7 +49,8 @@ func newEndpoint(s settings.Settings, key *identity.Key, roster *identity.Roster
 			Own: at(identity.EndpointTrustFile), Former: filepath.Join(standby.Kept(s.Data), identity.FormerCertificatesFile), Hosts: s.HostList()}
 	}
 	if s.Endpoint.ClientPort != 0 && o.TLS.Cert == "" {
-		return nil, config.Invalid(errors.New("endpoint.client_port needs an etcd with certificates or a password login: sudo suffrage config unset --local endpoint.client_port"))
+		return nil, config.Invalid(advice.Errorf("endpoint.client_port needs an etcd with certificates or a password login: %s",
+			advice.Sudo("suffrage config unset --local endpoint.client_port")))
 	}
 	if s.Endpoint.ClientPort != 0 {
 		if o.TLS.ECDSA, err = key.ClientPortCertificate(self); err != nil {

@@ -2,9 +2,11 @@ package daemon
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"time"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/poll"
 	"suffrage/internal/fleet/settings"
 	"suffrage/internal/host/container"
@@ -26,7 +28,7 @@ func followAuthority(ctx context.Context, s settings.Settings, log *slog.Logger)
 		}
 		if err := startHandover(ctx, s); err != nil && ctx.Err() == nil && err.Error() != failed {
 			failed = err.Error()
-			log.Warn("the CA has not moved to this host; trying again; to do it by hand: sudo suffrage authority take", "err", err)
+			log.Warn(fmt.Sprintf("the CA has not moved to this host; trying again; to do it by hand: %s", advice.Sudo("suffrage authority take")), "err", err)
 		}
 		poll.Sleep(ctx, handoverRetry)
 	}

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/config"
 	"suffrage/internal/base/poll"
 	"suffrage/internal/datastore/member"
@@ -37,7 +38,8 @@ func RunMember(ctx context.Context, path string, log *slog.Logger) error {
 		return config.Invalid(err)
 	}
 	if m.Quota = s.StartQuota(); m.Quota != s.Member.Quota {
-		log.Warn("the database is larger than member.quota, so etcd gets more; raise it with suffrage config set", "host", s.Host, "quota", m.Quota)
+		log.Warn(fmt.Sprintf("the database is larger than member.quota, so etcd gets more; raise it with %s", advice.Run("suffrage config set")),
+			"host", s.Host, "quota", m.Quota)
 	}
 	if err := config.Under("member", m.Validate()); err != nil {
 		return config.Invalid(fmt.Errorf("%s: %w", path, err))
@@ -193,7 +195,7 @@ func tryCreateFirstCluster(ctx context.Context, s settings.Settings, m *member.C
 	case len(p.Silent) > 0:
 		return "no answer from the agent of " + strings.Join(p.Silent, ", "), nil
 	case len(p.Refusals) > 0:
-		return p.Refusals[0].String() + "; " + p.Refusals[0].Next, nil
+		return p.Refusals[0].String() + "; " + p.Refusals[0].NextStep().String(), nil
 	}
 	if _, err := f.Create(ctx, p); err != nil {
 		return err.Error(), nil

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"suffrage/fitness"
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/identity"
 	"suffrage/internal/base/poll"
 	"suffrage/internal/base/rtt"
@@ -58,14 +59,17 @@ func CheckDatastoreOwner(s settings.Settings, m member.Config, log *slog.Logger)
 		return nil // a member needs no roster
 	}
 	if owner := ownerOf(s, listed, m.Name, roster); owner != "" && owner != s.Host {
-		return FencedError{fmt.Errorf("%s: this is host %s, and the datastore in %s is the member of host %s (%s at %s). "+
+		return FencedError{advice.Errorf("%s: this is host %s, and the datastore in %s is the member of host %s (%s at %s). "+
 			"It does not start, because two processes with one identity can lose acknowledged writes. "+
-			"If it is a copy, move it aside: sudo mv %s %s.of-%s. If this machine replaces %s: docs/5-trouble/recovery.md#a-copied-or-moved-host",
-			membership.IdentityMismatch, s.Host, m.DataDir, owner, listed.ID, strings.Join(listed.PeerURLs, ","), m.DataDir, m.DataDir, owner, owner)}
+			"If it is a copy, move it aside: %s. If this machine replaces %s: docs/5-trouble/recovery.md#a-copied-or-moved-host",
+			membership.IdentityMismatch, s.Host, m.DataDir, owner, listed.ID, strings.Join(listed.PeerURLs, ","),
+			advice.Sudo("mv %s %s.of-%s", m.DataDir, m.DataDir, owner), owner)}
 	}
-	every := "on every host: sudo systemctl stop suffrage-member; sudo -u suffrage suffrage cluster readdress; sudo systemctl start suffrage-member"
+	every := fmt.Sprintf("%s; %s; %s",
+		advice.Sudo("systemctl stop suffrage-member").On("every host"), advice.Run("suffrage cluster readdress").As("suffrage"),
+		advice.Sudo("systemctl start suffrage-member"))
 	if _, _, signed := s.ListEntry(); signed {
-		every = "on every host: sudo suffrage cluster readdress"
+		every = advice.Sudo("suffrage cluster readdress").On("every host").String()
 	}
 	all := append(others, listed)
 	moved, err := readdress.MovedMembers(s, all, m, roster)
@@ -77,7 +81,7 @@ func CheckDatastoreOwner(s settings.Settings, m member.Config, log *slog.Logger)
 			"next", every)
 	case at >= 0:
 		log.Warn("the other members look for this one at its old address", "address", strings.Join(listed.PeerURLs, ","),
-			"next", fmt.Sprintf("etcdctl member update %s --peer-urls=%s", listed.ID, moved[at].PeerURLs[0]))
+			"next", advice.Run("etcdctl member update %s --peer-urls=%s", listed.ID, moved[at].PeerURLs[0]).String())
 	}
 	return nil
 }
@@ -127,8 +131,8 @@ func verifyData(ctx context.Context, s settings.Settings, dataDir string, log *s
 	case compact != own.CompactRevision:
 		return later("the other voters have more of the history")
 	case hash != own.HashKV:
-		return FencedError{fmt.Errorf("%s: the data of this member are damaged: at revision %d it has hash %08x, but most voters have %08x; on another host run: suffrage remove-dead %s (docs/reference/refusals.md#data-differs)",
-			membership.DataDiffers, own.Revision, own.HashKV, hash, s.Host)}
+		return FencedError{advice.Errorf("%s: the data of this member are damaged: at revision %d it has hash %08x, but most voters have %08x; on another host run: %s (docs/reference/refusals.md#data-differs)",
+			membership.DataDiffers, own.Revision, own.HashKV, hash, advice.Run("suffrage remove-dead %s", s.Host).There())}
 	}
 	log.Info("data are the same as those of a majority of the voters", "revision", own.Revision, "took", time.Since(began).Round(time.Millisecond))
 	return nil

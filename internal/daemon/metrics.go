@@ -16,6 +16,7 @@ import (
 
 	"golang.org/x/net/netutil"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/httpclient"
 	"suffrage/internal/base/serve"
 	"suffrage/internal/fleet/settings"
@@ -68,7 +69,8 @@ func (m *metricsServer) Apply(s settings.Settings) error {
 		err = m.listen(at)
 	}
 	if err != nil {
-		return fmt.Errorf("its metrics are not exposed: %w; correct that there, or run: suffrage config unset agent.expose_metrics", err)
+		return advice.Errorf("its metrics are not exposed: %w; correct that there, or run: %s",
+			err, advice.Run("suffrage config unset agent.expose_metrics"))
 	}
 	return nil
 }

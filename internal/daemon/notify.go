@@ -2,7 +2,6 @@ package daemon
 
 import (
 	"context"
-	"fmt"
 	"log/slog"
 	"maps"
 	"path/filepath"
@@ -11,9 +10,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/config"
 	"suffrage/internal/base/identity"
-	"suffrage/internal/base/text"
 	"suffrage/internal/fleet"
 	"suffrage/internal/fleet/settings"
 	"suffrage/internal/owner/machine"
@@ -95,10 +94,10 @@ func (n *notifyFleet) Look(ctx context.Context) event.Findings {
 	}
 	r := event.Round{Inputs: l.Inputs, Decision: l.Decision, Rollout: l.Rollout, Repaired: l.Repaired, NoController: l.LacksController()}
 	if e := n.client.Settings.Etcd; e.Cert != "" {
-		r.EtcdctlFlags = "--cacert " + text.ShellQuote(e.CA) + " --cert " + text.ShellQuote(e.Cert) + " --key " + text.ShellQuote(e.Key)
+		r.EtcdctlFlags = []string{"--cacert", e.CA, "--cert", e.Cert, "--key", e.Key}
 	}
 	if o := l.OtherCluster; o != nil {
-		r.OtherCluster = &event.Notice{Text: o.Text, Next: o.Next}
+		r.OtherCluster = &event.Notice{Text: advice.From(o.Text), Next: o.Advice}
 	}
 	if b := n.client.Bundle(ctx, l); b != nil {
 		r.BackupSent = &b.Sent
@@ -161,7 +160,8 @@ func SendTestNotification(ctx context.Context, path string, progress fleet.Progr
 		return nil, config.Invalid(err)
 	}
 	if len(urls) == 0 {
-		return nil, config.Invalid(fmt.Errorf("%s has no URL for notifications (docs/4-operate/notify.md). To set one:\n  sudo suffrage config set --local notify -", s.Host))
+		return nil, config.Invalid(advice.Errorf("%s has no URL for notifications (docs/4-operate/notify.md). To set one:\n  %s",
+			s.Host, advice.Sudo("suffrage config set --local notify -")))
 	}
 	defer progress.IfSlow("Waiting for the services (timeout 30s)")()
 	results := make([]view.NotifyResult, len(urls))

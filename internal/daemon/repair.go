@@ -6,6 +6,7 @@ import (
 	"net/url"
 	"time"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/identity"
 	"suffrage/internal/base/poll"
 	"suffrage/internal/fleet"
@@ -28,7 +29,7 @@ func repairWhenFull(ctx context.Context, s settings.Settings, self identity.Rost
 		pause = repairInterval
 		if err := repairOnce(ctx, s.Path, log); err != nil && err.Error() != said && ctx.Err() == nil {
 			said = err.Error()
-			log.Warn("the full database is not repaired automatically", "why", err, "next", "sudo suffrage db repair")
+			log.Warn("the full database is not repaired automatically", "why", err, "next", advice.Sudo("suffrage db repair").String())
 		}
 	}
 }

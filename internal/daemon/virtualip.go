@@ -19,6 +19,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/config"
 	"suffrage/internal/base/identity"
 	"suffrage/internal/base/poll"
@@ -49,7 +50,8 @@ func RunVirtualIP(ctx context.Context, path, target string, log *slog.Logger) er
 		return err
 	}
 	if len(s.Address.IP) == 0 {
-		return config.Invalid(fmt.Errorf("%s has no address for the fleet: write one, such as 'address: 192.168.50.10/24', or stop this service: sudo systemctl disable --now suffrage-address", path))
+		return config.Invalid(advice.Errorf("%s has no address for the fleet: write one, such as 'address: 192.168.50.10/24', or stop this service: %s",
+			path, advice.Sudo("systemctl disable --now suffrage-address")))
 	}
 	if err := errors.Join(checkRootOnly(path), s.CheckVirtualIP(), config.Under("etcd", s.Etcd.Validate())); err != nil {
 		return config.Invalid(err)
@@ -71,7 +73,7 @@ func holdVirtualIP(ctx context.Context, s settings.Settings, client *clientv3.Cl
 	}
 	listener, err := net.Listen("tcp", s.Address.Metrics)
 	if err != nil {
-		return fmt.Errorf("address.metrics %s: %w; does 'suffrage address' run here already?", s.Address.Metrics, err)
+		return advice.Errorf("address.metrics %s: %w; does '%s' run here already?", s.Address.Metrics, err, advice.Run("suffrage address"))
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -196,7 +198,8 @@ func checkRootOnly(file string) error {
 		return err
 	}
 	if st, ok := info.Sys().(*syscall.Stat_t); !ok || st.Uid != 0 || info.Mode().Perm()&0o022 != 0 {
-		return fmt.Errorf("%s: address: only root may choose the address, and other users can write this file: sudo chown root %[1]s && sudo chmod go-w %[1]s", file)
+		return advice.Errorf("%s: address: only root may choose the address, and other users can write this file: %s && %s",
+			file, advice.Sudo("chown root %s", file), advice.Sudo("chmod go-w %s", file))
 	}
 	return nil
 }

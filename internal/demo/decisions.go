@@ -125,10 +125,7 @@ func allFit(d membership.Decision, hosts int) bool {
 // headline is what a decision says to somebody who watches, and why: figures in that change all the
 // time. It is nothing while windows fill.
 func headline(d membership.Decision) (said, why string) {
-	because := func(why string) string { // the first reason will do
-		why, _, _ = strings.Cut(why, "; ")
-		return ", because " + why
-	}
+	because := func(why string) string { return ", because " + membership.FirstReason(why) }
 	switch {
 	case d.Kind == membership.Planned:
 		return "would " + d.Plan.String(), because(d.Plan.Why)

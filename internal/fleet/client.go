@@ -16,6 +16,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/apiserver"
 	"suffrage/internal/base/config"
 	"suffrage/internal/base/identity"
@@ -78,7 +79,7 @@ func New(s settings.Settings, key *identity.Key, roster *identity.Roster, progre
 		return nil, config.Invalid(fmt.Errorf("%s is no K3s server, and has no certificate for etcd (%s): run this on a server", s.Host, s.Etcd.Cert))
 	}
 	if err != nil {
-		return nil, config.Invalid(fmt.Errorf("%w; suffrage config check looks at all of it", err))
+		return nil, config.Invalid(advice.Errorf("%w; %s looks at all of it", err, advice.Run("suffrage config check")))
 	}
 	f := &Client{Settings: s, Key: key, Roster: func() *identity.Roster { return roster }, KV: client, Progress: progress}
 	if err := f.openLease(); err != nil {
@@ -177,8 +178,8 @@ func (f *Client) Explain(err error) error {
 	}
 	if errors.Is(err, context.DeadlineExceeded) || status.Code(err) == codes.DeadlineExceeded {
 		// The client tries every endpoint, so that no address is to blame.
-		return UnavailableError{fmt.Errorf("etcd did not answer in time at any of %s: most often there is no quorum; suffrage status shows which voters answer",
-			strings.Join(f.Settings.Etcd.Endpoints, ", "))}
+		return UnavailableError{advice.Errorf("etcd did not answer in time at any of %s: most often there is no quorum; %s shows which voters answer",
+			strings.Join(f.Settings.Etcd.Endpoints, ", "), advice.Run("suffrage status"))}
 	}
 	what, next := etcd.Explain(err, f.Settings.Etcd.Endpoints[0])
 	explained := fmt.Errorf("%s; %s", what, next)

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/identity"
 	"suffrage/internal/base/poll"
 	"suffrage/internal/fleet/settings"
@@ -96,11 +97,12 @@ func (f *Client) delegate(ctx context.Context, verb string, call func(voter stri
 		case errors.As(err, new(*agent.CallError)):
 			return err
 		default:
-			return OutcomeUnknownError{fmt.Errorf("the outcome for %s is unknown: %w; check it: suffrage status", f.Settings.Host, err)}
+			return OutcomeUnknownError{advice.Errorf("the outcome for %s is unknown: %w; check it: %s", f.Settings.Host, err, advice.Run("suffrage status"))}
 		}
 	}
 	if len(errs) == 0 {
-		return fmt.Errorf("%s is no K3s server, and the agent of no server answers: run this on a server, and check its agent: systemctl status suffrage-agent", f.Settings.Host)
+		return advice.Errorf("%s is no K3s server, and the agent of no server answers: run this on a server, and check its agent: %s",
+			f.Settings.Host, advice.Run("systemctl status suffrage-agent").There())
 	}
 	return fmt.Errorf("%s is no K3s server, and no server could answer for it: %w", f.Settings.Host, errors.Join(errs...))
 }

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/identity"
 	"suffrage/internal/base/rtt"
 	"suffrage/internal/base/text"
@@ -26,6 +27,8 @@ type OtherCluster struct {
 	// Text says what happened. Next is what to do.
 	Text string `json:"text"`
 	Next string `json:"next"`
+	// Advice is Next in parts, with each command as a value.
+	Advice advice.Text `json:"advice,omitempty"`
 }
 
 const oldHostsPage = "docs/5-trouble/recovery.md#when-old-voters-return"
@@ -35,8 +38,9 @@ func newerCluster(s settings.Settings, roster *identity.Roster, r identity.Repla
 	by, _ := r.Signer(roster)
 	return &OtherCluster{Newer: true, Hosts: []string{by.Name},
 		Text: fmt.Sprintf("%s replaced this cluster with a new one at %s; what is written here does not reach it", by.Name, r.At.Format("2006-01-02 15:04 UTC")),
-		Next: fmt.Sprintf("to join the new cluster, run on %s: sudo suffrage host invite; then type its line here, with --aside; "+
-			"to keep the old one, switch the new fleet off, and run on each old host: sudo rm -f %s (%s)", by.Name, text.ShellQuote(s.HostList().ReplacedFile()), oldHostsPage)}
+		Next: fmt.Sprintf("to join the new cluster, run %s; then type its line here, with --aside; "+
+			"to keep the old one, switch the new fleet off, and run %s (%s)",
+			advice.Sudo("suffrage host invite").On(by.Name), advice.Sudo("rm -f %s", s.HostList().ReplacedFile()).On("each old host"), oldHostsPage)}
 }
 
 // olderCluster describes the cluster that this one has replaced. It returns nil if that runs nowhere.
@@ -45,9 +49,11 @@ func olderCluster(s settings.Settings, hosts []string) *OtherCluster {
 		return nil
 	}
 	names := text.Line(strings.Join(hosts, ", "))
+	next := advice.Textf("%s; then join each with --aside (%s)",
+		advice.Sudo("systemctl disable --now %s", s.Distro().ServerUnit).On(names), oldHostsPage)
 	return &OtherCluster{Hosts: hosts,
 		Text: fmt.Sprintf("etcd runs on %s of the fleet that this one replaced; if most of its voters run, both clusters take writes", names),
-		Next: fmt.Sprintf("on %s: sudo systemctl disable --now %s; then join each with --aside (%s)", names, s.Distro().ServerUnit, oldHostsPage)}
+		Next: next.Plain(), Advice: next}
 }
 
 // otherCluster returns nil if none is known.
@@ -89,7 +95,7 @@ func CheckNotReplaced(ctx context.Context, path string) error {
 		return nil
 	}
 	other := newerCluster(s, roster, *r)
-	return fmt.Errorf("%s: etcd on %s does not start, and keeps its data: %s\n  → %s", membership.ClusterReplaced, s.Host, other.Text, other.Next)
+	return advice.Errorf("%s: etcd on %s does not start, and keeps its data: %s\n  → %s", membership.ClusterReplaced, s.Host, other.Text, other.Advice)
 }
 
 // clusterServes compares IDs, because K3s's old servers can read the new cluster too.

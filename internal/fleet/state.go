@@ -11,6 +11,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"suffrage/fitness"
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/config"
 	"suffrage/internal/base/identity"
 	"suffrage/internal/base/poll"
@@ -51,7 +52,7 @@ type State struct {
 const noneLeads = "none leads"
 
 // StartControllers is the next step if no controller leads.
-const StartControllers = "on each voter: sudo systemctl enable --now suffrage-controller"
+var StartControllers = advice.Sudo("systemctl enable --now suffrage-controller").On("each voter")
 
 // LacksController reports whether etcd says that no controller leads. It is false if that is unknown.
 func (l State) LacksController() bool { return l.ControllerNote == noneLeads }

@@ -16,6 +16,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc/codes"
 
+	"suffrage/internal/base/advice"
 	"suffrage/lease"
 )
 
@@ -43,7 +44,8 @@ func (s *Store) Get(ctx context.Context) (lease.Seen, error) {
 	}
 	seen.Version = versionOfRevision(g.Kvs[0].ModRevision)
 	if seen.Record, err = lease.Decode(g.Kvs[0].Value); err != nil {
-		return lease.Seen{}, fmt.Errorf("%w: %s: %w: look with 'etcdctl get %[2]s'; deleting it also deletes the journal of an operation under way", lease.ErrUnreadable, Key, err)
+		return lease.Seen{}, advice.Errorf("%w: %s: %w: look with '%s'; deleting it also deletes the journal of an operation under way",
+			lease.ErrUnreadable, Key, err, advice.Run("etcdctl get %s", Key))
 	}
 	return seen, nil
 }

@@ -8,6 +8,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/rest"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/apiserver"
 	"suffrage/lease"
 )
@@ -39,7 +40,7 @@ func (s *Store) wrapError(op string, err error) error {
 	help := ""
 	switch {
 	case apierrors.IsNotFound(err):
-		help = "create it with 'kubectl create namespace " + s.namespace + "'"
+		help = fmt.Sprintf("create it with '%s'", advice.Run("kubectl create namespace %s", s.namespace))
 	case apierrors.IsInvalid(err):
 		help = "all annotations of an object may have 256 KiB together, of which the record takes up to 95: remove what others put there"
 	}

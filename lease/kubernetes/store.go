@@ -24,6 +24,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/rest"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/apiserver"
 	"suffrage/lease"
 )
@@ -71,8 +72,8 @@ func (s *Store) Get(ctx context.Context) (lease.Seen, error) {
 	}
 	seen.Version = lease.Version(l.ResourceVersion)
 	if seen.Record, err = decodeRecord(l); err != nil {
-		return lease.Seen{}, fmt.Errorf("%w: Lease %s/%s: annotation %s: %w: look with 'kubectl -n %[2]s get lease %[3]s -o yaml'; if no newer Suffrage wrote it, delete the Lease",
-			lease.ErrUnreadable, s.namespace, lease.Name, Annotation, err)
+		return lease.Seen{}, advice.Errorf("%w: Lease %s/%s: annotation %s: %w: look with '%s'; if no newer Suffrage wrote it, delete the Lease",
+			lease.ErrUnreadable, s.namespace, lease.Name, Annotation, err, advice.Run("kubectl -n %s get lease %s -o yaml", s.namespace, lease.Name))
 	}
 	if isForeign(l, seen.Record) {
 		seen.Foreign = &lease.Foreign{Holder: holderOf(l), Duration: durationOf(l), Unchanged: s.trackVersionAge(seen.Version)}

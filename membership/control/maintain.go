@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/poll"
 	"suffrage/internal/base/rtt"
 	"suffrage/membership"
@@ -124,7 +125,8 @@ func (m *Maintainer) Down(ctx context.Context, want membership.Downtime, length 
 			in, err := m.waitForClientsToLeave(ctx, o, host, by)
 			// Without the maintenance lock another host could go down too.
 			if p := in.Downtime; err == nil && (p == nil || p.Host != host || p.ID() != d.ID()) {
-				err = fmt.Errorf("leave %s on: somebody has ended its downtime meanwhile (suffrage host up): suffrage history", host)
+				err = advice.Errorf("leave %s on: somebody has ended its downtime meanwhile (%s): %s",
+					host, advice.Run("suffrage host up"), advice.Run("suffrage history"))
 			}
 			if err == nil && m.Workloads != nil { // its time begins when the pods have moved
 				d.Until = in.Now.Add(length)
@@ -155,7 +157,7 @@ func (m *Maintainer) Undo(ctx context.Context, d membership.Downtime) error {
 	ctx, cancel := rtt.WithTimeout(context.WithoutCancel(ctx), undoTimeout, 6*rtt.Quorum)
 	defer cancel()
 	if m.Workloads != nil && m.Workloads.Uncordon(ctx, d.Host, d.ID()) != nil { // the next downtime undoes it too
-		m.Tell(fmt.Sprintf("the Node of %s may still be cordoned: kubectl uncordon %[1]s", d.Host))
+		m.Tell(fmt.Sprintf("the Node of %s may still be cordoned: %s", d.Host, advice.Run("kubectl uncordon %s", d.Host)))
 	}
 	return m.Place.EndDowntime(ctx, d, d.By, "host down did not end")
 }

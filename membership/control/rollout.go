@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"time"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/poll"
 	"suffrage/membership"
 )
@@ -31,6 +32,7 @@ type Rollouts struct {
 	// Round is the time between two steps, Idle the time between two looks while no rollout runs.
 	Round, Idle time.Duration
 	Log         *slog.Logger
+	saving      string // the rollout whose first snapshot this controller has ordered
 }
 
 // RolloutStore keeps the newest rollout.
@@ -112,7 +114,7 @@ func (c *Rollouts) updateIfRunning(ctx context.Context, id string, next func(mem
 		return r
 	})
 	if err == nil && !runs {
-		return fmt.Errorf("%s was stopped meanwhile: suffrage rollout status", id)
+		return advice.Errorf("%s was stopped meanwhile: %s", id, advice.Run("suffrage rollout status"))
 	}
 	return err
 }
@@ -237,25 +239,25 @@ const snapshotTimeout = time.Hour
 func (c *Rollouts) saveInitialSnapshot(ctx context.Context, r membership.Rollout, in membership.Inputs) (obstacle string, err error) {
 	saver := membership.Saver(in)
 	if saver == "" {
-		return "no voter's agent can save a snapshot: see the agents' logs: journalctl -u suffrage-agent", nil
+		return fmt.Sprintf("no voter's agent can save a snapshot: see the agents' logs: %s", advice.Run("journalctl -u suffrage-agent").Plain()), nil
 	}
 	c.Log.Info("a snapshot is saved before the first host", "host", saver)
-	saving := saver + " saves a snapshot"
 	report := func(why string) error {
 		return c.updateIfRunning(ctx, r.ID, func(r membership.Rollout) membership.Rollout {
 			r.Why = why
 			return r
 		})
 	}
-	if r.Why != saving {
+	if c.saving != r.ID {
 		if err := report("the controller waits for the Lease"); err != nil {
 			return "", err
 		}
 	}
 	err = c.Maintainer.Hold(ctx, "snapshot for "+r.ID, func(ctx context.Context, o *Operator) error {
-		if err := report(saving); err != nil {
+		if err := report(saver + " saves a snapshot"); err != nil {
 			return fmt.Errorf("%w: %w", ErrUnknown, err) // the next round tries again
 		}
+		c.saving = r.ID
 		return o.Hosts.Order(ctx, saver, Order{Verb: membership.SaveSnapshot, Term: o.Journal.Term(), Operation: r.ID})
 	})
 	switch {

@@ -14,6 +14,8 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"suffrage/internal/base/advice"
 )
 
 // Older versions ignore these keys.
@@ -114,7 +116,7 @@ func SaveClient(ctx context.Context, kv clientv3.KV, c Client, entry Word) error
 			return nil, err
 		}
 		return appendLogWrites(ctx, kv, []clientv3.Op{clientv3.OpPut(key, string(value))}, entry)
-	}), "suffrage client list")
+	}), advice.Run("suffrage client list"))
 }
 
 // RemoveClient ends a client's access and returns what it had. The keys under its prefix stay.
@@ -130,7 +132,7 @@ func RemoveClient(ctx context.Context, kv clientv3.KV, name string, entry Word) 
 	if errors.Is(err, rpctypes.ErrNoSpace) { // a full database allows the delete, but no history
 		_, err = kv.Delete(ctx, key)
 	}
-	return c, addCheckAdvice(err, "suffrage client list")
+	return c, addCheckAdvice(err, advice.Run("suffrage client list"))
 }
 
 // AnnounceEndpoint lists an endpoint for as long as the lease lives.

@@ -9,6 +9,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"suffrage/internal/base/advice"
 	"suffrage/lease"
 	"suffrage/membership"
 	"suffrage/membership/control"
@@ -119,7 +120,7 @@ func TakeDown(ctx context.Context, kv clientv3.KV, right Right, d membership.Dow
 		}
 		return appendLogWrites(ctx, kv, append(writes, lock...), words...)
 	})
-	return addCheckAdvice(err, "suffrage status")
+	return addCheckAdvice(err, advice.Run("suffrage status"))
 }
 
 // EndDowntime ends the maintenance d. It does nothing if d has already ended, even if another one has begun.
@@ -141,5 +142,5 @@ func EndDowntime(ctx context.Context, kv clientv3.KV, d membership.Downtime, wor
 		}
 		return nil, nil
 	})
-	return addCheckAdvice(err, "suffrage status")
+	return addCheckAdvice(err, advice.Run("suffrage status"))
 }

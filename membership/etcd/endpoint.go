@@ -7,6 +7,8 @@ import (
 	"net/url"
 	"strconv"
 	"strings"
+
+	"suffrage/internal/base/advice"
 )
 
 // Endpoint normalizes a client URL. It accepts capitals, spaces around it and a slash at the end. The error
@@ -23,7 +25,7 @@ func Endpoint(s string) (string, error) {
 		return "", errors.New("https://ADDRESS:PORT, or http://ADDRESS:PORT where etcd has no TLS")
 	}
 	if strings.Contains(host, "@") {
-		return "", errors.New("an address without user and password (use etcd.user, or --user of `suffrage observe`)")
+		return "", advice.Errorf("an address without user and password (use etcd.user, or --user of `%s`)", advice.Run("suffrage observe"))
 	}
 	host, path, _ := strings.Cut(host, "/")
 	name, port, err := net.SplitHostPort(host)

@@ -17,6 +17,8 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"suffrage/internal/base/advice"
 )
 
 // Explain says what an error of a call to an endpoint means, in words that
@@ -161,9 +163,9 @@ func explainEtcd(err error, host string) (what, next string) {
 	switch {
 	case is(rpctypes.ErrNoSpace):
 		return "it refuses writes: its database is at the quota (NOSPACE)",
-			"make room and clear the alarm: suffrage db repair"
+			fmt.Sprintf("make room and clear the alarm: %s", advice.Run("suffrage db repair"))
 	case is(rpctypes.ErrCorrupt):
-		return "it refuses requests: a CORRUPT alarm is set", "find the damaged member first: etcdctl endpoint hashkv"
+		return "it refuses requests: a CORRUPT alarm is set", fmt.Sprintf("find the damaged member first: %s", advice.Run("etcdctl endpoint hashkv"))
 	case is(rpctypes.ErrNoLeader, rpctypes.ErrNotLeader, rpctypes.ErrLeaderChanged):
 		return "it has no leader", "wait for an election; if it stays so, too few voters run: start them"
 	case is(rpctypes.ErrTimeout, rpctypes.ErrTimeoutDueToConnectionLost, rpctypes.ErrTimeoutDueToLeaderFail, rpctypes.ErrTimeoutWaitAppliedIndex):
@@ -174,7 +176,8 @@ func explainEtcd(err error, host string) (what, next string) {
 		return "it is a learner, and learners do not serve this", "name a voter as endpoint"
 	case is(rpctypes.ErrUserEmpty):
 		return "etcd's authentication is on, and nobody is logged in",
-			"log in: with https:// by a client certificate whose common name is a user of etcd; or set etcd.user and etcd.password_file; with `suffrage observe` use --user NAME"
+			fmt.Sprintf("log in: with https:// by a client certificate whose common name is a user of etcd; or set etcd.user and etcd.password_file; with `%s` use --user NAME",
+				advice.Run("suffrage observe"))
 	case strings.Contains(text, wrongPassword):
 		return text, "correct etcd.user or that file"
 	case isAuthRefusal(err):

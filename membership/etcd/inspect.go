@@ -11,6 +11,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
+	"suffrage/internal/base/advice"
 	"suffrage/membership"
 )
 
@@ -39,7 +40,7 @@ func (o *Observer) inspectMember(ctx context.Context, t *tls.Config, open connec
 	if !l.member.Started() {
 		l.member.Error = "it was added but has never started"
 		l.trouble = &Trouble{Subject: l.label(), Member: l.member.ID, What: l.member.Error,
-			Next: "start it, or remove it again: etcdctl member remove " + l.member.ID}
+			Next: fmt.Sprintf("start it, or remove it again: %s", advice.Run("etcdctl member remove %s", l.member.ID))}
 		return l
 	}
 	ctx, cancel := o.withMemberTimeout(ctx)

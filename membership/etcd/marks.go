@@ -10,6 +10,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/strict"
 	"suffrage/membership"
 )
@@ -47,7 +48,7 @@ func Marks(ctx context.Context, kv clientv3.KV) (map[string]membership.Mark, err
 		}
 		var m membership.Mark
 		if err := strict.JSON(kv.Value, maxMark, &m); err != nil {
-			errs = append(errs, fmt.Errorf("etcd: mark at %s: %w: set it again with 'suffrage host'", kv.Key, err))
+			errs = append(errs, advice.Errorf("etcd: mark at %s: %w: set it again with '%s'", kv.Key, err, advice.Run("suffrage host")))
 			continue
 		}
 		marks[name] = m
@@ -103,7 +104,7 @@ func UpdateMarks(ctx context.Context, kv clientv3.KV, hosts []string, change fun
 		return appendLogWrites(ctx, kv, writes, words...)
 	})
 	if err != nil {
-		return nil, addCheckAdvice(err, "suffrage host list")
+		return nil, addCheckAdvice(err, advice.Run("suffrage host list"))
 	}
 	return marks, nil
 }

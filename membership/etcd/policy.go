@@ -9,6 +9,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/strict"
 	"suffrage/membership"
 )
@@ -16,8 +17,9 @@ import (
 const (
 	policyKey = "/suffrage/policy"
 	// badPolicyAdvice is what to do about a policy that cannot be read.
-	badPolicyAdvice = "say it again, beginning with: suffrage mode dry-run"
 )
+
+var badPolicyAdvice = advice.Textf("say it again, beginning with: %s", advice.Run("suffrage mode dry-run"))
 
 // Said is a value that the owner has set, with who did it, when and why. membership.Say is the same for yes
 // or no.
@@ -163,7 +165,7 @@ func UpdatePolicy(ctx context.Context, kv clientv3.KV, change func(Policy) (Poli
 		return appendLogWrites(ctx, kv, slices.Concat(writes, placement, drain, defrag), policyLogEntries(old, next)...)
 	})
 	if err != nil {
-		return Policy{}, addCheckAdvice(err, "suffrage mode")
+		return Policy{}, addCheckAdvice(err, advice.Run("suffrage mode"))
 	}
 	return next, nil
 }

@@ -10,6 +10,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/strict"
 	"suffrage/membership"
 )
@@ -98,7 +99,7 @@ func CheckAccepted(ctx context.Context, kv clientv3.KV) error {
 		return fmt.Errorf("etcd: read the cluster ID: %w", err)
 	}
 	if id := ID(g.Header.ClusterId); id != r.ClusterID {
-		return fmt.Errorf("the cluster was restored or reset; if it is the right one: suffrage cluster accept %s", id)
+		return advice.Errorf("the cluster was restored or reset; if it is the right one: %s", advice.Run("suffrage cluster accept %s", id))
 	}
 	return nil
 }
@@ -115,18 +116,18 @@ func CancelRestoredWork(ctx context.Context, kv clientv3.KV, now time.Time) (not
 				return nil, err
 			}
 			writes = append(writes, clientv3.OpPut(rolloutKey, string(value)))
-			notes = append(notes, fmt.Sprintf("stopped %s: suffrage rollout status", r))
+			notes = append(notes, fmt.Sprintf("stopped %s: %s", r, advice.Run("suffrage rollout status")))
 		}
 		if q, err := decodeRequest(values[1]); err == nil {
 			writes = append(writes, clientv3.OpDelete(requestKey))
-			notes = append(notes, "cancelled a request; to repeat it: suffrage "+q.Command())
+			notes = append(notes, "cancelled a request; to repeat it: "+q.CommandLine().String())
 		}
 		if values[3] != nil { // of an earlier restore
 			writes = append(writes, clientv3.OpDelete(regrowKey))
 		}
 		if d, err := decodeDowntime(values[2]); err == nil {
 			d.Task = ""
-			notes = append(notes, fmt.Sprintf("%s is still in maintenance; to end that: %s", d.Host, d.BackUp()))
+			notes = append(notes, fmt.Sprintf("%s is still in maintenance; to end that: %s", d.Host, d.UpCommand()))
 			write, err := jsonWrites(downtimeKey, downtimeKey, d)
 			return append(writes, write...), err
 		}

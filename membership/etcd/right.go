@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"suffrage/internal/base/advice"
 )
 
 // Right is a permission to write. It returns a condition for a transaction, which fails if the permission
@@ -23,9 +25,9 @@ func (l Leadership) Right() Right {
 var errMaybeWritten = errors.New("it may have been written anyway")
 
 // addCheckAdvice adds the command that shows whether a write without an answer was done.
-func addCheckAdvice(err error, command string) error {
+func addCheckAdvice(err error, command advice.Command) error {
 	if errors.Is(err, errMaybeWritten) {
-		return fmt.Errorf("%w; look with '%s'", err, command)
+		return advice.Errorf("%w; look with '%s'", err, command)
 	}
 	return err
 }

@@ -8,6 +8,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"suffrage/internal/base/advice"
 	"suffrage/membership"
 )
 
@@ -84,7 +85,7 @@ func ChangeRollout(ctx context.Context, kv clientv3.KV, right Right, next func(*
 		}
 		return appendLogWrites(ctx, kv, []clientv3.Op{clientv3.OpPut(rolloutKey, string(value))}, words...)
 	})
-	return addCheckAdvice(err, "suffrage rollout status")
+	return addCheckAdvice(err, advice.Run("suffrage rollout status"))
 }
 
 // RolloutRunsError is why a rollout cannot begin: another one is running.

@@ -3,12 +3,13 @@ package etcd
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"suffrage/internal/base/advice"
 )
 
 // settingsKey has the shared settings. Older versions ignore it.
@@ -18,7 +19,7 @@ const settingsKey = "/suffrage/settings"
 const maxSettings = 16 << 10
 
 // ErrBadSettings means that the stored settings cannot be read. The next change replaces them.
-var ErrBadSettings = errors.New("the shared settings in etcd are unreadable: set them again with suffrage config set")
+var ErrBadSettings = advice.Errorf("the shared settings in etcd are unreadable: set them again with %s", advice.Run("suffrage config set"))
 
 // decodeSettings parses the shared settings, or returns ErrBadSettings.
 func decodeSettings(data []byte) (map[string]string, error) {
@@ -59,14 +60,15 @@ func UpdateSettings(ctx context.Context, kv clientv3.KV, by Word, change func(va
 		}
 		value, err := json.Marshal(setFields(stored, map[string]any{"values": next}))
 		if err == nil && len(value) > maxSettings {
-			err = fmt.Errorf("%s would have more than %d bytes: unset the unknown keys that suffrage config show names", settingsKey, maxSettings)
+			err = advice.Errorf("%s would have more than %d bytes: unset the unknown keys that %s names",
+				settingsKey, maxSettings, advice.Run("suffrage config show"))
 		}
 		if err != nil {
 			return nil, err
 		}
 		return appendLogWrites(ctx, kv, []clientv3.Op{clientv3.OpPut(settingsKey, string(value))}, settingsLogEntries(old, next, by)...)
 	})
-	return addCheckAdvice(err, "suffrage config show")
+	return addCheckAdvice(err, advice.Run("suffrage config show"))
 }
 
 // settingsLogEntries returns one log entry for each setting that was set, changed or unset.

@@ -6,6 +6,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"suffrage/internal/base/advice"
 	"suffrage/membership"
 )
 
@@ -36,7 +37,7 @@ func SetTarget(ctx context.Context, kv clientv3.KV, q membership.Request, ask bo
 		}
 		return appendLogWrites(ctx, kv, append(policy, request...), policyLogEntries(Policy{}, Policy{Target: &n})...)
 	})
-	return addCheckAdvice(err, "suffrage target")
+	return addCheckAdvice(err, advice.Run("suffrage target"))
 }
 
 // requireNoOtherRequest returns an error if a request is stored for anything but a number of voters.

@@ -9,6 +9,7 @@ import (
 	"net/netip"
 	"slices"
 
+	"suffrage/internal/base/advice"
 	"suffrage/lease"
 	"suffrage/membership"
 )
@@ -34,11 +35,12 @@ func (s *Server) authorizeOrder(ctx context.Context, o Order) (confirmed bool, e
 	}
 	record, leaseErr := s.options.Fleet.Lease(ctx)
 	if leaseErr != nil {
-		err = newRefusal(LeaseUnreadable, "%s cannot read the Lease (run there: sudo suffrage config check): %w", s.options.Host, leaseErr)
+		err = newRefusal(LeaseUnreadable, "%s cannot read the Lease (run there: %s): %w",
+			s.options.Host, advice.Sudo("suffrage config check").There(), leaseErr)
 	} else if uint64(record.Term) > o.Term {
 		err = &codedError{Refused, StaleTerm, &LowerTermError{Seen: uint64(record.Term), Got: o.Term}}
 	} else if why := checkLeaseRecord(record, o, envelopeOf(ctx).Sender, s.options.Host); why != nil {
-		err = newRefusal(NotAuthorized, "%w; to see who may act: suffrage status", why)
+		err = newRefusal(NotAuthorized, "%w; to see who may act: %s", why, advice.Run("suffrage status"))
 	}
 	switch {
 	case err == nil:
@@ -156,7 +158,8 @@ func (s *Server) filterListedPeers(o Order) (map[string]string, error) {
 		case s.options.K3s != nil:
 			delete(peers, name)
 		default:
-			return nil, newRefusal(NotAuthorized, "the host list of %s has no host at %s, the peer URL of %s; compare it: suffrage host list", s.options.Host, o.Peers[name], name)
+			return nil, newRefusal(NotAuthorized, "the host list of %s has no host at %s, the peer URL of %s; compare it: %s",
+				s.options.Host, o.Peers[name], name, advice.Run("suffrage host list"))
 		}
 	}
 	return peers, nil

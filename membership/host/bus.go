@@ -14,6 +14,8 @@ import (
 
 	"github.com/coreos/go-systemd/v22/dbus"
 	godbus "github.com/godbus/dbus/v5"
+
+	"suffrage/internal/base/advice"
 )
 
 // connection is a connection to systemd for one unit.
@@ -137,9 +139,10 @@ func (c *connection) readProperties(ctx context.Context) (p properties, err erro
 	switch p.loaded {
 	case "loaded", "masked":
 	case "not-found":
-		return p, errors.New("there is no such unit: install it (suffrage standby prepare; with K3s, install K3s first), or correct the setting that names it")
+		return p, advice.Errorf("there is no such unit: install it (%s; with K3s, install K3s first), or correct the setting that names it",
+			advice.Sudo("suffrage standby prepare"))
 	default:
-		return p, fmt.Errorf("systemd could not load it (%s): systemctl status %s", p.loaded, c.name)
+		return p, advice.Errorf("systemd could not load it (%s): %s", p.loaded, advice.Run("systemctl status %s", c.name))
 	}
 	var newest uint32
 	for name, to := range map[string]any{"MainPID": &p.pid, "ExecMainPID": &newest, "ExecStart": &p.starts, "ExecCondition": &p.conditions} {
@@ -203,7 +206,8 @@ func adviseOnBusError(err error) string {
 	}
 	switch d.Name {
 	case "org.freedesktop.DBus.Error.AccessDenied", "org.freedesktop.DBus.Error.InteractiveAuthorizationRequired":
-		return fmt.Sprintf(": user %d may not act on this unit: install polkitd, 0.106 or newer, then: suffrage standby prepare (docs/2-install/requirements.md)", os.Geteuid())
+		return fmt.Sprintf(": user %d may not act on this unit: install polkitd, 0.106 or newer, then: %s (docs/2-install/requirements.md)",
+			os.Geteuid(), advice.Sudo("suffrage standby prepare"))
 	case "org.freedesktop.DBus.Error.ServiceUnknown", "org.freedesktop.DBus.Error.NameHasNoOwner":
 		return ": systemd is not on this bus"
 	}

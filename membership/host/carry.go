@@ -90,7 +90,7 @@ func (k *K3s) fetchSettings(ctx context.Context, f fileStore, self string, o Ord
 		plan.Blocked = append(plan.Blocked, "token-file")
 	}
 	if r := plan.Refusal(self); r != nil {
-		return nil, newRefusal(r.Code, "%s: %s", r.Detail, r.Next)
+		return nil, newRefusal(r.Code, "%s: %s", r.Detail, r.NextStep())
 	}
 	d := newDelivery(filepath.Join(k.Config, carriedDir), append(plan.Carry, findStrayCredentials(wanted, settings)...), wanted, settings)
 	d.operation = o.Operation

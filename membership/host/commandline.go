@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"path/filepath"
 	"strings"
+
+	"suffrage/internal/base/advice"
 )
 
 // CommandLineError is a flag on K3s's command line that would defeat an order to start, because it overrides all
@@ -29,7 +31,10 @@ func (u Systemd) Takes(args []string) error {
 func (u Systemd) Faults(args []string) (out []*CommandLineError) {
 	s := Settings{}
 	s.Add(args)
-	const reload = ", then run: systemctl daemon-reload (K3s need not restart)"
+	reload := fmt.Sprintf(", then run: %s", advice.Sudo("systemctl daemon-reload"))
+	if !advice.InDocker() {
+		reload += " (K3s need not restart)"
+	}
 	remove := "take it out of the unit or its variables" + reload
 	if on, err := s.On("disable-etcd"); on || err != nil {
 		out = append(out, &CommandLineError{"--disable-etcd, with which K3s keeps no vote", remove})

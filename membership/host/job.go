@@ -3,9 +3,10 @@ package host
 import (
 	"context"
 	"errors"
-	"fmt"
 	"syscall"
 	"time"
+
+	"suffrage/internal/base/advice"
 )
 
 // Job is what a service manager can do to a unit. Its value is the verb of systemctl that does the same.
@@ -67,7 +68,7 @@ type queueFunc func(ctx context.Context, unit, mode string, ended chan<- string)
 func (c *connection) finishJob(ctx context.Context, queue queueFunc, enough func() bool) error {
 	result, err := c.runJob(ctx, queue, enough)
 	if err == nil && result != "done" {
-		err = fmt.Errorf("it ended with %q: see journalctl -u %s", result, c.name)
+		err = advice.Errorf("it ended with %q: see %s", result, advice.Run("journalctl -u %s", c.name))
 	}
 	return err
 }

@@ -7,6 +7,8 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+
+	"suffrage/internal/base/advice"
 )
 
 // K3s turns its files into flags, and parses them together with its command line. Two things then
@@ -75,7 +77,7 @@ func adviseReload(changed Setting) string {
 	if changed.From != CommandLine {
 		return ""
 	}
-	return ", then run: systemctl daemon-reload"
+	return fmt.Sprintf(", then run: %s", advice.Sudo("systemctl daemon-reload"))
 }
 
 // findSameFamily finds two addresses of one family in the values of node-ip. Each result has one address.

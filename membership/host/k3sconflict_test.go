@@ -24,7 +24,7 @@ func TestConflicts(t *testing.T) {
 	for _, tt := range []struct{ config, dropIn, args, want string }{
 		{config: "server: a", args: "--server b"},
 		{config: "s: a", args: "-s b"},
-		{config: "server: a", args: "-s b", want: "change -s in k3s.service to --server, then run: systemctl daemon-reload"},
+		{config: "server: a", args: "-s b", want: "change -s in k3s.service to --server, then run: sudo systemctl daemon-reload"},
 		{config: "s: a", dropIn: "server: b", want: "change s in " + ownersConfig + " to server"},
 		{config: "token: a", args: "-t hunter2", want: "rejects -t in k3s.service together with token in " + ownersConfig},
 		{config: "node-ip: 10.0.0.4", dropIn: "node-ip: 10.0.0.5"},

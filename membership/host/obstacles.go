@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"suffrage/internal/base/advice"
 )
 
 // Obstacle is a reason why K3s's server would not join as Suffrage tells it to.
@@ -47,7 +49,7 @@ func (u K3sUnit) Obstacles(ctx context.Context, configDir, dataDir string, joins
 	if by := s.Last("server"); joins && by.From == CommandLine && by.Value != "" {
 		if err := dialServer(ctx, by.Value); err != nil {
 			out = append(out, Obstacle{fmt.Sprintf("%s can join only at its --server, which does not answer (%v)", u.Name, err),
-				"take --server out of the unit or its variables, then run: systemctl daemon-reload"})
+				fmt.Sprintf("take --server out of the unit or its variables, then run: %s", advice.Sudo("systemctl daemon-reload"))})
 		}
 	}
 	return out, nil

@@ -11,6 +11,7 @@ import (
 
 	godbus "github.com/godbus/dbus/v5"
 
+	"suffrage/internal/base/advice"
 	"suffrage/membership"
 )
 
@@ -35,7 +36,8 @@ func (p Program) explainUnrunnable() string {
 	for _, path := range []string{programDir, filepath.Join(programDir, p.Name)} {
 		f, err := os.Stat(filepath.Join("/", p.Root, path))
 		if errors.Is(err, fs.ErrNotExist) {
-			return fmt.Sprintf("there is no %s/%s: run there: sudo install -D %[2]s %[1]s/%[2]s", programDir, p.Name)
+			return fmt.Sprintf("there is no %s/%s: run there: %s",
+				programDir, p.Name, advice.Sudo("install -D %s %s/%s", p.Name, programDir, p.Name).There())
 		}
 		if err != nil {
 			return err.Error()
@@ -43,9 +45,9 @@ func (p Program) explainUnrunnable() string {
 		owner := f.Sys().(*syscall.Stat_t).Uid
 		switch {
 		case owner != 0 || f.Mode()&0o022 != 0:
-			return fmt.Sprintf("others than root may write %s: chown root:root %[1]s; chmod go-w %[1]s", path)
+			return fmt.Sprintf("others than root may write %s: %s; %s", path, advice.Sudo("chown root:root %s", path), advice.Sudo("chmod go-w %s", path))
 		case f.Mode()&0o111 == 0:
-			return fmt.Sprintf("%s is not executable: chmod +x %[1]s", path)
+			return fmt.Sprintf("%s is not executable: %s", path, advice.Sudo("chmod +x %s", path))
 		}
 	}
 	return ""
@@ -65,7 +67,7 @@ func (p Program) Run(ctx context.Context) error {
 	case ran.Lacks != "":
 		return errors.New(ran.Lacks)
 	case ran.Runs:
-		return fmt.Errorf("%s or a child of it still runs: see systemctl status %s", p.Name, p.systemdUnit().Name)
+		return advice.Errorf("%s or a child of it still runs: see %s", p.Name, advice.Run("systemctl status %s", p.systemdUnit().Name))
 	}
 	if err := checkDeadline(ctx, Refused); err != nil {
 		return err

@@ -8,6 +8,7 @@ import (
 
 	godbus "github.com/godbus/dbus/v5"
 
+	"suffrage/internal/base/advice"
 	"suffrage/membership"
 )
 
@@ -36,7 +37,7 @@ func rebootOverBus(ctx context.Context, address string) error {
 		return err
 	}
 	if err := logind.CallWithContext(ctx, logindManager+".Reboot", 0, false).Err; err != nil {
-		return fmt.Errorf("host: reboot: logind: %w (if the permission is missing, run there: %s)", err, membership.AllowReboots)
+		return advice.Errorf("host: reboot: logind: %w (if the permission is missing, run there: %s)", err, membership.AllowRebootsCommand)
 	}
 	return nil
 }

@@ -3,12 +3,12 @@ package host
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io/fs"
 	"os"
 	"sync"
 	"time"
 
+	"suffrage/internal/base/advice"
 	"suffrage/membership"
 )
 
@@ -30,15 +30,16 @@ func CheckStoredSwap(data string) error {
 	if _, err := os.Lstat(path); errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
-	return fmt.Errorf("a swap takes this host's vote (%s), so it does not start as a new member\n"+
-		"  → suffrage-agent makes it a standby once the swap has ended: suffrage operations", path)
+	return advice.Errorf("a swap takes this host's vote (%s), so it does not start as a new member\n"+
+		"  → suffrage-agent makes it a standby once the swap has ended: %s", path, advice.Run("suffrage operations"))
 }
 
 // storeSwap records on disk that a swap takes this host's vote. It refuses unless every start of the server will
 // check that record.
 func (s *Server) storeSwap(ctx context.Context, o Order) error {
 	if o.Member == "" || !s.isStartGuarded(ctx, 0) {
-		return newRefusal(membership.FenceNotProven, "a start of the server on %s does not check for a swap: run there: sudo suffrage standby prepare", s.options.Host)
+		return newRefusal(membership.FenceNotProven, "a start of the server on %s does not check for a swap: run there: %s",
+			s.options.Host, advice.Sudo("suffrage standby prepare").There())
 	}
 	return s.files.writeJSON(swapFile, storedSwap{o.Operation, o.Member, time.Now().UTC()})
 }

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"suffrage/internal/base/advice"
 )
 
 // SystemdUnit matches the names that are valid in Systemd.Name.
@@ -115,7 +117,7 @@ func (u Systemd) Start(ctx context.Context) error {
 		case result == "assert" && fenced != nil:
 			return fenced
 		default:
-			return fmt.Errorf("it ended with %q: see journalctl -u %s", result, u.Name)
+			return advice.Errorf("it ended with %q: see %s", result, advice.Run("journalctl -u %s", u.Name))
 		}
 	})
 }
@@ -231,15 +233,15 @@ func (u Systemd) checkObeysFence(p properties) error {
 	}
 	switch {
 	case p.loaded == "masked":
-		return fmt.Errorf("it is masked, so nothing can start it: systemctl unmask %s", u.Name)
+		return advice.Errorf("it is masked, so nothing can start it: %s", advice.Sudo("systemctl unmask %s", u.Name))
 	case p.stale:
-		return fmt.Errorf("its files have changed since systemd loaded them: systemctl daemon-reload")
+		return advice.Errorf("its files have changed since systemd loaded them: %s", advice.Sudo("systemctl daemon-reload"))
 	case !p.hasPathAssertion(fence, u.Behind):
-		return fmt.Errorf("%s: it needs the line AssertPathExists=%s%s in its section [Unit], as in %s, and then: systemctl daemon-reload",
-			why, not, fence, example)
+		return advice.Errorf("%s: it needs the line AssertPathExists=%s%s in its section [Unit], as in %s, and then: %s",
+			why, not, fence, example, advice.Sudo("systemctl daemon-reload"))
 	case !p.hasPathCondition(fence, u.Behind):
-		return fmt.Errorf("%s when Restart= starts it: it needs the line ExecCondition=%s in its section [Service], as in %s, and then: systemctl daemon-reload",
-			why, strings.Join(pathTestCommand(fence, u.Behind), " "), example)
+		return advice.Errorf("%s when Restart= starts it: it needs the line ExecCondition=%s in its section [Service], as in %s, and then: %s",
+			why, strings.Join(pathTestCommand(fence, u.Behind), " "), example, advice.Sudo("systemctl daemon-reload"))
 	}
 	return nil
 }

@@ -1,13 +1,13 @@
 package kube
 
 import (
-	"fmt"
 	"strconv"
 	"strings"
 	"time"
 
 	meta "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/text"
 	"suffrage/membership"
 )
@@ -43,8 +43,8 @@ func parseMarkAnnotation(node meta.PartialObjectMetadata, name string) (*members
 		return nil, nil
 	}
 	if value != "true" && value != "false" {
-		return nil, fmt.Errorf("kube: Node %s: annotation %s is %s; true or false: set it again with 'kubectl annotate --overwrite node %[1]s %[2]s=…', or remove it with '%[2]s-'",
-			node.Name, name, strconv.Quote(text.Cut(value, 50)))
+		return nil, advice.Errorf("kube: Node %s: annotation %s is %s; true or false: set it again with '%s', or remove it with '%s-'",
+			node.Name, name, strconv.Quote(text.Cut(value, 50)), advice.Run("kubectl annotate --overwrite node %s %s=…", node.Name, name), name)
 	}
 	s := &membership.Say{Value: value == "true", Reason: clipLine(node.Annotations[name+reasonSuffix])}
 	s.By, s.At = findAnnotationAuthor(node, name)

@@ -2,13 +2,13 @@ package kube
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"strings"
 
 	core "k8s.io/api/core/v1"
 	meta "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/rtt"
 )
 
@@ -37,8 +37,9 @@ func (d Drainer) checkNoOtherName(ctx context.Context, host string) error {
 		} else if !strings.HasPrefix(node.Name, host+".") && !strings.HasPrefix(host, node.Name+".") {
 			continue
 		}
-		return fmt.Errorf("no Node is called %s, but Node %s has %s, and Suffrage drains only a Node with the host's name: "+
-			"run 'kubectl drain --ignore-daemonsets %[2]s', then this command with --no-drain, and afterwards 'kubectl uncordon %[2]s'", host, node.Name, sign)
+		return advice.Errorf("no Node is called %s, but Node %s has %s, and Suffrage drains only a Node with the host's name: "+
+			"run '%s', then this command with --no-drain, and afterwards '%s'",
+			host, node.Name, sign, advice.Run("kubectl drain --ignore-daemonsets %s", node.Name), advice.Run("kubectl uncordon %s", node.Name))
 	}
 	return nil
 }

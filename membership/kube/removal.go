@@ -15,6 +15,7 @@ import (
 	meta "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
+	"suffrage/internal/base/advice"
 	"suffrage/membership"
 	"suffrage/membership/control"
 )
@@ -154,7 +155,8 @@ func (q *Requester) requestOnce(ctx context.Context, term uint64, r membership.R
 	case existing.Operation == r.Operation && existing.Member == r.Member && existing.Refused == "":
 		return nil
 	case existing.Operation != r.Operation:
-		return fail(fmt.Errorf("operation %q asked for it and did not take it back: suffrage operations withdraw %s", existing.Operation, r.Host))
+		return fail(advice.Errorf("operation %q asked for it and did not take it back: %s",
+			existing.Operation, advice.Run("suffrage operations withdraw %s", r.Host)))
 	}
 	text, err := json.Marshal(removalRequest{r.Member, r.Operation, term, r.At.UTC()})
 	if err != nil {

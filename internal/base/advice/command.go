@@ -81,7 +81,7 @@ func (c Command) Is(args ...string) bool {
 }
 
 // String renders the command for the reader of this process.
-func (c Command) String() string { return c.render(reader.Load()) }
+func (c Command) String() string { return c.For(reader.Load()) }
 
 // Plain renders the command for a host with systemd.
-func (c Command) Plain() string { return c.render(nil) }
+func (c Command) Plain() string { return c.For(nil) }

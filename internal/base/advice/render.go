@@ -25,7 +25,8 @@ var reader atomic.Pointer[Docker]
 // SetReader sets for whom String and Error render.
 func SetReader(d *Docker) { reader.Store(d) }
 
-func (c Command) render(d *Docker) string {
+// For renders the command for a reader.
+func (c Command) For(d *Docker) string {
 	line := joinQuoted(c.withSudo())
 	if args := d.translate(c); args != nil {
 		line = joinQuoted(args)
@@ -95,6 +96,8 @@ func (d *Docker) translate(c Command) []string {
 	case service != "" && c.Is("systemctl") && slices.Contains(serviceVerbs, c.Args[1]):
 		args := append([]string{"suffrage", "container", "service"}, c.Args[1:]...)
 		return execIn(ownService, slices.DeleteFunc(args, func(arg string) bool { return arg == "--no-block" }))
+	case c.Is("tee"): // it reads a pipe, so it must get no terminal
+		return append([]string{"docker", "compose", "exec", "-T", d.K3sService}, c.Args...)
 	case c.User == Root && slices.Contains(k3sPrograms, c.Args[0]):
 		return execIn(d.K3sService, c.Args)
 	}

@@ -102,7 +102,7 @@ func (t Text) render(d *Docker) string {
 	for _, p := range t {
 		b.WriteString(p.Words)
 		if p.Command != nil {
-			b.WriteString(p.Command.render(d))
+			b.WriteString(p.Command.For(d))
 		}
 	}
 	return b.String()

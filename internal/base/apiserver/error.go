@@ -9,6 +9,8 @@ import (
 	"strings"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+
+	"suffrage/internal/base/advice"
 )
 
 // Error is a call that failed.
@@ -52,7 +54,8 @@ func (c *Client) Failed(operation string, err error, help string) error {
 	switch {
 	case apierrors.IsForbidden(err), apierrors.IsInvalid(err) && strings.Contains(err.Error(), "ValidatingAdmissionPolicy"):
 		// The message of the server names user, verb, resource and namespace.
-		help = "Suffrage's permissions in Kubernetes are missing, or older than this version. To renew them, run 'kubectl apply -k deploy/kubernetes', with K3s 'sudo suffrage init' on a server, or 'kubectl apply -k deploy/kubernetes-k3s' if you set up the fleet by hand"
+		help = fmt.Sprintf("Suffrage's permissions in Kubernetes are missing, or older than this version. To renew them, run '%s', with K3s '%s' on a server, or '%s' if you set up the fleet by hand",
+			advice.Run("kubectl apply -k deploy/kubernetes"), advice.Sudo("suffrage init").There(), advice.Run("kubectl apply -k deploy/kubernetes-k3s"))
 	case apierrors.IsUnauthorized(err):
 		help = "the token or certificate of the kubeconfig is not one of this cluster, or ran out"
 	case errors.Is(err, context.DeadlineExceeded):

@@ -12,6 +12,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/strict"
 	"suffrage/internal/base/text"
 )
@@ -59,8 +60,7 @@ const maxValue = 2000
 
 // UnknownKey is the error for a key that is none of the known ones.
 func UnknownKey(key string, known []string) error {
-	guess, _, _ := strings.Cut(strict.Unknown(key, known), " known keys here")
-	return fmt.Errorf("%.80q: %s 'suffrage config example' prints all keys", key, guess)
+	return advice.Errorf("%.80q: %s '%s' prints all keys", key, strict.Guess(key, known), advice.Run("suffrage config example"))
 }
 
 // leavesOf returns the fields that hold values, by dotted key.

@@ -16,6 +16,8 @@ import (
 	"os"
 	"path/filepath"
 	"time"
+
+	"suffrage/internal/base/advice"
 )
 
 const (
@@ -91,14 +93,16 @@ func LoadAuthority(dir string) (*Authority, error) {
 	keyPath, certPath := filepath.Join(dir, "ca.key"), filepath.Join(dir, "ca.crt")
 	key, err := LoadKey(keyPath)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("identity: read authority %s: %w: sign on the machine that has the authority, or make one with 'suffrage identity ca init'", keyPath, fs.ErrNotExist)
+		return nil, advice.Errorf("identity: read authority %s: %w: sign on the machine that has the authority, or make one with '%s'",
+			keyPath, fs.ErrNotExist, advice.Run("suffrage identity ca init"))
 	}
 	if err != nil {
 		return nil, fmt.Errorf("identity: read authority: %w", err)
 	}
 	all, err := loadCertificates(certPath)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("identity: read authority %s: %w: 'suffrage identity ca init' makes it from ca.key", certPath, fs.ErrNotExist)
+		return nil, advice.Errorf("identity: read authority %s: %w: '%s' makes it from ca.key",
+			certPath, fs.ErrNotExist, advice.Run("suffrage identity ca init"))
 	}
 	if err != nil {
 		return nil, fmt.Errorf("identity: read authority: %w", err)

@@ -12,6 +12,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"suffrage/internal/base/advice"
 )
 
 // RenewBefore is how long before its end a certificate counts as expiring.
@@ -45,7 +47,8 @@ func (p CertificateProblem) Error() string {
 // now. It checks the issuer only where there are authorities: one of them has to have signed it. The
 // result is empty where all is well.
 func CheckCertificate(cert *x509.Certificate, host RosterHost, authorities []*x509.Certificate, now time.Time) []CertificateProblem {
-	renew := fmt.Sprintf("on %s: suffrage identity request; then sign it, install it as host.crt (etcd reads it anew by itself)", host.Name)
+	renew := fmt.Sprintf("%s; then sign it, install it as host.crt (etcd reads it anew by itself)",
+		advice.Run("suffrage identity request").On(host.Name))
 	var out []CertificateProblem
 	add := func(code, detail string) {
 		out = append(out, CertificateProblem{Code: code, Host: host.Name, Detail: detail, Lift: renew})

@@ -8,6 +8,8 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"suffrage/internal/base/advice"
 )
 
 // Datastore issues the certificate that a client of this host's datastore endpoint
@@ -74,12 +76,15 @@ func CheckDatastore(shown, own *x509.Certificate, now time.Time) error {
 	case a != b:
 		return fmt.Errorf("%w: it showed the key %s, datastore.crt has %s", ErrDatastoreClient, a, b)
 	case now.Before(shown.NotBefore) || !now.Before(shown.NotAfter):
-		return fmt.Errorf("%w: its certificate is good from %s to %s: suffrage identity datastore renews it", ErrDatastoreClient, shown.NotBefore.UTC().Format(time.RFC3339), shown.NotAfter.UTC().Format(time.RFC3339))
+		return advice.Errorf("%w: its certificate is good from %s to %s: %s renews it",
+			ErrDatastoreClient, shown.NotBefore.UTC().Format(time.RFC3339), shown.NotAfter.UTC().Format(time.RFC3339),
+			advice.Run("suffrage identity datastore"))
 	}
 	// Who has the key can sign what the owner never issued; an end that is far away
 	// would gain nothing over the file's own.
 	if now.After(own.NotAfter) {
-		return fmt.Errorf("%w: datastore.crt was good until %s: suffrage identity datastore renews it", ErrDatastoreClient, own.NotAfter.UTC().Format(time.RFC3339))
+		return advice.Errorf("%w: datastore.crt was good until %s: %s renews it",
+			ErrDatastoreClient, own.NotAfter.UTC().Format(time.RFC3339), advice.Run("suffrage identity datastore"))
 	}
 	return nil
 }

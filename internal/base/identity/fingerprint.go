@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"strings"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/text"
 )
 
@@ -34,7 +35,8 @@ func ParseFingerprint(s string) (Fingerprint, error) {
 	rest, ok := strings.CutPrefix(s, prefix)
 	sum, err := base64.RawStdEncoding.Strict().DecodeString(rest)
 	if copy(f[:], sum); !ok || err != nil || len(sum) != len(f) || f.String() != s {
-		return Fingerprint{}, fmt.Errorf("identity: %q is no fingerprint: want SHA256: and 43 base64 characters, as 'suffrage identity show' prints it", text.Clip(s, maxShown))
+		return Fingerprint{}, advice.Errorf("identity: %q is no fingerprint: want SHA256: and 43 base64 characters, as '%s' prints it",
+			text.Clip(s, maxShown), advice.Run("suffrage identity show"))
 	}
 	if f.IsZero() {
 		return Fingerprint{}, fmt.Errorf("identity: a fingerprint of zeros belongs to no key")

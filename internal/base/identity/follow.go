@@ -5,6 +5,8 @@ import (
 	"sync/atomic"
 
 	"golang.org/x/sys/unix"
+
+	"suffrage/internal/base/advice"
 )
 
 // Followed is the roster of this host as it is now, for what runs for long.
@@ -71,7 +73,8 @@ func (f *Followed) read() error {
 	}
 	self, ok := roster.ByName(f.host)
 	if !ok {
-		return fmt.Errorf("identity: %s: this host, %s, is not in it: add its entry, as 'suffrage identity show' prints it", path, f.host)
+		return advice.Errorf("identity: %s: this host, %s, is not in it: add its entry, as '%s' prints it",
+			path, f.host, advice.Run("suffrage identity show"))
 	}
 	if self.Fingerprint != f.key.Fingerprint() {
 		return fmt.Errorf("identity: %s: this host, %s, has the key %s, its entry has %s: correct it in the roster of every host", path, f.host, f.key.Fingerprint(), self.Fingerprint)

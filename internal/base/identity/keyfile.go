@@ -9,8 +9,8 @@ import (
 	"os"
 	"syscall"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/durable"
-	"suffrage/internal/base/text"
 )
 
 // maxPEM bounds key, certificate and request files, in bytes; ours are under 2 KiB.
@@ -27,7 +27,8 @@ func saveKey(path string, private crypto.Signer) error {
 	}
 	if err := writeNew(path, data, 0o600); err != nil {
 		if errors.Is(err, fs.ErrExist) {
-			return fmt.Errorf("identity: save key %s: %w: a key is never overwritten. 'suffrage identity show' prints its entry; move the key away if it is no longer in any roster", path, fs.ErrExist)
+			return advice.Errorf("identity: save key %s: %w: a key is never overwritten. '%s' prints its entry; move the key away if it is no longer in any roster",
+				path, fs.ErrExist, advice.Run("suffrage identity show"))
 		}
 		return fmt.Errorf("identity: save key: %w", err)
 	}
@@ -52,7 +53,7 @@ func readKeyFile(path string) ([]byte, error) {
 	f, err := open(path)
 	if err != nil {
 		if errors.Is(err, fs.ErrNotExist) {
-			return nil, fmt.Errorf("identity: read key %s: %w: 'suffrage identity init' makes one", path, fs.ErrNotExist)
+			return nil, advice.Errorf("identity: read key %s: %w: '%s' makes one", path, fs.ErrNotExist, advice.Run("suffrage identity init"))
 		}
 		return nil, fmt.Errorf("identity: read key: %w", err)
 	}
@@ -65,7 +66,8 @@ func readKeyFile(path string) ([]byte, error) {
 		return nil, fmt.Errorf("identity: read key %s: %w: not a regular file (%s)", path, ErrKeyFile, info.Mode().Type())
 	}
 	if mode := info.Mode().Perm(); mode&^0o600 != 0 {
-		return nil, fmt.Errorf("identity: read key %s: %w: mode %04o is wider than 0600; if nobody else can have read it, run: chmod 0600 %s", path, ErrKeyFile, mode, text.ShellQuote(path))
+		return nil, advice.Errorf("identity: read key %s: %w: mode %04o is wider than 0600; if nobody else can have read it, run: %s",
+			path, ErrKeyFile, mode, advice.Run("chmod 0600 %s", path))
 	}
 	data, err := readBounded(f, maxPEM)
 	if err != nil {

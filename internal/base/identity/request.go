@@ -12,6 +12,7 @@ import (
 	"net"
 	"net/netip"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/text"
 )
 
@@ -41,7 +42,8 @@ func parseRequest(data []byte) (*x509.CertificateRequest, error) {
 	}
 	block, rest := pem.Decode(text.PEM(data))
 	if block == nil || block.Type != "CERTIFICATE REQUEST" || len(bytes.TrimSpace(rest)) > 0 {
-		return nil, fmt.Errorf("%w: want one PEM block of type CERTIFICATE REQUEST, as 'suffrage identity request' prints it", ErrRequest)
+		return nil, advice.Errorf("%w: want one PEM block of type CERTIFICATE REQUEST, as '%s' prints it",
+			ErrRequest, advice.Run("suffrage identity request"))
 	}
 	request, err := x509.ParseCertificateRequest(block.Bytes)
 	if err != nil {
@@ -68,8 +70,8 @@ func (e *RequestRefusedError) Error() string {
 	if e.Field == "name" {
 		return fmt.Sprintf("identity: sign: the request is for host %q, which is not in the roster: add it, or ask again with the right name", text.Clip(e.Host, maxShown))
 	}
-	return fmt.Sprintf("identity: sign: the request for host %s has the %s %s, the roster has %s: correct the roster, or ask again on %s ('suffrage identity request')",
-		e.Host, e.Field, text.Clip(e.Got, maxShown), e.Wanted, e.Host)
+	return fmt.Sprintf("identity: sign: the request for host %s has the %s %s, the roster has %s: correct the roster, or ask again on %s ('%s')",
+		e.Host, e.Field, text.Clip(e.Got, maxShown), e.Wanted, e.Host, advice.Run("suffrage identity request"))
 }
 
 // admit finds the roster's host for a request and compares the two.

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/config"
 	"suffrage/internal/base/text"
 )
@@ -61,7 +62,7 @@ func (h RosterHost) Validate() error {
 		bad("address", a.String(), oneAddress+" that belongs to one host")
 	}
 	if h.Fingerprint.IsZero() {
-		bad("fingerprint", "no fingerprint", "SHA256: and 43 characters, as 'suffrage identity show' prints it on the host")
+		bad("fingerprint", "no fingerprint", fmt.Sprintf("SHA256: and 43 characters, as '%s' prints it on the host", advice.Run("suffrage identity show")))
 	}
 	return errors.Join(errs...)
 }
@@ -148,7 +149,7 @@ func LoadRoster(path string) (*Roster, error) {
 	var f rosterFile
 	if err := config.Load(path, &f); err != nil {
 		if errors.Is(err, fs.ErrNotExist) {
-			return nil, fmt.Errorf("identity: roster: %w; 'suffrage identity init' prints the entry of its host", err)
+			return nil, advice.Errorf("identity: roster: %w; '%s' prints the entry of its host", err, advice.Run("suffrage identity init"))
 		}
 		return nil, err
 	}

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"sync"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/durable"
 )
 
@@ -128,7 +129,8 @@ func (s Source) Listed(host string, key *Key) error {
 		return nil // no list, or one that Load complains about
 	}
 	if self, ok := l.Roster().ByName(host); !ok || self.Fingerprint != key.Fingerprint() {
-		return fmt.Errorf("%w: list %d does not have %s with its key: to clean up run 'sudo suffrage leave'; to bring the host back run 'sudo suffrage host invite' on a voter", ErrRemoved, l.Number, host)
+		return advice.Errorf("%w: list %d does not have %s with its key: to clean up run '%s'; to bring the host back run '%s' on a voter",
+			ErrRemoved, l.Number, host, advice.Sudo("suffrage leave"), advice.Sudo("suffrage host invite").There())
 	}
 	return nil
 }

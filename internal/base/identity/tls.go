@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"syscall"
+
+	"suffrage/internal/base/advice"
 )
 
 // ServerTLS accepts any host of the roster that roster returns at the moment of the handshake, and
@@ -84,8 +86,8 @@ type WrongKeyError struct {
 }
 
 func (e *WrongKeyError) Error() string {
-	return fmt.Sprintf("identity: host %s at %s showed the key %s, the roster has %s: compare with 'suffrage identity show' on %s; if it was set up anew, correct its entry in every roster, otherwise another machine answers at its address",
-		e.Host.Name, e.Host.AddrPort(), e.Got, e.Host.Fingerprint, e.Host.Name)
+	return fmt.Sprintf("identity: host %s at %s showed the key %s, the roster has %s: compare with '%s' on %s; if it was set up anew, correct its entry in every roster, otherwise another machine answers at its address",
+		e.Host.Name, e.Host.AddrPort(), e.Got, e.Host.Fingerprint, advice.Run("suffrage identity show").There(), e.Host.Name)
 }
 
 // UnknownKeyError says that a client is no host of the roster.
@@ -95,7 +97,8 @@ type UnknownKeyError struct {
 }
 
 func (e *UnknownKeyError) Error() string {
-	return fmt.Sprintf("identity: peer showed the key %s, which none of the roster's %d hosts has: if it is a host of this fleet, put its entry ('suffrage identity show' there) in the roster of this host", e.Got, e.Hosts)
+	return fmt.Sprintf("identity: peer showed the key %s, which none of the roster's %d hosts has: if it is a host of this fleet, put its entry ('%s' there) in the roster of this host",
+		e.Got, e.Hosts, advice.Run("suffrage identity show"))
 }
 
 // RefusedError says that a host refused this host's key. TLS 1.3 tells a client so only at its first

@@ -3,13 +3,13 @@ package procedure
 import (
 	"encoding/json"
 	"errors"
-	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/durable"
 )
 
@@ -49,7 +49,7 @@ func (j Journal) Load(name string, data any) (*Entry, error) {
 		err = json.Unmarshal(entry.Data, data)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("read the interrupted %s: %w\n  → To start it again, first run: sudo rm %s", name, err, j.File(name))
+		return nil, advice.Errorf("read the interrupted %s: %w\n  → To start it again, first run: %s", name, err, advice.Sudo("rm %s", j.File(name)))
 	}
 	return &entry, nil
 }

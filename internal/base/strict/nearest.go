@@ -7,11 +7,16 @@ import (
 
 // Unknown says that a key is none of the known ones, and which of them was probably meant.
 func Unknown(key string, known []string) string {
+	return Guess(key, known) + " known keys here: " + strings.Join(known, ", ")
+}
+
+// Guess is Unknown without the list of keys.
+func Guess(key string, known []string) string {
 	what := "unknown key;"
 	if near := Nearest(key, known); near != "" {
 		what += fmt.Sprintf(" did you mean %q?", near)
 	}
-	return what + " known keys here: " + strings.Join(known, ", ")
+	return what
 }
 
 // Nearest gives the known key that was probably meant, or "". A third of the letters may be wrong:

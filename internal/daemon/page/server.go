@@ -58,7 +58,7 @@ var words = template.FuncMap{
 	"figure":   func(f fitness.Figure, unit string) string { return f.Text(unit) },
 	"known":    figure,
 	"headline": Headline,
-	"best":     membership.BestCommand,
+	"best":     membership.BestAdvice,
 	"signals":  fitness.Signals,
 	"path":     url.PathEscape,
 	"stamp":    func(t time.Time) string { return t.UTC().Format(time.RFC3339) },

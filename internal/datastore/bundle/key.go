@@ -15,6 +15,7 @@ import (
 
 	"filippo.io/age"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/durable"
 )
 
@@ -80,7 +81,8 @@ func LoadRecipients(path string) (Recipients, error) {
 		return nil, err
 	}
 	if uid := int(info.Sys().(*syscall.Stat_t).Uid); uid != 0 && uid != os.Geteuid() || info.Mode()&0o022 != 0 {
-		return nil, fmt.Errorf("another user than root can write %s: check the keys in it, then run: sudo chown root %[1]s && sudo chmod 0644 %[1]s", path)
+		return nil, advice.Errorf("another user than root can write %s: check the keys in it, then run: %s && %s",
+			path, advice.Sudo("chown root %s", path), advice.Sudo("chmod 0644 %s", path))
 	}
 	data, err := io.ReadAll(io.LimitReader(f, maxKeyFile))
 	if err != nil {

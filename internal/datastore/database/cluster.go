@@ -11,6 +11,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"suffrage/internal/base/advice"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
 )
@@ -48,7 +49,7 @@ type member struct {
 // which the caller may have added facts.
 func Open(cfg etcd.Config, ob etcd.Observation, v membership.View, timeout time.Duration, progress func(string)) (*Cluster, error) {
 	if len(ob.Clusters) > 1 || len(ob.Members) == 0 {
-		return nil, errors.New(ob.Error + ": see suffrage status, or suffrage observe")
+		return nil, advice.Errorf("%s: see %s, or %s", ob.Error, advice.Run("suffrage status"), advice.Run("suffrage observe"))
 	}
 	c := &Cluster{View: v, Timeout: timeout, Progress: progress, freePercent: defaultFreePercent, guard: func(context.Context) error { return nil }}
 	for _, m := range v.Members {
@@ -69,7 +70,7 @@ func Open(cfg etcd.Config, ob etcd.Observation, v membership.View, timeout time.
 		c.members = append(c.members, member{m, client, cfg})
 	}
 	if len(c.members) == 0 {
-		return nil, errors.New("no member of etcd answers: see suffrage status, or suffrage observe")
+		return nil, advice.Errorf("no member of etcd answers: see %s, or %s", advice.Run("suffrage status"), advice.Run("suffrage observe"))
 	}
 	rank := func(m member) int {
 		switch {

@@ -36,7 +36,7 @@ func (c *Cluster) Plan(ctx context.Context) (Plan, error) {
 		return p, errors.New("a repair needs a quorum, and there is none: start the voters that do not answer (docs/5-trouble/recovery.md)")
 	}
 	if slices.ContainsFunc(v.Alarms, func(a membership.Alarm) bool { return a.Kind != "NOSPACE" }) {
-		why, next := v.WriteFailure()
+		why, next := v.ExplainWriteFailure()
 		return p, fmt.Errorf("%s, and a repair would not help: %s", why, next)
 	}
 	p.Full = len(v.Alarms) > 0

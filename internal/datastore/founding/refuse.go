@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"suffrage/internal/base/advice"
 	"suffrage/membership"
 	"suffrage/membership/host"
 )
@@ -27,8 +28,10 @@ const (
 )
 
 // newRefusal returns a refusal of the kind Reject. next is what the owner should do.
-func newRefusal(c membership.Code, subject, next, format string, args ...any) membership.Refusal {
-	return membership.Refusal{Code: c, Kind: membership.Reject, Subject: subject, Detail: fmt.Sprintf(format, args...), Next: next}
+func newRefusal[S advice.Step](c membership.Code, subject string, next S, format string, args ...any) membership.Refusal {
+	r := membership.Refusal{Code: c, Kind: membership.Reject, Subject: subject, Detail: fmt.Sprintf(format, args...)}
+	r.SetNext(advice.From(next))
+	return r
 }
 
 // First returns the host that comes first by name. It chooses the token.
@@ -73,7 +76,8 @@ func CreateRefusals(s Sight, initial map[string]string) (*host.Cluster, []member
 			}
 			return nil, append(out, newRefusal(NotFirst, first, "start the agent of "+first, "%s comes first, and its agent has to tell of the cluster that was created there: %s", first, why))
 		case s.Others[i].Standing.Record == nil && s.Others[i].Standing.Clean():
-			return nil, append(out, newRefusal(NotFirst, first, "suffrage cluster create, on "+first, "%s comes first by name, and nothing was created there yet", first))
+			return nil, append(out, newRefusal(NotFirst, first,
+				advice.Textf("%s, on %s", advice.Run("suffrage cluster create"), first), "%s comes first by name, and nothing was created there yet", first))
 		}
 		record = s.Others[i].Standing.Record
 		if record == nil || record.By != host.ByCreate || !maps.Equal(record.Members, initial) {
@@ -99,7 +103,7 @@ func describeOtherCluster(o Seen, record *host.Cluster) string {
 func localCreateRefusals(here string, l host.Standing, initial map[string]string) []membership.Refusal {
 	switch r := l.Record; {
 	case l.Running:
-		return []membership.Refusal{newRefusal(host.ServerRuns, here, "suffrage status", "a member runs here")}
+		return []membership.Refusal{newRefusal(host.ServerRuns, here, advice.Run("suffrage status"), "a member runs here")}
 	case l.Prepared:
 		return []membership.Refusal{newRefusal(Fenced, here, "remove fence.json under data, then give this command again", "this host was prepared as a standby, before member.initial_cluster named it: its member would not start")}
 	case l.Fence != "":
@@ -112,10 +116,13 @@ func localCreateRefusals(here string, l host.Standing, initial map[string]string
 	case l.Datastore:
 		return []membership.Refusal{newRefusal(membership.DatastorePresent, here, "start it; or, if nobody needs that cluster, move the datastore and cluster.json aside", "there is a datastore%s", formatClusterSuffix(l))}
 	case r != nil:
-		return []membership.Refusal{newRefusal(WasMember, here, "if its disk is not mounted, mount it; else bring this host back as a new member of its cluster; without quorum: suffrage cluster reset",
+		return []membership.Refusal{newRefusal(WasMember, here,
+			advice.Textf("if its disk is not mounted, mount it; else bring this host back as a new member of its cluster; without quorum: %s",
+				advice.Run("suffrage cluster reset")),
 			"this host is a member of cluster %s, made here by %s, and its datastore is gone: made anew it would be a member that forgot what it acknowledged", r.ID, r.By)}
 	case l.Join != "":
-		return []membership.Refusal{newRefusal(WasMember, here, "suffrage member, which joins", "this host was told to join a cluster (operation %s)", l.Join)}
+		return []membership.Refusal{newRefusal(WasMember, here,
+			advice.Textf("%s, which joins", advice.Run("suffrage member")), "this host was told to join a cluster (operation %s)", l.Join)}
 	case l.Role != "":
 		return []membership.Refusal{newRefusal(WasMember, here, "if that cluster is gone for good: remove role.json and term.json under data", "this host has taken part in a cluster, as %s", l.Role)}
 	}
@@ -240,7 +247,8 @@ func replacedByInterruptedReset(l host.Standing) []string {
 
 // clusterAliveRefusal returns the refusal of a reset while etcd still runs on another host.
 func clusterAliveRefusal(name, why string) membership.Refusal {
-	return newRefusal(ClusterAlive, name, "while a majority of the voters runs, nothing is lost: suffrage status; else stop it there for good: systemctl disable --now suffrage-member",
+	return newRefusal(ClusterAlive, name, advice.Textf("while a majority of the voters runs, nothing is lost: %s; else stop it there for good: %s",
+		advice.Run("suffrage status"), advice.Sudo("systemctl disable --now suffrage-member").There()),
 		"etcd runs on %s (%s): a new cluster would be a second one", name, why)
 }
 
@@ -249,13 +257,15 @@ func clusterAliveRefusal(name, why string) membership.Refusal {
 func localResetRefusals(here string, l host.Standing, movesAside bool) []membership.Refusal {
 	switch r := l.Record; {
 	case l.Running:
-		return []membership.Refusal{newRefusal(host.ServerRuns, here, "save what it has: suffrage snapshot save; then stop it: systemctl stop suffrage-member", "the member of this host runs")}
+		return []membership.Refusal{newRefusal(host.ServerRuns, here, advice.Textf("save what it has: %s; then stop it: %s",
+			advice.Run("suffrage snapshot save"), advice.Sudo("systemctl stop suffrage-member")), "the member of this host runs")}
 	case l.Fence != "":
 		return []membership.Refusal{newRefusal(Fenced, here, "reset on another host; if this is the only one left: remove fence.json under data", "this host is fenced %s: it lost its vote, and what it has may be old", l.Fence)}
 	case r != nil && !r.Made && r.By == host.ByReset:
 		return refuseForeignDatastore(here, l) // it goes on
 	case r != nil && !r.Made:
-		return []membership.Refusal{newRefusal(ClusterRecorded, here, "suffrage cluster create", "cluster %s was begun to be created here and never started: there is nothing to reset", r.ID)}
+		return []membership.Refusal{newRefusal(ClusterRecorded, here,
+			advice.Run("suffrage cluster create"), "cluster %s was begun to be created here and never started: there is nothing to reset", r.ID)}
 	case l.Datastore && !movesAside:
 		return []membership.Refusal{newRefusal(membership.DatastorePresent, here, "--aside, which moves it and keeps it", "there is a datastore%s", formatClusterSuffix(l))}
 	}

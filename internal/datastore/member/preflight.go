@@ -14,6 +14,7 @@ import (
 	"syscall"
 	"time"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/identity"
 	"suffrage/internal/base/text"
 )
@@ -50,8 +51,8 @@ func checkDatastore(c Config, s Start) error {
 		return fmt.Errorf("member: %s holds part of a datastore but no write-ahead log: its first start was interrupted, or files were lost: move %s aside and keep it",
 			c.DataDir, filepath.Join(c.DataDir, "member"))
 	case !has && !s.Join:
-		return fmt.Errorf("%w in %s, and a start never makes one: if the disk is not mounted, mount it; if this is one of the first members of a NEW cluster, run: suffrage cluster create",
-			ErrNoDatastore, c.DataDir)
+		return advice.Errorf("%w in %s, and a start never makes one: if the disk is not mounted, mount it; if this is one of the first members of a NEW cluster, run: %s",
+			ErrNoDatastore, c.DataDir, advice.Run("suffrage cluster create"))
 	case !has && c.InitialCluster[c.Name] == "":
 		return fmt.Errorf("member: initial_cluster does not name %s: it must hold the names and peer URLs of all members", c.Name)
 	case !has && c.InitialCluster[c.Name] != c.AdvertisePeer:
@@ -73,7 +74,8 @@ func CheckCertificate(c Config, now time.Time) error {
 		return missing("key", err)
 	}
 	if m := info.Mode().Perm(); m&^0o600 != 0 {
-		return fmt.Errorf("member: key %s has mode %04o, wider than 0600: if nobody else can have read it, run: chmod 0600 %s", c.Key, m, c.Key)
+		return advice.Errorf("member: key %s has mode %04o, wider than 0600: if nobody else can have read it, run: %s",
+			c.Key, m, advice.Run("chmod 0600 %s", c.Key))
 	}
 	ca, err := os.ReadFile(c.CA)
 	if err != nil {
@@ -136,7 +138,7 @@ func missing(what string, err error) error {
 	if errors.Is(err, fs.ErrPermission) {
 		return fmt.Errorf("member: read %s: %w: run as the user that may read it", what, err)
 	}
-	return fmt.Errorf("member: read %s: %w: 'suffrage identity' makes these files", what, err)
+	return advice.Errorf("member: read %s: %w: '%s' makes these files", what, err, advice.Run("suffrage identity"))
 }
 
 // checkPorts tries every address. Something else may take one in between, and
@@ -153,7 +155,8 @@ func checkPorts(c Config) error {
 		l, err := net.Listen("tcp", p.Host)
 		switch {
 		case errors.Is(err, syscall.EADDRINUSE):
-			return fmt.Errorf("member: %s %s is in use: another etcd or member runs here; find it with: ss -ltnp 'sport = :%s'", u.key, u.value, p.Port())
+			return advice.Errorf("member: %s %s is in use: another etcd or member runs here; find it with: %s",
+				u.key, u.value, advice.Run("ss -ltnp %s", "sport = :"+p.Port()))
 		case errors.Is(err, syscall.EADDRNOTAVAIL):
 			return fmt.Errorf("member: %s %s: this host does not have that address: is the mesh or VPN up, and is it still this host's?", u.key, u.value)
 		case errors.Is(err, syscall.EACCES):
@@ -178,7 +181,8 @@ func makeDataDir(dir string) error {
 		return fmt.Errorf("member: data directory: %w", err)
 	}
 	if m := info.Mode().Perm(); m&0o077 != 0 {
-		return fmt.Errorf("member: data directory %s has mode %04o, open to other users: run: chmod 0700 %s", dir, m, dir)
+		return advice.Errorf("member: data directory %s has mode %04o, open to other users: run: %s",
+			dir, m, advice.Run("chmod 0700 %s", dir))
 	}
 	return nil
 }

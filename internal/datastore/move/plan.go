@@ -3,11 +3,12 @@ package move
 import (
 	"crypto/rand"
 	"encoding/hex"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
+
+	"suffrage/internal/base/advice"
 )
 
 // Direction is the name of the command.
@@ -20,7 +21,10 @@ const (
 )
 
 // Command is what the owner types.
-func (d Direction) Command() string { return "sudo suffrage cluster " + string(d) }
+func (d Direction) Command() advice.Command { return advice.Sudo("suffrage cluster %s", d) }
+
+// UndoCommand is the command that undoes the move.
+func (d Direction) UndoCommand() advice.Command { return advice.Sudo("suffrage cluster %s --undo", d) }
 
 // CheckQuota refuses a database that would fill more than four fifths of a new voter's quota.
 func (d Direction) CheckQuota(host string, size, quota int64) error {
@@ -31,7 +35,8 @@ func (d Direction) CheckQuota(host string, size, quota int64) error {
 	if d == Release {
 		raise = "quota-backend-bytes in K3s's etcd-arg"
 	}
-	return fmt.Errorf("the data have %d MiB, and the new etcd on %s would be full at %d MiB\n  → Raise %s, or run: sudo suffrage db defrag", size>>20, host, quota>>20, raise)
+	return advice.Errorf("the data have %d MiB, and the new etcd on %s would be full at %d MiB\n  → Raise %s, or run: %s",
+		size>>20, host, quota>>20, raise, advice.Sudo("suffrage db defrag"))
 }
 
 // Store is where a K3s server keeps its data.
@@ -107,7 +112,7 @@ func NewPlan(d Direction, coordinator string, hosts []Facts) (*Plan, error) {
 		}
 	}
 	if p.From = first.Store; p.From == "" {
-		return nil, errors.New("no host of the fleet runs a K3s server\n  → Let each server join: sudo suffrage host invite")
+		return nil, advice.Errorf("no host of the fleet runs a K3s server\n  → Let each server join: %s", advice.Sudo("suffrage host invite"))
 	}
 	for _, h := range hosts {
 		if err := p.checkHost(h, first, addresses); err != nil {
@@ -116,13 +121,14 @@ func NewPlan(d Direction, coordinator string, hosts []Facts) (*Plan, error) {
 	}
 	switch {
 	case len(p.Voters) == 0:
-		return nil, errors.New("no host of the fleet has a vote\n  → sudo suffrage status")
+		return nil, advice.Errorf("no host of the fleet has a vote\n  → %s", advice.Sudo("suffrage status"))
 	case p.From == SQLite && len(p.Servers) > 1:
 		return nil, fmt.Errorf("%s each have their own SQLite, and only one K3s can move", strings.Join(p.Servers, ", "))
 	case d == Release && len(p.Servers)%2 == 0:
 		return nil, fmt.Errorf("every K3s server would get a vote, and there are %d\n  → Add or remove one server", len(p.Servers))
 	case d == Release && !slices.Contains(p.Servers, coordinator):
-		return nil, fmt.Errorf("%s has the certificate authority, and is no K3s server\n  → Run on %s: sudo suffrage authority take", coordinator, first.Host)
+		return nil, advice.Errorf("%s has the certificate authority, and is no K3s server\n  → Run %s",
+			coordinator, advice.Sudo("suffrage authority take").On(first.Host))
 	}
 	return p, nil
 }
@@ -131,7 +137,7 @@ func NewPlan(d Direction, coordinator string, hosts []Facts) (*Plan, error) {
 func (p *Plan) checkHost(h, first Facts, addresses []string) error {
 	switch {
 	case h.Direction != p.Direction:
-		return fmt.Errorf("%s runs cluster %s\n  → Stop that, and run there: %s", h.Host, h.Direction, p.Direction.Command())
+		return advice.Errorf("%s runs cluster %s\n  → Stop that, and run there: %s", h.Host, h.Direction, p.Direction.Command())
 	case h.Software != first.Software:
 		return fmt.Errorf("%s has Suffrage %s, and %s has %s\n  → Install one version on all hosts", h.Host, h.Software, first.Host, first.Software)
 	case h.Cluster != "" && h.Cluster != first.Cluster:
@@ -139,11 +145,13 @@ func (p *Plan) checkHost(h, first Facts, addresses []string) error {
 	case h.Store != "" && h.Store != p.From:
 		return fmt.Errorf("K3s uses %s on %s, and %s on %s", h.Store, h.Host, p.From, first.Host)
 	case h.Votes() && !slices.Equal(slices.Sorted(slices.Values(h.Members)), slices.Sorted(slices.Values(p.Voters))):
-		return fmt.Errorf("etcd on %s has members on %s, but its data are on %s\n  → sudo suffrage status", h.Host, strings.Join(h.Members, ", "), strings.Join(p.Voters, ", "))
+		return advice.Errorf("etcd on %s has members on %s, but its data are on %s\n  → %s",
+			h.Host, strings.Join(h.Members, ", "), strings.Join(p.Voters, ", "), advice.Sudo("suffrage status"))
 	}
 	for _, at := range h.APIServers {
 		if !slices.Contains(addresses, at) {
-			return fmt.Errorf("the K3s server at %s is not in the fleet, so nobody would stop it\n  → Let it join: sudo suffrage host invite", at)
+			return advice.Errorf("the K3s server at %s is not in the fleet, so nobody would stop it\n  → Let it join: %s",
+				at, advice.Sudo("suffrage host invite"))
 		}
 	}
 	if p.Peers[h.Host] == "" || p.From == SQLite { // most of that file may be history, which is not copied

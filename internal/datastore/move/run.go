@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/poll"
 	"suffrage/internal/datastore/offline"
 )
@@ -104,11 +105,11 @@ func (r *Run) Move(ctx context.Context, undo bool) (Decision, error) {
 	}
 	if r.State.Decision == "" {
 		if err := r.decide(ctx, undo); err != nil {
-			return "", fmt.Errorf("%w\n  → To continue: %s\n  → To go back: %[2]s --undo", err, r.Direction.Command())
+			return "", advice.Errorf("%w\n  → To continue: %s\n  → To go back: %s", err, r.Direction.Command(), r.Direction.UndoCommand())
 		}
 	}
 	if err := r.end(ctx); err != nil {
-		return "", fmt.Errorf("%w\n  → To continue: %s", err, r.Direction.Command())
+		return "", advice.Errorf("%w\n  → To continue: %s", err, r.Direction.Command())
 	}
 	return r.State.Decision, nil
 }
@@ -119,7 +120,7 @@ func (r *Run) begin(ctx context.Context, undo bool) error {
 		record := r.Board.Record()
 		if record.Plan != nil && record.Decision == "" && record.Plan.ID != r.report().ID { // interrupted right after the confirmation
 			if record.Plan.Direction != r.Direction {
-				return fmt.Errorf("nothing was changed: another move is open\n  → To end it: %s --undo", record.Plan.Direction.Command())
+				return advice.Errorf("nothing was changed: another move is open\n  → To end it: %s", record.Plan.Direction.UndoCommand())
 			}
 			return r.store(State{Plan: record.Plan})
 		}
@@ -127,7 +128,7 @@ func (r *Run) begin(ctx context.Context, undo bool) error {
 	}
 	if undo {
 		if r.Board == nil {
-			return fmt.Errorf("nothing was changed: no move is open on %s\n  → If other hosts wait, run on %s: %s --undo", r.Host, r.Coordinator, r.Direction.Command())
+			return advice.Errorf("nothing was changed: no move is open on %s\n  → If other hosts wait, run on %s: %s", r.Host, r.Coordinator, r.Direction.UndoCommand())
 		}
 		return fmt.Errorf("nothing was changed: no move is open on %s", r.Host)
 	}
@@ -179,7 +180,7 @@ func (r *Run) propose(ctx context.Context, hello Report) error {
 		return err
 	}
 	if _, missing := r.Board.arrivals(r.Hosts); len(missing) > 0 { // the confirmation may have taken long
-		return fmt.Errorf("nothing was changed: %s stopped answering\n  → Run there and here: %s", strings.Join(missing, ", "), r.Direction.Command())
+		return advice.Errorf("nothing was changed: %s stopped answering\n  → Run there and here: %s", strings.Join(missing, ", "), r.Direction.Command())
 	}
 	return r.Board.open(plan)
 }
@@ -312,7 +313,7 @@ func (r *Run) inform(ctx context.Context) {
 	if record := r.Board.Record(); err != nil && record.Plan != nil {
 		command := record.Plan.Direction.Command()
 		if record.Decision == Undo {
-			command += " --undo"
+			command = record.Plan.Direction.UndoCommand()
 		}
 		r.Tell(fmt.Sprintf("If the move is still open on %s, run there and here at the same time: %s", strings.Join(record.Uninformed(), ", "), command))
 	}

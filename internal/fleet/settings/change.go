@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/config"
-	"suffrage/internal/base/text"
 	"suffrage/internal/rules/distro"
 )
 
@@ -30,18 +30,18 @@ func (c Change) Touches(names ...string) bool {
 }
 
 // LocalCommand returns the command that makes the change in a host's own file.
-func (c Change) LocalCommand() string {
-	words := []string{"sudo suffrage config set --local"}
+func (c Change) LocalCommand() advice.Command {
 	if len(c.Set) == 0 {
-		words[0] = "sudo suffrage config unset --local"
+		return advice.Sudo("suffrage config unset --local %s", c.Keys())
 	}
+	var pairs []string
 	for _, key := range c.Keys() {
-		words = append(words, text.ShellQuote(key))
+		pairs = append(pairs, key)
 		if value, set := c.Set[key]; set {
-			words = append(words, text.ShellQuote(value))
+			pairs = append(pairs, value)
 		}
 	}
-	return strings.Join(words, " ")
+	return advice.Sudo("suffrage config set --local %s", pairs)
 }
 
 // ForFleet checks each value by itself, and returns the change in its stored spelling.
@@ -63,7 +63,7 @@ func (c Change) notShared(key string) error {
 	if _, known := all[key]; !known {
 		return config.UnknownKey(key, slices.Sorted(maps.Keys(all)))
 	}
-	return fmt.Errorf("each host's root decides %s. Run on each host that needs it:\n  %s", key, c.LocalCommand())
+	return advice.Errorf("each host's root decides %s. Run on each host that needs it:\n  %s", key, c.LocalCommand())
 }
 
 // ApplyShared changes the shared values, and checks the result. It also unsets a stored key that is unknown.

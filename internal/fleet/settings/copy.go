@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/config"
 	"suffrage/internal/base/durable"
 	"suffrage/internal/rules/distro"
@@ -93,7 +94,8 @@ func (s Settings) SaveShared(stored map[string]string, u Usage) error {
 	}
 	for _, key := range slices.Sorted(maps.Keys(stored)) {
 		if _, shared := findShared(key); !shared { // one is enough: there may be thousands
-			c.Problems = append(c.Problems, fmt.Sprintf("etcd has the key %.60q, which this version does not share: upgrade Suffrage, or remove it with suffrage config unset", key))
+			c.Problems = append(c.Problems, fmt.Sprintf("etcd has the key %.60q, which this version does not share: upgrade Suffrage, or remove it with %s",
+				key, advice.Run("suffrage config unset")))
 			break
 		}
 	}
@@ -197,7 +199,8 @@ func (u Usage) checkKeep(before, keep int) error {
 	count, free, err := u.Snapshots()
 	if err == nil && keep < before {
 		if count > keep {
-			return fmt.Errorf("%s: %d would delete snapshots: delete those that you do not need there (suffrage snapshot list)", KeyKeep, keep)
+			return advice.Errorf("%s: %d would delete snapshots: delete those that you do not need there (%s)",
+				KeyKeep, keep, advice.Run("suffrage snapshot list").There())
 		}
 		return nil
 	}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"crypto/tls"
 	"errors"
-	"fmt"
 	"io/fs"
 	"net"
 	"net/netip"
@@ -15,6 +14,7 @@ import (
 	"strings"
 	"time"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/config"
 	"suffrage/internal/base/identity"
 	"suffrage/internal/datastore/founding"
@@ -28,7 +28,8 @@ import (
 func Load(path string) (Settings, error) {
 	s, err := Read(path)
 	if errors.Is(err, fs.ErrNotExist) {
-		err = fmt.Errorf("%w with --config; 'sudo suffrage init' writes it for a new fleet, and 'suffrage config example' prints one", err)
+		err = advice.Errorf("%w with --config; '%s' writes it for a new fleet, and '%s' prints one",
+			err, advice.Sudo("suffrage init"), advice.Run("suffrage config example"))
 	}
 	if err != nil {
 		return s, config.Invalid(err)

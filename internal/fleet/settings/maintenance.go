@@ -2,11 +2,13 @@ package settings
 
 import (
 	"errors"
+	"fmt"
 	"strconv"
 	"strings"
 	"time"
 	_ "time/tzdata" // a small host may have no time zones
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/config"
 	"suffrage/internal/rules/distro"
 	"suffrage/membership"
@@ -50,7 +52,8 @@ func (m Maintenance) describe() string { return strings.TrimSpace(m.Window + " "
 func (m Maintenance) validate(d distro.Distro) error {
 	var errs []error
 	if m.Window != "" && !d.MovesVotes { // no agent there saves the snapshot that comes first
-		errs = append(errs, config.Problem{Key: "window", Found: strconv.Quote(m.Window), Allowed: "nothing with flavour external; use suffrage rollout reboot"})
+		errs = append(errs, config.Problem{Key: "window", Found: strconv.Quote(m.Window), Allowed: fmt.Sprintf("nothing with flavour external; use %s",
+			advice.Run("suffrage rollout reboot"))})
 	}
 	if _, err := membership.ParseWindow(m.Window); m.Window != "" && err != nil {
 		errs = append(errs, config.Problem{Key: "window", Found: strconv.Quote(m.Window), Allowed: `a time of the week, such as "Sun 03:00-05:00" or "Mon-Fri 22:00-02:00"`})

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"suffrage/fitness"
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/config"
 	"suffrage/internal/rules/distro"
 )
@@ -123,7 +124,8 @@ func parseShared(key, value string) (string, error) {
 	case len(parsed) > maxShared:
 		return "", config.Problem{Key: key, Found: strconv.Itoa(len(parsed)) + " bytes", Allowed: "at most " + strconv.Itoa(maxShared)}
 	case parsed == "":
-		return "", config.Problem{Key: key, Found: "nothing", Allowed: "a value; to remove it: suffrage config unset " + key}
+		return "", config.Problem{Key: key, Found: "nothing", Allowed: fmt.Sprintf("a value; to remove it: %s",
+			advice.Run("suffrage config unset %s", key))}
 	case k.compare == nil:
 		return parsed, nil
 	}

@@ -134,7 +134,7 @@ func TestPendingKeys(t *testing.T) {
 
 func TestGrantsAreAClosedList(t *testing.T) {
 	got := Grants(map[string]string{"agent.reboot": "true", "agent.unit": "ssh.service", "address.ip": "$(reboot)"})
-	if len(got) != 1 || got["agent"].LocalCommand() != "sudo suffrage config set --local agent.reboot true" {
+	if len(got) != 1 || got["agent"].LocalCommand().String() != "sudo suffrage config set --local agent.reboot true" {
 		t.Errorf("%+v", got)
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"suffrage/fitness"
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/config"
 	"suffrage/internal/base/identity"
 	"suffrage/internal/rules/distro"
@@ -169,7 +170,7 @@ func (s Settings) EndpointWarning() string {
 	}
 	next := "listen on 127.0.0.1"
 	if at == "::1" {
-		next += ", or issue the certificate again, which then names it: suffrage identity request"
+		next += fmt.Sprintf(", or issue the certificate again, which then names it: %s", advice.Run("suffrage identity request"))
 	}
 	return fmt.Sprintf("endpoint.listen: %s does not name %s, so clients of the endpoint refuse it: %s", file, at, next)
 }
@@ -184,7 +185,8 @@ func (s Settings) CheckRosterEntry(key *identity.Key, roster *identity.Roster) e
 		if _, known := roster.ByName(first); known {
 			return fmt.Errorf("%s: host: found %q; write the name without its domain: %s", s.Path, s.Host, first)
 		}
-		return fmt.Errorf("%s: host %.80q is not in %s; add it there: suffrage identity show prints its entry", s.Path, s.Host, s.RosterFile())
+		return advice.Errorf("%s: host %.80q is not in %s; add it there: %s prints its entry",
+			s.Path, s.Host, s.RosterFile(), advice.Run("suffrage identity show"))
 	}
 	if h.Fingerprint != key.Fingerprint() {
 		return fmt.Errorf("%s: %s has fingerprint %s, the key in %s has %s: put the right one in the roster of every host",

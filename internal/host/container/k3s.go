@@ -17,6 +17,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/config"
 	"suffrage/internal/rules/distro"
 	"suffrage/membership/host"
@@ -75,7 +76,7 @@ func RunK3s(ctx context.Context, o Options, command []string) error {
 		first = agent
 	} else if exists(disabledFile(o.Data)) {
 		o.Log.Warn("K3s does not start, because a restore has disabled it: run that command again",
-			"to_cancel", Exec+" suffrage container service start k3s")
+			"to_cancel", advice.Sudo("systemctl start k3s").For(&advice.Docker{}))
 		first = nil
 	}
 	m := &manager{socket: stateFile(o.Data, k3sSocket), log: o.Log, services: []*service{server, agent}, startsNow: func(s *service) bool { return s == first }}

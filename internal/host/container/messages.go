@@ -7,9 +7,6 @@ import (
 	"strings"
 )
 
-// serviceVariable names the Compose service that runs K3s.
-const serviceVariable = "SUFFRAGE_K3S_SERVICE"
-
 // Exec is what the owner types before a command, to run it in Suffrage's container.
 const Exec = "docker compose exec suffrage"
 

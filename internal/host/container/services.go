@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/durable"
 	"suffrage/internal/base/poll"
 )
@@ -41,7 +42,7 @@ func RunServices(ctx context.Context, o Options) error {
 		m.services = append(m.services, &service{name: name, command: []string{o.Program, command}, env: os.Environ(), output: o.Output, log: o.Log})
 	}
 	if !inFleet(o.Data) {
-		o.Log.Info("this host is in no fleet yet: paste a join line, or on the first server run: suffrage init")
+		o.Log.Info(fmt.Sprintf("this host is in no fleet yet: paste a join line, or on the first server run: %s", advice.Sudo("suffrage init")))
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)

@@ -16,6 +16,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/durable"
 )
 
@@ -100,7 +101,7 @@ func Load(dir string) (Secrets, error) {
 func LoadOthers(dir string, into any) error {
 	_, data, err := read(File(dir))
 	if err == nil && yaml.Unmarshal(data, into) != nil {
-		return fmt.Errorf("%s has a value of the wrong type: write it as 'suffrage config example' does", File(dir))
+		return advice.Errorf("%s has a value of the wrong type: write it as '%s' does", File(dir), advice.Run("suffrage config example"))
 	}
 	return err
 }
@@ -120,7 +121,8 @@ func read(path string) (stored, []byte, error) {
 		return stored{}, nil, err
 	}
 	if uid := int(info.Sys().(*syscall.Stat_t).Uid); uid != 0 && uid != os.Geteuid() || info.Mode()&0o027 != 0 {
-		return stored{}, nil, fmt.Errorf("another user than root can write %s, or everybody can read it: check it, then run: sudo chown root %[1]s && sudo chmod 0640 %[1]s", path)
+		return stored{}, nil, advice.Errorf("another user than root can write %s, or everybody can read it: check it, then run: %s && %s",
+			path, advice.Sudo("chown root %s", path), advice.Sudo("chmod 0640 %s", path))
 	}
 	data, err := io.ReadAll(io.LimitReader(f, MaxSize+1))
 	if err != nil {

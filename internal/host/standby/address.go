@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/rules/distro"
 	"suffrage/membership/host"
 )
@@ -126,9 +127,9 @@ func (h Host) nodeIPHelp(s host.Settings) string {
 	want, first, last := strings.Join(all, ","), s["node-ip"][0], s.Last("node-ip")
 	switch {
 	case last.From == host.CommandLine:
-		unit, then := h.serverUnitName(), "systemctl daemon-reload"
+		unit, then := h.serverUnitName(), advice.Sudo("systemctl daemon-reload").String()
 		if h.k3sTwin().unit == unit { // Prepare copies the flags from the agent's unit
-			unit, then = h.K3s.AgentUnit, prepareCommand
+			unit, then = h.K3s.AgentUnit, prepareCommand.String()
 		}
 		return fmt.Sprintf("set --node-ip %s in %s, and in no file of K3s's, then run: %s", want, unit, then)
 	case first.From != last.From || first.Alias != "":

@@ -11,11 +11,13 @@ import (
 	"strings"
 	"time"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/identity"
 	"suffrage/internal/datastore/member"
 )
 
-const issueCertificateHelp = "suffrage identity request, sign it with the authority, install it as host.crt: docs/6-other/by-hand.md"
+var issueCertificateHelp = advice.Textf("%s, sign it with the authority, install it as host.crt: docs/6-other/by-hand.md",
+	advice.Run("suffrage identity request"))
 
 // checkCertificates checks that etcd's peers and clients would accept this host's certificates.
 func (h Host) checkCertificates() Check {
@@ -33,11 +35,11 @@ func (h Host) checkCertificates() Check {
 	m.CA, m.Cert, m.Key = h.underRoot(m.CA), h.underRoot(m.Cert), h.underRoot(m.Key)
 	switch err := member.CheckCertificate(m, h.Now()); {
 	case errors.Is(err, fs.ErrNotExist):
-		return missing(name, err.Error(), issueCertificateHelp)
+		return missing(name, err.Error(), issueCertificateHelp.String())
 	case errors.Is(err, fs.ErrPermission):
 		return unknown(name, err)
 	case err != nil:
-		return wrong(name, err.Error(), issueCertificateHelp)
+		return wrong(name, err.Error(), issueCertificateHelp.String())
 	}
 	cert, err := identity.LoadCertificate(m.Cert)
 	if err != nil {
@@ -49,7 +51,7 @@ func (h Host) checkCertificates() Check {
 	}
 	authorities, err := identity.LoadAuthorities(m.CA)
 	if err != nil {
-		return wrong(name, err.Error(), issueCertificateHelp)
+		return wrong(name, err.Error(), issueCertificateHelp.String())
 	}
 	for _, p := range identity.CheckCertificate(cert, h.Entry, authorities, h.Now()) {
 		if p.Code != identity.CertificateExpiring {
@@ -58,7 +60,7 @@ func (h Host) checkCertificates() Check {
 		until += ", which is soon: " + p.Lift
 	}
 	if len(h.planCertificateLinks(0, 0)) > 0 {
-		until += "; so that it renews itself, run: sudo suffrage standby prepare"
+		until += fmt.Sprintf("; so that it renews itself, run: %s", advice.Sudo("suffrage standby prepare"))
 	}
 	return ok(name, "for this host's name and address, by the fleet's authority, "+until)
 }
@@ -93,7 +95,8 @@ func (h Host) checkK3sKeyPair(dir, pair, ca string) (found, help string) {
 		return err.Error(), help
 	}
 	if mode := info.Mode().Perm(); mode&0o077 != 0 {
-		return fmt.Sprintf("%s has mode %04o, so that others may read it", key, mode), "if nobody else can have read it: chmod 0600 " + key
+		return fmt.Sprintf("%s has mode %04o, so that others may read it", key, mode),
+			fmt.Sprintf("if nobody else can have read it: %s", advice.Run("chmod 0600 %s", key))
 	}
 	p, err := tls.LoadX509KeyPair(h.underRoot(cert), h.underRoot(key))
 	if err != nil {

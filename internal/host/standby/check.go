@@ -3,7 +3,10 @@ package standby
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io/fs"
+
+	"suffrage/internal/base/advice"
 )
 
 // State is how a Check ended.
@@ -61,7 +64,7 @@ func skipped(name, why string) Check         { return Check{name, "", Skipped, "
 func unknown(name string, err error) Check {
 	c := Check{Name: name, State: Unknown, Found: "not checked: " + err.Error()}
 	if errors.Is(err, fs.ErrPermission) {
-		c.Help = "ask as root: sudo suffrage standby check"
+		c.Help = fmt.Sprintf("ask as root: %s", advice.Sudo("suffrage standby check"))
 	}
 	return c
 }
@@ -82,7 +85,7 @@ func (h Host) unknownIfUnlisted(name string) (Check, bool) {
 }
 
 // prepareCommand is the advice for all that Prepare repairs.
-const prepareCommand = "sudo suffrage standby prepare"
+var prepareCommand = advice.Sudo("suffrage standby prepare")
 
 // Check checks everything that a standby needs, and changes nothing.
 func (h Host) Check(ctx context.Context) []Check {
@@ -94,7 +97,7 @@ func (h Host) Check(ctx context.Context) []Check {
 		if err := h.CheckTwin(); errors.Is(err, fs.ErrPermission) {
 			out = append(out, unknown("k3s", err))
 		} else if err != nil {
-			out = append(out, wrong("k3s", h.stripRoot(err.Error()), "correct that, then run: "+prepareCommand))
+			out = append(out, wrong("k3s", h.stripRoot(err.Error()), fmt.Sprintf("correct that, then run: %s", prepareCommand)))
 		}
 	}
 	if !h.inContainer() {

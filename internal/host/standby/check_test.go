@@ -32,7 +32,7 @@ func TestCheckOfABareHost(t *testing.T) {
 	r := newRig(t)
 	got := r.amiss()
 	for _, want := range []string{"directory /var/lib/suffrage", "unit " + agentUnit, "unit " + memberUnit, "unit " + controllerUnit, "orders ", "fence "} {
-		if c := got[want]; c.State != Missing || c.Help != prepareCommand {
+		if c := got[want]; c.State != Missing || c.Help != prepareCommand.String() {
 			t.Errorf("%s: %+v", want, c)
 		}
 		delete(got, want)

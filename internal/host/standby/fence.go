@@ -22,7 +22,7 @@ func (h Host) checkFence() Check {
 	if why := h.explainNoFenceNeeded(s); why != "" {
 		return ok(name, "none, and none is needed: "+why)
 	}
-	return missing(name, "a standby must not start before it is given a vote, and nothing keeps it from that", prepareCommand)
+	return missing(name, "a standby must not start before it is given a vote, and nothing keeps it from that", prepareCommand.String())
 }
 
 // explainNoFenceNeeded says why a host needs no fence, or returns "" if it needs one.

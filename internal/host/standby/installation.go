@@ -16,6 +16,7 @@ import (
 
 	etcd "go.etcd.io/etcd/api/v3/version"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/version"
 )
 
@@ -28,7 +29,7 @@ func (h Host) checkSettings() Check {
 	const name = "settings"
 	switch {
 	case len(h.Problems) > 0:
-		return wrong(name, strings.Join(h.Problems, "; "), "suffrage config check")
+		return wrong(name, strings.Join(h.Problems, "; "), advice.Run("suffrage config check").String())
 	case h.Root == "" && h.Config != shippedConfig:
 		return wrong(name, fmt.Sprintf("these are %s, and the units read %s", h.Config, shippedConfig), "put them there")
 	}
@@ -56,7 +57,7 @@ func (h Host) checkKeyOwner() Check {
 	}
 	if owner := int(info.Sys().(*syscall.Stat_t).Uid); owner != uid {
 		return wrong(name, fmt.Sprintf("%s belongs to user %d, and the services run as %d, which cannot read it", path, owner, uid),
-			fmt.Sprintf("chown %d %s", uid, path))
+			advice.Sudo("chown %d %s", uid, path).String())
 	}
 	return ok(name, "")
 }
@@ -68,7 +69,7 @@ const reinstallHelp = "install the package again"
 func (h Host) checkProgram() Check {
 	const name = "program"
 	at := h.detectLayout()
-	program, install := at.program, "install -m 0755 suffrage "+at.program
+	program, install := at.program, advice.Sudo("install -m 0755 suffrage %s", at.program).String()
 	if at == packaged {
 		install = reinstallHelp
 	}
@@ -171,9 +172,9 @@ func (h Host) checkDirectories() []Check {
 		c := ok(name, "as it has to be")
 		switch {
 		case errors.Is(e, fs.ErrNotExist) && d.ownedByService:
-			c = missing(name, "it is not there", prepareCommand)
+			c = missing(name, "it is not there", prepareCommand.String())
 		case errors.Is(e, fs.ErrNotExist):
-			c = missing(name, "it is not there", "suffrage identity init makes it")
+			c = missing(name, "it is not there", fmt.Sprintf("%s makes it", advice.Run("suffrage identity init")))
 		case e != nil:
 			c = unknown(name, e)
 		case !info.IsDir():
@@ -181,12 +182,13 @@ func (h Host) checkDirectories() []Check {
 		case d.ownedByService && err != nil:
 			c = unknown(name, fmt.Errorf("whose it has to be is not known: %w", err))
 		case d.ownedByService && int(info.Sys().(*syscall.Stat_t).Uid) != uid:
-			c = wrong(name, fmt.Sprintf("it belongs to user %d, and has to belong to %d", info.Sys().(*syscall.Stat_t).Uid, uid), prepareCommand)
+			c = wrong(name, fmt.Sprintf("it belongs to user %d, and has to belong to %d", info.Sys().(*syscall.Stat_t).Uid, uid), prepareCommand.String())
 		case err == nil && !canReadDir(info, uid, gid):
 			c = wrong(name, fmt.Sprintf("mode %04o of user %d, and the services run as user %d, which cannot read what is in it", info.Mode().Perm(), info.Sys().(*syscall.Stat_t).Uid, uid),
-				fmt.Sprintf("chown -R %d:%d %s", uid, gid, d.path))
+				advice.Sudo("chown -R %d:%d %s", uid, gid, d.path).String())
 		case info.Mode().Perm()&^d.maxMode != 0:
-			c = wrong(name, fmt.Sprintf("mode %04o, at most %04o is safe", info.Mode().Perm(), d.maxMode), fmt.Sprintf("chmod %04o %s", d.maxMode, d.path))
+			c = wrong(name, fmt.Sprintf("mode %04o, at most %04o is safe", info.Mode().Perm(), d.maxMode),
+				advice.Sudo("chmod %04o %s", d.maxMode, d.path).String())
 		}
 		out = append(out, c.withSubject(d.path))
 	}
@@ -194,7 +196,7 @@ func (h Host) checkDirectories() []Check {
 		c := ok(name, "as it has to be")
 		switch info, err := os.Stat(h.underRoot(d)); {
 		case errors.Is(err, fs.ErrNotExist):
-			c = missing(name, "it is not there, so systemd starts no agent that may write there (226/NAMESPACE)", prepareCommand)
+			c = missing(name, "it is not there, so systemd starts no agent that may write there (226/NAMESPACE)", prepareCommand.String())
 		case err != nil:
 			c = unknown(name, err)
 		case !info.IsDir():

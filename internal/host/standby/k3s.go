@@ -137,7 +137,7 @@ func (h Host) checkK3sWouldJoin(u host.K3sUnit, s host.Settings) []Check {
 	// A first server has nobody to join, until Suffrage takes its vote in a swap.
 	if h.hasDatastoreDir() && s.Last("server").Value == "" && !ChecksStart(u) && !h.inContainer() {
 		out = append(out, missing("k3s", "it is a server and names no other one: if its member were removed while it is away, it would come back as a cluster of its own (k3s-io/k3s#13623)",
-			prepareCommand+"; or "+h.serverSettingHelp(s)))
+			fmt.Sprintf("%s; or %s", prepareCommand, h.serverSettingHelp(s))))
 	}
 	return out
 }

@@ -74,5 +74,5 @@ func (h Host) checkK3sAgent(ctx context.Context) []Check {
 		return nil
 	}
 	return []Check{wrong(name, fmt.Sprintf("K3s's agent does not know %s, which K3s's files have: %s would not start while this host has no vote", strings.Join(own, ", "), h.K3s.AgentUnit),
-		prepareCommand+" gives it settings of its own; K3s need not be restarted")}
+		fmt.Sprintf("%s gives it settings of its own; K3s need not be restarted", prepareCommand))}
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"suffrage/fitness"
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/poll"
 	"suffrage/membership"
 	"suffrage/membership/host"
@@ -43,7 +44,8 @@ func (h Host) CompareWithServers(ctx context.Context) []Check {
 	}
 	servers := h.awaitServers(ctx)
 	if len(servers) == 0 {
-		return []Check{{name, "", Unknown, "not checked: no server's agent answers, so K3s's settings were not compared", "on a server: systemctl status suffrage-agent"}}
+		return []Check{{name, "", Unknown, "not checked: no server's agent answers, so K3s's settings were not compared",
+			advice.Run("systemctl status suffrage-agent").On("a server").String()}}
 	}
 	var unread []Check
 	for _, server := range slices.Sorted(maps.Keys(servers)) {
@@ -69,7 +71,7 @@ func warnUnreadServer(server string, f fitness.Facts) []Check {
 	switch {
 	case i >= 0:
 		return []Check{warning(name, "not checked: the agent of the server "+server+" cannot read K3s's present settings: "+f.Probes[i].Error,
-			"on "+server+": sudo suffrage standby check")}
+			advice.Sudo("suffrage standby check").On(server).String())}
 	case !reportsSettings(f):
 		return []Check{warning(name, "not checked: the agent of the server "+server+" does not report K3s's settings",
 			"try again in a minute, or upgrade Suffrage on "+server)}
@@ -106,7 +108,7 @@ func (h Host) compareSettings(ctx context.Context, settings host.Settings, serve
 	}
 	plan, c := membership.PlanCarry(own.Facts(), sources), sameSettingsCheck(servers)
 	if r := plan.Refusal(h.Entry.Name); r != nil {
-		c = wrong(name, r.Detail, r.Next)
+		c = wrong(name, r.Detail, r.NextStep().String())
 	} else if len(plan.Carry) > 0 {
 		c = ok(name, "with a vote it would get from the servers: "+strings.Join(plan.Carry, ", "))
 	}
@@ -152,7 +154,7 @@ func (h Host) warnLacking(ctx context.Context, keys []string, servers []membersh
 	}
 	help := "set those that this host needs in " + h.k3sConfigFile()
 	if slices.ContainsFunc(keys, func(key string) bool { return strings.HasPrefix(key, "node-taint=") }) {
-		help += ". K3s taints only a new Node, so also run: kubectl taint node " + h.Entry.Name + " KEY=VALUE:EFFECT"
+		help += ". K3s taints only a new Node, so also run: " + advice.Run("kubectl taint node %s KEY=VALUE:EFFECT", h.Entry.Name).String()
 	}
 	return append(out, warning(name, "with a vote it would not get these settings of the servers: "+strings.Join(lacking, ", "), help))
 }

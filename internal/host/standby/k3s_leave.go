@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"suffrage/internal/base/advice"
 	"suffrage/membership/host"
 )
 
@@ -26,7 +27,8 @@ func (h Host) CheckRoleSettled(ctx context.Context) error {
 	}
 	s, err := h.readStanding()
 	if err == nil && s.Fence != "" && (running || s.Datastore) {
-		return fmt.Errorf("%s is losing its vote, and K3s is still a server there: wait until the operation has ended: suffrage operations list", h.Entry.Name)
+		return advice.Errorf("%s is losing its vote, and K3s is still a server there: wait until the operation has ended: %s",
+			h.Entry.Name, advice.Run("suffrage operations list"))
 	}
 	return err
 }

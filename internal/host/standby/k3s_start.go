@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"suffrage/internal/base/advice"
 	"suffrage/membership/host"
 )
 
@@ -43,8 +44,8 @@ func (h Host) BeforeStart(ctx context.Context) error {
 		lacks = []Check{{Found: "it names no server to join", Help: h.serverSettingHelp(s)}}
 	}
 	if len(lacks) > 0 {
-		return fmt.Errorf("K3s on %s has no usable datastore, and would start a second cluster: %s\n  → set %s\n  → to start a new cluster on purpose, first run: sudo suffrage leave",
-			h.Entry.Name, lacks[0].Found, lacks[0].Help)
+		return advice.Errorf("K3s on %s has no usable datastore, and would start a second cluster: %s\n  → set %s\n  → to start a new cluster on purpose, first run: %s",
+			h.Entry.Name, lacks[0].Found, lacks[0].Help, advice.Sudo("suffrage leave"))
 	}
 	if !removed {
 		return nil

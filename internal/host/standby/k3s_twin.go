@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"suffrage/internal/base/advice"
 	"suffrage/membership/host"
 )
 
@@ -143,7 +144,7 @@ func directStartHelp(twinRole string) string {
 	if twinRole == host.K3sAgent {
 		role = host.K3sServer
 	}
-	return "let ExecStart= run 'k3s " + role + "' without a shell or script, and run: systemctl daemon-reload"
+	return fmt.Sprintf("let ExecStart= run 'k3s %s' without a shell or script, and run: %s", role, advice.Sudo("systemctl daemon-reload"))
 }
 
 // launcherOf returns the words of a command line that come before K3s's role: the program, what

@@ -27,7 +27,7 @@ func (h Host) checkK3sVersion(ctx context.Context) Check {
 	path, m, err := h.readK3sRelease(ctx)
 	switch {
 	case errors.Is(err, errNoUnit):
-		return missing(name, errNoUnit.Error(), "install K3s, then run: "+prepareCommand)
+		return missing(name, errNoUnit.Error(), fmt.Sprintf("install K3s, then run: %s", prepareCommand))
 	case errors.Is(err, fs.ErrNotExist):
 		return missing(name, "there is no "+path, same)
 	case errors.Is(err, errUnsafe), errors.Is(err, errNoK3s):

@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"suffrage/fitness"
+	"suffrage/internal/base/advice"
 )
 
 // reportTimeout limits the wait for this host's agent.
@@ -39,7 +40,7 @@ func (h Host) fetchReport(ctx context.Context) *fitness.Report {
 // the kernel whether the clock is synchronised.
 func (h Host) checkClock(ctx context.Context) Check {
 	const name = "time"
-	const set = "set the clock by NTP: timedatectl set-ntp true, or chrony"
+	set := fmt.Sprintf("set the clock by NTP: %s, or chrony", advice.Run("timedatectl set-ntp true"))
 	var near, far []string
 	if r := h.fetchReport(ctx); r != nil {
 		for _, s := range r.Series {
@@ -116,11 +117,11 @@ func (h Host) checkDisk(ctx context.Context) Check {
 	free, need := int64(min(usage.Free, 1<<62)), 2*h.Quota
 	found := fmt.Sprintf("%s free in %s, twice the quota is %s", fitness.Figure(free).Text("B"), dir, fitness.Figure(need).Text("B"))
 	if free < need {
-		return missing(name, found, "free space there, or lower the quota: suffrage config set member.quota SIZE")
+		return missing(name, found, fmt.Sprintf("free space there, or lower the quota: %s", advice.Run("suffrage config set member.quota SIZE")))
 	}
 	fsync, err := h.describeFsync(ctx)
 	if err != nil {
-		return wrong(name, found+"; "+err.Error(), "journalctl -u suffrage-agent, and the kernel's log")
+		return wrong(name, found+"; "+err.Error(), fmt.Sprintf("%s, and the kernel's log", advice.Run("journalctl -u suffrage-agent")))
 	}
 	return ok(name, found+"; "+fsync)
 }

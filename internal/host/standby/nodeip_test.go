@@ -1,6 +1,7 @@
 package standby
 
 import (
+	"fmt"
 	"os"
 	"strings"
 	"testing"
@@ -14,10 +15,10 @@ func TestNodeIPHelpNamesThePlace(t *testing.T) {
 		r.put(dropInDir+"/"+name, "[Service]\nExecStart=/usr/local/bin/k3s "+args+"\n")
 	}
 	for want, change := range map[string]func(*rig){
-		"set --node-ip 100.64.0.4 in k3s.service, and in no file of K3s's, then run: systemctl daemon-reload": func(r *rig) {
+		"set --node-ip 100.64.0.4 in k3s.service, and in no file of K3s's, then run: sudo systemctl daemon-reload": func(r *rig) {
 			unit(r, "k3s.service", "server --node-ip 10.0.0.4")
 		},
-		"set --node-ip 100.64.0.4 in k3s-agent.service, and in no file of K3s's, then run: " + prepareCommand: func(r *rig) {
+		fmt.Sprintf("set --node-ip 100.64.0.4 in k3s-agent.service, and in no file of K3s's, then run: %s", prepareCommand): func(r *rig) {
 			r.must(os.Remove(r.underRoot(dropInDir + "/k3s.service")))
 			unit(r, "k3s-agent.service", "agent --node-ip 10.0.0.4")
 			r.put(r.k3sTwin().path, r.k3sTwin().content)

@@ -17,6 +17,7 @@ import (
 	"strconv"
 	"strings"
 
+	"suffrage/internal/base/advice"
 	"suffrage/membership/host"
 )
 
@@ -115,7 +116,7 @@ func (h Host) checkPort(w serverPort, listening []listener, running bool, pid ui
 	case err != nil:
 		return unknown(name, fmt.Errorf("in use, and whether the server runs is not known: %w", err))
 	case !running:
-		return wrong(name, "another process than this host's server listens there, at "+listening[i].at.String(), fmt.Sprintf("ss -ltnp 'sport = :%d'", w.at.Port()))
+		return wrong(name, "another process than this host's server listens there, at "+listening[i].at.String(), findListenerHelp(w.at.Port()))
 	}
 	mine, err := h.hasSocketWithChildren(pid, listening[i].inode)
 	switch {
@@ -126,7 +127,7 @@ func (h Host) checkPort(w serverPort, listening []listener, running bool, pid ui
 	case err != nil:
 		return unknown(name, err)
 	case !mine:
-		return wrong(name, "the server runs, and another process listens there", fmt.Sprintf("ss -ltnp 'sport = :%d'", w.at.Port()))
+		return wrong(name, "the server runs, and another process listens there", findListenerHelp(w.at.Port()))
 	}
 	return ok(name, "held by the server, for "+w.use)
 }
@@ -254,4 +255,8 @@ func parseSocket(s string) (netip.AddrPort, error) {
 	}
 	a, _ := netip.AddrFromSlice(b)
 	return netip.AddrPortFrom(a.Unmap(), uint16(n)), nil
+}
+
+func findListenerHelp(port uint16) string {
+	return advice.Run("ss -ltnp %s", fmt.Sprintf("sport = :%d", port)).String()
 }

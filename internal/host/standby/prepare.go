@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/durable"
 	"suffrage/membership/host"
 )
@@ -27,7 +28,8 @@ type action struct {
 func (h Host) Prepare(ctx context.Context, dry bool) (did []string, err error) {
 	if !dry {
 		if os.Geteuid() != 0 && h.Root == "" {
-			return nil, errors.New("standby: only root can prepare a host: sudo suffrage standby prepare; --dry-run says what that would do")
+			return nil, advice.Errorf("standby: only root can prepare a host: %s; --dry-run says what that would do",
+				advice.Sudo("suffrage standby prepare"))
 		}
 	}
 	todo, err := h.planPrepare(ctx)

@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/durable"
 	"suffrage/membership/host"
 )
@@ -23,7 +24,7 @@ var ErrMember = errors.New("standby: remove: this host may be a member")
 // host that may be a member. votes returns the host's role in etcd's member list, or "".
 func (h Host) Remove(ctx context.Context, dry bool, votes func(context.Context) (string, error)) (did []string, err error) {
 	if os.Geteuid() != 0 && h.Root == "" {
-		return nil, errors.New("standby: only root can take away what prepare laid down: sudo suffrage standby remove")
+		return nil, advice.Errorf("standby: only root can take away what prepare laid down: %s", advice.Sudo("suffrage standby remove"))
 	}
 	if h.inContainer() {
 		return nil, errLeaveContainer
@@ -80,21 +81,23 @@ func (h Host) checkNotMember(ctx context.Context, votes func(context.Context) (s
 		return fmt.Errorf("%w: what runs here is not known: %w", ErrMember, err)
 	}
 	if running {
-		return fmt.Errorf("%w: %s runs: move its vote away first (suffrage swap), then it is stopped", ErrMember, h.serverUnitName())
+		return advice.Errorf("%w: %s runs: move its vote away first (%s), then it is stopped",
+			ErrMember, h.serverUnitName(), advice.Run("suffrage swap"))
 	}
 	s, err := h.readStanding()
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrMember, err)
 	}
 	if s.Role == host.Voter {
-		return fmt.Errorf("%w: its role file says voter: move its vote away first (suffrage swap, or remove-dead)", ErrMember)
+		return advice.Errorf("%w: its role file says voter: move its vote away first (%s, or remove-dead)", ErrMember, advice.Run("suffrage swap"))
 	}
 	role, err := votes(ctx)
 	if err != nil {
 		return fmt.Errorf("%w: whether it is cannot be told now, and taking the server of a voter away would cost a vote: %w; ask again when that answers", ErrMember, err)
 	}
 	if role != "" {
-		return fmt.Errorf("%w: the member list has it as a %s: move its vote away first (suffrage swap, or remove-dead)", ErrMember, role)
+		return advice.Errorf("%w: the member list has it as a %s: move its vote away first (%s, or remove-dead)",
+			ErrMember, role, advice.Run("suffrage swap"))
 	}
 	return nil
 }

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"suffrage/internal/base/advice"
 	"suffrage/membership/host"
 )
 
@@ -83,15 +84,15 @@ func (h Host) checkUnit(ctx context.Context, u unit, compareFiles bool) Check {
 	c := func() Check {
 		switch {
 		case f.Loaded == "not-found" && ours:
-			return missing(name, "not installed", prepareCommand)
+			return missing(name, "not installed", prepareCommand.String())
 		case f.Loaded == "not-found" && h.K3s != nil:
 			return missing(name, "not installed", "install K3s; or correct the setting that names it (agent.unit, k3s.agent_unit)")
 		case f.Loaded == "not-found":
 			return missing(name, "not installed", "install it, or let agent.unit be "+memberUnit)
 		case f.Loaded == "masked":
-			return wrong(name, "masked, so nothing can start it", "systemctl unmask "+u.Name)
+			return wrong(name, "masked, so nothing can start it", advice.Sudo("systemctl unmask %s", u.Name).String())
 		case f.Loaded != "loaded":
-			return wrong(name, "systemd could not load it: "+f.Loaded, "systemctl status "+u.Name)
+			return wrong(name, "systemd could not load it: "+f.Loaded, advice.Run("systemctl status %s", u.Name).String())
 		}
 		if compareFiles {
 			for _, s := range mine {
@@ -101,21 +102,22 @@ func (h Host) checkUnit(ctx context.Context, u unit, compareFiles bool) Check {
 			}
 			// systemd before 255 calls /usr/lib /lib.
 			if ours && strings.TrimPrefix(f.Fragment, "/usr") != strings.TrimPrefix(want, "/usr") {
-				return wrong(name, fmt.Sprintf("systemd takes %s, which goes before %s", f.Fragment, want), "move that file away, then: systemctl daemon-reload")
+				return wrong(name, fmt.Sprintf("systemd takes %s, which goes before %s", f.Fragment, want),
+					fmt.Sprintf("move that file away, then: %s", advice.Sudo("systemctl daemon-reload")))
 			}
 		}
 		line, hasBadFlag := errors.AsType[*host.CommandLineError](f.Unsafe)
 		switch {
 		case f.Stale:
-			return wrong(name, "its files are newer than what systemd has loaded", "systemctl daemon-reload")
+			return wrong(name, "its files are newer than what systemd has loaded", advice.Sudo("systemctl daemon-reload").String())
 		case u.obeysFence && hasBadFlag:
 			return wrong(name, "its command line has "+line.Found, line.Help)
 		case u.obeysFence && errors.As(f.Unsafe, new(*fs.PathError)): // a file of its environment
 			return unknown(name, f.Unsafe)
 		case u.obeysFence && f.Unsafe != nil:
-			return wrong(name, f.Unsafe.Error(), prepareCommand)
+			return wrong(name, f.Unsafe.Error(), prepareCommand.String())
 		case u.startsAtBoot && f.Enabled != "enabled":
-			return missing(name, "not enabled ("+f.Enabled+"), so that no boot starts it", prepareCommand)
+			return missing(name, "not enabled ("+f.Enabled+"), so that no boot starts it", prepareCommand.String())
 		}
 		return ok(name, strings.Join(append([]string{"as it has to be"}, h.describeOwnersDropIns(f)...), "; "))
 	}()
@@ -142,7 +144,7 @@ func (h Host) checkShippedFile(s shippedFile) Check {
 	if s.unit == "" {
 		name = "orders"
 	}
-	help := prepareCommand
+	help := prepareCommand.String()
 	if s.packaged {
 		help = reinstallHelp
 	}
@@ -153,7 +155,7 @@ func (h Host) checkShippedFile(s shippedFile) Check {
 	case err != nil:
 		return unknown(name, err)
 	case string(got) != s.content:
-		return wrong(name, s.path+" is another than this version ships", help+"; your own changes go into drop-ins")
+		return wrong(name, s.path+" is another than this version ships", fmt.Sprintf("%s; your own changes go into drop-ins", help))
 	}
 	return ok(name, s.path+" is as shipped")
 }
@@ -164,14 +166,15 @@ func (h Host) checkOrderPermission(ctx context.Context) []Check {
 	const name = "orders"
 	switch {
 	case h.Unit == "":
-		return []Check{missing(name, "agent.unit is not set, so the agent takes no orders", "sudo suffrage config set --local agent.unit "+h.serverUnitName())}
+		return []Check{missing(name, "agent.unit is not set, so the agent takes no orders",
+			advice.Sudo("suffrage config set --local agent.unit %s", h.serverUnitName()).String())}
 	case !h.usesSystemd():
 		return []Check{ok(name, "through the socket "+h.Unit)}
 	case h.K3s != nil:
 		return []Check{ok(name, "the agent runs as root, and gives them for "+h.Unit)}
 	}
 	if _, err := os.Stat(h.underRoot(filepath.Dir(byHand.rules))); errors.Is(err, fs.ErrNotExist) {
-		return []Check{missing(name, "polkit is not installed, so the agent may not start "+h.Unit, "apt-get install --no-install-recommends polkitd; then: "+prepareCommand)}
+		return []Check{missing(name, "polkit is not installed, so the agent may not start "+h.Unit, fmt.Sprintf("apt-get install --no-install-recommends polkitd; then: %s", prepareCommand))}
 	}
 	all := h.shippedFiles()
 	c := h.checkShippedFile(all[len(all)-1])

@@ -145,7 +145,7 @@ func waitForEndpoints(ctx context.Context, f *fleet.Client) (etcd.Clients, error
 		}
 		poll.Sleep(ctx, 200*time.Millisecond)
 	}
-	return etcd.Clients{}, errors.New("no host serves clients\n  → on two or more hosts: " + view.ServeClients)
+	return etcd.Clients{}, errors.New(fmt.Sprintf("no host serves clients\n  → on two or more hosts: %s", view.ServeClients))
 }
 
 func loadClients(ctx context.Context, f *fleet.Client) (all etcd.Clients, err error) {

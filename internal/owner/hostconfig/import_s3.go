@@ -114,9 +114,7 @@ func planS3Import(ctx context.Context, s settings.Settings, o k3sS3) (p s3Import
 	p.settings, p.secrets = changeOf(values), changeOf(o.secrets())
 	own, err := secret.Load(s.Dir)
 	if err == nil && cmp.Or(p.secrets.Set[secret.KeyS3SecretKey], own.S3SecretKey.Reveal(), s.Snapshots.S3Metadata) == "" {
-		err = errors.New("K3s's options have no keys. Run one of these commands, and then the import again.\n" +
-			"If K3s uses this machine's IAM role:\n  " + backup.RoleCommand + "\nIf its keys are in ~/.aws/credentials:\n" +
-			"  sudo suffrage config set --local s3_access_key - s3_secret_key -")
+		err = errors.New(fmt.Sprintf("K3s's options have no keys. Run one of these commands, and then the import again.\nIf K3s uses this machine's IAM role:\n  %s\nIf its keys are in ~/.aws/credentials:\n  sudo suffrage config set --local s3_access_key - s3_secret_key -", backup.RoleCommand))
 	}
 	if err != nil {
 		return p, err

@@ -141,7 +141,7 @@ func fenceFiles(unit string) (dropIn, fence string) {
 func (m *mover) fenceUnits(ctx context.Context, v survey) error {
 	for _, unit := range v.unitsToFence() {
 		dropIn, fence := fenceFiles(unit)
-		text := fmt.Sprintf("# K3s's data are moving. To continue: %s\n[Unit]\nAssertPathExists=!%s\n[Service]\nExecCondition=test ! -e %[2]s\n", m.run.Direction.Command(), fence)
+		text := fmt.Sprintf("# K3s's data are moving. To continue: %s\n[Unit]\nAssertPathExists=!%s\n[Service]\nExecCondition=test ! -e %[2]s\n", m.run.Direction.Command().Plain(), fence)
 		if err := os.MkdirAll(filepath.Dir(dropIn), 0o755); err != nil {
 			return err
 		}

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"suffrage/internal/base/advice"
 	"suffrage/membership"
 )
 
@@ -33,7 +34,8 @@ var (
 		Name: membership.K3s, Capabilities: membership.CapabilitiesOf(membership.K3s), ServerUnit: "k3s.service",
 		Paths:     Paths{DataDir: "/var/lib/rancher/k3s", ConfigDir: "/etc/rancher/k3s/config.yaml.d", AgentUnit: "k3s-agent.service"},
 		Heartbeat: 500 * time.Millisecond, ElectionTimeout: 5 * time.Second, SessionTTL: 25 * time.Second, RegradeHeadroom: 3 << 29,
-		ErrNoMember: errors.New("flavour is k3s: K3s runs etcd. To restore its cluster, run: sudo suffrage init --from FILE (docs/5-trouble/recovery.md)"),
+		ErrNoMember: advice.Errorf("flavour is k3s: K3s runs etcd. To restore its cluster, run: %s (docs/5-trouble/recovery.md)",
+			advice.Sudo("suffrage init --from FILE")),
 	}
 	External = Distro{
 		Name: membership.External, Capabilities: membership.CapabilitiesOf(membership.External),

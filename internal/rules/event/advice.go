@@ -1,34 +1,18 @@
 package event
 
 import (
-	"fmt"
-	"regexp"
 	"slices"
-	"strings"
 
 	"suffrage/fitness"
+	"suffrage/internal/base/advice"
 	"suffrage/membership"
 )
 
 // AnyMode is the flag with which a request is carried out although the mode is not active.
 const AnyMode = "any-mode"
 
-// The texts of package membership are written for an owner who has the output of `suffrage status` at hand, and is
-// root already. The reader of a notification has only the message, so Findings completes each command.
-var (
-	// openSwap is a clause that offers a swap, and leaves the choice of a host to the reader.
-	openSwap = regexp.MustCompile(`[;,] [a-z ]*: (suffrage target \d+; then: )?suffrage swap (\S+) (?:IN|STANDBY)\b`)
-	// request is a command that the controller carries out only in mode active, and not during a pause.
-	request = regexp.MustCompile(`suffrage (?:swap \S+ |regrade \S+ |remove-dead |target )[a-z0-9](?:[a-z0-9.-]*[a-z0-9])?`)
-	// openMark leaves the choice of a host to the reader. `suffrage qualify` prints the command for each host.
-	openMark = regexp.MustCompile(`suffrage host eligible (?:HOST|NAME)`)
-	// openTarget follows an even target.
-	openTarget = regexp.MustCompile(`suffrage target N, with an odd N from 3 to \d+`)
-	// needsRoot is the start of a command that reads the host's key, or the system's log.
-	needsRoot = regexp.MustCompile(`(^|: |\b(?:or|run) )(suffrage [a-z]|journalctl |etcdctl )`)
-)
-
-// completeCommands makes the commands of all notices work as printed.
+// completeCommands makes the commands of all notices work as printed. Package membership advises an owner who has the
+// output of `suffrage status` at hand, and is root already. The reader of a notification has only the message.
 func (r Round) completeCommands(notices []Notice) {
 	for i := range notices {
 		n := &notices[i]
@@ -36,32 +20,65 @@ func (r Round) completeCommands(notices []Notice) {
 	}
 }
 
-func (r Round) complete(text string) string {
-	p := r.Inputs.Policy
-	text = openSwap.ReplaceAllStringFunc(text, r.chooseSwap)
-	text = openMark.ReplaceAllString(text, "suffrage qualify")
-	text = openTarget.ReplaceAllString(text, fmt.Sprintf("suffrage target %d", min(max(3, p.Target-1), membership.MaxTarget)))
-	if p.Mode != membership.Active {
-		text = request.ReplaceAllString(text, "$0 --"+AnyMode)
+func (r Round) complete(text advice.Text) advice.Text {
+	text = text.MapOptional(r.completeClause).MapCommands(r.completeCommand)
+	first := slices.IndexFunc(text, func(p advice.Part) bool { return p.Command != nil && isRequest(*p.Command) })
+	if paused := r.Inputs.Policy.Paused; first >= 0 && paused != nil && paused.Value {
+		return advice.Textf("%s%s, then: %s", text[:first], advice.Sudo("suffrage resume"), text[first:])
 	}
-	if at := request.FindStringIndex(text); at != nil && p.Paused != nil && p.Paused.Value {
-		text = text[:at[0]] + "suffrage resume, then: " + text[at[0]:]
+	return text
+}
+
+// completeClause makes the choice that a clause leaves to the reader.
+func (r Round) completeClause(clause advice.Text) advice.Text {
+	for _, c := range clause.Commands() {
+		switch {
+		case c.Is("suffrage", "swap") && hasPlaceholder(c):
+			return r.chooseSwap(clause, c.Args[2])
+		case c.Is("suffrage", "target", "N"): // it follows an even target
+			return advice.From(advice.Run("suffrage target %d", min(max(3, r.Inputs.Policy.Target-1), membership.MaxTarget)))
+		}
 	}
-	text = strings.NewReplacer("etcdctl member ", r.etcdctl()+" member ", "etcdctl endpoint ", r.etcdctl()+" endpoint ").Replace(text)
-	return needsRoot.ReplaceAllString(text, "${1}sudo $2")
+	return clause
+}
+
+func (r Round) completeCommand(c advice.Command) advice.Command {
+	switch {
+	case c.Is("suffrage", "host", "eligible") && hasPlaceholder(c):
+		c = advice.Run("suffrage qualify") // it prints the command for each host
+	case isRequest(c) && r.Inputs.Policy.Mode != membership.Active:
+		c = c.With("--" + AnyMode)
+	case c.Is("etcdctl", "member"), c.Is("etcdctl", "endpoint"):
+		c.Args = slices.Concat(c.Args[:1], r.flagsToReachVoter(), c.Args[1:])
+	}
+	// These read the host's key, or the system's log.
+	if c.User == "" && (c.Is("suffrage") || c.Is("journalctl") || c.Is("etcdctl")) {
+		return c.As(advice.Root)
+	}
+	return c
+}
+
+// hasPlaceholder reports whether the reader has to choose the command's last argument.
+func hasPlaceholder(c advice.Command) bool {
+	return slices.Contains([]string{"IN", "STANDBY", "HOST", "NAME", "N"}, c.Args[len(c.Args)-1])
+}
+
+// isRequest reports whether the controller carries out the command only in mode active, and not during a pause.
+func isRequest(c advice.Command) bool {
+	return c.Is("suffrage") && len(c.Args) > 2 && !hasPlaceholder(c) &&
+		slices.Contains([]string{"swap", "regrade", "remove-dead", "target"}, c.Args[1])
 }
 
 // chooseSwap fills in the hosts of a swap that the controller would accept. If there is none, it drops the clause.
-func (r Round) chooseSwap(clause string) string {
-	parts := openSwap.FindStringSubmatch(clause)
-	in, leaving := r.Inputs, []string{parts[2]}
-	if parts[1] != "" { // the owner sets the target first
+func (r Round) chooseSwap(clause advice.Text, voter string) advice.Text {
+	in, leaving := r.Inputs, []string{voter}
+	if clause.Has("suffrage", "target") { // the owner sets the target first
 		in.Policy.Target, in.Request = len(in.View.Voters()), nil
 	}
 	if in.Open != nil || in.Request != nil {
-		return ""
+		return nil
 	}
-	if parts[2] == "OUT" {
+	if voter == "OUT" {
 		leaving = r.unfitVoters()
 	}
 	in.Policy.Paused = nil
@@ -72,12 +89,16 @@ func (r Round) chooseSwap(clause string) string {
 			}
 			in.Request = &membership.Request{Out: out, In: h.Name, By: "the owner", At: in.Now, Permitted: true}
 			if membership.Decide(in).Kind == membership.Planned {
-				before, _, _ := strings.Cut(clause, "suffrage swap ")
-				return before + "suffrage " + in.Request.Command()
+				return clause.MapCommands(func(c advice.Command) advice.Command {
+					if c.Is("suffrage", "swap") {
+						return in.Request.CommandLine()
+					}
+					return c
+				})
 			}
 		}
 	}
-	return ""
+	return nil
 }
 
 func (r Round) unfitVoters() []string {
@@ -86,12 +107,12 @@ func (r Round) unfitVoters() []string {
 	})
 }
 
-// etcdctl returns the start of a command line that reaches a voter from the sender's host.
-func (r Round) etcdctl() string {
+// flagsToReachVoter returns the flags with which etcdctl reaches a voter from the sender's host.
+func (r Round) flagsToReachVoter() []string {
 	for _, m := range r.Inputs.View.Voters() {
 		if m.Responding && len(m.ClientURLs) > 0 {
-			return strings.TrimSpace("etcdctl --endpoints " + m.ClientURLs[0] + " " + r.EtcdctlFlags)
+			return append([]string{"--endpoints", m.ClientURLs[0]}, r.EtcdctlFlags...)
 		}
 	}
-	return "etcdctl"
+	return nil
 }

@@ -82,7 +82,7 @@ type Round struct {
 	// OtherCluster has the Text and the Next about a cluster on the other side of a restore. It is nil if there is none.
 	OtherCluster *Notice
 	// EtcdctlFlags name this host's certificate files to etcdctl.
-	EtcdctlFlags string
+	EtcdctlFlags []string
 }
 
 // State is a round together with what must be remembered of earlier rounds. The zero value is the

@@ -2,10 +2,10 @@ package event
 
 import (
 	"slices"
-	"strings"
 	"time"
 
 	"suffrage/fitness"
+	"suffrage/internal/base/advice"
 	"suffrage/membership"
 )
 
@@ -27,7 +27,8 @@ const (
 type Notice struct {
 	ID
 	// Title has only Suffrage's own words and names of hosts. Text may quote others. Next has the command to type.
-	Title, Text, Next string
+	Title      string
+	Text, Next advice.Text
 }
 
 // Findings are what one round has to tell the owner.
@@ -47,13 +48,13 @@ func (f Findings) RulesOut(id ID) bool {
 		!slices.ContainsFunc(f.Problems, func(p Notice) bool { return p.ID == id })
 }
 
-func (f *Findings) add(kind Kind, key, title, text, next string) {
-	f.Problems = append(f.Problems, Notice{ID{kind, key}, title, text, next})
+func addProblem[T, N advice.Step](f *Findings, kind Kind, key, title string, text T, next N) {
+	f.Problems = append(f.Problems, Notice{ID{kind, key}, title, advice.From(text), advice.From(next)})
 }
 
 // Unreadable returns the findings of a host that has no round at all.
 func Unreadable(why string) (f Findings) {
-	f.add(StateUnreadable, "", "the state of the fleet cannot be read", why, "sudo suffrage status")
+	addProblem(&f, StateUnreadable, "", "the state of the fleet cannot be read", why, advice.Sudo("suffrage status"))
 	return f
 }
 
@@ -70,7 +71,7 @@ func (r Round) find() Findings {
 	in, service := r.Inputs, membership.ServiceOf(r.Inputs)
 	f := Findings{known: []Kind{StateUnreadable, QuorumLost}}
 	if o := r.OtherCluster; o != nil {
-		f.add(TwoClusters, "", "there are two clusters after a restore", o.Text, o.Next)
+		addProblem(&f, TwoClusters, "", "there are two clusters after a restore", o.Text, o.Next)
 		if in.View.Error != "" { // the advice for a lost quorum could make a third cluster
 			return Findings{Problems: f.Problems}
 		}
@@ -80,10 +81,10 @@ func (r Round) find() Findings {
 	}
 	switch {
 	case service.State == membership.ServiceLost:
-		f.add(QuorumLost, "", "etcd has no quorum, and writes fail", service.Text, service.Next)
+		addProblem(&f, QuorumLost, "", "etcd has no quorum, and writes fail", service.Text, service.NextStep())
 		return f
 	case service.Unseen(): // as urgent, because a lone survivor sees this
-		f.add(QuorumLost, "", "etcd has no quorum, or the sender is cut off", service.Text, service.Next)
+		addProblem(&f, QuorumLost, "", "etcd has no quorum, or the sender is cut off", service.Text, service.NextStep())
 		return f
 	case service.State == membership.ServiceUnknown && in.View.Unanswered: // there is no etcd yet
 		return Findings{}
@@ -94,7 +95,7 @@ func (r Round) find() Findings {
 	}
 	f.known = append(f.known, WritesFail, VoterGone, BackupFailed, RenewalFailed)
 	if service.State == membership.ServiceReadOnly {
-		f.add(WritesFail, "", "etcd refuses writes", service.Text, service.Next)
+		addProblem(&f, WritesFail, "", "etcd refuses writes", service.Text, service.NextStep())
 	} else {
 		f.addSpace(r)
 		f.addController(r) // an election needs writes
@@ -115,8 +116,8 @@ func (f *Findings) addSpace(r Round) {
 	if len(r.Decision.Warnings) == 0 { // they include those of Filling, which is costly
 		return
 	}
-	if filling := membership.Filling(r.Inputs); len(filling) > 0 {
-		f.add(SpaceLow, "", "etcd is running out of space", filling[0], "suffrage db status")
+	if filling := membership.FillingAdvice(r.Inputs); len(filling) > 0 {
+		addProblem(f, SpaceLow, "", "etcd is running out of space", filling[0], advice.Run("suffrage db status"))
 	}
 }
 
@@ -125,15 +126,15 @@ func (f *Findings) addController(r Round) {
 		f.known = append(f.known, ControllerGone)
 	}
 	if r.NoController {
-		f.add(ControllerGone, "", "no controller runs", "etcd works, but neither a vote nor the leader moves.",
-			"on each voter: sudo systemctl enable --now suffrage-controller")
+		addProblem(f, ControllerGone, "", "no controller runs", "etcd works, but neither a vote nor the leader moves.",
+			advice.Sudo("systemctl enable --now suffrage-controller").On("each voter"))
 	}
 }
 
 func (f *Findings) addVoters(r Round, service membership.Service) {
 	for _, s := range service.Silent {
 		if !s.OnPurpose {
-			f.add(VoterGone, s.Voter, "voter "+s.Voter+" does not answer", service.Text, membership.BringBack(r.Inputs, service, s.Voter))
+			addProblem(f, VoterGone, s.Voter, "voter "+s.Voter+" does not answer", service.Text, service.BringBackAdvice(r.Inputs, s.Voter))
 		}
 	}
 }
@@ -148,14 +149,16 @@ func (f *Findings) addHosts(in membership.Inputs) {
 			continue
 		}
 		if b := h.Facts.Backup; b != nil && b.Failed != "" {
-			f.add(BackupFailed, h.Name, "the backup of "+h.Name+" failed", "The backup failed: "+b.Failed, "repair that, then on "+h.Name+": sudo suffrage snapshot backup")
+			addProblem(f, BackupFailed, h.Name, "the backup of "+h.Name+" failed", "The backup failed: "+b.Failed,
+				advice.Textf("repair that, then %s", advice.Sudo("suffrage snapshot backup").On(h.Name)))
 		}
 		title, expires := "the certificate of "+h.Name+" is not renewed", time.UnixMicro(h.Facts.CertificateExpires).UTC()
 		switch renewal := h.Facts.Renewal; {
 		case renewal != nil && renewal.Failed != "":
-			f.add(RenewalFailed, h.Name, title, "The renewal failed: "+renewal.Failed, "on "+h.Name+": journalctl -u suffrage-agent")
+			addProblem(f, RenewalFailed, h.Name, title, "The renewal failed: "+renewal.Failed, advice.Run("journalctl -u suffrage-agent").On(h.Name))
 		case h.Facts.CertificateExpires != 0 && expires.Sub(in.Now) < expiresSoon && in.View.Role(h.Name) != "standby":
-			f.add(RenewalFailed, h.Name, title, "It is valid until "+expires.Format(time.DateOnly)+".", "to see how to renew it: suffrage status")
+			addProblem(f, RenewalFailed, h.Name, title, "It is valid until "+expires.Format(time.DateOnly)+".",
+				advice.Textf("to see how to renew it: %s", advice.Run("suffrage status")))
 		}
 	}
 }
@@ -173,8 +176,9 @@ func (f *Findings) addStoppedBackups(r Round) {
 		}
 	}
 	if !r.BackupSent.IsZero() && r.Inputs.Now.Sub(newest) > fitness.BackupOverdue {
-		f.add(BackupFailed, "", "backups have stopped", "The last scheduled one is from "+newest.UTC().Format(time.DateOnly)+".",
-			"on a voter, see whether it has a key: sudo suffrage snapshot key; then: sudo suffrage snapshot backup")
+		addProblem(f, BackupFailed, "", "backups have stopped", "The last scheduled one is from "+newest.UTC().Format(time.DateOnly)+".",
+			advice.Textf("on a voter, see whether it has a key: %s; then: %s",
+				advice.Sudo("suffrage snapshot key").There(), advice.Sudo("suffrage snapshot backup")))
 	}
 }
 
@@ -184,7 +188,8 @@ func (f *Findings) addWaits(r Round, service membership.Service) {
 		f.known = append(f.known, OwnerNeeded)
 	}
 	if d := r.Decision; d.Plan != nil && !d.MayAct() {
-		f.add(OwnerNeeded, "plan", "a plan waits for you", Summary(d)+": "+d.Plan.Why, "read it: suffrage plan; then allow it: suffrage mode active")
+		addProblem(f, OwnerNeeded, "plan", "a plan waits for you", advice.Textf("%s: %s", Summary(d), d.Plan.Reason()),
+			advice.Textf("read it: %s; then allow it: %s", advice.Run("suffrage plan"), advice.Run("suffrage mode active")))
 	}
 	said := []membership.Code{membership.AlarmRaised, membership.DatabaseFull} // as WritesFail and SpaceLow
 	for _, refusal := range r.Decision.Refusals {
@@ -193,10 +198,11 @@ func (f *Findings) addWaits(r Round, service membership.Service) {
 			continue
 		}
 		said = append(said, refusal.Code)
-		if !strings.Contains(refusal.Next, "suffrage ") {
-			refusal.Next += "; then: suffrage plan"
+		next := refusal.NextStep()
+		if !next.Has("suffrage") {
+			next = advice.Textf("%s; then: %s", next, advice.Run("suffrage plan"))
 		}
-		f.add(OwnerNeeded, string(refusal.Code), "a refusal waits for you: "+string(refusal.Code), refusal.String(), refusal.Next)
+		addProblem(f, OwnerNeeded, string(refusal.Code), "a refusal waits for you: "+string(refusal.Code), refusal.String(), next)
 	}
 }
 
@@ -205,19 +211,21 @@ const newsAge = time.Hour
 
 func (f *Findings) addNews(r Round) {
 	if done := r.Repaired; done != nil && r.Inputs.Now.Sub(done.At) < newsAge {
-		f.News = append(f.News, Notice{ID{DatabaseRepaired, keyAt("", done.At)}, "a full database was repaired", done.String(), "see what fills it: suffrage db status"})
+		f.News = append(f.News, Notice{ID{DatabaseRepaired, keyAt("", done.At)}, "a full database was repaired", advice.From(done.String()),
+			advice.Textf("see what fills it: %s", advice.Run("suffrage db status"))})
 	}
 	for _, e := range r.Recorded(r.Inputs.Now.Add(-newsAge)) {
 		i := slices.IndexFunc(r.Inputs.Operations, func(op membership.Operation) bool { return op.ID+"end" == e.Key })
 		switch {
 		case e.Kind == RolloutEnded && e.Warning:
-			f.News = append(f.News, Notice{e.ID, "a rollout stopped", e.Text, "suffrage rollout status"})
+			f.News = append(f.News, Notice{e.ID, "a rollout stopped", membership.StoredAdvice(e.Text), advice.From(advice.Run("suffrage rollout status"))})
 		case e.Kind == OperationEnded && i >= 0 && (e.Warning || !r.Inputs.Operations[i].Change().Regrades()):
 			op := r.Inputs.Operations[i]
 			if op.Why != "" {
 				e.Text += ". Its reason: " + op.Why
 			}
-			f.News = append(f.News, Notice{e.ID, op.Title() + " " + string(op.Outcome), e.Text, "suffrage operations show " + op.ID})
+			f.News = append(f.News, Notice{e.ID, op.Title() + " " + string(op.Outcome), membership.StoredAdvice(e.Text),
+				advice.From(advice.Run("suffrage operations show %s", op.ID))})
 		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"suffrage/fitness"
+	"suffrage/internal/base/advice"
 	"suffrage/membership"
 )
 
@@ -64,9 +65,9 @@ func TestFindings(t *testing.T) {
 		"a full database elects no controller": {func(r *Round, v *view) {
 			r.NoController, v.Alarms = true, []membership.Alarm{{Kind: "NOSPACE"}}
 		}, []string{"WritesFail||suffrage db repair"}},
-		"two clusters": {func(r *Round, _ *view) { r.OtherCluster = &Notice{Next: "stop h9"} }, []string{"TwoClusters||stop h9"}},
+		"two clusters": {func(r *Round, _ *view) { r.OtherCluster = &Notice{Next: advice.From("stop h9")} }, []string{"TwoClusters||stop h9"}},
 		"a replaced cluster is not to be reset": {func(r *Round, v *view) {
-			r.OtherCluster, v.Members, v.Unanswered, v.Error = &Notice{Next: "--aside"}, nil, true, "timeout"
+			r.OtherCluster, v.Members, v.Unanswered, v.Error = &Notice{Next: advice.From("--aside")}, nil, true, "timeout"
 		}, []string{"TwoClusters||--aside"}},
 		"maintenance": {func(r *Round, v *view) {
 			v.Members[2].Responding, r.Inputs.Downtime = false, &membership.Downtime{Host: "h3", Until: minute(10)}
@@ -116,7 +117,7 @@ func TestFindings(t *testing.T) {
 		f := r.Findings()
 		if got := append(f.Problems, f.News...); !slices.EqualFunc(got, c.want, func(n Notice, want string) bool {
 			next, is := strings.CutPrefix(want, string(n.Kind)+"|"+n.Key+"|")
-			return is && strings.Contains(n.Next, next) && !f.RulesOut(n.ID)
+			return is && strings.Contains(n.Next.String(), next) && !f.RulesOut(n.ID)
 		}) {
 			t.Errorf("%s:\ngot  %q\nwant %q", name, got, c.want)
 		}

@@ -10,7 +10,6 @@ import (
 
 // Summary is a decision in one line, with refusal codes and without figures.
 func Summary(d membership.Decision) string {
-	key := strings.ReplaceAll(d.Key(), "()", "")
 	switch {
 	case d.Plan != nil && !d.MayAct():
 		return "would " + d.Plan.String() + " (" + d.Mode + ")"
@@ -19,9 +18,26 @@ func Summary(d membership.Decision) string {
 	case isUnderWay(d):
 		return d.Operation.Title() + " is under way"
 	case d.Kind == membership.Refused:
-		return "refused: " + strings.TrimPrefix(key, string(membership.Refused)+" ")
+		return "refused: " + strings.Join(listCodes(d), " ")
 	}
-	return key
+	return strings.Join(append([]string{string(d.Kind)}, listCodes(d)...), " ")
+}
+
+// listCodes returns a decision's step and refusals, each as "code" or "code(subject)".
+func listCodes(d membership.Decision) (codes []string) {
+	add := func(code, subject string) {
+		if subject != "" {
+			code += "(" + subject + ")"
+		}
+		codes = append(codes, code)
+	}
+	if d.Step != nil {
+		add(string(d.Step.Verb), d.Step.Host)
+	}
+	for _, r := range d.Refusals {
+		add(string(r.Code), r.Subject)
+	}
+	return codes
 }
 
 // SummaryKey is like Decision.Key, but the same for all steps of an operation. Those have their own events.

@@ -22,7 +22,7 @@ func TestOwnerHearsOfAHostThatMarksItself(t *testing.T) {
 		r := healthyRound()
 		r.Inputs.View.Hosts[1].Mark.Eligible = &tt.mark
 		news := r.Findings().News
-		if told := len(news) == 1 && strings.HasSuffix(news[0].Next, "suffrage host ineligible h2"); told != tt.told {
+		if told := len(news) == 1 && strings.HasSuffix(news[0].Next.String(), "suffrage host ineligible h2"); told != tt.told {
 			t.Errorf("%s: %+v", tt.why, news)
 		}
 	}

@@ -139,13 +139,13 @@ func (n Newcomer) post(ctx context.Context, route string, body []byte, accept fu
 	if resp.StatusCode != http.StatusOK {
 		var r Refused
 		if json.Unmarshal(said, &r) != nil || r.Reason == "" {
-			return &Refused{Malformed, fmt.Sprintf("the authority answers %d: install the same version of Suffrage on both hosts", resp.StatusCode)}
+			return newRefused(Malformed, "the authority answers %d: install the same version of Suffrage on both hosts", resp.StatusCode)
 		}
 		r.Text = text.Clip(r.Text, 500)
 		return &r
 	}
 	if err := json.Unmarshal(said, into); err != nil {
-		return &Refused{Malformed, "the authority's answer cannot be read: install the same version of Suffrage on both hosts"}
+		return newRefused(Malformed, "the authority's answer cannot be read: install the same version of Suffrage on both hosts")
 	}
 	return nil
 }

@@ -4,9 +4,9 @@ import (
 	"crypto/rand"
 	"crypto/sha256"
 	"encoding/base32"
-	"errors"
 	"strings"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/identity"
 )
 
@@ -43,7 +43,7 @@ func (c Code) String() string {
 }
 
 // ErrCode is why a text is no code.
-var ErrCode = errors.New("this is not a whole code: copy the line from 'sudo suffrage host invite' again")
+var ErrCode = advice.Errorf("this is not a whole code: copy the line from '%s' again", advice.Sudo("suffrage host invite"))
 
 // ParseCode reads a code. Spaces, dashes and capital letters do no harm.
 func ParseCode(s string) (Code, error) {

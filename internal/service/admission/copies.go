@@ -16,6 +16,7 @@ import (
 	"strings"
 	"sync"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/identity"
 )
 
@@ -54,9 +55,9 @@ func OpenCopy(l *identity.List, host string, root *identity.Key) (c Secrets, err
 // HowToMove says how the CA gets to another host.
 func HowToMove(l *identity.List) string {
 	if holders := l.Holders(); len(holders) > 0 {
-		return fmt.Sprintf("to move the CA, run on %s: sudo suffrage authority take", strings.Join(holders, " or "))
+		return fmt.Sprintf("to move the CA, run %s", advice.Sudo("suffrage authority take").On(strings.Join(holders, " or ")))
 	}
-	return fmt.Sprintf("to give other hosts a copy of the CA, run on %s: sudo suffrage authority copies", l.Signer().Name)
+	return fmt.Sprintf("to give other hosts a copy of the CA, run %s", advice.Sudo("suffrage authority copies").On(l.Signer().Name))
 }
 
 // secrets reads the content of a copy from the CA's folder.
@@ -189,7 +190,7 @@ func (s *Server) copies(ctx context.Context, w OwnerRequest) (any, error) {
 			_, listed := l.Roster().ByName(name)
 			switch _, known := l.Roots[name]; {
 			case !listed:
-				return false, fmt.Errorf("the fleet has no host %.80s: sudo suffrage host list", name)
+				return false, advice.Errorf("the fleet has no host %.80s: %s", name, advice.Sudo("suffrage host list"))
 			case name == l.Signer().Name:
 				return false, fmt.Errorf("%s runs the CA: name other hosts", name)
 			case !known || rootless[name] != "":
@@ -240,7 +241,8 @@ func (s *Server) askRoots(ctx context.Context) (roots map[string]identity.Root, 
 		case err != nil:
 			rootless[host] = err.Error()
 		case known && listed != root:
-			rootless[host] = "it has another root key than the list: let it join again, with the line from 'sudo suffrage host invite'"
+			rootless[host] = fmt.Sprintf("it has another root key than the list: let it join again, with the line from '%s'",
+				advice.Sudo("suffrage host invite"))
 		default:
 			roots[host] = root
 		}

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"time"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/identity"
 	"suffrage/internal/base/strict"
 )
@@ -25,7 +26,7 @@ func (s *Server) Join(w http.ResponseWriter, req *http.Request) { s.answer(w, re
 func (s *Server) answer(w http.ResponseWriter, req *http.Request, do func(context.Context, Request, identity.RosterHost) (*Answer, error)) {
 	from, _ := netip.ParseAddrPort(req.RemoteAddr)
 	if !s.tries.allow(from.Addr().Unmap(), time.Now()) {
-		refuse(w, http.StatusTooManyRequests, &Refused{Busy, "too many tries from this address: wait a minute, then run the same command again"})
+		refuse(w, http.StatusTooManyRequests, newRefused(Busy, "too many tries from this address: wait a minute, then run the same command again"))
 		return
 	}
 	var a *Answer
@@ -35,7 +36,7 @@ func (s *Server) answer(w http.ResponseWriter, req *http.Request, do func(contex
 		a, err = do(req.Context(), asked, h)
 		resume()
 	} else {
-		err = &Refused{Malformed, "the authority does not understand the request: install the same version of Suffrage on both hosts"}
+		err = newRefused(Malformed, "the authority does not understand the request: install the same version of Suffrage on both hosts")
 	}
 	if err == nil {
 		w.Header().Set("Content-Type", "application/json")
@@ -46,7 +47,7 @@ func (s *Server) answer(w http.ResponseWriter, req *http.Request, do func(contex
 	switch {
 	case !ok:
 		s.log.Error("the request of a host failed", "from", from, "err", err)
-		r = &Refused{Failed, "the authority could not do it; its journal has the reason: journalctl -u suffrage-authority"}
+		r = newRefused(Failed, "the authority could not do it; its journal has the reason: %s", advice.Run("journalctl -u suffrage-authority"))
 	case r.Reason == Waits:
 	default:
 		s.log.Warn("the request of a host was refused", "from", from, "reason", r.Reason)
@@ -70,10 +71,11 @@ func (s *Server) join(ctx context.Context, r Request, h identity.RosterHost) (*A
 		return nil, err
 	}
 	if r.Etcd != s.etcd {
-		return nil, &Refused{OtherEtcd, fmt.Sprintf("the fleet has suffrage %s with etcd %s, and this host has suffrage %s with etcd %s: install the fleet's version here, then run the same command again", s.software, s.etcd, r.Software, r.Etcd)}
+		return nil, newRefused(OtherEtcd, "the fleet has suffrage %s with etcd %s, and this host has suffrage %s with etcd %s: install the fleet's version here, then run the same command again", s.software, s.etcd, r.Software, r.Etcd)
 	}
 	if off := r.Now.Sub(now).Round(time.Second); off.Abs() > maxClock {
-		return nil, &Refused{OtherClock, fmt.Sprintf("this host's clock is %s: set it (timedatectl set-ntp true), then run the same command again", aside(off))}
+		return nil, newRefused(OtherClock, "this host's clock is %s: set it (%s), then run the same command again",
+			aside(off), advice.Run("timedatectl set-ntp true"))
 	}
 	kubeconfig, err := s.access(ctx, r, h) // side by side with other hosts
 	if err != nil {
@@ -87,7 +89,7 @@ func (s *Server) join(ctx context.Context, r Request, h identity.RosterHost) (*A
 	err = s.sign(ctx, func(l *identity.List) (bool, error) {
 		changed, err := Add(l, h)
 		if err != nil {
-			return false, &Refused{Taken, err.Error()}
+			return false, newRefused(Taken, "%v", err)
 		}
 		if _, known := l.Roots[h.Name]; r.root != nil && (!known || r.Secret != "") { // an agent can ask, but has no code
 			changed = setRoot(l, h.Name, *r.root) || changed
@@ -148,15 +150,15 @@ func (s *Server) entitled(r Request, h identity.RosterHost, now time.Time) error
 		admitted, err := s.store.Ask(h, now)
 		switch {
 		case err != nil:
-			return &Refused{Busy, err.Error()}
+			return newRefused(Busy, "%v", err)
 		case !admitted:
-			return &Refused{Waits, "the owner has not confirmed this host yet"}
+			return newRefused(Waits, "the owner has not confirmed this host yet")
 		}
 		return nil
 	}
 	var secret [16]byte
 	if b, err := hex.DecodeString(r.Secret); err != nil || copy(secret[:], b) != len(secret) || len(b) != len(secret) {
-		return &Refused{WrongCode, ErrWrongCode.Error()}
+		return newRefused(WrongCode, "%v", ErrWrongCode)
 	}
 	store := &s.store
 	if slices.ContainsFunc(s.list.Hosts, func(o identity.RosterHost) bool { return o.Fingerprint == h.Fingerprint }) {
@@ -166,11 +168,11 @@ func (s *Server) entitled(r Request, h identity.RosterHost, now time.Time) error
 	err := store.Use(secret, h, now)
 	switch {
 	case errors.Is(err, ErrWrongCode):
-		return &Refused{WrongCode, err.Error()}
+		return newRefused(WrongCode, "%v", err)
 	case errors.Is(err, ErrLateCode):
-		return &Refused{LateCode, err.Error()}
+		return newRefused(LateCode, "%v", err)
 	case errors.Is(err, ErrUsedCode):
-		return &Refused{UsedCode, err.Error()}
+		return newRefused(UsedCode, "%v", err)
 	}
 	return errors.Join(err, s.saveStore())
 }

@@ -5,6 +5,7 @@ import (
 	"encoding/hex"
 	"time"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/identity"
 	"suffrage/internal/base/rtt"
 )
@@ -49,9 +50,10 @@ func (s *Server) access(ctx context.Context, r Request, h identity.RosterHost) (
 	case err != nil:
 		return "", err
 	case r.K3s == "":
-		return "", &Refused{OtherK3s, "K3s runs this fleet's etcd, and no K3s runs on this host: install K3s here, as an agent or a server of the same cluster, then run the same command again"}
+		return "", newRefused(OtherK3s, "K3s runs this fleet's etcd, and no K3s runs on this host: install K3s here, as an agent or a server of the same cluster, then run the same command again")
 	case r.K3s != cluster:
-		return "", &Refused{OtherK3s, "K3s on this host belongs to another cluster than the fleet's: compare the address with the line that 'sudo suffrage host invite' printed; if K3s's CA was rotated, restart K3s here"}
+		return "", newRefused(OtherK3s, "K3s on this host belongs to another cluster than the fleet's: compare the address with the line that '%s' printed; if K3s's CA was rotated, restart K3s here",
+			advice.Sudo("suffrage host invite"))
 	}
 	return s.issue(ctx, h, r.root != nil)
 }
@@ -82,5 +84,6 @@ func (s *Server) issue(ctx context.Context, h identity.RosterHost, hasRoot bool)
 
 func (s *Server) noToken(err error) error {
 	s.log.Error("a host got no access to K3s's API server", "err", err)
-	return &Refused{Failed, "the authority cannot make a token at K3s's API server: run 'sudo suffrage init' on " + s.List().Signer().Name + ", or 'sudo suffrage authority take' on a server with a copy; then run the same command again"}
+	return newRefused(Failed, "the authority cannot make a token at K3s's API server: run '%s' on %s, or '%s' on a server with a copy; then run the same command again",
+		advice.Sudo("suffrage init").There(), s.List().Signer().Name, advice.Sudo("suffrage authority take").There())
 }

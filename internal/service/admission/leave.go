@@ -20,7 +20,7 @@ func (s *Server) leave(ctx context.Context, r Request, h identity.RosterHost) (*
 		return &Answer{}, nil
 	}
 	if err := s.takeOut(ctx, s.list.Hosts[i].Name, r.Founded); err != nil {
-		return nil, &Refused{Failed, err.Error()}
+		return nil, newRefused(Failed, "%v", err)
 	}
 	return &Answer{}, nil
 }

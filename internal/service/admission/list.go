@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/identity"
 )
 
@@ -16,11 +17,14 @@ func Add(l *identity.List, h identity.RosterHost) (changed bool, err error) {
 		case o == h:
 			return false, nil
 		case o.Fingerprint == h.Fingerprint:
-			return false, fmt.Errorf("this host is in the fleet already, as %s at %s: to give it another name or address, first take it out: sudo suffrage host remove %s", o.Name, o.AddrPort(), o.Name)
+			return false, advice.Errorf("this host is in the fleet already, as %s at %s: to give it another name or address, first take it out: %s",
+				o.Name, o.AddrPort(), advice.Sudo("suffrage host remove %s", o.Name))
 		case o.Name == h.Name:
-			return false, fmt.Errorf("the fleet has a host %s already, at %s: choose another name with --name; if that host is gone or was reinstalled, run on a voter: sudo suffrage host replace %s", o.Name, o.Address, o.Name)
+			return false, advice.Errorf("the fleet has a host %s already, at %s: choose another name with --name; if that host is gone or was reinstalled, run %s",
+				o.Name, o.Address, advice.Sudo("suffrage host replace %s", o.Name).On("a voter"))
 		case o.Address == h.Address:
-			return false, fmt.Errorf("the address %s belongs to host %s: choose another one with --address; if that host is gone or was reinstalled, run on a voter: sudo suffrage host replace %s", o.Address, o.Name, o.Name)
+			return false, advice.Errorf("the address %s belongs to host %s: choose another one with --address; if that host is gone or was reinstalled, run %s",
+				o.Address, o.Name, advice.Sudo("suffrage host replace %s", o.Name).On("a voter"))
 		}
 	}
 	if len(l.Hosts) >= identity.MaxHosts {
@@ -41,7 +45,7 @@ func Remove(l *identity.List, name string, founded bool) error {
 	i := slices.IndexFunc(l.Hosts, func(h identity.RosterHost) bool { return h.Name == name })
 	switch {
 	case i < 0:
-		return fmt.Errorf("the fleet has no host %s: sudo suffrage host list", name)
+		return advice.Errorf("the fleet has no host %s: %s", name, advice.Sudo("suffrage host list"))
 	case l.Hosts[i].Address == l.Authority.Addr():
 		return fmt.Errorf("%s has the fleet's certificate authority (CA), so it cannot be taken out: %s", name, HowToMove(l))
 	}

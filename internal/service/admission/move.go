@@ -2,7 +2,6 @@ package admission
 
 import (
 	"context"
-	"fmt"
 	"net/http"
 	"net/netip"
 	"slices"
@@ -35,14 +34,14 @@ func (s *Server) move(ctx context.Context, r Request, h identity.RosterHost) (*A
 func Readdress(l *identity.List, h identity.RosterHost) (changed bool, err error) {
 	i := slices.IndexFunc(l.Hosts, func(o identity.RosterHost) bool { return o.Fingerprint == h.Fingerprint && o.Name == h.Name })
 	if i < 0 {
-		return false, &Refused{NotListed, "the authority's list of hosts does not have this host with this name and key"}
+		return false, newRefused(NotListed, "the authority's list of hosts does not have this host with this name and key")
 	}
 	was := l.Hosts[i]
 	if was.Address == h.Address {
 		return false, nil
 	}
 	if at := slices.IndexFunc(l.Hosts, func(o identity.RosterHost) bool { return o.Address == h.Address }); at >= 0 {
-		return false, &Refused{Taken, fmt.Sprintf("the address %s belongs to host %s: if that one has moved too, run the same command there first", h.Address, l.Hosts[at].Name)}
+		return false, newRefused(Taken, "the address %s belongs to host %s: if that one has moved too, run the same command there first", h.Address, l.Hosts[at].Name)
 	}
 	l.Hosts = slices.Clone(l.Hosts)
 	l.Hosts[i].Address = h.Address

@@ -15,6 +15,7 @@ import (
 	"syscall"
 	"time"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/httpclient"
 	"suffrage/internal/base/identity"
 	"suffrage/internal/base/strict"
@@ -106,14 +107,14 @@ func (s *Server) Owner() http.Handler {
 func (s *Server) remoteOwner(w http.ResponseWriter, req *http.Request) {
 	from, err := s.checkRoot(req)
 	if err != nil {
-		refuse(w, http.StatusForbidden, &Refused{NotOwner, err.Error()})
+		refuse(w, http.StatusForbidden, newRefused(NotOwner, "%v", err))
 		return
 	}
 	resume := pauseWriteTimeout(w)
 	said, err := s.obey(req, from)
 	resume()
 	if err != nil {
-		refuse(w, http.StatusConflict, &Refused{Failed, err.Error()})
+		refuse(w, http.StatusConflict, newRefused(Failed, "%v", err))
 		return
 	}
 	w.Header().Set("Content-Type", "application/json")
@@ -129,7 +130,8 @@ func (s *Server) checkRoot(req *http.Request) (voter string, err error) {
 	l := s.List()
 	i := slices.IndexFunc(l.Hosts, func(h identity.RosterHost) bool { return l.Roots[h.Name].Key == key })
 	if i < 0 {
-		return "", errors.New("the CA does not know this host's root key: run on the CA's host: sudo suffrage authority copies")
+		return "", advice.Errorf("the CA does not know this host's root key: run on the CA's host: %s",
+			advice.Sudo("suffrage authority copies").There())
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -190,7 +192,7 @@ func (s *Server) admit(_ context.Context, w OwnerRequest) (any, error) {
 
 func (s *Server) cancel(_ context.Context, w OwnerRequest) (any, error) {
 	if !s.store.Cancel(w.Host) {
-		return nil, fmt.Errorf("there is no invitation and no host %s: sudo suffrage host pending", w.Host)
+		return nil, advice.Errorf("there is no invitation and no host %s: %s", w.Host, advice.Sudo("suffrage host pending"))
 	}
 	return w, s.saveStore()
 }

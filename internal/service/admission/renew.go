@@ -28,7 +28,7 @@ func (s *Server) renew(ctx context.Context, r Request, h identity.RosterHost) (*
 	s.mu.Unlock()
 	certificate, err := authority.Sign([]byte(r.Certificate), list.Roster(), s.validity)
 	if _, ok := errors.AsType[*identity.RequestRefusedError](err); ok { // which would tell a stranger about the list
-		return nil, &Refused{NotListed, "the authority's list of hosts does not have this host with this name, address and key"}
+		return nil, newRefused(NotListed, "the authority's list of hosts does not have this host with this name, address and key")
 	}
 	if err != nil {
 		return nil, err

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"time"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/durable"
 	"suffrage/internal/base/identity"
 )
@@ -87,7 +88,7 @@ func (r Renewal) mayReplace(name string) (ours bool, err error) {
 	file := filepath.Join(r.Dir, name)
 	to, err := os.Readlink(file)
 	if err != nil {
-		return true, fmt.Errorf("the agent of %s may not replace %s: run there: sudo suffrage standby prepare", r.Host, file)
+		return true, advice.Errorf("the agent of %s may not replace %s: run there: %s", r.Host, file, advice.Sudo("suffrage standby prepare").There())
 	}
 	return to == filepath.Join(r.Kept, name), nil
 }
@@ -189,7 +190,8 @@ func Renewed(dir string, fleet identity.Source) bool {
 
 // NoAnswer says what to do about a CA that does not answer.
 func NoAnswer(l *identity.List) error {
-	return fmt.Errorf("the fleet's authority on %s does not answer: run there: sudo systemctl start suffrage-authority", l.Signer().Name)
+	return advice.Errorf("the fleet's authority on %s does not answer: run there: %s",
+		l.Signer().Name, advice.Sudo("systemctl start suffrage-authority").There())
 }
 
 // KubeconfigFile is where a host keeps Answer.Kubeconfig, in Kept, and the authority its own, in its folder.

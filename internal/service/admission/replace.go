@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/durable"
 	"suffrage/internal/base/identity"
 	"suffrage/internal/base/rtt"
@@ -212,7 +213,8 @@ func (s *Server) missing(ctx context.Context, w OwnerRequest, by *identity.Autho
 	each(ctx, list, func(ctx context.Context, name string) {
 		h, _ := list.Roster().ByName(name)
 		if _, err := agents.List(ctx, name, list.Number); err != nil {
-			found <- Replacement{Waits: []string{name + ": its agent does not answer the new authority yet; journalctl -u suffrage-agent there may say why; if it is gone for good: sudo suffrage host replace " + name}}
+			found <- Replacement{Waits: []string{fmt.Sprintf("%s: its agent does not answer the new authority yet; %s there may say why; if it is gone for good: %s",
+				name, advice.Run("journalctl -u suffrage-agent").There(), advice.Sudo("suffrage host replace %s", name))}}
 			return
 		}
 		if s.kubernetes != nil {

@@ -3,10 +3,10 @@ package admission
 import (
 	"context"
 	"errors"
-	"fmt"
 	"sync"
 	"time"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/identity"
 	"suffrage/internal/base/rtt"
 )
@@ -55,7 +55,7 @@ func (s *Server) signList(ctx context.Context, needs quorum, edit change) error 
 		if shared = shared || contested(s.list); shared {
 			var stored *identity.List
 			if stored, version, unread = s.load(ctx); errors.Is(unread, ErrTakenOver) {
-				return &Refused{Failed, unread.Error()}
+				return newRefused(Failed, "%v", unread)
 			}
 			if err := s.adopt(stored); err != nil {
 				return err
@@ -77,11 +77,12 @@ func (s *Server) signList(ctx context.Context, needs quorum, edit change) error 
 			return err
 		}
 	}
-	return &Refused{Busy, "the list of hosts in etcd keeps changing: run the same command again"}
+	return newRefused(Busy, "the list of hosts in etcd keeps changing: run the same command again")
 }
 
 func unshared(err error) error {
-	return &Refused{Failed, fmt.Sprintf("the CA signs only while etcd works, because another host could have taken it over: %v; run: sudo suffrage status", err)}
+	return newRefused(Failed, "the CA signs only while etcd works, because another host could have taken it over: %v; run: %s",
+		err, advice.Sudo("suffrage status"))
 }
 
 // contested reports whether another host could take the CA over. Nobody may until the first voters have joined.
@@ -134,7 +135,7 @@ func (s *Server) load(ctx context.Context) (l *identity.List, version string, er
 		return nil, "", err
 	}
 	if l, err = s.source.Parse(text); err != nil && s.authority.HandedOver(text) {
-		return nil, "", fmt.Errorf("%w, and replaces it: sudo suffrage status on a voter names that host", ErrTakenOver)
+		return nil, "", advice.Errorf("%w, and replaces it: %s on a voter names that host", ErrTakenOver, advice.Sudo("suffrage status").There())
 	}
 	return l, version, nil
 }
@@ -157,7 +158,7 @@ func (s *Server) adopt(l *identity.List) error {
 		s.log.Warn("another host has taken the CA over", "host", signer.Name, "list", l.Number)
 		err := deactivate(s.dir)
 		s.stop(ErrTakenOver)
-		return errors.Join(&Refused{Failed, fmt.Sprintf("%s has taken the CA over: run the command there", signer.Name)}, err)
+		return errors.Join(newRefused(Failed, "%s has taken the CA over: run the command there", signer.Name), err)
 	}
 	s.log.Warn("the fleet has a newer list than this authority", "number", l.Number, "had", s.list.Number)
 	if err := s.source.Write(l); err != nil {

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/identity"
 )
 
@@ -57,7 +58,7 @@ var (
 	ErrWrongCode = errors.New("the fleet does not know this code, or it was cancelled")
 	ErrLateCode  = errors.New("the code is older than 15 minutes")
 	ErrUsedCode  = errors.New("another host has used this code, and a code is good for one host")
-	ErrTooMany   = errors.New("too many invitations are open: sudo suffrage host pending")
+	ErrTooMany   = advice.Errorf("too many invitations are open: %s", advice.Sudo("suffrage host pending"))
 )
 
 func hash(secret [16]byte) string {
@@ -149,7 +150,7 @@ func (b *Store) Admit(name string, fingerprint identity.Fingerprint, now time.Ti
 	}
 	switch len(found) {
 	case 0:
-		return identity.RosterHost{}, fmt.Errorf("no host asks by the name %s: sudo suffrage host pending", name)
+		return identity.RosterHost{}, advice.Errorf("no host asks by the name %s: %s", name, advice.Sudo("suffrage host pending"))
 	case 1:
 		found[0].Admitted = true
 		found[0].Until = now.Add(InvitationTime)

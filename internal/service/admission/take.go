@@ -12,6 +12,7 @@ import (
 	"slices"
 	"syscall"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/durable"
 	"suffrage/internal/base/identity"
 )
@@ -36,7 +37,7 @@ func Active(dir string) bool {
 }
 
 func deactivate(dir string) error {
-	return writeOwned(dir, inactiveFile, []byte("To run the CA here: sudo suffrage authority take\n"))
+	return writeOwned(dir, inactiveFile, fmt.Appendf(nil, "To run the CA here: %s\n", advice.Sudo("suffrage authority take").Plain()))
 }
 
 func activate(dir string) error {
@@ -114,7 +115,8 @@ func (t Takeover) Take(ctx context.Context) (*identity.List, error) {
 			continue
 		}
 		if l.Founding() && l.Signer().Name != t.Host { // the CA signs without etcd until then
-			return nil, fmt.Errorf("only %d of the fleet's %d first voters have joined: let the others join first; if %s is gone, run: sudo suffrage authority reset", len(l.First), l.Voters, l.Signer().Name)
+			return nil, advice.Errorf("only %d of the fleet's %d first voters have joined: let the others join first; if %s is gone, run: %s",
+				len(l.First), l.Voters, l.Signer().Name, advice.Sudo("suffrage authority reset"))
 		}
 		stored, version, err := s.load(ctx)
 		if err != nil {

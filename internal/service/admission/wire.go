@@ -3,6 +3,7 @@ package admission
 import (
 	"time"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/identity"
 )
 
@@ -75,6 +76,16 @@ const (
 type Refused struct {
 	Reason Reason `json:"reason"`
 	Text   string `json:"text"`
+	// Parts is Text with its commands as values. Older versions send none.
+	Parts advice.Text `json:"advice,omitempty"`
 }
 
-func (r *Refused) Error() string { return r.Text }
+func newRefused(reason Reason, format string, values ...any) *Refused {
+	why := advice.Textf(format, values...)
+	return &Refused{reason, why.Plain(), why.OmitIfWords()}
+}
+
+// Advice returns the refusal's text as a value.
+func (r *Refused) Advice() advice.Text { return r.Parts.Or(r.Text) }
+
+func (r *Refused) Error() string { return r.Advice().String() }

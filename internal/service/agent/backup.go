@@ -9,6 +9,7 @@ import (
 	"net/url"
 
 	"suffrage/fitness"
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/identity"
 	"suffrage/internal/service/agent/reportcheck"
 )
@@ -61,8 +62,8 @@ func (c *Client) Backups(ctx context.Context, name, method, path string, body io
 		return nil, ErrNoBackups
 	}
 	why, _ := io.ReadAll(io.LimitReader(resp.Body, reportcheck.MaxText))
-	return nil, &CallError{clip(string(bytes.TrimSpace(why)))}
+	return nil, &CallError{advice.From(clip(string(bytes.TrimSpace(why))))}
 }
 
 // ErrNoBackups means that an agent is too old for backups.
-var ErrNoBackups = &CallError{"its agent knows no backups: upgrade Suffrage there"}
+var ErrNoBackups = &CallError{advice.From("its agent knows no backups: upgrade Suffrage there")}

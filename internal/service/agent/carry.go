@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"net/url"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/identity"
 	"suffrage/membership"
 	"suffrage/membership/host"
@@ -33,7 +34,8 @@ func (a *Agent) serveK3sBundle(w http.ResponseWriter, req *http.Request) {
 	case op == nil || op.In != caller || op.ID != req.URL.Query().Get("operation") || op.TurnedBack != "":
 		refusal = "the journal does not say that this operation gives " + caller + " a vote"
 	case mark.Eligible != nil && !mark.Eligible.Value: // any host can write a journal in Kubernetes, but not this mark
-		refusal = caller + " is marked ineligible: to allow it a vote, run on a voter: suffrage host eligible " + caller
+		refusal = fmt.Sprintf("%s is marked ineligible: to allow it a vote, run %s",
+			caller, advice.Run("suffrage host eligible %s", caller).On("a voter"))
 	}
 	if refusal != "" {
 		a.log.Warn("refused K3s's settings to a host that gets no vote", "to", caller, "why", refusal)

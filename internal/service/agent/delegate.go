@@ -13,6 +13,7 @@ import (
 	"sync"
 	"time"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/identity"
 	"suffrage/internal/base/text"
 	"suffrage/internal/service/agent/reportcheck"
@@ -34,9 +35,9 @@ type Call struct {
 var ErrNotDelegated = errors.New("its agent does not take the call")
 
 // CallError is the error with which a delegated call ended.
-type CallError struct{ Text string }
+type CallError struct{ Text advice.Text }
 
-func (e *CallError) Error() string { return e.Text }
+func (e *CallError) Error() string { return e.Text.String() }
 
 // callLine is one line of the answer to a call. The last one has Done.
 type callLine struct {
@@ -44,6 +45,8 @@ type callLine struct {
 	Done     bool            `json:"done,omitempty"`
 	Result   json.RawMessage `json:"result,omitempty"`
 	Error    string          `json:"error,omitempty"`
+	// Advice is Error with its commands as values. Older agents send none.
+	Advice advice.Text `json:"advice,omitempty"`
 }
 
 const (
@@ -126,7 +129,8 @@ func (a *Agent) serveCall(w http.ResponseWriter, req *http.Request) {
 	var encodeErr error
 	last.Result, encodeErr = json.Marshal(result)
 	if err := errors.Join(err, encodeErr); err != nil {
-		last.Error = err.Error()
+		why := advice.Of(err)
+		last.Error, last.Advice = why.Plain(), why.OmitIfWords()
 	}
 	send(last)
 }
@@ -183,7 +187,7 @@ func (c *Client) Delegate(ctx context.Context, name, verb string, args, result a
 			return fmt.Errorf("%s: read its answer: %w", name, err)
 		}
 		if line.Error != "" {
-			return &CallError{text.Lines(line.Error)}
+			return &CallError{line.Advice.Or(text.Lines(line.Error))}
 		}
 		return nil
 	}

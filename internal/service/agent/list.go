@@ -15,6 +15,7 @@ import (
 	"strings"
 	"time"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/identity"
 	"suffrage/internal/base/rtt"
 	"suffrage/internal/service/agent/reportcheck"
@@ -104,7 +105,7 @@ func (a *Agent) serveRoot(w http.ResponseWriter, req *http.Request) {
 	}
 	text, err := os.ReadFile(a.o.RootKey)
 	if err != nil {
-		http.Error(w, "it has no root key: run there: sudo suffrage standby prepare", http.StatusConflict)
+		http.Error(w, fmt.Sprintf("it has no root key: run there: %s", advice.Sudo("suffrage standby prepare").There()), http.StatusConflict)
 		return
 	}
 	_, _ = w.Write(text) // a reader that went away asks again

@@ -133,7 +133,7 @@ func (s *orderRunner) startOrder(o host.Order, e envelope) (*job, host.Result) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if o.Verb == membership.Reboot && s.reboot == nil {
-		return nil, host.Refuse(host.NoReboot, "the settings of this host do not allow it: run there: %s", membership.AllowReboots)
+		return nil, host.Refuse(host.NoReboot, "the settings of this host do not allow it: run there: %s", membership.AllowRebootsCommand)
 	}
 	if o.Verb == membership.Run && s.program == nil {
 		return nil, host.Refuse(host.NoRun, "the agent of this host runs no programs of its owner")

@@ -5,10 +5,12 @@ import (
 	"crypto/tls"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"net"
 	"net/http"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/httpclient"
 	"suffrage/internal/base/identity"
 	"suffrage/internal/base/rtt"
@@ -75,7 +77,8 @@ func (a *Agent) learnReplacement(ctx context.Context, h identity.RosterHost) {
 	if r == nil {
 		return
 	}
-	a.log.Warn("this fleet's cluster was replaced by a restore; to see what to do, run: suffrage status", "by", h.Name, "at", r.At)
+	a.log.Warn(fmt.Sprintf("this fleet's cluster was replaced by a restore; to see what to do, run: %s", advice.Run("suffrage status")),
+		"by", h.Name, "at", r.At)
 	if err := a.o.Roster.KeepReplacement(*r); err != nil {
 		a.log.Warn("cannot store that the cluster was replaced", "err", err)
 	}

@@ -15,6 +15,7 @@ import (
 	"slices"
 	"time"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/rtt"
 )
 
@@ -73,7 +74,8 @@ func (a *Agent) serveTimelineFile(w http.ResponseWriter, req *http.Request) {
 func (a *Agent) refuseTimeline(w http.ResponseWriter, err error) {
 	why := "its agent cannot read the timeline: " + err.Error()
 	if errors.Is(err, fs.ErrPermission) { // the unit of an older version hides the directory
-		why = fmt.Sprintf("its agent may not read the timeline. On %s, run: sudo suffrage standby prepare && sudo systemctl restart suffrage-agent", a.o.Host)
+		why = fmt.Sprintf("its agent may not read the timeline. On %s, run: %s && %s",
+			a.o.Host, advice.Sudo("suffrage standby prepare").There(), advice.Sudo("systemctl restart suffrage-agent"))
 	}
 	http.Error(w, clip(why), http.StatusInternalServerError)
 }
@@ -124,7 +126,7 @@ func (c *Client) getTimeline(ctx context.Context, name, file string, limit int) 
 	case refused:
 		return nil, errors.New(status.text)
 	case failed && op.Op == "dial" || ctx.Err() != nil:
-		return nil, fmt.Errorf("its agent does not answer. On %s, run: systemctl status suffrage-agent", name)
+		return nil, advice.Errorf("its agent does not answer. On %s, run: %s", name, advice.Run("systemctl status suffrage-agent").There())
 	}
 	return nil, c.explainError(ctx, err, h)
 }

@@ -18,6 +18,7 @@ import (
 
 	"github.com/minio/minio-go/v7"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/text"
 	"suffrage/internal/host/secret"
 	"suffrage/snapshots"
@@ -53,7 +54,7 @@ func (s *S3) howToSet(key, value string) string {
 	if s.optionsFile != "" {
 		return fmt.Sprintf("write '%s: %s' into %s", key, value, s.optionsFile)
 	}
-	return fmt.Sprintf("run: sudo suffrage config set --local snapshots.%s %s", key, value)
+	return fmt.Sprintf("run: %s", advice.Sudo("suffrage config set --local snapshots.%s %s", key, value))
 }
 
 func isA[E error](err error) bool {

@@ -10,13 +10,14 @@ import (
 
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/httpclient"
 	"suffrage/internal/host/secret"
 )
 
 // RoleCommand lets a machine in Amazon's EC2 use its IAM role. Suffrage only prints it: on other networks anybody
 // may answer at that address.
-const RoleCommand = "sudo suffrage config set --local snapshots.s3_metadata " + credentials.DefaultIAMRoleEndpoint
+var RoleCommand = advice.Sudo("suffrage config set --local snapshots.s3_metadata %s", credentials.DefaultIAMRoleEndpoint)
 
 // metadataTimeout bounds one request to the metadata service. The library does not pass the caller's deadline on.
 const metadataTimeout = 5 * time.Second

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"suffrage/fitness"
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/text"
 	"suffrage/snapshots"
 )
@@ -181,14 +182,14 @@ func (w *Worker) Run(ctx context.Context) error {
 // Now saves, sends and proves. The facts say whether that has failed. An error means that nothing was tried.
 func (w *Worker) Now(ctx context.Context) (*fitness.BackupFacts, error) {
 	if !w.mu.TryLock() {
-		return nil, fmt.Errorf("%s is making a backup already: wait, then run: suffrage status", w.Host)
+		return nil, advice.Errorf("%s is making a backup already: wait, then run: %s", w.Host, advice.Run("suffrage status"))
 	}
 	defer w.mu.Unlock()
 	s := &w.state
 	if w.hasKey.Store(w.HasKey()); !w.hasKey.Load() && s.NotSaved == "" {
 		s.Snapshot, s.Failed = nil, ""
 		w.commit()
-		return nil, fmt.Errorf("%s has no public key to encrypt a bundle for. To make one: sudo suffrage snapshot key --new", w.Host)
+		return nil, advice.Errorf("%s has no public key to encrypt a bundle for. To make one: %s", w.Host, advice.Sudo("suffrage snapshot key --new"))
 	}
 	if s.Failed == "" || s.NotSaved != "" || s.Snapshot == nil || s.Snapshot.NoQuorum || time.Since(s.Snapshot.Time).Abs() > reuseFor {
 		saved, err := w.Save(ctx)

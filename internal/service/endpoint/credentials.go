@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/credentials/insecure"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/identity"
 )
 
@@ -85,7 +86,7 @@ func (f TLS) admit(chain []*x509.Certificate, fleet *x509.CertPool, now time.Tim
 		return nil
 	}
 	if errors.Is(err, fs.ErrNotExist) {
-		err = errors.New("endpoint: there is no certificate for a datastore's client: suffrage identity datastore")
+		err = advice.Errorf("endpoint: there is no certificate for a datastore's client: %s", advice.Run("suffrage identity datastore"))
 	}
 	between := x509.NewCertPool()
 	for _, c := range chain[1:] {

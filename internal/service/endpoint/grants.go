@@ -11,6 +11,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/poll"
 	"suffrage/internal/base/rtt"
 	"suffrage/internal/rules/scope"
@@ -61,9 +62,10 @@ func (g *grants) find(ctx context.Context, fingerprint string) (*grant, error) {
 	case found == nil && g.err != nil:
 		return nil, fmt.Errorf("the list of clients cannot be read: %w", g.err)
 	case found == nil:
-		return nil, fmt.Errorf("no client has the key %s: see suffrage client list", fingerprint)
+		return nil, advice.Errorf("no client has the key %s: see %s", fingerprint, advice.Run("suffrage client list"))
 	case found.valid.Err() != nil:
-		return nil, fmt.Errorf("client %s expired on %s: renew it with suffrage client add", found.Name, found.NotAfter.Format(time.DateOnly))
+		return nil, advice.Errorf("client %s expired on %s: renew it with %s",
+			found.Name, found.NotAfter.Format(time.DateOnly), advice.Run("suffrage client add"))
 	}
 	return found, nil
 }

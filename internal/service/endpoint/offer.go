@@ -13,6 +13,7 @@ import (
 
 	"google.golang.org/grpc/credentials"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/identity"
 	"suffrage/internal/base/text"
 )
@@ -75,8 +76,8 @@ func (d datastoreTLS) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthI
 	return conn, info, err
 }
 
-var errUntrusted = errors.New("a client trusts none of the endpoint's certificates; " +
-	"if it started before the CA was replaced, restart it, for K3s with: sudo systemctl restart k3s")
+var errUntrusted = advice.Errorf("a client trusts none of the endpoint's certificates; "+
+	"if it started before the CA was replaced, restart it, for K3s with: %s", advice.Sudo("systemctl restart k3s"))
 
 // rejectsCertificate reports whether the client ended the handshake because of the endpoint's certificate.
 func rejectsCertificate(err error) bool {

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/host/secret"
 	"suffrage/internal/rules/event"
 )
@@ -116,7 +117,7 @@ func (c *channel) deliver(ctx context.Context, host string) {
 			continue
 		}
 		if c.failures == 0 && ctx.Err() == nil {
-			c.log.Warn("a notification was not delivered, and is retried", "title", m.title, "err", err, "next", "sudo suffrage notify test")
+			c.log.Warn("a notification was not delivered, and is retried", "title", m.title, "err", err, "next", advice.Sudo("suffrage notify test").String())
 		}
 		c.retryAt = time.Now().Add(min(step.times(1<<min(c.failures, 8))/roundsPerStep, step.times(maxBackoff)))
 		if c.failures++; c.failures >= maxFailures {

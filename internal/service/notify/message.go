@@ -6,8 +6,8 @@ import (
 	"strings"
 	"time"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/text"
-	"suffrage/internal/host/container"
 )
 
 // A message stays below the 2000 characters that some chats allow.
@@ -24,7 +24,7 @@ func newMessage(title string, lines ...string) Message {
 	var body []string
 	for _, line := range lines {
 		if line != "" {
-			body = append(body, plain(container.Translate(line)))
+			body = append(body, plain(line))
 		}
 	}
 	return Message{"Suffrage: " + headerSafe(title), strings.Join(body, "\n")}
@@ -32,7 +32,7 @@ func newMessage(title string, lines ...string) Message {
 
 // TestMessage returns the message of `suffrage notify test`.
 func TestMessage(host string) Message {
-	return newMessage("test from "+host, "Notifications from "+host+" arrive here.", "Next: sudo suffrage status")
+	return newMessage("test from "+host, "Notifications from "+host+" arrive here.", fmt.Sprintf("Next: %s", advice.Sudo("suffrage status")))
 }
 
 func (e Entry) message(host string, step Step) Message {
@@ -48,7 +48,7 @@ func (e Entry) message(host string, step Step) Message {
 	if e.Unconfirmed {
 		doubt = host + " reaches no other host, so the cause may also be its own network."
 	}
-	return newMessage(title, e.Text, when, doubt, "Next: "+e.Next, "Sent by "+host+".")
+	return newMessage(title, e.TextAdvice.Or(e.Text).String(), when, doubt, "Next: "+e.NextAdvice.Or(e.Next).String(), "Sent by "+host+".")
 }
 
 func stamp(t time.Time) string { return t.UTC().Format("2006-01-02 15:04 UTC") }

@@ -1,13 +1,24 @@
 package notify
 
 import (
+	"encoding/json"
 	"strings"
 	"testing"
+
+	"suffrage/internal/base/advice"
+	"suffrage/internal/rules/event"
 )
 
 func TestMessageFromAContainerHasItsCommands(t *testing.T) {
-	t.Setenv("SUFFRAGE_CONTAINER", "1")
-	m := Entry{Title: "etcd has no quorum", Next: "sudo suffrage cluster reset"}.message("c1", 0)
+	// A host with systemd notes the problem, and a container sends the message.
+	stored, _ := json.Marshal(newEntry(event.Notice{Next: advice.From(advice.Sudo("suffrage cluster reset"))}))
+	advice.SetReader(&advice.Docker{})
+	defer advice.SetReader(nil)
+	var e Entry
+	if err := json.Unmarshal(stored, &e); err != nil || e.Next != "sudo suffrage cluster reset" {
+		t.Fatalf("the ledger has %s: %v", stored, err)
+	}
+	m := e.message("c1", 0)
 	if !strings.Contains(m.body, "Next: docker compose exec suffrage suffrage cluster reset") {
 		t.Errorf("it says: %s", m.body)
 	}

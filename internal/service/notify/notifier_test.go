@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/rules/event"
 	"suffrage/membership"
 )
@@ -243,7 +244,7 @@ func TestQueueIsBounded(t *testing.T) {
 	var f event.Findings
 	tracker, now := Tracker{Step: Step(time.Minute)}, time.Now()
 	for i := range 150 {
-		f.Problems = append(f.Problems, event.Notice{ID: event.ID{Kind: event.VoterGone, Key: fmt.Sprint(i)}, Text: strings.Repeat("x", 5000)})
+		f.Problems = append(f.Problems, event.Notice{ID: event.ID{Kind: event.VoterGone, Key: fmt.Sprint(i)}, Text: advice.From(strings.Repeat("x", 5000))})
 		f.News = []event.Notice{{ID: event.ID{Kind: event.OperationEnded, Key: fmt.Sprint(i)}}}
 		tracker.Take(&l, f, now.Add(time.Duration(i)*time.Minute), false)
 	}

@@ -3,6 +3,7 @@ package notify
 import (
 	"time"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/text"
 	"suffrage/internal/rules/event"
 )
@@ -101,8 +102,9 @@ func (t *Tracker) close(l *Ledger, f event.Findings, now time.Time) {
 		}
 	}
 	for _, e := range over {
-		if e.Next, e.Unconfirmed = "sudo suffrage status", false; e.Delivered { // otherwise one message has to tell it all
-			e.Text = ""
+		e.Next, e.NextAdvice = clipText(advice.From(advice.Sudo("suffrage status")))
+		if e.Unconfirmed = false; e.Delivered { // otherwise one message has to tell it all
+			e.Text, e.TextAdvice = "", nil
 		}
 		l.put(e, now)
 	}
@@ -117,5 +119,14 @@ func sinceWhen(times map[event.ID]time.Time, id event.ID, now time.Time) time.Ti
 }
 
 func newEntry(n event.Notice) Entry {
-	return Entry{Kind: n.Kind, Key: n.Key, Title: text.Clip(n.Title, maxTitle), Text: text.Clip(n.Text, maxText), Next: text.Clip(n.Next, maxText)}
+	e := Entry{Kind: n.Kind, Key: n.Key, Title: text.Clip(n.Title, maxTitle)}
+	e.Text, e.TextAdvice = clipText(n.Text)
+	e.Next, e.NextAdvice = clipText(n.Next)
+	return e
+}
+
+// clipText returns the two forms in which a ledger stores a text. One that is too long keeps only its plain form.
+func clipText(t advice.Text) (string, advice.Text) {
+	clipped := text.Clip(t.Plain(), maxText)
+	return clipped, t.Or(clipped).OmitIfWords()
 }

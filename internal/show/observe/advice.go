@@ -3,28 +3,33 @@ package observe
 import (
 	"regexp"
 	"slices"
-	"strings"
 
+	"suffrage/internal/base/advice"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
 )
 
-// advice replaces the next steps that need an installation of Suffrage. MEMBER is the
-// subject of the refusal, and ID the member's.
-var advice = map[membership.Code]string{
-	membership.MembershipUnknown:  "start the members that do not answer: a majority of the voters has to run",
-	membership.VoterNotResponding: "wait until it answers again",
-	membership.VoterDown:          "start etcd on MEMBER; if that host is gone for good: etcdctl member remove ID",
-	membership.BelowMinimum:       "add voters until there are 3, as this cluster was set up (kubeadm join --control-plane, k3s server --server, etcdctl member add)",
-	membership.ExtraVoter:         "add or remove one voter, so that their number is odd",
+// adviseWithoutSuffrage replaces the next steps that need an installation of Suffrage. id is that of the refusal's member.
+func adviseWithoutSuffrage(r membership.Refusal, id string) advice.Text {
+	switch r.Code {
+	case membership.MembershipUnknown:
+		return advice.From("start the members that do not answer: a majority of the voters has to run")
+	case membership.VoterNotResponding:
+		return advice.From("wait until it answers again")
+	case membership.VoterDown:
+		return advice.Textf("start etcd on %s; if that host is gone for good: %s", r.Subject, advice.Run("etcdctl member remove %s", id))
+	case membership.BelowMinimum:
+		return advice.Textf("add voters until there are 3, as this cluster was set up (kubeadm join --control-plane, k3s server --server, %s)",
+			advice.Run("etcdctl member add"))
+	case membership.ExtraVoter:
+		return advice.From("add or remove one voter, so that their number is odd")
+	}
+	return r.NextStep().MapOptional(func(advice.Text) advice.Text { return nil })
 }
-
-// furtherCommand is a clause that adds a command of an installed Suffrage to a next step.
-var furtherCommand = regexp.MustCompile(`; to [a-z' ]+: suffrage [a-z ]*[a-z]`)
 
 // advise makes a refusal's next step one that works without Suffrage.
 func advise(r membership.Refusal, ob etcd.Observation) membership.Refusal {
-	next, id := advice[r.Code], r.Subject
+	next, id := "", r.Subject
 	switch r.Code {
 	case membership.MembershipUnknown:
 		r.Detail = "no voter served the member list through a quorum"
@@ -45,9 +50,9 @@ func advise(r membership.Refusal, ob etcd.Observation) membership.Refusal {
 			}
 		}
 	}
-	r.Next = furtherCommand.ReplaceAllString(r.Next, "")
+	r.SetNext(adviseWithoutSuffrage(r, id))
 	if next != "" {
-		r.Next = strings.NewReplacer("MEMBER", r.Subject, "ID", id).Replace(next)
+		r.SetNext(advice.From(next))
 	}
 	return r
 }

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"suffrage/internal/base/advice"
 	"suffrage/membership/etcd"
 )
 
@@ -50,9 +51,10 @@ func hasEtcd(dataDir string) error {
 			return is.err
 		}
 	}
-	return errors.New("observe: this K3s has an external datastore (--datastore-endpoint), no embedded etcd. " +
-		"If that is an etcd, run: suffrage observe --endpoints URL --cacert FILE --cert FILE --key FILE, " +
-		"with K3s's --datastore-endpoint, --datastore-cafile, --datastore-certfile and --datastore-keyfile. Other databases have no votes to look at")
+	return advice.Errorf("observe: this K3s has an external datastore (--datastore-endpoint), no embedded etcd. "+
+		"If that is an etcd, run: %s, "+
+		"with K3s's --datastore-endpoint, --datastore-cafile, --datastore-certfile and --datastore-keyfile. Other databases have no votes to look at",
+		advice.Run("suffrage observe --endpoints URL --cacert FILE --cert FILE --key FILE"))
 }
 
 func there(path string) (bool, error) {

@@ -2,10 +2,9 @@ package report
 
 import (
 	"slices"
-	"strings"
 	"time"
 
-	"suffrage/internal/base/text"
+	"suffrage/internal/base/advice"
 	"suffrage/membership"
 )
 
@@ -104,9 +103,9 @@ func (t *trial) answer() Answer {
 	case chosen >= 0 || matters(t.plans.total().Seconds()):
 		a.Verdict, a.Next = Yes, activate(a.Placement)
 	case lacksMarks(m):
-		a.Verdict, a.Next = Unmarked, markCommand(a.Unmarked)
+		a.Verdict, a.Next = Unmarked, advice.Sudo("suffrage host eligible %s", a.Unmarked).String()
 	case m.Mode == membership.DryRun && matters(t.leaders.spans.total().Seconds()):
-		a.Verdict, a.Next = LeadIsEnough, "sudo suffrage mode lead"
+		a.Verdict, a.Next = LeadIsEnough, advice.Sudo("suffrage mode lead").String()
 	case t.judged < leastTrial:
 	case len(a.Outcomes)+len(a.Plans) > 0:
 		a.Verdict = Hardly
@@ -125,15 +124,7 @@ func (o *option) outcome(p membership.Placement) Outcome {
 
 func activate(p membership.Placement) string {
 	if p == "" {
-		return "sudo suffrage mode active"
+		return advice.Sudo("suffrage mode active").String()
 	}
-	return "sudo suffrage mode active --placement " + string(p)
-}
-
-func markCommand(hosts []string) string {
-	words := []string{"sudo suffrage host eligible"}
-	for _, h := range hosts {
-		words = append(words, text.ShellQuote(text.Line(h))) // another host may have written the name
-	}
-	return strings.Join(words, " ")
+	return advice.Sudo("suffrage mode active --placement %s", string(p)).String()
 }

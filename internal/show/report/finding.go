@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"suffrage/fitness"
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/text"
 	"suffrage/membership"
 )
@@ -164,7 +165,7 @@ func (r Report) operationFinding() finding {
 	f := finding{Topic: "What Suffrage did"}
 	if len(r.Operations) > 0 {
 		f.say("It ran %s: %s.", text.Count(len(r.Operations), "operation"), list(r.Operations, func(o OperatedSpan) string { return Move{o.Out, o.In, o.Regrade, o.To}.String() }))
-		f.say("To see how they ended, run: sudo suffrage operations list")
+		f.say("To see how they ended, run:\n%s", advice.Sudo("suffrage operations list"))
 	}
 	return f
 }
@@ -231,5 +232,6 @@ var method = []string{
 	"The answer counts the time since the voters last changed. It is yes if a placement had better voters for at least 1 % of that time. It is no only after a day in which all voters were measured and marks allowed a move.",
 	"Write times are calculated from pings and disk probes. No client measured them, and they leave out the time within etcd. A write goes to the leader, and is done when the leader and a majority have it on disk. Clients are taken to be at all voters alike. A standby's disk was measured without etcd's own load.",
 	"The mean write time comes from each host's record of the two days before. A slow write (p99) adds up the p99 of each part over the newest 100 samples, so most writes are faster. Medians are rounded up by at most 5 %.",
-	"The report cannot say how many swaps would have followed the first ones, or whether a write would have failed. To see the reasons for one decision, run suffrage replay.",
+	advice.Textf("The report cannot say how many swaps would have followed the first ones, or whether a write would have failed. To see the reasons for one decision, run %s.",
+		advice.Run("suffrage replay")).String(),
 }

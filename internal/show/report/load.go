@@ -13,6 +13,7 @@ import (
 	"sync"
 	"time"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/config"
 	"suffrage/membership"
 	"suffrage/membership/control"
@@ -55,7 +56,7 @@ func (q Query) Load(ctx context.Context, paths []string) (Report, error) {
 			t, err = q.openDirectory(path)
 		}
 		if err != nil {
-			return Report{}, config.Invalid(fmt.Errorf("%w. To collect the timelines of all hosts, name no path: sudo suffrage report", err))
+			return Report{}, config.Invalid(advice.Errorf("%w. To collect the timelines of all hosts, name no path: %s", err, advice.Sudo("suffrage report")))
 		}
 		all = append(all, t)
 	}

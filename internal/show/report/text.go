@@ -37,13 +37,13 @@ func (r Report) Text(w io.Writer) error {
 	return err
 }
 
-// indented puts each sentence on lines of its own. A command after "run: " stays in one piece.
+// indented puts each sentence on lines of its own. A command after a line break stays in one piece.
 func indented(sentences []string) string {
 	var lines []string
 	for _, s := range sentences {
-		s, command, has := strings.Cut(s, "run: ")
+		s, command, has := strings.Cut(s, "\n")
 		if has {
-			lines = append(lines, text.Wrap(width, s+"run:", "  "), "    "+command)
+			lines = append(lines, text.Wrap(width, s, "  "), "    "+command)
 		} else {
 			lines = append(lines, text.Wrap(width, s, "  "))
 		}

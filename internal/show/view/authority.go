@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/text"
 	"suffrage/internal/fleet"
 	"suffrage/internal/service/admission"
@@ -19,22 +20,29 @@ func (s *Status) SetAuthority(a *fleet.Authority) {
 		return
 	}
 	if a.Outdated {
-		s.Quorum.Next = "the fleet has removed this host, and works without it; to clean up here: sudo suffrage leave"
+		s.Quorum.SetNext(advice.Textf("the fleet has removed this host, and works without it; to clean up here: %s", advice.Sudo("suffrage leave")))
 		return
 	}
 	inMaintenance := func(host string) bool { return s.maintenance().DowntimeOf(host) != nil }
 	s.Decision.Warnings = slices.Concat(s.Decision.Warnings, s.handoverWarnings(*a), authorityWarnings(*a, inMaintenance))
-	for _, h := range s.Hosts { // one command does all for a host whose agent is gone too
-		if rest, ok := strings.CutSuffix(s.Quorum.Next, "suffrage remove-dead "+h.Host); ok && !h.Agent {
-			s.Quorum.Next = rest + "sudo suffrage host replace " + h.Host
+	s.Quorum.SetNext(s.Quorum.NextStep().MapCommands(s.preferReplace))
+}
+
+// preferReplace advises the one command that does all for a dead voter whose agent is gone too.
+func (s *Status) preferReplace(c advice.Command) advice.Command {
+	for _, h := range s.Hosts {
+		if c.Is("suffrage", "remove-dead", h.Host) && !h.Agent {
+			return advice.Sudo("suffrage host replace %s", h.Host)
 		}
 	}
+	return c
 }
 
 // handoverWarnings tell of a CA that should have followed the votes, and has not yet.
 func (s *Status) handoverWarnings(a fleet.Authority) []string {
 	if a.Successor != "" && a.Successor != a.Host {
-		return []string{fmt.Sprintf("the CA is moving from %s to %s; if that takes more than some minutes, run on %[2]s: sudo suffrage authority take", a.Host, a.Successor)}
+		return []string{fmt.Sprintf("the CA is moving from %s to %s; if that takes more than some minutes, run %s",
+			a.Host, a.Successor, advice.Sudo("suffrage authority take").On(a.Successor))}
 	}
 	var able []string
 	standby := false
@@ -47,7 +55,8 @@ func (s *Status) handoverWarnings(a fleet.Authority) []string {
 	if !standby || a.Chosen || s.Voters < 3 || len(able) == 0 {
 		return nil
 	}
-	return []string{fmt.Sprintf("the CA is on %s, which has no vote; to move it now, run on %s: sudo suffrage authority take", a.Host, strings.Join(able, " or "))}
+	return []string{fmt.Sprintf("the CA is on %s, which has no vote; to move it now, run %s",
+		a.Host, advice.Sudo("suffrage authority take").On(strings.Join(able, " or ")))}
 }
 
 func authorityWarnings(a fleet.Authority, inMaintenance func(host string) bool) (out []string) {
@@ -56,24 +65,29 @@ func authorityWarnings(a fleet.Authority, inMaintenance func(host string) bool) 
 	switch {
 	case inMaintenance(a.Host):
 	case !a.Alive && len(usable) > 0:
-		warn("the CA's host %s does not answer; if it is gone for good, run on %s: sudo suffrage host replace %[1]s", a.Host, strings.Join(usable, " or "))
+		warn("the CA's host %s does not answer; if it is gone for good, run %s",
+			a.Host, advice.Sudo("suffrage host replace %s", a.Host).On(strings.Join(usable, " or ")))
 	case !a.Alive:
-		warn("the CA's host %s does not answer, and no copy is at hand; if the CA is lost: sudo suffrage authority reset", a.Host)
+		warn("the CA's host %s does not answer, and no copy is at hand; if the CA is lost: %s",
+			a.Host, advice.Sudo("suffrage authority reset"))
 	case !a.Answers && !(a.Chosen && a.Want == 0): // without copies it may be offline by choice
-		warn("the CA does not run; run on %s: sudo suffrage authority take", a.Host)
+		warn("the CA does not run; run %s", advice.Sudo("suffrage authority take").On(a.Host))
 	case len(a.Holders) < a.Want && !a.Retiring:
-		warn("%d of %d other hosts have a copy of the CA; run on %s: sudo suffrage authority copies", len(a.Holders), a.Want, a.Host)
+		warn("%d of %d other hosts have a copy of the CA; run %s",
+			len(a.Holders), a.Want, advice.Sudo("suffrage authority copies").On(a.Host))
 	}
 	for _, h := range a.Holders {
 		if why := a.Missing[h]; why != "" && !inMaintenance(h) {
-			warn("the CA's copy on %s is missing: %s; to choose other hosts, run on %s: sudo suffrage authority copies", h, why, a.Host)
+			warn("the CA's copy on %s is missing: %s; to choose other hosts, run %s",
+				h, why, advice.Sudo("suffrage authority copies").On(a.Host))
 		}
 	}
 	switch {
 	case len(a.Exposed) > 0:
-		warn("the removed %s can use old credentials until the CA is replaced: sudo suffrage authority replace", strings.Join(a.Exposed, ", "))
+		warn("the removed %s can use old credentials until the CA is replaced: %s",
+			strings.Join(a.Exposed, ", "), advice.Sudo("suffrage authority replace"))
 	case a.Retiring:
-		warn("the replacement of the CA is not complete: sudo suffrage authority replace")
+		warn("the replacement of the CA is not complete: %s", advice.Sudo("suffrage authority replace"))
 	}
 	return out
 }
@@ -112,7 +126,8 @@ func PrintCopies(w io.Writer, c admission.Copied) {
 		fmt.Fprintln(w, wrapOn(w, fmt.Sprintf("%s cannot keep a copy or command the CA: %s; then run this command again", host, c.Rootless[host]), ""))
 	}
 	if len(c.Former) > 0 {
-		fmt.Fprintln(w, wrapOn(w, strings.Join(c.Former, ", ")+" had a copy. To make old copies worthless: sudo suffrage authority replace", ""))
+		fmt.Fprintln(w, wrapOn(w, fmt.Sprintf("%s had a copy. To make old copies worthless: %s",
+			strings.Join(c.Former, ", "), advice.Sudo("suffrage authority replace")), ""))
 	}
 }
 
@@ -139,7 +154,8 @@ func (r AuthorityReset) Print(w io.Writer) {
 	if len(r.Others) > 0 {
 		fmt.Fprintf(w, "%s\n\n  %s\n\n", wrapOn(w, "Type this on "+strings.Join(r.Others, ", ")+", one after the other:", ""), r.Line)
 	}
-	fmt.Fprintln(w, wrapOn(w, "When all hosts trust it, they renew their certificates by themselves. Replace each host that is gone for good, on "+r.Authority+": sudo suffrage host replace HOST", ""))
+	fmt.Fprintln(w, wrapOn(w, fmt.Sprintf("When all hosts trust it, they renew their certificates by themselves. Replace each host that is gone for good, %s",
+		advice.Sudo("suffrage host replace HOST").On(r.Authority)), ""))
 }
 
 // HostRemoved is the result of host remove.
@@ -170,7 +186,7 @@ func (r HostRemoved) Print(w io.Writer) {
 		fmt.Fprintln(w, wrapOn(w, "The old "+r.Host+" is shut out. The CA is new, so nothing that it got from Suffrage works.", ""))
 	default:
 		fmt.Fprintln(w, wrapOn(w, fmt.Sprintf("%s is off the host list, and no agent accepts it. %s, because the CA was not replaced: %s", r.Host, left, r.Why), ""))
-		fmt.Fprintln(w, "  → To finish: sudo suffrage authority replace")
+		fmt.Fprintf(w, "  → To finish: %s\n", advice.Sudo("suffrage authority replace"))
 	}
 	if r.K3s {
 		fmt.Fprintln(w, wrapOn(w, "K3s's own credentials on that host still work: docs/7-background/authority.md#what-a-thief-can-do", ""))
@@ -195,11 +211,12 @@ func (r HostReplaced) Print(w io.Writer) {
 	}
 	fmt.Fprintf(w, "%s is off the host list. No eligible standby can take its vote.\n", r.Host)
 	if r.K3s {
-		fmt.Fprintf(w, "Run 'kubectl delete node %s', and install K3s's agent on the new host.\n", r.Host)
+		fmt.Fprintf(w, "Run '%s', and install K3s's agent on the new host.\n", advice.Run("kubectl delete node %s", r.Host))
 	}
 	fmt.Fprintf(w, "Type this on the new host within %d minutes:\n\n  %s\n\n", int(admission.InvitationTime.Minutes()), r.Next)
 	if len(r.Unmarked) > 0 {
-		fmt.Fprintf(w, "Or allow a standby the vote: sudo suffrage host eligible %s\n", r.Unmarked[0])
+		fmt.Fprintf(w, "Or allow a standby the vote: %s\n", advice.Sudo("suffrage host eligible %s", r.Unmarked[0]))
 	}
-	fmt.Fprintf(w, "The old %s keeps some access until you finish here:\n  sudo suffrage host replace %[1]s\n", r.Host)
+	fmt.Fprintf(w, "The old %s keeps some access until you finish here:\n  %s\n",
+		r.Host, advice.Sudo("suffrage host replace %s", r.Host))
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"suffrage/fitness"
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/text"
 	"suffrage/membership"
 )
@@ -56,7 +57,7 @@ func (b Backup) Print(w io.Writer) {
 	if !b.Sent.IsZero() {
 		fmt.Fprintln(w, Wrap(b.describe(time.Now()), ""))
 	} else if b.Failed == "" {
-		fmt.Fprintln(w, Wrap(b.Host+" saved a snapshot. To send it, it needs a key: sudo suffrage snapshot key --new", ""))
+		fmt.Fprintln(w, Wrap(fmt.Sprintf("%s saved a snapshot. To send it, it needs a key: %s", b.Host, advice.Sudo("suffrage snapshot key --new")), ""))
 	}
 }
 
@@ -94,11 +95,11 @@ func BackupNotices(backups []Backup, now time.Time) (out []Notice) {
 		if b.Failed != "" {
 			failed = true
 			warn("BACKUP FAILED on %s: %s", b.Host, b.Failed)
-			warn("→ To try again, run on %s: sudo suffrage snapshot backup", b.Host)
+			warn("→ To try again, run %s", advice.Sudo("suffrage snapshot backup").On(b.Host))
 		}
 	}
 	if !failed && !newest.Sent.IsZero() && (now.Sub(newest.Sent) > fitness.BackupOverdue || !newest.Proven.IsZero() && now.Sub(newest.Proven) > provenOverdue) {
-		warn("BACKUP OVERDUE: run on a voter: sudo suffrage snapshot backup")
+		warn("BACKUP OVERDUE: run %s", advice.Sudo("suffrage snapshot backup").On("a voter"))
 	}
 	return out
 }
@@ -108,7 +109,8 @@ func (s Status) printBackups(w io.Writer, now time.Time) {
 		fmt.Fprintln(w, wrapOn(w, n.Text, ""))
 	}
 	if len(s.Backups) == 0 && s.Backup != nil && (s.Backup.Decrypted || !s.Backup.Sent.IsZero()) {
-		fmt.Fprintln(w, wrapOn(w, "backups are not sent, because no host reports a key. Run on each voter: sudo suffrage snapshot key --add age1…", ""))
+		fmt.Fprintln(w, wrapOn(w, fmt.Sprintf("backups are not sent, because no host reports a key. Run %s",
+			advice.Sudo("suffrage snapshot key --add age1…").On("each voter")), ""))
 	}
 	if !hasStep(s.Setup, stepBackupKey) { // the key comes first
 		printBackupReminder(w, s.Backup)

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/text"
 	"suffrage/internal/datastore/bundle"
 	"suffrage/membership/etcd"
@@ -60,9 +61,9 @@ func printBackupReminder(w io.Writer, b *etcd.Bundle) {
 	switch {
 	case b == nil || b.Decrypted:
 	case b.At.IsZero():
-		fmt.Fprintln(w, "no backup yet: sudo suffrage snapshot save --bundle FILE")
+		fmt.Fprintf(w, "no backup yet: %s\n", advice.Sudo("suffrage snapshot save --bundle FILE"))
 	default:
-		fmt.Fprintln(w, "no backup was decrypted yet: sudo suffrage snapshot verify FILE")
+		fmt.Fprintf(w, "no backup was decrypted yet: %s\n", advice.Sudo("suffrage snapshot verify FILE"))
 	}
 }
 

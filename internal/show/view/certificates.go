@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"suffrage/internal/base/advice"
 	"suffrage/membership"
 )
 
@@ -35,8 +36,9 @@ func peerCertificateWarnings(v membership.View) (out []string) {
 	for _, by := range slices.Sorted(maps.Keys(rejects)) {
 		of := strings.Join(slices.Compact(slices.Sorted(slices.Values(rejects[by]))), ", ")
 		out = append(out, fmt.Sprintf("etcd on %s rejects the certificate of %s, so they cannot connect; restart no other voter. "+
-			"If ca.crt has changed since it started, run on %[1]s: sudo systemctl restart suffrage-member; "+
-			"otherwise run on %[2]s: sudo suffrage standby check", by, of))
+			"If ca.crt has changed since it started, run %s; "+
+			"otherwise run %s",
+			by, of, advice.Sudo("systemctl restart suffrage-member").On(by), advice.Sudo("suffrage standby check").On(of)))
 	}
 	return out
 }
@@ -50,8 +52,8 @@ func endpointWarnings(v membership.View) (out []string) {
 			out = append(out, fmt.Sprintf("TLS handshakes fail at the datastore endpoint of %s: %s", h.Name, e.Handshake))
 		case e.FormerCA:
 			out = append(out, fmt.Sprintf("a client of the datastore endpoint of %s trusts only a replaced CA, and will be cut off "+
-				"when that certificate expires; run there: sudo suffrage standby prepare; then restart the client, "+
-				"for K3s with: sudo systemctl restart k3s", h.Name))
+				"when that certificate expires; run there: %s; then restart the client, "+
+				"for K3s with: %s", h.Name, advice.Sudo("suffrage standby prepare").There(), advice.Sudo("systemctl restart k3s")))
 		}
 	}
 	return out

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strings"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/fleet"
 	"suffrage/membership"
 )
@@ -43,17 +43,17 @@ func OpenSteps(p membership.Policy, hosts []membership.Host, has Secrets) (open 
 			unmarked = append(unmarked, h.Name)
 		}
 	}
-	add := func(isOpen bool, step, command string) {
+	add := func(isOpen bool, step string, command advice.Command) {
 		if isOpen {
-			open = append(open, SetupStep{step, "sudo " + command})
+			open = append(open, SetupStep{step, command.String()})
 		}
 	}
 	// Where somebody else runs etcd, no vote moves, and that owner has other backups.
 	movesVotes, known := p.Distro().MovesVotes, p.Mode != membership.UnknownMode
-	add(movesVotes && known && len(unmarked) > 0, stepMarks, "suffrage host eligible "+strings.Join(unmarked, " "))
-	add(movesVotes && known && p.Placement == "", stepPlacement, membership.BestCommand(p.Mode))
-	add(movesVotes && !has.BackupKey, stepBackupKey, "suffrage snapshot key --new")
-	add(!has.NotifyURL, stepNotifications, "suffrage config set --local notify -")
+	add(movesVotes && known && len(unmarked) > 0, stepMarks, advice.Sudo("suffrage host eligible %s", unmarked))
+	add(movesVotes && known && p.Placement == "", stepPlacement, membership.BestAdvice(p.Mode).As(advice.Root))
+	add(movesVotes && !has.BackupKey, stepBackupKey, advice.Sudo("suffrage snapshot key --new"))
+	add(!has.NotifyURL, stepNotifications, advice.Sudo("suffrage config set --local notify -"))
 	return open
 }
 

@@ -7,12 +7,13 @@ import (
 	"strings"
 	"time"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/text"
 	"suffrage/membership/etcd"
 )
 
 // ServeClients is the command that opens a host's port for clients.
-const ServeClients = "sudo suffrage config set --local endpoint.client_port 2479"
+var ServeClients = advice.Sudo("suffrage config set --local endpoint.client_port 2479")
 
 // ClientAdded is a client with all that it needs to connect.
 type ClientAdded struct {
@@ -47,12 +48,13 @@ func (a ClientAdded) Print(w io.Writer) {
 func (a ClientAdded) PrintNotes(w io.Writer) {
 	fmt.Fprintln(w, text.Wrap(Width, fmt.Sprintf("Client %s may use the keys under %s until %s. Keep its key secret, and give it to the user that runs the client:",
 		a.Client.Name, a.Client.Prefix, a.Client.NotAfter.Format(time.DateOnly)), ""))
-	fmt.Fprintf(w, "  → sudo chown USER %s\n", text.ShellQuote(a.KeyFile))
+	fmt.Fprintf(w, "  → %s\n", advice.Sudo("chown USER %s", a.KeyFile))
 	if len(a.Endpoints) == 1 {
 		fmt.Fprintf(w, "warning: only %s serves clients, so they fail while it is down\n  → on another host: %s\n", a.Endpoints[0].Host, ServeClients)
 	}
 	if a.Ed25519 {
-		fmt.Fprintf(w, "note: it keeps its Ed25519 key, which gRPC for Python, C++ and Java may refuse\n  → for a new key: suffrage client remove %s, delete the key, and add it again\n", a.Client.Name)
+		fmt.Fprintf(w, "note: it keeps its Ed25519 key, which gRPC for Python, C++ and Java may refuse\n  → for a new key: %s, delete the key, and add it again\n",
+			advice.Run("suffrage client remove %s", a.Client.Name))
 		return
 	}
 	for _, e := range a.Endpoints {
@@ -87,12 +89,12 @@ func (l ClientList) Print(w io.Writer) {
 		rows, stale = append(rows, []string{c.Name, c.Prefix, c.NotAfter.Format(time.DateOnly), note}), stale || note != ""
 	}
 	if len(l.Clients) == 0 {
-		fmt.Fprintln(w, "There are no clients.\n  → suffrage client add NAME --prefix /NAME/")
+		fmt.Fprintf(w, "There are no clients.\n  → %s\n", advice.Run("suffrage client add NAME --prefix /NAME/"))
 	} else {
 		Table(w, rows)
 	}
 	if stale {
-		fmt.Fprintln(w, "  → renew its files: suffrage client add NAME --prefix PREFIX --dir DIR")
+		fmt.Fprintf(w, "  → renew its files: %s\n", advice.Run("suffrage client add NAME --prefix PREFIX --dir DIR"))
 	}
 	if len(l.Endpoints) == 0 {
 		fmt.Fprintf(w, "\nNo host serves clients.\n  → %s\n", ServeClients)

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/text"
 	"suffrage/internal/fleet/settings"
 	"suffrage/membership"
@@ -126,7 +127,7 @@ func (c SettingsChanged) Print(w io.Writer, cfg settings.Settings) {
 	case len(c.Hosts) == 0 && c.Changed:
 		fmt.Fprintln(w, "The controllers apply it within a minute.")
 	case pending:
-		fmt.Fprintln(w, "To apply it: suffrage rollout restart")
+		fmt.Fprintf(w, "To apply it: %s\n", advice.Run("suffrage rollout restart"))
 	}
 	for _, note := range notes {
 		fmt.Fprintf(w, "\nwarning: %s\n", wrapWarning(note))

@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/config"
 	"suffrage/internal/base/text"
 	"suffrage/internal/datastore/database"
@@ -63,17 +64,17 @@ func ReadDatabase(ctx context.Context, cfg settings.Settings, c *database.Cluste
 		}
 		d.Overhead = max(0, fullest.DBInUse-liveBytes(d.Prefixes))
 	}
-	var next string
-	switch d.WritesFail, next = c.View.WriteFailure(); {
+	var next advice.Text
+	switch d.WritesFail, next = c.View.ExplainWriteFailure(); {
 	case d.WritesFail != "":
-		d.Next = append(d.Next, next)
+		d.Next = append(d.Next, next.String())
 		if top > 0 && fullest.NearlyFull() && d.Overhead < fullest.DBSize/4 && fullest.DBInUse > fullest.DBSize*3/4 {
 			d.Next = append(d.Next, deletion(d.Prefixes, true)...)
 		}
 	case membership.Fragmented(fullest.DBSize, fullest.DBInUse), fullest.NearlyFull() && fullest.DBInUse < fullest.DBSize*3/4:
 		d.Next = append(d.Next, defragAdvice(cfg))
 	case fullest.NearlyFull() && d.Overhead > fullest.DBInUse/2:
-		d.Next = append(d.Next, "drop the older revisions: suffrage db repair")
+		d.Next = append(d.Next, fmt.Sprintf("drop the older revisions: %s", advice.Run("suffrage db repair")))
 	case len(c.View.SpaceWarnings()) == 0:
 	case top == 0:
 		d.Next = append(d.Next, "see what fills it: run this without --top 0")
@@ -86,11 +87,11 @@ func ReadDatabase(ctx context.Context, cfg settings.Settings, c *database.Cluste
 }
 
 func defragAdvice(cfg settings.Settings) string {
-	const advice = "give the free part back: suffrage db defrag"
+	next := fmt.Sprintf("give the free part back: %s", advice.Run("suffrage db defrag"))
 	if cfg.Path == "" {
-		return advice + " (it needs a settings file: docs/6-other/your-etcd.md)"
+		return next + " (it needs a settings file: docs/6-other/your-etcd.md)"
 	}
-	return advice
+	return next
 }
 
 func liveBytes(prefixes []database.Prefix) (n int64) {
@@ -162,17 +163,20 @@ func raiseQuota(cfg settings.Settings, size, quota int64, full bool) string {
 	for next < size+size/4 {
 		next *= 2
 	}
-	const pace = "one %s after the other. Wait each time until all answer again (suffrage db status --top 0)"
+	pace := fmt.Sprintf("after the other. Wait each time until all answer again (%s)", advice.Run("suffrage db status --top 0"))
 	switch d := cfg.Distro(); {
 	case d.OwnMember && full:
-		return fmt.Sprintf("on "+pace+":\n    sudo suffrage config set --local %s %s\n    sudo systemctl restart %s", "voter", settings.KeyQuota, config.Size(next), d.ServerUnit)
+		return fmt.Sprintf("on one voter %s:\n    %s\n    %s", pace,
+			advice.Sudo("suffrage config set --local %s %s", settings.KeyQuota, config.Size(next)), advice.Sudo("systemctl restart %s", d.ServerUnit))
 	case d.OwnMember:
-		return fmt.Sprintf("for the fleet:\n    suffrage config set %s %s\n    suffrage rollout restart", settings.KeyQuota, config.Size(next))
+		return fmt.Sprintf("for the fleet:\n    %s\n    %s",
+			advice.Run("suffrage config set %s %s", settings.KeyQuota, config.Size(next)), advice.Run("suffrage rollout restart"))
 	case d.Embedded:
-		return fmt.Sprintf("on "+pace, "server") + fmt.Sprintf(":\n    sudo mkdir -p %[2]s\n    echo 'etcd-arg+: [quota-backend-bytes=%[1]d]' |\n      sudo tee %[2]s/quota.yaml\n    sudo systemctl restart --no-block %[3]s",
-			next, text.ShellQuote(cfg.K3s.ConfigDir), d.ServerUnit)
+		return fmt.Sprintf("on one server %s:\n    %s\n    echo 'etcd-arg+: [quota-backend-bytes=%d]' |\n      %s\n    %s", pace,
+			advice.Sudo("mkdir -p %s", cfg.K3s.ConfigDir), next, advice.Sudo("tee %s/quota.yaml", cfg.K3s.ConfigDir),
+			advice.Sudo("systemctl restart --no-block %s", d.ServerUnit))
 	}
-	return fmt.Sprintf("of "+pace+". Restart its etcd with:\n    --quota-backend-bytes=%d", "member", next)
+	return fmt.Sprintf("of one member %s. Restart its etcd with:\n    --quota-backend-bytes=%d", pace, next)
 }
 
 // RepairPlan says what a repair will do.
@@ -237,7 +241,7 @@ func NewRepair(cfg settings.Settings, done database.Repaired, prefixes []databas
 		if len(done.Plan.Absent) > 0 {
 			r.Next = append(r.Next, "first start "+strings.Join(done.Plan.Absent, ", ")+", or a restart can cost the quorum")
 		}
-		raise, again := raiseQuota(cfg, size, quota, true), "then: suffrage db repair"
+		raise, again := raiseQuota(cfg, size, quota, true), fmt.Sprintf("then: %s", advice.Run("suffrage db repair"))
 		remedies := deleteOrRaise(prefixes, true, raise)
 		if slices.ContainsFunc(done.Members, func(m database.RepairedMember) bool { return !m.Room && m.Obstacle != "" }) {
 			remedies = []string{"or raise the quota " + raise} // a deletion would not shrink the file
@@ -251,7 +255,8 @@ func NewRepair(cfg settings.Settings, done database.Repaired, prefixes []databas
 	case len(done.Plan.Absent) > 0:
 		r.Next = append(r.Next, absentMembers(done.Plan))
 	case cfg.Distro().OwnMember && done.Plan.DropTo == 0 && quota > 0:
-		r.Next = append(r.Next, fmt.Sprintf("if you raised the quota, give it to later voters too:\n    suffrage config set %s %s", settings.KeyQuota, config.Size(quota)))
+		r.Next = append(r.Next, fmt.Sprintf("if you raised the quota, give it to later voters too:\n    %s",
+			advice.Run("suffrage config set %s %s", settings.KeyQuota, config.Size(quota))))
 	}
 	return r
 }

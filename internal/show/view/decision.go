@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"suffrage/internal/base/advice"
 	"suffrage/membership"
 )
 
@@ -40,7 +41,7 @@ func PrintHeadline(w io.Writer, d membership.Decision, now time.Time) {
 	case membership.Steady:
 		fmt.Fprintf(w, "steady%s: %s\n", sinceIfKnown(" ", d.Since, now, ""), d.SteadyText())
 	case membership.Planned:
-		fmt.Fprintf(w, "would %s%s, because\n%s\n", d.Plan, sinceIfKnown(" (", d.Since, now, ")"), wrapOn(w, d.Plan.Why, "  "))
+		fmt.Fprintf(w, "would %s%s, because\n%s\n", d.Plan, sinceIfKnown(" (", d.Since, now, ")"), wrapOn(w, d.Plan.Reason().String(), "  "))
 	case membership.StepNext:
 		op := d.Operation
 		what := "goes on"
@@ -49,7 +50,7 @@ func PrintHeadline(w io.Writer, d membership.Decision, now time.Time) {
 		}
 		fmt.Fprintln(w, wrapOn(w, fmt.Sprintf("%s (operation %s, begun %s) %s: %s", op.Title(), op.ID, Ago(op.Begun, now), what, d.Step), ""))
 		if op.TurnedBack != "" {
-			fmt.Fprintln(w, wrapOn(w, "because "+op.TurnedBack, "  "))
+			fmt.Fprintln(w, wrapOn(w, "because "+renderStored(op.TurnedBack), "  "))
 		}
 		for _, s := range op.Steps { // who only looks does not know how the newest act ended
 			if s.Ended.IsZero() && s.Note != "" {
@@ -80,7 +81,7 @@ func printLeadership(w io.Writer, d membership.Decision, now time.Time) {
 	}
 	switch {
 	case l.Move != nil && d.Mode == membership.DryRun:
-		fmt.Fprintln(w, wrapOn(w, fmt.Sprintf("would move the leader from %s to %s → suffrage mode lead", l.Move.From, l.Move.To), "  "))
+		fmt.Fprintln(w, wrapOn(w, fmt.Sprintf("would move the leader from %s to %s → %s", l.Move.From, l.Move.To, advice.Run("suffrage mode lead")), "  "))
 	case l.Move != nil:
 		fmt.Fprintln(w, wrapOn(w, "about to "+l.Move.String(), "  "))
 	case len(l.Refusals) > 0:
@@ -94,9 +95,17 @@ func printWarnings(w io.Writer, d membership.Decision) {
 	for _, v := range d.Verdicts {
 		hosts = append(hosts, v.Host)
 	}
-	for _, t := range groupByHost(d.OtherWarnings(), hosts) {
+	for _, t := range groupByHost(renderWarnings(d, d.OtherWarnings()), hosts) {
 		fmt.Fprintf(w, "\nwarning: %s\n", t)
 	}
+}
+
+// renderWarnings returns some of a decision's warnings with the reader's commands.
+func renderWarnings(d membership.Decision, warnings []string) (rendered []string) {
+	for _, warning := range warnings {
+		rendered = append(rendered, d.NoteOf(warning).Advice.String())
+	}
+	return rendered
 }
 
 var hostWord = regexp.MustCompile(`[A-Za-z0-9]+(?:[.-][A-Za-z0-9]+)*`)
@@ -139,13 +148,13 @@ func sinceIfKnown(before string, since, now time.Time, after string) string {
 func PrintRefusals(w io.Writer, refusals []membership.Refusal, now time.Time) {
 	for _, r := range refusals {
 		fmt.Fprintln(w, wrapOn(w, fmt.Sprintf("%s [%s%s]", r, r.Kind, sinceIfKnown(", ", r.Since, now, "")), "  "))
-		fmt.Fprintln(w, wrapOn(w, "→ "+r.Next, "    "))
+		fmt.Fprintln(w, wrapOn(w, "→ "+r.NextStep().String(), "    "))
 	}
 }
 
 // PrintSteps writes a plan with its reason and steps.
 func PrintSteps(w io.Writer, p *membership.Plan) {
-	fmt.Fprintf(w, "%s, because\n%s\n\nsteps:\n", p, Wrap(p.Why, "  "))
+	fmt.Fprintf(w, "%s, because\n%s\n\nsteps:\n", p, Wrap(p.Reason().String(), "  "))
 	printStepsAndNotes(w, p)
 	fmt.Fprintln(w)
 }
@@ -165,7 +174,7 @@ func Summary(d membership.Decision) string {
 	case membership.Steady:
 		return "steady"
 	case membership.Planned:
-		return "would " + d.Plan.String() + ": " + d.Plan.Why
+		return "would " + d.Plan.String() + ": " + d.Plan.Reason().String()
 	case membership.StepNext:
 		return d.Operation.Title() + ": " + d.Step.String()
 	}
@@ -190,7 +199,8 @@ func PrintActivePreview(w io.Writer, in membership.Inputs, placement membership.
 	printWarnings(w, d)
 	fmt.Fprintln(w)
 	if in.Policy.Drain && in.Policy.Distro().Embedded {
-		fmt.Fprint(w, "Suffrage evicts a server's pods before it loses its vote or steps down.\nTo leave them running: suffrage mode active --drain=false\n\n")
+		fmt.Fprintf(w, "Suffrage evicts a server's pods before it loses its vote or steps down.\nTo leave them running: %s\n\n",
+			advice.Run("suffrage mode active --drain=false"))
 	}
 	if in.Policy.Distro().Embedded {
 		fmt.Fprint(w, "A kubeconfig that points to one server stops working when that server loses its\nvote. Use an address that lasts: docs/7-background/k3s.md#an-address-for-kubectl\n\n")
@@ -259,7 +269,7 @@ func silentSince(in membership.Inputs, host string) (since time.Time) {
 func PrintAfterRemoval(w io.Writer, op membership.Operation, p membership.Policy) {
 	n, target := len(op.MembersAfter), p.Target
 	if n < target {
-		grow := fmt.Sprintf("suffrage target %d", max(target, 3))
+		grow := advice.Run("suffrage target %d", max(target, 3)).String()
 		if op.Permitted() && p.Mode != membership.Active {
 			grow += " --any-mode"
 		}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"suffrage/fitness"
+	"suffrage/internal/base/advice"
 	"suffrage/internal/fleet"
 	"suffrage/membership"
 )
@@ -181,9 +182,9 @@ func (e Explanation) printAbsences(w io.Writer) {
 	fmt.Fprintln(w)
 	Table(w, rows)
 	if older > 0 {
-		fmt.Fprintf(w, "and %d more: suffrage explain %s -o json\n", older, e.Host.Name)
+		fmt.Fprintf(w, "and %d more: %s\n", older, advice.Run("suffrage explain %s -o json", e.Host.Name))
 	}
-	fmt.Fprintf(w, "\nTo forgive the record after a repair: suffrage clear-quarantine %s\n", e.Host.Name)
+	fmt.Fprintf(w, "\nTo forgive the record after a repair: %s\n", advice.Run("suffrage clear-quarantine %s", e.Host.Name))
 }
 
 // endpointRoute says where a host's datastore endpoint leads, "" where it has none.

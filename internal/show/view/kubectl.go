@@ -6,6 +6,7 @@ import (
 	"regexp"
 	"slices"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/datastore/database"
 )
 
@@ -44,26 +45,27 @@ func deletion(prefixes []database.Prefix, full bool) []string {
 		return nil
 	}
 	resource := resourceOf(prefixes[0].Prefix)
-	advice := "Kubernetes's " + resource + " take the most space. "
+	intro := "Kubernetes's " + resource + " take the most space. "
 	switch {
 	case resource == "":
 		return nil
 	case resource == "events":
-		return []string{advice + "Nothing depends on them:\n    kubectl delete events --all --all-namespaces --wait=false"}
+		return []string{fmt.Sprintf("%sNothing depends on them:\n    %s", intro, advice.Run("kubectl delete events --all --all-namespaces --wait=false"))}
 	case full && slices.Contains(markedFirst, resource):
-		return []string{advice + "They cannot be deleted while the alarm is on. Delete other objects."}
+		return []string{intro + "They cannot be deleted while the alarm is on. Delete other objects."}
 	case full:
-		advice += "Delete those that nobody needs. One with a finalizer cannot be deleted while the alarm is on."
+		intro += "Delete those that nobody needs. One with a finalizer cannot be deleted while the alarm is on."
 	default:
-		advice += "Delete those that nobody needs."
+		intro += "Delete those that nobody needs."
 	}
-	return []string{fmt.Sprintf("%s\n    kubectl get %s --all-namespaces\n    kubectl delete %[2]s --namespace NAMESPACE NAME", advice, resource)}
+	return []string{fmt.Sprintf("%s\n    %s\n    %s",
+		intro, advice.Run("kubectl get %s --all-namespaces", resource), advice.Run("kubectl delete %s --namespace NAMESPACE NAME", resource))}
 }
 
 // deleteOrRaise returns the two remedies for keys that fill the database. raise is the result of raiseQuota.
 func deleteOrRaise(prefixes []database.Prefix, full bool, raise string) []string {
-	if advice := deletion(prefixes, full); advice != nil {
-		return append(advice, "or raise the quota "+raise)
+	if intro := deletion(prefixes, full); intro != nil {
+		return append(intro, "or raise the quota "+raise)
 	}
 	return []string{"delete keys that nobody needs, or raise the quota " + raise}
 }

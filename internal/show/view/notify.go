@@ -5,6 +5,7 @@ import (
 	"io"
 	"strings"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/text"
 )
 
@@ -25,13 +26,13 @@ func PrintNotifyResults(w io.Writer, results []NotifyResult) {
 	for _, r := range results {
 		if r.Error != "" {
 			fmt.Fprintf(w, "URL %d (%s): not delivered\n%s\n", r.URL, r.Service, text.Wrap(80, r.Error, "  "))
-			fmt.Fprintln(w, "  → check the service, or set the URLs again:\n    sudo suffrage config set --local notify -")
+			fmt.Fprintf(w, "  → check the service, or set the URLs again:\n    %s\n", advice.Sudo("suffrage config set --local notify -"))
 			continue
 		}
 		fmt.Fprintf(w, "URL %d (%s): delivered\n", r.URL, r.Service)
 		if len(r.Hosts) == 1 {
 			fmt.Fprintln(w, text.Wrap(80, fmt.Sprintf("warning: no other host that answers has it, so nobody tells you if %s dies", r.Hosts[0]), "  "))
-			fmt.Fprintln(w, "  → on the other hosts: sudo suffrage config set --local notify -")
+			fmt.Fprintf(w, "  → %s\n", advice.Sudo("suffrage config set --local notify -").On("the other hosts"))
 		} else if len(r.Hosts) > 1 {
 			fmt.Fprintln(w, text.Wrap(80, "it is set on "+strings.Join(r.Hosts, ", "), "  "))
 		}

@@ -96,7 +96,7 @@ func (r OperationRecord) Print(w io.Writer) {
 		fmt.Fprintf(w, "\nWhy:\n%s\n", wrapOn(w, r.Why, "  "))
 	}
 	if r.TurnedBack != "" {
-		fmt.Fprintf(w, "\nUndone because:\n%s\n", wrapOn(w, r.TurnedBack, "  "))
+		fmt.Fprintf(w, "\nUndone because:\n%s\n", wrapOn(w, renderStored(r.TurnedBack), "  "))
 	}
 	if r.WorstLowered != nil && !*r.WorstLowered {
 		text := "The slowest round trip between voters did not improve"
@@ -196,7 +196,7 @@ func OperationStep(op membership.Operation) string {
 	case !op.Open():
 		return string(op.Outcome)
 	case op.TurnedBack != "":
-		return "being undone: " + op.TurnedBack
+		return "being undone: " + renderStored(op.TurnedBack)
 	case i >= 0:
 		return "step " + StepName(op.Steps[i].Name)
 	}
@@ -230,17 +230,20 @@ func RolloutSummary(r membership.Rollout) string {
 	text := r.String() + ": " + r.Progress()
 	switch h := r.Current(); {
 	case r.State == membership.RolloutStopped:
-		return r.String() + " stopped: " + r.Why + "; " + r.Progress()
+		return r.String() + " stopped: " + renderStored(r.Why) + "; " + r.Progress()
 	case r.State == membership.RolloutDone:
 		return r.String() + " is done: " + r.Progress()
 	case h != nil && h.State == membership.HostWorks:
 		text += "; " + h.Host + " is under way"
 	}
 	if r.Why != "" {
-		text += "; " + r.Why
+		text += "; " + renderStored(r.Why)
 	}
 	if r.StopBy != "" {
 		text += "; no further host begins, as " + r.StopBy + " asked"
 	}
 	return text
 }
+
+// renderStored returns the reason of an operation or a rollout with the reader's commands.
+func renderStored(reason string) string { return membership.StoredAdvice(reason).String() }

@@ -7,13 +7,14 @@ import (
 	"strings"
 
 	"suffrage/fitness"
+	"suffrage/internal/base/advice"
 	"suffrage/membership"
 )
 
 // printPlacement shows the limits that no move would meet, and where the swaps lead. If the
 // placement "best" would gain more, it shows the outcome of both placements.
 func printPlacement(w io.Writer, d membership.Decision) {
-	for _, note := range d.SharedNotes() {
+	for _, note := range renderWarnings(d, d.SharedNotes()) {
 		fmt.Fprintln(w, wrapOn(w, note, ""))
 	}
 	switch {
@@ -33,7 +34,7 @@ func showsGain(d membership.Decision) bool {
 func printOutcomes(w io.Writer, d membership.Decision) {
 	printLimitsOutcome(w, d)
 	printDestination(w, "with --placement best, ", d.WithBest)
-	fmt.Fprintln(w, wrapOn(w, "→ "+membership.BestCommand(d.Mode), "  "))
+	fmt.Fprintln(w, wrapOn(w, fmt.Sprintf("→ %s", membership.BestAdvice(d.Mode)), "  "))
 }
 
 // printLimitsOutcome shows where the placement "limits" leads. The decision must have WithBest.
@@ -70,7 +71,7 @@ func printOtherPlacement(w io.Writer, in membership.Inputs, d membership.Decisio
 		in.Policy.Placement = membership.PlaceByLimits
 		if other := membership.Decide(in); other.WithBest != nil {
 			printLimitsOutcome(w, other)
-			fmt.Fprintln(w, wrapOn(w, "→ suffrage mode active --placement limits", "  "))
+			fmt.Fprintln(w, wrapOn(w, fmt.Sprintf("→ %s", advice.Run("suffrage mode active --placement limits")), "  "))
 		}
 	case lacksSamples && d.WithBest == nil:
 		printPlacementChoice(w, in.Policy.Limits)
@@ -81,6 +82,7 @@ func printOtherPlacement(w io.Writer, in membership.Inputs, d membership.Decisio
 func printPlacementChoice(w io.Writer, limits fitness.Limits) {
 	fmt.Fprintln(w, wrapOn(w, fmt.Sprintf("With --placement limits, the default, a vote moves only when its host misses a limit, such as %s for a "+
 		"round trip. With --placement best, it also moves when writes would get clearly faster. Once the hosts are measured, "+
-		"suffrage status shows both write times if they differ.", limits.For(fitness.RTT, 0).Voter.Text("s")), ""))
-	fmt.Fprintln(w, wrapOn(w, "→ "+membership.BestCommand(membership.Active), "  "))
+		"%s shows both write times if they differ.",
+		limits.For(fitness.RTT, 0).Voter.Text("s"), advice.Run("suffrage status")), ""))
+	fmt.Fprintln(w, wrapOn(w, fmt.Sprintf("→ %s", membership.BestAdvice(membership.Active)), "  "))
 }

@@ -5,6 +5,7 @@ import (
 	"io"
 	"time"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/fleet"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
@@ -68,10 +69,10 @@ func (m Mode) Print(w io.Writer) {
 	case *m.Defrag:
 		fmt.Fprintln(w, "defrag on: mode active defragments etcd when that is worth it")
 	default:
-		fmt.Fprintln(w, "defrag off: only suffrage db defrag defragments etcd")
+		fmt.Fprintf(w, "defrag off: only %s defragments etcd\n", advice.Run("suffrage db defrag"))
 	}
 	if m.Paused {
-		fmt.Fprintln(w, "paused: no new operation starts; to continue, run: suffrage resume")
+		fmt.Fprintf(w, "paused: no new operation starts; to continue, run: %s\n", advice.Run("suffrage resume"))
 	}
 }
 
@@ -124,7 +125,7 @@ func (s Target) Print(w io.Writer) {
 	if q := s.Request; q != nil {
 		fmt.Fprintf(w, "request: %s, %s", q, Ago(q.At, time.Now()))
 		if n := cancellingTarget(s.Voters, q.Target); q.Change() == membership.Resize && n != q.Target {
-			fmt.Fprintf(w, "; to take it back: suffrage target %d", n)
+			fmt.Fprintf(w, "; to take it back: %s", advice.Run("suffrage target %d", n))
 		}
 		fmt.Fprintln(w)
 	}

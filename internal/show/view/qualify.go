@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"suffrage/fitness"
+	"suffrage/internal/base/advice"
 	"suffrage/internal/fleet"
 	"suffrage/membership"
 	"suffrage/membership/control"
@@ -90,7 +91,7 @@ func (q *Qualification) Print(w io.Writer, lasted bool) {
 		if h.Refusal.Subject == "" { // of the fleet, so the same of all: once
 			who, said = "", h.Refusal.Detail
 		}
-		fmt.Fprintf(w, "\n%s\n%s\n", Wrap(who+h.Refusal.String(), ""), Wrap("→ "+h.Refusal.Next, "  "))
+		fmt.Fprintf(w, "\n%s\n%s\n", Wrap(who+h.Refusal.String(), ""), Wrap("→ "+h.Refusal.NextStep().String(), "  "))
 	}
 	fmt.Fprintf(w, "\n%d of %d qualify\n", all, len(q.Hosts))
 }
@@ -116,7 +117,7 @@ func (q *Qualification) PrintFirstVoters(w io.Writer) {
 		for _, h := range first {
 			fmt.Fprintf(w, "    %s: %s\n", h, q.fleet.PeerURL(h))
 		}
-		fmt.Fprintf(w, "\nThen run this on each of them, first on %s:\n\nsuffrage cluster create\n", first[0])
+		fmt.Fprintf(w, "\nThen run this on each of them, first on %s:\n\n%s\n", first[0], advice.Run("suffrage cluster create").There())
 	}
 }
 

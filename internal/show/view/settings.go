@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"suffrage/fitness"
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/config"
 	"suffrage/internal/base/text"
 	"suffrage/internal/fleet/settings"
@@ -131,14 +132,14 @@ func difference(hosts []HostSettings, key string, defaults map[string]string) st
 	case len(own) == 0:
 		return line
 	case fleet == "":
-		line += "\n  → choose one value: suffrage config set " + key + " VALUE"
+		line += fmt.Sprintf("\n  → choose one value: %s", advice.Run("suffrage config set %s VALUE", key))
 	default:
 		line += "\n  the fleet has " + fleet + ", but a host's own file wins"
 	}
 	if strings.HasPrefix(key, "maintenance.") { // its keys need each other
 		key = "maintenance"
 	}
-	return line + "\n  → on " + strings.Join(own, ", ") + ": sudo suffrage config unset --local " + key
+	return fmt.Sprintf("%s\n  → %s", line, advice.Sudo("suffrage config unset --local %s", key).On(strings.Join(own, ", ")))
 }
 
 // pendingRestarts names the hosts whose agent or etcd runs with other settings than it would start with.
@@ -163,14 +164,15 @@ func pendingRestarts(cfg settings.Settings, v membership.View, defaults map[stri
 	if len(pending) == 0 {
 		return nil
 	}
-	next := "suffrage rollout restart"
+	next := advice.Run("suffrage rollout restart").String()
 	if slices.ContainsFunc(v.Voters(), func(m membership.Member) bool { return !slices.Contains(hosts, m.Host) }) {
 		next += " " + strings.Join(hosts, " ") // without names it would restart every voter
 	}
 	if n := len(v.Voters()); n == 1 || n == 2 {
-		next = "a rollout needs three voters, so run there: sudo systemctl restart suffrage-agent"
+		next = fmt.Sprintf("a rollout needs three voters, so run there: %s", advice.Sudo("systemctl restart suffrage-agent").There())
 		if len(members) > 0 {
-			next += "\n  → on " + strings.Join(members, ", ") + ", which stops etcd meanwhile: sudo systemctl restart suffrage-member"
+			next += fmt.Sprintf("\n  → on %s, which stops etcd meanwhile: %s",
+				strings.Join(members, ", "), advice.Sudo("systemctl restart suffrage-member"))
 		}
 	}
 	return []string{"restart pending " + strings.Join(pending.lines("on %s for %s"), "; ") + "\n  → " + next}
@@ -210,8 +212,8 @@ func missingVirtualIP(v membership.View) []string {
 	slices.Sort(lack)
 	for _, offer := range Offers(hostSettingsOf(settings.Settings{}, v), nil) {
 		if offer.Section == "address" && len(lack) > 0 {
-			return []string{fmt.Sprintf("%s cannot hold the virtual IP of %s\n  → there: %s\n  → or, to leave it so: sudo suffrage config set --local address.ip ''",
-				strings.Join(lack, ", "), strings.Join(offer.Hosts, ", "), offer.Command)}
+			return []string{fmt.Sprintf("%s cannot hold the virtual IP of %s\n  → there: %s\n  → or, to leave it so: %s",
+				strings.Join(lack, ", "), strings.Join(offer.Hosts, ", "), offer.Command, advice.Sudo("suffrage config set --local address.ip %s", "").There())}
 		}
 	}
 	return nil
@@ -238,9 +240,9 @@ func Offers(hosts []HostSettings, own map[string]string) (offers []Offer) {
 			if slices.ContainsFunc(change.Keys(), func(key string) bool { _, decided := own[key]; return decided }) {
 				continue
 			}
-			i := slices.IndexFunc(offers, func(o Offer) bool { return o.Command == change.LocalCommand() })
+			i := slices.IndexFunc(offers, func(o Offer) bool { return o.Command == change.LocalCommand().String() })
 			if i < 0 {
-				i, offers = len(offers), append(offers, Offer{Section: section, Command: change.LocalCommand()})
+				i, offers = len(offers), append(offers, Offer{Section: section, Command: change.LocalCommand().String()})
 			}
 			offers[i].Hosts = append(offers[i].Hosts, h.Host)
 		}

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/identity"
 	"suffrage/internal/datastore/founding"
 	"suffrage/internal/host/standby"
@@ -92,10 +93,12 @@ func PrintReset(w io.Writer, p founding.Plan) {
 		fmt.Fprintf(w, "moved aside: %s\n", p.AsideAs)
 	}
 	steps := []string{
-		"start the member, now and at every boot: systemctl enable --now suffrage-member",
-		"suffrage cluster accept " + p.Cluster + ": until then the controller refuses everything (cluster-replaced)",
-		"on every other host: move the old datastore aside, and enable its member: systemctl enable suffrage-member",
-		"then, in mode active, give them votes: suffrage target 3",
+		fmt.Sprintf("start the member, now and at every boot: %s", advice.Sudo("systemctl enable --now suffrage-member")),
+		fmt.Sprintf("%s: until then the controller refuses everything (cluster-replaced)",
+			advice.Run("suffrage cluster accept %s", p.Cluster)),
+		fmt.Sprintf("on every other host: move the old datastore aside, and enable its member: %s",
+			advice.Sudo("systemctl enable suffrage-member").There()),
+		fmt.Sprintf("then, in mode active, give them votes: %s", advice.Run("suffrage target 3")),
 	}
 	fmt.Fprintln(w, "\nnext:")
 	for i, s := range steps {
@@ -112,7 +115,7 @@ func PrintPending(w io.Writer, open admission.Open) {
 			rows = append(rows, []string{a.Host.Name, a.Host.Address.String(), a.Host.Fingerprint.String()})
 		}
 		Table(w, rows)
-		fmt.Fprintln(w, "To let one in: sudo suffrage host admit HOST")
+		fmt.Fprintf(w, "To let one in: %s\n", advice.Sudo("suffrage host admit HOST"))
 		fmt.Fprintln(w)
 	}
 	rows := [][]string{{"INVITATION", "STATE"}}
@@ -127,7 +130,7 @@ func PrintPending(w io.Writer, open admission.Open) {
 		rows = append(rows, []string{i.ID, state})
 	}
 	if len(rows) == 1 {
-		fmt.Fprintln(w, "There are no invitations. To make one: sudo suffrage host invite")
+		fmt.Fprintf(w, "There are no invitations. To make one: %s\n", advice.Sudo("suffrage host invite"))
 		return
 	}
 	Table(w, rows)
@@ -247,5 +250,5 @@ func JoinCommand(i admission.Invited) string {
 	if a, err := netip.ParseAddrPort(at); err == nil {
 		at = AuthorityAddress(a)
 	}
-	return fmt.Sprintf("sudo suffrage join %s %s", at, i.Code)
+	return advice.Sudo("suffrage join %s %s", at, i.Code).There().String()
 }

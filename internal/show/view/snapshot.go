@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/text"
 	"suffrage/snapshots"
 )
@@ -19,7 +20,7 @@ import (
 func PrintSnapshots(w io.Writer, dir string, files []snapshots.File) {
 	place := func(f snapshots.File) string { return cmp.Or(f.Place, dir) }
 	if len(files) == 0 || files[0].Place != "" && !strings.Contains(dir, "://") {
-		fmt.Fprintf(w, "no snapshots in %s; take one: suffrage snapshot save\n", dir)
+		fmt.Fprintf(w, "no snapshots in %s; take one: %s\n", dir, advice.Run("suffrage snapshot save"))
 	}
 	for len(files) > 0 {
 		n := 1
@@ -106,7 +107,7 @@ func PrintVerified(w io.Writer, v Verified) {
 		{"  sha256", cmp.Or(f.SHA256, "not checked: it has none")},
 		{"  revision", fmt.Sprintf("%d, compacted up to %d", f.Revision, f.CompactRevision)},
 		{"  keys", strconv.FormatInt(f.Keys, 10)},
-		{"  hash", fmt.Sprintf("%d (etcdctl endpoint hashkv --rev %d)", f.HashKV, f.Revision)},
+		{"  hash", fmt.Sprintf("%d (%s)", f.HashKV, advice.Run("etcdctl endpoint hashkv --rev %d", f.Revision))},
 		{"  schema", version},
 	}
 	if f.Entry != "" {
@@ -141,11 +142,13 @@ func PrintRestored(w io.Writer, r snapshots.Restored) {
 	fmt.Fprintf(w, "revision %d (the snapshot's %d, raised by %d), %d keys\n\nnext:\n", r.Revision, r.From.Revision, r.Revision-r.From.Revision, r.From.Keys)
 	steps := []string{
 		"check that no member of the old cluster runs on any host",
-		fmt.Sprintf("set member.data_dir to %s, give that directory to the user that runs the member, and start it: suffrage member", r.Dir),
-		"accept the new cluster, or Suffrage refuses everything (cluster-replaced): suffrage cluster accept CLUSTER-ID; suffrage status shows the ID",
+		fmt.Sprintf("set member.data_dir to %s, give that directory to the user that runs the member, and start it: %s",
+			r.Dir, advice.Run("suffrage member")),
+		fmt.Sprintf("accept the new cluster, or Suffrage refuses everything (cluster-replaced): %s; %s shows the ID",
+			advice.Run("suffrage cluster accept CLUSTER-ID"), advice.Run("suffrage status")),
 	}
 	if os.Getuid() != 0 {
-		steps[1] = fmt.Sprintf("set member.data_dir to %s and start the member as this user: suffrage member", r.Dir)
+		steps[1] = fmt.Sprintf("set member.data_dir to %s and start the member as this user: %s", r.Dir, advice.Run("suffrage member"))
 	}
 	if len(r.Cluster) > 1 {
 		steps = slices.Insert(steps, 1, "restore the same file on the other hosts with --token "+r.Token+" and the same --initial-cluster and --bump-revision")

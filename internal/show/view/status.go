@@ -2,10 +2,12 @@ package view
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"time"
 
 	"suffrage/fitness"
+	"suffrage/internal/base/advice"
 	"suffrage/internal/fleet"
 	"suffrage/internal/fleet/settings"
 	"suffrage/internal/rules/address"
@@ -92,16 +94,17 @@ func NewStatus(cfg settings.Settings, l fleet.State) Status {
 	s.filling = append(s.filling, membership.RegrowWarnings(l.Inputs)...)
 	s.noController = l.LacksController() && s.Quorum.State != membership.ServiceReadOnly // an election needs writes
 	if s.OtherCluster = l.OtherCluster; s.OtherCluster != nil && s.OtherCluster.Newer {
-		s.Quorum.Next = "" // nobody should repair or reset a cluster before choosing between the two
+		s.Quorum.SetNext(nil) // nobody should repair or reset a cluster before choosing between the two
 	}
 	if len(v.Alarms) > 0 {
 		s.outdated = v.SpaceWarnings()
 	}
 	if cfg.Distro().OwnMember && cfg.AddressLost() {
-		s.Decision.Warnings = append(slices.Clone(s.Decision.Warnings), cfg.Host+" has lost its address: restore it, or run here: sudo suffrage cluster readdress")
+		s.Decision.Warnings = append(slices.Clone(s.Decision.Warnings),
+			fmt.Sprintf("%s has lost its address: restore it, or run here: %s", cfg.Host, advice.Sudo("suffrage cluster readdress")))
 	}
 	if r := l.Rollout; r != nil && r.Unfinished(l.Inputs.Now) {
-		s.Decision.Warnings = append(slices.Clone(s.Decision.Warnings), RolloutSummary(*r)+": suffrage rollout status")
+		s.Decision.Warnings = append(slices.Clone(s.Decision.Warnings), fmt.Sprintf("%s: %s", RolloutSummary(*r), advice.Run("suffrage rollout status")))
 	}
 	s.Decision.Warnings = slices.Concat(s.Decision.Warnings, SettingsWarnings(cfg, v), peerCertificateWarnings(v), endpointWarnings(v))
 	s.Backups = BackupsOf(v.Hosts)

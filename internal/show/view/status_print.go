@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"suffrage/fitness"
+	"suffrage/internal/base/advice"
 	"suffrage/internal/fleet"
 	"suffrage/membership"
 )
@@ -89,18 +90,19 @@ func (s Status) printService(w io.Writer, now time.Time) {
 			return r.Code == membership.DownOnPurpose && r.Subject == d.Host && !s.isRedundant(r)
 		}
 		if s.silence(d.Host).Voter == "" && !slices.ContainsFunc(s.Decision.Refusals, overdue) {
-			fmt.Fprintln(w, wrapOn(w, fmt.Sprintf("%s is %s; when it runs again: %s", d.Host, d, d.BackUp()), "  "))
+			fmt.Fprintln(w, wrapOn(w, fmt.Sprintf("%s is %s; when it runs again: %s", d.Host, d, d.UpCommand()), "  "))
 		}
 	}
 	if s.Quorum.Next != "" {
-		fmt.Fprintln(w, wrapOn(w, "→ "+s.Quorum.Next, "  "))
+		fmt.Fprintln(w, wrapOn(w, "→ "+s.Quorum.NextStep().String(), "  "))
 	}
 	if s.noController {
 		fmt.Fprintln(w, wrapOn(w, "no controller runs, so neither a vote nor the leader moves", "  "))
-		fmt.Fprintln(w, wrapOn(w, "→ "+fleet.StartControllers, "  "))
+		fmt.Fprintln(w, wrapOn(w, fmt.Sprintf("→ %s", fleet.StartControllers), "  "))
 	}
 	for _, text := range s.filling {
 		if !slices.Contains(s.outdated, text) {
+			text = s.Decision.NoteOf(text).Advice.String()
 			fmt.Fprintln(w, wrapOn(w, text, ""))
 		}
 	}
@@ -117,7 +119,7 @@ func (s Status) printOtherCluster(w io.Writer) {
 	if o.Newer {
 		label = "REPLACED: "
 	}
-	fmt.Fprintf(w, "%s\n%s\n\n", wrapOn(w, label+o.Text, ""), wrapOn(w, "→ "+o.Next, "  "))
+	fmt.Fprintf(w, "%s\n%s\n\n", wrapOn(w, label+o.Text, ""), wrapOn(w, "→ "+o.Advice.Or(o.Next).String(), "  "))
 }
 
 // label begins the line about etcd.
@@ -190,7 +192,8 @@ func (s Status) printAddress(w io.Writer, now time.Time) {
 	switch {
 	case s.Address == nil:
 	case s.Address.Host == "" || s.Address.Silent:
-		fmt.Fprintf(w, "\nwarning: %s\n  → on each host that may have it: journalctl -u suffrage-address\n", s.Address)
+		fmt.Fprintf(w, "\nwarning: %s\n  → on each host that may have it: %s\n",
+			s.Address, advice.Run("journalctl -u suffrage-address").There())
 	default:
 		fmt.Fprintf(w, "%s %s\n", s.Address, formatSince(s.Address.Since, now))
 	}

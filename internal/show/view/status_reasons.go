@@ -3,11 +3,12 @@ package view
 import (
 	"fmt"
 	"io"
-	"regexp"
 	"slices"
 	"strings"
 
 	"suffrage/fitness"
+	"suffrage/internal/base/advice"
+	"suffrage/membership"
 )
 
 // printReasons says why hosts are not fit. Hosts with the same trouble share a sentence.
@@ -37,7 +38,7 @@ func (s Status) printReasons(w io.Writer) {
 		fmt.Fprintln(w, wrapOn(w, line, ""))
 	}
 	if len(silent) > 0 {
-		fmt.Fprintln(w, wrapOn(w, "→ on "+joinNames(silent)+": systemctl status suffrage-agent", "  "))
+		fmt.Fprintln(w, wrapOn(w, fmt.Sprintf("→ %s", advice.Run("systemctl status suffrage-agent").On(joinNames(silent))), "  "))
 	}
 }
 
@@ -63,9 +64,7 @@ func joinNames(hosts []HostStatus) string {
 	return strings.Join(names, ", ")
 }
 
-var agentAddress = regexp.MustCompile(` at \S+:\d+`)
-
-func errorWithoutAddress(h HostStatus) string { return agentAddress.ReplaceAllString(h.Error, "") }
+func errorWithoutAddress(h HostStatus) string { return membership.WithoutAddress(h.Error) }
 
 // troubleKey is the same for hosts whose verdicts differ only in peers and measured times.
 func troubleKey(h HostStatus) string {

@@ -13,6 +13,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/fleet"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
@@ -94,7 +95,8 @@ func (v Versions) Print(w io.Writer) {
 	}
 	Table(w, rows)
 	if untried {
-		fmt.Fprintln(w, "\n"+Wrap("* This fleet has not yet run this version in dry-run. To see what it would do: suffrage mode dry-run", ""))
+		fmt.Fprintln(w, "\n"+Wrap(fmt.Sprintf("* This fleet has not yet run this version in dry-run. To see what it would do: %s",
+			advice.Run("suffrage mode dry-run")), ""))
 	}
 	if v.unknown != nil {
 		fmt.Fprintln(w, "\n"+Wrap("Which versions this fleet has run in dry-run is not known: "+v.unknown.Error(), ""))

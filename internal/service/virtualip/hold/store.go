@@ -5,6 +5,7 @@ import (
 	"errors"
 	"log/slog"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/rules/address"
 )
 
@@ -38,7 +39,7 @@ func (h *Holder) send(ctx context.Context, step address.Step, record address.Rec
 		return false, err
 	case errors.Is(err, address.ErrFull):
 		h.state.Refused()
-		h.say(slog.LevelWarn, "the database is full, so the address cannot move to another host: run suffrage db repair")
+		h.say(slog.LevelWarn, "the database is full, so the address cannot move to another host: run %s", advice.Run("suffrage db repair"))
 		return false, err
 	case err != nil && onlyReads(step):
 		h.say(slog.LevelWarn, "cannot read who has the address", "err", err)

@@ -2,10 +2,12 @@ package hold
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"sync"
 	"time"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/poll"
 	"suffrage/internal/host/services"
 	"suffrage/membership/host"
@@ -77,7 +79,8 @@ func (t *Target) Run(ctx context.Context) {
 		}
 		if err.Error() != said && ctx.Err() == nil {
 			said = err.Error()
-			t.log.Warn("systemd does not start or stop what belongs to the address. If this service lacks the permission, run: sudo suffrage standby prepare", "unit", t.name, "err", err)
+			t.log.Warn(fmt.Sprintf("systemd does not start or stop what belongs to the address. If this service lacks the permission, run: %s",
+				advice.Sudo("suffrage standby prepare")), "unit", t.name, "err", err)
 		}
 		poll.Sleep(ctx, retryTime)
 	}

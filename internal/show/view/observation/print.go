@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"suffrage/fitness"
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/text"
 	"suffrage/internal/show/observe"
 	"suffrage/internal/show/view"
@@ -28,7 +29,7 @@ func Print(w io.Writer, r observe.Report) {
 		fmt.Fprintln(w, view.Wrap("warning: "+warning, ""))
 	}
 	if r.WritesFail != "" || len(r.Warnings) > 0 {
-		fmt.Fprintln(w, "  → suffrage db status and db repair take the same flags to reach etcd")
+		fmt.Fprintf(w, "  → %s and db repair take the same flags to reach etcd\n", advice.Run("suffrage db status"))
 	}
 	fmt.Fprintln(w)
 	view.Table(w, memberRows(r))
@@ -98,7 +99,7 @@ func printObservedRefusals(w io.Writer, refusals []membership.Refusal) {
 	fmt.Fprintf(w, "\nSuffrage would refuse to move a vote now:\n")
 	for _, r := range mergeRefusals(refusals) {
 		fmt.Fprintln(w, view.Wrap(r.String(), "  "))
-		fmt.Fprintln(w, view.Wrap("→ "+r.Next, "    "))
+		fmt.Fprintln(w, view.Wrap("→ "+r.NextStep().String(), "    "))
 	}
 }
 
@@ -249,21 +250,25 @@ func tableNotes(r observe.Report) []string {
 	return out
 }
 
-// mergeRefusals makes one refusal of those that say the same of several members.
+// mergeRefusals makes one refusal of those about the same unsafe version.
 func mergeRefusals(refusals []membership.Refusal) []membership.Refusal {
 	var out []membership.Refusal
 	at := map[string]int{}
 	for _, r := range refusals {
-		before, after, named := strings.Cut(r.Next, " on "+r.Subject)
-		same := string(r.Code) + "\x00" + r.Detail + "\x00" + before + "\x00" + after
-		i, known := at[same]
-		if !known || !named {
-			at[same] = len(out)
+		words := strings.Fields(r.Next)
+		name := slices.IndexFunc(words, func(word string) bool { return strings.TrimRight(word, ",;:") == r.Subject })
+		if r.Code != membership.UnsafeVersion || name < 0 {
 			out = append(out, r)
 			continue
 		}
-		all := out[i].Subject + ", " + r.Subject
-		out[i].Subject, out[i].Next = all, before+" on "+all+after
+		i, known := at[r.Detail]
+		if !known {
+			at[r.Detail] = len(out)
+			out = append(out, r)
+			continue
+		}
+		words[name] = out[i].Subject + ", " + words[name]
+		out[i].Subject, out[i].Next = out[i].Subject+", "+r.Subject, strings.Join(words, " ")
 	}
 	return out
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"suffrage/fitness"
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/text"
 	"suffrage/internal/show/view"
 )
@@ -125,7 +126,8 @@ func (s *screen) printOperation(w *view.SizedBuffer, now time.Time) {
 			return
 		}
 	}
-	fmt.Fprintf(w, "operation %s is not among the newest any more: suffrage operations show %[1]s\n", s.operation)
+	fmt.Fprintf(w, "operation %s is not among the newest any more: %s\n",
+		s.operation, advice.Run("suffrage operations show %s", s.operation))
 }
 
 // withCursor puts the mark before the row that is chosen.
