@@ -14,6 +14,7 @@ import (
 	"suffrage/internal/base/text"
 	"suffrage/internal/datastore/database"
 	"suffrage/internal/fleet/settings"
+	"suffrage/internal/show/view/remedy"
 	"suffrage/membership"
 )
 
@@ -69,10 +70,10 @@ func ReadDatabase(ctx context.Context, cfg settings.Settings, c *database.Cluste
 	case d.WritesFail != "":
 		d.Next = append(d.Next, next.String())
 		if top > 0 && fullest.NearlyFull() && d.Overhead < fullest.DBSize/4 && fullest.DBInUse > fullest.DBSize*3/4 {
-			d.Next = append(d.Next, deletion(d.Prefixes, true)...)
+			d.Next = append(d.Next, remedy.Delete(d.Prefixes, true)...)
 		}
 	case membership.Fragmented(fullest.DBSize, fullest.DBInUse), fullest.NearlyFull() && fullest.DBInUse < fullest.DBSize*3/4:
-		d.Next = append(d.Next, defragAdvice(cfg))
+		d.Next = append(d.Next, remedy.Defragment(cfg))
 	case fullest.NearlyFull() && d.Overhead > fullest.DBInUse/2:
 		d.Next = append(d.Next, fmt.Sprintf("drop the older revisions: %s", advice.Run("suffrage db repair")))
 	case len(c.View.SpaceWarnings()) == 0:
@@ -81,17 +82,9 @@ func ReadDatabase(ctx context.Context, cfg settings.Settings, c *database.Cluste
 	case d.Overhead > fullest.DBInUse/2:
 		d.Next = append(d.Next, "older revisions fill it: find out who writes so often, or let etcd compact sooner")
 	default:
-		d.Next = append(d.Next, deleteOrRaise(d.Prefixes, false, raiseQuota(cfg, fullest.DBSize, fullest.Quota, false))...)
+		d.Next = append(d.Next, remedy.DeleteOrRaise(d.Prefixes, false, remedy.RaiseQuota(cfg, fullest.DBSize, fullest.Quota, false))...)
 	}
 	return d, nil
-}
-
-func defragAdvice(cfg settings.Settings) string {
-	next := fmt.Sprintf("give the free part back: %s", advice.Run("suffrage db defrag"))
-	if cfg.Path == "" {
-		return next + " (it needs a settings file: docs/6-other/your-etcd.md)"
-	}
-	return next
 }
 
 func liveBytes(prefixes []database.Prefix) (n int64) {
@@ -153,30 +146,6 @@ func printPrefixes(w io.Writer, prefixes []database.Prefix) {
 		rows = append(rows, []string{Bytes(p.Bytes), strconv.FormatInt(p.Keys, 10), strconv.FormatInt(p.Writes, 10), text.Clip(p.Prefix, 52)})
 	}
 	Table(w, rows)
-}
-
-// raiseQuota continues the words "raise the quota". While the database is full, no shared setting can be
-// written and no rollout can run.
-func raiseQuota(cfg settings.Settings, size, quota int64, full bool) string {
-	const step = 32 << 20
-	next := (2*cmp.Or(max(quota, 0), size) + step - 1) / step * step
-	for next < size+size/4 {
-		next *= 2
-	}
-	pace := fmt.Sprintf("after the other. Wait each time until all answer again (%s)", advice.Run("suffrage db status --top 0"))
-	switch d := cfg.Distro(); {
-	case d.OwnMember && full:
-		return fmt.Sprintf("on one voter %s:\n    %s\n    %s", pace,
-			advice.Sudo("suffrage config set --local %s %s", settings.KeyQuota, config.Size(next)), advice.Sudo("systemctl restart %s", d.ServerUnit))
-	case d.OwnMember:
-		return fmt.Sprintf("for the fleet:\n    %s\n    %s",
-			advice.Run("suffrage config set %s %s", settings.KeyQuota, config.Size(next)), advice.Run("suffrage rollout restart"))
-	case d.Embedded:
-		return fmt.Sprintf("on one server %s:\n    %s\n    echo 'etcd-arg+: [quota-backend-bytes=%d]' |\n      %s\n    %s", pace,
-			advice.Sudo("mkdir -p %s", cfg.K3s.ConfigDir), next, advice.Sudo("tee %s/quota.yaml", cfg.K3s.ConfigDir),
-			advice.Sudo("systemctl restart --no-block %s", d.ServerUnit))
-	}
-	return fmt.Sprintf("of one member %s. Restart its etcd with:\n    --quota-backend-bytes=%d", pace, next)
 }
 
 // RepairPlan says what a repair will do.
@@ -241,8 +210,8 @@ func NewRepair(cfg settings.Settings, done database.Repaired, prefixes []databas
 		if len(done.Plan.Absent) > 0 {
 			r.Next = append(r.Next, "first start "+strings.Join(done.Plan.Absent, ", ")+", or a restart can cost the quorum")
 		}
-		raise, again := raiseQuota(cfg, size, quota, true), fmt.Sprintf("then: %s", advice.Run("suffrage db repair"))
-		remedies := deleteOrRaise(prefixes, true, raise)
+		raise, again := remedy.RaiseQuota(cfg, size, quota, true), fmt.Sprintf("then: %s", advice.Run("suffrage db repair"))
+		remedies := remedy.DeleteOrRaise(prefixes, true, raise)
 		if slices.ContainsFunc(done.Members, func(m database.RepairedMember) bool { return !m.Room && m.Obstacle != "" }) {
 			remedies = []string{"or raise the quota " + raise} // a deletion would not shrink the file
 		}
@@ -251,7 +220,7 @@ func NewRepair(cfg settings.Settings, done database.Repaired, prefixes []databas
 		}
 		r.Next = append(append(r.Next, remedies...), again)
 	case !done.Plan.Full:
-		r.Next = append(r.Next, defragAdvice(cfg))
+		r.Next = append(r.Next, remedy.Defragment(cfg))
 	case len(done.Plan.Absent) > 0:
 		r.Next = append(r.Next, absentMembers(done.Plan))
 	case cfg.Distro().OwnMember && done.Plan.DropTo == 0 && quota > 0:
