@@ -175,3 +175,15 @@ func TestDecisionsAreTheSameForEveryReader(t *testing.T) {
 		}
 	})
 }
+
+func TestStoredReasonsKeepTheirCommands(t *testing.T) {
+	for reason, want := range map[string]int{
+		"read K3s's log on h4: journalctl -u 'k3s*'":                                     1,
+		"if h1 is distant: suffrage host pin h1, or suffrage host witness h1; h4 is fit": 2,
+		"anna wrote: suffrage leave":                                                     0,
+	} {
+		if got := membership.StoredAdvice(reason); got.Plain() != reason || len(got.Commands()) != want {
+			t.Errorf("%q became %q, with the commands %v", reason, got, got.Commands())
+		}
+	}
+}

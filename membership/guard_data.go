@@ -89,7 +89,7 @@ func (in Inputs) replaceDamagedAdvice(m Member) advice.Text {
 	standbys := in.View.hostsThat(func(h Host) bool { return h.Mark.IsEligible() && in.View.Role(h.Name) == "standby" })
 	switch n := len(in.View.Voters()); {
 	case n > 3 && n%2 == 0: // shrinking removes a damaged voter first
-		return advice.Textf("%ssuffrage target %d", in.Open.stopFirstAdvice(), n-1)
+		return advice.Textf("%s%s", in.Open.stopFirstAdvice(), advice.Run("suffrage target %d", n-1))
 	case len(standbys) > 0:
 		return advice.Textf("%s%s", in.Open.stopFirstAdvice(), in.swapCommand(m.Label(), standbys[0]))
 	}

@@ -59,14 +59,21 @@ func formatDrainTimeout(timeout fitness.Duration, why string) string {
 // failedToDrain reports whether the operation was undone because its pods did not leave in time.
 func (o Operation) failedToDrain() bool { return strings.HasPrefix(o.TurnedBack, drainTimedOut) }
 
-// StoredAdvice returns the stored reason of an operation or a rollout, with its commands for logs as values again.
+// storedCommand matches the commands that this package writes into the reasons of operations and rollouts.
+var storedCommand = regexp.MustCompile(`(?:: |, or )(journalctl -u (?:'k3s\*'|suffrage-[\w@.-]*\w)|` +
+	`suffrage (?:host (?:pin|witness|up)|operations show|cluster accept|explain|target) [\w.-]*\w|` +
+	`suffrage (?:db (?:defrag|status)|operations list|mode|resume|status|versions)\b)`)
+
+// StoredAdvice returns the stored reason of an operation or a rollout, with its commands as values again.
 func StoredAdvice(reason string) advice.Text {
-	for _, c := range []advice.Command{agentLog, k3sLog} {
-		if before, after, found := strings.Cut(reason, ": "+c.Plain()); found {
-			return advice.Textf("%s: %s%s", StoredAdvice(before), c.There(), StoredAdvice(after))
-		}
+	at := storedCommand.FindStringSubmatchIndex(reason)
+	if at == nil {
+		return advice.From(reason)
 	}
-	return advice.From(reason)
+	before, line, after := reason[:at[2]], reason[at[2]:at[3]], reason[at[3]:]
+	c := advice.Command{Args: strings.Fields(strings.ReplaceAll(line, "'", ""))}
+	c.Remote = c.Is("journalctl")
+	return advice.Textf("%s%s%s", before, c, StoredAdvice(after))
 }
 
 // reasonSeparator is between the reasons for a plan, which its operation stores as one text.

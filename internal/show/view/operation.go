@@ -93,7 +93,7 @@ func (r OperationRecord) Print(w io.Writer) {
 	}
 	Table(w, rows)
 	if r.Why != "" {
-		fmt.Fprintf(w, "\nWhy:\n%s\n", wrapOn(w, r.Why, "  "))
+		fmt.Fprintf(w, "\nWhy:\n%s\n", wrapOn(w, renderStored(r.Why), "  "))
 	}
 	if r.TurnedBack != "" {
 		fmt.Fprintf(w, "\nUndone because:\n%s\n", wrapOn(w, renderStored(r.TurnedBack), "  "))
