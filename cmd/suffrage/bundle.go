@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/config"
 	"suffrage/internal/datastore/bundle"
 	"suffrage/internal/fleet/settings"
@@ -63,9 +64,10 @@ or not root.`,
 				switch {
 				case fresh:
 					fmt.Fprintf(w, "# public key: %s\n%s\n", public, keys.Private)
-					fmt.Fprintf(c.ErrOrStderr(), "Store this private key outside the fleet. %s keeps only the public one,\nand from now on sends each scheduled snapshot to another host.\nNext: sudo suffrage snapshot save --bundle FILE\n", s.Host)
+					fmt.Fprintf(c.ErrOrStderr(), "Store this private key outside the fleet. %s keeps only the public one,\nand from now on sends each scheduled snapshot to another host.\nNext: %s\n",
+						s.Host, advice.Sudo("suffrage snapshot save --bundle FILE"))
 				case len(all) == 0:
-					fmt.Fprintf(w, "%s has no key. To make one: sudo suffrage snapshot key --new\n", s.Host)
+					fmt.Fprintf(w, "%s has no key. To make one: %s\n", s.Host, advice.Sudo("suffrage snapshot key --new"))
 				default:
 					fmt.Fprintln(w, strings.Join(all, "\n"))
 				}

@@ -3,7 +3,6 @@ package main
 import (
 	"fmt"
 	"io"
-	"strings"
 
 	"github.com/spf13/cobra"
 	"go.yaml.in/yaml/v3"
@@ -80,19 +79,16 @@ func printConfigCheck(w io.Writer, s settings.Settings, check view.ConfigCheck) 
 			fmt.Fprintln(w, "warning: "+warning)
 		}
 	}
-	printNotChecked(w, check.NotChecked)
+	printNotChecked(w, check.NotChecked, check.HowToCheck)
 }
 
-func printNotChecked(w io.Writer, subjects []string) {
+// printNotChecked gives each command a line of its own, so that it can be pasted.
+func printNotChecked(w io.Writer, subjects []string, howToCheck map[string]view.SetupStep) {
 	for _, subject := range subjects {
-		fmt.Fprintln(w, wrapAdvice("not checked: "+subject))
+		if how, has := howToCheck[subject]; has {
+			fmt.Fprintf(w, "%s\n  → %s\n", view.Wrap("not checked: "+how.Step+":", ""), how.Command)
+		} else {
+			fmt.Fprintln(w, view.Wrap("not checked: "+subject, ""))
+		}
 	}
-}
-
-// wrapAdvice wraps a text. A command at its end gets a line of its own, so that it can be pasted.
-func wrapAdvice(text string) string {
-	if said, command, has := strings.Cut(text, ": sudo "); has {
-		return view.Wrap(said+":", "") + "\n  → sudo " + command
-	}
-	return view.Wrap(text, "")
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/fleet/settings"
 	"suffrage/internal/host/secret"
 	"suffrage/internal/owner/hostconfig"
@@ -34,7 +35,7 @@ func changeSecrets(c *cobra.Command, change settings.Change, local bool) error {
 	return printResult(c, done, func(w io.Writer) {
 		done.PrintLocal(w)
 		if change.Set[secret.KeyNotify] != "" {
-			fmt.Fprintln(w, "Next: sudo suffrage notify test")
+			fmt.Fprintf(w, "Next: %s\n", advice.Sudo("suffrage notify test"))
 		}
 	})
 }

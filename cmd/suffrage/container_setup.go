@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/config"
 	"suffrage/internal/host/compose"
 	"suffrage/internal/show/view"
@@ -63,5 +64,6 @@ func printComposeSetup(w io.Writer, r compose.Result) {
 		"Do one server at a time, while the others are healthy."
 	always := "If you start Compose with -f, add -f " + r.File + " from now on."
 	fmt.Fprintf(w, "%s\n\n%s\n\n  docker compose up -d\n\n%s\n", view.Wrap(done, ""), view.Wrap(warning, ""), view.Wrap(always, ""))
-	fmt.Fprint(w, "On the first server then run this. It prints the lines for the others.\n\n  docker compose exec suffrage suffrage init\n")
+	fmt.Fprintf(w, "On the first server then run this. It prints the lines for the others.\n\n  %s\n",
+		advice.Sudo("suffrage init").For(&advice.Docker{}))
 }

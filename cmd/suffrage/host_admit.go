@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/config"
 	"suffrage/internal/base/identity"
 	"suffrage/internal/owner/authority"
@@ -80,7 +81,7 @@ func admitHost(c *cobra.Command, name string) error {
 	} else {
 		i := slices.IndexFunc(open.Asking, func(a admission.Asking) bool { return a.Host.Name == name })
 		if i < 0 {
-			return fmt.Errorf("no host named %s asks to join: run 'sudo suffrage join ADDRESS' there", name)
+			return advice.Errorf("no host named %s asks to join: run '%s' there", name, advice.Sudo("suffrage join ADDRESS").There())
 		}
 		w.Fingerprint = open.Asking[i].Host.Fingerprint
 		if !atTerminal(c) {

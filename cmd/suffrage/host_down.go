@@ -72,7 +72,7 @@ arguments or settings.`,
 				if err != nil {
 					return err
 				}
-				return printResultf(c, view.HostDown{Downtime: &d, Refusals: []membership.Refusal{}}, "you may switch %s off; it should be back by %s\nwhen it runs again: %s\n", d.Host, view.Timestamp(d.Until), d.BackUp())
+				return printResultf(c, view.HostDown{Downtime: &d, Refusals: []membership.Refusal{}}, "you may switch %s off; it should be back by %s\nwhen it runs again: %s\n", d.Host, view.Timestamp(d.Until), d.UpCommand())
 			})
 		},
 	}

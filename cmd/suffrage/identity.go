@@ -13,6 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/config"
 	"suffrage/internal/base/identity"
 	"suffrage/internal/fleet/settings"
@@ -214,7 +215,7 @@ func (f *hostFiles) show(notes io.Writer) (shownIdentity, error) {
 	}
 	switch cert, err := identity.LoadCertificate(f.path("host.crt")); {
 	case errors.Is(err, fs.ErrNotExist):
-		fmt.Fprintf(notes, "no etcd certificate at %s; a voter needs one: suffrage identity request\n", f.path("host.crt"))
+		fmt.Fprintf(notes, "no etcd certificate at %s; a voter needs one: %s\n", f.path("host.crt"), advice.Run("suffrage identity request"))
 	case err != nil:
 		return shownIdentity{}, err
 	default:

@@ -14,6 +14,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/identity"
 	"suffrage/internal/base/text"
 )
@@ -159,7 +160,8 @@ func readRequest(cmd *cobra.Command, name string) ([]byte, error) {
 		return nil, fmt.Errorf("identity: read request %s: %w", name, err)
 	}
 	if block, _ := pem.Decode(text.PEM(data)); block != nil && strings.HasSuffix(block.Type, "PRIVATE KEY") {
-		return nil, fmt.Errorf("identity: %s is a private key, not a request. Keep it on its host, and run 'suffrage identity request' there", name)
+		return nil, advice.Errorf("identity: %s is a private key, not a request. Keep it on its host, and run '%s' there",
+			name, advice.Run("suffrage identity request"))
 	}
 	return data, nil
 }
@@ -212,7 +214,7 @@ func (f *hostFiles) check(certPath string) (checkedCertificate, error) {
 	var none checkedCertificate
 	cert, err := identity.LoadCertificate(certPath)
 	if errors.Is(err, fs.ErrNotExist) {
-		return none, fmt.Errorf("%w; to get a certificate, run 'suffrage identity request'", err)
+		return none, advice.Errorf("%w; to get a certificate, run '%s'", err, advice.Run("suffrage identity request"))
 	}
 	if err != nil {
 		return none, err
@@ -266,7 +268,7 @@ func (c checkedCertificate) String() string {
 	if len(c.Problems) == 0 && !c.incomplete {
 		fmt.Fprintf(&b, "ok: %s is good for host %s until %s\n", c.Certificate.File, c.Host, c.Certificate.NotAfter.Format(time.RFC3339))
 	}
-	printNotChecked(&b, c.NotChecked)
+	printNotChecked(&b, c.NotChecked, nil)
 	return b.String()
 }
 

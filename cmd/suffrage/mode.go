@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -10,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/config"
 	"suffrage/internal/fleet"
 	"suffrage/internal/owner/action"
@@ -61,14 +61,14 @@ settings, or not confirmed.`,
 			}
 			switch {
 			case c.Flags().Changed("drain") && len(args) == 0:
-				return config.Invalid(errors.New("--drain needs a mode, for example: suffrage mode dry-run --drain"))
+				return config.Invalid(advice.Errorf("--drain needs a mode, for example: %s", advice.Run("suffrage mode dry-run --drain")))
 			case c.Flags().Changed("defrag") && len(args) == 0:
-				return config.Invalid(errors.New("--defrag needs a mode, for example: suffrage mode dry-run --defrag"))
+				return config.Invalid(advice.Errorf("--defrag needs a mode, for example: %s", advice.Run("suffrage mode dry-run --defrag")))
 			case !c.Flags().Changed("placement"):
 			case !slices.Contains(membership.Placements, placement):
 				return config.Invalid(fmt.Errorf("--placement %.40q: allowed are %s and %s", placement, membership.PlaceByLimits, membership.PlaceBest))
 			case len(args) == 0:
-				return config.Invalid(fmt.Errorf("--placement needs a mode, for example: suffrage mode dry-run --placement %s", placement))
+				return config.Invalid(advice.Errorf("--placement needs a mode, for example: %s", advice.Run("suffrage mode dry-run --placement %s", placement)))
 			}
 			return nil
 		},
@@ -150,7 +150,7 @@ func pauseCmd(pause bool, c *cobra.Command) *cobra.Command {
 			case err != nil:
 				fmt.Fprintf(w, "could not read whether an operation is open: %v\n", err)
 			case open != nil:
-				fmt.Fprintf(w, "operation %s is open and ends first: suffrage operations show %[1]s\n", open.ID)
+				fmt.Fprintf(w, "operation %s is open and ends first: %s\n", open.ID, advice.Run("suffrage operations show %s", open.ID))
 			}
 		})
 	})

@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/config"
 	"suffrage/internal/fleet"
 	"suffrage/internal/owner/action"
@@ -86,7 +87,7 @@ settings, or no operation has this ID.`,
 			defer cancel()
 			op, err := etcd.FindOperation(ctx, f.KV, f.Lease, args[0])
 			if errors.Is(err, etcd.ErrNoOperation) {
-				return config.Invalid(fmt.Errorf("there is no operation %s; to see all, run: suffrage operations list", args[0]))
+				return config.Invalid(advice.Errorf("there is no operation %s; to see all, run: %s", args[0], advice.Run("suffrage operations list")))
 			}
 			if err != nil {
 				return f.Explain(err)

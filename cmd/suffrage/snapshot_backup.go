@@ -1,10 +1,9 @@
 package main
 
 import (
-	"fmt"
-
 	"github.com/spf13/cobra"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/fleet/settings"
 	"suffrage/internal/owner/backupfile"
 )
@@ -36,7 +35,7 @@ arguments or settings.`,
 				err = printResult(c, b, b.Print)
 			}
 			if err == nil && b.Failed != "" {
-				return fmt.Errorf("the backup of %s failed: %s\n  → To try again: sudo suffrage snapshot backup", b.Host, b.Failed)
+				return advice.Errorf("the backup of %s failed: %s\n  → To try again: %s", b.Host, b.Failed, advice.Sudo("suffrage snapshot backup"))
 			}
 			return err
 		},

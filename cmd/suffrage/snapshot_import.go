@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/fleet"
 	"suffrage/internal/fleet/settings"
 	"suffrage/internal/owner/hostconfig"
@@ -34,7 +35,7 @@ arguments or settings.`,
 			}
 			return printResult(c, *done, func(w io.Writer) {
 				done.PrintLocal(w)
-				fmt.Fprintln(w, "Next: sudo suffrage snapshot backup")
+				fmt.Fprintf(w, "Next: %s\n", advice.Sudo("suffrage snapshot backup"))
 			})
 		},
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/text"
 	"suffrage/internal/datastore/bundle"
 	"suffrage/internal/fleet/settings"
@@ -94,7 +95,7 @@ func verifyListed(c *cobra.Command, files []snapshots.File, all bool) (passed bo
 		exempt := false
 		switch remote := backupfile.IsRemote(f.Path); {
 		case remote && !all:
-			exempt, err = true, errors.New("it is not on this host: give its name to suffrage snapshot verify")
+			exempt, err = true, advice.Errorf("it is not on this host: give its name to %s", advice.Run("suffrage snapshot verify"))
 		case remote && !hasKey && strings.HasSuffix(f.Path, ".age"): // a download would prove nothing
 			err = errLocked
 		default:
@@ -145,7 +146,7 @@ func listSnapshots(c *cobra.Command, dir string) (first string, files []snapshot
 	offerK3sBucket(c, s)
 	more, unread := backupfile.ListElsewhere(c.Context(), s)
 	for _, err := range unread {
-		progressOf(c).Printf("%s", wrapAdvice("note: not listed: "+err.Error()))
+		progressOf(c).Printf("%s", view.Wrap("note: not listed: "+err.Error(), ""))
 	}
 	return s.Snapshots.Dir, append(files, more...), nil
 }

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -12,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/config"
 	"suffrage/internal/fleet"
 	"suffrage/internal/owner/hostconfig"
@@ -184,10 +184,10 @@ wrong arguments or settings.`,
 				return config.Invalid(fmt.Errorf("--every %v: allowed are %v to %v", every, minEvery, maxEvery))
 			}
 			if wantsJSON(c) {
-				return config.Invalid(errors.New("top has no JSON; use suffrage status -o json"))
+				return config.Invalid(advice.Errorf("top has no JSON; use %s", advice.Run("suffrage status -o json")))
 			}
 			if !term.IsTerminal(int(os.Stdin.Fd())) || !term.IsTerminal(int(os.Stdout.Fd())) {
-				return config.Invalid(errors.New("top needs a terminal; without one, use suffrage status"))
+				return config.Invalid(advice.Errorf("top needs a terminal; without one, use %s", advice.Run("suffrage status")))
 			}
 			return useFleet(c, func(f *fleet.Client) error {
 				return tui.Run(c.Context(), f, os.Stdin, os.Stdout, every, c.Long)

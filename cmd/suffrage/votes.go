@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"suffrage/fitness"
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/config"
 	"suffrage/internal/fleet"
 	"suffrage/internal/owner/action"
@@ -82,7 +83,7 @@ roster, or not confirmed.`,
 		RunE: func(c *cobra.Command, args []string) error {
 			to := fitness.Grade(args[1])
 			if to != fitness.Full && to != fitness.EtcdOnly {
-				return config.Invalid(fmt.Errorf("suffrage regrade: %.40q is no grade: %s or %s", args[1], fitness.Full, fitness.EtcdOnly))
+				return config.Invalid(fmt.Errorf("%s: %.40q is no grade: %s or %s", c.CommandPath(), args[1], fitness.Full, fitness.EtcdOnly))
 			}
 			q, err := newRequest(c, membership.Request{Regrade: strings.ToLower(args[0]), To: to})
 			if err != nil {
@@ -267,9 +268,10 @@ func showTarget(c *cobra.Command, f *fleet.Client, l fleet.State) error {
 	w := c.OutOrStdout()
 	switch {
 	case l.Inputs.Open != nil:
-		fmt.Fprintf(w, "operation %s (%s) is open, %s: suffrage operations show %[1]s\n", l.Inputs.Open.ID, l.Inputs.Open.Title(), view.OperationStep(*l.Inputs.Open))
+		fmt.Fprintf(w, "operation %s (%s) is open, %s: %s\n",
+			l.Inputs.Open.ID, l.Inputs.Open.Title(), view.OperationStep(*l.Inputs.Open), advice.Run("suffrage operations show %s", l.Inputs.Open.ID))
 	case s.Request != nil && !l.Decision.MayAct() && l.Decision.Mode != membership.UnknownMode:
-		fmt.Fprintf(w, "the mode is %s; first run: suffrage mode %s\n", l.Decision.Mode, membership.Active)
+		fmt.Fprintf(w, "the mode is %s; first run: %s\n", l.Decision.Mode, advice.Run("suffrage mode %s", membership.Active))
 	case s.Request != nil:
 		view.PrintHeadline(w, l.Decision, l.Decision.At)
 	}

@@ -14,6 +14,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/config"
 	"suffrage/internal/base/durable"
 	"suffrage/internal/base/identity"
@@ -121,13 +122,14 @@ func clientKey(name, file string, clients []etcd.Client) (key *identity.ClientKe
 	case err != nil && !missing:
 		return nil, false, err
 	case i >= 0 && (missing || key.Fingerprint().String() != clients[i].Fingerprint):
-		return nil, false, fmt.Errorf("client %s exists, and its key is not in %s\n  → name its directory with --dir, or run: suffrage client remove %[1]s", name, file)
+		return nil, false, advice.Errorf("client %s exists, and its key is not in %s\n  → name its directory with --dir, or run: %s",
+			name, file, advice.Run("suffrage client remove %s", name))
 	case i >= 0:
 		return key, false, nil
 	case !missing:
 		return nil, false, fmt.Errorf("%s exists, and is not the key of a client %s\n  → choose another --dir, or run: rm %s", file, name, text.ShellQuote(file))
 	case len(clients) >= etcd.MaxClients:
-		return nil, false, fmt.Errorf("the fleet has %d clients, which is the limit\n  → suffrage client remove NAME", len(clients))
+		return nil, false, advice.Errorf("the fleet has %d clients, which is the limit\n  → %s", len(clients), advice.Run("suffrage client remove NAME"))
 	}
 	key, err = identity.GenerateClientKey()
 	return key, true, err
@@ -181,7 +183,7 @@ func RemoveClient(ctx context.Context, f *fleet.Client, actor Actor, name string
 	defer cancel()
 	c, err := etcd.RemoveClient(ctx, f.KV, name, actor.historyEntry("client remove "+name))
 	if errors.Is(err, etcd.ErrNoClient) {
-		return c, config.Invalid(fmt.Errorf("there is no client %.80q: see suffrage client list", name))
+		return c, config.Invalid(advice.Errorf("there is no client %.80q: see %s", name, advice.Run("suffrage client list")))
 	}
 	return c, f.ExplainWrite(err)
 }

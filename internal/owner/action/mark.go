@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/fleet"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
@@ -178,7 +179,7 @@ func mergeNodeMark(host string, said membership.Mark, onNodes map[string]members
 		return said, ""
 	}
 	if both = said.And(onNode); both.Word() != said.Word() {
-		note = fmt.Sprintf("its Node has annotations too, and with them it is %s: kubectl describe node %s", both.Word(), host)
+		note = fmt.Sprintf("its Node has annotations too, and with them it is %s: %s", both.Word(), advice.Run("kubectl describe node %s", host))
 	}
 	return both, note
 }
@@ -212,7 +213,7 @@ func diffDecisions(before, after membership.Decision) (lines []string, key strin
 		if after.Mode == membership.Active {
 			begins = "Suffrage begins this in its next round: " + is
 		}
-		lines, key = append(lines, begins+", because "+after.Plan.Why+"."), key+begins+"\n"
+		lines, key = append(lines, begins+", because "+after.Plan.Reason().String()+"."), key+begins+"\n"
 	}
 	for _, r := range subtractRefusals(after.Refusals, before.Refusals) {
 		lines, key = append(lines, fmt.Sprintf("New refusal: %s.", r)), key+"+"+refusalKey(r)+"\n"

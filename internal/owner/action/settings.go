@@ -10,6 +10,7 @@ import (
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/config"
 	"suffrage/internal/fleet"
 	"suffrage/internal/fleet/settings"
@@ -32,7 +33,8 @@ func ChangeSettings(ctx context.Context, f *fleet.Client, actor Actor, change se
 	case refused != nil:
 		return r, config.Invalid(fmt.Errorf("nothing was changed: %w", refused))
 	case errors.Is(err, rpctypes.ErrNoSpace):
-		return r, fmt.Errorf("nothing was changed, because etcd's database is full: run suffrage db repair, or to change one host, run there: %s", change.LocalCommand())
+		return r, advice.Errorf("nothing was changed, because etcd's database is full: run %s, or to change one host, run there: %s",
+			advice.Run("suffrage db repair"), change.LocalCommand().There())
 	case err != nil:
 		return r, f.ExplainWrite(err)
 	}

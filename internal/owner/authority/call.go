@@ -3,10 +3,10 @@ package authority
 import (
 	"context"
 	"errors"
-	"fmt"
 	"net/netip"
 	"time"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/fleet"
 	"suffrage/internal/fleet/settings"
 	"suffrage/internal/service/admission"
@@ -27,19 +27,21 @@ func Call(ctx context.Context, path string, progress fleet.Progress, name string
 			return err
 		}
 		if l != nil && !RunsHere(s, l) {
-			return fmt.Errorf("%w: put its folder back, or restore it from a copy: sudo suffrage authority take", err)
+			return advice.Errorf("%w: put its folder back, or restore it from a copy: %s", err, advice.Sudo("suffrage authority take"))
 		}
-		return fmt.Errorf("%w: sudo systemctl start suffrage-authority; a fleet that was set up by hand has none", err)
+		return advice.Errorf("%w: %s; a fleet that was set up by hand has none", err, advice.Sudo("systemctl start suffrage-authority"))
 	}
 	if _, known := l.Roots[s.Host]; !known {
-		return fmt.Errorf("%w: it runs on %s, so run the same command there; to allow it on every voter, run there: sudo suffrage authority copies", admission.ErrNoAuthority, l.Signer().Name)
+		return advice.Errorf("%w: it runs on %s, so run the same command there; to allow it on every voter, run there: %s",
+			admission.ErrNoAuthority, l.Signer().Name, advice.Sudo("suffrage authority copies").There())
 	}
 	root, err := LoadRootKey(s)
 	if err != nil {
 		return err
 	}
 	if err = admission.RemoteCommand(ctx, root, s.HostList(), name, w, into); errors.Is(err, admission.ErrNoAnswer) {
-		return fmt.Errorf("%w\n  → If %s is gone for good: sudo suffrage host replace %[2]s", admission.NoAnswer(l), l.Signer().Name)
+		return advice.Errorf("%w\n  → If %s is gone for good: %s",
+			admission.NoAnswer(l), l.Signer().Name, advice.Sudo("suffrage host replace %s", l.Signer().Name))
 	}
 	return err
 }
@@ -51,7 +53,7 @@ func ParseAddress(s string) (netip.AddrPort, error) {
 	}
 	a, err := netip.ParseAddr(s)
 	if err != nil {
-		return netip.AddrPort{}, fmt.Errorf("%.60q is no IP address: copy the line from 'sudo suffrage host invite' again", s)
+		return netip.AddrPort{}, advice.Errorf("%.60q is no IP address: copy the line from '%s' again", s, advice.Sudo("suffrage host invite"))
 	}
 	return netip.AddrPortFrom(a, admission.DefaultPort), nil
 }

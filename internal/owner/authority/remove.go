@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/poll"
 	"suffrage/internal/fleet"
 	"suffrage/internal/fleet/settings"
@@ -38,7 +39,8 @@ func RemoveHost(ctx context.Context, path string, progress fleet.Progress, name 
 	}
 	ShutOutRemoved(ctx, f, &r, rotate)
 	if ctx.Err() != nil && !r.ShutOut {
-		return r, fmt.Errorf("stopped: %s is off the host list, but it is not shut out yet\n  → To continue: sudo suffrage host remove %[1]s", name)
+		return r, advice.Errorf("stopped: %s is off the host list, but it is not shut out yet\n  → To continue: %s",
+			name, advice.Sudo("suffrage host remove %s", name))
 	}
 	return r, nil
 }
@@ -113,7 +115,8 @@ func EndMaintenanceOfRemoved(ctx context.Context, f *fleet.Client, host string) 
 	actor := action.Actor{By: action.CurrentUser(), Reason: "it has left the fleet"}
 	switch d, err := action.AbandonMaintenance(ctx, f, actor, host); {
 	case err != nil && ctx.Err() == nil:
-		f.Progress.Printf("warning: %s may still be in maintenance: %v\n  → If status shows that, run on a voter: sudo suffrage host up %[1]s --gone", host, err)
+		f.Progress.Printf("warning: %s may still be in maintenance: %v\n  → If status shows that, run %s",
+			host, err, advice.Sudo("suffrage host up %s --gone", host).On("a voter"))
 	case err == nil && d != nil:
 		f.Progress.Printf("The maintenance of %s has ended.", host)
 	}
@@ -157,9 +160,10 @@ func checkRemovable(ctx context.Context, progress fleet.Progress, s settings.Set
 	case err != nil:
 		return false, fmt.Errorf("whether %s has a vote is not known: %w", name, err)
 	case role == "voter" && hasSilentMember(ctx, s, name):
-		return false, fmt.Errorf("%s is a voter, and its etcd does not answer\n  → If it is gone for good: sudo suffrage host replace %[1]s", name)
+		return false, advice.Errorf("%s is a voter, and its etcd does not answer\n  → If it is gone for good: %s",
+			name, advice.Sudo("suffrage host replace %s", name))
 	case role != "":
-		return false, fmt.Errorf("%s is a %s: move its vote away first: suffrage swap %s OTHER", name, role, name)
+		return false, advice.Errorf("%s is a %s: move its vote away first: %s", name, role, advice.Run("suffrage swap %s OTHER", name))
 	}
 	return true, nil
 }
@@ -183,7 +187,8 @@ func checkNotInOperation(ctx context.Context, path string, progress fleet.Progre
 	case err != nil:
 		return err
 	case open != nil && slices.Contains(open.About(), name):
-		return fmt.Errorf("operation %s is open and changes %s: wait until it has ended: suffrage operations show %s", open.ID, name, open.ID)
+		return advice.Errorf("operation %s is open and changes %s: wait until it has ended: %s",
+			open.ID, name, advice.Run("suffrage operations show %s", open.ID))
 	}
 	return nil
 }

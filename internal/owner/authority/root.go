@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/durable"
 	"suffrage/internal/base/identity"
 	"suffrage/internal/fleet/settings"
@@ -69,7 +70,8 @@ func LoadRootKey(s settings.Settings) (*identity.Key, error) {
 	case errors.Is(err, fs.ErrPermission):
 		return nil, fmt.Errorf("only root may do that: put sudo before the command: %w", fs.ErrPermission)
 	case errors.Is(err, fs.ErrNotExist):
-		return nil, fmt.Errorf("%s has no root key: run here: sudo suffrage standby prepare; then on the CA's host: sudo suffrage authority copies", s.Host)
+		return nil, advice.Errorf("%s has no root key: run here: %s; then on the CA's host: %s",
+			s.Host, advice.Sudo("suffrage standby prepare"), advice.Sudo("suffrage authority copies").There())
 	}
 	return key, err
 }

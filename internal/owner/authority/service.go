@@ -2,9 +2,11 @@ package authority
 
 import (
 	"context"
+	"fmt"
 	"path/filepath"
 	"time"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/identity"
 	"suffrage/internal/fleet"
 	"suffrage/internal/fleet/settings"
@@ -46,7 +48,7 @@ func HasUnit(ctx context.Context) bool {
 func WaitReady(ctx context.Context, s settings.Settings, progress fleet.Progress) error {
 	return machine.WaitReady(ctx, progress, 30*time.Second, func(ctx context.Context) string {
 		if err := admission.Command(ctx, s.AuthorityDir(), "pending", admission.OwnerRequest{}, &admission.Open{}); err != nil {
-			return "the authority does not answer yet (journalctl -u suffrage-authority says more)"
+			return fmt.Sprintf("the authority does not answer yet (%s says more)", advice.Run("journalctl -u suffrage-authority"))
 		}
 		return ""
 	})

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/identity"
 	"suffrage/internal/fleet"
 	"suffrage/internal/fleet/settings"
@@ -84,7 +85,8 @@ func refreshList(ctx context.Context, s settings.Settings, l *identity.List, pro
 	defer agents.Close()
 	defer progress.IfSlow("Asking all hosts for the newest host list")()
 	if l, err = admission.NewestList(ctx, s.HostList(), agents.List); errors.Is(err, identity.ErrUnknownSigner) {
-		return nil, fmt.Errorf("nothing was changed: the fleet has a newer CA than %s knows: %w\n  → Run on a voter: sudo suffrage host invite\n  → Then type here the line that it prints", s.Host, err)
+		return nil, advice.Errorf("nothing was changed: the fleet has a newer CA than %s knows: %w\n  → Run %s\n  → Then type here the line that it prints",
+			s.Host, err, advice.Sudo("suffrage host invite").On("a voter"))
 	}
 	return l, err
 }
@@ -118,7 +120,9 @@ func takeOver(ctx context.Context, s settings.Settings, l *identity.List, progre
 // ExplainNoCopy says where the CA can be taken over instead.
 func ExplainNoCopy(host string, l *identity.List) error {
 	if holders := slices.DeleteFunc(l.Holders(), func(h string) bool { return h == host }); len(holders) > 0 {
-		return fmt.Errorf("%s has no copy of the CA\n  → Run on %s: sudo suffrage authority take", host, strings.Join(holders, " or "))
+		return advice.Errorf("%s has no copy of the CA\n  → Run %s",
+			host, advice.Sudo("suffrage authority take").On(strings.Join(holders, " or ")))
 	}
-	return fmt.Errorf("no host has a copy of the CA\n  → If %s still has it, run there: sudo suffrage authority copies\n  → If it is lost, make a new one: sudo suffrage authority reset", l.Signer().Name)
+	return advice.Errorf("no host has a copy of the CA\n  → If %s still has it, run there: %s\n  → If it is lost, make a new one: %s",
+		l.Signer().Name, advice.Sudo("suffrage authority copies").There(), advice.Sudo("suffrage authority reset"))
 }

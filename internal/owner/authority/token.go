@@ -12,6 +12,7 @@ import (
 	"k8s.io/client-go/rest"
 
 	"suffrage/deploy"
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/apiserver"
 	"suffrage/internal/base/durable"
 	"suffrage/internal/base/identity"
@@ -131,7 +132,7 @@ func issueCAToken(ctx context.Context, admin *rest.Config, dir, server string) e
 func GrantKubernetesAccess(ctx context.Context, s settings.Settings, k3s *localk3s.Installation) error {
 	admin, err := localk3s.AdminConfig(s.K3s)
 	if err != nil {
-		return fmt.Errorf("no API server on this host: %w: run 'sudo suffrage init' on a K3s server that has one", err)
+		return advice.Errorf("no API server on this host: %w: run '%s' on a K3s server that has one", err, advice.Sudo("suffrage init").There())
 	}
 	rules, err := deploy.K3s()
 	if err != nil {

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"syscall"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/config"
 	"suffrage/internal/base/durable"
 	"suffrage/internal/datastore/bundle"
@@ -44,7 +45,7 @@ func ChangeRecipients(s settings.Settings, add, remove []string) (bundle.Recipie
 	}
 	for _, key := range remove {
 		if !slices.Contains(keys, key) {
-			return nil, config.Invalid(fmt.Errorf("%s does not have that key; to list its keys: sudo suffrage snapshot key", s.Host))
+			return nil, config.Invalid(advice.Errorf("%s does not have that key; to list its keys: %s", s.Host, advice.Sudo("suffrage snapshot key")))
 		}
 	}
 	keys = slices.DeleteFunc(append(keys, add...), func(key string) bool { return slices.Contains(remove, key) })
@@ -90,7 +91,8 @@ func NewBundleWriter(f *fleet.Client, path string) (*BundleWriter, error) {
 		return nil, err
 	}
 	if len(to) == 0 {
-		return nil, fmt.Errorf("%s has no public key to encrypt a bundle for\n  → To make a key pair: sudo suffrage snapshot key --new\n  → If you have one: sudo suffrage snapshot key --add age1…", s.Host)
+		return nil, advice.Errorf("%s has no public key to encrypt a bundle for\n  → To make a key pair: %s\n  → If you have one: %s",
+			s.Host, advice.Sudo("suffrage snapshot key --new"), advice.Sudo("suffrage snapshot key --add age1…"))
 	}
 	if files[bundle.CAKey] == nil {
 		f.Progress.Printf("note: %s has no copy of the CA, so the bundle lacks it. A restore makes a new one.", s.Host)

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/datastore/bundle"
 	"suffrage/internal/fleet"
 	"suffrage/snapshots"
@@ -113,7 +114,7 @@ func (o Opener) decrypt(ctx context.Context, b *Backup) error {
 	case ctx.Err() != nil:
 		return context.Cause(ctx)
 	case errors.Is(err, bundle.ErrWrongKey):
-		return fmt.Errorf("%s: %w: use the private key that 'suffrage snapshot key --new' printed for it", b.from, err)
+		return advice.Errorf("%s: %w: use the private key that '%s' printed for it", b.from, err, advice.Sudo("suffrage snapshot key --new"))
 	case errors.Is(err, bundle.ErrDamaged):
 		return fmt.Errorf("%s: %w: copy it again, or use an older one", b.from, err)
 	}

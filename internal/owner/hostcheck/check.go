@@ -17,6 +17,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/config"
 	"suffrage/internal/base/identity"
 	"suffrage/internal/base/rtt"
@@ -97,7 +98,7 @@ func Config(ctx context.Context, path string) (settings.Settings, view.ConfigChe
 func checkOwnSecrets(s settings.Settings, check *view.ConfigCheck) bool {
 	own, err := secret.Load(s.Dir)
 	if errors.Is(err, os.ErrPermission) {
-		check.NotChecked = append(check.NotChecked, secret.File(s.Dir)+", because this user cannot read it: sudo suffrage config check")
+		check.LeaveUnchecked(secret.File(s.Dir)+", because this user cannot read it", advice.Sudo("suffrage config check"))
 		return false
 	}
 	if err != nil {
@@ -110,7 +111,7 @@ func checkOwnSecrets(s settings.Settings, check *view.ConfigCheck) bool {
 		}
 	}
 	if len(own.Notify) > 0 {
-		check.NotChecked = append(check.NotChecked, "whether messages arrive: sudo suffrage notify test")
+		check.LeaveUnchecked("whether messages arrive", advice.Sudo("suffrage notify test"))
 	}
 	if s.Snapshots.S3 == "" {
 		return true
@@ -118,7 +119,7 @@ func checkOwnSecrets(s settings.Settings, check *view.ConfigCheck) bool {
 	if _, err := backup.OpenS3(s.Snapshots, s.Dir); err != nil {
 		check.Warnings = append(check.Warnings, err.Error())
 	} else {
-		check.NotChecked = append(check.NotChecked, "whether the bucket takes a backup: sudo suffrage snapshot backup")
+		check.LeaveUnchecked("whether the bucket takes a backup", advice.Sudo("suffrage snapshot backup"))
 	}
 	return true
 }
@@ -162,7 +163,7 @@ func clusterCreateWarnings(s settings.Settings, roster *identity.Roster) (why []
 	}
 	for _, err := range []error{MemberNames(s, m, roster), PeerURL(m)} {
 		if err != nil {
-			why = append(why, "suffrage cluster create refuses this file: "+err.Error())
+			why = append(why, fmt.Sprintf("%s refuses this file: %v", advice.Run("suffrage cluster create"), err))
 		}
 	}
 	return why
@@ -180,7 +181,7 @@ func checkElections(ctx context.Context, h standby.Host, assumed time.Duration, 
 	}
 	k3s, err := h.K3sServerSettings(ctx)
 	if err != nil {
-		check.NotChecked = append(check.NotChecked, subject+"they cannot be read: sudo suffrage standby check")
+		check.LeaveUnchecked(subject+"they cannot be read", advice.Sudo("suffrage standby check"))
 	} else if set := k3s.ElectionTimeout(); set > assumed {
 		check.Warnings = append(check.Warnings, fmt.Sprintf("K3s's etcd-arg sets an election timeout of %v, so Suffrage may time out during an election: raise member.election_timeout from %v to %[1]v", set, assumed))
 	}

@@ -2,10 +2,12 @@ package hostcheck
 
 import (
 	"context"
+	"fmt"
 	"sync"
 	"time"
 
 	"suffrage/fitness"
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/config"
 	"suffrage/internal/base/identity"
 	"suffrage/internal/fleet"
@@ -87,7 +89,7 @@ func whyAgentIsNotReady(ctx context.Context, path string) string {
 		_, err = h.Report(ctx)
 	}
 	if err != nil {
-		return "this host's agent does not answer yet (journalctl -u suffrage-agent says more)"
+		return fmt.Sprintf("this host's agent does not answer yet (%s says more)", advice.Run("journalctl -u suffrage-agent"))
 	}
 	return ""
 }

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/apiserver"
 	"suffrage/internal/base/config"
 	"suffrage/internal/base/durable"
@@ -26,7 +27,7 @@ import (
 	"suffrage/internal/show/view"
 )
 
-const importS3Command = "sudo suffrage snapshot import-s3"
+var importS3Command = advice.Sudo("suffrage snapshot import-s3")
 
 // OfferK3sBucket returns a note if K3s on this host has a bucket and Suffrage has none, or "".
 func OfferK3sBucket(ctx context.Context, s settings.Settings) string {
@@ -36,7 +37,7 @@ func OfferK3sBucket(ctx context.Context, s settings.Settings) string {
 	if options, _ := findK3sS3(ctx, s); options == nil { // the import reports settings that it cannot read
 		return ""
 	}
-	return "note: K3s has an S3 bucket for its snapshots, and Suffrage has none.\n  → To use the same one: " + importS3Command
+	return fmt.Sprintf("note: K3s has an S3 bucket for its snapshots, and Suffrage has none.\n  → To use the same one: %s", importS3Command)
 }
 
 // ImportS3 is the action that copies K3s's options for S3 into this host's settings and secrets. It uses only the
@@ -74,7 +75,7 @@ type s3Import struct {
 // readS3Import reads K3s's options for S3, and checks that Suffrage can use them. It changes nothing.
 func readS3Import(ctx context.Context, path string) (s3Import, error) {
 	if os.Geteuid() != 0 {
-		return s3Import{}, config.Invalid(errors.New("only root can read K3s's keys: " + importS3Command))
+		return s3Import{}, config.Invalid(errors.New(fmt.Sprintf("only root can read K3s's keys: %s", importS3Command)))
 	}
 	s, err := settings.Load(path)
 	if err != nil {
@@ -114,7 +115,8 @@ func planS3Import(ctx context.Context, s settings.Settings, o k3sS3) (p s3Import
 	p.settings, p.secrets = changeOf(values), changeOf(o.secrets())
 	own, err := secret.Load(s.Dir)
 	if err == nil && cmp.Or(p.secrets.Set[secret.KeyS3SecretKey], own.S3SecretKey.Reveal(), s.Snapshots.S3Metadata) == "" {
-		err = errors.New(fmt.Sprintf("K3s's options have no keys. Run one of these commands, and then the import again.\nIf K3s uses this machine's IAM role:\n  %s\nIf its keys are in ~/.aws/credentials:\n  sudo suffrage config set --local s3_access_key - s3_secret_key -", backup.RoleCommand))
+		err = advice.Errorf("K3s's options have no keys. Run one of these commands, and then the import again.\nIf K3s uses this machine's IAM role:\n  %s\nIf its keys are in ~/.aws/credentials:\n  %s",
+			backup.RoleCommand, advice.Sudo("suffrage config set --local s3_access_key - s3_secret_key -"))
 	}
 	if err != nil {
 		return p, err

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"syscall"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/config"
 	"suffrage/internal/base/durable"
 	"suffrage/internal/fleet"
@@ -29,7 +30,7 @@ import (
 // Suffrage's services. It never restarts etcd. Every run does all steps, so a second run completes an interrupted one.
 func ChangeLocal(ctx context.Context, path string, change settings.Change, progress fleet.Progress) (view.SettingsChanged, error) {
 	if os.Geteuid() != 0 {
-		return view.SettingsChanged{}, config.Invalid(fmt.Errorf("only root can change this host's settings: %s", change.LocalCommand()))
+		return view.SettingsChanged{}, config.Invalid(advice.Errorf("only root can change this host's settings: %s", change.LocalCommand()))
 	}
 	l := localChange{path: path, rules: "/etc/polkit-1/rules.d", Change: change, units: services.Local(), host: hostcheck.LoadStandby}
 	stop := progress.IfSlow("Changing this host's settings, and restarting its services")
@@ -79,7 +80,8 @@ func (l *localChange) run(ctx context.Context) (settings.Settings, error) {
 		}
 	}
 	if l.Touches("member") && s.Distro().OwnMember {
-		l.result.Warnings = append(l.result.Warnings, "a running etcd keeps its old settings\n  → suffrage rollout restart "+s.Host+"\n  → with a full database: sudo systemctl restart "+s.Distro().ServerUnit)
+		l.result.Warnings = append(l.result.Warnings, fmt.Sprintf("a running etcd keeps its old settings\n  → %s\n  → with a full database: %s",
+			advice.Run("suffrage rollout restart %s", s.Host), advice.Sudo("systemctl restart %s", s.Distro().ServerUnit)))
 	}
 	return s, l.restartServices(ctx, s)
 }

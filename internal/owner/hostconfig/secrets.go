@@ -11,6 +11,7 @@ import (
 	"strings"
 	"syscall"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/config"
 	"suffrage/internal/fleet/settings"
 	"suffrage/internal/host/secret"
@@ -37,7 +38,7 @@ func CheckSecretChange(change settings.Change, local bool) error {
 	for key := range change.Set {
 		asks.Set[key] = "-"
 	}
-	return config.Invalid(fmt.Errorf("nothing was changed: secrets never enter etcd, and only a host's root sets them. Run on each host that needs them:\n  %s", asks.LocalCommand()))
+	return config.Invalid(advice.Errorf("nothing was changed: secrets never enter etcd, and only a host's root sets them. Run on each host that needs them:\n  %s", asks.LocalCommand()))
 }
 
 // ChangeSecrets changes this host's secrets. The services read them at each use, so none restarts.
@@ -84,7 +85,7 @@ func checkSecrets(values map[string]string) error {
 	var errs []error
 	for _, key := range slices.Sorted(maps.Keys(values)) {
 		if strings.TrimSpace(values[key]) == "" {
-			errs = append(errs, fmt.Errorf("%s is empty; to remove it: sudo suffrage config unset --local %[1]s", key))
+			errs = append(errs, advice.Errorf("%s is empty; to remove it: %s", key, advice.Sudo("suffrage config unset --local %s", key)))
 		}
 	}
 	if _, err := backup.ParseProxy(strings.TrimSpace(values[secret.KeyS3Proxy])); err != nil {

@@ -14,6 +14,7 @@ import (
 	"syscall"
 	"time"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/config"
 	"suffrage/internal/base/identity"
 	"suffrage/internal/base/rtt"
@@ -65,7 +66,7 @@ func CheckUser(s settings.Settings, command string) error {
 	path, first := s.Data, ""
 	info, err := os.Stat(path)
 	if errors.Is(err, fs.ErrNotExist) { // who reads the key is who will have it
-		path, first = s.KeyFile(), "suffrage standby prepare, and then "
+		path, first = s.KeyFile(), fmt.Sprintf("%s, and then ", advice.Sudo("suffrage standby prepare"))
 		info, err = os.Stat(path)
 	}
 	if err != nil {
@@ -123,7 +124,7 @@ func (e *Installer) waitVoters(ctx context.Context) error {
 		defer client.Close()
 		list, err := client.MemberList(ctx)
 		if err != nil {
-			return "etcd does not answer yet (journalctl -u suffrage-member says more)"
+			return fmt.Sprintf("etcd does not answer yet (%s says more)", advice.Run("journalctl -u suffrage-member"))
 		}
 		for _, m := range list.Members {
 			if len(m.ClientURLs) == 0 && !m.IsLearner {

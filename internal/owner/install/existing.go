@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/apiserver"
 	"suffrage/internal/base/config"
 	"suffrage/internal/base/identity"
@@ -79,8 +80,9 @@ func (e *Installer) checkK3sHasNoFleet(ctx context.Context) error {
 	case err != nil:
 		return fmt.Errorf("nothing was changed: the API server on %s does not answer: %w\n  → When K3s is up, run the same command again", e.Settings.Host, err)
 	case has:
-		return fmt.Errorf("nothing was changed: the K3s cluster of %s has a fleet already\n  → To join it, run on one of its voters: sudo suffrage host invite\n"+
-			"  → If you reinstalled this host, see %s\n  → If that fleet is gone for good: sudo k3s kubectl delete namespace %s", e.Settings.Host, reinstalledPage, namespace)
+		return advice.Errorf("nothing was changed: the K3s cluster of %s has a fleet already\n  → To join it, run on one of its voters: %s\n"+
+			"  → If you reinstalled this host, see %s\n  → If that fleet is gone for good: %s",
+			e.Settings.Host, advice.Sudo("suffrage host invite").There(), reinstalledPage, advice.Sudo("k3s kubectl delete namespace %s", namespace))
 	}
 	return nil
 }
@@ -133,18 +135,18 @@ func (e *Installer) checkSameOptions(list *identity.List) error {
 		i := slices.IndexFunc(list.Hosts, func(h identity.RosterHost) bool { return h.Name == e.Settings.Host })
 		if i >= 0 && list.Hosts[i].Address != given {
 			return refuse(fmt.Sprintf("%s is in a fleet already, at %s", e.Settings.Host, list.Hosts[i].Address),
-				"To change that: sudo suffrage cluster readdress --address "+given.String())
+				fmt.Sprintf("To change that: %s", advice.Sudo("suffrage cluster readdress --address %s", given.String())))
 		}
 	}
 	// The list forgets the number of first voters when a host is removed. That of a restored fleet has only one.
 	if e.Restoring || e.Voters == 0 || list.Voters == 0 || e.Voters == list.Voters {
 		return nil
 	}
-	next := []string{fmt.Sprintf("To change the number of a running fleet: sudo suffrage target %d", e.Voters)}
+	next := []string{fmt.Sprintf("To change the number of a running fleet: %s", advice.Sudo("suffrage target %d", e.Voters))}
 	if len(list.Hosts) == 1 {
-		next = []string{fmt.Sprintf("To start again: sudo suffrage leave && sudo suffrage init --voters %d", e.Voters)}
+		next = []string{fmt.Sprintf("To start again: %s && %s", advice.Sudo("suffrage leave"), advice.Sudo("suffrage init --voters %d", e.Voters))}
 		if list.Voters == 1 {
-			next = append(next, fmt.Sprintf("To keep etcd's data, add hosts, then run: sudo suffrage target %d", e.Voters))
+			next = append(next, fmt.Sprintf("To keep etcd's data, add hosts, then run: %s", advice.Sudo("suffrage target %d", e.Voters)))
 		}
 	}
 	return refuse(fmt.Sprintf("%s is in a fleet that was made with --voters %d", e.Settings.Host, list.Voters), next...)

@@ -14,6 +14,7 @@ import (
 	"strconv"
 	"strings"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/config"
 	"suffrage/internal/base/durable"
 	"suffrage/internal/base/identity"
@@ -273,7 +274,7 @@ func renderSettings(command string, s settings.Settings) string {
 	if strings.HasPrefix(command, "suffrage join ") {
 		command = "suffrage join" // its code stays out of the file
 	}
-	text := fmt.Sprintf("# Written by '%s'. 'suffrage config example' prints every setting.\nhost: %s\n", command, s.Host)
+	text := fmt.Sprintf("# Written by '%s'. '%s' prints every setting.\nhost: %s\n", command, advice.Run("suffrage config example").Plain(), s.Host)
 	switch {
 	case s.Distro().Embedded:
 		text += renderK3sSettings(s.Agent.Unit, s.K3s)
@@ -293,7 +294,8 @@ func (e *Installer) allowOrders() {
 		return
 	}
 	if _, err := os.Stat("/etc/polkit-1/rules.d"); err != nil {
-		e.Progress.Printf("polkit is not installed, so Suffrage cannot move votes to or from this host. For what is missing, run: sudo suffrage standby check")
+		e.Progress.Printf("polkit is not installed, so Suffrage cannot move votes to or from this host. For what is missing, run: %s",
+			advice.Sudo("suffrage standby check"))
 		return
 	}
 	e.Settings.Agent.Unit = e.Settings.Distro().ServerUnit

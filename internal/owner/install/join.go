@@ -321,16 +321,17 @@ func (j *joiner) finishJoin(ctx context.Context) (err error) {
 		fmt.Fprintf(w, "It has no vote yet, because an older version has restored this fleet.\n"+
 			"Install this version on all hosts. The controller then gives the votes.\n")
 	case r.Votes && all:
-		fmt.Fprintf(w, "%s vote.\n%s\nTo see the fleet: sudo suffrage status\n", strings.Join(list.First, ", "), describeMode(j.readPolicy(ctx, list)))
+		fmt.Fprintf(w, "%s vote.\n%s\nTo see the fleet: %s\n",
+			strings.Join(list.First, ", "), describeMode(j.readPolicy(ctx, list)), advice.Sudo("suffrage status"))
 	case r.Votes:
 		fmt.Fprintf(w, "Etcd starts when %s joined.\n", moreHosts(r.Missing))
 	case regrow > 0:
-		fmt.Fprintf(w, "It has no vote yet.\n%s\nTo follow that: sudo suffrage status\n", describeRegrow(regrow))
+		fmt.Fprintf(w, "It has no vote yet.\n%s\nTo follow that: %s\n", describeRegrow(regrow), advice.Sudo("suffrage status"))
 	default:
-		fmt.Fprintf(w, "It has no vote. To allow it one: sudo suffrage host eligible %s\n", r.Host)
+		fmt.Fprintf(w, "It has no vote. To allow it one: %s\n", advice.Sudo("suffrage host eligible %s", r.Host))
 		if j.Settings.Distro().Embedded {
 			fmt.Fprintf(w, "Root here can do that too, and so get K3s's token. If it runs untrusted pods,\n"+
-				"such as CI jobs, forbid that: sudo suffrage host ineligible %s\n", r.Host)
+				"such as CI jobs, forbid that: %s\n", advice.Sudo("suffrage host ineligible %s", r.Host))
 		}
 	}
 	w.WriteString(j.describeK3sInstall())

@@ -8,6 +8,7 @@ import (
 	"net/netip"
 	"os"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/identity"
 	"suffrage/internal/datastore/member"
 	"suffrage/internal/service/admission"
@@ -39,9 +40,10 @@ func (e *Installer) checkMayJoin(ctx context.Context, at netip.AddrPort, code ad
 		if has, err := member.HasDatastore(e.Settings.Member.DataDir); err != nil {
 			return err
 		} else if has {
-			return fmt.Errorf("nothing was changed: %s has an etcd member, and does not know the fleet's new CA\n"+
+			return advice.Errorf("nothing was changed: %s has an etcd member, and does not know the fleet's new CA\n"+
 				"  → After 'authority reset': type its line here\n"+
-				"  → If this host was set back to an old image: switch it off, and run on a voter: sudo suffrage host replace %[1]s", e.Settings.Host)
+				"  → If this host was set back to an old image: switch it off, and run %s",
+				e.Settings.Host, advice.Sudo("suffrage host replace %s", e.Settings.Host).On("a voter"))
 		}
 	}
 	e.Progress.Printf("The fleet has replaced its CA, and still lists %s. It gets new certificates.", e.Settings.Host)
@@ -57,7 +59,8 @@ func (e *Installer) checkNoOtherFleet(fits func(identity.Fingerprint) bool) erro
 			return err
 		}
 		if f, err := identity.FingerprintOf(ca.PublicKey); err != nil || !fits(f) {
-			return fmt.Errorf("%s is already in another fleet. To take it out, run here: sudo suffrage leave\n  → If that fleet is lost, add --aside to this line", e.Settings.Host)
+			return advice.Errorf("%s is already in another fleet. To take it out, run here: %s\n  → If that fleet is lost, add --aside to this line",
+				e.Settings.Host, advice.Sudo("suffrage leave"))
 		}
 		return nil
 	}
@@ -72,14 +75,15 @@ func (e *Installer) checkNoOtherFleet(fits func(identity.Fingerprint) bool) erro
 		return err
 	}
 	if !standing.Clean() {
-		return fmt.Errorf("%s has files of another cluster in %s: if nobody needs them, run 'sudo suffrage standby remove' or move them aside, then run the same command again", e.Settings.Host, e.Settings.Data)
+		return advice.Errorf("%s has files of another cluster in %s: if nobody needs them, run '%s' or move them aside, then run the same command again",
+			e.Settings.Host, e.Settings.Data, advice.Sudo("suffrage standby remove"))
 	}
 	return nil
 }
 
 // explainRefusal adds what to do next to the reason why a host is not let in.
 func (e *Installer) explainRefusal(err error, at netip.AddrPort) error {
-	const again = "on a voter run 'sudo suffrage host invite', then type here the line that it prints"
+	again := fmt.Sprintf("on a voter run '%s', then type here the line that it prints", advice.Sudo("suffrage host invite").There())
 	if r, ok := errors.AsType[*admission.Refused](err); ok {
 		switch r.Reason {
 		case admission.WrongCode, admission.LateCode, admission.UsedCode:
@@ -88,7 +92,7 @@ func (e *Installer) explainRefusal(err error, at netip.AddrPort) error {
 		return fmt.Errorf("%s is not let in: %s", e.Settings.Host, r.Text)
 	}
 	if _, ok := errors.AsType[*admission.OtherKeyError](err); ok {
-		return fmt.Errorf("%s: %w: compare the address with the line that 'sudo suffrage host invite' printed", at, err)
+		return advice.Errorf("%s: %w: compare the address with the line that '%s' printed", at, err, advice.Sudo("suffrage host invite"))
 	}
 	if errors.Is(err, admission.ErrNoAnswer) {
 		return fmt.Errorf("%s: %w: is the address right, does suffrage-authority run there, and is port %d open between the hosts?", at, err, at.Port())

@@ -216,7 +216,8 @@ func (l *uninstaller) checkMayLeave(ctx context.Context) error {
 				others = append(others, h.Name)
 			}
 		}
-		return fmt.Errorf("%s has the fleet's authority, which lets hosts in and renews certificates, so it leaves last: first run 'sudo suffrage leave' on %s; or, %s", l.s.Host, strings.Join(others, ", "), admission.HowToMove(l.list))
+		return advice.Errorf("%s has the fleet's authority, which lets hosts in and renews certificates, so it leaves last: first run '%s' on %s; or, %s",
+			l.s.Host, advice.Sudo("suffrage leave").There(), strings.Join(others, ", "), admission.HowToMove(l.list))
 	}
 	if l.h.K3s == nil {
 		return checkDatastoreUnused(ctx, l.s)
@@ -233,5 +234,6 @@ func checkDatastoreUnused(ctx context.Context, s settings.Settings) error {
 	if k, err := (localk3s.Finder{Systemd: services.LocalManager()}).Find(ctx); err != nil || k == nil && !machine.Exists(localk3s.TokenFile(s)) {
 		return err
 	}
-	return fmt.Errorf("K3s on %s keeps its data in the fleet's etcd, and would lose them\n  → To give K3s its data back: sudo suffrage cluster release\n  → Or first uninstall K3s here: sudo k3s-uninstall.sh", s.Host)
+	return advice.Errorf("K3s on %s keeps its data in the fleet's etcd, and would lose them\n  → To give K3s its data back: %s\n  → Or first uninstall K3s here: %s",
+		s.Host, advice.Sudo("suffrage cluster release"), advice.Sudo("k3s-uninstall.sh"))
 }

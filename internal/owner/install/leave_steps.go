@@ -122,7 +122,8 @@ func (l *uninstaller) leaveList(ctx context.Context) ([]string, error) {
 		err = admission.Newcomer{Key: key, Host: self, Authority: l.list.Authority}.Leave(ctx, l.s.HostList(), founded)
 	}
 	if err != nil {
-		return []string{fmt.Sprintf("still on the fleet's list (%v): run on %s: sudo suffrage host remove %s", err, l.list.Signer().Name, l.s.Host)}, nil
+		return []string{fmt.Sprintf("still on the fleet's list (%v): run %s",
+			err, advice.Sudo("suffrage host remove %s", l.s.Host).On(l.list.Signer().Name))}, nil
 	}
 	l.Unlisted = true
 	return []string{"take " + l.s.Host + " off the fleet's list"}, nil
@@ -240,7 +241,8 @@ func (l *uninstaller) revokeKubernetesAccess(ctx context.Context) ([]string, err
 		return errors.Join(nodes.Forget(ctx, l.s.Host), apiserver.Delete(ctx, admin, rules))
 	}()
 	if err != nil { // nobody uses them any more
-		return []string{fmt.Sprintf("Suffrage's permissions are still in Kubernetes (%v): run: sudo kubectl delete namespace suffrage", err)}, nil
+		return []string{fmt.Sprintf("Suffrage's permissions are still in Kubernetes (%v): run: %s", err,
+			advice.Sudo("kubectl delete namespace suffrage"))}, nil
 	}
 	return []string{"delete Suffrage's rules and its Lease in Kubernetes"}, nil
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/identity"
 	"suffrage/internal/base/text"
 	"suffrage/internal/fleet"
@@ -41,16 +42,19 @@ func describeMode(p membership.Policy) string {
 	var said string
 	switch p.Mode {
 	case membership.DryRun:
-		said = "The mode is dry-run: Suffrage measures and reports.\nTo let it move votes: sudo suffrage mode active"
+		said = fmt.Sprintf("The mode is dry-run: Suffrage measures and reports.\nTo let it move votes: %s", advice.Sudo("suffrage mode active"))
 	case membership.LeadOnly:
-		said = "The mode is lead: Suffrage moves etcd's leader by itself.\nTo let it move votes too: sudo suffrage mode active"
+		said = fmt.Sprintf("The mode is lead: Suffrage moves etcd's leader by itself.\nTo let it move votes too: %s",
+			advice.Sudo("suffrage mode active"))
 	case membership.Active:
-		said = "The mode is ACTIVE: Suffrage moves votes and etcd's leader by itself.\nTo stop that: sudo suffrage mode dry-run"
+		said = fmt.Sprintf("The mode is ACTIVE: Suffrage moves votes and etcd's leader by itself.\nTo stop that: %s",
+			advice.Sudo("suffrage mode dry-run"))
 	default:
-		return "The mode could not be read. To see it: sudo suffrage mode"
+		return fmt.Sprintf("The mode could not be read. To see it: %s", advice.Sudo("suffrage mode"))
 	}
 	if p.Paused != nil && p.Paused.Value {
-		said += "\n" + view.Wrap("It was paused by "+text.Line(p.Paused.By)+", and starts nothing.", "") + "\nTo end the pause: sudo suffrage resume"
+		said += fmt.Sprintf("\n%s\nTo end the pause: %s",
+			view.Wrap("It was paused by "+text.Line(p.Paused.By)+", and starts nothing.", ""), advice.Sudo("suffrage resume"))
 	}
 	return said
 }

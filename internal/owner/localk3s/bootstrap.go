@@ -18,6 +18,7 @@ import (
 	"strings"
 	"time"
 
+	"suffrage/internal/base/advice"
 	"suffrage/membership/host"
 )
 
@@ -72,7 +73,8 @@ func CheckCanRestart(name, dataDir string, given host.Settings, get func(key str
 	ownFile := filepath.Join(dir, "token")
 	token := ConfiguredToken(given, ownFile)
 	if token.Value == "" && token.From != "" && given.Last("token-file").Value != "" {
-		return fmt.Errorf("K3s on %s would not start again: its token-file %s is missing or empty\n  → sudo cp %s %[2]s", name, token.From, ownFile)
+		return advice.Errorf("K3s on %s would not start again: its token-file %s is missing or empty\n  → %s",
+			name, token.From, advice.Sudo("cp %s %s", ownFile, token.From))
 	}
 	if token.Value == "" {
 		token = host.Setting{Value: ReadToken(ownFile), From: ownFile}

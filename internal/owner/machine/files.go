@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/config"
 	"suffrage/internal/base/durable"
 	"suffrage/internal/fleet/settings"
@@ -47,7 +48,7 @@ func ReadNoFollow(path string) ([]byte, fs.FileInfo, error) {
 func LockDirectory(dir string) (unlock func(), err error) {
 	f, err := os.Open(dir)
 	if err != nil {
-		return nil, config.Invalid(fmt.Errorf("this host has no settings: %w: run sudo suffrage init, or join", err))
+		return nil, config.Invalid(advice.Errorf("this host has no settings: %w: run %s, or join", err, advice.Sudo("suffrage init")))
 	}
 	if err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
 		f.Close()
@@ -114,7 +115,7 @@ func ChownTree(dir string, uid, gid int) error {
 func CheckLinks(s settings.Settings) error {
 	for _, path := range []string{s.Member.DataDir, standby.Kept(s.Data)} {
 		if info, err := os.Lstat(path); err == nil && info.Mode()&fs.ModeSymlink != 0 && info.Sys().(*syscall.Stat_t).Uid != 0 {
-			return fmt.Errorf("%s is a link that root did not make: if it is right, run: sudo chown -h root %[1]s", path)
+			return advice.Errorf("%s is a link that root did not make: if it is right, run: %s", path, advice.Sudo("chown -h root %s", path))
 		}
 	}
 	return nil

@@ -11,6 +11,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"suffrage/deploy"
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/apiserver"
 	"suffrage/internal/base/identity"
 	"suffrage/internal/base/rtt"
@@ -72,7 +73,8 @@ func (m *mover) startNewEtcd(ctx context.Context, v survey) error {
 		return err
 	}
 	if m.run.Board != nil { // while no controller runs
-		err := m.retry(ctx, "etcd does not answer yet (journalctl -u suffrage-member says more)", func(ctx context.Context) error {
+		err := m.retry(ctx, fmt.Sprintf("etcd does not answer yet (%s says more)",
+			advice.Run("journalctl -u suffrage-member")), func(ctx context.Context) error {
 			return m.withFleet(func(f *fleet.Client) error {
 				return f.Call(ctx, func(ctx context.Context) error { return m.forgetOldCluster(ctx, f) })
 			})
@@ -84,7 +86,8 @@ func (m *mover) startNewEtcd(ctx context.Context, v survey) error {
 	if v.Store == "" {
 		return nil
 	}
-	return m.retry(ctx, "the datastore endpoint does not answer yet (journalctl -u suffrage-agent says more)", func(ctx context.Context) error {
+	return m.retry(ctx, fmt.Sprintf("the datastore endpoint does not answer yet (%s says more)",
+		advice.Run("journalctl -u suffrage-agent")), func(ctx context.Context) error {
 		r, err := getAsK3s(ctx, s, "/bootstrap/", clientv3.WithPrefix(), clientv3.WithCountOnly())
 		if err == nil && r.Count == 0 {
 			err = errors.New("the endpoint has no data of K3s")
@@ -130,7 +133,8 @@ func (m *mover) waitAPIServer(ctx context.Context, v survey) error {
 	if v.Store == "" {
 		return nil
 	}
-	return m.retry(ctx, "the API server does not answer yet (journalctl -u "+v.Unit+" says more)", func(ctx context.Context) error {
+	return m.retry(ctx, fmt.Sprintf("the API server does not answer yet (%s says more)",
+		advice.Run("journalctl -u %s", v.Unit)), func(ctx context.Context) error {
 		admin, err := localk3s.AdminConfig(v.K3s)
 		if err == nil {
 			_, err = apiserver.Addresses(ctx, admin)
@@ -277,7 +281,7 @@ func (m *mover) saveFirstSnapshot(ctx context.Context, _ survey) error {
 		return err
 	})
 	if err != nil {
-		m.run.Tell(fmt.Sprintf("warning: %v. Run: sudo suffrage snapshot save", err))
+		m.run.Tell(fmt.Sprintf("warning: %v. Run: %s", err, advice.Sudo("suffrage snapshot save")))
 	}
 	return nil
 }

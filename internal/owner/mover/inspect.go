@@ -13,6 +13,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	utilversion "k8s.io/apimachinery/pkg/util/version"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/apiserver"
 	"suffrage/internal/base/version"
 	"suffrage/internal/datastore/move"
@@ -87,7 +88,7 @@ func (m *mover) inspectServer(ctx context.Context, v survey) (own, all []string,
 		all, err = apiserver.Addresses(ctx, admin)
 	}
 	if err != nil {
-		return nil, nil, fmt.Errorf("the API server on %s does not answer: %w\n  → journalctl -u %s", m.s.Host, err, v.Unit)
+		return nil, nil, advice.Errorf("the API server on %s does not answer: %w\n  → %s", m.s.Host, err, advice.Run("journalctl -u %s", v.Unit))
 	}
 	if has, err := utilversion.ParseGeneric(release); err != nil || has.LessThan(utilversion.MustParseGeneric(oldestMovableK3s)) {
 		return nil, nil, fmt.Errorf("%s has K3s %.40q, which could not take its data back\n  → Upgrade K3s to %s or newer", m.s.Host, release, oldestMovableK3s)
@@ -152,18 +153,18 @@ func (m *mover) inspectEtcd(ctx context.Context) (hosts []string, err error) {
 		return nil, err
 	}
 	defer f.Close()
-	const status = "\n  → sudo suffrage status"
+	status := fmt.Sprintf("\n  → %s", advice.Sudo("suffrage status"))
 	v := f.ViewEtcd(ctx)
 	if v.Error != "" {
 		return nil, fmt.Errorf("etcd does not answer: %s%s", v.Error, status)
 	}
 	if len(v.Alarms) > 0 {
-		return nil, errors.New("etcd has an alarm, and the copy would have it too\n  → sudo suffrage db status")
+		return nil, advice.Errorf("etcd has an alarm, and the copy would have it too\n  → %s", advice.Sudo("suffrage db status"))
 	}
 	for _, member := range v.Members {
 		switch {
 		case member.Host == "":
-			return nil, fmt.Errorf("etcd's member %.70q is not in the fleet\n  → Let it join: sudo suffrage host invite", member.Name)
+			return nil, advice.Errorf("etcd's member %.70q is not in the fleet\n  → Let it join: %s", member.Name, advice.Sudo("suffrage host invite"))
 		case member.Learner || !member.Responding:
 			return nil, fmt.Errorf("etcd on %s does not answer as a voter%s", member.Host, status)
 		}

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"syscall"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/config"
 	"suffrage/internal/datastore/member"
 	"suffrage/internal/datastore/move"
@@ -70,7 +71,8 @@ func (m *mover) surveyHost(ctx context.Context) (v survey, err error) {
 	case v.k3s == nil && s.Distro().Embedded:
 		return v, fmt.Errorf("K3s does not run on %s\n  → Start it, then run the same command again", s.Host)
 	case v.k3s == nil && d == move.Release:
-		return v, fmt.Errorf("K3s does not run on %s, and every host will need it\n  → Start or install K3s, or run: sudo suffrage leave", s.Host)
+		return v, advice.Errorf("K3s does not run on %s, and every host will need it\n  → Start or install K3s, or run: %s",
+			s.Host, advice.Sudo("suffrage leave"))
 	case d == move.Release && v.k3s.Node != s.Host:
 		return v, fmt.Errorf("K3s calls this host %s, and the fleet calls it %s\n  → Let it leave the fleet, and join with --name %[1]s", v.k3s.Node, s.Host)
 	case v.Store != "" && (v.Store == move.Embedded) != s.Distro().Embedded:
@@ -92,16 +94,19 @@ func (m *mover) surveyHost(ctx context.Context) (v survey, err error) {
 		return v, machine.NewStandby(v.next, m.roster).CheckTwin()
 	}
 	if v.Quota = cmp.Or(v.next.Member.Quota, machine.DefaultEtcdQuota); v.Store == move.Embedded && v.Quota < v.given.Quota() {
-		return v, fmt.Errorf("etcd's quota on %s would fall from %s to %s\n  → sudo suffrage config set member.quota %[2]s\n  → If this host's own settings have that key, add --local", s.Host, config.Size(v.given.Quota()), config.Size(v.Quota))
+		return v, advice.Errorf("etcd's quota on %s would fall from %s to %s\n  → %s\n  → If this host's own settings have that key, add --local",
+			s.Host, config.Size(v.given.Quota()), config.Size(v.Quota), advice.Sudo("suffrage config set member.quota %s", config.Size(v.given.Quota())))
 	}
 	if k := v.next.Kubernetes; s.Distro().Embedded && s.Maintenance.Window != "" && k.Kubeconfig == "" && !k.NoDrain {
-		return v, fmt.Errorf("%s would reboot in the maintenance window without a drain\n  → Give it a kubeconfig of its own: see docs/4-operate/kubernetes.md\n  → Or: sudo suffrage config unset maintenance.window", s.Host)
+		return v, advice.Errorf("%s would reboot in the maintenance window without a drain\n  → Give it a kubeconfig of its own: see docs/4-operate/kubernetes.md\n  → Or: %s",
+			s.Host, advice.Sudo("suffrage config unset maintenance.window"))
 	}
 	if _, err := user.Lookup("suffrage"); err != nil {
 		return v, errors.New("the new etcd runs as the user suffrage, and there is none\n  → sudo useradd --system --home /var/lib/suffrage --shell /usr/sbin/nologin suffrage")
 	}
 	if s.Distro().Embedded && !machine.Exists("/etc/polkit-1/rules.d") {
-		return v, errors.New("the agent needs polkit to start and stop Suffrage's etcd\n  → sudo apt-get install --no-install-recommends polkitd")
+		return v, advice.Errorf("the agent needs polkit to start and stop Suffrage's etcd\n  → %s",
+			advice.Sudo("apt-get install --no-install-recommends polkitd"))
 	}
 	return v, nil
 }
@@ -117,7 +122,8 @@ func (m *mover) surveyServer(ctx context.Context, v *survey) error {
 		return err
 	}
 	if host.K3sRole(command) != host.K3sServer {
-		return fmt.Errorf("%s does not run 'k3s server' directly\n  → Correct its ExecStart=, and run: sudo systemctl daemon-reload", u.Name)
+		return advice.Errorf("%s does not run 'k3s server' directly\n  → Correct its ExecStart=, and run: %s",
+			u.Name, advice.Sudo("systemctl daemon-reload"))
 	}
 	if v.given, err = u.Settings(v.K3s.ConfigDir); err != nil {
 		return err
@@ -128,7 +134,7 @@ func (m *mover) surveyServer(ctx context.Context, v *survey) error {
 	v.Unit, v.Program = u.Name, command[0]
 	for _, flag := range []string{"disable-etcd", "disable-apiserver"} {
 		if on, _ := v.given.On(flag); on && host.SteppedDown(v.K3s.ConfigDir) {
-			return fmt.Errorf("%s has no API server\n  → sudo suffrage regrade %[1]s full", m.s.Host)
+			return advice.Errorf("%s has no API server\n  → %s", m.s.Host, advice.Sudo("suffrage regrade %s full", m.s.Host))
 		} else if on {
 			return fmt.Errorf("K3s on %s has %s, and only full servers can move\n  → Take it out of %s, and restart K3s", m.s.Host, flag, v.given.Last(flag).From)
 		}
@@ -223,7 +229,7 @@ func (m *mover) surveyDatastores(v *survey) error {
 	case releases && !machine.Exists(v.New, "member"): // K3s has left only a name
 		v.Old = append(v.Old, v.New)
 	default:
-		return fmt.Errorf("%s has an unused datastore where the new one belongs\n  → sudo mv %s %[2]s.old", m.s.Host, v.New)
+		return advice.Errorf("%s has an unused datastore where the new one belongs\n  → %s", m.s.Host, advice.Sudo("mv %s %s.old", v.New, v.New))
 	}
 	for _, path := range v.Old {
 		var own, parent syscall.Stat_t

@@ -242,6 +242,17 @@ type ConfigCheck struct {
 	Warnings []string `json:"warnings,omitempty"`
 	// NotChecked is what the check has no evidence for, and why. If it needed that evidence, ok is false.
 	NotChecked []string `json:"not_checked,omitempty"`
+	// HowToCheck has those entries that end with a command, in two parts.
+	HowToCheck map[string]SetupStep `json:"-"`
+}
+
+// LeaveUnchecked notes a subject that only another command can check.
+func (c *ConfigCheck) LeaveUnchecked(subject string, how advice.Command) {
+	if c.HowToCheck == nil {
+		c.HowToCheck = map[string]SetupStep{}
+	}
+	entry := subject + ": " + how.Plain()
+	c.NotChecked, c.HowToCheck[entry] = append(c.NotChecked, entry), SetupStep{subject, how.String()}
 }
 
 // JoinCommand is what to type on a new host.
