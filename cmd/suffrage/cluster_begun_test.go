@@ -59,7 +59,7 @@ func TestResetThatWasBegunElsewhere(t *testing.T) {
 	f.recorded("h2", reset)
 	f.begin("h1")
 	says("begun on h2", "not complete", old.Cluster)
-	f.supervisor.Stop(f.agents["h2"]) // the reset may be complete now
+	f.agents["h2"].Stop() // the reset may be complete now
 	says("h2 does not answer. A reset was begun there")
 	if _, _, err := f.put("h1", "beside a new cluster"); err == nil {
 		t.Error("the old cluster took a write while nobody knew whether the new one did")

@@ -286,8 +286,8 @@ func (f *ordered) loseQuorum(old string) {
 	syscall.Kill(f.agents["h1"].PID, syscall.SIGCONT)
 	syscall.Kill(f.member("h1").PID, syscall.SIGCONT)
 	f.stop("h1")
-	f.supervisor.Stop(f.agents["h1"])
-	f.supervisor.Stop(f.agents["h3"])
+	f.agents["h1"].Stop()
+	f.agents["h3"].Stop()
 }
 
 // comeBack resets to h2 and meets the old members.
@@ -321,7 +321,7 @@ func (f *ordered) comeBack(old string) {
 	if said, code := f.byHand("h1", time.Minute); code != exitFenced || !strings.Contains(said, "cluster-replaced") || !strings.Contains(said, p.Cluster) {
 		f.t.Errorf("an old member's start: exit %d\n%s", code, said)
 	}
-	f.supervisor.Stop(f.agents["h2"])
+	f.agents["h2"].Stop()
 	f.begin("h1")
 	if _, _, err := f.put("h1", "second cluster"); err == nil {
 		f.t.Error("an old member took a write")

@@ -108,7 +108,7 @@ func (f *ordered) boot() {
 	f.running.Go(func() { _ = f.supervisor.Run(f.ctx) })
 	for _, name := range f.hosts {
 		s := f.settings[name]
-		u := demo.NewUnit(f.supervisor, s.Data, func(ctx context.Context) (*demo.Child, error) {
+		u := demo.NewUnit(s.Data, func(ctx context.Context) (*demo.Child, error) {
 			c, err := f.supervisor.Start(ctx, f.process(name, "member"))
 			f.mu.Lock()
 			f.members[name] = c
@@ -351,7 +351,7 @@ func TestOrdersOnRealProcesses(t *testing.T) {
 	}
 
 	// A lower term is refused by an agent that was started again.
-	f.supervisor.Stop(f.agents["h4"])
+	f.agents["h4"].Stop()
 	f.startAgent("h4")
 	f.eventually("the agent is back", func() bool { return f.facts("h4") != nil })
 	err = f.give("h4", control.Order{Verb: membership.Unfence, Term: 1, Operation: "op1"})

@@ -106,6 +106,20 @@ var singleWays = []singleWay{
 		},
 	},
 	{
+		job:     "supervises a process",
+		instead: "supervisor.Service or Spawn",
+		patterns: map[string]string{
+			`syscall\.SysProcAttr\{.*Setpgid`:                         `_ = &syscall.SysProcAttr{Setpgid: true}`,
+			`(syscall|unix)\.Kill\(|[\w.]+\.Process\.(Signal|Kill)\(`: `cmd.Process.Kill()`,
+		},
+		allowed: map[string]string{
+			"internal/host/supervisor/child.go":      "the one way",
+			"internal/datastore/offline/sqlite.go":   "runs a program once, and waits for it",
+			"internal/owner/recovery/restore_k3s.go": "runs K3s once, and waits for it",
+			"snapshots/drill.go":                     "runs a temporary etcd once",
+		},
+	},
+	{
 		job:     "stops a unit that may be a voter",
 		instead: "action.Maintenance, which asks the guards first",
 		patterns: map[string]string{
@@ -134,7 +148,10 @@ var singleWays = []singleWay{
 			"internal/service/virtualip/hold/target.go": "the target of the virtual IP",
 			"internal/owner/hostconfig/local.go":        "the agent, the controller and the CA",
 			"internal/owner/recovery/rejoin.go":         "K3s's agent",
+			"internal/host/container/k3s.go":            "K3s's agent",
+			"internal/host/container/restore.go":        "K3s's agent",
 			// These carry out a stop for the files above.
+			"internal/demo/units.go":            "through the supervisor",
 			"membership/host/systemd.go":        "through D-Bus",
 			"membership/host/socket.go":         "through a supervisor's socket",
 			"membership/host/job.go":            "through D-Bus",

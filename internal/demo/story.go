@@ -143,7 +143,7 @@ func (s *story) listenUnits() (map[string]net.Listener, error) {
 			return nil, err
 		}
 		out[h.Name] = l
-		s.units[h.Name] = NewUnit(s.supervisor, h.Path(DataDir), func(ctx context.Context) (*Child, error) {
+		s.units[h.Name] = NewUnit(h.Path(DataDir), func(ctx context.Context) (*Child, error) {
 			return s.launch(ctx, h, "member")
 		})
 		s.units[h.Name].Restart = again

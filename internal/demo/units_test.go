@@ -38,7 +38,7 @@ func TestUnitRestartsUntilTheFence(t *testing.T) {
 	running.Go(func() { s.Run(ctx) })
 	var mu sync.Mutex
 	var newest *Child
-	u := NewUnit(s, h.Path(DataDir), func(ctx context.Context) (*Child, error) {
+	u := NewUnit(h.Path(DataDir), func(ctx context.Context) (*Child, error) {
 		c, err := s.Start(ctx, Process{Name: "h1 member", Args: args, Log: filepath.Join(dir, "log")})
 		mu.Lock()
 		newest = c

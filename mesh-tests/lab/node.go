@@ -46,7 +46,7 @@ type Node struct {
 func newNode(h *Host, d demo.Host, program []string) (*Node, error) {
 	n := &Node{Host: h, config: d.Path(demo.ConfigFile), data: d.Path(demo.DataDir)}
 	n.program.Store(&program)
-	n.unit = demo.NewUnit(h.supervisor, n.data, func(ctx context.Context) (*demo.Child, error) { return n.launch(ctx, "member") })
+	n.unit = demo.NewUnit(n.data, func(ctx context.Context) (*demo.Child, error) { return n.launch(ctx, "member") })
 	n.unit.Restart = again
 	var err error
 	if n.socket, err = net.Listen("unix", filepath.Join(h.Dir, demo.UnitSocket)); err != nil {
@@ -191,7 +191,7 @@ func (n *Node) keep(ctx context.Context, verb string) {
 		select {
 		case <-c.Ended():
 		case <-ctx.Done():
-			n.supervisor.Stop(c)
+			c.Stop()
 			return
 		}
 		select {

@@ -62,14 +62,15 @@ func RunK3s(ctx context.Context, o Options, command []string) error {
 	defer log.close()
 	command, env := adaptCommand(command)
 	e := entryPoint{o, command}
-	agent := &service{name: distro.K3s.Paths.AgentUnit, command: []string{command[0], host.K3sAgent}, output: o.Output, log: o.Log,
-		env:     append(slices.Clone(env), "K3S_CONFIG_FILE="+filepath.Join(o.Data, "k3s-agent.yaml")),
-		allowed: e.checkFenced, beforeStart: e.writeAgentSettings}
-	server := &service{name: distro.K3s.ServerUnit, command: command, env: env, output: log.input, log: o.Log,
-		allowed: func() error { return host.Fenced(o.Data) }, beforeStop: e.handOverLeader,
-		beforeStart: func(ctx context.Context) error { // the container may have restarted since the order stopped the agent
-			return cmp.Or(agent.do(ctx, stop), e.checkJoins(ctx))
-		}}
+	agentEnv := append(slices.Clone(env), "K3S_CONFIG_FILE="+filepath.Join(o.Data, "k3s-agent.yaml"))
+	agent := newService(distro.K3s.Paths.AgentUnit, []string{command[0], host.K3sAgent}, agentEnv, o.Output, o.Log)
+	agent.Allowed, agent.BeforeStart = e.checkFenced, e.writeAgentSettings
+	server := newService(distro.K3s.ServerUnit, command, env, log.input, o.Log)
+	server.Allowed = func() error { return host.Fenced(o.Data) }
+	server.BeforeStop = e.handOverLeader
+	server.BeforeStart = func(ctx context.Context) error { // the container may have restarted since the order stopped the agent
+		return cmp.Or(agent.Do(ctx, host.JobStop), e.checkJoins(ctx))
+	}
 	first := server
 	if err := host.Fenced(o.Data); err != nil {
 		o.Log.Info("this host has no vote, so K3s runs as an agent", "err", err)

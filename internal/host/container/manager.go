@@ -7,11 +7,14 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
+	"os"
+	"os/exec"
 	"sync"
 	"syscall"
 	"time"
 
 	"suffrage/internal/base/serve"
+	"suffrage/internal/host/supervisor"
 	"suffrage/membership/host"
 )
 
@@ -21,9 +24,27 @@ const (
 	servicesSocket = "services.sock"
 )
 
+// stopTimeout is how long a process may take after SIGTERM. It is systemd's default.
+const stopTimeout = 90 * time.Second
+
+// service is a program that runs in a container, with its command line and environment.
+type service struct {
+	*supervisor.Service
+	command, env []string
+}
+
+func newService(name string, command, env []string, output *os.File, log *slog.Logger) *service {
+	spawn := func(context.Context) (*supervisor.Child, error) {
+		cmd := exec.Command(command[0], command[1:]...)
+		cmd.Env, cmd.Stdout, cmd.Stderr = env, output, output
+		return supervisor.Spawn(cmd, supervisor.StopPolicy{Timeout: stopTimeout})
+	}
+	return &service{supervisor.NewService(name, log, spawn), command, env}
+}
+
 // unitStatus is what a manager says about a service.
 type unitStatus struct {
-	process
+	supervisor.Status
 	// Command and Environment may have secrets. Only root can open the socket.
 	Command     []string `json:"command"`
 	Environment []string `json:"environment"`
@@ -52,19 +73,16 @@ func (m *manager) run(ctx context.Context) error {
 		return err
 	}
 	defer l.Close()
-	for _, s := range m.services { // before any runs, because one may stop another
-		s.requests = make(chan request)
-	}
 	var running sync.WaitGroup
 	for _, s := range m.services {
-		m.route("GET /units/"+s.name, func(*http.Request) (any, error) {
-			return unitStatus{s.newest(), s.command, s.env}, nil
+		m.route("GET /units/"+s.Name(), func(*http.Request) (any, error) {
+			return unitStatus{s.Status(), s.command, s.env}, nil
 		})
-		m.route("POST /units/"+s.name+"/{verb}", func(r *http.Request) (any, error) {
-			return nil, s.do(r.Context(), r.PathValue("verb"))
+		m.route("POST /units/"+s.Name()+"/{verb}", func(r *http.Request) (any, error) {
+			return nil, s.Do(r.Context(), host.Job(r.PathValue("verb")))
 		})
 		startNow := m.startsNow(s)
-		running.Go(func() { s.run(ctx, startNow) })
+		running.Go(func() { s.Run(ctx, startNow) })
 	}
 	server := serve.NewServer(&m.routes, serve.Options{
 		HeaderTimeout: 10 * time.Second,

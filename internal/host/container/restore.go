@@ -3,7 +3,6 @@ package container
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io/fs"
 	"net/http"
 	"net/url"
@@ -15,6 +14,7 @@ import (
 
 	"suffrage/internal/base/durable"
 	"suffrage/internal/rules/distro"
+	"suffrage/membership/host"
 )
 
 // A restore stops K3s's server, has K3s read a snapshot, and starts the server again. If the container restarts in
@@ -57,8 +57,8 @@ func (c Client) RestoreK3s(ctx context.Context, flags []string, token, log strin
 func serveRestore(m *manager, server, agent *service) {
 	m.route("GET "+restorePath, func(*http.Request) (any, error) { return true, nil })
 	m.route("POST "+restorePath, func(r *http.Request) (any, error) {
-		return nil, server.whileStopped(r.Context(), func(ctx context.Context) error {
-			if err := agent.do(ctx, stop); err != nil { // it starts with the container of a host without a vote
+		return nil, server.WhileStopped(r.Context(), func(ctx context.Context) error {
+			if err := agent.Do(ctx, host.JobStop); err != nil { // it starts with the container of a host without a vote
 				return err
 			}
 			log, err := os.OpenFile(r.FormValue("log"), os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
@@ -71,19 +71,5 @@ func serveRestore(m *manager, server, agent *service) {
 			cmd.Stdout, cmd.Stderr = log, log
 			return cmd.Run()
 		})
-	})
-}
-
-// whileStopped runs a job in the place of the program. Starts wait until it has ended. The job's context ends
-// with ctx, or with the manager.
-func (s *service) whileStopped(ctx context.Context, job func(context.Context) error) error {
-	return s.send(ctx, func(manager context.Context) error {
-		if s.exited != nil || s.retry != nil {
-			return fmt.Errorf("%s runs: stop it first", s.name)
-		}
-		ctx, cancel := context.WithCancel(ctx)
-		defer cancel()
-		defer context.AfterFunc(manager, cancel)()
-		return job(ctx)
 	})
 }

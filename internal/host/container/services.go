@@ -37,9 +37,9 @@ func RunServices(ctx context.Context, o Options) error {
 			return nil
 		}
 	}
-	m := &manager{socket: stateFile(o.Data, servicesSocket), log: o.Log, startsNow: func(s *service) bool { return exists(enabledFile(o.Data, s.name)) }}
+	m := &manager{socket: stateFile(o.Data, servicesSocket), log: o.Log, startsNow: func(s *service) bool { return exists(enabledFile(o.Data, s.Name())) }}
 	for name, command := range ownUnits {
-		m.services = append(m.services, &service{name: name, command: []string{o.Program, command}, env: os.Environ(), output: o.Output, log: o.Log})
+		m.services = append(m.services, newService(name, []string{o.Program, command}, os.Environ(), o.Output, o.Log))
 	}
 	if !inFleet(o.Data) {
 		o.Log.Info(fmt.Sprintf("this host is in no fleet yet: paste a join line, or on the first server run: %s", advice.Sudo("suffrage init")))

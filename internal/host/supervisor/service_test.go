@@ -1,4 +1,4 @@
-package container
+package supervisor
 
 import (
 	"context"
@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+
+	"suffrage/membership/host"
 )
 
 func TestEachReasonIsLoggedOnce(t *testing.T) {
@@ -15,14 +17,18 @@ func TestEachReasonIsLoggedOnce(t *testing.T) {
 		defer cancel()
 		var log strings.Builder
 		reasons := []string{"replaced", "replaced", "replaced", "full", "full"}
-		s := &service{log: slog.New(slog.NewTextHandler(&log, nil)), beforeStart: func(context.Context) error {
+		s := NewService("k3s", slog.New(slog.NewTextHandler(&log, nil)), nil)
+		s.BeforeStart = func(context.Context) error {
 			err := errors.New(reasons[0])
 			if reasons = reasons[1:]; len(reasons) == 0 {
 				cancel()
 			}
 			return err
-		}}
-		s.run(ctx, true)
+		}
+		s.Run(ctx, true)
+		if err := s.Do(t.Context(), host.JobStart); !errors.Is(err, ErrClosed) {
+			t.Errorf("a start after the end: %v", err)
+		}
 		if got := log.String(); strings.Count(got, "err=replaced") != 1 || strings.Count(got, "err=full") != 1 {
 			t.Errorf("five failed starts with two reasons logged:\n%s", got)
 		}
