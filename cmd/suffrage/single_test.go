@@ -187,8 +187,6 @@ var singleWays = []singleWay{
 		patterns: map[string]string{`(host\.)?(Read|Parse)Settings\(`: `host.ReadSettings(dir)`},
 		allowed: map[string]string{
 			"internal/host/compose/archive.go": "the files come out of a container, which has no unit",
-			"internal/daemon/stepdown.go":      "needs only the API server's port, and misses one that the unit sets",
-			"internal/owner/install/k3s.go":    "K3s is not installed yet",
 			"internal/show/support/filter.go":  "hides also the secrets that a unit overrides",
 			"membership/host/grade.go":         "a drop-in sets the grade, and UnitState has the unit's flags",
 			"membership/host/k3s.go":           "looks for what Suffrage's own drop-in has to keep",
@@ -197,13 +195,9 @@ var singleWays = []singleWay{
 	},
 	{
 		job:      "follows K3s's --config",
-		instead:  "the ConfigDir of the settings",
-		patterns: map[string]string{`[\w.]+\.Settings\(\w+ ?\+ ?"\.d"`: `u.Settings(file + ".d")`},
-		allowed: map[string]string{
-			"internal/owner/localk3s/installation.go": "finds ConfigDir for the settings",
-			"internal/host/container/k3s.go":          "a mistake in Suffrage's settings must not stop the entry point",
-			"internal/host/standby/address.go":        "looks at a K3s that the settings need not name",
-		},
+		instead:  "host.K3sUnit.Settings or ConfigDir",
+		patterns: map[string]string{`[\w.]+Settings\(\w+ ?\+ ?"\.d"|(return|[\w.]+ :?=) file \+ "\.d"$`: `u.Settings(file + ".d")`},
+		allowed:  map[string]string{"membership/host/k3sreader.go": "the one way"},
 	},
 }
 

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -19,6 +20,7 @@ import (
 	"suffrage/internal/base/rtt"
 	"suffrage/internal/fleet"
 	"suffrage/internal/fleet/settings"
+	"suffrage/internal/host/services"
 	"suffrage/lease"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
@@ -35,6 +37,8 @@ const (
 	// clientsTime limits all waiting for clients, and stepDownTime that and the last check together. A
 	// controller, also the next holder of the Lease, expects an order to take effect within 30 s or never.
 	clientsTime, stepDownTime = 15 * time.Second, 27 * time.Second
+	// k3sUnitTimeout limits the address service's look at K3s's unit.
+	k3sUnitTimeout = 5 * time.Second
 	// leaseTime limits the last look at the Lease on a LAN.
 	leaseTime = 2 * time.Second
 	// checksTime is what the waiting leaves of the order's time for the last checks, on a LAN.
@@ -66,7 +70,7 @@ func prepareStepDown(ctx context.Context, s settings.Settings, k3s host.Settings
 			recheck = etcd.NewObserver(s.Etcd, etcd.Options{HostOf: fleet.HostOf(roster), ReadOnly: true}).PrepareRecheck(ctx)
 		})
 		beside.Go(func() { _, _ = right(moving) }) // opens the connection
-		beside.Go(func() { awaitVirtualIP(moving, s) })
+		beside.Go(func() { awaitVirtualIP(moving, s, k3s) })
 		if err := leaveService(moving, s, k3s); err != nil {
 			log.Warn("pods may still be sent to this API server after it stops", "err", err)
 		}
@@ -136,26 +140,48 @@ func checkSpare(members []membership.Member, name string) error {
 	return nil
 }
 
-// virtualIPServesAPI reports whether the virtual IP needs K3s's API server on its host.
-func virtualIPServesAPI(s settings.Settings) bool {
-	if !s.Distro().Regrades {
-		return false
-	}
-	k3s, _ := host.ReadSettings(s.K3s.ConfigDir) // if they cannot be read, nobody steps down
-	port, _ := strconv.Atoi(cmp.Or(k3s.Port(), host.K3sPort))
-	return slices.Contains(s.Address.Serves, port)
+// losesAPIServer reports whether this host must give the virtual IP away, because that serves K3s's API and the host
+// steps down.
+func losesAPIServer(s settings.Settings, k3s host.Settings) bool {
+	apiPort := cmp.Or(k3s.Last("https-listen-port").Value, host.K3sPort)
+	servesAPI := slices.ContainsFunc(s.Address.Serves, func(port int) bool {
+		return strconv.Itoa(port) == apiPort || strconv.Itoa(port) == k3s.Port()
+	})
+	return s.Distro().Regrades && servesAPI && host.SteppedDown(s.K3s.ConfigDir)
 }
 
-// losesAPIServer reports whether this host must give the virtual IP away because it steps down.
-func losesAPIServer(s settings.Settings) bool {
-	return host.SteppedDown(s.K3s.ConfigDir) && virtualIPServesAPI(s)
+// followK3sSettings returns a function that gives the settings of K3s's server as they were last read. It reads them
+// again in the background, because the holder of the virtual IP must not wait for systemd.
+func followK3sSettings(ctx context.Context, s settings.Settings) (last func() host.Settings) {
+	var newest atomic.Pointer[host.Settings]
+	newest.Store(&host.Settings{})
+	read := func() {
+		ctx, cancel := context.WithTimeout(ctx, k3sUnitTimeout)
+		defer cancel()
+		unit, err := services.ReadK3sUnit(ctx, services.LocalManager(), s.Agent.Unit)
+		if err != nil && len(*newest.Load()) > 0 {
+			return // the earlier settings are better than the files alone
+		}
+		if k3s, err := unit.Settings(s.K3s.ConfigDir); err == nil { // if they cannot be read, nobody steps down
+			newest.Store(&k3s)
+		}
+	}
+	if s.Distro().Regrades {
+		read()
+		go func() {
+			for poll.Sleep(ctx, time.Minute) {
+				read()
+			}
+		}()
+	}
+	return func() host.Settings { return *newest.Load() }
 }
 
 // awaitVirtualIP waits until this host has given the virtual IP away, if it has to.
-func awaitVirtualIP(ctx context.Context, s settings.Settings) {
+func awaitVirtualIP(ctx context.Context, s settings.Settings, k3s host.Settings) {
 	ctx, cancel := context.WithTimeout(ctx, virtualIPTime)
 	defer cancel()
-	for losesAPIServer(s) && slices.ContainsFunc(s.Address.Addresses(), func(p netip.Prefix) bool { return hasAddress(p.Addr()) }) {
+	for losesAPIServer(s, k3s) && slices.ContainsFunc(s.Address.Addresses(), func(p netip.Prefix) bool { return hasAddress(p.Addr()) }) {
 		if !poll.Sleep(ctx, 100*time.Millisecond) {
 			return
 		}

@@ -17,6 +17,7 @@ import (
 	"suffrage/internal/base/poll"
 	"suffrage/internal/base/rtt"
 	"suffrage/internal/fleet/settings"
+	"suffrage/internal/owner/machine/machinetest"
 	"suffrage/lease"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
@@ -26,17 +27,21 @@ import (
 func TestVirtualIPLeavesAServerThatStepsDown(t *testing.T) {
 	const stepped = "disable-apiserver: true\n"
 	for _, tc := range []struct {
-		name, grade, address string
-		serves               int
-		loses, waits         bool
+		name, grade, flags, address string
+		serves                      int
+		loses, waits                bool
 	}{
-		{"a full server keeps it", "", "127.0.0.1/8", 6443, false, false},
-		{"it serves something else", stepped, "127.0.0.1/8", 443, false, false},
-		{"this host has it", stepped, "127.0.0.1/8", 6443, true, true},
-		{"another host has it", stepped, "127.0.0.99/8", 6443, true, false},
+		{"a full server keeps it", "", "", "127.0.0.1/8", 6443, false, false},
+		{"it serves something else", stepped, "", "127.0.0.1/8", 443, false, false},
+		{"this host has it", stepped, "", "127.0.0.1/8", 6443, true, true},
+		{"the unit sets the port", stepped, "--https-listen-port 443", "127.0.0.1/8", 443, true, true},
+		{"the supervisor has another port", stepped, "--supervisor-port 9345", "127.0.0.1/8", 6443, true, true},
+		{"another host has it", stepped, "", "127.0.0.99/8", 6443, true, false},
 	} {
 		var s settings.Settings
 		s.Flavour, s.K3s.ConfigDir = membership.K3s, filepath.Join(t.TempDir(), "config.yaml.d")
+		s.Agent.Unit = "k3s-test.service"
+		machinetest.UseManager(t, machinetest.Services{Commands: map[string]string{s.Agent.Unit: "k3s server " + tc.flags}})
 		s.Address.IP, s.Address.Serves = []string{tc.address}, []int{tc.serves}
 		err := os.Mkdir(s.K3s.ConfigDir, 0o700)
 		if err == nil && tc.grade != "" {
@@ -47,8 +52,9 @@ func TestVirtualIPLeavesAServerThatStepsDown(t *testing.T) {
 		}
 		synctest.Test(t, func(t *testing.T) {
 			began := time.Now()
-			awaitVirtualIP(t.Context(), s)
-			if loses, waits := losesAPIServer(s), time.Now().After(began); loses != tc.loses || waits != tc.waits {
+			k3s := followK3sSettings(t.Context(), s)()
+			awaitVirtualIP(t.Context(), s, k3s)
+			if loses, waits := losesAPIServer(s, k3s), time.Now().After(began); loses != tc.loses || waits != tc.waits {
 				t.Errorf("%s: gives it away %t, the agent waits %t", tc.name, loses, waits)
 			}
 		})

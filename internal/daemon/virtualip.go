@@ -102,11 +102,12 @@ func holdVirtualIP(ctx context.Context, s settings.Settings, client *clientv3.Cl
 		ips = append(ips, p.Addr())
 	}
 	sleep := &power.Watcher{Event: power.Sleep, Why: "the virtual IP moves to another host", Log: log}
+	k3sSettings := followK3sSettings(ctx, s)
 	healthy := func() error {
 		if sleep.Pending() {
 			return errors.New("this host is about to sleep")
 		}
-		if losesAPIServer(s) {
+		if losesAPIServer(s, k3sSettings()) {
 			return hold.Planned("this host's K3s is etcd-only, or about to become so")
 		}
 		if isFormerServer(s) {

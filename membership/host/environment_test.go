@@ -98,3 +98,22 @@ func TestK3sUnitSettings(t *testing.T) {
 	check("data-dir", "/own")
 	check("node-name", "mine")
 }
+
+func TestSettingsFollowTheChosenFile(t *testing.T) {
+	for _, tc := range []struct{ flag, variable, want string }{
+		{"--debug", "", "usual"},
+		{"--config=/srv/flag.yaml", "", "flag"},
+		{"--config=/srv/flag.yaml", "/srv/variable.yaml", "variable"},
+		{"--debug", "/var/lib/suffrage/" + AgentFile, "usual"},
+	} {
+		u := unitWith(t, map[string]string{
+			"/etc/rancher/k3s/config.yaml": "node-name: usual\n",
+			"/srv/flag.yaml.d/1.yaml":      "node-name: flag\n",
+			"/srv/variable.yaml":           "node-name: variable\n",
+			"/etc/default/k3s":             "K3S_CONFIG_FILE=" + tc.variable,
+		}, "k3s", "server", tc.flag)
+		if s, err := u.Settings(configDir); err != nil || s.Last("node-name").Value != tc.want {
+			t.Errorf("%+v: read %v, %v", tc, s["node-name"], err)
+		}
+	}
+}

@@ -49,13 +49,34 @@ func newSettingsReader(u K3sUnit) *settingsReader {
 }
 
 // Settings returns the settings that K3s would start with, without the drop-ins named. The command line
-// overrides config.yaml and the drop-ins in dir, and these override the variables.
+// overrides config.yaml and its drop-ins, and these override the variables. The drop-ins are in ConfigDir(dir).
 func (u K3sUnit) Settings(dir string, without ...string) (Settings, error) {
 	r, err := u.readAllSources(dir, without...)
 	if err != nil {
 		return nil, err
 	}
 	return r.settings, nil
+}
+
+// AgentFile is the name of the file, in Suffrage's data directory, that has the result of AgentSettings.
+const AgentFile = "k3s-agent.yaml"
+
+// ConfigDir returns the directory of K3s's drop-ins. It is usual, unless --config or its variable names another file.
+func (u K3sUnit) ConfigDir(usual string) (string, error) {
+	e, err := u.readEnvironment()
+	return u.chooseConfigDir(e, usual), err
+}
+
+func (u K3sUnit) chooseConfigDir(e environment, usual string) string {
+	flags := Settings{}
+	flags.Add(e.expandWords(u.Program))
+	file := cmp.Or(e[configVariable].Value, flags.Last("config").Value)
+	// Each start of K3s's agent makes AgentFile anew from the usual files, so its present content does not count.
+	isGenerated := filepath.Base(e[configVariable].Value) == AgentFile
+	if file == "" || isGenerated {
+		return usual
+	}
+	return file + ".d"
 }
 
 // Remarks returns what K3s would ignore of the settings that it gets here.
@@ -71,11 +92,11 @@ func (u K3sUnit) Remarks(dir string) (Remarks, error) {
 // ignore or reject.
 func (u K3sUnit) readAllSources(dir string, without ...string) (*settingsReader, error) {
 	r := newSettingsReader(u)
-	if err := r.addFolder(u.underRoot(dir), without...); err != nil {
-		return nil, err
-	}
 	e, err := u.readEnvironment()
 	if err != nil {
+		return nil, err
+	}
+	if err := r.addFolder(u.underRoot(u.chooseConfigDir(e, dir)), without...); err != nil {
 		return nil, err
 	}
 	r.addCommandLine(e.expandWords(u.Program))

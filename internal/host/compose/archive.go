@@ -12,6 +12,7 @@ import (
 	"strings"
 	"syscall"
 
+	"suffrage/internal/rules/distro"
 	"suffrage/membership/host"
 )
 
@@ -72,13 +73,22 @@ func (etc *etcArchive) add(h *tar.Header, r io.Reader) (err error) {
 	return err
 }
 
-// k3sSettings returns what K3s's settings files say. dir is the folder of its drop-ins.
-func (etc *etcArchive) k3sSettings(dir string) (host.Settings, error) {
+// k3sSettings returns what K3s's arguments say, and the files that they choose.
+func (etc *etcArchive) k3sSettings(args []string) (host.Settings, error) {
+	unit := host.K3sUnit{UnitFile: host.UnitFile{Program: args, EnvironmentFiles: []string{}}}
+	dir, err := unit.ConfigDir(distro.K3s.Paths.ConfigDir)
+	if err != nil {
+		return nil, err
+	}
 	contents := map[string][]byte{}
 	for _, e := range etc.rancher {
 		contents[e.path] = e.content
 	}
-	return host.ParseSettings(dir, contents)
+	s, err := host.ParseSettings(dir, contents)
+	if err == nil {
+		s.Add(args)
+	}
+	return s, err
 }
 
 // saveRancher copies /etc/rancher to a folder. It leaves out what the service mounts there, which stays where it is.

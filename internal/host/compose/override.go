@@ -57,11 +57,10 @@ func planOverride(name string, s service, etc *etcArchive, entrypoint string) (o
 
 func checkVolumes(name string, s service, etc *etcArchive) error {
 	usual := distro.K3s.Paths
-	flags, err := etc.k3sSettings(usual.ConfigDir)
+	flags, err := etc.k3sSettings(s.args())
 	if err != nil {
 		return err
 	}
-	flags.Add(s.args())
 	data := cmp.Or(flags.Last("data-dir").Value, usual.DataDir)
 	// K3s's image declares a volume for the usual folder, and Compose gives that to the new container.
 	if s.mountOf(data) == nil && !(s.hasStockImage() && isWithin(data, usual.DataDir)) {

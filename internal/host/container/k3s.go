@@ -62,7 +62,7 @@ func RunK3s(ctx context.Context, o Options, command []string) error {
 	defer log.close()
 	command, env := adaptCommand(command)
 	e := entryPoint{o, command}
-	agentEnv := append(slices.Clone(env), "K3S_CONFIG_FILE="+filepath.Join(o.Data, "k3s-agent.yaml"))
+	agentEnv := append(slices.Clone(env), "K3S_CONFIG_FILE="+filepath.Join(o.Data, host.AgentFile))
 	agent := newService(distro.K3s.Paths.AgentUnit, []string{command[0], host.K3sAgent}, agentEnv, o.Output, o.Log)
 	agent.Allowed, agent.BeforeStart = e.checkFenced, e.writeAgentSettings
 	server := newService(distro.K3s.ServerUnit, command, env, log.input, o.Log)
@@ -142,9 +142,6 @@ func (e entryPoint) checkJoins(ctx context.Context) error {
 func (e entryPoint) hasDatastore() bool {
 	u, paths := host.K3sUnit{UnitFile: unitFile(e.command, os.Environ())}, distro.K3s.Paths
 	s, _ := u.Settings(paths.ConfigDir) // the hook reports the error
-	if file := s.Last("config").Value; file != "" {
-		s, _ = u.Settings(file + ".d")
-	}
 	paths.DataDir = cmp.Or(s.Last("data-dir").Value, paths.DataDir)
 	return exists(paths.Datastore(), "member", "wal") && !exists(paths.Datastore(), "tombstone")
 }

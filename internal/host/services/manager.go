@@ -56,3 +56,17 @@ func hasSystemd() bool {
 	_, err := os.Lstat("/run/systemd/system")
 	return err == nil
 }
+
+// ReadK3sUnit reads a unit of K3s, whose method Settings tells what K3s would start with. After an error, and for a
+// name that is no service, the unit has no command line and no variables. Then only K3s's files count.
+func ReadK3sUnit(ctx context.Context, m Manager, name string) (host.K3sUnit, error) {
+	u := host.K3sUnit{Name: name, UnitFile: host.UnitFile{EnvironmentFiles: []string{}}}
+	if !host.SystemdUnit.MatchString(name) {
+		return u, nil
+	}
+	file, err := m.File(ctx, host.Systemd{Name: name})
+	if err == nil {
+		u.UnitFile = file
+	}
+	return u, err
+}

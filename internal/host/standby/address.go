@@ -73,11 +73,8 @@ func (h Host) InstalledK3s(ctx context.Context) (all []host.Settings, err error)
 			u.EnvironmentFiles = []string{}
 			s, err = u.Settings(dir)
 		}
-		switch file := s.Last("config").Value; {
-		case file == filepath.Join(h.Data, agentFile) && len(all) > 0: // each start copies the server's settings there
+		if s.Last("config").Value == filepath.Join(h.Data, agentFile) && len(all) > 0 { // each start copies the server's settings there
 			maps.Copy(s, all[0])
-		case file != "":
-			s, err = u.Settings(file + ".d")
 		}
 		switch {
 		case err != nil:

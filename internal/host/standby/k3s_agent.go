@@ -11,7 +11,7 @@ import (
 )
 
 // agentFile has the settings of K3s's agent, in data. Its unit names it (deploy/systemd/k3s).
-const agentFile = "k3s-agent.yaml"
+const agentFile = host.AgentFile
 
 // WriteAgentSettings writes a settings file for K3s's agent from the settings of K3s's server. The agent's unit
 // calls it before each start, so the owner's files need no change.

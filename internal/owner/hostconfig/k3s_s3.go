@@ -62,11 +62,11 @@ func findK3sS3(ctx context.Context, s settings.Settings) (k3sS3, error) {
 	if s.Distro().Embedded {
 		unit = cmp.Or(s.Agent.Unit, unit)
 	}
-	file, err := services.LocalManager().File(ctx, host.Systemd{Name: unit})
-	if err != nil || file.Loaded != "loaded" {
+	k3s, err := services.ReadK3sUnit(ctx, services.LocalManager(), unit)
+	if err != nil || k3s.Loaded != "loaded" {
 		return nil, err
 	}
-	given, err := host.K3sUnit{Name: unit, UnitFile: file}.Settings(s.K3s.ConfigDir)
+	given, err := k3s.Settings(s.K3s.ConfigDir)
 	if err != nil {
 		return nil, err
 	}

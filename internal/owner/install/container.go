@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"suffrage/internal/base/apiserver"
+	"suffrage/internal/host/services"
 	"suffrage/internal/owner/localk3s"
 	"suffrage/internal/owner/machine"
 	"suffrage/membership/host"
@@ -41,8 +42,8 @@ func (e *Installer) whyK3sIsNotReady(ctx context.Context) string {
 
 // runsAPIServer is false if K3s's settings cannot be read. Later steps report that.
 func (e *Installer) runsAPIServer(ctx context.Context, k *localk3s.Installation) bool {
-	file, err1 := e.Finder.Systemd.File(ctx, host.Systemd{Name: k.Unit})
-	given, err2 := host.K3sUnit{Name: k.Unit, UnitFile: file}.Settings(k.Dirs.ConfigDir)
+	unit, err1 := services.ReadK3sUnit(ctx, e.Finder.Systemd, k.Unit)
+	given, err2 := unit.Settings(k.Dirs.ConfigDir)
 	disabled, err3 := given.On("disable-apiserver")
 	return errors.Join(err1, err2, err3) == nil && !disabled
 }

@@ -10,6 +10,7 @@ import (
 
 	"suffrage/internal/base/config"
 	"suffrage/internal/host/container"
+	"suffrage/internal/host/services"
 	"suffrage/internal/host/standby"
 	"suffrage/internal/owner/localk3s"
 	"suffrage/internal/owner/machine"
@@ -147,7 +148,10 @@ func (e *Installer) checkNewK3s(ctx context.Context) error {
 	if machine.Exists(root, localk3s.DatastoreDropInFile(e.Settings)) {
 		return nil
 	}
-	given, err := host.ReadSettings(filepath.Join(root, e.Settings.K3s.ConfigDir))
+	// K3s may be installed but stopped. Find reports it if systemd does not answer.
+	unit, _ := services.ReadK3sUnit(ctx, e.Finder.Systemd, distro.K3s.ServerUnit)
+	unit.Root = root
+	given, err := unit.Settings(e.Settings.K3s.ConfigDir)
 	if err != nil {
 		return err
 	}

@@ -33,12 +33,9 @@ func Read(u host.K3sUnit, role string) (*Installation, error) {
 	if err != nil {
 		return nil, err
 	}
-	if file := s.Last("config").Value; file != "" && file != filepath.Join(settings.Default().Data, "k3s-agent.yaml") {
-		if s, err = u.Settings(file + ".d"); err != nil {
+	if !machine.Exists(u.Root, "/etc/systemd/system", u.Name+".d", standby.LeftDropIn) { // else the server reads its usual files
+		if dirs.ConfigDir, err = u.ConfigDir(dirs.ConfigDir); err != nil {
 			return nil, err
-		}
-		if !machine.Exists(u.Root, "/etc/systemd/system", u.Name+".d", standby.LeftDropIn) { // else the server reads its usual files
-			dirs.ConfigDir = file + ".d"
 		}
 	}
 	dirs.DataDir = filepath.Clean(cmp.Or(s.Last("data-dir").Value, dirs.DataDir))

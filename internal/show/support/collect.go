@@ -62,8 +62,8 @@ var commands = []struct{ name, args string }{
 	{"settings-check.txt", "config check"},
 }
 
-// services are Suffrage's own. The logs of K3s and of the owner's programs could hold anything.
-var services = []string{"agent", "controller", "member", "address", "authority"}
+// ownServices are Suffrage's own. The logs of K3s and of the owner's programs could hold anything.
+var ownServices = []string{"agent", "controller", "member", "address", "authority"}
 
 // recordNames match the kinds of files in Host.Records. Their names begin with the time.
 var recordNames = []*regexp.Regexp{
@@ -79,7 +79,7 @@ func Write(ctx context.Context, file string, h Host) (Archive, error) {
 	limited, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	hide, unknown := h.filter(limited)
-	parts := make([]part, len(commands), len(commands)+len(services))
+	parts := make([]part, len(commands), len(commands)+len(ownServices))
 	var all sync.WaitGroup
 	for i, c := range commands {
 		all.Go(func() {
@@ -117,7 +117,7 @@ func readLogs(ctx context.Context, unknown error) (parts []part) {
 	if _, err := exec.LookPath("journalctl"); err != nil {
 		return []part{{name: "logs", err: errors.New("this host has no journalctl")}}
 	}
-	for _, service := range services {
+	for _, service := range ownServices {
 		var out tail
 		cmd := exec.CommandContext(ctx, "journalctl", "--quiet", "--no-pager", "--utc", "--output=short-iso", "--lines=5000", "--unit=suffrage-"+service)
 		cmd.Stdout, cmd.WaitDelay = &out, time.Second

@@ -13,6 +13,7 @@ import (
 
 	"suffrage/internal/base/config"
 	"suffrage/internal/host/secret"
+	"suffrage/internal/host/services"
 	"suffrage/internal/service/inherit"
 	"suffrage/membership/host"
 	"suffrage/snapshots"
@@ -117,7 +118,7 @@ func (h Host) k3sSecrets(ctx context.Context) (values, files []string, err error
 	s, err := host.ReadSettings(h.K3s.ConfigDir)
 	all := []host.Settings{s}
 	for _, name := range h.K3sUnits {
-		if u, missing := (host.Systemd{Name: name}).K3sUnit(ctx); missing == nil { // a host may have only one of them
+		if u, missing := services.ReadK3sUnit(ctx, services.LocalManager(), name); missing == nil { // a host may have only one of them
 			s, unitErr := u.Settings(h.K3s.ConfigDir)
 			remarks, _ := u.Remarks(h.K3s.ConfigDir) // it reads the same files
 			all, err = append(all, s, remarks.IgnoredFlags), cmp.Or(err, unitErr)
