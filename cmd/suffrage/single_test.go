@@ -4,6 +4,7 @@ import (
 	"go/ast"
 	"go/parser"
 	"go/token"
+	"go/types"
 	"io/fs"
 	"os"
 	"regexp"
@@ -23,6 +24,8 @@ type singleWay struct {
 	harmless string
 	// within limits the rule to some folders.
 	within []string
+	// allowedInSwitchOff allows the job in a function literal of type control.SwitchOff.
+	allowedInSwitchOff bool
 	// allowed has the files that may match, each with its reason.
 	allowed map[string]string
 }
@@ -161,6 +164,35 @@ var singleWays = []singleWay{
 		},
 	},
 	{
+		job:     "orders an agent to stop a voter",
+		instead: "the SwitchOff of control.Maintainer.Down, which asks the guards first",
+		patterns: map[string]string{
+			`[\w.]*Order\{.*Verb: membership\.(Restart|Reboot|Run|Regrade)\b`: `_ = Order{Verb: membership.Reboot}`,
+			`[\w.]+\.Restart\(ctx, `: `o.Restart(ctx, host, member, why)`,
+			`[\w.]+\(Regrade, `:      `m.beginAct(Regrade, step)`,
+		},
+		allowedInSwitchOff: true,
+		allowed: map[string]string{
+			"membership/control/operator.go": "sends the order of Operator.Restart",
+			"membership/regrading.go":        "asks the same guards as a step of an operation",
+		},
+	},
+	{
+		job:     "chooses among the guards for stopping a voter",
+		instead: "membership.CanGoDown",
+		patterns: map[string]string{
+			`.*\.checkGuard\w+\(.*\bstopping\)$`:                          `a.checkGuards(c, stopping)`,
+			`([\w.]+, )*m\.Refusals =|[\w.]*Maintainer\{(?s:.*)Refusals:`: `m.Refusals = none`,
+		},
+		allowed: map[string]string{
+			"membership/downtime.go":        "the one way",
+			"membership/regrading.go":       "takes all of them",
+			"membership/control/rollout.go": "CanGoDown, with exceptions only for a defragmentation, which stops no process",
+			"membership/defrag.go":          "the repair of a full database, which stops no process",
+			"membership/repair.go":          "the same repair without the owner",
+		},
+	},
+	{
 		job:      "decides whether there is a quorum",
 		instead:  "View.QuorumState",
 		patterns: map[string]string{`(return|[\w.]+ :?=) (membership\.)?Quorum(Serving|Lost)\b`: `state = membership.QuorumLost`},
@@ -235,6 +267,9 @@ func (w singleWay) covers(file string) bool {
 func (w singleWay) find(pattern string, all []sourceSnippet) (found []sourceSnippet) {
 	does, harmless := regexp.MustCompile("^(?:"+pattern+")"), regexp.MustCompile(w.harmless)
 	for _, s := range all {
+		if w.allowedInSwitchOff && s.inSwitchOff {
+			continue
+		}
 		if does.MatchString(s.text) && (w.harmless == "" || !harmless.MatchString(s.text)) {
 			found = append(found, s)
 		}
@@ -244,8 +279,9 @@ func (w singleWay) find(pattern string, all []sourceSnippet) (found []sourceSnip
 
 // sourceSnippet is the text of an expression or a statement.
 type sourceSnippet struct {
-	at   token.Position
-	text string
+	at          token.Position
+	text        string
+	inSwitchOff bool
 }
 
 // readProductSnippets parses the repository's Go files, without tests and their helpers.
@@ -273,17 +309,24 @@ func readProductSnippets(t *testing.T) (all []sourceSnippet) {
 	return all
 }
 
+var switchOffType = regexp.MustCompile(`Operator, .*\.Inputs, .*\.Downtime\) error$`)
+
 func parseSnippets(t *testing.T, path, source string) (all []sourceSnippet) {
 	positions := token.NewFileSet()
 	file, err := parser.ParseFile(positions, path, source, parser.SkipObjectResolution)
 	if err != nil {
 		t.Fatal(err)
 	}
+	var switchOffEnd token.Pos
 	for node := range ast.Preorder(file) {
-		switch node.(type) {
+		switch node := node.(type) {
+		case *ast.FuncLit:
+			if switchOffType.MatchString(types.ExprString(node.Type)) {
+				switchOffEnd = max(switchOffEnd, node.End())
+			}
 		case *ast.CallExpr, *ast.CompositeLit, *ast.SelectorExpr, *ast.BinaryExpr, *ast.AssignStmt, *ast.ReturnStmt:
 			start, end := positions.Position(node.Pos()), positions.Position(node.End())
-			all = append(all, sourceSnippet{start, source[start.Offset:end.Offset]})
+			all = append(all, sourceSnippet{start, source[start.Offset:end.Offset], node.Pos() < switchOffEnd})
 		}
 	}
 	return all
