@@ -13,6 +13,17 @@ const (
 	QuorumLost
 )
 
+// String returns the state as a clause for a message.
+func (q QuorumState) String() string {
+	switch q {
+	case QuorumServing:
+		return "etcd has a quorum"
+	case QuorumLost:
+		return "there is no quorum"
+	}
+	return "there is no quorum, or this host is cut off"
+}
+
 // QuorumState says whether the quorum serves, is lost, or is unknown. Do not use View.Error for that: one
 // failed read sets it.
 func (v View) QuorumState() QuorumState {

@@ -199,6 +199,12 @@ var singleWays = []singleWay{
 		allowed:  map[string]string{"membership/quorum_state.go": "the one way"},
 	},
 	{
+		job:      "calls a failed read a lost quorum",
+		instead:  "View.QuorumState",
+		patterns: map[string]string{`(if|case) .*\.Error != "".*\n.*"[^"\n]*(?i:\bquorum\b)`: "if v.Error != \"\" {\nprint(\"no quorum\")}"},
+		allowed:  map[string]string{"internal/show/view/observation/print.go": "counts the voters that answer, and says that this host may be cut off"},
+	},
+	{
 		job:      "may take a failed read for a lost quorum",
 		instead:  "View.QuorumState",
 		patterns: map[string]string{`(v|view|[\w.]*View\w*(\(ctx\))?)\.Error [!=]= ""$`: `_ = in.View.Error != ""`},
@@ -324,7 +330,7 @@ func parseSnippets(t *testing.T, path, source string) (all []sourceSnippet) {
 			if switchOffType.MatchString(types.ExprString(node.Type)) {
 				switchOffEnd = max(switchOffEnd, node.End())
 			}
-		case *ast.CallExpr, *ast.CompositeLit, *ast.SelectorExpr, *ast.BinaryExpr, *ast.AssignStmt, *ast.ReturnStmt:
+		case *ast.CallExpr, *ast.CompositeLit, *ast.SelectorExpr, *ast.BinaryExpr, *ast.AssignStmt, *ast.ReturnStmt, *ast.IfStmt, *ast.CaseClause:
 			start, end := positions.Position(node.Pos()), positions.Position(node.End())
 			all = append(all, sourceSnippet{start, source[start.Offset:end.Offset], node.Pos() < switchOffEnd})
 		}

@@ -18,6 +18,7 @@ import (
 	"suffrage/internal/host/container"
 	"suffrage/internal/owner/backupfile"
 	"suffrage/internal/show/view"
+	"suffrage/membership"
 	"suffrage/membership/etcd"
 	"suffrage/snapshots"
 )
@@ -113,7 +114,10 @@ func saveSnapshot(c *cobra.Command, f *fleet.Client, from, dir string) (snapshot
 		return snapshots.Saved{}, err
 	}
 	if ob.Error != "" {
-		fmt.Fprintln(c.ErrOrStderr(), view.Wrap("note: there is no quorum ("+ob.Error+"); this is what "+from+" has, and newer writes may be elsewhere", ""))
+		var v membership.View
+		ob.Fill(&v)
+		note := fmt.Sprintf("note: %s (%s); this is what %s has, and newer writes may be elsewhere", v.QuorumState(), ob.Error, from)
+		fmt.Fprintln(c.ErrOrStderr(), view.Wrap(note, ""))
 	}
 	w, terminal := terminalOf(c.ErrOrStderr())
 	p := &transfer{w: w, terminal: terminal}

@@ -32,8 +32,11 @@ var ErrNotFull = errors.New("the database is not full")
 // needed.
 func (c *Cluster) Plan(ctx context.Context) (Plan, error) {
 	v, p := c.View, Plan{Absent: []string{}}
-	if v.Error != "" || len(c.respondingVoters()) == 0 {
-		return p, errors.New("a repair needs a quorum, and there is none: start the voters that do not answer (docs/5-trouble/recovery.md)")
+	if quorum := v.QuorumState(); quorum != membership.QuorumServing {
+		return p, fmt.Errorf("a repair needs a quorum, but %s: start the voters that do not answer (docs/5-trouble/recovery.md)", quorum)
+	}
+	if v.Error != "" {
+		return p, fmt.Errorf("etcd's members cannot be read: %s (docs/reference/refusals.md#membership-unknown)", v.Error)
 	}
 	if slices.ContainsFunc(v.Alarms, func(a membership.Alarm) bool { return a.Kind != "NOSPACE" }) {
 		why, next := v.ExplainWriteFailure()

@@ -94,7 +94,11 @@ func (a *Operation) NextSteps(op membership.Operation) string {
 
 func findDeadMember(v membership.View, q *membership.Request) error {
 	if v.Error != "" {
-		return fmt.Errorf("nothing was requested: %s; without a quorum no member can be removed: docs/reference/refusals.md#membership-unknown", v.Error)
+		why := v.Error
+		if v.QuorumState() != membership.QuorumServing {
+			why += "; without a quorum no member can be removed"
+		}
+		return fmt.Errorf("nothing was requested: %s: docs/reference/refusals.md#membership-unknown", why)
 	}
 	i := slices.IndexFunc(v.Members, func(m membership.Member) bool { return m.Host == q.Dead })
 	if i < 0 {
