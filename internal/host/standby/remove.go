@@ -309,7 +309,7 @@ func moveAside(dir, aside string, names []string, whole bool) error {
 	if err := errors.Join(unix.Stat(dir, &in), unix.Stat(filepath.Dir(dir), &over)); err != nil {
 		return fmt.Errorf("look at %s: %w", dir, err)
 	}
-	switch mounted := in.Dev != over.Dev; {
+	switch mounted := in.Dev != over.Dev || isMountPoint(dir); {
 	case mounted:
 		aside = filepath.Join(dir, filepath.Base(aside))
 	case whole:
@@ -317,6 +317,13 @@ func moveAside(dir, aside string, names []string, whole bool) error {
 	}
 	slices.SortFunc(names, func(a, b string) int { return boolInt(a == "fence.json") - boolInt(b == "fence.json") })
 	return durable.Mover{Entries: names}.MoveAside(dir, aside)
+}
+
+// isMountPoint also finds a bind mount within one filesystem. Linux before 5.8 does not report that.
+func isMountPoint(dir string) bool {
+	var info unix.Statx_t
+	err := unix.Statx(unix.AT_FDCWD, dir, 0, 0, &info)
+	return err == nil && info.Attributes&unix.STATX_ATTR_MOUNT_ROOT != 0
 }
 
 // boolInt returns 1 for true and 0 for false, for sorting.
