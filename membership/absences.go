@@ -7,6 +7,7 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/base/advice"
+	"suffrage/internal/base/text"
 )
 
 // manyAbsences within a day make a host unfit. An update with a reboot and a restart causes two.
@@ -91,9 +92,9 @@ func (a *assessment) judgeAbsences(h *Host) *fitness.Reading {
 	for _, x := range own {
 		r.Since = earlier(r.Since, x.From)
 	}
-	r.Note = fmt.Sprintf("absent %d times since %s, for %s in all", len(own), formatTime(r.Since), formatRoughly(sum(own, absenceLength)))
+	r.Note = fmt.Sprintf("absent %d times since %s, for %s in all", len(own), formatTime(r.Since), text.EstimateInWords(sum(own, absenceLength)))
 	if len(own) == 1 {
-		r.Note = fmt.Sprintf("it slept or hung for %s from %s on, while a standby stayed up", formatRoughly(absenceLength(own[0])), formatTime(r.Since))
+		r.Note = fmt.Sprintf("it slept or hung for %s from %s on, while a standby stayed up", text.EstimateInWords(absenceLength(own[0])), formatTime(r.Since))
 	}
 	return r
 }
@@ -109,5 +110,5 @@ func (a *assessment) judgeRecentNotReady(host string, own []fitness.Absence) *fi
 	}
 	held := 1 + int(max(0, a.in.Now.Sub(x.To))/a.in.Policy.Period.Std())
 	return &fitness.Reading{Signal: fitness.Stability, Host: host, Band: fitness.Over, Held: held, Count: fitness.WindowSize, Figure: 1,
-		DecidedBy: fitness.ByRecord, Since: x.From, Note: "its Node was not Ready for " + formatRoughly(absenceLength(*x))}
+		DecidedBy: fitness.ByRecord, Since: x.From, Note: "its Node was not Ready for " + text.EstimateInWords(absenceLength(*x))}
 }

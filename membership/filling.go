@@ -6,6 +6,7 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/base/advice"
+	"suffrage/internal/base/text"
 )
 
 // A database gets a warning at nearlyFull of its quota, or at half of it if it grows so fast that it is
@@ -150,21 +151,13 @@ func (v View) Growth(m Member) *Growth {
 
 func (g Growth) String() string {
 	if g.Bytes <= 0 {
-		return "it has not grown for " + formatHoursOrDays(g.Over.Std())
+		return "it has not grown for " + text.HoursOrDays(g.Over.Std())
 	}
-	text := fmt.Sprintf("it grew by %s in %s", formatBytes(g.Bytes), formatHoursOrDays(g.Over.Std()))
+	phrase := fmt.Sprintf("it grew by %s in %s", formatBytes(g.Bytes), text.HoursOrDays(g.Over.Std()))
 	if g.FullIn != nil {
-		text += ", and at that rate it is full in " + formatHoursOrDays(g.FullIn.Std())
+		phrase += ", and at that rate it is full in " + text.HoursOrDays(g.FullIn.Std())
 	}
-	return text
-}
-
-// formatHoursOrDays writes a duration in hours, or in days from two days on.
-func formatHoursOrDays(d time.Duration) string {
-	if d < 48*time.Hour {
-		return fmt.Sprintf("%d h", max(1, int(d.Hours())))
-	}
-	return fmt.Sprintf("%d days", int(d.Hours()/24))
+	return phrase
 }
 
 // formatBytes writes a size with its unit, such as MiB.

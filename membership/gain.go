@@ -7,6 +7,7 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/base/advice"
+	"suffrage/internal/base/text"
 )
 
 // A time is clearly better if it is half as long and 3 ms shorter. The p99 of identical disks differ
@@ -30,7 +31,7 @@ func (s *search) checkSwapWorthwhile(r *route, m routeSwap) *Refusal {
 	next := advice.Textf("repair %s, or add a better host; to swap anyway: %s", m.Out, swap)
 	switch slow := s.checkNotSlowerThanOutgoing(m.In, m.place); {
 	case s.countLongAbsences(m.In) > s.countLongAbsences(m.Out) && !s.mayFail(m.Out):
-		return new(hold(NoCandidate, m.In, "its record has an absence of "+formatRoughly(s.scaledHour())+" or more", clearRecordAdvice(m.In)))
+		return new(hold(NoCandidate, m.In, "its record has an absence of "+text.EstimateInWords(s.scaledHour())+" or more", clearRecordAdvice(m.In)))
 	case r.isGain:
 	case slow != nil:
 		return slow
@@ -43,7 +44,7 @@ func (s *search) checkSwapWorthwhile(r *route, m routeSwap) *Refusal {
 		return new(owner(NoCandidate, m.In, fmt.Sprintf("a write would take %s instead of %s, and after a failure %s instead of %s",
 			r.cost.Write.Text("s"), s.presentCost.Write.Text("s"), r.cost.Degraded.Text("s"), s.presentCost.Degraded.Text("s")), next))
 	case m.cured.Signal != fitness.RTT && isSlower(r.afterWithMargin(), r.before):
-		day := formatRoughly(fitness.DayWindows * s.in.Policy.Window())
+		day := text.EstimateInWords(fitness.DayWindows * s.in.Policy.Window())
 		return new(hold(NotHeld, m.In, "its link has been measured for less than "+day+", and may slow writes at other hours",
 			advice.Textf("wait until then; to swap now: %s", swap)))
 	}

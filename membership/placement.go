@@ -3,7 +3,6 @@ package membership
 import (
 	"fmt"
 	"strings"
-	"time"
 
 	"suffrage/fitness"
 	"suffrage/internal/base/text"
@@ -63,7 +62,7 @@ func (d Destination) Clauses() []string {
 		out = append(out, gain)
 	}
 	if len(d.Swaps) > 0 {
-		out = append(out, text.Count(len(d.Swaps), "swap")+", about "+formatRoughly(d.Takes.Std()), "next: "+d.Swaps[0].String())
+		out = append(out, text.Count(len(d.Swaps), "swap")+", about "+text.EstimateInWords(d.Takes.Std()), "next: "+d.Swaps[0].String())
 	}
 	return out
 }
@@ -80,15 +79,4 @@ func (d Destination) Gain() string {
 		return fmt.Sprintf("with %s down, "+format, down, after.Degraded.Text("s"), before.Degraded.Text("s"))
 	}
 	return ""
-}
-
-// formatRoughly rounds a time to the unit in which people would say it, such as "35 minutes".
-func formatRoughly(d time.Duration) string {
-	switch {
-	case d < time.Minute:
-		return text.Count(max(1, int(d.Seconds())), "second")
-	case d < 2*time.Hour:
-		return text.Count(int(d.Round(time.Minute).Minutes()), "minute")
-	}
-	return text.Count(int(d.Round(time.Hour).Hours()), "hour")
 }

@@ -59,6 +59,7 @@ var allowed = map[string]map[string]string{
 		"encoding/binary": "the two bytes of a character of UTF-16",
 		"slices":          "lists of words",
 		"fmt":             "texts; fmt.Print is refused below",
+		"time":            "durations, and times that are arguments; the clock is refused below",
 		"regexp":          "the marks of PEM",
 		"strings":         "texts",
 		"unicode":         "which characters can be printed",

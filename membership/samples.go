@@ -8,6 +8,7 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/base/advice"
+	"suffrage/internal/base/text"
 )
 
 // windowsFull is the next step where samples are missing.
@@ -22,7 +23,7 @@ func (r Refusal) withReadings(readings []fitness.Reading, most int) Refusal {
 
 // formatSampleTime says how long so many samples take.
 func (p Policy) formatSampleTime(samples int) string {
-	return formatRoughly(time.Duration(samples) * p.Period.Std())
+	return text.EstimateInWords(time.Duration(samples) * p.Period.Std())
 }
 
 // holdTime says how long a verdict has to last before Suffrage acts on it.

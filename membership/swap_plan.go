@@ -7,6 +7,7 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/base/advice"
+	"suffrage/internal/base/text"
 )
 
 // planFirstSwap returns the first swap of a route, with its reasons in words.
@@ -44,7 +45,7 @@ func (a *assessment) goalOf(r *route, m routeSwap) *Goal {
 func (a *assessment) explainGain(r *route) (why []advice.Text, figures []Datum) {
 	m, p := r.swaps[0], r.price
 	why = []advice.Text{advice.Textf("the best voters are %s: by the records of %s, the expected cost of a write falls from %s to %s",
-		strings.Join(r.voters, " "), formatRoughly(time.Duration(p.windows)*a.in.Policy.Window()), p.before.Text("s"), p.after.Text("s"))}
+		strings.Join(r.voters, " "), text.EstimateInWords(time.Duration(p.windows)*a.in.Policy.Window()), p.before.Text("s"), p.after.Text("s"))}
 	figures = []Datum{{Name: "expected_cost", Value: p.before, Limit: &p.after, Unit: "s"}}
 	distant := func(v string) bool {
 		return v != m.Out && isMuchFaster(a.estimateTime(m.In, v).time, a.estimateTime(m.Out, v).time)
@@ -58,23 +59,23 @@ func (a *assessment) explainGain(r *route) (why []advice.Text, figures []Datum) 
 
 // describeNewcomer returns the part of a plan's reason about the host that gets the vote.
 func (a *assessment) describeNewcomer(s fitness.Standing, place vacancy) advice.Text {
-	text := s.Host + " is fit"
+	phrase := s.Host + " is fit"
 	missed := only(slices.Clone(place.tolerated), func(signal fitness.Signal) bool {
 		misses := func(r fitness.Reading) bool { return r.Signal == signal && limitsLikelyMissed(&r) > 0 }
 		return signal == fitness.Memory || slices.ContainsFunc(a.evidence(s.Host, place.beside), misses)
 	})
 	if len(missed) > 0 {
-		text = s.Host + " is the best choice, although as a voter it misses the limit for " + strings.Join(each(missed, func(s fitness.Signal) string { return string(s) }), " and ")
+		phrase = s.Host + " is the best choice, although as a voter it misses the limit for " + strings.Join(each(missed, func(s fitness.Signal) string { return string(s) }), " and ")
 	} else if s.WAL == 0 { // between one voter and three, nobody waits for a window
-		text = s.Host + " has missed no limit so far"
+		phrase = s.Host + " has missed no limit so far"
 	}
-	text += ": " + s.Details()
+	phrase += ": " + s.Details()
 	for _, op := range slices.Backward(a.history) {
 		if ago := a.in.Now.Sub(op.Ended); op.Out == s.Host && op.Outcome == Completed && ago < quarantineMost {
-			return advice.Textf("%s; it lost its vote %s ago: %s", text, formatRoughly(ago), advice.Run("suffrage operations show %s", op.ID))
+			return advice.Textf("%s; it lost its vote %s ago: %s", phrase, text.EstimateInWords(ago), advice.Run("suffrage operations show %s", op.ID))
 		}
 	}
-	return advice.From(text)
+	return advice.From(phrase)
 }
 
 // describeDestinations returns where the swaps lead, and where they would lead with the placement "best" if that
@@ -122,7 +123,7 @@ func (a *assessment) keepAwakeAdvice() []advice.Text {
 	awake := only(slices.Clone(a.voters), func(v string) bool { return a.isVoterSilent(v) || !slices.Contains(to.Voters, v) })
 	takes := to.Takes.Std() + fitness.FewWindows*a.in.Policy.Window() // the windows fill again first
 	return []advice.Text{advice.Textf("no vote moves without %s; to get the voters %s, %skeep %s awake for %s",
-		joinWithAnd(away), strings.Join(to.Voters, " "), setBest, joinWithAnd(awake), formatRoughly(takes))}
+		joinWithAnd(away), strings.Join(to.Voters, " "), setBest, joinWithAnd(awake), text.EstimateInWords(takes))}
 }
 
 // joinWithAnd returns "h1, h2 and h3". It needs at least one host.

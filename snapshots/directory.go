@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"suffrage/internal/base/durable"
+	"suffrage/internal/base/text"
 )
 
 // ErrBusy means that another process saves or prunes in the same directory.
@@ -254,7 +255,7 @@ func needFree(dir string, size int64, what string) error {
 	}
 	if have < want {
 		return fmt.Errorf("snapshots: %s: %w: %s free, %s needs %s: free space there, or name another directory",
-			dir, ErrDiskSpace, bytesText(have), what, bytesText(want))
+			dir, ErrDiskSpace, text.Size(have), what, text.Size(want))
 	}
 	return nil
 }
@@ -277,21 +278,6 @@ func (s *sparing) Write(b []byte) (int, error) {
 		}
 	}
 	return s.File.Write(b)
-}
-
-// bytesText is a size for people: "12.3 MiB".
-func bytesText(n int64) string {
-	if n < 1<<10 {
-		return fmt.Sprintf("%d B", n)
-	}
-	f, unit := float64(n), "B"
-	for _, u := range []string{"KiB", "MiB", "GiB", "TiB"} {
-		if f < 1<<10 {
-			break
-		}
-		f, unit = f/(1<<10), u
-	}
-	return fmt.Sprintf("%.1f %s", f, unit)
 }
 
 // place gives a file or directory its name for good, and never replaces what has it.

@@ -181,7 +181,7 @@ func diskFull(t *testing.T, src Source) {
 	// The space goes while the save runs.
 	size(256 << 20)
 	_, err = Save(t.Context(), src, dir, func(Progress) { size(v.size + 1<<20) })
-	if !errors.Is(err, ErrDiskSpace) || !strings.Contains(err.Error(), " free, etcd's log needs 128.0 MiB") {
+	if !errors.Is(err, ErrDiskSpace) || !strings.Contains(err.Error(), " free, etcd's log needs 128 MiB") {
 		t.Errorf("filled meanwhile: %v", err)
 	}
 	nothing(t, dir)

@@ -95,7 +95,7 @@ func logSize(dir string) (size int64) {
 // stores that mark late, so they may have been acknowledged.
 func readLog(dir string, applied uint64) (requests []*pb.InternalRaftRequest, err error) {
 	if size := logSize(dir); size > maxLog {
-		return nil, fmt.Errorf("it has %s, and at most %s are read", bytesText(size), bytesText(maxLog))
+		return nil, fmt.Errorf("it has %s, and at most %s are read", text.Size(size), text.Size(maxLog))
 	}
 	marks, err := wal.ValidSnapshotEntries(quietLog, dir)
 	if err != nil {

@@ -45,7 +45,7 @@ func (p Progress) Rate() float64 {
 }
 
 func (p Progress) String() string {
-	return fmt.Sprintf("%s of %s, %s/s", bytesText(p.Bytes), bytesText(p.Total), bytesText(int64(p.Rate())))
+	return fmt.Sprintf("%s of %s, %s/s", text.Size(p.Bytes), text.Size(p.Total), text.Size(int64(p.Rate())))
 }
 
 // Saved is a snapshot that was just taken and verified: what the record of an
@@ -208,7 +208,7 @@ func (s saver) fetch(ctx context.Context, v *voter, w io.Writer) error {
 		// The size at Status may have grown since; the first replies know better.
 		p.Total = max(p.Bytes, p.Bytes+int64(min(r.RemainingBytes, 1<<50)))
 		if p.Bytes > limit {
-			return fmt.Errorf("it sends more than %s, twice the size that it told: this is no snapshot", bytesText(limit))
+			return fmt.Errorf("it sends more than %s, twice the size that it told: this is no snapshot", text.Size(limit))
 		}
 		if _, err := w.Write(r.Blob); err != nil {
 			return fmt.Errorf("after %v: %w", p, err)

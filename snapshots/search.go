@@ -273,7 +273,7 @@ func (s *search) unpackDatabase(r io.Reader, head []byte, entry string) error {
 		return err
 	}
 	if limited.N == 0 {
-		return bad(s.backup, "%s: it is far larger than its database of %s", unpackedAs(entry), bytesText(h.size()))
+		return bad(s.backup, "%s: it is far larger than its database of %s", unpackedAs(entry), text.Size(h.size()))
 	}
 	if !s.add(database{entry, file, true}) {
 		return os.Remove(file)

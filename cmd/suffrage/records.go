@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -76,7 +77,7 @@ could not be read. It is named on stderr, and the others are still printed.`,
 					}
 					continue
 				}
-				fmt.Fprintf(c.OutOrStdout(), "%s  %s\n", d.At.Local().Format("2006-01-02 15:04:05"), view.Summary(d))
+				fmt.Fprintf(c.OutOrStdout(), "%s  %s\n", d.At.Local().Format(time.DateTime), view.Summary(d))
 			}
 			if bad > 0 {
 				return config.Invalid(fmt.Errorf("%d of %d files could not be read", bad, len(files)))

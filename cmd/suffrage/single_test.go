@@ -237,6 +237,19 @@ var singleWays = []singleWay{
 		patterns: map[string]string{`[\w.]+Settings\(\w+ ?\+ ?"\.d"|(return|[\w.]+ :?=) file \+ "\.d"$`: `u.Settings(file + ".d")`},
 		allowed:  map[string]string{"membership/host/k3sreader.go": "the one way"},
 	},
+	{
+		job:     "formats a duration, a time or a size",
+		instead: "a function of internal/base/text/format.go",
+		patterns: map[string]string{
+			`fmt\.Sprintf\("%[.\d]*[dfg] ?(ms|s|min|h|d|days|[KMG]iB)\b`: `fmt.Sprintf("%d min", n)`,
+			`.*\.Format\("2006-[^"]*"\)$`:                                `t.Format("2006-01-02 15:04")`,
+		},
+		allowed: map[string]string{
+			"internal/base/text/format.go":  "the one way",
+			"fitness/figure.go":             "measurements, as recorded decisions have them",
+			"internal/show/report/chart.go": "the round marks on an axis",
+		},
+	},
 }
 
 // TestOneWayForEachJob reads syntax, not types. It finds the usual spellings of a second way, not one behind an alias.

@@ -48,7 +48,7 @@ var static embed.FS
 
 var words = template.FuncMap{
 	"ago":      ago,
-	"seconds":  func(s float64) string { return length(time.Duration(s * float64(time.Second))) },
+	"seconds":  func(s float64) string { return text.Age(time.Duration(s * float64(time.Second))) },
 	"glyph":    glyph,
 	"step":     view.StepName,
 	"lasting":  lasting,
@@ -62,9 +62,9 @@ var words = template.FuncMap{
 	"signals":  fitness.Signals,
 	"path":     url.PathEscape,
 	"stamp":    func(t time.Time) string { return t.UTC().Format(time.RFC3339) },
-	"clock":    func(t time.Time) string { return t.UTC().Format("2006-01-02 15:04:05 UTC") },
+	"clock":    func(t time.Time) string { return text.Timestamp(t.UTC()) },
 	"micro":    time.UnixMicro,
-	"size":     size,
+	"size":     text.Size,
 	"chart":    chartOf,
 	"picture":  pictureOf,
 	"timeline": timelineOf,

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"time"
 
+	"suffrage/internal/base/text"
 	"suffrage/membership"
 )
 
@@ -28,11 +29,11 @@ type Taken struct {
 func timelineOf(op membership.Operation, now time.Time) Timeline {
 	end := cmp.Or(op.Ended, now)
 	all := max(end.Sub(op.Begun), time.Millisecond)
-	t := Timeline{Took: length(max(end.Sub(op.Begun), 0))}
+	t := Timeline{Took: text.Elapsed(end.Sub(op.Begun).Seconds())}
 	for _, s := range op.Steps {
 		until := cmp.Or(s.Ended, end)
 		share := func(d time.Duration) float64 { return round(100 * min(max(d.Seconds()/all.Seconds(), 0), 1)) }
-		t.Steps = append(t.Steps, Taken{s, length(max(until.Sub(s.Begun), 0)), s.Ended.IsZero() && op.Open(),
+		t.Steps = append(t.Steps, Taken{s, text.Elapsed(until.Sub(s.Begun).Seconds()), s.Ended.IsZero() && op.Open(),
 			min(share(s.Begun.Sub(op.Begun)), 99), max(share(until.Sub(s.Begun)), 1)})
 	}
 	return t

@@ -1,11 +1,11 @@
 package page
 
 import (
-	"fmt"
 	"strings"
 	"time"
 
 	"suffrage/fitness"
+	"suffrage/internal/base/text"
 	"suffrage/internal/show/view"
 )
 
@@ -19,38 +19,11 @@ func ago(t, now time.Time) string {
 	if d < time.Second {
 		return "now"
 	}
-	return length(d) + " ago"
-}
-
-// length is a length of time in one or two units: "12 s", "3 min 5 s", "2 h 10 min".
-func length(d time.Duration) string {
-	switch {
-	case d < time.Second:
-		return fmt.Sprintf("%d ms", max(d, 0).Milliseconds())
-	case d < time.Minute:
-		return fmt.Sprintf("%d s", int(d.Seconds()))
-	case d < 10*time.Minute:
-		return fmt.Sprintf("%d min %d s", int(d.Minutes()), int(d.Seconds())%60)
-	case d < time.Hour:
-		return fmt.Sprintf("%d min", int(d.Minutes()))
-	case d < 10*time.Hour:
-		return fmt.Sprintf("%d h %d min", int(d.Hours()), int(d.Minutes())%60)
-	case d < 48*time.Hour:
-		return fmt.Sprintf("%d h", int(d.Hours()))
-	}
-	return fmt.Sprintf("%d d", int(d.Hours())/24)
+	return text.Age(d) + " ago"
 }
 
 // figure is a p99 as a person reads it, "?" where it is not known.
 func figure(f *fitness.Figure) string { return view.Seconds(f, "?") }
-
-// size is a size in bytes as a person reads it; a new cluster's snapshot is no 0 MiB.
-func size(n int64) string {
-	if n < 10<<20 {
-		return fmt.Sprintf("%.1f KiB", float64(n)/(1<<10))
-	}
-	return fitness.Figure(n).Text("B")
-}
 
 // span is a piece of a text.
 type span struct {
@@ -84,7 +57,7 @@ func lasting(since, now time.Time) string {
 	if since.IsZero() || !since.Before(now) {
 		return ""
 	}
-	return "for " + length(now.Sub(since))
+	return "for " + text.Age(now.Sub(since))
 }
 
 // stood is for how long a verdict has stood: as far as the samples reach back, so that

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"regexp"
 	"strings"
-	"time"
 
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/text"
@@ -39,19 +38,17 @@ func (e Entry) message(host string, step Step) Message {
 	title, when, doubt := e.Title, "", ""
 	switch {
 	case e.isOpen() && e.Repeats > 0:
-		when = fmt.Sprintf("Again, since %s. It counts as resolved after %s without it.", stamp(e.Began), text.Count(int(step.quietFor(e).Minutes()), "minute"))
+		when = fmt.Sprintf("Again, since %s. It counts as resolved after %s without it.", text.UTCMinute(e.Began), text.Count(int(step.quietFor(e).Minutes()), "minute"))
 	case e.isOpen():
-		when = "Since " + stamp(e.Began) + "."
+		when = "Since " + text.UTCMinute(e.Began) + "."
 	case !e.Ended.IsZero():
-		title, when = "resolved: "+title, fmt.Sprintf("It lasted from %s to %s.", stamp(e.Began), stamp(e.Ended))
+		title, when = "resolved: "+title, fmt.Sprintf("It lasted from %s to %s.", text.UTCMinute(e.Began), text.UTCMinute(e.Ended))
 	}
 	if e.Unconfirmed {
 		doubt = host + " reaches no other host, so the cause may also be its own network."
 	}
 	return newMessage(title, e.TextAdvice.Or(e.Text).String(), when, doubt, "Next: "+e.NextAdvice.Or(e.Next).String(), "Sent by "+host+".")
 }
-
-func stamp(t time.Time) string { return t.UTC().Format("2006-01-02 15:04 UTC") }
 
 // markup replaces what HTML, Markdown and chats act on: tags, links, code, emphasis and mentions. Escapes would not do,
 // because each service has its own, and a webhook may lead to any of them.

@@ -74,7 +74,7 @@ func (a Answer) voteFindings() (out []finding) {
 	case a.JudgedSeconds == 0:
 		rest.say("Not known: at no time were all voters measured and marked.")
 	default:
-		rest.say("No other voters would have been clearly better in %s of records.", length(a.JudgedSeconds))
+		rest.say("No other voters would have been clearly better in %s of records.", text.Period(a.JudgedSeconds))
 	}
 	if len(a.Unmarked) > 0 {
 		rest.say("No vote moves to or from a host without a mark: %s.", strings.Join(a.Unmarked, ", "))
@@ -85,7 +85,7 @@ func (a Answer) voteFindings() (out []finding) {
 func (a Answer) describe(o Outcome) finding {
 	f, d := finding{Topic: "With " + placementName(o.Placement)}, o.Destination
 	f.say("The voters would have become %s.", strings.Join(d.Voters, ", "))
-	f.say("That takes about %s: swap %s.", length(d.Takes.Std().Seconds()), list(d.Swaps, membership.Exchange.String))
+	f.say("That takes about %s: swap %s.", text.Period(d.Takes.Std().Seconds()), list(d.Swaps, membership.Exchange.String))
 	switch gain := d.Gain(); {
 	case gain != "":
 		f.say("On average %s.", gain)
@@ -96,7 +96,7 @@ func (a Answer) describe(o Outcome) finding {
 	}
 	f.say("There were better voters %s", a.howLong(o.Seconds, o.Span))
 	if len(o.Refusals) > 0 && o.Refusals[0].Seconds >= o.Seconds/2 {
-		f.say("For %s of that, a swap had to wait: refusal %s.", length(o.Refusals[0].Seconds), o.Refusals[0].Code)
+		f.say("For %s of that, a swap had to wait: refusal %s.", text.Period(o.Refusals[0].Seconds), o.Refusals[0].Code)
 	}
 	return f
 }
@@ -143,20 +143,20 @@ func slowWrite(c Compared) string {
 func (r Report) troubleFinding() finding {
 	f, e := finding{Topic: "Trouble"}, r.Effect
 	if len(e.Voters) > 0 {
-		f.say("Unfit voters: %s.", list(e.Voters, func(v UnfitVoter) string { return v.Host + " for " + length(v.Unfit.Seconds) }))
+		f.say("Unfit voters: %s.", list(e.Voters, func(v UnfitVoter) string { return v.Host + " for " + text.Period(v.Unfit.Seconds) }))
 		if e.StoodBySeconds == 0 && len(r.Shared)+len(r.WithBest) == 0 {
 			f.say("No fit, eligible host stood by to take a vote.")
 		}
 	}
 	unmeasured := slices.DeleteFunc(slices.Clone(r.Hosts), func(h Host) bool { return h.Voter.Unknown < max(1, leastShare*r.RecordedSeconds) })
 	if len(unmeasured) > 0 {
-		f.say("Voters without measurements: %s.", list(unmeasured, func(h Host) string { return h.Host + " for " + length(h.Voter.Unknown) }))
+		f.say("Voters without measurements: %s.", list(unmeasured, func(h Host) string { return h.Host + " for " + text.Period(h.Voter.Unknown) }))
 	}
 	for _, s := range r.Shared {
-		f.say("For %s the voters missed the limit of %s. No host did clearly better, so no move would have helped.", length(s.Seconds), s.Signal)
+		f.say("For %s the voters missed the limit of %s. No host did clearly better, so no move would have helped.", text.Period(s.Seconds), s.Signal)
 	}
 	if i := slices.IndexFunc(r.Refusals, func(s RefusedSpan) bool { return s.Kind == membership.Owner }); i >= 0 {
-		f.say("Refusals waited for you for %s, most of all %s.", length(r.Asked.Seconds), r.Refusals[i].Code)
+		f.say("Refusals waited for you for %s, most of all %s.", text.Period(r.Asked.Seconds), r.Refusals[i].Code)
 	}
 	return f
 }
@@ -173,9 +173,9 @@ func (r Report) operationFinding() finding {
 func (r Report) evidenceFinding() finding {
 	f := finding{Topic: "The evidence"}
 	f.say("The period is %s to %s (UTC).", stamp(r.From), stamp(r.To))
-	f.say("It has records of %s.", list(r.Modes, func(m ModeSpan) string { return length(m.Seconds) + " in mode " + m.Mode }))
+	f.say("It has records of %s.", list(r.Modes, func(m ModeSpan) string { return text.Period(m.Seconds) + " in mode " + m.Mode }))
 	if r.UnknownSeconds >= 1 {
-		f.say("%s (%s) are not known: no controller led, or its timeline is missing.", length(r.UnknownSeconds), r.share(r.UnknownSeconds))
+		f.say("%s (%s) are not known: no controller led, or its timeline is missing.", text.Period(r.UnknownSeconds), r.share(r.UnknownSeconds))
 	}
 	if at := r.Answer.VotersChanged; !at.IsZero() {
 		f.say("The voters changed on %s. The answer counts the time since.", stamp(at))

@@ -7,6 +7,7 @@ import (
 	"io"
 
 	"suffrage/fitness"
+	"suffrage/internal/base/text"
 )
 
 //go:embed page.tmpl
@@ -30,7 +31,7 @@ func (r Report) HTML(w io.Writer, links ...Link) error {
 		title = "Suffrage on " + r.From.Format(day)
 	}
 	v := pageView{Report: r, Title: title, Links: links,
-		Span:     length(r.To.Sub(r.From).Seconds()),
+		Span:     text.Period(r.To.Sub(r.From).Seconds()),
 		Headline: r.Answer.headline(), Findings: r.findings(), How: method, Writes: r.writes.charts(), Ticks: timeMarks(r.From, r.To),
 		Decisions: decisionBlocks(r.kinds), DecisionHeight: decisionHeight,
 		Kinds: r.kindTable(), Plans: r.planTable(), Operations: r.operationTable(), Refusals: r.refusalTable(), Hosts: r.hostTable(3), Voters: r.votersTable(),
@@ -44,7 +45,7 @@ func (r Report) HTML(w io.Writer, links ...Link) error {
 	for i, s := range r.Series[:min(maxCharts, len(r.Series))] {
 		sc := scaleOf(s.low[:], s.high[:], []fitness.Figure{s.Limit})
 		c := chart{ID: i, Name: fmt.Sprintf("%s %s", s.Signal.Spec().Name, s.of()), LimitY: sc.y(float64(s.Limit)), Limit: s.Limit.Text("s"), Marks: sc.marks(),
-			About: fmt.Sprintf("limit %s, median %s, 95 %% of the time up to %s, worst %s; over the limit for %s of %s", s.Limit.Text("s"), figure(s.Median), figure(s.P95), figure(s.Worst), length(s.OverSeconds), length(s.KnownSeconds))}
+			About: fmt.Sprintf("limit %s, median %s, 95 %% of the time up to %s, worst %s; over the limit for %s of %s", s.Limit.Text("s"), figure(s.Median), figure(s.P95), figure(s.Worst), text.Period(s.OverSeconds), text.Period(s.KnownSeconds))}
 		c.Area, c.Line = band(s.low, s.high, sc)
 		v.Charts = append(v.Charts, c)
 	}

@@ -90,10 +90,10 @@ func (t table) text() string {
 func (r Report) kindTable() table {
 	t := table{"decisions", []string{"decision", "time", "share", "times", "longest"}, nil, nil}
 	for _, k := range r.Kinds {
-		t.Rows = append(t.Rows, append([]string{kindWords[string(k.Kind)], length(k.Seconds), r.share(k.Seconds)}, k.rest()...))
+		t.Rows = append(t.Rows, append([]string{kindWords[string(k.Kind)], text.Period(k.Seconds), r.share(k.Seconds)}, k.rest()...))
 	}
 	if r.UnknownSeconds > 0 {
-		t.Rows = append(t.Rows, []string{"not known", length(r.UnknownSeconds), r.share(r.UnknownSeconds), fmt.Sprint(r.GapCount), length(r.longestGap())})
+		t.Rows = append(t.Rows, []string{"not known", text.Period(r.UnknownSeconds), r.share(r.UnknownSeconds), fmt.Sprint(r.GapCount), text.Period(r.longestGap())})
 	}
 	return t
 }
@@ -108,7 +108,7 @@ func (r Report) longestGap() (most float64) {
 // kindWords are what kinds of decisions are called.
 var kindWords = map[string]string{"steady": "no vote moves", "plan": "would have acted", "step": "an operation under way", "refused": "refused"}
 
-func (s Span) rest() []string { return []string{fmt.Sprint(s.Times), length(s.Longest)} }
+func (s Span) rest() []string { return []string{fmt.Sprint(s.Times), text.Period(s.Longest)} }
 
 // when is when something was so first and last.
 func (s Span) when() []string { return []string{stamp(s.First), stamp(s.Last)} }
@@ -118,7 +118,7 @@ func (r Report) votersTable() table {
 	add := func(all []DestinationSpan, placement string) {
 		for _, s := range all[:min(10, len(all))] {
 			d := s.Destination
-			t.Rows = append(t.Rows, []string{strings.Join(d.Voters, " "), placement, length(s.Seconds), figure(d.Before.Write), figure(d.After.Write), stamp(s.Last)})
+			t.Rows = append(t.Rows, []string{strings.Join(d.Voters, " "), placement, text.Period(s.Seconds), figure(d.Before.Write), figure(d.After.Write), stamp(s.Last)})
 		}
 	}
 	add(r.WithBest, "best")
@@ -129,7 +129,7 @@ func (r Report) votersTable() table {
 func (r Report) planTable() table {
 	t := table{"plans that were not carried out", []string{"plan", "times", "stood for", "longest", "first", "last"}, nil, []string{"first", "longest"}}
 	for _, p := range r.Plans {
-		t.Rows = append(t.Rows, append([]string{p.Move.String(), fmt.Sprint(p.Times), length(p.Seconds), length(p.Longest)}, p.when()...))
+		t.Rows = append(t.Rows, append([]string{p.Move.String(), fmt.Sprint(p.Times), text.Period(p.Seconds), text.Period(p.Longest)}, p.when()...))
 	}
 	return t
 }
@@ -137,7 +137,7 @@ func (r Report) planTable() table {
 func (r Report) operationTable() table {
 	t := table{"operations", []string{"operation", "change", "took", "begun", "ended"}, nil, []string{"ended", "took"}}
 	for _, o := range r.Operations {
-		t.Rows = append(t.Rows, append([]string{o.Operation, Move{o.Out, o.In, o.Regrade, o.To}.String(), length(o.Seconds)}, o.when()...))
+		t.Rows = append(t.Rows, append([]string{o.Operation, Move{o.Out, o.In, o.Regrade, o.To}.String(), text.Period(o.Seconds)}, o.when()...))
 	}
 	return t
 }
@@ -145,7 +145,7 @@ func (r Report) operationTable() table {
 func (r Report) refusalTable() table {
 	t := table{"refusals", []string{"code", "about", "lifted by", "times", "time", "longest", "last"}, nil, []string{"longest", "last", "times"}}
 	for _, f := range r.Refusals {
-		t.Rows = append(t.Rows, []string{string(f.Code), f.Subject, lifters[f.Kind], fmt.Sprint(f.Times), length(f.Seconds), length(f.Longest), stamp(f.Last)})
+		t.Rows = append(t.Rows, []string{string(f.Code), f.Subject, lifters[f.Kind], fmt.Sprint(f.Times), text.Period(f.Seconds), text.Period(f.Longest), stamp(f.Last)})
 	}
 	return t
 }
@@ -161,10 +161,10 @@ func (r Report) hostTable(reasons int) table {
 	for _, h := range r.Hosts {
 		var why []string
 		for _, s := range h.Reasons[:min(reasons, len(h.Reasons))] {
-			why = append(why, s.Reason+" ("+length(s.Seconds)+")")
+			why = append(why, s.Reason+" ("+text.Period(s.Seconds)+")")
 		}
 		v, s, all := h.Voter, h.Standby, h.Voter.Sum()+h.Standby.Sum()
-		t.Rows = append(t.Rows, []string{h.Host, h.Mark, length(v.Sum()), percent(v.Fit+s.Fit, all), percent(v.Marginal+s.Marginal, all),
+		t.Rows = append(t.Rows, []string{h.Host, h.Mark, text.Period(v.Sum()), percent(v.Fit+s.Fit, all), percent(v.Marginal+s.Marginal, all),
 			percent(v.Unfit+s.Unfit, all), percent(v.Unknown+s.Unknown, all), strings.Join(why, ", ")})
 	}
 	return t
@@ -174,7 +174,7 @@ func (r Report) hostTable(reasons int) table {
 func (r Report) seriesTable(most int) table {
 	t := table{"p99 against limits, the worst first", []string{"signal", "of", "limit", "median", "95 % of the time", "worst", "over the limit", "known for"}, nil, []string{"known for", "95 % of the time", "worst"}}
 	for _, s := range r.Series[:min(most, len(r.Series))] {
-		t.Rows = append(t.Rows, []string{s.Signal.Spec().Name, s.of(), s.Limit.Text("s"), figure(s.Median), figure(s.P95), figure(s.Worst), length(s.OverSeconds), length(s.KnownSeconds)})
+		t.Rows = append(t.Rows, []string{s.Signal.Spec().Name, s.of(), s.Limit.Text("s"), figure(s.Median), figure(s.P95), figure(s.Worst), text.Period(s.OverSeconds), text.Period(s.KnownSeconds)})
 	}
 	return t
 }
@@ -189,7 +189,7 @@ func (s Series) of() string {
 func (r Report) unfitTable() table {
 	t := table{"voters that were unfit for a whole window", []string{"voter", "times", "unfit for", "a candidate stood by", "a swap was planned"}, nil, nil}
 	for _, v := range r.Effect.Voters {
-		t.Rows = append(t.Rows, []string{v.Host, fmt.Sprint(v.Unfit.Times), length(v.Unfit.Seconds), length(v.StoodBySeconds), length(v.PlannedSeconds)})
+		t.Rows = append(t.Rows, []string{v.Host, fmt.Sprint(v.Unfit.Times), text.Period(v.Unfit.Seconds), text.Period(v.StoodBySeconds), text.Period(v.PlannedSeconds)})
 	}
 	return t
 }
@@ -197,7 +197,7 @@ func (r Report) unfitTable() table {
 func (r Report) heldTable() table {
 	t := table{"refusals while a fit candidate stood by", []string{"code", "times", "time", "longest"}, nil, nil}
 	for _, h := range r.Effect.HeldBy {
-		t.Rows = append(t.Rows, []string{string(h.Code), fmt.Sprint(h.Times), length(h.Seconds), length(h.Longest)})
+		t.Rows = append(t.Rows, []string{string(h.Code), fmt.Sprint(h.Times), text.Period(h.Seconds), text.Period(h.Longest)})
 	}
 	return t
 }
@@ -220,7 +220,7 @@ func (r Report) commitTable() table {
 func (r Report) gapTable() table {
 	t := table{"times that are not known", []string{"from", "to", "for"}, nil, nil}
 	for _, g := range r.Gaps {
-		t.Rows = append(t.Rows, []string{stamp(g.From), stamp(g.To), length(g.Seconds)})
+		t.Rows = append(t.Rows, []string{stamp(g.From), stamp(g.To), text.Period(g.Seconds)})
 	}
 	return t
 }
@@ -259,26 +259,5 @@ func stamp(t time.Time) string {
 	if t.IsZero() {
 		return "–"
 	}
-	return t.UTC().Format("2006-01-02 15:04")
-}
-
-// length is a time in two units: "3 d 4 h", "12 min 5 s", "0 s".
-func length(seconds float64) string {
-	d := time.Duration(seconds * float64(time.Second)).Round(time.Second)
-	if d == 0 && seconds > 0 {
-		return "<1 s"
-	}
-	for _, u := range []struct {
-		of, under         time.Duration
-		name, nameOfUnder string
-	}{{24 * time.Hour, time.Hour, "d", "h"}, {time.Hour, time.Minute, "h", "min"}, {time.Minute, time.Second, "min", "s"}} {
-		if d < u.of {
-			continue
-		}
-		if rest := d % u.of / u.under; rest > 0 {
-			return fmt.Sprintf("%d %s %d %s", d/u.of, u.name, rest, u.nameOfUnder)
-		}
-		return fmt.Sprintf("%d %s", d/u.of, u.name)
-	}
-	return fmt.Sprintf("%d s", d/time.Second)
+	return strings.TrimSuffix(text.UTCMinute(t), " UTC")
 }

@@ -64,9 +64,9 @@ func (b Backup) Print(w io.Writer) {
 func (b Backup) describe(now time.Time) string {
 	proof := "not proven yet"
 	if !b.Proven.IsZero() {
-		proof = "proven " + formatAge(now.Sub(b.Proven)) + " ago"
+		proof = "proven " + text.Age(now.Sub(b.Proven)) + " ago"
 	}
-	return fmt.Sprintf("backup: %s old, %s; %s sent it to %s", formatAge(now.Sub(b.Sent)), proof, b.Host, strings.Join(b.Places, " and "))
+	return fmt.Sprintf("backup: %s old, %s; %s sent it to %s", text.Age(now.Sub(b.Sent)), proof, b.Host, strings.Join(b.Places, " and "))
 }
 
 // Notice is a line that status and the web UI both show.

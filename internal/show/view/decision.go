@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"suffrage/internal/base/advice"
+	"suffrage/internal/base/text"
 	"suffrage/membership"
 )
 
@@ -216,18 +217,18 @@ func PrintActivePreview(w io.Writer, in membership.Inputs, placement membership.
 func PrintDryRunTimes(w io.Writer, v membership.View, watched map[string]time.Duration) {
 	var rows [][]string
 	for _, name := range RunningVersions(v, "suffrage", "etcd", membership.K3s) {
-		text := "none recorded"
+		phrase := "none recorded"
 		switch d := watched[name]; {
 		case d >= 48*time.Hour:
-			text = fmt.Sprintf("%d days", d/(24*time.Hour))
+			phrase = text.HoursOrDays(d)
 		case d >= time.Hour:
-			text = formatSeconds(d.Seconds())
+			phrase = text.Elapsed(d.Seconds())
 		case d > 0:
-			text = formatMinutes(d)
+			phrase = text.Estimate(d)
 		}
-		rows = append(rows, []string{"  " + name, text})
+		rows = append(rows, []string{"  " + name, phrase})
 	}
-	fmt.Fprintf(w, "Time in dry-run with the present versions (recorded every %s):\n", formatMinutes(DryRunSaveInterval))
+	fmt.Fprintf(w, "Time in dry-run with the present versions (recorded every %s):\n", text.Estimate(DryRunSaveInterval))
 	Table(w, rows)
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/base/advice"
+	"suffrage/internal/base/text"
 	"suffrage/internal/fleet"
 	"suffrage/membership"
 )
@@ -154,9 +155,9 @@ func (e Explanation) printRecord(w io.Writer) {
 		}
 		over := "never"
 		if c.Over > 0 {
-			over = formatRough(time.Duration(c.Over) * e.Window.Std())
+			over = text.Estimate(time.Duration(c.Over) * e.Window.Std())
 		}
-		rows = append(rows, []string{string(r.Signal), cmp.Or(e.peer(r), "-"), formatRough(time.Duration(c.Windows) * e.Window.Std()),
+		rows = append(rows, []string{string(r.Signal), cmp.Or(e.peer(r), "-"), text.Estimate(time.Duration(c.Windows) * e.Window.Std()),
 			over, strconv.Itoa(c.Spells), c.Typical.Text(unit), c.Tail.Text(unit)})
 	}
 	if len(rows) == 1 {
@@ -164,7 +165,7 @@ func (e Explanation) printRecord(w io.Writer) {
 	}
 	fmt.Fprintln(w)
 	Table(w, rows)
-	fmt.Fprintf(w, "\nOVER LIMIT: time over the voters' limit, counted in windows of %s\n", formatRough(e.Window.Std()))
+	fmt.Fprintf(w, "\nOVER LIMIT: time over the voters' limit, counted in windows of %s\n", text.Estimate(e.Window.Std()))
 	fmt.Fprintln(w, "TYPICAL: the mean. TAIL: the figure that the worst quarter of the windows reach")
 }
 
@@ -177,7 +178,7 @@ func (e Explanation) printAbsences(w io.Writer) {
 	why := map[fitness.Cause]string{fitness.Stalled: "the host slept or hung", fitness.Restarted: "the host or its etcd restarted", fitness.NotReady: "its Node was not Ready"}
 	rows, older := [][]string{{"ABSENT FROM", "FOR", "WHY"}}, max(0, len(all)-shownAbsences)
 	for _, a := range slices.Backward(all[older:]) {
-		rows = append(rows, []string{a.From.UTC().Format("Jan 2 15:04 MST"), formatRough(a.To.Sub(a.From)), why[a.Cause]})
+		rows = append(rows, []string{a.From.UTC().Format("Jan 2 15:04 MST"), text.Estimate(a.To.Sub(a.From)), why[a.Cause]})
 	}
 	fmt.Fprintln(w)
 	Table(w, rows)

@@ -106,59 +106,14 @@ func Ago(t, now time.Time) string {
 	switch d := now.Sub(t); {
 	case d < 0:
 		return "now"
-	case d < time.Minute:
-		return fmt.Sprintf("%d s ago", int(d.Seconds()))
 	case d < time.Hour:
-		return fmt.Sprintf("%d min ago", int(d.Minutes()))
+		return text.Age(d) + " ago"
 	case d < 24*time.Hour:
 		return t.Local().Format("15:04")
 	case d < 7*24*time.Hour:
 		return t.Local().Format("Mon 15:04")
 	}
 	return t.Local().Format("2 Jan 2006")
-}
-
-// formatSeconds is a length of time: "850 ms", "12.3 s", "3 min 5 s".
-func formatSeconds(seconds float64) string {
-	d := time.Duration(seconds * float64(time.Second))
-	switch {
-	case d < time.Second:
-		return fmt.Sprintf("%d ms", d.Milliseconds())
-	case d < time.Minute:
-		return fmt.Sprintf("%.1f s", seconds)
-	case d < time.Hour:
-		return fmt.Sprintf("%d min %d s", int(d.Minutes()), int(d.Seconds())%60)
-	}
-	return fmt.Sprintf("%d h %d min", int(d.Hours()), int(d.Minutes())%60)
-}
-
-// formatMinutes is a time to come in words.
-func formatMinutes(d time.Duration) string {
-	if d < time.Minute {
-		return fmt.Sprintf("%d s", int(d.Seconds()))
-	}
-	return fmt.Sprintf("%d min", int((d + 30*time.Second).Minutes()))
-}
-
-// formatRough returns a duration in one unit: "30 s", "25 min", "7.5 h".
-func formatRough(d time.Duration) string {
-	if d < 2*time.Hour {
-		return formatMinutes(d)
-	}
-	return fmt.Sprintf("%.3g h", d.Round(time.Hour/10).Hours())
-}
-
-// formatAge is a length of time in one unit: "3 h".
-func formatAge(d time.Duration) string {
-	switch {
-	case d < time.Minute:
-		return fmt.Sprintf("%d s", max(0, int(d.Seconds())))
-	case d < time.Hour:
-		return fmt.Sprintf("%d min", int(d.Minutes()))
-	case d < 48*time.Hour:
-		return fmt.Sprintf("%d h", int(d.Hours()))
-	}
-	return fmt.Sprintf("%d d", int(d.Hours()/24))
 }
 
 // formatPercent is n of all in percent, and rounded neither up to all nor down to none.
@@ -183,18 +138,8 @@ func Seconds(f *fitness.Figure, unknown string) string {
 	return f.Text("s")
 }
 
-// Bytes formats a size in KiB, MiB or GiB.
-func Bytes(n int64) string {
-	switch {
-	case n >= 1<<30:
-		return fmt.Sprintf("%.1fGiB", float64(n)/(1<<30))
-	case n < 1<<20:
-		return fmt.Sprintf("%dKiB", n>>10)
-	case n >= 100<<20:
-		return fmt.Sprintf("%dMiB", n>>20)
-	}
-	return fmt.Sprintf("%.1fMiB", float64(n)/(1<<20))
-}
+// Bytes formats a size as one word, for tables.
+func Bytes(n int64) string { return strings.ReplaceAll(text.Size(n), " ", "") }
 
 // Timestamp formats a time in the local zone.
-func Timestamp(t time.Time) string { return t.Local().Format("2006-01-02 15:04:05 MST") }
+func Timestamp(t time.Time) string { return text.Timestamp(t.Local()) }

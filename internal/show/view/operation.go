@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"suffrage/fitness"
+	"suffrage/internal/base/text"
 	"suffrage/membership"
 )
 
@@ -66,7 +67,7 @@ func OperationRecords(open *membership.Operation, ended []membership.Operation, 
 func OperationRows(all []OperationRecord, now time.Time) [][]string {
 	rows := [][]string{{"ID", "OUTCOME", "CHANGE", "BEGAN", "TOOK", "WORST P99", "BY"}}
 	for _, r := range all {
-		rows = append(rows, []string{r.ID, Outcome(r.Operation), r.change(), Ago(r.Begun, now), formatSeconds(r.Seconds), r.worst(), r.By})
+		rows = append(rows, []string{r.ID, Outcome(r.Operation), r.change(), Ago(r.Begun, now), text.Elapsed(r.Seconds), r.worst(), r.By})
 	}
 	return rows
 }
@@ -75,10 +76,10 @@ func OperationRows(all []OperationRecord, now time.Time) [][]string {
 func (r OperationRecord) Print(w io.Writer) {
 	fmt.Fprintf(w, "operation %s: %s\n", r.ID, Outcome(r.Operation))
 	rows := [][]string{{"  change", r.change()}, {"  asked by", r.By},
-		{"  begun", fmt.Sprintf("%s, took %s", r.Begun.Local().Format("2006-01-02 15:04:05"), formatSeconds(r.Seconds))},
+		{"  begun", fmt.Sprintf("%s, took %s", r.Begun.Local().Format(time.DateTime), text.Elapsed(r.Seconds))},
 		{"  cluster", r.ClusterID}, {"  members before", strings.Join(r.MembersBefore, " ")}}
 	if r.Open {
-		rows[2][1] = fmt.Sprintf("%s, %s so far", r.Begun.Local().Format("2006-01-02 15:04:05"), formatSeconds(r.Seconds))
+		rows[2][1] = fmt.Sprintf("%s, %s so far", r.Begun.Local().Format(time.DateTime), text.Elapsed(r.Seconds))
 	} else {
 		rows = append(rows, []string{"  members after", strings.Join(r.MembersAfter, " ")})
 	}
@@ -99,11 +100,11 @@ func (r OperationRecord) Print(w io.Writer) {
 		fmt.Fprintf(w, "\nUndone because:\n%s\n", wrapOn(w, renderStored(r.TurnedBack), "  "))
 	}
 	if r.WorstLowered != nil && !*r.WorstLowered {
-		text := "The slowest round trip between voters did not improve"
+		phrase := "The slowest round trip between voters did not improve"
 		if slices.ContainsFunc(r.Figures, func(d membership.Datum) bool { return d.Name == string(fitness.RTT) }) { // that was its purpose
-			text += ": something else is slow. After two such automatic swaps within a day, they stop (futile)"
+			phrase += ": something else is slow. After two such automatic swaps within a day, they stop (futile)"
 		}
-		fmt.Fprintf(w, "\n%s\n", wrapOn(w, text+".", ""))
+		fmt.Fprintf(w, "\n%s\n", wrapOn(w, phrase+".", ""))
 	}
 	r.printSteps(w)
 	r.printFigures(w)
@@ -154,7 +155,7 @@ func (r OperationRecord) printSteps(w io.Writer) {
 	fmt.Fprintln(w)
 	rows := [][]string{{"STEP", "TOOK", "HELD UP BY"}}
 	for _, s := range r.Steps {
-		time := formatSeconds(s.Seconds)
+		time := text.Elapsed(s.Seconds)
 		if s.Ended.IsZero() && r.Open {
 			time += " so far"
 		}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"suffrage/internal/base/advice"
+	"suffrage/internal/base/text"
 	"suffrage/internal/fleet"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
@@ -120,7 +121,7 @@ type Target struct {
 func (s Target) Print(w io.Writer) {
 	fmt.Fprintf(w, "%d voters of %d (%s)\n", s.Voters, s.Target, describeOrigin("controller.target", s.From, s.By, s.At, s.Reason))
 	for _, op := range s.Operations {
-		fmt.Fprintf(w, "operation %s: %s %s in %s\n", op.ID, op.Title(), op.Outcome, formatSeconds(op.Seconds))
+		fmt.Fprintf(w, "operation %s: %s %s in %s\n", op.ID, op.Title(), op.Outcome, text.Elapsed(op.Seconds))
 	}
 	if q := s.Request; q != nil {
 		fmt.Fprintf(w, "request: %s, %s", q, Ago(q.At, time.Now()))

@@ -11,6 +11,7 @@ import (
 
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/identity"
+	"suffrage/internal/base/text"
 	"suffrage/internal/datastore/founding"
 	"suffrage/internal/host/standby"
 	"suffrage/internal/service/admission"
@@ -80,7 +81,7 @@ func savedAt(path string) string {
 	if err != nil {
 		return "of unknown age"
 	}
-	return "saved " + formatAge(time.Since(n.Time)) + " ago"
+	return "saved " + text.Age(time.Since(n.Time)) + " ago"
 }
 
 // PrintReset writes the result of a reset and the next steps.

@@ -54,7 +54,7 @@ func printPlace(w io.Writer, place string, files []snapshots.File) {
 			rev = "-"
 		}
 		name := text.Line(strings.TrimPrefix(f.Name(), place+":"))
-		rows = append(rows, []string{f.Time.Format("2006-01-02 15:04:05"), formatAge(time.Since(f.Time)), host, rev, Bytes(f.Size), checked(f), name})
+		rows = append(rows, []string{f.Time.Format(time.DateTime), text.Age(time.Since(f.Time)), host, rev, Bytes(f.Size), checked(f), name})
 	}
 	fmt.Fprintf(w, "%s:\n", place)
 	Table(w, rows)

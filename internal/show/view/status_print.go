@@ -10,6 +10,7 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/base/advice"
+	"suffrage/internal/base/text"
 	"suffrage/internal/fleet"
 	"suffrage/membership"
 )
@@ -334,7 +335,7 @@ func samplingProgress(l fleet.State) string {
 		return ""
 	}
 	left := time.Duration(fitness.WindowSize-least) * l.Inputs.Policy.Period.Std()
-	return fmt.Sprintf("measuring: %d of %d samples, %s to go; until then no host is judged", least, fitness.WindowSize, formatMinutes(left))
+	return fmt.Sprintf("measuring: %d of %d samples, %s to go; until then no host is judged", least, fitness.WindowSize, text.Estimate(left))
 }
 
 // roleWithGrade is a role, with the grade where that is not a whole server.
