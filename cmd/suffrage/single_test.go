@@ -250,6 +250,12 @@ var singleWays = []singleWay{
 			"internal/show/report/chart.go": "the round marks on an axis",
 		},
 	},
+	{
+		job:      "makes a host's row",
+		instead:  "view.NewHostStatus",
+		patterns: map[string]string{`[\w.()]+\.Word\([\w.]+\)$|(view\.)?HostStatus\{`: `service.Word(verdict)`},
+		allowed:  map[string]string{"internal/show/view/status.go": "the one way"},
+	},
 }
 
 // TestOneWayForEachJob reads syntax, not types. It finds the usual spellings of a second way, not one behind an alias.

@@ -8,6 +8,7 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/fleet"
+	"suffrage/internal/show/view"
 	"suffrage/membership"
 )
 
@@ -60,9 +61,9 @@ func HostOf(l fleet.State, name string, now time.Time) (HostModel, error) {
 	if !ok {
 		return HostModel{}, errNoHost
 	}
+	row := view.NewHostStatus(l, membership.ServiceOf(l.Inputs), h)
 	m := HostModel{Version: ModelVersion, At: l.Inputs.Now, AgeSeconds: max(0, now.Sub(l.Inputs.Now).Seconds()), Host: h,
-		Role: l.Inputs.View.Role(name), Mark: markOf(l, h), Verdict: verdictOf(l.Decision, name), Windows: []Window{}}
-	m.State = membership.ServiceOf(l.Inputs).Word(m.Verdict)
+		Role: row.Role, Mark: markOf(l, h), Verdict: row.Verdict, State: row.State, Windows: []Window{}}
 	type key struct {
 		signal fitness.Signal
 		peer   string

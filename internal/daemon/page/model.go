@@ -141,9 +141,9 @@ func (m Model) Safeguards() []view.Notice {
 func hostsOf(l fleet.State, service membership.Service) []Host {
 	out := []Host{}
 	for _, h := range l.Inputs.View.Hosts {
-		s := Host{Name: h.Name, Address: h.Address, Zone: h.Facts.Zone, Role: l.Inputs.View.Role(h.Name), Grade: h.Grade(), Mark: markOf(l, h), Agent: h.Reachable,
-			Error: h.Error, Verdict: verdictOf(l.Decision, h.Name)}
-		s.State = service.Word(s.Verdict)
+		row := view.NewHostStatus(l, service, h)
+		s := Host{Name: row.Host, Address: h.Address, Zone: row.Zone, Role: row.Role, Grade: row.Grade, Mark: markOf(l, h),
+			Agent: row.Agent, Error: row.Error, Verdict: row.Verdict, State: row.State}
 		s.OnPurpose = l.Inputs.DowntimeOf(h.Name) != nil
 		for _, m := range l.Inputs.View.Members {
 			if m.Host == h.Name {
@@ -171,15 +171,6 @@ func markOf(l fleet.State, h membership.Host) string {
 		return "unknown"
 	}
 	return h.Mark.Word()
-}
-
-func verdictOf(d membership.Decision, host string) fitness.Verdict {
-	for _, v := range d.Verdicts {
-		if v.Host == host {
-			return v
-		}
-	}
-	return fitness.Verdict{Host: host}
 }
 
 func worstOf(in membership.Inputs, v fitness.Verdict, sig fitness.Signal) Worst {

@@ -6,6 +6,7 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/fleet"
+	"suffrage/internal/show/view"
 	"suffrage/membership"
 )
 
@@ -30,14 +31,14 @@ func quorumOf(l fleet.State) Quorum {
 	d, s := l.Decision, membership.ServiceOf(l.Inputs)
 	marginal := 0
 	for _, voter := range s.Answering {
-		if verdictOf(d, voter).Status == fitness.Marginal {
+		if view.VerdictOf(d, voter).Status == fitness.Marginal {
 			marginal++
 		}
 	}
 	return Quorum{Service: s, Voters: d.Voters, Target: l.Inputs.Policy.Target, Responding: len(s.Answering), Fit: d.FitVoters, Tolerance: d.Tolerance,
 		marginal: min(marginal, d.FitVoters),
 		split:    len(l.Inputs.View.Clusters) > 1,
-		unfit:    !slices.ContainsFunc(s.Answering, func(voter string) bool { return verdictOf(d, voter).Status != fitness.Unfit })}
+		unfit:    !slices.ContainsFunc(s.Answering, func(voter string) bool { return view.VerdictOf(d, voter).Status != fitness.Unfit })}
 }
 
 // Verdicts counts the voters as the table of hosts judges them: "2 fit, 1 marginal".

@@ -44,12 +44,8 @@ func Explain(l fleet.State, host string) Explanation {
 	e.Downtime = l.Inputs.DowntimeOf(host)
 	e.markUnknown = l.Inputs.View.Error != ""
 	e.leads = endpointRoute(e.Host.Facts.Endpoint, l.Inputs.View)
-	for _, v := range l.Decision.Verdicts {
-		if v.Host == host {
-			e.Verdict = v
-		}
-	}
-	e.State = membership.ServiceOf(l.Inputs).Word(e.Verdict)
+	row := NewHostStatus(l, membership.ServiceOf(l.Inputs), e.Host)
+	e.Verdict, e.State = row.Verdict, row.State
 	for _, r := range l.Inputs.Readings {
 		switch {
 		case r.Host == host:

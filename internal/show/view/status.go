@@ -86,6 +86,32 @@ type HostStatus struct {
 	Paths []fitness.Path `json:"paths,omitempty"`
 }
 
+// NewHostStatus makes a host's row. status, top, explain and the web UI all show this one.
+func NewHostStatus(l fleet.State, service membership.Service, h membership.Host) HostStatus {
+	row := HostStatus{
+		Host: h.Name, Role: l.Inputs.View.Role(h.Name), Zone: h.Facts.Zone, Grade: h.Grade(), Mark: h.Mark,
+		Agent: h.Reachable, Error: h.Error, Endpoint: h.Facts.Endpoint, Paths: h.Facts.Paths,
+		Verdict: VerdictOf(l.Decision, h.Name), Figures: map[fitness.Signal]fitness.Figure{},
+	}
+	row.State = service.Word(row.Verdict)
+	for _, r := range l.Inputs.Readings {
+		if r.Host == h.Name && r.Peer == "" && r.Count == fitness.WindowSize {
+			row.Figures[r.Signal] = r.Figure
+		}
+	}
+	return row
+}
+
+// VerdictOf returns a decision's verdict about a host. Without one its status is unknown.
+func VerdictOf(d membership.Decision, host string) fitness.Verdict {
+	for _, v := range d.Verdicts {
+		if v.Host == host {
+			return v
+		}
+	}
+	return fitness.Verdict{Host: host}
+}
+
 // NewStatus projects the state for the host with these settings.
 func NewStatus(cfg settings.Settings, l fleet.State) Status {
 	v := l.Inputs.View
@@ -108,19 +134,8 @@ func NewStatus(cfg settings.Settings, l fleet.State) Status {
 	}
 	s.Decision.Warnings = slices.Concat(s.Decision.Warnings, SettingsWarnings(cfg, v), peerCertificateWarnings(v), endpointWarnings(v))
 	s.Backups = BackupsOf(v.Hosts)
-	verdicts := map[string]fitness.Verdict{}
-	for _, d := range l.Decision.Verdicts {
-		verdicts[d.Host] = d
-	}
 	for _, h := range v.Hosts {
-		hs := HostStatus{Host: h.Name, Role: v.Role(h.Name), Zone: h.Facts.Zone, Mark: h.Mark, Agent: h.Reachable, Error: h.Error, Verdict: verdicts[h.Name], Endpoint: h.Facts.Endpoint, Paths: h.Facts.Paths}
-		hs.Grade, hs.State = h.Grade(), s.Quorum.Word(hs.Verdict)
-		hs.Figures = map[fitness.Signal]fitness.Figure{}
-		for _, r := range l.Inputs.Readings {
-			if r.Host == h.Name && r.Peer == "" && r.Count == fitness.WindowSize {
-				hs.Figures[r.Signal] = r.Figure
-			}
-		}
+		hs := NewHostStatus(l, s.Quorum, h)
 		if hs.Role == "leader" {
 			s.Leader = h.Name
 		}
