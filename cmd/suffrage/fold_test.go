@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bufio"
 	"fmt"
 	"strings"
 	"testing"
@@ -34,5 +35,18 @@ func TestFoldedNotesFitAndKeepCommands(t *testing.T) {
 		if !strings.Contains(notes.String(), whole) {
 			t.Errorf("no %q in:\n%s", whole, &notes)
 		}
+	}
+}
+
+func TestProgressFitsOnATerminal(t *testing.T) {
+	ours, their := openTerminal(t)
+	defer ours.Close()
+	defer their.Close()
+	c := &cobra.Command{}
+	c.SetErr(their)
+	progressOf(c)("23:47:27  rollout restart: 2 of 3 hosts done; data-uncompared(h2): wait for the next comparison")
+	line, err := bufio.NewReader(ours).ReadString('\n')
+	if want := "wait for the\r\n"; err != nil || !strings.HasSuffix(line, want) {
+		t.Errorf("the first line is %q (%v), want it to end with %q", line, err, want)
 	}
 }

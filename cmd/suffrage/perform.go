@@ -206,9 +206,15 @@ func actorOf(c *cobra.Command) (action.Actor, error) {
 	return action.Actor{By: cmp.Or(words["by"], action.CurrentUser()), Reason: words["reason"]}, nil
 }
 
-// progressOf prints progress.
+// progressOf prints progress. On a terminal it breaks long lines. A log gets one line for each message.
 func progressOf(c *cobra.Command) fleet.Progress {
-	return func(text string) { fmt.Fprintln(c.ErrOrStderr(), text) }
+	return func(line string) {
+		w := c.ErrOrStderr()
+		if _, terminal := terminalOf(w); terminal {
+			w = foldingWriter{w}
+		}
+		fmt.Fprintln(w, line)
+	}
 }
 
 // noteSlow prints what a command waits for, unless stop is called soon.
