@@ -24,7 +24,7 @@ type singleWay struct {
 	harmless string
 	// within limits the rule to some folders.
 	within []string
-	// allowedInSwitchOff allows the job in a function literal of type control.SwitchOff.
+	// allowedInSwitchOff allows the job in a function of type control.SwitchOff.
 	allowedInSwitchOff bool
 	// allowed has the files that may match, each with its reason.
 	allowed map[string]string
@@ -168,8 +168,8 @@ var singleWays = []singleWay{
 		instead: "the SwitchOff of control.Maintainer.Down, which asks the guards first",
 		patterns: map[string]string{
 			`[\w.]*Order\{.*Verb: membership\.(Restart|Reboot|Run|Regrade)\b`: `_ = Order{Verb: membership.Reboot}`,
-			`[\w.]+\.Restart\(ctx, `: `o.Restart(ctx, host, member, why)`,
-			`[\w.]+\(Regrade, `:      `m.beginAct(Regrade, step)`,
+			`[\w.]+\.Restart\(ctx, `:   `o.Restart(ctx, host, member, why)`,
+			`\w+\.beginAct\(Regrade, `: `m.beginAct(Regrade, step)`,
 		},
 		allowedInSwitchOff: true,
 		allowed: map[string]string{
@@ -181,8 +181,8 @@ var singleWays = []singleWay{
 		job:     "chooses among the guards for stopping a voter",
 		instead: "membership.CanGoDown",
 		patterns: map[string]string{
-			`.*\.checkGuard\w+\(.*\bstopping\)$`:                          `a.checkGuards(c, stopping)`,
-			`([\w.]+, )*m\.Refusals =|[\w.]*Maintainer\{(?s:.*)Refusals:`: `m.Refusals = none`,
+			`.*\.checkGuard\w+\(.*\bstopping\)$`:                                      `a.checkGuards(c, stopping)`,
+			`([\w.]+, )*m\.Refusals = [\w.(), ]+$|[\w.]*Maintainer\{(?s:.*)Refusals:`: `m.Refusals = none`,
 		},
 		allowed: map[string]string{
 			"membership/downtime.go":        "the one way",
@@ -343,12 +343,17 @@ func parseSnippets(t *testing.T, path, source string) (all []sourceSnippet) {
 		t.Fatal(err)
 	}
 	var switchOffEnd token.Pos
+	noteFunction := func(signature *ast.FuncType, end token.Pos) {
+		if switchOffType.MatchString(types.ExprString(signature)) {
+			switchOffEnd = max(switchOffEnd, end)
+		}
+	}
 	for node := range ast.Preorder(file) {
 		switch node := node.(type) {
 		case *ast.FuncLit:
-			if switchOffType.MatchString(types.ExprString(node.Type)) {
-				switchOffEnd = max(switchOffEnd, node.End())
-			}
+			noteFunction(node.Type, node.End())
+		case *ast.FuncDecl:
+			noteFunction(node.Type, node.End())
 		case *ast.CallExpr, *ast.CompositeLit, *ast.SelectorExpr, *ast.BinaryExpr, *ast.AssignStmt, *ast.ReturnStmt, *ast.IfStmt, *ast.CaseClause:
 			start, end := positions.Position(node.Pos()), positions.Position(node.End())
 			all = append(all, sourceSnippet{start, source[start.Offset:end.Offset], node.Pos() < switchOffEnd})

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"suffrage/internal/base/advice"
 	"suffrage/membership"
@@ -225,7 +226,7 @@ func ResetRefusals(s Sight, movesAside bool) []membership.Refusal {
 		case st.Running:
 			out = append(out, clusterAliveRefusal(o.Host, "its agent says that the member runs"))
 		case hasDatastoreFromReset(*st) && !slices.Contains(replacedByInterruptedReset(s.Local), st.Record.ID):
-			out = append(out, newRefusal(ClusterExists, o.Host, "start that one; if it is not wanted, move its datastore aside there", "%s has cluster %s, which a reset made there at %s", o.Host, st.Record.ID, st.Record.At.UTC().Format("2006-01-02T15:04:05Z")))
+			out = append(out, newRefusal(ClusterExists, o.Host, "start that one; if it is not wanted, move its datastore aside there", "%s has cluster %s, which a reset made there at %s", o.Host, st.Record.ID, st.Record.At.UTC().Format(time.RFC3339)))
 		}
 	}
 	return out
