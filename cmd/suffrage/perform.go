@@ -37,7 +37,7 @@ func useFleetAs(c *cobra.Command, hosts []string, use func(*fleet.Client, action
 
 // perform previews an action, asks for its confirmation and applies it.
 func perform[R any](c *cobra.Command, f *fleet.Client, a action.Action[R]) (result R, err error) {
-	p, err := a.Plan(c.Context(), f, f.Inspect)
+	p, commit, err := action.Prepare(c.Context(), f, a, f.Inspect)
 	fmt.Fprint(c.ErrOrStderr(), p.Report)
 	prompted := false
 	switch {
@@ -53,7 +53,7 @@ func perform[R any](c *cobra.Command, f *fleet.Client, a action.Action[R]) (resu
 		return result, err
 	}
 	if !prompted { // the plan is fresh, and a second one takes seconds on slow links
-		return a.Apply(c.Context(), f)
+		return commit()
 	}
 	result, err = action.ApplyConfirmed(c.Context(), f, a, f.Inspect, p.Digest)
 	if errors.Is(err, action.ErrPlanChanged) {

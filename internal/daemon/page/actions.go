@@ -72,19 +72,19 @@ func (a Actions) Do(ctx context.Context, o Order, digest, by, reason string) (st
 	if err != nil {
 		return "", err
 	}
-	return action.ApplyConfirmed(ctx, a.Fleet, act, a.Source.Look, digest)
+	return act.applyConfirmed(ctx, a.Fleet, a.Source.Look, digest)
 }
 
-// actionFor decodes an order. The action's result is the sentence that the web UI shows.
-func actionFor(o Order, actor action.Actor) (action.Action[string], error) {
+// actionFor decodes an order.
+func actionFor(o Order, actor action.Actor) (textAction, error) {
 	switch o.Verb {
 	case "swap":
 		q := membership.Request{Out: o.Host, In: o.In, By: actor.By, At: time.Now().UTC(), Reason: actor.Reason}
-		return textAction[string]{&action.Operation{Request: q}, func(what string) string {
+		return formatted[string]{&action.Operation{Request: q}, func(what string) string {
 			return fmt.Sprintf("requested: %s, by %s; the leading controller carries it out or refuses it", what, actor.By)
 		}}, q.Validate()
 	case "pause", "resume":
-		return textAction[membership.Say]{action.SetPause{Actor: actor, Paused: o.Verb == "pause"}, func(s membership.Say) string {
+		return formatted[membership.Say]{action.SetPause{Actor: actor, Paused: o.Verb == "pause"}, func(s membership.Say) string {
 			return o.Verb + "d by " + s.By
 		}}, nil
 	}
@@ -92,7 +92,7 @@ func actionFor(o Order, actor action.Actor) (action.Action[string], error) {
 	if err == nil && o.Host == "" {
 		err = fmt.Errorf("%s: name a host", o.Verb)
 	}
-	return textAction[action.MarkResult]{action.SetMark{Actor: actor, Host: o.Host, Kind: kind}, func(r action.MarkResult) string {
+	return formatted[action.MarkResult]{action.SetMark{Actor: actor, Host: o.Host, Kind: kind}, func(r action.MarkResult) string {
 		if r.NodeErr != nil {
 			r.NodeNote = r.NodeErr.Error()
 		}
@@ -100,14 +100,20 @@ func actionFor(o Order, actor action.Actor) (action.Action[string], error) {
 	}}, err
 }
 
-// textAction formats the result of an action.
-type textAction[R any] struct {
+// textAction is an action whose result is the sentence that the web UI shows.
+type textAction interface {
+	Plan(context.Context, *fleet.Client, action.StateFunc) (action.Preview, error)
+	applyConfirmed(ctx context.Context, f *fleet.Client, read action.StateFunc, digest string) (string, error)
+}
+
+// formatted makes a textAction of any action.
+type formatted[R any] struct {
 	action.Action[R]
 	format func(R) string
 }
 
-func (a textAction[R]) Apply(ctx context.Context, f *fleet.Client) (string, error) {
-	result, err := a.Action.Apply(ctx, f)
+func (a formatted[R]) applyConfirmed(ctx context.Context, f *fleet.Client, read action.StateFunc, digest string) (string, error) {
+	result, err := action.ApplyConfirmed(ctx, f, a.Action, read, digest)
 	if err != nil {
 		return "", err
 	}

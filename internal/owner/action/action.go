@@ -24,10 +24,11 @@ import (
 
 // Action is a change that an operator can preview and confirm. R is its result.
 type Action[R any] interface {
-	// Plan changes nothing. It calls read if it needs the state, and remembers what the operator confirms.
-	// It must be repeatable, because ApplyConfirmed calls it again.
+	// Plan changes nothing. It calls read if it needs the state. It must be repeatable, because
+	// ApplyConfirmed plans again. It may fill in a choice that the caller left open, so that the choice stays.
 	Plan(ctx context.Context, f *fleet.Client, read StateFunc) (Preview, error)
-	// Apply stores the change. If it moves votes or stops hosts, the controller checks the guards again.
+	// Apply makes the checks of Plan again, and stores the change. It works without an earlier Plan. If it
+	// moves votes or stops hosts, the controller checks the guards once more.
 	Apply(ctx context.Context, f *fleet.Client) (R, error)
 }
 

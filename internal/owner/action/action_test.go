@@ -167,8 +167,7 @@ func TestProgressNamesTheRealWait(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer f.Close()
-	a := SetTarget{Request: membership.Request{Target: 3, By: "anna"}, changes: true}
-	if _, err := a.Apply(ctx, f); !stored.Load() {
+	if _, err := reachTarget(ctx, f, membership.Request{Target: 3, By: "anna"}, membership.Inputs{}, true); !stored.Load() {
 		t.Fatal(err)
 	}
 

@@ -128,7 +128,7 @@ func TestOnlyAnUnansweredWriteHasAnUnknownOutcome(t *testing.T) {
 	unknown := func(_ any, err error) bool { return errors.As(err, new(fleet.OutcomeUnknownError)) }
 	mark := SetMark{Actor: Actor{By: "anna"}, Host: "h1", Kind: MarkKinds[0]}
 	swap := &Operation{Request: membership.Request{Out: "h3", In: "h4", By: "anna"}}
-	if !unknown(mark.Apply(expired, f)) || !unknown(swap.Apply(expired, f)) || !unknown(SetPause{}.Apply(expired, f)) {
+	if !unknown(mark.Apply(expired, f)) || !unknown(swap.storeRequest(expired, f, membership.Inputs{})) || !unknown(SetPause{}.Apply(expired, f)) {
 		t.Error("a write that timed out has a known outcome")
 	}
 	if p, err := mark.Plan(expired, f, fixedState(fleet.State{})); err == nil || unknown(p, err) {

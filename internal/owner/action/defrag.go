@@ -16,41 +16,51 @@ import (
 	"suffrage/membership/etcd"
 )
 
-// Defragment begins or continues the rollout that defragments all voters. Call Plan before Apply.
+// Defragment begins or continues the rollout that defragments all voters.
 type Defragment struct {
 	StartRollout
-	// WhenRequired makes Plan return ErrNothingToDo unless a voter is fragmented.
+	// WhenRequired makes Plan and Apply return ErrNothingToDo unless a voter is fragmented.
 	WhenRequired bool
 }
 
 // Plan shows the size of each database, and refuses what would stop the rollout.
-func (a *Defragment) Plan(ctx context.Context, f *fleet.Client, read StateFunc) (p Preview, err error) {
+func (a *Defragment) Plan(ctx context.Context, f *fleet.Client, read StateFunc) (Preview, error) {
+	p, _, err := a.prepare(ctx, f, read)
+	return p, err
+}
+
+// Apply returns the rollout once it is done or has stopped.
+func (a *Defragment) Apply(ctx context.Context, f *fleet.Client) (*membership.Rollout, error) {
+	return checkAndCommit(ctx, f, a)
+}
+
+func (a *Defragment) prepare(ctx context.Context, f *fleet.Client, read StateFunc) (p Preview, _ Commit[*membership.Rollout], err error) {
 	state, err := read(ctx)
 	if err != nil {
-		return p, err
+		return p, nil, err
 	}
 	in, agents := state.Inputs, !f.Settings.Agentless()
-	a.Rollout.Work, a.Rollout.NoDrain, a.Rollout.By, a.Rollout.Reason = membership.Defragment, true, a.By, a.Reason
-	a.Rollout.Hosts = nil // NewRollout would add to those of an earlier plan
-	a.Rollout, a.saver = membership.NewRollout(in, a.Rollout), membership.Saver(in)
+	wanted := a.Rollout
+	wanted.Work, wanted.NoDrain = membership.Defragment, true
+	wanted = a.newRollout(in, wanted)
 	if in.View.Error == "" {
-		if err := a.Rollout.Validate(); err != nil {
-			return p, config.Invalid(fmt.Errorf("suffrage %s: %w", a.Rollout, err))
+		if err := wanted.Validate(); err != nil {
+			return p, nil, config.Invalid(fmt.Errorf("suffrage %s: %w", wanted, err))
 		}
 		if a.WhenRequired && membership.Fragmentation(in.View) == "" {
-			return p, ErrNothingToDo
+			return p, nil, ErrNothingToDo
 		}
 	}
-	r := a.Rollout
+	r := wanted
 	switch last := state.Rollout; {
 	case last == nil || !agents:
 	case last.State == membership.RolloutRuns:
-		return p, explainRunning(&etcd.RolloutRunsError{There: *last})
+		return p, nil, explainRunning(&etcd.RolloutRunsError{There: *last})
 	case r.Continues(*last):
 		r = last.Continue(r)
 	}
 	if held := r.CanDefragment(in); len(held) > 0 {
-		return p, Refuse(held, in.Now, "nothing was begun: etcd cannot be defragmented now")
+		return p, nil, Refuse(held, in.Now, "nothing was begun: etcd cannot be defragmented now")
 	}
 	p.Digest = Digest(r.Work, slices.Sorted(slices.Values(r.Left())))
 	p.Report = view.DefragPreview(in.View, r.Left(), agents)
@@ -58,19 +68,18 @@ func (a *Defragment) Plan(ctx context.Context, f *fleet.Client, read StateFunc) 
 		p.Report += controllerWarning(state)
 	}
 	p.Question = view.Wrap(fmt.Sprintf("Suffrage saves a snapshot, and then defragments %s, one at a time. A member serves no request while it defragments.", strings.Join(r.Left(), ", ")), "")
-	return p, nil
+	return p, func() (*membership.Rollout, error) { return a.runRollout(ctx, f, in, wanted) }, nil
 }
 
-// Apply returns the rollout once it is done or has stopped. Without agents no controller carries out
-// rollouts, so this process does.
-func (a *Defragment) Apply(ctx context.Context, f *fleet.Client) (*membership.Rollout, error) {
+// runRollout carries the rollout out. Without agents no controller does that, so this process does.
+func (a *Defragment) runRollout(ctx context.Context, f *fleet.Client, in membership.Inputs, wanted membership.Rollout) (*membership.Rollout, error) {
 	if !f.Settings.Agentless() {
-		return a.StartRollout.Apply(ctx, f)
+		return a.runByController(ctx, f, in, wanted)
 	}
-	if err := a.saveHere(); err != nil {
+	if err := a.saveHere(in, &wanted); err != nil {
 		return nil, err
 	}
-	store := &localRollout{Rollout: a.Rollout, follower: follower{f: f}}
+	store := &localRollout{Rollout: wanted, follower: follower{f: f}}
 	store.ID += "-" + strings.ToLower(rand.Text()[:6]) // it owns the lock, and another command may have begun in the same second
 	c := control.Rollouts{
 		Maintainer: f.Maintainer(f.Progress), Store: store, Defragment: f.Defragment,

@@ -21,28 +21,46 @@ import (
 // in the member's ID.
 type Operation struct {
 	Request membership.Request
-	before  membership.Inputs // as Plan saw them
+	before  membership.Inputs // from just before the request was stored
 }
 
 // Plan decides as the controller would with this request.
-func (a *Operation) Plan(ctx context.Context, f *fleet.Client, read StateFunc) (p Preview, err error) {
+func (a *Operation) Plan(ctx context.Context, f *fleet.Client, read StateFunc) (Preview, error) {
+	p, _, err := a.prepare(ctx, f, read)
+	return p, err
+}
+
+// Apply stores the request, and returns its description. If the request names a member, it removes no other.
+func (a *Operation) Apply(ctx context.Context, f *fleet.Client) (string, error) {
+	named := a.Request.Member
+	_, commit, err := a.prepare(ctx, f, f.Inspect)
+	if named != "" && named != a.Request.Member {
+		a.Request.Member = named
+		return "", ErrPlanChanged
+	}
+	if err != nil {
+		return "", err
+	}
+	return commit()
+}
+
+func (a *Operation) prepare(ctx context.Context, f *fleet.Client, read StateFunc) (p Preview, _ Commit[string], err error) {
 	state, err := read(ctx)
 	if err != nil {
-		return p, err
+		return p, nil, err
 	}
 	in, q := state.Inputs, &a.Request
-	a.before = in
 	q.At = in.Now // the request must not expire while the operator reads the plan
 	if q.Dead != "" {
 		if err := findDeadMember(in.View, q); err != nil {
-			return p, err
+			return p, nil, err
 		}
 	}
 	if h, ok := in.View.HostNamed(q.Regrade); ok && h.Grade() == q.To && in.Open == nil {
-		return Preview{Report: fmt.Sprintf("%s is %s already\n", q.Regrade, q.To)}, ErrNothingToDo
+		return Preview{Report: fmt.Sprintf("%s is %s already\n", q.Regrade, q.To)}, nil, ErrNothingToDo
 	}
 	if err := checkNotBusy(in, *q); err != nil {
-		return p, err
+		return p, nil, err
 	}
 	if in.Request != nil {
 		p.Report = fmt.Sprintf("this replaces the open request: %s; repeat that one afterwards\n\n", in.Request)
@@ -50,12 +68,12 @@ func (a *Operation) Plan(ctx context.Context, f *fleet.Client, read StateFunc) (
 	in.Request = q
 	d := f.NewGatherer(nil).Decide(ctx, &in)
 	if d.Kind != membership.Planned {
-		return p, refuseRequest(*q, d)
+		return p, nil, refuseRequest(*q, d)
 	}
 	if p.Plan = d.Plan; !d.MayAct() {
-		return p, &RefusedError{modeError(d), d}
+		return p, nil, &RefusedError{modeError(d), d}
 	}
-	p.Digest = Digest(describeRequest(*q), sortedSteps(d.Plan), sortedVoters(in.View), describeOpenRequest(a.before))
+	p.Digest = Digest(describeRequest(*q), sortedSteps(d.Plan), sortedVoters(in.View), describeOpenRequest(state.Inputs))
 	var w strings.Builder
 	view.PrintSteps(&w, d.Plan)
 	w.WriteString(controllerWarning(state))
@@ -72,12 +90,13 @@ func (a *Operation) Plan(ctx context.Context, f *fleet.Client, read StateFunc) (
 		p.Question = fmt.Sprintf("%s will lose its vote and %s will get it.", q.Out, q.In)
 	}
 	p.Report += w.String()
-	return p, nil
+	return p, func() (string, error) { return a.storeRequest(ctx, f, state.Inputs) }, nil
 }
 
-// Apply stores the request, and returns its description.
-func (a *Operation) Apply(ctx context.Context, f *fleet.Client) (string, error) {
-	a.Request.At = time.Now().UTC() // the confirmation may have taken long
+// storeRequest stores the request. It keeps the inputs, so that Wait can tell older operations from this one.
+func (a *Operation) storeRequest(ctx context.Context, f *fleet.Client, before membership.Inputs) (string, error) {
+	a.before = before
+	a.Request.At = time.Now().UTC() // the state may be some seconds old
 	ctx, cancel := f.WithTimeout(ctx)
 	defer cancel()
 	return describeRequest(a.Request), explainRequestError(f, etcd.PutRequest(ctx, f.KV, a.Request))

@@ -46,26 +46,39 @@ type SetMode struct {
 
 // Plan asks for a confirmation unless the mode is dry-run.
 func (a SetMode) Plan(ctx context.Context, f *fleet.Client, read StateFunc) (p Preview, err error) {
-	switch {
-	case (a.Mode == membership.Active || a.Placement == membership.PlaceBest) && !f.Settings.Distro().MovesVotes:
-		err = config.Invalid(fmt.Errorf("%s; for its leader: suffrage mode %s", distro.NoVotes, membership.LeadOnly))
-	case a.Drain != nil && !f.Settings.Distro().Embedded:
-		err = config.Invalid(errors.New("only K3s's embedded etcd needs drains, because other swaps restart nothing in Kubernetes: leave --drain out"))
-	case a.Defrag != nil && !f.Settings.Distro().MovesVotes:
-		err = config.Invalid(errors.New("an external etcd has no mode active, so nothing defragments it automatically; run this from a timer: suffrage db defrag --when-required --yes"))
-	case a.Mode == membership.Active:
+	if err := a.checkDistro(f); err != nil {
+		return p, err
+	}
+	switch a.Mode {
+	case membership.Active:
 		var w strings.Builder
 		p.Digest, err = a.previewActive(ctx, f, read, &w)
 		p.Report, p.Question = w.String(), "Suffrage will move votes between hosts by itself."
-	case a.Mode == membership.LeadOnly:
+	case membership.LeadOnly:
 		p.Question = "Suffrage will move etcd's leader by itself, at most a few times a day. Writes can fail during a move."
 		p.Digest = Digest(a.Mode)
 	}
 	return p, err
 }
 
+// checkDistro refuses what this kind of etcd cannot do.
+func (a SetMode) checkDistro(f *fleet.Client) error {
+	switch {
+	case (a.Mode == membership.Active || a.Placement == membership.PlaceBest) && !f.Settings.Distro().MovesVotes:
+		return config.Invalid(fmt.Errorf("%s; for its leader: suffrage mode %s", distro.NoVotes, membership.LeadOnly))
+	case a.Drain != nil && !f.Settings.Distro().Embedded:
+		return config.Invalid(errors.New("only K3s's embedded etcd needs drains, because other swaps restart nothing in Kubernetes: leave --drain out"))
+	case a.Defrag != nil && !f.Settings.Distro().MovesVotes:
+		return config.Invalid(errors.New("an external etcd has no mode active, so nothing defragments it automatically; run this from a timer: suffrage db defrag --when-required --yes"))
+	}
+	return nil
+}
+
 // Apply returns the new policy.
 func (a SetMode) Apply(ctx context.Context, f *fleet.Client) (etcd.Policy, error) {
+	if err := a.checkDistro(f); err != nil {
+		return etcd.Policy{}, err
+	}
 	s := a.stamp(true)
 	return updatePolicy(ctx, f, func(p *etcd.Policy) {
 		p.Mode = &etcd.Said[string]{Value: a.Mode, By: s.By, At: s.At, Reason: s.Reason}
@@ -138,6 +151,9 @@ func (a StopOperation) Plan(ctx context.Context, f *fleet.Client, _ StateFunc) (
 
 // Apply tells the controller to stop the operation in its next round.
 func (a StopOperation) Apply(ctx context.Context, f *fleet.Client) (StopResult, error) {
+	if _, err := a.Plan(ctx, f, f.Inspect); err != nil {
+		return StopResult{}, err
+	}
 	r := StopResult{Stop: membership.Stop{Operation: a.ID, By: a.By, At: a.stamp(true).At, Reason: a.Reason}}
 	policy, err := updatePolicy(ctx, f, func(p *etcd.Policy) { p.Stop = &r.Stop })
 	if err != nil {

@@ -12,7 +12,7 @@ import (
 	"suffrage/membership/etcd"
 )
 
-// RepairDatabase makes room in a full database and clears its alarm. Call Plan before Apply.
+// RepairDatabase makes room in a full database and clears its alarm.
 //
 // It runs in the caller's process. No controller can begin a step while etcd refuses writes.
 type RepairDatabase struct {
@@ -23,41 +23,54 @@ type RepairDatabase struct {
 	Record bool
 	// Force defragments even while another voter is in maintenance, shuts down or is cut off.
 	Force bool
-	plan  database.Plan
+	// shown is the last plan, if there was one.
+	shown database.Plan
 }
 
 // Plan reads no state, because that needs the Lease.
-func (a *RepairDatabase) Plan(ctx context.Context, f *fleet.Client, _ StateFunc) (p Preview, err error) {
-	c, err := f.Database(ctx)
-	if err != nil {
-		return p, err
-	}
-	defer c.Close()
-	shown := a.plan
-	if a.plan, err = c.Plan(ctx); errors.Is(err, database.ErrNotFull) {
-		return p, ErrNothingToDo
-	} else if err != nil {
-		return p, fmt.Errorf("nothing was changed: %w", err)
-	}
-	compacts := a.plan.DropTo > 0
-	if compacts && shown.DropTo > 0 { // a second plan drops no more history than the operator has seen
-		a.plan.DropFrom, a.plan.DropTo = shown.DropFrom, shown.DropTo
-	}
-	return Preview{
-		Report:   view.RepairPlan(a.plan, a.SnapshotDir, f.Key != nil),
-		Question: "No key is deleted.",
-		Digest:   Digest(a.plan.Full, compacts, slices.Sorted(slices.Values(a.plan.Absent)), a.SnapshotDir),
-	}, nil
+func (a *RepairDatabase) Plan(ctx context.Context, f *fleet.Client, read StateFunc) (Preview, error) {
+	p, _, err := a.prepare(ctx, f, read)
+	return p, err
 }
 
 // Apply returns no error if the keys themselves fill the quota. The result then shows them.
-func (a *RepairDatabase) Apply(ctx context.Context, f *fleet.Client) (r view.Repair, err error) {
+func (a *RepairDatabase) Apply(ctx context.Context, f *fleet.Client) (view.Repair, error) {
+	return checkAndCommit(ctx, f, a)
+}
+
+func (a *RepairDatabase) prepare(ctx context.Context, f *fleet.Client, _ StateFunc) (p Preview, _ Commit[view.Repair], err error) {
+	c, err := f.Database(ctx)
+	if err != nil {
+		return p, nil, err
+	}
+	defer c.Close()
+	plan, err := c.Plan(ctx)
+	if errors.Is(err, database.ErrNotFull) {
+		return p, nil, ErrNothingToDo
+	} else if err != nil {
+		return p, nil, fmt.Errorf("nothing was changed: %w", err)
+	}
+	compacts := plan.DropTo > 0
+	if compacts && a.shown.DropTo > 0 { // a second plan drops no more history than the operator has seen
+		plan.DropFrom, plan.DropTo = a.shown.DropFrom, a.shown.DropTo
+	}
+	a.shown = plan
+	p = Preview{
+		Report:   view.RepairPlan(plan, a.SnapshotDir, f.Key != nil),
+		Question: "No key is deleted.",
+		Digest:   Digest(plan.Full, compacts, slices.Sorted(slices.Values(plan.Absent)), a.SnapshotDir),
+	}
+	return p, func() (view.Repair, error) { return a.runRepair(ctx, f, plan) }, nil
+}
+
+// runRepair carries a plan out, and adds the repair to the history.
+func (a *RepairDatabase) runRepair(ctx context.Context, f *fleet.Client, plan database.Plan) (r view.Repair, err error) {
 	c, err := f.Database(ctx)
 	if err != nil {
 		return r, err
 	}
 	defer c.Close()
-	done, err := c.Repair(ctx, database.Repair{Plan: a.plan, By: a.By, SnapshotDir: a.SnapshotDir, Force: a.Force})
+	done, err := c.Repair(ctx, database.Repair{Plan: plan, By: a.By, SnapshotDir: a.SnapshotDir, Force: a.Force})
 	if errors.Is(err, database.ErrNoSnapshot) {
 		return r, fmt.Errorf("nothing was changed, because %w; choose another place with --snapshot-dir, or add --no-snapshot", err)
 	} else if errors.Is(err, database.ErrUnsafe) {

@@ -20,30 +20,40 @@ type Retry struct {
 	ID string
 	// Permitted allows the change in every mode. The permission of the first try does not carry over.
 	Permitted bool
-	// Operation gets its request from Plan.
+	// Operation gets its request from the first try.
 	Operation
 }
 
 // Plan says why the first try failed, and plans its change with the present guards.
-func (a *Retry) Plan(ctx context.Context, f *fleet.Client, read StateFunc) (p Preview, err error) {
+func (a *Retry) Plan(ctx context.Context, f *fleet.Client, read StateFunc) (Preview, error) {
+	p, _, err := a.prepare(ctx, f, read)
+	return p, err
+}
+
+// Apply stores the request, and returns its description.
+func (a *Retry) Apply(ctx context.Context, f *fleet.Client) (string, error) {
+	return checkAndCommit(ctx, f, a)
+}
+
+func (a *Retry) prepare(ctx context.Context, f *fleet.Client, read StateFunc) (p Preview, _ Commit[string], err error) {
 	state, err := read(ctx) // before the history, so that an operation that ends meanwhile is in one of them
 	if err != nil {
-		return p, err
+		return p, nil, err
 	}
 	first, later, err := a.findFirstTry(ctx, f, state.Inputs.Open)
 	if err != nil {
-		return p, err
+		return p, nil, err
 	}
 	p.Report = describeFailure(first)
 	if err := checkNotSuperseded(first, later, state.Inputs.View); err != nil {
-		return p, err
+		return p, nil, err
 	}
 	if a.Request, err = a.newRequest(first, state.Inputs); err != nil {
-		return p, err
+		return p, nil, err
 	}
-	planned, err := a.Operation.Plan(ctx, f, func(context.Context) (fleet.State, error) { return state, nil })
+	planned, commit, err := a.Operation.prepare(ctx, f, func(context.Context) (fleet.State, error) { return state, nil })
 	planned.Report = p.Report + planned.Report
-	return planned, err
+	return planned, commit, err
 }
 
 // findFirstTry returns the failed operation, and those that ended after it, newest first.

@@ -16,61 +16,75 @@ import (
 	"suffrage/snapshots"
 )
 
-// StartRollout begins or continues a rollout. Call Plan before Apply.
+// StartRollout begins or continues a rollout.
 type StartRollout struct {
 	Actor
 	Rollout membership.Rollout
 	// Save saves the first snapshot on this host. It is used for an external etcd, where no agent can.
-	Save  func(from string) (snapshots.Saved, error)
-	saver string
+	Save func(from string) (snapshots.Saved, error)
 }
 
 // Plan lists the hosts, and refuses work that would stop at the first one.
-func (a *StartRollout) Plan(ctx context.Context, f *fleet.Client, read StateFunc) (p Preview, err error) {
+func (a *StartRollout) Plan(ctx context.Context, f *fleet.Client, read StateFunc) (Preview, error) {
+	p, _, err := a.prepare(ctx, f, read)
+	return p, err
+}
+
+// Apply stores the rollout, and returns it once it is done or has stopped.
+func (a *StartRollout) Apply(ctx context.Context, f *fleet.Client) (*membership.Rollout, error) {
+	return checkAndCommit(ctx, f, a)
+}
+
+func (a *StartRollout) prepare(ctx context.Context, f *fleet.Client, read StateFunc) (p Preview, _ Commit[*membership.Rollout], err error) {
 	if f.Settings.Agentless() {
-		return p, errors.New("a rollout needs Suffrage's agents on the hosts; without them, take each host down yourself: suffrage host down HOST")
+		return p, nil, errors.New("a rollout needs Suffrage's agents on the hosts; without them, take each host down yourself: suffrage host down HOST")
 	}
 	state, err := read(ctx)
 	if err != nil {
-		return p, err
+		return p, nil, err
 	}
-	a.Rollout.By, a.Rollout.Reason = a.By, a.Reason
-	a.Rollout.Hosts = nil // NewRollout would add to those of an earlier plan
-	r := membership.NewRollout(state.Inputs, a.Rollout)
+	r := a.newRollout(state.Inputs, a.Rollout)
 	if len(r.Hosts) == 0 && r.Work == membership.RestartEtcd && !f.Settings.Distro().MovesVotes {
-		return p, errors.New("nothing was begun: no agent has to restart, and Suffrage does not run etcd here (flavour: external); restart etcd with a program of yours: suffrage rollout run NAME")
+		return p, nil, errors.New("nothing was begun: no agent has to restart, and Suffrage does not run etcd here (flavour: external); restart etcd with a program of yours: suffrage rollout run NAME")
 	}
 	if len(r.Hosts) == 0 && len(r.Only) > 0 {
-		return p, fmt.Errorf("nothing was begun: on %s no etcd runs, and no agent has to restart", strings.Join(r.Only, ", "))
+		return p, nil, fmt.Errorf("nothing was begun: on %s no etcd runs, and no agent has to restart", strings.Join(r.Only, ", "))
 	}
 	if err := r.Validate(); err != nil {
-		return p, config.Invalid(fmt.Errorf("suffrage rollout %s: %w", r.Work, err))
+		return p, nil, config.Invalid(fmt.Errorf("suffrage rollout %s: %w", r.Work, err))
 	}
-	a.Rollout, a.saver = r, membership.Saver(state.Inputs)
+	wanted := r // etcd.BeginRollout merges it with a stopped rollout itself
 	p.Question = fmt.Sprintf("%s will go through %d hosts, one after the other.", r, len(r.Hosts))
 	if len(r.Only) > 0 {
 		p.Question = fmt.Sprintf("%s will go through only %s.", r, strings.Join(r.Left(), ", "))
 	}
 	if last := state.Rollout; last != nil && r.Continues(*last) {
 		r = last.Continue(r)
-		p.Question = fmt.Sprintf("%s continues where it stopped, with %s.", a.Rollout, strings.Join(r.Left(), ", "))
+		p.Question = fmt.Sprintf("%s continues where it stopped, with %s.", wanted, strings.Join(r.Left(), ", "))
 	}
 	p.Digest = Digest(p.Question, slices.Sorted(slices.Values(r.Left())))
-	if err = checkRollout(ctx, f, state.Inputs, r); err == nil {
-		p.Report = controllerWarning(state)
+	if err := checkRollout(ctx, f, state.Inputs, r); err != nil {
+		return p, nil, err
 	}
-	return p, err
+	p.Report = controllerWarning(state)
+	return p, func() (*membership.Rollout, error) { return a.runByController(ctx, f, state.Inputs, wanted) }, nil
 }
 
-// Apply stores the rollout, and returns it once it is done or has stopped.
-func (a *StartRollout) Apply(ctx context.Context, f *fleet.Client) (*membership.Rollout, error) {
+// newRollout returns the rollout as it would begin now.
+func (a *StartRollout) newRollout(in membership.Inputs, r membership.Rollout) membership.Rollout {
+	r.By, r.Reason = a.By, a.Reason
+	return membership.NewRollout(in, r)
+}
+
+// runByController stores the rollout, and follows it.
+func (a *StartRollout) runByController(ctx context.Context, f *fleet.Client, in membership.Inputs, wanted membership.Rollout) (*membership.Rollout, error) {
 	if !f.Settings.Distro().MovesVotes {
-		if err := a.saveHere(); err != nil {
+		if err := a.saveHere(in, &wanted); err != nil {
 			return nil, err
 		}
 	}
 	call, cancel := f.WithTimeout(ctx)
-	r, err := etcd.BeginRollout(call, f.KV, nil, a.Rollout, a.historyEntry(a.Rollout.String()))
+	r, err := etcd.BeginRollout(call, f.KV, nil, wanted, a.historyEntry(wanted.String()))
 	cancel()
 	if errors.As(err, new(*etcd.RolloutRunsError)) {
 		return nil, explainRunning(err)
@@ -82,12 +96,12 @@ func (a *StartRollout) Apply(ctx context.Context, f *fleet.Client) (*membership.
 }
 
 // saveHere saves the first snapshot on this host.
-func (a *StartRollout) saveHere() error {
-	saved, err := a.Save(a.saver)
+func (a *StartRollout) saveHere(in membership.Inputs, r *membership.Rollout) error {
+	saved, err := a.Save(membership.Saver(in))
 	if err != nil {
 		return fmt.Errorf("nothing was begun, because there is no snapshot: %w", err)
 	}
-	a.Rollout.Snapshot = saved.Path
+	r.Snapshot = saved.Path
 	return nil
 }
 

@@ -17,54 +17,66 @@ import (
 	"suffrage/membership/etcd"
 )
 
-// SetTarget changes the number of voters. Call Plan before Apply.
+// SetTarget changes the number of voters.
 type SetTarget struct {
 	Request membership.Request
-	before  membership.Inputs // as Plan saw them
-	changes bool              // false if the fleet has this number already
 }
 
 // Plan shows the first step. Going down to one voter needs a typed phrase.
-func (a *SetTarget) Plan(ctx context.Context, _ *fleet.Client, read StateFunc) (p Preview, err error) {
+func (a *SetTarget) Plan(ctx context.Context, f *fleet.Client, read StateFunc) (Preview, error) {
+	p, _, err := a.prepare(ctx, f, read)
+	return p, err
+}
+
+// Apply stores the target and waits until the fleet has reached it.
+func (a *SetTarget) Apply(ctx context.Context, f *fleet.Client) (view.Target, error) {
+	return checkAndCommit(ctx, f, a)
+}
+
+func (a *SetTarget) prepare(ctx context.Context, f *fleet.Client, read StateFunc) (p Preview, _ Commit[view.Target], err error) {
 	state, err := read(ctx)
 	if err != nil {
-		return p, err
+		return p, nil, err
 	}
-	q := &a.Request
-	if a.before = state.Inputs; q.Target == 1 && q.Keep == "" { // a second plan keeps the confirmed voter
-		q.Keep = membership.Keeper(a.before)
+	before, q := state.Inputs, &a.Request
+	if q.Target == 1 && q.Keep == "" { // a second plan keeps the confirmed voter
+		q.Keep = membership.Keeper(before)
 	}
 	var w strings.Builder
-	if a.changes, err = planTarget(&w, a.before, *q); !a.changes {
-		return p, err
+	changes, err := planTarget(&w, before, *q)
+	if err != nil {
+		return p, nil, err
+	}
+	commit := func() (view.Target, error) { return reachTarget(ctx, f, *q, before, changes) }
+	if !changes {
+		return p, commit, nil
 	}
 	p.Report = w.String() + controllerWarning(state)
 	// The first step is left out: the controller chooses each host by the measurements of that moment.
-	p.Digest = Digest(q.Target, q.Keep, sortedVoters(a.before.View), describeOpenRequest(a.before))
+	p.Digest = Digest(q.Target, q.Keep, sortedVoters(before.View), describeOpenRequest(before))
 	if q.Keep == "" {
 		p.Question = fmt.Sprintf("The fleet will go from %d to %d voters, one at a time.", state.Decision.Voters, q.Target)
 	} else {
 		p.Report += "One voter tolerates no failure: when its host is down, etcd stops, and when its disk is lost, only snapshots are left.\n"
 		p.Phrase = "keep only " + q.Keep
 	}
-	return p, nil
+	return p, commit, nil
 }
 
-// Apply stores the target and waits until the fleet has reached it.
-func (a *SetTarget) Apply(ctx context.Context, f *fleet.Client) (view.Target, error) {
-	q := a.Request
-	q.At = time.Now().UTC() // the confirmation may have taken long
+// reachTarget stores the target, and follows the controller if the number of voters changes.
+func reachTarget(ctx context.Context, f *fleet.Client, q membership.Request, before membership.Inputs, changes bool) (view.Target, error) {
+	q.At = time.Now().UTC() // the state may be some seconds old
 	result := view.Target{Target: q.Target, Voters: q.Target, From: "owner", By: q.By, At: q.At, Reason: q.Reason}
 	call, cancel := f.WithTimeout(ctx)
-	err := explainRequestError(f, etcd.SetTarget(call, f.KV, q, a.changes))
+	err := explainRequestError(f, etcd.SetTarget(call, f.KV, q, changes))
 	cancel()
 	var done []membership.Operation
 	switch {
 	case err != nil:
-	case a.changes:
-		done, err = followTarget(ctx, f, q, a.before.Operations)
-	case a.before.Request != nil:
-		f.Progress.Printf("taken back: %s", a.before.Request)
+	case changes:
+		done, err = followTarget(ctx, f, q, before.Operations)
+	case before.Request != nil:
+		f.Progress.Printf("taken back: %s", before.Request)
 	}
 	for _, op := range done {
 		result.Operations = append(result.Operations, view.NewOperationRecord(op, time.Now()))

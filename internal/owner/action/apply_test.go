@@ -1,0 +1,118 @@
+package action
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"suffrage/fitness"
+	"suffrage/internal/base/identity"
+	"suffrage/internal/daemon/page/pagetest"
+	"suffrage/internal/fleet"
+	"suffrage/membership"
+	"suffrage/membership/etcd"
+	"suffrage/snapshots"
+)
+
+// newOneVoterClient returns a client that can read the state of its real etcd. No agent answers.
+func newOneVoterClient(t *testing.T) *fleet.Client {
+	t.Helper()
+	s := newClient(t).Settings
+	s.Etcd.Timeout = fitness.Duration(20 * time.Second)
+	key, err := identity.GenerateKey()
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, endpoint, _ := strings.Cut(s.Etcd.Endpoints[0], "://")
+	roster, err := identity.NewRoster([]identity.RosterHost{{Name: "h1", Address: netip.MustParseAddrPort(endpoint).Addr(), Fingerprint: key.Fingerprint()}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	f, err := fleet.New(s, key, roster, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = f.Close() })
+	return f
+}
+
+func newestEntry(t *testing.T, f *fleet.Client) string {
+	t.Helper()
+	words, err := etcd.Words(t.Context(), f.KV, 1)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if len(words) == 0 {
+		return ""
+	}
+	return words[0].What
+}
+
+func errorOf[R any](_ R, err error) error { return err }
+
+// Each action is a new value here, so its Apply has to find out by itself what Plan would.
+func TestApplyNeedsNoPlan(t *testing.T) {
+	ctx, f, anna := t.Context(), newOneVoterClient(t), Actor{By: "anna"}
+	refuses := func(want string, err error) {
+		t.Helper()
+		if stored := newestEntry(t, f); !strings.Contains(fmt.Sprint(err), want) || stored != "" {
+			t.Errorf("got %v and the entry %q, want the error %q", err, stored, want)
+		}
+	}
+	rollout := StartRollout{Actor: anna, Rollout: membership.Rollout{Work: membership.RebootHost, For: fitness.Duration(time.Hour)}}
+	refuses("would be refused", errorOf((&Operation{Request: membership.Request{Out: "h1", In: "h2", By: "anna"}}).Apply(ctx, f)))
+	refuses(ErrPlanChanged.Error(), errorOf((&Operation{Request: membership.Request{Dead: "h1", Member: "abc", By: "anna"}}).Apply(ctx, f)))
+	refuses("there is no operation", errorOf((&Retry{Actor: anna, ID: "op-1"}).Apply(ctx, f)))
+	refuses("nothing was requested", errorOf((&SetTarget{Request: membership.Request{Target: 3, By: "anna"}}).Apply(ctx, f)))
+	refuses("cannot do without h1", errorOf(new(rollout).Apply(ctx, f)))
+	refuses("cannot be defragmented now", errorOf((&Defragment{StartRollout: rollout}).Apply(ctx, f)))
+	refuses(ErrNothingToDo.Error(), errorOf((&RepairDatabase{Actor: anna, Record: true}).Apply(ctx, f)))
+	refuses("leave --drain out", errorOf(SetMode{Actor: anna, Mode: membership.Active, Drain: new(true)}.Apply(ctx, f)))
+	refuses(`no operation "op-1" is open`, errorOf(StopOperation{Actor: anna, ID: "op-1"}.Apply(ctx, f)))
+
+	stores := func(want string, err error) {
+		t.Helper()
+		if stored := newestEntry(t, f); err != nil || stored != want {
+			t.Errorf("got %v and the entry %q, want the entry %q", err, stored, want)
+		}
+	}
+	stores("host eligible h1", errorOf(SetMark{Actor: anna, Host: "h1", Kind: MarkKinds[0]}.Apply(ctx, f)))
+	stores("mode active", errorOf(SetMode{Actor: anna, Mode: membership.Active}.Apply(ctx, f)))
+	stores("target 1", errorOf((&SetTarget{Request: membership.Request{Target: 1, By: "anna"}}).Apply(ctx, f)))
+	stores("pause", errorOf(SetPause{Actor: anna, Paused: true}.Apply(ctx, f)))
+}
+
+// An external etcd needs a snapshot first, and the rollout has to name it.
+func TestAnotherValueAppliesAConfirmedRollout(t *testing.T) {
+	f, read := newClient(t), fixedState(activeState(pagetest.Fleet{}, time.Now()))
+	f.Settings.Flavour = membership.External
+	rollout := StartRollout{Actor: Actor{By: "anna"}, Rollout: membership.Rollout{For: fitness.Duration(time.Hour)}}
+	rollout.Save = func(from string) (saved snapshots.Saved, err error) {
+		if from == "" {
+			return saved, os.ErrInvalid
+		}
+		saved.Path = "first.db"
+		return saved, nil
+	}
+	shown, err := (&Defragment{StartRollout: rollout}).Plan(t.Context(), f, read)
+	if err != nil {
+		t.Fatal(err)
+	}
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	f.Progress = func(line string) {
+		if !strings.Contains(line, "Waiting for etcd") {
+			cancel() // no controller would end the rollout
+		}
+	}
+	_, applyErr := ApplyConfirmed(ctx, f, &Defragment{StartRollout: rollout}, read, shown.Digest)
+	r, err := f.Rollout(t.Context())
+	if r == nil || r.Work != membership.Defragment || len(r.Hosts) != 3 || r.By != "anna" || r.Snapshot != "first.db" {
+		t.Errorf("stored %+v: %v", r, errors.Join(applyErr, err))
+	}
+}
