@@ -2,7 +2,6 @@ package main
 
 import (
 	"bufio"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -190,7 +189,7 @@ func useState(c *cobra.Command, use func(*fleet.Client, fleet.State) error) erro
 
 func actorFlags(c *cobra.Command) {
 	c.Flags().String("reason", "", "reason, stored with the change")
-	c.Flags().String("by", "", "name stored with the change (default: your user and this host)")
+	c.Flags().String("by", "", "name stored with the change, beside your user and this host")
 }
 
 func actorOf(c *cobra.Command) (action.Actor, error) {
@@ -203,7 +202,11 @@ func actorOf(c *cobra.Command) (action.Actor, error) {
 		}
 		words[flag] = text
 	}
-	return action.Actor{By: cmp.Or(words["by"], action.CurrentUser()), Reason: words["reason"]}, nil
+	by, err := action.CleanText(membership.ByUser(words["by"], action.CurrentUser()))
+	if err != nil {
+		return action.Actor{}, config.Invalid(fmt.Errorf("--by, together with your user: %w", err))
+	}
+	return action.Actor{By: by, Reason: words["reason"]}, nil
 }
 
 // progressOf prints progress. On a terminal it breaks long lines. A log gets one line for each message.

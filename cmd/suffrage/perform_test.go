@@ -13,6 +13,7 @@ import (
 
 	"suffrage/internal/base/poll/polltest"
 	"suffrage/internal/datastore/member/membertest"
+	"suffrage/internal/owner/action"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
 )
@@ -111,3 +112,6 @@ func TestAnswerCountsOnlyForTheShownPlan(t *testing.T) {
 		}
 	}
 }
+
+// runByMe returns what a command of this test stores for --by name.
+func runByMe(name string) string { return name + " (run by " + action.CurrentUser() + ")" }

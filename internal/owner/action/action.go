@@ -10,8 +10,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
-	"os/user"
 	"strings"
 	"time"
 	"unicode"
@@ -88,18 +86,6 @@ func controllerWarning(s fleet.State) string {
 		return ""
 	}
 	return fmt.Sprintf("No controller leads (%s), so nothing happens yet.\n  → %s\n\n", s.ControllerNote, fleet.StartControllers)
-}
-
-// CurrentUser returns user@host. Under sudo it names the invoking user.
-func CurrentUser() string {
-	name := os.Getenv("SUDO_USER")
-	if name == "" {
-		if u, err := user.Current(); err == nil {
-			name = u.Username
-		}
-	}
-	host, _ := os.Hostname()
-	return name + "@" + host
 }
 
 // maxText bounds what a person says in a mark, in bytes.

@@ -325,7 +325,7 @@ func FinishMaintenance(ctx context.Context, f *fleet.Client, actor Actor) error 
 	if err != nil {
 		return fmt.Errorf("%w; if suffrage status shows a host in maintenance: suffrage host up HOST", err)
 	}
-	if d == nil || d.By != actor.By {
+	if d == nil || !d.BelongsTo(actor.By) {
 		return nil
 	}
 	wait, cancel = context.WithTimeout(ctx, RestartDowntime)

@@ -1,0 +1,43 @@
+package action
+
+import (
+	"os"
+	"os/user"
+	"strconv"
+	"strings"
+)
+
+const (
+	rootUID = "0"
+	// noLoginUID is the login UID of a process that no login has started, such as a service.
+	noLoginUID = "4294967295"
+)
+
+// CurrentUser returns user@host for the person behind this process, also through sudo and su.
+func CurrentUser() string {
+	login, _ := os.ReadFile("/proc/self/loginuid") // a kernel without auditing has none
+	host, _ := os.Hostname()
+	return findUser(strconv.Itoa(os.Getuid()), strings.TrimSpace(string(login)), os.Getenv) + "@" + host
+}
+
+// findUser prefers the kernel's login UID, which only root can change. Everybody can set sudo's variables, so
+// they count only for root.
+func findUser(uid, loginUID string, getenv func(string) string) string {
+	sudoUser := getenv("SUDO_USER")
+	viaSudo := uid == rootUID && sudoUser != ""
+	hasLogin := loginUID != "" && loginUID != noLoginUID && loginUID != rootUID
+	switch {
+	case viaSudo && (!hasLogin || getenv("SUDO_UID") == loginUID):
+		return sudoUser // sudo also knows the names that are not in /etc/passwd
+	case hasLogin:
+		return lookUpUser(loginUID)
+	}
+	return lookUpUser(uid)
+}
+
+func lookUpUser(uid string) string {
+	if u, err := user.LookupId(uid); err == nil {
+		return u.Username
+	}
+	return "uid-" + uid
+}
