@@ -63,7 +63,7 @@ func compareAndSwap(ctx context.Context, kv clientv3.KV, right Right, keys []str
 			}
 			planned = revisions
 		}
-		var conditions []clientv3.Cmp
+		conditions := logConditions(ctx)
 		if right != nil {
 			held, err := right(ctx)
 			if err != nil {
