@@ -32,6 +32,7 @@ func (a *Agent) serveAPI(ctx context.Context) error {
 	mux.HandleFunc("POST /v1/delegate/{verb}", a.serveCall)
 	mux.HandleFunc("GET /v1/k3s-settings", a.serveK3sBundle)
 	mux.HandleFunc("GET /v1/address", a.requireHost(a.serveAddress))
+	mux.HandleFunc("GET "+whoisPath, a.serveWhois)
 	mux.HandleFunc("GET /v1/root", a.serveRoot)
 	mux.HandleFunc("POST /v1/settings", a.requireHost(a.serveSettings))
 	mux.HandleFunc(BackupPath, a.serveBackups)
