@@ -77,16 +77,9 @@ func serveController(parent context.Context, f *fleet.Client, log *slog.Logger) 
 	group, ctx := errgroup.WithContext(parent)
 	history := &page.History{}
 	source := &pageSource{fleet: f, loop: loop, history: history}
-	if f.Settings.Controller.Page.Listen != "" {
-		there, err := page.Listen(f.Settings.Controller.Page, f.Key, f.Roster)
-		if err != nil {
-			return errors.Join(err, listener.Close())
-		}
-		o := page.Options{Source: source, History: history, Host: f.Settings.Host, Report: newReporter(ctx, f), Log: log}
-		if f.Settings.Controller.Page.Writes {
-			o.Owner = page.Actions{Fleet: f, Source: source}
-		}
-		group.Go(func() error { return page.Serve(ctx, there, page.New(o), log) })
+	webUI := page.Options{Source: source, History: history, Host: f.Settings.Host, Report: newReporter(ctx, f), Log: log}
+	if err := startWebUI(ctx, group, f, webUI); err != nil {
+		return errors.Join(err, listener.Close())
 	}
 	if roster != nil {
 		group.Go(func() error {

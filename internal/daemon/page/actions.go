@@ -38,12 +38,17 @@ func (a Actions) Ask(ctx context.Context, o Order) (q Question, err error) {
 		q.Lines = append(q.Lines, p.Plan.Notes...)
 		return q, nil
 	}
+	return Question{Lines: p.Effects, Key: p.Digest}, addRefusals(err)
+}
+
+// addRefusals adds the reasons and next steps of a RefusedError to its text.
+func addRefusals(err error) error {
 	if refusal, ok := errors.AsType[*action.RefusedError](err); ok {
 		for _, r := range refusal.Decision.Refusals {
 			err = fmt.Errorf("%w; %s → %s", err, r, r.Next)
 		}
 	}
-	return Question{Lines: p.Effects, Key: p.Digest}, err
+	return err
 }
 
 // checkHosts refuses an order for a host that is not in the fleet.

@@ -22,7 +22,10 @@
 //   - A request whose Host is a name that is not ours is refused, so that no page of
 //     somebody else's reads this one through DNS.
 //   - On another address than loopback there is only mutual TLS with the roster's
-//     keys, as with agents: Listen sees to it.
+//     keys, as with agents: Listen sees to it. The exception is the Tailscale address,
+//     where tailscaled names each caller: see NewForTailnet.
+//   - The API (openapi.yaml) has the same actions and access rules. It takes JSON with a
+//     digest instead of a form, and each digest works once.
 //   - The page works without its script: it is then loaded again every five seconds.
 //     With it, the page is fetched every two seconds and what differs is put in place,
 //     so focus, scroll and selection stay.

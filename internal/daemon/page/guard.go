@@ -21,30 +21,41 @@ const policy = "default-src 'none'; script-src 'self'; style-src 'self'; connect
 // writes: forms of the page's own may be sent to it.
 func guarded(host string, writes bool, next http.Handler) http.Handler {
 	forms, methods := "'none'", []string{http.MethodGet, http.MethodHead}
+	hint := "; changes need controller.page.writes"
 	if writes {
-		forms, methods = "'self'", append(methods, http.MethodPost)
+		forms, methods, hint = "'self'", append(methods, http.MethodPost), ""
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		h := w.Header()
 		h.Set("Content-Security-Policy", fmt.Sprintf(policy, forms))
 		h.Set("X-Content-Type-Options", "nosniff")
 		h.Set("X-Frame-Options", "DENY")
-		h.Set("Referrer-Policy", "no-referrer")
+		// With no-referrer a form has the Origin "null". On plain HTTP, except on loopback, a browser sends no
+		// other sign that the form is our own.
+		h.Set("Referrer-Policy", "same-origin")
 		h.Set("Cross-Origin-Opener-Policy", "same-origin")
 		h.Set("Cross-Origin-Resource-Policy", "same-origin")
 		h.Set("Cache-Control", "no-store")
-		if !ours(r.Host, host) {
-			http.Error(w, fmt.Sprintf("page: this is not %.100q: ask for it by IP address, by localhost, or by the name %s", r.Host, host), http.StatusMisdirectedRequest)
+		if refuseForeignName(w, r, host) {
 			return
 		}
 		if !slices.Contains(methods, r.Method) {
 			h.Set("Allow", strings.Join(methods, ", "))
-			http.Error(w, "page: it takes only "+strings.Join(methods, ", "), http.StatusMethodNotAllowed)
+			http.Error(w, "page: it takes only "+strings.Join(methods, ", ")+hint, http.StatusMethodNotAllowed)
 			return
 		}
 		r.Body = http.MaxBytesReader(w, r.Body, maxForm) // a GET may have one, too
 		next.ServeHTTP(w, r)
 	})
+}
+
+// refuseForeignName answers 421 if the URL has a name that is not this host's, and reports whether it did.
+func refuseForeignName(w http.ResponseWriter, r *http.Request, host string) bool {
+	if ours(r.Host, host) {
+		return false
+	}
+	http.Error(w, fmt.Sprintf("page: this is not %.100q: ask for it by IP address, by localhost, or by the name %s", r.Host, host), http.StatusMisdirectedRequest)
+	return true
 }
 
 func ours(asked, host string) bool {

@@ -96,6 +96,7 @@ type asking struct {
 	Seal   string
 	Back   string
 	By     string
+	Proven string // the name that Tailscale proves, which replaces By
 	Reason string
 	Done   string // what was done, once it was
 }
@@ -120,7 +121,7 @@ func (s *server) ask(w http.ResponseWriter, r *http.Request) {
 		s.show(w, statusOf(err), asking{Order: o}, Question{}, err)
 		return
 	}
-	s.show(w, http.StatusOK, asking{Order: o}, q, nil)
+	s.show(w, http.StatusOK, asking{Order: o, Proven: provenCallerOf(r).name}, q, nil)
 }
 
 // do does what was shown, and only that.
@@ -130,21 +131,22 @@ func (s *server) do(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	o, err := orderOf(r)
-	a := asking{Order: o, By: r.PostForm.Get("by"), Reason: r.PostForm.Get("reason")}
+	a := asking{Order: o, Proven: provenCallerOf(r).name, By: r.PostForm.Get("by"), Reason: r.PostForm.Get("reason")}
 	if err != nil {
 		s.show(w, http.StatusBadRequest, a, Question{}, err)
 		return
 	}
 	digest, sealed := s.seal.open(r.PostForm.Get("seal"), o, time.Now())
+	author, authorErr := s.authorOf(r, a.By, "the page")
 	switch {
 	case !sealed:
 		s.askAgain(w, r, http.StatusConflict, a, errOtherQuestion)
 		return
-	case a.By == "" || len(a.By) > maxName:
-		s.askAgain(w, r, http.StatusBadRequest, a, fmt.Errorf("nothing was done: say who you are, in up to %d bytes, since the record has it", maxName))
+	case authorErr != nil:
+		s.askAgain(w, r, http.StatusBadRequest, a, authorErr)
 		return
 	}
-	by := a.By + ", through the page on " + s.Host + " from " + from(r)
+	by := author.String()
 	a.Done, err = s.Owner.Do(r.Context(), o, digest, by, a.Reason)
 	if errors.Is(err, action.ErrPlanChanged) {
 		err = errOtherQuestion

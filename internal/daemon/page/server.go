@@ -28,6 +28,8 @@ type Options struct {
 	Host string
 	// Owner carries out what is said through the page; nil: it changes nothing.
 	Owner Owner
+	// API plans and applies for programs; nil: the API is off.
+	API *Actions
 	// Report is of this host's timeline.
 	Report Reporter
 	Log    *slog.Logger
@@ -100,6 +102,7 @@ func New(o Options) http.Handler {
 		// say where a request comes from.
 		mux.Handle("POST /owner", http.NewCrossOriginProtection().Handler(http.HandlerFunc(s.do)))
 	}
+	s.routeAPI(mux)
 	return guarded(o.Host, o.Owner != nil, mux)
 }
 
@@ -173,7 +176,12 @@ func (s *server) fleetJSON(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, err.Error(), http.StatusServiceUnavailable)
 		return
 	}
-	s.json(w, Of(l, s.Host, s.History.Seen(), time.Now()))
+	m := Of(l, s.Host, s.History.Seen(), time.Now())
+	ageless := m
+	ageless.AgeSeconds = 0
+	if !answerNotModified(w, r, ageless) {
+		s.writeJSON(w, http.StatusOK, m)
+	}
 }
 
 func (s *server) hostJSON(w http.ResponseWriter, r *http.Request) {
@@ -187,10 +195,14 @@ func (s *server) hostJSON(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, err.Error(), http.StatusNotFound)
 		return
 	}
-	s.json(w, m)
+	ageless := m
+	ageless.AgeSeconds = 0
+	if !answerNotModified(w, r, ageless) {
+		s.writeJSON(w, http.StatusOK, m)
+	}
 }
 
-func (s *server) json(w http.ResponseWriter, v any) {
+func (s *server) writeJSON(w http.ResponseWriter, status int, v any) {
 	b, err := json.MarshalIndent(v, "", "  ")
 	if err != nil {
 		s.Log.Error("the page's JSON could not be made", "err", err)
@@ -198,6 +210,7 @@ func (s *server) json(w http.ResponseWriter, v any) {
 		return
 	}
 	w.Header().Set("Content-Type", "application/json")
+	w.WriteHeader(status)
 	_, _ = w.Write(append(b, '\n')) // a reader that went away is its own loss
 }
 

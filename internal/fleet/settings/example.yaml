@@ -40,7 +40,8 @@ agent:
   # Hosts in the same zone can fail together (a room, a power strip). Letter case makes no
   # difference. Empty: unknown.
   zone: ""
-  # Shows whether Tailscale reaches other hosts directly or through a relay.
+  # Shows whether Tailscale reaches other hosts directly or through a relay, and who
+  # calls the web UI.
   tailscale_socket: /var/run/tailscale/tailscaled.sock
   # The systemd unit that runs this host's etcd: suffrage-member.service. It can also be
   # the path of a socket. Empty: the agent refuses all orders for etcd.
@@ -113,6 +114,16 @@ controller:
     # Allow changes in the web UI (pin, eligible, pause, swap). On loopback every user of
     # this host can then make them, under any name.
     writes: false
+    # Let programs make these changes through the HTTP API, with the same access rules.
+    api: false
+    # A second address, where Tailscale proves who is calling. `writes` does not apply there.
+    tailscale:
+      # This host's Tailscale address and a port, such as 100.64.0.1:7403. Empty: off.
+      listen: ""
+      # Logins (anna@example.com) and tags (tag:ci) that may look.
+      viewers: []
+      # Those that may also make changes. Everybody else gets status 403.
+      operators: []
   # Time between two rounds: 1 to 20 sample periods, at least 50ms.
   round: 3s
   # Timeout for one agent, 100ms to 1m. Slow links add their round trips. If it is too

@@ -129,6 +129,9 @@ type Page struct {
 	// Writes lets whoever reaches the page say pin, eligible, pause and swap, with any
 	// name: on loopback that is everybody on this host.
 	Writes bool `yaml:"writes"`
+	// API lets programs make the changes that a caller could make in the web UI.
+	API       bool      `yaml:"api"`
+	Tailscale Tailscale `yaml:"tailscale"`
 }
 
 // Loopback reports whether only this machine reaches the page.
@@ -156,7 +159,7 @@ func Default() Settings {
 		Controller: Controller{
 			Mode:        "dry-run",
 			Metrics:     "127.0.0.1:7402",
-			Page:        Page{Listen: "127.0.0.1:7403"},
+			Page:        Page{Listen: "127.0.0.1:7403", Tailscale: Tailscale{Viewers: []string{}, Operators: []string{}}},
 			Round:       fitness.Duration(3 * time.Second),
 			HostTimeout: fitness.Duration(2 * time.Second),
 			SessionTTL:  fitness.Duration(etcd.DefaultTTL),

@@ -81,6 +81,7 @@ func (c Controller) validate(period, election fitness.Duration) error {
 	}
 	c.Lease.ElectionTimeout = election
 	errs = append(errs, config.Under("lease", c.Lease.Validate()), config.Under("page", c.Page.Validate()))
+	errs = append(errs, config.Under("page.tailscale", c.Page.Tailscale.Validate()))
 	l := c.Limits
 	for _, d := range []struct {
 		key string
@@ -245,6 +246,7 @@ func (s Settings) listeners() []listener {
 		all = append(all, listener{"address.metrics", s.Address.Metrics})
 	}
 	return append(all,
+		listener{"controller.page.tailscale.listen", s.Controller.Page.Tailscale.Listen},
 		listener{"endpoint.listen", s.Endpoint.Listen},
 		listener{"endpoint.client_port", ":" + strconv.Itoa(s.Endpoint.ClientPort)},
 		listener{"endpoint.kubernetes", s.Endpoint.Kubernetes},
