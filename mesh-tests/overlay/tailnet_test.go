@@ -31,7 +31,8 @@ type tailnet struct {
 	hosts    []*lab.Host
 }
 
-func newTailnet(t *testing.T, hosts int) *tailnet {
+// newTailnet gives the first hosts these tags. "" is none.
+func newTailnet(t *testing.T, hosts int, tags ...string) *tailnet {
 	t.Helper()
 	lab.Need(t)
 	n := &tailnet{t: t, programs: os.Getenv("SUFFRAGE_TAILSCALE")}
@@ -67,8 +68,9 @@ func newTailnet(t *testing.T, hosts int) *tailnet {
 	n.hosts = n.hosts[:hosts]
 	at := lab.Address(hosts + 1).String()
 	n.start(world, "control", filepath.Join(n.programs, "tailscale-lab"), "serve", at)
-	for _, h := range n.hosts {
-		n.join(h, "http://"+at+":9911")
+	tags = append(tags, make([]string, hosts)...)
+	for i, h := range n.hosts {
+		n.join(h, "http://"+at+":9911", tags[i])
 	}
 	return n
 }
@@ -79,14 +81,15 @@ func (n *tailnet) host(name string) *lab.Host {
 }
 
 // join starts tailscaled on a host and logs it in, as `tailscale up` does.
-func (n *tailnet) join(h *lab.Host, server string) {
+func (n *tailnet) join(h *lab.Host, server, tag string) {
 	n.t.Helper()
 	// Nothing of it looks for the world's networks. It takes the lab's dead proxy also for its login.
 	n.start(h, "tailscaled", "env", "HTTPS_PROXY=", "HTTP_PROXY=", "ALL_PROXY=", "TS_DISABLE_PORTMAPPER=1", "TS_PANIC_IF_HIT_MAIN_CONTROL=1",
 		filepath.Join(n.programs, "tailscaled"), "--no-logs-no-support", "--state=mem:", "--statedir="+h.Dir,
 		"--socket="+n.socket(h), "--port=41641", "--tun=tailscale0")
 	n.wait(h.Name+" is in the tailnet", func() (string, bool) {
-		_, err := n.tailscale(h, "up", "--login-server="+server, "--hostname="+h.Name, "--accept-dns=false", "--netfilter-mode=off", "--timeout=20s")
+		_, err := n.tailscale(h, "up", "--login-server="+server, "--hostname="+h.Name, "--advertise-tags="+tag,
+			"--accept-dns=false", "--netfilter-mode=off", "--timeout=20s")
 		return said(err), err == nil
 	})
 }

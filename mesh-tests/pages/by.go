@@ -21,6 +21,9 @@ const Rollouts = "TestPackageRollouts"
 // K3s follows the pages for a K3s owner on four booted hosts, in make systemd.
 const K3s = "TestK3sPages"
 
+// Tailnet uses the web UI and the API through a real tailscaled, in make tailscale-test.
+const Tailnet = "TestProvenNames"
+
 // Stage is a command that .ci/run gives as it stands.
 const Stage = ".ci/run"
 
@@ -43,6 +46,7 @@ var byPage = map[string]string{
 	"docs/5-trouble/recovery.md":       Hosts,
 	"docs/3-activate/observability.md": Hosts,
 	"docs/4-operate/web-ui.md":         Hosts,
+	"docs/4-operate/api.md":            Tailnet,
 	"docs/4-operate/kubernetes.md":     Kubernetes,
 	"docs/4-operate/hosts.md":          "TestOneLineAHost",
 	"docs/5-trouble/lost-host.md":      "TestFirstHostLost",
@@ -182,6 +186,11 @@ var byCommand = map[string]string{
 	"ln -s $(which suffrage) /usr/local/bin/kubectl-suffrage":          putsInPlace,
 	"ln -s $(which suffrage) /usr/local/bin/kubectl_complete-suffrage": putsInPlace,
 	"for u in agent member controller; do\ninstall -D -m 0644 tailscale.conf /etc/systemd/system/suffrage-$u.service.d/tailscale.conf\ndone": putsInPlace,
+
+	// The web UI on a Tailscale address.
+	"sudo suffrage config set --local controller.page.tailscale.listen 100.64.0.1:7403":            Tailnet,
+	"sudo suffrage config set --local controller.page.tailscale.viewers tag:wall":                  Tailnet,
+	"sudo suffrage config set --local controller.page.tailscale.operators anna@example.com,tag:ci": Tailnet,
 
 	// kube-prometheus-stack.
 	"sudo suffrage config set agent.expose_metrics true":                                                "TestKubePrometheus",

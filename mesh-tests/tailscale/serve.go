@@ -55,6 +55,7 @@ func serve(address string) error {
 	control := &http.Server{Addr: at, Handler: &testcontrol.Server{
 		DERPMap: derpMap(address), ExplicitBaseURL: "http://" + at,
 		AllNodesSameUser: true, AllOnline: true, MagicDNSDomain: "lab.example",
+		TagOwners: map[string][]string{}, // with any map, a device gets the tags that it advertises
 	}}
 	failed := make(chan error, 1)
 	go func() { failed <- control.ListenAndServe() }()
