@@ -48,12 +48,12 @@ func TestEveryConfirmedChangeIsAnAction(t *testing.T) {
 	}
 	questions := 0
 	eachFunction(t, "../../internal", func(file, name string, uses map[string]bool) {
-		if name == "Plan" && (uses["Question"] || uses["Phrase"]) {
+		if (name == "Plan" || name == "prepare") && (uses["Question"] || uses["Phrase"]) {
 			if questions++; !uses["Digest"] {
 				t.Errorf("%s: Plan asks for a confirmation, but sets no digest", file)
 			}
 		}
-		if filepath.Base(filepath.Dir(file)) == "page" && uses["Apply"] && name != "Apply" {
+		if filepath.Base(filepath.Dir(file)) == "page" && (uses["Apply"] || uses["Prepare"]) {
 			t.Errorf("%s: %s compares no digest: call action.ApplyConfirmed", file, name)
 		}
 	})
