@@ -28,6 +28,7 @@ func Inside() bool { return os.Getenv(variable) != "" }
 
 // Run runs a top-level test again in a new process, and gives t its output and its result. prepare may
 // change the command, for example to give it namespaces. The caller then returns from the test.
+// For a subtest the process runs its top-level test, and prepare has to tell that one what to do.
 func Run(t *testing.T, prepare func(*exec.Cmd)) {
 	t.Helper()
 	t.Parallel()
@@ -47,7 +48,7 @@ func Run(t *testing.T, prepare func(*exec.Cmd)) {
 		ended <- cmd.Run()
 		input.Close()
 	}()
-	verdict := relay(t.Output(), output, t.Name())
+	verdict := relay(t.Output(), output, topLevelName(t))
 	switch err := <-ended; {
 	case err != nil:
 		t.Errorf("the process of this test failed: %v", err)
@@ -61,9 +62,14 @@ func Run(t *testing.T, prepare func(*exec.Cmd)) {
 	}
 }
 
+func topLevelName(t *testing.T) string {
+	name, _, _ := strings.Cut(t.Name(), "/")
+	return name
+}
+
 // arguments select the test, and the same parts of it as this process was told to run.
 func arguments(t *testing.T) []string {
-	pattern := "^" + regexp.QuoteMeta(t.Name()) + "$"
+	pattern := "^" + regexp.QuoteMeta(topLevelName(t)) + "$"
 	if _, parts, found := strings.Cut(flag.Lookup("test.run").Value.String(), "/"); found {
 		pattern += "/" + parts
 	}
