@@ -125,18 +125,19 @@ systemd: build lab
 
 # Random lives of a fleet on booted hosts, judged after each step: mesh-tests/README.md.
 # PLAN=FILE runs stored plans instead. RELEASE=5d503ab9 runs that release in place of
-# this tree. It needs what systemd needs.
+# this tree. SETUPS=etcd,k3s draws only these set-ups. It needs what systemd needs.
 SEED  ?= 1
 LIVES ?= 1
 STEPS ?= 10
-life: CLOCK :=
 life: lab
-	@set -e; root=$$(mesh-tests/root.sh); released=$$(mesh-tests/released.sh $(or $(RELEASE),$(firstword $(RELEASES)))); \
-	SUFFRAGE_ROOT=$$root SUFFRAGE_BIN=$(LAB) SUFFRAGE_RELEASED=$$released \
+	@set -e; root=$$(mesh-tests/$(if $(K3S_BIN),pods,root).sh); kubernetes=$$(mesh-tests/kube.sh); docker=$$(mesh-tests/docker.sh); \
+	released=$$(mesh-tests/released.sh $(or $(RELEASE),$(firstword $(RELEASES)))); \
+	SUFFRAGE_ROOT=$$root SUFFRAGE_DOCKER_ROOT=$$docker SUFFRAGE_KUBE_APISERVER=$$kubernetes/kube-apiserver K3S_BIN='$(K3S_BIN)' \
+	  SUFFRAGE_BIN=$(LAB) SUFFRAGE_LAB_BIN=$(LAB) SUFFRAGE_CLOCK_BIN=$(CLOCK) SUFFRAGE_RELEASED=$$released \
 	  SUFFRAGE_LIFE_PROGRAM=$(if $(RELEASE),$$released/suffrage,$(LAB)) SUFFRAGE_LIFE_TREE=$(if $(RELEASE),$$released/tree,$(CURDIR)) \
-	  SUFFRAGE_LIFE_SEED='$(SEED)' SUFFRAGE_LIFE_LIVES='$(LIVES)' SUFFRAGE_LIFE_STEPS='$(STEPS)' \
+	  SUFFRAGE_LIFE_SEED='$(SEED)' SUFFRAGE_LIFE_LIVES='$(LIVES)' SUFFRAGE_LIFE_STEPS='$(STEPS)' SUFFRAGE_LIFE_SETUPS='$(SETUPS)' \
 	  SUFFRAGE_LIFE_PLANS='$(abspath $(foreach plan,$(PLAN),$(or $(wildcard $(plan)),$(plan))))' \
-	  go test -count=1 -timeout 0 -v -run '^TestLife$$' ./mesh-tests/systemd
+	  go test -count=1 -timeout 0 $(BESIDE) -v -run '^TestLife$$' ./mesh-tests/systemd
 
 # What `make release` and `make install` make: it is the same when it is made again, and it
 # installs and goes on Debian 12 and 13: mesh-tests/README.md. It needs root, and installs

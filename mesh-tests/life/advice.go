@@ -34,6 +34,7 @@ var (
 // findAdvice returns the commands in a text that can be typed as they are.
 func findAdvice(text string) (found []advice) {
 	for _, line := range unwrap(setupSteps.ReplaceAllString(text, "")) {
+		line = withoutDocker(line)
 		end := 0
 		for _, at := range commandPattern.FindAllStringSubmatchIndex(line, -1) {
 			before := line[end:at[2]]
@@ -52,6 +53,12 @@ func findAdvice(text string) (found []advice) {
 		}
 	}
 	return found
+}
+
+// withoutDocker writes the commands for a container as those for a host. asOwner knows where they have to run.
+func withoutDocker(text string) string {
+	text = strings.ReplaceAll(text, "docker compose exec suffrage ", "sudo ")
+	return strings.ReplaceAll(text, "suffrage container service ", "systemctl ")
 }
 
 // paragraphStarts never continue a line. A long status has no blank line before them.
@@ -76,7 +83,7 @@ func unwrap(text string) (lines []string) {
 
 // startsWithMovedCommand reports whether a line begins with a command that did not fit the previous one.
 func startsWithMovedCommand(previous, line string) bool {
-	return commandPattern.MatchString(line) && strings.HasPrefix(text.Fold(80, previous+" "+strings.TrimSpace(line)), previous+"\n")
+	return commandPattern.MatchString(withoutDocker(line)) && strings.HasPrefix(text.Fold(80, previous+" "+strings.TrimSpace(line)), previous+"\n")
 }
 
 func indent(line string) int { return len(line) - len(strings.TrimLeft(line, " ")) }
@@ -93,5 +100,5 @@ func findConfirmation(text string) string {
 
 // findJoinLines returns the printed lines that let a host join.
 func findJoinLines(text string) []string {
-	return regexp.MustCompile(`sudo suffrage join [0-9.:]+ \S+( --for-k3s)?`).FindAllString(text, -1)
+	return regexp.MustCompile(`sudo suffrage join [0-9.:]+ \S+( --for-k3s)?`).FindAllString(withoutDocker(text), -1)
 }

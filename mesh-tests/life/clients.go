@@ -23,8 +23,9 @@ import (
 )
 
 const (
-	clientPause = 250 * time.Millisecond
-	callTimeout = 4 * time.Second
+	// Each writer pauses for clientPause, and the watch on the voters for lookPause.
+	clientPause, lookPause = time.Second, 250 * time.Millisecond
+	callTimeout            = 4 * time.Second
 	// maxGap is the longest time without a write that is no outage: ten election timeouts.
 	maxGap = 30 * time.Second
 )
@@ -51,26 +52,28 @@ func (l *life) startClients() {
 	var turn atomic.Int64
 	source := func() *host {
 		for range l.hosts {
-			if h := l.hosts[int(turn.Add(1))%len(l.hosts)]; h.usable() {
+			if h := l.hosts[int(turn.Add(1))%len(l.hosts)]; h.usable() && h.Listens(peerPort) {
 				return h
 			}
 		}
 		return l.hosts[0]
 	}
-	trust := newTLS(func() []byte { return source().read(caFile) }, func() (tls.Certificate, error) { return source().keyPair("host") })
-	c := &clients{etcd: l.connect(nil, trust, clientURLs(l.hosts)), hosts: l.hosts, kept: [][2]int64{{1, math.MaxInt64}}}
+	c := &clients{etcd: l.connect(nil, l.tlsOf(source), clientURLs(l.hosts)), hosts: l.hosts, kept: [][2]int64{{1, math.MaxInt64}}}
 	c.voters.Store(new([]*host))
 	ctx, cancel := context.WithCancel(context.Background())
 	var all sync.WaitGroup
-	for _, do := range []func(context.Context){c.writeNumber, c.listVoters, c.countRunning} {
+	repeat := func(pause time.Duration, do func(context.Context)) {
 		all.Go(func() {
-			for ; ctx.Err() == nil; time.Sleep(clientPause) {
+			for ; ctx.Err() == nil; time.Sleep(pause) {
 				call, done := context.WithTimeout(ctx, time.Second)
 				do(call)
 				done()
 			}
 		})
 	}
+	repeat(clientPause, c.writeNumber)
+	repeat(2*lookPause, c.listVoters)
+	repeat(lookPause, c.countRunning)
 	l.clients = c
 	c.record()
 	l.t.Cleanup(func() {
@@ -176,21 +179,37 @@ func (c *clients) allowLoss(last int64) {
 	c.kept = append(c.kept, [2]int64{c.acknowledged.Load() + 2, math.MaxInt64}) // one answer may be on its way
 }
 
-const (
-	caFile   = "/etc/suffrage/ca.crt"
-	peerPort = 2380
-)
+const peerPort = 2380
 
-func (h *host) keyPair(name string) (tls.Certificate, error) {
-	return tls.X509KeyPair(h.read("/etc/suffrage/"+name+".crt"), h.read("/etc/suffrage/"+name+".key"))
+// credentials returns where a host has etcd's CA, and a client's key pair.
+func (l *life) credentials() (ca, pair string) {
+	if l.setup.has(embedded) && !l.adopted.Load() {
+		return k3sEtcdTLS + "server-ca.crt", k3sEtcdTLS + "client"
+	}
+	return "/etc/suffrage/ca.crt", "/etc/suffrage/host"
+}
+
+// tlsOf uses the present credentials of a host.
+func (l *life) tlsOf(source func() *host) *tls.Config {
+	return l.newTLS(func() []byte {
+		ca, _ := l.credentials()
+		return source().read(ca)
+	}, func() (tls.Certificate, error) {
+		_, pair := l.credentials()
+		return source().keyPair(pair)
+	})
+}
+
+func (h *host) keyPair(path string) (tls.Certificate, error) {
+	return tls.X509KeyPair(h.read(path+".crt"), h.read(path+".key"))
 }
 
 // newTLS asks for the certificates at each handshake.
-func newTLS(ca func() []byte, pair func() (tls.Certificate, error)) *tls.Config {
+func (l *life) newTLS(ca func() []byte, pair func() (tls.Certificate, error)) *tls.Config {
 	return &tls.Config{
 		InsecureSkipVerify: true, // VerifyConnection does it
 		VerifyConnection: func(s tls.ConnectionState) error {
-			o := x509.VerifyOptions{Roots: x509.NewCertPool(), Intermediates: x509.NewCertPool()}
+			o := x509.VerifyOptions{Roots: x509.NewCertPool(), Intermediates: x509.NewCertPool(), CurrentTime: l.now()}
 			o.Roots.AppendCertsFromPEM(ca())
 			for _, c := range s.PeerCertificates[1:] {
 				o.Intermediates.AddCert(c)
@@ -236,7 +255,11 @@ func (l *life) probe(from *host, to ...*host) (p probe) {
 	if len(to) == 0 {
 		return p
 	}
-	trust := newTLS(func() []byte { return from.read(caFile) }, func() (tls.Certificate, error) { return from.keyPair("host") })
+	owner := from
+	if from.hasK3s && !from.Listens(peerPort) { // K3s's agents have no certificate for etcd
+		owner = to[0]
+	}
+	trust := l.tlsOf(func() *host { return owner })
 	client := l.connect(from, trust, clientURLs(to))
 	defer client.Close()
 	ctx, cancel := context.WithTimeout(context.Background(), callTimeout)
@@ -252,7 +275,7 @@ func (l *life) probe(from *host, to ...*host) (p probe) {
 // writeAsAPIServer writes through a host's datastore endpoint, if it has one. Like an API server, the client reads
 // its CA only when the host boots, and keeps its connection.
 func (l *life) writeAsAPIServer(h *host) error {
-	_, rest, found := strings.Cut(string(h.read("/etc/rancher/k3s/config.yaml.d/90-suffrage-datastore.yaml")), `datastore-cafile: "`)
+	_, rest, found := strings.Cut(string(h.read(datastoreDropIn)), `datastore-cafile: "`)
 	if !found {
 		return nil
 	}
@@ -260,7 +283,7 @@ func (l *life) writeAsAPIServer(h *host) error {
 		h.stopAPIServer()
 		file, _, _ := strings.Cut(rest, `"`)
 		ca := h.read(file)
-		trust := newTLS(func() []byte { return ca }, func() (tls.Certificate, error) { return h.keyPair("datastore") })
+		trust := l.newTLS(func() []byte { return ca }, func() (tls.Certificate, error) { return h.keyPair("/etc/suffrage/datastore") })
 		h.apiServer, h.apiServerBoot = l.connect(h, trust, []string{"https://127.0.0.1:2379"}), h.Boots()
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), callTimeout)

@@ -19,13 +19,10 @@ var notSteps = map[string][]string{
 	"it is for fleets that were set up by hand, and lives begin with init": {
 		"cluster accept", "cluster create", "identity ca init", "identity datastore", "identity init", "identity sign",
 		"standby prepare", "standby remove"},
-	"it needs K3s, which no set-up has yet": {"cluster adopt", "cluster release", "operations withdraw", "regrade", "snapshot import-s3"},
-	"it needs Docker, which no set-up has yet": {
+	"the set-up docker runs it, to install Suffrage and to control its services": {
 		"container install", "container k3s", "container service", "container services", "container setup"},
 	"it needs a downgrade of etcd, which only etcd's own tools begin": {"cluster cancel-downgrade"},
-	"it answers trouble, so it is typed where Suffrage advises it":    {"clear-quarantine", "operations stop"},
-	"nobody has written its step yet": {
-		"authority reset", "client add", "client remove", "cluster readdress", "host admit", "host cancel", "rollout stop"},
+	"it answers trouble, so it is typed where Suffrage advises it":    {"clear-quarantine", "operations stop", "operations withdraw"},
 }
 
 // runs reports whether a line runs one of these commands of suffrage.

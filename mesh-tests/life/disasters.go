@@ -1,6 +1,7 @@
 package life
 
 import (
+	"regexp"
 	"slices"
 	"time"
 )
@@ -10,7 +11,7 @@ import (
 // removeDead gives up a voter's member while its host stays in the fleet, as for a damaged datastore.
 func (l *life) removeDead(a args) {
 	h, voters := a.hosts[0], l.status.Voters
-	l.do(h, "sudo systemctl stop suffrage-member")
+	l.do(h, "sudo systemctl stop "+l.etcdUnit())
 	l.checkTruth(l.desk(h))
 	l.inActiveMode(func() {
 		if r := l.command(l.desk(h), "suffrage remove-dead "+h.Name()); !r.ok() && !r.interrupted {
@@ -19,7 +20,7 @@ func (l *life) removeDead(a args) {
 		_ = l.awaitIdle()
 	})
 	if s, _ := l.look(); s.role(h.Name()) == "voter" { // it was interrupted before it had asked for anything
-		l.do(h, "sudo systemctl start suffrage-member")
+		l.do(h, "sudo systemctl start "+l.etcdUnit())
 		return
 	}
 	l.setTarget(voters)
@@ -29,11 +30,15 @@ func (l *life) removeDead(a args) {
 func (l *life) replace(a args) {
 	h := a.hosts[0]
 	l.lose(h)
+	l.replaceLost(h, a.word == "returns" && !h.hasK3s) // the manual says to keep an old K3s server off
+}
+
+func (l *life) replaceLost(h *host, returns bool) {
 	desk, line := l.desk(), "sudo suffrage host replace "+h.Name()
 	l.checkTruth(desk)
 	lines := findJoinLines(l.need(l.complete(desk, line)).printed)
 	waitsForHost := len(lines) > 0
-	if a.word == "returns" {
+	if returns {
 		h.SwitchOn()
 		time.Sleep(hold / 3)
 		l.observe(h)
@@ -45,6 +50,32 @@ func (l *life) replace(a args) {
 	if waitsForHost {
 		l.need(l.do(desk, line))
 	}
+}
+
+var resetCALine = regexp.MustCompile(`sudo suffrage authority reset [0-9.:]+ \S+`)
+
+// resetCA loses the only host with the CA. The others get a new CA, and then the host is replaced.
+func (l *life) resetCA(args) {
+	lost := l.resolve("ca")
+	if lost == nil || l.status.role(lost.Name()) != "voter" {
+		l.skip("no voter has the CA")
+		return
+	}
+	l.need(l.do(lost, "sudo suffrage authority copies --none"))
+	l.lose(lost)
+	first := l.desk()
+	printed := l.need(l.complete(first, "sudo suffrage authority reset")).printed
+	line := resetCALine.FindString(withoutDocker(printed))
+	if line == "" {
+		l.giveUp(adviceWorks, "authority reset prints no line for the other hosts: %s", lastLines(printed, 6))
+	}
+	for _, h := range l.members() {
+		if h != first {
+			l.need(l.do(h, line))
+		}
+	}
+	l.replaceLost(lost, false)
+	l.need(l.do(first, "sudo suffrage authority copies"))
 }
 
 // reset loses all voters but one, and makes a new fleet there. Then the old hosts return, or only two reinstalled ones.
@@ -74,7 +105,7 @@ func (l *life) reset(a args) {
 	if started := slices.DeleteFunc(slices.Clone(voters), func(h *host) bool { return !h.Listens(peerPort) }); len(started) > 0 {
 		l.violate(oneCluster, "the old voters %s can reach %s, and have started their etcd", names(started), survivor.Name())
 		for _, h := range started {
-			l.do(h, "sudo systemctl stop suffrage-member")
+			l.do(h, "sudo systemctl stop "+l.etcdUnit())
 		}
 	}
 	for _, h := range others {
@@ -85,7 +116,8 @@ func (l *life) reset(a args) {
 // restore loses all hosts, and brings a bundle to three reinstalled ones.
 func (l *life) restore(args) {
 	const file, key = "/root/fleet.age", "/root/backup.key"
-	desk, old := l.desk(), l.members()
+	inDocker := slices.DeleteFunc(l.members(), func(h *host) bool { return !h.inDocker })
+	desk, old := l.desk(inDocker...), l.members()
 	kept := l.clients.acknowledged.Load()
 	_, err := desk.sh("rm -f " + file)
 	l.must(err)
@@ -94,6 +126,10 @@ func (l *life) restore(args) {
 	l.loseCluster(old, kept)
 	first := old[l.number%len(old)]
 	l.reinstall(first)
+	if l.setup.has(embedded) {
+		l.foundK3s([]*host{first})
+		l.need(l.do(first, "sudo systemctl stop k3s"))
+	}
 	l.put(first, file, string(bundle), 0o600)
 	l.put(first, key, l.privateKey+"\n", 0o600)
 	lines := l.restored(first, "sudo suffrage init --from "+file+" --key "+key)

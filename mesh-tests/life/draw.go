@@ -3,6 +3,7 @@ package life
 import (
 	"fmt"
 	"maps"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -29,7 +30,9 @@ func NewCoverage() *Coverage {
 
 // Add counts a plan as tried.
 func (c *Coverage) Add(p Plan) {
-	c.setups[p.Fleet.Setup]++
+	if len(p.Steps) > 0 {
+		c.setups[p.Fleet.Setup]++
+	}
 	previous := ""
 	for _, s := range p.Steps {
 		c.addStep(previous, s)
@@ -47,7 +50,7 @@ func (c *Coverage) addStep(previous string, s Step) {
 	}
 }
 
-// String gives the share of the pairs that were tried, and names the kinds that were not.
+// String gives the share of the pairs that were tried, and the count of each set-up and kind.
 func (c *Coverage) String() string {
 	all := len(kinds) * len(kinds)
 	var untried []string
@@ -63,13 +66,26 @@ func (c *Coverage) String() string {
 	if len(untried) > 0 {
 		text += "; never tried: " + strings.Join(untried, ", ")
 	}
-	return text
+	steps := 0
+	for _, n := range c.kinds {
+		steps += n
+	}
+	return fmt.Sprintf("%s\nlives: %s\n%d steps: %s", text, formatCounts(setupNames(), c.setups), steps, formatCounts(kindNames(), c.kinds))
 }
 
-// Draw returns the plan of a seed. It prefers what tried lacks, and does not change tried.
-func Draw(seed uint64, steps int, tried *Coverage) Plan {
+func formatCounts(names []string, counts map[string]int) string {
+	var each []string
+	for _, name := range names {
+		each = append(each, fmt.Sprint(name, " ", counts[name]))
+	}
+	return strings.Join(each, ", ")
+}
+
+// Draw returns the plan of a seed, for one of the named set-ups. It prefers what tried lacks, and does not change tried.
+func Draw(seed uint64, steps int, setups []string, tried *Coverage) Plan {
 	d := drawing{rand: rand.New(rand.NewPCG(seed, 0)), tried: &Coverage{tried.setups, maps.Clone(tried.kinds), maps.Clone(tried.pairs)}}
-	p := Plan{Fleet: d.fleet()}
+	p := Plan{Fleet: d.fleet(slices.Clone(setups))}
+	d.setup = findSetup(p.Fleet.Setup)
 	d.model = model{voters: p.Fleet.Voters, standbys: p.Fleet.Standbys, spares: p.Fleet.Spares}
 	for left := steps; left > 0; left-- {
 		k := d.dueKind(p, left)
@@ -84,6 +100,7 @@ func Draw(seed uint64, steps int, tried *Coverage) Plan {
 type drawing struct {
 	rand  *rand.Rand
 	tried *Coverage
+	setup *setup
 	model
 	previous string
 	// sinceRestart and sinceOff count steps.
@@ -92,13 +109,13 @@ type drawing struct {
 
 func pick[T any](r *rand.Rand, from []T) T { return from[r.IntN(len(from))] }
 
-func (d *drawing) fleet() Fleet {
-	names := setupNames()
+func (d *drawing) fleet(names []string) Fleet {
 	d.rand.Shuffle(len(names), func(i, j int) { names[i], names[j] = names[j], names[i] })
 	f := Fleet{Voters: pick(d.rand, []int{3, 3, 3, 5}), Mode: pick(d.rand, []string{"dry-run", "active"})}
 	f.Setup = slices.MinFunc(names, func(a, b string) int { return d.tried.setups[a] - d.tried.setups[b] })
 	f.Standbys = min(pick(d.rand, []int{0, 1, 1, 2}), maxHosts-f.Voters)
 	f.Spares = min(d.rand.IntN(2), maxHosts-f.hosts())
+	f.Small = d.rand.IntN(3)
 	return f
 }
 
@@ -107,7 +124,7 @@ const maxAway, maxBetweenRestarts = 2, 5
 
 // dueKind returns the kind that must come now, if any. Each life ends with a restart.
 func (d *drawing) dueKind(p Plan, left int) *kind {
-	switch first := findSetup(p.Fleet.Setup).firstStep; {
+	switch first := d.setup.firstStep; {
 	case len(p.Steps) == 0 && first != "":
 		return findKind(first)
 	case d.away && (d.sinceOff >= maxAway || left <= 2):
@@ -124,10 +141,10 @@ func (d *drawing) kind(after string, allowed func(*kind) bool) *kind {
 	total := 0.0
 	for i := range kinds {
 		k := &kinds[i]
-		if k.is(scheduled) || !k.fits(d.model) || !allowed(k) {
+		if k.is(scheduled) || !d.setup.has(k.only) || !k.fits(d.model) || !allowed(k) {
 			continue
 		}
-		weight := 1 / float64(1+d.tried.kinds[k.name()])
+		weight := math.Pow(float64(1+d.tried.kinds[k.name()]), -4)
 		if k.is(major) {
 			weight *= 3
 		}

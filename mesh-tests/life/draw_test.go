@@ -1,6 +1,7 @@
 package life
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -10,20 +11,23 @@ func TestDrawnPlans(t *testing.T) {
 	all := NewCoverage()
 	for seed := range uint64(300) {
 		steps := 1 + int(seed%30)
-		p := Draw(seed, steps, all)
-		if again := Draw(seed, steps, all); again.String() != p.String() {
+		p := Draw(seed, steps, setupNames(), all)
+		if again := Draw(seed, steps, setupNames(), all); again.String() != p.String() {
 			t.Fatalf("seed %d gives\n%s\nand then\n%s", seed, p, again)
 		}
 		if read, err := Parse("drawn", p.String()); err != nil || read.String() != p.String() || len(p.Steps) != steps {
 			t.Fatalf("seed %d, %d steps: %v\n%s", seed, steps, err, p)
 		}
-		if last := p.Steps[steps-1].Kind; last != "restart" && last != "upgrade" {
+		if last := p.Steps[steps-1].Kind; last != "restart" && last != findSetup(p.Fleet.Setup).firstStep {
 			t.Errorf("seed %d ends without a restart:\n%s", seed, p)
 		}
 		away, sinceRestart := false, 0
 		for _, s := range p.Steps {
 			if away && !findKind(s.Kind).is(whileAway) {
 				t.Errorf("seed %d has %s while a host is off:\n%s", seed, s, p)
+			}
+			if !findSetup(p.Fleet.Setup).has(findKind(s.Kind).only) {
+				t.Errorf("seed %d has %s, which its set-up lacks:\n%s", seed, s, p)
 			}
 			away = s.Kind == "switch-off" || away && s.Kind != "switch-on"
 			if sinceRestart++; s.Kind == "restart" {
@@ -43,8 +47,8 @@ func TestDrawnPlans(t *testing.T) {
 func TestDrawPrefersUntriedPairs(t *testing.T) {
 	guided, blind := NewCoverage(), NewCoverage()
 	for seed := range uint64(40) {
-		guided.Add(Draw(seed, 20, guided))
-		blind.Add(Draw(seed, 20, NewCoverage()))
+		guided.Add(Draw(seed, 20, setupNames(), guided))
+		blind.Add(Draw(seed, 20, setupNames(), NewCoverage()))
 	}
 	if len(guided.pairs) < len(blind.pairs)*11/10 {
 		t.Errorf("with the earlier lives %s, and without them %s", guided, blind)
@@ -60,6 +64,22 @@ func TestCoverage(t *testing.T) {
 	c.Add(p)
 	if got := c.String(); !strings.HasPrefix(got, "3 of ") || !strings.Contains(got, "never tried: mode, mark, lead") {
 		t.Error(got)
+	}
+	if got := c.String(); !strings.Contains(got, "\nlives: etcd 1, endpoint 0") || !strings.Contains(got, "\n4 steps: mode 0, pause 2") {
+		t.Error(got)
+	}
+}
+
+func TestSelectSetups(t *testing.T) {
+	for list, want := range map[string]string{
+		"":          "[etcd endpoint released apiserver k3s docker] <nil>",
+		"k3s, etcd": "[k3s etcd] <nil>",
+		"k0s":       `[] there is no set-up "k0s"`,
+		"adopted":   "[] the set-up adopted needs a real K3s",
+	} {
+		if got := fmt.Sprintln(SelectSetups(list, false)); !strings.HasPrefix(got, want) {
+			t.Errorf("%q: got %s, want %s", list, got, want)
+		}
 	}
 }
 

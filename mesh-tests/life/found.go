@@ -1,31 +1,43 @@
 package life
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
+	"sync"
 	"time"
 )
 
-// found boots the hosts, and sets the fleet up as docs/6-other/install.md says.
+// found boots the hosts, and sets the fleet up as the manual says.
 func (l *life) found() {
 	f := l.plan.Fleet
 	for i := range f.hosts() {
-		h := &host{Machine: l.lab.Boot(i + 1)}
+		inDocker := i < l.setup.containers
+		h := &host{Machine: l.lab.Boot(i+1, inDocker), inDocker: inDocker}
 		l.hosts = append(l.hosts, h)
-		l.lab.Install(h.Machine, l.setup.released)
+		if !inDocker {
+			h.InstallPackage(l.setup.released)
+		}
+		if i >= f.hosts()-f.Small {
+			l.reportSmallMemory(h)
+		}
 	}
 	l.openInbox()
 	l.startClients()
 	l.ownOutage = true
 	first := l.hosts[0]
-	lines := findJoinLines(l.need(l.do(first, fmt.Sprint("sudo suffrage init --voters ", f.Voters, l.setup.flags))).printed)
-	first.member.Store(true)
+	line := fmt.Sprint("sudo suffrage init --voters ", f.Voters, l.setup.flags)
+	if l.setup.has(embedded) {
+		l.foundK3s(l.hosts[:f.Voters])
+		line = "sudo suffrage init"
+	}
+	lines := findJoinLines(l.need(l.do(first, line)).printed)
 	l.privateKey = regexp.MustCompile(`AGE-SECRET-KEY-\S+`).FindString(l.need(l.do(first, "sudo suffrage snapshot key --new")).printed)
 	l.publicKey = regexp.MustCompile(`age1\w+`).FindString(l.need(l.do(first, "sudo suffrage snapshot key")).printed)
-	l.equip(first)
+	l.joined(first, "")
 	for _, h := range l.hosts[1 : f.Voters+f.Standbys] {
 		l.need(l.join(h, &lines, "", l.do))
 	}
@@ -38,8 +50,25 @@ func (l *life) found() {
 	}
 }
 
+// reportSmallMemory gives a host 4 GB. Beside an API server less than the limit of 2 GiB is available.
+func (l *life) reportSmallMemory(h *host) {
+	const total, idle, serving = 3800 << 20, 3000 << 20, 1700 << 20
+	var following sync.WaitGroup
+	following.Go(func() {
+		for ; l.t.Context().Err() == nil; time.Sleep(time.Second) {
+			if h.Listens(apiServerPort) {
+				h.SetMemory(total, serving)
+			} else {
+				h.SetMemory(total, idle)
+			}
+		}
+	})
+	l.t.Cleanup(following.Wait)
+}
+
 // join lets a host join with the next of the printed lines, or else with an invitation.
 func (l *life) join(h *host, lines *[]string, flags string, enter func(*host, string) result) result {
+	l.ensureK3sAgent(h)
 	if len(*lines) == 0 {
 		invited := l.do(l.desk(h), "sudo suffrage host invite")
 		if *lines = findJoinLines(invited.printed); len(*lines) == 0 {
@@ -65,6 +94,8 @@ func (l *life) joined(h *host, printed string) {
 	h.member.Store(true)
 	h.lost, h.image, l.lastJoin = false, "", time.Now()
 	h.stopAPIServer()
+	l.startKubeAPIServer(h)
+	l.settleBesideK3s(h)
 	l.intent.forget(h.Name())
 	if l.regrows {
 		delete(l.intent, "target")
@@ -96,14 +127,15 @@ func (l *life) lose(h *host) {
 // reinstall gives a host a new disk with only the package.
 func (l *life) reinstall(h *host) {
 	l.lose(h)
+	h.nodePassword = cmp.Or(string(h.read(nodePasswordFile)), h.nodePassword)
 	h.Wipe()
 	h.SwitchOn()
-	h.equipped = false
-	l.lab.Install(h.Machine, false)
+	h.equipped, h.hasK3s, h.inDocker = false, false, false
+	h.InstallPackage(false)
 }
 
 // imaged are the files that differ between two images of a host.
-const imaged = "etc/suffrage etc/systemd/system var/lib/suffrage* var/lib/private"
+const imaged = "etc/suffrage etc/systemd/system var/lib/suffrage* var/lib/private etc/rancher var/lib/rancher/k3s/server"
 
 func (l *life) takeImage(h *host) {
 	h.image = "/root/image.tar"

@@ -8,13 +8,14 @@ import (
 
 // countScript prints lines of a subject, what was counted, and the number. Connections are open files too. The
 // subject has the process ID, so that a restart begins a new series.
-const countScript = `for service in agent:7401 controller:7402 member:2381 authority:; do
-  pid=$(systemctl show --value -p MainPID suffrage-${service%:*}); [ "${pid:-0}" != 0 ] || continue
-  subject=suffrage-${service%:*}[$pid]; open=(/proc/$pid/fd/*); echo "$subject descriptors ${#open[@]}"
-  [ -n "${service#*:}" ] && exec 3<>/dev/tcp/127.0.0.1/${service#*:} || continue
+const countScript = `declare -A ports=([agent]=7401 [controller]=7402 [member]=2381 [authority]=)
+for process in /proc/[0-9]*; do
+  mapfile -d '' words <$process/cmdline && service=${words[1]} && [[ $words = */suffrage && $service && ${ports[$service]+known} ]] || continue
+  subject=suffrage-$service[${process#/proc/}]; open=($process/fd/*); echo "$subject descriptors ${#open[@]}"
+  [ -n "${ports[$service]}" ] && exec 3<>/dev/tcp/127.0.0.1/${ports[$service]} || continue
   printf 'GET /metrics HTTP/1.0\r\n\r\n' >&3; timeout 5 sed -n "s/^go_goroutines/$subject goroutines/p" <&3
 done 2>/dev/null
-echo "/var/lib/suffrage files $(find /var/lib/suffrage -type f -not -path '*/decisions/*' 2>/dev/null | wc -l)"`
+echo "/var/lib/suffrage files $(find /var/lib/suffrage/ -type f -not -path '*/decisions/*' 2>/dev/null | wc -l)"`
 
 // bounds has for each count the most that a fleet of six needs, and the rise that is more than noise.
 var bounds = map[string]struct{ most, rise int }{"descriptors": {200, 40}, "goroutines": {1000, 200}, "files": {500, 100}}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"os/exec"
 	"strings"
+	"sync"
 	"time"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
@@ -12,7 +13,7 @@ import (
 
 // What happens to a fleet without the owner's doing.
 
-// hold is how long a fault lasts: longer than an election, and than a window.
+// hold is how long a fault lasts: longer than an election, and than the scripted samples need to fill a window.
 const hold = 12 * time.Second
 
 func (l *life) reboot(a args) { l.restartHosts(a.hosts[0]) }
@@ -39,13 +40,19 @@ func (l *life) blackout(args) {
 	for _, h := range l.hosts {
 		h.SwitchOff()
 	}
+	var booting sync.WaitGroup
 	for _, h := range l.hosts {
-		h.SwitchOn()
+		booting.Go(h.SwitchOn)
 	}
+	booting.Wait()
 }
 
 func (l *life) crash(a args) {
-	_, _ = a.hosts[0].sh("systemctl kill --signal KILL 'suffrage-*.service'")
+	script := "systemctl kill --signal KILL 'suffrage-*.service' 'k3s*.service'"
+	if a.hosts[0].inDocker {
+		script = "kill -KILL $(cat /sys/fs/cgroup/lab-docker/*/cgroup.procs)"
+	}
+	_, _ = a.hosts[0].sh(script)
 }
 
 func (l *life) freeze(a args) { l.impair(a.hosts[0], a.hosts[0].Freeze, l.desk(a.hosts[0])) }
@@ -76,6 +83,18 @@ func (l *life) slowLink(a args) {
 	}
 }
 
+// fillDisk leaves no room on a host for a while. A large write makes its etcd ask for some.
+func (l *life) fillDisk(a args) {
+	defer a.hosts[0].FillDisk()()
+	ctx, cancel := context.WithTimeout(context.Background(), callTimeout)
+	defer cancel()
+	_, _ = l.clients.etcd.Put(ctx, "/life/blob", strings.Repeat("x", 1<<20)) // the voter that takes it may fail
+	time.Sleep(hold)
+	if !l.isBeside {
+		l.checkTruth(l.desk(a.hosts[0]))
+	}
+}
+
 func (l *life) switchOff(a args) {
 	l.away = a.hosts[0]
 	l.away.SwitchOff()
@@ -102,8 +121,7 @@ func (l *life) reinstallStandby(a args) {
 func (l *life) oldImage(a args) {
 	h := a.hosts[0]
 	if h.image == "" {
-		l.note("skipped: %s did not join as a standby, so there is no image of it", h.Name())
-		l.refused = true
+		l.skip(h.Name() + " did not join as a standby, so there is no image of it")
 		return
 	}
 	h.SwitchOff()
@@ -140,7 +158,12 @@ func (l *life) restart(a args) {
 		l.restartHosts(l.members()...)
 	} else {
 		for _, h := range l.members() {
-			l.do(h, "sudo systemctl try-restart suffrage-agent suffrage-authority suffrage-controller suffrage-member")
+			if h.inDocker {
+				_, err := h.sh("systemctl restart lab-docker")
+				l.must(err)
+				continue
+			}
+			l.do(h, "sudo systemctl try-restart suffrage-agent suffrage-authority suffrage-controller "+l.etcdUnit())
 		}
 	}
 	if typed := l.recover(whileBusy); len(typed) > 0 {

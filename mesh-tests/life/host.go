@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -17,9 +18,13 @@ import (
 // Lab is where a life runs.
 type Lab struct {
 	// Boot returns the running host of that number, from 1 on, without Suffrage.
-	Boot func(number int) Machine
-	// Install installs the package under test, or that of the last release.
-	Install func(m Machine, released bool)
+	Boot func(number int, withDocker bool) Machine
+	// APIServer is the path of kube-apiserver on the hosts.
+	APIServer string
+	// RealK3s is false if the hosts get the stand-in.
+	RealK3s bool
+	// Scripted and MovesClocks say whether the program under test follows scripted samples, and Machine.SetClock.
+	Scripted, MovesClocks bool
 	// Address is the test's own on the network of the hosts.
 	Address string
 	// Dir gets the plan, all that was typed and printed, and the journals.
@@ -47,7 +52,19 @@ type Machine interface {
 	// Dial connects from the host's own network.
 	Dial(ctx context.Context, address string) (net.Conn, error)
 	Listens(port int) bool
-	// Freeze, CutLink and Delay last until the returned function is called.
+	// InstallPackage installs the package under test, or that of the last release.
+	InstallPackage(released bool)
+	// InstallK3s starts K3s as a "server" or an "agent". Without the URL of a server it begins a cluster.
+	InstallK3s(role, server string)
+	// ComposeK3s starts a K3s server in Docker, and adds Suffrage's container. The host's command suffrage runs in that.
+	ComposeK3s(server string)
+	SetAddress(string)
+	// SetClock sets how far the clock of Suffrage's processes is ahead.
+	SetClock(ahead time.Duration)
+	// SetMemory sets the bytes that the agent reports.
+	SetMemory(total, available int64)
+	// FillDisk, Freeze, CutLink and Delay last until the returned function is called.
+	FillDisk() (end func())
 	Freeze() (end func())
 	CutLink() (end func())
 	Delay(oneWay time.Duration) (end func())
@@ -58,10 +75,14 @@ type host struct {
 	Machine
 	// member: it has joined the present fleet. impaired: the test has frozen it, or cut it off.
 	member, impaired atomic.Bool
+	// hasK3s: K3s is installed. inDocker: K3s and Suffrage run in containers.
+	hasK3s, inDocker bool
 	// lost: what it was in the fleet is gone for good.
 	lost bool
 	// equipped: the owner has given it the backup key and the notification URL.
 	equipped bool
+	// nodePassword is what K3s knew it by before it was reinstalled.
+	nodePassword string
 	// image is an archive of its files from when it joined as a standby.
 	image string
 	// apiServer is the client of its datastore endpoint, which began at that boot.
@@ -100,11 +121,11 @@ func (h *host) sh(script string) (string, error) {
 	return string(out), err
 }
 
-// settings shorten the times: a window takes 10 seconds. The limits allow for six hosts on one busy machine, and the
-// quota lets a step fill the database.
+// settings shorten the times: a window counts as 30 seconds, but scripted samples fill it sooner. A shorter period costs
+// much processor time, because the agents' other work follows it. The quota lets a step fill the database.
 const settings = `member: {heartbeat: 300ms, election_timeout: 3s, quota: 33554432}
 etcd: {timeout: 3s}
-agent: {unit: suffrage-member.service, period: 100ms, ping_timeout: 2s}
+agent: {unit: suffrage-member.service, period: 300ms, ping_timeout: 2s}
 controller:
   round: 1s
   host_timeout: 3s
@@ -112,17 +133,32 @@ controller:
   stall_time: 20s
   session_ttl: 21s
   lease: {duration: 27s, renew: 1s}
-  limits: {election_timeout: 3s, wal_fsync: 500ms, backend_commit: 1s, storage_quota: 268435456, memory_used_max: 1}
+  limits:
+    election_timeout: 3s
 `
 
-// writeSettings writes the settings file of a host that has none.
-func (h *host) writeSettings() error {
+// looseLimits are for a released program. It has real probes, and six hosts share one busy machine.
+const looseLimits = `    wal_fsync: 500ms
+    backend_commit: 1s
+    storage_quota: 268435456
+    memory_used_max: 1
+`
+
+// writeSettings writes the settings file of a host that has none. Beside K3s, Suffrage has to write it.
+func (l *life) writeSettings(h *host) {
 	const file = "/etc/suffrage/suffrage.yaml"
-	if len(h.read(file)) > 0 {
-		return nil
+	if len(h.read(file)) == 0 && !h.hasK3s {
+		l.put(h, file, "host: "+h.Name()+"\n"+settings+when(l.setup.released || !l.lab.Scripted, looseLimits), 0o644)
 	}
-	if err := os.MkdirAll(filepath.Dir(h.Path(file)), 0o755); err != nil {
-		return err
+}
+
+// onEach asks all hosts at the same time, and returns their answers in the same order.
+func onEach[T any](hosts []*host, ask func(*host) T) []T {
+	answers := make([]T, len(hosts))
+	var all sync.WaitGroup
+	for i, h := range hosts {
+		all.Go(func() { answers[i] = ask(h) })
 	}
-	return os.WriteFile(h.Path(file), []byte("host: "+h.Name()+"\n"+settings), 0o644)
+	all.Wait()
+	return answers
 }

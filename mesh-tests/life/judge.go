@@ -27,11 +27,13 @@ const (
 
 // judge checks the properties after a step. The step "restart" checks the seventh.
 func (l *life) judge() {
+	defer clear(l.surveyed)
 	if l.away == nil {
 		l.recover(selfRepair)
 	} else if err := l.awaitIdle(); err != nil {
 		l.note("%v", err)
 	}
+	l.awaitKubeAPIServers()
 	l.checkWrites()
 	l.ownOutage = false
 	l.clients.record()
@@ -67,7 +69,7 @@ func (l *life) observe(from *host) (o observation) {
 		}
 		if h.usable() {
 			o.controller = o.controller || h.Listens(controllerPort)
-			all.Go(func() { clientErrors[i] = l.writeAsAPIServer(h) })
+			all.Go(func() { clientErrors[i] = cmp.Or(l.writeAsAPIServer(h), l.writeToKubeAPIServer(h)) })
 		}
 	}
 	all.Wait()
@@ -100,7 +102,10 @@ const controllerPort = 7402
 // only a difference that lasts counts.
 func (l *life) checkTruth(h *host) {
 	err := within(maxGap, func() error {
-		r := l.printStatus(h)
+		r, isFresh := l.surveyed[h]
+		if delete(l.surveyed, h); !isFresh {
+			r = l.printStatus(h)
+		}
 		return checkStatus(r.printed, r.code, l.observe(h))
 	})
 	if err != nil {
@@ -108,25 +113,25 @@ func (l *life) checkTruth(h *host) {
 	}
 }
 
-// checkIntent compares the mode, marks and shared settings with what the owner last set. It needs a quorum.
+// checkIntent compares the mode, marks and shared settings with what the owner last set. It needs a quorum, and
+// takes the marks from the last look.
 func (l *life) checkIntent() {
-	h := l.desk()
-	s, err1 := ask[status](h, "status")
-	if err1 != nil || s.Leader == "" || !slices.Contains(modes, s.Mode) {
+	h, s := l.desk(), l.status
+	if s.Leader == "" || !slices.Contains(modes, s.Mode) {
 		return
 	}
-	mode, err2 := ask[struct {
+	mode, err1 := ask[struct {
 		Mode, Placement string
 		Paused          bool
 	}](h, "mode")
-	shared, err3 := ask[struct {
+	shared, err2 := ask[struct {
 		Copy     bool
 		Settings []struct {
 			Key, Value string
 			Set        bool
 		}
 	}](h, "config show")
-	if err := cmp.Or(err2, err3); err != nil || shared.Copy {
+	if err := cmp.Or(err1, err2); err != nil || shared.Copy {
 		l.note("mode, marks and settings cannot be read now: %v", err)
 		return
 	}
@@ -172,14 +177,16 @@ func (l *life) sendTestMessage(h *host) error {
 }
 
 func (l *life) checkGrowth() {
-	for _, h := range l.hosts {
-		if !h.usable() {
-			continue
-		}
+	hosts := slices.DeleteFunc(l.members(), func(h *host) bool { return !h.usable() })
+	count := func(h *host) string {
 		counted, err := h.sh(countScript)
 		if err != nil {
 			l.note("%s cannot be counted: %v", h.Name(), err)
 		}
+		return counted
+	}
+	for i, counted := range onEach(hosts, count) {
+		h := hosts[i]
 		l.transcribe("%s has:\n%s", h.Name(), counted)
 		for _, leak := range l.growth.check(h.Name(), counted) {
 			l.violate(nothingGrows, "%s", leak)

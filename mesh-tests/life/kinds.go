@@ -14,6 +14,8 @@ type kind struct {
 	// reports is about how often its command reports. Zero: it cannot be interrupted.
 	reports int
 	traits  trait
+	// only is what the set-up must have.
+	only feature
 	// needs says when it can be drawn, beyond having hosts for its slots. effect changes the model. Both may be nil.
 	needs  func(model) bool
 	effect func(m *model, args []string)
@@ -52,20 +54,28 @@ func init() {
 			needs:  func(m model) bool { return m.voters == 5 },
 			effect: func(m *model, _ []string) { m.voters, m.standbys = 3, m.standbys+2 }},
 		{usage: "keep-snapshots 7|9|default", commands: "config set, config unset", reports: 4, run: (*life).keepSnapshots},
-		{usage: "rollout restart|reboot|run", commands: "rollout restart, rollout reboot, rollout run", reports: 4, run: (*life).rollout},
+		{usage: "rollout restart|reboot|run", commands: "rollout restart, rollout reboot, rollout run", reports: 4, only: native, run: (*life).rollout},
+		{usage: "stop-rollout", commands: "rollout stop", run: (*life).stopRollout},
+		{usage: "client", commands: "client add, client remove", only: ownEtcd, run: (*life).addAndRemoveClient},
+		{usage: "regrade VOTER", commands: "regrade", reports: 3, traits: major, only: embedded, run: (*life).regrade},
+		{usage: "import-s3 VOTER", commands: "snapshot import-s3", only: embedded, run: (*life).importS3},
+		{usage: "adopt", commands: "cluster adopt, cluster release", traits: outage, only: realK3s, run: (*life).adoptAndRelease},
+		{usage: "readdress HOST", commands: "cluster readdress", reports: 2, traits: major | alone, only: ownEtcd, run: (*life).readdress},
 		{usage: "defrag", commands: "db defrag", reports: 4, run: (*life).defrag},
 		{usage: "maintain HOST", commands: "host down, host up", reports: 1, traits: beside | whileAway, run: (*life).maintain},
-		{usage: "host-reboot HOST", commands: "host reboot", reports: 2, traits: whileAway, run: (*life).hostReboot},
+		{usage: "host-reboot HOST", commands: "host reboot", reports: 2, traits: whileAway, only: native, run: (*life).hostReboot},
 		{usage: "backup", commands: "snapshot backup", reports: 1, traits: beside | whileAway, run: (*life).backup},
-		{usage: "join SPARE", commands: "host invite, join", reports: 3, traits: major | whileAway, run: (*life).joinSpare,
-			effect: func(m *model, _ []string) { m.spares, m.standbys = m.spares-1, m.standbys+1 }},
+		{usage: "join SPARE", commands: "host invite, join", reports: 3, traits: major | whileAway, run: (*life).joinSpare, effect: addStandby},
+		{usage: "admit SPARE", commands: "host admit", traits: major, run: (*life).admit, effect: addStandby},
+		{usage: "cancel SPARE", commands: "host cancel", traits: whileAway, run: (*life).cancelInvitation},
 		{usage: "remove STANDBY", commands: "host remove", reports: 5, traits: major | whileAway, run: (*life).remove, effect: dropStandby},
-		{usage: "leave STANDBY", commands: "leave", reports: 1, run: (*life).leave, effect: dropStandby},
+		{usage: "leave STANDBY", commands: "leave", reports: 1, only: native, run: (*life).leave, effect: dropStandby},
 		{usage: "replace-ca", commands: "authority replace", reports: 6, traits: major | beside | whileAway, run: (*life).replaceCA},
 		{usage: "take-ca VOTER", commands: "authority take", reports: 1, traits: beside | whileAway, run: (*life).takeCA},
 		{usage: "copy-ca", commands: "authority copies", traits: beside, run: (*life).copyCA},
 		{usage: "remove-dead VOTER", commands: "remove-dead", reports: 3, traits: major | alone, run: (*life).removeDead},
 		{usage: "replace VOTER returns|reinstalled", commands: "host replace", reports: 5, traits: major | alone, run: (*life).replace},
+		{usage: "reset-ca", commands: "authority reset", reports: 2, traits: major | alone | outage, run: (*life).resetCA},
 		{usage: "reset VOTER return|reinstalled", commands: "cluster reset", reports: 4, traits: major | alone | outage, run: (*life).reset,
 			effect: func(m *model, args []string) {
 				if args[1] == "reinstalled" {
@@ -85,12 +95,16 @@ func init() {
 		{usage: "switch-off HOST", traits: fault | switchesOff, run: (*life).switchOff, effect: func(m *model, _ []string) { m.away = true }},
 		{usage: "switch-on", traits: whileAway | scheduled, run: (*life).switchOn, effect: func(m *model, _ []string) { m.away = false }},
 		{usage: "reinstall STANDBY", traits: major, run: (*life).reinstallStandby},
-		{usage: "old-image STANDBY", traits: major, run: (*life).oldImage},
+		{usage: "old-image STANDBY", traits: major, only: native, run: (*life).oldImage},
+		{usage: "fill-disk HOST", traits: fault | beside, only: native, run: (*life).fillDisk},
+		{usage: "clock HOST ahead|back", traits: beside, only: native, run: (*life).jumpClock},
+		{usage: "weeks 3|36", only: oneClock, run: (*life).passWeeks},
 		{usage: "fill-database", commands: "db repair", reports: 3, traits: outage, run: (*life).fillDatabase},
 		{usage: "restart services|hosts", commands: "notify test", traits: outage | scheduled, run: (*life).restart},
 	}
 }
 
+func addStandby(m *model, _ []string)  { m.standbys, m.spares = m.standbys+1, m.spares-1 }
 func dropStandby(m *model, _ []string) { m.standbys, m.spares = m.standbys-1, m.spares+1 }
 
 func keepThreeHosts(m *model, _ []string) {
@@ -106,7 +120,7 @@ func (k *kind) fits(m model) bool {
 	return !unfilled && (k.needs == nil || k.needs(m)) && (!m.away || k.is(whileAway))
 }
 
-func isHostSlot(slot string) bool { return slot == strings.ToUpper(slot) }
+func isHostSlot(slot string) bool { return !strings.Contains(slot, "|") }
 
 func findKind(name string) *kind {
 	if i := slices.Index(kindNames(), name); i >= 0 {

@@ -7,7 +7,7 @@ import (
 )
 
 // patience is how long the owner repeats a command that is refused: for two windows, a cooldown and an expired Lease.
-const patience = 75 * time.Second
+const patience = 90 * time.Second
 
 // hint is advice, and the host that printed it.
 type hint struct {
@@ -25,7 +25,7 @@ func hintsOf(from *host, printed string) (hints []hint) {
 // enter types a line once, and confirms it if it asks.
 func (l *life) enter(h *host, line string, step *Step) result {
 	if runs(line, "init", "join") {
-		l.must(h.writeSettings())
+		l.writeSettings(h)
 	}
 	if runs(line, "rollout restart", "rollout reboot", "rollout run", "db defrag") {
 		line += " --soak 0s"
@@ -48,7 +48,8 @@ func (l *life) enter(h *host, line string, step *Step) result {
 // command may be disturbed, and its first refusal stands while a host is away or another step runs.
 func (l *life) insist(h *host, line string, own bool) (r result) {
 	followed := []string{line}
-	for deadline := time.Now().Add(patience); ; time.Sleep(2 * time.Second) {
+	began := time.Now()
+	for deadline := began.Add(patience); ; pauseSince(began) {
 		var step *Step
 		if own && !l.isBeside {
 			step = l.disturbance
@@ -68,6 +69,9 @@ func (l *life) insist(h *host, line string, own bool) (r result) {
 	}
 }
 
+// pauseSince pauses between two tries. Each runs a program, so they get rarer the longer the wait lasts.
+func pauseSince(began time.Time) { time.Sleep(2*time.Second + min(time.Since(began)/4, 4*time.Second)) }
+
 // do types a line that prepares a step or ends it.
 func (l *life) do(h *host, line string) result {
 	r := l.insist(h, line, false)
@@ -82,7 +86,9 @@ func (l *life) command(h *host, line string) result {
 	r := l.insist(h, line, true)
 	if r.interrupted {
 		l.awaitBoot(h)
-		l.checkIntent() // now, because the next command may put it right
+		if _, err := l.look(); err == nil {
+			l.checkIntent() // now, because the next command may put it right
+		}
 	} else if !r.ok() {
 		l.note("refused on %s: %s: %s", h.Name(), line, lastLines(r.printed, 3))
 		l.refused = l.refused || !l.isBeside

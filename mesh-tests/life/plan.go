@@ -19,7 +19,9 @@ type Plan struct {
 type Fleet struct {
 	Setup                    string
 	Voters, Standbys, Spares int
-	Mode                     string
+	// Small is how many hosts have 4 GB, counted from the last one.
+	Small int
+	Mode  string
 }
 
 // Action is a kind of step with its arguments. A host is named by its role at that moment, so that a plan still
@@ -58,7 +60,8 @@ const maxHosts, maxSteps = 6, 1000
 func (f Fleet) hosts() int { return f.Voters + f.Standbys + f.Spares }
 
 func (f Fleet) String() string {
-	return fmt.Sprintf("fleet %s voters=%d standbys=%d spares=%d mode=%s", f.Setup, f.Voters, f.Standbys, f.Spares, f.Mode)
+	small := when(f.Small > 0, fmt.Sprint(" small=", f.Small))
+	return fmt.Sprintf("fleet %s voters=%d standbys=%d spares=%d%s mode=%s", f.Setup, f.Voters, f.Standbys, f.Spares, small, f.Mode)
 }
 
 func (a Action) String() string { return strings.Join(append([]string{a.Kind}, a.Args...), " ") }
@@ -115,7 +118,7 @@ func parseFleet(words []string) (Fleet, error) {
 	if findSetup(f.Setup) == nil {
 		return f, fmt.Errorf("there is no set-up %q: choose %s", f.Setup, strings.Join(setupNames(), ", "))
 	}
-	counts := map[string]*int{"voters": &f.Voters, "standbys": &f.Standbys, "spares": &f.Spares}
+	counts := map[string]*int{"voters": &f.Voters, "standbys": &f.Standbys, "spares": &f.Spares, "small": &f.Small}
 	for _, word := range words[2:] {
 		key, value, _ := strings.Cut(word, "=")
 		n, err := strconv.Atoi(value)
@@ -125,7 +128,7 @@ func parseFleet(words []string) (Fleet, error) {
 		case key == "mode":
 			return f, fmt.Errorf("%s: choose %s", word, strings.Join(modes, ", "))
 		case counts[key] == nil:
-			return f, fmt.Errorf("%s: the keys are voters, standbys, spares and mode", word)
+			return f, fmt.Errorf("%s: the keys are voters, standbys, spares, small and mode", word)
 		case err != nil || n < 0 || n > maxHosts:
 			return f, fmt.Errorf("%s: give a number from 0 to %d", word, maxHosts)
 		default:

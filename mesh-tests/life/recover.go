@@ -114,6 +114,7 @@ func isChoice(a hint) bool {
 
 // survey returns the trouble that status shows on any host, and its advice there.
 func (l *life) survey() (trouble string, hints []hint) {
+	clear(l.surveyed)
 	s, err := l.look()
 	if trouble = s.trouble(); err != nil {
 		trouble = err.Error()
@@ -124,8 +125,12 @@ func (l *life) survey() (trouble string, hints []hint) {
 			hosts = append(hosts, h)
 		}
 	}
-	for _, h := range hosts {
-		r := l.printStatus(h)
+	if trouble != "" {
+		hosts = hosts[:1]
+	}
+	for i, r := range onEach(hosts, l.printStatus) {
+		h := hosts[i]
+		l.surveyed[h] = r
 		hints = slices.DeleteFunc(hintsOf(h, r.printed), func(a hint) bool { return !l.applies(a) })
 		due := slices.IndexFunc(hints, func(a hint) bool { return !isChoice(a) })
 		switch first, _, _ := strings.Cut(r.printed, "\n"); {
@@ -155,7 +160,7 @@ const (
 func (l *life) recover(selfRepair time.Duration) (typed []string) {
 	tried := map[advice]int{}
 	began, since, previous := time.Now(), time.Now(), ""
-	for ; ; time.Sleep(2 * time.Second) {
+	for ; ; pauseSince(since) {
 		trouble, hints := l.survey()
 		if trouble == "" {
 			return typed
@@ -195,11 +200,13 @@ func (l *life) recover(selfRepair time.Duration) (typed []string) {
 
 // awaitIdle waits until the controller has ended its work. It leaves one that is stuck to the recovery.
 func (l *life) awaitIdle() error {
-	return within(2*whileBusy, func() error {
+	for began := time.Now(); ; pauseSince(began) {
 		s, err := l.look()
-		if err != nil {
+		if err == nil {
+			err = failIf(s.busy() != "" || s.Leader == "", "the fleet is busy: %s", s.busy())
+		}
+		if err == nil || time.Since(began) > 2*whileBusy {
 			return err
 		}
-		return failIf(s.busy() != "" || s.Leader == "", "the fleet is busy: %s", s.busy())
-	})
+	}
 }

@@ -13,8 +13,7 @@ func (l *life) retry(a args) {
 	l.inActiveMode(func() {
 		id := l.failSwap(out, in)
 		if id == "" {
-			l.note("the swap was not undone, so there is nothing to retry")
-			l.refused = true
+			l.skip("the swap was not undone, so there is nothing to retry")
 			return
 		}
 		l.do(l.desk(), "suffrage clear-quarantine "+in)
@@ -35,6 +34,8 @@ func (l *life) failSwap(out, in string) string {
 	if !swap.interrupted {
 		return ""
 	}
+	// Before its etcd runs, the mark would only keep the swap from beginning.
+	_ = within(patience, func() error { return failIf(!l.host(in).Listens(peerPort), "%s is no learner", in) })
 	l.do(l.desk(), "suffrage host ineligible "+in)
 	if l.awaitIdle() != nil {
 		l.recover(selfRepair)

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 )
@@ -25,10 +26,14 @@ type life struct {
 	clients *clients
 	inbox   inbox
 	status  status // the last one that was read
-	intent  intent
-	growth  growth
+	// surveyed has what status printed in the last survey, so that checkTruth need not run it again.
+	surveyed map[*host]result
+	intent   intent
+	growth   growth
 
-	privateKey, publicKey string // for backups
+	privateKey, publicKey string       // for backups
+	ahead                 atomic.Int64 // how far the weeks have moved all clocks, in nanoseconds
+	adopted               atomic.Bool  // K3s has moved to Suffrage's etcd
 	lastJoin              time.Time
 	regrows               bool // it was restored, so its target follows the hosts that join
 	findings              []string
@@ -46,11 +51,15 @@ type life struct {
 }
 
 // Run runs a plan, and fails the test for each property that does not hold. A life goes on after a finding as long as
-// the fleet recovers. tried gets the steps that were neither skipped nor refused, also if the test ends early.
+// the fleet recovers. tried gets the steps that were carried out and passed, also if the test ends early.
 func Run(t *testing.T, lab Lab, p Plan, tried *Plan) {
 	l := &life{t: t, lab: lab, plan: p, setup: findSetup(p.Fleet.Setup), intent: intent{}, growth: growth{}, tried: tried, began: time.Now()}
+	l.surveyed = map[*host]result{}
 	*tried = Plan{Fleet: p.Fleet}
-	t.Logf("the plan:\n%s", p)
+	if l.setup.has(realK3s) && !lab.RealK3s {
+		t.Fatalf("the set-up %s needs a real K3s: set K3S_BIN", l.setup.name)
+	}
+	t.Logf("the plan, in %s:\n%s", lab.Dir, p)
 	l.must(os.WriteFile(filepath.Join(lab.Dir, "plan.life"), []byte(p.String()), 0o644))
 	var err error
 	l.transcript, err = os.Create(filepath.Join(lab.Dir, "transcript.txt"))
@@ -70,6 +79,7 @@ func Run(t *testing.T, lab Lab, p Plan, tried *Plan) {
 
 func (l *life) step(s Step) {
 	l.number++
+	earlierFindings := len(l.findings)
 	l.began, l.disturbance, l.hints, l.refused, l.showedLogs = time.Now(), nil, nil, false, false
 	l.inbox.clear()
 	l.note("STEP %d: %s", l.number, s)
@@ -84,10 +94,10 @@ func (l *life) step(s Step) {
 		l.note("the command ended before report %d, so it was not disturbed", s.At)
 		done, l.disturbance = Step{Action: s.Action}, nil
 	}
-	if !l.refused {
+	l.judge()
+	if !l.refused && len(l.findings) == earlierFindings {
 		l.tried.Steps = append(l.tried.Steps, done)
 	}
-	l.judge()
 }
 
 // args are the arguments of a step: its hosts in their order, and the word that it has chosen.
@@ -101,6 +111,10 @@ func (l *life) act(action Action) bool {
 	k := findKind(action.Kind)
 	if l.away != nil && !k.is(whileAway) {
 		l.note("skipped: %s is switched off", l.away.Name())
+		return false
+	}
+	if !l.setup.has(k.only) {
+		l.note("skipped: the set-up %s has no such step", l.setup.name)
 		return false
 	}
 	var a args
@@ -120,6 +134,12 @@ func (l *life) act(action Action) bool {
 	l.ownOutage = l.ownOutage || k.is(outage) || k.is(fault) && l.isBeside
 	k.run(l, a)
 	return true
+}
+
+// skip notes why the present step does not count.
+func (l *life) skip(why string) {
+	l.note("skipped: %s", why)
+	l.refused = l.refused || !l.isBeside
 }
 
 func (l *life) runBeside(action Action) {
@@ -229,7 +249,7 @@ func (l *life) giveUp(p property, format string, args ...any) {
 func (l *life) report() {
 	for _, h := range l.hosts {
 		if h.stopAPIServer(); l.t.Failed() {
-			journal, _ := h.sh("journalctl -q -o short-precise")
+			journal, _ := h.sh("journalctl -q -o short-precise" + when(h.inDocker, "; cat /srv/docker/containers/*/*.log"))
 			_ = os.WriteFile(filepath.Join(l.lab.Dir, h.Name()+".log"), []byte(journal), 0o644)
 		}
 	}

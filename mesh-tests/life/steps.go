@@ -84,6 +84,14 @@ func (l *life) rollout(a args) {
 	l.command(l.desk(), line+" --yes")
 }
 
+// stopRollout begins a rollout, leaves its report, and stops it.
+func (l *life) stopRollout(args) {
+	l.disturbance = &Step{At: 2, Then: Action{Kind: ctrlC}}
+	l.command(l.desk(), "suffrage rollout restart --yes")
+	l.disturbance = nil
+	l.command(l.desk(), "suffrage rollout stop")
+}
+
 const allowReboot = "sudo suffrage config set --local agent.reboot true"
 
 func (l *life) hostReboot(a args) {
@@ -113,6 +121,10 @@ func (l *life) remove(a args) {
 	h := a.hosts[0]
 	l.command(l.desk(h), "sudo suffrage host remove "+h.Name())
 	if _, err := l.look(); err == nil && l.status.role(h.Name()) == "" {
+		if h.inDocker { // no command leaves a container
+			l.reinstall(h)
+			return
+		}
 		l.left(h, l.do(h, "sudo suffrage leave"))
 	}
 }
@@ -128,12 +140,15 @@ func (l *life) left(h *host, leave result) {
 	h.member.Store(false)
 	h.equipped, h.image = false, ""
 	l.need(leave)
+	if h.hasK3s || l.runsKubeAPIServer(h) { // a spare has only the package
+		l.reinstall(h)
+	}
 }
 
 // upgrade installs the package under test as docs/4-operate/upgrade.md does: it restarts all but etcd, and a rollout does that.
 func (l *life) upgrade(args) {
 	for _, h := range l.hosts {
-		l.lab.Install(h.Machine, false)
+		h.InstallPackage(false)
 	}
 	l.command(l.desk(), "suffrage rollout restart --yes")
 }

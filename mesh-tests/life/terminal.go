@@ -27,9 +27,12 @@ const (
 )
 
 // asOwner returns the script for a line. The docs have the owner run suffrage as its own user unless they say sudo,
-// and systemctl as root. The hosts have no sudo.
-func asOwner(line string) string {
-	if strings.HasPrefix(line, "suffrage ") {
+// and systemctl as root. Beside K3s all runs as root. The hosts have no sudo.
+func (h *host) asOwner(line string) string {
+	if h.inDocker {
+		line = strings.Replace(line, "systemctl ", "suffrage container service ", 1)
+	}
+	if strings.HasPrefix(line, "suffrage ") && !h.hasK3s {
 		return "exec setpriv --reuid suffrage --regid suffrage --init-groups " + line
 	}
 	return "exec " + strings.TrimPrefix(line, "sudo ")
@@ -37,6 +40,7 @@ func asOwner(line string) string {
 
 // terminal runs a line on a host. If step is not nil, it disturbs the command as that step says.
 func (l *life) terminal(h *host, line string, step *Step) (r result) {
+	clear(l.surveyed)
 	l.transcribe("%s$ %s", h.Name(), line)
 	if !h.Running() {
 		return result{printed: h.Name() + " is off", code: -1}
@@ -44,7 +48,7 @@ func (l *life) terminal(h *host, line string, step *Step) (r result) {
 	screen, output, err := os.Pipe()
 	l.must(err)
 	defer screen.Close()
-	shell, boot := h.Shell(asOwner(line)), h.Boots()
+	shell, boot := h.Shell(h.asOwner(line)), h.Boots()
 	shell.Stdout, shell.Stderr = output, output
 	l.must(shell.Start())
 	output.Close()
@@ -57,6 +61,7 @@ func (l *life) terminal(h *host, line string, step *Step) (r result) {
 		printed.Write(buffer[:n])
 		if os.IsTimeout(err) {
 			l.note("%s does not end, so the owner presses Ctrl-C", line)
+			l.refused = true
 			if h.Signal(shell, syscall.SIGINT); r.interrupted {
 				h.Signal(shell, syscall.SIGKILL)
 			}
@@ -105,11 +110,26 @@ func (l *life) terminal(h *host, line string, step *Step) (r result) {
 	return r
 }
 
+// inBackground types a line in a second terminal, and returns a function that waits for its end.
+func (l *life) inBackground(h *host, line string) (wait func() result) {
+	ended := make(chan result, 1)
+	go func() {
+		shell := h.Shell(fmt.Sprintf("timeout %.0f %s", commandTimeout.Seconds(), strings.TrimPrefix(line, "sudo ")))
+		out, _ := shell.CombinedOutput()
+		ended <- result{printed: string(out), code: shell.ProcessState.ExitCode()}
+	}()
+	return func() result {
+		r := <-ended
+		l.transcribe("%s$ %s\n%s[exit code %d]", h.Name(), line, r.printed, r.code)
+		return r
+	}
+}
+
 // printStatus returns the status on a host. Notes of its progress would come before its first line, so its standard
 // error comes last.
 func (l *life) printStatus(h *host) result {
 	var notes strings.Builder
-	shell := h.Shell(asOwner("suffrage status --exit-code"))
+	shell := h.Shell(h.asOwner("suffrage status --exit-code"))
 	shell.Stderr = &notes
 	out, _ := shell.Output()
 	r := result{printed: string(out) + notes.String(), code: shell.ProcessState.ExitCode()}

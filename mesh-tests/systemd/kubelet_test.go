@@ -63,20 +63,27 @@ END
 func bootNode(t *testing.T, host, address, image string, more ...string) *machine {
 	t.Helper()
 	m := assemble(t, host, address, more...)
+	m.prepareNode(image)
+	m.power()
+	return m
+}
+
+// prepareNode gives a host that is off what a kubelet needs.
+func (m *machine) prepareNode(image string) {
+	m.t.Helper()
+	host, address := m.name, m.address
 	m.kubelet = true
 	// The overlays of containerd cannot be on the host's own overlay.
 	lib := filepath.Join(m.dir, "root/var/lib")
 	m.outside("mount", "-t", "tmpfs", "-o", "mode=0755", name(host), lib)
 	m.outside("cp", "-a", filepath.Join(lab.root, "var/lib")+"/.", lib)
 	// K3s needs a default route. No host has this address.
-	m.outside("ip", "-n", name(host), "route", "add", "default", "via", address[:strings.LastIndex(address, ".")]+".254")
+	m.outside("ip", "-n", name(host), "route", "replace", "default", "via", address[:strings.LastIndex(address, ".")]+".254")
 	for path, content := range kubeletFiles {
 		m.put(path, content)
 	}
 	m.put("/var/lib/rancher/k3s/agent/images/pod.tar", image)
 	m.outside("chmod", "0755", filepath.Join(m.dir, "root/etc/rc.local"), filepath.Join(m.dir, "root/usr/local/sbin/flannel"))
-	m.power()
-	return m
 }
 
 const podImage = "lab.invalid/pod:1"

@@ -1,0 +1,145 @@
+package life
+
+import (
+	"fmt"
+	"net"
+	"net/http"
+	"os"
+	"strings"
+)
+
+// The set-ups and the steps with K3s's embedded etcd.
+
+const (
+	k3sConfig  = "/etc/rancher/k3s/config.yaml"
+	k3sEtcdTLS = "/var/lib/rancher/k3s/server/tls/etcd/"
+	// k3sTimes are the times of settings, for K3s's election timeout of 5 s.
+	k3sTimes = "agent.period 300ms agent.ping_timeout 2s controller.round 1s controller.soak 3s controller.stall_time 40s " +
+		"controller.lease.duration 45s controller.lease.renew 3s"
+)
+
+func (l *life) etcdUnit() string {
+	if l.setup.has(embedded) {
+		return "k3s"
+	}
+	return "suffrage-member"
+}
+
+// writeK3sConfig writes the owner's settings. K3s's agent refuses those of a server unless Suffrage filters them.
+func (l *life) writeK3sConfig(h *host, forServer bool) {
+	text := "node-ip: " + h.Address() + "\n"
+	if forServer {
+		text += "etcd-arg: [quota-backend-bytes=33554432]\n"
+		// The packaged pods need images from the internet, and the stand-in has no kubelet.
+		text += when(l.lab.RealK3s, "disable: [coredns, servicelb, traefik, local-storage, metrics-server]\ndisable-network-policy: true\n")
+		text += when(!l.lab.RealK3s, "disable-agent: true\n")
+	}
+	if string(h.read(k3sConfig)) != text {
+		l.put(h, k3sConfig, text, 0o644)
+	}
+}
+
+func (l *life) installK3s(h *host, role, server string) {
+	l.writeK3sConfig(h, role == "server")
+	h.hasK3s = true
+	if h.inDocker {
+		h.ComposeK3s(server)
+		return
+	}
+	// With its old password a reinstalled host gets its Node back.
+	if h.nodePassword != "" {
+		l.put(h, nodePasswordFile, h.nodePassword, 0o600)
+	}
+	h.InstallK3s(role, server)
+}
+
+const nodePasswordFile = "/etc/rancher/node/password"
+
+func k3sURL(h *host) string { return "https://" + h.Address() + ":6443" }
+
+// foundK3s starts K3s's servers, each when the previous one votes.
+func (l *life) foundK3s(servers []*host) {
+	for i, h := range servers {
+		l.installK3s(h, "server", when(i > 0, k3sURL(servers[0])))
+		l.must(within(kubernetesStart, func() error {
+			return failIf(!h.Listens(apiServerPort) || !l.probe(h, h).writes, "K3s does not start on %s", h.Name())
+		}))
+	}
+}
+
+// ensureK3sAgent makes a spare an agent of the fleet's K3s, which it has to be before it joins.
+func (l *life) ensureK3sAgent(h *host) {
+	if !l.setup.has(embedded) || h.hasK3s {
+		return
+	}
+	l.installK3s(h, "agent", k3sURL(l.desk(h)))
+	l.must(within(kubernetesStart, func() error {
+		return failIf(len(h.read("/var/lib/rancher/k3s/agent/server-ca.crt")) == 0, "K3s's agent does not start on %s", h.Name())
+	}))
+}
+
+// settleBesideK3s gives a host that has joined the settings for a life.
+func (l *life) settleBesideK3s(h *host) {
+	if h.hasK3s {
+		l.writeK3sConfig(h, true)
+		l.need(l.do(h, "sudo suffrage config set --local "+k3sTimes))
+	}
+}
+
+// regrade takes a server's API server away, and gives it back.
+func (l *life) regrade(a args) {
+	name := a.hosts[0].Name()
+	l.do(l.desk(), "suffrage host eligible "+name)
+	l.inActiveMode(func() {
+		l.command(l.desk(), "suffrage regrade "+name+" etcd-only --yes")
+		l.recover(selfRepair)
+		l.checkTruth(a.hosts[0])
+		l.need(l.do(l.desk(), "suffrage regrade "+name+" full --yes"))
+	})
+}
+
+const k3sBucket = `etcd-s3: true
+etcd-s3-endpoint: %s
+etcd-s3-insecure: true
+etcd-s3-bucket: life
+etcd-s3-access-key: life
+etcd-s3-secret-key: secret
+`
+
+// importS3 takes a bucket over from K3s's settings. The bucket can only be listed, so the owner then drops it again.
+func (l *life) importS3(a args) {
+	const file = k3sConfig + ".d/50-bucket.yaml"
+	listener, err := net.Listen("tcp", net.JoinHostPort(l.lab.Address, "0"))
+	l.must(err)
+	bucket := &http.Server{ReadHeaderTimeout: callTimeout, Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Content-Type", "application/xml")
+		fmt.Fprint(w, "<ListBucketResult><Name>life</Name></ListBucketResult>")
+	})}
+	go bucket.Serve(listener)
+	defer bucket.Close()
+	h := a.hosts[0]
+	l.put(h, file, fmt.Sprintf(k3sBucket, listener.Addr()), 0o600)
+	l.need(l.do(h, "sudo suffrage snapshot import-s3 --yes"))
+	l.must(os.Remove(h.Path(file)))
+	l.need(l.do(h, "sudo suffrage config unset --local snapshots.s3"))
+	l.checkEquipment(h)
+}
+
+// adoptAndRelease moves K3s to Suffrage's etcd, judges the fleet there, and moves it back.
+func (l *life) adoptAndRelease(args) {
+	servers := strings.ReplaceAll(names(l.withRole("voter")), " ", "")
+	move := func(verb string) {
+		l.ownOutage = true
+		var waits []func() result
+		for _, h := range l.members() {
+			waits = append(waits, l.inBackground(h, fmt.Sprintf(`sudo suffrage cluster %s --confirm "%[1]s K3s on %s"`, verb, servers)))
+		}
+		for _, wait := range waits {
+			l.need(wait())
+		}
+		l.adopted.Store(verb == "adopt")
+	}
+	move("adopt")
+	l.judge()
+	move("release")
+}

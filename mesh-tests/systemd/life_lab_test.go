@@ -1,0 +1,154 @@
+package systemd
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"suffrage/mesh-tests/k3s"
+	"suffrage/mesh-tests/life"
+	"suffrage/mesh-tests/scripted"
+)
+
+// lifeLab makes the hosts of one life, and installs their software.
+type lifeLab struct {
+	t        *testing.T
+	packages string
+	programs string // has K3s and the API server, if the life needs them
+	podImage string // empty unless K3s is a real one
+}
+
+func newLifeLab(t *testing.T, f life.Fleet) life.Lab {
+	dir, err := os.MkdirTemp("", "suffrage-life-")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		if !t.Failed() && os.Getenv("SUFFRAGE_LIFE_KEEP") == "" {
+			_ = os.RemoveAll(dir)
+		}
+	})
+	script(t, func(s *scripted.Script) { s.Every = 40 * time.Millisecond })
+	l := &lifeLab{t: t, packages: os.Getenv(packagesVariable)}
+	if !f.TakesRealK3s() {
+		t.Setenv(k3s.Variable, "")
+	}
+	if f.NeedsKubernetes() {
+		l.programs = copyK3s(t)
+	}
+	if os.Getenv(k3s.Variable) != "" {
+		l.podImage = makePodImage(t)
+	}
+	program := os.Getenv("SUFFRAGE_LIFE_PROGRAM")
+	return life.Lab{
+		Dir: dir, Address: mesh + "1", Boot: l.boot,
+		APIServer:   filepath.Join(l.programs, "kube-apiserver"),
+		RealK3s:     l.podImage != "",
+		Scripted:    program == lab.program,
+		MovesClocks: program == os.Getenv("SUFFRAGE_CLOCK_BIN"),
+	}
+}
+
+// A host's disk is in memory. So it can be filled, and no host waits for the writes of another.
+const lifeDiskSize = "32G"
+
+func (l *lifeLab) boot(number int, withDocker bool) life.Machine {
+	t, host, address := l.t, fmt.Sprint("h", number), fmt.Sprint(mesh, 10+number)
+	disk := filepath.Join(lab.dir, host)
+	err := os.MkdirAll(disk, 0o755)
+	if err == nil {
+		err = syscall.Mount(name(host), disk, "tmpfs", 0, "size="+lifeDiskSize)
+	}
+	if err != nil {
+		t.Fatalf("make the disk of %s: %v", host, err)
+	}
+	h := &lifeHost{lab: l, on: true}
+	h.address.Store(address)
+	if withDocker {
+		h.m = bootDocker(t, host, address, l.programs).machine
+		h.m.binds = append(h.m.binds, l.packages) // it is reinstalled without Docker
+		h.m.run("systemctl", "add-wants", "multi-user.target", "lab-docker.service")
+	} else {
+		h.m = assemble(t, host, address, l.packages)
+		if l.programs != "" {
+			h.m.binds = append(h.m.binds, l.programs)
+		}
+		h.prepareDisk()
+		h.m.power()
+	}
+	h.SetClock(0)
+	h.sockets, err = os.Open(fmt.Sprintf("/proc/%d/net/tcp", h.m.leader))
+	h.m.must(err)
+	h.watch()
+	t.Cleanup(func() {
+		h.SwitchOff() // the life has saved the journals that matter
+		h.sockets.Close()
+	})
+	return h
+}
+
+func (h *lifeHost) prepareDisk() {
+	h.m.put("/etc/systemd/system.conf.d/clock.conf", "[Manager]\nDefaultEnvironment="+h.clockSetting()+"\n")
+	if h.lab.podImage != "" {
+		h.m.prepareNode(h.lab.podImage)
+	}
+}
+
+func (h *lifeHost) InstallPackage(released bool) {
+	version := testedVersion
+	if released {
+		version = releasedVersion
+	}
+	h.m.run("dpkg", "-i", filepath.Join(h.lab.packages, version+".deb"))
+}
+
+func (h *lifeHost) InstallK3s(role, server string) {
+	program := strings.ReplaceAll(k3sStandIn, "DIR", h.lab.programs)
+	if h.lab.podImage != "" {
+		h.m.run("ln", "-s", h.lab.programs+"/k3s", "/usr/local/bin/k3s")
+	} else {
+		h.m.put("/usr/local/bin/k3s", program)
+		h.m.run("chmod", "0755", "/usr/local/bin/k3s")
+	}
+	environment, flags := "K3S_TOKEN='secret'\n", []string{"--cluster-init"}
+	if server != "" {
+		environment, flags = environment+"K3S_URL='"+server+"'\n", nil
+	}
+	h.m.must(h.m.installK3s(role, environment, flags...))
+}
+
+// scriptedContainer is a Compose file that lets the agent in Suffrage's container follow the script.
+const scriptedContainer = `services:
+  suffrage:
+    environment: {` + scripted.Variable + `: /samples/` + scripted.FileName + `, GOMAXPROCS: "1"}
+    volumes: ["` + source + "/" + scriptDir + `:/samples:ro"]
+`
+
+// enterContainer is the command suffrage on a host with Docker. docker exec would pass on no signal without a terminal.
+const enterContainer = `#!/bin/sh -e
+pid=$(docker -H unix:///run/lab-docker.sock inspect -f '{{.State.Pid}}' HOST-suffrage-1)
+exec nsenter -t "$pid" --all --wd --env /usr/bin/suffrage "$@"
+`
+
+func (h *lifeHost) ComposeK3s(server string) {
+	flags := "--cluster-init"
+	if server != "" {
+		flags = "--server " + server
+	}
+	p := dockerHost{h.m, h.lab.programs}.ordinaryCompose(h.Name(), h.Address(), flags)
+	p.waitStarted()
+	p.sh(containerSetup)
+	h.m.put(p.dir()+"/lab.yaml", scriptedContainer)
+	h.m.put(p.dir()+"/.env", "COMPOSE_FILE=docker-compose.yml:docker-compose.override.yml:lab.yaml")
+	h.m.put("/usr/bin/suffrage", strings.ReplaceAll(enterContainer, "HOST", h.Name()))
+	// The links let a life find K3s's files where a host without Docker has them.
+	p.sh(`chmod +x /usr/bin/suffrage
+		cp -r /etc/rancher/k3s suffrage/rancher/ && rm -r /etc/rancher && ln -sr suffrage/rancher /etc/rancher
+		mkdir -p /var/lib/rancher && ln -sr /srv/docker/volumes/*_k3s-server/_data /var/lib/rancher/k3s
+		ln -sr /srv/docker/volumes/` + h.Name() + `_suffrage-data/_data /var/lib/suffrage
+		docker compose up -d`)
+}
