@@ -94,6 +94,9 @@ func (l *life) readdress(a args) {
 	address := netip.MustParseAddr(h.Address()).As4()
 	address[3] ^= 128
 	h.SetAddress(netip.AddrFrom4(address).String())
+	if h.hasK3s {
+		l.writeK3sConfig(h, true)
+	}
 	l.clients.etcd.SetEndpoints(clientURLs(l.hosts)...)
 	l.need(l.complete(h, "sudo suffrage cluster readdress"))
 }

@@ -3,6 +3,7 @@ package life
 import (
 	"fmt"
 	"os"
+	"regexp"
 	"strings"
 	"syscall"
 	"time"
@@ -25,6 +26,9 @@ const (
 	commandSilence = 2 * time.Minute
 	commandTimeout = 6 * time.Minute
 )
+
+// clearQuarantine is the advice that saves the owner an hour of waiting.
+var clearQuarantine = regexp.MustCompile(`suffrage clear-quarantine h\d`)
 
 // asOwner returns the script for a line. The docs have the owner run suffrage as its own user unless they say sudo,
 // and systemctl as root. Beside K3s all runs as root. The hosts have no sudo.
@@ -70,6 +74,9 @@ func (l *life) terminal(h *host, line string, step *Step) (r result) {
 		}
 		if err != nil {
 			break
+		}
+		if advised := clearQuarantine.FindString(string(buffer[:n])); advised != "" && !runs(line, readOnly...) && !runs(line, "clear-quarantine") {
+			l.terminal(h, advised, nil) // in a second terminal, because the command may wait for it
 		}
 		if time.Since(last) > reportSilence {
 			reports++
