@@ -13,7 +13,10 @@ import (
 	"suffrage/fitness"
 	"suffrage/internal/base/identity"
 	"suffrage/internal/daemon/page/pagetest"
+	"suffrage/internal/datastore/member/membertest"
 	"suffrage/internal/fleet"
+	"suffrage/internal/fleet/settings"
+	"suffrage/lease"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
 	"suffrage/snapshots"
@@ -92,13 +95,7 @@ func TestAnotherValueAppliesAConfirmedRollout(t *testing.T) {
 	f, read := newClient(t), fixedState(activeState(pagetest.Fleet{}, time.Now()))
 	f.Settings.Flavour = membership.External
 	rollout := StartRollout{Actor: Actor{By: "anna"}, Rollout: membership.Rollout{For: fitness.Duration(time.Hour)}}
-	rollout.Save = func(from string) (saved snapshots.Saved, err error) {
-		if from == "" {
-			return saved, os.ErrInvalid
-		}
-		saved.Path = "first.db"
-		return saved, nil
-	}
+	rollout.Save = saveFirstSnapshot
 	shown, err := (&Defragment{StartRollout: rollout}).Plan(t.Context(), f, read)
 	if err != nil {
 		t.Fatal(err)
@@ -115,4 +112,36 @@ func TestAnotherValueAppliesAConfirmedRollout(t *testing.T) {
 	if r == nil || r.Work != membership.Defragment || len(r.Hosts) != 3 || r.By != "anna" || r.Snapshot != "first.db" {
 		t.Errorf("stored %+v: %v", r, errors.Join(applyErr, err))
 	}
+}
+
+// Without agents these two actions do their work in this process.
+func TestDatabaseActionsNeedNoPlan(t *testing.T) {
+	s, anna := settings.Default(), Actor{By: "anna"}
+	s.Host, s.Dir, s.Flavour, s.Etcd.Timeout = "h1", t.TempDir(), membership.External, fitness.Duration(20*time.Second)
+	s.Etcd.Endpoints = membertest.New(t, membertest.Options{Size: 1, Quota: 8 << 20}).Endpoints()
+	f, err := fleet.New(s, nil, nil, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer f.Close()
+	membertest.Fill(t, f.KV)
+	if r, err := (&RepairDatabase{Actor: anna, Record: true}).Apply(t.Context(), f); err != nil || newestEntry(t, f) != "db repair" {
+		t.Fatalf("the repair: %+v, %v", r, err)
+	}
+	if err := lease.Create(t.Context(), f.Lease, s.Controller.Lease.Duration); err != nil {
+		t.Fatal(err)
+	}
+	defrag := &Defragment{StartRollout: StartRollout{Actor: anna, Save: saveFirstSnapshot}}
+	defrag.Rollout = membership.Rollout{For: fitness.Duration(time.Minute), AllowPause: true}
+	if r, err := defrag.Apply(t.Context(), f); err != nil || r.State != membership.RolloutDone {
+		t.Errorf("the defragmentation: %+v, %#v", r, err)
+	}
+}
+
+func saveFirstSnapshot(from string) (saved snapshots.Saved, err error) {
+	if from == "" {
+		return saved, os.ErrInvalid
+	}
+	saved.Path = "first.db"
+	return saved, nil
 }
