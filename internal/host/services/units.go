@@ -60,12 +60,14 @@ func (u Units) EnableAndStart(ctx context.Context, units ...string) error {
 	return u.Run(ctx, host.JobStart, units...)
 }
 
-// DisableAndStop disables the units first, so that a reboot in between does not start them again.
+// DisableAndStop disables each unit first, so that a reboot in between does not start it again.
 func (u Units) DisableAndStop(ctx context.Context, units ...string) error {
-	if err := u.SetEnabled(ctx, false, units...); err != nil {
-		return err
-	}
-	return u.Run(ctx, host.JobStop, units...)
+	return u.forEach(ctx, units, func(unit string) error {
+		if err := u.Enable(ctx, unit, false); err != nil {
+			return err
+		}
+		return u.Do(ctx, host.JobStop, unit)
+	})
 }
 
 func (u Units) forEach(ctx context.Context, units []string, do func(unit string) error) error {

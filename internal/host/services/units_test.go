@@ -1,0 +1,39 @@
+package services
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"testing"
+
+	"suffrage/membership/host"
+)
+
+// linkedUnits are units whose files are links. systemd removes such a link when it disables the unit.
+type linkedUnits struct {
+	Manager
+	loaded map[string]string
+	jobs   []string
+}
+
+func (l *linkedUnits) File(_ context.Context, u host.Systemd) (host.UnitFile, error) {
+	return host.UnitFile{Loaded: cmp.Or(l.loaded[u.Name], "not-found")}, nil
+}
+
+func (l *linkedUnits) Enable(_ context.Context, unit string, _ bool) error {
+	delete(l.loaded, unit)
+	return nil
+}
+
+func (l *linkedUnits) Do(_ context.Context, job host.Job, unit string) error {
+	l.jobs = append(l.jobs, string(job)+" "+unit)
+	return nil
+}
+
+func TestDisableAndStopTakesWhatWasInstalled(t *testing.T) {
+	m := &linkedUnits{loaded: map[string]string{"k3s.service": "loaded", "masked.service": "masked"}}
+	err := Installed(m).DisableAndStop(t.Context(), "", "missing.service", "masked.service", "k3s.service")
+	if err != nil || !slices.Equal(m.jobs, []string{"stop k3s.service"}) {
+		t.Errorf("jobs %q, error %v", m.jobs, err)
+	}
+}
