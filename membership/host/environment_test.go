@@ -73,7 +73,7 @@ const configDir = "/etc/rancher/k3s/config.yaml.d"
 // file counts.
 func TestK3sUnitSettings(t *testing.T) {
 	u := unitWith(t, map[string]string{
-		"/etc/rancher/k3s/config.yaml":        "token: \"\"\nserver: https://10.0.0.1:6443\n",
+		"/etc/k3s.yaml":                       "token: \"\"\nserver: https://10.0.0.1:6443\n",
 		"/etc/default/k3s":                    "K3S_TOKEN=a\nK3S_DATA_DIR=/one\nK3S_NODE_NAME=h1\n",
 		"/etc/sysconfig/k3s":                  "K3S_DATA_DIR=/two\n",
 		"/etc/systemd/system/k3s.service.env": "K3S_DATA_DIR='/three'\nK3S_CONFIG_FILE=/etc/k3s.yaml\n",

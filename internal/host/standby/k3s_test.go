@@ -135,7 +135,10 @@ func TestK3sCheck(t *testing.T) {
 			r.must(r.systemd.Reload(t.Context()))
 		}, "k3s ", Wrong, "does not know kube-controller-arg, tls-san"},
 		{"K3s's agent reads another file", func(r *rig) { r.put(dropInDir+"/k3s-agent.service.env", "K3S_CONFIG_FILE=/etc/mine.yaml\n") }, "k3s ", Wrong, "/etc/mine.yaml, and not the settings"},
-		{"so does its server", func(r *rig) { r.put("/etc/default/k3s", "K3S_CONFIG_FILE=/etc/mine.yaml\n") }, "k3s ", Wrong, "K3S_CONFIG_FILE in /etc/default/k3s is /etc/mine.yaml"},
+		{"so does its server", func(r *rig) {
+			r.put("/etc/mine.yaml", "node-ip: 100.64.0.4\ntoken: secret\n")
+			r.put("/etc/default/k3s", "K3S_CONFIG_FILE=/etc/mine.yaml\n")
+		}, "k3s ", Wrong, "K3S_CONFIG_FILE in /etc/default/k3s is /etc/mine.yaml"},
 		{"an etcd that corrupts data", func(r *rig) { r.k3s("v1.34.1+k3s1") }, "program ", Wrong, "etcd-io/etcd#20271"},
 		{"an etcd that loses promotions", func(r *rig) { r.k3s("v1.32.3+k3s1") }, "program ", Wrong, "etcd-io/etcd#19563"},
 		{"only a comment has the token", func(r *rig) {
@@ -199,7 +202,7 @@ func TestK3sCheck(t *testing.T) {
 
 	// All that is amiss is said at once.
 	r = prepared(t)
-	config("node-name: h9\ndatastore-endpoint: x\n")(r)
+	r.put("/etc/x.yaml", "node-name: h9\ndatastore-endpoint: x\n")
 	command("server --disable-etcd --config /etc/x.yaml")(r)
 	var all []string
 	for _, c := range r.checkK3sSettings(t.Context()) {
