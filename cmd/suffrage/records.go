@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/config"
 	"suffrage/internal/show/view"
 	"suffrage/membership"
@@ -26,7 +27,7 @@ the controller made from it.`,
 		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			if file == "" {
-				return config.Invalid(fmt.Errorf("name an inputs file: suffrage decide -f FILE"))
+				return config.Invalid(advice.Errorf("name an inputs file: %s", advice.Run("suffrage decide -f FILE")))
 			}
 			in, err := readInputs(c, file)
 			if err != nil {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/config"
 	"suffrage/internal/fleet"
 	"suffrage/internal/fleet/settings"
@@ -191,7 +192,7 @@ arguments.`,
 				v.Problem = err.Error()
 			}
 			if errors.Is(err, fs.ErrNotExist) {
-				return fmt.Errorf("%w; suffrage snapshot list shows the snapshots on this host", err)
+				return advice.Errorf("%w; %s shows the snapshots on this host", err, advice.Run("suffrage snapshot list"))
 			}
 			if wantsJSON(c) {
 				if printed := view.WriteJSON(c.OutOrStdout(), v); printed != nil || err == nil {

@@ -3,8 +3,10 @@ package install
 import (
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/apiserver"
 	"suffrage/internal/host/services"
 	"suffrage/internal/owner/localk3s"
@@ -25,7 +27,7 @@ func (e *Installer) whyK3sIsNotReady(ctx context.Context) string {
 		return ""
 	}
 	if k == nil || k.ReadMembers(ctx) != nil {
-		return "K3s's etcd does not answer yet (journalctl -u k3s says more)"
+		return fmt.Sprintf("K3s's etcd does not answer yet (%s says more)", advice.Run("journalctl -u k3s"))
 	}
 	if !e.runsAPIServer(ctx, k) {
 		return ""
@@ -35,7 +37,7 @@ func (e *Installer) whyK3sIsNotReady(ctx context.Context) string {
 		_, err = apiserver.Version(ctx, admin)
 	}
 	if err != nil {
-		return "K3s's API server does not answer yet (journalctl -u k3s says more)"
+		return fmt.Sprintf("K3s's API server does not answer yet (%s says more)", advice.Run("journalctl -u k3s"))
 	}
 	return ""
 }

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/config"
 	"suffrage/internal/host/container"
 	"suffrage/internal/host/services"
@@ -46,7 +47,8 @@ func (e *Installer) CheckK3sServer() error {
 	case e.K3s == nil:
 		return fmt.Errorf("%s has flavour: k3s, and K3s does not run on this host: start it, then run the same command again", e.Config)
 	case !e.K3s.RunsEtcd:
-		return errors.New("on this host K3s runs as an agent, without etcd: run 'sudo suffrage init' on a K3s server. It prints the line for this host")
+		return advice.Errorf("on this host K3s runs as an agent, without etcd: run '%s' on a K3s server. It prints the line for this host",
+			advice.Sudo("suffrage init").There())
 	case e.Voters != 0:
 		return config.Invalid(errors.New("K3s runs etcd here, and its votes stay as they are: leave --voters out"))
 	}
@@ -80,7 +82,8 @@ func (e *Installer) explainOwnEtcd(ctx context.Context) error {
 	case k != nil && (k.RunsEtcd || k.Role == host.K3sAgent):
 		note = fmt.Sprintf("K3s runs here as %s, but %s does not have flavour: k3s.%s To manage K3s's etcd, move that file away and run init on a K3s server.", k.Unit, e.Config, own)
 	case k != nil && k.SQLite:
-		note = fmt.Sprintf("K3s runs here as %s, and keeps its data in SQLite.%s To move K3s's data there afterwards, run: sudo suffrage cluster adopt", k.Unit, own)
+		note = fmt.Sprintf("K3s runs here as %s, and keeps its data in SQLite.%s To move K3s's data there afterwards, run: %s",
+			k.Unit, own, advice.Sudo("suffrage cluster adopt").There())
 	case k != nil:
 		note = fmt.Sprintf("K3s runs here as %s, without an etcd of its own.%s To let K3s use it, see docs/6-other/endpoint.md.", k.Unit, own)
 	case !e.HasConfig && machine.Exists(root, usual.Datastore(), "name"):
@@ -105,7 +108,7 @@ func (e *Installer) CheckEtcdPorts(address netip.Addr) error {
 	for _, port := range []uint16{2379, 2380} {
 		if at := netip.AddrPortFrom(address, port); (standby.Host{Root: e.Finder.Root}).Listens(at) {
 			return fmt.Errorf("nothing was changed: another program on %s listens at %s, where Suffrage would start etcd\n%s\n%s", e.Settings.Host, at,
-				view.Wrap(fmt.Sprintf("→ To see which, run: sudo ss -ltnp 'sport = :%d'", port), "  "),
+				view.Wrap(fmt.Sprintf("→ To see which, run: %s 'sport = :%d'", advice.Sudo("ss -ltnp"), port), "  "),
 				view.Wrap("→ For an etcd that Suffrage does not run, see docs/6-other/your-etcd.md. K3s has to run as a systemd service.", "  "))
 		}
 	}

@@ -15,6 +15,7 @@ import (
 	"strings"
 	"time"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/apiserver"
 	"suffrage/internal/base/config"
 	"suffrage/internal/base/identity"
@@ -63,7 +64,8 @@ func Read(u host.K3sUnit, role string) (*Installation, error) {
 		return nil, err
 	}
 	if k.Fault = (host.Systemd{K3s: true}).Takes(command); !slices.Contains(command, host.K3sServer) {
-		k.Fault = errors.New("its command line hides K3s's flags: let ExecStart= run 'k3s server' without a shell or script, and run: systemctl daemon-reload")
+		k.Fault = advice.Errorf("its command line hides K3s's flags: let ExecStart= run 'k3s server' without a shell or script, and run: %s",
+			advice.Sudo("systemctl daemon-reload"))
 	}
 	if s.Last("token").Value+s.Last("token-file").Value == "" {
 		k.tokenFile = filepath.Join(dirs.DataDir, "server", "token")
@@ -121,7 +123,8 @@ func (k *Installation) ReadMembers(ctx context.Context) error {
 		return errors.New("K3s has not given this server its vote yet: run the same command again in a minute")
 	}
 	if err != nil {
-		return fmt.Errorf("K3s's etcd does not answer on this host: %w: see 'journalctl -u %s', then run the same command again", err, k.Unit)
+		return advice.Errorf("K3s's etcd does not answer on this host: %w: see '%s', then run the same command again",
+			err, advice.Run("journalctl -u %s", k.Unit))
 	}
 	for _, m := range list.Members {
 		for _, peer := range m.PeerURLs[:min(1, len(m.PeerURLs))] {
@@ -139,7 +142,7 @@ func (k *Installation) ReadMembers(ctx context.Context) error {
 		}
 	}
 	if !k.Address.IsValid() {
-		return fmt.Errorf("K3s's etcd on this host is no member of its cluster: see 'journalctl -u %s'", k.Unit)
+		return advice.Errorf("K3s's etcd on this host is no member of its cluster: see '%s'", advice.Run("journalctl -u %s", k.Unit))
 	}
 	return nil
 }
