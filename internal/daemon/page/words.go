@@ -63,11 +63,10 @@ func lasting(since, now time.Time) string {
 // stood is for how long a verdict has stood: as far as the samples reach back, so that
 // one that they are full of may be older.
 func stood(v fitness.Verdict, now time.Time) string {
-	text := lasting(v.Since, now)
-	if v.Whole && text != "" {
-		text = strings.Replace(text, "for ", "for over ", 1)
+	if v.Whole && !v.Since.IsZero() && v.Since.Before(now) {
+		return "for over " + text.Age(now.Sub(v.Since))
 	}
-	return text
+	return lasting(v.Since, now)
 }
 
 // band is where a figure lies, in words that are true of memory too, of which more is

@@ -66,9 +66,11 @@ func (e Explanation) Print(w io.Writer) {
 	fmt.Fprintf(w, "%s (%s, %s): %s", e.Host.Name, roleWithGrade(e.Role, e.Host.Grade()), mark, e.State)
 	if e.State == membership.Down {
 		fmt.Fprintf(w, ": its etcd does not answer; measured: %s", e.Verdict.Status)
-	} else if age, recent := strings.CutSuffix(verdictAge(e.Verdict, e.At), " ago"); recent {
-		fmt.Fprintf(w, " for %s", age)
-	} else if age != "" {
+	} else if recent := isRecent(e.Verdict.Since, e.At); recent && e.Verdict.Whole {
+		fmt.Fprintf(w, " for over %s", text.Age(e.At.Sub(e.Verdict.Since)))
+	} else if recent {
+		fmt.Fprintf(w, " %s", formatSince(e.Verdict.Since, e.At))
+	} else if age := verdictAge(e.Verdict, e.At); age != "" {
 		fmt.Fprintf(w, " since %s", age)
 	}
 	fmt.Fprintln(w)

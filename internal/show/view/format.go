@@ -91,12 +91,14 @@ func Wrap(said, indent string) string { return text.Wrap(Width, said, indent) }
 
 // formatSince is "for 3 min" or "since 15:04", for what goes on.
 func formatSince(since, now time.Time) string {
-	text := Ago(since, now)
-	if short, is := strings.CutSuffix(text, " ago"); is {
-		return "for " + short
+	if isRecent(since, now) {
+		return "for " + text.Age(now.Sub(since))
 	}
-	return "since " + text
+	return "since " + Ago(since, now)
 }
+
+// isRecent reports whether a time is shown as an age, and not by the clock.
+func isRecent(t, now time.Time) bool { return !t.IsZero() && !t.After(now) && now.Sub(t) < time.Hour }
 
 // Ago is a time in local words: "12 s ago", "3 min ago", "Mon 14:05".
 func Ago(t, now time.Time) string {
@@ -106,7 +108,7 @@ func Ago(t, now time.Time) string {
 	switch d := now.Sub(t); {
 	case d < 0:
 		return "now"
-	case d < time.Hour:
+	case isRecent(t, now):
 		return text.Age(d) + " ago"
 	case d < 24*time.Hour:
 		return t.Local().Format("15:04")
