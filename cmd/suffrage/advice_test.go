@@ -26,6 +26,7 @@ var rootOnly = regexp.MustCompile(`^(suffrage (init|join|leave|authority \w+|hos
 // openCommands are the formats in which a value names the command, with the forms of that value.
 var openCommands = map[string][]string{
 	"suffrage %s":                {"swap h3 h4", "remove-dead h3", "target 3", "regrade h3 full"},
+	"suffrage rollout %s":        {"reboot", "restart", "run"},
 	"suffrage cluster %s":        {"adopt", "release"},
 	"suffrage cluster %s --undo": {"adopt", "release"},
 }
@@ -91,7 +92,7 @@ func checkAdvised(format string, values int, sudo bool) error {
 		}
 		return errors.Join(errs...)
 	}
-	if slices.ContainsFunc([]string{"3", "1h", "active", "KEY VALUE"}, func(value string) bool { return parseWith(value) == nil }) {
+	if slices.ContainsFunc([]string{"3", "1h", "active", "best", "KEY VALUE"}, func(value string) bool { return parseWith(value) == nil }) {
 		return nil
 	}
 	return parseWith("3")

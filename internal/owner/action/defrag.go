@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/config"
 	"suffrage/internal/base/poll"
 	"suffrage/internal/fleet"
@@ -95,7 +96,8 @@ func (a *Defragment) runRollout(ctx context.Context, f *fleet.Client, in members
 			continue
 		}
 		if h := store.Current(); h != nil && h.State == membership.HostWorks {
-			return nil, fmt.Errorf("stopped: %s may still defragment and be in maintenance; to end that: suffrage host up %[1]s", h.Host)
+			return nil, advice.Errorf("stopped: %s may still defragment and be in maintenance; to end that: %s",
+				h.Host, advice.Run("suffrage host up %s", h.Host))
 		}
 		return nil, fmt.Errorf("stopped: %s", store.Progress())
 	}

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/config"
 	"suffrage/internal/base/poll"
 	"suffrage/internal/fleet"
@@ -54,7 +55,8 @@ func (a Maintenance) Reboot(ctx context.Context, f *fleet.Client) (membership.Do
 
 func orderReboot(ctx context.Context, o *control.Operator, _ membership.Inputs, d membership.Downtime) error {
 	if d.Boot == "" {
-		return fmt.Errorf("nobody could tell when %s has rebooted: its agent does not answer, or is older than this program: suffrage explain %[1]s", d.Host)
+		return advice.Errorf("nobody could tell when %s has rebooted: its agent does not answer, or is older than this program: %s",
+			d.Host, advice.Run("suffrage explain %s", d.Host))
 	}
 	err := o.Hosts.Order(ctx, d.Host, control.Order{Verb: membership.Reboot, Term: o.Journal.Term(), Operation: d.ID()})
 	if err == nil || errors.Is(err, control.ErrUnknown) { // it may have been quick
@@ -74,7 +76,7 @@ func (a Maintenance) takeDown(ctx context.Context, f *fleet.Client, task string,
 		return membership.Downtime{}, err
 	}
 	h, _ := l.Inputs.View.HostNamed(host)
-	if lacks := membership.Work(want.Task).Unable(h); lacks != "" {
+	if lacks := membership.Work(want.Task).ExplainUnable(h).String(); lacks != "" {
 		return membership.Downtime{}, fmt.Errorf("nothing was done: %s", lacks)
 	}
 	m := f.Maintainer(f.Progress)
@@ -85,18 +87,18 @@ func (a Maintenance) takeDown(ctx context.Context, f *fleet.Client, task string,
 		return err
 	})
 	if err != nil && d.Host != "" && ctx.Err() == nil {
-		m.Tell(fmt.Sprintf("%s is still marked as down; if it stays on: %s", host, d.BackUp()))
+		m.Tell(fmt.Sprintf("%s is still marked as down; if it stays on: %s", host, d.UpCommand()))
 	}
 	needed, isNeeded := errors.AsType[*control.NeededError](err)
 	switch {
 	case err == nil:
 		return d, nil
 	case ctx.Err() != nil && d.Host != "":
-		return d, fmt.Errorf("stopped: leave %s on; it may still be marked as down: %s", host, d.BackUp())
+		return d, advice.Errorf("stopped: leave %s on; it may still be marked as down: %s", host, d.UpCommand())
 	case ctx.Err() != nil && l.Inputs.DowntimeOf(host) != nil:
 		return d, fmt.Errorf("stopped: nothing was changed, and %s is still %s", host, l.Inputs.DowntimeOf(host))
 	case ctx.Err() != nil:
-		return d, fmt.Errorf("stopped: leave %s on; it is not marked as down", host)
+		return d, advice.Errorf("stopped: leave %s on; it is not marked as down", host)
 	case isNeeded:
 		return d, Refuse(needed.Refusals, needed.At, "leave %s on: the fleet cannot do without it now", host)
 	case errors.As(err, new(AgentError)):
@@ -190,7 +192,7 @@ func checkNotInRollout(ctx context.Context, f *fleet.Client, host string) error 
 	if err != nil || r == nil || r.State != membership.RolloutRuns || r.Current() == nil || r.Current().Host != host {
 		return err
 	}
-	return fmt.Errorf("%s is working on %s, and ends its downtime itself: suffrage rollout status", r, host)
+	return advice.Errorf("%s is working on %s, and ends its downtime itself: %s", r, host, advice.Run("suffrage rollout status"))
 }
 
 // WaitHealthy reports what the host lacks until it is healthy. It returns the first downtime that it saw, or nil, so
@@ -200,7 +202,7 @@ func WaitHealthy(ctx context.Context, f *fleet.Client, progress fleet.Progress, 
 	for seen := false; ; {
 		in, err := f.Gather(ctx, look)
 		if ctx.Err() != nil {
-			return nil, fmt.Errorf("stopped waiting, and %s is not known to be healthy; to go on: suffrage host up %[1]s", host)
+			return nil, advice.Errorf("stopped waiting, and %s is not known to be healthy; to go on: %s", host, advice.Run("suffrage host up %s", host))
 		}
 		if err != nil {
 			return nil, err
@@ -233,7 +235,7 @@ func firstHealthProblem(in membership.Inputs, host string, d *membership.Downtim
 		return held[0].String(), refusalKey(held[0])
 	}
 	if d != nil && !d.Rebooted(in.View) {
-		return fmt.Sprintf("%s has not rebooted yet; if it will not: suffrage host up %[1]s --gone", host), "reboot"
+		return fmt.Sprintf("%s has not rebooted yet; if it will not: %s", host, advice.Run("suffrage host up %s --gone", host)), "reboot"
 	}
 	return "", ""
 }
@@ -303,7 +305,7 @@ func waitForLeader(ctx context.Context, f *fleet.Client) (v membership.View, err
 	defer cancel()
 	err = poll.Until(ctx, time.Second, func() error {
 		if v = f.ViewEtcd(ctx); v.Error != "" || v.Leader() == "" {
-			return errors.New(cmp.Or(v.Error, "etcd has no leader: suffrage status"))
+			return errors.New(cmp.Or(v.Error, fmt.Sprintf("etcd has no leader: %s", advice.Run("suffrage status"))))
 		}
 		return nil
 	})
@@ -323,7 +325,7 @@ func FinishMaintenance(ctx context.Context, f *fleet.Client, actor Actor) error 
 		})
 	})
 	if err != nil {
-		return fmt.Errorf("%w; if suffrage status shows a host in maintenance: suffrage host up HOST", err)
+		return advice.Errorf("%w; if %s shows a host in maintenance: %s", err, advice.Run("suffrage status"), advice.Run("suffrage host up HOST"))
 	}
 	if d == nil || !d.BelongsTo(actor.By) {
 		return nil

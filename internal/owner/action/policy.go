@@ -8,6 +8,7 @@ import (
 	"io"
 	"strings"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/config"
 	"suffrage/internal/fleet"
 	"suffrage/internal/rules/distro"
@@ -65,11 +66,12 @@ func (a SetMode) Plan(ctx context.Context, f *fleet.Client, read StateFunc) (p P
 func (a SetMode) checkDistro(f *fleet.Client) error {
 	switch {
 	case (a.Mode == membership.Active || a.Placement == membership.PlaceBest) && !f.Settings.Distro().MovesVotes:
-		return config.Invalid(fmt.Errorf("%s; for its leader: suffrage mode %s", distro.NoVotes, membership.LeadOnly))
+		return config.Invalid(advice.Errorf("%s; for its leader: %s", distro.NoVotes, advice.Run("suffrage mode %s", membership.LeadOnly)))
 	case a.Drain != nil && !f.Settings.Distro().Embedded:
 		return config.Invalid(errors.New("only K3s's embedded etcd needs drains, because other swaps restart nothing in Kubernetes: leave --drain out"))
 	case a.Defrag != nil && !f.Settings.Distro().MovesVotes:
-		return config.Invalid(errors.New("an external etcd has no mode active, so nothing defragments it automatically; run this from a timer: suffrage db defrag --when-required --yes"))
+		return config.Invalid(advice.Errorf("an external etcd has no mode active, so nothing defragments it automatically; run this from a timer: %s",
+			advice.Run("suffrage db defrag --when-required --yes")))
 	}
 	return nil
 }
@@ -142,7 +144,7 @@ func (a StopOperation) Plan(ctx context.Context, f *fleet.Client, _ StateFunc) (
 		return p, err
 	}
 	if open == nil || open.ID != a.ID {
-		return p, config.Invalid(fmt.Errorf("no operation %q is open: suffrage operations list shows them", a.ID))
+		return p, config.Invalid(advice.Errorf("no operation %q is open: %s shows them", a.ID, advice.Run("suffrage operations list")))
 	}
 	p.Question = fmt.Sprintf("Operation %s (%s) will end where it is. Members stay as they are. A fenced voter is unfenced if its agent answers.", open.ID, open.Title())
 	p.Digest = Digest(open.ID)
@@ -166,7 +168,7 @@ func (a StopOperation) Apply(ctx context.Context, f *fleet.Client) (StopResult, 
 	}
 	open, _, _ := f.Lease.Open(ctx) // only for the note
 	if policy.Mode != nil && policy.Mode.Value != membership.Active && (open == nil || !open.Permitted()) {
-		r.Notes += "the mode is " + policy.Mode.Value + ": the controller does this after suffrage mode active\n"
+		r.Notes += fmt.Sprintf("the mode is %s: the controller does this after %s\n", policy.Mode.Value, advice.Run("suffrage mode active"))
 	}
 	return r, nil
 }

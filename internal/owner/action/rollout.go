@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/config"
 	"suffrage/internal/base/poll"
 	"suffrage/internal/fleet"
@@ -37,7 +38,8 @@ func (a *StartRollout) Apply(ctx context.Context, f *fleet.Client) (*membership.
 
 func (a *StartRollout) prepare(ctx context.Context, f *fleet.Client, read StateFunc) (p Preview, _ Commit[*membership.Rollout], err error) {
 	if f.Settings.Agentless() {
-		return p, nil, errors.New("a rollout needs Suffrage's agents on the hosts; without them, take each host down yourself: suffrage host down HOST")
+		return p, nil, advice.Errorf("a rollout needs Suffrage's agents on the hosts; without them, take each host down yourself: %s",
+			advice.Run("suffrage host down HOST"))
 	}
 	state, err := read(ctx)
 	if err != nil {
@@ -45,13 +47,14 @@ func (a *StartRollout) prepare(ctx context.Context, f *fleet.Client, read StateF
 	}
 	r := a.newRollout(state.Inputs, a.Rollout)
 	if len(r.Hosts) == 0 && r.Work == membership.RestartEtcd && !f.Settings.Distro().MovesVotes {
-		return p, nil, errors.New("nothing was begun: no agent has to restart, and Suffrage does not run etcd here (flavour: external); restart etcd with a program of yours: suffrage rollout run NAME")
+		return p, nil, advice.Errorf("nothing was begun: no agent has to restart, and Suffrage does not run etcd here (flavour: external); restart etcd with a program of yours: %s",
+			advice.Run("suffrage rollout run NAME"))
 	}
 	if len(r.Hosts) == 0 && len(r.Only) > 0 {
 		return p, nil, fmt.Errorf("nothing was begun: on %s no etcd runs, and no agent has to restart", strings.Join(r.Only, ", "))
 	}
 	if err := r.Validate(); err != nil {
-		return p, nil, config.Invalid(fmt.Errorf("suffrage rollout %s: %w", r.Work, err))
+		return p, nil, config.Invalid(advice.Errorf("%s: %w", advice.Run("suffrage rollout %s", r.Work), err))
 	}
 	wanted := r // etcd.BeginRollout merges it with a stopped rollout itself
 	p.Question = fmt.Sprintf("%s will go through %d hosts, one after the other.", r, len(r.Hosts))
@@ -107,7 +110,7 @@ func (a *StartRollout) saveHere(in membership.Inputs, r *membership.Rollout) err
 
 // explainRunning adds the next step to an etcd.RolloutRunsError.
 func explainRunning(err error) error {
-	return fmt.Errorf("nothing was begun: %w; wait for its end, or: suffrage rollout stop", err)
+	return advice.Errorf("nothing was begun: %w; wait for its end, or: %s", err, advice.Run("suffrage rollout stop"))
 }
 
 // checkRollout refuses what would stop at the first host anyway.
@@ -130,7 +133,7 @@ func checkRollout(ctx context.Context, f *fleet.Client, in membership.Inputs, r 
 				return Refuse(held, in.Now, "nothing was begun: the fleet cannot do without %s", host)
 			}
 		}
-		if unable := r.Unable(in, there); unable != "" && votes {
+		if unable := r.Work.ExplainUnable(there).Or(r.Unable(in, there)).String(); unable != "" && votes {
 			lacks = append(lacks, unable)
 		}
 		if r.Work != membership.RunProgram {
@@ -156,11 +159,11 @@ func followRollout(ctx context.Context, f *fleet.Client, id string) (*membership
 		r, err := f.Rollout(ctx)
 		switch {
 		case ctx.Err() != nil:
-			return nil, fmt.Errorf("this report ended; the controller continues: suffrage rollout status")
+			return nil, advice.Errorf("this report ended; the controller continues: %s", advice.Run("suffrage rollout status"))
 		case err != nil: // also while etcd elects a leader
 			w.report("etcd cannot be read now: " + err.Error())
 		case r == nil || r.ID != id:
-			return nil, fmt.Errorf("another rollout has taken the place of this one: suffrage rollout status")
+			return nil, advice.Errorf("another rollout has taken the place of this one: %s", advice.Run("suffrage rollout status"))
 		case r.State != membership.RolloutRuns:
 			return r, nil
 		default:
@@ -170,7 +173,7 @@ func followRollout(ctx context.Context, f *fleet.Client, id string) (*membership
 	}
 }
 
-var errNoRollout = errors.New("no rollout is running: suffrage rollout status")
+var errNoRollout = advice.Errorf("no rollout is running: %s", advice.Run("suffrage rollout status"))
 
 // StopRollout lets the running rollout begin no further host.
 func StopRollout(ctx context.Context, f *fleet.Client, actor Actor) (membership.Rollout, error) {

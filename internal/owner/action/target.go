@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/poll"
 	"suffrage/internal/fleet"
 	"suffrage/internal/show/view"
@@ -90,7 +91,7 @@ func planTarget(w io.Writer, in membership.Inputs, q membership.Request) (change
 	open := in.Open
 	switch {
 	case in.View.Error != "":
-		return false, fmt.Errorf("nothing was requested: %s: suffrage status", in.View.Error)
+		return false, advice.Errorf("nothing was requested: %s: %s", in.View.Error, advice.Run("suffrage status"))
 	case in.Request != nil && in.Request.Change() != membership.Resize:
 		return false, fmt.Errorf("nothing was requested: there is already a request since %s: %s; %s", view.Timestamp(in.Request.At), in.Request, pendingRequestHint(*in.Request))
 	}
@@ -104,7 +105,7 @@ func planTarget(w io.Writer, in membership.Inputs, q membership.Request) (change
 	case open == nil && d.Voters == q.Target:
 		return false, nil
 	case !d.MayAct():
-		return false, &RefusedError{fmt.Errorf("%w; for this change alone: suffrage target %d --any-mode", modeError(d), q.Target), d}
+		return false, &RefusedError{advice.Errorf("%w; for this change alone: %s", modeError(d), advice.Run("suffrage target %d --any-mode", q.Target)), d}
 	}
 	switch {
 	case open != nil:
@@ -190,7 +191,7 @@ func (w *targetFollower) reportEnded(newest []membership.Operation) {
 		w.ended, w.done = append(w.ended, op), append(w.done, op)
 		text := fmt.Sprintf("operation %s: %s %s", op.ID, op.Title(), op.Outcome)
 		if op.TurnedBack != "" {
-			text += ": " + op.TurnedBack
+			text += ": " + membership.StoredAdvice(op.TurnedBack).String()
 		}
 		w.report(text)
 	}
@@ -241,23 +242,24 @@ func (w *targetFollower) checkReached(ctx context.Context) (over bool, err error
 
 // interruptedError says what continues after Ctrl-C.
 func (w *targetFollower) interruptedError() error {
-	return fmt.Errorf("this report ended; the controller continues to %s: suffrage target shows the progress", describeRequest(w.request))
+	return advice.Errorf("this report ended; the controller continues to %s: %s shows the progress",
+		describeRequest(w.request), advice.Run("suffrage target"))
 }
 
 // describeWait is what a number of voters that is not reached yet waits for.
 func describeWait(d membership.Decision) string {
 	switch {
 	case !d.MayAct() && d.Mode != membership.UnknownMode:
-		return fmt.Sprintf("waiting, because the mode is %s; run: suffrage mode %s", d.Mode, membership.Active)
+		return fmt.Sprintf("waiting, because the mode is %s; run: %s", d.Mode, advice.Run("suffrage mode %s", membership.Active))
 	case d.Plan != nil:
 		return "next: " + d.Plan.String() + "; a controller starts it in its next round"
 	case len(d.Refusals) == 0:
 		return ""
 	}
 	r := d.Refusals[0]
-	text := fmt.Sprintf("waits: %s → %s", r, r.Next)
+	text := fmt.Sprintf("waits: %s → %s", r, r.NextStep())
 	if more := len(d.Refusals) - 1; more > 0 {
-		text += fmt.Sprintf(" (and %d more: suffrage plan)", more)
+		text += fmt.Sprintf(" (and %d more: %s)", more, advice.Run("suffrage plan"))
 	}
 	return text
 }
