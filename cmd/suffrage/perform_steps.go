@@ -45,6 +45,7 @@ func performSteps[R any](c *cobra.Command, f *fleet.Client, a action.Action[R], 
 	}
 	result, err := perform(c, f, a)
 	if err != nil {
+		unfinished.JournalAt(configPath(c)).RemoveObsolete(err)
 		return err
 	}
 	return show(result)

@@ -77,8 +77,17 @@ func (p Procedure) List(ctx context.Context) (lines []string, err error) {
 	return lines, nil
 }
 
-// runningKey marks the context of a step.
+// runningKey marks the context of a step. Its value stores the entry.
 type runningKey struct{}
+
+// SaveData stores the procedure's Data in the middle of a step. Call it before the step destroys their source.
+func SaveData(ctx context.Context) error {
+	save, running := ctx.Value(runningKey{}).(func() error)
+	if !running {
+		return errors.New("no procedure runs, so its data cannot be stored")
+	}
+	return save()
+}
 
 // Run does the steps that are not done, under the host's lock. The journal has an entry from before the first step
 // until after the last. The error of a step says how to continue.
@@ -86,7 +95,7 @@ type runningKey struct{}
 // A procedure that a step of another one runs is a part of that step. It has no entry and no progress of its own.
 func (p Procedure) Run(ctx context.Context) error {
 	if ctx.Value(runningKey{}) != nil {
-		return p.runAsPart(ctx)
+		return p.RunAsPart(ctx)
 	}
 	ctx, unlock, err := p.Journal.Lock(ctx)
 	if err != nil {
@@ -101,7 +110,7 @@ func (p Procedure) Run(ctx context.Context) error {
 	if err := errors.Join(p.Journal.markRunning(p.Name), save()); err != nil {
 		return fmt.Errorf("nothing was changed: %w", err)
 	}
-	err = p.runSteps(context.WithValue(ctx, runningKey{}, true), entry, save)
+	err = p.runSteps(context.WithValue(ctx, runningKey{}, save), entry, save)
 	refused, isRefusal := errors.AsType[refusal](err)
 	switch {
 	case err == nil:
@@ -114,8 +123,8 @@ func (p Procedure) Run(ctx context.Context) error {
 	return refused.error
 }
 
-// runAsPart runs the steps within a step of another procedure.
-func (p Procedure) runAsPart(ctx context.Context) error {
+// RunAsPart runs the steps as a part of another command: without the lock, the journal and progress.
+func (p Procedure) RunAsPart(ctx context.Context) error {
 	p.Progress = nil
 	err := p.runSteps(ctx, &Entry{Done: slices.Clone(p.Finished)}, func() error { return nil })
 	if refused, ok := errors.AsType[refusal](err); ok {
