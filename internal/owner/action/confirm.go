@@ -30,25 +30,25 @@ func ApplyConfirmed[R any](ctx context.Context, f *fleet.Client, a Action[R], re
 // Commit makes a change that has just been checked. Call it at once, or not at all.
 type Commit[R any] func() (R, error)
 
-// preparer is an action whose change depends on the state. Its Plan and its Apply both call prepare, so
-// they cannot differ in their checks. A type that embeds such an action needs its own prepare.
-type preparer[R any] interface {
-	prepare(ctx context.Context, f *fleet.Client, read StateFunc) (Preview, Commit[R], error)
+// Preparer is an action whose change depends on the state. Its Plan and its Apply both call Prepare, so
+// they cannot differ in their checks. A type that embeds such an action needs its own Prepare.
+type Preparer[R any] interface {
+	Prepare(ctx context.Context, f *fleet.Client, read StateFunc) (Preview, Commit[R], error)
 }
 
 // Prepare plans an action, and returns the function that makes exactly this change. Unlike Plan and then
 // Apply, it reads the fleet only once, which saves seconds on slow links.
 func Prepare[R any](ctx context.Context, f *fleet.Client, a Action[R], read StateFunc) (Preview, Commit[R], error) {
-	if a, ok := a.(preparer[R]); ok {
-		return a.prepare(ctx, f, read)
+	if a, ok := a.(Preparer[R]); ok {
+		return a.Prepare(ctx, f, read)
 	}
 	p, err := a.Plan(ctx, f, read)
 	return p, func() (R, error) { return a.Apply(ctx, f) }, err
 }
 
-// checkAndCommit checks an action against a new state, and makes its change.
-func checkAndCommit[R any](ctx context.Context, f *fleet.Client, a preparer[R]) (result R, err error) {
-	_, commit, err := a.prepare(ctx, f, f.Inspect)
+// CheckAndCommit checks an action against a new state, and makes its change.
+func CheckAndCommit[R any](ctx context.Context, f *fleet.Client, a Preparer[R]) (result R, err error) {
+	_, commit, err := a.Prepare(ctx, f, f.Inspect)
 	if err != nil {
 		return result, err
 	}

@@ -26,16 +26,17 @@ type Defragment struct {
 
 // Plan shows the size of each database, and refuses what would stop the rollout.
 func (a *Defragment) Plan(ctx context.Context, f *fleet.Client, read StateFunc) (Preview, error) {
-	p, _, err := a.prepare(ctx, f, read)
+	p, _, err := a.Prepare(ctx, f, read)
 	return p, err
 }
 
 // Apply returns the rollout once it is done or has stopped.
 func (a *Defragment) Apply(ctx context.Context, f *fleet.Client) (*membership.Rollout, error) {
-	return checkAndCommit(ctx, f, a)
+	return CheckAndCommit(ctx, f, a)
 }
 
-func (a *Defragment) prepare(ctx context.Context, f *fleet.Client, read StateFunc) (p Preview, _ Commit[*membership.Rollout], err error) {
+// Prepare makes the checks, and returns the preview with its change.
+func (a *Defragment) Prepare(ctx context.Context, f *fleet.Client, read StateFunc) (p Preview, _ Commit[*membership.Rollout], err error) {
 	state, err := read(ctx)
 	if err != nil {
 		return p, nil, err

@@ -26,14 +26,14 @@ type Operation struct {
 
 // Plan decides as the controller would with this request.
 func (a *Operation) Plan(ctx context.Context, f *fleet.Client, read StateFunc) (Preview, error) {
-	p, _, err := a.prepare(ctx, f, read)
+	p, _, err := a.Prepare(ctx, f, read)
 	return p, err
 }
 
 // Apply stores the request, and returns its description. If the request names a member, it removes no other.
 func (a *Operation) Apply(ctx context.Context, f *fleet.Client) (string, error) {
 	named := a.Request.Member
-	_, commit, err := a.prepare(ctx, f, f.Inspect)
+	_, commit, err := a.Prepare(ctx, f, f.Inspect)
 	if named != "" && named != a.Request.Member {
 		a.Request.Member = named
 		return "", ErrPlanChanged
@@ -44,7 +44,8 @@ func (a *Operation) Apply(ctx context.Context, f *fleet.Client) (string, error) 
 	return commit()
 }
 
-func (a *Operation) prepare(ctx context.Context, f *fleet.Client, read StateFunc) (p Preview, _ Commit[string], err error) {
+// Prepare makes the checks, and returns the preview with its change.
+func (a *Operation) Prepare(ctx context.Context, f *fleet.Client, read StateFunc) (p Preview, _ Commit[string], err error) {
 	state, err := read(ctx)
 	if err != nil {
 		return p, nil, err
@@ -254,7 +255,7 @@ func (w *follower) reportWait(ctx context.Context) error {
 // reportStartDelay says why no controller has started the request, although it could.
 func (w *follower) reportStartDelay(ctx context.Context) {
 	why := describeStartDelay(ctx, w.f)
-	if why != "" && w.request.Permitted && time.Since(w.request.At) > quietWait {
+	if why != "" && w.request.Permitted && time.Since(w.request.At) > quietWait && mayOlderControllerLead(ctx, w.f) {
 		why += "; an older controller starts this only in mode active: upgrade it (suffrage versions), or run: suffrage mode active"
 	}
 	w.report(why)

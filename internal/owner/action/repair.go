@@ -29,16 +29,17 @@ type RepairDatabase struct {
 
 // Plan reads no state, because that needs the Lease.
 func (a *RepairDatabase) Plan(ctx context.Context, f *fleet.Client, read StateFunc) (Preview, error) {
-	p, _, err := a.prepare(ctx, f, read)
+	p, _, err := a.Prepare(ctx, f, read)
 	return p, err
 }
 
 // Apply returns no error if the keys themselves fill the quota. The result then shows them.
 func (a *RepairDatabase) Apply(ctx context.Context, f *fleet.Client) (view.Repair, error) {
-	return checkAndCommit(ctx, f, a)
+	return CheckAndCommit(ctx, f, a)
 }
 
-func (a *RepairDatabase) prepare(ctx context.Context, f *fleet.Client, _ StateFunc) (p Preview, _ Commit[view.Repair], err error) {
+// Prepare makes the checks, and returns the preview with its change.
+func (a *RepairDatabase) Prepare(ctx context.Context, f *fleet.Client, _ StateFunc) (p Preview, _ Commit[view.Repair], err error) {
 	c, err := f.Database(ctx)
 	if err != nil {
 		return p, nil, err

@@ -26,16 +26,17 @@ type Retry struct {
 
 // Plan says why the first try failed, and plans its change with the present guards.
 func (a *Retry) Plan(ctx context.Context, f *fleet.Client, read StateFunc) (Preview, error) {
-	p, _, err := a.prepare(ctx, f, read)
+	p, _, err := a.Prepare(ctx, f, read)
 	return p, err
 }
 
 // Apply stores the request, and returns its description.
 func (a *Retry) Apply(ctx context.Context, f *fleet.Client) (string, error) {
-	return checkAndCommit(ctx, f, a)
+	return CheckAndCommit(ctx, f, a)
 }
 
-func (a *Retry) prepare(ctx context.Context, f *fleet.Client, read StateFunc) (p Preview, _ Commit[string], err error) {
+// Prepare makes the checks, and returns the preview with its change.
+func (a *Retry) Prepare(ctx context.Context, f *fleet.Client, read StateFunc) (p Preview, _ Commit[string], err error) {
 	state, err := read(ctx) // before the history, so that an operation that ends meanwhile is in one of them
 	if err != nil {
 		return p, nil, err
@@ -51,7 +52,7 @@ func (a *Retry) prepare(ctx context.Context, f *fleet.Client, read StateFunc) (p
 	if a.Request, err = a.newRequest(first, state.Inputs); err != nil {
 		return p, nil, err
 	}
-	planned, commit, err := a.Operation.prepare(ctx, f, func(context.Context) (fleet.State, error) { return state, nil })
+	planned, commit, err := a.Operation.Prepare(ctx, f, func(context.Context) (fleet.State, error) { return state, nil })
 	planned.Report = p.Report + planned.Report
 	return planned, commit, err
 }

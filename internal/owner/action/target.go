@@ -25,16 +25,17 @@ type SetTarget struct {
 
 // Plan shows the first step. Going down to one voter needs a typed phrase.
 func (a *SetTarget) Plan(ctx context.Context, f *fleet.Client, read StateFunc) (Preview, error) {
-	p, _, err := a.prepare(ctx, f, read)
+	p, _, err := a.Prepare(ctx, f, read)
 	return p, err
 }
 
 // Apply stores the target and waits until the fleet has reached it.
 func (a *SetTarget) Apply(ctx context.Context, f *fleet.Client) (view.Target, error) {
-	return checkAndCommit(ctx, f, a)
+	return CheckAndCommit(ctx, f, a)
 }
 
-func (a *SetTarget) prepare(ctx context.Context, f *fleet.Client, read StateFunc) (p Preview, _ Commit[view.Target], err error) {
+// Prepare makes the checks, and returns the preview with its change.
+func (a *SetTarget) Prepare(ctx context.Context, f *fleet.Client, read StateFunc) (p Preview, _ Commit[view.Target], err error) {
 	state, err := read(ctx)
 	if err != nil {
 		return p, nil, err
