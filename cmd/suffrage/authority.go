@@ -2,7 +2,6 @@ package main
 
 import (
 	"errors"
-	"fmt"
 	"io"
 	"os"
 	"path/filepath"
@@ -81,45 +80,19 @@ Exit codes: 0 the old CA is removed; 1 it was interrupted, or something failed;
 2 wrong options or settings.`,
 		Example: "  sudo suffrage authority replace\n  sudo suffrage authority replace --without h4",
 		Args:    cobra.NoArgs,
-		RunE:    func(c *cobra.Command, _ []string) error { return replaceAuthority(c) },
+		RunE:    withFleet(replaceAuthority),
 	}
 	c.Flags().Bool("yes", false, "do not ask for confirmation")
 	c.Flags().String("without", "", "take this host out of the fleet first")
+	dryRunFlag(c)
 	return c
 }
 
-func replaceAuthority(c *cobra.Command) error {
-	if err := confirm(c, "The etcd of each voter will restart twice, one after the other. Replace the fleet's authority?"); err != nil {
-		return err
-	}
-	if err := removeHostFirst(c); err != nil {
-		return err
-	}
-	return useFleet(c, func(f *fleet.Client) error {
-		r, next, err := authority.Rotate(c.Context(), f)
-		if err != nil {
-			return err
-		}
-		return printResultf(c, r, "The fleet has a new authority.%s\n", next)
+func replaceAuthority(c *cobra.Command, f *fleet.Client, _ []string) error {
+	a := &authority.Rotate{Without: c.Flag("without").Value.String()}
+	return performSteps(c, f, a, func(r authority.Rotated) error {
+		return printResultf(c, r.Replacement, "The fleet has a new authority.%s\n", r.Next)
 	})
-}
-
-// removeHostFirst takes out the host that --without names, unless an earlier run has.
-func removeHostFirst(c *cobra.Command) error {
-	name, _ := c.Flags().GetString("without")
-	if name == "" {
-		return nil
-	}
-	_, _, roster, err := settings.LoadHost(configPath(c))
-	if err != nil {
-		return err
-	}
-	if _, there := roster.ByName(name); !there {
-		fmt.Fprintf(c.ErrOrStderr(), "%s is not in the fleet\n", name)
-		return nil
-	}
-	_, err = authority.RemoveHost(c.Context(), configPath(c), progressOf(c), name, false)
-	return err
 }
 
 func newAuthorityCopiesCmd() *cobra.Command {
@@ -208,13 +181,10 @@ reason; 2 wrong arguments or settings, or not confirmed.`,
 			if len(args) > 0 {
 				a.At, a.Key = args[0], args[1]
 			}
-			r, err := perform(c, f, a)
-			if err != nil {
-				return err
-			}
-			return printResult(c, r, r.Print)
+			return performSteps(c, f, a, func(r view.AuthorityReset) error { return printResult(c, r, r.Print) })
 		}),
 	}
 	confirmFlag(c)
+	dryRunFlag(c)
 	return onAnyHost(c)
 }

@@ -10,10 +10,12 @@ import (
 	"strings"
 	"time"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/config"
 	"suffrage/internal/base/durable"
 	"suffrage/internal/base/identity"
 	"suffrage/internal/base/poll"
+	"suffrage/internal/base/procedure"
 	"suffrage/internal/fleet"
 	"suffrage/internal/fleet/settings"
 	"suffrage/internal/host/services"
@@ -21,6 +23,7 @@ import (
 	"suffrage/internal/owner/action"
 	"suffrage/internal/owner/localk3s"
 	"suffrage/internal/owner/machine"
+	"suffrage/internal/owner/unfinished"
 	"suffrage/internal/service/admission"
 	"suffrage/internal/show/view"
 	"suffrage/membership"
@@ -31,7 +34,46 @@ import (
 type Reset struct {
 	// At and Key name the new CA. They are empty on the host that makes it.
 	At, Key string
+}
 
+// resetName names a Reset in the journal.
+const resetName = "authority-reset"
+
+// Prepare refuses while the old CA or a copy of it can be used.
+func (a *Reset) Prepare(ctx context.Context, f *fleet.Client, _ action.StateFunc) (action.Preview, action.Commit[view.AuthorityReset], error) {
+	r := &resetter{At: a.At, Key: a.Key}
+	p, err := r.planCA(ctx, f)
+	if err != nil {
+		return p, nil, err
+	}
+	p = r.planRestart(ctx, f, p)
+	steps := r.procedure(ctx, f)
+	p.Steps, err = action.ListSteps(ctx, f.Settings.Host, steps)
+	p.Digest = action.Digest(p.Report, p.Phrase, p.Steps)
+	return p, func() (view.AuthorityReset, error) {
+		if err := steps.Run(ctx); err != nil {
+			return view.AuthorityReset{}, err
+		}
+		return r.describeResult(f.Settings.Host), nil
+	}, err
+}
+
+// Plan returns the preview of Prepare.
+func (a *Reset) Plan(ctx context.Context, f *fleet.Client, read action.StateFunc) (action.Preview, error) {
+	p, _, err := a.Prepare(ctx, f, read)
+	return p, err
+}
+
+// Apply makes the checks of Prepare, and runs the steps.
+func (a *Reset) Apply(ctx context.Context, f *fleet.Client) (view.AuthorityReset, error) {
+	return action.CheckAndCommit(ctx, f, a)
+}
+
+// resetter is one run of Reset.
+type resetter struct {
+	At, Key string
+
+	line    string // for the other hosts
 	caFile  string
 	oldList *identity.List
 	newList *identity.List // signed by the new CA, if that exists already
@@ -39,18 +81,8 @@ type Reset struct {
 	othersOff bool
 }
 
-// Plan refuses while the old CA or a copy of it can be used.
-func (a *Reset) Plan(ctx context.Context, f *fleet.Client, _ action.StateFunc) (p action.Preview, err error) {
-	if p, err = a.planCA(ctx, f); err != nil {
-		return p, err
-	}
-	p = a.planRestart(ctx, f, p)
-	p.Digest = action.Digest(p.Report, p.Phrase)
-	return p, nil
-}
-
 // planRestart adds a confirmation to the preview if this host has to restart an etcd whose quorum it cannot see.
-func (a *Reset) planRestart(ctx context.Context, f *fleet.Client, p action.Preview) action.Preview {
+func (a *resetter) planRestart(ctx context.Context, f *fleet.Client, p action.Preview) action.Preview {
 	if !runsOwnEtcd(ctx, f.Settings, a.oldList) {
 		return p
 	}
@@ -85,7 +117,7 @@ func runsOwnEtcd(ctx context.Context, s settings.Settings, l *identity.List) boo
 
 // planCA fetches the list of the new CA if the operator has named one. Otherwise it checks that the old CA is lost,
 // and asks to confirm that.
-func (a *Reset) planCA(ctx context.Context, f *fleet.Client) (p action.Preview, err error) {
+func (a *resetter) planCA(ctx context.Context, f *fleet.Client) (p action.Preview, err error) {
 	s, l, err := machine.LoadListAsRoot(f.Settings.Path, "authority reset")
 	if err != nil {
 		return p, err
@@ -106,7 +138,8 @@ func (a *Reset) planCA(ctx context.Context, f *fleet.Client) (p action.Preview, 
 	state := f.Authority(ctx, membership.View{})
 	switch usable := slices.DeleteFunc(l.Holders(), func(h string) bool { return state.Missing[h] != "" }); {
 	case state.Answers, RunsHere(s, l):
-		return p, fmt.Errorf("nothing was changed: the CA on %s is not lost\n  → To replace it anyway: sudo suffrage authority replace", state.Host)
+		err := fmt.Errorf("nothing was changed: the CA on %s is not lost\n  → To replace it anyway: sudo suffrage authority replace", state.Host)
+		return p, procedure.Obsolete(resetName, err)
 	case len(usable) > 0 && !l.Founding():
 		return p, fmt.Errorf("nothing was changed: %s has a copy of the CA\n  → Run there: sudo suffrage authority take", usable[0])
 	}
@@ -119,7 +152,7 @@ func (a *Reset) planCA(ctx context.Context, f *fleet.Client) (p action.Preview, 
 }
 
 // fetchNewList gets the new CA's list. The key that root typed is the only reason to trust it.
-func (a *Reset) fetchNewList(ctx context.Context, f *fleet.Client) error {
+func (a *resetter) fetchNewList(ctx context.Context, f *fleet.Client) error {
 	at, err := ParseAddress(a.At)
 	if err != nil {
 		return config.Invalid(err)
@@ -141,37 +174,56 @@ func (a *Reset) fetchNewList(ctx context.Context, f *fleet.Client) error {
 	return err
 }
 
-// Apply has this host trust the new CA beside the old one. The CA does the rest once all hosts do.
-func (a *Reset) Apply(ctx context.Context, f *fleet.Client) (r view.AuthorityReset, err error) {
-	s := f.Settings
-	if _, err := EnsureRootKey(s); err != nil {
-		return r, err
+// procedure has this host trust the new CA beside the old one. The CA does the rest once all hosts do. All steps run
+// in every run, because the journal's entry may be about another CA.
+func (a *resetter) procedure(ctx context.Context, f *fleet.Client) procedure.Procedure {
+	p := procedure.Procedure{
+		Name: resetName, Resume: advice.Sudo("suffrage authority reset").Plain(),
+		Journal: unfinished.Journal(f.Settings), Progress: f.Progress,
 	}
+	add := func(name, title string, do func(context.Context, *fleet.Client) error) {
+		p.Steps = append(p.Steps, procedure.Step{Name: name, Title: title, Always: true, Do: func(ctx context.Context) error { return do(ctx, f) }})
+	}
+	add("root-key", "", func(context.Context, *fleet.Client) error {
+		_, err := EnsureRootKey(f.Settings)
+		return err
+	})
 	if a.At == "" {
-		if r.Line, err = a.createCA(ctx, f); err != nil {
-			return r, err
-		}
+		add("create", "make and start the new CA", func(ctx context.Context, f *fleet.Client) (err error) {
+			a.line, err = a.createCA(ctx, f)
+			return err
+		})
+	} else {
+		p.Resume = advice.Sudo("suffrage authority reset %s %s", a.At, a.Key).Plain()
 	}
+	add("trust", "trust the new CA", a.trustNewCA)
+	restart := "" // the step looks again, because etcd may start meanwhile
+	if runsOwnEtcd(ctx, f.Settings, a.oldList) {
+		restart = "restart this host's etcd"
+	}
+	add("restart", restart, a.restartOwnEtcd)
+	return p
+}
+
+func (a *resetter) trustNewCA(_ context.Context, f *fleet.Client) error {
 	if err := durable.WriteFile(a.caFile, []byte(a.newList.CA), 0o644); err != nil { // the old list stays valid
-		return r, err
+		return err
 	}
-	if err := s.HostList().Write(a.newList); err != nil {
-		return r, err
-	}
-	if err := a.restartOwnEtcd(ctx, f); err != nil {
-		return r, fmt.Errorf("%w; to continue, run the same command again", err)
-	}
-	r.Host, r.Authority = s.Host, a.newList.Signer().Name
+	return f.Settings.HostList().Write(a.newList)
+}
+
+func (a *resetter) describeResult(self string) view.AuthorityReset {
+	r := view.AuthorityReset{Host: self, Authority: a.newList.Signer().Name, Line: a.line}
 	for _, h := range a.newList.Hosts {
-		if h.Name != s.Host && a.At == "" {
+		if h.Name != self && a.At == "" {
 			r.Others = append(r.Others, h.Name)
 		}
 	}
-	return r, nil
+	return r
 }
 
 // createCA makes the CA and starts it. It returns the line for the other hosts.
-func (a *Reset) createCA(ctx context.Context, f *fleet.Client) (line string, err error) {
+func (a *resetter) createCA(ctx context.Context, f *fleet.Client) (line string, err error) {
 	s := f.Settings
 	trusted, err := identity.LoadAuthorities(s.HostList().Authority)
 	if err != nil {
@@ -209,7 +261,7 @@ func ownCAFile(s settings.Settings) (string, error) {
 
 // restartOwnEtcd has this host's member read ca.crt again. It takes the maintenance lock if the fleet can spare
 // a voter. Otherwise there is no way without a pause, because no new voter could connect.
-func (a *Reset) restartOwnEtcd(ctx context.Context, f *fleet.Client) error {
+func (a *resetter) restartOwnEtcd(ctx context.Context, f *fleet.Client) error {
 	s := f.Settings
 	if !runsOwnEtcd(ctx, s, a.newList) {
 		return nil
@@ -229,7 +281,30 @@ func (a *Reset) restartOwnEtcd(ctx context.Context, f *fleet.Client) error {
 		if err := action.RestartVoters(ctx, f, actor, s.Host); !errors.As(err, new(action.AgentError)) {
 			return err
 		}
+		return restartInMaintenance(ctx, f, actor)
 	}
+	return restartMemberUnit(ctx, f)
+}
+
+// restartInMaintenance restarts this host's etcd without its agent. It asks the guards again: the failed order may
+// have taken minutes, and its maintenance has ended, so another voter may be down by now.
+func restartInMaintenance(ctx context.Context, f *fleet.Client, actor action.Actor) error {
+	down := action.Maintenance{
+		Actor: actor, Host: f.Settings.Host, For: action.RestartDowntime, Wait: 2 * time.Minute,
+		Drain: fleet.DrainOptions{Disabled: true},
+	}
+	if _, err := down.Begin(ctx, f); err != nil {
+		return err
+	}
+	if err := restartMemberUnit(ctx, f); err != nil {
+		return err // etcd may have stopped, so the maintenance must last
+	}
+	return action.FinishMaintenance(ctx, f, actor)
+}
+
+// restartMemberUnit restarts this host's etcd, and waits for a leader. It asks no guard.
+func restartMemberUnit(ctx context.Context, f *fleet.Client) error {
+	s := f.Settings
 	f.Progress.Printf("Restarting etcd on %s", s.Host)
 	if err := services.Local().Run(ctx, host.JobRestart, s.Distro().ServerUnit); err != nil {
 		return err

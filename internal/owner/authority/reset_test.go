@@ -25,7 +25,7 @@ func TestResetRestartsEtcdBlindlyOnlyAfterAConfirmation(t *testing.T) {
 	s.Host, s.Etcd.Endpoints = "h1", []string{"http://127.0.0.1:1"}
 	f := &fleet.Client{Settings: s, Roster: func() *identity.Roster { return nil }}
 	synctest.Test(t, func(t *testing.T) {
-		a := &Reset{oldList: &identity.List{}, newList: &identity.List{}}
+		a := &resetter{oldList: &identity.List{}, newList: &identity.List{}}
 		// etcd served while the command was planned, so nobody was asked.
 		if err := a.restartOwnEtcd(t.Context(), f); err == nil || !strings.Contains(err.Error(), "cannot tell") || restarted() {
 			t.Fatalf("without a confirmation: %v; restarted: %t", err, restarted())

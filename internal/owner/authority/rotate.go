@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"suffrage/internal/base/poll"
+	"suffrage/internal/base/procedure"
 	"suffrage/internal/fleet"
 	"suffrage/internal/owner/action"
 	"suffrage/internal/owner/machine"
@@ -24,20 +25,7 @@ const (
 	unattendedWait = 2 * time.Minute
 )
 
-var errRotationStopped = errors.New("stopped before the end; all hosts stay connected. To continue, run the same command again")
-
-// Rotate replaces the fleet's CA while all hosts stay connected. next is what the operator must still do.
-func Rotate(ctx context.Context, f *fleet.Client) (r admission.Replacement, next string, err error) {
-	clients, _ := clientNames(ctx, f) // the operator asked for it, also without etcd
-	if clients != "" {
-		f.Progress.Printf("warning: these clients cannot connect again until they get the new ca.crt: %s\n  → as soon as %s has it, for each: suffrage client add", clients, f.Settings.Etcd.CA)
-	}
-	if r, next, err = runRotation(ctx, f, false); err == nil && clients != "" {
-		next += "\nThese clients need the new ca.crt before they can connect again: " + clients +
-			"\n  → now, for each: suffrage client add NAME --prefix PREFIX --dir DIR"
-	}
-	return r, next, err
-}
+var errRotationStopped = errors.New("stopped before the end; all hosts stay connected")
 
 // clientNames lists the clients that have not expired. They have their own copies of ca.crt.
 func clientNames(ctx context.Context, f *fleet.Client) (string, error) {
@@ -78,77 +66,150 @@ func rotateUnattended(ctx context.Context, f *fleet.Client, reason string) error
 		return fmt.Errorf("these clients would need a new ca.crt at once: %s", clients)
 	}
 	f.Progress.Printf("Replacing the CA, because %s.", reason)
-	_, _, err = runRotation(ctx, f, true)
-	return err
+	r := &rotator{f: f, unattended: true}
+	return procedure.Procedure{Steps: r.steps()}.RunAsPart(ctx)
 }
 
-// runRotation asks the CA for the next step until the replacement is complete, and restarts the voters that the CA
-// names. With unattended it fails where it would need the operator.
-func runRotation(ctx context.Context, f *fleet.Client, unattended bool) (r admission.Replacement, next string, err error) {
-	f.CheckSplit(ctx)
-	if err := prepareRotation(ctx, f); err != nil {
-		return r, "", err
+// rotator asks the CA for the next step until the replacement is complete, and restarts the voters that the CA names.
+type rotator struct {
+	f *fleet.Client
+	// unattended makes it fail where it would need the operator.
+	unattended bool
+
+	// result has the CA's last answer, and members are those that it was told.
+	result  Rotated
+	members []membership.Member
+	// agentsRestart is true until an agent cannot restart etcd. restarts counts the tries.
+	agentsRestart bool
+	restarts      map[voterRestart]int
+	// wait is the reason that was printed last, at waitSince.
+	wait      string
+	waitSince time.Time
+}
+
+// voterRestart is one of a voter's two restarts. With the second its etcd forgets the old CA.
+type voterRestart struct {
+	host    string
+	forgets bool
+}
+
+// steps all run in every run, because the CA knows how far it is. Another host may have finished the replacement that
+// this host's journal names, and the operator then needs a new one.
+func (r *rotator) steps() []procedure.Step {
+	return []procedure.Step{
+		{Name: "begin", Title: "make the new CA", Do: r.beginRotation, Always: true},
+		{Name: "switch", Title: "have all hosts trust it, and renew their certificates", Do: r.waitForSwitch, Always: true},
+		{Name: "forget", Title: "have all hosts forget the old CA", Do: r.waitForEnd, Always: true},
 	}
-	type restart struct {
-		host   string
-		forget bool
+}
+
+// beginRotation has the CA begin a replacement, unless one is under way.
+func (r *rotator) beginRotation(ctx context.Context) error {
+	r.f.CheckSplit(ctx)
+	err := prepareRotation(ctx, r.f)
+	if err == nil {
+		r.agentsRestart, r.restarts, r.waitSince = r.f.Settings.Distro().OwnMember, map[voterRestart]int{}, time.Now()
+		err = r.askCA(ctx, false)
 	}
-	agents := f.Settings.Distro().OwnMember // they restart etcd, until one cannot
-	tried, last, since := map[restart]int{}, "", time.Now()
-	for begun := false; ; begun = true {
-		wasDone := r.Done
-		r = admission.Replacement{}
-		ob := fleet.Observe(ctx, f.Settings.Etcd, f.Roster())
-		if begun && ob.Error == "" {
-			if err := waitForOperation(ctx, f, unattended); err != nil {
-				return r, "", err
-			}
+	if ctx.Err() != nil { // the CA may have begun
+		return err
+	}
+	return procedure.Refuse(err)
+}
+
+func (r *rotator) waitForSwitch(ctx context.Context) error {
+	return r.advanceUntil(ctx, func() bool { return r.result.Done })
+}
+
+func (r *rotator) waitForEnd(ctx context.Context) error {
+	if err := r.advanceUntil(ctx, func() bool { return r.result.Done && !r.result.Blocked() }); err != nil {
+		return err
+	}
+	return waitForToken(ctx, r.f)
+}
+
+// advanceUntil restarts voters or waits, and asks the CA again, until its answer is the wanted one.
+func (r *rotator) advanceUntil(ctx context.Context, reached func() bool) error {
+	for !reached() {
+		restarted, err := r.restartNamedVoters(ctx)
+		if err == nil && !restarted {
+			err = r.waitForHosts(ctx)
 		}
-		members := ob.Members
-		if err := Call(ctx, f.Settings.Path, f.Progress, "replace", admission.OwnerRequest{Etcd: etcdAddresses(members), Continue: begun}, &r); err != nil {
-			return r, "", err
+		if err == nil {
+			err = r.askCA(ctx, true)
 		}
-		if r.Done && !r.Blocked() {
-			return r, "", waitForToken(ctx, f)
-		}
-		if wasDone && !r.Done { // one more replacement has begun
-			clear(tried)
-		}
-		for _, host := range r.Restart {
-			agents = agents && tried[restart{host, r.Done}] < 2
-		}
-		if agents && len(r.Restart) > 0 && len(r.Waits) == 0 {
-			for _, host := range r.Restart {
-				tried[restart{host, r.Done}]++
-			}
-			if agents, err = restartForRotation(ctx, f, r.Restart...); err != nil {
-				return r, "", fmt.Errorf("%w; to continue, run the same command again", err)
-			} else if agents {
-				continue
-			}
-		}
-		now := describeRotationWait(r, agents, members)
-		if now != last {
-			since = time.Now()
-		}
-		switch byHand := !agents && len(r.Restart) > 0; {
-		case unattended && byHand:
-			return r, "", errors.New("the agents cannot restart etcd")
-		case unattended && time.Since(since) > unattendedWait:
-			return r, "", errors.New(strings.Join(r.Waits, "; "))
-		case r.Done && byHand:
-			return r, " So that etcd forgets the old one too, restart it once more on each voter, one after the other:\n" + restartCommands(members), nil
-		}
-		if now != last {
-			for line := range strings.Lines(now) {
-				f.Progress.Printf("%s", strings.TrimSuffix(line, "\n"))
-			}
-			last = now
-		}
-		if !poll.Sleep(ctx, pollInterval) {
-			return r, "", errRotationStopped
+		if err != nil {
+			return err
 		}
 	}
+	return nil
+}
+
+// askCA has the CA go as far as it can, and notes its answer.
+func (r *rotator) askCA(ctx context.Context, begun bool) error {
+	ob := fleet.Observe(ctx, r.f.Settings.Etcd, r.f.Roster())
+	if begun && ob.Error == "" {
+		if err := waitForOperation(ctx, r.f, r.unattended); err != nil {
+			return err
+		}
+	}
+	var answer admission.Replacement
+	request := admission.OwnerRequest{Etcd: etcdAddresses(ob.Members), Continue: begun}
+	if err := Call(ctx, r.f.Settings.Path, r.f.Progress, "replace", request, &answer); err != nil {
+		return err
+	}
+	if r.result.Done && !answer.Done { // one more replacement has begun
+		clear(r.restarts)
+	}
+	r.result.Replacement, r.members = answer, ob.Members
+	return nil
+}
+
+// restartNamedVoters restarts the voters that the CA names, if it waits for nothing else. After two tries for one
+// voter the operator has to do that.
+func (r *rotator) restartNamedVoters(ctx context.Context) (restarted bool, err error) {
+	answer := r.result.Replacement
+	for _, host := range answer.Restart {
+		if r.restarts[voterRestart{host, answer.Done}] >= 2 {
+			r.agentsRestart = false
+		}
+	}
+	if !r.agentsRestart || len(answer.Restart) == 0 || len(answer.Waits) > 0 {
+		return false, nil
+	}
+	for _, host := range answer.Restart {
+		r.restarts[voterRestart{host, answer.Done}]++
+	}
+	r.agentsRestart, err = restartForRotation(ctx, r.f, answer.Restart...)
+	return r.agentsRestart, err
+}
+
+// waitForHosts says what the CA waits for, and pauses. It ends the procedure if only restarts by hand are left.
+func (r *rotator) waitForHosts(ctx context.Context) error {
+	answer := r.result.Replacement
+	now := describeRotationWait(answer, r.agentsRestart, r.members)
+	if now != r.wait {
+		r.waitSince = time.Now()
+	}
+	switch byHand := !r.agentsRestart && len(answer.Restart) > 0; {
+	case r.unattended && byHand:
+		return errors.New("the agents cannot restart etcd")
+	case r.unattended && time.Since(r.waitSince) > unattendedWait:
+		return errors.New(strings.Join(answer.Waits, "; "))
+	case answer.Done && byHand:
+		r.result.Next = " So that etcd forgets the old one too, restart it once more on each voter, one after the other:\n" + restartCommands(r.members)
+		return procedure.ErrEnd
+	}
+	if now != r.wait {
+		for line := range strings.Lines(now) {
+			r.f.Progress.Printf("%s", strings.TrimSuffix(line, "\n"))
+		}
+		r.wait = now
+	}
+	if !poll.Sleep(ctx, pollInterval) {
+		return errRotationStopped
+	}
+	return nil
 }
 
 // prepareRotation refuses during an operation, because Suffrage's etcd could not restart its voters then. With K3s
