@@ -1,13 +1,12 @@
 package main
 
 import (
-	"context"
+	"errors"
 	"fmt"
 
 	"github.com/spf13/cobra"
 
 	"suffrage/internal/datastore/move"
-	"suffrage/internal/owner/install"
 	"suffrage/internal/owner/mover"
 	"suffrage/internal/show/view"
 )
@@ -17,6 +16,7 @@ const moveHelp = `
 Run it on every host of the fleet at the same time. The host with the certificate
 authority (CA) waits for all others, shows the plan, and asks you to confirm it.
 Before that only the CA stops. It starts again when the command ends.
+--dry-run checks only this host, and lists its steps.
 
 It fences and stops every K3s server before it copies the data. Pods keep running,
 and the Kubernetes API is away for about a minute. The old datastore is kept.
@@ -47,14 +47,20 @@ func newMoveCmd(d move.Direction, short, long string) *cobra.Command {
 		Example: fmt.Sprintf("  %s\n  %[1]s --undo", d.Command().Plain()),
 		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			m.Confirm = func(phrase string) error { return confirmText(c, phrase) }
-			return runInstall(c, install.Options{}, func(ctx context.Context, o install.Options) (*view.MoveResult, string, error) {
-				m.Config, m.Command, m.Progress = o.Config, o.Command, o.Progress
-				return mover.Move(ctx, m)
+			m.Config, m.Command, m.Progress, m.DryRun = configPath(c), commandLine(c), progressOf(c), wantsDryRun(c)
+			a := &mover.Move{Options: m}
+			err := performSteps(c, nil, a, func(r view.MoveResult) error {
+				if err := a.CheckOutcome(r); err != nil {
+					fmt.Fprint(c.OutOrStdout(), view.MoveSummary(d, r))
+					return err
+				}
+				return printResultf(c, r, "%s", view.MoveSummary(d, r))
 			})
+			return errors.Join(err, a.Close())
 		},
 	}
 	c.Flags().BoolVar(&m.Undo, "undo", false, "end the open move on the old datastore")
 	confirmFlag(c)
+	dryRunFlag(c)
 	return c
 }

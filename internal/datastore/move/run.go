@@ -53,8 +53,9 @@ func (s State) remaining(steps []Step) []Step {
 type Step struct {
 	// Name is stored, so it never changes.
 	Name string
-	Says string
-	Do   func(context.Context) error
+	// Says is its line in the progress, and DryRun in a dry run.
+	Says, DryRun string
+	Do           func(context.Context) error
 }
 
 // Script is what a host does. All hosts have the same number of steps.
@@ -82,10 +83,11 @@ type Run struct {
 	StopBoard func()
 	// Inspect returns this host's facts, or why it cannot move.
 	Inspect func(context.Context) (Facts, error)
-	// Confirm shows the plan, and has it confirmed. Only the coordinator calls it.
-	Confirm func(*Plan) error
 	Script  Script
 	Tell    func(line string)
+
+	// hello has this host's facts, once it has inspected itself for a new move.
+	hello Report
 }
 
 const (
@@ -96,56 +98,91 @@ const (
 	informTime = 30 * time.Second
 )
 
-// Move begins or continues a move, and returns how it ended. With undo it asks for Undo.
-func (r *Run) Move(ctx context.Context, undo bool) (Decision, error) {
-	if !r.State.Open() {
-		if err := r.begin(ctx, undo); err != nil {
-			return "", err
-		}
-	}
-	if r.State.Decision == "" {
-		if err := r.decide(ctx, undo); err != nil {
-			return "", advice.Errorf("%w\n  → To continue: %s\n  → To go back: %s", err, r.Direction.Command(), r.Direction.UndoCommand())
-		}
-	}
-	if err := r.end(ctx); err != nil {
-		return "", advice.Errorf("%w\n  → To continue: %s", err, r.Direction.Command())
-	}
-	return r.State.Decision, nil
-}
-
-// begin waits for a confirmed plan, and stores it.
-func (r *Run) begin(ctx context.Context, undo bool) error {
-	if r.Board != nil {
-		record := r.Board.Record()
-		if record.Plan != nil && record.Decision == "" && record.Plan.ID != r.report().ID { // interrupted right after the confirmation
-			if record.Plan.Direction != r.Direction {
-				return advice.Errorf("nothing was changed: another move is open\n  → To end it: %s", record.Plan.Direction.UndoCommand())
-			}
-			return r.store(State{Plan: record.Plan})
-		}
-		r.inform(ctx)
-	}
-	if undo {
-		if r.Board == nil {
-			return advice.Errorf("nothing was changed: no move is open on %s\n  → If other hosts wait, run on %s: %s", r.Host, r.Coordinator, r.Direction.UndoCommand())
-		}
+// checkHost refuses if this host can neither continue nor begin a move. It asks no other host.
+func (r *Run) checkHost(ctx context.Context, undo bool) error {
+	switch {
+	case r.State.Open():
+		return nil
+	case undo && r.Host != r.Coordinator:
+		return advice.Errorf("nothing was changed: no move is open on %s\n  → If other hosts wait, run on %s: %s", r.Host, r.Coordinator, r.Direction.UndoCommand())
+	case undo:
 		return fmt.Errorf("nothing was changed: no move is open on %s", r.Host)
 	}
 	facts, err := r.Inspect(ctx)
 	if err != nil {
 		return fmt.Errorf("nothing was changed: %w", err)
 	}
-	hello := r.report()
-	hello.Facts = &facts
-	if r.Board != nil {
-		if err := r.propose(ctx, hello); err != nil {
+	r.hello = r.report()
+	r.hello.Facts = &facts
+	return nil
+}
+
+// Propose waits for all hosts, and returns the plan that the owner has to confirm. That is nil if a move is open, and
+// on other hosts than the coordinator. A second call refuses if a host has stopped waiting.
+func (r *Run) Propose(ctx context.Context, undo bool) (*Plan, error) {
+	if r.State.Open() || r.Board == nil {
+		return nil, r.checkHost(ctx, undo)
+	}
+	record := r.Board.Record()
+	if record.Plan != nil && record.Decision == "" && record.Plan.ID != r.report().ID { // interrupted right after the confirmation
+		if record.Plan.Direction != r.Direction {
+			return nil, advice.Errorf("nothing was changed: another move is open\n  → To end it: %s", record.Plan.Direction.UndoCommand())
+		}
+		return nil, nil
+	}
+	if r.hello.Facts == nil {
+		if err := r.gatherHosts(ctx, undo); err != nil {
+			return nil, err
+		}
+	}
+	if _, err := r.Board.Post(r.Host, r.hello); err != nil {
+		return nil, err
+	}
+	facts, missing := r.Board.arrivals(r.Hosts)
+	if len(missing) > 0 {
+		return nil, advice.Errorf("nothing was changed: %s stopped answering\n  → Run there and here: %s", strings.Join(missing, ", "), r.Direction.Command())
+	}
+	plan, err := NewPlan(r.Direction, r.Host, facts)
+	if err != nil {
+		return nil, fmt.Errorf("nothing was changed: %w", err)
+	}
+	return plan, nil
+}
+
+// gatherHosts tells late hosts the last decision, inspects the coordinator, and waits for the facts of all hosts.
+func (r *Run) gatherHosts(ctx context.Context, undo bool) error {
+	r.inform(ctx)
+	if err := r.checkHost(ctx, undo); err != nil {
+		return err
+	}
+	err := r.await(ctx, r.hello, func(View) string {
+		if _, missing := r.Board.arrivals(r.Hosts); len(missing) > 0 {
+			return fmt.Sprintf("Waiting for %s. Run there: %s", strings.Join(missing, ", "), r.Direction.Command())
+		}
+		return ""
+	})
+	if err != nil {
+		return fmt.Errorf("nothing was changed: %w", err)
+	}
+	return nil
+}
+
+// Begin opens the move on this host, unless it is open. confirmed is what Propose has just returned. Other hosts than
+// the coordinator wait for its plan.
+func (r *Run) Begin(ctx context.Context, confirmed *Plan) error {
+	if r.State.Open() {
+		return nil
+	}
+	if confirmed != nil {
+		if err := r.Board.open(confirmed); err != nil {
 			return err
 		}
+	}
+	if r.Board != nil {
 		return r.store(State{Plan: r.Board.Record().Plan})
 	}
-	err = r.await(ctx, hello, func(v View) string {
-		if v.Plan == nil || v.Plan.ID == hello.ID || v.Decision != "" || v.Plan.Direction != r.Direction {
+	err := r.await(ctx, r.hello, func(v View) string {
+		if v.Plan == nil || v.Plan.ID == r.hello.ID || v.Decision != "" || v.Plan.Direction != r.Direction {
 			return "Waiting until you confirm the plan on " + r.Coordinator + "."
 		}
 		return ""
@@ -154,67 +191,6 @@ func (r *Run) begin(ctx context.Context, undo bool) error {
 		return fmt.Errorf("nothing was changed: %w", err)
 	}
 	return r.store(State{Plan: r.View.Plan})
-}
-
-// propose waits for all hosts, and opens a move if the owner confirms it.
-func (r *Run) propose(ctx context.Context, hello Report) error {
-	var facts []Facts
-	var missing []string
-	err := r.await(ctx, hello, func(View) string {
-		if facts, missing = r.Board.arrivals(r.Hosts); len(missing) > 0 {
-			return fmt.Sprintf("Waiting for %s. Run there: %s", strings.Join(missing, ", "), r.Direction.Command())
-		}
-		return ""
-	})
-	var plan *Plan
-	if err == nil {
-		plan, err = NewPlan(r.Direction, r.Host, facts)
-	}
-	if err != nil {
-		return fmt.Errorf("nothing was changed: %w", err)
-	}
-	if err := r.Confirm(plan); err != nil {
-		return err
-	}
-	if _, err := r.Board.Post(r.Host, hello); err != nil {
-		return err
-	}
-	if _, missing := r.Board.arrivals(r.Hosts); len(missing) > 0 { // the confirmation may have taken long
-		return advice.Errorf("nothing was changed: %s stopped answering\n  → Run there and here: %s", strings.Join(missing, ", "), r.Direction.Command())
-	}
-	return r.Board.open(plan)
-}
-
-// decide runs the steps before the decision, and stores that.
-func (r *Run) decide(ctx context.Context, undo bool) error {
-	for {
-		next, report := r.State, r.report()
-		if report.WantsUndo = undo; undo && !report.Prepared {
-			_, _ = r.Post(ctx, report) // inform repeats it
-			next.Decision = Undo
-			return r.store(next)
-		}
-		if err := r.await(ctx, report, r.describeBarrier); err != nil {
-			return err
-		}
-		if next.Decision = r.View.Decision; next.Decision != "" {
-			return r.store(next)
-		}
-		step := next.remaining(r.Script.Prepare)[0]
-		r.Tell(fmt.Sprintf("%d/%d %s", report.Done+1, len(r.Script.Prepare), step.Says))
-		undone, err := r.doUnlessUndone(ctx, step, report)
-		switch next = r.State; { // the step may have set Log
-		case undone:
-			next.Decision = Undo
-			return r.store(next)
-		case err != nil:
-			return fmt.Errorf("the move is not complete on %s: %w", r.Host, err)
-		}
-		next.Steps, next.Done = append(slices.Clone(next.Steps), step.Name), report.Done+1
-		if err := r.store(next); err != nil {
-			return err
-		}
-	}
 }
 
 // doUnlessUndone cancels a step if the decision is Undo, because it may wait for hosts that have gone back.
@@ -251,43 +227,6 @@ func (r *Run) describeBarrier(v View) string {
 		return ""
 	}
 	return fmt.Sprintf("Waiting for %s. If the command has ended there, run it again.", strings.Join(behind, ", "))
-}
-
-// end runs the steps after the decision.
-func (r *Run) end(ctx context.Context) error {
-	steps, finish := r.Script.Commit, r.Script.Finish
-	if r.State.Decision == Undo {
-		steps, finish = r.Script.Undo, nil
-	}
-	if err := r.runSteps(ctx, steps); err != nil {
-		return err
-	}
-	r.inform(ctx)
-	if r.Board != nil {
-		r.StopBoard()
-	}
-	if err := r.runSteps(ctx, finish); err != nil {
-		return err
-	}
-	next := r.State
-	next.Finished = true
-	return r.store(next)
-}
-
-// runSteps runs those steps that are not finished.
-func (r *Run) runSteps(ctx context.Context, steps []Step) error {
-	for _, step := range r.State.remaining(steps) {
-		r.Tell(step.Says)
-		if err := step.Do(ctx); err != nil {
-			return fmt.Errorf("the move is not complete on %s: %w", r.Host, err)
-		}
-		next := r.State
-		next.Steps, next.Ended = append(slices.Clone(next.Steps), step.Name), next.Ended+1
-		if err := r.store(next); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // inform tells the coordinator that this host has the decision. The coordinator itself waits for all

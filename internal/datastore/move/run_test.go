@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"suffrage/internal/base/procedure"
 	"suffrage/internal/datastore/offline"
 )
 
@@ -83,7 +84,7 @@ func (w *world) command(ctx context.Context, host string, undo bool) (Decision, 
 	dead := false
 	steps := func(names ...string) (all []Step) {
 		for _, name := range names {
-			all = append(all, Step{name, name, func(context.Context) error {
+			all = append(all, Step{Name: name, Do: func(context.Context) error {
 				return w.atomically(host, &dead, func() { w.check(host, name); w.ran[host] = append(w.ran[host], name) })
 			}})
 		}
@@ -93,7 +94,6 @@ func (w *world) command(ctx context.Context, host string, undo bool) (Decision, 
 	r := &Run{
 		Host: host, Direction: Adopt, Coordinator: "h1", Hosts: names, State: w.states[host], Tell: func(string) {},
 		Save:    func(s State) error { return w.atomically(host, &dead, func() { w.states[host] = s }) },
-		Confirm: func(*Plan) error { return nil },
 		Inspect: func(context.Context) (Facts, error) { return server(host), nil },
 		Script:  Script{Prepare: steps("prepare 1", "prepare 2", "prepare 3"), Commit: steps("commit"), Undo: steps("undo"), Finish: steps("finish")},
 		Post: func(_ context.Context, r Report) (View, error) {
@@ -113,7 +113,40 @@ func (w *world) command(ctx context.Context, host string, undo bool) (Decision, 
 		defer r.StopBoard()
 	}
 	w.mu.Unlock()
-	return r.Move(ctx, undo)
+	return runMove(ctx, r, undo)
+}
+
+// runMove does what the command does, with an owner who confirms at once.
+func runMove(ctx context.Context, r *Run, undo bool) (Decision, error) {
+	plan, err := r.Propose(ctx, undo)
+	if err == nil {
+		err = r.Begin(ctx, plan)
+	}
+	if err == nil {
+		err = procedure.Procedure{Steps: r.Steps(undo)}.RunAsPart(ctx)
+	}
+	return r.State.Decision, err
+}
+
+func TestHostLeavesDuringTheQuestion(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		board := NewBoard(Record{}, func(Record) error { return nil })
+		r := &Run{
+			Host: "h1", Direction: Adopt, Hosts: names, Board: board,
+			Post:    func(_ context.Context, r Report) (View, error) { return board.Post("h1", r) },
+			Inspect: func(context.Context) (Facts, error) { return server("h1"), nil },
+		}
+		for _, host := range names[1:] {
+			_, _ = board.Post(host, Report{Facts: new(server(host))})
+		}
+		if plan, err := r.Propose(t.Context(), false); plan == nil || board.Record().Plan != nil {
+			t.Fatalf("it proposes %v, and has stored %v: %v", plan, board.Record(), err)
+		}
+		time.Sleep(silentAfter)
+		if _, err := r.Propose(t.Context(), false); err == nil || !strings.Contains(err.Error(), "h2, h3 stopped answering") {
+			t.Errorf("after the answer: %v", err)
+		}
+	})
 }
 
 func server(host string) Facts {
@@ -235,7 +268,7 @@ func TestAnotherVersionContinues(t *testing.T) {
 				Post:   func(_ context.Context, r Report) (View, error) { return board.Post("h1", r) },
 				Script: Script{Prepare: steps(prepared...), Commit: steps("commit"), Undo: steps("undo"), Finish: steps("finish")},
 			}
-			if _, err := r.Move(t.Context(), false); err != nil || !slices.Equal(ran, tc.want) {
+			if _, err := runMove(t.Context(), r, false); err != nil || !slices.Equal(ran, tc.want) {
 				t.Errorf("%s: ran %q (%v), want %q", name, ran, err, tc.want)
 			}
 		})

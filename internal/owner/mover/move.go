@@ -10,13 +10,16 @@ import (
 	"slices"
 	"sync"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/config"
 	"suffrage/internal/base/durable"
 	"suffrage/internal/base/identity"
+	"suffrage/internal/base/procedure"
 	"suffrage/internal/datastore/move"
 	"suffrage/internal/fleet"
 	"suffrage/internal/fleet/settings"
 	"suffrage/internal/host/container"
+	"suffrage/internal/owner/action"
 	"suffrage/internal/owner/authority"
 	"suffrage/internal/owner/localk3s"
 	"suffrage/internal/owner/machine"
@@ -32,8 +35,8 @@ type Options struct {
 	Direction       move.Direction
 	// Undo asks to end the open move on the old datastore.
 	Undo bool
-	// Confirm makes the operator type the phrase. Only the CA's host asks.
-	Confirm func(phrase string) error
+	// DryRun checks only this host. To hear the others, the CA would have to stop.
+	DryRun bool
 }
 
 // mover is this host during a move of K3s's data. Package move has the protocol.
@@ -53,63 +56,177 @@ func (m *mover) plan() *move.Plan { return m.run.State.Plan }
 
 func (m *mover) workFile(name string) string { return filepath.Join(m.workDir(m.plan()), name) }
 
-// errMoved means that the last move has done what the command asks for.
+// errMoved means that the command only has to tell how the last move ended.
 var errMoved = errors.New("the move is complete")
 
-// Move does this host's part in moving K3s's data to Suffrage's etcd, or back. All hosts of the fleet
-// must call it. It continues an interrupted run. It returns the result, and a summary for people.
-func Move(ctx context.Context, o Options) (*view.MoveResult, string, error) {
-	if container.Inside() {
-		return nil, "", errMoveWithContainers("this host")
+// Move is this host's part in moving K3s's data to Suffrage's etcd, or back. All hosts of the fleet must run it, and
+// only the CA's host needs a confirmation. It continues an interrupted run. It needs no client and no state. Close it.
+type Move struct {
+	Options
+
+	// opened stays connected until Close, because the other hosts wait while the operator reads the plan.
+	opened  *mover
+	closers []func() error
+}
+
+// Prepare checks this host. On the CA's host it also waits for all others, and the CA is stopped until Close.
+func (a *Move) Prepare(ctx context.Context, _ *fleet.Client, _ action.StateFunc) (p action.Preview, _ action.Commit[view.MoveResult], err error) {
+	if a.opened == nil {
+		if err := a.openHost(ctx); err != nil {
+			return p, nil, err
+		}
 	}
-	s, _, err := machine.ReadSettingsAsRoot(o.Config, o.Command)
+	m := a.opened
+	plan, err := m.proposePlan(ctx, a.Options)
+	complete := errors.Is(err, errMoved)
+	if err != nil && !complete {
+		return p, nil, err
+	}
+	upcoming := *m.run
+	if !complete && !upcoming.State.Open() {
+		upcoming.State = move.State{} // the stored one is that of the last move
+	}
+	p.Steps, err = action.ListSteps(ctx, m.s.Host, m.procedure(&upcoming, a.Undo))
+	if plan != nil {
+		p.Report, p.Phrase = view.MovePlan(plan)+"\n", plan.Phrase()
+		p.Digest = action.Digest(plan.From, plan.Hosts, plan.Servers, plan.Voters, plan.Peers, p.Steps)
+	}
+	return p, func() (r view.MoveResult, err error) {
+		if a.DryRun {
+			return r, errors.New("a dry run moves nothing")
+		}
+		if !complete {
+			err = m.run.Begin(ctx, plan)
+		}
+		if err == nil {
+			err = m.runProcedure(ctx, a.Undo)
+		}
+		if err = errors.Join(err, a.Close()); err != nil {
+			return r, err
+		}
+		return m.describeResult(), nil
+	}, err
+}
+
+// Plan returns the preview of Prepare.
+func (a *Move) Plan(ctx context.Context, f *fleet.Client, read action.StateFunc) (action.Preview, error) {
+	p, _, err := a.Prepare(ctx, f, read)
+	return p, err
+}
+
+// Apply makes the checks of Prepare, and runs the steps.
+func (a *Move) Apply(ctx context.Context, f *fleet.Client) (view.MoveResult, error) {
+	return action.CheckAndCommit(ctx, f, a)
+}
+
+// Close ends the connections. It starts the CA again, unless the move is open.
+func (a *Move) Close() (err error) {
+	for _, closer := range slices.Backward(a.closers) {
+		err = errors.Join(err, closer())
+	}
+	a.opened, a.closers = nil, nil
+	return err
+}
+
+// CheckOutcome returns an error if the move has not ended in the way that this host's operator asked for.
+func (a *Move) CheckOutcome(r view.MoveResult) error {
+	switch {
+	case r.Undone && !a.Undo:
+		return errors.New("the move was undone with --undo")
+	case !r.Undone && a.Undo:
+		return errors.New("it was too late for --undo: K3s may have written to the new datastore\n  → For the way back, see docs/6-other/adopt.md")
+	}
+	return nil
+}
+
+// openHost reads this host and its last move, and connects to the coordinator.
+func (a *Move) openHost(ctx context.Context) error {
+	if container.Inside() {
+		return errMoveWithContainers("this host")
+	}
+	s, _, err := machine.ReadSettingsAsRoot(a.Config, a.Command)
 	if err != nil {
-		return nil, "", err
+		return err
 	}
 	list, self, listed := s.ListEntry()
 	if !listed {
-		return nil, "", config.Invalid(errors.New("nothing was changed: this host is in no fleet that init made\n  → First let all K3s servers join one: see docs/2-install/k3s.md"))
+		return config.Invalid(errors.New("nothing was changed: this host is in no fleet that init made\n  → First let all K3s servers join one: see docs/2-install/k3s.md"))
 	}
-	m := &mover{s: s, progress: o.Progress, finder: localk3s.NewFinder(), self: self, roster: list.Roster()}
-	if err := errors.Join(unfinished.CheckNoRestore(m.s), os.MkdirAll(unfinished.MoveDir(m.s), 0o700), durable.Sync(filepath.Dir(unfinished.MoveDir(m.s)))); err != nil {
-		return nil, "", err
+	m := &mover{s: s, progress: a.Progress, finder: localk3s.NewFinder(), self: self, roster: list.Roster()}
+	if err := unfinished.CheckNoRestore(s); err != nil {
+		return err
 	}
-	unlock, err := machine.LockDirectory(unfinished.MoveDir(m.s))
-	if err != nil {
-		return nil, "", err
-	}
-	defer unlock()
-	if m.run, err = m.newRun(o, list); err != nil {
-		return nil, "", err
-	}
-	if !m.run.State.Open() && !o.Undo {
-		if err := m.checkNoContainers(ctx); err != nil {
-			return nil, "", err
+	if !a.DryRun {
+		if err := a.lockMoveDir(unfinished.MoveDir(s)); err != nil {
+			return err
 		}
 	}
-	disconnect, err := m.connectCoordinator(ctx, list)
-	if err != nil {
-		return nil, "", err
+	if m.run, err = m.newRun(a.Options, list); err != nil {
+		return err
 	}
-	decision, err := m.run.Move(ctx, o.Undo)
-	if errors.Is(err, errMoved) {
-		decision, err = move.Commit, nil
+	if !m.run.State.Open() && !a.Undo {
+		if err := m.checkNoContainers(ctx); err != nil {
+			return err
+		}
 	}
-	if err := errors.Join(err, disconnect()); err != nil {
-		return nil, "", err
+	if !a.DryRun {
+		disconnect, err := m.connectCoordinator(ctx, list)
+		if err != nil {
+			return err
+		}
+		a.closers = append(a.closers, disconnect)
 	}
-	r := view.MoveResult{Host: m.s.Host, Undone: decision == move.Undo, Voters: m.plan().Voters, Kept: []string{}}
+	a.opened = m
+	return nil
+}
+
+// lockMoveDir keeps a second move out. An older version takes only this lock.
+func (a *Move) lockMoveDir(dir string) error {
+	if err := errors.Join(os.MkdirAll(dir, 0o700), durable.Sync(filepath.Dir(dir))); err != nil {
+		return err
+	}
+	unlock, err := machine.LockDirectory(dir)
+	if err == nil {
+		a.closers = append(a.closers, func() error { unlock(); return nil })
+	}
+	return err
+}
+
+// proposePlan returns the plan that the operator has to confirm on this host, or nil.
+func (m *mover) proposePlan(ctx context.Context, o Options) (*move.Plan, error) {
+	last := m.run.State
+	if last.Finished && last.Plan.Direction == o.Direction && machine.Exists(unfinished.Journal(m.s).File(unfinished.MoveName)) {
+		return nil, errMoved // the last run was interrupted before it could say so
+	}
+	return m.run.Propose(ctx, o.Undo)
+}
+
+func (m *mover) procedure(r *move.Run, undo bool) procedure.Procedure {
+	p := procedure.Procedure{
+		Name: unfinished.MoveName, Resume: r.Direction.Command().Plain(),
+		Journal: unfinished.Journal(m.s), Progress: r.Tell, Steps: r.Steps(undo),
+	}
+	if undo {
+		p.Resume = r.Direction.UndoCommand().Plain()
+	}
+	return p
+}
+
+// runProcedure runs the steps. Before the decision its error also names the way back.
+func (m *mover) runProcedure(ctx context.Context, undo bool) error {
+	err := m.procedure(m.run, undo).Run(ctx)
+	if err != nil && !undo && m.run.State.Decision == "" {
+		return advice.Errorf("%w\n  → To go back: %s", err, m.run.Direction.UndoCommand())
+	}
+	return err
+}
+
+func (m *mover) describeResult() view.MoveResult {
+	r := view.MoveResult{Host: m.s.Host, Undone: m.run.State.Decision == move.Undo, Voters: m.plan().Voters, Kept: []string{}}
 	if !r.Undone {
 		r.Voters, r.Kept = slices.Sorted(maps.Keys(m.plan().Peers)), append(r.Kept, m.keptFiles()...)
 	}
-	summary := view.MoveSummary(o.Direction, r)
-	switch {
-	case r.Undone && !o.Undo:
-		return nil, summary, errors.New("the move was undone with --undo")
-	case !r.Undone && o.Undo:
-		return nil, summary, errors.New("it was too late for --undo: K3s may have written to the new datastore\n  → For the way back, see docs/6-other/adopt.md")
-	}
-	return &r, summary, nil
+	return r
 }
 
 // newRun prepares this host's part, with the stored state of its last move. It refuses if a move in the other
@@ -119,10 +236,6 @@ func (m *mover) newRun(o Options, list *identity.List) (*move.Run, error) {
 		Host: m.s.Host, Direction: o.Direction, Coordinator: list.Signer().Name,
 		Inspect: m.gatherFacts, Script: m.script(o.Direction),
 		Tell: func(line string) { m.progress.Printf("%s", view.Wrap(line, "")) },
-		Confirm: func(p *move.Plan) error {
-			m.progress.Printf("%s", view.MovePlan(p))
-			return o.Confirm(p.Phrase())
-		},
 		Save: func(s move.State) error {
 			if err := os.MkdirAll(m.workDir(s.Plan), 0o700); err != nil {
 				return err

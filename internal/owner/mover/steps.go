@@ -28,8 +28,8 @@ import (
 // script lists this host's steps. Each of them can run again.
 func (m *mover) script(d move.Direction) move.Script {
 	// step gives do the stored survey. Without one nothing was changed, so there is nothing to undo.
-	step := func(name, says string, do func(context.Context, survey) error) move.Step {
-		return move.Step{Name: name, Says: says, Do: func(ctx context.Context) error {
+	step := func(name, says, dryRun string, do func(context.Context, survey) error) move.Step {
+		return move.Step{Name: name, Says: says, DryRun: dryRun, Do: func(ctx context.Context) error {
 			var v survey
 			if err := machine.ReadJSON(m.workFile(surveyFile), &v); err != nil || v.New == "" && m.run.State.Decision == move.Undo {
 				return err
@@ -41,31 +41,33 @@ func (m *mover) script(d move.Direction) move.Script {
 	}
 	s := move.Script{
 		Prepare: []move.Step{
-			{Name: "survey", Says: "Noting this host's present state", Do: m.saveSurvey},
-			step("fence", "Fencing the services", m.fenceUnits),
-			step("stop-k3s", "Stopping K3s's servers; the API goes away", m.stopK3s),
-			step("stop-etcd", "Stopping etcd and the agents", m.stopEtcd),
-			step("copy", "Copying the data", m.uploadData),
-			step("convert", "Converting the copy", m.convertData),
-			step("fetch", "Fetching and verifying the copy", m.fetchData),
-			step("move-aside", "Moving the old datastore aside", m.moveOldAside),
-			step("make-datastore", "Making the new datastore", m.makeDatastore),
-			step("switch", "Changing settings and units", m.switchHost),
+			{Name: "survey", Says: "Noting this host's present state", DryRun: "note this host's present state", Do: m.saveSurvey},
+			step("fence", "Fencing the services", "fence the services", m.fenceUnits),
+			step("stop-k3s", "Stopping K3s's servers; the API goes away", "stop K3s's servers", m.stopK3s),
+			step("stop-etcd", "Stopping etcd and the agents", "stop etcd and the agents", m.stopEtcd),
+			step("copy", "Copying the data", "copy the data", m.uploadData),
+			step("convert", "Converting the copy", "convert the copy", m.convertData),
+			step("fetch", "Fetching and verifying the copy", "fetch and verify the copy", m.fetchData),
+			step("move-aside", "Moving the old datastore aside", "move the old datastore aside", m.moveOldAside),
+			step("make-datastore", "Making the new datastore", "make the new datastore", m.makeDatastore),
+			step("switch", "Changing settings and units", "change settings and units", m.switchHost),
 		},
-		Commit: []move.Step{step("start-k3s", "Starting K3s on the new datastore; --undo is not possible any more", m.startK3sServer)},
+		Commit: []move.Step{
+			step("start-k3s", "Starting K3s on the new datastore; --undo is not possible any more", "start K3s on the new datastore", m.startK3sServer),
+		},
 		Undo: []move.Step{
-			step("switch-back", "Undoing: putting the old datastore and settings back", m.switchBack),
-			step("restart-old", "Undoing: starting the services", m.restartOldServices),
+			step("switch-back", "Undoing: putting the old datastore and settings back", "put the old datastore and settings back", m.switchBack),
+			step("restart-old", "Undoing: starting the services", "start the services", m.restartOldServices),
 		},
 		Finish: []move.Step{
-			step("wait-api", "Waiting for the API server", m.waitAPIServer),
-			step("accept", "Accepting the new cluster", m.acceptNewCluster),
-			step("start-services", "Starting Suffrage's services", m.startNewServices),
-			step("snapshot", "Saving a snapshot", m.saveFirstSnapshot),
+			step("wait-api", "Waiting for the API server", "wait for the API server", m.waitAPIServer),
+			step("accept", "Accepting the new cluster", "accept the new cluster", m.acceptNewCluster),
+			step("start-services", "Starting Suffrage's services", "start Suffrage's services", m.startNewServices),
+			step("snapshot", "Saving a snapshot", "save a snapshot", m.saveFirstSnapshot),
 		},
 	}
 	if d == move.Adopt { // K3s's etcd starts only with K3s
-		s.Prepare = append(s.Prepare, step("start-etcd", "Starting and checking Suffrage's etcd", m.startNewEtcd))
+		s.Prepare = append(s.Prepare, step("start-etcd", "Starting and checking Suffrage's etcd", "start and check Suffrage's etcd", m.startNewEtcd))
 	}
 	return s
 }

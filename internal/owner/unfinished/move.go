@@ -6,10 +6,14 @@ import (
 	"io/fs"
 	"path/filepath"
 
+	"suffrage/internal/base/procedure"
 	"suffrage/internal/datastore/move"
 	"suffrage/internal/fleet/settings"
 	"suffrage/internal/owner/machine"
 )
+
+// MoveName names a move in the journal.
+const MoveName = "move"
 
 // MoveDir is root's directory for moves. It has the last one's state, and a folder for its files.
 func MoveDir(s settings.Settings) string { return s.Data + "-move" }
@@ -42,4 +46,13 @@ func CheckNoMove(s settings.Settings) error {
 func IsMoveDecided(s settings.Settings) bool {
 	var state move.State
 	return machine.ReadJSON(MoveFile(s), &state) == nil && state.Decision != ""
+}
+
+// findMoveWithoutEntry returns an entry for an open move that the journal lacks, or nil. Older versions write none.
+func findMoveWithoutEntry(s settings.Settings) *procedure.Entry {
+	var state move.State
+	if machine.Exists(Journal(s).File(MoveName)) || machine.ReadJSON(MoveFile(s), &state) != nil || !state.Open() {
+		return nil
+	}
+	return &procedure.Entry{Name: MoveName, Resume: state.Plan.Direction.Command().Plain()}
 }
