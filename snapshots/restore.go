@@ -79,6 +79,15 @@ func Restore(ctx context.Context, path string, o RestoreOptions) (Restored, erro
 	})
 }
 
+// PlanRestore checks the options and verifies the backup as Restore does, and makes nothing.
+func PlanRestore(ctx context.Context, path string, o RestoreOptions) (Facts, error) {
+	o.Bump = cmp.Or(o.Bump, DefaultBump)
+	if err := o.check(); err != nil {
+		return Facts{}, fmt.Errorf("snapshots: restore: %w", err)
+	}
+	return withSnapshot(ctx, path, filepath.Dir(o.Dir), func(_ string, facts Facts) (Facts, error) { return facts, nil })
+}
+
 func (o RestoreOptions) confirmAndRestore(ctx context.Context, path, snapshot string, facts Facts) (Restored, error) {
 	switch {
 	case !facts.NoChecksum:

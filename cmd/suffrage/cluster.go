@@ -10,7 +10,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -288,6 +287,7 @@ settings, or not confirmed.`,
 	p.BoolVar(&o.Aside, "aside", false, "move an existing datastore aside; it is kept")
 	p.Int64Var(&o.Bump, "bump-revision", snapshots.DefaultBump, "how much to raise the revision; must exceed the changes since the snapshot")
 	keyFlag(c)
+	dryRunFlag(c)
 	confirmFlag(c)
 	return c
 }
@@ -318,27 +318,11 @@ func resetCluster(c *cobra.Command, o founding.ResetOptions) error {
 		return err
 	}
 	defer agents.Close()
-	stop := noteSlow(c, "Waiting for the other hosts and reading the snapshot")
-	defer stop()
-	p, err := f.PlanReset(c.Context(), o)
-	if err != nil {
-		return fmt.Errorf("nothing was changed: %w", err)
-	}
-	stop()
-	if len(p.Refusals) > 0 {
-		return refusedFounding(c, p)
-	}
-	view.PrintResetPlan(c.ErrOrStderr(), f, p)
-	if err := confirmText(c, p.Confirm); err != nil {
-		return err
-	}
-	defer noteSlow(c, "Checking all hosts again and reading the snapshot")()
-	began := time.Now()
-	p, err = f.Reset(c.Context(), p, o, func(step string) {
-		fmt.Fprintf(c.ErrOrStderr(), "%5.1fs %s\n", time.Since(began).Seconds(), step)
+	err = performSteps(c, nil, &recovery.ResetByHand{Founder: f, Options: o, Progress: progressOf(c)}, func(p founding.Plan) error {
+		return printResult(c, p, func(w io.Writer) { view.PrintReset(w, p) })
 	})
-	if err != nil {
-		return foundingFailed(c, f, p, err)
+	if failed, is := errors.AsType[recovery.ResetError](err); is {
+		return foundingFailed(c, f, failed.Plan, err)
 	}
-	return printResult(c, p, func(w io.Writer) { view.PrintReset(w, p) })
+	return err
 }

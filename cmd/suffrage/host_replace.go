@@ -8,6 +8,7 @@ import (
 	"suffrage/internal/fleet"
 	"suffrage/internal/owner/action"
 	"suffrage/internal/owner/recovery"
+	"suffrage/internal/show/view"
 )
 
 func newHostReplaceCmd() *cobra.Command {
@@ -29,17 +30,17 @@ is not shut out, with the reason; 2 wrong arguments or settings, or not confirme
 		Args:              exactArgs("HOST"),
 		ValidArgsFunction: completeHosts,
 		RunE: withFoldedNotes(withActor(func(c *cobra.Command, f *fleet.Client, actor action.Actor, args []string) error {
-			r, err := perform(c, f, &recovery.ReplaceHost{Actor: actor, Host: strings.ToLower(args[0])})
-			if err != nil {
-				return err
-			}
-			if err := printResult(c, r, r.Print); err != nil || r.ShutOut || r.Next != "" {
-				return err
-			}
-			return &exitError{code: exitFailed}
+			a := &recovery.ReplaceHost{Actor: actor, Host: strings.ToLower(args[0])}
+			return performSteps(c, f, a, func(r view.HostReplaced) error {
+				if err := printResult(c, r, r.Print); err != nil || r.ShutOut || r.Next != "" {
+					return err
+				}
+				return &exitError{code: exitFailed}
+			})
 		})),
 	}
 	actorFlags(c)
 	confirmFlag(c)
+	dryRunFlag(c)
 	return c
 }

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -97,11 +96,11 @@ func restoreFleet(c *cobra.Command, r recovery.RestoreOptions) error {
 		r.From = resolveSnapshot(c, r.From)
 	}
 	r.Key = func() (bundle.Key, error) { return privateKey(c) }
-	r.Confirm = func(phrase string) error { return confirmText(c, phrase) }
-	return runInstall(c, r.Options, func(ctx context.Context, o install.Options) (*view.RestoreResult, string, error) {
-		r.Options = o
-		return recovery.Restore(ctx, r)
-	})
+	r.Options = installOptions(c, r.Options)
+	r.DryRun = wantsDryRun(c)
+	a := &recovery.Restore{RestoreOptions: r}
+	defer a.Close()
+	return performInstall(c, a)
 }
 
 func installFlags(c *cobra.Command, o *install.Options) {
@@ -109,17 +108,6 @@ func installFlags(c *cobra.Command, o *install.Options) {
 	c.Flags().BoolVar(&o.DryRun, "dry-run", false, "say what it would do, and do nothing")
 	c.Flags().BoolVar(&o.ForK3s, "for-k3s", false, "a new K3s server on this host will keep its data in the fleet's etcd")
 	c.Flags().StringVar(&o.Address, "address", "", "address at which the other hosts reach this one (default: detected)")
-}
-
-// runInstall runs Init or Join and prints the result. A dry run has only text.
-func runInstall[R any](c *cobra.Command, o install.Options, do func(context.Context, install.Options) (*R, string, error)) error {
-	o.Config, o.Command, o.Progress = configPath(c), commandLine(c), progressOf(c)
-	result, summary, err := do(c.Context(), o)
-	if err != nil || result == nil {
-		fmt.Fprint(c.OutOrStdout(), summary)
-		return err
-	}
-	return printResultf(c, result, "%s", summary)
 }
 
 // installOptions adds what every command knows to the options of init or join.
@@ -223,12 +211,10 @@ something failed, with what to do; 2 wrong arguments or settings, or not root.`,
 		},
 		RunE: func(c *cobra.Command, args []string) error {
 			switch {
-			case aside && (len(args) < 2 || o.DryRun):
-				return config.Invalid(errors.New("--aside needs ADDRESS and CODE, and has no dry run: it asks before it changes anything"))
+			case aside && len(args) < 2:
+				return config.Invalid(errors.New("--aside needs ADDRESS and CODE"))
 			case aside:
-				return runInstall(c, o, func(ctx context.Context, o install.Options) (*view.JoinResult, string, error) {
-					return recovery.Rejoin(ctx, o, args[0], args[1], func(phrase string) error { return confirmText(c, phrase) })
-				})
+				return performInstall(c, &recovery.Rejoin{Options: installOptions(c, o), Authority: args[0], Code: args[1]})
 			case c.Flags().Changed("confirm"):
 				return config.Invalid(errors.New("--confirm is only for --aside"))
 			case len(args) == 0:

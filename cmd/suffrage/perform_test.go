@@ -21,14 +21,8 @@ import (
 // confirmsWithoutAction lists the functions that ask for a confirmation themselves. Add none: write an
 // action, and pass it to perform.
 var confirmsWithoutAction = map[string]string{
-	"newJoinCmd":             "join --aside asks between its steps",
-	"restoreFleet":           "a restore asks between its steps",
-	"restoreBackup":          "snapshot restore asks once it has read the file",
 	"newClusterReaddressCmd": "readdress asks between its steps",
-	"newMoveCmd":             "adopt and release ask between their steps",
-	"replaceAuthority":       "the CA plans and runs its own rotation",
 	"createCluster":          "package founding checks its own plan again",
-	"resetCluster":           "package founding checks its own plan again",
 	"admitHost":              "the CA compares the confirmed key",
 }
 
@@ -48,7 +42,7 @@ func TestEveryConfirmedChangeIsAnAction(t *testing.T) {
 	}
 	questions := 0
 	eachFunction(t, "../../internal", func(file, name string, uses map[string]bool) {
-		if (name == "Plan" || name == "prepare") && (uses["Question"] || uses["Phrase"]) {
+		if (name == "Plan" || name == "Prepare") && (uses["Question"] || uses["Phrase"]) {
 			if questions++; !uses["Digest"] {
 				t.Errorf("%s: Plan asks for a confirmation, but sets no digest", file)
 			}

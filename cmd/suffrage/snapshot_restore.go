@@ -13,8 +13,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"suffrage/internal/base/config"
-	"suffrage/internal/datastore/founding"
 	"suffrage/internal/fleet/settings"
+	"suffrage/internal/owner/recovery"
 	"suffrage/internal/show/view"
 	"suffrage/snapshots"
 )
@@ -86,23 +86,7 @@ func restoreBackup(c *cobra.Command, from string, o snapshots.RestoreOptions) (s
 		return snapshots.Restored{}, err
 	}
 	defer b.Close()
-	stop := noteSlow(c, "Restoring the snapshot")
-	defer func() { stop() }()
-	o.Confirm = func(facts snapshots.Facts) error {
-		stop()
-		view.PrintWarnings(c.ErrOrStderr(), facts)
-		err := confirmText(c, founding.NoChecksum)
-		stop = noteSlow(c, "Restoring the snapshot")
-		return err
-	}
-	out, err := snapshots.Restore(c.Context(), b.Path, o)
-	if err == nil && !out.From.NoChecksum {
-		view.PrintWarnings(c.ErrOrStderr(), out.From)
-	}
-	if b.Bundle != nil && b.Bundle.NoQuorum {
-		fmt.Fprintln(c.ErrOrStderr(), view.Wrap(view.NoQuorumWarning, ""))
-	}
-	return out, b.Explain(err)
+	return perform(c, nil, &recovery.RestoreDirectory{Backup: b, Options: o, Progress: progressOf(c)})
 }
 
 // options fills in from the settings what was not given, and checks the names.

@@ -7,8 +7,6 @@ import (
 	"path/filepath"
 	"strings"
 
-	"suffrage/internal/datastore/offline"
-	"suffrage/membership"
 	"suffrage/membership/host"
 	"suffrage/snapshots"
 )
@@ -131,70 +129,4 @@ func asideHint(local host.Standing) string {
 		return ""
 	}
 	return fmt.Sprintf("; one was moved aside to %s: if that was an interrupted reset, its copy is the newest snapshot: --from latest", local.Aside[len(local.Aside)-1].Path)
-}
-
-// Reset makes the datastore of the planned cluster. It surveys the hosts again at its start, and once
-// more before it moves anything. It returns ErrChanged if the plan is out of date. step gets progress.
-func (f Founder) Reset(ctx context.Context, p Plan, o ResetOptions, step func(string)) (Plan, error) {
-	again, err := f.PlanReset(ctx, o)
-	if err != nil {
-		return p, err
-	}
-	if !p.isConfirmedBy(again) || p.From != again.From {
-		return again, ErrChanged
-	}
-	if p.From == Own {
-		step("copying this host's datastore to " + f.Snapshots + ", and reading it to its end")
-		saved, err := offline.Rescue(ctx, f.Datastore, f.Host, f.Snapshots, step)
-		if err != nil {
-			return p, fmt.Errorf("%w; nothing was moved: begin with a snapshot: --from latest", err)
-		}
-		p.From, p.Snapshot = saved.Path, &saved.Facts
-		if err := snapshots.Room(f.Datastore, saved.Size); err != nil {
-			return p, err
-		}
-	}
-	making, err := f.lockAndRecheck(ctx, func(l host.Standing) []membership.Refusal {
-		if !p.GoesOn && l.Datastore != p.Aside {
-			// Make would take a new datastore for its own, and mark it as the new cluster's.
-			return []membership.Refusal{newRefusal(membership.DatastorePresent, f.Host, "look again", "a datastore has come or gone here since it was looked at")}
-		}
-		return localResetRefusals(f.Host, l, o.Aside || o.From == Own)
-	})
-	if err != nil {
-		return p, err
-	}
-	defer making.Close()
-	// To read and copy a datastore takes minutes, in which other hosts may have come
-	// back. Once this reset is recorded, their members ask for it before they start.
-	if again, _, err = f.planResetWithoutSource(ctx, o); err != nil {
-		return p, err
-	}
-	noChecksum := p.Snapshot != nil && p.Snapshot.NoChecksum
-	if noChecksum { // this plan did not read the backup
-		again.Confirm += "; " + NoChecksum
-	}
-	if !p.isConfirmedBy(again) {
-		return again, ErrChanged
-	}
-	if p.Aside {
-		step("moving the datastore aside")
-		local, err := host.StandingOf(f.Data, f.Datastore, Identity)
-		if err != nil {
-			return p, err
-		}
-		if p.AsideAs, err = making.Aside(local.Member); err != nil {
-			return p, err
-		}
-	}
-	return p, making.Make(p.clusterRecord(), func(dir string) error {
-		step("making the datastore of cluster " + p.Cluster + " from " + p.From)
-		options := snapshots.RestoreOptions{Dir: dir, Name: f.Host, Cluster: p.Members, Token: p.Token, Bump: p.bump}
-		if noChecksum {
-			options.Confirm = func(snapshots.Facts) error { return nil } // the plan's text was confirmed
-		}
-		made, err := snapshots.Restore(ctx, p.From, options)
-		p.Revision = made.Revision
-		return err
-	})
 }

@@ -118,6 +118,9 @@ func (m *localHost) moveFleetAside(keepFence bool) error {
 	if _, err := host.PutAside(m.s.Member.DataDir); err != nil {
 		return err
 	}
+	if err := unfinished.Journal(m.s).RemoveInterrupted(); err != nil { // they were about the old fleet
+		return err
+	}
 	paths := append(authority.Dirs(m.s), unfinished.MoveDir(m.s))
 	for dir, names := range map[string][]string{
 		m.s.Dir:                {"host.crt", "ca.crt", "host.key"},

@@ -8,9 +8,13 @@ import (
 	"net/netip"
 	"path/filepath"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/config"
 	"suffrage/internal/base/identity"
+	"suffrage/internal/base/procedure"
+	"suffrage/internal/fleet"
 	"suffrage/internal/host/services"
+	"suffrage/internal/owner/action"
 	"suffrage/internal/owner/authority"
 	"suffrage/internal/owner/install"
 	"suffrage/internal/owner/localk3s"
@@ -21,49 +25,87 @@ import (
 	"suffrage/membership/host"
 )
 
-// Rejoin is install.Join for a host of a fleet that was restored elsewhere. First it moves the old datastore and keys
-// aside, and points K3s at the new fleet. It continues an interrupted run.
-func Rejoin(ctx context.Context, o install.Options, address, invitation string, confirm func(phrase string) error) (*view.JoinResult, string, error) {
-	code, err := admission.ParseCode(invitation)
+// Rejoin is a join for a host of a fleet that was restored elsewhere. First it moves the old datastore and keys aside,
+// and points K3s at the new fleet. It continues an interrupted run. It needs no client and no state.
+type Rejoin struct {
+	install.Options
+	// Authority is the address of the new fleet's CA. Code is its invitation, which is never stored.
+	Authority, Code string
+}
+
+// Rejoined is the result of a Rejoin, with a summary for people.
+type Rejoined = install.Outcome[view.JoinResult]
+
+// Prepare needs no confirmation once this host has left its old fleet.
+func (a *Rejoin) Prepare(ctx context.Context, _ *fleet.Client, _ action.StateFunc) (p action.Preview, _ action.Commit[Rejoined], err error) {
+	code, err := admission.ParseCode(a.Code)
 	if err != nil {
-		return nil, "", config.Invalid(err)
+		return p, nil, config.Invalid(err)
 	}
-	at, err := authority.ParseAddress(address)
+	at, err := authority.ParseAddress(a.Authority)
 	if err != nil {
-		return nil, "", config.Invalid(err)
+		return p, nil, config.Invalid(err)
 	}
-	m, err := openLocalHost(o)
+	m, err := openLocalHost(a.Options)
 	if err == nil {
 		err = cmp.Or(unfinished.CheckNoRestore(m.s), unfinished.CheckNoMove(m.s), checkEntryPointRestores(ctx))
 	}
 	if err != nil {
-		return nil, "", err
+		return p, nil, err
 	}
 	if !m.hasConfig && machine.Exists(m.s.K3s.Datastore()) {
-		return nil, "", fmt.Errorf("nothing was changed: this host was in no fleet, so --aside cannot move K3s's data\n  → If they are of the old cluster: stop K3s, move %s aside, and start it with the new --server\n  → Then leave --aside out", filepath.Dir(m.s.K3s.Datastore()))
+		return p, nil, fmt.Errorf("nothing was changed: this host was in no fleet, so --aside cannot move K3s's data\n  → If they are of the old cluster: stop K3s, move %s aside, and start it with the new --server\n  → Then leave --aside out", filepath.Dir(m.s.K3s.Datastore()))
 	}
-	if m.isInOtherFleet(code) { // also while the move is half done: the host list goes last
+	leaves := m.isInOtherFleet(code) // also while the move is half done: the host list goes last
+	if leaves {
 		if err := m.checkRejoin(ctx, at, code); err != nil {
-			return nil, "", fmt.Errorf("nothing was changed: %w", err)
+			return p, nil, fmt.Errorf("nothing was changed: %w", err)
 		}
-		o.Progress.Printf("%s leaves its old fleet. Its datastore and keys are moved aside, and kept.", m.s.Host)
-		if err := confirm("the old fleet of " + m.s.Host + " is gone"); err != nil {
-			return nil, "", err
-		}
-		if err := m.leaveLostFleet(ctx, at.Addr()); err != nil {
-			return nil, "", fmt.Errorf("%w; to continue, run the same command again", err)
-		}
+		p.Report = m.s.Host + " leaves its old fleet. Its datastore and keys are moved aside, and kept.\n"
+		p.Phrase = "the old fleet of " + m.s.Host + " is gone"
+	}
+	var result Rejoined
+	steps := a.procedure(&m, at.Addr(), leaves, &result)
+	p.Steps, err = action.ListSteps(ctx, m.s.Host, steps)
+	p.Digest = action.Digest(p.Phrase, p.Steps)
+	return p, func() (Rejoined, error) {
+		err := steps.Run(ctx)
+		return result, err
+	}, err
+}
+
+// Plan returns the preview of Prepare.
+func (a *Rejoin) Plan(ctx context.Context, f *fleet.Client, read action.StateFunc) (action.Preview, error) {
+	p, _, err := a.Prepare(ctx, f, read)
+	return p, err
+}
+
+// Apply makes the checks of Prepare, and runs the steps.
+func (a *Rejoin) Apply(ctx context.Context, f *fleet.Client) (Rejoined, error) {
+	return action.CheckAndCommit(ctx, f, a)
+}
+
+// procedure has the name of a plain join, because that can finish it too.
+func (a *Rejoin) procedure(m *localHost, first netip.Addr, leaves bool, result *Rejoined) procedure.Procedure {
+	p := procedure.Procedure{
+		Name: "join", Resume: advice.Sudo("suffrage join %s CODE --aside", a.Authority).Plain(),
+		Journal: unfinished.Journal(m.s), Progress: a.Progress,
+	}
+	add := func(name, title string, do func(context.Context) error) {
+		p.Steps = append(p.Steps, procedure.Step{Name: name, Title: title, Do: do, Always: true})
+	}
+	if leaves {
+		add("aside", "stop the old services, and move their files aside", func(ctx context.Context) error { return m.leaveLostFleet(ctx, first) })
 	}
 	if m.s.Distro().Embedded && host.Fenced(m.s.Data) == nil {
-		if err := m.startK3s(ctx); err != nil {
-			return nil, "", err
-		}
+		add("k3s", "start K3s", m.startK3s)
 	}
-	result, summary, err := install.Join(ctx, o, address, invitation)
-	if err == nil {
-		err = m.restartVirtualIP(ctx)
-	}
-	return result, summary, err
+	add("join", "join the new fleet", func(ctx context.Context) (err error) {
+		result.Result, result.Summary, err = install.Join(ctx, a.Options, a.Authority, a.Code)
+		return err
+	})
+	add("virtual-ip", "", m.restartVirtualIP)
+	return p
 }
 
 // isInOtherFleet reports whether this host has the host list of another fleet than the one that made the code.

@@ -1,26 +1,65 @@
 package recovery
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
 
+	"suffrage/internal/base/config"
+	"suffrage/internal/base/procedure"
+	"suffrage/internal/base/text"
 	"suffrage/internal/fleet"
 	"suffrage/internal/owner/action"
 	"suffrage/internal/owner/authority"
 	"suffrage/internal/owner/machine"
-	"suffrage/internal/service/admission"
+	"suffrage/internal/owner/unfinished"
 	"suffrage/internal/show/view"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
 )
 
-// ReplaceHost takes a dead or reinstalled host out of the fleet, and gives its vote to another host. It keeps no
-// journal: each step reads from etcd and the host list whether it is done, so a second run continues the first.
+// ReplaceHost takes a dead or reinstalled host out of the fleet, and gives its vote to another host. etcd and the
+// host list show which steps are done, so a second run continues the first, also on another voter.
 type ReplaceHost struct {
+	action.Actor
+	Host string
+}
+
+// Prepare refuses a host that answers. It needs no confirmation once the host is off the list. If no standby can take
+// the vote, the steps end early with a join line in Next.
+func (a *ReplaceHost) Prepare(ctx context.Context, f *fleet.Client, read action.StateFunc) (action.Preview, action.Commit[view.HostReplaced], error) {
+	r := &replacer{Actor: a.Actor, Host: a.Host}
+	p, err := r.planReplacement(ctx, f, read)
+	if err != nil {
+		return p, nil, err
+	}
+	result := view.HostReplaced{}
+	result.Host, result.K3s = a.Host, f.Settings.Distro().Embedded
+	steps := r.procedure(f, &result)
+	p.Steps, err = action.ListSteps(ctx, f.Settings.Host, steps)
+	p.Digest = action.Digest(p.Report, p.Steps)
+	return p, func() (view.HostReplaced, error) {
+		err := steps.Run(ctx)
+		return result, err
+	}, err
+}
+
+// Plan returns the preview of Prepare.
+func (a *ReplaceHost) Plan(ctx context.Context, f *fleet.Client, read action.StateFunc) (action.Preview, error) {
+	p, _, err := a.Prepare(ctx, f, read)
+	return p, err
+}
+
+// Apply makes the checks of Prepare, and runs the steps.
+func (a *ReplaceHost) Apply(ctx context.Context, f *fleet.Client) (view.HostReplaced, error) {
+	return action.CheckAndCommit(ctx, f, a)
+}
+
+// replacer is one run of ReplaceHost.
+type replacer struct {
 	action.Actor
 	Host string
 
@@ -30,11 +69,14 @@ type ReplaceHost struct {
 	permitted bool
 }
 
-// Plan refuses a host that answers. It needs no confirmation once the host is off the list.
-func (a *ReplaceHost) Plan(ctx context.Context, f *fleet.Client, read action.StateFunc) (p action.Preview, err error) {
+// planReplacement finds out what is left to do, and describes it.
+func (a *replacer) planReplacement(ctx context.Context, f *fleet.Client, read action.StateFunc) (p action.Preview, err error) {
 	s, l, err := machine.LoadListAsRoot(f.Settings.Path, "host replace "+a.Host)
 	if err != nil {
 		return p, err
+	}
+	if !text.IsHostName(a.Host) { // it becomes a part of a file's name
+		return p, cmp.Or(f.CheckHosts([]string{a.Host}), config.Invalid(fmt.Errorf("%.70q is no host's name", a.Host)))
 	}
 	if l.Founding() {
 		return p, fmt.Errorf("nothing was changed: the fleet still waits for its first voters\n  → To take a host out: sudo suffrage host remove %s", a.Host)
@@ -58,7 +100,8 @@ func (a *ReplaceHost) Plan(ctx context.Context, f *fleet.Client, read action.Sta
 	// An earlier run has begun if the host is exposed or revoked, or if it is off the list and work is left.
 	exposed := slices.Contains(l.Exposed(), a.Host)
 	revoked := l.IsRevoked(a.Host) && (!listed || lacksVoter)
-	workLeft := !listed && (lacksVoter || a.formerMode(mode) != "")
+	inJournal := machine.Exists(unfinished.Journal(s).File(a.entryName()))
+	workLeft := !listed && (lacksVoter || a.formerMode(mode) != "" || inJournal)
 	begun := exposed || revoked || workLeft
 	a.dead = listed && !h.Reachable && !m.Responding && a.Host != s.Host
 	switch {
@@ -69,12 +112,8 @@ func (a *ReplaceHost) Plan(ctx context.Context, f *fleet.Client, read action.Sta
 		return p, fmt.Errorf("%s answers again, so it is not replaced\n  → To end the interrupted replacement: sudo suffrage mode %s", a.Host, a.formerMode(mode))
 	case !listed:
 		return p, f.CheckHosts([]string{a.Host})
-	case hasMember && !m.Responding:
-		return p, fmt.Errorf("nothing was changed: the agent of %s answers, so only its etcd is gone\n  → To remove that member: sudo suffrage remove-dead %[1]s", a.Host)
-	case hasMember:
-		return p, fmt.Errorf("nothing was changed: %s answers\n  → To move its vote: sudo suffrage swap %[1]s OTHER", a.Host)
 	default:
-		return p, fmt.Errorf("nothing was changed: %s answers\n  → To take it out: sudo suffrage host remove %[1]s", a.Host)
+		return p, procedure.Obsolete(a.entryName(), a.refuseAnsweringHost(in.View))
 	}
 	var steps []string
 	if l.Signer().Name == a.Host {
@@ -110,12 +149,23 @@ func (a *ReplaceHost) Plan(ctx context.Context, f *fleet.Client, read action.Sta
 		p.Report += fmt.Sprintf("Never start the old %s again: its K3s has the cluster's token, and would join.\n", a.Host)
 	}
 	p.Phrase = "replace " + a.Host
-	p.Digest = action.Digest(p.Report)
 	return p, nil
 }
 
+// refuseAnsweringHost names the right command for a host that is not dead.
+func (a *replacer) refuseAnsweringHost(v membership.View) error {
+	switch m, hasMember := memberOf(v, a.Host); {
+	case hasMember && !m.Responding:
+		return fmt.Errorf("nothing was changed: the agent of %s answers, so only its etcd is gone\n  → To remove that member: sudo suffrage remove-dead %[1]s", a.Host)
+	case hasMember:
+		return fmt.Errorf("nothing was changed: %s answers\n  → To move its vote: sudo suffrage swap %[1]s OTHER", a.Host)
+	default:
+		return fmt.Errorf("nothing was changed: %s answers\n  → To take it out: sudo suffrage host remove %[1]s", a.Host)
+	}
+}
+
 // checkRemoval refuses if the controller would not remove the dead member now. It asks the same guards.
-func (a *ReplaceHost) checkRemoval(in membership.Inputs) error {
+func (a *replacer) checkRemoval(in membership.Inputs) error {
 	if a.isRemovalUnderWay(in) {
 		return nil
 	}
@@ -130,189 +180,15 @@ func (a *ReplaceHost) checkRemoval(in membership.Inputs) error {
 	return nil
 }
 
-func (a *ReplaceHost) removalRequest() membership.Request {
+func (a *replacer) removalRequest() membership.Request {
 	return membership.Request{Dead: a.Host, By: a.By, At: time.Now().UTC(), Reason: a.Reason, Permitted: a.permitted}
 }
 
 // isRemovalUnderWay reports whether an earlier run has requested the removal.
-func (a *ReplaceHost) isRemovalUnderWay(in membership.Inputs) bool {
+func (a *replacer) isRemovalUnderWay(in membership.Inputs) bool {
 	requested := in.Request != nil && in.Request.Dead == a.Host
 	running := in.Open != nil && in.Open.Change() == membership.RemoveDead && in.Open.Out == a.Host
 	return requested || running
-}
-
-// Apply replaces the host. If no standby can take the vote, it returns early with a join line in Next.
-func (a *ReplaceHost) Apply(ctx context.Context, f *fleet.Client) (r view.HostReplaced, err error) {
-	r.Host, r.K3s = a.Host, f.Settings.Distro().Embedded
-	err = a.runSteps(ctx, f, &r)
-	if err == nil {
-		return r, nil
-	}
-	return r, fmt.Errorf("%w\n  → To continue: sudo suffrage host replace %s", err, a.Host)
-}
-
-// runSteps removes the dead host, gives its vote away, and then ends its credentials. That comes last, because a new
-// CA may need a restart of each voter.
-func (a *ReplaceHost) runSteps(ctx context.Context, f *fleet.Client, r *view.HostReplaced) error {
-	if a.dead {
-		if err := a.removeDeadHost(ctx, f); err != nil {
-			return err
-		}
-	}
-	f, err := fleet.Open(f.Settings.Path, f.Progress) // with the new list
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	if _, listed := f.Roster().ByName(a.Host); !listed {
-		authority.EndMaintenanceOfRemoved(ctx, f, a.Host)
-	}
-	if err := a.giveVote(ctx, f, r); err != nil {
-		return err
-	}
-	if err := a.restoreFormerMode(ctx, f); err != nil || r.Next != "" {
-		return err
-	}
-	if l, err := f.Settings.HostList().LoadList(); err != nil || len(l.Retiring) == 0 {
-		r.ShutOut, r.Revoked = err == nil, err == nil && l.IsRevoked(a.Host)
-		return err
-	}
-	if err := waitForNodes(ctx, f); err != nil {
-		return err
-	}
-	authority.ShutOutRemoved(ctx, f, &r.HostRemoved, true)
-	if r.ShutOut {
-		return nil
-	}
-	return ctx.Err()
-}
-
-// removeDeadHost takes the CA over if the dead host had it, removes its member, and takes it off the host list.
-func (a *ReplaceHost) removeDeadHost(ctx context.Context, f *fleet.Client) error {
-	path := f.Settings.Path
-	l, err := f.Settings.HostList().LoadList()
-	if err != nil {
-		return err
-	}
-	if signer := l.Signer().Name; signer == a.Host || signer == f.Settings.Host { // an earlier takeover may be incomplete
-		if _, err := authority.Take(ctx, path, f.Progress); err != nil {
-			return err
-		}
-		if signer == a.Host {
-			f.Progress.Printf("The CA runs on %s.", f.Settings.Host)
-		}
-	} else if err := authority.Call(ctx, path, f.Progress, "pending", admission.OwnerRequest{}, &admission.Open{}); err != nil {
-		return err
-	}
-	if err := a.removeMember(ctx, f); err != nil {
-		return err
-	}
-	if _, err := authority.TakeOffList(ctx, path, f.Progress, a.Host); err != nil {
-		return err
-	}
-	f.Progress.Printf("%s is off the host list.", a.Host)
-	return nil
-}
-
-// removeMember has the controller remove the confirmed member, and waits for that. First it waits for a removal that
-// an earlier run has requested.
-func (a *ReplaceHost) removeMember(ctx context.Context, f *fleet.Client) error {
-	if a.memberID == "" {
-		return nil
-	}
-	var in membership.Inputs
-	err := machine.WaitReady(ctx, f.Progress, 10*time.Minute, func(ctx context.Context) string {
-		state, err := f.State(ctx)
-		if in = state.Inputs; err != nil || in.View.Error != "" {
-			return "etcd cannot be read now"
-		}
-		if a.isRemovalUnderWay(in) {
-			return "the controller removes the member of " + a.Host
-		}
-		return ""
-	})
-	if _, hasMember := memberOf(in.View, a.Host); err != nil || !hasMember {
-		return err
-	}
-	removal := &action.Operation{Request: a.removalRequest()}
-	if _, err := removal.Plan(ctx, f, f.State); err != nil {
-		return err
-	}
-	if removal.Request.Member != a.memberID {
-		return fmt.Errorf("%s has member %s now, which you have not confirmed", a.Host, removal.Request.Member)
-	}
-	if _, err := removal.Apply(ctx, f); err != nil {
-		return err
-	}
-	op, err := removal.Wait(ctx, f)
-	if err == nil && op.Outcome != membership.Completed {
-		err = fmt.Errorf("operation %s ended %s: suffrage operations show %[1]s", op.ID, op.Outcome)
-	}
-	return err
-}
-
-// giveVote has the controller grow the fleet to its former number of voters. If no standby is eligible, it puts a
-// join line into r instead.
-func (a *ReplaceHost) giveVote(ctx context.Context, f *fleet.Client, r *view.HostReplaced) error {
-	state, err := f.Inspect(ctx)
-	if err != nil {
-		return err
-	}
-	in := state.Inputs
-	if in.View.Error != "" {
-		return errors.New(in.View.Error)
-	}
-	want, growing := wantedVoters(in, a.Host), in.Open != nil || in.Request != nil
-	r.Voters = len(in.View.Voters())
-	if want == 0 || (r.Voters >= want && !growing) {
-		return nil
-	}
-	ready := growing
-	for _, h := range in.View.Hosts {
-		switch {
-		case in.View.Role(h.Name) != "standby" || !h.Reachable:
-		case h.Mark.IsEligible():
-			ready = true
-		case h.Mark.Eligible == nil && h.Name == a.Host: // it was reinstalled
-			if _, err := (action.SetMark{Actor: a.Actor, Host: h.Name, Kind: action.MarkKinds[0]}).Apply(ctx, f); err != nil {
-				return err
-			}
-			f.Progress.Printf("%s has joined again, and is eligible now.", h.Name)
-			ready = true
-		case h.Mark.Eligible == nil:
-			r.Unmarked = append(r.Unmarked, h.Name)
-		}
-	}
-	if !ready {
-		var i admission.Invited
-		err := authority.Call(ctx, f.Settings.Path, f.Progress, "invite", admission.OwnerRequest{}, &i)
-		r.Next = view.JoinCommand(i)
-		return err
-	}
-	grow := &action.SetTarget{Request: membership.Request{Target: want, By: a.By, At: time.Now().UTC(), Reason: a.Reason, Permitted: a.permitted}}
-	if _, err := grow.Plan(ctx, f, f.State); err != nil {
-		return err
-	}
-	r.Voters, r.Unmarked = want, nil
-	_, err = grow.Apply(ctx, f)
-	return err
-}
-
-// waitForNodes waits until K3s has marked the Node of each voter as a server's. Only then the new voter gets a
-// copy of the CA.
-func waitForNodes(ctx context.Context, f *fleet.Client) error {
-	if !f.Settings.Distro().Embedded || f.Nodes == nil {
-		return nil
-	}
-	_ = machine.WaitReady(ctx, f.Progress, 3*time.Minute, func(ctx context.Context) string { // the CA adds a missing copy later
-		for _, m := range f.ViewEtcd(ctx).Voters() {
-			if member, err := f.Nodes.Member(ctx, m.Host); m.Host != "" && (err != nil || member == "") {
-				return "K3s on " + m.Host + " has not marked its Node as a server's yet"
-			}
-		}
-		return ""
-	})
-	return ctx.Err()
 }
 
 // wantedVoters is the number of voters before the host's member was removed as dead. It is 0 if that was not
@@ -346,12 +222,12 @@ func memberOf(v membership.View, host string) (membership.Member, bool) {
 
 // modeReasonPrefix begins the reason with which older versions set mode active for a replacement. The former
 // mode follows it.
-func (a *ReplaceHost) modeReasonPrefix() string {
+func (a *replacer) modeReasonPrefix() string {
 	return "for host replace " + a.Host + "; afterwards "
 }
 
 // formerMode is the mode to return to after an older version's interrupted run. Otherwise it is "".
-func (a *ReplaceHost) formerMode(now view.Mode) string {
+func (a *replacer) formerMode(now view.Mode) string {
 	if mode, ok := strings.CutPrefix(now.Reason, a.modeReasonPrefix()); ok && slices.Contains(membership.Modes, mode) {
 		return mode
 	}
@@ -359,7 +235,7 @@ func (a *ReplaceHost) formerMode(now view.Mode) string {
 }
 
 // restoreFormerMode ends the active mode that an older version's interrupted run has left on.
-func (a *ReplaceHost) restoreFormerMode(ctx context.Context, f *fleet.Client) error {
+func (a *replacer) restoreFormerMode(ctx context.Context, f *fleet.Client) error {
 	mode, err := readMode(ctx, f)
 	former := a.formerMode(mode)
 	if err != nil || former == "" {

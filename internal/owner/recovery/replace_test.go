@@ -30,7 +30,7 @@ func TestWantedVoters(t *testing.T) {
 }
 
 func TestFormerMode(t *testing.T) {
-	h1, h2 := &ReplaceHost{Host: "h1"}, &ReplaceHost{Host: "h2"}
+	h1, h2 := &replacer{Host: "h1"}, &replacer{Host: "h2"}
 	for reason, want := range map[string]string{"for host replace h1; afterwards dry-run": "dry-run", h2.modeReasonPrefix() + "lead": "", h1.modeReasonPrefix() + "x": "", "my own": ""} {
 		if got := h1.formerMode(view.Mode{Mode: membership.Active, Reason: reason}); got != want {
 			t.Errorf("%q: %q, want %q", reason, got, want)

@@ -3,10 +3,10 @@ package recovery
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -14,10 +14,13 @@ import (
 	"syscall"
 
 	"suffrage/internal/base/durable"
+	"suffrage/internal/base/procedure"
 	"suffrage/internal/base/text"
 	"suffrage/internal/datastore/bundle"
 	"suffrage/internal/datastore/founding"
+	"suffrage/internal/fleet"
 	"suffrage/internal/fleet/settings"
+	"suffrage/internal/owner/action"
 	"suffrage/internal/owner/backupfile"
 	"suffrage/internal/owner/install"
 	"suffrage/internal/owner/localk3s"
@@ -35,8 +38,6 @@ type RestoreOptions struct {
 	Bump int64
 	// Key is asked for the private key if From is a bundle.
 	Key func() (bundle.Key, error)
-	// Confirm makes the operator type the phrase.
-	Confirm func(phrase string) error
 }
 
 // restorer makes a new fleet from the data of a lost one.
@@ -44,6 +45,11 @@ type restorer struct {
 	RestoreOptions
 	localHost
 	state unfinished.Restore
+	// resumes is true if the state is that of an interrupted run. report is what the operator reads first.
+	resumes bool
+	report  string
+	// result is set by the last step.
+	result Restored
 	// noChecksum is true if the plan found a backup without a checksum.
 	noChecksum bool
 	// newInstaller reads this host as init does.
@@ -56,35 +62,90 @@ func (r *restorer) snapshotFile() string {
 }
 
 // Restore makes this host the first of a new fleet, with the data of a lost one. The host may be fresh, or the
-// survivor of that fleet. Nothing changes before the confirmation. It continues an interrupted run. It returns the
-// result, which is nil in a dry run, and a summary for people.
-func Restore(ctx context.Context, o RestoreOptions) (*view.RestoreResult, string, error) {
-	m, err := openLocalHost(o.Options)
+// survivor of that fleet. It continues an interrupted run. It needs no client and no state. Close it.
+type Restore struct {
+	RestoreOptions
+
+	// staged keeps the verified copy of the backup until Close, because fetching that can take minutes.
+	staged *restorer
+	unlock func()
+}
+
+// Restored is the result of a Restore, with a summary for people.
+type Restored = install.Outcome[view.RestoreResult]
+
+// Prepare verifies the backup, and refuses while the old cluster answers. It writes only in the working directory.
+func (a *Restore) Prepare(ctx context.Context, _ *fleet.Client, _ action.StateFunc) (p action.Preview, _ action.Commit[Restored], err error) {
+	if a.staged == nil {
+		if err := a.stage(ctx); err != nil {
+			return p, nil, err
+		}
+	}
+	r := a.staged
+	p.Report = r.report + "\n"
+	if !r.resumes {
+		p.Phrase = r.confirmationPhrase()
+	}
+	p.Steps, err = action.ListSteps(ctx, r.state.Host, r.procedure())
+	p.Digest = action.Digest(r.From, p.Phrase, p.Steps)
+	return p, func() (Restored, error) {
+		defer a.Close()
+		err := r.checkAndRun(ctx, r.procedure())
+		return r.result, err
+	}, err
+}
+
+// Plan returns the preview of Prepare.
+func (a *Restore) Plan(ctx context.Context, f *fleet.Client, read action.StateFunc) (action.Preview, error) {
+	p, _, err := a.Prepare(ctx, f, read)
+	return p, err
+}
+
+// Apply makes the checks of Prepare, and runs the steps.
+func (a *Restore) Apply(ctx context.Context, f *fleet.Client) (Restored, error) {
+	return action.CheckAndCommit(ctx, f, a)
+}
+
+// Close removes the copy of the backup, unless the restore has begun and not ended.
+func (a *Restore) Close() {
+	if a.staged != nil {
+		a.unlock()
+		a.staged = nil
+	}
+}
+
+// stage reads this host, and loads the interrupted restore or plans a new one.
+func (a *Restore) stage(ctx context.Context) error {
+	m, err := openLocalHost(a.Options)
 	if err == nil {
 		err = cmp.Or(unfinished.CheckNoMove(m.s), checkEntryPointRestores(ctx))
 	}
 	if err != nil {
-		return nil, "", err
+		return err
 	}
-	o.Restoring = true
-	r := &restorer{RestoreOptions: o, localHost: m, newInstaller: install.New}
+	r := &restorer{RestoreOptions: a.RestoreOptions, localHost: m, newInstaller: install.New}
+	r.Restoring = true
 	unlock, err := r.lockWorkDir()
 	if err != nil {
-		return nil, "", err
+		return err
 	}
-	defer unlock()
-	if err := r.resumeOrConfirm(ctx); err != nil || r.DryRun {
-		return nil, "", err
+	if err := r.resumeOrPlan(ctx); err != nil {
+		unlock()
+		return err
 	}
-	if err := r.runSteps(ctx, r.steps()); err != nil {
-		return nil, "", err
-	}
-	return r.startFleet(ctx)
+	a.staged, a.unlock = r, unlock
+	return nil
 }
 
-// lockWorkDir keeps a second restore out. unlock removes the working directory, unless a restore is open.
+// lockWorkDir keeps a second restore out, also a dry run. unlock removes the working directory, unless
+// a restore is open.
 func (r *restorer) lockWorkDir() (unlock func(), err error) {
 	dir := unfinished.RestoreDir(r.s)
+	if _, err := os.Stat(dir); errors.Is(err, fs.ErrNotExist) { // a new directory must not revive a cancelled restore
+		if err := unfinished.Journal(r.s).Remove(unfinished.RestoreName); err != nil {
+			return nil, err
+		}
+	}
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, err
 	}
@@ -97,15 +158,15 @@ func (r *restorer) lockWorkDir() (unlock func(), err error) {
 		return nil, fmt.Errorf("another restore runs on this host: wait until it has ended (%w)", err)
 	}
 	return func() {
-		if !machine.Exists(unfinished.RestoreFile(r.s)) {
+		if !unfinished.IsRestoreOpen(r.s) {
 			_ = os.RemoveAll(dir) // the next restore tries again
 		}
 		f.Close()
 	}, nil
 }
 
-// resumeOrConfirm loads an interrupted restore, or plans a new one and has it confirmed.
-func (r *restorer) resumeOrConfirm(ctx context.Context) (err error) {
+// resumeOrPlan loads an interrupted restore, or plans a new one.
+func (r *restorer) resumeOrPlan(ctx context.Context) (err error) {
 	if r.From != founding.Own && r.From != founding.Latest && !backupfile.IsRemote(r.From) {
 		if r.From, err = filepath.Abs(r.From); err != nil {
 			return err
@@ -118,35 +179,48 @@ func (r *restorer) resumeOrConfirm(ctx context.Context) (err error) {
 	case open != nil && !r.asksFor(open):
 		return open.Refusal(r.s)
 	case open != nil:
-		r.state = *open
-		r.Progress.Printf("This continues the interrupted restore from %s.", text.Line(r.From))
-		if err := r.applyState(ctx); err != nil || slices.Contains(open.Done, "start") {
+		r.state, r.resumes = *open, true
+		r.report = fmt.Sprintf("This continues the interrupted restore from %s.", text.Line(r.From))
+		if err := r.applyState(ctx); err != nil {
 			return err
 		}
-		if err := r.checkOldClusterGone(ctx); err != nil {
-			return fmt.Errorf("%w\n  → To cancel the restore, see docs/5-trouble/recovery.md#cancel-a-restore", err)
-		}
-		return nil
+		return r.checkCanResume(ctx)
 	}
-	preview, err := r.planRestore(ctx)
+	if r.report, err = r.planRestore(ctx); err != nil {
+		return fmt.Errorf("nothing was changed: %w", err)
+	}
+	return nil
+}
+
+// checkCanResume refuses if the old cluster has come back before the new one has started.
+func (r *restorer) checkCanResume(ctx context.Context) (err error) {
+	switch {
+	case slices.Contains(r.state.Done, "start"):
+	case slices.Contains(r.state.Done, "stop"): // then what runs here is the new cluster
+		err = r.checkOldHostsSilent(ctx)
+	default:
+		err = r.checkOldClusterGone(ctx)
+	}
 	if err != nil {
-		return fmt.Errorf("nothing was changed: %w", err)
+		return fmt.Errorf("%w\n  → To cancel the restore, see docs/5-trouble/recovery.md#cancel-a-restore", err)
 	}
-	r.Progress.Printf("%s", preview)
-	if r.DryRun {
-		return nil
+	return nil
+}
+
+// checkAndRun runs the steps. A new restore first looks for the old cluster again, because the confirmation may have
+// taken long.
+func (r *restorer) checkAndRun(ctx context.Context, p procedure.Procedure) error {
+	if !r.resumes {
+		if err := cmp.Or(r.checkOldClusterGone(ctx), durable.Sync(filepath.Dir(unfinished.RestoreDir(r.s)))); err != nil {
+			return fmt.Errorf("nothing was changed: %w", err)
+		}
+		r.state.Former = signReplacement(r.s)
 	}
-	if err := r.Confirm(r.confirmationPhrase()); err != nil {
-		return err
+	err := p.Run(ctx)
+	if err != nil && unfinished.IsRestoreOpen(r.s) {
+		return fmt.Errorf("the restore on %s is not complete: %w", r.s.Host, err)
 	}
-	if err := r.checkOldClusterGone(ctx); err != nil { // the confirmation may have taken long
-		return fmt.Errorf("nothing was changed: %w", err)
-	}
-	r.state.Former = signReplacement(r.s)
-	if err := r.saveState(); err != nil {
-		return err
-	}
-	return durable.Sync(filepath.Dir(unfinished.RestoreDir(r.s)))
+	return err
 }
 
 // confirmationPhrase returns what the operator must type. It names each risk that Suffrage cannot rule out.
@@ -171,16 +245,7 @@ func (o RestoreOptions) asksFor(s *unfinished.Restore) bool {
 // fleet or a restore is open.
 func CanRestore(path string) bool {
 	s, err := settings.Read(path)
-	return err == nil && os.Geteuid() == 0 && (machine.Exists(s.HostList().List) || machine.Exists(unfinished.RestoreFile(s)))
-}
-
-// saveState writes the state to the disk, so that a second run can continue.
-func (r *restorer) saveState() error {
-	data, err := json.Marshal(r.state)
-	if err != nil {
-		return err
-	}
-	return durable.WriteFile(unfinished.RestoreFile(r.s), data, 0o600)
+	return err == nil && os.Geteuid() == 0 && (machine.Exists(s.HostList().List) || unfinished.IsRestoreOpen(s))
 }
 
 // applyState copies the planned name, address, voters and K3s unit into the options and settings. So a second run
@@ -194,40 +259,14 @@ func (r *restorer) applyState(ctx context.Context) error {
 	return nil
 }
 
-// restoreStep can be repeated until it is recorded as done. Later it must not run again, because clients
-// may have written to the new cluster.
-type restoreStep struct {
-	name, title string
-	do          func(context.Context) error
-}
-
-// runSteps runs the steps that are not done yet, and records each one when it ends.
-func (r *restorer) runSteps(ctx context.Context, steps []restoreStep) error {
-	for i, step := range steps {
-		if slices.Contains(r.state.Done, step.name) {
-			continue
-		}
-		r.Progress.Printf("%d/%d %s", i+1, len(steps), step.title)
-		err := step.do(ctx)
-		if err == nil {
-			r.state.Done = append(r.state.Done, step.name)
-			err = r.saveState()
-		}
-		if err != nil {
-			return fmt.Errorf("the restore on %s is not complete: %w\n  → To continue: sudo suffrage init --from %s", r.s.Host, err, text.ShellQuote(text.Line(r.From)))
-		}
-	}
-	return nil
-}
-
-// startFleet starts the fleet as init does, and ends the restore.
-func (r *restorer) startFleet(ctx context.Context) (*view.RestoreResult, string, error) {
+// startFleet starts the fleet as init does, and notes the result.
+func (r *restorer) startFleet(ctx context.Context) error {
 	e, err := r.newInstaller(ctx, r.Options)
 	if err != nil {
-		return nil, "", err
+		return err
 	}
 	if err := r.publishReplacement(); err != nil {
-		return nil, "", err
+		return err
 	}
 	restored := r.describeResult(e.K3s)
 	result, summary, err := e.Init(ctx)
@@ -235,10 +274,10 @@ func (r *restorer) startFleet(ctx context.Context) (*view.RestoreResult, string,
 		err = r.restartVirtualIP(ctx)
 	}
 	if err != nil {
-		return nil, "", err
+		return err
 	}
-	err = errors.Join(os.Remove(unfinished.RestoreFile(r.s)), durable.Sync(unfinished.RestoreDir(r.s)))
-	return &view.RestoreResult{InitResult: *result, Gone: r.state.Gone}, restored + summary, err
+	r.result = Restored{Result: &view.RestoreResult{InitResult: *result, Gone: r.state.Gone}, Summary: restored + summary}
+	return nil
 }
 
 // describeResult returns what the operator has to know beside the join lines. k3s is nil if Suffrage runs etcd.

@@ -136,7 +136,7 @@ func (r *restorer) k3sToken(given host.Settings) (string, error) {
 
 // restoreK3s runs K3s's own restore, with the command line and the variables of its unit.
 func (r *restorer) restoreK3s(ctx context.Context) error {
-	if err := r.checkOldClusterGone(ctx); err != nil {
+	if err := r.checkOldHostsSilent(ctx); err != nil {
 		return err
 	}
 	if err := (&host.K3s{Config: r.s.K3s.ConfigDir}).UndoStepDown(); err != nil {

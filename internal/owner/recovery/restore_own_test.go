@@ -37,13 +37,12 @@ func TestRestoreWarnsOfABundleWithoutQuorum(t *testing.T) {
 	must(t, err, keyErr, backupfile.WriteScheduledBundle(t.Context(), old, saved, &file))
 	must(t, os.WriteFile(f.bundle, file.Bytes(), 0o600))
 
-	r, said := f.restorer(f.newHost(""), f.bundle), ""
-	r.Progress, r.DryRun = func(line string) { said += line }, true
+	r := f.restorer(f.newHost(""), f.bundle)
 	unlock, err := r.lockWorkDir()
 	must(t, err)
 	defer unlock()
-	must(t, r.resumeOrConfirm(t.Context()))
-	if !strings.Contains(said, "its voter had no quorum") {
-		t.Errorf("the plan has no warning:\n%s", said)
+	must(t, r.resumeOrPlan(t.Context()))
+	if !strings.Contains(r.report, "its voter had no quorum") {
+		t.Errorf("the plan has no warning:\n%s", r.report)
 	}
 }

@@ -255,8 +255,16 @@ func (r *restorer) oldHostProbe() founding.Look {
 	}}
 }
 
-// checkOldClusterGone refuses while an old member answers.
+// checkOldClusterGone refuses while an old member answers on another host, or has its quorum here.
 func (r *restorer) checkOldClusterGone(ctx context.Context) error {
+	if err := r.checkOldHostsSilent(ctx); err != nil {
+		return err
+	}
+	return r.checkNoQuorum(ctx)
+}
+
+// checkOldHostsSilent refuses while an old member answers on another host.
+func (r *restorer) checkOldHostsSilent(ctx context.Context) error {
 	defer r.Progress.IfSlow("Waiting for the old hosts")()
 	var alive []string
 	for _, seen := range r.oldHostProbe().Ask(ctx, r.state.Places) {
@@ -268,10 +276,7 @@ func (r *restorer) checkOldClusterGone(ctx context.Context) error {
 		return fmt.Errorf("%s: etcd answers on %s, so there would be two clusters\n  → If most voters run, nothing is lost. Look there: sudo suffrage status\n  → Otherwise stop it there: sudo systemctl disable --now suffrage-controller %s",
 			founding.ClusterAlive, strings.Join(slices.Compact(slices.Sorted(slices.Values(alive))), ", "), r.serverUnit())
 	}
-	if ctx.Err() != nil || len(r.state.Done) > 0 { // then what runs here is the new cluster
-		return context.Cause(ctx)
-	}
-	return r.checkNoQuorum(ctx)
+	return context.Cause(ctx)
 }
 
 // describePlan returns the preview that the operator reads before the confirmation.

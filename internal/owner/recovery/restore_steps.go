@@ -12,8 +12,10 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/config"
 	"suffrage/internal/base/durable"
+	"suffrage/internal/base/procedure"
 	"suffrage/internal/base/text"
 	"suffrage/internal/datastore/bundle"
 	"suffrage/internal/datastore/founding"
@@ -25,35 +27,55 @@ import (
 	"suffrage/internal/owner/hostcheck"
 	"suffrage/internal/owner/install"
 	"suffrage/internal/owner/machine"
+	"suffrage/internal/owner/unfinished"
 	"suffrage/internal/rules/distro"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
 	"suffrage/membership/host"
 )
 
-// steps lists the steps of this restore. The first disables all units, so a reboot in between starts nothing. The
-// names are stored, and must not change.
-func (r *restorer) steps() []restoreStep {
-	steps := []restoreStep{{"stop", "Stopping the services", r.stopOldServices}}
+func (r *restorer) procedure() procedure.Procedure {
+	return procedure.Procedure{
+		Name: unfinished.RestoreName, Resume: advice.Sudo("suffrage init --from %s", r.From).Plain(),
+		Journal: unfinished.Journal(r.s), Data: &r.state, Finished: r.state.Done,
+		Steps: r.steps(), Progress: r.Progress,
+	}
+}
+
+// steps lists the steps of this restore. The step "stop" disables all units, so a reboot in between starts nothing.
+// A recorded step must not run again, because clients may have written to the new cluster.
+func (r *restorer) steps() []procedure.Step {
+	steps := []procedure.Step{{Name: "old-file", Do: r.removeOldFile, Always: true}}
+	add := func(name, title, dryRun string, do func(context.Context) error) {
+		steps = append(steps, procedure.Step{Name: name, Title: title, Details: []string{dryRun}, Do: do})
+	}
+	addIdentity := func() {
+		add("identity", "Making the new CA and this host's key", "make the new CA and this host's key", r.makeIdentity)
+	}
+	moveAside := func(context.Context) error { return r.moveFleetAside(false) }
+
+	add("stop", "Stopping the services", "stop the services", r.stopOldServices)
 	if r.From == founding.Own {
-		steps = append(steps, restoreStep{"copy", "Copying the stopped datastore", r.stageStoppedDatastore})
+		add("copy", "Copying the stopped datastore", "copy the stopped datastore", r.stageStoppedDatastore)
 	}
-	steps = append(steps,
-		restoreStep{"aside", "Moving the files of the old fleet aside", func(context.Context) error { return r.moveFleetAside(false) }},
-		restoreStep{"settings", "Writing the settings", r.restoreSettings})
-	identity := restoreStep{"identity", "Making the new CA and this host's key", r.makeIdentity}
+	add("aside", "Moving the files of the old fleet aside", "move the files of the old fleet aside", moveAside)
+	add("settings", "Writing the settings", "write the settings", r.restoreSettings)
 	if r.state.K3sUnit != "" {
-		steps = append(steps,
-			restoreStep{"datastore", "K3s restores the datastore", r.restoreK3s},
-			restoreStep{"start", "Starting K3s", r.startK3s},
-			identity)
+		add("datastore", "K3s restores the datastore", "have K3s restore the datastore", r.restoreK3s)
+		add("start", "Starting K3s", "start K3s", r.startK3s)
+		addIdentity()
 	} else {
-		steps = append(steps,
-			identity,
-			restoreStep{"datastore", "Restoring the datastore", r.restoreDatastore},
-			restoreStep{"start", "Starting etcd", r.startMember})
+		addIdentity()
+		add("datastore", "Restoring the datastore", "restore the datastore", r.restoreDatastore)
+		add("start", "Starting etcd", "start etcd", r.startMember)
 	}
-	return append(steps, restoreStep{"accept", "Cancelling the work of the old fleet", r.acceptCluster})
+	add("accept", "Cancelling the work of the old fleet", "cancel the work of the old fleet", r.acceptCluster)
+	return append(steps, procedure.Step{Name: "fleet", Details: []string{"start Suffrage's services"}, Do: r.startFleet, Always: true})
+}
+
+// removeOldFile removes an older version's record of this restore. The journal has its content by then.
+func (r *restorer) removeOldFile(context.Context) error {
+	return errors.Join(os.RemoveAll(unfinished.OldRestoreFile(r.s)), durable.Sync(unfinished.RestoreDir(r.s)))
 }
 
 func (r *restorer) stopOldServices(ctx context.Context) error {
@@ -187,7 +209,7 @@ func (r *restorer) restoreDatastore(ctx context.Context) error {
 		return err
 	}
 	if here.Record == nil || !here.Record.Made {
-		if err := r.checkOldClusterGone(ctx); err != nil {
+		if err := r.checkOldHostsSilent(ctx); err != nil {
 			return err
 		}
 		f := founding.Founder{Host: e.Settings.Host, Data: e.Settings.Data, Datastore: m.DataDir, Places: r.state.Places, Look: r.oldHostProbe()}
@@ -309,5 +331,5 @@ func (r *restorer) uncordonNodes(ctx context.Context, f *fleet.Client) error {
 			r.state.Maintained = append(r.state.Maintained, d.Host)
 		}
 	}
-	return r.saveState()
+	return procedure.SaveData(ctx)
 }

@@ -21,6 +21,7 @@ import (
 	"go.etcd.io/etcd/server/v3/storage/mvcc"
 	"google.golang.org/protobuf/proto"
 
+	"suffrage/internal/base/procedure"
 	"suffrage/internal/datastore/bundle"
 	"suffrage/internal/datastore/founding"
 	"suffrage/internal/datastore/member"
@@ -116,7 +117,7 @@ func (f *lostFleet) restorer(path, from string) *restorer {
 	finder := localk3s.Finder{Systemd: machinetest.Services{}, Root: f.t.TempDir()}
 	r := &restorer{localHost: localHost{s: load(), hasConfig: true, finder: finder, hasAddress: func(a netip.Addr) bool { return a.String() == "127.0.0.1" }}}
 	r.Config, r.From, r.Address = path, from, "127.0.0.1"
-	r.Key, r.Confirm = func() (bundle.Key, error) { return f.key, nil }, func(string) error { return nil }
+	r.Key = func() (bundle.Key, error) { return f.key, nil }
 	r.newInstaller = func(_ context.Context, o install.Options) (*install.Installer, error) {
 		return &install.Installer{Options: o, Settings: load(), HasConfig: true, Finder: finder, UID: os.Getuid(), GID: os.Getgid()}, nil
 	}
@@ -126,27 +127,40 @@ func (f *lostFleet) restorer(path, from string) *restorer {
 // restore runs all steps but those that need systemd. It dies after the step killAfter, before that is
 // recorded.
 func (r *restorer) restore(ctx context.Context, killAfter string, ran *[]string) error {
+	return r.confirmAndRestore(ctx, func(string) error { return nil }, killAfter, ran)
+}
+
+func (r *restorer) confirmAndRestore(ctx context.Context, confirm func(string) error, killAfter string, ran *[]string) error {
 	unlock, err := r.lockWorkDir()
 	if err != nil {
 		return err
 	}
 	defer unlock()
-	if err := r.resumeOrConfirm(ctx); err != nil {
+	if err := r.resumeOrPlan(ctx); err != nil {
 		return err
 	}
-	steps := r.steps()
-	for i, step := range steps {
-		steps[i].do = func(ctx context.Context) (err error) {
-			if *ran = append(*ran, step.name); step.name != "start" && step.name != "accept" {
-				err = step.do(ctx)
+	if !r.resumes {
+		if err := confirm(r.confirmationPhrase()); err != nil {
+			return err
+		}
+	}
+	p := r.procedure()
+	p.Steps = slices.DeleteFunc(p.Steps, func(s procedure.Step) bool { return s.Name == "fleet" })
+	for i, step := range p.Steps {
+		if step.Always {
+			continue
+		}
+		p.Steps[i].Do = func(ctx context.Context) (err error) {
+			if *ran = append(*ran, step.Name); step.Name != "start" && step.Name != "accept" {
+				err = step.Do(ctx)
 			}
-			if err == nil && step.name == killAfter {
+			if err == nil && step.Name == killAfter {
 				err = errKilled
 			}
 			return err
 		}
 	}
-	return r.runSteps(ctx, steps)
+	return r.checkAndRun(ctx, p)
 }
 
 func TestRestoreContinuesAfterEachStep(t *testing.T) {
@@ -157,7 +171,9 @@ func TestRestoreContinuesAfterEachStep(t *testing.T) {
 	for from, newHost := range map[string]func() string{f.bundle: func() string { return f.newHost("") }, founding.Own: f.newSurvivor} {
 		var names []string
 		for _, step := range f.restorer(f.newHost(""), from).steps() {
-			names = append(names, step.name)
+			if !step.Always {
+				names = append(names, step.Name)
+			}
 		}
 		for i, name := range names {
 			path, ran := newHost(), []string{}
@@ -177,8 +193,8 @@ func TestRestoreContinuesAfterEachStep(t *testing.T) {
 				t.Errorf("after %s, with other data: %v", name, err)
 			}
 			r = f.restorer(path, from)
-			r.Key, r.Confirm = nil, nil // it asks for neither again
-			if err := r.restore(t.Context(), "", &ran); err != nil {
+			r.Key = nil // it asks for no key and no confirmation again
+			if err := r.confirmAndRestore(t.Context(), nil, "", &ran); err != nil {
 				t.Fatalf("from %s, killed after %s: %v", from, name, err)
 			}
 			if want := slices.Concat(names[:i+1], names[i:]); !slices.Equal(ran, want) {
@@ -213,11 +229,12 @@ func TestRefusedRestoreChangesNothing(t *testing.T) {
 	f := newLostFleet(t, "etcd")
 	path := f.newSurvivor()
 	before := digests(t, path)
+	confirm := func(string) error { return nil }
 	refused := func(want string, change func(*restorer)) {
 		t.Helper()
 		r := f.restorer(path, f.bundle)
 		change(r)
-		if err := r.restore(t.Context(), "", new([]string)); err == nil || !strings.Contains(err.Error(), want) {
+		if err := r.confirmAndRestore(t.Context(), confirm, "", new([]string)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v, want %q", err, want)
 		}
 		if !maps.Equal(before, digests(t, path)) {
@@ -249,9 +266,9 @@ func TestRefusedRestoreChangesNothing(t *testing.T) {
 		refused("a link that root did not make", func(r *restorer) { r.s.Member.DataDir = link })
 	}
 	refused("cannot be", func(r *restorer) { r.Address = "127.0.0.9" })
-	refused("restore on h1; etcd is dead on h2,h3", func(r *restorer) { r.Confirm = func(phrase string) error { return errors.New(phrase) } })
+	refused("restore on h1; etcd is dead on h2,h3", func(r *restorer) { confirm = func(phrase string) error { return errors.New(phrase) } })
 	refused("etcd answers on h2", func(r *restorer) { // it comes back while the owner types
-		r.Confirm = func(string) error {
+		confirm = func(string) error {
 			h2, err := net.Listen("tcp", f.h2.Addr().String())
 			t.Cleanup(func() { h2.Close() })
 			return err

@@ -19,18 +19,30 @@ func Journal(s settings.Settings) procedure.Journal {
 }
 
 // JournalAt is Journal for a settings file.
-func JournalAt(path string) procedure.Journal {
+func JournalAt(path string) procedure.Journal { return Journal(readOrDefault(path)) }
+
+func readOrDefault(path string) settings.Settings {
 	s, err := settings.Read(path)
 	if err != nil { // a fresh host gets its settings only in one of the steps
 		s = settings.Default()
 	}
-	return Journal(s)
+	return s
 }
 
 // DescribeInterrupted returns a line for each interrupted root command, with the command that continues it.
 func DescribeInterrupted(path string) (lines []string) {
-	entries, err := JournalAt(path).Interrupted()
+	s := readOrDefault(path)
+	entries, err := Journal(s).Interrupted()
+	if entry := findMoveWithoutEntry(s); entry != nil {
+		entries = append(entries, *entry)
+	}
+	if entry := findResetByHand(s); entry != nil {
+		entries = append(entries, *entry)
+	}
 	for _, entry := range entries {
+		if entry.Name == RestoreName && !IsRestoreOpen(s) { // the owner has cancelled it
+			continue
+		}
 		lines = append(lines, fmt.Sprintf("%s is not complete on this host. To continue: %s", entry.Name, entry.Resume))
 	}
 	if err != nil {

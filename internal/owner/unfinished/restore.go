@@ -8,15 +8,18 @@ import (
 	"os"
 	"path/filepath"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/identity"
+	"suffrage/internal/base/procedure"
 	"suffrage/internal/base/text"
 	"suffrage/internal/datastore/bundle"
 	"suffrage/internal/datastore/founding"
 	"suffrage/internal/fleet/settings"
 	"suffrage/internal/host/container"
+	"suffrage/membership/host"
 )
 
-// Restore is a confirmed restore. It is on the disk before anything changes, and until all is done.
+// Restore is a confirmed restore. It is in the journal before anything changes, and until all is done.
 type Restore struct {
 	From    string `json:"from"`
 	Host    string `json:"host"`
@@ -39,14 +42,14 @@ type Restore struct {
 	Former *identity.FormerFleet `json:"former,omitempty"`
 	// Maintained are the hosts that were in maintenance, if the restore cannot uncordon their Nodes.
 	Maintained []string `json:"maintained,omitempty"`
-	// Done are the steps that are complete.
-	Done []string `json:"done"`
+	// Done are the steps that were complete when LoadRestore ran.
+	Done []string `json:"done,omitempty"`
 }
 
 // RestoreDirSuffix ends the name of RestoreDir. recovery.MadeByRestore looks for it in a cluster's record.
 const RestoreDirSuffix = "-restore"
 
-// RestoreDir is root's working directory for a restore.
+// RestoreDir is root's working directory for a restore. The owner cancels a restore by removing it.
 func RestoreDir(s settings.Settings) string {
 	if container.Inside() { // K3s's container has to read the snapshot, and only root uses these volumes
 		return filepath.Join(s.Data, "restore")
@@ -54,8 +57,17 @@ func RestoreDir(s settings.Settings) string {
 	return s.Data + RestoreDirSuffix
 }
 
-// RestoreFile returns the path of the stored Restore. The file exists only while a restore is open.
-func RestoreFile(s settings.Settings) string { return filepath.Join(RestoreDir(s), "restore.json") }
+// RestoreName names a restore in the journal.
+const RestoreName = "restore"
+
+// OldRestoreFile is where older versions store an open Restore.
+func OldRestoreFile(s settings.Settings) string { return filepath.Join(RestoreDir(s), "restore.json") }
+
+// IsRestoreOpen reports whether a restore was confirmed, and has neither ended nor been cancelled.
+func IsRestoreOpen(s settings.Settings) bool {
+	open, err := LoadRestore(s)
+	return open != nil || err != nil
+}
 
 // Refusal returns the error for a command that cannot run while this restore is open.
 func (s *Restore) Refusal(at settings.Settings) error {
@@ -65,7 +77,24 @@ func (s *Restore) Refusal(at settings.Settings) error {
 
 // LoadRestore returns the open restore, or nil.
 func LoadRestore(s settings.Settings) (*Restore, error) {
-	data, err := os.ReadFile(RestoreFile(s))
+	if _, err := os.Stat(RestoreDir(s)); errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	var state Restore
+	entry, err := Journal(s).Load(RestoreName, &state)
+	if err != nil {
+		return nil, err
+	}
+	if entry == nil {
+		return loadOldRestore(s)
+	}
+	state.Done = entry.Done
+	return &state, nil
+}
+
+// loadOldRestore returns the restore that an older version has left open, or nil.
+func loadOldRestore(s settings.Settings) (*Restore, error) {
+	data, err := os.ReadFile(OldRestoreFile(s))
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission) { // a dry run needs no root
 		return nil, nil
 	}
@@ -101,4 +130,14 @@ func CheckNoRestore(s settings.Settings) error {
 		return open.Refusal(s)
 	}
 	return err
+}
+
+// findResetByHand returns an entry for an incomplete cluster reset of the services' user, or nil. A restore and a move
+// write the same record of a cluster.
+func findResetByHand(s settings.Settings) *procedure.Entry {
+	record, _ := host.ClusterRecord(s.Data) // the member explains a damaged one
+	if record == nil || record.Made || record.By != host.ByReset || record.From == "" || filepath.Dir(record.From) == RestoreDir(s) {
+		return nil
+	}
+	return &procedure.Entry{Name: "reset", Resume: advice.Run("suffrage cluster reset --from %s", record.From).As("suffrage").Plain()}
 }

@@ -1,0 +1,57 @@
+package recovery
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"suffrage/internal/datastore/founding"
+	"suffrage/internal/fleet"
+	"suffrage/internal/owner/action"
+	"suffrage/internal/owner/backupfile"
+	"suffrage/internal/show/view"
+	"suffrage/snapshots"
+)
+
+// RestoreDirectory makes a new data directory from a backup, in one step. It needs no client and no state.
+type RestoreDirectory struct {
+	Backup   *backupfile.Backup
+	Options  snapshots.RestoreOptions
+	Progress fleet.Progress
+}
+
+// Prepare verifies the backup. One without a checksum needs a confirmation.
+func (a *RestoreDirectory) Prepare(ctx context.Context, _ *fleet.Client, _ action.StateFunc) (p action.Preview, _ action.Commit[snapshots.Restored], err error) {
+	defer a.Progress.IfSlow("Verifying the snapshot")()
+	b, o := a.Backup, a.Options
+	facts, err := snapshots.PlanRestore(ctx, b.Path, o)
+	if err != nil {
+		return p, nil, b.Explain(err)
+	}
+	var report strings.Builder
+	view.PrintWarnings(&report, facts)
+	if b.Bundle != nil && b.Bundle.NoQuorum {
+		fmt.Fprintln(&report, view.Wrap(view.NoQuorumWarning, ""))
+	}
+	if facts.NoChecksum {
+		p.Phrase = founding.NoChecksum
+		o.Confirm = func(snapshots.Facts) error { return nil } // the caller has asked for the phrase
+	}
+	p.Report, p.Digest = report.String(), action.Digest(p.Phrase, facts.Revision, facts.HashKV)
+	return p, func() (snapshots.Restored, error) {
+		defer a.Progress.IfSlow("Restoring the snapshot")()
+		made, err := snapshots.Restore(ctx, b.Path, o)
+		return made, b.Explain(err)
+	}, nil
+}
+
+// Plan returns the preview of Prepare.
+func (a *RestoreDirectory) Plan(ctx context.Context, f *fleet.Client, read action.StateFunc) (action.Preview, error) {
+	p, _, err := a.Prepare(ctx, f, read)
+	return p, err
+}
+
+// Apply makes the checks of Prepare, and makes the directory.
+func (a *RestoreDirectory) Apply(ctx context.Context, f *fleet.Client) (snapshots.Restored, error) {
+	return action.CheckAndCommit(ctx, f, a)
+}
