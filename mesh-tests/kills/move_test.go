@@ -1,0 +1,117 @@
+package kills
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"suffrage/internal/base/procedure/proceduretest"
+	"suffrage/internal/datastore/move"
+	"suffrage/internal/owner/localk3s"
+	"suffrage/internal/owner/machine"
+	"suffrage/internal/owner/mover"
+	"suffrage/internal/owner/unfinished"
+	"suffrage/internal/show/view"
+	"suffrage/membership/host"
+)
+
+// moveRun returns a run of adopt or release. Before the decision a reboot must never start K3s, and the run checks that.
+func (h *testHost) moveRun(d move.Direction, undo bool, result *view.MoveResult) func(context.Context) error {
+	return func(ctx context.Context) (err error) {
+		if s := h.moveState(); s.Open() && s.Decision == "" && s.Done >= 2 && !isFencedByMove(k3sUnit) {
+			h.t.Errorf("K3s could start after %v", s.Steps)
+		}
+		a := &mover.Move{Options: mover.Options{Config: h.config, Progress: h.logProgress, Direction: d, Undo: undo}}
+		defer a.Close()
+		*result, err = a.Apply(ctx, nil)
+		return err
+	}
+}
+
+func (h *testHost) moveState() (s move.State) {
+	must(h.t, machine.ReadJSON(unfinished.MoveFile(h.loadSettings()), &s))
+	return s
+}
+
+// checkK3sUses fails unless K3s and Suffrage's services run on this datastore, and no fence is left.
+func (h *testHost) checkK3sUses(store move.Store) {
+	h.t.Helper()
+	want := []string{k3sUnit, machine.AgentUnit, machine.AuthorityUnit, machine.ControllerUnit}
+	if store == move.Endpoint {
+		want = append(want, localk3s.EndpointSocket, memberUnit)
+	}
+	running, _ := h.ActiveServices(h.t.Context())
+	fences, _ := filepath.Glob("/etc/systemd/system/*/suffrage-move.*")
+	if h.k3s.store != store || !slices.Equal(running, want) || len(fences) > 0 {
+		h.t.Fatalf("K3s uses %s, want %s; running: %v; fences: %v", h.k3s.store, store, running, fences)
+	}
+}
+
+var moves = []struct {
+	direction move.Direction
+	from, to  move.Store
+}{{move.Adopt, move.Embedded, move.Endpoint}, {move.Release, move.Endpoint, move.Embedded}}
+
+// TestAdoptAndRelease undoes each move at the last moment, and then completes it.
+func TestAdoptAndRelease(t *testing.T) {
+	if ranInSandbox(t) {
+		return
+	}
+	h := newK3sHost(t)
+	for _, m := range moves {
+		var r view.MoveResult
+		old := h.checkMarker()
+		proceduretest.KillAt(t, "before decide", h.moveRun(m.direction, false, &r))
+		must(t, h.killInTurn(h.moveRun(m.direction, true, &r)))
+		h.checkK3sUses(m.from)
+		if !r.Undone || h.checkMarker() != old {
+			t.Fatalf("%s was not undone: %+v", m.direction, r)
+		}
+		must(t, h.killInTurn(h.moveRun(m.direction, false, &r)))
+		h.checkK3sUses(m.to)
+		if r.Undone || len(r.Kept) != 1 || h.checkMarker() == old {
+			t.Fatalf("%s ends with %+v", m.direction, r)
+		}
+	}
+}
+
+// Older versions have no journal, and the oldest only count the steps.
+func TestMoveOfAnOlderVersionContinues(t *testing.T) {
+	if ranInSandbox(t) {
+		return
+	}
+	h := newK3sHost(t)
+	for _, m := range moves {
+		var r view.MoveResult
+		proceduretest.KillAt(t, "before make-datastore", h.moveRun(m.direction, false, &r))
+		s, state := h.loadSettings(), h.moveState()
+		if m.direction == move.Adopt {
+			state.Steps = nil
+		}
+		must(t, machine.WriteJSON(unfinished.MoveFile(s), state), os.RemoveAll(string(unfinished.Journal(s))))
+		if status := fmt.Sprint(unfinished.DescribeInterrupted(h.config)); !strings.Contains(status, "cluster "+string(m.direction)) {
+			t.Errorf("status says %s", status)
+		}
+		must(t, h.moveRun(m.direction, false, &r)(t.Context()))
+		h.checkK3sUses(m.to)
+		h.checkMarker()
+	}
+}
+
+func TestDryRunOfAMoveStopsNothing(t *testing.T) {
+	if ranInSandbox(t) {
+		return
+	}
+	h := newK3sHost(t)
+	h.beforeJob = func(job host.Job, unit string) { t.Errorf("the dry run does: %s %s", job, unit) }
+	a := &mover.Move{Options: mover.Options{Config: h.config, Direction: move.Adopt, DryRun: true}}
+	p, err := a.Plan(t.Context(), nil, nil)
+	must(t, err, a.Close())
+	if !slices.Contains(p.Steps.Lines, "start K3s on the new datastore") || machine.Exists(unfinished.MoveDir(h.loadSettings())) {
+		t.Errorf("it lists %q, or has left files", p.Steps.Lines)
+	}
+}
