@@ -1,11 +1,15 @@
 package main
 
 import (
-	"slices"
+	"encoding/json"
 	"strings"
 	"testing"
+	"time"
 
-	"suffrage/internal/host/container"
+	"suffrage/internal/base/advice"
+	"suffrage/internal/service/admission"
+	"suffrage/internal/show/view"
+	"suffrage/membership"
 )
 
 func TestMessagesInAContainer(t *testing.T) {
@@ -23,12 +27,27 @@ func TestMessagesInAContainer(t *testing.T) {
 	}
 }
 
-func TestEveryCommandIsTranslated(t *testing.T) {
-	var names []string
-	for _, c := range newRoot().Commands() {
-		names = append(names, c.Name())
+// A host with systemd refuses, and the owner reads that in a container.
+func TestRefusalsOfOtherHostsAreRenderedHere(t *testing.T) {
+	const outside = "by 'sudo suffrage leave'"
+	next := advice.Textf("%s: %s", outside, advice.Sudo("suffrage status"))
+	var sent, got struct {
+		Refusal membership.Refusal
+		CA      admission.Refused
 	}
-	if slices.Sort(names); !slices.Equal(names, container.Commands) {
-		t.Errorf("container.Commands has\n%v, want\n%v", container.Commands, names)
+	sent.Refusal.SetNext(next)
+	sent.CA = admission.Refused{Text: next.Plain(), Parts: next}
+	data, _ := json.Marshal(sent)
+	if err := json.Unmarshal(data, &got); err != nil {
+		t.Fatal(err)
+	}
+	advice.SetReader(&advice.Docker{})
+	defer advice.SetReader(nil)
+	var out strings.Builder
+	view.PrintRefusals(&out, []membership.Refusal{got.Refusal}, time.Now())
+	for _, said := range []string{out.String(), got.CA.Error()} {
+		if !strings.Contains(said, outside+": docker compose exec suffrage suffrage status") {
+			t.Errorf("it says: %s", said)
+		}
 	}
 }

@@ -46,12 +46,24 @@ const (
 )
 
 func runAs(ctx context.Context, name string, args []string, stdout, stderr io.Writer) int {
-	advice.SetReader(container.Reader())
+	reader := container.Reader()
+	advice.SetReader(reader)
 	defer advice.SetReader(nil)
+	answer, errs := &safeWriter{Writer: stdout}, &safeWriter{Writer: stderr}
+	err := runCommand(ctx, name, args, answer, errs)
+	advice.SetReader(reader) // a person reads the error, also with -o json
+	if err != nil && !errors.As(err, new(*exitError)) {
+		fmt.Fprintf(errs, "%s: %v\n", name, err)
+	}
+	printNote(answer, errs)
+	return exitCode(err)
+}
+
+// runCommand runs one command line, and returns its error without printing it.
+func runCommand(ctx context.Context, name string, args []string, answer, errs *safeWriter) error {
 	root := newRoot()
 	setDisplayName(root, name)
 	root.SetArgs(args)
-	answer, errs := &safeWriter{Writer: stdout}, &safeWriter{Writer: stderr, translates: container.Inside()}
 	root.SetOut(answer)
 	root.SetErr(errs)
 	c, err := root.ExecuteContextC(ctx)
@@ -64,11 +76,7 @@ func runAs(ctx context.Context, name string, args []string, stdout, stderr io.Wr
 	if err == nil {
 		err = answer.err
 	}
-	if err != nil && !errors.As(err, new(*exitError)) {
-		fmt.Fprintf(errs, "%s: %v\n", name, err)
-	}
-	printNote(answer, errs)
-	return exitCode(err)
+	return err
 }
 
 // exitError ends the process with a code, and prints nothing.
@@ -135,7 +143,9 @@ file that you wrote is wrong.`,
 		if forms := strings.Fields(c.Annotations[moreForms]); o != "text" && o != "json" && !slices.Contains(forms, o) {
 			return config.Invalid(fmt.Errorf("--output %q: allowed are %s and json", o, strings.Join(append([]string{"text"}, forms...), ", ")))
 		}
-		translateAnswer(c)
+		if o != "text" { // programs expect the same commands from every host
+			advice.SetReader(nil)
+		}
 		if c.Flags().Changed("config") && !slices.Contains(withoutSettings, strings.TrimPrefix(c.CommandPath(), root.Name()+" ")) {
 			_, err := settings.Load(configPath(c))
 			return err

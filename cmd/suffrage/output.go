@@ -15,7 +15,6 @@ import (
 
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/text"
-	"suffrage/internal/host/container"
 	"suffrage/internal/show/view"
 )
 
@@ -65,10 +64,7 @@ type safeWriter struct {
 	mu   sync.Mutex // the log and a command write at once
 	rest []byte     // the beginning of a character
 	err  error
-
-	// translates is set if the text is for people, who need the commands in it for a container.
-	translates bool
-	note       string // goes after all translated text
+	note string // about commands for other hosts; it goes after all other text
 }
 
 func (c *safeWriter) Write(p []byte) (int, error) {
@@ -77,28 +73,12 @@ func (c *safeWriter) Write(p []byte) (int, error) {
 	whole, rest := text.Whole(append(c.rest, p...))
 	c.rest = append([]byte(nil), rest...)
 	said := text.Lines(string(whole))
-	if c.translates {
-		said = container.Translate(said)
-		c.note = cmp.Or(c.note, container.OtherHostNote(said))
-	}
+	c.note = cmp.Or(c.note, advice.OtherHostNote(said))
 	_, err := io.WriteString(c.Writer, said)
 	if err != nil && c.err == nil {
 		c.err = fmt.Errorf("the answer could not be written: %w", err)
 	}
 	return len(p), err
-}
-
-// translateAnswer has a command in a container print commands for Docker. Other formats than text stay as they are,
-// and so does what only describes commands.
-func translateAnswer(c *cobra.Command) {
-	name, _, _ := strings.Cut(strings.TrimPrefix(c.CommandPath(), c.Root().CommandPath()+" "), " ")
-	format, _ := c.Flags().GetString("output")
-	if format != "text" {
-		advice.SetReader(nil)
-	}
-	if w, is := c.OutOrStdout().(*safeWriter); is && format == "text" && name != "man" && slices.Contains(container.Commands, name) {
-		w.translates = container.Inside()
-	}
 }
 
 // printNote ends the output of a command that has printed a command for another host.

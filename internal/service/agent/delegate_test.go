@@ -2,11 +2,14 @@ package agent
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
 	"strings"
 	"testing"
+
+	"suffrage/internal/base/advice"
 )
 
 // A long answer takes several round trips on a new connection, unless it is compressed. Older programs
@@ -42,5 +45,18 @@ func TestAnswerOfACallIsCompressed(t *testing.T) {
 		if err := c.Delegate(t.Context(), name, "state", nil, &got, nil); err != nil || got != state {
 			t.Errorf("%s: %d bytes: %v", name, len(got), err)
 		}
+	}
+}
+
+func TestErrorOfACallKeepsItsCommands(t *testing.T) {
+	f := newTestFleet(t, "h1", "h2", "h3")
+	o := f.options("h2")
+	o.Delegate = func(context.Context, Call) (any, error) {
+		return nil, fmt.Errorf("h2: %w", advice.Errorf("see: %s", advice.Run("suffrage status")))
+	}
+	f.start(o)
+	err := f.client("h1").Delegate(t.Context(), "h2", "state", nil, new(string), nil)
+	if call, is := errors.AsType[*CallError](err); !is || !call.Text.Has("suffrage", "status") || call.Error() != "h2: see: suffrage status" {
+		t.Errorf("the error is %#v", err)
 	}
 }
