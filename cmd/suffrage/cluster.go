@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/config"
 	"suffrage/internal/datastore/founding"
 	"suffrage/internal/fleet"
@@ -114,7 +115,7 @@ options or settings, not root, or not confirmed.`,
 			}
 			if _, _, listed := s.ListEntry(); listed {
 				if os.Geteuid() != 0 {
-					return config.Invalid(fmt.Errorf("only root can move a host: sudo %s", c.CommandPath()))
+					return config.Invalid(advice.Errorf("only root can move a host: %s", advice.Sudo("suffrage cluster readdress")))
 				}
 				confirm := func(phrase string) error { return confirmText(c, phrase) }
 				to, err := readdress.Readdress(c.Context(), s, c.Flag("address").Value.String(), c.Flag("authority").Value.String(), progressOf(c), confirm)
@@ -177,7 +178,7 @@ settings, or not confirmed.`,
 }
 
 func createCluster(c *cobra.Command, _ []string) error {
-	f, m, agents, err := install.OpenFounder(configPath(c), c.CommandPath())
+	f, m, agents, err := install.OpenFounder(configPath(c), commandName(c))
 	if err != nil {
 		return err
 	}
@@ -209,7 +210,8 @@ func createCluster(c *cobra.Command, _ []string) error {
 	}
 	next := "start suffrage-member on " + strings.Join(slices.Sorted(maps.Keys(p.Members)), ", ")
 	if len(p.Missing) > 0 {
-		next = fmt.Sprintf("run suffrage cluster create on %s, and then start suffrage-member on all members", strings.Join(p.Missing, ", "))
+		next = fmt.Sprintf("run %s on %s, and then start suffrage-member on all members",
+			advice.Run("suffrage cluster create"), strings.Join(p.Missing, ", "))
 	}
 	return printResultf(c, p, "created: member %s of cluster %s on %s\nnext: %s\n", p.Member, p.Cluster, f.Host, next)
 }
@@ -220,7 +222,7 @@ func foundingFailed(c *cobra.Command, f founding.Founder, p founding.Plan, err e
 	if len(p.Refusals) > 0 {
 		return refusedFounding(c, p)
 	}
-	err = fmt.Errorf("%w; to continue, run the same suffrage cluster %s command again", err, p.By)
+	err = advice.Errorf("%w; to continue, run the same %s command again", err, advice.Run("suffrage %s", []string{"cluster", p.By}))
 	if r, _ := host.ClusterRecord(f.Data); r == nil || r.Made || r.By != host.ByReset {
 		return err
 	}
@@ -237,7 +239,7 @@ func refusedFounding(c *cobra.Command, p founding.Plan) error {
 	}
 	var text strings.Builder
 	for _, r := range p.Refusals {
-		fmt.Fprintf(&text, "\n%s\n%s", view.Wrap(r.String(), "  "), view.Wrap("→ "+r.Next, "    "))
+		fmt.Fprintf(&text, "\n%s\n%s", view.Wrap(r.String(), "  "), view.Wrap("→ "+r.NextStep().String(), "    "))
 	}
 	return fmt.Errorf("nothing was changed: cluster %s is refused:%s", p.By, text.String())
 }
@@ -307,13 +309,14 @@ func resetCluster(c *cobra.Command, o founding.ResetOptions) error {
 		}
 		return restoreFleet(c, r)
 	case o.From == "":
-		return config.Invalid(errors.New("choose the data for the new cluster: --from FILE, latest or own; suffrage snapshot list shows the files\n  → In a fleet that init made, root needs no flag\n  → Otherwise see docs/5-trouble/recovery.md#a-fleet-that-was-set-up-by-hand"))
+		return config.Invalid(advice.Errorf("choose the data for the new cluster: --from FILE, latest or own; %s shows the files\n  → In a fleet that init made, root needs no flag\n  → Otherwise see docs/5-trouble/recovery.md#a-fleet-that-was-set-up-by-hand",
+			advice.Run("suffrage snapshot list")))
 	case c.Flags().Changed("key") || isBundle(o.From):
-		return config.Invalid(errors.New("to restore a bundle, run: sudo suffrage init --from FILE"))
+		return config.Invalid(advice.Errorf("to restore a bundle, run: %s", advice.Sudo("suffrage init --from FILE")))
 	case o.From != founding.Latest && o.From != founding.Own:
 		o.From = resolveSnapshot(c, o.From)
 	}
-	f, _, agents, err := install.OpenFounder(configPath(c), c.CommandPath())
+	f, _, agents, err := install.OpenFounder(configPath(c), commandName(c))
 	if err != nil {
 		return err
 	}

@@ -12,6 +12,7 @@ import (
 
 	"go.uber.org/goleak"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/datastore/founding"
 	"suffrage/internal/datastore/member"
 	"suffrage/internal/owner/install"
@@ -122,11 +123,11 @@ func TestFoundingAsRoot(t *testing.T) {
 
 	// Where there is no data yet, the key is that of the user whose it will be.
 	s.Data = filepath.Join(t.TempDir(), "data")
-	if err := install.CheckUser(s, "suffrage cluster create"); err == nil || !strings.Contains(err.Error(), "sudo -u nobody suffrage cluster create") {
+	if err := install.CheckUser(s, advice.Run("suffrage cluster create")); err == nil || !strings.Contains(err.Error(), "sudo -u nobody suffrage cluster create") {
 		t.Errorf("there is no data, and the key is another user's: %v", err)
 	}
 	owned(0, f.settings["h1"].Data, s.KeyFile())
-	if err := install.CheckUser(s, "suffrage cluster create"); err != nil {
+	if err := install.CheckUser(s, advice.Run("suffrage cluster create")); err != nil {
 		t.Errorf("there is no data, and the key is root's: %v", err)
 	}
 	f.eventually("root makes a cluster where all is root's", func() bool {

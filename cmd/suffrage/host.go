@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/config"
 	"suffrage/internal/fleet"
 	"suffrage/internal/fleet/settings"
@@ -143,7 +144,7 @@ the host is not in the roster.`,
 				fmt.Fprintf(w, "%s can be tried again, requested by %s\n", host, s.By)
 				fmt.Fprintln(w, "its record is forgiven: earlier absences and time over the limits do not count")
 				if !mark.IsEligible() {
-					fmt.Fprintf(w, "it is %s; to allow it a vote, run: suffrage host eligible %s\n", mark.Word(), host)
+					fmt.Fprintf(w, "it is %s; to allow it a vote, run: %s\n", mark.Word(), advice.Run("suffrage host eligible %s", host))
 				}
 				marks = append(marks, mark)
 			}

@@ -10,8 +10,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/config"
-	"suffrage/internal/base/text"
 	"suffrage/internal/datastore/bundle"
 	"suffrage/internal/datastore/founding"
 	"suffrage/internal/owner/action"
@@ -72,7 +72,7 @@ settings, not root, or not confirmed.`,
 			case given("from") && (from == "" || given("authority")):
 				return config.Invalid(errors.New("--from needs a file, and makes a new CA: leave --authority out"))
 			case given("from") && o.ForK3s:
-				return config.Invalid(errors.New("restore first, without --for-k3s; then run: sudo suffrage init --for-k3s"))
+				return config.Invalid(advice.Errorf("restore first, without --for-k3s; then run: %s", advice.Sudo("suffrage init --for-k3s")))
 			case given("from"):
 				return restoreFleet(c, recovery.RestoreOptions{Options: o, From: from})
 			case given("key") || given("confirm"):
@@ -122,15 +122,15 @@ func performInstall[R any](c *cobra.Command, a action.Action[install.Outcome[R]]
 }
 
 // commandLine is the running command with its arguments and flags, for a hint.
-func commandLine(c *cobra.Command) string {
-	words := []string{c.CommandPath()}
-	for _, arg := range c.Flags().Args() {
-		words = append(words, text.ShellQuote(text.Line(arg)))
-	}
-	c.Flags().Visit(func(f *pflag.Flag) {
-		words = append(words, "--"+f.Name+"="+text.ShellQuote(text.Line(f.Value.String())))
-	})
-	return strings.Join(words, " ")
+func commandLine(c *cobra.Command) advice.Command {
+	line := commandName(c).With(c.Flags().Args()...)
+	c.Flags().Visit(func(f *pflag.Flag) { line = line.With("--" + f.Name + "=" + f.Value.String()) })
+	return line
+}
+
+// commandName is the running command without its arguments.
+func commandName(c *cobra.Command) advice.Command {
+	return advice.Command{Args: strings.Fields(c.CommandPath())}
 }
 
 func newLeaveCmd() *cobra.Command {
@@ -205,7 +205,8 @@ something failed, with what to do; 2 wrong arguments or settings, or not root.`,
 		Example: "  sudo suffrage join 100.64.0.1 CODE\n  sudo suffrage join 100.64.0.1\n  suffrage join",
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) > 2 {
-				return config.Invalid(fmt.Errorf("join takes the line that 'sudo suffrage host invite' prints: ADDRESS and CODE; got %d arguments", len(args)))
+				return config.Invalid(advice.Errorf("join takes the line that '%s' prints: ADDRESS and CODE; got %d arguments",
+					advice.Sudo("suffrage host invite"), len(args)))
 			}
 			return nil
 		},
@@ -244,7 +245,7 @@ func listNearby(c *cobra.Command) error {
 	found, err := nearby.Look(c.Context(), lookFor)
 	stop()
 	if err != nil {
-		return fmt.Errorf("%w: run 'sudo suffrage host invite' on a voter, then type here the line that it prints", err)
+		return advice.Errorf("%w: run '%s' on a voter, then type here the line that it prints", err, advice.Sudo("suffrage host invite").There())
 	}
 	fleets := []view.NearbyFleet{}
 	for _, f := range found {
@@ -252,7 +253,7 @@ func listNearby(c *cobra.Command) error {
 		if f.Authority.Port() == admission.DefaultPort {
 			at = f.Authority.Addr().String()
 		}
-		fleets = append(fleets, view.NearbyFleet{Host: f.Host, Address: at, Fingerprint: f.Fingerprint, Next: "sudo suffrage join " + at})
+		fleets = append(fleets, view.NearbyFleet{Host: f.Host, Address: at, Fingerprint: f.Fingerprint, Next: advice.Sudo("suffrage join %s", at).String()})
 	}
 	err = printResult(c, fleets, func(w io.Writer) {
 		for _, f := range fleets {

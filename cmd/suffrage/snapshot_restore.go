@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/config"
 	"suffrage/internal/fleet/settings"
 	"suffrage/internal/owner/recovery"
@@ -61,7 +62,7 @@ wrong arguments or settings, not confirmed, or the host is not in the roster.`,
 			out, err := restoreBackup(c, resolveSnapshot(c, args[0]), o)
 			switch {
 			case errors.Is(err, fs.ErrNotExist):
-				return fmt.Errorf("%w; suffrage snapshot list shows the snapshots on this host", err)
+				return advice.Errorf("%w; %s shows the snapshots on this host", err, advice.Run("suffrage snapshot list"))
 			case err != nil:
 				return err
 			}

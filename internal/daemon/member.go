@@ -174,7 +174,7 @@ func tryCreateFirstCluster(ctx context.Context, s settings.Settings, m *member.C
 		return fmt.Sprintf("%d of %d first voters have joined", len(hosts), l.Voters), nil
 	}
 	m.InitialCluster = s.Founders()
-	f, _, agents, err := install.OpenFounder(s.Path, "suffrage member")
+	f, _, agents, err := install.OpenFounder(s.Path, advice.Run("suffrage member"))
 	if err != nil {
 		return "", err
 	}

@@ -14,6 +14,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/identity"
 	"suffrage/internal/base/poll/polltest"
 	"suffrage/internal/base/procedure/proceduretest"
@@ -96,7 +97,7 @@ func newFleet(t *testing.T, voters, standbys int) (hosts []*testHost) {
 func (h *testHost) logProgress(line string) { h.t.Log(h.name, line) }
 
 func (h *testHost) installOptions() install.Options {
-	return install.Options{Config: h.config, Command: "suffrage init", Progress: h.logProgress}
+	return install.Options{Config: h.config, Command: advice.Run("suffrage init"), Progress: h.logProgress}
 }
 
 func (h *testHost) initFleet(voters int) {

@@ -4,7 +4,7 @@
 // A command describes itself, and changes nothing while it does:
 //
 //	p := procedure.Procedure{
-//		Name: "rename", Resume: "sudo suffrage rename " + to,
+//		Name: "rename", Resume: advice.Sudo("suffrage rename %s", to),
 //		Journal: unfinished.Journal(s), Progress: progress, Data: &state,
 //		Steps: []procedure.Step{
 //			{Name: "stop", Title: "stop the agent", Do: stopAgent, Always: true},

@@ -19,8 +19,8 @@ type Journal string
 
 // Entry is a procedure that has begun and not ended.
 type Entry struct {
-	Name   string `json:"name"`
-	Resume string `json:"resume"`
+	Name   string         `json:"name"`
+	Resume advice.Command `json:"resume"`
 	// Done names the finished steps, so a version with other steps can continue.
 	Done []string        `json:"done"`
 	Data json.RawMessage `json:"data,omitempty"`

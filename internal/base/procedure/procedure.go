@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+
+	"suffrage/internal/base/advice"
 )
 
 // Step is one change that a procedure makes.
@@ -30,7 +32,7 @@ type Procedure struct {
 	// Name names the entry in the journal, so it never changes.
 	Name string
 	// Resume is the command line that continues the procedure. Errors and status print it, so it has no secret.
-	Resume  string
+	Resume  advice.Command
 	Journal Journal
 	Steps   []Step
 	// Data points to what a later run needs, or is nil. Run stores it as JSON before the first step, and after each.
@@ -116,7 +118,7 @@ func (p Procedure) Run(ctx context.Context) error {
 	case err == nil:
 		return p.Journal.Remove(p.Name)
 	case !isRefusal:
-		return fmt.Errorf("%w\n  → To continue: %s", err, p.Resume)
+		return advice.Errorf("%w\n  → To continue: %s", err, p.Resume)
 	case !resumed:
 		_ = p.Journal.Remove(p.Name) // the refusal matters more, and the next run removes the entry
 	}

@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/procedure"
 	"suffrage/internal/base/procedure/proceduretest"
 )
@@ -23,7 +24,7 @@ type example struct {
 
 func newExample(t *testing.T) *example {
 	e := &example{}
-	e.Name, e.Resume = "example", "sudo suffrage example"
+	e.Name, e.Resume = "example", advice.Sudo("suffrage example")
 	e.Journal = procedure.Journal(filepath.Join(t.TempDir(), "journal"))
 	e.Progress = func(line string) { e.printed = append(e.printed, line) }
 	for _, name := range []string{"a", "b", "c"} {

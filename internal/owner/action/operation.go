@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/config"
 	"suffrage/internal/base/poll"
 	"suffrage/internal/fleet"
@@ -126,7 +127,7 @@ func findDeadMember(v membership.View, q *membership.Request) error {
 	}
 	q.Member = v.Members[i].ID
 	if err := q.Validate(); err != nil {
-		return config.Invalid(fmt.Errorf("suffrage remove-dead: %w", err))
+		return config.Invalid(advice.Errorf("%s: %w", advice.Run("suffrage remove-dead"), err))
 	}
 	return nil
 }
@@ -139,8 +140,8 @@ func refuseRequest(q membership.Request, d membership.Decision) error {
 func checkNotBusy(in membership.Inputs, q membership.Request) error {
 	switch {
 	case in.Open != nil:
-		return fmt.Errorf("nothing was requested: operation %s (%s) by %s has been open since %s: suffrage operations show %[1]s",
-			in.Open.ID, in.Open.Title(), in.Open.By, view.Timestamp(in.Open.Begun))
+		return advice.Errorf("nothing was requested: operation %s (%s) by %s has been open since %s: %s",
+			in.Open.ID, in.Open.Title(), in.Open.By, view.Timestamp(in.Open.Begun), advice.Run("suffrage operations show %s", in.Open.ID))
 	case in.Request != nil && q.Displaces(*in.Request):
 	case in.Request != nil:
 		return fmt.Errorf("nothing was requested: there is already a request since %s: %s; %s", view.Timestamp(in.Request.At), in.Request, pendingRequestHint(*in.Request))
@@ -160,16 +161,16 @@ func explainRequestError(f *fleet.Client, err error) error {
 // pendingRequestHint says how a stored request ends.
 func pendingRequestHint(q membership.Request) string {
 	if q.Change() == membership.Resize {
-		return "suffrage target shows the progress, and how to cancel it"
+		return fmt.Sprintf("%s shows the progress, and how to cancel it", advice.Run("suffrage target"))
 	}
 	return "the controller takes it up first"
 }
 
 func modeError(d membership.Decision) error {
 	if d.Mode == membership.UnknownMode {
-		return errors.New("nothing was requested: etcd cannot be read; run: suffrage status")
+		return advice.Errorf("nothing was requested: etcd cannot be read; run: %s", advice.Run("suffrage status"))
 	}
-	return fmt.Errorf("nothing was requested: the mode is %s; first run: suffrage mode %s", d.Mode, membership.Active)
+	return advice.Errorf("nothing was requested: the mode is %s; first run: %s", d.Mode, advice.Run("suffrage mode %s", membership.Active))
 }
 
 // describeRequest describes a request without its actor.
@@ -256,7 +257,8 @@ func (w *follower) reportWait(ctx context.Context) error {
 func (w *follower) reportStartDelay(ctx context.Context) {
 	why := describeStartDelay(ctx, w.f)
 	if why != "" && w.request.Permitted && time.Since(w.request.At) > quietWait && mayOlderControllerLead(ctx, w.f) {
-		why += "; an older controller starts this only in mode active: upgrade it (suffrage versions), or run: suffrage mode active"
+		why += fmt.Sprintf("; an older controller starts this only in mode active: upgrade it (%s), or run: %s",
+			advice.Run("suffrage versions"), advice.Run("suffrage mode active"))
 	}
 	w.report(why)
 }
@@ -311,9 +313,9 @@ func (w *follower) refusalError(ctx context.Context) error {
 // interruptedError says what continues after Ctrl-C.
 func (w *follower) interruptedError() error {
 	if w.id == "" {
-		return fmt.Errorf("this report ended; the controller still carries out the request: suffrage operations list")
+		return advice.Errorf("this report ended; the controller still carries out the request: %s", advice.Run("suffrage operations list"))
 	}
-	return fmt.Errorf("this report ended; the controller continues the operation: suffrage operations show %s", w.id)
+	return advice.Errorf("this report ended; the controller continues the operation: %s", advice.Run("suffrage operations show %s", w.id))
 }
 
 // report sends a line with the time, unless it repeats the last one.
@@ -332,7 +334,7 @@ func describeStartDelay(ctx context.Context, f *fleet.Client) string {
 	seen, err := f.Lease.Get(ctx)
 	switch r := seen.Record; {
 	case errors.Is(leaderErr, etcd.ErrNoLeader):
-		return "waiting for a controller: none leads; run: suffrage status"
+		return fmt.Sprintf("waiting for a controller: none leads; run: %s", advice.Run("suffrage status"))
 	case err != nil || leaderErr != nil:
 		return ""
 	case seen.Version == "":
@@ -340,5 +342,6 @@ func describeStartDelay(ctx context.Context, f *fleet.Client) string {
 	case r.Holder.Host != "":
 		return fmt.Sprintf("waiting for the Lease: %s has it (%s); if that host is down, another controller takes it after %v", r.Holder.Host, r.Purpose, r.Duration)
 	}
-	return fmt.Sprintf("waiting for the controller on %s; if this lasts, see its log there: journalctl -u suffrage-controller", leader.Host)
+	return fmt.Sprintf("waiting for the controller on %s; if this lasts, see its log there: %s",
+		leader.Host, advice.Run("journalctl -u suffrage-controller").There())
 }

@@ -118,7 +118,7 @@ func runsOwnEtcd(ctx context.Context, s settings.Settings, l *identity.List) boo
 // planCA fetches the list of the new CA if the operator has named one. Otherwise it checks that the old CA is lost,
 // and asks to confirm that.
 func (a *resetter) planCA(ctx context.Context, f *fleet.Client) (p action.Preview, err error) {
-	s, l, err := machine.LoadListAsRoot(f.Settings.Path, "authority reset")
+	s, l, err := machine.LoadListAsRoot(f.Settings.Path, advice.Sudo("suffrage authority reset"))
 	if err != nil {
 		return p, err
 	}
@@ -138,10 +138,12 @@ func (a *resetter) planCA(ctx context.Context, f *fleet.Client) (p action.Previe
 	state := f.Authority(ctx, membership.View{})
 	switch usable := slices.DeleteFunc(l.Holders(), func(h string) bool { return state.Missing[h] != "" }); {
 	case state.Answers, RunsHere(s, l):
-		err := fmt.Errorf("nothing was changed: the CA on %s is not lost\n  → To replace it anyway: sudo suffrage authority replace", state.Host)
+		err := advice.Errorf("nothing was changed: the CA on %s is not lost\n  → To replace it anyway: %s",
+			state.Host, advice.Sudo("suffrage authority replace"))
 		return p, procedure.Obsolete(resetName, err)
 	case len(usable) > 0 && !l.Founding():
-		return p, fmt.Errorf("nothing was changed: %s has a copy of the CA\n  → Run there: sudo suffrage authority take", usable[0])
+		return p, advice.Errorf("nothing was changed: %s has a copy of the CA\n  → Run there: %s",
+			usable[0], advice.Sudo("suffrage authority take").There())
 	}
 	p.Report = fmt.Sprintf("This makes a new certificate authority (CA) on %s. The one on %s does not answer,\nand cannot be used again. No data are lost.\n", s.Host, state.Host)
 	if s.Distro().OwnMember {
@@ -165,11 +167,12 @@ func (a *resetter) fetchNewList(ctx context.Context, f *fleet.Client) error {
 	defer f.Progress.IfSlow("Waiting for the new CA at " + at.String())()
 	answer, err := admission.Newcomer{Key: f.Key, Host: self, Authority: at}.Fetch(ctx, key)
 	if err != nil {
-		return fmt.Errorf("nothing was changed: %s: %w: compare the line with what 'sudo suffrage authority reset' printed", at, err)
+		return advice.Errorf("nothing was changed: %s: %w: compare the line with what '%s' printed",
+			at, err, advice.Sudo("suffrage authority reset"))
 	}
 	a.newList, err = identity.ParseListBy([]byte(answer.List), []byte(answer.Authority))
 	if err == nil && a.newList.CA == "" {
-		err = fmt.Errorf("nothing was changed: the CA at %s is not from 'sudo suffrage authority reset'", at)
+		err = advice.Errorf("nothing was changed: the CA at %s is not from '%s'", at, advice.Sudo("suffrage authority reset"))
 	}
 	return err
 }
@@ -178,7 +181,7 @@ func (a *resetter) fetchNewList(ctx context.Context, f *fleet.Client) error {
 // in every run, because the journal's entry may be about another CA.
 func (a *resetter) procedure(ctx context.Context, f *fleet.Client) procedure.Procedure {
 	p := procedure.Procedure{
-		Name: resetName, Resume: advice.Sudo("suffrage authority reset").Plain(),
+		Name: resetName, Resume: advice.Sudo("suffrage authority reset"),
 		Journal: unfinished.Journal(f.Settings), Progress: f.Progress,
 	}
 	add := func(name, title string, do func(context.Context, *fleet.Client) error) {
@@ -194,7 +197,7 @@ func (a *resetter) procedure(ctx context.Context, f *fleet.Client) procedure.Pro
 			return err
 		})
 	} else {
-		p.Resume = advice.Sudo("suffrage authority reset %s %s", a.At, a.Key).Plain()
+		p.Resume = advice.Sudo("suffrage authority reset %s %s", a.At, a.Key)
 	}
 	add("trust", "trust the new CA", a.trustNewCA)
 	restart := "" // the step looks again, because etcd may start meanwhile
@@ -243,7 +246,7 @@ func (a *resetter) createCA(ctx context.Context, f *fleet.Client) (line string, 
 		return "", err
 	}
 	a.newList = list
-	return fmt.Sprintf("sudo suffrage authority reset %s %s", view.AuthorityAddress(list.Authority), own.Key().Fingerprint()), WaitReady(ctx, s, f.Progress)
+	return advice.Sudo("suffrage authority reset %s %s", view.AuthorityAddress(list.Authority), own.Key().Fingerprint()).There().String(), WaitReady(ctx, s, f.Progress)
 }
 
 // ownCAFile is where root may write ca.crt. It follows only Suffrage's own link, because the services' user

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/poll"
 	"suffrage/internal/base/procedure"
 	"suffrage/internal/fleet"
@@ -232,7 +233,7 @@ func prepareRotation(ctx context.Context, f *fleet.Client) error {
 }
 
 func errOperationOpen(open *membership.Operation) error {
-	return fmt.Errorf("operation %s is open: wait until it has ended: suffrage operations show %[1]s", open.ID)
+	return advice.Errorf("operation %s is open: wait until it has ended: %s", open.ID, advice.Run("suffrage operations show %s", open.ID))
 }
 
 // waitForOperation waits while an operation is open. One may have started in the same moment as the rotation, or may
@@ -285,7 +286,8 @@ func restartForRotation(ctx context.Context, f *fleet.Client, hosts ...string) (
 func describeRotationWait(r admission.Replacement, agents bool, members []membership.Member) string {
 	var b strings.Builder
 	if len(r.Restart) > 0 && !agents {
-		fmt.Fprintf(&b, "Restart etcd on %s, one after the other. Wait each time until 'suffrage status' says healthy:\n%s\n", strings.Join(r.Restart, ", "), restartCommands(members))
+		fmt.Fprintf(&b, "Restart etcd on %s, one after the other. Wait each time until '%s' says healthy:\n%s\n",
+			strings.Join(r.Restart, ", "), advice.Run("suffrage status"), restartCommands(members))
 	}
 	for _, w := range r.Waits {
 		fmt.Fprintf(&b, "Waiting for %s\n", w)
@@ -295,11 +297,12 @@ func describeRotationWait(r admission.Replacement, agents bool, members []member
 
 // restartCommands restart one voter by hand. With fewer than three voters, host down would refuse.
 func restartCommands(members []membership.Member) string {
-	const restart = "  sudo systemctl restart suffrage-member"
+	restart := fmt.Sprintf("  %s", advice.Sudo("systemctl restart suffrage-member"))
 	if len(membership.View{Members: members}.Voters()) < 3 {
 		return restart
 	}
-	return "  sudo suffrage host down HOST --no-drain &&\n" + restart + " &&\n  sudo suffrage host up HOST"
+	return fmt.Sprintf("  %s &&\n%s &&\n  %s",
+		advice.Sudo("suffrage host down HOST --no-drain"), restart, advice.Sudo("suffrage host up HOST"))
 }
 
 // etcdAddresses is where the etcd of each member serves clients and peers, as admission.OwnerRequest has it.

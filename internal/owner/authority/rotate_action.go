@@ -34,14 +34,14 @@ type Rotated struct {
 func (a *Rotate) Prepare(ctx context.Context, f *fleet.Client, _ action.StateFunc) (p action.Preview, _ action.Commit[Rotated], err error) {
 	r := &rotator{f: f}
 	steps := procedure.Procedure{
-		Name: "authority-replace", Resume: advice.Sudo("suffrage authority replace").Plain(),
+		Name: "authority-replace", Resume: advice.Sudo("suffrage authority replace"),
 		Journal: unfinished.Journal(f.Settings), Progress: f.Progress, Steps: r.steps(),
 	}
 	if _, listed := f.Roster().ByName(a.Without); listed {
 		if _, err := checkRemovable(ctx, f.Progress, f.Settings, a.Without); err != nil {
 			return p, nil, fmt.Errorf("nothing was changed: %w", err)
 		}
-		steps.Resume = advice.Sudo("suffrage authority replace --without %s", a.Without).Plain()
+		steps.Resume = advice.Sudo("suffrage authority replace --without %s", a.Without)
 		steps.Steps = slices.Insert(steps.Steps, 0, r.removalStep(a.Without))
 	} else if a.Without != "" {
 		p.Report = text.Line(a.Without) + " is not in the fleet\n"
@@ -51,7 +51,8 @@ func (a *Rotate) Prepare(ctx context.Context, f *fleet.Client, _ action.StateFun
 	}
 	clients, _ := clientNames(ctx, f) // the operator asked for it, also without etcd
 	if clients != "" {
-		p.Report += fmt.Sprintf("warning: these clients cannot connect again until they get the new ca.crt: %s\n  → as soon as %s has it, for each: suffrage client add\n", clients, f.Settings.Etcd.CA)
+		p.Report += fmt.Sprintf("warning: these clients cannot connect again until they get the new ca.crt: %s\n  → as soon as %s has it, for each: %s\n",
+			clients, f.Settings.Etcd.CA, advice.Run("suffrage client add"))
 	}
 	p.Question = "The etcd of each voter will restart twice, one after the other. Replace the fleet's authority?"
 	p.Steps, err = action.ListSteps(ctx, f.Settings.Host, steps)
@@ -81,8 +82,8 @@ func (r *rotator) runForOperator(ctx context.Context, steps procedure.Procedure,
 		err = fmt.Errorf("only root may do that: put sudo before the command: %w", fs.ErrPermission)
 	}
 	if err == nil && clients != "" {
-		r.result.Next += "\nThese clients need the new ca.crt before they can connect again: " + clients +
-			"\n  → now, for each: suffrage client add NAME --prefix PREFIX --dir DIR"
+		r.result.Next += fmt.Sprintf("\nThese clients need the new ca.crt before they can connect again: %s"+
+			"\n  → now, for each: %s", clients, advice.Run("suffrage client add NAME --prefix PREFIX --dir DIR"))
 	}
 	return r.result, err
 }

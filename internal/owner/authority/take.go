@@ -20,7 +20,7 @@ import (
 
 // ChooseCopies has the CA on this host give copies to these hosts. Without names it chooses two, or none.
 func ChooseCopies(ctx context.Context, path string, progress fleet.Progress, holders []string, none bool) (c admission.Copied, err error) {
-	s, l, err := machine.LoadListAsRoot(path, "authority copies")
+	s, l, err := machine.LoadListAsRoot(path, advice.Sudo("suffrage authority copies"))
 	if err != nil {
 		return c, err
 	}
@@ -48,7 +48,7 @@ func TakeIfSuccessor(ctx context.Context, path string, progress fleet.Progress) 
 }
 
 func takeAuthority(ctx context.Context, path string, progress fleet.Progress, ifSuccessor bool) (*identity.List, error) {
-	s, l, err := machine.LoadListAsRoot(path, "authority take")
+	s, l, err := machine.LoadListAsRoot(path, advice.Sudo("suffrage authority take"))
 	if err == nil && ifSuccessor && l.Successor() != s.Host {
 		err = fmt.Errorf("nothing was changed: %w", admission.ErrNotSuccessor)
 	}

@@ -29,7 +29,7 @@ import (
 
 // OpenFounder prepares the creation or reset of a cluster on this host. command names the caller in
 // hints. Close the client when done.
-func OpenFounder(path, command string) (founding.Founder, member.Config, *agent.Client, error) {
+func OpenFounder(path string, command advice.Command) (founding.Founder, member.Config, *agent.Client, error) {
 	var none founding.Founder
 	s, key, roster, err := settings.LoadHost(path)
 	if err != nil {
@@ -59,7 +59,7 @@ func OpenFounder(path, command string) (founding.Founder, member.Config, *agent.
 }
 
 // CheckUser refuses root if the services run as another user, who could not read the new files.
-func CheckUser(s settings.Settings, command string) error {
+func CheckUser(s settings.Settings, command advice.Command) error {
 	if os.Geteuid() != 0 {
 		return nil
 	}
@@ -76,11 +76,12 @@ func CheckUser(s settings.Settings, command string) error {
 	if uid == 0 {
 		return nil
 	}
-	name := fmt.Sprintf("'#%d'", uid) // as sudo takes it
+	name := fmt.Sprintf("#%d", uid) // as sudo takes it
 	if u, err := user.LookupId(strconv.Itoa(int(uid))); err == nil {
 		name = u.Username
 	}
-	return fmt.Errorf("nothing was changed: on %s %s belongs to the user %s, and this command runs as root. That user could not read the new files. Run %ssudo -u %s %s …", s.Host, path, name, first, name, command)
+	return advice.Errorf("nothing was changed: on %s %s belongs to the user %s, and this command runs as root. That user could not read the new files. Run %s%s …",
+		s.Host, path, name, first, command.As(name))
 }
 
 // memberLocations returns where the etcd of each other host would listen. That is the URL in the settings, or else

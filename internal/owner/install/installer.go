@@ -33,7 +33,8 @@ import (
 // Options are the operator's choices for Init and Join.
 type Options struct {
 	// Config is the path of the settings file. Command is the running command line, for hints.
-	Config, Command string
+	Config  string
+	Command advice.Command
 	// Name and Address are detected if they are empty.
 	Name, Address string
 	DryRun        bool
@@ -70,7 +71,7 @@ type Installer struct {
 func New(ctx context.Context, o Options) (*Installer, error) {
 	e := &Installer{Options: o, Finder: localk3s.NewFinder()}
 	if os.Geteuid() != 0 && !e.DryRun {
-		return nil, config.Invalid(fmt.Errorf("only root can set up a host: sudo %s", o.Command))
+		return nil, config.Invalid(advice.Errorf("only root can set up a host: %s", o.Command.As(advice.Root)))
 	}
 	if e.ForK3s && container.Inside() {
 		return nil, config.Invalid(errContainerForK3s)
@@ -263,18 +264,19 @@ func (e *Installer) saveIdentity(list *identity.List, authority, certificate []b
 }
 
 // FirstSettings returns the text of the settings file for a host that has none. command is named in its first line.
-func FirstSettings(command string, s settings.Settings, progress fleet.Progress) string {
+func FirstSettings(command advice.Command, s settings.Settings, progress fleet.Progress) string {
 	e := Installer{Options: Options{Progress: progress}, Settings: s}
 	e.allowOrders()
 	return renderSettings(command, e.Settings)
 }
 
 // renderSettings returns the text of a new settings file.
-func renderSettings(command string, s settings.Settings) string {
-	if strings.HasPrefix(command, "suffrage join ") {
-		command = "suffrage join" // its code stays out of the file
+func renderSettings(command advice.Command, s settings.Settings) string {
+	if command.Is("suffrage", "join") {
+		command.Args = command.Args[:2] // its code stays out of the file
 	}
-	text := fmt.Sprintf("# Written by '%s'. '%s' prints every setting.\nhost: %s\n", command, advice.Run("suffrage config example").Plain(), s.Host)
+	text := fmt.Sprintf("# Written by '%s'. '%s' prints every setting.\nhost: %s\n", command.Plain(),
+		advice.Run("suffrage config example").Plain(), s.Host)
 	switch {
 	case s.Distro().Embedded:
 		text += renderK3sSettings(s.Agent.Unit, s.K3s)

@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"testing"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/identity"
 	"suffrage/internal/fleet/settings"
 	"suffrage/internal/owner/hostcheck"
@@ -217,7 +218,7 @@ func TestK3sSettings(t *testing.T) {
 		was := settings.Default()
 		was.Host, was.Data = "h1", t.TempDir()
 		file := filepath.Join(t.TempDir(), "suffrage.yaml")
-		text := renderSettings("suffrage init", k.ApplyTo(was))
+		text := renderSettings(advice.Run("suffrage init"), k.ApplyTo(was))
 		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}

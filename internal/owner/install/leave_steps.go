@@ -49,7 +49,7 @@ func (l *uninstaller) newProcedure() procedure.Procedure {
 		remove = append(remove, "remove "+file)
 	}
 	return procedure.Procedure{
-		Name: leaveName, Resume: withConfig(advice.Sudo("suffrage leave"), l.s.Path).Plain(),
+		Name: leaveName, Resume: withConfig(advice.Sudo("suffrage leave"), l.s.Path),
 		Journal: unfinished.Journal(l.s), Progress: l.progress, Data: &l.leaveState,
 		Steps: []procedure.Step{
 			l.newStep("unlist", "leave the list of hosts", unlist, l.leaveList),
@@ -155,7 +155,7 @@ func (l *uninstaller) writtenFiles() (out []string) {
 	path := l.s.Path
 	text, err := os.ReadFile(path)
 	_, rest, _ := strings.Cut(string(text), "\n")
-	if _, want, _ := strings.Cut(renderSettings("", l.s), "\n"); err == nil && rest == want {
+	if _, want, _ := strings.Cut(renderSettings(advice.Command{}, l.s), "\n"); err == nil && rest == want {
 		out = append(out, path)
 	}
 	return out

@@ -37,7 +37,7 @@ func (e *Installer) newProcedure(name string, resume advice.Command, steps []pro
 	for i := range steps {
 		steps[i].Always = true
 	}
-	return procedure.Procedure{Name: name, Resume: resume.Plain(), Journal: unfinished.Journal(e.Settings), Progress: e.Progress, Steps: steps}
+	return procedure.Procedure{Name: name, Resume: resume, Journal: unfinished.Journal(e.Settings), Progress: e.Progress, Steps: steps}
 }
 
 // withOptions adds the flags that init and join share. Options.Command would not do, because it has join's code.

@@ -2,10 +2,10 @@ package machine
 
 import (
 	"errors"
-	"fmt"
 	"io/fs"
 	"os"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/config"
 	"suffrage/internal/base/durable"
 	"suffrage/internal/base/identity"
@@ -16,9 +16,9 @@ import (
 
 // ReadSettingsAsRoot returns this host's settings, or the defaults if the file does not exist. It refuses other users
 // than root, and an etcd that neither Suffrage nor K3s runs. command is the running command line, for the hint.
-func ReadSettingsAsRoot(path, command string) (s settings.Settings, exists bool, err error) {
+func ReadSettingsAsRoot(path string, command advice.Command) (s settings.Settings, exists bool, err error) {
 	if os.Geteuid() != 0 {
-		return s, false, config.Invalid(fmt.Errorf("only root can set up a host: sudo %s", command))
+		return s, false, config.Invalid(advice.Errorf("only root can set up a host: %s", command.As(advice.Root)))
 	}
 	s, err = settings.Read(path)
 	switch exists = !errors.Is(err, fs.ErrNotExist); {
@@ -35,9 +35,9 @@ func ReadSettingsAsRoot(path, command string) (s settings.Settings, exists bool,
 }
 
 // LoadListAsRoot reads the settings and the signed list for a command that only root may run.
-func LoadListAsRoot(path, command string) (settings.Settings, *identity.List, error) {
+func LoadListAsRoot(path string, command advice.Command) (settings.Settings, *identity.List, error) {
 	if os.Geteuid() != 0 {
-		return settings.Settings{}, nil, config.Invalid(fmt.Errorf("only root may do that: sudo suffrage %s", command))
+		return settings.Settings{}, nil, config.Invalid(advice.Errorf("only root may do that: %s", command))
 	}
 	s, _, _, err := settings.LoadHost(path)
 	if err != nil {

@@ -30,9 +30,10 @@ import (
 // Options are the operator's choices for Move.
 type Options struct {
 	// Config is the path of the settings file. Command is the running command line, for hints.
-	Config, Command string
-	Progress        fleet.Progress
-	Direction       move.Direction
+	Config    string
+	Command   advice.Command
+	Progress  fleet.Progress
+	Direction move.Direction
 	// Undo asks to end the open move on the old datastore.
 	Undo bool
 	// DryRun checks only this host. To hear the others, the CA would have to stop.
@@ -203,11 +204,11 @@ func (m *mover) proposePlan(ctx context.Context, o Options) (*move.Plan, error) 
 
 func (m *mover) procedure(r *move.Run, undo bool) procedure.Procedure {
 	p := procedure.Procedure{
-		Name: unfinished.MoveName, Resume: r.Direction.Command().Plain(),
+		Name: unfinished.MoveName, Resume: r.Direction.Command(),
 		Journal: unfinished.Journal(m.s), Progress: r.Tell, Steps: r.Steps(undo),
 	}
 	if undo {
-		p.Resume = r.Direction.UndoCommand().Plain()
+		p.Resume = r.Direction.UndoCommand()
 	}
 	return p
 }

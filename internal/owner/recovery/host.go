@@ -12,6 +12,7 @@ import (
 	"slices"
 	"time"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/durable"
 	"suffrage/internal/fleet"
 	"suffrage/internal/fleet/settings"
@@ -76,7 +77,7 @@ func (m *localHost) checkNoQuorum(ctx context.Context) error {
 		cfg.Endpoints = []string{cmp.Or(member.AdvertiseClient, member.ListenClient)}
 	}
 	if _, err := cfg.TLS(); err != nil {
-		return fmt.Errorf("etcd runs on this host, and cannot be asked: %w; stop it: sudo systemctl stop %s", err, m.serverUnit())
+		return advice.Errorf("etcd runs on this host, and cannot be asked: %w; stop it: %s", err, advice.Sudo("systemctl stop %s", m.serverUnit()))
 	}
 	cfg.Timeout += m.s.Member.ElectionTimeout // an election is no loss
 	var v membership.View
@@ -84,7 +85,8 @@ func (m *localHost) checkNoQuorum(ctx context.Context) error {
 	if v.Error != "" && v.QuorumState() != membership.QuorumServing {
 		return context.Cause(ctx)
 	}
-	return fmt.Errorf("etcd runs on this host and has its quorum, so nothing is lost\n  → To see the fleet: sudo suffrage status\n  → To replace its data anyway, first run on every voter: sudo systemctl stop %s", m.serverUnit())
+	return advice.Errorf("etcd runs on this host and has its quorum, so nothing is lost\n  → To see the fleet: %s\n  → To replace its data anyway, first run %s",
+		advice.Sudo("suffrage status"), advice.Sudo("systemctl stop %s", m.serverUnit()).On("every voter"))
 }
 
 // checkEndpoints refuses settings that name the members of the old fleet, and not the first of the new one.

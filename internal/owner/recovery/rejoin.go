@@ -88,7 +88,7 @@ func (a *Rejoin) Apply(ctx context.Context, f *fleet.Client) (Rejoined, error) {
 // procedure has the name of a plain join, because that can finish it too.
 func (a *Rejoin) procedure(m *localHost, first netip.Addr, leaves bool, result *Rejoined) procedure.Procedure {
 	p := procedure.Procedure{
-		Name: "join", Resume: advice.Sudo("suffrage join %s CODE --aside", a.Authority).Plain(),
+		Name: "join", Resume: advice.Sudo("suffrage join %s CODE --aside", a.Authority),
 		Journal: unfinished.Journal(m.s), Progress: a.Progress,
 	}
 	add := func(name, title string, do func(context.Context) error) {
@@ -144,7 +144,8 @@ func (m *localHost) checkRejoin(ctx context.Context, at netip.AddrPort, code adm
 			return err
 		}
 		if old := given.Last("server"); old.From == host.CommandLine && old.Value != server {
-			return fmt.Errorf("%s joins at %.80s: change its --server to %s, and run: sudo systemctl daemon-reload", u.Name, old.Value, server)
+			return advice.Errorf("%s joins at %.80s: change its --server to %s, and run: %s",
+				u.Name, old.Value, server, advice.Sudo("systemctl daemon-reload"))
 		}
 	}
 	return cmp.Or(m.checkEndpoints(at.Addr()), machine.CheckLinks(m.s), m.checkNoQuorum(ctx))

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/config"
 	"suffrage/internal/base/procedure"
 	"suffrage/internal/base/text"
@@ -71,7 +72,7 @@ type replacer struct {
 
 // planReplacement finds out what is left to do, and describes it.
 func (a *replacer) planReplacement(ctx context.Context, f *fleet.Client, read action.StateFunc) (p action.Preview, err error) {
-	s, l, err := machine.LoadListAsRoot(f.Settings.Path, "host replace "+a.Host)
+	s, l, err := machine.LoadListAsRoot(f.Settings.Path, advice.Sudo("suffrage host replace %s", a.Host))
 	if err != nil {
 		return p, err
 	}
@@ -79,7 +80,8 @@ func (a *replacer) planReplacement(ctx context.Context, f *fleet.Client, read ac
 		return p, cmp.Or(f.CheckHosts([]string{a.Host}), config.Invalid(fmt.Errorf("%.70q is no host's name", a.Host)))
 	}
 	if l.Founding() {
-		return p, fmt.Errorf("nothing was changed: the fleet still waits for its first voters\n  → To take a host out: sudo suffrage host remove %s", a.Host)
+		return p, advice.Errorf("nothing was changed: the fleet still waits for its first voters\n  → To take a host out: %s",
+			advice.Sudo("suffrage host remove %s", a.Host))
 	}
 	state, err := read(ctx)
 	if err != nil {
@@ -87,7 +89,7 @@ func (a *replacer) planReplacement(ctx context.Context, f *fleet.Client, read ac
 	}
 	in := state.Inputs
 	if in.View.Error != "" {
-		return p, fmt.Errorf("nothing was changed: %s\n  → sudo suffrage status says what to do first", in.View.Error)
+		return p, advice.Errorf("nothing was changed: %s\n  → %s says what to do first", in.View.Error, advice.Sudo("suffrage status"))
 	}
 	mode, err := readMode(ctx, f)
 	if err != nil {
@@ -109,7 +111,8 @@ func (a *replacer) planReplacement(ctx context.Context, f *fleet.Client, read ac
 	case begun:
 		return p, nil
 	case a.formerMode(mode) != "":
-		return p, fmt.Errorf("%s answers again, so it is not replaced\n  → To end the interrupted replacement: sudo suffrage mode %s", a.Host, a.formerMode(mode))
+		return p, advice.Errorf("%s answers again, so it is not replaced\n  → To end the interrupted replacement: %s",
+			a.Host, advice.Sudo("suffrage mode %s", a.formerMode(mode)))
 	case !listed:
 		return p, f.CheckHosts([]string{a.Host})
 	default:
@@ -156,11 +159,12 @@ func (a *replacer) planReplacement(ctx context.Context, f *fleet.Client, read ac
 func (a *replacer) refuseAnsweringHost(v membership.View) error {
 	switch m, hasMember := memberOf(v, a.Host); {
 	case hasMember && !m.Responding:
-		return fmt.Errorf("nothing was changed: the agent of %s answers, so only its etcd is gone\n  → To remove that member: sudo suffrage remove-dead %[1]s", a.Host)
+		return advice.Errorf("nothing was changed: the agent of %s answers, so only its etcd is gone\n  → To remove that member: %s",
+			a.Host, advice.Sudo("suffrage remove-dead %s", a.Host))
 	case hasMember:
-		return fmt.Errorf("nothing was changed: %s answers\n  → To move its vote: sudo suffrage swap %[1]s OTHER", a.Host)
+		return advice.Errorf("nothing was changed: %s answers\n  → To move its vote: %s", a.Host, advice.Sudo("suffrage swap %s OTHER", a.Host))
 	default:
-		return fmt.Errorf("nothing was changed: %s answers\n  → To take it out: sudo suffrage host remove %[1]s", a.Host)
+		return advice.Errorf("nothing was changed: %s answers\n  → To take it out: %s", a.Host, advice.Sudo("suffrage host remove %s", a.Host))
 	}
 }
 
@@ -170,7 +174,8 @@ func (a *replacer) checkRemoval(in membership.Inputs) error {
 		return nil
 	}
 	if in.Open != nil {
-		return fmt.Errorf("nothing was changed: operation %s is open\n  → If it waits for %s: sudo suffrage operations stop %[1]s", in.Open.ID, a.Host)
+		return advice.Errorf("nothing was changed: operation %s is open\n  → If it waits for %s: %s",
+			in.Open.ID, a.Host, advice.Sudo("suffrage operations stop %s", in.Open.ID))
 	}
 	in.Request = new(a.removalRequest())
 	in.Request.Member = a.memberID

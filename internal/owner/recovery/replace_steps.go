@@ -24,7 +24,7 @@ func (a *replacer) entryName() string { return "replace-" + a.Host }
 // CA may need a restart of each voter. The plan has left out what is done, so the journal decides nothing.
 func (a *replacer) procedure(f *fleet.Client, r *view.HostReplaced) procedure.Procedure {
 	p := procedure.Procedure{
-		Name: a.entryName(), Resume: advice.Sudo("suffrage host replace %s", a.Host).Plain(),
+		Name: a.entryName(), Resume: advice.Sudo("suffrage host replace %s", a.Host),
 		Journal: unfinished.Journal(f.Settings), Progress: f.Progress,
 	}
 	add := func(name, title string, do func(context.Context) error) {
@@ -142,7 +142,7 @@ func (a *replacer) removeMember(ctx context.Context, f *fleet.Client) error {
 	}
 	op, err := removal.Wait(ctx, f)
 	if err == nil && op.Outcome != membership.Completed {
-		err = fmt.Errorf("operation %s ended %s: suffrage operations show %[1]s", op.ID, op.Outcome)
+		err = advice.Errorf("operation %s ended %s: %s", op.ID, op.Outcome, advice.Run("suffrage operations show %s", op.ID))
 	}
 	return err
 }

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"syscall"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/durable"
 	"suffrage/internal/base/procedure"
 	"suffrage/internal/base/text"
@@ -305,7 +306,8 @@ func (r *restorer) describeResult(k3s *localk3s.Installation) string {
 func (r *restorer) describeMissing(w io.Writer) {
 	say := func(what, command string) { fmt.Fprintf(w, "%s\n  %s\n\n", view.Wrap(what, ""), command) }
 	if urls, _ := machine.InheritFiles(r.s).URLs(); len(urls) == 0 { // unreadable URLs reach nobody either
-		say("No notification is sent: this host has no URL, and backups contain none. Set them on each voter:", "sudo suffrage config set --local notify -")
+		say("No notification is sent: this host has no URL, and backups contain none. Set them on each voter:",
+			advice.Sudo("suffrage config set --local notify -").String())
 	}
 	if b := r.state.Bundle; b != nil {
 		say("A bundle sets no virtual IP, reboots, bucket, ports or paths. Set those that you had with 'config set --local'. The old settings are in:", r.bundleSettingsFile())
@@ -314,6 +316,7 @@ func (r *restorer) describeMissing(w io.Writer) {
 		}
 	}
 	if hosts := r.state.Maintained; len(hosts) > 0 {
-		say("The maintenance of "+strings.Join(hosts, ", ")+" has ended. If Kubernetes uses this etcd, run when its API server answers:", "kubectl uncordon "+strings.Join(hosts, " "))
+		say("The maintenance of "+strings.Join(hosts, ", ")+" has ended. If Kubernetes uses this etcd, run when its API server answers:",
+			advice.Run("kubectl uncordon %s", hosts).String())
 	}
 }

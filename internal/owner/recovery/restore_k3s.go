@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"suffrage/deploy"
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/apiserver"
 	"suffrage/internal/base/config"
 	"suffrage/internal/base/durable"
@@ -85,7 +86,8 @@ func (r *restorer) planK3s(ctx context.Context, origin snapshots.Origin) error {
 		return err
 	}
 	if !slices.Contains(command, host.K3sServer) {
-		return fmt.Errorf("%s does not run 'k3s server' directly: correct its ExecStart=, and run: sudo systemctl daemon-reload", u.Name)
+		return advice.Errorf("%s does not run 'k3s server' directly: correct its ExecStart=, and run: %s",
+			u.Name, advice.Sudo("systemctl daemon-reload"))
 	}
 	given, err := u.Settings(r.s.K3s.ConfigDir)
 	if err != nil {
@@ -222,7 +224,7 @@ func (m *localHost) startK3s(ctx context.Context) error {
 	}
 	return machine.WaitReady(ctx, m.progress, k3sRestoreTimeout, func(ctx context.Context) string {
 		if k, err := m.finder.Find(ctx); err != nil || k == nil || !k.RunsEtcd || k.ReadMembers(ctx) != nil {
-			return "K3s's etcd has no vote here yet (journalctl -u " + m.serverUnit() + " says more)"
+			return fmt.Sprintf("K3s's etcd has no vote here yet (%s says more)", advice.Run("journalctl -u %s", m.serverUnit()))
 		}
 		return ""
 	})
@@ -236,7 +238,7 @@ func (r *restorer) renewKubernetesAccess(ctx context.Context) error {
 		return err
 	}
 	if e.K3s == nil { // the new tokens need the address of the running server
-		return fmt.Errorf("K3s does not run on this host: start it: sudo systemctl start %s", r.serverUnit())
+		return advice.Errorf("K3s does not run on this host: start it: %s", advice.Sudo("systemctl start %s", r.serverUnit()))
 	}
 	old, err := deploy.K3s()
 	if err != nil {
@@ -254,7 +256,7 @@ func (r *restorer) renewKubernetesAccess(ctx context.Context) error {
 			err = apiserver.Delete(ctx, admin, old)
 		}
 		if err != nil {
-			return "the API server does not answer yet (journalctl -u " + r.serverUnit() + " says more)"
+			return fmt.Sprintf("the API server does not answer yet (%s says more)", advice.Run("journalctl -u %s", r.serverUnit()))
 		}
 		return ""
 	})

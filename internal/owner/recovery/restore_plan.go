@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/config"
 	"suffrage/internal/base/identity"
 	"suffrage/internal/base/text"
@@ -137,7 +138,7 @@ func (r *restorer) snapshotOwnDatastore(ctx context.Context, save func(ctx conte
 	defer r.Progress.IfSlow("Copying and verifying this host's datastore")()
 	saved, err := save(ctx, r.s.Member.DataDir, "own", filepath.Join(unfinished.RestoreDir(r.s), "copy"))
 	if err != nil {
-		return snapshots.Facts{}, fmt.Errorf("%w\n  → To use this host's newest snapshot: sudo suffrage init --from latest", err)
+		return snapshots.Facts{}, advice.Errorf("%w\n  → To use this host's newest snapshot: %s", err, advice.Sudo("suffrage init --from latest"))
 	}
 	return saved.Facts, os.Rename(saved.Path, r.snapshotFile())
 }
@@ -273,8 +274,9 @@ func (r *restorer) checkOldHostsSilent(ctx context.Context) error {
 		}
 	}
 	if len(alive) > 0 {
-		return fmt.Errorf("%s: etcd answers on %s, so there would be two clusters\n  → If most voters run, nothing is lost. Look there: sudo suffrage status\n  → Otherwise stop it there: sudo systemctl disable --now suffrage-controller %s",
-			founding.ClusterAlive, strings.Join(slices.Compact(slices.Sorted(slices.Values(alive))), ", "), r.serverUnit())
+		return advice.Errorf("%s: etcd answers on %s, so there would be two clusters\n  → If most voters run, nothing is lost. Look there: %s\n  → Otherwise stop it there: %s",
+			founding.ClusterAlive, strings.Join(slices.Compact(slices.Sorted(slices.Values(alive))), ", "), advice.Sudo("suffrage status").There(),
+			advice.Sudo("systemctl disable --now suffrage-controller %s", r.serverUnit()).There())
 	}
 	return context.Cause(ctx)
 }

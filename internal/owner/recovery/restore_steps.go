@@ -36,7 +36,7 @@ import (
 
 func (r *restorer) procedure() procedure.Procedure {
 	return procedure.Procedure{
-		Name: unfinished.RestoreName, Resume: advice.Sudo("suffrage init --from %s", r.From).Plain(),
+		Name: unfinished.RestoreName, Resume: advice.Sudo("suffrage init --from %s", r.From),
 		Journal: unfinished.Journal(r.s), Data: &r.state, Finished: r.state.Done,
 		Steps: r.steps(), Progress: r.Progress,
 	}
@@ -127,7 +127,7 @@ func (r *restorer) restoreSettings(context.Context) error {
 	if machine.Exists(r.Config) {
 		return nil
 	}
-	merged, err := mergeSettings(install.FirstSettings("suffrage init --from", r.s, r.Progress), old)
+	merged, err := mergeSettings(install.FirstSettings(advice.Command{Args: []string{"suffrage", "init", "--from"}}, r.s, r.Progress), old)
 	if err == nil {
 		s := settings.DefaultFor(r.s.Distro())
 		err = config.Decode(bundle.Settings, merged, &s)
@@ -217,7 +217,7 @@ func (r *restorer) restoreDatastore(ctx context.Context) error {
 		o := founding.ResetOptions{From: r.snapshotFile(), Bump: r.state.Bump}
 		p, err := f.PlanReset(ctx, o)
 		if err == nil && len(p.Refusals) > 0 {
-			err = fmt.Errorf("%s; %s", p.Refusals[0], p.Refusals[0].Next)
+			err = fmt.Errorf("%s; %s", p.Refusals[0], p.Refusals[0].NextStep())
 		}
 		if err == nil {
 			_, err = f.Reset(ctx, p, o, func(string) {})
@@ -264,7 +264,7 @@ func (r *restorer) acceptCluster(ctx context.Context) error {
 	return machine.WaitReady(ctx, r.Progress, 5*time.Minute, func(ctx context.Context) string {
 		v := f.ViewEtcd(ctx)
 		if v.Error != "" {
-			return "etcd does not answer yet (journalctl -u " + r.serverUnit() + " says more)"
+			return fmt.Sprintf("etcd does not answer yet (%s says more)", advice.Run("journalctl -u %s", r.serverUnit()))
 		}
 		err := f.Call(ctx, func(ctx context.Context) error { return r.forgetOldFleet(ctx, f) })
 		if err == nil {

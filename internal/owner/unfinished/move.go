@@ -2,10 +2,10 @@ package unfinished
 
 import (
 	"errors"
-	"fmt"
 	"io/fs"
 	"path/filepath"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/procedure"
 	"suffrage/internal/datastore/move"
 	"suffrage/internal/fleet/settings"
@@ -39,7 +39,8 @@ func CheckNoMove(s settings.Settings) error {
 	if !state.Open() {
 		return nil
 	}
-	return fmt.Errorf("nothing was changed: a move of K3s's data is open on %s\n  → To continue it: %s\n  → To go back: %[2]s --undo", s.Host, state.Plan.Direction.Command())
+	return advice.Errorf("nothing was changed: a move of K3s's data is open on %s\n  → To continue it: %s\n  → To go back: %s",
+		s.Host, state.Plan.Direction.Command(), state.Plan.Direction.UndoCommand())
 }
 
 // IsMoveDecided reports whether this host knows how its last move ends.
@@ -54,5 +55,5 @@ func findMoveWithoutEntry(s settings.Settings) *procedure.Entry {
 	if machine.Exists(Journal(s).File(MoveName)) || machine.ReadJSON(MoveFile(s), &state) != nil || !state.Open() {
 		return nil
 	}
-	return &procedure.Entry{Name: MoveName, Resume: state.Plan.Direction.Command().Plain()}
+	return &procedure.Entry{Name: MoveName, Resume: state.Plan.Direction.Command()}
 }

@@ -3,7 +3,6 @@ package unfinished
 import (
 	"encoding/json"
 	"errors"
-	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -71,8 +70,8 @@ func IsRestoreOpen(s settings.Settings) bool {
 
 // Refusal returns the error for a command that cannot run while this restore is open.
 func (s *Restore) Refusal(at settings.Settings) error {
-	return fmt.Errorf("nothing was changed: a restore on %s is not complete\n  → To continue it: sudo suffrage init --from %s\n  → To restore other data, first run: sudo rm -r %s",
-		s.Host, text.ShellQuote(text.Line(s.From)), RestoreDir(at))
+	return advice.Errorf("nothing was changed: a restore on %s is not complete\n  → To continue it: %s\n  → To restore other data, first run: %s",
+		s.Host, advice.Sudo("suffrage init --from %s", text.Line(s.From)), advice.Sudo("rm -r %s", RestoreDir(at)))
 }
 
 // LoadRestore returns the open restore, or nil.
@@ -103,7 +102,7 @@ func loadOldRestore(s settings.Settings) (*Restore, error) {
 		err = json.Unmarshal(data, &state)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("read the interrupted restore: %w; to start again: sudo rm -r %s", err, RestoreDir(s))
+		return nil, advice.Errorf("read the interrupted restore: %w; to start again: %s", err, advice.Sudo("rm -r %s", RestoreDir(s)))
 	}
 	return &state, nil
 }
@@ -119,8 +118,8 @@ func CheckRestoreComplete(path string) error {
 	if open == nil {
 		return nil
 	}
-	return fmt.Errorf("the restore on %s is not complete\n  → If it was interrupted: sudo suffrage init --from %s\n  → To cancel it, see docs/5-trouble/recovery.md#cancel-a-restore",
-		open.Host, text.ShellQuote(text.Line(open.From)))
+	return advice.Errorf("the restore on %s is not complete\n  → If it was interrupted: %s\n  → To cancel it, see docs/5-trouble/recovery.md#cancel-a-restore",
+		open.Host, advice.Sudo("suffrage init --from %s", text.Line(open.From)))
 }
 
 // CheckNoRestore keeps init and join from making an empty cluster of a half restored host.
@@ -139,5 +138,5 @@ func findResetByHand(s settings.Settings) *procedure.Entry {
 	if record == nil || record.Made || record.By != host.ByReset || record.From == "" || filepath.Dir(record.From) == RestoreDir(s) {
 		return nil
 	}
-	return &procedure.Entry{Name: "reset", Resume: advice.Run("suffrage cluster reset --from %s", record.From).As("suffrage").Plain()}
+	return &procedure.Entry{Name: "reset", Resume: advice.Run("suffrage cluster reset --from %s", record.From).As("suffrage")}
 }

@@ -46,7 +46,7 @@ func KillAtEveryStep(t *testing.T, newHost func(*testing.T) Host) {
 		t.Run(point, func(t *testing.T) {
 			h := newHost(t)
 			KillAt(t, point, h.Run)
-			if open, err := h.Journal.Interrupted(); err != nil || len(open) != 1 || open[0].Resume == "" {
+			if open, err := h.Journal.Interrupted(); err != nil || len(open) != 1 || len(open[0].Resume.Args) == 0 {
 				t.Fatalf("the journal should name one command that resumes: %+v, %v", open, err)
 			}
 			runToEnd(t.Context(), t, h)
