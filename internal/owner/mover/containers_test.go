@@ -18,7 +18,7 @@ func TestMoveIsRefusedOnAllHostsOfAFleetWithContainers(t *testing.T) {
 		t.Errorf("on a host with systemd: %v", err)
 	}
 	t.Setenv("SUFFRAGE_CONTAINER", "1")
-	if _, _, err := Move(t.Context(), Options{}); err == nil || !strings.Contains(err.Error(), "stop it there with Ctrl-C") {
+	if err := new(Move).openHost(t.Context()); err == nil || !strings.Contains(err.Error(), "stop it there with Ctrl-C") {
 		t.Errorf("in a container: %v", err)
 	}
 }
