@@ -39,7 +39,7 @@ func (a *assessment) advanceOperation() (Operation, *Act, []Refusal) {
 	case m.requestedRemoval(m.op.Out) != nil: // an ended operation leaves no requested removal
 		act, refusals = m.beginAct(WithdrawRemoval, "remove", m.op.Out, m.op.OutMember, m.whyInterrupted(refusals)), nil
 	case stopped && fenced != nil && m.keepsFailingToUnfence(fenced.Host):
-		act, refusals = m.finish(Stopped, "stopped by "+stop.By+"; "+fenced.Host+" is still fenced")
+		act, refusals = m.finishStopped(formatStop(*stop) + "; " + fenced.Host + " is still fenced")
 	case fenced != nil && m.canUnfence(fenced.Host):
 		act, refusals = m.beginAct(Unfence, "remove", fenced.Host, fenced.ID,
 			"it votes, so it must be able to start: "+m.whyInterrupted(refusals)), nil
@@ -49,7 +49,7 @@ func (a *assessment) advanceOperation() (Operation, *Act, []Refusal) {
 		// A sleeper has no fence, and it forgets the stored swap once the operation has ended.
 		act, refusals = m.wait("remove", "the requested removal of "+m.op.Out+" may still happen"), nil
 	case stopped:
-		act, refusals = m.finish(Stopped, "stopped by "+stop.By)
+		act, refusals = m.finishStopped(formatStop(*stop))
 	}
 	if len(refusals) > 0 {
 		m.op.noteDelay(refusals[0].String())
@@ -58,6 +58,13 @@ func (a *assessment) advanceOperation() (Operation, *Act, []Refusal) {
 		refusals = append(foreign, *r)
 	}
 	return *m.op, act, refusals
+}
+
+// finishStopped ends the operation where it is. The note of its last step keeps who stopped it, and why.
+func (m *stateMachine) finishStopped(why string) (*Act, []Refusal) {
+	act, refusals := m.finish(Stopped, why)
+	m.op.noteDelay(why)
+	return act, refusals
 }
 
 // checkFailedOrder returns a refusal if the act repeats an order that a host's agent has just failed to carry
@@ -116,7 +123,7 @@ func (m *stateMachine) whyInterrupted(refusals []Refusal) string {
 	if len(refusals) > 0 {
 		return refusals[0].String()
 	}
-	return "stopped by " + m.inputs.Policy.Stop.By
+	return formatStop(*m.inputs.Policy.Stop)
 }
 
 // stateMachine finds the next act of the open operation. It lasts for one decision, and changes only its own

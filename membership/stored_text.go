@@ -18,6 +18,8 @@ const (
 	settingsNotSent = " did not send K3s's settings to "
 	// drainTimedOut begins the reason of an operation that was undone because of its drain.
 	drainTimedOut = "the drain did not finish"
+	// stoppedBy begins the note of the last step of a stopped operation.
+	stoppedBy = "stopped by "
 )
 
 // formatFailedAct returns the note of a step whose act failed with an error.
@@ -97,3 +99,20 @@ func FirstReason(why string) string {
 func WithoutAddress(err string) string { return agentAddress.ReplaceAllString(err, "") }
 
 var agentAddress = regexp.MustCompile(` at \S+:\d+`)
+
+// formatStop says who stopped an operation, and why.
+func formatStop(s Stop) string {
+	if s.Reason == "" {
+		return stoppedBy + s.By
+	}
+	return stoppedBy + s.By + ": " + s.Reason
+}
+
+// StoppedBy returns who stopped the operation and why, such as "anna: wrong host". It is empty if nobody did, or if an
+// older controller recorded it.
+func (o Operation) StoppedBy() string {
+	if who, found := strings.CutPrefix(o.stepRecord("record").Note, stoppedBy); found {
+		return who
+	}
+	return ""
+}

@@ -41,3 +41,17 @@ func TestStoredTextsRoundTrip(t *testing.T) {
 		}
 	}
 }
+
+func TestStoppedOperationSaysWhoAndWhy(t *testing.T) {
+	f := newFleet(3, 1)
+	f.open("h3", "h4")
+	f.in.Policy.Stop = &Stop{Operation: f.in.Open.ID, By: "anna", At: f.in.Now, Reason: "wrong host"}
+	in := f.inputs()
+	d := Decide(in)
+	if d.Step == nil || d.Step.Outcome != Stopped {
+		t.Fatalf("the decision is %v", d)
+	}
+	if ended := End(in, *d.Operation, Stopped); ended.StoppedBy() != "anna: wrong host" || ended.TurnedBack != "" {
+		t.Errorf("the record is %+v", ended)
+	}
+}

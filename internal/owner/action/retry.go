@@ -81,12 +81,18 @@ func (a *Retry) findFirstTry(ctx context.Context, f *fleet.Client, open *members
 // describeFailure returns a paragraph that says how and why an operation ended.
 func describeFailure(op membership.Operation) string {
 	text := fmt.Sprintf("Operation %s (%s) was %s at %s", op.ID, op.Title(), op.Outcome, view.Timestamp(op.Ended))
-	if op.TurnedBack != "" {
+	who := op.StoppedBy()
+	switch {
+	case who != "" && op.TurnedBack != "":
+		text += " by " + who + "; it was being undone: " + op.TurnedBack
+	case who != "":
+		text += " by " + who
+	case op.TurnedBack != "":
 		text += ": " + op.TurnedBack
 	}
 	text = view.Wrap(text, "") + "\n"
 	for _, step := range op.Steps { // a stopped operation has no other record of its trouble
-		if step.Note != "" {
+		if step.Note != "" && step.Name != "record" {
 			text += view.Wrap(fmt.Sprintf("step %s was held up by %s", step.Name, step.Note), "  ") + "\n"
 		}
 	}

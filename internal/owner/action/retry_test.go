@@ -38,6 +38,9 @@ func TestRetry(t *testing.T) {
 		{name: "stopped", want: "step join was held up by a closed port", change: func(op *operation) {
 			op.Outcome, op.TurnedBack, op.Steps = membership.Stopped, "", []membership.StepRecord{{Name: "join", Note: "a closed port"}}
 		}},
+		{name: "stopped with a reason", want: "by ben: wrong cable; it was being undone: h4 did not catch up", change: func(op *operation) {
+			op.Outcome, op.Steps = membership.Stopped, []membership.StepRecord{{Name: "record", Note: "stopped by ben: wrong cable"}}
+		}},
 		{name: "completed", change: func(op *operation) { op.Outcome = membership.Completed }, want: "needs no retry"},
 		{name: "a guard refuses now", model: pagetest.Fleet{Down: "h2"}, want: "would be refused"},
 		{name: "a later try", later: &undone, want: "has superseded it"},

@@ -99,6 +99,9 @@ func (r OperationRecord) Print(w io.Writer) {
 	if r.TurnedBack != "" {
 		fmt.Fprintf(w, "\nUndone because:\n%s\n", wrapOn(w, renderStored(r.TurnedBack), "  "))
 	}
+	if who := r.StoppedBy(); who != "" {
+		fmt.Fprintf(w, "\nStopped by:\n%s\n", wrapOn(w, who, "  "))
+	}
 	if r.WorstLowered != nil && !*r.WorstLowered {
 		phrase := "The slowest round trip between voters did not improve"
 		if slices.ContainsFunc(r.Figures, func(d membership.Datum) bool { return d.Name == string(fitness.RTT) }) { // that was its purpose
