@@ -20,6 +20,7 @@ import (
 	"suffrage/internal/daemon/page"
 	"suffrage/internal/datastore/founding"
 	"suffrage/internal/host/compose"
+	"suffrage/internal/owner/firewall"
 	"suffrage/internal/service/admission"
 	"suffrage/internal/show/observe"
 	"suffrage/internal/show/report"
@@ -68,6 +69,7 @@ var answers = []struct {
 	{"`host down`", view.HostDown{}},
 	{"`host up`, `reboot`", view.HostUp{}},
 	{"`host eligible`, `ineligible`, `pin`, `unpin`, `witness`, `unwitness`; `clear-quarantine`", view.HostMark{}},
+	{"`host firewall`", []firewall.Rule{}},
 	{"`host invite`", admission.Invited{}},
 	{"`host list`; the marking commands with several hosts", []view.HostMark{}},
 	{"`host pending`", admission.Open{}},

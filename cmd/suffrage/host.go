@@ -39,6 +39,7 @@ careful mark wins: docs/4-operate/kubernetes.md.`,
   sudo suffrage host invite`,
 	}
 	c.AddCommand(newHostListCmd(), newHostInviteCmd(), newHostPendingCmd(), newHostAdmitCmd(), newHostCancelCmd(), newHostRemoveCmd(), newHostReplaceCmd(), onAnyHost(newHostDownCmd()), onAnyHost(newHostUpCmd()), newHostRebootCmd())
+	c.AddCommand(newHostFirewallCmd())
 	for _, m := range action.MarkKinds {
 		c.AddCommand(onAnyHost(newMarkCmd(m)))
 	}

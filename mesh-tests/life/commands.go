@@ -8,7 +8,7 @@ import (
 // readOnly are the commands that change no fleet.
 var readOnly = []string{
 	"client list", "config check", "config example", "config show", "db status", "decide", "demo", "explain", "history",
-	"host list", "host pending", "identity check", "identity request", "identity show", "man", "observe", "operations list",
+	"host firewall", "host list", "host pending", "identity check", "identity request", "identity show", "man", "observe", "operations list",
 	"operations show", "plan", "qualify", "replay", "report", "rollout status", "snapshot list", "snapshot restore",
 	"snapshot verify", "standby check", "status", "top", "version", "versions",
 }
