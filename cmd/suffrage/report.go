@@ -34,7 +34,8 @@ no quorum. If you name directories or files, it reads only those.
 
 --support writes an archive for a bug report instead: this host's status,
 decisions, history, versions, settings and logs, without secrets. It works without
-a quorum, and lists what is missing.
+a quorum, and lists what is missing. With --all-hosts, root on a voter also gets
+the parts of the other hosts from their agents.
 
 Exit codes: 0 reported, also if a host could not be read; 1 not done, with the
 reason; 2 wrong arguments or settings, no records, or a line could not be read.
@@ -45,7 +46,7 @@ The other lines still count.`,
   suffrage report --from 2026-11-01 --to 2026-11-15 h1/decisions h2/decisions h3/decisions -o html > report.html`,
 		Annotations: map[string]string{moreForms: "table html"},
 		RunE: func(c *cobra.Command, args []string) error {
-			if c.Flags().Changed("support") {
+			if c.Flags().Changed("support") || c.Flags().Changed("all-hosts") {
 				return writeSupport(c, archive, args)
 			}
 			now := time.Now()
@@ -76,6 +77,7 @@ The other lines still count.`,
 	c.Flags().StringVar(&from, "from", "30d", "start of the period: a day, a time or an age")
 	c.Flags().StringVar(&to, "to", "0h", "end of the period: a day, a time or an age")
 	c.Flags().StringVar(&archive, "support", "", "write an archive for a bug report to this new file (tar.gz)")
+	c.Flags().Bool("all-hosts", false, "with --support: add the parts of all other hosts")
 	return c
 }
 

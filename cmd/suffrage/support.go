@@ -3,16 +3,12 @@ package main
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
-	"strings"
 
 	"github.com/spf13/cobra"
 
 	"suffrage/internal/base/config"
-	"suffrage/internal/fleet/settings"
-	"suffrage/internal/owner/machine"
-	"suffrage/internal/show/support"
+	"suffrage/internal/owner/bugreport"
 )
 
 // writeSupport is report --support.
@@ -24,26 +20,15 @@ func writeSupport(c *cobra.Command, file string, args []string) error {
 	if c.Flags().Changed("config") {
 		flags = []string{"--config", configPath(c)}
 	}
-	s, err := settings.Load(configPath(c)) // if they are wrong, the archive says so
-	h := support.Host{Dir: s.Dir, Kept: machine.InheritFiles(s).Kept, Records: s.RecordsDir(), SecretFiles: []string{s.Etcd.PasswordFile}, SettingsErr: err}
-	h.Run = func(ctx context.Context, args []string, stdout io.Writer) error {
-		var notes strings.Builder
-		if code := runAs(ctx, "suffrage", append(args, flags...), stdout, &notes); code != exitOK {
-			if _, why, said := strings.Cut(notes.String(), "suffrage: "); said { // progress comes before it
-				return errors.New(strings.Join(strings.Fields(why), " "))
-			}
-			return fmt.Errorf("it ended with exit code %d", code)
-		}
-		return nil
+	run := func(ctx context.Context, args []string, stdout, stderr io.Writer) int {
+		return runAs(ctx, "suffrage", append(args, flags...), stdout, stderr)
 	}
-	if err == nil {
-		h.Settings = config.Values(&s)
+	write, note := bugreport.Write, "Waiting for etcd, the agents and the journal (timeout 1m)"
+	if all, _ := c.Flags().GetBool("all-hosts"); all {
+		write, note = bugreport.WriteAllHosts, "Waiting for the parts of all hosts (timeout 3m for each)"
 	}
-	if s.Distro().Embedded {
-		h.K3s, h.K3sUnits = &s.K3s, []string{s.Agent.Unit, s.K3s.AgentUnit}
-	}
-	stop := noteSlow(c, "Waiting for etcd, the agents and the journal (timeout 1m)")
-	r, err := support.Write(c.Context(), file, h)
+	stop := noteSlow(c, note)
+	r, err := write(c.Context(), file, configPath(c), run)
 	stop()
 	if err != nil {
 		return err

@@ -16,14 +16,13 @@ import (
 	"suffrage/internal/base/identity"
 	"suffrage/internal/datastore/bundle"
 	"suffrage/internal/datastore/member/membertest"
-	"suffrage/internal/fleet/settings"
 	"suffrage/internal/host/secret"
 	"suffrage/internal/service/admission"
 	"suffrage/internal/show/support"
 )
 
 // Every secret of the fleet is where it belongs, and has also leaked into the logs, a recorded decision and the
-// history. None reaches the archive, with or without a quorum.
+// history. None reaches the archive, with or without a quorum, and neither does a secret that only another host knows.
 func TestSupportHasNoSecret(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts etcd")
@@ -35,14 +34,10 @@ func TestSupportHasNoSecret(t *testing.T) {
 		}
 	}
 	c := membertest.New(t, membertest.Options{Size: 1})
-	o := newOwner(t, c.Members...)
-	s, err := settings.Load(o.settings)
-	must(err)
-	must(os.MkdirAll(s.RecordsDir(), 0o700))
-	must(os.MkdirAll(s.AuthorityDir(), 0o700))
-	if code := run(t.Context(), []string{"identity", "ca", "init", "--dir", s.AuthorityDir()}, t.Output(), t.Output()); code != exitOK {
-		t.Fatalf("no CA: exit %d", code)
-	}
+	f := newSupportFleet(t, c)
+	s, other := f.settings["h1"], f.settings["h2"]
+	o := owner{t, s.Path}
+	must(errors.Join(os.MkdirAll(s.RecordsDir(), 0o700), os.MkdirAll(other.RecordsDir(), 0o700)))
 	backupKey, _, err := bundle.NewKey()
 	must(err)
 	hostKey, caKey := contentOf(t, s.KeyFile()), contentOf(t, filepath.Join(s.AuthorityDir(), "ca.key"))
@@ -65,6 +60,7 @@ func TestSupportHasNoSecret(t *testing.T) {
 		"S3 access key":    {"unknown user s3-user-name", "s3-user-name"},
 		"S3 secret key":    {"wrong s3/pass+word", "s3/pass+word"},
 		"a comment":        {"", "in-a-comment"},
+		"a secret of h2":   {"", "only-h2-knows"},
 		"a value in etcd":  {"", value},
 	}
 	log := `{"msg":"apply request took too long","request":"put:<key:\"/a\" value:\"` + value + `\" >"}` + "\n"
@@ -79,6 +75,8 @@ func TestSupportHasNoSecret(t *testing.T) {
 	must(errors.Join(
 		os.WriteFile(secret.File(s.Dir), []byte("notify: ['"+notify+"']\ns3_access_key: s3-user-name\ns3_secret_key: s3/pass+word\n"), 0o600),
 		os.WriteFile(filepath.Join(s.RecordsDir(), "1.inputs.json"), recorded, 0o600),
+		os.WriteFile(secret.File(other.Dir), []byte("s3_access_key: user-of-h2\ns3_secret_key: only-h2-knows\n"), 0o600),
+		os.WriteFile(filepath.Join(other.RecordsDir(), "1.inputs.json"), []byte(`{"on h2":"only-h2-knows"}`), 0o600),
 		os.WriteFile(filepath.Join(s.Dir, "log"), []byte(log), 0o600),
 		os.WriteFile(filepath.Join(s.Dir, "journalctl"), []byte("#!/bin/sh\nexec cat \"${0%/*}/log\"\n"), 0o700)))
 	t.Setenv("PATH", s.Dir+":"+os.Getenv("PATH"))
@@ -89,12 +87,16 @@ func TestSupportHasNoSecret(t *testing.T) {
 	must(err)
 	o.says("paused", "pause", "--reason", "pasted "+code)
 
-	collect := func(wants ...string) support.Archive {
+	collect := func(allHosts bool, wants ...string) support.Archive {
 		t.Helper()
 		var out strings.Builder
 		var r support.Archive
 		file := filepath.Join(t.TempDir(), "support.tar.gz")
-		if code := run(t.Context(), []string{"report", "--support", file, "-o", "json", "--config", o.settings}, &out, t.Output()); code != exitOK {
+		args := []string{"report", "--support", file, "-o", "json", "--config", o.settings}
+		if allHosts {
+			args = append(args, "--all-hosts")
+		}
+		if code := run(t.Context(), args, &out, t.Output()); code != exitOK {
 			t.Fatalf("exit %d", code)
 		}
 		must(json.Unmarshal([]byte(out.String()), &r))
@@ -117,13 +119,16 @@ func TestSupportHasNoSecret(t *testing.T) {
 		}
 		return r
 	}
-	if r := collect("pasted [hidden]", `"quorum"`); len(r.Missing) > 0 {
+	if r := collect(false, "pasted [hidden]", `"quorum"`); len(r.Missing) > 0 {
 		t.Errorf("with a quorum: %+v", r.Missing)
+	}
+	if r := collect(true, `{"on h2":"[hidden]"}`, "hosts/h2/logs/agent.log"); !slices.Equal(r.MissingHosts, []string{"h3"}) {
+		t.Errorf("from all hosts: %+v", r.Missing)
 	}
 	c.Members[0].Signal(syscall.SIGKILL)
 	_, _ = c.Members[0].Wait()
 	must(os.WriteFile(o.settings, []byte(quick), 0o600))
-	if r := collect("UNKNOWN: cannot tell"); !slices.ContainsFunc(r.Missing, func(g support.Gap) bool { return g.Part == "history.txt" }) {
+	if r := collect(false, "UNKNOWN: cannot tell"); !slices.ContainsFunc(r.Missing, func(g support.Gap) bool { return g.Part == "history.txt" }) {
 		t.Errorf("without a quorum: %+v", r.Missing)
 	}
 }

@@ -84,9 +84,7 @@ func RunAgent(ctx context.Context, path string, log *slog.Logger) error {
 		}
 	}
 	var warm warmState
-	if s.Distro().Embedded { // in other fleets every host has a certificate
-		o.Delegate = Delegate{s.Path, log, &warm}.Serve
-	}
+	o.Delegate = routeCalls(s, log, &warm)
 	o.Backups, o.Records = backups, s.RecordsDir()
 	if container.Inside() {
 		o.Machine = container.Here
@@ -129,7 +127,7 @@ func RunAgent(ctx context.Context, path string, log *slog.Logger) error {
 	if self, _ := roster.ByName(s.Host); s.Distro().MovesVotes { // otherwise there is no mode active
 		group.Go(func() error { repairWhenFull(ctx, s, self, log); return nil })
 	}
-	if o.Delegate != nil {
+	if s.Distro().Embedded {
 		group.Go(func() error { warm.run(ctx, s); return nil })
 	}
 	if keeper != nil {

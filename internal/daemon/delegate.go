@@ -8,12 +8,30 @@ import (
 	"log/slog"
 
 	"suffrage/internal/fleet"
+	"suffrage/internal/fleet/settings"
 	"suffrage/internal/owner/action"
+	"suffrage/internal/owner/bugreport"
 	"suffrage/internal/rules/address"
 	"suffrage/internal/service/agent"
 	"suffrage/internal/service/fleetlock"
 	"suffrage/membership"
 )
+
+// routeCalls returns what answers the calls of other hosts.
+func routeCalls(s settings.Settings, log *slog.Logger, warm *warmState) func(context.Context, agent.Call) (any, error) {
+	reports := &bugreport.Server{Config: s.Path, Run: bugreport.RunInChild(s.Path)}
+	return func(ctx context.Context, c agent.Call) (any, error) {
+		switch {
+		case c.Verb == bugreport.Verb:
+			files, err := reports.Serve(ctx, c)
+			log.Info("another host asked for a part of a bug report", "from", c.From, "err", err)
+			return files, err
+		case s.Distro().Embedded: // in other fleets every host has a certificate
+			return Delegate{s.Path, log, warm}.Serve(ctx, c)
+		}
+		return nil, fmt.Errorf("%s acts for no other host", s.Host)
+	}
+}
 
 // Delegate carries out the calls of hosts without etcd's certificates. The list of calls is closed.
 // None has a key, a path or another host's name in it.

@@ -3,15 +3,16 @@ package fleet
 import (
 	"context"
 	"net/url"
+	"slices"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"suffrage/internal/base/identity"
 )
 
-// VoterHosts reads the member list through a quorum, and names the voters' hosts by their peer addresses.
-func VoterHosts(ctx context.Context, client *clientv3.Client, roster *identity.Roster) (names []string, err error) {
-	list, err := client.MemberList(ctx)
+// VoterHosts names the voters' hosts by their peer addresses. Without options it reads the member list through a quorum.
+func VoterHosts(ctx context.Context, client *clientv3.Client, roster *identity.Roster, options ...clientv3.OpOption) (names []string, err error) {
+	list, err := client.MemberList(ctx, options...)
 	if err != nil {
 		return nil, err
 	}
@@ -25,4 +26,27 @@ func VoterHosts(ctx context.Context, client *clientv3.Client, roster *identity.R
 		}
 	}
 	return names, nil
+}
+
+// IsVoter asks any one member of etcd whether a host votes, so it needs no quorum. A host without etcd's certificates
+// asks Kubernetes instead, where only a full server counts. path is the settings file.
+func IsVoter(ctx context.Context, path, host string) (bool, error) {
+	f, err := OpenOrDelegate(path, nil)
+	if err != nil {
+		return false, err
+	}
+	defer f.Close()
+	ctx, cancel := f.Limit(ctx)
+	defer cancel()
+	if f.Delegates() {
+		nodes, done, err := f.openNodes()
+		if err != nil {
+			return false, err
+		}
+		defer done()
+		node, err := nodes.State(ctx, host)
+		return node != nil && node.ControlPlane, err
+	}
+	voters, err := VoterHosts(ctx, f.KV, f.Roster(), clientv3.WithSerializable())
+	return slices.Contains(voters, host), err
 }

@@ -20,7 +20,8 @@ import (
 	"suffrage/membership/host"
 )
 
-// Call is what a host without etcd's certificates delegates to the agent of a voter.
+// Call is what a host without etcd's certificates delegates to the agent of a voter, or a voter's request for
+// a part of a bug report.
 type Call struct {
 	// From is the caller's name in the roster. Its key has proven it.
 	From string

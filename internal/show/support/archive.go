@@ -1,8 +1,8 @@
-// Package support collects what a bug report needs from one host, without its secrets.
+// Package support collects what a bug report needs from one host or from all, without their secrets.
 //
 // Three rules keep secrets out. It collects only what it knows by name, and never copies a settings or
 // key file. Every text passes a filter that hides this host's secrets and text that looks like one. And
-// logs stay out if this host's secrets cannot be read.
+// logs stay out if this host's secrets cannot be read. Each host filters its part before it sends it.
 package support
 
 import (
@@ -30,6 +30,8 @@ type Archive struct {
 	Parts []string `json:"parts"`
 	// Missing is what could not be collected, or only in part.
 	Missing []Gap `json:"missing"`
+	// MissingHosts are the hosts that did not answer --all-hosts, or refused. The gap "hosts/NAME" has the reason.
+	MissingHosts []string `json:"missing_hosts,omitempty"`
 }
 
 // Gap is one thing that an archive lacks.
@@ -42,6 +44,10 @@ type Gap struct {
 func (r Archive) Print(w io.Writer) {
 	fmt.Fprintf(w, "Wrote %s (%s, %d KiB).\n", r.File, text.Count(len(r.Parts), "file"), r.Size>>10+1)
 	printGaps(w, r.Missing)
+	if len(r.MissingHosts) > 0 {
+		fmt.Fprintf(w, "\n%s\n", text.Wrap(80, "It has nothing from "+strings.Join(r.MissingHosts, ", ")+". Run this there:", ""))
+		fmt.Fprintln(w, "  sudo suffrage report --support support.tar.gz")
+	}
 	fmt.Fprintf(w, "\nIt has names and addresses of hosts and users. Read it before you send it:\n  tar -xzOf %s | less\n", text.ShellQuote(r.File))
 }
 

@@ -38,6 +38,9 @@ type Host struct {
 	K3sUnits []string
 	// Run runs a command of Suffrage. It is called from several goroutines.
 	Run func(ctx context.Context, args []string, stdout io.Writer) error
+	// Others are the hosts whose parts the archive gets too. Ask returns what Share returns on one of them.
+	Others []string
+	Ask    func(ctx context.Context, host string) ([]File, error)
 }
 
 const (
@@ -49,17 +52,24 @@ const (
 	maxRecordFiles = 20
 )
 
-// commands only read. Their names become those of files.
-var commands = []struct{ name, args string }{
+// command only reads. Its name becomes that of a file.
+type command struct{ name, args string }
+
+// hostCommands may have another answer on each host.
+var hostCommands = []command{
 	{"version.txt", "version"},
 	{"status.txt", "status"},
 	{"status.json", "status -o json"},
+	{"settings-check.txt", "config check"},
+}
+
+// fleetCommands have the same answer on all hosts.
+var fleetCommands = []command{
 	{"versions.txt", "versions"},
 	{"history.txt", "history --last 500"},
 	{"operations.json", "operations list -o json"},
 	{"rollout.txt", "rollout status"},
 	{"settings-shared.txt", "config show"},
-	{"settings-check.txt", "config check"},
 }
 
 // ownServices are Suffrage's own. The logs of K3s and of the owner's programs could hold anything.
@@ -76,6 +86,27 @@ func Write(ctx context.Context, file string, h Host) (Archive, error) {
 	if _, err := os.Lstat(file); err == nil {
 		return Archive{}, fmt.Errorf("%s exists already: choose another name", file)
 	}
+	parts, hide := h.collect(ctx, slices.Concat(hostCommands, fleetCommands))
+	if len(h.Others) > 0 {
+		parts = dropNeverLed(parts)
+	}
+	others, missingHosts := h.collectOthers(ctx)
+	if err := ctx.Err(); err != nil {
+		return Archive{}, err
+	}
+	data, r, err := pack(append(parts, others...), hide, time.Now())
+	if err != nil {
+		return Archive{}, err
+	}
+	if err := save(file, data); err != nil {
+		return Archive{}, fmt.Errorf("%w: choose another place", err)
+	}
+	r.File, r.MissingHosts = file, missingHosts
+	return r, nil
+}
+
+// collect returns this host's parts, and the filter that they still have to pass.
+func (h Host) collect(ctx context.Context, commands []command) ([]part, func(string) string) {
 	limited, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	hide, unknown := h.filter(limited)
@@ -90,24 +121,14 @@ func Write(ctx context.Context, file string, h Host) (Archive, error) {
 	}
 	logs := readLogs(limited, unknown)
 	all.Wait()
-	if err := ctx.Err(); err != nil {
-		return Archive{}, err
-	}
 	var settings strings.Builder
 	for _, key := range slices.Sorted(maps.Keys(h.Settings)) {
 		fmt.Fprintf(&settings, "%s: %s\n", key, h.Settings[key])
 	}
-	parts = slices.Concat(parts, []part{{name: "settings.txt", data: settings.String()}}, logs, readRecords(h.Records))
-	data, r, err := pack(parts, hide, time.Now())
-	if err != nil {
-		return Archive{}, err
-	}
-	if err := save(file, data); err != nil {
-		return Archive{}, fmt.Errorf("%w: choose another place", err)
-	}
-	r.File = file
-	return r, nil
+	return slices.Concat(parts, []part{{name: "settings.txt", data: settings.String()}}, logs, readRecords(h.Records)), hide
 }
+
+var errNoPermission = errors.New("only root and the group systemd-journal may read them: see docs/3-activate/report.md#from-all-hosts")
 
 // readLogs returns the journal of each service that has one. unknown is why this host's secrets could not be read.
 func readLogs(ctx context.Context, unknown error) (parts []part) {
@@ -122,6 +143,9 @@ func readLogs(ctx context.Context, unknown error) (parts []part) {
 		cmd := exec.CommandContext(ctx, "journalctl", "--quiet", "--no-pager", "--utc", "--output=short-iso", "--lines=5000", "--unit=suffrage-"+service)
 		cmd.Stdout, cmd.WaitDelay = &out, time.Second
 		err := cmd.Run()
+		if err != nil && ctx.Err() == nil && len(out.data) == 0 && os.Geteuid() != 0 {
+			return []part{{name: "logs", err: errNoPermission}}
+		}
 		p := out.part("logs/"+service+".log", err)
 		if p.data = hideRequests(p.data); p.data != "" || p.err != nil {
 			parts = append(parts, p)
@@ -154,9 +178,16 @@ func readRecords(dir string) (parts []part) {
 		}
 	}
 	if len(parts) == 0 {
-		return []part{{name: "decisions", err: errors.New("this host's controller has never led: run this on the other voters too")}}
+		return []part{{name: "decisions", err: errNeverLed}}
 	}
 	return parts
+}
+
+var errNeverLed = errors.New("this host's controller has never led: add --all-hosts, or run this on the other voters too")
+
+// dropNeverLed removes a gap that is none in an archive of all hosts.
+func dropNeverLed(parts []part) []part {
+	return slices.DeleteFunc(parts, func(p part) bool { return errors.Is(p.err, errNeverLed) })
 }
 
 var errTooLarge = fmt.Errorf("it is larger than %d MiB", maxRecords>>20)
