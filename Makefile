@@ -120,8 +120,8 @@ BESIDE := $(PARALLEL:%=-parallel %)
 # Booted hosts, each with systemd as its first process: mesh-tests/README.md. It
 # needs root, and installs with apt what is missing. SUITE=bookworm is Debian 12.
 systemd: build lab
-	@set -e; root=$$(mesh-tests/root.sh); kubernetes=$$(mesh-tests/kube.sh); docker=$$(mesh-tests/docker.sh); s3=$$(mesh-tests/conda.sh seaweedfs weed seaweedfs); \
-	SUFFRAGE_ROOT=$$root SUFFRAGE_DOCKER_ROOT=$$docker SUFFRAGE_WEED=$$s3/weed SUFFRAGE_KUBE_APISERVER=$$kubernetes/kube-apiserver SUFFRAGE_BIN=$(CURDIR)/$(BIN) SUFFRAGE_LAB_BIN=$(LAB) SUFFRAGE_CLOCK_BIN=$(CLOCK) go test -count=1 -timeout 120m $(BESIDE) -v -run '$(RUN)' ./mesh-tests/systemd
+	@set -e; root=$$(mesh-tests/root.sh); kubernetes=$$(mesh-tests/kube.sh); docker=$$(mesh-tests/docker.sh); firewall=$$(mesh-tests/firewall.sh); s3=$$(mesh-tests/conda.sh seaweedfs weed seaweedfs); \
+	SUFFRAGE_ROOT=$$root SUFFRAGE_DOCKER_ROOT=$$docker SUFFRAGE_FIREWALL_ROOT=$$firewall SUFFRAGE_WEED=$$s3/weed SUFFRAGE_KUBE_APISERVER=$$kubernetes/kube-apiserver SUFFRAGE_BIN=$(CURDIR)/$(BIN) SUFFRAGE_LAB_BIN=$(LAB) SUFFRAGE_CLOCK_BIN=$(CLOCK) go test -count=1 -timeout 120m $(BESIDE) -v -run '$(RUN)' ./mesh-tests/systemd
 
 # Random lives of a fleet on booted hosts, judged after each step: mesh-tests/README.md.
 # PLAN=FILE runs stored plans instead. RELEASE=5d503ab9 runs that release in place of

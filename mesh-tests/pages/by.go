@@ -59,6 +59,7 @@ var byPage = map[string]string{
 	"docs/3-activate/marks.md":         K3s,
 	"docs/3-activate/mode.md":          K3s,
 	"docs/2-install/ansible.md":        "TestAnsibleK3s",
+	"docs/2-install/firewall.md":       "TestFirewall",
 	"docs/2-install/docker.md":         "TestContainerVoter",
 	"docs/4-operate/settings.md":       "TestSettingsAreKeptOnce",
 
