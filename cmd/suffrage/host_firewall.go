@@ -1,13 +1,13 @@
 package main
 
 import (
-	"errors"
 	"io"
 	"maps"
 	"slices"
 
 	"github.com/spf13/cobra"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/config"
 	"suffrage/internal/owner/firewall"
 )
@@ -36,7 +36,8 @@ docs/2-install/firewall.md shows how.`,
 			write := firewall.Describe
 			if len(args) == 1 {
 				if write = firewall.Formats[args[0]]; write == nil {
-					return config.Invalid(errors.New("name nftables, ufw or firewalld; for another firewall, list the ports: sudo suffrage host firewall"))
+					return config.Invalid(advice.Errorf("name nftables, ufw or firewalld; for another firewall, list the ports: %s",
+						advice.Sudo("suffrage host firewall")))
 				}
 			}
 			rules, err := firewall.Read(c.Context(), configPath(c), guests)

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/identity"
 	"suffrage/internal/fleet"
 	"suffrage/internal/fleet/settings"
@@ -43,7 +44,7 @@ func (s *Server) Serve(ctx context.Context, c agent.Call) (any, error) {
 func (s *Server) authorizeCall(ctx context.Context, c agent.Call) error {
 	here, key, _, err := settings.LoadHost(s.Config)
 	if err != nil {
-		return errors.New("its settings cannot be read; run there: sudo suffrage config check") // err may quote them
+		return errors.New("its settings cannot be read") // err may quote them
 	}
 	list, err := here.HostList().LoadList()
 	if err != nil {
@@ -51,7 +52,8 @@ func (s *Server) authorizeCall(ctx context.Context, c agent.Call) error {
 	}
 	var request identity.SupportRequest
 	if json.Unmarshal(c.Args, &request) != nil || !request.IsFrom(list.Roots[c.From], key.Fingerprint()) {
-		return fmt.Errorf("only root may ask, and its host list lacks this root key of %s; run on the CA's host: sudo suffrage authority copies", c.From)
+		return fmt.Errorf("only root may ask, and its host list lacks this root key of %s; run %s", c.From,
+			advice.Sudo("suffrage authority copies").On("the CA's host").Plain())
 	}
 	switch votes, err := fleet.IsVoter(ctx, s.Config, c.From); {
 	case err != nil:

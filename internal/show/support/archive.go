@@ -17,6 +17,7 @@ import (
 	"strings"
 	"time"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/durable"
 	"suffrage/internal/base/text"
 )
@@ -46,7 +47,7 @@ func (r Archive) Print(w io.Writer) {
 	printGaps(w, r.Missing)
 	if len(r.MissingHosts) > 0 {
 		fmt.Fprintf(w, "\n%s\n", text.Wrap(80, "It has nothing from "+strings.Join(r.MissingHosts, ", ")+". Run this there:", ""))
-		fmt.Fprintln(w, "  sudo suffrage report --support support.tar.gz")
+		fmt.Fprintf(w, "  %s\n", advice.Sudo("suffrage report --support support.tar.gz").There())
 	}
 	fmt.Fprintf(w, "\nIt has names and addresses of hosts and users. Read it before you send it:\n  tar -xzOf %s | less\n", text.ShellQuote(r.File))
 }
