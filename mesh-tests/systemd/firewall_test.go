@@ -98,7 +98,16 @@ func (m *machine) loadRules(pattern, flags string) {
 func (m *machine) dropAllOtherPorts() {
 	m.t.Helper()
 	accepts := m.run("grep", " accept$", "/etc/suffrage.nft")
-	_, err := m.feed("table inet own {\nchain input {\ntype filter hook input priority 0; policy drop;\nct state established,related accept\n"+accepts+"}\n}\n", "nft", "-f", "-")
+	// It drops only new connections. Connection tracking would not know those that are open already.
+	const table = `table inet own {
+		chain input {
+			type filter hook input priority 0; policy drop;
+			tcp flags & (syn | ack) != syn accept
+			%s
+		}
+	}
+	`
+	_, err := m.feed(fmt.Sprintf(table, accepts), "nft", "-f", "-")
 	m.must(err)
 }
 
@@ -168,9 +177,11 @@ func (f *fleet) moveVirtualIP() {
 	h1, h2 := f.hosts["h1"], f.hosts["h2"]
 	holds := func(m *machine) bool { return strings.Contains(m.run("cat", "/proc/net/fib_trie"), firewalledIP) }
 	h1.enter("sudo suffrage config set --local address.ip " + firewalledIP + "/24")
+	h1.statusHint(firewalledIP + ": on h1")
 	eventually(f.t, "h1 has the virtual IP", func() bool { return holds(h1) })
 	h2.enter("sudo suffrage config set --local address.ip " + firewalledIP + "/24")
 	h1.enter("systemctl stop suffrage-address")
+	h2.statusHint(firewalledIP + ": on h2")
 	eventually(f.t, "only h2 has the virtual IP", func() bool { return holds(h2) && !holds(h1) })
 }
 
@@ -194,7 +205,8 @@ func (f *fleet) retryBlockedSwap() {
 		return list()[0]
 	}
 	h1.enter("sudo suffrage host eligible h3 h4")
-	h4.enter("nft 'add table inet block; add chain inet block input { type filter hook input priority 0; }; add rule inet block input tcp dport 2380 drop; add rule inet block input tcp sport 2380 drop'")
+	h4.enter("nft 'add table inet block; add chain inet block input { type filter hook input priority 0; }'")
+	h4.enter("nft 'add rule inet block input tcp dport 2380 drop; add rule inet block input tcp sport 2380 drop'")
 	first := insist("suffrage swap h3 h4 --any-mode --yes")
 	if first.Outcome != membership.Undone {
 		t.Fatalf("the swap through a closed port: %+v", first)
