@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"io"
 	"net/netip"
-	"slices"
 	"strings"
 
 	"suffrage/internal/base/text"
@@ -86,14 +85,11 @@ func writeUfw(w io.Writer, rules []Rule) {
 		for _, from := range r.From {
 			fmt.Fprintf(w, "ufw allow from %s to any port %d proto %s comment suffrage\n", from, r.Port, r.Protocol)
 		}
-		// ufw would take this for a change of the rule that allows everybody.
-		if r.DropOthers && !slices.ContainsFunc(r.From, isEverybody) {
+		if r.DropOthers {
 			fmt.Fprintf(w, "ufw deny %d/%s comment suffrage\n", r.Port, r.Protocol)
 		}
 	}
 }
-
-func isEverybody(network netip.Prefix) bool { return network.Bits() == 0 }
 
 // firewalldHead begins a policy. It applies before all zones, whereas a zone would take the hosts out of the owner's.
 const firewalldHead = `<?xml version="1.0" encoding="utf-8"?>

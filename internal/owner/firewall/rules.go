@@ -126,6 +126,9 @@ func parseNetworks(texts []string) (distinct []netip.Prefix, err error) {
 		if !network.IsValid() || network.Addr().Is4In6() {
 			return nil, fmt.Errorf("%.60q is no IP address or network: write it like 192.168.50.14 or 192.168.50.0/24", text)
 		}
+		if network.Bits() == 0 { // ufw would replace such a rule by the one that drops all others
+			return nil, fmt.Errorf("%s would open the ports to everybody: name a smaller network", network)
+		}
 		all = append(all, network.Masked())
 	}
 	slices.SortFunc(all, func(a, b netip.Prefix) int { return cmp.Or(a.Addr().Compare(b.Addr()), a.Bits()-b.Bits()) })

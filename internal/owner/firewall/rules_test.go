@@ -68,7 +68,7 @@ func TestParseNetworks(t *testing.T) {
 	if want := "10.0.0.0/24, 10.0.1.1, fd00::1, fe80::1"; err != nil || joinNetworks(got) != want {
 		t.Errorf("got %v, %v; want %s", got, err, want)
 	}
-	for _, bad := range []string{"", "h4", "10.0.0.1/33", "10.0.0.1:7400", "10.0.0.1 accept", "::ffff:10.0.0.0/120"} {
+	for _, bad := range []string{"", "h4", "::/0", "10.0.0.1/33", "10.0.0.1:7400", "10.0.0.1 accept", "::ffff:10.0.0.0/120"} {
 		if got, err := parseNetworks([]string{bad}); err == nil {
 			t.Errorf("%q is read as %v", bad, got)
 		}
