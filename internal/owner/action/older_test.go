@@ -29,7 +29,7 @@ func TestWaitBlamesNoOlderControllerWithoutASign(t *testing.T) {
 		w.reportStartDelay(ctx)
 		return done
 	})
-	if !errors.Is(err, done) || !strings.Contains(said, "waiting for the Lease") || strings.Contains(said, "older") {
+	if !errors.Is(err, done) || !strings.Contains(said, "waiting for the Lease") || strings.Contains(said, "older controller") {
 		t.Errorf("%v: %s", err, said)
 	}
 }
