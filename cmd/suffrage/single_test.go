@@ -211,7 +211,7 @@ var singleWays = []singleWay{
 		within:   []string{"internal/owner/authority", "internal/owner/install", "internal/owner/mover", "internal/owner/readdress", "internal/owner/recovery"}, // these stop voters as root
 		allowed: map[string]string{
 			"internal/owner/authority/reset.go":        "waits until etcd answers",
-			"internal/owner/authority/rotate.go":       "refuses",
+			"internal/owner/authority/rotate.go":       "refuses, or asks QuorumState too",
 			"internal/owner/mover/inspect.go":          "refuses",
 			"internal/owner/recovery/host.go":          "asks QuorumState too",
 			"internal/owner/readdress/readdress.go":    "asks QuorumState too",

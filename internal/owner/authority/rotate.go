@@ -149,7 +149,9 @@ func (r *rotator) advanceUntil(ctx context.Context, reached func() bool) error {
 // askCA has the CA go as far as it can, and notes its answer.
 func (r *rotator) askCA(ctx context.Context, begun bool) error {
 	ob := fleet.Observe(ctx, r.f.Settings.Etcd, r.f.Roster())
-	if begun && ob.Error == "" {
+	var v membership.View
+	ob.Fill(&v)
+	if begun && mayRunOperation(v) {
 		if err := waitForOperation(ctx, r.f, r.unattended); err != nil {
 			return err
 		}
@@ -218,7 +220,7 @@ func (r *rotator) waitForHosts(ctx context.Context) error {
 // run has left.
 func prepareRotation(ctx context.Context, f *fleet.Client) error {
 	own := f.Settings.Distro().OwnMember
-	if own && f.ViewEtcd(ctx).Error != "" {
+	if own && !mayRunOperation(f.ViewEtcd(ctx)) {
 		return nil // the owner may be restarting etcd by hand
 	}
 	switch open, err := f.OpenOperation(ctx); {
@@ -230,6 +232,11 @@ func prepareRotation(ctx context.Context, f *fleet.Client) error {
 		return action.FinishMaintenance(ctx, f, rotationActor())
 	}
 	return RenewPermissions(ctx, f.Settings, "")
+}
+
+// mayRunOperation reports whether etcd serves, so that an operation could go on. One failed read does not rule that out.
+func mayRunOperation(v membership.View) bool {
+	return v.Error == "" || v.QuorumState() == membership.QuorumServing
 }
 
 func errOperationOpen(open *membership.Operation) error {

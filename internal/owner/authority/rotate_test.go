@@ -27,3 +27,12 @@ func TestRestartByHandUsesMaintenance(t *testing.T) {
 		}
 	}
 }
+
+func TestAFailedReadHidesNoOperation(t *testing.T) {
+	for _, serves := range []bool{true, false} {
+		v := membership.View{Error: "timeout", Members: []membership.Member{{Responding: serves}}}
+		if got := mayRunOperation(v); got != serves {
+			t.Errorf("a voter serves: %t; looks for an operation: %t", serves, got)
+		}
+	}
+}
