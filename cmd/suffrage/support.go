@@ -3,10 +3,12 @@ package main
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 
 	"github.com/spf13/cobra"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/config"
 	"suffrage/internal/owner/bugreport"
 )
@@ -14,14 +16,18 @@ import (
 // writeSupport is report --support.
 func writeSupport(c *cobra.Command, file string, args []string) error {
 	if o, _ := c.Flags().GetString("output"); file == "" || file == "-" || len(args) > 0 || o == "html" || c.Flags().Changed("from") || c.Flags().Changed("to") {
-		return config.Invalid(errors.New("--support takes only the name of a new file: sudo suffrage report --support support.tar.gz"))
+		return config.Invalid(advice.Errorf("--support takes only the name of a new file: %s", advice.Sudo("suffrage report --support support.tar.gz")))
 	}
 	var flags []string
 	if c.Flags().Changed("config") {
 		flags = []string{"--config", configPath(c)}
 	}
-	run := func(ctx context.Context, args []string, stdout, stderr io.Writer) int {
-		return runAs(ctx, "suffrage", append(args, flags...), stdout, stderr)
+	run := func(ctx context.Context, args []string, stdout io.Writer) error {
+		err := runCommand(ctx, "suffrage", append(args, flags...), &safeWriter{Writer: stdout}, &safeWriter{Writer: io.Discard})
+		if errors.As(err, new(*exitError)) {
+			return fmt.Errorf("it ended with %w", err)
+		}
+		return err
 	}
 	write, note := bugreport.Write, "Waiting for etcd, the agents and the journal (timeout 1m)"
 	if all, _ := c.Flags().GetBool("all-hosts"); all {

@@ -74,8 +74,8 @@ func newSupportFleet(t *testing.T, c *membertest.Cluster) supportFleet {
 	}
 
 	s := f.settings["h2"]
-	f.h2 = &bugreport.Server{Config: s.Path, Run: func(ctx context.Context, args []string, stdout, stderr io.Writer) int {
-		return run(ctx, append(args, "--config", s.Path), stdout, stderr)
+	f.h2 = &bugreport.Server{Config: s.Path, Run: func(ctx context.Context, args []string, stdout io.Writer) error {
+		return runCommand(ctx, "suffrage", append(args, "--config", s.Path), &safeWriter{Writer: stdout}, &safeWriter{Writer: io.Discard})
 	}}
 	config := agent.DefaultConfig()
 	config.Metrics, config.Dir, config.TailscaleSocket = "127.0.0.1:0", filepath.Join(s.Dir, "probes"), filepath.Join(s.Dir, "none")

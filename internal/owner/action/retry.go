@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/config"
 	"suffrage/internal/fleet"
 	"suffrage/internal/show/view"
@@ -60,7 +61,7 @@ func (a *Retry) Prepare(ctx context.Context, f *fleet.Client, read StateFunc) (p
 // findFirstTry returns the failed operation, and those that ended after it, newest first.
 func (a *Retry) findFirstTry(ctx context.Context, f *fleet.Client, open *membership.Operation) (first membership.Operation, later []membership.Operation, err error) {
 	if open != nil && open.ID == a.ID {
-		return first, nil, fmt.Errorf("nothing was requested: operation %s is still open: suffrage operations show %[1]s", a.ID)
+		return first, nil, advice.Errorf("nothing was requested: operation %s is still open: %s", a.ID, advice.Run("suffrage operations show %s", a.ID))
 	}
 	ctx, cancel := f.WithTimeout(ctx)
 	defer cancel()
@@ -70,7 +71,7 @@ func (a *Retry) findFirstTry(ctx context.Context, f *fleet.Client, open *members
 	}
 	i := slices.IndexFunc(ended, func(op membership.Operation) bool { return op.ID == a.ID })
 	if i < 0 {
-		return first, nil, config.Invalid(fmt.Errorf("there is no operation %.60q; to see all, run: suffrage operations list", a.ID))
+		return first, nil, config.Invalid(advice.Errorf("there is no operation %.60q; to see all, run: %s", a.ID, advice.Run("suffrage operations list")))
 	}
 	if !ended[i].Failed() {
 		return first, nil, fmt.Errorf("nothing was requested: operation %s has completed, so it needs no retry", a.ID)
@@ -106,17 +107,20 @@ func checkNotSuperseded(first membership.Operation, later []membership.Operation
 		sharesHost := slices.ContainsFunc(op.About(), func(h string) bool { return slices.Contains(first.About(), h) })
 		changedMembers := !slices.Equal(op.MembersBefore, op.MembersAfter)
 		if sharesHost || changedMembers {
-			return fmt.Errorf("nothing was requested: operation %s (%s, %s) has superseded it: suffrage operations show %[1]s", op.ID, op.Title(), op.Outcome)
+			return advice.Errorf("nothing was requested: operation %s (%s, %s) has superseded it: %s",
+				op.ID, op.Title(), op.Outcome, advice.Run("suffrage operations show %s", op.ID))
 		}
 	}
 	isOutgoing := func(m membership.Member) bool { return m.ID == first.OutMember }
 	switch {
 	case v.Error != "":
-		return fmt.Errorf("nothing was requested: %s: suffrage status", v.Error)
+		return advice.Errorf("nothing was requested: %s: %s", v.Error, advice.Run("suffrage status"))
 	case first.ClusterID != v.ClusterID:
-		return fmt.Errorf("nothing was requested: the cluster was restored or reset after operation %s; to see what it needs now, run: suffrage plan", first.ID)
+		return advice.Errorf("nothing was requested: the cluster was restored or reset after operation %s; to see what it needs now, run: %s",
+			first.ID, advice.Run("suffrage plan"))
 	case first.OutMember != "" && !slices.ContainsFunc(v.Members, isOutgoing):
-		return fmt.Errorf("nothing was requested: member %s of %s is gone already; to see the voters, run: suffrage status", first.OutMember, first.Out)
+		return advice.Errorf("nothing was requested: member %s of %s is gone already; to see the voters, run: %s",
+			first.OutMember, first.Out, advice.Run("suffrage status"))
 	}
 	return nil
 }
@@ -135,12 +139,14 @@ func (a *Retry) newRequest(first membership.Operation, in membership.Inputs) (me
 	case kind == membership.RemoveDead && first.OutMember != "":
 		q.Dead, q.Member = first.Out, first.OutMember
 	case kind == membership.RemoveDead:
-		return q, fmt.Errorf("nothing was requested: the controller cleans up %s by itself; to see what it waits for, run: suffrage plan", first.Out)
+		return q, advice.Errorf("nothing was requested: the controller cleans up %s by itself; to see what it waits for, run: %s",
+			first.Out, advice.Run("suffrage plan"))
 	default:
-		return q, fmt.Errorf("nothing was requested: that was one step to a number of voters; to continue, run: suffrage target %d", in.Policy.Target)
+		return q, advice.Errorf("nothing was requested: that was one step to a number of voters; to continue, run: %s",
+			advice.Run("suffrage target %d", in.Policy.Target))
 	}
 	if err := q.Validate(); err != nil {
-		return q, config.Invalid(fmt.Errorf("suffrage operations retry: %w", err))
+		return q, config.Invalid(advice.Errorf("%s: %w", advice.Run("suffrage operations retry"), err))
 	}
 	return q, nil
 }

@@ -1,12 +1,14 @@
 package bugreport
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"os/exec"
+	"strings"
 	"sync"
 	"time"
 
@@ -66,13 +68,14 @@ func (s *Server) authorizeCall(ctx context.Context, c agent.Call) error {
 
 // RunInChild returns a Runner that starts this program again, so that a command cannot crash the agent.
 func RunInChild(path string) Runner {
-	return func(ctx context.Context, args []string, stdout, stderr io.Writer) int {
+	return func(ctx context.Context, args []string, stdout io.Writer) error {
+		var stderr strings.Builder
 		cmd := exec.CommandContext(ctx, "/proc/self/exe", append(args, "--config", path)...) // an upgrade may have replaced the file
 		cmd.Args[0] = "suffrage"
-		cmd.Stdout, cmd.Stderr, cmd.WaitDelay = stdout, stderr, time.Second
-		if err := cmd.Run(); cmd.ProcessState == nil {
-			fmt.Fprintln(stderr, "suffrage:", err)
+		cmd.Stdout, cmd.Stderr, cmd.WaitDelay = stdout, &stderr, time.Second
+		if err := cmd.Run(); err != nil {
+			return errors.New(cmp.Or(stderr.String(), err.Error()))
 		}
-		return cmd.ProcessState.ExitCode()
+		return nil
 	}
 }

@@ -21,8 +21,8 @@ import (
 	"suffrage/internal/show/support"
 )
 
-// Runner runs a command of Suffrage with this host's settings, and returns its exit code.
-type Runner func(ctx context.Context, args []string, stdout, stderr io.Writer) int
+// Runner runs a command of Suffrage with this host's settings.
+type Runner func(ctx context.Context, args []string, stdout io.Writer) error
 
 // Write collects the part of the host with this settings file into a new file.
 func Write(ctx context.Context, file, path string, run Runner) (support.Archive, error) {
@@ -63,15 +63,10 @@ func describeHost(path string, run Runner) support.Host {
 	s, err := settings.Load(path)
 	h := support.Host{Dir: s.Dir, Kept: machine.InheritFiles(s).Kept, Records: s.RecordsDir(), SecretFiles: []string{s.Etcd.PasswordFile}, SettingsErr: err}
 	h.Run = func(ctx context.Context, args []string, stdout io.Writer) error {
-		var notes strings.Builder
-		code := run(ctx, args, stdout, &notes)
-		if code == 0 {
-			return nil
+		if err := run(ctx, args, stdout); err != nil {
+			return errors.New(strings.Join(strings.Fields(err.Error()), " "))
 		}
-		if _, why, said := strings.Cut(notes.String(), "suffrage: "); said { // progress comes before it
-			return errors.New(strings.Join(strings.Fields(why), " "))
-		}
-		return fmt.Errorf("it ended with exit code %d", code)
+		return nil
 	}
 	if err == nil {
 		h.Settings = config.Values(&s)
