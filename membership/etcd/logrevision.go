@@ -5,8 +5,6 @@ import (
 	"fmt"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
-
-	"suffrage/internal/base/strict"
 )
 
 // LogRevision returns etcd's revision of the newest entry in the log of the owner's requests, or 0. A request
@@ -31,9 +29,9 @@ func WordAfter(ctx context.Context, kv clientv3.KV, revision int64) (*Word, erro
 	if len(g.Kvs) == 0 {
 		return nil, nil
 	}
-	var w Word
-	if err := strict.JSON(g.Kvs[0].Value, maxMark, &w); err != nil {
-		return nil, fmt.Errorf("etcd: read %s: %w: %s", g.Kvs[0].Key, err, badValueAdvice)
+	w, err := decodeWord(g.Kvs[0].Key, g.Kvs[0].Value)
+	if err != nil {
+		return nil, err
 	}
 	return &w, nil
 }

@@ -5,6 +5,8 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"math/rand/v2"
+	"slices"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -38,35 +40,57 @@ func appendLogWrites(ctx context.Context, kv clientv3.KV, writes []clientv3.Op, 
 	if err != nil {
 		return nil, fmt.Errorf("etcd: read %s: %w", wordsPrefix, err)
 	}
+	// Two changes can read the same revision in the same second, so a random number keeps their keys apart.
+	change := fmt.Sprintf("%016x-%08x", kept.Header.Revision, rand.Uint32())
+	var keys []string
 	for i, w := range words {
 		value, err := json.Marshal(w)
 		if err != nil {
 			return nil, fmt.Errorf("etcd: write %s: %w", wordsPrefix, err)
 		}
-		// The revision and the index keep entries of the same second apart and in order.
-		key := fmt.Sprintf("%s%s-%016x-%02d", wordsPrefix, w.At.UTC().Format("20060102t150405"), kept.Header.Revision, i)
+		// The revision and the index keep entries of the same second in order.
+		key := fmt.Sprintf("%s%s-%s-%02d", wordsPrefix, w.At.UTC().Format("20060102t150405"), change, i)
+		keys = append(keys, key)
 		writes = append(writes, clientv3.OpPut(key, string(value)))
 	}
 	// etcd takes 128 changes in one transaction; what is left goes next time.
-	for i := 0; i < min(len(kept.Kvs)+len(words)-MaxWords, 50); i++ {
-		writes = append(writes, clientv3.OpDelete(string(kept.Kvs[i].Key)))
+	surplus, oldest := min(len(kept.Kvs)+len(words)-MaxWords, 50), slices.Min(keys)
+	for i, entry := range kept.Kvs {
+		if i >= surplus {
+			oldest = min(oldest, string(entry.Key))
+			break
+		}
+		writes = append(writes, clientv3.OpDelete(string(entry.Key)))
 	}
-	return writes, nil
+	callers, err := callerWrites(ctx, keys, oldest)
+	return append(writes, callers...), err
+}
+
+// newestEntries returns the options that read the end of the log.
+func newestEntries(limit int) []clientv3.OpOption {
+	return []clientv3.OpOption{clientv3.WithPrefix(), clientv3.WithLimit(int64(min(max(limit, 1), MaxWords))),
+		clientv3.WithSort(clientv3.SortByKey, clientv3.SortDescend)}
+}
+
+func decodeWord(key, value []byte) (w Word, err error) {
+	if err := strict.JSON(value, maxMark, &w); err != nil {
+		return w, fmt.Errorf("etcd: read %s: %w: %s", key, err, badValueAdvice)
+	}
+	return w, nil
 }
 
 // Words returns up to limit entries from the log of the owner's requests, the newest first. If some are
 // unreadable, it returns the others and an error that names the keys.
 func Words(ctx context.Context, kv clientv3.KV, limit int) ([]Word, error) {
-	g, err := kv.Get(ctx, wordsPrefix, clientv3.WithPrefix(), clientv3.WithLimit(int64(min(max(limit, 1), MaxWords))),
-		clientv3.WithSort(clientv3.SortByKey, clientv3.SortDescend))
+	g, err := kv.Get(ctx, wordsPrefix, newestEntries(limit)...)
 	if err != nil {
 		return nil, fmt.Errorf("etcd: read %s: %w", wordsPrefix, err)
 	}
 	out, errs := []Word{}, []error{}
 	for _, kv := range g.Kvs {
-		var w Word
-		if err := strict.JSON(kv.Value, maxMark, &w); err != nil {
-			errs = append(errs, fmt.Errorf("etcd: read %s: %w: %s", kv.Key, err, badValueAdvice))
+		w, err := decodeWord(kv.Key, kv.Value)
+		if err != nil {
+			errs = append(errs, err)
 			continue
 		}
 		out = append(out, w)

@@ -1,0 +1,110 @@
+package etcd
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+)
+
+// callersPrefix has the callers of the log's entries. They have their own keys, because older versions reject
+// an entry with a new field.
+const callersPrefix = "/suffrage/callers/"
+
+// The values of Caller.Proof.
+const (
+	ProofLogin     = "login"
+	ProofTailscale = "tailscale"
+	Unproven       = "unproven"
+)
+
+// Caller is who has made a change, whatever name they gave.
+type Caller struct {
+	// User is the proven user, or a tag of Tailscale.
+	User string `json:"user,omitempty"`
+	// Proof is "login", "tailscale" or "unproven". Services and older versions store none.
+	Proof string `json:"proof,omitempty"`
+}
+
+// UserText returns the caller for a table.
+func (c Caller) UserText() string {
+	if c.Proof == ProofTailscale {
+		return c.User + " (Tailscale)"
+	}
+	return cmp.Or(c.User, c.Proof, "-")
+}
+
+// HistoryEntry is a change and its caller.
+type HistoryEntry struct {
+	Word
+	Caller
+}
+
+type callerContextKey struct{}
+
+// WithCaller returns a context in which each new entry of the log gets this caller.
+func WithCaller(ctx context.Context, c Caller) context.Context {
+	return context.WithValue(ctx, callerContextKey{}, c)
+}
+
+// callerKeyOf leaves out an entry's index. The entries of one change share a key, because etcd limits the size
+// of a transaction.
+func callerKeyOf(entryKey string) string {
+	return callersPrefix + strings.TrimRight(strings.TrimPrefix(entryKey, wordsPrefix), "0123456789")
+}
+
+// callerWrites stores the context's caller for new entries. It also deletes the callers before the oldest entry,
+// which includes those whose entries an older version has deleted.
+func callerWrites(ctx context.Context, newKeys []string, oldestKey string) ([]clientv3.Op, error) {
+	writes := []clientv3.Op{clientv3.OpDelete(callersPrefix, clientv3.WithRange(callerKeyOf(oldestKey)))}
+	caller, ok := ctx.Value(callerContextKey{}).(Caller)
+	if !ok {
+		return writes, nil
+	}
+	value, err := json.Marshal(caller)
+	if err != nil {
+		return nil, fmt.Errorf("etcd: write %s: %w", callersPrefix, err)
+	}
+	var written []string
+	for _, entryKey := range newKeys {
+		if key := callerKeyOf(entryKey); !slices.Contains(written, key) {
+			written = append(written, key)
+			writes = append(writes, clientv3.OpPut(key, string(value)))
+		}
+	}
+	return writes, nil
+}
+
+// HistoryEntries is Words with the caller of each entry.
+func HistoryEntries(ctx context.Context, kv clientv3.KV, limit int) ([]HistoryEntry, error) {
+	newest := newestEntries(limit)
+	t, err := readKeys(ctx, kv, clientv3.OpGet(wordsPrefix, newest...), clientv3.OpGet(callersPrefix, newest...))
+	if err != nil {
+		return nil, fmt.Errorf("etcd: read %s: %w", wordsPrefix, err)
+	}
+	var errs []error
+	callers := map[string]Caller{}
+	for _, stored := range t.Responses[1].GetResponseRange().Kvs {
+		var c Caller
+		if err := json.Unmarshal(stored.Value, &c); err != nil {
+			errs = append(errs, fmt.Errorf("etcd: read %s: %w: %s", stored.Key, err, badValueAdvice))
+			continue
+		}
+		callers[string(stored.Key)] = c
+	}
+	entries := []HistoryEntry{}
+	for _, stored := range t.Responses[0].GetResponseRange().Kvs {
+		w, err := decodeWord(stored.Key, stored.Value)
+		if err != nil {
+			errs = append(errs, err)
+			continue
+		}
+		entries = append(entries, HistoryEntry{w, callers[callerKeyOf(string(stored.Key))]})
+	}
+	return entries, errors.Join(errs...)
+}
