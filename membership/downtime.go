@@ -233,7 +233,7 @@ func CanGoDown(in Inputs, host, by string) []Refusal {
 		return []Refusal{in.View.unusableRefusal(why)}
 	}
 	switch own := in.DowntimeOf(host); {
-	case own != nil && !own.BelongsTo(by):
+	case own != nil && own.By != by:
 		in.Downtime, in.StandbysDown = own, nil // another person's maintenance refuses, with or without the lock
 	case own != nil && in.Downtime != nil && in.Downtime.Host == host:
 		in.Downtime = nil // the person who has the lock for this host may take it again

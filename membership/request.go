@@ -129,7 +129,7 @@ func (r Request) Validate() error {
 		return errors.New("keep is for a target of 1")
 	case swap && r.Out == r.In:
 		return fmt.Errorf("%s cannot take its own place", r.Out)
-	case chosenName(r.By) == ByController:
+	case r.By == ByController:
 		return fmt.Errorf("%q is who asks where no person does", ByController)
 	}
 	return nil

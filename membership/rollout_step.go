@@ -254,7 +254,7 @@ func (r Rollout) Hindered(now time.Time, host, why string) RolloutStep {
 
 // tookDown reports whether a host is in maintenance for this rollout.
 func (r Rollout) tookDown(in Inputs, host string) bool {
-	return in.isInMaintenance(host) && in.DowntimeOf(host).BelongsTo(r.ID)
+	return in.isInMaintenance(host) && in.DowntimeOf(host).By == r.ID
 }
 
 // nextHost returns the host whose turn it is: hosts without a vote come first and the leader last. For an upgrade

@@ -63,7 +63,7 @@ var answers = []struct {
 	{"`demo --until led`", DemoLed{}},
 	{"`demo --until swap`", DemoSwap{}},
 	{"`explain`", view.Explanation{}},
-	{"`history`", []etcd.Word{}},
+	{"`history`", []etcd.HistoryEntry{}},
 	{"`host admit`", identity.RosterHost{}},
 	{"`host cancel`, `remove`", admission.OwnerRequest{}},
 	{"`host down`", view.HostDown{}},

@@ -146,6 +146,7 @@ file that you wrote is wrong.`,
 		if o != "text" { // programs expect the same commands from every host
 			advice.SetReader(nil)
 		}
+		recordCaller(c)
 		if c.Flags().Changed("config") && !slices.Contains(withoutSettings, strings.TrimPrefix(c.CommandPath(), root.Name()+" ")) {
 			_, err := settings.Load(configPath(c))
 			return err

@@ -196,19 +196,21 @@ arguments or settings.`, etcd.MaxWords, etcd.MaxOperations),
 		Args:    exactArgs(),
 		RunE: func(c *cobra.Command, _ []string) error {
 			return listNewest(c, last, etcd.MaxWords, func(ctx context.Context, f *fleet.Client) error {
-				all, err := etcd.Words(ctx, f.KV, last)
+				all, err := etcd.HistoryEntries(ctx, f.KV, last)
 				if err != nil && len(all) == 0 {
 					return f.Explain(err)
 				}
 				ended, opsErr := etcd.Operations(ctx, f.KV, last)
 				for _, op := range ended {
-					all = append(all, etcd.Word{At: op.Begun, By: op.By, What: op.Title() + ": " + string(op.Outcome), Reason: cmp.Or(op.TurnedBack, op.Why)})
+					w := etcd.Word{At: op.Begun, By: op.By, What: op.Title() + ": " + string(op.Outcome), Reason: cmp.Or(op.TurnedBack, op.Why)}
+					all = append(all, etcd.HistoryEntry{Word: w})
 				}
 				moves, movesErr := etcd.LeaderMoves(ctx, f.KV)
 				for _, m := range moves {
-					all = append(all, etcd.Word{At: m.At, By: m.By, What: m.String(), Reason: m.Why})
+					w := etcd.Word{At: m.At, By: m.By, What: m.String(), Reason: m.Why}
+					all = append(all, etcd.HistoryEntry{Word: w})
 				}
-				slices.SortStableFunc(all, func(a, b etcd.Word) int { return b.At.Compare(a.At) })
+				slices.SortStableFunc(all, func(a, b etcd.HistoryEntry) int { return b.At.Compare(a.At) })
 				all = all[:min(len(all), last)]
 				err = errors.Join(err, opsErr, movesErr)
 				if wantsJSON(c) {
@@ -218,9 +220,9 @@ arguments or settings.`, etcd.MaxWords, etcd.MaxOperations),
 					fmt.Fprintln(c.OutOrStdout(), "nobody has changed anything yet")
 					return err
 				}
-				rows, now := [][]string{{"WHEN", "WHO", "WHAT", "WHY"}}, time.Now()
+				rows, now := [][]string{{"WHEN", "WHO", "USER", "WHAT", "WHY"}}, time.Now()
 				for _, w := range all {
-					rows = append(rows, []string{view.Ago(w.At, now), w.By, w.What, cmp.Or(w.Reason, "-")})
+					rows = append(rows, []string{view.Ago(w.At, now), w.By, w.UserText(), w.What, cmp.Or(w.Reason, "-")})
 				}
 				view.Table(c.OutOrStdout(), rows)
 				return err

@@ -117,13 +117,13 @@ func TestOwnersCommands(t *testing.T) {
 	o.says("paused by ben", "pause", "--by", "ben", "--reason", "moving")
 	var m view.Mode
 	o.json(&m, "mode")
-	if m.Mode != "active" || m.From != "owner" || m.By != runByMe("anna") || !m.Paused {
+	if m.Mode != "active" || m.From != "owner" || m.By != "anna" || !m.Paused {
 		t.Errorf("mode: %+v", m)
 	}
 	o.says("paused: no new operation starts", "mode")
 	var p view.Pause
 	o.json(&p, "resume", "--by", "ben")
-	if p.Paused.Value || p.Paused.By != runByMe("ben") {
+	if p.Paused.Value || p.Paused.By != "ben" {
 		t.Errorf("resume: %+v", p)
 	}
 	o.says("dry-run (set by", "mode", "dry-run")
@@ -131,7 +131,7 @@ func TestOwnersCommands(t *testing.T) {
 
 	o.fails(exitUsage, `host "h9" is not in`, "clear-quarantine", "h9")
 	o.fails(exitUsage, "wrong number of arguments", "clear-quarantine")
-	o.says("h1 can be tried again, requested by "+runByMe("anna")+"\nits record is forgiven", "clear-quarantine", "h1", "--by", "anna")
+	o.says("h1 can be tried again, requested by anna\nits record is forgiven", "clear-quarantine", "h1", "--by", "anna")
 	var mark view.HostMark
 	o.json(&mark, "clear-quarantine", "h1", "--reason", "opened the port")
 	if mark.Mark.Cleared == nil || !mark.Mark.Cleared.Value || mark.Mark.Cleared.Reason != "opened the port" {
@@ -239,7 +239,7 @@ func configured(t *testing.T, c *membertest.Cluster) *clientv3.Client {
 func TestMarkSeveralHosts(t *testing.T) {
 	o := newOwner(t, membertest.New(t, membertest.Options{Size: 2}).Members...)
 	o.fails(exitUsage, `host "h9" is not in`, "host", "pin", "h1", "h9")
-	o.says("h1 is eligible, set by "+runByMe("anna")+"\nh2 is eligible, set by "+runByMe("anna")+"\n", "host", "eligible", "h1", "H2", "--by", "anna")
+	o.says("h1 is eligible, set by anna\nh2 is eligible, set by anna\n", "host", "eligible", "h1", "H2", "--by", "anna")
 	var marks []view.HostMark
 	o.json(&marks, "clear-quarantine", "h2", "h1")
 	if len(marks) != 2 || marks[0].Host != "h2" || marks[1].Word != "eligible" || marks[1].Mark.Cleared == nil {

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -18,6 +19,7 @@ import (
 	"suffrage/internal/rules/event"
 	"suffrage/internal/show/view"
 	"suffrage/membership"
+	"suffrage/membership/etcd"
 )
 
 // useFleetAs opens the fleet for a command with --by and --reason, and checks its hosts.
@@ -189,7 +191,14 @@ func useState(c *cobra.Command, use func(*fleet.Client, fleet.State) error) erro
 
 func actorFlags(c *cobra.Command) {
 	c.Flags().String("reason", "", "reason, stored with the change")
-	c.Flags().String("by", "", "name stored with the change, beside your user and this host")
+	c.Flags().String("by", "", "name stored with the change (default: your user and this host)")
+}
+
+// recordCaller makes the history name the user of this command. The services act for others, so they have none.
+func recordCaller(c *cobra.Command) {
+	if c.Name() != "agent" && c.Name() != "controller" {
+		c.SetContext(etcd.WithCaller(cmp.Or(c.Context(), context.Background()), action.CurrentCaller()))
+	}
 }
 
 func actorOf(c *cobra.Command) (action.Actor, error) {
@@ -202,11 +211,7 @@ func actorOf(c *cobra.Command) (action.Actor, error) {
 		}
 		words[flag] = text
 	}
-	by, err := action.CleanText(membership.ByUser(words["by"], action.CurrentUser()))
-	if err != nil {
-		return action.Actor{}, config.Invalid(fmt.Errorf("--by, together with your user: %w", err))
-	}
-	return action.Actor{By: by, Reason: words["reason"]}, nil
+	return action.Actor{By: cmp.Or(words["by"], action.CurrentUser()), Reason: words["reason"]}, nil
 }
 
 // progressOf prints progress. On a terminal it breaks long lines. A log gets one line for each message.

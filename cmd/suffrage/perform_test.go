@@ -13,7 +13,6 @@ import (
 
 	"suffrage/internal/base/poll/polltest"
 	"suffrage/internal/datastore/member/membertest"
-	"suffrage/internal/owner/action"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
 )
@@ -106,6 +105,3 @@ func TestAnswerCountsOnlyForTheShownPlan(t *testing.T) {
 		}
 	}
 }
-
-// runByMe returns what a command of this test stores for --by name.
-func runByMe(name string) string { return name + " (run by " + action.CurrentUser() + ")" }

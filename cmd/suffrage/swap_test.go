@@ -82,10 +82,10 @@ func TestSwapAskedFor(t *testing.T) {
 	if err := json.Unmarshal([]byte(answer), &r); err != nil {
 		t.Fatalf("%v in %s", err, answer)
 	}
-	if r.Outcome != membership.Completed || r.Out != "h2" || r.In != "h5" || r.By != runByMe("anna") || !strings.Contains(r.Why, "new rack") {
+	if r.Outcome != membership.Completed || r.Out != "h2" || r.In != "h5" || r.By != "anna" || !strings.Contains(r.Why, "new rack") {
 		t.Errorf("%s → %s, %s, by %s: %s", r.Out, r.In, r.Outcome, r.By, r.Why)
 	}
-	if shown := run1[view.OperationRecord](f, "h3", "operations", "show", r.ID); shown.By != runByMe("anna") || shown.Outcome != membership.Completed {
+	if shown := run1[view.OperationRecord](f, "h3", "operations", "show", r.ID); shown.By != "anna" || shown.Outcome != membership.Completed {
 		t.Errorf("shown: %s by %s", shown.Outcome, shown.By)
 	}
 	s := run1[view.Status](f, "h1", "status")

@@ -37,7 +37,7 @@ func TestFleetLosesAHost(t *testing.T) {
 	}
 	grown := f.target("3", "--by", "anna", "--reason", "two racks")
 	for _, op := range grown.Operations {
-		if op.Outcome == membership.Completed && (op.Out != "" || op.In == "" || op.By != runByMe("anna") || !strings.Contains(op.Why, "two racks")) {
+		if op.Outcome == membership.Completed && (op.Out != "" || op.In == "" || op.By != "anna" || !strings.Contains(op.Why, "two racks")) {
 			t.Errorf("operation %s: %s by %s: %s", op.ID, op.Title(), op.By, op.Why)
 		}
 	}

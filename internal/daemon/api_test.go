@@ -200,7 +200,7 @@ func TestAPIActsOnce(t *testing.T) {
 			})
 		}
 		all.Wait()
-		if by := a.expectEntries(i + 1)[0].By; acted.Load() != 1 || by != "anna, through the API on h1 from 192.0.2.1:1234 (unproven)" {
+		if by := a.expectEntries(i + 1)[0].By; acted.Load() != 1 || by != "anna, through the API on h1 from 192.0.2.1:1234" {
 			t.Errorf("%v acted %d times, by %s", body, acted.Load(), by)
 		}
 		applied = append(applied, body)

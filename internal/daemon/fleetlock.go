@@ -60,7 +60,7 @@ func beginUpdate(ctx context.Context, f *fleet.Client, host string, drain fleet.
 	if err != nil { // it will not reboot now, although an earlier answer may have let it
 		reading, cancel := f.Limit(context.WithoutCancel(ctx))
 		defer cancel()
-		if d, _ := etcd.LoadDowntime(reading, f.KV); d != nil && d.Host == host && d.BelongsTo(byUpdater) {
+		if d, _ := etcd.LoadDowntime(reading, f.KV); d != nil && d.Host == host && d.By == byUpdater {
 			err = errors.Join(err, m.Undo(ctx, *d))
 		}
 	}
@@ -92,7 +92,7 @@ func endUpdate(ctx context.Context, f *fleet.Client, host string) error {
 		return f.Explain(err) // this host's etcd may still be starting
 	}
 	d := membership.Inputs{Downtime: lock, StandbysDown: standbys}.DowntimeOf(host)
-	if d == nil || !d.BelongsTo(byUpdater) {
+	if d == nil || d.By != byUpdater {
 		return nil
 	}
 	waiting, cancel := context.WithTimeout(ctx, healthyTime)

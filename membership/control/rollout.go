@@ -167,7 +167,7 @@ func (c *Rollouts) executeStep(ctx context.Context, r membership.Rollout, in mem
 			s.Why = err.Error()
 		}
 	case s.Do == membership.MoveBack || s.Do == membership.MoveSkip || s.Do == membership.MovePass:
-		if d := in.DowntimeOf(s.Host); d != nil && d.BelongsTo(r.ID) {
+		if d := in.DowntimeOf(s.Host); d != nil && d.By == r.ID {
 			m := *c.Maintainer
 			m.Workloads = c.Workloads(membership.Rollout{}) // also if pods stay on the next host
 			if err := m.End(ctx, *d, r.ID, ""); err != nil {

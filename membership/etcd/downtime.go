@@ -108,7 +108,7 @@ func TakeDown(ctx context.Context, kv clientv3.KV, right Right, d membership.Dow
 				return nil, fmt.Errorf("etcd: read %s: %w: %s", downtimeKey, err, badValueAdvice)
 			case holder.Host != d.Host && holder.Yields(d.Since):
 				writes = append(writes, clientv3.OpPut(standbysDownPrefix+holder.Host, string(values[0])))
-			case holder.Host != d.Host || !holder.BelongsTo(d.By):
+			case holder.Host != d.Host || holder.By != d.By:
 				return nil, &control.PlaceError{There: *holder}
 			case holder.ID() == d.ID(): // it only gets more time
 				words = nil

@@ -65,7 +65,7 @@ var mutants = []struct {
 	{"18", "a host goes down beside a silent voter", "guards.go", "stop: exempt(stopping)}},\n\t{[]Code{VoterNotResponding, VoterDown, DownOnPurpose}, \"a quorum", `}}, {[]Code{VoterNotResponding, VoterDown, DownOnPurpose}, "a quorum`},
 	{"18", "a vote moves while a host goes down", "guards.go", "guardDowntime,\n", "guardDowntime, when{idle: planning, stop: stopping}}, //"},
 	{"18", "a host goes down beside an operation", "downtime.go", "if in.Open != nil {", "if false {"},
-	{"18", "two persons take the same host down", "downtime.go", "case own != nil && !own.BelongsTo(by):", "case false:"},
+	{"18", "two persons take the same host down", "downtime.go", "case own != nil && own.By != by:", "case false:"},
 	{"18", "two hosts go down at once", "downtime.go", "if a.in.View.voterOn(d.Host) != nil || c.kind == NoChange || c.kind == GoDown && locks {",
 		"if c.kind != GoDown && (a.in.View.voterOn(d.Host) != nil || c.kind == NoChange && locks) {"},
 

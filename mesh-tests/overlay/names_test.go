@@ -76,9 +76,9 @@ func TestProvenNames(t *testing.T) {
 	n.do(err)
 	t.Log(history)
 	for _, want := range []string{
-		labLogin + `, through the API on h1 from h2 \(proven by Tailscale\) +host pin h1 +in the rack`,
-		`tag:ci, through the page on h1 from h3 \(proven by Tailscale\) +pause`,
-		`ben, through the page on h1 from 127.0.0.1:\d+ \(unproven\) +resume`,
+		labLogin + `, through the API on h1 from h2 +` + labLogin + ` \(Tailscale\) +host pin h1 +in the rack`,
+		`tag:ci, through the page on h1 from h3 +tag:ci \(Tailscale\) +pause`,
+		`ben, through the page on h1 from 127.0.0.1:\d+ +unproven +resume`,
 	} {
 		if found := regexp.MustCompile(want).FindAllString(history, -1); len(found) != 1 {
 			t.Errorf("the history has %d entries like %s", len(found), want)

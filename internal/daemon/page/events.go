@@ -1,11 +1,15 @@
 package page
 
 import (
+	"errors"
+	"net/http"
 	"slices"
 	"time"
 
 	"suffrage/internal/fleet"
 	"suffrage/internal/rules/event"
+	"suffrage/membership"
+	"suffrage/membership/etcd"
 )
 
 // Event is something that happened.
@@ -45,4 +49,29 @@ func eventsOf(l fleet.State, seen []event.Event) []Event {
 	slices.Reverse(out)
 	slices.SortStableFunc(out, func(a, b Event) int { return b.At.Compare(a.At) })
 	return out[:min(len(out), maxShown)]
+}
+
+// maxRequests is small, because a browser asks every two seconds.
+const maxRequests = 20
+
+// requestList has the newest entries of the history. Err says why some or all are missing.
+type requestList struct {
+	Entries []etcd.HistoryEntry
+	Err     error
+}
+
+func (s *server) serveEvents(w http.ResponseWriter, r *http.Request) {
+	state, m, ok := s.look(w, r)
+	if !ok {
+		return
+	}
+	var list requestList
+	switch {
+	case s.Requests == nil:
+	case state.Inputs.View.QuorumState() != membership.QuorumServing: // the events must not wait for a timeout
+		list.Err = errors.New("etcd does not answer")
+	default:
+		list.Entries, list.Err = s.Requests(r.Context(), maxRequests)
+	}
+	s.render(w, http.StatusOK, shown{Model: m, Page: "events", Title: "events", Requests: list})
 }

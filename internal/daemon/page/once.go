@@ -56,6 +56,7 @@ func (a Actions) planOnce(ctx context.Context, o Order) (apiPlan, error) {
 
 // applyOnce makes the planned change, unless the history has grown since the plan.
 func (a Actions) applyOnce(ctx context.Context, d apiDigest, by author, reason string) (apiResult, error) {
+	ctx = etcd.WithCaller(ctx, by.caller)
 	said, applyErr := a.Do(etcd.IfLogEndsAt(ctx, d.revision), d.order, d.plan, by.String(), reason)
 	if applyErr == nil || statusOf(applyErr) != http.StatusConflict {
 		return apiResult{Result: said}, applyErr

@@ -19,6 +19,7 @@ import (
 	"suffrage/internal/base/identity"
 	"suffrage/internal/fleet"
 	"suffrage/internal/owner/action"
+	"suffrage/membership/etcd"
 )
 
 // Owner carries out what the owner says through the page.
@@ -147,7 +148,7 @@ func (s *server) do(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	by := author.String()
-	a.Done, err = s.Owner.Do(r.Context(), o, digest, by, a.Reason)
+	a.Done, err = s.Owner.Do(etcd.WithCaller(r.Context(), author.caller), o, digest, by, a.Reason)
 	if errors.Is(err, action.ErrPlanChanged) {
 		err = errOtherQuestion
 	}

@@ -121,7 +121,7 @@ func TestOwnersWord(t *testing.T) {
 	if w.Code != 200 || !strings.Contains(w.Body.String(), "it is swap") {
 		t.Errorf("%d\n%s", w.Code, w.Body)
 	}
-	if want := "swap h3 h4|anna, through the page on h1 from 192.0.2.1:1234 (unproven)|why not"; len(o.done) != 1 || o.done[0] != want {
+	if want := "swap h3 h4|anna, through the page on h1 from 192.0.2.1:1234|why not"; len(o.done) != 1 || o.done[0] != want {
 		t.Errorf("%q, want %q", o.done, want)
 	}
 }

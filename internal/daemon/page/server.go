@@ -2,6 +2,7 @@ package page
 
 import (
 	"bytes"
+	"context"
 	"embed"
 	"encoding/json"
 	"errors"
@@ -18,6 +19,7 @@ import (
 	"suffrage/internal/fleet"
 	"suffrage/internal/show/view"
 	"suffrage/membership"
+	"suffrage/membership/etcd"
 )
 
 // Options are what a page is made of.
@@ -30,6 +32,8 @@ type Options struct {
 	Owner Owner
 	// API plans and applies for programs; nil: the API is off.
 	API *Actions
+	// Requests reads the newest entries of the history; nil: none are shown.
+	Requests func(ctx context.Context, limit int) ([]etcd.HistoryEntry, error)
 	// Report is of this host's timeline.
 	Report Reporter
 	Log    *slog.Logger
@@ -91,7 +95,7 @@ func New(o Options) http.Handler {
 	mux.HandleFunc("GET /{$}", s.fleet("fleet"))
 	mux.HandleFunc("GET /operations", s.fleet("operations"))
 	mux.HandleFunc("GET /operations/{id}", s.operation)
-	mux.HandleFunc("GET /events", s.fleet("events"))
+	mux.HandleFunc("GET /events", s.serveEvents)
 	mux.HandleFunc("GET /hosts/{host}", s.host)
 	mux.HandleFunc("GET /report/{period}", s.report)
 	mux.HandleFunc("GET /v1/fleet", s.fleetJSON)
@@ -116,6 +120,8 @@ type shown struct {
 	Op    *membership.Operation
 	Ask   *asking
 	Error string
+	// Requests are shown with the events.
+	Requests requestList
 	// Writes: what the owner says is taken.
 	Writes bool
 }

@@ -17,6 +17,7 @@ import (
 	"suffrage/internal/base/config"
 	"suffrage/internal/fleet/settings"
 	"suffrage/internal/host/tailnet"
+	"suffrage/membership/etcd"
 )
 
 // ListenOnTailnet opens the Tailscale address, or returns nil if there is none. It needs no TLS, because
@@ -128,20 +129,24 @@ func provenCallerOf(r *http.Request) provenCaller {
 }
 
 // author is who makes a change. way is "the page" or "the API".
-type author struct{ name, way, host, origin string }
+type author struct {
+	name, way, host, origin string
+	caller                  etcd.Caller
+}
 
 // authorOf uses the claimed name only if no name is proven.
 func (s *server) authorOf(r *http.Request, claimed, way string) (author, error) {
 	if c := provenCallerOf(r); c.name != "" {
-		return author{c.name, way, s.Host, cmp.Or(c.device, r.RemoteAddr) + " (proven by Tailscale)"}, nil
+		proven := etcd.Caller{User: c.name, Proof: etcd.ProofTailscale}
+		return author{c.name, way, s.Host, cmp.Or(c.device, r.RemoteAddr), proven}, nil
 	}
 	if strings.TrimSpace(claimed) == "" || len(claimed) > maxName {
 		return author{}, fmt.Errorf("nothing was done: say who you are, in up to %d bytes, since the record has it", maxName)
 	}
-	return author{claimed, way, s.Host, from(r) + " (unproven)"}, nil
+	return author{claimed, way, s.Host, from(r), etcd.Caller{Proof: etcd.Unproven}}, nil
 }
 
-// String is the text for the history. The proof comes last, where no claimed name can imitate it.
+// String is the By of the change.
 func (a author) String() string { return a.prefix() + a.host + " from " + a.origin }
 
 // prefix is the part of String that is the same on every connection to every controller.

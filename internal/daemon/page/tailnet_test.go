@@ -53,7 +53,7 @@ func TestTailnetAdmitsOnlyListedCallers(t *testing.T) {
 			t.Errorf("%v: a foreign name gets %d", tt, w.Code)
 		}
 	}
-	if want := "pause|ben@example.com, through the page on h1 from laptop (proven by Tailscale)|why not"; !slices.Equal(o.done, []string{want}) {
+	if want := "pause|ben@example.com, through the page on h1 from laptop|why not"; !slices.Equal(o.done, []string{want}) {
 		t.Errorf("done: %q", o.done)
 	}
 }

@@ -9,6 +9,7 @@ import (
 
 	"suffrage/internal/fleet"
 	"suffrage/membership"
+	"suffrage/membership/etcd"
 )
 
 // These actions also work on a host without etcd's certificates (fleet.Client.Delegates). The host
@@ -18,6 +19,8 @@ import (
 type Delegated struct {
 	By     string `json:"by"`
 	Reason string `json:"reason,omitempty"`
+	// User is the login on the calling host. Older versions send none.
+	User string `json:"user,omitempty"`
 	// Mark is the verb of a MarkKind.
 	Mark string `json:"mark,omitempty"`
 	// For, Wait and Drain are those of a Maintenance.
@@ -45,6 +48,7 @@ const (
 
 // delegate sends an action to the agent of a voter.
 func delegate(ctx context.Context, f *fleet.Client, verb, host string, d Delegated) (r DelegatedResult, err error) {
+	d.User = readLoginName()
 	if err = f.Delegate(ctx, verb, host, d, &r); err != nil && len(r.Refusals) > 0 {
 		err = Refuse(r.Refusals, r.At, "%w", err)
 	}
@@ -55,8 +59,12 @@ func delegate(ctx context.Context, f *fleet.Client, verb, host string, d Delegat
 func (d Delegated) Apply(ctx context.Context, f *fleet.Client, verb, host string) (r DelegatedResult, err error) {
 	by, byErr := CleanText(d.By)
 	reason, reasonErr := CleanText(d.Reason)
-	if err := errors.Join(byErr, reasonErr); err != nil {
+	user, userErr := CleanText(d.User)
+	if err := errors.Join(byErr, reasonErr, userErr); err != nil {
 		return r, err
+	}
+	if user != "" { // a host vouches only for its own users
+		ctx = etcd.WithCaller(ctx, loginOn(host, user))
 	}
 	actor := Actor{By: by, Reason: reason}
 	switch {

@@ -327,7 +327,7 @@ func FinishMaintenance(ctx context.Context, f *fleet.Client, actor Actor) error 
 	if err != nil {
 		return advice.Errorf("%w; if %s shows a host in maintenance: %s", err, advice.Run("suffrage status"), advice.Run("suffrage host up HOST"))
 	}
-	if d == nil || !d.BelongsTo(actor.By) {
+	if d == nil || d.By != actor.By {
 		return nil
 	}
 	wait, cancel = context.WithTimeout(ctx, RestartDowntime)

@@ -5,6 +5,8 @@ import (
 	"os/user"
 	"strconv"
 	"strings"
+
+	"suffrage/membership/etcd"
 )
 
 const (
@@ -13,11 +15,31 @@ const (
 	noLoginUID = "4294967295"
 )
 
-// CurrentUser returns user@host for the person behind this process, also through sudo and su.
+// CurrentUser returns user@host, the default of --by. Under sudo it names the invoking user. It proves nothing.
 func CurrentUser() string {
-	login, _ := os.ReadFile("/proc/self/loginuid") // a kernel without auditing has none
+	name := os.Getenv("SUDO_USER")
+	if name == "" {
+		if u, err := user.Current(); err == nil {
+			name = u.Username
+		}
+	}
 	host, _ := os.Hostname()
-	return findUser(strconv.Itoa(os.Getuid()), strings.TrimSpace(string(login)), os.Getenv) + "@" + host
+	return name + "@" + host
+}
+
+// CurrentCaller returns the person behind this process, also through sudo and su.
+func CurrentCaller() etcd.Caller {
+	host, _ := os.Hostname()
+	return loginOn(host, readLoginName())
+}
+
+func loginOn(host, name string) etcd.Caller {
+	return etcd.Caller{User: name + "@" + host, Proof: etcd.ProofLogin}
+}
+
+func readLoginName() string {
+	login, _ := os.ReadFile("/proc/self/loginuid") // a kernel without auditing has none
+	return findUser(strconv.Itoa(os.Getuid()), strings.TrimSpace(string(login)), os.Getenv)
 }
 
 // findUser prefers the kernel's login UID, which only root can change. Everybody can set sudo's variables, so
