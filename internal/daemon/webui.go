@@ -2,7 +2,6 @@ package daemon
 
 import (
 	"context"
-	"errors"
 	"net/netip"
 
 	"golang.org/x/sync/errgroup"
@@ -10,6 +9,7 @@ import (
 	"suffrage/internal/daemon/page"
 	"suffrage/internal/fleet"
 	"suffrage/internal/host/tailnet"
+	"suffrage/membership/etcd"
 )
 
 // startWebUI serves the web UI on each address that the settings name.
@@ -18,16 +18,14 @@ func startWebUI(ctx context.Context, group *errgroup.Group, f *fleet.Client, o p
 	if o.Owner = actions; c.API {
 		o.API = actions
 	}
-	onTailnet, err := page.ListenOnTailnet(ctx, c.Tailscale, f.Key != nil)
-	if err != nil {
-		return err
+	o.Requests = func(ctx context.Context, limit int) ([]etcd.HistoryEntry, error) {
+		ctx, cancel := f.Settings.WithEtcdTimeout(ctx)
+		defer cancel()
+		return etcd.HistoryEntries(ctx, f.KV, limit)
 	}
 	if c.Listen != "" {
 		listener, err := page.Listen(c, f.Key, f.Roster)
 		if err != nil {
-			if onTailnet != nil {
-				err = errors.Join(err, onTailnet.Close())
-			}
 			return err
 		}
 		local := o
@@ -35,6 +33,10 @@ func startWebUI(ctx context.Context, group *errgroup.Group, f *fleet.Client, o p
 			local.Owner = nil
 		}
 		group.Go(func() error { return page.Serve(ctx, listener, page.New(local), o.Log) })
+	}
+	onTailnet, err := page.ListenOnTailnet(ctx, c.Tailscale, f.Key != nil)
+	if err != nil { // the fleet needs its controller more than this address
+		o.Log.Error("the web UI is not served through Tailscale; fix this, and restart the controller", "err", err)
 	}
 	if onTailnet != nil {
 		handler := page.NewForTailnet(o, c.Tailscale, func(ctx context.Context, address netip.Addr) (tailnet.Caller, error) {
