@@ -7,7 +7,9 @@
 //   - A host that does not answer never counts as empty. The owner has to type its name in the
 //     confirmation.
 //   - A cluster's ID and record reach the disk before its datastore. An interrupted command continues
-//     with the same ID when it is repeated. Until then no member starts on that host.
+//     with the same ID when it is repeated. Until then no member starts on that host. The record is no
+//     entry of root's journal: the services' user writes it, and members and agents read it for as long as
+//     the cluster lives.
 //   - This package starts no member. The member's unit does that, and only if it finds a datastore.
 //   - A datastore that is moved aside is kept. The package deletes only its own unfinished work.
 //

@@ -8,7 +8,8 @@
 //     or certificate, and starts nothing. It sets the fence first, so no new unit can start a server.
 //   - A second Prepare changes no file.
 //   - Before each change the manifest records what was there. Only root can write the manifest,
-//     because Remove follows it as root.
+//     because Remove follows it as root. It is no journal of progress, and stays until Remove. After a
+//     crash Prepare reads from the host what is missing.
 //   - Remove restores what the manifest has, and leaves files that were changed since. It moves the
 //     datastore aside, and all else that came into the data directory.
 //   - Remove refuses a host that is a member of the cluster, or may be one.
