@@ -29,26 +29,35 @@ import (
 // InitAction makes this host the first of a fleet. It continues an interrupted run.
 type InitAction struct {
 	Options
-	installer *Installer
-	planned   procedure.Procedure
 }
 
-// Plan refuses a host that cannot start a fleet. It asks for no confirmation, because init replaces nothing.
-func (a *InitAction) Plan(ctx context.Context, _ *fleet.Client, _ action.StateFunc) (p action.Preview, err error) {
-	if a.installer, err = New(ctx, a.Options); err != nil {
-		return p, err
+// Prepare refuses a host that cannot start a fleet. It asks for no confirmation, because init replaces nothing.
+func (a *InitAction) Prepare(ctx context.Context, _ *fleet.Client, _ action.StateFunc) (p action.Preview, commit action.Commit[Outcome[view.InitResult]], err error) {
+	e, err := New(ctx, a.Options)
+	if err != nil {
+		return p, nil, err
 	}
-	if a.planned, err = a.installer.planInit(ctx); err != nil {
-		return p, err
+	planned, err := e.planInit(ctx)
+	if err != nil {
+		return p, nil, err
 	}
-	p.Steps, err = action.ListSteps(ctx, a.installer.Settings.Host, a.planned)
+	p.Steps, err = action.ListSteps(ctx, e.Settings.Host, planned)
+	commit = func() (Outcome[view.InitResult], error) {
+		err := planned.Run(ctx)
+		return Outcome[view.InitResult]{e.invited, e.summary.String()}, err
+	}
+	return p, commit, err
+}
+
+// Plan returns the preview of Prepare.
+func (a *InitAction) Plan(ctx context.Context, f *fleet.Client, read action.StateFunc) (action.Preview, error) {
+	p, _, err := a.Prepare(ctx, f, read)
 	return p, err
 }
 
-// Apply runs the planned steps.
-func (a *InitAction) Apply(ctx context.Context, _ *fleet.Client) (Outcome[view.InitResult], error) {
-	err := a.planned.Run(ctx)
-	return Outcome[view.InitResult]{a.installer.invited, a.installer.summary.String()}, err
+// Apply makes the checks of Prepare, and runs the steps.
+func (a *InitAction) Apply(ctx context.Context, f *fleet.Client) (Outcome[view.InitResult], error) {
+	return action.CheckAndCommit(ctx, f, a)
 }
 
 // Init plans and runs init as the last part of a restore. It returns the result, and a summary for people.

@@ -39,9 +39,6 @@ type JoinAction struct {
 	// Fingerprint is the fleet's key, if the operator has compared it already. Unattended means that nobody could now.
 	Fingerprint string
 	Unattended  bool
-
-	joiner  *joiner
-	planned procedure.Procedure
 }
 
 // joiner is a host that joins a fleet.
@@ -57,12 +54,12 @@ type joiner struct {
 	result   *view.JoinResult
 }
 
-// Plan refuses a host of another fleet. Without a code it asks the operator to compare the fleet's key. A dry run asks
+// Prepare refuses a host of another fleet. Without a code it asks the operator to compare the fleet's key. A dry run asks
 // the fleet nothing.
-func (a *JoinAction) Plan(ctx context.Context, _ *fleet.Client, _ action.StateFunc) (p action.Preview, err error) {
+func (a *JoinAction) Prepare(ctx context.Context, _ *fleet.Client, _ action.StateFunc) (p action.Preview, commit action.Commit[Outcome[view.JoinResult]], err error) {
 	j, err := a.newJoiner(ctx)
 	if err != nil {
-		return p, err
+		return p, nil, err
 	}
 	p.Report = j.describeClusterInit()
 	if a.DryRun {
@@ -72,29 +69,38 @@ func (a *JoinAction) Plan(ctx context.Context, _ *fleet.Client, _ action.StateFu
 		p.Question, err = a.questionFor(j)
 	}
 	if err != nil {
-		return p, err
+		return p, nil, err
 	}
-	a.joiner, a.planned = j, j.newProcedure(joinName, a.resumeCommand(j.fleetKey), j.steps(ctx))
-	p.Steps, err = action.ListSteps(ctx, j.Settings.Host, a.planned)
+	planned := j.newProcedure(joinName, a.resumeCommand(j.fleetKey), j.steps(ctx))
+	p.Steps, err = action.ListSteps(ctx, j.Settings.Host, planned)
 	p.Digest = action.Digest(p.Steps, p.Report) // the report has the fleet's key
+	commit = func() (Outcome[view.JoinResult], error) {
+		err := planned.Run(ctx)
+		return Outcome[view.JoinResult]{j.result, j.summary.String()}, err
+	}
+	return p, commit, err
+}
+
+// Plan returns the preview of Prepare.
+func (a *JoinAction) Plan(ctx context.Context, f *fleet.Client, read action.StateFunc) (action.Preview, error) {
+	p, _, err := a.Prepare(ctx, f, read)
 	return p, err
 }
 
-// Apply runs the planned steps.
-func (a *JoinAction) Apply(ctx context.Context, _ *fleet.Client) (Outcome[view.JoinResult], error) {
-	err := a.planned.Run(ctx)
-	return Outcome[view.JoinResult]{a.joiner.result, a.joiner.summary.String()}, err
+// Apply makes the checks of Prepare, and runs the steps.
+func (a *JoinAction) Apply(ctx context.Context, f *fleet.Client) (Outcome[view.JoinResult], error) {
+	return action.CheckAndCommit(ctx, f, a)
 }
 
 // Join plans and runs a join as the last part of join --aside. It returns the result, and a summary for people.
 func Join(ctx context.Context, o Options, address, code string) (*view.JoinResult, string, error) {
 	a := JoinAction{Options: o, Authority: address, Code: &code}
-	p, err := a.Plan(ctx, nil, nil)
+	p, commit, err := a.Prepare(ctx, nil, nil)
 	if err != nil || o.DryRun {
 		return nil, "", err
 	}
 	o.Progress.Printf("%s", strings.TrimSpace(p.Report))
-	joined, err := a.Apply(ctx, nil)
+	joined, err := commit()
 	return joined.Result, joined.Summary, err
 }
 

@@ -23,10 +23,7 @@ import (
 type command = func(context.Context) error
 
 func planAndApply[R any](ctx context.Context, a action.Action[R]) error {
-	_, err := a.Plan(ctx, nil, nil)
-	if err == nil {
-		_, err = a.Apply(ctx, nil)
-	}
+	_, err := a.Apply(ctx, nil)
 	return err
 }
 
@@ -51,6 +48,7 @@ func leave(ctx context.Context) error {
 // writeRoster makes the host one of a fleet that was set up by hand.
 func (h *sandboxHost) writeRoster() (caDir string) {
 	e := h.createOtherFleet("h1", "127.0.0.1", nil)
+	h.startEtcd(e.Settings)
 	s := settings.Default()
 	must(h.t, os.CopyFS(s.Dir, os.DirFS(e.Settings.Dir)), os.Chmod(s.KeyFile(), 0o600))
 	h.write(s.HostList().Roster, "hosts:\n"+e.list.Hosts[0].Entry())
@@ -70,8 +68,11 @@ func killInEach(t *testing.T, scenarios ...scenario) {
 	if ranInSandbox(t) {
 		return
 	}
-	for _, s := range scenarios {
+	for i, s := range scenarios {
 		t.Run(s.name, func(t *testing.T) {
+			if i > 0 && testing.Short() {
+				t.Skip("make slow runs the other kinds of hosts")
+			}
 			proceduretest.KillAtEveryStep(t, func(t *testing.T) proceduretest.Host {
 				h := newSandboxHost(t)
 				run := s.prepare(h)

@@ -33,7 +33,7 @@ type LeaveAction struct {
 	Config   string
 	Progress fleet.Progress
 
-	leaver *uninstaller
+	leaver *uninstaller // of the last plan; only EndsFleet and Changes read it
 }
 
 // uninstaller is a host that leaves its fleet.
@@ -62,41 +62,51 @@ type leaveState struct {
 	Unlisted bool `json:"unlisted"`
 }
 
-// Plan refuses a host that the fleet needs. The last host ends the fleet's etcd, so it needs a confirmation.
-func (a *LeaveAction) Plan(ctx context.Context, _ *fleet.Client, _ action.StateFunc) (p action.Preview, err error) {
+// Prepare refuses a host that the fleet needs. The last host ends the fleet's etcd, so it needs a confirmation.
+func (a *LeaveAction) Prepare(ctx context.Context, _ *fleet.Client, _ action.StateFunc) (p action.Preview, commit action.Commit[view.StandbyDone], err error) {
 	if os.Geteuid() != 0 {
-		return p, config.Invalid(advice.Errorf("only root can take a host out: %s", advice.Sudo("suffrage leave")))
+		return p, nil, config.Invalid(advice.Errorf("only root can take a host out: %s", advice.Sudo("suffrage leave")))
 	}
 	l := &uninstaller{progress: a.Progress}
 	if err := l.readHost(ctx, a.Config); err != nil {
-		return p, err
+		return p, nil, err
 	}
 	if err := l.checkMayLeave(ctx); err != nil {
-		return p, fmt.Errorf("nothing was changed: %w", err)
+		return p, nil, fmt.Errorf("nothing was changed: %w", err)
 	}
 	if err := l.planRestores(ctx); err != nil {
-		return p, err
+		return p, nil, err
 	}
 	if a.leaver = l; a.EndsFleet() {
 		p.Report, p.Phrase = l.describeEnd(), "end the fleet of "+l.s.Host
 	}
-	p.Steps, err = action.ListSteps(ctx, l.s.Host, l.newProcedure())
+	planned := l.newProcedure()
+	p.Steps, err = action.ListSteps(ctx, l.s.Host, planned)
 	p.Digest = action.Digest(p.Phrase, l.s.Data, l.leaveState) // the lines change whenever a service restarts
+	commit = func() (view.StandbyDone, error) {
+		if a.EndsFleet() && !l.isLastMember(ctx) {
+			return a.Changes(), advice.Errorf("nothing was changed: another host has joined meanwhile: %s", advice.Sudo("suffrage host list"))
+		}
+		err := planned.Run(ctx)
+		return a.Changes(), err
+	}
+	return p, commit, err
+}
+
+// Plan returns the preview of Prepare.
+func (a *LeaveAction) Plan(ctx context.Context, f *fleet.Client, read action.StateFunc) (action.Preview, error) {
+	p, _, err := a.Prepare(ctx, f, read)
 	return p, err
+}
+
+// Apply makes the checks of Prepare, and runs the steps.
+func (a *LeaveAction) Apply(ctx context.Context, f *fleet.Client) (view.StandbyDone, error) {
+	return action.CheckAndCommit(ctx, f, a)
 }
 
 // EndsFleet reports whether the plan ends the fleet's etcd.
 func (a *LeaveAction) EndsFleet() bool {
 	return a.leaver != nil && a.leaver.h.EndsCluster && !a.leaver.removed
-}
-
-// Apply runs the planned steps.
-func (a *LeaveAction) Apply(ctx context.Context, _ *fleet.Client) (view.StandbyDone, error) {
-	if a.EndsFleet() && !a.leaver.isLastMember(ctx) {
-		return a.Changes(), advice.Errorf("nothing was changed: another host has joined meanwhile: %s", advice.Sudo("suffrage host list"))
-	}
-	err := a.leaver.newProcedure().Run(ctx)
-	return a.Changes(), err
 }
 
 // Changes lists what Apply has done, also after an error.

@@ -62,7 +62,10 @@ func ranInSandbox(t *testing.T) bool {
 	if err := probe.Run(); err != nil {
 		t.Skipf("no mount namespace: %v", err)
 	}
-	apart.Run(t, isolate)
+	apart.Run(t, func(c *exec.Cmd) {
+		isolate(c)
+		c.Args = append(c.Args, fmt.Sprint("-test.short=", testing.Short()))
+	})
 	return true
 }
 
@@ -157,7 +160,7 @@ func (h *sandboxHost) startUnit(s settings.Settings, unit string) (stop func()) 
 
 // serve runs a service until stop is called, or the test ends.
 func (h *sandboxHost) serve(run func(context.Context) error) (stop func()) {
-	ctx, cancel := context.WithCancel(context.Background())
+	ctx, cancel := context.WithCancel(h.t.Context())
 	var running sync.WaitGroup
 	running.Go(func() {
 		if err := run(ctx); ctx.Err() == nil {
@@ -174,6 +177,9 @@ func (h *sandboxHost) startAgent(s settings.Settings) (stop func()) {
 	must(h.t, err)
 	_, self, _ := s.ListEntry()
 	s.Agent.Dir, s.Agent.Metrics = "/run/probes-"+s.Host, self.Address.String()+":7401"
+	if h.first != nil && s.Host == h.first.Settings.Host { // join waits until this agent has read the new list
+		s.Agent.Period, s.Agent.PingTimeout = s.Agent.Period/100, s.Agent.PingTimeout/10
+	}
 	a, err := agent.New(agent.Options{Config: s.Agent, Host: s.Host, Key: key, Roster: s.HostList(), Software: "test",
 		Log: quietLog, Registry: prometheus.NewRegistry(), Standing: s.Standing})
 	must(h.t, err)
@@ -187,7 +193,9 @@ func (h *sandboxHost) startCA(s settings.Settings) (stop func()) {
 	server, err := admission.New(authority.Options(s, dir, quietLog))
 	must(h.t, err)
 	stop = h.serve(server.Run)
-	polltest.Until(h.t, time.Minute, "the CA listens", func() bool { return machine.Exists(admission.Socket(dir)) })
+	polltest.Until(h.t, time.Minute, "the CA listens", func() bool {
+		return admission.Command(h.t.Context(), dir, "pending", admission.OwnerRequest{}, &admission.Open{}) == nil
+	})
 	return stop
 }
 

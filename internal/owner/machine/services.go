@@ -3,14 +3,13 @@ package machine
 import (
 	"context"
 	"errors"
-	"fmt"
 	"os"
 	"path/filepath"
 	"time"
 
 	"suffrage/deploy"
 	"suffrage/internal/base/durable"
-	"suffrage/internal/base/poll"
+	"suffrage/internal/base/procedure"
 	"suffrage/internal/fleet"
 	"suffrage/internal/host/services"
 )
@@ -40,25 +39,7 @@ func EnableUnit(ctx context.Context, unit string) error {
 	return services.Local().EnableAndStart(ctx, unit)
 }
 
-// WaitReady polls until ready returns "". After two seconds it reports each new reason.
-func WaitReady(parent context.Context, progress fleet.Progress, most time.Duration, ready func(context.Context) (why string)) error {
-	ctx, cancel := context.WithTimeout(parent, most)
-	defer cancel()
-	began, last := time.Now(), ""
-	for {
-		why := ready(ctx)
-		if why == "" {
-			return nil
-		}
-		if why != last && time.Since(began) > fleet.SlowAfter {
-			progress.Printf("Waiting: %s", why)
-			last = why
-		}
-		if !poll.Sleep(ctx, 300*time.Millisecond) {
-			if parent.Err() != nil {
-				return fmt.Errorf("stopped while waiting: %s; to continue, run the same command again", why)
-			}
-			return fmt.Errorf("still not ready after %s: %s; to continue, run the same command again", most, why)
-		}
-	}
+// WaitReady is procedure.Wait.
+func WaitReady(ctx context.Context, progress fleet.Progress, most time.Duration, ready func(context.Context) (why string)) error {
+	return procedure.Wait(ctx, progress, most, ready)
 }
