@@ -312,7 +312,7 @@ func restartMemberUnit(ctx context.Context, f *fleet.Client) error {
 	if err := services.Local().Run(ctx, host.JobRestart, s.Distro().ServerUnit); err != nil {
 		return err
 	}
-	return machine.WaitReady(ctx, f.Progress, 2*time.Minute, func(ctx context.Context) string {
+	return procedure.Wait(ctx, f.Progress, 2*time.Minute, func(ctx context.Context) string {
 		if v := f.ViewEtcd(ctx); v.Error != "" || v.Leader() == "" {
 			return "etcd has no leader yet"
 		}

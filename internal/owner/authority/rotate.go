@@ -14,7 +14,6 @@ import (
 	"suffrage/internal/base/procedure"
 	"suffrage/internal/fleet"
 	"suffrage/internal/owner/action"
-	"suffrage/internal/owner/machine"
 	"suffrage/internal/service/admission"
 	"suffrage/membership"
 )
@@ -267,7 +266,7 @@ func waitForToken(ctx context.Context, f *fleet.Client) error {
 	if !f.Settings.Distro().Embedded {
 		return nil
 	}
-	return machine.WaitReady(ctx, f.Progress, unattendedWait, func(context.Context) string {
+	return procedure.Wait(ctx, f.Progress, unattendedWait, func(context.Context) string {
 		if !admission.Renewed(f.Settings.Dir, f.Settings.HostList()) {
 			return "this host has not renewed its certificate and token yet"
 		}

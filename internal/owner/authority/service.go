@@ -8,6 +8,7 @@ import (
 
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/identity"
+	"suffrage/internal/base/procedure"
 	"suffrage/internal/fleet"
 	"suffrage/internal/fleet/settings"
 	"suffrage/internal/host/services"
@@ -46,7 +47,7 @@ func HasUnit(ctx context.Context) bool {
 
 // WaitReady waits until the CA on this host answers.
 func WaitReady(ctx context.Context, s settings.Settings, progress fleet.Progress) error {
-	return machine.WaitReady(ctx, progress, 30*time.Second, func(ctx context.Context) string {
+	return procedure.Wait(ctx, progress, 30*time.Second, func(ctx context.Context) string {
 		if err := admission.Command(ctx, s.AuthorityDir(), "pending", admission.OwnerRequest{}, &admission.Open{}); err != nil {
 			return fmt.Sprintf("the authority does not answer yet (%s says more)", advice.Run("journalctl -u suffrage-authority"))
 		}

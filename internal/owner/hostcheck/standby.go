@@ -10,6 +10,7 @@ import (
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/config"
 	"suffrage/internal/base/identity"
+	"suffrage/internal/base/procedure"
 	"suffrage/internal/fleet"
 	"suffrage/internal/fleet/settings"
 	"suffrage/internal/host/standby"
@@ -77,7 +78,7 @@ func cacheReport(ask func(context.Context) (fitness.Report, error)) func(context
 
 // WaitForAgent waits until the agent of the host with this settings file answers.
 func WaitForAgent(ctx context.Context, progress fleet.Progress, path string) error {
-	return machine.WaitReady(ctx, progress, time.Minute, func(ctx context.Context) string { return whyAgentIsNotReady(ctx, path) })
+	return procedure.Wait(ctx, progress, time.Minute, func(ctx context.Context) string { return whyAgentIsNotReady(ctx, path) })
 }
 
 // whyAgentIsNotReady returns "" once this host's agent answers.

@@ -17,12 +17,12 @@ import (
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/config"
 	"suffrage/internal/base/identity"
+	"suffrage/internal/base/procedure"
 	"suffrage/internal/base/rtt"
 	"suffrage/internal/datastore/founding"
 	"suffrage/internal/datastore/member"
 	"suffrage/internal/fleet/settings"
 	"suffrage/internal/owner/hostcheck"
-	"suffrage/internal/owner/machine"
 	"suffrage/internal/service/agent"
 	"suffrage/membership/etcd"
 )
@@ -113,7 +113,7 @@ func memberLocations(s settings.Settings, m member.Config, roster *identity.Rost
 
 // waitVoters waits until etcd answers, and all its voters have started.
 func (e *Installer) waitVoters(ctx context.Context) error {
-	return machine.WaitReady(ctx, e.Progress, 2*time.Minute, func(ctx context.Context) string {
+	return procedure.Wait(ctx, e.Progress, 2*time.Minute, func(ctx context.Context) string {
 		ctx, cancel := rtt.WithTimeout(ctx, 5*time.Second, rtt.Connect+2*rtt.Quorum)
 		defer cancel()
 		s := e.Settings

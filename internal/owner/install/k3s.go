@@ -10,6 +10,7 @@ import (
 
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/config"
+	"suffrage/internal/base/procedure"
 	"suffrage/internal/host/container"
 	"suffrage/internal/host/services"
 	"suffrage/internal/host/standby"
@@ -24,7 +25,7 @@ import (
 // Suffrage can run an etcd for it.
 func (e *Installer) findK3s(ctx context.Context) (*localk3s.Installation, error) {
 	if container.Inside() && !e.HasConfig {
-		if err := machine.WaitReady(ctx, e.Progress, containerStartTimeout, e.whyK3sIsNotReady); err != nil {
+		if err := procedure.Wait(ctx, e.Progress, containerStartTimeout, e.whyK3sIsNotReady); err != nil {
 			return nil, err
 		}
 	}

@@ -90,12 +90,7 @@ func (l *uninstaller) forgetOtherProcedures(context.Context) error {
 	if unfinished.CheckNoRestore(l.s) != nil {
 		return nil
 	}
-	journal := unfinished.Journal(l.s)
-	others, err := journal.Interrupted()
-	for _, entry := range others {
-		err = errors.Join(err, journal.Remove(entry.Name))
-	}
-	return err
+	return unfinished.Journal(l.s).RemoveInterrupted()
 }
 
 // mustLeaveList reports whether the CA on another host may still list this one.

@@ -5,12 +5,9 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
-	"time"
 
 	"suffrage/deploy"
 	"suffrage/internal/base/durable"
-	"suffrage/internal/base/procedure"
-	"suffrage/internal/fleet"
 	"suffrage/internal/host/services"
 )
 
@@ -37,9 +34,4 @@ func EnableUnit(ctx context.Context, unit string) error {
 		}
 	}
 	return services.Local().EnableAndStart(ctx, unit)
-}
-
-// WaitReady is procedure.Wait.
-func WaitReady(ctx context.Context, progress fleet.Progress, most time.Duration, ready func(context.Context) (why string)) error {
-	return procedure.Wait(ctx, progress, most, ready)
 }

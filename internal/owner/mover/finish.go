@@ -14,6 +14,7 @@ import (
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/apiserver"
 	"suffrage/internal/base/identity"
+	"suffrage/internal/base/procedure"
 	"suffrage/internal/base/rtt"
 	"suffrage/internal/datastore/move"
 	"suffrage/internal/fleet"
@@ -38,7 +39,7 @@ const moveTimeout = 10 * time.Minute
 // retry calls try until it succeeds. what says what is missing meanwhile.
 func (m *mover) retry(ctx context.Context, what string, try func(context.Context) error) error {
 	var last error
-	err := machine.WaitReady(ctx, m.progress, moveTimeout, func(ctx context.Context) string {
+	err := procedure.Wait(ctx, m.progress, moveTimeout, func(ctx context.Context) string {
 		ctx, cancel := rtt.WithTimeout(ctx, localk3s.AccessTimeout, 8*rtt.Quorum)
 		defer cancel()
 		if last = try(ctx); last != nil {

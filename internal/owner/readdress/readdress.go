@@ -16,6 +16,7 @@ import (
 	"suffrage/internal/base/config"
 	"suffrage/internal/base/identity"
 	"suffrage/internal/base/poll"
+	"suffrage/internal/base/procedure"
 	"suffrage/internal/base/rtt"
 	"suffrage/internal/datastore/member"
 	"suffrage/internal/fleet"
@@ -208,7 +209,7 @@ func rewritePeerURLs(ctx context.Context, f *fleet.Client, o *control.Operator) 
 		return err
 	}
 	var moved []member.Listed
-	err = machine.WaitReady(ctx, f.Progress, time.Hour, func(ctx context.Context) string {
+	err = procedure.Wait(ctx, f.Progress, time.Hour, func(ctx context.Context) string {
 		if o == nil {
 			if why := describeSilentAgents(ctx, s, others); why != "" {
 				return why

@@ -11,7 +11,6 @@ import (
 	"suffrage/internal/fleet"
 	"suffrage/internal/owner/action"
 	"suffrage/internal/owner/authority"
-	"suffrage/internal/owner/machine"
 	"suffrage/internal/owner/unfinished"
 	"suffrage/internal/service/admission"
 	"suffrage/internal/show/view"
@@ -117,7 +116,7 @@ func (a *replacer) takeOffList(ctx context.Context, f *fleet.Client) error {
 // an earlier run has requested.
 func (a *replacer) removeMember(ctx context.Context, f *fleet.Client) error {
 	var in membership.Inputs
-	err := machine.WaitReady(ctx, f.Progress, 10*time.Minute, func(ctx context.Context) string {
+	err := procedure.Wait(ctx, f.Progress, 10*time.Minute, func(ctx context.Context) string {
 		state, err := f.State(ctx)
 		if in = state.Inputs; err != nil || in.View.Error != "" {
 			return "etcd cannot be read now"
@@ -200,7 +199,7 @@ func waitForNodes(ctx context.Context, f *fleet.Client) error {
 	if !f.Settings.Distro().Embedded || f.Nodes == nil {
 		return nil
 	}
-	_ = machine.WaitReady(ctx, f.Progress, 3*time.Minute, func(ctx context.Context) string { // the CA adds a missing copy later
+	_ = procedure.Wait(ctx, f.Progress, 3*time.Minute, func(ctx context.Context) string { // the CA adds a missing copy later
 		for _, m := range f.ViewEtcd(ctx).Voters() {
 			if member, err := f.Nodes.Member(ctx, m.Host); m.Host != "" && (err != nil || member == "") {
 				return "K3s on " + m.Host + " has not marked its Node as a server's yet"

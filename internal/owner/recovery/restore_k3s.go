@@ -19,6 +19,7 @@ import (
 	"suffrage/internal/base/apiserver"
 	"suffrage/internal/base/config"
 	"suffrage/internal/base/durable"
+	"suffrage/internal/base/procedure"
 	"suffrage/internal/base/text"
 	"suffrage/internal/datastore/bundle"
 	"suffrage/internal/datastore/founding"
@@ -26,7 +27,6 @@ import (
 	"suffrage/internal/host/services"
 	"suffrage/internal/owner/authority"
 	"suffrage/internal/owner/localk3s"
-	"suffrage/internal/owner/machine"
 	"suffrage/internal/owner/unfinished"
 	"suffrage/internal/rules/distro"
 	"suffrage/membership/host"
@@ -222,7 +222,7 @@ func (m *localHost) startK3s(ctx context.Context) error {
 	if err := services.Local().Run(ctx, host.JobQueueStart, m.serverUnit()); err != nil {
 		return err
 	}
-	return machine.WaitReady(ctx, m.progress, k3sRestoreTimeout, func(ctx context.Context) string {
+	return procedure.Wait(ctx, m.progress, k3sRestoreTimeout, func(ctx context.Context) string {
 		if k, err := m.finder.Find(ctx); err != nil || k == nil || !k.RunsEtcd || k.ReadMembers(ctx) != nil {
 			return fmt.Sprintf("K3s's etcd has no vote here yet (%s says more)", advice.Run("journalctl -u %s", m.serverUnit()))
 		}
@@ -250,7 +250,7 @@ func (r *restorer) renewKubernetesAccess(ctx context.Context) error {
 			old = append(old, map[string]any{"apiVersion": "v1", "kind": "Secret", "metadata": map[string]any{"namespace": "kube-system", "name": name + ".node-password.k3s"}})
 		}
 	}
-	err = machine.WaitReady(ctx, r.Progress, 5*time.Minute, func(ctx context.Context) string {
+	err = procedure.Wait(ctx, r.Progress, 5*time.Minute, func(ctx context.Context) string {
 		admin, err := localk3s.AdminConfig(e.Settings.K3s)
 		if err == nil {
 			err = apiserver.Delete(ctx, admin, old)

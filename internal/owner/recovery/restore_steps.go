@@ -261,7 +261,7 @@ func (r *restorer) acceptCluster(ctx context.Context) error {
 		return err
 	}
 	defer f.Close()
-	return machine.WaitReady(ctx, r.Progress, 5*time.Minute, func(ctx context.Context) string {
+	return procedure.Wait(ctx, r.Progress, 5*time.Minute, func(ctx context.Context) string {
 		v := f.ViewEtcd(ctx)
 		if v.Error != "" {
 			return fmt.Sprintf("etcd does not answer yet (%s says more)", advice.Run("journalctl -u %s", r.serverUnit()))
