@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/procedure"
 	"suffrage/internal/base/procedure/proceduretest"
 	"suffrage/internal/datastore/member/membertest"
@@ -27,7 +28,7 @@ func TestOpenProcedureOnTheCommandLine(t *testing.T) {
 		expect(exitFailed, "another command is changing this host", "join", "127.0.0.1", "no-code")
 		return nil
 	}
-	p := procedure.Procedure{Name: "leave", Resume: "sudo suffrage leave", Journal: unfinished.JournalAt(o.settings),
+	p := procedure.Procedure{Name: "leave", Resume: advice.Sudo("suffrage leave"), Journal: unfinished.JournalAt(o.settings),
 		Steps: []procedure.Step{{Name: "first", Do: secondCommand}}}
 	proceduretest.KillAt(t, "after first", p.Run)
 

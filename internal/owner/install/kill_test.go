@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/identity"
 	"suffrage/internal/base/procedure"
 	"suffrage/internal/base/procedure/proceduretest"
@@ -37,7 +38,7 @@ func initWith(o Options) command {
 }
 
 func (h *sandboxHost) join(ctx context.Context) error {
-	o := onSandboxHost(Options{Command: "suffrage join " + firstAddress + " " + h.code})
+	o := onSandboxHost(Options{Command: advice.Run("suffrage join %s %s", firstAddress, h.code)})
 	return planAndApply(ctx, &JoinAction{Options: o, Authority: firstAddress, Code: &h.code})
 }
 
