@@ -99,4 +99,5 @@ func (l *life) readdress(a args) {
 	}
 	l.clients.etcd.SetEndpoints(clientURLs(l.hosts)...)
 	l.need(l.complete(h, "sudo suffrage cluster readdress"))
+	h.image = "" // it has the old address
 }

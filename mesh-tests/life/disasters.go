@@ -72,6 +72,7 @@ func (l *life) resetCA(args) {
 	for _, h := range l.members() {
 		if h != first {
 			l.need(l.do(h, line))
+			h.image = "" // nothing leads from its CA to the new one
 		}
 	}
 	l.replaceLost(lost, false)

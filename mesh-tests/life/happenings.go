@@ -121,7 +121,7 @@ func (l *life) reinstallStandby(a args) {
 func (l *life) oldImage(a args) {
 	h := a.hosts[0]
 	if h.image == "" {
-		l.skip(h.Name() + " did not join as a standby, so there is no image of it")
+		l.skip("there is no image of " + h.Name() + " as a standby")
 		return
 	}
 	h.SwitchOff()

@@ -108,7 +108,7 @@ func (s status) trouble() string {
 
 // isChoice reports whether advice is for the owner to weigh. A fleet is healthy without it.
 func isChoice(a hint) bool {
-	return a.conditional || runs(a.line, readOnly...) || runs(a.line, "mode", "swap", "lead", "target", "db defrag", "snapshot",
+	return a.conditional || runs(a.line, readOnly...) || runs(a.line, "mode", "swap", "lead", "target", "regrade", "db defrag", "snapshot",
 		"host invite", "host eligible", "host ineligible", "host pin", "host unpin", "host witness", "host unwitness")
 }
 
@@ -176,8 +176,12 @@ func (l *life) recover(selfRepair time.Duration) (typed []string) {
 			wait = whileBusy
 		}
 		hints = slices.Concat(hints, l.hints, hintsOf(nil, l.inbox.text()))
-		hints = slices.DeleteFunc(hints, func(a hint) bool { return !l.applies(a) || tried[a.advice] == 2 })
-		switch waited := time.Since(since); {
+		waited, tries := time.Since(since), 2
+		if waited > noAdvice { // a cooldown that has refused the advice is over by now
+			tries++
+		}
+		hints = slices.DeleteFunc(hints, func(a hint) bool { return !l.applies(a) || tried[a.advice] >= tries })
+		switch {
 		case len(hints) == 0 && waited > noAdvice || time.Since(began) > recoveryTimeout:
 			l.checkTruth(l.desk())
 			l.giveUp(adviceWorks, "no printed advice leads out of this: %s; typed: %q", trouble, typed)

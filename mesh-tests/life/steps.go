@@ -55,6 +55,10 @@ func (l *life) grow(args)   { l.setTarget(5) }
 func (l *life) shrink(args) { l.setTarget(3) }
 
 func (l *life) setTarget(voters int) {
+	if len(l.members()) < voters {
+		l.skip("the fleet has too few hosts")
+		return
+	}
 	for _, h := range l.members() {
 		l.do(l.desk(), "suffrage host eligible "+h.Name())
 	}
