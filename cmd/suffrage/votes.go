@@ -62,8 +62,9 @@ make it full.
 
 The change restarts K3s on HOST, so the other voters must manage without it for
 some seconds. All conditions of a swap apply, except those about memory and the
-time since the last change. A full regrade also replaces an open suffrage target
-request: repeat that request afterwards.
+time since the last regrade. The cooldown after an operation applies too.
+A full regrade also replaces an open suffrage target request: repeat that
+request afterwards.
 
 The command shows the steps and asks. The controller carries them out, and the
 command reports each step. Ctrl-C ends only the report.
