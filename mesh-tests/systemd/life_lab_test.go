@@ -1,9 +1,11 @@
 package systemd
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -33,6 +35,7 @@ func newLifeLab(t *testing.T, f life.Fleet) life.Lab {
 		}
 	})
 	script(t, func(s *scripted.Script) { s.Every = 40 * time.Millisecond })
+	go continueChildren(t.Context())
 	l := &lifeLab{t: t, packages: os.Getenv(packagesVariable)}
 	if !f.TakesRealK3s() {
 		t.Setenv(k3s.Variable, "")
@@ -50,6 +53,22 @@ func newLifeLab(t *testing.T, f life.Fleet) life.Lab {
 		RealK3s:     l.podImage != "",
 		Scripted:    program == lab.program,
 		MovesClocks: program == os.Getenv("SUFFRAGE_CLOCK_BIN"),
+	}
+}
+
+// continueChildren keeps the children of this process running. A host that shuts down stops all its processes for a
+// moment. nsenter then stops too, and the host cannot end until nsenter has reaped its command.
+func continueChildren(ctx context.Context) {
+	for ; ctx.Err() == nil; time.Sleep(2 * time.Second) {
+		lists, _ := filepath.Glob("/proc/self/task/*/children")
+		for _, list := range lists {
+			children, _ := os.ReadFile(list)
+			for child := range strings.FieldsSeq(string(children)) {
+				if pid, err := strconv.Atoi(child); err == nil {
+					_ = syscall.Kill(pid, syscall.SIGCONT)
+				}
+			}
+		}
 	}
 }
 
