@@ -54,6 +54,16 @@ var allowed = map[string]map[string]string{
 		"suffrage/fitness": "durations as text",
 		"time":             "durations, and times that are arguments; the clock is refused below",
 	},
+	"../internal/base/advice": {
+		"fmt":                         "texts; fmt.Print is refused below",
+		"regexp":                      "which words need quotes",
+		"slices":                      "lists of arguments",
+		"strconv":                     "the number of a format's argument",
+		"strings":                     "texts",
+		"suffrage/internal/base/text": "quotes; pure itself",
+		"sync":                        "the process's reader, which Plain does not use",
+		"sync/atomic":                 "the same",
+	},
 	"../internal/base/text": {
 		"bytes":           "files that the caller read",
 		"encoding/binary": "the two bytes of a character of UTF-16",
