@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/durable"
 	"suffrage/internal/base/identity"
 	"suffrage/internal/fleet/settings"
@@ -25,18 +26,20 @@ func MoveStandby(ctx context.Context, s settings.Settings, key *identity.Key) er
 		return err
 	}
 	if here.Datastore {
-		return errors.New("it has a vote, so it does not move by itself: run here: sudo suffrage cluster readdress")
+		return advice.Errorf("it has a vote, so it does not move by itself: run here: %s", advice.Sudo("suffrage cluster readdress"))
 	}
 	l, self, _ := s.ListEntry()
 	if l != nil && l.Authority.Addr() == self.Address {
-		return errors.New("it has the fleet's authority, so it does not move by itself: run here: sudo suffrage cluster readdress")
+		return advice.Errorf("it has the fleet's authority, so it does not move by itself: run here: %s",
+			advice.Sudo("suffrage cluster readdress"))
 	}
 	at, err := machine.DetectAddress(s, "")
 	if err != nil {
 		return err
 	}
 	if isTailscale(self.Address) && !isTailscale(at.Address) {
-		return fmt.Errorf("%s is Tailscale's, which is down; to give it up run here: sudo suffrage cluster readdress", self.Address)
+		return advice.Errorf("%s is Tailscale's, which is down; to give it up run here: %s",
+			self.Address, advice.Sudo("suffrage cluster readdress"))
 	}
 	return registerAddress(ctx, s, key, at.Address, netip.AddrPort{})
 }

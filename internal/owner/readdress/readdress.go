@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/config"
 	"suffrage/internal/base/identity"
 	"suffrage/internal/base/poll"
@@ -68,7 +69,8 @@ func Readdress(ctx context.Context, s settings.Settings, given, authorityAddress
 		if l, _, _ := s.ListEntry(); l != nil && l.Signer().Name == s.Host {
 			units = append(units, machine.AuthorityUnit)
 			if to != self.Address {
-				progress.Printf("If other hosts have new addresses too, run on each: sudo suffrage cluster readdress --authority %s", to)
+				progress.Printf("If other hosts have new addresses too, run on each: %s",
+					advice.Sudo("suffrage cluster readdress --authority %s", to))
 			}
 		}
 		return services.Local().Run(ctx, host.JobRestart, units...)
@@ -100,7 +102,8 @@ func readdressVoter(ctx context.Context, s settings.Settings, unchanged bool, re
 			return err
 		}
 		if err := commitPeerURL(ctx, s.Path, progress); err != nil {
-			progress.Printf("warning: other voters may still look for %s at an earlier address: %v; check with: suffrage status", s.Host, err)
+			progress.Printf("warning: other voters may still look for %s at an earlier address: %v; check with: %s",
+				s.Host, err, advice.Run("suffrage status"))
 		}
 		return nil
 	}
@@ -134,7 +137,8 @@ func readdressVoter(ctx context.Context, s settings.Settings, unchanged bool, re
 			case err != nil:
 				return err
 			case in.Open != nil:
-				return fmt.Errorf("nothing was changed: operation %s is open: wait until it has ended: suffrage operations show %[1]s", in.Open.ID)
+				return advice.Errorf("nothing was changed: operation %s is open: wait until it has ended: %s",
+					in.Open.ID, advice.Run("suffrage operations show %s", in.Open.ID))
 			case in.View.Error != "" || slices.ContainsFunc(in.View.Members, serving):
 				return fmt.Errorf("nothing was changed: the state of etcd changed while %s waited for the Lease: run the same command again", s.Host)
 			}
@@ -287,7 +291,7 @@ func RewriteDatastore(s settings.Settings) ([]member.Listed, error) {
 	}
 	own, others, err := member.ListedIn(m.DataDir)
 	if errors.Is(err, member.ErrRuns) {
-		return nil, fmt.Errorf("nothing was changed: %w: sudo systemctl stop suffrage-member", err)
+		return nil, advice.Errorf("nothing was changed: %w: %s", err, advice.Sudo("systemctl stop suffrage-member"))
 	}
 	if err != nil {
 		return nil, fmt.Errorf("nothing was changed: %w", err)
