@@ -39,7 +39,7 @@ release-check:
 	@test -x '$(K3S_BIN)' || { echo "It needs a real K3s. Run: make release-check K3S_BIN=/usr/local/bin/k3s" >&2; exit 1; }
 	env -u K3S_BIN -u MAKEFLAGS TURN=all bash .ci/run
 	$(MAKE) k3s-test
-	$(MAKE) systemd RUN='TestRealK3s|TestK3sRestore|TestK3sRaiseQuota'
+	$(MAKE) systemd RUN='TestRealK3s|TestK3sRestore|TestK3sReaddress|TestK3sRaiseQuota'
 
 # A fleet of five hosts on this machine: one voter becomes slow, and its vote moves.
 demo: build

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"slices"
@@ -100,12 +101,15 @@ A voter that still serves is in maintenance meanwhile, as with 'suffrage host do
 command refuses if the fleet cannot do without that voter. If this host cannot tell
 whether etcd works, you confirm that the other voters are off or have moved too.
 
+With K3s, first correct node-ip if you have set it. Run the command also on hosts without
+a vote, after the servers. It restarts K3s, and points it at a server that exists.
+
 In a fleet without a signed list, first correct the roster, the settings and the
 certificates. Then run this on every host while its member is stopped.
 
 Exit codes: 0 written, or nothing to write; 1 nothing was changed, because the member
-runs, it was refused, a host was not found, or the CA does not answer; 2 wrong
-options or settings, not root, or not confirmed.`,
+runs, it was refused, a host was not found, or the CA does not answer, or a step failed
+and the same command continues; 2 wrong options or settings, not root, or not confirmed.`,
 		Example: "  sudo suffrage cluster readdress\n  sudo suffrage cluster readdress --authority 10.2.0.1",
 		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
@@ -117,14 +121,13 @@ options or settings, not root, or not confirmed.`,
 				if os.Geteuid() != 0 {
 					return config.Invalid(advice.Errorf("only root can move a host: %s", advice.Sudo("suffrage cluster readdress")))
 				}
-				confirm := func(phrase string) error { return confirmText(c, phrase) }
-				to, err := readdress.Readdress(c.Context(), s, c.Flag("address").Value.String(), c.Flag("authority").Value.String(), progressOf(c), confirm)
-				if err != nil {
-					return err
-				}
-				return printResultf(c, map[string]any{"host": s.Host, "address": to}, "%s is at %s\n", s.Host, to)
+				move := &readdress.Move{Config: s.Path, Progress: progressOf(c)}
+				move.Address, move.Authority = c.Flag("address").Value.String(), c.Flag("authority").Value.String()
+				return performSteps(c, nil, move, func(to netip.Addr) error {
+					return printResultf(c, map[string]any{"host": s.Host, "address": to}, "%s is at %s\n", s.Host, to)
+				})
 			}
-			moved, err := readdress.RewriteDatastore(s)
+			moved, err := readdress.RewriteDatastore(s, wantsDryRun(c))
 			if err != nil {
 				return err
 			}
@@ -136,14 +139,19 @@ options or settings, not root, or not confirmed.`,
 				if len(moved) == 0 {
 					fmt.Fprintln(w, "nothing to write: every member is listed at the address of a host")
 				}
+				verb := "is"
+				if wantsDryRun(c) {
+					verb = "would be"
+				}
 				for _, l := range moved {
-					fmt.Fprintf(w, "%s is at %s\n", l.Name, l.PeerURLs[0])
+					fmt.Fprintf(w, "%s %s at %s\n", l.Name, verb, l.PeerURLs[0])
 				}
 			})
 		},
 	}
 	c.Flags().String("address", "", "this host's new address (default: detected)")
 	c.Flags().String("authority", "", "new address of the host with the CA, if that has moved too")
+	dryRunFlag(c)
 	confirmFlag(c)
 	return c
 }

@@ -20,9 +20,8 @@ import (
 // confirmsWithoutAction lists the functions that ask for a confirmation themselves. Add none: write an
 // action, and pass it to perform.
 var confirmsWithoutAction = map[string]string{
-	"newClusterReaddressCmd": "readdress asks between its steps",
-	"createCluster":          "package founding checks its own plan again",
-	"admitHost":              "the CA compares the confirmed key",
+	"createCluster": "package founding checks its own plan again",
+	"admitHost":     "the CA compares the confirmed key",
 }
 
 func TestEveryConfirmedChangeIsAnAction(t *testing.T) {

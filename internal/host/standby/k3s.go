@@ -50,7 +50,7 @@ func (h Host) checkK3sSettings(ctx context.Context) []Check {
 	}
 	out = append(out, h.checkK3sRunsEtcd(s)...)
 	out = append(out, h.checkK3sNodeName(u, s)...)
-	out = append(out, h.checkK3sNodeIP(ctx, s)...)
+	out = append(out, h.CheckK3sNodeIP(ctx, s)...)
 	out = append(out, h.checkK3sWouldJoin(u, s)...)
 	out = append(out, h.checkK3sAgent(ctx)...)
 	out = append(out, h.checkK3sProxy(u)...)
@@ -108,9 +108,9 @@ func (h Host) checkK3sNodeName(u host.K3sUnit, s host.Settings) []Check {
 // tailnets are where Tailscale's addresses lie (tailscale.com/kb/1015 and 1121).
 var tailnets = []netip.Prefix{netip.MustParsePrefix("100.64.0.0/10"), netip.MustParsePrefix("fd7a:115c:a1e0::/48")}
 
-// checkK3sNodeIP checks that K3s would give its etcd this host's mesh address as the peer URL. If the owner has
+// CheckK3sNodeIP checks that K3s would give its etcd this host's mesh address as the peer URL. If the owner has
 // set no node-ip, Suffrage sets it when the host gets a vote.
-func (h Host) checkK3sNodeIP(ctx context.Context, s host.Settings) []Check {
+func (h Host) CheckK3sNodeIP(ctx context.Context, s host.Settings) []Check {
 	const name = "k3s"
 	address, ip := h.Entry.Address.String(), ""
 	if all := s["node-ip"]; len(all) > 0 {

@@ -75,7 +75,10 @@ func registerAddress(ctx context.Context, s settings.Settings, key *identity.Key
 	if err != nil {
 		return err
 	}
-	return errors.Join(durable.WriteFile(certificateFile(s), []byte(answer.Certificate), 0o644), s.HostList().Write(list))
+	if err := durable.WriteFile(certificateFile(s), []byte(answer.Certificate), 0o644); err != nil {
+		return err
+	}
+	return s.HostList().Write(list)
 }
 
 // certificateFile returns where root writes this host's certificate. It follows no other link than

@@ -1,52 +1,68 @@
 package readdress
 
 import (
-	"context"
-	"errors"
+	"net/netip"
 	"os"
 	"path/filepath"
+	"reflect"
+	"slices"
 	"testing"
 
-	"suffrage/internal/fleet"
+	"suffrage/internal/base/identity"
+	"suffrage/internal/datastore/member"
 	"suffrage/internal/fleet/settings"
 	"suffrage/membership"
+	"suffrage/membership/host"
 )
 
-func TestReaddressNeedsALostQuorumOrAConfirmation(t *testing.T) {
+func TestAServingVoterStopsOnlyThroughTheGuards(t *testing.T) {
 	view := func(err string, members ...membership.Member) membership.View {
 		return membership.View{Error: err, Members: members, Hosts: make([]membership.Host, len(members))}
 	}
 	serves, leaderless, silent := membership.Member{Responding: true}, membership.Member{RaftTerm: 7}, membership.Member{}
-	cutOff := view("timeout", leaderless, silent, silent)
+	own := membership.Member{ID: "a", Host: "h1", Responding: true, ClientURLs: []string{"https://192.0.2.1:2379"}}
+	restarted := own
+	restarted.ClientURLs = []string{"https://192.0.2.11:2379"}
+	r := run{s: settings.Settings{Host: "h1"}, here: host.Standing{Member: "a"}, to: netip.MustParseAddr("192.0.2.11")}
+	const refused = noVoter
 	for name, c := range map[string]struct {
-		views  []membership.View
-		answer error
-		want   string
-		asks   bool
+		view      membership.View
+		leaseAway bool
+		want      voterState
 	}{
-		"healthy":                {views: []membership.View{view("", serves, serves, serves)}, want: "guarded"},
-		"one read failed":        {views: []membership.View{view("no marks", serves, serves, serves)}, want: "refused"},
-		"lost":                   {views: []membership.View{view("timeout", leaderless, leaderless, silent)}, want: "unguarded"},
-		"the only host":          {views: []membership.View{view("timeout", silent)}, want: "unguarded"},
-		"unknown, not confirmed": {views: []membership.View{cutOff}, answer: errors.New("no"), want: "refused", asks: true},
-		"unknown, confirmed":     {views: []membership.View{cutOff, cutOff}, want: "unguarded", asks: true},
-		"the others come back":   {views: []membership.View{cutOff, view("", serves, serves, silent)}, want: "guarded", asks: true},
+		"healthy":                            {view("", own, serves, serves), false, voterServes},
+		"K3s took the new address at a boot": {view("no marks", restarted, serves, serves), true, voterArrived},
+		"its address is gone":                {view("", silent, serves, serves), false, voterMissing},
+		"it had the only API server":         {view("no marks", silent, serves, serves), true, leaseAway},
+		"it serves, and Kubernetes is away":  {view("no marks", own, serves, serves), true, refused},
+		"one read failed":                    {view("no marks", silent, serves, serves), false, refused},
+		"lost":                               {view("timeout", leaderless, leaderless, silent), false, quorumLost},
+		"the only host":                      {view("timeout", silent), false, quorumLost},
+		"cut off":                            {view("timeout", leaderless, silent, silent), true, quorumUnknown},
 	} {
-		read := func(context.Context) (state fleet.State, _ error) {
-			state.Inputs.View, c.views = c.views[0], c.views[1:]
-			return state, nil
+		got, err := r.classifyVoter(c.view, func() bool { return c.leaseAway })
+		if got != c.want || (err != nil) != (c.want == refused) {
+			t.Errorf("%s: state %d (%v), want %d", name, got, err, c.want)
 		}
-		asked := false
-		v, err := viewForReaddress(t.Context(), read, nil, func(string) error { asked = true; return c.answer })
-		got := "guarded"
-		if err != nil {
-			got = "refused"
-		} else if v.Error != "" {
-			got = "unguarded"
-		}
-		if got != c.want || asked != c.asks {
-			t.Errorf("%s: %s (%v), asked %t; want %s, asked %t", name, got, err, asked, c.want, c.asks)
-		}
+	}
+}
+
+func TestMembersAreFoundByTheirIDs(t *testing.T) {
+	listed := func(id, url string) member.Listed {
+		return member.Listed{ID: id, Name: "k3s-" + id, PeerURLs: []string{url}}
+	}
+	voter := func(cluster, id, address string) otherVoter {
+		return otherVoter{identity.RosterHost{Address: netip.MustParseAddr(address)}, host.Standing{Cluster: cluster, Member: id}}
+	}
+	members := []member.Listed{
+		listed("a", "https://192.0.2.1:2380"), listed("b", "https://192.0.2.2:2390"),
+		listed("c", "https://192.0.2.3:2380"), listed("d", "https://d.example:2380"),
+	}
+	voters := []otherVoter{voter("ours", "a", "192.0.2.2"), voter("ours", "b", "2001:db8::2"), voter("other", "c", "192.0.2.9")}
+	located, silent := locateMembers(members, "ours", voters)
+	want := []member.Listed{listed("a", "https://192.0.2.2:2380"), listed("b", "https://[2001:db8::2]:2390")}
+	if !reflect.DeepEqual(located, want) || !slices.Equal(silent, []string{"k3s-c"}) {
+		t.Errorf("located %v, silent %v", located, silent)
 	}
 }
 

@@ -1,0 +1,243 @@
+package readdress
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"slices"
+	"strings"
+
+	utilversion "k8s.io/apimachinery/pkg/util/version"
+
+	"suffrage/internal/base/advice"
+	"suffrage/internal/base/apiserver"
+	"suffrage/internal/base/config"
+	"suffrage/internal/base/procedure"
+	"suffrage/internal/datastore/member"
+	"suffrage/internal/fleet"
+	"suffrage/internal/fleet/settings"
+	"suffrage/internal/host/services"
+	"suffrage/internal/owner/localk3s"
+	"suffrage/internal/owner/machine"
+	"suffrage/membership/host"
+)
+
+// With a new node-ip, K3s renews its certificates and corrects its Node by itself. It corrects neither its member's
+// peer URL nor its setting "server". It forgets the servers that it has cached when that setting changes
+// (updateConfig in K3s's pkg/agent/loadbalancer).
+
+const noAPIServer = "no API server answers yet: if a server has a new address, run this command there too"
+
+// isKubernetesAway reports whether the Lease is in Kubernetes, and no API server answers.
+func isKubernetesAway(ctx context.Context, f *fleet.Client) bool {
+	if f.Nodes == nil {
+		return false
+	}
+	ctx, cancel := f.Limit(ctx)
+	defer cancel()
+	_, err := f.Nodes.State(ctx, f.Settings.Host)
+	return apiserver.Away(err)
+}
+
+// readK3sUnits returns the units whose settings count, the one of K3s's present role first. K3s's agent also gets
+// the settings of its server.
+func (r *run) readK3sUnits(ctx context.Context) (units []host.K3sUnit, err error) {
+	names := []string{r.serverUnit()}
+	if r.runsK3sAgent() {
+		names = []string{r.s.K3s.AgentUnit, r.serverUnit()}
+	}
+	for _, name := range names {
+		u, err := localk3s.NewFinder().Unit(ctx, name)
+		if err != nil {
+			return nil, err
+		}
+		units = append(units, u)
+	}
+	return units, nil
+}
+
+func (r *run) runsK3sAgent() bool {
+	return r.s.Distro().Embedded && r.here.Fence != "" && r.s.K3s.AgentUnit != ""
+}
+
+// chooseK3sAddress is chooseAddress with a preference for the owner's node-ip. It refuses an address with which
+// K3s would not start.
+func (r *run) chooseK3sAddress(ctx context.Context) (to netip.Addr, err error) {
+	units, err := r.readK3sUnits(ctx)
+	if err != nil {
+		return to, err
+	}
+	for _, u := range units {
+		given, err := u.OwnersSettings(r.s.K3s.ConfigDir)
+		if err == nil && !to.IsValid() {
+			to, err = r.preferNodeIP(given)
+		}
+		if err == nil {
+			err = r.checkK3sSettings(ctx, given, to)
+		}
+		if err != nil {
+			return to, err
+		}
+	}
+	return to, nil
+}
+
+// preferNodeIP returns the first address of node-ip if this host has it, because K3s gives that one to etcd.
+func (r *run) preferNodeIP(given host.Settings) (netip.Addr, error) {
+	if all := given["node-ip"]; len(all) > 0 && r.Address == "" && !given.UsesVPN() {
+		first, _, _ := strings.Cut(all[0].Value, ",")
+		if a, err := netip.ParseAddr(first); err == nil && r.isOwnAddress(a) {
+			return a, nil
+		}
+	}
+	to, err := r.chooseAddress()
+	if err == nil && r.Address == "" && isTailscale(to) != isTailscale(r.from) {
+		err = config.Invalid(fmt.Errorf("nothing was changed: only one of %s and %s is Tailscale's: choose the new address with --address", r.from, to))
+	}
+	return to, err
+}
+
+// addressFlags are K3s's flags beside node-ip that may have this host's address.
+var addressFlags = []string{"advertise-address", "bind-address", "node-external-ip"}
+
+// checkK3sSettings refuses settings that do not fit the new address. Suffrage never edits the owner's files.
+func (r *run) checkK3sSettings(ctx context.Context, given host.Settings, to netip.Addr) error {
+	if !settings.HasAddress(to) {
+		return config.Invalid(fmt.Errorf("nothing was changed: %s does not have the address %s, so K3s could not listen there", r.s.Host, to))
+	}
+	roster, err := r.s.HostList().Load()
+	if err != nil {
+		return err
+	}
+	h := machine.NewStandby(r.s, roster)
+	h.Entry.Address = to
+	for _, fault := range h.CheckK3sNodeIP(ctx, given) {
+		if len(given["node-ip"]) > 0 || given.UsesVPN() { // a missing node-ip is no fault of the move
+			return fmt.Errorf("nothing was changed: %s\n  → %s\n  → Do not restart K3s. Run the same command again", fault.Found, fault.Help)
+		}
+	}
+	for _, flag := range addressFlags {
+		if set := given.Last(flag); to != r.from && slices.Contains(strings.Split(set.Value, ","), r.from.String()) {
+			return fmt.Errorf("nothing was changed: K3s's %s in %s has the old address %s\n  → Change it to %s, and run the same command again",
+				flag, set.From, r.from, to)
+		}
+	}
+	if r.here.Datastore && to != r.from && slices.ContainsFunc(h.Others, r.connectsFromOldAddress) {
+		return fmt.Errorf("nothing was changed: %s still connects from %s, which the other servers would reject\n"+
+			"  → Remove that address, or make %s the source address of the route to them", r.s.Host, r.from, to)
+	}
+	return nil
+}
+
+// connectsFromOldAddress reports whether the route to a host has the old address as its source. K3s's etcd lets the
+// route choose, and its peers accept only the addresses in its certificate. Two such servers cannot talk at all.
+func (r *run) connectsFromOldAddress(other netip.Addr) bool {
+	conn, err := net.DialUDP("udp", nil, net.UDPAddrFromAddrPort(netip.AddrPortFrom(other, 2380))) // this sends nothing
+	if err != nil {
+		return false
+	}
+	defer conn.Close()
+	return conn.LocalAddr().(*net.UDPAddr).AddrPort().Addr().Unmap() == r.from
+}
+
+// oldestRewritableK3s is the first K3s with etcd 3.6. An older etcd reads its members from its log and its
+// snapshots, and ignores a rewritten database.
+const oldestRewritableK3s = "1.34"
+
+// checkK3sMovesWithoutQuorum refuses a K3s whose voters would not find each other at their new addresses.
+func (r *run) checkK3sMovesWithoutQuorum(ctx context.Context) error {
+	release, err := machine.NewStandby(r.s, nil).K3sVersion()(ctx)
+	if err != nil {
+		return err
+	}
+	has, err := utilversion.ParseGeneric(release)
+	if err != nil || has.AtLeast(utilversion.MustParseGeneric(oldestRewritableK3s)) || r.isOnlyK3sServer(ctx) {
+		return err
+	}
+	return advice.Errorf("nothing was changed: K3s %s can get a new address only while etcd has a quorum\n"+
+		"  → Restore the cluster from this host's data: %s", release, advice.Sudo("suffrage cluster reset"))
+}
+
+// isOnlyK3sServer reports whether this host's member is known to be the only one, and so its own quorum.
+func (r *run) isOnlyK3sServer(ctx context.Context) bool {
+	_, others, err := member.ListedIn(r.s.Member.DataDir)
+	if !errors.Is(err, member.ErrRuns) {
+		return err == nil && len(others) == 0
+	}
+	k := localk3s.Installation{Dirs: r.s.K3s}
+	return k.ReadMembers(ctx) == nil && len(k.OtherServers) == 0
+}
+
+// writeK3sSettings corrects node-ip in Suffrage's drop-in, and overrides a server that is gone.
+func (r *run) writeK3sSettings(ctx context.Context) error {
+	units, err := r.readK3sUnits(ctx)
+	if err != nil {
+		return err
+	}
+	unit, dir := units[0], r.s.K3s.ConfigDir
+	if err := unit.SetNodeIP(dir, r.to, r.here.Datastore); err != nil {
+		return err
+	}
+	given, err := unit.Settings(dir)
+	if err != nil {
+		return err
+	}
+	old := given.Last("server")
+	server, err := r.findReplacement(ctx, given)
+	switch {
+	case err != nil, server == "":
+		return err
+	case old.From != host.CommandLine:
+		r.Progress.Printf("K3s joins at %s instead of %s, which %s names", server, old.Value, old.From)
+		return unit.SetServer(dir, server)
+	}
+	stale := advice.Errorf("%s joins at %s, which is gone: change its --server to %s, and run: %s",
+		unit.Name, old.Value, server, advice.Sudo("systemctl daemon-reload"))
+	if !r.here.Datastore {
+		return stale
+	}
+	r.Progress.Printf("warning: %v", stale) // a server with a datastore starts without it
+	return nil
+}
+
+// findReplacement returns the URL of another server if K3s's settings name an address that is gone, or else "".
+func (r *run) findReplacement(ctx context.Context, given host.Settings) (string, error) {
+	old := parseURLAddress(given.Last("server").Value)
+	if !old.IsValid() || given.IsServerListening(ctx) { // the owner corrects a DNS name
+		return "", nil
+	}
+	if !r.here.Datastore {
+		ready, err := r.waitForAPIServer(ctx)
+		if err != nil || ready == old.String() {
+			return "", err
+		}
+		return "https://" + ready, nil
+	}
+	// A voter cannot wait for an API server, which may need this vote.
+	voters, err := r.findOtherVoters(ctx)
+	if len(voters) == 0 || slices.ContainsFunc(voters, func(v otherVoter) bool { return v.Address == old.Addr() }) {
+		return "", err
+	}
+	return "https://" + net.JoinHostPort(voters[0].Address.String(), cmp.Or(given.Port(), host.K3sPort)), nil
+}
+
+// waitForAPIServer returns the address and port of a listed host whose API server is ready.
+func (r *run) waitForAPIServer(ctx context.Context) (ready string, err error) {
+	kubernetes := r.s.Kubernetes
+	kubernetes.Servers = settings.ListedAddresses(r.s.HostList())
+	err = procedure.Wait(ctx, r.Progress, ownerTimeout, func(ctx context.Context) string {
+		if ready = kubernetes.FindReady(ctx); ready == "" {
+			return noAPIServer
+		}
+		return ""
+	})
+	return ready, err
+}
+
+// restartK3sAgent does not wait, because K3s's agent is ready only once it has reached a server.
+func (r *run) restartK3sAgent(ctx context.Context) error {
+	return services.Local().Run(ctx, host.JobQueueRestart, r.s.K3s.AgentUnit)
+}

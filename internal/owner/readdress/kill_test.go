@@ -1,0 +1,234 @@
+package readdress
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"math/rand/v2"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"suffrage/internal/base/identity"
+	"suffrage/internal/base/poll/polltest"
+	"suffrage/internal/base/procedure/proceduretest"
+	"suffrage/internal/datastore/member"
+	"suffrage/internal/datastore/member/membertest"
+	"suffrage/internal/fleet"
+	"suffrage/internal/fleet/settings"
+	"suffrage/internal/owner/action"
+	"suffrage/internal/owner/machine/machinetest"
+	"suffrage/internal/owner/unfinished"
+	"suffrage/internal/service/admission"
+	"suffrage/lease"
+	"suffrage/membership"
+	"suffrage/membership/host"
+)
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func writeFile(t *testing.T, path, text string) {
+	t.Helper()
+	must(t, os.MkdirAll(filepath.Dir(path), 0o755))
+	must(t, os.WriteFile(path, []byte(text), 0o600))
+}
+
+// testHost is a host on loopback. As a service manager it runs a real etcd.
+type testHost struct {
+	machinetest.Recorder
+	t        *testing.T
+	s        settings.Settings
+	from, to netip.Addr
+	stopEtcd func()
+}
+
+// newHosts makes hosts with a signed list. The first has the CA, and is the local host. DIR in the settings is
+// the host's own directory.
+func newHosts(t *testing.T, n int, moreSettings string) (hosts []*testHost) {
+	a, b := byte(192+rand.IntN(32)), byte(rand.IntN(256))
+	list := identity.List{Number: 1}
+	var keys []*identity.Key
+	for i := range byte(n) {
+		h := &testHost{t: t, from: netip.AddrFrom4([4]byte{127, a, b, i + 1}), to: netip.AddrFrom4([4]byte{127, a, b, i + 101})}
+		dir := t.TempDir()
+		path := filepath.Join(dir, "suffrage.yaml")
+		writeFile(t, path, strings.ReplaceAll(fmt.Sprintf("host: h%d\ndir: DIR\ndata: DIR/data\n%s", i+1, moreSettings), "DIR", dir))
+		key, err := identity.GenerateKey()
+		must(t, err)
+		h.s, err = settings.Load(path)
+		must(t, err)
+		must(t, key.Save(h.s.KeyFile()))
+		hosts, keys = append(hosts, h), append(keys, key)
+		list.Hosts = append(list.Hosts, identity.RosterHost{Name: h.s.Host, Address: h.from, Port: identity.DefaultPort, Fingerprint: key.Fingerprint()})
+	}
+	list.Authority = netip.AddrPortFrom(hosts[0].from, identity.DefaultPort+1)
+	caDir := hosts[0].s.AuthorityDir()
+	must(t, os.Mkdir(caDir, 0o700))
+	ca, err := identity.NewAuthority(caDir)
+	must(t, err)
+	signed, err := ca.SignList(list)
+	must(t, err)
+	must(t, admission.ListIn(caDir).Write(signed))
+	trusted, err := os.ReadFile(filepath.Join(caDir, "ca.crt"))
+	must(t, err)
+	for i, h := range hosts {
+		request, err := identity.Request(keys[i], h.s.Host, h.from)
+		must(t, err)
+		certificate, err := ca.Sign(request, signed.Roster(), 0)
+		must(t, err)
+		writeFile(t, certificateFile(h.s), string(certificate))
+		writeFile(t, h.s.HostList().Authority, string(trusted))
+		must(t, h.s.HostList().Write(signed))
+	}
+	machinetest.UseManager(t, hosts[0])
+	return hosts
+}
+
+// newVoters makes hosts whose datastores are one cluster. None runs yet.
+func newVoters(t *testing.T, n int) []*testHost {
+	hosts := newHosts(t, n, "member: {metrics: \"\"}\n")
+	peers := map[string]string{}
+	for _, h := range hosts {
+		peers[h.s.Host] = "https://" + h.from.String() + ":2380"
+	}
+	for _, h := range hosts {
+		must(t, member.Create(h.s.Member.DataDir, h.s.Host, peers, "test"))
+	}
+	return hosts
+}
+
+func (h *testHost) Do(ctx context.Context, job host.Job, unit string) error {
+	switch {
+	case unit != h.s.Distro().ServerUnit:
+	case job == host.JobStop && h.stopEtcd != nil:
+		h.stopEtcd()
+		h.stopEtcd = nil
+	case job == host.JobQueueStart && h.stopEtcd == nil:
+		h.startEtcd()
+	}
+	return h.Recorder.Do(ctx, job, unit)
+}
+
+func (h *testHost) startEtcd() {
+	cfg, err := h.s.MemberConfig()
+	must(h.t, err)
+	ctx, cancel := context.WithCancel(context.Background())
+	ended := make(chan struct{})
+	go func() {
+		defer close(ended)
+		start := member.Start{Log: slog.New(slog.DiscardHandler), Registerer: prometheus.NewRegistry()}
+		if err := start.Run(ctx, cfg); err != nil {
+			h.t.Error(err)
+		}
+	}()
+	h.stopEtcd = func() { cancel(); <-ended }
+	h.t.Cleanup(h.stopEtcd)
+}
+
+func (h *testHost) newMove() *Move {
+	return &Move{Config: h.s.Path, Address: h.to.String(), Progress: func(line string) { h.t.Log(line) }}
+}
+
+// move plans and applies. It does so again if an etcd that has just started changes its state in between.
+func (h *testHost) move(ctx context.Context) error {
+	m := h.newMove()
+	_, err := m.Plan(ctx, nil, nil)
+	if err == nil {
+		_, err = m.Apply(ctx, nil)
+	}
+	if errors.Is(err, errStateChanged) {
+		return h.move(ctx)
+	}
+	return err
+}
+
+// waitServing waits until the voters of these hosts serve, at the addresses of h's host list.
+func (h *testHost) waitServing(hosts []*testHost) {
+	f, err := fleet.Open(h.s.Path, nil)
+	must(h.t, err)
+	defer f.Close()
+	polltest.Until(h.t, membertest.Patience, "the voters serve", func() bool {
+		members := f.ViewEtcd(h.t.Context()).Members
+		for _, want := range hosts {
+			if !slices.ContainsFunc(members, func(m membership.Member) bool { return m.Host == want.s.Host && m.Responding }) {
+				return false
+			}
+		}
+		return true
+	})
+}
+
+// createLease stores a free Lease. Whoever finds none waits for a minute.
+func (h *testHost) createLease() {
+	h.waitServing([]*testHost{h})
+	f, err := fleet.Open(h.s.Path, nil)
+	must(h.t, err)
+	defer f.Close()
+	_, err = f.Lease.Put(h.t.Context(), lease.Record{Term: 1, Duration: h.s.Controller.Lease.Duration}, "")
+	must(h.t, err)
+}
+
+func (h *testHost) isListedAt(a netip.Addr) bool {
+	_, self, _ := h.s.ListEntry()
+	return self.Address == a
+}
+
+func TestVoterKilledAtEveryStep(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it starts a cluster for each step: make slow runs it")
+	}
+	for name, size := range map[string]int{"alone": 1, "beside a quorum": 3} {
+		t.Run(name, func(t *testing.T) {
+			proceduretest.KillAtEveryStep(t, func(t *testing.T) proceduretest.Host {
+				hosts := newVoters(t, size)
+				h, others := hosts[0], hosts[1:]
+				for _, voter := range hosts {
+					voter.startEtcd()
+				}
+				h.createLease()
+				must(t, h.Do(t.Context(), host.JobStop, h.s.Distro().ServerUnit))
+				h.Calls = nil
+				h.waitServing(others)
+				return proceduretest.Host{Journal: unfinished.Journal(h.s), Run: h.move, State: func() any {
+					if !h.isListedAt(h.to) {
+						t.Error("the host list has the old address")
+					}
+					h.waitServing(hosts)
+					return slices.Compact(slices.Sorted(slices.Values(h.Calls)))
+				}}
+			})
+		})
+	}
+}
+
+func TestVotersComeBackWhileTheOwnerTypes(t *testing.T) {
+	hosts := newVoters(t, 3)
+	h := hosts[0]
+	if _, err := h.newMove().Apply(t.Context(), nil); !errors.Is(err, errStateChanged) {
+		t.Fatalf("without the phrase: %v", err)
+	}
+	m := h.newMove()
+	if p, err := m.Plan(t.Context(), nil, nil); err != nil || p.Phrase == "" {
+		t.Fatalf("nobody answers: %+v, %v", p, err)
+	}
+	h.startEtcd()
+	hosts[1].startEtcd()
+	h.waitServing(hosts[:2])
+	if _, err := m.Apply(t.Context(), nil); !errors.As(err, new(*action.RefusedError)) {
+		t.Errorf("the quorum needs this voter: %v", err)
+	}
+	if open, _ := unfinished.Journal(h.s).Interrupted(); len(open) > 0 || len(h.Calls) > 0 || !h.isListedAt(h.from) {
+		t.Errorf("the refusal has changed the host: journal %v, units %v", open, h.Calls)
+	}
+}
