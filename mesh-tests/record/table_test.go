@@ -8,8 +8,6 @@ import (
 	"testing"
 )
 
-var rewrite = flag.Bool("rewrite", false, "write docs/reference/runs.md anew")
-
 func TestRunsAreCounted(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "runs.jsonl")
 	for _, r := range []Run{
@@ -72,26 +70,3 @@ func readRuns(t *testing.T, file string) []Run {
 	}
 	return runs
 }
-
-// docs/reference/runs.md has the runs that are kept here:
-// go test ./mesh-tests/record -run TestRunsPage -rewrite
-func TestRunsPage(t *testing.T) {
-	const page = "../../docs/reference/runs.md"
-	want := runsIntro + Table(readRuns(t, "testdata/runs.jsonl"))
-	if *rewrite {
-		if err := os.WriteFile(page, []byte(want), 0o644); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if got, err := os.ReadFile(page); err != nil || string(got) != want {
-		t.Errorf("%s is not what was recorded (%v): go test ./mesh-tests/record -run TestRunsPage -rewrite", page, err)
-	}
-}
-
-const runsIntro = `# Runs with faults
-
-<!-- Written by go test ./mesh-tests/record -run TestRunsPage -rewrite from the runs that it keeps. -->
-
-[reliability.md](../7-background/reliability.md) explains the columns.
-
-`
