@@ -19,6 +19,7 @@ import (
 	"suffrage/internal/fleet/settings"
 	"suffrage/internal/show/view"
 	"suffrage/membership"
+	"suffrage/mesh-tests/apart"
 	"suffrage/mesh-tests/history"
 	"suffrage/mesh-tests/kubetest"
 )
@@ -168,6 +169,9 @@ func (f *ownersFleet) restartAgent(host string) {
 // ahead starts a process of a test fleet with a higher priority, where that is
 // allowed: a late sample weighs nothing. A priority is a thread's, and inherited.
 func ahead(start func() error) error {
+	if apart.Inside() { // scripted samples are never late, and the owner's commands need their share
+		return start()
+	}
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 	was, err := unix.Getpriority(unix.PRIO_PROCESS, unix.Gettid())
