@@ -96,10 +96,10 @@ traces:
 	  $(DRAW:%=-random %) $(ROUND:%=-round %) $(if $(V),-v) $(FLEETS)
 
 # The product broken by hand in one place each: the model has to find every one.
-# SHARE=2/15 runs every 15th mutant, from number 2 on.
+# SHARE=2/15 runs every 15th mutant, from number 2 on. REWRITE=1 stores the test and the seed that kill each.
 SHARE ?= 0/1
 mutants:
-	SUFFRAGE_MUTANTS=$(SHARE) go test -count=1 -timeout 60m -v -run TestMutants ./membership/memtest
+	SUFFRAGE_MUTANTS=$(SHARE) go test -count=1 -timeout 60m -v -run TestMutants ./membership/memtest $(if $(REWRITE),-rewrite)
 
 # suffrage observe against real etcd 3.4, 3.5 and 3.6: mesh-tests/README.md.
 compat: build

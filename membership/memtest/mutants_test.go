@@ -1,10 +1,7 @@
 package memtest
 
 import (
-	"encoding/json"
-	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -13,7 +10,7 @@ import (
 // mutants are the product, or what it stands on, broken by hand in one place
 // each. The simulator that finds nothing wrong with one of them is of no use.
 var mutants = []struct {
-	invariant, what string // one of those in doc.go, or leader for those of the leader's days
+	invariant, what string // one of those in doc.go; leader for the leader's days; own for the tests beside the file
 	file            string // in membership
 	was, is         string
 }{
@@ -89,6 +86,15 @@ var mutants = []struct {
 	{"leader", "a host that shuts down may lead", "leader.go", "case h.Reachable && h.Facts.ShuttingDown:", "case false:"},
 	{"leader", "a host that its owner excluded may lead", "leader.go", "case h.Mark.Eligible != nil && !h.Mark.Eligible.Value:", "case false:"},
 	{"leader", "an unfit host may lead", "leader.go", "case a.in.View.Trips == nil && v.Status != fitness.Fit && v.Status != fitness.Marginal:", "case false:"},
+	{"own", "a Lease is taken before it has expired", "../lease/take.go", "if left > 0 {", "if false {"},
+	{"own", "a renewal does not restart the wait", "../lease/take.go", "seen.Version != old.Version || c.firstSeenAt", "c.firstSeenAt"},
+	{"own", "another program's Lease is taken", "../lease/take.go", "case unchanged < f.Duration:", "case false:"},
+	{"own", "a Lease that was never held is free at once", "../lease/take.go", "r.Holder == Holder{} && r.Term != 0:", "r.Holder == Holder{}:"},
+	{"own", "an order needs no Term", "host/order.go", "case o.Term == 0:", "case false:"},
+	{"own", "a member starts on an old datastore", "host/server.go", "case hasData && !isRetry:", "case false:"},
+	{"own", "a member starts beside a running one", "host/server.go", "case unit.Running:", "case false:"},
+	{"own", "a fence counts as proven without a start", "host/fence.go", "if !f.Proven.IsZero() {", "if true {"},
+	{"own", "a step that is done runs again", "../internal/base/procedure/procedure.go", "if s.Done != nil {", "if false {"},
 }
 
 // TestMutantsFit: what a mutant changes stands in the product once. Without it the
@@ -103,85 +109,4 @@ func TestMutantsFit(t *testing.T) {
 			t.Errorf("%s: %s has %q %d times, want once: bring the table up to date", m.what, m.file, m.was, n)
 		}
 	}
-}
-
-// TestMutants builds each of them beside the tree (go test -overlay) and wants
-// the tests of this package to fail. It takes some minutes: make mutants.
-func TestMutants(t *testing.T) {
-	if os.Getenv("SUFFRAGE_MUTANTS") == "" {
-		t.Skip("SUFFRAGE_MUTANTS is not set: make mutants")
-	}
-	var share, shares int
-	if _, err := fmt.Sscanf(os.Getenv("SUFFRAGE_MUTANTS"), "%d/%d", &share, &shares); err != nil || share < 0 || share >= min(shares, len(mutants)) {
-		t.Fatal("SUFFRAGE_MUTANTS must be a share such as 2/15, or 0/1 for all")
-	}
-	for i := share; i < len(mutants); i += shares {
-		m := mutants[i]
-		t.Run(m.invariant+" "+m.what, func(t *testing.T) {
-			path, err := filepath.Abs(filepath.Join("..", m.file))
-			if err != nil {
-				t.Fatal(err)
-			}
-			source, err := os.ReadFile(path)
-			if err != nil {
-				t.Fatal(err)
-			}
-			mutant, overlay := filepath.Join(t.TempDir(), "mutant.go"), filepath.Join(t.TempDir(), "overlay.json")
-			replace, err := json.Marshal(map[string]map[string]string{"Replace": {path: mutant}})
-			if err != nil {
-				t.Fatal(err)
-			}
-			for name, data := range map[string]string{mutant: strings.Replace(string(source), m.was, m.is, 1), overlay: string(replace)} {
-				if err := os.WriteFile(name, []byte(data), 0o600); err != nil {
-					t.Fatal(err)
-				}
-			}
-			dir, searches := ".", []search{
-				{"TestRegrade|TestEveryStep|TestEveryCrash/^swap$", ""},
-				{"TestSimulation$", "20"},
-				{"TestEvery|TestRemoval", ""},
-				{"TestSimulation$", "1000"},
-				{"TestEvery", "1000"},
-			}
-			switch m.invariant {
-			case "leader":
-				dir, searches = "..", []search{{"TestLeaveTo|TestDecide", ""}, {"TestLeader|TestSlowLeader", "1000"}}
-			case "19":
-				searches = []search{{"TestSimulationOfMaintenance", "10000"}}
-			case "18":
-				searches = []search{{"TestSimulation(Of|With)Reboots$", ""}, {"TestSimulation(Of|With)Reboots$", "1000"}}
-			}
-			program := filepath.Join(t.TempDir(), "mutant.test")
-			build := exec.CommandContext(t.Context(), "go", "test", "-c", "-vet=off", "-gcflags=suffrage/membership/...=-N -l -dwarf=false", "-ldflags=-s -w", "-overlay", overlay, "-o", program, dir)
-			if out, err := build.CombinedOutput(); err != nil {
-				t.Fatalf("it does not build: %s", out)
-			}
-			for _, s := range searches {
-				run := exec.CommandContext(t.Context(), program, "-test.failfast", "-test.timeout=15m", "-test.run", s.tests)
-				run.Dir, run.Env = dir, append(os.Environ(), "SUFFRAGE_SEEDS="+s.seeds)
-				if out, err := run.CombinedOutput(); strings.Contains(string(out), "--- FAIL") {
-					t.Logf("%s: %s", s.tests, firstFailure(string(out)))
-					return
-				} else if err != nil {
-					t.Fatalf("%v: %s", err, out)
-				}
-			}
-			t.Error("nothing found it")
-		})
-	}
-}
-
-// search is one attempt to find a mutant. Cheap ones come first, and the first finding ends them.
-type search struct{ tests, seeds string }
-
-// firstFailure is the line that says what was found first.
-func firstFailure(out string) string {
-	for line := range strings.Lines(out) {
-		for _, mark := range []string{"broken: ", "not settled: ", "turned at ", "little was tested", "nothing landed"} {
-			if _, what, found := strings.Cut(line, mark); found {
-				return mark + strings.TrimSpace(what)
-			}
-		}
-	}
-	return strings.TrimSpace(out)
 }
