@@ -197,24 +197,9 @@ func createCluster(c *cobra.Command, _ []string) error {
 	if err := hostcheck.PeerURL(m); err != nil {
 		return config.Invalid(fmt.Errorf("%s: %w", configPath(c), err))
 	}
-	stop := noteSlow(c, "Waiting for the other hosts")
-	defer stop()
-	p, err := f.PlanCreate(c.Context(), m.InitialCluster)
+	p, err := perform(c, nil, &install.CreateByHand{Founder: f, Members: m.InitialCluster, Progress: progressOf(c)})
 	if err != nil {
-		return err
-	}
-	stop()
-	if len(p.Refusals) > 0 {
-		return refusedFounding(c, p)
-	}
-	view.PrintCreatePlan(c.ErrOrStderr(), f, p)
-	if err := confirmText(c, p.Confirm); err != nil {
-		return err
-	}
-	defer noteSlow(c, "Checking all hosts again and creating the datastore")()
-	p, err = f.Create(c.Context(), p)
-	if err != nil {
-		return foundingFailed(c, f, p, err)
+		return explainFoundingError(c, f, err)
 	}
 	next := "start suffrage-member on " + strings.Join(slices.Sorted(maps.Keys(p.Members)), ", ")
 	if len(p.Missing) > 0 {
@@ -224,9 +209,14 @@ func createCluster(c *cobra.Command, _ []string) error {
 	return printResultf(c, p, "created: member %s of cluster %s on %s\nnext: %s\n", p.Member, p.Cluster, f.Host, next)
 }
 
-// foundingFailed says how far it came, and of a reset that was begun how to give it up:
-// the cluster that it was to replace may be back by now, and waits.
-func foundingFailed(c *cobra.Command, f founding.Founder, p founding.Plan, err error) error {
+// explainFoundingError adds how to continue. For a reset that has begun it also says how to give it up, because
+// the old cluster may be back.
+func explainFoundingError(c *cobra.Command, f founding.Founder, err error) error {
+	failed, is := errors.AsType[install.FoundingError](err)
+	if !is {
+		return err
+	}
+	p := failed.Plan
 	if len(p.Refusals) > 0 {
 		return refusedFounding(c, p)
 	}
@@ -332,8 +322,5 @@ func resetCluster(c *cobra.Command, o founding.ResetOptions) error {
 	err = performSteps(c, nil, &recovery.ResetByHand{Founder: f, Options: o, Progress: progressOf(c)}, func(p founding.Plan) error {
 		return printResult(c, p, func(w io.Writer) { view.PrintReset(w, p) })
 	})
-	if failed, is := errors.AsType[recovery.ResetError](err); is {
-		return foundingFailed(c, f, failed.Plan, err)
-	}
-	return err
+	return explainFoundingError(c, f, err)
 }

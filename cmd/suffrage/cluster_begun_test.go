@@ -85,7 +85,7 @@ func TestResetThatWasBegunElsewhere(t *testing.T) {
 func TestFoundingFailed(t *testing.T) {
 	f := founding.Founder{Host: "h3", Data: t.TempDir()}
 	failed := func() string {
-		return foundingFailed(newClusterResetCmd(), f, founding.Plan{By: host.ByReset}, errors.New("disk full")).Error()
+		return explainFoundingError(newClusterResetCmd(), f, install.FoundingError{Err: errors.New("disk full"), Plan: founding.Plan{By: host.ByReset}}).Error()
 	}
 	if said := failed(); strings.Contains(said, "keep the old cluster") {
 		t.Errorf("nothing was begun: %s", said)

@@ -3,11 +3,9 @@ package main
 import (
 	"fmt"
 	"io"
-	"slices"
 
 	"github.com/spf13/cobra"
 
-	"suffrage/internal/base/advice"
 	"suffrage/internal/base/config"
 	"suffrage/internal/base/identity"
 	"suffrage/internal/owner/authority"
@@ -60,42 +58,36 @@ func newHostAdmitCmd() *cobra.Command {
 if this command shows the same key.`,
 		Example: "  sudo suffrage host admit h4",
 		Args:    exactArgs("HOST"),
-		RunE:    func(c *cobra.Command, args []string) error { return admitHost(c, args[0]) },
+		RunE: func(c *cobra.Command, args []string) error {
+			h, err := admitHost(c, args[0])
+			if err != nil {
+				return err
+			}
+			return printResultf(c, h, "%s may join, and continues by itself within seconds\n", h.Name)
+		},
 	}
 	c.Flags().String("fingerprint", "", "the key that HOST shows, for a script; else you are asked")
 	return c
 }
 
-func admitHost(c *cobra.Command, name string) error {
-	var open admission.Open
-	if err := askAuthority(c, "pending", admission.OwnerRequest{}, &open); err != nil {
-		return err
-	}
-	w := admission.OwnerRequest{Host: name}
+// admitHost has the owner confirm the host's key: with --fingerprint, or at a terminal.
+func admitHost(c *cobra.Command, name string) (h identity.RosterHost, err error) {
+	a := &authority.Admit{Path: configPath(c), Host: name, Progress: progressOf(c)}
 	if given, _ := c.Flags().GetString("fingerprint"); given != "" {
-		f, err := identity.ParseFingerprint(given)
+		key, err := identity.ParseFingerprint(given)
 		if err != nil {
-			return config.Invalid(err)
+			return h, config.Invalid(err)
 		}
-		w.Fingerprint = f
-	} else {
-		i := slices.IndexFunc(open.Asking, func(a admission.Asking) bool { return a.Host.Name == name })
-		if i < 0 {
-			return advice.Errorf("no host named %s asks to join: run '%s' there", name, advice.Sudo("suffrage join ADDRESS").There())
-		}
-		w.Fingerprint = open.Asking[i].Host.Fingerprint
-		if !atTerminal(c) {
-			return config.Invalid(fmt.Errorf("nobody is at a terminal to compare the key: add --fingerprint %s if %s shows the same", w.Fingerprint, name))
-		}
-		if err := promptYes(c, fmt.Sprintf("%s at %s asks with the key %s\nDoes it show the same key there?", name, open.Asking[i].Host.Address, w.Fingerprint)); err != nil {
-			return err
-		}
+		a.Key = &key
+		return a.Apply(c.Context(), nil)
 	}
-	var h identity.RosterHost
-	if err := askAuthority(c, "admit", w, &h); err != nil {
-		return err
+	if atTerminal(c) {
+		return perform(c, nil, a)
 	}
-	return printResultf(c, h, "%s may join, and continues by itself within seconds\n", h.Name)
+	if _, err := a.Plan(c.Context(), nil, nil); err != nil {
+		return h, err
+	}
+	return h, config.Invalid(fmt.Errorf("nobody is at a terminal to compare the key: add --fingerprint %s if %s shows the same", *a.Key, name))
 }
 
 func newHostCancelCmd() *cobra.Command {

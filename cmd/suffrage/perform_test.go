@@ -5,7 +5,6 @@ import (
 	"go/parser"
 	"go/token"
 	"io/fs"
-	"maps"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -17,27 +16,13 @@ import (
 	"suffrage/membership/etcd"
 )
 
-// confirmsWithoutAction lists the functions that ask for a confirmation themselves. Add none: write an
-// action, and pass it to perform.
-var confirmsWithoutAction = map[string]string{
-	"createCluster": "package founding checks its own plan again",
-	"admitHost":     "the CA compares the confirmed key",
-}
-
 func TestEveryConfirmedChangeIsAnAction(t *testing.T) {
-	unused := maps.Clone(confirmsWithoutAction)
 	eachFunction(t, ".", func(file, name string, uses map[string]bool) {
 		asks := uses["confirm"] || uses["confirmText"] || uses["promptYes"] || uses["promptPhrase"]
-		if !asks || name == "perform" || name == "confirm" || name == "confirmText" {
-			return
-		}
-		if delete(unused, name); confirmsWithoutAction[name] == "" {
+		if asks && name != "perform" && name != "confirm" && name != "confirmText" {
 			t.Errorf("%s: %s asks for a confirmation: write an action, and pass it to perform", file, name)
 		}
 	})
-	if len(unused) > 0 {
-		t.Errorf("delete these exceptions: %v", unused)
-	}
 	questions := 0
 	eachFunction(t, "../../internal", func(file, name string, uses map[string]bool) {
 		if (name == "Plan" || name == "Prepare") && (uses["Question"] || uses["Phrase"]) {

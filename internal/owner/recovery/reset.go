@@ -9,6 +9,7 @@ import (
 	"suffrage/internal/datastore/founding"
 	"suffrage/internal/fleet"
 	"suffrage/internal/owner/action"
+	"suffrage/internal/owner/install"
 	"suffrage/internal/show/view"
 )
 
@@ -22,14 +23,6 @@ type ResetByHand struct {
 	// shown keeps the random ID of the new cluster. Founder.Reset compares all else with a new plan.
 	shown *founding.Plan
 }
-
-// ResetError is a reset that was refused or has failed. Its plan has the refusals.
-type ResetError struct {
-	error
-	Plan founding.Plan
-}
-
-func (e ResetError) Unwrap() error { return e.error }
 
 // Prepare asks all hosts, and verifies the snapshot.
 func (a *ResetByHand) Prepare(ctx context.Context, _ *fleet.Client, _ action.StateFunc) (p action.Preview, _ action.Commit[founding.Plan], err error) {
@@ -65,7 +58,7 @@ func (a *ResetByHand) planReset(ctx context.Context) (*founding.Plan, error) {
 		return nil, fmt.Errorf("nothing was changed: %w", err)
 	}
 	if len(plan.Refusals) > 0 {
-		return nil, ResetError{fmt.Errorf("nothing was changed: %s", plan.Refusals[0]), plan}
+		return nil, install.FoundingError{Err: fmt.Errorf("nothing was changed: %s", plan.Refusals[0]), Plan: plan}
 	}
 	return &plan, nil
 }
@@ -77,7 +70,7 @@ func (a *ResetByHand) runReset(ctx context.Context, plan founding.Plan) (foundin
 		a.Progress.Printf("%5.1fs %s", time.Since(began).Seconds(), step)
 	})
 	if err != nil {
-		return plan, ResetError{err, plan}
+		return plan, install.FoundingError{Err: err, Plan: plan}
 	}
 	return plan, nil
 }
