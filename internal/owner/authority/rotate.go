@@ -14,6 +14,7 @@ import (
 	"suffrage/internal/base/procedure"
 	"suffrage/internal/fleet"
 	"suffrage/internal/owner/action"
+	"suffrage/internal/owner/unfinished"
 	"suffrage/internal/service/admission"
 	"suffrage/membership"
 )
@@ -97,7 +98,7 @@ type voterRestart struct {
 // this host's journal names, and the operator then needs a new one.
 func (r *rotator) steps() []procedure.Step {
 	return []procedure.Step{
-		{Name: "begin", Title: "make the new CA", Do: r.beginRotation, Always: true},
+		{Name: unfinished.RotationBegin, Title: "make the new CA", Do: r.beginRotation, Always: true},
 		{Name: "switch", Title: "have all hosts trust it, and renew their certificates", Do: r.waitForSwitch, Always: true},
 		{Name: "forget", Title: "have all hosts forget the old CA", Do: r.waitForEnd, Always: true},
 	}

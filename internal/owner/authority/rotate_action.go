@@ -34,7 +34,7 @@ type Rotated struct {
 func (a *Rotate) Prepare(ctx context.Context, f *fleet.Client, _ action.StateFunc) (p action.Preview, _ action.Commit[Rotated], err error) {
 	r := &rotator{f: f}
 	steps := procedure.Procedure{
-		Name: "authority-replace", Resume: advice.Sudo("suffrage authority replace"),
+		Name: unfinished.RotationName, Resume: advice.Sudo("suffrage authority replace"),
 		Journal: unfinished.Journal(f.Settings), Progress: f.Progress, Steps: r.steps(),
 	}
 	if _, listed := f.Roster().ByName(a.Without); listed {

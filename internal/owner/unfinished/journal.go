@@ -43,6 +43,9 @@ func DescribeInterrupted(path string) (lines []string) {
 		if entry.Name == RestoreName && !IsRestoreOpen(s) { // the owner has cancelled it
 			continue
 		}
+		if isEndedRotation(s, entry) {
+			continue
+		}
 		lines = append(lines, fmt.Sprintf("%s is not complete on this host. To continue: %s", entry.Name, entry.Resume))
 	}
 	if err != nil {
