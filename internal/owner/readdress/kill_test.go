@@ -232,3 +232,27 @@ func TestVotersComeBackWhileTheOwnerTypes(t *testing.T) {
 		t.Errorf("the refusal has changed the host: journal %v, units %v", open, h.Calls)
 	}
 }
+
+// failingRestarts is a service manager that can restart no unit.
+type failingRestarts struct{ machinetest.Recorder }
+
+var errRestart = errors.New("the unit is masked")
+
+func (m *failingRestarts) Do(ctx context.Context, job host.Job, unit string) error {
+	if job == host.JobRestart {
+		return errRestart
+	}
+	return m.Recorder.Do(ctx, job, unit)
+}
+
+func TestVoterStartsAgainIfAServiceFails(t *testing.T) {
+	h, units := newVoters(t, 1)[0], &failingRestarts{}
+	machinetest.UseManager(t, units)
+	if err := h.move(t.Context()); !errors.Is(err, errRestart) {
+		t.Fatalf("the move ended with %v", err)
+	}
+	server := " " + h.s.Distro().ServerUnit
+	if want := []string{string(host.JobStop) + server, string(host.JobQueueStart) + server}; !slices.Equal(units.Calls, want) {
+		t.Errorf("jobs %q, want %q", units.Calls, want)
+	}
+}

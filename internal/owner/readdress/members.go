@@ -63,12 +63,14 @@ func (r *run) findOtherVoters(ctx context.Context) (voters []otherVoter, err err
 	return voters, nil
 }
 
-// rewriteOrStart starts etcd again if the rewrite fails, because the fleet may still have a use for this voter.
-func (r *run) rewriteOrStart(ctx context.Context) error {
-	if err := r.rewritePeerURLs(ctx); err != nil {
-		return errors.Join(err, r.startServer(context.WithoutCancel(ctx)))
+// startOnFailure starts the stopped etcd again if a step fails, because the fleet may still have a use for this voter.
+func (r *run) startOnFailure(step func(context.Context) error) func(context.Context) error {
+	return func(ctx context.Context) error {
+		if err := step(ctx); err != nil {
+			return errors.Join(err, r.startServer(context.WithoutCancel(ctx)))
+		}
+		return nil
 	}
-	return nil
 }
 
 // rewritePeerURLs writes the voters' addresses into the stopped datastore. Without a quorum it waits until all have
