@@ -2,6 +2,7 @@ package daemon
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"net/url"
 	"slices"
@@ -53,6 +54,14 @@ func checkOldFleet(ctx context.Context, f *fleet.Client, l etcd.Leadership, v me
 		return true, nil
 	}
 	running := runningOldHosts(ctx, old.Hosts, v)
+	if len(running) > 0 {
+		// K3s adds a server to etcd before it joins the fleet, and may have done so since the round that made v.
+		now := f.ViewEtcd(ctx)
+		if now.Error != "" {
+			return false, errors.New(now.Error)
+		}
+		running = dropMembers(running, old.Hosts, now)
+	}
 	if slices.Equal(running, recorded) {
 		return false, nil
 	}
@@ -91,5 +100,16 @@ func runningOldHosts(ctx context.Context, hosts []etcd.OldHost, v membership.Vie
 // isInFleet reports whether a host or a member of the new fleet has an old host's address.
 func isInFleet(v membership.View, peerURL, address string) bool {
 	return slices.ContainsFunc(v.Hosts, func(h membership.Host) bool { return h.Address == address }) ||
-		slices.ContainsFunc(v.Members, func(m membership.Member) bool { return slices.Contains(m.PeerURLs, peerURL) })
+		hasPeer(v, peerURL)
+}
+
+func hasPeer(v membership.View, peerURL string) bool {
+	return slices.ContainsFunc(v.Members, func(m membership.Member) bool { return slices.Contains(m.PeerURLs, peerURL) })
+}
+
+// dropMembers returns the names without those of old hosts whose etcd is a member of the new cluster.
+func dropMembers(names []string, hosts []etcd.OldHost, v membership.View) []string {
+	return slices.DeleteFunc(names, func(name string) bool {
+		return slices.ContainsFunc(hosts, func(h etcd.OldHost) bool { return h.Name == name && hasPeer(v, h.Peer) })
+	})
 }

@@ -26,3 +26,11 @@ func TestRunningOldHosts(t *testing.T) {
 		t.Errorf("etcd of the old fleet runs on %q", got)
 	}
 }
+
+func TestAServerThatHasJustJoinedIsNoOldHost(t *testing.T) {
+	hosts := []etcd.OldHost{{Name: "h1", Peer: "https://127.0.0.2:2380"}, {Name: "h2", Peer: "https://127.0.0.3:2380"}}
+	now := membership.View{Members: []membership.Member{{PeerURLs: []string{hosts[0].Peer}, Learner: true}}}
+	if got := dropMembers([]string{"h1", "h2"}, hosts, now); !slices.Equal(got, []string{"h2"}) {
+		t.Errorf("etcd of the old fleet runs on %q", got)
+	}
+}
