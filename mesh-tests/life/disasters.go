@@ -3,6 +3,7 @@ package life
 import (
 	"regexp"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -109,8 +110,12 @@ func (l *life) reset(a args) {
 			l.do(h, "sudo systemctl stop "+l.etcdUnit())
 		}
 	}
+	l.inbox.clear()
 	for _, h := range others {
 		l.need(l.join(h, &lines, " --aside", l.do))
+	}
+	if strings.Contains(l.inbox.text(), "there are two clusters") {
+		l.violate(statusTrue, "a notification reports two clusters while the old hosts join the new one")
 	}
 }
 
@@ -128,7 +133,7 @@ func (l *life) restore(args) {
 	first := old[l.number%len(old)]
 	l.reinstall(first)
 	if l.setup.has(embedded) {
-		l.foundK3s([]*host{first})
+		l.startK3sServer(first, first)
 		l.need(l.do(first, "sudo systemctl stop k3s"))
 	}
 	l.put(first, file, string(bundle), 0o600)
@@ -165,6 +170,9 @@ func (l *life) joinReinstalled(hosts []*host, lines []string) {
 		l.reinstall(h)
 	}
 	for _, h := range hosts[:2] {
+		if l.setup.has(embedded) {
+			l.startK3sServer(h, l.desk())
+		}
 		l.need(l.join(h, &lines, "", l.do))
 	}
 }

@@ -31,7 +31,9 @@ func (l *life) found() {
 	first := l.hosts[0]
 	line := fmt.Sprint("sudo suffrage init --voters ", f.Voters, l.setup.flags)
 	if l.setup.has(embedded) {
-		l.foundK3s(l.hosts[:f.Voters])
+		for _, h := range l.hosts[:f.Voters] {
+			l.startK3sServer(h, first)
+		}
 		line = "sudo suffrage init"
 	}
 	lines := findJoinLines(l.need(l.do(first, line)).printed)

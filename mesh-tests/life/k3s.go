@@ -27,7 +27,7 @@ func (l *life) etcdUnit() string {
 
 // writeK3sConfig writes the owner's settings. K3s's agent refuses those of a server unless Suffrage filters them.
 func (l *life) writeK3sConfig(h *host, forServer bool) {
-	text := "node-ip: " + h.Address() + "\n"
+	text := when(!h.inDocker, "node-ip: "+h.Address()+"\n") // a Compose file has it as a flag
 	if forServer {
 		text += "etcd-arg: [quota-backend-bytes=33554432]\n"
 		// The packaged pods need images from the internet, and the stand-in has no kubelet.
@@ -57,14 +57,12 @@ const nodePasswordFile = "/etc/rancher/node/password"
 
 func k3sURL(h *host) string { return "https://" + h.Address() + ":6443" }
 
-// foundK3s starts K3s's servers, each when the previous one votes.
-func (l *life) foundK3s(servers []*host) {
-	for i, h := range servers {
-		l.installK3s(h, "server", when(i > 0, k3sURL(servers[0])))
-		l.must(within(kubernetesStart, func() error {
-			return failIf(!h.Listens(apiServerPort) || !l.probe(h, h).writes, "K3s does not start on %s", h.Name())
-		}))
-	}
+// startK3sServer installs a server, and waits until it votes. The first one begins the cluster.
+func (l *life) startK3sServer(h, first *host) {
+	l.installK3s(h, "server", when(h != first, k3sURL(first)))
+	l.must(within(kubernetesStart, func() error {
+		return failIf(!h.Listens(apiServerPort) || !l.probe(h, h).writes, "K3s does not start on %s", h.Name())
+	}))
 }
 
 // ensureK3sAgent makes a spare an agent of the fleet's K3s, which it has to be before it joins.
