@@ -100,4 +100,10 @@ func (l *life) readdress(a args) {
 	l.clients.etcd.SetEndpoints(clientURLs(l.hosts)...)
 	l.need(l.complete(h, "sudo suffrage cluster readdress"))
 	h.image = "" // it has the old address
+	for _, standby := range l.withRole("standby") {
+		if standby.hasK3s && standby != h { // its agent may join at the server that has moved
+			l.need(l.do(standby, "sudo suffrage cluster readdress"))
+			standby.image = ""
+		}
+	}
 }

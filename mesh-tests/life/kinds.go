@@ -60,7 +60,7 @@ func init() {
 		{usage: "regrade VOTER", commands: "regrade", reports: 3, traits: major, only: embedded, run: (*life).regrade},
 		{usage: "import-s3 VOTER", commands: "snapshot import-s3", only: embedded, run: (*life).importS3},
 		{usage: "adopt", commands: "cluster adopt, cluster release", traits: outage, only: realK3s, run: (*life).adoptAndRelease},
-		{usage: "readdress HOST", commands: "cluster readdress", reports: 2, traits: major | alone, only: ownEtcd, run: (*life).readdress},
+		{usage: "readdress HOST", commands: "cluster readdress", reports: 2, traits: major | alone, only: native, run: (*life).readdress},
 		{usage: "defrag", commands: "db defrag", reports: 4, run: (*life).defrag},
 		{usage: "maintain HOST", commands: "host down, host up", reports: 1, traits: beside | whileAway, run: (*life).maintain},
 		{usage: "host-reboot HOST", commands: "host reboot", reports: 2, traits: whileAway, only: native, run: (*life).hostReboot},
