@@ -144,16 +144,16 @@ func (r *run) newProcedure() procedure.Procedure {
 	votes, k3s := r.voter != noVoter, r.s.Distro().Embedded
 	restarts := votes && r.voter != voterArrived
 	list := fmt.Sprintf("list %s at %s", r.s.Host, r.to)
-	restartServices := r.restartServices
+	restartServices, writeK3sSettings := r.restartServices, r.writeK3sSettings
 	if restarts {
-		restartServices = r.startOnFailure(restartServices)
+		restartServices, writeK3sSettings = r.startOnFailure(restartServices), r.startOnFailure(writeK3sSettings)
 	}
 
 	addIf(!restarts && !r.settled, "list", list, r.listAddress)
 	addIf(restarts, "stop", list+", and stop "+r.serverUnit(), r.listAndStop)
 	addIf(!r.settled, "services", "restart Suffrage's services", restartServices)
 	addIf(restarts, "datastore", "write the voters' addresses into the datastore", r.startOnFailure(r.rewritePeerURLs))
-	addIf(k3s, "k3s", "correct node-ip and server in Suffrage's settings for K3s", r.writeK3sSettings)
+	addIf(k3s, "k3s", "correct node-ip and server in Suffrage's settings for K3s", writeK3sSettings)
 	addIf(r.runsK3sAgent(), "k3s-agent", "restart "+r.s.K3s.AgentUnit, r.restartK3sAgent)
 	addIf(restarts, "start", "start "+r.serverUnit(), r.startServer)
 	addIf(votes && !r.settled, "member", "tell all members the new address", r.commitPeerURL)
