@@ -17,7 +17,7 @@ if [ "$1" = purge ]; then
 fi
 if [ -d /run/systemd/system ]; then systemctl daemon-reload; fi
 
-for dir in /etc/suffrage /etc/suffrage-run /var/lib/suffrage; do
+for dir in /etc/suffrage /etc/suffrage-run /var/lib/suffrage /var/lib/suffrage-procedure; do
 	[ ! -d $dir ] || rmdir $dir 2>/dev/null || echo "suffrage: $dir stays, with what is in it"
 done
 if [ -e /var/lib/suffrage-standby/manifest.json ]; then
