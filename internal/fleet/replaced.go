@@ -36,11 +36,12 @@ const oldHostsPage = "docs/5-trouble/recovery.md#when-old-voters-return"
 // newerCluster describes the cluster that has replaced this host's. A host of the roster has signed r.
 func newerCluster(s settings.Settings, roster *identity.Roster, r identity.Replacement) *OtherCluster {
 	by, _ := r.Signer(roster)
+	next := advice.Textf("to join the new cluster, run %s; then type its line here, with --aside; "+
+		"to keep the old one, switch the new fleet off, and run %s (%s)",
+		advice.Sudo("suffrage host invite").On(by.Name), advice.Sudo("rm -f %s", s.HostList().ReplacedFile()).On("each old host"), oldHostsPage)
 	return &OtherCluster{Newer: true, Hosts: []string{by.Name},
 		Text: fmt.Sprintf("%s replaced this cluster with a new one at %s; what is written here does not reach it", by.Name, text.UTCMinute(r.At)),
-		Next: fmt.Sprintf("to join the new cluster, run %s; then type its line here, with --aside; "+
-			"to keep the old one, switch the new fleet off, and run %s (%s)",
-			advice.Sudo("suffrage host invite").On(by.Name), advice.Sudo("rm -f %s", s.HostList().ReplacedFile()).On("each old host"), oldHostsPage)}
+		Next: next.Plain(), Advice: next}
 }
 
 // olderCluster describes the cluster that this one has replaced. It returns nil if that runs nowhere.

@@ -3,6 +3,8 @@ package fleet
 import (
 	"testing"
 
+	"suffrage/internal/base/identity"
+	"suffrage/internal/fleet/settings"
 	"suffrage/membership"
 )
 
@@ -19,6 +21,16 @@ func TestOnlyItsOwnClusterLetsAReplacedVoterStart(t *testing.T) {
 	} {
 		if got := clusterServes(c.view, "old"); got != c.want {
 			t.Errorf("%s: %t, want %t", name, got, c.want)
+		}
+	}
+}
+
+// The member's log and the notifications print Advice, and not Next.
+func TestOtherClusterHasItsAdviceAsValues(t *testing.T) {
+	s := settings.Default()
+	for _, o := range []*OtherCluster{newerCluster(s, nil, identity.Replacement{}), olderCluster(s, []string{"h1"})} {
+		if !o.Advice.Has() || o.Advice.Plain() != o.Next {
+			t.Errorf("the advice is %q, and the next step %q", o.Advice, o.Next)
 		}
 	}
 }
