@@ -45,7 +45,7 @@ func (a Actions) Ask(ctx context.Context, o Order) (q Question, err error) {
 func addRefusals(err error) error {
 	if refusal, ok := errors.AsType[*action.RefusedError](err); ok {
 		for _, r := range refusal.Decision.Refusals {
-			err = fmt.Errorf("%w; %s → %s", err, r, r.Next)
+			err = fmt.Errorf("%w; %s → %s", err, r, r.NextStep())
 		}
 	}
 	return err
