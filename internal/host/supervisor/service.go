@@ -6,7 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"sync/atomic"
+	"sync"
 	"time"
 
 	"suffrage/membership/host"
@@ -29,8 +29,11 @@ type Service struct {
 	requests chan request
 	closed   chan struct{} // Run has returned
 
-	// Only Run changes these.
-	newest atomic.Pointer[Status]
+	// mu is held while a child is spawned, so that Status never calls a running program stopped.
+	mu     sync.Mutex
+	newest Status
+
+	// Only Run uses these.
 	exited <-chan struct{}  // nil once the exit of the newest child is noted
 	retry  <-chan time.Time // nil unless a start is due
 }
@@ -57,17 +60,17 @@ type Status struct {
 
 // NewService returns a service that starts its program with spawn. Jobs wait until Run is called.
 func NewService(name string, log *slog.Logger, spawn func(context.Context) (*Child, error)) *Service {
-	s := &Service{Restart: 2 * time.Second, name: name, log: log, spawn: spawn, requests: make(chan request), closed: make(chan struct{})}
-	s.newest.Store(&Status{})
-	return s
+	return &Service{Restart: 2 * time.Second, name: name, log: log, spawn: spawn, requests: make(chan request), closed: make(chan struct{})}
 }
 
 // Name returns the service's name.
 func (s *Service) Name() string { return s.name }
 
-// Status answers at once, also during a job.
+// Status does not wait for a job. The function that spawns the program must not call it.
 func (s *Service) Status() Status {
-	status := *s.newest.Load()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	status := s.newest
 	if status.child != nil && !status.child.isRunning() {
 		status.PID, status.Started = 0, time.Time{}
 	}
@@ -182,11 +185,13 @@ func (s *Service) spawnChild(ctx context.Context) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	child, err := s.spawn(ctx)
 	if err != nil {
 		return err
 	}
-	s.newest.Store(&Status{PID: child.PID, Invocation: rand.Text(), Started: time.Now(), Starts: s.Status().Starts + 1, child: child})
+	s.newest = Status{PID: child.PID, Invocation: rand.Text(), Started: time.Now(), Starts: s.newest.Starts + 1, child: child}
 	s.exited = child.Ended()
 	s.log.Info("started", "unit", s.name)
 	return nil
