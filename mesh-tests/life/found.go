@@ -47,6 +47,9 @@ func (l *life) found() {
 		l.need(l.do(first, "suffrage host eligible "+h.Name()))
 		l.takeImage(h)
 	}
+	if f.Voters > 3 && !l.setup.has(embedded) && !l.setup.released { // the release ignores --voters for its target
+		l.intent["target"] = []string{fmt.Sprint(f.Voters)}
+	}
 	if f.Mode != "dry-run" {
 		l.need(l.do(first, "suffrage mode "+f.Mode+" --yes"))
 	}

@@ -39,6 +39,9 @@ func TestFiveVotersOntoThreeHosts(t *testing.T) {
 	for i, line := range joinLines.FindAllString(f.hosts["h1"].enter("sudo suffrage init --voters 5"), -1) {
 		f.hosts[f.names[i+1]].enter(line)
 	}
+	if target := says[struct{ Target int }](h5, "suffrage", "target").Target; target != 5 {
+		t.Errorf("init --voters 5 has left a target of %d", target)
+	}
 	acknowledged, stop := numberedWrites(t, h5.etcdClient(ownTLS...))
 	stop()
 	for _, name := range f.names[:4] {

@@ -304,7 +304,9 @@ func (j *joiner) finishJoin(ctx context.Context) (err error) {
 	self, _ := list.Roster().ByName(j.Settings.Host)
 	r := view.JoinResult{Host: j.Settings.Host, Address: self.Address.String(), Hosts: len(list.Hosts), Votes: slices.Contains(list.First, j.Settings.Host), Missing: max(0, list.Voters-len(hosts))}
 	if r.Votes && all {
-		err = j.waitVoters(ctx)
+		if err = j.waitVoters(ctx); err == nil {
+			err = j.storeFirstTarget(ctx, list)
+		}
 	} else {
 		err = hostcheck.WaitForAgent(ctx, j.Progress, j.Config)
 	}

@@ -1,8 +1,10 @@
 package install
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"time"
 
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/identity"
@@ -35,6 +37,30 @@ func (e *Installer) readPolicy(ctx context.Context, list *identity.List) members
 		return unknown
 	}
 	return policy
+}
+
+// storeFirstTarget keeps a fleet at its five or seven first voters. With the target of the settings, status
+// would advise the owner to remove two of them.
+func (e *Installer) storeFirstTarget(ctx context.Context, list *identity.List) error {
+	if list.Voters <= e.Settings.Policy().Target {
+		return nil
+	}
+	if here, err := e.Settings.Standing(); err != nil || !here.Datastore { // the controller grows a restored fleet
+		return err
+	}
+	f, err := fleet.Open(e.Config, e.Progress)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	first := &etcd.Said[int]{Value: list.Voters, By: "init on " + list.First[0], At: time.Now().UTC()}
+	return f.Call(ctx, func(ctx context.Context) error {
+		_, err := etcd.UpdatePolicy(ctx, f.KV, func(p etcd.Policy) (etcd.Policy, error) {
+			p.Target = cmp.Or(p.Target, first)
+			return p, nil
+		})
+		return err
+	})
 }
 
 // describeMode says what Suffrage does by itself, and how to change that.
