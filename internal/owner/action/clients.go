@@ -147,7 +147,7 @@ func waitForEndpoints(ctx context.Context, f *fleet.Client) (etcd.Clients, error
 		}
 		poll.Sleep(ctx, 200*time.Millisecond)
 	}
-	return etcd.Clients{}, errors.New(fmt.Sprintf("no host serves clients\n  → on two or more hosts: %s", view.ServeClients))
+	return etcd.Clients{}, advice.Errorf("no host serves clients\n  → on two or more hosts: %s", view.ServeClients)
 }
 
 func loadClients(ctx context.Context, f *fleet.Client) (all etcd.Clients, err error) {

@@ -75,7 +75,7 @@ type s3Import struct {
 // readS3Import reads K3s's options for S3, and checks that Suffrage can use them. It changes nothing.
 func readS3Import(ctx context.Context, path string) (s3Import, error) {
 	if os.Geteuid() != 0 {
-		return s3Import{}, config.Invalid(errors.New(fmt.Sprintf("only root can read K3s's keys: %s", importS3Command)))
+		return s3Import{}, config.Invalid(advice.Errorf("only root can read K3s's keys: %s", importS3Command))
 	}
 	s, err := settings.Load(path)
 	if err != nil {
