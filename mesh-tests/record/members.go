@@ -16,8 +16,7 @@ type Members struct {
 	At      time.Duration `json:"at"`
 	Until   time.Duration `json:"until"`
 	Cluster string        `json:"cluster"`
-	// Voters and Learners are names of hosts, and the peer URL of who has not
-	// started yet; sorted.
+	// Voters and Learners are sorted names of hosts. An unnamed member at no host's address has its peer URL.
 	Voters   []string `json:"voters"`
 	Learners []string `json:"learners,omitempty"`
 }

@@ -6,9 +6,11 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"testing"
 	"time"
 
 	"suffrage/mesh-tests/history"
+	"suffrage/mesh-tests/lab"
 	"suffrage/mesh-tests/record"
 )
 
@@ -75,7 +77,7 @@ func (w *watcher) watchMembers(ctx context.Context) {
 		for _, one := range list.Members {
 			name := one.Name
 			if name == "" {
-				name = strings.Join(one.PeerURLs, ",")
+				name = w.hostAt(strings.Join(one.PeerURLs, ","))
 			}
 			if one.IsLearner {
 				m.Learners = append(m.Learners, name)
@@ -87,6 +89,17 @@ func (w *watcher) watchMembers(ctx context.Context) {
 		slices.Sort(m.Learners)
 		w.members = record.KeepMembers(w.members, m)
 	}
+}
+
+// hostAt returns the host with this peer URL, or else the URL. On slow links etcd can promote a learner before
+// that has published its name.
+func (w *watcher) hostAt(peerURL string) string {
+	for _, n := range w.f.Nodes {
+		if peerURL == fmt.Sprintf("https://%s:2380", lab.Address(n.Number)) {
+			return n.Name
+		}
+	}
+	return peerURL
 }
 
 // watchDecisions keeps what the controller that leads decided.
@@ -121,5 +134,16 @@ func (w *watcher) readMetrics() {
 	defer w.mu.Unlock()
 	for _, p := range pages {
 		w.metrics = append(w.metrics, record.Page{At: at, Host: p.Host, Service: p.Service, Text: p.Text})
+	}
+}
+
+func TestUnnamedMemberIsItsHost(t *testing.T) {
+	h4 := &lab.Node{Host: &lab.Host{Number: 4, Name: "h4"}}
+	w := &watcher{f: &fleet{Fleet: &lab.Fleet{Nodes: []*lab.Node{h4}}}}
+	const stranger = "https://10.77.0.44:2380"
+	for url, want := range map[string]string{"https://10.77.0.4:2380": "h4", stranger: stranger} {
+		if got := w.hostAt(url); got != want {
+			t.Errorf("%s is %s, want %s", url, got, want)
+		}
 	}
 }
