@@ -98,7 +98,10 @@ func parse(output string) (skips map[string][]string, retries []string) {
 		} else if m := logLine.FindStringSubmatch(line); m != nil {
 			last[event.test] = m[1]
 		} else if m := skipLine.FindStringSubmatch(line); m != nil {
-			reason := last[test{event.Package, m[1]}]
+			reason, found := last[test{event.Package, m[1]}]
+			if !found && strings.HasPrefix(m[1], event.Test+"/") { // package apart relays its messages as its parent's
+				reason = last[event.test]
+			}
 			skips[reason] = append(skips[reason], m[1])
 		}
 		if _, why, found := strings.Cut(line, "DISTURBED: "); found {

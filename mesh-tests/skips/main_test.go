@@ -42,3 +42,14 @@ test: retry: TestA an election
 		t.Error("a skip without a reason is expected")
 	}
 }
+
+func TestRelayedSubtestKeepsItsReason(t *testing.T) {
+	skips, _ := parse(`=== CONT  TestA
+    === RUN   TestA/long
+    a_test.go:1: make slow runs it
+    --- SKIP: TestA/long (0.00s)
+`)
+	if got := skips["make slow runs it"]; len(skips) != 1 || len(got) != 1 || got[0] != "TestA/long" {
+		t.Errorf("%q", skips)
+	}
+}
