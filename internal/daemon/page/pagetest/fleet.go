@@ -181,7 +181,7 @@ func (f Fleet) view(now time.Time) membership.View {
 			h.Absences = []fitness.Absence{{From: now.Add(-8*time.Hour - 40*time.Minute), To: now.Add(-8 * time.Hour), Cause: fitness.Stalled}}
 		}
 		if f.Backups && i == 1 {
-			h.Facts.Backup = &fitness.BackupFacts{Sent: now.Add(-3 * time.Hour).UnixMicro(), Proven: now.Add(-50 * time.Hour).UnixMicro(), Places: []string{"h4", "h5"}}
+			h.Facts.Backup = &fitness.BackupFacts{Sent: now.Add(-3 * time.Hour).UnixMicro(), Proven: now.Add(-50 * time.Hour).UnixMicro(), Places: []string{"h4"}}
 		}
 		if h.Name == f.Stepped {
 			h.Facts.Server.Grade, h.Facts.Server.Stepped = fitness.EtcdOnly, true
