@@ -1,0 +1,93 @@
+package membership
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"suffrage/fitness"
+	"suffrage/internal/base/advice"
+)
+
+// checkMayLead says why a voter must not become the leader, or returns nil. It ignores the readings that
+// are acceptable.
+func (a *assessment) checkMayLead(host string, acceptable func(fitness.Reading) bool) *Refusal {
+	h, m := a.hosts[host], a.in.View.voterOn(host)
+	top := uint64(0)
+	for _, v := range a.in.View.Voters() {
+		top = max(top, v.AppliedIndex)
+	}
+	// Its pair with the present leader does not count: the move takes that out of the way.
+	evidence := a.withoutExcusedReadings(host, a.evidence(host, without(a.referencePeers(host), []string{a.leader})))
+	switch v := fitness.Judge(host, slices.DeleteFunc(evidence, acceptable)); {
+	case m == nil || !m.Responding:
+		return new(hold(VoterNotResponding, host, "its etcd does not answer, so it cannot lead", "wait until "+host+" answers"))
+	case top-m.AppliedIndex > maxLagVoting:
+		return new(hold(VoterLagging, host, fmt.Sprintf("it is %d entries behind, so it cannot lead", top-m.AppliedIndex),
+			"wait until "+host+" has caught up"))
+	case a.in.View.isDamaged(host):
+		return new(owner(DataDiffers, host, "its data differ from the majority's, so it cannot lead",
+			advice.Textf("choose another voter; to see how to replace this one: %s (docs/reference/refusals.md#data-differs)",
+				advice.Run("suffrage plan"))))
+	case a.in.isInMaintenance(host):
+		return new(a.in.maintenanceRefusal(host))
+	case h.Reachable && h.Facts.ShuttingDown:
+		return new(hold(NoCandidate, host, "it is about to shut down, so it is not made the leader", "wait until "+host+" is back"))
+	case h.Mark.Eligible != nil && !h.Mark.Eligible.Value:
+		return new(owner(NoCandidate, host, "it is marked ineligible, so it is not made the leader", advice.Run("suffrage host eligible %s", host)))
+	case a.isWitness(host) && !a.isWitness(a.leader):
+		return new(owner(NoCandidate, host, "it is a witness, and leads only if nobody else can", advice.Run("suffrage host unwitness %s", host)))
+	case h.Grade() == fitness.EtcdOnly:
+		return new(hold(GradeNotFull, host, "it is etcd-only, and K3s works best if the leader runs an API server",
+			"wait until "+host+" is full again"))
+	case a.in.View.Trips == nil && v.Status != fitness.Fit && v.Status != fitness.Marginal:
+		return new(hold(NoCandidate, host, "it cannot lead: "+v.String(), "wait until "+host+" is fit"))
+	}
+	return nil
+}
+
+// The first move of a day needs one slow minute. The second one needs two slow windows, and
+// each further one twice as long. So links that are slow in turns soon move nothing. The limit
+// for a day is the last resort.
+const (
+	leaderDay      = 24 * time.Hour
+	maxLeaderMoves = 6
+)
+
+// guardLeaderMoves keeps the leader from going back and forth.
+func guardLeaderMoves(a *assessment, _ change) []Refusal {
+	var moves []LeaderMove
+	for _, m := range a.in.LeaderMoves {
+		if m.By == ByController && a.in.Now.Sub(m.At).Abs() < leaderDay {
+			m.At = earlier(m.At, a.in.Now) // the clock may have been ahead
+			moves = append(moves, m)
+		}
+	}
+	if len(moves) == 0 {
+		return nil
+	}
+	slices.SortFunc(moves, func(x, y LeaderMove) int { return cmp.Or(x.At.Compare(y.At), cmp.Compare(x.To, y.To)) })
+	last := moves[len(moves)-1]
+	m := a.in.View.voterOn(last.To)
+	stayedUp := m != nil && m.Responding && !m.Since.After(last.At)
+	if last.Error == "" && last.From == a.leader && stayedUp {
+		return []Refusal{owner(LeaderMovedBack, last.From,
+			fmt.Sprintf("Suffrage moved the leader from %s to %s at %s, and somebody or an election moved it back; Suffrage leaves it alone for a day",
+				last.From, last.To, formatTime(last.At)),
+			advice.Textf("see etcd's log for what moved it; to move it again: %s", advice.Run("suffrage lead %s", last.To)))}
+	}
+	if len(moves) >= maxLeaderMoves {
+		return []Refusal{hold(LeaderRests, a.leader, fmt.Sprintf("the leader was moved %d times within a day", len(moves)),
+			advice.Textf("wait until %s, or: %s",
+				formatTime(moves[len(moves)-maxLeaderMoves].At.Add(leaderDay)), advice.Run("suffrage lead HOST")))}
+	}
+	need := 2 * a.in.Policy.Window() << (len(moves) - 1)
+	r := hold(LeaderRests, a.leader,
+		fmt.Sprintf("the leader moved at %s, so it moves again only if another voter stays faster for %s", formatTime(last.At), need),
+		advice.Textf("wait, or: %s", advice.Run("suffrage lead HOST")))
+	if since := refusalStartTimes(a.in)(r); a.in.Now.Sub(since) >= need {
+		return nil
+	}
+	return []Refusal{r}
+}
