@@ -100,7 +100,7 @@ func (m *stateMachine) fencedVoter() *Member {
 }
 
 // hasFence reports whether a host has a fence, proven or not. It includes hosts in Unable, because a voter's
-// fence must be lifted whatever else its agent failed to do.
+// fence must be lifted even if its agent has failed another order.
 func (m *stateMachine) hasFence(host string) bool {
 	s := m.inputs.View.host(host).server()
 	return s != nil && s.Barred()

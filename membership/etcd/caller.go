@@ -23,7 +23,7 @@ const (
 	Unproven       = "unproven"
 )
 
-// Caller is who has made a change, whatever name they gave.
+// Caller is who has made a change. It does not depend on the name that they gave.
 type Caller struct {
 	// User is the proven user, or a tag of Tailscale.
 	User string `json:"user,omitempty"`

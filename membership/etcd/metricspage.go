@@ -17,7 +17,7 @@ const maxPage = 8 << 20
 // ErrStatus means that a metrics page answered with another HTTP status than 200.
 var ErrStatus = errors.New("it answers")
 
-// serverID matches the metric that names the page's member, whatever address the page came from.
+// serverID matches the metric that names the page's member. The page's address does not prove that.
 var serverID = regexp.MustCompile(`(?m)^etcd_server_id\{server_id="([0-9a-f]{1,16})"\} 1$`)
 
 // Page fetches a member's metrics page. It also returns the member's ID if the page has it. It follows no

@@ -41,7 +41,7 @@
 //	Bundle   the cluster-wide K3s settings that a server sends to a new one
 //	Carried  what a host has got from such a bundle
 //	Order    one verb with Term and operation, for one host
-//	Unit     whatever starts and stops the member: systemd, or the demo
+//	Unit     what starts and stops the member: systemd, or the demo
 //	Aside    the place of a datastore that is out of use
 //	Standing what a host has of any cluster
 //	Founding the making of a cluster on this host

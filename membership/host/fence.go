@@ -16,7 +16,7 @@ const (
 	startsFile = "starts.json"
 )
 
-// fenceRecord is the content of fenceFile. The file fences the host by existing, whatever its content.
+// fenceRecord is the content of fenceFile. The file fences the host even if it is empty or damaged.
 type fenceRecord struct {
 	// Operation is empty where the member itself found that it was removed.
 	Operation string    `json:"operation"`

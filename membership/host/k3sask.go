@@ -13,7 +13,7 @@ import (
 const askFlagTimeout = 5 * time.Second
 
 // K3sHasFlag asks a K3s program whether its server has a flag. K3s's help omits the hidden flags. So
-// this gives K3s a command line that it must reject, whatever the flag's type, and reads the reason.
+// this gives K3s a command line that it must reject for a flag of any type, and reads the reason.
 func K3sHasFlag(ctx context.Context, program, flag string) (bool, error) {
 	if !reportableFlag.MatchString(flag) {
 		return false, fmt.Errorf("%.80q is no name of a flag", flag)

@@ -23,7 +23,7 @@ const (
 	unitTimeout = 2 * time.Minute
 )
 
-// Socket is a Unit that is controlled through the Unix socket at this path. Whoever can open the socket can
+// Socket is a Unit that is controlled through the Unix socket at this path. Any user who can open the socket can
 // start and stop the member, so keep it in a directory of mode 0700.
 type Socket string
 

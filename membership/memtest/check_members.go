@@ -177,7 +177,7 @@ func (k *checker) checkRemoval(m *Member, by *Caller) {
 		h.leftover = true
 		return
 	}
-	if by.Name == k3sCaller { // K3s gives up a learner by itself, whoever added it
+	if by.Name == k3sCaller { // K3s gives up a learner by itself, even one that it did not add
 		h.leftover = !h.Fenced
 		if op := c.Lease.Open; op != nil && k.stranger == op.ID+" "+m.ID {
 			delete(k.taken, op.ID)

@@ -177,7 +177,7 @@ func (l *life) recover(selfRepair time.Duration) (typed []string) {
 		}
 		hints = slices.Concat(hints, l.hints, hintsOf(nil, l.inbox.text()))
 		waited, tries := time.Since(since), 2
-		if waited > noAdvice { // a cooldown that has refused the advice is over by now
+		if waited > noAdvice { // this outlasts a cooldown that has refused the advice
 			tries++
 		}
 		hints = slices.DeleteFunc(hints, func(a hint) bool { return !l.applies(a) || tried[a.advice] >= tries })

@@ -23,14 +23,14 @@ type Command struct {
 	Host string `json:"host,omitempty"`
 	// Remote is set if it may be for another host than the reader's.
 	Remote bool `json:"remote,omitempty"`
-	// User is who has to run it; absent for whoever reads the message.
+	// User is who has to run it; absent if the reader can.
 	User string `json:"user,omitempty"`
 	// Args are the program and its arguments on a host with systemd, without quotes. You fill in a word in capitals.
 	Args []string `json:"args"`
 }
 
 // Run returns a command. The format is a constant, so that a test can parse it. Each of its words becomes one
-// argument, whatever the values contain. Only a []string becomes several.
+// argument, even if a value has spaces. Only a []string becomes several.
 func Run(format string, values ...any) Command {
 	var c Command
 	for word := range strings.FieldsSeq(format) {

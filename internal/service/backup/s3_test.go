@@ -143,7 +143,7 @@ func newTLSServer(t *testing.T) (server *httptest.Server, cert, key string) {
 	return server, cert, key
 }
 
-// newProxy connects every CONNECT to one server, whatever it names. It returns the setting for it.
+// newProxy connects every CONNECT to one server, and ignores its target. It returns the setting for it.
 func newProxy(t *testing.T, to string) string {
 	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
 		server, err := net.Dial("tcp", to)

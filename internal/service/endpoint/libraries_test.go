@@ -64,7 +64,7 @@ func TestPythonClient(t *testing.T) {
 	}
 }
 
-// etcd serves gRPC and JSON whatever protocols a client offers, over TLS 1.2 too.
+// etcd serves gRPC and JSON with any protocols that a client offers, over TLS 1.2 too.
 func TestClientsOfferProtocols(t *testing.T) {
 	s := serveApp(t)
 	for _, version := range []uint16{tls.VersionTLS12, tls.VersionTLS13} {
