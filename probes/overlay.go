@@ -26,7 +26,7 @@ import (
 const maxStatus = 32 << 20
 
 // ErrNoOverlay says that no Tailscale daemon runs here.
-var ErrNoOverlay = errors.New("probes: overlay: no Tailscale here")
+var ErrNoOverlay = errors.New("no Tailscale here")
 
 // Overlay is what Tailscale's daemon tells of this host's place in the tailnet.
 type Overlay struct {
@@ -47,11 +47,11 @@ func ReadOverlay(ctx context.Context, socket string, peers map[string]netip.Addr
 	st, err := askTailscale(ctx, socket)
 	switch {
 	case errors.Is(err, fs.ErrPermission):
-		return Overlay{}, fmt.Errorf("probes: overlay: %s: permission denied: let the agent's user open it", socket)
+		return Overlay{}, fmt.Errorf("%s: permission denied: let the agent's user open it", socket)
 	case err != nil:
-		return Overlay{}, fmt.Errorf("probes: overlay: ask Tailscale at %s: %w", socket, err)
+		return Overlay{}, fmt.Errorf("ask Tailscale at %s: %w", socket, err)
 	case st.BackendState != ipn.Running.String():
-		return Overlay{}, advice.Errorf("probes: overlay: Tailscale at %s is in state %.40q: see '%s'",
+		return Overlay{}, advice.Errorf("Tailscale at %s is in state %.40q: see '%s'",
 			socket, st.BackendState, advice.Run("tailscale status"))
 	}
 	o := Overlay{Paths: pathsOf(st, peers)}

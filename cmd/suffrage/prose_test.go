@@ -68,14 +68,14 @@ func isHelpText(at token.Position, node ast.Node) bool {
 var textReaders = []string{
 	// ours, in stored or released formats that cannot get a field
 	"membership/stored_text.go", "fitness/reading.go", "fitness/report.go",
-	"internal/daemon/page/once.go",
+	"internal/daemon/page/once.go",       // the history
+	"internal/service/notify/message.go", // the ledgers of older hosts
+	"membership/control/drain.go",        // the lines of the exported Workloads.Drain
 	// markers in the keys and files that we store
 	"internal/datastore/database/lock.go", "internal/datastore/database/unattended.go", "internal/host/standby/k3s_leave.go",
 	"internal/host/standby/k3s_twin.go",
-	// ours, only to lay out a text or to leave out a label
-	"cmd/suffrage/main.go", "cmd/suffrage/man.go", "cmd/suffrage/plugin.go",
-	"internal/base/text/wrap.go", "internal/service/agent/overlay.go", "internal/service/notify/message.go",
-	"internal/show/report/text.go", "internal/show/view/observation/print.go", "membership/control/drain.go",
+	// ours, only to typeset help texts and to break lines
+	"cmd/suffrage/main.go", "cmd/suffrage/man.go", "cmd/suffrage/plugin.go", "internal/base/text/wrap.go",
 	// PEM
 	"cmd/suffrage/identity_certificate.go", "internal/base/identity/certificate.go", "internal/base/identity/key.go",
 	"internal/base/identity/request.go",

@@ -24,7 +24,10 @@ func Size(n int64) string {
 func Timestamp(t time.Time) string { return t.Format(time.DateTime + " MST") }
 
 // UTCMinute formats a time for a reader in any zone: "2026-01-02 15:04 UTC".
-func UTCMinute(t time.Time) string { return t.UTC().Format("2006-01-02 15:04 MST") }
+func UTCMinute(t time.Time) string { return Minute(t.UTC()) + " UTC" }
+
+// Minute formats a time without its zone: "2026-01-02 15:04".
+func Minute(t time.Time) string { return t.Format("2006-01-02 15:04") }
 
 // Age formats how old something is, rounded down to one unit: "12 s", "3 h".
 func Age(d time.Duration) string {

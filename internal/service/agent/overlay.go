@@ -5,7 +5,6 @@ import (
 	"errors"
 	"maps"
 	"net/netip"
-	"strings"
 	"time"
 
 	"suffrage/fitness"
@@ -19,7 +18,7 @@ func (a *Agent) readOverlay(ctx context.Context, _ time.Duration) error {
 	o, err := probes.ReadOverlay(ctx, a.o.Config.TailscaleSocket, peers)
 	note := ""
 	if err != nil {
-		note = clip(strings.TrimPrefix(err.Error(), "probes: overlay: ")) // a fact for people, not an error
+		note = clip(err.Error())
 	} else if len(o.Paths) == 0 {
 		note = "Tailscale reaches none of the roster's hosts"
 	}

@@ -259,5 +259,5 @@ func stamp(t time.Time) string {
 	if t.IsZero() {
 		return "–"
 	}
-	return strings.TrimSuffix(text.UTCMinute(t), " UTC")
+	return text.Minute(t.UTC())
 }

@@ -204,7 +204,10 @@ func diskCell(d observe.Disk) string {
 	case observe.Fails:
 		return "≥ " + formatBucketEdge(d.Lo) + " fails"
 	case observe.CannotSay:
-		return fmt.Sprintf("%s–%s ?", strings.TrimSuffix(formatBucketEdge(d.Lo), " ms"), formatBucketEdge(d.Hi))
+		if d.Hi < 1 { // both edges have the same unit
+			return fmt.Sprintf("%g–%s ?", float64(d.Lo)*1000, formatBucketEdge(d.Hi))
+		}
+		return fmt.Sprintf("%s–%s ?", formatBucketEdge(d.Lo), formatBucketEdge(d.Hi))
 	case observe.TooFew:
 		return fmt.Sprintf("only %d", d.Count)
 	}
