@@ -40,7 +40,7 @@ func (s *Server) authorizeOrder(ctx context.Context, o Order) (confirmed bool, e
 	} else if uint64(record.Term) > o.Term {
 		err = &codedError{Refused, StaleTerm, &LowerTermError{Seen: uint64(record.Term), Got: o.Term}}
 	} else if why := checkLeaseRecord(record, o, envelopeOf(ctx).Sender, s.options.Host); why != nil {
-		err = newRefusal(NotAuthorized, "%w; to see who may act: %s", why, advice.Run("suffrage status"))
+		err = newRefusal(NotAuthorized, "%w; to see who may act, run %s", why, advice.Sudo("suffrage status"))
 	}
 	switch {
 	case err == nil:
@@ -158,8 +158,8 @@ func (s *Server) filterListedPeers(o Order) (map[string]string, error) {
 		case s.options.K3s != nil:
 			delete(peers, name)
 		default:
-			return nil, newRefusal(NotAuthorized, "the host list of %s has no host at %s, the peer URL of %s; compare it: %s",
-				s.options.Host, o.Peers[name], name, advice.Run("suffrage host list"))
+			return nil, newRefusal(NotAuthorized, "the host list of %s has no host at %s, the peer URL of %s; compare it %s",
+				s.options.Host, o.Peers[name], name, advice.Sudo("suffrage host list"))
 		}
 	}
 	return peers, nil

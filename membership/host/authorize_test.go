@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"suffrage/fitness"
+	"suffrage/internal/base/advice"
 	"suffrage/lease"
 	"suffrage/membership"
 )
@@ -215,5 +216,29 @@ func TestStartIsCheckedAgainAfterTheSettingsCame(t *testing.T) {
 	o.SettingsFrom = []string{"h1"}
 	if got := send(t, s, "h1", o); got.Code != NotAuthorized || Fenced(m.data) == nil {
 		t.Errorf("the result is %+v, and the fence: %v", got, Fenced(m.data))
+	}
+}
+
+func TestAnOrdersAdviceWorksOnTheHostThatItNames(t *testing.T) {
+	m := newK3sVoter(t)
+	defer advice.SetReader(nil)
+	docker := &advice.Docker{}
+	for _, c := range []struct {
+		agent, reader *advice.Docker
+		noLease       error
+		want          string
+	}{
+		{nil, docker, nil, "run on h4: sudo suffrage status"},
+		{docker, nil, nil, "run on h4: docker compose exec suffrage suffrage status"},
+		{nil, docker, os.ErrClosed, "run there: sudo suffrage config check"},
+	} {
+		fleet := heldByH1("")
+		fleet.noLease = c.noLease
+		advice.SetReader(c.agent)
+		r := send(t, m.serverIn(fleet), "h2", m.as(order(membership.StartMember, 5, "op", "")))
+		advice.SetReader(c.reader)
+		if got := membership.StoredAdvice(r.Reason).String(); !strings.Contains(got, c.want) {
+			t.Errorf("the owner reads %q, want %q", got, c.want)
+		}
 	}
 }

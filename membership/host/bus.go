@@ -195,21 +195,21 @@ func pathTestCommand(path string, mustExist bool) []string {
 	return []string{"test", "!", "-e", path}
 }
 
-// adviseOnBusError returns advice to append to an error of D-Bus, or "".
-func adviseOnBusError(err error) string {
+// adviseOnBusError returns advice to append to an error of D-Bus, or nil.
+func adviseOnBusError(err error) advice.Text {
 	if errors.Is(err, fs.ErrNotExist) {
-		return ": there is no system bus: is this a host with systemd, and is dbus installed?"
+		return advice.From(": there is no system bus: is this a host with systemd, and is dbus installed?")
 	}
 	d, ok := errors.AsType[godbus.Error](err)
 	if !ok {
-		return ""
+		return nil
 	}
 	switch d.Name {
 	case "org.freedesktop.DBus.Error.AccessDenied", "org.freedesktop.DBus.Error.InteractiveAuthorizationRequired":
-		return fmt.Sprintf(": user %d may not act on this unit: install polkitd, 0.106 or newer, then: %s (docs/2-install/requirements.md)",
+		return advice.Textf(": user %d may not act on this unit: install polkitd, 0.106 or newer, then: %s (docs/2-install/requirements.md)",
 			os.Geteuid(), advice.Sudo("suffrage standby prepare"))
 	case "org.freedesktop.DBus.Error.ServiceUnknown", "org.freedesktop.DBus.Error.NameHasNoOwner":
-		return ": systemd is not on this bus"
+		return advice.From(": systemd is not on this bus")
 	}
-	return ""
+	return nil
 }

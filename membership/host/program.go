@@ -45,9 +45,10 @@ func (p Program) explainUnrunnable() string {
 		owner := f.Sys().(*syscall.Stat_t).Uid
 		switch {
 		case owner != 0 || f.Mode()&0o022 != 0:
-			return fmt.Sprintf("others than root may write %s: %s; %s", path, advice.Sudo("chown root:root %s", path), advice.Sudo("chmod go-w %s", path))
+			return fmt.Sprintf("others than root may write %s: run there: %s; %s",
+				path, advice.Sudo("chown root:root %s", path), advice.Sudo("chmod go-w %s", path))
 		case f.Mode()&0o111 == 0:
-			return fmt.Sprintf("%s is not executable: %s", path, advice.Sudo("chmod +x %s", path))
+			return fmt.Sprintf("%s is not executable: run there: %s", path, advice.Sudo("chmod +x %s", path))
 		}
 	}
 	return ""

@@ -37,7 +37,7 @@ func rebootOverBus(ctx context.Context, address string) error {
 		return err
 	}
 	if err := logind.CallWithContext(ctx, logindManager+".Reboot", 0, false).Err; err != nil {
-		return advice.Errorf("host: reboot: logind: %w (if the permission is missing, run there: %s)", err, membership.AllowRebootsCommand)
+		return advice.Errorf("host: reboot: logind: %w (if the permission is missing, run there: %s)", err, membership.AllowRebootsCommand.There())
 	}
 	return nil
 }

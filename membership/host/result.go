@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 
+	"suffrage/internal/base/advice"
 	"suffrage/membership"
 )
 
@@ -107,21 +108,24 @@ func (e *codedError) Unwrap() error { return e.err }
 
 // newRefusal returns a coded error for an order that has changed nothing.
 func newRefusal(c membership.Code, format string, args ...any) error {
-	return &codedError{Refused, c, fmt.Errorf(format, args...)}
+	return &codedError{Refused, c, advice.Errorf(format, args...)}
 }
 
 // newFailure returns a coded error for an order that may have changed something.
 func newFailure(c membership.Code, format string, args ...any) error {
-	return &codedError{Failed, c, fmt.Errorf(format, args...)}
+	return &codedError{Failed, c, advice.Errorf(format, args...)}
 }
 
 // resultOf turns the error of an order into its Result. An error without a code is a failure.
-func resultOf(err error) Result {
+//
+// The journal stores the reason as text. So each command names this host, and has the form that works here.
+func resultOf(err error, host string) Result {
 	if err == nil {
 		return Result{Outcome: Done}
 	}
+	reason := advice.Of(err).On(host).String()
 	if c, ok := errors.AsType[*codedError](err); ok {
-		return Result{Outcome: c.outcome, Code: c.code, Reason: err.Error()}
+		return Result{Outcome: c.outcome, Code: c.code, Reason: reason}
 	}
-	return Result{Outcome: Failed, Reason: err.Error()}
+	return Result{Outcome: Failed, Reason: reason}
 }

@@ -69,7 +69,7 @@ func (s *Server) Order(ctx context.Context, o Order) Result {
 	}
 	defer s.mu.Unlock()
 	err := s.checkAndExecute(ctx, o)
-	r := resultOf(err)
+	r := resultOf(err, s.options.Host)
 	r.Term = o.Term
 	if lower, ok := errors.AsType[*LowerTermError](err); ok {
 		r.Term = lower.Seen

@@ -3,7 +3,6 @@ package host
 import (
 	"context"
 	"errors"
-	"fmt"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -266,5 +265,5 @@ func (u Systemd) withConnectionFor(ctx context.Context, timeout time.Duration, d
 	if ctx.Err() != nil {
 		err = errors.Join(context.Cause(ctx), err)
 	}
-	return fmt.Errorf("host: %s %s: %w%s", do, u.Name, err, adviseOnBusError(err))
+	return advice.Errorf("host: %s %s: %w%s", do, u.Name, err, adviseOnBusError(err))
 }

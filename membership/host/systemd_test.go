@@ -110,7 +110,7 @@ func TestHelpNamesWhatLiftsIt(t *testing.T) {
 		"org.freedesktop.DBus.Error.ServiceUnknown":                   "systemd is not on this bus",
 		"org.freedesktop.DBus.Error.NoReply":                          "",
 	} {
-		if got := adviseOnBusError(godbus.Error{Name: name}); !strings.Contains(got, want) || want == "" && got != "" {
+		if got := adviseOnBusError(godbus.Error{Name: name}).String(); !strings.Contains(got, want) || want == "" && got != "" {
 			t.Errorf("%s: %q, want %q", name, got, want)
 		}
 	}

@@ -156,6 +156,16 @@ func (t Text) MapCommands(change func(Command) Command) (changed Text) {
 	return changed
 }
 
+// On returns the text with a host for each command that has none. Use it for a text that leaves that host.
+func (t Text) On(host string) Text {
+	return t.MapCommands(func(c Command) Command {
+		if c.Remote {
+			return c
+		}
+		return c.On(host)
+	})
+}
+
 // MapOptional returns a copy in which change has replaced each optional clause.
 func (t Text) MapOptional(change func(clause Text) Text) (changed Text) {
 	for len(t) > 0 {

@@ -183,7 +183,7 @@ func New(o Options) (*Agent, error) {
 	a.file.load()
 	a.setUpProbes()
 	a.orders = &orderRunner{
-		server: o.Server, reboot: o.Reboot, program: o.Run,
+		hostName: o.Host, server: o.Server, reboot: o.Reboot, program: o.Run,
 		instance: a.instance, now: bootClock(), log: o.Log,
 		excuse: a.excuseOrder, afterOrder: a.refreshServerFacts,
 	}

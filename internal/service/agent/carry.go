@@ -35,7 +35,7 @@ func (a *Agent) serveK3sBundle(w http.ResponseWriter, req *http.Request) {
 		refusal = "the journal does not say that this operation gives " + caller + " a vote"
 	case mark.Eligible != nil && !mark.Eligible.Value: // any host can write a journal in Kubernetes, but not this mark
 		refusal = fmt.Sprintf("%s is marked ineligible: to allow it a vote, run %s",
-			caller, advice.Run("suffrage host eligible %s", caller).On("a voter"))
+			caller, advice.Sudo("suffrage host eligible %s", caller).On(a.o.Host))
 	}
 	if refusal != "" {
 		a.log.Warn("refused K3s's settings to a host that gets no vote", "to", caller, "why", refusal)

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"suffrage/fitness"
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/identity"
 	"suffrage/membership"
 	"suffrage/membership/host"
@@ -49,6 +50,7 @@ const (
 // then, it is late and refused. It may have waited in a frozen process or on a dead connection.
 // It is also late after its deadline.
 type orderRunner struct {
+	hostName string
 	server   Server
 	reboot   func(ctx context.Context, downtime string) error
 	program  func(ctx context.Context, downtime string) error
@@ -203,7 +205,7 @@ func (s *orderRunner) dispatchOrder(ctx context.Context, o host.Order) host.Resu
 		return s.server.Order(ctx, o)
 	}
 	if err := do(ctx, o.Operation); err != nil {
-		return host.Refuse(refusal, "%v", err)
+		return host.Refuse(refusal, "%s", advice.Of(err).On(s.hostName))
 	}
 	return host.Result{Outcome: host.Done}
 }
