@@ -180,6 +180,8 @@ func TestStoredReasonsKeepTheirCommands(t *testing.T) {
 	for reason, want := range map[string]int{
 		"read K3s's log on h4: journalctl -u 'k3s*'":                                     1,
 		"if h1 is distant: suffrage host pin h1, or suffrage host witness h1; h4 is fit": 2,
+		"give other hosts a vote: suffrage target 3":                                     1,
+		"a pod logged: suffrage target 1, or suffrage host up --gone":                    0,
 		"anna wrote: suffrage leave":                                                     0,
 	} {
 		if got := membership.StoredAdvice(reason); got.Plain() != reason || len(got.Commands()) != want {

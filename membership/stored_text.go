@@ -62,9 +62,10 @@ func formatDrainTimeout(timeout fitness.Duration, why string) string {
 func (o Operation) failedToDrain() bool { return strings.HasPrefix(o.TurnedBack, drainTimedOut) }
 
 // storedCommand matches the commands that this package writes into the reasons of operations and rollouts.
+// A reason can quote outside text, so it matches no flag, and no target below three.
 var storedCommand = regexp.MustCompile(`(?:: |, or )(journalctl -u (?:'k3s\*'|suffrage-[\w@.-]*\w)|` +
-	`suffrage (?:host (?:pin|witness|up)|operations show|cluster accept|explain|target) [\w.-]*\w|` +
-	`suffrage (?:db (?:defrag|status)|operations list|mode|resume|status|versions)\b)`)
+	`suffrage (?:host (?:pin|witness|up)|operations show|cluster accept|explain) \w(?:[\w.-]*\w)?|` +
+	`suffrage (?:db (?:defrag|status)|operations list|mode|resume|status|target [3-9]|versions)\b)`)
 
 // StoredAdvice returns the stored reason of an operation or a rollout, with its commands as values again.
 func StoredAdvice(reason string) advice.Text {
