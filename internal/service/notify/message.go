@@ -55,8 +55,8 @@ func (e Entry) message(host string, step Step) Message {
 var markup = strings.NewReplacer("<", "‹", ">", "›", "[", "(", "]", ")", "`", "'", "*", "∗", "@", "＠", `\`, "⧵",
 	"__", "＿＿", "~~", "～～", "||", "‖", "&#", "＆#")
 
-// unitName is a unit in a command, after markup has changed it. It has to stay as it was, or the command fails.
-var unitName = regexp.MustCompile(`journalctl -u (?:'k3s∗'|[\w-]*\w＠[\w-]+)`)
+// changedArgument matches a unit or an IPv6 endpoint that markup has changed. It has to stay as it was, or its command fails.
+var changedArgument = regexp.MustCompile(`journalctl -u (?:'k3s∗'|[\w-]*\w＠[\w-]+)|--endpoints 'https?://\([0-9a-f:]+\):\d+'`)
 
 // massMention matches what some chats act on even in the middle of a word.
 var massMention = regexp.MustCompile(`(?i)＠(?:everyone|here)`)
@@ -64,11 +64,11 @@ var massMention = regexp.MustCompile(`(?i)＠(?:everyone|here)`)
 // plain returns one line that every service shows as text.
 func plain(s string) string {
 	s = markup.Replace(text.Clip(text.Line(s), maxText+len("Next: …")))
-	return unitName.ReplaceAllStringFunc(s, func(command string) string {
+	return changedArgument.ReplaceAllStringFunc(s, func(command string) string {
 		if massMention.MatchString(command) {
 			return command
 		}
-		return strings.NewReplacer("∗", "*", "＠", "@").Replace(command)
+		return strings.NewReplacer("∗", "*", "＠", "@", "(", "[", ")", "]").Replace(command)
 	})
 }
 

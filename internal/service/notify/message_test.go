@@ -24,11 +24,13 @@ func TestMessageFromAContainerHasItsCommands(t *testing.T) {
 	}
 }
 
-func TestUnitsKeepTheirNames(t *testing.T) {
+func TestCommandsKeepTheirArguments(t *testing.T) {
 	for text, want := range map[string]string{
 		"sudo journalctl -u suffrage-run@upgrade-k3s": "sudo journalctl -u suffrage-run@upgrade-k3s",
 		"on h4: sudo journalctl -u 'k3s*'":            "on h4: sudo journalctl -u 'k3s*'",
 		"journalctl -u suffrage-run@everyone":         "journalctl -u suffrage-run＠everyone",
+		"--endpoints 'https://[fd00::1]:2379'":        "--endpoints 'https://[fd00::1]:2379'",
+		"--endpoints 'https://[a](b):2379'":           "--endpoints 'https://(a)(b):2379'",
 		"journalctl -u @anna, and *this*":             "journalctl -u ＠anna, and ∗this∗",
 	} {
 		if got := newMessage("title", text).body; got != want {
