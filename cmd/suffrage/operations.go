@@ -202,7 +202,8 @@ arguments or settings.`, etcd.MaxWords, etcd.MaxOperations),
 				}
 				ended, opsErr := etcd.Operations(ctx, f.KV, last)
 				for _, op := range ended {
-					w := etcd.Word{At: op.Begun, By: op.By, What: op.Title() + ": " + string(op.Outcome), Reason: cmp.Or(op.TurnedBack, op.Why)}
+					why := membership.StoredAdvice(cmp.Or(op.TurnedBack, op.Why))
+					w := etcd.Word{At: op.Begun, By: op.By, What: op.Title() + ": " + string(op.Outcome), Reason: why.String()}
 					all = append(all, etcd.HistoryEntry{Word: w})
 				}
 				moves, movesErr := etcd.LeaderMoves(ctx, f.KV)

@@ -31,7 +31,7 @@ func (a Actions) Ask(ctx context.Context, o Order) (q Question, err error) {
 	}
 	p, err := act.Plan(ctx, a.Fleet, a.Source.Look)
 	if p.Plan != nil { // the steps are shown even if the mode forbids them
-		q = Question{Lines: []string{cmp.Or(p.Question, p.Plan.String()), "Because " + p.Plan.Why + "."}, Key: p.Digest, Not: err}
+		q = Question{Lines: []string{cmp.Or(p.Question, p.Plan.String()), "Because " + p.Plan.Reason().String() + "."}, Key: p.Digest, Not: err}
 		for _, s := range p.Plan.Steps {
 			q.Lines = append(q.Lines, fmt.Sprintf("%d %s: %s", s.Number, s.Name, s.Text))
 		}

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"suffrage/fitness"
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/text"
 	"suffrage/internal/fleet"
 	"suffrage/internal/show/view"
@@ -65,6 +66,8 @@ var words = template.FuncMap{
 	"known":    figure,
 	"headline": Headline,
 	"best":     membership.BestAdvice,
+	"stored":   membership.StoredAdvice,
+	"command":  advice.Run,
 	"signals":  fitness.Signals,
 	"path":     url.PathEscape,
 	"stamp":    func(t time.Time) string { return t.UTC().Format(time.RFC3339) },

@@ -223,7 +223,7 @@ func diffDecisions(before, after membership.Decision) (lines []string, key strin
 	}
 	for _, w := range after.Warnings {
 		if !slices.Contains(before.Warnings, w) {
-			lines = append(lines, "Warning: "+w+".")
+			lines = append(lines, "Warning: "+after.NoteOf(w).Advice.String()+".")
 		}
 	}
 	if len(lines) == 0 {

@@ -82,14 +82,14 @@ func (a *Retry) findFirstTry(ctx context.Context, f *fleet.Client, open *members
 // describeFailure returns a paragraph that says how and why an operation ended.
 func describeFailure(op membership.Operation) string {
 	text := fmt.Sprintf("Operation %s (%s) was %s at %s", op.ID, op.Title(), op.Outcome, view.Timestamp(op.Ended))
-	who := op.StoppedBy()
+	who, why := op.StoppedBy(), membership.StoredAdvice(op.TurnedBack).String()
 	switch {
-	case who != "" && op.TurnedBack != "":
-		text += " by " + who + "; it was being undone: " + op.TurnedBack
+	case who != "" && why != "":
+		text += " by " + who + "; it was being undone: " + why
 	case who != "":
 		text += " by " + who
-	case op.TurnedBack != "":
-		text += ": " + op.TurnedBack
+	case why != "":
+		text += ": " + why
 	}
 	text = view.Wrap(text, "") + "\n"
 	for _, step := range op.Steps { // a stopped operation has no other record of its trouble

@@ -47,7 +47,7 @@ func (s *Server) answer(w http.ResponseWriter, req *http.Request, do func(contex
 	switch {
 	case !ok:
 		s.log.Error("the request of a host failed", "from", from, "err", err)
-		r = newRefused(Failed, "the authority could not do it; its journal has the reason: %s", advice.Run("journalctl -u suffrage-authority"))
+		r = newRefused(Failed, "the authority could not do it; its journal has the reason: %s", advice.Run("journalctl -u suffrage-authority").There())
 	case r.Reason == Waits:
 	default:
 		s.log.Warn("the request of a host was refused", "from", from, "reason", r.Reason)

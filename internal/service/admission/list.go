@@ -18,7 +18,7 @@ func Add(l *identity.List, h identity.RosterHost) (changed bool, err error) {
 			return false, nil
 		case o.Fingerprint == h.Fingerprint:
 			return false, advice.Errorf("this host is in the fleet already, as %s at %s: to give it another name or address, first take it out: %s",
-				o.Name, o.AddrPort(), advice.Sudo("suffrage host remove %s", o.Name))
+				o.Name, o.AddrPort(), advice.Sudo("suffrage host remove %s", o.Name).There())
 		case o.Name == h.Name:
 			return false, advice.Errorf("the fleet has a host %s already, at %s: choose another name with --name; if that host is gone or was reinstalled, run %s",
 				o.Name, o.Address, advice.Sudo("suffrage host replace %s", o.Name).On("a voter"))

@@ -40,7 +40,9 @@ func report(o Options, first, last etcd.Observation, by map[string]*measured, da
 	last.Fill(&view)
 	view.Data = data
 	if r.WritesFail, _ = view.WriteFailure(); r.WritesFail == "" {
-		r.Warnings = view.SpaceWarnings()
+		for _, warning := range view.SpaceAdvice() {
+			r.Warnings = append(r.Warnings, warning.String())
+		}
 	}
 	leader, top := view.Leader(), uint64(0)
 	for _, m := range last.Members {
