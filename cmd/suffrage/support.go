@@ -15,8 +15,13 @@ import (
 
 // writeSupport is report --support.
 func writeSupport(c *cobra.Command, file string, args []string) error {
+	all, _ := c.Flags().GetBool("all-hosts")
+	example := advice.Sudo("suffrage report --support support.tar.gz")
+	if all {
+		example = example.With("--all-hosts")
+	}
 	if o, _ := c.Flags().GetString("output"); file == "" || file == "-" || len(args) > 0 || o == "html" || c.Flags().Changed("from") || c.Flags().Changed("to") {
-		return config.Invalid(advice.Errorf("--support takes only the name of a new file: %s", advice.Sudo("suffrage report --support support.tar.gz")))
+		return config.Invalid(advice.Errorf("an archive needs --support with only the name of a new file: %s", example))
 	}
 	var flags []string
 	if c.Flags().Changed("config") {
@@ -30,7 +35,7 @@ func writeSupport(c *cobra.Command, file string, args []string) error {
 		return err
 	}
 	write, note := bugreport.Write, "Waiting for etcd, the agents and the journal (timeout 1m)"
-	if all, _ := c.Flags().GetBool("all-hosts"); all {
+	if all {
 		write, note = bugreport.WriteAllHosts, "Waiting for the parts of all hosts (timeout 3m for each)"
 	}
 	stop := noteSlow(c, note)

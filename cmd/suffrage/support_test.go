@@ -132,3 +132,11 @@ func TestSupportHasNoSecret(t *testing.T) {
 		t.Errorf("without a quorum: %+v", r.Missing)
 	}
 }
+
+func TestAllHostsNeedsSupport(t *testing.T) {
+	var said strings.Builder
+	code := run(t.Context(), []string{"report", "--all-hosts"}, &said, &said)
+	if code != exitUsage || !strings.Contains(said.String(), "report --support support.tar.gz --all-hosts") {
+		t.Errorf("exit %d: %s", code, &said)
+	}
+}
