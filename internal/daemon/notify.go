@@ -21,6 +21,7 @@ import (
 	"suffrage/internal/service/notify"
 	"suffrage/internal/show/view"
 	"suffrage/membership/control"
+	"suffrage/membership/host"
 )
 
 // newNotifier returns a notifier that keeps its file in dir. Agents run it. In a fleet without agents the controllers
@@ -84,12 +85,13 @@ func (n *notifyFleet) Peers(ctx context.Context) (answers map[string]notify.Stat
 func (n *notifyFleet) Look(ctx context.Context) event.Findings {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
+	founding := awaitsFirstVoters(n.settings) // etcd may start while the read waits for its timeout
 	l, err := n.state(ctx)
 	if err != nil {
 		n.Rest()
 		return event.Unreadable(err.Error())
 	}
-	if l.Inputs.View.Unanswered && awaitsFirstVoters(n.settings) {
+	if l.Inputs.View.Unanswered && founding {
 		return event.Findings{}
 	}
 	r := event.Round{Inputs: l.Inputs, Decision: l.Decision, Rollout: l.Rollout, Repaired: l.Repaired, NoController: l.LacksController()}
@@ -105,15 +107,25 @@ func (n *notifyFleet) Look(ctx context.Context) event.Findings {
 	return r.Findings()
 }
 
-// awaitsFirstVoters reports whether etcd is not meant to run yet. After the restore of an older version the
-// host list lacks first voters too, but then they have datastores.
+// awaitsFirstVoters reports whether this host's member waits for its first start. It does so until all first voters
+// have joined and made their datastores. After a restore a first voter can be a standby, or have a datastore of
+// another origin.
 func awaitsFirstVoters(s settings.Settings) bool {
 	list, err := s.HostList().LoadList()
-	if err != nil || !list.Founding() || !slices.Contains(list.First, s.Host) {
+	if err != nil || !s.Distro().OwnMember || !slices.Contains(list.First, s.Host) {
+		return false
+	}
+	if started, err := host.Started(s.Data); started || err != nil {
 		return false
 	}
 	here, err := s.Standing()
-	return err == nil && !here.Datastore && len(here.Aside) == 0
+	if err != nil || len(here.Aside) > 0 {
+		return false
+	}
+	if here.Datastore {
+		return here.Record != nil && here.Record.By == host.ByCreate
+	}
+	return list.Founding() || here.Fence == ""
 }
 
 func (n *notifyFleet) state(ctx context.Context) (_ fleet.State, err error) {

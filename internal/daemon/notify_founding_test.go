@@ -11,6 +11,7 @@ import (
 	"suffrage/internal/base/identity"
 	"suffrage/internal/fleet/settings"
 	"suffrage/internal/rules/event"
+	"suffrage/membership/host"
 )
 
 // The host is as init --voters 3 leaves it. No agent answers, so only its files show that there is no etcd yet.
@@ -53,7 +54,20 @@ func TestNoMessageWhileFirstVotersJoin(t *testing.T) {
 		t.Errorf("while two voters are missing: %v", got)
 	}
 	writeList(1)
+	if got := problems(); got != nil {
+		t.Errorf("all are listed, and the last join still runs: %v", got)
+	}
+	founding, err := host.Found(t.Context(), s.Data, s.Member.DataDir)
+	must(err)
+	must(founding.Make(host.Cluster{By: host.ByCreate}, func(dir string) error {
+		return errors.Join(os.MkdirAll(dir+"/member/wal", 0o700), os.WriteFile(dir+"/member/wal/0.wal", nil, 0o600))
+	}))
+	founding.Close()
+	if got := problems(); got != nil {
+		t.Errorf("while the others make their datastores: %v", got)
+	}
+	must(host.Begin(t.Context(), s.Data))
 	if got := problems(); len(got) != 1 || got[0].Kind != event.QuorumLost {
-		t.Errorf("all have joined, and nothing answers: %v", got)
+		t.Errorf("the member has started, and nothing answers: %v", got)
 	}
 }
