@@ -46,6 +46,7 @@ func (a *Rotate) Prepare(ctx context.Context, f *fleet.Client, _ action.StateFun
 	} else if a.Without != "" {
 		p.Report = text.Line(a.Without) + " is not in the fleet\n"
 	}
+	steps.Resume = unfinished.WithConfig(steps.Resume, f.Settings.Path)
 	if open, err := f.OpenOperation(ctx); err == nil && open != nil { // the first step judges an unreadable journal
 		return p, nil, errOperationOpen(open)
 	}

@@ -96,9 +96,9 @@ func (e *Installer) initCommand() advice.Command {
 		c = c.With("--voters", fmt.Sprint(e.Voters))
 	}
 	if e.AuthorityDir != "" {
-		c = c.With("--authority", absolutePath(e.AuthorityDir))
+		c = c.With("--authority", unfinished.AbsolutePath(e.AuthorityDir))
 	}
-	return e.withOptions(c)
+	return e.AddFlags(c)
 }
 
 // planNewFleet returns the steps for a host without a signed list.

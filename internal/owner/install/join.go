@@ -139,9 +139,9 @@ func (a *JoinAction) questionFor(j *joiner) (string, error) {
 // resumeCommand returns the command that continues this join. The owner fills in the code, which is a secret.
 func (a *JoinAction) resumeCommand(confirmed identity.Fingerprint) advice.Command {
 	if a.Code != nil {
-		return a.withOptions(advice.Sudo("suffrage join %s CODE", a.Authority))
+		return a.AddFlags(advice.Sudo("suffrage join %s CODE", a.Authority))
 	}
-	return a.withOptions(advice.Sudo("suffrage join %s --fingerprint %s", a.Authority, confirmed))
+	return a.AddFlags(advice.Sudo("suffrage join %s --fingerprint %s", a.Authority, confirmed))
 }
 
 func anyFleet(identity.Fingerprint) bool { return true }

@@ -49,7 +49,7 @@ func (l *uninstaller) newProcedure() procedure.Procedure {
 		remove = append(remove, "remove "+file)
 	}
 	return procedure.Procedure{
-		Name: leaveName, Resume: withConfig(advice.Sudo("suffrage leave"), l.s.Path),
+		Name: leaveName, Resume: unfinished.WithConfig(advice.Sudo("suffrage leave"), l.s.Path),
 		Journal: unfinished.Journal(l.s), Progress: l.progress, Data: &l.leaveState,
 		Steps: []procedure.Step{
 			l.newStep("unlist", "leave the list of hosts", unlist, l.leaveList),

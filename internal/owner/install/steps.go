@@ -1,14 +1,11 @@
 package install
 
 import (
-	"cmp"
 	"context"
 	"errors"
-	"path/filepath"
 
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/procedure"
-	"suffrage/internal/fleet/settings"
 	"suffrage/internal/host/services"
 	"suffrage/internal/owner/hostcheck"
 	"suffrage/internal/owner/localk3s"
@@ -40,8 +37,8 @@ func (e *Installer) newProcedure(name string, resume advice.Command, steps []pro
 	return procedure.Procedure{Name: name, Resume: resume, Journal: unfinished.Journal(e.Settings), Progress: e.Progress, Steps: steps}
 }
 
-// withOptions adds the flags that init and join share. Options.Command would not do, because it has join's code.
-func (o Options) withOptions(c advice.Command) advice.Command {
+// AddFlags adds the flags that init and join share. Options.Command would not do, because it has join's code.
+func (o Options) AddFlags(c advice.Command) advice.Command {
 	if o.Name != "" {
 		c = c.With("--name", o.Name)
 	}
@@ -51,21 +48,7 @@ func (o Options) withOptions(c advice.Command) advice.Command {
 	if o.ForK3s {
 		c = c.With(forK3sFlag)
 	}
-	return withConfig(c, o.Config)
-}
-
-// withConfig names the settings file, unless it is the usual one.
-func withConfig(c advice.Command, path string) advice.Command {
-	if path == settings.DefaultPath {
-		return c
-	}
-	return c.With("--config", absolutePath(path))
-}
-
-// absolutePath lets the owner continue in another working directory.
-func absolutePath(path string) string {
-	absolute, _ := filepath.Abs(path) // it fails only if the working directory is gone
-	return cmp.Or(absolute, path)
+	return unfinished.WithConfig(c, o.Config)
 }
 
 func (e *Installer) keyStep() procedure.Step {

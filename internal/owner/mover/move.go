@@ -210,6 +210,7 @@ func (m *mover) procedure(r *move.Run, undo bool) procedure.Procedure {
 	if undo {
 		p.Resume = r.Direction.UndoCommand()
 	}
+	p.Resume = unfinished.WithConfig(p.Resume, m.s.Path)
 	return p
 }
 
@@ -217,7 +218,7 @@ func (m *mover) procedure(r *move.Run, undo bool) procedure.Procedure {
 func (m *mover) runProcedure(ctx context.Context, undo bool) error {
 	err := m.procedure(m.run, undo).Run(ctx)
 	if err != nil && !undo && m.run.State.Decision == "" {
-		return advice.Errorf("%w\n  → To go back: %s", err, m.run.Direction.UndoCommand())
+		return advice.Errorf("%w\n  → To go back: %s", err, unfinished.WithConfig(m.run.Direction.UndoCommand(), m.s.Path))
 	}
 	return err
 }

@@ -162,7 +162,7 @@ func (r *run) newProcedure() procedure.Procedure {
 }
 
 func (r *run) resumeCommand() advice.Command {
-	c := advice.Sudo("suffrage cluster readdress")
+	c := unfinished.WithConfig(advice.Sudo("suffrage cluster readdress"), r.Config)
 	if r.Address != "" {
 		c = c.With("--address", r.Address)
 	}

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"suffrage/internal/datastore/founding"
+	"suffrage/internal/fleet/settings"
 	"suffrage/internal/owner/install"
 	"suffrage/internal/owner/machine"
 )
@@ -28,5 +29,13 @@ func TestMoveAsideContinues(t *testing.T) {
 		if now := len(digests(t, path)); now != files {
 			t.Errorf("killed after %q, it has %d of %d files", moved, now, files)
 		}
+	}
+}
+
+func TestRejoinResumesWithItsFlags(t *testing.T) {
+	a := &Rejoin{Options: install.Options{Config: "/srv/h2.yaml", Address: "192.0.2.2"}, Authority: "192.0.2.1"}
+	got := a.procedure(&localHost{s: settings.Default()}, netip.Addr{}, false, nil).Resume.Plain()
+	if want := "sudo suffrage join 192.0.2.1 CODE --aside --address 192.0.2.2 --config /srv/h2.yaml"; got != want {
+		t.Errorf("got %s, want %s", got, want)
 	}
 }

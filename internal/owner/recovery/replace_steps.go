@@ -23,7 +23,7 @@ func (a *replacer) entryName() string { return "replace-" + a.Host }
 // CA may need a restart of each voter. The plan has left out what is done, so the journal decides nothing.
 func (a *replacer) procedure(f *fleet.Client, r *view.HostReplaced) procedure.Procedure {
 	p := procedure.Procedure{
-		Name: a.entryName(), Resume: advice.Sudo("suffrage host replace %s", a.Host),
+		Name: a.entryName(), Resume: unfinished.WithConfig(advice.Sudo("suffrage host replace %s", a.Host), f.Settings.Path),
 		Journal: unfinished.Journal(f.Settings), Progress: f.Progress,
 	}
 	add := func(name, title string, do func(context.Context) error) {

@@ -36,7 +36,7 @@ import (
 
 func (r *restorer) procedure() procedure.Procedure {
 	return procedure.Procedure{
-		Name: unfinished.RestoreName, Resume: advice.Sudo("suffrage init --from %s", r.From),
+		Name: unfinished.RestoreName, Resume: unfinished.WithConfig(advice.Sudo("suffrage init --from %s", r.From), r.Config),
 		Journal: unfinished.Journal(r.s), Data: &r.state, Finished: r.state.Done,
 		Steps: r.steps(), Progress: r.Progress,
 	}

@@ -186,7 +186,7 @@ func TestRestoreContinuesAfterEachStep(t *testing.T) {
 			if unfinished.CheckNoRestore(r.s) == nil {
 				t.Errorf("after %s a plain init would make an empty cluster", name)
 			}
-			if err := unfinished.CheckRestoreComplete(path); err == nil || !strings.Contains(err.Error(), "sudo suffrage init --from "+from+"\n") {
+			if err := unfinished.CheckRestoreComplete(path); err == nil || !strings.Contains(err.Error(), "sudo suffrage init --from "+from+" --config "+path+"\n") {
 				t.Errorf("after %s, status says: %v", name, err)
 			}
 			if err := f.restorer(path, founding.Latest).restore(t.Context(), "", &ran); err == nil || !strings.Contains(err.Error(), "init --from "+from) {

@@ -1,9 +1,11 @@
 package unfinished
 
 import (
+	"cmp"
 	"fmt"
 	"path/filepath"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/procedure"
 	"suffrage/internal/fleet/settings"
 	"suffrage/internal/host/container"
@@ -52,4 +54,18 @@ func DescribeInterrupted(path string) (lines []string) {
 		lines = append(lines, err.Error())
 	}
 	return lines
+}
+
+// WithConfig adds the settings file to a command, unless it is the usual one.
+func WithConfig(c advice.Command, path string) advice.Command {
+	if path == settings.DefaultPath {
+		return c
+	}
+	return c.With("--config", AbsolutePath(path))
+}
+
+// AbsolutePath lets the owner continue in another working directory.
+func AbsolutePath(path string) string {
+	absolute, _ := filepath.Abs(path) // it fails only if the working directory is gone
+	return cmp.Or(absolute, path)
 }

@@ -71,7 +71,11 @@ func IsRestoreOpen(s settings.Settings) bool {
 // Refusal returns the error for a command that cannot run while this restore is open.
 func (s *Restore) Refusal(at settings.Settings) error {
 	return advice.Errorf("nothing was changed: a restore on %s is not complete\n  → To continue it: %s\n  → To restore other data, first run: %s",
-		s.Host, advice.Sudo("suffrage init --from %s", text.Line(s.From)), advice.Sudo("rm -r %s", RestoreDir(at)))
+		s.Host, s.resumeCommand(at.Path), advice.Sudo("rm -r %s", RestoreDir(at)))
+}
+
+func (s *Restore) resumeCommand(config string) advice.Command {
+	return WithConfig(advice.Sudo("suffrage init --from %s", text.Line(s.From)), config)
 }
 
 // LoadRestore returns the open restore, or nil.
@@ -110,16 +114,12 @@ func loadOldRestore(s settings.Settings) (*Restore, error) {
 // CheckRestoreComplete returns an error while a restore on this host has begun and not ended. The host is then
 // in neither fleet, and any other advice would be wrong.
 func CheckRestoreComplete(path string) error {
-	s, err := settings.Read(path)
-	if err != nil { // a fresh host gets its settings only during the restore
-		s = settings.Default()
-	}
-	open, _ := LoadRestore(s) // the restore itself explains an unreadable file
+	open, _ := LoadRestore(readOrDefault(path)) // the restore itself explains an unreadable file
 	if open == nil {
 		return nil
 	}
 	return advice.Errorf("the restore on %s is not complete\n  → If it was interrupted: %s\n  → To cancel it, see docs/5-trouble/recovery.md#cancel-a-restore",
-		open.Host, advice.Sudo("suffrage init --from %s", text.Line(open.From)))
+		open.Host, open.resumeCommand(path))
 }
 
 // CheckNoRestore keeps init and join from making an empty cluster of a half restored host.
