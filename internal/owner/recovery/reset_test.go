@@ -3,6 +3,8 @@ package recovery
 import (
 	"context"
 	"errors"
+	"os"
+	"slices"
 	"strings"
 	"testing"
 
@@ -36,7 +38,8 @@ func TestResetByHandContinuesAfterEveryKill(t *testing.T) {
 	for _, point := range points {
 		s, run := newHost()
 		proceduretest.KillAt(t, point, run)
-		if status := unfinished.DescribeInterrupted(s.Path); (len(status) == 1) != (point == "within make") {
+		open := slices.Contains([]string{"after aside", "before make", "within make"}, point)
+		if status := unfinished.DescribeInterrupted(s.Path); (len(status) == 1) != open {
 			t.Errorf("killed %s, status says %v", point, status)
 		}
 		if record, _ := host.ClusterRecord(s.Data); record == nil || !record.Made {
@@ -47,6 +50,10 @@ func TestResetByHandContinuesAfterEveryKill(t *testing.T) {
 		must(t, err1, err2)
 		if !here.Record.Made || here.Cluster != here.Record.ID || len(here.Aside) == 0 || facts.Keys != 1 {
 			t.Errorf("killed %s: %+v with %d keys", point, here, facts.Keys)
+		}
+		must(t, os.Rename(s.Member.DataDir, s.Member.DataDir+".before-reset"))
+		if status := unfinished.DescribeInterrupted(s.Path); len(status) > 0 {
+			t.Errorf("after a later reset on another host, status says %v", status)
 		}
 	}
 }

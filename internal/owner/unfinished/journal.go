@@ -38,8 +38,9 @@ func DescribeInterrupted(path string) (lines []string) {
 	if entry := findMoveWithoutEntry(s); entry != nil {
 		entries = append(entries, *entry)
 	}
-	if entry := findResetByHand(s); entry != nil {
-		entries = append(entries, *entry)
+	if from := findResetSource(s); from != "" {
+		resume := advice.Run("suffrage cluster reset --from %s", from).As("suffrage")
+		entries = append(entries, procedure.Entry{Name: "reset", Resume: WithConfig(resume, path)})
 	}
 	for _, entry := range entries {
 		if entry.Name == RestoreName && !IsRestoreOpen(s) { // the owner has cancelled it

@@ -9,13 +9,11 @@ import (
 
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/identity"
-	"suffrage/internal/base/procedure"
 	"suffrage/internal/base/text"
 	"suffrage/internal/datastore/bundle"
 	"suffrage/internal/datastore/founding"
 	"suffrage/internal/fleet/settings"
 	"suffrage/internal/host/container"
-	"suffrage/membership/host"
 )
 
 // Restore is a confirmed restore. It is in the journal before anything changes, and until all is done.
@@ -129,14 +127,4 @@ func CheckNoRestore(s settings.Settings) error {
 		return open.Refusal(s)
 	}
 	return err
-}
-
-// findResetByHand returns an entry for an incomplete cluster reset of the services' user, or nil. A restore and a move
-// write the same record of a cluster.
-func findResetByHand(s settings.Settings) *procedure.Entry {
-	record, _ := host.ClusterRecord(s.Data) // the member explains a damaged one
-	if record == nil || record.Made || record.By != host.ByReset || record.From == "" || filepath.Dir(record.From) == RestoreDir(s) {
-		return nil
-	}
-	return &procedure.Entry{Name: "reset", Resume: advice.Run("suffrage cluster reset --from %s", record.From).As("suffrage")}
 }
