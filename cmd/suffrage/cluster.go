@@ -89,13 +89,13 @@ func newClusterReaddressCmd() *cobra.Command {
 		Use:   "readdress",
 		Short: "Give this host its new address, also in its etcd datastore",
 		Long: `Use this after hosts got new addresses, for example after a change of subnet. Run it on
-each of them, first on the one on which 'suffrage init' was typed. A host without a vote
+each of them, first on the one with the certificate authority (CA). A host without a vote
 follows its address by itself within minutes.
 
-It tells the certificate authority (CA) the new address and gets a new certificate. On a
-host with a vote it then stops etcd, writes the new addresses of all members, and starts
-it. If most voters still answer, it tells them the new address instead: do one host after
-the other. Votes and data stay as they are.
+It tells the CA the new address and gets a new certificate. On a host with a vote it
+then stops etcd, writes the new addresses of all members, and starts it. If most voters
+still answer, it tells them the new address instead: do one host after the other. Votes
+and data stay as they are.
 
 A voter that still serves is in maintenance meanwhile, as with 'suffrage host down'. The
 command refuses if the fleet cannot do without that voter. If this host cannot tell

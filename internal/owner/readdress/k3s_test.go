@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"suffrage/internal/base/procedure"
 	"suffrage/internal/base/procedure/proceduretest"
 	"suffrage/internal/datastore/member"
 	"suffrage/internal/owner/unfinished"
@@ -68,5 +69,17 @@ func TestOldK3sNeedsAQuorum(t *testing.T) {
 		if (err == nil) != c.moves || err != nil && !strings.Contains(err.Error(), "suffrage cluster reset") {
 			t.Errorf("%s with %d members: %v", c.release, len(c.members), err)
 		}
+	}
+}
+
+func TestVoterStartsAgainIfK3sSettingsFail(t *testing.T) {
+	h := newK3sHost(t)
+	writeFile(t, filepath.Join(h.s.Dir, "config.yaml"), "server: [")
+	r := &run{Move: h.newMove(), s: h.s, to: h.to, voter: voterStopped}
+	h.stopEtcd = func() {} // so a start is only recorded
+	p := r.newProcedure()
+	p.Steps = slices.DeleteFunc(p.Steps, func(s procedure.Step) bool { return s.Name != "k3s" })
+	if err := p.Run(t.Context()); err == nil || !slices.Equal(h.Calls, []string{"start --no-block k3s.service"}) {
+		t.Errorf("it ends with %v, after the jobs %q", err, h.Calls)
 	}
 }

@@ -142,10 +142,9 @@ func (h *testHost) newMove() *Move {
 
 // move plans and applies. It does so again if an etcd that has just started changes its state in between.
 func (h *testHost) move(ctx context.Context) error {
-	m := h.newMove()
-	_, err := m.Plan(ctx, nil, nil)
+	_, commit, err := h.newMove().Prepare(ctx, nil, nil)
 	if err == nil {
-		_, err = m.Apply(ctx, nil)
+		_, err = commit()
 	}
 	if errors.Is(err, errStateChanged) {
 		return h.move(ctx)
@@ -169,7 +168,7 @@ func (h *testHost) waitServing(hosts []*testHost) {
 	})
 }
 
-// createLease stores a free Lease. Whoever finds none waits for a minute.
+// createLease stores a free Lease. Without one the command waits for a minute.
 func (h *testHost) createLease() {
 	h.waitServing([]*testHost{h})
 	f, err := fleet.Open(h.s.Path, nil)
@@ -215,7 +214,7 @@ func TestVoterKilledAtEveryStep(t *testing.T) {
 func TestVotersComeBackWhileTheOwnerTypes(t *testing.T) {
 	hosts := newVoters(t, 3)
 	h := hosts[0]
-	if _, err := h.newMove().Apply(t.Context(), nil); !errors.Is(err, errStateChanged) {
+	if _, err := h.newMove().Apply(t.Context(), nil); !errors.Is(err, action.ErrPlanChanged) {
 		t.Fatalf("without the phrase: %v", err)
 	}
 	m := h.newMove()
@@ -255,4 +254,35 @@ func TestVoterStartsAgainIfAServiceFails(t *testing.T) {
 	if want := []string{string(host.JobStop) + server, string(host.JobQueueStart) + server}; !slices.Equal(units.Calls, want) {
 		t.Errorf("jobs %q, want %q", units.Calls, want)
 	}
+}
+
+func TestTheDigestAloneConfirmsAnUnknownQuorum(t *testing.T) {
+	h := newVoters(t, 3)[0]
+	p, err := h.newMove().Plan(t.Context(), nil, nil)
+	must(t, err)
+	proceduretest.KillAt(t, "after stop", func(ctx context.Context) error {
+		_, err := action.ApplyConfirmed(ctx, nil, h.newMove(), nil, p.Digest)
+		return err
+	})
+	if status := fmt.Sprint(unfinished.DescribeInterrupted(h.s.Path)); !strings.Contains(status, "--config "+h.s.Path) {
+		t.Errorf("status says %s", status)
+	}
+}
+
+// Older versions keep no journal.
+func TestMoveOfAnOlderVersionContinues(t *testing.T) {
+	if testing.Short() {
+		t.Skip("starts etcd")
+	}
+	hosts := newVoters(t, 1)
+	h := hosts[0]
+	h.startEtcd()
+	h.createLease()
+	must(t, h.Do(t.Context(), host.JobStop, h.s.Distro().ServerUnit))
+	for _, point := range []string{"listed", "after services", "after datastore"} {
+		proceduretest.KillAt(t, point, h.move)
+		must(t, os.RemoveAll(string(unfinished.Journal(h.s))))
+	}
+	must(t, h.move(t.Context()))
+	h.waitServing(hosts)
 }

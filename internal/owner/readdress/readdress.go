@@ -27,42 +27,46 @@ type Move struct {
 	// Address is detected if it is empty. Authority is needed if the CA's host has moved too.
 	Address, Authority string
 	Progress           fleet.Progress
-
-	// askedForPhrase is set if the preview had the owner confirm that the other voters are away.
-	askedForPhrase bool
 }
 
 const procedureName = "readdress"
 
-// Plan lists the steps. It wants a phrase if this host cannot tell whether etcd works.
-func (m *Move) Plan(ctx context.Context, _ *fleet.Client, _ action.StateFunc) (p action.Preview, err error) {
+// Prepare lists the steps. It wants a phrase if this host cannot tell whether etcd works.
+func (m *Move) Prepare(ctx context.Context, _ *fleet.Client, _ action.StateFunc) (p action.Preview, _ action.Commit[netip.Addr], err error) {
 	r, err := m.inspectHost(ctx)
 	if err == nil && r.voter == voterServes {
 		err = r.useFleet(func(f *fleet.Client) error { return r.previewGuards(ctx, f) })
 	}
 	if err != nil {
-		return p, err
+		return p, nil, err
 	}
-	if m.askedForPhrase = r.voter == quorumUnknown; m.askedForPhrase {
+	if r.voter == quorumUnknown {
 		p.Report = view.Wrap("This host cannot tell whether etcd works. If it is only cut off, repair its network first. "+
 			"Go on only if the other voters are off, or have new addresses too.", "") + "\n"
 		p.Phrase = "the other voters are off or have moved"
 	}
 	p.Steps, err = action.ListSteps(ctx, r.s.Host, r.newProcedure())
-	p.Digest = action.Digest(p.Steps, r.here.Member, r.authority.String())
+	p.Digest = action.Digest(p.Phrase, p.Steps, r.here.Member, r.authority.String())
+	return p, func() (netip.Addr, error) { return r.to, r.newProcedure().Run(ctx) }, err
+}
+
+// Plan returns the preview of Prepare.
+func (m *Move) Plan(ctx context.Context, f *fleet.Client, read action.StateFunc) (action.Preview, error) {
+	p, _, err := m.Prepare(ctx, f, read)
 	return p, err
 }
 
-// Apply runs the steps, and returns the new address.
-func (m *Move) Apply(ctx context.Context, _ *fleet.Client) (netip.Addr, error) {
-	r, err := m.inspectHost(ctx)
+// Apply runs the steps, and returns the new address. It refuses while the quorum is unknown, because the owner may
+// have seen a plan without the phrase. action.ApplyConfirmed can tell that by the digest.
+func (m *Move) Apply(ctx context.Context, f *fleet.Client) (netip.Addr, error) {
+	p, commit, err := m.Prepare(ctx, f, nil)
 	if err != nil {
 		return netip.Addr{}, err
 	}
-	if r.voter == quorumUnknown && !m.askedForPhrase {
-		return netip.Addr{}, errStateChanged
+	if p.Phrase != "" {
+		return netip.Addr{}, action.ErrPlanChanged
 	}
-	return r.to, r.newProcedure().Run(ctx)
+	return commit()
 }
 
 // run is a Move with what the host shows now.
