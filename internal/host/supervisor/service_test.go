@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"suffrage/membership/host"
 )
@@ -33,4 +34,20 @@ func TestEachReasonIsLoggedOnce(t *testing.T) {
 			t.Errorf("five failed starts with two reasons logged:\n%s", got)
 		}
 	})
+}
+
+func TestAProgramIsNotStoppedWhileItIsSpawned(t *testing.T) {
+	var s *Service
+	seen := make(chan Status, 1)
+	s = NewService("k3s", slog.New(slog.DiscardHandler), func(context.Context) (*Child, error) {
+		go func() { seen <- s.Status() }()
+		time.Sleep(50 * time.Millisecond) // time for a wrong answer; the right one does not depend on it
+		return &Child{PID: 7}, nil
+	})
+	if err := s.start(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	if status := <-seen; status.PID != 7 {
+		t.Errorf("during the spawn: %+v", status)
+	}
 }
