@@ -241,6 +241,7 @@ var singleWays = []singleWay{
 			"internal/owner/authority/reset.go":        "waits until etcd answers",
 			"internal/owner/authority/rotate.go":       "refuses, or asks QuorumState too",
 			"internal/owner/mover/inspect.go":          "refuses",
+			"internal/owner/recovery/finished.go":      "forgets nothing",
 			"internal/owner/recovery/host.go":          "asks QuorumState too",
 			"internal/owner/readdress/stop.go":         "asks QuorumState too",
 			"internal/owner/recovery/replace.go":       "refuses",

@@ -15,6 +15,7 @@ import (
 	"suffrage/internal/base/config"
 	"suffrage/internal/fleet"
 	"suffrage/internal/owner/hostconfig"
+	"suffrage/internal/owner/recovery"
 	"suffrage/internal/owner/unfinished"
 	"suffrage/internal/rules/address"
 	"suffrage/internal/show/view"
@@ -27,9 +28,12 @@ func newStatusCmd() *cobra.Command {
 		Use:   "status",
 		Short: "Show whether etcd works, and how fit each host is",
 		Long: `Shows whether etcd works and how many more voters it can lose, then what Suffrage
-would do now, and the verdict on each host. It changes nothing. It queries etcd
-and the agents directly, so it works even when the controller is down. A K3s agent
-asks the agent of a server instead.
+would do now, and the verdict on each host. It changes nothing in the fleet. It
+queries etcd and the agents directly, so it works even when the controller is down.
+A K3s agent asks the agent of a server instead.
+
+It names the commands that were interrupted on this host. It forgets a join or a
+host replace once the fleet shows its result.
 
 After suffrage init, it ends with what is still to set up: marks, a placement, a
 backup key and notifications.
@@ -42,7 +46,7 @@ another voter; 6 with --exit-code, a quorum answers but writes fail.`,
 		Args:    cobra.NoArgs,
 	}
 	tell := c.Flags().Bool("exit-code", false, "exit with 4, 5 or 6 if etcd fails or is at risk")
-	var interrupted []string // the root commands that the output has not named yet
+	warned := false // the output has named the interrupted root commands
 	show := withFleet(func(c *cobra.Command, f *fleet.Client, _ []string) error {
 		ctx, cancel := f.Preload(c.Context())
 		defer cancel()
@@ -63,8 +67,9 @@ another voter; 6 with --exit-code, a quorum answers but writes fail.`,
 		s.Backup = f.Bundle(ctx, l)
 		s.SetSetup(l, hostconfig.OwnSecrets(f.Settings))
 		s.SetAuthority(authority(l.Inputs.View))
-		s.WarnFirst(interrupted)
-		interrupted = nil
+		recovery.ForgetFinished(ctx, f.Settings, l.Inputs)
+		s.WarnFirst(unfinished.DescribeInterrupted(configPath(c)))
+		warned = true
 		if err := printResult(c, s, s.Print); err != nil {
 			return err
 		}
@@ -77,9 +82,11 @@ another voter; 6 with --exit-code, a quorum answers but writes fail.`,
 		if err := unfinished.CheckRestoreComplete(configPath(c)); err != nil { // first, because a restore moves the keys aside
 			return err
 		}
-		interrupted = unfinished.DescribeInterrupted(configPath(c))
 		err := show(c, args)
-		if err != nil && len(interrupted) > 0 { // a half installed host has no status, and this says why
+		if err == nil || warned {
+			return err
+		}
+		if interrupted := unfinished.DescribeInterrupted(configPath(c)); len(interrupted) > 0 { // a half installed host has no status, and this says why
 			return fmt.Errorf("%w\n  → %s", err, strings.Join(interrupted, "\n  → "))
 		}
 		return err

@@ -154,7 +154,7 @@ func (e *Installer) renewAndRefuse(ctx context.Context) error {
 
 // firstHostSteps returns the steps that follow once the fleet has its files.
 func (e *Installer) firstHostSteps(ctx context.Context) []procedure.Step {
-	steps := []procedure.Step{e.supersedeStep(joinName, leaveName)}
+	steps := []procedure.Step{e.supersedeStep(JoinName, leaveName)}
 	if e.Settings.Distro().Embedded {
 		steps = append(steps,
 			procedure.Step{Name: "kubernetes", Title: "give Suffrage its permissions in Kubernetes, in the namespace suffrage", Do: e.grantAccess},

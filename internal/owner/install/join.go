@@ -71,7 +71,7 @@ func (a *JoinAction) Prepare(ctx context.Context, _ *fleet.Client, _ action.Stat
 	if err != nil {
 		return p, nil, err
 	}
-	planned := j.newProcedure(joinName, a.resumeCommand(j.fleetKey), j.steps(ctx))
+	planned := j.newProcedure(JoinName, a.resumeCommand(j.fleetKey), j.steps(ctx))
 	p.Steps, err = action.ListSteps(ctx, j.Settings.Host, planned)
 	p.Digest = action.Digest(p.Steps, p.Report) // the report has the fleet's key
 	commit = func() (Outcome[view.JoinResult], error) {

@@ -208,7 +208,7 @@ func TestJournalOfJoin(t *testing.T) {
 	h.code = invitation
 	proceduretest.KillAt(t, "at the end", h.join)
 	wantOpen("sudo suffrage join 127.0.0.2 CODE --name h1 --address 127.0.0.1")
-	stored, err := os.ReadFile(sandboxJournal().File(joinName))
+	stored, err := os.ReadFile(sandboxJournal().File(JoinName))
 	if err != nil || strings.Contains(string(stored), invitation) || strings.Contains(string(stored), apiToken) {
 		t.Errorf("the journal has a secret: %s, %v", stored, err)
 	}

@@ -18,9 +18,12 @@ import (
 // The names of this package's procedures in the journal.
 const (
 	initName  = "init"
-	joinName  = "join"
+	JoinName  = "join"
 	leaveName = "leave"
 )
+
+// StartStep starts the services. After it, join changes nothing more on its host.
+const StartStep = "start"
 
 // Outcome is the result of init or join, with a summary for people.
 type Outcome[R any] struct {
@@ -90,7 +93,7 @@ func (e *Installer) serviceSteps(ctx context.Context) []procedure.Step {
 			Do:      func(ctx context.Context) error { return localk3s.ServeDatastore(ctx, e.Config) },
 		})
 	}
-	return append(steps, procedure.Step{Name: "start", Title: "start the services", Do: e.startServices})
+	return append(steps, procedure.Step{Name: StartStep, Title: "start the services", Do: e.startServices})
 }
 
 // installServices writes the units. It fences a host that is no voter.

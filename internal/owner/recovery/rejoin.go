@@ -88,7 +88,7 @@ func (a *Rejoin) Apply(ctx context.Context, f *fleet.Client) (Rejoined, error) {
 // procedure has the name of a plain join, because that can finish it too.
 func (a *Rejoin) procedure(m *localHost, first netip.Addr, leaves bool, result *Rejoined) procedure.Procedure {
 	p := procedure.Procedure{
-		Name: "join", Resume: a.AddFlags(advice.Sudo("suffrage join %s CODE --aside", a.Authority)),
+		Name: install.JoinName, Resume: a.AddFlags(advice.Sudo("suffrage join %s CODE --aside", a.Authority)),
 		Journal: unfinished.Journal(m.s), Progress: a.Progress,
 	}
 	add := func(name, title string, do func(context.Context) error) {

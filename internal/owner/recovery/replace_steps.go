@@ -17,7 +17,10 @@ import (
 	"suffrage/membership"
 )
 
-func (a *replacer) entryName() string { return "replace-" + a.Host }
+// replacePrefix and the dead host name a replacement in the journal.
+const replacePrefix = "replace-"
+
+func (a *replacer) entryName() string { return replacePrefix + a.Host }
 
 // procedure removes the dead host, gives its vote away, and then ends its credentials. That comes last, because a new
 // CA may need a restart of each voter. The plan has left out what is done, so the journal decides nothing.
