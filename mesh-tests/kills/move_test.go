@@ -79,6 +79,22 @@ func TestAdoptAndRelease(t *testing.T) {
 	}
 }
 
+func TestAdoptAfterAKilledUndo(t *testing.T) {
+	if ranInSandbox(t) {
+		return
+	}
+	h := newK3sHost(t)
+	var r view.MoveResult
+	proceduretest.KillAt(t, "before fence", h.moveRun(move.Adopt, false, &r))
+	proceduretest.KillAt(t, "after decide", h.moveRun(move.Adopt, true, &r))
+	proceduretest.KillAt(t, "after close", h.moveRun(move.Adopt, false, &r))
+	if status := fmt.Sprint(unfinished.DescribeInterrupted(h.config)); !strings.Contains(status, "adopt --undo") {
+		t.Errorf("status says %s", status)
+	}
+	must(t, h.moveRun(move.Adopt, false, &r)(t.Context()))
+	h.checkK3sUses(move.Endpoint)
+}
+
 // Older versions have no journal, and the oldest only count the steps.
 func TestMoveOfAnOlderVersionContinues(t *testing.T) {
 	if ranInSandbox(t) {

@@ -196,7 +196,8 @@ func (a *Move) lockMoveDir(dir string) error {
 // proposePlan returns the plan that the operator has to confirm on this host, or nil.
 func (m *mover) proposePlan(ctx context.Context, o Options) (*move.Plan, error) {
 	last := m.run.State
-	if last.Finished && last.Plan.Direction == o.Direction && machine.Exists(unfinished.Journal(m.s).File(unfinished.MoveName)) {
+	beginsAnew := last.Decision == move.Undo && !o.Undo
+	if last.Finished && last.Plan.Direction == o.Direction && !beginsAnew && machine.Exists(unfinished.Journal(m.s).File(unfinished.MoveName)) {
 		return nil, errMoved // the last run was interrupted before it could say so
 	}
 	return m.run.Propose(ctx, o.Undo)

@@ -27,6 +27,7 @@ func readOrDefault(path string) settings.Settings {
 	s, err := settings.Read(path)
 	if err != nil { // a fresh host gets its settings only in one of the steps
 		s = settings.Default()
+		s.Path = path
 	}
 	return s
 }
@@ -35,9 +36,7 @@ func readOrDefault(path string) settings.Settings {
 func DescribeInterrupted(path string) (lines []string) {
 	s := readOrDefault(path)
 	entries, err := Journal(s).Interrupted()
-	if entry := findMoveWithoutEntry(s); entry != nil {
-		entries = append(entries, *entry)
-	}
+	entries = applyMoveState(s, entries)
 	if from := findResetSource(s); from != "" {
 		resume := advice.Run("suffrage cluster reset --from %s", from).As("suffrage")
 		entries = append(entries, procedure.Entry{Name: "reset", Resume: WithConfig(resume, path)})

@@ -49,11 +49,20 @@ func IsMoveDecided(s settings.Settings) bool {
 	return machine.ReadJSON(MoveFile(s), &state) == nil && state.Decision != ""
 }
 
-// findMoveWithoutEntry returns an entry for an open move that the journal lacks, or nil. Older versions write none.
-func findMoveWithoutEntry(s settings.Settings) *procedure.Entry {
+// applyMoveState corrects the interrupted entries by the state of the last move. Older versions write no entry, and
+// another host may have undone the move.
+func applyMoveState(s settings.Settings, entries []procedure.Entry) []procedure.Entry {
 	var state move.State
-	if machine.Exists(Journal(s).File(MoveName)) || machine.ReadJSON(MoveFile(s), &state) != nil || !state.Open() {
-		return nil
+	if machine.ReadJSON(MoveFile(s), &state) != nil || state.Plan == nil {
+		return entries
 	}
-	return &procedure.Entry{Name: MoveName, Resume: state.Plan.Direction.Command()}
+	if state.Open() && !machine.Exists(Journal(s).File(MoveName)) {
+		entries = append(entries, procedure.Entry{Name: MoveName, Resume: WithConfig(state.Plan.Direction.Command(), s.Path)})
+	}
+	for i, entry := range entries {
+		if entry.Name == MoveName && state.Decision == move.Undo {
+			entries[i].Resume = WithConfig(state.Plan.Direction.UndoCommand(), s.Path)
+		}
+	}
+	return entries
 }
