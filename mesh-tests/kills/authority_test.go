@@ -33,7 +33,7 @@ func (h *testHost) checkOnlyNewCA(old *x509.Certificate) {
 
 // With K3s a rotation restarts no etcd, so it is quick enough to run many times.
 func TestRotate(t *testing.T) {
-	if ranInSandbox(t) {
+	if ranOnEmptyMachine(t) {
 		return
 	}
 	h := newK3sHost(t)
@@ -43,7 +43,7 @@ func TestRotate(t *testing.T) {
 }
 
 func TestResumedRotationRestartsEachVoterTwice(t *testing.T) {
-	if ranInSandbox(t) {
+	if ranOnEmptyMachine(t) {
 		return
 	}
 	hosts := newFleet(t, 3, 0)
@@ -77,7 +77,7 @@ func (h *testHost) loseCA() {
 
 // h3 never gets its line, so the new CA cannot finish between two kills.
 func TestResetCA(t *testing.T) {
-	if ranInSandbox(t) {
+	if ranOnEmptyMachine(t) {
 		return
 	}
 	hosts := newFleet(t, 1, 2)
@@ -94,7 +94,7 @@ func TestResetCA(t *testing.T) {
 }
 
 func TestResetAsksTheGuardsAfterAFailedOrder(t *testing.T) {
-	if ranInSandbox(t) {
+	if ranOnEmptyMachine(t) {
 		return
 	}
 	h := newFleet(t, 3, 0)[0]

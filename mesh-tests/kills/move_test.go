@@ -58,7 +58,7 @@ var moves = []struct {
 
 // TestAdoptAndRelease undoes each move at the last moment, and then completes it.
 func TestAdoptAndRelease(t *testing.T) {
-	if ranInSandbox(t) {
+	if ranOnEmptyMachine(t) {
 		return
 	}
 	h := newK3sHost(t)
@@ -80,7 +80,7 @@ func TestAdoptAndRelease(t *testing.T) {
 }
 
 func TestAdoptAfterAKilledUndo(t *testing.T) {
-	if ranInSandbox(t) {
+	if ranOnEmptyMachine(t) {
 		return
 	}
 	h := newK3sHost(t)
@@ -97,7 +97,7 @@ func TestAdoptAfterAKilledUndo(t *testing.T) {
 
 // Older versions have no journal, and the oldest only count the steps.
 func TestMoveOfAnOlderVersionContinues(t *testing.T) {
-	if ranInSandbox(t) {
+	if ranOnEmptyMachine(t) {
 		return
 	}
 	h := newK3sHost(t)
@@ -119,7 +119,7 @@ func TestMoveOfAnOlderVersionContinues(t *testing.T) {
 }
 
 func TestDryRunOfAMoveStopsNothing(t *testing.T) {
-	if ranInSandbox(t) {
+	if ranOnEmptyMachine(t) {
 		return
 	}
 	h := newK3sHost(t)

@@ -41,7 +41,7 @@ func (h *testHost) restoreWithKills(from string) {
 }
 
 func TestRestoreAndRejoin(t *testing.T) {
-	if ranInSandbox(t) {
+	if ranOnEmptyMachine(t) {
 		return
 	}
 	hosts := newFleet(t, 1, 1)
@@ -62,7 +62,7 @@ func TestRestoreAndRejoin(t *testing.T) {
 }
 
 func TestRestoreWithK3s(t *testing.T) {
-	if ranInSandbox(t) {
+	if ranOnEmptyMachine(t) {
 		return
 	}
 	h := newK3sHost(t)
@@ -86,7 +86,7 @@ func (h *testHost) replaceWithKills(dead *testHost) (r view.HostReplaced) {
 }
 
 func TestReplaceVoterWithTheCA(t *testing.T) {
-	if ranInSandbox(t) {
+	if ranOnEmptyMachine(t) {
 		return
 	}
 	hosts := newFleet(t, 3, 0)
@@ -99,7 +99,7 @@ func TestReplaceVoterWithTheCA(t *testing.T) {
 }
 
 func TestReplaceStandby(t *testing.T) {
-	if ranInSandbox(t) {
+	if ranOnEmptyMachine(t) {
 		return
 	}
 	h1, h2 := newFleet(t, 1, 0)[0], newHost(t, 2)

@@ -4,13 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"log/slog"
 	"net/netip"
 	"os"
-	"os/exec"
 	"path/filepath"
-	"syscall"
 	"testing"
 	"time"
 
@@ -19,11 +16,10 @@ import (
 	"suffrage/internal/base/identity"
 	"suffrage/internal/daemon"
 	"suffrage/internal/owner/machine"
+	"suffrage/mesh-tests/apart"
 )
 
 const (
-	// sandboxVariable is set in the namespaces of a test.
-	sandboxVariable = "SUFFRAGE_KILLS_SANDBOX"
 	// testProgram is this program, also if a mount hides its file.
 	testProgram = "/proc/self/exe"
 	patience    = 3 * time.Minute
@@ -65,34 +61,25 @@ func writeFile(t *testing.T, path, content string) {
 	must(t, os.MkdirAll(filepath.Dir(path), 0o755), os.WriteFile(path, []byte(content), 0o600))
 }
 
-// ranInSandbox runs the test again in namespaces of its own, and returns true. In there it returns false.
-func ranInSandbox(t *testing.T) bool {
-	if os.Getenv(sandboxVariable) != "" && os.Getpid() == 1 {
-		furnishSandbox(t)
-		return false
-	}
+// ranOnEmptyMachine runs the test again in a sandbox, whose processes end with it. In there it returns false.
+func ranOnEmptyMachine(t *testing.T) bool {
 	if testing.Short() {
 		t.Skip("starts etcd")
 	}
-	t.Parallel()
-
-	cmd := exec.CommandContext(t.Context(), testProgram, "-test.v", "-test.timeout=8m", "-test.run=^"+t.Name()+"$")
-	cmd.Env, cmd.Stdout, cmd.Stderr = []string{sandboxVariable + "=1", "TMPDIR=/run"}, t.Output(), t.Output()
-	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: unix.CLONE_NEWNS | unix.CLONE_NEWNET | unix.CLONE_NEWPID}
-	if err := cmd.Start(); errors.Is(err, fs.ErrPermission) {
+	if os.Geteuid() != 0 {
 		t.Skip("SKIPPED: no mount namespace")
-	} else {
-		must(t, err)
 	}
-	if err := cmd.Wait(); err != nil {
-		t.Error(err)
+	if apart.RanInSandbox(t, unix.CLONE_NEWPID) {
+		return true
 	}
-	return true
+	furnishSandbox(t)
+	return false
 }
 
 // furnishSandbox hides the machine's files and its system bus, and gives the loopback interface the hosts' addresses.
 func furnishSandbox(t *testing.T) {
-	must(t, unix.Mount("", "/", "", unix.MS_REC|unix.MS_PRIVATE, ""))
+	os.Clearenv()
+	t.Setenv("TMPDIR", "/run")
 	must(t, unix.Mount("proc", "/proc", "proc", 0, ""))
 	for _, dir := range []string{"/etc", "/run", "/usr/local", "/var/lib"} {
 		must(t, unix.Mount("tmpfs", dir, "tmpfs", 0, "mode=755"))
@@ -101,12 +88,9 @@ func furnishSandbox(t *testing.T) {
 	writeFile(t, "/etc/group", "root:x:0:\nsuffrage:x:0:\n")
 	must(t, os.MkdirAll("/etc/polkit-1/rules.d", 0o755), os.MkdirAll("/etc/systemd/system", 0o755))
 
-	socket, err1 := unix.Socket(unix.AF_INET, unix.SOCK_DGRAM, 0)
-	loopback, err2 := unix.NewIfreq("lo")
-	must(t, err1, err2)
+	socket, err := unix.Socket(unix.AF_INET, unix.SOCK_DGRAM, 0)
+	must(t, err)
 	defer unix.Close(socket)
-	loopback.SetUint16(unix.IFF_UP)
-	must(t, unix.IoctlIfreq(socket, unix.SIOCSIFFLAGS, loopback))
 	for n := 1; n <= 3; n++ {
 		alias, err := unix.NewIfreq(fmt.Sprint("lo:", n))
 		must(t, err)

@@ -18,6 +18,7 @@ import (
 	"suffrage/internal/owner/machine"
 	"suffrage/internal/owner/unfinished"
 	"suffrage/internal/service/admission"
+	"suffrage/mesh-tests/apart"
 )
 
 // command plans and applies one command, as a new process would.
@@ -66,7 +67,7 @@ type scenario struct {
 }
 
 func killInEach(t *testing.T, scenarios ...scenario) {
-	if ranInSandbox(t) {
+	if apart.RanInSandbox(t) {
 		return
 	}
 	for i, s := range scenarios {
@@ -158,7 +159,7 @@ func TestLeaveSurvivesKills(t *testing.T) {
 
 // Older versions wrote the same files in the same order, and no journal.
 func TestCommandsContinueWithoutJournal(t *testing.T) {
-	if ranInSandbox(t) {
+	if apart.RanInSandbox(t) {
 		return
 	}
 	killAndForget := func(t *testing.T, run command, points ...string) {
@@ -186,7 +187,7 @@ func TestCommandsContinueWithoutJournal(t *testing.T) {
 }
 
 func TestJournalOfJoin(t *testing.T) {
-	if ranInSandbox(t) {
+	if apart.RanInSandbox(t) {
 		return
 	}
 	h := newSandboxHost(t)
@@ -222,7 +223,7 @@ func TestJournalOfJoin(t *testing.T) {
 }
 
 func TestPlansChangeNothing(t *testing.T) {
-	if ranInSandbox(t) {
+	if apart.RanInSandbox(t) {
 		return
 	}
 	h := newSandboxHost(t)

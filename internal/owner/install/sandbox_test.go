@@ -6,17 +6,14 @@ import (
 	"io/fs"
 	"log/slog"
 	"maps"
-	"net"
 	"net/netip"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"testing"
 	"time"
 
@@ -37,49 +34,10 @@ import (
 	"suffrage/internal/service/admission"
 	"suffrage/internal/service/agent"
 	"suffrage/membership/host"
-	"suffrage/mesh-tests/apart"
 )
 
-// ranInSandbox runs a test again in a process with a network and mounts of its own. There init, join and leave can
-// use their usual paths and ports. It returns false in that process.
-func ranInSandbox(t *testing.T) bool {
-	if apart.Inside() {
-		raiseLoopback(t)
-		wal.SegmentSizeBytes = 1 << 20 // allocating etcd's usual log would take most of the time
-		return false
-	}
-	isolate := func(c *exec.Cmd) {
-		c.SysProcAttr.Unshareflags = syscall.CLONE_NEWNS | syscall.CLONE_NEWNET // Go also makes all mounts private
-		if os.Geteuid() != 0 {
-			c.SysProcAttr.Cloneflags = syscall.CLONE_NEWUSER
-			c.SysProcAttr.UidMappings = []syscall.SysProcIDMap{{HostID: os.Geteuid(), Size: 1}}
-			c.SysProcAttr.GidMappings = []syscall.SysProcIDMap{{HostID: os.Getegid(), Size: 1}}
-		}
-	}
-	probe := exec.Command("true")
-	probe.SysProcAttr = &syscall.SysProcAttr{}
-	isolate(probe)
-	if err := probe.Run(); err != nil {
-		t.Skipf("no mount namespace: %v", err)
-	}
-	apart.Run(t, func(c *exec.Cmd) {
-		isolate(c)
-		c.Args = append(c.Args, fmt.Sprint("-test.short=", testing.Short()))
-	})
-	return true
-}
-
-// raiseLoopback fails if loopback is up already, because then this process is in no new namespace.
-func raiseLoopback(t *testing.T) {
-	if lo, err := net.InterfaceByName("lo"); err != nil || lo.Flags&net.FlagUp != 0 {
-		t.Fatalf("this process is in no sandbox: %v", err)
-	}
-	socket, socketErr := unix.Socket(unix.AF_INET, unix.SOCK_DGRAM, 0)
-	request, err := unix.NewIfreq("lo")
-	must(t, socketErr, err)
-	defer unix.Close(socket)
-	request.SetUint16(unix.IFF_UP)
-	must(t, unix.IoctlIfreq(socket, unix.SIOCSIFFLAGS, request))
+func init() {
+	wal.SegmentSizeBytes = 1 << 20 // allocating etcd's usual log would take most of the time
 }
 
 // hostDirs are the directories that init, join and leave change.
