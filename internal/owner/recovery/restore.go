@@ -215,6 +215,8 @@ func (r *restorer) checkAndRun(ctx context.Context, p procedure.Procedure) error
 		if err := cmp.Or(r.checkOldClusterGone(ctx), durable.Sync(filepath.Dir(unfinished.RestoreDir(r.s)))); err != nil {
 			return fmt.Errorf("nothing was changed: %w", err)
 		}
+	}
+	if r.state.Former == nil && !slices.Contains(r.state.Done, "aside") { // older versions begin without this proof
 		r.state.Former = signReplacement(r.s)
 	}
 	err := p.Run(ctx)

@@ -21,12 +21,32 @@ func (f *lostFleet) interruptedAfter(step string) settings.Settings {
 	return r.s
 }
 
+// storeAsOlderVersion replaces the journal with the file of an older version.
+func storeAsOlderVersion(t *testing.T, s settings.Settings, done string) {
+	old := `{"from":"own","host":"h1","address":"127.0.0.1","voters":3,"members":["h2","h3"],"gone":["h2","h3"],
+		"places":[{"Host":"h3","Peer":"http://127.0.0.3:1","Client":"http://127.0.0.3:2"}],"done":` + done + `}`
+	must(t, os.RemoveAll(string(unfinished.Journal(s))), os.WriteFile(s.Data+"-restore/restore.json", []byte(old), 0o600))
+}
+
+func TestRestoreOfAnOlderVersionTellsTheOldHosts(t *testing.T) {
+	f := newLostFleet(t, "etcd")
+	s := f.interruptedAfter("stop")
+	storeAsOlderVersion(t, s, "null")
+	r := f.restorer(s.Path, founding.Own)
+	must(t, r.confirmAndRestore(t.Context(), nil, "", new([]string)))
+	if r.state.Former == nil || r.state.Places[0].Peer == "" {
+		t.Errorf("the proof or the address for the old hosts is missing: %+v", r.state)
+	}
+}
+
 func TestRestoreOfAnOlderVersionContinues(t *testing.T) {
 	f := newLostFleet(t, "etcd")
-	s := f.interruptedAfter("identity")
-	const old = `{"from":"own","host":"h1","address":"127.0.0.1","voters":3,"members":["h2","h3"],"gone":["h2","h3"],
-		"places":[],"done":["stop","copy","aside","settings"]}`
-	must(t, os.RemoveAll(string(unfinished.Journal(s))), os.WriteFile(s.Data+"-restore/restore.json", []byte(old), 0o600))
+	s := f.interruptedAfter("settings")
+	e, err := f.restorer(s.Path, founding.Own).quietInstaller(t.Context())
+	must(t, err)
+	_, err = e.CreateFleet(t.Context(), 3) // older versions write the number of voters into the host list
+	must(t, err)
+	storeAsOlderVersion(t, s, `["stop","copy","aside","settings"]`)
 	if unfinished.CheckRestoreComplete(s.Path) == nil {
 		t.Error("status does not name the restore")
 	}
