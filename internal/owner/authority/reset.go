@@ -290,7 +290,7 @@ func (a *resetter) restartOwnEtcd(ctx context.Context, f *fleet.Client) error {
 }
 
 // restartInMaintenance restarts this host's etcd without its agent. It asks the guards again: the failed order may
-// have taken minutes, and its maintenance has ended, so another voter may be down by now.
+// have taken minutes, and its maintenance has ended, so another voter may have gone down.
 func restartInMaintenance(ctx context.Context, f *fleet.Client, actor action.Actor) error {
 	down := action.Maintenance{
 		Actor: actor, Host: f.Settings.Host, For: action.RestartDowntime, Wait: 2 * time.Minute,

@@ -36,8 +36,8 @@ import (
 // moveTimeout bounds each wait for a service.
 const moveTimeout = 10 * time.Minute
 
-// retry calls try until it succeeds. what says what is missing meanwhile.
-func (m *mover) retry(ctx context.Context, what string, try func(context.Context) error) error {
+// retryUntilReady calls try until it succeeds. what says what is missing meanwhile.
+func (m *mover) retryUntilReady(ctx context.Context, what string, try func(context.Context) error) error {
 	var last error
 	err := procedure.Wait(ctx, m.progress, moveTimeout, func(ctx context.Context) string {
 		ctx, cancel := rtt.WithTimeout(ctx, localk3s.AccessTimeout, 8*rtt.Quorum)
@@ -74,7 +74,7 @@ func (m *mover) startNewEtcd(ctx context.Context, v survey) error {
 		return err
 	}
 	if m.run.Board != nil { // while no controller runs
-		err := m.retry(ctx, fmt.Sprintf("etcd does not answer yet (%s says more)",
+		err := m.retryUntilReady(ctx, fmt.Sprintf("etcd does not answer yet (%s says more)",
 			advice.Run("journalctl -u suffrage-member")), func(ctx context.Context) error {
 			return m.withFleet(func(f *fleet.Client) error {
 				return f.Call(ctx, func(ctx context.Context) error { return m.forgetOldCluster(ctx, f) })
@@ -87,7 +87,7 @@ func (m *mover) startNewEtcd(ctx context.Context, v survey) error {
 	if v.Store == "" {
 		return nil
 	}
-	return m.retry(ctx, fmt.Sprintf("the datastore endpoint does not answer yet (%s says more)",
+	return m.retryUntilReady(ctx, fmt.Sprintf("the datastore endpoint does not answer yet (%s says more)",
 		advice.Run("journalctl -u suffrage-agent")), func(ctx context.Context) error {
 		r, err := getAsK3s(ctx, s, "/bootstrap/", clientv3.WithPrefix(), clientv3.WithCountOnly())
 		if err == nil && r.Count == 0 {
@@ -134,7 +134,7 @@ func (m *mover) waitAPIServer(ctx context.Context, v survey) error {
 	if v.Store == "" {
 		return nil
 	}
-	return m.retry(ctx, fmt.Sprintf("the API server does not answer yet (%s says more)",
+	return m.retryUntilReady(ctx, fmt.Sprintf("the API server does not answer yet (%s says more)",
 		advice.Run("journalctl -u %s", v.Unit)), func(ctx context.Context) error {
 		admin, err := localk3s.AdminConfig(v.K3s)
 		if err == nil {
@@ -144,8 +144,8 @@ func (m *mover) waitAPIServer(ctx context.Context, v survey) error {
 	})
 }
 
-// acceptNewCluster does once what concerns the whole fleet. The coordinator may be no server after an
-// adoption, so the first server cleans up Kubernetes, and accepts the cluster.
+// acceptNewCluster updates Kubernetes and accepts the new cluster, on one host. After an adoption that
+// is the first server, because the coordinator may be no server.
 func (m *mover) acceptNewCluster(ctx context.Context, v survey) error {
 	p := m.plan()
 	const waits = "Kubernetes or etcd does not answer yet"
@@ -163,18 +163,18 @@ func (m *mover) acceptNewCluster(ctx context.Context, v survey) error {
 	switch {
 	case p.Direction == move.Adopt && p.Servers[0] == m.s.Host:
 		if p.From == move.Embedded {
-			if err := m.retry(ctx, waits, func(ctx context.Context) error { return m.leaveKubernetes(ctx, v) }); err != nil {
+			if err := m.retryUntilReady(ctx, waits, func(ctx context.Context) error { return m.leaveKubernetes(ctx, v) }); err != nil {
 				return err
 			}
 		}
 	case p.Direction == move.Release && m.run.Board != nil:
-		if err := m.retry(ctx, waits, func(ctx context.Context) error { return m.enterKubernetes(ctx, v) }); err != nil {
+		if err := m.retryUntilReady(ctx, waits, func(ctx context.Context) error { return m.enterKubernetes(ctx, v) }); err != nil {
 			return err
 		}
 	default:
 		return nil
 	}
-	return m.retry(ctx, waits, accept)
+	return m.retryUntilReady(ctx, waits, accept)
 }
 
 // leaveKubernetes copies the marks on Nodes to etcd. It removes what was true of K3s's etcd, and the
@@ -296,7 +296,7 @@ func (m *mover) fetchToken(ctx context.Context, s settings.Settings) error {
 	r := admission.Renewal{Host: s.Host, Key: key, Fleet: s.HostList(), Dir: s.Dir, Kept: standby.Kept(s.Data),
 		NeedsToken: func(context.Context, time.Time) bool { return true }}
 	what := fmt.Sprintf("the command on %s has not finished yet", m.run.Coordinator)
-	return m.retry(ctx, what, func(ctx context.Context) error {
+	return m.retryUntilReady(ctx, what, func(ctx context.Context) error {
 		_, err := r.Renew(ctx, time.Now())
 		if err == nil && !machine.Exists(authority.HostKubeconfig(s)) {
 			err = errors.New("the CA gave no token for Kubernetes")

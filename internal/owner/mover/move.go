@@ -87,7 +87,7 @@ func (a *Move) Prepare(ctx context.Context, _ *fleet.Client, _ action.StateFunc)
 	if !complete && !upcoming.State.Open() {
 		upcoming.State = move.State{} // the stored one is that of the last move
 	}
-	p.Steps, err = action.ListSteps(ctx, m.s.Host, m.procedure(&upcoming, a.Undo))
+	p.Steps, err = action.ListSteps(ctx, m.s.Host, m.newProcedure(&upcoming, a.Undo))
 	if plan != nil {
 		p.Report, p.Phrase = view.MovePlan(plan)+"\n", plan.Phrase()
 		p.Digest = action.Digest(plan.From, plan.Hosts, plan.Servers, plan.Voters, plan.Peers, p.Steps)
@@ -203,7 +203,7 @@ func (m *mover) proposePlan(ctx context.Context, o Options) (*move.Plan, error) 
 	return m.run.Propose(ctx, o.Undo)
 }
 
-func (m *mover) procedure(r *move.Run, undo bool) procedure.Procedure {
+func (m *mover) newProcedure(r *move.Run, undo bool) procedure.Procedure {
 	p := procedure.Procedure{
 		Name: unfinished.MoveName, Resume: r.Direction.Command(),
 		Journal: unfinished.Journal(m.s), Progress: r.Tell, Steps: r.Steps(undo),
@@ -217,7 +217,7 @@ func (m *mover) procedure(r *move.Run, undo bool) procedure.Procedure {
 
 // runProcedure runs the steps. Before the decision its error also names the way back.
 func (m *mover) runProcedure(ctx context.Context, undo bool) error {
-	err := m.procedure(m.run, undo).Run(ctx)
+	err := m.newProcedure(m.run, undo).Run(ctx)
 	if err != nil && !undo && m.run.State.Decision == "" {
 		return advice.Errorf("%w\n  → To go back: %s", err, unfinished.WithConfig(m.run.Direction.UndoCommand(), m.s.Path))
 	}
@@ -237,7 +237,7 @@ func (m *mover) describeResult() view.MoveResult {
 func (m *mover) newRun(o Options, list *identity.List) (*move.Run, error) {
 	r := &move.Run{
 		Host: m.s.Host, Direction: o.Direction, Coordinator: list.Signer().Name,
-		Inspect: m.gatherFacts, Script: m.script(o.Direction),
+		Inspect: m.gatherFacts, Script: m.newScript(o.Direction),
 		Tell: func(line string) { m.progress.Printf("%s", view.Wrap(line, "")) },
 		Save: func(s move.State) error {
 			if err := os.MkdirAll(m.workDir(s.Plan), 0o700); err != nil {

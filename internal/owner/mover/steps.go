@@ -25,8 +25,8 @@ import (
 	"suffrage/snapshots"
 )
 
-// script lists this host's steps. Each of them can run again.
-func (m *mover) script(d move.Direction) move.Script {
+// newScript lists this host's steps. Each of them can run again.
+func (m *mover) newScript(d move.Direction) move.Script {
 	// step gives do the stored survey. Without one nothing was changed, so there is nothing to undo.
 	step := func(name, says, dryRun string, do func(context.Context, survey) error) move.Step {
 		return move.Step{Name: name, Says: says, DryRun: dryRun, Do: func(ctx context.Context) error {

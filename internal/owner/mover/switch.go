@@ -99,7 +99,7 @@ func (m *mover) switchBack(ctx context.Context, v survey) error {
 
 // restoreOldDatastore gives the old datastore its name again. The new one is kept too.
 func (m *mover) restoreOldDatastore(v survey) error {
-	// After SQLite the new etcd is where the old one was. What is there is old, unless that is aside.
+	// After SQLite both etcds use the same directory. It has the new one only if the old one is aside.
 	isNew := m.plan().Peers[m.s.Host] != "" && (!slices.Contains(v.Old, v.New) || machine.Exists(m.keptName(v.New)))
 	if isNew {
 		if err := durable.MoveAside(v.New, v.New+".undone-"+m.plan().ID); err != nil {
@@ -158,7 +158,7 @@ func (m *mover) applySettings(ctx context.Context, v survey, fromText, toText []
 	return localk3s.ServeDatastore(ctx, to.Path)
 }
 
-// nameServerToJoin gives a server what init would: where to join if its member is ever removed.
+// nameServerToJoin tells a K3s server where to join if its member is ever removed, as init does.
 func (m *mover) nameServerToJoin(ctx context.Context, h standby.Host, v survey) error {
 	if v.Store == "" {
 		return nil

@@ -65,7 +65,7 @@ func (a *Rejoin) Prepare(ctx context.Context, _ *fleet.Client, _ action.StateFun
 		p.Phrase = "the old fleet of " + m.s.Host + " is gone"
 	}
 	var result Rejoined
-	steps := a.procedure(&m, at.Addr(), leaves, &result)
+	steps := a.newProcedure(&m, at.Addr(), leaves, &result)
 	p.Steps, err = action.ListSteps(ctx, m.s.Host, steps)
 	p.Digest = action.Digest(p.Phrase, p.Steps)
 	return p, func() (Rejoined, error) {
@@ -85,8 +85,8 @@ func (a *Rejoin) Apply(ctx context.Context, f *fleet.Client) (Rejoined, error) {
 	return action.CheckAndCommit(ctx, f, a)
 }
 
-// procedure has the name of a plain join, because that can finish it too.
-func (a *Rejoin) procedure(m *localHost, first netip.Addr, leaves bool, result *Rejoined) procedure.Procedure {
+// newProcedure returns the steps under the name of a plain join, because that command can finish them too.
+func (a *Rejoin) newProcedure(m *localHost, first netip.Addr, leaves bool, result *Rejoined) procedure.Procedure {
 	p := procedure.Procedure{
 		Name: install.JoinName, Resume: a.AddFlags(advice.Sudo("suffrage join %s CODE --aside", a.Authority)),
 		Journal: unfinished.Journal(m.s), Progress: a.Progress,

@@ -34,7 +34,7 @@ func TestMoveAsideContinues(t *testing.T) {
 
 func TestRejoinResumesWithItsFlags(t *testing.T) {
 	a := &Rejoin{Options: install.Options{Config: "/srv/h2.yaml", Address: "192.0.2.2"}, Authority: "192.0.2.1"}
-	got := a.procedure(&localHost{s: settings.Default()}, netip.Addr{}, false, nil).Resume.Plain()
+	got := a.newProcedure(&localHost{s: settings.Default()}, netip.Addr{}, false, nil).Resume.Plain()
 	if want := "sudo suffrage join 192.0.2.1 CODE --aside --address 192.0.2.2 --config /srv/h2.yaml"; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}

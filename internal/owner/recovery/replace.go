@@ -39,7 +39,7 @@ func (a *ReplaceHost) Prepare(ctx context.Context, f *fleet.Client, read action.
 	}
 	result := view.HostReplaced{}
 	result.Host, result.K3s = a.Host, f.Settings.Distro().Embedded
-	steps := r.procedure(f, &result)
+	steps := r.newProcedure(f, &result)
 	p.Steps, err = action.ListSteps(ctx, f.Settings.Host, steps)
 	p.Digest = action.Digest(p.Report, p.Steps)
 	return p, func() (view.HostReplaced, error) {

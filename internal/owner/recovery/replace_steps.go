@@ -22,9 +22,9 @@ const replacePrefix = "replace-"
 
 func (a *replacer) entryName() string { return replacePrefix + a.Host }
 
-// procedure removes the dead host, gives its vote away, and then ends its credentials. That comes last, because a new
+// newProcedure returns the steps of a replacement. The old credentials end last, because a new
 // CA may need a restart of each voter. The plan has left out what is done, so the journal decides nothing.
-func (a *replacer) procedure(f *fleet.Client, r *view.HostReplaced) procedure.Procedure {
+func (a *replacer) newProcedure(f *fleet.Client, r *view.HostReplaced) procedure.Procedure {
 	p := procedure.Procedure{
 		Name: a.entryName(), Resume: unfinished.WithConfig(advice.Sudo("suffrage host replace %s", a.Host), f.Settings.Path),
 		Journal: unfinished.Journal(f.Settings), Progress: f.Progress,

@@ -78,7 +78,7 @@ type Restored = install.Outcome[view.RestoreResult]
 // Prepare verifies the backup, and refuses while the old cluster answers. It writes only in the working directory.
 func (a *Restore) Prepare(ctx context.Context, _ *fleet.Client, _ action.StateFunc) (p action.Preview, _ action.Commit[Restored], err error) {
 	if a.staged == nil {
-		if err := a.stage(ctx); err != nil {
+		if err := a.stageBackup(ctx); err != nil {
 			return p, nil, err
 		}
 	}
@@ -87,11 +87,11 @@ func (a *Restore) Prepare(ctx context.Context, _ *fleet.Client, _ action.StateFu
 	if !r.resumes {
 		p.Phrase = r.confirmationPhrase()
 	}
-	p.Steps, err = action.ListSteps(ctx, r.state.Host, r.procedure())
+	p.Steps, err = action.ListSteps(ctx, r.state.Host, r.newProcedure())
 	p.Digest = action.Digest(r.From, p.Phrase, p.Steps)
 	return p, func() (Restored, error) {
 		defer a.Close()
-		err := r.checkAndRun(ctx, r.procedure())
+		err := r.checkAndRun(ctx, r.newProcedure())
 		return r.result, err
 	}, err
 }
@@ -115,8 +115,8 @@ func (a *Restore) Close() {
 	}
 }
 
-// stage reads this host, and loads the interrupted restore or plans a new one.
-func (a *Restore) stage(ctx context.Context) error {
+// stageBackup reads this host, and loads the interrupted restore or plans a new one.
+func (a *Restore) stageBackup(ctx context.Context) error {
 	m, err := openLocalHost(a.Options)
 	if err == nil {
 		err = cmp.Or(unfinished.CheckNoMove(m.s), checkEntryPointRestores(ctx))

@@ -34,17 +34,17 @@ import (
 	"suffrage/membership/host"
 )
 
-func (r *restorer) procedure() procedure.Procedure {
+func (r *restorer) newProcedure() procedure.Procedure {
 	return procedure.Procedure{
 		Name: unfinished.RestoreName, Resume: unfinished.WithConfig(advice.Sudo("suffrage init --from %s", r.From), r.Config),
 		Journal: unfinished.Journal(r.s), Data: &r.state, Finished: r.state.Done,
-		Steps: r.steps(), Progress: r.Progress,
+		Steps: r.listSteps(), Progress: r.Progress,
 	}
 }
 
-// steps lists the steps of this restore. The step "stop" disables all units, so a reboot in between starts nothing.
+// listSteps returns the steps of this restore. The step "stop" disables all units, so a reboot in between starts nothing.
 // A recorded step must not run again, because clients may have written to the new cluster.
-func (r *restorer) steps() []procedure.Step {
+func (r *restorer) listSteps() []procedure.Step {
 	steps := []procedure.Step{{Name: "old-file", Do: r.removeOldFile, Always: true}}
 	add := func(name, title, dryRun string, do func(context.Context) error) {
 		steps = append(steps, procedure.Step{Name: name, Title: title, Details: []string{dryRun}, Do: do})

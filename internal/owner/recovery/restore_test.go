@@ -144,7 +144,7 @@ func (r *restorer) confirmAndRestore(ctx context.Context, confirm func(string) e
 			return err
 		}
 	}
-	p := r.procedure()
+	p := r.newProcedure()
 	p.Steps = slices.DeleteFunc(p.Steps, func(s procedure.Step) bool { return s.Name == "fleet" })
 	for i, step := range p.Steps {
 		if step.Always {
@@ -170,7 +170,7 @@ func TestRestoreContinuesAfterEachStep(t *testing.T) {
 	must(t, err)
 	for from, newHost := range map[string]func() string{f.bundle: func() string { return f.newHost("") }, founding.Own: f.newSurvivor} {
 		var names []string
-		for _, step := range f.restorer(f.newHost(""), from).steps() {
+		for _, step := range f.restorer(f.newHost(""), from).listSteps() {
 			if !step.Always {
 				names = append(names, step.Name)
 			}
