@@ -52,9 +52,12 @@ func LockDirectory(dir string) (unlock func(), err error) {
 	}
 	if err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
 		f.Close()
-		return nil, fmt.Errorf("nothing was changed: another command is changing the settings in %s (%w): wait for its end", dir, err)
+		return nil, fmt.Errorf("nothing was changed: another command is changing the files in %s (%w): wait for its end", dir, err)
 	}
-	return func() { f.Close() }, nil
+	return func() {
+		_ = unix.Flock(int(f.Fd()), unix.LOCK_UN) // a child that is just being spawned would keep the lock after Close
+		f.Close()
+	}, nil
 }
 
 // ReadJSON decodes a file. It leaves the value as it is if the file does not exist.

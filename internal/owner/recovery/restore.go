@@ -11,7 +11,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
 
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/durable"
@@ -150,19 +149,15 @@ func (r *restorer) lockWorkDir() (unlock func(), err error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, err
 	}
-	f, err := os.Open(dir)
+	release, err := machine.LockDirectory(dir)
 	if err != nil {
 		return nil, err
-	}
-	if err := syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err != nil {
-		f.Close()
-		return nil, fmt.Errorf("another restore runs on this host: wait until it has ended (%w)", err)
 	}
 	return func() {
 		if !unfinished.IsRestoreOpen(r.s) {
 			_ = os.RemoveAll(dir) // the next restore tries again
 		}
-		f.Close()
+		release()
 	}, nil
 }
 
