@@ -49,12 +49,19 @@ func findUser(uid, loginUID string, getenv func(string) string) string {
 	viaSudo := uid == rootUID && sudoUser != ""
 	hasLogin := loginUID != "" && loginUID != noLoginUID && loginUID != rootUID
 	switch {
-	case viaSudo && (!hasLogin || getenv("SUDO_UID") == loginUID):
+	case viaSudo && !hasLogin:
+		return sudoUser
+	case viaSudo && getenv("SUDO_UID") == loginUID && !isKnownUser(loginUID):
 		return sudoUser // sudo also knows the names that are not in /etc/passwd
 	case hasLogin:
 		return lookUpUser(loginUID)
 	}
 	return lookUpUser(uid)
+}
+
+func isKnownUser(uid string) bool {
+	_, err := user.LookupId(uid)
+	return err == nil
 }
 
 func lookUpUser(uid string) string {
