@@ -211,6 +211,9 @@ k3s-test: build lab
 	  root=$$(mesh-tests/pods.sh); docker=$$(mesh-tests/docker.sh); kubernetes=$$(mesh-tests/kube.sh); \
 	  K3S_BIN='$(K3S_BIN)' SUFFRAGE_BIN=$(CURDIR)/$(BIN) SUFFRAGE_ROOT=$$root SUFFRAGE_DOCKER_ROOT=$$docker SUFFRAGE_KUBE_APISERVER=$$kubernetes/kube-apiserver \
 	    go test -count=1 -timeout 180m -v -run $(call only,TestPods) ./mesh-tests/systemd; \
+	  tailscale=$$(mesh-tests/tailscale.sh); \
+	  K3S_BIN='$(K3S_BIN)' SUFFRAGE_BIN=$(CURDIR)/$(BIN) SUFFRAGE_LAB_BIN=$(LAB) SUFFRAGE_ROOT=$$root SUFFRAGE_TAILSCALE=$$tailscale \
+	    go test -count=1 -timeout 30m -v -run TestK3sVPNAuth ./mesh-tests/systemd; \
 	  K3S_BIN='$(K3S_BIN)' SUFFRAGE_BIN=$(CURDIR)/$(BIN) SUFFRAGE_ROOT=$$root go test -count=1 -timeout 20m -v -run 'TestNewK3s|TestAdoptSQLite' ./mesh-tests/systemd; exit; \
 	fi; \
 	kubernetes=$$(mesh-tests/kube.sh); \

@@ -61,7 +61,8 @@ func (c cluster) await(what string, try func() error) {
 	polltest.Every(c.t, 3*time.Second, 8*time.Minute, what, try)
 }
 
-func bootCluster(t *testing.T) cluster {
+// findK3sForKubelets returns the real K3s. It skips the test unless the hosts can run its kubelet.
+func findK3sForKubelets(t *testing.T) string {
 	t.Helper()
 	program := os.Getenv(k3s.Variable)
 	if program == "" {
@@ -73,8 +74,18 @@ func bootCluster(t *testing.T) cluster {
 	if _, err := os.Stat(filepath.Join(lab.root, "usr/bin/containerd")); err != nil {
 		t.Skip("SKIPPED: these hosts have no containerd: run make k3s-test")
 	}
-	c := cluster{&fleet{t: t, names: []string{"h1", "h2", "h3", "h4"}, voters: []string{"h1", "h2", "h3"}, hosts: map[string]*machine{}}}
-	image := makePodImage(t)
+	return program
+}
+
+// newCluster returns a cluster whose hosts are not booted yet.
+func newCluster(t *testing.T) cluster {
+	return cluster{&fleet{t: t, names: []string{"h1", "h2", "h3", "h4"}, voters: []string{"h1", "h2", "h3"}, hosts: map[string]*machine{}}}
+}
+
+func bootCluster(t *testing.T) cluster {
+	t.Helper()
+	program := findK3sForKubelets(t)
+	c, image := newCluster(t), makePodImage(t)
 	for i, name := range c.names {
 		m := bootNode(t, name, fmt.Sprintf("%s%d", podsMesh, i+11), image)
 		c.hosts[name] = m
@@ -128,8 +139,14 @@ func (c cluster) startK3s(m *machine) {
 	}
 	m.put(k3sConfig, settings+"server: "+first+"\n")
 	_ = m.installK3s("server", token) // K3s exits while another server joins, and systemd starts it again
+	c.awaitK3s(m)
+}
+
+// awaitK3s waits until the unit for the host's role is ready.
+func (c cluster) awaitK3s(m *machine) {
+	c.t.Helper()
 	c.await("K3s is ready on "+m.name, func() error {
-		_, err := m.try("systemctl", "is-active", "k3s")
+		_, err := m.try("systemctl", "is-active", c.k3sUnit(m.name))
 		return err
 	})
 }
