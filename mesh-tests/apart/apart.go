@@ -32,6 +32,7 @@ func Inside() bool { return os.Getenv(variable) != "" }
 func Run(t *testing.T, prepare func(*exec.Cmd)) {
 	t.Helper()
 	t.Parallel()
+	defer awaitRoom()()
 	self, err := os.Executable()
 	if err != nil {
 		t.Fatal(err)
