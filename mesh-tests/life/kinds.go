@@ -44,6 +44,7 @@ func init() {
 		{usage: "pause", commands: "pause, resume", traits: beside | whileAway, run: (*life).pause},
 		{usage: "mark eligible|ineligible|pin|unpin|witness|unwitness HOST", traits: beside | whileAway, run: (*life).mark,
 			commands: "host eligible, host ineligible, host pin, host unpin, host witness, host unwitness"},
+		{usage: "api eligible|ineligible|pin|unpin HOST", traits: whileAway, only: native, run: (*life).markByAPI},
 		{usage: "lead VOTER", commands: "lead", traits: beside, run: (*life).lead},
 		{usage: "swap VOTER STANDBY", commands: "swap", reports: 6, traits: major, run: (*life).swap},
 		{usage: "retry VOTER STANDBY", commands: "operations retry", reports: 6, traits: major, run: (*life).retry},
