@@ -15,18 +15,14 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/datastore/member/membertest"
-	"suffrage/mesh-tests/history"
 )
 
 // TestLeadershipMoves: no write fails while etcd's leadership goes round, and the
 // watch has no gap. A write that is sent to a follower then would be lost now and
 // then, and fail seconds later.
 func TestLeadershipMoves(t *testing.T) {
-	history.Retry(t, tryLeadershipMoves)
-}
-
-func tryLeadershipMoves(t *testing.T) (disturbed error) {
-	f := newFleet(t, nil)
+	t.Parallel()
+	f := newSteadyFleet(t, nil)
 	f.leads("it leads", anywhere)
 	judge := f.write()
 	c := f.direct()
@@ -39,17 +35,14 @@ func tryLeadershipMoves(t *testing.T) (disturbed error) {
 			return f.e.Facts().Writes == want
 		})
 	}
-	return judge()
+	judge()
 }
 
 // TestRemovalAskedFor: a voter whose removal is asked for is left before it goes,
 // and one that is removed and gone fails nothing.
 func TestRemovalAskedFor(t *testing.T) {
-	history.Retry(t, tryRemovalAskedFor)
-}
-
-func tryRemovalAskedFor(t *testing.T) (disturbed error) {
-	f := newFleet(t, func(o *Options, c *membertest.Cluster) { o.Address = c.Members[2].Address }) // its own voter
+	t.Parallel()
+	f := newSteadyFleet(t, func(o *Options, c *membertest.Cluster) { o.Address = c.Members[2].Address }) // its own voter
 	leader := f.leads("it leads", anywhere).Writes
 	own := f.id("h3")
 	c := f.direct()
@@ -79,7 +72,7 @@ func tryRemovalAskedFor(t *testing.T) (disturbed error) {
 	}
 	_, _ = f.Members[2].Wait()
 	time.Sleep(time.Second)
-	return judge()
+	judge()
 }
 
 // TestVoterFrozen: a voter that still accepts and says nothing is left, and what
@@ -200,10 +193,7 @@ func TestAgentRestarted(t *testing.T) {
 // TestRestartedBehindASocket: where somebody else holds the socket, as systemd
 // does, nothing fails while the agent restarts.
 func TestRestartedBehindASocket(t *testing.T) {
-	history.Retry(t, tryRestartedBehindASocket)
-}
-
-func tryRestartedBehindASocket(t *testing.T) (disturbed error) {
+	t.Parallel()
 	var held *net.TCPListener
 	again := func(o *Options) {
 		file, err := held.File()
@@ -215,7 +205,7 @@ func tryRestartedBehindASocket(t *testing.T) (disturbed error) {
 			t.Fatal(err)
 		}
 	}
-	f := newFleet(t, func(o *Options, _ *membertest.Cluster) {
+	f := newSteadyFleet(t, func(o *Options, _ *membertest.Cluster) {
 		l, err := net.Listen("tcp", o.Config.Listen)
 		if err != nil {
 			t.Fatal(err)
@@ -233,7 +223,7 @@ func tryRestartedBehindASocket(t *testing.T) (disturbed error) {
 		f.start()
 		f.leads("it leads", anywhere)
 	}
-	return judge()
+	judge()
 }
 
 // TestAddressTaken: it says so, and listens once the address is free.

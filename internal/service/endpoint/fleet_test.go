@@ -20,6 +20,7 @@ import (
 	"go.uber.org/zap"
 
 	"suffrage/fitness"
+	"suffrage/internal/datastore/member"
 	"suffrage/internal/datastore/member/membertest"
 	"suffrage/membership/etcd"
 	"suffrage/mesh-tests/history"
@@ -35,28 +36,6 @@ type fleet struct {
 	log    *said
 	client *clientv3.Client
 	gone   int // the first so many members are no more
-	moved  uint64
-}
-
-// elections are those that nobody asked for, since a term: on a machine that is busy
-// elsewhere etcd has some, and what fails then is etcd's.
-func (f *fleet) elections(since uint64) uint64 { return f.term() - since - f.moved }
-
-// term is etcd's, of which every election and every move of the leadership makes one.
-func (f *fleet) term() (term uint64) {
-	f.t.Helper()
-	c := f.direct()
-	defer c.Close()
-	f.until("a member tells its term", func() bool {
-		ctx, cancel := context.WithTimeout(f.t.Context(), 5*time.Second)
-		defer cancel()
-		s, err := c.Status(ctx, f.Endpoints()[f.gone])
-		if err == nil {
-			term = s.RaftTerm
-		}
-		return err == nil
-	})
-	return term
 }
 
 // alive are the members that were not swapped out.
@@ -102,7 +81,19 @@ func options(t testing.TB, c *membertest.Cluster) (Options, *said) {
 
 func newFleet(t *testing.T, change func(*Options, *membertest.Cluster)) *fleet {
 	t.Helper()
-	f := &fleet{Cluster: membertest.New(t, membertest.Options{}), t: t}
+	return startFleet(t, membertest.Options{}, change)
+}
+
+// newSteadyFleet is for tests in which no write may fail. It has K3s's election timeout, so a busy machine causes no election.
+func newSteadyFleet(t *testing.T, change func(*Options, *membertest.Cluster)) *fleet {
+	t.Helper()
+	steady := func(c *member.Config) { c.ElectionTimeout = fitness.Duration(5 * time.Second) }
+	return startFleet(t, membertest.Options{Set: steady}, change)
+}
+
+func startFleet(t *testing.T, o membertest.Options, change func(*Options, *membertest.Cluster)) *fleet {
+	t.Helper()
+	f := &fleet{Cluster: membertest.New(t, o), t: t}
 	f.o, f.log = options(t, f.Cluster)
 	if change != nil {
 		change(&f.o, f.Cluster)
@@ -162,30 +153,37 @@ func (f *fleet) until(what string, so func() bool) {
 
 // write begins to write and to watch; the function that it gives ends both, and
 // judges: no call failed, none was lost, and the watch saw every write.
-func (f *fleet) write() (judge func() (disturbed error)) {
+func (f *fleet) write() (judge func()) {
 	f.t.Helper()
 	ctx, stop := context.WithCancel(f.t.Context())
-	since := f.term() - f.moved
 	w := &writes{client: f.client, ended: make(chan struct{})}
 	go w.run(ctx)
 	watched := f.client.Watch(f.t.Context(), "w/", clientv3.WithPrefix(), clientv3.WithRev(1))
 	h := history.Clients{Client: f.client, Prefix: "h/"}
-	histories := make(chan func() error, 1)
+	histories := make(chan func(), 1)
 	go func() {
 		got, seen := h.Run(ctx)
-		histories <- func() error { return history.JudgeAttempt(f.t, got, seen, w.failed, f.elections(since)) }
+		histories <- func() { f.judge(got, seen, w.failed) }
 	}()
-	return func() error {
+	return func() {
 		f.t.Helper()
 		stop()
 		<-w.ended
-		disturbed := (<-histories)()
+		(<-histories)()
 		f.t.Logf("%d writes, longest %v; repeated %v", w.done, w.slowest, testutil.ToFloat64(f.o.Metrics.repeated))
-		if w.done == 0 && disturbed == nil {
+		if w.done == 0 {
 			f.t.Error("no write was acknowledged")
 		}
 		w.watched(f.t, watched)
-		return disturbed
+	}
+}
+
+// judge fails the test for a wrong history, and for the error of each call that was tried only once.
+func (f *fleet) judge(h history.History, seen history.Writes, failures []string) {
+	f.t.Helper()
+	history.Judge(f.t, h, seen, "")
+	for _, failure := range failures {
+		f.t.Error(failure)
 	}
 }
 
@@ -300,7 +298,6 @@ func (f *fleet) moveLeader(c *clientv3.Client, to *membertest.Member) {
 			f.t.Logf("move the leader to %s: %v", to.Name, err)
 			return false
 		}
-		f.moved++
 		return true
 	})
 }

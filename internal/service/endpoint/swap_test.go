@@ -11,7 +11,6 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"suffrage/internal/datastore/member/membertest"
-	"suffrage/mesh-tests/history"
 	"suffrage/mesh-tests/kubetest"
 )
 
@@ -19,40 +18,33 @@ import (
 // swap makes and with the annotation: no write fails, none is lost, and the watch
 // has no gap.
 func TestEveryVoter(t *testing.T) {
-	history.Retry(t, tryEveryVoter)
-}
-
-func tryEveryVoter(t *testing.T) (disturbed error) {
-	f := newFleet(t, func(o *Options, c *membertest.Cluster) { o.Address = c.Members[0].Address })
+	t.Parallel()
+	f := newSteadyFleet(t, func(o *Options, c *membertest.Cluster) { o.Address = c.Members[0].Address })
 	f.leads("it leads", anywhere)
 	judge := f.write()
 	f.swapEvery()
-	return judge()
+	judge()
 }
 
 // TestKubernetesEveryVoter is the same below a Kubernetes API server, whose
 // ConfigMaps are written, read and created all the time.
 func TestKubernetesEveryVoter(t *testing.T) {
 	kubetest.Need(t)
-	history.Retry(t, tryKubernetesEveryVoter)
-}
-
-func tryKubernetesEveryVoter(t *testing.T) (disturbed error) {
-	f := newFleet(t, func(o *Options, c *membertest.Cluster) { o.Address = c.Members[0].Address })
+	t.Parallel()
+	f := newSteadyFleet(t, func(o *Options, c *membertest.Cluster) { o.Address = c.Members[0].Address })
 	f.leads("it leads", anywhere)
 	server := kubetest.Over(t, f.Members[0].Address, kubetest.Below{Endpoints: []string{"http://" + f.o.Config.Listen}})
 	maps := server.ConfigMaps("endpoint")
 	ctx, stop := context.WithCancel(context.Background())
 	defer stop()
-	since := f.term() - f.moved
-	judged := make(chan func() error, 1)
+	judged := make(chan func(), 1)
 	go func() {
 		h, seen := maps.Run(ctx)
-		judged <- func() error { return history.JudgeAttempt(t, h, seen, maps.Errors(), f.elections(since)) }
+		judged <- func() { f.judge(h, seen, maps.Errors()) }
 	}()
 	f.swapEvery()
 	stop()
-	disturbed = (<-judged)()
+	(<-judged)()
 	for _, cached := range []bool{false, true} {
 		f.until("every ConfigMap that was made is listed", func() bool {
 			missing, err := maps.Missing(t.Context(), cached)
@@ -62,7 +54,6 @@ func tryKubernetesEveryVoter(t *testing.T) (disturbed error) {
 			return len(missing) == 0
 		})
 	}
-	return disturbed
 }
 
 // swapEvery swaps each of the first voters for a new one, or with -short the first.
