@@ -53,7 +53,20 @@ func (f *Fleet) scriptLinks() error {
 			for _, to := range f.Nodes {
 				delays[to.Name] = f.Network.Get(from.Number, to.Number).Delay
 			}
-			s.Hosts[from.Name] = scripted.Host{DelayTo: delays}
+			h := s.Hosts[from.Name]
+			h.DelayTo = delays
+			s.Hosts[from.Name] = h
+		}
+	})
+}
+
+// ScriptFsync makes the scripted agents of some hosts report this time for an fsync. Zero means a fast disk.
+func (f *Fleet) ScriptFsync(took time.Duration, hosts ...string) error {
+	return f.script.Change(func(s *scripted.Script) {
+		for _, name := range hosts {
+			h := s.Hosts[name]
+			h.Fsync = took
+			s.Hosts[name] = h
 		}
 	})
 }

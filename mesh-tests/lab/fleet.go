@@ -36,6 +36,9 @@ type Plan struct {
 	Controllers []string
 	// Disks are the hosts whose data is on a Disk, Spaces those with it on a Space.
 	Disks, Spaces []string
+	// LooseDiskLimits let a host on a Disk be fit. Each call to a Disk waits for a core, and on a busy machine
+	// that alone misses the default limits.
+	LooseDiskLimits bool
 	// Uplinks are the round trips that hosts' links add, one a second, in a loop. A negative one is
 	// lost. With Uplinks the lab sets all links itself, from the start.
 	Uplinks map[string][]time.Duration

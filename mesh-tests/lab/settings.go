@@ -14,7 +14,7 @@ import (
 // instead of five minutes.
 const Period = 25 * time.Millisecond
 
-// diskLimit is the limit for fsyncs in a fleet with Disks. A bucket of etcd's histogram ends there.
+// diskLimit is the limit for fsyncs with LooseDiskLimits. A bucket of etcd's histogram ends there.
 const diskLimit = 32 * time.Millisecond
 
 // All hosts share one machine's memory. Whatever else a settings file has is left to its default,
@@ -40,8 +40,7 @@ func (p Plan) settings(f *demo.Fleet, h demo.Host) (any, error) {
 	if !p.Scripted {
 		limits["memory_used_max"] = 1
 	}
-	if len(p.Disks) > 0 {
-		// Each call to a Disk waits for a core. On a busy machine that alone misses etcd's limits.
+	if p.LooseDiskLimits {
 		limits["wal_fsync"], limits["backend_commit"] = diskLimit.String(), "1s"
 	}
 	s := section{

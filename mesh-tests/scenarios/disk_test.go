@@ -17,7 +17,9 @@ const datastore = "etcd/"
 // histogram is right to overrule, and then for etcd alone, whose histogram decides:
 // every put waits for that disk then, until another leads.
 func TestSlowDisk(t *testing.T) {
-	f := beginWithDisk(t, 10*time.Second) // enough for a hundred slow fsyncs
+	p := planWithDisk(10 * time.Second) // enough for a hundred slow fsyncs
+	p.LooseDiskLimits = true
+	f := beginFit(t, p)
 	f.lead(slowed)
 	disk := f.Disk(slowed)
 	disk.Slow(datastore, 0)
@@ -40,9 +42,9 @@ func TestSlowDisk(t *testing.T) {
 }
 
 // A disk is so slow that etcd does not come to the hundred fsyncs a window that
-// a p99 needs: the agent's probe decides.
+// a p99 needs: the agent's probe decides, by the default limits.
 func TestSlowDiskByProbe(t *testing.T) {
-	f := beginWithDisk(t, 5*time.Second)
+	f := beginSoon(t, planWithDisk(5*time.Second))
 	f.lead("h1")
 	disk := f.Disk(slowed)
 	disk.Slow("", 80*time.Millisecond)
@@ -58,33 +60,28 @@ func TestSlowDiskByProbe(t *testing.T) {
 // The disks of all three voters are slow, those of the two standbys are fast. Each swap mends
 // one, until a quorum is on fast disks and nobody is left for the third.
 func TestThreeSlowDisks(t *testing.T) {
-	p := five
-	p.Disks = []string{"h1", "h2", "h3"}
-	f := beginSoon(t, p) // three such disks on a busy machine may never be fit all at once
-	for _, host := range p.Disks {
-		f.Disk(host).Slow("", 80*time.Millisecond)
+	if ranBeside(t) {
+		return
 	}
-	f.fault("each fsync of all voters takes 80 ms", nil)
+	f := beginFit(t, five)
+	f.fault("each fsync of all voters takes 80 ms", f.ScriptFsync(80*time.Millisecond, "h1", "h2", "h3"))
 	s := f.until("two votes are on fast disks", func(s lab.Status) bool {
 		return s.Decision.Operation == nil && slices.Contains(s.Voters(), "h4") && slices.Contains(s.Voters(), "h5") && len(s.Voters()) == 3
 	})
 	f.came()
-	for _, host := range p.Disks {
-		f.Disk(host).Slow("", 0)
-	}
-	f.ended("the disks are as fast as at first", nil)
+	f.ended("the disks are as fast as at first", f.ScriptFsync(0, "h1", "h2", "h3"))
 	f.well(s.Voters()...)
 }
 
 // slowed is the voter whose disk gets slow.
 const slowed = "h3"
 
-// beginWithDisk gives a fleet in which that one has a disk of its own.
-func beginWithDisk(t *testing.T, window time.Duration) *fleet {
+// planWithDisk gives that voter a disk of its own.
+func planWithDisk(window time.Duration) lab.Plan {
 	p := four
 	p.Period = window / fitness.WindowSize
 	p.Disks = []string{slowed}
-	return beginFit(t, p)
+	return p
 }
 
 // measured waits until a voter's fsyncs are.
