@@ -10,11 +10,15 @@ import (
 	"sync"
 	"time"
 
+	"suffrage/internal/base/poll"
 	"suffrage/internal/base/rtt"
 )
 
 // readyTime is how long servers have to say that they are ready, on a LAN. Each reads from etcd for that.
 const readyTime = 3 * time.Second
+
+// readyPause lies between two checks of one server.
+const readyPause = 500 * time.Millisecond
 
 // errNoServer means that no host runs an API server that is ready.
 var errNoServer = errors.New("no host has an API server that is ready")
@@ -107,19 +111,7 @@ func (t *turns) ready(req *http.Request) string {
 	for _, s := range servers {
 		go func() {
 			at := net.JoinHostPort(s, req.URL.Port())
-			ask, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+at+"/readyz", nil)
-			if err == nil {
-				ask.Header.Set("Authorization", req.Header.Get("Authorization"))
-				var resp *http.Response
-				if resp, err = t.RoundTripper.RoundTrip(ask); err == nil {
-					_, _ = io.Copy(io.Discard, io.LimitReader(resp.Body, maxAnswer))
-					resp.Body.Close()
-					if resp.StatusCode >= http.StatusInternalServerError {
-						err = errNoServer
-					}
-				}
-			}
-			if err != nil {
+			if !t.isReady(ctx, at, req.Header.Get("Authorization")) {
 				at = ""
 			}
 			found <- at
@@ -131,6 +123,28 @@ func (t *turns) ready(req *http.Request) string {
 		}
 	}
 	return ""
+}
+
+// isReady asks one server. A server gives etcd two seconds for this check, and on a slow link one lost packet
+// can use them up. So there it asks again after a failed check, until ctx ends.
+func (t *turns) isReady(ctx context.Context, at, authorization string) bool {
+	ask, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+at+"/readyz", nil)
+	if err != nil {
+		return false
+	}
+	ask.Header.Set("Authorization", authorization)
+	for {
+		resp, err := t.RoundTripper.RoundTrip(ask)
+		if err != nil {
+			return false
+		}
+		_, _ = io.Copy(io.Discard, io.LimitReader(resp.Body, maxAnswer))
+		resp.Body.Close()
+		mayBeLate := resp.StatusCode == http.StatusInternalServerError && rtt.Slowest() > 0
+		if !mayBeLate || !poll.Sleep(ctx, readyPause) {
+			return resp.StatusCode < http.StatusInternalServerError
+		}
+	}
 }
 
 func to(req *http.Request, at string) *http.Request {

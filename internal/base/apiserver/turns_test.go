@@ -4,10 +4,15 @@ import (
 	"errors"
 	"net/http"
 	"net/http/httptest"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"sync"
 	"testing"
+	"testing/synctest"
+	"time"
+
+	"suffrage/internal/base/rtt"
 )
 
 // servers are API servers by address, whose answers a test chooses.
@@ -96,5 +101,29 @@ func TestFindReady(t *testing.T) {
 	api.Close()
 	if got := c.FindReady(t.Context()); got != "" {
 		t.Errorf("it finds %q, which has stopped", got)
+	}
+}
+
+func TestFailedReadyCheckIsRepeatedOnSlowLinks(t *testing.T) {
+	laptop := netip.MustParseAddr("10.0.0.1")
+	defer rtt.Record(laptop, 0)
+	for _, tt := range []struct {
+		roundTrip, readyAfter time.Duration
+		want                  error
+	}{
+		{0, 2 * time.Second, errNoServer},
+		{600 * time.Millisecond, 2 * time.Second, nil},
+		{600 * time.Millisecond, time.Minute, errNoServer},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			rtt.Record(laptop, tt.roundTrip)
+			s := &servers{}
+			s.codes.Store(laptop.String(), http.StatusInternalServerError)
+			time.AfterFunc(tt.readyAfter, func() { s.codes.Store(laptop.String(), http.StatusOK) })
+			rt := &turns{RoundTripper: s, servers: func() []string { return []string{laptop.String()} }}
+			if _, err := rt.RoundTrip(httptest.NewRequest(http.MethodPost, "https://10.0.0.9:6443/x", nil)); err != tt.want {
+				t.Errorf("%+v: %v", tt, err)
+			}
+		})
 	}
 }
