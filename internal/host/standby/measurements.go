@@ -52,7 +52,7 @@ func (h Host) checkClock(ctx context.Context) Check {
 				continue
 			}
 			off := values[len(values)/2]
-			text := fmt.Sprintf("%s %+.0f ms", s.Peer, off*1000)
+			text := fmt.Sprintf("%s %+d ms", s.Peer, int64(math.Round(off*1000)))
 			if math.Abs(off) > fitness.ClockWarning {
 				far = append(far, text)
 			} else {
