@@ -114,8 +114,9 @@ CLOCK ?= $(LAB)
 lab:
 	mesh-tests/lab.sh $(if $(CLOCK),,--no-clock)
 
-# Tests with scripted samples run side by side: one for each core, or PARALLEL=n.
-BESIDE := $(PARALLEL:%=-parallel %)
+# Tests with scripted samples run side by side while the cores have time left, and at most PARALLEL of them.
+PARALLEL ?= $(shell expr 2 '*' $$(getconf _NPROCESSORS_ONLN))
+BESIDE    = -parallel $(PARALLEL)
 
 # Booted hosts, each with systemd as its first process: mesh-tests/README.md. It
 # needs root, and installs with apt what is missing. SUITE=bookworm is Debian 12.

@@ -2,7 +2,7 @@
 //
 // The fleets of a suite all use the same addresses and ports. With a process each, they can have a network
 // namespace each. go test first runs the other tests of a package, one at a time. Then it runs these, as
-// many at once as -parallel allows.
+// many at once as the cores have time for, and as -parallel allows.
 package apart
 
 import (
