@@ -40,6 +40,8 @@ func (l *life) enter(h *host, line string, step *Step) result {
 	l.intent.note(line, r.ok())
 	if !r.ok() {
 		l.hints = append(hintsOf(h, r.printed), l.hints...)
+	} else if last := lastLines(r.printed, 1); strings.HasPrefix(last, "warning: ") {
+		l.hints = append(hintsOf(h, last), l.hints...)
 	}
 	return r
 }

@@ -49,6 +49,8 @@ type uninstaller struct {
 	progress    fleet.Progress
 	// restores are the planned changes that undo standby.Prepare. did are the changes that this run has made.
 	restores, did []string
+	// warnings are printed last, because nobody finds them among twenty changes.
+	warnings []string
 }
 
 // leaveState is in the journal, because the last steps run when the host list is gone.
@@ -114,7 +116,7 @@ func (a *LeaveAction) Changes() view.StandbyDone {
 	if a.leaver == nil {
 		return view.StandbyDone{}
 	}
-	return view.StandbyDone{Host: a.leaver.s.Host, Did: a.leaver.did}
+	return view.StandbyDone{Host: a.leaver.s.Host, Did: slices.Concat(a.leaver.did, a.leaver.warnings)}
 }
 
 // readHost reads what this host is to its fleet. The journal tells what an interrupted run has already taken away.

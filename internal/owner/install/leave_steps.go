@@ -75,6 +75,11 @@ func (l *uninstaller) newStep(name, title string, planned []string, do func(cont
 	}}
 }
 
+// warn notes something that is left for the owner to do.
+func (l *uninstaller) warn(format string, values ...any) {
+	l.warnings = append(l.warnings, "warning: "+fmt.Sprintf(format, values...))
+}
+
 func (l *uninstaller) stopEndpoint(ctx context.Context) ([]string, error) {
 	return localk3s.StopServingDatastore(ctx, l.s)
 }
@@ -117,8 +122,9 @@ func (l *uninstaller) leaveList(ctx context.Context) ([]string, error) {
 		err = admission.Newcomer{Key: key, Host: self, Authority: l.list.Authority}.Leave(ctx, l.s.HostList(), founded)
 	}
 	if err != nil {
-		return []string{fmt.Sprintf("still on the fleet's list (%v): run %s",
-			err, advice.Sudo("suffrage host remove %s", l.s.Host).On(l.list.Signer().Name))}, nil
+		l.warn("%s is still on the fleet's list (%v): run %s",
+			l.s.Host, err, advice.Sudo("suffrage host remove %s", l.s.Host).On(l.list.Signer().Name))
+		return nil, nil
 	}
 	l.Unlisted = true
 	return []string{"take " + l.s.Host + " off the fleet's list"}, nil
@@ -236,8 +242,8 @@ func (l *uninstaller) revokeKubernetesAccess(ctx context.Context) ([]string, err
 		return errors.Join(nodes.Forget(ctx, l.s.Host), apiserver.Delete(ctx, admin, rules))
 	}()
 	if err != nil { // nobody uses them any more
-		return []string{fmt.Sprintf("Suffrage's permissions are still in Kubernetes (%v): run: %s", err,
-			advice.Sudo("kubectl delete namespace suffrage"))}, nil
+		l.warn("Suffrage's permissions are still in Kubernetes (%v): run: %s", err, advice.Sudo("kubectl delete namespace suffrage"))
+		return nil, nil
 	}
 	return []string{"delete Suffrage's rules and its Lease in Kubernetes"}, nil
 }
