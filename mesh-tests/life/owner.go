@@ -60,6 +60,9 @@ func (l *life) insist(h *host, line string, own bool) (r result) {
 		if r = l.enter(h, line, step); r.ok() || r.disturbed || own && (l.away != nil || l.isBeside) || time.Now().After(deadline) {
 			return r
 		}
+		if strings.Contains(r.printed, "A new CA ends all invitations") { // the step gets a new line
+			return r
+		}
 		isNew := func(a hint) bool {
 			return !slices.Contains(followed, a.line) && !a.conditional && l.applies(a) && !runs(a.line, readOnly...)
 		}

@@ -92,7 +92,8 @@ func (e *Installer) explainRefusal(err error, at netip.AddrPort) error {
 		return fmt.Errorf("%s is not let in: %s", e.Settings.Host, r.Text)
 	}
 	if _, ok := errors.AsType[*admission.OtherKeyError](err); ok {
-		return advice.Errorf("%s: %w: compare the address with the line that '%s' printed", at, err, advice.Sudo("suffrage host invite"))
+		return advice.Errorf("%s: %w\n  → Compare the address with the line that you got\n  → A new CA ends all invitations. If the fleet has one, run %s",
+			at, err, advice.Sudo("suffrage host invite").On("a voter"))
 	}
 	if errors.Is(err, admission.ErrNoAnswer) {
 		return fmt.Errorf("%s: %w: is the address right, does suffrage-authority run there, and is port %d open between the hosts?", at, err, at.Port())
