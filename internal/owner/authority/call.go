@@ -3,10 +3,13 @@ package authority
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net/netip"
+	"syscall"
 	"time"
 
 	"suffrage/internal/base/advice"
+	"suffrage/internal/base/poll"
 	"suffrage/internal/fleet"
 	"suffrage/internal/fleet/settings"
 	"suffrage/internal/service/admission"
@@ -21,29 +24,45 @@ func Call(ctx context.Context, path string, progress fleet.Progress, name string
 	defer progress.IfSlow("Waiting for the authority; it asks all hosts first")()
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Minute) // on slow links the CA needs minutes to revoke all tokens
 	defer cancel()
-	l, err := s.HostList().LoadList()
-	if err != nil || l.Signer().Name == s.Host {
-		if err = admission.Command(ctx, s.AuthorityDir(), name, w, into); !errors.Is(err, admission.ErrNoAuthority) {
+	for began := time.Now(); ; {
+		mayBeStarting, err := sendRequest(ctx, s, name, w, into)
+		if !mayBeStarting || time.Since(began) >= startTime || !poll.Sleep(ctx, startTime/10) {
 			return err
 		}
-		if l != nil && !RunsHere(s, l) {
-			return advice.Errorf("%w: put its folder back, or restore it from a copy: %s", err, advice.Sudo("suffrage authority take"))
+	}
+}
+
+// startTime is how long Call waits for a CA that does not listen. After a swap the CA moves by itself, and the host
+// list names its new host a moment before the service runs there.
+const startTime = 5 * time.Second
+
+// sendRequest tries once. mayBeStarting is true if the CA's host is up, and the request has not reached the service.
+func sendRequest(ctx context.Context, s settings.Settings, name string, w admission.OwnerRequest, into any) (mayBeStarting bool, err error) {
+	l, err := s.HostList().LoadList()
+	if err != nil || l.Signer().Name == s.Host {
+		switch err = admission.Command(ctx, s.AuthorityDir(), name, w, into); {
+		case !errors.Is(err, admission.ErrNoAuthority):
+			return false, err
+		case admission.Active(s.AuthorityDir()):
+			return true, advice.Errorf("%w: %s", err, advice.Sudo("systemctl start suffrage-authority"))
+		case l != nil:
+			return true, advice.Errorf("%w: put its folder back, or restore it from a copy: %s", err, advice.Sudo("suffrage authority take"))
 		}
-		return advice.Errorf("%w: %s; a fleet that was set up by hand has none", err, advice.Sudo("systemctl start suffrage-authority"))
+		return false, fmt.Errorf("%w, and %s has no signed host list: run the same command on a voter; a fleet that was set up by hand has no authority", err, s.Host)
 	}
 	if _, known := l.Roots[s.Host]; !known {
-		return advice.Errorf("%w: it runs on %s, so run the same command there; to allow it on every voter, run there: %s",
+		return false, advice.Errorf("%w: it runs on %s, so run the same command there; to allow it on every voter, run there: %s",
 			admission.ErrNoAuthority, l.Signer().Name, advice.Sudo("suffrage authority copies").There())
 	}
 	root, err := LoadRootKey(s)
 	if err != nil {
-		return err
+		return false, err
 	}
 	if err = admission.RemoteCommand(ctx, root, s.HostList(), name, w, into); errors.Is(err, admission.ErrNoAnswer) {
-		return advice.Errorf("%w\n  → If %s is gone for good: %s",
+		return errors.Is(err, syscall.ECONNREFUSED), advice.Errorf("%w\n  → If %s is gone for good: %s",
 			admission.NoAnswer(l), l.Signer().Name, advice.Sudo("suffrage host replace %s", l.Signer().Name))
 	}
-	return err
+	return false, err
 }
 
 // ParseAddress reads the CA's address as the operator types it. The port is optional.
