@@ -113,6 +113,9 @@ func (d *drawing) fleet(names []string) Fleet {
 	d.rand.Shuffle(len(names), func(i, j int) { names[i], names[j] = names[j], names[i] })
 	f := Fleet{Voters: pick(d.rand, []int{3, 3, 3, 5}), Mode: pick(d.rand, []string{"dry-run", "active"})}
 	f.Setup = slices.MinFunc(names, func(a, b string) int { return d.tried.setups[a] - d.tried.setups[b] })
+	if findSetup(f.Setup).released { // with five first voters the release itself fails, before the upgrade
+		f.Voters = 3
+	}
 	f.Standbys = min(pick(d.rand, []int{0, 1, 1, 2}), maxHosts-f.Voters)
 	f.Spares = min(d.rand.IntN(2), maxHosts-f.hosts())
 	f.Small = d.rand.IntN(3)
