@@ -45,7 +45,8 @@ type Service struct {
 	expired []string // of the silent ones, those whose certificate expired
 }
 
-// NextStep returns Next as a value, which a view renders for its reader.
+// NextStep returns what the owner should do about the state of the quorum. Its commands are values, so that a view can
+// write them for the host where they are read.
 func (s Service) NextStep() advice.Text { return s.Advice.Or(s.Next) }
 
 // SetNext replaces the next step.
