@@ -115,7 +115,7 @@ lab:
 	mesh-tests/lab.sh $(if $(CLOCK),,--no-clock)
 
 # Tests with scripted samples run side by side while the cores have time left, and at most PARALLEL of them.
-PARALLEL ?= $(shell expr 2 '*' $$(getconf _NPROCESSORS_ONLN))
+PARALLEL ?= $(shell expr 1 + $$(getconf _NPROCESSORS_ONLN))
 BESIDE    = -parallel $(PARALLEL)
 
 # Booted hosts, each with systemd as its first process: mesh-tests/README.md. It
