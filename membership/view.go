@@ -103,7 +103,7 @@ type Member struct {
 	Responding bool `json:"responding"`
 	// Error is why it does not respond.
 	Error string `json:"error,omitempty"`
-	// Since is when Responding last changed.
+	// Since is when Responding last changed. The silence of a new voter counts from its promotion.
 	Since time.Time `json:"since,omitzero"`
 	// Leader is the ID of the member that it follows. RaftTerm is the term of that leader.
 	Leader   string `json:"leader,omitempty"`

@@ -41,6 +41,7 @@ type Observer struct {
 // responseState tells whether a member responds, and since when that is so.
 type responseState struct {
 	responding bool
+	learner    bool
 	since      time.Time
 }
 
@@ -125,11 +126,13 @@ func (o *Observer) trackSince(ob *Observation) {
 	for i := range ob.Members {
 		m := &ob.Members[i]
 		r, ok := o.seen[m.ID]
-		if !ok || r.responding != m.Responding {
-			r = responseState{m.Responding, ob.At}
-		}
 		m.Since = r.since
-		now[m.ID] = r
+		// A learner answers nobody while it copies the datastore. That is no outage of the voter that it becomes.
+		promotedInSilence := r.learner && !m.Learner && !m.Responding
+		if !ok || r.responding != m.Responding || promotedInSilence {
+			m.Since = ob.At
+		}
+		now[m.ID] = responseState{responding: m.Responding, learner: m.Learner, since: m.Since}
 	}
 	o.seen = now
 }

@@ -64,7 +64,11 @@ func (p *Controller) gatherInputs() membership.Inputs {
 			x.Name, x.ClientURLs = m.Host, []string{"https://" + m.Host + ":2379"}
 		}
 		x.Responding = c.answers(m) && !p.cannot[m.Host]
-		x.Since = p.trackState(m.ID, x.Responding, now)
+		if m.Learner {
+			x.Since = p.trackState("learner "+m.ID, x.Responding, now) // as in etcd.Observer, its silence is not the voter's
+		} else {
+			x.Since = p.trackState(m.ID, x.Responding, now)
+		}
 		if x.Responding {
 			x.Leader, x.RaftTerm, x.RaftIndex, x.AppliedIndex, x.Version, x.DBSize, x.Opinion = c.Leader, c.Term, m.Index, m.Index, "3.7.3", 1<<20, c.opinion
 			if c.Now.Sub(c.Changed) < settleTime && c.Changed.Unix()%3 == int64(i) {
