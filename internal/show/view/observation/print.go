@@ -255,23 +255,22 @@ func tableNotes(r observe.Report) []string {
 
 // mergeRefusals makes one refusal of those about the same unsafe version.
 func mergeRefusals(refusals []membership.Refusal) []membership.Refusal {
-	var out []membership.Refusal
-	at := map[string]int{}
+	subjects := map[string][]string{} // by detail
 	for _, r := range refusals {
-		words := strings.Fields(r.Next)
-		name := slices.IndexFunc(words, func(word string) bool { return strings.TrimRight(word, ",;:") == r.Subject })
-		if r.Code != membership.UnsafeVersion || name < 0 {
-			out = append(out, r)
-			continue
+		if r.Code == membership.UnsafeVersion {
+			subjects[r.Detail] = append(subjects[r.Detail], r.Subject)
 		}
-		i, known := at[r.Detail]
-		if !known {
-			at[r.Detail] = len(out)
-			out = append(out, r)
-			continue
+	}
+	var out []membership.Refusal
+	for _, r := range refusals {
+		if all := subjects[r.Detail]; r.Code == membership.UnsafeVersion && len(all) > 1 {
+			if r.Subject != all[0] {
+				continue
+			}
+			r.Subject = strings.Join(all, ", ")
+			r.SetNext(advice.Textf("%s; then do the same on %s", r.NextStep(), strings.Join(all[1:], ", ")))
 		}
-		words[name] = out[i].Subject + ", " + words[name]
-		out[i].Subject, out[i].Next = out[i].Subject+", "+r.Subject, strings.Join(words, " ")
+		out = append(out, r)
 	}
 	return out
 }
