@@ -29,7 +29,8 @@ func TestCommandsStayOutOfProse(t *testing.T) {
 		names = append(names, c.Name())
 	}
 	command := regexp.MustCompile(`(^|[^\w/-]|%s)(suffrage (` + strings.Join(names, "|") + `)\b|sudo ($|%|-u|suffrage|k3s|rm|mv|cp|mkdir|tee|install)|` +
-		`(systemctl|journalctl|etcdctl|timedatectl) [a-z-]|ch(mod|own) \S|kubectl (-|get|describe|apply|create|delete|label|taint|annotate|drain|uncordon))`)
+		`docker compose (up|logs|exec)|k3s certificate|` +
+		`(systemctl|journalctl|etcdctl|timedatectl|useradd|apt-get) [a-z-]|ch(mod|own) \S|kubectl (-|get|describe|apply|create|delete|label|taint|annotate|drain|uncordon))`)
 	inspectProduct(t, func(at token.Position, node ast.Node) bool {
 		if name := nameOfUse(node); name == "advice.Run" || name == "advice.Sudo" || describing.MatchString(name) || isHelpText(at, node) {
 			return false

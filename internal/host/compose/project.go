@@ -13,6 +13,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"suffrage/internal/base/advice"
 	"suffrage/membership/host"
 )
 
@@ -55,7 +56,7 @@ func readProject(dir string) (*project, error) {
 		}
 	}
 	if _, has := p.services["suffrage"]; has {
-		return nil, errors.New("this project has the service suffrage already\n  → To start it: docker compose up -d")
+		return nil, advice.Errorf("this project has the service suffrage already\n  → To start it: %s", advice.Run("docker compose up -d"))
 	}
 	if _, has := p.services["install"]; has {
 		return nil, errors.New("this project has a service named install, and Suffrage needs that name: rename it")

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"suffrage/fitness"
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/httpclient"
 	"suffrage/internal/rules/distro"
 	"suffrage/membership/host"
@@ -91,7 +92,7 @@ func (c Client) callWithoutTimeout(ctx context.Context, socket, method, path str
 	transport := httpclient.NewTransport(httpclient.Options{Dial: httpclient.DialSocket(stateFile(c.data, socket)), SingleUse: true})
 	resp, err := transport.RoundTrip(req)
 	if err != nil { // not wrapped: a missing socket must not look like a missing file of the caller's
-		return fmt.Errorf("%s does not answer (%v): see 'docker compose logs' and docs/2-install/docker.md", who, err)
+		return advice.Errorf("%s does not answer (%v): see '%s' and docs/2-install/docker.md", who, err, advice.Run("docker compose logs"))
 	}
 	defer resp.Body.Close()
 	body := json.NewDecoder(io.LimitReader(resp.Body, maxAnswer))
@@ -101,7 +102,8 @@ func (c Client) callWithoutTimeout(ctx context.Context, socket, method, path str
 	var f failure
 	switch {
 	case body.Decode(&f) != nil:
-		return fmt.Errorf("%s answers %s: to upgrade it, which restarts K3s, run: docker compose up -d --force-recreate", who, resp.Status)
+		return advice.Errorf("%s answers %s: to upgrade it, which restarts K3s, run: %s",
+			who, resp.Status, advice.Run("docker compose up -d --force-recreate"))
 	case f.Fenced:
 		return fencedError(f.Error)
 	}

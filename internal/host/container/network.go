@@ -2,11 +2,12 @@ package container
 
 import (
 	"errors"
-	"fmt"
 	"net"
 	"os"
 	"runtime"
 	"time"
+
+	"suffrage/internal/base/advice"
 
 	"golang.org/x/sys/unix"
 )
@@ -103,7 +104,8 @@ func EnterNetwork() error {
 	}
 	runtime.LockOSThread() // setns moves only this thread, and exec ends the others
 	if err := unix.Setns(int(ns.Fd()), unix.CLONE_NEWNET); err != nil {
-		return fmt.Errorf("cannot enter the network namespace of K3s's container: %w\n  → give Suffrage's container cap_add: [SYS_ADMIN], and run: docker compose up -d", err)
+		return advice.Errorf("cannot enter the network namespace of K3s's container: %w\n  → give Suffrage's container cap_add: [SYS_ADMIN], and run: %s",
+			err, advice.Run("docker compose up -d"))
 	}
 	program, err := os.Executable()
 	if err != nil {

@@ -5,6 +5,8 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+
+	"suffrage/internal/base/advice"
 )
 
 // backupDir is where the Compose file mounts a folder for backups.
@@ -36,8 +38,8 @@ func checkOnVolume(mounts, dir string) error {
 	if !isOnVolume(mounts, kept) {
 		kept = Data
 	}
-	return fmt.Errorf("nothing was saved: %s is on no volume, so the next upgrade would delete the backup\n"+
-		"  → Save it in %s. Then copy it to this host:\n    docker compose cp suffrage:%[2]s/FILE FILE", dir, kept)
+	return advice.Errorf("nothing was saved: %s is on no volume, so the next upgrade would delete the backup\n"+
+		"  → Save it in %s. Then copy it to this host:\n    %s", dir, kept, advice.Run("docker compose cp suffrage:%s/FILE FILE", kept))
 }
 
 // isOnVolume looks for the innermost mount of a folder, in the text of /proc/self/mountinfo.

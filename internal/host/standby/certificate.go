@@ -89,7 +89,7 @@ func (h Host) checkK3sCertificates() Check {
 // key is private. It returns the fault and advice, or empty texts.
 func (h Host) checkK3sKeyPair(dir, pair, ca string) (found, help string) {
 	cert, key := filepath.Join(dir, pair+".crt"), filepath.Join(dir, pair+".key")
-	help = "k3s certificate rotate makes new ones (K3s stopped)"
+	help = fmt.Sprintf("stop K3s, and make new ones: %s", advice.Sudo("k3s certificate rotate"))
 	info, err := os.Stat(h.underRoot(key))
 	if err != nil {
 		return err.Error(), help

@@ -114,7 +114,7 @@ func explainUnsafeProgram(info fs.FileInfo) string {
 func (h Host) checkServiceUser() Check {
 	uid, _, err := h.lookupServiceUser()
 	if errors.Is(err, errNoUser) {
-		return missing("user", err.Error(), "useradd --system --home "+h.Data+" --shell /usr/sbin/nologin "+serviceUser)
+		return missing("user", err.Error(), AddUserCommand(h.Data).String())
 	}
 	if err != nil {
 		return unknown("user", err)
@@ -222,3 +222,11 @@ func canReadDir(dir fs.FileInfo, uid, gid int) bool {
 
 // dataMode is the units' StateDirectoryMode.
 const dataMode = 0o750
+
+// AddUserCommand returns the command that makes the user whom Suffrage's services run as.
+func AddUserCommand(home string) advice.Command {
+	return advice.Sudo("useradd --system --home %s --shell /usr/sbin/nologin %s", home, serviceUser)
+}
+
+// InstallPolkitCommand installs polkit, which lets the agent start and stop units without being root.
+var InstallPolkitCommand = advice.Sudo("apt-get install --no-install-recommends polkitd")

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 
+	"suffrage/internal/base/advice"
 	"suffrage/membership/host"
 )
 
@@ -45,7 +46,7 @@ func unknownKeyHelp(key string) string {
 	if near := host.NearestK3sFlag(key); near != "" {
 		return "if you meant " + near + ", correct it"
 	}
-	return "look it up in: k3s server --help"
+	return fmt.Sprintf("look it up in: %s", advice.Sudo("k3s server --help"))
 }
 
 // newFlagAsker returns a function that asks the installed K3s whether it has a flag. After one failure

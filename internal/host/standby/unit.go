@@ -174,7 +174,7 @@ func (h Host) checkOrderPermission(ctx context.Context) []Check {
 		return []Check{ok(name, "the agent runs as root, and gives them for "+h.Unit)}
 	}
 	if _, err := os.Stat(h.underRoot(filepath.Dir(byHand.rules))); errors.Is(err, fs.ErrNotExist) {
-		return []Check{missing(name, "polkit is not installed, so the agent may not start "+h.Unit, fmt.Sprintf("apt-get install --no-install-recommends polkitd; then: %s", prepareCommand))}
+		return []Check{missing(name, "polkit is not installed, so the agent may not start "+h.Unit, fmt.Sprintf("%s; then: %s", InstallPolkitCommand, prepareCommand))}
 	}
 	all := h.shippedFiles()
 	c := h.checkShippedFile(all[len(all)-1])

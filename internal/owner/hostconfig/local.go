@@ -138,7 +138,7 @@ func (l *localChange) checkSettings(ctx context.Context, old []byte, s settings.
 	}
 	needsRule := l.Set["agent.reboot"] != "" && s.Agent.Reboot || strings.HasSuffix(l.Set["agent.unit"], ".service")
 	if needsRule && !s.Distro().Embedded && !machine.Exists(l.rules) { // beside K3s the agent is root
-		errs = append(errs, errors.New("the permission needs polkit: apt-get install --no-install-recommends polkitd, then run the same command again"))
+		errs = append(errs, advice.Errorf("the permission needs polkit: %s, then run the same command again", standby.InstallPolkitCommand))
 	}
 	if l.Touches("member") {
 		errs = append(errs, hostcheck.Member(s))

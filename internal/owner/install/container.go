@@ -20,7 +20,7 @@ const containerStartTimeout = 5 * time.Minute
 // whyK3sIsNotReady returns "" if K3s has started, or if waiting would not help.
 func (e *Installer) whyK3sIsNotReady(ctx context.Context) string {
 	if _, err := e.Finder.Systemd.File(ctx, host.Systemd{Name: machine.AuthorityUnit}); err != nil {
-		return "the two containers are not connected yet (docker compose logs says more)"
+		return fmt.Sprintf("the two containers are not connected yet (%s says more)", advice.Run("docker compose logs"))
 	}
 	k, err := e.Finder.Find(ctx)
 	if err != nil || k != nil && !k.RunsEtcd {

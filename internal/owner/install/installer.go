@@ -119,7 +119,7 @@ func New(ctx context.Context, o Options) (*Installer, error) {
 	}
 	u, err := user.Lookup("suffrage")
 	if err != nil && !e.DryRun && e.K3s == nil {
-		return nil, errors.New("the services run as the user suffrage, and there is none: sudo useradd --system --home /var/lib/suffrage --shell /usr/sbin/nologin suffrage")
+		return nil, advice.Errorf("the services run as the user suffrage, and there is none: %s", standby.AddUserCommand("/var/lib/suffrage"))
 	}
 	if err == nil {
 		uid, err1 := strconv.Atoi(u.Uid)

@@ -16,6 +16,7 @@ import (
 	"suffrage/internal/datastore/move"
 	"suffrage/internal/datastore/offline"
 	"suffrage/internal/fleet/settings"
+	"suffrage/internal/host/standby"
 	"suffrage/internal/owner/hostcheck"
 	"suffrage/internal/owner/localk3s"
 	"suffrage/internal/owner/machine"
@@ -102,11 +103,10 @@ func (m *mover) surveyHost(ctx context.Context) (v survey, err error) {
 			s.Host, advice.Sudo("suffrage config unset maintenance.window"))
 	}
 	if _, err := user.Lookup("suffrage"); err != nil {
-		return v, errors.New("the new etcd runs as the user suffrage, and there is none\n  → sudo useradd --system --home /var/lib/suffrage --shell /usr/sbin/nologin suffrage")
+		return v, advice.Errorf("the new etcd runs as the user suffrage, and there is none\n  → %s", standby.AddUserCommand("/var/lib/suffrage"))
 	}
 	if s.Distro().Embedded && !machine.Exists("/etc/polkit-1/rules.d") {
-		return v, advice.Errorf("the agent needs polkit to start and stop Suffrage's etcd\n  → %s",
-			advice.Sudo("apt-get install --no-install-recommends polkitd"))
+		return v, advice.Errorf("the agent needs polkit to start and stop Suffrage's etcd\n  → %s", standby.InstallPolkitCommand)
 	}
 	return v, nil
 }
