@@ -58,13 +58,16 @@ func callerKeyOf(entryKey string) string {
 	return callersPrefix + strings.TrimRight(strings.TrimPrefix(entryKey, wordsPrefix), "0123456789")
 }
 
-// callerWrites stores the context's caller for new entries. It also deletes the callers before the oldest entry,
-// which includes those whose entries an older version has deleted.
-func callerWrites(ctx context.Context, newKeys []string, oldestKey string) ([]clientv3.Op, error) {
-	writes := []clientv3.Op{clientv3.OpDelete(callersPrefix, clientv3.WithRange(callerKeyOf(oldestKey)))}
+// deleteCallersBefore deletes the callers of older entries, also of those that an older version has deleted.
+func deleteCallersBefore(entryKey string) clientv3.Op {
+	return clientv3.OpDelete(callersPrefix, clientv3.WithRange(callerKeyOf(entryKey)))
+}
+
+// callerWrites stores the context's caller for new entries.
+func callerWrites(ctx context.Context, newKeys []string) (writes []clientv3.Op, err error) {
 	caller, ok := ctx.Value(callerContextKey{}).(Caller)
 	if !ok {
-		return writes, nil
+		return nil, nil
 	}
 	value, err := json.Marshal(caller)
 	if err != nil {

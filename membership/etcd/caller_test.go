@@ -45,11 +45,14 @@ func TestCallersStayWithTheirEntries(t *testing.T) {
 		}
 	}
 
-	// Both read the same revision in the same second.
+	// All three read the empty log, and two of them in the same second.
 	anna, ben := prepare("anna", 1), prepare("ben", 1)
+	at = at.Add(time.Second)
+	late := prepare("emil", 1)
 	must(anna.Commit())
 	must(ben.Commit())
-	expect(2, 2)
+	must(late.Commit())
+	expect(3, 3)
 
 	first, err := kv.Get(ctx, wordsPrefix, clientv3.WithFirstRev()...)
 	must(nil, err)

@@ -62,7 +62,11 @@ func appendLogWrites(ctx context.Context, kv clientv3.KV, writes []clientv3.Op, 
 		}
 		writes = append(writes, clientv3.OpDelete(string(entry.Key)))
 	}
-	callers, err := callerWrites(ctx, keys, oldest)
+	// In a new log, another change may have added an older entry since the read above. It has to keep its caller.
+	if surplus > 0 {
+		writes = append(writes, deleteCallersBefore(oldest))
+	}
+	callers, err := callerWrites(ctx, keys)
 	return append(writes, callers...), err
 }
 
