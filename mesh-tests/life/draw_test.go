@@ -62,7 +62,7 @@ func TestCoverage(t *testing.T) {
 	}
 	c := NewCoverage()
 	c.Add(p)
-	if got := c.String(); !strings.HasPrefix(got, "3 of ") || !strings.Contains(got, "never tried: mode, mark, lead") {
+	if got := c.String(); !strings.HasPrefix(got, "3 of ") || !strings.Contains(got, "never tried: mode, mark, api, lead") {
 		t.Error(got)
 	}
 	if got := c.String(); !strings.Contains(got, "\nlives: etcd 1, endpoint 0") || !strings.Contains(got, "\n4 steps: mode 0, pause 2") {
