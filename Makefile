@@ -66,7 +66,7 @@ test-race: SHORT   := -short
 test-race: UNRACED += ./membership/control
 test-race slow:
 	@test -n "$(RACE)" || echo "NOTE: no C compiler ($(CC)), so the race detector is off" >&2
-	@echo "This takes about $(if $(SHORT),10,15) minutes on two cores, and 5 more to compile. Each package says when it is done."
+	@echo "This takes about $(if $(SHORT),10,20) minutes on two cores, and 5 more to compile. Each package says when it is done."
 	@$(TESTED) $(SHORT) -vet=off $(UNRACED)
 	@$(if $(RACE),CGO_ENABLED=1 )$(TESTED) $(RACE) $(SHORT) -vet=off $(AT_ONCE) $$(go list ./... | grep -vxF "$$(go list $(UNRACED))")
 
