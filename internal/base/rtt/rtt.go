@@ -33,6 +33,10 @@ type measurement struct {
 	at        time.Time
 }
 
+func newMeasurement(roundTrip time.Duration) measurement {
+	return measurement{min(roundTrip, Max).Truncate(resolution), time.Now()}
+}
+
 // measured has the newest measurement of each host. It belongs to the process, as the network does.
 var measured = struct {
 	sync.Mutex
@@ -43,7 +47,7 @@ var measured = struct {
 func Record(host netip.Addr, roundTrip time.Duration) {
 	measured.Lock()
 	defer measured.Unlock()
-	measured.hosts[host.Unmap()] = measurement{min(roundTrip, Max).Truncate(resolution), time.Now()}
+	measured.hosts[host.Unmap()] = newMeasurement(roundTrip)
 }
 
 // Slowest returns the longest round trip to any host, or 0 if none was measured.

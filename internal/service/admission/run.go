@@ -16,6 +16,7 @@ import (
 
 	"suffrage/internal/base/identity"
 	"suffrage/internal/base/poll"
+	"suffrage/internal/base/rtt"
 	"suffrage/internal/base/serve"
 )
 
@@ -46,7 +47,7 @@ func (s *Server) Run(ctx context.Context) error {
 	group.Go(func() error { s.keepUp(ctx); return nil })
 	group.Go(func() error { s.keepFollowing(ctx); return nil })
 	group.Go(func() error {
-		return serve.HTTP(ctx, "admission", s.public(), netutil.LimitListener(public, maxConnections))
+		return serve.HTTP(ctx, "admission", s.public(), netutil.LimitListener(rtt.Listener{Listener: public}, maxConnections))
 	})
 	group.Go(func() error {
 		srv := serve.NewServer(s.Owner(), serve.Options{
