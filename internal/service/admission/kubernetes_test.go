@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"suffrage/internal/base/apiserver"
 	"suffrage/internal/base/identity"
 )
 
@@ -62,9 +63,14 @@ func TestKubernetes(t *testing.T) {
 		}
 	}
 	h2.K3s = "ours"
-	kube.err = errors.New("no API server")
-	if _, err := h2.Join(t.Context(), code); reason(err) != Failed || r.List().Number != 1 {
-		t.Errorf("without an API server: %v, list %d", err, r.List().Number)
+	for want, failure := range map[string]error{
+		"check that K3s runs": &apiserver.Error{Err: context.DeadlineExceeded},
+		"suffrage init":       errors.New("no kubeconfig"),
+	} {
+		kube.err = failure
+		if _, err := h2.Join(t.Context(), code); reason(err) != Failed || !strings.Contains(err.Error(), want) || r.List().Number != 1 {
+			t.Errorf("without a token: %v, list %d; want %q", err, r.List().Number, want)
+		}
 	}
 	kube.err = nil
 	want := "good for " + identity.DefaultValidity.String()
