@@ -219,7 +219,9 @@ func (m *machine) cut() {
 func (m *machine) destroy() {
 	if m.t.Failed() && m.nspawn != nil && !m.down() {
 		said, _ := m.try("journalctl", "-b", "-n", "60", "--no-pager", "-o", "short-monotonic")
-		m.t.Logf("the journal of %s:\n%s", m.name, said)
+		// K3s or etcd can fill the last lines.
+		failures, _ := m.try("journalctl", "-b", "-n", "10", "--no-pager", "-o", "short-monotonic", "--identifier", "suffrage", "--grep", "level=ERROR")
+		m.t.Logf("the journal of %s:\n%s\nits last errors:\n%s", m.name, said, failures)
 	}
 	if m.nspawn != nil && !m.down() {
 		if m.leader != 0 {
