@@ -49,6 +49,7 @@ func TestOldVotersReturn(t *testing.T) {
 		m.run("systemctl", "disable", "--now", memberUnit)
 	}
 	for i, m := range old {
+		m.waitRebootCounted()
 		m.enter(m.confirmed(lines[i] + " --aside"))
 		m.run("systemctl", "is-enabled", controllerUnit)
 	}

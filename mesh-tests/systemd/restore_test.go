@@ -271,6 +271,7 @@ func TestOneSurvivor(t *testing.T) {
 	}
 	f.hosts["h4"].enter(lines[0])
 	h2.power()
+	h2.waitRebootCounted()
 	h2.enter(h2.confirmed(lines[1] + " --aside"))
 	h3.waitRegrown(3)
 	hasWrites(t, h2.etcdClient(ownTLS...), acknowledged.Load()) // h3 acknowledged them, so it had them all
@@ -280,6 +281,16 @@ func TestOneSurvivor(t *testing.T) {
 			m.run("systemctl", "is-enabled", unit)
 		}
 	}
+}
+
+// waitRebootCounted waits for the first sample of the old fleet's agent, which comes before an owner can log in.
+// Otherwise the new fleet's agent counts the reboot, and the host is unfit for a whole window.
+func (m *machine) waitRebootCounted() {
+	m.t.Helper()
+	eventually(m.t, "the agent of "+m.name+" has counted the reboot", func() bool {
+		_, err := m.try("grep", "-qf", "/proc/sys/kernel/random/boot_id", "/var/lib/suffrage/agent/boot_id")
+		return err == nil
+	})
 }
 
 // TestK3sRestore loses the only server and restores its bundle on a fresh one. Then a second server joins
