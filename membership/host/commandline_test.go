@@ -26,6 +26,9 @@ func TestCommandLine(t *testing.T) {
 		"k3s server --config=/etc/k3s.yaml":                 "--config /etc/k3s.yaml",
 		"k3s server --etcd-arg heartbeat-interval=1 -s=":    "--server without",
 		"k3s --debug server --token-file /t --disable-etcd": "--disable-etcd",
+		"/opt/start-k3s --disable-etcd":                     "--disable-etcd",
+		"sh -e /opt/start-k3s --data-dir /data":             "--data-dir /data",
+		"sh -c /opt/start-k3s":                              "",
 	} {
 		err := u.Takes(strings.Fields(args))
 		if (err == nil) != (want == "") || err != nil && (!strings.Contains(err.Error(), want) || !strings.Contains(err.Error(), "daemon-reload")) {

@@ -30,6 +30,10 @@ func splitCommand(command []string) (global, args []string) {
 	if role := slices.IndexFunc(command, func(word string) bool { return word == K3sServer || word == K3sAgent }); role >= 0 {
 		return nil, command[role+1:] // the program has another name
 	}
+	// A script may add the role, and pass its flags on. Earlier short flags are not K3s's, as in sh -c.
+	if first := slices.IndexFunc(command, func(word string) bool { return isFlag(word) && word[1] == '-' }); first >= 0 {
+		return nil, command[first:]
+	}
 	return nil, nil
 }
 
