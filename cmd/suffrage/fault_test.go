@@ -7,8 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"net"
-	"net/url"
+	"net/netip"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -94,15 +93,13 @@ func TestSwapFaults(t *testing.T) {
 	t.Run("a learner that cannot start is given up", func(t *testing.T) {
 		f := f.in(t)
 		in := f.standby(now)
-		// Its peer port is taken once the swap is open (before, its agent would say so,
-		// and nothing be begun), so its process ends again and again.
-		release := func() {}
-		r := f.swapped(f.notLeading(now), in, func(op membership.Operation) bool { return op.In == in }, func() { release = f.occupy(in) })
+		release := f.occupy(in) // so its process ends again and again
+		r := f.swapped(f.notLeading(now), in, nil, nil)
 		if r.Outcome != membership.Undone || !strings.Contains(r.TurnedBack, in) || !slices.Equal(r.MembersBefore, r.MembersAfter) {
 			t.Errorf("%s: %s", r.Outcome, r.TurnedBack)
 		}
 		release()
-		f.wait("its agent says that the port is free, and it is quarantined", func() bool {
+		f.wait("it is quarantined", func() bool {
 			said, code := f.run("h1", "swap", f.notLeading(now), in, "--yes")
 			return code != exitOK && strings.Contains(said, string(membership.Quarantine)+"("+in)
 		})
@@ -332,15 +329,19 @@ func (f *ownersFleet) interrupted(out, in string) (said string, code int) {
 	return said, code
 }
 
-// occupy takes the port on which a host's etcd would listen for its peers.
+// occupy takes the port on which a host's etcd would listen for its peers. It does not listen, because the agent
+// would see that, and no learner would be added.
 func (f *ownersFleet) occupy(host string) (release func()) {
-	u, err := url.Parse(f.settings(host).Member.ListenPeer)
-	if err == nil {
-		var l net.Listener
-		if l, err = net.Listen("tcp", u.Host); err == nil {
-			return func() { l.Close() }
-		}
+	f.t.Helper()
+	at := netip.MustParseAddrPort(strings.TrimPrefix(f.settings(host).Member.ListenPeer, "https://"))
+	fd, err := syscall.Socket(syscall.AF_INET, syscall.SOCK_STREAM|syscall.SOCK_CLOEXEC, 0)
+	if err != nil {
+		f.t.Fatal(err)
 	}
-	f.t.Error(err)
-	return func() {}
+	// With SO_REUSEADDR, closed connections of an earlier member are no obstacle. Without it, nobody shares the port.
+	reuse := func(on int) error { return syscall.SetsockoptInt(fd, syscall.SOL_SOCKET, syscall.SO_REUSEADDR, on) }
+	if err := errors.Join(reuse(1), syscall.Bind(fd, &syscall.SockaddrInet4{Addr: at.Addr().As4(), Port: int(at.Port())}), reuse(0)); err != nil {
+		f.t.Fatal(err)
+	}
+	return func() { syscall.Close(fd) }
 }
