@@ -3,7 +3,6 @@ package history
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"math/rand"
 	"sync"
@@ -53,8 +52,6 @@ type Writes struct {
 	Failed int
 	// Slowest is the longest from the first try of a write to its acknowledgement.
 	Slowest time.Duration
-	// MostTimeouts is the highest number of tries of one write that got no answer.
-	MostTimeouts int `json:",omitempty"`
 	// Gap is the longest time in which no client's put was acknowledged.
 	Gap time.Duration
 	// Failures are from the first try to the end of the last one of those that failed.
@@ -127,7 +124,7 @@ func (c *Clients) client(ctx context.Context, number int) {
 // write puts until it is acknowledged, each try a value of its own: two tries of
 // one value could not be told apart.
 func (c *Clients) write(ctx context.Context, number, n int, key string) {
-	first, timeouts := time.Now(), 0
+	first := time.Now()
 	for t := 0; ctx.Err() == nil; t++ {
 		o := Operation{Client: number, Key: key, Put: fmt.Sprintf("%d-%d-%d", number, n, t), Call: time.Since(c.began)}
 		limit := try
@@ -142,12 +139,6 @@ func (c *Clients) write(ctx context.Context, number, n int, key string) {
 		if err == nil {
 			c.acknowledged(o.Return, time.Since(first))
 			return
-		}
-		if errors.Is(call.Err(), context.DeadlineExceeded) {
-			timeouts++
-			c.mu.Lock()
-			c.seen.MostTimeouts = max(c.seen.MostTimeouts, timeouts)
-			c.mu.Unlock()
 		}
 		if time.Since(first) > writePatience || c.Once && ctx.Err() == nil {
 			c.mu.Lock()

@@ -7,7 +7,6 @@ import (
 	"os"
 	"syscall"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -92,29 +91,5 @@ func TestClients(t *testing.T) {
 	}
 	if err := Check(again); err == nil {
 		t.Error("a lost write was not noticed")
-	}
-}
-
-// dropping is an etcd that never answers its first puts.
-type dropping struct {
-	clientv3.KV
-	puts int
-}
-
-func (d *dropping) Put(ctx context.Context, _, _ string, _ ...clientv3.OpOption) (*clientv3.PutResponse, error) {
-	if d.puts--; d.puts >= 0 {
-		<-ctx.Done()
-	}
-	return nil, ctx.Err()
-}
-
-func TestTimeoutsAreCounted(t *testing.T) {
-	for dropped := range 3 {
-		synctest.Test(t, func(t *testing.T) {
-			c := &Clients{Client: &clientv3.Client{KV: &dropping{puts: dropped}}}
-			if c.write(t.Context(), 0, 0, "key"); c.seen.MostTimeouts != dropped || c.seen.Acknowledged != 1 {
-				t.Errorf("after %d dropped puts: %+v", dropped, c.seen)
-			}
-		})
 	}
 }

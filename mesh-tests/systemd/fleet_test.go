@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
@@ -280,8 +281,7 @@ func (f *fleet) forget(member string) {
 	}
 }
 
-// written has clients write until they are judged: no write may be lost or fail. One try of a write may time out,
-// because etcd's leader drops proposals while it hands over. A second timeout means an outage.
+// written has clients write until they are judged: no write may be lost or fail, or wait for a second.
 func (f *fleet) written() (judge func()) {
 	f.t.Helper()
 	ctx, stop := context.WithCancel(f.t.Context())
@@ -295,8 +295,8 @@ func (f *fleet) written() (judge func()) {
 		stop()
 		run.Wait()
 		history.Judge(f.t, h, seen, "")
-		if seen.MostTimeouts > 1 {
-			f.t.Errorf("one write timed out %d times, and for %v none was acknowledged", seen.MostTimeouts, seen.Gap)
+		if seen.Gap > time.Second {
+			f.t.Errorf("for %v no write was acknowledged", seen.Gap)
 		}
 	}
 }
