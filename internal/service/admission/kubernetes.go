@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"suffrage/internal/base/advice"
-	"suffrage/internal/base/apiserver"
 	"suffrage/internal/base/identity"
 	"suffrage/internal/base/rtt"
 )
@@ -85,9 +84,7 @@ func (s *Server) issue(ctx context.Context, h identity.RosterHost, hasRoot bool)
 
 func (s *Server) noToken(err error) error {
 	s.log.Error("a host got no access to K3s's API server", "err", err)
-	if apiserver.Away(err) {
-		return newRefused(Failed, "K3s's API server did not answer the authority on %s: check that K3s runs there, then run the same command again", s.List().Signer().Name)
-	}
-	return newRefused(Failed, "the authority cannot make a token at K3s's API server: run '%s' on %s, or '%s' on a server with a copy; then run the same command again",
+	return newRefused(Failed, "the authority cannot make a token at K3s's API server: check that K3s runs, and run the same command again; "+
+		"if that fails too, first run '%s' on %s, or '%s' on a server with a copy",
 		advice.Sudo("suffrage init").There(), s.List().Signer().Name, advice.Sudo("suffrage authority take").There())
 }

@@ -11,7 +11,6 @@ import (
 	"testing"
 	"time"
 
-	"suffrage/internal/base/apiserver"
 	"suffrage/internal/base/identity"
 )
 
@@ -63,14 +62,11 @@ func TestKubernetes(t *testing.T) {
 		}
 	}
 	h2.K3s = "ours"
-	for want, failure := range map[string]error{
-		"check that K3s runs": &apiserver.Error{Err: context.DeadlineExceeded},
-		"suffrage init":       errors.New("no kubeconfig"),
-	} {
-		kube.err = failure
-		if _, err := h2.Join(t.Context(), code); reason(err) != Failed || !strings.Contains(err.Error(), want) || r.List().Number != 1 {
-			t.Errorf("without a token: %v, list %d; want %q", err, r.List().Number, want)
-		}
+	kube.err = errors.New("no API server")
+	if _, err := h2.Join(t.Context(), code); reason(err) != Failed || r.List().Number != 1 {
+		t.Errorf("without an API server: %v, list %d", err, r.List().Number)
+	} else if !strings.Contains(err.Error(), "check that K3s runs") || !strings.Contains(err.Error(), "suffrage init") {
+		t.Errorf("the error lacks a remedy: %v", err)
 	}
 	kube.err = nil
 	want := "good for " + identity.DefaultValidity.String()
