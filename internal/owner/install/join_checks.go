@@ -96,7 +96,9 @@ func (e *Installer) explainRefusal(err error, at netip.AddrPort) error {
 			at, err, advice.Sudo("suffrage host invite").On("a voter"))
 	}
 	if errors.Is(err, admission.ErrNoAnswer) {
-		return fmt.Errorf("%s: %w: is the address right, does suffrage-authority run there, and is port %d open between the hosts?", at, err, at.Port())
+		return advice.Errorf("%s: %w: is the address right, does suffrage-authority run there, and is port %d open between the hosts?\n"+
+			"  → The CA may have moved to another host. For a line with its address, run %s",
+			at, err, at.Port(), advice.Sudo("suffrage host invite").On("a voter"))
 	}
 	return fmt.Errorf("%s: the fleet's authority did not answer: %w: run the same command again", at, err)
 }

@@ -84,3 +84,10 @@ func TestJoinRenewsAListedHostThatMissedANewCA(t *testing.T) {
 		t.Errorf("a voter: %v", err)
 	}
 }
+
+func TestJoinAdvisesANewLineIfTheCAIsGone(t *testing.T) {
+	err := new(Installer).explainRefusal(admission.ErrNoAnswer, netip.MustParseAddrPort("192.0.2.1:7404"))
+	if !errors.Is(err, admission.ErrNoAnswer) || !strings.Contains(err.Error(), "run on a voter: sudo suffrage host invite") {
+		t.Error(err)
+	}
+}
