@@ -124,7 +124,7 @@ func TestKubernetesSwap(t *testing.T) {
 	server.Stop()
 	f.until("a status that says what is away", "h1", func(s view.Status) bool {
 		return s.Controller != nil && s.Leader != "" && slices.ContainsFunc(s.Decision.Refusals, func(r membership.Refusal) bool {
-			return r.Code == membership.MembershipUnknown && strings.Contains(r.Detail, " at "+server.Config(kubetest.Admin).Host)
+			return r.Code == membership.MembershipUnknown && strings.Contains(r.Detail, "read Lease suffrage/fleet-regrade at "+server.Config(kubetest.Admin).Host)
 		})
 	})
 }
