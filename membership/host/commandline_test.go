@@ -28,6 +28,10 @@ func TestCommandLine(t *testing.T) {
 		"k3s --debug server --token-file /t --disable-etcd": "--disable-etcd",
 		"/opt/start-k3s --disable-etcd":                     "--disable-etcd",
 		"sh -e /opt/start-k3s --data-dir /data":             "--data-dir /data",
+		"/opt/start-k3s -d /data":                           "--data-dir /data",
+		"/opt/start-k3s -t secret -disable-etcd":            "--disable-etcd",
+		"bash -l /opt/start-k3s -c /etc/k3s.yaml":           "--config /etc/k3s.yaml",
+		"ionice -c 2 env -i A=b /opt/start-k3s -s=":         "--server without",
 		"sh -c /opt/start-k3s":                              "",
 	} {
 		err := u.Takes(strings.Fields(args))

@@ -2,6 +2,7 @@ package host
 
 import (
 	"maps"
+	"net/netip"
 	"slices"
 	"strconv"
 	"strings"
@@ -30,11 +31,34 @@ func splitCommand(command []string) (global, args []string) {
 	if role := slices.IndexFunc(command, func(word string) bool { return word == K3sServer || word == K3sAgent }); role >= 0 {
 		return nil, command[role+1:] // the program has another name
 	}
-	// A script may add the role, and pass its flags on. Earlier short flags are not K3s's, as in sh -c.
-	if first := slices.IndexFunc(command, func(word string) bool { return isFlag(word) && word[1] == '-' }); first >= 0 {
-		return nil, command[first:]
+	for i := range command { // a script may add the role, and pass its flags on
+		if beginsWithK3sFlag(command[i:]) {
+			return nil, command[i:]
+		}
 	}
 	return nil, nil
+}
+
+// beginsWithK3sFlag tells a flag for K3s from one of what runs a script, as in sh -c or env -i. Such programs share
+// their letters with K3s, so a short flag counts only with a value that fits.
+func beginsWithK3sFlag(words []string) bool {
+	if !isFlag(words[0]) {
+		return false
+	}
+	switch flag, v, _ := parseFlag(words); {
+	case v.Alias == "":
+		return strings.HasPrefix(words[0], "--") || len(flag) > 1 && KnownK3sFlag(flag)
+	case flag == "config":
+		return strings.HasSuffix(v.Value, ".yaml") || strings.HasSuffix(v.Value, ".yml")
+	case flag == "server":
+		return v.Value == "" || strings.HasPrefix(v.Value, "https://")
+	case flag == "node-ip":
+		first, _, _ := strings.Cut(v.Value, ",")
+		_, err := netip.ParseAddr(first)
+		return err == nil
+	default:
+		return flag == "data-dir"
+	}
 }
 
 // isFlag reports whether a word of a command line is a flag. "-" and "--" are none.
