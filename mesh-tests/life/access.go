@@ -20,13 +20,14 @@ type pending struct {
 
 // admit lets a host join without a code.
 func (l *life) admit(a args) {
-	h, desk, ca := a.hosts[0], l.desk(), l.resolve("ca")
+	h := a.hosts[0]
+	l.ensureK3sAgent(h)
+	l.writeSettings(h)
+	desk, ca := l.desk(), l.resolve("ca")
 	open, err := ask[pending](desk, "host pending")
 	if err != nil || ca == nil {
 		l.giveUp(statusTrue, "the fleet is healthy, but its CA does not answer: %v", err)
 	}
-	l.ensureK3sAgent(h)
-	l.writeSettings(h)
 	wait := l.inBackground(h, "sudo suffrage join "+ca.Address()+" --fingerprint "+open.Fingerprint+l.setup.flags)
 	err = within(maxGap, func() error {
 		open, err = ask[pending](desk, "host pending")

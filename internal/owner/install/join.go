@@ -15,7 +15,6 @@ import (
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/config"
 	"suffrage/internal/base/identity"
-	"suffrage/internal/base/poll"
 	"suffrage/internal/base/procedure"
 	"suffrage/internal/base/text"
 	"suffrage/internal/base/version"
@@ -222,24 +221,17 @@ func (j *joiner) askFleet(ctx context.Context) error {
 	return nil
 }
 
-// confirmEvery is how often a host without a code asks whether its owner has confirmed it.
-const confirmEvery = 3 * time.Second
-
 // waitForApproval asks the fleet until the owner has compared this host's key there.
 func (j *joiner) waitForApproval(ctx context.Context, n admission.Newcomer) (err error) {
 	admit := advice.Sudo("suffrage host admit %s", n.Host.Name).There()
 	j.Progress.Printf("This host has the key %s\nWaiting until you confirm it on a voter: %s", n.Key.Fingerprint(), admit)
-	for {
-		if j.answer, err = n.Ask(ctx, j.fleetKey); err == nil {
-			return nil
-		}
-		if r, ok := errors.AsType[*admission.Refused](err); !ok || r.Reason != admission.Waits {
-			return j.explainRefusal(err, n.Authority)
-		}
-		if !poll.Sleep(ctx, confirmEvery) {
-			return errors.New("stopped while waiting; nothing was changed in the fleet")
-		}
+	switch j.answer, err = n.WaitForApproval(ctx, j.fleetKey); {
+	case err == nil:
+		return nil
+	case ctx.Err() != nil:
+		return errors.New("stopped while waiting; nothing was changed in the fleet")
 	}
+	return j.explainRefusal(err, n.Authority)
 }
 
 // planNewcomer returns this host without its keys, at the address from which it reaches the authority.

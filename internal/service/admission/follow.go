@@ -3,6 +3,7 @@ package admission
 import (
 	"context"
 	"errors"
+	"net/netip"
 	"slices"
 	"time"
 
@@ -46,7 +47,7 @@ func (s *Server) followVotes(ctx context.Context) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	edit := func(l *identity.List) (bool, error) {
-		return followsVotes(l) && placeCopies(l, voters, s.store.countOpen(time.Now()) == 0), nil
+		return followsVotes(l) && placeCopies(l, voters, !s.store.expectsHost(l.Hosts, time.Now())), nil
 	}
 	if due, _ := edit(new(*s.list)); !due && s.list.Successor() == "" { // with a successor, sign notices its takeover
 		return nil
@@ -54,13 +55,35 @@ func (s *Server) followVotes(ctx context.Context) error {
 	return s.sign(ctx, edit)
 }
 
+// postponeMove withdraws the successor, whose takeover would end a new invitation or confirmation. It fails if the
+// takeover was faster. followVotes names a successor again when no host is expected.
+func (s *Server) postponeMove(ctx context.Context) error {
+	if !successorAddress(s.list).IsValid() {
+		return nil
+	}
+	return s.sign(ctx, func(l *identity.List) (bool, error) {
+		l.Copies = new(*l.Copies)
+		l.Copies.Successor = ""
+		return true, nil
+	})
+}
+
+// successorAddress is where the CA will listen after its move. It is zero if no move is due.
+func successorAddress(l *identity.List) netip.AddrPort {
+	successor, named := l.Roster().ByName(l.Successor())
+	if !named || successor.Name == l.Signer().Name {
+		return netip.AddrPort{}
+	}
+	return netip.AddrPortFrom(successor.Address, l.Authority.Port())
+}
+
 // followsVotes is false if the owner has chosen the holders or none, and while the fleet or its CA is being made.
 func followsVotes(l *identity.List) bool {
 	return l.Copies != nil && !l.Copies.Chosen && !l.Founding() && !l.Replacing()
 }
 
-// placeCopies changes the holders and the successor of a list to fit the voters. An invitation names the CA's
-// address and ends with a takeover, so mayMove is false while one is open.
+// placeCopies changes the holders and the successor of a list to fit the voters. A takeover ends invitations and
+// confirmations, so mayMove is false while a host is expected.
 func placeCopies(l *identity.List, voters []string, mayMove bool) (changed bool) {
 	signer, holders, successor := l.Signer().Name, l.Holders(), l.Successor()
 	votes := func(host string) bool { return slices.Contains(voters, host) }

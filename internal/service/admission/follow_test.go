@@ -1,12 +1,14 @@
 package admission
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"suffrage/internal/base/identity"
 )
@@ -155,5 +157,54 @@ func TestHandoverTrustsNoOtherCA(t *testing.T) {
 	trusted, err := identity.LoadAuthorities(take.Dir + "/ca.crt")
 	if err != nil || len(trusted) != 1 || trusted[0].Equal(other.Certificate()) {
 		t.Errorf("the new CA trusts %d certificates: %v", len(trusted), err)
+	}
+}
+
+// Of an invitation or a confirmation and a takeover, exactly one counts.
+func TestExpectedHostPostponesTheMove(t *testing.T) {
+	verbs := map[string]func(*Server, context.Context, OwnerRequest) (any, error){"invite": (*Server).invite, "admit": (*Server).admit}
+	for verb, expect := range verbs {
+		moving := func(t *testing.T) (*fleet, identity.RosterHost, Takeover) {
+			f := newLaptops(t)
+			h := f.newcomer(7).Host
+			_, err := f.store.Ask(h, time.Now())
+			f.must(err)
+			f.vote("h2 h3 h4")
+			take := f.takeover("h4")
+			take.IfSuccessor = true
+			return f, h, take
+		}
+		t.Run(verb+" first", func(t *testing.T) {
+			f, h, take := moving(t)
+			f.etcd.before = func() {
+				_, err := expect(f.Server, t.Context(), OwnerRequest{Host: h.Name})
+				f.must(err)
+			}
+			if !isRefused(take.Take(t.Context())) {
+				t.Fatal("the takeover counts too")
+			}
+			for i := range f.store.Invitations { // the host has shown its code, and is not listed yet
+				f.store.Invitations[i].Host = &h
+			}
+			f.vote("h2 h3 h4")
+			f.wantCopies(`CA h1, copies [h2 h3 h4], former [], successor ""`)
+			if f.store.expectsHost(f.List().Hosts, time.Now().Add(InvitationTime)) {
+				t.Error("a host that never comes holds the CA")
+			}
+			f.must(f.sign(t.Context(), func(l *identity.List) (bool, error) { return Add(l, h) }))
+			f.vote("h2 h3 h4")
+			f.handOver()
+			f.checkOneHistory()
+		})
+		t.Run(verb+" second", func(t *testing.T) {
+			f, h, take := moving(t)
+			f.etcd.before = func() {
+				_, err := take.Take(t.Context())
+				f.must(err)
+			}
+			if _, err := expect(f.Server, t.Context(), OwnerRequest{Host: h.Name}); err == nil || !strings.Contains(err.Error(), "h4 has taken the CA over") {
+				t.Errorf("the former CA answers: %v", err)
+			}
+		})
 	}
 }

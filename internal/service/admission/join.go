@@ -61,7 +61,7 @@ func refuse(w http.ResponseWriter, status int, r *Refused) {
 	_ = json.NewEncoder(w).Encode(r)
 }
 
-// join lets one host in. Until its code is checked or its owner has confirmed it, it is told nothing.
+// join lets one host in. Until its code is checked or its owner has confirmed it, it learns only where to ask.
 func (s *Server) join(ctx context.Context, r Request, h identity.RosterHost) (*Answer, error) {
 	now := time.Now() // the wait for other hosts must not count against this one's clock or code
 	s.mu.Lock()
@@ -152,7 +152,9 @@ func (s *Server) entitled(r Request, h identity.RosterHost, now time.Time) error
 		case err != nil:
 			return newRefused(Busy, "%v", err)
 		case !admitted:
-			return newRefused(Waits, "the owner has not confirmed this host yet")
+			waits := newRefused(Waits, "the owner has not confirmed this host yet")
+			waits.Successor = successorAddress(s.list)
+			return waits
 		}
 		return nil
 	}
@@ -161,7 +163,7 @@ func (s *Server) entitled(r Request, h identity.RosterHost, now time.Time) error
 		return newRefused(WrongCode, "%v", ErrWrongCode)
 	}
 	store := &s.store
-	if slices.ContainsFunc(s.list.Hosts, func(o identity.RosterHost) bool { return o.Fingerprint == h.Fingerprint }) {
+	if hasKey(s.list.Hosts, h.Fingerprint) {
 		// The line may have been typed on the wrong host, so the code stays good for another one.
 		store = &Store{Invitations: slices.Clone(store.Invitations)}
 	}

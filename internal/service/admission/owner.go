@@ -158,7 +158,10 @@ func RemoteCommand(ctx context.Context, root *identity.Key, fleet identity.Sourc
 	return Newcomer{Key: root, Authority: l.Authority}.post(ctx, "/v1/owner/"+name, body, fleet.Signs, into)
 }
 
-func (s *Server) invite(_ context.Context, w OwnerRequest) (any, error) {
+func (s *Server) invite(ctx context.Context, w OwnerRequest) (any, error) {
+	if err := s.postponeMove(ctx); err != nil {
+		return nil, err
+	}
 	c := NewCode(s.authority.Key().Fingerprint())
 	i, err := s.store.Invite(c, time.Now())
 	if err != nil {
@@ -176,7 +179,10 @@ func (s *Server) pending(context.Context, OwnerRequest) (any, error) {
 	return Open{Fingerprint: s.authority.Key().Fingerprint(), Invitations: s.store.Invitations, Asking: s.store.Asking}, nil
 }
 
-func (s *Server) admit(_ context.Context, w OwnerRequest) (any, error) {
+func (s *Server) admit(ctx context.Context, w OwnerRequest) (any, error) {
+	if err := s.postponeMove(ctx); err != nil {
+		return nil, err
+	}
 	h, err := s.store.Admit(w.Host, w.Fingerprint, time.Now())
 	if err != nil {
 		return nil, err

@@ -94,6 +94,20 @@ func (b *Store) countOpen(now time.Time) (n int) {
 	return n
 }
 
+// expectsHost reports whether the owner has invited or confirmed a host that is not listed yet.
+func (b *Store) expectsHost(listed []identity.RosterHost, now time.Time) bool {
+	invited := slices.ContainsFunc(b.Invitations, func(i Invitation) bool {
+		return now.Before(i.Until) && (i.Host == nil || !hasKey(listed, i.Host.Fingerprint))
+	})
+	return invited || slices.ContainsFunc(b.Asking, func(a Asking) bool {
+		return now.Before(a.Until) && a.Admitted && !hasKey(listed, a.Host.Fingerprint)
+	})
+}
+
+func hasKey(hosts []identity.RosterHost, key identity.Fingerprint) bool {
+	return slices.ContainsFunc(hosts, func(h identity.RosterHost) bool { return h.Fingerprint == key })
+}
+
 // Use lets a host in by the secret of its code, or says why not. The first host that uses a code may use
 // it again for a day.
 func (b *Store) Use(secret [16]byte, h identity.RosterHost, now time.Time) error {

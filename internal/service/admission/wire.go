@@ -1,6 +1,7 @@
 package admission
 
 import (
+	"net/netip"
 	"time"
 
 	"suffrage/internal/base/advice"
@@ -78,11 +79,13 @@ type Refused struct {
 	Text   string `json:"text"`
 	// Parts is Text with its commands as values. Older versions send none.
 	Parts advice.Text `json:"advice,omitempty"`
+	// Successor tells a host that Waits where the CA is about to move. Older versions send none.
+	Successor netip.AddrPort `json:"successor,omitzero"`
 }
 
 func newRefused(reason Reason, format string, values ...any) *Refused {
 	why := advice.Textf(format, values...)
-	return &Refused{reason, why.Plain(), why.OmitIfWords()}
+	return &Refused{Reason: reason, Text: why.Plain(), Parts: why.OmitIfWords()}
 }
 
 // Advice returns the refusal's text as a value.
