@@ -3,10 +3,11 @@ package authority
 import (
 	"context"
 	"fmt"
-	"slices"
+	"time"
 
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/identity"
+	"suffrage/internal/base/poll"
 	"suffrage/internal/fleet"
 	"suffrage/internal/owner/action"
 	"suffrage/internal/service/admission"
@@ -25,15 +26,10 @@ type Admit struct {
 
 // Plan shows the address and the key of the host that asks.
 func (a *Admit) Plan(ctx context.Context, _ *fleet.Client, _ action.StateFunc) (p action.Preview, err error) {
-	var open admission.Open
-	if err := Call(ctx, a.Path, a.Progress, "pending", admission.OwnerRequest{}, &open); err != nil {
+	h, err := a.findAsking(ctx)
+	if err != nil {
 		return p, err
 	}
-	i := slices.IndexFunc(open.Asking, func(asking admission.Asking) bool { return asking.Host.Name == a.Host })
-	if i < 0 {
-		return p, advice.Errorf("no host named %s asks to join: run '%s' there", a.Host, advice.Sudo("suffrage join ADDRESS").There())
-	}
-	h := open.Asking[i].Host
 	if a.Key == nil {
 		a.Key = &h.Fingerprint
 	}
@@ -44,11 +40,32 @@ func (a *Admit) Plan(ctx context.Context, _ *fleet.Client, _ action.StateFunc) (
 
 // Apply sends the key to the CA, which refuses a host that asks with another one.
 func (a *Admit) Apply(ctx context.Context, f *fleet.Client) (h identity.RosterHost, err error) {
-	if a.Key == nil {
-		if _, err := a.Plan(ctx, f, nil); err != nil {
-			return h, err
-		}
+	if _, err := a.Plan(ctx, f, nil); err != nil {
+		return h, err
 	}
 	err = Call(ctx, a.Path, a.Progress, "admit", admission.OwnerRequest{Host: a.Host, Fingerprint: *a.Key}, &h)
 	return h, err
+}
+
+// findAsking waits briefly for the host. A CA that has just moved or restarted knows it only from its next request.
+func (a *Admit) findAsking(ctx context.Context) (h identity.RosterHost, err error) {
+	var giveUp time.Time
+	for {
+		var open admission.Open
+		if err := Call(ctx, a.Path, a.Progress, "pending", admission.OwnerRequest{}, &open); err != nil {
+			return h, err
+		}
+		for _, asking := range open.Asking {
+			if asking.Host.Name == a.Host {
+				return asking.Host, nil
+			}
+		}
+		if giveUp.IsZero() {
+			giveUp = time.Now().Add(2 * admission.AskEvery)
+			a.Progress.Printf("Waiting for %s to ask", a.Host)
+		}
+		if time.Now().After(giveUp) || !poll.Sleep(ctx, time.Second) {
+			return h, advice.Errorf("no host named %s asks to join: run '%s' there", a.Host, advice.Sudo("suffrage join ADDRESS").There())
+		}
+	}
 }

@@ -8,19 +8,26 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
+	"suffrage/internal/base/identity"
 	"suffrage/internal/fleet"
 	"suffrage/internal/service/admission"
 )
 
-func TestCallWaitsOnlyForAnExistingCA(t *testing.T) {
+func writeSettings(t *testing.T) (path, caDir string) {
 	dir := t.TempDir()
-	path, caDir := filepath.Join(dir, "suffrage.yaml"), filepath.Join(dir, "data-authority")
+	path, caDir = filepath.Join(dir, "suffrage.yaml"), filepath.Join(dir, "data-authority")
 	if err := os.WriteFile(path, fmt.Appendf(nil, "host: h1\ndir: %s\ndata: %[1]s/data\n", dir), 0o600); err != nil {
 		t.Fatal(err)
 	}
+	return path, caDir
+}
+
+func TestCallWaitsOnlyForAnExistingCA(t *testing.T) {
+	path, caDir := writeSettings(t)
 	var silent fleet.Progress
 	call := func() error {
 		return Call(t.Context(), path, silent, "pending", admission.OwnerRequest{}, &admission.Open{})
@@ -44,5 +51,35 @@ func TestCallWaitsOnlyForAnExistingCA(t *testing.T) {
 	go http.Serve(socket, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "{}") }))
 	if err := <-answered; err != nil {
 		t.Errorf("while the CA starts: %v", err)
+	}
+}
+
+// A CA that has just moved has not heard of the waiting host yet.
+func TestAdmitWaitsForTheHostsNextRequest(t *testing.T) {
+	path, caDir := writeSettings(t)
+	if err := os.Mkdir(caDir, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	socket, err := net.Listen("unix", admission.Socket(caDir))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer socket.Close()
+	var calls atomic.Int32
+	go http.Serve(socket, http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
+		switch fmt.Sprint(calls.Add(1), req.URL.Path) {
+		case "1/pending":
+			fmt.Fprint(w, "{}")
+		case "2/pending":
+			fmt.Fprint(w, `{"asking": [{"host": {"name": "h4"}}]}`)
+		case "3/admit":
+			fmt.Fprint(w, `{"name": "h4"}`)
+		default:
+			http.Error(w, "no host asks", http.StatusConflict)
+		}
+	}))
+	admit := Admit{Path: path, Host: "h4", Key: new(identity.Fingerprint)}
+	if h, err := admit.Apply(t.Context(), nil); err != nil || h.Name != "h4" {
+		t.Errorf("%+v, %v", h, err)
 	}
 }
