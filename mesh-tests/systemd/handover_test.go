@@ -13,12 +13,13 @@ import (
 )
 
 // TestFirstHostSwappedOut swaps out the only host with the CA, a backup key and a notification URL, and switches it
-// off. The new voter has all three then, although its agent is not root.
+// off. The new voter has all three then, although its agent is not root. A host that has asked the first one to join
+// follows the CA.
 func TestFirstHostSwappedOut(t *testing.T) {
 	if ranBeside(t) {
 		return
 	}
-	f := quickFleet(t, "h1", "h2", "h3", "h4", "h5")
+	f := quickFleet(t, "h1", "h2", "h3", "h4", "h5", "h6")
 	h1, h2, h4, h5 := f.hosts["h1"], f.hosts["h2"], f.hosts["h4"], f.hosts["h5"]
 	h1.enter(hint(t, h4.enter(hint(t, h1.enter("sudo suffrage host invite"), joinLine)), `sudo suffrage host eligible h4`))
 	h1.enter("sudo suffrage snapshot key --new > /root/backup.key")
@@ -26,6 +27,8 @@ func TestFirstHostSwappedOut(t *testing.T) {
 	// The agent's own health check stands in for a webhook.
 	h1.run("sh", "-c", "echo 'generic+http://localhost:7401/livez?method=GET' | suffrage config set --local notify -")
 	h4.refuses("sudo suffrage notify test", "has no URL")
+
+	joinKey, joined := askToJoin(f.hosts["h6"], h1)
 
 	h2.run("suffrage", "host", "eligible", "h1")
 	h2.run("suffrage", "mode", "active", "--yes")
@@ -37,6 +40,9 @@ func TestFirstHostSwappedOut(t *testing.T) {
 	})
 	h2.statusHint("CA on h4, with a copy on h2, h3; former holders: h1")
 	h4.run("systemctl", "is-enabled", "suffrage-authority")
+	h2.run("suffrage", "host", "admit", "h6", "--fingerprint", joinKey)
+	h2.must(<-joined)
+	h2.run("suffrage", "host", "remove", "h6") // the backup below is for h5
 	h1.switchOff()
 
 	h5.enter(hint(t, h4.enter("sudo suffrage host invite"), joinLine))

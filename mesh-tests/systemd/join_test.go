@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"suffrage/internal/base/identity"
+	"suffrage/internal/service/admission"
 	"suffrage/internal/service/agent"
 )
 
@@ -26,6 +27,19 @@ func says[T any](m *machine, args ...string) (v T) {
 		m.t.Fatalf("%s: %v: %s", m.name, err, out)
 	}
 	return v
+}
+
+// askToJoin begins a join without a code, and waits until the CA has the request. It returns the host's key.
+func askToJoin(m, ca *machine) (key string, ended <-chan error) {
+	m.t.Helper()
+	pending := func() admission.Open { return says[admission.Open](ca, "suffrage", "host", "pending") }
+	fleetKey, result := pending().Fingerprint.String(), make(chan error, 1)
+	go func() {
+		_, err := m.try("suffrage", "join", ca.address, "--fingerprint", fleetKey)
+		result <- err
+	}()
+	eventually(m.t, m.name+" asks", func() bool { return len(pending().Asking) == 1 })
+	return pending().Asking[0].Host.Fingerprint.String(), result
 }
 
 // TestOneLineAHost makes a fleet of three voters with one command on each host and no copied file. A fourth
@@ -128,23 +142,12 @@ func TestOneLineAHost(t *testing.T) {
 	h4.run("test", "!", "-e", "/var/lib/suffrage/fleet/hosts.signed")
 
 	// Without a code its owner compares a key on each side.
-	type open struct {
-		Fingerprint string
-		Asking      []struct {
-			Host struct{ Name, Fingerprint string }
-		}
-	}
-	pending := says[open](h1, "suffrage", "host", "pending")
-	if _, err := h4.try("suffrage", "join", h1.address); err == nil || !strings.Contains(err.Error(), "add --fingerprint "+pending.Fingerprint) {
+	pending := says[admission.Open](h1, "suffrage", "host", "pending")
+	if _, err := h4.try("suffrage", "join", h1.address); err == nil || !strings.Contains(err.Error(), "add --fingerprint "+pending.Fingerprint.String()) {
 		t.Errorf("nobody compares the keys: %v", err)
 	}
-	entered := make(chan error, 1)
-	go func() {
-		_, err := h4.try("suffrage", "join", h1.address, "--fingerprint", pending.Fingerprint)
-		entered <- err
-	}()
-	eventually(t, "h4 asks", func() bool { pending = says[open](h1, "suffrage", "host", "pending"); return len(pending.Asking) == 1 })
-	h1.run("suffrage", "host", "admit", "h4", "--fingerprint", pending.Asking[0].Host.Fingerprint)
+	key, entered := askToJoin(h4, h1)
+	h1.run("suffrage", "host", "admit", "h4", "--fingerprint", key)
 	if err := <-entered; err != nil {
 		t.Error(err)
 	}
