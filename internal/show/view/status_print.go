@@ -138,6 +138,8 @@ func (s Status) label() string {
 		return "AT RISK: "
 	case s.noController:
 		return "NO CONTROLLER: "
+	case state == membership.ServiceSafe && s.Mode == membership.UnknownMode: // for example, no API server runs
+		return "DEGRADED: "
 	case state == membership.ServiceSafe:
 		return "healthy: "
 	}

@@ -195,3 +195,15 @@ func TestPreviewSaysThatPodsAreEvicted(t *testing.T) {
 		}
 	}
 }
+
+// After a boot K3s's etcd runs before its API server, and that may never start.
+func TestStatusWithoutAnAPIServer(t *testing.T) {
+	l := pagetest.Fleet{Hosts: 4, K3s: true}.Look(time.Date(2026, 3, 3, 12, 0, 0, 0, time.UTC))
+	l.Inputs.View.Error = "the owner's marks could not be read: no host has an API server that is ready"
+	l.Decision = membership.Decide(l.Inputs)
+	var b bytes.Buffer
+	NewStatus(settings.Settings{}, l).Print(&b)
+	if !strings.HasPrefix(b.String(), "DEGRADED: 3 of 3 voters answer") {
+		t.Errorf("it prints:\n%s", &b)
+	}
+}
