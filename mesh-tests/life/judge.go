@@ -81,6 +81,10 @@ func (l *life) observe(from *host) (o observation) {
 			serving = append(serving, h)
 		}
 	}
+	servesAPI := func(h *host) bool { return h.Listens(apiServerPort) }
+	if l.setup.has(embedded) && !slices.ContainsFunc(l.hosts, servesAPI) {
+		o.clientError = "no API server runs"
+	}
 	if err := cmp.Or(clientErrors...); err != nil {
 		o.clientError = err.Error()
 	}

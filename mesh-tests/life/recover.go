@@ -91,6 +91,8 @@ func (s status) trouble() string {
 		return "voter " + s.Quorum.Silent[0].Voter + " does not answer"
 	case s.Controller == nil:
 		return "no controller leads"
+	case !slices.Contains(modes, s.Mode):
+		return "the mode is " + s.Mode
 	case s.busy() != "":
 		return s.busy()
 	case s.Voters != s.Target:

@@ -29,7 +29,7 @@ func checkStatus(printed string, code int, o observation) error {
 	case "REPLACED", "OLD CLUSTER RUNS": // the line about etcd comes later
 	case "healthy":
 		want, wrong = 0, o.unhealthy(spare)
-	case "NO CONTROLLER":
+	case "NO CONTROLLER", "DEGRADED":
 		want, wrong = 0, when(o.clusters == 0, "no write succeeds")
 	case "AT RISK":
 		want, wrong = 5, when(o.clusters == 0, "no write succeeds")+when(o.serving == o.voters && spare && o.reaches, "all voters serve")
