@@ -135,6 +135,10 @@ func (l *life) restore(args) {
 	if l.setup.has(embedded) {
 		l.startK3sServer(first, first)
 		l.need(l.do(first, "sudo systemctl stop k3s"))
+		// The clients may have written to this empty cluster, which the restore replaces.
+		l.clients.endRecord()
+		l.clients.allowLoss(kept)
+		l.clients.record()
 	}
 	l.put(first, file, string(bundle), 0o600)
 	l.put(first, key, l.privateKey+"\n", 0o600)
