@@ -32,6 +32,8 @@ func TestCommandLine(t *testing.T) {
 		"/opt/start-k3s -t secret -disable-etcd":            "--disable-etcd",
 		"bash -l /opt/start-k3s -c /etc/k3s.yaml":           "--config /etc/k3s.yaml",
 		"ionice -c 2 env -i A=b /opt/start-k3s -s=":         "--server without",
+		"/opt/start-k3s -d --disable-etcd":                  "--disable-etcd",
+		"sh -s":                                             "",
 		"sh -c /opt/start-k3s":                              "",
 	} {
 		err := u.Takes(strings.Fields(args))

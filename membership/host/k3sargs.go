@@ -3,6 +3,7 @@ package host
 import (
 	"maps"
 	"net/netip"
+	"path"
 	"slices"
 	"strconv"
 	"strings"
@@ -39,8 +40,8 @@ func splitCommand(command []string) (global, args []string) {
 	return nil, nil
 }
 
-// beginsWithK3sFlag tells a flag for K3s from one of what runs a script, as in sh -c or env -i. Such programs share
-// their letters with K3s, so a short flag counts only with a value that fits.
+// beginsWithK3sFlag reports whether the first word is a flag for K3s, and not for a wrapper such as sh -c. Wrappers
+// use the same letters as K3s, so a short flag counts only with a value that fits.
 func beginsWithK3sFlag(words []string) bool {
 	if !isFlag(words[0]) {
 		return false
@@ -51,13 +52,13 @@ func beginsWithK3sFlag(words []string) bool {
 	case flag == "config":
 		return strings.HasSuffix(v.Value, ".yaml") || strings.HasSuffix(v.Value, ".yml")
 	case flag == "server":
-		return v.Value == "" || strings.HasPrefix(v.Value, "https://")
+		return words[0] == "-s=" || strings.HasPrefix(v.Value, "https://")
 	case flag == "node-ip":
 		first, _, _ := strings.Cut(v.Value, ",")
 		_, err := netip.ParseAddr(first)
 		return err == nil
 	default:
-		return flag == "data-dir"
+		return flag == "data-dir" && path.IsAbs(v.Value)
 	}
 }
 
