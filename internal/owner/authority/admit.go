@@ -62,7 +62,7 @@ func (a *Admit) findAsking(ctx context.Context) (h identity.RosterHost, err erro
 		}
 		if giveUp.IsZero() {
 			giveUp = time.Now().Add(2 * admission.AskEvery)
-			a.Progress.Printf("Waiting for %s to ask", a.Host)
+			a.Progress.Printf("Waiting for %s to ask to join", a.Host)
 		}
 		if time.Now().After(giveUp) || !poll.Sleep(ctx, time.Second) {
 			return h, advice.Errorf("no host named %s asks to join: run '%s' there", a.Host, advice.Sudo("suffrage join ADDRESS").There())

@@ -47,7 +47,7 @@ func (s *Server) followVotes(ctx context.Context) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	edit := func(l *identity.List) (bool, error) {
-		return followsVotes(l) && placeCopies(l, voters, !s.store.expectsHost(l.Hosts, time.Now())), nil
+		return followsVotes(l) && placeCopies(l, voters, s.withdrawn, !s.store.expectsHost(l.Hosts, time.Now())), nil
 	}
 	if due, _ := edit(new(*s.list)); !due && s.list.Successor() == "" { // with a successor, sign notices its takeover
 		return nil
@@ -56,11 +56,12 @@ func (s *Server) followVotes(ctx context.Context) error {
 }
 
 // postponeMove withdraws the successor, whose takeover would end a new invitation or confirmation. It fails if the
-// takeover was faster. followVotes names a successor again when no host is expected.
+// takeover was faster. followVotes names it again when no host is expected.
 func (s *Server) postponeMove(ctx context.Context) error {
 	if !successorAddress(s.list).IsValid() {
 		return nil
 	}
+	s.withdrawn = s.list.Successor()
 	return s.sign(ctx, func(l *identity.List) (bool, error) {
 		l.Copies = new(*l.Copies)
 		l.Copies.Successor = ""
@@ -84,10 +85,10 @@ func followsVotes(l *identity.List) bool {
 
 // placeCopies changes the holders and the successor of a list to fit the voters. A takeover ends invitations and
 // confirmations, so mayMove is false while a host is expected.
-func placeCopies(l *identity.List, voters []string, mayMove bool) (changed bool) {
+func placeCopies(l *identity.List, voters []string, preferred string, mayMove bool) (changed bool) {
 	signer, holders, successor := l.Signer().Name, l.Holders(), l.Successor()
 	votes := func(host string) bool { return slices.Contains(voters, host) }
-	if successor == signer || votes(signer) || !votes(successor) {
+	if successor == signer || votes(signer) || !votes(successor) || !mayMove {
 		successor = ""
 	}
 	leaving := slices.DeleteFunc(slices.Clone(holders), votes)
@@ -101,7 +102,7 @@ func placeCopies(l *identity.List, voters []string, mayMove bool) (changed bool)
 		})
 		// A voter without a copy has come in last, so it is the least likely to be swapped out next.
 		if able := slices.Concat(fresh, staying); !votes(signer) && successor == "" && mayMove && len(able) > 0 {
-			successor = able[0]
+			successor = able[max(0, slices.Index(able, preferred))]
 		}
 		want := l.Copies.Want
 		if successor != "" {

@@ -194,6 +194,7 @@ func TestExpectedHostPostponesTheMove(t *testing.T) {
 			f.must(f.sign(t.Context(), func(l *identity.List) (bool, error) { return Add(l, h) }))
 			f.vote("h2 h3 h4")
 			f.handOver()
+			f.wantCopies(`CA h4, copies [h2 h3], former [h1], successor ""`)
 			f.checkOneHistory()
 		})
 		t.Run(verb+" second", func(t *testing.T) {

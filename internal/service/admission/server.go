@@ -58,6 +58,8 @@ type Server struct {
 	mu    sync.Mutex // held while the list, the store or the authority changes
 	list  *identity.List
 	store Store
+	// withdrawn is the successor that postponeMove has withdrawn. It may have unpacked its copy already.
+	withdrawn string
 }
 
 // Options are what a Server is made of.
