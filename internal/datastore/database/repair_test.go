@@ -88,6 +88,30 @@ func (c *testCluster) fill(key func(n int) string) {
 	})
 }
 
+// fillEveryMember writes history until no member has room. Their files differ in size, and the first full one raises the
+// alarm. A resumed repair defragments nothing once all have room.
+func (c *testCluster) fillEveryMember() {
+	c.t.Helper()
+	db := c.open(3)
+	polltest.Every(c.t, 100*time.Millisecond, membertest.Patience, "every member is full", func() error {
+		c.fill(history)
+		full, err := db.findFullMembers(c.t.Context())
+		if err != nil || len(full) == len(db.members) {
+			return err
+		}
+		_, err = c.client.AlarmDisarm(c.t.Context(), &clientv3.AlarmMember{})
+		c.must(err)
+		for _, m := range db.members {
+			if slices.Contains(full, m.ID) {
+				continue
+			}
+			_, err := m.Put(c.t.Context(), history(0), strings.Repeat("x", 200<<10))
+			c.must(ignoreError(err, rpctypes.ErrNoSpace))
+		}
+		return fmt.Errorf("only %v are", full)
+	})
+}
+
 func (c *testCluster) alarmed() bool {
 	list, err := c.client.AlarmList(c.t.Context())
 	c.must(err)
@@ -121,7 +145,7 @@ func TestRepair(t *testing.T) {
 	}
 
 	// Each run is interrupted at the first step that no run has reached yet.
-	c.fill(history)
+	c.fillEveryMember()
 	keys, leader := c.keys(), c.open(3).View.Leader()
 	var defragmented []string
 	for reached := map[string]bool{}; c.alarmed(); {
