@@ -81,10 +81,17 @@ func formatCounts(names []string, counts map[string]int) string {
 	return strings.Join(each, ", ")
 }
 
-// Draw returns the plan of a seed, for one of the named set-ups. It prefers what tried lacks, and does not change tried.
-func Draw(seed uint64, steps int, setups []string, tried *Coverage) Plan {
-	d := drawing{rand: rand.New(rand.NewPCG(seed, 0)), tried: &Coverage{tried.setups, maps.Clone(tried.kinds), maps.Clone(tried.pairs)}}
-	p := Plan{Fleet: d.fleet(slices.Clone(setups))}
+// Scope says what may be drawn.
+type Scope struct {
+	Setups []string
+	// Released: a release runs in place of this tree.
+	Released bool
+}
+
+// Draw returns the plan of a seed. It prefers what tried lacks, and does not change tried.
+func Draw(seed uint64, steps int, scope Scope, tried *Coverage) Plan {
+	d := drawing{scope: scope, rand: rand.New(rand.NewPCG(seed, 0)), tried: &Coverage{tried.setups, maps.Clone(tried.kinds), maps.Clone(tried.pairs)}}
+	p := Plan{Fleet: d.fleet()}
 	d.setup = findSetup(p.Fleet.Setup)
 	d.model = model{voters: p.Fleet.Voters, standbys: p.Fleet.Standbys, spares: p.Fleet.Spares}
 	for left := steps; left > 0; left-- {
@@ -98,6 +105,7 @@ func Draw(seed uint64, steps int, setups []string, tried *Coverage) Plan {
 }
 
 type drawing struct {
+	scope Scope
 	rand  *rand.Rand
 	tried *Coverage
 	setup *setup
@@ -109,11 +117,12 @@ type drawing struct {
 
 func pick[T any](r *rand.Rand, from []T) T { return from[r.IntN(len(from))] }
 
-func (d *drawing) fleet(names []string) Fleet {
+func (d *drawing) fleet() Fleet {
+	names := slices.Clone(d.scope.Setups)
 	d.rand.Shuffle(len(names), func(i, j int) { names[i], names[j] = names[j], names[i] })
 	f := Fleet{Voters: pick(d.rand, []int{3, 3, 3, 5}), Mode: pick(d.rand, []string{"dry-run", "active"})}
 	f.Setup = slices.MinFunc(names, func(a, b string) int { return d.tried.setups[a] - d.tried.setups[b] })
-	if findSetup(f.Setup).released { // with five first voters the release itself fails, before the upgrade
+	if d.scope.Released || findSetup(f.Setup).released { // with five first voters the release fails before the first step
 		f.Voters = 3
 	}
 	f.Standbys = min(pick(d.rand, []int{0, 1, 1, 2}), maxHosts-f.Voters)
@@ -144,7 +153,7 @@ func (d *drawing) kind(after string, allowed func(*kind) bool) *kind {
 	total := 0.0
 	for i := range kinds {
 		k := &kinds[i]
-		if k.is(scheduled) || !d.setup.has(k.only) || !k.fits(d.model) || !allowed(k) {
+		if k.is(scheduled) || k.is(unreleased) && d.scope.Released || !d.setup.has(k.only) || !k.fits(d.model) || !allowed(k) {
 			continue
 		}
 		weight := math.Pow(float64(1+d.tried.kinds[k.name()]), -4)

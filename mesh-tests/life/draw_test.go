@@ -7,12 +7,14 @@ import (
 	"testing"
 )
 
+var everything = Scope{Setups: setupNames()}
+
 func TestDrawnPlans(t *testing.T) {
 	all := NewCoverage()
 	for seed := range uint64(300) {
 		steps := 1 + int(seed%30)
-		p := Draw(seed, steps, setupNames(), all)
-		if again := Draw(seed, steps, setupNames(), all); again.String() != p.String() {
+		p := Draw(seed, steps, everything, all)
+		if again := Draw(seed, steps, everything, all); again.String() != p.String() {
 			t.Fatalf("seed %d gives\n%s\nand then\n%s", seed, p, again)
 		}
 		if read, err := Parse("drawn", p.String()); err != nil || read.String() != p.String() || len(p.Steps) != steps {
@@ -44,11 +46,21 @@ func TestDrawnPlans(t *testing.T) {
 	}
 }
 
+func TestAReleaseGetsOnlyStepsThatItHas(t *testing.T) {
+	all := NewCoverage()
+	for seed := range uint64(40) {
+		all.Add(Draw(seed, 20, Scope{Setups: setupNames(), Released: true}, all))
+	}
+	if got := all.String(); !strings.Contains(got, "never tried: api, retry, import-s3, clock, weeks\n") {
+		t.Error(got)
+	}
+}
+
 func TestDrawPrefersUntriedPairs(t *testing.T) {
 	guided, blind := NewCoverage(), NewCoverage()
 	for seed := range uint64(40) {
-		guided.Add(Draw(seed, 20, setupNames(), guided))
-		blind.Add(Draw(seed, 20, setupNames(), NewCoverage()))
+		guided.Add(Draw(seed, 20, everything, guided))
+		blind.Add(Draw(seed, 20, everything, NewCoverage()))
 	}
 	if len(guided.pairs) < len(blind.pairs)*11/10 {
 		t.Errorf("with the earlier lives %s, and without them %s", guided, blind)

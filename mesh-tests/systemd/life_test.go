@@ -14,6 +14,7 @@ import (
 	"suffrage/mesh-tests/apart"
 	"suffrage/mesh-tests/k3s"
 	"suffrage/mesh-tests/life"
+	"suffrage/mesh-tests/scripted"
 )
 
 // TestLife gives the process of each life its plan and the packages in these variables.
@@ -79,11 +80,12 @@ func choosePlans(t *testing.T) (names []string, plans []life.Plan) {
 	if err != nil {
 		t.Fatal("SETUPS: ", err)
 	}
+	scope := life.Scope{Setups: setups, Released: os.Getenv("SUFFRAGE_LIFE_PROGRAM") != os.Getenv(scripted.ProgramVariable)}
 	// The drawing counts plans and not runs, so that the same variables always give the same plans.
 	drawn := life.NewCoverage()
 	seed, steps := lifeNumber(t, "SEED"), lifeNumber(t, "STEPS")
 	for i := range lifeNumber(t, "LIVES") {
-		p := life.Draw(uint64(seed+i), steps, setups, drawn)
+		p := life.Draw(uint64(seed+i), steps, scope, drawn)
 		drawn.Add(p)
 		names, plans = append(names, fmt.Sprintf("seed-%d-life-%d", seed, i+1)), append(plans, p)
 	}
