@@ -2,6 +2,7 @@ package life
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"io"
 	"net"
@@ -9,6 +10,9 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
+
+	"suffrage/membership/etcd"
 )
 
 // property is something that holds throughout a life.
@@ -154,6 +158,32 @@ func (l *life) checkIntent() {
 	}
 	for _, change := range l.intent.check(now) {
 		l.violate(nothingUnasked, "%s", change)
+	}
+}
+
+// watchMode reads the stored mode until check is called. A command must not change it even for a while, because an
+// interruption would leave it so.
+func (l *life) watchMode() (check func()) {
+	before, seen := l.intent["mode"], map[string]bool{}
+	ctx, cancel := context.WithCancel(l.t.Context())
+	var reading sync.WaitGroup
+	reading.Go(func() {
+		for ; ctx.Err() == nil; time.Sleep(lookPause) {
+			call, done := context.WithTimeout(ctx, time.Second)
+			policy, err := etcd.LoadPolicy(call, l.clients.etcd)
+			if done(); err == nil && policy.Mode != nil {
+				seen[policy.Mode.Value] = true
+			}
+		}
+	})
+	return func() {
+		cancel()
+		reading.Wait()
+		for mode := range seen {
+			if before != nil && !slices.Contains(before, mode) && !slices.Contains(l.intent["mode"], mode) {
+				l.violate(nothingUnasked, "the mode was %s during the command, but the owner left it at %s", mode, strings.Join(before, " or "))
+			}
+		}
 	}
 }
 

@@ -88,7 +88,9 @@ func (l *life) do(h *host, line string) result {
 
 // command types the step's own command, which the plan may disturb.
 func (l *life) command(h *host, line string) result {
+	checkModes := l.watchMode()
 	r := l.insist(h, line, true)
+	checkModes()
 	if r.interrupted {
 		l.awaitBoot(h)
 		if _, err := l.look(); err == nil {
