@@ -155,6 +155,7 @@ func (l *life) fillDatabase(args) {
 // restart restarts all services or all hosts. The fleet has to come back by itself, and its features have to work.
 func (l *life) restart(a args) {
 	if a.word == "hosts" {
+		l.restartAgents()
 		l.restartHosts(l.members()...)
 	} else {
 		for _, h := range l.members() {
@@ -189,4 +190,15 @@ func (l *life) restart(a args) {
 	if r := l.moveVote(desk, standbys[0]); !r.ok() {
 		l.violate(restartWorks, "no swap works: %s", lastLines(r.printed, 6))
 	}
+}
+
+// restartAgents makes the clients of the datastore endpoints connect again with what they read at their own start. A
+// boot restarts them too, and so it hides what has become stale.
+func (l *life) restartAgents() {
+	for _, h := range l.members() {
+		if h.apiServer != nil {
+			l.do(h, "sudo systemctl try-restart suffrage-agent")
+		}
+	}
+	l.checkTruth(l.desk())
 }
