@@ -38,7 +38,6 @@ func (l *life) admit(a args) {
 	}
 	l.joined(h, l.need(wait()).printed)
 	l.do(desk, "suffrage host eligible "+h.Name())
-	l.takeImage(h)
 }
 
 // cancelInvitation invites a host, and cancels all open invitations. The line must not work afterwards.

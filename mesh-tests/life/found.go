@@ -45,7 +45,6 @@ func (l *life) found() {
 	}
 	for _, h := range l.hosts[f.Voters : f.Voters+f.Standbys] {
 		l.need(l.do(first, "suffrage host eligible "+h.Name()))
-		l.takeImage(h)
 	}
 	if f.Voters > 3 && !l.setup.has(embedded) && !l.setup.released { // the release ignores --voters for its target
 		l.intent["target"] = []string{fmt.Sprint(f.Voters)}
@@ -142,10 +141,15 @@ func (l *life) reinstall(h *host) {
 // imaged are the files that differ between two images of a host.
 const imaged = "etc/suffrage etc/systemd/system var/lib/suffrage* var/lib/private etc/rancher var/lib/rancher/k3s/server"
 
-func (l *life) takeImage(h *host) {
-	h.image = "/root/image.tar"
-	_, err := h.sh("cd / && tar -cf " + h.image + " --ignore-failed-read " + imaged + " || [ $? = 1 ]") // 1: a file changed meanwhile
-	l.must(err)
+// takeImages saves each standby that has no image yet. That includes a host that has just lost its vote.
+func (l *life) takeImages() {
+	for _, h := range l.withRole("standby") {
+		if h.image == "" && l.setup.has(native) {
+			h.image = "/root/image.tar"
+			_, err := h.sh("cd / && tar -cf " + h.image + " --ignore-failed-read " + imaged + " || [ $? = 1 ]") // 1: a file changed meanwhile
+			l.must(err)
+		}
+	}
 }
 
 func (l *life) put(h *host, file, content string, mode os.FileMode) {

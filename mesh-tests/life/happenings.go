@@ -114,10 +114,9 @@ func (l *life) reinstallStandby(a args) {
 	if !l.join(h, new([]string), "", l.do).ok() { // a new CA, which the advice may lead to, ends the invitation
 		l.need(l.join(h, new([]string), "", l.do))
 	}
-	l.takeImage(h)
 }
 
-// oldImage takes a standby back to the day on which it joined.
+// oldImage takes a standby back to its first day as a standby.
 func (l *life) oldImage(a args) {
 	h := a.hosts[0]
 	if h.image == "" {

@@ -83,7 +83,7 @@ type host struct {
 	equipped bool
 	// nodePassword is what K3s knew it by before it was reinstalled.
 	nodePassword string
-	// image is an archive of its files from when it joined as a standby.
+	// image is an archive of its files from its first day as a standby.
 	image string
 	// apiServer is the client of its datastore endpoint, which began at that boot.
 	apiServer     *clientv3.Client

@@ -78,6 +78,7 @@ func Run(t *testing.T, lab Lab, p Plan, tried *Plan) {
 }
 
 func (l *life) step(s Step) {
+	l.takeImages()
 	l.number++
 	earlierFindings := len(l.findings)
 	l.began, l.disturbance, l.hints, l.refused, l.showedLogs = time.Now(), nil, nil, false, false

@@ -117,7 +117,6 @@ func (l *life) joinSpare(a args) {
 	h := a.hosts[0]
 	if l.join(h, new([]string), "", l.complete).ok() {
 		l.do(l.desk(), "suffrage host eligible "+h.Name())
-		l.takeImage(h)
 	}
 }
 
