@@ -142,7 +142,9 @@ func (l *life) restore(args) {
 	}
 	l.put(first, file, string(bundle), 0o600)
 	l.put(first, key, l.privateKey+"\n", 0o600)
+	first.equipped = true // an owner expects a restore to bring all back, unless it says otherwise
 	lines := l.restored(first, "sudo suffrage init --from "+file+" --key "+key)
+	l.checkEquipment(first)
 	l.joinReinstalled(slices.DeleteFunc(old, func(h *host) bool { return h == first }), lines)
 }
 
