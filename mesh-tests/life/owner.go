@@ -57,7 +57,7 @@ func (l *life) insist(h *host, line string, own bool) (r result) {
 			step = l.disturbance
 		}
 		l.awaitBoot(h)
-		if r = l.enter(h, line, step); r.ok() || r.disturbed || own && (l.away != nil || l.isBeside) || time.Now().After(deadline) {
+		if r = l.enter(h, line, step); r.ok() || r.disturbed || own && (l.away != nil || l.isBeside) {
 			return r
 		}
 		if strings.Contains(r.printed, "A new CA ends all invitations") { // the step gets a new line
@@ -70,6 +70,9 @@ func (l *life) insist(h *host, line string, own bool) (r result) {
 			a := hints[slices.IndexFunc(hints, isNew)]
 			followed = append(followed, a.line)
 			hints, deadline = l.follow(a), time.Now().Add(patience)
+		}
+		if time.Now().After(deadline) {
+			return r
 		}
 	}
 }
