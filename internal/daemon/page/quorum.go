@@ -25,6 +25,7 @@ type Quorum struct {
 	marginal int  // how many of Fit are only marginal
 	split    bool // more than one cluster answers
 	unfit    bool // each voter is measured, and is unfit
+	degraded bool // the marks or records cannot be read
 }
 
 func quorumOf(l fleet.State) Quorum {
@@ -38,6 +39,7 @@ func quorumOf(l fleet.State) Quorum {
 	return Quorum{Service: s, Voters: d.Voters, Target: l.Inputs.Policy.Target, Responding: len(s.Answering), Fit: d.FitVoters, Tolerance: d.Tolerance,
 		marginal: min(marginal, d.FitVoters),
 		split:    len(l.Inputs.View.Clusters) > 1,
+		degraded: d.Mode == membership.UnknownMode,
 		unfit:    !slices.ContainsFunc(s.Answering, func(voter string) bool { return view.VerdictOf(d, voter).Status != fitness.Unfit })}
 }
 
@@ -57,6 +59,9 @@ func (q Quorum) Title() string {
 	}
 	switch q.State {
 	case membership.ServiceSafe:
+		if q.degraded {
+			return "Degraded"
+		}
 		if q.unfit {
 			return "Healthy, but no voter is fit"
 		}
