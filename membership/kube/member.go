@@ -10,5 +10,8 @@ func (n *Nodes) Member(ctx context.Context, host string) (string, error) {
 	if err != nil {
 		return "", err
 	}
+	if _, isServer := node.Labels[etcdRole]; !isServer { // DemoteLost has no permission to remove the name
+		return "", nil
+	}
 	return node.Annotations[k3sName], nil
 }

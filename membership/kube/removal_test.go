@@ -293,6 +293,35 @@ func TestLeavingNode(t *testing.T) {
 	}
 }
 
+// A restore brings back the Nodes of all old servers. h2 has joined again, and is not on the host list yet.
+func TestLostServersLoseTheirRoles(t *testing.T) {
+	t.Parallel()
+	const user = "system:serviceaccount:suffrage:suffrage"
+	s := kubetest.New(t, user)
+	for _, host := range []string{"h1", "h2", "h3"} {
+		s.Create(t, nodes, server(host, host+"-0a1b2c3d", "10.0.0."+host[1:]))
+		s.Patch(t, nodes+"/"+host, `{"metadata":{"labels":{"node-role.kubernetes.io/control-plane":"true"}}}`)
+	}
+	forK3s(t, s)
+	n, err := kube.New(s.Config(user))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(n.Close)
+	until(t, func() error { _, err := n.Removals(patient(t)); return err })
+	demoted, err := n.DemoteLost(patient(t), []membership.Member{{Host: "h1", Name: "h1-ffffffff"}, {Name: "h2-0a1b2c3d"}})
+	if err != nil || fmt.Sprint(demoted) != "[h3]" {
+		t.Errorf("it demotes %v: %v", demoted, err)
+	}
+	for host, isServer := range map[string]bool{"h1": true, "h2": true, "h3": false} {
+		member, err := n.Member(patient(t), host)
+		hasRoles := strings.Contains(string(s.Get(t, nodes+"/"+host)), `"node-role.kubernetes.io/`)
+		if err != nil || hasRoles != isServer || (member != "") != isServer {
+			t.Errorf("%s has roles: %t, and the member %q: %v", host, hasRoles, member, err)
+		}
+	}
+}
+
 // A request that was on its way while somebody else wrote to the Node is not done.
 func TestRemovalThatIsLate(t *testing.T) {
 	t.Parallel()

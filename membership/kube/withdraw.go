@@ -39,6 +39,32 @@ func (q *Requester) Withdraw(ctx context.Context, host, operation string) error 
 	if err != nil || !memberGone {
 		return err
 	}
+	return q.removeServerRoles(ctx, host)
+}
+
+// DemoteLost removes the roles of a server from each Node that has no member, and returns those hosts. A restore
+// brings such Nodes back. The CA trusts the role etcd, and an agent that takes over the name would inherit it.
+func (n *Nodes) DemoteLost(ctx context.Context, members []membership.Member) (hosts []string, err error) {
+	nodes, err := n.listMetadata(ctx)
+	if err != nil {
+		return nil, err
+	}
+	q := Requester{Nodes: n, Check: context.Context.Err} // a restore holds no Lease
+	for _, node := range nodes {
+		isOfNode := func(m membership.Member) bool { return m.Host == node.Name || m.Name == node.Annotations[k3sName] }
+		if _, isServer := node.Labels[etcdRole]; !isServer || slices.ContainsFunc(members, isOfNode) {
+			continue
+		}
+		if err := q.removeServerRoles(ctx, node.Name); err != nil {
+			return hosts, err
+		}
+		hosts = append(hosts, node.Name)
+	}
+	return hosts, nil
+}
+
+// removeServerRoles removes the role etcd last, so that a second try finds what the first one has left.
+func (q *Requester) removeServerRoles(ctx context.Context, host string) error {
 	if err := q.Demote(ctx, host); err != nil {
 		return err
 	}

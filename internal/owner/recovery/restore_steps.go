@@ -268,6 +268,9 @@ func (r *restorer) acceptCluster(ctx context.Context) error {
 		}
 		err := f.Call(ctx, func(ctx context.Context) error { return r.forgetOldFleet(ctx, f) })
 		if err == nil {
+			err = r.demoteLostServers(ctx, f, v.Members)
+		}
+		if err == nil {
 			_, err = action.AcceptCluster(ctx, f, v.ClusterID)
 		}
 		if err == nil {
@@ -310,6 +313,21 @@ func (r *restorer) forgetOldFleet(ctx context.Context, f *fleet.Client) error {
 		}
 	}
 	return err
+}
+
+// demoteLostServers takes the roles of a server from the Nodes of the old voters. K3s writes them again for a server
+// that returns.
+func (r *restorer) demoteLostServers(ctx context.Context, f *fleet.Client, members []membership.Member) error {
+	if f.Nodes == nil || !f.Settings.Distro().Embedded {
+		return nil
+	}
+	return f.Call(ctx, func(ctx context.Context) error {
+		hosts, err := f.Nodes.DemoteLost(ctx, members)
+		for _, host := range hosts {
+			r.Progress.Printf("    Removed the server roles from the Node %s.", text.Line(host))
+		}
+		return err
+	})
 }
 
 // uncordonNodes uncordons the Nodes that the old fleet had cordoned. Without an API server it notes the hosts in
