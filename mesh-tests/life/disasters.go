@@ -131,7 +131,7 @@ func (l *life) restore(args) {
 	bundle := desk.read(file)
 	l.loseCluster(old, kept)
 	first := old[l.number%len(old)]
-	l.reinstall(first)
+	l.reinstallAfterRestore(first)
 	if l.setup.has(embedded) {
 		l.startK3sServer(first, first)
 		l.need(l.do(first, "sudo systemctl stop k3s"))
@@ -173,12 +173,20 @@ func (l *life) restored(h *host, line string) []string {
 // joinReinstalled reinstalls the hosts. Two of them join, and the others are spares.
 func (l *life) joinReinstalled(hosts []*host, lines []string) {
 	for _, h := range hosts {
-		l.reinstall(h)
+		l.reinstallAfterRestore(h)
 	}
 	for _, h := range hosts[:2] {
 		if l.setup.has(embedded) {
 			l.startK3sServer(h, l.desk())
 		}
 		l.need(l.join(h, &lines, "", l.do))
+	}
+}
+
+// reinstallAfterRestore gives a lost host a new password for its Node. The restore has to make K3s accept that.
+func (l *life) reinstallAfterRestore(h *host) {
+	wasLost := h.lost
+	if l.reinstall(h); wasLost {
+		h.nodePassword = ""
 	}
 }

@@ -231,7 +231,7 @@ func (m *localHost) startK3s(ctx context.Context) error {
 }
 
 // renewKubernetesAccess ends the tokens of the old hosts, and makes new ones. It also deletes the Node
-// passwords of the lost servers, so that new machines can take their names.
+// passwords of the lost hosts, so that new machines can take their names. This host may be such a machine.
 func (r *restorer) renewKubernetesAccess(ctx context.Context) error {
 	e, err := r.quietInstaller(ctx)
 	if err != nil {
@@ -245,7 +245,7 @@ func (r *restorer) renewKubernetesAccess(ctx context.Context) error {
 		return err
 	}
 	old = slices.DeleteFunc(old, func(o map[string]any) bool { return o["kind"] != "ServiceAccount" })
-	for _, name := range r.state.Members {
+	for _, name := range slices.Concat([]string{r.state.Host}, r.state.Gone) {
 		if text.IsHostName(name) {
 			old = append(old, map[string]any{"apiVersion": "v1", "kind": "Secret", "metadata": map[string]any{"namespace": "kube-system", "name": name + ".node-password.k3s"}})
 		}
