@@ -50,16 +50,16 @@ func (n *Nodes) Uncordon(ctx context.Context, host, downtime string) error {
 }
 
 // UncordonRestored undoes the cordons that a snapshot brought back, because their maintenance or operation
-// has ended with the old cluster. An etcd-only server keeps its cordon. Exception: the restored host, which is
-// a full server now. It returns the hosts whose Nodes it has uncordoned.
-func (n *Nodes) UncordonRestored(ctx context.Context, restored string) (hosts []string, err error) {
+// has ended with the old cluster. That includes those of etcd-only servers, which return as full ones.
+// It returns the hosts whose Nodes it has uncordoned.
+func (n *Nodes) UncordonRestored(ctx context.Context) (hosts []string, err error) {
 	nodes, err := n.listMetadata(ctx)
 	if err != nil {
 		return nil, err
 	}
 	for _, node := range nodes {
 		mark := node.Annotations[Cordoned]
-		if mark == "" || mark == membership.CordonEtcdOnly && node.Name != restored {
+		if mark == "" {
 			continue
 		}
 		if err := n.Uncordon(ctx, node.Name, mark); err != nil {

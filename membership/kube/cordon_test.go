@@ -9,16 +9,15 @@ import (
 
 func TestUncordonRestored(t *testing.T) {
 	for _, tt := range []struct {
-		name, mark, restored string
-		lifted               bool
+		name, mark string
+		lifted     bool
 	}{
-		{"in maintenance", "20260301t120000-h3", "h1", true},
-		{"cordoned by the owner", "", "h3", false},
-		{"an etcd-only server", membership.CordonEtcdOnly, "h1", false},
-		{"the restored host was etcd-only", membership.CordonEtcdOnly, "h3", true},
+		{"in maintenance", "20260301t120000-h3", true},
+		{"cordoned by the owner", "", false},
+		{"an etcd-only server", membership.CordonEtcdOnly, true},
 	} {
 		c := &fakeCluster{nodes: `{"metadata":{"name":"h1"}}`, cordoned: true, mark: tt.mark}
-		hosts, err := c.connect(t).UncordonRestored(t.Context(), tt.restored)
+		hosts, err := c.connect(t).UncordonRestored(t.Context())
 		if err != nil || c.cordoned == tt.lifted || slices.Equal(hosts, []string{"h3"}) != tt.lifted || tt.lifted && c.mark != "" {
 			t.Errorf("%s: cordoned %t with the mark %q; it names %v; %v", tt.name, c.cordoned, c.mark, hosts, err)
 		}

@@ -334,7 +334,7 @@ func (r *restorer) demoteLostServers(ctx context.Context, f *fleet.Client, membe
 // maintenance for the owner, before etcd forgets them.
 func (r *restorer) uncordonNodes(ctx context.Context, f *fleet.Client) error {
 	if f.Nodes != nil {
-		hosts, err := f.Nodes.UncordonRestored(ctx, r.state.Host)
+		hosts, err := f.Nodes.UncordonRestored(ctx)
 		for _, host := range hosts {
 			r.Progress.Printf("    Uncordoned the Node %s.", text.Line(host))
 		}
