@@ -74,6 +74,10 @@ func guardCount(in Inputs) []Refusal {
 	case n > p.Target:
 		refuse(ExtraVoter, p.Target, target, "%s, target %d", formatVoters(n), p.Target)
 	case n < p.Target:
+		if hosts := len(in.View.Hosts); hosts < p.Target && isValidTarget(n) { // as after a restore onto fewer hosts
+			target = advice.Textf("the fleet has only %d hosts; to stay at %s: %s; or add a host: %s",
+				hosts, formatVoters(n), advice.Run("suffrage target %d", n), advice.Sudo("suffrage host invite"))
+		}
 		refuse(BelowTarget, p.Target, target, "%s, target %d", formatVoters(n), p.Target)
 	}
 	if p.Target%2 == 0 {
