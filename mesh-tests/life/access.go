@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"net/netip"
+	"slices"
 )
 
 // The steps that change who can reach the fleet, and where.
@@ -98,11 +99,15 @@ func (l *life) readdress(a args) {
 		l.writeK3sConfig(h, true)
 	}
 	l.clients.etcd.SetEndpoints(clientURLs(l.hosts)...)
-	l.need(l.complete(h, "sudo suffrage cluster readdress"))
+	const line = "sudo suffrage cluster readdress"
+	if printed := l.printStatus(h).printed; !slices.ContainsFunc(findAdvice(printed), func(a advice) bool { return a.line == line }) {
+		l.violate(adviceWorks, "status on %s does not say what to do about its new address: %s", h.Name(), lastLines(printed, 6))
+	}
+	l.need(l.complete(h, line))
 	h.image = "" // it has the old address
 	for _, standby := range l.withRole("standby") {
 		if standby.hasK3s && standby != h { // its agent may join at the server that has moved
-			l.need(l.do(standby, "sudo suffrage cluster readdress"))
+			l.need(l.do(standby, line))
 			standby.image = ""
 		}
 	}

@@ -125,7 +125,8 @@ func NewStatus(cfg settings.Settings, l fleet.State) Status {
 	if len(v.Alarms) > 0 {
 		s.outdated = v.SpaceWarnings()
 	}
-	if cfg.Distro().OwnMember && cfg.AddressLost() {
+	// With agent.listen a K3s host may be reached at an address that none of its interfaces has.
+	if d := cfg.Distro(); (d.OwnMember || d.Embedded && cfg.Agent.Listen == "") && cfg.AddressLost() {
 		s.Decision.Warnings = append(slices.Clone(s.Decision.Warnings),
 			fmt.Sprintf("%s has lost its address: restore it, or run here: %s", cfg.Host, advice.Sudo("suffrage cluster readdress")))
 	}
