@@ -139,7 +139,7 @@ func (l *life) reinstall(h *host) {
 }
 
 // imaged are the files that differ between two images of a host.
-const imaged = "etc/suffrage etc/systemd/system var/lib/suffrage* var/lib/private etc/rancher var/lib/rancher/k3s/server"
+const imaged = "etc/suffrage etc/systemd/system var/lib/suffrage* var/lib/private etc/rancher var/lib/rancher/k3s/server var/lib/rancher/k3s/agent/etc"
 
 // takeImages saves each standby that has no image yet. That includes a host that has just lost its vote.
 func (l *life) takeImages() {
