@@ -16,6 +16,8 @@ const (
 	// k3sTimes are the times of settings, for K3s's election timeout of 5 s.
 	k3sTimes = "agent.period 300ms agent.ping_timeout 2s controller.round 1s controller.soak 3s controller.stall_time 40s " +
 		"controller.lease.duration 45s controller.lease.renew 3s"
+	// asInK3s gives Suffrage's etcd the quota and the times that K3s's own has in a life.
+	asInK3s = "member.quota 32MiB member.heartbeat 500ms member.election_timeout 5s"
 )
 
 func (l *life) etcdUnit() string {
@@ -80,7 +82,7 @@ func (l *life) ensureK3sAgent(h *host) {
 func (l *life) settleBesideK3s(h *host) {
 	if h.hasK3s {
 		l.writeK3sConfig(h, true)
-		l.need(l.do(h, "sudo suffrage config set --local "+k3sTimes))
+		l.need(l.do(h, "sudo suffrage config set --local "+k3sTimes+when(l.setup.has(realK3s), " "+asInK3s)))
 	}
 }
 
@@ -128,12 +130,19 @@ func (l *life) adoptAndRelease(args) {
 	servers := strings.ReplaceAll(names(l.withRole("voter")), " ", "")
 	move := func(verb string) {
 		l.ownOutage = true
+		for _, h := range l.members() {
+			l.need(l.do(h, "sudo suffrage cluster "+verb+" --dry-run"))
+		}
 		var waits []func() result
 		for _, h := range l.members() {
 			waits = append(waits, l.inBackground(h, fmt.Sprintf(`sudo suffrage cluster %s --confirm "%[1]s K3s on %s"`, verb, servers)))
 		}
+		var results []result // the transcript gets them all, because one host's refusal makes the others wait
 		for _, wait := range waits {
-			l.need(wait())
+			results = append(results, wait())
+		}
+		for _, r := range results {
+			l.need(r)
 		}
 		l.adopted.Store(verb == "adopt")
 	}
