@@ -97,8 +97,12 @@ func (o *Operator) stopDrain() {
 
 // uncordonAfterOperation lets pods come back to the host that an operation drained, if the outcome calls
 // for that.
-func (o *Operator) uncordonAfterOperation(ctx context.Context, op membership.Operation, outcome membership.Outcome) error {
+func (o *Operator) uncordonAfterOperation(ctx context.Context, in membership.Inputs, op membership.Operation, outcome membership.Outcome) error {
 	host, mark := op.Uncordon(outcome)
+	// A dead etcd-only server never steps up. Lifting its mark would lift that of a maintenance too.
+	if op.Change() == membership.RemoveDead && outcome == membership.Completed && in.DowntimeOf(op.Out) == nil {
+		host, mark = op.Out, membership.CordonEtcdOnly
+	}
 	if host == "" || o.Workloads == nil {
 		return nil
 	}

@@ -111,6 +111,18 @@ func TestDrainStops(t *testing.T) {
 	}
 }
 
+func TestDeadVoterIsUncordonedUnlessInMaintenance(t *testing.T) {
+	for inMaintenance, want := range map[string][]string{"h2": {"uncordon h3"}, "h3": nil} {
+		pods := &slowPods{}
+		o := &Operator{Journal: &armed{}, Workloads: pods}
+		in := membership.Inputs{Downtime: &membership.Downtime{Host: inMaintenance}}
+		err := o.uncordonAfterOperation(t.Context(), in, membership.Operation{Out: "h3", Dead: true}, membership.Completed)
+		if err != nil || !slices.Equal(pods.calls, want) {
+			t.Errorf("%s is in maintenance: calls %q, want %q: %v", inMaintenance, pods.calls, want, err)
+		}
+	}
+}
+
 type stuckPod struct{ error }
 
 func (stuckPod) Obstacle() string { return "1 pod stays" }

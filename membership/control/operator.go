@@ -216,7 +216,7 @@ func (o *Operator) saveJournal(ctx context.Context, was, op *membership.Operatio
 // journal. If the controller dies before the last step, the operation is finished again. In the other
 // order it would be forgotten.
 func (o *Operator) finishOperation(ctx context.Context, in membership.Inputs, d membership.Decision) error {
-	if err := o.uncordonAfterOperation(ctx, *d.Operation, d.Step.Outcome); err != nil {
+	if err := o.uncordonAfterOperation(ctx, in, *d.Operation, d.Step.Outcome); err != nil {
 		return err
 	}
 	// The Demote after the restart may have failed.
