@@ -1,6 +1,7 @@
 package standby
 
 import (
+	"cmp"
 	"context"
 	"net/netip"
 	"path/filepath"
@@ -85,16 +86,19 @@ type K3s struct {
 }
 
 // renderJoinDropIn returns the unit's drop-in that gives K3s a server and a token file as variables, or "" if
-// neither is set.
-func (k K3s) renderJoinDropIn() string {
+// neither is set. It keeps the other variable of the earlier drop-in, which the caller cannot tell from the owner's.
+func (k K3s) renderJoinDropIn(earlier string) string {
+	if k.Server == "" && k.TokenFile == "" {
+		return ""
+	}
 	text := ""
 	for _, v := range []struct{ name, value string }{{"K3S_URL", k.Server}, {"K3S_TOKEN_FILE", k.TokenFile}} {
-		if v.value != "" {
-			text += "Environment=" + v.name + "=" + v.value + "\n"
+		start := "Environment=" + v.name + "="
+		_, rest, _ := strings.Cut(earlier, start)
+		kept, _, _ := strings.Cut(rest, "\n")
+		if value := cmp.Or(v.value, kept); value != "" {
+			text += start + value + "\n"
 		}
-	}
-	if text == "" {
-		return ""
 	}
 	return "# With these K3s joins the others again if its member was removed, and makes no cluster of its\n# own. Whatever you set yourself counts more.\n[Service]\n" + text
 }

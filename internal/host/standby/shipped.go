@@ -141,8 +141,10 @@ func (h Host) shippedK3sFiles(program string, ours []string) (out []shippedFile)
 	if server != distro.K3s.ServerUnit {
 		addOptional(agentUnit, "suffrage-order.conf", "# At a shutdown the agent stops after K3s's server.\n[Unit]\nBefore="+server+"\n")
 	}
-	if text := h.K3s.renderJoinDropIn(); text != "" {
-		addOptional(server, "suffrage-join.conf", text)
+	const joinDropIn = "suffrage-join.conf"
+	earlier, _ := os.ReadFile(h.underRoot(path.Join(dropInDir, server+".d", joinDropIn))) // most hosts have none
+	if text := h.K3s.renderJoinDropIn(string(earlier)); text != "" {
+		addOptional(server, joinDropIn, text)
 	}
 	addRequired(server, startDropIn, forThisHost.Replace(readEmbedded("k3s/start.conf")))
 	for _, d := range []struct{ unit, from string }{
