@@ -7,11 +7,22 @@ import (
 	"io/fs"
 	"net/netip"
 	"os"
+	"path/filepath"
 	"strings"
 )
 
 // OwnersSettings returns the unit's settings without the server and the node-ip that Suffrage has written.
 func (u K3sUnit) OwnersSettings(dir string) (Settings, error) { return u.Settings(dir, joinDropIn) }
+
+// OwnOverride returns Suffrage's drop-in if that gives a key another value than the owner's settings do, or else "".
+func (u K3sUnit) OwnOverride(dir, key string) (file string, err error) {
+	owners, ownersErr := u.OwnersSettings(dir)
+	all, allErr := u.Settings(dir)
+	if err := errors.Join(ownersErr, allErr); err != nil || all.Last(key).Value == owners.Last(key).Value {
+		return "", err
+	}
+	return filepath.Join(dir, joinDropIn), nil
+}
 
 // IsServerListening reports whether something listens where K3s joins.
 func (s Settings) IsServerListening(ctx context.Context) bool {

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"suffrage/internal/base/advice"
@@ -124,7 +125,7 @@ func (h Host) planCarriedHandover(r k3sRole) []action {
 
 // planK3sCleanup plans to remove Suffrage's kubeconfig, and what its agent wrote in K3s's folders. A server that
 // got its vote from Suffrage keeps the latter, because it needs those settings.
-func (h Host) planK3sCleanup(r k3sRole) (out []action) {
+func (h Host) planK3sCleanup(ctx context.Context, r k3sRole) (out []action) {
 	files := []string{h.underRoot(filepath.Join(Kept(h.Data), "kubeconfig"))}
 	if r.moved && r.unit == h.serverUnitName() {
 		out = append(out, noteAction("leave "+filepath.Join(h.K3s.ConfigDir, "99-suffrage*.yaml")+": K3s's server needs them"))
@@ -132,12 +133,37 @@ func (h Host) planK3sCleanup(r k3sRole) (out []action) {
 		ours, _ := filepath.Glob(h.underRoot(filepath.Join(h.K3s.ConfigDir, "99-suffrage*.yaml")))
 		files = append(append(files, ours...), h.underRoot(filepath.Join(h.K3s.DataDir, "suffrage")))
 	}
+	if kept := h.findAgentsServer(ctx, r); kept != "" {
+		files = slices.DeleteFunc(files, func(file string) bool { return file == h.underRoot(kept) })
+		out = append(out, noteAction("leave "+kept+": it names the server that K3s's agent joins; delete it once your own settings name one that runs"))
+	}
 	for _, file := range files {
 		if _, err := os.Lstat(file); err == nil {
 			out = append(out, action{change{}, "remove " + h.stripRoot(file), func(context.Context) error { return os.RemoveAll(file) }})
 		}
 	}
 	return out
+}
+
+// findAgentsServer returns Suffrage's drop-in if that points K3s's agent to another server than the owner's settings.
+// The owner's one may have lost its vote, and K3s forgets all others when that setting changes.
+func (h Host) findAgentsServer(ctx context.Context, r k3sRole) (file string) {
+	if r.unit == "" || r.unit != h.K3s.AgentUnit {
+		return ""
+	}
+	if u, err := h.readK3sUnit(ctx, host.Systemd{Name: r.unit, Data: h.Data, Behind: true}); err == nil { // K3s may be uninstalled
+		file, _ = u.OwnOverride(h.K3s.ConfigDir, "server") // K3s does not start with unreadable settings either
+	}
+	return file
+}
+
+// noteStepDown says how the owner ends a step down, because no controller will.
+func (h Host) noteStepDown() []action {
+	if !host.SteppedDown(h.underRoot(h.K3s.ConfigDir)) {
+		return nil
+	}
+	return []action{noteAction(fmt.Sprintf("leave K3s without an API server until it restarts without %s; if Suffrage has cordoned the Node, then run: %s",
+		filepath.Join(h.K3s.ConfigDir, "99-suffrage-grade.yaml"), advice.Run("kubectl uncordon %s", h.Entry.Name)))}
 }
 
 // noteAction returns an action that only prints a text.

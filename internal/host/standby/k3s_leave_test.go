@@ -82,3 +82,53 @@ func TestLeaveInPresentRole(t *testing.T) {
 		})
 	}
 }
+
+// leave removes Suffrage as the command leave does, and returns what it says.
+func (r *rig) leave() string {
+	r.K3s.Stays = true
+	did, err := r.Remove(r.t.Context(), false, func(context.Context) (string, error) { return "", nil })
+	r.must(err)
+	return strings.Join(did, "\n")
+}
+
+// The server of the owner's settings may have lost its vote long ago.
+func TestAgentKeepsItsServerAfterLeaving(t *testing.T) {
+	if os.Geteuid() != 0 {
+		t.Skip("SKIPPED: what K3s has is root's")
+	}
+	const present = "server: https://100.64.0.2:6443\n"
+	for owners, stays := range map[string]bool{"": true, "server: https://100.64.0.1:6443\n": true, present: false} {
+		r := k3sRig(t)
+		r.must(os.Remove(r.underRoot(dropInDir + "/k3s.service")))
+		r.put(r.k3sConfigFile(), "token: secret\n"+owners)
+		r.prepare()
+		file := r.K3s.ConfigDir + "/99-suffrage.yaml"
+		r.put(file, present)
+		said := r.leave()
+		if _, err := os.Stat(r.underRoot(file)); (err == nil) != stays || strings.Contains(said, "leave "+file) != stays {
+			t.Errorf("the owner has %q: %v, and it says:\n%s", owners, err, said)
+		}
+	}
+}
+
+func TestLeaveSaysHowToEndAStepDown(t *testing.T) {
+	if os.Geteuid() != 0 {
+		t.Skip("SKIPPED: what K3s has is root's")
+	}
+	r := k3sRig(t)
+	r.put(r.Datastore+"/member/wal/0.wal", "votes")
+	r.prepare()
+	r.put(r.K3s.ConfigDir+"/99-suffrage-grade.yaml", "disable-apiserver: true\n")
+	if said := r.leave(); !strings.Contains(said, "kubectl uncordon "+r.Entry.Name) {
+		t.Errorf("it says:\n%s", said)
+	}
+}
+
+// The first server gets its token file while it is alone, and another server's URL later.
+func TestJoinDropInKeepsTheOtherVariable(t *testing.T) {
+	both := K3s{Server: "https://100.64.0.2:6443", TokenFile: "/token"}
+	first := K3s{TokenFile: both.TokenFile}.renderJoinDropIn("")
+	if got := (K3s{Server: both.Server}).renderJoinDropIn(first); got != both.renderJoinDropIn("") || !strings.Contains(got, "K3S_TOKEN_FILE=/token\n") {
+		t.Errorf("the drop-in is:\n%s", got)
+	}
+}

@@ -105,6 +105,8 @@ func TestK3sStays(t *testing.T) {
 		r.systemd.running[tt.there] = true
 		if tt.serves {
 			r.put(r.Datastore+"/member/wal/0.wal", "votes")
+		} else {
+			r.put(r.k3sConfigFile(), "node-ip: 100.64.0.4\ntoken: secret\nserver: https://100.64.0.1:6443\n")
 		}
 		before := r.tree()
 		r.K3s.Server = "https://100.64.0.1:6443"

@@ -165,7 +165,7 @@ func (h Host) planRemove(ctx context.Context, m *manifest) (out []action, err er
 		}
 	}
 	if h.keepsK3sRole() {
-		out = append(out, h.planK3sCleanup(role)...)
+		out = slices.Concat(out, h.noteStepDown(), h.planK3sCleanup(ctx, role))
 	}
 	out = append(out, action{change{}, "have systemd read its files again", h.Systemd.Reload})
 	out = append(out, h.planRestoreCertificates()...)
