@@ -203,6 +203,24 @@ func (r *run) writeK3sSettings(ctx context.Context) error {
 	return nil
 }
 
+// onlyFiles reads K3s's settings without a unit, which Suffrage does not know after cluster adopt.
+var onlyFiles = host.K3sUnit{UnitFile: host.UnitFile{EnvironmentFiles: []string{}}}
+
+// hasAdoptedNodeIP reports whether K3s still has a node-ip that a swap wrote before cluster adopt.
+func (r *run) hasAdoptedNodeIP() bool {
+	file, _ := onlyFiles.OwnOverride(r.s.K3s.ConfigDir, "node-ip") // K3s's faults must not keep etcd from moving
+	return file != ""
+}
+
+// writeAdoptedNodeIP corrects that node-ip, because it overrides the owner's files.
+func (r *run) writeAdoptedNodeIP(context.Context) error {
+	if err := onlyFiles.SetNodeIP(r.s.K3s.ConfigDir, r.to, false); err != nil {
+		return err
+	}
+	r.Progress.Printf("Restart K3s on %s afterwards, so that it uses the new address.", r.s.Host)
+	return nil
+}
+
 // findReplacement returns the URL of another server if K3s's settings name an address that is gone, or else "".
 func (r *run) findReplacement(ctx context.Context, given host.Settings) (string, error) {
 	old := parseURLAddress(given.Last("server").Value)

@@ -83,3 +83,17 @@ func TestVoterStartsAgainIfK3sSettingsFail(t *testing.T) {
 		t.Errorf("it ends with %v, after the jobs %q", err, h.Calls)
 	}
 }
+
+func TestNodeIPFollowsAfterAdopt(t *testing.T) {
+	proceduretest.KillAtEveryStep(t, func(t *testing.T) proceduretest.Host {
+		h := newHosts(t, 1, "k3s: {config_dir: DIR/config.yaml.d}\n")[0]
+		dropIn := filepath.Join(h.s.K3s.ConfigDir, "99-suffrage.yaml")
+		writeFile(t, dropIn, "node-ip: "+h.from.String()+"\n")
+		return proceduretest.Host{Journal: unfinished.Journal(h.s), Run: h.move, State: func() any {
+			if text, _ := os.ReadFile(dropIn); string(text) != "node-ip: "+h.to.String()+"\n" {
+				t.Errorf("K3s's settings are %s", text)
+			}
+			return h.isListedAt(h.to)
+		}}
+	})
+}

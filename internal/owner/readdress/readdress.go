@@ -162,6 +162,7 @@ func (r *run) newProcedure() procedure.Procedure {
 	addIf(restarts, "start", "start "+r.serverUnit(), r.startServer)
 	addIf(votes && !r.settled, "member", "tell all members the new address", r.commitPeerURL)
 	addIf(votes, "serve", "wait until "+r.s.Host+" serves", r.waitUntilServing)
+	addIf(!k3s && r.hasAdoptedNodeIP(), "node-ip", "correct node-ip in Suffrage's settings for K3s", r.writeAdoptedNodeIP)
 	return p
 }
 
