@@ -55,13 +55,13 @@ TESTED  := $$(go tool -n gotestsum) --format pkgname --format-hide-empty-pkg --h
 # many for two cores.
 AT_ONCE := -p 3 -parallel 4 -timeout 30m
 
-# make test leaves out the tests that take long. It also leaves out go vet and the race detector, because for
-# each of them Go reads all dependencies again.
+# make test leaves out the tests that take long, and those of the labs' own code. It also leaves out go vet and the
+# race detector, because for each of them Go reads all dependencies again.
 test:
 	@echo "This takes about 5 minutes on two cores. Each package says when it is done."
-	@$(TESTED) -short -vet=off $(AT_ONCE) ./...
+	@$(TESTED) -short -vet=off $(AT_ONCE) $$(go list ./... | grep -v /mesh-tests/)
 
-# make test-race runs the same tests with the race detector, which needs a C compiler. make slow adds the long ones.
+# make test-race adds mesh-tests and the race detector, which needs a C compiler. make slow adds the long tests.
 test-race: SHORT   := -short
 test-race: UNRACED += ./membership/control
 test-race slow:

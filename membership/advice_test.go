@@ -25,6 +25,9 @@ var (
 // The owner gets notifications for each situation of the scripts: in both modes, during a pause, and after the
 // situation has lasted two hours. cmd/suffrage checks that all commands parse.
 func TestNotificationsAdviseWhatWorks(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it takes long: make slow runs it")
+	}
 	seen := map[string]int{}
 	membership.EachSituation(t, func(t *testing.T, where string, in membership.Inputs) {
 		if in.Request != nil && in.Request.Change() != membership.Resize { // it ends with this decision
@@ -160,6 +163,9 @@ func checkRequest(in membership.Inputs, q membership.Request) error {
 
 // A command that this package rendered for its own host would be stored and sent in that form.
 func TestDecisionsAreTheSameForEveryReader(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it takes long: make slow runs it")
+	}
 	membership.EachSituation(t, func(t *testing.T, where string, in membership.Inputs) {
 		advice.SetReader(&advice.Docker{})
 		defer advice.SetReader(nil)

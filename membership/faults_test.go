@@ -79,6 +79,9 @@ func broken(t *testing.T, states ...string) (f *fleet, ok bool) {
 //   - If a voter is broken and both standbys are good, something is planned, or the owner
 //     is told what to do.
 func TestFaults(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it takes long: make slow runs it")
+	}
 	var all []string
 	for _, fault := range faults {
 		for _, host := range []string{"h1", "h2", "h3", "h4", "h5"} {

@@ -281,6 +281,9 @@ func drill(t *testing.T, path string, f Facts) {
 // A learner answers Snapshot too, with what it has so far; and an address may
 // lead to another member than the one that was named.
 func TestOnlyTheNamedVoter(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it takes long: make slow runs it")
+	}
 	c := membertest.New(t, membertest.Options{Size: 1})
 	m := c.Members[0]
 	cl := client(t, c, m)

@@ -23,6 +23,9 @@ import (
 // TestJoinListsFleets: an authority on one host, and a new host on the same local network. Both are network namespaces
 // that nothing leaves.
 func TestJoinListsFleets(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it takes long: make slow runs it")
+	}
 	if !membertest.OwnNetwork(t) {
 		return
 	}

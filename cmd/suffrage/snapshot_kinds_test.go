@@ -41,6 +41,9 @@ func serveBucket(t *testing.T, root string) string {
 }
 
 func TestSnapshotCommandsReadEveryBackup(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it takes long: make slow runs it")
+	}
 	root := t.TempDir()
 	do := func(errs ...error) {
 		t.Helper()

@@ -61,6 +61,9 @@ func etcdClient(t *testing.T, c *membertest.Cluster) *clientv3.Client {
 
 // The clock of the host with the address is an hour behind. It is named while it renews the address, and not after.
 func TestAddressHolderWithAnotherClock(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it takes long: make slow runs it")
+	}
 	f := &Client{Settings: settings.Default(), KV: etcdClient(t, membertest.New(t, membertest.Options{Size: 1}))}
 	if got := f.VirtualIP(t.Context()); got != nil {
 		t.Fatalf("without an address: %v", got)

@@ -13,6 +13,9 @@ import (
 )
 
 func TestLeaseReaderKeepsItsConnection(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it takes long: make slow runs it")
+	}
 	c := membertest.New(t, membertest.Options{Size: 1})
 	store, r := etcd.OwnLease(etcdClient(t, c)), &LeaseReader{}
 	defer r.Close()

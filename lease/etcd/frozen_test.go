@@ -133,6 +133,9 @@ func (p *process) expect(begin string) string {
 // The holder is frozen until its Lease has run out. Another one takes the Lease and acts.
 // The first goes on and changes nothing. Processes and etcd are real.
 func TestFrozenHolder(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it takes long: make slow runs it")
+	}
 	t.Parallel()
 	c := membertest.New(t, membertest.Options{})
 	if err := lease.Create(patient(t), etcd.New(clientOf(t, c)), timing().Duration); err != nil {
@@ -167,6 +170,9 @@ func TestFrozenHolder(t *testing.T) {
 
 // The same with kill -9, and with a stop that is short enough.
 func TestKilledHolder(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it takes long: make slow runs it")
+	}
 	t.Parallel()
 	c := membertest.New(t, membertest.Options{})
 	if err := lease.Create(patient(t), etcd.New(clientOf(t, c)), timing().Duration); err != nil {

@@ -84,6 +84,9 @@ func (f *defragged) lead() {
 // TestDefragIsContinued kills the controller before and after each of its calls. No member gets the request
 // twice. The rollout stops only if nobody can know whether a member got it.
 func TestDefragIsContinued(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it takes long: make slow runs it")
+	}
 	stops := 0
 	for killAt, last := 0, 1; killAt <= last; killAt++ {
 		synctest.Test(t, func(t *testing.T) {

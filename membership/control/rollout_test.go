@@ -391,6 +391,9 @@ func TestNoRolloutWhereSettingsForbidIt(t *testing.T) {
 // TestRolloutsAreContinued kills the controller before and after each of its calls. The next one always
 // finishes: every host has rebooted, never two at once, and the place is free.
 func TestRolloutsAreContinued(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it takes long: make slow runs it")
+	}
 	for killAt, last := 0, 1; killAt <= last; killAt++ {
 		synctest.Test(t, func(t *testing.T) {
 			f := newRolled(t)

@@ -74,6 +74,9 @@ func (kernel) Reset() error                                     { return nil }
 
 // The holder goes on renewing while a real database is full and is repaired, and no other host takes the address.
 func TestAddressWhileFull(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it takes long: make slow runs it")
+	}
 	t.Parallel()
 	for name, quiet := range map[string]bool{"quiet": true, "with older hosts": false} {
 		t.Run(name, func(t *testing.T) {

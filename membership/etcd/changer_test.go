@@ -20,6 +20,9 @@ import (
 // One newcomer's whole life on real etcd: every change applied, rejected and
 // without an answer.
 func TestChanger(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it takes long: make slow runs it")
+	}
 	t.Parallel()
 	r := newRig(t, 3)
 	h4 := r.Another()

@@ -91,6 +91,9 @@ func (s *standing) end() {
 
 // A candidate that cannot take part in the election stays, says why, and leads once it can.
 func TestCandidateStays(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it takes long: make slow runs it")
+	}
 	t.Parallel()
 	c := membertest.New(t, membertest.Options{Quota: 4 << 20})
 	cl := clientOf(t, c)
@@ -136,6 +139,9 @@ func TestCandidateStays(t *testing.T) {
 // A candidate watches its predecessor's key at one member. If that member is cut off from the
 // others, it never tells of the deletion, while the candidate's lease is renewed elsewhere.
 func TestCandidateLeavesACutOffMember(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it takes long: make slow runs it")
+	}
 	t.Parallel()
 	c, cutOff := membertest.New(t, membertest.Options{}), membertest.New(t, membertest.Options{})
 	split := clientOf(t, c)

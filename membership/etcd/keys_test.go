@@ -20,6 +20,9 @@ func clientPrefix() clientv3.OpOption { return clientv3.WithPrefix() }
 
 // What Suffrage keeps in etcd, on one member.
 func TestKeys(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it takes long: make slow runs it")
+	}
 	t.Parallel()
 	c := membertest.New(t, membertest.Options{Size: 1})
 	t.Run("marks", func(t *testing.T) { testMarks(t, clientOf(t, c)) })

@@ -19,6 +19,9 @@ import (
 
 // One cluster of three real processes, and what can go wrong with it.
 func TestObserve(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it takes long: make slow runs it")
+	}
 	t.Parallel()
 	c := membertest.New(t, membertest.Options{TLS: true})
 	o := etcd.NewObserver(configOf(c), etcd.Options{HostOf: c.HostOf})

@@ -47,6 +47,9 @@ func holding(t *testing.T, ctx context.Context, kv clientv3.KV) (held *lease.Hel
 
 // Four voters, two removal controllers, and every reason not to remove one.
 func TestRemover(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it takes long: make slow runs it")
+	}
 	t.Parallel()
 	r := newRig(t, 4)
 	kv := r.client()
@@ -272,6 +275,9 @@ func TestRemover(t *testing.T) {
 // A call whose end is not known: nobody may take the request back until it is,
 // and another removal controller brings it to its end.
 func TestRemoverUnknown(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it takes long: make slow runs it")
+	}
 	t.Parallel()
 	r := newRig(t, 4)
 	kv := r.client()

@@ -109,6 +109,9 @@ func applied(t *testing.T, ctx context.Context, address string) {
 
 // Everything that makes answers differ for a moment, while somebody looks all the time.
 func TestOneClusterIsNeverTwo(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it takes long: make slow runs it")
+	}
 	t.Parallel()
 	c := membertest.New(t, membertest.Options{})
 	cl, ctx := clientOf(t, c), patient(t)

@@ -360,6 +360,9 @@ func TestReceiverFollowsNoLink(t *testing.T) {
 
 // After a crash at any point, the order can be repeated or undone. K3s never starts without the settings.
 func TestCarryAtEveryCrashPoint(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it takes long: make slow runs it")
+	}
 	sent := newK3sFiles(t, "config.yaml", "disable: traefik\ntoken: hunter2\netcd-s3-secret-key: hunter3", manifests+"a/b.yaml", "hunter4").bundle()
 	for _, steps := range []string{"start start", "start retire", "retire retire"} {
 		t.Run(steps, func(t *testing.T) {

@@ -37,6 +37,9 @@ func orderUntil(t *testing.T, s *Server, o Order, n int) (at string, done bool) 
 // TestEveryCrashPoint dies before every system call of every verb, with and
 // without a reboot, and then gives the order again, or the one that undoes it.
 func TestEveryCrashPoint(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it takes long: make slow runs it")
+	}
 	standby := func(*testing.T, *machine) {}
 	voter := func(t *testing.T, m *machine) {
 		give(t, m.server(), m.as(order(membership.StartMember, 1, "op0", "aa")))

@@ -146,6 +146,9 @@ func TestRegradeRefusals(t *testing.T) {
 // settings and process differ no grade is told; the same order, or the one back,
 // ends it.
 func TestRegradeCrashes(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it takes long: make slow runs it")
+	}
 	t.Parallel()
 	unknown := 0
 	for _, reboot := range []bool{false, true} {

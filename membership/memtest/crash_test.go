@@ -290,7 +290,12 @@ var turns = []string{"", "snapshot", "join", "promote", "soak", "step-down", "re
 // the way back from each of its steps. make sim also ends it at each pair of points:
 // after a crash the run passes more points than without one, and each of them is a
 // second.
-func TestEveryCrash(t *testing.T) { everyKind(t, allKinds(), everyCrash) }
+func TestEveryCrash(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it takes long: make slow runs it")
+	}
+	everyKind(t, allKinds(), everyCrash)
+}
 
 func allKinds() []kind { return slices.Concat([]kind{swapping}, asking, byThemselves()) }
 
@@ -332,6 +337,9 @@ func everyCrash(t *testing.T, k cachedKind, turn string) {
 // fails, has no answer, is done late, or, an order, when its giver has long lost
 // the Lease. make test does it with swaps, make sim with every kind.
 func TestEveryFault(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it takes long: make slow runs it")
+	}
 	kinds := allKinds()
 	if !simulating() {
 		kinds = slices.DeleteFunc(kinds, func(k kind) bool { return !strings.HasSuffix(k.name, "swap") })
@@ -364,6 +372,9 @@ func TestEveryFault(t *testing.T) {
 // Whoever acts on a request may have sent the removal just before the request is
 // withdrawn: then it is done, and the newcomer must still be there.
 func TestRemovalLandsAfterItsWithdrawal(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it takes long: make slow runs it")
+	}
 	landed, k := 0, cachedKind{swapping, newCache()}
 	for delay := range 20 {
 		for at := range 60 {

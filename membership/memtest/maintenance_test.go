@@ -18,6 +18,9 @@ import (
 // Rollouts and two persons take hosts down, beside swaps, slow shutdowns, restores and crashes.
 // Nothing else stops a second host, so the quorum must never be lost.
 func TestSimulationOfMaintenance(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it takes long: make slow runs it")
+	}
 	var mu sync.Mutex
 	counts, seeds := map[string]int{}, rebootSeeds(max(60, wanted()/10))
 	simulateAll(t, func(seed int64) (*Sim, string) {

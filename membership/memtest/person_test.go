@@ -43,6 +43,9 @@ func TestSimulationOfReboots(t *testing.T) {
 
 // Those who do not ask cost it often, so the test above proves something.
 func TestSimulationOfRebootsWithoutAsking(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it takes long: make slow runs it")
+	}
 	lost, seeds := 0, rebootSeeds(60)
 	for _, seed := range seeds {
 		if _, without, _ := reboots(seed, false); without > 0 {
@@ -85,6 +88,9 @@ func reboots(seed int64, asks bool) (s *Sim, without int, failure string) {
 
 // Everything goes wrong, and hosts go into maintenance beside that.
 func TestSimulationWithReboots(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it takes long: make slow runs it")
+	}
 	for _, f := range flavours {
 		t.Run(f.name, func(t *testing.T) {
 			var took atomic.Int64

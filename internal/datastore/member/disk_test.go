@@ -61,6 +61,9 @@ func TestNoRoomToBegin(t *testing.T) {
 // The disk fills while it serves: it ends, and once there is room again
 // everything that it acknowledged is there.
 func TestDiskFillsUp(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it takes long: make slow runs it")
+	}
 	t.Parallel()
 	m := membertest.New(t, membertest.Options{Size: 1}).Another()
 	dir := small(t, 140<<10)

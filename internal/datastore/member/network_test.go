@@ -83,6 +83,9 @@ func write(t *testing.T, c *membertest.Cluster) {
 // An API server resumes its watches at the revision of the last progress notice, which an
 // idle watch gets only by this setting.
 func TestWatchProgress(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it takes long: make slow runs it")
+	}
 	t.Parallel()
 	c := membertest.New(t, membertest.Options{Size: 1})
 	cl := put(t, c.Endpoints(), "k")

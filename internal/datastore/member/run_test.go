@@ -77,6 +77,9 @@ func TestStopsBeforeItEverJoined(t *testing.T) {
 // The process of a removed member ends and says why. It ends again when it is
 // started on its old data (docs/reference/etcd.md#removed-members).
 func TestRemovedMemberSaysSo(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it takes long: make slow runs it")
+	}
 	t.Parallel()
 	c := membertest.New(t, membertest.Options{})
 	cl, err := clientv3.New(clientv3.Config{Endpoints: c.Endpoints()[:1], Logger: zap.NewNop()})

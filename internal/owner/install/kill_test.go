@@ -110,6 +110,9 @@ func TestInitSurvivesKills(t *testing.T) {
 }
 
 func TestInitOnK3sSurvivesKills(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it takes long: make slow runs it")
+	}
 	killInEach(t,
 		scenario{name: "systemd", has: "k3s-agent.service", lacks: "fence.json", prepare: func(h *sandboxHost) command {
 			h.startK3s()
@@ -122,6 +125,9 @@ func TestInitOnK3sSurvivesKills(t *testing.T) {
 }
 
 func TestJoinSurvivesKills(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it takes long: make slow runs it")
+	}
 	killInEach(t,
 		scenario{name: "a standby", has: "fence.json", lacks: "fleet: 1", prepare: func(h *sandboxHost) command {
 			h.startFirstHost()
@@ -140,6 +146,9 @@ func TestJoinSurvivesKills(t *testing.T) {
 }
 
 func TestLeaveSurvivesKills(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it takes long: make slow runs it")
+	}
 	killInEach(t,
 		scenario{name: "a standby", has: "fleet: 1", lacks: "host.key", prepare: func(h *sandboxHost) command {
 			h.startFirstHost()
@@ -159,6 +168,9 @@ func TestLeaveSurvivesKills(t *testing.T) {
 
 // Older versions wrote the same files in the same order, and no journal.
 func TestCommandsContinueWithoutJournal(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it takes long: make slow runs it")
+	}
 	if apart.RanInSandbox(t) {
 		return
 	}
@@ -187,6 +199,9 @@ func TestCommandsContinueWithoutJournal(t *testing.T) {
 }
 
 func TestJournalOfJoin(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it takes long: make slow runs it")
+	}
 	if apart.RanInSandbox(t) {
 		return
 	}
@@ -223,6 +238,9 @@ func TestJournalOfJoin(t *testing.T) {
 }
 
 func TestPlansChangeNothing(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it takes long: make slow runs it")
+	}
 	if apart.RanInSandbox(t) {
 		return
 	}

@@ -212,6 +212,9 @@ func TestVoterKilledAtEveryStep(t *testing.T) {
 }
 
 func TestVotersComeBackWhileTheOwnerTypes(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it takes long: make slow runs it")
+	}
 	hosts := newVoters(t, 3)
 	h := hosts[0]
 	if _, err := h.newMove().Apply(t.Context(), nil); !errors.Is(err, action.ErrPlanChanged) {

@@ -13,6 +13,9 @@ import (
 
 // join --aside may be killed after any rename.
 func TestMoveAsideContinues(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it takes long: make slow runs it")
+	}
 	f := newLostFleet(t, "etcd")
 	for _, moved := range []string{"", "data/etcd", "data-authority", "etc/ca.crt", "etc/host.crt", "etc/host.key", "data/fleet/hosts.signed"} {
 		path := f.newSurvivor()

@@ -18,6 +18,9 @@ import (
 )
 
 func TestResetByHandContinuesAfterEveryKill(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it takes long: make slow runs it")
+	}
 	lost := newLostFleet(t, "etcd")
 	newHost := func() (settings.Settings, func(context.Context) error) {
 		s := lost.restorer(lost.newSurvivor(), "").s

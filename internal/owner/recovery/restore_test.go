@@ -164,6 +164,9 @@ func (r *restorer) confirmAndRestore(ctx context.Context, confirm func(string) e
 }
 
 func TestRestoreContinuesAfterEachStep(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it takes long: make slow runs it")
+	}
 	f := newLostFleet(t, "etcd")
 	f.h2.Close()
 	old, err := member.IdentityIn(f.members, "h1", "old")
@@ -226,6 +229,9 @@ func digests(t *testing.T, config string) map[string][32]byte {
 }
 
 func TestRefusedRestoreChangesNothing(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it takes long: make slow runs it")
+	}
 	f := newLostFleet(t, "etcd")
 	path := f.newSurvivor()
 	before := digests(t, path)

@@ -24,6 +24,9 @@ func TestMain(m *testing.M) {
 // A member that joins while ca.crt changes has the new CA only on its client port. It must be restarted. If it is
 // not, it rejects the next restarted peer, and that peer reports it.
 func TestMemberThatStartedBeforeTheNewCA(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it takes long: make slow runs it")
+	}
 	r := newRig(t) // its CA is the new one
 	c := membertest.New(t, membertest.Options{Size: 2, TLS: true})
 	early, late := c.Members[0], c.Members[1]

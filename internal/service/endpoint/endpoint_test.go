@@ -41,6 +41,9 @@ func TestLeadershipMoves(t *testing.T) {
 // TestRemovalAskedFor: a voter whose removal is asked for is left before it goes,
 // and one that is removed and gone fails nothing.
 func TestRemovalAskedFor(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it takes long: make slow runs it")
+	}
 	t.Parallel()
 	f := newSteadyFleet(t, func(o *Options, c *membertest.Cluster) { o.Address = c.Members[2].Address }) // its own voter
 	leader := f.leads("it leads", anywhere).Writes
@@ -78,6 +81,9 @@ func TestRemovalAskedFor(t *testing.T) {
 // TestVoterFrozen: a voter that still accepts and says nothing is left, and what
 // was under way there ends.
 func TestVoterFrozen(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it takes long: make slow runs it")
+	}
 	t.Parallel()
 	f := newFleet(t, nil)
 	id := f.leads("it leads", anywhere).Reads
@@ -133,6 +139,9 @@ func TestVoterKilled(t *testing.T) {
 // TestNobodyThere: an endpoint that was there before etcd refuses at once and says
 // why; so it does when all voters are gone. Then it leads again by itself.
 func TestNobodyThere(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it takes long: make slow runs it")
+	}
 	t.Parallel()
 	f := newFleet(t, nil)
 	f.leads("it leads", anywhere)

@@ -20,6 +20,9 @@ import (
 
 // An API server keeps what it trusted at its start. It must connect after the CA was replaced.
 func TestClientsOutliveTheCA(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it takes long: make slow runs it")
+	}
 	must := func(err error) {
 		t.Helper()
 		if err != nil {

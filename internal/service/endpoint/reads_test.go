@@ -18,6 +18,9 @@ import (
 // TestReadsWhileTheLeaderChanges: etcd answers "leader changed" to the first read that waits
 // for a quorum during an election. No client of the endpoint sees that.
 func TestReadsWhileTheLeaderChanges(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it takes long: make slow runs it")
+	}
 	f := newFleet(t, nil)
 	f.leads("it leads", anywhere)
 	if _, err := f.client.Put(t.Context(), "k", "v"); err != nil {

@@ -46,6 +46,9 @@ func client(t *testing.T, o observe.Options) *clientv3.Client {
 
 // A whole cluster, found from one endpoint, while it is written to.
 func TestRun(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it takes long: make slow runs it")
+	}
 	c := membertest.New(t, membertest.Options{TLS: true})
 	o := options(c)
 	cl := client(t, o)

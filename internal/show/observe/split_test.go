@@ -53,6 +53,9 @@ func hasTrouble(endpoint, what string) func(observe.Report) bool {
 
 // The founder is removed, and starts on a copy from the time when it was the only member.
 func TestRemovedMemberOnOldData(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it takes long: make slow runs it")
+	}
 	t.Parallel()
 	c := membertest.New(t, membertest.Options{Size: 1})
 	o, h1, h2 := options(c), c.Members[0], c.Another()
