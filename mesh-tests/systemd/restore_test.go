@@ -337,7 +337,9 @@ func TestK3sRestore(t *testing.T) {
 	const reset = "sudo suffrage cluster reset"
 	said = h1.enter(h1.confirmed(reset))
 	pages.Compare(t, "docs/5-trouble/lost-quorum.md", reset, said)
-	hint(t, said, "Removed the server roles from the Node h2")
+	if os.Getenv(k3s.Variable) == "" { // a real K3s has no kubelet here, and so no Node
+		hint(t, said, "Removed the server roles from the Node h2")
+	}
 	h1.waitHealthy(1)
 	hasWrites(t, h1.etcdClient(k3sTLS...), max(before, acknowledged.Load()))
 }
