@@ -14,7 +14,7 @@ import (
 // OwnersSettings returns the unit's settings without the server and the node-ip that Suffrage has written.
 func (u K3sUnit) OwnersSettings(dir string) (Settings, error) { return u.Settings(dir, joinDropIn) }
 
-// OwnOverride returns Suffrage's drop-in if that gives a key another value than the owner's settings do, or else "".
+// OwnOverride returns Suffrage's drop-in if that gives a key a different value than the owner's settings do, or else "".
 func (u K3sUnit) OwnOverride(dir, key string) (file string, err error) {
 	owners, ownersErr := u.OwnersSettings(dir)
 	all, allErr := u.Settings(dir)

@@ -86,7 +86,7 @@ type K3s struct {
 }
 
 // renderJoinDropIn returns the unit's drop-in that gives K3s a server and a token file as variables, or "" if
-// neither is set. It keeps the other variable of the earlier drop-in, which the caller cannot tell from the owner's.
+// neither is set. It keeps a variable that only the earlier drop-in has. The caller takes that for the owner's setting.
 func (k K3s) renderJoinDropIn(earlier string) string {
 	if k.Server == "" && k.TokenFile == "" {
 		return ""

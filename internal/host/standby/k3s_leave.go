@@ -135,7 +135,7 @@ func (h Host) planK3sCleanup(ctx context.Context, r k3sRole) (out []action) {
 	}
 	if kept := h.findAgentsServer(ctx, r); kept != "" {
 		files = slices.DeleteFunc(files, func(file string) bool { return file == h.underRoot(kept) })
-		out = append(out, noteAction("leave "+kept+": it names the server that K3s's agent joins; delete it once your own settings name one that runs"))
+		out = append(out, noteAction("leave "+kept+": it names a server for K3s's agent; delete it once "+h.k3sConfigFile()+" names a running server"))
 	}
 	for _, file := range files {
 		if _, err := os.Lstat(file); err == nil {
@@ -145,8 +145,9 @@ func (h Host) planK3sCleanup(ctx context.Context, r k3sRole) (out []action) {
 	return out
 }
 
-// findAgentsServer returns Suffrage's drop-in if that points K3s's agent to another server than the owner's settings.
-// The owner's one may have lost its vote, and K3s forgets all others when that setting changes.
+// findAgentsServer returns Suffrage's drop-in if that points K3s's agent to a different server than the owner's settings.
+// The owner's server may have lost its vote, and K3s forgets all others when that setting changes. An agent that reads
+// agent.yaml needs the drop-in when the host joins again.
 func (h Host) findAgentsServer(ctx context.Context, r k3sRole) (file string) {
 	if r.unit == "" || r.unit != h.K3s.AgentUnit {
 		return ""
@@ -162,8 +163,8 @@ func (h Host) noteStepDown() []action {
 	if !host.SteppedDown(h.underRoot(h.K3s.ConfigDir)) {
 		return nil
 	}
-	return []action{noteAction(fmt.Sprintf("leave K3s without an API server until it restarts without %s; if Suffrage has cordoned the Node, then run: %s",
-		filepath.Join(h.K3s.ConfigDir, "99-suffrage-grade.yaml"), advice.Run("kubectl uncordon %s", h.Entry.Name)))}
+	return []action{noteAction(fmt.Sprintf("leave K3s etcd-only. For a full server, delete %s if it is still there, and run: %s; if the Node is cordoned, run: %s",
+		filepath.Join(h.K3s.ConfigDir, "99-suffrage-grade.yaml"), advice.Sudo("systemctl restart %s", h.serverUnitName()), advice.Run("kubectl uncordon %s", h.Entry.Name)))}
 }
 
 // noteAction returns an action that only prints a text.
