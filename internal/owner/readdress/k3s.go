@@ -217,7 +217,7 @@ func (r *run) writeAdoptedNodeIP(context.Context) error {
 	if err := onlyFiles.SetNodeIP(r.s.K3s.ConfigDir, r.to, false); err != nil {
 		return err
 	}
-	r.Progress.Printf("Restart K3s on %s afterwards, so that it uses the new address.", r.s.Host)
+	r.Progress.Printf("Correct the old address in K3s's other files on %s, also in agent.yaml. Then restart K3s.", r.s.Host)
 	return nil
 }
 

@@ -222,7 +222,7 @@ func (r *run) serverUnit() string {
 }
 
 func (r *run) stopServer(ctx context.Context) error {
-	defer r.Progress.IfSlow("Waiting for " + r.serverUnit() + " to stop; that can take 90 seconds")()
+	defer r.Progress.IfSlow("Waiting for " + r.serverUnit() + " to stop; that can take a minute or more")()
 	return services.Local().Run(ctx, host.JobStop, r.serverUnit())
 }
 
