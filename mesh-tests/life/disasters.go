@@ -163,6 +163,9 @@ func (l *life) restored(h *host, line string) []string {
 	delete(l.intent, "target")
 	l.regrows = true
 	printed := l.need(l.complete(h, line)).printed
+	if !strings.Contains(printed, "snapshot key") {
+		l.checkBackupKey(h)
+	}
 	for _, other := range l.hosts {
 		other.equipped = other.equipped && !asksForEquipment(printed)
 	}

@@ -192,15 +192,19 @@ func (l *life) checkEquipment(h *host) {
 	if !h.equipped {
 		return
 	}
-	if r := l.terminal(h, "sudo suffrage snapshot key", nil); !strings.Contains(r.printed, l.publicKey) {
-		l.violate(nothingUnasked, "%s has lost its backup key, and nothing said so: %s", h.Name(), lastLines(r.printed, 3))
-		h.equipped = false
-	}
+	l.checkBackupKey(h)
 	if err := l.sendTestMessage(h); err != nil {
 		l.violate(nothingUnasked, "%s sends no notifications, and nothing said so: %v", h.Name(), err)
 		h.equipped = false
 	}
 	l.equip(h)
+}
+
+func (l *life) checkBackupKey(h *host) {
+	if r := l.terminal(h, "sudo suffrage snapshot key", nil); !strings.Contains(r.printed, l.publicKey) {
+		l.violate(nothingUnasked, "%s has lost its backup key, and nothing said so: %s", h.Name(), lastLines(r.printed, 3))
+		h.equipped = false
+	}
 }
 
 func (l *life) sendTestMessage(h *host) error {
