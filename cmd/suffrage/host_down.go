@@ -111,7 +111,7 @@ cordoned the Node yourself.
 
 Ctrl-C ends only the waiting: the host stays marked as down. With --gone it does not
 wait. That is for a host that will not come back. Its Node stays cordoned, and it keeps
-its vote until you run 'suffrage remove-dead HOST'.
+its vote until you run 'suffrage remove-dead HOST'. With K3s that ends the cordon too.
 
 Exit codes: 0 the host is healthy, or with --gone not marked as down; 1 not so, with
 the reason; 2 wrong arguments or settings.`,

@@ -99,7 +99,7 @@ func (o *Operator) stopDrain() {
 // for that.
 func (o *Operator) uncordonAfterOperation(ctx context.Context, in membership.Inputs, op membership.Operation, outcome membership.Outcome) error {
 	host, mark := op.Uncordon(outcome)
-	// A dead etcd-only server never steps up. Lifting its mark would lift that of a maintenance too.
+	// A dead etcd-only server never steps up, so its cordon ends here. Exception: a host in maintenance.
 	if op.Change() == membership.RemoveDead && outcome == membership.Completed && in.DowntimeOf(op.Out) == nil {
 		host, mark = op.Out, membership.CordonEtcdOnly
 	}

@@ -335,7 +335,7 @@ func everyCrash(t *testing.T, k cachedKind, turn string) {
 // TestEveryFault does the same with a controller that is frozen past its Lease
 // and thawed, with a voter that goes away for a minute, and with a call that
 // fails, has no answer, is done late, or, an order, when its giver has long lost
-// the Lease. make test does it with swaps, make sim with every kind.
+// the Lease. make slow does it with swaps, make sim with every kind.
 func TestEveryFault(t *testing.T) {
 	if testing.Short() {
 		t.Skip("it takes long: make slow runs it")
