@@ -56,7 +56,8 @@ TESTED  := $$(go tool -n gotestsum) --format pkgname --format-hide-empty-pkg --h
 AT_ONCE := -p 3 -parallel 4 -timeout 30m
 
 # make test leaves out the tests that take long, and those of the labs' own code. It also leaves out go vet and the
-# race detector, because for each of them Go reads all dependencies again.
+# race detector, because for each of them Go reads all dependencies again. GOGC trades memory for a faster compiler.
+test: export GOGC := 300
 test:
 	@echo "This takes about 5 minutes on two cores. Each package says when it is done."
 	@$(TESTED) -short -vet=off $(AT_ONCE) $$(go list ./... | grep -v /mesh-tests/)

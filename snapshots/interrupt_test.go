@@ -22,6 +22,9 @@ import (
 // Whatever ends a save half way, nothing in the directory looks like a
 // snapshot, and the next save works. One member of 8 MB serves all of these.
 func TestInterrupted(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it takes long: make slow runs it")
+	}
 	c := membertest.New(t, membertest.Options{Size: 1})
 	m := c.Members[0]
 	fill(t, client(t, c, m), 128)

@@ -10,6 +10,9 @@ import (
 )
 
 func TestSaveMarksAVoterWithoutQuorum(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it takes long: make slow runs it")
+	}
 	c := membertest.New(t, membertest.Options{Size: 1})
 	m, dir := c.Members[0], t.TempDir()
 	cl, src := client(t, c, m), source(t, c, m)

@@ -16,6 +16,9 @@ import (
 // One etcd goes through all states. In each, its snapshot is drilled and restored. Its first database
 // together with its whole log has to give the same data as that snapshot.
 func TestEveryStateOfEtcd(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it takes long: make slow runs it")
+	}
 	c := membertest.New(t, membertest.Options{Size: 1})
 	m, ctx := c.Members[0], t.Context()
 	cl, src := client(t, c, m), source(t, c, m)

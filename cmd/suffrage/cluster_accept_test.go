@@ -22,6 +22,9 @@ import (
 // The datastore is restored twice in the way of K3s. The first restore changes the cluster ID, and
 // the second keeps it.
 func TestRestoreStartsNoWork(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it takes long: make slow runs it")
+	}
 	ctx, c := t.Context(), membertest.New(t, membertest.Options{Size: 1})
 	p := plainEtcd{t, c, filepath.Join(t.TempDir(), "s.yaml")}
 	p.set("  timeout: 20s\nmember:\n  election_timeout: 5s\n")

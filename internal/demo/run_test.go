@@ -136,6 +136,9 @@ func TestRunEndsWithThePlan(t *testing.T) {
 }
 
 func TestRunSaysWhatItEndedWithout(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it takes long: make slow runs it")
+	}
 	defer goleak.VerifyNone(t)
 	// How long it takes until there is a decision is the machine's affair.
 	for last := 4 * time.Second; ; last *= 2 {
@@ -155,6 +158,9 @@ func TestRunSaysWhatItEndedWithout(t *testing.T) {
 }
 
 func TestRunReportsAProcessThatDied(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it takes long: make slow runs it")
+	}
 	defer goleak.VerifyNone(t)
 	o, _ := played(t, "h2 member")
 	_, err := Run(t.Context(), o)
@@ -166,6 +172,9 @@ func TestRunReportsAProcessThatDied(t *testing.T) {
 }
 
 func TestRunRemovesOnlyItsOwnTemporaryDirectory(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it takes long: make slow runs it")
+	}
 	for _, tc := range []struct {
 		crash string
 		keep  bool

@@ -33,6 +33,9 @@ func as(t *testing.T, role string, args ...string) []string {
 func alive(pid int) bool { return !errors.Is(syscall.Kill(pid, 0), syscall.ESRCH) }
 
 func TestSupervisorLeavesNothing(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it takes long: make slow runs it")
+	}
 	defer goleak.VerifyNone(t)
 	for _, tc := range []struct{ role, why string }{
 		{"sleep", "SIGTERM is enough"},

@@ -10,6 +10,9 @@ import (
 
 // In each case h3 is unfit, so mode active would swap it.
 func TestDryRunCarriesOutOnlyAPermittedRequest(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it takes long: make slow runs it")
+	}
 	for name, c := range map[string]struct {
 		request membership.Request
 		begun   bool

@@ -123,6 +123,9 @@ func TestDamagedDataIsFound(t *testing.T) {
 // Of a big database etcd's own hashes of compactions are compared, and none is made
 // for it, since etcd serves no write while it hashes.
 func TestBigDatabaseIsNeverHashed(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it takes long: make slow runs it")
+	}
 	t.Parallel()
 	s := newStored(t)
 	s.maxHashedSize = 0

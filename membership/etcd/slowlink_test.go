@@ -28,6 +28,9 @@ func (distantLease) TimeToLive(ctx context.Context, _ clientv3.LeaseID, _ ...cli
 
 // It is not parallel, because the measured round trip belongs to the process.
 func TestSlowHeartbeatIsNotSilent(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it takes long: make slow runs it")
+	}
 	cl := clientOf(t, membertest.New(t, membertest.Options{Size: 1}))
 	holder := etcd.Address{KV: cl, Lease: cl, Heartbeat: new(atomic.Int64)}
 	if err := holder.Beat(t.Context()); err != nil {

@@ -22,6 +22,9 @@ import (
 // A server was removed while it was off, and then made to begin alone. It keeps the
 // cluster's ID, and answers as any other.
 func TestTwoClustersWithOneID(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it takes long: make slow runs it")
+	}
 	t.Parallel()
 	c := membertest.New(t, membertest.Options{})
 	cl, ctx := clientOf(t, c), patient(t)

@@ -26,6 +26,9 @@ func rebootSeeds(most int) (seeds []int64) {
 // Two persons take hosts down at any time, beside swaps, leader moves and controllers that crash. Those
 // who ask never cost the quorum.
 func TestSimulationOfReboots(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it takes long: make slow runs it")
+	}
 	var took atomic.Int64
 	seeds := rebootSeeds(wanted())
 	simulateAll(t, func(seed int64) (*Sim, string) {

@@ -11,6 +11,9 @@ import (
 // whichever step it happens. The checker looks at each removal that is asked for; here the
 // swap also has to end, with the old voter where it was.
 func TestEveryStepWithASpoiltNewcomer(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it takes long: make slow runs it")
+	}
 	for _, step := range []string{"snapshot", "join", "promote", "soak", "remove"} {
 		for _, what := range spoils {
 			t.Run(step+" "+what, func(t *testing.T) {

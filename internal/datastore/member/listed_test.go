@@ -44,6 +44,9 @@ func TestListedIn(t *testing.T) {
 // All hosts got addresses of a new subnet. The members look for each other at the old
 // ones, until their datastores know better.
 func TestReaddress(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it takes long: make slow runs it")
+	}
 	t.Parallel()
 	c := membertest.New(t, membertest.Options{})
 	put(t, c.Endpoints(), "before")

@@ -21,6 +21,9 @@ func TestMain(m *testing.M) {
 
 // A move stops a member with SIGTERM, and kills one that takes too long.
 func TestTakeHasEveryAcknowledgedWrite(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it takes long: make slow runs it")
+	}
 	for _, signal := range []syscall.Signal{syscall.SIGTERM, syscall.SIGKILL} {
 		t.Run(signal.String(), func(t *testing.T) {
 			cluster := membertest.New(t, membertest.Options{Size: 1})

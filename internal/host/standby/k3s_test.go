@@ -29,6 +29,9 @@ func (r *rig) k3s(version string) {
 }
 
 func TestK3sCheck(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it takes long: make slow runs it")
+	}
 	if os.Geteuid() != 0 {
 		t.Skip("SKIPPED: what K3s has is root's")
 	}

@@ -268,6 +268,9 @@ func TestRemoveLeavesWhatWasChanged(t *testing.T) {
 }
 
 func TestPrepareIsRefused(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it takes long: make slow runs it")
+	}
 	for _, tt := range []struct {
 		why  string
 		do   func(r *rig)

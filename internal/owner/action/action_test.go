@@ -149,6 +149,9 @@ func TestMain(m *testing.M) {
 }
 
 func TestProgressNamesTheRealWait(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it takes long: make slow runs it")
+	}
 	s := settings.Default()
 	s.Host, s.Etcd.Endpoints = "h1", membertest.New(t, membertest.Options{Size: 1}).Endpoints()
 	ctx, cancel := context.WithCancel(t.Context())

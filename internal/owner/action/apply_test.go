@@ -116,6 +116,9 @@ func TestAnotherValueAppliesAConfirmedRollout(t *testing.T) {
 
 // Without agents these two actions do their work in this process.
 func TestDatabaseActionsNeedNoPlan(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it takes long: make slow runs it")
+	}
 	s, anna := settings.Default(), Actor{By: "anna"}
 	s.Host, s.Dir, s.Flavour, s.Etcd.Timeout = "h1", t.TempDir(), membership.External, fitness.Duration(20*time.Second)
 	s.Etcd.Endpoints = membertest.New(t, membertest.Options{Size: 1, Quota: 8 << 20}).Endpoints()

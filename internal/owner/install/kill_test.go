@@ -97,6 +97,9 @@ func (h *sandboxHost) expect(has, lacks string) string {
 }
 
 func TestInitSurvivesKills(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it takes long: make slow runs it")
+	}
 	killInEach(t,
 		scenario{name: "one voter", has: "/var/lib/suffrage/etcd", lacks: "fence.json", prepare: func(*sandboxHost) command {
 			return initWith(Options{})

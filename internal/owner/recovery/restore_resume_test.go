@@ -61,6 +61,9 @@ func TestRestoreOfAnOlderVersionContinues(t *testing.T) {
 }
 
 func TestCancelledRestoreBeginsAnew(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it takes long: make slow runs it")
+	}
 	f := newLostFleet(t, "etcd")
 	s := f.interruptedAfter("copy")
 	must(t, os.RemoveAll(unfinished.RestoreDir(s)), unfinished.CheckRestoreComplete(s.Path))

@@ -53,6 +53,9 @@ func TestRestoreFromOwnDropsAlarms(t *testing.T) {
 
 // The staged snapshot is what K3s gets. K3s needs a checksum, reads no log, and keeps the alarms of others.
 func TestRestoreStagesAnyBackup(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it takes long: make slow runs it")
+	}
 	f, datastore := newLostFleet(t, "etcd"), filepath.Join(t.TempDir(), "etcd")
 	must(t, member.Create(datastore, "h1", f.members, "old"))
 	file := blockDatastore(t, datastore)

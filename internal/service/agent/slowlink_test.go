@@ -13,6 +13,9 @@ import (
 
 // On slow links the CA takes longer than a probe may.
 func TestSlowRenewal(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it takes long: make slow runs it")
+	}
 	f := newTestFleet(t, "h1")
 	o := f.options("h1")
 	o.Certificates = []string{filepath.Join(t.TempDir(), "host.crt")}

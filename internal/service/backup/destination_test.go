@@ -149,6 +149,9 @@ func startHost(t *testing.T) (*Store, map[string]Peer) {
 }
 
 func TestPeer(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it takes long: make slow runs it")
+	}
 	_, as := startHost(t)
 	conforms(t, as["h1"])
 	_, as = startHost(t) // the end of a broken upload may still be on its way

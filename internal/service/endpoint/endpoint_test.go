@@ -21,6 +21,9 @@ import (
 // watch has no gap. A write that is sent to a follower then would be lost now and
 // then, and fail seconds later.
 func TestLeadershipMoves(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it takes long: make slow runs it")
+	}
 	t.Parallel()
 	f := newSteadyFleet(t, nil)
 	f.leads("it leads", anywhere)
@@ -122,6 +125,9 @@ func TestVoterFrozen(t *testing.T) {
 
 // TestVoterKilled: the same, with a connection that breaks.
 func TestVoterKilled(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it takes long: make slow runs it")
+	}
 	t.Parallel()
 	f := newFleet(t, nil)
 	id := f.leads("it leads", anywhere).Reads
@@ -237,6 +243,9 @@ func TestRestartedBehindASocket(t *testing.T) {
 
 // TestAddressTaken: it says so, and listens once the address is free.
 func TestAddressTaken(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it takes long: make slow runs it")
+	}
 	c := membertest.New(t, membertest.Options{Size: 1})
 	f := &fleet{Cluster: c, t: t}
 	f.o, f.log = options(t, c)

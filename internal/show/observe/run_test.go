@@ -206,6 +206,9 @@ func testLostMember(t *testing.T, c *membertest.Cluster, o observe.Options) {
 
 // A user that may only read is enough, and could not write if we tried.
 func TestRunAsReader(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it takes long: make slow runs it")
+	}
 	c := membertest.New(t, membertest.Options{Size: 1, TLS: true})
 	o := options(c)
 	cl := client(t, o)
