@@ -40,6 +40,7 @@ release-check:
 	env -u K3S_BIN -u MAKEFLAGS TURN=all bash .ci/run
 	$(MAKE) k3s-test
 	$(MAKE) systemd RUN='TestRealK3s|TestK3sRestore|TestK3sReaddress|TestK3sRaiseQuota'
+	$(MAKE) life PLAN='mesh-tests/life/plans/real-k3s/*.life'
 
 # A fleet of five hosts on this machine: one voter becomes slow, and its vote moves.
 demo: build
