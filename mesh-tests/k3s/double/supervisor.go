@@ -46,6 +46,7 @@ func newSupervisor(s *store, password string) (*supervisor, error) {
 		FlushInterval: -1, // a watch has no end
 		ErrorLog:      slog.NewLogLogger(slog.DiscardHandler, slog.LevelInfo),
 		ErrorHandler: func(w http.ResponseWriter, _ *http.Request, err error) {
+			s.log.Warn("a request did not reach kube-apiserver", "error", err)
 			http.Error(w, "apiserver not ready: "+err.Error(), http.StatusServiceUnavailable)
 		},
 	}}, nil
