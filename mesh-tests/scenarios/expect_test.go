@@ -292,6 +292,15 @@ func (f *fleet) well(voters ...string) {
 	}
 }
 
+// waitStandby waits for a host that was removed while it was away. Its etcd runs until the others tell it so.
+func (f *fleet) waitStandby(host string) {
+	f.t.Helper()
+	f.wait(host+" is a standby", func() bool {
+		state, err := f.Node(host).Member(f.t.Context())
+		return err == nil && !state.Running && f.Node(host).AtRest()
+	})
+}
+
 // after are the voters that an operation leaves of the first three.
 func (f *fleet) after(op membership.Operation) []string {
 	voters := []string{"h1", "h2", "h3"}

@@ -117,6 +117,7 @@ func TestNewVoterLosesPower(t *testing.T) {
 	f.fault("h4 lost its power while four voted", nil)
 	f.unchanged(op)
 	f.ended("h4 boots", f.Node("h4").Boot())
+	f.waitStandby("h4")
 	f.well("h1", "h2", "h3")
 }
 
@@ -137,7 +138,7 @@ func TestOutgoingFailsAtFour(t *testing.T) {
 		f.fail("%s %s", op.Outcome, op.TurnedBack)
 	}
 	f.ended("h3 is thawed", f.Node("h3").Thaw())
-	f.wait("h3 is a standby", f.Node("h3").AtRest)
+	f.waitStandby("h3")
 	f.well(f.after(op)...)
 }
 
