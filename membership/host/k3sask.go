@@ -6,8 +6,15 @@ import (
 	"os"
 	"os/exec"
 	"regexp"
+	"strings"
 	"time"
 )
+
+// K3sPath returns the PATH for a K3s that Suffrage runs. It begins with systemd's, so K3s finds the same helper
+// programs as its service does. The PATH of sudo may lack /usr/local.
+func K3sPath() string {
+	return strings.TrimSuffix("/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:"+os.Getenv("PATH"), ":")
+}
 
 // askFlagTimeout limits one run of K3s that only parses its flags.
 const askFlagTimeout = 5 * time.Second
@@ -21,7 +28,7 @@ func K3sHasFlag(ctx context.Context, program, flag string) (bool, error) {
 	ctx, cancel := context.WithTimeout(ctx, askFlagTimeout)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, program, K3sServer, "--help", "--"+flag+"=x", "--"+flag)
-	cmd.Env, cmd.WaitDelay = []string{configVariable + "=" + os.DevNull, "PATH=" + os.Getenv("PATH")}, time.Second
+	cmd.Env, cmd.WaitDelay = []string{configVariable + "=" + os.DevNull, "PATH=" + K3sPath()}, time.Second
 	said, _ := cmd.CombinedOutput() // it always fails
 	switch {
 	case regexp.MustCompile(`not defined: -` + flag + `\s`).Match(said):

@@ -266,3 +266,13 @@ func TestDropInThatLeadsNowhere(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+// An empty entry would name the working directory.
+func TestK3sPathBeginsWithSystemds(t *testing.T) {
+	for own, end := range map[string]string{"": "", "/opt/bin": ":/opt/bin"} {
+		t.Setenv("PATH", own)
+		if got, want := K3sPath(), "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin"+end; got != want {
+			t.Errorf("with PATH=%s it is %s, want %s", own, got, want)
+		}
+	}
+}

@@ -11,7 +11,6 @@ import (
 	"path/filepath"
 	"runtime"
 	"slices"
-	"strings"
 	"syscall"
 	"time"
 
@@ -172,12 +171,9 @@ func (r *restorer) restoreK3s(ctx context.Context) error {
 		return explainK3sExit(container.Here.RestoreK3s(ctx, flags, token, log), log)
 	}
 	cmd := exec.CommandContext(ctx, command[0], append(command[1:], flags...)...)
-	cmd.Env = slices.Concat([]string{"PATH=" + strings.TrimSuffix(servicePath+":"+os.Getenv("PATH"), ":")}, env, []string{"K3S_TOKEN=" + token})
+	cmd.Env = slices.Concat([]string{"PATH=" + host.K3sPath()}, env, []string{"K3S_TOKEN=" + token})
 	return runK3sWithLog(cmd, log)
 }
-
-// servicePath is where K3s finds its helper programs when systemd starts it. The PATH of sudo may lack /usr/local.
-const servicePath = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin"
 
 // installK3sToken writes the token. If K3s has run with another one, that cluster's secrets go aside.
 func (r *restorer) installK3sToken(token string) error {
