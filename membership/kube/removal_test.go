@@ -229,12 +229,7 @@ func TestLeavingNode(t *testing.T) {
 	s.Patch(t, nodes+"/h3", `{"metadata":{"labels":{"node-role.kubernetes.io/control-plane":"true","node-role.kubernetes.io/master":"true"},"annotations":{
 		"k3s.io/encryption-config-hash":"start-1","etcd.k3s.cattle.io/remove":"true","suffrage.io/removal":"{\"member\":\"ab\",\"operation\":\"op1\",\"term\":7}"}}}`)
 	forK3s(t, s)
-	n, err := kube.New(s.Config(user))
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(n.Close)
-	until(t, func() error { _, err := n.Removals(patient(t)); return err })
+	n := connectAs(t, s, user)
 	members := []membership.Member{{ID: "ab", Host: "h3"}}
 	q := &kube.Requester{Nodes: n, Term: 7, Check: func(context.Context) error { return nil },
 		Members: func(context.Context) ([]membership.Member, error) { return members, nil }}
@@ -293,7 +288,7 @@ func TestLeavingNode(t *testing.T) {
 	}
 }
 
-// A restore brings back the Nodes of all old servers. h2 has joined again, and is not on the host list yet.
+// A restore brings back the Nodes of all old servers. h2 joins again meanwhile, and is not on the host list yet.
 func TestLostServersLoseTheirRoles(t *testing.T) {
 	t.Parallel()
 	const user = "system:serviceaccount:suffrage:suffrage"
@@ -303,14 +298,13 @@ func TestLostServersLoseTheirRoles(t *testing.T) {
 		s.Patch(t, nodes+"/"+host, `{"metadata":{"labels":{"node-role.kubernetes.io/control-plane":"true"}}}`)
 	}
 	forK3s(t, s)
-	n, err := kube.New(s.Config(user))
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(n.Close)
-	until(t, func() error { _, err := n.Removals(patient(t)); return err })
-	demoted, err := n.DemoteLost(patient(t), []membership.Member{{Host: "h1", Name: "h1-ffffffff"}, {Name: "h2-0a1b2c3d"}})
-	if err != nil || fmt.Sprint(demoted) != "[h3]" {
+	n := connectAs(t, s, user)
+	members, looks := []membership.Member{{Host: "h1", Name: "h1-ffffffff"}, {Name: "h2-0a1b2c3d"}}, 0
+	demoted, err := n.DemoteLost(patient(t), func(context.Context) ([]membership.Member, error) {
+		looks++
+		return members[:min(looks, 2)], nil
+	})
+	if err != nil || fmt.Sprint(demoted) != "[{h3 []}]" {
 		t.Errorf("it demotes %v: %v", demoted, err)
 	}
 	for host, isServer := range map[string]bool{"h1": true, "h2": true, "h3": false} {
@@ -320,6 +314,31 @@ func TestLostServersLoseTheirRoles(t *testing.T) {
 			t.Errorf("%s has roles: %t, and the member %q: %v", host, hasRoles, member, err)
 		}
 	}
+}
+
+func TestDeniedDemotionIsReported(t *testing.T) {
+	t.Parallel()
+	const user, rbac = "reader", "/apis/rbac.authorization.k8s.io/v1/"
+	s := kubetest.New(t, user)
+	s.Create(t, nodes, server("h3", "h3-0a1b2c3d", "10.0.0.3"))
+	s.Create(t, rbac+"clusterroles", `{"metadata":{"name":"reader"},"rules":[{"apiGroups":[""],"resources":["nodes"],"verbs":["get","list"]}]}`)
+	s.Create(t, rbac+"clusterrolebindings", `{"metadata":{"name":"reader"},"subjects":[{"kind":"User","name":"reader"}],"roleRef":{"kind":"ClusterRole","name":"reader"}}`)
+	demoted, err := connectAs(t, s, user).DemoteLost(patient(t), func(context.Context) ([]membership.Member, error) { return nil, nil })
+	if want := "[{h3 [node-role.kubernetes.io/etcd]}]"; err != nil || fmt.Sprint(demoted) != want {
+		t.Errorf("it reports %v, want %s: %v", demoted, want, err)
+	}
+}
+
+// connectAs returns a user's client, as soon as that user may list Nodes.
+func connectAs(t *testing.T, s *kubetest.Server, user string) *kube.Nodes {
+	t.Helper()
+	n, err := kube.New(s.Config(user))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(n.Close)
+	until(t, func() error { _, err := n.Removals(patient(t)); return err })
+	return n
 }
 
 // A request that was on its way while somebody else wrote to the Node is not done.

@@ -42,25 +42,61 @@ func (q *Requester) Withdraw(ctx context.Context, host, operation string) error 
 	return q.removeServerRoles(ctx, host)
 }
 
-// DemoteLost removes the roles of a server from each Node that has no member, and returns those hosts. A restore
-// brings such Nodes back. The CA trusts the role etcd, and an agent that takes over the name would inherit it.
-func (n *Nodes) DemoteLost(ctx context.Context, members []membership.Member) (hosts []string, err error) {
+// Demotion is what DemoteLost did to the Node of one host.
+type Demotion struct {
+	Host string
+	// Denied are the labels that stay, because Kubernetes denied their removal.
+	Denied []string
+}
+
+// DemoteLost removes the roles of a server from each Node that has no member. A restore brings such Nodes back.
+// The CA trusts the role etcd, and an agent that takes over the name would inherit it.
+//
+// It lists the members again for each Node, because servers may join meanwhile.
+func (n *Nodes) DemoteLost(ctx context.Context, listMembers func(context.Context) ([]membership.Member, error)) (done []Demotion, err error) {
 	nodes, err := n.listMetadata(ctx)
 	if err != nil {
 		return nil, err
 	}
-	q := Requester{Nodes: n, Check: context.Context.Err} // a restore holds no Lease
 	for _, node := range nodes {
-		isOfNode := func(m membership.Member) bool { return m.Host == node.Name || m.Name == node.Annotations[k3sName] }
-		if _, isServer := node.Labels[etcdRole]; !isServer || slices.ContainsFunc(members, isOfNode) {
+		if _, isServer := node.Labels[etcdRole]; !isServer {
 			continue
 		}
-		if err := q.removeServerRoles(ctx, node.Name); err != nil {
-			return hosts, err
+		members, err := listMembers(ctx)
+		if err != nil {
+			return done, err
 		}
-		hosts = append(hosts, node.Name)
+		isOfNode := func(m membership.Member) bool {
+			return m.Host == node.Name || m.Name != "" && m.Name == node.Annotations[k3sName]
+		}
+		if slices.ContainsFunc(members, isOfNode) {
+			continue
+		}
+		denied, err := n.demoteWithoutLease(ctx, node.Name)
+		if err != nil {
+			return done, err
+		}
+		done = append(done, Demotion{node.Name, denied})
 	}
-	return hosts, nil
+	return done, nil
+}
+
+// demoteWithoutLease removes the roles of a server from a Node, and returns the labels that stay.
+func (n *Nodes) demoteWithoutLease(ctx context.Context, host string) (denied []string, err error) {
+	q := Requester{Nodes: n, Check: context.Context.Err}
+	if err := q.removeServerRoles(ctx, host); err != nil {
+		return nil, err
+	}
+	node, err := n.readMetadata(ctx, host)
+	if err != nil {
+		return nil, err
+	}
+	for _, label := range []string{etcdRole, k3sControlPlane, k3sMaster} {
+		if _, stays := node.Labels[label]; stays {
+			denied = append(denied, label)
+		}
+	}
+	return denied, nil
 }
 
 // removeServerRoles removes the role etcd last, so that a second try finds what the first one has left.

@@ -219,8 +219,8 @@ func (r *restorer) findOldHosts(origin snapshots.Origin) error {
 	}
 	for _, m := range origin.Members {
 		p := founding.Place{Host: text.Cut(text.Line(m.Name), 80), Peer: cmp.Or(m.PeerURLs...), Client: cmp.Or(m.ClientURLs...)}
-		if i := strings.LastIndexByte(p.Host, '-'); r.state.K3sUnit != "" && i > 0 {
-			p.Host = p.Host[:i] // K3s appends a random suffix
+		if r.state.K3sUnit != "" {
+			p.Host = hostOfK3sMember(p.Host)
 		}
 		p.Host = cmp.Or(p.Host, addressOfURL(p.Peer).String())     // a member that never started has no name
 		if addIfElsewhere(p) && !(own && p.Host == r.state.Host) { // this host may have had another address
@@ -236,6 +236,14 @@ func (r *restorer) findOldHosts(origin snapshots.Origin) error {
 	}
 	r.state.Gone = slices.Compact(slices.Sorted(slices.Values(r.state.Gone)))
 	return nil
+}
+
+// hostOfK3sMember returns a member's name without the random suffix that K3s appends.
+func hostOfK3sMember(name string) string {
+	if i := strings.LastIndexByte(name, '-'); i > 0 {
+		return name[:i]
+	}
+	return name
 }
 
 // addressOfURL returns the IP address in a URL, or the zero address if it has none.

@@ -317,14 +317,33 @@ func (r *restorer) forgetOldFleet(ctx context.Context, f *fleet.Client) error {
 
 // demoteLostServers takes the roles of a server from the Nodes of the old voters. K3s writes them again for a server
 // that returns.
-func (r *restorer) demoteLostServers(ctx context.Context, f *fleet.Client, members []membership.Member) error {
+func (r *restorer) demoteLostServers(ctx context.Context, f *fleet.Client, known []membership.Member) error {
 	if f.Nodes == nil || !f.Settings.Distro().Embedded {
 		return nil
 	}
+	listMembers := func(ctx context.Context) ([]membership.Member, error) {
+		list, err := f.KV.MemberList(ctx)
+		if err != nil {
+			return nil, err
+		}
+		members := slices.Clone(known)
+		for _, m := range list.Members {
+			members = append(members, membership.Member{Name: m.Name, Host: hostOfK3sMember(m.Name)})
+		}
+		return members, nil
+	}
 	return f.Call(ctx, func(ctx context.Context) error {
-		hosts, err := f.Nodes.DemoteLost(ctx, members)
-		for _, host := range hosts {
-			r.Progress.Printf("    Removed the server roles from the Node %s.", text.Line(host))
+		done, err := f.Nodes.DemoteLost(ctx, listMembers)
+		for _, d := range done {
+			host := text.Line(d.Host)
+			if len(d.Denied) == 0 {
+				r.Progress.Printf("    Removed the server roles from the Node %s.", host)
+				continue
+			}
+			r.Progress.Printf("    Kubernetes denied removing the server roles from the Node %s. Run:", host)
+			for _, label := range d.Denied {
+				r.Progress.Printf("      %s", advice.Run("kubectl label node %s %s", host, label+"-"))
+			}
 		}
 		return err
 	})
