@@ -63,6 +63,15 @@ func (o Operation) Uncordon(outcome Outcome) (host, mark string) {
 	return "", ""
 }
 
+// CordonToLift is Operation.Uncordon, and also covers the removal of a dead voter. A dead etcd-only server never
+// steps up, so its cordon ends with its vote. Exception: a host in maintenance stays cordoned.
+func (in Inputs) CordonToLift(op Operation, outcome Outcome) (host, mark string) {
+	if op.Change() == RemoveDead && outcome == Completed && in.DowntimeOf(op.Out) == nil {
+		return op.Out, CordonEtcdOnly
+	}
+	return op.Uncordon(outcome)
+}
+
 // needsDrain reports whether the drain is wanted and not done. Only a controller's memory says that it is
 // done, so the next one drains again. That is quick, because the pods have left.
 //

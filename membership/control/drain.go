@@ -98,11 +98,7 @@ func (o *Operator) stopDrain() {
 // uncordonAfterOperation lets pods come back to the host that an operation drained, if the outcome calls
 // for that.
 func (o *Operator) uncordonAfterOperation(ctx context.Context, in membership.Inputs, op membership.Operation, outcome membership.Outcome) error {
-	host, mark := op.Uncordon(outcome)
-	// A dead etcd-only server never steps up, so its cordon ends here. Exception: a host in maintenance.
-	if op.Change() == membership.RemoveDead && outcome == membership.Completed && in.DowntimeOf(op.Out) == nil {
-		host, mark = op.Out, membership.CordonEtcdOnly
-	}
+	host, mark := in.CordonToLift(op, outcome)
 	if host == "" || o.Workloads == nil {
 		return nil
 	}
