@@ -39,7 +39,7 @@ func (h *Holder) send(ctx context.Context, step address.Step, record address.Rec
 		return false, err
 	case errors.Is(err, address.ErrFull):
 		h.state.Refused()
-		h.say(slog.LevelWarn, "the database is full, so the address cannot move to another host: run %s", advice.Run("suffrage db repair"))
+		h.say(slog.LevelWarn, "the database is full, so the address cannot move to another host: run "+advice.Run("suffrage db repair").String())
 		return false, err
 	case err != nil && onlyReads(step):
 		h.say(slog.LevelWarn, "cannot read who has the address", "err", err)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -38,6 +39,10 @@ func TestFullDatabase(t *testing.T) {
 			cancel()
 			all.Wait()
 			time.Sleep(time.Second) // what is still on its way
+			// Only beside older hosts does the holder write, and so notice it.
+			if log := w.hosts[0].log.String(); w.mixed && !strings.Contains(log, `another host: run suffrage db repair"`) {
+				t.Errorf("seed %d: the holder does not advise the repair:\n%s", seed, log)
+			}
 		})
 	}
 }
