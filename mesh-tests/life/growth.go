@@ -7,11 +7,12 @@ import (
 )
 
 // countScript prints lines of a subject, what was counted, and the number. Connections are open files too. The
-// subject has the process ID, so that a restart begins a new series.
+// subject has the ID and start time of the process, so that a restart begins a new series. IDs repeat after a reboot.
 const countScript = `declare -A ports=([agent]=7401 [controller]=7402 [member]=2381 [authority]=)
 for process in /proc/[0-9]*; do
   mapfile -d '' words <$process/cmdline && service=${words[1]} && [[ $words = */suffrage && $service && ${ports[$service]+known} ]] || continue
-  subject=suffrage-$service[${process#/proc/}]; open=($process/fd/*); echo "$subject descriptors ${#open[@]}"
+  read -ra stat <$process/stat || continue
+  subject=suffrage-$service[${stat[0]}@${stat[21]}]; open=($process/fd/*); echo "$subject descriptors ${#open[@]}"
   [ -n "${ports[$service]}" ] && exec 3<>/dev/tcp/127.0.0.1/${ports[$service]} || continue
   printf 'GET /metrics HTTP/1.0\r\n\r\n' >&3; timeout 5 sed -n "s/^go_goroutines/$subject goroutines/p" <&3
 done 2>/dev/null
