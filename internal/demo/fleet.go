@@ -9,6 +9,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
 // The ports are those of real hosts. All are below 32768, where the kernel
@@ -61,6 +63,7 @@ type Fleet struct {
 	Dir    string
 	Hosts  []Host
 	lock   net.Listener
+	reader *clientv3.Client // readFirst keeps it, because the story asks several times a second
 }
 
 // NewFleet takes a free fleet number, with its files to be under dir. Close
@@ -85,7 +88,17 @@ func NewFleet(dir string) (*Fleet, error) {
 }
 
 // Close lets another demo have the number.
-func (f *Fleet) Close() error { return f.lock.Close() }
+func (f *Fleet) Close() error {
+	f.closeReader()
+	return f.lock.Close()
+}
+
+func (f *Fleet) closeReader() {
+	if f.reader != nil {
+		_ = f.reader.Close() // nothing is under way
+		f.reader = nil
+	}
+}
 
 func hosts(x int, dir string) []Host {
 	out := make([]Host, maxHosts)

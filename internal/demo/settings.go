@@ -153,14 +153,19 @@ func ForceLeader(ctx context.Context, s settings.Settings, host string) error {
 
 // readFirst reads a list from the demo's etcd. It returns the first entry, or nil.
 func readFirst[T any](ctx context.Context, f *Fleet, read func(context.Context, clientv3.KV) ([]T, error)) (*T, error) {
-	client, err := newEtcdClient(f)
-	if err != nil {
-		return nil, err
+	if f.reader == nil {
+		client, err := newEtcdClient(f)
+		if err != nil {
+			return nil, err
+		}
+		f.reader = client
 	}
-	defer client.Close()
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
-	all, err := read(ctx, client)
+	all, err := read(ctx, f.reader)
+	if err != nil {
+		f.closeReader() // the voters may have changed
+	}
 	if err != nil || len(all) == 0 {
 		return nil, err
 	}
