@@ -25,7 +25,9 @@ func plainBinary(t *testing.T) string {
 		return os.Getenv("SUFFRAGE_BIN")
 	}
 	path := filepath.Join(t.TempDir(), "suffrage")
-	if out, err := exec.Command("go", "build", "-o", path, ".").CombinedOutput(); err != nil {
+	build := exec.Command("go", "build", "-o", path, ".")
+	build.Env = append(os.Environ(), "CGO_ENABLED=0") // as make build has it, or Go compiles everything again
+	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("go build: %v\n%s", err, out)
 	}
 	return path
