@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+	"sync"
 	"testing"
 )
 
@@ -35,6 +36,7 @@ func TestMutants(t *testing.T) {
 		t.Fatal("SUFFRAGE_MUTANTS must be a share such as 2/15, or 0/1 for all")
 	}
 	killers := readKillers(t)
+	var mu sync.Mutex // guards killers
 	for i := share; i < len(mutants); i += shares {
 		m := mutants[i]
 		name := m.invariant + " " + m.what
@@ -43,9 +45,12 @@ func TestMutants(t *testing.T) {
 			if stored, found := killers[name]; found {
 				searches = append([]search{stored}, searches...)
 			}
+			t.Parallel()
 			program := buildMutant(t, dir, m.file, m.was, m.is)
 			for _, s := range searches {
 				if killer, killed := s.run(t, program, dir); killed {
+					mu.Lock()
+					defer mu.Unlock()
 					if killers[name] = killer; *rewrite {
 						writeJSON(t, killersFile, killers)
 					}
