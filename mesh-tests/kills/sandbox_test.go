@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"go.etcd.io/etcd/server/v3/storage/wal"
 	"golang.org/x/sys/unix"
 
 	"suffrage/internal/base/identity"
@@ -76,9 +77,16 @@ func ranOnEmptyMachine(t *testing.T) bool {
 	return false
 }
 
+func init() {
+	wal.SegmentSizeBytes = 1 << 20 // each start of etcd would fill 128 MB of memory
+}
+
 // furnishSandbox hides the machine's files and its system bus, and gives the loopback interface the hosts' addresses.
 func furnishSandbox(t *testing.T) {
+	race, gc := os.Getenv("GORACE"), os.Getenv("GOGC")
 	os.Clearenv()
+	t.Setenv("GORACE", race)
+	t.Setenv("GOGC", gc)
 	t.Setenv("TMPDIR", "/run")
 	must(t, unix.Mount("proc", "/proc", "proc", 0, ""))
 	for _, dir := range []string{"/etc", "/run", "/usr/local", "/var/lib"} {
