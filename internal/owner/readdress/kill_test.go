@@ -157,14 +157,14 @@ func (h *testHost) waitServing(hosts []*testHost) {
 	f, err := fleet.Open(h.s.Path, nil)
 	must(h.t, err)
 	defer f.Close()
-	polltest.Until(h.t, membertest.Patience, "the voters serve", func() bool {
+	polltest.NoError(h.t, membertest.Patience, "the voters serve", func() error {
 		members := f.ViewEtcd(h.t.Context()).Members
 		for _, want := range hosts {
 			if !slices.ContainsFunc(members, func(m membership.Member) bool { return m.Host == want.s.Host && m.Responding }) {
-				return false
+				return errors.New(want.s.Host + " does not")
 			}
 		}
-		return true
+		return nil
 	})
 }
 
