@@ -208,19 +208,12 @@ kube-test: lab
 # mesh-tests/README.md. The double needs the API server, as kube-test does. K3S_BIN
 # also runs pods on booted hosts, which need what systemd needs.
 k3s-test: build lab
-	@set -e; if [ -n "$(K3S_BIN)" ]; then \
-	  K3S_BIN='$(K3S_BIN)' go test -count=1 -timeout 20m -run 'AsK3s|K3sHasFlag' ./membership/host; \
-	  K3S_BIN='$(K3S_BIN)' SUFFRAGE_LAB_BIN=$(LAB) go test -count=1 -timeout 40m -parallel 1 -v -run '$(RUN)' ./mesh-tests/k3s; \
-	  root=$$(mesh-tests/pods.sh); docker=$$(mesh-tests/docker.sh); kubernetes=$$(mesh-tests/kube.sh); \
-	  K3S_BIN='$(K3S_BIN)' SUFFRAGE_BIN=$(CURDIR)/$(BIN) SUFFRAGE_ROOT=$$root SUFFRAGE_DOCKER_ROOT=$$docker SUFFRAGE_KUBE_APISERVER=$$kubernetes/kube-apiserver \
-	    go test -count=1 -timeout 180m -v -run $(call only,TestPods) ./mesh-tests/systemd; \
-	  tailscale=$$(mesh-tests/tailscale.sh); \
-	  K3S_BIN='$(K3S_BIN)' SUFFRAGE_BIN=$(CURDIR)/$(BIN) SUFFRAGE_LAB_BIN=$(LAB) SUFFRAGE_ROOT=$$root SUFFRAGE_TAILSCALE=$$tailscale \
-	    go test -count=1 -timeout 30m -v -run TestK3sVPNAuth ./mesh-tests/systemd; \
-	  K3S_BIN='$(K3S_BIN)' SUFFRAGE_BIN=$(CURDIR)/$(BIN) SUFFRAGE_ROOT=$$root go test -count=1 -timeout 20m -v -run 'TestNewK3s|TestAdoptSQLite' ./mesh-tests/systemd; exit; \
-	fi; \
-	kubernetes=$$(mesh-tests/kube.sh); \
+ifneq ($(K3S_BIN),)
+	@K3S_BIN='$(K3S_BIN)' mesh-tests/real-k3s.sh '$(RUN)'
+else
+	@set -e; kubernetes=$$(mesh-tests/kube.sh); \
 	SUFFRAGE_KUBE_APISERVER=$$kubernetes/kube-apiserver SUFFRAGE_LAB_BIN=$(LAB) go test -count=1 -timeout 30m $(BESIDE) -v -run '$(RUN)' ./mesh-tests/k3s/...
+endif
 
 # What was released keeps working: mesh-tests/README.md. Each release is built from git
 # first, once. RELEASES=d22dfe0 compares with that one only.

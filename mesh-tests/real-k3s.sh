@@ -1,0 +1,26 @@
+#!/usr/bin/env bash
+# real-k3s.sh PATTERN runs the tests that match on the K3s that K3S_BIN names: first those without kubelets, then those
+# on booted hosts. make k3s-test builds the programs, and calls it.
+set -euo pipefail
+cd "$(dirname "$0")/.."
+tests=${1%%/*}
+parts=${1#"$tests"}
+lab=$PWD/bin/suffrage-lab
+
+go test -count=1 -timeout 20m -run 'AsK3s|K3sHasFlag' ./membership/host
+SUFFRAGE_LAB_BIN=$lab go test -count=1 -timeout 40m -parallel 1 -v -run "$1" ./mesh-tests/k3s
+
+booted=$(go test -list 'TestPods|TestK3sVPNAuth|TestNewK3s|TestAdoptSQLite' ./mesh-tests/systemd | grep '^Test')
+export SUFFRAGE_BIN=$PWD/bin/suffrage SUFFRAGE_ROOT SUFFRAGE_DOCKER_ROOT SUFFRAGE_KUBE_APISERVER
+status=0
+for test in $(grep -E -- "$tests" <<<"$booted"); do
+  SUFFRAGE_ROOT=$(mesh-tests/pods.sh)
+  SUFFRAGE_DOCKER_ROOT=$(mesh-tests/docker.sh)
+  SUFFRAGE_KUBE_APISERVER=$(mesh-tests/kube.sh)/kube-apiserver
+  more=()
+  if [ "$test" = TestK3sVPNAuth ]; then # the others have real probes
+    more=(SUFFRAGE_LAB_BIN="$lab" SUFFRAGE_TAILSCALE="$(mesh-tests/tailscale.sh)")
+  fi
+  env "${more[@]}" go test -count=1 -timeout 120m -v -run "^$test\$$parts" ./mesh-tests/systemd || status=1
+done
+exit $status
