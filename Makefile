@@ -34,13 +34,11 @@ release:
 	go run -C deploy/package . -out $(CURDIR)/bin/release -arch $(ARCH)
 
 # What has to pass before a tag: all turns of .ci/run, and then the tests of K3s on a real one.
-# It needs root, and takes hours.
+# It needs root, and takes hours. On the same commit it continues where it stopped.
 release-check:
 	@test -x '$(K3S_BIN)' || { echo "It needs a real K3s. Run: make release-check K3S_BIN=/usr/local/bin/k3s" >&2; exit 1; }
-	env -u K3S_BIN -u MAKEFLAGS TURN=all bash .ci/run
-	$(MAKE) k3s-test
-	$(MAKE) systemd RUN='TestRealK3s|TestK3sRestore|TestK3sReaddress|TestK3sRaiseQuota'
-	$(MAKE) life PLAN='mesh-tests/life/plans/real-k3s/*.life'
+	@test -z "$$(git status --porcelain)" || { echo "It checks a commit, and this tree has changes. Commit them, or run: git stash -u" >&2; exit 1; }
+	env -u K3S_BIN -u MAKEFLAGS -u RUN TURN=all REAL_K3S='$(abspath $(K3S_BIN))' KEEP_LOGS=bin/checks bash .ci/run
 
 # A fleet of five hosts on this machine: one voter becomes slow, and its vote moves.
 demo: build
