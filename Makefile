@@ -8,7 +8,15 @@ RACE := $(shell command -v $(firstword $(CC)) >/dev/null 2>&1 && echo -race)
 # the race detector is built in the same way, so that nothing is compiled twice.
 export CGO_ENABLED := 0
 export GOFLAGS     := $(shell go env GOFLAGS) -trimpath
-GOTEST             := $(if $(RACE),CGO_ENABLED=1 )go test $(RACE)
+
+# The race detector makes the arithmetic of TLS and of regular expressions many times slower. So it leaves out
+# these libraries. By default it also sleeps for a second in each process that ends.
+ARITHMETIC := $(addprefix crypto/internal/fips140/,edwards25519/... mlkem nistec/... bigmod sha3) regexp/... golang.org/x/crypto/blowfish
+ifneq ($(RACE),)
+RACE     += $(ARITHMETIC:%=-gcflags=%=-race=false)
+RACE_ENV := CGO_ENABLED=1 GORACE=atexit_sleep_ms=0
+endif
+GOTEST := $(RACE_ENV) go test $(RACE)
 
 # RUN=TestName runs one test of the slow suites below, which `make test` skips:
 # mesh-tests/README.md.
@@ -47,6 +55,10 @@ demo: build
 # The race detector makes these packages ten times slower. The first five run in one
 # goroutine, so it finds nothing in them. make slow runs membership/control with it.
 UNRACED := ./fitness ./membership ./membership/memtest ./mesh-tests/traces ./deploy/grafana
+# The same holds for these tests of cmd/suffrage, which only read the source.
+READERS := '^Test(OneWayForEachJob|CommandsStayOutOfProse|NoLogicReadsOurProse|FactsOfEtcdAreCited)$$'
+# The longest packages start first, so that none runs alone at the end.
+LONGEST := ./cmd/suffrage ./membership/control ./mesh-tests/kills
 # With TEST_LOG=PREFIX the whole output is kept in PREFIX.*, where CI finds skips and retries.
 TESTED  := $$(go tool -n gotestsum) --format pkgname --format-hide-empty-pkg --hide-summary skipped $(if $(TEST_LOG),--jsonfile "$$(mktemp '$(TEST_LOG).XXXXXX')") --
 
@@ -54,12 +66,14 @@ TESTED  := $$(go tool -n gotestsum) --format pkgname --format-hide-empty-pkg --h
 # many for two cores.
 AT_ONCE := -p 3 -parallel 4 -timeout 30m
 
+# These targets mostly compile and compute. GOGC trades memory for their time.
+test test-race slow lint mutants sim traces: export GOGC := 300
+
 # make test leaves out the tests that take long, and those of the labs' own code. It also leaves out go vet and the
-# race detector, because for each of them Go reads all dependencies again. GOGC trades memory for a faster compiler.
-test: export GOGC := 300
+# race detector, because for each of them Go reads all dependencies again.
 test:
 	@echo "This takes about 5 minutes on two cores. Each package says when it is done."
-	@$(TESTED) -short -vet=off $(AT_ONCE) $$(go list ./... | grep -v /mesh-tests/)
+	@go test -short -vet=off $(AT_ONCE) $$(go list -find -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' ./... | grep -v /mesh-tests/)
 
 # make test-race adds mesh-tests and the race detector, which needs a C compiler. make slow adds the long tests.
 test-race: SHORT   := -short
@@ -68,7 +82,8 @@ test-race slow:
 	@test -n "$(RACE)" || echo "NOTE: no C compiler ($(CC)), so the race detector is off" >&2
 	@echo "This takes about $(if $(SHORT),10,20) minutes on two cores, and 5 more to compile. Each package says when it is done."
 	@$(TESTED) $(SHORT) -vet=off $(UNRACED)
-	@$(if $(RACE),CGO_ENABLED=1 )$(TESTED) $(RACE) $(SHORT) -vet=off $(AT_ONCE) $$(go list ./... | grep -vxF "$$(go list $(UNRACED))")
+	@$(TESTED) $(SHORT) -vet=off -run $(READERS) ./cmd/suffrage
+	@$(RACE_ENV) $(TESTED) $(RACE) $(SHORT) -vet=off -skip $(READERS) $(AT_ONCE) $$(go list $(LONGEST) ./... | grep -vxF "$$(go list $(UNRACED))")
 
 # The tests with real fleets that take minutes: trouble of every kind, a host that is
 # lost for good, a swap whose controller is killed at every step, and what the pages
