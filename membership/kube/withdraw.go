@@ -88,6 +88,9 @@ func (n *Nodes) demoteWithoutLease(ctx context.Context, host string) (denied []s
 		return nil, err
 	}
 	node, err := n.readMetadata(ctx, host)
+	if errors.Is(err, errNoNode) {
+		return nil, nil
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -340,7 +340,7 @@ func (r *restorer) demoteLostServers(ctx context.Context, f *fleet.Client, known
 				r.Progress.Printf("    Removed the server roles from the Node %s.", host)
 				continue
 			}
-			r.Progress.Printf("    Kubernetes denied removing the server roles from the Node %s. Run:", host)
+			r.Progress.Printf("    Kubernetes refused to remove the server roles from the Node %s. Run:", host)
 			for _, label := range d.Denied {
 				r.Progress.Printf("      %s", advice.Run("kubectl label node %s %s", host, label+"-"))
 			}
