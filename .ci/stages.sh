@@ -35,7 +35,7 @@ list_earlier_failures() {
   find "$logs" -regex '.*/[^./]*\.[0-9]+' | sort | while read -r log; do
     has_passed "$log" && continue
     echo "An earlier run failed or was interrupted: $log"
-    grep -E '^(---|===) FAIL' "$log" || true
+    grep -E '^(--- FAIL|=== FAIL|FAIL.|panic:)' "$log" || true
   done
 }
 
@@ -76,4 +76,10 @@ share() {
   stage "$1" make "$2" RUN="^($names)\$\$"
 }
 
-passed_tests() { find "$logs" -maxdepth 1 -name "$1.*" -exec awk '/^--- PASS: / { printf "%s ", $3 }' {} +; }
+# passed_tests ignores a log in which a package failed although its tests passed, for example by leaking a goroutine.
+passed_tests() {
+  find "$logs" -name "$1.*" -exec awk '/^--- PASS: / { passed = passed $3 " " }
+    /^--- FAIL: / { explained = 1 }
+    /^FAIL\t/ { if (!explained) void = 1; explained = 0 }
+    END { if (!void) printf "%s", passed }' {} \;
+}

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// check is a small .ci/run. Its functions stand in for the programs, and the test that FAILING names fails.
+// check is a small .ci/run. Its functions stand in for the programs, and the test or target that FAILING names fails.
 const check = `set -euo pipefail
 git() { echo "$COMMIT"; }
 go() { printf 'TestA\nTestAB\nTestC\nok\n'; }
@@ -18,6 +18,7 @@ make() {
     echo "ran $test"
     if [ "$test" = "$FAILING" ]; then echo "--- FAIL: $test (1s)"; status=1; else echo "--- PASS: $test (1s)"; fi
   done
+  if [ "$1" = "$FAILING" ]; then printf 'FAIL\tpackage\n'; status=1; fi
   return $status
 }
 TURNS=8 turn=all
@@ -38,6 +39,8 @@ func TestCheckContinuesOnTheSameCommit(t *testing.T) {
 		{"nothing is left", "c1", "v1", "", "", "TestLint TestA"},
 		{"another commit", "c2", "v1", "", all, ""},
 		{"another K3s", "c2", "v2", "", all, ""},
+		{"a package fails after its tests", "c3", "v2", "mesh", "TestLint TestA TestAB TestC", ""},
+		{"none of them counts", "c3", "v2", "", "TestA TestAB TestC TestPage", ""},
 	} {
 		k3s := filepath.Join(dir, "k3s")
 		if err := os.WriteFile(k3s, []byte(tt.k3s), 0o600); err != nil {
