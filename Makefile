@@ -9,8 +9,8 @@ RACE := $(shell command -v $(firstword $(CC)) >/dev/null 2>&1 && echo -race)
 export CGO_ENABLED := 0
 export GOFLAGS     := $(shell go env GOFLAGS) -trimpath
 
-# The race detector makes the arithmetic of TLS and of regular expressions many times slower. So it leaves out
-# these libraries. By default it also sleeps for a second in each process that ends.
+# The race detector makes the arithmetic of TLS and of regular expressions many times slower. So we build
+# these libraries without it. GORACE turns off its sleep of one second at the end of each process.
 ARITHMETIC := $(addprefix crypto/internal/fips140/,edwards25519/... mlkem nistec/... bigmod sha3) regexp/... golang.org/x/crypto/blowfish
 ifneq ($(RACE),)
 RACE     += $(ARITHMETIC:%=-gcflags=%=-race=false)
@@ -69,13 +69,15 @@ AT_ONCE := -p 3 -parallel 4 -timeout 30m
 # These targets mostly compile and compute. GOGC trades memory for their time.
 test test-race slow lint mutants sim traces: export GOGC := 300
 
-# make test leaves out the tests that take long, and those of the labs' own code. It also leaves out go vet and the
-# race detector, because for each of them Go reads all dependencies again.
+# make test leaves out the tests that take long, and those of deploy and mesh-tests. It also leaves out go vet and the
+# race detector, because for each of them Go reads all dependencies again. Compiling and linking take half of its time,
+# so those tools collect their garbage only at 1 GiB.
 test:
 	@echo "This takes about 5 minutes on two cores. Each package says when it is done."
-	@go test -short -vet=off $(AT_ONCE) $$(go list -find -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' ./... | grep -v /mesh-tests/)
+	@go test -short -vet=off -toolexec 'env GOGC=off GOMEMLIMIT=1GiB' $(AT_ONCE) \
+	  $$(go list -find -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' ./... | grep -vE '^suffrage/(deploy|mesh-tests)')
 
-# make test-race adds mesh-tests and the race detector, which needs a C compiler. make slow adds the long tests.
+# make test-race adds those folders and the race detector, which needs a C compiler. make slow adds the long tests.
 test-race: SHORT   := -short
 test-race: UNRACED += ./membership/control
 test-race slow:
