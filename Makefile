@@ -42,7 +42,7 @@ release:
 	go run -C deploy/package . -out $(CURDIR)/bin/release -arch $(ARCH)
 
 # What has to pass before a tag: all turns of .ci/run, and then the tests of K3s on a real one.
-# It needs root, and takes hours. On the same commit it continues where it stopped.
+# It needs root, and takes hours. After an interruption it continues on the same commit.
 release-check:
 	@test -x '$(K3S_BIN)' || { echo "It needs a real K3s. Run: make release-check K3S_BIN=/usr/local/bin/k3s" >&2; exit 1; }
 	@test -z "$$(git status --porcelain)" || { echo "It checks a commit, and this tree has changes. Commit them, or run: git stash -u" >&2; exit 1; }

@@ -10,16 +10,25 @@ if [ -n "${KEEP_LOGS:-}" ]; then
   fi
   mkdir -p "$logs"
   echo "The logs are in $logs. Delete that folder to start over."
+  # Only an interrupted run continues. Otherwise every test could retry.
+  if grep -rE -m1 '^(--- FAIL|FAIL)|"Action":"fail"' "$logs" >&2; then
+    echo "An earlier run on this commit has failed. Fix the cause, and start over." >&2
+    exit 1
+  fi
 else
   logs=$(mktemp -d)
 fi
 running= # the log of the present stage
 
 finish() {
-  [ -z "$running" ] || explain "$running"
+  if [ -n "$running" ]; then
+    explain "$running"
+    printf '\nFAIL\n' >>"$running"
+  fi
   [ -n "${KEEP_LOGS:-}" ] || rm -rf "$logs"
 }
 trap finish EXIT
+trap 'running=; exit 130' INT TERM HUP
 
 # explain repeats the last messages of each failed test, without the journals that hide them.
 explain() {
@@ -29,15 +38,6 @@ explain() {
 }
 
 has_passed() { grep -qsE '=== [a-z0-9-]+: [0-9]+ s, processor time [0-9]+ s$' <(tail -qn1 "$@" 2>/dev/null); }
-
-# list_earlier_failures keeps a test that passed only in a later run from going unnoticed.
-list_earlier_failures() {
-  find "$logs" -regex '.*/[^./]*\.[0-9]+' | sort | while read -r log; do
-    has_passed "$log" && continue
-    echo "An earlier run failed or was interrupted: $log"
-    grep -E '^(--- FAIL|=== FAIL|FAIL.|panic:)' "$log" || true
-  done
-}
 
 # processor_time counts the whole machine, because not all processes of a lab are children of its test.
 processor_time() { awk '/^cpu / { print int(($2 + $3 + $4 + $7 + $8) / 100) }' /proc/stat; }
@@ -76,10 +76,4 @@ share() {
   stage "$1" make "$2" RUN="^($names)\$\$"
 }
 
-# passed_tests ignores a log in which a package failed although its tests passed, for example by leaking a goroutine.
-passed_tests() {
-  find "$logs" -name "$1.*" -exec awk '/^--- PASS: / { passed = passed $3 " " }
-    /^--- FAIL: / { explained = 1 }
-    /^FAIL\t/ { if (!explained) void = 1; explained = 0 }
-    END { if (!void) printf "%s", passed }' {} \;
-}
+passed_tests() { find "$logs" -name "$1.*" -exec awk '/^--- PASS: / { printf "%s ", $3 }' {} +; }
