@@ -89,7 +89,6 @@ func begin(t *testing.T) *fleet {
 	f.do(err)
 	f.Fleet, err = lab.NewFleet(t.Context(), lab.Plan{
 		Program: f.old, Dir: dir, Hosts: 4, Voters: 3, Controllers: []string{"h1", "h2"}, Endpoints: true, Written: f.setUp,
-		Period: 75 * time.Millisecond, // at the lab's default, real probes and these clients fill two cores
 	})
 	f.do(err)
 	t.Cleanup(func() {
