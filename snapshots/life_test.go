@@ -59,9 +59,6 @@ func history(t *testing.T, cl *clientv3.Client) {
 // A snapshot from a running member through verifying, the drill, restoring with
 // a raised revision, a real member on the result, and a snapshot of that one.
 func TestLife(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it takes long: make slow runs it")
-	}
 	c := membertest.New(t, membertest.Options{Size: 1, TLS: true})
 	m := c.Members[0]
 	cl := client(t, c, m)

@@ -341,9 +341,6 @@ func TestLoopRestartsNobodyOnAnOldLook(t *testing.T) {
 // While a request for a number of voters waits, it stays, and the Lease is free. It goes when
 // there are as many voters, or when there cannot be.
 func TestLoopKeepsATarget(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it takes long: make slow runs it")
-	}
 	for _, tc := range []struct {
 		name        string
 		target      int

@@ -262,9 +262,6 @@ func testDead(t *testing.T, r *rig) {
 // A newcomer that grows a fleet of one is taken back by its operation, and by
 // nobody else.
 func TestChangerTurnsBack(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it takes long: make slow runs it")
-	}
 	t.Parallel()
 	r := newRig(t, 1)
 	first, h2 := r.leader(), r.Another()

@@ -108,9 +108,6 @@ var layouts = []layout{
 
 // Hosts from K3s's installers need no edit. They can take either role, and never found a second cluster.
 func TestInstallers(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it takes long: make slow runs it")
-	}
 	if os.Geteuid() != 0 {
 		t.Skip("SKIPPED: what K3s has is root's")
 	}

@@ -18,9 +18,6 @@ import (
 // swap makes and with the annotation: no write fails, none is lost, and the watch
 // has no gap.
 func TestEveryVoter(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it takes long: make slow runs it")
-	}
 	t.Parallel()
 	f := newSteadyFleet(t, func(o *Options, c *membertest.Cluster) { o.Address = c.Members[0].Address })
 	f.leads("it leads", anywhere)

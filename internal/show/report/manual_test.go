@@ -66,9 +66,6 @@ func laptopsReport(t *testing.T) Report {
 
 // The manual shows a whole report. -rewrite writes it anew.
 func TestReportInTheManual(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it takes long: make slow runs it")
-	}
 	const path, opens = "../../../docs/3-activate/report.md", "```text\n"
 	r := laptopsReport(t)
 	var text, html bytes.Buffer
