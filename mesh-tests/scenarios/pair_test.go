@@ -59,7 +59,10 @@ func TestPairCut(t *testing.T) {
 	if ranBeside(t) {
 		return
 	}
-	f := begin(t, four)
+	p := four
+	// The standby reaches all voters. A controller on one of the pair would record the other as down after a window.
+	p.Controllers = []string{"h4"}
+	f := begin(t, p)
 	f.rules.Most = 3
 	for _, host := range []string{"h1", "h2", "h3"} { // whoever was cut off has been unfit once it is back
 		f.eventually("h1", "host", "pin", host)
