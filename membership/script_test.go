@@ -52,7 +52,7 @@ func TestDecide(t *testing.T) {
 				return refusalsOr(CanUpgrade(f.inputs(), to), "the fleet can go to "+to.String()+"\n")
 			}
 			if f.in.Open != nil {
-				return showStep(d) + showCordon(d, c)
+				return showStep(d) + showCordon(f.inputs(), d, c)
 			}
 			return show(d, c)
 		})
@@ -141,14 +141,14 @@ func show(d Decision, c *datadriven.TestData) string {
 }
 
 // showCordon prints the cordon that a drain sets, or that the end of the operation lifts.
-func showCordon(d Decision, c *datadriven.TestData) string {
+func showCordon(in Inputs, d Decision, c *datadriven.TestData) string {
 	switch {
 	case !c.HasArg("cordon") || d.Step == nil:
 		return ""
 	case d.Step.Verb == Drain:
 		return "  cordons with the mark " + d.Operation.Cordon() + "\n"
 	}
-	if host, mark := d.Operation.Uncordon(d.Step.Outcome); host != "" {
+	if host, mark := in.CordonToLift(*d.Operation, d.Step.Outcome); host != "" {
 		return "  lifts the cordon " + mark + " of " + host + "\n"
 	}
 	return "  lifts no cordon\n"
