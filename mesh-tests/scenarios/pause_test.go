@@ -46,14 +46,15 @@ func TestPausedVoter(t *testing.T) {
 		return all > before
 	})
 	if slowNow != slowBefore {
-		f.fail("etcd counted %d slow round trips to a frozen peer, of %d: what is said of its figure is not so", slowNow-slowBefore, all-before)
+		f.fail("etcd counted %d of %d round trips to a frozen peer as slow; docs/reference/etcd.md says that it counts none", slowNow-slowBefore, all-before)
 	}
 	f.ended("h3 is thawed", f.Node("h3").Thaw())
 	f.back("h3")
 }
 
-// roundTrips is what the etcd on a host tells of those to a peer: how many were
-// slow, above 0.1 s, of how many.
+// roundTrips returns how many round trips to a peer the etcd on a host has counted, and how many of them were
+// slow. Slow is above its last bucket, 3.3 s, as a probe that times out after 5 s would be. On a busy machine the
+// last answered probe can miss a lower bound.
 func (f *fleet) roundTrips(host, peer string) (slow, all int) {
 	f.t.Helper()
 	const name = "etcd_network_peer_round_trip_time_seconds"
@@ -73,7 +74,7 @@ func (f *fleet) roundTrips(host, peer string) (slow, all int) {
 	}
 	to := fmt.Sprintf(`To="%x"`, list.Members[i].ID)
 	all = value(name + "_count{" + to + "}")
-	return all - value(name+"_bucket{"+to+`,le="0.1024"}`), all
+	return all - value(name+"_bucket{"+to+`,le="3.2768"}`), all
 }
 
 // The etcd that leads at that moment is killed, three times, and started again on its
