@@ -4,10 +4,19 @@ BIN  := bin/suffrage
 CC   ?= cc
 RACE := $(shell command -v $(firstword $(CC)) >/dev/null 2>&1 && echo -race)
 
-# Without cgo the program is static: it runs with any libc, and with none. Everything but
-# the race detector is built in the same way, so that nothing is compiled twice.
+# Everything but the race detector is built in the same way, so that nothing is compiled twice.
+#
+# - Without cgo the program is static: it runs with any libc, and with none.
+# - It has no tables for a debugger. Stack traces and profiles do not need them. To debug, use plain go build.
+# - go test leaves go vet to make lint, because vet reads all dependencies again.
+# - The compiler and the linker collect their garbage only at 1 GiB.
 export CGO_ENABLED := 0
-export GOFLAGS     := $(shell go env GOFLAGS) -trimpath
+export GOFLAGS     := $(shell go env GOFLAGS) -trimpath -gcflags=all=-dwarf=false -ldflags=-w -vet=off \
+                      '-toolexec=env GOGC=off GOMEMLIMIT=1GiB'
+
+# Properties draw the same cases in each run, so that a commit's result does not depend on luck. RAPID_SEED=0 draws
+# new ones.
+export RAPID_SEED ?= 1
 
 # The race detector makes the arithmetic of TLS and of regular expressions many times slower. So we build
 # these libraries without it. GORACE turns off its sleep of one second at the end of each process.
@@ -23,7 +32,7 @@ GOTEST := $(RACE_ENV) go test $(RACE)
 RUN  ?= .
 only  = '$(if $(filter .,$(RUN)),$(1),$(RUN))'
 
-.PHONY: install release release-check package-test ansible-test demo test test-race slow fleet sim traces mutants compat systemd life prometheus page-test mesh tailscale-test kube-test k3s-test upgrade-test build lab lint govulncheck bench bench-swap bench-defrag fuzz clean
+.PHONY: install release release-check package-test ansible-test demo test test-race slow fleet sim traces mutants compat systemd life prometheus page-test mesh tailscale-test kube-test k3s-test upgrade-test build lab lint govulncheck bench bench-swap bench-defrag fuzz goflags clean
 
 build:
 	@test -e $(BIN) || echo "Compiling. The first time takes about 2 minutes."
@@ -69,12 +78,11 @@ AT_ONCE := -p 3 -parallel 4 -timeout 30m
 # These targets mostly compile and compute. GOGC trades memory for their time.
 test test-race slow lint mutants sim traces: export GOGC := 300
 
-# make test leaves out the tests that take long, and those of deploy and mesh-tests. It also leaves out go vet and the
-# race detector, because for each of them Go reads all dependencies again. Compiling and linking take half of its time,
-# so those tools collect their garbage only at 1 GiB.
+# make test leaves out the tests that take long, and those of deploy and mesh-tests. It also leaves out the race
+# detector, for which Go compiles all dependencies again.
 test:
 	@echo "This takes about 5 minutes on two cores. Each package says when it is done."
-	@go test -short -vet=off -toolexec 'env GOGC=off GOMEMLIMIT=1GiB' $(AT_ONCE) \
+	@go test -short $(AT_ONCE) \
 	  $$(go list -find -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' ./... | grep -vE '^suffrage/(deploy|mesh-tests)')
 
 # make test-race adds those folders and the race detector, which needs a C compiler. make slow adds the long tests.
@@ -83,9 +91,9 @@ test-race: UNRACED += ./membership/control
 test-race slow:
 	@test -n "$(RACE)" || echo "NOTE: no C compiler ($(CC)), so the race detector is off" >&2
 	@echo "This takes about $(if $(SHORT),10,20) minutes on two cores, and 5 more to compile. Each package says when it is done."
-	@$(TESTED) $(SHORT) -vet=off $(UNRACED)
-	@$(TESTED) $(SHORT) -vet=off -run $(READERS) ./cmd/suffrage
-	@$(RACE_ENV) $(TESTED) $(RACE) $(SHORT) -vet=off -skip $(READERS) $(AT_ONCE) $$(go list $(LONGEST) ./... | grep -vxF "$$(go list $(UNRACED))")
+	@$(TESTED) $(SHORT) $(UNRACED)
+	@$(TESTED) $(SHORT) -run $(READERS) ./cmd/suffrage
+	@$(RACE_ENV) $(TESTED) $(RACE) $(SHORT) -skip $(READERS) $(AT_ONCE) $$(go list $(LONGEST) ./... | grep -vxF "$$(go list $(UNRACED))")
 
 # The tests with real fleets that take minutes: trouble of every kind, a host that is
 # lost for good, a swap whose controller is killed at every step, and what the pages
@@ -278,6 +286,10 @@ fuzz:
 	  (cd $$dir && "$$built" -test.run '^$$' -test.fuzz "^$$name\$$" -test.fuzztime $(FUZZ)x -test.fuzzminimizetime 10x \
 	    -test.fuzzcachedir "$$new/suffrage/$$dir"); \
 	done
+
+# For commands outside this file that should share its builds.
+goflags:
+	@echo "$$GOFLAGS"
 
 clean:
 	rm -rf bin

@@ -39,6 +39,9 @@ explain() {
 
 has_passed() { grep -qsE '=== [a-z0-9-]+: [0-9]+ s, processor time [0-9]+ s$' <(tail -qn1 "$@" 2>/dev/null); }
 
+# as_make runs a command with the Makefile's settings for Go. With others, Go would compile everything again.
+as_make() { CGO_ENABLED=0 GOFLAGS=$(make -s goflags) "$@"; }
+
 # processor_time counts the whole machine, because not all processes of a lab are children of its test.
 processor_time() { awk '/^cpu / { print int(($2 + $3 + $4 + $7 + $8) / 100) }' /proc/stat; }
 
@@ -70,7 +73,7 @@ on() {
 # that have passed.
 share() {
   local names
-  names=$(CGO_ENABLED=0 go test -trimpath -list "${@:3}" |
+  names=$(as_make go test -list "${@:3}" |
     awk -v turns="$TURNS" -v turn="$turn" -v passed=" $(passed_tests "$1") " \
       '/^Test/ && (turn == "all" || NR % turns == turn) && !index(passed, " " $1 " ")' | paste -sd '|')
   stage "$1" make "$2" RUN="^($names)\$\$"

@@ -40,7 +40,7 @@ cd "$work/tree"
 # Without git's data the program calls itself another version than that of today.
 go build -buildvcs=false -o ../suffrage ./cmd/suffrage
 
-GOBIN=$work GOFLAGS=-trimpath go install golang.org/x/exp/cmd/apidiff@v0.0.0-20261211212107-2c960c75c82f
+GOBIN=$work go install golang.org/x/exp/cmd/apidiff@v0.0.0-20261211212107-2c960c75c82f
 packages=${packages:-$(go list -buildvcs=false -deps ./cmd/suffrage | sed -n 's|^suffrage/||p' | grep -vE '^cmd/|(^|/)internal(/|$)')}
 echo "$packages" >../packages
 for package in $packages; do
@@ -56,8 +56,8 @@ printf '{"Replace": {"%s": "%s", "%s": "%s", "%s": "%s"}}\n' \
   "$PWD/membership/script_test.go" "$work/script_test.go" \
   "$PWD/membership/memtest/controller.go" "$work/controller.go" >../overlay.json
 export SUFFRAGE_KEEP=$work/decisions.jsonl SUFFRAGE_SEEDS=200
-go test -vet=off -count=1 -overlay "$work/overlay.json" -run 'TestDecide$' ./membership >&2
-go test -vet=off -count=1 -overlay "$work/overlay.json" -run 'TestSimulation$' ./membership/memtest >&2
+go test -count=1 -overlay "$work/overlay.json" -run 'TestDecide$' ./membership >&2
+go test -count=1 -overlay "$work/overlay.json" -run 'TestSimulation$' ./membership/memtest >&2
 rm "$work"/*.go "$work/overlay.json" # or go takes them for a package of this project
 mv "$work" "$out"
 echo "$out"

@@ -151,9 +151,11 @@ func checkOut(tree string) (c commit, err error) {
 }
 
 // compile builds a static program. All that could change its bytes is set here.
+// It leaves out the tables for a debugger, as the Makefile does, so the two share Go's cache.
 func (c commit) compile(arch, program string) error {
 	env := []string{"CGO_ENABLED=0", "GOOS=linux", "GOARCH=" + arch, "GOAMD64=v1", "GOARM64=v8.0", "GOFLAGS=", "GOEXPERIMENT=", "GOFIPS140=off", "GOWORK=off"}
-	_, err := run(c.tree, env, "go", "build", "-trimpath", "-buildvcs=true", "-ldflags=-s -w", "-o", program, "./cmd/suffrage")
+	_, err := run(c.tree, env, "go", "build", "-trimpath", "-buildvcs=true", "-gcflags=all=-dwarf=false", "-ldflags=-s -w",
+		"-o", program, "./cmd/suffrage")
 	return err
 }
 

@@ -100,9 +100,8 @@ func buildMutant(t *testing.T, dir, file, was, is string) (program string) {
 		t.Fatal(err)
 	}
 	writeJSON(t, overlay, map[string]map[string]string{"Replace": {path: mutant}})
-	build := exec.CommandContext(t.Context(), "go", "test", "-c", "-vet=off", "-gcflags=suffrage/membership/...=-N -l -dwarf=false",
+	build := exec.CommandContext(t.Context(), "go", "test", "-c", "-gcflags=suffrage/membership/...=-N -l -dwarf=false",
 		"-ldflags=-s -w", "-overlay", overlay, "-o", program, dir)
-	build.Env = append(os.Environ(), "GOGC=off", "GOMEMLIMIT=1GiB") // that saves a fifth of the compiler's time
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("it does not build: %s", out)
 	}
