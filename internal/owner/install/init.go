@@ -214,8 +214,8 @@ func (e *Installer) checkSameAuthority() error {
 	return fmt.Errorf("nothing was changed: %s is in a fleet already, and --authority only adopts one that was set up by hand\n  → If the fleet has lost its CA, see docs/5-trouble/recovery.md", e.Settings.Host)
 }
 
-// setFirstPolicy turns drains on, unless the owner has already chosen. K3s's etcd keeps the mode of an earlier
-// fleet, so a mode that is older than the CA becomes dry-run.
+// setFirstPolicy turns drains on, and keeps K3s's five or seven servers, unless the owner has already chosen.
+// K3s's etcd keeps the mode of an earlier fleet, so a mode that is older than the CA becomes dry-run.
 func (e *Installer) setFirstPolicy(ctx context.Context) error {
 	ca, err := os.Stat(filepath.Join(e.Settings.AuthorityDir(), "ca.crt"))
 	if err != nil {
@@ -230,6 +230,9 @@ func (e *Installer) setFirstPolicy(ctx context.Context) error {
 		_, err := etcd.UpdatePolicy(ctx, f.KV, func(p etcd.Policy) (etcd.Policy, error) {
 			by, now := "init on "+e.Settings.Host, time.Now().UTC()
 			p.Drain = cmp.Or(p.Drain, &etcd.Said[bool]{Value: true, By: by, At: now})
+			if target := targetFor(len(e.K3s.OtherServers) + 1); target > e.Settings.Policy().Target {
+				p.Target = cmp.Or(p.Target, &etcd.Said[int]{Value: target, By: by, At: now})
+			}
 			if p.Mode != nil && p.Mode.At.Before(ca.ModTime()) {
 				p.Mode = &etcd.Said[string]{Value: membership.DryRun, By: by, At: now}
 			}
@@ -238,6 +241,9 @@ func (e *Installer) setFirstPolicy(ctx context.Context) error {
 		return err
 	})
 }
+
+// targetFor returns the largest target that so many servers allow. It is odd.
+func targetFor(servers int) int { return min(servers-1+servers%2, membership.MaxTarget) }
 
 func moreHosts(n int) string {
 	if n == 1 {

@@ -1,0 +1,39 @@
+package install
+
+import (
+	"fmt"
+	"testing"
+
+	"suffrage/internal/base/identity"
+	"suffrage/mesh-tests/apart"
+)
+
+func TestTargetFor(t *testing.T) {
+	for servers, want := range map[int]int{1: 1, 2: 1, 3: 3, 4: 3, 5: 5, 6: 5, 7: 7, 9: 7} {
+		if got := targetFor(servers); got != want {
+			t.Errorf("%d servers: the target is %d, want %d", servers, got, want)
+		}
+	}
+}
+
+// With the target of the settings, status would advise the owner of five servers to remove two.
+func TestInitKeepsK3sServers(t *testing.T) {
+	if apart.RanInSandbox(t) {
+		return
+	}
+	for servers, want := range map[int]int{1: 3, 5: 5} {
+		t.Run(fmt.Sprint(servers), func(t *testing.T) {
+			newSandboxHost(t).startK3s()
+			e, err := New(t.Context(), onSandboxHost(Options{}))
+			must(t, err)
+			for i := 2; i <= servers; i++ {
+				e.K3s.OtherServers = append(e.K3s.OtherServers, fmt.Sprint("127.0.0.", i))
+			}
+			_, _, err = e.Init(t.Context())
+			must(t, err)
+			if got := e.readPolicy(t.Context(), &identity.List{}).Target; got != want {
+				t.Errorf("the target is %d, want %d", got, want)
+			}
+		})
+	}
+}
