@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"net/url"
 	"strings"
+	"sync"
 	"time"
 
 	"suffrage/internal/base/advice"
@@ -24,6 +25,9 @@ const (
 	pollInterval = time.Second
 	// unattendedWait is how long a rotation that nobody asked for waits for one host.
 	unattendedWait = 2 * time.Minute
+	// retryTime is how long such a rotation repeats a call that fails. It often follows a change of the voters, and then
+	// etcd may elect a leader, or the new voter's API server may still be starting.
+	retryTime = 30 * time.Second
 )
 
 var errRotationStopped = errors.New("stopped before the end; all hosts stay connected")
@@ -45,20 +49,23 @@ func clientNames(ctx context.Context, f *fleet.Client) (string, error) {
 
 // rotateUnattended replaces the CA after a removal. It begins only if it can end without the operator.
 func rotateUnattended(ctx context.Context, f *fleet.Client, reason string) error {
-	state, err := f.Inspect(ctx)
+	var v membership.View
+	err := retry(ctx, f.Progress, func() error {
+		state, err := f.Inspect(ctx)
+		if v = state.Inputs.View; err == nil && v.Error != "" {
+			err = errors.New(v.Error)
+		}
+		return err
+	})
 	if err != nil {
 		return err
 	}
-	v := state.Inputs.View
 	for _, h := range v.Hosts {
 		if !h.Reachable {
 			return fmt.Errorf("the agent of %s does not answer", h.Name)
 		}
 	}
-	switch {
-	case v.Error != "":
-		return errors.New(v.Error)
-	case f.Settings.Distro().OwnMember && !canSpareVoter(v):
+	if f.Settings.Distro().OwnMember && !canSpareVoter(v) {
 		return errors.New("each voter must restart etcd, and that pauses it unless three voters answer")
 	}
 	if clients, err := clientNames(ctx, f); err != nil {
@@ -69,6 +76,20 @@ func rotateUnattended(ctx context.Context, f *fleet.Client, reason string) error
 	f.Progress.Printf("Replacing the CA, because %s.", reason)
 	r := &rotator{f: f, unattended: true}
 	return procedure.Procedure{Steps: r.steps()}.RunAsPart(ctx)
+}
+
+// retry repeats try for retryTime, and returns its last error. It never interrupts a try.
+func retry(ctx context.Context, progress fleet.Progress, try func() error) error {
+	ctx, cancel := context.WithTimeout(ctx, retryTime)
+	defer cancel()
+	announce := sync.OnceFunc(func() { progress.Printf("Waiting for etcd and the CA (timeout %s)", retryTime) })
+	return poll.Until(ctx, pollInterval, func() error {
+		err := try()
+		if err != nil {
+			announce()
+		}
+		return err
+	})
 }
 
 // rotator asks the CA for the next step until the replacement is complete, and restarts the voters that the CA names.
@@ -156,9 +177,8 @@ func (r *rotator) askCA(ctx context.Context, begun bool) error {
 			return err
 		}
 	}
-	var answer admission.Replacement
-	request := admission.OwnerRequest{Etcd: etcdAddresses(ob.Members), Continue: begun}
-	if err := Call(ctx, r.f.Settings.Path, r.f.Progress, "replace", request, &answer); err != nil {
+	answer, err := r.callCA(ctx, admission.OwnerRequest{Etcd: etcdAddresses(ob.Members), Continue: begun})
+	if err != nil {
 		return err
 	}
 	if r.result.Done && !answer.Done { // one more replacement has begun
@@ -166,6 +186,17 @@ func (r *rotator) askCA(ctx context.Context, begun bool) error {
 	}
 	r.result.Replacement, r.members = answer, ob.Members
 	return nil
+}
+
+// callCA retries only for an unattended rotation. An operator learns of a failure at once.
+func (r *rotator) callCA(ctx context.Context, request admission.OwnerRequest) (answer admission.Replacement, err error) {
+	call := func() error { return Call(ctx, r.f.Settings.Path, r.f.Progress, "replace", request, &answer) }
+	if r.unattended {
+		err = retry(ctx, r.f.Progress, call)
+	} else {
+		err = call()
+	}
+	return answer, err
 }
 
 // restartNamedVoters restarts the voters that the CA names, if it waits for nothing else. After two tries for one
