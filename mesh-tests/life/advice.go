@@ -23,7 +23,7 @@ const eachVoter, aVoter = "each voter", "a voter"
 var (
 	// A command begins a line, or follows a colon, an arrow or a quote. It ends with its clause.
 	commandPattern = regexp.MustCompile(`(?:^ *|: |→ |'|&& )((?:sudo )?(?:suffrage|systemctl) [a-z](?:"[^"]*"|[^;,'()"&.:]|[.:]\S)*)`)
-	placeholder    = regexp.MustCompile(`\b(HOST|IN|OUT|FILE|NAME|ID|N|KEY|DIR|PREFIX)\b|…`)
+	placeholder    = regexp.MustCompile(`\b(HOST|OTHER|IN|OUT|FILE|NAME|ID|N|KEY|DIR|PREFIX)\b|…`)
 	wherePattern   = regexp.MustCompile(`\b[Oo]n (?:(h\d)\b[^:;]*|(each|a|another) (?:surviving )?(?:voter|host that votes)):`)
 	hostPattern    = regexp.MustCompile(`\bh\d\b`)
 	// The open steps of the set-up lead out of no trouble.
@@ -94,6 +94,16 @@ var confirmation = regexp.MustCompile(`no terminal: add (--yes|--confirm "[^"]+"
 func findConfirmation(text string) string {
 	if found := confirmation.FindStringSubmatch(strings.Join(strings.Fields(text), " ")); found != nil {
 		return " " + found[1]
+	}
+	return ""
+}
+
+// findRest returns the command that finishes what a failed command has left open, or "".
+func findRest(text string) string {
+	if _, rest, found := strings.Cut(text, "→ To finish"); found {
+		if advised := findAdvice(rest); len(advised) > 0 {
+			return advised[0].line
+		}
 	}
 	return ""
 }

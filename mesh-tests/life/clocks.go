@@ -14,6 +14,14 @@ const noClock = "the clock of this program cannot be moved"
 // now is the time on the hosts.
 func (l *life) now() time.Time { return time.Now().Add(time.Duration(l.ahead.Load())) }
 
+// setClock moves a host's clock, and begins new series of counts on all hosts. Go gives up an idle HTTP/2 connection
+// by the wall clock, and closes it by a timer, up to five minutes later. So a few jumps in a row would look like
+// a leak at both ends. The fixed bounds still hold.
+func (l *life) setClock(h *host, ahead time.Duration) {
+	h.SetClock(ahead)
+	clear(l.growth)
+}
+
 // jumpClock makes the clock of one host wrong by an hour, until its time service corrects it.
 func (l *life) jumpClock(a args) {
 	if !l.lab.MovesClocks {
@@ -24,8 +32,8 @@ func (l *life) jumpClock(a args) {
 	if a.word == "back" {
 		jump = -jump
 	}
-	h.SetClock(right + jump)
-	defer h.SetClock(right)
+	l.setClock(h, right+jump)
+	defer l.setClock(h, right)
 	time.Sleep(hold)
 	if !l.isBeside {
 		l.checkTruth(h)
@@ -43,7 +51,7 @@ func (l *life) passWeeks(a args) {
 	for left, _ := strconv.Atoi(a.word); left > 0; left -= stride {
 		ahead := l.ahead.Add(int64(min(left, stride)) * int64(week))
 		for _, h := range l.hosts {
-			h.SetClock(time.Duration(ahead))
+			l.setClock(h, time.Duration(ahead))
 		}
 		time.Sleep(hold / 4)
 		for _, h := range l.members() {

@@ -63,6 +63,9 @@ func (l *life) insist(h *host, line string, own bool) (r result) {
 		if strings.Contains(r.printed, "A new CA ends all invitations") { // the step gets a new line
 			return r
 		}
+		if rest := findRest(r.printed); rest != "" && rest != line { // the command itself has nothing left to do
+			return l.insist(h, rest, false)
+		}
 		isNew := func(a hint) bool {
 			return !slices.Contains(followed, a.line) && !a.conditional && l.applies(a) && !runs(a.line, readOnly...)
 		}
