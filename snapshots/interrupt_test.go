@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -77,10 +78,13 @@ func TestInterrupted(t *testing.T) {
 	})
 	t.Run("voter dies", func(t *testing.T) { // the last: it does not come back
 		dir := t.TempDir()
-		_, err := Save(t.Context(), src, dir, func(p Progress) {
+		// After the pause Save reports progress again, for the data that had arrived before.
+		kill := sync.OnceFunc(func() {
 			m.Signal(syscall.SIGKILL)
 			_, _ = m.Wait()
+			time.Sleep(progressEvery)
 		})
+		_, err := Save(t.Context(), src, dir, func(Progress) { kill() })
 		if err == nil || !strings.Contains(err.Error(), "save from h1: after ") {
 			t.Errorf("got %v", err)
 		}
