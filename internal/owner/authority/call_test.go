@@ -26,6 +26,19 @@ func writeSettings(t *testing.T) (path, caDir string) {
 	return path, caDir
 }
 
+// serveCA answers on the CA's socket until the test ends.
+func serveCA(t *testing.T, caDir string, answer http.HandlerFunc) {
+	if err := os.MkdirAll(caDir, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	socket, err := net.Listen("unix", admission.Socket(caDir))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = socket.Close() })
+	go http.Serve(socket, answer)
+}
+
 func TestCallWaitsOnlyForAnExistingCA(t *testing.T) {
 	path, caDir := writeSettings(t)
 	var silent fleet.Progress
@@ -43,12 +56,7 @@ func TestCallWaitsOnlyForAnExistingCA(t *testing.T) {
 	answered := make(chan error, 1)
 	go func() { answered <- call() }()
 	time.Sleep(startTime / 20) // the first try finds no socket
-	socket, err := net.Listen("unix", admission.Socket(caDir))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer socket.Close()
-	go http.Serve(socket, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "{}") }))
+	serveCA(t, caDir, func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "{}") })
 	if err := <-answered; err != nil {
 		t.Errorf("while the CA starts: %v", err)
 	}
@@ -57,16 +65,8 @@ func TestCallWaitsOnlyForAnExistingCA(t *testing.T) {
 // A CA that has just moved has not heard of the waiting host yet.
 func TestAdmitWaitsForTheHostsNextRequest(t *testing.T) {
 	path, caDir := writeSettings(t)
-	if err := os.Mkdir(caDir, 0o700); err != nil {
-		t.Fatal(err)
-	}
-	socket, err := net.Listen("unix", admission.Socket(caDir))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer socket.Close()
 	var calls atomic.Int32
-	go http.Serve(socket, http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
+	serveCA(t, caDir, func(w http.ResponseWriter, req *http.Request) {
 		switch fmt.Sprint(calls.Add(1), req.URL.Path) {
 		case "1/pending":
 			fmt.Fprint(w, "{}")
@@ -77,7 +77,7 @@ func TestAdmitWaitsForTheHostsNextRequest(t *testing.T) {
 		default:
 			http.Error(w, "no host asks", http.StatusConflict)
 		}
-	}))
+	})
 	admit := Admit{Path: path, Host: "h4", Key: new(identity.Fingerprint)}
 	if h, err := admit.Apply(t.Context(), nil); err != nil || h.Name != "h4" {
 		t.Errorf("%+v, %v", h, err)

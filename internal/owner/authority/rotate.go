@@ -7,12 +7,12 @@ import (
 	"net/netip"
 	"net/url"
 	"strings"
-	"sync"
 	"time"
 
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/poll"
 	"suffrage/internal/base/procedure"
+	"suffrage/internal/base/text"
 	"suffrage/internal/fleet"
 	"suffrage/internal/owner/action"
 	"suffrage/internal/owner/unfinished"
@@ -78,15 +78,16 @@ func rotateUnattended(ctx context.Context, f *fleet.Client, reason string) error
 	return procedure.Procedure{Steps: r.steps()}.RunAsPart(ctx)
 }
 
-// retry repeats try for retryTime, and returns its last error. It never interrupts a try.
+// retry repeats try for retryTime, and returns its last error. It says each new reason, and never interrupts a try.
 func retry(ctx context.Context, progress fleet.Progress, try func() error) error {
 	ctx, cancel := context.WithTimeout(ctx, retryTime)
 	defer cancel()
-	announce := sync.OnceFunc(func() { progress.Printf("Waiting for etcd and the CA (timeout %s)", retryTime) })
+	said := ""
 	return poll.Until(ctx, pollInterval, func() error {
 		err := try()
-		if err != nil {
-			announce()
+		if err != nil && err.Error() != said {
+			said = err.Error()
+			progress.Printf("Trying again, for up to %s: %s", retryTime, text.Line(said))
 		}
 		return err
 	})
@@ -128,11 +129,13 @@ func (r *rotator) steps() []procedure.Step {
 // beginRotation has the CA begin a replacement, unless one is under way.
 func (r *rotator) beginRotation(ctx context.Context) error {
 	r.f.CheckSplit(ctx)
-	err := prepareRotation(ctx, r.f)
-	if err == nil {
+	err := r.try(ctx, func() error {
+		if err := prepareRotation(ctx, r.f); err != nil {
+			return err
+		}
 		r.agentsRestart, r.restarts, r.waitSince = r.f.Settings.Distro().OwnMember, map[voterRestart]int{}, time.Now()
-		err = r.askCA(ctx, false)
-	}
+		return r.askCA(ctx, false)
+	})
 	if ctx.Err() != nil { // the CA may have begun
 		return err
 	}
@@ -158,7 +161,7 @@ func (r *rotator) advanceUntil(ctx context.Context, reached func() bool) error {
 			err = r.waitForHosts(ctx)
 		}
 		if err == nil {
-			err = r.askCA(ctx, true)
+			err = r.try(ctx, func() error { return r.askCA(ctx, true) })
 		}
 		if err != nil {
 			return err
@@ -177,8 +180,9 @@ func (r *rotator) askCA(ctx context.Context, begun bool) error {
 			return err
 		}
 	}
-	answer, err := r.callCA(ctx, admission.OwnerRequest{Etcd: etcdAddresses(ob.Members), Continue: begun})
-	if err != nil {
+	var answer admission.Replacement
+	request := admission.OwnerRequest{Etcd: etcdAddresses(ob.Members), Continue: begun}
+	if err := Call(ctx, r.f.Settings.Path, r.f.Progress, "replace", request, &answer); err != nil {
 		return err
 	}
 	if r.result.Done && !answer.Done { // one more replacement has begun
@@ -188,15 +192,13 @@ func (r *rotator) askCA(ctx context.Context, begun bool) error {
 	return nil
 }
 
-// callCA retries only for an unattended rotation. An operator learns of a failure at once.
-func (r *rotator) callCA(ctx context.Context, request admission.OwnerRequest) (answer admission.Replacement, err error) {
-	call := func() error { return Call(ctx, r.f.Settings.Path, r.f.Progress, "replace", request, &answer) }
+// try retries only for an unattended rotation. An operator learns of a failure at once. step must include its checks,
+// because an operation may begin between two tries.
+func (r *rotator) try(ctx context.Context, step func() error) error {
 	if r.unattended {
-		err = retry(ctx, r.f.Progress, call)
-	} else {
-		err = call()
+		return retry(ctx, r.f.Progress, step)
 	}
-	return answer, err
+	return step()
 }
 
 // restartNamedVoters restarts the voters that the CA names, if it waits for nothing else. After two tries for one
@@ -347,8 +349,8 @@ func restartCommands(members []membership.Member) string {
 func etcdAddresses(members []membership.Member) map[string]netip.AddrPort {
 	out := map[string]netip.AddrPort{}
 	add := func(key string, urls []string) {
-		for _, text := range urls {
-			u, err := url.Parse(text)
+		for _, written := range urls {
+			u, err := url.Parse(written)
 			if err != nil {
 				continue
 			}

@@ -1,19 +1,23 @@
 package authority
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
-	"net"
+	"fmt"
 	"net/http"
-	"os"
+	"strings"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"suffrage/internal/datastore/member/membertest"
 	"suffrage/internal/fleet"
 	"suffrage/internal/fleet/settings"
 	"suffrage/internal/service/admission"
+	"suffrage/lease"
 	"suffrage/membership"
 )
 
@@ -47,31 +51,102 @@ func TestAFailedReadHidesNoOperation(t *testing.T) {
 	}
 }
 
-// After a change of the voters the CA may fail once, because the new voter's API server is still starting.
-func TestUnattendedRotationAsksTheCAAgain(t *testing.T) {
-	path, caDir := writeSettings(t)
-	if err := os.Mkdir(caDir, 0o700); err != nil {
-		t.Fatal(err)
+func TestMain(m *testing.M) {
+	membertest.Main()
+	m.Run()
+}
+
+// scriptedLease gives the answers that a test has queued. After those no operation is open.
+type scriptedLease struct {
+	lease.Store
+	answers chan func() (lease.Seen, error)
+}
+
+func (s scriptedLease) Get(ctx context.Context) (lease.Seen, error) {
+	select {
+	case answer := <-s.answers:
+		return answer()
+	default:
+		return s.Store.Get(ctx)
 	}
-	socket, err := net.Listen("unix", admission.Socket(caDir))
+}
+
+// newRotatingClient returns a client of a real etcd with one voter.
+func newRotatingClient(t *testing.T) (f *fleet.Client, caDir string, voter *membertest.Member) {
+	if testing.Short() {
+		t.Skip("it takes long: make slow runs it")
+	}
+	t.Parallel()
+	s := settings.Default()
+	s.Path, caDir = writeSettings(t)
+	c := membertest.New(t, membertest.Options{Size: 1})
+	s.Host, s.Dir, s.Etcd.Endpoints = "h1", t.TempDir(), c.Endpoints()
+	f, err := fleet.New(s, nil, nil, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer socket.Close()
+	t.Cleanup(func() { _ = f.Close() })
+	return f, caDir, c.Members[0]
+}
+
+// After a change of the voters the CA may fail once, because the new voter's API server is still starting. An
+// operation may begin before the next try.
+func TestUnattendedRotationChecksAndAsksAgain(t *testing.T) {
+	f, caDir, _ := newRotatingClient(t)
+	store := scriptedLease{f.Lease.Store, make(chan func() (lease.Seen, error), 1)}
+	f.Lease.Store = store
+	events := make(chan string, 10)
 	var fails atomic.Bool
-	go http.Serve(socket, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		if fails.Swap(false) {
-			http.Error(w, "the CA signs only while etcd works", http.StatusConflict)
+	serveCA(t, caDir, func(w http.ResponseWriter, _ *http.Request) {
+		if !fails.Swap(false) {
+			events <- "signed"
+			_ = json.NewEncoder(w).Encode(admission.Replacement{Done: true})
 			return
 		}
-		_ = json.NewEncoder(w).Encode(admission.Replacement{Done: true})
-	}))
-	for _, unattended := range []bool{false, true} {
-		fails.Store(true)
-		r := &rotator{f: &fleet.Client{Settings: settings.Settings{Path: path}}, unattended: unattended}
-		if answer, err := r.callCA(t.Context(), admission.OwnerRequest{}); answer.Done != unattended || (err == nil) != unattended {
-			t.Errorf("unattended %t: %+v, %v", unattended, answer, err)
+		events <- "failed"
+		store.answers <- func() (lease.Seen, error) {
+			events <- "operation"
+			journal, err := json.Marshal(membership.Operation{ID: "op-1"})
+			return lease.Seen{Version: "1", Record: lease.Record{Journal: journal}}, err
 		}
+		http.Error(w, "the CA signs only while etcd works", http.StatusConflict)
+	})
+	begin := func(r *rotator) error { return r.beginRotation(t.Context()) }
+	advance := func(r *rotator) error { return r.waitForSwitch(t.Context()) }
+	for _, tt := range []struct {
+		name       string
+		unattended bool
+		step       func(*rotator) error
+		want       string
+	}{
+		{"at the beginning", true, begin, "failed operation signed"},
+		{"on the way", true, advance, "failed operation signed"},
+		{"an operator learns of it at once", false, begin, "failed"},
+	} {
+		fails.Store(true)
+		err := tt.step(&rotator{f: f, unattended: tt.unattended, waitSince: time.Now()})
+		var got []string
+		for len(events) > 0 {
+			got = append(got, <-events)
+		}
+		if strings.Join(got, " ") != tt.want || (err == nil) != tt.unattended {
+			t.Errorf("%s: got %q and %v, want %q", tt.name, got, err, tt.want)
+		}
+	}
+}
+
+func TestUnattendedRotationWaitsForEtcd(t *testing.T) {
+	f, _, voter := newRotatingClient(t)
+	voter.Signal(syscall.SIGSTOP)
+	defer voter.Signal(syscall.SIGCONT)
+	f.Progress = func(line string) {
+		if strings.HasPrefix(line, "Trying again") {
+			voter.Signal(syscall.SIGCONT)
+		}
+	}
+	// With one voter the next check refuses.
+	if err := rotateUnattended(t.Context(), f, "h2 was removed"); !strings.Contains(fmt.Sprint(err), "unless three voters answer") {
+		t.Errorf("got %v", err)
 	}
 }
 
