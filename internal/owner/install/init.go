@@ -230,9 +230,7 @@ func (e *Installer) setFirstPolicy(ctx context.Context) error {
 		_, err := etcd.UpdatePolicy(ctx, f.KV, func(p etcd.Policy) (etcd.Policy, error) {
 			by, now := "init on "+e.Settings.Host, time.Now().UTC()
 			p.Drain = cmp.Or(p.Drain, &etcd.Said[bool]{Value: true, By: by, At: now})
-			if target := targetFor(len(e.K3s.OtherServers) + 1); target > e.Settings.Policy().Target {
-				p.Target = cmp.Or(p.Target, &etcd.Said[int]{Value: target, By: by, At: now})
-			}
+			p.Target = cmp.Or(p.Target, e.firstTarget(len(e.K3s.OtherServers)+1, e.Settings.Host))
 			if p.Mode != nil && p.Mode.At.Before(ca.ModTime()) {
 				p.Mode = &etcd.Said[string]{Value: membership.DryRun, By: by, At: now}
 			}
@@ -241,9 +239,6 @@ func (e *Installer) setFirstPolicy(ctx context.Context) error {
 		return err
 	})
 }
-
-// targetFor returns the largest target that so many servers allow. It is odd.
-func targetFor(servers int) int { return min(servers-1+servers%2, membership.MaxTarget) }
 
 func moreHosts(n int) string {
 	if n == 1 {

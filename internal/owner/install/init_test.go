@@ -5,13 +5,19 @@ import (
 	"testing"
 
 	"suffrage/internal/base/identity"
+	"suffrage/internal/fleet/settings"
 	"suffrage/mesh-tests/apart"
 )
 
-func TestTargetFor(t *testing.T) {
-	for servers, want := range map[int]int{1: 1, 2: 1, 3: 3, 4: 3, 5: 5, 6: 5, 7: 7, 9: 7} {
-		if got := targetFor(servers); got != want {
-			t.Errorf("%d servers: the target is %d, want %d", servers, got, want)
+func TestFirstTarget(t *testing.T) {
+	e := &Installer{Settings: settings.Default()}
+	for voters, want := range map[int]int{1: 0, 3: 0, 4: 0, 5: 5, 6: 5, 7: 7, 9: 7} {
+		got := 0 // the settings decide
+		if first := e.firstTarget(voters, "h1"); first != nil {
+			got = first.Value
+		}
+		if got != want {
+			t.Errorf("%d voters: the target is %d, want %d", voters, got, want)
 		}
 	}
 }

@@ -39,10 +39,20 @@ func (e *Installer) readPolicy(ctx context.Context, list *identity.List) members
 	return policy
 }
 
-// storeFirstTarget keeps a fleet at its five or seven first voters. With the target of the settings, status
-// would advise the owner to remove two of them.
+// firstTarget returns the target that keeps a fleet at its five or seven first voters. With the target of the
+// settings, status would advise the owner to remove two of them. It is nil where the settings' target does.
+func (e *Installer) firstTarget(voters int, founder string) *etcd.Said[int] {
+	odd := min(voters-1+voters%2, membership.MaxTarget)
+	if odd <= e.Settings.Policy().Target {
+		return nil
+	}
+	return &etcd.Said[int]{Value: odd, By: "init on " + founder, At: time.Now().UTC()}
+}
+
+// storeFirstTarget stores the first target, once all first voters have joined.
 func (e *Installer) storeFirstTarget(ctx context.Context, list *identity.List) error {
-	if list.Voters <= e.Settings.Policy().Target {
+	first := e.firstTarget(list.Voters, list.First[0])
+	if first == nil {
 		return nil
 	}
 	if here, err := e.Settings.Standing(); err != nil || !here.Datastore { // the controller grows a restored fleet
@@ -53,7 +63,6 @@ func (e *Installer) storeFirstTarget(ctx context.Context, list *identity.List) e
 		return err
 	}
 	defer f.Close()
-	first := &etcd.Said[int]{Value: list.Voters, By: "init on " + list.First[0], At: time.Now().UTC()}
 	return f.Call(ctx, func(ctx context.Context) error {
 		_, err := etcd.UpdatePolicy(ctx, f.KV, func(p etcd.Policy) (etcd.Policy, error) {
 			p.Target = cmp.Or(p.Target, first)
