@@ -14,12 +14,10 @@ const noClock = "the clock of this program cannot be moved"
 // now is the time on the hosts.
 func (l *life) now() time.Time { return time.Now().Add(time.Duration(l.ahead.Load())) }
 
-// setClock moves a host's clock, and begins new series of counts on all hosts. Go gives up an idle HTTP/2 connection
-// by the wall clock, and closes it by a timer, up to five minutes later. So a few jumps in a row would look like
-// a leak at both ends. The fixed bounds still hold.
+// setClock moves a host's clock, and notes that for the next count of what grows.
 func (l *life) setClock(h *host, ahead time.Duration) {
 	h.SetClock(ahead)
-	clear(l.growth)
+	l.clockMoved.Store(true)
 }
 
 // jumpClock makes the clock of one host wrong by an hour, until its time service corrects it.

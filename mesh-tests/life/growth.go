@@ -28,7 +28,11 @@ const risingSteps = 4
 type growth map[string][]int
 
 // check takes the output of countScript, and returns what grows without a bound.
-func (g growth) check(host, counted string) (leaks []string) {
+//
+// If a clock has moved since the last count, the rise of that step does not count. Go gives up an idle HTTP/2
+// connection by the wall clock, and closes it by a timer, up to five minutes later. The rises before and after still
+// add up, and the fixed bounds hold.
+func (g growth) check(host, counted string, clockMoved bool) (leaks []string) {
 	for line := range strings.Lines(counted) {
 		words := strings.Fields(line)
 		if len(words) != 3 {
@@ -40,10 +44,17 @@ func (g growth) check(host, counted string) (leaks []string) {
 			continue
 		}
 		key := fmt.Sprintf("the %s of %s on %s", words[1], words[0], host)
-		if series := g[key]; len(series) > 0 && n <= series[len(series)-1] {
-			delete(g, key)
+		switch series := g[key]; {
+		case len(series) == 0 || n <= series[len(series)-1]:
+			g[key] = []int{n}
+		case clockMoved:
+			rise := n - series[len(series)-1]
+			for i := range series {
+				series[i] += rise
+			}
+		default:
+			g[key] = append(series, n)
 		}
-		g[key] = append(g[key], n)
 		switch series := g[key]; {
 		case n > bound.most:
 			leaks = append(leaks, fmt.Sprintf("%s are %d, and %d should do", key, n, bound.most))

@@ -223,10 +223,11 @@ func (l *life) checkGrowth() {
 		}
 		return counted
 	}
+	clockMoved := l.clockMoved.Swap(false)
 	for i, counted := range onEach(hosts, count) {
 		h := hosts[i]
 		l.transcribe("%s has:\n%s", h.Name(), counted)
-		for _, leak := range l.growth.check(h.Name(), counted) {
+		for _, leak := range l.growth.check(h.Name(), counted, clockMoved) {
 			l.violate(nothingGrows, "%s", leak)
 		}
 	}

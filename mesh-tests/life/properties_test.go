@@ -2,6 +2,7 @@ package life
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -85,18 +86,22 @@ func TestIntent(t *testing.T) {
 func TestGrowth(t *testing.T) {
 	for _, tt := range []struct {
 		counts []int
+		jumps  []int // the steps in which a clock moves
 		want   string
 	}{
-		{[]int{20, 90, 20, 90, 20, 90}, ""},
-		{[]int{20, 21, 22, 23, 24, 25}, ""},
-		{[]int{20, 40, 60, 80}, ""},
-		{[]int{30, 20, 40, 60, 80, 100}, "the descriptors of agent[7] on h1 rise with each step: [20 40 60 80 100]"},
-		{[]int{201}, "the descriptors of agent[7] on h1 are 201, and 200 should do"},
+		{[]int{20, 90, 20, 90, 20, 90}, nil, ""},
+		{[]int{20, 21, 22, 23, 24, 25}, nil, ""},
+		{[]int{20, 40, 60, 80}, nil, ""},
+		{[]int{30, 20, 40, 60, 80, 100}, nil, "the descriptors of agent[7] on h1 rise with each step: [20 40 60 80 100]"},
+		{[]int{201}, nil, "the descriptors of agent[7] on h1 are 201, and 200 should do"},
+		{[]int{45, 46, 59, 73, 74, 87, 88, 89}, []int{2, 3, 5}, ""},
+		{[]int{20, 40, 60, 70, 90, 110}, []int{3}, "the descriptors of agent[7] on h1 rise with each step: [30 50 70 90 110]"},
+		{[]int{20, 201}, []int{1}, "the descriptors of agent[7] on h1 are 201, and 200 should do"},
 	} {
 		g := growth{}
 		var got []string
-		for _, n := range tt.counts {
-			got = append(got, g.check("h1", fmt.Sprintf("agent[7] descriptors %d\nsomething else\n", n))...)
+		for step, n := range tt.counts {
+			got = append(got, g.check("h1", fmt.Sprintf("agent[7] descriptors %d\nsomething else\n", n), slices.Contains(tt.jumps, step))...)
 		}
 		if strings.Join(got, "; ") != tt.want {
 			t.Errorf("%v: got %q", tt.counts, got)

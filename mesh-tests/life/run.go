@@ -33,6 +33,7 @@ type life struct {
 
 	privateKey, publicKey string       // for backups
 	ahead                 atomic.Int64 // how far the weeks have moved all clocks, in nanoseconds
+	clockMoved            atomic.Bool  // since the last count of what grows
 	adopted               atomic.Bool  // K3s has moved to Suffrage's etcd
 	lastJoin              time.Time
 	regrows               bool // it was restored, so its target follows the hosts that join
