@@ -25,7 +25,7 @@ func TestPausedVoter(t *testing.T) {
 	}
 	f := begin(t, four)
 	f.until("h4 could have a vote", func(s lab.Status) bool { return s.Fit("h4") })
-	slowBefore, before := f.roundTrips("h1", "h3")
+	repeats := f.watchRoundTrips("h1", "h3")
 	f.fault("h3 is frozen", f.Node("h3").Freeze())
 	f.until("it does not respond, and nothing is planned", func(s lab.Status) bool {
 		return s.Decision.Plan == nil && (s.Refuses(membership.VoterNotResponding, "h3") || s.Refuses(membership.VoterDown, "h3"))
@@ -40,41 +40,41 @@ func TestPausedVoter(t *testing.T) {
 	})
 	f.planless(3 * f.window) // it has been unfit for as long as a plan takes
 	f.quiet()
-	var slowNow, all int
-	f.wait("etcd on h1 tells of more round trips to h3", func() bool {
-		slowNow, all = f.roundTrips("h1", "h3")
-		return all > before
-	})
-	if slowNow != slowBefore {
-		f.fail("etcd counted %d of %d round trips to a frozen peer as slow; docs/reference/etcd.md says that it counts none", slowNow-slowBefore, all-before)
-	}
+	f.wait("etcd on h1 records its last good round trip to h3 again and again", repeats)
 	f.ended("h3 is thawed", f.Node("h3").Thaw())
 	f.back("h3")
 }
 
-// roundTrips returns how many round trips to a peer the etcd on a host has counted, and how many of them were
-// slow. Slow is above its last bucket, 3.3 s, as a probe that times out after 5 s would be. On a busy machine the
-// last answered probe can miss a lower bound.
-func (f *fleet) roundTrips(host, peer string) (slow, all int) {
+// watchRoundTrips returns a function that reports whether the etcd on a host has recorded one and the same round trip
+// to a peer three times. That takes longer than a probe's timeout. etcd's figure is a moving average, so it would rise
+// with each timeout that counted.
+func (f *fleet) watchRoundTrips(host, peer string) (repeats func() bool) {
 	f.t.Helper()
-	const name = "etcd_network_peer_round_trip_time_seconds"
 	list, err := f.Client.MemberList(f.t.Context())
 	f.do(err)
 	i := slices.IndexFunc(list.Members, func(m *etcdserverpb.Member) bool { return m.Name == peer })
-	said, err := f.Metrics(f.t.Context(), host)
-	f.do(err)
-	value := func(series string) (n int) {
-		for line := range strings.Lines(said) {
-			if v, ok := strings.CutPrefix(line, series+" "); ok {
-				_, err := fmt.Sscan(v, &n)
+	var count, sum float64
+	seen := map[string]int{}
+	return func() bool {
+		said, err := f.Metrics(f.t.Context(), host)
+		f.do(err)
+		value := func(suffix string) (v float64) {
+			series := fmt.Sprintf(`etcd_network_peer_round_trip_time_seconds_%s{To="%x"} `, suffix, list.Members[i].ID)
+			if _, rest, found := strings.Cut(said, series); found {
+				_, err := fmt.Sscan(rest, &v)
 				f.do(err)
 			}
+			return v
 		}
-		return n
+		newCount, newSum := value("count"), value("sum")
+		if newCount == count {
+			return false
+		}
+		recorded := fmt.Sprintf("%.9f", (newSum-sum)/(newCount-count))
+		count, sum = newCount, newSum
+		seen[recorded]++
+		return seen[recorded] == 3
 	}
-	to := fmt.Sprintf(`To="%x"`, list.Members[i].ID)
-	all = value(name + "_count{" + to + "}")
-	return all - value(name+"_bucket{"+to+`,le="3.2768"}`), all
 }
 
 // The etcd that leads at that moment is killed, three times, and started again on its
