@@ -72,6 +72,9 @@ func guardCount(in Inputs) []Refusal {
 				MaxTarget, advice.Run("etcdctl member list")),
 			"%d voters; Suffrage judges at most %d", n, fitness.MaxVoters)
 	case n > p.Target:
+		if isValidTarget(n) && n < p.Maximum { // as with five servers that K3s had before Suffrage came
+			target = advice.Textf("%s; or to keep %s: %s", target, formatVoters(n), advice.Run("suffrage target %d", n))
+		}
 		refuse(ExtraVoter, p.Target, target, "%s, target %d", formatVoters(n), p.Target)
 	case n < p.Target:
 		if hosts := len(in.View.Hosts); hosts < p.Target && isValidTarget(n) { // as after a restore onto fewer hosts
