@@ -82,13 +82,13 @@ func (a *assessment) hasOnlySharedTrouble(voter string) bool {
 func (a *assessment) sharedWarnings() []string {
 	return each(a.shared, func(s fitness.Signal) string {
 		limit := a.in.Policy.Limits.For(s, a.hosts[a.voters[0]].Facts.MemoryTotal).Voter
-		text := fmt.Sprintf("all hosts miss the limit for %s (%s) as voters", s, limit.Text(s.Unit()))
+		miss := fmt.Sprintf("miss the limit for %s (%s) as voters", s, limit.Text(s.Unit()))
 		if s != fitness.RTT {
 			trouble := a.voterReadingsOverLimit(s)[0]
 			if others := only(slices.Clone(a.names), func(h string) bool { return !a.sharesTrouble(h, trouble) }); len(others) > 0 {
-				return text + " except " + joinWithAnd(others) + ", and no move would help with that"
+				return fmt.Sprintf("all hosts except %s %s, and no move would help with that", joinWithAnd(others), miss)
 			}
 		}
-		return text + ", so no move would help with that"
+		return "all hosts " + miss + ", so no move would help with that"
 	})
 }
