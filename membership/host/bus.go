@@ -1,6 +1,7 @@
 package host
 
 import (
+	"cmp"
 	"context"
 	"encoding/hex"
 	"errors"
@@ -27,21 +28,14 @@ type connection struct {
 
 // connect connects to systemd for this unit. The connection ends with the context at the latest.
 func (u Systemd) connect(ctx context.Context) (*connection, error) {
-	c := &connection{name: u.Name}
-	bus := u.Bus
-	if bus == "" {
-		bus = systemBus
-	}
-	var err error
-	c.Conn, err = dbus.NewConnection(func() (*godbus.Conn, error) {
-		raw, err := dialBus(ctx, bus)
-		c.raw = raw
-		return raw, err
-	})
+	raw, err := dialBus(ctx, cmp.Or(u.Bus, systemBus))
 	if err != nil {
 		return nil, fmt.Errorf("system bus: %w", err)
 	}
-	return c, nil
+	// The library asks for one connection for calls, and one for signals. One does for both, because a signal that
+	// waits never blocks an answer (signalChannelData.deliver in godbus).
+	conn, err := dbus.NewConnection(func() (*godbus.Conn, error) { return raw, nil })
+	return &connection{conn, u.Name, raw}, err
 }
 
 // dialBus connects to a D-Bus and authenticates. The connection ends with the context at the latest.
@@ -98,7 +92,7 @@ type properties struct {
 	assertions []assertion
 	conditions []execCommand
 	starts     []execCommand
-	variables  UnitFile // only its environment; readPropertiesAndVariables reads it
+	variables  UnitFile // only its environment
 }
 
 // execCommand is a line such as ExecStart= or ExecCondition=, as D-Bus has it (org.freedesktop.systemd1(5):
@@ -120,22 +114,38 @@ type assertion struct {
 	State           int32
 }
 
-// readProperties reads the unit's state and start conditions. systemd loads the unit for that if necessary. A
-// missing unit is an error.
-func (c *connection) readProperties(ctx context.Context) (p properties, err error) {
-	all, err := c.GetUnitPropertiesContext(ctx, c.name)
-	if err != nil {
-		return p, err
-	}
-	id := []byte(nil)
-	for name, to := range map[string]any{
-		"LoadState": &p.loaded, "NeedDaemonReload": &p.stale, "ActiveState": &p.active, "InvocationID": &id, "Asserts": &p.assertions,
-	} {
-		if err := godbus.Store([]any{all[name]}, to); err != nil {
-			return p, fmt.Errorf("property %s: %w", name, err)
+// The D-Bus interfaces of a service (org.freedesktop.systemd1(5)).
+const (
+	unitInterface    = "org.freedesktop.systemd1.Unit"
+	serviceInterface = "org.freedesktop.systemd1.Service"
+)
+
+// get stores each named property in its variable. GetAll would cost more: a unit has a hundred properties, and
+// systemd reads files for some of them.
+func (c *connection) get(ctx context.Context, iface string, into map[string]any) error {
+	for name, to := range into {
+		var v godbus.Variant
+		err := c.unitObject().CallWithContext(ctx, "org.freedesktop.DBus.Properties.Get", 0, iface, name).Store(&v)
+		if err == nil {
+			err = godbus.Store([]any{v.Value()}, to)
+		}
+		if err != nil {
+			return fmt.Errorf("property %s: %w", name, err)
 		}
 	}
-	p.invocation = hex.EncodeToString(id)
+	return nil
+}
+
+// readState reads whether the unit runs, which an agent asks in every round. systemd loads the unit for that if
+// necessary. A missing unit is an error.
+func (c *connection) readState(ctx context.Context) (p properties, err error) {
+	var id []byte // read first, so that a new start never gets the state of the one before it
+	if err := c.get(ctx, unitInterface, map[string]any{"InvocationID": &id}); err != nil {
+		return p, err
+	}
+	if err := c.get(ctx, unitInterface, map[string]any{"LoadState": &p.loaded, "ActiveState": &p.active}); err != nil {
+		return p, err
+	}
 	switch p.loaded {
 	case "loaded", "masked":
 	case "not-found":
@@ -145,19 +155,50 @@ func (c *connection) readProperties(ctx context.Context) (p properties, err erro
 		return p, advice.Errorf("systemd could not load it (%s): %s", p.loaded, advice.Run("systemctl status %s", c.name))
 	}
 	var newest uint32
-	for name, to := range map[string]any{"MainPID": &p.pid, "ExecMainPID": &newest, "ExecStart": &p.starts, "ExecCondition": &p.conditions} {
-		v, err := c.GetServicePropertyContext(ctx, c.name, name)
-		if err == nil {
-			err = godbus.Store([]any{v.Value.Value()}, to)
-		}
-		if err != nil {
-			return p, fmt.Errorf("property %s: %w", name, err)
+	err = c.get(ctx, serviceInterface, map[string]any{"MainPID": &p.pid, "ExecMainPID": &newest})
+	if newest != 0 { // a start that ExecCondition= has refused has an ID all the same
+		p.invocation = hex.EncodeToString(id)
+	}
+	return p, err
+}
+
+// readProperties reads the unit's state, its start conditions and its command line.
+func (c *connection) readProperties(ctx context.Context) (p properties, err error) {
+	if p, err = c.readState(ctx); err != nil {
+		return p, err
+	}
+	if err := c.get(ctx, unitInterface, map[string]any{"NeedDaemonReload": &p.stale, "Asserts": &p.assertions}); err != nil {
+		return p, err
+	}
+	if err := c.get(ctx, serviceInterface, map[string]any{"ExecCondition": &p.conditions}); err != nil {
+		return p, err
+	}
+	err = c.readCommandLine(ctx, &p)
+	return p, err
+}
+
+// readCommandLine adds the unit's ExecStart= to p, and the variables that may be part of it.
+func (c *connection) readCommandLine(ctx context.Context, p *properties) error {
+	if err := c.get(ctx, serviceInterface, map[string]any{"ExecStart": &p.starts}); err != nil {
+		return err
+	}
+	var own []string
+	var named []struct {
+		Path     string
+		Optional bool
+	}
+	err := c.get(ctx, serviceInterface, map[string]any{"Environment": &own, "EnvironmentFiles": &named})
+	if _, unknown := errors.AsType[godbus.Error](err); unknown {
+		return nil
+	}
+	p.variables = UnitFile{Environment: own, EnvironmentFiles: []string{}}
+	for _, f := range named {
+		p.variables.EnvironmentFiles = append(p.variables.EnvironmentFiles, f.Path)
+		if !f.Optional {
+			p.variables.RequiredFiles = append(p.variables.RequiredFiles, f.Path)
 		}
 	}
-	if newest == 0 { // the newest start was refused by ExecCondition=, and has an ID all the same
-		p.invocation = ""
-	}
-	return p, nil
+	return err
 }
 
 // isRunning reports whether the unit has a process. A unit that waits for its restart has none.

@@ -9,8 +9,6 @@ import (
 	"path/filepath"
 	"syscall"
 
-	godbus "github.com/godbus/dbus/v5"
-
 	"suffrage/internal/base/advice"
 	"suffrage/membership"
 )
@@ -86,7 +84,7 @@ func (p Program) Ran(ctx context.Context) (r membership.Ran, err error) {
 		return r, nil
 	}
 	err = p.systemdUnit().withConnection(ctx, "look at", func(c *connection) error {
-		is, err := c.readProperties(ctx)
+		is, err := c.readState(ctx)
 		if err != nil {
 			return err
 		}
@@ -94,12 +92,8 @@ func (p Program) Ran(ctx context.Context) (r membership.Ran, err error) {
 		if r.Runs || r.Run == "" && is.active != "failed" {
 			return nil
 		}
-		service, err := c.GetUnitTypePropertiesContext(ctx, c.name, "Service")
-		if err != nil {
-			return err
-		}
 		var code, status int32
-		if err := godbus.Store([]any{service["ExecMainCode"], service["ExecMainStatus"]}, &code, &status); err != nil {
+		if err := c.get(ctx, serviceInterface, map[string]any{"ExecMainCode": &code, "ExecMainStatus": &status}); err != nil {
 			return fmt.Errorf("its exit status: %w", err)
 		}
 		if r.Failed = describeFailure(is.active, code, status); r.Failed == "" {
@@ -111,7 +105,7 @@ func (p Program) Ran(ctx context.Context) (r membership.Ran, err error) {
 			PID     uint32
 			Command string
 		}
-		err = c.unitObject().CallWithContext(ctx, "org.freedesktop.systemd1.Service.GetProcesses", 0).Store(&children)
+		err = c.unitObject().CallWithContext(ctx, serviceInterface+".GetProcesses", 0).Store(&children)
 		r.Runs = len(children) > 0
 		return err
 	})

@@ -58,7 +58,7 @@ type Systemd struct {
 // permission, or it ignores the fence. It changes nothing.
 func (u Systemd) Check(ctx context.Context) error {
 	return u.withConnection(ctx, "look at", func(c *connection) error {
-		p, err := u.readProperties(ctx, c)
+		p, err := c.readProperties(ctx)
 		if err != nil {
 			return err
 		}
@@ -72,7 +72,7 @@ func (u Systemd) Check(ctx context.Context) error {
 		}
 		// A reference ends with the connection and asks for the right to act on
 		// the unit.
-		return c.unitObject().CallWithContext(ctx, "org.freedesktop.systemd1.Unit.Ref", 0).Err
+		return c.unitObject().CallWithContext(ctx, unitInterface+".Ref", 0).Err
 	})
 }
 
@@ -80,7 +80,7 @@ func (u Systemd) Check(ctx context.Context) error {
 // still tries to start the server, and returns ErrFenced when systemd refuses that.
 func (u Systemd) Start(ctx context.Context) error {
 	return u.withConnection(ctx, "start", func(c *connection) error {
-		p, err := u.readProperties(ctx, c)
+		p, err := c.readProperties(ctx)
 		if err != nil {
 			return err
 		}
@@ -106,7 +106,7 @@ func (u Systemd) Start(ctx context.Context) error {
 		}
 		enough := func() bool { return false }
 		if u.K3s || u.Behind {
-			enough = func() bool { p, err := c.readProperties(ctx); return err == nil && p.pid != 0 }
+			enough = func() bool { p, err := c.readState(ctx); return err == nil && p.pid != 0 }
 		}
 		switch result, err := c.runJob(ctx, c.StartUnitContext, enough); {
 		case err != nil:
@@ -125,7 +125,7 @@ func (u Systemd) Start(ctx context.Context) error {
 func (u Systemd) Stop(ctx context.Context) error {
 	return u.withConnection(ctx, "stop", func(c *connection) error {
 		// A unit that does not exist has not ended: nobody knows what runs.
-		if _, err := c.readProperties(ctx); err != nil {
+		if _, err := c.readState(ctx); err != nil {
 			return err
 		}
 		return c.finishJob(ctx, c.StopUnitContext, nil)
@@ -136,7 +136,7 @@ func (u Systemd) Stop(ctx context.Context) error {
 // host is fenced or the unit is unsafe.
 func (u Systemd) StartAgain(ctx context.Context) error {
 	return u.withConnection(ctx, "restart", func(c *connection) error {
-		was, err := u.readProperties(ctx, c)
+		was, err := c.readProperties(ctx)
 		if err != nil {
 			return err
 		}
@@ -145,7 +145,7 @@ func (u Systemd) StartAgain(ctx context.Context) error {
 			return err
 		}
 		enough := func() bool {
-			p, err := c.readProperties(ctx)
+			p, err := c.readState(ctx)
 			return err == nil && p.pid != 0 && p.invocation != was.invocation
 		}
 		return c.finishJob(ctx, c.RestartUnitContext, enough)
@@ -155,20 +155,14 @@ func (u Systemd) StartAgain(ctx context.Context) error {
 // State asks systemd whether the unit runs. Starts stays 0, because systemd does not count requested starts.
 func (u Systemd) State(ctx context.Context) (s UnitState, err error) {
 	err = u.withConnection(ctx, "state of", func(c *connection) error {
-		p, err := u.readProperties(ctx, c)
+		p, err := c.readState(ctx)
+		if err == nil && u.K3s {
+			err = c.readCommandLine(ctx, &p)
+		}
 		s = UnitState{Running: p.isRunning(), Invocation: p.invocation, EtcdOnly: u.hasSwitch(p, disableAPI), NoKubelet: u.hasSwitch(p, disableAgent)}
 		return err
 	})
 	return s, err
-}
-
-// readProperties reads the unit's properties from systemd. For K3s it adds the variables, because they may be
-// part of the command line.
-func (u Systemd) readProperties(ctx context.Context, c *connection) (properties, error) {
-	if u.K3s {
-		return c.readPropertiesAndVariables(ctx)
-	}
-	return c.readProperties(ctx)
 }
 
 // expandCommand returns one ExecStart= of the unit with its variables replaced.

@@ -2,12 +2,8 @@ package host
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"strings"
 	"time"
-
-	godbus "github.com/godbus/dbus/v5"
 )
 
 // UnitFile is a unit's configuration and state, as systemd has loaded it.
@@ -41,23 +37,21 @@ type UnitFile struct {
 // File returns the unit's configuration and state from systemd, and changes nothing. A missing unit is no error.
 func (u Systemd) File(ctx context.Context) (f UnitFile, err error) {
 	err = u.withConnection(ctx, "look at", func(c *connection) error {
-		all, err := c.GetUnitPropertiesContext(ctx, c.name)
+		var active string
+		err := c.get(ctx, unitInterface, map[string]any{
+			"LoadState": &f.Loaded, "ActiveState": &active, "FragmentPath": &f.Fragment, "DropInPaths": &f.DropIns, "UnitFileState": &f.Enabled,
+		})
 		if err != nil {
 			return err
-		}
-		for name, to := range map[string]any{"LoadState": &f.Loaded, "FragmentPath": &f.Fragment, "DropInPaths": &f.DropIns, "UnitFileState": &f.Enabled} {
-			if err := godbus.Store([]any{all[name]}, to); err != nil {
-				return fmt.Errorf("property %s: %w", name, err)
-			}
 		}
 		if f.Loaded != "loaded" && f.Loaded != "masked" {
 			return nil
 		}
 		if !strings.HasSuffix(u.Name, ".service") { // a socket or a target has no process
-			f.Running = all["ActiveState"] == "active"
+			f.Running = active == "active"
 			return nil
 		}
-		p, err := c.readPropertiesAndVariables(ctx)
+		p, err := c.readProperties(ctx)
 		if err != nil {
 			return err
 		}
@@ -74,39 +68,6 @@ func (u Systemd) File(ctx context.Context) (f UnitFile, err error) {
 		return nil
 	})
 	return f, err
-}
-
-// readPropertiesAndVariables returns the unit's properties with its Environment= and EnvironmentFile=.
-func (c *connection) readPropertiesAndVariables(ctx context.Context) (properties, error) {
-	p, err := c.readProperties(ctx)
-	if err != nil {
-		return p, err
-	}
-	var own []string
-	var named []struct {
-		Path     string
-		Optional bool
-	}
-	for name, to := range map[string]any{"Environment": &own, "EnvironmentFiles": &named} {
-		v, err := c.GetServicePropertyContext(ctx, c.name, name)
-		if _, unknown := errors.AsType[godbus.Error](err); unknown {
-			return p, nil
-		}
-		if err == nil {
-			err = godbus.Store([]any{v.Value.Value()}, to)
-		}
-		if err != nil {
-			return p, fmt.Errorf("property %s: %w", name, err)
-		}
-	}
-	p.variables = UnitFile{Environment: own, EnvironmentFiles: []string{}}
-	for _, f := range named {
-		p.variables.EnvironmentFiles = append(p.variables.EnvironmentFiles, f.Path)
-		if !f.Optional {
-			p.variables.RequiredFiles = append(p.variables.RequiredFiles, f.Path)
-		}
-	}
-	return p, nil
 }
 
 // ActiveServices names all services that run or are starting. It does not use Name.
