@@ -84,7 +84,7 @@ func assembleFrom(t *testing.T, root, host, address string, more ...string) *mac
 func (m *machine) newDisk() {
 	m.t.Helper()
 	host := m.name
-	for _, d := range []string{"up/etc/systemd/system", "up/var/log/journal", "work", "root"} {
+	for _, d := range []string{"up/etc/systemd/system", "up/etc/systemd/system-generators", "up/var/log/journal", "work", "root"} {
 		m.must(os.MkdirAll(filepath.Join(m.dir, d), 0o755))
 	}
 	m.must(errors.Join(
@@ -94,6 +94,12 @@ func (m *machine) newDisk() {
 		m.write("up/etc/machine-id", "")))
 	for _, u := range []string{"getty.target", "console-getty.service", "e2scrub_all.timer", "apt-daily.timer", "apt-daily-upgrade.timer", "dpkg-db-backup.timer"} {
 		m.must(os.Symlink("/dev/null", filepath.Join(m.dir, "up/etc/systemd/system", u)))
+	}
+	// Generators make units for disks and consoles, which these hosts lack. Each boot and each reload would start them all.
+	generators, err := os.ReadDir(filepath.Join(lab.root, "usr/lib/systemd/system-generators"))
+	m.must(err)
+	for _, g := range generators {
+		m.must(os.Symlink("/dev/null", filepath.Join(m.dir, "up/etc/systemd/system-generators", g.Name())))
 	}
 	options := fmt.Sprintf("lowerdir=%s,upperdir=%s/up,workdir=%s/work", m.root, m.dir, m.dir)
 	if lab.script != nil {
