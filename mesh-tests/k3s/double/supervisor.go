@@ -40,9 +40,12 @@ func newSupervisor(s *store, password string) (*supervisor, error) {
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM(ca)
 	to := &url.URL{Scheme: "https", Host: netip.AddrPortFrom(s.o.Loopback, apiPort).String()}
+	// This speaks HTTP/1.1. kube-apiserver closes an HTTP/2 connection after a refused token, and the requests of other
+	// clients would fail with it (UnauthenticatedHTTP2DOSMitigation). K3s has no connection that its clients share.
+	transport := &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots}, MaxIdleConnsPerHost: 64, IdleConnTimeout: 30 * time.Second}
 	return &supervisor{store: s, password: password, proxy: &httputil.ReverseProxy{
 		Rewrite:       func(r *httputil.ProxyRequest) { r.SetURL(to) },
-		Transport:     &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots}, ForceAttemptHTTP2: true},
+		Transport:     transport,
 		FlushInterval: -1, // a watch has no end
 		ErrorLog:      slog.NewLogLogger(slog.DiscardHandler, slog.LevelInfo),
 		ErrorHandler: func(w http.ResponseWriter, _ *http.Request, err error) {
