@@ -24,8 +24,12 @@ func (l *life) admit(a args) {
 	h := a.hosts[0]
 	l.ensureK3sAgent(h)
 	l.writeSettings(h)
-	desk, ca := l.desk(), l.resolve("ca")
+	desk := l.desk()
 	open, err := ask[pending](desk, "host pending")
+	if err == nil {
+		_, err = l.look() // the CA may have moved since the last step
+	}
+	ca := l.resolve("ca")
 	if err != nil || ca == nil {
 		l.giveUp(statusTrue, "the fleet is healthy, but its CA does not answer: %v", err)
 	}
