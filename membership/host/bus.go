@@ -156,7 +156,8 @@ func (c *connection) readState(ctx context.Context) (p properties, err error) {
 	}
 	var newest uint32
 	err = c.get(ctx, serviceInterface, map[string]any{"MainPID": &p.pid, "ExecMainPID": &newest})
-	if newest != 0 { // a start that ExecCondition= has refused has an ID all the same
+	// systemd also gives an ID to a start that ExecCondition= refuses. Only a start with a process counts.
+	if newest != 0 {
 		p.invocation = hex.EncodeToString(id)
 	}
 	return p, err
