@@ -84,6 +84,9 @@ func (m *machine) prepareNode(image string) {
 	}
 	m.put("/var/lib/rancher/k3s/agent/images/pod.tar", image)
 	m.outside("chmod", "0755", filepath.Join(m.dir, "root/etc/rc.local"), filepath.Join(m.dir, "root/usr/local/sbin/flannel"))
+	// On other hosts a generator enables this unit.
+	wants := filepath.Join(m.dir, "root/etc/systemd/system/multi-user.target.wants")
+	m.must(errors.Join(os.MkdirAll(wants, 0o755), os.Symlink("/usr/lib/systemd/system/rc-local.service", wants+"/rc-local.service")))
 }
 
 const podImage = "lab.invalid/pod:1"
