@@ -45,36 +45,53 @@ func TestPausedVoter(t *testing.T) {
 	f.back("h3")
 }
 
+// timeoutWeight is what one timeout would add to etcd's round trip, in seconds. That figure is a moving average, in
+// which the newest probe counts an eighth. A probe ends after five seconds.
+const timeoutWeight = 5.0 / 8
+
 // watchRoundTrips returns a function that reports whether the etcd on a host has recorded one and the same round trip
-// to a peer three times. That takes longer than a probe's timeout. etcd's figure is a moving average, so it would rise
-// with each timeout that counted.
+// to a peer three times. That takes longer than a probe's timeout. The test fails if a timeout has raised the figure.
 func (f *fleet) watchRoundTrips(host, peer string) (repeats func() bool) {
 	f.t.Helper()
 	list, err := f.Client.MemberList(f.t.Context())
 	f.do(err)
-	i := slices.IndexFunc(list.Members, func(m *etcdserverpb.Member) bool { return m.Name == peer })
+	id := list.Members[slices.IndexFunc(list.Members, func(m *etcdserverpb.Member) bool { return m.Name == peer })].ID
 	var count, sum float64
+	f.wait("etcd has recorded a round trip for both kinds of connection", func() bool {
+		count, sum = f.readRoundTrips(host, id)
+		return count >= 2
+	})
+	limit := sum + timeoutWeight // no good figure is above the sum of all
 	seen := map[string]int{}
 	return func() bool {
-		said, err := f.Metrics(f.t.Context(), host)
-		f.do(err)
-		value := func(suffix string) (v float64) {
-			series := fmt.Sprintf(`etcd_network_peer_round_trip_time_seconds_%s{To="%x"} `, suffix, list.Members[i].ID)
-			if _, rest, found := strings.Cut(said, series); found {
-				_, err := fmt.Sscan(rest, &v)
-				f.do(err)
-			}
-			return v
-		}
-		newCount, newSum := value("count"), value("sum")
+		newCount, newSum := f.readRoundTrips(host, id)
 		if newCount == count {
 			return false
 		}
-		recorded := fmt.Sprintf("%.9f", (newSum-sum)/(newCount-count))
+		recorded := (newSum - sum) / (newCount - count)
+		if recorded >= limit {
+			f.fail("etcd on %s has recorded a round trip of %.3f s to %s, so it counts timeouts", host, recorded, peer)
+		}
 		count, sum = newCount, newSum
-		seen[recorded]++
-		return seen[recorded] == 3
+		rounded := fmt.Sprintf("%.9f", recorded)
+		seen[rounded]++
+		return seen[rounded] == 3
 	}
+}
+
+// readRoundTrips returns how many round trips to a peer the etcd on a host has recorded, and their sum in seconds.
+func (f *fleet) readRoundTrips(host string, peer uint64) (count, sum float64) {
+	f.t.Helper()
+	said, err := f.Metrics(f.t.Context(), host)
+	f.do(err)
+	for suffix, value := range map[string]*float64{"count": &count, "sum": &sum} {
+		series := fmt.Sprintf(`etcd_network_peer_round_trip_time_seconds_%s{To="%x"} `, suffix, peer)
+		if _, rest, found := strings.Cut(said, series); found {
+			_, err := fmt.Sscan(rest, value)
+			f.do(err)
+		}
+	}
+	return count, sum
 }
 
 // The etcd that leads at that moment is killed, three times, and started again on its
