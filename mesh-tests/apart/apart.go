@@ -23,16 +23,22 @@ import (
 // variable names the test that a process was started for.
 const variable = "SUFFRAGE_TEST_APART"
 
-// Inside reports whether Run started this process.
+// Inside reports whether this package started this process.
 func Inside() bool { return os.Getenv(variable) != "" }
 
-// Run runs a top-level test again in a new process, and gives t its output and its result. prepare may
-// change the command, for example to give it namespaces. The caller then returns from the test.
-// For a subtest the process runs its top-level test, and prepare has to tell that one what to do.
+// Run is RunAlone beside other tests.
 func Run(t *testing.T, prepare func(*exec.Cmd)) {
 	t.Helper()
 	t.Parallel()
 	defer awaitRoom()()
+	RunAlone(t, prepare)
+}
+
+// RunAlone runs a top-level test again in a new process, and gives t its output and its result. prepare may
+// change the command, for example to give it namespaces. The caller then returns from the test.
+// For a subtest the process runs its top-level test, and prepare has to tell that one what to do.
+func RunAlone(t *testing.T, prepare func(*exec.Cmd)) {
+	t.Helper()
 	self, err := os.Executable()
 	if err != nil {
 		t.Fatal(err)

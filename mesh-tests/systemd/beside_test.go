@@ -28,10 +28,21 @@ const scriptDir = "samples"
 // Without a lab program, as in make package-test, the test runs alone and with real probes.
 func ranBeside(t *testing.T) bool {
 	t.Helper()
+	return ranApart(t, apart.Run)
+}
+
+// ranAlone is ranBeside for a fleet that needs all cores. No other test runs meanwhile.
+func ranAlone(t *testing.T) bool {
+	t.Helper()
+	return ranApart(t, apart.RunAlone)
+}
+
+func ranApart(t *testing.T, run func(*testing.T, func(*exec.Cmd))) bool {
+	t.Helper()
 	if apart.Inside() || lab.why != "" || os.Getenv(scripted.ProgramVariable) == "" {
 		return false
 	}
-	apart.Run(t, func(cmd *exec.Cmd) {
+	run(t, func(cmd *exec.Cmd) {
 		cmd.Env = append(cmd.Env, imageVariable+"="+prepareImage(t))
 		cmd.SysProcAttr.Unshareflags = syscall.CLONE_NEWNS | syscall.CLONE_NEWNET
 	})

@@ -28,7 +28,7 @@ import (
 // Only the sample period and the cooldown differ from the defaults, and with SUFFRAGE_DEFAULT_TIMES=1 nothing does.
 // Then the laptops are switched off for good. The stand-in for K3s shows all of this but the pods.
 func TestPodsLaptops(t *testing.T) {
-	if ranBeside(t) {
+	if ranAlone(t) {
 		return
 	}
 	if lab.script != nil { // with a real K3s, make k3s-test leaves the probes real
