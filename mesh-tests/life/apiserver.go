@@ -21,7 +21,9 @@ const (
 	datastoreDropIn = "/etc/rancher/k3s/config.yaml.d/90-suffrage-datastore.yaml"
 	// apiServerPort is that of K3s's own kube-apiserver too.
 	apiServerPort = 6444
-	apiServerDir  = "/etc/kubernetes/"
+	// controllerManagerPort shows that a real K3s is a full server. Its other hosts have a load balancer on apiServerPort.
+	controllerManagerPort = 10257
+	apiServerDir          = "/etc/kubernetes/"
 	// kubernetesStart is how long an API server or K3s may take to start.
 	kubernetesStart = 3 * time.Minute
 )

@@ -57,10 +57,14 @@ func (l *life) found() {
 // reportSmallMemory gives a host 4 GB. Beside an API server less than the limit of 2 GiB is available.
 func (l *life) reportSmallMemory(h *host) {
 	const total, idle, serving = 3800 << 20, 3000 << 20, 1700 << 20
+	port := apiServerPort
+	if l.lab.RealK3s {
+		port = controllerManagerPort
+	}
 	var following sync.WaitGroup
 	following.Go(func() {
 		for ; l.t.Context().Err() == nil; time.Sleep(time.Second) {
-			if h.Listens(apiServerPort) {
+			if h.Listens(port) {
 				h.SetMemory(total, serving)
 			} else {
 				h.SetMemory(total, idle)
