@@ -9,6 +9,7 @@ import (
 	"suffrage/internal/datastore/database"
 	"suffrage/internal/fleet"
 	"suffrage/internal/show/view"
+	"suffrage/membership"
 	"suffrage/membership/etcd"
 )
 
@@ -42,14 +43,14 @@ func (a *RepairDatabase) Apply(ctx context.Context, f *fleet.Client) (view.Repai
 func (a *RepairDatabase) Prepare(ctx context.Context, f *fleet.Client, _ StateFunc) (p Preview, _ Commit[view.Repair], err error) {
 	c, err := f.Database(ctx)
 	if err != nil {
-		return p, nil, err
+		return p, nil, view.AdviseOnRestarts(err, f.Settings, membership.View{})
 	}
 	defer c.Close()
 	plan, err := c.Plan(ctx)
 	if errors.Is(err, database.ErrNotFull) {
 		return p, nil, ErrNothingToDo
 	} else if err != nil {
-		return p, nil, fmt.Errorf("nothing was changed: %w", err)
+		return p, nil, view.AdviseOnRestarts(fmt.Errorf("nothing was changed: %w", err), f.Settings, c.View)
 	}
 	compacts := plan.DropTo > 0
 	if compacts && a.shown.DropTo > 0 { // a second plan drops no more history than the operator has seen
@@ -61,7 +62,13 @@ func (a *RepairDatabase) Prepare(ctx context.Context, f *fleet.Client, _ StateFu
 		Question: "No key is deleted.",
 		Digest:   Digest(plan.Full, compacts, slices.Sorted(slices.Values(plan.Absent)), a.SnapshotDir),
 	}
-	return p, func() (view.Repair, error) { return a.runRepair(ctx, f, plan) }, nil
+	return p, func() (view.Repair, error) {
+		r, err := a.runRepair(ctx, f, plan)
+		if err != nil && plan.Full && ctx.Err() == nil {
+			err = view.AdviseOnRestarts(err, f.Settings, c.View)
+		}
+		return r, err
+	}, nil
 }
 
 // runRepair carries a plan out, and adds the repair to the history.

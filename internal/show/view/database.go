@@ -208,7 +208,11 @@ func NewRepair(cfg settings.Settings, done database.Repaired, prefixes []databas
 	switch {
 	case !done.Writable:
 		if len(done.Plan.Absent) > 0 {
-			r.Next = append(r.Next, "first start "+strings.Join(done.Plan.Absent, ", ")+", or a restart can cost the quorum")
+			first := "first start " + strings.Join(done.Plan.Absent, ", ") + ", or a restart can cost the quorum"
+			if cfg.Distro().Embedded {
+				first += "; if K3s keeps restarting there, raise the quota there first"
+			}
+			r.Next = append(r.Next, first)
 		}
 		raise, again := remedy.RaiseQuota(cfg, size, quota, true), fmt.Sprintf("then: %s", advice.Run("suffrage db repair"))
 		remedies := remedy.DeleteOrRaise(prefixes, true, raise)
@@ -228,6 +232,27 @@ func NewRepair(cfg settings.Settings, done database.Repaired, prefixes []databas
 			advice.Run("suffrage config set %s %s", settings.KeyQuota, config.Size(quota))))
 	}
 	return r
+}
+
+// AdviseOnRestarts adds a way out to the error of a repair of K3s's embedded etcd. v is what the repair has seen.
+//
+// K3s exits when it cannot renew its leases, and at each start if it cannot save its bootstrap data. So a full
+// database keeps restarting servers, and etcd may never run for long enough. A higher quota needs no etcd.
+func AdviseOnRestarts(err error, cfg settings.Settings, v membership.View) error {
+	if !cfg.Distro().Embedded {
+		return err
+	}
+	var size, quota int64
+	for _, m := range v.Members {
+		if m.NearlyFull() {
+			size, quota = max(size, m.DBSize), max(quota, m.Quota)
+		}
+	}
+	next := `if K3s logs "database space exceeded", it keeps restarting: try again until etcd answers (docs/4-operate/database.md#k3s-keeps-restarting)`
+	if size > 0 {
+		next = "K3s keeps restarting while its database is full. If that stops the repair, raise the quota " + remedy.RaiseQuota(cfg, size, quota, true)
+	}
+	return fmt.Errorf("%w\n%s", err, wrapFirstLine("→ "+next))
 }
 
 // Print writes the sizes, the outcome and the next steps.

@@ -1,12 +1,14 @@
 package view
 
 import (
+	"errors"
 	"strings"
 	"testing"
 	"time"
 
 	"suffrage/internal/datastore/database"
 	"suffrage/internal/fleet/settings"
+	"suffrage/internal/rules/distro"
 	"suffrage/membership"
 )
 
@@ -30,6 +32,31 @@ func TestDatabaseStatus(t *testing.T) {
 		var b strings.Builder
 		if d.Print(&b); err != nil || !strings.HasSuffix(strings.Join(strings.Fields(b.String()), " "), c.want) {
 			t.Errorf("%v\n%s\nwant at its end: %s", err, &b, c.want)
+		}
+	}
+}
+
+func TestAdviseOnRestarts(t *testing.T) {
+	const gib = 1 << 30
+	stopped := errors.New("the repair stopped")
+	member := func(size, quota int64) membership.Member { return membership.Member{DBSize: size, Quota: quota} }
+	for _, c := range []struct {
+		name    string
+		members []membership.Member
+		want    string
+	}{
+		{"no etcd answers", nil, "try again until etcd answers"},
+		{"the full server is away", []membership.Member{member(gib, 8*gib), {}}, "try again until etcd answers"},
+		{"one server is still full", []membership.Member{member(gib, 8*gib), member(8*gib, 8*gib)}, "[quota-backend-bytes=17179869184]"},
+		{"an etcd that reports no quota", []membership.Member{member(2*gib, 0)}, "[quota-backend-bytes=4294967296]"},
+	} {
+		v := membership.View{Members: c.members}
+		err := AdviseOnRestarts(stopped, settings.DefaultFor(distro.K3s), v)
+		if !errors.Is(err, stopped) || !strings.Contains(strings.Join(strings.Fields(err.Error()), " "), c.want) {
+			t.Errorf("%s: %v\nwant: %s", c.name, err, c.want)
+		}
+		if err := AdviseOnRestarts(stopped, settings.Default(), v); err != stopped {
+			t.Errorf("%s, without K3s: %v", c.name, err)
 		}
 	}
 }

@@ -36,6 +36,10 @@ func RaiseQuota(cfg settings.Settings, size, quota int64, full bool) string {
 		return fmt.Sprintf("for the fleet:\n    %s\n    %s",
 			advice.Run("suffrage config set %s %s", settings.KeyQuota, config.Size(next)), advice.Run("suffrage rollout restart"))
 	case d.Embedded:
+		if full { // K3s exits again until every full server has the new quota
+			pace = fmt.Sprintf("after the other. Wait each time until it answers again (%s). K3s may keep restarting until all have the new quota",
+				advice.Run("suffrage db status --top 0"))
+		}
 		return fmt.Sprintf("on one server %s:\n    %s\n    echo 'etcd-arg+: [quota-backend-bytes=%d]' |\n      %s\n    %s", pace,
 			advice.Sudo("mkdir -p %s", cfg.K3s.ConfigDir), next, advice.Sudo("tee %s/quota.yaml", cfg.K3s.ConfigDir),
 			advice.Sudo("systemctl restart --no-block %s", d.ServerUnit))
