@@ -33,6 +33,7 @@ var (
 
 // findAdvice returns the commands in a text that can be typed as they are.
 func findAdvice(text string) (found []advice) {
+	text = quotaCommands.ReplaceAllString(text, "") // they only work together
 	for _, line := range unwrap(setupSteps.ReplaceAllString(text, "")) {
 		line = withoutDocker(line)
 		end := 0
@@ -107,6 +108,11 @@ func findRest(text string) string {
 	}
 	return ""
 }
+
+var quotaCommands = regexp.MustCompile(`(?m)^    sudo mkdir .*\n    echo 'etcd-arg.*\n.*\n    sudo systemctl restart .*$`)
+
+// findQuotaCommands returns the lines that raise the quota of one K3s server, or "".
+func findQuotaCommands(text string) string { return quotaCommands.FindString(text) }
 
 // findJoinLines returns the printed lines that let a host join.
 func findJoinLines(text string) []string {

@@ -51,6 +51,15 @@ func TestFindConfirmation(t *testing.T) {
 	}
 }
 
+func TestFindQuotaCommands(t *testing.T) {
+	const commands = "    sudo mkdir -p /etc/k3s\n    echo 'etcd-arg+: [quota-backend-bytes=64]' |\n      sudo tee /etc/k3s/quota.yaml\n" +
+		"    sudo systemctl restart --no-block k3s"
+	text := "→ raise the quota:\n" + commands + "\n"
+	if got := findQuotaCommands(text); got != commands || len(findAdvice(text)) > 0 {
+		t.Errorf("got %q, and the single commands %v", got, findAdvice(text))
+	}
+}
+
 func TestFindRest(t *testing.T) {
 	for text, want := range map[string]string{
 		"run: sudo suffrage status\n  → To finish: sudo suffrage authority replace\nK3s's own credentials on that host still work:\n": "sudo suffrage authority replace",

@@ -147,8 +147,12 @@ func (l *life) fillDatabase(args) {
 			}
 		}
 	}))
-	l.checkTruth(l.desk())
-	l.command(l.desk(), "sudo suffrage db repair --yes")
+	desk := l.desk()
+	l.checkTruth(desk)
+	if l.lab.RealK3s {
+		time.Sleep(time.Minute) // the owner comes when K3s has lost its leases, and keeps restarting
+	}
+	l.command(desk, "sudo suffrage db repair --yes")
 }
 
 // restart restarts all services or all hosts. The fleet has to come back by itself, and its features have to work.

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"os"
 	"strings"
+	"time"
 )
 
 // The set-ups and the steps with K3s's embedded etcd.
@@ -53,6 +54,24 @@ func (l *life) installK3s(h *host, role, server string) {
 		l.put(h, nodePasswordFile, h.nodePassword, 0o600)
 	}
 	h.InstallK3s(role, server)
+}
+
+// raiseQuota types the printed commands on one K3s server after the other.
+func (l *life) raiseQuota(commands string) {
+	const etcdPort = 2379
+	for _, h := range l.members() {
+		if _, err := h.sh("test -d /var/lib/rancher/k3s/server/db/etcd/member"); err != nil || h.inDocker {
+			continue
+		}
+		l.note("as advised, on %s: raise the quota", h.Name())
+		_, err := h.sh("set -e\n" + strings.ReplaceAll(commands, "sudo ", ""))
+		l.must(err)
+		for began := time.Now(); time.Since(began) < time.Minute; {
+			if pauseSince(began); h.Listens(etcdPort) {
+				break
+			}
+		}
+	}
 }
 
 const nodePasswordFile = "/etc/rancher/node/password"

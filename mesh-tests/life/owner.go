@@ -38,6 +38,9 @@ func (l *life) enter(h *host, line string, step *Step) result {
 		r = l.terminal(h, line+flag, step)
 	}
 	l.intent.note(line, r.ok())
+	if commands := findQuotaCommands(r.printed); commands != "" && !r.ok() && !r.disturbed {
+		l.raiseQuota(commands)
+	}
 	if !r.ok() {
 		l.hints = append(hintsOf(h, r.printed), l.hints...)
 	} else if last := lastLines(r.printed, 1); strings.HasPrefix(last, "warning: ") {
