@@ -155,6 +155,10 @@ systemd: build lab
 SEED  ?= 1
 LIVES ?= 1
 STEPS ?= 10
+# A drawn fleet has up to six hosts, and looks idle while it boots. Later it takes a whole core.
+ifeq ($(PLAN),)
+life: PARALLEL = $(shell getconf _NPROCESSORS_ONLN)
+endif
 life: lab
 	@set -e; root=$$(mesh-tests/$(if $(K3S_BIN),pods,root).sh); kubernetes=$$(mesh-tests/kube.sh); docker=$$(mesh-tests/docker.sh); \
 	released=$$(mesh-tests/released.sh $(or $(RELEASE),$(firstword $(RELEASES)))); \
