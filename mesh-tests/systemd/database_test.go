@@ -39,11 +39,13 @@ func (f *fleet) raiseQuota(h1 *machine, client *clientv3.Client) (said string) {
 	if !strings.Contains(said, "/app/blobs/") || commands == "" {
 		f.t.Fatal("the repair does not say what fills the database, and how to raise the quota")
 	}
+	keepsRestarting := strings.Contains(strings.Join(strings.Fields(said), " "), "K3s may keep restarting")
 	for _, name := range []string{"h1", "h2", "h3"} {
 		f.hosts[name].enter("set -e\n" + commands)
 		eventually(f.t, name+" has the new quota", func() bool {
 			out, _ := h1.try("suffrage", "db", "status", "--top", "0")
-			return !strings.Contains(out, "does not answer") && regexp.MustCompile(`(?m)^`+name+`\b.* [1-6]\d %$`).MatchString(out)
+			othersAnswer := !strings.Contains(out, "does not answer") || keepsRestarting && name != "h3"
+			return othersAnswer && regexp.MustCompile(`(?m)^`+name+`\b.* [1-6]\d %$`).MatchString(out)
 		})
 	}
 	return h1.enter(hint(f.t, said, `suffrage db repair`) + " --yes")
