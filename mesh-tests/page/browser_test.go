@@ -5,12 +5,15 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -129,6 +132,14 @@ func (b *tab) do(steps ...step) {
 	run(b, chromedp.Steps(steps...))
 }
 
+// load does steps that lead to another page, and waits until that has loaded.
+func (b *tab) load(steps ...step) {
+	b.t.Helper()
+	run(b, func(ctx context.Context, _ *chromedp.Target) (*network.Response, error) {
+		return chromedp.RunResponse(ctx, steps...)
+	})
+}
+
 // js gives what an expression is in the page.
 func js[T any](b *tab, expression string) T {
 	b.t.Helper()
@@ -146,11 +157,41 @@ func run[T any](b *tab, action chromedp.Action[T]) T {
 	return v
 }
 
-// text is an element's as a reader sees it.
+// text is an element's as a reader sees it. A page can reload by itself, and Chromium then drops an open call. So
+// text reads again, which changes nothing.
 func (b *tab) text(selector string) string {
 	b.t.Helper()
 	s, _ := json.Marshal(selector)
-	return js[string](b, fmt.Sprintf("(document.querySelector(%s)?.innerText ?? '').replace(/\\s+/g, ' ').trim()", s))
+	read := chromedp.Evaluate[string](fmt.Sprintf("(document.querySelector(%s)?.innerText ?? '').replace(/\\s+/g, ' ').trim()", s))
+	return run(b, func(ctx context.Context, t *chromedp.Target) (string, error) {
+		for {
+			if text, err := read(ctx, t); err == nil || !pageWasReplaced.MatchString(err.Error()) {
+				return text, err
+			}
+		}
+	})
+}
+
+var pageWasReplaced = regexp.MustCompile("target navigated or closed|context was destroyed|Cannot find (default execution )?context")
+
+// The page reloads at once, so many reads meet a navigation.
+func TestReadsWhileThePageIsReplaced(t *testing.T) {
+	var loads atomic.Int32
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Content-Type", "text/html")
+		body := `<meta http-equiv="refresh" content="0"><h1>on the way</h1>`
+		if loads.Add(1) > 50 {
+			body = "<h1>arrived</h1>"
+		}
+		fmt.Fprint(w, `<link rel="icon" href="data:,">`, body)
+	}))
+	t.Cleanup(server.Close)
+	b := open(t, server.URL, "/")
+	for end := time.Now().Add(patience); b.text("h1") != "arrived"; {
+		if time.Now().After(end) {
+			t.Fatalf("the browser stopped after %d pages", loads.Load())
+		}
+	}
 }
 
 // until waits until an element says something.

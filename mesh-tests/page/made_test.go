@@ -57,7 +57,7 @@ func TestAnswersAtAGlance(t *testing.T) {
 		t.Errorf("%d hosts are drawn", n)
 	}
 	b.picture("light")
-	b.do(chromedp.Click(chromedp.CSS(`tr[data-key="h-h3"] a`)))
+	b.load(chromedp.Click(chromedp.CSS(`tr[data-key="h-h3"] a`)))
 	b.until("h1", "h3 ✕ unfit")
 	if n := js[int](b, `[...document.querySelectorAll("figure svg")].filter(s => s.querySelector(".limit") && s.querySelector(".good").getAttribute("d") + s.querySelector(".bad").getAttribute("d")).length`); n != 12 {
 		t.Errorf("%d windows are drawn", n)
@@ -73,7 +73,7 @@ func TestShowsTheWholeWay(t *testing.T) {
 	s.Set(pagetest.Fleet{Hosts: 6, Laptops: 0.08})
 	b.until("#destination", "Best voters: h4 h5 h6; a write would take")
 	b.picture("destination")
-	b.do(chromedp.Click(chromedp.CSS(`tr[data-key="h-h3"] a`)))
+	b.load(chromedp.Click(chromedp.CSS(`tr[data-key="h-h3"] a`)))
 	b.until("#record", "288 of 288")
 	b.picture("record")
 }
@@ -182,7 +182,7 @@ func TestKeyboard(t *testing.T) {
 		}
 	}
 	js[bool](b, `document.querySelector('svg.fleet a[href="/hosts/h5"]').focus(); true`)
-	b.do(chromedp.KeyEvent(kb.Enter))
+	b.load(chromedp.KeyEvent(kb.Enter))
 	b.until("h1", "h5")
 }
 
@@ -363,12 +363,12 @@ func TestOwner(t *testing.T) {
 	b := open(t, server.URL, "/hosts/h3")
 	b.live()
 	js[bool](b, `document.querySelector('a[href="/owner?verb=pin&host=h3"]').focus(); true`)
-	b.do(chromedp.KeyEvent(kb.Enter))
+	b.load(chromedp.KeyEvent(kb.Enter))
 	b.until("h1", "pin h3?")
 	b.until(".what", "this is what pin h3 does")
 	b.picture("asked")
 	js[bool](b, `document.querySelector("input[name=by]").focus(); true`)
-	b.do(chromedp.KeyEvent("anna"), chromedp.KeyEvent(kb.Tab), chromedp.KeyEvent("new disk"), chromedp.KeyEvent(kb.Tab), chromedp.KeyEvent(kb.Enter))
+	b.load(chromedp.KeyEvent("anna"), chromedp.KeyEvent(kb.Tab), chromedp.KeyEvent("new disk"), chromedp.KeyEvent(kb.Tab), chromedp.KeyEvent(kb.Enter))
 	b.until("main", "it is done")
 	if got := <-said; !strings.HasPrefix(got, "pin h3|anna, through the page on h1 from 127.0.0.1:") || !strings.HasSuffix(got, "|new disk") {
 		t.Errorf("said: %q", got)
@@ -379,7 +379,7 @@ func TestOwner(t *testing.T) {
 	js[bool](b, `document.querySelector("select[name=host]").value = "h3"; document.querySelector("select[name=in]").value = "h5"; true`)
 	b.picture("say")
 	js[bool](b, `document.querySelector("form.says button").focus(); true`)
-	b.do(chromedp.KeyEvent(kb.Enter))
+	b.load(chromedp.KeyEvent(kb.Enter))
 	b.until(".what", "this is what swap h3 h5 does")
 	// Another site's page cannot.
 	other := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
@@ -389,7 +389,7 @@ func TestOwner(t *testing.T) {
 	t.Cleanup(other.Close)
 	b.ours = append(b.ours, other.URL)
 	b.do(chromedp.Navigate(other.URL))
-	js[bool](b, `document.querySelector("button").click(); true`)
+	b.load(chromedp.Click(chromedp.CSS("button")))
 	b.until("body", "cross-origin request")
 	select {
 	case got := <-said:

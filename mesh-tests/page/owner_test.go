@@ -79,13 +79,13 @@ func (w *words) say(path, verb, host, done string) {
 	b := w.tab
 	b.do(chromedp.Navigate(w.base + path))
 	b.live()
-	b.do(chromedp.Click(chromedp.CSS(fmt.Sprintf(`a[href^="/owner?verb=%s"]`, verb))))
+	b.load(chromedp.Click(chromedp.CSS(fmt.Sprintf(`a[href^="/owner?verb=%s"]`, verb))))
 	b.until("h1", strings.TrimSpace(verb+" "+host)+"?")
 	b.until("#h-what", "What will be done")
 	w.confirm()
 	b.until("h1", "Done: "+strings.TrimSpace(verb+" "+host))
 	b.until("main", done)
-	b.do(chromedp.Click(chromedp.CSS("main > p > a")))
+	b.load(chromedp.Click(chromedp.CSS("main > p > a")))
 	b.live()
 }
 
@@ -95,7 +95,7 @@ func (w *words) confirm() {
 	js[bool](w.tab, `document.querySelector("input[name=by]").focus(); true`)
 	w.tab.do(chromedp.KeyEvent("anna"))
 	js[bool](w.tab, `document.querySelector("input[name=reason]").focus(); true`)
-	w.tab.do(chromedp.KeyEvent("to see it"), chromedp.Click(chromedp.CSS("form.say button")))
+	w.tab.load(chromedp.KeyEvent("to see it"), chromedp.Click(chromedp.CSS("form.say button")))
 }
 
 // marked asks the command for a host's mark and who gave it.
@@ -144,7 +144,7 @@ func (w *words) asked(out, in string) (does, problem string) {
 		}
 		return nil
 	})
-	b.do(chromedp.Click(chromedp.CSS("form.says button")))
+	b.load(chromedp.Click(chromedp.CSS("form.says button")))
 	b.until("h1", "swap "+out+" "+in+"?")
 	return b.text(".what"), b.text(".problem")
 }
@@ -227,7 +227,7 @@ const watch = `(() => {
 func (w *words) follow(out, in string) (problem string) {
 	w.t.Helper()
 	b := w.tab
-	b.do(chromedp.Click(chromedp.CSS("main > p > a")))
+	b.load(chromedp.Click(chromedp.CSS("main > p > a")))
 	b.live()
 	js[bool](b, watch)
 	id, refused := "", ""
