@@ -37,7 +37,7 @@ func hasEtcd(dataDir string) error {
 		err  error  // nil where there is an etcd
 	}{
 		{".", true, fmt.Errorf("observe: there is no %s: this host runs no K3s, or with another --data-dir: name it with --k3s-data-dir", dataDir)},
-		{"server", true, fmt.Errorf("observe: %s is a K3s agent's: run this on a K3s server", dataDir)},
+		{"server", true, fmt.Errorf("observe: %s has no data of a K3s server: run this on a server, or name its --data-dir with --k3s-data-dir", dataDir)},
 		{"server/db/etcd/member/wal", false, nil},
 		// A server with --disable-etcd has a way to the other servers' etcd at the same port.
 		{"server/etc/k3s-etcd-server-load-balancer.json", false, nil},

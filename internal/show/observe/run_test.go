@@ -297,7 +297,7 @@ func TestK3s(t *testing.T) {
 		want  string
 	}{
 		{"no K3s", nil, "runs no K3s"},
-		{"an agent", []string{"agent/client-ca.crt"}, "K3s agent"},
+		{"an agent", []string{"agent/client-ca.crt"}, "no data of a K3s server"},
 		{"SQLite", append([]string{"server/db/state.db"}, certificates...), "SQLite"},
 		{"an external datastore", append([]string{"server/token"}, certificates...), "--datastore-endpoint"},
 		{"embedded etcd", append([]string{"server/db/etcd/member/wal/0.wal"}, certificates...), ""},
