@@ -239,6 +239,9 @@ func (c *collector) addArgument(flag string, v Setting) {
 		content, err := c.readNamedFile(path)
 		c.addValue(key, Value{Text: name + "=", File: content}, err == nil && !namesOtherFiles(name, content))
 	default:
+		if flag == "etcd-arg" && strings.Contains(text, "=") {
+			delete(c.Items, key) // etcd gets only the last value: see etcdNumber
+		}
 		c.addValue(key, Value{Text: text}, kind == plainArgument)
 	}
 	c.markFixedByCommandLine(key, v)

@@ -166,6 +166,19 @@ func TestCarryOnlyWhatDiffers(t *testing.T) {
 	}
 }
 
+// Two servers have come to the same quota in different ways. They agree, and a new server gets that quota.
+func TestOnlyTheLastValueOfAnEtcdArgumentCounts(t *testing.T) {
+	const raised = "etcd-arg+: [quota-backend-bytes=8]"
+	in := newIncoming(t,
+		newK3sFiles(t, "config.yaml.d/z.yaml", raised).bundle(),
+		newK3sFiles(t, "config.yaml.d/"+carriedFile, "etcd-arg+: [quota-backend-bytes=4]", "config.yaml.d/z.yaml", raised).bundle())
+	in.put("config.yaml", "etcd-arg: [quota-backend-bytes=2]")
+	give(t, in.server(), in.start())
+	if s, err := in.unit().Settings(in.path("config.yaml.d")); s.Quota() != 8 {
+		t.Errorf("the new server has the quota %d, want 8: %v", s.Quota(), err)
+	}
+}
+
 // Dedicated etcd servers need no disable list. The new server must not install Traefik because of them.
 func TestEtcdOnlyServersResetNothing(t *testing.T) {
 	in := newIncoming(t, newK3sFiles(t, "config.yaml", "disable-apiserver: true\netcd-arg: a=1").bundle())
