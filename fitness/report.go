@@ -85,6 +85,8 @@ type Facts struct {
 	K3sSettings map[string]string `json:"k3s_settings,omitzero"`
 	// K3sCarry is what its server would pass on to a new server. It is absent if the agent cannot carry settings.
 	K3sCarry *K3sCarry `json:"k3s_carry,omitempty"`
+	// K3sDatabase is known even while the server does not run. It is absent on a host without etcd's data.
+	K3sDatabase *K3sDatabase `json:"k3s_database,omitempty"`
 	// ScheduledSnapshot is the next one of the host's schedule.
 	ScheduledSnapshot *ScheduledSnapshot `json:"scheduled_snapshot,omitempty"`
 	// Backup is absent if the host has no key for bundles, and no scheduled snapshot has failed.
@@ -139,6 +141,14 @@ type K3sCarry struct {
 	Fixed []string `json:"fixed,omitempty"`
 	// Own are the keys that this host sets for itself only, such as node-taint=CriticalAddonsOnly. They do not travel.
 	Own []string `json:"own,omitempty"`
+}
+
+// K3sDatabase is the database of K3s's embedded etcd, as its files show it.
+type K3sDatabase struct {
+	// Size is the size of the file, in bytes. etcd extends the file ahead of time, by up to 16 MiB.
+	Size int64 `json:"size"`
+	// Quota is the quota that K3s would start with, in bytes; absent if etcd's default applies.
+	Quota int64 `json:"quota,omitempty"`
 }
 
 // System is a host's operating system and machine.

@@ -77,7 +77,7 @@ func RunAgent(ctx context.Context, path string, log *slog.Logger) error {
 		if s.Distro().Embedded && host.SystemdUnit.MatchString(s.Agent.Unit) {
 			here := machine.NewStandby(s, roster)
 			o.K3s, o.K3sStarted, o.K3sSettings = here.K3sVersion(), here.K3sStarted, here.K3sServerSettings
-			o.K3sBundle = here.K3sBundle
+			o.K3sBundle, o.DatabaseSize = here.K3sBundle, s.DatabaseSize
 			o.OpenOperation = func(ctx context.Context) (*membership.Operation, membership.Mark, error) {
 				return openOperationAndMark(ctx, s)
 			}

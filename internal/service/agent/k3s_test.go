@@ -74,6 +74,32 @@ func TestTellsElectionTimeoutOfK3s(t *testing.T) {
 	})
 }
 
+func TestTellsDatabaseOfStoppedK3s(t *testing.T) {
+	w, size := newWatched(), int64(0)
+	a := &Agent{store: w.store, member: w.memberWatcher, o: Options{
+		K3s:          func(context.Context) (string, error) { return "v1.36.3+k3s1", nil },
+		K3sStarted:   func(context.Context) (time.Time, error) { return time.Time{}, nil },
+		DatabaseSize: func() int64 { return size },
+		K3sSettings: func(context.Context) (host.Settings, error) {
+			return host.Settings{"etcd-arg": {{Value: "quota-backend-bytes=64"}}}, nil
+		},
+	}}
+	told := func(onDisk int64) (d *fitness.K3sDatabase) {
+		size = onDisk
+		if err := a.readK3s(t.Context(), 0); err != nil {
+			t.Fatal(err)
+		}
+		w.store.updateFacts(func(f *fitness.Facts) { d = f.K3sDatabase })
+		return d
+	}
+	if d := told(70); d == nil || *d != (fitness.K3sDatabase{Size: 70, Quota: 64}) {
+		t.Errorf("with a database: %+v", d)
+	}
+	if d := told(0); d != nil {
+		t.Errorf("after it was moved aside: %+v", d)
+	}
+}
+
 // A host has the name of its Node, which may have a domain.
 func TestPullFromNameWithDomain(t *testing.T) {
 	f := newTestFleet(t, "h1", "h1.home.example")

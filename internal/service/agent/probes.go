@@ -221,7 +221,8 @@ func (a *Agent) readK3s(ctx context.Context, _ time.Duration) error {
 	if a.o.K3sSettings != nil {
 		settings, readErr := a.o.K3sSettings(ctx)
 		if readErr == nil { // otherwise the last known ones count, and a standby is not prepared
-			a.store.updateFacts(func(f *fitness.Facts) { f.K3sSettings = settings.ClusterWide() })
+			database := a.readK3sDatabase(settings.Quota())
+			a.store.updateFacts(func(f *fitness.Facts) { f.K3sSettings, f.K3sDatabase = settings.ClusterWide(), database })
 			a.member.configuredElection.Store(int64(settings.ElectionTimeout()))
 		}
 		err = errors.Join(err, readErr)
@@ -235,6 +236,16 @@ func (a *Agent) readK3s(ctx context.Context, _ time.Duration) error {
 		err = cmp.Or(err, readErr) // both read the same files
 	}
 	return errors.Join(err, startErr)
+}
+
+// readK3sDatabase returns nil if this host has no database.
+func (a *Agent) readK3sDatabase(quota int64) *fitness.K3sDatabase {
+	if a.o.DatabaseSize != nil {
+		if size := a.o.DatabaseSize(); size > 0 {
+			return &fitness.K3sDatabase{Size: size, Quota: quota}
+		}
+	}
+	return nil
 }
 
 // newSystemProbe returns the probe of the machine. It reads the OS, kernel and boot once. In each run it
