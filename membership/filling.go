@@ -96,6 +96,36 @@ func (m Member) spaceAdvice() advice.Text {
 // repairAdvice is the way out of the alarm NOSPACE.
 var repairAdvice = advice.Textf("make room and clear the alarm: %s", advice.Sudo("suffrage db repair"))
 
+// largestWrite is above etcd's default limit for a request. The write that raises the alarm is not stored.
+const largestWrite = 2 << 20
+
+// DatabaseOnDisk returns the size and the quota of a K3s server's database, as its agent reports them. It needs
+// no etcd. Both are 0 if they are unknown.
+func (h Host) DatabaseOnDisk() (size, quota int64) {
+	d := h.Facts.K3sDatabase
+	if d == nil || !h.Reachable {
+		return 0, 0
+	}
+	return d.Size, Member{DBSize: d.Size, Quota: d.Quota}.LikelyQuota()
+}
+
+// StoppedByQuota returns the K3s servers that do not serve, and whose database file has reached its quota.
+//
+// K3s exits when it cannot renew its leases, and at each start if it cannot save its bootstrap data. So a full
+// database keeps restarting it, and its etcd may never run for long enough to report the alarm.
+func (v View) StoppedByQuota() []string {
+	return v.hostsThat(func(h Host) bool {
+		size, quota := h.DatabaseOnDisk()
+		mayVote := len(v.Members) == 0 || v.voterOn(h.Name) != nil
+		return quota > 0 && size >= quota-largestWrite && mayVote && !v.voterAnswers(h.Name)
+	})
+}
+
+// fullServersAdvice is the next step for servers of StoppedByQuota.
+func fullServersAdvice(hosts []string) advice.Text {
+	return advice.Textf("K3s cannot run on %s, because the database there has reached its quota; %s", joinNames(hosts), repairAdvice)
+}
+
 // operationRoom is the space for an operation's own records. Each step and each renewal of the
 // Lease stores the journal again. This allows for 256 writes of 8 KiB.
 const operationRoom = 2 << 20

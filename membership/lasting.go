@@ -41,6 +41,9 @@ func (r Refusal) lastingAdvice(in Inputs) advice.Text {
 		if in.View.QuorumState() == QuorumServing { // a reset would give up a cluster that works
 			return advice.From("etcd works, so repair the read that fails (docs/reference/refusals.md#membership-unknown)")
 		}
+		if full := in.View.StoppedByQuota(); len(full) > 0 {
+			return fullServersAdvice(full)
+		}
 		return advice.Textf("bring the voters back; if most are gone for good: %s (docs/5-trouble/recovery.md)",
 			advice.Sudo("suffrage cluster reset"))
 	case SamplesMissing:

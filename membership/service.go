@@ -110,8 +110,8 @@ func ServiceOf(in Inputs) Service {
 	}
 	s.line = s.describeCount()
 	if why, next := v.ExplainWriteFailure(); why != "" && serves {
-		if len(s.Silent) > 0 {
-			next = advice.Textf("%s; also, %s", next, in.bringBackAdvice(&s))
+		if _, rest := s.splitOffFull(v); len(rest.Silent) > 0 {
+			next = advice.Textf("%s; also, %s", next, in.bringBackAdvice(rest))
 		}
 		s.State, s.Advice = ServiceReadOnly, next
 		s.line = why + "; " + s.describeCount()
@@ -297,6 +297,9 @@ func (in Inputs) unknownQuorumAdvice(s *Service) advice.Text {
 	if len(s.expired) > 0 {
 		return in.bringBackAdvice(s)
 	}
+	if next := in.adviseOnFullServers(s, in.unknownQuorumAdvice); next != nil {
+		return next
+	}
 	return advice.Textf("if this host is cut off, the others may still work, so first %s; if the voters are down, %s", statusElsewhere, in.bringBackAdvice(s))
 }
 
@@ -307,6 +310,9 @@ func (in Inputs) bringBackAdvice(s *Service) advice.Text {
 	}
 	if len(s.expired) > 0 {
 		return advice.From(in.renewAdvice(slices.Sorted(slices.Values(s.expired))...))
+	}
+	if next := in.adviseOnFullServers(s, in.bringBackAdvice); next != nil {
+		return next
 	}
 	where := joinNames(each(s.Silent, func(x Silence) string { return x.Voter }))
 	if len(s.Silent) == 0 {
@@ -324,6 +330,36 @@ func (in Inputs) bringBackAdvice(s *Service) advice.Text {
 		return advice.Textf("%s; %s", look, in.goneVoterAdvice(lost.Voter))
 	}
 	return advice.From(look)
+}
+
+// adviseOnFullServers is the next step if a full database has stopped K3s on some silent voters, or else nil.
+// forOthers gives the step for the other silent voters.
+func (in Inputs) adviseOnFullServers(s *Service, forOthers func(*Service) advice.Text) advice.Text {
+	switch full, rest := s.splitOffFull(in.View); {
+	case len(full) == 0:
+		return nil
+	case len(rest.Silent) == 0:
+		return fullServersAdvice(full)
+	default:
+		return advice.Textf("%s; also, %s", fullServersAdvice(full), forOthers(rest))
+	}
+}
+
+// splitOffFull returns the silent voters that a full database explains, and the service without them.
+func (s Service) splitOffFull(v View) (full []string, rest *Service) {
+	stopped, silent := v.StoppedByQuota(), s.Silent
+	if len(silent) == 0 { // nobody has said who votes
+		return stopped, &s
+	}
+	s.Silent = nil
+	for _, x := range silent {
+		if slices.Contains(stopped, x.Voter) {
+			full = append(full, x.Voter)
+		} else {
+			s.Silent = append(s.Silent, x)
+		}
+	}
+	return full, &s
 }
 
 // BringBackAdvice is the next step for one voter that does not answer, while etcd serves.

@@ -126,3 +126,70 @@ func TestServiceNamesStrays(t *testing.T) {
 		t.Errorf("%s → %s", s.Line(), s.Next)
 	}
 }
+
+// A full database keeps restarting K3s. Those servers are not gone, so neither a reset nor a removal is the way out.
+func TestServiceNamesTheFullDatabaseOfK3s(t *testing.T) {
+	// One letter stands for one server. a: it answers. f: it is full and stopped. r: it is full, and is starting again.
+	// x: it is stopped, and has room. o: it is off, and was full.
+	for _, c := range []struct {
+		servers       string
+		alarm         bool
+		want, without string
+	}{
+		{"fff", false, "K3s cannot run on h1, h2, h3, because", "gone for good"},
+		{"rrf", false, "K3s cannot run on h1, h2, h3, because", "gone for good"},
+		{"ffx", false, "sudo suffrage db repair; also, on h3: systemctl status k3s", "h2, h3"},
+		{"foo", false, "sudo suffrage db repair; also, if this host is cut off", "h1, h2"},
+		{"aaf", false, "K3s cannot run on h3, because", "gone for good"},
+		{"aaf", true, "sudo suffrage db repair", "also"},
+		{"aao", false, "gone for good", "quota"},
+		{"xxx", false, "cluster reset", "quota"},
+	} {
+		in := Inputs{Policy: Policy{Flavour: K3s}}
+		v, serves := &in.View, strings.Contains(c.servers, "a")
+		if !serves {
+			v.Unanswered, v.Error = true, "nothing listens"
+		}
+		if c.alarm {
+			v.Alarms = []Alarm{{Member: "h3", Kind: "NOSPACE"}}
+		}
+		for i, letter := range c.servers {
+			h := Host{Name: fmt.Sprint("h", i+1), Reachable: letter != 'o', Datastore: new(true), EtcdRuns: new(letter != 'f' && letter != 'x')}
+			h.Facts.K3sDatabase = &fitness.K3sDatabase{Size: 2<<30 - 1<<20}
+			if letter == 'x' {
+				h.Facts.K3sDatabase.Quota = 4 << 30
+			}
+			v.Hosts = append(v.Hosts, h)
+			if serves {
+				v.Members = append(v.Members, Member{ID: h.Name, Name: h.Name, Host: h.Name, Responding: letter == 'a'})
+			}
+		}
+		if next := ServiceOf(in).Next; !strings.Contains(next, c.want) || strings.Contains(next, c.without) {
+			t.Errorf("%s: %s\nwant %q, and not %q", c.servers, next, c.want, c.without)
+		}
+		later := Refusal{Code: MembershipUnknown}.lastingAdvice(in).Plain()
+		if strings.Contains(later, "cluster reset") != (c.servers == "xxx") {
+			t.Errorf("%s, after an hour: %s", c.servers, later)
+		}
+	}
+}
+
+func TestStoppedByQuota(t *testing.T) {
+	for _, c := range []struct {
+		name        string
+		size, quota int64
+		want        bool
+	}{
+		{"a page above the default (rancher/k3k#815)", 2147487744, 0, true},
+		{"defragmented, with an old alarm (k3s-io/k3s#6690)", 2051325952, 0, false},
+		{"compacted, with an old alarm (k3s-io/k3s#4787)", 357355520, 8 << 30, false},
+		{"the quota was raised", 2 << 30, 8 << 30, false},
+		{"the quota was lowered", 3 << 30, 2 << 30, true},
+		{"too large for the default, so it has no limit", 3 << 30, 0, false},
+	} {
+		h := Host{Name: "h1", Reachable: true, Facts: fitness.Facts{K3sDatabase: &fitness.K3sDatabase{Size: c.size, Quota: c.quota}}}
+		if got := (View{Hosts: []Host{h}}).StoppedByQuota(); (len(got) > 0) != c.want {
+			t.Errorf("%s: %v", c.name, got)
+		}
+	}
+}
