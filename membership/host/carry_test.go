@@ -179,6 +179,19 @@ func TestOnlyTheLastValueOfAnEtcdArgumentCounts(t *testing.T) {
 	}
 }
 
+// The owner raises the quota while the host votes, and again while it does not.
+func TestRaisedQuotaGoesWithTheVote(t *testing.T) {
+	in := newIncoming(t, newK3sFiles(t, "config.yaml", "etcd-arg: [quota-backend-bytes=2]").bundle())
+	give(t, in.server(), in.start())
+	in.put("config.yaml.d/"+QuotaDropIn, "etcd-arg+: [quota-backend-bytes=4]")
+	give(t, in.server(), in.retire())
+	server := newK3sFiles(t, "config.yaml", "etcd-arg: [quota-backend-bytes=8]").bundle()
+	plan := membership.PlanCarry(in.bundle().Facts(), []membership.CarrySource{{Host: "h1", Settings: server.Facts()}})
+	if r := plan.Refusal("h4"); r != nil || !slices.Contains(plan.Carry, "etcd-arg=quota-backend-bytes") {
+		t.Errorf("its next vote would carry %v, or be refused: %v", plan.Carry, r)
+	}
+}
+
 // Dedicated etcd servers need no disable list. The new server must not install Traefik because of them.
 func TestEtcdOnlyServersResetNothing(t *testing.T) {
 	in := newIncoming(t, newK3sFiles(t, "config.yaml", "disable-apiserver: true\netcd-arg: a=1").bundle())

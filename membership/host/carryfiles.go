@@ -25,6 +25,10 @@ const (
 	partialManifest = ".suffrage-partial"
 )
 
+// QuotaDropIn is where Suffrage tells the owner to raise etcd's quota. It sorts after carriedFile and the owner's usual
+// drop-ins, because the last value counts. It goes with the vote, or it would override what the next vote brings.
+const QuotaDropIn = "zz-suffrage-quota.yaml"
+
 // receipt says what was carried to this host. It is written before everything else and removed last.
 type receipt struct {
 	Operation string `json:"operation"`
@@ -145,15 +149,17 @@ func (k *K3s) CarriedPaths() (paths []string) {
 // that is no server.
 func (k *K3s) RemoveCarried() error { return k.removeCarried(fileStore{}) }
 
-// removeCarried removes all that was carried to this host, except manifests that the owner has changed.
+// removeCarried removes all that was carried to this host, and QuotaDropIn. It keeps manifests that the owner has changed.
 func (k *K3s) removeCarried(f fileStore) error {
 	if k == nil {
 		return nil
 	}
 	dir := k.carriedStore(f)
-	if _, err := os.Lstat(filepath.Join(k.Config, carriedFile)); err == nil {
-		if err := (fileStore{path: k.Config, crashHook: f.crashHook}).removeFile(carriedFile); err != nil {
-			return err
+	for _, name := range []string{carriedFile, QuotaDropIn} {
+		if _, err := os.Lstat(filepath.Join(k.Config, name)); err == nil {
+			if err := (fileStore{path: k.Config, crashHook: f.crashHook}).removeFile(name); err != nil {
+				return err
+			}
 		}
 	}
 	if _, err := os.Lstat(dir.path); err != nil {
