@@ -1,10 +1,12 @@
 package action
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"suffrage/internal/datastore/database"
 	"suffrage/internal/fleet"
@@ -43,14 +45,14 @@ func (a *RepairDatabase) Apply(ctx context.Context, f *fleet.Client) (view.Repai
 func (a *RepairDatabase) Prepare(ctx context.Context, f *fleet.Client, _ StateFunc) (p Preview, _ Commit[view.Repair], err error) {
 	c, err := f.Database(ctx)
 	if err != nil {
-		return p, nil, view.AdviseOnRestarts(err, f.Settings, membership.View{})
+		return p, nil, view.AdviseOnRestarts(err, f.Settings, withK3sHosts(ctx, f, membership.View{}))
 	}
 	defer c.Close()
 	plan, err := c.Plan(ctx)
 	if errors.Is(err, database.ErrNotFull) {
-		return p, nil, ErrNothingToDo
+		return p, nil, cmp.Or(checkAbsentServers(ctx, f, c.View, plan), ErrNothingToDo)
 	} else if err != nil {
-		return p, nil, view.AdviseOnRestarts(fmt.Errorf("nothing was changed: %w", err), f.Settings, c.View)
+		return p, nil, view.AdviseOnRestarts(fmt.Errorf("nothing was changed: %w", err), f.Settings, withK3sHosts(ctx, f, c.View))
 	}
 	compacts := plan.DropTo > 0
 	if compacts && a.shown.DropTo > 0 { // a second plan drops no more history than the operator has seen
@@ -65,10 +67,32 @@ func (a *RepairDatabase) Prepare(ctx context.Context, f *fleet.Client, _ StateFu
 	return p, func() (view.Repair, error) {
 		r, err := a.runRepair(ctx, f, plan)
 		if err != nil && plan.Full && ctx.Err() == nil {
-			err = view.AdviseOnRestarts(err, f.Settings, c.View)
+			err = view.AdviseOnRestarts(err, f.Settings, withK3sHosts(ctx, f, c.View))
 		}
 		return r, err
 	}, nil
+}
+
+// checkAbsentServers returns an error if a K3s server is full that the repair cannot reach.
+func checkAbsentServers(ctx context.Context, f *fleet.Client, v membership.View, plan database.Plan) error {
+	if len(plan.Absent) == 0 {
+		return nil
+	}
+	if v = withK3sHosts(ctx, f, v); len(v.StoppedByQuota()) == 0 {
+		return nil
+	}
+	err := fmt.Errorf("nothing was changed: etcd does not answer on %s, and the other members have room", strings.Join(plan.Absent, ", "))
+	return view.AdviseOnRestarts(err, f.Settings, v)
+}
+
+// withK3sHosts adds the reports of the agents beside K3s to a view. They know the databases while etcd is down.
+func withK3sHosts(ctx context.Context, f *fleet.Client, v membership.View) membership.View {
+	if f.Key != nil && f.Settings.Distro().Embedded {
+		defer f.Progress.IfSlow("Asking the agents")()
+		in, _ := f.NewGatherer(nil).Gather(ctx) // without hosts, the advice is more general
+		v.Hosts = in.View.Hosts
+	}
+	return v
 }
 
 // runRepair carries a plan out, and adds the repair to the history.

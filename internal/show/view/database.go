@@ -3,6 +3,7 @@ package view
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -82,9 +83,20 @@ func ReadDatabase(ctx context.Context, cfg settings.Settings, c *database.Cluste
 	case d.Overhead > fullest.DBInUse/2:
 		d.Next = append(d.Next, "older revisions fill it: find out who writes so often, or let etcd compact sooner")
 	default:
-		d.Next = append(d.Next, remedy.DeleteOrRaise(d.Prefixes, false, remedy.RaiseQuota(cfg, fullest.DBSize, fullest.Quota, false))...)
+		d.Next = append(d.Next, remedy.DeleteOrRaise(d.Prefixes, false, remedy.RaiseQuota(cfg, sizesOf(c.View), false))...)
 	}
 	return d, nil
+}
+
+// sizesOf sums up what etcd and the agents say about the databases.
+func sizesOf(v membership.View) (sizes remedy.Sizes) {
+	for _, m := range v.Members {
+		sizes.Add(m.DBSize, m.Quota)
+	}
+	for _, h := range v.Hosts {
+		sizes.Add(h.DatabaseOnDisk())
+	}
+	return sizes
 }
 
 func liveBytes(prefixes []database.Prefix) (n int64) {
@@ -196,25 +208,19 @@ type Repair struct {
 func NewRepair(cfg settings.Settings, done database.Repaired, prefixes []database.Prefix) Repair {
 	r := Repair{Repaired: done, Prefixes: prefixes, Next: []string{}}
 	slices.SortStableFunc(r.Members, func(a, b database.RepairedMember) int { return cmp.Compare(a.Name, b.Name) })
-	var size, quota int64 // the largest size, and the smallest quota
+	var sizes remedy.Sizes
 	for _, m := range done.Members {
-		if size = max(size, m.Size); quota == 0 || m.Quota > 0 && m.Quota < quota {
-			quota = m.Quota
-		}
+		sizes.Add(m.Size, m.Quota)
 		if m.Obstacle != "" && !m.Room {
 			r.Next = append(r.Next, m.Name+" was not defragmented: "+m.Obstacle+" (docs/4-operate/database.md#repair)")
 		}
 	}
 	switch {
 	case !done.Writable:
-		if len(done.Plan.Absent) > 0 {
-			first := "first start " + strings.Join(done.Plan.Absent, ", ") + ", or a restart can cost the quorum"
-			if cfg.Distro().Embedded {
-				first += "; if K3s keeps restarting there, raise the quota there first"
-			}
-			r.Next = append(r.Next, first)
+		if len(done.Plan.Absent) > 0 && !cfg.Distro().Embedded { // a full K3s cannot start, so its remedy has another order
+			r.Next = append(r.Next, "first start "+strings.Join(done.Plan.Absent, ", ")+", or a restart can cost the quorum")
 		}
-		raise, again := remedy.RaiseQuota(cfg, size, quota, true), fmt.Sprintf("then: %s", advice.Run("suffrage db repair"))
+		raise, again := remedy.RaiseQuota(cfg, sizes, true), fmt.Sprintf("then: %s", advice.Run("suffrage db repair"))
 		remedies := remedy.DeleteOrRaise(prefixes, true, raise)
 		if slices.ContainsFunc(done.Members, func(m database.RepairedMember) bool { return !m.Room && m.Obstacle != "" }) {
 			remedies = []string{"or raise the quota " + raise} // a deletion would not shrink the file
@@ -227,30 +233,27 @@ func NewRepair(cfg settings.Settings, done database.Repaired, prefixes []databas
 		r.Next = append(r.Next, remedy.Defragment(cfg))
 	case len(done.Plan.Absent) > 0:
 		r.Next = append(r.Next, absentMembers(done.Plan))
-	case cfg.Distro().OwnMember && done.Plan.DropTo == 0 && quota > 0:
+	case cfg.Distro().OwnMember && done.Plan.DropTo == 0 && sizes.LowestQuota() > 0:
 		r.Next = append(r.Next, fmt.Sprintf("if you raised the quota, give it to later voters too:\n    %s",
-			advice.Run("suffrage config set %s %s", settings.KeyQuota, config.Size(quota))))
+			advice.Run("suffrage config set %s %s", settings.KeyQuota, config.Size(sizes.LowestQuota()))))
 	}
 	return r
 }
 
-// AdviseOnRestarts adds a way out to the error of a repair of K3s's embedded etcd. v is what the repair has seen.
-//
-// K3s exits when it cannot renew its leases, and at each start if it cannot save its bootstrap data. So a full
-// database keeps restarting servers, and etcd may never run for long enough. A higher quota needs no etcd.
+// AdviseOnRestarts adds a way out to the error of a repair, if a full database may be restarting K3s. etcd may then
+// never run for long enough, but a higher quota needs no etcd. v is what etcd and the agents have said.
 func AdviseOnRestarts(err error, cfg settings.Settings, v membership.View) error {
-	if !cfg.Distro().Embedded {
-		return err
-	}
-	var size, quota int64
-	for _, m := range v.Members {
-		if m.NearlyFull() {
-			size, quota = max(size, m.DBSize), max(quota, m.Quota)
-		}
-	}
-	next := `if K3s logs "database space exceeded", it keeps restarting: try again until etcd answers (docs/4-operate/database.md#k3s-keeps-restarting)`
-	if size > 0 {
-		next = "K3s keeps restarting while its database is full. If that stops the repair, raise the quota " + remedy.RaiseQuota(cfg, size, quota, true)
+	isOtherAlarm := func(a membership.Alarm) bool { return a.Kind != "NOSPACE" }
+	var next string
+	switch full := v.StoppedByQuota(); {
+	case !cfg.Distro().Embedded, errors.Is(err, database.ErrUnsafe), slices.ContainsFunc(v.Alarms, isOtherAlarm):
+		return err // a restart would not help, or is as unsafe as the repair
+	case len(full) > 0:
+		next = "K3s keeps restarting while its database is full, as on " + strings.Join(full, ", ") + ". Raise the quota " + remedy.RaiseQuota(cfg, sizesOf(v), true)
+	case slices.ContainsFunc(v.Members, membership.Member.NearlyFull):
+		next = "K3s keeps restarting while its database is full. If that stops the repair, raise the quota " + remedy.RaiseQuota(cfg, sizesOf(v), true)
+	default: // the alarm of another member stops a server too, even if its own file has room
+		next = `if K3s logs "database space exceeded", it keeps restarting: try again until etcd answers (docs/4-operate/database.md#k3s-keeps-restarting)`
 	}
 	return fmt.Errorf("%w\n%s", err, wrapFirstLine("→ "+next))
 }

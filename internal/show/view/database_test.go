@@ -2,10 +2,13 @@ package view
 
 import (
 	"errors"
+	"fmt"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
 
+	"suffrage/fitness"
 	"suffrage/internal/datastore/database"
 	"suffrage/internal/fleet/settings"
 	"suffrage/internal/rules/distro"
@@ -39,23 +42,36 @@ func TestDatabaseStatus(t *testing.T) {
 func TestAdviseOnRestarts(t *testing.T) {
 	const gib = 1 << 30
 	stopped := errors.New("the repair stopped")
-	member := func(size, quota int64) membership.Member { return membership.Member{DBSize: size, Quota: quota} }
+	members := func(size, quota int64, alarms ...membership.Alarm) membership.View {
+		return membership.View{Members: []membership.Member{{DBSize: size, Quota: quota}, {}}, Alarms: alarms}
+	}
+	agents := func(quotas ...int64) (v membership.View) {
+		for i, quota := range quotas {
+			facts := fitness.Facts{K3sDatabase: &fitness.K3sDatabase{Size: 2 * gib, Quota: quota}}
+			v.Hosts = append(v.Hosts, membership.Host{Name: fmt.Sprint("h", i+1), Reachable: true, Facts: facts})
+		}
+		return v
+	}
 	for _, c := range []struct {
-		name    string
-		members []membership.Member
-		want    string
+		name string
+		err  error
+		view membership.View
+		want string // a pattern
 	}{
-		{"no etcd answers", nil, "try again until etcd answers"},
-		{"the full server is away", []membership.Member{member(gib, 8*gib), {}}, "try again until etcd answers"},
-		{"one server is still full", []membership.Member{member(gib, 8*gib), member(8*gib, 8*gib)}, "[quota-backend-bytes=17179869184]"},
-		{"an etcd that reports no quota", []membership.Member{member(2*gib, 0)}, "[quota-backend-bytes=4294967296]"},
+		{"nothing answers", stopped, membership.View{}, "try again until etcd answers"},
+		{"the full server is away, and has no agent", stopped, members(gib, 8*gib), "try again until etcd answers"},
+		{"one server is still full", stopped, members(8*gib, 8*gib), "start any that is off.*bytes=17179869184]"},
+		{"an etcd that reports no quota", stopped, members(2*gib, 0), "bytes=4294967296]"},
+		{"only agents answer", stopped, agents(4*gib, 0, 0), "as on h2, h3.*bytes=4294967296]"},
+		{"the agents see room", stopped, agents(4*gib, 4*gib), "try again until etcd answers"},
+		{"a voter is in maintenance", database.ErrUnsafe, members(gib, gib), "^it is not safe$"},
+		{"the data differ", stopped, members(gib, gib, membership.Alarm{Kind: "CORRUPT"}), "^the repair stopped$"},
 	} {
-		v := membership.View{Members: c.members}
-		err := AdviseOnRestarts(stopped, settings.DefaultFor(distro.K3s), v)
-		if !errors.Is(err, stopped) || !strings.Contains(strings.Join(strings.Fields(err.Error()), " "), c.want) {
+		err := AdviseOnRestarts(c.err, settings.DefaultFor(distro.K3s), c.view)
+		if !errors.Is(err, c.err) || !regexp.MustCompile(c.want).MatchString(strings.Join(strings.Fields(err.Error()), " ")) {
 			t.Errorf("%s: %v\nwant: %s", c.name, err, c.want)
 		}
-		if err := AdviseOnRestarts(stopped, settings.Default(), v); err != stopped {
+		if err := AdviseOnRestarts(c.err, settings.Default(), c.view); err != c.err {
 			t.Errorf("%s, without K3s: %v", c.name, err)
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/config"
 	"suffrage/internal/fleet/settings"
+	"suffrage/membership/host"
 )
 
 // Defragment says how to shrink a database that has free pages.
@@ -19,14 +20,35 @@ func Defragment(cfg settings.Settings) string {
 	return next
 }
 
-// RaiseQuota continues the words "raise the quota". While the database is full, no shared setting can be
-// written and no rollout can run.
-func RaiseQuota(cfg settings.Settings, size, quota int64, full bool) string {
+// Sizes sums up the databases of several members.
+type Sizes struct{ largest, lowestQuota, highestQuota int64 }
+
+// Add counts one database. A quota of 0 is unknown, and a negative one is no limit.
+func (s *Sizes) Add(size, quota int64) {
+	s.largest = max(s.largest, size)
+	if quota > 0 {
+		s.lowestQuota, s.highestQuota = min(cmp.Or(s.lowestQuota, quota), quota), max(s.highestQuota, quota)
+	}
+}
+
+// LowestQuota returns 0 if no quota is known.
+func (s Sizes) LowestQuota() int64 { return s.lowestQuota }
+
+// nextQuota gives every member room, and lowers no member's quota. It stays the same while the owner sets it on
+// one member after the other.
+func (s Sizes) nextQuota() int64 {
 	const step = 32 << 20
-	next := (2*cmp.Or(max(quota, 0), size) + step - 1) / step * step
-	for next < size+size/4 {
+	next := max(step, (2*cmp.Or(s.lowestQuota, s.largest)+step-1)/step*step)
+	for next < s.largest+s.largest/4 {
 		next *= 2
 	}
+	return max(next, s.highestQuota)
+}
+
+// RaiseQuota continues the words "raise the quota". While the database is full, no shared setting can be
+// written and no rollout can run.
+func RaiseQuota(cfg settings.Settings, sizes Sizes, full bool) string {
+	next := sizes.nextQuota()
 	pace := fmt.Sprintf("after the other. Wait each time until all answer again (%s)", advice.Run("suffrage db status --top 0"))
 	switch d := cfg.Distro(); {
 	case d.OwnMember && full:
@@ -37,12 +59,14 @@ func RaiseQuota(cfg settings.Settings, size, quota int64, full bool) string {
 			advice.Run("suffrage config set %s %s", settings.KeyQuota, config.Size(next)), advice.Run("suffrage rollout restart"))
 	case d.Embedded:
 		if full { // K3s exits again until every full server has the new quota
-			pace = fmt.Sprintf("after the other. Wait each time until it answers again (%s). K3s may keep restarting until all have the new quota",
+			pace = fmt.Sprintf("after the other. Begin with those that do not answer, and start any that is off. Otherwise a restart can cost the quorum. "+
+				"Wait each time until it answers again (%s). K3s may keep restarting until all have the new quota",
 				advice.Run("suffrage db status --top 0"))
 		}
-		return fmt.Sprintf("on one server %s:\n    %s\n    echo 'etcd-arg+: [quota-backend-bytes=%d]' |\n      %s\n    %s", pace,
-			advice.Sudo("mkdir -p %s", cfg.K3s.ConfigDir), next, advice.Sudo("tee %s/quota.yaml", cfg.K3s.ConfigDir),
-			advice.Sudo("systemctl restart --no-block %s", d.ServerUnit))
+		return fmt.Sprintf("on one server %s:\n    %s\n    echo 'etcd-arg+: [quota-backend-bytes=%d]' |\n      %s\n    %s\n"+
+			"  If K3s's command line sets a quota, change it there: it overrides this file.", pace,
+			advice.Sudo("mkdir -p %s", cfg.K3s.ConfigDir), next, advice.Sudo("tee %s/%s", cfg.K3s.ConfigDir, host.QuotaDropIn),
+			advice.Sudo("systemctl restart --no-block %s", d.ServerUnit).There())
 	}
 	return fmt.Sprintf("of one member %s. Restart its etcd with:\n    --quota-backend-bytes=%d", pace, next)
 }
