@@ -8,6 +8,7 @@ import (
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
@@ -89,8 +90,11 @@ func (s *server) run(ctx context.Context) error {
 	}
 	api := &apiServer{supervisor: s.up, etcd: client.Endpoints()}
 	kube.start("kube-apiserver", func(ctx context.Context) error {
-		if !s.usable(ctx) || s.o.DisableAPIServer {
+		if !s.usable(ctx) {
 			return nil
+		}
+		if err := s.saveBootstrap(ctx); err != nil || s.o.DisableAPIServer {
+			return err
 		}
 		if err := api.kubeconfig(); err != nil {
 			return err
@@ -142,6 +146,18 @@ func (s *server) etcd(ctx context.Context) error {
 		return err
 	}
 	return s.store.run(ctx)
+}
+
+// saveBootstrap fails if the database is full, as K3s's write at each start does. It stores nothing.
+func (s *server) saveBootstrap(ctx context.Context) error {
+	const key = "/bootstrap/double"
+	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
+	defer cancel()
+	_, err := s.client.Txn(ctx).If(clientv3.Compare(clientv3.Version(key), "<", 0)).Then(clientv3.OpPut(key, "")).Commit()
+	if errors.Is(err, rpctypes.ErrNoSpace) {
+		return fmt.Errorf("failed to save bootstrap data: %w", err)
+	}
+	return nil
 }
 
 // usable waits until etcd can be used from here: it answers, this server's member
