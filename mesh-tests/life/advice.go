@@ -109,10 +109,23 @@ func findRest(text string) string {
 	return ""
 }
 
-var quotaCommands = regexp.MustCompile(`(?m)^    sudo mkdir .*\n    echo 'etcd-arg.*\n.*\n    sudo systemctl restart .*$`)
+var quotaCommands = regexp.MustCompile(`(?m)^    .* mkdir .*\n    echo 'etcd-arg.*\n.*\n    .* restart .*$`)
 
 // findQuotaCommands returns the lines that raise the quota of one K3s server, or "".
 func findQuotaCommands(text string) string { return quotaCommands.FindString(text) }
+
+// translateQuotaCommands rewrites them for a server of the other kind, as docs/2-install/docker.md#commands says.
+func translateQuotaCommands(commands string, forDocker bool) string {
+	pairs := []string{
+		"sudo mkdir", "docker compose exec server mkdir",
+		"sudo tee", "docker compose exec -T server tee",
+		"sudo systemctl restart --no-block", "docker compose exec suffrage suffrage container service restart",
+	}
+	if !forDocker {
+		slices.Reverse(pairs)
+	}
+	return strings.NewReplacer(pairs...).Replace(commands)
+}
 
 // findJoinLines returns the printed lines that let a host join.
 func findJoinLines(text string) []string {

@@ -2,6 +2,7 @@ package life
 
 import (
 	"slices"
+	"strings"
 	"testing"
 )
 
@@ -54,9 +55,15 @@ func TestFindConfirmation(t *testing.T) {
 func TestFindQuotaCommands(t *testing.T) {
 	const commands = "    sudo mkdir -p /etc/k3s\n    echo 'etcd-arg+: [quota-backend-bytes=64]' |\n      sudo tee /etc/k3s/quota.yaml\n" +
 		"    sudo systemctl restart --no-block k3s"
-	text := "→ raise the quota:\n" + commands + "\n"
-	if got := findQuotaCommands(text); got != commands || len(findAdvice(text)) > 0 {
-		t.Errorf("got %q, and the single commands %v", got, findAdvice(text))
+	inDocker := translateQuotaCommands(commands, true)
+	for _, printed := range []string{commands, inDocker} {
+		text := "→ raise the quota:\n" + printed + "\n"
+		if got := findQuotaCommands(text); translateQuotaCommands(got, false) != commands || len(findAdvice(text)) > 0 {
+			t.Errorf("got %q, and the single commands %v", got, findAdvice(text))
+		}
+	}
+	if strings.Contains(inDocker, "sudo") {
+		t.Errorf("for Docker: %s", inDocker)
 	}
 }
 

@@ -149,8 +149,8 @@ func (l *life) fillDatabase(args) {
 	}))
 	desk := l.desk()
 	l.checkTruth(desk)
-	if l.lab.RealK3s {
-		time.Sleep(time.Minute) // the owner comes when K3s has lost its leases, and keeps restarting
+	if l.setup.has(embedded) && l.away == nil {
+		l.restartFullServers(desk)
 	}
 	l.command(desk, "sudo suffrage db repair --yes")
 }

@@ -58,6 +58,8 @@ type Machine interface {
 	InstallK3s(role, server string)
 	// ComposeK3s starts a K3s server in Docker, and adds Suffrage's container. The host's command suffrage runs in that.
 	ComposeK3s(server string)
+	// TypeInCompose runs a script in the folder of that server's Compose file.
+	TypeInCompose(script string) error
 	SetAddress(string)
 	// SetClock sets how far the clock of Suffrage's processes is ahead.
 	SetClock(ahead time.Duration)

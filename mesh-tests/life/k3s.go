@@ -56,16 +56,52 @@ func (l *life) installK3s(h *host, role, server string) {
 	h.InstallK3s(role, server)
 }
 
-// raiseQuota types the printed commands on one K3s server after the other.
-func (l *life) raiseQuota(commands string) {
-	const etcdPort = 2379
+const etcdPort = 2379
+
+// k3sServers returns the usable hosts with K3s's etcd, first those on which it does not listen. It needs no quorum.
+func (l *life) k3sServers() []*host {
+	var silent, listening []*host
 	for _, h := range l.members() {
-		if _, err := h.sh("test -d /var/lib/rancher/k3s/server/db/etcd/member"); err != nil || h.inDocker {
+		if !h.usable() {
 			continue
 		}
+		switch _, err := h.sh("test -d /var/lib/rancher/k3s/server/db/etcd/member"); {
+		case err != nil:
+		case h.Listens(etcdPort):
+			listening = append(listening, h)
+		default:
+			silent = append(silent, h)
+		}
+	}
+	return append(silent, listening...)
+}
+
+// restartFullServers does at once what K3s does within minutes when its database is full: each server loses a lease
+// and exits. Status then has to name the cause. The servers may also run again, if a file has stopped just below its quota.
+func (l *life) restartFullServers(desk *host) {
+	for _, h := range l.k3sServers() {
+		l.terminal(h, "sudo systemctl restart "+when(!h.inDocker, "--no-block ")+"k3s", nil)
+	}
+	var said string
+	err := within(time.Minute, func() error {
+		said = strings.Join(strings.Fields(l.printStatus(desk).printed), " ")
+		return failIf(!strings.Contains(said, "K3s cannot run on"), "status does not say that the database stops K3s")
+	})
+	if err != nil && strings.Contains(said, "gone for good") {
+		l.violate(adviceWorks, "on %s %v: %s", desk.Name(), err, said)
+	}
+}
+
+// raiseQuota types the printed commands on one K3s server after the other.
+func (l *life) raiseQuota(commands string) {
+	for _, h := range l.k3sServers() {
 		l.note("as advised, on %s: raise the quota", h.Name())
-		_, err := h.sh("set -e\n" + strings.ReplaceAll(commands, "sudo ", ""))
-		l.must(err)
+		if script := translateQuotaCommands(commands, h.inDocker); h.inDocker {
+			l.must(h.TypeInCompose(script))
+		} else {
+			_, err := h.sh("set -e\n" + strings.ReplaceAll(script, "sudo ", ""))
+			l.must(err)
+		}
 		for began := time.Now(); time.Since(began) < time.Minute; {
 			if pauseSince(began); h.Listens(etcdPort) {
 				break

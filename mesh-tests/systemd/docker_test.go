@@ -56,8 +56,8 @@ func bootDocker(t *testing.T, host, address, programs string) dockerHost {
 		d.addScriptToImage()
 	}
 	d.put("/root/k3s/bin/k3s", strings.NewReplacer("DIR", programs, "systemd-notify --ready; ", "").Replace(k3sStandIn))
-	d.sh("/root/k3s", `chmod +x bin/k3s; mkdir -m 1777 tmp; cp --parents -L /bin/sh $(ldd /bin/sh | grep -o '/[^ ]*') .; tar -c . |
-		docker import -c 'ENTRYPOINT ["/bin/k3s"]' - rancher/k3s:test`)
+	d.sh("/root/k3s", `chmod +x bin/k3s; mkdir -m 1777 tmp; for p in /bin/sh /bin/mkdir /bin/tee; do cp --parents -L $p $(ldd $p | grep -o '/[^ ]*') .; done
+		tar -c . | docker import -c 'ENTRYPOINT ["/bin/k3s"]' - rancher/k3s:test`)
 	d.sh("/", "docker network create -d macvlan -o parent=eth0 --subnet "+mesh+"0/24 --gateway "+mesh+"254 mesh")
 	return d
 }

@@ -171,3 +171,8 @@ func (h *lifeHost) ComposeK3s(server string) {
 		ln -sr /srv/docker/volumes/` + h.Name() + `_suffrage-data/_data /var/lib/suffrage
 		docker compose up -d`)
 }
+
+func (h *lifeHost) TypeInCompose(script string) error {
+	_, err := project{d: dockerHost{machine: h.m}, name: h.Name()}.try(script)
+	return err
+}
