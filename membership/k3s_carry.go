@@ -124,7 +124,7 @@ func (p CarryPlan) Refusal(host string) *Refusal {
 	switch {
 	case len(p.Disputed) > 0:
 		return new(owner(NotQualified, "", "the K3s servers disagree on: "+strings.Join(p.Disputed, ", "),
-			"make these equal on all servers; K3s's config.yaml.d/suffrage-carried.yaml overrides config.yaml"+page))
+			"make these equal on all servers; the files in K3s's config.yaml.d, such as suffrage-carried.yaml, override config.yaml"+page))
 	case len(p.Manual) > 0:
 		return new(owner(NotQualified, "",
 			"it lacks K3s settings of the servers that Suffrage does not know or cannot carry: "+strings.Join(p.Manual, ", "),

@@ -180,7 +180,7 @@ func TestOnlyTheLastValueOfAnEtcdArgumentCounts(t *testing.T) {
 }
 
 // The owner raises the quota while the host votes, and again while it does not.
-func TestRaisedQuotaGoesWithTheVote(t *testing.T) {
+func TestRaisedQuotaIsDeletedWithTheVote(t *testing.T) {
 	in := newIncoming(t, newK3sFiles(t, "config.yaml", "etcd-arg: [quota-backend-bytes=2]").bundle())
 	give(t, in.server(), in.start())
 	in.put("config.yaml.d/"+QuotaDropIn, "etcd-arg+: [quota-backend-bytes=4]")

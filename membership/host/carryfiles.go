@@ -26,7 +26,8 @@ const (
 )
 
 // QuotaDropIn is where Suffrage tells the owner to raise etcd's quota. It sorts after carriedFile and the owner's usual
-// drop-ins, because the last value counts. It goes with the vote, or it would override what the next vote brings.
+// drop-ins, because the last value counts. Suffrage deletes it when the host loses its vote. Otherwise it would override
+// the quota that comes with the next vote.
 const QuotaDropIn = "zz-suffrage-quota.yaml"
 
 // receipt says what was carried to this host. It is written before everything else and removed last.
