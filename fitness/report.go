@@ -85,7 +85,8 @@ type Facts struct {
 	K3sSettings map[string]string `json:"k3s_settings,omitzero"`
 	// K3sCarry is what its server would pass on to a new server. It is absent if the agent cannot carry settings.
 	K3sCarry *K3sCarry `json:"k3s_carry,omitempty"`
-	// K3sDatabase is known even while the server does not run. It is absent on a host without etcd's data.
+	// K3sDatabase is the size and the quota of the embedded etcd's database, also while the server does not run. It is
+	// absent on a host without etcd's data.
 	K3sDatabase *K3sDatabase `json:"k3s_database,omitempty"`
 	// ScheduledSnapshot is the next one of the host's schedule.
 	ScheduledSnapshot *ScheduledSnapshot `json:"scheduled_snapshot,omitempty"`
@@ -147,7 +148,7 @@ type K3sCarry struct {
 type K3sDatabase struct {
 	// Size is the size of the file, in bytes. etcd extends the file ahead of time, by up to 16 MiB.
 	Size int64 `json:"size"`
-	// Quota is the quota that K3s would start with, in bytes; absent if etcd's default applies.
+	// Quota is the quota that K3s would start with, in bytes. It is absent for etcd's default, and negative for no limit.
 	Quota int64 `json:"quota,omitempty"`
 }
 

@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -100,13 +101,13 @@ var repairAdvice = advice.Textf("make room and clear the alarm: %s", advice.Sudo
 const largestWrite = 2 << 20
 
 // DatabaseOnDisk returns the size and the quota of a K3s server's database, as its agent reports them. It needs
-// no etcd. Both are 0 if they are unknown.
+// no etcd. Both are 0 if they are unknown. A negative quota is no limit.
 func (h Host) DatabaseOnDisk() (size, quota int64) {
 	d := h.Facts.K3sDatabase
 	if d == nil || !h.Reachable {
 		return 0, 0
 	}
-	return d.Size, Member{DBSize: d.Size, Quota: d.Quota}.LikelyQuota()
+	return d.Size, cmp.Or(d.Quota, defaultQuota)
 }
 
 // StoppedByQuota returns the K3s servers that do not serve, and whose database file has reached its quota.
@@ -116,7 +117,8 @@ func (h Host) DatabaseOnDisk() (size, quota int64) {
 func (v View) StoppedByQuota() []string {
 	return v.hostsThat(func(h Host) bool {
 		size, quota := h.DatabaseOnDisk()
-		mayVote := len(v.Members) == 0 || v.voterOn(h.Name) != nil
+		isFenced := h.server() != nil && h.server().Barred()
+		mayVote := len(v.Members) == 0 && !isFenced || v.voterOn(h.Name) != nil
 		return quota > 0 && size >= quota-largestWrite && mayVote && !v.voterAnswers(h.Name)
 	})
 }

@@ -28,6 +28,8 @@ func guardVoters(in Inputs) []Refusal {
 			out = append(out, owner(UnstartedMember, m.ID,
 				"the voter at "+strings.Join(m.PeerURLs, ", ")+" has never started, but it counts for the quorum",
 				advice.Textf("start its etcd, or remove it: %s", advice.Run("etcdctl member remove %s", m.ID))))
+		case !m.Responding && slices.Contains(in.View.StoppedByQuota(), m.Host):
+			out = append(out, silentVoterRefusal(in, m.Label(), etcdProgram, m.Error, m.Since, fullServersAdvice([]string{m.Host})))
 		case !m.Responding:
 			out = append(out, silentVoterRefusal(in, m.Label(), etcdProgram, m.Error, m.Since,
 				advice.Textf("bring %s back; %s (docs/reference/refusals.md#voter-down)", m.Label(), in.goneVoterAdvice(m.Label()))))

@@ -41,11 +41,12 @@ func (r Refusal) lastingAdvice(in Inputs) advice.Text {
 		if in.View.QuorumState() == QuorumServing { // a reset would give up a cluster that works
 			return advice.From("etcd works, so repair the read that fails (docs/reference/refusals.md#membership-unknown)")
 		}
-		if full := in.View.StoppedByQuota(); len(full) > 0 {
-			return fullServersAdvice(full)
-		}
-		return advice.Textf("bring the voters back; if most are gone for good: %s (docs/5-trouble/recovery.md)",
+		next := advice.Textf("bring the voters back; if most are gone for good: %s (docs/5-trouble/recovery.md)",
 			advice.Sudo("suffrage cluster reset"))
+		if full := in.View.StoppedByQuota(); len(full) > 0 {
+			next = advice.Textf("%s; also, bring back any voter that is off (docs/5-trouble/recovery.md)", fullServersAdvice(full))
+		}
+		return next
 	case SamplesMissing:
 		return advice.Textf("%s; then %s", explain, agentLog.On(hosts))
 	case NoCandidate:

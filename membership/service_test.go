@@ -145,7 +145,7 @@ func TestServiceNamesTheFullDatabaseOfK3s(t *testing.T) {
 		{"aao", false, "gone for good", "quota"},
 		{"xxx", false, "cluster reset", "quota"},
 	} {
-		in := Inputs{Policy: Policy{Flavour: K3s}}
+		in := Inputs{Now: time.Date(2026, 3, 2, 12, 0, 0, 0, time.UTC), Policy: Policy{Flavour: K3s}}
 		v, serves := &in.View, strings.Contains(c.servers, "a")
 		if !serves {
 			v.Unanswered, v.Error = true, "nothing listens"
@@ -161,15 +161,20 @@ func TestServiceNamesTheFullDatabaseOfK3s(t *testing.T) {
 			}
 			v.Hosts = append(v.Hosts, h)
 			if serves {
-				v.Members = append(v.Members, Member{ID: h.Name, Name: h.Name, Host: h.Name, Responding: letter == 'a'})
+				v.Members = append(v.Members, Member{ID: h.Name, Name: h.Name, Host: h.Name, Responding: letter == 'a', Since: in.Now.Add(-time.Hour)})
 			}
 		}
 		if next := ServiceOf(in).Next; !strings.Contains(next, c.want) || strings.Contains(next, c.without) {
 			t.Errorf("%s: %s\nwant %q, and not %q", c.servers, next, c.want, c.without)
 		}
 		later := Refusal{Code: MembershipUnknown}.lastingAdvice(in).Plain()
-		if strings.Contains(later, "cluster reset") != (c.servers == "xxx") {
+		if strings.Contains(later, "cluster reset") != (c.servers == "xxx") || !serves && !strings.Contains(later, "bring ") {
 			t.Errorf("%s, after an hour: %s", c.servers, later)
+		}
+		for _, r := range guardVoters(in) {
+			if strings.Contains(r.Next, "db repair") != (c.servers == "aaf") {
+				t.Errorf("%s: %s: %s", c.servers, r, r.Next)
+			}
 		}
 	}
 }
@@ -185,11 +190,16 @@ func TestStoppedByQuota(t *testing.T) {
 		{"compacted, with an old alarm (k3s-io/k3s#4787)", 357355520, 8 << 30, false},
 		{"the quota was raised", 2 << 30, 8 << 30, false},
 		{"the quota was lowered", 3 << 30, 2 << 30, true},
-		{"too large for the default, so it has no limit", 3 << 30, 0, false},
+		{"restored without its raised quota", 3 << 30, 0, true},
+		{"it has no limit", 3 << 30, -1, false},
 	} {
 		h := Host{Name: "h1", Reachable: true, Facts: fitness.Facts{K3sDatabase: &fitness.K3sDatabase{Size: c.size, Quota: c.quota}}}
 		if got := (View{Hosts: []Host{h}}).StoppedByQuota(); (len(got) > 0) != c.want {
 			t.Errorf("%s: %v", c.name, got)
+		}
+		h.Facts.Server = &fitness.ServerFacts{Fenced: true}
+		if got := (View{Hosts: []Host{h}}).StoppedByQuota(); len(got) > 0 {
+			t.Errorf("%s: the old data of a fenced host count", c.name)
 		}
 	}
 }

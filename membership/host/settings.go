@@ -93,18 +93,23 @@ const maxElectionMillis = 50_000
 
 // ElectionTimeout returns the election timeout that etcd-arg sets, or 0.
 func (s Settings) ElectionTimeout() time.Duration {
-	return time.Duration(s.etcdNumber("election-timeout", maxElectionMillis)) * time.Millisecond
+	return time.Duration(s.etcdNumber("election-timeout", 1, maxElectionMillis)) * time.Millisecond
 }
 
 // Quota returns the quota in bytes that etcd-arg sets, or 0.
-func (s Settings) Quota() int64 { return s.etcdNumber("quota-backend-bytes", math.MaxInt64) }
+func (s Settings) Quota() int64 { return max(s.QuotaArgument(), 0) }
 
-// etcdNumber returns a number from 1 to most that etcd-arg sets, or 0. K3s splits each argument at
+// QuotaArgument returns the quota as etcd reads it: 0 is its default, and a negative number is no limit.
+func (s Settings) QuotaArgument() int64 {
+	return s.etcdNumber("quota-backend-bytes", math.MinInt64, math.MaxInt64)
+}
+
+// etcdNumber returns a number from least to most that etcd-arg sets, or 0. K3s splits each argument at
 // the first "=", and the last one counts (ToConfigFile in pkg/daemons/executor).
-func (s Settings) etcdNumber(name string, most int64) (number int64) {
+func (s Settings) etcdNumber(name string, least, most int64) (number int64) {
 	for _, arg := range s["etcd-arg"] {
 		key, value, _ := strings.Cut(strings.TrimLeft(arg.Value, "-"), "=")
-		if n, err := strconv.ParseInt(value, 10, 64); key == name && err == nil && n > 0 && n <= most {
+		if n, err := strconv.ParseInt(value, 10, 64); key == name && err == nil && n >= least && n <= most {
 			number = n
 		}
 	}

@@ -81,7 +81,7 @@ func TestTellsDatabaseOfStoppedK3s(t *testing.T) {
 		K3sStarted:   func(context.Context) (time.Time, error) { return time.Time{}, nil },
 		DatabaseSize: func() int64 { return size },
 		K3sSettings: func(context.Context) (host.Settings, error) {
-			return host.Settings{"etcd-arg": {{Value: "quota-backend-bytes=64"}}}, nil
+			return host.Settings{"etcd-arg": {{Value: "quota-backend-bytes=64"}, {Value: "quota-backend-bytes=-1"}}}, nil
 		},
 	}}
 	told := func(onDisk int64) (d *fitness.K3sDatabase) {
@@ -92,7 +92,7 @@ func TestTellsDatabaseOfStoppedK3s(t *testing.T) {
 		w.store.updateFacts(func(f *fitness.Facts) { d = f.K3sDatabase })
 		return d
 	}
-	if d := told(70); d == nil || *d != (fitness.K3sDatabase{Size: 70, Quota: 64}) {
+	if d := told(70); d == nil || *d != (fitness.K3sDatabase{Size: 70, Quota: -1}) {
 		t.Errorf("with a database: %+v", d)
 	}
 	if d := told(0); d != nil {

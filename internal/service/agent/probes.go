@@ -221,7 +221,7 @@ func (a *Agent) readK3s(ctx context.Context, _ time.Duration) error {
 	if a.o.K3sSettings != nil {
 		settings, readErr := a.o.K3sSettings(ctx)
 		if readErr == nil { // otherwise the last known ones count, and a standby is not prepared
-			database := a.readK3sDatabase(settings.Quota())
+			database := a.readK3sDatabase(settings.QuotaArgument())
 			a.store.updateFacts(func(f *fitness.Facts) { f.K3sSettings, f.K3sDatabase = settings.ClusterWide(), database })
 			a.member.configuredElection.Store(int64(settings.ElectionTimeout()))
 		}

@@ -25,8 +25,8 @@ func factsProblem(f *fitness.Facts, now int64) string {
 		return fmt.Sprintf("its agent started at %d and its K3s at %d, after the report's %d", f.Started, f.K3sStarted, now)
 	case f.MemoryTotal < 0 || f.DiskFree < 0:
 		return "less than nothing of memory or disk"
-	case f.K3sDatabase != nil && (f.K3sDatabase.Size < 0 || f.K3sDatabase.Size > maxDatabase || f.K3sDatabase.Quota < 0):
-		return fmt.Sprintf("its database has %d bytes, and a quota of %d", f.K3sDatabase.Size, f.K3sDatabase.Quota)
+	case f.K3sDatabase != nil && (f.K3sDatabase.Size < 0 || f.K3sDatabase.Size > maxDatabase):
+		return fmt.Sprintf("its database has %d bytes", f.K3sDatabase.Size)
 	case f.OverlayExpires < 0 || f.OverlayExpires > now+MaxExpiry:
 		return fmt.Sprintf("its key of the overlay ends at %d", f.OverlayExpires)
 	case f.CertificateExpires < 0 || f.CertificateExpires > now+MaxExpiry:
