@@ -38,7 +38,7 @@ func (l *life) enter(h *host, line string, step *Step) result {
 		r = l.terminal(h, line+flag, step)
 	}
 	l.intent.note(line, r.ok())
-	if commands := findQuotaCommands(r.printed); commands != "" && !r.ok() && !r.disturbed {
+	if commands := findQuotaCommands(r.printed); commands != "" && runs(line, "db repair") && !r.disturbed {
 		l.raiseQuota(commands)
 	}
 	if !r.ok() {

@@ -73,7 +73,7 @@ func (a *RepairDatabase) Prepare(ctx context.Context, f *fleet.Client, _ StateFu
 	}, nil
 }
 
-// checkAbsentServers returns an error if a K3s server is full that the repair cannot reach.
+// checkAbsentServers returns an error if the repair cannot reach a full K3s server.
 func checkAbsentServers(ctx context.Context, f *fleet.Client, v membership.View, plan database.Plan) error {
 	if len(plan.Absent) == 0 {
 		return nil
@@ -120,5 +120,9 @@ func (a *RepairDatabase) runRepair(ctx context.Context, f *fleet.Client, plan da
 			f.Progress.Printf("warning: the history does not show this repair: %v", err)
 		}
 	}
-	return view.NewRepair(f.Settings, done, prefixes), nil
+	v := c.View
+	if !done.Writable || len(plan.Absent) > 0 {
+		v = withK3sHosts(ctx, f, v)
+	}
+	return view.NewRepair(f.Settings, done, prefixes, v), nil
 }

@@ -204,11 +204,11 @@ type Repair struct {
 	Next     []string          `json:"next"`
 }
 
-// NewRepair adds the next steps to a repair's result.
-func NewRepair(cfg settings.Settings, done database.Repaired, prefixes []database.Prefix) Repair {
+// NewRepair adds the next steps to a repair's result. v has the members that it began with, and may have K3s's hosts.
+func NewRepair(cfg settings.Settings, done database.Repaired, prefixes []database.Prefix, v membership.View) Repair {
 	r := Repair{Repaired: done, Prefixes: prefixes, Next: []string{}}
 	slices.SortStableFunc(r.Members, func(a, b database.RepairedMember) int { return cmp.Compare(a.Name, b.Name) })
-	var sizes remedy.Sizes
+	sizes, stopped := sizesOf(membership.View{Hosts: v.Hosts}), v.StoppedByQuota()
 	for _, m := range done.Members {
 		sizes.Add(m.Size, m.Quota)
 		if m.Obstacle != "" && !m.Room {
@@ -229,6 +229,9 @@ func NewRepair(cfg settings.Settings, done database.Repaired, prefixes []databas
 			again += ", with the same flags"
 		}
 		r.Next = append(append(r.Next, remedies...), again)
+	case len(stopped) > 0:
+		r.Next = append(r.Next, "the database is still full on "+strings.Join(stopped, ", ")+", which may raise the alarm again. "+
+			"If K3s keeps restarting there, raise the quota "+remedy.RaiseQuota(cfg, sizes, true))
 	case !done.Plan.Full:
 		r.Next = append(r.Next, remedy.Defragment(cfg))
 	case len(done.Plan.Absent) > 0:

@@ -76,3 +76,20 @@ func TestAdviseOnRestarts(t *testing.T) {
 		}
 	}
 }
+
+// etcd 3.5 reports no quota. The agents do, so every run of the repair prints the same one.
+func TestRepairBesideAFullServer(t *testing.T) {
+	const size = 2<<30 + 4096
+	v := membership.View{
+		Members: []membership.Member{{Name: "h3", Host: "h3"}},
+		Hosts:   []membership.Host{{Name: "h3", Reachable: true, Facts: fitness.Facts{K3sDatabase: &fitness.K3sDatabase{Size: size}}}},
+	}
+	for _, writable := range []bool{true, false} {
+		done := database.Repaired{Plan: database.Plan{Full: true, Absent: []string{"h3"}}, Writable: writable,
+			Members: []database.RepairedMember{{Name: "h1", Size: size, Room: writable}}}
+		next := strings.Join(NewRepair(settings.DefaultFor(distro.K3s), done, nil, v).Next, "\n")
+		if !strings.Contains(next, "bytes=4294967296]") || !strings.Contains(next, "Begin with those that do not answer") {
+			t.Errorf("writable is %v: %s", writable, next)
+		}
+	}
+}

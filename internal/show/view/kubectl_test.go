@@ -59,7 +59,7 @@ func TestKubernetesFullDatabase(t *testing.T) {
 		must(nil, err)
 		prefixes, err := db.Prefixes(ctx, 3)
 		must(nil, err)
-		return NewRepair(settings.Settings{}, done, prefixes)
+		return NewRepair(settings.Settings{}, done, prefixes, membership.View{})
 	}
 	must(create(`{"apiVersion":"apiextensions.k8s.io/v1","kind":"CustomResourceDefinition","metadata":{"name":"reports.example.com"},
 		"spec":{"group":"example.com","scope":"Namespaced","names":{"plural":"reports","kind":"Report"},

@@ -60,7 +60,7 @@ func RaiseQuota(cfg settings.Settings, sizes Sizes, full bool) string {
 	case d.Embedded:
 		if full { // K3s exits again until every full server has the new quota
 			pace = fmt.Sprintf("after the other. Begin with those that do not answer, and start any that is off. Otherwise a restart can cost the quorum. "+
-				"Wait each time until it answers again (%s). K3s may keep restarting until all have the new quota",
+				"Wait each time until that server answers again (%s). K3s may keep restarting until all have the new quota",
 				advice.Run("suffrage db status --top 0"))
 		}
 		return fmt.Sprintf("on one server %s:\n    %s\n    echo 'etcd-arg+: [quota-backend-bytes=%d]' |\n      %s\n    %s\n"+
