@@ -115,13 +115,16 @@ func TestWriterInTrouble(t *testing.T) {
 			}
 			return nil
 		})
-	}
-	until(t, func() error {
-		if got := told(t, s, "h4"); !slices.ContainsFunc(got, func(e string) bool { return strings.HasPrefix(e, "VerdictChanged unfit") }) {
-			return fmt.Errorf("Events %q", got)
+		// Events follow the annotations. The next trouble is an hour later, and drops those that still wait.
+		for _, want := range []string{"VerdictChanged unfit", "DecisionChanged would swap h4 → h5 (" + trouble.why + ")"} {
+			until(t, func() error {
+				if got := told(t, s, "h4"); !slices.ContainsFunc(got, func(e string) bool { return strings.HasPrefix(e, want) }) {
+					return fmt.Errorf("after %s the Events are %q, want %q", trouble.why, got, want)
+				}
+				return nil
+			})
 		}
-		return nil
-	})
+	}
 }
 
 // TestCompactedBetweenPages: a list whose second page is too old begins anew.
