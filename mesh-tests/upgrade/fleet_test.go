@@ -44,8 +44,9 @@ func TestFleetMovesToThisVersionAndBack(t *testing.T) {
 	lab.Need(t)
 	t.Setenv("HTTPS_PROXY", "") // the released program asks a proxy for its own hosts
 	f := begin(t)
-	f.owner("host", "pin", "h1", "--reason", "the server in the rack", "--by", "anna")
+	f.pin("h1", "h2")
 	f.swap("h3", "h4")
+	f.pin("h4")
 	f.owner("snapshot", "save")
 	f.owner("pause", "--reason", "upgrade", "--by", "anna")
 	f.asksForFive()
@@ -65,8 +66,9 @@ func TestFleetMovesToThisVersionAndBack(t *testing.T) {
 	// This version changes what the released one has to read afterwards.
 	f.owner("target", "3")
 	f.owner("resume")
-	f.owner("host", "unpin", "h1", "--by", "anna")
+	f.owner("host", "unpin", "h4", "--by", "anna")
 	f.swap("h4", "h3")
+	f.pin("h3")
 	kept, said = f.kept(), f.answers(f.new, stored)
 	f.move(f.old)
 	f.holds(kept)
@@ -204,18 +206,27 @@ func (f *fleet) owner(args ...string) {
 	})
 }
 
+// pin keeps the votes of hosts where they are. A released program has only real probes, so a busy machine can make
+// any voter unfit. The controller would then give that vote to the only standby.
+func (f *fleet) pin(hosts ...string) {
+	f.t.Helper()
+	for _, host := range hosts {
+		f.owner("host", "pin", host, "--reason", "the server in the rack", "--by", "anna")
+	}
+}
+
 // swap has the owner ask for one until it is done. On a busy machine a newcomer may be
 // slow, and the operation is undone.
 func (f *fleet) swap(out, in string) {
 	f.t.Helper()
 	f.wait(fmt.Sprintf("%s has the vote of %s", in, out), func() error {
-		_, asked := f.Node("h1").Suffrage(f.t.Context(), "swap", out, in, "--yes", "--by", "anna")
+		said, asked := f.Node("h1").Suffrage(f.t.Context(), "swap", out, in, "--yes", "--by", "anna")
 		if asked != nil {
 			_, _ = f.Node("h1").Suffrage(f.t.Context(), "clear-quarantine", in) // there may be none
 		}
 		s, err := f.Node("h1").Status(f.t.Context())
 		if err == nil && (!slices.Contains(s.Voters(), in) || slices.Contains(s.Voters(), out) || s.Decision.Operation != nil) {
-			err = fmt.Errorf("%v vote: %w", s.Voters(), asked)
+			err = fmt.Errorf("%v vote: %v\n%s", s.Voters(), asked, said)
 		}
 		return err
 	})
