@@ -139,7 +139,7 @@ func (n *Network) Clear() error {
 }
 
 // In runs f on a thread that is in the network of a host. What f opens stays
-// there; what it starts in other goroutines is not there.
+// there; what it starts in other goroutines is not there. After Close it returns an error.
 func (n *Network) In(host int, f func() error) error { return inside(n.spaces[host-1], f) }
 
 // Close ends the router, and the networks with the last process in them.
@@ -155,6 +155,5 @@ func (n *Network) Close() error {
 	for _, s := range n.spaces {
 		s.Close()
 	}
-	n.spaces = nil
 	return err
 }

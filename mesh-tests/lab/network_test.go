@@ -111,6 +111,17 @@ func set(t *testing.T, n *Network, from, to int, l Link) {
 	}
 }
 
+// A client that a failed test has left behind keeps dialling.
+func TestClosedNetworkCannotBeEntered(t *testing.T) {
+	n := network(t, 1)
+	if err := n.Close(); err != nil {
+		t.Fatal(err)
+	}
+	if err := n.In(1, func() error { return nil }); err == nil {
+		t.Error("the function ran in a closed network")
+	}
+}
+
 func TestDelay(t *testing.T) {
 	n := network(t, 3)
 	h1, h2, h3 := socket(t, n, 1, false), socket(t, n, 2, true), socket(t, n, 3, true)

@@ -31,17 +31,17 @@ func (f *fleet) watch() (judge func()) {
 		c := &history.Clients{Client: client, Prefix: "/upgrade/" + host + "/", Once: true}
 		var seen history.History
 		var writes history.Writes
-		all.Go(func() { seen, writes = c.Run(ctx) })
+		all.Go(func() {
+			defer client.Close()
+			seen, writes = c.Run(ctx)
+		})
 		f.wait("clients write through the datastore endpoint of "+host, func() error {
 			if n := c.Acknowledged(); n < 50 {
 				return fmt.Errorf("%d writes", n)
 			}
 			return nil
 		})
-		judges = append(judges, func() {
-			history.Judge(f.t, seen, writes, "")
-			f.do(client.Close())
-		})
+		judges = append(judges, func() { history.Judge(f.t, seen, writes, "") })
 	}
 	all.Go(func() { f.watchElection(ctx) })
 	all.Go(func() { f.watchLeading(ctx) })
