@@ -110,7 +110,11 @@ func (h Host) DatabaseOnDisk() (size, quota int64) {
 	return d.Size, cmp.Or(d.Quota, defaultQuota)
 }
 
-// StoppedByQuota returns the K3s servers that do not serve, and whose database file has reached its quota.
+// longestK3sStart allows for a server that defragments a large database before its first write.
+const longestK3sStart = 5 * time.Minute
+
+// StoppedByQuota returns the K3s servers that do not serve, and whose database file has reached its quota. It leaves
+// out a server that keeps running, because that one is silent for another reason, such as a closed port.
 //
 // K3s exits when it cannot renew its leases, and at each start if it cannot save its bootstrap data. So a full
 // database keeps restarting it, and its etcd may never run for long enough to report the alarm.
@@ -119,7 +123,8 @@ func (v View) StoppedByQuota() []string {
 		size, quota := h.DatabaseOnDisk()
 		isFenced := h.server() != nil && h.server().Barred()
 		mayVote := len(v.Members) == 0 && !isFenced || v.voterOn(h.Name) != nil
-		return quota > 0 && size >= quota-largestWrite && mayVote && !v.voterAnswers(h.Name)
+		keepsRunning := h.Facts.K3sStarted != 0 && v.At.Sub(time.UnixMicro(h.Facts.K3sStarted)) > longestK3sStart
+		return quota > 0 && size >= quota-largestWrite && mayVote && !keepsRunning && !v.voterAnswers(h.Name)
 	})
 }
 

@@ -130,7 +130,7 @@ func TestServiceNamesStrays(t *testing.T) {
 // A full database keeps restarting K3s. Those servers are not gone, so neither a reset nor a removal is the way out.
 func TestServiceNamesTheFullDatabaseOfK3s(t *testing.T) {
 	// One letter stands for one server. a: it answers. f: it is full and stopped. r: it is full, and is starting again.
-	// x: it is stopped, and has room. o: it is off, and was full.
+	// x: it is stopped, and has room. o: it is off, and was full. c: it is full, and keeps running behind a closed port.
 	for _, c := range []struct {
 		servers       string
 		alarm         bool
@@ -142,11 +142,14 @@ func TestServiceNamesTheFullDatabaseOfK3s(t *testing.T) {
 		{"foo", false, "sudo suffrage db repair; also, if this host is cut off", "h1, h2"},
 		{"aaf", false, "K3s cannot run on h3, because", "gone for good"},
 		{"aaf", true, "sudo suffrage db repair", "also"},
+		{"ccc", false, "if this host is cut off", "quota"},
+		{"aac", false, "on h3: systemctl status k3s", "quota"},
 		{"aao", false, "gone for good", "quota"},
 		{"xxx", false, "cluster reset", "quota"},
 	} {
 		in := Inputs{Now: time.Date(2026, 3, 2, 12, 0, 0, 0, time.UTC), Policy: Policy{Flavour: K3s}}
 		v, serves := &in.View, strings.Contains(c.servers, "a")
+		v.At = in.Now
 		if !serves {
 			v.Unanswered, v.Error = true, "nothing listens"
 		}
@@ -156,8 +159,13 @@ func TestServiceNamesTheFullDatabaseOfK3s(t *testing.T) {
 		for i, letter := range c.servers {
 			h := Host{Name: fmt.Sprint("h", i+1), Reachable: letter != 'o', Datastore: new(true), EtcdRuns: new(letter != 'f' && letter != 'x')}
 			h.Facts.K3sDatabase = &fitness.K3sDatabase{Size: 2<<30 - 1<<20}
-			if letter == 'x' {
+			switch letter {
+			case 'x':
 				h.Facts.K3sDatabase.Quota = 4 << 30
+			case 'r':
+				h.Facts.K3sStarted = in.Now.Add(-time.Minute).UnixMicro()
+			case 'c':
+				h.Facts.K3sStarted = in.Now.Add(-time.Hour).UnixMicro()
 			}
 			v.Hosts = append(v.Hosts, h)
 			if serves {
@@ -168,7 +176,7 @@ func TestServiceNamesTheFullDatabaseOfK3s(t *testing.T) {
 			t.Errorf("%s: %s\nwant %q, and not %q", c.servers, next, c.want, c.without)
 		}
 		later := Refusal{Code: MembershipUnknown}.lastingAdvice(in).Plain()
-		if strings.Contains(later, "cluster reset") != (c.servers == "xxx") || !serves && !strings.Contains(later, "bring ") {
+		if strings.Contains(later, "cluster reset") != (c.servers == "xxx" || c.servers == "ccc") || !serves && !strings.Contains(later, "bring ") {
 			t.Errorf("%s, after an hour: %s", c.servers, later)
 		}
 		for _, r := range guardVoters(in) {

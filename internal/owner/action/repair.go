@@ -90,7 +90,7 @@ func withK3sHosts(ctx context.Context, f *fleet.Client, v membership.View) membe
 	if f.Key != nil && f.Settings.Distro().Embedded {
 		defer f.Progress.IfSlow("Asking the agents")()
 		in, _ := f.NewGatherer(nil).Gather(ctx) // without hosts, the advice is more general
-		v.Hosts = in.View.Hosts
+		v.At, v.Hosts = in.Now, in.View.Hosts
 	}
 	return v
 }
