@@ -217,8 +217,10 @@ func NewRepair(cfg settings.Settings, done database.Repaired, prefixes []databas
 	}
 	switch {
 	case !done.Writable:
-		if len(done.Plan.Absent) > 0 && !cfg.Distro().Embedded { // a full K3s cannot start, so its remedy has another order
-			r.Next = append(r.Next, "first start "+strings.Join(done.Plan.Absent, ", ")+", or a restart can cost the quorum")
+		if absent := strings.Join(done.Plan.Absent, ", "); absent != "" && cfg.Distro().Embedded { // a full K3s cannot start
+			r.Next = append(r.Next, "if you restart servers, begin with "+absent+", where etcd does not answer")
+		} else if absent != "" {
+			r.Next = append(r.Next, "first start "+absent+", or a restart can cost the quorum")
 		}
 		raise, again := remedy.RaiseQuota(cfg, sizes, true), fmt.Sprintf("then: %s", advice.Run("suffrage db repair"))
 		remedies := remedy.DeleteOrRaise(prefixes, true, raise)

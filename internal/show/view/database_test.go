@@ -88,7 +88,7 @@ func TestRepairBesideAFullServer(t *testing.T) {
 		done := database.Repaired{Plan: database.Plan{Full: true, Absent: []string{"h3"}}, Writable: writable,
 			Members: []database.RepairedMember{{Name: "h1", Size: size, Room: writable}}}
 		next := strings.Join(NewRepair(settings.DefaultFor(distro.K3s), done, nil, v).Next, "\n")
-		if !strings.Contains(next, "bytes=4294967296]") || !strings.Contains(next, "Begin with those that do not answer") {
+		if !strings.Contains(next, "bytes=4294967296]") || !strings.Contains(next, "Begin with those that do not answer") || !strings.Contains(next, "h3") {
 			t.Errorf("writable is %v: %s", writable, next)
 		}
 	}
