@@ -36,12 +36,12 @@ func hasEtcd(dataDir string) error {
 		not  bool   // where there is no such file
 		err  error  // nil where there is an etcd
 	}{
-		{".", true, fmt.Errorf("observe: there is no %s: this host runs no K3s, or with another --data-dir: name it with --k3s-data-dir", dataDir)},
-		{"server", true, fmt.Errorf("observe: %s has no data of a K3s server: run this on a server, or name its --data-dir with --k3s-data-dir", dataDir)},
+		{".", true, fmt.Errorf("there is no %s: this host runs no K3s, or with another --data-dir: name it with --k3s-data-dir", dataDir)},
+		{"server", true, fmt.Errorf("%s has no data of a K3s server: run this on a server, or name its --data-dir with --k3s-data-dir", dataDir)},
 		{"server/db/etcd/member/wal", false, nil},
 		// A server with --disable-etcd has a way to the other servers' etcd at the same port.
 		{"server/etc/k3s-etcd-server-load-balancer.json", false, nil},
-		{"server/db/state.db", false, fmt.Errorf("observe: this K3s keeps its data in SQLite (%s), not in etcd: there are no votes to look at", filepath.Join(dataDir, "server", "db", "state.db"))},
+		{"server/db/state.db", false, fmt.Errorf("this K3s keeps its data in SQLite (%s), not in etcd: there are no votes to look at", filepath.Join(dataDir, "server", "db", "state.db"))},
 	} {
 		found, err := there(filepath.Join(dataDir, is.file))
 		if err != nil {
@@ -51,7 +51,7 @@ func hasEtcd(dataDir string) error {
 			return is.err
 		}
 	}
-	return advice.Errorf("observe: this K3s has an external datastore (--datastore-endpoint), no embedded etcd. "+
+	return advice.Errorf("this K3s has an external datastore (--datastore-endpoint), no embedded etcd. "+
 		"If that is an etcd, run: %s, "+
 		"with K3s's --datastore-endpoint, --datastore-cafile, --datastore-certfile and --datastore-keyfile. Other databases have no votes to look at",
 		advice.Run("suffrage observe --endpoints URL --cacert FILE --cert FILE --key FILE"))
@@ -64,8 +64,8 @@ func there(path string) (bool, error) {
 	case errors.Is(err, fs.ErrNotExist):
 		return false, nil
 	case errors.Is(err, fs.ErrPermission):
-		return false, fmt.Errorf("observe: %w: K3s's files belong to root: run this with sudo", err)
+		return false, fmt.Errorf("%w: K3s's files belong to root: run this with sudo", err)
 	default:
-		return false, fmt.Errorf("observe: %w", err)
+		return false, err
 	}
 }
