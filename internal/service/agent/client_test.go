@@ -107,6 +107,7 @@ func TestReportsThatAreNotBelieved(t *testing.T) {
 			r.Facts.Paths = []fitness.Path{{Peer: "h1", Kind: "direct", Since: r.Now + 5_000_000}}
 		}, "a path since"},
 		{"a key without end", func(r *fitness.Report) { r.Facts.OverlayExpires = 1 << 62 }, "its key of the overlay"},
+		{"a database that no etcd opens", func(r *fitness.Report) { r.Facts.K3sDatabase = &fitness.K3sDatabase{Size: 1 << 62} }, "its database has"},
 		{"too many probes", func(r *fitness.Report) { r.Facts.Probes = slices.Repeat(r.Facts.Probes, 99) }, "99 probes"},
 		{"an endless note", func(r *fitness.Report) { r.Facts.OverlayNote = strings.Repeat("x", 5000) }, "a text of"},
 		{"an endless error", func(r *fitness.Report) { r.Facts.ServerError = strings.Repeat("x", 5000) }, "a text of"},
