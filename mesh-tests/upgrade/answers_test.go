@@ -58,9 +58,8 @@ func (f *fleet) records() []string {
 	return dirs
 }
 
-// compare finds all that the released program answers in the answers of this tree's. The first
-// release's report had the fleet's swap also among the plans that would have begun.
-func (f *fleet) compare(old, now map[string]answer) {
+// compareStored checks that this tree's program says all that the released one says about stored data.
+func (f *fleet) compareStored(old, now map[string]answer) {
 	f.t.Helper()
 	for _, command := range stored {
 		// What a request waits for changes with time.
@@ -71,6 +70,13 @@ func (f *fleet) compare(old, now map[string]answer) {
 			f.t.Errorf("suffrage %s: failed: %t, and %t with the released program", command, now[command].failed, old[command].failed)
 		}
 	}
+}
+
+// compare finds all that the released program answers in the answers of this tree's. The first
+// release's report had the fleet's swap also among the plans that would have begun.
+func (f *fleet) compare(old, now map[string]answer) {
+	f.t.Helper()
+	f.compareStored(old, now)
 	// Some keys come and go with the measurements, so each command is retried on its own.
 	for _, command := range live {
 		f.wait("both programs answer "+command+" with the same keys", func() error {

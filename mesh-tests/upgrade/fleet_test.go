@@ -45,6 +45,7 @@ func TestFleetMovesToThisVersionAndBack(t *testing.T) {
 	t.Setenv("HTTPS_PROXY", "") // the released program asks a proxy for its own hosts
 	f := begin(t)
 	f.pin("h1", "h2")
+	f.well()
 	f.swap("h3", "h4")
 	f.pin("h4")
 	f.owner("snapshot", "save")
@@ -69,6 +70,8 @@ func TestFleetMovesToThisVersionAndBack(t *testing.T) {
 	f.owner("host", "unpin", "h4", "--by", "anna")
 	f.swap("h4", "h3")
 	f.pin("h3")
+	f.compareStored(f.answers(f.old, stored), f.answers(f.new, stored))
+	f.owner("pause", "--reason", "downgrade", "--by", "anna") // otherwise the controller may move the leader
 	kept, said = f.kept(), f.answers(f.new, stored)
 	f.move(f.old)
 	f.holds(kept)
@@ -105,7 +108,6 @@ func begin(t *testing.T) *fleet {
 			t.Logf("the logs of the hosts: %s, %v", to, err)
 		}
 	})
-	f.well()
 	return f
 }
 
@@ -179,11 +181,10 @@ func (f *fleet) wait(what string, try func() error) {
 }
 
 // well waits until all hosts answer and are measured, as the owner does after each host.
-func (f *fleet) well() {
+func (f *fleet) well() (s lab.Status) {
 	f.t.Helper()
-	f.wait("all hosts are well, and one controller waits while another leads", func() error {
-		s, err := f.Node("h1").Status(f.t.Context())
-		if err != nil {
+	f.wait("all hosts are well, and one controller waits while another leads", func() (err error) {
+		if s, err = f.Node("h1").Status(f.t.Context()); err != nil {
 			return err
 		}
 		candidates, err := f.Client.Get(f.t.Context(), election, clientv3.WithPrefix(), clientv3.WithCountOnly())
@@ -195,6 +196,7 @@ func (f *fleet) well() {
 		}
 		return nil
 	})
+	return s
 }
 
 // owner types a command on h1 until it succeeds.
@@ -272,8 +274,7 @@ func (f *fleet) asksForFive() {
 // that leads last.
 func (f *fleet) move(program string) {
 	f.t.Helper()
-	s, err := f.Node("h1").Status(f.t.Context())
-	f.do(err)
+	s := f.well()
 	var order []string
 	for _, n := range f.Nodes {
 		if n.Name != s.Leader {
@@ -283,10 +284,11 @@ func (f *fleet) move(program string) {
 	slices.SortStableFunc(order, func(a, b string) int {
 		return strings.Compare(fmt.Sprint(slices.Contains(s.Voters(), a)), fmt.Sprint(slices.Contains(s.Voters(), b)))
 	})
-	for _, host := range append(order, s.Leader) {
+	leader := s.Leader // a busy machine can cause an election
+	for _, host := range append(order, leader) {
 		n := f.Node(host)
-		if host == s.Leader {
-			f.handOver(host, order[len(order)-1])
+		if host == leader {
+			f.handOver(host)
 		}
 		n.Install(program)
 		for _, service := range []string{"agent", "controller", "member"} {
@@ -300,26 +302,32 @@ func (f *fleet) move(program string) {
 				})
 			}
 		}
-		f.well()
+		leader = f.well().Leader
 		if n.Fenced() == slices.Contains(s.Voters(), host) {
 			f.t.Errorf("%s: fenced: %t", host, n.Fenced())
 		}
 	}
 }
 
-// handOver moves the leadership of etcd, and waits until every datastore endpoint sends writes
+// handOver moves the leadership of etcd away from a host, and waits until every datastore endpoint sends writes
 // to the new leader: what is under way at a member that ends may have no answer.
-func (f *fleet) handOver(from, to string) {
+func (f *fleet) handOver(from string) {
 	f.t.Helper()
 	list, err := f.Client.MemberList(f.t.Context())
 	f.do(err)
-	id := list.Members[slices.IndexFunc(list.Members, func(m *etcdserverpb.Member) bool { return m.Name == to })].ID
-	leader, err := f.Only(from)
+	next := list.Members[slices.IndexFunc(list.Members, func(m *etcdserverpb.Member) bool { return m.Name != from })]
+	member, err := f.Only(from)
 	f.do(err)
-	defer leader.Close()
-	_, err = leader.MoveLeader(f.t.Context(), id)
-	f.do(err)
-	f.wait("writes go to "+to, func() error {
+	defer member.Close()
+	f.wait("writes go to another leader than "+from, func() error {
+		raft, err := member.Status(f.t.Context(), member.Endpoints()[0])
+		if err != nil {
+			return err
+		}
+		if raft.Leader == raft.Header.MemberId {
+			_, err := member.MoveLeader(f.t.Context(), next.ID)
+			return errors.Join(errors.New("it still leads"), err)
+		}
 		var s struct {
 			Hosts []struct{ Endpoint fitness.EndpointFacts }
 		}
@@ -328,7 +336,7 @@ func (f *fleet) handOver(from, to string) {
 			err = json.Unmarshal([]byte(out), &s)
 		}
 		for _, h := range s.Hosts {
-			if h.Endpoint.Writes != fmt.Sprintf("%x", id) {
+			if h.Endpoint.Writes != fmt.Sprintf("%x", raft.Leader) {
 				err = fmt.Errorf("an endpoint leads to %+v", h.Endpoint)
 			}
 		}
