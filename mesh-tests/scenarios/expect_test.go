@@ -91,11 +91,11 @@ func (f *fleet) swapped(out string) membership.Operation { return f.swappedOneOf
 // swappedOneOf waits until one of these voters was swapped out.
 func (f *fleet) swappedOneOf(outs ...string) membership.Operation { return f.waitSwaps(1, outs)[0] }
 
-// waitSwaps waits until n of these voters were swapped out, and returns the operations. With real
-// probes an operation may be undone first: see disturbed.
+// waitSwaps waits until n of these voters were swapped out, and returns the operations. With real probes, a busy
+// machine can make a new voter slow, so one swap may be undone first. With scripted samples nothing excuses that.
 func (f *fleet) waitSwaps(n int, outs []string) (done []membership.Operation) {
 	f.t.Helper()
-	seen := map[string]bool{}
+	seen, mayRetry := map[string]bool{}, !apart.Inside()
 	countDone := func() int {
 		ops, _ := f.Operations(f.t.Context()) // without an answer it is asked again
 		for _, op := range ops {
@@ -110,10 +110,12 @@ func (f *fleet) waitSwaps(n int, outs []string) (done []membership.Operation) {
 			if !slices.Contains(outs, op.Out) {
 				f.fail("%s was swapped, not %s: %s", op.Out, strings.Join(outs, " or "), op.Why)
 			}
-			if op.Outcome == membership.Completed {
-				done = append(done, op)
+			if op.Outcome == membership.Undone && mayRetry {
+				mayRetry = false
+				f.t.Logf("DISTURBED: the swap was undone: %s", op.TurnedBack)
+				_, _ = f.Node(f.seat).Suffrage(f.t.Context(), "clear-quarantine", op.In) // there may be none
 			} else {
-				f.disturbed(op)
+				done = append(done, f.completed(op))
 			}
 		}
 		return len(done)
@@ -132,17 +134,6 @@ func (f *fleet) unchanged(op membership.Operation) {
 	if op.Outcome != membership.Undone {
 		f.fail("%s %s (%s)", op.ID, op.Outcome, op.TurnedBack)
 	}
-}
-
-// disturbed judges a swap that should have completed. With real probes, a busy machine can make the new voter
-// slow. With scripted samples nothing excuses it.
-func (f *fleet) disturbed(op membership.Operation) {
-	f.t.Helper()
-	f.unchanged(op)
-	if apart.Inside() {
-		f.do(fmt.Errorf("the swap of %s for %s was undone: %s", op.Out, op.In, op.TurnedBack))
-	}
-	f.t.Logf("DISTURBED: the swap was undone: %s", op.TurnedBack)
 }
 
 // ask has the owner ask for a swap until it is taken, and gives how it ended.
@@ -166,18 +157,11 @@ func (f *fleet) ask(out, in string) membership.Operation {
 	return ops[0]
 }
 
-// completed returns the operation that carried a swap out. If a swap was disturbed, it lifts the
-// quarantine and asks again. That swap has to succeed.
+// completed returns the operation, and ends the test if it has not carried its swap out.
 func (f *fleet) completed(op membership.Operation) membership.Operation {
 	f.t.Helper()
-	if op.Outcome == membership.Completed {
-		return op
-	}
-	f.disturbed(op)
-	f.eventually(f.seat, "clear-quarantine", op.In)
-	if op = f.ask(op.Out, op.In); op.Outcome != membership.Completed {
-		f.fail("asked for again: %s %s (%s)", op.ID, op.Outcome, op.TurnedBack)
-		f.t.FailNow() // what comes next needs the voters that it leaves
+	if op.Outcome != membership.Completed {
+		f.do(fmt.Errorf("the swap of %s for %s was %s: %s", op.Out, op.In, op.Outcome, op.TurnedBack))
 	}
 	return op
 }

@@ -171,6 +171,9 @@ func TestAnsibleFoundsOnce(t *testing.T) {
 	h2.run("suffrage", "mode", "active", "--yes")
 	polltest.Every(t, 2*time.Second, swapPatience, "h4 gets the vote of h3", func() error {
 		_, err := h2.try("suffrage", "swap", "h3", "h4", "--yes")
+		if err != nil {
+			_, _ = h2.try("suffrage", "clear-quarantine", "h4") // a busy machine can undo the swap
+		}
 		return err
 	})
 	h2.run("suffrage", "mode", "dry-run")
