@@ -47,12 +47,12 @@ func TestDemo(t *testing.T) {
 func demoPlans(t *testing.T, program string) {
 	// Whatever else takes this machine for some seconds makes the standbys slow
 	// too, and then no-candidate, or h5 where h4 just was slower, is the right
-	// answer. Twice more is enough for any such spell.
+	// answer. It can also make a second voter unfit. Twice more is enough for any such spell.
 	for attempt := 1; ; attempt++ {
 		dir := filepath.Join(t.TempDir(), "fleet")
 		d := demoDecision(t, program, "--dir", dir, "--slow", "h3=150ms", "--until", "decision", "-o", "json")
 		leftNothing(t, dir)
-		if d.Kind == membership.Planned && d.Plan.In == "h4" {
+		if d.Kind == membership.Planned && d.Plan.In == "h4" && d.FitVoters >= 2 {
 			checkDemoPlan(t, d)
 			return
 		}
