@@ -1,4 +1,4 @@
-# How .ci/run runs, logs and continues its stages. The caller sets TURNS and turn.
+# How .ci/run runs, logs and continues its stages. The caller sets SHARES and turn.
 #
 # $logs has a file STAGE.N for the Nth run of a stage. If that run passed, its last line gives its times.
 
@@ -70,13 +70,13 @@ on() {
 }
 
 # share NAME TARGET PATTERN PACKAGE... is a stage with this turn's share of the tests that match. It leaves out those
-# that have passed.
+# that have passed, and the one that EXCEPT names.
 share() {
   local names
   names=$(as_make go test -list "${@:3}" |
-    awk -v turns="$TURNS" -v turn="$turn" -v passed=" $(passed_tests "$1") " \
-      '/^Test/ && (turn == "all" || NR % turns == turn) && !index(passed, " " $1 " ")' | paste -sd '|')
-  stage "$1" make "$2" RUN="^($names)\$\$"
+    awk -v shares="$SHARES" -v turn="$turn" -v except=" ${EXCEPT:-} $(passed_tests "$1") " \
+      '/^Test/ && (turn == "all" || NR % shares == turn) && !index(except, " " $1 " ")' | paste -sd '|')
+  [ -z "$names" ] || stage "$1" make "$2" RUN="^($names)\$\$"
 }
 
 passed_tests() { find "$logs" -name "$1.*" -exec awk '/^--- PASS: / { printf "%s ", $3 }' {} +; }

@@ -93,7 +93,7 @@ var byCommand = map[string]string{
 	"make upgrade-test":                           Stage,
 	"make systemd":                                no + "as make mesh",
 	"make mesh":                                   no + "all of it takes longer than a CI run may; .ci/run does a choice of it",
-	"make mesh RUN=TestSlowLink":                  no + "as make mesh; .ci/run has this scenario in every eighth turn",
+	"make mesh RUN=TestSlowLink":                  no + "as make mesh; .ci/run has this scenario in one of its turns",
 	"systemctl enable --now suffrage-address":     "TestSandbox",
 	"K3S_BIN=/usr/local/bin/k3s make k3s-test":    no + "there is no K3s here",
 	"make bench-swap":                             byHand,

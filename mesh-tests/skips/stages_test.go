@@ -12,7 +12,7 @@ import (
 // The test that STOP names is interrupted.
 const check = `set -euo pipefail
 git() { echo "$COMMIT"; }
-go() { printf 'TestA\nTestAB\nTestC\nok\n'; }
+go() { printf 'TestA\nTestAB\nTestC\nTestLong\nok\n'; }
 make() {
   local status=0
   for test in $(grep -oE 'Test\w+' <<<"$2"); do
@@ -23,22 +23,22 @@ make() {
   if [ "$1" = "$FAILING" ]; then status=1; fi
   return $status
 }
-TURNS=8 turn=all
+SHARES=2
 . /dev/stdin
 once lint make lint TestLint
-share mesh mesh . ./scenarios
-on 3 page make page TestPage
+EXCEPT=TestLong share mesh mesh . ./scenarios
+on 2 long make mesh-alone TestLong
 `
 
 func TestCheckContinuesOnTheSameCommit(t *testing.T) {
 	stages, dir := readFile("../../.ci/stages.sh"), t.TempDir()
-	const all = "TestLint TestA TestAB TestC TestPage"
+	const all = "TestLint TestA TestAB TestC TestLong"
 	for _, tt := range []struct {
 		why, commit, k3s, failing, stop, ran string
 		passes                               bool
 	}{
 		{"it is interrupted", "c1", "v1", "", "TestAB", "TestLint TestA TestAB", false},
-		{"it continues", "c1", "v1", "", "", "TestAB TestC TestPage", true},
+		{"it continues", "c1", "v1", "", "", "TestAB TestC TestLong", true},
 		{"nothing is left", "c1", "v1", "", "", "", true},
 		{"another commit", "c2", "v1", "", "", all, true},
 		{"another K3s", "c2", "v2", "", "", all, true},
@@ -52,11 +52,23 @@ func TestCheckContinuesOnTheSameCommit(t *testing.T) {
 			t.Fatal(err)
 		}
 		cmd := exec.Command("bash", "-c", check)
-		cmd.Env = append(os.Environ(), "KEEP_LOGS="+dir, "REAL_K3S="+k3s, "COMMIT="+tt.commit, "FAILING="+tt.failing, "STOP="+tt.stop)
+		cmd.Env = append(os.Environ(), "turn=all", "KEEP_LOGS="+dir, "REAL_K3S="+k3s, "COMMIT="+tt.commit, "FAILING="+tt.failing, "STOP="+tt.stop)
 		cmd.Stdin = strings.NewReader(stages)
 		out, err := cmd.CombinedOutput()
 		if ran := wordsAfter("ran ", string(out)); (err == nil) != tt.passes || ran != tt.ran {
 			t.Errorf("%s: it ran %q, want %q: %v\n%s", tt.why, ran, tt.ran, err, out)
+		}
+	}
+}
+
+func TestEachTestHasOneTurn(t *testing.T) {
+	for turn, want := range map[string]string{"0": "TestLint TestAB", "1": "TestLint TestA TestC", "2": "TestLint TestLong"} {
+		cmd := exec.Command("bash", "-c", check)
+		cmd.Env = append(os.Environ(), "turn="+turn, "KEEP_LOGS=", "FAILING=", "STOP=")
+		cmd.Stdin = strings.NewReader(readFile("../../.ci/stages.sh"))
+		out, err := cmd.CombinedOutput()
+		if ran := wordsAfter("ran ", string(out)); err != nil || ran != want {
+			t.Errorf("turn %s ran %q, want %q: %v\n%s", turn, ran, want, err, out)
 		}
 	}
 }
