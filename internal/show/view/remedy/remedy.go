@@ -35,7 +35,7 @@ func (s *Sizes) Add(size, quota int64) {
 func (s Sizes) LowestQuota() int64 { return s.lowestQuota }
 
 // nextQuota gives every member room, and lowers no member's quota. It stays the same while the owner sets it on
-// one member after the other.
+// one member after the other. A member without a limit gets this one too.
 func (s Sizes) nextQuota() int64 {
 	const step = 32 << 20
 	next := max(step, (2*cmp.Or(s.lowestQuota, s.largest)+step-1)/step*step)
