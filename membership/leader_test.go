@@ -93,23 +93,27 @@ func (d *day) run(length time.Duration, every int) {
 	}
 }
 
-// days is how many days to try, and how long they are. Normally that is a short one. `make sim`
+// days returns the seeds of the days to try, and how long they are. Normally that is a short one. `make sim`
 // tries a whole day for each 1,000 seeds.
-func days(t *testing.T) (seeds uint64, length time.Duration) {
-	seeds, err := strconv.ParseUint(cmp.Or(os.Getenv("SUFFRAGE_SEEDS"), "0"), 10, 32)
-	if err != nil {
-		t.Fatal("SUFFRAGE_SEEDS: ", err)
+func days(t *testing.T) (seeds []uint64, length time.Duration) {
+	count, err1 := strconv.ParseUint(cmp.Or(os.Getenv("SUFFRAGE_SEEDS"), "0"), 10, 32)
+	first, err2 := strconv.ParseUint(cmp.Or(os.Getenv("SUFFRAGE_FIRST_SEED"), "0"), 10, 64)
+	if err := cmp.Or(err1, err2); err != nil {
+		t.Fatal("SUFFRAGE_SEEDS or SUFFRAGE_FIRST_SEED: ", err)
 	}
-	if seeds == 0 {
-		return 1, 4 * time.Hour
+	if count == 0 {
+		return []uint64{0}, 4 * time.Hour
 	}
-	return max(1, seeds/1000), 24 * time.Hour
+	for i := range max(1, count/1000) {
+		seeds = append(seeds, first+i)
+	}
+	return seeds, 24 * time.Hour
 }
 
 // If all voters are equally good, the leader stays, whatever single samples say.
 func TestLeaderStaysAmongEquals(t *testing.T) {
 	seeds, length := days(t)
-	for seed := range seeds {
+	for _, seed := range seeds {
 		d := newDay(seed, func(string, time.Duration) time.Duration { return 0 })
 		if d.run(length, 20); len(d.moves) > 0 {
 			t.Errorf("seed %d: %d moves; the first: %s: %s", seed, len(d.moves), d.moves[0], d.moves[0].Why)
@@ -146,7 +150,7 @@ func TestSlowLeaderIsRelieved(t *testing.T) {
 // to blame for a whole window.
 func TestLeaderWithFluctuatingLinks(t *testing.T) {
 	seeds, length := days(t)
-	for seed := range seeds {
+	for _, seed := range seeds {
 		r := rand.New(rand.NewPCG(seed, 2))
 		type spell struct{ from, to time.Duration }
 		spells := map[string][]spell{}

@@ -18,7 +18,7 @@ func rebootSeeds(most int) (seeds []int64) {
 		most = min(most, 60)
 	}
 	for i := range min(most, wanted()) {
-		seeds = append(seeds, int64(i+1))
+		seeds = append(seeds, firstSeed()+int64(i))
 	}
 	return append(seeds, 1087) // there a shrink removed the one voter that the owner wanted to keep
 }

@@ -29,6 +29,14 @@ func wanted() int {
 	return 300
 }
 
+// firstSeed is where the seeds begin: SUFFRAGE_FIRST_SEED, or 1.
+func firstSeed() int64 {
+	if n, err := strconv.ParseInt(os.Getenv("SUFFRAGE_FIRST_SEED"), 10, 64); err == nil {
+		return n
+	}
+	return 1
+}
+
 // everything reports whether make sim runs as many seeds as it does by default.
 func everything() bool { return wanted() >= 10_000 }
 
@@ -158,7 +166,7 @@ func TestSimulation(t *testing.T) {
 			}
 			seeds := slices.Collect(maps.Keys(f.failed))
 			for i := range wanted() {
-				seeds = append(seeds, int64(i+1))
+				seeds = append(seeds, firstSeed()+int64(i))
 			}
 			simulateAll(t, f.simulate, f.kinds, seeds)
 		})

@@ -26,6 +26,7 @@ import (
 
 var (
 	modelSeed  = flag.Uint64("model.seed", 0, "run the model with this seed only")
+	modelFirst = flag.Uint64("model.first", 1, "the first seed")
 	modelSeeds = flag.Uint64("model.seeds", 100, "how many seeds the model runs")
 )
 
@@ -40,7 +41,7 @@ var (
 // The address is never on two hosts. Once the trouble ends, exactly one has it, and keeps it. All the time
 // a kernel now and then refuses a call, but never the same call twice in a row.
 func TestModel(t *testing.T) {
-	first, last := uint64(1), *modelSeeds
+	first, last := *modelFirst, *modelFirst+*modelSeeds-1
 	if *modelSeed != 0 {
 		first, last = *modelSeed, *modelSeed
 	}
