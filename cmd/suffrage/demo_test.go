@@ -63,6 +63,30 @@ func demoPlans(t *testing.T, program string) {
 	}
 }
 
+// TestFleetOfTheDemo has the demo's other ends. Like demoPlans it has real probes, and tries three times.
+func TestFleetOfTheDemo(t *testing.T) {
+	inFull(t)
+	program := plainBinary(t)
+	for _, tt := range []struct {
+		args string
+		want membership.Kind
+	}{
+		{"--slow h1=70ms --slow h2=80ms --slow h3=90ms --until decision", membership.Planned},
+		{"--until steady", membership.Steady},
+	} {
+		for attempt := 1; ; attempt++ {
+			d := demoDecision(t, program, strings.Fields(tt.args+" -o json")...)
+			if d.Kind == tt.want {
+				break
+			}
+			if attempt == 3 {
+				t.Fatalf("demo %s: want %s, got %s", tt.args, tt.want, d.Key())
+			}
+			t.Logf("DISTURBED: attempt %d: %s", attempt, d.Key())
+		}
+	}
+}
+
 // demoDecision runs a demo to its end and gives the decision that it printed.
 func demoDecision(t *testing.T, program string, args ...string) membership.Decision {
 	t.Helper()
