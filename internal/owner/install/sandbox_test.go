@@ -147,7 +147,9 @@ func (h *sandboxHost) startAgent(s settings.Settings) (stop func()) {
 // startCA first moves the CA's folder, as systemd does.
 func (h *sandboxHost) startCA(s settings.Settings) (stop func()) {
 	dir, private := s.AuthorityDir(), authority.Dirs(s)[1]
-	must(h.t, os.MkdirAll(filepath.Dir(private), 0o700), os.Rename(dir, private), os.Symlink(private, dir))
+	// systemd's link is relative. Without root, /var has another owner here, and durable.OpenDir refuses an absolute link.
+	link, err := filepath.Rel(filepath.Dir(dir), private)
+	must(h.t, err, os.MkdirAll(filepath.Dir(private), 0o700), os.Rename(dir, private), os.Symlink(link, dir))
 	server, err := admission.New(authority.Options(s, dir, quietLog))
 	must(h.t, err)
 	stop = h.serve(server.Run)
