@@ -27,12 +27,12 @@ RACE_ENV := CGO_ENABLED=1 GORACE=atexit_sleep_ms=0
 endif
 GOTEST := $(RACE_ENV) go test $(RACE)
 
-# RUN=TestName runs one test of the slow suites below, which `make test` skips:
-# mesh-tests/README.md.
-RUN  ?= .
+# These select tests of the labs below (mesh-tests/README.md): TESTS='TestA TestB' by whole names, RUN as go test -run.
+space := $() $()
+RUN  ?= $(if $(TESTS),^($(subst $(space),|,$(strip $(TESTS))))$$,.)
 only  = '$(if $(filter .,$(RUN)),$(1),$(RUN))'
 
-.PHONY: install release release-check package-test ansible-test demo test test-race slow fleet sim traces mutants compat systemd life prometheus page-test mesh tailscale-test kube-test k3s-test upgrade-test build lab lint govulncheck bench bench-swap bench-defrag fuzz goflags clean
+.PHONY: install release check release-check package-test ansible-test demo test test-race slow slow-race fleet sim traces mutants compat systemd life prometheus page-test mesh tailscale-test kube-test k3s-test upgrade-test build lab lint govulncheck bench bench-limits bench-swap bench-defrag fuzz goflags clean
 
 build:
 	@test -e $(BIN) || echo "Compiling. The first time takes about 2 minutes."
@@ -50,68 +50,90 @@ ARCH ?= amd64,arm64
 release:
 	go run -C deploy/package . -out $(CURDIR)/bin/release -arch $(ARCH)
 
-# What has to pass before a tag: all turns of .ci/run, and then the tests of K3s on a real one.
-# It needs root, and takes hours. After an interruption it continues on the same commit.
+# The tests outside the gate, in parts. .ci/check explains MINUTES, PART and K3S_BIN.
+check:
+	@.ci/check
+
+# The gate and all parts on one commit. It takes hours. A second run leaves out the parts that have passed on that commit.
 release-check:
 	@test -x '$(K3S_BIN)' || { echo "It needs a real K3s. Run: make release-check K3S_BIN=/usr/local/bin/k3s" >&2; exit 1; }
-	@test -z "$$(git status --porcelain)" || { echo "It checks a commit, and this tree has changes. Commit them, or run: git stash -u" >&2; exit 1; }
-	env -u K3S_BIN -u MAKEFLAGS -u RUN TURN=all REAL_K3S='$(abspath $(K3S_BIN))' KEEP_LOGS=bin/checks bash .ci/run
+	@test -z "$$(git status --porcelain -- . ':!.ci/results')" || \
+	  { echo "It checks a commit, and this tree has changes. Commit them, or run: git stash -u" >&2; exit 1; }
+	bash .ci/run
+	PART=all .ci/check
 
 # A fleet of five hosts on this machine: one voter becomes slow, and its vote moves.
 demo: build
 	$(BIN) demo
 
-# The race detector makes these packages ten times slower. The first five run in one
-# goroutine, so it finds nothing in them. make slow runs membership/control with it.
-UNRACED := ./fitness ./membership ./membership/memtest ./mesh-tests/traces ./deploy/grafana
-# The same holds for these tests of cmd/suffrage, which only read the source.
-READERS := '^Test(OneWayForEachJob|CommandsStayOutOfProse|NoLogicReadsOurProse|FactsOfEtcdAreCited)$$'
+# These tests only read the source and the docs. make lint runs them, and the other targets leave them out.
+LINT_TESTS := OneWayForEachJob EveryConfirmedChangeIsAnAction ImportsPointDown InternalPackagesStaySmall Pure \
+              CommandsStayOutOfProse NoLogicReadsOurProse AdvisedCommandsParse WrongAdviceIsFound ReleasedProgramHasNoScript \
+              FactsOfEtcdAreCited DocsAreLinked DocsTablesSayItOnce DocsCommandsAreRun DocsShowCommandsThatParse
+LINTED     := '^Test($(subst $(space),|,$(LINT_TESTS)))$$'
 # The longest packages start first, so that none runs alone at the end.
 LONGEST := ./cmd/suffrage ./membership/control ./mesh-tests/kills
-# With TEST_LOG=PREFIX the whole output is kept in PREFIX.*, where CI finds skips and retries.
-TESTED  := $$(go tool -n gotestsum) --format pkgname --format-hide-empty-pkg --hide-summary skipped $(if $(TEST_LOG),--jsonfile "$$(mktemp '$(TEST_LOG).XXXXXX')") --
+# With TEST_LOG=PREFIX the whole output is kept in PREFIX.json, where CI finds skips and retries.
+TESTED   = $$(go tool -n gotestsum) --format pkgname --format-hide-empty-pkg --hide-summary skipped $(TEST_LOG:%=--jsonfile '%.json') --
 
 # Most tests that run side by side wait for etcd, so four at once in each of three packages are not too
 # many for two cores.
-AT_ONCE := -p 3 -parallel 4 -timeout 30m
+TEST_FLAGS := -count=1 -p 3 -parallel 4 -timeout 30m -skip $(LINTED)
 
 # These targets mostly compile and compute. GOGC trades memory for their time.
-test test-race slow lint mutants sim traces: export GOGC := 300
+test test-race slow slow-race lint mutants sim traces: export GOGC := 300
 
-# make test leaves out the tests that take long, and those of deploy and mesh-tests. It also leaves out the race
-# detector, for which Go compiles all dependencies again.
+# make test needs no root and no C compiler. It leaves out the tests that take long, and those of deploy and
+# mesh-tests. Its one whole swap runs alone, because the linker would starve its five hosts.
 test:
 	@echo "This takes about 5 minutes on two cores. Each package says when it is done."
-	@go test -short $(AT_ONCE) \
+	@go test -short $(TEST_FLAGS) \
 	  $$(go list -find -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' ./... | grep -vE '^suffrage/(deploy|mesh-tests)')
+	@echo "Now a vote moves between real etcd members, while clients write."
+	@set -e; program=$$(mesh-tests/lab.sh --no-clock); \
+	SUFFRAGE_LAB_BIN=$$program go test -count=1 -run '^TestSwapAskedFor$$' ./cmd/suffrage
+	@echo "Left out: long and root-only tests (make slow), and the labs (make check)."
 
-# make test-race adds those folders and the race detector, which needs a C compiler. make slow adds the long tests.
-test-race: SHORT   := -short
-test-race: UNRACED += ./membership/control
-test-race slow:
-	@test -n "$(RACE)" || echo "NOTE: no C compiler ($(CC)), so the race detector is off" >&2
-	@echo "This takes about $(if $(SHORT),10,20) minutes on two cores, and 5 more to compile. Each package says when it is done."
-	@$(TESTED) $(SHORT) $(UNRACED)
-	@$(TESTED) $(SHORT) -run $(READERS) ./cmd/suffrage
-	@$(RACE_ENV) $(TESTED) $(RACE) $(SHORT) -skip $(READERS) $(AT_ONCE) $$(go list $(LONGEST) ./... | grep -vxF "$$(go list $(UNRACED))")
+# All tests that need no lab. Some need root, and skip without it.
+slow:
+	@echo "This takes about 10 minutes on two cores. Each package says when it is done."
+	@$(TESTED) $(TEST_FLAGS) $(LONGEST) ./...
+
+# make slow with the race detector, which needs a C compiler and compiles all dependencies again. make test-race
+# leaves out the long tests. RACED='./lease/...' selects packages.
+RACED ?= $(LONGEST) ./...
+# The race detector makes these packages ten times slower. They run in one goroutine, so it finds nothing in them.
+UNRACED := ./fitness ./membership ./membership/memtest ./mesh-tests/traces ./deploy/grafana
+test-race: SHORT := -short
+test-race: override TEST_LOG :=
+test-race slow-race:
+	@test -n "$(RACE)" || { echo "The race detector needs a C compiler, and there is no $(CC). Install gcc." >&2; exit 1; }
+	@$(RACE_ENV) $(TESTED) $(RACE) $(SHORT) $(TEST_FLAGS) $$(go list $(RACED) | grep -vxF "$$(go list $(UNRACED))")
+
+# Some tests of make fleet and make systemd need programs that take minutes to fetch. EXTRAS= leaves these out, and
+# such tests then skip. $(call extra,COMMAND) is the output of a command that fetches one.
+EXTRAS ?= yes
+extra   = $(if $(EXTRAS),$$($(1)))
 
 # The tests with real fleets that take minutes: trouble of every kind, a host that is
 # lost for good, a swap whose controller is killed at every step, and what the pages
 # show, typed. Ansible is fetched where there is none.
 fleet: lab
-	@set -e; ansible=$$(mesh-tests/conda.sh ansible ansible-playbook ansible-core); \
-	SUFFRAGE_ANSIBLE=$$ansible/ansible-playbook SUFFRAGE_FLEET=1 SUFFRAGE_LAB_BIN=$(LAB) go test -count=1 -timeout 60m $(BESIDE) -v -run $(call only,TestFleet|TestSwap|TestDocs) ./cmd/suffrage
-	@set -e; s3=$$(mesh-tests/conda.sh seaweedfs weed seaweedfs); \
-	SUFFRAGE_WEED=$$s3/weed go test -count=1 -v -run $(call only,TestS3Server) ./internal/service/backup
+	@set -e; ansible=$(call extra,mesh-tests/conda.sh ansible ansible-playbook ansible-core); \
+	SUFFRAGE_ANSIBLE=$${ansible:+$$ansible/ansible-playbook} SUFFRAGE_FLEET=1 SUFFRAGE_LAB_BIN=$(LAB) \
+	  go test -count=1 -timeout 60m $(BESIDE) -v -skip $(LINTED) -run $(call only,TestFleet|TestSwap|TestDocs) ./cmd/suffrage
+	@set -e; s3=$(call extra,mesh-tests/conda.sh seaweedfs weed seaweedfs); \
+	SUFFRAGE_WEED=$${s3:+$$s3/weed} go test -count=1 -v -run $(call only,TestS3Server) ./internal/service/backup
 
-# The model cluster: SEEDS runs in which things go wrong, and every pair of
+# The model cluster: SEEDS runs in which things go wrong, from SEED on, and every pair of
 # faults of a swap and of each way back. A seed that fails prints how to run it
 # again.
 SEEDS ?= 10000
+sim: export SUFFRAGE_FIRST_SEED = $(SEED)
 sim:
 	SUFFRAGE_SEEDS=$(SEEDS) go test -count=1 -timeout 60m -v -run 'TestSimulation|TestEvery' ./membership/memtest
 	SUFFRAGE_SEEDS=$(SEEDS) go test -count=1 -timeout 60m -v -run 'TestLeader|TestSlowLeader' ./membership
-	go test -count=1 -timeout 60m -v -run TestModel ./internal/service/virtualip/hold -model.seeds=$(SEEDS)
+	go test -count=1 -timeout 60m -v -run TestModel ./internal/service/virtualip/hold -model.first=$(SEED) -model.seeds=$(SEEDS)
 
 # Series of real links and disks, replayed through the rules for simulated days:
 # mesh-tests/README.md. Without TRACES=DIR the series are generated.
@@ -146,8 +168,11 @@ BESIDE    = -parallel $(PARALLEL)
 # Booted hosts, each with systemd as its first process: mesh-tests/README.md. It
 # needs root, and installs with apt what is missing. SUITE=bookworm is Debian 12.
 systemd: build lab
-	@set -e; root=$$(mesh-tests/root.sh); kubernetes=$$(mesh-tests/kube.sh); docker=$$(mesh-tests/docker.sh); firewall=$$(mesh-tests/firewall.sh); s3=$$(mesh-tests/conda.sh seaweedfs weed seaweedfs); \
-	SUFFRAGE_ROOT=$$root SUFFRAGE_DOCKER_ROOT=$$docker SUFFRAGE_FIREWALL_ROOT=$$firewall SUFFRAGE_WEED=$$s3/weed SUFFRAGE_KUBE_APISERVER=$$kubernetes/kube-apiserver SUFFRAGE_BIN=$(CURDIR)/$(BIN) SUFFRAGE_LAB_BIN=$(LAB) SUFFRAGE_CLOCK_BIN=$(CLOCK) go test -count=1 -timeout 120m $(BESIDE) -v -run '$(RUN)' ./mesh-tests/systemd
+	@set -e; root=$$(mesh-tests/root.sh); kubernetes=$(call extra,mesh-tests/kube.sh); docker=$(call extra,mesh-tests/docker.sh); \
+	firewall=$(call extra,mesh-tests/firewall.sh); s3=$(call extra,mesh-tests/conda.sh seaweedfs weed seaweedfs); \
+	SUFFRAGE_ROOT=$$root SUFFRAGE_DOCKER_ROOT=$$docker SUFFRAGE_FIREWALL_ROOT=$$firewall SUFFRAGE_WEED=$${s3:+$$s3/weed} \
+	  SUFFRAGE_KUBE_APISERVER=$${kubernetes:+$$kubernetes/kube-apiserver} SUFFRAGE_BIN=$(CURDIR)/$(BIN) SUFFRAGE_LAB_BIN=$(LAB) \
+	  SUFFRAGE_CLOCK_BIN=$(CLOCK) go test -count=1 -timeout 120m $(BESIDE) -v -run '$(RUN)' ./mesh-tests/systemd
 
 # Random lives of a fleet on booted hosts, judged after each step: mesh-tests/README.md.
 # PLAN=FILE runs stored plans instead. RELEASE=5d503ab9 runs that release in place of
@@ -255,6 +280,7 @@ lint:
 	@out=$$(gofmt -l $$(git ls-files '*.go')); test -z "$$out" || { echo "not formatted: $$out"; exit 1; }
 	go vet ./...
 	go tool staticcheck ./...
+	@go test -count=1 -run $(LINTED) ./cmd/suffrage ./membership ./mesh-tests/scripted
 
 # Known vulnerabilities in the code that the program calls. It needs the internet.
 govulncheck:
@@ -263,6 +289,11 @@ govulncheck:
 # Figures for docs/7-background/performance.md.
 bench:
 	go test -run '^$$' -bench . -benchmem ./fitness ./membership ./membership/control ./internal/show/report ./internal/service/agent ./internal/service/endpoint ./cmd/suffrage
+
+# What an agent costs, and the commands on their largest inputs. It needs 1 GB of disk.
+bench-limits:
+	SUFFRAGE_AGENT_COST=2m go test -count=1 -v -run TestAgentCost ./internal/service/agent
+	SUFFRAGE_LIMITS=1 go test -count=1 -timeout 30m -v -run TestLimits ./cmd/suffrage
 
 # What a swap costs beside the same change by bare calls, and what a client sees
 # of it: two election timeouts, two sizes of the database, some minutes.

@@ -27,7 +27,7 @@ import (
 // controller keeps: docs/7-background/performance.md.
 func TestLimits(t *testing.T) {
 	if os.Getenv("SUFFRAGE_LIMITS") == "" {
-		t.Skip("takes minutes and 1 GB of disk; SUFFRAGE_LIMITS=1 runs it")
+		t.Skip("takes minutes and 1 GB of disk; make bench-limits runs it")
 	}
 	program, dir := plainBinary(t), t.TempDir()
 	t.Log("| command | input | processor | memory |")

@@ -26,7 +26,7 @@ import (
 func TestAgentCost(t *testing.T) {
 	length, err := time.ParseDuration(os.Getenv("SUFFRAGE_AGENT_COST"))
 	if err != nil {
-		t.Skip("asks for minutes: SUFFRAGE_AGENT_COST=2m runs it")
+		t.Skip("takes minutes; make bench-limits runs it")
 	}
 	f := newTestFleet(t, "h1", "h2", "h3", "h4", "h5")
 	program := filepath.Join(t.TempDir(), "suffrage")
