@@ -1,34 +1,29 @@
-# How .ci/run runs, logs and continues its stages. The caller sets SHARES and turn.
-#
-# $logs has a file STAGE.N for the Nth run of a stage. If that run passed, its last line gives its times.
+# What .ci/run and .ci/check share: how a stage is run, timed and logged.
 
-if [ -n "${KEEP_LOGS:-}" ]; then
-  # A result holds for one commit and one K3s.
-  logs=$(realpath -m "$KEEP_LOGS")/$(git rev-parse --short=12 HEAD)
-  if [ -n "${REAL_K3S:-}" ]; then
-    logs+=-$(sha256sum <"$REAL_K3S" | cut -c1-12)
-  fi
-  mkdir -p "$logs"
-  echo "The logs are in $logs. Delete that folder to start over."
-  # Only an interrupted run continues. Otherwise every test could retry.
-  if grep -rE -m1 '^(--- FAIL|FAIL)|"Action":"fail"' "$logs" >&2; then
-    echo "An earlier run on this commit has failed. Fix the cause, and start over." >&2
-    exit 1
-  fi
-else
-  logs=$(mktemp -d)
-fi
-running= # the log of the present stage
+# What a stage proves must not depend on the caller's variables, or on those of a make that has called us.
+unset MAKEFLAGS MAKELEVEL MFLAGS RUN TESTS K3S_BIN
+logs=bin/logs
+mkdir -p "$logs"
 
-finish() {
-  if [ -n "$running" ]; then
-    explain "$running"
-    printf '\nFAIL\n' >>"$running"
+# stage NAME COMMAND... runs a command, and keeps its output in $logs/NAME.log.
+stage() {
+  local name=$1 start=$SECONDS used status=0
+  shift
+  echo "=== $name"
+  rm -f "$logs/$name".*
+  used=$(processor_time)
+  TEST_LOG=$PWD/$logs/$name "$@" </dev/null | tee "$logs/$name.log" || status=$?
+  timing="$name: $((SECONDS - start)) s, processor time $(($(processor_time) - used)) s"
+  echo "=== $timing"
+  if [ $status != 0 ]; then
+    explain "$logs/$name.log"
+    echo "FAILED: $name. Its output is in $logs/$name.log."
   fi
-  [ -n "${KEEP_LOGS:-}" ] || rm -rf "$logs"
+  return $status
 }
-trap finish EXIT
-trap 'running=; exit 130' INT TERM HUP
+
+# processor_time counts the whole machine, because not all processes of a lab are children of its test.
+processor_time() { awk '/^cpu / { print int(($2 + $3 + $4 + $7 + $8) / 100) }' /proc/stat; }
 
 # explain repeats the last messages of each failed test, without the journals that hide them.
 explain() {
@@ -37,46 +32,40 @@ explain() {
     /^--- FAIL/ { print; n = count[$3]; for (i = n > 8 ? n - 7 : 1; i <= n; i++) print said[$3, i] }' "$1"
 }
 
-has_passed() { grep -qsE '=== [a-z0-9-]+: [0-9]+ s, processor time [0-9]+ s$' <(tail -qn1 "$@" 2>/dev/null); }
+# check_skips LOG... lists the skips and retries. It fails on a skip that nothing accounts for.
+check_skips() { CGO_ENABLED=0 GOFLAGS=$(make -s goflags) go run ./mesh-tests/skips "$@"; }
 
-# as_make runs a command with the Makefile's settings for Go. With others, Go would compile everything again.
-as_make() { CGO_ENABLED=0 GOFLAGS=$(make -s goflags) "$@"; }
-
-# processor_time counts the whole machine, because not all processes of a lab are children of its test.
-processor_time() { awk '/^cpu / { print int(($2 + $3 + $4 + $7 + $8) / 100) }' /proc/stat; }
-
-# stage NAME COMMAND... runs a command, and logs its output.
-stage() {
-  local name=$1 start=$SECONDS used n=1
-  shift
-  echo "=== $name"
-  while [ -e "$logs/$name.$n" ]; do n=$((n + 1)); done
-  running=$logs/$name.$n used=$(processor_time)
-  TEST_LOG=$running "$@" | tee "$running"
-  echo "=== $name: $((SECONDS - start)) s, processor time $(($(processor_time) - used)) s" | tee -a "$running"
-  running=
+# install_tools installs what the race detector and the tests of make slow need. The labs fetch the rest themselves.
+install_tools() {
+  local missing=()
+  command -v cc >/dev/null || missing+=(gcc libc6-dev)
+  command -v make >/dev/null || missing+=(make)
+  command -v git >/dev/null || missing+=(git)
+  command -v dbus-daemon >/dev/null || missing+=(dbus-daemon)
+  command -v groff >/dev/null || missing+=(groff-base)
+  command -v ip >/dev/null || missing+=(iproute2)
+  command -v curl >/dev/null || missing+=(curl)
+  command -v jq >/dev/null || missing+=(jq)
+  /usr/bin/python3 -c 'import etcd3' 2>/dev/null || missing+=(python3-grpcio python3-etcd3)
+  [ ${#missing[@]} = 0 ] ||
+    { apt-get update -q && DEBIAN_FRONTEND=noninteractive apt-get install -y -q --no-install-recommends "${missing[@]}"; }
 }
 
-# once is a stage that does not run again after it has passed.
-once() {
-  if has_passed "$logs/$1".*; then echo "=== $1: passed in an earlier run"; else stage "$@"; fi
+require_root() {
+  [ "$(id -u)" = 0 ] && return
+  echo "This needs root, because its labs boot hosts. Run: sudo env \"PATH=\$PATH\" $*" >&2
+  exit 2
 }
 
-# on N is a stage of the Nth turn.
-on() {
-  local its=$1
-  shift
-  if [ "$turn" = all ] || [ "$turn" = "$its" ]; then once "$@"; fi
-}
-
-# share NAME TARGET PATTERN PACKAGE... is a stage with this turn's share of the tests that match. It leaves out those
-# that have passed, and the one that EXCEPT names.
-share() {
-  local names
-  names=$(as_make go test -list "${@:3}" |
-    awk -v shares="$SHARES" -v turn="$turn" -v except=" ${EXCEPT:-} $(passed_tests "$1") " \
-      '/^Test/ && (turn == "all" || NR % shares == turn) && !index(except, " " $1 " ")' | paste -sd '|')
-  [ -z "$names" ] || stage "$1" make "$2" RUN="^($names)\$\$"
-}
-
-passed_tests() { find "$logs" -name "$1.*" -exec awk '/^--- PASS: / { printf "%s ", $3 }' {} +; }
+# as_user COMMAND... runs a command as the user nobody, in a copy of the tree. That user has Go caches of its own,
+# because root must not run what another user can write.
+as_user() (
+  home=/var/cache/suffrage-nobody
+  tree=$(mktemp -d) || exit
+  trap 'rm -rf "$tree"' EXIT
+  git ls-files -z --cached --others --exclude-standard | tar -c --null -T - --ignore-failed-read | tar -x -C "$tree" &&
+    chown -R nobody: "$tree" && install -d -o nobody "$home" || exit
+  env -C "$tree" -u GOCACHE -u GOMODCACHE -u GOPATH -u GOENV -u XDG_CACHE_HOME -u XDG_CONFIG_HOME -u XDG_RUNTIME_DIR -u TEST_LOG \
+    HOME=$home USER=nobody LOGNAME=nobody PATH="$(go env GOROOT)/bin:/usr/bin:/bin" GOPROXY="$(go env GOPROXY)" \
+    setpriv --reuid nobody --regid "$(id -g nobody)" --clear-groups "$@"
+)

@@ -197,7 +197,7 @@ func TestDocsCommandsAreRun(t *testing.T) {
 			}
 		}
 	}
-	ci := contentOf(t, "../../.ci/run")
+	ci := contentOf(t, "../../.ci/run") + contentOf(t, "../../.ci/parts")
 	shown, not, n := map[string]bool{}, map[string]string{}, 0
 	for _, page := range pages.All(t) {
 		for _, c := range pages.Commands(t, page) {
@@ -214,7 +214,7 @@ func TestDocsCommandsAreRun(t *testing.T) {
 			}
 			for _, name := range by {
 				if name == pages.Stage && !regexp.MustCompile(`\b`+regexp.QuoteMeta(c.Text)+`\b`).MatchString(ci) {
-					t.Errorf("%s, and .ci/run does not", where)
+					t.Errorf("%s, and neither .ci/run nor .ci/parts has it", where)
 				}
 				if name != pages.Stage && !tests[name] {
 					t.Errorf("%s, and there is no %s that could run it", where, name)

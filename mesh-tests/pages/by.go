@@ -24,7 +24,7 @@ const K3s = "TestK3sPages"
 // Tailnet uses the web UI and the API through a real tailscaled, in make tailscale-test.
 const Tailnet = "TestProvenNames"
 
-// Stage is a command that .ci/run gives as it stands.
+// Stage is a command that the gate or a part gives as it stands.
 const Stage = ".ci/run"
 
 // no begins the reason why nothing runs a command.
@@ -70,7 +70,6 @@ var byPage = map[string]string{
 const (
 	putsInPlace = Hosts // as root, on hosts that are thrown away
 	fromHost    = Install + " " + Hosts
-	byHand      = no + "it takes minutes, and is for figures of a quiet machine: docs/7-background/performance.md has those of the last time"
 )
 
 // byCommand says it of single commands, wherever they are shown.
@@ -91,14 +90,13 @@ var byCommand = map[string]string{
 	"make compat":                                 Stage,
 	"make tailscale-test":                         Stage,
 	"make upgrade-test":                           Stage,
-	"make systemd":                                no + "as make mesh",
-	"make mesh":                                   no + "all of it takes longer than a CI run may; .ci/run does a choice of it",
-	"make mesh RUN=TestSlowLink":                  no + "as make mesh; .ci/run has this scenario in one of its turns",
+	"make systemd":                                Stage,
+	"make mesh":                                   Stage,
+	"make mesh RUN=TestSlowLink":                  "TestSlowLink",
 	"systemctl enable --now suffrage-address":     "TestSandbox",
 	"K3S_BIN=/usr/local/bin/k3s make k3s-test":    no + "there is no K3s here",
-	"make bench-swap":                             byHand,
-	"SUFFRAGE_LIMITS=1 go test -run TestLimits -v ./cmd/suffrage":                        byHand,
-	"SUFFRAGE_AGENT_COST=2m go test -run TestAgentCost -v ./internal/service/agent":      byHand,
+	"make bench-swap":                             Stage,
+	"make bench-limits":                           Stage,
 	"go test ./mesh-tests/record -run TestJudge -v -args DIRECTORY":                      Go,
 	"go test ./mesh-tests/history -run TestJudge -v -args FILE":                          Go,
 	"tc qdisc add dev eth0 root netem delay 75ms; sleep 900; tc qdisc del dev eth0 root": no + "this kernel has no netem",
@@ -214,7 +212,7 @@ const (
 	otherRelease = no + "the same is done for the releases of etcd that are tested: mesh-tests/etcd.sh"
 )
 
-// By says who runs a command: the name of one test or more, a stage of .ci/run, or the
+// By says who runs a command: the name of one test or more, a stage of CI, or the
 // reason why nobody does; nothing where nobody has said.
 func By(c Command) string {
 	if by := byCommand[c.Text]; by != "" {

@@ -1,8 +1,10 @@
-// Skips lists the skipped tests and the retries of a CI run. It fails on an unexpected skip.
+// Skips lists the skipped tests and the retries of the gate or a part. It fails on a skip, unless another stage or
+// part runs that test, or .ci/skips expects it. Run it at the top of the repository:
 //
-//	go run ./mesh-tests/skips .ci/skips LOG...
+//	go run ./mesh-tests/skips LOG...
 //
-// A log has the output of go test -v or -json. Its name, up to the first dot, is its stage.
+// A log has the output of go test -v or -json. Its name, up to the first dot, is its stage. The tests of this package
+// also check .ci/parts and .ci/check.
 package main
 
 import (
@@ -20,16 +22,20 @@ import (
 
 func main() {
 	log.SetFlags(0)
-	if len(os.Args) < 3 {
-		log.Fatal("usage: skips EXPECTED LOG...")
+	if len(os.Args) < 2 {
+		log.Fatal("usage: skips LOG...")
 	}
-	expected, unexpected := readFile(os.Args[1]), 0
-	for _, path := range os.Args[2:] {
+	selections, err := readSelections(".")
+	if err != nil {
+		log.Fatal(err)
+	}
+	expected, unexpected := readFile(".ci/skips"), 0
+	for _, path := range os.Args[1:] {
 		stage, _, _ := strings.Cut(filepath.Base(path), ".")
-		unexpected += report(os.Stdout, expected, stage, readFile(path))
+		unexpected += report(os.Stdout, expected, selections, stage, readFile(path))
 	}
 	if unexpected > 0 {
-		log.Fatalf("Unexpected skips: %d. Give these tests what they lack, or extend %s.", unexpected, os.Args[1])
+		log.Fatalf("Unexpected skips: %d. Give these tests what they lack, add them to .ci/parts, or extend .ci/skips.", unexpected)
 	}
 }
 
@@ -41,16 +47,26 @@ func readFile(path string) string {
 	return string(data)
 }
 
-// report prints the skips and retries of one log, and counts the unexpected skips.
-func report(w io.Writer, expected, stage, output string) (unexpected int) {
+// report prints the skips and retries of one log, and counts the unexpected skips. Only the JSON of make slow names
+// packages, so a selection never excuses a skip in a lab.
+func report(w io.Writer, expected string, selections []selection, stage, output string) (unexpected int) {
 	skips, retries := parse(output)
 	for _, reason := range slices.Sorted(maps.Keys(skips)) {
+		var names []string
+		for _, t := range skips[reason] {
+			if !isSelected(selections, t) {
+				names = append(names, t.Test)
+			}
+		}
+		if len(names) == 0 {
+			continue
+		}
 		verdict := "skip"
 		if !isExpected(expected, stage, reason) {
 			verdict = "UNEXPECTED SKIP"
-			unexpected += len(skips[reason])
+			unexpected += len(names)
 		}
-		fmt.Fprintf(w, "%s: %s: %s\n    %s\n", stage, verdict, reason, strings.Join(skips[reason], "\n    "))
+		fmt.Fprintf(w, "%s: %s: %s\n    %s\n", stage, verdict, reason, strings.Join(names, "\n    "))
 	}
 	for _, retry := range retries {
 		fmt.Fprintf(w, "%s: retry: %s\n", stage, retry)
@@ -58,14 +74,17 @@ func report(w io.Writer, expected, stage, output string) (unexpected int) {
 	return unexpected
 }
 
-// isExpected looks for a part of the reason in the sections that name the stage.
+// isExpected looks for a part of the reason in the sections whose heading matches the stage.
 func isExpected(expected, stage, reason string) bool {
 	applies := false
 	for line := range strings.Lines(expected) {
 		switch line = strings.TrimSpace(line); {
 		case line == "" || line[0] == '#':
 		case line[0] == '[':
-			applies = slices.Contains(strings.Fields(strings.Trim(line, "[]")), stage)
+			applies = slices.ContainsFunc(strings.Fields(strings.Trim(line, "[]")), func(pattern string) bool {
+				matches, _ := filepath.Match(pattern, stage)
+				return matches
+			})
 		case applies && strings.Contains(reason, line):
 			return true
 		}
@@ -79,14 +98,15 @@ var (
 	skipLine = regexp.MustCompile(`^ *--- SKIP: (\S+)`)
 )
 
+type test struct{ Package, Test string }
+
 // parse returns the skipped tests by reason, and the retries. The reason is a test's last message.
-func parse(output string) (skips map[string][]string, retries []string) {
-	type test struct{ Package, Test string }
+func parse(output string) (skips map[string][]test, retries []string) {
 	var event struct {
 		test
 		Output string
 	}
-	skips, last := map[string][]string{}, map[test]string{}
+	skips, last := map[string][]test{}, map[test]string{}
 	for line := range strings.Lines(output) {
 		if event.Output = ""; json.Unmarshal([]byte(line), &event) == nil {
 			line = event.Output
@@ -102,7 +122,7 @@ func parse(output string) (skips map[string][]string, retries []string) {
 			if !found && strings.HasPrefix(m[1], event.Test+"/") { // package apart relays its messages as its parent's
 				reason = last[event.test]
 			}
-			skips[reason] = append(skips[reason], m[1])
+			skips[reason] = append(skips[reason], test{event.Package, m[1]})
 		}
 		if _, why, found := strings.Cut(line, "DISTURBED: "); found {
 			retries = append(retries, strings.TrimSpace(event.Test+" "+why))

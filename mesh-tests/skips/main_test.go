@@ -1,12 +1,13 @@
 package main
 
 import (
+	"regexp"
 	"strings"
 	"testing"
 )
 
 func TestReport(t *testing.T) {
-	const expected = "# root\n[test slow]\nmake mesh\n\n[mesh]\nroot\n"
+	const expected = "# root\n[te* slow]\nmake mesh\n\n[mesh]\nroot\n"
 	const want = `test: UNEXPECTED SKIP: needs root
     TestB/disk
 test: skip: run make mesh
@@ -34,12 +35,26 @@ test: retry: TestA an election
 `,
 	} {
 		var got strings.Builder
-		if n := report(&got, expected, "test", output); n != 1 || got.String() != want {
+		if n := report(&got, expected, nil, "test", output); n != 1 || got.String() != want {
 			t.Errorf("%s: %d unexpected, want 1:\n%s", format, n, &got)
 		}
 	}
 	if isExpected(expected, "test", "") {
 		t.Error("a skip without a reason is expected")
+	}
+}
+
+func TestSkipIsExcusedOnlyIfAPartRunsThatTest(t *testing.T) {
+	const output = `{"Package":"a","Test":"TestA","Output":"--- SKIP: TestA (0.00s)\n"}
+{"Package":"a","Test":"TestLost","Output":"--- SKIP: TestLost (0.00s)\n"}
+`
+	part := []selection{{"a", []*regexp.Regexp{regexp.MustCompile("TestA")}}}
+	var got strings.Builder
+	if n := report(&got, "", part, "slow", output); n != 1 || got.String() != "slow: UNEXPECTED SKIP: \n    TestLost\n" {
+		t.Errorf("%d unexpected, want TestLost:\n%s", n, &got)
+	}
+	if n := report(&got, "", part, "part", "--- SKIP: TestA (0.00s)\n"); n != 1 {
+		t.Error("the part may skip its own test")
 	}
 }
 
@@ -49,7 +64,7 @@ func TestRelayedSubtestKeepsItsReason(t *testing.T) {
     a_test.go:1: make slow runs it
     --- SKIP: TestA/long (0.00s)
 `)
-	if got := skips["make slow runs it"]; len(skips) != 1 || len(got) != 1 || got[0] != "TestA/long" {
+	if got := skips["make slow runs it"]; len(skips) != 1 || len(got) != 1 || got[0].Test != "TestA/long" {
 		t.Errorf("%q", skips)
 	}
 }

@@ -1,0 +1,88 @@
+package main
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+// standIns replace the programs that .ci/check calls. The part that FAILING names fails, and the one that SKIPPING
+// names has an unexpected skip.
+const standIns = `
+git() { [ "$1" = status ] || echo "$COMMIT"; }
+require_root() { :; }
+install_tools() { :; }
+check_skips() { [ "$1" != "$logs/$SKIPPING.log" ]; }
+part() { echo "ran $1 K3S_BIN=${K3S_BIN:-}"; [ "$1" != "$FAILING" ]; }
+`
+
+func TestCheck(t *testing.T) {
+	const parts = "# a comment\n\nnew part new\nold part \\\n  old\nrecent part recent\nlong part long\nbroken part broken\nreal part real $k3s\n"
+	const results = `part result commit minutes date
+old passed c1 5 2020-01-02T00:00:00Z
+recent passed c2 5 2020-01-03T00:00:00Z
+long passed c1 60 2020-01-01T00:00:00Z
+broken failed c2 1 2020-01-04T00:00:00Z
+removed passed c1 1 2020-01-01T00:00:00Z
+`
+	for _, tt := range []struct {
+		why, env, ran, rows string
+		code                int
+	}{
+		{"failed, new, then the oldest that fit", "", "broken new old recent",
+			"new:passed:c2 old:passed:c2 recent:passed:c2 long:passed:c1 broken:passed:c2 real:no-k3s:c2", 0},
+		{"the first part always runs", "MINUTES=1", "broken",
+			"new:never:- old:passed:c1 recent:passed:c2 long:passed:c1 broken:passed:c2 real:no-k3s:c2", 0},
+		{"failures do not stop the others", "FAILING=new SKIPPING=old K3S_BIN=/bin/sh", "broken new real old recent",
+			"new:failed:c2 old:failed:c2 recent:passed:c2 long:passed:c1 broken:passed:c2 real:passed:c2", 1},
+		{"a named part has no limit", "PART=long MINUTES=1", "long",
+			"new:never:- old:passed:c1 recent:passed:c2 long:passed:c2 broken:failed:c2 real:never:-", 0},
+		{"a named part without its K3s has not passed", "PART=real", "",
+			"new:never:- old:passed:c1 recent:passed:c2 long:passed:c1 broken:failed:c2 real:no-k3s:c2", 1},
+		{"a release continues on its commit", "PART=all K3S_BIN=/bin/sh", "broken new real long old",
+			"new:passed:c2 old:passed:c2 recent:passed:c2 long:passed:c2 broken:passed:c2 real:passed:c2", 0},
+		{"an unknown part", "PART=nwe", "", "", 2},
+		{"no number", "MINUTES=1h", "", "", 2},
+		{"no program", "K3S_BIN=/", "", "", 2},
+	} {
+		t.Run(tt.why, func(t *testing.T) {
+			ci := filepath.Join(t.TempDir(), ".ci")
+			if err := os.Mkdir(ci, 0o700); err != nil {
+				t.Fatal(err)
+			}
+			for name, content := range map[string]string{"parts": parts, "results": results,
+				"check": readFile(root + "/.ci/check"), "stages.sh": readFile(root+"/.ci/stages.sh") + standIns} {
+				if err := os.WriteFile(filepath.Join(ci, name), []byte(content), 0o600); err != nil {
+					t.Fatal(err)
+				}
+			}
+			cmd := exec.Command("bash", filepath.Join(ci, "check"))
+			cmd.Env = append(strings.Fields("COMMIT=c2 FAILING= SKIPPING= "+tt.env), "PATH="+os.Getenv("PATH"))
+			out, _ := cmd.CombinedOutput()
+			// Only a part that asks for K3s may see it. The others would test it in place of the stand-in.
+			ran := joinMatches(`(?m)^ran (\w+) K3S_BIN=$`, string(out))
+			if code := cmd.ProcessState.ExitCode(); code != tt.code || ran != tt.ran {
+				t.Errorf("exit code %d after %q, want %d after %q:\n%s", code, ran, tt.code, tt.ran, out)
+			}
+			table := readFile(filepath.Join(ci, "results"))
+			if rows := joinMatches(`\n(\S+) +(\S+) +(\S+)`, table); tt.rows != "" && rows != tt.rows || tt.rows == "" && table != results {
+				t.Errorf("want the rows %q:\n%s", tt.rows, table)
+			}
+			if strings.Contains(tt.rows, "no-k3s") && !strings.Contains(string(out), "for lack of a real K3s: real") {
+				t.Errorf("it does not name the part that lacks K3s:\n%s", out)
+			}
+		})
+	}
+}
+
+// joinMatches joins the groups of a match with colons, and the matches with spaces.
+func joinMatches(pattern, text string) string {
+	var all []string
+	for _, m := range regexp.MustCompile(pattern).FindAllStringSubmatch(text, -1) {
+		all = append(all, strings.Join(m[1:], ":"))
+	}
+	return strings.Join(all, " ")
+}
