@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# released.sh RELEASE: builds a released commit and prints its folder, which is kept
-# below bin/:
+# released.sh RELEASE: builds a released commit and prints its folder. All clones share
+# that folder, which is in the user's cache:
 #
 #   tree             the source, from git archive
 #   suffrage         the program
@@ -25,15 +25,26 @@ if ! git cat-file -e "$commit^{commit}" 2>/dev/null; then
   echo "released.sh: the released commit $commit is not in this clone. Run: git fetch --unshallow" >&2
   exit 1
 fi
-out=$PWD/bin/released-$release-$({ echo "$commit"; go env GOVERSION; cat mesh-tests/released.sh "$keep"; } | sha256sum | cut -c1-12)
+cache=${XDG_CACHE_HOME:-$HOME/.cache}/suffrage/releases
+mkdir -p "$cache"
+cache=$(cd "$cache" && pwd -P) # tests compare the program's path with /proc/PID/exe
+out=$cache/$release-$({ echo "$commit"; go env GOVERSION GOARCH; cat mesh-tests/released.sh "$keep"; } | sha256sum | cut -c1-12)
+
+# One clone builds, and the others wait for it. A finished folder never changes, so its users need no lock.
+exec 9>"$cache/$release.lock"
+flock 9
 if [ -d "$out" ]; then
+  touch "$out"
   echo "$out"
   exit
 fi
 echo "building the released commit $release (once)" >&2
-rm -rf bin/released-"$release"-*
-work=$out.$$
+# Another clone may be using the build of another script or Go version. So only those unused for a week go.
+find "$cache" -maxdepth 1 -name "$release-*" -mtime +7 -exec rm -rf {} +
+work=$cache/$release.part
+rm -rf "$work"
 trap 'rm -rf "$work"' EXIT
+export CGO_ENABLED=0 # the program also runs on booted hosts, which have another libc
 mkdir -p "$work/tree"
 git archive "$commit" | tar -x -C "$work/tree"
 cd "$work/tree"
@@ -58,6 +69,6 @@ printf '{"Replace": {"%s": "%s", "%s": "%s", "%s": "%s"}}\n' \
 export SUFFRAGE_KEEP=$work/decisions.jsonl SUFFRAGE_SEEDS=200
 go test -count=1 -overlay "$work/overlay.json" -run 'TestDecide$' ./membership >&2
 go test -count=1 -overlay "$work/overlay.json" -run 'TestSimulation$' ./membership/memtest >&2
-rm "$work"/*.go "$work/overlay.json" # or go takes them for a package of this project
+rm "$work"/*.go "$work/overlay.json"
 mv "$work" "$out"
 echo "$out"
