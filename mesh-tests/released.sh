@@ -12,11 +12,14 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 release=${1:-}
-packages= # empty means every package of the program outside internal
+# By default a release promises every package that another module can import, except the labs. Older
+# releases promise only those in the program, so not the test helpers.
+packages= within=./...
 case $release in
   6d1e44e) commit=6d1e44e91c7a1d5adbeba08b0efb011a1e666ca8 packages='fitness membership probes lease snapshots' ;;
-  d22dfe0) commit=d22dfe0b787490dec4d7bf05506119fe7e1685fa ;;
-  5d503ab9) commit=5d503ab9a7d8d3c1d4e4d4d416b2e3a5c07681dd ;;
+  d22dfe0) commit=d22dfe0b787490dec4d7bf05506119fe7e1685fa within='-deps ./cmd/suffrage' ;;
+  5d503ab9) commit=5d503ab9a7d8d3c1d4e4d4d416b2e3a5c07681dd within='-deps ./cmd/suffrage' ;;
+  375f8003) commit=375f800390da1eb0069e4afeea631dd38de81cb2 ;;
   *) echo "released.sh: '$release' is not a release. See RELEASES in the Makefile." >&2; exit 2 ;;
 esac
 keep=$PWD/mesh-tests/upgrade/testdata/keep.go
@@ -52,7 +55,8 @@ cd "$work/tree"
 go build -buildvcs=false -o ../suffrage ./cmd/suffrage
 
 GOBIN=$work go install golang.org/x/exp/cmd/apidiff@v0.0.0-20261211212107-2c960c75c82f
-packages=${packages:-$(go list -buildvcs=false -deps ./cmd/suffrage | sed -n 's|^suffrage/||p' | grep -vE '^cmd/|(^|/)internal(/|$)')}
+importable='{{if and .GoFiles (ne .Name "main")}}{{.ImportPath}}{{end}}'
+packages=${packages:-$(go list -buildvcs=false -f "$importable" $within | sed -n 's|^suffrage/||p' | grep -vE '^mesh-tests/|(^|/)internal(/|$)')}
 echo "$packages" >../packages
 for package in $packages; do
   mkdir -p "../$(dirname "$package")"
@@ -60,8 +64,12 @@ for package in $packages; do
 done
 
 # Its tests decide; keep.go writes down from what, and what. An overlay leaves the tree as it is.
-sed 's/Decide(f\.inputs())$/Keep(c.Pos, f.inputs())/' membership/script_test.go >../script_test.go
+sed -E 's/Decide\((f|s\.fleet)\.inputs\(\)\)$/Keep(c.Pos, \1.inputs())/' membership/script_test.go >../script_test.go
 sed 's/membership\.Decide(in)$/membership.Keep("", in)/' membership/memtest/controller.go >../controller.go
+if cmp -s membership/script_test.go ../script_test.go || cmp -s membership/memtest/controller.go ../controller.go; then
+  echo "released.sh: the tests of $release call Decide in a new way. Adapt the sed commands of this script." >&2
+  exit 1
+fi
 printf '{"Replace": {"%s": "%s", "%s": "%s", "%s": "%s"}}\n' \
   "$PWD/membership/keep.go" "$keep" \
   "$PWD/membership/script_test.go" "$work/script_test.go" \

@@ -17,7 +17,11 @@ const (
 	first  = "6d1e44e"
 	second = "d22dfe0"
 	third  = "5d503ab9"
+	fourth = "375f8003"
 )
+
+// releases has all of them, the oldest first.
+var releases = []string{first, second, third, fourth}
 
 // release is the one that this run compares with. make upgrade-test runs once for each.
 var release = os.Getenv("SUFFRAGE_RELEASE")
@@ -29,7 +33,7 @@ func released(t *testing.T) string {
 	if dir == "" {
 		t.Skip("SKIPPED, nothing was proven: SUFFRAGE_RELEASED is not set: make upgrade-test")
 	}
-	if release != first && release != second && release != third {
+	if !slices.Contains(releases, release) {
 		t.Fatalf("SUFFRAGE_RELEASE=%q is not a release: run make upgrade-test", release)
 	}
 	return dir
