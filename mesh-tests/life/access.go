@@ -49,9 +49,15 @@ func (l *life) admit(a args) {
 func (l *life) cancelInvitation(a args) {
 	h, desk := a.hosts[0], l.desk()
 	lines := findJoinLines(l.command(desk, "sudo suffrage host invite").printed)
-	open, err := ask[pending](desk, "host pending")
-	if len(lines) == 0 || err != nil {
+	if len(lines) == 0 {
 		l.skip("there is no invitation")
+		return
+	}
+	var open pending
+	if !l.require(nothingUnasked, func() (err error) {
+		open, err = ask[pending](desk, "host pending")
+		return err
+	}) {
 		return
 	}
 	for _, invitation := range open.Invitations {

@@ -20,7 +20,7 @@ func (l *life) removeDead(a args) {
 		}
 		_ = l.awaitIdle()
 	})
-	if s, _ := l.look(); s.role(h.Name()) == "voter" { // it was interrupted before it had asked for anything
+	if !l.requireStatus() || l.status.role(h.Name()) == "voter" { // it was interrupted before it had asked for anything
 		l.do(h, "sudo systemctl start "+l.etcdUnit())
 		return
 	}

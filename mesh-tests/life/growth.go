@@ -2,6 +2,7 @@ package life
 
 import (
 	"fmt"
+	"regexp"
 	"strconv"
 	"strings"
 )
@@ -17,6 +18,21 @@ for process in /proc/[0-9]*; do
   printf 'GET /metrics HTTP/1.0\r\n\r\n' >&3; timeout 5 sed -n "s/^go_goroutines/$subject goroutines/p" <&3
 done 2>/dev/null
 echo "/var/lib/suffrage files $(find /var/lib/suffrage/ -type f -not -path '*/decisions/*' 2>/dev/null | wc -l)"`
+
+// checkCounted returns an error if the output of countScript lacks what every host has. The metrics of an agent in a
+// container cannot be reached from its host.
+func checkCounted(counted string, inDocker bool) error {
+	wanted := []string{`suffrage-agent\S+ descriptors`, "/var/lib/suffrage files"}
+	if !inDocker {
+		wanted = append(wanted, `suffrage-agent\S+ goroutines`)
+	}
+	for _, line := range wanted {
+		if !regexp.MustCompile(`(?m)^` + line + ` \d+$`).MatchString(counted) {
+			return fmt.Errorf("the count lacks the %s", strings.Replace(line, `\S+`, "'s", 1))
+		}
+	}
+	return nil
+}
 
 // bounds has for each count the most that a fleet of six needs, and the rise that is more than noise.
 var bounds = map[string]struct{ most, rise int }{"descriptors": {200, 40}, "goroutines": {1000, 200}, "files": {500, 100}}

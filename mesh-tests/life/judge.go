@@ -3,6 +3,7 @@ package life
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -35,7 +36,8 @@ func (l *life) judge() {
 	if l.away == nil {
 		l.recover(selfRepair)
 	} else if err := l.awaitIdle(); err != nil {
-		l.note("%v", err)
+		l.note("%v", err) // the work may need the host that is off
+		l.requireStatus()
 	}
 	l.awaitKubeAPIServers()
 	l.checkWrites()
@@ -121,12 +123,53 @@ func (l *life) checkTruth(h *host) {
 	}
 }
 
-// checkIntent compares the mode, marks and shared settings with what the owner last set. It needs a quorum, and
-// takes the marks from the last look.
-func (l *life) checkIntent() {
-	h, s := l.desk(), l.status
+// requireStatus reads the status anew. It returns false, and fails the life, if it cannot.
+func (l *life) requireStatus() bool {
+	return l.require(statusTrue, func() error {
+		_, err := l.look()
+		return err
+	})
+}
+
+// checkIntent compares the mode, marks and shared settings with what the owner last set.
+func (l *life) checkIntent() { l.require(nothingUnasked, l.tryIntent) }
+
+// checkInterruptedIntent is checkIntent right after an interruption. The step may have left no cluster to ask. Then
+// the check at its end has to do.
+func (l *life) checkInterruptedIntent() {
+	if _, err := l.look(); err != nil {
+		l.status.Leader = "" // the marks of the last look are too old
+	}
+	if !l.ownOutage {
+		l.checkIntent()
+	} else if err := l.tryIntent(); err != nil {
+		l.note("the test may have stopped the cluster, so property 6 waits for the end of the step: %v", err)
+	}
+}
+
+// tryIntent is one try of checkIntent. It returns an error if the owner's choices cannot be read.
+func (l *life) tryIntent() error {
+	now, err := readChoices(l.desk(), l.status, l.members())
+	if err != nil { // the last look may be too old, or the step may have cut this host off
+		h := l.desk(l.desk())
+		s, lookErr := ask[status](h, "status")
+		if lookErr != nil {
+			return errors.Join(err, lookErr)
+		}
+		if now, err = readChoices(h, s, l.members()); err != nil {
+			return err
+		}
+	}
+	for _, change := range l.intent.check(now) {
+		l.violate(nothingUnasked, "%s", change)
+	}
+	return nil
+}
+
+// readChoices returns the present values for an intent. It takes the marks and the target from a status.
+func readChoices(h *host, s status, members []*host) (map[string]string, error) {
 	if s.Leader == "" || !slices.Contains(modes, s.Mode) {
-		return
+		return nil, fmt.Errorf("status on %s shows no leader or no mode", h.Name())
 	}
 	mode, err1 := ask[struct {
 		Mode, Placement string
@@ -139,14 +182,13 @@ func (l *life) checkIntent() {
 			Set        bool
 		}
 	}](h, "config show")
-	if err := cmp.Or(err1, err2); err != nil || shared.Copy {
-		l.note("mode, marks and settings cannot be read now: %v", err)
-		return
+	if err := cmp.Or(err1, err2, failIf(shared.Copy, "%s shows only its own copy of the shared settings", h.Name())); err != nil {
+		return nil, err
 	}
 	now := map[string]string{"mode": mode.Mode, "placement": mode.Placement, "paused": fmt.Sprint(mode.Paused), "target": fmt.Sprint(s.Target)}
 	for _, h := range s.Hosts {
 		for key, mark := range map[string]*struct{ Value bool }{"eligible": h.Mark.Eligible, "pinned": h.Mark.Pinned, "witness": h.Mark.Witness} {
-			if known := l.host(h.Host); known != nil && known.member.Load() {
+			if slices.ContainsFunc(members, func(m *host) bool { return m.Name() == h.Host }) {
 				now[key+" "+h.Host] = fmt.Sprint(mark != nil && mark.Value)
 			}
 		}
@@ -156,9 +198,7 @@ func (l *life) checkIntent() {
 			now[setting.Key] = setting.Value
 		}
 	}
-	for _, change := range l.intent.check(now) {
-		l.violate(nothingUnasked, "%s", change)
-	}
+	return now, nil
 }
 
 // watchMode reads the stored mode until check is called. A command must not change it even for a while, because an
@@ -166,19 +206,28 @@ func (l *life) checkIntent() {
 func (l *life) watchMode() (check func()) {
 	before, seen := l.intent["mode"], map[string]bool{}
 	ctx, cancel := context.WithCancel(l.t.Context())
+	read := func(ctx context.Context) error {
+		ctx, done := context.WithTimeout(ctx, time.Second)
+		defer done()
+		policy, err := etcd.LoadPolicy(ctx, l.clients.etcd)
+		if err == nil && policy.Mode != nil {
+			seen[policy.Mode.Value] = true
+		}
+		return err
+	}
+	wasRead := false
 	var reading sync.WaitGroup
 	reading.Go(func() {
 		for ; ctx.Err() == nil; time.Sleep(lookPause) {
-			call, done := context.WithTimeout(ctx, time.Second)
-			policy, err := etcd.LoadPolicy(call, l.clients.etcd)
-			if done(); err == nil && policy.Mode != nil {
-				seen[policy.Mode.Value] = true
-			}
+			wasRead = read(ctx) == nil || wasRead
 		}
 	})
 	return func() {
 		cancel()
 		reading.Wait()
+		if !wasRead && !l.ownOutage {
+			l.require(nothingUnasked, func() error { return read(l.t.Context()) })
+		}
 		for mode := range seen {
 			if before != nil && !slices.Contains(before, mode) && !slices.Contains(l.intent["mode"], mode) {
 				l.violate(nothingUnasked, "the mode was %s during the command, but the owner left it at %s", mode, strings.Join(before, " or "))
@@ -217,15 +266,20 @@ func (l *life) sendTestMessage(h *host) error {
 func (l *life) checkGrowth() {
 	hosts := slices.DeleteFunc(l.members(), func(h *host) bool { return !h.usable() })
 	count := func(h *host) string {
-		counted, err := h.sh(countScript)
-		if err != nil {
-			l.note("%s cannot be counted: %v", h.Name(), err)
-		}
+		counted, _ := h.sh(countScript) // a failure leaves it incomplete, and is tried again below
 		return counted
 	}
 	clockMoved := l.clockMoved.Swap(false)
 	for i, counted := range onEach(hosts, count) {
 		h := hosts[i]
+		if checkCounted(counted, h.inDocker) != nil {
+			l.require(nothingGrows, func() (err error) {
+				if counted, err = h.sh(countScript); err == nil {
+					err = checkCounted(counted, h.inDocker)
+				}
+				return failIf(err != nil, "on %s: %v", h.Name(), err)
+			})
+		}
 		l.transcribe("%s has:\n%s", h.Name(), counted)
 		for _, leak := range l.growth.check(h.Name(), counted, clockMoved) {
 			l.violate(nothingGrows, "%s", leak)

@@ -102,9 +102,7 @@ func (l *life) command(h *host, line string) result {
 	checkModes()
 	if r.interrupted {
 		l.awaitBoot(h)
-		if _, err := l.look(); err == nil {
-			l.checkIntent() // now, because the next command may put it right
-		}
+		l.checkInterruptedIntent() // now, because the next command may put it right
 	} else if !r.ok() {
 		l.note("refused on %s: %s: %s", h.Name(), line, lastLines(r.printed, 3))
 		l.refused = l.refused || !l.isBeside

@@ -83,6 +83,41 @@ func TestIntent(t *testing.T) {
 	}
 }
 
+func TestCheckCounted(t *testing.T) {
+	const descriptors, goroutines, files = "suffrage-agent[7@9] descriptors 20\n", "suffrage-agent[7@9] goroutines 50\n", "/var/lib/suffrage files 3\n"
+	for _, tt := range []struct {
+		counted  string
+		inDocker bool
+		want     string
+	}{
+		{descriptors + goroutines + files, false, "<nil>"},
+		{descriptors + files, true, "<nil>"},
+		{descriptors + files, false, "the count lacks the suffrage-agent's goroutines"},
+		{"suffrage-member[8@9] descriptors 20\n" + files, true, "the count lacks the suffrage-agent's descriptors"},
+		{descriptors + goroutines, false, "the count lacks the /var/lib/suffrage files"},
+	} {
+		if got := fmt.Sprint(checkCounted(tt.counted, tt.inDocker)); got != tt.want {
+			t.Errorf("%+v: got %s", tt, got)
+		}
+	}
+}
+
+func TestChoicesNeedALeader(t *testing.T) {
+	for _, s := range []status{{Mode: "active"}, {Leader: "h1", Mode: "unknown"}} {
+		if _, err := readChoices(&host{Machine: namedMachine{name: "h1"}}, s, nil); err == nil {
+			t.Errorf("%+v gives no error", s)
+		}
+	}
+}
+
+// namedMachine has only a name.
+type namedMachine struct {
+	Machine
+	name string
+}
+
+func (m namedMachine) Name() string { return m.name }
+
 func TestGrowth(t *testing.T) {
 	for _, tt := range []struct {
 		counts []int

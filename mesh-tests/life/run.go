@@ -211,9 +211,23 @@ func (l *life) must(err error) {
 	}
 }
 
-// violate fails the test. A finding that repeats counts once.
+// violate fails the test for a property that does not hold.
 func (l *life) violate(p property, format string, args ...any) {
-	text := fmt.Sprintf("property %s: %s", p, fmt.Sprintf(format, args...))
+	l.fail("property %s: %s", p, fmt.Sprintf(format, args...))
+}
+
+// require retries what a property has to read. If that keeps failing, the property fails too.
+func (l *life) require(p property, read func() error) (ok bool) {
+	err := within(maxGap, read)
+	if err != nil {
+		l.violate(p, "it cannot be judged: %v", err)
+	}
+	return err == nil
+}
+
+// fail reports a finding. One that repeats counts once.
+func (l *life) fail(format string, args ...any) {
+	text := fmt.Sprintf(format, args...)
 	if slices.ContainsFunc(l.findings, func(f string) bool { return strings.HasSuffix(f, text) }) {
 		return
 	}

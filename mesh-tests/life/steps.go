@@ -123,7 +123,7 @@ func (l *life) joinSpare(a args) {
 func (l *life) remove(a args) {
 	h := a.hosts[0]
 	l.command(l.desk(h), "sudo suffrage host remove "+h.Name())
-	if _, err := l.look(); err == nil && l.status.role(h.Name()) == "" {
+	if l.requireStatus() && l.status.role(h.Name()) == "" {
 		if h.inDocker { // no command leaves a container
 			l.reinstall(h)
 			return
