@@ -91,7 +91,7 @@ type Scope struct {
 // Draw returns the plan of a seed. It prefers what tried lacks, and does not change tried.
 func Draw(seed uint64, steps int, scope Scope, tried *Coverage) Plan {
 	d := drawing{scope: scope, rand: rand.New(rand.NewPCG(seed, 0)), tried: &Coverage{tried.setups, maps.Clone(tried.kinds), maps.Clone(tried.pairs)}}
-	p := Plan{Fleet: d.fleet()}
+	p := Plan{Drawn: true, Fleet: d.fleet()}
 	d.setup = findSetup(p.Fleet.Setup)
 	d.model = model{voters: p.Fleet.Voters, standbys: p.Fleet.Standbys, spares: p.Fleet.Spares}
 	for left := steps; left > 0; left-- {

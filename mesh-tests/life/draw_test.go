@@ -17,7 +17,7 @@ func TestDrawnPlans(t *testing.T) {
 		if again := Draw(seed, steps, everything, all); again.String() != p.String() {
 			t.Fatalf("seed %d gives\n%s\nand then\n%s", seed, p, again)
 		}
-		if read, err := Parse("drawn", p.String()); err != nil || read.String() != p.String() || len(p.Steps) != steps {
+		if read, err := Parse("drawn", p.String()); err != nil || !read.Drawn || read.String() != p.String() || len(p.Steps) != steps {
 			t.Fatalf("seed %d, %d steps: %v\n%s", seed, steps, err, p)
 		}
 		if last := p.Steps[steps-1].Kind; last != "restart" && last != findSetup(p.Fleet.Setup).firstStep {

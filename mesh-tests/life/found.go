@@ -80,7 +80,9 @@ func (l *life) join(h *host, lines *[]string, flags string, enter func(*host, st
 	if len(*lines) == 0 {
 		invited := l.do(l.desk(h), "sudo suffrage host invite")
 		if *lines = findJoinLines(invited.printed); len(*lines) == 0 {
-			l.refused = true
+			if invited.ok() {
+				l.fail("host invite prints no line for the new host: %s", lastLines(invited.printed, 4))
+			}
 			return result{printed: invited.printed, code: 1}
 		}
 	}

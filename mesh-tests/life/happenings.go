@@ -52,7 +52,9 @@ func (l *life) crash(a args) {
 	if a.hosts[0].inDocker {
 		script = "kill -KILL $(cat /sys/fs/cgroup/lab-docker/*/cgroup.procs)"
 	}
-	_, _ = a.hosts[0].sh(script)
+	if _, err := a.hosts[0].sh(script); err != nil {
+		l.miss("not all processes were killed: %v", err)
+	}
 }
 
 func (l *life) freeze(a args) { l.impair(a.hosts[0], a.hosts[0].Freeze, l.desk(a.hosts[0])) }
@@ -101,17 +103,20 @@ func (l *life) switchOff(a args) {
 }
 
 func (l *life) switchOn(args) {
-	if l.away != nil {
-		l.away.SwitchOn()
-		l.away = nil
+	if l.away == nil {
+		l.skip("no host is switched off")
+		return
 	}
+	l.away.SwitchOn()
+	l.away = nil
 }
 
 // reinstallStandby has the owner join a host again that the fleet still lists.
 func (l *life) reinstallStandby(a args) {
 	h := a.hosts[0]
 	l.reinstall(h)
-	if !l.join(h, new([]string), "", l.do).ok() { // a new CA, which the advice may lead to, ends the invitation
+	try := func(h *host, line string) result { return l.insist(h, line, false) }
+	if !l.join(h, new([]string), "", try).ok() { // a new CA, which the advice may lead to, ends the invitation
 		l.need(l.join(h, new([]string), "", l.do))
 	}
 }
@@ -120,7 +125,7 @@ func (l *life) reinstallStandby(a args) {
 func (l *life) oldImage(a args) {
 	h := a.hosts[0]
 	if h.image == "" {
-		l.skip("there is no image of " + h.Name() + " as a standby")
+		l.skip("there is no image of %s as a standby", h.Name())
 		return
 	}
 	h.SwitchOff()

@@ -63,6 +63,12 @@ func (l *life) insist(h *host, line string, own bool) (r result) {
 		if r = l.enter(h, line, step); r.ok() || r.disturbed || own && (l.away != nil || l.isBeside) {
 			return r
 		}
+		if own && l.refusal != "" { // the advice would lift it, but another refusal may have to pass first
+			if r.isRefusalWith(l.refusal) || time.Now().After(deadline) {
+				return r
+			}
+			continue
+		}
 		if strings.Contains(r.printed, "A new CA ends all invitations") { // the step gets a new line
 			return r
 		}
@@ -89,8 +95,8 @@ func pauseSince(began time.Time) { time.Sleep(2*time.Second + min(time.Since(beg
 // do types a line that prepares a step or ends it.
 func (l *life) do(h *host, line string) result {
 	r := l.insist(h, line, false)
-	if !r.ok() {
-		l.note("failed on %s: %s: %s", h.Name(), line, lastLines(r.printed, 3))
+	if !r.ok() && !r.interrupted {
+		l.judgeFailure(h, line, r)
 	}
 	return r
 }
@@ -100,12 +106,18 @@ func (l *life) command(h *host, line string) result {
 	checkModes := l.watchMode()
 	r := l.insist(h, line, true)
 	checkModes()
-	if r.interrupted {
+	switch {
+	case r.interrupted:
 		l.awaitBoot(h)
 		l.checkInterruptedIntent() // now, because the next command may put it right
-	} else if !r.ok() {
-		l.note("refused on %s: %s: %s", h.Name(), line, lastLines(r.printed, 3))
-		l.refused = l.refused || !l.isBeside
+	case r.ok():
+	case !l.isBeside && l.refusal != "" && r.isRefusalWith(l.refusal):
+		l.note("refused as the plan expects, on %s: %s", h.Name(), line)
+		l.refusal = ""
+	case r.disturbed: // the other step may make it fail. The advice then has to lead on
+		l.note("failed beside the other step, on %s: %s: %s", h.Name(), line, lastLines(r.printed, 3))
+	default:
+		l.judgeFailure(h, line, r)
 	}
 	return r
 }
@@ -181,5 +193,5 @@ func (l *life) awaitBoot(h *host) {
 
 func lastLines(text string, n int) string {
 	lines := strings.Split(strings.TrimSpace(text), "\n")
-	return strings.Join(strings.Fields(strings.Join(lines[max(0, len(lines)-n):], " ")), " ")
+	return oneLine(strings.Join(lines[max(0, len(lines)-n):], " "))
 }

@@ -1,6 +1,7 @@
 package life
 
 import (
+	"errors"
 	"fmt"
 	"regexp"
 	"slices"
@@ -10,6 +11,8 @@ import (
 
 // Plan is one life: a fleet, and the steps that it goes through.
 type Plan struct {
+	// Drawn allows steps to be skipped or refused. Any other plan has to be carried out as it is written.
+	Drawn bool
 	Fleet Fleet
 	Steps []Step
 }
@@ -39,7 +42,12 @@ type Step struct {
 	At int
 	// Then is an interruption, or another step.
 	Then Action
+	// Refusal has words of the refusal that the step's command has to end with. Without it the command has to succeed.
+	Refusal string
 }
+
+// drawnLine comes before the fleet in a plan that was drawn.
+const drawnLine = "drawn"
 
 // The interruptions of a command.
 const (
@@ -53,6 +61,7 @@ var (
 	modes         = []string{"dry-run", "lead", "active"}
 	rolePattern   = regexp.MustCompile(`^(?:(voter|standby|spare|h)([1-6])|leader|ca|controller)$`)
 	thenPattern   = regexp.MustCompile(`^at report ([1-9][0-9]?): *(\S.*)$`)
+	refusalPart   = regexp.MustCompile(`; *refused\b:?(.*)$`)
 )
 
 const maxHosts, maxSteps = 6, 1000
@@ -67,15 +76,15 @@ func (f Fleet) String() string {
 func (a Action) String() string { return strings.Join(append([]string{a.Kind}, a.Args...), " ") }
 
 func (s Step) String() string {
-	if s.At == 0 {
-		return s.Action.String()
-	}
-	return fmt.Sprintf("%s; at report %d: %s", s.Action, s.At, s.Then)
+	return s.Action.String() + when(s.At > 0, fmt.Sprintf("; at report %d: %s", s.At, s.Then)) + when(s.Refusal != "", "; refused: "+s.Refusal)
 }
 
 // String returns the text that Parse reads.
 func (p Plan) String() string {
 	var text strings.Builder
+	if p.Drawn {
+		fmt.Fprintln(&text, drawnLine)
+	}
 	fmt.Fprintln(&text, p.Fleet)
 	for _, s := range p.Steps {
 		fmt.Fprintln(&text, s)
@@ -89,6 +98,8 @@ func Parse(file, text string) (p Plan, err error) {
 		line, _, _ = strings.Cut(line, "#")
 		switch line = strings.TrimSpace(line); {
 		case line == "":
+		case line == drawnLine && p.Fleet.Setup == "":
+			p.Drawn = true
 		case p.Fleet.Setup == "":
 			p.Fleet, err = parseFleet(strings.Fields(line))
 		case len(p.Steps) == maxSteps:
@@ -141,7 +152,23 @@ func parseFleet(words []string) (Fleet, error) {
 	return f, nil
 }
 
-func parseStep(line string) (s Step, err error) {
+func parseStep(line string) (Step, error) {
+	refusal := refusalPart.FindStringSubmatch(line)
+	if refusal == nil {
+		return parseDisturbedStep(line)
+	}
+	s, err := parseDisturbedStep(strings.TrimSuffix(line, refusal[0]))
+	switch s.Refusal = oneLine(refusal[1]); {
+	case err != nil:
+	case s.Refusal == "":
+		err = errors.New(`after "refused:" write words that the refusal has, such as its code`)
+	case findKind(s.Kind).commands == "":
+		err = fmt.Errorf("%s has no command that can be refused: delete the rest of the line", s.Kind)
+	}
+	return s, err
+}
+
+func parseDisturbedStep(line string) (s Step, err error) {
 	first, rest, disturbed := strings.Cut(line, ";")
 	if s.Action, err = parseAction(first); err != nil || !disturbed {
 		return s, err

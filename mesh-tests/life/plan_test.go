@@ -9,15 +9,21 @@ import (
 
 func TestParse(t *testing.T) {
 	const text = `# a comment
+drawn
 
 fleet endpoint standbys=2   mode=active # another
 swap  leader standby2 ;at report 3:  ctrl-c
 replace-ca; at report 1: power-cut h2
+lead voter1 ;refused:  paused  by
+defrag; at report 1: pause; refused: a; b
 restart hosts
 `
-	const want = `fleet endpoint voters=3 standbys=2 spares=0 mode=active
+	const want = `drawn
+fleet endpoint voters=3 standbys=2 spares=0 mode=active
 swap leader standby2; at report 3: ctrl-c
 replace-ca; at report 1: power-cut h2
+lead voter1; refused: paused by
+defrag; at report 1: pause; refused: a; b
 restart hosts
 `
 	if p, err := Parse("a.life", text); err != nil || p.String() != want {
@@ -47,6 +53,10 @@ func TestParseErrors(t *testing.T) {
 		{fleet + "defrag; at report 1: ctrl-d", `a.life:2: there is no step "ctrl-d"`},
 		{fleet + "defrag; at report 1: restore", "a.life:2: restore cannot run beside another step"},
 		{fleet + "blackout; at report 1: ctrl-c", "a.life:2: blackout has no command that reports"},
+		{fleet + "defrag; refused", `a.life:2: after "refused:" write words`},
+		{fleet + "blackout; refused: paused", "a.life:2: blackout has no command that can be refused"},
+		{fleet + "swop; refused: paused", `a.life:2: there is no step "swop"`},
+		{fleet + "drawn", `a.life:2: there is no step "drawn"`},
 		{fleet + strings.Repeat("pause\n", maxSteps+1), "a.life:1002: a plan has at most 1000 steps"},
 	} {
 		if _, err := Parse("a.life", tt.text); err == nil || !strings.HasPrefix(err.Error(), tt.want) {
@@ -60,13 +70,16 @@ func TestKeptPlansParse(t *testing.T) {
 	if len(files) == 0 {
 		t.Fatal("there are no kept plans")
 	}
-	for _, file := range files {
+	withRealK3s, _ := filepath.Glob("plans/*/*.life")
+	for _, file := range append(files, withRealK3s...) {
 		text, err := os.ReadFile(file)
-		if err == nil {
-			_, err = Parse(file, string(text))
-		}
 		if err != nil {
+			t.Fatal(err)
+		}
+		if p, err := Parse(file, string(text)); err != nil {
 			t.Error(err)
+		} else if p.Drawn {
+			t.Errorf("%s: a kept plan carries out every step: delete the line %q", file, drawnLine)
 		}
 	}
 }

@@ -27,11 +27,15 @@ var undoneRow = regexp.MustCompile(`(?m)^(\S+) +undone `)
 // failSwap begins a swap, and marks its new voter ineligible until the swap has ended. It returns the ID of
 // the undone operation, or "" if the swap was refused or was too quick.
 func (l *life) failSwap(out, in string) string {
-	planned := l.disturbance // the plan's disturbance is for the retry
-	l.disturbance = &Step{At: 2, Then: Action{Kind: ctrlC}}
-	swap := l.insist(l.desk(), fmt.Sprintf("suffrage swap %s %s --yes", out, in), true)
-	l.disturbance = planned
+	disturbance, refusal := l.disturbance, l.refusal // these are for the retry
+	l.disturbance, l.refusal = &Step{At: 2, Then: Action{Kind: ctrlC}}, ""
+	desk, line := l.desk(), fmt.Sprintf("suffrage swap %s %s --yes", out, in)
+	swap := l.insist(desk, line, true)
+	l.disturbance, l.refusal = disturbance, refusal
 	if !swap.interrupted {
+		if !swap.ok() {
+			l.judgeFailure(desk, line, swap)
+		}
 		return ""
 	}
 	// Before its etcd runs, the mark would only keep the swap from beginning.

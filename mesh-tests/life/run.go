@@ -44,15 +44,17 @@ type life struct {
 	number      int
 	began       time.Time
 	disturbance *Step  // set until it has happened
+	refusal     string // the words of the refusal that the plan expects, until it has come
 	hints       []hint // of errors, the newest first
 	isBeside    bool   // the step that runs now is the second of its line
 	ownOutage   bool   // the test itself may have cost the quorum
-	refused     bool   // its command was refused, so it does not count as tried
+	missed      bool   // it did not go as its line says, so it does not count as tried
 	showedLogs  bool
 }
 
-// Run runs a plan, and fails the test for each property that does not hold. A life goes on after a finding as long as
-// the fleet recovers. tried gets the steps that were carried out and passed, also if the test ends early.
+// Run runs a plan. It fails the test for each property that does not hold, and for each step that goes wrong
+// (outcome.go). A life goes on after a finding as long as the fleet recovers. tried gets the steps that were carried
+// out and passed, also if the test ends early.
 func Run(t *testing.T, lab Lab, p Plan, tried *Plan) {
 	l := &life{t: t, lab: lab, plan: p, setup: findSetup(p.Fleet.Setup), intent: intent{}, growth: growth{}, tried: tried, began: time.Now()}
 	l.surveyed = map[*host]result{}
@@ -82,7 +84,7 @@ func (l *life) step(s Step) {
 	l.takeImages()
 	l.number++
 	earlierFindings := len(l.findings)
-	l.began, l.disturbance, l.hints, l.refused, l.showedLogs = time.Now(), nil, nil, false, false
+	l.began, l.disturbance, l.refusal, l.hints, l.missed, l.showedLogs = time.Now(), nil, s.Refusal, nil, false, false
 	l.inbox.clear()
 	l.note("STEP %d: %s", l.number, s)
 	if s.At > 0 {
@@ -91,13 +93,16 @@ func (l *life) step(s Step) {
 	if !l.act(s.Action) {
 		return
 	}
-	done := s
+	if l.refusal != "" {
+		l.fail("the plan expects a refusal with %q, and none came", l.refusal)
+	}
+	done, counts := s, !l.missed && s.Refusal == ""
 	if l.disturbance != nil {
-		l.note("the command ended before report %d, so it was not disturbed", s.At)
+		l.miss("the command ended before report %d, so it was not disturbed", s.At)
 		done, l.disturbance = Step{Action: s.Action}, nil
 	}
 	l.judge()
-	if !l.refused && len(l.findings) == earlierFindings {
+	if counts && len(l.findings) == earlierFindings {
 		l.tried.Steps = append(l.tried.Steps, done)
 	}
 }
@@ -112,11 +117,11 @@ type args struct {
 func (l *life) act(action Action) bool {
 	k := findKind(action.Kind)
 	if l.away != nil && !k.is(whileAway) {
-		l.note("skipped: %s is switched off", l.away.Name())
+		l.skip("%s is switched off", l.away.Name())
 		return false
 	}
 	if !l.setup.has(k.only) {
-		l.note("skipped: the set-up %s has no such step", l.setup.name)
+		l.skip("the set-up %s has no such step", l.setup.name)
 		return false
 	}
 	var a args
@@ -127,7 +132,7 @@ func (l *life) act(action Action) bool {
 		}
 		h := l.resolve(action.Args[i])
 		if h == nil {
-			l.note("skipped: no host is %s", action.Args[i])
+			l.skip("no host is %s", action.Args[i])
 			return false
 		}
 		l.note("%s is %s", action.Args[i], h.Name())
@@ -136,12 +141,6 @@ func (l *life) act(action Action) bool {
 	l.ownOutage = l.ownOutage || k.is(outage) || k.is(fault) && l.isBeside
 	k.run(l, a)
 	return true
-}
-
-// skip notes why the present step does not count.
-func (l *life) skip(why string) {
-	l.note("skipped: %s", why)
-	l.refused = l.refused || !l.isBeside
 }
 
 func (l *life) runBeside(action Action) {
@@ -270,7 +269,7 @@ func (l *life) report() {
 		}
 	}
 	if l.t.Failed() {
-		ran := Plan{l.plan.Fleet, l.plan.Steps[:min(l.number, len(l.plan.Steps))]}
+		ran := Plan{l.plan.Drawn, l.plan.Fleet, l.plan.Steps[:min(l.number, len(l.plan.Steps))]}
 		l.t.Logf("this life has failed:\n%s\n\n%s\nThe transcript and the journals are in %s. To run it again: make life PLAN=%[3]s/plan.life",
 			strings.Join(l.findings, "\n"), ran, l.lab.Dir)
 	}

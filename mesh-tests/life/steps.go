@@ -18,6 +18,8 @@ func (l *life) takeCA(a args)  { l.command(a.hosts[0], "sudo suffrage authority 
 func (l *life) copyCA(args) {
 	if ca := l.resolve("ca"); ca != nil {
 		l.command(ca, "sudo suffrage authority copies")
+	} else {
+		l.skip("no running host has the CA")
 	}
 }
 

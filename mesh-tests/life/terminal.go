@@ -65,7 +65,11 @@ func (l *life) terminal(h *host, line string, step *Step) (r result) {
 		printed.Write(buffer[:n])
 		if os.IsTimeout(err) {
 			l.note("%s does not end, so the owner presses Ctrl-C", line)
-			l.refused = true
+			if !r.interrupted {
+				l.judgeHang(h, line, printed.String())
+			} else {
+				l.fail("a command does not end after Ctrl-C: on %s: %s", h.Name(), line)
+			}
 			if h.Signal(shell, syscall.SIGINT); r.interrupted {
 				h.Signal(shell, syscall.SIGKILL)
 			}
