@@ -7,7 +7,7 @@ import (
 	"suffrage/internal/base/identity"
 )
 
-const week = 7 * 24 * time.Hour
+const week, clockJump = 7 * 24 * time.Hour, time.Hour
 
 const noClock = "the clock of this program cannot be moved"
 
@@ -26,7 +26,7 @@ func (l *life) jumpClock(a args) {
 		l.skip(noClock)
 		return
 	}
-	h, right, jump := a.hosts[0], time.Duration(l.ahead.Load()), time.Hour
+	h, right, jump := a.hosts[0], time.Duration(l.ahead.Load()), clockJump
 	if a.word == "back" {
 		jump = -jump
 	}

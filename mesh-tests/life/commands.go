@@ -22,7 +22,7 @@ var notSteps = map[string][]string{
 	"the set-up docker runs it, to install Suffrage and to control its services": {
 		"container install", "container k3s", "container service", "container services", "container setup"},
 	"it needs a downgrade of etcd, which only etcd's own tools begin": {"cluster cancel-downgrade"},
-	"it answers trouble, so it is typed where Suffrage advises it":    {"clear-quarantine", "operations stop", "operations withdraw"},
+	"it answers trouble, so it is typed where Suffrage advises it":    {"operations stop", "operations withdraw"},
 }
 
 // runs reports whether a line runs one of these commands of suffrage.

@@ -1,5 +1,5 @@
-// Package life draws the life of a fleet at random, runs it on booted hosts, and judges eight properties after each
-// step. Most faults lie between two features, where no scenario looks. mesh-tests/README.md describes `make life`.
+// Package life draws the life of a fleet at random, runs it on booted hosts, and judges nine properties after each
+// step. Most faults lie between two features, where no scenario looks. README.md describes `make life`.
 //
 // A [Plan] is a short text. [Draw] makes one from a seed, and [Run] carries it out on the machines of a [Lab], which
 // mesh-tests/systemd provides. To add a step, add an entry to the table in kinds.go. To add a set-up, add one to

@@ -51,7 +51,7 @@ func TestAReleaseGetsOnlyStepsThatItHas(t *testing.T) {
 	for seed := range uint64(40) {
 		all.Add(Draw(seed, 20, Scope{Setups: setupNames(), Released: true}, all))
 	}
-	if got := all.String(); !strings.Contains(got, "never tried: api, retry, import-s3, clock, weeks\n") {
+	if got := all.String(); !strings.Contains(got, "never tried: api, retry, import-s3, slow-voter, clock, weeks\n") {
 		t.Error(got)
 	}
 }

@@ -21,7 +21,7 @@ func (l *life) found() {
 		if !inDocker {
 			h.InstallPackage(l.setup.released)
 		}
-		if i >= f.hosts()-f.Small {
+		if h.small = i >= f.hosts()-f.Small; h.small {
 			l.reportSmallMemory(h)
 		}
 	}

@@ -79,6 +79,8 @@ type host struct {
 	member, impaired atomic.Bool
 	// hasK3s: K3s is installed. inDocker: K3s and Suffrage run in containers.
 	hasK3s, inDocker bool
+	// small: it has 4 GB.
+	small bool
 	// lost: what it was in the fleet is gone for good.
 	lost bool
 	// equipped: the owner has given it the backup key and the notification URL.

@@ -23,7 +23,7 @@ func (in intent) note(line string, succeeded bool) {
 	set := func(key, value string, surely bool) {
 		if surely {
 			in[key] = []string{value}
-		} else if in[key] != nil {
+		} else if in[key] != nil && !slices.Contains(in[key], value) {
 			in[key] = append(in[key], value)
 		}
 	}
@@ -48,6 +48,17 @@ func (in intent) note(line string, succeeded bool) {
 }
 
 const unset = "unset"
+
+// restraint says why the controller must begin no operation by itself. It returns "" if the owner may have allowed that.
+func (in intent) restraint() string {
+	switch mode := in["mode"]; {
+	case mode != nil && !slices.Contains(mode, "active"):
+		return "in mode " + strings.Join(mode, " or ")
+	case slices.Equal(in["paused"], []string{"true"}):
+		return "during a pause"
+	}
+	return ""
+}
 
 // forget drops the marks of a host that begins anew.
 func (in intent) forget(host string) {

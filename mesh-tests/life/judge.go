@@ -28,9 +28,11 @@ const (
 	nothingUnasked property = "6 (nothing changes unasked)"
 	restartWorks   property = "7 (it survives a restart)"
 	nothingGrows   property = "8 (nothing grows without a bound)"
+	mission        property = "9 (the mission)"
 )
 
-// judge checks the properties after a step. The step "restart" checks the seventh.
+// judge checks the properties after a step. The step "restart" checks the seventh, and "slow-voter" the first half
+// of the ninth.
 func (l *life) judge() {
 	defer clear(l.surveyed)
 	if l.away == nil {
@@ -48,6 +50,7 @@ func (l *life) judge() {
 		l.checkTruth(standbys[l.number%len(standbys)])
 	}
 	l.checkIntent()
+	l.checkOperations(l.desk())
 	l.checkEquipment(l.desk())
 	l.checkGrowth()
 }
@@ -163,6 +166,7 @@ func (l *life) tryIntent() error {
 	for _, change := range l.intent.check(now) {
 		l.violate(nothingUnasked, "%s", change)
 	}
+	l.restraints.note(l.intent.restraint(), l.now())
 	return nil
 }
 

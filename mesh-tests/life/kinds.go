@@ -93,6 +93,7 @@ func init() {
 		{usage: "freeze HOST", traits: fault | beside, run: (*life).freeze},
 		{usage: "cut-link HOST", traits: fault | beside, run: (*life).cutLink},
 		{usage: "slow-link HOST", traits: beside, run: (*life).slowLink},
+		{usage: "slow-voter VOTER STANDBY dry-run|paused|active", commands: "clear-quarantine", traits: major | unreleased, run: (*life).slowVoter},
 		{usage: "blackout", traits: outage | beside, run: (*life).blackout},
 		{usage: "switch-off HOST", traits: fault | switchesOff, run: (*life).switchOff, effect: func(m *model, _ []string) { m.away = true }},
 		{usage: "switch-on", traits: whileAway | scheduled, run: (*life).switchOn, effect: func(m *model, _ []string) { m.away = false }},

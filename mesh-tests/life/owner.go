@@ -30,6 +30,7 @@ func (l *life) enter(h *host, line string, step *Step) result {
 	if runs(line, "rollout restart", "rollout reboot", "rollout run", "db defrag") {
 		line += " --soak 0s"
 	}
+	l.noteIntent(line, false) // it takes effect before it ends
 	r := l.terminal(h, line, step)
 	if flag := findConfirmation(r.printed); flag != "" && !r.ok() && !r.interrupted {
 		if r.disturbed {
@@ -37,7 +38,7 @@ func (l *life) enter(h *host, line string, step *Step) result {
 		}
 		r = l.terminal(h, line+flag, step)
 	}
-	l.intent.note(line, r.ok())
+	l.noteIntent(line, r.ok())
 	if commands := findQuotaCommands(r.printed); commands != "" && runs(line, "db repair") && !r.disturbed {
 		l.raiseQuota(commands)
 	}

@@ -26,7 +26,10 @@ type status struct {
 		Mark       struct{ Eligible, Pinned, Witness *struct{ Value bool } }
 	}
 	Decision struct {
+		Kind      string
+		Plan      *struct{}
 		Operation *struct{ ID string }
+		Refusals  []struct{ Code string }
 		Warnings  []string
 	}
 }

@@ -31,6 +31,10 @@ type life struct {
 	intent   intent
 	growth   growth
 
+	restraints restraints
+	judged     map[string]bool // the IDs of the operations that property 9 has judged
+	lastJudged time.Time
+
 	privateKey, publicKey string       // for backups
 	ahead                 atomic.Int64 // how far the weeks have moved all clocks, in nanoseconds
 	clockMoved            atomic.Bool  // since the last count of what grows
@@ -56,8 +60,8 @@ type life struct {
 // (outcome.go). A life goes on after a finding as long as the fleet recovers. tried gets the steps that were carried
 // out and passed, also if the test ends early.
 func Run(t *testing.T, lab Lab, p Plan, tried *Plan) {
-	l := &life{t: t, lab: lab, plan: p, setup: findSetup(p.Fleet.Setup), intent: intent{}, growth: growth{}, tried: tried, began: time.Now()}
-	l.surveyed = map[*host]result{}
+	l := &life{t: t, lab: lab, plan: p, setup: findSetup(p.Fleet.Setup), intent: intent{"mode": {"dry-run"}}, growth: growth{}, tried: tried, began: time.Now()}
+	l.surveyed, l.judged, l.lastJudged = map[*host]result{}, map[string]bool{}, l.began
 	*tried = Plan{Fleet: p.Fleet}
 	if l.setup.has(realK3s) && !lab.RealK3s {
 		t.Fatalf("the set-up %s needs a real K3s: set K3S_BIN", l.setup.name)
