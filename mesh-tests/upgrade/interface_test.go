@@ -38,34 +38,6 @@ func keeps(t *testing.T, what string, old, now map[string]bool) {
 	t.Logf("%s: %d compared", what, len(old))
 }
 
-// Programs that import these packages still compile. Keyed literals are included.
-func TestGoNamesAreKept(t *testing.T) {
-	dir := released(t)
-	packages, err := os.ReadFile(filepath.Join(dir, "packages"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	names := strings.Fields(string(packages))
-	t.Logf("packages: %v", names)
-	for _, name := range names {
-		cmd := exec.Command(filepath.Join(dir, "apidiff"), "-incompatible", filepath.Join(dir, name+".api"), "suffrage/"+name)
-		cmd.Dir = here
-		out, err := cmd.CombinedOutput()
-		breaks := slices.DeleteFunc(slices.Collect(strings.Lines(string(out))), differsOnlyInInternalPath)
-		if err != nil || len(breaks) > 0 {
-			t.Errorf("package %s: %v\n%s", name, err, strings.Join(breaks, ""))
-		}
-	}
-}
-
-// differsOnlyInInternalPath reports whether a line of apidiff is only about the folder of package address. No
-// other program can import that package, so none has its path in its source.
-func differsOnlyInInternalPath(line string) bool {
-	_, change, _ := strings.Cut(strings.TrimSpace(line), ": changed from ")
-	was, is, found := strings.Cut(change, " to ")
-	return found && was != is && strings.ReplaceAll(was, "suffrage/internal/address.", "suffrage/internal/rules/address.") == is
-}
-
 // The manual pages name every command, its flags and its exit codes.
 func TestCommandsAreKept(t *testing.T) {
 	old, now := programs(t)

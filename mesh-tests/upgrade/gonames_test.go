@@ -1,0 +1,187 @@
+package upgrade
+
+import (
+	"fmt"
+	"maps"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"testing/fstest"
+
+	"github.com/google/go-cmp/cmp"
+)
+
+// newGoNames has the exported names outside internal that the last release lacks. The next release promises them, so
+// each needs a reason: which other program uses it? The key is the name as the failing test prints it. The entry
+// of a new package or type covers all that is in it.
+var newGoNames = map[string]string{}
+
+// Programs that import the released packages still compile. Keyed literals are included. No exported name is
+// newer than the last release, unless newGoNames has it.
+func TestGoNamesAreKept(t *testing.T) {
+	dir := released(t)
+	broken, added := compareGoNames(t, filepath.Join(dir, "apidiff"), dir, here)
+	for _, change := range broken {
+		t.Error(change)
+	}
+	if release == releases[len(releases)-1] {
+		for _, problem := range checkNewGoNames(added, newGoNames) {
+			t.Error(problem)
+		}
+	}
+}
+
+// compareGoNames compares a tree with the packages that released.sh has described in dir. It returns the
+// incompatible changes, and the new names and packages.
+func compareGoNames(t *testing.T, apidiff, dir, tree string) (broken, added []string) {
+	t.Helper()
+	list, err := os.ReadFile(filepath.Join(dir, "packages"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	was, now := strings.Fields(string(list)), promisedPackages(t, tree)
+	t.Logf("packages: %v", was)
+	for _, name := range was {
+		if !slices.Contains(now, name) {
+			broken = append(broken, "package "+name+": removed")
+			continue
+		}
+		report := runIn(t, tree, apidiff, filepath.Join(dir, name+".api"), "suffrage/"+name)
+		incompatible, compatible, _ := strings.Cut(report, "Compatible changes:\n")
+		for line := range strings.Lines(strings.TrimPrefix(incompatible, "Incompatible changes:\n")) {
+			if !differsOnlyInInternalPath(line) {
+				broken = append(broken, name+"."+strings.TrimSpace(strings.TrimPrefix(line, "- ")))
+			}
+		}
+		for _, m := range addedLine.FindAllStringSubmatch(compatible, -1) {
+			added = append(added, name+"."+m[1])
+		}
+	}
+	for _, name := range now {
+		if !slices.Contains(was, name) {
+			added = append(added, "package "+name)
+		}
+	}
+	return broken, added
+}
+
+var (
+	addedLine = regexp.MustCompile(`(?m)^- (.+): added$`)
+	// notPromised matches the same packages as the pattern in released.sh.
+	notPromised = regexp.MustCompile(`^mesh-tests/|(^|/)internal(/|$)`)
+)
+
+// promisedPackages returns the packages of a tree that another module can import, except the labs.
+func promisedPackages(t *testing.T, tree string) (names []string) {
+	t.Helper()
+	const importable = `{{if and .GoFiles (ne .Name "main")}}{{.ImportPath}}{{end}}`
+	for path := range strings.FieldsSeq(runIn(t, tree, "go", "list", "-find", "-buildvcs=false", "-f", importable, "./...")) {
+		if name := strings.TrimPrefix(path, "suffrage/"); !notPromised.MatchString(name) {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// runIn runs a program in a folder, and returns its standard output.
+func runIn(t *testing.T, dir, program string, args ...string) string {
+	t.Helper()
+	var stderr strings.Builder
+	cmd := exec.CommandContext(t.Context(), program, args...)
+	cmd.Dir, cmd.Stderr = dir, &stderr
+	out, err := cmd.Output()
+	if err != nil {
+		t.Fatalf("%s: %v\n%s", cmd, err, &stderr)
+	}
+	return string(out)
+}
+
+// differsOnlyInInternalPath reports whether a line of apidiff is only about the folder of package address. No
+// other program can import that package, so none has its path in its source.
+func differsOnlyInInternalPath(line string) bool {
+	_, change, _ := strings.Cut(strings.TrimSpace(line), ": changed from ")
+	was, is, found := strings.Cut(change, " to ")
+	return found && was != is && strings.ReplaceAll(was, "suffrage/internal/address.", "suffrage/internal/rules/address.") == is
+}
+
+// checkNewGoNames returns a message for each new name that is not listed, and for each wrong entry.
+func checkNewGoNames(added []string, listed map[string]string) (problems []string) {
+	for _, name := range added {
+		if _, found := listed[name]; !found {
+			problems = append(problems, fmt.Sprintf("%q is new, and the next release would promise it. Unexport it, move it to internal, or add it to newGoNames with its reason.", name))
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(listed)) {
+		switch {
+		case !slices.Contains(added, name):
+			problems = append(problems, fmt.Sprintf("%q does not exist, or is not new. Delete it from newGoNames.", name))
+		case strings.TrimSpace(listed[name]) == "":
+			problems = append(problems, fmt.Sprintf("%q has no reason. Give it one in newGoNames.", name))
+		}
+	}
+	return problems
+}
+
+// TestGoNamesCheckFindsChanges compares two versions of a small module, which differ in each kind of name.
+func TestGoNamesCheckFindsChanges(t *testing.T) {
+	apidiff := filepath.Join(released(t), "apidiff")
+	module := func(files map[string]string) string {
+		tree := fstest.MapFS{"go.mod": {Data: []byte("module suffrage\n")}}
+		for name, text := range files {
+			tree[name] = &fstest.MapFile{Data: []byte(text)}
+		}
+		dir := t.TempDir()
+		if err := os.CopyFS(dir, tree); err != nil {
+			t.Fatal(err)
+		}
+		return dir
+	}
+	old := module(map[string]string{
+		"packages": "kept dropped",
+		"kept/a.go": `package kept
+			type T struct{ base }
+			type base struct{}
+			func Removed() {}`,
+	})
+	runIn(t, old, apidiff, "-w", "kept.api", "suffrage/kept")
+	now := module(map[string]string{
+		"kept/a.go": `package kept
+			type T struct{ base; Field, private int }
+			type base struct{ PromotedField int }
+			func (*T) Method() {}
+			func (base) PromotedMethod() {}
+			type Type struct{ Covered int }
+			const Const = 1
+			var Var, private int
+			func Func() {}`,
+		"kept/a_test.go":       "package kept; func ForTests() {}",
+		"kept/internal/a/a.go": "package a; func Func() {}",
+		"kept/fresh/a.go":      "package fresh; func Covered() {}",
+		"internal/a/a.go":      "package a; func Func() {}",
+		"mesh-tests/a/a.go":    "package a; func Func() {}",
+		"cmd/a/a.go":           "package main; func Func() {}",
+		"onlytests/a_test.go":  "package onlytests",
+	})
+	broken, added := compareGoNames(t, apidiff, old, now)
+	if diff := cmp.Diff([]string{"kept.Removed: removed", "package dropped: removed"}, broken); diff != "" {
+		t.Errorf("incompatible changes (-want +got):\n%s", diff)
+	}
+	want := []string{"kept.(*T).Method", "kept.Const", "kept.Func", "kept.T.Field", "kept.T.PromotedField", "kept.Type", "kept.Var",
+		"kept.base.PromotedMethod", "package kept/fresh"}
+	if diff := cmp.Diff(want, added); diff != "" {
+		t.Errorf("new names (-want +got):\n%s", diff)
+	}
+}
+
+func TestGoNamesNeedAnEntryWithAReason(t *testing.T) {
+	got := checkNewGoNames([]string{"a.Listed", "a.Unlisted", "a.Unexplained"},
+		map[string]string{"a.Listed": "another program calls it", "a.Unexplained": " ", "a.Absent": "another program called it"})
+	want := []string{`"a.Unlisted" is new`, `"a.Absent" does not exist`, `"a.Unexplained" has no reason`}
+	if !slices.EqualFunc(got, want, strings.HasPrefix) {
+		t.Errorf("got %q, want messages that begin with %q", got, want)
+	}
+}
