@@ -5,6 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"suffrage/fitness"
 	"suffrage/lease"
 )
@@ -57,11 +59,31 @@ func TestHeldErrorsAreReadable(t *testing.T) {
 	}
 }
 
+// Each clock of an Instant goes with the kernel's clock of that kind: it lies between two readings of it.
 func TestSystemClockGoesOn(t *testing.T) {
-	a := lease.SystemClock()
-	for b := lease.SystemClock(); ; b = lease.SystemClock() {
-		if b.Mono > a.Mono && b.Boot > a.Boot && b.Wall.After(a.Wall) {
-			return
+	read := func(clock int32) time.Duration {
+		var now unix.Timespec
+		if err := unix.ClockGettime(clock, &now); err != nil {
+			t.Fatal(err)
 		}
+		return time.Duration(now.Nano())
+	}
+	for _, c := range []struct {
+		name  string
+		clock int32
+		of    func(lease.Instant) time.Duration
+	}{
+		{"Mono", unix.CLOCK_MONOTONIC, func(i lease.Instant) time.Duration { return i.Mono }},
+		{"Boot", unix.CLOCK_BOOTTIME, func(i lease.Instant) time.Duration { return i.Boot }},
+		{"Wall", unix.CLOCK_REALTIME, func(i lease.Instant) time.Duration { return time.Duration(i.Wall.UnixNano()) }},
+	} {
+		before, got, after := read(c.clock), c.of(lease.SystemClock()), read(c.clock)
+		if got < before || got > after {
+			t.Errorf("%s is %d, but the kernel's clock went from %d to %d", c.name, got, before, after)
+		}
+	}
+	// With a monotonic reading in Wall, Sub would ignore the time of day. The holder would miss that somebody set it.
+	if wall := lease.SystemClock().Wall; wall != wall.Round(0) {
+		t.Errorf("Wall has a monotonic reading: %v", wall)
 	}
 }
