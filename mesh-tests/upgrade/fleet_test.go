@@ -217,14 +217,31 @@ func (f *fleet) pin(hosts ...string) {
 	}
 }
 
-// swap has the owner ask for one until it is done. On a busy machine a newcomer may be
-// slow, and the operation is undone.
+// swap requests a swap until it is done. A released program has only real probes, so on a busy machine the
+// newcomer may be slow, and the swap is undone. It gets three attempts. A refusal starts none.
 func (f *fleet) swap(out, in string) {
 	f.t.Helper()
+	const attempts = 3
+	failed := 0
 	f.wait(fmt.Sprintf("%s has the vote of %s", in, out), func() error {
 		said, asked := f.Node("h1").Suffrage(f.t.Context(), "swap", out, in, "--yes", "--by", "anna")
 		if asked != nil {
 			_, _ = f.Node("h1").Suffrage(f.t.Context(), "clear-quarantine", in) // there may be none
+		}
+		ops, err := f.Operations(f.t.Context())
+		if err != nil {
+			return err
+		}
+		ops = slices.DeleteFunc(ops, func(op membership.Operation) bool {
+			return op.Out != out || op.In != in || op.Open() || op.Outcome == membership.Completed
+		})
+		for failed < len(ops) {
+			failed++
+			op := ops[len(ops)-failed] // the newest is first
+			if failed == attempts {
+				f.t.Fatalf("attempt %d: %s is %s: %s", failed, op.Title(), op.Outcome, op.TurnedBack)
+			}
+			f.t.Logf("DISTURBED: attempt %d: %s is %s: %s", failed, op.Title(), op.Outcome, op.TurnedBack)
 		}
 		s, err := f.Node("h1").Status(f.t.Context())
 		if err == nil && (!slices.Contains(s.Voters(), in) || slices.Contains(s.Voters(), out) || s.Decision.Operation != nil) {
