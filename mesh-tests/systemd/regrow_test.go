@@ -74,14 +74,20 @@ func TestFiveVotersOntoThreeHosts(t *testing.T) {
 // TestOlderRestoreEndsWell upgrades a fleet that release 5d503ab9 left at one voter: four hosts have joined, and their
 // members wait for a fifth. As with the package, the upgrade restarts no member.
 func TestOlderRestoreEndsWell(t *testing.T) {
+	if lab.why != "" {
+		t.Skip("SKIPPED: " + lab.why)
+	}
+	// The first build needs the network, and the process of ranBeside has none.
+	build := exec.Command("../released.sh", "5d503ab9")
+	build.Stderr = t.Output()
+	released, err := build.Output()
+	if err != nil {
+		t.Fatalf("mesh-tests/released.sh 5d503ab9: %v", err)
+	}
 	if ranBeside(t) {
 		return
 	}
 	f := bootFleet(t, []string{"h1", "h2", "h3", "h4"}, nil)
-	released, err := exec.Command("../released.sh", "5d503ab9").Output()
-	if err != nil {
-		t.Fatalf("mesh-tests/released.sh 5d503ab9: %v", err)
-	}
 	install := func(m *machine, program string) { m.outside("install", program, m.inside("/usr/local/bin/suffrage")) }
 	for _, m := range f.hosts {
 		m.installProgram()
