@@ -209,11 +209,11 @@ package-test: build release
 
 # The role in deploy/ansible on booted hosts, and ansible-lint. It needs what package-test and
 # kube-test need. Ansible is fetched where there is none.
-ansible-test: build release
+ansible-test: build lab release
 	@set -e; ansible=$$(mesh-tests/conda.sh ansible-lint ansible-lint ansible-lint); kubernetes=$$(mesh-tests/kube.sh); \
 	root=$$(mesh-tests/root-with.sh python "python3 python3-apt"); \
 	SUFFRAGE_ANSIBLE_DIR=$$ansible SUFFRAGE_PACKAGES=$(CURDIR)/bin/release SUFFRAGE_ROOT=$$root SUFFRAGE_BIN=$(CURDIR)/$(BIN) \
-	  SUFFRAGE_KUBE_APISERVER=$$kubernetes/kube-apiserver go test -count=1 -timeout 20m -v -run $(call only,TestAnsible) ./mesh-tests/systemd
+	  SUFFRAGE_LAB_BIN=$(LAB) SUFFRAGE_KUBE_APISERVER=$$kubernetes/kube-apiserver go test -count=1 -timeout 20m -v -run $(call only,TestAnsible) ./mesh-tests/systemd
 
 # The dashboards and the alert rules, in a real Prometheus that scrapes the demo's
 # fleet: mesh-tests/README.md. Debian's package is fetched where there is none. A host

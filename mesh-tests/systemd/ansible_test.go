@@ -141,12 +141,15 @@ func (f *fleet) swapK3s(out, in *machine) {
 
 // TestAnsibleFoundsOnce sets up a fleet with Suffrage's etcd, and then loses its first host.
 func TestAnsibleFoundsOnce(t *testing.T) {
+	if ranBeside(t) {
+		return
+	}
 	p := newPlaybook(t, "etcd", func() *fleet { return bootFleet(t, []string{"h1", "h2", "h3", "h4"}, nil) })
 	h1, h2, h3 := p.hosts["h1"], p.hosts["h2"], p.hosts["h3"]
 	// Short windows let a swap begin soon.
-	for name, m := range p.hosts {
+	for _, m := range p.hosts {
 		m.run("sh", "-c", "useradd --system suffrage && install -d -o suffrage -g suffrage -m 0750 /etc/suffrage")
-		m.put("/etc/suffrage/suffrage.yaml", "host: "+name+"\n"+strings.Replace(quickSettings+busyLimits, "stall_time: 5s", "stall_time: 20s", 1))
+		m.putQuickSettings()
 	}
 
 	fresh := h1.left()
@@ -169,13 +172,7 @@ func TestAnsibleFoundsOnce(t *testing.T) {
 	p.wantNoChange("h4 changed", "--check", "--limit=h4", "-e", `{"suffrage_settings": {"snapshots.keep": 9}}`)
 
 	h2.run("suffrage", "mode", "active", "--yes")
-	polltest.Every(t, 2*time.Second, swapPatience, "h4 gets the vote of h3", func() error {
-		_, err := h2.try("suffrage", "swap", "h3", "h4", "--yes")
-		if err != nil {
-			_, _ = h2.try("suffrage", "clear-quarantine", "h4") // a busy machine can undo the swap
-		}
-		return err
-	})
+	cluster{p.fleet}.operate("swap", "h3", "h4")
 	h2.run("suffrage", "mode", "dry-run")
 	h3.run("systemctl", "disable", "-q", "--now", agentUnit) // as after an interrupted join
 	p.want("h3 changed", "--limit=h3,h4")

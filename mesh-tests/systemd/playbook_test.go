@@ -62,6 +62,9 @@ func newPlaybook(t *testing.T, flavour string, boot func() *fleet) *playbook {
 	t.Helper()
 	p := &playbook{dir: t.TempDir(), program: ansibleProgram(t, "ansible-playbook")}
 	deb := pack(t, "deb")
+	if lab.script != nil {
+		deb = withLabProgram(t, deb)
+	}
 	p.fleet = boot()
 	inventory := strings.NewReplacer("/tmp/suffrage.deb", deb, "100.64.0.4", p.hosts["h4"].address, "flavour: k3s", "flavour: "+flavour).
 		Replace(pages.Blocks(pages.Read(t, "docs/2-install/ansible.md"))[0].Text)
@@ -73,6 +76,20 @@ func newPlaybook(t *testing.T, flavour string, boot func() *fleet) *playbook {
 	command := pages.Of(t, "TestAnsibleK3s", "docs/2-install/ansible.md")[0].Text
 	p.args = strings.Fields(strings.Replace(command, "inventory.yml", filepath.Join(p.dir, "inventory.yml"), 1))[1:]
 	return p
+}
+
+// withLabProgram returns a copy of the package with the lab program in it, so that its agents follow the script.
+func withLabProgram(t *testing.T, deb string) string {
+	t.Helper()
+	const repack = `dpkg-deb --raw-extract "$0" "$2"
+		cp "$1" "$2/usr/bin/suffrage"
+		dpkg-deb -Znone --build "$2"
+		rm -r "$2"`
+	root := filepath.Join(t.TempDir(), "suffrage")
+	if out, err := exec.Command("sh", "-ec", repack, deb, lab.program, root).CombinedOutput(); err != nil {
+		t.Fatalf("put the lab program into %s: %v: %s", deb, err, out)
+	}
+	return root + ".deb"
 }
 
 // recap is a host's line at the end of a play.
