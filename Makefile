@@ -174,24 +174,23 @@ systemd: build lab
 	  SUFFRAGE_KUBE_APISERVER=$${kubernetes:+$$kubernetes/kube-apiserver} SUFFRAGE_BIN=$(CURDIR)/$(BIN) SUFFRAGE_LAB_BIN=$(LAB) \
 	  SUFFRAGE_CLOCK_BIN=$(CLOCK) go test -count=1 -timeout 120m $(BESIDE) -v -run '$(RUN)' ./mesh-tests/systemd
 
-# Random lives of a fleet on booted hosts, judged after each step: mesh-tests/README.md.
-# PLAN=FILE runs stored plans instead. RELEASE=5d503ab9 runs that release in place of
-# this tree. SETUPS=etcd,k3s draws only these set-ups. It needs what systemd needs.
+# Random lives of a fleet on booted hosts, judged after each step: mesh-tests/life/README.md.
+# PLAN=FILE runs stored plans instead. RELEASE=375f8003 runs that release in place of this
+# tree. SETUPS=etcd,k3s draws only these set-ups. The drawn fleets fit a machine with CORES
+# cores. It needs root. The test builds Docker's root or a release only if a plan needs it.
 SEED  ?= 1
 LIVES ?= 1
 STEPS ?= 10
-# A drawn fleet has up to six hosts, and looks idle while it boots. Later it takes a whole core.
-ifeq ($(PLAN),)
-life: PARALLEL = $(shell getconf _NPROCESSORS_ONLN)
-endif
+CORES ?= $(shell nproc)
+# A drawn fleet looks idle while it boots, and later takes up to four cores. Kept plans are smaller.
+life: PARALLEL = $(if $(PLAN),$(shell nproc),$(shell n=$$(nproc); echo $$((n < 4 ? 1 : n / 4))))
 life: lab
-	@set -e; root=$$(mesh-tests/$(if $(K3S_BIN),pods,root).sh); kubernetes=$$(mesh-tests/kube.sh); docker=$$(mesh-tests/docker.sh); \
-	released=$$(mesh-tests/released.sh $(or $(RELEASE),$(firstword $(RELEASES)))); \
-	SUFFRAGE_ROOT=$$root SUFFRAGE_DOCKER_ROOT=$$docker SUFFRAGE_KUBE_APISERVER=$$kubernetes/kube-apiserver K3S_BIN='$(K3S_BIN)' \
-	  SUFFRAGE_BIN=$(LAB) SUFFRAGE_LAB_BIN=$(LAB) SUFFRAGE_CLOCK_BIN=$(CLOCK) SUFFRAGE_RELEASED=$$released \
+	@set -e; root=$$(mesh-tests/$(if $(K3S_BIN),pods,root).sh); $(if $(RELEASE),released=$$(mesh-tests/released.sh $(RELEASE));) \
+	SUFFRAGE_ROOT=$$root K3S_BIN='$(K3S_BIN)' SUFFRAGE_BIN=$(LAB) SUFFRAGE_LAB_BIN=$(LAB) SUFFRAGE_CLOCK_BIN=$(CLOCK) \
+	  SUFFRAGE_LIFE_RELEASE='$(RELEASE)' SUFFRAGE_LIFE_LAST_RELEASE=$(firstword $(RELEASES)) \
 	  SUFFRAGE_LIFE_PROGRAM=$(if $(RELEASE),$$released/suffrage,$(LAB)) SUFFRAGE_LIFE_TREE=$(if $(RELEASE),$$released/tree,$(CURDIR)) \
 	  SUFFRAGE_LIFE_SEED='$(SEED)' SUFFRAGE_LIFE_LIVES='$(LIVES)' SUFFRAGE_LIFE_STEPS='$(STEPS)' SUFFRAGE_LIFE_SETUPS='$(SETUPS)' \
-	  SUFFRAGE_LIFE_PLANS='$(abspath $(foreach plan,$(PLAN),$(or $(wildcard $(plan)),$(plan))))' \
+	  SUFFRAGE_LIFE_CORES='$(CORES)' SUFFRAGE_LIFE_PLANS='$(abspath $(foreach plan,$(PLAN),$(or $(wildcard $(plan)),$(plan))))' \
 	  go test -count=1 -timeout 0 $(BESIDE) -v -run '^TestLife$$' ./mesh-tests/systemd
 
 # What `make release` and `make install` make: it is the same when it is made again, and it

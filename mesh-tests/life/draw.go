@@ -84,8 +84,27 @@ func formatCounts(names []string, counts map[string]int) string {
 // Scope says what may be drawn.
 type Scope struct {
 	Setups []string
-	// Released: a release runs in place of this tree.
-	Released bool
+	// Release runs in place of this tree, if it is set.
+	Release string
+	// Cores is the size of the machine that the fleets have to fit.
+	Cores int
+}
+
+// firstRelease is the oldest release that a life can run. It lacks some commands, and cannot begin with five voters.
+const firstRelease = "5d503ab9"
+
+// allows reports whether the program under test can take a kind of step.
+func (s Scope) allows(k *kind) bool {
+	return !(k.is(labOnly) && s.Release != "") && !(k.is(recent) && s.Release == firstRelease)
+}
+
+// mostHosts returns the size of the largest fleet that fits the cores. Four hosts are the least that allow a swap.
+func (s Scope) mostHosts(f Fleet) int {
+	most := s.Cores + 3
+	if f.NeedsKubernetes() {
+		most--
+	}
+	return min(max(most, 4), maxHosts)
 }
 
 // Draw returns the plan of a seed. It prefers what tried lacks, and does not change tried.
@@ -122,11 +141,12 @@ func (d *drawing) fleet() Fleet {
 	d.rand.Shuffle(len(names), func(i, j int) { names[i], names[j] = names[j], names[i] })
 	f := Fleet{Voters: pick(d.rand, []int{3, 3, 3, 5}), Mode: pick(d.rand, []string{"dry-run", "active"})}
 	f.Setup = slices.MinFunc(names, func(a, b string) int { return d.tried.setups[a] - d.tried.setups[b] })
-	if d.scope.Released || findSetup(f.Setup).released { // with five first voters the release fails before the first step
+	most := d.scope.mostHosts(f)
+	if f.Voters > most || d.scope.Release == firstRelease {
 		f.Voters = 3
 	}
-	f.Standbys = min(pick(d.rand, []int{0, 1, 1, 2}), maxHosts-f.Voters)
-	f.Spares = min(d.rand.IntN(2), maxHosts-f.hosts())
+	f.Standbys = min(pick(d.rand, []int{0, 1, 1, 2}), most-f.Voters)
+	f.Spares = min(d.rand.IntN(2), most-f.hosts())
 	f.Small = d.rand.IntN(3)
 	return f
 }
@@ -153,7 +173,7 @@ func (d *drawing) kind(after string, allowed func(*kind) bool) *kind {
 	total := 0.0
 	for i := range kinds {
 		k := &kinds[i]
-		if k.is(scheduled) || k.is(unreleased) && d.scope.Released || !d.setup.has(k.only) || !k.fits(d.model) || !allowed(k) {
+		if k.is(scheduled) || !d.scope.allows(k) || !d.setup.has(k.only) || !k.fits(d.model) || !allowed(k) {
 			continue
 		}
 		weight := math.Pow(float64(1+d.tried.kinds[k.name()]), -4)

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-var everything = Scope{Setups: setupNames()}
+var everything = Scope{Setups: setupNames(), Cores: 4}
 
 func TestDrawnPlans(t *testing.T) {
 	all := NewCoverage()
@@ -47,12 +47,35 @@ func TestDrawnPlans(t *testing.T) {
 }
 
 func TestAReleaseGetsOnlyStepsThatItHas(t *testing.T) {
-	all := NewCoverage()
-	for seed := range uint64(40) {
-		all.Add(Draw(seed, 20, Scope{Setups: setupNames(), Released: true}, all))
+	for release, lacks := range map[string]string{
+		firstRelease: "api, retry, import-s3, slow-voter, clock, weeks",
+		"375f8003":   "slow-voter, clock, weeks",
+	} {
+		all := NewCoverage()
+		for seed := range uint64(40) {
+			all.Add(Draw(seed, 20, Scope{Setups: setupNames(), Release: release, Cores: 4}, all))
+		}
+		if got := all.String(); !strings.Contains(got, "never tried: "+lacks+"\n") {
+			t.Errorf("%s: %s", release, got)
+		}
 	}
-	if got := all.String(); !strings.Contains(got, "never tried: api, retry, import-s3, slow-voter, clock, weeks\n") {
-		t.Error(got)
+}
+
+func TestDrawnFleetsFitTheCores(t *testing.T) {
+	for _, tt := range []struct {
+		setup        string
+		cores, hosts int
+	}{
+		{"etcd", 1, 4}, {"etcd", 2, 5}, {"etcd", 3, 6}, {"etcd", 64, 6},
+		{"k3s", 1, 4}, {"k3s", 2, 4}, {"docker", 2, 4}, {"apiserver", 2, 4}, {"k3s", 3, 5}, {"k3s", 4, 6},
+	} {
+		largest := 0
+		for seed := range uint64(100) {
+			largest = max(largest, Draw(seed, 1, Scope{Setups: []string{tt.setup}, Cores: tt.cores}, NewCoverage()).Fleet.hosts())
+		}
+		if largest != tt.hosts {
+			t.Errorf("%+v: the largest fleet has %d hosts", tt, largest)
+		}
 	}
 }
 

@@ -46,7 +46,7 @@ func (l *life) found() {
 	for _, h := range l.hosts[f.Voters : f.Voters+f.Standbys] {
 		l.need(l.do(first, "suffrage host eligible "+h.Name()))
 	}
-	if f.Voters > 3 && !l.setup.released { // the release ignores --voters for its target
+	if f.Voters > 3 {
 		l.intent["target"] = []string{fmt.Sprint(f.Voters)}
 	}
 	if f.Mode != "dry-run" {

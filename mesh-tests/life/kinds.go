@@ -33,7 +33,8 @@ const (
 	outage                        // it stops all writes by itself
 	switchesOff                   // its host stays off after it
 	scheduled                     // the drawing places it by a rule, and not at random
-	unreleased                    // no release has its command, or a clock that can be moved
+	labOnly                       // it needs the lab program's clock or its scripted samples
+	recent                        // firstRelease lacks its command
 )
 
 // kinds are the owner's steps, and then what happens to a fleet. init fills the table, because its steps refer to it.
@@ -45,10 +46,10 @@ func init() {
 		{usage: "pause", commands: "pause, resume", traits: beside | whileAway, run: (*life).pause},
 		{usage: "mark eligible|ineligible|pin|unpin|witness|unwitness HOST", traits: beside | whileAway, run: (*life).mark,
 			commands: "host eligible, host ineligible, host pin, host unpin, host witness, host unwitness"},
-		{usage: "api eligible|ineligible|pin|unpin HOST", traits: whileAway | unreleased, only: native, run: (*life).markByAPI},
+		{usage: "api eligible|ineligible|pin|unpin HOST", traits: whileAway | recent, only: native, run: (*life).markByAPI},
 		{usage: "lead VOTER", commands: "lead", traits: beside, run: (*life).lead},
 		{usage: "swap VOTER STANDBY", commands: "swap", reports: 6, traits: major, run: (*life).swap},
-		{usage: "retry VOTER STANDBY", commands: "operations retry", reports: 6, traits: major | unreleased, run: (*life).retry},
+		{usage: "retry VOTER STANDBY", commands: "operations retry", reports: 6, traits: major | recent, run: (*life).retry},
 		{usage: "grow", commands: "target", reports: 6, traits: major, run: (*life).grow,
 			needs:  func(m model) bool { return m.voters == 3 && m.standbys >= 2 },
 			effect: func(m *model, _ []string) { m.voters, m.standbys = 5, m.standbys-2 }},
@@ -60,7 +61,7 @@ func init() {
 		{usage: "stop-rollout", commands: "rollout stop", run: (*life).stopRollout},
 		{usage: "client", commands: "client add, client remove", only: ownEtcd, run: (*life).addAndRemoveClient},
 		{usage: "regrade VOTER", commands: "regrade", reports: 3, traits: major, only: embedded, run: (*life).regrade},
-		{usage: "import-s3 VOTER", commands: "snapshot import-s3", traits: unreleased, only: embedded, run: (*life).importS3},
+		{usage: "import-s3 VOTER", commands: "snapshot import-s3", traits: recent, only: embedded, run: (*life).importS3},
 		{usage: "adopt", commands: "cluster adopt, cluster release", traits: outage, only: realK3s, run: (*life).adoptAndRelease},
 		{usage: "readdress HOST", commands: "cluster readdress", reports: 2, traits: major | alone, only: native, run: (*life).readdress},
 		{usage: "defrag", commands: "db defrag", reports: 4, run: (*life).defrag},
@@ -93,15 +94,15 @@ func init() {
 		{usage: "freeze HOST", traits: fault | beside, run: (*life).freeze},
 		{usage: "cut-link HOST", traits: fault | beside, run: (*life).cutLink},
 		{usage: "slow-link HOST", traits: beside, run: (*life).slowLink},
-		{usage: "slow-voter VOTER STANDBY dry-run|paused|active", commands: "clear-quarantine", traits: major | unreleased, run: (*life).slowVoter},
+		{usage: "slow-voter VOTER STANDBY dry-run|paused|active", commands: "clear-quarantine", traits: major | labOnly, run: (*life).slowVoter},
 		{usage: "blackout", traits: outage | beside, run: (*life).blackout},
 		{usage: "switch-off HOST", traits: fault | switchesOff, run: (*life).switchOff, effect: func(m *model, _ []string) { m.away = true }},
 		{usage: "switch-on", traits: whileAway | scheduled, run: (*life).switchOn, effect: func(m *model, _ []string) { m.away = false }},
 		{usage: "reinstall STANDBY", traits: major, run: (*life).reinstallStandby},
 		{usage: "old-image STANDBY", traits: major, only: native, run: (*life).oldImage},
 		{usage: "fill-disk HOST", traits: fault | beside, only: native, run: (*life).fillDisk},
-		{usage: "clock HOST ahead|back", traits: beside | unreleased, only: native, run: (*life).jumpClock},
-		{usage: "weeks 3|36", traits: unreleased, only: oneClock, run: (*life).passWeeks},
+		{usage: "clock HOST ahead|back", traits: beside | labOnly, only: native, run: (*life).jumpClock},
+		{usage: "weeks 3|36", traits: labOnly, only: oneClock, run: (*life).passWeeks},
 		{usage: "fill-database", commands: "db repair", reports: 3, traits: outage, run: (*life).fillDatabase},
 		{usage: "restart services|hosts", commands: "notify test", traits: outage | scheduled, run: (*life).restart},
 	}

@@ -50,6 +50,12 @@ func (f Fleet) NeedsKubernetes() bool {
 	return s.has(embedded) || s.apiServers > 0
 }
 
+// NeedsDocker reports whether some hosts run Docker.
+func (f Fleet) NeedsDocker() bool { return findSetup(f.Setup).containers > 0 }
+
+// NeedsRelease reports whether the hosts begin with the last release.
+func (f Fleet) NeedsRelease() bool { return findSetup(f.Setup).released }
+
 // TakesRealK3s reports whether a real K3s can take the place of the stand-in.
 func (f Fleet) TakesRealK3s() bool { return findSetup(f.Setup).has(embedded | native) }
 

@@ -1,10 +1,12 @@
 package systemd
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -13,8 +15,8 @@ import (
 
 	"suffrage/mesh-tests/apart"
 	"suffrage/mesh-tests/k3s"
+	"suffrage/mesh-tests/kubetest"
 	"suffrage/mesh-tests/life"
-	"suffrage/mesh-tests/scripted"
 )
 
 // TestLife gives the process of each life its plan and the packages in these variables.
@@ -34,9 +36,9 @@ func TestLife(t *testing.T) {
 		return
 	}
 	names, plans := choosePlans(t)
-	packages, released := t.TempDir(), os.Getenv("SUFFRAGE_RELEASED")
+	packages := t.TempDir()
 	buildDeb(t, os.Getenv("SUFFRAGE_LIFE_TREE"), os.Getenv("SUFFRAGE_LIFE_PROGRAM"), packages, testedVersion)
-	buildDeb(t, filepath.Join(released, "tree"), filepath.Join(released, "suffrage"), packages, releasedVersion)
+	settings := append(prepareSetups(t, plans, packages), packagesVariable+"="+packages, "GOMAXPROCS=1")
 
 	var counting sync.Mutex
 	passed := life.NewCoverage()
@@ -47,7 +49,7 @@ func TestLife(t *testing.T) {
 			writePlan(t, file, p)
 			writePlan(t, file+passedSuffix, life.Plan{Fleet: p.Fleet})
 			apart.Run(t, func(cmd *exec.Cmd) {
-				cmd.Env = append(cmd.Env, planVariable+"="+file, packagesVariable+"="+packages, "GOMAXPROCS=1")
+				cmd.Env = slices.Concat(cmd.Env, settings, []string{planVariable + "=" + file})
 				cmd.SysProcAttr.Unshareflags = syscall.CLONE_NEWNS | syscall.CLONE_NEWNET
 			})
 			done := readPlan(t, file+passedSuffix)
@@ -57,6 +59,34 @@ func TestLife(t *testing.T) {
 			passed.Add(done)
 		})
 	}
+}
+
+// prepareSetups builds or fetches only what these plans need, because each takes minutes the first time. It returns the
+// variables that tell a life where that is.
+func prepareSetups(t *testing.T, plans []life.Plan, packages string) (settings []string) {
+	anyFleet := func(needs func(life.Fleet) bool) bool {
+		return slices.ContainsFunc(plans, func(p life.Plan) bool { return needs(p.Fleet) })
+	}
+	folderOf := func(script string, args ...string) string {
+		cmd := exec.Command(filepath.Join("..", script), args...)
+		cmd.Stderr = t.Output()
+		out, err := cmd.Output()
+		if err != nil {
+			t.Fatalf("%s: %v", script, err)
+		}
+		return strings.TrimSpace(string(out))
+	}
+	if anyFleet(life.Fleet.NeedsKubernetes) {
+		settings = append(settings, kubetest.Variable+"="+filepath.Join(folderOf("kube.sh"), "kube-apiserver"))
+	}
+	if anyFleet(life.Fleet.NeedsDocker) {
+		settings = append(settings, "SUFFRAGE_DOCKER_ROOT="+folderOf("docker.sh"))
+	}
+	if anyFleet(life.Fleet.NeedsRelease) {
+		released := folderOf("released.sh", cmp.Or(os.Getenv("SUFFRAGE_LIFE_RELEASE"), os.Getenv("SUFFRAGE_LIFE_LAST_RELEASE")))
+		buildDeb(t, filepath.Join(released, "tree"), filepath.Join(released, "suffrage"), packages, releasedVersion)
+	}
+	return settings
 }
 
 // passedSuffix names the file beside a plan in which its process leaves the steps that have passed.
@@ -80,11 +110,18 @@ func choosePlans(t *testing.T) (names []string, plans []life.Plan) {
 	if err != nil {
 		t.Fatal("SETUPS: ", err)
 	}
-	scope := life.Scope{Setups: setups, Released: os.Getenv("SUFFRAGE_LIFE_PROGRAM") != os.Getenv(scripted.ProgramVariable)}
+	scope := life.Scope{Setups: setups, Release: os.Getenv("SUFFRAGE_LIFE_RELEASE"), Cores: lifeNumber(t, "CORES")}
 	// The drawing counts plans and not runs, so that the same variables always give the same plans.
 	drawn := life.NewCoverage()
-	seed, steps := lifeNumber(t, "SEED"), lifeNumber(t, "STEPS")
-	for i := range lifeNumber(t, "LIVES") {
+	seed, lives, steps := lifeNumber(t, "SEED"), lifeNumber(t, "LIVES"), lifeNumber(t, "STEPS")
+	line := fmt.Sprintf("make life SEED=%d LIVES=%d STEPS=%d SETUPS=%s CORES=%d", seed, lives, steps, strings.Join(setups, ","), scope.Cores)
+	if scope.Release != "" {
+		line += " RELEASE=" + scope.Release
+	}
+	printLine := func() { t.Log("to draw the same plans on any machine, run: ", line) }
+	printLine()
+	t.Cleanup(printLine) // the end of a long log has it too
+	for i := range lives {
 		p := life.Draw(uint64(seed+i), steps, scope, drawn)
 		drawn.Add(p)
 		names, plans = append(names, fmt.Sprintf("seed-%d-life-%d", seed, i+1)), append(plans, p)
