@@ -12,6 +12,8 @@ import (
 	"go.etcd.io/etcd/client/pkg/v3/transport"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/backoff"
 	core "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	meta "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -34,7 +36,11 @@ func (f *Fleet) Etcd(hosts ...*Host) (*clientv3.Client, error) {
 	for _, h := range hosts {
 		urls = append(urls, h.ClientURL())
 	}
-	return clientv3.New(clientv3.Config{Endpoints: urls, TLS: cfg, DialTimeout: 5 * time.Second, Logger: zap.NewNop()})
+	// By default gRPC waits up to two minutes before it tries a host again, and would miss a new voter.
+	redial := grpc.WithConnectParams(grpc.ConnectParams{
+		Backoff: backoff.Config{BaseDelay: time.Second, Multiplier: 1, MaxDelay: time.Second}, MinConnectTimeout: 20 * time.Second,
+	})
+	return clientv3.New(clientv3.Config{Endpoints: urls, TLS: cfg, DialTimeout: 5 * time.Second, DialOptions: []grpc.DialOption{redial}, Logger: zap.NewNop()})
 }
 
 // Members asks a host's etcd for the members.
