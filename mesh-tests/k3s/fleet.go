@@ -162,15 +162,20 @@ func (f *Fleet) Add(name string) *Host {
 	if f.serves {
 		f.register(h)
 	}
+	f.killAtEnd(h, name)
+	return h
+}
+
+// killAtEnd kills a process when the test ends. After a failure it shows the end of the log.
+func (f *Fleet) killAtEnd(h *Host, title string) {
 	f.t.Cleanup(func() {
 		if err := h.Kill(); err != nil {
 			f.t.Error(err)
 		}
 		if f.t.Failed() {
-			f.t.Logf("end of the log of %s:\n%s", name, tail(h.Log()))
+			f.t.Logf("end of the log of %s:\n%s", title, tail(h.Log()))
 		}
 	})
-	return h
 }
 
 // Configure writes config.yaml: who the host is, and what is said of its role.

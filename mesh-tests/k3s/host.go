@@ -35,6 +35,8 @@ type Host struct {
 	Restart time.Duration
 	// Fence is Suffrage's data directory, whose fence a start respects; "" is none.
 	Fence string
+	// Agent is the unit of K3s's agent, or nil. Fleet.AddAgent sets it.
+	Agent *Agent
 
 	program []string // and what comes before the command
 
