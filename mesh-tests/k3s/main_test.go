@@ -38,6 +38,15 @@ func quick(t *testing.T, servers int, split bool, env ...string) *fleet {
 	return &fleet{k3s.New(t, k3s.Options{Servers: servers, Split: split, Env: append(env, k3s.Quick...), Config: k3s.QuickETCD}), t}
 }
 
+// named returns the hosts with these names.
+func (f *fleet) named(names []string) (hosts []*k3s.Host) {
+	f.t.Helper()
+	for _, name := range names {
+		hosts = append(hosts, f.Host(name))
+	}
+	return hosts
+}
+
 // step is one part of the contract.
 func (f *fleet) step(name string, do func(t *testing.T)) {
 	f.t.Helper()

@@ -5,9 +5,7 @@ import (
 	"crypto/tls"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"net/http"
-	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -24,10 +22,7 @@ import (
 // reportMemory sets the available memory that a host's agent reports, in MiB of 8 GiB.
 func reportMemory(t *testing.T, host string, mib int64) {
 	t.Helper()
-	script := scripted.File{Path: os.Getenv(scripted.Variable)}
-	must(t, script.Change(func(s *scripted.Script) {
-		s.Hosts[host] = scripted.Host{MemoryTotal: 8 << 30, MemoryAvailable: mib << 20}
-	}))
+	scriptHost(t, host, scripted.Host{MemoryTotal: 8 << 30, MemoryAvailable: mib << 20})
 }
 
 // TestRegrade makes one voter's memory short, as its agent reads it: its server
@@ -131,13 +126,9 @@ func (s *suffrage) regraded(t *testing.T, what string, to fitness.Grade, ask fun
 			}
 			ask = nil
 		}
-		text, err := s.says("operations", "list", "-o", "json")
+		all, err := s.listOperations()
 		if err != nil {
-			return errors.New(text)
-		}
-		var all []membership.Operation
-		if err := json.Unmarshal([]byte(text), &all); err != nil {
-			return fmt.Errorf("%w in %s", err, text)
+			return err
 		}
 		if len(all) == 0 || all[0].To != to || all[0].Open() {
 			said, _ := s.says("plan")

@@ -37,7 +37,21 @@ type suffrage struct {
 	files *demo.Fleet
 }
 
+// section is a part of Suffrage's settings file.
+type section = map[string]any
+
+// run starts Suffrage in active mode, with a low memory limit and without scheduled snapshots.
 func run(f *fleet) *suffrage {
+	f.t.Helper()
+	return runWith(f, func(settings section) {
+		controller := settings["controller"].(section)
+		controller["mode"], controller["limits"] = membership.Active, section{"storage_quota": 256 << 20}
+		settings["snapshots"] = section{"at": []string{}}
+	})
+}
+
+// runWith starts Suffrage with short times, and otherwise with its defaults. edit changes each host's settings.
+func runWith(f *fleet, edit func(settings section)) *suffrage {
 	f.t.Helper()
 	s := &suffrage{f, &demo.Fleet{Dir: filepath.Join(f.t.TempDir(), "suffrage")}}
 	var endpoints []string
@@ -52,50 +66,79 @@ func run(f *fleet) *suffrage {
 	if err != nil {
 		f.t.Fatal(err)
 	}
-	type section = map[string]any
 	must(f.t, s.files.Write(func(_ *demo.Fleet, d demo.Host) (any, error) {
 		h := f.Host(d.Name)
 		loopback := h.Address
 		if len(h.Enter) > 0 { // it has one of its own, as K3s needs
 			loopback = netip.AddrFrom4([4]byte{127, 0, 0, 1})
 		}
-		return section{
+		agentUnit := ""
+		if h.Agent != nil {
+			agentUnit = d.Path(agentSocket)
+		}
+		settings := section{
 			"host": h.Name, "dir": d.Dir, "data": d.Path(demo.DataDir),
 			"flavour": "k3s",
-			"k3s":     section{"data_dir": h.DataDir(), "config_dir": h.DropIns(), "agent_unit": ""},
+			"k3s":     section{"data_dir": h.DataDir(), "config_dir": h.DropIns(), "agent_unit": agentUnit},
 			"agent": section{
 				"unit": d.Path(demo.UnitSocket), "period": "50ms", "ping_timeout": "1s", "dir": d.Path("probes"),
 				"metrics": h.Address.String() + ":7401", "member_metrics": "http://" + loopback.String() + ":2381/metrics",
 			},
 			"etcd": section{"endpoints": endpoints},
 			"controller": section{
-				"metrics": h.Address.String() + ":7402",
+				"metrics": controllerAddress(h),
 				"page":    section{"listen": h.Address.String() + ":7403"}, // hosts share the machine's loopback
-				"mode":    membership.Active, "round": "500ms", "soak": "3s", "stall_time": "30s",
+				"round":   "500ms", "soak": "3s", "stall_time": "30s",
 				// A new cluster's Lease is free once that long has gone by: as short as
 				// K3s's election timeout allows.
-				"lease":  section{"duration": "40s", "renew": "1s"},
-				"limits": section{"storage_quota": 256 << 20},
+				"lease": section{"duration": "40s", "renew": "1s"},
 			},
 			"kubernetes": section{"namespace": "default", "kubeconfig": kubeconfig, "drain_timeout": "10s"},
-			"snapshots":  section{"at": []string{}},
-		}, nil
+		}
+		edit(settings)
+		return settings, nil
 	}))
 	for _, d := range s.files.Hosts {
 		h := f.Host(d.Name)
 		h.Fence, h.Restart = d.Path(demo.DataDir), time.Second
-		l, err := net.Listen("unix", d.Path(demo.UnitSocket))
-		must(f.t, err)
-		ctx, cancel := context.WithCancel(context.Background())
-		served := make(chan error, 1)
-		go func() { served <- host.ServeUnit(ctx, l, h) }()
-		f.t.Cleanup(func() { cancel(); must(f.t, <-served) })
+		s.serveUnit(d.Path(demo.UnitSocket), h)
+		if h.Agent != nil {
+			s.serveUnit(d.Path(agentSocket), h.Agent)
+			if !h.Running() { // a standby runs K3s's agent behind its fence
+				must(f.t, host.FenceUnused(f.t.Context(), h.Fence, h.Datastore()))
+				must(f.t, h.Agent.Start(f.t.Context()))
+			}
+		}
 		s.process(d, "agent")
-		if h.Running() {
+		if h.Running() || h.Agent != nil {
 			s.process(d, "controller")
 		}
 	}
 	return s
+}
+
+// agentSocket is the file through which Suffrage starts and stops K3s's agent.
+const agentSocket = "k3s-agent.sock"
+
+// controllerAddress is where a host's controller serves its metrics and its decision.
+func controllerAddress(h *k3s.Host) string { return h.Address.String() + ":7402" }
+
+// serveUnit lets Suffrage control a unit through a socket, until the test ends.
+func (s *suffrage) serveUnit(socket string, unit host.Unit) {
+	s.t.Helper()
+	l, err := net.Listen("unix", socket)
+	must(s.t, err)
+	ctx, cancel := context.WithCancel(context.Background())
+	served := make(chan error, 1)
+	go func() { served <- host.ServeUnit(ctx, l, unit) }()
+	s.t.Cleanup(func() { cancel(); must(s.t, <-served) })
+}
+
+// scriptHost sets the samples that a host's agent reports.
+func scriptHost(t *testing.T, name string, samples scripted.Host) {
+	t.Helper()
+	script := scripted.File{Path: os.Getenv(scripted.Variable)}
+	must(t, script.Change(func(s *scripted.Script) { s.Hosts[name] = samples }))
 }
 
 // ranBeside runs a test beside others, in a process of its own. It returns false in that process. There the
@@ -112,6 +155,7 @@ func (s *suffrage) process(d demo.Host, what string) {
 	must(s.t, err)
 	command := []string{os.Getenv(program), what, "--config", d.Path(demo.ConfigFile)}
 	command = append(slices.Clone(s.Host(d.Name).Enter), command...)
+	_, certificate, _ := s.Host(d.Name).Certificate()
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan struct{})
 	go func() {
@@ -122,7 +166,9 @@ func (s *suffrage) process(d demo.Host, what string) {
 			cmd.Stdout, cmd.Stderr = log, log
 			cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
 			cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-			_ = cmd.Run()
+			if _, err := os.Stat(certificate); err == nil || what != "controller" { // without it a controller ends at once
+				_ = cmd.Run()
+			}
 			select {
 			case <-ctx.Done():
 			case <-time.After(time.Second):
@@ -172,16 +218,23 @@ func (s *suffrage) swap(out, in string) (ended membership.Operation) {
 }
 
 // operations are the newest ones, the newest first.
-func (s *suffrage) operations() (all []membership.Operation) {
+func (s *suffrage) operations() []membership.Operation {
 	s.t.Helper()
+	all, err := s.listOperations()
+	must(s.t, err)
+	return all
+}
+
+// listOperations is operations for a caller that can try again.
+func (s *suffrage) listOperations() (all []membership.Operation, err error) {
 	text, err := s.says("operations", "list", "-o", "json")
 	if err == nil {
 		err = json.Unmarshal([]byte(text), &all)
 	}
 	if err != nil {
-		s.t.Fatalf("operations: %v: %s", err, text)
+		return nil, fmt.Errorf("list the operations: %w: %s", err, text)
 	}
-	return all
+	return all, nil
 }
 
 func must(t testing.TB, err error) {
@@ -260,11 +313,7 @@ func TestSwap(t *testing.T) {
 // written has clients write through the etcd of these hosts until they are judged.
 func (f *fleet) written(t *testing.T, hosts ...string) (judge func()) {
 	t.Helper()
-	var at []*k3s.Host
-	for _, h := range hosts {
-		at = append(at, f.Host(h))
-	}
-	client, err := f.Etcd(at...)
+	client, err := f.Etcd(f.named(hosts)...)
 	must(t, err)
 	t.Cleanup(func() { client.Close() })
 	ctx, stop := context.WithCancel(t.Context())
