@@ -70,6 +70,8 @@ type Machine interface {
 	Freeze() (end func())
 	CutLink() (end func())
 	Delay(oneWay time.Duration) (end func())
+	// ReportDelay adds to the scripted round trips of the host, and leaves its link as it is.
+	ReportDelay(roundTrip time.Duration)
 }
 
 // host is a machine, and what the owner knows about it.

@@ -16,6 +16,9 @@ const (
 	roundInFlight = 5 * time.Second
 	// temptation is how long the controller has a swap ready that it must not begin. It runs a round each second.
 	temptation = 8 * time.Second
+	// slowRoundTrip is over the limit, which is a tenth of the election timeout. Only the samples show it: behind a
+	// leader that is really so slow, a controller cannot renew its Lease within a life's shortened times.
+	slowRoundTrip = 600 * time.Millisecond
 	// missionTimeout allows for a cooldown, the windows, and the start of a K3s server on a busy machine.
 	missionTimeout = 5 * time.Minute
 )
@@ -102,6 +105,10 @@ func (l *life) checkOperations(h *host) {
 // step's word says where that begins.
 func (l *life) slowVoter(a args) {
 	slow, standby := a.hosts[0], a.hosts[1]
+	if !l.lab.Scripted {
+		l.skip("this program follows no scripted samples")
+		return
+	}
 	lacksMemory := func(h *host) bool {
 		return h.small && (l.runsKubeAPIServer(h) || h == standby && l.setup.has(embedded))
 	}
@@ -128,7 +135,7 @@ func (l *life) slowVoter(a args) {
 		time.Sleep(l.restraints[len(l.restraints)-1].from.Sub(l.now()))
 	}
 
-	endDelay := slow.Delay(l.slowDelay())
+	slow.ReportDelay(slowRoundTrip)
 	switch a.word {
 	case "dry-run":
 		l.expectVoteStays(desk, slow, "in mode dry-run", func(s status) bool { return s.Decision.Plan != nil })
@@ -140,21 +147,13 @@ func (l *life) slowVoter(a args) {
 		order("resume")
 	}
 	l.expectVoteMoves(desk, slow, voters)
-	endDelay()
+	slow.ReportDelay(0)
 	if l.awaitIdle() != nil { // another mode would stop the work half way
 		l.recover(selfRepair)
 	}
 	if mode != "active" {
 		l.need(l.do(l.desk(), "suffrage mode "+mode+" --yes"))
 	}
-}
-
-// slowDelay makes round trips longer than their limit, which is a tenth of the election timeout.
-func (l *life) slowDelay() time.Duration {
-	if l.setup.has(embedded) {
-		return 300 * time.Millisecond
-	}
-	return 200 * time.Millisecond
 }
 
 // votes asks etcd, and not Suffrage.

@@ -143,12 +143,16 @@ func (h *lifeHost) CutLink() (end func()) {
 }
 
 func (h *lifeHost) Delay(oneWay time.Duration) (end func()) {
-	h.report(func(s *scripted.Host) { s.Delay = 2 * oneWay })
+	h.ReportDelay(2 * oneWay)
 	endDelay := h.m.delay(oneWay)
 	return func() {
 		endDelay()
-		h.report(func(s *scripted.Host) { s.Delay = 0 })
+		h.ReportDelay(0)
 	}
+}
+
+func (h *lifeHost) ReportDelay(roundTrip time.Duration) {
+	h.report(func(s *scripted.Host) { s.Delay = roundTrip })
 }
 
 // report changes the host's scripted samples.
