@@ -172,7 +172,8 @@ func (h *Host) launch() error {
 	cmd := exec.Command(h.program[0], append(slices.Clone(h.program[1:]), h.Command)...)
 	cmd.Env = append(append(os.Environ(), "K3S_CONFIG_FILE="+h.Config()), h.Env...)
 	cmd.Stdout, cmd.Stderr = log, log
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
+	// Linux may share the processor among sessions. So each service has its own, as under systemd.
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Pdeathsig: syscall.SIGKILL}
 	h.starts++
 	fmt.Fprintf(log, startLine+" %d\n", h.starts)
 	if err := cmd.Start(); err != nil {

@@ -165,8 +165,8 @@ func (s *suffrage) process(d demo.Host, what string) {
 			cmd := exec.CommandContext(ctx, command[0], command[1:]...)
 			cmd.Stdout, cmd.Stderr = log, log
 			cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
-			cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-			if _, err := os.Stat(certificate); err == nil || what != "controller" { // without it a controller ends at once
+			cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Pdeathsig: syscall.SIGKILL} // a session of its own, as K3s has
+			if _, err := os.Stat(certificate); err == nil || what != "controller" {          // without it a controller ends at once
 				_ = cmd.Run()
 			}
 			select {
