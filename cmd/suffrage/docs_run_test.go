@@ -104,6 +104,7 @@ func (f *ownersFleet) typed(t *testing.T, c pages.Command, host, want string) {
 			return
 		}
 		if out := regexp.MustCompile(`swap \S+ (\S+)`).FindStringSubmatch(c.Text); out != nil && bytes.Contains(said, []byte("undone")) {
+			t.Logf("DISTURBED: %s was undone", out[0])
 			f.run("h1", "clear-quarantine", out[1]) // it turned back, as it should where the newcomer is slow
 		}
 	}

@@ -66,7 +66,10 @@ func TestRun(t *testing.T) {
 	// On a busy machine two seconds may pass without one answer.
 	var r observe.Report
 	idle := func(m observe.Member) bool { return m.RoundTrip.Count == 0 || m.WALFsync.Count == 0 }
-	for len(r.Members) == 0 || slices.ContainsFunc(r.Members, idle) {
+	for attempt := 0; len(r.Members) == 0 || slices.ContainsFunc(r.Members, idle); attempt++ {
+		if attempt > 0 {
+			t.Logf("DISTURBED: attempt %d: a member has no samples", attempt)
+		}
 		var err error
 		if r, err = observe.Run(ctx, o); err != nil {
 			t.Fatal(err)
@@ -131,6 +134,7 @@ func testInterrupted(t *testing.T, o observe.Options) {
 		}) {
 			return
 		}
+		t.Logf("DISTURBED: a member has no samples after %s", after)
 	}
 }
 
