@@ -310,12 +310,11 @@ bench-defrag: build
 # Each fuzz target for so many inputs. A number, not a time: where a time ends
 # while an input runs, Go 1.26 now and then calls that a failure, "context
 # deadline exceeded" with no input to show for it (go.dev/issue/75804). Each
-# package is built once, which takes longer than some thousand inputs. The released
-# trees in bin are other modules.
+# package is built once, which takes longer than some thousand inputs.
 FUZZ ?= 50000
 fuzz:
 	@set -e; new=$$(go env GOCACHE)/fuzz; built=$$(mktemp); trap 'rm -f "$$built"' EXIT; last=; \
-	grep -rHo --exclude-dir=bin --include='*_test.go' '^func Fuzz[A-Za-z0-9]*' . | sed 's|/[^/]*:func | |' | sort | while read -r dir name; do \
+	grep -rHo --include='*_test.go' '^func Fuzz[A-Za-z0-9]*' . | sed 's|/[^/]*:func | |' | sort | while read -r dir name; do \
 	  echo "== $$dir $$name"; \
 	  if [ "$$dir" != "$$last" ]; then go test -c -fuzz . -o "$$built" $$dir; last=$$dir; fi; \
 	  (cd $$dir && "$$built" -test.run '^$$' -test.fuzz "^$$name\$$" -test.fuzztime $(FUZZ)x -test.fuzzminimizetime 10x \

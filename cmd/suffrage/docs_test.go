@@ -73,7 +73,7 @@ func TestFactsOfEtcdAreCited(t *testing.T) {
 		case err != nil:
 			return err
 		case d.IsDir() && (strings.HasPrefix(d.Name(), ".") && d.Name() != ".." || path == "../../bin"):
-			return filepath.SkipDir // bin has the source of the release that upgrade-test compares
+			return filepath.SkipDir
 		case !slices.Contains([]string{".go", ".md", ".txt"}, filepath.Ext(path)) || path == "../../docs/reference/etcd.md" || isOldPath(strings.TrimPrefix(path, "../../")):
 			return nil
 		}
