@@ -3,7 +3,6 @@ package life
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -134,34 +133,44 @@ func (l *life) requireStatus() bool {
 	})
 }
 
-// checkIntent compares the mode, marks and shared settings with what the owner last set.
-func (l *life) checkIntent() { l.require(nothingUnasked, l.tryIntent) }
+// checkIntent compares the mode, marks and shared settings with what the owner last set. Its first try takes the marks
+// from the last look.
+func (l *life) checkIntent() {
+	if h := l.desk(); l.compareIntent(h, l.status) != nil {
+		l.require(nothingUnasked, func() error { return l.tryIntent(h) })
+	}
+}
 
-// checkInterruptedIntent is checkIntent right after an interruption. The step may have left no cluster to ask. Then
-// the check at its end has to do.
+// checkInterruptedIntent is checkIntent right after an interruption. The unfinished step may have cut one voter off, or
+// left no cluster to ask. Without a cluster, the check at the end of the step has to do.
 func (l *life) checkInterruptedIntent() {
-	if _, err := l.look(); err != nil {
-		l.status.Leader = "" // the marks of the last look are too old
+	try := func() error {
+		if l.tryIntent(l.desk()) == nil {
+			return nil
+		}
+		return l.tryIntent(l.desk(l.desk()))
 	}
 	if !l.ownOutage {
-		l.checkIntent()
-	} else if err := l.tryIntent(); err != nil {
+		l.require(nothingUnasked, try)
+	} else if err := try(); err != nil {
 		l.note("the test may have stopped the cluster, so property 6 waits for the end of the step: %v", err)
 	}
 }
 
-// tryIntent is one try of checkIntent. It returns an error if the owner's choices cannot be read.
-func (l *life) tryIntent() error {
-	now, err := readChoices(l.desk(), l.status, l.members())
-	if err != nil { // the last look may be too old, or the step may have cut this host off
-		h := l.desk(l.desk())
-		s, lookErr := ask[status](h, "status")
-		if lookErr != nil {
-			return errors.Join(err, lookErr)
-		}
-		if now, err = readChoices(h, s, l.members()); err != nil {
-			return err
-		}
+// tryIntent is compareIntent with a new status.
+func (l *life) tryIntent(h *host) error {
+	s, err := ask[status](h, "status")
+	if err != nil {
+		return err
+	}
+	return l.compareIntent(h, s)
+}
+
+// compareIntent reports what has changed unasked. It returns an error if the host cannot read the owner's choices.
+func (l *life) compareIntent(h *host, s status) error {
+	now, err := readChoices(h, s, l.members())
+	if err != nil {
+		return err
 	}
 	for _, change := range l.intent.check(now) {
 		l.violate(nothingUnasked, "%s", change)

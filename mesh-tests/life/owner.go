@@ -110,6 +110,7 @@ func (l *life) command(h *host, line string) result {
 	switch {
 	case r.interrupted:
 		l.awaitBoot(h)
+		_, _ = l.look()            // it only learns which hosts the command has removed
 		l.checkInterruptedIntent() // now, because the next command may put it right
 	case r.ok():
 	case !l.isBeside && l.refusal != "" && r.isRefusalWith(l.refusal):
