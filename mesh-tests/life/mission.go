@@ -14,8 +14,6 @@ import (
 const (
 	// roundInFlight is how long a round that has read the earlier mode may still begin an operation.
 	roundInFlight = 5 * time.Second
-	// temptation is how long the controller has a swap ready that it must not begin. It runs a round each second.
-	temptation = 8 * time.Second
 	// slowRoundTrip is over the limit, which is a tenth of the election timeout. Only the samples show it: behind a
 	// leader that is really so slow, a controller cannot renew its Lease within a life's shortened times.
 	slowRoundTrip = 600 * time.Millisecond
@@ -156,6 +154,14 @@ func (l *life) slowVoter(a args) {
 	}
 }
 
+// leaseDuration is controller.lease.duration, as settings and k3sTimes have it.
+func (l *life) leaseDuration() time.Duration {
+	if l.setup.has(embedded) {
+		return 45 * time.Second
+	}
+	return 27 * time.Second
+}
+
 // votes asks etcd, and not Suffrage.
 func (l *life) votes(h *host) bool { return slices.Contains(*l.clients.voters.Load(), h) }
 
@@ -169,7 +175,7 @@ func (l *life) expectVoteStays(desk, slow *host, while string, wouldAct func(sta
 		l.violate(mission, "%s stays slow, but %s no swap becomes due: %v", slow.Name(), while, err)
 	}
 	l.note("%s is slow, and has to keep its vote %s", slow.Name(), while)
-	time.Sleep(temptation)
+	time.Sleep(l.leaseDuration() + 2*roundInFlight) // a controller may wait a whole duration for its first Lease
 	if l.checkOperations(desk); !l.votes(slow) {
 		l.violate(mission, "%s has lost its vote %s", slow.Name(), while)
 	}
