@@ -230,7 +230,7 @@ func (l *life) require(p property, read func() error) (ok bool) {
 
 // fail reports a finding. One that repeats counts once.
 func (l *life) fail(format string, args ...any) {
-	text := fmt.Sprintf(format, args...)
+	text := strings.TrimSpace(fmt.Sprintf(format, args...))
 	if slices.ContainsFunc(l.findings, func(f string) bool { return strings.HasSuffix(f, text) }) {
 		return
 	}
