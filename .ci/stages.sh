@@ -58,14 +58,18 @@ require_root() {
 }
 
 # as_user COMMAND... runs a command as the user nobody, in a copy of the tree. That user has Go caches of its own,
-# because root must not run what another user can write.
+# because root must not run what another user can write. It gets a copy of what root has built or used lately.
 as_user() (
   home=/var/cache/suffrage-nobody
+  nobody=(setpriv --reuid nobody --regid "$(id -g nobody)" --clear-groups)
   tree=$(mktemp -d) || exit
   trap 'rm -rf "$tree"' EXIT
   git ls-files -z --cached --others --exclude-standard | tar -c --null -T - --ignore-failed-read | tar -x -C "$tree" &&
-    chown -R nobody: "$tree" && install -d -o nobody "$home" || exit
+    chown -R nobody: "$tree" && install -d -o nobody "$home" && "${nobody[@]}" mkdir -p $home/.cache/go-build || exit
+  # This only saves time, so a failure does no harm. Go renews the time of a file that it uses once an hour.
+  (cd "$(go env GOCACHE)" && find ./?? -type f -mmin -90 | tar -c -T -) |
+    "${nobody[@]}" tar -x -m --skip-old-files -C $home/.cache/go-build || true
   env -C "$tree" -u GOCACHE -u GOMODCACHE -u GOPATH -u GOENV -u XDG_CACHE_HOME -u XDG_CONFIG_HOME -u XDG_RUNTIME_DIR -u TEST_LOG \
     HOME=$home USER=nobody LOGNAME=nobody PATH="$(go env GOROOT)/bin:/usr/bin:/bin" GOPROXY="$(go env GOPROXY)" \
-    setpriv --reuid nobody --regid "$(id -g nobody)" --clear-groups "$@"
+    "${nobody[@]}" "$@"
 )
