@@ -32,7 +32,7 @@ space := $() $()
 RUN  ?= $(if $(TESTS),^($(subst $(space),|,$(strip $(TESTS))))$$,.)
 only  = '$(if $(filter .,$(RUN)),$(1),$(RUN))'
 
-.PHONY: install release check release-check package-test ansible-test demo test test-race slow slow-race fleet sim traces mutants compat systemd life prometheus page-test mesh tailscale-test kube-test k3s-test upgrade-test build lab lint govulncheck bench bench-limits bench-swap bench-defrag fuzz goflags clean
+.PHONY: install release check release-check package-test ansible-test demo test test-race slow kills slow-race fleet sim traces mutants compat systemd life prometheus page-test mesh tailscale-test kube-test k3s-test upgrade-test build lab lint govulncheck bench bench-limits bench-swap bench-defrag fuzz goflags clean
 
 build:
 	@test -e $(BIN) || echo "Compiling. The first time takes about 2 minutes."
@@ -72,7 +72,7 @@ LINT_TESTS := OneWayForEachJob EveryConfirmedChangeIsAnAction ImportsPointDown I
               FactsOfEtcdAreCited DocsAreLinked DocsTablesSayItOnce DocsCommandsAreRun DocsShowCommandsThatParse
 LINTED     := '^Test($(subst $(space),|,$(LINT_TESTS)))$$'
 # The longest packages start first, so that none runs alone at the end.
-LONGEST := ./cmd/suffrage ./membership/control ./mesh-tests/kills
+LONGEST := ./cmd/suffrage ./membership/memtest ./membership/etcd ./membership/control
 # With TEST_LOG=PREFIX the whole output is kept in PREFIX.json, where CI finds skips and retries.
 TESTED   = $$(go tool -n gotestsum) --format pkgname --format-hide-empty-pkg --hide-summary skipped $(TEST_LOG:%=--jsonfile '%.json') --
 
@@ -97,9 +97,13 @@ test:
 # All tests that need no lab. Some need root, and skip without it.
 slow:
 	@echo "This takes about 10 minutes on two cores. Each package says when it is done."
-	@$(TESTED) $(TEST_FLAGS) $(LONGEST) ./...
+	@$(TESTED) $(TEST_FLAGS) $$(go list $(LONGEST) ./... | grep -vx suffrage/mesh-tests/kills)
 
-# make slow with the race detector, which needs a C compiler and compiles all dependencies again. make test-race
+# Restores, moves and the CA's commands, killed at every step. It needs root.
+kills:
+	go test -count=1 -parallel 4 -timeout 30m -v -run '$(RUN)' ./mesh-tests/kills
+
+# make slow and make kills with the race detector, which needs a C compiler and compiles all dependencies again. make test-race
 # leaves out the long tests. RACED='./lease/...' selects packages.
 RACED ?= $(LONGEST) ./...
 # The race detector makes these packages ten times slower. They run in one goroutine, so it finds nothing in them.
