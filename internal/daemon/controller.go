@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -254,6 +255,9 @@ type pageSource struct {
 	last fleet.State
 	at   time.Time
 
+	round   *control.State // the newest one that was shown while it leads
+	ofRound fleet.State
+
 	ca authorityCache
 }
 
@@ -271,11 +275,16 @@ func (p *pageSource) Look(ctx context.Context) (fleet.State, error) {
 }
 
 func (p *pageSource) look(ctx context.Context) (fleet.State, error) {
-	if s, l := p.loop.Last(), p.leads.Load(); s != nil && l != nil {
-		return fleet.State{Inputs: s.Inputs, Decision: s.Decision, Rollout: p.loop.Rollout.Load(), Leads: true, Controller: l, Series: s.Series}, nil
-	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	if round, leader := p.loop.Last(), p.leads.Load(); round != nil && leader != nil {
+		if round != p.round { // other readers get this state too, so it must not end with this request
+			p.round, p.ofRound = round, p.fleet.StateOfRound(context.WithoutCancel(ctx), round, leader)
+		}
+		l := p.ofRound
+		l.Rollout = cmp.Or(p.loop.Rollout.Load(), l.Rollout) // the leader also knows it while etcd cannot be read
+		return l, nil
+	}
 	if time.Since(p.at) < p.fleet.Settings.Controller.Round.Std() {
 		return p.last, nil
 	}

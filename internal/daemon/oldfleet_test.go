@@ -1,11 +1,23 @@
 package daemon
 
 import (
+	"context"
+	"log/slog"
 	"net"
 	"slices"
 	"testing"
+	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
+
+	"suffrage/fitness"
+	"suffrage/internal/base/poll/polltest"
+	"suffrage/internal/daemon/page"
+	"suffrage/internal/datastore/member/membertest"
+	"suffrage/internal/fleet"
+	"suffrage/internal/fleet/settings"
 	"suffrage/membership"
+	"suffrage/membership/control"
 	"suffrage/membership/etcd"
 )
 
@@ -32,5 +44,53 @@ func TestAServerThatHasJustJoinedIsNoOldHost(t *testing.T) {
 	now := membership.View{Members: []membership.Member{{PeerURLs: []string{hosts[0].Peer}, Learner: true}}}
 	if got := dropMembers([]string{"h1", "h2"}, hosts, now); !slices.Equal(got, []string{"h2"}) {
 		t.Errorf("etcd of the old fleet runs on %q", got)
+	}
+}
+
+// The web UI of the leading controller shows its own round. That has to have the same facts as status.
+func TestLeadingControllerShowsTheOldCluster(t *testing.T) {
+	if testing.Short() {
+		t.Skip("starts etcd")
+	}
+	c := membertest.New(t, membertest.Options{Size: 1})
+	s := settings.Default()
+	s.Flavour, s.Dir, s.Data = "external", t.TempDir(), t.TempDir()
+	s.Etcd.Endpoints, s.Etcd.Timeout = c.Endpoints(), fitness.Duration(time.Minute)
+	f, err := fleet.New(s, nil, nil, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = f.Close() })
+	loop := &control.Loop{Round: 100 * time.Millisecond, Log: slog.New(slog.DiscardHandler)}
+	control.NewMetrics(prometheus.NewRegistry(), loop)
+	source := &pageSource{fleet: f, loop: loop, history: &page.History{}}
+	ended := make(chan error, 1)
+	go func() {
+		ended <- etcd.Lead(t.Context(), f.KV, etcd.Candidate{Host: "h1", Instance: "one"}, time.Minute, func(ctx context.Context, l etcd.Leadership) error {
+			loop.Gatherer = f.NewGatherer(&l)
+			source.leads.Store(&l)
+			return loop.Run(ctx)
+		})
+	}()
+	t.Cleanup(func() { <-ended })
+	polltest.Until(t, time.Minute, "the controller has decided", func() bool { return loop.Last() != nil })
+
+	for _, running := range [][]string{{"h2", "h3"}, nil} {
+		if err := etcd.SaveOldHostsRunning(t.Context(), f.KV, *source.leads.Load(), running); err != nil {
+			t.Fatal(err)
+		}
+		before := loop.Last()
+		polltest.Until(t, time.Minute, "another round has ended", func() bool { return loop.Last() != before })
+		l, err := source.Look(t.Context())
+		if err != nil || !l.Leads {
+			t.Fatalf("this is not the leader's round: %v", err)
+		}
+		var shown []string
+		if l.OtherCluster != nil {
+			shown = l.OtherCluster.Hosts
+		}
+		if !slices.Equal(shown, running) {
+			t.Errorf("the old cluster runs on %q, but the web UI gets %q", running, shown)
+		}
 	}
 }

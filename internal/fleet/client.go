@@ -51,8 +51,9 @@ type Client struct {
 	closeKubernetes func()
 	delegates       bool
 	splitCheck      sync.Once  // a command warns of a split once
-	mu              sync.Mutex // guards holder: the web UI serves requests in parallel
+	mu              sync.Mutex // guards the fields below: the web UI serves requests in parallel
 	holder          address.Looker
+	oldHosts        []string // the last answer of oldHostsRunning
 }
 
 // Open loads a settings file and returns a client. It does not connect yet.

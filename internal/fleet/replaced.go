@@ -66,10 +66,21 @@ func (f *Client) otherCluster(ctx context.Context, v membership.View) *OtherClus
 	if v.Error != "" {
 		return nil
 	}
+	return olderCluster(f.Settings, f.oldHostsRunning(ctx))
+}
+
+// oldHostsRunning returns the hosts on which the replaced cluster runs. If the read fails, it returns the last
+// answer, so that a live view does not turn healthy for a moment.
+func (f *Client) oldHostsRunning(ctx context.Context) []string {
 	ctx, cancel := f.Limit(ctx)
 	defer cancel()
-	hosts, _ := etcd.OldHostsRunning(ctx, f.KV) // the rest of the state is of use without it
-	return olderCluster(f.Settings, hosts)
+	hosts, err := etcd.OldHostsRunning(ctx, f.KV)
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if err == nil {
+		f.oldHosts = hosts
+	}
+	return f.oldHosts
 }
 
 // CheckNotReplaced refuses the start of this host's etcd if a restore has replaced its cluster. Exception: a

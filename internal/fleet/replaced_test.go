@@ -1,9 +1,13 @@
 package fleet
 
 import (
+	"context"
 	"testing"
+	"time"
 
+	"suffrage/fitness"
 	"suffrage/internal/base/identity"
+	"suffrage/internal/datastore/member/membertest"
 	"suffrage/internal/fleet/settings"
 	"suffrage/membership"
 )
@@ -32,5 +36,39 @@ func TestOtherClusterHasItsAdviceAsValues(t *testing.T) {
 		if !o.Advice.Has() || o.Advice.Plain() != o.Next {
 			t.Errorf("the advice is %q, and the next step %q", o.Advice, o.Next)
 		}
+	}
+}
+
+// newClientBesideOldCluster returns a client of a real etcd, which records that the old cluster runs on h2.
+func newClientBesideOldCluster(t *testing.T) *Client {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("starts etcd")
+	}
+	c := membertest.New(t, membertest.Options{Size: 1})
+	s := settings.Default()
+	s.Flavour, s.Dir, s.Data = "external", t.TempDir(), t.TempDir()
+	s.Etcd.Endpoints, s.Etcd.Timeout = c.Endpoints(), fitness.Duration(time.Minute)
+	f, err := New(s, nil, nil, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = f.Close() })
+	if _, err := f.KV.Put(t.Context(), "/suffrage/old-fleet/running", `["h2"]`); err != nil {
+		t.Fatal(err)
+	}
+	return f
+}
+
+func TestAFailedReadDoesNotHideTheOldCluster(t *testing.T) {
+	f := newClientBesideOldCluster(t)
+	l, err := f.State(t.Context())
+	if err != nil || l.OtherCluster == nil {
+		t.Fatalf("the state has no old cluster: %v", err)
+	}
+	ended, cancel := context.WithCancel(t.Context())
+	cancel()
+	if f.otherCluster(ended, l.Inputs.View) == nil {
+		t.Error("the old cluster is forgotten after a failed read")
 	}
 }

@@ -114,13 +114,8 @@ func (f *Client) StateFrom(ctx context.Context, g *control.Gatherer) (State, err
 		in.Open, in.Term = open, uint64(record.Term)
 	}
 	d := g.Decide(ctx, &in)
-	l := State{Inputs: in, Decision: d, Series: g.Series, OtherCluster: f.otherCluster(ctx, in.View)}
-	if in.View.Error == "" {
-		reads, cancel := f.Limit(ctx)
-		defer cancel()
-		l.Rollout, _ = etcd.LoadRollout(reads, f.KV)
-		l.Repaired, _ = etcd.LoadRepair(reads, f.KV)
-	}
+	l := State{Inputs: in, Decision: d, Series: g.Series}
+	f.addRecords(ctx, &l)
 	patience := f.requestTimeout()
 	if in.View.Error != "" {
 		// Where it is only the API server that is away, etcd answers at once.
@@ -143,6 +138,30 @@ func (f *Client) StateFrom(ctx context.Context, g *control.Gatherer) (State, err
 		l.ControllerNote = err.Error()
 	}
 	return l, nil
+}
+
+// StateOfRound is State for the leading controller, which has gathered and decided already. It waits
+// only briefly for etcd, because the quorum may have gone since the round.
+func (f *Client) StateOfRound(ctx context.Context, round *control.State, leader *etcd.Leadership) State {
+	ctx, cancel := f.Settings.WithEtcdTimeout(ctx)
+	defer cancel()
+	ctx, stop := f.Preload(ctx)
+	defer stop()
+	l := State{Inputs: round.Inputs, Decision: round.Decision, Series: round.Series, Controller: leader, Leads: true}
+	f.addRecords(ctx, &l)
+	return l
+}
+
+// addRecords reads the facts that the inputs of a decision lack. The state is of use without those that fail.
+func (f *Client) addRecords(ctx context.Context, l *State) {
+	l.OtherCluster = f.otherCluster(ctx, l.Inputs.View)
+	if l.Inputs.View.Error != "" {
+		return
+	}
+	ctx, cancel := f.Limit(ctx)
+	defer cancel()
+	l.Rollout, _ = etcd.LoadRollout(ctx, f.KV)
+	l.Repaired, _ = etcd.LoadRepair(ctx, f.KV)
 }
 
 // Preload reads in one step what State, Bundle and others need from etcd. They use it in the returned
