@@ -39,13 +39,14 @@ After suffrage init, it ends with what is still to set up: marks, a placement, a
 backup key and notifications.
 
 Exit codes: 0 the status was shown; 1 it could not be read, or with --exit-code
-nobody knows whether etcd works; 2 wrong arguments or settings; 4 with
---exit-code, the quorum is lost; 5 with --exit-code, etcd works but cannot lose
-another voter; 6 with --exit-code, a quorum answers but writes fail.`,
+nobody knows whether etcd works, or there is a second cluster; 2 wrong arguments
+or settings; 4 with --exit-code, the quorum is lost; 5 with --exit-code, etcd
+works but cannot lose another voter; 6 with --exit-code, a quorum answers but
+writes fail. Beside a second cluster, 4, 5 and 6 stay as they are.`,
 		Example: "  suffrage status\n  suffrage status --exit-code >/dev/null || echo look at it\n  suffrage status -o json | jq .decision.kind",
 		Args:    cobra.NoArgs,
 	}
-	tell := c.Flags().Bool("exit-code", false, "exit with 4, 5 or 6 if etcd fails or is at risk")
+	tell := c.Flags().Bool("exit-code", false, "exit with 1, 4, 5 or 6 if etcd fails or is at risk")
 	warned := false // the output has named the interrupted root commands
 	show := withFleet(func(c *cobra.Command, f *fleet.Client, _ []string) error {
 		ctx, cancel := f.Preload(c.Context())
@@ -73,7 +74,7 @@ another voter; 6 with --exit-code, a quorum answers but writes fail.`,
 		if err := printResult(c, s, s.Print); err != nil {
 			return err
 		}
-		if code := statusExitCode(s); *tell && code != exitOK {
+		if code := statusExitCode(s.Health); *tell && code != exitOK {
 			return &exitError{code: code}
 		}
 		return nil
@@ -94,15 +95,18 @@ another voter; 6 with --exit-code, a quorum answers but writes fail.`,
 	return c
 }
 
-func statusExitCode(s view.Status) int {
-	switch s.Quorum.State {
-	case membership.ServiceSafe:
-		return exitOK
-	case membership.ServiceEdge:
+// statusExitCode speaks only of etcd, and not of Suffrage's own trouble. A second cluster turns 0 into 1.
+func statusExitCode(h fleet.Health) int {
+	switch h.Own {
+	case fleet.HealthOK, fleet.HealthDegraded, fleet.HealthNoController:
+		if h.State == h.Own {
+			return exitOK
+		}
+	case fleet.HealthAtRisk:
 		return exitEdge
-	case membership.ServiceLost:
+	case fleet.HealthQuorumLost:
 		return exitLost
-	case membership.ServiceReadOnly:
+	case fleet.HealthWritesFail:
 		return exitWrites
 	}
 	return exitFailed

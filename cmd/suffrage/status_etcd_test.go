@@ -115,8 +115,8 @@ func TestWritesFailComesFirst(t *testing.T) {
 		// The web UI shows the controller's view, which comes from a write check.
 		var l fleet.State
 		etcd.NewObserver(cfg, etcd.Options{}).Observe(t.Context()).Fill(&l.Inputs.View)
-		if q := page.Of(l, "h1", nil, l.Inputs.View.At).Quorum; q.Title() != "Writes fail" || !strings.Contains(q.Text, alarm) {
-			t.Errorf("web UI with %s: %s: %s", alarm, q.Title(), q.Text)
+		if m := page.Of(l, "h1", nil, l.Inputs.View.At); m.Health.State != fleet.HealthWritesFail || !strings.Contains(m.Quorum.Text, alarm) {
+			t.Errorf("web UI with %s: %s: %s", alarm, m.Health.State, m.Quorum.Text)
 		}
 	}
 	membertest.Fill(t, cl)

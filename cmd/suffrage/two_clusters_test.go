@@ -49,7 +49,7 @@ func TestStatusOfTwoClusters(t *testing.T) {
 	look := func() (out string, seen bool) {
 		out, _, _ = f.suffrage("h1", "status", "--config", both)
 		first, _, _ := strings.Cut(strings.Join(strings.Fields(out), " "), " →")
-		return out, first == want
+		return out, first == "SPLIT: "+want
 	}
 	f.eventually("both serve", func() bool { _, seen := look(); return seen })
 	for range 5 {

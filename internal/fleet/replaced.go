@@ -31,6 +31,9 @@ type OtherCluster struct {
 	Advice advice.Text `json:"advice,omitempty"`
 }
 
+// NextStep returns Next with its commands as values.
+func (o OtherCluster) NextStep() advice.Text { return o.Advice.Or(o.Next) }
+
 const oldHostsPage = "docs/5-trouble/recovery.md#when-old-voters-return"
 
 // newerCluster describes the cluster that has replaced this host's. A host of the roster has signed r.

@@ -36,7 +36,11 @@ type Model struct {
 	ClusterID string          `json:"cluster_id"`
 	Mode      string          `json:"mode"`
 	Paused    *membership.Say `json:"paused,omitempty"`
-	Quorum    Quorum          `json:"quorum"`
+	// Health is the verdict on the fleet, as in "suffrage status".
+	Health fleet.Health `json:"health"`
+	Quorum Quorum       `json:"quorum"`
+	// OtherCluster is set if a restore has replaced this cluster, or if the cluster that this one replaced runs.
+	OtherCluster *fleet.OtherCluster `json:"other_cluster,omitempty"`
 	// Hosts are the leader, the voters and the learner, then the others by name.
 	Hosts []Host `json:"hosts"`
 	// Links are the pairs of hosts of which one votes.
@@ -115,7 +119,8 @@ func Of(l fleet.State, host string, seen []event.Event, now time.Time) Model {
 	v, d := l.Inputs.View, l.Decision
 	m := Model{Version: ModelVersion, At: l.Inputs.Now, AgeSeconds: max(0, now.Sub(l.Inputs.Now).Seconds()), Host: host, Leads: l.Leads,
 		Controller: leader.Host, ControllerSince: leader.Since, ControllerNote: l.ControllerNote, ClusterID: v.ClusterID, Mode: d.Mode,
-		Paused: l.Inputs.Policy.Paused, Quorum: quorumOf(l), Decision: d, Request: l.Inputs.Request, Downtime: l.Inputs.Downtime, Address: l.Address, now: now}
+		Paused: l.Inputs.Policy.Paused, Health: l.Health(), Quorum: quorumOf(l), OtherCluster: l.OtherCluster, Decision: d,
+		Request: l.Inputs.Request, Downtime: l.Inputs.Downtime, Address: l.Address, now: now}
 	m.Hosts, m.Links, m.Operations = hostsOf(l, m.Quorum.Service), linksOf(l), operationsOf(l)
 	m.Events, m.Backups, m.Authority = eventsOf(l, seen), append([]view.Backup{}, view.BackupsOf(v.Hosts)...), l.Authority
 	if l.Rollout != nil && l.Rollout.Unfinished(l.Inputs.Now) {

@@ -51,7 +51,7 @@ paths:
   /v1/fleet:
     get:
       operationId: getFleet
-      summary: Read the quorum, the hosts, the decision and the operations.
+      summary: Read the fleet's health, the quorum, the hosts, the decision and the operations.
       parameters: [{$ref: "#/components/parameters/IfNoneMatch"}]
       responses:
         "200":
@@ -126,7 +126,7 @@ components:
     Fleet:
       type: object
       description: docs/reference/forms.md explains each key, also those of the nested objects.
-      required: [version, at, age_seconds, host, leads, cluster_id, mode, quorum, hosts, links, decision, backups, operations, events]
+      required: [version, at, age_seconds, host, leads, cluster_id, mode, health, quorum, hosts, links, decision, backups, operations, events]
       properties:
         version: {type: integer}
         at: {type: string, format: date-time}
@@ -139,7 +139,18 @@ components:
         cluster_id: {type: string}
         mode: {type: string}
         paused: {type: object}
+        health:
+          type: object
+          description: The verdict on the fleet, as in the first line of suffrage status.
+          required: [state, own]
+          properties:
+            state:
+              type: string
+              enum: [healthy, degraded, no-controller, at-risk, writes-fail, quorum-lost, unknown, split, old-cluster-runs, replaced]
+            own: {type: string, description: The verdict without the cluster on the other side of a restore.}
+            no_controller: {type: boolean}
         quorum: {type: object}
+        other_cluster: {type: object}
         hosts: {type: array, items: {type: object, required: [name, address, role, mark, verdict, state]}}
         links: {type: array, items: {type: object}}
         decision: {type: object}

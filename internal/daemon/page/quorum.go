@@ -23,13 +23,11 @@ type Quorum struct {
 	Tolerance  int `json:"tolerance"`
 
 	marginal int  // how many of Fit are only marginal
-	split    bool // more than one cluster answers
-	unfit    bool // each voter is measured, and is unfit
-	degraded bool // the marks or records cannot be read
+	unfit    bool // each voter that answers is measured, and is unfit
 }
 
 func quorumOf(l fleet.State) Quorum {
-	d, s := l.Decision, membership.ServiceOf(l.Inputs)
+	d, s := l.Decision, l.Quorum()
 	marginal := 0
 	for _, voter := range s.Answering {
 		if view.VerdictOf(d, voter).Status == fitness.Marginal {
@@ -38,9 +36,8 @@ func quorumOf(l fleet.State) Quorum {
 	}
 	return Quorum{Service: s, Voters: d.Voters, Target: l.Inputs.Policy.Target, Responding: len(s.Answering), Fit: d.FitVoters, Tolerance: d.Tolerance,
 		marginal: min(marginal, d.FitVoters),
-		split:    len(l.Inputs.View.Clusters) > 1,
-		degraded: d.Mode == membership.UnknownMode,
-		unfit:    !slices.ContainsFunc(s.Answering, func(voter string) bool { return view.VerdictOf(d, voter).Status != fitness.Unfit })}
+		unfit: len(s.Answering) > 0 &&
+			!slices.ContainsFunc(s.Answering, func(voter string) bool { return view.VerdictOf(d, voter).Status != fitness.Unfit })}
 }
 
 // Verdicts counts the voters as the table of hosts judges them: "2 fit, 1 marginal".
@@ -52,26 +49,5 @@ func (q Quorum) Verdicts() string {
 	return text
 }
 
-// Title is the state as the web UI's first line, in the words of status.
-func (q Quorum) Title() string {
-	if q.split {
-		return "Split"
-	}
-	switch q.State {
-	case membership.ServiceSafe:
-		if q.degraded {
-			return "Degraded"
-		}
-		if q.unfit {
-			return "Healthy, but no voter is fit"
-		}
-		return "Healthy"
-	case membership.ServiceEdge:
-		return "At risk"
-	case membership.ServiceReadOnly:
-		return "Writes fail"
-	case membership.ServiceLost:
-		return "Quorum lost"
-	}
-	return "Unknown"
-}
+// AllUnfit reports whether each voter that answers is unfit. etcd may work all the same.
+func (q Quorum) AllUnfit() bool { return q.unfit }

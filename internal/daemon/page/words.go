@@ -6,6 +6,7 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/base/text"
+	"suffrage/internal/fleet"
 	"suffrage/internal/show/view"
 )
 
@@ -83,6 +84,19 @@ func band(b fitness.Band) string {
 	return "unknown"
 }
 
+// healthClass is the CSS class of a verdict on the fleet. It also selects the glyph.
+func healthClass(h fleet.Health) string {
+	switch h.State {
+	case fleet.HealthOK:
+		return "safe"
+	case fleet.HealthDegraded, fleet.HealthNoController, fleet.HealthAtRisk:
+		return "edge"
+	case fleet.HealthUnknown:
+		return "unknown"
+	}
+	return "lost"
+}
+
 // glyph is the shape that goes with a state's word, for eyes that do not tell
 // colours apart.
 func glyph(word string) string {
@@ -91,7 +105,7 @@ func glyph(word string) string {
 		return "✓"
 	case "marginal", "edge", "between", "undone":
 		return "▲"
-	case "unfit", "down", "lost", "read-only", "over", "stopped":
+	case "unfit", "down", "lost", "over", "stopped":
 		return "✕"
 	}
 	return "?"

@@ -29,6 +29,8 @@ type Status struct {
 	// only those count.
 	FitVoters int `json:"fit_voters"`
 	Tolerance int `json:"tolerance"`
+	// Health is the verdict on the fleet.
+	Health fleet.Health `json:"health"`
 	// Quorum is whether etcd works, who answers, and how many more voters can be lost.
 	Quorum membership.Service `json:"quorum"`
 	Hosts  []HostStatus       `json:"hosts"`
@@ -59,8 +61,6 @@ type Status struct {
 	outdated  []string // those of them that an alarm has made true
 	unjudged  bool     // no host runs an agent
 	measuring string   // how far the first samples are, empty once there are enough
-
-	noController bool // none leads, although one could be elected
 }
 
 // HostStatus is one host.
@@ -115,13 +115,12 @@ func VerdictOf(d membership.Decision, host string) fitness.Verdict {
 // NewStatus projects the state for the host with these settings.
 func NewStatus(cfg settings.Settings, l fleet.State) Status {
 	v := l.Inputs.View
-	s := Status{At: l.Inputs.Now, Host: cfg.Host, ClusterID: v.ClusterID, Mode: l.Decision.Mode, Voters: l.Decision.Voters, Target: l.Inputs.Policy.Target,
-		FitVoters: l.Decision.FitVoters, Tolerance: l.Decision.Tolerance, Quorum: membership.ServiceOf(l.Inputs), Controller: l.Controller, ControllerNote: l.ControllerNote, Request: l.Inputs.Request, Downtime: l.Inputs.Downtime, StandbysDown: l.Inputs.StandbysDown, Address: l.Address, Decision: l.Decision, filling: membership.Filling(l.Inputs), unjudged: v.Trips != nil, measuring: samplingProgress(l)}
+	s := Status{At: l.Inputs.Now, Host: cfg.Host, ClusterID: v.ClusterID, Mode: l.Decision.Mode, Voters: l.Decision.Voters,
+		Target: l.Inputs.Policy.Target, FitVoters: l.Decision.FitVoters, Tolerance: l.Decision.Tolerance, Health: l.Health(), Quorum: l.Quorum(),
+		Controller: l.Controller, ControllerNote: l.ControllerNote, OtherCluster: l.OtherCluster, Request: l.Inputs.Request,
+		Downtime: l.Inputs.Downtime, StandbysDown: l.Inputs.StandbysDown, Address: l.Address, Decision: l.Decision,
+		filling: membership.Filling(l.Inputs), unjudged: v.Trips != nil, measuring: samplingProgress(l)}
 	s.filling = append(s.filling, membership.RegrowWarnings(l.Inputs)...)
-	s.noController = l.LacksController() && s.Quorum.State != membership.ServiceReadOnly // an election needs writes
-	if s.OtherCluster = l.OtherCluster; s.OtherCluster != nil && s.OtherCluster.Newer {
-		s.Quorum.SetNext(nil) // nobody should repair or reset a cluster before choosing between the two
-	}
 	if len(v.Alarms) > 0 {
 		s.outdated = v.SpaceWarnings()
 	}

@@ -65,10 +65,12 @@ func (s Status) printWarnings(w io.Writer) {
 	printWarnings(w, later)
 }
 
-// printService says whether etcd serves, which voters do not answer, and what to do now.
+// printService writes the verdict on the fleet, which voters do not answer, and what to do now.
 func (s Status) printService(w io.Writer, now time.Time) {
-	s.printOtherCluster(w)
-	line := s.label() + s.Quorum.Line()
+	if o := s.OtherCluster; o != nil {
+		fmt.Fprintf(w, "%s\n%s\n\n", wrapOn(w, healthLabel(s.Health)+o.Text, ""), wrapOn(w, "→ "+o.NextStep().String(), "  "))
+	}
+	line := healthLabel(s.Health.WithoutOtherCluster()) + s.Quorum.Line()
 	if s.Leader != "" && s.Quorum.State != membership.ServiceLost {
 		line += "; " + s.Leader + " leads"
 	}
@@ -97,7 +99,7 @@ func (s Status) printService(w io.Writer, now time.Time) {
 	if s.Quorum.Next != "" {
 		fmt.Fprintln(w, wrapOn(w, "→ "+s.Quorum.NextStep().String(), "  "))
 	}
-	if s.noController {
+	if s.Health.NoController {
 		fmt.Fprintln(w, wrapOn(w, "no controller runs, so neither a vote nor the leader moves", "  "))
 		fmt.Fprintln(w, wrapOn(w, fmt.Sprintf("→ %s", fleet.StartControllers), "  "))
 	}
@@ -110,40 +112,12 @@ func (s Status) printService(w io.Writer, now time.Time) {
 	fmt.Fprintln(w)
 }
 
-// printOtherCluster comes first, because "healthy" would hide that two clusters take writes.
-func (s Status) printOtherCluster(w io.Writer) {
-	o := s.OtherCluster
-	if o == nil {
-		return
+// healthLabel begins a line with a verdict. Trouble is in capitals.
+func healthLabel(h fleet.Health) string {
+	if h.State == fleet.HealthOK {
+		return strings.ToLower(h.Title()) + ": "
 	}
-	label := "OLD CLUSTER RUNS: "
-	if o.Newer {
-		label = "REPLACED: "
-	}
-	fmt.Fprintf(w, "%s\n%s\n\n", wrapOn(w, label+o.Text, ""), wrapOn(w, "→ "+o.Advice.Or(o.Next).String(), "  "))
-}
-
-// label begins the line about etcd.
-func (s Status) label() string {
-	switch state := s.Quorum.State; {
-	case state == membership.ServiceLost:
-		return "QUORUM LOST: "
-	case s.Quorum.Unseen():
-		return "UNKNOWN: "
-	case state == membership.ServiceReadOnly:
-		return "WRITES FAIL: "
-	case state == membership.ServiceEdge && s.noController:
-		return "NO CONTROLLER, AT RISK: "
-	case state == membership.ServiceEdge:
-		return "AT RISK: "
-	case s.noController:
-		return "NO CONTROLLER: "
-	case state == membership.ServiceSafe && s.Mode == membership.UnknownMode: // for example, no API server runs
-		return "DEGRADED: "
-	case state == membership.ServiceSafe:
-		return "healthy: "
-	}
-	return ""
+	return strings.ToUpper(h.Title()) + ": "
 }
 
 // printDecision leaves out what was said before: that nothing is decided without a quorum,

@@ -1,0 +1,164 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"html"
+	"log/slog"
+	"net/http"
+	"net/http/httptest"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"suffrage/internal/daemon/page"
+	"suffrage/internal/daemon/page/pagetest"
+	"suffrage/internal/fleet"
+	"suffrage/internal/fleet/settings"
+	"suffrage/internal/show/view"
+	"suffrage/internal/show/view/tui"
+	"suffrage/membership"
+)
+
+// TestAllViewsShowOneVerdict compares status, its JSON and its exit code, top, the web UI and the API. Each state of
+// the fleet's own cluster comes alone, beside the old cluster, and replaced by a new one.
+func TestAllViewsShowOneVerdict(t *testing.T) {
+	noController := func(l *fleet.State) { l.Controller, l.ControllerNote, l.Leads = nil, "none leads", false }
+	noAPIServer := func(l *fleet.State) { l.Inputs.View.Error = "the owner's marks could not be read" }
+	noMembers := func(l *fleet.State) { l.Inputs.View.Members, l.Inputs.View.Error = nil, "permission denied" }
+	noEtcdYet := func(l *fleet.State) {
+		noMembers(l)
+		l.Inputs.View.Unanswered, l.Inputs.View.Hosts[0].Datastore = true, new(false)
+	}
+	split := func(l *fleet.State) {
+		noMembers(l)
+		l.Inputs.View.Clusters = []membership.Cluster{{ID: "a", Hosts: []string{"h1", "h2"}}, {ID: "b", Hosts: []string{"h3"}}}
+	}
+	cases := []struct {
+		model  string // in pagetest.States
+		name   string // of the change
+		change func(*fleet.State)
+		state  fleet.HealthState
+		title  string
+		code   int
+	}{
+		{"healthy", "", nil, "healthy", "Healthy", 0},
+		{"starting", "", nil, "healthy", "Healthy", 0},
+		{"laptops", "", nil, "healthy", "Healthy", 0},
+		{"best-would-gain", "", nil, "healthy", "Healthy", 0},
+		{"swap", "", nil, "healthy", "Healthy", 0},
+		{"silent-agent", "", nil, "healthy", "Healthy", 0},
+		{"healthy", "no API server", noAPIServer, "degraded", "Degraded", 0},
+		{"healthy", "no controller", noController, "no-controller", "No controller", 0},
+		{"sleeping-voter", "", nil, "at-risk", "At risk", 5},
+		{"dead-etcd", "", nil, "at-risk", "At risk", 5},
+		{"maintenance", "", nil, "at-risk", "At risk", 5},
+		{"dead-etcd", "no API server", noAPIServer, "at-risk", "At risk", 5},
+		{"dead-etcd", "no controller", noController, "at-risk", "No controller, at risk", 5},
+		{"full-database", "", nil, "writes-fail", "Writes fail", 6},
+		{"full-database", "no controller", noController, "writes-fail", "Writes fail", 6},
+		{"no-quorum", "", nil, "quorum-lost", "Quorum lost", 4},
+		{"cut-off", "", nil, "unknown", "Unknown", 1},
+		{"healthy", "no member list", noMembers, "unknown", "Unknown", 1},
+		{"healthy", "no etcd yet", noEtcdYet, "unknown", "Unknown", 1},
+		{"healthy", "split", split, "split", "Split", 1},
+	}
+	covered := map[string]bool{}
+	for _, c := range cases {
+		covered[c.model] = true
+		t.Run(strings.TrimSpace(c.model+" "+c.name), func(t *testing.T) {
+			l := pagetest.States[c.model].Look(time.Now())
+			if c.change != nil {
+				c.change(&l)
+				l.Decision = membership.Decide(l.Inputs)
+			}
+			checkVerdict(t, l, c.state, c.state, c.title, c.code)
+			code := max(c.code, 1) // a second cluster turns 0 into 1, and changes no other code
+			l.OtherCluster = &fleet.OtherCluster{Text: "etcd runs on h8", Next: "stop it"}
+			checkVerdict(t, l, "old-cluster-runs", c.state, "Old cluster runs", code)
+			l.OtherCluster = &fleet.OtherCluster{Newer: true, Text: "h9 replaced this cluster", Next: "choose one"}
+			checkVerdict(t, l, "replaced", c.state, "Replaced", code)
+		})
+	}
+	for model := range pagetest.States {
+		if !covered[model] {
+			t.Errorf("the table lacks the state %q", model)
+		}
+	}
+}
+
+var webVerdict = regexp.MustCompile(`<strong id="quorum"><span[^>]*>(.)</span>([^<]*)</strong>`)
+
+func checkVerdict(t *testing.T, l fleet.State, state, own fleet.HealthState, title string, code int) {
+	t.Helper()
+	v := showEverywhere(t, l)
+	label := strings.ToUpper(title) + ": "
+	if state == "healthy" {
+		label = "healthy: "
+	}
+	for name, text := range map[string]string{"status": v.status, "top": v.top} {
+		if !strings.HasPrefix(text, label) {
+			t.Errorf("%s does not begin with %q:\n%s", name, label, text)
+		}
+	}
+	if found := webVerdict.FindStringSubmatch(v.webUI); found == nil || found[2] != title || (found[1] == "✓") != (state == "healthy") {
+		t.Errorf("the web UI says %q, want %q", found, title)
+	}
+	for name, text := range map[string]string{"status -o json": v.statusJSON, "the API": v.api} {
+		var got struct{ Health fleet.Health }
+		if err := json.Unmarshal([]byte(text), &got); err != nil || got.Health.State != state || got.Health.Own != own {
+			t.Errorf("%s has %+v (%v), want %s and %s", name, got.Health, err, state, own)
+		}
+		if got := statusExitCode(got.Health); got != code {
+			t.Errorf("%s: the exit code is %d, want %d", state, got, code)
+		}
+	}
+	if o := l.OtherCluster; o != nil {
+		for name, text := range v.byName() {
+			if !strings.Contains(text, o.Text) || !strings.Contains(text, o.Next) {
+				t.Errorf("%s does not say %q and %q", name, o.Text, o.Next)
+			}
+			if o.Newer && strings.Contains(text, "cluster reset") {
+				t.Errorf("%s advises a reset of a replaced cluster, which would make a third one", name)
+			}
+		}
+	}
+}
+
+// fleetViews are what each view shows of one state. status and top are on one line each.
+type fleetViews struct{ status, statusJSON, top, webUI, api string }
+
+func (v fleetViews) byName() map[string]string {
+	return map[string]string{"status": v.status, "status -o json": v.statusJSON, "top": v.top, "the web UI": v.webUI, "the API": v.api}
+}
+
+func showEverywhere(t *testing.T, l fleet.State) fleetViews {
+	t.Helper()
+	var text, asJSON strings.Builder
+	s := view.NewStatus(settings.Settings{}, l)
+	s.Print(&text)
+	if err := view.WriteJSON(&asJSON, s); err != nil {
+		t.Fatal(err)
+	}
+	unwrap := func(text string) string { return strings.Join(strings.Fields(text), " ") }
+	top := strings.Join(tui.FirstPage(l, 80, 100)[1:], "\n") // without its title
+	return fleetViews{unwrap(text.String()), asJSON.String(), unwrap(top), html.UnescapeString(serveState(t, l, "/")), serveState(t, l, "/v1/fleet")}
+}
+
+// fixedSource gives the web UI always the same state.
+type fixedSource fleet.State
+
+func (s fixedSource) Look(context.Context) (fleet.State, error) { return fleet.State(s), nil }
+
+// serveState returns the web UI's answer for a path.
+func serveState(t *testing.T, l fleet.State, path string) string {
+	t.Helper()
+	w := httptest.NewRecorder()
+	h := page.New(page.Options{Source: fixedSource(l), History: &page.History{}, Host: "h1", Log: slog.New(slog.DiscardHandler)})
+	h.ServeHTTP(w, httptest.NewRequest(http.MethodGet, "http://127.0.0.1:7403"+path, nil))
+	if w.Code != http.StatusOK {
+		t.Fatalf("%s: status %d: %s", path, w.Code, w.Body)
+	}
+	return w.Body.String()
+}
