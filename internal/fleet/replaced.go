@@ -66,7 +66,8 @@ func (f *Client) otherCluster(ctx context.Context, v membership.View) *OtherClus
 	if r := f.Settings.HostList().KeptReplacement(roster); r != nil {
 		return newerCluster(f.Settings, roster, *r)
 	}
-	if v.Error != "" {
+	// The record is in etcd, so it needs no API server. With several clusters it could come from any of them.
+	if v.QuorumState() != membership.QuorumServing || len(v.Clusters) > 1 {
 		return nil
 	}
 	return olderCluster(f.Settings, f.oldHostsRunning(ctx))

@@ -72,3 +72,13 @@ func TestAFailedReadDoesNotHideTheOldCluster(t *testing.T) {
 		t.Error("the old cluster is forgotten after a failed read")
 	}
 }
+
+// K3s's etcd takes writes while no API server is ready.
+func TestTheOldClusterShowsWithoutAnAPIServer(t *testing.T) {
+	f := newClientBesideOldCluster(t)
+	v := f.ViewEtcd(t.Context())
+	v.Error = "the owner's marks could not be read: no host has an API server that is ready"
+	if f.otherCluster(t.Context(), v) == nil {
+		t.Error("the old cluster is hidden")
+	}
+}

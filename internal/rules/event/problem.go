@@ -72,7 +72,8 @@ func (r Round) find() Findings {
 	f := Findings{known: []Kind{StateUnreadable, QuorumLost}}
 	if o := r.OtherCluster; o != nil {
 		addProblem(&f, TwoClusters, "", "there are two clusters after a restore", o.Text, o.Next)
-		if in.View.Error != "" { // the advice for a lost quorum could make a third cluster
+		// The advice for a lost quorum could make a third cluster.
+		if service.State == membership.ServiceLost || service.State == membership.ServiceUnknown {
 			return Findings{Problems: f.Problems}
 		}
 	}
@@ -91,7 +92,7 @@ func (r Round) find() Findings {
 	case service.State == membership.ServiceUnknown:
 		return Unreadable(service.Text)
 	case in.View.Error != "": // etcd answers, but the API server may not
-		f.Problems = Unreadable(in.View.Error).Problems
+		f.Problems = append(f.Problems, Unreadable(in.View.Error).Problems...)
 	}
 	f.known = append(f.known, WritesFail, VoterGone, BackupFailed, RenewalFailed)
 	if service.State == membership.ServiceReadOnly {

@@ -69,6 +69,9 @@ func TestFindings(t *testing.T) {
 		"a replaced cluster is not to be reset": {func(r *Round, v *view) {
 			r.OtherCluster, v.Members, v.Unanswered, v.Error = &Notice{Next: advice.From("--aside")}, nil, true, "timeout"
 		}, []string{"TwoClusters||--aside"}},
+		"two clusters do not hide that the API server is away": {func(r *Round, v *view) {
+			r.OtherCluster, v.Error = &Notice{Next: advice.From("stop h9")}, "refused"
+		}, []string{"TwoClusters||stop h9", "StateUnreadable||suffrage status"}},
 		"maintenance": {func(r *Round, v *view) {
 			v.Members[2].Responding, r.Inputs.Downtime = false, &membership.Downtime{Host: "h3", Until: minute(10)}
 		}, nil},
