@@ -19,6 +19,7 @@ import (
 	"suffrage/internal/show/view"
 	"suffrage/internal/show/view/tui"
 	"suffrage/membership"
+	"suffrage/membership/etcd"
 )
 
 // TestAllViewsShowOneVerdict compares status, its JSON and its exit code, top, the web UI and the API. Each state of
@@ -48,6 +49,7 @@ func TestAllViewsShowOneVerdict(t *testing.T) {
 		{"laptops", "", nil, "healthy", "Healthy", 0},
 		{"best-would-gain", "", nil, "healthy", "Healthy", 0},
 		{"swap", "", nil, "healthy", "Healthy", 0},
+		{"paused", "", nil, "healthy", "Healthy", 0},
 		{"silent-agent", "", nil, "healthy", "Healthy", 0},
 		{"healthy", "no API server", noAPIServer, "degraded", "Degraded", 0},
 		{"healthy", "no controller", noController, "no-controller", "No controller", 0},
@@ -125,6 +127,50 @@ func checkVerdict(t *testing.T, l fleet.State, state, own fleet.HealthState, tit
 		}
 	}
 }
+
+// A steady fleet has no refusal that would mention the pause.
+func TestAllViewsShowAPause(t *testing.T) {
+	now := time.Now()
+	for name, c := range map[string]struct {
+		pause membership.Say
+		want  string // the name and the age, or empty if no pause is shown
+	}{
+		"paused":         {membership.Say{Value: true, By: "ben", At: now.Add(-3 * time.Hour)}, "by ben 3 h ago: "},
+		"without a time": {membership.Say{Value: true, By: "ben"}, "by ben: "},
+		"resumed":        {membership.Say{By: "ben", At: now}, ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c.pause.Reason = "new switch"
+			l := pagetest.Fleet{K3s: true}.Look(now)
+			l.Inputs.Policy.Paused = &c.pause
+			l.Decision = membership.Decide(l.Inputs)
+			v := showEverywhere(t, l)
+			var decision, mode strings.Builder
+			view.PrintPlanPage(&decision, l, now)
+			view.NewMode(&fleet.Client{Settings: settings.Default()}, etcd.Policy{Paused: &c.pause}).Print(&mode)
+			texts := map[string]string{"status": v.status, "top": v.top, "top's decision": decision.String(), "mode": mode.String()}
+			for _, path := range []string{"/", "/hosts/h1", "/operations", "/events"} {
+				texts[path] = htmlTag.ReplaceAllString(serveState(t, l, path), "")
+			}
+			for name, text := range texts {
+				if pauseEffect.MatchString(text) != c.pause.Value || !strings.Contains(text, c.want) {
+					t.Errorf("%s: want %q in\n%s", name, c.want, text)
+				}
+			}
+			for _, text := range []string{v.statusJSON, v.api} {
+				var got struct{ Paused membership.Say }
+				if err := json.Unmarshal([]byte(text), &got); err != nil || got.Paused.Value != c.pause.Value || !got.Paused.At.Equal(c.pause.At) {
+					t.Errorf("the JSON has %+v (%v), want %+v", got.Paused, err, c.pause)
+				}
+			}
+		})
+	}
+}
+
+var (
+	htmlTag     = regexp.MustCompile(`<[^>]*>`)
+	pauseEffect = regexp.MustCompile(`(no new operation starts|nothing new is started).*new switch`)
+)
 
 // fleetViews are what each view shows of one state. status and top are on one line each.
 type fleetViews struct{ status, statusJSON, top, webUI, api string }

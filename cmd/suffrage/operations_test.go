@@ -120,7 +120,13 @@ func TestOwnersCommands(t *testing.T) {
 	if m.Mode != "active" || m.From != "owner" || m.By != "anna" || !m.Paused {
 		t.Errorf("mode: %+v", m)
 	}
-	o.says("paused: no new operation starts", "mode")
+	for _, command := range []string{"mode", "status", "plan"} {
+		var out strings.Builder
+		run(t.Context(), []string{command, "--config", o.settings}, &out, &out)
+		if !strings.Contains(out.String(), "paused: no new operation starts; set by ben") {
+			t.Errorf("%s does not show the pause:\n%s", command, &out)
+		}
+	}
 	var p view.Pause
 	o.json(&p, "resume", "--by", "ben")
 	if p.Paused.Value || p.Paused.By != "ben" {

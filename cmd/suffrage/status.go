@@ -148,7 +148,12 @@ what would resolve it. It changes nothing.`,
 		Example: "  suffrage plan\n  suffrage plan -o json | jq -r '.refusals[].code'",
 		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			return useState(c, func(_ *fleet.Client, l fleet.State) error { return printDecision(c, l.Decision) })
+			return useState(c, func(_ *fleet.Client, l fleet.State) error {
+				return printResult(c, l.Decision, func(w io.Writer) {
+					view.PrintPause(w, l.Inputs.Policy.Paused, l.Decision.At)
+					view.PrintDecision(w, l.Decision, l.Decision.At)
+				})
+			})
 		},
 	}
 }

@@ -33,9 +33,10 @@ type Model struct {
 	ControllerSince time.Time `json:"controller_since,omitzero"`
 	ControllerNote  string    `json:"controller_note,omitempty"`
 
-	ClusterID string          `json:"cluster_id"`
-	Mode      string          `json:"mode"`
-	Paused    *membership.Say `json:"paused,omitempty"`
+	ClusterID string `json:"cluster_id"`
+	Mode      string `json:"mode"`
+	// Paused is the newest pause or resume. Its value is true during a pause.
+	Paused *membership.Say `json:"paused,omitempty"`
 	// Health is the verdict on the fleet, as in "suffrage status".
 	Health fleet.Health `json:"health"`
 	Quorum Quorum       `json:"quorum"`

@@ -30,11 +30,14 @@ type Mode struct {
 	Drain *bool `json:"drain,omitempty"`
 	// Defrag: mode active defragments etcd by itself; absent for an external etcd.
 	Defrag *bool `json:"defrag,omitempty"`
+
+	pause *membership.Say
 }
 
 // NewMode returns the mode in effect. The stored policy overrides the settings.
 func NewMode(f *fleet.Client, p etcd.Policy) Mode {
-	m := Mode{Mode: f.Settings.Controller.Mode, From: "settings", Paused: p.Paused != nil && p.Paused.Value, Placement: membership.PlaceByLimits}
+	m := Mode{Mode: f.Settings.Controller.Mode, From: "settings", Paused: p.Paused != nil && p.Paused.Value, Placement: membership.PlaceByLimits,
+		pause: p.Paused}
 	if p.Placement != nil {
 		m.Placement = p.Placement.Value
 	}
@@ -72,9 +75,22 @@ func (m Mode) Print(w io.Writer) {
 	default:
 		fmt.Fprintf(w, "defrag off: only %s defragments etcd\n", advice.Run("suffrage db defrag"))
 	}
-	if m.Paused {
-		fmt.Fprintf(w, "paused: no new operation starts; to continue, run: %s\n", advice.Run("suffrage resume"))
+	PrintPause(w, m.pause, time.Now())
+}
+
+// PrintPause says who has paused Suffrage, when and why. It writes nothing unless Suffrage is paused.
+func PrintPause(w io.Writer, p *membership.Say, now time.Time) {
+	if p == nil || !p.Value {
+		return
 	}
+	line := "paused: no new operation starts; set by " + p.By
+	if !p.At.IsZero() {
+		line += " " + text.Age(now.Sub(p.At)) + " ago"
+	}
+	if p.Reason != "" {
+		line += ": " + p.Reason
+	}
+	fmt.Fprintf(w, "%s\n  → if Suffrage should act again: %s\n", wrapOn(w, line, ""), advice.Run("suffrage resume"))
 }
 
 // describeOrigin says who set a value, or that it comes from this key of the settings.

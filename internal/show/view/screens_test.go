@@ -32,6 +32,7 @@ func TestScreens(t *testing.T) {
 			s.SetAuthority(l.Authority)
 			s.Print(&status)
 			checkFits(t, status.String(), 24)
+			PrintPause(&plan, l.Inputs.Policy.Paused, now)
 			PrintDecision(&plan, l.Decision, now)
 			Explain(l, "h3").Print(&explain)
 			all := "$ suffrage status\n" + status.String() + "\n$ suffrage plan\n" + plan.String() + "\n$ suffrage explain h3\n" + explain.String()

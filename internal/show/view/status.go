@@ -29,6 +29,8 @@ type Status struct {
 	// only those count.
 	FitVoters int `json:"fit_voters"`
 	Tolerance int `json:"tolerance"`
+	// Paused is the newest pause or resume. Its value is true during a pause.
+	Paused *membership.Say `json:"paused,omitempty"`
 	// Health is the verdict on the fleet.
 	Health fleet.Health `json:"health"`
 	// Quorum is whether etcd works, who answers, and how many more voters can be lost.
@@ -119,7 +121,7 @@ func NewStatus(cfg settings.Settings, l fleet.State) Status {
 		Target: l.Inputs.Policy.Target, FitVoters: l.Decision.FitVoters, Tolerance: l.Decision.Tolerance, Health: l.Health(), Quorum: l.Quorum(),
 		Controller: l.Controller, ControllerNote: l.ControllerNote, OtherCluster: l.OtherCluster, Request: l.Inputs.Request,
 		Downtime: l.Inputs.Downtime, StandbysDown: l.Inputs.StandbysDown, Address: l.Address, Decision: l.Decision,
-		filling: membership.Filling(l.Inputs), unjudged: v.Trips != nil, measuring: samplingProgress(l)}
+		Paused: l.Inputs.Policy.Paused, filling: membership.Filling(l.Inputs), unjudged: v.Trips != nil, measuring: samplingProgress(l)}
 	s.filling = append(s.filling, membership.RegrowWarnings(l.Inputs)...)
 	if len(v.Alarms) > 0 {
 		s.outdated = v.SpaceWarnings()

@@ -33,8 +33,9 @@ func (s Status) PrintFindings(w io.Writer, now time.Time) {
 	s.printReasons(w)
 }
 
-// PrintPlanPage writes the owner's request, and the decision with its steps and warnings.
+// PrintPlanPage writes a pause, the owner's request, and the decision with its steps and warnings.
 func PrintPlanPage(w io.Writer, l fleet.State, now time.Time) {
+	PrintPause(w, l.Inputs.Policy.Paused, now)
 	Status{Request: l.Inputs.Request}.printRequest(w, now)
 	PrintDecision(w, l.Decision, now)
 	printWarnings(w, l.Decision)

@@ -103,6 +103,7 @@ func (s Status) printService(w io.Writer, now time.Time) {
 		fmt.Fprintln(w, wrapOn(w, "no controller runs, so neither a vote nor the leader moves", "  "))
 		fmt.Fprintln(w, wrapOn(w, fmt.Sprintf("→ %s", fleet.StartControllers), "  "))
 	}
+	PrintPause(w, s.Paused, now)
 	for _, text := range s.filling {
 		if !slices.Contains(s.outdated, text) {
 			text = s.Decision.NoteOf(text).Advice.String()

@@ -63,6 +63,8 @@ type Fleet struct {
 	CutOff, Full bool
 	// Backups means that h1 sends backups, and that the fleet has a CA.
 	Backups bool
+	// Paused means that the owner paused Suffrage three hours ago.
+	Paused bool
 }
 
 // States are the situations in which tests keep the expected output of each command and of the web UI.
@@ -72,6 +74,7 @@ var States = map[string]Fleet{
 	"laptops":         {Hosts: 6, Laptops: 0.08},
 	"best-would-gain": {Hosts: 6, Laptops: 0.01},
 	"swap":            {Hosts: 6, Open: true, Young: true},
+	"paused":          {Hosts: 6, Paused: true},
 	"silent-agent":    {Hosts: 6, Silent: "h3"},
 	"sleeping-voter":  {Hosts: 6, Down: "h3", Silent: "h3"},
 	"dead-etcd":       {Hosts: 6, Down: "h3"},
@@ -130,6 +133,9 @@ func (f Fleet) Look(now time.Time) fleet.State {
 	}
 	if f.OnPurpose != "" {
 		in.Downtime = &membership.Downtime{Host: f.OnPurpose, By: "anna@laptop", Reason: "new SSD", Since: now.Add(-time.Hour), Until: now.Add(cmp.Or(f.Left, time.Hour))}
+	}
+	if f.Paused {
+		in.Policy.Paused = &membership.Say{Value: true, By: "anna@laptop", At: now.Add(-3 * time.Hour), Reason: "new switch"}
 	}
 	if f.Open {
 		in.Policy.Mode = membership.Active
