@@ -42,6 +42,9 @@ func hasEtcd(dataDir string) error {
 		// A server with --disable-etcd has a way to the other servers' etcd at the same port.
 		{"server/etc/k3s-etcd-server-load-balancer.json", false, nil},
 		{"server/db/state.db", false, fmt.Errorf("this K3s keeps its data in SQLite (%s), not in etcd: there are no votes to look at", filepath.Join(dataDir, "server", "db", "state.db"))},
+		// etcd-arg may move the log, or all of etcd's files. K3s writes config whenever it starts etcd.
+		{"server/db/etcd/member", false, nil},
+		{"server/db/etcd/config", false, nil},
 	} {
 		found, err := there(filepath.Join(dataDir, is.file))
 		if err != nil {
@@ -51,10 +54,10 @@ func hasEtcd(dataDir string) error {
 			return is.err
 		}
 	}
-	return advice.Errorf("this K3s has an external datastore (--datastore-endpoint), no embedded etcd. "+
-		"If that is an etcd, run: %s, "+
+	return advice.Errorf("%s has no files of an embedded etcd. If K3s runs with another --data-dir, name it with --k3s-data-dir. "+
+		"If it has an external datastore that is an etcd, run: %s, "+
 		"with K3s's --datastore-endpoint, --datastore-cafile, --datastore-certfile and --datastore-keyfile. Other databases have no votes to look at",
-		advice.Run("suffrage observe --endpoints URL --cacert FILE --cert FILE --key FILE"))
+		dataDir, advice.Run("suffrage observe --endpoints URL --cacert FILE --cert FILE --key FILE"))
 }
 
 func there(path string) (bool, error) {

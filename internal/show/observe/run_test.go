@@ -305,6 +305,9 @@ func TestK3s(t *testing.T) {
 		{"SQLite", append([]string{"server/db/state.db"}, certificates...), "SQLite"},
 		{"an external datastore", append([]string{"server/token"}, certificates...), "--datastore-endpoint"},
 		{"embedded etcd", append([]string{"server/db/etcd/member/wal/0.wal"}, certificates...), ""},
+		{"etcd-arg moves the log", append([]string{"server/db/etcd/member/snap/db"}, certificates...), ""},
+		{"etcd-arg moves all of etcd's files", append([]string{"server/db/etcd/name", "server/db/etcd/config"}, certificates...), ""},
+		{"only a name, which some releases write on every server", append([]string{"server/db/etcd/name"}, certificates...), "no files of an embedded etcd"},
 		{"embedded etcd that was SQLite before", append([]string{"server/db/etcd/member/wal/0.wal", "server/db/state.db.migrated"}, certificates...), ""},
 		{"a server without etcd beside others that have it", append([]string{"server/etc/k3s-etcd-server-load-balancer.json"}, certificates...), ""},
 	} {
