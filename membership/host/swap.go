@@ -55,7 +55,8 @@ type startCheckCache struct {
 const startCheckAge = time.Minute
 
 // isStartGuarded reports whether a stored swap would keep the server from joining again. It reuses an answer
-// that is younger than maxAge.
+// that is younger than maxAge. Without etcd's log in the datastore, K3s takes every start for a join, and
+// FinishSwap cannot read the member's ID.
 func (s *Server) isStartGuarded(ctx context.Context, maxAge time.Duration) bool {
 	c := &s.startCheck
 	c.mu.Lock()
@@ -63,7 +64,7 @@ func (s *Server) isStartGuarded(ctx context.Context, maxAge time.Duration) bool 
 	if s.options.ChecksStarts != nil && time.Since(c.at) >= maxAge {
 		c.checks, c.at = s.options.ChecksStarts(ctx), time.Now()
 	}
-	return c.checks
+	return c.checks && (s.options.K3s == nil || hasWAL(s.options.Datastore))
 }
 
 // FinishSwap completes a stored swap that has ended without this host. If its member was removed, the host retires

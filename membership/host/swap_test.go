@@ -35,6 +35,20 @@ func TestSwapIsStoredOnlyIfStartsCheckIt(t *testing.T) {
 	}
 }
 
+// With etcd's log elsewhere, a stored swap would keep K3s down, also after an undo.
+func TestSwapIsNotStoredWithoutTheLog(t *testing.T) {
+	m := newK3sVoter(t)
+	if err := os.RemoveAll(filepath.Join(m.datastore, "member", "wal", "0.wal")); err != nil {
+		t.Fatal(err)
+	}
+	s := m.serverIn(heldByH1(h4Leaves))
+	s.options.ChecksStarts = func(context.Context) bool { return true }
+	r := send(t, s, "h1", order(membership.StoreSwap, 5, "op", "aa"))
+	if facts := factsOf(t, s); r.Outcome != Refused || facts.CanStoreSwap || CheckStoredSwap(m.data) != nil {
+		t.Errorf("%+v; %+v", r, facts)
+	}
+}
+
 func TestFinishSwap(t *testing.T) {
 	removed := func(f *testFleet) { f.record.Journal, f.removed = nil, true }
 	for _, tt := range []struct {
