@@ -111,15 +111,25 @@ func newStandbyBeforeStartCmd() *cobra.Command {
 	}
 }
 
-// newStandbyNotReplacedCmd is what the unit of K3s's server runs before every start. It fails for no other
-// reason, because a mistake in the settings must not stop a voter.
+// newStandbyNotReplacedCmd is what the unit of K3s's server runs before every start. It also refuses if a setting
+// leads K3s away from its datastore. It fails for no other reason, because a mistake in Suffrage's settings must
+// not stop a voter.
 func newStandbyNotReplacedCmd() *cobra.Command {
 	return &cobra.Command{
 		Use:    "not-replaced",
 		Short:  "Refuse a start of a K3s server whose cluster a restore has replaced",
 		Hidden: true,
 		Args:   cobra.NoArgs,
-		RunE:   func(c *cobra.Command, _ []string) error { return fleet.CheckNotReplaced(c.Context(), configPath(c)) },
+		RunE: func(c *cobra.Command, _ []string) error {
+			h, _ := hostcheck.LoadStandby(configPath(c)) // after an error it has no K3s to check
+			ctx, cancel := context.WithTimeout(c.Context(), 5*time.Second)
+			defer cancel()
+			datastore, err := h.CheckMovedDatastore(ctx)
+			if err != nil {
+				return err
+			}
+			return fleet.CheckNotReplacedIn(c.Context(), configPath(c), datastore)
+		},
 	}
 }
 

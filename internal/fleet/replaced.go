@@ -1,6 +1,7 @@
 package fleet
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -91,10 +92,17 @@ func (f *Client) oldHostsRunning(ctx context.Context) []string {
 // cluster that still serves keeps its voters, because it may have writes that the new one lacks. Whatever
 // cannot be found out allows the start.
 func CheckNotReplaced(ctx context.Context, path string) error {
+	return CheckNotReplacedIn(ctx, path, "")
+}
+
+// CheckNotReplacedIn is CheckNotReplaced for the data directory that K3s's settings give etcd. If that is empty,
+// member.data_dir counts.
+func CheckNotReplacedIn(ctx context.Context, path, datastore string) error {
 	s, key, roster, err := settings.LoadHost(path)
 	if err != nil {
 		return nil
 	}
+	s.Member.DataDir = cmp.Or(datastore, s.Member.DataDir)
 	here, err := s.Standing()
 	if _, _, listed := s.ListEntry(); err != nil || !listed || !here.Datastore {
 		return nil

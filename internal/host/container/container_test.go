@@ -150,7 +150,7 @@ func TestFenceChoosesTheRole(t *testing.T) {
 	}
 
 	order(host.Order{Verb: membership.StartMember, Peers: map[string]string{"h1": "https://127.0.0.1:2380", "h2": "https://127.0.0.2:2380"}})
-	r.wantCalls("suffrage standby before-start", "k3s server")
+	r.wantCalls("suffrage standby before-start", "suffrage standby not-replaced", "k3s server")
 	if state, err := r.agent.State(t.Context()); err != nil || state.Running {
 		t.Errorf("K3s's agent beside the server: %+v, %v", state, err)
 	}

@@ -129,7 +129,9 @@ func (e entryPoint) checkJoins(ctx context.Context) error {
 		return nil
 	}
 	if !e.hasDatastore() {
-		return e.hook(ctx, "standby", "before-start")
+		if err := e.hook(ctx, "standby", "before-start"); err != nil { // it may find the datastore elsewhere
+			return err
+		}
 	}
 	err := e.hook(ctx, "standby", "not-replaced")
 	if exit, ok := errors.AsType[*exec.ExitError](err); ok && exit.ExitCode() == 1 { // no other failure stops a voter

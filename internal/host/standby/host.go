@@ -85,9 +85,16 @@ type K3s struct {
 	Stays bool
 }
 
+// tokenFile returns the path at which K3s's server keeps the cluster's token.
+func (k K3s) tokenFile() string { return filepath.Join(k.DataDir, "server", "token") }
+
 // renderJoinDropIn returns the unit's drop-in that gives K3s a server and a token file as variables, or "" if
 // neither is set. It keeps a variable that only the earlier drop-in has. The caller takes that for the owner's setting.
 func (k K3s) renderJoinDropIn(earlier string) string {
+	// K3s does not start without its token file, so that path has to follow the data directory.
+	if k.TokenFile == "" && strings.Contains(earlier, "/server/token\n") && !strings.Contains(earlier, "="+k.tokenFile()+"\n") {
+		k.TokenFile = k.tokenFile()
+	}
 	if k.Server == "" && k.TokenFile == "" {
 		return ""
 	}

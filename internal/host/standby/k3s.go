@@ -49,6 +49,9 @@ func (h Host) checkK3sSettings(ctx context.Context) []Check {
 		out = append(out, wrong(name, h.stripRoot(o.Found), h.stripRoot(o.Help)))
 	}
 	out = append(out, h.checkK3sRunsEtcd(s)...)
+	for _, o := range locateK3sDatastore(u, s, "").moves { // checkK3sRunsEtcd and Obstacles compare data-dir
+		out = append(out, wrong(name, h.stripRoot(o.Found), o.Help))
+	}
 	out = append(out, h.checkK3sNodeName(u, s)...)
 	out = append(out, h.CheckK3sNodeIP(ctx, s)...)
 	out = append(out, h.checkK3sWouldJoin(u, s)...)
@@ -153,7 +156,7 @@ func (h Host) checkK3sToken(s host.Settings) (out []Check) {
 	// K3s reads its generated token in server/token too late. Without a token in its settings it founds a
 	// cluster (assignManagedDriver in pkg/cluster/managed.go).
 	const alone = ", and K3s joins nobody without one: it would make a cluster of its own"
-	help := "token-file in " + h.k3sConfigFile() + ", with the token of the servers; on a server that is " + filepath.Join(h.K3s.DataDir, "server", "token")
+	help := "token-file in " + h.k3sConfigFile() + ", with the token of the servers; on a server that is " + h.K3s.tokenFile()
 	if file := s.Last("token-file"); file.Value != "" { // it overrides token
 		text, err := readSmallFile(h.underRoot(file.Value))
 		switch {

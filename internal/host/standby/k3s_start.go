@@ -3,7 +3,6 @@ package standby
 import (
 	"context"
 	"fmt"
-	"os"
 	"path"
 	"path/filepath"
 	"slices"
@@ -27,9 +26,11 @@ const startDropIn = "suffrage-start.conf"
 // tried to reach its server. If that one does not answer, K3s then starts a new cluster (Register and
 // Start in pkg/etcd).
 func (h Host) BeforeStart(ctx context.Context) error {
-	_, err := os.Lstat(h.underRoot(filepath.Join(h.Datastore, "tombstone")))
-	removed := err == nil
-	if wal, err := os.Stat(h.underRoot(filepath.Join(h.Datastore, "member", "wal"))); err == nil && wal.IsDir() && !removed {
+	if d, s := h.findMovedDatastore(ctx); d != nil {
+		return h.checkMovedStart(d, s)
+	}
+	removed := h.hasTombstone(h.Datastore)
+	if h.isDir(usualWALDir(h.Datastore)) && !removed {
 		return nil
 	}
 	if err := host.CheckStoredSwap(h.underRoot(h.Data)); err != nil {
@@ -52,6 +53,31 @@ func (h Host) BeforeStart(ctx context.Context) error {
 	}
 	_, err = host.PutAside(h.underRoot(h.Datastore))
 	return err
+}
+
+// CheckMovedDatastore refuses a start with which a setting would lead K3s away from its datastore. The drop-in
+// skips BeforeStart while the usual place has data, so this runs before every start. It returns the data directory
+// that etcd will use. Whatever cannot be read allows the start.
+func (h Host) CheckMovedDatastore(ctx context.Context) (etcdDir string, err error) {
+	if d, s := h.findMovedDatastore(ctx); d != nil {
+		return d.etcdDir, h.checkMovedStart(d, s)
+	}
+	return h.Datastore, nil
+}
+
+// TryStart applies the conditions of Suffrage's drop-ins to a K3s server whose member runs. It refuses if they
+// would not take that server for a voter at its next start. It changes nothing.
+func (h Host) TryStart(ctx context.Context) error {
+	if d, _ := h.findMovedDatastore(ctx); d != nil {
+		return d.explainMove(h.Root)
+	}
+	if host.Fenced(h.underRoot(h.Data)) != nil {
+		return fmt.Errorf("%s is left from an earlier fleet, and would keep K3s's server from starting: move that file away", filepath.Join(h.Data, "fence.json"))
+	}
+	if wal := usualWALDir(h.Datastore); !h.isDir(wal) {
+		return fmt.Errorf("K3s runs etcd, but its log is not in %s: look for wal-dir and data-dir in K3s's etcd-arg, and for member.data_dir in Suffrage's settings (%s)", wal, datastorePage)
+	}
+	return nil
 }
 
 // ChecksStart reports whether systemd calls BeforeStart for this unit.

@@ -88,6 +88,9 @@ func (h Host) planPrepare(ctx context.Context) ([]action, error) {
 	if c := h.checkUserNamespaces(); c.State != OK && !h.inContainer() { // before units are laid down that could not start
 		return nil, fmt.Errorf("standby: prepare: %s: %s", c.Found, c.Help)
 	}
+	if err := h.checkDatastoreNotMoved(ctx); err != nil {
+		return nil, err
+	}
 	if err := h.CheckTwin(); err != nil {
 		return nil, fmt.Errorf("standby: prepare: %w", err)
 	}
