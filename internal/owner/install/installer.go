@@ -110,7 +110,7 @@ func New(ctx context.Context, o Options) (*Installer, error) {
 			return nil, err
 		}
 	}
-	if err := e.checkInstallable(); err != nil {
+	if err := cmp.Or(e.checkInstallable(), e.tryK3sStart(ctx)); err != nil {
 		return nil, err
 	}
 	e.Settings.Complete()

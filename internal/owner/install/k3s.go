@@ -31,6 +31,8 @@ func (e *Installer) findK3s(ctx context.Context) (*localk3s.Installation, error)
 	}
 	k, err := e.Finder.Find(ctx)
 	switch {
+	case k != nil && k.Fault != nil: // New reports it
+		return k, err
 	case err == nil && container.Inside() && (k == nil || k.Role == host.K3sServer && !k.RunsEtcd):
 		return nil, errContainerWithoutEtcd
 	case err != nil, k == nil, k.Role == host.K3sServer && !k.RunsEtcd:
@@ -39,6 +41,24 @@ func (e *Installer) findK3s(ctx context.Context) (*localk3s.Installation, error)
 		return k, k.ReadMembers(ctx)
 	}
 	return k, nil
+}
+
+// tryK3sStart refuses a new host whose running K3s server would not start again with Suffrage's drop-ins.
+func (e *Installer) tryK3sStart(ctx context.Context) error {
+	s := e.Settings
+	if e.K3s == nil || !e.K3s.RunsEtcd || machine.Exists(s.HostList().List) { // in a fleet, a fence may be in order
+		return nil
+	}
+	if !e.HasConfig {
+		s = e.K3s.ApplyTo(s)
+	}
+	s.Complete()
+	h := machine.NewStandby(s, nil)
+	h.Root, h.Systemd = e.Finder.Root, e.Finder.Systemd
+	if err := h.TryStart(ctx); err != nil {
+		return fmt.Errorf("nothing was changed on %s: %w; then run the same command again", s.Host, err)
+	}
+	return nil
 }
 
 // CheckK3sServer refuses a host on which init cannot start a fleet for K3s's etcd. Otherwise it switches the settings

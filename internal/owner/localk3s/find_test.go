@@ -76,3 +76,23 @@ func TestK3sMissing(t *testing.T) {
 		t.Errorf("another address than K3s's: %v", err)
 	}
 }
+
+func TestSettingsThatHideK3sFiles(t *testing.T) {
+	for command, want := range map[string]string{
+		"server --etcd-arg wal-dir=/nvme/wal":     "wal-dir=/nvme/wal",
+		"server --etcd-arg data-dir=/nvme/etcd":   "data-dir=/nvme/etcd",
+		"server --cluster-init --data-dir data":   "data-dir in the command line is data",
+		"server --cluster-init --data-dir /a/~/b": "without ~",
+		"server --config k3s.yaml":                "config in the command line is k3s.yaml",
+		"server --cluster-init --rootless":        "rootless",
+		"agent --data-dir data":                   "absolute path",
+		"server --cluster-init --data-dir /data":  "",
+		"server --data-dir data":                  "", // it has no etcd, so Suffrage can run one beside it
+		"agent --etcd-arg wal-dir=/nvme/wal":      "", // it may join, and gets no vote
+	} {
+		k, err := finderWith(t, map[string]string{"k3s.service": "k3s " + command}, map[string]string{memberNameFile: "h1-5e1f0a2b"}).Find(t.Context())
+		if err != nil || (k.Fault == nil) != (want == "") || k.Fault != nil && !strings.Contains(k.Fault.Error(), want) {
+			t.Errorf("%s: %+v, %v, want %q", command, k, err, want)
+		}
+	}
+}

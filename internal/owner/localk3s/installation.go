@@ -11,6 +11,7 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -45,6 +46,11 @@ func Read(u host.K3sUnit, role string) (*Installation, error) {
 	if k.Node, err = u.NodeName(s); err != nil {
 		return nil, err
 	}
+	clusterInit, _ := s.On("cluster-init") // standby check reports a wrong value
+	// A relative path may hide a server's etcd, so this check comes first.
+	if role != host.K3sServer || clusterInit || s.Last("server").Value != "" {
+		k.Fault = checkPaths(s)
+	}
 	if role != host.K3sServer {
 		return k, nil
 	}
@@ -67,12 +73,31 @@ func Read(u host.K3sUnit, role string) (*Installation, error) {
 		k.Fault = advice.Errorf("its command line hides K3s's flags: let ExecStart= run 'k3s server' without a shell or script, and run: %s",
 			advice.Sudo("systemctl daemon-reload"))
 	}
+	k.Fault = cmp.Or(k.Fault, checkPaths(s), standby.CheckK3sDatastore(u, s, ""))
 	if s.Last("token").Value+s.Last("token-file").Value == "" {
 		k.tokenFile = filepath.Join(dirs.DataDir, "server", "token")
 	}
 	k.alone = s.Last("server").Value == ""
-	k.ClusterInit, _ = s.On("cluster-init") // standby check reports a wrong value
+	k.ClusterInit = clusterInit
 	return k, nil
+}
+
+// homeMark matches what K3s replaces with its home folder, anywhere in data-dir.
+var homeMark = regexp.MustCompile(`~|\$\{?HOME`)
+
+// checkPaths refuses paths that depend on K3s's user or working directory, which Suffrage's services do not share.
+func checkPaths(s host.Settings) error {
+	for _, flag := range []string{"data-dir", "config"} {
+		given := s.Last(flag)
+		inHome := flag == "data-dir" && homeMark.MatchString(given.Value)
+		if given.Value != "" && !filepath.IsAbs(given.Value) || inHome {
+			return fmt.Errorf("%s in %s is %s, and Suffrage needs an absolute path without ~ or $HOME: write the path out", cmp.Or(given.Variable, flag), given.From, given.Value)
+		}
+	}
+	if rootless, _ := s.On("rootless"); rootless && s.Last("data-dir").Value == "" {
+		return fmt.Errorf("rootless in %s puts K3s's data into a home folder, where Suffrage does not look: run K3s as root", s.Last("rootless").From)
+	}
+	return nil
 }
 
 // Installation is the K3s that runs on this host, as its owner installed it.
@@ -90,7 +115,7 @@ type Installation struct {
 	alone        bool       // its settings name no other server
 	ClusterInit  bool
 	tokenFile    string // has the token, if its settings have none
-	// Fault is a fault in its command line, which only the owner can change.
+	// Fault is a fault in its command line or its settings, which only the owner can change.
 	Fault error
 }
 
