@@ -9,6 +9,7 @@ import (
 	"strings"
 	"text/template"
 
+	"suffrage/internal/host/standby"
 	"suffrage/internal/rules/distro"
 	"suffrage/membership/host"
 )
@@ -62,6 +63,10 @@ func checkVolumes(name string, s service, etc *etcArchive) error {
 		return err
 	}
 	data := cmp.Or(flags.Last("data-dir").Value, usual.DataDir)
+	// Before the new container replaces the old one, which may have the only copy of etcd's log.
+	if err := standby.CheckK3sDatastore(host.K3sUnit{}, flags, ""); err != nil {
+		return fmt.Errorf("the service %s: %w", name, err)
+	}
 	// K3s's image declares a volume for the usual folder, and Compose gives that to the new container.
 	if s.mountOf(data) == nil && !(s.hasStockImage() && isWithin(data, usual.DataDir)) {
 		return fmt.Errorf("the service %s has no volume for %.80s, so a new container would lose K3s's data\n"+

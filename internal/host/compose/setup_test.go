@@ -171,6 +171,7 @@ func TestRefusedSetupWritesNothing(t *testing.T) {
 		{stock + " -d /data}", Options{}, "no volume for /data"},
 		{stock + "}", Options{Etc: archive(t, "etc/rancher/k3s/config.yaml.d/a.yaml=data-dir: /srv")}, "no volume for /srv"},
 		{stock + "}", Options{Etc: archive(t, "etc/rancher/k3s/config.yaml.d/a.yaml=d: /old\nd: /srv", "etc/rancher/k3s/config.yaml.d/b.bak=d: /old")}, "no volume for /srv"},
+		{stock + " --etcd-arg wal-dir=/wal}", Options{}, "wal-dir=/wal"},
 		{stock + ", build: .}", Options{Entrypoint: Replace}, "no volume for /var/lib/rancher/k3s"},
 		{stock + `, volumes: ["./k3s:/etc/rancher/k3s:z,ro"]}`, Options{}, "read-only"},
 		{stock + ", entrypoint: /start.sh}", Options{}, "--entrypoint keep"},

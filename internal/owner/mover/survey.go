@@ -148,6 +148,11 @@ func (m *mover) surveyServer(ctx context.Context, v *survey) error {
 			}
 		}
 	}
+	if v.k3s.RunsEtcd || m.run.Direction == move.Release {
+		if err := standby.CheckK3sDatastore(u, v.given, v.K3s.DataDir); err != nil {
+			return fmt.Errorf("K3s's datastore on %s cannot move: %w", m.s.Host, err)
+		}
+	}
 	switch {
 	case v.k3s.RunsEtcd: // with an etcd of its own, K3s ignores every endpoint
 		v.Store = move.Embedded

@@ -124,6 +124,11 @@ func (m *localHost) isInOtherFleet(code admission.Code) bool {
 
 // checkRejoin refuses unless the new fleet answers, and this host is no part of a quorum.
 func (m *localHost) checkRejoin(ctx context.Context, at netip.AddrPort, code admission.Code) error {
+	if host.Fenced(m.s.Data) == nil { // a standby starts no etcd
+		if err := m.checkK3sDatastore(ctx); err != nil {
+			return err
+		}
+	}
 	key, err := identity.GenerateKey()
 	if err != nil {
 		return err

@@ -25,6 +25,7 @@ import (
 	"suffrage/internal/datastore/founding"
 	"suffrage/internal/host/container"
 	"suffrage/internal/host/services"
+	"suffrage/internal/host/standby"
 	"suffrage/internal/owner/authority"
 	"suffrage/internal/owner/localk3s"
 	"suffrage/internal/owner/unfinished"
@@ -69,12 +70,30 @@ func (m *localHost) useK3sUnit(ctx context.Context, name string) error {
 	return nil
 }
 
+// checkK3sDatastore refuses if K3s's settings move its datastore. A copy would lack the newest writes, and a restored
+// or rejoined member would meet the files of the old one. It passes if the settings cannot be read, which the
+// caller reports once it needs them.
+func (m *localHost) checkK3sDatastore(ctx context.Context) error {
+	if !m.s.Distro().Embedded {
+		return nil
+	}
+	u, err1 := m.finder.Unit(ctx, m.serverUnit())
+	given, err2 := u.Settings(m.s.K3s.ConfigDir)
+	if err1 != nil || err2 != nil {
+		return nil
+	}
+	return standby.CheckK3sDatastore(u, given, m.s.K3s.DataDir)
+}
+
 // planK3s checks that this host's K3s can restore the snapshot, and start with it.
 func (r *restorer) planK3s(ctx context.Context, origin snapshots.Origin) error {
 	if r.Voters != 0 || r.Address != "" || r.Bump != 0 {
 		return config.Invalid(errors.New("K3s restores these data, with its own settings: leave out --voters, --address and --bump-revision"))
 	}
 	if err := r.useK3sServer(ctx); err != nil {
+		return err
+	}
+	if err := r.checkK3sDatastore(ctx); err != nil {
 		return err
 	}
 	u, err := r.finder.Unit(ctx, r.serverUnit())

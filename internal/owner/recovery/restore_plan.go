@@ -46,6 +46,9 @@ func (r *restorer) planRestore(ctx context.Context) (preview string, err error) 
 	if err := r.checkNoQuorum(ctx); err != nil {
 		return "", err
 	}
+	if err := r.checkK3sDatastore(ctx); err != nil { // planK3s checks a host that only the data show to be K3s's
+		return "", err
+	}
 	facts, err := r.stageSnapshot(ctx)
 	if err != nil {
 		return "", err
