@@ -49,5 +49,5 @@ func (q Quorum) Verdicts() string {
 	return text
 }
 
-// AllUnfit reports whether each voter that answers is unfit. etcd may work all the same.
+// AllUnfit reports whether each voter that answers is unfit. etcd may still work.
 func (q Quorum) AllUnfit() bool { return q.unfit }

@@ -57,7 +57,7 @@ func (h Host) BeforeStart(ctx context.Context) error {
 
 // CheckMovedDatastore refuses a start with which a setting would lead K3s away from its datastore. The drop-in
 // skips BeforeStart while the usual place has data, so this runs before every start. It returns the data directory
-// that etcd will use. Whatever cannot be read allows the start.
+// that etcd will use. If it cannot read the settings, it allows the start.
 func (h Host) CheckMovedDatastore(ctx context.Context) (etcdDir string, err error) {
 	if d, s := h.findMovedDatastore(ctx); d != nil {
 		return d.etcdDir, h.checkMovedStart(d, s)
