@@ -257,7 +257,7 @@ kube-test: lab
 	@set -e; kubernetes=$$(mesh-tests/kube.sh); \
 	export SUFFRAGE_KUBE_APISERVER=$$kubernetes/kube-apiserver SUFFRAGE_KUBECTL=$$kubernetes/kubectl SUFFRAGE_KUBE_SCHEDULER=$$kubernetes/kube-scheduler; \
 	$(GOTEST) -count=1 -timeout 20m -parallel 3 -v -run '$(RUN)' ./lease/kubernetes ./membership/kube ./internal/base/apiserver; \
-	SUFFRAGE_EVERY_VOTER=1 SUFFRAGE_LAB_BIN=$(LAB) go test -count=1 -p 1 -timeout 20m -v -run $(call only,TestKubernetes) ./internal/service/endpoint ./internal/show/view ./cmd/suffrage
+	SUFFRAGE_EVERY_VOTER=1 SUFFRAGE_LAB_BIN=$(LAB) go test -count=1 -p 1 -timeout 20m -v -run $(call only,TestKubernetes) ./internal/service/endpoint ./internal/show/view/dbview ./cmd/suffrage
 
 # The K3s double against what K3s does, or K3S_BIN=/path/to/k3s itself:
 # mesh-tests/README.md. The double needs the API server, as kube-test does. K3S_BIN

@@ -8,7 +8,7 @@ import (
 
 	"suffrage/internal/datastore/move"
 	"suffrage/internal/owner/mover"
-	"suffrage/internal/show/view"
+	"suffrage/internal/show/view/dbview"
 )
 
 const moveHelp = `
@@ -49,12 +49,12 @@ func newMoveCmd(d move.Direction, short, long string) *cobra.Command {
 		RunE: func(c *cobra.Command, _ []string) error {
 			m.Config, m.Command, m.Progress, m.DryRun = configPath(c), commandLine(c), progressOf(c), wantsDryRun(c)
 			a := &mover.Move{Options: m}
-			err := performSteps(c, nil, a, func(r view.MoveResult) error {
+			err := performSteps(c, nil, a, func(r dbview.MoveResult) error {
 				if err := a.CheckOutcome(r); err != nil {
-					fmt.Fprint(c.OutOrStdout(), view.MoveSummary(d, r))
+					fmt.Fprint(c.OutOrStdout(), dbview.MoveSummary(d, r))
 					return err
 				}
-				return printResultf(c, r, "%s", view.MoveSummary(d, r))
+				return printResultf(c, r, "%s", dbview.MoveSummary(d, r))
 			})
 			return errors.Join(err, a.Close())
 		},

@@ -11,7 +11,7 @@ import (
 	"suffrage/internal/base/config"
 	"suffrage/internal/fleet"
 	"suffrage/internal/owner/action"
-	"suffrage/internal/show/view"
+	"suffrage/internal/show/view/dbview"
 )
 
 func newDBCmd() *cobra.Command {
@@ -50,7 +50,7 @@ With --k3s or --endpoints it needs no settings file.`,
 					return err
 				}
 				defer cluster.Close()
-				d, err := view.ReadDatabase(c.Context(), f.Settings, cluster, top)
+				d, err := dbview.ReadDatabase(c.Context(), f.Settings, cluster, top)
 				if err != nil {
 					return err
 				}
@@ -102,7 +102,7 @@ or settings, or not confirmed.`,
 				}
 				r, err := perform(c, f, a)
 				if errors.Is(err, action.ErrNothingToDo) {
-					return printResultf(c, view.NoRepair(), "nothing to repair: the database has room, and there is no alarm\n")
+					return printResultf(c, dbview.NoRepair(), "nothing to repair: the database has room, and there is no alarm\n")
 				}
 				if err == nil {
 					err = printResult(c, r, r.Print)

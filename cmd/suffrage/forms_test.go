@@ -26,6 +26,7 @@ import (
 	"suffrage/internal/show/report"
 	"suffrage/internal/show/support"
 	"suffrage/internal/show/view"
+	"suffrage/internal/show/view/dbview"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
 	"suffrage/snapshots"
@@ -43,11 +44,11 @@ var answers = []struct {
 	{"web UI: `/v1/hosts/NAME`", page.HostModel{}},
 	{"controller: `/decision`", membership.Decision{}},
 	{"`authority replace`", admission.Replacement{}},
-	{"`client add`", view.ClientAdded{}},
-	{"`client list`", view.ClientList{}},
+	{"`client add`", dbview.ClientAdded{}},
+	{"`client list`", dbview.ClientList{}},
 	{"`client remove`", etcd.Client{}},
 	{"`cluster accept`", "`cluster_id`, `voters` (IDs)"},
-	{"`cluster adopt`, `release`", view.MoveResult{}},
+	{"`cluster adopt`, `release`", dbview.MoveResult{}},
 	{"`cluster cancel-downgrade`", "`cluster_version`"},
 	{"`cluster create`, `reset`", founding.Plan{}},
 	{"`cluster readdress`", "`members` (ID to new peer URL)"},
@@ -58,8 +59,8 @@ var answers = []struct {
 	{"`container service`", "`services`"},
 	{"`container setup`", compose.Result{}},
 	{"`db defrag`, `rollout`", membership.Rollout{}},
-	{"`db repair`", view.Repair{}},
-	{"`db status`", view.Database{}},
+	{"`db repair`", dbview.Repair{}},
+	{"`db status`", dbview.Database{}},
 	{"`demo --until led`", DemoLed{}},
 	{"`demo --until swap`", DemoSwap{}},
 	{"`explain`", view.Explanation{}},

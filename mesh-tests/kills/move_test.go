@@ -15,12 +15,12 @@ import (
 	"suffrage/internal/owner/machine"
 	"suffrage/internal/owner/mover"
 	"suffrage/internal/owner/unfinished"
-	"suffrage/internal/show/view"
+	"suffrage/internal/show/view/dbview"
 	"suffrage/membership/host"
 )
 
 // moveRun returns a run of adopt or release. Before the decision a reboot must never start K3s, and the run checks that.
-func (h *testHost) moveRun(d move.Direction, undo bool, result *view.MoveResult) func(context.Context) error {
+func (h *testHost) moveRun(d move.Direction, undo bool, result *dbview.MoveResult) func(context.Context) error {
 	return func(ctx context.Context) (err error) {
 		if s := h.moveState(); s.Open() && s.Decision == "" && s.Done >= 2 && !isFencedByMove(k3sUnit) {
 			h.t.Errorf("K3s could start after %v", s.Steps)
@@ -63,7 +63,7 @@ func TestAdoptAndRelease(t *testing.T) {
 	}
 	h := newK3sHost(t)
 	for _, m := range moves {
-		var r view.MoveResult
+		var r dbview.MoveResult
 		old := h.checkMarker()
 		proceduretest.KillAt(t, "before decide", h.moveRun(m.direction, false, &r))
 		must(t, h.killInTurn(h.moveRun(m.direction, true, &r)))
@@ -84,7 +84,7 @@ func TestAdoptAfterAKilledUndo(t *testing.T) {
 		return
 	}
 	h := newK3sHost(t)
-	var r view.MoveResult
+	var r dbview.MoveResult
 	proceduretest.KillAt(t, "before fence", h.moveRun(move.Adopt, false, &r))
 	proceduretest.KillAt(t, "after decide", h.moveRun(move.Adopt, true, &r))
 	proceduretest.KillAt(t, "after close", h.moveRun(move.Adopt, false, &r))
@@ -102,7 +102,7 @@ func TestMoveOfAnOlderVersionContinues(t *testing.T) {
 	}
 	h := newK3sHost(t)
 	for _, m := range moves {
-		var r view.MoveResult
+		var r dbview.MoveResult
 		proceduretest.KillAt(t, "before make-datastore", h.moveRun(m.direction, false, &r))
 		s, state := h.loadSettings(), h.moveState()
 		if m.direction == move.Adopt {

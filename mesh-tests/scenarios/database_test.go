@@ -12,7 +12,7 @@ import (
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
-	"suffrage/internal/show/view"
+	"suffrage/internal/show/view/dbview"
 	"suffrage/mesh-tests/lab"
 )
 
@@ -42,7 +42,7 @@ func TestFullDatabase(t *testing.T) {
 		_, err := f.Client.Put(t.Context(), fmt.Sprint("/app/state/", n%4), strings.Repeat(secret, 10_000))
 		return err
 	}
-	sizes := func() (d view.Database) {
+	sizes := func() (d dbview.Database) {
 		out, err := f.Node("h1").Suffrage(t.Context(), "db", "status", "-o", "json")
 		f.do(errors.Join(err, json.Unmarshal([]byte(out), &d)))
 		if strings.Contains(out, secret) {

@@ -22,7 +22,7 @@ import (
 	"suffrage/internal/base/text"
 	"suffrage/internal/fleet"
 	"suffrage/internal/rules/scope"
-	"suffrage/internal/show/view"
+	"suffrage/internal/show/view/dbview"
 	"suffrage/membership/etcd"
 )
 
@@ -36,7 +36,7 @@ type NewClient struct {
 
 // AddClient gives a client access to a key prefix, and writes its files. If the directory has the key of
 // this client, that key stays, so the client need not be stopped.
-func AddClient(ctx context.Context, f *fleet.Client, actor Actor, n NewClient) (r view.ClientAdded, err error) {
+func AddClient(ctx context.Context, f *fleet.Client, actor Actor, n NewClient) (r dbview.ClientAdded, err error) {
 	if !text.IsHostName(n.Name) {
 		return r, config.Invalid(fmt.Errorf("name %.80q: use up to 63 small letters, digits and hyphens", n.Name))
 	}
@@ -50,7 +50,7 @@ func AddClient(ctx context.Context, f *fleet.Client, actor Actor, n NewClient) (
 	if err != nil {
 		return r, err
 	}
-	r = view.ClientAdded{Endpoints: all.Endpoints, CAFile: filepath.Join(n.Dir, "ca.crt"), CertFile: filepath.Join(n.Dir, "client.crt"), KeyFile: filepath.Join(n.Dir, "client.key")}
+	r = dbview.ClientAdded{Endpoints: all.Endpoints, CAFile: filepath.Join(n.Dir, "ca.crt"), CertFile: filepath.Join(n.Dir, "client.crt"), KeyFile: filepath.Join(n.Dir, "client.key")}
 	key, isNew, err := clientKey(n.Name, r.KeyFile, all.Clients)
 	if err != nil {
 		return r, config.Invalid(err)
@@ -147,7 +147,7 @@ func waitForEndpoints(ctx context.Context, f *fleet.Client) (etcd.Clients, error
 		}
 		poll.Sleep(ctx, 200*time.Millisecond)
 	}
-	return etcd.Clients{}, advice.Errorf("no host serves clients\n  → on two or more hosts: %s", view.ServeClients)
+	return etcd.Clients{}, advice.Errorf("no host serves clients\n  → on two or more hosts: %s", dbview.ServeClients)
 }
 
 func loadClients(ctx context.Context, f *fleet.Client) (all etcd.Clients, err error) {
@@ -168,9 +168,9 @@ func loadAuthorities(f *fleet.Client) (all []*x509.Certificate, newest string, e
 }
 
 // ListClients returns the clients and their endpoints. It changes nothing.
-func ListClients(ctx context.Context, f *fleet.Client) (view.ClientList, error) {
+func ListClients(ctx context.Context, f *fleet.Client) (dbview.ClientList, error) {
 	all, err := loadClients(ctx, f)
-	list := view.ClientList{Clients: all.Clients, Endpoints: all.Endpoints}
+	list := dbview.ClientList{Clients: all.Clients, Endpoints: all.Endpoints}
 	if err == nil && len(all.Clients) > 0 {
 		_, list.CA, err = loadAuthorities(f)
 	}

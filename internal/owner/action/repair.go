@@ -10,7 +10,7 @@ import (
 
 	"suffrage/internal/datastore/database"
 	"suffrage/internal/fleet"
-	"suffrage/internal/show/view"
+	"suffrage/internal/show/view/dbview"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
 )
@@ -37,22 +37,22 @@ func (a *RepairDatabase) Plan(ctx context.Context, f *fleet.Client, read StateFu
 }
 
 // Apply returns no error if the keys themselves fill the quota. The result then shows them.
-func (a *RepairDatabase) Apply(ctx context.Context, f *fleet.Client) (view.Repair, error) {
+func (a *RepairDatabase) Apply(ctx context.Context, f *fleet.Client) (dbview.Repair, error) {
 	return CheckAndCommit(ctx, f, a)
 }
 
 // Prepare makes the checks, and returns the preview with its change.
-func (a *RepairDatabase) Prepare(ctx context.Context, f *fleet.Client, _ StateFunc) (p Preview, _ Commit[view.Repair], err error) {
+func (a *RepairDatabase) Prepare(ctx context.Context, f *fleet.Client, _ StateFunc) (p Preview, _ Commit[dbview.Repair], err error) {
 	c, err := f.Database(ctx)
 	if err != nil {
-		return p, nil, view.AdviseOnRestarts(err, f.Settings, withK3sHosts(ctx, f, membership.View{}))
+		return p, nil, dbview.AdviseOnRestarts(err, f.Settings, withK3sHosts(ctx, f, membership.View{}))
 	}
 	defer c.Close()
 	plan, err := c.Plan(ctx)
 	if errors.Is(err, database.ErrNotFull) {
 		return p, nil, cmp.Or(checkAbsentServers(ctx, f, c.View, plan), ErrNothingToDo)
 	} else if err != nil {
-		return p, nil, view.AdviseOnRestarts(fmt.Errorf("nothing was changed: %w", err), f.Settings, withK3sHosts(ctx, f, c.View))
+		return p, nil, dbview.AdviseOnRestarts(fmt.Errorf("nothing was changed: %w", err), f.Settings, withK3sHosts(ctx, f, c.View))
 	}
 	compacts := plan.DropTo > 0
 	if compacts && a.shown.DropTo > 0 { // a second plan drops no more history than the operator has seen
@@ -60,14 +60,14 @@ func (a *RepairDatabase) Prepare(ctx context.Context, f *fleet.Client, _ StateFu
 	}
 	a.shown = plan
 	p = Preview{
-		Report:   view.RepairPlan(plan, a.SnapshotDir, f.Key != nil),
+		Report:   dbview.RepairPlan(plan, a.SnapshotDir, f.Key != nil),
 		Question: "No key is deleted.",
 		Digest:   Digest(plan.Full, compacts, slices.Sorted(slices.Values(plan.Absent)), a.SnapshotDir),
 	}
-	return p, func() (view.Repair, error) {
+	return p, func() (dbview.Repair, error) {
 		r, err := a.runRepair(ctx, f, plan)
 		if err != nil && plan.Full && ctx.Err() == nil {
-			err = view.AdviseOnRestarts(err, f.Settings, withK3sHosts(ctx, f, c.View))
+			err = dbview.AdviseOnRestarts(err, f.Settings, withK3sHosts(ctx, f, c.View))
 		}
 		return r, err
 	}, nil
@@ -82,7 +82,7 @@ func checkAbsentServers(ctx context.Context, f *fleet.Client, v membership.View,
 		return nil
 	}
 	err := fmt.Errorf("nothing was changed: etcd does not answer on %s, and the other members have room", strings.Join(plan.Absent, ", "))
-	return view.AdviseOnRestarts(err, f.Settings, v)
+	return dbview.AdviseOnRestarts(err, f.Settings, v)
 }
 
 // withK3sHosts adds the reports of the agents beside K3s to a view. They know the databases while etcd is down.
@@ -96,7 +96,7 @@ func withK3sHosts(ctx context.Context, f *fleet.Client, v membership.View) membe
 }
 
 // runRepair carries a plan out, and adds the repair to the history.
-func (a *RepairDatabase) runRepair(ctx context.Context, f *fleet.Client, plan database.Plan) (r view.Repair, err error) {
+func (a *RepairDatabase) runRepair(ctx context.Context, f *fleet.Client, plan database.Plan) (r dbview.Repair, err error) {
 	c, err := f.Database(ctx)
 	if err != nil {
 		return r, err
@@ -124,5 +124,5 @@ func (a *RepairDatabase) runRepair(ctx context.Context, f *fleet.Client, plan da
 	if !done.Writable || len(plan.Absent) > 0 {
 		v = withK3sHosts(ctx, f, v)
 	}
-	return view.NewRepair(f.Settings, done, prefixes, v), nil
+	return dbview.NewRepair(f.Settings, done, prefixes, v), nil
 }

@@ -25,6 +25,7 @@ import (
 	"suffrage/internal/owner/machine"
 	"suffrage/internal/owner/unfinished"
 	"suffrage/internal/show/view"
+	"suffrage/internal/show/view/dbview"
 )
 
 // Options are the operator's choices for Move.
@@ -71,7 +72,7 @@ type Move struct {
 }
 
 // Prepare checks this host. On the CA's host it also waits for all others, and the CA is stopped until Close.
-func (a *Move) Prepare(ctx context.Context, _ *fleet.Client, _ action.StateFunc) (p action.Preview, _ action.Commit[view.MoveResult], err error) {
+func (a *Move) Prepare(ctx context.Context, _ *fleet.Client, _ action.StateFunc) (p action.Preview, _ action.Commit[dbview.MoveResult], err error) {
 	if a.opened == nil {
 		if err := a.openHost(ctx); err != nil {
 			return p, nil, err
@@ -89,10 +90,10 @@ func (a *Move) Prepare(ctx context.Context, _ *fleet.Client, _ action.StateFunc)
 	}
 	p.Steps, err = action.ListSteps(ctx, m.s.Host, m.newProcedure(&upcoming, a.Undo))
 	if plan != nil {
-		p.Report, p.Phrase = view.MovePlan(plan)+"\n", plan.Phrase()
+		p.Report, p.Phrase = dbview.MovePlan(plan)+"\n", plan.Phrase()
 		p.Digest = action.Digest(plan.From, plan.Hosts, plan.Servers, plan.Voters, plan.Peers, p.Steps)
 	}
-	return p, func() (r view.MoveResult, err error) {
+	return p, func() (r dbview.MoveResult, err error) {
 		if a.DryRun {
 			return r, errors.New("a dry run moves nothing")
 		}
@@ -116,7 +117,7 @@ func (a *Move) Plan(ctx context.Context, f *fleet.Client, read action.StateFunc)
 }
 
 // Apply makes the checks of Prepare, and runs the steps.
-func (a *Move) Apply(ctx context.Context, f *fleet.Client) (view.MoveResult, error) {
+func (a *Move) Apply(ctx context.Context, f *fleet.Client) (dbview.MoveResult, error) {
 	return action.CheckAndCommit(ctx, f, a)
 }
 
@@ -130,7 +131,7 @@ func (a *Move) Close() (err error) {
 }
 
 // CheckOutcome returns an error if the move has not ended in the way that this host's operator asked for.
-func (a *Move) CheckOutcome(r view.MoveResult) error {
+func (a *Move) CheckOutcome(r dbview.MoveResult) error {
 	switch {
 	case r.Undone && !a.Undo:
 		return errors.New("the move was undone with --undo")
@@ -224,8 +225,8 @@ func (m *mover) runProcedure(ctx context.Context, undo bool) error {
 	return err
 }
 
-func (m *mover) describeResult() view.MoveResult {
-	r := view.MoveResult{Host: m.s.Host, Undone: m.run.State.Decision == move.Undo, Voters: m.plan().Voters, Kept: []string{}}
+func (m *mover) describeResult() dbview.MoveResult {
+	r := dbview.MoveResult{Host: m.s.Host, Undone: m.run.State.Decision == move.Undo, Voters: m.plan().Voters, Kept: []string{}}
 	if !r.Undone {
 		r.Voters, r.Kept = slices.Sorted(maps.Keys(m.plan().Peers)), append(r.Kept, m.keptFiles()...)
 	}

@@ -1,4 +1,4 @@
-package view
+package dbview
 
 import (
 	"fmt"
@@ -9,6 +9,7 @@ import (
 
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/text"
+	"suffrage/internal/show/view"
 	"suffrage/membership/etcd"
 )
 
@@ -46,7 +47,7 @@ func (a ClientAdded) Print(w io.Writer) {
 
 // PrintNotes says what was done and what to do next.
 func (a ClientAdded) PrintNotes(w io.Writer) {
-	fmt.Fprintln(w, text.Wrap(Width, fmt.Sprintf("Client %s may use the keys under %s until %s. Keep its key secret, and give it to the user that runs the client:",
+	fmt.Fprintln(w, text.Wrap(view.Width, fmt.Sprintf("Client %s may use the keys under %s until %s. Keep its key secret, and give it to the user that runs the client:",
 		a.Client.Name, a.Client.Prefix, a.Client.NotAfter.Format(time.DateOnly)), ""))
 	fmt.Fprintf(w, "  → %s\n", advice.Sudo("chown USER %s", a.KeyFile))
 	if len(a.Endpoints) == 1 {
@@ -59,7 +60,7 @@ func (a ClientAdded) PrintNotes(w io.Writer) {
 	}
 	for _, e := range a.Endpoints {
 		if e.Certificate == "" {
-			fmt.Fprintln(w, text.Wrap(Width, "warning: "+e.Host+" runs an older Suffrage, so clients without Ed25519 cannot connect there", ""))
+			fmt.Fprintln(w, text.Wrap(view.Width, "warning: "+e.Host+" runs an older Suffrage, so clients without Ed25519 cannot connect there", ""))
 			fmt.Fprintln(w, "  → upgrade it, and run this command again")
 		}
 	}
@@ -91,7 +92,7 @@ func (l ClientList) Print(w io.Writer) {
 	if len(l.Clients) == 0 {
 		fmt.Fprintf(w, "There are no clients.\n  → %s\n", advice.Run("suffrage client add NAME --prefix /NAME/"))
 	} else {
-		Table(w, rows)
+		view.Table(w, rows)
 	}
 	if stale {
 		fmt.Fprintf(w, "  → renew its files: %s\n", advice.Run("suffrage client add NAME --prefix PREFIX --dir DIR"))
@@ -105,5 +106,5 @@ func (l ClientList) Print(w io.Writer) {
 		rows = append(rows, []string{e.Host, e.URL})
 	}
 	fmt.Fprintln(w)
-	Table(w, rows)
+	view.Table(w, rows)
 }

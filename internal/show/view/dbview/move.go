@@ -1,4 +1,4 @@
-package view
+package dbview
 
 import (
 	"fmt"
@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"suffrage/internal/datastore/move"
+	"suffrage/internal/show/view"
 )
 
 // MoveResult is what `suffrage cluster adopt` and `cluster release` print with -o json.
@@ -37,18 +38,18 @@ func MovePlan(p *move.Plan) string {
 	}
 	lines := []string{
 		fmt.Sprintf("1. Fence and stop K3s's server on %s. Pods keep running.", strings.Join(p.Servers, ", ")),
-		fmt.Sprintf("2. Copy the data (%s). The old datastore is kept.", Bytes(p.Size)),
+		fmt.Sprintf("2. Copy the data (%s). The old datastore is kept.", view.Bytes(p.Size)),
 		fmt.Sprintf("3. Make the new etcd, with votes on %s.", voters),
 		"4. Start K3s on it. Until then --undo goes back.",
 	}
 	var w strings.Builder
 	fmt.Fprintf(&w, "K3s moves from %s to %s:\n", p.From, to)
 	for _, line := range lines {
-		fmt.Fprintln(&w, Wrap(line, "  "))
+		fmt.Fprintln(&w, view.Wrap(line, "  "))
 	}
 	fmt.Fprintf(&w, "The Kubernetes API, and any virtual IP, will be away for about %d seconds.", int(p.Pause().Seconds()))
 	for _, note := range notes {
-		w.WriteString("\n" + Wrap(note, ""))
+		w.WriteString("\n" + view.Wrap(note, ""))
 	}
 	return w.String()
 }
@@ -62,7 +63,7 @@ func MoveSummary(d move.Direction, r MoveResult) string {
 	if d == move.Release {
 		to = move.Embedded
 	}
-	text := Wrap(fmt.Sprintf("%s is done. K3s uses %s, which began with votes on %s.", r.Host, to, strings.Join(r.Voters, ", ")), "") + "\n"
+	text := view.Wrap(fmt.Sprintf("%s is done. K3s uses %s, which began with votes on %s.", r.Host, to, strings.Join(r.Voters, ", ")), "") + "\n"
 	if len(r.Kept) > 0 {
 		text += "The old datastore is kept:\n  " + strings.Join(r.Kept, "\n  ") + "\n"
 	}

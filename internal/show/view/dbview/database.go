@@ -1,4 +1,6 @@
-package view
+// Package dbview has the JSON types and the text output of the commands for the datastore: its size and repair, its clients, and its
+// move between K3s and Suffrage.
+package dbview
 
 import (
 	"cmp"
@@ -15,6 +17,7 @@ import (
 	"suffrage/internal/base/text"
 	"suffrage/internal/datastore/database"
 	"suffrage/internal/fleet/settings"
+	"suffrage/internal/show/view"
 	"suffrage/internal/show/view/remedy"
 	"suffrage/membership"
 )
@@ -109,30 +112,30 @@ func liveBytes(prefixes []database.Prefix) (n int64) {
 // Print writes the members, the growth, the prefixes and the remedy.
 func (d Database) Print(w io.Writer) {
 	if d.WritesFail != "" {
-		fmt.Fprintf(w, "%s\n\n", Wrap("WRITES FAIL: "+d.WritesFail, ""))
+		fmt.Fprintf(w, "%s\n\n", view.Wrap("WRITES FAIL: "+d.WritesFail, ""))
 	}
 	var names []string
 	for _, m := range d.Members {
 		names = append(names, m.Name)
 	}
 	rows := [][]string{{"MEMBER", "SIZE", "IN USE", "QUOTA", "FULL"}}
-	for i, name := range ShortNames(names) {
+	for i, name := range view.ShortNames(names) {
 		if m := d.Members[i]; m.Size == 0 {
 			rows = append(rows, []string{name, "-", "-", "-", "does not answer"})
 		} else {
-			rows = append(rows, append([]string{name, Bytes(m.Size), Bytes(m.InUse)}, quotaCells(m.Size, m.Quota)...))
+			rows = append(rows, append([]string{name, view.Bytes(m.Size), view.Bytes(m.InUse)}, quotaCells(m.Size, m.Quota)...))
 		}
 	}
-	Table(w, rows)
+	view.Table(w, rows)
 	growth := "unknown until a controller has recorded sizes for an hour"
 	if d.Growth != nil {
 		growth = d.Growth.String()
 	}
-	fmt.Fprintf(w, "\n%s\n", Wrap("growth: "+growth, ""))
+	fmt.Fprintf(w, "\n%s\n", view.Wrap("growth: "+growth, ""))
 	if len(d.Prefixes) > 0 {
 		fmt.Fprintln(w)
 		printPrefixes(w, d.Prefixes)
-		fmt.Fprintf(w, "older revisions and etcd's own data: %s\n", Bytes(d.Overhead))
+		fmt.Fprintf(w, "older revisions and etcd's own data: %s\n", view.Bytes(d.Overhead))
 	}
 	for _, next := range d.Next {
 		fmt.Fprintf(w, "\n%s\n", wrapFirstLine("→ "+next))
@@ -142,22 +145,22 @@ func (d Database) Print(w io.Writer) {
 // wrapFirstLine leaves the commands below the first line as they are.
 func wrapFirstLine(s string) string {
 	first, _, _ := strings.Cut(s, "\n")
-	return Wrap(first, "") + s[len(first):]
+	return view.Wrap(first, "") + s[len(first):]
 }
 
 func quotaCells(size, quota int64) []string {
 	if quota <= 0 {
 		return []string{"not told", "-"}
 	}
-	return []string{Bytes(quota), fmt.Sprintf("%d %%", 100*size/quota)}
+	return []string{view.Bytes(quota), fmt.Sprintf("%d %%", 100*size/quota)}
 }
 
 func printPrefixes(w io.Writer, prefixes []database.Prefix) {
 	rows := [][]string{{"SIZE", "KEYS", "WRITES", "PREFIX"}}
 	for _, p := range prefixes {
-		rows = append(rows, []string{Bytes(p.Bytes), strconv.FormatInt(p.Keys, 10), strconv.FormatInt(p.Writes, 10), text.Clip(p.Prefix, 52)})
+		rows = append(rows, []string{view.Bytes(p.Bytes), strconv.FormatInt(p.Keys, 10), strconv.FormatInt(p.Writes, 10), text.Clip(p.Prefix, 52)})
 	}
-	Table(w, rows)
+	view.Table(w, rows)
 }
 
 // RepairPlan says what a repair will do.
@@ -181,13 +184,13 @@ func RepairPlan(p database.Plan, snapshotDir string, agents bool) string {
 	}
 	var b strings.Builder
 	for i, step := range steps {
-		fmt.Fprintf(&b, "%d.%s\n", i+1, Wrap(step, "   ")[2:])
+		fmt.Fprintf(&b, "%d.%s\n", i+1, view.Wrap(step, "   ")[2:])
 	}
 	if p.Full && p.DropTo > 0 && !agents {
-		fmt.Fprintln(&b, Wrap("Without agents Suffrage cannot see the disks. Check with df that each host has room for a second copy of its database.", ""))
+		fmt.Fprintln(&b, view.Wrap("Without agents Suffrage cannot see the disks. Check with df that each host has room for a second copy of its database.", ""))
 	}
 	if p.Full && len(p.Absent) > 0 {
-		fmt.Fprintln(&b, Wrap("warning: "+absentMembers(p), ""))
+		fmt.Fprintln(&b, view.Wrap("warning: "+absentMembers(p), ""))
 	}
 	return b.String() + "\n"
 }
@@ -270,11 +273,11 @@ func (r Repair) Print(w io.Writer) {
 		names = append(names, m.Name)
 	}
 	rows := [][]string{{"MEMBER", "BEFORE", "SIZE", "IN USE", "QUOTA", "FULL"}}
-	for i, name := range ShortNames(names) {
+	for i, name := range view.ShortNames(names) {
 		m := r.Members[i]
-		rows = append(rows, append([]string{name, Bytes(m.Before), Bytes(m.Size), Bytes(m.InUse)}, quotaCells(m.Size, m.Quota)...))
+		rows = append(rows, append([]string{name, view.Bytes(m.Before), view.Bytes(m.Size), view.Bytes(m.InUse)}, quotaCells(m.Size, m.Quota)...))
 	}
-	Table(w, rows)
+	view.Table(w, rows)
 	if r.Snapshot != "" {
 		fmt.Fprintf(w, "\nsnapshot: %s\n", r.Snapshot)
 	}
