@@ -3,6 +3,7 @@ package membership
 import (
 	"fmt"
 	"slices"
+	"time"
 
 	"suffrage/fitness"
 )
@@ -66,7 +67,7 @@ func (m *stateMachine) stepDownOutgoing() (*Act, []Refusal) {
 	switch {
 	case m.op.Change() == RemoveDead, s == nil, s.Grade == fitness.EtcdOnly:
 		return m.removeOutgoing()
-	case s.Barred(), m.requestedRemoval(m.op.Out) != nil, !m.op.Asked.IsZero(): // it must not start again
+	case s.Barred(), m.requestedRemoval(m.op.Out) != nil: // it must not start again
 		return m.removeOutgoing()
 	case !begun && (!m.inputs.mayStepDown(m.op.Out, len(m.voters)) || len(m.otherServers()) == 0):
 		return m.removeOutgoing()
@@ -74,11 +75,12 @@ func (m *stateMachine) stepDownOutgoing() (*Act, []Refusal) {
 		return m.wait(regradeStep, "its restart was ordered and may still happen"), nil
 	case !s.Running || !m.outgoing.Responding: // it serves nobody
 		return m.removeOutgoing()
-	case !begun && !m.op.stepBegan("remove").IsZero() && m.hasPendingCall(): // a removal that was withdrawn may still happen
-		return m.wait("step-down", earlierOrder), nil
+	case m.hasPendingCall() && (!m.op.Asked.IsZero() || !begun && !m.op.stepBegan("remove").IsZero()):
+		return m.wait("step-down", earlierOrder), nil // a removal that was requested or withdrawn may still happen
 	case begun && m.since(m.op.stepBegan(regradeStep)) > m.serveTimeout():
 		return m.beginUndo(fmt.Sprintf("%s did not become etcd-only within %s: %s", m.op.Out, fitness.Duration(m.serveTimeout()), m.op.lastDelay()))
 	}
+	m.op.Asked = time.Time{} // if a removal is in the journal, its request never arrived
 	if !slices.ContainsFunc(m.otherServers(), m.servesAPI) {
 		m.op.enterStep("step-down", m.inputs.Now)
 		return nil, []Refusal{hold(NoRemovalActor, m.op.Out, "no other voter has an API server that is ready",

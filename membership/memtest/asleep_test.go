@@ -3,6 +3,8 @@ package memtest
 import (
 	"fmt"
 	"testing"
+
+	"suffrage/membership"
 )
 
 // sleepsAtFour lets the outgoing host h3 fall asleep as soon as four vote, and wakes it after 60 rounds. It returns
@@ -54,6 +56,30 @@ func TestEverySleeperWithAnOlderAgentIsAwaited(t *testing.T) {
 	s.Host("h3").older = true
 	if voters := sleepsAtFour(t, s, false); voters != 4 {
 		t.Errorf("%d voted while h3 slept\n%s", voters, s.Trace(60))
+	}
+}
+
+// The controller has journaled the removal of a sleeper, and crashes before it requests that. Then the host wakes up.
+// The checker demands that its API server stops first.
+func TestSleeperThatWakesBeforeItsRemovalStepsDown(t *testing.T) {
+	s := newSim(1, 3, 1)
+	s.useK3s()
+	h, slept, crashed := s.Host("h3"), false, false
+	s.point = func(_ *Controller, name string) {
+		if name == "before "+string(membership.RequestRemoval) && h.Gone {
+			s.maybeRepair(h, 1)
+			crashed = true
+			panic(crash{})
+		}
+	}
+	endsWith(t, s, "map[completed:1]", func(int) {
+		if !slept && len(s.Voters()) == 4 {
+			s.noteFault(h, "it falls asleep")
+			h.Gone, slept = true, true
+		}
+	})
+	if !crashed {
+		t.Errorf("no controller crashed before the request\n%s", s.Trace(60))
 	}
 }
 
