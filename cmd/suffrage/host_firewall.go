@@ -17,12 +17,13 @@ func newHostFirewallCmd() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "firewall [nftables|ufw|firewalld]",
 		Short: "Print the firewall rules that this host needs",
-		Long: `Prints rules that open this host's ports to the hosts of the fleet, and close
-them for everybody else. It changes nothing, and needs no quorum. Without the
-name of a firewall it lists the ports.
+		Long: `Prints rules that open this host's ports to the hosts of the fleet and to all
+K3s servers, and close them for everybody else. It changes nothing, and needs no
+quorum. Without the name of a firewall it lists the ports.
 
 The rules name only the ports of Suffrage and etcd, so ssh stays as it is. They
-open the port of K3s's API server too, but close it for nobody.
+open the port of K3s's API server too, but close it for nobody. Do not enable
+ufw or firewalld with only these rules: that can block ssh and your pods.
 
 A new host must reach the others before it is on the host list. So add its
 address or its network with --allow, and load the rules on every host.
@@ -40,7 +41,7 @@ docs/2-install/firewall.md shows how.`,
 						advice.Sudo("suffrage host firewall")))
 				}
 			}
-			rules, err := firewall.Read(c.Context(), configPath(c), guests)
+			rules, err := firewall.Read(c.Context(), configPath(c), guests, progressOf(c))
 			if err != nil {
 				return err
 			}

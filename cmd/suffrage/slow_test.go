@@ -62,7 +62,7 @@ var saysItself = map[string]string{
 	"host replace":       "it reports each step",
 	"notify test":        "it says so while it waits for the services",
 	"snapshot import-s3": "it says so while it asks K3s and the bucket",
-	"host firewall":      "files of this host",
+	"host firewall":      "it says so while it lists the servers",
 	"snapshot key":       "files of this host",
 	"address":            "it logs",
 	"agent":              "it logs",

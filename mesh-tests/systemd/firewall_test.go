@@ -20,6 +20,11 @@ import (
 // The test's own process is the machine outside the fleet.
 const outsider, firewalledIP = mesh + "1", mesh + "99"
 
+const firewallPage = "docs/2-install/firewall.md"
+
+// These patterns match the page's commands for each firewall.
+const ofNftables, ofUfw, ofFirewalld = "nft|suffrage-firewall", "ufw", "firewall(d|-cmd)"
+
 // TestFirewall runs a fleet behind the rules of host firewall, as the manual loads them. The same fleet retries a swap
 // and writes a bug report.
 func TestFirewall(t *testing.T) {
@@ -34,19 +39,19 @@ func TestFirewall(t *testing.T) {
 		eventually(t, m.name+" exposes its metrics", func() bool { return slices.Contains(m.listeningPorts(), 7407) })
 	}
 	h1.wantOpenToOutsider(2379, 2380, 7400, 7404, 7407)
-	h1.loadRules("nft", "--clients "+outsider+",fd00::/64")
+	h1.loadNftables("--clients " + outsider + ",fd00::/64")
 	h1.wantOpenToOutsider(2379, 7407)
 	if h4.connectTo(h1, 7404) == nil {
 		t.Fatal("h4 reaches the CA before it is allowed to")
 	}
 
 	for _, m := range []*machine{h1, h2, h3} {
-		m.loadRules("nft", "--allow "+h4.address)
+		m.loadNftables("--allow " + h4.address)
 	}
 	h4.enter(hint(t, h1.enter("sudo suffrage host invite"), joinLine))
 	for _, m := range f.hosts {
 		eventually(t, m.name+" lists h4", func() bool { return strings.Contains(m.run("suffrage", "host", "firewall"), h4.address) })
-		m.loadRules("nft", "")
+		m.loadNftables("")
 		m.dropAllOtherPorts()
 	}
 	f.moveVirtualIP()
@@ -56,8 +61,8 @@ func TestFirewall(t *testing.T) {
 		m.wantOpenToOutsider()
 	}
 
-	f.checkFirewall(h1, "ufw", "ufw --force enable", "ufw default allow incoming")
-	f.checkFirewall(h2, "firewall(d|-cmd)", "systemctl start firewalld; firewall-cmd --state", "firewall-cmd --set-default-zone trusted")
+	f.checkFirewall(h1, ofUfw, "ufw --force enable", "ufw default allow incoming")
+	f.checkFirewall(h2, ofFirewalld, "systemctl start firewalld; firewall-cmd --state", "firewall-cmd --set-default-zone trusted")
 	h4.waitHealthy(3)
 	f.collectFromAllHosts()
 	h3.forwardToSyslog()
@@ -86,12 +91,24 @@ func bootWithFirewalls(t *testing.T, names ...string) *fleet {
 func (m *machine) loadRules(pattern, flags string) {
 	m.t.Helper()
 	ofFirewall := regexp.MustCompile(pattern)
-	for _, c := range pages.Commands(m.t, "docs/2-install/firewall.md") {
+	for _, c := range pages.Commands(m.t, firewallPage) {
 		if ofFirewall.MatchString(c.Text) {
-			_, err := m.typing("/root", strings.Replace(c.Text, " > ", " "+flags+" > ", 1))
+			out, err := m.typing("/root", strings.Replace(c.Text, " > ", " "+flags+" > ", 1))
+			m.t.Log(out)
 			m.must(err)
 		}
 	}
+}
+
+// loadNftables saves the manual's unit, and types its commands for nftables.
+func (m *machine) loadNftables(flags string) {
+	m.t.Helper()
+	for _, block := range pages.Blocks(pages.Read(m.t, firewallPage)) {
+		if block.Language == "ini" {
+			m.put("/etc/systemd/system/suffrage-firewall.service", block.Text)
+		}
+	}
+	m.loadRules(ofNftables, flags)
 }
 
 // dropAllOtherPorts adds an owner's table that has only the printed accept lines. So a port that they lack fails the test.

@@ -189,6 +189,9 @@ func TestK3sOneLineAHost(t *testing.T) {
 	if len(first.Next) != 2 {
 		t.Fatalf("lines for the other servers: %q", first.Next)
 	}
+	if rules := h1.enter("sudo suffrage host firewall"); !strings.Contains(rules, h2.address) || strings.Contains(rules, "Warning") {
+		t.Error("the firewall rules lack a server that has not joined")
+	}
 	// Without its files h1 is like any other server with an API server.
 	hint(t, h1.refused(`unshare -m sh -c 'for d in /etc/suffrage /var/lib/suffrage /var/lib/private; do mount -t tmpfs none $d; done; suffrage init'`), "has a fleet already")
 	join(h2, first.Next[0])

@@ -64,20 +64,55 @@ func HasFleet(ctx context.Context, admin *rest.Config, namespace string) (bool, 
 	return false, err
 }
 
+// addressedNode is the part of a Node that has its addresses.
+type addressedNode struct {
+	Status struct {
+		Addresses []struct{ Type, Address string }
+	}
+}
+
+// internalIP returns the first internal address, or "".
+func (n addressedNode) internalIP() string {
+	for _, a := range n.Status.Addresses {
+		if a.Type == "InternalIP" {
+			return a.Address
+		}
+	}
+	return ""
+}
+
 // NodeIP returns the first internal address of a Node, or "".
 func NodeIP(ctx context.Context, cfg *rest.Config, name string) (string, error) {
-	var node struct {
-		Status struct {
-			Addresses []struct{ Type, Address string }
-		}
-	}
+	var node addressedNode
 	err := get(ctx, cfg, "/api/v1/nodes/"+name, "", &node)
-	for _, a := range node.Status.Addresses {
-		if a.Type == "InternalIP" {
-			return a.Address, err
+	return node.internalIP(), err
+}
+
+// ServerIPs returns the first internal address of each Node that runs etcd or an API server, also if it is down.
+// A kubelet cannot give its own Node these roles.
+func ServerIPs(ctx context.Context, cfg *rest.Config) (all []string, err error) {
+	c, err := raw(cfg)
+	if err != nil {
+		return nil, err
+	}
+	defer c.Close()
+	for _, role := range []string{"etcd", "control-plane"} { // a selector has no "or"
+		body, err := c.Verb("GET").AbsPath("/api/v1/nodes").Param("labelSelector", "node-role.kubernetes.io/"+role).
+			SetHeader("Accept", "application/json").Do(ctx).Raw()
+		if err != nil {
+			return nil, c.Failed("list Nodes", err, "")
+		}
+		var nodes struct{ Items []addressedNode }
+		if err := json.Unmarshal(body, &nodes); err != nil {
+			return nil, err
+		}
+		for _, node := range nodes.Items {
+			if ip := node.internalIP(); ip != "" && !slices.Contains(all, ip) {
+				all = append(all, ip)
+			}
 		}
 	}
-	return "", err
+	return all, nil
 }
 
 // ForgetEmbeddedEtcd takes K3s's etcd off all Nodes, and off the records of its snapshots. Without that etcd

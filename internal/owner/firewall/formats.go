@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"net/netip"
+	"slices"
 	"strings"
 
 	"suffrage/internal/base/text"
@@ -27,17 +28,22 @@ func Describe(w io.Writer, rules []Rule) {
 func joinNetworks(networks []netip.Prefix) string {
 	var texts []string
 	for _, network := range networks {
-		if network.IsSingleIP() {
-			texts = append(texts, network.Addr().String())
-		} else {
-			texts = append(texts, network.String())
-		}
+		texts = append(texts, formatNetwork(network))
 	}
 	return strings.Join(texts, ", ")
 }
 
+func formatNetwork(network netip.Prefix) string {
+	if network.IsSingleIP() {
+		return network.Addr().String()
+	}
+	return network.String()
+}
+
 const nftablesHead = `# Load this file with nft -f. It replaces the table "suffrage" in one step.
 # If a table of your own drops these ports, copy the accept lines into it.
+# Do not enable nftables.service for it: that flushes the rules of K3s and
+# Docker. docs/2-install/firewall.md has a unit that loads only this file.
 table inet suffrage
 delete table inet suffrage
 table inet suffrage {
@@ -72,28 +78,62 @@ func writeNftables(w io.Writer, rules []Rule) {
 	fmt.Fprint(w, "\t}\n}\n")
 }
 
-// ufwHead deletes the last rule first, so that no deny rule is ever left without the allow rules before it.
-const ufwHead = `# Run this file with sh, as root. It replaces the rules with the comment "suffrage".
+// ufwHead begins a script that never takes a port from a host that needs it, wherever it is interrupted.
+//
+// ufw keeps one rule for each source and port. Adding a second one overwrites the first in its place, even if that is
+// the owner's. Prepending skips it instead.
+const ufwHead = `# Run this file with sh, as root. It replaces the rules with the comment
+# "suffrage". It changes no other rule, and does not enable ufw.
 set -e
-ufw show added | sed -n "s/^ufw \(.*\) comment 'suffrage'$/\1/p" | tac | xargs -r -L 1 ufw delete
+added=$(ufw show added)
+wanted=
+
+earlier() {
+	printf '%s\n' "$added" | sed -n "s/^ufw \($1 .*\) comment 'suffrage'$/\1/p"
+}
+allow() {
+	ufw prepend allow "$@" comment suffrage
+	wanted="$wanted,allow $*,"
+}
+delete_unwanted() {
+	earlier "$1" | while read -r rule; do
+		case $wanted in *",$rule,"*) ;; *) ufw delete $rule ;; esac
+	done
+}
+deny_others() {
+	if printf '%s\n' "$added" | grep -v " comment 'suffrage'$" |
+		grep -E "^ufw [a-z]+( log| log-all)? $1( |$)"; then
+		echo "This rule of yours stays, and decides who else reaches $1."
+	else
+		ufw deny "$1" comment suffrage
+	fi
+}
+
+# An earlier deny rule may stand before an allow rule.
+delete_unwanted deny
 `
 
 func writeUfw(w io.Writer, rules []Rule) {
-	fmt.Fprint(w, ufwHead)
+	fmt.Fprintf(w, "%s", ufwHead)
 	for _, r := range rules {
 		fmt.Fprintf(w, "\n# %s\n", r.Purpose)
 		for _, from := range r.From {
-			fmt.Fprintf(w, "ufw allow from %s to any port %d proto %s comment suffrage\n", from, r.Port, r.Protocol)
+			// As "ufw show added" prints it, because delete_unwanted compares the two.
+			fmt.Fprintf(w, "allow from %s to any port %d proto %s\n", formatNetwork(from), r.Port, r.Protocol)
 		}
 		if r.DropOthers {
-			fmt.Fprintf(w, "ufw deny %d/%s comment suffrage\n", r.Port, r.Protocol)
+			fmt.Fprintf(w, "deny_others %d/%s\n", r.Port, r.Protocol)
 		}
+	}
+	if !slices.ContainsFunc(rules, func(r Rule) bool { return r.incomplete }) {
+		fmt.Fprint(w, "\ndelete_unwanted allow\n")
 	}
 }
 
 // firewalldHead begins a policy. It applies before all zones, whereas a zone would take the hosts out of the owner's.
 const firewalldHead = `<?xml version="1.0" encoding="utf-8"?>
-<!-- Save this file as /etc/firewalld/policies/suffrage.xml, and reload firewalld. -->
+<!-- Save this file as /etc/firewalld/policies/suffrage.xml, and reload
+     firewalld. A reload drops each rule that is not permanent. -->
 <policy target="CONTINUE" priority="-100">
   <ingress-zone name="ANY"/>
   <egress-zone name="HOST"/>

@@ -14,6 +14,7 @@ import (
 
 	"suffrage/internal/base/config"
 	"suffrage/internal/base/identity"
+	"suffrage/internal/fleet"
 	"suffrage/internal/fleet/settings"
 	"suffrage/internal/owner/hostcheck"
 )
@@ -27,8 +28,12 @@ type Rule struct {
 	Purpose string `json:"purpose"`
 	// From are the networks that may connect. A single address has the prefix /32 or /128.
 	From []netip.Prefix `json:"from"`
-	// DropOthers is false for a port that pods or other programs need too. Your own rules then decide about the others.
+	// DropOthers is false for a port that pods or other programs need too, and for etcd's ports while K3s's servers are
+	// unknown. Your own rules then decide about the others.
 	DropOthers bool `json:"drop_others"`
+
+	// incomplete is set if From may lack a K3s server. The script for ufw then deletes no earlier allow rule.
+	incomplete bool
 }
 
 // Guests are addresses or networks that are not on the host list.
@@ -44,15 +49,24 @@ const k3sEtcdClientPort, k3sEtcdPeerPort, mdnsPort = 2379, 2380, 5353
 
 // Read returns the rules of the host with this settings file, sorted by port. A standby gets the rules of a voter,
 // because a vote and the CA can come to it at any time.
-func Read(ctx context.Context, path string, guests Guests) ([]Rule, error) {
+func Read(ctx context.Context, path string, guests Guests, progress fleet.Progress) ([]Rule, error) {
 	s, _, roster, err := settings.LoadHost(path)
 	if err != nil {
 		return nil, err
 	}
-	return listRules(s, roster, guests, func() (uint16, error) { return hostcheck.APIServerPort(ctx, s, roster) })
+	stop := progress.IfSlow("Waiting for the list of servers")
+	servers, serversErr := findServers(ctx, s)
+	stop()
+	if serversErr != nil {
+		progress.Printf("Warning: %s cannot list K3s's servers: %v. So these rules close etcd's ports for nobody, "+
+			"and may not open them to a server that has not joined. Print them again when K3s answers.", s.Host, serversErr)
+	}
+	guests.Hosts = slices.Concat(guests.Hosts, servers)
+	return listRules(s, roster, guests, serversErr == nil, func() (uint16, error) { return hostcheck.APIServerPort(ctx, s, roster) })
 }
 
-func listRules(s settings.Settings, roster *identity.Roster, guests Guests, findAPIPort func() (uint16, error)) ([]Rule, error) {
+func listRules(s settings.Settings, roster *identity.Roster, guests Guests, knowsServers bool,
+	findAPIPort func() (uint16, error)) ([]Rule, error) {
 	hosts, clients, err := listSources(roster, guests)
 	if err != nil {
 		return nil, config.Invalid(err)
@@ -97,6 +111,12 @@ func listRules(s settings.Settings, roster *identity.Roster, guests Guests, find
 	if s.Authority.Announce {
 		rules = append(rules, Rule{Port: mdnsPort, Protocol: "udp", Purpose: "authority.announce", From: hosts})
 	}
+	for i, r := range rules {
+		if !knowsServers && (r.Port == k3sEtcdClientPort || r.Port == k3sEtcdPeerPort) {
+			rules[i].DropOthers = false
+		}
+		rules[i].incomplete = !knowsServers
+	}
 	slices.SortStableFunc(rules, func(a, b Rule) int { return cmp.Compare(a.Port, b.Port) })
 	return slices.CompactFunc(rules, func(a, b Rule) bool { return a.Port == b.Port && a.Protocol == b.Protocol }), nil
 }
@@ -126,7 +146,7 @@ func parseNetworks(texts []string) (distinct []netip.Prefix, err error) {
 		if !network.IsValid() || network.Addr().Is4In6() {
 			return nil, fmt.Errorf("%.60q is no IP address or network: write it like 192.168.50.14 or 192.168.50.0/24", text)
 		}
-		if network.Bits() == 0 { // ufw would replace such a rule by the one that drops all others
+		if network.Bits() == 0 { // ufw takes such a rule and the one that drops all others for the same
 			return nil, fmt.Errorf("%s would open the ports to everybody: name a smaller network", network)
 		}
 		all = append(all, network.Masked())

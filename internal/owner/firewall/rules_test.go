@@ -14,7 +14,7 @@ import (
 	"suffrage/internal/fleet/settings"
 )
 
-// TestFirewall in mesh-tests/systemd loads the rules into the three real firewalls.
+// TestFirewall and TestFirewallBesideOwnRules in mesh-tests/systemd load the rules into the three real firewalls.
 
 func TestPortsFollowTheSettings(t *testing.T) {
 	const hosts = " 10.0.0.1, 10.0.0.4"
@@ -34,7 +34,7 @@ func TestPortsFollowTheSettings(t *testing.T) {
 			t.Fatal(err)
 		}
 		guests := Guests{Hosts: []string{"10.0.0.4"}, Clients: []string{"10.42.0.0/16"}}
-		rules, err := listRules(s, roster, guests, func() (uint16, error) { return 6443, nil })
+		rules, err := listRules(s, roster, guests, true, func() (uint16, error) { return 6443, nil })
 		var got []string
 		for _, r := range rules {
 			who := map[bool]string{true: "only", false: "also"}[r.DropOthers]
