@@ -8,7 +8,6 @@ import (
 	"errors"
 	"log/slog"
 	"path/filepath"
-	"sync"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -31,8 +30,8 @@ import (
 	"suffrage/internal/service/agent"
 	"suffrage/internal/service/fleetlock"
 	"suffrage/membership"
-	"suffrage/membership/etcd"
 	"suffrage/membership/host"
+	"suffrage/membership/kube"
 )
 
 // RunAgent measures this host and carries out orders until the context ends.
@@ -179,7 +178,7 @@ func openOperation(ctx context.Context, s settings.Settings) (*membership.Operat
 	return open, err
 }
 
-// openOperationAndMark also reads etcd's mark of the incoming host.
+// openOperationAndMark also reads the mark of the incoming host, from etcd and from its Node.
 func openOperationAndMark(ctx context.Context, s settings.Settings) (open *membership.Operation, incoming membership.Mark, err error) {
 	f, err := fleet.New(s.Refreshed(), nil, nil, nil)
 	if err != nil {
@@ -188,16 +187,13 @@ func openOperationAndMark(ctx context.Context, s settings.Settings) (open *membe
 	defer f.Close()
 	ctx, cancel := f.Limit(ctx)
 	defer cancel()
-	var marks map[string]membership.Mark
-	var marksErr error
-	var reading sync.WaitGroup
-	reading.Go(func() { marks, marksErr = etcd.Marks(ctx, f.KV) })
+	readMarks := fleet.Begin(func() (kube.Look, error) { return fleet.ReadMarks(ctx, f.KV, f.Nodes) })
 	open, _, err = f.Lease.Open(ctx)
-	reading.Wait()
+	look, marksErr := readMarks()
 	if err != nil || open == nil {
 		return nil, incoming, err
 	}
-	return open, marks[open.In], marksErr
+	return open, look.Marks[open.In], marksErr
 }
 
 // heldSnapshots are those of the open operation: they are not pruned.

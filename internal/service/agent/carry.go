@@ -26,14 +26,14 @@ func (a *Agent) serveK3sBundle(w http.ResponseWriter, req *http.Request) {
 	}
 	op, mark, err := a.o.OpenOperation(req.Context())
 	if err != nil {
-		http.Error(w, clip("it cannot read the journal: "+err.Error()), http.StatusServiceUnavailable)
+		http.Error(w, clip("it cannot read the journal or the marks: "+err.Error()), http.StatusServiceUnavailable)
 		return
 	}
 	refusal := ""
 	switch {
 	case op == nil || op.In != caller || op.ID != req.URL.Query().Get("operation") || op.TurnedBack != "":
 		refusal = "the journal does not say that this operation gives " + caller + " a vote"
-	case mark.Eligible != nil && !mark.Eligible.Value: // any host can write a journal in Kubernetes, but not this mark
+	case mark.Eligible != nil && !mark.Eligible.Value: // any host can write a journal in Kubernetes, but not a mark in etcd
 		refusal = fmt.Sprintf("%s is marked ineligible: to allow it a vote, run %s",
 			caller, advice.Sudo("suffrage host eligible %s", caller).On(a.o.Host))
 	}
