@@ -39,7 +39,7 @@ func startWebUI(ctx context.Context, group *errgroup.Group, f *fleet.Client, o p
 		o.Log.Error("the web UI is not served through Tailscale; fix this, and restart the controller", "err", err)
 	}
 	if onTailnet != nil {
-		handler := page.NewForTailnet(o, c.Tailscale, func(ctx context.Context, address netip.Addr) (tailnet.Caller, error) {
+		handler := page.NewForTailnet(o, c.Tailscale, f.Roster, func(ctx context.Context, address netip.Addr) (tailnet.Caller, error) {
 			ctx, cancel := f.Limit(ctx)
 			defer cancel()
 			return f.Agents.Whois(ctx, f.Settings.Host, address)

@@ -50,7 +50,7 @@ func TestHistoryShowsEachCaller(t *testing.T) {
 	a.must(err)
 
 	ben := []string{"ben@example.com"}
-	gate := page.NewForTailnet(a.options, settings.Tailscale{Operators: ben}, func(context.Context, netip.Addr) (tailnet.Caller, error) {
+	gate := page.NewForTailnet(a.options, settings.Tailscale{Operators: ben}, a.client.Roster, func(context.Context, netip.Addr) (tailnet.Caller, error) {
 		return tailnet.Caller{Device: "laptop", Names: ben}, nil
 	})
 	sendAsBen := func(method, path string, form io.Reader) string {

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"suffrage/internal/base/config"
+	"suffrage/internal/base/identity"
 	"suffrage/internal/fleet/settings"
 	"suffrage/internal/host/tailnet"
 	"suffrage/membership/etcd"
@@ -51,15 +52,16 @@ type WhoisFunc func(context.Context, netip.Addr) (tailnet.Caller, error)
 type tailnetGate struct {
 	Options
 	access                   settings.Tailscale
+	roster                   func() *identity.Roster
 	whois                    WhoisFunc
 	forViewers, forOperators http.Handler
 }
 
 // NewForTailnet is New for the Tailscale address. Only operators reach o.Owner.
-func NewForTailnet(o Options, access settings.Tailscale, whois WhoisFunc) http.Handler {
+func NewForTailnet(o Options, access settings.Tailscale, roster func() *identity.Roster, whois WhoisFunc) http.Handler {
 	readOnly := o
 	readOnly.Owner = nil
-	return &tailnetGate{Options: o, access: access, whois: whois, forViewers: New(readOnly), forOperators: New(o)}
+	return &tailnetGate{Options: o, access: access, roster: roster, whois: whois, forViewers: New(readOnly), forOperators: New(o)}
 }
 
 // ServeHTTP asks for each request, so a device that loses its tag also loses its open connections.
@@ -108,7 +110,22 @@ func (g *tailnetGate) identifyCaller(r *http.Request) (none tailnet.Caller, err 
 	if len(caller.Names) == 0 {
 		return none, fmt.Errorf("tailscaled does not know %s: call from a device of the tailnet", remote.Addr())
 	}
+	// tailscaled names the person who has registered the host, but the caller can be any pod there.
+	if host := g.findHost(remote.Addr(), caller.Device); host != "" && !caller.IsTagged() {
+		return none, fmt.Errorf("%s is a host of the fleet, so a call from it proves no person: use another device, or ssh -L", host)
+	}
 	return caller, nil
+}
+
+// findHost returns the host of the fleet that a device is, or "". It also compares names, because the host list may
+// have another address of that host, such as the one on its LAN.
+func (g *tailnetGate) findHost(address netip.Addr, device string) string {
+	for _, h := range g.roster().Hosts() {
+		if name, _, _ := strings.Cut(h.Name, "."); h.Address == address.Unmap() || name == device {
+			return h.Name
+		}
+	}
+	return ""
 }
 
 // forbid answers 403, and frees the connection for a listed caller.

@@ -5,11 +5,13 @@ import (
 	"errors"
 	"log/slog"
 	"net/http"
+	"net/http/httptest"
 	"net/netip"
 	"slices"
 	"strings"
 	"testing"
 
+	"suffrage/internal/base/identity"
 	"suffrage/internal/daemon/page"
 	"suffrage/internal/daemon/page/pagetest"
 	"suffrage/internal/fleet/settings"
@@ -22,6 +24,7 @@ func TestTailnetAdmitsOnlyListedCallers(t *testing.T) {
 	h := page.NewForTailnet(
 		page.Options{Source: &pagetest.Source{}, History: &page.History{}, Host: "h1", Owner: o, Log: slog.New(slog.DiscardHandler)},
 		settings.Tailscale{Listen: "100.64.0.1:7403", Viewers: []string{"tag:wall"}, Operators: []string{"ben@example.com"}},
+		func() *identity.Roster { return nil },
 		func(context.Context, netip.Addr) (tailnet.Caller, error) {
 			return tailnet.Caller{Device: "laptop", Names: names}, whoisErr
 		})
@@ -55,5 +58,46 @@ func TestTailnetAdmitsOnlyListedCallers(t *testing.T) {
 	}
 	if want := "pause|ben@example.com, through the page on h1 from laptop|why not"; !slices.Equal(o.done, []string{want}) {
 		t.Errorf("done: %q", o.done)
+	}
+}
+
+func TestHostOfTheFleetProvesNoPerson(t *testing.T) {
+	var hosts []identity.RosterHost
+	for name, address := range map[string]string{"h2": "100.64.0.2", "h3.home.example": "192.168.50.13"} {
+		key, err := identity.GenerateKey()
+		if err != nil {
+			t.Fatal(err)
+		}
+		hosts = append(hosts, identity.RosterHost{Name: name, Address: netip.MustParseAddr(address), Fingerprint: key.Fingerprint()})
+	}
+	roster, err := identity.NewRoster(hosts)
+	if err != nil {
+		t.Fatal(err)
+	}
+	const ben = "ben@example.com"
+	for _, tt := range []struct {
+		address, device, name string
+		want                  int
+	}{
+		{"100.64.0.9", "laptop", ben, 200},
+		{"100.64.0.2", "attic", ben, 403},
+		{"100.64.0.3", "h3", ben, 403},
+		{"100.64.0.2", "h2", "tag:ci", 200}, // the owner has listed the device itself
+	} {
+		h := page.NewForTailnet(
+			page.Options{Source: &pagetest.Source{}, History: &page.History{}, Host: "h1", Owner: &owner{}},
+			settings.Tailscale{Operators: []string{ben, "tag:ci"}},
+			func() *identity.Roster { return roster },
+			func(context.Context, netip.Addr) (tailnet.Caller, error) {
+				return tailnet.Caller{Device: tt.device, Names: []string{tt.name}}, nil
+			})
+		for _, path := range []string{"/v1/fleet", "/owner?verb=pause"} {
+			w, r := httptest.NewRecorder(), httptest.NewRequest("GET", "http://h1"+path, nil)
+			r.RemoteAddr = tt.address + ":5000"
+			h.ServeHTTP(w, r)
+			if w.Code != tt.want || strings.Contains(w.Body.String(), "proves no person") != (tt.want == 403) {
+				t.Errorf("%v: %s: %d %s", tt, path, w.Code, w.Body)
+			}
+		}
 	}
 }

@@ -36,6 +36,9 @@ type Caller struct {
 	Names []string `json:"names"`
 }
 
+// IsTagged reports whether the names are tags, and not a person's login.
+func (c Caller) IsTagged() bool { return len(c.Names) > 0 && strings.HasPrefix(c.Names[0], "tag:") }
+
 // ListedAs returns the caller's first name that is in the list, or "".
 func (c Caller) ListedAs(list []string) string {
 	for _, name := range c.Names {
