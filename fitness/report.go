@@ -106,6 +106,8 @@ type Facts struct {
 type BackupFacts struct {
 	// HasKey: the host has a public key to encrypt bundles for.
 	HasKey bool `json:"has_key"`
+	// Keys is a digest of all its public keys. Older agents do not say.
+	Keys string `json:"keys,omitempty"`
 	// Sent is when it saved the newest snapshot that has a copy elsewhere. Places are where.
 	Sent   int64    `json:"sent,omitempty"`
 	Places []string `json:"places,omitempty"`

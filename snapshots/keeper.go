@@ -23,7 +23,9 @@ type Keeper struct {
 	Schedule Schedule
 	// Save takes one snapshot; usually Routine.Run.
 	Save func(context.Context) error
-	Log  *slog.Logger
+	// Due reports whether a snapshot is needed before its time. It is asked once a minute, and may be nil.
+	Due func(context.Context) bool
+	Log *slog.Logger
 
 	mu     sync.Mutex
 	next   time.Time
@@ -53,6 +55,9 @@ func (k *Keeper) Run(ctx context.Context) error {
 		k.tell(next, false)
 		if err := sleepUntil(ctx, next); err != nil {
 			return err
+		}
+		if failed == 0 && k.Due != nil && time.Now().Before(next) && k.Due(ctx) {
+			next = time.Now()
 		}
 		// A clock that was set back makes an earlier time the next one.
 		if now := time.Now(); now.Before(next) {

@@ -9,6 +9,7 @@ import (
 	"math"
 	"slices"
 	"strings"
+	"sync/atomic"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -22,6 +23,7 @@ import (
 	"suffrage/internal/service/agent"
 	"suffrage/internal/service/backup"
 	"suffrage/membership/etcd"
+	"suffrage/membership/host"
 	"suffrage/snapshots"
 )
 
@@ -48,11 +50,13 @@ func newBackups(s settings.Settings, key *identity.Key, first *identity.Roster, 
 	if len(s.Etcd.Endpoints) == 0 {
 		return server, nil, backup.RegisterMetrics(reg, server.Facts)
 	}
+	var newest atomic.Pointer[identity.Roster]
+	newest.Store(first)
 	b := backupHost{s: s, log: log, roster: func() *identity.Roster { // the agent lives longer than a roster
 		if roster, err := s.HostList().Load(); err == nil {
-			return roster
+			newest.Store(roster)
 		}
-		return first
+		return newest.Load()
 	}}
 	b.agents = agent.NewClient(key, b.roster)
 	routine := snapshots.Routine{
@@ -61,7 +65,10 @@ func newBackups(s settings.Settings, key *identity.Key, first *identity.Roster, 
 	}
 	server.Worker = backup.NewWorker(backup.Options{
 		Host: s.Host, Dir: s.Snapshots.Dir, Keep: s.Snapshots.Keep, Rate: backupRate, Log: log,
-		Save: routine.Save, HasKey: b.hasKey, Seal: b.seal, Places: b.places, Sent: b.noteSent,
+		Save: routine.Save, Keys: b.keys, Seal: b.seal, Places: b.places, Sent: b.noteSent,
+		StaysOn: func(ctx context.Context, name string) bool {
+			return backup.Peer{Agents: b.agents, Host: name}.StaysOn(ctx)
+		},
 		Drill: func(ctx context.Context, dir, path string) error {
 			_, err := snapshots.DrillIn(ctx, dir, path, snapshots.ScratchCommand)
 			return err
@@ -73,13 +80,25 @@ func newBackups(s settings.Settings, key *identity.Key, first *identity.Roster, 
 	if err := config.Under("etcd", s.Etcd.Validate()); err != nil {
 		return server, nil, config.Invalid(err)
 	}
-	return server, &snapshots.Keeper{Host: s.Host, Schedule: s.Snapshots.Schedule(), Save: server.Worker.Scheduled, Log: log}, nil
+	due := func(ctx context.Context) bool {
+		return host.Fenced(s.Data) == nil && server.Worker.LacksSnapshot(ctx) && b.noOperation(ctx)
+	}
+	return server, &snapshots.Keeper{Host: s.Host, Schedule: s.Snapshots.Schedule(), Save: server.Worker.Scheduled, Due: due, Log: log}, nil
 }
 
-// hasKey is also true if the keys cannot be read, so that the backup fails and says why.
-func (b backupHost) hasKey() bool {
+// keys also reports a key if the file cannot be read, so that the backup fails and says why.
+func (b backupHost) keys() (digest string, hasKey bool) {
 	keys, err := backupfile.ChangeRecipients(b.s, nil, nil)
-	return b.s.Distro().MovesVotes && (len(keys) > 0 || err != nil)
+	if err == nil {
+		digest = keys.Digest()
+	}
+	return digest, b.s.Distro().MovesVotes && (len(keys) > 0 || err != nil)
+}
+
+// noOperation reports whether etcd says that none is open. A snapshot and its proof would disturb the soak.
+func (b backupHost) noOperation(ctx context.Context) bool {
+	open, err := openOperation(ctx, b.s)
+	return err == nil && open == nil
 }
 
 // source is this host's voter. Votes move and keys do not. So a host with a key and no vote takes another
@@ -96,7 +115,7 @@ func (b backupHost) source(ctx context.Context) (snapshots.Source, error) {
 			return src, fmt.Errorf("%w, and reaches no voter", snapshots.ErrNoVote) // a standby may be away
 		}
 	}
-	if !errors.Is(err, snapshots.ErrNoVote) || !b.hasKey() {
+	if _, hasKey := b.keys(); !errors.Is(err, snapshots.ErrNoVote) || !hasKey {
 		return src, err
 	}
 	var other *snapshots.Source
@@ -116,10 +135,10 @@ func (b backupHost) source(ctx context.Context) (snapshots.Source, error) {
 	return *other, nil
 }
 
-func (b backupHost) makesBackups(ctx context.Context, host string) bool {
+func (b backupHost) makesBackups(ctx context.Context, name string) bool {
 	ctx, cancel := b.s.WithHostTimeout(ctx)
 	defer cancel()
-	r, err := b.agents.Pull(ctx, host, math.MaxUint64) // no samples
+	r, err := b.agents.Pull(ctx, name, math.MaxUint64) // no samples
 	return err == nil && r.Facts.Backup != nil && r.Facts.Backup.HasKey
 }
 

@@ -21,6 +21,8 @@ func TestFirstHostSwappedOut(t *testing.T) {
 	}
 	f := quickFleet(t, "h1", "h2", "h3", "h4", "h5", "h6")
 	h1, h2, h4, h5 := f.hosts["h1"], f.hosts["h2"], f.hosts["h4"], f.hosts["h5"]
+	// With a schedule h4 could send its first backup to h1, and fail to prove it when h1 is off.
+	h4.enter("echo 'snapshots: {at: []}' >> /etc/suffrage/suffrage.yaml")
 	h1.enter(hint(t, h4.enter(hint(t, h1.enter("sudo suffrage host invite"), joinLine)), `sudo suffrage host eligible h4`))
 	h1.enter("sudo suffrage snapshot key --new > /root/backup.key")
 	h4.receive(h1.inside("/root/backup.key"), "backup.key")

@@ -18,7 +18,10 @@ import (
 // newGoNames has the exported names outside internal that the last release lacks. The next release promises them, so
 // each needs a reason: which other program uses it? The key is the name as the failing test prints it. The entry
 // of a new package or type covers all that is in it.
-var newGoNames = map[string]string{}
+var newGoNames = map[string]string{
+	"fitness.BackupFacts.Keys": "readers of a report see which hosts still use a removed backup key",
+	"snapshots.Keeper.Due":     "the agent's first backup does not wait for the schedule, and the guards still see it",
+}
 
 // Programs that import the released packages still compile. Keyed literals are included. No exported name is
 // newer than the last release, unless newGoNames has it.

@@ -10,6 +10,8 @@
 //   - It runs in the agent, and needs no further privilege. So a scheduled bundle lacks the CA's key, which only
 //     root can read. A restore makes a new CA anyway.
 //   - A copy counts only after it was read back and had the SHA-256 of what was sent.
+//   - A host without a backup does not wait for the schedule. Each minute it checks that its copies are still on
+//     hosts of the fleet, and sends the newest one again if that is gone.
 //   - A copy is removed only when as many newer ones count as are to be kept. Hosts and the bucket count
 //     separately. The order is that of sending, so a wrong clock removes nothing.
 //   - The Worker removes only what it has a receipt for, and writes the receipt before it sends.

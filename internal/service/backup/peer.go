@@ -7,7 +7,9 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"math"
 	"net/http"
+	"slices"
 	"time"
 
 	"suffrage/fitness"
@@ -45,6 +47,23 @@ func (p Peer) reach(ctx context.Context) error {
 	defer cancel()
 	_, err := p.List(ctx)
 	return err
+}
+
+// StaysOn reports whether the host answers, and does not look like a laptop.
+func (p Peer) StaysOn(ctx context.Context) bool {
+	ctx, cancel := rtt.WithTimeout(ctx, reachTime, rtt.Connect+rtt.Request)
+	defer cancel()
+	r, err := p.Agents.Pull(ctx, p.Host, math.MaxUint64) // no samples
+	return err == nil && staysOn(r)
+}
+
+// longAbsence is longer than a reboot.
+const longAbsence = 15 * time.Minute
+
+// staysOn judges by the link, and by the absences of the last two days.
+func staysOn(r fitness.Report) bool {
+	wasAway := slices.ContainsFunc(r.Absences, func(a fitness.Absence) bool { return a.To.Sub(a.From) > longAbsence })
+	return !wasAway && r.Facts.Link.Class != fitness.Wifi && r.Facts.Link.Class != fitness.Cellular
 }
 
 // Remove deletes a copy of this host's.

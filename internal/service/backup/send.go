@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"iter"
 	"os"
 	"slices"
 	"time"
@@ -40,9 +41,9 @@ func (w *Worker) send(ctx context.Context, places []Place) error {
 			continue
 		}
 		var errs []error
-		for _, p := range places {
-			if IsURL(p.Name) != bucket || ctx.Err() != nil {
-				continue
+		for p := range w.candidates(ctx, places, bucket) {
+			if ctx.Err() != nil {
+				break
 			}
 			var err error
 			if file == nil {
@@ -64,6 +65,24 @@ func (w *Worker) send(ctx context.Context, places []Place) error {
 		w.Sent(ctx, *w.state.Snapshot)
 	}
 	return errors.Join(append(failed, ctx.Err())...)
+}
+
+// candidates yields the buckets, or the hosts with those first that stay on. It asks about a host only when the
+// earlier ones have failed, because a silent one costs a timeout.
+func (w *Worker) candidates(ctx context.Context, places []Place, bucket bool) iter.Seq[Place] {
+	return func(yield func(Place) bool) {
+		var last []Place
+		for _, p := range places {
+			switch {
+			case IsURL(p.Name) != bucket:
+			case !bucket && !w.StaysOn(ctx, p.Name):
+				last = append(last, p)
+			case !yield(p):
+				return
+			}
+		}
+		slices.Values(last)(yield)
+	}
 }
 
 // seal writes the bundle to a file without a name, so a crash leaves nothing.
@@ -109,12 +128,8 @@ func (w *Worker) sendTo(ctx context.Context, p Place, file *os.File, sealed rece
 	return nil
 }
 
-// prune removes expired copies. What it cannot remove now it tries again next time. If all places are known,
-// it forgets the copies in others.
-func (w *Worker) prune(ctx context.Context, places []Place, allKnown bool) {
-	if allKnown {
-		w.state.Copies = slices.DeleteFunc(w.state.Copies, func(r receipt) bool { return find(places, r.Place) == nil })
-	}
+// prune removes expired copies. What it cannot remove now it tries again next time.
+func (w *Worker) prune(ctx context.Context, places []Place) {
 	failed := map[string]bool{}
 	for _, r := range w.state.expired(w.Keep, keepInBucket(places)) {
 		p := find(places, r.Place)

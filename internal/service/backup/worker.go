@@ -24,6 +24,8 @@ const (
 	firstRetry, longestRetry = 5 * time.Minute, 6 * time.Hour
 	// keyInterval is the time between two looks for a key.
 	keyInterval = 10 * time.Second
+	// holderInterval is the time between two checks that the other hosts still have their copies.
+	holderInterval = time.Minute
 	// reuseFor is how long Now repeats a failed backup with the same snapshot. A new one for each attempt
 	// would push the older ones out.
 	reuseFor = time.Hour
@@ -47,13 +49,15 @@ type Options struct {
 	Rate int
 	// Save takes a verified snapshot. snapshots.ErrNoVote means that none is due from this host.
 	Save func(context.Context) (snapshots.Saved, error)
-	// HasKey reports whether the owner has given this host a public key. Without one nothing is sent.
-	HasKey func() bool
+	// Keys reports whether the owner has given this host a public key, and a digest of all. Without one nothing is sent.
+	Keys func() (digest string, hasKey bool)
 	// Seal writes the encrypted bundle.
 	Seal func(context.Context, snapshots.Saved, io.Writer) error
 	// Places returns the other hosts in the order to try them, and the bucket. With an error it returns
-	// those that it knows.
+	// only the hosts.
 	Places func() ([]Place, error)
+	// StaysOn reports whether a host is likely to be there when its copy is needed. Other hosts are tried last.
+	StaysOn func(ctx context.Context, host string) bool
 	// Sent hears of a bundle that has got a copy, unless its voter had no quorum.
 	Sent func(context.Context, snapshots.Saved)
 	// Drill starts etcd from a snapshot, with its datastore in dir.
@@ -64,32 +68,65 @@ type Options struct {
 // Worker backs up one host's snapshots.
 type Worker struct {
 	Options
-	next   *time.Timer // the next attempt
-	hasKey atomic.Bool
-	facts  atomic.Pointer[fitness.BackupFacts]
+	next  *time.Timer            // the next attempt
+	keys  atomic.Pointer[string] // their digest, or nil without a key
+	facts atomic.Pointer[fitness.BackupFacts]
 
-	mu    sync.Mutex // held for a whole attempt
-	state state
-	wait  time.Duration // after the next failure
+	saving sync.Mutex // the directory takes one save at a time
+
+	busy   chan struct{} // a lock, held for a whole attempt
+	state  state
+	wait   time.Duration // after the next failure
+	lacked bool          // LacksSnapshot has found nothing to send
 }
 
 // NewWorker loads the receipts, and removes what an interrupted proof left.
 func NewWorker(o Options) *Worker {
-	w := &Worker{Options: o, next: time.NewTimer(firstRetry), wait: firstRetry}
+	w := &Worker{Options: o, next: time.NewTimer(firstRetry), busy: make(chan struct{}, 1), wait: firstRetry}
 	var err error
 	if w.state, err = loadState(o.Dir); err != nil {
 		o.Log.Warn("backup receipts unreadable: earlier copies stay until you delete them", "file", stateFile(o.Dir), "err", err)
 	}
 	_ = os.RemoveAll(w.scratchDir()) // the next proof tries again
-	w.hasKey.Store(o.HasKey())
+	w.hasKey()
 	w.publish()
 	return w
+}
+
+// lock waits for a running attempt. It reports false if the context ends first.
+func (w *Worker) lock(ctx context.Context) bool {
+	select {
+	case w.busy <- struct{}{}:
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
+
+func (w *Worker) unlock() { <-w.busy }
+
+// hasKey reads the keys, and notes them for Facts.
+func (w *Worker) hasKey() bool {
+	digest, has := w.Keys()
+	if has {
+		w.keys.Store(&digest)
+	} else {
+		w.keys.Store(nil)
+	}
+	return has
+}
+
+func (w *Worker) save(ctx context.Context) (snapshots.Saved, error) {
+	w.saving.Lock()
+	defer w.saving.Unlock()
+	return w.Save(ctx)
 }
 
 // Facts returns nil if there is nothing to report. It never waits.
 func (w *Worker) Facts() *fitness.BackupFacts {
 	f := *w.facts.Load()
-	if f.HasKey = w.hasKey.Load(); f.HasKey {
+	if digest := w.keys.Load(); digest != nil {
+		f.HasKey, f.Keys = true, *digest
 		return &f
 	}
 	if f.Failed != "" {
@@ -115,18 +152,17 @@ func (w *Worker) publish() {
 
 // Scheduled saves a snapshot, and has Run send it.
 func (w *Worker) Scheduled(ctx context.Context) error {
-	saved, err := w.Save(ctx)
-	if ctx.Err() != nil {
+	saved, err := w.save(ctx)
+	if ctx.Err() != nil || !w.lock(ctx) {
 		return err
 	}
-	w.mu.Lock()
-	defer w.mu.Unlock()
+	defer w.unlock()
 	w.record(saved, err)
 	w.retryIn(0)
 	return err
 }
 
-// retryIn has Run make its next attempt after a wait. The caller holds mu.
+// retryIn has Run make its next attempt after a wait. The caller holds the lock.
 func (w *Worker) retryIn(wait time.Duration) {
 	w.wait = firstRetry
 	w.next.Reset(wait)
@@ -136,7 +172,7 @@ func (w *Worker) retryIn(wait time.Duration) {
 func (w *Worker) record(saved snapshots.Saved, err error) {
 	s := &w.state
 	switch s.NotSaved = ""; {
-	case errors.Is(err, snapshots.ErrNoVote), err == nil && !w.HasKey():
+	case errors.Is(err, snapshots.ErrNoVote), err == nil && !w.hasKey():
 		s.Snapshot, s.Failed = nil, ""
 	case err != nil:
 		s.NotSaved = describe(fmt.Errorf("no snapshot was saved: %w", err))
@@ -160,39 +196,47 @@ func describe(err error) string {
 
 // Run sends and proves until the context ends. It retries what has failed or was interrupted.
 func (w *Worker) Run(ctx context.Context) error {
-	keys := time.NewTicker(keyInterval)
+	keys, holders := time.NewTicker(keyInterval), time.NewTicker(holderInterval)
 	defer keys.Stop()
+	defer holders.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
 		case <-keys.C:
-			w.hasKey.Store(w.HasKey())
-		case <-w.next.C:
-			w.mu.Lock()
-			if !w.attempt(ctx, false) {
-				w.next.Reset(w.wait)
-				w.wait = min(4*w.wait, longestRetry)
+			w.hasKey()
+		case <-holders.C:
+			if w.lock(ctx) {
+				w.replaceLostCopy(ctx)
+				w.unlock()
 			}
-			w.mu.Unlock()
+		case <-w.next.C:
+			if w.lock(ctx) {
+				if !w.attempt(ctx, false) {
+					w.next.Reset(w.wait)
+					w.wait = min(4*w.wait, longestRetry)
+				}
+				w.unlock()
+			}
 		}
 	}
 }
 
-// Now saves, sends and proves. The facts say whether that has failed. An error means that nothing was tried.
+// Now saves, sends and proves, after a running attempt has ended. The facts say whether that has failed. An error
+// means that nothing was tried.
 func (w *Worker) Now(ctx context.Context) (*fitness.BackupFacts, error) {
-	if !w.mu.TryLock() {
-		return nil, advice.Errorf("%s is making a backup already: wait, then run: %s", w.Host, advice.Run("suffrage status"))
+	if !w.lock(ctx) {
+		return nil, ctx.Err()
 	}
-	defer w.mu.Unlock()
+	defer w.unlock()
 	s := &w.state
-	if w.hasKey.Store(w.HasKey()); !w.hasKey.Load() && s.NotSaved == "" {
+	if !w.hasKey() && s.NotSaved == "" {
 		s.Snapshot, s.Failed = nil, ""
 		w.commit()
 		return nil, advice.Errorf("%s has no public key to encrypt a bundle for. To make one: %s", w.Host, advice.Sudo("suffrage snapshot key --new"))
 	}
 	if s.Failed == "" || s.NotSaved != "" || s.Snapshot == nil || s.Snapshot.NoQuorum || time.Since(s.Snapshot.Time).Abs() > reuseFor {
-		saved, err := w.Save(ctx)
+		saved, err := w.save(ctx)
 		if ctx.Err() != nil {
 			return nil, ctx.Err()
 		}
@@ -209,7 +253,7 @@ func (w *Worker) Now(ctx context.Context) (*fitness.BackupFacts, error) {
 // attempt does what is still to do for the newest snapshot, and reports whether nothing is left.
 func (w *Worker) attempt(ctx context.Context, prove bool) (done bool) {
 	defer w.commit()
-	if !w.HasKey() {
+	if !w.hasKey() {
 		w.state.Snapshot, w.state.Failed = nil, ""
 		return true
 	}
@@ -222,9 +266,9 @@ func (w *Worker) attempt(ctx context.Context, prove bool) (done bool) {
 	}
 	began := time.Now()
 	places, err := w.Places()
-	known := err == nil
+	w.forgetLostCopies(ctx, places, err == nil)
 	err = errors.Join(err, w.send(ctx, places), w.prove(ctx, places, began, prove))
-	w.prune(ctx, places, known)
+	w.prune(ctx, places)
 	switch {
 	case ctx.Err() != nil: // the next attempt will tell
 	case err != nil:

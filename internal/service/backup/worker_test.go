@@ -15,6 +15,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"suffrage/fitness"
 	"suffrage/snapshots"
 )
 
@@ -64,7 +65,12 @@ func (s *shelf) Remove(_ context.Context, name string) error {
 	return s.before("remove done")
 }
 
-func (s *shelf) List(context.Context) ([]snapshots.File, error) { return nil, errors.ErrUnsupported }
+func (s *shelf) List(context.Context) (files []snapshots.File, err error) {
+	for name := range s.files {
+		files = append(files, snapshots.File{Path: name})
+	}
+	return files, s.before("list")
+}
 
 func (s *shelf) names() []string { return slices.Sorted(maps.Keys(s.files)) }
 
@@ -79,6 +85,8 @@ type lab struct {
 	saves, drills              int
 	saveErr, sealErr, drillErr error
 	keyless                    bool
+	left                       []string // the places that are gone
+	laptops                    []string
 	size                       int64
 }
 
@@ -89,18 +97,22 @@ func newLab(t *testing.T) *lab {
 	}
 	l.Worker = NewWorker(Options{
 		Host: "h1", Dir: t.TempDir(), Keep: keep, Log: slog.New(slog.DiscardHandler),
-		HasKey: func() bool { return !l.keyless },
+		Keys: func() (string, bool) { return "digest", !l.keyless },
 		Save: func(context.Context) (snapshots.Saved, error) {
 			l.saves++
-			return snapshots.Saved{Time: time.Now().Truncate(time.Second), Host: "h1", Facts: snapshots.Facts{Size: l.size, Content: snapshots.Content{Revision: int64(l.saves)}}}, l.saveErr
+			return snapshots.Saved{Time: time.Now().Truncate(time.Second), Host: "h1", Path: l.Dir, Facts: snapshots.Facts{Size: l.size, Content: snapshots.Content{Revision: int64(l.saves)}}}, l.saveErr
 		},
 		Seal: func(_ context.Context, s snapshots.Saved, w io.Writer) error {
 			_, err := fmt.Fprint(w, "bundle ", s.Revision)
 			return errors.Join(err, l.sealErr)
 		},
-		Places: func() ([]Place, error) { return []Place{{"h2", l.h2}, {"h3", l.h3}, {bucketURL, l.bucket}}, nil },
-		Sent:   func(context.Context, snapshots.Saved) {},
-		Drill:  func(context.Context, string, string) error { l.drills++; return l.drillErr },
+		Places: func() ([]Place, error) {
+			all := []Place{{"h2", l.h2}, {"h3", l.h3}, {bucketURL, l.bucket}}
+			return slices.DeleteFunc(all, func(p Place) bool { return slices.Contains(l.left, p.Name) }), nil
+		},
+		StaysOn: func(_ context.Context, host string) bool { return !slices.Contains(l.laptops, host) },
+		Sent:    func(context.Context, snapshots.Saved) {},
+		Drill:   func(context.Context, string, string) error { l.drills++; return l.drillErr },
 	})
 	return l
 }
@@ -201,6 +213,37 @@ func TestAnotherHostStandsIn(t *testing.T) {
 	})
 }
 
+func TestLaptopIsTriedLast(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLab(t)
+		l.laptops = []string{"h2"}
+		l.pass(0.5)
+		l.wantBackup("h3 stays on", 1, "h3", bucketURL)
+		l.h3.before = fails
+		l.pass(0.5)
+		l.wantBackup("only the laptop takes it", 2, "h2", bucketURL)
+	})
+}
+
+func TestStaysOn(t *testing.T) {
+	for _, c := range []struct {
+		link   fitness.LinkClass
+		absent time.Duration
+		want   bool
+	}{
+		{fitness.Wired, 3 * time.Minute, true}, // a reboot
+		{fitness.Virtual, 0, true},
+		{fitness.Wired, 8 * time.Hour, false}, // a laptop in its dock
+		{fitness.Wifi, 0, false},
+		{fitness.Cellular, 0, false},
+	} {
+		r := fitness.Report{Facts: fitness.Facts{Link: fitness.Link{Class: c.link}}, Absences: []fitness.Absence{{To: time.Time{}.Add(c.absent)}}}
+		if got := staysOn(r); got != c.want {
+			t.Errorf("%s, absent for %v: got %t", c.link, c.absent, got)
+		}
+	}
+}
+
 func TestProofFindsDamage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t)
@@ -260,7 +303,10 @@ func TestCrashAtEveryCall(t *testing.T) {
 			l.pass(1.5)
 			var disk []byte
 			calls := 0
-			l.h2.before = func(string) error {
+			l.h2.before = func(call string) error {
+				if call == "list" { // it changes nothing, and comes each minute
+					return nil
+				}
 				if calls++; calls == at {
 					disk, _ = os.ReadFile(stateFile(l.Dir))
 				}

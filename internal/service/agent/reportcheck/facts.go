@@ -88,7 +88,7 @@ func factsProblem(f *fitness.Facts, now int64) string {
 		if len(b.Places) > MaxPeers {
 			return fmt.Sprintf("its backup is in %d places", len(b.Places))
 		}
-		texts = append(append(texts, b.Failed), b.Places...)
+		texts = append(append(texts, b.Failed, b.Keys), b.Places...)
 	}
 	if f.Renewal != nil {
 		texts = append(texts, f.Renewal.Failed)
