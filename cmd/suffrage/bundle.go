@@ -31,6 +31,9 @@ func newSnapshotKeyCmd() *cobra.Command {
 Without a flag this lists them. They never enter etcd, so add them on each voter.
 A host with a key sends each scheduled snapshot away as a bundle.
 
+--remove changes only this host, so run it on every host that has the key.
+suffrage status names the hosts whose keys differ.
+
 --new makes a key pair, keeps the public key and prints the private one, once.
 Store that outside the fleet: without it no bundle can be restored. To keep it
 off the hosts altogether, run age-keygen elsewhere and use --add.
@@ -61,6 +64,10 @@ or not root.`,
 			}
 			keys.Public = append([]string{}, all...) // never null
 			return printResult(c, keys, func(w io.Writer) {
+				if len(remove) > 0 { // scripts read the keys from stdout
+					defer fmt.Fprintf(c.ErrOrStderr(), "This changed only %s. Remove the key on the other hosts too, or a new\nvoter inherits it. To see whose keys differ: %s\n",
+						s.Host, advice.Run("suffrage status"))
+				}
 				switch {
 				case fresh:
 					fmt.Fprintf(w, "# public key: %s\n%s\n", public, keys.Private)

@@ -4,7 +4,6 @@ import (
 	"slices"
 	"time"
 
-	"suffrage/fitness"
 	"suffrage/internal/base/advice"
 	"suffrage/membership"
 )
@@ -103,7 +102,7 @@ func (r Round) find() Findings {
 	}
 	f.addVoters(r, service)
 	f.addHosts(in)
-	f.addStoppedBackups(r)
+	f.addMissingBackup(r)
 	if in.View.Error == "" {
 		f.addWaits(r, service)
 		f.addNews(r)
@@ -161,25 +160,6 @@ func (f *Findings) addHosts(in membership.Inputs) {
 			addProblem(f, RenewalFailed, h.Name, title, "It is valid until "+expires.Format(time.DateOnly)+".",
 				advice.Textf("to see how to renew it: %s", advice.Run("suffrage status")))
 		}
-	}
-}
-
-// addStoppedBackups covers the case in which no host reports a failure, because those with a key are gone.
-func (f *Findings) addStoppedBackups(r Round) {
-	if r.BackupSent == nil || slices.ContainsFunc(f.Problems, func(p Notice) bool { return p.Kind == BackupFailed }) {
-		f.silent = append(f.silent, "") // the key of this problem
-		return
-	}
-	newest := *r.BackupSent
-	for _, h := range r.Inputs.View.Hosts {
-		if b := h.Facts.Backup; h.Reachable && b != nil && b.Sent > newest.UnixMicro() {
-			newest = time.UnixMicro(b.Sent)
-		}
-	}
-	if !r.BackupSent.IsZero() && r.Inputs.Now.Sub(newest) > fitness.BackupOverdue {
-		addProblem(f, BackupFailed, "", "backups have stopped", "The last scheduled one is from "+newest.UTC().Format(time.DateOnly)+".",
-			advice.Textf("on a voter, see whether it has a key: %s; then: %s",
-				advice.Sudo("suffrage snapshot key").There(), advice.Sudo("suffrage snapshot backup")))
 	}
 }
 

@@ -22,7 +22,12 @@ func healthyRound() Round {
 	for i := range r.Inputs.View.Hosts {
 		r.Inputs.View.Hosts[i].Reachable = true
 	}
+	r.Inputs.View.Hosts[3].Facts.Backup = backupAt("h2")
 	return r
+}
+
+func backupAt(places ...string) *fitness.BackupFacts {
+	return &fitness.BackupFacts{HasKey: true, Sent: minute(-60).UnixMicro(), Places: places}
 }
 
 func TestFindings(t *testing.T) {
@@ -96,12 +101,24 @@ func TestFindings(t *testing.T) {
 			r.BackupSent, v.Hosts[3].Reachable = new(minute(-3*24*60)), false
 		}, []string{"BackupFailed||sudo suffrage snapshot key; then"}},
 		"etcd missed the newest backup": {func(r *Round, v *view) {
-			r.BackupSent, v.Hosts[0].Facts.Backup = new(minute(-3*24*60)), &fitness.BackupFacts{Sent: minute(-60).UnixMicro()}
+			r.BackupSent, v.Hosts[0].Facts.Backup = new(minute(-3*24*60)), backupAt("h2")
 		}, nil},
 		"a failure explains an old backup": {func(r *Round, v *view) {
 			r.BackupSent, v.Hosts[0].Facts.Backup = new(minute(-3*24*60)), &fitness.BackupFacts{Failed: "no room"}
 		}, []string{"BackupFailed|h1|on h1"}},
-		"no scheduled backups": {func(r *Round, _ *view) { r.BackupSent = new(time.Time) }, nil},
+		"no scheduled backups": {func(r *Round, v *view) {
+			r.BackupSent, v.Hosts[3].Facts.Backup = new(time.Time), &fitness.BackupFacts{HasKey: true}
+		}, nil},
+		"the holder of the only backup has left": {func(_ *Round, v *view) { v.Hosts[3].Facts.Backup = backupAt("h9") },
+			[]string{"BackupFailed||sudo suffrage snapshot backup"}},
+		"the bucket has it too": {func(_ *Round, v *view) { v.Hosts[3].Facts.Backup = backupAt("h9", "https://s3.test/b") }, nil},
+		"its sender has left": {func(_ *Round, v *view) { v.Hosts[3].Facts.Backup = nil },
+			[]string{"BackupFailed||sudo suffrage snapshot key"}},
+		"its sender sleeps": {func(_ *Round, v *view) { v.Hosts[3].Reachable = false }, nil},
+		"a key, a schedule and no backup, seen from a K3s agent": {func(r *Round, v *view) {
+			r.BackupSent, v.Hosts[3].Facts.Backup = nil, &fitness.BackupFacts{HasKey: true}
+			v.Hosts[3].Facts.ScheduledSnapshot = &fitness.ScheduledSnapshot{}
+		}, []string{"BackupFailed||sudo suffrage snapshot backup"}},
 		"operations": {func(r *Round, _ *view) {
 			ended(r, membership.Operation{Out: "h3", In: "h4", Outcome: membership.Completed}, -70)
 			ended(r, membership.Operation{Regrade: "h1", To: fitness.EtcdOnly, Outcome: membership.Completed}, -3)

@@ -1,14 +1,17 @@
 package view
 
 import (
+	"cmp"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
 	"suffrage/fitness"
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/text"
+	"suffrage/internal/rules/event"
 	"suffrage/membership"
 )
 
@@ -22,6 +25,10 @@ type Backup struct {
 	Proven time.Time `json:"proven,omitzero"`
 	// Failed is why its newest snapshot, copy or proof failed.
 	Failed string `json:"failed,omitempty"`
+	// Keys is a digest of its public keys. Older agents do not say.
+	Keys string `json:"keys,omitempty"`
+
+	expected bool // the owner relies on it
 }
 
 // provenOverdue is the age of the weekly proof from which status warns.
@@ -35,7 +42,7 @@ func NewBackup(host string, f fitness.BackupFacts) Backup {
 		}
 		return t
 	}
-	b := Backup{Host: host, Sent: at(f.Sent), Proven: at(f.Proven), Failed: text.Line(f.Failed)}
+	b := Backup{Host: host, Sent: at(f.Sent), Proven: at(f.Proven), Failed: text.Line(f.Failed), Keys: text.Line(f.Keys)}
 	for _, place := range f.Places {
 		b.Places = append(b.Places, text.Line(place))
 	}
@@ -44,10 +51,10 @@ func NewBackup(host string, f fitness.BackupFacts) Backup {
 
 // BackupsOf returns the backups of the hosts that answer.
 func BackupsOf(hosts []membership.Host) (all []Backup) {
-	for _, h := range hosts {
-		if h.Reachable && h.Facts.Backup != nil {
-			all = append(all, NewBackup(h.Name, *h.Facts.Backup))
-		}
+	for _, reported := range event.Backups(hosts) {
+		b := NewBackup(reported.Host, reported.BackupFacts)
+		b.expected = reported.Expected
+		all = append(all, b)
 	}
 	return all
 }
@@ -98,21 +105,51 @@ func BackupNotices(backups []Backup, now time.Time) (out []Notice) {
 			warn("→ To try again, run %s", advice.Sudo("suffrage snapshot backup").On(b.Host))
 		}
 	}
-	if !failed && !newest.Sent.IsZero() && (now.Sub(newest.Sent) > fitness.BackupOverdue || !newest.Proven.IsZero() && now.Sub(newest.Proven) > provenOverdue) {
-		warn("BACKUP OVERDUE: run %s", advice.Sudo("suffrage snapshot backup").On("a voter"))
+	switch backUp := advice.Sudo("suffrage snapshot backup").On("a voter"); {
+	case failed:
+	case newest.Sent.IsZero():
+		if slices.ContainsFunc(backups, func(b Backup) bool { return b.expected }) {
+			warn("NO BACKUP on another host: run %s", backUp)
+		}
+	case now.Sub(newest.Sent) > fitness.BackupOverdue || !newest.Proven.IsZero() && now.Sub(newest.Proven) > provenOverdue:
+		warn("BACKUP OVERDUE: run %s", backUp)
+	}
+	if same, others := splitByKeys(backups); others != nil {
+		warn("the backup keys on %s differ from those on %s. To compare them, run on each: %s",
+			strings.Join(others, ", "), strings.Join(same, ", "), advice.Sudo("suffrage snapshot key").There())
 	}
 	return out
+}
+
+// splitByKeys returns the hosts that have the same public keys as the first one, and the others. Those may still use a
+// key that the owner has removed.
+func splitByKeys(backups []Backup) (same, others []string) {
+	first := ""
+	for _, b := range backups {
+		switch first = cmp.Or(first, b.Keys); b.Keys {
+		case "":
+		case first:
+			same = append(same, b.Host)
+		default:
+			others = append(others, b.Host)
+		}
+	}
+	return same, others
 }
 
 func (s Status) printBackups(w io.Writer, now time.Time) {
 	for _, n := range BackupNotices(s.Backups, now) {
 		fmt.Fprintln(w, wrapOn(w, n.Text, ""))
 	}
-	if len(s.Backups) == 0 && s.Backup != nil && (s.Backup.Decrypted || !s.Backup.Sent.IsZero()) {
-		fmt.Fprintln(w, wrapOn(w, fmt.Sprintf("backups are not sent, because no host reports a key. Run %s",
-			advice.Sudo("suffrage snapshot key --add age1…").On("each voter")), ""))
+	if s.hasLostKey() {
+		fmt.Fprintln(w, wrapOn(w, fmt.Sprintf("backups are not sent, because no host reports a key. Run %s", addBackupKey.On("each voter")), ""))
 	}
-	if !hasStep(s.Setup, stepBackupKey) { // the key comes first
+	if !s.needsFirstKey() && !s.omitsReminder { // the key comes first
 		printBackupReminder(w, s.Backup)
 	}
+}
+
+// hasLostKey reports whether the fleet had a backup key in use, and no host reports one now.
+func (s Status) hasLostKey() bool {
+	return len(s.Backups) == 0 && s.Backup != nil && (s.Backup.Decrypted || !s.Backup.Sent.IsZero())
 }

@@ -2,12 +2,14 @@ package view
 
 import (
 	"encoding/json"
+	"fmt"
 	"math"
 	"strings"
 	"testing"
 	"time"
 
 	"suffrage/fitness"
+	"suffrage/membership"
 	"suffrage/membership/etcd"
 )
 
@@ -32,6 +34,52 @@ func TestBackupLines(t *testing.T) {
 		}
 		if _, err := json.Marshal(backups); err != nil {
 			t.Error(err)
+		}
+	}
+}
+
+func TestStatusNamesNoHolderThatLeft(t *testing.T) {
+	now := time.Unix(1e9, 0)
+	sent := func(hours time.Duration, places ...string) fitness.Facts {
+		return fitness.Facts{Backup: &fitness.BackupFacts{HasKey: true, Sent: now.Add(-hours * time.Hour).UnixMicro(), Places: places}}
+	}
+	key := &fitness.BackupFacts{HasKey: true}
+	const none = "NO BACKUP on another host: run on a voter: sudo suffrage snapshot backup"
+	for _, c := range []struct {
+		why    string
+		h1, h2 fitness.Facts
+		want   string
+	}{
+		{"the only holder has left", sent(1, "h9"), fitness.Facts{}, none},
+		{"the bucket is left", sent(1, "h9", "https://s3.test/b"), fitness.Facts{}, "backup: 1 h old, not proven yet; h1 sent it to https://s3.test/b"},
+		{"an older backup is left", sent(1, "h9"), sent(5, "h1"), "backup: 5 h old, not proven yet; h2 sent it to h1"},
+		{"the agent has forgotten the copy", fitness.Facts{Backup: key, ScheduledSnapshot: &fitness.ScheduledSnapshot{}}, fitness.Facts{}, none},
+		{"without a schedule the owner saves bundles as files", fitness.Facts{Backup: key}, fitness.Facts{}, ""},
+	} {
+		var b strings.Builder
+		hosts := []membership.Host{{Name: "h1", Reachable: true, Facts: c.h1}, {Name: "h2", Reachable: true, Facts: c.h2}}
+		Status{Backups: BackupsOf(hosts)}.printBackups(&b, now)
+		if got := strings.TrimSpace(b.String()); got != c.want {
+			t.Errorf("%s:\ngot  %q\nwant %q", c.why, got, c.want)
+		}
+	}
+}
+
+func TestStatusNamesHostsWithOtherKeys(t *testing.T) {
+	for keys, want := range map[string]string{
+		"new,old,old,": "the backup keys on h2, h3 differ from those on h1. To compare them, run on each: sudo suffrage snapshot key",
+		",new,old,new": "the backup keys on h3 differ from those on h2, h4. To compare them, run on each: sudo suffrage snapshot key",
+		"new,,new,new": "", // the agent of h2 is older
+	} {
+		var hosts []membership.Host
+		for i, digest := range strings.Split(keys, ",") {
+			facts := fitness.Facts{Backup: &fitness.BackupFacts{HasKey: true, Keys: digest}}
+			hosts = append(hosts, membership.Host{Name: fmt.Sprint("h", i+1), Reachable: true, Facts: facts})
+		}
+		var b strings.Builder
+		Status{Backups: BackupsOf(hosts)}.printBackups(&b, time.Now())
+		if got := strings.Join(strings.Fields(b.String()), " "); got != want {
+			t.Errorf("%s:\ngot  %q\nwant %q", keys, got, want)
 		}
 	}
 }

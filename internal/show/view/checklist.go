@@ -4,7 +4,10 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
+	"unicode/utf8"
 
+	"suffrage/fitness"
 	"suffrage/internal/base/advice"
 	"suffrage/internal/fleet"
 	"suffrage/membership"
@@ -16,6 +19,9 @@ type SetupStep struct {
 	Step string `json:"step"`
 	// Command does it.
 	Command string `json:"command"`
+	// Hosts are the voters that lack the backup key or a URL, and need the command. They are absent if the owner has
+	// set it on no host yet.
+	Hosts []string `json:"hosts,omitempty"`
 }
 
 const (
@@ -32,6 +38,11 @@ var stepTitles = map[string]string{
 	stepNotifications: "get notifications",
 }
 
+var (
+	addBackupKey = advice.Sudo("suffrage snapshot key --add age1…")
+	setNotifyURL = advice.Sudo("suffrage config set --local notify -")
+)
+
 // Secrets says what the owner has given to a host, or to any host of a fleet.
 type Secrets struct{ BackupKey, NotifyURL bool }
 
@@ -45,7 +56,7 @@ func OpenSteps(p membership.Policy, hosts []membership.Host, has Secrets) (open 
 	}
 	add := func(isOpen bool, step string, command advice.Command) {
 		if isOpen {
-			open = append(open, SetupStep{step, command.String()})
+			open = append(open, SetupStep{Step: step, Command: command.String()})
 		}
 	}
 	// Where somebody else runs etcd, no vote moves, and that owner has other backups.
@@ -53,16 +64,16 @@ func OpenSteps(p membership.Policy, hosts []membership.Host, has Secrets) (open 
 	add(movesVotes && known && len(unmarked) > 0, stepMarks, advice.Sudo("suffrage host eligible %s", unmarked))
 	add(movesVotes && known && p.Placement == "", stepPlacement, membership.BestAdvice(p.Mode).As(advice.Root))
 	add(movesVotes && !has.BackupKey, stepBackupKey, advice.Sudo("suffrage snapshot key --new"))
-	add(!has.NotifyURL, stepNotifications, advice.Sudo("suffrage config set --local notify -"))
+	add(!has.NotifyURL, stepNotifications, setNotifyURL)
 	return open
 }
 
-// SetSetup adds the open steps, from what status has read anyway. Call it after Backup is set. This host's
-// own secrets count at once, although its agent takes some seconds to report them.
+// SetSetup adds the open steps, from what status has read anyway. Call it after Backup is set. A secret's step is done
+// when every voter has it. This host's own secrets count at once, although its agent takes some seconds to report them.
 //
 // There are no steps in a fleet that init did not make, or on a K3s agent, where the commands would fail. There are
 // none either while the owner has more urgent things to read, or while a silent voter may have the secrets.
-func (s *Status) SetSetup(l fleet.State, has Secrets) {
+func (s *Status) SetSetup(l fleet.State, own Secrets) {
 	hosts := l.Inputs.View.Hosts
 	silent := func(h HostStatus) bool { return !h.Agent && h.Role != "standby" }
 	serves := s.Quorum.State == membership.ServiceSafe || s.Quorum.State == membership.ServiceEdge
@@ -70,24 +81,45 @@ func (s *Status) SetSetup(l fleet.State, has Secrets) {
 		s.Decision.Operation != nil || s.OtherCluster != nil {
 		return
 	}
-	has.BackupKey = has.BackupKey || !s.Backup.At.IsZero() // the owner has made one, and printBackups says if it is lost
-	for _, h := range hosts {
-		if h.Reachable {
-			has.BackupKey = has.BackupKey || h.Facts.Backup != nil && h.Facts.Backup.HasKey
-			has.NotifyURL = has.NotifyURL || !h.Facts.LacksNotifyURL
+	hasKey, withoutKey := s.findSecret(l.Inputs.View, own.BackupKey, func(f fitness.Facts) bool { return f.Backup != nil && f.Backup.HasKey })
+	hasURL, withoutURL := s.findSecret(l.Inputs.View, own.NotifyURL, func(f fitness.Facts) bool { return !f.LacksNotifyURL })
+	hasKey = hasKey || !s.Backup.At.IsZero() // the owner has made one, and must not make another
+	s.Setup = OpenSteps(l.Inputs.Policy, hosts, Secrets{BackupKey: hasKey, NotifyURL: hasURL})
+	if hasKey && len(withoutKey) > 0 && l.Inputs.Policy.Distro().MovesVotes {
+		s.Setup = append(s.Setup, SetupStep{stepBackupKey, addBackupKey.There().String(), withoutKey})
+	}
+	if hasURL && len(withoutURL) > 0 {
+		s.Setup = append(s.Setup, SetupStep{stepNotifications, setNotifyURL.There().String(), withoutURL})
+	}
+}
+
+// findSecret reports whether any host has a secret, and names the voters that lack it.
+func (s Status) findSecret(v membership.View, here bool, reports func(fitness.Facts) bool) (exists bool, lacking []string) {
+	for _, h := range v.Hosts {
+		switch role := v.Role(h.Name); {
+		case h.Name == s.Host && here, h.Reachable && reports(h.Facts):
+			exists = true
+		case role == "leader" || role == "voter":
+			lacking = append(lacking, h.Name)
 		}
 	}
-	s.Setup = OpenSteps(l.Inputs.Policy, hosts, has)
+	return exists || here, lacking
+}
+
+// needsFirstKey reports whether the owner has yet to make a backup key.
+func (s Status) needsFirstKey() bool {
+	return slices.ContainsFunc(s.Setup, func(step SetupStep) bool { return step.Step == stepBackupKey && step.Hosts == nil })
 }
 
 func hasStep(steps []SetupStep, step string) bool {
 	return slices.ContainsFunc(steps, func(s SetupStep) bool { return s.Step == step })
 }
 
-// printSetup leaves out a step if the decision has shown its command, with the gain.
+// printSetup leaves out a step if the decision or the line about backups has shown its command.
 func (s Status) printSetup(w io.Writer) {
 	printChecklist(w, "To finish the set-up:", slices.DeleteFunc(slices.Clone(s.Setup), func(step SetupStep) bool {
-		return step.Step == stepPlacement && s.Decision.WithBest != nil || step.Step == stepMarks && s.Decision.NeedsMarks()
+		return step.Step == stepPlacement && s.Decision.WithBest != nil || step.Step == stepMarks && s.Decision.NeedsMarks() ||
+			step.Step == stepBackupKey && s.hasLostKey()
 	}))
 }
 
@@ -112,6 +144,17 @@ func printChecklist(w io.Writer, heading string, steps []SetupStep) {
 		fmt.Fprintf(w, "\n%s\n", heading)
 	}
 	for _, s := range steps {
-		fmt.Fprintf(w, "  %-22s %s\n", stepTitles[s.Step]+":", s.Command)
+		title := stepTitles[s.Step]
+		if s.Step == stepBackupKey && s.Hosts != nil {
+			title = "add the backup key"
+		}
+		line := fmt.Sprintf("  %-22s", title+":")
+		if s.Hosts != nil {
+			line += " on " + strings.Join(s.Hosts, ", ") + ":"
+			if utf8.RuneCountInString(line+" "+s.Command) > 80 {
+				line += fmt.Sprintf("\n  %22s", "")
+			}
+		}
+		fmt.Fprintln(w, line, s.Command)
 	}
 }

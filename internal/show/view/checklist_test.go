@@ -2,6 +2,7 @@ package view
 
 import (
 	"bytes"
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -23,12 +24,20 @@ type newFleet struct {
 
 func (f *newFleet) status() (Status, string) {
 	l := fleet.State{Inputs: f.Inputs, Decision: membership.Decide(f.Inputs), Controller: &etcd.Leadership{Host: "h1"}}
-	s := NewStatus(settings.Settings{}, l)
+	s := NewStatus(settings.Settings{Host: "h1"}, l)
 	s.Backup = f.bundle
 	s.SetSetup(l, f.own)
 	var out bytes.Buffer
 	s.Print(&out)
 	return s, out.String()
+}
+
+// equip gives some hosts a backup key and a URL.
+func (f *newFleet) equip(hosts ...int) {
+	for _, i := range hosts {
+		facts := &f.View.Hosts[i].Facts
+		facts.Backup, facts.LacksNotifyURL = &fitness.BackupFacts{HasKey: true}, false
+	}
 }
 
 func afterInit(c pagetest.Fleet) *newFleet {
@@ -58,10 +67,15 @@ func TestOpenSteps(t *testing.T) {
 		{"a standby sleeps", pagetest.Fleet{Silent: "h4"}, func(*newFleet) {}, all},
 		{"pinned and ineligible are marks too", pagetest.Fleet{}, mark, "placement backup-key notifications"},
 		{"limits is a choice too", pagetest.Fleet{}, func(f *newFleet) { f.Policy.Placement = membership.PlaceByLimits }, "marks backup-key notifications"},
-		{"another host has a key", pagetest.Fleet{}, func(f *newFleet) { f.View.Hosts[1].Facts.Backup = &fitness.BackupFacts{HasKey: true} }, "marks placement notifications"},
-		{"a bundle was saved, so a key exists", pagetest.Fleet{}, func(f *newFleet) { f.bundle.At = f.Now }, "marks placement notifications"},
-		{"another host has a URL, or is too old to say", pagetest.Fleet{}, func(f *newFleet) { f.View.Hosts[1].Facts.LacksNotifyURL = false }, "marks placement backup-key"},
-		{"all is done, and no agent has noticed yet", pagetest.Fleet{}, func(f *newFleet) { mark(f); f.Policy.Placement, f.own = membership.PlaceBest, Secrets{true, true} }, ""},
+		{"one voter has both", pagetest.Fleet{}, func(f *newFleet) { f.equip(1) }, "marks placement backup-key[h1 h3] notifications[h1 h3]"},
+		{"only a standby has both", pagetest.Fleet{}, func(f *newFleet) { f.equip(3) }, "marks placement backup-key[h1 h2 h3] notifications[h1 h2 h3]"},
+		{"every voter has both", pagetest.Fleet{}, func(f *newFleet) { f.equip(0, 1, 2) }, "marks placement"},
+		{"a bundle was saved, so a key exists", pagetest.Fleet{}, func(f *newFleet) { f.bundle.At = f.Now }, "marks placement notifications backup-key[h1 h2 h3]"},
+		{"all is done, and this host's agent has not noticed yet", pagetest.Fleet{}, func(f *newFleet) {
+			mark(f)
+			f.equip(1, 2)
+			f.Policy.Placement, f.own = membership.PlaceBest, Secrets{true, true}
+		}, ""},
 		{"somebody else runs etcd", pagetest.Fleet{}, func(f *newFleet) { f.Policy.Flavour = membership.External }, "notifications"},
 		{"init did not make it", pagetest.Fleet{}, func(f *newFleet) { f.bundle = nil }, ""},
 		{"a voter is down", pagetest.Fleet{Down: "h3"}, func(*newFleet) {}, ""},
@@ -74,7 +88,7 @@ func TestOpenSteps(t *testing.T) {
 		s, text := f.status()
 		var got []string
 		for _, step := range s.Setup {
-			got = append(got, step.Step)
+			got = append(got, step.Step+strings.TrimSuffix(fmt.Sprint(step.Hosts), "[]"))
 		}
 		if strings.Join(got, " ") != c.want || strings.Contains(text, "set-up") != (c.want != "") {
 			t.Errorf("%s: open are %q, want %q:\n%s", c.why, got, c.want, text)
@@ -101,6 +115,30 @@ To finish the set-up:
 	f.bundle, f.own.BackupKey = &etcd.Bundle{}, true
 	if _, text := f.status(); !strings.Contains(text, "no backup yet") {
 		t.Errorf("with a key, the first backup is due:\n%s", text)
+	}
+}
+
+func TestStepsNameTheVotersThatLackASecret(t *testing.T) {
+	f := afterInit(pagetest.Fleet{})
+	f.equip(0)
+	const want = `
+  add the backup key:    on h2, h3: sudo suffrage snapshot key --add age1…
+  get notifications:     on h2, h3: sudo suffrage config set --local notify -
+`
+	if _, text := f.status(); !strings.HasSuffix(text, want) || strings.Contains(text, "--new") {
+		t.Errorf("it prints\n%s\nwant no second key, and at the end%s", text, want)
+	}
+}
+
+func TestStepWithLongNamesFits(t *testing.T) {
+	var out strings.Builder
+	printChecklist(&out, "", []SetupStep{{stepNotifications, setNotifyURL.String(), []string{"laptop-of-ada", "laptop-of-grace"}}})
+	const want = `
+  get notifications:     on laptop-of-ada, laptop-of-grace:
+                         sudo suffrage config set --local notify -
+`
+	if !strings.HasSuffix(out.String(), want) {
+		t.Errorf("it prints%s\nwant%s", &out, want)
 	}
 }
 

@@ -253,7 +253,7 @@ func (c *ConfigCheck) LeaveUnchecked(subject string, how advice.Command) {
 		c.HowToCheck = map[string]SetupStep{}
 	}
 	entry := subject + ": " + how.Plain()
-	c.NotChecked, c.HowToCheck[entry] = append(c.NotChecked, entry), SetupStep{subject, how.String()}
+	c.NotChecked, c.HowToCheck[entry] = append(c.NotChecked, entry), SetupStep{Step: subject, Command: how.String()}
 }
 
 // JoinCommand is what to type on a new host.

@@ -63,6 +63,8 @@ type Status struct {
 	outdated  []string // those of them that an alarm has made true
 	unjudged  bool     // no host runs an agent
 	measuring string   // how far the first samples are, empty once there are enough
+
+	omitsReminder bool // the screen has no room for the reminder to test a backup
 }
 
 // HostStatus is one host.

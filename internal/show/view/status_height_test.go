@@ -1,12 +1,14 @@
 package view
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"suffrage/fitness"
 	"suffrage/internal/daemon/page/pagetest"
 	"suffrage/internal/fleet/settings"
 	"suffrage/membership"
@@ -27,8 +29,9 @@ func TestStatusFitsOneScreen(t *testing.T) {
 					state.Authority.Missing[h.Name] = "its agent does not answer"
 				}
 			}
-			for done := range 16 {
-				marks, placement, key, url := done&1 != 0, done&2 != 0, done&4 != 0, done&8 != 0
+			for done := range 36 {
+				// The key and the URL are on no host, only on h1, or on all.
+				marks, placement, key, url := done&1 != 0, done&2 != 0, done/4%3, done/12
 				l := state
 				l.Inputs.View.Hosts = slices.Clone(l.Inputs.View.Hosts)
 				if placement {
@@ -36,18 +39,22 @@ func TestStatusFitsOneScreen(t *testing.T) {
 				}
 				for i := range l.Inputs.View.Hosts {
 					h := &l.Inputs.View.Hosts[i]
-					h.Facts.LacksNotifyURL = !url
+					has := func(secret int) bool { return secret == 2 || secret == 1 && i == 0 }
+					h.Facts.LacksNotifyURL = !has(url)
 					if !marks {
 						h.Mark = membership.Mark{}
 					}
-					if !key {
+					if !has(key) {
 						h.Facts.Backup = nil
+					} else {
+						facts := *cmp.Or(h.Facts.Backup, &fitness.BackupFacts{})
+						facts.HasKey, h.Facts.Backup = true, &facts
 					}
 				}
 				l.Decision = membership.Decide(l.Inputs)
 				s := NewStatus(settings.Settings{}, l)
 				s.Backup = &etcd.Bundle{}
-				if key {
+				if key > 0 {
 					s.Backup.At = l.Inputs.Now
 				}
 				s.SetSetup(l, Secrets{})

@@ -18,11 +18,13 @@ import (
 // Print writes whether etcd serves, what is wrong, the decision and the hosts, in this order.
 // If that makes it fit a terminal, it leaves out the blank lines, and then the write time with each leader.
 func (s Status) Print(w io.Writer) {
-	var whole, brief strings.Builder
+	var whole, brief, briefest strings.Builder
 	s.printParagraphs(&whole, !showsGain(s.Decision)) // one time for a write is enough
 	s.printParagraphs(&brief, false)
+	s.omitsReminder = true
+	s.printParagraphs(&briefest, false)
 	tighten := strings.NewReplacer("\n\n", "\n").Replace
-	layouts := []string{whole.String(), tighten(whole.String()), tighten(brief.String())}
+	layouts := []string{whole.String(), tighten(whole.String()), tighten(brief.String()), tighten(briefest.String())}
 	fitting := slices.IndexFunc(layouts, func(text string) bool { return countRows(text) <= screenHeight })
 	fmt.Fprint(w, layouts[max(fitting, 0)])
 }
