@@ -1,6 +1,8 @@
 package life
 
 import (
+	"cmp"
+	"fmt"
 	"regexp"
 	"slices"
 	"strings"
@@ -51,6 +53,55 @@ func (l *life) replaceLost(h *host, returns bool) {
 	if waitsForHost {
 		l.need(l.do(desk, line))
 	}
+}
+
+// backupReturns is the time in which a host notices that its copy is gone, and sends another.
+const backupReturns = 3 * time.Minute
+
+// replaceHolder leaves the backup key on one voter, and reinstalls the host that has its only backup. Without a
+// command there has to be a backup again.
+func (l *life) replaceHolder(args) {
+	sender := l.desk()
+	for _, h := range l.members() {
+		if h != sender {
+			l.need(l.do(h, "sudo suffrage snapshot key --remove "+l.publicKey))
+			h.equipped = false
+		}
+	}
+	printed := l.need(l.do(sender, "sudo suffrage snapshot backup")).printed
+	_, sentTo, _ := strings.Cut(printed, "sent it to")
+	switch holder := l.host(hostPattern.FindString(sentTo)); {
+	case holder == nil:
+		l.giveUp(adviceWorks, "snapshot backup names no holder: %s", lastLines(printed, 3))
+	case l.status.role(holder.Name()) == "voter":
+		l.replace(args{hosts: []*host{holder}, word: "reinstalled"})
+	default:
+		l.reinstallStandby(args{hosts: []*host{holder}})
+	}
+	if err := within(backupReturns, func() error { return l.checkBackup(sender) }); err != nil {
+		l.violate(nothingUnasked, "the only backup is gone: %v", err)
+	}
+	for _, h := range l.members() {
+		l.equip(h)
+	}
+}
+
+// checkBackup checks that the owner's key opens a bundle of the sender, on the host that status names.
+func (l *life) checkBackup(sender *host) error {
+	s, err1 := ask[status](sender, "status")
+	files, err2 := ask[[]struct{ Host, Place, Path string }](sender, "snapshot list")
+	if err := cmp.Or(err1, err2); err != nil {
+		return err
+	}
+	for _, b := range s.Backups {
+		for _, f := range files {
+			if b.Host == sender.Name() && f.Host == b.Host && slices.Contains(b.Places, f.Place) {
+				r := l.terminal(sender, "sudo suffrage snapshot verify "+f.Path+" --key - <<<"+l.privateKey, nil)
+				return failIf(!r.ok(), "%s cannot be read: %s", f.Path, lastLines(r.printed, 3))
+			}
+		}
+	}
+	return fmt.Errorf("status has the backups %+v, and the hosts have the files %+v", s.Backups, files)
 }
 
 var resetCALine = regexp.MustCompile(`sudo suffrage authority reset [0-9.:]+ \S+`)

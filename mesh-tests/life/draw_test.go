@@ -48,7 +48,7 @@ func TestDrawnPlans(t *testing.T) {
 
 func TestAReleaseGetsOnlyStepsThatItHas(t *testing.T) {
 	for release, lacks := range map[string]string{
-		firstRelease: "api, retry, import-s3, slow-voter, clock, weeks",
+		firstRelease: "api, retry, import-s3, replace-holder, slow-voter, clock, weeks",
 		"375f8003":   "slow-voter, clock, weeks",
 	} {
 		all := NewCoverage()

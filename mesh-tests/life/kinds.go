@@ -78,6 +78,7 @@ func init() {
 		{usage: "copy-ca", commands: "authority copies", traits: beside, run: (*life).copyCA},
 		{usage: "remove-dead VOTER", commands: "remove-dead", reports: 3, traits: major | alone, run: (*life).removeDead},
 		{usage: "replace VOTER returns|reinstalled", commands: "host replace", reports: 5, traits: major | alone, run: (*life).replace},
+		{usage: "replace-holder", commands: "host replace", traits: major | alone | recent, run: (*life).replaceHolder},
 		{usage: "reset-ca", commands: "authority reset", reports: 2, traits: major | alone | outage, run: (*life).resetCA},
 		{usage: "reset VOTER return|reinstalled", commands: "cluster reset", reports: 4, traits: major | alone | outage, run: (*life).reset,
 			effect: func(m *model, args []string) {

@@ -20,7 +20,11 @@ type status struct {
 	Authority  struct{ Host string }
 	Request    *struct{}
 	Downtime   *struct{ Host string }
-	Hosts      []struct {
+	Backups    []struct {
+		Host   string
+		Places []string
+	}
+	Hosts []struct {
 		Host, Role string
 		Agent      bool
 		Mark       struct{ Eligible, Pinned, Witness *struct{ Value bool } }
