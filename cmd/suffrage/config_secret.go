@@ -37,6 +37,9 @@ func changeSecrets(c *cobra.Command, change settings.Change, local bool) error {
 		if change.Set[secret.KeyNotify] != "" {
 			fmt.Fprintf(w, "Next: %s\n", advice.Sudo("suffrage notify test"))
 		}
+		if change.Set[secret.KeyHeartbeatURL] != "" {
+			fmt.Fprintln(w, "Set it on each voter. Your monitor should show a call within two minutes.")
+		}
 	})
 }
 

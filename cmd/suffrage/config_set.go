@@ -60,10 +60,10 @@ command also installs the permissions that the setting needs, and restarts the a
 and the controller, but not etcd. If it is interrupted, run it again. Reboots, the
 virtual IP and all else that gives power over a host can only be set this way.
 
-The secrets notify, s3_access_key, s3_secret_key, s3_session_token and s3_proxy
-need --local too. They go into secrets.yaml beside the host's key, and nothing
-restarts. Give - as the value: the command then asks for it or reads stdin, so
-it stays out of the shell's history.
+The secrets notify, heartbeat_url, s3_access_key, s3_secret_key, s3_session_token
+and s3_proxy need --local too. They go into secrets.yaml beside the host's key,
+and nothing restarts. Give - as the value: the command then asks for it or reads
+stdin, so it stays out of the shell's history.
 
 Write a list with commas, and a size as 512MiB or 4GiB.`,
 		Example: `  suffrage config set member.quota 4GiB --reason "the database grows"

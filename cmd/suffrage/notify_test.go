@@ -143,8 +143,12 @@ func TestNotifyCommands(t *testing.T) {
 	is(exitUsage, set, "config set notify URL")
 	is(exitUsage, "only the keys", "config set --local notify.urls URL")
 	is(exitUsage, "only the keys", "config set --local notify URL URL URL")
+	is(exitUsage, "sudo suffrage config set --local heartbeat_url -", "config set heartbeat_url URL")
 	if os.Geteuid() == 0 {
 		is(exitUsage, "URL 1: it names no service", "config set --local notify x-URL")
+		is(exitUsage, "begins with https://", "config set --local heartbeat_url -")
+		is(exitOK, "Set it on each voter", "config set --local heartbeat_url https://monitor.test/"+secretTopic)
+		is(exitOK, "secrets.yaml", "config unset --local heartbeat_url")
 		is(exitOK, `"notify": "[hidden]"`, "config set --local notify - -o json")
 	} else {
 		is(exitUsage, set, "config set --local notify URL")

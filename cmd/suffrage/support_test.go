@@ -57,6 +57,7 @@ func TestSupportHasNoSecret(t *testing.T) {
 		"HTTP login":       {"Authorization: Basic " + login, login},
 		"notification URL": {notify, "ntfy-password"},
 		"its topic":        {"POST https://ntfy.example/private-topic", "private-topic"},
+		"heartbeat URL":    {"GET /api/push/heartbeat-path", "heartbeat-path"},
 		"S3 access key":    {"unknown user s3-user-name", "s3-user-name"},
 		"S3 secret key":    {"wrong s3/pass+word", "s3/pass+word"},
 		"a comment":        {"", "in-a-comment"},
@@ -73,7 +74,7 @@ func TestSupportHasNoSecret(t *testing.T) {
 	must(err)
 	quick := strings.Replace(contentOf(t, o.settings), "timeout: 20s", "timeout: 2s # in-a-comment", 1)
 	must(errors.Join(
-		os.WriteFile(secret.File(s.Dir), []byte("notify: ['"+notify+"']\ns3_access_key: s3-user-name\ns3_secret_key: s3/pass+word\n"), 0o600),
+		os.WriteFile(secret.File(s.Dir), []byte("notify: ['"+notify+"']\nheartbeat_url: https://monitor.example/api/push/heartbeat-path\ns3_access_key: s3-user-name\ns3_secret_key: s3/pass+word\n"), 0o600),
 		os.WriteFile(filepath.Join(s.RecordsDir(), "1.inputs.json"), recorded, 0o600),
 		os.WriteFile(secret.File(other.Dir), []byte("s3_access_key: user-of-h2\ns3_secret_key: only-h2-knows\n"), 0o600),
 		os.WriteFile(filepath.Join(other.RecordsDir(), "1.inputs.json"), []byte(`{"on h2":"only-h2-knows"}`), 0o600),

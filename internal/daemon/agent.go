@@ -105,6 +105,7 @@ func RunAgent(ctx context.Context, path string, log *slog.Logger) error {
 	notifier := newNotifier(s, key, s.Agent.Dir, log)
 	o.Notify = func() any { return notifier.Status() }
 	o.LacksNotifyURL = func() bool { return len(notifier.Status()) == 0 }
+	o.Heartbeat = func(ctx context.Context) (bool, error) { return sendHeartbeat(ctx, s) }
 	heir := newHeir(s, key, log)
 	o.Inheritance = func(ctx context.Context, to string) (any, error) { return heir.Give(ctx, to) }
 	a, err := agent.New(o)

@@ -173,6 +173,7 @@ func runAsLeader(ctx context.Context, f *fleet.Client, l etcd.Leadership, loop *
 		group.Go(func() error { return nodes.Run(ctx) })
 	}
 	group.Go(func() error { watchOldFleet(ctx, f, l, loop, log); return nil })
+	group.Go(func() error { runHeartbeat(ctx, f, loop, log); return nil })
 	if f.Settings.Distro().OwnMember {
 		group.Go(func() error { regrower{f, l.Right(), log}.run(ctx, loop); return nil })
 	}

@@ -16,7 +16,7 @@ func (s Secrets) Redact(text string) string {
 	if proxy := s.S3Proxy.Reveal(); proxy != NoProxy {
 		parts = append(parts, partsOf(proxy)...)
 	}
-	for _, u := range s.Notify {
+	for _, u := range append([]Value{s.HeartbeatURL}, s.Notify...) {
 		parts = append(parts, partsOf(u.Reveal())...)
 	}
 	for _, part := range parts {

@@ -1,4 +1,5 @@
-// Package secret keeps the credentials that root gives one host: the URLs for notifications, and the keys for S3.
+// Package secret keeps the credentials that root gives one host: the URLs for notifications and for the
+// heartbeat, and the keys for S3.
 //
 // They have a file of their own and are no settings. So nothing that shows, shares or copies settings can reveal them.
 package secret
@@ -23,6 +24,7 @@ import (
 // The keys of the file.
 const (
 	KeyNotify         = "notify"
+	KeyHeartbeatURL   = "heartbeat_url"
 	KeyS3AccessKey    = "s3_access_key"
 	KeyS3SecretKey    = "s3_secret_key"
 	KeyS3SessionToken = "s3_session_token"
@@ -30,7 +32,7 @@ const (
 )
 
 // Keys are all keys of the file.
-var Keys = []string{KeyNotify, KeyS3AccessKey, KeyS3SecretKey, KeyS3SessionToken, KeyS3Proxy}
+var Keys = []string{KeyNotify, KeyHeartbeatURL, KeyS3AccessKey, KeyS3SecretKey, KeyS3SessionToken, KeyS3Proxy}
 
 // NoProxy is the value of KeyS3Proxy that also ignores HTTPS_PROXY and HTTP_PROXY.
 const NoProxy = "none"
@@ -68,6 +70,7 @@ func (Value) MarshalText() ([]byte, error) { return []byte(hidden), nil }
 // Secrets are those of one host.
 type Secrets struct {
 	Notify                   []Value
+	HeartbeatURL             Value
 	S3AccessKey, S3SecretKey Value
 	S3SessionToken, S3Proxy  Value
 }
@@ -75,6 +78,7 @@ type Secrets struct {
 // stored is the content of the file.
 type stored struct {
 	Notify         []string `yaml:"notify,omitempty"`
+	HeartbeatURL   string   `yaml:"heartbeat_url,omitempty"`
 	S3AccessKey    string   `yaml:"s3_access_key,omitempty"`
 	S3SecretKey    string   `yaml:"s3_secret_key,omitempty"`
 	S3SessionToken string   `yaml:"s3_session_token,omitempty"`
@@ -91,6 +95,7 @@ func Load(dir string) (Secrets, error) {
 		return Secrets{}, err
 	}
 	s := Secrets{S3AccessKey: New(file.S3AccessKey), S3SecretKey: New(file.S3SecretKey), S3SessionToken: New(file.S3SessionToken), S3Proxy: New(file.S3Proxy)}
+	s.HeartbeatURL = New(file.HeartbeatURL)
 	for _, u := range file.Notify {
 		s.Notify = append(s.Notify, New(u))
 	}

@@ -110,6 +110,9 @@ func checkOwnSecrets(s settings.Settings, check *view.ConfigCheck) bool {
 			check.Warnings = append(check.Warnings, fmt.Sprintf("%s: %s: URL %d: %v", secret.File(s.Dir), secret.KeyNotify, i+1, err))
 		}
 	}
+	if err := notify.CheckHeartbeatURL(own.HeartbeatURL); err != nil && own.HeartbeatURL.IsSet() {
+		check.Warnings = append(check.Warnings, fmt.Sprintf("%s: %v", secret.File(s.Dir), err))
+	}
 	if len(own.Notify) > 0 {
 		check.LeaveUnchecked("whether messages arrive", advice.Sudo("suffrage notify test"))
 	}

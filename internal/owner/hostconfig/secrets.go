@@ -69,8 +69,13 @@ func ChangeSecrets(path string, change settings.Change) (view.SettingsChanged, e
 	if done.Changed {
 		done.Did = []string{"write " + secret.File(s.Dir)}
 	}
-	if _, named := values[secret.KeyNotify]; named { // otherwise they would count again after an unset
-		had, err := machine.InheritFiles(s).ForgetURLs()
+	files := machine.InheritFiles(s)
+	inherited := map[string]func() (bool, error){secret.KeyNotify: files.ForgetURLs, secret.KeyHeartbeatURL: files.ForgetHeartbeatURL}
+	for key, forget := range inherited { // otherwise they would count again after an unset
+		if _, named := values[key]; !named {
+			continue
+		}
+		had, err := forget()
 		if err != nil {
 			return done, fmt.Errorf("delete the URLs that %s has inherited: %w", s.Host, err)
 		}
@@ -90,6 +95,9 @@ func checkSecrets(values map[string]string) error {
 	}
 	if _, err := backup.ParseProxy(strings.TrimSpace(values[secret.KeyS3Proxy])); err != nil {
 		errs = append(errs, err)
+	}
+	if u := strings.TrimSpace(values[secret.KeyHeartbeatURL]); u != "" {
+		errs = append(errs, notify.CheckHeartbeatURL(secret.New(u)))
 	}
 	for i, u := range strings.Fields(values[secret.KeyNotify]) {
 		if err := notify.NewService(secret.New(u)).Check(); err != nil {

@@ -96,6 +96,8 @@ type Options struct {
 	Notify func() any
 	// LacksNotifyURL tells whether this host has no URL for notifications. It never waits, and may be nil.
 	LacksNotifyURL func() bool
+	// Heartbeat sends one for a controller that cannot. It reports whether this host has a URL for that. It may be nil.
+	Heartbeat func(context.Context) (hasURL bool, err error)
 	// Inheritance returns what this host gives to a new voter, or why that host gets nothing. It may be nil.
 	Inheritance func(ctx context.Context, to string) (any, error)
 	// Records is the directory of this host's controller. The agent serves the timeline in it. It may be empty.

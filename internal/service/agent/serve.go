@@ -37,6 +37,7 @@ func (a *Agent) serveAPI(ctx context.Context) error {
 	mux.HandleFunc("POST /v1/settings", a.requireHost(a.serveSettings))
 	mux.HandleFunc(BackupPath, a.serveBackups)
 	mux.HandleFunc("GET /v1/notify", a.requireHost(a.serveNotify))
+	mux.HandleFunc("POST /v1/heartbeat", a.requireHost(a.serveHeartbeat))
 	mux.HandleFunc("GET "+timelinePath+"{$}", a.requireHost(a.serveTimelineList))
 	mux.HandleFunc("GET "+timelinePath+"{name}", a.requireHost(a.serveTimelineFile))
 	mux.HandleFunc("GET /v1/inheritance", a.serveInheritance)

@@ -1,6 +1,7 @@
 package inherit
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -62,10 +63,11 @@ func (h *Heir) Give(ctx context.Context, to string) (v Values, err error) {
 	}
 	keys, keysErr := bundle.LoadRecipients(h.Recipients())
 	urls, err := h.URLs()
-	if err := errors.Join(keysErr, err); err != nil {
+	heartbeat, heartbeatErr := h.HeartbeatURL()
+	if err := cmp.Or(keysErr, err, heartbeatErr); err != nil {
 		return v, err
 	}
-	v.Recipients = keys
+	v.Recipients, v.Heartbeat = keys, heartbeat.Reveal()
 	for _, u := range urls {
 		v.URLs = append(v.URLs, u.Reveal())
 	}
@@ -149,7 +151,7 @@ func (h *Heir) inheritFrom(ctx context.Context, host string) error {
 	defer cancel()
 	v, err := h.Ask(ctx, host)
 	if err == nil {
-		err = errors.Join(h.addRecipients(host, v.Recipients), h.addURLs(host, v.URLs), h.saveBucket(host, v.Bucket))
+		err = errors.Join(h.addRecipients(host, v.Recipients), h.addURLs(host, v.URLs), h.saveHeartbeatURL(host, v.Heartbeat), h.saveBucket(host, v.Bucket))
 	}
 	if err != nil {
 		return fmt.Errorf("from %s: %w", host, err)
@@ -180,16 +182,34 @@ func (h *Heir) addURLs(from string, urls []string) error {
 	if err != nil || len(own.Notify) > 0 || len(all) == len(h.vote.got.URLs) {
 		return err
 	}
-	text := strings.Join(all, "\n") + "\n"
-	if len(text) > secret.MaxSize || !slices.Equal(strings.Fields(text), all) {
-		return errors.New("its URLs are too long, or have white space in them")
-	}
-	if err := durable.WriteFile(filepath.Join(h.Kept, urlsFile), []byte(text), 0o600); err != nil {
+	if err := h.writeURLs(urlsFile, all...); err != nil {
 		return err
 	}
 	h.vote.got.URLs = all
 	h.Log.Info("inherited URLs for notifications", "from", from, "count", len(urls))
 	return nil
+}
+
+// saveHeartbeatURL saves that of the first voter that has one. That of an earlier vote goes.
+func (h *Heir) saveHeartbeatURL(from, url string) error {
+	own, err := secret.Load(h.Dir)
+	if err != nil || own.HeartbeatURL.IsSet() || url == "" || h.vote.got.Heartbeat != "" {
+		return err
+	}
+	if err := h.writeURLs(heartbeatFile, url); err != nil {
+		return err
+	}
+	h.vote.got.Heartbeat = url
+	h.Log.Info("inherited the URL for the heartbeat", "from", from)
+	return nil
+}
+
+func (h *Heir) writeURLs(file string, urls ...string) error {
+	text := strings.Join(urls, "\n") + "\n"
+	if len(text) > secret.MaxSize || !slices.Equal(strings.Fields(text), urls) {
+		return errors.New("its URLs are too long, or have white space in them")
+	}
+	return durable.WriteFile(filepath.Join(h.Kept, file), []byte(text), 0o600)
 }
 
 // union keeps the order.

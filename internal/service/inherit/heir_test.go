@@ -113,6 +113,33 @@ func TestValuesFollowTheVotes(t *testing.T) {
 	f.want("w2", nil, nil)
 }
 
+func TestHeartbeatURLFollowsTheVotes(t *testing.T) {
+	f := newFleet(t)
+	const shared, own = "https://monitor.test/token", "https://monitor.test/own"
+	for host, url := range map[string]string{"l1": shared, "w3": own} {
+		_, err := secret.Change(f.hosts[host].Dir, map[string]string{secret.KeyHeartbeatURL: url}, os.Getegid())
+		f.must(err)
+	}
+	f.swap("l1", "w1")
+	f.off["l1"] = true
+	f.swap("l2", "w2")
+	f.swap("l3", "w3")
+	_, err := f.hosts["w1"].ForgetHeartbeatURL()
+	f.must(err)
+	f.step()
+	for host, want := range map[string]string{"l2": "", "w1": "", "w2": shared, "w3": own} {
+		if got, err := f.hosts[host].HeartbeatURL(); err != nil || got.Reveal() != want {
+			t.Errorf("%s has %q, %v; want %q", host, got.Reveal(), err, want)
+		}
+	}
+	if info, err := os.Stat(filepath.Join(f.hosts["w2"].Kept, heartbeatFile)); err != nil || info.Mode().Perm() != 0o600 {
+		t.Errorf("the file of the URL: %v, %v", info, err)
+	}
+	if strings.Contains(f.log.String(), "token") {
+		t.Errorf("the log has the URL:\n%s", &f.log)
+	}
+}
+
 func TestOwnValuesWin(t *testing.T) {
 	f := newFleet(t)
 	f.set("l1", "ntfy://host/old")

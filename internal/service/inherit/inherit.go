@@ -1,5 +1,5 @@
-// Package inherit gives a new voter the public backup keys, the S3 bucket and the notification URLs of the other voters.
-// So backups and messages go on when the hosts on which the owner set them are gone.
+// Package inherit gives a new voter the public backup keys, the S3 bucket, and the URLs for notifications and the heartbeat
+// of the other voters. So backups and messages go on when the hosts on which the owner set them are gone.
 //
 // The contract:
 //
@@ -21,10 +21,11 @@ import (
 	"suffrage/internal/host/secret"
 )
 
-// The files in Files.Kept. The first two have one value a line.
+// The files in Files.Kept. The first three have one value a line.
 const (
 	recipientsFile = "inherited-backup-recipients"
 	urlsFile       = "inherited-notify"
+	heartbeatFile  = "inherited-heartbeat"
 	bucketFile     = "inherited-s3" // a Bucket as JSON
 	// dueFile says that this host inherits when it has a vote.
 	dueFile = "inherit-due"
@@ -34,6 +35,7 @@ const (
 type Values struct {
 	Recipients []string `json:"backup_recipients,omitempty"`
 	URLs       []string `json:"notify,omitempty"`
+	Heartbeat  string   `json:"heartbeat_url,omitempty"`
 	Bucket     Bucket   `json:"s3,omitzero"`
 }
 
@@ -78,6 +80,22 @@ func (f Files) URLs() ([]secret.Value, error) {
 
 // ForgetURLs deletes the inherited URLs, and reports whether there were any.
 func (f Files) ForgetURLs() (had bool, err error) { return f.forget(urlsFile) }
+
+// HeartbeatURL is root's, or else the inherited one. It is not set if the host has neither.
+func (f Files) HeartbeatURL() (secret.Value, error) {
+	own, err := secret.Load(f.Dir)
+	if err != nil || own.HeartbeatURL.IsSet() || f.Kept == "" {
+		return own.HeartbeatURL, err
+	}
+	lines, err := readLines(filepath.Join(f.Kept, heartbeatFile))
+	if len(lines) == 0 {
+		return secret.Value{}, err
+	}
+	return secret.New(lines[0]), err
+}
+
+// ForgetHeartbeatURL deletes the inherited URL, and reports whether there was one.
+func (f Files) ForgetHeartbeatURL() (had bool, err error) { return f.forget(heartbeatFile) }
 
 func (f Files) forget(name string) (had bool, err error) {
 	err = os.Remove(filepath.Join(f.Kept, name))

@@ -116,6 +116,11 @@ func reportsNoError(a answer) bool {
 		!slices.ContainsFunc([]string{"error", "errors", "errcode"}, isSet)
 }
 
+// heartbeatReceipt knows that healthchecks.io answers "OK (not found)" and "OK (rate limited)" with status 200.
+func heartbeatReceipt(a answer) bool {
+	return reportsNoError(a) && !bytes.HasPrefix(a.body, []byte("OK ("))
+}
+
 // reason returns the server's own words, if it has any.
 func (a answer) reason() string {
 	for _, key := range []string{"errorDescription", "description", "errorMessage", "errmsg", "error", "errors", "msg", "message", "info"} {

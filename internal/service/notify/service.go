@@ -125,6 +125,11 @@ func (s *Service) guard(call func() error) (err error) {
 	if err = call(); err == nil || s.Name() == "unknown" {
 		return err
 	}
-	hidden := secret.Secrets{Notify: []secret.Value{s.url}}.Redact(quoted.ReplaceAllString(err.Error(), "[hidden]"))
+	return hideURL(s.url, err)
+}
+
+// hideURL returns an error's text in one line, without any part of the URL.
+func hideURL(u secret.Value, err error) error {
+	hidden := secret.Secrets{Notify: []secret.Value{u}}.Redact(quoted.ReplaceAllString(err.Error(), "[hidden]"))
 	return errors.New(text.Clip(text.Line(hidden), 300))
 }

@@ -81,6 +81,9 @@ func (h Host) filter(ctx context.Context) (hide func(string) string, err error) 
 	if err == nil {
 		own.Notify, err = inherited.URLs()
 	}
+	if err == nil {
+		own.HeartbeatURL, err = inherited.HeartbeatURL()
+	}
 	values, files, k3sErr := h.k3sSecrets(ctx)
 	err = cmp.Or(h.SettingsErr, err, bucketErr, k3sErr)
 	for _, file := range slices.Concat(files, h.SecretFiles) {
