@@ -136,11 +136,7 @@ func (h *lifeHost) Freeze() (end func()) {
 	return func() { set("0") }
 }
 
-// CutLink takes the host off the bridge. Its own interface stays up, so its packets vanish.
-func (h *lifeHost) CutLink() (end func()) {
-	h.m.outside("ip", "link", "set", name(h.m.name), "nomaster")
-	return func() { h.m.outside("ip", "link", "set", name(h.m.name), "master", name("")) }
-}
+func (h *lifeHost) CutLink() (end func()) { return h.m.cutLink() }
 
 func (h *lifeHost) Delay(oneWay time.Duration) (end func()) {
 	h.ReportDelay(2 * oneWay)

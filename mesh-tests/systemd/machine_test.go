@@ -128,6 +128,12 @@ func (m *machine) network() {
 	m.outside("ip", "-n", name(m.name), "link", "set", "eth0", "up")
 }
 
+// cutLink takes the host off the bridge. Its own interface stays up, so its packets vanish.
+func (m *machine) cutLink() (end func()) {
+	m.outside("ip", "link", "set", name(m.name), "nomaster")
+	return func() { m.outside("ip", "link", "set", name(m.name), "master", name("")) }
+}
+
 // power switches the host on and waits until it has come up.
 func (m *machine) power() {
 	m.t.Helper()
