@@ -172,6 +172,7 @@ var singleWays = []singleWay{
 			"internal/owner/mover/steps.go":     "adopt and release, which stop all voters together",
 			"internal/host/standby/remove.go":   "uninstalling a host that has no vote, or the last host",
 			"cmd/suffrage/container.go":         "the owner's systemctl in a container",
+			"internal/daemon/replaced.go":       "a cluster that has just started, although the owner's restore has replaced it",
 			// The unit is no serving voter.
 			"membership/host/fence.go":                  "a member that started although it is fenced",
 			"membership/host/program.go":                "the unit of a rollout's program",

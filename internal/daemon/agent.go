@@ -72,6 +72,7 @@ func RunAgent(ctx context.Context, path string, log *slog.Logger) error {
 		Software: version.This().String(), Log: log, Registry: reg, Server: server, Reboot: rebooter(s), Run: func(ctx context.Context, downtime string) error { return runProgram(ctx, s, downtime) }, Ran: programRan, Standing: s.Standing, Certificates: watchedCertificates(s), Renew: certificateRenewer(s, key),
 	}
 	if server != nil {
+		o.EtcdStart = func() any { return fleet.LastEtcdStart(s) }
 		o.Lacks = machine.NewStandby(s, roster).Lacks
 		if s.Distro().Embedded && host.SystemdUnit.MatchString(s.Agent.Unit) {
 			here := machine.NewStandby(s, roster)
@@ -123,6 +124,7 @@ func RunAgent(ctx context.Context, path string, log *slog.Logger) error {
 	group.Go(func() error { followAuthority(ctx, s, log); return nil })
 	if server != nil { // only then can this host get a vote
 		group.Go(func() error { heir.Run(ctx); return nil })
+		group.Go(func() error { stopWhenReplaced(ctx, s, key, log); return nil })
 	}
 	if self, _ := roster.ByName(s.Host); s.Distro().MovesVotes { // otherwise there is no mode active
 		group.Go(func() error { repairWhenFull(ctx, s, self, log); return nil })

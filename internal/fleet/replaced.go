@@ -48,6 +48,20 @@ func newerCluster(s settings.Settings, roster *identity.Roster, r identity.Repla
 		Next: next.Plain(), Advice: next}
 }
 
+// CheckNotSurvivor refuses to treat a host as lost if its restore has replaced this fleet. Its proof counts only
+// while it is on the host list, so its removal would end the alarm while both clusters take writes.
+func CheckNotSurvivor(s settings.Settings, roster *identity.Roster, host string) error {
+	r := s.HostList().KeptReplacement(roster)
+	if r == nil {
+		return nil
+	}
+	other := newerCluster(s, roster, *r)
+	if !slices.Contains(other.Hosts, host) {
+		return nil
+	}
+	return advice.Errorf("%s\n  → %s", other.Text, other.Advice)
+}
+
 // olderCluster describes the cluster that this one has replaced. It returns nil if that runs nowhere.
 func olderCluster(s settings.Settings, hosts []string) *OtherCluster {
 	if len(hosts) == 0 {
@@ -90,7 +104,7 @@ func (f *Client) oldHostsRunning(ctx context.Context) []string {
 
 // CheckNotReplaced refuses the start of this host's etcd if a restore has replaced its cluster. Exception: a
 // cluster that still serves keeps its voters, because it may have writes that the new one lacks. Whatever
-// cannot be found out allows the start.
+// cannot be found out allows the start. It records a start that it allows, in case the proof comes later.
 func CheckNotReplaced(ctx context.Context, path string) error {
 	return CheckNotReplacedIn(ctx, path, "")
 }
@@ -107,15 +121,17 @@ func CheckNotReplacedIn(ctx context.Context, path, datastore string) error {
 	if _, _, listed := s.ListEntry(); err != nil || !listed || !here.Datastore {
 		return nil
 	}
+	observe := Begin(func() (v membership.View, _ error) {
+		Observe(ctx, s.Etcd, roster).Fill(&v)
+		return v, nil
+	})
 	r := s.HostList().KeptReplacement(roster)
 	if r == nil {
 		r = askForReplacement(ctx, s, key, roster)
 	}
-	if r == nil {
-		return nil
-	}
-	var v membership.View
-	if Observe(ctx, s.Etcd, roster).Fill(&v); clusterServes(v, here.Cluster) {
+	v, _ := observe()
+	if serves := clusterServes(v, here.Cluster); serves || r == nil {
+		recordStart(s, roster, !serves)
 		return nil
 	}
 	other := newerCluster(s, roster, *r)

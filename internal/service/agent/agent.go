@@ -59,6 +59,8 @@ type Options struct {
 	// Standing reports whether this host has data of any cluster, even if the agent does not control the server.
 	// If it is nil, requests for it get an error.
 	Standing func() (host.Standing, error)
+	// EtcdStart describes the last start of this host's etcd. It is nil if the agent cannot stop that etcd.
+	EtcdStart func() any
 	// Lacks lists what this host lacks to become a voter, as far as only the host itself can see that. It
 	// returns nothing if the host is prepared. It has to end with the context. If it is nil, the agent does not
 	// check.

@@ -45,9 +45,9 @@ func (a *Agent) startPinging(ctx context.Context, h identity.RosterHost) *peer {
 		rtt: a.store.addRing(fitness.RTT, h.Name), clock: a.store.addRing(fitness.Clock, h.Name),
 		ended: make(chan struct{}),
 	}
-	dialer := pingDialer{key: a.o.Key, self: a.self(), host: h}
-	p.pinger = probes.NewPinger(dialer.dial, a.o.Config.PingTimeout.Std(), p.recordPing)
 	ctx, p.stop = context.WithCancel(ctx)
+	dialer := pingDialer{key: a.o.Key, self: a.self(), host: h}
+	p.pinger = probes.NewPinger(a.askOnWrongKey(ctx, h, dialer.dial), a.o.Config.PingTimeout.Std(), p.recordPing)
 	go func() {
 		defer close(p.ended)
 		_ = p.pinger.Run(ctx) // always nil

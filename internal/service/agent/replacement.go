@@ -9,6 +9,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"time"
 
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/httpclient"
@@ -19,6 +20,9 @@ import (
 const (
 	replacementPath = "/v1/replacement"
 	maxReplacement  = 1 << 10
+	etcdStartPath   = "/v1/etcd-start"
+	// replacementEvery limits how often an agent asks one host for the proof. A reinstalled host never has one.
+	replacementEvery = 5 * time.Second
 )
 
 // serveReplacement tells a host of an old fleet that a restore on this host has replaced that fleet. Other
@@ -66,6 +70,21 @@ func FetchReplacement(ctx context.Context, key *identity.Key, roster *identity.R
 	return &r
 }
 
+// askOnWrongKey wraps the dial of a host's pings, because they are the first to see its new key. A pinger dials
+// once at a time.
+func (a *Agent) askOnWrongKey(pinging context.Context, h identity.RosterHost, dial func(context.Context) (net.Conn, error)) func(context.Context) (net.Conn, error) {
+	var due dueTime
+	return func(ctx context.Context) (net.Conn, error) {
+		conn, err := dial(ctx)
+		if errors.As(err, new(*identity.WrongKeyError)) && due.advanceIfDue(time.Now(), replacementEvery) {
+			ctx, cancel := rtt.WithTimeout(pinging, 2*time.Second, rtt.Connect+rtt.Request)
+			defer cancel()
+			a.learnReplacement(ctx, h)
+		}
+		return conn, err
+	}
+}
+
 // learnReplacement asks a host that answers with a new key whether it has replaced this fleet by a restore.
 // It stores the proof, because that host may be off when this one's etcd starts the next time.
 func (a *Agent) learnReplacement(ctx context.Context, h identity.RosterHost) {
@@ -82,4 +101,21 @@ func (a *Agent) learnReplacement(ctx context.Context, h identity.RosterHost) {
 	if err := a.o.Roster.KeepReplacement(*r); err != nil {
 		a.log.Warn("cannot store that the cluster was replaced", "err", err)
 	}
+}
+
+func (a *Agent) serveEtcdStart(w http.ResponseWriter, req *http.Request) {
+	if a.o.EtcdStart == nil {
+		http.NotFound(w, req)
+		return
+	}
+	a.writeJSON(w, a.o.EtcdStart())
+}
+
+// EtcdStart reads how a host's etcd last started. It fails for an older agent.
+func (c *Client) EtcdStart(ctx context.Context, name string, start any) error {
+	h, ok := c.roster().ByName(name)
+	if !ok {
+		return fmt.Errorf("agent: the roster has no host %s", name)
+	}
+	return c.requestJSON(ctx, h, http.MethodGet, etcdStartPath, nil, nil, start)
 }

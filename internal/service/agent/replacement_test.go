@@ -11,7 +11,7 @@ import (
 
 // h1 has restored the fleet of h1 and h2, and has a new key. h3 was no host of that fleet.
 func TestOldHostLearnsOfItsReplacement(t *testing.T) {
-	f := newTestFleet(t, "h1", "h2", "h3")
+	f := newTestFleet(t, "a1", "a2", "h1", "h2", "h3")
 	must := func(err error) {
 		t.Helper()
 		if err != nil {
@@ -34,8 +34,7 @@ func TestOldHostLearnsOfItsReplacement(t *testing.T) {
 	newH1.Fingerprint = newKey.Fingerprint()
 	survivor, newRoster := withList(f.options("h1"), newH1)
 	survivor.Key = newKey
-	old, oldRoster := withList(f.options("h2"), f.hosts["h1"], f.hosts["h2"])
-	f.start(survivor)
+	old, oldRoster := withList(f.options("h2"), f.hosts["a1"], f.hosts["a2"], f.hosts["h1"], f.hosts["h2"])
 
 	fetch := func(name string) *identity.Replacement {
 		return FetchReplacement(t.Context(), f.keys[name], oldRoster, f.hosts["h1"])
@@ -44,6 +43,11 @@ func TestOldHostLearnsOfItsReplacement(t *testing.T) {
 		must(survivor.Roster.AddFormerFleet(identity.FormerFleet{Replacement: r, Hosts: []identity.Fingerprint{f.hosts["h2"].Fingerprint}}))
 	}
 	proof := f.keys["h1"].SignReplacement("c1", time.Now())
+	publish(proof)
+	f.start(old) // h1 is still off, and the polls for a host list come to it only after a1 and a2
+	f.start(survivor)
+	polltest.Until(t, 2*listEvery, "h2 stores the proof", func() bool { return old.Roster.KeptReplacement(oldRoster) != nil })
+
 	damaged := proof
 	damaged.Cluster = "c2"
 	for name, r := range map[string]identity.Replacement{"damaged": damaged, "signed with the new key": newKey.SignReplacement("c1", time.Now())} {
@@ -61,8 +65,6 @@ func TestOldHostLearnsOfItsReplacement(t *testing.T) {
 		t.Error("the old h2 got a report of the new fleet")
 	}
 
-	f.start(old)
-	polltest.Until(t, time.Minute, "h2 stores the proof", func() bool { return old.Roster.KeptReplacement(oldRoster) != nil })
 	if old.Roster.KeptReplacement(newRoster) != nil {
 		t.Error("the proof still counts after h2 has joined the new fleet")
 	}

@@ -42,6 +42,7 @@ func (a *Agent) serveAPI(ctx context.Context) error {
 	mux.HandleFunc("GET "+timelinePath+"{name}", a.requireHost(a.serveTimelineFile))
 	mux.HandleFunc("GET /v1/inheritance", a.serveInheritance)
 	mux.HandleFunc("GET "+replacementPath, a.serveReplacement)
+	mux.HandleFunc("GET "+etcdStartPath, a.requireHost(a.serveEtcdStart))
 	mux.HandleFunc("GET /v1/list", a.serveList)
 	mux.HandleFunc("POST /v1/list", a.serveNewList)
 	srv := serve.NewServer(mux, serve.Options{

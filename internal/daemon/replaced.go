@@ -1,0 +1,49 @@
+package daemon
+
+import (
+	"context"
+	"log/slog"
+	"time"
+
+	"suffrage/internal/base/identity"
+	"suffrage/internal/base/poll"
+	"suffrage/internal/fleet"
+	"suffrage/internal/fleet/settings"
+	"suffrage/membership/host"
+)
+
+// lateProofInterval is the time between two looks for the proof that this host's cluster was replaced.
+const lateProofInterval = 3 * time.Second
+
+// stopWhenReplaced stops this host's etcd if it has just started without the proof that a restore has replaced its
+// cluster. It does so in every mode. It needs no fence, because the stored proof refuses the next start.
+func stopWhenReplaced(ctx context.Context, s settings.Settings, key *identity.Key, log *slog.Logger) {
+	logged := ""
+	for poll.Sleep(ctx, lateProofInterval) {
+		p := fleet.JudgeLateProof(ctx, s, key)
+		if p == nil || ctx.Err() != nil { // hosts seem silent after the end
+			continue
+		}
+		why := p.Keep
+		if why == "" {
+			err := stopServer(ctx, s)
+			if err == nil {
+				log.Warn("etcd was stopped, and keeps its data: "+p.Other.Text, "next", p.Other.NextStep().String())
+				continue
+			}
+			why = err.Error()
+		}
+		if why != logged {
+			logged = why
+			log.Warn("etcd keeps running, although its cluster was replaced", "why", why, "next", p.Other.NextStep().String())
+		}
+	}
+}
+
+func stopServer(ctx context.Context, s settings.Settings) error {
+	unit, err := openUnit(ctx, s, host.Systemd{Name: s.Agent.Unit})
+	if err != nil {
+		return err
+	}
+	return unit.Stop(ctx)
+}

@@ -1,0 +1,152 @@
+package fleet
+
+import (
+	"context"
+	"errors"
+	"net/url"
+	"os"
+	"slices"
+	"sync"
+	"time"
+
+	"suffrage/internal/base/identity"
+	"suffrage/internal/base/rtt"
+	"suffrage/internal/fleet/settings"
+	"suffrage/internal/service/agent"
+)
+
+// lateProofTime is how long after its start a proof can stop a voter. It bounds the writes that stay behind in
+// the old cluster.
+const lateProofTime = 10 * time.Minute
+
+// oldHost is what one host of a replaced fleet finds out about another, or about itself.
+type oldHost struct {
+	name string
+	// silent is true if its agent does not answer. runs is true if its etcd is known to run.
+	silent, runs bool
+	// start is nil if its agent does not tell, for example because it is an older version.
+	start *EtcdStart
+}
+
+// whyKeepRunning says why the voters of a replaced cluster must not stop. It returns "" if they stop. They do
+// that only if the cluster has just come back from an outage that included the restore. Any doubt keeps them
+// running, because their cluster may have writes that the new one lacks.
+//
+// members has the host of each member of the old cluster.
+func whyKeepRunning(hosts []oldHost, members []string, restored, now time.Time) string {
+	for _, h := range hosts {
+		if why := h.start.whyKeepRunning(restored, now); h.runs && why != "" {
+			return "etcd on " + h.name + " " + why
+		}
+	}
+	silent := 0
+	for _, name := range members {
+		if !slices.ContainsFunc(hosts, func(h oldHost) bool { return h.name == name && !h.silent }) {
+			silent++
+		}
+	}
+	if 2*silent >= len(members) { // not a quorum of them, because one member may be a learner
+		return "too many voters do not answer, and they may serve behind a broken network"
+	}
+	return ""
+}
+
+// whyKeepRunning judges one voter. Its start can miss a serving cluster while the network comes up, so the times
+// of day must also show that it was off during the restore.
+func (s *EtcdStart) whyKeepRunning(restored, now time.Time) string {
+	switch {
+	case s == nil:
+		return "runs, and its agent does not say since when"
+	case s.Age > lateProofTime:
+		return "started more than ten minutes ago"
+	case !s.NoCluster:
+		return "found the cluster serving when it started"
+	case !s.LastWrite.Before(restored) || !now.Add(-s.Age).After(restored):
+		return "may have served since the restore"
+	}
+	return ""
+}
+
+// LateProof is the verdict on an etcd that runs although its cluster was replaced.
+type LateProof struct {
+	Other *OtherCluster
+	// Keep says why it keeps running. If it is empty, the agent stops it.
+	Keep string
+}
+
+// JudgeLateProof returns nil unless this host has the proof, and its etcd runs. Every voter judges for itself,
+// from the same facts.
+func JudgeLateProof(ctx context.Context, s settings.Settings, key *identity.Key) *LateProof {
+	if _, err := os.Stat(s.HostList().ReplacedFile()); err != nil { // the usual case has to be cheap
+		return nil
+	}
+	roster, err := s.HostList().Load()
+	if err != nil {
+		return nil
+	}
+	proof, own := s.HostList().KeptReplacement(roster), loadStart(s)
+	if proof == nil || own == nil {
+		return nil
+	}
+	s.Member.DataDir = own.Datastore
+	if here, err := s.Standing(); err != nil || !here.Running {
+		return nil
+	}
+	hosts := []oldHost{{name: s.Host, runs: true, start: &own.EtcdStart}}
+	if own.whyKeepRunning(proof.At, time.Now()) == "" { // otherwise no answer could change the verdict
+		hosts = append(hosts, askOldHosts(ctx, s, key, roster, *proof)...)
+	}
+	return &LateProof{newerCluster(s, roster, *proof), whyKeepRunning(hosts, own.Members, proof.At, time.Now())}
+}
+
+// askOldHosts asks all other hosts at once. That includes the standbys, because the votes may have moved while
+// this host was off.
+func askOldHosts(ctx context.Context, s settings.Settings, key *identity.Key, roster *identity.Roster, proof identity.Replacement) []oldHost {
+	agents := agent.NewClient(key, func() *identity.Roster { return roster })
+	defer agents.Close()
+	signer, _ := proof.Signer(roster)
+	others := slices.DeleteFunc(slices.Clone(roster.Hosts()), func(h identity.RosterHost) bool { return h.Name == s.Host })
+	hosts := make([]oldHost, len(others))
+	var asked sync.WaitGroup
+	for i, h := range others {
+		if hosts[i].name = h.Name; h.Name != signer.Name { // the signer's etcd is the new cluster
+			asked.Go(func() { hosts[i] = askOldHost(ctx, agents, h.Name, settings.PeerURL(roster, h.Name)) })
+		}
+	}
+	asked.Wait()
+	return hosts
+}
+
+// oldHostTimeout is generous, because a slow host must not pass for one that is off.
+const oldHostTimeout = 5 * time.Second
+
+func askOldHost(ctx context.Context, agents *agent.Client, name, peerURL string) oldHost {
+	ctx, cancel := rtt.WithTimeout(ctx, oldHostTimeout, rtt.Connect+2*rtt.Request)
+	defer cancel()
+	listens := Begin(func() (bool, error) { return AcceptsPeers(ctx, peerURL), nil })
+	standing, err := agents.Standing(ctx, name)
+	if errors.As(err, new(*identity.WrongKeyError)) { // it has left the old fleet, and may vote in the new one
+		return oldHost{name: name}
+	}
+	h := oldHost{name: name, silent: err != nil, runs: standing.Running}
+	if !h.runs {
+		h.runs, _ = listens()
+	}
+	if h.runs && agents.EtcdStart(ctx, name, &h.start) != nil {
+		h.start = nil
+	}
+	return h
+}
+
+// AcceptsPeers reports whether an etcd's peer port accepts a connection.
+func AcceptsPeers(ctx context.Context, peerURL string) bool {
+	peer, err := url.Parse(peerURL)
+	if err != nil {
+		return false
+	}
+	conn, err := rtt.Dial(ctx, peer.Host)
+	if err == nil {
+		conn.Close()
+	}
+	return err == nil
+}
