@@ -25,7 +25,7 @@ const oldFleetInterval = 10 * time.Second
 func watchOldFleet(ctx context.Context, f *fleet.Client, l etcd.Leadership, loop *control.Loop, log *slog.Logger) {
 	for poll.Sleep(ctx, oldFleetInterval) {
 		round := loop.Last()
-		if round == nil || round.Inputs.View.Error != "" {
+		if round == nil {
 			continue
 		}
 		over, err := checkOldFleet(ctx, f, l, round.Inputs.View, log)
@@ -40,6 +40,9 @@ func watchOldFleet(ctx context.Context, f *fleet.Client, l etcd.Leadership, loop
 
 // checkOldFleet looks once. over is true if there is nothing to watch any more.
 func checkOldFleet(ctx context.Context, f *fleet.Client, l etcd.Leadership, v membership.View, log *slog.Logger) (over bool, err error) {
+	if v.QuorumState() != membership.QuorumServing || len(v.Clusters) > 1 { // it needs etcd, but no API server
+		return false, nil
+	}
 	reads, cancel := f.Limit(ctx)
 	defer cancel()
 	old, err := etcd.LoadOldFleet(reads, f.KV)
@@ -84,8 +87,7 @@ func runningOldHosts(ctx context.Context, hosts []etcd.OldHost, v membership.Vie
 			continue
 		}
 		asked.Go(func() {
-			if conn, err := rtt.Dial(ctx, peer.Host); err == nil {
-				conn.Close()
+			if fleet.AcceptsPeers(ctx, h.Peer) {
 				mu.Lock()
 				defer mu.Unlock()
 				running = append(running, h.Name)

@@ -47,8 +47,9 @@ func TestAServerThatHasJustJoinedIsNoOldHost(t *testing.T) {
 	}
 }
 
-// The web UI of the leading controller shows its own round. That has to have the same facts as status.
-func TestLeadingControllerShowsTheOldCluster(t *testing.T) {
+// newClientOfOneMember returns a client of a real etcd.
+func newClientOfOneMember(t *testing.T) *fleet.Client {
+	t.Helper()
 	if testing.Short() {
 		t.Skip("starts etcd")
 	}
@@ -61,6 +62,38 @@ func TestLeadingControllerShowsTheOldCluster(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = f.Close() })
+	return f
+}
+
+// K3s's etcd takes writes while no API server is ready.
+func TestTheOldFleetIsWatchedWithoutAnAPIServer(t *testing.T) {
+	f := newClientOfOneMember(t)
+	peer, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer peer.Close()
+	old := etcd.OldFleet{Until: time.Now().Add(time.Hour), Hosts: []etcd.OldHost{{Name: "h2", Peer: "https://" + peer.Addr().String()}}}
+	if err := etcd.SaveOldFleet(t.Context(), f.KV, old); err != nil {
+		t.Fatal(err)
+	}
+	v := f.ViewEtcd(t.Context())
+	v.Error = "the owner's marks could not be read: no host has an API server that is ready"
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	_ = etcd.Lead(ctx, f.KV, etcd.Candidate{Host: "h1", Instance: "one"}, time.Minute, func(ctx context.Context, l etcd.Leadership) error {
+		defer cancel()
+		_, err = checkOldFleet(ctx, f, l, v, slog.New(slog.DiscardHandler))
+		return nil
+	})
+	if running, _ := etcd.OldHostsRunning(t.Context(), f.KV); !slices.Equal(running, []string{"h2"}) {
+		t.Errorf("etcd of the old fleet runs on %q: %v", running, err)
+	}
+}
+
+// The web UI of the leading controller shows its own round. That has to have the same facts as status.
+func TestLeadingControllerShowsTheOldCluster(t *testing.T) {
+	f := newClientOfOneMember(t)
 	loop := &control.Loop{Round: 100 * time.Millisecond, Log: slog.New(slog.DiscardHandler)}
 	control.NewMetrics(prometheus.NewRegistry(), loop)
 	source := &pageSource{fleet: f, loop: loop, history: &page.History{}}
