@@ -33,6 +33,8 @@ type Authority struct {
 	Exposed  []string `json:"exposed,omitempty"`
 	// Outdated is true on a host that the fleet has removed. The other fields are then what it last knew.
 	Outdated bool `json:"outdated,omitempty"`
+	// Replaced is true if a restore has replaced this fleet. Nobody should repair its CA before choosing a cluster.
+	Replaced bool `json:"-"`
 }
 
 // Authority asks the CA and the holders of its copies, except on hosts that the view has as unreachable. It
@@ -74,7 +76,8 @@ func (f *Client) authority(ctx context.Context, l *identity.List, v membership.V
 		return h.Reachable || !known
 	}
 	a := &Authority{Host: l.Signer().Name, Holders: append([]string{}, l.Holders()...), Missing: map[string]string{},
-		Want: admission.DefaultCopies, Retiring: len(l.Retiring) > 0, Exposed: l.Exposed()}
+		Want: admission.DefaultCopies, Retiring: len(l.Retiring) > 0, Exposed: l.Exposed(),
+		Replaced: f.Settings.HostList().KeptReplacement(l.Roster()) != nil}
 	if l.Copies != nil {
 		a.Want, a.Chosen, a.Former, a.Successor = l.Copies.Want, l.Copies.Chosen, l.Copies.Former, l.Copies.Successor
 	}

@@ -59,6 +59,9 @@ func sendRequest(ctx context.Context, s settings.Settings, name string, w admiss
 		return false, err
 	}
 	if err = admission.RemoteCommand(ctx, root, s.HostList(), name, w, into); errors.Is(err, admission.ErrNoAnswer) {
+		if replaced := fleet.CheckNotSurvivor(s, l.Roster(), l.Signer().Name); replaced != nil {
+			return false, replaced
+		}
 		return errors.Is(err, syscall.ECONNREFUSED), advice.Errorf("%w\n  → If %s is gone for good: %s",
 			admission.NoAnswer(l), l.Signer().Name, advice.Sudo("suffrage host replace %s", l.Signer().Name))
 	}

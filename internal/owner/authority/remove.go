@@ -1,6 +1,7 @@
 package authority
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -132,8 +133,12 @@ func TakeOffList(ctx context.Context, path string, progress fleet.Progress, name
 	if err := s.CheckHost(roster, name); err != nil {
 		return false, err
 	}
+	survivor := fleet.CheckNotSurvivor(s, roster, name)
 	if founded, err = checkRemovable(ctx, progress, s, name); err != nil {
-		return false, fmt.Errorf("nothing was changed: %w", err)
+		return false, fmt.Errorf("nothing was changed: %w", cmp.Or(survivor, err))
+	}
+	if survivor != nil { // no refusal, because a stolen standby could then prevent its own removal
+		progress.Printf("warning: %s says that it has replaced this cluster; its removal ends that alarm", name)
 	}
 	return founded, Call(ctx, path, progress, "remove", admission.OwnerRequest{Host: name, Founded: founded}, &admission.OwnerRequest{})
 }

@@ -83,6 +83,9 @@ func (a *replacer) planReplacement(ctx context.Context, f *fleet.Client, read ac
 		return p, advice.Errorf("nothing was changed: the fleet still waits for its first voters\n  → To take a host out: %s",
 			advice.Sudo("suffrage host remove %s", a.Host))
 	}
+	if err := fleet.CheckNotSurvivor(s, l.Roster(), a.Host); err != nil {
+		return p, fmt.Errorf("nothing was changed: %w", err)
+	}
 	state, err := read(ctx)
 	if err != nil {
 		return p, err

@@ -60,6 +60,9 @@ func (s *Status) handoverWarnings(a fleet.Authority) []string {
 }
 
 func authorityWarnings(a fleet.Authority, inMaintenance func(host string) bool) (out []string) {
+	if a.Replaced {
+		return nil
+	}
 	warn := func(format string, args ...any) { out = append(out, fmt.Sprintf(format, args...)) }
 	usable := slices.DeleteFunc(slices.Clone(a.Holders), func(h string) bool { return a.Missing[h] != "" })
 	switch {

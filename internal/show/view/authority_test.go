@@ -19,6 +19,7 @@ func TestAuthorityWarnings(t *testing.T) {
 		"a lost copy":    {func(a *fleet.Authority) { a.Missing = map[string]string{"h3": "why"} }, "copy on h3 is missing: why"},
 		"maintenance":    {func(a *fleet.Authority) { a.Missing = map[string]string{"h2": "why"} }, ""},
 		"a lost host":    {func(a *fleet.Authority) { a.Alive = false }, "run on h2 or h3: sudo suffrage host replace h1"},
+		"the survivor":   {func(a *fleet.Authority) { a.Alive, a.Replaced = false, true }, ""},
 		"the only CA":    {func(a *fleet.Authority) { a.Alive, a.Holders = false, nil }, "sudo suffrage authority reset"},
 		"a removal":      {func(a *fleet.Authority) { a.Retiring, a.Exposed = true, []string{"h4"} }, "removed h4 can use"},
 	} {
