@@ -132,6 +132,7 @@ func (l *life) resetCA(args) {
 }
 
 // reset loses all voters but one, and makes a new fleet there. Then the old hosts return, or only two reinstalled ones.
+// With return-unseen the old voters boot while the survivor is cut off.
 func (l *life) reset(a args) {
 	survivor := a.hosts[0]
 	others := slices.DeleteFunc(l.members(), func(h *host) bool { return h == survivor })
@@ -150,13 +151,18 @@ func (l *life) reset(a args) {
 		l.joinReinstalled(others, lines)
 		return
 	}
-	for _, h := range voters {
-		h.SwitchOn()
+	unseen := a.word == "return-unseen"
+	if unseen {
+		l.bootUnseen(voters, survivor)
+	} else {
+		for _, h := range voters {
+			h.SwitchOn()
+		}
+		time.Sleep(hold)
 	}
-	time.Sleep(hold)
 	l.observe(survivor)
-	if started := slices.DeleteFunc(slices.Clone(voters), func(h *host) bool { return !h.Listens(peerPort) }); len(started) > 0 {
-		l.violate(oneCluster, "the old voters %s can reach %s, and have started their etcd", names(started), survivor.Name())
+	if started := withEtcd(voters); len(started) > 0 {
+		l.violate(oneCluster, "the old voters %s can reach %s, and their etcd runs", names(started), survivor.Name())
 		for _, h := range started {
 			l.do(h, "sudo systemctl stop "+l.etcdUnit())
 		}
@@ -165,9 +171,30 @@ func (l *life) reset(a args) {
 	for _, h := range others {
 		l.need(l.join(h, &lines, " --aside", l.do))
 	}
-	if strings.Contains(l.inbox.text(), "there are two clusters") {
+	if !unseen && strings.Contains(l.inbox.text(), "there are two clusters") {
 		l.violate(statusTrue, "a notification reports two clusters while the old hosts join the new one")
 	}
+}
+
+// bootUnseen lets the old voters form their cluster while the survivor is cut off. Then it gives them time to stop.
+func (l *life) bootUnseen(voters []*host, survivor *host) {
+	all := l.clients.etcd.Endpoints()
+	l.clients.etcd.SetEndpoints(clientURLs([]*host{survivor})...) // with K3s both clusters accept the clients' certificates
+	defer l.clients.etcd.SetEndpoints(all...)
+	reconnect := survivor.CutLink()
+	for _, h := range voters {
+		h.SwitchOn()
+	}
+	formed := within(3*time.Minute, func() error {
+		return failIf(slices.ContainsFunc(voters, func(h *host) bool { return !l.probe(h, h).writes }), "the old voters form no cluster")
+	})
+	reconnect()
+	l.must(formed)
+	_ = within(2*maxGap, func() error { return failIf(len(withEtcd(voters)) > 0, "the old cluster runs") }) // the caller judges
+}
+
+func withEtcd(hosts []*host) []*host {
+	return slices.DeleteFunc(slices.Clone(hosts), func(h *host) bool { return !h.Listens(peerPort) })
 }
 
 // restore loses all hosts, and brings a bundle to three reinstalled ones.

@@ -80,7 +80,7 @@ func init() {
 		{usage: "replace VOTER returns|reinstalled", commands: "host replace", reports: 5, traits: major | alone, run: (*life).replace},
 		{usage: "replace-holder", commands: "host replace", traits: major | alone | recent, run: (*life).replaceHolder},
 		{usage: "reset-ca", commands: "authority reset", reports: 2, traits: major | alone | outage, run: (*life).resetCA},
-		{usage: "reset VOTER return|reinstalled", commands: "cluster reset", reports: 4, traits: major | alone | outage, run: (*life).reset,
+		{usage: "reset VOTER return|return-unseen|reinstalled", commands: "cluster reset", reports: 4, traits: major | alone | outage, run: (*life).reset,
 			effect: func(m *model, args []string) {
 				if args[1] == "reinstalled" {
 					keepThreeHosts(m, nil)

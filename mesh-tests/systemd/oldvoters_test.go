@@ -6,7 +6,7 @@ import (
 )
 
 // TestOldVotersReturn boots both lost voters after a reset on the third. Then they boot while the survivor
-// cannot tell them, form the old cluster, and both fleets say so.
+// is away, and form the old cluster. It stops when the survivor is back.
 func TestOldVotersReturn(t *testing.T) {
 	if ranBeside(t) {
 		return
@@ -37,17 +37,26 @@ func TestOldVotersReturn(t *testing.T) {
 	eventually(t, "h1 still refuses", func() bool { return h1.show(memberUnit, "ExecMainStatus") == "3" })
 	for _, m := range old {
 		m.enter(m.statusHint(`sudo rm -f \S+`))
-		m.run("systemctl", "start", memberUnit)
+		m.switchOff()
 	}
-	h1.statusHint(`AT RISK: 2 of 3 voters answer`)
-	h3.run("systemctl", "start", agentUnit)
-	h3.statusHint(`^OLD CLUSTER RUNS: etcd runs on h1, h2`)
-	h1.run("systemctl", "restart", agentUnit) // it then asks all hosts at once
-	h1.statusHint(`^REPLACED: h3 .* AT RISK: 2 of 3 voters answer`)
-
 	for _, m := range old {
-		m.run("systemctl", "disable", "--now", memberUnit)
+		m.power()
 	}
+	h1.statusHint(`^AT RISK: 2 of 3 voters answer`)
+	h3.statusHint(`^OLD CLUSTER RUNS: etcd runs on h1, h2`)
+	h1.run("systemctl", "restart", agentUnit) // the record of etcd's start outlasts the agent
+	h3.run("systemctl", "start", agentUnit)
+	for _, m := range old {
+		m.waitAgentLogs("etcd was stopped")
+		if state := m.show(memberUnit, "ActiveState"); state != "inactive" {
+			t.Errorf("the etcd of %s is %s", m.name, state)
+		}
+		m.run("test", "-s", "/var/lib/suffrage/etcd/member/snap/db")
+		m.statusHint(`^REPLACED: h3 replaced this cluster`)
+	}
+	h1.refuses("sudo suffrage host replace h3", "h3 replaced this cluster")
+	eventually(t, "the alarm of the new fleet ends", func() bool { return strings.HasPrefix(h3.statusText(), "AT RISK") })
+
 	for i, m := range old {
 		m.waitRebootCounted()
 		m.enter(m.confirmed(lines[i] + " --aside"))
@@ -57,4 +66,49 @@ func TestOldVotersReturn(t *testing.T) {
 	for _, m := range f.hosts {
 		eventually(t, m.name+" knows only the new cluster", func() bool { return strings.HasPrefix(m.statusText(), "healthy: 3 of 3") })
 	}
+}
+
+// TestOldClusterKeepsServing restores a backup on a standby that is only cut off. The old cluster never loses its
+// quorum, so the proof does not stop it, although all its voters have started in the last ten minutes.
+func TestOldClusterKeepsServing(t *testing.T) {
+	if ranBeside(t) {
+		return
+	}
+	f := unset(t, "h1", "h2", "h3", "h4")
+	h1, h4 := f.hosts["h1"], f.hosts["h4"]
+	old := []*machine{h1, f.hosts["h2"], f.hosts["h3"]}
+	threeVoters(f)
+	h1.waitHealthy(3)
+	h1.saveBundle(h4)
+	h4.enter(joinLines.FindString(h1.enter("sudo suffrage host invite")))
+	reconnect := h4.cutLink()
+	h4.enter(h4.confirmed(restoreLine))
+	reconnect()
+
+	const servesAndAlarms = `^REPLACED: h4 replaced this cluster .* healthy: 3 of 3 voters answer`
+	for _, m := range old { // they made the first cluster some minutes ago, so they found none then
+		m.waitAgentLogs("etcd keeps running")
+	}
+	h1.statusHint(servesAndAlarms)
+	for _, m := range old {
+		m.reboot()
+		m.waitAgentLogs("found the cluster serving when it started")
+		m.statusHint(servesAndAlarms)
+	}
+	_, stop := numberedWrites(t, h1.etcdClient(ownTLS...))
+	stop()
+	h1.refuses("sudo suffrage status --exit-code", "REPLACED")
+	h1.statusHint(servesAndAlarms)
+	h4.statusHint(`^OLD CLUSTER RUNS: etcd runs on h1, h2, h3`)
+	hint(t, h1.enter("sudo suffrage host remove h4"), "its removal ends that alarm")
+}
+
+// waitAgentLogs waits for a line of the agent in this boot.
+func (m *machine) waitAgentLogs(words string) {
+	m.t.Helper()
+	eventually(m.t, "the agent of "+m.name+" logs: "+words, func() bool {
+		_, err := m.try("journalctl", "-q", "-b", "-u", agentUnit, "-g", words)
+		return err == nil
+	})
+	m.t.Log(m.run("journalctl", "-q", "-b", "-u", agentUnit, "-g", "replaced"))
 }
