@@ -17,8 +17,9 @@ import (
 // Memory is what this host may still use, in bytes.
 type Memory struct{ Available, Total int64 }
 
-// ReadMemory takes the smaller of the host's MemAvailable and, for each control
-// group above this process, its limit minus what in it cannot be reclaimed.
+// ReadMemory takes the smaller of the host's MemAvailable, with ZFS's cache, and,
+// for each control group above this process, its limit minus what in it cannot
+// be reclaimed.
 // Inside a container procfs tells of the machine, while the group's limit is
 // what kills (shirou/gopsutil#1758). No limit is "max" in version 2 and a huge
 // number in version 1; a group without the file has none either.
@@ -69,7 +70,29 @@ func hostMemory(root string) (Memory, error) {
 	case *info.MemTotalBytes > math.MaxInt64 || *info.MemAvailableBytes > *info.MemTotalBytes:
 		return Memory{}, fmt.Errorf("probes: memory: %s/meminfo has %d bytes available of %d", p, *info.MemAvailableBytes, *info.MemTotalBytes)
 	}
-	return Memory{Available: int64(*info.MemAvailableBytes), Total: int64(*info.MemTotalBytes)}, nil
+	m := Memory{Available: int64(*info.MemAvailableBytes), Total: int64(*info.MemTotalBytes)}
+	m.Available += min(reclaimableZFSCache(root, m), m.Total-m.Available)
+	return m, nil
+}
+
+// reclaimableZFSCache returns how much of its cache ZFS gives back on demand: all above c_min. MemAvailable leaves
+// that out. It returns 0 if meminfo is a container's, because the cache is the machine's.
+func reclaimableZFSCache(root string, m Memory) int64 {
+	text, _ := os.ReadFile(filepath.Join(root, "proc/spl/kstat/zfs/arcstats")) // most hosts have no ZFS
+	stats := map[string]int64{}
+	for line := range strings.Lines(string(text)) {
+		if f := strings.Fields(line); len(f) == 3 { // name, type, value
+			if n, err := strconv.ParseInt(f[2], 10, 64); err == nil && n >= 0 {
+				stats[f[0]] = n
+			}
+		}
+	}
+	least, hasLeast := stats["c_min"]
+	machine, hasMachine := stats["memory_all_bytes"]
+	if !hasLeast || machine-machine/16 > m.Total || !hasMachine && stats["size"] > m.Total-m.Available {
+		return 0
+	}
+	return max(0, stats["size"]-least)
 }
 
 // group is this process's place in one hierarchy that counts memory.

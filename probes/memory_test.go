@@ -1,6 +1,7 @@
 package probes_test
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -23,6 +24,39 @@ func TestReadMemory(t *testing.T) {
 		got, err := probes.ReadMemory(plant(t, tt.file))
 		if err != nil || got != tt.want {
 			t.Errorf("%s: %+v, %v, want %+v: %s", tt.file, got, err, tt.want, tt.why)
+		}
+	}
+}
+
+func TestZFSCacheIsAvailable(t *testing.T) {
+	for _, tt := range []struct {
+		why                              string
+		total, size, least, machine, max int64 // in MiB; 0 leaves the line or the limit out
+		want                             int64
+	}{
+		{"all above c_min", 8000, 4000, 250, 8000, 0, 4750},
+		{"a ZFS that does not report the machine's memory", 8000, 4000, 250, 0, 0, 4750},
+		{"a cache that may not shrink", 8000, 3900, 4000, 8000, 0, 1000},
+		{"never more than there is", 8000, 7500, 250, 8000, 0, 8000},
+		{"a container's limit still counts", 8000, 4000, 250, 8000, 2000, 2000},
+		{"a container's own meminfo", 4000, 2000, 250, 32000, 0, 1000},
+		{"the same, known only by the cache's size", 2000, 4000, 250, 0, 0, 1000},
+	} {
+		root := t.TempDir()
+		put(t, root, fmt.Sprintf(`proc/meminfo = MemTotal: %d kB\nMemAvailable: 1024000 kB\n`, tt.total<<10))
+		stats := fmt.Sprintf(`9 1 0x01 147 39984 1 2\nname type data\nc_min 4 %d\nsize 4 %d\n`, tt.least<<20, tt.size<<20)
+		if tt.machine > 0 {
+			stats += fmt.Sprintf(`memory_all_bytes 4 %d\n`, tt.machine<<20)
+		}
+		put(t, root, "proc/spl/kstat/zfs/arcstats = "+stats)
+		if tt.max > 0 {
+			put(t, root, `proc/self/cgroup = 0::/\n`)
+			put(t, root, fmt.Sprint("sys/fs/cgroup/memory.max = ", tt.max<<20))
+			put(t, root, "sys/fs/cgroup/memory.current = 0")
+			put(t, root, "sys/fs/cgroup/memory.stat = anon 0")
+		}
+		if m, err := probes.ReadMemory(root); err != nil || m.Available != tt.want<<20 {
+			t.Errorf("%s: %d MiB available, %v; want %d", tt.why, m.Available>>20, err, tt.want)
 		}
 	}
 }
