@@ -73,9 +73,10 @@ func (etc *etcArchive) add(h *tar.Header, r io.Reader) (err error) {
 	return err
 }
 
-// k3sSettings returns what K3s's arguments say, and the files that they choose.
-func (etc *etcArchive) k3sSettings(args []string) (host.Settings, error) {
-	unit := host.K3sUnit{UnitFile: host.UnitFile{Program: args, EnvironmentFiles: []string{}}}
+// k3sSettings returns what K3s's arguments say, and the files that they choose. Of the variables, which count last,
+// it reads those that move K3s's data.
+func (etc *etcArchive) k3sSettings(args []string, env variables) (host.Settings, error) {
+	unit := host.K3sUnit{UnitFile: host.UnitFile{Program: args, Environment: []string{configVariable + "=" + env[configVariable]}, EnvironmentFiles: []string{}}}
 	dir, err := unit.ConfigDir(distro.K3s.Paths.ConfigDir)
 	if err != nil {
 		return nil, err
@@ -85,10 +86,14 @@ func (etc *etcArchive) k3sSettings(args []string) (host.Settings, error) {
 		contents[e.path] = e.content
 	}
 	s, err := host.ParseSettings(dir, contents)
-	if err == nil {
-		s.Add(args)
+	if err != nil {
+		return nil, err
 	}
-	return s, err
+	s.Add(args)
+	if dir := env[dataDirVariable]; dir != "" && len(s["data-dir"]) == 0 {
+		s["data-dir"] = []host.Setting{{Value: dir, From: dataDirVariable}}
+	}
+	return s, nil
 }
 
 // saveRancher copies /etc/rancher to a folder. It leaves out what the service mounts there, which stays where it is.

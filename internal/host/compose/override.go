@@ -38,11 +38,12 @@ type override struct {
 }
 
 // planOverride refuses a service that would lose data with its container, or could start without the fence.
-func planOverride(name string, s service, etc *etcArchive, entrypoint string) (o override, err error) {
+func (p *project) planOverride(name string, etc *etcArchive, entrypoint string) (o override, err error) {
+	s := p.services[name]
 	if s.Extends != nil {
 		return o, fmt.Errorf("the service %s uses extends, which this command does not follow: write the service out in one file", name)
 	}
-	if err := checkVolumes(name, s, etc); err != nil {
+	if err := p.checkVolumes(name, etc); err != nil {
 		return o, err
 	}
 	o = override{Service: name, Profiles: s.Profiles, HostNetwork: s.NetworkMode == "host",
@@ -56,21 +57,35 @@ func planOverride(name string, s service, etc *etcArchive, entrypoint string) (o
 	return o, err
 }
 
-func checkVolumes(name string, s service, etc *etcArchive) error {
-	usual := distro.K3s.Paths
-	flags, err := etc.k3sSettings(s.args())
+func (p *project) checkVolumes(name string, etc *etcArchive) error {
+	s, usual := p.services[name], distro.K3s.Paths
+	env, unread := p.readEnvironment(s)
+	flags, err := etc.k3sSettings(s.args(), env)
 	if err != nil {
 		return err
 	}
-	data := cmp.Or(flags.Last("data-dir").Value, usual.DataDir)
+	given := flags.Last("data-dir")
+	if unread != nil && (given.Value == "" || given.From == dataDirVariable && s.Environment[dataDirVariable] == "") {
+		return fmt.Errorf("the service %s may keep K3s's data anywhere: %w\n"+
+			"  → Set %s under 'environment'. The default is %s", name, unread, dataDirVariable, usual.DataDir)
+	}
+	data := cmp.Or(given.Value, usual.DataDir)
 	// Before the new container replaces the old one, which may have the only copy of etcd's log.
 	if err := standby.CheckK3sDatastore(host.K3sUnit{}, flags, ""); err != nil {
 		return fmt.Errorf("the service %s: %w", name, err)
 	}
 	// K3s's image declares a volume for the usual folder, and Compose gives that to the new container.
 	if s.mountOf(data) == nil && !(s.hasStockImage() && isWithin(data, usual.DataDir)) {
+		if strings.Contains(data, "$") {
+			return fmt.Errorf("the service %s keeps K3s's data in %.80s, and this command expands no variables: write the path out", name, data)
+		}
 		return fmt.Errorf("the service %s has no volume for %.80s, so a new container would lose K3s's data\n"+
 			"  → Stop it, copy the data out with 'docker compose cp', and mount them there", name, data)
+	}
+	member := distro.Paths{DataDir: data}.Datastore() + "/member"
+	if target := cmp.Or(s.findTmpfs(data), s.findTmpfs(member+"/wal"), s.findTmpfs(member+"/snap")); target != "" {
+		return fmt.Errorf("the service %s has a tmpfs at %.80s, so a new container would lose K3s's data\n"+
+			"  → Save a snapshot, and mount a volume there", name, target)
 	}
 	if m := s.mountOf(usual.ConfigDir); m != nil && m.ReadOnly {
 		return fmt.Errorf("the service %s mounts %.80s read-only, and Suffrage writes to %s: make that mount writable", name, m.Target, usual.ConfigDir)

@@ -20,6 +20,9 @@ type service struct {
 	StopGracePeriod string `yaml:"stop_grace_period"`
 	Profiles        []string
 	Volumes         []mount
+	Tmpfs           list[string]
+	Environment     variables
+	EnvFiles        list[variableFile] `yaml:"env_file"`
 }
 
 // hasStockImage reports whether the image is K3s's own, whose entry point and volumes are known.
@@ -58,6 +61,18 @@ func (s service) mountOf(file string) (found *mount) {
 	return found
 }
 
+// findTmpfs returns the tmpfs that holds this path, or "".
+func (s service) findTmpfs(file string) string {
+	for _, item := range s.Tmpfs {
+		target, _, _ := strings.Cut(item, ":")
+		s.Volumes = append(slices.Clip(s.Volumes), mount{Type: "tmpfs", Target: path.Clean(target)})
+	}
+	if m := s.mountOf(file); m != nil && m.Type == "tmpfs" {
+		return m.Target
+	}
+	return ""
+}
+
 func isWithin(file, dir string) bool { return strings.HasPrefix(path.Clean(file)+"/", dir+"/") }
 
 // words is a command line, which Compose takes as a string or a list.
@@ -73,6 +88,7 @@ func (w *words) UnmarshalYAML(n *yaml.Node) error {
 
 // mount is an item of a service's volumes.
 type mount struct {
+	Type     string
 	Target   string
 	ReadOnly bool `yaml:"read_only"`
 }

@@ -102,7 +102,7 @@ func inspect(o Options) (*project, *etcArchive, override, error) {
 	if archiveErr != nil {
 		return nil, nil, override{}, fmt.Errorf("%w\n  → Start K3s if it has never run. Then run:\n    %s", archiveErr, Command(name))
 	}
-	plan, err := planOverride(name, p.services[name], etc, o.Entrypoint)
+	plan, err := p.planOverride(name, etc, o.Entrypoint)
 	return p, etc, plan, err
 }
 

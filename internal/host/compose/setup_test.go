@@ -159,6 +159,21 @@ func TestSetupListsItsFileBesideOthers(t *testing.T) {
 	}
 }
 
+func TestSetupReadsTheEnvironment(t *testing.T) {
+	const service = "services: {k3s: {image: rancher/k3s, command: server, tmpfs: [/run], env_file: [k3s.env, {path: none.env, required: false}]}}"
+	for more, want := range map[string]string{
+		"hostname: a":                                      "no volume for /file",
+		"volumes: ['./data:/file']":                        "",
+		"environment: [K3S_DATA_DIR=/own]":                 "no volume for /own",
+		"command: server -d /flag, volumes: ['./a:/flag']": "",
+	} {
+		dir := newProject(t, "compose.yaml", service, "compose.override.yaml", "services: {k3s: {"+more+"}}", "k3s.env", "A=b\nK3S_DATA_DIR='/file' # the SSD\n")
+		if _, err := Setup(Options{Dir: dir, Etc: archive(t)}); (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: %v, want %q", more, err, want)
+		}
+	}
+}
+
 func TestRefusedSetupWritesNothing(t *testing.T) {
 	const stock = "k3s: {image: rancher/k3s, command: server"
 	for _, tt := range []struct {
@@ -171,6 +186,13 @@ func TestRefusedSetupWritesNothing(t *testing.T) {
 		{stock + " -d /data}", Options{}, "no volume for /data"},
 		{stock + "}", Options{Etc: archive(t, "etc/rancher/k3s/config.yaml.d/a.yaml=data-dir: /srv")}, "no volume for /srv"},
 		{stock + "}", Options{Etc: archive(t, "etc/rancher/k3s/config.yaml.d/a.yaml=d: /old\nd: /srv", "etc/rancher/k3s/config.yaml.d/b.bak=d: /old")}, "no volume for /srv"},
+		{stock + ", environment: {K3S_DATA_DIR: /data, A: 1, B: }}", Options{}, "no volume for /data"},
+		{stock + ", environment: [A, K3S_DATA_DIR=/data]}", Options{}, "no volume for /data"},
+		{stock + ", environment: [K3S_DATA_DIR]}", Options{}, "write the path out"},
+		{stock + ", environment: [K3S_CONFIG_FILE=/etc/rancher/my.yaml]}", Options{Etc: archive(t, "etc/rancher/my.yaml=data-dir: /srv")}, "no volume for /srv"},
+		{stock + ", env_file: ../k3s.env}", Options{}, "Set K3S_DATA_DIR under"},
+		{stock + ", tmpfs: '/var/lib/rancher/k3s/server/db:size=1g'}", Options{}, "tmpfs at /var/lib/rancher/k3s/server/db,"},
+		{stock + ", volumes: [{type: tmpfs, target: /var/lib/rancher/k3s}]}", Options{}, "tmpfs at /var/lib/rancher/k3s,"},
 		{stock + " --etcd-arg wal-dir=/wal}", Options{}, "wal-dir=/wal"},
 		{stock + ", build: .}", Options{Entrypoint: Replace}, "no volume for /var/lib/rancher/k3s"},
 		{stock + `, volumes: ["./k3s:/etc/rancher/k3s:z,ro"]}`, Options{}, "read-only"},
