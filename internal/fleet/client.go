@@ -178,6 +178,9 @@ func (f *Client) Explain(err error) error {
 		return err // it says all
 	}
 	if errors.Is(err, context.DeadlineExceeded) || status.Code(err) == codes.DeadlineExceeded {
+		if cause := f.Settings.ExplainTimeout(); cause != nil {
+			return UnavailableError{cause}
+		}
 		// The client tries every endpoint, so that no address is to blame.
 		return UnavailableError{advice.Errorf("etcd did not answer in time at any of %s: most often there is no quorum; %s shows which voters answer",
 			strings.Join(f.Settings.Etcd.Endpoints, ", "), advice.Run("suffrage status"))}

@@ -364,7 +364,7 @@ func MemberRole(ctx context.Context, s settings.Settings) (string, error) {
 	defer client.Close()
 	list, err := client.MemberList(ctx) // linearizable: a quorum has it
 	if err != nil {
-		return "", fmt.Errorf("read the member list of %v: %w", s.Etcd.Endpoints, err)
+		return "", fmt.Errorf("read the member list of %v: %w", s.Etcd.Endpoints, errors.Join(err, s.ExplainTimeout()))
 	}
 	name := HostOf(roster)
 	for _, m := range list.Members {

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 )
@@ -47,6 +48,10 @@ func TestLacksEtcdCertificates(t *testing.T) {
 		}
 		if got := s.LacksEtcdCertificates(); got != tc.lacks {
 			t.Errorf("%s: lacks them: %t", tc.name, got)
+		}
+		why, explains := s.ExplainTimeout(), tc.expires < 0 && !tc.fenced
+		if (why != nil) != explains || explains && !strings.Contains(why.Error(), "systemctl restart k3s") {
+			t.Errorf("%s: the cause of a timeout: %v", tc.name, why)
 		}
 	}
 }

@@ -124,6 +124,9 @@ func (e *Installer) waitVoters(ctx context.Context) error {
 		}
 		defer client.Close()
 		list, err := client.MemberList(ctx)
+		if cause := s.ExplainTimeout(); err != nil && cause != nil {
+			return cause.Error()
+		}
 		if err != nil {
 			return fmt.Sprintf("etcd does not answer yet (%s says more)", advice.Run("journalctl -u suffrage-member"))
 		}

@@ -136,20 +136,24 @@ func (k *Installation) ReadMembers(ctx context.Context) error {
 	cfg := etcd.DefaultConfig()
 	cfg.Endpoints = []string{"https://127.0.0.1:2379"}
 	cfg.CA, cfg.Cert, cfg.Key = k.Dirs.EtcdTLS()
+	if err := settings.CheckCertificateDates(cfg.Cert, k.Unit); err != nil {
+		return err
+	}
 	client, err := cfg.Client()
 	if err != nil {
 		return fmt.Errorf("connect to K3s's etcd: %w", err)
 	}
 	defer client.Close()
-	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
+	call, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
-	list, err := client.MemberList(ctx)
+	list, err := client.MemberList(call)
 	if err != nil && etcd.IsLearnerRefusal(err) {
 		return errors.New("K3s has not given this server its vote yet: run the same command again in a minute")
 	}
 	if err != nil {
-		return advice.Errorf("K3s's etcd does not answer on this host: %w: see '%s', then run the same command again",
-			err, advice.Run("journalctl -u %s", k.Unit))
+		what, next := cfg.Why(ctx, err)
+		return advice.Errorf("K3s's etcd does not answer on this host: %s\n  → %s\n  → See '%s', then run the same command again",
+			what, next, advice.Run("journalctl -u %s", k.Unit))
 	}
 	for _, m := range list.Members {
 		for _, peer := range m.PeerURLs[:min(1, len(m.PeerURLs))] {
