@@ -64,7 +64,8 @@ arguments or settings.`,
 		Args:    cobra.NoArgs,
 		RunE: withStandby(func(c *cobra.Command, h standby.Host) error {
 			stop := noteSlow(c, "Checking this host and waiting for the agents of the others")
-			checks := slices.Concat(h.Check(c.Context()), h.CheckK3sRemarks(c.Context()), h.CompareWithServers(c.Context()))
+			checks := slices.Concat(h.Check(c.Context()), h.CheckK3sRemarks(c.Context()), h.CompareWithServers(c.Context()),
+				hostcheck.CheckListedAddress(c.Context(), h))
 			stop()
 			return printChecks(c, h.Entry.Name, checks)
 		}),

@@ -81,11 +81,29 @@ func (n addressedNode) internalIP() string {
 	return ""
 }
 
-// NodeIP returns the first internal address of a Node, or "".
+// listNodes returns the Nodes that a selector matches. kind is labelSelector or fieldSelector.
+func listNodes(ctx context.Context, c *Client, kind, selector string) ([]addressedNode, error) {
+	body, err := c.Verb("GET").AbsPath("/api/v1/nodes").Param(kind, selector).SetHeader("Accept", "application/json").Do(ctx).Raw()
+	if err != nil {
+		return nil, c.Failed("list Nodes", err, "")
+	}
+	var nodes struct{ Items []addressedNode }
+	err = json.Unmarshal(body, &nodes)
+	return nodes.Items, err
+}
+
+// NodeIP returns the first internal address of a Node, or "". It asks for a list, because a host may not get a Node.
 func NodeIP(ctx context.Context, cfg *rest.Config, name string) (string, error) {
-	var node addressedNode
-	err := get(ctx, cfg, "/api/v1/nodes/"+name, "", &node)
-	return node.internalIP(), err
+	c, err := raw(cfg)
+	if err != nil {
+		return "", err
+	}
+	defer c.Close()
+	nodes, err := listNodes(ctx, c, "fieldSelector", "metadata.name="+name)
+	if err != nil || len(nodes) == 0 {
+		return "", err
+	}
+	return nodes[0].internalIP(), nil
 }
 
 // ServerIPs returns the first internal address of each Node that runs etcd or an API server, also if it is down.
@@ -97,16 +115,11 @@ func ServerIPs(ctx context.Context, cfg *rest.Config) (all []string, err error) 
 	}
 	defer c.Close()
 	for _, role := range []string{"etcd", "control-plane"} { // a selector has no "or"
-		body, err := c.Verb("GET").AbsPath("/api/v1/nodes").Param("labelSelector", "node-role.kubernetes.io/"+role).
-			SetHeader("Accept", "application/json").Do(ctx).Raw()
+		nodes, err := listNodes(ctx, c, "labelSelector", "node-role.kubernetes.io/"+role)
 		if err != nil {
-			return nil, c.Failed("list Nodes", err, "")
-		}
-		var nodes struct{ Items []addressedNode }
-		if err := json.Unmarshal(body, &nodes); err != nil {
 			return nil, err
 		}
-		for _, node := range nodes.Items {
+		for _, node := range nodes {
 			if ip := node.internalIP(); ip != "" && !slices.Contains(all, ip) {
 				all = append(all, ip)
 			}

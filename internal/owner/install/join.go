@@ -234,13 +234,17 @@ func (j *joiner) waitForApproval(ctx context.Context, n admission.Newcomer) (err
 	return j.explainRefusal(err, n.Authority)
 }
 
-// planNewcomer returns this host without its keys, at the address from which it reaches the authority.
+// planNewcomer returns this host without its keys, at the address from which it reaches the authority. See also
+// moveToK3sAddress.
 func (e *Installer) planNewcomer(at netip.AddrPort) (admission.Newcomer, error) {
 	n := admission.Newcomer{Authority: at, Software: version.This().String(), Etcd: etcdversion.Version}
 	given := e.Address
 	address, err := identity.ParseAddress(given)
 	if given == "" {
 		address, err = standby.Source(at.Addr())
+		if _, self, ok := e.Settings.ListEntry(); ok && err == nil && slices.Contains(machine.AddressesBeside(address), self.Address) {
+			address = self.Address // a floating address may come first now
+		}
 	}
 	if err != nil {
 		return n, fmt.Errorf("this host's own address is not known: choose it with --address: %w", err)
@@ -265,8 +269,8 @@ func (e *Installer) planNewcomer(at netip.AddrPort) (admission.Newcomer, error) 
 }
 
 // saveAnswer keeps what the fleet gave. A kubeconfig shows that K3s runs the fleet's etcd.
-func (j *joiner) saveAnswer(context.Context) (err error) {
-	a := j.answer
+func (j *joiner) saveAnswer(ctx context.Context) (err error) {
+	a, isNew := j.answer, !machine.Exists(j.Settings.HostList().List)
 	if j.list, err = identity.ParseListBy([]byte(a.List), []byte(a.Authority)); err != nil {
 		return err
 	}
@@ -278,7 +282,42 @@ func (j *joiner) saveAnswer(context.Context) (err error) {
 			return err
 		}
 	}
-	return j.saveIdentity(j.list, []byte(a.Authority), []byte(a.Certificate))
+	err = j.saveIdentity(j.list, []byte(a.Authority), []byte(a.Certificate))
+	if err == nil && isNew && a.Kubeconfig != "" && !j.K3s.RunsEtcd && j.Address == "" {
+		err = j.moveToK3sAddress(ctx)
+	}
+	return err
+}
+
+// moveToK3sAddress lists a new K3s agent at the address that K3s uses, because the one from which it has asked may be a
+// floating one. Only the fleet's answer lets it read its Node. An address in another network is only named: the other
+// hosts may not reach it, and etcd would refuse connections that do not come from it.
+func (j *joiner) moveToK3sAddress(ctx context.Context) error {
+	s, n := j.Settings, j.newcomer
+	s.Complete() // now it has a kubeconfig
+	own, asked := machine.K3sAddress(ctx, s), n.Host.Address
+	if !own.Address.IsValid() || own.Address == asked {
+		return nil
+	}
+	found := fmt.Sprintf("K3s uses %s for this host (%s)", own.Address, own.Why)
+	readdress := advice.Sudo("suffrage cluster readdress --address %s", own.Address)
+	if !slices.Contains(machine.AddressesBeside(asked), own.Address) {
+		j.Progress.Printf("%s\n%s", view.Wrap(fmt.Sprintf("%s, but it reaches the fleet from %s. A voter needs one address for both, so it joins at %[2]s.", found, asked), ""),
+			view.Wrap(fmt.Sprintf("→ If that is wrong, correct the route to the servers. Then run: %s", readdress), "  "))
+		return nil
+	}
+	n.Key, n.Host = j.key, j.rosterEntry(j.key, own.Address)
+	moved, err := n.Move(ctx, s.HostList())
+	if err != nil {
+		j.Progress.Printf("%s\n%s", view.Wrap(fmt.Sprintf("%s, but the fleet still lists it at %s: %v", found, asked, err), ""),
+			view.Wrap(fmt.Sprintf("→ Afterwards run: %s", readdress), "  "))
+		return nil
+	}
+	if j.list, err = s.HostList().Parse([]byte(moved.List)); err != nil {
+		return err
+	}
+	j.Progress.Printf("%s", view.Wrap(fmt.Sprintf("%s, so it joins there and not at %s.", found, asked), ""))
+	return j.saveIdentity(j.list, []byte(moved.Authority), []byte(moved.Certificate))
 }
 
 func (j *joiner) copySettingsIfEtcdRuns(ctx context.Context) error {

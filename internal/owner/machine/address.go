@@ -36,17 +36,7 @@ func DetectAddress(s settings.Settings, given string) (AddressChoice, error) {
 		n := netInterface{name: i.Name, up: i.Flags&net.FlagUp != 0}
 		kind, _ := os.ReadFile(filepath.Join("/sys/class/net", i.Name, "uevent"))
 		n.wireguard = bytes.Contains(kind, []byte("DEVTYPE=wireguard"))
-		addresses, err := i.Addrs()
-		if err != nil {
-			continue // it went away meanwhile
-		}
-		var all []netip.Prefix
-		for _, a := range addresses {
-			if p, err := netip.ParsePrefix(a.String()); err == nil {
-				all = append(all, p)
-			}
-		}
-		n.addresses = fixedAddresses(s, all)
+		n.addresses = fixedAddresses(s, prefixesOf(i))
 		found = append(found, n)
 	}
 	routes, _ := os.ReadFile("/proc/net/route") // without IPv4 there is none
