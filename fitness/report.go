@@ -59,8 +59,13 @@ type Facts struct {
 	MemoryTotal int64 `json:"memory_total"`
 	// DiskFree is the free space of the datastore's filesystem, in bytes.
 	DiskFree int64 `json:"disk_free"`
-	// Disk is the filesystem that the disk probes wrote to, such as "ext4 on /dev/vda".
+	// Disk is the filesystem where the datastore is or would be, such as "ext4 on /dev/vda".
 	Disk string `json:"disk,omitempty"`
+	// DiskInMemory: a power cut would erase the datastore. Older agents do not say.
+	DiskInMemory bool `json:"disk_in_memory,omitempty"`
+	// DiskProblem is what the owner should know about that filesystem, with the next step. For example, it is
+	// in memory, or the probes measure another one.
+	DiskProblem string `json:"disk_problem,omitempty"`
 	// System is the machine and its kernel.
 	System System `json:"system,omitzero"`
 	// Started is when the agent started.

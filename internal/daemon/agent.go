@@ -20,6 +20,7 @@ import (
 	"suffrage/internal/fleet"
 	"suffrage/internal/fleet/settings"
 	"suffrage/internal/host/container"
+	"suffrage/internal/host/disk"
 	"suffrage/internal/host/power"
 	"suffrage/internal/host/standby"
 	"suffrage/internal/owner/action"
@@ -71,12 +72,20 @@ func RunAgent(ctx context.Context, path string, log *slog.Logger) error {
 		Config: s.Agent, Host: s.Host, Key: key, Roster: s.HostList(), RootKey: authority.PublicRootKey(s), Settings: follower,
 		Software: version.This().String(), Log: log, Registry: reg, Server: server, Reboot: rebooter(s), Run: func(ctx context.Context, downtime string) error { return runProgram(ctx, s, downtime) }, Ran: programRan, Standing: s.Standing, Certificates: watchedCertificates(s), Renew: certificateRenewer(s, key),
 	}
+	o.Datastore = newDatastoreDisk(s)
 	if server != nil {
 		o.EtcdStart = func() any { return fleet.LastEtcdStart(s) }
 		o.Lacks = machine.NewStandby(s, roster).Lacks
 		if s.Distro().Embedded && host.SystemdUnit.MatchString(s.Agent.Unit) {
 			here := machine.NewStandby(s, roster)
-			o.K3s, o.K3sStarted, o.K3sSettings = here.K3sVersion(), here.K3sStarted, here.K3sServerSettings
+			o.K3s, o.K3sStarted = here.K3sVersion(), here.K3sStarted
+			o.K3sSettings = func(ctx context.Context) (host.Settings, error) {
+				given, err := here.K3sServerSettings(ctx)
+				if err == nil {
+					o.Datastore.Follow(standby.K3sEtcdDirs(given, s.K3s.DataDir))
+				}
+				return given, err
+			}
 			o.K3sBundle, o.DatabaseSize = here.K3sBundle, s.DatabaseSize
 			o.OpenOperation = func(ctx context.Context) (*membership.Operation, membership.Mark, error) {
 				return openOperationAndMark(ctx, s)
@@ -166,6 +175,16 @@ func RunAgent(ctx context.Context, path string, log *slog.Logger) error {
 		return err
 	}
 	return nil
+}
+
+// newDatastoreDisk tells the disk probes where the datastore is. If somebody else runs etcd, only agent.dir says that.
+func newDatastoreDisk(s settings.Settings) *disk.Datastore {
+	d := &disk.Datastore{Root: "/", AgentDir: s.Agent.Dir}
+	if s.Distro().MovesVotes {
+		isDefault := s.Agent.Dir == filepath.Join(s.Data, "agent") || s.Agent.Dir == filepath.Join(s.K3s.DataDir, "suffrage")
+		d.Dir, d.KeepAgentDir = s.Member.DataDir, !isDefault
+	}
+	return d
 }
 
 // openOperation reads the journal. It returns nil if no operation is open.

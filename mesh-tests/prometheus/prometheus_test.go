@@ -130,8 +130,8 @@ func hostFaults(t *testing.T, f *fleet, s *server, clock string) {
 	// The disk that it sees has 64 MiB, and its certificate ends within a day; that of a voter
 	// has ended an hour ago.
 	f.certificate(t, "h5", "23h", f.program)
-	f.runAgent(t, "h5", "unshare", "--map-root-user", "--mount", "sh", "-c", `mount -t tmpfs -o size=64m none "$0" && exec "$@"`,
-		filepath.Join(f.dir, "h5", "data", "agent"), f.program)
+	f.runAgent(t, "h5", "unshare", "--map-root-user", "--mount", "sh", "-c", `mkdir -p "$0" && mount -t tmpfs -o size=64m suffrage-lab "$0" && exec "$@"`,
+		filepath.Join(f.dir, "h5", "data", "etcd"), f.program)
 	fires(t, s, "SuffrageExpiresSoon", "host", "h5")
 	fires(t, s, "SuffrageDiskFills", "host", "h5")
 	restore = f.certificate(t, "h3", "1h", "env", "SUFFRAGE_LAB_CLOCK=-7200", clock)

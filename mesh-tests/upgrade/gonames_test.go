@@ -19,8 +19,10 @@ import (
 // each needs a reason: which other program uses it? The key is the name as the failing test prints it. The entry
 // of a new package or type covers all that is in it.
 var newGoNames = map[string]string{
-	"fitness.BackupFacts.Keys": "readers of a report see which hosts still use a removed backup key",
-	"snapshots.Keeper.Due":     "the agent's first backup does not wait for the schedule, and the guards still see it",
+	"fitness.BackupFacts.Keys":   "readers of a report see which hosts still use a removed backup key",
+	"snapshots.Keeper.Due":       "the agent's first backup does not wait for the schedule, and the guards still see it",
+	"fitness.Facts.DiskInMemory": "a key of the agents' reports, which other controllers read",
+	"fitness.Facts.DiskProblem":  "a key of the agents' reports, which other controllers read",
 }
 
 // Programs that import the released packages still compile. Keyed literals are included. No exported name is

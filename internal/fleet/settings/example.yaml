@@ -33,7 +33,8 @@ agent:
   # above a tenth of the election timeout, or slow pings count as lost.
   ping_timeout: 2500ms
   # Directory for the disk probes (below 3 MiB). It must be on the filesystem of the
-  # datastore, or they measure another disk. Empty: agent under data.
+  # datastore, or they measure another disk. Empty: agent under data, or a folder
+  # beside the datastore if that is on another filesystem.
   dir: ""
   # etcd's metrics page on this host. If nothing listens there, the host is a standby.
   member_metrics: http://127.0.0.1:2381/metrics

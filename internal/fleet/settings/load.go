@@ -131,7 +131,7 @@ func (s *Settings) completeK3s() {
 	if e := &s.Etcd; e.CA+e.Cert+e.Key == "" {
 		e.CA, e.Cert, e.Key = s.K3s.EtcdTLS()
 	}
-	s.Agent.Dir = cmp.Or(s.Agent.Dir, filepath.Join(s.K3s.DataDir, "suffrage")) // on the datastore's filesystem
+	s.Agent.Dir = cmp.Or(s.Agent.Dir, filepath.Join(s.K3s.DataDir, "suffrage")) // usually on the datastore's filesystem
 	s.Member.DataDir = cmp.Or(s.Member.DataDir, s.K3s.Datastore())
 	if _, err := s.HostList().LoadList(); err == nil && s.Kubernetes.Kubeconfig == "" { // suffrage init and join keep it there
 		s.Kubernetes.Kubeconfig = filepath.Join(standby.Kept(s.Data), admission.KubeconfigFile)

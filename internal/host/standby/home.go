@@ -1,6 +1,7 @@
 package standby
 
 import (
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -32,6 +33,20 @@ func (h Host) renderHomeDropIn(unit string) string {
 		return ""
 	}
 	return "# K3s has files in a home folder. The service sees only those.\n[Unit]\n" + mounts + "[Service]\nProtectHome=tmpfs\n" + binds
+}
+
+// renderLinkDropIn returns the drop-in that lets the agent write where a link in the datastore's path leads, or "".
+func (h Host) renderLinkDropIn() string {
+	paths := ""
+	for _, dir := range []string{filepath.Dir(h.Datastore), h.Datastore} {
+		if _, err := os.Readlink(h.underRoot(dir)); err == nil {
+			paths += "ReadWritePaths=-" + h.resolveLinks(dir) + "\n"
+		}
+	}
+	if paths == "" {
+		return ""
+	}
+	return "# A link leads to K3s's datastore. The agent measures that disk, and moves the datastore aside.\n[Service]\n" + paths
 }
 
 // isInHome reports whether ProtectHome= hides a path. On some systems /home is a link.

@@ -63,6 +63,12 @@ func locateK3sDatastore(u host.K3sUnit, s host.Settings, dataDir string) (d k3sD
 	return d
 }
 
+// K3sEtcdDirs returns the data directory and the log's directory that K3s's settings give its etcd.
+func K3sEtcdDirs(s host.Settings, dataDir string) (etcdDir, walDir string) {
+	d := locateK3sDatastore(host.K3sUnit{}, s, dataDir)
+	return d.etcdDir, d.walDir
+}
+
 func usualWALDir(datastore string) string { return filepath.Join(datastore, "member", "wal") }
 
 // findK3sDataDir returns K3s's data directory as an absolute path, or fallback if that is not certain. A wrapper

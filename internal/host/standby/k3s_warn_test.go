@@ -83,3 +83,16 @@ func TestK3sInAHomeFolder(t *testing.T) {
 		}
 	}
 }
+
+func TestAgentMayWriteWhereTheDatastoreIsLinked(t *testing.T) {
+	r := k3sRig(t)
+	if got := r.renderLinkDropIn(); got != "" {
+		t.Errorf("without a link: %q", got)
+	}
+	r.Datastore = "/srv/db/etcd"
+	r.must(os.MkdirAll(r.underRoot("/srv/ssd"), 0o755))
+	r.must(os.Symlink("ssd", r.underRoot("/srv/db")))
+	if got := r.renderLinkDropIn(); !strings.HasSuffix(got, "[Service]\nReadWritePaths=-/srv/ssd\n") {
+		t.Errorf("with a link: %q", got)
+	}
+}

@@ -123,6 +123,9 @@ func (h Host) checkDisk(ctx context.Context) Check {
 	if err != nil {
 		return wrong(name, found+"; "+err.Error(), fmt.Sprintf("%s, and the kernel's log", advice.Run("journalctl -u suffrage-agent")))
 	}
+	if r := h.fetchReport(ctx); r != nil && r.Facts.DiskProblem != "" {
+		return warning(name, found+"; "+fsync, r.Facts.DiskProblem)
+	}
 	return ok(name, found+"; "+fsync)
 }
 

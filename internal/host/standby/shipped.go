@@ -141,6 +141,9 @@ func (h Host) shippedK3sFiles(program string, ours []string) (out []shippedFile)
 	if server != distro.K3s.ServerUnit {
 		addOptional(agentUnit, "suffrage-order.conf", "# At a shutdown the agent stops after K3s's server.\n[Unit]\nBefore="+server+"\n")
 	}
+	if text := h.renderLinkDropIn(); text != "" {
+		addOptional(agentUnit, "suffrage-datastore.conf", text)
+	}
 	const joinDropIn = "suffrage-join.conf"
 	earlier, _ := os.ReadFile(h.underRoot(path.Join(dropInDir, server+".d", joinDropIn))) // most hosts have none
 	if text := h.K3s.renderJoinDropIn(string(earlier)); text != "" {

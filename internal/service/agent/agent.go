@@ -22,6 +22,7 @@ import (
 	"suffrage/fitness"
 	"suffrage/internal/base/httpclient"
 	"suffrage/internal/base/identity"
+	"suffrage/internal/host/disk"
 	"suffrage/membership"
 	"suffrage/membership/host"
 	"suffrage/probes"
@@ -45,6 +46,8 @@ type Options struct {
 	Registry *prometheus.Registry
 	// Root is the directory above procfs and sysfs. Empty means "/".
 	Root string
+	// Datastore is where etcd's files are or would be. Nil means in Config.Dir.
+	Datastore *disk.Datastore
 	// Machine is where etcd runs. Nil means the agent's own.
 	Machine Machine
 	// Server is the host's etcd server, if the agent controls it. If it is nil, the agent
@@ -122,8 +125,8 @@ type Agent struct {
 	stop     context.CancelCauseFunc // ends Run with the reason
 	paths    seenPaths               // only its worker uses this
 
-	wal       *probes.WAL
-	commit    *probes.Commit
+	wal       *disk.Probe
+	commit    *disk.Probe
 	stability *probes.Stability
 	member    *memberWatcher
 	orders    *orderRunner
@@ -166,6 +169,9 @@ func New(o Options) (*Agent, error) {
 		return nil, errors.New("agent: configuration: dir: no directory for the disk probes")
 	}
 	o.Root = cmp.Or(o.Root, "/")
+	if o.Datastore == nil {
+		o.Datastore = &disk.Datastore{Root: o.Root, AgentDir: o.Config.Dir}
+	}
 	if o.Machine == nil {
 		o.Machine = localMachine(o.Root)
 	}
@@ -246,7 +252,7 @@ func (a *Agent) Run(ctx context.Context) error {
 	saveTimeout := time.After(lastSaveTimeout)
 	select {
 	case <-workersDone:
-		err = errors.Join(err, a.wal.Close(), a.commit.Close())
+		err = errors.Join(err, a.wal.Close(), a.commit.Close(), a.o.Datastore.Close())
 	case <-time.After(2 * time.Second):
 		err = errors.Join(err, errors.New("agent: a probe still hangs at the end: see the kernel's log for the disk or daemon that does not answer"))
 	}

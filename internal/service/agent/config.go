@@ -35,7 +35,8 @@ type Config struct {
 	// tenth of the election timeout. Otherwise a slow ping cannot be told from a lost one.
 	PingTimeout fitness.Duration `yaml:"ping_timeout"`
 	// Dir is where the disk probes write, below 3 MiB. It must be on the datastore's
-	// filesystem, or they measure another disk. Empty means the directory "agent" under data.
+	// filesystem, or they measure another disk. Empty means the directory "agent" under data,
+	// and the probes then follow the datastore to another filesystem.
 	Dir string `yaml:"dir"`
 	// MemberMetrics is the metrics page of the etcd member on this host, if it has one. If
 	// nothing listens there, the host is a standby.

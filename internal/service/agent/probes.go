@@ -17,7 +17,7 @@ import (
 // needs only a few lines here.
 func (a *Agent) setUpProbes() {
 	c, r := a.o.Config, a.store
-	a.wal, a.commit = probes.NewWAL(c.Dir), probes.NewCommit(c.Dir)
+	a.wal, a.commit = a.o.Datastore.NewWAL(), a.o.Datastore.NewCommit()
 
 	wal, commit := r.addRing(fitness.WALFsync, ""), r.addRing(fitness.BackendCommit, "")
 	memory, stability := r.addRing(fitness.Memory, ""), r.addRing(fitness.Stability, "")
@@ -274,10 +274,12 @@ func (a *Agent) newSystemProbe() func(context.Context, time.Duration) error {
 
 // readFilesystem puts the description and free space of the datastore's filesystem into the report.
 func (a *Agent) readFilesystem(context.Context, time.Duration) error {
-	fs, err := probes.ReadFilesystem(a.o.Root, a.o.Config.Dir)
+	fs, err := a.o.Datastore.Inspect()
 	if err != nil {
 		return err
 	}
-	a.store.updateFacts(func(f *fitness.Facts) { f.DiskFree, f.Disk = fs.Free, clip(fs.String()) })
+	a.store.updateFacts(func(f *fitness.Facts) {
+		f.DiskFree, f.Disk, f.DiskInMemory, f.DiskProblem = fs.Free, clip(fs.String()), fs.InMemory, clip(fs.Problem)
+	})
 	return nil
 }

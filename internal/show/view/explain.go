@@ -242,6 +242,9 @@ func (e Explanation) printFacts(w io.Writer) {
 	if f.Disk != "" {
 		fmt.Fprintf(w, "disk      %s, %s free\n", f.Disk, fitness.Figure(f.DiskFree).Text("B"))
 	}
+	if f.DiskProblem != "" {
+		fmt.Fprintln(w, wrapOn(w, "warning: "+f.DiskProblem, "  "))
+	}
 	if f.Zone != "" {
 		fmt.Fprintln(w, "zone      "+f.Zone)
 	}

@@ -39,7 +39,7 @@ func factsProblem(f *fitness.Facts, now int64) string {
 		return fmt.Sprintf("its next scheduled snapshot is at %d, more than %d s after the report's %d", f.ScheduledSnapshot.Next, MaxAhead/int64(time.Second/time.Microsecond), now)
 	}
 	texts := []string{
-		f.Link.Device, f.Link.Note, f.OverlayNote, f.Disk,
+		f.Link.Device, f.Link.Note, f.OverlayNote, f.Disk, f.DiskProblem,
 		f.System.OS, f.System.Kernel, f.System.Guest, f.System.BootID, f.System.NeedsReboot, f.System.RebootsBy,
 		f.K3s, f.ServerError,
 	}
