@@ -18,6 +18,9 @@ export GOFLAGS     := $(shell go env GOFLAGS) -trimpath -gcflags=all=-dwarf=fals
 # new ones.
 export RAPID_SEED ?= 1
 
+# Tests keep their datastores in the temporary directory, which is in memory on many systems.
+export SUFFRAGE_ALLOW_IN_MEMORY := 1
+
 # The race detector makes the arithmetic of TLS and of regular expressions many times slower. So we build
 # these libraries without it. GORACE turns off its sleep of one second at the end of each process.
 ARITHMETIC := $(addprefix crypto/internal/fips140/,edwards25519/... mlkem nistec/... bigmod sha3) regexp/... golang.org/x/crypto/blowfish

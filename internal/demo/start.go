@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"suffrage/internal/host/disk"
 )
 
 // start starts agents and members, marks the hosts, then starts the controllers.
@@ -88,7 +90,7 @@ func (s *story) create(ctx context.Context, h Host) error {
 func (s *story) launch(ctx context.Context, h Host, verb string) (*Child, error) {
 	// A dozen processes that each spread over every core of this machine spend a quarter
 	// of their time on waking one another.
-	p := Process{Name: h.Name + " " + verb, Log: h.Path(verb + ".log"), Env: []string{"GOMAXPROCS=1"}}
+	p := Process{Name: h.Name + " " + verb, Log: h.Path(verb + ".log"), Env: []string{"GOMAXPROCS=1", disk.AllowMemoryVariable + "=1"}}
 	p.Args = []string{s.o.Program, verb, "--config", h.Path(ConfigFile)}
 	if _, slow := s.o.SlowDisk[h.Name]; !slow || verb == "controller" {
 		return s.supervisor.Start(ctx, p)

@@ -16,6 +16,7 @@ import (
 
 	"suffrage/internal/base/identity"
 	"suffrage/internal/daemon"
+	"suffrage/internal/host/disk"
 	"suffrage/internal/owner/machine"
 	"suffrage/mesh-tests/apart"
 )
@@ -90,7 +91,7 @@ func furnishSandbox(t *testing.T) {
 	t.Setenv("TMPDIR", "/run")
 	must(t, unix.Mount("proc", "/proc", "proc", 0, ""))
 	for _, dir := range []string{"/etc", "/run", "/usr/local", "/var/lib"} {
-		must(t, unix.Mount("tmpfs", dir, "tmpfs", 0, "mode=755"))
+		must(t, unix.Mount(disk.LabMount, dir, "tmpfs", 0, "mode=755"))
 	}
 	writeFile(t, "/etc/passwd", "root:x:0:0::/:/bin/sh\nsuffrage:x:0:0::/:/bin/sh\n")
 	writeFile(t, "/etc/group", "root:x:0:\nsuffrage:x:0:\n")

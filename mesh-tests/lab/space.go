@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 
 	"golang.org/x/sys/unix"
+
+	"suffrage/internal/host/disk"
 )
 
 // Space is a file system of a host in memory that can be full. What becomes of
@@ -18,7 +20,7 @@ const spaceSize = 640 << 20
 
 // MountSpace mounts it, Close takes it away.
 func MountSpace(at string) (*Space, error) {
-	if err := unix.Mount("suffrage-lab", at, "tmpfs", 0, fmt.Sprintf("size=%d,mode=0700", spaceSize)); err != nil {
+	if err := unix.Mount(disk.LabMount, at, "tmpfs", 0, fmt.Sprintf("size=%d,mode=0700", spaceSize)); err != nil {
 		return nil, fmt.Errorf("lab: mount a file system at %s: %w", at, err)
 	}
 	return &Space{at: at, filler: filepath.Join(at, "filler")}, nil

@@ -15,6 +15,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"suffrage/internal/host/disk"
 	"suffrage/mesh-tests/apart"
 )
 
@@ -305,7 +306,7 @@ func enter() error {
 	raisePriority()
 	// In memory, an fsync waits for nobody else who uses the machine's disk. Of
 	// the directory below, only the lock is needed.
-	if err := unix.Mount("suffrage-lab", os.TempDir(), "tmpfs", unix.MS_NOSUID|unix.MS_NODEV, "mode=0700"); err != nil {
+	if err := unix.Mount(disk.LabMount, os.TempDir(), "tmpfs", unix.MS_NOSUID|unix.MS_NODEV, "mode=0700"); err != nil {
 		return fmt.Errorf("lab: mount a file system for the hosts: %w", err)
 	}
 	return loopback()

@@ -37,7 +37,7 @@ func bootDocker(t *testing.T, host, address, programs string) dockerHost {
 	d := dockerHost{assembleFrom(t, root, host, address, programs), programs}
 	d.kubelet = true
 	// Docker's overlays cannot be on the host's own overlay.
-	d.outside("mount", "-t", "tmpfs", "-o", "mode=0755", name(host), filepath.Join(d.dir, "root/srv"))
+	d.outside("mount", "-t", "tmpfs", "-o", "mode=0755", labMount, filepath.Join(d.dir, "root/srv"))
 	// A container with its own address hangs on eth0, and can reach only its siblings there.
 	for _, command := range []string{"addr flush dev eth0", "link add own link eth0 type macvlan mode bridge", "addr add " + address + "/24 dev own",
 		"link set own up", "route add default via " + mesh + "254"} {

@@ -75,7 +75,7 @@ func (m *machine) prepareNode(image string) {
 	m.kubelet = true
 	// The overlays of containerd cannot be on the host's own overlay.
 	lib := filepath.Join(m.dir, "root/var/lib")
-	m.outside("mount", "-t", "tmpfs", "-o", "mode=0755", name(host), lib)
+	m.outside("mount", "-t", "tmpfs", "-o", "mode=0755", labMount, lib)
 	m.outside("cp", "-a", filepath.Join(lab.root, "var/lib")+"/.", lib)
 	// K3s needs a default route. No host has this address.
 	m.outside("ip", "-n", name(host), "route", "replace", "default", "via", address[:strings.LastIndex(address, ".")]+".254")

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"suffrage/internal/host/disk"
 	"suffrage/mesh-tests/apart"
 	"suffrage/mesh-tests/scripted"
 )
@@ -18,6 +19,9 @@ import (
 // the run's process ID, so that what a killed run left can be told from what is
 // in use. An interface's name has at most 15 bytes.
 const prefix = "sfg"
+
+// labMount is the name of every mount that holds a datastore. Agents accept it although it is in memory.
+const labMount = disk.LabMount
 
 var made = regexp.MustCompile(`^` + prefix + `([0-9]+)(-.*)?$`)
 

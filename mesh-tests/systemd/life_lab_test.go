@@ -80,7 +80,7 @@ func (l *lifeLab) boot(number int, withDocker bool) life.Machine {
 	disk := filepath.Join(lab.dir, host)
 	err := os.MkdirAll(disk, 0o755)
 	if err == nil {
-		err = syscall.Mount(name(host), disk, "tmpfs", 0, "size="+lifeDiskSize)
+		err = syscall.Mount(labMount, disk, "tmpfs", 0, "size="+lifeDiskSize)
 	}
 	if err != nil {
 		t.Fatalf("make the disk of %s: %v", host, err)

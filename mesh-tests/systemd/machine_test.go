@@ -106,7 +106,7 @@ func (m *machine) newDisk() {
 		m.followScript()
 		options += ",volatile" // fsync returns at once, so the other fleets' writes delay no etcd
 	}
-	m.outside("mount", "-t", "overlay", "-o", options, name(host), filepath.Join(m.dir, "root"))
+	m.outside("mount", "-t", "overlay", "-o", options, labMount, filepath.Join(m.dir, "root"))
 }
 
 // network gives the host a link to a bridge that leads nowhere else.

@@ -25,6 +25,7 @@ import (
 	"suffrage/internal/base/poll/polltest"
 	"suffrage/internal/datastore/member"
 	"suffrage/internal/fleet/settings"
+	"suffrage/internal/host/disk"
 	"suffrage/internal/owner/authority"
 	"suffrage/internal/owner/hostcheck"
 	"suffrage/internal/owner/localk3s"
@@ -59,7 +60,7 @@ type sandboxHost struct {
 func newSandboxHost(t *testing.T) *sandboxHost {
 	for _, dir := range append([]string{"/run", "/usr/lib/systemd"}, hostDirs...) {
 		if machine.Exists(dir) {
-			must(t, unix.Mount("tmpfs", dir, "tmpfs", 0, "mode=755"))
+			must(t, unix.Mount(disk.LabMount, dir, "tmpfs", 0, "mode=755"))
 			t.Cleanup(func() { must(t, unix.Unmount(dir, unix.MNT_DETACH)) })
 		}
 	}
