@@ -3,6 +3,7 @@ package membership
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"time"
 
 	"suffrage/fitness"
@@ -41,6 +42,18 @@ func (a *assessment) warnFilling() []advice.Text {
 			}
 			out = append(out, advice.Textf("the disk of %s has %s free, and its etcd stops if its next log file of 64 MiB does not fit: %s",
 				v, formatBytes(h.Facts.DiskFree), next))
+		}
+	}
+	return out
+}
+
+// warnDisks passes on the problems that agents report about the disks of voters and candidates. A voter whose disk the
+// probes miss gets no warning, because etcd's own histograms measure it.
+func (a *assessment) warnDisks() (out []string) {
+	for _, name := range slices.Concat(a.voters, a.candidates()) {
+		h := a.hosts[name]
+		if f := &h.Facts; h.Reachable && f.DiskProblem != "" && (f.DiskInMemory || f.DiskFree == 0 || !a.isVoter(name)) {
+			out = append(out, "on "+name+", "+f.DiskProblem)
 		}
 	}
 	return out

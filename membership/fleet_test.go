@@ -543,6 +543,11 @@ func (f *fleet) apply(line string) error {
 		f.host(arg(1)).Software = arg(2)
 	case "free":
 		f.host(arg(1)).Facts.DiskFree = size(arg(2))
+	case "in-memory": // in-memory HOST...
+		for _, name := range w[1:] {
+			facts := &f.host(name).Facts
+			facts.DiskInMemory, facts.DiskProblem = true, "/etcd is in memory"
+		}
 	case "database":
 		for i := range v.Members {
 			v.Members[i].DBSize = size(arg(1))

@@ -29,6 +29,8 @@ var needs = []need{
 	{[]Code{DownOnPurpose}, "it is not in maintenance", untilStart, needNoMaintenance},
 	{[]Code{NoCandidate}, "its agent answers", untilStart | removing, needAgent},
 	{[]Code{NotQualified}, "its own disk, memory and link have been measured", untilStart | removing, needEvidence},
+	// The owner's request ends when the operation begins.
+	{[]Code{NotQualified}, "its datastore would not be in memory, unless the owner names it or the voters' are too", planning, needDurableDisk},
 	{[]Code{VersionSkew}, "it runs the Suffrage, and the K3s, of the voters that stay", untilStart | removing, needVersion},
 	{[]Code{NotQualified}, "it has or can get the cluster-wide K3s settings of the servers", untilStart | removing, needSettings},
 	{[]Code{NotQualified}, "in active mode its agent can start and stop its etcd", untilStart | removing, needServer},
@@ -97,6 +99,20 @@ func needEvidence(_ *assessment, h *Host, _ vacancy) *Refusal {
 		return nil
 	}
 	return new(owner(NotQualified, "", "not measured: "+strings.Join(missing, ", "), explainAdvice(h.Name)))
+}
+
+// needDurableDisk keeps an automatic vote from a host whose datastore a power cut would erase. Its fsync looks
+// perfect. A fleet whose voters all keep their data in memory has nothing to lose by it.
+func needDurableDisk(a *assessment, h *Host, _ vacancy) *Refusal {
+	if !h.Facts.DiskInMemory || a.in.Request != nil && a.in.Request.In == h.Name {
+		return nil
+	}
+	known := only(slices.Clone(a.voters), func(v string) bool { return a.hosts[v].Facts.Disk != "" })
+	if len(known) > 0 && !slices.ContainsFunc(known, func(v string) bool { return !a.hosts[v].Facts.DiskInMemory }) {
+		return nil
+	}
+	return new(owner(NotQualified, "", "its datastore would be in memory, where a power cut erases it",
+		advice.Textf("put it on a disk; to see the folder: %s", advice.Run("suffrage explain %s", h.Name))))
 }
 
 // needVersion compares the candidate's versions with the voters'. K3s contains etcd, so a newer

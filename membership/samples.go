@@ -111,6 +111,7 @@ func (a *assessment) collectWarnings(d *Decision) {
 			out = append(out, v+" votes but is fenced, so its etcd cannot start again once it stops: remove its fence.json (docs/reference/protocol.md#the-fence)")
 		}
 	}
+	out = append(out, a.warnDisks()...)
 	if w := a.zoneWarning(a.voters); w != "" {
 		out = append(out, w)
 	}
