@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"github.com/shirou/gopsutil/v3/disk"
-	"golang.org/x/sys/unix"
 
 	"suffrage/fitness"
 	"suffrage/internal/base/advice"
@@ -78,17 +77,6 @@ func (h Host) checkClock(ctx context.Context) Check {
 		return missing(name, kernel+"nothing sets this clock", set)
 	}
 	return ok(name, kernel+"the clock is set by something")
-}
-
-// Synchronised asks the kernel whether anything keeps its clock right
-// (adjtimex(2): TIME_ERROR where nothing does).
-func Synchronised() (bool, error) {
-	var t unix.Timex
-	state, err := unix.Adjtimex(&t)
-	if err != nil {
-		return false, fmt.Errorf("adjtimex: %w", err)
-	}
-	return state != unix.TIME_ERROR && t.Status&unix.STA_UNSYNC == 0, nil
 }
 
 // sortedRecentValues returns the measured values in the last window of a series, in ascending order.

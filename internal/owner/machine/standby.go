@@ -3,7 +3,10 @@ package machine
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"time"
+
+	"golang.org/x/sys/unix"
 
 	"suffrage/internal/base/config"
 	"suffrage/internal/base/identity"
@@ -22,7 +25,7 @@ const DefaultEtcdQuota = 2 << 30
 func NewStandby(s settings.Settings, roster *identity.Roster) standby.Host {
 	h := standby.Host{
 		Software: version.This().String(), Dir: s.Dir, Data: s.Data, Records: s.RecordsDir(), Datastore: s.Member.DataDir, Quota: s.Member.Quota, Unit: s.Agent.Unit, Reboot: s.Agent.Reboot, Address: len(s.Address.IP) > 0,
-		Systemd: services.LocalManager(), Identity: founding.Identity, Now: time.Now, Synchronised: standby.Synchronised,
+		Systemd: services.LocalManager(), Identity: founding.Identity, Now: time.Now, Synchronised: isClockSynchronised,
 		Source: standby.Source,
 	}
 	h.Quota = cmp.Or(h.Quota, DefaultEtcdQuota)
@@ -54,4 +57,15 @@ func NewStandby(s settings.Settings, roster *identity.Roster) standby.Host {
 	_, h.Founder = m.InitialCluster[s.Host]
 	h.Founder = h.Founder || s.IsFirstVoter()
 	return h
+}
+
+// isClockSynchronised asks the kernel whether anything keeps its clock right
+// (adjtimex(2): TIME_ERROR where nothing does).
+func isClockSynchronised() (bool, error) {
+	var t unix.Timex
+	state, err := unix.Adjtimex(&t)
+	if err != nil {
+		return false, fmt.Errorf("adjtimex: %w", err)
+	}
+	return state != unix.TIME_ERROR && t.Status&unix.STA_UNSYNC == 0, nil
 }
