@@ -23,12 +23,15 @@ func newObserveCmd() *cobra.Command {
 	f := observeFlags{}
 	c := &cobra.Command{
 		Use:   "observe",
-		Short: "Examine any etcd cluster, without installing anything",
-		Long: `Measures an etcd cluster (3.4 to 3.7) for a minute and shows the state of each
-member, its round trip from here and its disk latency. Then it says whether a vote
-could be moved safely now. Ctrl-C ends the measurement early and shows what it has.
-It needs no agent and no settings file. docs/6-other/observe.md explains each
-column.
+		Short: "Find the slow host of any etcd, without installing anything",
+		Long: `Measures an etcd cluster (3.4 to 3.7) for a minute. It first says which voter is
+slowest, whether its disk or its link is the cause, and what would help. Then it
+shows the figures of each member, and whether a vote could be moved safely now.
+Ctrl-C ends the measurement early and shows what it has.
+
+It needs no agent and no settings file. By default K3s shows a disk's figures only
+on its own host, so run this on each server. docs/6-other/observe.md explains the
+output.
 
 It only reads. A login with --user adds an entry to etcd's log, but changes no
 key.

@@ -11,8 +11,8 @@ import (
 	"suffrage/membership/etcd"
 )
 
-// voter is a healthy one that leads.
-func voter(name string) membership.Member {
+// healthyVoter answers, and follows n1.
+func healthyVoter(name string) membership.Member {
 	return membership.Member{ID: "1" + name, Name: name, ClientURLs: []string{"http://" + name}, Responding: true, Version: "3.6.16", Leader: "1n1"}
 }
 
@@ -41,7 +41,7 @@ func TestAdvice(t *testing.T) {
 	} {
 		v := membership.View{At: now, ClusterID: "c"}
 		for _, name := range []string{"n1", "n2", "n3", "n4"}[:test.voters] {
-			v.Members = append(v.Members, voter(name))
+			v.Members = append(v.Members, healthyVoter(name))
 		}
 		for i := range v.Members {
 			v.Members[i].Opinion = listOf(v.Members)
@@ -78,7 +78,7 @@ func TestNodeName(t *testing.T) {
 
 // The endpoint may be that of a member that is cut off: the others tell more.
 func TestElsewhere(t *testing.T) {
-	cutOff, well, learner := voter("n1"), voter("n2"), voter("n3")
+	cutOff, well, learner := healthyVoter("n1"), healthyVoter("n2"), healthyVoter("n3")
 	cutOff.Responding, learner.Learner = false, true
 	ob := etcd.Observation{Error: "no quorum", Members: []membership.Member{cutOff, well, learner}, Reached: map[string]string{"1n1": "http://n1", "1n2": "http://n2", "1n3": "http://n3"}}
 	if got := elsewhere(ob); !slices.Equal(got, []string{"http://n2"}) {

@@ -21,10 +21,14 @@ func report(o Options, first, last etcd.Observation, by map[string]*measured, da
 		r.Downgrade = &last.Downgrade
 	}
 	o.K3s = o.K3s || isEmbedded(last.Members)
+	r.k3s = o.K3s
 	r.Troubles = slices.DeleteFunc(r.Troubles, func(t etcd.Trouble) bool { // told of the member
 		return slices.ContainsFunc(last.Members, func(m membership.Member) bool { return slices.Contains(m.ClientURLs, t.Subject) })
 	})
 	r.Troubles, r.Strays = append(r.Troubles, last.Unmatched...), last.Strays
+	if o.K3s && last.Error == "" && len(last.Strays) == 0 { // one answered, so the silence of the other is no trouble
+		r.Troubles = slices.DeleteFunc(r.Troubles, func(t etcd.Trouble) bool { return slices.Contains(k3sEndpoints, t.Subject) })
+	}
 	r.timing(o, by)
 	if before := term(first); before != 0 {
 		r.LeaderChanges = term(last) - min(before, term(last))
@@ -53,6 +57,7 @@ func report(o Options, first, last etcd.Observation, by map[string]*measured, da
 		out.Leader = leader != "" && leader == m.ID
 		got := cmp.Or(by[m.ID], &measured{})
 		out.RoundTrip, out.Metrics = got.trip, got.page.url
+		out.here, out.link = got.here, got.link
 		out.WALFsync = got.page.disk(limits.For(fitness.WALFsync, 0).Voter, walFsync)
 		out.BackendCommit = got.page.disk(limits.For(fitness.BackendCommit, 0).Voter, backendCommit)
 		r.Members = append(r.Members, out)

@@ -6,10 +6,14 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"suffrage/internal/base/advice"
 	"suffrage/membership/etcd"
 )
+
+// k3sEndpoints are where K3s's etcd may listen. It takes one of them, by the cluster's addresses.
+var k3sEndpoints = []string{"https://127.0.0.1:2379", "https://[::1]:2379"}
 
 // K3s is how to reach the embedded etcd that the K3s server on this host uses.
 func K3s(dataDir string) (etcd.Config, error) {
@@ -18,7 +22,7 @@ func K3s(dataDir string) (etcd.Config, error) {
 		return c, err
 	}
 	dir := filepath.Join(dataDir, "server", "tls", "etcd")
-	c.Endpoints = []string{"https://127.0.0.1:2379", "https://[::1]:2379"} // by the cluster's addresses it is one or the other
+	c.Endpoints = slices.Clone(k3sEndpoints)
 	c.CA, c.Cert, c.Key = filepath.Join(dir, "server-ca.crt"), filepath.Join(dir, "client.crt"), filepath.Join(dir, "client.key")
 	for _, f := range []string{c.CA, c.Cert, c.Key} {
 		if _, err := there(f); err != nil {

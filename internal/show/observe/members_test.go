@@ -75,6 +75,16 @@ func TestMembersThatAdvertiseLocalhost(t *testing.T) {
 	}
 }
 
+func TestK3sListensOnOneLoopbackAddress(t *testing.T) {
+	for k3s, troubles := range map[bool]int{true: 0, false: 1} {
+		ob := etcd.Observation{At: time.Now(), ClusterID: "c", Members: []membership.Member{healthyVoter("n1")},
+			Unmatched: []etcd.Trouble{{Subject: "https://[::1]:2379", What: "nothing listens"}}}
+		if r := report(Options{K3s: k3s}, ob, ob, nil, nil); len(r.Troubles) != troubles {
+			t.Errorf("K3s %v: troubles %v", k3s, r.Troubles)
+		}
+	}
+}
+
 func TestFillingIsAWarning(t *testing.T) {
 	for size, warnings := range map[int64]int{100 << 20: 0, 950 << 20: 1} {
 		ob := etcd.Observation{At: time.Now(), ClusterID: "c", Members: []membership.Member{

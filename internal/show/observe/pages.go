@@ -42,12 +42,18 @@ func (p pages) disk(limit fitness.Figure, of func(probes.EtcdMetrics) probes.His
 	if p.url == "" || len(of(p.last).Buckets) == 0 {
 		return d
 	}
+	d.stalls = countAbove(of(p.last), 1)
 	h, ok := of(p.last).Since(of(p.first))
 	if !ok {
 		d.Says = TooFew // it restarted: the totals began again
 		return d
 	}
 	d.Lo, d.Hi, d.Count = h.P99()
+	for _, b := range h.Buckets {
+		if 2*b.Count < h.Count {
+			d.median = fitness.Figure(b.Le)
+		}
+	}
 	switch {
 	case d.Count < fitness.WindowSize:
 		d.Says = TooFew
@@ -59,6 +65,16 @@ func (p pages) disk(limit fitness.Figure, of func(probes.EtcdMetrics) probes.His
 		d.Says = CannotSay
 	}
 	return d
+}
+
+// countAbove counts the observations that certainly took longer than so many seconds.
+func countAbove(h probes.Histogram, seconds float64) uint64 {
+	for _, b := range h.Buckets {
+		if b.Le >= seconds {
+			return h.Count - b.Count
+		}
+	}
+	return 0
 }
 
 // findPages finds the metrics page of each member that answers.

@@ -43,6 +43,8 @@ type Report struct {
 	Refusals []membership.Refusal `json:"refusals"`
 	// Troubles are what could not be reached or read.
 	Troubles []etcd.Trouble `json:"troubles"`
+
+	k3s bool
 }
 
 // Member is one member.
@@ -77,6 +79,11 @@ type Member struct {
 	Metrics       string `json:"metrics,omitempty"`
 	WALFsync      Disk   `json:"wal_fsync"`
 	BackendCommit Disk   `json:"backend_commit"`
+
+	// here: it runs on the host that observes.
+	here bool
+	// link is the round trip of a request that needs no disk.
+	link RoundTrip
 }
 
 // Label is the member in few words.
@@ -90,6 +97,8 @@ type RoundTrip struct {
 	P99   *fitness.Figure `json:"p99"`
 	Count int             `json:"count"`
 	Lost  int             `json:"lost"`
+
+	p90 fitness.Figure
 }
 
 // Words of Disk.Says.
@@ -109,4 +118,9 @@ type Disk struct {
 	Limit fitness.Figure `json:"limit"`
 	// Says is "passes", "fails", "cannot say", "too few" or "no metrics".
 	Says string `json:"says"`
+
+	// median is the lower edge of the median's bucket.
+	median fitness.Figure
+	// stalls counts what took over a second since etcd started.
+	stalls uint64
 }

@@ -108,7 +108,9 @@ func (o Options) login(ctx context.Context) (context.Context, error) {
 
 // measured is what was measured of one member.
 type measured struct {
+	here  bool
 	trip  RoundTrip
+	link  RoundTrip
 	page  pages
 	tried []etcd.Trouble
 }
@@ -133,7 +135,12 @@ func (o Options) measure(ctx context.Context, ob etcd.Observation) map[string]*m
 		if m.Responding {
 			up++
 		}
-		wg.Go(func() { r.trip = o.trips(ctx, m.ID, url, slices.Contains(ob.Shared, url), end) })
+		shared := slices.Contains(ob.Shared, url)
+		r.here = runsHere(m, url, r.page.url)
+		wg.Go(func() { r.trip = o.trips(ctx, m.ID, url, shared, end) })
+		if !shared && !m.Learner {
+			wg.Go(func() { r.link = o.measureLink(ctx, url, end) })
+		}
 	}
 	wg.Go(func() { o.progress(ctx, end, len(ob.Members), up) })
 	wg.Wait()

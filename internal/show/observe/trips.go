@@ -16,6 +16,10 @@ import (
 // needs, since a slow member gives fewer.
 const tripsWanted = 150
 
+func (o Options) sampleInterval() time.Duration {
+	return min(max(o.For/tripsWanted, 5*time.Millisecond), 400*time.Millisecond)
+}
+
 // trips measures one member until end. At a shared URL others may answer, too.
 func (o Options) trips(ctx context.Context, id, url string, shared bool, end time.Time) RoundTrip {
 	t, err := o.Etcd.TLS()
@@ -35,8 +39,7 @@ func (o Options) trips(ctx context.Context, id, url string, shared bool, end tim
 		return RoundTrip{}
 	}
 	defer func() { c.Close() }()
-	every := min(max(o.For/tripsWanted, 5*time.Millisecond), 400*time.Millisecond)
-	tick := time.NewTicker(every)
+	tick := time.NewTicker(o.sampleInterval())
 	defer tick.Stop()
 	_ = o.ping(ctx, c) // makes the connection; it is no sample
 	var samples []float64
@@ -80,7 +83,7 @@ func tripOf(samples []float64) RoundTrip {
 	rank := func(percent int) *fitness.Figure {
 		return new(fitness.Figure(sorted[(n*percent+99)/100-1]))
 	}
-	r.P50 = rank(50)
+	r.P50, r.p90 = rank(50), *rank(90)
 	if n >= fitness.WindowSize {
 		r.P99 = rank(99)
 	}

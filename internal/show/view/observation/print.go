@@ -20,6 +20,40 @@ import (
 
 // Print prints a report in at most 80 columns.
 func Print(w io.Writer, r observe.Report) {
+	if r.Error != "" || r.WritesFail != "" || len(r.Strays) > 0 { // that matters more than speed
+		printHealth(w, r)
+		printAnswer(w, r.Answer())
+	} else {
+		printAnswer(w, r.Answer())
+		printHealth(w, r)
+	}
+	view.Table(w, memberRows(r))
+	fmt.Fprintln(w)
+	view.Table(w, measuredRows(r))
+	fmt.Fprintln(w)
+	for _, note := range tableNotes(r) {
+		fmt.Fprintln(w, view.Wrap(note, ""))
+	}
+	printTroubles(w, r)
+	printObservedRefusals(w, r.Refusals)
+}
+
+func printAnswer(w io.Writer, a observe.Answer) {
+	if a.Verdict == "" {
+		return
+	}
+	for _, part := range []string{a.Verdict, a.Effect, a.Remedy} {
+		if part != "" {
+			fmt.Fprintln(w, view.Wrap(part, ""))
+		}
+	}
+	for _, gap := range a.Gaps {
+		fmt.Fprintln(w, "  → "+strings.TrimLeft(view.Wrap(gap, "    "), " "))
+	}
+	fmt.Fprintln(w)
+}
+
+func printHealth(w io.Writer, r observe.Report) {
 	first := describeHealth(r)
 	if len(r.Strays) > 0 {
 		first = "A stray etcd answers at " + strings.Join(r.Strays, ", ") + ". " + first
@@ -32,15 +66,6 @@ func Print(w io.Writer, r observe.Report) {
 		fmt.Fprintf(w, "  → %s and db repair take the same flags to reach etcd\n", advice.Run("suffrage db status"))
 	}
 	fmt.Fprintln(w)
-	view.Table(w, memberRows(r))
-	fmt.Fprintln(w)
-	view.Table(w, measuredRows(r))
-	fmt.Fprintln(w)
-	for _, note := range tableNotes(r) {
-		fmt.Fprintln(w, view.Wrap(note, ""))
-	}
-	printTroubles(w, r)
-	printObservedRefusals(w, r.Refusals)
 }
 
 // UnreachableEndpoints says for each endpoint what was wrong and what to do.
@@ -235,7 +260,7 @@ func tableNotes(r observe.Report) []string {
 			few = few || d.Says == observe.TooFew
 		}
 	}
-	out := []string{fmt.Sprintf("Round trips are from here. WAL FSYNC and COMMIT are etcd's own disk figures (p99), which fail from %s and %s.", formatBucketEdge(fsync.Limit), formatBucketEdge(commit.Limit))}
+	out := []string{fmt.Sprintf("Round trips are reads from here, which also wait for a slow disk. WAL FSYNC and COMMIT are etcd's own disk figures (p99), which fail from %s and %s.", formatBucketEdge(fsync.Limit), formatBucketEdge(commit.Limit))}
 	say := func(when bool, text string) {
 		if when {
 			out = append(out, text)

@@ -44,6 +44,25 @@ func TestObservedFits(t *testing.T) {
 	}
 }
 
+// The answer comes first, unless etcd takes no writes.
+func TestAnswerComesFirst(t *testing.T) {
+	slow := observe.Disk{Says: observe.Fails, Lo: 0.064, Limit: 0.010}
+	const answer = "raspberrypi-4b-1a2b3c4d is the slowest voter"
+	for begins, r := range map[string]observe.Report{answer: {}, "WRITES FAIL": {WritesFail: "it is full"}, "Cluster : no quorum": {Error: "no quorum"}} {
+		r.Members = []observe.Member{{ID: "1", Name: "raspberrypi-4b-1a2b3c4d", Responding: true, WALFsync: slow}, {ID: "2", Responding: true}, {ID: "3"}}
+		var b bytes.Buffer
+		Print(&b, r)
+		if !strings.HasPrefix(b.String(), begins) || !strings.Contains(b.String(), answer) {
+			t.Errorf("want %q first, and the answer:\n%s", begins, &b)
+		}
+		for line := range strings.SplitSeq(b.String(), "\n") {
+			if n := len([]rune(line)); n > 80 {
+				t.Errorf("%d columns: %s", n, line)
+			}
+		}
+	}
+}
+
 // What is so of several members is said once.
 func TestMergedRefusals(t *testing.T) {
 	refusal := func(subject, version string) membership.Refusal {
