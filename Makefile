@@ -35,7 +35,7 @@ space := $() $()
 RUN  ?= $(if $(TESTS),^($(subst $(space),|,$(strip $(TESTS))))$$,.)
 only  = '$(if $(filter .,$(RUN)),$(1),$(RUN))'
 
-.PHONY: install release check release-check package-test ansible-test demo test test-race slow kills slow-race fleet sim traces mutants compat systemd life prometheus page-test mesh tailscale-test kube-test k3s-test upgrade-test build lab lint govulncheck bench bench-limits bench-swap bench-defrag fuzz goflags clean
+.PHONY: install release check release-check package-test ansible-test demo test test-race slow kills slow-race fleet sim traces mutants compat observe-test systemd life prometheus page-test mesh tailscale-test kube-test k3s-test upgrade-test build lab lint govulncheck bench bench-limits bench-swap bench-defrag fuzz goflags clean
 
 build:
 	@test -e $(BIN) || echo "Compiling. The first time takes about 2 minutes."
@@ -160,6 +160,11 @@ compat: build
 	@set -e; e34=$$(mesh-tests/etcd.sh 34); e35=$$(mesh-tests/etcd.sh 35); e36=$$(mesh-tests/etcd.sh 36); \
 	SUFFRAGE_BIN=$(CURDIR)/$(BIN) SUFFRAGE_ETCD_34=$$e34 SUFFRAGE_ETCD_35=$$e35 SUFFRAGE_ETCD_36=$$e36 \
 	  $(GOTEST) -count=1 -timeout 10m -v -run '$(RUN)' ./mesh-tests/compat
+
+# The answer of suffrage observe --k3s with slow disks and links: mesh-tests/README.md. It needs root.
+observe-test: build
+	@set -e; etcd=$$(mesh-tests/etcd.sh 36); \
+	SUFFRAGE_BIN=$(CURDIR)/$(BIN) SUFFRAGE_ETCD_36=$$etcd go test -count=1 -timeout 15m -v -run '$(RUN)' ./mesh-tests/observe
 
 # The lab program has scripted samples, and a clock that can be moved. The clock takes some
 # minutes to compile, once. CLOCK= leaves it out, and the tests that need it.

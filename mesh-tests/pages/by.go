@@ -87,6 +87,7 @@ var byCommand = map[string]string{
 	"make prometheus":                             Stage,
 	"make kube-test":                              Stage,
 	"make k3s-test":                               Stage,
+	"make observe-test":                           Stage,
 	"make compat":                                 Stage,
 	"make tailscale-test":                         Stage,
 	"make upgrade-test":                           Stage,
@@ -114,8 +115,8 @@ var byCommand = map[string]string{
 	"suffrage observe --endpoints https://10.0.0.1:2379 --cacert ca.crt --cert client.crt --key client.key": Run,
 	"suffrage observe --endpoints http://127.0.0.1:2379 --for 10s":                                          Run,
 	"sudo suffrage observe --endpoints https://127.0.0.1:2379 --cacert /etc/kubernetes/pki/etcd/ca.crt --cert /etc/kubernetes/pki/etcd/healthcheck-client.crt --key /etc/kubernetes/pki/etcd/healthcheck-client.key": Run,
-	"sudo ./suffrage observe --k3s": noK3s,
-	"sudo suffrage observe --k3s":   noK3s,
+	"sudo ./suffrage observe --k3s": "TestObserveAnswers",
+	"sudo suffrage observe --k3s":   "TestObserveAnswers",
 
 	// The fleet that the tutorial's commands are given to.
 	"./suffrage demo --dir /tmp/fleet --until stopped --period 200ms --mode dry-run": "newOwnersFleet",

@@ -40,13 +40,15 @@ func manualScreens() map[string]func(io.Writer) {
 			in.View.Hosts[i].Facts.Zone = zone
 		}
 	}
-	laptops := pagetest.Laptops
+	laptops, best := pagetest.Laptops, pagetest.Laptops
+	best.Best = true
 	return map[string]func(io.Writer){
 		"healthy":    status(look(pagetest.Fleet{Hosts: 4, Backups: true}, unpinned)),
 		"voter-down": status(look(pagetest.Fleet{Hosts: 4, Down: "h3"})),
 		"slow-disks": status(look(pagetest.Fleet{Hosts: 3, SlowDisks: true})),
 		"zones":      status(look(pagetest.Fleet{Hosts: 4}, zones)),
 		"laptops":    status(look(laptops)),
+		"best":       status(look(best)),
 		"refusal":    status(look(pagetest.Fleet{Hosts: 4, Slow: "h3", Delay: 0.6}, unmarkedStandby)),
 		"explain":    Explain(look(pagetest.Fleet{Hosts: 4}), "h4").Print,
 		"preview":    func(w io.Writer) { PrintActivePreview(w, look(laptops).Inputs, membership.PlaceBest) },
