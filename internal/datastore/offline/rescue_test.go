@@ -1,6 +1,7 @@
 package offline
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -67,5 +68,24 @@ func TestRescueWarnsOfADamagedLog(t *testing.T) {
 	}
 	if !strings.Contains(warning, "last writes may be missing") {
 		t.Errorf("the warning is %q", warning)
+	}
+}
+
+// The last write is still there in these cases, so the owner gets the chance to save it.
+func TestRescueStopsUnlessTheLogIsDamaged(t *testing.T) {
+	for name, pattern := range map[string]string{"the log's disk is not mounted": "wal/*.wal", "the replay refuses a link": "snap/db"} {
+		dir, elsewhere := killedMember(t), filepath.Join(t.TempDir(), "file")
+		file := must(filepath.Glob(filepath.Join(dir, "member", pattern)))[0]
+		if err := errors.Join(os.Rename(file, elsewhere), os.Symlink(elsewhere, file)); err != nil {
+			t.Fatal(err)
+		}
+		if filepath.Ext(file) == ".wal" {
+			if err := os.Remove(elsewhere); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if _, err := Rescue(t.Context(), dir, "h1", t.TempDir(), func(w string) { t.Errorf("%s: %s", name, w) }); err == nil {
+			t.Errorf("%s: it saved a snapshot", name)
+		}
 	}
 }

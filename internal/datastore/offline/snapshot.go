@@ -22,7 +22,7 @@ import (
 // Take writes a snapshot with every entry in the log of a stopped member. The member's database alone
 // can lack the last acknowledged writes. With forK3s, etcd 3.6 can read the snapshot.
 //
-// Unlike Rescue, it fails if the log cannot be replayed.
+// Unlike Rescue, it also fails if the log is damaged.
 func Take(ctx context.Context, dataDir, to string, forK3s bool) error {
 	return buildSnapshot(ctx, to, func(dir string) error {
 		if err := copyWithLog(ctx, dataDir, dir); err != nil {
