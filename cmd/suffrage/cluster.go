@@ -101,8 +101,12 @@ A voter that still serves is in maintenance meanwhile, as with 'suffrage host do
 command refuses if the fleet cannot do without that voter. If this host cannot tell
 whether etcd works, you confirm that the other voters are off or have moved too.
 
+The host must have the new address. If another host is listed there, you confirm that it
+has moved too, and then run the command there.
+
 With K3s, first correct node-ip if you have set it. Run the command also on hosts without
-a vote, after the servers. It restarts K3s, and points it at a server that exists.
+a vote, after the servers. It restarts K3s, points it at a server that exists, and
+corrects its Node. It ends when K3s has stayed up for 30 seconds.
 
 In a fleet without a signed list, first correct the roster, the settings and the
 certificates. Then run this on every host while its member is stopped.

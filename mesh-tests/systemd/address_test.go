@@ -16,7 +16,7 @@ func (m *machine) readdress(to string) {
 }
 
 // TestNewAddresses changes the address of a host without a vote, which follows it by itself, then that of one voter, and
-// then those of all hosts at once. Each voter takes one command. Votes and data stay.
+// then those of all hosts at once. At last two voters trade addresses. Each voter takes one command. Votes and data stay.
 func TestNewAddresses(t *testing.T) {
 	if ranBeside(t) {
 		return
@@ -48,10 +48,10 @@ func TestNewAddresses(t *testing.T) {
 	h2 := f.hosts["h2"]
 	process := h2.show(memberUnit, "MainPID")
 	h2.run("suffrage", "cluster", "readdress")
+	h2.refuses(readdressLine+" --address "+mesh+"120", "h2 does not have the address")
+	h2.outside("ip", "-n", name(h2.name), "addr", "add", mesh+"102/24", "dev", "eth0")
 	f.hosts["h3"].run("systemctl", "stop", memberUnit)
-	if out, err := h2.try("suffrage", "cluster", "readdress", "--address", mesh+"150"); err == nil || !strings.Contains(err.Error(), "nothing was changed") {
-		t.Errorf("without h3, h2 would be stopped too: %v: %s", err, out)
-	}
+	h2.refuses(readdressLine+" --address "+mesh+"102", "nothing was changed")
 	f.hosts["h3"].run("systemctl", "start", memberUnit)
 	if now := h2.show(memberUnit, "MainPID"); now != process {
 		t.Errorf("the etcd of h2 was process %s, and is %s", process, now)
@@ -59,7 +59,6 @@ func TestNewAddresses(t *testing.T) {
 	healthy("h3 was away")
 
 	// A serving voter is in maintenance until it serves at its new address.
-	h2.outside("ip", "-n", name(h2.name), "addr", "add", mesh+"102/24", "dev", "eth0")
 	eventually(t, "the fleet can do without h2", func() bool { // the voters answer before their data are compared
 		_, err := h2.try("suffrage", "cluster", "readdress", "--address", mesh+"102")
 		if err != nil && !strings.Contains(err.Error(), "the fleet cannot do without it now") {
@@ -121,6 +120,35 @@ func TestNewAddresses(t *testing.T) {
 		out, err := h1.try("suffrage", "status", "-o", "json")
 		return err == nil && !strings.Contains(out, "member-unmapped") && !strings.Contains(out, mesh+"102") && !strings.Contains(out, mesh+"103")
 	})
+
+	// The CA's host and another voter trade addresses. The datastore of h3 is not rewritten.
+	one, two := h1.address, h2.address
+	h1.readdress(mesh + "200")
+	h2.readdress(one)
+	h1.readdress(two)
+	h3.outside("ip", "-n", name(h3.name), "neigh", "flush", "all")
+	hint(t, h1.refused(readdressLine), "is the listed address of h2")
+	first := h1.confirmed(readdressLine)
+	all.Go(func() { t.Log(h1.typing("/", "exec 2>&1; "+first)) })
+	eventually(t, "the authority is at the old address of h2", func() bool {
+		out, _ := h1.try("journalctl", "-q", "-u", authorityUnit, "-g", "the authority is ready.*"+h1.address)
+		return out != ""
+	})
+	second := readdressLine + " --authority " + h1.address
+	if out, err := h2.typing("/", "exec 2>&1; "+second); err != nil { // it asks unless the new list has reached it
+		h2.enter(second + " " + hint(t, out, `--confirm "[^"]+"`))
+	}
+	all.Wait()
+	healthy("the trade")
+	for _, m := range []*machine{h1, h2, h3} {
+		list, err := m.etcdClient(ownTLS...).MemberList(t.Context())
+		m.must(err)
+		for _, member := range list.Members {
+			if want := "https://" + f.hosts[member.Name].address + ":2380"; member.PeerURLs[0] != want {
+				t.Errorf("%s lists %s at %v, want %s", m.name, member.Name, member.PeerURLs, want)
+			}
+		}
+	}
 	if now := cluster(); now != was {
 		t.Errorf("it is cluster %s, and was %s", now, was)
 	}

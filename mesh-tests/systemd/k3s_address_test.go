@@ -1,6 +1,7 @@
 package systemd
 
 import (
+	"fmt"
 	"os"
 	"strings"
 	"sync"
@@ -31,7 +32,7 @@ func TestK3sReaddress(t *testing.T) {
 	h1, h2, h3, h4 := f.hosts["h1"], f.hosts["h2"], f.hosts["h3"], f.hosts["h4"]
 	h2.put("/etc/rancher/k3s/config.yaml.d/bare.yaml", "disable-agent: true\n") // a maintenance would wait for a kubelet
 	for _, m := range []*machine{h1, h2, h3} {                                  // without a quorum, K3s may stop only when systemd kills it
-		m.put("/etc/systemd/system/k3s.service.d/stop.conf", "[Service]\nTimeoutStopSec=10\n")
+		m.put("/etc/systemd/system/k3s.service.d/stop.conf", "[Service]\nTimeoutStopSec=10\nEnvironment=K3S_DOUBLE_NETWORK_POLICY=1\n")
 		m.run("systemctl", "daemon-reload")
 	}
 	h1.enter("sudo suffrage init")
@@ -39,6 +40,11 @@ func TestK3sReaddress(t *testing.T) {
 		f.hosts[name].enter(joinLines.FindString(h1.enter("sudo suffrage host invite")))
 	}
 	h1.waitHealthy(3)
+	if h4 != nil { // K3s writes this file on every server, and the stand-in only beside an API server
+		const admin = "/var/lib/rancher/k3s/server/cred/admin.kubeconfig"
+		h2.put(admin, h1.run("cat", admin))
+		h3.put(admin, h1.run("cat", admin))
+	}
 	acknowledged, stop := numberedWrites(t, h3.etcdClient(k3sTLS...))
 	cluster := hasWrites(t, h3.etcdClient(k3sTLS...), 1)
 	checkFleet := func() {
@@ -49,6 +55,10 @@ func TestK3sReaddress(t *testing.T) {
 		for _, m := range []*machine{h1, h2, h3} {
 			if now := hasWrites(t, m.etcdClient(k3sTLS...), acknowledged.Load()); now != cluster {
 				t.Fatalf("%s is in cluster %x, and was in %x", m.name, now, cluster)
+			}
+			node, err := m.etcdClient(k3sTLS...).Get(t.Context(), "/registry/minions/"+m.name)
+			if m.must(err); len(node.Kvs) > 0 && !strings.Contains(string(node.Kvs[0].Value), fmt.Sprintf("InternalIP\x12%c%s", len(m.address), m.address)) {
+				t.Fatalf("the Node of %s does not have the address %s: %q", m.name, m.address, node.Kvs[0].Value)
 			}
 			eventually(t, "K3s accepts its member on "+m.name, func() bool {
 				_, err := m.try("journalctl", "-q", "_SYSTEMD_INVOCATION_ID="+m.show("k3s", "InvocationID"),

@@ -9,13 +9,17 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"time"
 
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	utilversion "k8s.io/apimachinery/pkg/util/version"
 
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/apiserver"
 	"suffrage/internal/base/config"
 	"suffrage/internal/base/procedure"
+	"suffrage/internal/base/rtt"
+	"suffrage/internal/base/text"
 	"suffrage/internal/datastore/member"
 	"suffrage/internal/fleet"
 	"suffrage/internal/fleet/settings"
@@ -25,8 +29,8 @@ import (
 	"suffrage/membership/host"
 )
 
-// With a new node-ip, K3s renews its certificates and corrects its Node by itself. It corrects neither its member's
-// peer URL nor its setting "server". It forgets the servers that it has cached when that setting changes
+// With a new node-ip, K3s renews its certificates by itself. It corrects neither its member's peer URL nor its
+// setting "server", and it corrects its Node too late. It forgets the servers that it has cached when that setting changes
 // (updateConfig in K3s's pkg/agent/loadbalancer).
 
 const noAPIServer = "no API server answers yet: if a server has a new address, run this command there too"
@@ -105,9 +109,6 @@ var addressFlags = []string{"advertise-address", "bind-address", "node-external-
 
 // checkK3sSettings refuses settings that do not fit the new address. Suffrage never edits the owner's files.
 func (r *run) checkK3sSettings(ctx context.Context, given host.Settings, to netip.Addr) error {
-	if !settings.HasAddress(to) {
-		return config.Invalid(fmt.Errorf("nothing was changed: %s does not have the address %s, so K3s could not listen there", r.s.Host, to))
-	}
 	roster, err := r.s.HostList().Load()
 	if err != nil {
 		return err
@@ -255,7 +256,56 @@ func (r *run) waitForAPIServer(ctx context.Context) (ready string, err error) {
 	return ready, err
 }
 
-// restartK3sAgent does not wait, because K3s's agent is ready only once it has reached a server.
+// correctNode gives this host's Node the new address as soon as an API server answers. If K3s has exited before that,
+// its unit starts it again.
+func (r *run) correctNode(ctx context.Context) error {
+	isOutdated := func(a netip.Addr) bool { return slices.Contains(r.stored.Former, a) || !settings.HasAddress(a) }
+	cfg, err := localk3s.NodeConfig(r.s)
+	if cfg == nil {
+		return err
+	}
+	return procedure.Wait(ctx, r.Progress, startTimeout, func(ctx context.Context) string {
+		ctx, cancel := rtt.WithTimeout(ctx, 10*time.Second, 3*(rtt.Connect+rtt.Quorum))
+		defer cancel()
+		switch err := apiserver.CorrectNodeIP(ctx, cfg, r.s.Host, r.to, isOutdated); {
+		case apiserver.Away(err):
+			return noAPIServer
+		case apierrors.IsUnauthorized(err), apierrors.IsForbidden(err): // K3s renews an expired certificate only when it starts
+			r.Progress.Printf("warning: K3s may restart until it has corrected its Node: %v", err)
+		case err != nil:
+			return err.Error()
+		}
+		return ""
+	})
+}
+
+// restartK3sAgent only queues the restart, because systemd would wait until K3s's agent has reached a server.
 func (r *run) restartK3sAgent(ctx context.Context) error {
-	return services.Local().Run(ctx, host.JobQueueRestart, r.s.K3s.AgentUnit)
+	if err := services.Local().Run(ctx, host.JobQueueRestart, r.s.K3s.AgentUnit); err != nil {
+		return err
+	}
+	return r.waitUntilK3sStaysUp(ctx, r.s.K3s.AgentUnit)
+}
+
+// k3sStableTime is how long K3s must run without a restart. It starts its network last, and exits if that fails.
+var k3sStableTime = 30 * time.Second
+
+// waitUntilK3sStaysUp waits until one process of the unit has run for k3sStableTime from now.
+func (r *run) waitUntilK3sStaysUp(ctx context.Context, unit string) error {
+	var pid uint32
+	var since time.Time
+	why := advice.Textf("K3s has to stay up on %s for %s; its log: %s", r.s.Host, text.Age(k3sStableTime), advice.Run("journalctl -u %s", unit)).String()
+	return procedure.Wait(ctx, r.Progress, startTimeout, func(ctx context.Context) string {
+		now, err := services.LocalManager().File(ctx, host.Systemd{Name: unit})
+		if err != nil {
+			return err.Error()
+		}
+		if !now.Running || now.PID != pid || since.IsZero() {
+			pid, since = now.PID, time.Now()
+		}
+		if !now.Running || time.Since(since) < k3sStableTime {
+			return why
+		}
+		return ""
+	})
 }

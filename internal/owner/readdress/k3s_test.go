@@ -2,25 +2,39 @@ package readdress
 
 import (
 	"context"
+	"encoding/pem"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"suffrage/internal/base/procedure"
 	"suffrage/internal/base/procedure/proceduretest"
 	"suffrage/internal/datastore/member"
+	"suffrage/internal/owner/localk3s"
+	"suffrage/internal/owner/machine/machinetest"
 	"suffrage/internal/owner/unfinished"
 	"suffrage/membership/host"
 )
 
 // File describes a unit that runs the host's K3s.
 func (h *testHost) File(context.Context, host.Systemd) (host.UnitFile, error) {
-	return host.UnitFile{Loaded: "loaded", Program: []string{filepath.Join(h.s.Dir, "k3s"), "server"}, EnvironmentFiles: []string{}}, nil
+	return host.UnitFile{Loaded: "loaded", Program: []string{filepath.Join(h.s.Dir, "k3s"), "server"}, EnvironmentFiles: []string{}, Running: true}, nil
 }
 
 func newK3sHost(t *testing.T) *testHost {
+	before := k3sStableTime
+	k3sStableTime = 0
+	t.Cleanup(func() { k3sStableTime = before })
 	return newHosts(t, 1, "flavour: k3s\nk3s: {data_dir: DIR/rancher, config_dir: DIR/config.yaml.d}\n")[0]
 }
 
@@ -96,4 +110,64 @@ func TestNodeIPFollowsAfterAdopt(t *testing.T) {
 			return h.isListedAt(h.to)
 		}}
 	})
+}
+
+// restartingK3s is a service manager whose K3s exits every 20 seconds, until a time.
+type restartingK3s struct {
+	machinetest.Recorder
+	until time.Time
+}
+
+func (m *restartingK3s) File(context.Context, host.Systemd) (host.UnitFile, error) {
+	return host.UnitFile{Running: true, PID: uint32(min(time.Now().Unix(), m.until.Unix()) / 20)}, nil
+}
+
+func TestMoveEndsOnceK3sStaysUp(t *testing.T) {
+	for restarting, succeeds := range map[time.Duration]bool{time.Minute: true, time.Hour: false} {
+		synctest.Test(t, func(t *testing.T) {
+			k3s := &restartingK3s{until: time.Now().Add(restarting)}
+			machinetest.UseManager(t, k3s)
+			err := (&run{Move: &Move{}}).restartK3sAgent(t.Context())
+			if succeeds && (err != nil || time.Since(k3s.until) < k3sStableTime) || !succeeds && !strings.Contains(fmt.Sprint(err), "has to stay up") {
+				t.Errorf("K3s restarts for %s, and %s after that the step ends with %v", restarting, time.Since(k3s.until), err)
+			}
+		})
+	}
+}
+
+// The cloud controller would copy the annotations back into the status, so they change too.
+func TestNodeGetsTheNewAddress(t *testing.T) {
+	h := newHosts(t, 1, "flavour: k3s\nk3s: {data_dir: DIR/rancher, config_dir: DIR/config.yaml.d}\nkubernetes: {kubeconfig: DIR/kubeconfig}\n")[0]
+	const node = `{"metadata":{"resourceVersion":"7","annotations":{"alpha.kubernetes.io/provided-node-ip":"%[1]s,2001:db8::1","k3s.io/internal-ip":"%[1]s,2001:db8::1"}},` +
+		`"status":{"addresses":[{"type":"InternalIP","address":"%[1]s"},{"type":"InternalIP","address":"2001:db8::1"},{"type":"ExternalIP","address":"192.0.2.9"}]}}`
+	patches := make(chan string, 1)
+	api := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Content-Type", "application/json")
+		if body, _ := io.ReadAll(r.Body); r.Method == http.MethodPatch {
+			patches <- r.URL.Path + " " + string(body)
+		}
+		fmt.Fprintf(w, node, h.from)
+	}))
+	listener, err := net.Listen("tcp", net.JoinHostPort(h.from.String(), "0"))
+	must(t, err)
+	must(t, api.Listener.Close())
+	api.Listener = listener
+	api.StartTLS()
+	defer api.Close()
+	ca := filepath.Join(h.s.Dir, "api.crt")
+	writeFile(t, ca, string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: api.Certificate().Raw})))
+	kubeconfig := `{"current-context": "c", "contexts": [{"name": "c", "context": {"cluster": "c", "user": "u"}}], "users": [{"name": "u", "user": {"token": "t"}}],
+		"clusters": [{"name": "c", "cluster": {"server": "` + api.URL + `", "tls-server-name": "example.com", "certificate-authority": "` + ca + `"}}]}`
+	writeFile(t, h.s.Kubernetes.Kubeconfig, kubeconfig)
+	writeFile(t, localk3s.AdminKubeconfig(h.s), kubeconfig)
+
+	p := (&run{Move: h.newMove(), s: h.s, from: h.to, to: h.to, stored: stored{Former: []netip.Addr{h.from}}}).newProcedure()
+	p.Steps = slices.DeleteFunc(p.Steps, func(s procedure.Step) bool { return s.Name != "node" })
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	must(t, p.Run(ctx))
+	close(patches)
+	if got, want := <-patches, "/api/v1/nodes/h1/status "+fmt.Sprintf(node, h.to); got != want {
+		t.Errorf("the patch is\n%s\nwant\n%s", got, want)
+	}
 }

@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -288,4 +289,85 @@ func TestMoveOfAnOlderVersionContinues(t *testing.T) {
 	}
 	must(t, h.move(t.Context()))
 	h.waitServing(hosts)
+}
+
+func TestMistypedAddressChangesNothing(t *testing.T) {
+	h := newVoters(t, 1)[0]
+	h.to = netip.MustParseAddr("192.0.2.77")
+	_, err := h.newMove().Plan(t.Context(), nil, nil)
+	if said := fmt.Sprint(err); !strings.Contains(said, "h1 does not have the address 192.0.2.77") || strings.Contains(said, "--address") {
+		t.Errorf("got %v", err)
+	}
+}
+
+func TestHostOfTheCATakesAnotherHostsAddress(t *testing.T) {
+	hosts := newHosts(t, 2, "")
+	h1, h2 := hosts[0], hosts[1]
+	h1.to = h2.from
+	if p, err := h1.newMove().Plan(t.Context(), nil, nil); err != nil || p.Phrase != "h2 has moved too" {
+		t.Fatalf("%+v, %v", p, err)
+	}
+	must(t, h1.move(t.Context()))
+	list, _, _ := h1.s.ListEntry()
+	if other, _ := list.Roster().ByName("h2"); !h1.isListedAt(h2.from) || list.Signer().Name != "h1" || other.Address != h1.from {
+		t.Errorf("the CA is at %s, and the hosts are %v", list.Authority, list.Hosts)
+	}
+}
+
+// Two voters have traded addresses. Their datastores are rewritten, and that of the third voter is not.
+func TestAllDatastoresAcceptTradedAddresses(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it starts clusters: make slow runs it")
+	}
+	t.Run("a rewritten datastore answers", func(t *testing.T) { commitTrade(t, 0) })
+	t.Run("the third voter answers", func(t *testing.T) { commitTrade(t, 2) })
+}
+
+func commitTrade(t *testing.T, answering int) {
+	hosts := newVoters(t, 3)
+	urlOf := func(h *testHost) string { return "https://" + h.from.String() + ":2380" }
+	traded := map[string]string{"h1": urlOf(hosts[1]), "h2": urlOf(hosts[0]), "h3": urlOf(hosts[2])}
+	var runs []*run
+	for i, h := range hosts {
+		must(t, os.RemoveAll(h.s.Member.DataDir))
+		must(t, member.Create(h.s.Member.DataDir, h.s.Host, traded, "test"))
+		if own, others, err := member.ListedIn(h.s.Member.DataDir); i < 2 {
+			must(t, err)
+			runs = append(runs, &run{Move: h.newMove(), s: h.s, here: host.Standing{Member: own.ID}, stored: stored{FormerHolders: membersAt(others, urlOf(h))}})
+			all := append(others, own)
+			for i, m := range all {
+				all[i].PeerURLs = []string{urlOf(hosts[m.Name[1]-'1'])}
+			}
+			must(t, member.Readdress(h.s.Member.DataDir, all))
+		}
+		h.startEtcd()
+	}
+	askOnly := func(h *testHost, what string, ask func(*fleet.Client) error) {
+		f, err := fleet.Open(h.s.Path, nil)
+		must(t, err)
+		defer f.Close()
+		f.KV.SetEndpoints("https://" + h.from.String() + ":2379")
+		polltest.NoError(t, membertest.Patience, what, func() error { return ask(f) })
+	}
+	for i, r := range runs {
+		id, err := strconv.ParseUint(r.here.Member, 16, 64)
+		must(t, err)
+		askOnly(hosts[answering], r.s.Host+" updates its member", func(f *fleet.Client) error { return r.updateMember(t.Context(), f, id, urlOf(hosts[i])) })
+	}
+	for _, h := range hosts {
+		askOnly(h, h.s.Host+" lists the new addresses", func(f *fleet.Client) error {
+			ctx, cancel := f.Limit(t.Context())
+			defer cancel()
+			list, err := f.KV.MemberList(ctx)
+			if err != nil {
+				return err
+			}
+			for _, m := range list.Members {
+				if !slices.Equal(m.PeerURLs, []string{urlOf(hosts[m.Name[1]-'1'])}) {
+					return fmt.Errorf("%s is at %v", m.Name, m.PeerURLs)
+				}
+			}
+			return nil
+		})
+	}
 }

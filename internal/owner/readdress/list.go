@@ -41,7 +41,7 @@ func MoveStandby(ctx context.Context, s settings.Settings, key *identity.Key) er
 		return advice.Errorf("%s is Tailscale's, which is down; to give it up run here: %s",
 			self.Address, advice.Sudo("suffrage cluster readdress"))
 	}
-	return registerAddress(ctx, s, key, at.Address, netip.AddrPort{})
+	return registerAddress(ctx, s, key, at.Address, netip.AddrPort{}, false)
 }
 
 // isTailscale reports whether an address is in one of Tailscale's ranges.
@@ -50,8 +50,8 @@ func isTailscale(a netip.Addr) bool {
 }
 
 // registerAddress has the CA list this host at a new address, and saves the new list and certificate. caAddress is
-// set if the CA may have moved too.
-func registerAddress(ctx context.Context, s settings.Settings, key *identity.Key, to netip.Addr, caAddress netip.AddrPort) error {
+// set if the CA may have moved too. With trade the address may be one that another host has left.
+func registerAddress(ctx context.Context, s settings.Settings, key *identity.Key, to netip.Addr, caAddress netip.AddrPort, trade bool) error {
 	l, self, ok := s.ListEntry()
 	if !ok {
 		return fmt.Errorf("the signed list does not have %s", s.Host)
@@ -60,9 +60,9 @@ func registerAddress(ctx context.Context, s settings.Settings, key *identity.Key
 	var answer *admission.Answer
 	var err error
 	if authority.RunsHere(s, l) {
-		answer, err = admission.MoveAuthority(s.AuthorityDir(), key, self, l)
+		answer, err = admission.MoveAuthority(s.AuthorityDir(), key, self, l, trade)
 	} else {
-		n := admission.Newcomer{Key: key, Host: self, Authority: cmp.Or(caAddress, l.Authority)}
+		n := admission.Newcomer{Key: key, Host: self, Authority: cmp.Or(caAddress, l.Authority), Trade: trade}
 		answer, err = n.Move(ctx, s.HostList())
 		if errors.Is(err, admission.ErrNoAnswer) {
 			err = fmt.Errorf("the fleet's authority does not answer at %s: if its host has a new address too, name that with --authority", n.Authority)
@@ -79,6 +79,12 @@ func registerAddress(ctx context.Context, s settings.Settings, key *identity.Key
 		return err
 	}
 	return s.HostList().Write(list)
+}
+
+// hasCertificateFor reports whether this host's certificate names an address.
+func hasCertificateFor(s settings.Settings, a netip.Addr) bool {
+	certificate, err := identity.LoadCertificate(certificateFile(s))
+	return err == nil && certificate.VerifyHostname(a.String()) == nil
 }
 
 // certificateFile returns where root writes this host's certificate. It follows no other link than

@@ -6,9 +6,12 @@ import (
 	"fmt"
 	"net/netip"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
+
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/identity"
@@ -21,6 +24,7 @@ import (
 	"suffrage/internal/service/agent"
 	"suffrage/membership"
 	"suffrage/membership/control"
+	"suffrage/membership/etcd"
 	"suffrage/membership/host"
 )
 
@@ -84,6 +88,10 @@ func (r *run) rewritePeerURLs(ctx context.Context) error {
 	if err != nil || !r.isAtNewAddress(peerURL) { // the settings put etcd on another network
 		return err
 	}
+	r.stored.FormerHolders = append(r.stored.FormerHolders, membersAt(others, peerURL)...)
+	if err := procedure.SaveData(ctx); err != nil {
+		return err
+	}
 	var moved []member.Listed
 	err = r.waitFor(ctx, ownerTimeout, func(ctx context.Context, f *fleet.Client) error {
 		voters, err := r.findOtherVoters(ctx)
@@ -104,6 +112,16 @@ func (r *run) rewritePeerURLs(ctx context.Context) error {
 		moved = append(moved, member.Listed{ID: own.ID, PeerURLs: []string{peerURL}})
 	}
 	return member.Readdress(r.s.Member.DataDir, moved)
+}
+
+// membersAt returns the IDs of the members that have a peer URL.
+func membersAt(members []member.Listed, peerURL string) (ids []string) {
+	for _, m := range members {
+		if slices.Contains(m.PeerURLs, peerURL) {
+			ids = append(ids, m.ID)
+		}
+	}
+	return ids
 }
 
 // locateMembers gives each member the address of the host that has its datastore, and keeps its port. silent names
@@ -166,12 +184,7 @@ func (r *run) commitPeerURL(ctx context.Context) error {
 		if f.ViewEtcd(ctx).QuorumState() != membership.QuorumServing {
 			return errors.New("etcd has no quorum yet (docs/5-trouble/recovery.md#if-the-voters-find-no-quorum)")
 		}
-		update := func(ctx context.Context) error {
-			ctx, cancel := f.Limit(ctx)
-			defer cancel()
-			_, err := f.KV.MemberUpdate(ctx, id, []string{peerURL})
-			return f.Explain(err)
-		}
+		update := func(ctx context.Context) error { return f.Explain(r.updateMember(ctx, f, id, peerURL)) }
 		// K3s starts its API server only once its member has the right address (Test in K3s's pkg/etcd).
 		if isKubernetesAway(ctx, f) {
 			return update(ctx)
@@ -185,7 +198,54 @@ func (r *run) commitPeerURL(ctx context.Context) error {
 	})
 }
 
-// waitUntilServing waits for this voter and for Kubernetes, and ends the maintenance that this command began.
+// parkURL returns a member's peer URL in its plain form, and parked: with the member's ID as the user. etcd compares
+// URLs as text, and ignores the user when it connects. So a parked URL is unique, and leads where it did before.
+func parkURL(id uint64, peerURL string) (plain, parked string) {
+	user := "moved-" + etcd.ID(id) + "@"
+	plain = strings.Replace(peerURL, user, "", 1)
+	return plain, strings.Replace(plain, "://", "://"+user, 1)
+}
+
+// updateMember sets this member's peer URL. A voter rejects the update while its datastore has another member at that
+// URL, and datastores that were not rewritten may differ from this one. So the member that had the URL is parked
+// meanwhile. It stays parked until its host has moved too.
+func (r *run) updateMember(ctx context.Context, f *fleet.Client, id uint64, peerURL string) error {
+	update := func(id uint64, peerURL string) error {
+		ctx, cancel := f.Limit(ctx)
+		defer cancel()
+		_, err := f.KV.MemberUpdate(ctx, id, []string{peerURL})
+		return err
+	}
+	limited, cancel := f.Limit(ctx)
+	defer cancel()
+	list, err := f.KV.MemberList(limited)
+	if err != nil {
+		return err
+	}
+	plainURLs := map[uint64]string{}
+	for _, m := range list.Members {
+		if m.ID == id || !slices.Contains(m.PeerURLs, peerURL) && !slices.Contains(r.stored.FormerHolders, etcd.ID(m.ID)) {
+			continue
+		}
+		plain, parked := parkURL(m.ID, m.PeerURLs[0])
+		if err := update(m.ID, parked); err != nil {
+			return err
+		}
+		plainURLs[m.ID] = plain
+	}
+	if err := update(id, peerURL); err != nil {
+		return err
+	}
+	for id, plain := range plainURLs {
+		if err := update(id, plain); err != nil && !errors.Is(err, rpctypes.ErrPeerURLExist) {
+			return err
+		}
+	}
+	return nil
+}
+
+// waitUntilServing waits for this voter and for Kubernetes, and until K3s stays up. Then it ends the maintenance that
+// this command began.
 func (r *run) waitUntilServing(ctx context.Context) error {
 	err := r.waitFor(ctx, startTimeout, func(ctx context.Context, f *fleet.Client) error {
 		journal := advice.Run("journalctl -u %s", r.serverUnit())
@@ -197,6 +257,9 @@ func (r *run) waitUntilServing(ctx context.Context) error {
 		}
 		return nil
 	})
+	if err == nil && r.s.Distro().Embedded && !r.settled {
+		err = r.waitUntilK3sStaysUp(ctx, r.serverUnit())
+	}
 	if err != nil {
 		return err
 	}

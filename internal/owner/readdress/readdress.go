@@ -31,7 +31,8 @@ type Move struct {
 
 const procedureName = "readdress"
 
-// Prepare lists the steps. It wants a phrase if this host cannot tell whether etcd works.
+// Prepare lists the steps. It wants a phrase if this host cannot tell whether etcd works, or if it takes the address
+// of another host.
 func (m *Move) Prepare(ctx context.Context, _ *fleet.Client, _ action.StateFunc) (p action.Preview, _ action.Commit[netip.Addr], err error) {
 	r, err := m.inspectHost(ctx)
 	if err == nil && r.voter == voterServes {
@@ -40,8 +41,14 @@ func (m *Move) Prepare(ctx context.Context, _ *fleet.Client, _ action.StateFunc)
 	if err != nil {
 		return p, nil, err
 	}
+	if r.holder != "" {
+		p.Report = advice.Textf("%s\n  → If %s is gone for good, first run %s\n",
+			view.Wrap(fmt.Sprintf("%s is the listed address of %s. Go on only if %[2]s has a new address too, and then run this command there.", r.to, r.holder), ""),
+			r.holder, advice.Sudo("suffrage host replace %s", r.holder).On("a voter")).String()
+		p.Phrase = r.holder + " has moved too"
+	}
 	if r.voter == quorumUnknown {
-		p.Report = view.Wrap("This host cannot tell whether etcd works. If it is only cut off, repair its network first. "+
+		p.Report += view.Wrap("This host cannot tell whether etcd works. If it is only cut off, repair its network first. "+
 			"Go on only if the other voters are off, or have new addresses too.", "") + "\n"
 		p.Phrase = "the other voters are off or have moved"
 	}
@@ -56,8 +63,8 @@ func (m *Move) Plan(ctx context.Context, f *fleet.Client, read action.StateFunc)
 	return p, err
 }
 
-// Apply runs the steps, and returns the new address. It refuses while the quorum is unknown, because the owner may
-// have seen a plan without the phrase. action.ApplyConfirmed can tell that by the digest.
+// Apply runs the steps, and returns the new address. It refuses a plan that needs a phrase, because the owner may
+// have seen a plan without it. action.ApplyConfirmed can tell that by the digest.
 func (m *Move) Apply(ctx context.Context, f *fleet.Client) (netip.Addr, error) {
 	p, commit, err := m.Prepare(ctx, f, nil)
 	if err != nil {
@@ -77,9 +84,22 @@ type run struct {
 	// from is the address in the host list. After an interrupted run it may equal to.
 	from, to  netip.Addr
 	authority netip.AddrPort
-	voter     voterState
+	// holder is another host that the list has at the new address, or "".
+	holder string
+	voter  voterState
+	// interrupted means that the journal has an earlier run. That has left stored.
+	interrupted bool
+	stored      stored
 	// settled means that this voter serves at its address, and that nothing of a move is left to do.
 	settled bool
+}
+
+// stored is what the journal keeps for a later run.
+type stored struct {
+	// Former are the addresses that this host had in the host list. It may still have them on an interface.
+	Former []netip.Addr `json:"former,omitempty"`
+	// FormerHolders are the members that had this voter's new peer URL, before the datastore was rewritten.
+	FormerHolders []string `json:"former_holders,omitempty"`
 }
 
 // inspectHost finds the new address and the state of this host's voter. It refuses a move that cannot succeed.
@@ -103,10 +123,18 @@ func (m *Move) inspectHost(ctx context.Context) (*run, error) {
 	if r.here, err = s.Standing(); err != nil {
 		return nil, err
 	}
+	entry, err := unfinished.Journal(s).Load(procedureName, &r.stored)
+	if err != nil {
+		return nil, err
+	}
+	r.interrupted, r.stored.Former = entry != nil, append(r.stored.Former, r.from)
 	if s.Distro().Embedded {
 		r.to, err = r.chooseK3sAddress(ctx)
 	} else {
 		r.to, err = r.chooseAddress()
+	}
+	if h, taken := l.Roster().ByAddress(r.to); taken && h.Name != s.Host {
+		r.holder = h.Name
 	}
 	if err != nil || !r.here.Datastore {
 		return r, err
@@ -114,12 +142,18 @@ func (m *Move) inspectHost(ctx context.Context) (*run, error) {
 	return r, r.useFleet(func(f *fleet.Client) error { return r.inspectVoter(ctx, f) })
 }
 
-// chooseAddress returns the given address, or the listed one while this host has it, or else a detected one.
+// chooseAddress returns the given address, or the listed one while this host has it, or else a detected one. It
+// refuses an address that this host does not have.
 func (r *run) chooseAddress() (netip.Addr, error) {
 	if r.Address == "" && r.isOwnAddress(r.from) {
 		return r.from, nil
 	}
 	at, err := machine.DetectAddress(r.s, r.Address)
+	if err == nil && !settings.HasAddress(at.Address) {
+		detect := &Move{Config: r.Config, Authority: r.Authority}
+		err = config.Invalid(advice.Errorf("nothing was changed: %s does not have the address %s\n  → To see its addresses: %s\n  → To detect the new one: %s",
+			r.s.Host, at.Address, advice.Run("ip address"), detect.resumeCommand()))
+	}
 	return at.Address, err
 }
 
@@ -139,7 +173,7 @@ func (r *run) useFleet(use func(*fleet.Client) error) error {
 
 // newProcedure returns the steps that this host needs.
 func (r *run) newProcedure() procedure.Procedure {
-	p := procedure.Procedure{Name: procedureName, Resume: r.resumeCommand(), Journal: unfinished.Journal(r.s), Progress: r.Progress}
+	p := procedure.Procedure{Name: procedureName, Resume: r.resumeCommand(), Journal: unfinished.Journal(r.s), Data: &r.stored, Progress: r.Progress}
 	addIf := func(needed bool, name, title string, do func(context.Context) error) {
 		if needed {
 			p.Steps = append(p.Steps, procedure.Step{Name: name, Title: title, Do: do, Always: true})
@@ -158,35 +192,36 @@ func (r *run) newProcedure() procedure.Procedure {
 	addIf(!r.settled, "services", "restart Suffrage's services", restartServices)
 	addIf(restarts, "datastore", "write the voters' addresses into the datastore", r.startOnFailure(r.rewritePeerURLs))
 	addIf(k3s, "k3s", "correct node-ip and server in Suffrage's settings for K3s", writeK3sSettings)
-	addIf(r.runsK3sAgent(), "k3s-agent", "restart "+r.s.K3s.AgentUnit, r.restartK3sAgent)
 	addIf(restarts, "start", "start "+r.serverUnit(), r.startServer)
 	addIf(votes && !r.settled, "member", "tell all members the new address", r.commitPeerURL)
+	addIf(k3s, "node", "correct the address of the Node "+r.s.Host, r.correctNode)
+	addIf(r.runsK3sAgent(), "k3s-agent", "restart "+r.s.K3s.AgentUnit+", and wait until it stays up", r.restartK3sAgent)
 	addIf(votes, "serve", "wait until "+r.s.Host+" serves", r.waitUntilServing)
 	addIf(!k3s && r.hasAdoptedNodeIP(), "node-ip", "correct node-ip in Suffrage's settings for K3s", r.writeAdoptedNodeIP)
 	return p
 }
 
-func (r *run) resumeCommand() advice.Command {
-	c := unfinished.WithConfig(advice.Sudo("suffrage cluster readdress"), r.Config)
-	if r.Address != "" {
-		c = c.With("--address", r.Address)
+func (m *Move) resumeCommand() advice.Command {
+	c := unfinished.WithConfig(advice.Sudo("suffrage cluster readdress"), m.Config)
+	if m.Address != "" {
+		c = c.With("--address", m.Address)
 	}
-	if r.Authority != "" {
-		c = c.With("--authority", r.Authority)
+	if m.Authority != "" {
+		c = c.With("--authority", m.Authority)
 	}
 	return c
 }
 
 // listAddress has the CA list this host at its new address. It is the first change, so its error is a refusal.
 func (r *run) listAddress(ctx context.Context) error {
-	if r.voter != noVoter && r.from == r.to && r.Authority == "" {
+	if r.voter != noVoter && r.from == r.to && r.Authority == "" && hasCertificateFor(r.s, r.to) {
 		return nil // a voter that an interrupted run has stopped must start again, even if the CA is away
 	}
 	key, err := identity.LoadKey(r.s.KeyFile())
 	if err != nil {
 		return procedure.Refuse(config.Invalid(err))
 	}
-	if err := registerAddress(ctx, r.s, key, r.to, r.authority); err != nil {
+	if err := registerAddress(ctx, r.s, key, r.to, r.authority, r.holder != ""); err != nil {
 		return procedure.Refuse(fmt.Errorf("nothing was changed: %w", err))
 	}
 	return nil

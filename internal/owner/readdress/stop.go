@@ -13,7 +13,6 @@ import (
 	"suffrage/internal/fleet"
 	"suffrage/internal/host/services"
 	"suffrage/internal/owner/action"
-	"suffrage/internal/owner/unfinished"
 	"suffrage/membership"
 	"suffrage/membership/control"
 	"suffrage/membership/host"
@@ -63,12 +62,11 @@ func (r *run) inspectVoter(ctx context.Context, f *fleet.Client) error {
 	if r.s.Distro().Embedded && (r.voter == quorumLost || r.voter == quorumUnknown) {
 		return r.checkK3sMovesWithoutQuorum(ctx)
 	}
-	interrupted, err := unfinished.Journal(r.s).Load(procedureName, nil)
-	if r.voter == voterMissing && interrupted != nil && r.from == r.to && !r.here.Running {
+	if r.voter == voterMissing && r.interrupted && r.from == r.to && !r.here.Running {
 		r.voter = voterStopped
 	}
-	r.settled = r.voter == voterArrived && r.isListedRight(*r.findServing(v)) && interrupted == nil && r.Authority == ""
-	return err
+	r.settled = r.voter == voterArrived && r.isListedRight(*r.findServing(v)) && !r.interrupted && r.Authority == ""
+	return nil
 }
 
 // classifyVoter returns the state of this host's voter. It refuses if etcd works and the guards cannot be asked.

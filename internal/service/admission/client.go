@@ -31,6 +31,8 @@ type Newcomer struct {
 	K3s string
 	// Root is the public half of this host's root key. Only Join and Ask need it.
 	Root *identity.Root
+	// Trade lets Move take an address at which another host is listed. The owner has confirmed that it has left.
+	Trade bool
 
 	founded bool // Request.Founded
 }
@@ -126,6 +128,9 @@ func (n Newcomer) post(ctx context.Context, route string, body []byte, accept fu
 	if n.Root != nil {
 		text, _ := n.Root.MarshalText() // never fails
 		req.Header.Set(rootHeader, string(text))
+	}
+	if n.Trade {
+		req.Header.Set(tradeHeader, "true")
 	}
 	resp, err := transport.RoundTrip(req)
 	if err != nil {

@@ -7,17 +7,29 @@ import (
 	"slices"
 
 	"suffrage/internal/base/identity"
+	"suffrage/internal/base/rtt"
 )
 
 // Move answers POST /v1/move: a host of the list has another address now. Its key proves which host it is. It gets the
 // new list and a certificate for that address.
-func (s *Server) Move(w http.ResponseWriter, req *http.Request) { s.answer(w, req, s.move) }
+func (s *Server) Move(w http.ResponseWriter, req *http.Request) {
+	s.answer(w, req, func(ctx context.Context, r Request, h identity.RosterHost) (*Answer, error) {
+		from, _ := netip.ParseAddrPort(req.RemoteAddr)
+		// Only a host that connects from an address may take it from another host.
+		return s.move(ctx, r, h, req.Header.Get(tradeHeader) != "" && from.Addr().Unmap() == h.Address)
+	})
+}
 
-func (s *Server) move(ctx context.Context, r Request, h identity.RosterHost) (*Answer, error) {
+// tradeHeader carries Newcomer.Trade. An older CA would refuse it as a field of Request.
+const tradeHeader = "Suffrage-Trade"
+
+func (s *Server) move(ctx context.Context, r Request, h identity.RosterHost, trade bool) (*Answer, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	// After a change of subnet etcd has no quorum until its voters have moved.
-	err := s.signList(ctx, evenWithoutEtcd, func(l *identity.List) (bool, error) { return Readdress(l, h) })
+	err := s.signList(ctx, evenWithoutEtcd, func(l *identity.List) (bool, error) {
+		return readdress(l, h, func(holder string) bool { return trade && holder != l.Signer().Name && !s.agentAnswers(ctx, holder) })
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -29,9 +41,20 @@ func (s *Server) move(ctx context.Context, r Request, h identity.RosterHost) (*A
 	return &Answer{List: string(s.list.Text()), Authority: string(s.ca), Certificate: string(certificate)}, nil
 }
 
-// Readdress gives a host on the list its new address, and the authority too if it is there. The host is known by its
+// agentAnswers reports whether a host answers with its key at its listed address.
+func (s *Server) agentAnswers(ctx context.Context, host string) bool {
+	ctx, cancel := rtt.WithTimeout(ctx, agentTime, rtt.Connect+rtt.Request)
+	defer cancel()
+	_, err := s.agents.List(ctx, host, s.list.Number)
+	return err == nil
+}
+
+// readdress gives a host on the list its new address, and the authority too if it is there. The host is known by its
 // key: a stranger learns nothing.
-func Readdress(l *identity.List, h identity.RosterHost) (changed bool, err error) {
+//
+// If another host is listed at that address and has left it, the two trade addresses. A list needs a different address
+// for each host, so that one stands in until the other host moves too.
+func readdress(l *identity.List, h identity.RosterHost, hasLeft func(holder string) bool) (changed bool, err error) {
 	i := slices.IndexFunc(l.Hosts, func(o identity.RosterHost) bool { return o.Fingerprint == h.Fingerprint && o.Name == h.Name })
 	if i < 0 {
 		return false, newRefused(NotListed, "the authority's list of hosts does not have this host with this name and key")
@@ -40,10 +63,15 @@ func Readdress(l *identity.List, h identity.RosterHost) (changed bool, err error
 	if was.Address == h.Address {
 		return false, nil
 	}
-	if at := slices.IndexFunc(l.Hosts, func(o identity.RosterHost) bool { return o.Address == h.Address }); at >= 0 {
-		return false, newRefused(Taken, "the address %s belongs to host %s: if that one has moved too, run the same command there first", h.Address, l.Hosts[at].Name)
+	holder := slices.IndexFunc(l.Hosts, func(o identity.RosterHost) bool { return o.Address == h.Address })
+	if holder >= 0 && !hasLeft(l.Hosts[holder].Name) {
+		return false, newRefused(Taken, "the address %s belongs to host %s: if that one has moved too, run the same command there first", h.Address, l.Hosts[holder].Name)
 	}
 	l.Hosts = slices.Clone(l.Hosts)
+	if holder >= 0 {
+		l.Hosts[holder].Address = was.Address
+		dropRevocable(l, l.Hosts[holder].Fingerprint)
+	}
 	l.Hosts[i].Address = h.Address
 	dropRevocable(l, h.Fingerprint) // its certificates name several addresses now
 	exposeRevokedAt(l, h.Address)
@@ -64,8 +92,8 @@ func (n Newcomer) Fetch(ctx context.Context, ca identity.Fingerprint) (*Answer, 
 }
 
 // MoveAuthority does what Move does on the host with the authority's folder, while the authority cannot run, since its
-// address is gone.
-func MoveAuthority(dir string, key *identity.Key, h identity.RosterHost, newest *identity.List) (*Answer, error) {
+// address is gone. trade is as in Newcomer.
+func MoveAuthority(dir string, key *identity.Key, h identity.RosterHost, newest *identity.List, trade bool) (*Answer, error) {
 	authority, err := identity.LoadAuthority(dir)
 	if err != nil {
 		return nil, err
@@ -78,7 +106,7 @@ func MoveAuthority(dir string, key *identity.Key, h identity.RosterHost, newest 
 		list = newest
 	}
 	next := *list
-	if changed, err := Readdress(&next, h); err != nil {
+	if changed, err := readdress(&next, h, func(string) bool { return trade }); err != nil {
 		return nil, err
 	} else if changed {
 		next.Number++

@@ -1,6 +1,7 @@
 package admission
 
 import (
+	"context"
 	"errors"
 	"net/netip"
 	"testing"
@@ -68,10 +69,10 @@ func TestMoveAuthority(t *testing.T) {
 	}
 	number := r.list.Number
 	h2.Host.Address = netip.MustParseAddr("10.9.9.2")
-	if _, err := MoveAuthority(r.dir, r.newcomer(4).Key, h2.Host, nil); err == nil {
+	if _, err := MoveAuthority(r.dir, r.newcomer(4).Key, h2.Host, nil, false); err == nil {
 		t.Error("a host moved with the key of another one")
 	}
-	answer, err := MoveAuthority(r.dir, h2.Key, h2.Host, nil)
+	answer, err := MoveAuthority(r.dir, h2.Key, h2.Host, nil, false)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -82,7 +83,56 @@ func TestMoveAuthority(t *testing.T) {
 	l := *kept
 	first := l.Hosts[0]
 	first.Address = netip.MustParseAddr("10.9.9.1")
-	if changed, err := Readdress(&l, first); !changed || err != nil || l.Authority.Addr() != first.Address || l.Authority.Port() != r.at.Port() {
+	if changed, err := readdress(&l, first, nil); !changed || err != nil || l.Authority.Addr() != first.Address || l.Authority.Port() != r.at.Port() {
 		t.Errorf("the authority is at %s, %v", l.Authority, err)
+	}
+}
+
+// silentAgents are hosts whose agents do not answer.
+type silentAgents struct{ *hosts }
+
+func (silentAgents) List(context.Context, string, uint64) ([]byte, error) {
+	return nil, errors.New("another key answers there")
+}
+
+// A host gets the address of another one only if the owner has confirmed it, if it connects from that address, and if
+// the other one does not answer there.
+func TestTradeOfAddresses(t *testing.T) {
+	r := newRig(t)
+	h2, h3, h4 := r.newcomer(2), r.newcomer(3), r.newcomer(4)
+	h3.Host.Address = netip.MustParseAddr("127.0.0.1") // this test connects from there
+	old := h2.Host.Address
+	r.mu.Lock()
+	for _, n := range []Newcomer{h2, h3, h4} {
+		if err := r.sign(t.Context(), func(l *identity.List) (bool, error) { return Add(l, n.Host) }); err != nil {
+			t.Fatal(err)
+		}
+	}
+	r.mu.Unlock()
+	r.run(t)
+	for _, c := range []struct {
+		why    string
+		to     netip.Addr
+		trade  bool
+		agents Agents
+		want   Reason
+	}{
+		{"nobody has confirmed it", h3.Host.Address, false, silentAgents{r.agents}, Taken},
+		{"it connects from another address", h4.Host.Address, true, silentAgents{r.agents}, Taken},
+		{"the other host answers there", h3.Host.Address, true, r.agents, Taken},
+		{"the other host has left", h3.Host.Address, true, silentAgents{r.agents}, ""},
+	} {
+		r.mu.Lock()
+		r.Server.agents = c.agents
+		r.mu.Unlock()
+		h2.Host.Address, h2.Trade = c.to, c.trade
+		if _, err := h2.Move(t.Context(), r.source); reason(err) != c.want || (err == nil) != (c.want == "") {
+			t.Fatalf("%s: %v", c.why, err)
+		}
+	}
+	moved, _ := r.List().Roster().ByName("h2")
+	left, _ := r.List().Roster().ByName("h3")
+	if moved.Address != h3.Host.Address || left.Address != old {
+		t.Errorf("h2 is listed at %s, and h3 at %s", moved.Address, left.Address)
 	}
 }

@@ -90,7 +90,7 @@ func TestWhenARevocationIsEnough(t *testing.T) {
 		"with a former address": {func(f *revokingFleet) {
 			moved := f.host("h5")
 			moved.Address = hostN(9).Address
-			f.change(func(l *identity.List) (bool, error) { return Readdress(l, moved) })
+			f.change(func(l *identity.List) (bool, error) { return readdress(l, moved, nil) })
 		}, "h5", false},
 		"during a replacement": {func(f *revokingFleet) {
 			f.voterOf = func(context.Context, string, netip.AddrPort, *identity.Authority) voter { return voter{runs: true} }

@@ -46,6 +46,18 @@ func (c *apiClient) list(ctx context.Context, selector string) ([]core.Node, err
 	return l.Items, err
 }
 
+// internalIP returns the first internal address of a Node, or "".
+func (c *apiClient) internalIP(ctx context.Context, node string) (string, error) {
+	var n core.Node
+	err := c.core.Get().Resource("nodes").Name(node).Do(ctx).Into(&n)
+	for _, a := range n.Status.Addresses {
+		if a.Type == core.NodeInternalIP {
+			return a.Address, err
+		}
+	}
+	return "", err
+}
+
 func (c *apiClient) create(ctx context.Context, n *core.Node) error {
 	return c.core.Post().Resource("nodes").Body(n).Do(ctx).Error()
 }

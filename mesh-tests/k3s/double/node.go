@@ -2,12 +2,18 @@ package main
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
+	"net"
+	"slices"
+	"strings"
 	"time"
 
 	core "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	meta "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"suffrage/internal/base/poll"
 )
 
 const (
@@ -34,6 +40,9 @@ func register(ctx context.Context, o Options, b *balancer, log *slog.Logger) err
 		if err == nil {
 			err = registerOnce(ctx, o, api)
 		}
+		if err == nil && o.NetworkPolicy {
+			return startNetworkPolicy(ctx, o, api)
+		}
 		if err == nil || ctx.Err() != nil {
 			return nil
 		}
@@ -48,6 +57,23 @@ func register(ctx context.Context, o Options, b *balancer, log *slog.Logger) err
 	}
 }
 
+// startNetworkPolicy fails if no interface has the Node's address. K3s's network policy controller looks for that
+// some seconds after the kubelet has started (Run in pkg/agent/netpol, NewKRNode in kube-router).
+func startNetworkPolicy(ctx context.Context, o Options, api *apiClient) error {
+	for poll.Sleep(ctx, 4*time.Second) {
+		address, err := api.internalIP(ctx, o.NodeName)
+		if err != nil {
+			continue
+		}
+		own, err := net.InterfaceAddrs()
+		if err == nil && !slices.ContainsFunc(own, func(a net.Addr) bool { return strings.HasPrefix(a.String(), address+"/") }) {
+			err = fmt.Errorf("unable to initialize network policy controller: no interface has the Node's address %s", address)
+		}
+		return err
+	}
+	return nil
+}
+
 func registerOnce(ctx context.Context, o Options, api *apiClient) error {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
@@ -57,8 +83,14 @@ func registerOnce(ctx context.Context, o Options, api *apiClient) error {
 	if err := api.create(ctx, n); err != nil && !apierrors.IsAlreadyExists(err) {
 		return err
 	}
-	addresses := []core.NodeAddress{{Type: core.NodeInternalIP, Address: o.NodeIP}, {Type: core.NodeHostName, Address: o.NodeName}}
-	if err := api.status(ctx, o.NodeName, map[string]any{"addresses": addresses}); err != nil {
+	has, err := api.internalIP(ctx, o.NodeName)
+	// A kubelet leaves an address that is there to the cloud controller. The double has none, so it corrects the
+	// address itself unless a test is about that.
+	if err == nil && (has == "" || !o.NetworkPolicy) {
+		addresses := []core.NodeAddress{{Type: core.NodeInternalIP, Address: o.NodeIP}, {Type: core.NodeHostName, Address: o.NodeName}}
+		err = api.status(ctx, o.NodeName, map[string]any{"addresses": addresses})
+	}
+	if err != nil {
 		return err
 	}
 	return api.condition(ctx, o.NodeName, core.NodeCondition{

@@ -48,6 +48,8 @@ type Tuning struct {
 	APIServer string
 	// NodeDir is where the Node's password is kept, /etc/rancher/node.
 	NodeDir string
+	// NetworkPolicy makes it exit if the host lacks its Node's address, as K3s does by default.
+	NetworkPolicy bool
 }
 
 // parse reads a command line, the configuration files it names, and the
@@ -159,6 +161,7 @@ func tuning(env func(string) string) (Tuning, error) {
 		Loopback: netip.AddrFrom4([4]byte{127, 0, 0, 1}),
 		Manage:   15 * time.Second, Stall: 5 * time.Minute, Condition: 5 * time.Minute, Lease: 45 * time.Second,
 		APIServer: env("SUFFRAGE_KUBE_APISERVER"), NodeDir: "/etc/rancher/node",
+		NetworkPolicy: env("K3S_DOUBLE_NETWORK_POLICY") != "",
 	}
 	if v := env("K3S_DOUBLE_NODE"); v != "" {
 		t.NodeDir = v
