@@ -67,14 +67,15 @@ func newAuthorityReplaceCmd() *cobra.Command {
 a host that you have removed. Run it on a voter, or on the CA's host.
 
 It makes a new CA and has all hosts trust both. All hosts renew their
-certificates, and then the old CA is removed. Meanwhile etcd restarts twice on
-each voter, one voter at a time, and only while all voters are healthy. If an agent
-cannot restart etcd, the command tells you to do it, and waits.
+certificates, and then the old CA is removed. K3s does not restart. Suffrage's etcd
+restarts twice on each voter, one voter at a time, and only while all voters are healthy.
+If an agent cannot restart etcd, the command tells you to do it, and waits.
 
 With --without it first takes a host out of the fleet, such as one whose key leaked. A
 host with a vote is refused: move its vote away first.
 
-All hosts must be up. You can interrupt it at any time: run it again, and it continues.
+All hosts must be up, and it names those that are not before it asks. You can interrupt
+it at any time: run it again, and it continues.
 
 Exit codes: 0 the old CA is removed; 1 it was interrupted, or something failed;
 2 wrong options or settings.`,

@@ -120,8 +120,9 @@ voter refuses them. Nothing restarts for that.
 A revocation is not enough if the host ever had the certificate authority (CA) or
 a copy, if it joined with an older version, or if an older etcd member runs. The
 command then replaces the CA. With Suffrage's etcd, each voter restarts twice for
-that, one at a time. If a host is down, or fewer than three vote, it leaves that
-to 'sudo suffrage authority replace', and status reminds you.
+that, one at a time, so at a terminal it asks first. If a host is down, or fewer
+than three vote, it leaves the CA to 'sudo suffrage authority replace', and
+status reminds you.
 
 Run this on a voter, or on the CA's host. On the removed host, 'sudo suffrage
 leave' restores what was there before.
@@ -135,8 +136,15 @@ interrupted, with the reason; 2 wrong arguments or settings.`,
 		ValidArgsFunction: completeHosts,
 	}
 	keep := c.Flags().Bool("keep-ca", false, "never replace the CA, as when more hosts follow")
+	yes := c.Flags().Bool("yes", false, "do not ask before etcd restarts")
 	c.RunE = func(c *cobra.Command, args []string) error {
-		r, err := authority.RemoveHost(c.Context(), configPath(c), progressOf(c), args[0], !*keep)
+		a := &authority.Remove{Config: configPath(c), Host: args[0], Progress: progressOf(c)}
+		if *keep {
+			a.Limit = authority.KeepCA
+		} else if !*yes && atTerminal(c) { // a script needs no flag
+			a.Limit = authority.NoRestarts
+		}
+		r, err := perform(c, nil, a)
 		if err != nil {
 			return err
 		}

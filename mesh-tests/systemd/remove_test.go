@@ -43,7 +43,7 @@ func (f *fleet) members() (ids string) {
 }
 
 // TestRemovalWithANewCA removes a host that has a copy of the CA and is in maintenance, with a Ctrl-C on the way.
-// Then a standby comes back from an image that is older than the new CA.
+// Before that a standby is off, and the owner declines the restarts. Then a standby comes back from an image that is older than the new CA.
 func TestRemovalWithANewCA(t *testing.T) {
 	if ranBeside(t) {
 		return
@@ -58,11 +58,26 @@ func TestRemovalWithANewCA(t *testing.T) {
 	h1.enter("sudo suffrage host down h5")
 	f.hosts["h5"].switchOff()
 
+	processes := func() string { return h1.show(memberUnit, "MainPID") + " " + h2.show(memberUnit, "MainPID") }
+	before, retire := processes(), "sudo suffrage host remove h4 --keep-ca"
+	h4.run("systemctl", "stop", agentUnit)
+	hint(t, h2.enter("sudo suffrage host replace h5 --dry-run"), `(?s)answer from h4\..*`+retire+`.*h5 is not shut out`)
+	hint(t, h2.enter("sudo suffrage authority replace --without h5 --dry-run"), `(?s)answer from h4\..*`+retire)
+	hint(t, h2.enter("sudo suffrage host remove h5"), `(?s)The maintenance of h5 has ended.*`+retire+`.*To finish`)
+	h4.run("systemctl", "start", agentUnit)
+	eventually(t, "the owner is asked at a terminal", func() bool {
+		out, _ := h2.feed("no\n", "script", "-qc", "suffrage host remove h5", "/dev/null")
+		t.Log(out)
+		return strings.Contains(out, "will restart twice") || processes() != before
+	})
+	if now := processes(); now != before {
+		t.Fatalf("etcd has restarted without a yes: the processes were %s, and are %s", before, now)
+	}
+
 	printed, err := h2.interruptAt("sudo suffrage host remove h5", "Restarting etcd")
 	if err == nil || !strings.Contains(err.Error(), "exit status 1") {
 		t.Errorf("an interrupted removal ends with: %v", err)
 	}
-	hint(t, printed, "The maintenance of h5 has ended")
 	hint(t, h2.enter(hint(t, printed, `sudo suffrage host remove h\d`)), "The old h5 is shut out. The CA is new")
 	if status := h2.statusText(); strings.Contains(status, "restarts in one sample") {
 		t.Errorf("the ordered restarts count against the voters: %s", status)

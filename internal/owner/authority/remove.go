@@ -3,6 +3,7 @@ package authority
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -21,9 +22,88 @@ import (
 // revocationWait is how long members get to apply a new host list.
 const revocationWait = 10 * time.Second
 
-// RemoveHost takes a host without a vote off the signed list, and shuts it out. Only with rotate may that replace the
-// CA. It continues an interrupted run.
-func RemoveHost(ctx context.Context, path string, progress fleet.Progress, name string, rotate bool) (r view.HostRemoved, err error) {
+// Limit says how far a removal may go to shut a host out.
+type Limit int
+
+const (
+	// NoLimit allows a new CA, and the restarts of etcd that it needs.
+	NoLimit Limit = iota
+	// NoRestarts allows a new CA only if no etcd restarts for it.
+	NoRestarts
+	// KeepCA allows only a revocation.
+	KeepCA
+)
+
+// Remove is the action that takes a host without a vote out of the fleet. It opens its own clients, because it also
+// works before the fleet has a cluster.
+type Remove struct {
+	Config, Host string
+	// Limit is raised from NoRestarts to NoLimit by a yes to the preview's question.
+	Limit    Limit
+	Progress fleet.Progress
+}
+
+// Prepare asks if etcd would restart beyond the limit, and names the hosts that block a new CA. With other limits
+// there is nobody to ask, so only the removal itself checks.
+func (a *Remove) Prepare(ctx context.Context, _ *fleet.Client, _ action.StateFunc) (p action.Preview, _ action.Commit[view.HostRemoved], err error) {
+	limit := a.Limit
+	if limit == NoRestarts {
+		if p, err = a.previewNewCA(ctx); p.Question != "" {
+			limit = NoLimit
+		}
+	}
+	p.Digest = action.Digest(a.Host, p.Question)
+	return p, func() (view.HostRemoved, error) { return removeHost(ctx, a.Config, a.Progress, a.Host, limit) }, err
+}
+
+// Plan returns the preview of Prepare.
+func (a *Remove) Plan(ctx context.Context, f *fleet.Client, read action.StateFunc) (action.Preview, error) {
+	p, _, err := a.Prepare(ctx, f, read)
+	return p, err
+}
+
+// Apply makes the checks of Prepare, and removes the host.
+func (a *Remove) Apply(ctx context.Context, f *fleet.Client) (view.HostRemoved, error) {
+	return action.CheckAndCommit(ctx, f, a)
+}
+
+// previewNewCA is empty unless the host list shows that a revocation will not be enough.
+func (a *Remove) previewNewCA(ctx context.Context) (p action.Preview, err error) {
+	s, err := settings.Load(a.Config)
+	if err != nil {
+		return p, err
+	}
+	l, err := s.HostList().LoadList()
+	if err != nil || l.Founding() || l.IsRevocable(a.Host) {
+		return p, nil // the removal explains a missing list
+	}
+	if _, listed := l.Roster().ByName(a.Host); listed {
+		if _, err := checkRemovable(ctx, a.Progress, s, a.Host); err != nil {
+			return p, fmt.Errorf("nothing was changed: %w", err)
+		}
+	} else if l.IsRevoked(a.Host) || !slices.Contains(l.Exposed(), a.Host) {
+		return p, nil
+	}
+	f, err := fleet.Open(a.Config, a.Progress)
+	if err != nil {
+		return p, nil // the result says why the CA stays
+	}
+	defer f.Close()
+	state, err := f.Inspect(ctx)
+	if err != nil {
+		return p, nil
+	}
+	p.Report = WarnOfSilentHosts(state.Inputs.View, a.Host)
+	if s.Distro().OwnMember && checkUnattended(ctx, f, state.Inputs.View, a.Host) == nil {
+		p.Report = fmt.Sprintf("%s cannot be revoked, so only a new CA shuts it out.\n  → To put that off: %s\n",
+			a.Host, advice.Sudo("suffrage host remove %s --keep-ca", a.Host))
+		p.Question = rotationQuestion(s.Distro())
+	}
+	return p, nil
+}
+
+// removeHost takes a host without a vote off the signed list, and shuts it out. It continues an interrupted run.
+func removeHost(ctx context.Context, path string, progress fleet.Progress, name string, limit Limit) (r view.HostRemoved, err error) {
 	r.Host = name
 	if r.Founded, err = takeOffListOnce(ctx, path, progress, name); err != nil {
 		return r, err
@@ -38,7 +118,7 @@ func RemoveHost(ctx context.Context, path string, progress fleet.Progress, name 
 	if r.Founded {
 		EndMaintenanceOfRemoved(ctx, f, name)
 	}
-	ShutOutRemoved(ctx, f, &r, rotate)
+	ShutOutRemoved(ctx, f, &r, limit)
 	if ctx.Err() != nil && !r.ShutOut {
 		return r, advice.Errorf("stopped: %s is off the host list, but it is not shut out yet\n  → To continue: %s",
 			name, advice.Sudo("suffrage host remove %s", name))
@@ -48,7 +128,7 @@ func RemoveHost(ctx context.Context, path string, progress fleet.Progress, name 
 
 // ShutOutRemoved ends all credentials that a removed host got from Suffrage, and notes the result in r. It replaces
 // the CA only if a revocation is not enough, and only if that needs nobody's help.
-func ShutOutRemoved(ctx context.Context, f *fleet.Client, r *view.HostRemoved, rotate bool) {
+func ShutOutRemoved(ctx context.Context, f *fleet.Client, r *view.HostRemoved, limit Limit) {
 	l, err := f.Settings.HostList().LoadList()
 	if err != nil {
 		r.Why = err.Error()
@@ -65,17 +145,20 @@ func ShutOutRemoved(ctx context.Context, f *fleet.Client, r *view.HostRemoved, r
 		case len(state.Unknown) > 0:
 			r.Revoked, r.Why = true, strings.Join(state.Unknown, "; ")
 			return
-		case !state.Retiring || !rotate && !l.Replacing():
+		case !state.Retiring || limit == KeepCA && !l.Replacing():
 			r.Revoked, r.ShutOut = true, true
 			return
 		default:
 			reason = "that was due already"
 		}
 	}
-	if !rotate {
+	if limit == KeepCA {
 		r.Why = "you chose --keep-ca"
-	} else if err := rotateUnattended(ctx, f, reason); err != nil {
+	} else if err := rotateUnattended(ctx, f, reason, limit); err != nil {
 		r.Why = err.Error()
+		if silent, ok := errors.AsType[*silentHostsError](err); ok {
+			r.Help = silent.help
+		}
 	} else {
 		r.ShutOut = true
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/netip"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 
@@ -16,7 +17,9 @@ import (
 	"suffrage/internal/fleet"
 	"suffrage/internal/owner/action"
 	"suffrage/internal/owner/unfinished"
+	"suffrage/internal/rules/distro"
 	"suffrage/internal/service/admission"
+	"suffrage/internal/show/view"
 	"suffrage/membership"
 )
 
@@ -47,8 +50,45 @@ func clientNames(ctx context.Context, f *fleet.Client) (string, error) {
 	return strings.Join(names, ", "), err
 }
 
+// silentHostsError means that the CA cannot be replaced, because every host has to learn the new one.
+type silentHostsError struct {
+	hosts []string
+	// help says how to retire them.
+	help string
+}
+
+func (e *silentHostsError) Error() string { return "no answer from " + strings.Join(e.hosts, ", ") }
+
+// findSilentHosts returns the hosts whose agents do not answer, or nil. The host that leaves the fleet does not count.
+func findSilentHosts(v membership.View, leaving string) *silentHostsError {
+	e := &silentHostsError{help: "  → Switch them on, or retire each one that is gone for good:\n"}
+	for _, h := range v.Hosts {
+		if h.Reachable || h.Name == leaving {
+			continue
+		}
+		retire := advice.Sudo("suffrage host remove %s --keep-ca", h.Name)
+		if slices.ContainsFunc(v.Members, func(m membership.Member) bool { return m.Host == h.Name }) {
+			retire = advice.Sudo("suffrage host replace %s", h.Name)
+		}
+		e.hosts, e.help = append(e.hosts, h.Name), e.help+fmt.Sprintf("      %s\n", retire)
+	}
+	if len(e.hosts) == 0 {
+		return nil
+	}
+	return e
+}
+
+// WarnOfSilentHosts returns the lines of a preview about the hosts that block a new CA, or "".
+func WarnOfSilentHosts(v membership.View, leaving string) string {
+	silent := findSilentHosts(v, leaving)
+	if silent == nil {
+		return ""
+	}
+	return view.Wrap("warning: the CA can be replaced only while all hosts answer, and there is "+silent.Error()+".", "") + "\n" + silent.help
+}
+
 // rotateUnattended replaces the CA after a removal. It begins only if it can end without the operator.
-func rotateUnattended(ctx context.Context, f *fleet.Client, reason string) error {
+func rotateUnattended(ctx context.Context, f *fleet.Client, reason string, limit Limit) error {
 	var v membership.View
 	err := retry(ctx, f.Progress, func() error {
 		state, err := f.Inspect(ctx)
@@ -60,10 +100,21 @@ func rotateUnattended(ctx context.Context, f *fleet.Client, reason string) error
 	if err != nil {
 		return err
 	}
-	for _, h := range v.Hosts {
-		if !h.Reachable {
-			return fmt.Errorf("the agent of %s does not answer", h.Name)
-		}
+	if err := checkUnattended(ctx, f, v, ""); err != nil {
+		return err
+	}
+	if limit == NoRestarts && f.Settings.Distro().OwnMember {
+		return errors.New("each voter must restart etcd, and you have not confirmed that")
+	}
+	f.Progress.Printf("Replacing the CA, because %s.", reason)
+	r := &rotator{f: f, unattended: true}
+	return procedure.Procedure{Steps: r.steps()}.RunAsPart(ctx)
+}
+
+// checkUnattended says why a replacement of the CA would need the operator, once a host has left.
+func checkUnattended(ctx context.Context, f *fleet.Client, v membership.View, leaving string) error {
+	if silent := findSilentHosts(v, leaving); silent != nil {
+		return silent
 	}
 	if f.Settings.Distro().OwnMember && !canSpareVoter(v) {
 		return errors.New("each voter must restart etcd, and that pauses it unless three voters answer")
@@ -73,9 +124,15 @@ func rotateUnattended(ctx context.Context, f *fleet.Client, reason string) error
 	} else if clients != "" {
 		return fmt.Errorf("these clients would need a new ca.crt at once: %s", clients)
 	}
-	f.Progress.Printf("Replacing the CA, because %s.", reason)
-	r := &rotator{f: f, unattended: true}
-	return procedure.Procedure{Steps: r.steps()}.RunAsPart(ctx)
+	return nil
+}
+
+// rotationQuestion says what the owner will notice of a new CA.
+func rotationQuestion(d distro.Distro) string {
+	if d.Embedded {
+		return "K3s does not restart, and all hosts get new Kubernetes tokens. Replace the CA?"
+	}
+	return "The etcd of each voter will restart twice, one after the other. Replace the CA?"
 }
 
 // retry repeats try for retryTime, and returns its last error. It says each new reason, and never interrupts a try.

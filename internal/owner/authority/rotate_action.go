@@ -30,8 +30,9 @@ type Rotated struct {
 	Next string
 }
 
-// Prepare refuses during an operation, and if the host that is to leave has a vote.
-func (a *Rotate) Prepare(ctx context.Context, f *fleet.Client, _ action.StateFunc) (p action.Preview, _ action.Commit[Rotated], err error) {
+// Prepare refuses during an operation, and if the host that is to leave has a vote. It names the hosts that the steps
+// would wait for.
+func (a *Rotate) Prepare(ctx context.Context, f *fleet.Client, read action.StateFunc) (p action.Preview, _ action.Commit[Rotated], err error) {
 	r := &rotator{f: f}
 	steps := procedure.Procedure{
 		Name: unfinished.RotationName, Resume: advice.Sudo("suffrage authority replace"),
@@ -55,7 +56,10 @@ func (a *Rotate) Prepare(ctx context.Context, f *fleet.Client, _ action.StateFun
 		p.Report += fmt.Sprintf("warning: these clients cannot connect again until they get the new ca.crt: %s\n  → as soon as %s has it, for each: %s\n",
 			clients, f.Settings.Etcd.CA, advice.Run("suffrage client add"))
 	}
-	p.Question = "The etcd of each voter will restart twice, one after the other. Replace the fleet's authority?"
+	if state, err := read(ctx); err == nil {
+		p.Report += WarnOfSilentHosts(state.Inputs.View, a.Without)
+	}
+	p.Question = rotationQuestion(f.Settings.Distro())
 	p.Steps, err = action.ListSteps(ctx, f.Settings.Host, steps)
 	p.Digest = action.Digest(p.Steps, clients)
 	return p, func() (Rotated, error) { return r.runForOperator(ctx, steps, clients) }, err
@@ -93,7 +97,7 @@ func (r *rotator) runForOperator(ctx context.Context, steps procedure.Procedure,
 func (r *rotator) removalStep(host string) procedure.Step {
 	remove := func(ctx context.Context) error {
 		path, progress := r.f.Settings.Path, r.f.Progress
-		if _, err := RemoveHost(ctx, path, progress, host, false); err != nil {
+		if _, err := removeHost(ctx, path, progress, host, KeepCA); err != nil {
 			return procedure.Refuse(err) // it names its own next step
 		}
 		f, err := fleet.Open(path, progress)

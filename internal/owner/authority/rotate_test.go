@@ -16,6 +16,7 @@ import (
 	"suffrage/internal/datastore/member/membertest"
 	"suffrage/internal/fleet"
 	"suffrage/internal/fleet/settings"
+	"suffrage/internal/rules/distro"
 	"suffrage/internal/service/admission"
 	"suffrage/lease"
 	"suffrage/membership"
@@ -145,7 +146,7 @@ func TestUnattendedRotationWaitsForEtcd(t *testing.T) {
 		}
 	}
 	// With one voter the next check refuses.
-	if err := rotateUnattended(t.Context(), f, "h2 was removed"); !strings.Contains(fmt.Sprint(err), "unless three voters answer") {
+	if err := rotateUnattended(t.Context(), f, "h2 was removed", NoLimit); !strings.Contains(fmt.Sprint(err), "unless three voters answer") {
 		t.Errorf("got %v", err)
 	}
 }
@@ -159,4 +160,30 @@ func TestRetryEndsWithTheLastError(t *testing.T) {
 			t.Errorf("after %s: %v; it printed %q", time.Since(began), err, lines)
 		}
 	})
+}
+
+func TestPreviewNamesEveryHostThatBlocksANewCA(t *testing.T) {
+	v := membership.View{
+		Hosts:   []membership.Host{{Name: "h1", Reachable: true}, {Name: "h2"}, {Name: "h3"}, {Name: "l1"}},
+		Members: []membership.Member{{Host: "h1"}, {Host: "h2"}, {Host: "h3"}},
+	}
+	const want = `warning: the CA can be replaced only while all hosts answer, and there is no
+answer from h2, l1.
+  → Switch them on, or retire each one that is gone for good:
+      sudo suffrage host replace h2
+      sudo suffrage host remove l1 --keep-ca
+`
+	if got := WarnOfSilentHosts(v, "h3"); got != want {
+		t.Errorf("got\n%swant\n%s", got, want)
+	}
+	v.Hosts = v.Hosts[:2]
+	if got := WarnOfSilentHosts(v, "h2"); got != "" {
+		t.Errorf("only the host that leaves is silent: %s", got)
+	}
+}
+
+func TestOnlySuffragesEtcdIsSaidToRestart(t *testing.T) {
+	if k3s, own := rotationQuestion(distro.K3s), rotationQuestion(distro.Etcd); strings.Contains(k3s, "etcd") || !strings.Contains(own, "restart twice") {
+		t.Errorf("with K3s: %q; with Suffrage's etcd: %q", k3s, own)
+	}
 }

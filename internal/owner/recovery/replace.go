@@ -42,6 +42,7 @@ func (a *ReplaceHost) Prepare(ctx context.Context, f *fleet.Client, read action.
 	steps := r.newProcedure(f, &result)
 	p.Steps, err = action.ListSteps(ctx, f.Settings.Host, steps)
 	p.Digest = action.Digest(p.Report, p.Steps)
+	p.Report += r.blockers // not in the digest: the owner may switch them on before confirming
 	return p, func() (view.HostReplaced, error) {
 		err := steps.Run(ctx)
 		return result, err
@@ -68,6 +69,8 @@ type replacer struct {
 	memberID string // its member, as the owner confirmed it
 	// permitted is true if the mode is not active. Then the requests carry their own permission.
 	permitted bool
+	// blockers is a warning about the hosts that would keep the CA from being replaced, or "".
+	blockers string
 }
 
 // planReplacement finds out what is left to do, and describes it.
@@ -109,6 +112,9 @@ func (a *replacer) planReplacement(ctx context.Context, f *fleet.Client, read ac
 	workLeft := !listed && (lacksVoter || a.formerMode(mode) != "" || inJournal)
 	begun := exposed || revoked || workLeft
 	a.dead = listed && !h.Reachable && !m.Responding && a.Host != s.Host
+	if blockers := authority.WarnOfSilentHosts(in.View, a.Host); blockers != "" && (exposed && !l.IsRevoked(a.Host) || a.dead && !l.IsRevocable(a.Host)) {
+		a.blockers = blockers + fmt.Sprintf("Until then the old %s is not shut out. The other steps do not wait for that.\n", a.Host)
+	}
 	switch {
 	case a.dead:
 	case begun:

@@ -80,7 +80,7 @@ func (a *replacer) shutOut(ctx context.Context, f *fleet.Client, r *view.HostRep
 	if err := waitForNodes(ctx, f); err != nil {
 		return err
 	}
-	authority.ShutOutRemoved(ctx, f, &r.HostRemoved, true)
+	authority.ShutOutRemoved(ctx, f, &r.HostRemoved, authority.NoLimit) // the preview has named the restarts
 	if r.ShutOut {
 		return nil
 	}

@@ -172,6 +172,8 @@ type HostRemoved struct {
 	Revoked bool `json:"revoked,omitempty"`
 	// K3s is true if K3s runs the fleet's etcd.
 	K3s bool `json:"-"`
+	// Help has lines about what must be done before the CA can be replaced.
+	Help string `json:"-"`
 }
 
 // Print says truly what the host can still do.
@@ -189,7 +191,7 @@ func (r HostRemoved) Print(w io.Writer) {
 		fmt.Fprintln(w, wrapOn(w, "The old "+r.Host+" is shut out. The CA is new, so nothing that it got from Suffrage works.", ""))
 	default:
 		fmt.Fprintln(w, wrapOn(w, fmt.Sprintf("%s is off the host list, and no agent accepts it. %s, because the CA was not replaced: %s", r.Host, left, r.Why), ""))
-		fmt.Fprintf(w, "  → To finish: %s\n", advice.Sudo("suffrage authority replace"))
+		fmt.Fprintf(w, "%s  → To finish: %s\n", r.Help, advice.Sudo("suffrage authority replace"))
 	}
 	if r.K3s {
 		fmt.Fprintln(w, wrapOn(w, "K3s's own credentials on that host still work: docs/7-background/authority.md#what-a-thief-can-do", ""))
