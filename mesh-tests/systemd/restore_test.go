@@ -22,6 +22,7 @@ import (
 	"suffrage/membership/etcd"
 	"suffrage/mesh-tests/k3s"
 	"suffrage/mesh-tests/pages"
+	"suffrage/snapshots"
 )
 
 var joinLines = regexp.MustCompile(joinLine)
@@ -323,6 +324,9 @@ func TestK3sRestore(t *testing.T) {
 	hint(t, said, "KEEP OFF: h1")
 	h2.waitHealthy(1)
 	hasWrites(t, h2.etcdClient(k3sTLS...), before)
+	if now, err := h2.etcdClient(k3sTLS...).Get(t.Context(), "any"); err != nil || now.Header.Revision < snapshots.DefaultBump {
+		t.Errorf("the revision was not raised: %v, %v", now, err)
+	}
 
 	if os.Getenv(k3s.Variable) == "" { // the stand-in made new CAs, which K3s takes from the datastore
 		h1.run("rm", "-r", "/var/lib/rancher/k3s/server/tls")

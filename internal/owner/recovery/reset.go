@@ -3,10 +3,12 @@ package recovery
 import (
 	"context"
 	"fmt"
+	"path/filepath"
 	"strings"
 	"time"
 
 	"suffrage/internal/datastore/founding"
+	"suffrage/internal/datastore/offline"
 	"suffrage/internal/fleet"
 	"suffrage/internal/owner/action"
 	"suffrage/internal/owner/install"
@@ -34,6 +36,9 @@ func (a *ResetByHand) Prepare(ctx context.Context, _ *fleet.Client, _ action.Sta
 	plan := *a.shown
 	var report strings.Builder
 	view.PrintResetPlan(&report, a.Founder, plan)
+	if plan.From == founding.Own {
+		fmt.Fprintln(&report, describeLastWrite(offline.LastWrite(filepath.Join(a.Founder.Datastore, "member", "snap", "db"))))
+	}
 	p.Report, p.Phrase = report.String(), plan.Confirm
 	p.Steps = action.Steps{Host: plan.Host, Lines: a.Founder.ListResetSteps(plan)}
 	p.Digest = action.Digest(plan.Cluster, plan.From, p.Phrase, p.Steps)

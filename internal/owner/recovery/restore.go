@@ -34,7 +34,7 @@ type RestoreOptions struct {
 	install.Options
 	// From is a bundle or another backup, here or elsewhere (backupfile.IsRemote), or founding.Own or founding.Latest.
 	From string
-	// Bump raises the revision of Suffrage's own etcd. 0 is the default.
+	// Bump raises the revision. 0 is the default.
 	Bump int64
 	// Key is asked for the private key if From is a bundle.
 	Key func() (bundle.Key, error)
@@ -192,7 +192,7 @@ func (r *restorer) resumeOrPlan(ctx context.Context) (err error) {
 func (r *restorer) checkCanResume(ctx context.Context) (err error) {
 	switch {
 	case slices.Contains(r.state.Done, "start"):
-	case slices.Contains(r.state.Done, "stop"): // then what runs here is the new cluster
+	case slices.Contains(r.state.Done, "aside"): // then what runs here is the new cluster
 		err = r.checkOldHostsSilent(ctx)
 	default:
 		err = r.checkOldClusterGone(ctx)

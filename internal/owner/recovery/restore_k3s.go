@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/netip"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -87,8 +88,8 @@ func (m *localHost) checkK3sDatastore(ctx context.Context) error {
 
 // planK3s checks that this host's K3s can restore the snapshot, and start with it.
 func (r *restorer) planK3s(ctx context.Context, origin snapshots.Origin) error {
-	if r.Voters != 0 || r.Address != "" || r.Bump != 0 {
-		return config.Invalid(errors.New("K3s restores these data, with its own settings: leave out --voters, --address and --bump-revision"))
+	if r.Voters != 0 || r.Address != "" {
+		return config.Invalid(errors.New("K3s restores these data, with its own settings: leave out --voters and --address"))
 	}
 	if err := r.useK3sServer(ctx); err != nil {
 		return err
@@ -250,7 +251,8 @@ func (m *localHost) startK3s(ctx context.Context) error {
 }
 
 // renewKubernetesAccess ends the tokens of the old hosts, and makes new ones. It also deletes the Node
-// passwords of the lost hosts, so that new machines can take their names. This host may be such a machine.
+// passwords of the lost hosts, so that new machines can take their names. This host may be such a machine,
+// so its Node gets its address.
 func (r *restorer) renewKubernetesAccess(ctx context.Context) error {
 	e, err := r.quietInstaller(ctx)
 	if err != nil {
@@ -269,8 +271,12 @@ func (r *restorer) renewKubernetesAccess(ctx context.Context) error {
 			old = append(old, map[string]any{"apiVersion": "v1", "kind": "Secret", "metadata": map[string]any{"namespace": "kube-system", "name": name + ".node-password.k3s"}})
 		}
 	}
+	_, self, _ := e.Settings.ListEntry()
 	err = procedure.Wait(ctx, r.Progress, 5*time.Minute, func(ctx context.Context) string {
 		admin, err := localk3s.AdminConfig(e.Settings.K3s)
+		if err == nil && self.Address.IsValid() {
+			err = apiserver.CorrectNodeIP(ctx, admin, r.state.Host, self.Address, func(a netip.Addr) bool { return !r.hasAddress(a) })
+		}
 		if err == nil {
 			err = apiserver.Delete(ctx, admin, old)
 		}

@@ -73,7 +73,22 @@ func (r *restorer) planRestore(ctx context.Context) (preview string, err error) 
 	if err := r.checkOldClusterGone(ctx); err != nil {
 		return "", err
 	}
-	return r.describePlan(facts), r.applyState(ctx)
+	r.state.Revision, preview = facts.Revision, r.describePlan(ctx, facts)
+	if r.From == founding.Own {
+		err = snapshots.Room(unfinished.RestoreDir(r.s), 2*facts.Size) // the replay of its log needs two more copies
+	} else {
+		err = r.raiseRevisionForK3s(r.snapshotFile(), facts)
+	}
+	return preview, cmp.Or(err, r.applyState(ctx))
+}
+
+// raiseRevisionForK3s raises the revision in the snapshot that K3s will restore. Otherwise a client would see revisions
+// again that it has cached with other content. Suffrage's own etcd gets that from snapshots.Restore.
+func (r *restorer) raiseRevisionForK3s(snapshot string, facts snapshots.Facts) error {
+	if r.state.K3sUnit == "" {
+		return nil
+	}
+	return offline.RaiseRevision(snapshot, facts.Revision+cmp.Or(r.state.Bump, snapshots.DefaultBump))
 }
 
 // stageSnapshot puts a verified snapshot into the working directory.
@@ -84,7 +99,11 @@ func (r *restorer) stageSnapshot(ctx context.Context) (snapshots.Facts, error) {
 		if err := host.Fenced(r.s.Data); err != nil {
 			return snapshots.Facts{}, fmt.Errorf("%s has no vote, so it has no current data: run this on a voter, or name a bundle or a snapshot with --from", r.s.Host)
 		}
-		return r.snapshotOwnDatastore(ctx, snapshots.Copy) // etcd may still run; stageStoppedDatastore adds its log later
+		saved, err := r.snapshotOwnDatastore(ctx, snapshots.Copy) // etcd may still run; stageStoppedDatastore adds its log later
+		if err != nil {
+			return snapshots.Facts{}, err
+		}
+		return saved.Facts, os.Rename(saved.Path, r.snapshotFile())
 	case founding.Latest:
 		newest, err := snapshots.Latest(r.s.Snapshots.Dir)
 		if err != nil {
@@ -126,24 +145,36 @@ func (r *restorer) keepsAuth() bool { return r.From == founding.Own || r.s.Etcd.
 
 // stageStoppedDatastore replaces the plan's snapshot with one that also has the writes in the log of the stopped etcd.
 func (r *restorer) stageStoppedDatastore(ctx context.Context) error {
-	facts, err := r.snapshotOwnDatastore(ctx, func(ctx context.Context, dataDir, host, dir string) (snapshots.Saved, error) {
+	saved, err := r.snapshotOwnDatastore(ctx, func(ctx context.Context, dataDir, host, dir string) (snapshots.Saved, error) {
 		return offline.Rescue(ctx, dataDir, host, dir, func(warning string) { r.Progress.Printf("%s", view.Wrap(warning, "")) })
 	})
 	if err != nil {
 		return err
 	}
-	return snapshots.Unblock(ctx, r.snapshotFile(), facts, r.keepsAuth()) // K3s clears only the alarms of its own member
+	if slices.Contains(r.state.Done, "copy") && saved.Revision < r.state.Revision { // another datastore has taken its place
+		r.Progress.Printf("    It has older data than the earlier copy, so that copy is used.")
+		return nil
+	}
+	if err := snapshots.Unblock(ctx, saved.Path, saved.Facts, r.keepsAuth()); err != nil { // K3s clears only the alarms of its own member
+		return err
+	}
+	if err := r.raiseRevisionForK3s(saved.Path, saved.Facts); err != nil {
+		return err
+	}
+	r.state.Revision = saved.Revision
+	return os.Rename(saved.Path, r.snapshotFile())
 }
 
-// snapshotOwnDatastore makes the snapshot from this host's datastore. Without a quorum etcd does not change its database,
+// snapshotOwnDatastore makes a snapshot from this host's datastore. Without a quorum etcd does not change its database,
 // so the plan can read that while etcd runs.
-func (r *restorer) snapshotOwnDatastore(ctx context.Context, save func(ctx context.Context, dataDir, host, dir string) (snapshots.Saved, error)) (snapshots.Facts, error) {
+func (r *restorer) snapshotOwnDatastore(ctx context.Context, save func(ctx context.Context, dataDir, host, dir string) (snapshots.Saved, error)) (snapshots.Saved, error) {
 	defer r.Progress.IfSlow("Copying and verifying this host's datastore")()
 	saved, err := save(ctx, r.s.Member.DataDir, "own", filepath.Join(unfinished.RestoreDir(r.s), "copy"))
 	if err != nil {
-		return snapshots.Facts{}, advice.Errorf("%w\n  → To use this host's newest snapshot: %s", err, advice.Sudo("suffrage init --from latest"))
+		return saved, advice.Errorf("%w\n  → If you cannot repair that, use the database without its log: %s\n  → Or use this host's newest snapshot: %s", err,
+			advice.Sudo("suffrage init --from %s", filepath.Join(r.s.Member.DataDir, "member", "snap", "db")), advice.Sudo("suffrage init --from latest"))
 	}
-	return saved.Facts, os.Rename(saved.Path, r.snapshotFile())
+	return saved, nil
 }
 
 // chooseHost decides who runs etcd, and this host's name and address.
@@ -293,7 +324,7 @@ func (r *restorer) checkOldHostsSilent(ctx context.Context) error {
 }
 
 // describePlan returns the preview that the operator reads before the confirmation.
-func (r *restorer) describePlan(facts snapshots.Facts) string {
+func (r *restorer) describePlan(ctx context.Context, facts snapshots.Facts) string {
 	source, lost := text.Line(r.From), "Everything written after that is lost."
 	if facts.Entry != "" {
 		source = facts.Entry + " in " + source
@@ -305,6 +336,8 @@ func (r *restorer) describePlan(facts snapshots.Facts) string {
 		source, lost = "its own datastore", "Writes that never reached this host are lost."
 	}
 	lines := []string{fmt.Sprintf("This makes a NEW fleet on %s from %s (revision %d, %d keys). %s", r.state.Host, source, facts.Revision, facts.Keys, lost)}
+	lastWrite := offline.LastWrite(r.snapshotFile())
+	lines = append(lines, describeLastWrite(lastWrite))
 	if b := r.state.Bundle; b != nil && b.NoQuorum {
 		lines = append(lines, view.NoQuorumWarning)
 	}
@@ -326,5 +359,37 @@ func (r *restorer) describePlan(facts snapshots.Facts) string {
 	for i, line := range lines {
 		lines[i] = view.Wrap(line, "")
 	}
+	if r.From == founding.Own || r.From == founding.Latest { // whoever names a backup may want an earlier state
+		lines = slices.Insert(lines, 2, r.describeNewerBackup(ctx, facts.Revision, lastWrite))
+	}
 	return strings.Join(lines, "\n")
+}
+
+// describeLastWrite says how old the data are.
+func describeLastWrite(at time.Time) string {
+	if at.IsZero() {
+		return "The data do not show when they were last written."
+	}
+	return fmt.Sprintf("The last write with a timestamp was at %s, %s ago.", text.UTCMinute(at), text.Age(time.Since(at)))
+}
+
+// describeNewerBackup names the newest backup that has later writes than the data. It looks on this host, on the hosts
+// that answer, and in the bucket.
+func (r *restorer) describeNewerBackup(ctx context.Context, revision int64, lastWrite time.Time) string {
+	defer r.Progress.IfSlow("Looking for a newer backup")()
+	files, _ := snapshots.List(r.s.Snapshots.Dir) // lost hosts cannot answer, so the result says where it has looked
+	elsewhere, _ := backupfile.ListElsewhere(ctx, r.s)
+	files = slices.DeleteFunc(append(files, elsewhere...), func(f snapshots.File) bool {
+		// An older backup with a higher revision is of a cluster that was restored since.
+		return f.State == snapshots.StateBad || f.Revision <= revision || f.Time.Before(lastWrite.Truncate(time.Second))
+	})
+	if len(files) == 0 {
+		return "No host or bucket that answers has a newer backup."
+	}
+	newest := slices.MaxFunc(files, func(a, b snapshots.File) int { return cmp.Compare(a.Revision, b.Revision) })
+	restore := unfinished.WithConfig(advice.Sudo("suffrage init --from %s", text.Line(newest.Path)), r.Config)
+	if filepath.Ext(newest.Path) == ".age" {
+		restore = restore.With("--key", "KEY-FILE")
+	}
+	return fmt.Sprintf("A NEWER BACKUP has revision %d, and was saved %s ago.\n  → To restore that instead: %s", newest.Revision, text.Age(time.Since(newest.Time)), restore)
 }

@@ -1,14 +1,19 @@
 package recovery
 
 import (
+	"context"
 	"errors"
 	"os"
 	"slices"
 	"testing"
 
+	"suffrage/internal/base/procedure/proceduretest"
 	"suffrage/internal/datastore/founding"
+	"suffrage/internal/datastore/member"
+	"suffrage/internal/datastore/member/membertest"
 	"suffrage/internal/fleet/settings"
 	"suffrage/internal/owner/unfinished"
+	"suffrage/snapshots"
 )
 
 // interruptedAfter returns the settings of a survivor whose restore has failed at the end of a step.
@@ -75,5 +80,36 @@ func TestCancelledRestoreBeginsAnew(t *testing.T) {
 	must(t, f.restorer(s.Path, founding.Own).confirmAndRestore(t.Context(), confirm, "", &ran))
 	if !slices.Equal(ran[:2], []string{"confirm", "stop"}) {
 		t.Errorf("it ran %v", ran)
+	}
+}
+
+// resumeAfterCopy kills a survivor's restore before its datastore goes aside, lets the test change that datastore, and
+// continues. It returns the steps of the second run, and the number of restored keys.
+func resumeAfterCopy(t *testing.T, change func(f *lostFleet, datastore string)) (ran []string, keys int64) {
+	f := newLostFleet(t, "etcd")
+	f.h2.Close()
+	r := f.restorer(f.newSurvivor(), founding.Own)
+	membertest.PutInLog(t, r.s.Member.DataDir, "first", "write")
+	proceduretest.KillAt(t, "before aside", func(ctx context.Context) error { return r.restore(ctx, "", new([]string)) })
+	change(f, r.s.Member.DataDir)
+	must(t, f.restorer(r.Config, founding.Own).confirmAndRestore(t.Context(), nil, "", &ran))
+	restored, err := snapshots.Copy(t.Context(), r.s.Member.DataDir, "h1", t.TempDir())
+	must(t, err)
+	return ran, restored.Keys
+}
+
+func TestResumedRestoreHasWhatTheOldClusterWroteMeanwhile(t *testing.T) {
+	ran, keys := resumeAfterCopy(t, func(_ *lostFleet, datastore string) { membertest.PutInLog(t, datastore, "second", "write") })
+	if ran[0] != "stop" || keys != 2 {
+		t.Errorf("it ran %v, and restored %d of 2 keys", ran, keys)
+	}
+}
+
+func TestResumedRestoreIgnoresAnEmptyDatastore(t *testing.T) {
+	_, keys := resumeAfterCopy(t, func(f *lostFleet, datastore string) {
+		must(t, os.RemoveAll(datastore), member.Create(datastore, "h1", f.members, "new"))
+	})
+	if keys != 1 {
+		t.Errorf("it restored %d keys, want the one of the first copy", keys)
 	}
 }

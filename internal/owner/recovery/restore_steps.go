@@ -43,7 +43,7 @@ func (r *restorer) newProcedure() procedure.Procedure {
 }
 
 // listSteps returns the steps of this restore. The step "stop" disables all units, so a reboot in between starts nothing.
-// A recorded step must not run again, because clients may have written to the new cluster.
+// Once the old datastore is aside, a recorded step must not run again, because clients may have written to the new cluster.
 func (r *restorer) listSteps() []procedure.Step {
 	steps := []procedure.Step{{Name: "old-file", Do: r.removeOldFile, Always: true}}
 	add := func(name, title, dryRun string, do func(context.Context) error) {
@@ -54,9 +54,13 @@ func (r *restorer) listSteps() []procedure.Step {
 	}
 	moveAside := func(context.Context) error { return r.moveFleetAside(false) }
 
+	// Until the old datastore is aside, the owner may start its cluster again between two runs.
+	mayHaveRun := !slices.Contains(r.state.Done, "aside") && machine.Exists(r.s.Member.DataDir, "member")
 	add("stop", "Stopping the services", "stop the services", r.stopOldServices)
+	steps[len(steps)-1].Always = mayHaveRun
 	if r.From == founding.Own {
 		add("copy", "Copying the stopped datastore", "copy the stopped datastore", r.stageStoppedDatastore)
+		steps[len(steps)-1].Always = mayHaveRun
 	}
 	add("aside", "Moving the files of the old fleet aside", "move the files of the old fleet aside", moveAside)
 	add("settings", "Writing the settings", "write the settings", r.restoreSettings)

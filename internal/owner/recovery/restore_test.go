@@ -147,7 +147,7 @@ func (r *restorer) confirmAndRestore(ctx context.Context, confirm func(string) e
 	p := r.newProcedure()
 	p.Steps = slices.DeleteFunc(p.Steps, func(s procedure.Step) bool { return s.Name == "fleet" })
 	for i, step := range p.Steps {
-		if step.Always {
+		if step.Title == "" {
 			continue
 		}
 		p.Steps[i].Do = func(ctx context.Context) (err error) {
@@ -174,7 +174,7 @@ func TestRestoreContinuesAfterEachStep(t *testing.T) {
 	for from, newHost := range map[string]func() string{f.bundle: func() string { return f.newHost("") }, founding.Own: f.newSurvivor} {
 		var names []string
 		for _, step := range f.restorer(f.newHost(""), from).listSteps() {
-			if !step.Always {
+			if step.Title != "" {
 				names = append(names, step.Name)
 			}
 		}
@@ -200,7 +200,11 @@ func TestRestoreContinuesAfterEachStep(t *testing.T) {
 			if err := r.confirmAndRestore(t.Context(), nil, "", &ran); err != nil {
 				t.Fatalf("from %s, killed after %s: %v", from, name, err)
 			}
-			if want := slices.Concat(names[:i+1], names[i:]); !slices.Equal(ran, want) {
+			again := i
+			if from == founding.Own && name == "copy" { // the old datastore is still in place
+				again = 0
+			}
+			if want := slices.Concat(names[:i+1], names[again:]); !slices.Equal(ran, want) {
 				t.Errorf("it ran %v, want %v", ran, want)
 			}
 			here, err1 := r.s.Standing()

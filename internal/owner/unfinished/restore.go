@@ -23,6 +23,8 @@ type Restore struct {
 	Address string `json:"address,omitempty"`
 	Voters  int    `json:"voters,omitempty"`
 	Bump    int64  `json:"bump,omitempty"`
+	// Revision is that of the data as they were copied last, before a restore raises it.
+	Revision int64 `json:"revision,omitempty"`
 	// K3sUnit runs K3s's server. It is empty if Suffrage runs etcd.
 	K3sUnit string `json:"k3s_unit,omitempty"`
 	// Members are the other members in the snapshot. Gone adds the hosts that may have got a vote since.
